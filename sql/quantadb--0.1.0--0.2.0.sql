@@ -49,3 +49,15 @@ CREATE VIEW quantadb_slots AS SELECT * FROM quantadb_get_slots();
 REVOKE ALL ON FUNCTION quantadb_get_slots() FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_get_slots() TO pg_monitor;
 GRANT SELECT ON quantadb_slots TO pg_monitor;
+
+-- The router of this node, if one runs, and the sessions that routers have led to this node.
+CREATE FUNCTION quantadb_get_router(OUT pid int, OUT clients bigint, OUT waiting bigint, OUT connections bigint,
+	OUT moved bigint, OUT resent bigint, OUT recovered bigint, OUT ended bigint, OUT listens bool) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_router' LANGUAGE C STRICT;
+CREATE VIEW quantadb_router AS SELECT * FROM quantadb_get_router();
+CREATE FUNCTION quantadb_get_routed_sessions(OUT pid int, OUT router text, OUT ssl bool, OUT moved bool) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_routed_sessions' LANGUAGE C STRICT;
+CREATE VIEW quantadb_routed_sessions AS SELECT * FROM quantadb_get_routed_sessions();
+REVOKE ALL ON FUNCTION quantadb_get_router(), quantadb_get_routed_sessions() FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_get_router(), quantadb_get_routed_sessions() TO pg_monitor;
+GRANT SELECT ON quantadb_router, quantadb_routed_sessions TO pg_monitor;

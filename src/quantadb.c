@@ -19,6 +19,8 @@
 #include "failover/failover.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"
+#include "routed/routed.h"
+#include "router/router.h"
 #include "slots/slots.h"
 #include "tableam/tableam.h"
 #include "wal/wal.h"
@@ -46,6 +48,7 @@ QdbEffects	qdb_effects = {
 	.slots_turn = qdb_slots_turn,
 	.slots_need = qdb_slots_need,
 	.slots_keep = qdb_slots_keep,
+	.drain_routed = qdb_drain_routed,
 };
 
 static const QdbTableRecords table_records = {
@@ -62,6 +65,7 @@ shmem_request(void)
 	if (prev_shmem_request_hook)
 		prev_shmem_request_hook();
 	qdb_shmem_request();
+	qdb_routed_shmem_request();
 }
 
 /*
@@ -77,6 +81,7 @@ shmem_startup(void)
 	if (!IsUnderPostmaster)
 		qdb_check_layout_of_processes();
 	qdb_shmem_startup();
+	qdb_routed_shmem_startup();
 	if (!IsUnderPostmaster)
 	{
 		qdb_register_limits();
@@ -152,5 +157,7 @@ _PG_init(void)
 	qdb_install_slot_copies();
 	qdb_install_hooks();
 	qdb_table_install_hooks();
+	qdb_install_routed();
+	qdb_install_router();
 	qdb_register_workers();
 }

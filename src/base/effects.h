@@ -121,6 +121,12 @@ typedef struct QdbEffects
 	 * with it.
 	 */
 	void		(*slots_keep) (const char *old_cluster_id);
+
+	/*
+	 * While drain is set, routed sessions begin no transactions.  True: none
+	 * of them is in one.
+	 */
+	bool		(*drain_routed) (bool drain);
 } QdbEffects;
 
 extern QdbEffects qdb_effects;

@@ -204,3 +204,19 @@ qdb_cluster_hash(const char *cluster_id)
 	}
 	return hash;
 }
+
+/*
+ * The end of what was inserted.  At a page boundary PostgreSQL names the first byte that
+ * the next record will have, behind a page header that does not exist yet.
+ */
+XLogRecPtr
+qdb_insert_end(void)
+{
+	XLogRecPtr	end = GetXLogInsertRecPtr();
+
+	if (XLogSegmentOffset(end, wal_segment_size) == SizeOfXLogLongPHD)
+		return end - SizeOfXLogLongPHD;
+	if (end % XLOG_BLCKSZ == SizeOfXLogShortPHD)
+		return end - SizeOfXLogShortPHD;
+	return end;
+}

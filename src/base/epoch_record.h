@@ -60,4 +60,7 @@ extern XLogRecPtr qdb_write_epoch_record(const xl_qdb_epoch *record, bool first_
 extern bool qdb_read_epoch_record(struct XLogReaderState *record, xl_qdb_epoch *epoch);
 extern uint64 qdb_cluster_hash(const char *cluster_id);
 
+/* Where the WAL of a primary ends, flushed or not. */
+extern XLogRecPtr qdb_insert_end(void);
+
 #endif							/* QDB_BASE_EPOCH_RECORD_H */

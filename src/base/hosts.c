@@ -216,14 +216,17 @@ qdb_find_host(const char *host, int patience_ms, QdbAddresses *found, const char
 
 	found->n = 0;
 	add_answer(found, &copy.found);
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	known = known_host(host);
-	if (known != NULL)
+	if (qdb_shared != NULL)		/* the router has none */
 	{
-		add_address(found, &known->reached);
-		add_address(found, &known->came_from);
+		LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+		known = known_host(host);
+		if (known != NULL)
+		{
+			add_address(found, &known->reached);
+			add_address(found, &known->came_from);
+		}
+		LWLockRelease(qdb_shared->state_lock);
 	}
-	LWLockRelease(qdb_shared->state_lock);
 	if (found->n > 0)
 		return QDB_LOOKUP_KNOWN;
 	if (copy.asked && copy.answered_us == 0)

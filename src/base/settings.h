@@ -18,6 +18,11 @@ extern char *qdb_advertise_host;	/* never NULL or empty after startup */
 extern int	qdb_raft_port;
 extern int	qdb_replication_port;
 extern int	qdb_http_port;
+extern int	qdb_router_port;	/* 0: no router */
+extern int	qdb_router_max_connections;
+extern int	qdb_router_timeout_ms;
+extern bool qdb_router_resend;	/* per session */
+extern int	qdb_switchover_grace_ms;
 extern int	qdb_heartbeat_ms;
 extern int	qdb_replication_buffer_kb;
 extern int	qdb_replication_compression;	/* QdbCodec of wal/compress.h */

@@ -33,22 +33,6 @@
 
 static bool frozen = false;
 
-/*
- * The end of what was inserted.  At a page boundary PostgreSQL names the first byte that
- * the next record will have, behind a page header that does not exist yet.
- */
-XLogRecPtr
-qdb_insert_end(void)
-{
-	XLogRecPtr	end = GetXLogInsertRecPtr();
-
-	if (XLogSegmentOffset(end, wal_segment_size) == SizeOfXLogLongPHD)
-		return end - SizeOfXLogLongPHD;
-	if (end % XLOG_BLCKSZ == SizeOfXLogShortPHD)
-		return end - SizeOfXLogShortPHD;
-	return end;
-}
-
 bool
 qdb_freeze_wal(XLogRecPtr *end)
 {

@@ -5,6 +5,7 @@
  *		shuts down.
  *
  *	near		the target streams and is nearly there, its replay too; writes go on
+ *	drain		transactions of routed sessions end; new ones wait
  *	freeze		fenced: no write is acknowledged any more; WAL ends for good
  *	catch up	a quorum and the target have all of it
  *	release		RELEASE is proposed until its outcome is known
@@ -52,6 +53,7 @@ typedef enum Step
 {
 	STEP_NONE,
 	STEP_NEAR,
+	STEP_DRAIN,
 	STEP_FREEZE,
 	STEP_CATCH_UP,
 	STEP_RELEASE
@@ -107,6 +109,7 @@ static void
 keep_seat(void)
 {
 	qdb_thaw_wal();
+	(void) qdb_effects.drain_routed(false);
 	qdb_co.handing_over = false;
 	sickness[0] = '\0';
 	next_sick_us = qdb_co.now_us + SICK_AGAIN_US;
@@ -172,6 +175,14 @@ begin_freeze(void)
 	go_to(STEP_FREEZE);
 }
 
+/* Force does not wait: the leader takes the seat away from a holder that is slow then. */
+static void
+drain(bool force)
+{
+	if (qdb_effects.drain_routed(true) || force || is_late(qdb_switchover_grace_ms * INT64CONST(1000)))
+		begin_freeze();
+}
+
 static void
 wait_until_near(const QdbMove *move)
 {
@@ -181,7 +192,7 @@ wait_until_near(const QdbMove *move)
 	char		why[QDB_REASON_SIZE];
 
 	if (flush != 0 && flush + NEAR_BYTES >= end && applied + REPLAY_BYTES >= end)
-		begin_freeze();
+		go_to(STEP_DRAIN);
 	else if (!is_late(move->force ? NEAR_US / 5 : NEAR_US))
 		return;
 	else if (move->force)
@@ -276,6 +287,9 @@ take_step(const QdbGrant *grant, const QdbMove *move)
 		case STEP_NEAR:
 			wait_until_near(move);
 			break;
+		case STEP_DRAIN:
+			drain(move->force);
+			break;
 		case STEP_FREEZE:
 			freeze(move->force || sickness[0] != '\0');
 			break;
@@ -293,6 +307,7 @@ qdb_handover_turn(void)
 {
 	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
 	const QdbMove *move = &qdb_co.state->move;
+	Step		before;
 
 	if (grant == NULL || !qdb_grant_is_ours(grant) || qdb_co.state->seat_released)
 		return;
@@ -306,7 +321,13 @@ qdb_handover_turn(void)
 	if (step != STEP_NONE && step != STEP_RELEASE && sickness[0] == '\0' &&
 		(move->target == 0 || move->time_us != move_time_us))
 		keep_seat();
-	take_step(grant, move);
+
+	/* A step that is done waits for no turn of the loop. */
+	do
+	{
+		before = step;
+		take_step(grant, move);
+	} while (step > before);
 }
 
 /* Can the others choose without this node? */

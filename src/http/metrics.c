@@ -20,6 +20,8 @@
 #include "server/slots.h"
 #include "storage/lwlock.h"
 
+#include "base/board.h"
+
 static void
 put_family(StringInfo out, const char *name, const char *type, const char *help)
 {
@@ -351,6 +353,27 @@ put_webhooks(StringInfo out, const QdbStatus *status)
 			pg_atomic_read_u64(&qdb_shared->counters.webhooks_lost));
 }
 
+static double
+routed(QdbRouterCount count)
+{
+	return pg_atomic_read_u64(qdb_router_count(count));
+}
+
+static void
+put_router(StringInfo out)
+{
+	bool		runs = qdb_router_pid() != 0;
+
+	put_one(out, "router_up", "gauge", "1 while the router of this node listens.", runs ? routed(QDB_ROUTER_LISTENS) : 0);
+	put_one(out, "router_clients", "gauge", "Clients that have logged in through it.", runs ? routed(QDB_ROUTER_CLIENTS) : 0);
+	put_one(out, "router_waiting_clients", "gauge", "Clients that wait for a server.", runs ? routed(QDB_ROUTER_WAITING) : 0);
+	put_one(out, "router_connections_total", "counter", "Connections that it has accepted.", routed(QDB_ROUTER_ACCEPTED));
+	put_one(out, "router_moved_total", "counter", "Sessions that went on with another backend.", routed(QDB_ROUTER_MOVED));
+	put_one(out, "router_resent_total", "counter", "Statements that were sent again.", routed(QDB_ROUTER_RESENT));
+	put_one(out, "router_recovered_total", "counter", "Commits whose lost answer was found.", routed(QDB_ROUTER_RECOVERED));
+	put_one(out, "router_ended_total", "counter", "Sessions that could not move.", routed(QDB_ROUTER_ENDED));
+}
+
 void
 qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status)
 {
@@ -366,5 +389,6 @@ qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 	put_server(out, status);
 	put_disk(out);
 	put_slots(out);
+	put_router(out);
 	put_webhooks(out, status);
 }

@@ -28,6 +28,8 @@ typedef struct Contexts
 } Contexts;
 
 static Contexts contexts;
+static uint32 own_generation = 0;	/* of the router, which has no shared
+									 * memory */
 static char reason[320];
 
 bool
@@ -51,7 +53,10 @@ ca_path(void)
 void
 qdb_keys_changed(void)
 {
-	pg_atomic_fetch_add_u32(&qdb_shared->key_generation, 1);
+	if (qdb_shared != NULL)
+		pg_atomic_fetch_add_u32(&qdb_shared->key_generation, 1);
+	else
+		own_generation = contexts.generation + 1;
 }
 
 bool
@@ -184,7 +189,7 @@ make_contexts(Contexts *c)
 static bool
 load_contexts(void)
 {
-	uint32		generation = pg_atomic_read_u32(&qdb_shared->key_generation);
+	uint32		generation = qdb_shared != NULL ? pg_atomic_read_u32(&qdb_shared->key_generation) : own_generation;
 	Contexts	fresh;
 
 	if (contexts.loaded && contexts.generation == generation)

@@ -103,4 +103,26 @@ qdb_parse_lsn(const char *text, bool *bad)
 #endif
 }
 
+/* A value as SET takes it, also one that a transaction hides; NULL: the current one. */
+static inline const char *
+qdb_setting_text(struct config_generic *setting, const config_var_value *value)
+{
+	if (value == NULL)
+		return GetConfigOption(setting->name, false, false);
+	switch (setting->vartype)
+	{
+		case PGC_BOOL:
+			return value->val.boolval ? "on" : "off";
+		case PGC_INT:
+			return psprintf("%d", value->val.intval);
+		case PGC_REAL:
+			return psprintf("%g", value->val.realval);
+		case PGC_ENUM:
+			/* It takes another struct from 19 on. */
+			return config_enum_lookup_by_value((void *) setting, value->val.enumval);
+		default:
+			return value->val.stringval;
+	}
+}
+
 #endif							/* QDB_SERVER_SETTINGS_H */

@@ -41,15 +41,15 @@ sub new
 	delete @ENV{grep { /^PG(?!_BINDIR)/ } keys %ENV};
 	umask 0077;
 	$self->{dir} = $args{dir} || tempdir('qdb-XXXXXX', DIR => $ENV{TMPDIR} || '/tmp');
-	my @ports = free_ports(4 * $self->{n});
+	my @ports = free_ports(5 * $self->{n});
 	for my $i (1 .. $self->{n})
 	{
-		my ($sql, $raft, $replication, $http) = splice(@ports, 0, 4);
+		my ($sql, $raft, $replication, $http, $router) = splice(@ports, 0, 5);
 		$self->{nodes}[$i] = {
 			name => "n$i", data => "$self->{dir}/n$i", log => "$self->{dir}/n$i.log",
 			host => $args{net} ? $args{net}->host($i) : '127.0.0.1',
 			enter => [ ($args{net} ? $args{net}->enter($i) : ()), ($> == 0 ? qw(runuser -u postgres --) : ()) ],
-			sql => $sql, raft => $raft, replication => $replication, http => $http };
+			sql => $sql, raft => $raft, replication => $replication, http => $http, router => $router };
 	}
 	# PostgreSQL does not run as root.
 	run_ok('chown', 'postgres:', $self->{dir}) if $> == 0;
@@ -133,6 +133,7 @@ quantadb.listen_addresses = '$node->{host}'
 quantadb.raft_port = $node->{raft}
 quantadb.replication_port = $node->{replication}
 quantadb.http_port = $node->{http}
+quantadb.router_port = $node->{router}
 ";
 	unlink "$node->{data}/node.conf";
 	my $hba = slurp("$node->{data}/pg_hba.conf");
@@ -496,6 +497,23 @@ sub conninfo_rw
 	return 'host=' . join(',', map { $self->node($_)->{host} } $self->all)
 	  . ' port=' . join(',', map { $self->node($_)->{sql} } $self->all)
 	  . ' user=postgres dbname=postgres target_session_attrs=read-write connect_timeout=' . ($timeout || 30);
+}
+
+# The routers of these nodes.
+sub conninfo_routed
+{
+	my ($self, @nodes) = @_;
+	return 'host=' . join(',', map { $self->node($_)->{host} } @nodes)
+	  . ' port=' . join(',', map { $self->node($_)->{router} } @nodes) . ' user=postgres dbname=postgres connect_timeout=60';
+}
+
+sub await_routers
+{
+	my ($self, @nodes) = @_;
+	for my $i (@nodes ? @nodes : $self->all)
+	{
+		$self->wait_for(sub { (psql($self->conninfo_routed($i), 'SELECT 1'))[0] == 0 }, 30, "the router of n$i serves");
+	}
 }
 
 # (exit code, stdout, stderr with SQLSTATEs)

@@ -1,0 +1,172 @@
+/*-------------------------------------------------------------------------
+ *
+ * route.c
+ *		Encode and decode the notes between a router and a backend.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "core/route.h"
+
+#include <string.h>
+
+#include "core/walk.h"
+
+static void
+walk_sized(QdbWalker *w, QdbBytes *bytes)
+{
+	uint32_t	length = qdb_walk_count(w, &bytes->length, QDB_NOTE_MAX_BYTES);
+
+	if (!w->writing)
+		bytes->data = qdb_get_bytes(&w->reader, length);
+	else if (length > 0)
+		qdb_put_bytes(&w->writer, bytes->data, length);
+}
+
+static void
+walk_link(QdbWalker *w, QdbLinkName *link)
+{
+	qdb_walk_u64(w, &link->id);
+	qdb_walk_bytes(w, link->key, sizeof(link->key));
+}
+
+static void
+walk_ticket(QdbWalker *w, QdbTicket *ticket)
+{
+	qdb_walk_u8(w, &ticket->method);
+	qdb_walk_u8(w, &ticket->certified);
+	qdb_walk_bytes(w, ticket->credential, sizeof(ticket->credential));
+}
+
+static void
+walk_commit(QdbWalker *w, QdbCommitEnd *end)
+{
+	qdb_walk_u32(w, &end->timeline);
+	qdb_walk_u64(w, &end->lsn);
+}
+
+static void
+walk_hello(QdbWalker *w, QdbRouteHello *hello)
+{
+	qdb_walk_u64(w, &hello->member);
+	qdb_walk_u64(w, &hello->incarnation);
+	qdb_walk_text(w, hello->name, sizeof(hello->name));
+	qdb_walk_u64(w, &hello->epoch);
+	walk_link(w, &hello->link);
+	qdb_walk_text(w, hello->host, sizeof(hello->host));
+	qdb_walk_text(w, hello->port, sizeof(hello->port));
+	walk_sized(w, &hello->shown_certificate);
+	walk_sized(w, &hello->client_certificate);
+	walk_sized(w, &hello->parameters);
+	qdb_walk_bool(w, &hello->resumes);
+	walk_ticket(w, &hello->ticket);
+	qdb_walk_u64(w, &hello->former);
+	walk_link(w, &hello->doubt.link);
+	qdb_walk_u64(w, &hello->doubt.turn);
+	qdb_walk_u64(w, &hello->doubt.since);
+	walk_commit(w, &hello->committed);
+}
+
+static void
+walk_note(QdbWalker *w, void *fields)
+{
+	QdbNote    *note = fields;
+
+	qdb_walk_u8(w, &note->kind);
+	switch (note->kind)
+	{
+		case QDB_NOTE_HELLO:
+			walk_hello(w, &note->hello);
+			break;
+		case QDB_NOTE_RESTORE:
+			qdb_walk_u8(w, &note->restore.status);
+			qdb_walk_bool(w, &note->restore.report);
+			qdb_walk_u32(w, &note->restore.turns);
+			walk_sized(w, &note->restore.settings);
+			break;
+		case QDB_NOTE_TICKET:
+			walk_ticket(w, &note->ticket);
+			break;
+		case QDB_NOTE_WELCOME:
+			qdb_walk_u64(w, &note->welcome.position);
+			qdb_walk_u8(w, &note->welcome.outcome);
+			walk_sized(w, &note->welcome.answer);
+			w->bad |= note->welcome.outcome > QDB_OUTCOME_UNKNOWN;
+			break;
+		case QDB_NOTE_SETTINGS:
+			walk_sized(w, &note->settings);
+			break;
+		case QDB_NOTE_HOLDS:
+			qdb_walk_u8(w, &note->holds.pins);
+			qdb_walk_bool(w, &note->holds.resend);
+			break;
+		case QDB_NOTE_STATEMENT:
+			qdb_walk_text(w, note->statement.name, sizeof(note->statement.name));
+			walk_sized(w, &note->statement.text);
+			break;
+		case QDB_NOTE_COMMITTED:
+			walk_commit(w, &note->committed);
+			break;
+		case QDB_NOTE_LEAVE:
+			qdb_walk_bool(w, &note->has_receipt);
+			break;
+		default:
+			w->bad = true;
+	}
+}
+
+bool
+qdb_note_encode(const QdbNote *note, uint8_t *buf, uint32_t *len)
+{
+	return qdb_encode(walk_note, note, buf, len);
+}
+
+bool
+qdb_note_decode(const uint8_t *buf, uint32_t len, QdbNote *note)
+{
+	return qdb_decode(walk_note, buf, len, note, sizeof(*note));
+}
+
+const char *
+qdb_take_string(QdbBytes *bytes)
+{
+	const uint8_t *start = bytes->data;
+	const uint8_t *zero = bytes->length > 0 ? memchr(start, '\0', bytes->length) : NULL;
+
+	if (zero == NULL)
+		return NULL;
+	bytes->data = zero + 1;
+	bytes->length -= (uint32_t) (zero + 1 - start);
+	return (const char *) start;
+}
+
+const char *
+qdb_error_field(QdbBytes body, char code)
+{
+	const char *field;
+
+	while ((field = qdb_take_string(&body)) != NULL && field[0] != '\0')
+	{
+		if (field[0] == code)
+			return field + 1;
+	}
+	return "";
+}
+
+bool
+qdb_error_is_fatal(QdbBytes body)
+{
+	const char *severity = qdb_error_field(body, 'V');
+
+	return strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0;
+}
+
+const char *
+qdb_pin_text(uint8_t pins)
+{
+	return (pins & QDB_PIN_LOCK) ? "an advisory lock" :
+		(pins & QDB_PIN_TEMPORARY) ? "temporary tables" :
+		(pins & QDB_PIN_CURSOR) ? "a cursor WITH HOLD" :
+		(pins & QDB_PIN_LISTEN) ? "a LISTEN" :
+		(pins & QDB_PIN_LIBRARY) ? "a library from LOAD" :
+		"more prepared statements or settings than a router keeps";
+}

@@ -1,0 +1,140 @@
+/*-------------------------------------------------------------------------
+ *
+ * turn.c
+ *		Follow a turn of PostgreSQL's protocol, and decide what becomes of it when its server is lost.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "core/turn.h"
+
+#include <string.h>
+
+static bool
+is_one_of(char type, const char *types)
+{
+	return type != '\0' && strchr(types, type) != NULL;
+}
+
+bool
+qdb_begins_turn(char type)
+{
+	return is_one_of(type, "QBESPDCF");
+}
+
+bool
+qdb_is_request(char type)
+{
+	return qdb_begins_turn(type) || is_one_of(type, "HdcfX");
+}
+
+/* After an error in the extended protocol the server skips everything up to a Sync. */
+static bool
+skips_to_sync(const QdbTurn *turn)
+{
+	return turn->failed && turn->replies < turn->requests;
+}
+
+void
+qdb_turn_request(QdbTurn *turn, char type)
+{
+	turn->open = true;
+	if (type == 'S')
+		turn->closed = !turn->copying;
+	else if (type == 'Q' || type == 'F')
+		turn->closed = turn->simple = !skips_to_sync(turn);
+	else if (is_one_of(type, "PBDEC"))
+		turn->requests++;
+	else if (turn->copying && (type == 'c' || type == 'f'))
+	{
+		turn->copying = false;
+		turn->closed = turn->simple;
+	}
+}
+
+bool
+qdb_turn_answer(QdbTurn *turn, char type)
+{
+	/* Notices, notifications and parameters come at any time. */
+	if (is_one_of(type, "NAS"))
+		return true;
+	if (is_one_of(type, "123TnCIsV"))
+		turn->replies++;
+	if (type == 'E')
+	{
+		turn->failed = true;
+		turn->copying = false;
+		if (turn->simple)
+			turn->closed = turn->simple = !skips_to_sync(turn);
+		return true;
+	}
+	if (++turn->seen <= turn->told)
+		return false;
+	turn->told++;
+	turn->has_results |= !is_one_of(type, "123tTn");
+	if (type == 'G')
+	{
+		turn->copying = true;
+		turn->closed = false;
+	}
+	return true;
+}
+
+void
+qdb_turn_rewind(QdbTurn *turn)
+{
+	turn->seen = turn->replies = 0;
+}
+
+QdbSequel
+qdb_turn_sequel(const QdbTurn *turn, QdbOutcome outcome, char status, bool may_resend)
+{
+	if (turn->failed)
+		return QDB_SEQUEL_FINISH;
+	switch (outcome)
+	{
+		case QDB_OUTCOME_COMMITTED:
+			return turn->replies >= turn->requests + turn->simple ? QDB_SEQUEL_FINISH : QDB_SEQUEL_PARTLY_DONE;
+		case QDB_OUTCOME_UNANSWERED:
+			return QDB_SEQUEL_RESULT_LOST;
+		case QDB_OUTCOME_PARTLY:
+			return QDB_SEQUEL_PARTLY_DONE;
+		case QDB_OUTCOME_UNKNOWN:
+			return QDB_SEQUEL_UNKNOWN;
+		case QDB_OUTCOME_NOTHING:
+			break;
+	}
+	if (turn->crashed)
+		return QDB_SEQUEL_CRASHED;
+	if (turn->cancelled)
+		return QDB_SEQUEL_CANCELLED;
+	if (turn->has_results || turn->too_long || turn->deaths > 1)
+		return QDB_SEQUEL_ROLLED_BACK;
+
+	/*
+	 * In a lost transaction nothing runs: the turn is sent so that PostgreSQL
+	 * answers it, since only PostgreSQL knows a COMMIT or a ROLLBACK.
+	 */
+	return may_resend || status != 'I' ? QDB_SEQUEL_RESEND : QDB_SEQUEL_ROLLED_BACK;
+}
+
+bool
+qdb_has_statement(const char *text)
+{
+	size_t		depth = 0;
+
+	while (*text != '\0')
+	{
+		if (strncmp(text, "/*", 2) == 0 || (depth > 0 && strncmp(text, "*/", 2) == 0))
+		{
+			depth = *text == '/' ? depth + 1 : depth - 1;
+			text += 2;
+		}
+		else if (depth > 0 || is_one_of(*text, "; \t\r\n\f\v"))
+			text++;
+		else if (strncmp(text, "--", 2) == 0)
+			text += strcspn(text, "\r\n");
+		else
+			return true;
+	}
+	return false;
+}

@@ -1,0 +1,84 @@
+/*-------------------------------------------------------------------------
+ *
+ * internal.h
+ *		What the files of this folder share.  src/router/README.md tells the whole.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_ROUTED_INTERNAL_H
+#define QDB_ROUTED_INTERNAL_H
+
+#include "base/base.h"
+
+#include "lib/stringinfo.h"
+#include "libpq/libpq-be.h"
+#include "nodes/plannodes.h"
+
+#include "core/turn.h"
+#include "routed/routed.h"
+
+/* ---- arrive.c ---- */
+extern const QdbRouteHello *qdb_route_hello;	/* NULL: the client came
+												 * directly */
+
+extern void qdb_meet_router(Port *port);
+extern void qdb_admit_router(Port *port);
+extern void qdb_end_pretence(Port *port);
+extern void qdb_finish_login(Port *port);
+
+/* Is this node what the router took it for? */
+extern bool qdb_serves_route(void);
+
+/* ---- output.c ---- */
+extern void qdb_watch_output(void);
+extern bool qdb_is_serving(void);	/* what runs now is the client's */
+extern void qdb_receive_note(QdbNoteKind kind, QdbNote *note);
+
+/* into: a receipt's answer; NULL: to the router. */
+extern void qdb_put_note(StringInfo into, const QdbNote *note);
+extern void qdb_append_message(StringInfo into, char type, const char *body, size_t length);
+
+/* Raises 40001 where the client is in a transaction that a former backend took along. */
+extern void qdb_check_lost_transaction(void);
+extern void qdb_forget_lost_transaction(void);
+
+/* ---- carry.c ---- */
+extern void qdb_carry_utility(const PlannedStmt *pstmt, const char *text);
+extern void qdb_carry_function(Oid function);
+extern void qdb_carry_before_commit(void);
+extern void qdb_carry_after_transaction(bool committed);
+extern void qdb_carry_in_receipt(StringInfo answer);
+extern void qdb_carry_after_turn(bool idle);
+
+/* ---- settings.c ---- */
+extern void qdb_pack_settings(StringInfo packed);
+extern void qdb_unpack_settings(QdbBytes packed);
+extern void qdb_report_parameters(void);
+
+/* ---- receipt.c ---- */
+extern void qdb_keep_answer(char type, const char *body, size_t length);
+extern void qdb_next_receipts(void);
+extern bool qdb_turn_has_receipt(void);
+
+/* The statement has run; PostgreSQL sends this tag only after the commit. */
+extern void qdb_expect_tag(const char *tag);
+
+/* What has become of its transaction where a statement took effect. */
+typedef enum QdbAim
+{
+	QDB_AIM_COMMIT,
+	QDB_AIM_PREPARE,
+	QDB_AIM_ABORT
+} QdbAim;
+
+/* goes_on: more would follow in this turn. */
+extern void qdb_write_receipt(TransactionId xid, QdbAim aim, bool goes_on);
+extern QdbOutcome qdb_find_receipt(const QdbDoubt *doubt, QdbBytes *answer);
+
+/* ---- roster.c ---- */
+extern void qdb_enter_roster(void);
+extern void qdb_end_former_backend(uint64 link);
+extern void qdb_become_busy(void);
+extern void qdb_become_idle(void);
+
+#endif							/* QDB_ROUTED_INTERNAL_H */

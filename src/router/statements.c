@@ -1,0 +1,194 @@
+/*-------------------------------------------------------------------------
+ *
+ * statements.c
+ *		Remember a session's prepared statements, to prepare them again on its next server.
+ *
+ * What a turn prepares or closes counts only from the turn's end on, since it may be sent again.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/session.h"
+
+#define KEPT_BYTES		(8 * 1024 * 1024)
+
+typedef enum Deed
+{
+	DEED_PARSE = 'P',
+	DEED_PREPARE = 'Q',
+	DEED_CLOSE,
+	DEED_CLOSE_NAMED,			/* all but the unnamed one */
+	DEED_NONE					/* a portal is closed */
+} Deed;
+
+typedef struct Statement
+{
+	Deed		deed;
+	char		name[NAMEDATALEN];
+	uint32		length;
+	uint8		body[FLEXIBLE_ARRAY_MEMBER];	/* of the message that
+												 * prepares it */
+} Statement;
+
+static const QdbBytes nothing = {NULL, 0};
+
+static void
+add(QdbStatements *all, List **list, Deed deed, const char *name, QdbBytes body)
+{
+	Statement  *statement = palloc(sizeof(Statement) + body.length);
+
+	statement->deed = deed;
+	strlcpy(statement->name, name, sizeof(statement->name));
+	statement->length = body.length;
+	if (body.length > 0)
+		memcpy(statement->body, body.data, body.length);
+	*list = lappend(*list, statement);
+	all->bytes += sizeof(Statement) + body.length;
+	if (all->bytes > KEPT_BYTES)
+	{
+		qdb_free_statements(all);
+		all->overflowed = true;
+	}
+}
+
+static void
+forget(QdbStatements *all, Statement *statement)
+{
+	all->bytes -= sizeof(Statement) + statement->length;
+	pfree(statement);
+}
+
+static void
+forget_list(QdbStatements *all, List **list)
+{
+	ListCell   *cell;
+
+	foreach(cell, *list)
+		forget(all, lfirst(cell));
+	list_free(*list);
+	*list = NIL;
+}
+
+/* A Parse or a Close; begun: what has come of its body, a byte at least where it is not whole. */
+void
+qdb_statement_asked(QdbStatements *all, const QdbMessage *request, QdbBytes begun)
+{
+	QdbBytes	body = request->body;
+	const char *first = qdb_take_string(&body);
+
+	all->overflowed |= !request->whole && begun.data[0] != '\0';
+	if (all->overflowed)
+		return;
+	if (first == NULL)
+		add(all, &all->asked, DEED_CLOSE, "", nothing);
+	else if (request->type == 'C')
+		add(all, &all->asked, first[0] == 'S' ? DEED_CLOSE : DEED_NONE, first[0] == 'S' ? first + 1 : "", nothing);
+	else if (first[0] == '\0' && all->bytes > KEPT_BYTES / 2)
+		add(all, &all->asked, DEED_CLOSE, "", nothing); /* a long batch uses
+														 * each at once */
+	else
+		add(all, &all->asked, DEED_PARSE, first, request->body);
+}
+
+/* ParseComplete or CloseComplete */
+void
+qdb_statement_confirmed(QdbStatements *all)
+{
+	if (all->nconfirmed < list_length(all->asked))
+		all->changes = lappend(all->changes, list_nth(all->asked, all->nconfirmed++));
+}
+
+void
+qdb_statement_noted(QdbStatements *all, const char *name, QdbBytes text)
+{
+	if (!all->overflowed)
+		add(all, &all->changes, text.length > 0 ? DEED_PREPARE : name[0] != '\0' ? DEED_CLOSE : DEED_CLOSE_NAMED, name, text);
+}
+
+/* Those of changes that were asked for stay in that list. */
+void
+qdb_rewind_statements(QdbStatements *all)
+{
+	ListCell   *cell;
+	int			next = 0;
+
+	foreach(cell, all->changes)
+	{
+		if (next < all->nconfirmed && lfirst(cell) == list_nth(all->asked, next))
+			next++;
+		else
+			forget(all, lfirst(cell));
+	}
+	list_free(all->changes);
+	all->changes = NIL;
+	all->nconfirmed = 0;
+}
+
+/* name NULL: all that have one. */
+static void
+close_known(QdbStatements *all, const char *name)
+{
+	for (int i = list_length(all->known) - 1; i >= 0; i--)
+	{
+		Statement  *known = list_nth(all->known, i);
+
+		if (name != NULL ? strcmp(known->name, name) != 0 : known->name[0] == '\0')
+			continue;
+		all->known = list_delete_nth_cell(all->known, i);
+		forget(all, known);
+		if (name != NULL)
+			return;
+	}
+}
+
+/* The turn is over.  A Query ends the unnamed statement. */
+void
+qdb_settle_statements(QdbStatements *all, bool drop_unnamed)
+{
+	ListCell   *cell;
+
+	foreach(cell, all->changes)
+	{
+		Statement  *change = lfirst(cell);
+
+		if (change->deed != DEED_NONE)
+			close_known(all, change->deed == DEED_CLOSE_NAMED ? NULL : change->name);
+		if (change->deed == DEED_PARSE)
+			all->known = lappend(all->known, change);
+		else if (change->deed == DEED_PREPARE)
+			all->known = lcons(change, all->known); /* its Query comes before
+													 * the unnamed one */
+		else
+			forget(all, change);
+	}
+	list_free(all->changes);
+	all->changes = NIL;
+	all->asked = list_delete_first_n(all->asked, all->nconfirmed);
+	all->nconfirmed = 0;
+	forget_list(all, &all->asked);
+	if (drop_unnamed)
+		close_known(all, "");
+}
+
+/* One turn for each of known, so that one that fails takes no other along. */
+void
+qdb_prepare_statements(const QdbStatements *all, QdbBuffer *out)
+{
+	ListCell   *cell;
+
+	foreach(cell, all->known)
+	{
+		const Statement *statement = lfirst(cell);
+
+		qdb_buffer_add_message(out, (char) statement->deed, statement->body, statement->length);
+		if (statement->deed == DEED_PARSE)
+			qdb_buffer_add_message(out, 'S', NULL, 0);
+	}
+}
+
+void
+qdb_free_statements(QdbStatements *all)
+{
+	qdb_rewind_statements(all);
+	forget_list(all, &all->asked);
+	forget_list(all, &all->known);
+}

@@ -1,0 +1,145 @@
+# The router beside PgBouncer in session mode, and what its clients notice of kills and switchovers.
+#
+# QUANTADB_BENCH_RUNS kills (default 20) and half as many switchovers; QUANTADB_BENCH_SECONDS (3) for
+# each of five turns of pgbench.  QUANTADB_BENCH_PARTS='speed memory kills switchovers' chooses.
+use strict;
+use warnings;
+use IPC::Run;
+use List::Util qw(max);
+use POSIX ();
+use QuantaBench qw(median private_kb);
+use QuantaCluster;
+use QuantaSession;
+use Test::More;
+use Time::HiRes qw(time sleep);
+
+my $runs = $ENV{QUANTADB_BENCH_RUNS} || 20;
+my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 3;
+my $pgbench = "$ENV{PG_BINDIR}/pgbench";
+my $c = QuantaCluster->new_cluster(n => 3, quick => 1, conf => "max_connections = 1050\nshared_buffers = 64MB");
+my $dir = $c->{dir};
+$c->await_routers;
+QuantaBench::pgbench($c, 1, '-i', '-q', '-s', '2');
+$c->sql(1, 'CREATE TABLE t (x bigint); CREATE TABLE direct (x bigint)');
+
+sub start_bouncer
+{
+	my ($mode) = @_;
+	my ($port) = QuantaCluster::free_ports(1);
+	QuantaCluster::append_file("$dir/$mode.ini", "[databases]\npostgres = host=127.0.0.1 user=postgres port=" . $c->node(1)->{sql}
+		  . "\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = $port\nunix_socket_dir =\nauth_type = any\nserver_tls_sslmode = $mode\n");
+	my $conninfo = "host=127.0.0.1 port=$port user=postgres dbname=postgres";
+	my $run = IPC::Run::start([ qw(setpriv --pdeathsig KILL setsid /usr/sbin/pgbouncer -q), "$dir/$mode.ini" ]);
+	$c->wait_for(sub { (QuantaCluster::psql($conninfo, 'SELECT'))[0] == 0 }, 10, 'PgBouncer');
+	return { run => $run, conninfo => $conninfo };
+}
+
+sub speed
+{
+	my $data = $c->node(1)->{data};
+	QuantaCluster::run_ok(qw(openssl req -x509 -nodes -subj /CN=n1 -keyout), "$data/server.key", '-out', "$data/server.crt");
+	$c->sql(1, 'ALTER SYSTEM SET ssl = on; SELECT pg_reload_conf()');
+	my @bouncers = map { start_bouncer($_) } qw(disable require);
+	for my $clients (1, 16)
+	{
+		my @turns = map {
+			[ map { QuantaCluster::run_ok($pgbench, '-nS', '-c', $clients, '-T', $seconds, "$_ sslmode=disable") =~ /tps = (\d+)/ }
+				  $c->conninfo_routed(2), map { $_->{conninfo} } @bouncers ]
+		} 1 .. 5;
+		printf "router, %d clients: %d queries a second; over PgBouncer's %.2f, with TLS to its server %.2f\n", $clients,
+		  median(map { $_->[0] } @turns), median(map { $_->[0] / $_->[1] } @turns), median(map { $_->[0] / $_->[2] } @turns);
+	}
+	$_->{run}->kill_kill for @bouncers;
+	return pass('pgbench has run through both');
+}
+
+sub memory
+{
+	my $pid = $c->sql(3, 'SELECT pid FROM quantadb_router');
+	my $before = private_kb($pid);
+	my @sessions = map { QuantaSession->new($c, 3) } 1 .. 1000;
+	is(scalar(grep { $_->sql('SELECT 1') } @sessions), 1000, '1,000 sessions are served');
+	return printf "router, 1,000 idle connections: %.1f MB of private memory, beside %.1f MB without any\n",
+	  (private_kb($pid) - $before) / 1024, $before / 1024;
+}
+
+# Inserts numbers until there is a file stop, and prints how many, and its longest pause.  It never retries.
+sub start_inserter
+{
+	my ($through, $first) = @_;
+	my $s = QuantaSession->new($c, $through);
+	my $pid = open(my $report, '-|') // die "fork: $!";
+	return $report if $pid;
+	my ($n, $pause, $answer) = (0, 0, '');
+	until (-e "$dir/stop")
+	{
+		my $began = time;
+		last if ($answer = $s->ask('INSERT INTO t VALUES (' . ($first + $n++) . ')')) ne 'C:INSERT 0 1 Z:I';
+		$pause = max($pause, time - $began);
+	}
+	syswrite(STDOUT, "$n $pause $answer");
+	return POSIX::_exit(0);
+}
+
+# One fault under load.  The longest pause of a routed client, and that of one that connects by itself.
+sub suffer
+{
+	my ($through, $tries, $fault) = @_;
+	$c->await_routers($through);
+	$c->sql($c->await_primary, 'TRUNCATE t, direct; CHECKPOINT');
+	unlink "$dir/stop";
+	my @direct = QuantaClient::start($c, 1, 'direct');
+	my @inserters = map { start_inserter($through, $_ * 1e9) } 1, 2;
+	my $bench = IPC::Run::start([ $pgbench, qw(-n -c 2 -T 600 -M prepared), "--max-tries=$tries", $c->conninfo_routed($through) ], '>&', \my $said);
+	sleep 0.4;
+	$fault->();
+	my $over = time;
+	$c->wait_for(sub { (stat "$dir/acked.1")[7] && (`tail -n 1 $dir/acked.1` =~ /(\S+)$/)[0] > $over + 0.3 }, 60, 'writes go on');
+	QuantaCluster::append_file("$dir/stop", '');
+	$bench->signal('ALRM');
+	my @reports = map { [ split(' ', readline($_), 3) ] } @inserters;
+	my $ended = $bench->finish;
+	QuantaClient::stop(@direct);
+	my $rows = $reports[0][0] + $reports[1][0];
+	is(join(', ', (map { $_->[2] } @reports), $c->sql($c->await_primary, 'SELECT count(*), count(DISTINCT x) FROM t')),
+		"C:INSERT 0 1 Z:I, C:INSERT 0 1 Z:I, $rows|$rows", 'no error, and each number once');
+	ok($ended && $said =~ /failed transactions: 0 /, 'no transaction of pgbench has failed') or diag($said);
+	my @at = QuantaCluster::slurp("$dir/acked.1") =~ /(\S+)$/mg;
+	return [ 1000 * max(map { $_->[1] } @reports), 1000 * max(map { $at[$_] - $at[ $_ - 1 ] } 1 .. $#at) ];
+}
+
+sub tell_pauses
+{
+	my ($what, @pauses) = @_;
+	return printf "router, %d %s: longest pause p50 %d ms, greatest %d ms; p50 %+d ms beside a client that asks every node in turn\n",
+	  scalar @pauses, $what, median(map { $_->[0] } @pauses), max(map { $_->[0] } @pauses), median(map { $_->[0] - $_->[1] } @pauses);
+}
+
+sub kills
+{
+	my @pauses;
+	for my $run (1 .. $runs)
+	{
+		my $p = $c->await_primary;
+		push @pauses, suffer(($c->all_but($p))[ $run % 2 ], 10, sub { $c->kill_all($p) });
+		$c->start($p);
+		$c->wait_complete;
+	}
+	return tell_pauses('kills', @pauses);
+}
+
+sub switchovers
+{
+	my @pauses;
+	for my $run (1 .. max(1, $runs / 2))
+	{
+		my $next = $c->await_primary % 3 + 1;
+		push @pauses, suffer(1, 1, sub { $c->sql($next, 'SELECT quantadb_promote()') });
+		$c->wait_complete;
+	}
+	return tell_pauses('switchovers', @pauses);
+}
+
+my %part = (speed => \&speed, memory => \&memory, kills => \&kills, switchovers => \&switchovers);
+($part{$_} or die "there is no part \"$_\"")->() for split(' ', $ENV{QUANTADB_BENCH_PARTS} || 'speed memory kills switchovers');
+done_testing();

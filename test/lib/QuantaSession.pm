@@ -1,0 +1,101 @@
+# QuantaSession.pm
+#	One connection that speaks PostgreSQL's protocol message by message, and never retries.
+#
+# An answer is one line with a word for each message, so a test sees one that is missing or comes
+# twice: "T D:7 C:SELECT 1 Z:I", "E:40001 Z:E", "FATAL:08006 closed".
+package QuantaSession;
+
+use strict;
+use warnings;
+use Exporter qw(import);
+use IO::Socket::INET;
+use QuantaClient;
+use Socket qw(IPPROTO_TCP TCP_NODELAY);
+use Time::HiRes qw(time);
+
+our @EXPORT_OK = qw(message query parse execute sync);
+
+sub message { my ($type, $body) = @_; return $type . pack('N', 4 + length($body)) . $body }
+sub query { my ($sql) = @_; return message('Q', "$sql\0") }
+sub parse { my ($name, $sql) = @_; return message('P', "$name\0$sql\0\0\0") }
+sub sync { return message('S', '') }
+
+sub execute
+{
+	my ($name, @values) = @_;
+	return message('B', "\0$name\0" . pack('n n/(N/a*)', 0, @values) . "\0\0") . message('E', "\0\0\0\0\0");
+}
+
+# A connection to the router of node $i, before any packet.
+sub dial
+{
+	my ($class, $c, $i) = @_;
+	my $socket = IO::Socket::INET->new(PeerAddr => $c->node($i)->{host}, PeerPort => $c->node($i)->{router})
+	  or die "the router of n$i: $!";
+	setsockopt($socket, IPPROTO_TCP, TCP_NODELAY, 1);
+	return bless { socket => $socket, through => [ $c, $i ] }, $class;
+}
+
+sub new
+{
+	my ($class, $c, $i, %parameters) = @_;
+	my $self = $class->dial($c, $i);
+	my $packet = pack('n n', 3, 0) . join("\0", user => 'postgres', database => 'postgres', %parameters, '', '');
+	my $answer = $self->put(message('', $packet))->answer;
+	die "login through n$i: $answer $self->{error}" unless $answer eq 'R K Z:I';
+	return $self;
+}
+
+sub put
+{
+	my ($self, @messages) = @_;
+	print { $self->{socket} } join('', @messages);
+	return $self;
+}
+
+sub word
+{
+	my ($self, $type, $body) = @_;
+	$self->{key} = $body if $type eq 'K';
+	return "$type:" . unpack('Z*', $body) if $type =~ /[CZ]/;
+	return 'D:' . join('|', unpack('n/(N/a*)', $body)) if $type eq 'D';
+	return $type if $type ne 'E';
+	my %field = map { unpack('a a*', $_) } split(/\0/, $body);
+	$self->{error} = "$field{M} " . ($field{D} // '');
+	return ($field{V} eq 'ERROR' ? 'E' : $field{V}) . ":$field{C}";
+}
+
+# Up to a message of type $last, without parameters.
+sub answer
+{
+	my ($self, $last) = @_;
+	my $until = time + 90;
+	my @words;
+	while (defined(my $head = QuantaClient::read_bytes($self->{socket}, 5, $until)))
+	{
+		my ($type, $length) = unpack('a N', $head);
+		my $body = QuantaClient::read_bytes($self->{socket}, $length - 4, $until) // last;
+		push @words, $self->word($type, $body) if $type ne 'S';
+		return "@words" if $type eq ($last // 'Z');
+	}
+	return join(' ', @words, time < $until ? 'closed' : 'silent');
+}
+
+sub ask { my ($self, $sql) = @_; return $self->put(query($sql))->answer }
+
+# The last row, or '' where there is none; dies of an error.
+sub sql
+{
+	my ($self, $sql) = @_;
+	my $answer = $self->ask($sql);
+	die "$sql: $answer " . ($self->{error} // '') if $answer =~ /(?:^| )E:|closed$|silent$/;
+	return $answer =~ /^.* D:(.*?) C:/s ? $1 : '';
+}
+
+sub cancel
+{
+	my ($self) = @_;
+	return ref($self)->dial(@{ $self->{through} })->put(message('', pack('n n', 1234, 5678) . $self->{key}))->answer;
+}
+
+1;

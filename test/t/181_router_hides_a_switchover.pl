@@ -1,0 +1,88 @@
+# Switchovers break no routed connection, also not through the member that gives its seat up, and
+# raise no error.  What is no change of the primary is not hidden.
+use strict;
+use warnings;
+use QuantaCluster;
+use QuantaSession qw(query);
+use Test::More;
+
+my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.switchover_grace = 5s\nquantadb.router_timeout = 2min");
+$c->await_routers;
+my $admin = QuantaSession->new($c, 1);
+$admin->sql('CREATE TABLE t (x int)');
+my $node = 'SHOW quantadb.node_name';
+
+sub await_sleeper
+{
+	my $pid;
+	$c->wait_for(sub { $pid = $admin->sql(q{SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'}) }, 30, 'it sleeps');
+	return $pid;
+}
+
+my $s = QuantaSession->new($c, 1, application_name => 'till');
+is($s->sql('SELECT application_name, router, moved FROM pg_stat_activity JOIN quantadb_routed_sessions USING (pid)
+	WHERE pid = pg_backend_pid()'), 'till|n1|f', 'the session is visible');
+ok($s->sql("SELECT repeat('" . 'ab' x 1e6 . "', 3)") eq 'ab' x 3e6, 'long messages pass');
+$s->sql('BEGIN; INSERT INTO t VALUES (1)');
+$admin->put(query(q{SELECT quantadb_promote('n2')}));
+$c->wait_for(sub { QuantaCluster::slurp($c->node(1)->{log}) =~ /handing the seat over/ }, 30, 'the switchover begins');
+is($s->ask('SELECT FROM pg_sleep(0.3); INSERT INTO t VALUES (2); COMMIT'), 'T D: C:SELECT 1 C:INSERT 0 1 C:COMMIT Z:I',
+	'an open transaction may end');
+is($admin->answer, 'T D:2 C:SELECT 1 Z:I', 'who asked gets the epoch');
+$c->wait_complete;
+is($s->sql($node), 'n2', 'the connection has outlived the demotion of its member');
+
+$admin->sql($_) for q{ALTER SYSTEM SET quantadb.switchover_grace = '50ms'}, 'SELECT pg_reload_conf()';
+$s->sql('BEGIN; INSERT INTO t VALUES (3)');
+$admin->sql(q{SELECT quantadb_promote('n3')});
+is($s->ask('COMMIT'), 'E:40001 Z:I', 'a transaction that takes too long is rolled back');
+$c->wait_complete;
+
+$s->put(query('SELECT FROM pg_sleep(600)'));
+await_sleeper();
+$s->cancel;
+is($s->answer, 'T E:57014 Z:I', 'the first cancel key works on a later server');
+$admin->sql('SELECT pg_terminate_backend(' . $s->sql('SELECT pg_backend_pid()') . ')');
+is($s->answer, 'FATAL:57P01 closed', 'an administrator ends a session');
+
+my $reader = QuantaSession->new($c, 3, options => '-c quantadb.route=replica');
+my ($replica) = $reader->sql($node) =~ /(\d)/;
+isnt($replica, 3, 'a session may ask for a replica');
+is($reader->ask('INSERT INTO t VALUES (0)'), 'E:25006 Z:I', 'it cannot write');
+$reader->sql(q{SET quantadb.max_replica_lag = '1MB'});
+$c->sql($replica, 'SELECT pg_wal_replay_pause()');
+$admin->sql('CREATE TABLE big AS SELECT generate_series(1, 100000)');
+$c->becomes(sub { $reader->sql(q{SELECT current_setting('quantadb.node_name') FROM t LIMIT 1}) }, qr/^n[^$replica]/,
+	'it leaves a replica that lags');
+$c->sql($replica, 'SELECT pg_wal_replay_resume()');
+
+$s = QuantaSession->new($c, 3);
+$s->put(query('INSERT INTO t SELECT 4 FROM pg_sleep(600)'));
+kill 'KILL', await_sleeper();
+is($s->answer, 'E:QD003 Z:I', 'a statement whose backend crashes is not sent to the next primary');
+is($s->sql('SELECT sum(x) FROM t'), 3, 'its session goes on');
+$c->wait_complete;
+
+my $p = $c->await_primary;
+my $epoch = $c->sql($p, 'SELECT epoch FROM quantadb_status()');
+kill 'KILL', $c->sql($p, 'SELECT pid FROM quantadb_router');
+$c->await_routers($p);
+is($c->sql($p, 'SELECT epoch FROM quantadb_status()'), $epoch, 'a router that dies comes back, and harms no server');
+
+# No majority is left.
+my ($last) = $c->all_but($p);
+$s = QuantaSession->new($c, $last);
+$c->kill_all($_) for grep { $_ != $p } $c->all_but($last);
+$c->kill_all($p);
+$c->wait_for(sub { (QuantaCluster::psql($c->conninfo_routed($last), 'SELECT'))[2] =~ /found no server/ }, 30, 'newcomers are sent away');
+$s->put(query('INSERT INTO t VALUES (5)'));
+$c->sql_becomes($last, 'SELECT waiting FROM quantadb_router', 1, 'a statement waits');
+$s->cancel;
+is($s->answer, 'E:57014 Z:I', 'until it is cancelled');
+$c->sql($last, q{ALTER SYSTEM SET quantadb.router_timeout = '1s'; SELECT pg_reload_conf()});
+is($s->ask('INSERT INTO t VALUES (6)'), 'E:57P03 Z:I', 'or has waited long enough');
+$c->start($p);
+$c->becomes(sub { $s->sql('SELECT sum(x) FROM t') }, 3, 'neither is sent later');
+$c->stop($last);
+is($s->answer, 'FATAL:57P01 closed', 'the router ends with its member');
+done_testing();

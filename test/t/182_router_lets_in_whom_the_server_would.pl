@@ -1,0 +1,102 @@
+# Passwords, certificates and pg_hba.conf count through the router as they do at PostgreSQL's port,
+# for the client's true address.  Sessions outlive a broken link and a primary that falls silent.
+use strict;
+use warnings;
+use QuantaNet;
+use DBI;
+use QuantaCluster;
+use QuantaSession qw(message query);
+use Test::More;
+
+my $net = QuantaNet->new(3);
+my $c = QuantaCluster->new_cluster(n => 3, net => $net, conf => 'quantadb.router_timeout = 2min');
+my $dir = $c->{dir};
+my $me = $net->host(254);
+for my $name (qw(ca n1 n2 n3 carol))
+{
+	QuantaCluster::run_ok(qw(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj), "/CN=$name",
+		'-keyout', "$dir/$name.key", '-out', "$dir/$name.crt", $name eq 'ca' ? () : ('-CA', "$dir/ca.crt", '-CAkey', "$dir/ca.key"));
+}
+QuantaCluster::run_ok('chown', 'postgres:', glob("$dir/n?.key $dir/*.crt"));
+$c->sql(1, q{CREATE TABLE t (x int); CREATE USER alice PASSWORD 'a'; CREATE USER dave PASSWORD 'd'; CREATE USER carol;
+	CREATE USER near; CREATE USER erin; SET password_encryption = md5; CREATE USER bob PASSWORD 'b'});
+for my $i ($c->all)
+{
+	my $data = $c->node($i)->{data};
+	truncate("$data/pg_hba.conf", 0) or die "pg_hba.conf: $!";
+	QuantaCluster::append_file("$data/pg_hba.conf", "host all postgres $me/32 trust\nhostssl all alice,dave $me/32 scram-sha-256\n"
+		  . "hostnossl all bob $me/32 md5\nhostssl all carol,near $me/32 cert\nhost all near 127.0.0.1/32 trust\n"
+		  . ($i == 1 ? "host all erin $me/32 trust\n" : ''));
+	QuantaCluster::append_file("$data/node.conf", "ssl = on\nssl_ca_file = '$dir/ca.crt'\nssl_cert_file = '$dir/n$i.crt'\n"
+		  . "ssl_key_file = '$dir/n$i.key'\nlisten_addresses = '*'\n");
+	$c->sql($i, 'SELECT pg_reload_conf()');
+}
+$c->stop(3);
+$c->start(3);
+$c->wait_complete;
+$c->await_routers;
+
+sub login
+{
+	my ($options, $i) = @_;
+	my (undef, $out, $err) = QuantaCluster::psql($c->conninfo_routed($i // 3) . " $options", 'SELECT current_user, inet_client_addr()');
+	return "$out$err";
+}
+
+my $alice = "user=alice password=a channel_binding=require sslmode=verify-ca sslrootcert=$dir/ca.crt";
+my $carol = "user=carol sslmode=require sslcert=$dir/carol.crt sslkey=$dir/carol.key";
+is(login($alice), "alice|$me", 'SCRAM, bound to the certificate of the member');
+$c->becomes(sub { login($alice, 2) }, "alice|$me", 'also where a reload has brought TLS');
+like(login("$alice password=x"), qr/password authentication failed/, 'a wrong password');
+like(login('user=alice password=a sslmode=disable'), qr/no pg_hba.conf entry for host "\Q$me\E".*no encryption/, 'hostssl means the client');
+is(login('user=bob password=b sslmode=disable'), "bob|$me", 'md5, hostnossl');
+like(login('user=bob password=b sslmode=require'), qr/no pg_hba.conf entry/, 'and not with TLS');
+is(login($carol), "carol|$me", 'a certificate');
+like(login("$carol user=near"), qr/certificate authentication failed/, "another user's");
+like(login('user=carol sslmode=require'), qr/requires a valid client certificate/, 'none');
+like(login('dbname=nowhere'), qr/database "nowhere" does not exist/, "the server's errors arrive");
+like(login('replication=database'), qr/no replication connections/, 'replication is sent elsewhere');
+ok(!eval { QuantaCluster::run_ok($net->enter(3), "$ENV{PG_BINDIR}/psql", '-Xc', '', $c->conninfo_routed(3) . ' host=127.0.0.1 user=near'); 1 },
+	"the primary's trust in its own machine is not for users of another");
+like($@, qr/no pg_hba.conf entry for host "\Q${\ $net->host(3)}\E"/, 'they have the address of that machine');
+
+my $startup = pack('n n', 3, 0) . "user\0postgres\0\0";
+my %bad = (
+	HTTP => "GET / HTTP/1.1\r\n\r\n", 'no length' => "\0\0\0\0", 'no end' => message('', substr($startup, 0, -3)),
+	'bytes before TLS' => message('', pack('n n', 1234, 5679)) . message('', $startup));
+is(QuantaSession->dial($c, 3)->put($bad{$_})->answer, 'FATAL:08P01 closed', "refused: $_") for sort keys %bad;
+is(QuantaSession->new($c, 3)->put(message('q', "\2"))->answer, 'FATAL:08P01 closed', 'a client sends no notes');
+is(QuantaSession->dial($c, 3)->put(message('', pack('n n', 3, 2) . "user\0postgres\0_pq_.quantadb_router_1\0on\0\0"))->answer,
+	'v R K Z:I', 'and no options of the protocol');
+{
+	local $c->node(1)->{router} = $c->node(1)->{sql};
+	my $stranger = QuantaSession->dial($c, 1)->put(message('', pack('n n', 3, 0) . "_pq_.quantadb_router_1\0on\0\0"));
+	sysread($stranger->{socket}, my $greeting, 1);
+	is($greeting . $stranger->put(message('q', "\1" x 500))->answer, 'qclosed', 'without TLS nobody is a router');
+}
+
+# Only the router's end of the link breaks: its backend is still on the way to a commit.
+my ($s, $blocker) = map { QuantaSession->new($c, $_) } 3, 2;
+my $blocked = q{SELECT string_agg(pid::text, ' ') FROM pg_locks WHERE NOT granted};
+my $first = $s->sql('SELECT pg_backend_pid()');
+$blocker->sql('BEGIN; LOCK t');
+$s->put(QuantaSession::parse('', 'INSERT INTO t VALUES (1)'), QuantaSession::execute(''));
+$c->sql_becomes(1, $blocked, $first, 'an insert waits');
+$net->refuse(3, 1, $c->node(1)->{sql});
+$s->put(QuantaSession::sync());
+$c->sql_becomes(3, 'SELECT waiting FROM quantadb_router', 1, 'its link is reset');
+$net->heal;
+$c->sql_becomes(1, $blocked, qr/^(?!$first$)\d+$/, 'its backend is ended before it is sent again');
+$blocker->sql('COMMIT');
+is($s->answer, '1 2 C:INSERT 0 1 Z:I', 'the client notices nothing');
+
+my %client = map { /user=(\w+)/ => DBI->connect('dbi:Pg:' . $c->conninfo_routed(3) . " $_", '', '', { PrintError => 0, PrintWarn => 0 }) }
+  $alice, $carol, 'user=dave password=d', 'user=erin';
+$c->sql(1, q{ALTER USER dave PASSWORD 'new'});
+$net->unplug(1);
+is($s->ask('INSERT INTO t VALUES (2)'), 'C:INSERT 0 1 Z:I', 'nor that the primary falls silent');
+is($s->sql('SELECT count(*), sum(x) FROM t'), '2|3', 'each row is there once');
+is($client{$_}->selectrow_array('SELECT current_user'), $_, "$_ is not asked again") for qw(alice carol);
+ok(!$client{$_}->do('SELECT'), "the session of $_ ends") for qw(dave erin);
+like(QuantaCluster::slurp($c->node(3)->{log}), $_, 'and the log says why') for qr/password has changed/, qr/does not let it in/;
+done_testing();
