@@ -28,10 +28,11 @@
 
 static GucStringCheckHook check_standby_names = NULL;
 
+/* The logging collector reads settings too, and has given the shared memory up. */
 static bool
 is_member(void)
 {
-	return qdb_shared != NULL && qdb_shared->member;
+	return MyBackendType != B_LOGGER && qdb_shared != NULL && qdb_shared->member;
 }
 
 static bool
