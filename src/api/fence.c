@@ -79,9 +79,7 @@ may_write_again(void)
 	LWLockRelease(qdb_shared->state_lock);
 	while (!qdb_may_write())
 	{
-		int64		now = qdb_now_us();
-
-		if (now > deadline || now < (int64) pg_atomic_read_u64(&qdb_shared->seat.followed_until))
+		if (qdb_now_us() > deadline || qdb_shared->seat.handing_over)
 			return qdb_may_write();
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 10, PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);

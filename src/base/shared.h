@@ -176,6 +176,7 @@ typedef struct QdbSharedSeat
 	uint64		open_epoch;
 	bool		fenced;			/* writes and strict reads refused (no
 								 * majority follows, handing over) */
+	bool		handing_over;	/* so no write waits for the fence to go */
 
 	/*
 	 * A RELEASE of this epoch may be under way: the holder asks for no lease,

@@ -141,12 +141,8 @@ qdb_lease_turn(void)
 	SpinLockAcquire(&qdb_shared->mutex);
 	was_fenced = qdb_shared->seat.fenced;
 	qdb_shared->seat.fenced = fenced;
+	qdb_shared->seat.handing_over = qdb_co.handing_over;
 	SpinLockRelease(&qdb_shared->mutex);
-
-	/*
-	 * After the fence went: who is fenced although followed is handing over,
-	 * and writes do not wait for that.
-	 */
 	pg_atomic_write_u64(&qdb_shared->seat.followed_until, (uint64) Max(followed, 0));
 	pg_atomic_write_u64(&qdb_shared->seat.lease_until, (uint64) Max(lease, 0));
 	if (!had_lease && lease > qdb_now_us())
