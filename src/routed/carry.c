@@ -51,7 +51,10 @@ tell_statement(const char *name, const char *text, size_t length)
 		return;
 	}
 	strlcpy(note.statement.name, name, sizeof(note.statement.name));
-	note.statement.text = (QdbBytes) {(const uint8 *) text, length > 0 ? strlen(text) + 1 : 0};
+	note.statement.text = (QdbBytes)
+	{
+		(const uint8 *) text, length > 0 ? strlen(text) + 1 : 0
+	};
 	qdb_put_note(NULL, &note);
 }
 
@@ -141,7 +144,11 @@ qdb_carry_before_commit(void)
 		initStringInfo(&coming);
 		initStringInfo(&settings);
 		MemoryContextSwitchTo(context);
-		/* Unlike any packed settings: a session that has moved here may have some. */
+
+		/*
+		 * Unlike any packed settings: a session that has moved here may have
+		 * some.
+		 */
 		appendStringInfoChar(&settings, '?');
 	}
 	resetStringInfo(&coming);
@@ -173,9 +180,17 @@ tell_changes(StringInfo into)
 	const StringInfoData *packed = differs ? &coming : &settings;
 
 	if (differs || untold)
-		qdb_put_note(into, &(QdbNote) {.kind = QDB_NOTE_SETTINGS,.settings = {(uint8 *) packed->data, packed->len}});
+	{
+		QdbNote		note = {.kind = QDB_NOTE_SETTINGS,.settings = {(uint8 *) packed->data, packed->len}};
+
+		qdb_put_note(into, &note);
+	}
 	if (told_holds != (pins << 1 | qdb_router_resend))
-		qdb_put_note(into, &(QdbNote) {.kind = QDB_NOTE_HOLDS,.holds = {pins, qdb_router_resend}});
+	{
+		QdbNote		note = {.kind = QDB_NOTE_HOLDS,.holds = {pins, qdb_router_resend}};
+
+		qdb_put_note(into, &note);
+	}
 }
 
 void
@@ -267,7 +282,9 @@ qdb_carry_after_turn(bool idle)
 	told_holds = pins << 1 | qdb_router_resend;
 	if (qdb_turn_has_receipt() && told_commit != XactLastCommitEnd)
 	{
+		QdbNote		note = {.kind = QDB_NOTE_COMMITTED,.committed = {GetWALInsertionTimeLine(), XactLastCommitEnd}};
+
 		told_commit = XactLastCommitEnd;
-		qdb_put_note(NULL, &(QdbNote) {.kind = QDB_NOTE_COMMITTED,.committed = {GetWALInsertionTimeLine(), told_commit}});
+		qdb_put_note(NULL, &note);
 	}
 }

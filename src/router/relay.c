@@ -13,7 +13,10 @@ entrust_turn(QdbSession *session)
 {
 	const QdbLink *link = &session->link;
 
-	session->doubt = (QdbDoubt) {link->name, link->turns, Max(link->position, qdb_posted_position(link->epoch))};
+	session->doubt = (QdbDoubt)
+	{
+		link->name, link->turns, Max(link->position, qdb_posted_position(link->epoch))
+	};
 	session->doubt_epoch = link->epoch;
 }
 
@@ -79,7 +82,10 @@ take_request(QdbSession *session, const QdbMessage *message)
 	bool		up = session->link.stage == QDB_LINK_UP;
 	bool		fits = !turn->too_long && session->text.length + message->size <= QDB_WHOLE_BYTES;
 
-	/* PostgreSQL ignores these too: the rest of a COPY that has failed, or a Flush of nothing. */
+	/*
+	 * PostgreSQL ignores these too: the rest of a COPY that has failed, or a
+	 * Flush of nothing.
+	 */
 	session->dropping = true;
 	if (!turn->open && !qdb_begins_turn(message->type))
 		return true;
@@ -97,7 +103,7 @@ take_request(QdbSession *session, const QdbMessage *message)
 
 	qdb_turn_request(turn, message->type);
 	if (message->type == 'P' || message->type == 'C')
-		qdb_statement_asked(&session->statements, message, (QdbBytes) {in->data + QDB_HEADER_BYTES, 1});
+		qdb_statement_asked(&session->statements, message, !message->whole && in->data[QDB_HEADER_BYTES] != '\0');
 	turn->too_long = !fits;
 	if (fits)
 		qdb_buffer_add(&session->text, in->data, message->size);
@@ -219,7 +225,11 @@ take_answer(QdbSession *session, const QdbMessage *message)
 			}
 			break;
 		case 'A':
-			/* The client knows its own notifications by the pid of its first backend. */
+
+			/*
+			 * The client knows its own notifications by the pid of its first
+			 * backend.
+			 */
 			if (message->body.length >= 4 && memcmp(message->body.data, session->link.cancel_key, 4) == 0)
 				memcpy(unconstify(uint8 *, message->body.data), session->cancel_key, 4);
 			break;

@@ -163,7 +163,7 @@ extern void qdb_give_up_waiting(QdbSession *session);
 extern void qdb_refuse_move(QdbSession *session, QdbBytes error);
 
 /* ---- statements.c ---- */
-extern void qdb_statement_asked(QdbStatements *all, const QdbMessage *request, QdbBytes begun);
+extern void qdb_statement_asked(QdbStatements *all, const QdbMessage *request, bool unkept);
 extern void qdb_statement_confirmed(QdbStatements *all);
 extern void qdb_statement_noted(QdbStatements *all, const char *name, QdbBytes text);
 extern void qdb_rewind_statements(QdbStatements *all);

@@ -68,14 +68,14 @@ forget_list(QdbStatements *all, List **list)
 	*list = NIL;
 }
 
-/* A Parse or a Close; begun: what has come of its body, a byte at least where it is not whole. */
+/* A Parse or a Close.  unkept: it has a name, and is too long to keep. */
 void
-qdb_statement_asked(QdbStatements *all, const QdbMessage *request, QdbBytes begun)
+qdb_statement_asked(QdbStatements *all, const QdbMessage *request, bool unkept)
 {
 	QdbBytes	body = request->body;
 	const char *first = qdb_take_string(&body);
 
-	all->overflowed |= !request->whole && begun.data[0] != '\0';
+	all->overflowed |= unkept;
 	if (all->overflowed)
 		return;
 	if (first == NULL)

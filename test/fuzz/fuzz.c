@@ -411,7 +411,8 @@ static const struct
 	{"frames", frames}, {"commands", commands}, {"snapshots", snapshots}, {"raft", raft},
 	{"streams", streams}, {"compressed", compressed}, {"transfers", transfers}, {"plans", plans},
 	{"tokens", tokens}, {"join", join}, {"bodies", bodies}, {"peers", peers}, {"heartbeats", heartbeats},
-	{"reads", reads}, {"proposals", proposals}, {"handshakes", handshakes}, {"settings", settings}, {"names", names}
+	{"reads", reads}, {"proposals", proposals}, {"handshakes", handshakes}, {"settings", settings}, {"names", names},
+	{"notes", notes}
 };
 
 #define NTARGETS	(sizeof(targets) / sizeof(targets[0]))

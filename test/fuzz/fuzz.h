@@ -27,6 +27,7 @@ extern void proposals(const uint8_t *data, size_t size);
 extern void handshakes(const uint8_t *data, size_t size);
 extern void settings(const uint8_t *data, size_t size);
 extern void names(const uint8_t *data, size_t size);
+extern void notes(const uint8_t *data, size_t size);
 extern void write_peer_seeds(const char *dir);
 
 #endif							/* QDB_FUZZ_H */

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "core/peer.h"
+#include "core/route.h"
 #include "core/state.h"
 #include "core/transfer.h"
 #include "fuzz.h"
@@ -47,6 +48,16 @@ heartbeats(const uint8_t *data, size_t size)
 	REQUIRE(beat.ncaught_up <= QDB_MAX_MEMBERS);
 	REQUIRE(memchr(beat.state, 0, sizeof(beat.state)) && memchr(beat.why_not, 0, sizeof(beat.why_not)) &&
 			memchr(beat.step, 0, sizeof(beat.step)));
+}
+
+void
+notes(const uint8_t *data, size_t size)
+{
+	QdbBytes	error = {data, (uint32_t) size};
+
+	if (size <= 64 * 1024)
+		ROUND_TRIP(note, QdbNote);
+	REQUIRE(strlen(qdb_error_field(error, 'C')) <= size);
 }
 
 void

@@ -9,8 +9,8 @@
 # below /var/tmp.  The part that runs the servers ("run") is a copy of this script in
 # that folder, so that it can be read by its owner.
 #
-# QUANTADB_DEMO_PORT=5500: node i takes SQL at this + i, and replication, Raft and HTTP
-# 1000, 2000 and 3000 above.
+# QUANTADB_DEMO_PORT=5500: node i takes SQL at this + i, and replication, Raft, HTTP and its router
+# 1000, 2000, 3000 and 4000 above.
 #
 set -euo pipefail
 
@@ -118,6 +118,7 @@ quantadb.listen_addresses = '127.0.0.1'
 quantadb.replication_port = $((base + 1000 + $1))
 quantadb.raft_port = $((base + 2000 + $1))
 quantadb.http_port = $((base + 3000 + $1))
+quantadb.router_port = $((base + 4000 + $1))
 port = $((base + $1))
 listen_addresses = '127.0.0.1'
 unix_socket_directories = '$PWD'
@@ -140,7 +141,7 @@ new_server() {	# node
 require_ports() {
 	local i more port
 	for i in 1 2 3; do
-		for more in 0 1000 2000 3000; do
+		for more in 0 1000 2000 3000 4000; do
 			port=$((base + more + i))
 			(: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null || continue
 			die "port $port is in use: stop what listens there, or choose others with QUANTADB_DEMO_PORT=$((base + 100)) make demo"
@@ -187,6 +188,23 @@ load() {
 	done
 }
 
+# One psql on one connection, which stops at its first error.
+routed_writer() {	# node whose router it uses
+	local n=0
+	while [ -e acked ] && [ ! -e stop ]; do
+		echo "INSERT INTO demo_routed VALUES ($((n += 1)));"
+		sleep 0.01
+	done | "$bindir/psql" -X -v ON_ERROR_STOP=1 -h 127.0.0.1 -p $((base + 4000 + $1)) -U postgres postgres >routed.out 2>routed.err
+}
+
+show_routed() {	# node
+	local told there
+	told=$(wc -l <routed.out)
+	there=$(sql_rw "SELECT count(*) FROM demo_routed")
+	say "   one psql through the router of n$1, without any retry: $told inserts, $there rows, $(wc -l <routed.err) errors"
+	[[ ! -s routed.err && $told == "$there" ]] || die "the client of the router has noticed: $(cat routed.err)"
+}
+
 acked_at_least() { [ "$(wc -l <acked)" -ge "$1" ]; }
 first_ack_after() { awk -v at="$1" '$2 > at {print $3; found = 1; exit} END {exit !found}' acked; }
 
@@ -213,19 +231,22 @@ show_states() {
 }
 
 run_demo() {
-	local old new at first pid writer_pid load_pid epoch total lost
+	local old new at first pid writer_pid load_pid routed_pid epoch total lost
 	cd "$1"
 	trap 'touch stop' EXIT
 	create_nodes
 	say "== pgbench -i -s $scale, then two kinds of load through libpq with all three hosts"
 	PGTARGETSESSIONATTRS=read-write "$bindir/pgbench" -q -i -s "$scale" -h "$hosts" -p "$ports" -U postgres postgres >pgbench-init.log 2>&1
 	sql_rw "CREATE TABLE demo_writes (n bigint PRIMARY KEY)"
+	sql_rw "CREATE TABLE demo_routed (n bigint PRIMARY KEY)"
 	: >acked
 	writer & writer_pid=$!
 	load & load_pid=$!
 	wait_for 300 "writes" acked_at_least 100
 	old=$(find_primary)
 	epoch=$(sql "$old" "SELECT epoch FROM quantadb_status()")
+	routed_writer $((old % 3 + 1)) & routed_pid=$!
+	wait_for 60 "writes through the router" test -s routed.out
 	show_states
 	say "== kill -9 of every process of n$old, the primary"
 	at=$(now_ms)
@@ -235,7 +256,7 @@ run_demo() {
 	first=$(first_ack_after "$at")
 	wait_for 300 "more writes" acked_at_least $(($(wc -l <acked) + 100))
 	touch stop
-	wait $writer_pid $load_pid || true
+	wait $writer_pid $load_pid $routed_pid || true
 	new=$(find_primary)
 
 	say "== What happened (quantadb_journal, UTC; killed at $(date -u -d "@$((at / 1000)).$(printf %03d $((at % 1000)))" +%H:%M:%S.%3N))"
@@ -253,6 +274,7 @@ SQL
 	)
 	say "   acknowledged writes: $total, of these missing on n$new: $lost"
 	[ "$lost" = 0 ] || die "acknowledged writes are gone"
+	show_routed $((old % 3 + 1))
 
 	say "== n$old starts again"
 	forget_zombie "$old" "$pid"
@@ -266,7 +288,7 @@ SQL
 	say "   rows in demo_writes on n1, n2, n3: $(rows 1), $(rows 2), $(rows 3)"
 	say ""
 	say "The cluster is running.  Reach it:"
-	say "   $bindir/psql '$rw'"
+	say "   $bindir/psql 'host=$hosts port=$((base + 4001)),$((base + 4002)),$((base + 4003)) user=postgres'"
 	say "   http://127.0.0.1:$((base + 3000 + new))/      dashboard"
 	say "   http://127.0.0.1:$((base + 3000 + new))/cluster/status"
 	say "   make demo-stop"

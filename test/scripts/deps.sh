@@ -34,7 +34,8 @@ build_packages=(gcc make pkg-config dpkg-dev autoconf automake libtool ca-certif
 	liblz4-dev libzstd-dev libicu-dev
 	curl jq perl procps util-linux)
 cluster_packages=(git libipc-run-perl libdbd-pg-perl iproute2 iptables openssl)
-test_packages=("${cluster_packages[@]}" haproxy prometheus chromium chromium-driver pgbouncer spin cppcheck shellcheck libperl-critic-perl)
+test_packages=("${cluster_packages[@]}" haproxy prometheus chromium chromium-driver pgbouncer spin cppcheck shellcheck libperl-critic-perl
+	pyflakes3 python3-psycopg python3-psycopg-pool default-jre-headless libpostgresql-jdbc-java)
 long_packages=(valgrind)
 deb_packages=(debhelper fakeroot postgresql-server-dev-all)
 server_packages=(zlib1g-dev tar)

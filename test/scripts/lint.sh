@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 #
 # lint.sh
-#	Looks at new files as strangers would: cppcheck for C, shellcheck for shell, perlcritic for Perl.
+#	Looks at new files as strangers would: cppcheck for C, shellcheck for shell, perlcritic for Perl,
+#	pyflakes for Python, and the compiler's warnings for Java.
 #
 #	ONLY='src/wal/stream.c'	these files, whether they are exempt or not
 #
@@ -34,6 +35,8 @@ chosen() {	# find's arguments
 mapfile -t c < <(chosen -name '*.c')
 mapfile -t shell < <(chosen \( -name '*.sh' -o -path '.ci/*' \))
 mapfile -t perl < <(chosen \( -name '*.pl' -o -name '*.pm' -o -name '*.t' \))
+mapfile -t python < <(chosen -name '*.py')
+mapfile -t java < <(chosen -name '*.java')
 
 # Macros of the server, whose headers would take too long.  That ereport(ERROR) does not return cppcheck
 # does not know, so a look at NULL before it means nothing.
@@ -47,6 +50,9 @@ macros=(-DPG_VERSION_NUM=150018 '-DUINT64_FORMAT="%lu"' '-DINT64_FORMAT="%ld"'
 [ ${#shell[@]} = 0 ] || result "shellcheck of ${#shell[@]} files" "$(shellcheck -f gcc "${shell[@]}" 2>&1)"
 [ ${#perl[@]} = 0 ] || result "perlcritic of ${#perl[@]} files" \
 	"$(perlcritic --gentle --quiet --verbose '%f:%l: %m\n' "${perl[@]}" 2>&1)"
+[ ${#python[@]} = 0 ] || result "pyflakes of ${#python[@]} files" "$(pyflakes3 "${python[@]}" 2>&1)"
+[ ${#java[@]} = 0 ] || result "javac of ${#java[@]} files" \
+	"$(said=$(java -m jdk.compiler/com.sun.tools.javac.Main -Xlint:all -Werror -d build/java "${java[@]}" 2>&1) || echo "$said")"
 result "files that are exempt are there" \
 	"$(while read -r file; do [ -f "$file" ] || echo "test/scripts/lint-exempt: no file $file"; done <test/scripts/lint-exempt)"
 exit $failed

@@ -1,0 +1,117 @@
+/*
+ * test_turn.c
+ *	Where a turn of the protocol ends, and what becomes of one whose server is lost.
+ */
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/turn.h"
+
+#include "fixture.h"
+
+static char told[64];			/* to the client, by the last play */
+
+/* Types of messages: the client's after '>', the server's after '<'; '!' loses the server. */
+static QdbTurn
+play(const char *script)
+{
+	QdbTurn		turn = {0};
+	bool		client = true;
+	int			n = 0;
+
+	for (; *script != '\0'; script++)
+	{
+		if (*script == '<' || *script == '>')
+			client = *script == '>';
+		else if (*script == '!')
+			qdb_turn_rewind(&turn);
+		else if (client)
+			qdb_turn_request(&turn, *script);
+		else if (qdb_turn_answer(&turn, *script))
+			told[n++] = *script;
+	}
+	told[n] = '\0';
+	return turn;
+}
+
+static QdbSequel
+sequel(const char *script, QdbOutcome outcome)
+{
+	QdbTurn		turn = play(script);
+
+	return qdb_turn_sequel(&turn, outcome, 'I', true);
+}
+
+static void
+a_turn_closes_where_the_server_will_be_ready(void)
+{
+	CHECK(play("Q").closed && play("F").closed && play("PBDES").closed && play("S").closed);
+	CHECK(!play("PBEH").closed);
+	CHECK(!play("Q<G>dd").closed && play("Q<G>dc").closed && play("Q<G>d<E").closed);
+	CHECK(!play("PBES<12G>dSc").closed && play("PBES<12G>dcS").closed && play("PBES<12G>d<E>S").closed);
+	CHECK(!play("PQ<E").closed && !play("P<E>Q").closed && play("PQ<E>S").closed && play("PQ<1E").closed);
+}
+
+static void
+a_client_gets_no_message_twice(void)
+{
+	play("PDH<1tT>BES<!1tNT2DC");
+	CHECK(strcmp(told, "1tTN2DC") == 0);
+	play("PDH<1!E");
+	CHECK(strcmp(told, "1E") == 0);
+}
+
+static void
+only_what_has_done_and_shown_nothing_is_sent_again(void)
+{
+	CHECK(sequel("Q<TN", QDB_OUTCOME_NOTHING) == QDB_SEQUEL_RESEND);
+	CHECK(sequel("Q<TD", QDB_OUTCOME_NOTHING) == QDB_SEQUEL_ROLLED_BACK);
+	CHECK(sequel("Q<E", QDB_OUTCOME_NOTHING) == QDB_SEQUEL_FINISH);
+	for (int facts = 0; facts < 32; facts++)
+	{
+		QdbTurn		turn = play("Q");
+
+		turn.too_long = facts & 1;
+		turn.cancelled = facts & 2;
+		turn.crashed = facts & 4;
+		turn.deaths = facts & 8 ? 2 : 1;
+		for (QdbOutcome outcome = QDB_OUTCOME_NOTHING; outcome <= QDB_OUTCOME_UNKNOWN; outcome++)
+		{
+			QdbSequel	next = qdb_turn_sequel(&turn, outcome, 'I', !(facts & 16));
+
+			CHECK((next == QDB_SEQUEL_RESEND) == (facts == 0 && outcome == QDB_OUTCOME_NOTHING));
+			CHECK((next >= QDB_SEQUEL_RESULT_LOST) == (outcome != QDB_OUTCOME_NOTHING));
+		}
+	}
+}
+
+static void
+success_needs_an_answer_to_every_request(void)
+{
+	CHECK(sequel("Q<!C", QDB_OUTCOME_COMMITTED) == QDB_SEQUEL_FINISH);
+	CHECK(sequel("BEBES<!2C2C", QDB_OUTCOME_COMMITTED) == QDB_SEQUEL_FINISH);
+	CHECK(sequel("BEBES<!2C", QDB_OUTCOME_COMMITTED) == QDB_SEQUEL_PARTLY_DONE);
+	CHECK(sequel("BEQ<!2C", QDB_OUTCOME_COMMITTED) == QDB_SEQUEL_PARTLY_DONE);
+}
+
+static void
+comments_are_no_statements(void)
+{
+	CHECK(!qdb_has_statement("") && !qdb_has_statement("; ;\r\n-- a; b") && !qdb_has_statement("/* a /* b */ c */;"));
+	CHECK(qdb_has_statement("; -- a\nb") && qdb_has_statement("/* -- */b"));
+}
+
+static const Test tests[] = {
+	TEST(a_turn_closes_where_the_server_will_be_ready),
+	TEST(a_client_gets_no_message_twice),
+	TEST(only_what_has_done_and_shown_nothing_is_sent_again),
+	TEST(success_needs_an_answer_to_every_request),
+	TEST(comments_are_no_statements),
+};
+
+int
+main(void)
+{
+	return run_tests(tests, (int) (sizeof(tests) / sizeof(tests[0])));
+}
