@@ -35,6 +35,7 @@ walk_ticket(QdbWalker *w, QdbTicket *ticket)
 	qdb_walk_u8(w, &ticket->method);
 	qdb_walk_u8(w, &ticket->certified);
 	qdb_walk_bytes(w, ticket->credential, sizeof(ticket->credential));
+	qdb_walk_text(w, ticket->identity, sizeof(ticket->identity));
 }
 
 static void
@@ -107,7 +108,8 @@ walk_note(QdbWalker *w, void *fields)
 			walk_commit(w, &note->committed);
 			break;
 		case QDB_NOTE_LEAVE:
-			qdb_walk_bool(w, &note->has_receipt);
+			qdb_walk_bool(w, &note->leave.began);
+			qdb_walk_bool(w, &note->leave.has_receipt);
 			break;
 		default:
 			w->bad = true;

@@ -42,6 +42,7 @@ typedef struct QdbTicket
 	uint8_t		certified;		/* ClientCertMode */
 	uint8_t		credential[QDB_CREDENTIAL_SIZE];	/* hash of role and
 													 * verifier */
+	char		identity[QDB_VALUE_SIZE];	/* of SYSTEM_USER; may be empty */
 } QdbTicket;
 
 /* A turn that was sent and not answered. */
@@ -148,7 +149,11 @@ typedef struct QdbNote
 			QdbBytes	text;	/* empty: it is gone */
 		}			statement;
 		QdbCommitEnd committed;
-		bool		has_receipt;	/* LEAVE: this turn may have committed */
+		struct
+		{
+			bool		began;	/* to run this turn */
+			bool		has_receipt;	/* so it may have committed */
+		}			leave;
 	};
 } QdbNote;
 

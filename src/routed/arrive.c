@@ -222,6 +222,21 @@ qdb_end_pretence(Port *port)
 	port->ssl_in_use = port->ssl != NULL;
 }
 
+/*
+ * A client without TLS may say that it could have bound the channel, which PostgreSQL takes for an
+ * attack where it sees TLS.  So the client's answer is fetched first, and judged under the pretence.
+ */
+void
+qdb_after_sasl_offer(Port *port)
+{
+	pq_flush();
+	pq_startmsgread();
+	if (pq_peekbyte() == EOF)
+		proc_exit(0);			/* as psql does, to ask for the password */
+	pq_endmsgread();
+	pretend_clients_tls(port);
+}
+
 void
 qdb_meet_router(Port *port)
 {
@@ -303,7 +318,10 @@ static QdbTicket
 make_ticket(const Port *port)
 {
 	QdbTicket	ticket = {.method = port->hba->auth_method,.certified = port->hba->clientcert};
+	const char *identity = qdb_client_identity(port);
 
+	if (identity != NULL && strlen(identity) < sizeof(ticket.identity))
+		strcpy(ticket.identity, identity);
 	hash_credential(port->user_name, &ticket);
 	return ticket;
 }
@@ -332,6 +350,8 @@ check_ticket(Port *port, const QdbTicket *shown)
 		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
 						errmsg("the session cannot move to node \"%s\"", qdb_node_name),
 						errdetail("%s", why), errhint("Connect again.")));
+	if (shown->identity[0] != '\0')
+		qdb_set_client_identity(port, shown->identity, shown->method);
 }
 
 /* PostgreSQL has accepted the client. */

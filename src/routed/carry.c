@@ -58,13 +58,11 @@ tell_statement(const char *name, const char *text, size_t length)
 	qdb_put_note(NULL, &note);
 }
 
-/* The command has run, at any depth. */
+/* The command has run, at any depth.  One that has ended a transaction may have freed pstmt. */
 void
-qdb_carry_utility(const PlannedStmt *pstmt, const char *text)
+qdb_carry_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text)
 {
-	const Node *command = pstmt->utilityStmt;
-
-	switch (nodeTag(command))
+	switch (kind)
 	{
 		case T_TransactionStmt:
 		case T_ExecuteStmt:
@@ -72,18 +70,18 @@ qdb_carry_utility(const PlannedStmt *pstmt, const char *text)
 			return;
 		case T_PrepareStmt:
 			text += Max(pstmt->stmt_location, 0);
-			tell_statement(((const PrepareStmt *) command)->name, text, pstmt->stmt_len > 0 ? pstmt->stmt_len : strlen(text));
+			tell_statement(((const PrepareStmt *) pstmt->utilityStmt)->name, text, pstmt->stmt_len > 0 ? pstmt->stmt_len : strlen(text));
 			break;
 		case T_DeallocateStmt:
-			text = ((const DeallocateStmt *) command)->name;
+			text = ((const DeallocateStmt *) pstmt->utilityStmt)->name;
 			tell_statement(text != NULL ? text : "", "", 0);
 			break;
 		case T_DiscardStmt:
-			if (((const DiscardStmt *) command)->target == DISCARD_ALL)
+			if (((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_ALL)
 				tell_statement("", "", 0);
 			break;
 		case T_DeclareCursorStmt:
-			if (((const DeclareCursorStmt *) command)->options & CURSOR_OPT_HOLD)
+			if (((const DeclareCursorStmt *) pstmt->utilityStmt)->options & CURSOR_OPT_HOLD)
 				pins |= QDB_PIN_CURSOR;
 			break;
 		case T_ListenStmt:
@@ -242,12 +240,17 @@ listens(void)
 	LOCAL_FCINFO(call, 0);
 	ReturnSetInfo rows = {.type = T_ReturnSetInfo,.econtext = CreateStandaloneExprContext()};
 	FmgrInfo	function;
+	bool		found = false;
 
 	fmgr_info(F_PG_LISTENING_CHANNELS, &function);
 	InitFunctionCallInfoData(*call, &function, 0, InvalidOid, NULL, (Node *) &rows);
-	(void) FunctionCallInvoke(call);
+	do
+	{
+		(void) FunctionCallInvoke(call);
+		found |= rows.isDone != ExprEndResult;
+	} while (rows.isDone != ExprEndResult);
 	FreeExprContext(rows.econtext, true);
-	return rows.isDone != ExprEndResult;
+	return found;
 }
 
 static void

@@ -9,6 +9,8 @@
  */
 #include "routed/internal.h"
 
+#include <signal.h>
+
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/objectaccess.h"
@@ -21,6 +23,8 @@
 #include "tcop/pquery.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/guc.h"
 #include "utils/snapmgr.h"
 
 static ClientAuthentication_hook_type next_authentication;
@@ -32,6 +36,11 @@ static object_access_hook_type next_access;
 /* A commit is not the end of the client's request where more statements follow, or inside of a command. */
 static bool goes_on = false;
 static int	depth = 0;
+
+/* PostgreSQL would give this transaction its id only after the moment for a receipt. */
+static bool notifies = false;
+
+static struct sigaction next_quit;
 
 static void
 expect_tag(CommandTag tag, uint64 rows)
@@ -142,7 +151,9 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 	bool		clients = context == PROCESS_UTILITY_TOPLEVEL;
 	bool		early = clients && commits_early(pstmt, text);
 	CommandTag	tag = CreateCommandTag(pstmt->utilityStmt);
+	NodeTag		kind = nodeTag(pstmt->utilityStmt);
 
+	notifies |= kind == T_NotifyStmt;
 	before_utility(pstmt->utilityStmt);
 	depth++;
 	PG_TRY();
@@ -154,7 +165,7 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 		depth--;
 	}
 	PG_END_TRY();
-	qdb_carry_utility(pstmt, text);
+	qdb_carry_utility(kind, pstmt, text);
 	if (!clients || depth > 0)
 		return;
 	goes_on = early && !IsAbortedTransactionBlockState();
@@ -173,6 +184,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		return;
 	/* The planner and FunctionCall messages run functions too. */
 	qdb_check_lost_transaction();
+	notifies |= object_id == F_PG_NOTIFY;
 	qdb_carry_function(object_id);
 }
 
@@ -187,7 +199,7 @@ on_transaction(XactEvent event, void *arg)
 		return;
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
 	{
-		TransactionId xid = GetTopTransactionIdIfAny();
+		TransactionId xid = notifies && !RecoveryInProgress() ? GetTopTransactionId() : GetTopTransactionIdIfAny();
 
 		qdb_check_lost_transaction();
 		qdb_carry_before_commit();
@@ -199,13 +211,29 @@ on_transaction(XactEvent event, void *arg)
 	else
 	{
 		qdb_carry_after_transaction(event != XACT_EVENT_ABORT);
-		goes_on = false;
+		goes_on = notifies = false;
 	}
+}
+
+/*
+ * The router takes the warning of a crash cycle for proof that another session has caused it.  A
+ * parallel query gives no such proof, since one of its workers may be the process that crashed.
+ */
+static void
+quit(int signal_number, siginfo_t * info, void *context)
+{
+	client_min_messages = IsInParallelMode() ? ERROR : WARNING;
+	if (next_quit.sa_flags & SA_SIGINFO)
+		next_quit.sa_sigaction(signal_number, info, context);
+	else
+		next_quit.sa_handler(signal_number);
 }
 
 static void
 authenticated(Port *port, int status)
 {
+	struct sigaction on_quit = {.sa_sigaction = quit,.sa_flags = SA_SIGINFO};
+
 	if (qdb_route_hello != NULL)
 		qdb_admit_router(port);
 	if (next_authentication)
@@ -223,6 +251,8 @@ authenticated(Port *port, int status)
 	ProcessUtility_hook = process_utility;
 	object_access_hook = object_access;
 	RegisterXactCallback(on_transaction, NULL);
+	sigaction(SIGQUIT, NULL, &next_quit);
+	sigaction(SIGQUIT, &on_quit, NULL);
 }
 
 void

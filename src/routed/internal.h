@@ -24,6 +24,7 @@ extern const QdbRouteHello *qdb_route_hello;	/* NULL: the client came
 extern void qdb_meet_router(Port *port);
 extern void qdb_admit_router(Port *port);
 extern void qdb_end_pretence(Port *port);
+extern void qdb_after_sasl_offer(Port *port);
 extern void qdb_finish_login(Port *port);
 
 /* Is this node what the router took it for? */
@@ -43,7 +44,7 @@ extern void qdb_check_lost_transaction(void);
 extern void qdb_forget_lost_transaction(void);
 
 /* ---- carry.c ---- */
-extern void qdb_carry_utility(const PlannedStmt *pstmt, const char *text);
+extern void qdb_carry_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text);
 extern void qdb_carry_function(Oid function);
 extern void qdb_carry_before_commit(void);
 extern void qdb_carry_after_transaction(bool committed);
@@ -79,6 +80,7 @@ extern QdbOutcome qdb_find_receipt(const QdbDoubt *doubt, QdbBytes *answer);
 extern void qdb_enter_roster(void);
 extern void qdb_end_former_backend(uint64 link);
 extern void qdb_become_busy(void);
+extern bool qdb_is_busy(void);
 extern void qdb_become_idle(void);
 
 #endif							/* QDB_ROUTED_INTERNAL_H */

@@ -207,7 +207,7 @@ put_error(const char *body, size_t length)
 {
 	static const char lost[] = "SERROR\0VERROR\0C40001\0M" LOST_MESSAGE "\0H" LOST_HINT "\0";
 	QdbBytes	error = {(const uint8 *) body, length};
-	QdbNote		leave = {.kind = QDB_NOTE_LEAVE,.has_receipt = qdb_turn_has_receipt()};
+	QdbNote		leave = {.kind = QDB_NOTE_LEAVE,.leave = {qdb_is_busy(), qdb_turn_has_receipt()}};
 
 	if (phase >= PHASE_RESTORING && is_about_this_node(error))
 	{
@@ -289,7 +289,11 @@ put_message(char type, const char *body, size_t length)
 		return 0;
 	if (phase == PHASE_SERVING)
 		qdb_keep_answer(type, body, length);
-	return server_methods->putmessage(type, body, length);
+	if (server_methods->putmessage(type, body, length) != 0)
+		return EOF;
+	if (type == 'R' && body[3] == AUTH_REQ_SASL && qdb_route_hello->shown_certificate.length == 0)
+		qdb_after_sasl_offer(MyProcPort);
+	return 0;
 }
 
 void

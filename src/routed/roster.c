@@ -147,6 +147,12 @@ qdb_become_busy(void)
 	}
 }
 
+bool
+qdb_is_busy(void)
+{
+	return own != NULL && own->busy;
+}
+
 void
 qdb_become_idle(void)
 {

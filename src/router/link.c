@@ -13,10 +13,13 @@
 #include <netdb.h>
 
 #include "libpq/pqcomm.h"
+#include "postmaster/postmaster.h"
 
 #include "net/tls.h"
 
 #define CALL_US			INT64CONST(3000000)
+#define PROBES			5		/* the crash cycle also ends processes that
+								 * would answer one */
 #define RETRY_US		INT64CONST(20000)
 #define MAX_RETRY_US	INT64CONST(500000)
 
@@ -52,7 +55,7 @@ qdb_close_link(QdbSession *session)
 		session->avoided |= 1U << place;
 	qdb_socket_close(&link->socket);
 	link->stage = QDB_LINK_NONE;
-	link->probes = false;
+	link->probes = 0;
 	link->deadline_us = qdb_router_now_us + Min(RETRY_US * session->tries, MAX_RETRY_US);
 }
 
@@ -96,7 +99,7 @@ call(QdbSession *session)
 void
 qdb_probe_server(QdbSession *session)
 {
-	session->link.probes = true;
+	session->link.probes = PROBES;
 	call(session);
 }
 
@@ -147,14 +150,21 @@ qdb_open_link(QdbSession *session)
 }
 
 bool
+qdb_link_is_silent(const QdbSession *session)
+{
+	int			place = place_of(session->link.member);
+
+	return place < 0 || qdb_news.ways[place].silent;
+}
+
+bool
 qdb_link_is_stale(const QdbSession *session)
 {
 	const QdbLink *link = &session->link;
-	int			place = place_of(link->member);
 
 	if (link->stage == QDB_LINK_NONE || link->probes)
 		return false;
-	return session->reads_only ? place < 0 || qdb_news.ways[place].silent : link->epoch != qdb_news.state.epoch;
+	return session->reads_only ? qdb_link_is_silent(session) : link->epoch != qdb_news.state.epoch;
 }
 
 static void
@@ -354,7 +364,13 @@ qdb_drive_link(QdbSession *session)
 		relay_login(session);
 	if (link->stage == QDB_LINK_NONE || link->stage == QDB_LINK_UP)
 		return;
-	if (link->socket.broken)
+	if (link->socket.broken && link->probes > 1)
+	{
+		link->probes--;
+		qdb_socket_close(&link->socket);
+		call(session);
+	}
+	else if (link->socket.broken)
 		fail_link(session, link->stage == QDB_LINK_CALLING ? "The server's SQL port refuses connections." :
 				  "The server has closed the connection.");
 	else if (link->stage == QDB_LINK_CALLING && qdb_router_now_us > link->deadline_us)
@@ -366,4 +382,6 @@ qdb_drive_link(QdbSession *session)
 		session->turn.crashed |= link->probes && link->socket.out.length == 0;
 		fail_link(session, "The server's SQL port does not answer.");
 	}
+	else if (qdb_router_now_us > link->deadline_us + AuthenticationTimeout * USECS_PER_SEC)
+		fail_link(session, "The server does not finish the login.");
 }

@@ -15,6 +15,7 @@
 #include <signal.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "miscadmin.h"
@@ -50,6 +51,7 @@ static QdbSocket postmaster;
 static volatile sig_atomic_t stopping = false;
 static int64 next_round_us = 0;
 static int64 primary_heard_us;
+static int64 epoch_seen_us;
 
 static bool
 waits_for_server(const QdbSession *session)
@@ -242,6 +244,8 @@ take_news(void)
 		if (session->link.stage == QDB_LINK_NONE && fresh.state.epoch != session->link.epoch)
 			session->link.deadline_us = session->tries = 0;
 	}
+	if (fresh.state.epoch != qdb_news.state.epoch)
+		epoch_seen_us = qdb_router_now_us;
 	qdb_news = fresh;
 	next_round_us = 0;
 }
@@ -258,6 +262,19 @@ has_waited_enough(const QdbSession *session)
 	return qdb_router_now_us - session->held_us > qdb_router_timeout_ms * INT64CONST(1000);
 }
 
+/*
+ * A backend of the last primary gets a moment to say how far it came.  A member that is cut off hears
+ * of no next primary: there silence decides, and soon for the holder of a lock that another may get.
+ */
+static bool
+has_lost_server(const QdbSession *session)
+{
+	if (qdb_link_is_stale(session))
+		return !session->turn.open || !qdb_news.state.epoch_open || qdb_router_now_us - epoch_seen_us > ROUND_US;
+	return qdb_link_is_silent(session) && ((session->pins & QDB_PIN_LOCK) != 0 ||
+										   qdb_router_now_us - primary_heard_us > qdb_router_timeout_ms * INT64CONST(1000));
+}
+
 static void
 check_session(QdbSession *session)
 {
@@ -271,7 +288,7 @@ check_session(QdbSession *session)
 		qdb_give_up_waiting(session);
 		session->held_us = 0;
 	}
-	else if (session->link.stage == QDB_LINK_UP && qdb_link_is_stale(session))
+	else if (session->link.stage == QDB_LINK_UP && has_lost_server(session))
 		qdb_lose_link(session, QDB_LOSS_DEATH);
 	else if (session->link.stage == QDB_LINK_UP)
 		return;
@@ -393,11 +410,11 @@ leave_server(void)
 	static const int ignored[] = {SIGHUP, SIGINT, SIGUSR1, SIGUSR2, SIGALRM, SIGPIPE};
 	struct rlimit files;
 
-	MyProcPid = getpid();
 	(void) setsid();
 	on_exit_reset();
 	pgstat_reset_wait_event_storage();
 	PG_exception_stack = NULL;
+	emit_log_hook = NULL;		/* another library's may use shared memory */
 	MyProc = NULL;
 	MyLatch = &unused;
 	qdb_shared = NULL;
@@ -415,6 +432,25 @@ leave_server(void)
 	}
 }
 
+/*
+ * In a container the postmaster may be process 1.  It then adopts orphans, and takes the death of
+ * any child for a crash.  So a parent stays with the router, and always ends well.
+ */
+static void
+stay_apart_from_process_one(void)
+{
+	pid_t		pid = PostmasterPid == 1 ? fork() : 0;
+
+	if (pid < 0)
+		ereport(ERROR, (errmsg("[router] could not start: %m")));
+	if (pid > 0)
+	{
+		(void) waitpid(pid, NULL, 0);
+		_exit(0);
+	}
+	MyProcPid = getpid();
+}
+
 void
 qdb_router_main(Datum arg)
 {
@@ -425,6 +461,7 @@ qdb_router_main(Datum arg)
 	if (pid > 0)
 		return;
 	leave_server();
+	stay_apart_from_process_one();
 	if (!qdb_claim_board())
 		_exit(0);
 	MemoryContextSwitchTo(TopMemoryContext);

@@ -43,7 +43,13 @@ end_unmoved(QdbSession *session, const char *sqlstate, const char *message, cons
 static void
 fail_turn(QdbSession *session, const Verdict *verdict, const char *detail)
 {
-	if (verdict->ends)
+	/*
+	 * JDBC and others send BEGIN and the first statement at once.  After a
+	 * BEGIN that has failed, the statement would commit alone.
+	 */
+	bool		followed = !session->in_block && session->turn.closed && session->client.in.length > session->client.rest;
+
+	if (verdict->ends || followed)
 	{
 		end_unmoved(session, verdict->sqlstate, verdict->message, detail, verdict->hint);
 		return;
@@ -69,10 +75,10 @@ end_if_pinned(QdbSession *session)
 }
 
 static void
-settle_doubt(QdbSession *session, QdbOutcome outcome)
+settle_doubt(QdbSession *session, QdbOutcome outcome, bool began)
 {
 	QdbTurn    *turn = &session->turn;
-	QdbSequel	sequel = qdb_turn_sequel(turn, outcome, session->status, session->may_resend);
+	QdbSequel	sequel = qdb_turn_sequel(turn, outcome, session->status, session->may_resend || !began);
 
 	session->doubt.link.id = 0;
 	if (outcome == QDB_OUTCOME_NOTHING && end_if_pinned(session))
@@ -116,8 +122,8 @@ qdb_lose_link(QdbSession *session, QdbLoss loss)
 		return;
 	}
 	session->turn.deaths += loss >= QDB_LOSS_DEATH;
-	if (loss == QDB_LOSS_CLEAN)
-		settle_doubt(session, QDB_OUTCOME_NOTHING);
+	if (loss <= QDB_LOSS_CLEAN)
+		settle_doubt(session, QDB_OUTCOME_NOTHING, loss != QDB_LOSS_EARLY);
 	else if (loss == QDB_LOSS_WORDLESS)
 		qdb_probe_server(session);
 }
@@ -137,7 +143,7 @@ qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 			session->turn.crashed = false;
 		if (outcome == QDB_OUTCOME_COMMITTED && !session->turn.failed)
 			qdb_replay_answer(session, answer);
-		settle_doubt(session, outcome);
+		settle_doubt(session, outcome, true);
 	}
 	if (end_if_pinned(session))
 		return;

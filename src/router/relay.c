@@ -163,7 +163,7 @@ take_note(QdbSession *session, QdbBytes body)
 			session->committed = note.committed;
 			break;
 		case QDB_NOTE_LEAVE:
-			qdb_lose_link(session, note.has_receipt ? QDB_LOSS_ORDERLY : QDB_LOSS_CLEAN);
+			qdb_lose_link(session, note.leave.has_receipt ? QDB_LOSS_ORDERLY : note.leave.began ? QDB_LOSS_CLEAN : QDB_LOSS_EARLY);
 			break;
 		default:
 			qdb_refuse_session(session, "08P01", "the router does not understand its server", NULL, NULL);

@@ -42,6 +42,8 @@ typedef enum QdbLinkStage
 /* How a link that was up has ended. */
 typedef enum QdbLoss
 {
+	QDB_LOSS_EARLY,				/* the backend left before the turn began to
+								 * run */
 	QDB_LOSS_CLEAN,				/* the backend left, and said that nothing has
 								 * committed */
 	QDB_LOSS_ORDERLY,			/* it left */
@@ -60,8 +62,8 @@ typedef struct QdbLink
 								 * reads */
 	struct sockaddr_storage address;
 	uint32		address_turn;
-	bool		probes;			/* it only asks whether the former server
-								 * lives */
+	int			probes;			/* tries left to ask whether the former server
+								 * lives; 0: it is a real link */
 	int64		deadline_us;	/* NONE: of the next try */
 	uint64		turns;			/* that it has answered */
 	uint64		position;
@@ -74,6 +76,7 @@ typedef struct QdbStatements
 	List	   *known;			/* as of the last turn's end */
 	List	   *asked;			/* Parse and Close of this turn */
 	int			nconfirmed;		/* of these */
+	uint32		nrepeated;		/* confirmations of the last of them */
 	List	   *changes;		/* what the server has done in this turn */
 	size_t		bytes;
 	bool		overflowed;		/* some are not kept */
@@ -154,6 +157,7 @@ extern void qdb_close_link(QdbSession *session);
 
 /* Is its server not the right one any more? */
 extern bool qdb_link_is_stale(const QdbSession *session);
+extern bool qdb_link_is_silent(const QdbSession *session);
 
 /* ---- move.c ---- */
 extern void qdb_lose_link(QdbSession *session, QdbLoss loss);

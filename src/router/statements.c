@@ -24,6 +24,7 @@ typedef struct Statement
 {
 	Deed		deed;
 	char		name[NAMEDATALEN];
+	uint32		repeats;		/* further requests that do the same */
 	uint32		length;
 	uint8		body[FLEXIBLE_ARRAY_MEMBER];	/* of the message that
 												 * prepares it */
@@ -37,6 +38,7 @@ add(QdbStatements *all, List **list, Deed deed, const char *name, QdbBytes body)
 	Statement  *statement = palloc(sizeof(Statement) + body.length);
 
 	statement->deed = deed;
+	statement->repeats = 0;
 	strlcpy(statement->name, name, sizeof(statement->name));
 	statement->length = body.length;
 	if (body.length > 0)
@@ -68,6 +70,18 @@ forget_list(QdbStatements *all, List **list)
 	*list = NIL;
 }
 
+/* The unnamed statement is replaced by one that is not kept.  A batch may do that without end. */
+static void
+lose_unnamed(QdbStatements *all)
+{
+	Statement  *last = all->asked != NIL ? llast(all->asked) : NULL;
+
+	if (last != NULL && last->deed == DEED_CLOSE && last->name[0] == '\0')
+		last->repeats++;
+	else
+		add(all, &all->asked, DEED_CLOSE, "", nothing);
+}
+
 /* A Parse or a Close.  unkept: it has a name, and is too long to keep. */
 void
 qdb_statement_asked(QdbStatements *all, const QdbMessage *request, bool unkept)
@@ -79,12 +93,11 @@ qdb_statement_asked(QdbStatements *all, const QdbMessage *request, bool unkept)
 	if (all->overflowed)
 		return;
 	if (first == NULL)
-		add(all, &all->asked, DEED_CLOSE, "", nothing);
+		lose_unnamed(all);
 	else if (request->type == 'C')
 		add(all, &all->asked, first[0] == 'S' ? DEED_CLOSE : DEED_NONE, first[0] == 'S' ? first + 1 : "", nothing);
-	else if (first[0] == '\0' && all->bytes > KEPT_BYTES / 2)
-		add(all, &all->asked, DEED_CLOSE, "", nothing); /* a long batch uses
-														 * each at once */
+	else if (first[0] == '\0' && all->asked != NIL && all->bytes > KEPT_BYTES / 2)
+		lose_unnamed(all);
 	else
 		add(all, &all->asked, DEED_PARSE, first, request->body);
 }
@@ -93,8 +106,15 @@ qdb_statement_asked(QdbStatements *all, const QdbMessage *request, bool unkept)
 void
 qdb_statement_confirmed(QdbStatements *all)
 {
-	if (all->nconfirmed < list_length(all->asked))
+	const Statement *last = all->nconfirmed > 0 ? list_nth(all->asked, all->nconfirmed - 1) : NULL;
+
+	if (last != NULL && all->nrepeated < last->repeats)
+		all->nrepeated++;
+	else if (all->nconfirmed < list_length(all->asked))
+	{
 		all->changes = lappend(all->changes, list_nth(all->asked, all->nconfirmed++));
+		all->nrepeated = 0;
+	}
 }
 
 void

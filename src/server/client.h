@@ -23,4 +23,26 @@ qdb_unread_input(void)
 #endif
 }
 
+/* Whom the authentication has found the client to be; NULL: nobody has asked. */
+static inline const char *
+qdb_client_identity(const Port *port)
+{
+#if PG_VERSION_NUM >= 160000
+	return MyClientConnectionInfo.authn_id;
+#else
+	return port->authn_id;
+#endif
+}
+
+static inline void
+qdb_set_client_identity(Port *port, const char *identity, UserAuth method)
+{
+#if PG_VERSION_NUM >= 160000
+	MyClientConnectionInfo.authn_id = identity;
+	MyClientConnectionInfo.auth_method = method;
+#else
+	port->authn_id = identity;
+#endif
+}
+
 #endif							/* QDB_SERVER_CLIENT_H */

@@ -53,6 +53,7 @@ my @committed = (
 		[ query('SHOW work_mem'), 'T D:9MB C:SHOW Z:I' ] ],
 	[ 'extended COMMIT', 'BEGIN; INSERT INTO t VALUES (10)', parse('', 'COMMIT') . execute('') . sync, '1 2 C:COMMIT Z:I' ],
 	[ 'COPY', '', query('COPY t FROM STDIN') . message('d', "11\n") . message('c', ''), 'G C:COPY 1 Z:I' ],
+	[ 'NOTIFY', 'BEGIN; NOTIFY b', query('COMMIT'), 'C:COMMIT Z:I' ],
 	[ 'DDL', '', query('CREATE TABLE made ()'), 'C:CREATE TABLE Z:I' ],
 	[ 'PREPARE TRANSACTION', 'BEGIN; INSERT INTO t VALUES (12)', query(q{PREPARE TRANSACTION 'a'}), 'C:PREPARE TRANSACTION Z:I',
 		[ query(q{COMMIT PREPARED 'a'}), 'C:COMMIT PREPARED Z:I' ] ],
@@ -63,6 +64,7 @@ my @committed = (
 my %session = map { $_->[0] => QuantaSession->new($c, 3) } @idle, @running, @committed;
 $session{ $_->[0] }->sql($_->[1]) for @idle, @running, @committed;
 my $parsed = QuantaSession->new($c, 2);
+like($parsed->put(parse('', '') x 130_000, sync)->answer, qr/1 Z:I$/, 'a long batch pins no session');
 is($parsed->put(parse('a', 'SELECT 1'), parse('b', 'SELECT 2'), message('C', "Sa\0"), parse('', 'SELECT 3'), sync)->answer,
 	'1 1 3 1 Z:I', 'statements are prepared');
 my $copying = QuantaSession->new($c, 2);
@@ -99,8 +101,8 @@ is($parsed->put(execute(''), execute('b'), execute('a'), sync)->answer, '2 D:3 C
 	'prepared statements are as they were');
 is($copying->put(message('d', "-7\n"), message('c', ''), sync)->answer, 'E:40001 Z:I', 'the COPY is rolled back');
 is($copying->sql(q{SELECT string_agg(x::text, ' ' ORDER BY x) FROM t}), "@{[ 1 .. 15 ]}", 'each row is there once, or not at all');
-is($c->sql(3, 'SELECT resent, recovered FROM quantadb_router'), '2|9', 'the router has counted');
-like(($c->http(3, '/metrics'))[1], qr/^quantadb_router_recovered_total 9$/m, 'also for Prometheus');
+is($c->sql(3, 'SELECT resent, recovered FROM quantadb_router'), '2|10', 'the router has counted');
+like(($c->http(3, '/metrics'))[1], qr/^quantadb_router_recovered_total 10$/m, 'also for Prometheus');
 my $wal = join('', map { QuantaCluster::slurp($_) } glob($c->node(3)->{data} . '/pg_wal/0*'));
 ok($wal =~ /qdb r1/ && $wal !~ /topsecret/, 'receipts show no results');
 

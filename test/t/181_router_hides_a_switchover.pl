@@ -57,8 +57,13 @@ $c->becomes(sub { $reader->sql(q{SELECT current_setting('quantadb.node_name') FR
 $c->sql($replica, 'SELECT pg_wal_replay_resume()');
 
 $s = QuantaSession->new($c, 3);
-$s->put(query('INSERT INTO t SELECT 4 FROM pg_sleep(600)'));
-kill 'KILL', await_sleeper();
+my $innocent = QuantaSession->new($c, 3, client_min_messages => 'error');
+$s->put(query('LOCK t; INSERT INTO t SELECT 4 FROM pg_sleep(600)'));
+my $culprit = await_sleeper();
+$innocent->put(query('INSERT INTO t VALUES (0)'));
+$c->wait_for(sub { $admin->sql('SELECT count(*) FROM pg_locks WHERE NOT granted') }, 30, 'another statement waits');
+kill 'KILL', $culprit;
+is($innocent->answer, 'C:INSERT 0 1 Z:I', 'a crash of another backend is hidden');
 is($s->answer, 'E:QD003 Z:I', 'a statement whose backend crashes is not sent to the next primary');
 is($s->sql('SELECT sum(x) FROM t'), 3, 'its session goes on');
 $c->wait_complete;
@@ -72,6 +77,7 @@ is($c->sql($p, 'SELECT epoch FROM quantadb_status()'), $epoch, 'a router that di
 # No majority is left.
 my ($last) = $c->all_but($p);
 $s = QuantaSession->new($c, $last);
+my $eager = QuantaSession->new($c, $last);
 $c->kill_all($_) for grep { $_ != $p } $c->all_but($last);
 $c->kill_all($p);
 $c->wait_for(sub { (QuantaCluster::psql($c->conninfo_routed($last), 'SELECT'))[2] =~ /found no server/ }, 30, 'newcomers are sent away');
@@ -81,8 +87,9 @@ $s->cancel;
 is($s->answer, 'E:57014 Z:I', 'until it is cancelled');
 $c->sql($last, q{ALTER SYSTEM SET quantadb.router_timeout = '1s'; SELECT pg_reload_conf()});
 is($s->ask('INSERT INTO t VALUES (6)'), 'E:57P03 Z:I', 'or has waited long enough');
+is($eager->put(query('BEGIN'), query('INSERT INTO t VALUES (7)'))->answer, 'FATAL:57P03 closed', 'nothing runs without its BEGIN');
 $c->start($p);
-$c->becomes(sub { $s->sql('SELECT sum(x) FROM t') }, 3, 'neither is sent later');
+$c->becomes(sub { $s->sql('SELECT sum(x) FROM t') }, 3, 'none is sent later');
 $c->stop($last);
 is($s->answer, 'FATAL:57P01 closed', 'the router ends with its member');
 done_testing();

@@ -25,7 +25,7 @@ for my $i ($c->all)
 	my $data = $c->node($i)->{data};
 	truncate("$data/pg_hba.conf", 0) or die "pg_hba.conf: $!";
 	QuantaCluster::append_file("$data/pg_hba.conf", "host all postgres $me/32 trust\nhostssl all alice,dave $me/32 scram-sha-256\n"
-		  . "hostnossl all bob $me/32 md5\nhostssl all carol,near $me/32 cert\nhost all near 127.0.0.1/32 trust\n"
+		  . "hostnossl all bob,dave $me/32 md5\nhostssl all carol,near $me/32 cert\nhost all near 127.0.0.1/32 trust\n"
 		  . ($i == 1 ? "host all erin $me/32 trust\n" : ''));
 	QuantaCluster::append_file("$data/node.conf", "ssl = on\nssl_ca_file = '$dir/ca.crt'\nssl_cert_file = '$dir/n$i.crt'\n"
 		  . "ssl_key_file = '$dir/n$i.key'\nlisten_addresses = '*'\n");
@@ -59,6 +59,12 @@ like(login('replication=database'), qr/no replication connections/, 'replication
 ok(!eval { QuantaCluster::run_ok($net->enter(3), "$ENV{PG_BINDIR}/psql", '-Xc', '', $c->conninfo_routed(3) . ' host=127.0.0.1 user=near'); 1 },
 	"the primary's trust in its own machine is not for users of another");
 like($@, qr/no pg_hba.conf entry for host "\Q${\ $net->host(3)}\E"/, 'they have the address of that machine');
+
+my $npgsql = QuantaSession->dial($c, 3);
+$npgsql->put(message('', pack('n n', 3, 0) . "user\0dave\0\0"))->answer('R');
+is($npgsql->put(message('p', pack('Z* N/a*', 'SCRAM-SHA-256', 'y,,n=,r=nonce')))->answer('R'), 'R',
+	'a client without TLS may say that it could bind the channel');
+is(login('user=dave password=d sslmode=disable'), "dave|$me", 'SCRAM without TLS');
 
 my $startup = pack('n n', 3, 0) . "user\0postgres\0\0";
 my %bad = (
@@ -99,4 +105,11 @@ is($s->sql('SELECT count(*), sum(x) FROM t'), '2|3', 'each row is there once');
 is($client{$_}->selectrow_array('SELECT current_user'), $_, "$_ is not asked again") for qw(alice carol);
 ok(!$client{$_}->do('SELECT'), "the session of $_ ends") for qw(dave erin);
 like(QuantaCluster::slurp($c->node(3)->{log}), $_, 'and the log says why') for qr/password has changed/, qr/does not let it in/;
+
+$net->plug(1);
+$c->wait_complete;
+my $locker = QuantaSession->new($c, 1);
+$locker->sql('SELECT pg_advisory_lock(1)');
+$net->isolate(1);
+is($locker->answer, 'FATAL:08006 closed', 'a member that is cut off lets nobody believe that he holds a lock');
 done_testing();
