@@ -56,6 +56,7 @@ qdb_server_version(void)
 
 #if PG_VERSION_NUM < 190000
 #define CHECKPOINT_FAST			CHECKPOINT_IMMEDIATE
+#define ReplOriginId			RepOriginId
 #endif
 
 /* A member of a struct's initializer that only servers from 17 on have, or only older ones. */
