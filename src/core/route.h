@@ -42,7 +42,7 @@ typedef struct QdbTicket
 	uint8_t		certified;		/* ClientCertMode */
 	uint8_t		credential[QDB_CREDENTIAL_SIZE];	/* hash of role and
 													 * verifier */
-	char		identity[QDB_VALUE_SIZE];	/* of SYSTEM_USER; may be empty */
+	char		identity[QDB_REASON_SIZE];	/* of SYSTEM_USER; may be empty */
 } QdbTicket;
 
 /* A turn that was sent and not answered. */

@@ -246,6 +246,45 @@ qdb_tls_connect(const char **why)
 	return new_session(contexts.client, false, why);
 }
 
+/* Takes a reference, and returns one to a certificate with the same bytes. */
+static X509 *
+shared_certificate(X509 *cert)
+{
+	static X509 *seen[QDB_MAX_MEMBERS];
+	static int	next = 0;
+
+	for (int i = 0; i < lengthof(seen); i++)
+	{
+		if (seen[i] != NULL && X509_cmp(seen[i], cert) == 0 && X509_up_ref(seen[i]))
+		{
+			X509_free(cert);
+			return seen[i];
+		}
+	}
+	X509_free(seen[next]);
+	seen[next] = X509_up_ref(cert) ? cert : NULL;
+	next = (next + 1) % lengthof(seen);
+	return cert;
+}
+
+/* A session keeps the chain that its peer has sent, which takes 5 kB for each certificate. */
+static int
+verify_shared(X509_STORE_CTX *context, void *arg)
+{
+	STACK_OF(X509) * chain = X509_STORE_CTX_get0_untrusted(context);
+
+	for (int i = 0; i < sk_X509_num(chain); i++)
+		sk_X509_set(chain, i, shared_certificate(sk_X509_value(chain, i)));
+	X509_STORE_CTX_set_cert(context, sk_X509_value(chain, 0));
+	return X509_verify_cert(context) == 1;
+}
+
+void
+qdb_tls_share_certificates(SSL *ssl)
+{
+	SSL_CTX_set_cert_verify_callback(SSL_get_SSL_CTX(ssl), verify_shared, NULL);
+}
+
 /* The token was made an hour ago at most: clocks that differ say nothing more. */
 static bool
 allow_any_date(X509_STORE_CTX *check)

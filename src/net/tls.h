@@ -49,6 +49,9 @@ extern SSL *qdb_tls_join(EVP_PKEY *key, const uint8 *ca_hash, const char **why);
 /* For libcurl's SSL context: the same trust. */
 extern bool qdb_tls_trust_hash(SSL_CTX *context, const uint8 *ca_hash);
 
+/* For a process with many sessions to the same peers: they share equal certificates. */
+extern void qdb_tls_share_certificates(SSL *ssl);
+
 /* After the handshake.  False: the peer showed no certificate. */
 extern bool qdb_tls_read_peer(SSL *ssl, QdbPeerCert *peer);
 

@@ -64,15 +64,6 @@ shake_hands(Port *port)
 		proc_exit(0);
 	if ((ssl = qdb_tls_accept(false, &why)) == NULL)
 		hang_up(why);
-	if (!qdb_company_certificates())
-	{
-		/*
-		 * The router has the authority's certificate, and would keep a copy
-		 * for each link.
-		 */
-		SSL_clear_chain_certs(ssl);
-		SSL_set_mode(ssl, SSL_MODE_NO_AUTO_CHAIN);
-	}
 	SSL_set_fd(ssl, port->sock);
 	SSL_set_read_ahead(ssl, 1);
 	SSL_clear_mode(ssl, SSL_MODE_RELEASE_BUFFERS);

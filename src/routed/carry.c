@@ -24,8 +24,8 @@
 #include "mb/pg_wchar.h"
 #include "server/process.h"
 #include "utils/fmgroids.h"
-#include "utils/portal.h"
 #include "utils/syscache.h"
+#include "utils/tuplestore.h"
 
 #define SETTINGS_BYTES	(QDB_NOTE_MAX_BYTES / 2)
 
@@ -235,21 +235,28 @@ has_temporary_objects(void)
 	return found;
 }
 
+/* PostgreSQL shows cursors and channels only through the functions behind its views. */
 static bool
-listens(void)
+returns_rows(Oid oid)
 {
 	LOCAL_FCINFO(call, 0);
-	ReturnSetInfo rows = {.type = T_ReturnSetInfo,.econtext = CreateStandaloneExprContext()};
+	ReturnSetInfo rows = {.type = T_ReturnSetInfo,.econtext = CreateStandaloneExprContext(),
+	.allowedModes = SFRM_ValuePerCall | SFRM_Materialize};
 	FmgrInfo	function;
 	bool		found = false;
 
-	fmgr_info(F_PG_LISTENING_CHANNELS, &function);
+	fmgr_info(oid, &function);
 	InitFunctionCallInfoData(*call, &function, 0, InvalidOid, NULL, (Node *) &rows);
 	do
 	{
 		(void) FunctionCallInvoke(call);
-		found |= rows.isDone != ExprEndResult;
-	} while (rows.isDone != ExprEndResult);
+		found |= rows.isDone == ExprMultipleResult;
+	} while (rows.isDone == ExprMultipleResult);
+	if (rows.setResult != NULL)
+	{
+		found = tuplestore_tuple_count(rows.setResult) > 0;
+		tuplestore_end(rows.setResult);
+	}
 	FreeExprContext(rows.econtext, true);
 	return found;
 }
@@ -259,14 +266,14 @@ drop_pins(void)
 {
 	if ((pins & QDB_PIN_LOCK) && !holds_locks())
 		pins &= ~QDB_PIN_LOCK;
-	if ((pins & QDB_PIN_CURSOR) && ThereAreNoReadyPortals())
-		pins &= ~QDB_PIN_CURSOR;
-	if (recheck && (pins & (QDB_PIN_TEMPORARY | QDB_PIN_LISTEN)))
+	if (recheck && (pins & (QDB_PIN_TEMPORARY | QDB_PIN_CURSOR | QDB_PIN_LISTEN)))
 	{
 		StartTransactionCommand();
 		if (!has_temporary_objects())
 			pins &= ~QDB_PIN_TEMPORARY;
-		if (!listens())
+		if (!returns_rows(F_PG_CURSOR))
+			pins &= ~QDB_PIN_CURSOR;
+		if (!returns_rows(F_PG_LISTENING_CHANNELS))
 			pins &= ~QDB_PIN_LISTEN;
 		CommitTransactionCommand();
 	}

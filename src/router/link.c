@@ -186,6 +186,7 @@ await_greeting(QdbSession *session)
 	else
 	{
 		qdb_buffer_clear(&socket->in);
+		qdb_tls_share_certificates(ssl);
 		qdb_socket_start_tls(socket, ssl);
 		session->link.stage = QDB_LINK_HANDSHAKE;
 	}

@@ -34,6 +34,7 @@ inside() {	# network, command...
 		root=$1
 		network=$2
 		shift 2
+		mount --bind "$root" "$root"	# tests with networks need / to be a mount point
 		mount -t proc proc "$root/proc"
 		mount --rbind /dev "$root/dev"
 		mount -t tmpfs tmpfs "$root/run"

@@ -63,6 +63,7 @@ my @committed = (
 
 my %session = map { $_->[0] => QuantaSession->new($c, 3) } @idle, @running, @committed;
 $session{ $_->[0] }->sql($_->[1]) for @idle, @running, @committed;
+is($session{ $_->[0] }->ask('SELECT'), 'T D: C:SELECT 1 Z:I', "no warning after $_->[0]") for grep { defined $_->[3] } @idle;
 my $parsed = QuantaSession->new($c, 2);
 like($parsed->put(parse('', '') x 130_000, sync)->answer, qr/1 Z:I$/, 'a long batch pins no session');
 is($parsed->put(parse('a', 'SELECT 1'), parse('b', 'SELECT 2'), message('C', "Sa\0"), parse('', 'SELECT 3'), sync)->answer,
