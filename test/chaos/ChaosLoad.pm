@@ -51,6 +51,8 @@ sub query
 		select($bits, undef, undef, $left > 0.5 ? 0.5 : $left);
 	}
 	$dbh->pg_result;
+	# Newer versions of DBD::Pg raise no error for a statement that was cancelled.
+	die "cancelled\n" if $dbh->state eq '57014';
 	return $sth->{NUM_OF_FIELDS} ? $sth->fetchall_arrayref : [];
 }
 

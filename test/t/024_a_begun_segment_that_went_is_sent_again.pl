@@ -6,6 +6,8 @@ use warnings;
 use QuantaCluster;
 use Test::More;
 
+plan skip_all => 'from PostgreSQL 19 on a promotion waits for the streamer, which this test stops'
+  if QuantaCluster::server_version() >= 19;
 my $c = QuantaCluster->new_cluster(n => 3);
 my $p = $c->primary;
 my ($h, $f) = grep { $_ != $p } $c->all;

@@ -48,6 +48,8 @@ ssl = off
 shared_buffers = 16MB
 log_line_prefix = '%m [%p] %b '
 ");
+	# postgresql-common 293 does not name this file, without which 19 does not start in the foreground.
+	QuantaCluster::append_file("$c->{dir}/etc/$version/n$i/postgresql.conf", "hosts_file = '$node->{data}/pg_hosts.conf'\n") if $version >= 19;
 	is(ctl($i, 'start'), 0, 'and starts');
 }
 $c->init(1);

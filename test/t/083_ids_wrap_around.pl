@@ -30,7 +30,7 @@ sub jump_to
 	$c->stop(1) or die 'it does not stop';
 	my ($control) = QuantaCluster::run_ok("$bindir/pg_controldata", '-D', $data) =~ /oldestMultiXid:\s+(\d+)/;
 	segment('pg_xact', int($next / 1048576));
-	segment('pg_multixact/offsets', int($next / 65536));
+	segment('pg_multixact/offsets', int($next / (QuantaCluster::server_version() >= 19 ? 32768 : 65536)));
 	QuantaCluster::run_ok(@{$c->node(1)->{enter}}, "$bindir/pg_resetwal", '-D', $data, '-x', $next, '-m', "$next,$control");
 	$c->start(1);
 }
