@@ -408,7 +408,9 @@ check_data_page(Check *c)
 	c->max = PageGetMaxOffsetNumber(c->page);
 	c->overflow = NULL;
 	memset(c->reached, 0, sizeof(c->reached));
-	if (oblk != InvalidBlockNumber && oblk != c->blk && oblk < RelationGetNumberOfBlocks(c->rel))
+	if (oblk == c->blk)
+		problem(c, InvalidOffsetNumber, "it names itself as its overflow page");
+	else if (oblk != InvalidBlockNumber && oblk < RelationGetNumberOfBlocks(c->rel))
 	{
 		obuf = ReadBuffer(c->rel, oblk);
 		LockBuffer(obuf, BUFFER_LOCK_SHARE);

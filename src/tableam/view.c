@@ -27,6 +27,13 @@ qdb_page_is_known(Page page)
 	return special->kind == QDB_KIND_OVERFLOW && start == QDB_OVERFLOW_START;
 }
 
+/* A session would wait for its own lock on such a page, and no cancel ends that wait. */
+static inline bool
+overflows_to_itself(Page page, BlockNumber blk)
+{
+	return !PageIsNew(page) && QdbPageSpecial(page)->overflow == blk;
+}
+
 /*
  * Refuses a page that is not ours, or of a version that this code does not
  * know.  The caller has it pinned, and must not have it locked, nor a page that
@@ -39,12 +46,12 @@ qdb_page_check(Relation rel, Buffer buf)
 	PGAlignedBlock copy;
 	QdbSpecial *special = QdbPageSpecial((Page) copy.data);
 
-	if (likely(qdb_page_is_known(BufferGetPage(buf))))
+	if (likely(qdb_page_is_known(BufferGetPage(buf)) && !overflows_to_itself(BufferGetPage(buf), blk)))
 		return;
 	LockBuffer(buf, BUFFER_LOCK_SHARE);
 	memcpy(copy.data, BufferGetPage(buf), BLCKSZ);
 	LockBuffer(buf, BUFFER_LOCK_UNLOCK);
-	if (qdb_page_is_known((Page) copy.data))
+	if (qdb_page_is_known((Page) copy.data) && !overflows_to_itself((Page) copy.data, blk))
 		return;
 	if (special->kind != QDB_KIND_DATA && special->kind != QDB_KIND_OVERFLOW)
 		ereport(ERROR,

@@ -20,6 +20,7 @@ my %damage = (
 	far => sub { set_line_pointer($_[0], $_, 32767, 100) for 2 .. 10 },
 	many => sub { substr(${$_[0]}, 12, 2) = substr ${$_[0]}, 14, 2 },
 	deep => sub { substr(${$_[0]}, 14, 2) = pack 'v', 8180 },
+	itself => sub { substr(${$_[0]}, 8188, 4) = pack 'V', 0 },
 	overlap => sub { my ($off) = line_pointer($_[0], 100); set_line_pointer($_[0], $_, $off, 200) for 2 .. 100 },
 	future => sub { set_entry($_[0], $_, 1_000_000) for 1 .. 4 },
 	# The newer version gets its own inserter as its updater, whose link leads to it.
@@ -76,6 +77,8 @@ for my $name (qw(many deep))
 	like(answer("SELECT * FROM quantadb_check('$name')"), qr/line pointers|free space/, "a header that is $name: quantadb_check says so");
 	like(answer($_), qr/^XX001 .*header of page 0 .*damaged/s, "$_ does, too") for "SELECT count(v) FROM $name", "VACUUM $name";
 }
+like(answer(q{SELECT * FROM quantadb_check('itself')}), qr/names itself/, 'a page that is its own overflow page: quantadb_check says so');
+like(answer($_), qr/^XX001 .*header of page 0 .*damaged/s, "$_ does, too") for 'DELETE FROM itself WHERE i = 2', 'VACUUM itself';
 like(answer(q{SELECT * FROM quantadb_check('overlap')}), qr/overlaps another/, 'rows that overlap: quantadb_check says so');
 like(answer('VACUUM overlap'), qr/^XX001 .*overlap/s, 'VACUUM does, too');
 like(answer(q{SELECT * FROM quantadb_check('future')}), qr/1000000 is in the future/, 'a transaction of the future: quantadb_check says so');
