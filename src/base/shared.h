@@ -64,6 +64,7 @@ typedef struct QdbPeerStatus
 	char		why_not[QDB_REASON_SIZE];	/* empty: may become primary */
 	QdbProgress progress;
 	XLogRecPtr	needs;			/* WAL from here on; 0 unknown */
+	XLogRecPtr	kept_from;		/* it keeps WAL from here on; 0 unknown */
 	uint64		upstream;		/* member that it streams from; 0 none */
 	uint64		promised;
 	QdbSlotsLost slots_lost;	/* if it became primary */
@@ -214,6 +215,7 @@ typedef struct QdbSharedReceiver
 	uint64		epoch;
 	uint64		member;
 	char		refusal[QDB_REASON_SIZE];	/* last STREAM_REFUSED */
+	uint64		refused_by;		/* the member that sent it */
 } QdbSharedReceiver;
 
 /*

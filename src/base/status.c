@@ -15,6 +15,7 @@
 
 #include "base/known.h"
 #include "base/status.h"
+#include "core/witness.h"
 #include "core/typed.h"
 
 const char *
@@ -199,6 +200,35 @@ fill_kept(QdbStatus *status, const QdbPeerStatus *peers, XLogRecPtr kept_from)
 	}
 }
 
+/*
+ * A commit may be on the primary and a witness alone.  A voter that cannot get all it lacks from
+ * that witness could not follow a lost primary, even while it streams.
+ */
+static void
+fill_beyond_help(QdbStatus *status, const QdbPeerStatus *peers, XLogRecPtr own_kept_from)
+{
+	for (int w = 0; w < status->nnodes; w++)
+	{
+		const QdbNodeStatus *witness = &status->nodes[w];
+		const QdbPeerStatus *peer = find_peer(peers, witness->member->id);
+		XLogRecPtr	kept_from = witness->self ? own_kept_from : peer != NULL ? peer->kept_from : InvalidXLogRecPtr;
+
+		if (!witness->member->witness || witness->member->role != QDB_ROLE_VOTER)
+			continue;
+		for (int i = 0; i < status->nnodes; i++)
+		{
+			QdbNodeStatus *node = &status->nodes[i];
+
+			if (node->primary || !qdb_is_data_voter(node->member) || (node->connected && !node->eligible) ||
+				!qdb_is_beyond_help(node->wal_end, kept_from, wal_segment_size))
+				continue;
+			snprintf(node->why_not, sizeof(node->why_not), "%slacks WAL that the witness %s no longer keeps",
+					 node->connected ? "" : "is not connected, and ", witness->member->name);
+			node->eligible = false;
+		}
+	}
+}
+
 /* How far each node is behind the primary, as this node can know it. */
 static void
 fill_lags(QdbStatus *status, const QdbStreamStatus *streams)
@@ -366,6 +396,7 @@ qdb_collect_status(void)
 	}
 	fill_lags(status, streams);
 	fill_kept(status, peers, kept_from);
+	fill_beyond_help(status, peers, kept_from);
 	if (status->member && status->nnodes > 0)
 	{
 		status->majority = qdb_is_majority(status->state, live, nlive);

@@ -333,15 +333,18 @@ static bool
 lacks_wal(void)
 {
 	char		refusal[QDB_REASON_SIZE];
+	uint64		refused_by;
 
 	/* A donor that lacks it is no primary: others may have it. */
 	if (qdb_shared->receiver.epoch != 0 || qdb_shared->target.epoch == 0 || qdb_shared->target.donor)
 		return false;
 	SpinLockAcquire(&qdb_shared->mutex);
 	memcpy(refusal, qdb_shared->receiver.refusal, sizeof(refusal));
+	refused_by = qdb_shared->receiver.refused_by;
 	SpinLockRelease(&qdb_shared->mutex);
 	refusal[sizeof(refusal) - 1] = '\0';
-	return strstr(refusal, "has been removed; re-clone this node") != NULL;
+	/* The refusal of an earlier target says nothing about this one. */
+	return refused_by == qdb_shared->target.member && strstr(refusal, "has been removed; re-clone this node") != NULL;
 }
 
 /*

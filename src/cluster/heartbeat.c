@@ -94,6 +94,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 	SpinLockAcquire(&qdb_shared->mutex);
 	progress = qdb_shared->progress;
 	beat->slots_lost = qdb_shared->slots_lost;
+	beat->kept_from = qdb_shared->retention.kept_from;
 	SpinLockRelease(&qdb_shared->mutex);
 	qdb_read_archived(&archived, &archived_timeline);
 	beat->flags |= QDB_BEAT_LEVELS;
@@ -218,6 +219,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	qdb_resync_note(&peer->rewound, qdb_co.state->epoch, peer->boot, beat->step, beat->done, qdb_co.now_us);
 	peer->upstream = beat->upstream;
 	peer->slots_lost = beat->slots_lost;
+	peer->kept_from = beat->kept_from;
 	peer->redo = beat->redo;
 	peer->promised = beat->promised;
 	peer->gate_epoch = beat->gate_epoch;
@@ -272,6 +274,7 @@ qdb_publish_peers(void)
 		strlcpy(status->why_not, peer->why_not, sizeof(status->why_not));
 		status->progress = peer->progress;
 		status->needs = peer->needs;
+		status->kept_from = peer->kept_from;
 		status->upstream = peer->upstream;
 		status->promised = peer->promised;
 		status->slots_lost = peer->slots_lost;

@@ -60,6 +60,7 @@ typedef struct QdbPeer
 	uint64		upstream;		/* member that it streams from; 0 none */
 	QdbSlotsLost slots_lost;
 	XLogRecPtr	redo;			/* of its last checkpoint; 0 unknown */
+	XLogRecPtr	kept_from;		/* it keeps WAL from here on; 0 unknown */
 	bool		able;
 	bool		wants_upstream; /* so it passes no WAL on */
 	uint64		promised;
@@ -72,6 +73,7 @@ typedef struct QdbPeer
 	/* retention.c */
 	XLogRecPtr	needs;			/* WAL from here on; 0 unknown */
 	bool		released;		/* the journal says that it is not kept */
+	bool		beyond_help;	/* the same of what this witness keeps */
 
 	/* The most WAL that it said it had while it held the seat of this epoch. */
 	uint64		seat_epoch;

@@ -20,6 +20,7 @@
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
 #include "core/retain.h"
+#include "core/witness.h"
 #include "miscadmin.h"
 
 #include "base/status.h"
@@ -82,6 +83,22 @@ note_released(QdbPeer *peer, const QdbMember *member, XLogRecPtr from)
 	qdb_note_event("wal_released", member->name, reason);
 }
 
+/* A witness tells by itself, since its limit may be lower than the primary's. */
+static void
+note_beyond_help(QdbPeer *peer, const QdbMember *member, XLogRecPtr from)
+{
+	bool		told = peer->beyond_help;
+	char		reason[QDB_REASON_SIZE];
+
+	peer->beyond_help = qdb_is_data_voter(member) && qdb_is_beyond_help(peer->wal_end, from, wal_segment_size);
+	if (told || !peer->beyond_help)
+		return;
+	snprintf(reason, sizeof(reason),
+			 "lacks WAL from %X/%X on, which the witness %s no longer keeps: it cannot take over before it has caught up",
+			 LSN_FORMAT_ARGS(peer->wal_end), qdb_co.self.name);
+	qdb_note_event("wal_released", member->name, reason);
+}
+
 void
 qdb_retention_turn(void)
 {
@@ -131,6 +148,8 @@ qdb_retention_turn(void)
 		 */
 		if (peers[i] != NULL && !follows_epoch(peers[i], grant))
 			note_released(peers[i], qdb_member_by_id(state, peers[i]->member), from);
+		if (peers[i] != NULL && qdb_is_witness() && peers[i]->member != grant->holder)
+			note_beyond_help(peers[i], &state->members[i], from);
 	}
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->retention.mode = QDB_KEEP_MEMBERS;

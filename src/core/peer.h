@@ -90,6 +90,8 @@ typedef struct QdbHeartbeat
 	 */
 	uint32_t	level;			/* the sender's; 0: nothing from here on */
 	QdbSlotsLost slots_lost;
+	uint64_t	kept_from;		/* the sender keeps WAL from here on; 0
+								 * unknown */
 } QdbHeartbeat;
 
 /* READ_REQUEST has no answer in it: ok and lsn are READ_ANSWER's. */

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * witness.c
- *		When a witness may begin anew.
+ *		When a witness may begin anew, and whom it can help.
  *
  * It can help another voter only with WAL that goes on where that one's ends.  Who begins anew,
  * since it joins or since the primary has removed what it lacks, has none from before.  Were
@@ -43,4 +43,11 @@ qdb_lacks_begin(const QdbState *state, const QdbFollower *followers, size_t n,
 			return m->id;
 	}
 	return 0;
+}
+
+/* WAL is removed in whole segments. */
+bool
+qdb_is_beyond_help(uint64_t wal_end, uint64_t kept_from, uint32_t segment_size)
+{
+	return wal_end != 0 && wal_end / segment_size < kept_from / segment_size;
 }

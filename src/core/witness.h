@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * witness.h
- *		When a witness may begin anew.
+ *		When a witness may begin anew, and whom it can help.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,5 +25,11 @@ typedef struct QdbFollower
  */
 extern uint64_t qdb_lacks_begin(const QdbState *state, const QdbFollower *followers, size_t n,
 								uint64_t holder, uint64_t epoch, uint64_t begin);
+
+/*
+ * True if a witness that keeps WAL from kept_from on cannot continue a log that ends at wal_end.
+ * A position of 0 is unknown, and the answer is false then.
+ */
+extern bool qdb_is_beyond_help(uint64_t wal_end, uint64_t kept_from, uint32_t segment_size);
 
 #endif							/* QDB_CORE_WITNESS_H */

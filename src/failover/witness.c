@@ -15,6 +15,7 @@
 #include "postgres.h"
 
 #include "access/rmgr.h"
+#include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogreader.h"
 #include "failover/failover.h"
@@ -43,6 +44,15 @@ qdb_own_witness_settings(void)
 {
 	SetConfigOption("hot_standby", "off", PGC_POSTMASTER, PGC_S_OVERRIDE);
 	SetConfigOption("recovery_prefetch", "off", PGC_POSTMASTER, PGC_S_OVERRIDE);
+
+	/* The gigabyte that other members keep anyway may not fit here. */
+	if (wal_keep_size_mb > qdb_wal_retention_limit_mb)
+	{
+		char		limit[16];
+
+		snprintf(limit, sizeof(limit), "%d", qdb_wal_retention_limit_mb);
+		SetConfigOption("wal_keep_size", limit, PGC_POSTMASTER, PGC_S_OVERRIDE);
+	}
 }
 
 void

@@ -34,6 +34,6 @@ extern bool qdb_link_connect(QdbReceiverLink *link, char **err);
 extern void qdb_link_wait(QdbChannel *channel, int timeout_ms);
 
 /* Shows why the last attempt failed; empty: it did not. */
-extern void qdb_note_refusal(const char *text);
+extern void qdb_note_refusal(uint64 member, const char *text);
 
 #endif							/* QDB_WAL_RECEIVER_H */

@@ -96,7 +96,18 @@ its_vote_can_be_asked_for_by_either_name(void)
 	CHECK(!qdb_wish_is_done(&s, &w));
 }
 
+static void
+it_helps_from_its_oldest_segment_on(void)
+{
+	CHECK(qdb_is_beyond_help(2047, 2500, 1024));
+	CHECK(!qdb_is_beyond_help(2048, 2500, 1024));
+	CHECK(!qdb_is_beyond_help(9000, 2500, 1024));
+	CHECK(!qdb_is_beyond_help(0, 2500, 1024));
+	CHECK(!qdb_is_beyond_help(100, 0, 1024));
+}
+
 static const Test tests[] = {
+	TEST(it_helps_from_its_oldest_segment_on),
 	TEST(old_members_are_given_none),
 	TEST(it_votes_and_never_has_the_seat),
 	TEST(it_begins_where_all_others_have_wal),
