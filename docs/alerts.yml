@@ -67,6 +67,21 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has less than a tenth of its {{ $labels.folder }} disk left"
+      # Keep the threshold well below max_slot_wal_keep_size and the size of the disk.
+      - alert: QuantadbSlotKeepsWal
+        expr: max by (cluster, slot) (quantadb_slot_kept_bytes * on (job, instance) group_left (cluster) quantadb_info) > 2 * 1024 * 1024 * 1024
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: The slot {{ $labels.slot }} of {{ $labels.cluster }} keeps more than 2 GB of WAL
+          description: It does so on every member. Start its consumer, or drop the slot on the primary.
+      - alert: QuantadbSlotLost
+        expr: max by (cluster, slot) (quantadb_slot_lost * on (job, instance) group_left (cluster) quantadb_info) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: The slot {{ $labels.slot }} of {{ $labels.cluster }} is lost, or a failover could lose it
+          description: Look at wal_status in pg_replication_slots of each member.
       - alert: QuantadbWebhookBacklog
         expr: max by (cluster) (quantadb_webhook_backlog_events * on (job, instance) group_left (cluster) quantadb_info) > 20
         for: 10m

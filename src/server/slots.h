@@ -105,13 +105,15 @@ qdb_slot_is_held(const ReplicationSlot *slot)
 #endif
 }
 
-/* A slot on a standby that the server itself would keep level with its primary: these are ours. */
+/*
+ * The server's own synchronisation must not take a copy for one of its slots.  "failover" stays as
+ * the consumer has set it, so that the next primary shows what the subscription says.
+ */
 static inline void
 qdb_data_is_ours(ReplicationSlotPersistentData *data)
 {
 #if PG_VERSION_NUM >= 170000
 	data->synced = false;
-	data->failover = false;
 #endif
 }
 

@@ -14,7 +14,7 @@ my $dir = tempdir(CLEANUP => 1);
 sub series
 {
 	my ($instance, $cluster, %metrics) = @_;
-	return map { my $labels = $_ eq 'quantadb_info' ? qq(,cluster="$cluster",node="$instance") : '';
+	return map { my $labels = $_ eq 'quantadb_info' ? qq(,cluster="$cluster",node="$instance") : /_slot_/ ? ',slot="cdc"' : '';
 		qq(      - series: '$_\{job="db",instance="$instance"$labels\}'\n        values: '$metrics{$_}'\n) } sort keys %metrics;
 }
 
@@ -22,7 +22,8 @@ sub series
 sub fires
 {
 	my ($name, $alert, $clusters, @series) = @_;
-	my %labels = (QuantadbNoPrimary => 'page', QuantadbFailover => 'ticket', QuantadbFlapping => 'page');
+	my %labels = (QuantadbNoPrimary => 'page', QuantadbFailover => 'ticket', QuantadbFlapping => 'page',
+		QuantadbSlotKeepsWal => 'ticket, slot: cdc', QuantadbSlotLost => 'ticket, slot: cdc');
 	my $expected = join '', map { "          - exp_labels: {severity: $labels{$alert}" . ($_ ne '' ? ", cluster: $_" : '') . "}\n" } @$clusters;
 	open(my $file, '>', "$dir/test.yml") or die $!;
 	print $file "rule_files: [$dir/alerts.yml]\nevaluation_interval: 5s\ntests:\n  - interval: 15s\n    input_series:\n", @series,
@@ -53,4 +54,8 @@ fires('a server joins in epoch 40', 'QuantadbFailover', [], series('a1', 'a', qu
 	series('a2', 'a', quantadb_info => '1x80', quantadb_epoch => '0x10 40x70'));
 fires('one failover is one ticket', 'QuantadbFailover', ['a'], map { series($_, 'a', quantadb_info => '1x80', quantadb_epoch => '3x20 4x60') } 'a1', 'a2');
 fires('and no flapping', 'QuantadbFlapping', [], map { series($_, 'a', quantadb_info => '1x80', quantadb_epoch => '3x20 4x60') } 'a1', 'a2');
+my @in_use = series('b1', 'b', %up, quantadb_slot_kept_bytes => '50000000x80', quantadb_slot_lost => '0x80');
+fires('a consumer has gone', 'QuantadbSlotKeepsWal', ['a'], @in_use, map { series($_, 'a', %up, quantadb_slot_kept_bytes => '3000000000x80') } 'a1', 'a2');
+fires('one member has lost its copy of a slot', 'QuantadbSlotLost', ['a'], @in_use,
+	series('a1', 'a', %up, quantadb_slot_lost => '0x80'), series('a2', 'a', %up, quantadb_slot_lost => '1x80'));
 done_testing();

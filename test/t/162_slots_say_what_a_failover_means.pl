@@ -21,4 +21,29 @@ like($metrics, qr/^quantadb_slot_lost\{slot="cdc"\} 0/m, 'and one for lost slots
 # What somebody reads there the consumer would miss after a failover; PostgreSQL 15 reads nothing on a replica.
 my (undef, undef, $err) = $c->sql_try(2, q{SELECT count(*) FROM pg_logical_slot_get_changes('cdc', NULL, NULL)});
 like($err, QuantaCluster::server_version() >= 16 ? qr/55000.*is a copy of the primary's/s : qr/in recovery/, 'only the primary reads from it');
+
+# A replica decodes from a slot of its own, and goes on with it as the primary.
+if (QuantaCluster::server_version() >= 17)
+{
+	$c->sql(1, q{CREATE TABLE t (x int); SELECT pg_create_logical_replication_slot('marked', 'test_decoding', failover => true)});
+	$c->wait_replayed(2, 1);
+	my $create = IPC::Run::start([ "$ENV{PG_BINDIR}/pg_recvlogical", '-d', $c->conninfo(2), '-S', 'near', '--create-slot' ]);
+	$c->wait_for(
+		sub {
+			$c->sql(1, 'SELECT pg_log_standby_snapshot()');
+			return $c->sql(2, q{SELECT confirmed_flush_lsn FROM pg_replication_slots WHERE slot_name = 'near' AND NOT active}) ne '';
+		},
+		60, 'n2 has a logical slot of its own');
+	$create->finish;
+	my $changes = q{SELECT string_agg(right(data, 1), ' ') FROM pg_logical_slot_peek_changes('near', NULL, NULL) WHERE data LIKE 'table%'};
+	$c->sql(1, 'INSERT INTO t VALUES (1)');
+	$c->sql_becomes(2, $changes, '1', 'a replica decodes');
+	$c->sql_becomes(2, q{SELECT count(*) FROM quantadb_slots WHERE name = 'marked'}, '1', 'it has the copy of a slot with "failover"');
+	$c->sql(2, 'SELECT quantadb_promote()');
+	$c->wait_for(sub { $c->write_ok(2) }, 60, 'n2 takes writes');
+	$c->sql(2, 'INSERT INTO t VALUES (2)');
+	$c->sql_becomes(2, $changes, '1 2', 'its own slot goes on when it is the primary');
+	$c->sql_becomes(3, q{SELECT after_failover FROM quantadb_slots WHERE name = 'near'}, 'would go on here', 'and is copied from then on');
+	is($c->sql(2, 'SELECT slot_name FROM pg_replication_slots WHERE failover'), 'marked', '"failover" is what the consumer has set');
+}
 done_testing();
