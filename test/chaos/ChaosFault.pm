@@ -14,13 +14,13 @@ use Time::HiRes qw(time sleep);
 
 sub pick { return $_[int(rand(@_))] }
 
-# A node that is up, by role: primary, replica, any.  0 when there is none.
+# A node that is up, by role: primary, replica, heir (a replica with tables), any.  0 when there is none.
 sub victim
 {
 	my ($c, $role) = @_;
 	my $primary = $c->primary;
 	return $primary if $role eq 'primary';
-	my @up = grep { $c->postmaster($_) && ($role eq 'any' || $_ != $primary) } $c->all;
+	my @up = grep { $c->postmaster($_) && ($role eq 'any' || $_ != $primary) } $role eq 'heir' ? $c->data_nodes : $c->all;
 	return @up ? pick(@up) : 0;
 }
 
@@ -140,7 +140,7 @@ sub double_failover
 sub switchover
 {
 	my ($c) = @_;
-	my $target = victim($c, 'replica') or return;
+	my $target = victim($c, 'heir') or return;
 	my ($code, $out, $err) = $c->sql_try($target, 'SELECT quantadb_promote()', timeout => 30);
 	my ($said) = $err =~ /ERROR: +(.*)/;
 	return ("switchover to n$target " . ($code == 0 ? "(epoch $out)" : 'refused: ' . ($said || $err)), sub { });

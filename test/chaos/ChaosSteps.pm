@@ -81,7 +81,7 @@ sub kill_at_step
 	if ($what eq 'promotion') { $c->kill_all($p); @down = ($p) }
 	elsif ($what eq 'demotion')
 	{
-		my $target = ChaosFault::victim($c, 'replica') or return;
+		my $target = ChaosFault::victim($c, 'heir') or return;
 		$pid = in_background(sub { $c->sql_try($target, 'SELECT quantadb_promote()', timeout => 20) });
 	}
 	else

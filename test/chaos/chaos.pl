@@ -1,7 +1,7 @@
 # chaos.pl
 #	A cluster under a load that remembers everything, faults, healing, verdict.
 #
-#	perl -Itest/lib -Itest/chaos test/chaos/chaos.pl SCENARIO [minutes=1 | faults=N] [seed=N] [nodes=3]
+#	perl -Itest/lib -Itest/chaos test/chaos/chaos.pl SCENARIO [minutes=1 | faults=N] [seed=N] [nodes=3] [witnesses=0]
 #
 # Prints what was done and closes with TAP lines: settled after every fault, no
 # anomaly of each kind, equal nodes.  "chaos.pl list" lists the scenarios; several,
@@ -19,11 +19,15 @@ use ChaosTrace;
 use Cwd qw(abs_path);
 use File::Basename qw(dirname);
 use QuantaCluster;
+use QuantaWitness;
 use Test::More;
 use Time::HiRes qw(time sleep);
 
 # Lasting shorter than usual would test little; longer, seldom.
 my $lasts = 0.5;
+
+# Faults that end one node and nothing else.
+my %single_loss = map { $_ => 1 } qw(kill_all kill_postmaster stop_fast lose_power);
 
 my ($name, @options) = @ARGV;
 if (!$name || $name eq 'list')
@@ -31,7 +35,7 @@ if (!$name || $name eq 'list')
 	print "$_\n" for ChaosScenario::names(), 'mix';
 	exit 0;
 }
-my %option = (minutes => 1, seed => $$ ^ time, nodes => 3, isolation => 'SERIALIZABLE', map { split(/=/, $_, 2) } @options);
+my %option = (minutes => 1, seed => $$ ^ time, nodes => 3, witnesses => 0, isolation => 'SERIALIZABLE', map { split(/=/, $_, 2) } @options);
 my (@faults, $net, $shim, $initial, $changes);
 for my $scenario ($name eq 'mix' ? ChaosScenario::names('mix') : split(/,/, $name))
 {
@@ -43,6 +47,7 @@ for my $scenario ($name eq 'mix' ? ChaosScenario::names('mix') : split(/,/, $nam
 	$net = 1 if ($s->{needs} || '') eq 'net';
 	$shim = 1 if ($s->{needs} || '') eq 'shim';
 }
+die "scenarios that change the members run without witnesses\n" if $changes && $option{witnesses};
 if ($net)
 {
 	require QuantaNet;
@@ -50,22 +55,22 @@ if ($net)
 	$net = QuantaNet->new($option{nodes});
 }
 srand($option{seed});
-note("scenario $name, $option{nodes} nodes, $option{minutes} minutes, seed $option{seed}");
+note("scenario $name, $option{nodes} nodes, $option{witnesses} of them witnesses, $option{minutes} minutes, seed $option{seed}");
 
 my $here = dirname(abs_path($0));
-my $c = QuantaCluster->new(n => $option{nodes}, quick => 1, net => $net,
+my $c = QuantaWitness->new(n => $option{nodes}, witnesses => $option{witnesses}, quick => 1, net => $net,
 	conf => "max_prepared_transactions = 20\nallow_in_place_tablespaces = on\n",
 	env => $shim ? sub { ChaosDisk::environment(@_, $here) } : undef);
 my $everybody = uri_less($c->conninfo_rw(2));		# also those who come later
 $c->{n} = $initial if $initial;
 $c->create_first;
 $c->init(1);
-$c->join_copy($_) for 2 .. $c->{n};
+$c->join_member($_) for 2 .. $c->{n};
 $c->wait_complete;
 $c->{net} = $net;
 $c->{chaos} = $here;
 ChaosDisk::begin($c) if $shim;
-my @clients;
+my (@clients, @stopped_by);
 prepare_load();
 my @events = run_faults();
 finish();
@@ -94,7 +99,7 @@ sub prepare_load
 			seed => $option{seed}, isolation => $option{isolation}, pause => 0.01,
 			session => \@session);
 	}
-	for my $i ($c->all)
+	for my $i ($c->data_nodes)
 	{
 		for my $kind ('audit', 'lists_read')
 		{
@@ -125,6 +130,12 @@ sub settled
 	return $p;
 }
 
+sub takes_writes
+{
+	my $p = $c->primary;
+	return $p && $c->write_ok($p);
+}
+
 sub run_faults
 {
 	my @done;
@@ -140,6 +151,9 @@ sub run_faults
 		if (!$words) { sleep 0.5; next }
 		note(sprintf('%.3f %s', $at, $words));
 		sleep(($f->{lasts} || $lasts) * (0.5 + rand()));
+		# Else a cluster that needs the lost node back would pass.
+		push @stopped_by, $words
+		  if $option{witnesses} && $single_loss{$function} && !eval { $c->wait_for(\&takes_writes, 5, 'writes go on') };
 		eval { $heal->(); 1 } or note("healing: $@");
 		my $ok = eval { $c->wait_for(\&settled, 120, 'the cluster settles'); 1 };
 		push @done, { at => $at, words => $words, settled => $ok ? time - $at : undef };
@@ -180,6 +194,7 @@ sub finish
 	my $unsettled = grep { !defined $_->{settled} } @events;
 	cmp_ok(scalar(@events), '>', 0, scalar(@events) . ' faults');
 	is($unsettled, 0, 'after each of them all nodes streamed again without help');
+	is(join('; ', @stopped_by), '', 'writes went on while any one node was down') if $option{witnesses};
 	my $p = eval { $c->wait_for(\&settled, 120, 'the end'); settled() };
 	if (!$p) { fail('a primary at the end'); return }
 	$c->be_patient($p);			# the comparison takes a while
@@ -237,14 +252,15 @@ sub equal_nodes
 	my $digest = join(' UNION ALL ', map { "SELECT '$_' AS name, count(*), md5(string_agg(t::text, ' ' ORDER BY t::text)) FROM $_ t" }
 		  qw(uniq bank lists register prepared drawn)) . ' ORDER BY name';
 	my $expected = $c->sql($p, $digest);
-	for my $i (grep { $_ != $p } $c->all)
+	for my $i (grep { $_ != $p } $c->data_nodes)
 	{
 		$c->wait_replayed($i, $p);
 		is($c->sql($i, $digest), $expected, "n$i has the tables of n$p");
 		is($c->fingerprint($i), $c->fingerprint($p), '... all that there are');
 		is(different_wal($p, $i), '', "n$i has the WAL of n$p");
 	}
-	for my $i ($c->all)
+	is(different_wal($p, $_), '', "the witness n$_ has the WAL of n$p") for grep { $c->is_witness($_) } $c->all;
+	for my $i ($c->data_nodes)
 	{
 		my ($code, undef, $err) = $c->sql_try($i,
 			"SELECT bt_index_check(c.oid, true) FROM pg_class c JOIN pg_am a ON a.oid = relam

@@ -13,13 +13,14 @@ use warnings;
 use DBI;
 use DBD::Pg qw(:async);
 use IO::Select;
+use Subscriber;
 use Time::HiRes qw(time);
 
 use constant DEADLOCK_MS => 10;
 use constant SETTLED_MS => 50;
 use constant HANG_S => 60;
 
-# new(host, port, db, am, tamper)
+# new(host, port, db, am, tamper, subscriber)
 sub new
 {
 	my ($class, %args) = @_;
@@ -70,7 +71,12 @@ sub prepare
 	must($m, 'DROP SCHEMA IF EXISTS w CASCADE');
 	must($m, $_) for 'CREATE SCHEMA w', 'SET search_path = w, public', "SET default_table_access_method = $self->{am}", $every_way;
 	must($m, $_) for @{$script->{setup}};
-	if ($self->{tamper}) { must($m, $_) for @tampering }
+	if ($self->{subscriber})
+	{
+		$self->{copy} = Subscriber->new($m, %$self{qw(host port db subscriber tamper)});
+		$self->{copy}->subscribe;
+	}
+	elsif ($self->{tamper}) { must($m, $_) for @tampering }
 	for my $n (1 .. $script->{sessions})
 	{
 		my $dbh = $self->connect_to;
@@ -252,6 +258,7 @@ sub run
 			must($self->{monitor}, $vacuum);
 		}
 		push @trace, map { "after vacuum: $_" } $self->contents;
+		push @trace, $self->{copy}->differences if $self->{copy};
 		1;
 	} or push @trace, $@;
 	for my $s (grep { $_ } @{$self->{session}})
@@ -259,6 +266,7 @@ sub run
 		$s->{dbh}->pg_cancel if $s->{sth};
 		$s->{dbh}->disconnect;
 	}
+	(delete $self->{copy})->leave if $self->{copy};
 	$self->{monitor}->disconnect if $self->{monitor};
 	@$self{qw(session monitor)} = ([], undef);
 	return \@trace;

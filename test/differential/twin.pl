@@ -10,6 +10,7 @@
 #	  jobs=1                   pairs of runs at the same time
 #	  tamper=1                 damages the subject on purpose: must be found
 #	  skip=REGEX               leaves out statements that match
+#	  subscriber=PORT          a server there subscribes to both twins, and its copies are compared too
 #	  save=dir                 keeps the scripts that differ
 #
 # A seed whose outcomes differ is run again: when heap itself varies (two sessions
@@ -33,8 +34,8 @@ my $dir = tempdir(CLEANUP => 1);
 
 sub admin
 {
-	my ($db, @sql) = @_;
-	my $dbh = DBI->connect("dbi:Pg:dbname=$db;host=$host;port=$port", 'postgres', '', { PrintError => 0, PrintWarn => 0 }) or die $DBI::errstr;
+	my ($at, $db, @sql) = @_;
+	my $dbh = DBI->connect("dbi:Pg:dbname=$db;host=$host;port=$at", 'postgres', '', { PrintError => 0, PrintWarn => 0 }) or die $DBI::errstr;
 	$dbh->do($_) or die "$_: " . $dbh->errstr for @sql;
 }
 
@@ -43,8 +44,8 @@ sub make_databases
 	my ($job) = @_;
 	for my $db ("base$job", "subject$job")
 	{
-		admin('postgres', "DROP DATABASE IF EXISTS $db", "CREATE DATABASE $db");
-		admin($db, 'SET client_min_messages = error', 'CREATE EXTENSION IF NOT EXISTS quantadb', 'CREATE EXTENSION amcheck');
+		admin($_, 'postgres', "DROP DATABASE IF EXISTS $db", "CREATE DATABASE $db") for $port, $opt{subscriber} || ();
+		admin($port, $db, 'SET client_min_messages = error', 'CREATE EXTENSION IF NOT EXISTS quantadb', 'CREATE EXTENSION amcheck');
 	}
 }
 
@@ -52,6 +53,8 @@ sub script_of
 {
 	my ($seed) = @_;
 	my $script = Script::generate($seed, steps => $opt{steps});
+	# Logical replication does not carry changes of columns.
+	$script->{steps} = [ grep { $_->[1] !~ /^ALTER TABLE t (?:ADD|DROP) COLUMN/ } @{$script->{steps}} ] if $opt{subscriber};
 	if ($opt{skip})
 	{
 		$script->{skip} = $opt{skip};
@@ -69,7 +72,7 @@ sub spawn
 	my $pid = fork;
 	return [ $pid, $file ] if $pid;
 	my $runner = Runner->new(host => $host, port => $port, db => "$side$job", am => $side eq 'base' ? 'heap' : $opt{subject},
-		tamper => $side eq 'subject' && $opt{tamper});
+		subscriber => $opt{subscriber}, tamper => $side eq 'subject' && $opt{tamper});
 	open my $f, '>', $file or die $!;
 	print $f encode_json($runner->run($script));
 	close $f;
@@ -174,10 +177,17 @@ sub judge
 {
 	my ($script, $h, $s, $count) = @_;
 	$count->{statements} += @$h;
-	if (my @lost = grep { /^(crash|hang)/ } @$h)
+	if (my @lost = grep { /^(crash|hang|copy)/ } @$h)
 	{
 		$count->{different}++;
 		print "not ok - seed $script->{seed}: heap: $lost[0]\n";
+		return;
+	}
+	# A copy has to equal its source also where heap's answers vary.
+	if (my @wrong = grep { /^copy/ } @$s)
+	{
+		$count->{different}++;
+		print "not ok - seed $script->{seed}: $wrong[0]\n";
 		return;
 	}
 	return if key($h) eq key($s);

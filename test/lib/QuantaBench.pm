@@ -44,7 +44,7 @@ sub stock_cluster
 {
 	my (%args) = @_;
 	my $n = $args{n} || 3;
-	my $c = QuantaCluster->new(n => $n, conf => "max_wal_senders = 32\nwal_keep_size = 1GB\nwal_log_hints = on\n");
+	my $c = QuantaCluster->new(n => $n, conf => "max_wal_senders = 32\nwal_keep_size = 1GB\nwal_log_hints = on\n" . ($args{conf} || ''));
 	if ($args{ssl})
 	{
 		QuantaCluster::run_ok('openssl', 'req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1',

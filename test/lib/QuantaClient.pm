@@ -66,7 +66,7 @@ sub query
 
 sub run
 {
-	my ($c, $w, $count, $table) = @_;
+	my ($c, $w, $count, $table, $pause) = @_;
 	my @nodes = map { $c->node($_) } $c->all;
 	my $socket;
 	my $tried = 0;
@@ -82,6 +82,7 @@ sub run
 		{
 			printf $log "%d %.4f %.4f\n", $number, $begin, time;
 			$tried = 0;
+			sleep $pause if $pause;
 			next;
 		}
 		close $socket if $socket;
@@ -92,10 +93,11 @@ sub run
 	}
 }
 
-# Starts them; what they have acknowledged is in the files that QuantaCluster reads.
+# Starts them; what they have acknowledged is in the files that QuantaCluster reads.  With $pause
+# each rests so many seconds after a commit.
 sub start
 {
-	my ($c, $count, $table) = @_;
+	my ($c, $count, $table, $pause) = @_;
 	my @pids;
 	unlink glob "$c->{dir}/acked.*";
 	for my $w (1 .. $count)
@@ -106,7 +108,7 @@ sub start
 		{
 			$SIG{TERM} = sub { POSIX::_exit(0) };
 			$SIG{PIPE} = 'IGNORE';
-			run($c, $w, $count, $table);
+			run($c, $w, $count, $table, $pause);
 		}
 		push @pids, $pid;
 	}

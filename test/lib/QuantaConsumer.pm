@@ -15,18 +15,26 @@ my @consumers;
 sub consume
 {
 	my ($c, $slot, @options) = @_;
+	return repeat($c, $slot, 'pg_recvlogical', '-d', $c->conninfo_rw(2), '-S', $slot, '--start', '-f', "$c->{dir}/$slot",
+		'-n', '-F', '1', '-s', '1', map { ('-o', $_) } @options);
+}
+
+# Runs a program of PostgreSQL again and again until stop; what it says goes to $c->{dir}/$name.err.
+sub repeat
+{
+	my ($c, $name, $program, @arguments) = @_;
 	my $pid = fork();
 	die "fork: $!" unless defined $pid;
 	if ($pid == 0)
 	{
 		my $child = 0;
 		$SIG{TERM} = sub { kill 'TERM', $child if $child; POSIX::_exit(0) };
-		open(STDERR, '>>', "$c->{dir}/$slot.err") or POSIX::_exit(1);
+		open(STDERR, '>>', "$c->{dir}/$name.err") or POSIX::_exit(1);
+		open(STDOUT, '>&', \*STDERR) or POSIX::_exit(1);
 		while (1)
 		{
 			$child = fork();
-			exec("$ENV{PG_BINDIR}/pg_recvlogical", '-d', $c->conninfo_rw(2), '-S', $slot, '--start', '-f', "$c->{dir}/$slot",
-				'-n', '-F', '1', '-s', '1', map { ('-o', $_) } @options) if defined $child && $child == 0;
+			exec("$ENV{PG_BINDIR}/$program", @arguments) if defined $child && $child == 0;
 			waitpid($child, 0);
 			sleep 0.1;
 		}
@@ -50,7 +58,7 @@ sub numbers
 {
 	my ($c, $slot) = @_;
 	my %seen;
-	return -e "$c->{dir}/$slot" ? grep { !$seen{$_}++ } QuantaCluster::slurp("$c->{dir}/$slot") =~ /: INSERT: x\[bigint\]:(\d+)/g : ();
+	return -e "$c->{dir}/$slot" ? grep { !$seen{$_}++ } QuantaCluster::slurp("$c->{dir}/$slot") =~ /: INSERT: x\[bigint\]:(-?\d+)/g : ();
 }
 
 # Node $i, a server of its own, subscribes to publication p.

@@ -3,7 +3,7 @@
 # chaos.sh
 #	Builds, installs and runs one scenario of test/chaos on real servers.
 #
-# ONLY=mix (or SCENARIO) MINUTES=1 RUNS=1 NODES=3 SEED=n; SCENARIO=list names them all, SCENARIO=all runs
+# ONLY=mix (or SCENARIO) MINUTES=1 RUNS=1 NODES=3 WITNESSES=0 SEED=n; SCENARIO=list names them all, SCENARIO=all runs
 # one after the other.  Closes with the table of what was run; the folder of a run that
 # found something is kept and named.  RESULTS=file collects the lines of many tables:
 # test/chaos/table.pl adds them up.
@@ -19,14 +19,14 @@ ${MAKE:-make} -s all || exit 1
 as_root "${MAKE:-make}" -s install ${PG_CONFIG:+PG_CONFIG="$PG_CONFIG"} >/dev/null || exit 1
 work=$(mktemp -d "${TMPDIR:-/tmp}/quantadb-chaos-XXXXXX")
 mkdir "$work/data"
-cp -r test/lib test/chaos "$work/"
+cp -r test/lib test/chaos test/scripts "$work/"
 as_root chown -R postgres: "$work/data" "$work/lib" "$work/chaos"
 chmod 755 "$work"
 
 # Each node may have a network of its own, which takes root; the servers run as postgres all the same.
 run() {	# scenario
 	(cd "$work" && as_root env HOME="$work/data" TMPDIR="$work/data" LC_ALL=C perl -I"$work/lib" -I"$work/chaos" "$work/chaos/chaos.pl" "$1" \
-		"minutes=${MINUTES:-1}" "nodes=${NODES:-3}" ${SEED:+"seed=$SEED"} ${ISOLATION:+"isolation=$ISOLATION"})
+		"minutes=${MINUTES:-1}" "nodes=${NODES:-3}" "witnesses=${WITNESSES:-0}" ${SEED:+"seed=$SEED"} ${ISOLATION:+"isolation=$ISOLATION"})
 }
 
 if [ "$scenario" = list ]; then

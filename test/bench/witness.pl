@@ -1,0 +1,74 @@
+# Two data nodes and a witness beside three data nodes, one cluster after the other: commits a second, the
+# time without writes after kill -9 of the primary, also where the witness has to hand WAL over, and
+# the memory of the witness's whole server.
+# QUANTADB_BENCH_RUNS turns (default 3) with QUANTADB_BENCH_SECONDS (10) of pgbench and three kills of each kind.
+use strict;
+use warnings;
+use List::Util qw(max sum);
+use QuantaBench qw(median pgbench private_kb);
+use QuantaClient;
+use QuantaWitness;
+use Test::More;
+
+my $runs = $ENV{QUANTADB_BENCH_RUNS} || 3;
+my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 10;
+my (%figures, $missing);
+
+# With $behind the other data node lacks the last commits.  Returns ms, and whether WAL was handed over.
+sub kill_primary
+{
+	my ($c, $behind) = @_;
+	my $p = $c->await_primary;
+	my $epoch = $c->sql($p, 'DROP TABLE IF EXISTS t; CREATE TABLE t (x bigint); SELECT epoch FROM quantadb_status()');
+	my @load = QuantaClient::start($c, 2, 't');
+	my @held = $behind ? QuantaBench::children_named($c, 3 - $p, qr/walreceiver/) : ();
+	kill 'STOP', @held;
+	$c->wait_for(sub { scalar($c->acknowledged) >= 300 }, 60, 'rows are acknowledged');
+	my $postmaster = $c->postmaster($p);
+	kill 'STOP', $postmaster;
+	kill 'KILL', $postmaster, QuantaCluster::children_of($postmaster);
+	my $at = Time::HiRes::time();
+	kill $_, @held for qw(TERM CONT);		# it ends before it reads its socket
+	my $ms;
+	$c->wait_for(sub { defined($ms = $c->outage_ms($at)) }, 60, 'writes go on');
+	QuantaClient::stop(@load);
+	my $new = $c->await_primary;
+	$missing += $c->missing_numbers($new, 't');
+	my $handed = $c->sql($new, "SELECT count(*) FROM quantadb_journal WHERE event = 'donate' AND epoch > $epoch");
+	$c->start($p);
+	$c->wait_complete;
+	return ($ms, $handed);
+}
+
+for my $run (1 .. $runs)
+{
+	for my $witnesses ($run % 2 ? (0, 1) : (1, 0))
+	{
+		my $side = $witnesses ? 'with a witness' : 'three data nodes';
+		my $c = QuantaWitness->new_cluster(n => 3, witnesses => $witnesses, quick => 1,
+			conf_of => sub { $witnesses && $_[0] == 3 ? "shared_buffers = 1MB\nmax_connections = 10\n" : '' });
+		for my $behind ((0) x 3, (1) x (3 * $witnesses))
+		{
+			my ($ms, $handed) = kill_primary($c, $behind);
+			push @{ $figures{ "ms without writes, $side" . ($handed ? ', WAL handed over' : '') } }, $ms;
+		}
+		my $p = $c->await_primary;
+		pgbench($c, $p, '-i', '-q', '-s', 2);
+		push @{ $figures{"commits a second, $side"} }, pgbench($c, $p, '-N', '-c', 4, '-j', 2, '-T', $seconds);
+		if ($witnesses)
+		{
+			my @pids = ($c->postmaster(3), QuantaCluster::children_of($c->postmaster(3)));
+			push @{ $figures{'kB of the witness, private'} }, sum(map { private_kb($_) } @pids);
+			push @{ $figures{'kB of the witness, with its part of what is shared'} },
+			  sum(map { QuantaCluster::slurp("/proc/$_/smaps_rollup") =~ /^Pss:\s+(\d+)/m } @pids);
+		}
+		$c->teardown;
+	}
+}
+for my $name (sort keys %figures)
+{
+	my @values = map { int } @{ $figures{$name} };
+	printf "%s: p50 %d, greatest %d (%s)\n", $name, median(@values), max(@values), "@values";
+}
+is($missing, 0, 'no acknowledged row is missing');
+done_testing();
