@@ -111,6 +111,12 @@ typedef struct QdbEffects
 	void		(*slots_turn) (int64 now);
 
 	/*
+	 * The coordinator asks before WAL ends for a handover.  True: WAL has the
+	 * users' slots as they were at since_us.  It does not wait.
+	 */
+	bool		(*slots_logged) (int64 since_us);
+
+	/*
 	 * From where on the slots in such a list (slots/list.h) need WAL; 0: none
 	 * does.
 	 */

@@ -209,6 +209,14 @@ typedef struct QdbSharedTarget
 	XLogRecPtr	begun_upto;
 } QdbSharedTarget;
 
+/* The process that tells of users' slots.  The coordinator writes asked_us, that process the rest. */
+typedef struct QdbSharedSlots
+{
+	Latch	   *latch;			/* NULL: it does not run */
+	int64		asked_us;		/* a handover wants the slots of this moment */
+	int64		logged_us;		/* the last asked_us that was answered */
+} QdbSharedSlots;
+
 /* The connection of the walreceiver: under this epoch, 0 parked, to that member. */
 typedef struct QdbSharedReceiver
 {
@@ -366,6 +374,7 @@ typedef struct QdbShared
 
 	QdbProblems problems;		/* under mutex */
 	QdbSlotsLost slots_lost;	/* under mutex: if this node became primary */
+	QdbSharedSlots slots;		/* under mutex */
 	QdbCounters counters;
 } QdbShared;
 

@@ -31,6 +31,9 @@
 
 #include "cluster/internal.h"
 
+#define SLOTS_US			(1000 * 1000)
+
+static int64 begun_us = 0;		/* first attempt of this freeze */
 static bool frozen = false;
 
 /*
@@ -52,13 +55,20 @@ qdb_insert_end(void)
 bool
 qdb_freeze_wal(XLogRecPtr *end)
 {
-	XLogRecPtr	inserted = qdb_insert_end();
+	XLogRecPtr	inserted;
 
 	if (frozen)
 	{
 		*end = GetFlushRecPtr(NULL);
 		return true;
 	}
+
+	/* The successor has the users' slots as the last WAL has them. */
+	if (begun_us == 0)
+		begun_us = qdb_now_us();
+	if (!qdb_effects.slots_logged(begun_us) && qdb_now_us() - begun_us < SLOTS_US)
+		return false;
+	inserted = qdb_insert_end();
 	if (GetFlushRecPtr(NULL) < inserted)
 		XLogFlush(inserted);
 	if (!LWLockConditionalAcquire(WALWriteLock, LW_EXCLUSIVE))
@@ -76,6 +86,7 @@ qdb_thaw_wal(void)
 	if (frozen)
 		LWLockRelease(WALWriteLock);
 	frozen = false;
+	begun_us = 0;
 }
 
 /*

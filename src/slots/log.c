@@ -53,6 +53,7 @@ extern PGDLLEXPORT void qdb_slots_main(Datum arg);
 static MemoryContext told_context;	/* of the last list */
 static QdbSlotList told;
 static int64 next_us = 0;
+static bool answered = false;	/* a handover, which may have ended WAL since */
 
 /* ---- what there is ---- */
 
@@ -422,6 +423,57 @@ guarded_turn(int64 now)
 	MemoryContextDelete(context);
 }
 
+/* The seat is about to move, and may be fenced already: what is not told now stays behind. */
+static void
+last_turn(void)
+{
+	next_us = 0;
+	if (qdb_shared->seat.open_epoch != 0)
+		guarded_turn(qdb_now_us());
+}
+
+static void
+answer_handover(void)
+{
+	QdbSharedSlots slots;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	slots = qdb_shared->slots;
+	SpinLockRelease(&qdb_shared->mutex);
+	if (slots.asked_us == slots.logged_us)
+		return;
+	last_turn();
+	answered = true;
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared->slots.logged_us = slots.asked_us;
+	SpinLockRelease(&qdb_shared->mutex);
+	qdb_wake_coordinator();
+}
+
+static void
+withdraw_latch(int code, Datum arg)
+{
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared->slots.latch = NULL;
+	SpinLockRelease(&qdb_shared->mutex);
+}
+
+/* Streamer and coordinator may each have started this process: the second one ends here. */
+static void
+publish_latch(void)
+{
+	bool		first;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	first = qdb_shared->slots.latch == NULL;
+	if (first)
+		qdb_shared->slots.latch = MyLatch;
+	SpinLockRelease(&qdb_shared->mutex);
+	if (!first)
+		proc_exit(0);
+	before_shmem_exit(withdraw_latch, 0);
+}
+
 void
 qdb_slots_main(Datum arg)
 {
@@ -429,6 +481,7 @@ qdb_slots_main(Datum arg)
 	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
 	BackgroundWorkerUnblockSignals();
 	BackgroundWorkerInitializeConnection(NULL, NULL, 0);
+	publish_latch();
 
 	/* What this node has told or heard last, whoever was primary then. */
 	told_context = AllocSetContextCreate(TopMemoryContext, "quantadb slots", ALLOCSET_DEFAULT_SIZES);
@@ -438,10 +491,16 @@ qdb_slots_main(Datum arg)
 	while (!ShutdownRequestPending && !RecoveryInProgress())
 	{
 		CHECK_FOR_INTERRUPTS();
+		answer_handover();
 		if (qdb_may_write())
+		{
+			answered = false;
 			guarded_turn(qdb_now_us());
+		}
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, TURN_MS, PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 	}
+	if (!answered)
+		last_turn();
 	proc_exit(0);
 }

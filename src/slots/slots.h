@@ -21,6 +21,7 @@ extern void qdb_install_slot_copies(void);
 
 /* effects.h. */
 extern void qdb_slots_turn(int64 now);
+extern bool qdb_slots_logged(int64 since_us);
 extern XLogRecPtr qdb_slots_need(const char *path);
 extern void qdb_slots_keep(const char *old_cluster_id);
 

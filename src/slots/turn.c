@@ -3,7 +3,7 @@
  * turn.c
  *		Starts the process that tells of slots, where there are any.
  *
- * Process: streamer.
+ * Process: streamer; the coordinator at a handover.
  *
  *-------------------------------------------------------------------------
  */
@@ -62,7 +62,7 @@ start_worker(void)
 	MemoryContext old;
 	pid_t		pid;
 
-	if (last != NULL && GetBackgroundWorkerPid(last, &pid) != BGWH_STOPPED)
+	if (qdb_shared->slots.latch != NULL || (last != NULL && GetBackgroundWorkerPid(last, &pid) != BGWH_STOPPED))
 		return;
 	if (last != NULL)
 		pfree(last);
@@ -81,6 +81,30 @@ start_worker(void)
 				(errmsg("[replication] The other members are not told of this node's replication slots: no background worker is free"),
 				 errhint("Raise max_worker_processes.")));
 	MemoryContextSwitchTo(old);
+}
+
+bool
+qdb_slots_logged(int64 since_us)
+{
+	QdbSharedSlots before;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	before = qdb_shared->slots;
+	qdb_shared->slots.asked_us = since_us;
+	SpinLockRelease(&qdb_shared->mutex);
+	if (before.logged_us == since_us)
+		return true;
+	if (before.latch != NULL)
+	{
+		SetLatch(before.latch);
+		return false;
+	}
+	/* At a shutdown the process has told before it ended, and none starts. */
+	if (!has_user_slots() || !qdb_slots_are_told() || qdb_server_is_stopping())
+		return true;
+	if (before.asked_us != since_us)
+		start_worker();
+	return false;
 }
 
 /* It would write WAL that logical slots cannot read, and they would be lost. */

@@ -37,4 +37,8 @@ $c->sql_becomes($_, $slots, 'backup cdc new', "n$_ hears of a new slot, and not 
 $c->sql(3, qq{SELECT pg_drop_replication_slot('$_')}) for 'cdc', 'backup';
 $c->sql_becomes($_, $slots, 'new', "what is dropped is dropped on n$_") for 1, 2;
 is($c->sql(3, $slots), 'behind_n3 new', 'the own slot is there');
+
+$c->wait_complete;
+$c->sql(3, q{SELECT pg_create_physical_replication_slot('young', true); SELECT pg_drop_replication_slot('new'); SELECT quantadb_promote('n1')});
+$c->sql_becomes(1, $slots, 'young', 'a switchover takes along what was done to slots a moment before');
 done_testing();
