@@ -89,6 +89,7 @@ qdb_take_donation(const QdbState *state)
 	ereport(LOG, (errmsg("[failover] WAL up to %X/%X has come from node \"%s\"",
 						 LSN_FORMAT_ARGS((XLogRecPtr) report->end_lsn), donor->name)));
 	qdb_drop_donor();
+	qdb_scan_at_once();			/* nobody can write before the next report */
 	return false;
 }
 
