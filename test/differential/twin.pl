@@ -10,7 +10,8 @@
 #	  jobs=1                   pairs of runs at the same time
 #	  tamper=1                 damages the subject on purpose: must be found
 #	  skip=REGEX               leaves out statements that match
-#	  subscriber=PORT          a server there subscribes to both twins, and its copies are compared too
+#	  subscriber=PORT          a server there subscribes to both twins, and each copy is compared with
+#	                           its source instead of one twin with the other
 #	  save=dir                 keeps the scripts that differ
 #
 # A seed whose outcomes differ is run again: when heap itself varies (two sessions
@@ -183,9 +184,10 @@ sub judge
 		print "not ok - seed $script->{seed}: heap: $lost[0]\n";
 		return;
 	}
-	# A copy has to equal its source also where heap's answers vary.
-	if (my @wrong = grep { /^copy/ } @$s)
+	# A copy has to equal its source, whichever of two sessions has won a race.
+	if ($opt{subscriber})
 	{
+		my @wrong = grep { /^(crash|hang|pin|copy)/ } @$s or return;
 		$count->{different}++;
 		print "not ok - seed $script->{seed}: $wrong[0]\n";
 		return;
