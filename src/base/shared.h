@@ -64,6 +64,7 @@ typedef struct QdbPeerStatus
 	char		why_not[QDB_REASON_SIZE];	/* empty: may become primary */
 	QdbProgress progress;
 	XLogRecPtr	needs;			/* WAL from here on; 0 unknown */
+	XLogRecPtr	kept_from;		/* it keeps WAL from here on; 0 unknown */
 	uint64		upstream;		/* member that it streams from; 0 none */
 	uint64		promised;
 	QdbSlotsLost slots_lost;	/* if it became primary */
@@ -209,12 +210,21 @@ typedef struct QdbSharedTarget
 	XLogRecPtr	begun_upto;
 } QdbSharedTarget;
 
+/* The process that tells of users' slots.  The coordinator writes asked_us, that process the rest. */
+typedef struct QdbSharedSlots
+{
+	Latch	   *latch;			/* NULL: it does not run */
+	int64		asked_us;		/* a handover wants the slots of this moment */
+	int64		logged_us;		/* the last asked_us that was answered */
+} QdbSharedSlots;
+
 /* The connection of the walreceiver: under this epoch, 0 parked, to that member. */
 typedef struct QdbSharedReceiver
 {
 	uint64		epoch;
 	uint64		member;
 	char		refusal[QDB_REASON_SIZE];	/* last STREAM_REFUSED */
+	uint64		refused_by;		/* the member that sent it */
 } QdbSharedReceiver;
 
 /*
@@ -365,6 +375,7 @@ typedef struct QdbShared
 
 	QdbProblems problems;		/* under mutex */
 	QdbSlotsLost slots_lost;	/* under mutex: if this node became primary */
+	QdbSharedSlots slots;		/* under mutex */
 	QdbCounters counters;
 } QdbShared;
 
