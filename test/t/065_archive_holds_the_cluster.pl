@@ -50,8 +50,8 @@ $c->wait_for(sub { QuantaCluster::slurp($c->node(1)->{log}) =~ /"$tried" is not 
 	'the archiver has come to it');
 ok(!has_archived($tried), 'what no quorum has is not archived');
 $c->kill_all(1);
-# A receiver that was stopped while it read would go on with what is in its socket, and the rows would survive.
-$c->signal_receivers('KILL', 1);
+$c->signal_receivers('TERM', 1);
+$c->signal_receivers('CONT', 1);
 my $p;
 $c->wait_for(sub { $p = $c->primary; $p && $p != 1 && $c->write_ok($p) }, 60, 'a new primary');
 $c->start(1);

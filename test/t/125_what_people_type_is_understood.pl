@@ -91,7 +91,8 @@ for my $form (sort keys %bodies)
 	is("$code " . setting('failover_timeout'), "200 ${value}ms", "a body $form") or diag(encode_json($answer));
 }
 my ($code, $answer) = call('/cluster/resume', '-X', 'POST', '-H', "Authorization: Bearer $admin \r");
-is($code, 200, 'a token from a file with CRLF');
+# From 1.0 on libmicrohttpd refuses a header with a bare CR before any handler sees it.
+is($code, system(qw(pkg-config --atleast-version=1.0 libmicrohttpd)) == 0 ? 400 : 200, 'a token from a file with CRLF');
 for my $path ('/primary/', '//primary', '/cluster//status/')
 {
 	is((call($path))[0], 200, $path);

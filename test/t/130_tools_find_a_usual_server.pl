@@ -59,7 +59,8 @@ my $xmin = $c->sql($r, 'SELECT min(backend_xmin::text::bigint) FROM pg_stat_acti
 $c->sql_becomes($p, "SELECT backend_xmin::text FROM pg_stat_replication WHERE application_name = 'n$r'", $xmin,
 	'the primary shows which member holds rows back');
 $c->sql($p, 'DELETE FROM t WHERE x % 2 = 0');
-$c->sql($p, 'VACUUM t');
+# No feedback helps against the lock with which VACUUM cuts empty pages off.
+$c->sql($p, 'VACUUM (TRUNCATE false) t');
 $c->sql($p, 'INSERT INTO t VALUES (0)');
 $c->wait_replayed($r, $p);
 $report->{out} = '';

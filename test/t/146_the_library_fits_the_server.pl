@@ -7,6 +7,7 @@ use warnings;
 use QuantaCluster;
 use Test::More;
 
+plan skip_all => 'from 19 on PostgreSQL does not tell the sizes of these structs' if QuantaCluster::server_version() >= 19;
 my $c = QuantaCluster->new(n => 1);
 my $pg_config = ($ENV{PG_BINDIR} || die 'PG_BINDIR is not set') . '/pg_config';
 my ($include) = split /\n/, QuantaCluster::run_ok($pg_config, '--includedir-server');

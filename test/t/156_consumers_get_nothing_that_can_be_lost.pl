@@ -31,6 +31,8 @@ $c->sql_becomes($outside, 'SELECT count(*) FROM t', '1', 'the subscriber gets a 
 $c->becomes(sub { join(' ', QuantaConsumer::numbers($c, 'cdc')) }, '1', 'so does pg_recvlogical');
 my $confirmed = q{SELECT bool_and(coalesce(confirmed_flush_lsn, restart_lsn) <= '%s') FROM pg_replication_slots WHERE slot_name !~ '^quantadb_'};
 $c->sql_becomes(1, q{SELECT count(*) FROM pg_stat_replication WHERE application_name ~ 'pg_re|^s$' AND state = 'streaming'}, '3', 'all three stream');
+$c->sql_becomes($_, q{SELECT count(*) FROM pg_replication_slots WHERE slot_name IN ('cdc', 'called', 'wal', 's')}, '4',
+	"n$_ has the slots") for 2, 3;
 
 # Both replicas stop taking WAL; what is committed from now on, one disk has.
 $c->signal_receivers('STOP', 1);

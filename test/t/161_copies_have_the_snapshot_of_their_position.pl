@@ -27,7 +27,7 @@ $c->sql(1, $read);
 my $position = q{SELECT restart_lsn FROM pg_replication_slots WHERE slot_name = 'cdc'};
 my $restart = $c->sql(1, $position);
 $c->sql_becomes(2, $position, $restart, 'the copy is where the slot is');
-ok(-s $c->node(1)->{data} . '/pg_logical/snapshots/' . ($restart =~ s/\//-/r) . '.snap', 'a snapshot was saved there');
+ok(-s $c->node(1)->{data} . '/pg_logical/snapshots/' . ($restart =~ s/\/0*/-/r) . '.snap', 'a snapshot was saved there');
 $two->commit;
 $c->sql(1, 'INSERT INTO t VALUES (3)');
 $_->disconnect for $one, $two;
