@@ -13,6 +13,7 @@
 
 #include "api/api.h"
 #include "base/base.h"
+#include "base/board.h"
 #include "base/guard.h"
 #include "net/keys.h"
 #include "server/layout.h"
@@ -20,7 +21,6 @@
 #include "failover/stage.h"
 #include "failover/wal_files.h"
 #include "routed/routed.h"
-#include "router/router.h"
 #include "slots/slots.h"
 #include "tableam/tableam.h"
 #include "wal/wal.h"
@@ -158,6 +158,6 @@ _PG_init(void)
 	qdb_install_hooks();
 	qdb_table_install_hooks();
 	qdb_install_routed();
-	qdb_install_router();
+	qdb_make_board();
 	qdb_register_workers();
 }

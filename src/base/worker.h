@@ -34,6 +34,7 @@ pg_noreturn extern void qdb_worker_end(void);
 extern PGDLLEXPORT void qdb_coordinator_main(Datum arg);
 extern PGDLLEXPORT void qdb_streamer_main(Datum arg);
 extern PGDLLEXPORT void qdb_http_main(Datum arg);
+extern PGDLLEXPORT void qdb_router_main(Datum arg);
 
 /* A helper that the streamer starts for a clone's source; arg: index in sources. */
 extern PGDLLEXPORT void qdb_source_main(Datum arg);

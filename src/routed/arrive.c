@@ -238,6 +238,7 @@ qdb_meet_router(Port *port)
 	qdb_receive_note(QDB_NOTE_HELLO, &note);
 	take_parameters(port, hello->parameters);
 	take_address(port, hello);
+	qdb_expect_client_certificates();
 	if (hello->client_certificate.length > 0)
 		take_client_certificate(port, hello->client_certificate);
 	qdb_route_hello = hello;

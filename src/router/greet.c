@@ -3,9 +3,6 @@
  * greet.c
  *		What a client sends before its login: the wish for TLS, a cancel request, or its parameters.
  *
- * Clients get the very TLS context that PostgreSQL has made for its own port, with its certificate,
- * authorities, revocation lists and ciphers.
- *
  *-------------------------------------------------------------------------
  */
 #include "router/session.h"
@@ -17,82 +14,16 @@
 
 #define TLS_HANDSHAKE_BYTE	0x16
 
-static openssl_tls_init_hook_typ next_tls_init;
-
-/* The newest context that PostgreSQL has begun, and the one before, which counts if that fails. */
-static SSL_CTX *newest = NULL;
-static SSL_CTX *before = NULL;
-
-static void
-context_freed(void *context, void *data, CRYPTO_EX_DATA * all, int index, long number, void *pointer)
-{
-	if (context == newest)
-		newest = before;
-	if (context == before || newest == before)
-		before = NULL;
-}
-
-static void
-context_begun(SSL_CTX *context, bool at_start)
-{
-	static bool watching = false;
-
-	if (!watching)
-		watching = SSL_CTX_get_ex_new_index(0, NULL, NULL, NULL, context_freed) >= 0;
-	before = newest;
-	newest = watching ? context : NULL;
-	next_tls_init(context, at_start);
-}
-
-void
-qdb_install_router(void)
-{
-	qdb_make_board();
-	next_tls_init = openssl_tls_init_hook;
-	openssl_tls_init_hook = context_begun;
-}
-
-void
-qdb_reload_client_tls(void)
-{
-	if (EnableSSL && secure_initialize(false) != 0)
-		ereport(LOG, (errmsg("[router] the TLS configuration for clients stays as it was")));
-}
-
-static int
-choose_protocol(SSL *ssl, const uint8 **out, uint8 *out_length, const uint8 *in, unsigned int in_length, void *arg)
-{
-	static const uint8 ours[] = "\012postgresql";
-
-	return SSL_select_next_proto((uint8 **) out, out_length, ours, sizeof(ours) - 1, in, in_length) == OPENSSL_NPN_NEGOTIATED ?
-		SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
-}
-
-/* PostgreSQL's own callback expects a backend. */
-static int
-keep_verdict(int ok, X509_STORE_CTX *store)
-{
-	return ok;
-}
-
 static bool
 offers_tls(const QdbSession *session)
 {
-	return EnableSSL && newest != NULL && session->client.ssl == NULL;
+	return EnableSSL && session->client.ssl == NULL;
 }
 
 static void
 start_tls(QdbSession *session)
 {
-	SSL		   *ssl;
-
-	SSL_CTX_set_alpn_select_cb(newest, choose_protocol, NULL);
-	if ((ssl = SSL_new(newest)) != NULL)
-	{
-		SSL_set_verify(ssl, SSL_get_verify_mode(ssl), keep_verdict);
-		SSL_set_accept_state(ssl);
-	}
-	qdb_socket_start_tls(&session->client, ssl);
+	qdb_socket_start_tls(&session->client, qdb_accept_client_tls());
 	session->stage = QDB_CLIENT_HANDSHAKE;
 }
 

@@ -235,7 +235,7 @@ take_news(void)
 	if (fresh.reloaded > PgReloadTime)
 	{
 		ProcessConfigFile(PGC_SIGHUP);
-		qdb_reload_client_tls();
+		qdb_load_client_tls();
 	}
 	dlist_foreach(iter, &qdb_sessions)
 	{
@@ -471,6 +471,7 @@ qdb_router_main(Datum arg)
 	postmaster.fd = postmaster_alive_fds[POSTMASTER_FD_WATCH];
 	qdb_socket_watch(&board, true);
 	qdb_socket_watch(&postmaster, true);
+	qdb_load_client_tls();
 	run();
 	_exit(0);
 }

@@ -15,7 +15,6 @@
 
 #include "base/board.h"
 #include "core/turn.h"
-#include "router/router.h"
 #include "router/socket.h"
 
 typedef enum QdbClientStage
@@ -139,7 +138,10 @@ extern void qdb_free_session(QdbSession *session);
 
 /* ---- greet.c ---- */
 extern void qdb_greet_client(QdbSession *session);
-extern void qdb_reload_client_tls(void);
+
+/* ---- client_tls.c ---- */
+extern void qdb_load_client_tls(void);
+extern SSL *qdb_accept_client_tls(void);	/* NULL: there is none */
 
 /* ---- relay.c ---- */
 extern void qdb_relay_requests(QdbSession *session);

@@ -45,4 +45,13 @@ qdb_set_client_identity(Port *port, const char *identity, UserAuth method)
 #endif
 }
 
+/* From 19 on the server notes only in its own handshake that it has authorities for clients. */
+static inline void
+qdb_expect_client_certificates(void)
+{
+#if PG_VERSION_NUM >= 190000
+	ssl_loaded_verify_locations = ssl_ca_file[0] != '\0';
+#endif
+}
+
 #endif							/* QDB_SERVER_CLIENT_H */

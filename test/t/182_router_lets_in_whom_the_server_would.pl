@@ -40,7 +40,7 @@ sub login
 {
 	my ($options, $i) = @_;
 	my (undef, $out, $err) = QuantaCluster::psql($c->conninfo_routed($i // 3) . " $options", 'SELECT current_user, inet_client_addr()');
-	return "$out$err";
+	return $out || $err;
 }
 
 my $alice = "user=alice password=a channel_binding=require sslmode=verify-ca sslrootcert=$dir/ca.crt";
@@ -54,6 +54,14 @@ like(login('user=bob password=b sslmode=require'), qr/no pg_hba.conf entry/, 'an
 is(login($carol), "carol|$me", 'a certificate');
 like(login("$carol user=near"), qr/certificate authentication failed/, "another user's");
 like(login('user=carol sslmode=require'), qr/requires a valid client certificate/, 'none');
+QuantaCluster::append_file("$dir/ca.cnf", "[ca]\ndefault_ca = ca\ndatabase = $dir/index\ndefault_md = sha256\ndefault_crl_days = 1\n");
+QuantaCluster::append_file("$dir/index", '');
+QuantaCluster::run_ok(qw(openssl ca -config), "$dir/ca.cnf", '-cert', "$dir/ca.crt", '-keyfile', "$dir/ca.key", @$_)
+  for [ '-revoke', "$dir/carol.crt" ], [ '-gencrl', '-out', "$dir/crl" ];
+chmod 0644, "$dir/crl";
+$c->sql(2, "ALTER SYSTEM SET ssl_crl_file = '$dir/crl'; ALTER SYSTEM SET ssl_min_protocol_version = 'TLSv1.3'; SELECT pg_reload_conf()");
+$c->becomes(sub { login($carol, 2) }, qr/certificate revoked/, 'one that the member has revoked');
+like(login("$alice ssl_max_protocol_version=TLSv1.2", 2), qr/protocol version/, 'a version of TLS that it has ruled out');
 like(login('dbname=nowhere'), qr/database "nowhere" does not exist/, "the server's errors arrive");
 like(login('replication=database'), qr/no replication connections/, 'replication is sent elsewhere');
 ok(!eval { QuantaCluster::run_ok($net->enter(3), "$ENV{PG_BINDIR}/psql", '-Xc', '', $c->conninfo_routed(3) . ' host=127.0.0.1 user=near'); 1 },
