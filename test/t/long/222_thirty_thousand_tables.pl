@@ -1,0 +1,41 @@
+# With 30,000 tables a server joins, the HTTP port and the rehearsal answer, and an old primary comes back
+# by a rewind.  QUANTADB_SCALE (5) is the scale of pgbench beside them: 1400 is 20 GB on each node.
+use strict;
+use warnings;
+use QuantaCluster;
+use Test::More;
+use Time::HiRes qw(time);
+
+my $c = QuantaCluster->new(n => 3, conf => "max_locks_per_transaction = 512\nshared_buffers = 128MB\n");
+
+sub timed
+{
+	my ($what, $do) = @_;
+	my $begin = time;
+	my $result = $do->();
+	note(sprintf('%s: %.2f s', $what, time - $begin));
+	return $result;
+}
+
+$c->create_first;
+$c->init(1);
+$c->sql(1, "DO \$\$ BEGIN FOR i IN 1..5000 LOOP EXECUTE format('CREATE TABLE t${_}_%s (x int PRIMARY KEY)', i); END LOOP; END \$\$", timeout => 600)
+  for 1 .. 6;
+QuantaCluster::run_long("$ENV{PG_BINDIR}/pgbench", '-i', '-q', '-s', $ENV{QUANTADB_SCALE} || 5, $c->conninfo(1));
+for my $i (2, 3)
+{
+	timed("n$i joins", sub { $c->join_fresh($i, 1, timeout => 1800) });
+}
+$c->wait_complete;
+for my $path ('/', '/metrics', '/cluster/status', '/cluster/rehearse?node=n2')
+{
+	is(timed($path, sub { ($c->http(1, $path, '-H', 'Accept: text/html'))[0] }), 200, "$path answers");
+}
+my $p = timed('failover', sub { $c->diverge(1, 'INSERT INTO t1_1 VALUES (1); CHECKPOINT') });
+$c->sql($p, 'INSERT INTO t1_1 VALUES (2)');
+timed('n1 comes back', sub { $c->start(1); $c->wait_complete(600) });
+$c->sql_becomes($p, q{SELECT string_agg(event, ' ') FROM quantadb_journal WHERE node = 'n1' AND event IN ('rewind_done', 'clone_due')},
+	'rewind_done', 'it was rewound, and not cloned');
+timed('switchover', sub { $c->sql(1, 'SELECT quantadb_promote()'); $c->wait_complete(600) });
+is($c->sql(1, 'SELECT x FROM t1_1'), 2, 'it has the rows of the cluster');
+done_testing();
