@@ -46,6 +46,7 @@ QdbEffects	qdb_effects = {
 	.end_blocking_queries = qdb_end_blocking_queries,
 	.limits_demanded = qdb_limits_demanded,
 	.slots_turn = qdb_slots_turn,
+	.slots_logged = qdb_slots_logged,
 	.slots_need = qdb_slots_need,
 	.slots_keep = qdb_slots_keep,
 	.drain_routed = qdb_drain_routed,

@@ -109,7 +109,7 @@ void
 qdb_write_receipt(TransactionId xid, QdbAim aim, bool goes_on)
 {
 	Receipt		receipt = {
-		.link = qdb_route_hello->link.id,.turn = turn,.serial = serial++,.xid = xid,.aim = aim,
+		.link = qdb_route_hello->link.id,.turn = turn,.serial = serial,.xid = xid,.aim = aim,
 		.outcome = goes_on ? QDB_OUTCOME_PARTLY : overflowed ? QDB_OUTCOME_UNANSWERED : QDB_OUTCOME_COMMITTED
 	};
 	xl_logical_message header;
@@ -129,6 +129,7 @@ qdb_write_receipt(TransactionId xid, QdbAim aim, bool goes_on)
 	header.prefix_size = sizeof(PREFIX);
 	header.message_size = RECEIPT_BYTES + answer.len;
 	written = true;
+	serial++;
 	XLogBeginInsert();
 	XLogRegisterData((char *) &header, SizeOfLogicalMessage);
 	XLogRegisterData((char *) PREFIX, sizeof(PREFIX));

@@ -62,10 +62,8 @@ forget(QdbStatements *all, Statement *statement)
 static void
 forget_list(QdbStatements *all, List **list)
 {
-	ListCell   *cell;
-
-	foreach(cell, *list)
-		forget(all, lfirst(cell));
+	for (int i = 0; i < list_length(*list); i++)
+		forget(all, list_nth(*list, i));
 	list_free(*list);
 	*list = NIL;
 }

@@ -346,7 +346,6 @@ end_recovery(void)
 void
 qdb_install_slot_copies(void)
 {
-	qdb_effects.slots_logged = qdb_slots_logged;
 	server_redo = RmgrTable[RM_LOGICALMSG_ID].rm_redo;
 	RmgrTable[RM_LOGICALMSG_ID].rm_redo = redo_message;
 	server_startup = RmgrTable[RM_LOGICALMSG_ID].rm_startup;
