@@ -311,7 +311,7 @@ take_login_message(QdbSession *session, QdbMessage *message)
 	}
 	if (message->type == 'K' && message->body.length == sizeof(session->cancel_key))
 	{
-		/* The client's key has to outlast this backend. */
+		/* The client keeps the key of its first backend. */
 		memcpy(session->link.cancel_key, message->body.data, sizeof(session->cancel_key));
 		if (session->stage == QDB_CLIENT_LOGIN)
 			memcpy(session->cancel_key, message->body.data, sizeof(session->cancel_key));
