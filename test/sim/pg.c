@@ -40,6 +40,7 @@ int			qdb_raft_port;
 int			qdb_replication_port;
 int			qdb_http_port;
 int			qdb_heartbeat_ms;
+int			qdb_switchover_grace_ms;
 int			qdb_priority;
 char	   *qdb_upstream;
 int64		qdb_max_lag_bytes = -1;
@@ -574,6 +575,11 @@ qdb_hosts_load(void)
 
 void
 qdb_hosts_turn(void)
+{
+}
+
+void
+qdb_news_turn(void)
 {
 }
 

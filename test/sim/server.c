@@ -304,7 +304,15 @@ sessions_left(void)
 	return false;
 }
 
+/* No client here comes through a router. */
+static bool
+drain_routed(bool drain)
+{
+	return true;
+}
+
 QdbEffects	qdb_effects = {
+	.drain_routed = drain_routed,
 	.dismiss_sessions = dismiss_sessions,
 	.sessions_left = sessions_left,
 	.end_of_wal = sim_end_of_wal,
