@@ -70,9 +70,9 @@ qdb_refuse_closed(void)
  * waited for, since the handover waits for writers.
  */
 static bool
-may_write_again(void)
+outwait_fence(int64 since_us)
 {
-	int64		deadline = qdb_now_us();
+	int64		deadline = since_us;
 
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	deadline += qdb_shared->state.settings.failover_ms * INT64CONST(1000);
@@ -86,6 +86,19 @@ may_write_again(void)
 		CHECK_FOR_INTERRUPTS();
 	}
 	return true;
+}
+
+static bool
+may_write_again(void)
+{
+	return qdb_may_write() || outwait_fence(qdb_now_us());
+}
+
+/* For who may only want to read: a fence that has lasted costs him no time. */
+void
+qdb_outwait_new_fence(void)
+{
+	(void) outwait_fence((int64) pg_atomic_read_u64(&qdb_shared->seat.followed_until));
 }
 
 /* In PRE_COMMIT and PRE_PREPARE; standbys have no xids. */

@@ -58,11 +58,24 @@ qdb_lease_grant(QdbPeer *peer, uint64 epoch, bool binding)
 	return true;
 }
 
+/*
+ * For how long an answer counts.  A promise lasts as long as the grant says.  Nobody waits for the
+ * end of a mere "I follow", so there a longer lease_duration helps at once.
+ */
+static int64
+counted_us(const QdbGrant *grant, bool binding)
+{
+	QdbGrant	counted = *grant;
+
+	if (!binding)
+		counted.lease_ms = Max(grant->lease_ms, qdb_co.state->settings.lease_ms);
+	return qdb_lease_counted_us(&counted);
+}
+
 void
 qdb_lease_take(QdbPeer *peer, uint64 epoch, int64 sent_us, bool binding)
 {
 	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
-	int64		until;
 
 	/*
 	 * The echo is bytes from outside: a time that has not been cannot be
@@ -71,13 +84,12 @@ qdb_lease_take(QdbPeer *peer, uint64 epoch, int64 sent_us, bool binding)
 	if (grant == NULL || grant->epoch != epoch || !qdb_grant_is_ours(grant) ||
 		sent_us <= qdb_co.started_us || sent_us > qdb_now_us())
 		return;
-	until = sent_us + qdb_lease_counted_us(grant);
 	if (peer->lease_epoch != epoch)
 		peer->followed_until_us = peer->lease_until_us = 0;
 	peer->lease_epoch = epoch;
-	peer->followed_until_us = Max(peer->followed_until_us, until);
+	peer->followed_until_us = Max(peer->followed_until_us, sent_us + counted_us(grant, false));
 	if (binding)
-		peer->lease_until_us = Max(peer->lease_until_us, until);
+		peer->lease_until_us = Max(peer->lease_until_us, sent_us + counted_us(grant, true));
 }
 
 /* Until when a majority follows; binding: has promised to. */
@@ -88,7 +100,7 @@ count_majority(const QdbGrant *grant, bool binding)
 	size_t		n = 0;
 
 	grants[n].member = qdb_co.self.member;
-	grants[n++].until_us = qdb_now_us() + qdb_lease_counted_us(grant);
+	grants[n++].until_us = qdb_now_us() + counted_us(grant, binding);
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
 		const QdbPeer *peer = qdb_mesh_slot(i);
