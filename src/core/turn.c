@@ -8,6 +8,7 @@
 #include "core/turn.h"
 
 #include <string.h>
+#include <strings.h>
 
 static bool
 is_one_of(char type, const char *types)
@@ -117,8 +118,8 @@ qdb_turn_sequel(const QdbTurn *turn, QdbOutcome outcome, char status, bool may_r
 	return may_resend || status != 'I' ? QDB_SEQUEL_RESEND : QDB_SEQUEL_ROLLED_BACK;
 }
 
-bool
-qdb_has_statement(const char *text)
+static const char *
+first_word(const char *text)
 {
 	size_t		depth = 0;
 
@@ -134,7 +135,20 @@ qdb_has_statement(const char *text)
 		else if (strncmp(text, "--", 2) == 0)
 			text += strcspn(text, "\r\n");
 		else
-			return true;
+			break;
 	}
-	return false;
+	return text;
+}
+
+bool
+qdb_has_statement(const char *text)
+{
+	return *first_word(text) != '\0';
+}
+
+bool
+qdb_opens_block(const char *text)
+{
+	text = first_word(text);
+	return strncasecmp(text, "begin", 5) == 0 || strncasecmp(text, "start", 5) == 0;
 }

@@ -67,4 +67,7 @@ extern QdbSequel qdb_turn_sequel(const QdbTurn *turn, QdbOutcome outcome, char s
 /* Is there more in this SQL than white space, semicolons and comments? */
 extern bool qdb_has_statement(const char *text);
 
+/* Is its first statement BEGIN or START TRANSACTION? */
+extern bool qdb_opens_block(const char *text);
+
 #endif							/* QDB_CORE_TURN_H */

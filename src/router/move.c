@@ -40,16 +40,32 @@ end_unmoved(QdbSession *session, const char *sqlstate, const char *message, cons
 	qdb_refuse_session(session, sqlstate, message, detail, hint);
 }
 
+/*
+ * JDBC and others send BEGIN and the first statement at once.  After a BEGIN that has failed, the
+ * statement would commit alone.  Of one that was prepared earlier the turn has no text.
+ */
+static bool
+may_be_begin(const QdbSession *session)
+{
+	QdbMessage	first;
+	const char *text;
+
+	if (session->in_block)
+		return false;
+	if (session->turn.closed && session->client.in.length > session->client.rest)
+		return true;
+	if (!qdb_peek_message(qdb_buffer_bytes(&session->text), &first) || (first.type != 'Q' && first.type != 'P'))
+		return false;
+	if (first.type == 'P')
+		(void) qdb_take_string(&first.body);
+	text = qdb_take_string(&first.body);
+	return text != NULL && qdb_opens_block(text);
+}
+
 static void
 fail_turn(QdbSession *session, const Verdict *verdict, const char *detail)
 {
-	/*
-	 * JDBC and others send BEGIN and the first statement at once.  After a
-	 * BEGIN that has failed, the statement would commit alone.
-	 */
-	bool		followed = !session->in_block && session->turn.closed && session->client.in.length > session->client.rest;
-
-	if (verdict->ends || followed)
+	if (verdict->ends || may_be_begin(session))
 	{
 		end_unmoved(session, verdict->sqlstate, verdict->message, detail, verdict->hint);
 		return;

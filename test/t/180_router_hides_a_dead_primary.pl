@@ -32,7 +32,8 @@ my @idle = (
 	[ 'pins that are gone', 'CREATE TEMP TABLE a () ON COMMIT DROP; LISTEN a; UNLISTEN a; DECLARE c CURSOR WITH HOLD FOR SELECT;
 		CLOSE c; SELECT pg_advisory_lock(2), pg_advisory_unlock(2)', '', undef, [ query('SELECT 1'), 'T D:1 C:SELECT 1 Z:I' ] ],
 	map { [ $_, $_, '', 'FATAL:08006 closed' ] }
-	  'CREATE TEMP TABLE a ()', 'LISTEN a', 'SELECT pg_advisory_lock(1)', 'DECLARE c CURSOR WITH HOLD FOR SELECT');
+	  'CREATE TEMP TABLE a ()', 'LISTEN a', 'SELECT pg_advisory_lock(1)', 'DECLARE c CURSOR WITH HOLD FOR SELECT', q{LOAD 'auto_explain'});
+push @idle, [ 'large settings', q{SET app.large = '} . 'x' x 300_000 . q{'}, '', 'FATAL:08006 closed' ];
 my @running = (
 	[ 'statement', '', query('INSERT INTO t SELECT 1 + stall()'), 'C:INSERT 0 1 Z:I' ],
 	[ 'pipeline', '', parse('p', 'INSERT INTO t SELECT $1 + stall()') . message('H', '') . execute('p', 2) . sync . execute('p', 3) . sync,
@@ -58,6 +59,8 @@ my @committed = (
 	[ 'PREPARE TRANSACTION', 'BEGIN; INSERT INTO t VALUES (12)', query(q{PREPARE TRANSACTION 'a'}), 'C:PREPARE TRANSACTION Z:I',
 		[ query(q{COMMIT PREPARED 'a'}), 'C:COMMIT PREPARED Z:I' ] ],
 	[ 'COMMIT PREPARED', q{BEGIN; INSERT INTO t VALUES (13); PREPARE TRANSACTION 'b'}, query(q{COMMIT PREPARED 'b'}), 'C:COMMIT PREPARED Z:I' ],
+	[ 'ROLLBACK PREPARED', q{BEGIN; INSERT INTO t VALUES (-9); PREPARE TRANSACTION 'c'}, query(q{ROLLBACK PREPARED 'c'}), 'C:ROLLBACK PREPARED Z:I' ],
+	[ 'COMMIT AND CHAIN', 'BEGIN; CREATE TABLE chained ()', query('COMMIT AND CHAIN'), 'FATAL:QD002 closed' ],
 	[ 'long result', '', query(q{INSERT INTO t VALUES (14) RETURNING repeat('x', 9000)}), qr/FATAL:QD001 closed$/ ],
 	[ 'pinned COMMIT', 'BEGIN; LISTEN a; INSERT INTO t VALUES (15)', query('COMMIT'), 'C:COMMIT Z:I', [ '', 'FATAL:08006 closed' ] ]);
 
@@ -102,8 +105,8 @@ is($parsed->put(execute(''), execute('b'), execute('a'), sync)->answer, '2 D:3 C
 	'prepared statements are as they were');
 is($copying->put(message('d', "-7\n"), message('c', ''), sync)->answer, 'E:40001 Z:I', 'the COPY is rolled back');
 is($copying->sql(q{SELECT string_agg(x::text, ' ' ORDER BY x) FROM t}), "@{[ 1 .. 15 ]}", 'each row is there once, or not at all');
-is($c->sql(3, 'SELECT resent, recovered FROM quantadb_router'), '2|10', 'the router has counted');
-like(($c->http(3, '/metrics'))[1], qr/^quantadb_router_recovered_total 10$/m, 'also for Prometheus');
+is($c->sql(3, 'SELECT resent, recovered FROM quantadb_router'), '2|11', 'the router has counted');
+like(($c->http(3, '/metrics'))[1], qr/^quantadb_router_recovered_total 11$/m, 'also for Prometheus');
 my $wal = join('', map { QuantaCluster::slurp($_) } glob($c->node(3)->{data} . '/pg_wal/0*'));
 ok($wal =~ /qdb r1/ && $wal !~ /topsecret/, 'receipts show no results');
 

@@ -120,4 +120,7 @@ my $locker = QuantaSession->new($c, 1);
 $locker->sql('SELECT pg_advisory_lock(1)');
 $net->isolate(1);
 is($locker->answer, 'FATAL:08006 closed', 'a member that is cut off lets nobody believe that he holds a lock');
+my $newcomer = sub { return join('', (QuantaCluster::psql($c->conninfo_routed(@_), 'SELECT 1'))[ 1, 2 ]) };
+$c->becomes(sub { $newcomer->(1) }, qr/found no server/, 'it sends newcomers away');
+is($newcomer->(1, 3), '1', 'and libpq goes on to the next host');
 done_testing();

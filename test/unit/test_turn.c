@@ -99,6 +99,7 @@ static void
 comments_are_no_statements(void)
 {
 	CHECK(!qdb_has_statement("") && !qdb_has_statement("; ;\r\n-- a; b") && !qdb_has_statement("/* a /* b */ c */;"));
+	CHECK(qdb_opens_block("-- a\n Begin") && qdb_opens_block("START TRANSACTION") && !qdb_opens_block("DO 'BEGIN END'"));
 	CHECK(qdb_has_statement("; -- a\nb") && qdb_has_statement("/* -- */b"));
 }
 

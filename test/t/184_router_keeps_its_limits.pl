@@ -1,0 +1,46 @@
+# What the router refuses, and what it says where it cannot know an outcome.
+use strict;
+use warnings;
+use QuantaCluster;
+use QuantaSession qw(query parse execute sync);
+use Test::More;
+
+my $c = QuantaCluster->new_cluster(n => 3, conf => 'quantadb.router_timeout = 2min');
+$c->await_routers;
+$c->sql(1, q{CREATE TABLE t (x int);
+	CREATE PROCEDURE twice(x int) LANGUAGE plpgsql AS 'BEGIN INSERT INTO t VALUES (-x); ROLLBACK; INSERT INTO t VALUES (x); END'});
+
+sub set
+{
+	my ($i, $name, $value) = @_;
+	return $c->sql($i, "ALTER SYSTEM SET quantadb.$name = '$value'; SELECT pg_reload_conf()");
+}
+
+sub login { my (@nodes) = @_; return join('', (QuantaCluster::psql($c->conninfo_routed(@nodes), 'SHOW quantadb.node_name'))[ 1, 2 ]) }
+
+my $s = QuantaSession->new($c, 3);
+is($s->put(parse('', 'CALL twice($1)'), execute('', 1), sync)->answer, '1 2 C:CALL Z:I', 'a procedure may roll back');
+set(3, router_max_connections => 1);
+$c->becomes(sub { login(3) }, qr/too many.*router_max_connections/s, 'one client too many is told which setting it is');
+set(3, router_max_connections => 100);
+$c->await_routers(3);
+
+my $reader;
+$c->wait_for(sub { ($reader = QuantaSession->new($c, 1, options => '-c quantadb.route=replica'))->sql('SHOW quantadb.node_name') eq 'n2' },
+	30, 'a reader on n2');
+set(2, router_port => 0);
+$c->kill_all(2);
+like($reader->sql('SHOW quantadb.node_name'), qr/^n[13]$/, 'a reader outlives its replica');
+$c->start(2);
+$c->wait_complete;
+like(login(2), qr/refused/, 'router_port = 0 turns the router off');
+is(login(2, 3), 'n1', 'and the next host answers');
+
+my $late = QuantaSession->new($c, 3);
+$s->put(query('INSERT INTO t SELECT 2 FROM pg_sleep(600)'));
+$c->sql_becomes(1, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'}, 1, 'a statement runs');
+$c->kill_all($_) for 2, 1;
+set(3, router_timeout => '1s');
+is($s->answer, 'FATAL:08007 closed', 'without a primary nobody can say what became of it');
+is($late->ask('/* a */ begin'), 'FATAL:57P03 closed', 'a statement that is still on its way cannot run without its BEGIN');
+done_testing();
