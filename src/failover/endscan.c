@@ -307,13 +307,20 @@ find_epoch(const QdbState *state, QdbEndOfWal *end)
 	}
 }
 
-/* Files from this segment on are to be fsynced. */
+typedef struct SyncRange
+{
+	XLogSegNo	first;
+	XLogSegNo	last;
+	TimeLineID	timeline;		/* that is replayed */
+} SyncRange;
+
+/* Each failover leaves a history file.  Those that replay has passed were made durable by who wrote them. */
 static bool
 fsync_from(const char *path, TimeLineID timeline, XLogSegNo segno, bool history, void *arg)
 {
-	XLogSegNo  *range = arg;
+	const SyncRange *range = arg;
 
-	if (!history && (segno < range[0] || segno > range[1]))
+	if (history ? timeline < range->timeline : segno < range->first || segno > range->last)
 		return true;
 	/* A restartpoint may recycle the oldest one under our hands. */
 	return qdb_fsync_path(path, false) || !qdb_file_exists(path);
@@ -324,15 +331,11 @@ fsync_from(const char *path, TimeLineID timeline, XLogSegNo segno, bool history,
  * unsynced, and startup replays what it can read.
  */
 static bool
-fsync_wal(XLogRecPtr replayed, XLogRecPtr end)
+fsync_wal(TimeLineID timeline, XLogRecPtr replayed, XLogRecPtr end)
 {
-	XLogSegNo	range[2];
+	SyncRange	range = {Max(replayed / wal_segment_size, 1) - 1, Max(replayed, end) / wal_segment_size, timeline};
 
-	range[0] = replayed / wal_segment_size;
-	if (range[0] > 0)
-		range[0]--;
-	range[1] = Max(replayed, end) / wal_segment_size;
-	return qdb_visit_wal_files(fsync_from, range) && qdb_fsync_path(XLOGDIR, true);
+	return qdb_visit_wal_files(fsync_from, &range) && qdb_fsync_path(XLOGDIR, true);
 }
 
 /*
@@ -389,7 +392,7 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 		end->end = end->replayed;
 	end->last = end->end;
 	end->last_timeline = end->timeline;
-	if (sync && !fsync_wal(replayed, end->end)) /* I6 */
+	if (sync && !fsync_wal(timeline, replayed, end->end))	/* I6 */
 	{
 		snprintf(why, QDB_REASON_SIZE, "its WAL could not be made durable");
 		return false;

@@ -20,6 +20,9 @@ extern bool qdb_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why);
 extern bool qdb_end_of_wal_again(const QdbState *state, QdbEndOfWal *end, char *why);
 extern bool qdb_promote(const QdbState *state, const QdbGrant *grant, char *why);
 extern bool qdb_is_promoting(void);
+
+/* In _PG_init. */
+extern void qdb_install_promotion(void);
 extern int	qdb_promotion_done(const QdbGrant *grant, char *why);
 extern void qdb_demote(const char *reason);
 extern void qdb_dismiss_sessions(void);

@@ -222,3 +222,21 @@ qdb_promotion_done(const QdbGrant *grant, char *why)
 	}
 	return qdb_history_fits(grant, why) ? 1 : -1;
 }
+
+/*
+ * In startup, when replay has ended.  Where WAL ends in the last quarter of a segment, startup makes the
+ * next one before anybody may write.  To fill it with zeroes would take as long as all the rest.
+ */
+static void
+spare_zeroes(void)
+{
+	if (qdb_shared->member)
+		wal_init_zero = false;
+}
+
+void
+qdb_install_promotion(void)
+{
+	if (RmgrTable[RM_XLOG_ID].rm_cleanup == NULL)
+		RmgrTable[RM_XLOG_ID].rm_cleanup = spare_zeroes;
+}

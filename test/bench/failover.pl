@@ -6,7 +6,9 @@
 # three nodes with default settings; each is printed.  After kill -9 of all it is counted from
 # the kill to the first acknowledgement of a write that began after it; after the others it
 # is the longest time in which no write was acknowledged.  Every acknowledged row is looked
-# for afterwards, on all nodes.  QUANTADB_BENCH_WAYS names the ways, all by default.
+# for afterwards, on all nodes.  QUANTADB_BENCH_WAYS names the ways, all by default;
+# QUANTADB_BENCH_SEGMENT the MB of a WAL segment; QUANTADB_BENCH_POSTGRES another server program, such as
+# one of test/scripts/release.sh.
 use strict;
 use warnings;
 use QuantaBench qw(percentile);
@@ -110,7 +112,8 @@ sub run
 	return $ms;
 }
 
-my $c = QuantaCluster->new_cluster(n => 3, quick => 1);
+my $c = QuantaCluster->new_cluster(n => 3, quick => 1, postgres => $ENV{QUANTADB_BENCH_POSTGRES},
+	initdb => [ '--wal-segsize=' . ($ENV{QUANTADB_BENCH_SEGMENT} || 16) ]);
 QuantaBench::pgbench($c, $c->primary, '-i', '-q', '-s', '5');
 for my $way (@ways)
 {

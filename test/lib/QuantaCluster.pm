@@ -82,7 +82,7 @@ sub new_cluster
 {
 	my ($class, %args) = @_;
 	my $self = $class->new(%args);
-	$self->create_first;
+	$self->create_first(1, initdb => $args{initdb});
 	$self->init(1);
 	$self->join_copy($_) for 2 .. $self->{n};
 	$self->wait_complete if $self->{n} > 1;
