@@ -67,6 +67,7 @@ typedef struct QdbPeerStatus
 	XLogRecPtr	kept_from;		/* it keeps WAL from here on; 0 unknown */
 	uint64		upstream;		/* member that it streams from; 0 none */
 	uint64		promised;
+	uint32		level;			/* core/level.h; 0 unknown */
 	QdbSlotsLost slots_lost;	/* if it became primary */
 } QdbPeerStatus;
 
@@ -208,6 +209,9 @@ typedef struct QdbSharedTarget
 	 */
 	TimeLineID	begun_timeline;
 	XLogRecPtr	begun_upto;
+
+	XLogRecPtr	quorum;			/* as the holder that this node follows has
+								 * said last */
 } QdbSharedTarget;
 
 /* The process that tells of users' slots.  The coordinator writes asked_us, that process the rest. */

@@ -114,6 +114,8 @@ fill_heartbeat(QdbHeartbeat *beat)
 	beat->gate_epoch = qdb_shared->seat.open_epoch;
 	beat->primary_age_us = heard == 0 ? QDB_BEAT_NEVER : (uint64) Max(qdb_co.now_us - heard, 0);
 	beat->closed_membership = closed_membership();
+	if (beat->gate_epoch != 0 && pg_atomic_read_u64(&qdb_shared->quorum.epoch) == beat->gate_epoch)
+		beat->quorum = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
 	beat->archived = archived;
 	beat->archived_timeline = archived_timeline;
 	qdb_own_limits(beat->limits);
@@ -233,6 +235,19 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 		qdb_co.now_us - (int64) beat->primary_age_us : 0;
 }
 
+/*
+ * The holder's position is one in this node's WAL only once that matches the holder's history (I3).  A
+ * holder of 0.1.0 says only how far it has come itself.
+ */
+static void
+note_quorum(const QdbPeer *peer, const QdbHeartbeat *beat)
+{
+	SpinLockAcquire(&qdb_shared->mutex);
+	if (beat->gate_epoch != 0 && beat->gate_epoch == qdb_shared->target.epoch && !qdb_shared->target.donor)
+		qdb_shared->target.quorum = peer->level > QDB_LEVEL_FIRST ? beat->quorum : beat->wal_end;
+	SpinLockRelease(&qdb_shared->mutex);
+}
+
 void
 qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame)
 {
@@ -242,6 +257,7 @@ qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame)
 		return;
 	note_heartbeat(peer, &beat);
 	qdb_note_level(peer, &beat);
+	note_quorum(peer, &beat);
 	qdb_note_archived(beat.archived, beat.archived_timeline);
 
 	if ((beat.flags & (QDB_BEAT_LEASE_GRANT | QDB_BEAT_FOLLOWS)) != 0)
@@ -274,6 +290,7 @@ qdb_publish_peers(void)
 		strlcpy(status->why_not, peer->why_not, sizeof(status->why_not));
 		status->progress = peer->progress;
 		status->needs = peer->needs;
+		status->level = peer->level;
 		status->kept_from = peer->kept_from;
 		status->upstream = peer->upstream;
 		status->promised = peer->promised;

@@ -92,6 +92,7 @@ typedef struct QdbHeartbeat
 	QdbSlotsLost slots_lost;
 	uint64_t	kept_from;		/* the sender keeps WAL from here on; 0
 								 * unknown */
+	uint64_t	quorum;			/* the quorum LSN of gate_epoch */
 } QdbHeartbeat;
 
 /* READ_REQUEST has no answer in it: ok and lsn are READ_ANSWER's. */

@@ -12,6 +12,9 @@
  * nothing is decoded, confirmed, told in a keepalive or put into an exported snapshot before.
  * A physical walsender does not decode: what it puts into messages waits where it is sent.
  *
+ * A replica learns of the quorum from the primary's heartbeats.  One that has records which a failover
+ * throws away ends all its processes before it follows the next primary.
+ *
  * Who waits in a walsender goes on telling its consumer that it lives.
  *
  * Process: walsenders, and backends that call functions of logical decoding.
@@ -64,7 +67,10 @@ qdb_known_quorum(void)
 
 	SpinLockAcquire(&qdb_shared->mutex);
 	epoch = qdb_shared->seat.epoch;
+	lsn = qdb_shared->target.quorum;
 	SpinLockRelease(&qdb_shared->mutex);
+	if (RecoveryInProgress())
+		known = Max(known, lsn);
 	lsn = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
 	pg_read_barrier();
 	if (epoch != 0 && pg_atomic_read_u64(&qdb_shared->quorum.epoch) == epoch)
@@ -72,11 +78,10 @@ qdb_known_quorum(void)
 	return known;
 }
 
-/* A replica does not know what the quorum has. */
 static bool
 is_gated(void)
 {
-	return qdb_shared != NULL && qdb_shared->member && !RecoveryInProgress();
+	return qdb_shared != NULL && qdb_shared->member;
 }
 
 static bool
@@ -187,9 +192,11 @@ decode(LogicalDecodingContext *ctx, XLogRecordBuffer *buf)
 	RmgrId		rmid = XLogRecGetRmid(buf->record);
 
 	if (is_gated())
+	{
+		if (RecoveryInProgress())
+			refuse_copy(ctx->slot);
 		qdb_await_quorum(buf->endptr);
-	else if (qdb_shared != NULL && qdb_shared->member)
-		refuse_copy(ctx->slot);
+	}
 	if (server_decode[rmid] != NULL)
 		server_decode[rmid] (ctx, buf);
 	else

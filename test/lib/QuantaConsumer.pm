@@ -19,7 +19,7 @@ sub consume
 		'-n', '-F', '1', '-s', '1', map { ('-o', $_) } @options);
 }
 
-# Runs a program of PostgreSQL again and again until stop; what it says goes to $c->{dir}/$name.err.
+# Runs a program, by default of PostgreSQL, again and again until stop; what it says goes to $c->{dir}/$name.err.
 sub repeat
 {
 	my ($c, $name, $program, @arguments) = @_;
@@ -34,7 +34,7 @@ sub repeat
 		while (1)
 		{
 			$child = fork();
-			exec("$ENV{PG_BINDIR}/$program", @arguments) if defined $child && $child == 0;
+			exec($program =~ m{^/} ? $program : "$ENV{PG_BINDIR}/$program", @arguments) if defined $child && $child == 0;
 			waitpid($child, 0);
 			sleep 0.1;
 		}

@@ -36,7 +36,7 @@ build_packages=(gcc make pkg-config dpkg-dev autoconf automake libtool ca-certif
 cluster_packages=(git libipc-run-perl libdbd-pg-perl iproute2 iptables openssl)
 test_packages=("${cluster_packages[@]}" haproxy prometheus chromium chromium-driver pgbouncer spin cppcheck shellcheck libperl-critic-perl
 	pyflakes3 python3-psycopg python3-psycopg-pool default-jre-headless libpostgresql-jdbc-java)
-long_packages=(valgrind)
+long_packages=(valgrind barman)
 deb_packages=(debhelper fakeroot postgresql-server-dev-all)
 server_packages=(zlib1g-dev tar)
 
@@ -60,6 +60,11 @@ tool_packages() {
 	clang=$(apt-cache depends clang | sed -nE 's/^ *Depends: clang-([0-9]+)$/\1/p')
 	echo "clang-$clang libclang-rt-$clang-dev"
 	[ -z "$(apt-cache madison pg-bsd-indent 2>/dev/null)" ] || echo pg-bsd-indent
+}
+
+# Debian has plugins only for the release's own server.
+plugin_packages() {
+	apt-cache pkgnames postgresql- | grep -E -- '^postgresql-[0-9]+-wal2json$' || true
 }
 
 # Debian 13 and later have a libraft that will do.
@@ -201,6 +206,7 @@ mapfile -t -O "${#build_packages[@]}" build_packages < <(raft_package)
 if [ "$level" = test ] || [ "$level" = long ]; then
 	mapfile -t -O "${#test_packages[@]}" test_packages < <(tool_packages | tr ' ' '\n')
 fi
+[ "$level" != long ] || mapfile -t -O "${#long_packages[@]}" long_packages < <(plugin_packages)
 
 case $level in
 build) install_packages "${build_packages[@]}" ;;
