@@ -89,7 +89,7 @@ is_needed_to_boot(const char *path)
 const char *
 qdb_step_problem(const QdbStep *step)
 {
-	if (step->kind < QDB_STEP_PUT || step->kind > QDB_STEP_SYMLINK)
+	if (step->kind < QDB_STEP_PUT || step->kind > QDB_STEP_UNCHANGED)
 		return "unknown kind of step";
 	if (!qdb_plan_path_ok(step->path))
 		return "a path that must not be changed";

@@ -53,7 +53,10 @@ typedef enum QdbStepKind
 	QDB_STEP_MKDIR,				/* and its parents; there already is fine */
 	QDB_STEP_RENAME,			/* other becomes path, which must not exist */
 	QDB_STEP_REMOVE_TREE,		/* missing is fine */
-	QDB_STEP_SYMLINK			/* path, in pg_tblspc, points to other */
+	QDB_STEP_SYMLINK,			/* path, in pg_tblspc, points to other */
+	QDB_STEP_UNCHANGED			/* the plan is void unless path was last
+								 * modified in second number; before all other
+								 * steps */
 } QdbStepKind;
 
 typedef struct QdbStep

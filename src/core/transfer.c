@@ -257,6 +257,18 @@ walk_blocks(QdbWalker *w, QdbTransferRequest *request)
 }
 
 static void
+walk_digests(QdbWalker *w, QdbTransferRequest *request)
+{
+	walk_relation(w, &request->relation);
+	qdb_walk_u64(w, &request->offset);
+	qdb_walk_u32(w, &request->nblocks);
+	qdb_walk_u64(w, &request->key[0]);
+	qdb_walk_u64(w, &request->key[1]);
+	qdb_walk_bool(w, &request->flag);
+	w->bad |= request->offset > (uint64_t) 1 << 62 || request->nblocks == 0 || request->nblocks > QDB_MAX_DIGESTS;
+}
+
+static void
 walk_request(QdbWalker *w, void *fields)
 {
 	QdbTransferRequest *request = fields;
@@ -281,6 +293,9 @@ walk_request(QdbWalker *w, void *fields)
 			break;
 		case QDB_TRANSFER_BLOCKS:
 			walk_blocks(w, request);
+			break;
+		case QDB_TRANSFER_DIGESTS:
+			walk_digests(w, request);
 			break;
 		case QDB_TRANSFER_WAL:
 			qdb_walk_u32(w, &request->timeline);

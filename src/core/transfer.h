@@ -28,6 +28,8 @@
 #define QDB_TRANSFER_CHUNK		(128 * 1024)	/* most that one answer
 												 * carries */
 #define QDB_TRANSFER_MAX_BLOCKS	16	/* blocks in one request */
+#define QDB_MAX_DIGESTS			64	/* in one answer */
+#define QDB_DIGEST_SIZE			16
 #define QDB_SERVED_PATH_SIZE	256 /* with the terminating zero */
 #define QDB_LOCATION_SIZE		512 /* of a tablespace */
 #define QDB_NLIMITS				5
@@ -110,7 +112,10 @@ typedef enum QdbTransferKind
 	QDB_TRANSFER_WAL,			/* timeline, lsn, length */
 	QDB_TRANSFER_HISTORY,		/* timeline */
 	QDB_TRANSFER_CONTROL,
-	QDB_TRANSFER_POSITION
+	QDB_TRANSFER_POSITION,
+	QDB_TRANSFER_DIGESTS		/* relation with segment, offset, nblocks,
+								 * key; flag: pages count without their
+								 * checksums */
 } QdbTransferKind;
 
 typedef struct QdbRelationName
@@ -135,6 +140,7 @@ typedef struct QdbTransferRequest
 	QdbRelationName relation;
 	uint32_t	nblocks;
 	uint32_t	blocks[QDB_TRANSFER_MAX_BLOCKS];
+	uint64_t	key[2];
 } QdbTransferRequest;
 
 typedef enum QdbTransferStatus

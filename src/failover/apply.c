@@ -468,6 +468,8 @@ do_step(Plan *plan)
 			return do_remove_tree(plan);
 		case QDB_STEP_SYMLINK:
 			return do_symlink();
+		case QDB_STEP_UNCHANGED:
+			break;				/* is_void has passed those at the begin */
 	}
 	return false;
 }
@@ -495,6 +497,51 @@ do_steps(Plan *plan)
 		reach(plan, AT_END);
 	}
 	return qdb_reader_done(&r);
+}
+
+bool
+qdb_is_unchanged(const char *path, time_t modified)
+{
+	struct stat st;
+
+	return stat(path, &st) == 0 && st.st_mtim.tv_sec == modified && st.st_mtim.tv_nsec == 0;
+}
+
+/*
+ * Drops a plan whose files are not as it has seen them, before anything is done.  A boot cannot tell:
+ * a write may have reached the disk without its time.
+ */
+static bool
+is_void(Plan *plan)
+{
+	QdbReader	r = {.buf = plan->bytes + QDB_PLAN_HEADER_SIZE,.size = plan->header.length};
+	uint32		n = 0;
+	bool		changed = false;
+	bool		holds;
+
+	read_progress(plan);
+	for (; plan->done == 0 && n < plan->header.nsteps && !changed; n++)
+	{
+		qdb_step_decode(&r, &step);
+		if (r.failed || step.kind != QDB_STEP_UNCHANGED)
+			break;
+		changed = !qdb_is_unchanged(step.path, (time_t) step.number);
+	}
+	if (n == 0)
+		return false;
+	reach(plan, AT_BEGIN);
+	holds = !changed && !process_shared_preload_libraries_in_progress && note_progress(plan, n);
+	if (plan->progress_fd >= 0)
+		close(plan->progress_fd);
+	if (holds)
+		return false;
+	ereport(LOG, (errmsg("[failover] The staged work is dropped, and this node keeps its data"),
+				  changed ? errdetail("The server has written to \"%s\".", step.path) :
+				  errdetail("The server has ended before the work began.")));
+	if ((changed ? rename(QDB_STAGE_JOURNAL, QDB_STAGE_VOID) : unlink(QDB_STAGE_JOURNAL)) != 0 ||
+		!qdb_fsync_path(QDB_STAGE_DIR, true))
+		ereport(FATAL, (errcode_for_file_access(), errmsg("[failover] could not remove \"%s\": %m", QDB_STAGE_JOURNAL)));
+	return true;
 }
 
 /* Maps and checks the journal; NULL in plan->bytes: not valid, logged. */
@@ -580,6 +627,11 @@ qdb_apply_pending(void)
 	{
 		/* A copy of that server's files: it has only what was copied. */
 		ereport(LOG, (errmsg("[failover] \"%s\" belongs to another data directory", QDB_STAGE_JOURNAL)));
+		munmap(unconstify(uint8 *, plan.bytes), plan.size);
+		return false;
+	}
+	if (ok && is_void(&plan))
+	{
 		munmap(unconstify(uint8 *, plan.bytes), plan.size);
 		return false;
 	}

@@ -120,7 +120,7 @@ qdb_clone_save(const QdbCloneState *state)
 	if (file == NULL)
 		return;					/* nothing to go on from, no more */
 	read_boot_id(id);
-	fprintf(file, "format=3 machine=%s system=%lu timeline=%u redo=%lu checkpoint=%lu "
+	fprintf(file, "format=4 machine=%s system=%lu timeline=%u redo=%lu checkpoint=%lu "
 			"total=%lu offset=%lu piece=%lu done=%lu reach_timeline=%u reach=%lu\n", id, state->system_identifier,
 			state->timeline, state->redo, state->checkpoint, state->bytes_total, state->offset,
 			state->piece, state->bytes_done, state->reach_timeline, state->reach);
@@ -141,7 +141,7 @@ load_state(QdbCloneState *state)
 		return;
 	read_boot_id(id);
 	if (fgets(line, sizeof(line), file) == NULL ||
-		sscanf(line, "format=3 machine=%36s system=%lu timeline=%u redo=%lu checkpoint=%lu "
+		sscanf(line, "format=4 machine=%36s system=%lu timeline=%u redo=%lu checkpoint=%lu "
 			   "total=%lu offset=%lu piece=%lu done=%lu reach_timeline=%u reach=%lu", saved, &state->system_identifier,
 			   &state->timeline, &state->redo, &state->checkpoint, &state->bytes_total, &state->offset,
 			   &state->piece, &state->bytes_done, &state->reach_timeline, &state->reach) != 11 ||
@@ -166,7 +166,7 @@ is_usable(const QdbClone *clone, bool *known)
 	*known = grant != NULL && grant->epoch == clone->welcome.epoch;
 	usable = *known && saved->system_identifier == clone->welcome.system_identifier &&
 		saved->redo != InvalidXLogRecPtr && saved->bytes_total > 0 &&
-		qdb_file_exists(QDB_CLONE_RELATIONS) &&
+		qdb_file_exists(QDB_CLONE_RELATIONS) && (clone->borrows || !qdb_file_exists(QDB_CLONE_PATCHES)) &&
 		qdb_history_limit(state, grant, saved->reach_timeline, &limit) && saved->reach <= limit;
 
 	pfree(state);
@@ -255,8 +255,13 @@ begin_or_resume(QdbClone *clone)
 {
 	QdbCloneState *state = &clone->state;
 	bool		known;
-	bool		usable = is_usable(clone, &known);
+	bool		usable;
 
+	if (!qdb_fetch_control(clone->fetch, &clone->control))
+		return false;
+	clone->borrows = qdb_clone_may_borrow(clone);
+	clone->flushed = OID_MAX;
+	usable = is_usable(clone, &known);
 	if (!known)
 		return qdb_fetch_fail(clone->fetch, "the source is in another epoch");
 	qdb_clone_set_phase(QDB_CLONE_PREPARING, "", "", 0);
@@ -264,8 +269,6 @@ begin_or_resume(QdbClone *clone)
 		return false;
 	if (clone->info.resumed && !usable)
 		return qdb_fetch_fail(clone->fetch, "the source goes on with what was not asked for");
-	if (!qdb_fetch_control(clone->fetch, &clone->control))
-		return false;
 	clone->resumed = clone->info.resumed;
 	if (clone->resumed)
 		ereport(LOG, (errmsg("[failover] The clone goes on at %llu of %llu MB",
@@ -354,6 +357,19 @@ await_others(QdbClone *clone)
 	return true;
 }
 
+/* It ends, since a file that has changed once is borrowed no longer. */
+static bool
+fetch_rest(QdbClone *clone)
+{
+	bool		changed = true;
+	bool		ok = true;
+
+	while (ok && changed)
+		ok = qdb_clone_wal(clone) && qdb_clone_control(clone) && qdb_clone_await(clone, true, clone->end.flush) &&
+			qdb_clone_compare_changed(clone, &changed);
+	return ok;
+}
+
 static bool
 attempt(QdbClone *clone, char *why)
 {
@@ -364,9 +380,7 @@ attempt(QdbClone *clone, char *why)
 	if (ok)
 	{
 		load_state(&clone->state);
-		ok = check_fit(clone) && begin_or_resume(clone) && qdb_clone_files(clone) &&
-			qdb_clone_wal(clone) && qdb_clone_control(clone) &&
-			qdb_clone_await(clone, true, clone->end.flush) && await_others(clone);
+		ok = check_fit(clone) && begin_or_resume(clone) && qdb_clone_files(clone) && fetch_rest(clone) && await_others(clone);
 	}
 	if (!ok)
 		qdb_clone_blame(clone, why);
@@ -433,6 +447,8 @@ guarded_attempt(QdbClone *clone, char *why)
 		edata = CopyErrorData();
 		FlushErrorState();
 		strlcpy(why, edata->message != NULL ? edata->message : "unknown error", QDB_REASON_SIZE);
+		/* Patches lie in the data directory; a tablespace may have more room. */
+		clone->whole |= edata->sqlerrcode == ERRCODE_DISK_FULL;
 		/* Not closed by an error: this process has no transactions. */
 		AtEOXact_Files(false);
 		qdb_clone_disconnect(clone);
@@ -475,6 +491,7 @@ qdb_clone_run(const QdbIdentity *self, bool joining, char *why)
 
 	clone->self = *self;
 	clone->joining = joining;
+	clone->whole = qdb_file_exists(QDB_STAGE_VOID);
 	clone->begun_us = qdb_now_us();
 	qdb_clone_set_phase(QDB_CLONE_CONNECTING, "", "", 0);
 	while (qdb_now_us() < deadline && !clone->fatal)

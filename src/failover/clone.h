@@ -3,7 +3,8 @@
  * clone.h
  *		Get all data anew, beside the running server.
  *
- * clone.c runs it, clone_source.c chooses and connects, clone_files.c receives files,
+ * clone.c runs it, clone_source.c chooses and connects, clone_files.c receives files, clone_patch.c
+ * the pages that differ in those that are here already;
  * clone_plan.c receives WAL and writes the plan that puts it all in place.  Everything here runs in the resync
  * worker, which may wait and raise errors.
  *
@@ -18,9 +19,8 @@
 #define QDB_CLONE_DIR			QDB_STAGE_DIR "/new"
 #define QDB_CLONE_OLD			QDB_STAGE_DIR "/old"
 #define QDB_CLONE_RELATIONS		QDB_STAGE_DIR "/clone.relations"
-#define QDB_CLONE_STATE			QDB_STAGE_DIR "/clone.state"
 #define QDB_CLONE_GARBAGE		QDB_STAGE_DIR "/clone.garbage"
-
+#define QDB_CLONE_PATCHES		QDB_STAGE_DIR "/patches"
 
 /*
  * How far an interrupted clone has come; kept in QDB_CLONE_STATE.  It may go on from
@@ -68,6 +68,11 @@ typedef struct QdbClone
 	QdbManifestInfo info;
 	QdbCloneState state;
 	bool		resumed;		/* relations before state.offset are here */
+	bool		whole;			/* borrowing files has failed */
+	bool		borrows;		/* this attempt may */
+	Oid			flushed;		/* the database whose buffers were written
+								 * last */
+	uint64		patched;		/* pages fetched for patches */
 	bool		fatal;			/* a failure that will not pass by itself */
 	char		hint[QDB_REASON_SIZE];
 	QdbSourcePosition end;		/* of the staged WAL */
@@ -100,6 +105,22 @@ extern void qdb_clone_disconnect(QdbClone *clone);
 
 /* clone_files.c: folders, tablespaces, relations, other files. */
 extern bool qdb_clone_files(QdbClone *clone);
+
+/* The list of relations from an offset on, until visit says false.  length: of the entry in the list. */
+typedef bool (*QdbRelationVisit) (QdbClone *clone, const QdbManifestEntry *entry, uint32 length, void *arg);
+extern bool qdb_clone_visit_relations(QdbClone *clone, uint64 offset, QdbRelationVisit visit, void *arg);
+
+/* clone_patch.c */
+extern bool qdb_clone_may_borrow(const QdbClone *clone);
+
+/* Returns how many of its bytes have their place on the disk; 0: it is not borrowed. */
+extern uint64 qdb_clone_borrow(const QdbManifestEntry *entry);
+extern bool qdb_clone_has_borrowed(const QdbManifestEntry *entry);
+extern bool qdb_clone_compare(QdbClone *clone, const QdbManifestEntry *entry);
+
+/* *changed: pages were fetched, and need the WAL up to now. */
+extern bool qdb_clone_compare_changed(QdbClone *clone, bool *changed);
+extern void qdb_clone_plan_patches(QdbClone *clone, QdbStage *stage);
 
 /* clone_plan.c */
 extern bool qdb_clone_wal(QdbClone *clone);

@@ -411,7 +411,7 @@ swap_folder(QdbStage *stage, const char *folder)
 }
 
 /*
- * Raises errors.  What takes away comes first, then the renames, then what puts in
+ * Raises errors.  Patches and what takes away come first, then the renames, then what puts in
  * place: a plan is done again from its last rename on.
  */
 QdbStage *
@@ -419,6 +419,7 @@ qdb_clone_plan(QdbClone *clone)
 {
 	QdbStage   *stage = qdb_stage_begin(true);
 
+	qdb_clone_plan_patches(clone, stage);
 	sync_tablespaces();
 	list_garbage();
 	qdb_stage_mkdir(QDB_CLONE_DIR "/archive_status");

@@ -104,6 +104,9 @@ qdb_stage_clear(void)
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("staged work waits to be applied"),
 				 errhint("Restart the server.")));
+	/* No clone may go on from half a stage. */
+	if (!qdb_remove_file(QDB_CLONE_STATE))
+		report_error("remove file", QDB_CLONE_STATE);
 	if (qdb_file_exists(QDB_STAGE_DIR) && !rmtree(QDB_STAGE_DIR, true))
 		report_error("remove directory", QDB_STAGE_DIR);
 }
@@ -160,6 +163,12 @@ add_step(QdbStage *stage, QdbStepKind kind, uint64 number, const char *path, con
 	stage->header.crc = qdb_crc32c(stage->header.crc, buf, w.used);
 	stage->header.length += w.used;
 	stage->header.nsteps++;
+}
+
+void
+qdb_stage_add_unchanged(QdbStage *stage, const char *path, time_t modified)
+{
+	add_step(stage, QDB_STEP_UNCHANGED, (uint64) modified, path, "");
 }
 
 void

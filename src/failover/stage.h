@@ -9,7 +9,8 @@
  * then renames the list to QDB_STAGE_DIR/journal: the commit point.  From then on
  * the server must not run on its old data: the planner forces the crash cycle
  * (qdb_demote), whose callback in the postmaster applies the journal; a boot does
- * it where the server died before.
+ * it where the server died before.  A plan that begins with QDB_STEP_UNCHANGED counts only once the
+ * crash cycle has found those true.
  *
  * The steps are done in their order.  A step may meet its own work, half or
  * whole, after a kill -9, so the plan must keep to this: between two
@@ -30,6 +31,9 @@
 
 #define QDB_STAGE_JOURNAL		QDB_STAGE_DIR "/journal"
 #define QDB_STAGE_PROGRESS		QDB_STAGE_DIR "/progress"
+#define QDB_CLONE_STATE			QDB_STAGE_DIR "/clone.state"
+#define QDB_STAGE_VOID			QDB_STAGE_DIR "/journal.void"	/* one of its files had
+																 * changed */
 
 /* One block in a staged file of blocks. */
 #define QDB_STAGED_BLOCK_SIZE	(sizeof(BlockNumber) + BLCKSZ)
@@ -44,6 +48,7 @@ typedef struct QdbStage QdbStage;	/* palloc'd in the context of begin */
  */
 extern QdbStage *qdb_stage_begin(bool keep);
 
+extern void qdb_stage_add_unchanged(QdbStage *stage, const char *path, time_t modified);
 extern void qdb_stage_add_put(QdbStage *stage, const char *staged, const char *path);
 extern void qdb_stage_add_blocks(QdbStage *stage, const char *staged, const char *path, uint64 nblocks);
 extern void qdb_stage_add_truncate(QdbStage *stage, const char *path, uint64 size);
@@ -92,6 +97,9 @@ extern void qdb_stage_mkdir(const char *path);
  * since the server must not run on half of it.
  */
 extern bool qdb_apply_pending(void);
+
+/* What QDB_STEP_UNCHANGED asks. */
+extern bool qdb_is_unchanged(const char *path, time_t modified);
 
 /* shmem_startup: registers the callback of the next crash cycle. */
 extern void qdb_apply_register(void);

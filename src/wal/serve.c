@@ -4,7 +4,7 @@
  *		Files, blocks and WAL for a node that resynchronises.
  *
  * Runs in the streamer's loop, next to the streams that commits wait for:
- * therefore a turn of one connection reads at most one chunk, a connection has a
+ * therefore a turn of one connection answers one request, a connection has a
  * bounded number of requests and of bytes in its queue, and what takes long (a
  * checkpoint, a walk over all files) is done by a helper process (source.c).
  *

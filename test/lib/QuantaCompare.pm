@@ -121,6 +121,20 @@ sub diverge
 	return $new;
 }
 
+# Nobody has the WAL any more that a member which is away needs, nor the streamer among its last frames.
+sub remove_old_wal
+{
+	my ($self, $primary, @replicas) = @_;
+	$self->sql($primary, (q{SELECT pg_logical_emit_message(true, 'a', '');} x 150 . 'SELECT pg_switch_wal();') x 3 . 'CHECKPOINT');
+	for my $i (@replicas)
+	{
+		$self->wait_replayed($i, $primary);
+		$self->sql($i, 'CHECKPOINT');
+	}
+	my $keep = substr($self->sql($primary, 'SELECT pg_walfile_name(redo_lsn) FROM pg_control_checkpoint()'), 8);
+	return unlink grep { m{/[0-9A-F]{8}([0-9A-F]{16})$} && $1 lt $keep } map { glob($self->node($_)->{data} . '/pg_wal/*') } $primary, @replicas;
+}
+
 # One line for all tables of a database, sorted within each: equal on equal nodes.
 sub fingerprint
 {

@@ -64,17 +64,7 @@ isnt(readlink((glob($c->node(2)->{data} . '/pg_tblspc/*'))[0]), $space, 'into a 
 my $member = $c->sql(1, q{SELECT string_agg(name, ',' ORDER BY name) FROM quantadb_nodes});
 $c->stop(3);
 $c->sql(1, 'INSERT INTO t SELECT generate_series(1, 1000); DELETE FROM far WHERE x > 500');
-for (1 .. 3)
-{
-	$c->sql(1, 'INSERT INTO t VALUES (0); SELECT pg_switch_wal()');
-}
-$c->sql(1, 'CHECKPOINT');
-$c->wait_replayed(2, 1);
-my $keep = $c->sql(1, 'SELECT pg_walfile_name(redo_lsn) FROM pg_control_checkpoint()');
-for my $i (1, 2)
-{
-	unlink grep { m{/([0-9A-F]{24})$} && $1 lt $keep } glob($c->node($i)->{data} . '/pg_wal/*');
-}
+$c->remove_old_wal(1, 2);
 $c->start(3);
 $c->wait_for(sub { ($c->state(3) eq 'replica') && $c->sql(1, q{SELECT count(*) FROM quantadb_journal
 	WHERE event = 'clone_done' AND node = 'n3'}) eq '2' }, 90, 'n3 has been cloned again');

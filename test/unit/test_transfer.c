@@ -119,6 +119,8 @@ requests_come_back_as_sent(void)
 	CHECK(comes_back(&r));
 	r = (QdbTransferRequest) {.kind = QDB_TRANSFER_POSITION};
 	CHECK(comes_back(&r));
+	r = (QdbTransferRequest) {.kind = QDB_TRANSFER_DIGESTS,.relation = relation,.offset = 8192,.nblocks = 3,.key = {7, 9},.flag = true};
+	CHECK(comes_back(&r));
 	relation.segment = 0;
 	r = (QdbTransferRequest) {.kind = QDB_TRANSFER_BLOCKS,.relation = relation,.nblocks = 3,.blocks = {1, 2, 9}};
 	CHECK(comes_back(&r));
@@ -156,6 +158,8 @@ requests_out_of_bounds_are_refused(void)
 	r.relation.database = 0;	/* only where shared relations are */
 	CHECK(is_refused(&r));
 	r = (QdbTransferRequest) {.kind = QDB_TRANSFER_BLOCKS,.relation = relation,.nblocks = QDB_TRANSFER_MAX_BLOCKS + 1};
+	CHECK(is_refused(&r));
+	r = (QdbTransferRequest) {.kind = QDB_TRANSFER_DIGESTS,.relation = relation,.nblocks = QDB_MAX_DIGESTS + 1};
 	CHECK(is_refused(&r));
 }
 
