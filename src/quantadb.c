@@ -80,7 +80,7 @@ shmem_startup(void)
 	if (prev_shmem_startup_hook)
 		prev_shmem_startup_hook();
 	if (!IsUnderPostmaster)
-		qdb_check_layout_of_processes();
+		qdb_check_shared_layout();
 	qdb_shmem_startup();
 	qdb_routed_shmem_startup();
 	if (!IsUnderPostmaster)

@@ -27,6 +27,7 @@
 #include "api/hooks.h"
 #include "base/guard.h"
 #include "base/status.h"
+#include "server/executor.h"
 
 QdbGate
 qdb_check_gate(void)
@@ -179,7 +180,7 @@ is_harmless(Node *parsetree)
 		case T_VariableShowStmt:
 			return true;
 		default:
-			return false;
+			return qdb_is_wait(parsetree);
 	}
 }
 

@@ -8,7 +8,6 @@
 #include "core/turn.h"
 
 #include <string.h>
-#include <strings.h>
 
 static bool
 is_one_of(char type, const char *types)
@@ -146,9 +145,18 @@ qdb_has_statement(const char *text)
 	return *first_word(text) != '\0';
 }
 
+/* In either case, whatever the locale says. */
+static bool
+begins_with(const char *text, const char *letters)
+{
+	while (*letters != '\0' && (*text++ | 0x20) == *letters)
+		letters++;
+	return *letters == '\0';
+}
+
 bool
 qdb_opens_block(const char *text)
 {
 	text = first_word(text);
-	return strncasecmp(text, "begin", 5) == 0 || strncasecmp(text, "start", 5) == 0;
+	return begins_with(text, "begin") || begins_with(text, "start");
 }

@@ -20,4 +20,11 @@
 #define QDB_EXECUTOR_RUN_ARGS	query, direction, count, execute_once
 #endif
 
+/* WAIT FOR LSN. */
+#if PG_VERSION_NUM >= 190000
+#define qdb_is_wait(parsetree)	IsA(parsetree, WaitStmt)
+#else
+#define qdb_is_wait(parsetree)	false
+#endif
+
 #endif							/* QDB_SERVER_EXECUTOR_H */

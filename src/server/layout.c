@@ -20,6 +20,7 @@
 #include "replication/walsender_private.h"
 #include "storage/lock.h"
 #include "storage/proc.h"
+#include "storage/shmem.h"
 #include "utils/guc.h"
 
 #include "server/layout.h"
@@ -46,30 +47,67 @@ refuse(const char *what)
 			 errhint("Install quantadb as it was built for this minor release, or take it out of \"shared_preload_libraries\".")));
 }
 
+#define RECEIVER_SIZE	sizeof(WalRcvData)
+#define SENDERS_SIZE	(offsetof(WalSndCtlData, walsnds) + max_wal_senders * sizeof(WalSnd))
+#define RECEIVER_DIFFERS	"The server's walreceiver keeps something else in shared memory"
+#define SENDERS_DIFFER		"The server's walsenders keep something else in shared memory"
+#define SLOTS_DIFFER		"The server's replication slots keep something else in shared memory"
+
+static Size
+size_of_slots(int n)
+{
+	return offsetof(ReplicationSlotCtlData, replication_slots) + n * sizeof(ReplicationSlot);
+}
+
 void
 qdb_check_layout(void)
 {
 	if (atoi(GetConfigOption("server_version_num", false, false)) < LEAST_MINOR)
 		refuse("It needs at least 15.13, 16.9 or 17.5");
-	/* From 19 on the server has no functions that tell these sizes. */
 #if PG_VERSION_NUM < 190000
-	if (WalRcvShmemSize() != sizeof(WalRcvData))
-		refuse("The server's walreceiver keeps something else in shared memory");
-	if (WalSndShmemSize() != offsetof(WalSndCtlData, walsnds) + max_wal_senders * sizeof(WalSnd))
-		refuse("The server's walsenders keep something else in shared memory");
-	if (max_replication_slots > 0 &&
-		ReplicationSlotsShmemSize() != offsetof(ReplicationSlotCtlData, replication_slots) +
-		max_replication_slots * sizeof(ReplicationSlot))
-		refuse("The server's replication slots keep something else in shared memory");
+	if (WalRcvShmemSize() != RECEIVER_SIZE)
+		refuse(RECEIVER_DIFFERS);
+	if (WalSndShmemSize() != SENDERS_SIZE)
+		refuse(SENDERS_DIFFER);
+	if (max_replication_slots > 0 && ReplicationSlotsShmemSize() != size_of_slots(max_replication_slots))
+		refuse(SLOTS_DIFFER);
 #endif
 }
 
+/* From 19 on no function tells these sizes, but the server raises an error for who attaches with another. */
+#if PG_VERSION_NUM >= 190000
+static void
+attach(const char *name, Size size, const char *what)
+{
+	bool		found = false;
+
+	PG_TRY();
+	{
+		(void) ShmemInitStruct(name, size, &found);
+	}
+	PG_CATCH();
+	{
+		FlushErrorState();
+		refuse(what);
+	}
+	PG_END_TRY();
+	if (!found)
+		refuse(what);
+}
+#endif
+
 /* The server has made empty lists of locks in each process's struct: the second one's last list points to itself. */
 void
-qdb_check_layout_of_processes(void)
+qdb_check_shared_layout(void)
 {
 	void	   *list = &ProcGlobal->allProcs[1].myProcLocks[NUM_LOCK_PARTITIONS - 1];
 
 	if (*(void **) list != list)
 		refuse("The server's processes keep something else in shared memory");
+#if PG_VERSION_NUM >= 190000
+	attach("Wal Receiver Ctl", RECEIVER_SIZE, RECEIVER_DIFFERS);
+	attach("Wal Sender Ctl", SENDERS_SIZE, SENDERS_DIFFER);
+	if (max_replication_slots > 0)
+		attach("ReplicationSlot Ctl", size_of_slots(max_replication_slots + max_repack_replication_slots), SLOTS_DIFFER);
+#endif
 }

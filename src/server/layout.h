@@ -11,7 +11,7 @@
 /* While libraries are preloaded: ends the server where it is not. */
 extern void qdb_check_layout(void);
 
-/* In the postmaster, once the server has made its shared memory: the same for processes. */
-extern void qdb_check_layout_of_processes(void);
+/* In the postmaster, once the server has made its shared memory: the same for what shows only there. */
+extern void qdb_check_shared_layout(void);
 
 #endif							/* QDB_SERVER_LAYOUT_H */

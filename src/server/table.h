@@ -12,6 +12,7 @@
 
 #include "access/genam.h"
 #include "access/tableam.h"
+#include "access/visibilitymap.h"
 #include "pgstat.h"
 #include "postmaster/autovacuum.h"
 #include "miscadmin.h"
@@ -22,6 +23,8 @@
 #include "utils/relcache.h"
 #include "utils/snapmgr.h"
 #include "utils/tuplesort.h"
+
+#include "server/pages.h"
 
 /* old_snapshot_threshold: gone since 17. */
 #if PG_VERSION_NUM >= 170000
@@ -116,8 +119,8 @@ typedef uint32 QdbInsertOptions;
 	TransactionId oldest_xmin, Snapshot snapshot, TransactionId *xid_cutoff, \
 	MultiXactId *multi_cutoff, double *num_tuples, double *tups_vacuumed, double *tups_recently_dead
 #define qdb_begin_scan(rel, snapshot)	table_beginscan(rel, snapshot, 0, NULL, 0)
-#define qdb_begin_parallel(rel, worker, scan) \
-	table_block_parallelscan_startblock_init(rel, worker, scan, InvalidBlockNumber, InvalidBlockNumber)
+#define qdb_begin_parallel(rel, worker, scan, start, n) \
+	table_block_parallelscan_startblock_init(rel, worker, scan, (n) == InvalidBlockNumber ? InvalidBlockNumber : (start), n)
 #define PageSetChecksumInplace	PageSetChecksum
 #define PROGRESS_CLUSTER_PHASE					PROGRESS_REPACK_PHASE
 #define PROGRESS_CLUSTER_INDEX_RELID			PROGRESS_REPACK_INDEX_RELID
@@ -144,7 +147,7 @@ typedef int QdbInsertOptions;
 	TransactionId oldest_xmin, TransactionId *xid_cutoff, \
 	MultiXactId *multi_cutoff, double *num_tuples, double *tups_vacuumed, double *tups_recently_dead
 #define qdb_begin_scan(rel, snapshot)	table_beginscan(rel, snapshot, 0, NULL)
-#define qdb_begin_parallel(rel, worker, scan)	table_block_parallelscan_startblock_init(rel, worker, scan)
+#define qdb_begin_parallel(rel, worker, scan, start, n)	table_block_parallelscan_startblock_init(rel, worker, scan)
 #endif
 
 /* ANALYZE: 17 and later pass a stream of pages, older servers the block. */
@@ -156,14 +159,31 @@ typedef int QdbInsertOptions;
 #define qdb_next_analyzed()		ReadBufferExtended(sscan->rs_rd, MAIN_FORKNUM, blk, RBM_NORMAL, strategy)
 #endif
 
-/* Bitmap scans: from 18 on the access method walks the bitmap itself. */
-struct TBMIterateResult;
-#if PG_VERSION_NUM >= 180000
-#define QDB_BITMAP_ROW_PARAMS	TableScanDesc sscan, TupleTableSlot *slot, bool *recheck, \
-	uint64 *lossy_pages, uint64 *exact_pages
+#define QDB_HAS_WAL_SUMMARIES	(PG_VERSION_NUM >= 170000)
+
+/* False from 19 on, where an access method locks the visibility map, sets its bits and logs that itself. */
+static inline bool
+qdb_server_marks_visible(Relation rel, Buffer buf, Buffer vmbuffer, TransactionId cutoff, uint8 flags)
+{
+#if PG_VERSION_NUM >= 190000
+	return false;
 #else
-#define QDB_BITMAP_ROW_PARAMS	TableScanDesc sscan, struct TBMIterateResult *page, TupleTableSlot *slot
+	PageSetAllVisible(BufferGetPage(buf));
+	MarkBufferDirty(buf);
+	visibilitymap_set(rel, BufferGetBlockNumber(buf), buf, InvalidXLogRecPtr, vmbuffer, cutoff, flags);
+	return true;
 #endif
+}
+
+static inline void
+qdb_set_in_map(BlockNumber blk, Buffer vmbuffer, uint8 flags, RelFileLocator locator)
+{
+#if PG_VERSION_NUM >= 190000
+	(void) visibilitymap_set(blk, vmbuffer, flags, locator);
+#else
+	elog(PANIC, "quantadb WAL record of a newer PostgreSQL");
+#endif
+}
 
 /* A slot's copy_minimal_tuple; 18 wants room before the tuple. */
 #if PG_VERSION_NUM >= 180000

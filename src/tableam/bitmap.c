@@ -48,22 +48,18 @@ list_bitmap_rows(QdbScan *scan, QdbView *view, const OffsetNumber *offs, int n)
 	}
 }
 
+/* Releases the buffer. */
 static bool
-load_bitmap_page(QdbScan *scan, BlockNumber blk, const OffsetNumber *offs, int n)
+load_bitmap_page(QdbScan *scan, Buffer buf, TBMIterateResult *page)
 {
 	Relation	rel = scan->base.rs_rd;
-	MemoryContext caller;
+	MemoryContext caller = MemoryContextSwitchTo(scan->context);
+	OffsetNumber offs[MaxOffsetNumber];
+	int			n = qdb_bitmap_offsets(page, offs);
 	QdbView		view;
-	Buffer		buf;
 
 	scan->cindex = 0;
 	scan->nrows = 0;
-
-	/* Serializable: invisible rows behind the end must be looked at, too. */
-	if (!IsolationIsSerializable() && blk >= scan->nblocks)
-		return false;
-	caller = MemoryContextSwitchTo(scan->context);
-	buf = qdb_read_buffer(rel, blk, scan->strategy);
 	qdb_prune_opt(rel, buf);
 	LockBuffer(buf, BUFFER_LOCK_SHARE);
 	qdb_view_init(&view, rel, buf);
@@ -89,7 +85,37 @@ next_bitmap_row(QdbScan *scan, TupleTableSlot *slot)
 	return true;
 }
 
-#if PG_VERSION_NUM >= 180000
+/* Serializable: invisible rows behind the end must be looked at, too. */
+static bool
+is_wanted(const QdbScan *scan, const TBMIterateResult *page)
+{
+	return IsolationIsSerializable() || page->blockno < scan->nblocks;
+}
+
+bool
+qdb_scan_bitmap_next_block(TableScanDesc sscan, TBMIterateResult *page)
+{
+	QdbScan    *scan = (QdbScan *) sscan;
+
+	scan->nrows = 0;
+	return is_wanted(scan, page) && load_bitmap_page(scan, qdb_read_buffer(sscan->rs_rd, page->blockno, scan->strategy), page);
+}
+
+static BlockNumber
+name_next_block(ReadStream *stream, void *arg, void *page_data)
+{
+	QdbScan    *scan = arg;
+	TBMIterateResult *page = page_data;
+
+	while (qdb_next_in_bitmap(&scan->base, page))
+	{
+		CHECK_FOR_INTERRUPTS();
+		if (is_wanted(scan, page))
+			return page->blockno;
+	}
+	return InvalidBlockNumber;
+}
+
 bool
 qdb_scan_bitmap_next_tuple(QDB_BITMAP_ROW_PARAMS)
 {
@@ -97,31 +123,18 @@ qdb_scan_bitmap_next_tuple(QDB_BITMAP_ROW_PARAMS)
 
 	while (!next_bitmap_row(scan, slot))
 	{
-		OffsetNumber offs[TBM_MAX_TUPLES_PER_PAGE];
-		TBMIterateResult page;
-		int			n = -1;
+		void	   *page;
+		Buffer		buf;
 
-		CHECK_FOR_INTERRUPTS();
-		if (!tbm_iterate(&sscan->st.rs_tbmiterator, &page))
+		if (!QDB_WALKS_BITMAPS)
 			return false;
-		if (!page.lossy)
-			n = tbm_extract_page_tuple(&page, offs, lengthof(offs));
-		*recheck = page.recheck;
-		*(page.lossy ? lossy_pages : exact_pages) += 1;
-		(void) load_bitmap_page(scan, page.blockno, offs, n);
+		if (scan->stream == NULL)
+			qdb_scan_begin_stream(scan, READ_STREAM_DEFAULT, name_next_block, sizeof(TBMIterateResult));
+		buf = qdb_next_buffer(sscan->rs_rd, scan->stream, &page);
+		if (!BufferIsValid(buf))
+			return false;
+		qdb_tell_bitmap_page((TBMIterateResult *) page);
+		(void) load_bitmap_page(scan, buf, page);
 	}
 	return true;
 }
-#else
-bool
-qdb_scan_bitmap_next_block(TableScanDesc sscan, TBMIterateResult *page)
-{
-	return load_bitmap_page((QdbScan *) sscan, page->blockno, page->offsets, page->ntuples);
-}
-
-bool
-qdb_scan_bitmap_next_tuple(QDB_BITMAP_ROW_PARAMS)
-{
-	return next_bitmap_row((QdbScan *) sscan, slot);
-}
-#endif

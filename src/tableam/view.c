@@ -82,6 +82,17 @@ qdb_read_buffer(Relation rel, BlockNumber blk, BufferAccessStrategy strategy)
 	return buf;
 }
 
+/* The same from a stream; invalid at its end. */
+Buffer
+qdb_next_buffer(Relation rel, ReadStream *stream, void **page_data)
+{
+	Buffer		buf = read_stream_next_buffer(stream, page_data);
+
+	if (BufferIsValid(buf))
+		qdb_page_check(rel, buf);
+	return buf;
+}
+
 /* Caller holds at least the share lock. */
 void
 qdb_view_init(QdbView *view, Relation rel, Buffer buf)

@@ -49,10 +49,9 @@ for dir in src/*/; do
 		"$(printf '%s\n' "$includes" | grep "^src/$folder/" | grep -vE " ($allowed)\$" || true)"
 done
 
-# mark.c and bitmap.c are about one difference each, in what an access method has to do itself.
 result "only src/server asks for the version of PostgreSQL" \
 	"$(grep -nE 'PG_VERSION_NUM|PG_MAJORVERSION' src/*.[ch] src/*/*.[ch] |
-		grep -vE '^src/(server/[^:]*|tableam/(mark|bitmap)\.c):' || true)"
+		grep -vE '^src/server/' || true)"
 
 result "core uses standard headers only" \
 	"$(grep -nE '#[[:space:]]*include[[:space:]]*<' src/core/*.[ch] 2>/dev/null |

@@ -9,7 +9,7 @@
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-only=${ONLY:-unit regress ^020 ^032 ^053 ^060 ^065 ^080 ^140 ^162 ^163 ^180 ^181}
+only=${ONLY:-unit regress ^020 ^032 ^053 ^060 ^065 ^080 ^089 ^140 ^147 ^162 ^163 ^180 ^181}
 unset ONLY
 [ $# -gt 0 ] || set -- trixie forky
 failed=0

@@ -7,7 +7,6 @@ use warnings;
 use QuantaCluster;
 use Test::More;
 
-plan skip_all => 'from 19 on PostgreSQL does not tell the sizes of these structs' if QuantaCluster::server_version() >= 19;
 my $c = QuantaCluster->new(n => 1);
 my $pg_config = ($ENV{PG_BINDIR} || die 'PG_BINDIR is not set') . '/pg_config';
 my ($include) = split /\n/, QuantaCluster::run_ok($pg_config, '--includedir-server');
@@ -21,9 +20,10 @@ QuantaCluster::append_file("$c->{dir}/check.c", <<'C');
 #endif
 #include "server/layout.c"
 #include "fmgr.h"
+#include "storage/ipc.h"
 PG_MODULE_MAGIC;
 void _PG_init(void);
-void _PG_init(void) { qdb_check_layout(); }
+void _PG_init(void) { qdb_check_layout(); shmem_startup_hook = qdb_check_shared_layout; }
 C
 $c->create_first(1, no_preload => 1);
 $c->stop(1);

@@ -1,0 +1,94 @@
+/*-------------------------------------------------------------------------
+ *
+ * pages.h
+ *		Streams of pages, and the pages of a bitmap.
+ *
+ * From PostgreSQL 17 on a read stream asks its callback for blocks ahead of time, and reads neighbours
+ * together.  On older servers the same calls read one block at a time.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_SERVER_PAGES_H
+#define QDB_SERVER_PAGES_H
+
+#include "server/server.h"
+
+#include "access/relscan.h"
+#include "nodes/tidbitmap.h"
+#include "storage/bufmgr.h"
+
+#if PG_VERSION_NUM >= 170000
+#include "storage/read_stream.h"
+#else
+#define READ_STREAM_DEFAULT		0
+#define READ_STREAM_MAINTENANCE	0
+#define READ_STREAM_SEQUENTIAL	0
+
+typedef struct ReadStream ReadStream;
+typedef BlockNumber (*ReadStreamBlockNumberCB) (ReadStream *stream, void *arg, void *page_data);
+
+struct ReadStream
+{
+	Relation	rel;
+	ForkNumber	fork;
+	BufferAccessStrategy strategy;
+	ReadStreamBlockNumberCB next;
+	void	   *arg;
+	char		page_data[FLEXIBLE_ARRAY_MEMBER];
+};
+
+static inline ReadStream *
+read_stream_begin_relation(int flags, BufferAccessStrategy strategy, Relation rel, ForkNumber fork,
+						   ReadStreamBlockNumberCB next, void *arg, size_t page_data_size)
+{
+	ReadStream *stream = palloc(sizeof(ReadStream) + page_data_size);
+
+	stream->rel = rel;
+	stream->fork = fork;
+	stream->strategy = strategy;
+	stream->next = next;
+	stream->arg = arg;
+	return stream;
+}
+
+static inline Buffer
+read_stream_next_buffer(ReadStream *stream, void **page_data)
+{
+	BlockNumber blk = stream->next(stream, stream->arg, stream->page_data);
+
+	if (page_data != NULL)
+		*page_data = stream->page_data;
+	return blk == InvalidBlockNumber ? InvalidBuffer : ReadBufferExtended(stream->rel, stream->fork, blk, RBM_NORMAL, stream->strategy);
+}
+
+#define read_stream_reset(stream)	((void) 0)
+#define read_stream_end(stream)		pfree(stream)
+#endif
+
+/* Up to 17 the executor walks a bitmap and names page after page; from 18 on the access method does. */
+#if PG_VERSION_NUM >= 180000
+#define QDB_BITMAP_ROW_PARAMS	TableScanDesc sscan, TupleTableSlot *slot, bool *recheck, \
+	uint64 *lossy_pages, uint64 *exact_pages
+#define QDB_WALKS_BITMAPS		true
+#define qdb_next_in_bitmap(scan, page)	tbm_iterate(&(scan)->st.rs_tbmiterator, page)
+#define qdb_tell_bitmap_page(page)		(*recheck = (page)->recheck, *((page)->lossy ? lossy_pages : exact_pages) += 1)
+#else
+#define QDB_BITMAP_ROW_PARAMS	TableScanDesc sscan, TBMIterateResult *named, TupleTableSlot *slot
+#define QDB_WALKS_BITMAPS		false
+#define qdb_next_in_bitmap(scan, page)	false
+#define qdb_tell_bitmap_page(page)		((void) 0)
+#endif
+
+/* The rows that a bitmap names on a page; -1: it is lossy.  offs has MaxOffsetNumber places. */
+static inline int
+qdb_bitmap_offsets(TBMIterateResult *page, OffsetNumber *offs)
+{
+#if PG_VERSION_NUM >= 180000
+	return page->lossy ? -1 : tbm_extract_page_tuple(page, offs, MaxOffsetNumber);
+#else
+	memcpy(offs, page->offsets, Max(page->ntuples, 0) * sizeof(OffsetNumber));
+	return page->ntuples;
+#endif
+}
+
+#endif							/* QDB_SERVER_PAGES_H */

@@ -1,0 +1,58 @@
+# Incremental backups from WAL summaries (17), reads of several pages at once (counted from 18 on), and
+# WAIT FOR LSN (19), in a cluster and with tables of the access method.
+use strict;
+use warnings;
+use QuantaCluster;
+use Test::More;
+
+my $version = QuantaCluster::server_version();
+plan skip_all => 'this is about PostgreSQL 17 and later' if $version < 17;
+my $c = QuantaCluster->new(n => 4, conf => "summarize_wal = on\nautovacuum = off\nmax_parallel_workers_per_gather = 0\n");
+$c->{n} = 3;
+$c->create_first(1);
+$c->init(1);
+$c->join_copy($_, 1) for 2, 3;
+$c->wait_complete;
+$c->sql(1, q{CREATE TABLE t USING quantadb AS SELECT x, repeat('a', 1000) pad FROM generate_series(1, 8000) x; CREATE INDEX ON t (x); VACUUM t});
+
+sub backup
+{
+	my ($i, $name, @options) = @_;
+	return QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_basebackup", '-d', $c->conninfo($i), '-D', "$c->{dir}/$name", qw(-N -c fast), @options);
+}
+
+backup(1, 'full');
+$c->sql(1, q{UPDATE t SET pad = 'b' WHERE x % 500 = 0});
+my $p = $c->diverge(1, 'DELETE FROM t WHERE x < 50');
+$c->sql($p, 'DELETE FROM t WHERE x % 700 = 0');
+backup($p, 'since', '--incremental', "$c->{dir}/full/backup_manifest");
+my $file = $c->sql($p, q{SELECT pg_relation_filepath('t')}) =~ s/(\d+)$/INCREMENTAL.$1/r;
+ok(-s "$c->{dir}/since/$file", 'the next primary makes an incremental backup');
+QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_combinebackup", '-N', '-o', $c->node(4)->{data}, map { "$c->{dir}/$_" } qw(full since));
+$c->write_settings(4);
+$c->start(4);
+$c->sql(4, 'SELECT pg_promote(wait_seconds => 120)');
+is($c->fingerprint(4), $c->fingerprint($p), 'which restores its rows');
+my $by_index = 'SET enable_seqscan = off; SET enable_bitmapscan = off; SELECT count(*) FROM t WHERE x > 0';
+is($c->sql(4, $by_index), $c->sql($p, $by_index), 'and its visibility map');
+
+for my $sql ($version < 18 ? () : ('SELECT count(pad) FROM t', 'VACUUM (DISABLE_PAGE_SKIPPING) t',
+	'SET enable_seqscan = off; SET enable_indexscan = off; SELECT count(pad) FROM t WHERE x > 0'))
+{
+	$c->stop(4);
+	$c->start(4);
+	my ($pages) = $c->sql(4, "$sql; SELECT pg_stat_force_next_flush();
+		SELECT round(sum(read_bytes) / sum(reads) / 8192) FROM pg_stat_get_backend_io(pg_backend_pid())") =~ /(\d+)\z/;
+	cmp_ok($pages, '>=', 2, "$pages pages a read: $sql");
+}
+
+if ($version >= 19)
+{
+	my $replica = 5 - $p;
+	my $lsn = $c->sql($p, 'INSERT INTO t VALUES (-1); SELECT pg_current_wal_flush_lsn()');
+	is($c->sql($replica, "WAIT FOR LSN '$lsn'; SELECT min(x) FROM t"), "success\n-1", 'WAIT FOR LSN on a replica');
+	$c->kill_all($replica);
+	$c->wait_for(sub { $c->state($p) eq 'fenced' }, 30, "n$p is fenced");
+	is($c->sql($p, "WAIT FOR LSN '$lsn' WITH (MODE 'primary_flush')"), 'success', 'a fence does not take it for a write');
+}
+done_testing();
