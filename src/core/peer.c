@@ -120,10 +120,8 @@ walk_heartbeat(QdbWalker *w, void *fields)
 		qdb_walk_u32(w, &beat->level);
 		qdb_walk_bool(w, &beat->slots_lost.known);
 		qdb_walk_text(w, beat->slots_lost.names, sizeof(beat->slots_lost.names));
-		if (w->writing || w->reader.pos < w->reader.size)
-			qdb_walk_u64(w, &beat->kept_from);
-		if (w->writing || w->reader.pos < w->reader.size)
-			qdb_walk_u64(w, &beat->quorum);
+		qdb_walk_u64(w, &beat->kept_from);
+		qdb_walk_u64(w, &beat->quorum);
 		qdb_walk_rest(w, &unknown, &length);
 	}
 }

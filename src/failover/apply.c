@@ -488,9 +488,9 @@ do_steps(Plan *plan)
 								 QDB_STAGE_JOURNAL)));
 			return false;
 		}
+		reach(plan, AT_BEGIN);
 		if (plan->now < plan->done)
 			continue;
-		reach(plan, AT_BEGIN);
 		if (!do_step(plan))
 			return false;
 		plan->dirty |= step.kind != QDB_STEP_RENAME;
@@ -529,7 +529,6 @@ is_void(Plan *plan)
 	}
 	if (n == 0)
 		return false;
-	reach(plan, AT_BEGIN);
 	holds = !changed && !process_shared_preload_libraries_in_progress && note_progress(plan, n);
 	if (plan->progress_fd >= 0)
 		close(plan->progress_fd);

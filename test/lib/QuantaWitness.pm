@@ -1,7 +1,7 @@
 # QuantaWitness.pm
 #	A QuantaCluster whose last nodes may be witnesses: new(n => 5, witnesses => 2).
 #
-# A witness takes no SQL, so it is asked over HTTP.
+# A witness takes no SQL, so it is asked over HTTP, in the clear also on another host.
 package QuantaWitness;
 
 use strict;
@@ -13,6 +13,7 @@ sub new
 	my ($class, %args) = @_;
 	my $self = $class->SUPER::new(%args);
 	$self->{last_data_node} = $self->{n} - ($args{witnesses} || 0);
+	$self->{conf} .= "\nquantadb.http_tls = off\n" if $args{net} && $args{witnesses};
 	return $self;
 }
 

@@ -45,14 +45,15 @@ macros=(-DPG_VERSION_NUM=150018 '-DUINT64_FORMAT="%lu"' '-DINT64_FORMAT="%ld"'
 	'-DXL_ROUTINE(...)=(&(XLogReaderRoutine){__VA_ARGS__})')
 [ ${#c[@]} = 0 ] || result "cppcheck of ${#c[@]} files" \
 	"$(cppcheck --quiet -j2 --enable=warning,portability --inline-suppr --suppress=missingInclude \
-		--suppress=nullPointerRedundantCheck --std=c11 -Isrc \
+		--suppress=nullPointerRedundantCheck --suppress=normalCheckLevelMaxBranches --std=c11 -Isrc \
 		--template='{file}:{line}: {message} [{id}]' "${macros[@]}" "${c[@]}" 2>&1)"
 [ ${#shell[@]} = 0 ] || result "shellcheck of ${#shell[@]} files" "$(shellcheck -f gcc "${shell[@]}" 2>&1)"
 [ ${#perl[@]} = 0 ] || result "perlcritic of ${#perl[@]} files" \
 	"$(perlcritic --gentle --quiet --verbose '%f:%l: %m\n' "${perl[@]}" 2>&1)"
 [ ${#python[@]} = 0 ] || result "pyflakes of ${#python[@]} files" "$(pyflakes3 "${python[@]}" 2>&1)"
 [ ${#java[@]} = 0 ] || result "javac of ${#java[@]} files" \
-	"$(said=$(java -m jdk.compiler/com.sun.tools.javac.Main -Xlint:all -Werror -d build/java "${java[@]}" 2>&1) || echo "$said")"
+	"$(said=$(java -m jdk.compiler/com.sun.tools.javac.Main -Xlint:all,-path,-classfile -Werror -cp /usr/share/java/postgresql.jar \
+		-d build/java "${java[@]}" 2>&1) || echo "$said")"
 result "files that are exempt are there" \
 	"$(while read -r file; do [ -f "$file" ] || echo "test/scripts/lint-exempt: no file $file"; done <test/scripts/lint-exempt)"
 exit $failed

@@ -9,7 +9,7 @@ use ChaosDisk;
 use QuantaCluster;
 use Test::More;
 
-my ($blocks, $rename) = (2, 7);	# kinds of steps, as in core/plan.h
+my ($blocks, $rename, $unchanged) = (2, 7, 10);	# kinds of steps, as in core/plan.h
 my $c = QuantaCluster->new_cluster(n => 3, env => sub { ChaosDisk::environment(@_, "$FindBin::Bin/../chaos") });
 my $first = $c->primary;
 $c->sql($first, 'CREATE EXTENSION amcheck');
@@ -26,6 +26,7 @@ sub points
 		my ($kind, $number, $path) = unpack('C Q< v/a', $plan);
 		my ($other) = unpack('x9 v/x v/a', $plan);
 		$plan = substr($plan, 13 + length($path) + length($other));
+		next if $kind == $unchanged;
 		$first{$kind} = $n unless exists $first{$kind};
 		$last{$kind} = $n;
 	}

@@ -54,24 +54,14 @@ sub comes_back
 	return QuantaCluster::slurp($log);
 }
 
-sub scribble_after_rename_of
+sub stop_after_rename_of
 {
 	my ($name) = @_;
 	stay_away();
 	$c->arm_killer;
 	$c->start_with_killer(3, 'rename', $name, stop => 1);
-	$c->wait_for(sub { grep { QuantaCluster::slurp("/proc/$_/stat") =~ /\) T/ } QuantaCluster::children_of($c->postmaster(3)) },
+	return $c->wait_for(sub { grep { QuantaCluster::slurp("/proc/$_/stat") =~ /\) T/ } QuantaCluster::children_of($c->postmaster(3)) },
 		60, 'the clone stands still');
-	scribble();
-	return $c->thaw(3);
-}
-
-sub die_in_apply
-{
-	my ($point, $then) = @_;
-	QuantaCluster::append_file("$data/node.conf", "quantadb.debug_apply_stop = $point\n");
-	$c->pg_ctl(3, '-W', '-l', $log, 'start');
-	return $c->wait_for(sub { QuantaCluster::slurp($log) =~ $then && !$c->postmaster(3) }, 60, "n3 dies at point $point");
 }
 
 stay_away(q{INSERT INTO grows SELECT * FROM grows LIMIT 70; DELETE FROM shrinks WHERE x > 2000; VACUUM shrinks;
@@ -86,20 +76,27 @@ is(-s $file{shrinks}, $c->sql(2, q{SELECT pg_relation_size('shrinks')}), 'a file
 ok(!-s $file{goes}, 'a dropped one is gone');
 is($c->amcheck(3), '', 'amcheck has nothing to say');
 
-stay_away();
-die_in_apply(0, qr/The clone is complete/);
+stop_after_rename_of('journal');
+$c->kill_all(3);
 my @patches = glob("$data/quantadb/stage/patches/*");
 # A step has three points; each file has a step that looks at it, and later one or two that patch it.
-die_in_apply(3 * int(1.5 * @patches), qr/ended before the work began.*applying/s);
+QuantaCluster::append_file("$data/node.conf", 'quantadb.debug_apply_stop = ' . 3 * int(1.5 * @patches) . "\n");
+$c->pg_ctl(3, '-W', '-l', $log, 'start');
+$c->wait_for(sub { QuantaCluster::slurp($log) =~ /applying/ && !$c->postmaster(3) }, 60, 'n3 dies among the patches');
+like(QuantaCluster::slurp($log), qr/ended before the work began/, 'a boot drops a plan whose files nobody has looked at');
 $c->write_settings(3);
 $c->start(3);
 comes_back('killed before and among the patches');
 is(inodes(), $inodes, 'still in the same files');
 
-scribble_after_rename_of($history);
+stop_after_rename_of($history);
+scribble();
+$c->thaw(3);
 like(comes_back('a write after the comparison'), qr/has written to .* a copy is compared/, 'that file was compared again');
 
-scribble_after_rename_of('journal');
+stop_after_rename_of('journal');
+scribble();
+$c->thaw(3);
 like(comes_back('a write after the plan'), qr/staged work is dropped.*\n.*has written to/, 'that plan was not applied');
 
 # A restored backup that has been a server of its own.

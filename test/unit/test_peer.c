@@ -28,16 +28,17 @@ the_longest_heartbeat_fits(void)
 	beat.ncaught_up = QDB_MAX_MEMBERS;
 	beat.caught_up[QDB_MAX_MEMBERS - 1] = 99;
 	beat.level = 2;
+	beat.quorum = 0x6000000;
 	beat.kept_from = 0x5000000;
 	beat.slots_lost.known = true;
 	memset(beat.slots_lost.names, 'd', sizeof(beat.slots_lost.names) - 1);
 	CHECK(qdb_heartbeat_encode(&beat, buf, &length));
 	CHECK(qdb_heartbeat_decode(buf, length, &got));
 	CHECK(memcmp(&beat, &got, sizeof(beat)) == 0);
-	/* Two parts of it are whole heartbeats: that of 0.1.0, and one without kept_from. */
+	/* One part of it is a whole heartbeat: that of 0.1.0. */
 	for (uint32_t n = 0; n < length; n++)
 		shorter += qdb_heartbeat_decode(buf, n, &got);
-	CHECK(shorter == 2);
+	CHECK(shorter == 1);
 }
 
 /* The count is the byte before the ids. */
