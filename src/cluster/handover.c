@@ -334,7 +334,7 @@ qdb_handover_turn(void)
 static bool
 others_decide(void)
 {
-	uint64		ids[QDB_MAX_MEMBERS];
+	uint64		ids[QDB_MAX_MEMBERS] = {0};
 	size_t		n = 0;
 
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)

@@ -399,7 +399,7 @@ rule_seat(Scene *scene, QdbAction *action)
 	if (greatest != NULL && (!found || (!qdb_is_forced(state, action->grant.holder) &&
 										qdb_report_compare(qdb_report_of(state, action->grant.holder), greatest) < 0)))
 	{
-		uint64_t	ids[QDB_MAX_MEMBERS];
+		uint64_t	ids[QDB_MAX_MEMBERS] = {0};
 
 		for (uint32_t i = 0; i < state->nreports; i++)
 			ids[i] = state->reports[i].member;
@@ -485,7 +485,7 @@ rule_moved(Scene *scene, QdbAction *action)
 {
 	const QdbMove *move = &scene->state->move;
 	int64_t		age = scene->view->now_us - scene->view->move_seen_us;
-	uint64_t	ids[QDB_MAX_MEMBERS];
+	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
 
 	if (scene->grant == NULL || move->target == 0)
 		return false;
@@ -566,7 +566,7 @@ static bool
 rule_silent(Scene *scene, QdbAction *action)
 {
 	const QdbLeaderView *view = scene->view;
-	uint64_t	ids[QDB_MAX_MEMBERS];
+	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
 	const QdbPeerView *witness;
 
 	if (scene->grant->holder == view->self)
@@ -619,7 +619,7 @@ opening_moved_us(const Scene *scene)
 {
 	const QdbState *state = scene->state;
 	int64_t		latest = scene->view->epoch_seen_us;
-	uint64_t	ids[QDB_MAX_MEMBERS];
+	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
 	size_t		n = 0;
 
 	for (uint32_t i = 0; i < state->nmembers; i++)
@@ -640,7 +640,7 @@ opening_moved_us(const Scene *scene)
 static bool
 rule_not_opened(Scene *scene, QdbAction *action)
 {
-	uint64_t	ids[QDB_MAX_MEMBERS];
+	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
 
 	if (scene->grant->opened)
 		return false;

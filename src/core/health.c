@@ -128,7 +128,7 @@ bool
 qdb_health_gives_up(const QdbState *state, const QdbLeaderView *view, bool quorum_has_all)
 {
 	const QdbGrant *grant = qdb_current_grant(state);
-	uint64_t	ids[QDB_MAX_MEMBERS];
+	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
 	size_t		n = 0;
 	bool		found = false;
 

@@ -35,7 +35,7 @@ is_connected(const QdbLeaderView *view, uint64_t member)
 static bool
 has_majority(const QdbState *state, const QdbLeaderView *view)
 {
-	uint64_t	ids[QDB_MAX_MEMBERS];
+	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
 	size_t		n = 0;
 
 	for (size_t i = 0; i < view->npeers && i < QDB_MAX_MEMBERS; i++)

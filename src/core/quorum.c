@@ -265,7 +265,7 @@ bool
 qdb_choose_seat(const QdbState *state, QdbEligible eligible, void *arg,
 				QdbGrant *grant, char *why, size_t why_size)
 {
-	uint64_t	ids[QDB_MAX_MEMBERS];
+	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
 	const QdbReport *best = NULL;
 
 	for (uint32_t i = 0; i < state->nreports; i++)

@@ -47,7 +47,7 @@ static const QdbRehearsalNode *
 choose(const QdbState *state, const QdbRehearsalNode *nodes, size_t n, uint64_t primary)
 {
 	const QdbRehearsalNode *best = NULL;
-	uint64_t	ids[QDB_MAX_MEMBERS];
+	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
 	size_t		nids = 0;
 
 	for (size_t i = 0; i < n && i < QDB_MAX_MEMBERS; i++)

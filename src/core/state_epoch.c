@@ -208,7 +208,7 @@ check_seat(const QdbState *state, const QdbGrant *grant)
 {
 	const QdbMember *holder = qdb_member_by_id(state, grant->holder);
 	const QdbReport *report = qdb_report_of(state, grant->holder);
-	uint64_t	ids[QDB_MAX_MEMBERS];
+	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
 
 	for (uint32_t i = 0; i < state->nreports; i++)
 		ids[i] = state->reports[i].member;

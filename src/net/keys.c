@@ -452,7 +452,7 @@ store(const char *path, const char *pem, int length)
 bool
 qdb_store_certificate(const char *path, X509 *cert)
 {
-	char		pem[QDB_PEM_MAX];
+	char		pem[QDB_PEM_MAX] = {0};
 
 	return store(path, pem, qdb_certificate_to_pem(cert, pem, sizeof(pem)));
 }
@@ -470,7 +470,7 @@ write_key(BIO *bio, EVP_PKEY *key)
 static bool
 store_bio(const char *path, BIO *bio, bool written)
 {
-	char		pem[2 * QDB_PEM_MAX];
+	char		pem[2 * QDB_PEM_MAX] = {0};
 	bool		ok = store(path, pem, take_pem(bio, written, pem, sizeof(pem)));
 
 	explicit_bzero(pem, sizeof(pem));

@@ -23,6 +23,12 @@
 #include "storage/sinvaladt.h"
 #endif
 
+#if PG_VERSION_NUM >= 170000
+typedef ResourceOwner QdbWaitSetOwner;
+#else
+typedef MemoryContext QdbWaitSetOwner;
+#endif
+
 /* A set that lives as long as the process or until it is freed. */
 static inline WaitEventSet *
 qdb_create_wait_set(int nevents)

@@ -34,12 +34,12 @@
 #define QDB_WALRCV_IDENTIFY_PARAMS	WalReceiverConn *conn, TimeLineID *primary_tli, XLogRecPtr *server_lsn
 #define QDB_WALRCV_IDENTIFY_ARGS	conn, primary_tli, server_lsn
 #define QDB_WALRCV_SET_LSN(lsn)		do { if (server_lsn != NULL) *server_lsn = (lsn); } while (0)
-#define qdb_wake_receiver()			WalRcvRequestApplyReply()
+#define qdb_wake_receiver			WalRcvRequestApplyReply
 #else
 #define QDB_WALRCV_IDENTIFY_PARAMS	WalReceiverConn *conn, TimeLineID *primary_tli
 #define QDB_WALRCV_IDENTIFY_ARGS	conn, primary_tli
 #define QDB_WALRCV_SET_LSN(lsn)		((void) 0)
-#define qdb_wake_receiver()			WalRcvForceReply()
+#define qdb_wake_receiver			WalRcvForceReply
 #endif
 
 static inline void

@@ -45,7 +45,8 @@ macros=(-DPG_VERSION_NUM=150018 '-DUINT64_FORMAT="%lu"' '-DINT64_FORMAT="%ld"'
 	'-DXL_ROUTINE(...)=(&(XLogReaderRoutine){__VA_ARGS__})')
 [ ${#c[@]} = 0 ] || result "cppcheck of ${#c[@]} files" \
 	"$(cppcheck --quiet -j2 --enable=warning,portability --inline-suppr --suppress=missingInclude \
-		--suppress=nullPointerRedundantCheck --suppress=normalCheckLevelMaxBranches --std=c11 -Isrc \
+		--suppress=nullPointerRedundantCheck --suppress=normalCheckLevelMaxBranches \
+		--suppress='nullPointerOutOfMemory:test/*' --std=c11 -Isrc \
 		--template='{file}:{line}: {message} [{id}]' "${macros[@]}" "${c[@]}" 2>&1)"
 [ ${#shell[@]} = 0 ] || result "shellcheck of ${#shell[@]} files" "$(shellcheck -f gcc "${shell[@]}" 2>&1)"
 [ ${#perl[@]} = 0 ] || result "perlcritic of ${#perl[@]} files" \

@@ -5,7 +5,7 @@
 #	with the same suites on heap tables of the same server.
 #
 # The test files are those of the installed server's Debian source package; where
-# that cannot be had, of the newest 15 that the archive has.  SOURCE=dir takes an
+# that cannot be had, of the newest of its major version that the archive has.  SOURCE=dir takes an
 # unpacked source tree instead.  Both runs use a fresh server with the extension
 # loaded; only default_table_access_method differs.  Expected files play no part:
 # the outputs of the two runs are compared, so what the minor version or the build
@@ -13,7 +13,7 @@
 #
 # Every test file whose output differs must be listed in test/regress-differences.md
 # with the reason; one that is not listed fails.  Where test/regress-differences/ has
-# SUITE-TEST.diff, the difference must also be exactly that one.
+# SUITE-TEST-MAJOR.diff or SUITE-TEST.diff, the difference must also be exactly that one.
 #
 #	SUBJECT=quantadb   the access method under test ("heap" tests this harness)
 #	SUITES='regress isolation'
@@ -32,6 +32,7 @@ pg_config=$(test/scripts/pg_config.sh)
 bindir=$("$pg_config" --bindir)
 libdir=$("$pg_config" --pkglibdir)
 pgxs_dir=$(dirname "$("$pg_config" --pgxs)")/../..
+major=$("$pg_config" --version | sed -E 's/^[^0-9]*([0-9]+).*/\1/')
 failed=0
 export LC_ALL=C
 unset PGHOST PGPORT PGUSER PGDATABASE PGDATA PGOPTIONS PGSERVICE PGPASSWORD
@@ -232,9 +233,14 @@ listed() {	# suite, test
 	grep -qE "^\| *$1 *\| *$2 *\|" "$top/test/regress-differences.md"
 }
 
+# Tables with fewer pages get other plans.  Those that count rows stay.
+without_plans() {	# file
+	perl -0777 -pe 's/^ +QUERY PLAN *\n-+\n.*?^\(\d+ rows?\)\n/index($&, "actual") < 0 ? "a plan\n" : $&/gmse' "$1"
+}
+
 # What the difference says, without line numbers.
 difference() {	# baseline's file, subject's file
-	diff -U0 "$1" "$2" | sed -e '1,2d' -e 's/^@@.*/@@/'
+	diff -U0 <(without_plans "$1") <(without_plans "$2") | sed -e '1,2d' -e 's/^@@.*/@@/'
 }
 
 compare_suite() {	# suite
@@ -243,7 +249,8 @@ compare_suite() {	# suite
 		name=$(basename "$file" .out)
 		total=$((total + 1))
 		difference "$file" "$work/run-subject/$1/results/$name.out" >"$work/diffs/$1-$name.diff" 2>&1
-		known=$top/test/regress-differences/$1-$name.diff
+		known=$top/test/regress-differences/$1-$name-$major.diff
+		[ -f "$known" ] || known=${known%-*}.diff
 		if [ ! -s "$work/diffs/$1-$name.diff" ] && [ -f "$work/run-subject/$1/results/$name.out" ]; then
 			rm "$work/diffs/$1-$name.diff"
 			ok "$1 $name: $subject like heap"

@@ -4,7 +4,8 @@
 #	Tests the PostgreSQL versions that other releases of Debian have: 17 in trixie, 18 in
 #	forky.  Needs root, and a mirror (DEBIAN_MIRROR).
 #
-# Each release gets a folder (in_debian.sh), and there the unit tests, the SQL regression
+# Each release gets a folder (in_debian.sh), and there a few schedules of the simulator, the unit tests,
+# the SQL regression
 # test and the cluster tests that meet most of src/server.  ONLY="020 regress" chooses others.
 #
 set -euo pipefail
@@ -14,6 +15,7 @@ unset ONLY
 [ $# -gt 0 ] || set -- trixie forky
 failed=0
 for suite in "$@"; do
+	DEBIAN_LEVEL=${DEBIAN_LEVEL:-cluster} test/scripts/in_debian.sh "$suite" make sim SEEDS=20 || failed=1
 	DEBIAN_LEVEL=${DEBIAN_LEVEL:-cluster} test/scripts/in_debian.sh "$suite" make test ONLY="$only" || failed=1
 done
 exit $failed

@@ -25,6 +25,9 @@
 #include "utils/resowner.h"
 #include "utils/wait_event.h"
 
+#include "server/process.h"
+#include "server/receiver.h"
+
 #undef printf
 #undef fprintf
 #undef vprintf
@@ -312,7 +315,7 @@ struct WaitEventSet
 static WaitEventSet wait_event_set;
 
 WaitEventSet *
-CreateWaitEventSet(MemoryContext context, int n)
+CreateWaitEventSet(QdbWaitSetOwner owner, int n)
 {
 	return &wait_event_set;
 }
@@ -434,7 +437,7 @@ GetXLogReplayRecPtr(TimeLineID *timeline)
 }
 
 void
-WalRcvForceReply(void)
+qdb_wake_receiver(void)
 {
 }
 

@@ -263,7 +263,7 @@ static bool
 others_have(const SimNode * node, uint32 i, uint32 id)
 {
 	const QdbState *state = &node->shared->state;
-	uint64		ids[SIM_MAX_NODES];
+	uint64		ids[SIM_MAX_NODES] = {0};
 	size_t		n = 0;
 	size_t		ntables = 0;
 

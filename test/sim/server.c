@@ -397,7 +397,7 @@ qdb_end_writers(void)
 
 /* SIGQUIT to the postmaster: the end without a checkpoint. */
 extern int	sim_kill(pid_t pid, int signo);
-extern void sim_exit(int code) pg_attribute_noreturn();
+pg_noreturn extern void sim_exit(int code);
 
 int
 sim_kill(pid_t pid, int signo)

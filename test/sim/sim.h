@@ -452,7 +452,7 @@ extern void sim_process_wake(SimNode * node, int64 delay_us);
 extern void sim_process_wait(int64 us);
 
 /* In a process: ends it.  cycle: and with it a crash cycle begins. */
-extern void sim_process_exit(bool cycle) pg_attribute_noreturn();
+pg_noreturn extern void sim_process_exit(bool cycle);
 extern void sim_enter(SimNode * node);	/* image calls from outside of it */
 extern int64 sim_node_time(const SimNode * node);
 extern int64 sim_node_unix(const SimNode * node);
