@@ -25,7 +25,7 @@ EXTRA_CLEAN  = $(OBJS:.o=.d) build/server build/fuzz build/unit build/sim build/
 
 # Without libraft nothing builds: its place is found, or made, before all else.
 # Goals that need no compiler do without.
-no_deps = clean distclean maintainer-clean uninstall help lint check-assert check-sanitize demo-stop deb dist indent model bench chaos test-versions
+no_deps = clean distclean maintainer-clean uninstall help lint check-assert check-sanitize demo-stop deb dist indent model bench bench-versions chaos test-versions
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
 include build/deps.mk
 endif
@@ -51,7 +51,7 @@ endif
 build/deps.mk: test/scripts/deps.sh
 	@test/scripts/deps.sh build
 
-.PHONY: always deps unit layers lint test test-versions check-long check-assert check-sanitize chaos demo demo-stop bench indent model sim help fuzz deb dist
+.PHONY: always deps unit layers lint test test-versions check-long check-assert check-sanitize chaos demo demo-stop bench bench-versions indent model sim help fuzz deb dist
 
 deps:
 	@test/scripts/deps.sh build
@@ -93,6 +93,9 @@ demo-stop:
 bench:
 	@MAKE="$(MAKE)" bash test/scripts/bench.sh
 
+bench-versions:
+	@bash test/scripts/bench_versions.sh
+
 fuzz:
 	@FUZZ_SECONDS=$(SECONDS) FUZZ_RUNS=$(RUNS) FUZZ_TARGETS="$(or $(ONLY),$(TARGETS))" bash test/fuzz/run.sh fuzz
 
@@ -128,6 +131,7 @@ help:
 	@echo "make lint        cppcheck, shellcheck and perlcritic of all but older files (ONLY=FILE)"
 	@echo "make installcheck  SQL regression tests (not as root)"
 	@echo "make bench       failovers, streams, TLS, rewinds, clones, memory and the access method"
+	@echo "make bench-versions  failovers and commits beside those of PostgreSQL 17 and 18 (as root)"
 	@echo "make sim SEEDS=n   n schedules of the deterministic simulator (SEED=k: one, with its trace)"
 	@echo "make model       check docs/protocol.pml and its mutations"
 	@echo "make fuzz SECONDS=60  each decoder under libFuzzer for so long (RUNS=n: for n executions; ONLY='raft join')"

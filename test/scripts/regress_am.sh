@@ -75,7 +75,7 @@ as_owner() {
 # ---- the test files ----
 
 find_source() {
-	source_tree=$(bash test/scripts/source.sh) || die "no source tree of PostgreSQL 15"
+	source_tree=$(bash test/scripts/source.sh) || die "no source tree of PostgreSQL $major"
 	echo "# test files of PostgreSQL $(sed -n "s/^PACKAGE_VERSION='\(.*\)'/\1/p" "$source_tree/configure")," \
 		"server $("$bindir/postgres" --version | sed 's/[^0-9]*//')"
 }

@@ -23,9 +23,10 @@ my (undef, undef, $err) = $c->sql_try(2, q{SELECT count(*) FROM pg_logical_slot_
 like($err, QuantaCluster::server_version() >= 16 ? qr/55000.*is a copy of the primary's/s : qr/in recovery/, 'only the primary reads from it');
 
 # A replica decodes from a slot of its own, and goes on with it as the primary.
-if (QuantaCluster::server_version() >= 17)
+if (QuantaCluster::server_version() >= 16)
 {
-	$c->sql(1, q{CREATE TABLE t (x int); SELECT pg_create_logical_replication_slot('marked', 'test_decoding', failover => true)});
+	my $marked = QuantaCluster::server_version() >= 17 ? ', failover => true' : '';
+	$c->sql(1, qq{CREATE TABLE t (x int); SELECT pg_create_logical_replication_slot('marked', 'test_decoding'$marked)});
 	$c->wait_replayed(2, 1);
 	my $create = IPC::Run::start([ "$ENV{PG_BINDIR}/pg_recvlogical", '-d', $c->conninfo(2), '-S', 'near', '--create-slot' ]);
 	$c->wait_for(
@@ -44,6 +45,6 @@ if (QuantaCluster::server_version() >= 17)
 	$c->sql(2, 'INSERT INTO t VALUES (2)');
 	$c->sql_becomes(2, $changes, '1 2', 'its own slot goes on when it is the primary');
 	$c->sql_becomes(3, q{SELECT after_failover FROM quantadb_slots WHERE name = 'near'}, 'would go on here', 'and is copied from then on');
-	is($c->sql(2, 'SELECT slot_name FROM pg_replication_slots WHERE failover'), 'marked', '"failover" is what the consumer has set');
+	is($c->sql(2, 'SELECT slot_name FROM pg_replication_slots WHERE failover'), 'marked', '"failover" is what the consumer has set') if $marked;
 }
 done_testing();

@@ -37,4 +37,9 @@ like(($c->sql_try($replica, "SET statement_timeout = '1s'; $changes"))[2], qr/57
 
 $c->sql($c->diverge(1), 'INSERT INTO t VALUES (4)');
 $c->sql_becomes($outside, 'SELECT sum(x) FROM t', 5, 'the standby follows the next primary, without the row that was taken back');
+
+$c->kill_all($_) for $c->all, $replica;
+$c->start($replica);
+QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_basebackup", '-d', $c->conninfo($replica), '-D', "$c->{dir}/last", qw(-N -c fast -X fetch));
+ok(-s "$c->{dir}/last/backup_manifest", 'the last node that is left can be backed up');
 done_testing();

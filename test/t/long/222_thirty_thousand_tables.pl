@@ -1,12 +1,14 @@
-# With 30,000 tables a server joins, the HTTP port and the rehearsal answer, and an old primary comes back
-# by a rewind.  QUANTADB_SCALE (5) is the scale of pgbench beside them: 1400 is 20 GB on each node.
+# With 30,000 tables a server joins, the HTTP port and the rehearsal answer, an old primary comes back
+# by a rewind, and a member whose WAL is gone by its differences.
+# QUANTADB_SCALE (5) is the scale of pgbench beside them: 1400 is 20 GB on each node.
+# QUANTADB_WITNESSES=1 spares the disk one of the three copies.
 use strict;
 use warnings;
-use QuantaCluster;
+use QuantaWitness;
 use Test::More;
 use Time::HiRes qw(time);
 
-my $c = QuantaCluster->new(n => 3, conf => "max_locks_per_transaction = 512\nshared_buffers = 128MB\n");
+my $c = QuantaWitness->new(n => 3, witnesses => $ENV{QUANTADB_WITNESSES}, conf => "max_locks_per_transaction = 512\nshared_buffers = 128MB\n");
 
 sub timed
 {
@@ -24,7 +26,7 @@ $c->sql(1, "DO \$\$ BEGIN FOR i IN 1..5000 LOOP EXECUTE format('CREATE TABLE t${
 QuantaCluster::run_long("$ENV{PG_BINDIR}/pgbench", '-i', '-q', '-s', $ENV{QUANTADB_SCALE} || 5, $c->conninfo(1));
 for my $i (2, 3)
 {
-	timed("n$i joins", sub { $c->join_fresh($i, 1, timeout => 1800) });
+	timed("n$i joins", sub { $c->is_witness($i) ? $c->join_witness($i) : $c->join_fresh($i, 1, timeout => 1800) });
 }
 $c->wait_complete;
 for my $path ('/', '/metrics', '/cluster/status', '/cluster/rehearse?node=n2')
@@ -38,4 +40,10 @@ $c->sql_becomes($p, q{SELECT string_agg(event, ' ') FROM quantadb_journal WHERE 
 	'rewind_done', 'it was rewound, and not cloned');
 timed('switchover', sub { $c->sql(1, 'SELECT quantadb_promote()'); $c->wait_complete(600) });
 is($c->sql(1, 'SELECT x FROM t1_1'), 2, 'it has the rows of the cluster');
+
+$c->stop(2);
+$c->sql(1, 'UPDATE t1_1 SET x = 3');
+$c->remove_old_wal(1, grep { $_ > 2 } $c->data_nodes);
+timed('n2 comes back', sub { $c->start(2); $c->wait_for(sub { $c->sql(2, 'SELECT x FROM t1_1') == 3 }, 900, 'n2 has the row') });
+like(QuantaCluster::slurp($c->node(2)->{log}), qr/The clone keeps files/, 'it has kept its files');
 done_testing();
