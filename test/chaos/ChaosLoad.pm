@@ -96,7 +96,7 @@ sub transaction
 	if (my $error = $@)
 	{
 		my $sqlstate = $client->{dbh} ? ($client->{dbh}->state || '') : '';
-		my $broken = $error =~ /timed out/ || $sqlstate eq '' || $sqlstate =~ /^(08|57P|22000|S)/;
+		my $broken = $error =~ /timed out/ || $sqlstate eq '' || $sqlstate =~ /^(08|57P|22000|S|QD00[12])/;
 		$error =~ s/\s+/ /g;
 		record($client, $sent && $broken ? 'unknown' : 'fail', @words, "$sqlstate $error");
 		if ($broken || $sqlstate =~ /^(25006|57|XX)/)

@@ -62,6 +62,7 @@ my $c = QuantaWitness->new(n => $option{nodes}, witnesses => $option{witnesses},
 	conf => "max_prepared_transactions = 20\nallow_in_place_tablespaces = on\n",
 	env => $shim ? sub { ChaosDisk::environment(@_, $here) } : undef);
 my $everybody = uri_less($c->conninfo_rw(2));		# also those who come later
+my $routers = uri_less($c->conninfo_routed($c->all) . ' connect_timeout=2');
 $c->{n} = $initial if $initial;
 $c->create_first;
 $c->init(1);
@@ -89,13 +90,14 @@ sub prepare_load
 	$c->sql($p, 'CREATE EXTENSION amcheck');
 	my $id = 1;
 	my @writers = (([ 'unique' ]) x 2, ([ 'bank' ]) x 2, ([ 'lists' ]) x 2, ([ 'register' ]) x 2, [ 'two_phase' ], [ 'sequence' ]);
-	my $timeouts = 0;
+	my %started;
 	for my $w (@writers)
 	{
+		my $routed = $started{ $w->[0] }++;
 		my @session = $w->[0] eq 'register' ? "SET quantadb.read_consistency = 'strict'" : ();
 		# A time-out must not make a commit that waits for its quorum look done.
-		push @session, "SET statement_timeout = '300ms'" if $w->[0] eq 'unique' && !$timeouts++;
-		push @clients, ChaosLoad::start($c->{dir}, id => $id++, kind => $w->[0], conninfo => $everybody,
+		push @session, "SET statement_timeout = '300ms'" if $w->[0] eq 'unique' && !$routed;
+		push @clients, ChaosLoad::start($c->{dir}, id => $id++, kind => $w->[0], conninfo => $routed ? $routers : $everybody,
 			seed => $option{seed}, isolation => $option{isolation}, pause => 0.01,
 			session => \@session);
 	}
