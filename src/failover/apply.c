@@ -382,19 +382,23 @@ note_progress(Plan *plan, uint32 done)
 	return qdb_fsync_path(QDB_STAGE_DIR, true);
 }
 
-/* A torn last record is one that nobody has relied on. */
+/*
+ * A torn last record is one that nobody has relied on.  A whole one may not be durable yet, and without it
+ * a plan that is half done would be taken for one that has not begun.
+ */
 static void
 read_progress(Plan *plan)
 {
 	uint8		buf[PROGRESS_SIZE];
 	int			fd = open(QDB_STAGE_PROGRESS, O_RDWR | PG_BINARY | O_CLOEXEC);
 	off_t		good = 0;
+	ssize_t		n = -1;
 
 	plan->done = 0;
 	plan->progress_fd = -1;
-	if (fd < 0)
+	if (fd < 0 && errno == ENOENT)
 		return;
-	while (read(fd, buf, sizeof(buf)) == sizeof(buf))
+	while (fd >= 0 && (n = read(fd, buf, sizeof(buf))) == sizeof(buf))
 	{
 		QdbReader	r = {.buf = buf,.size = sizeof(buf)};
 		uint32		done = qdb_get_u32(&r);
@@ -405,8 +409,9 @@ read_progress(Plan *plan)
 		plan->done = Max(plan->done, done);
 		good += sizeof(buf);
 	}
-	if (ftruncate(fd, good) != 0)
-		(void) complain("truncate", QDB_STAGE_PROGRESS);
+	if (n < 0 || ftruncate(fd, good) != 0 || pg_fsync(fd) != 0 || !qdb_fsync_path(QDB_STAGE_DIR, true))
+		ereport(FATAL, (errcode_for_file_access(), errmsg("[failover] could not use \"%s\": %m", QDB_STAGE_PROGRESS),
+						errhint("Remove the cause and start the server again. Do not remove the file.")));
 	close(fd);
 }
 

@@ -18,7 +18,6 @@
  */
 #include "postgres.h"
 
-#include <dirent.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -173,33 +172,6 @@ is_usable(const QdbClone *clone, bool *known)
 	return usable;
 }
 
-/* Folders that an abandoned clone had made for tablespaces outside. */
-static void
-drop_outside(void)
-{
-	DIR		   *dir = opendir(QDB_CLONE_DIR "/pg_tblspc");
-	struct dirent *entry;
-
-	while (dir != NULL && (entry = readdir(dir)) != NULL)
-	{
-		char		link[MAXPGPATH];
-		char		target[MAXPGPATH];
-		ssize_t		n;
-
-		snprintf(link, sizeof(link), QDB_CLONE_DIR "/pg_tblspc/%s", entry->d_name);
-		n = readlink(link, target, sizeof(target) - 1);
-		if (n <= 0)
-			continue;
-		target[n] = '\0';
-		/* The next clone has to fetch again what was there. */
-		(void) unlink(QDB_CLONE_STATE);
-		snprintf(link, sizeof(link), "%s/%s", target, TABLESPACE_VERSION_DIRECTORY);
-		(void) rmtree(link, true);
-	}
-	if (dir != NULL)
-		closedir(dir);
-}
-
 /* ---- one attempt ---- */
 
 static bool
@@ -235,7 +207,6 @@ begin_anew(QdbClone *clone)
 {
 	QdbCloneState *state = &clone->state;
 
-	drop_outside();
 	qdb_stage_clear();
 	qdb_stage_mkdir(QDB_CLONE_DIR);
 	memset(state, 0, sizeof(*state));
@@ -364,6 +335,7 @@ fetch_rest(QdbClone *clone)
 	bool		changed = true;
 	bool		ok = true;
 
+	clone->end.flush = InvalidXLogRecPtr;
 	while (ok && changed)
 		ok = qdb_clone_wal(clone) && qdb_clone_control(clone) && qdb_clone_await(clone, true, clone->end.flush) &&
 			qdb_clone_compare_changed(clone, &changed);
@@ -415,6 +387,7 @@ put_in_place(QdbClone *clone)
 {
 	QdbStage   *stage = qdb_clone_plan(clone);
 
+	(void) qdb_remove_file(QDB_STAGE_VOID);
 	qdb_stage_commit(stage, "");
 	ereport(LOG, (errmsg("[failover] The clone is complete up to %X/%X: the server restarts with it",
 						 LSN_FORMAT_ARGS(clone->min_recovery))));
@@ -513,7 +486,8 @@ qdb_clone_run(const QdbIdentity *self, bool joining, char *why)
 			pause_ms(RETRY_MS);
 	}
 	qdb_set_progress("", 0, 0);
-	drop_outside();
+	qdb_stage_drop_outside();
+	(void) qdb_remove_file(QDB_STAGE_VOID);
 	qdb_clone_set_phase(QDB_CLONE_FAILED, why, clone->hint, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE);
 	pfree(clone);
 	return false;

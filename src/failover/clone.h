@@ -16,7 +16,6 @@
 #include "failover/fetch.h"
 #include "failover/stage.h"
 
-#define QDB_CLONE_DIR			QDB_STAGE_DIR "/new"
 #define QDB_CLONE_OLD			QDB_STAGE_DIR "/old"
 #define QDB_CLONE_RELATIONS		QDB_STAGE_DIR "/clone.relations"
 #define QDB_CLONE_GARBAGE		QDB_STAGE_DIR "/clone.garbage"
@@ -113,7 +112,7 @@ extern bool qdb_clone_visit_relations(QdbClone *clone, uint64 offset, QdbRelatio
 /* clone_patch.c */
 extern bool qdb_clone_may_borrow(const QdbClone *clone);
 
-/* Returns how many of its bytes have their place on the disk; 0: it is not borrowed. */
+/* Returns the bytes of room that this saves at best; 0: it is not borrowed. */
 extern uint64 qdb_clone_borrow(const QdbManifestEntry *entry);
 extern bool qdb_clone_has_borrowed(const QdbManifestEntry *entry);
 extern bool qdb_clone_compare(QdbClone *clone, const QdbManifestEntry *entry);

@@ -30,6 +30,7 @@
 #include "storage/fd.h"
 
 #include "base/digest.h"
+#include "base/room.h"
 #include "core/level.h"
 #include "failover/checksums.h"
 #include "failover/clone.h"
@@ -65,6 +66,25 @@ require(bool done, const char *what, const char *path)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not %s \"%s\": %m", what, path)));
 }
 
+/* A tablespace may have a disk of its own. */
+static void
+require_room(const char *path, uint64 bytes)
+{
+	uint64		room = qdb_free_space(path);
+
+	errno = ENOSPC;
+	require(room >= bytes + QDB_LEAST_ROOM, "find room for", path);
+}
+
+static uint64
+size_of(const char *path)
+{
+	struct stat st;
+
+	require(stat(path, &st) == 0, "stat file", path);
+	return st.st_size;
+}
+
 static void
 name_files(const QdbRelationName *name, Paths *paths)
 {
@@ -75,7 +95,7 @@ name_files(const QdbRelationName *name, Paths *paths)
 			 name->tablespace, name->database, name->relation, name->fork, name->segment);
 }
 
-/* Pages that are kept get no checksums, and 0.1.0 has no digests. */
+/* Nobody makes or checks the checksums of pages that are kept, and 0.1.0 has no digests. */
 bool
 qdb_clone_may_borrow(const QdbClone *clone)
 {
@@ -86,7 +106,7 @@ qdb_clone_may_borrow(const QdbClone *clone)
 		has_digests |= qdb_shared->peers[i].member == clone->source.member && qdb_shared->peers[i].level > QDB_LEVEL_FIRST;
 	LWLockRelease(qdb_shared->state_lock);
 	return has_digests && !clone->whole && clone->welcome.system_identifier == GetSystemIdentifier() &&
-		(DataChecksumsEnabled() || clone->control.data_checksum_version == 0);
+		DataChecksumsEnabled() == (clone->control.data_checksum_version != 0);
 }
 
 /*
@@ -102,12 +122,12 @@ qdb_clone_borrow(const QdbManifestEntry *entry)
 
 	name_files(&entry->relation, &paths);
 	if (entry->size <= QDB_TRANSFER_CHUNK || entry->size > (uint64) RELSEG_SIZE * BLCKSZ ||
-		lstat(paths.own, &st) != 0 || !S_ISREG(st.st_mode) || st.st_nlink != 1 || (uint64) st.st_size < entry->size / 2 ||
+		lstat(paths.own, &st) != 0 || !S_ISREG(st.st_mode) || st.st_nlink != 1 || (uint64) st.st_size <= entry->size / 2 ||
 		link(paths.own, paths.staged) != 0)
 		return 0;
 	qdb_stage_mkdir(QDB_CLONE_PATCHES);
 	qdb_stage_text(paths.patch, "");
-	return Min((uint64) st.st_size, entry->size);
+	return entry->size - 2 * (entry->size - Min((uint64) st.st_size, entry->size));
 }
 
 static bool
@@ -196,7 +216,7 @@ take_pages(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 	for (uint32 at = 0; at + BLCKSZ <= answer->length; at += BLCKSZ, block++)
 	{
 		if (clone->patched++ % (ROOM_BYTES / BLCKSZ) == 0)
-			qdb_stage_need_room(ROOM_BYTES);
+			require_room(comparison->paths.patch, ROOM_BYTES);
 		require(fwrite(&block, sizeof(block), 1, comparison->patch) == 1 && fwrite(pages + at, BLCKSZ, 1, comparison->patch) == 1,
 				"write file", comparison->paths.patch);
 	}
@@ -290,6 +310,7 @@ compare_if_changed(QdbClone *clone, const QdbManifestEntry *entry, uint32 length
 	/* These pages may be newer than what the saved state says. */
 	require(unlink(QDB_CLONE_STATE) == 0 || errno == ENOENT, "remove file", QDB_CLONE_STATE);
 	snprintf(copy, sizeof(copy), "%s.copy", paths.staged);
+	require_room(paths.staged, size_of(paths.staged));
 	copy_file(paths.staged, copy);
 	require(rename(copy, paths.staged) == 0, "rename file", copy);
 	return qdb_clone_compare(clone, entry);
@@ -307,6 +328,8 @@ typedef struct Planner
 	QdbStage   *stage;
 	uint64		bytes;			/* of the borrowed files */
 	uint64		pages;			/* in their patches */
+	uint64		growth;			/* bytes that the patches will add to the
+								 * files */
 } Planner;
 
 static bool
@@ -336,6 +359,11 @@ plan_patch(QdbClone *clone, const QdbManifestEntry *entry, uint32 length, void *
 	fd = OpenTransientFile(paths.patch, O_RDONLY | PG_BINARY);
 	require(fd >= 0 && pg_pread(fd, &bytes, sizeof(bytes), pages * QDB_STAGED_BLOCK_SIZE) == sizeof(bytes), "read file", paths.patch);
 	CloseTransientFile(fd);
+	if (bytes > size_of(paths.staged))
+	{
+		planner->growth += bytes - size_of(paths.staged);
+		require_room(paths.staged, planner->growth);
+	}
 	if (pages > 0)
 		qdb_stage_add_blocks(planner->stage, paths.patch, paths.staged, pages);
 	qdb_stage_add_truncate(planner->stage, paths.staged, bytes);

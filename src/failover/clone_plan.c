@@ -179,7 +179,7 @@ fetch_for_slots(QdbClone *clone, const QdbWalPath *path, XLogRecPtr upto, WalSin
  * All WAL from the redo point to the source's flush position of this moment, which a replica
  * has to bring past the one that the holder named (I11); what was written while that
  * came is fetched too, a few times.  Later a quorum has to have it (qdb_clone_await), so that a failover
- * cannot make this clone useless.
+ * cannot make this clone useless.  A second call in one attempt goes on where the first has ended.
  */
 bool
 qdb_clone_wal(QdbClone *clone)
@@ -188,8 +188,9 @@ qdb_clone_wal(QdbClone *clone)
 	WalSink		sink = {.clone = clone,.fd = -1};
 	QdbWalPath *path = fetch_histories(clone) ? open_path(clone) : NULL;
 	bool		ok = path != NULL && qdb_clone_await(clone, false, clone->welcome.flush) &&
-	fetch_for_slots(clone, path, from, &sink);
+	(clone->end.flush != InvalidXLogRecPtr || fetch_for_slots(clone, path, from, &sink));
 
+	from = Max(from, clone->end.flush);
 	for (int round = 0; ok && round < CATCH_UP_ROUNDS; round++)
 	{
 		if (!qdb_fetch_position(clone->fetch, &clone->end))

@@ -21,6 +21,7 @@
 #include "base/room.h"
 #include "common/file_perm.h"
 #include "common/file_utils.h"
+#include "common/relpath.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"
@@ -97,6 +98,32 @@ qdb_stage_text(const char *path, const char *text)
 }
 
 void
+qdb_stage_drop_outside(void)
+{
+	DIR		   *dir = opendir(QDB_CLONE_DIR "/pg_tblspc");
+	struct dirent *entry;
+
+	while (dir != NULL && (entry = readdir(dir)) != NULL)
+	{
+		char		link[MAXPGPATH];
+		char		target[MAXPGPATH];
+		ssize_t		n;
+
+		snprintf(link, sizeof(link), QDB_CLONE_DIR "/pg_tblspc/%s", entry->d_name);
+		n = readlink(link, target, sizeof(target) - 1);
+		if (n <= 0)
+			continue;
+		target[n] = '\0';
+		/* The next clone has to fetch again what was there. */
+		(void) unlink(QDB_CLONE_STATE);
+		snprintf(link, sizeof(link), "%s/%s", target, TABLESPACE_VERSION_DIRECTORY);
+		(void) rmtree(link, true);
+	}
+	if (dir != NULL)
+		closedir(dir);
+}
+
+void
 qdb_stage_clear(void)
 {
 	if (qdb_stage_pending())
@@ -107,6 +134,7 @@ qdb_stage_clear(void)
 	/* No clone may go on from half a stage. */
 	if (!qdb_remove_file(QDB_CLONE_STATE))
 		report_error("remove file", QDB_CLONE_STATE);
+	qdb_stage_drop_outside();
 	if (qdb_file_exists(QDB_STAGE_DIR) && !rmtree(QDB_STAGE_DIR, true))
 		report_error("remove directory", QDB_STAGE_DIR);
 }

@@ -32,8 +32,10 @@
 #define QDB_STAGE_JOURNAL		QDB_STAGE_DIR "/journal"
 #define QDB_STAGE_PROGRESS		QDB_STAGE_DIR "/progress"
 #define QDB_CLONE_STATE			QDB_STAGE_DIR "/clone.state"
-#define QDB_STAGE_VOID			QDB_STAGE_DIR "/journal.void"	/* one of its files had
-																 * changed */
+#define QDB_CLONE_DIR			QDB_STAGE_DIR "/new"
+
+/* A journal one of whose files had changed; beside the stage, which is cleared before the next clone looks. */
+#define QDB_STAGE_VOID			QDB_STAGE_DIR ".void"
 
 /* One block in a staged file of blocks. */
 #define QDB_STAGED_BLOCK_SIZE	(sizeof(BlockNumber) + BLCKSZ)
@@ -83,7 +85,10 @@ extern void qdb_stage_need_room(uint64 more);
 /* A committed plan waits for its crash cycle. */
 extern bool qdb_stage_pending(void);
 
-/* Removes all that lies in the stage; ERROR while a committed plan waits. */
+/* Removes the folders that an abandoned clone has made for tablespaces. */
+extern void qdb_stage_drop_outside(void);
+
+/* Removes those and all that lies in the stage; ERROR while a committed plan waits. */
 extern void qdb_stage_clear(void);
 
 /* Makes a folder below the stage and its parents. */

@@ -45,6 +45,7 @@
 #include "slots/internal.h"
 
 #define ALIVE_US			INT64CONST(1000000)
+#define WARN_SECONDS		5
 #define LONGEST_PAUSE_MS	20
 #define WAL_HEADER_BYTES	25	/* 'w', first and last position, time */
 #define KEEPALIVE_BYTES		18	/* 'k', position, time, reply wanted */
@@ -78,10 +79,11 @@ qdb_known_quorum(void)
 	return known;
 }
 
+/* A member that was removed hears of no quorum any more. */
 static bool
 is_gated(void)
 {
-	return qdb_shared != NULL && qdb_shared->member;
+	return qdb_shared != NULL && qdb_shared->member && !(qdb_shared->removed && RecoveryInProgress());
 }
 
 static bool
@@ -144,16 +146,21 @@ qdb_await_quorum(XLogRecPtr lsn)
 {
 	long		pause_ms = 1;
 	int64		alive_us;
+	int			seconds = 0;
 
 	if (lsn <= known || lsn <= qdb_known_quorum())
 		return;
 	alive_us = qdb_now_us() + ALIVE_US;
-	while (lsn > qdb_known_quorum())
+	while (lsn > qdb_known_quorum() && is_gated())
 	{
 		CHECK_FOR_INTERRUPTS();
 		end_with_server();
 		if (qdb_now_us() >= alive_us)
 		{
+			if (++seconds == WARN_SECONDS && RecoveryInProgress())
+				ereport(WARNING,
+						(errmsg("this replica holds WAL back until a primary says that a quorum has it"),
+						 errhint("Without a primary, pg_basebackup works with --wal-method=fetch.")));
 			if (streams_to_client())
 				say_alive();
 			alive_us = qdb_now_us() + ALIVE_US;

@@ -85,6 +85,9 @@ $c->pg_ctl(3, '-W', '-l', $log, 'start');
 $c->wait_for(sub { QuantaCluster::slurp($log) =~ /applying/ && !$c->postmaster(3) }, 60, 'n3 dies among the patches');
 like(QuantaCluster::slurp($log), qr/ended before the work began/, 'a boot drops a plan whose files nobody has looked at');
 $c->write_settings(3);
+chmod 0, "$data/quantadb/stage/progress";
+ok(!$c->starts(3), 'it does not start where it cannot read how far it came');
+chmod 0600, "$data/quantadb/stage/progress";
 $c->start(3);
 comes_back('killed before and among the patches');
 is(inodes(), $inodes, 'still in the same files');
@@ -98,6 +101,7 @@ stop_after_rename_of('journal');
 scribble();
 $c->thaw(3);
 like(comes_back('a write after the plan'), qr/staged work is dropped.*\n.*has written to/, 'that plan was not applied');
+unlike(QuantaCluster::slurp($log), qr/is dropped.*keeps files/s, 'and the next one borrows nothing');
 
 # A restored backup that has been a server of its own.
 $c->stop(3);
