@@ -47,6 +47,7 @@ find_last(const char *path, TimeLineID timeline, XLogSegNo segno, bool history, 
 	fd = open(path, O_RDONLY | PG_BINARY | O_CLOEXEC);
 	if (fd < 0)
 		return true;
+	/* cppcheck-suppress uninitvar ; only its address is taken */
 	if (read_page(fd, segno, 0, page.data))
 		*last = segno;
 	close(fd);
@@ -65,6 +66,7 @@ write_again(const char *path, TimeLineID timeline, XLogSegNo segno, bool history
 	fd = open(path, O_RDWR | PG_BINARY | O_CLOEXEC);
 	for (uint32 offset = 0; fd >= 0 && ok && offset < (uint32) wal_segment_size; offset += XLOG_BLCKSZ)
 	{
+		/* cppcheck-suppress uninitvar ; only its address is taken */
 		if (!read_page(fd, segno, offset, page.data))
 			break;
 		errno = ENOSPC;

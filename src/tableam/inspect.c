@@ -130,6 +130,8 @@ quantadb_page_items(PG_FUNCTION_ARGS)
 	ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
 	Relation	rel = qdb_inspect_open(PG_GETARG_OID(0));
 	PGAlignedBlock copy;
+
+	/* cppcheck-suppress uninitvar ; only its address is taken */
 	Page		page = (Page) copy.data;
 
 	copy_block(rel, PG_GETARG_INT64(1), &copy);
@@ -184,6 +186,8 @@ quantadb_page_transactions(PG_FUNCTION_ARGS)
 	ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
 	Relation	rel = qdb_inspect_open(PG_GETARG_OID(0));
 	PGAlignedBlock copy;
+
+	/* cppcheck-suppress uninitvar ; only its address is taken */
 	Page		page = (Page) copy.data;
 	bool		named[QDB_REFS] = {0};
 

@@ -44,6 +44,8 @@ qdb_page_check(Relation rel, Buffer buf)
 {
 	BlockNumber blk = BufferGetBlockNumber(buf);
 	PGAlignedBlock copy;
+
+	/* cppcheck-suppress uninitvar ; only its address is taken */
 	QdbSpecial *special = QdbPageSpecial((Page) copy.data);
 
 	if (likely(qdb_page_is_known(BufferGetPage(buf)) && !overflows_to_itself(BufferGetPage(buf), blk)))
