@@ -197,9 +197,11 @@ report() {
 		cat "$work/log/$name.log"
 		tally "$name" "$work/log/$name.log" "$(cat "$ended")"
 		rm "$ended"
+		unreported=$((unreported - 1))
 	done
 }
 
+unreported=0
 others=
 [ -n "$only" ] || [ "${CI:-}" != true ] || others="trixie forky"
 for t in $others $tests; do
@@ -225,9 +227,14 @@ for t in $others $tests; do
 		echo "# $name: $((SECONDS - began)) s" >>"$work/log/$name.log"
 		echo $code >"$work/log/$name.part" && mv "$work/log/$name.part" "$work/log/$name.ended"
 	) &
+	unreported=$((unreported + 1))
 done
 wait
 report
+if [ $unreported != 0 ]; then
+	echo "not ok - $unreported tests left no result in $work/log"
+	failed=$((failed + unreported))
+fi
 [ -n "$only$others" ] || note "not tried: other versions of PostgreSQL (make test-versions)"
 if [ -n "$only" ] && [ $((passed + failed + skipped)) = 0 ]; then
 	echo "not ok - no test is called \"$only\": see test/t"
