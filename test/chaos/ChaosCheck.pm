@@ -260,14 +260,17 @@ sub check_reads
 		{
 			my $x = $foreign[$i];
 			my $there = $order->{$k}[$i];
-			if ($writer->{$x} && $writer->{$x}{status} eq 'fail')
+			# Where a direct client is left in doubt, a routed one is told that its commit was taken back.
+			my $may_go = $t->{node} ne '' && $writer->{$x}
+			  && ($writer->{$x}{status} eq 'unknown' || $writer->{$x}{op}{result} =~ /^40001 .*its server was lost/);
+			if ($writer->{$x} && $writer->{$x}{status} eq 'fail' && !$may_go)
 			{
 				push @anomalies, "G1a: $who read $x of a failed transaction in list $k";
 				last;
 			}
 			if (!defined $there || $there ne $x)
 			{
-				if ($t->{node} ne '' && $writer->{$x} && $writer->{$x}{status} eq 'unknown')
+				if ($may_go)
 				{
 					$t->{reads} = [];
 					return;
