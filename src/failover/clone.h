@@ -4,9 +4,9 @@
  *		Get all data anew, beside the running server.
  *
  * clone.c runs it, clone_source.c chooses and connects, clone_files.c receives files, clone_patch.c
- * the pages that differ in those that are here already;
- * clone_plan.c receives WAL and writes the plan that puts it all in place.  Everything here runs in the resync
- * worker, which may wait and raise errors.
+ * the pages that differ in those that are here already; clone_plan.c receives WAL and writes the plan
+ * that puts it all in place.  Everything here runs in the resync worker,
+ * which may wait and raise errors.
  *
  *-------------------------------------------------------------------------
  */

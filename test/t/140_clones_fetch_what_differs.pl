@@ -35,6 +35,7 @@ sub scribble
 sub stay_away
 {
 	my ($sql) = @_;
+	$c->sql(2, 'CHECKPOINT');
 	$c->wait_replayed(3, 2);
 	$c->stop(3);
 	truncate($log, 0);
