@@ -24,6 +24,7 @@ sub archives
 $c->create_first(1);
 $c->create_first(2, no_preload => 1);
 my $settings = "SELECT name || ' = ' || coalesce(setting, '') || ' by ' || source FROM pg_settings WHERE name !~ '^quantadb\\.'"
+  . " AND name !~ '^shared_memory_size'"	# a report, which counts the library's part
   . " AND name NOT IN ('port', 'data_directory', 'config_file', 'hba_file', 'ident_file', 'hosts_file', 'shared_preload_libraries') ORDER BY name";
 my ($with, $without) = map { my $text = $c->sql($_, $settings); $text =~ s/archive\.\d/archive/; $text } 1, 2;
 cmp_ok(scalar(split(/\n/, $with)), '>', 300, 'all settings are compared');
