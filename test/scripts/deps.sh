@@ -37,7 +37,7 @@ cluster_packages=(git libipc-run-perl libdbd-pg-perl iproute2 iptables openssl)
 test_packages=("${cluster_packages[@]}" haproxy prometheus chromium chromium-driver pgbouncer spin cppcheck shellcheck libperl-critic-perl
 	pyflakes3 python3-psycopg python3-psycopg-pool default-jre-headless libpostgresql-jdbc-java)
 long_packages=(valgrind barman)
-deb_packages=(debhelper fakeroot postgresql-server-dev-all)
+deb_packages=(build-essential debhelper fakeroot postgresql-server-dev-all)
 server_packages=(zlib1g-dev tar)
 
 # The server that PG_CONFIG means, if it is one of Debian's; else the release's own.  Nothing
