@@ -188,10 +188,12 @@ qdb_set_in_map(BlockNumber blk, Buffer vmbuffer, uint8 flags, RelFileLocator loc
 /* A slot's copy_minimal_tuple; 18 wants room before the tuple. */
 #if PG_VERSION_NUM >= 180000
 #define QDB_COPY_MINIMAL_PARAMS	TupleTableSlot *slot, Size extra
+#define QDB_MINIMAL_EXTRA		extra
 #define qdb_form_minimal_tuple(slot) \
 	heap_form_minimal_tuple((slot)->tts_tupleDescriptor, (slot)->tts_values, (slot)->tts_isnull, extra)
 #else
 #define QDB_COPY_MINIMAL_PARAMS	TupleTableSlot *slot
+#define QDB_MINIMAL_EXTRA		0
 #define qdb_form_minimal_tuple(slot) \
 	heap_form_minimal_tuple((slot)->tts_tupleDescriptor, (slot)->tts_values, (slot)->tts_isnull)
 #endif

@@ -417,7 +417,7 @@ qdb_alloc_fits(QdbAlloc *a, Size reserve)
 	}
 	if (a->cap == 0)
 		a->cap = 1;				/* of an empty page, rows without entries */
-	if (reserve == 0 || a->empty)
+	if (left >= reserve || a->empty)
 		return true;
 	for (int i = 1; i <= a->old_cap; i++)
 		zero += entry_is_zero(QdbPageXact(a->page, i)) && !is_taken(a, i);
@@ -499,9 +499,8 @@ qdb_page_trim_offsets(Page page)
 	while (max > 0 && !ItemIdIsUsed(PageGetItemId(page, max)))
 		max--;
 	header->pd_lower = SizeOfPageHeaderData + max * sizeof(ItemIdData);
-	for (OffsetNumber off = FirstOffsetNumber; off <= max; off++)
-		if (!ItemIdIsUsed(PageGetItemId(page, off)))
-			unused = true;
+	for (OffsetNumber off = FirstOffsetNumber; off <= max && !unused; off++)
+		unused = !ItemIdIsUsed(PageGetItemId(page, off));
 	if (unused)
 		PageSetHasFreeLinePointers(page);
 	else

@@ -7,6 +7,22 @@
  */
 #include "tableam/internal.h"
 
+#include "pgstat.h"
+
+/* Where this session has found pages lately, by the low bits of their numbers; only guesses. */
+static struct
+{
+	BlockNumber blk;
+	Buffer		buf;
+}			lately[16];
+
+static inline Buffer
+note_buffer(BlockNumber blk, Buffer buf)
+{
+	lately[blk % lengthof(lately)].blk = blk;
+	return lately[blk % lengthof(lately)].buf = buf;
+}
+
 /*
  * Is it a page of ours, which code that knows no more than its kind can look at?
  * New pages are.  Without the lock "no" may be wrong: it is being made just now.
@@ -81,6 +97,20 @@ qdb_read_buffer(Relation rel, BlockNumber blk, BufferAccessStrategy strategy)
 	Buffer		buf = ReadBufferExtended(rel, MAIN_FORKNUM, blk, RBM_NORMAL, strategy);
 
 	qdb_page_check(rel, buf);
+	return note_buffer(blk, buf);
+}
+
+/* ReadBuffer for a page that was likely read a moment ago: it is not looked up once more. */
+Buffer
+qdb_pin_again(Relation rel, BlockNumber blk)
+{
+	Buffer		buf = lately[blk % lengthof(lately)].buf;
+
+	if (lately[blk % lengthof(lately)].blk != blk || buf <= InvalidBuffer || RelationUsesLocalBuffers(rel) ||
+		!ReadRecentBuffer(rel->rd_locator, MAIN_FORKNUM, blk, buf))
+		return note_buffer(blk, ReadBuffer(rel, blk));
+	pgstat_count_buffer_read(rel);
+	pgstat_count_buffer_hit(rel);
 	return buf;
 }
 
