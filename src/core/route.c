@@ -59,6 +59,7 @@ walk_hello(QdbWalker *w, QdbRouteHello *hello)
 	walk_sized(w, &hello->client_certificate);
 	walk_sized(w, &hello->parameters);
 	qdb_walk_bool(w, &hello->resumes);
+	qdb_walk_bool(w, &hello->ends_tls);
 	walk_ticket(w, &hello->ticket);
 	qdb_walk_u64(w, &hello->former);
 	walk_link(w, &hello->doubt.link);

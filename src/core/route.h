@@ -74,6 +74,7 @@ typedef struct QdbRouteHello
 									 * empty */
 	QdbBytes	parameters;		/* of the client's startup packet */
 	bool		resumes;		/* the client has logged in before */
+	bool		ends_tls;		/* all that follows this note is in the clear */
 	QdbTicket	ticket;
 	uint64_t	former;			/* id of the session's last link */
 	QdbDoubt	doubt;

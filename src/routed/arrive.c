@@ -236,6 +236,14 @@ qdb_meet_router(Port *port)
 
 	shake_hands(port);
 	qdb_receive_note(QDB_NOTE_HELLO, &note);
+	if (hello->ends_tls)
+	{
+		if (hello->shown_certificate.length > 0)
+			hang_up("it ends TLS for a client that has it");
+		SSL_free(port->ssl);
+		port->ssl = NULL;
+		port->ssl_in_use = false;
+	}
 	take_parameters(port, hello->parameters);
 	take_address(port, hello);
 	qdb_expect_client_certificates();

@@ -221,6 +221,25 @@ pack_certificate(const X509 *certificate)
 	};
 }
 
+/*
+ * The handshake has shown who both ends are.  Where the link stays in this machine, more TLS hides nothing
+ * of a client that has none.  A member's address may also lead back to it through a gateway.
+ */
+static bool
+needs_no_tls(const QdbSession *session)
+{
+	struct sockaddr_storage ends[2] = {0};
+	socklen_t	length = sizeof(ends[0]);
+
+	if (session->client.ssl != NULL || session->link.member != qdb_news.self ||
+		getsockname(session->link.socket.fd, (struct sockaddr *) &ends[0], &length) != 0 ||
+		getpeername(session->link.socket.fd, (struct sockaddr *) &ends[1], &length) != 0)
+		return false;
+	qdb_set_port(&ends[0], 0);
+	qdb_set_port(&ends[1], 0);
+	return memcmp(&ends[0], &ends[1], length) == 0;
+}
+
 static void
 say_hello(QdbSession *session)
 {
@@ -245,6 +264,7 @@ say_hello(QdbSession *session)
 	hello->client_certificate = pack_certificate(tls != NULL ? SSL_get0_peer_certificate(tls) : NULL);
 	hello->parameters = qdb_buffer_bytes(&session->parameters);
 	hello->resumes = session->stage == QDB_CLIENT_SERVED;
+	hello->ends_tls = link->socket.ends_tls = needs_no_tls(session);
 	hello->ticket = session->ticket;
 	hello->former = session->former;
 	hello->committed = session->committed;

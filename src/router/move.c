@@ -42,24 +42,26 @@ end_unmoved(QdbSession *session, const char *sqlstate, const char *message, cons
 
 /*
  * JDBC and others send BEGIN and the first statement at once.  After a BEGIN that has failed, the
- * statement would commit alone.  Of one that was prepared earlier the turn has no text.
+ * statement would commit alone.
  */
 static bool
 may_be_begin(const QdbSession *session)
 {
-	QdbMessage	first;
-	const char *text;
+	QdbBytes	rest = qdb_buffer_bytes(&session->text);
+	QdbMessage	request;
 
 	if (session->in_block)
 		return false;
 	if (session->turn.closed && session->client.in.length > session->client.rest)
 		return true;
-	if (!qdb_peek_message(qdb_buffer_bytes(&session->text), &first) || (first.type != 'Q' && first.type != 'P'))
-		return false;
-	if (first.type == 'P')
-		(void) qdb_take_string(&first.body);
-	text = qdb_take_string(&first.body);
-	return text != NULL && qdb_opens_block(text);
+	for (; qdb_peek_message(rest, &request) && request.whole; rest.data += request.size, rest.length -= request.size)
+	{
+		const char *text = qdb_request_text(&session->statements, &request);
+
+		if (text != NULL && qdb_opens_block(text))
+			return true;
+	}
+	return false;
 }
 
 static void

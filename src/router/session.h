@@ -174,6 +174,7 @@ extern void qdb_statement_confirmed(QdbStatements *all);
 extern void qdb_statement_noted(QdbStatements *all, const char *name, QdbBytes text);
 extern void qdb_rewind_statements(QdbStatements *all);
 extern void qdb_settle_statements(QdbStatements *all, bool drop_unnamed);
+extern const char *qdb_request_text(const QdbStatements *all, const QdbMessage *request);
 extern void qdb_prepare_statements(const QdbStatements *all, QdbBuffer *out);
 extern void qdb_free_statements(QdbStatements *all);
 

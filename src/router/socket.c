@@ -256,6 +256,12 @@ qdb_socket_flush(QdbSocket *socket)
 			return;
 	}
 	qdb_buffer_clear(out);
+	if (socket->ends_tls)
+	{
+		SSL_free(socket->ssl);
+		socket->ssl = NULL;
+		socket->ends_tls = false;
+	}
 }
 
 /* A socket that waits for nothing leaves the set, which would report its hang-up without end. */

@@ -35,6 +35,8 @@ typedef struct QdbSocket
 	int			fd;				/* -1: closed */
 	SSL		   *ssl;
 	bool		broken;			/* nothing more will come */
+	bool		ends_tls;		/* once out is sent, both ends go on in the
+								 * clear */
 	bool		deaf;			/* nothing more can be sent */
 	bool		wants_write;	/* to connect, or for TLS */
 	uint32		events;			/* that epoll watches */

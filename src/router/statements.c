@@ -187,6 +187,27 @@ qdb_settle_statements(QdbStatements *all, bool drop_unnamed)
 		close_known(all, "");
 }
 
+/* The SQL of a Query or a Parse, or what an earlier turn has parsed for a Bind; NULL: there is none. */
+const char *
+qdb_request_text(const QdbStatements *all, const QdbMessage *request)
+{
+	QdbBytes	body = request->body;
+	const char *first = qdb_take_string(&body);
+	const char *second = qdb_take_string(&body);
+
+	if (request->type != 'B')
+		return request->type == 'Q' ? first : request->type == 'P' ? second : NULL;
+	for (int i = 0; second != NULL && i < list_length(all->known); i++)
+	{
+		const Statement *known = list_nth(all->known, i);
+		QdbBytes	parse = {known->body, known->length};
+
+		if (known->deed == DEED_PARSE && strncmp(known->name, second, NAMEDATALEN - 1) == 0 && qdb_take_string(&parse) != NULL)
+			return qdb_take_string(&parse);
+	}
+	return NULL;
+}
+
 /* One turn for each of known, so that one that fails takes no other along. */
 void
 qdb_prepare_statements(const QdbStatements *all, QdbBuffer *out)

@@ -1,7 +1,7 @@
 # The router beside PgBouncer in session mode, and what its clients notice of kills and switchovers.
 #
 # QUANTADB_BENCH_RUNS kills (default 20) and half as many switchovers; QUANTADB_BENCH_SECONDS (3) for
-# each of five turns of pgbench.  QUANTADB_BENCH_PARTS='speed memory kills switchovers' chooses.
+# each of seven turns of pgbench.  QUANTADB_BENCH_PARTS='speed memory kills switchovers' chooses.
 use strict;
 use warnings;
 use IPC::Run;
@@ -44,10 +44,13 @@ sub speed
 	{
 		my @turns = map {
 			[ map { QuantaCluster::run_ok($pgbench, '-nS', '-c', $clients, '-T', $seconds, "$_ sslmode=disable") =~ /tps = (\d+)/ }
-				  $c->conninfo_routed(2), map { $_->{conninfo} } @bouncers ]
-		} 1 .. 5;
-		printf "router, %d clients: %d queries a second; over PgBouncer's %.2f, with TLS to its server %.2f\n", $clients,
-		  median(map { $_->[0] } @turns), median(map { $_->[0] / $_->[1] } @turns), median(map { $_->[0] / $_->[2] } @turns);
+				  $c->conninfo_routed(1), $bouncers[0]{conninfo}, $c->conninfo_routed(2), $bouncers[1]{conninfo} ]
+		} 1 .. 7;
+		my $ratio = sub { my ($ours, $theirs) = @_; median(map { $_->[$ours] / $_->[$theirs] } @turns) };
+		printf "router, %d clients, of the primary's member: %d queries a second, %.2f of PgBouncer's; both links in the clear\n",
+		  $clients, median(map { $_->[0] } @turns), $ratio->(0, 1);
+		printf "router, %d clients, of another member: %d queries a second, %.2f of PgBouncer's; both links with TLS (%.2f of its clear one)\n",
+		  $clients, median(map { $_->[2] } @turns), $ratio->(2, 3), $ratio->(2, 1);
 	}
 	$_->{run}->kill_kill for @bouncers;
 	return pass('pgbench has run through both');

@@ -78,6 +78,8 @@ is($c->sql($p, 'SELECT epoch FROM quantadb_status()'), $epoch, 'a router that di
 my ($last) = $c->all_but($p);
 $s = QuantaSession->new($c, $last);
 my $eager = QuantaSession->new($c, $last);
+my $prepared = QuantaSession->new($c, $last);
+$prepared->put(QuantaSession::parse('b', 'BEGIN'), QuantaSession::sync())->answer;
 $c->kill_all($_) for grep { $_ != $p } $c->all_but($last);
 $c->kill_all($p);
 $c->wait_for(sub { (QuantaCluster::psql($c->conninfo_routed($last), 'SELECT'))[2] =~ /found no server/ }, 30, 'newcomers are sent away');
@@ -88,6 +90,7 @@ is($s->answer, 'E:57014 Z:I', 'until it is cancelled');
 $c->sql($last, q{ALTER SYSTEM SET quantadb.router_timeout = '1s'; SELECT pg_reload_conf()});
 is($s->ask('INSERT INTO t VALUES (6)'), 'E:57P03 Z:I', 'or has waited long enough');
 is($eager->put(query('BEGIN'), query('INSERT INTO t VALUES (7)'))->answer, 'FATAL:57P03 closed', 'nothing runs without its BEGIN');
+is($prepared->put(QuantaSession::execute('b'), QuantaSession::sync())->answer, 'FATAL:57P03 closed', 'nor without one that was prepared');
 $c->start($p);
 $c->becomes(sub { $s->sql('SELECT sum(x) FROM t') }, 3, 'none is sent later');
 $c->stop($last);

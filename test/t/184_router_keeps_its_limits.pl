@@ -25,6 +25,16 @@ $c->becomes(sub { login(3) }, qr/too many.*router_max_connections/s, 'one client
 set(3, router_max_connections => 100);
 $c->await_routers(3);
 
+my $has_tls = 'SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()';
+is(join(' ', map { QuantaSession->new($c, $_)->sql($has_tls) } 1, 2), 'f t', 'a link has TLS where it leaves its member');
+
+{
+	QuantaCluster::run_ok('prlimit', "--pid=$$", '--nofile=2048:');
+	my @silent = map { QuantaSession->dial($c, 2) } 1 .. 1030;
+	is($silent[0]->answer, 'closed', 'of too many that do not log in, the oldest is pushed out');
+	is(login(2), 'n1', 'and a user still gets in');
+}
+
 my $reader;
 $c->wait_for(sub { ($reader = QuantaSession->new($c, 1, options => '-c quantadb.route=replica'))->sql('SHOW quantadb.node_name') eq 'n2' },
 	30, 'a reader on n2');
@@ -36,10 +46,14 @@ $c->wait_complete;
 like(login(2), qr/refused/, 'router_port = 0 turns the router off');
 is(login(2, 3), 'n1', 'and the next host answers');
 
+# The client does not read, so most of the row is still in the backend.
+my $greedy = QuantaSession->new($c, 3)->put(query(q{SELECT repeat('x', 60000000)}));
+$c->sql_becomes(1, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'ClientWrite'}, 1, 'a long row is under way');
 my $late = QuantaSession->new($c, 3);
 $s->put(query('INSERT INTO t SELECT 2 FROM pg_sleep(600)'));
 $c->sql_becomes(1, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'}, 1, 'a statement runs');
 $c->kill_all($_) for 2, 1;
+is($greedy->answer, 'T closed', 'half a row ends its connection');
 set(3, router_timeout => '1s');
 is($s->answer, 'FATAL:08007 closed', 'without a primary nobody can say what became of it');
 is($late->ask('/* a */ begin'), 'FATAL:57P03 closed', 'a statement that is still on its way cannot run without its BEGIN');
