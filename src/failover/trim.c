@@ -125,6 +125,13 @@ zero_rest(const char *path, uint32 offset, bool *changed)
 		if (ok && (block[0] != 0 || memcmp(block, block + 1, length - 1) != 0))
 		{
 			*changed = true;
+
+			/*
+			 * The rest of a recycled segment is megabytes, which most file
+			 * systems need not write.
+			 */
+			if (fallocate(fd, FALLOC_FL_ZERO_RANGE, offset, wal_segment_size - offset) == 0)
+				break;
 			memset(block, 0, length);
 			ok = pg_pwrite(fd, block, length, offset) == length;
 		}
