@@ -24,6 +24,7 @@
 #include "slots/slots.h"
 #include "tableam/tableam.h"
 #include "wal/wal.h"
+#include "witness/witness.h"
 
 PG_MODULE_MAGIC;
 
@@ -50,6 +51,8 @@ QdbEffects	qdb_effects = {
 	.slots_need = qdb_slots_need,
 	.slots_keep = qdb_slots_keep,
 	.drain_routed = qdb_drain_routed,
+	.remove_old_wal = qdb_remove_old_wal,
+	.host_witness = qdb_host_witness,
 };
 
 static const QdbTableRecords table_records = {
@@ -88,6 +91,7 @@ shmem_startup(void)
 		qdb_register_limits();
 		qdb_apply_register();
 		qdb_register_ending();
+		qdb_find_guest();
 	}
 	if (!IsUnderPostmaster && qdb_shared->member)
 	{
@@ -112,6 +116,8 @@ shmem_startup(void)
 void
 _PG_init(void)
 {
+	bool		member;
+
 	/*
 	 * CREATE EXTENSION or LOAD in a server without the preload: SQL functions
 	 * say so.
@@ -137,6 +143,7 @@ _PG_init(void)
 
 	qdb_define_settings();
 	qdb_guard_settings();
+	qdb_guest_begin();
 	qdb_read_passphrase();
 	qdb_register_rmgr(&table_records);
 
@@ -145,7 +152,9 @@ _PG_init(void)
 	prev_shmem_startup_hook = shmem_startup_hook;
 	shmem_startup_hook = shmem_startup;
 
-	if (qdb_boot_prepare())
+	member = qdb_boot_prepare();
+	qdb_guest_prepare(member);
+	if (member)
 	{
 		qdb_raise_for_slots();
 		qdb_install_archive();
@@ -162,4 +171,5 @@ _PG_init(void)
 	qdb_install_routed();
 	qdb_make_board();
 	qdb_register_workers();
+	qdb_register_keeper();
 }

@@ -59,9 +59,22 @@ qdb_require_loaded(void)
 }
 
 void
-qdb_require_member(void)
+qdb_require_no_witness(void)
 {
 	qdb_require_loaded();
+	if (qdb_hosts_witness())
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this server is the witness of a cluster"),
+				 errdetail("Its own databases are no part of that cluster, and its ports serve one cluster at most."),
+				 errhint("Call the cluster's functions on a member with tables; quantadb_remove() there ends this witness. "
+						 "If that cluster is gone, stop this server and remove \"quantadb_witness\" from its data directory.")));
+}
+
+void
+qdb_require_member(void)
+{
+	qdb_require_no_witness();
 	if (!qdb_shared->member)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

@@ -218,12 +218,18 @@ require_certificates(void)
 }
 
 void
-qdb_require_ready(void)
+qdb_require_reachable(void)
 {
-	require_settings();
 	require_workers();
 	require_ports();
 	require_certificates();
+}
+
+void
+qdb_require_ready(void)
+{
+	require_settings();
+	qdb_require_reachable();
 	warn_of_sql_port();
 }
 

@@ -5,6 +5,9 @@
 /* Raises an error that names the cause: a setting, a worker, a port or a certificate. */
 extern void qdb_require_ready(void);
 
+/* The part of that which the host of a witness needs: workers, ports and certificates. */
+extern void qdb_require_reachable(void);
+
 /* For a joiner: error where only this machine can reach it, and the peer is another one. */
 extern void qdb_require_common_address(const char *peer);
 

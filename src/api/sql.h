@@ -9,6 +9,9 @@
 /* Error unless the library was preloaded. */
 extern void qdb_require_loaded(void);
 
+/* The same, and this server runs no witness. */
+extern void qdb_require_no_witness(void);
+
 /* The same, and this server is a member. */
 extern void qdb_require_member(void);
 
@@ -17,6 +20,11 @@ extern void qdb_run_request(QdbRequest *request, int timeout_ms, const char *wha
 
 /* Commits a command in Raft; error unless it was done. */
 extern void qdb_run_command(QdbCommand *command, const char *what);
+
+/* ---- asker.c ---- */
+
+/* Where the call is the whole statement, its snapshot keeps no rows from now on. */
+extern void qdb_stop_holding_replay(FunctionCallInfo fcinfo);
 
 /* ---- lasting.c ---- */
 

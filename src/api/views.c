@@ -150,7 +150,7 @@ qdb_sql_status(PG_FUNCTION_ARGS)
 
 	add_text(&row, status->state->cluster_name);
 	add_text(&row, outside ? qdb_node_name : qdb_shared->identity.name);
-	add_text(&row, qdb_node_state_text(outside ? QDB_NODE_INERT : status->node_state));
+	add_text(&row, qdb_hosts_witness() ? "witness" : qdb_node_state_text(outside ? QDB_NODE_INERT : status->node_state));
 	add_datum(&row, Int64GetDatum(status->state->epoch), outside);
 	add_int4(&row, status->timeline);
 	add_text(&row, status->primary ? status->primary->name : NULL);
@@ -159,7 +159,10 @@ qdb_sql_status(PG_FUNCTION_ARGS)
 	add_datum(&row, Int64GetDatum(status->lease_left_us / 1000), outside);
 	add_datum(&row, Int32GetDatum(status->can_lose), outside);
 	add_datum(&row, BoolGetDatum(!status->state->settings.auto_failover), outside);
-	add_text(&row, outside ? NULL : status->why_not);
+	if (qdb_hosts_witness() && qdb_shared->guest.report.phase != QDB_GUEST_MEMBER)
+		add_text(&row, "the witness does not run, or is still joining: see the server log");
+	else
+		add_text(&row, outside ? NULL : status->why_not);
 	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(desc, row.values, row.nulls)));
 }
 

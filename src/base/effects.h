@@ -133,6 +133,15 @@ typedef struct QdbEffects
 	 * of them is in one.
 	 */
 	bool		(*drain_routed) (bool drain);
+
+	/*
+	 * Segments before needed that neither replay nor a slot keeps; raises
+	 * errors.
+	 */
+	void		(*remove_old_wal) (XLogRecPtr needed, bool for_members);
+
+	/* Backend: joins a witness beside this server's databases; raises errors. */
+	void		(*host_witness) (const char *request, int segment_size);
 } QdbEffects;
 
 extern QdbEffects qdb_effects;

@@ -18,6 +18,8 @@ extern char *qdb_advertise_host;	/* never NULL or empty after startup */
 extern int	qdb_raft_port;
 extern int	qdb_replication_port;
 extern int	qdb_http_port;
+extern const char *qdb_host_addresses;	/* of a witness: its host's
+										 * listen_addresses */
 extern int	qdb_router_port;	/* 0: no router */
 extern int	qdb_router_max_connections;
 extern int	qdb_router_timeout_ms;

@@ -314,6 +314,31 @@ typedef struct QdbSharedWorkers
 	int64		coordinator_beat_us;	/* monotonic, each turn of its loop */
 } QdbSharedWorkers;
 
+/* The witness that this server runs beside its databases (witness/witness.h). */
+typedef enum QdbGuestPhase
+{
+	QDB_GUEST_NONE,
+	QDB_GUEST_STARTING,
+	QDB_GUEST_JOINING,
+	QDB_GUEST_MEMBER
+} QdbGuestPhase;
+
+/* A guest that starts after an upgrade sends this to a keeper from before it: fields stay as they are. */
+typedef struct QdbGuestReport
+{
+	QdbGuestPhase phase;
+	int			sqlstate;		/* these three: why there is none any more */
+	char		reason[QDB_REASON_SIZE];
+	char		hint[QDB_REASON_SIZE];
+} QdbGuestReport;
+
+typedef struct QdbSharedGuest
+{
+	QdbGuestReport report;
+	char		request[QDB_REQUEST_TEXT];	/* to join; the keeper takes it */
+	int			segment_size;	/* of the cluster to join */
+} QdbSharedGuest;
+
 typedef struct QdbShared
 {
 	/*
@@ -350,6 +375,7 @@ typedef struct QdbShared
 	QdbSharedQuorum quorum;		/* streamer */
 	QdbSharedReplay replay;		/* startup, coordinator, backends */
 	QdbSharedArchive archive;	/* archiver and coordinator */
+	QdbSharedGuest guest;		/* keeper, and the backend that starts it */
 	QdbSharedWorkers workers;	/* each worker its own */
 
 	int			node_state;		/* QdbNodeState; coordinator */
@@ -390,6 +416,13 @@ static inline bool
 qdb_is_witness(void)
 {
 	return qdb_shared->member && qdb_shared->identity.witness;
+}
+
+/* No member itself, this server runs one that is a witness. */
+static inline bool
+qdb_hosts_witness(void)
+{
+	return qdb_shared->guest.report.phase != QDB_GUEST_NONE;
 }
 
 extern void qdb_shmem_request(void);	/* shmem_request_hook body */

@@ -20,8 +20,8 @@
 static Latch **published_latch = NULL;
 static pid_t *published_pid = NULL;
 
-static void
-register_worker(const char *name, const char *function, BgWorkerStartTime start, int flags)
+void
+qdb_register_worker(const char *name, const char *function, BgWorkerStartTime start, int flags)
 {
 	BackgroundWorker worker;
 
@@ -39,14 +39,14 @@ register_worker(const char *name, const char *function, BgWorkerStartTime start,
 void
 qdb_register_workers(void)
 {
-	register_worker("quantadb coordinator", "qdb_coordinator_main",
-					BgWorkerStart_PostmasterStart, BGWORKER_SHMEM_ACCESS);
-	register_worker("quantadb http", "qdb_http_main",
-					BgWorkerStart_PostmasterStart, BGWORKER_SHMEM_ACCESS);
+	qdb_register_worker("quantadb coordinator", "qdb_coordinator_main",
+						BgWorkerStart_PostmasterStart, BGWORKER_SHMEM_ACCESS);
+	qdb_register_worker("quantadb http", "qdb_http_main",
+						BgWorkerStart_PostmasterStart, BGWORKER_SHMEM_ACCESS);
 	/* With a database-less connection, or pg_stat_replication shows no rows. */
-	register_worker("quantadb streamer", "qdb_streamer_main",
-					BgWorkerStart_ConsistentState,
-					BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION);
+	qdb_register_worker("quantadb streamer", "qdb_streamer_main",
+						BgWorkerStart_ConsistentState,
+						BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION);
 }
 
 static void

@@ -10,6 +10,7 @@
 
 #include "postgres.h"
 
+#include "postmaster/bgworker.h"
 #include "storage/latch.h"
 
 #include "server/server.h"
@@ -17,6 +18,7 @@
 /* shmem_startup of the postmaster: a planned end without a checkpoint exits with 0. */
 extern void qdb_register_ending(void);
 
+extern void qdb_register_worker(const char *name, const char *function, BgWorkerStartTime start, int flags);
 extern void qdb_register_workers(void);
 
 /*

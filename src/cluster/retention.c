@@ -22,6 +22,7 @@
 #include "core/retain.h"
 #include "core/witness.h"
 #include "miscadmin.h"
+#include "postmaster/bgwriter.h"
 
 #include "base/status.h"
 #include "cluster/internal.h"
@@ -99,6 +100,29 @@ note_beyond_help(QdbPeer *peer, const QdbMember *member, XLogRecPtr from)
 	qdb_note_event("wal_released", member->name, reason);
 }
 
+/* A witness cannot remove what came after the primary's last checkpoint, so its limit forces one as max_wal_size does. */
+static void
+relieve_witness(const QdbPeer *peer, const QdbMember *member)
+{
+	static XLogRecPtr asked_at = InvalidXLogRecPtr;
+
+	if (!member->witness || peer->kept_from <= Max(asked_at, qdb_own_redo()))
+		return;
+	asked_at = qdb_co.wal_end;
+	ereport(LOG, (errmsg("[cluster] Starting a checkpoint, since the witness \"%s\" is at its limit of WAL", member->name),
+				  errhint("Raise quantadb.wal_retention_limit there above max_wal_size here.")));
+	RequestCheckpoint(CHECKPOINT_FAST | CHECKPOINT_FORCE);
+}
+
+/* For a witness the limit is of its files: the open segment and the next one count. */
+static uint64
+limit_bytes(void)
+{
+	int64		limit = (int64) qdb_wal_retention_limit_mb * 1024 * 1024;
+
+	return qdb_is_witness() ? Max(limit - 2 * (int64) wal_segment_size, wal_segment_size) : limit;
+}
+
 void
 qdb_retention_turn(void)
 {
@@ -139,7 +163,7 @@ qdb_retention_turn(void)
 	SpinLockRelease(&qdb_shared->mutex);
 	if (!at_home)
 		return;
-	from = qdb_retain_from(needs, n, qdb_co.wal_end, (uint64) qdb_wal_retention_limit_mb * 1024 * 1024);
+	from = qdb_retain_from(needs, n, qdb_co.wal_end, limit_bytes());
 	for (int i = 0; i < n; i++)
 	{
 		/*
@@ -148,6 +172,8 @@ qdb_retention_turn(void)
 		 */
 		if (peers[i] != NULL && !follows_epoch(peers[i], grant))
 			note_released(peers[i], qdb_member_by_id(state, peers[i]->member), from);
+		if (peers[i] != NULL && follows_epoch(peers[i], grant) && qdb_may_write())
+			relieve_witness(peers[i], &state->members[i]);
 		if (peers[i] != NULL && qdb_is_witness() && peers[i]->member != grant->holder)
 			note_beyond_help(peers[i], &state->members[i], from);
 	}

@@ -59,6 +59,8 @@ qdb_start_token(int slot, const QdbRequest *request)
 		qdb_refuse_request(slot, ERRCODE_INTERNAL_ERROR, "could not make random numbers", NULL);
 		return;
 	}
+	if (role == QDB_ROLE_WITNESS)
+		token.id <<= 1;			/* see qdb_is_witness_token */
 	command.type = QDB_CMD_TOKEN_ADD;
 	command.token.id = token.id;
 	command.token.role = (uint8) role;

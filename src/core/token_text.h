@@ -31,6 +31,13 @@ typedef struct QdbTokenText
 	uint8_t		ca_hash[QDB_CA_HASH_SIZE];
 } QdbTokenText;
 
+/* A joiner has to know it before it uses the token up, so only the id of a witness's token is even. */
+static inline bool
+qdb_is_witness_token(const QdbTokenText *token)
+{
+	return token->id % 2 == 0;
+}
+
 /* text has QDB_TOKEN_TEXT_SIZE bytes. */
 extern void qdb_token_format(const QdbTokenText *token, char *text);
 

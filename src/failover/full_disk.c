@@ -16,7 +16,7 @@
  * The same is true of a standby whose receiver finds no room for new WAL: without new WAL there is no
  * restartpoint, and without that no room.
  *
- * Process: startup, walreceiver, resync.
+ * Process: startup, walreceiver, resync; the streamer of a witness.
  *
  *-------------------------------------------------------------------------
  */

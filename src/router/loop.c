@@ -197,7 +197,8 @@ listen_more(void)
 	char		why[QDB_REASON_SIZE] = "";
 	int			had = nlisteners;
 
-	complete = complete || qdb_listen(ListenAddresses, qdb_router_port, fds, &nlisteners, MAX_LISTENERS, why);
+	complete = complete || qdb_listen(qdb_host_addresses != NULL ? qdb_host_addresses : ListenAddresses,
+									  qdb_router_port, fds, &nlisteners, MAX_LISTENERS, why);
 	if (why[0] != '\0' && strcmp(why, logged) != 0)
 		ereport(LOG, (errmsg("[router] %s", why),
 					  errhint("See quantadb.router_port and listen_addresses; it is tried again all the time.")));
@@ -433,13 +434,13 @@ leave_server(void)
 }
 
 /*
- * In a container the postmaster may be process 1.  It then adopts orphans, and takes the death of
+ * In a container the postmaster, or a witness's host, may be process 1.  It then adopts orphans, and takes the death of
  * any child for a crash.  So a parent stays with the router, and always ends well.
  */
 static void
 stay_apart_from_process_one(void)
 {
-	pid_t		pid = PostmasterPid == 1 ? fork() : 0;
+	pid_t		pid = PostmasterPid == 1 || qdb_host_addresses != NULL ? fork() : 0;
 
 	if (pid < 0)
 		ereport(ERROR, (errmsg("[router] could not start: %m")));

@@ -29,6 +29,7 @@ sub processes
 {
 	my ($c, $i, $name) = @_;
 	my $postmaster = $c->postmaster($i) or return;
+	$name = "witness: $name" if $c->wal_folder($i) =~ /quantadb_witness/;
 	return grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ /^postgres: \Q$name\E/ }
 	  QuantaCluster::children_of($postmaster);
 }

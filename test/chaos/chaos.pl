@@ -283,7 +283,7 @@ sub different_wal
 	for my $path (glob $c->node($p)->{data} . '/pg_wal/' . ('[0-9A-F]' x 24))
 	{
 		my ($segment) = $path =~ m{/([0-9A-F]{24})$};
-		my $other = $c->node($i)->{data} . "/pg_wal/$segment";
+		my $other = $c->wal_folder($i) . "/$segment";
 		# Later ones are recycled files of no meaning; of earlier timelines the last is partial.
 		next if substr($segment, 0, 8) ne substr($current, 0, 8) || $segment ge $current || !-e $other;
 		push @different, $segment if QuantaCluster::slurp($path) ne QuantaCluster::slurp($other);

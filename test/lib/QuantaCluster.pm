@@ -14,6 +14,7 @@ use Cwd qw(abs_path);
 use File::Path qw(remove_tree);
 use File::Temp qw(tempdir);
 use IO::Socket::INET;
+use IPC::SysV ();
 use IPC::Run;
 use JSON::PP;
 use POSIX ();
@@ -268,7 +269,7 @@ sub join_witness
 	$self->sql($i, 'CREATE EXTENSION IF NOT EXISTS quantadb');
 	my $token = $self->sql($from, "SELECT quantadb_join_token('witness')");
 	my ($code, undef, $err) = $self->ask_join($i, $from, token => $token);
-	die "quantadb_join on n$i: $err" if $code != 0 && $err =~ /ERROR: +(?!57P)/;
+	die "quantadb_join on n$i: $err" if $code != 0;
 	$self->wait_for(sub { $self->witness_state($i) eq 'replica' }, 90, "n$i streams");
 }
 
@@ -405,13 +406,24 @@ sub postmaster
 sub children_of
 {
 	my ($parent) = @_;
-	my @children;
+	my %children;
 	for my $stat (glob '/proc/[0-9]*/stat')
 	{
 		my ($pid, $ppid) = slurp($stat) =~ /^(\d+) \(.*\) \S (\d+)/s;
-		push @children, $pid if defined $ppid && $ppid == $parent;
+		push @{ $children{$ppid} }, $pid if defined $ppid;
 	}
-	return @children;
+	my $below = sub { map { @{ $children{$_} || [] } } @_ };
+	# The server of a witness, with its processes, counts as part of its host.
+	my @guests = $below->(grep { slurp("/proc/$_/cmdline") =~ /quantadb witness/ } $below->($parent));
+	return $below->($parent, @guests), @guests;
+}
+
+# Where node $i has the cluster's WAL.
+sub wal_folder
+{
+	my ($self, $i) = @_;
+	my $data = $self->node($i)->{data};
+	return -d "$data/quantadb_witness" ? "$data/quantadb_witness/pg_replslot/pg_wal" : "$data/pg_wal";
 }
 
 # kill -9 of the postmaster and everything it started, at one moment.
@@ -663,6 +675,16 @@ sub wait_replayed
 
 # ---- end ----
 
+# What killed servers leave behind would add up until no server starts on this machine.
+sub free_shared_memory
+{
+	my (@pids) = @_;
+	my $maps = join('', map { slurp("/proc/$_/maps") } @pids);
+	unlink $maps =~ m{ (/dev/shm/PostgreSQL\.\d+)$}mg;
+	shmctl($_, IPC::SysV::IPC_RMID(), 0) for $maps =~ m{ (\d+) +/SYSV}g;
+	return;
+}
+
 sub teardown
 {
 	my ($self) = @_;
@@ -672,7 +694,9 @@ sub teardown
 	{
 		my $pid = $self->postmaster($i) or next;
 		kill 'STOP', $pid;
-		kill 'KILL', $pid, children_of($pid);
+		my @pids = ($pid, children_of($pid));
+		free_shared_memory(@pids);
+		kill 'KILL', @pids;
 	}
 	for my $i (@nodes)
 	{

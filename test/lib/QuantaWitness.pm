@@ -1,7 +1,7 @@
 # QuantaWitness.pm
 #	A QuantaCluster whose last nodes may be witnesses: new(n => 5, witnesses => 2).
 #
-# A witness takes no SQL, so it is asked over HTTP, in the clear also on another host.
+# SQL does not reach a witness, so it is asked over HTTP, in the clear also on another host.
 package QuantaWitness;
 
 use strict;
@@ -61,7 +61,7 @@ sub wal_mb
 {
 	my ($self, $i) = @_;
 	my $bytes = 0;
-	$bytes += (-s $_) || 0 for glob $self->node($i)->{data} . '/pg_wal/' . ('[0-9A-F]' x 24);
+	$bytes += (-s $_) || 0 for glob $self->wal_folder($i) . '/' . ('[0-9A-F]' x 24);
 	return $bytes / 2**20;
 }
 

@@ -22,10 +22,8 @@ is(($c->http($w, $_))[0], 503, "$_ is never 200 there") for qw(/primary /replica
 is(($c->http($w, '/health'))[0], 200, 'though it is well');
 $c->sql_becomes($a, "SELECT string_agg(name, ' ') FROM quantadb_nodes WHERE sql_port IS NULL", "n$w", 'no clients are sent there');
 unlike(($c->http($a, '/cluster'))[1], qr/"n$w"/, 'nor by scripts for Patroni');
-my ($code, undef, $err) = $c->sql_try($w, 'SELECT 1');
-like($err, qr/not accepting connections/, 'nobody can log in');
-ok(!-e $c->node($w)->{data} . '/global/pg_filenode.map' && !glob($c->node($w)->{data} . '/base/*/*'), 'it has no tables');
-($code, undef, $err) = $c->sql_try($a, "SELECT quantadb_promote('n$w')");
+ok(!glob($c->wal_folder($w) . '/../base/*/*'), 'it has no tables of the cluster');
+my ($code, undef, $err) = $c->sql_try($a, "SELECT quantadb_promote('n$w')");
 like($err, qr/is a witness: it has no tables/, 'it cannot be promoted');
 ($code, undef, $err) = $c->sql_try($a, "SELECT quantadb_promote('n$w', true)");
 like($err, qr/is a witness: it has no tables/, 'nor by force');

@@ -30,7 +30,7 @@ like(($c->http($w, '/', '-H', 'Accept: text/html'))[1], qr/<title>/, 'and the da
 
 # ---- a data node that is connected falls behind what the witness keeps ----
 my $why_not = q{SELECT why_not FROM quantadb_nodes WHERE name = 'n2'};
-my $first = $c->node($w)->{data} . '/pg_wal/' . $c->sql(1, 'SELECT pg_walfile_name(pg_current_wal_flush_lsn())');
+my $first = $c->wal_folder($w) . '/' . $c->sql(1, 'SELECT pg_walfile_name(pg_current_wal_flush_lsn())');
 $c->signal_children('STOP', 2, 'walreceiver');
 sub next_segment { insert(1); $c->sql(1, 'SELECT pg_switch_wal(); CHECKPOINT'); return }
 next_segment() for 1 .. 16;
@@ -46,7 +46,7 @@ for (1 .. 12)
 	$c->wait_for(sub { (grep { $_->{name} eq "n$w" } @{ $c->status($w)->{nodes} })[0]{wal_kept_bytes} <= 65 * 2**20 }, 30, 'the witness lets WAL go');
 }
 ok(!-e $first, 'the witness has removed what n2 lacks');
-cmp_ok($c->wal_mb($w), '<=', 64 + 64 + 16, 'it has its limit, max_wal_size and the open segment at most: ' . $c->wal_mb($w) . ' MB');
+ok($c->wait_for(sub { $c->wal_mb($w) <= 64 }, 30, 'the limit holds'), 'its files are within the limit');
 
 $c->kill_all(1);
 $c->start(2);

@@ -1,0 +1,128 @@
+/*-------------------------------------------------------------------------
+ *
+ * config.c
+ *		The guest's configuration, made of the host's at each start and reload.
+ *
+ * Process: keeper.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "witness/witness.h"
+
+#include <unistd.h>
+
+#include "common/string.h"
+#include "lib/stringinfo.h"
+#include "miscadmin.h"
+#include "server/settings.h"
+#include "storage/fd.h"
+
+/* How their names begin.  The router needs those about clients. */
+static const char *const inherited[] = {
+	"quantadb.", "ssl", "tcp_", "authentication_timeout",
+	"dynamic_library_path", "wal_sync_method",
+	"log_min_messages", "log_timezone", "syslog_",
+};
+
+/*
+ * Nobody logs in.  No segment waits to be used again, which would take room beyond the limit.  So the sizes
+ * of WAL reserve nothing: PostgreSQL only wants them to hold two segments, of up to 1 GB.
+ */
+static const char own[] =
+"shared_preload_libraries = quantadb\n"
+"cluster_name = witness\n"
+"listen_addresses = ''\n"
+"shared_buffers = 1MB\n"
+"huge_pages = off\n"
+"max_connections = 5\n"
+"autovacuum = off\n"
+"log_checkpoints = off\n"
+"wal_recycle = off\n"
+"min_wal_size = 2GB\n"
+"max_wal_size = 2GB\n"
+"ident_file = '/dev/null'\n";
+
+/* Paths and commands mean the host's data directory, in which this process works. */
+static void
+put(StringInfo text, const char *name, const char *value)
+{
+	appendStringInfo(text, "%s = '", name);
+	if (value[0] != '\0' && !is_absolute_path(value) && (pg_str_endswith(name, "_file") || pg_str_endswith(name, "_dir")))
+		value = psprintf("%s/%s", DataDir, value);
+	else if (value[0] != '\0' && pg_str_endswith(name, "_command"))
+		value = psprintf("cd /proc/%d/cwd || exit; %s", MyProcPid, value);
+	for (const char *p = value; *p != '\0'; p++)
+	{
+		if (*p == '\'' || *p == '\\' || *p == '\n')
+			appendStringInfoChar(text, '\\');
+		appendStringInfoChar(text, *p == '\n' ? 'n' : *p);
+	}
+	appendStringInfoString(text, "'\n");
+}
+
+static void
+put_inherited(StringInfo text)
+{
+	int			n;
+	struct config_generic **settings = qdb_list_settings(&n);
+
+	for (int s = 0; s < n; s++)
+	{
+		const char *name = settings[s]->name;
+
+		if (settings[s]->context == PGC_INTERNAL || (settings[s]->flags & (GUC_DISALLOW_IN_FILE | GUC_CUSTOM_PLACEHOLDER)) != 0)
+			continue;
+		for (int i = 0; i < lengthof(inherited); i++)
+			if (strncmp(name, inherited[i], strlen(inherited[i])) == 0 && GetConfigOption(name, false, false) != NULL)
+				put(text, name, GetConfigOption(name, false, false));
+	}
+}
+
+/* Both write one log, in which the guest's starts and stops must not be taken for the host's. */
+static void
+put_logging(StringInfo text)
+{
+	const char *prefix = GetConfigOption("log_line_prefix", false, false);
+	const char *end = strstr(prefix, "%q");
+
+	put(text, "log_line_prefix", psprintf("%.*s(witness) ", (int) (end != NULL ? end - prefix : strlen(prefix)), prefix));
+	put(text, "log_destination", (Log_destination & LOG_DESTINATION_SYSLOG) == 0 ? "stderr" :
+		Log_destination == LOG_DESTINATION_SYSLOG ? "syslog" : "stderr, syslog");
+}
+
+static bool
+replace_file(const char *path, const char *content)
+{
+	char	   *fresh = psprintf("%s.tmp", path);
+	FILE	   *file = AllocateFile(fresh, "w");
+
+	if (file != NULL)
+	{
+		bool		written = fputs(content, file) >= 0;
+
+		if (FreeFile(file) == 0 && written && rename(fresh, path) == 0)
+			return true;
+	}
+	ereport(LOG, (errcode_for_file_access(), errmsg("[witness] could not write file \"%s\": %m", path)));
+	(void) unlink(fresh);
+	return false;
+}
+
+bool
+qdb_write_guest_config(void)
+{
+	StringInfoData text;
+
+	initStringInfo(&text);
+	appendStringInfo(&text, "# Written anew at each start and reload: change the settings of the server around this one.\n%s", own);
+	put(&text, "hba_file", QDB_GUEST_HBA);
+
+	/*
+	 * A server does not start without a socket.  This kind leaves no file for
+	 * backups to stumble over.
+	 */
+	put(&text, "unix_socket_directories", psprintf("@quantadb-witness-%d-" INT64_FORMAT, MyProcPid, (int64) MyStartTimestamp));
+	put_logging(&text);
+	put_inherited(&text);
+	return replace_file(QDB_GUEST_HBA, "local all all reject\n") && replace_file(QDB_GUEST_CONFIG, text.data);
+}

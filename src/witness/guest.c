@@ -1,0 +1,111 @@
+/*-------------------------------------------------------------------------
+ *
+ * guest.c
+ *		Joins for a server on which nobody can call quantadb_join(), and reports to its keeper.
+ *
+ * Process: quantadb guest, in the guest.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "witness/witness.h"
+
+#include <fcntl.h>
+#include <sys/socket.h>
+
+#include "miscadmin.h"
+#include "postmaster/bgworker.h"
+#include "postmaster/interrupt.h"
+#include "storage/ipc.h"
+#include "utils/memutils.h"
+#include "utils/wait_event.h"
+
+#define JOIN_MS			60000
+#define TURN_MS			200
+
+static bool is_guest = false;
+
+static void
+tell(QdbGuestPhase phase, int sqlstate, const char *reason, const char *hint)
+{
+	QdbGuestReport report = {.phase = phase,.sqlstate = sqlstate};
+
+	strlcpy(report.reason, reason, sizeof(report.reason));
+	strlcpy(report.hint, hint, sizeof(report.hint));
+	if (send(QDB_GUEST_SOCKET, &report, sizeof(report), MSG_NOSIGNAL) < 0)
+		ereport(FATAL, (errcode_for_socket_access(), errmsg("[witness] could not report to the server around this one: %m")));
+	if (phase == QDB_GUEST_NONE)
+		proc_exit(0);
+}
+
+/* What a command leaves running must not hold the lock. */
+void
+qdb_guest_begin(void)
+{
+	is_guest = getenv(QDB_GUEST_VARIABLE) != NULL &&
+		fcntl(QDB_GUEST_SOCKET, F_SETFD, FD_CLOEXEC) == 0 && fcntl(QDB_GUEST_LOCK, F_SETFD, FD_CLOEXEC) == 0;
+	if (is_guest)
+		qdb_host_addresses = MemoryContextStrdup(TopMemoryContext, getenv(QDB_GUEST_VARIABLE));
+}
+
+/* A copy must not come as far as recovery: it would replay into tables that it lacks. */
+void
+qdb_guest_prepare(bool member)
+{
+	QdbIdentity pending;
+	char		request;
+
+	if (!is_guest)
+		return;
+	if (!member && !qdb_pending_load(&pending) && recv(QDB_GUEST_SOCKET, &request, 1, MSG_PEEK | MSG_DONTWAIT) <= 0)
+		tell(QDB_GUEST_NONE, 0, "its join was interrupted", "");
+	qdb_register_worker("quantadb guest", "qdb_guest_main", BgWorkerStart_PostmasterStart, BGWORKER_SHMEM_ACCESS);
+}
+
+static void
+join(void)
+{
+	QdbRequest *request = palloc0(sizeof(QdbRequest));
+
+	request->kind = QDB_REQ_JOIN;
+	if (recv(QDB_GUEST_SOCKET, request->text, sizeof(request->text), MSG_DONTWAIT) <= 0)
+		return;
+	if (!qdb_request(request, JOIN_MS))
+		tell(QDB_GUEST_NONE, ERRCODE_CANNOT_CONNECT_NOW, "no answer from the cluster in time",
+			 "If quantadb_nodes lists this node, call quantadb_remove(). Then join again with a new token.");
+	else if (!request->ok)
+		tell(QDB_GUEST_NONE, request->sqlstate, request->message, request->hint);
+}
+
+static void
+look(void)
+{
+	QdbIdentity pending;
+	QdbCloneStatus clone;
+
+	if (qdb_shared->removed)
+		tell(QDB_GUEST_NONE, 0, "it was removed from its cluster", "");
+	if (qdb_shared->member || qdb_shared->joining || qdb_pending_load(&pending))
+		return;
+	SpinLockAcquire(&qdb_shared->mutex);
+	clone = qdb_shared->clone;
+	SpinLockRelease(&qdb_shared->mutex);
+	tell(QDB_GUEST_NONE, clone.sqlstate, clone.reason[0] != '\0' ? clone.reason : "its join was interrupted", clone.hint);
+}
+
+/* A join ends with a crash cycle, after which this begins again. */
+void
+qdb_guest_main(Datum arg)
+{
+	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
+	BackgroundWorkerUnblockSignals();
+	tell(qdb_shared->member ? QDB_GUEST_MEMBER : QDB_GUEST_JOINING, 0, "", "");
+	join();
+	while (!qdb_worker_shutdown_requested())
+	{
+		look();
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, TURN_MS, PG_WAIT_EXTENSION);
+		ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+	}
+	qdb_worker_end();
+}

@@ -1,0 +1,134 @@
+/*-------------------------------------------------------------------------
+ *
+ * host.c
+ *		Starts the keeper: at a join, and with a server that has a guest.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "witness/witness.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "access/xlog.h"
+#include "miscadmin.h"
+#include "postmaster/bgworker.h"
+#include "storage/fd.h"
+#include "utils/wait_event.h"
+
+#define JOIN_US			(90 * INT64CONST(1000000))
+
+static BackgroundWorker keeper = {
+	.bgw_name = "quantadb witness",
+	.bgw_type = "quantadb witness",
+	.bgw_flags = BGWORKER_SHMEM_ACCESS,
+	.bgw_start_time = BgWorkerStart_PostmasterStart,
+	.bgw_restart_time = 1,
+	.bgw_library_name = "quantadb",
+	.bgw_function_name = "qdb_keeper_main",
+};
+
+static bool
+has_guest(void)
+{
+	return access(QDB_GUEST_DATA, F_OK) == 0 || access(QDB_GUEST_PARTIAL, F_OK) == 0;
+}
+
+/* I16: a snapshot has set the guest back with its host, whose signs of that are gone after this start. */
+static void
+mark_as_restored(void)
+{
+	int			fd = BasicOpenFile(QDB_GUEST_DATA "/" RECOVERY_SIGNAL_FILE, O_WRONLY | O_CREAT);
+
+	if (fd < 0 && errno == ENOENT)
+		return;
+	if (fd < 0)
+		ereport(FATAL,
+				(errcode_for_file_access(),
+				 errmsg("[witness] could not tell the witness that this server was restored: %m"),
+				 errhint("Move \"%s\" out of the data directory.", QDB_GUEST_DIR)));
+	close(fd);
+	fsync_fname(QDB_GUEST_DATA, true);
+}
+
+void
+qdb_register_keeper(void)
+{
+	if (!has_guest())
+		return;
+	if (access(RECOVERY_SIGNAL_FILE, F_OK) == 0 || access(BACKUP_LABEL_FILE, F_OK) == 0)
+		mark_as_restored();
+	RegisterBackgroundWorker(&keeper);
+}
+
+void
+qdb_find_guest(void)
+{
+	if (has_guest())
+		qdb_shared->guest.report.phase = QDB_GUEST_STARTING;
+}
+
+static void
+invite(const char *request, int segment_size)
+{
+	QdbSharedGuest guest = {.report.phase = QDB_GUEST_STARTING,.segment_size = segment_size};
+	bool		busy;
+
+	if (access(QDB_GUEST_DATA, F_OK) == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_DUPLICATE_FILE),
+				 errmsg("could not join the cluster: directory \"%s\" has the files of a witness", QDB_GUEST_DIR),
+				 errhint("Restart the server to run that witness, or move the directory away.")));
+	strlcpy(guest.request, request, sizeof(guest.request));
+	SpinLockAcquire(&qdb_shared->mutex);
+	busy = qdb_hosts_witness() || qdb_shared->joining;
+	if (!busy)
+		qdb_shared->guest = guest;
+	SpinLockRelease(&qdb_shared->mutex);
+	if (busy)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("could not join the cluster: a join is under way"),
+				 errhint("See quantadb_status().")));
+	if (RegisterDynamicBackgroundWorker(&keeper, NULL))
+		return;
+	SpinLockAcquire(&qdb_shared->mutex);
+	memset(&qdb_shared->guest, 0, sizeof(guest));
+	SpinLockRelease(&qdb_shared->mutex);
+	ereport(ERROR,
+			(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+			 errmsg("could not join the cluster: no background worker is free for a witness"),
+			 errhint("Raise max_worker_processes and restart the server.")));
+}
+
+/* The keeper goes on, or cleans up, also where the caller gives up waiting. */
+void
+qdb_host_witness(const char *request, int segment_size)
+{
+	int64		deadline = qdb_now_us() + JOIN_US;
+
+	invite(request, segment_size);
+	while (qdb_now_us() < deadline)
+	{
+		QdbGuestReport report;
+
+		SpinLockAcquire(&qdb_shared->mutex);
+		report = qdb_shared->guest.report;
+		SpinLockRelease(&qdb_shared->mutex);
+		if (report.phase == QDB_GUEST_MEMBER)
+			return;
+		if (report.phase == QDB_GUEST_NONE)
+			ereport(ERROR,
+					(errcode(report.sqlstate != 0 ? report.sqlstate : ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+					 errmsg("could not join the cluster"),
+					 errdetail("%s", report.reason),
+					 errhint("%s", report.hint[0] != '\0' ? report.hint :
+							 "The server log says more. Remove the cause, and join again with a new token.")));
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 20, PG_WAIT_EXTENSION);
+		ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+	}
+	ereport(NOTICE,
+			(errmsg("the witness is still joining"),
+			 errhint("The server log, and the view quantadb_nodes on a member, say what it waits for.")));
+}

@@ -1,0 +1,273 @@
+/*-------------------------------------------------------------------------
+ *
+ * keeper.c
+ *		Creates the guest, runs it, and removes it when it is no member any more.
+ *
+ * One keeper runs one guest.  When either dies the other ends too, and the host's postmaster starts the
+ * next keeper a second later.
+ *
+ * Process: quantadb witness, in the host.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "witness/witness.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/file.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "access/xlog_internal.h"
+#include "common/file_perm.h"
+#include "miscadmin.h"
+#include "postmaster/bgworker.h"
+#include "postmaster/interrupt.h"
+#include "postmaster/postmaster.h"
+#include "storage/fd.h"
+#include "storage/ipc.h"
+#include "utils/guc.h"
+#include "utils/memutils.h"
+#include "utils/wait_event.h"
+
+#define TURN_MS			100
+#define STOP_US			(10 * INT64CONST(1000000))
+
+static int	lock = -1;
+static int	sockets[2];			/* this process's end, and the guest's */
+static QdbGuestReport report = {.phase = QDB_GUEST_STARTING};
+
+static void
+nap(void)
+{
+	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, TURN_MS, PG_WAIT_EXTENSION);
+	ResetLatch(MyLatch);
+	CHECK_FOR_INTERRUPTS();
+}
+
+static void
+publish(void)
+{
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared->guest.report = report;
+	SpinLockRelease(&qdb_shared->mutex);
+}
+
+static void
+give_up(const char *reason)
+{
+	report.phase = QDB_GUEST_NONE;
+	strlcpy(report.reason, reason, sizeof(report.reason));
+}
+
+/* Returns when the last process of an earlier guest has ended.  False: there is no folder. */
+static bool
+lock_folder(void)
+{
+	if (lock >= 0)
+		close(lock);
+	lock = open(QDB_GUEST_DIR, O_RDONLY | O_DIRECTORY);
+	if (lock < 0 && errno == ENOENT)
+		return false;
+	while (lock < 0 || flock(lock, LOCK_EX | LOCK_NB) != 0)
+	{
+		if (errno != EWOULDBLOCK)
+			ereport(ERROR, (errcode_for_file_access(), errmsg("[witness] could not lock directory \"%s\": %m", QDB_GUEST_DIR)));
+		if (qdb_worker_shutdown_requested())
+			qdb_worker_end();
+		nap();
+	}
+	return true;
+}
+
+/* A program that lies beside this server's own.  SIGQUIT ends it with this process, however that ends. */
+static pid_t
+spawn(const char *argv[])
+{
+	pid_t		pid;
+	sigset_t	none;
+	int			passed[2];
+
+	argv[0] = psprintf("%.*s/%s", (int) (last_dir_separator(my_exec_path) - my_exec_path), my_exec_path, argv[0]);
+	fflush(NULL);
+	if ((pid = fork()) < 0)
+		ereport(ERROR, (errmsg("[witness] could not start \"%s\": %m", argv[0])));
+	if (pid > 0)
+		return pid;
+	signal(SIGQUIT, SIG_DFL);
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	unsetenv("NOTIFY_SOCKET");	/* systemd is told of the host alone */
+	passed[0] = fcntl(sockets[1], F_DUPFD, QDB_GUEST_LOCK + 1);
+	passed[1] = fcntl(lock, F_DUPFD, QDB_GUEST_LOCK + 1);
+	if (prctl(PR_SET_PDEATHSIG, SIGQUIT) == 0 && getppid() == MyProcPid && setenv(QDB_GUEST_VARIABLE, ListenAddresses, 1) == 0 &&
+		dup2(open(DEVNULL, O_WRONLY), STDOUT_FILENO) >= 0 &&
+		dup2(passed[0], QDB_GUEST_SOCKET) >= 0 && dup2(passed[1], QDB_GUEST_LOCK) >= 0)
+	{
+		closefrom(QDB_GUEST_LOCK + 1);
+		execv(argv[0], (char **) argv);
+	}
+	write_stderr("[witness] could not start \"%s\": %s\n", argv[0], strerror(errno));
+	_exit(127);
+}
+
+/* That the guest is gone is published when its folder is gone too. */
+static void
+read_reports(void)
+{
+	QdbGuestReport next;
+
+	while (report.phase != QDB_GUEST_NONE && recv(sockets[0], &next, sizeof(next), MSG_DONTWAIT) == sizeof(next))
+	{
+		report = next;
+		if (report.phase != QDB_GUEST_NONE)
+			publish();
+	}
+}
+
+static void
+reload(pid_t guest)
+{
+	MemoryContext scratch = AllocSetContextCreate(CurrentMemoryContext, "quantadb witness", ALLOCSET_SMALL_SIZES);
+	MemoryContext old = MemoryContextSwitchTo(scratch);
+
+	ConfigReloadPending = false;
+	ProcessConfigFile(PGC_SIGHUP);
+	if (qdb_write_guest_config())
+		kill(guest, SIGHUP);
+	MemoryContextSwitchTo(old);
+	MemoryContextDelete(scratch);
+}
+
+/* Runs a program to its end; returns its status. */
+static int
+supervise(const char *argv[])
+{
+	pid_t		pid = spawn(argv);
+	int64		deadline = 0;
+	int			status = 0;
+
+	while (waitpid(pid, &status, WNOHANG) == 0)
+	{
+		read_reports();
+		if (deadline == 0 && (qdb_worker_shutdown_requested() || report.phase == QDB_GUEST_NONE))
+		{
+			deadline = qdb_now_us() + STOP_US;
+			kill(pid, SIGINT);
+		}
+		else if (deadline != 0 && qdb_now_us() > deadline)
+			kill(pid, SIGKILL);
+		/* Before the guest has said anything, SIGHUP could end it. */
+		else if (ConfigReloadPending && report.phase > QDB_GUEST_STARTING)
+			reload(pid);
+		nap();
+	}
+	read_reports();
+	return status;
+}
+
+static void
+create_guest(const QdbSharedGuest *wanted)
+{
+	const char *argv[] = {"initdb", "-D", QDB_GUEST_PARTIAL, "--no-locale", "--auth=reject", "--username=postgres",
+		psprintf("--wal-segsize=%d", wanted->segment_size >> 20),
+	pg_dir_create_mode == PG_DIR_MODE_GROUP ? "--allow-group-access" : NULL, NULL};
+	int			status;
+
+	if ((MakePGDirectory(QDB_GUEST_DIR) != 0 && errno != EEXIST) || !lock_folder())
+		give_up(psprintf("could not create directory \"%s\": %m", QDB_GUEST_DIR));
+	else if ((status = supervise(argv)) != 0)
+		give_up(psprintf("initdb failed: %s", wait_result_to_str(status)));
+	/* Without its own configuration nobody starts it by hand, past the lock. */
+	else if (unlink(QDB_GUEST_PARTIAL "/postgresql.conf") != 0 || rename(QDB_GUEST_PARTIAL, QDB_GUEST_DATA) != 0 ||
+			 fsync(lock) != 0 || fsync_fname_ext(".", true, false, LOG) != 0 ||
+			 send(sockets[0], wanted->request, sizeof(wanted->request), 0) < 0)
+		give_up(psprintf("could not prepare directory \"%s\": %m", QDB_GUEST_DATA));
+}
+
+static void
+run_guest(void)
+{
+	const char *argv[] = {"postgres", "-D", psprintf("%s/%s", DataDir, QDB_GUEST_DATA),
+	"-c", psprintf("config_file=%s/%s", DataDir, QDB_GUEST_CONFIG), NULL};
+	int			status;
+
+	/*
+	 * The lock says that none runs.  After a boot, the pid in there may well
+	 * be one of the host's.
+	 */
+	(void) unlink(QDB_GUEST_DATA "/postmaster.pid");
+
+	/*
+	 * Some tools open a whole volume to its group, and then mend the host's
+	 * folder alone.
+	 */
+	(void) chmod(QDB_GUEST_DATA, pg_dir_create_mode);
+	/* On a full disk the last one has to do. */
+	(void) qdb_write_guest_config();
+	status = supervise(argv);
+	if (report.phase != QDB_GUEST_NONE && !qdb_worker_shutdown_requested())
+		ereport(LOG, (errmsg("[witness] The witness has ended: %s", wait_result_to_str(status))));
+}
+
+static bool
+remove_data(void)
+{
+	return (rename(QDB_GUEST_DATA, QDB_GUEST_PARTIAL) == 0 || errno == ENOENT) &&
+		(access(QDB_GUEST_PARTIAL, F_OK) != 0 || rmtree(QDB_GUEST_PARTIAL, true));
+}
+
+/* The WAL of a copy stays: who has moved a data directory may not have meant to lose it. */
+static void
+remove_guest(void)
+{
+	char	   *aside = psprintf("%s/stranger." INT64_FORMAT, QDB_GUEST_DIR, qdb_unix_us() / 1000000);
+	bool		copy = access(QDB_GUEST_DATA "/" QDB_DIR ".stranger.1", F_OK) == 0;
+
+	if (lock_folder() && (copy ? rename(QDB_GUEST_DATA, aside) != 0 : !remove_data()))
+		ereport(ERROR, (errcode_for_file_access(), errmsg("[witness] could not remove directory \"%s\": %m", QDB_GUEST_DATA)));
+	(void) unlink(QDB_GUEST_CONFIG);
+	(void) unlink(QDB_GUEST_HBA);
+	/* It stays where it holds more, or leads to another disk. */
+	(void) rmdir(QDB_GUEST_DIR);
+	ereport(LOG,
+			(errmsg("[witness] This server is no witness: %s", copy ? "its data directory is a copy" : report.reason),
+			 copy ? errhint("Nothing uses \"%s\"; you may remove it.", aside) : 0));
+	publish();
+}
+
+void
+qdb_keeper_main(Datum arg)
+{
+	QdbSharedGuest wanted;
+
+	pqsignal(SIGHUP, SignalHandlerForConfigReload);
+	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
+	BackgroundWorkerUnblockSignals();
+	if (socketpair(AF_UNIX, SOCK_DGRAM, 0, sockets) != 0)
+		ereport(ERROR, (errcode_for_socket_access(), errmsg("[witness] could not create a socket: %m")));
+	SpinLockAcquire(&qdb_shared->mutex);
+	wanted = qdb_shared->guest;
+	memset(qdb_shared->guest.request, 0, sizeof(wanted.request));
+	SpinLockRelease(&qdb_shared->mutex);
+
+	if (wanted.request[0] != '\0')
+		create_guest(&wanted);
+	else if (!lock_folder() || (access(QDB_GUEST_DATA "/" XLOGDIR, F_OK) != 0 && errno == ENOENT))
+		give_up("it has none of the files of one");
+	if (report.phase != QDB_GUEST_NONE)
+		run_guest();
+	if (wanted.request[0] != '\0' && report.phase == QDB_GUEST_STARTING)
+		give_up("the server of the witness did not start");
+	if (report.phase != QDB_GUEST_NONE)
+	{
+		report.phase = QDB_GUEST_STARTING;
+		publish();
+		qdb_worker_end();
+	}
+	remove_guest();
+	proc_exit(0);
+}

@@ -1,0 +1,44 @@
+# A witness on a small file system of its own, which takes root: while that is full the cluster and the
+# witness's own server go on, and with room the witness counts again.
+use strict;
+use warnings;
+use QuantaNet;
+use QuantaWitness;
+use Test::More;
+
+my $c = QuantaWitness->new(n => 3, witnesses => 1);
+my $disk = $c->node(3)->{data} . '/quantadb_witness';
+END
+{
+	my $code = $?;
+	if ($c) { $c->teardown; system('umount', '-l', $disk) }
+	$? = $code;		## no critic (RequireLocalizedPunctuationVars)
+}
+$c->create_first($_) for 1, 3;
+mkdir $disk;
+QuantaNet::run('mount', '-t', 'tmpfs', '-o', 'size=200m,mode=0700', 'tmpfs', $disk);
+QuantaNet::run('chown', 'postgres:', $disk);
+$c->init(1);
+$c->join_member($_) for 2, 3;
+$c->wait_complete;
+$c->sql($_, 'CREATE TABLE t (x int)') for 1, 3;
+
+my ($free) = QuantaCluster::run_ok(qw(df -B1 --output=avail), $disk) =~ /(\d+)/;
+QuantaNet::run('fallocate', '-l', $free - 65536, "$disk/ballast");
+$c->sql(1, "INSERT INTO t VALUES ($_); SELECT pg_switch_wal()") for 1 .. 5;
+$c->wait_for(sub { QuantaCluster::slurp($c->node(3)->{log}) =~ /No space left/ }, 60, 'the disk is full');
+ok($c->write_ok(1), 'the cluster takes writes');
+$c->sql_becomes(1, 'SELECT can_lose FROM quantadb_status()', 0, 'and says that it survives no loss');
+$c->stop(3);
+$c->start(3);
+is($c->sql(3, 'INSERT INTO t VALUES (1) RETURNING x'), 1, "the witness's server starts and takes writes");
+
+unlink "$disk/ballast";
+$c->wait_complete(120);
+$c->stop(2, 'immediate');
+$c->sql(1, 'INSERT INTO t VALUES (6)');
+$c->kill_all(1);
+$c->start(2);
+$c->wait_for(sub { $c->write_ok(2) }, 90, 'n2 is primary');
+is($c->sql(2, 'SELECT count(*) FROM t'), 6, 'with room again the witness saves a commit');
+done_testing();
