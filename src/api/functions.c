@@ -295,6 +295,7 @@ qdb_sql_promote(PG_FUNCTION_ARGS)
 	qdb_require_member();
 	if (!PG_ARGISNULL(0))
 		node_argument(request, PG_GETARG_TEXT_PP(0));
+	qdb_stop_holding_replay(fcinfo);
 	PG_RETURN_INT64(promote(request, !PG_ARGISNULL(1) && PG_GETARG_BOOL(1)));
 }
 
@@ -311,6 +312,7 @@ qdb_sql_promote_node(PG_FUNCTION_ARGS)
 	own = TextDatumGetCString(qdb_text_datum(qdb_shared->identity.name));
 	if (strcmp(own, text_to_cstring(PG_GETARG_TEXT_PP(0))) != 0)
 		node_argument(request, PG_GETARG_TEXT_PP(0));
+	qdb_stop_holding_replay(fcinfo);
 	PG_RETURN_INT64(promote(request, !PG_ARGISNULL(1) && PG_GETARG_BOOL(1)));
 }
 
