@@ -11,6 +11,7 @@
 #include "server/server.h"
 
 #include "replication/slot.h"
+#include "storage/proc.h"
 
 static inline void
 qdb_create_slot(const char *name, ReplicationSlotPersistency persistency)
@@ -102,6 +103,17 @@ qdb_slot_is_held(const ReplicationSlot *slot)
 	return slot->active_proc != INVALID_PROC_NUMBER;
 #else
 	return slot->active_pid != 0;
+#endif
+}
+
+/* The same; 0: nobody. */
+static inline pid_t
+qdb_slot_holder(const ReplicationSlot *slot)
+{
+#if PG_VERSION_NUM >= 190000
+	return qdb_slot_is_held(slot) ? GetPGProcByNumber(slot->active_proc)->pid : 0;
+#else
+	return slot->active_pid;
 #endif
 }
 

@@ -16,6 +16,9 @@ extern bool qdb_slots_are_told(void);
 /* stale.c: raises errors. */
 extern void qdb_drop_stale_slots(const QdbSlotList *told, int64 now);
 
+/* bound.c: raises errors. */
+extern void qdb_bound_slots(int64 now);
+
 /* data NULL: nowhere. */
 static inline QdbSlotPosition
 qdb_slot_position(const ReplicationSlotPersistentData *data)

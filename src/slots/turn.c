@@ -196,6 +196,7 @@ qdb_slots_turn(int64 now)
 	note_level(&told);
 	note_lost(&told);
 	qdb_drop_stale_slots(&told, now);
+	qdb_bound_slots(now);
 	MemoryContextSwitchTo(old);
 	MemoryContextDelete(context);
 }
