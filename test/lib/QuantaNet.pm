@@ -29,7 +29,7 @@ sub import
 	$ENV{QUANTADB_NET_INSIDE} = 1;
 	# bash reaps what is orphaned inside; a perl with pid 1 would not.
 	my $run = 'mount --make-rprivate /; ip link set lo up; "$@"; exit $?';
-	exec('unshare', '-n', '-p', '-m', '--fork', '--kill-child', '--mount-proc', 'bash', '-c', $run, 'test',
+	exec('unshare', '-n', '-i', '-p', '-m', '--fork', '--kill-child', '--mount-proc', 'bash', '-c', $run, 'test',
 		$^X, (map { "-I$_" } grep { !ref } @INC), $0, @ARGV) or die "unshare: $!";
 }
 

@@ -184,7 +184,7 @@ command_of() {	# file below test/t
 	run=("${clean_env[@]}" timeout -k 30 "$limit" perl -I"$work/test/lib" "$work/test/t/$1")
 	grep -q '^use QuantaNet' "$work/test/t/$1" && return
 	# shellcheck disable=SC2016 # its own arguments
-	run=(unshare -n sh -c 'ip link set lo up; cd "$0"; exec runuser -u postgres -- "$@"' "$work" "${run[@]}")
+	run=(unshare -n -i sh -c 'ip link set lo up; cd "$0"; exec runuser -u postgres -- "$@"' "$work" "${run[@]}")
 }
 
 # Shows the tests that have ended, and counts them.
