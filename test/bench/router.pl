@@ -84,20 +84,22 @@ sub start_inserter
 	return POSIX::_exit(0);
 }
 
-# One fault under load.  The longest pause of a routed client, and that of one that connects by itself.
+# One fault under load.  The longest pause of a routed client, and with $compares that of one that
+# connects by itself.  Its attempts take processors from the servers, and so lengthen both.
 sub suffer
 {
-	my ($through, $tries, $fault) = @_;
+	my ($through, $tries, $compares, $fault) = @_;
 	$c->await_routers($through);
 	$c->sql($c->await_primary, 'TRUNCATE t, direct; CHECKPOINT');
 	unlink "$dir/stop";
-	my @direct = QuantaClient::start($c, 1, 'direct');
+	my @direct = QuantaClient::start($c, $compares, 'direct');
 	my @inserters = map { start_inserter($through, $_ * 1e9) } 1, 2;
 	my $bench = IPC::Run::start([ $pgbench, qw(-n -c 2 -T 600 -M prepared), "--max-tries=$tries", $c->conninfo_routed($through) ], '>&', \my $said);
 	sleep 0.4;
 	$fault->();
 	my $over = time;
-	$c->wait_for(sub { (stat "$dir/acked.1")[7] && (`tail -n 1 $dir/acked.1` =~ /(\S+)$/)[0] > $over + 0.3 }, 60, 'writes go on');
+	sleep 0.3;
+	$c->wait_for(sub { !$compares || (stat "$dir/acked.1")[7] && (`tail -n 1 $dir/acked.1` =~ /(\S+)$/)[0] > $over + 0.3 }, 60, 'writes go on');
 	QuantaCluster::append_file("$dir/stop", '');
 	$bench->signal('ALRM');
 	my @reports = map { [ split(' ', readline($_), 3) ] } @inserters;
@@ -108,14 +110,15 @@ sub suffer
 		"C:INSERT 0 1 Z:I, C:INSERT 0 1 Z:I, $rows|$rows", 'no error, and each number once');
 	ok($ended && $said =~ /failed transactions: 0 /, 'no transaction of pgbench has failed') or diag($said);
 	my @at = QuantaCluster::slurp("$dir/acked.1") =~ /(\S+)$/mg;
-	return [ 1000 * max(map { $_->[1] } @reports), 1000 * max(map { $at[$_] - $at[ $_ - 1 ] } 1 .. $#at) ];
+	return [ 1000 * max(map { $_->[1] } @reports), 1000 * max(0, map { $at[$_] - $at[ $_ - 1 ] } 1 .. $#at) ];
 }
 
 sub tell_pauses
 {
 	my ($what, @pauses) = @_;
-	return printf "router, %d %s: longest pause p50 %d ms, greatest %d ms; p50 %+d ms beside a client that asks every node in turn\n",
-	  scalar @pauses, $what, median(map { $_->[0] } @pauses), max(map { $_->[0] } @pauses), median(map { $_->[0] - $_->[1] } @pauses);
+	my $beside = sprintf('; p50 %+d ms beside a client that asks every node in turn', median(map { $_->[0] - $_->[1] } @pauses));
+	return printf "router, %d %s: longest pause p50 %d ms, greatest %d ms%s\n",
+	  scalar @pauses, $what, median(map { $_->[0] } @pauses), max(map { $_->[0] } @pauses), $pauses[0][1] ? $beside : '';
 }
 
 sub kills
@@ -124,7 +127,7 @@ sub kills
 	for my $run (1 .. $runs)
 	{
 		my $p = $c->await_primary;
-		push @pauses, suffer(($c->all_but($p))[ $run % 2 ], 10, sub { $c->kill_all($p) });
+		push @pauses, suffer(($c->all_but($p))[ $run % 2 ], 10, 1, sub { $c->kill_all($p) });
 		$c->start($p);
 		$c->wait_complete;
 	}
@@ -137,7 +140,7 @@ sub switchovers
 	for my $run (1 .. max(1, $runs / 2))
 	{
 		my $next = $c->await_primary % 3 + 1;
-		push @pauses, suffer(1, 1, sub { $c->sql($next, 'SELECT quantadb_promote()') });
+		push @pauses, suffer(1, 1, 0, sub { $c->sql($next, 'SELECT quantadb_promote()') });
 		$c->wait_complete;
 	}
 	return tell_pauses('switchovers', @pauses);
