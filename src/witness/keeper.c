@@ -21,7 +21,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "access/xlog_internal.h"
 #include "common/file_perm.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
@@ -256,7 +255,7 @@ qdb_keeper_main(Datum arg)
 
 	if (wanted.request[0] != '\0')
 		create_guest(&wanted);
-	else if (!lock_folder() || (access(QDB_GUEST_DATA "/" XLOGDIR, F_OK) != 0 && errno == ENOENT))
+	else if (!lock_folder() || (access(QDB_GUEST_DATA "/" QDB_DIR, F_OK) != 0 && errno == ENOENT))
 		give_up("it has none of the files of one");
 	if (report.phase != QDB_GUEST_NONE)
 		run_guest();

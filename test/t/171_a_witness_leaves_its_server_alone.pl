@@ -24,6 +24,9 @@ $c->create_first($_) for 1, $w;
 $c->init(1);
 $c->join_copy(2);
 QuantaCluster::append_file($c->node($w)->{data} . "/it's secret", "sesame\n");
+QuantaCluster::run_ok(qw(openssl req -x509 -nodes -subj /CN=w -keyout), $c->node($w)->{data} . '/server.key',
+	'-out', $c->node($w)->{data} . '/server.crt');
+$c->sql($w, q{ALTER SYSTEM SET ssl = on; ALTER SYSTEM SET log_line_prefix = '%m [%p] %q%u@%d '});
 $c->sql($w, q{CREATE EXTENSION IF NOT EXISTS quantadb; CREATE TABLE own AS SELECT 1 AS x;
 	ALTER SYSTEM SET quantadb.key_passphrase_command = 'cat "it''s secret"'});
 $c->stop($w);
@@ -46,6 +49,8 @@ like(($c->sql_try($w, "SELECT $_"))[2], qr/is the witness of a cluster/, 'refuse
 like(log_of($w), qr/\(witness\) LOG: +\[cluster\] joined cluster/, 'its log tells the lines of the witness apart');
 like(QuantaCluster::slurp("$folder/pg_replslot/quantadb/keys/node.pem"), qr/ENCRYPTED/, 'a command of the server works for the witness');
 $c->sql_becomes(1, 'SELECT can_lose FROM quantadb_status()', 1, 'it votes');
+$c->await_routers($w);
+is((QuantaCluster::psql($c->conninfo_routed($w) . ' sslmode=require', 'SHOW quantadb.node_name'))[1], 'n1', "its router has the server's certificate");
 $c->stop(2);
 
 # ---- a second cluster, with other segments, has its witness on this machine too ----
