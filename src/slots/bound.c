@@ -26,8 +26,7 @@
 #include "slots/internal.h"
 
 #define MB				INT64CONST(1048576)
-#define MARGIN			16		/* times quantadb.min_free_space: WAL grows on
-								 * until the checkpoint is done */
+#define MARGIN_MB		1024	/* WAL grows on until the checkpoint is done */
 #define HOLDER_MS		20		/* commits wait meanwhile */
 #define CHECKPOINT_US	(30 * INT64CONST(1000000))	/* for it to show what the
 													 * last slot has freed */
@@ -100,11 +99,11 @@ qdb_bound_slots(int64 now)
 	ReplicationSlot *slot;
 	bool		lost;
 
-	if (now < next_us || max_slot_wal_keep_size_mb >= 0 || RecoveryInProgress())
+	if (now < next_us || max_slot_wal_keep_size_mb >= 0 || qdb_min_free_space_mb == 0 || RecoveryInProgress())
 		return;
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	slot = find_oldest(kept_anyway());
-	lost = slot != NULL && qdb_free_space(XLOGDIR) < MARGIN * MB * qdb_min_free_space_mb && give_up(slot);
+	lost = slot != NULL && qdb_free_space(XLOGDIR) < qdb_min_free_space_mb * MB + MARGIN_MB * MB && give_up(slot);
 	if (lost)
 		ereport(WARNING,
 				(errmsg("[replication] Replication slot \"%s\" is lost: its WAL would fill the disk", NameStr(slot->data.name)),

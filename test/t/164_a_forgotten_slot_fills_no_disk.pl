@@ -1,12 +1,35 @@
 # When room gets short, the primary gives up the slot that keeps most WAL, also where a consumer holds it,
-# and every member removes that WAL.  A slot that keeps little stays.
+# and every member removes that WAL.  A slot that keeps little stays.  A small file system takes root.
 use strict;
 use warnings;
 use IPC::Run;
+use QuantaNet;
 use QuantaCluster;
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "wal_level = logical\nwal_keep_size = 16MB\nquantadb.wal_retention_limit = 64MB\n");
+my $c = QuantaCluster->new(n => 3, conf => "wal_level = logical\nwal_keep_size = 16MB\nquantadb.wal_retention_limit = 64MB\n");
+my $disk = $c->node(1)->{data};
+END
+{
+	my $code = $?;
+	if ($c) { $c->teardown; system('umount', '-l', $disk) }
+	$? = $code;		## no critic (RequireLocalizedPunctuationVars)
+}
+mkdir $disk;
+QuantaNet::run('mount', '-t', 'tmpfs', '-o', 'size=3g,mode=0700', 'tmpfs', $disk);
+QuantaNet::run('chown', 'postgres:', $disk);
+$c->create_first;
+$c->init(1);
+$c->join_copy($_) for 2, 3;
+$c->wait_complete;
+
+# Nothing shows that the primary has looked at its slots and kept them.  It looks each second.
+sub alter_system
+{
+	my ($change) = @_;
+	return $c->sql(1, "ALTER SYSTEM $change; SELECT pg_reload_conf(); SELECT pg_sleep(2)");
+}
+
 my $slots = q{SELECT string_agg(slot_name || ' ' || (wal_status = 'lost'), ', ' ORDER BY slot_name) FROM pg_replication_slots WHERE slot_name ~ '^cdc'};
 $c->sql(1, q{SELECT pg_create_logical_replication_slot('cdc_old', 'test_decoding')});
 my $first = $c->sql(1, 'SELECT pg_walfile_name(pg_current_wal_flush_lsn())');
@@ -15,11 +38,15 @@ $c->sql_becomes(1, q{SELECT active FROM pg_replication_slots WHERE slot_name = '
 $consumer->signal('STOP');
 END { $consumer->signal('KILL') if $consumer }
 $c->sql(1, "CREATE TABLE t$_ (); SELECT pg_switch_wal()") for 1 .. 7;
-$c->sql(1, q{SELECT pg_create_logical_replication_slot('cdc_young', 'test_decoding'); CHECKPOINT; SELECT pg_sleep(2)});
+$c->sql(1, q{SELECT pg_create_logical_replication_slot('cdc_young', 'test_decoding'); CHECKPOINT});
+alter_system(q{SET quantadb.min_free_space = '256MB'});
 $c->sql_becomes($_, $slots, 'cdc_old false, cdc_young false', "with room enough n$_ keeps both") for 1, 2;
 
-my ($free_mb) = QuantaCluster::run_ok(qw(df -m --output=avail), $c->{dir}) =~ /(\d+)/;
-$c->sql(1, 'ALTER SYSTEM SET quantadb.min_free_space = ' . int($free_mb / 4) . '; SELECT pg_reload_conf()');
+alter_system(q{SET max_slot_wal_keep_size = '1TB'});
+QuantaNet::run('mount', '-o', 'remount,size=1g', $disk);
+alter_system('RESET quantadb.min_free_space');
+is($c->sql(1, $slots), 'cdc_old false, cdc_young false', "the user's own bound alone counts");
+alter_system('RESET max_slot_wal_keep_size');
 $c->sql_becomes($_, $slots, 'cdc_old true, cdc_young false', "short of room, n$_ loses the old one") for 1, 2;
 like(QuantaCluster::slurp($c->node(1)->{log}), qr/"cdc_old" is lost: its WAL would fill the disk/, 'the log says why');
 like(($c->sql_try(1, q{SELECT pg_logical_slot_get_changes('cdc_old', NULL, NULL)}))[2], qr/55000/, 'its consumer gets an error');
