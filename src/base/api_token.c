@@ -19,7 +19,7 @@ qdb_new_secret(uint64 *id, uint8 *secret)
 {
 	if (!pg_strong_random(id, sizeof(*id)) || !pg_strong_random(secret, QDB_SECRET_SIZE))
 		return false;
-	*id |= 1;					/* 0 means none */
+	*id |= 1;					/* 0 means none, and even ones a witness */
 	return true;
 }
 

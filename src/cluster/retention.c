@@ -106,7 +106,7 @@ relieve_witness(const QdbPeer *peer, const QdbMember *member)
 {
 	static XLogRecPtr asked_at = InvalidXLogRecPtr;
 
-	if (!member->witness || peer->kept_from <= Max(asked_at, qdb_own_redo()))
+	if (!member->witness || peer->kept_from <= Max(asked_at, peer->redo) || peer->kept_from <= qdb_own_redo())
 		return;
 	asked_at = qdb_co.wal_end;
 	ereport(LOG, (errmsg("[cluster] Starting a checkpoint, since the witness \"%s\" is at its limit of WAL", member->name),

@@ -22,8 +22,6 @@
 #define JOIN_MS			60000
 #define TURN_MS			200
 
-static bool is_guest = false;
-
 static void
 tell(QdbGuestPhase phase, int sqlstate, const char *reason, const char *hint)
 {
@@ -41,9 +39,8 @@ tell(QdbGuestPhase phase, int sqlstate, const char *reason, const char *hint)
 void
 qdb_guest_begin(void)
 {
-	is_guest = getenv(QDB_GUEST_VARIABLE) != NULL &&
-		fcntl(QDB_GUEST_SOCKET, F_SETFD, FD_CLOEXEC) == 0 && fcntl(QDB_GUEST_LOCK, F_SETFD, FD_CLOEXEC) == 0;
-	if (is_guest)
+	if (getenv(QDB_GUEST_VARIABLE) != NULL &&
+		fcntl(QDB_GUEST_SOCKET, F_SETFD, FD_CLOEXEC) == 0 && fcntl(QDB_GUEST_LOCK, F_SETFD, FD_CLOEXEC) == 0)
 		qdb_host_addresses = MemoryContextStrdup(TopMemoryContext, getenv(QDB_GUEST_VARIABLE));
 }
 
@@ -54,7 +51,7 @@ qdb_guest_prepare(bool member)
 	QdbIdentity pending;
 	char		request;
 
-	if (!is_guest)
+	if (qdb_host_addresses == NULL)
 		return;
 	if (!member && !qdb_pending_load(&pending) && recv(QDB_GUEST_SOCKET, &request, 1, MSG_PEEK | MSG_DONTWAIT) <= 0)
 		tell(QDB_GUEST_NONE, 0, "its join was interrupted", "");

@@ -72,6 +72,8 @@ my @aside = glob $other->node(2)->{data} . '/quantadb_witness/stranger.*/pg_wal'
 is(scalar @aside, 1, 'its WAL is set aside');
 $other->teardown;
 
+unlike(log_of(1), qr/is at its limit/, 'below its limit a witness costs no checkpoint');
+
 # ---- a reload reaches it: the limit holds, though no checkpoint is due ----
 $c->sql($w, q{ALTER SYSTEM SET quantadb.wal_retention_limit = '64MB'; SELECT pg_reload_conf()});
 $c->sql(1, "CREATE TABLE t$_ (); SELECT pg_switch_wal()") for 1 .. 7;
@@ -86,6 +88,14 @@ for my $title (qr/postgres\0-D.*quantadb_witness/, qr/^postgres: quantadb witnes
 	$c->wait_for(sub { !grep { QuantaCluster::alive($_) } @old }, 30, 'the witness ends');
 	acknowledges('the witness comes back');
 }
+my $secret = $c->node($w)->{data} . "/it's secret";
+rename($secret, "$secret.away") or die "rename: $!";
+kill 'KILL', processes(qr/postgres\0-D.*quantadb_witness/);
+$c->sql_becomes($w, 'SELECT why_not FROM quantadb_status()', qr/the witness does not run/, 'the server says that its witness cannot start');
+$c->wait_for(sub { log_of($w) =~ /gave no passphrase/ }, 30, 'the log says why');
+rename("$secret.away", $secret) or die "rename: $!";
+acknowledges('it comes back when the cause is gone');
+
 my @all = processes(qr/witness/);
 $c->stop($w);
 is(scalar(grep { QuantaCluster::alive($_) } @all), 0, 'it stops with its server');
