@@ -28,6 +28,8 @@ write_diff(QdbRecWriter *w, const uint8 *old, Size old_len, const uint8 *new, Si
 	while (prefix < max && old[QDB_ROW_HEADER + prefix] == new[QDB_ROW_HEADER + prefix])
 		prefix++;
 	max = same_shape ? values - prefix : Min(values - prefix, 255);
+	while (suffix + 8 <= max && memcmp(old + old_len - suffix - 8, new + new_len - suffix - 8, 8) == 0)
+		suffix += 8;
 	while (suffix < max && old[old_len - 1 - suffix] == new[new_len - 1 - suffix])
 		suffix++;
 	if (!same_shape)

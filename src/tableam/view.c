@@ -16,8 +16,8 @@ static struct
 	Buffer		buf;
 }			lately[16];
 
-static inline Buffer
-note_buffer(BlockNumber blk, Buffer buf)
+Buffer
+qdb_note_buffer(BlockNumber blk, Buffer buf)
 {
 	lately[blk % lengthof(lately)].blk = blk;
 	return lately[blk % lengthof(lately)].buf = buf;
@@ -97,10 +97,10 @@ qdb_read_buffer(Relation rel, BlockNumber blk, BufferAccessStrategy strategy)
 	Buffer		buf = ReadBufferExtended(rel, MAIN_FORKNUM, blk, RBM_NORMAL, strategy);
 
 	qdb_page_check(rel, buf);
-	return note_buffer(blk, buf);
+	return qdb_note_buffer(blk, buf);
 }
 
-/* ReadBuffer for a page that was likely read a moment ago: it is not looked up once more. */
+/* ReadBuffer; a page that was read a moment ago is not looked up once more. */
 Buffer
 qdb_pin_again(Relation rel, BlockNumber blk)
 {
@@ -108,7 +108,7 @@ qdb_pin_again(Relation rel, BlockNumber blk)
 
 	if (lately[blk % lengthof(lately)].blk != blk || buf <= InvalidBuffer || RelationUsesLocalBuffers(rel) ||
 		!ReadRecentBuffer(rel->rd_locator, MAIN_FORKNUM, blk, buf))
-		return note_buffer(blk, ReadBuffer(rel, blk));
+		return qdb_note_buffer(blk, ReadBuffer(rel, blk));
 	pgstat_count_buffer_read(rel);
 	pgstat_count_buffer_hit(rel);
 	return buf;
@@ -156,7 +156,7 @@ qdb_view_done(QdbView *view)
 	view->overflow = NULL;
 }
 
-static void
+static pg_noinline pg_attribute_cold void
 corrupt(const QdbView *view, OffsetNumber off, const char *what)
 {
 	ereport(ERROR,
@@ -171,7 +171,7 @@ corrupt(const QdbView *view, OffsetNumber off, const char *what)
  * locked, and they change only under its exclusive lock, so the copy stays
  * right as long as the lock is held.
  */
-static void
+static pg_noinline void
 load_overflow(QdbView *view)
 {
 	BlockNumber blk = QdbPageSpecial(view->page)->overflow;
