@@ -95,29 +95,31 @@ qdb_dead_add(QdbDead *dead, BlockNumber blk, const OffsetNumber *offs, int n)
 	pgstat_progress_update_param(PROGRESS_VACUUM_DEAD_TUPLE_BYTES, TidStoreMemoryUsage(dead->items));
 }
 
-void
-qdb_dead_visit(QdbDead *dead, QdbDeadVisit visit, void *arg)
+BlockNumber
+qdb_dead_next(QdbDead *dead, QdbDeadItems *found)
 {
-	TidStoreIter *scan = TidStoreBeginIterate(dead->items);
 	TidStoreIterResult *page;
 
-	while ((page = TidStoreIterateNext(scan)) != NULL)
-	{
+	if (dead->walk == NULL)
+		dead->walk = TidStoreBeginIterate(dead->items);
+	page = TidStoreIterateNext(dead->walk);
+	if (page == NULL)
+		return InvalidBlockNumber;
 #if PG_VERSION_NUM >= 180000
-		OffsetNumber offs[MaxHeapTuplesPerPage];
-		int			n = TidStoreGetBlockOffsets(page, offs, lengthof(offs));
-
-		visit(page->blkno, offs, n, arg);
+	found->n = TidStoreGetBlockOffsets(page, found->offs, lengthof(found->offs));
 #else
-		visit(page->blkno, page->offsets, page->num_offsets, arg);
+	found->n = page->num_offsets;
+	memcpy(found->offs, page->offsets, found->n * sizeof(OffsetNumber));
 #endif
-	}
-	TidStoreEndIterate(scan);
+	return page->blkno;
 }
 
 void
 qdb_dead_forget(QdbDead *dead)
 {
+	if (dead->walk != NULL)
+		TidStoreEndIterate(dead->walk);
+	dead->walk = NULL;
 	if (dead->parallel != NULL)
 	{
 		/* That frees the store: ask for the new one. */
@@ -207,26 +209,24 @@ qdb_dead_add(QdbDead *dead, BlockNumber blk, const OffsetNumber *offs, int n)
 	pgstat_progress_update_param(PROGRESS_VACUUM_NUM_DEAD_TUPLES, items->num_items);
 }
 
-void
-qdb_dead_visit(QdbDead *dead, QdbDeadVisit visit, void *arg)
+BlockNumber
+qdb_dead_next(QdbDead *dead, QdbDeadItems *found)
 {
 	const VacDeadItems *items = dead->items;
+	BlockNumber blk;
 
-	for (int i = 0; i < items->num_items;)
-	{
-		BlockNumber blk = ItemPointerGetBlockNumber(&items->items[i]);
-		OffsetNumber offs[MaxHeapTuplesPerPage];
-		int			n = 0;
-
-		for (; i < items->num_items && ItemPointerGetBlockNumber(&items->items[i]) == blk; i++)
-			offs[n++] = ItemPointerGetOffsetNumber(&items->items[i]);
-		visit(blk, offs, n, arg);
-	}
+	if (dead->walk >= items->num_items)
+		return InvalidBlockNumber;
+	blk = ItemPointerGetBlockNumber(&items->items[dead->walk]);
+	for (found->n = 0; dead->walk < items->num_items && ItemPointerGetBlockNumber(&items->items[dead->walk]) == blk; dead->walk++)
+		found->offs[found->n++] = ItemPointerGetOffsetNumber(&items->items[dead->walk]);
+	return blk;
 }
 
 void
 qdb_dead_forget(QdbDead *dead)
 {
+	dead->walk = 0;
 	dead->items->num_items = 0;
 }
 

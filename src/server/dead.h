@@ -11,6 +11,7 @@
 #include "server/server.h"
 
 #include "access/genam.h"
+#include "access/htup_details.h"
 #include "commands/vacuum.h"
 #if PG_VERSION_NUM >= 170000
 #include "access/tidstore.h"
@@ -23,14 +24,20 @@ typedef struct QdbDead
 #if PG_VERSION_NUM >= 170000
 	TidStore   *items;
 	VacDeadItemsInfo *info;
+	TidStoreIter *walk;			/* of qdb_dead_next */
 #else
 	VacDeadItems *items;
+	int			walk;
 #endif
 } QdbDead;
 
-typedef void (*QdbDeadVisit) (BlockNumber blk, const OffsetNumber *offs, int n, void *arg);
+typedef struct QdbDeadItems
+{
+	int			n;
+	OffsetNumber offs[MaxHeapTuplesPerPage];
+} QdbDeadItems;
 
-/* workers: as VacuumParams.nworkers says it, -1 for none. */
+/* *dead is zeroed.  workers: as VacuumParams.nworkers says it, -1 for none. */
 extern void qdb_dead_begin(QdbDead *dead, Relation rel, Relation *indexes, int nindexes, int workers,
 						   bool verbose, BufferAccessStrategy strategy);
 extern int64 qdb_dead_count(const QdbDead *dead);
@@ -44,7 +51,9 @@ extern bool qdb_dead_is_full(const QdbDead *dead);
 /* So few that heap would leave them for the next VACUUM. */
 extern bool qdb_dead_are_few(const QdbDead *dead);
 extern void qdb_dead_add(QdbDead *dead, BlockNumber blk, const OffsetNumber *offs, int n);
-extern void qdb_dead_visit(QdbDead *dead, QdbDeadVisit visit, void *arg);	/* in order of pages */
+
+/* Page after page; InvalidBlockNumber from the end on, until they are forgotten. */
+extern BlockNumber qdb_dead_next(QdbDead *dead, QdbDeadItems *found);
 extern void qdb_dead_forget(QdbDead *dead);
 extern IndexBulkDeleteResult *qdb_dead_delete_from(QdbDead *dead, IndexVacuumInfo *index,
 												   IndexBulkDeleteResult *stats);

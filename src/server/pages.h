@@ -14,6 +14,10 @@
 #include "server/server.h"
 
 #include "access/relscan.h"
+#include "access/tableam.h"
+#if PG_VERSION_NUM >= 190000
+#include "executor/instrument_node.h"
+#endif
 #include "nodes/tidbitmap.h"
 #include "storage/bufmgr.h"
 
@@ -64,6 +68,19 @@ read_stream_next_buffer(ReadStream *stream, void **page_data)
 #define read_stream_reset(stream)	((void) 0)
 #define read_stream_end(stream)		pfree(stream)
 #endif
+
+/* For EXPLAIN (ANALYZE, IO), from 19 on.  The counters end with the current memory context. */
+static inline void
+qdb_count_reads(TableScanDesc scan, ReadStream *stream)
+{
+#if PG_VERSION_NUM >= 190000
+	if (!(scan->rs_flags & SO_SCAN_INSTRUMENT))
+		return;
+	if (scan->rs_instrument == NULL)
+		scan->rs_instrument = palloc0_object(TableScanInstrumentation);
+	read_stream_enable_stats(stream, &scan->rs_instrument->io);
+#endif
+}
 
 /* Up to 17 the executor walks a bitmap and names page after page; from 18 on the access method does. */
 #if PG_VERSION_NUM >= 180000

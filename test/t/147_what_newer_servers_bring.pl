@@ -48,6 +48,8 @@ for my $sql ($version < 18 ? () : ('SELECT count(pad) FROM t', 'VACUUM (DISABLE_
 
 if ($version >= 19)
 {
+	like($c->sql($p, "$_ EXPLAIN (ANALYZE, IO) SELECT count(pad) FROM t WHERE x > 0"), qr/Prefetch: avg=/, "EXPLAIN tells of reads ahead: $_")
+	  for 'SET enable_indexscan = off; SET enable_bitmapscan = off;', 'SET enable_indexscan = off; SET enable_seqscan = off;';
 	my $replica = 5 - $p;
 	my $lsn = $c->sql($p, 'INSERT INTO t VALUES (-1); SELECT pg_current_wal_flush_lsn()');
 	is($c->sql($replica, "WAIT FOR LSN '$lsn'; SELECT min(x) FROM t"), "success\n-1", 'WAIT FOR LSN on a replica');
