@@ -2,10 +2,12 @@
 # of QUANTADB_BENCH_RUNS interleaved runs.  Ratios are quantadb's over heap's.
 #
 # Speed is that of the access method, not of the disk: synchronous_commit is off, and
-# the tables fit into shared_buffers.  QUANTADB_BENCH_SCALE is pgbench's scale.
+# the tables fit into shared_buffers.  For the rows called cold, neither the server nor the system has
+# them in memory.  QUANTADB_BENCH_SCALE is pgbench's scale.
 use strict;
 use warnings;
 use DBI;
+use List::Util qw(pairs pairkeys);
 use QuantaCluster;
 use Test::More;
 use Time::HiRes qw(time);
@@ -47,10 +49,27 @@ sub measure
 }
 sub seconds_of { my ($side, @sql) = @_; my $t = time; do_sql($side, @sql); return time - $t }
 
+sub log_in
+{
+	$dbh{$_} = DBI->connect("dbi:Pg:dbname=$_;host=127.0.0.1;port=$port", 'postgres', '', { PrintWarn => 0, PrintError => 0 }) for @_;
+}
+
+sub empty_caches
+{
+	$_->disconnect for values %dbh;
+	$c->stop(1);
+	for my $file (grep { (-s $_) > 1e6 } glob($c->node(1)->{data} . '/base/*/*'))
+	{
+		QuantaCluster::run_ok(qw(dd if=/dev/null oflag=nocache count=0), 'conv=notrunc,fdatasync', "of=$file");
+	}
+	$c->start(1);
+	log_in(@sides);
+}
+
 for my $side (@sides)
 {
 	$c->sql(1, "CREATE DATABASE $side");
-	$dbh{$side} = DBI->connect("dbi:Pg:dbname=$side;host=127.0.0.1;port=$port", 'postgres', '', { PrintWarn => 0, PrintError => 0 });
+	log_in($side);
 	do_sql($side, 'CREATE EXTENSION quantadb', "ALTER DATABASE $side SET default_table_access_method = $am{$side}", "SET default_table_access_method = $am{$side}");
 	pgbench($side, '-i', '-q', '-s', $scale);
 	is(value($side, "SELECT amname FROM pg_class c JOIN pg_am a ON a.oid = c.relam WHERE relname = 'pgbench_accounts'"), $am{$side}, "$side is $am{$side}");
@@ -66,6 +85,16 @@ for my $table (qw(pgbench_accounts history ints))
 	$seen{"pages of $table"}{$_} = [ pages($_, $table) ] for @sides;
 }
 my $rows = value('base', 'SELECT count(*) FROM pgbench_accounts');
+
+sub lookups
+{
+	my ($side, $n) = @_;
+	my @others = map { "enable_$_" } qw(hashjoin mergejoin seqscan bitmapscan);
+	do_sql($side, 'SELECT setseed(0.5)', map { "SET $_ = off" } @others);
+	my $t = seconds_of($side, "SELECT sum(abalance) FROM (SELECT 1 + floor(random() * $rows)::int AS aid FROM generate_series(1, $n)) x JOIN pgbench_accounts USING (aid)");
+	do_sql($side, map { "RESET $_" } @others);
+	return $n / $t;
+}
 
 for my $run (1 .. $runs)
 {
@@ -99,12 +128,7 @@ for my $run (1 .. $runs)
 	measure('sequential scan, rows/s', $run, sub { $rows / seconds_of($_[0], 'SELECT count(*) FROM copied') });
 	measure('aggregate, rows/s', $run, sub { $rows / seconds_of($_[0], 'SELECT bid, sum(abalance), max(aid), count(filler) FROM copied GROUP BY bid') });
 	measure('sort of whole rows, rows/s', $run, sub { $rows / seconds_of($_[0], 'SELECT * FROM copied ORDER BY abalance, aid DESC OFFSET 100000000') });
-	measure('index lookups/s', $run, sub {
-		do_sql($_[0], 'SELECT setseed(0.5)', 'SET enable_hashjoin = off', 'SET enable_mergejoin = off', 'SET enable_seqscan = off', 'SET enable_bitmapscan = off');
-		my $t = seconds_of($_[0], "SELECT sum(abalance) FROM (SELECT 1 + floor(random() * $rows)::int AS aid FROM generate_series(1, 200000)) x JOIN pgbench_accounts USING (aid)");
-		do_sql($_[0], 'RESET enable_hashjoin', 'RESET enable_mergejoin', 'RESET enable_seqscan', 'RESET enable_bitmapscan');
-		return 200000 / $t;
-	});
+	measure('index lookups/s', $run, sub { lookups($_[0], 200000) });
 	measure('bulk UPDATE, rows/s', $run, sub { $rows / 2 / seconds_of($_[0], 'UPDATE copied SET abalance = abalance + 1 WHERE aid % 2 = 0') });
 	measure('VACUUM after it, s', $run, sub { seconds_of($_[0], 'VACUUM copied') });
 	measure('VACUUM FREEZE after a checkpoint, WAL MB', $run, sub {
@@ -116,13 +140,27 @@ for my $run (1 .. $runs)
 }
 $seen{'pages of pgbench_accounts after the runs'}{$_} = [ pages($_, 'pgbench_accounts') ] for @sides;
 
+my @cold = (
+	'cold sequential scan, rows/s' => sub { $rows / seconds_of($_[0], 'SELECT count(*) FROM copied') },
+	'cold index lookups/s' => sub { lookups($_[0], 10000) },
+	'cold bulk UPDATE, rows/s' => sub { $rows / 2 / seconds_of($_[0], 'UPDATE copied SET abalance = abalance + 1 WHERE aid % 2 = 0') },
+	'cold VACUUM after it, rows/s' => sub { $rows / seconds_of($_[0], 'VACUUM copied') });
+for my $run (1 .. $runs)
+{
+	for my $case (pairs @cold)
+	{
+		empty_caches();
+		measure($case->key, $run, $case->value);
+	}
+}
+
 # name, target and whether less is better
 my @wanted = (
 	[ 'pages of pgbench_accounts', 0.80, 1 ], [ 'pages of history', 0.65, 1 ], [ 'pages of ints', 0.65, 1 ],
 	[ 'pages of pgbench_accounts after the runs', undef, 1 ],
 	[ 'WAL per TPC-B transaction, full pages off', 0.85, 1 ], [ 'WAL per TPC-B transaction, full pages on', 0.85, 1 ],
 	(map { [ $_, 1.0, 0 ] } 'read-write TPS', 'read-only TPS', 'COPY rows/s', 'sequential scan, rows/s', 'aggregate, rows/s', 'index lookups/s'),
-	(map { [ $_, undef, 0 ] } 'sort of whole rows, rows/s', 'bulk UPDATE, rows/s'),
+	(map { [ $_, 1.0, 0 ] } 'sort of whole rows, rows/s', 'bulk UPDATE, rows/s', pairkeys @cold),
 	(map { [ $_, undef, 1 ] } 'COPY WAL bytes/row', 'VACUUM after it, s', 'VACUUM FREEZE after a checkpoint, WAL MB'));
 
 sub median { my @s = sort { $a <=> $b } @_; return $s[$#s / 2] }
