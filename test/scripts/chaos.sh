@@ -12,7 +12,7 @@ set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 scenario=${ONLY:-${SCENARIO:-mix}}
 unset ONLY
-test/scripts/deps.sh test || exit 1
+test/scripts/deps.sh cluster || exit 1
 as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
 
 ${MAKE:-make} -s all || exit 1

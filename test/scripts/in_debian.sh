@@ -6,7 +6,8 @@
 #
 # The first call installs the release below DEBIAN_ROOTS (build/debian) with what
 # building and testing need, or only what deps.sh brings for DEBIAN_LEVEL=cluster, which
-# is a third of it.  The command has no network but loopback, sees no other
+# is a third of it; make check-long needs DEBIAN_LEVEL=long.
+# The command has no network but loopback, sees no other
 # process, and all that it has started and mounted ends with it, also when it is killed.
 # The copy, /src in there, keeps its objects for the next call.
 #
@@ -83,4 +84,6 @@ copy_tree
 	inside "" bash -c "cd /src && test/scripts/deps.sh $level"
 	touch "$root/.quantadb-$level"
 }
+# PostgreSQL's own suites need its source.  Without it only they fail, and say why.
+[ "$level" != long ] || inside "" bash /src/test/scripts/source.sh >/dev/null || true
 inside --net bash -c 'cd /src && exec "$@"' in_debian "$@"

@@ -7,7 +7,7 @@
 # The test files are those of the installed server's Debian source package; where
 # that cannot be had, of the newest of its major version that the archive has.  SOURCE=dir takes an
 # unpacked source tree instead.  Both runs use a fresh server with the extension
-# loaded; only default_table_access_method differs.  Expected files play no part:
+# loaded; only default_table_access_method differs.  Expected files only show that the suites work:
 # the outputs of the two runs are compared, so what the minor version or the build
 # changes does not matter.
 #
@@ -144,6 +144,9 @@ run_suite() {	# suite, run's name, port
 		--dlpath="$work/lib" --host="$work" --port="$3" --user=postgres --max-concurrent-tests=20 \
 		--load-extension=quantadb "${extra[@]}" >"$work/run-$2/$1.log" 2>&1
 	tail -n 20 "$work/run-$2/$1.log" | grep -E 'tests (passed|failed)|All .* passed' | sed 's/^ */# '"$2 $1 against expected\/: "'/'
+	# Two runs that fail alike would not differ.
+	[ "$2" != baseline ] || check "$1: nine of ten test files fit this server" \
+		[ "$(grep -cE '^ok |\.\.\. ok' "$work/run-$2/$1.log")" -gt $((9 * $(grep -cE '^not ok |\.\.\. FAILED' "$work/run-$2/$1.log"))) ]
 	mv "$work/out" "$work/run-$2/$1"
 }
 
