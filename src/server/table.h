@@ -104,6 +104,12 @@ qdb_is_removable(GlobalVisState *state, TransactionId xid)
 #endif
 }
 
+/* Before 19 the share lock is enough for a hint (postgres.md 80). */
+#if PG_VERSION_NUM < 190000
+#define BufferBeginSetHintBits(buf)	true
+#define BufferFinishSetHintBits(buf, dirty, standard)	((dirty) ? MarkBufferDirtyHint(buf, standard) : (void) 0)
+#endif
+
 /* How callbacks are called: 19 has options where there were flags, and more of them. */
 #if PG_VERSION_NUM >= 190000
 typedef uint32 QdbInsertOptions;

@@ -5,7 +5,7 @@
  * QDB_KILL_AT is "unlink NAME" or "rename NAME" (of the target), NAME without folders, and
  * counts only while the file QDB_KILL_ARMED exists, which the kill removes.  Dies: this process
  * and its parent, the postmaster; the others follow by themselves.  With QDB_KILL_STOPS this
- * process is stopped instead.
+ * process is stopped instead.  "pwrite NAME" strikes before the write.
  *
  * With QDB_NO_EXCHANGE the file system cannot exchange two names, as some cannot.
  */
@@ -13,6 +13,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -79,4 +80,16 @@ rename(const char *from, const char *to)
 	if (rc == 0 && hit("rename", to))
 		die_if_armed((int (*) (const char *)) dlsym(RTLD_NEXT, "unlink"));
 	return rc;
+}
+
+ssize_t
+pwrite(int fd, const void *data, size_t size, off_t offset)
+{
+	char		link[32];
+	char		path[1024] = {0};
+
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+	if (readlink(link, path, sizeof(path) - 1) > 0 && hit("pwrite", path))
+		die_if_armed((int (*) (const char *)) dlsym(RTLD_NEXT, "unlink"));
+	return ((ssize_t (*) (int, const void *, size_t, off_t)) dlsym(RTLD_NEXT, "pwrite")) (fd, data, size, offset);
 }
