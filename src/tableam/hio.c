@@ -22,7 +22,7 @@ read_buffer(Relation rel, BlockNumber blk, ReadBufferMode mode, BulkInsertState 
 	Buffer		buf;
 
 	if (bistate == NULL)
-		buf = mode == RBM_NORMAL && blk != P_NEW ? qdb_pin_again(rel, blk) : ReadBufferExtended(rel, MAIN_FORKNUM, blk, mode, NULL);
+		buf = ReadBufferExtended(rel, MAIN_FORKNUM, blk, mode, NULL);
 	else
 	{
 		if (bistate->current_buf != InvalidBuffer)

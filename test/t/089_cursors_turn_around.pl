@@ -1,5 +1,6 @@
 # Scans read pages ahead.  A cursor that moves to and fro at random gets the rows that it gets from a
 # sort, over a whole table and over a range of it; so do parallel scans and scans that begin again.
+# VACUUM reads ahead too.
 use strict;
 use warnings;
 use QuantaTable;
@@ -35,5 +36,19 @@ my $sum = column("SELECT sum(x) FROM t WHERE $range");
 $p->do("SET $_ = 0") for qw(parallel_setup_cost parallel_tuple_cost min_parallel_table_scan_size);
 is(column("SELECT sum(x) FROM t WHERE $range"), $sum, 'a range in parallel');
 is(column('SELECT count(*) FROM t'), 569, 'all of it in parallel');
+
+# More dead rows than VACUUM can remember at once.
+my $memory = QuantaCluster::server_version() >= 17 ? '64kB' : '1MB';
+$p->do("SET maintenance_work_mem = '$memory'; SET client_min_messages = notice; CREATE TABLE many (x int); CREATE INDEX ON many (x); CREATE INDEX ON many ((-x))");
+for my $workers (0, 1)
+{
+	$p->do('TRUNCATE many; INSERT INTO many SELECT generate_series(1, 250000); DELETE FROM many WHERE x % 10 <> 0');
+	my $said = '';
+	local $p->{PrintWarn} = 1;
+	local $SIG{__WARN__} = sub { $said .= shift };
+	$p->do("VACUUM (VERBOSE, PARALLEL $workers) many");
+	cmp_ok(($said =~ /index scans: (\d+)/)[0], '>', 1, "VACUUM with $workers workers takes several rounds");
+	is(column(q{SELECT relpages - relallvisible FROM pg_class WHERE relname = 'many'}), 0, 'and leaves no page out');
+}
 $p->disconnect;
 done_testing();
