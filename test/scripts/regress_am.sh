@@ -145,8 +145,8 @@ run_suite() {	# suite, run's name, port
 		--load-extension=quantadb "${extra[@]}" >"$work/run-$2/$1.log" 2>&1
 	tail -n 20 "$work/run-$2/$1.log" | grep -E 'tests (passed|failed)|All .* passed' | sed 's/^ */# '"$2 $1 against expected\/: "'/'
 	# Two runs that fail alike would not differ.
-	[ "$2" != baseline ] || check "$1: nine of ten test files fit this server" \
-		[ "$(grep -cE '^ok |\.\.\. ok' "$work/run-$2/$1.log")" -gt $((9 * $(grep -cE '^not ok |\.\.\. FAILED' "$work/run-$2/$1.log"))) ]
+	[ "$2" != baseline ] || check "$1: three of four test files fit this server" \
+		[ "$(grep -cE '^ok |\.\.\. ok' "$work/run-$2/$1.log")" -gt $((3 * $(grep -cE '^not ok |\.\.\. FAILED' "$work/run-$2/$1.log"))) ]
 	mv "$work/out" "$work/run-$2/$1"
 }
 

@@ -62,12 +62,10 @@ cmp_ok($c->sql($now, 'SELECT count(*) FROM m WHERE x = 4'), '>=', 1, 'what was a
 # ---- an epoch that stays open because its majority is gone ----
 $c->start($others[1]);
 $c->wait_complete;
-# Of the grant that comes next: nobody reports before it is over.
-$c->sql($now, "SELECT quantadb_set('lease_duration', '4s')");
-$c->sql($now, "SELECT quantadb_set('failover_timeout', '5s')");
-my ($next, $third) = grep { $_ != $now } $c->all;
-$c->sql($now, "SELECT quantadb_promote('n$next')", timeout => 60);
-$c->wait_complete;
+my $next = $c->primary;
+($now, my $third) = grep { $_ != $next } $c->all;
+# It votes for the epoch, but reports only when its receiver has stopped writing.
+$c->signal_children('STOP', $third, 'walreceiver');
 my $epoch = $c->sql($next, 'SELECT epoch + 1 FROM quantadb_status()');
 $c->kill_all($next);
 $c->wait_for(sub { $c->sql($now, 'SELECT epoch FROM quantadb_status()') eq $epoch }, 60, 'an epoch is opened');

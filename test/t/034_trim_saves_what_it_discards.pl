@@ -18,6 +18,7 @@ $c->sql_becomes(1, 'SELECT can_lose FROM quantadb_status()', '1', 'n2 and n3 vot
 $c->sql(1, 'CREATE EXTENSION amcheck');
 $c->sql(1, 'CREATE TABLE t (id int PRIMARY KEY, v text)');
 $c->sql(1, "INSERT INTO t SELECT g, 'kept' FROM generate_series(1, 1000) g");
+my $kept = $c->sql(1, 'SELECT pg_current_wal_flush_lsn()');
 $c->wait_replayed($_, 1) for 2 .. 4;
 my $replica = $c->node(4);
 
@@ -60,7 +61,7 @@ $c->wait_replayed(4, $new);
 is($c->fingerprint(4), $c->fingerprint($new), 'with the primary\'s tables');
 is($c->amcheck(4), '', 'amcheck finds nothing');
 is($c->sql(4, 'SELECT count(*) FROM quantadb_lost_writes'), '1', 'one report');
-is($c->sql(4, "SELECT transactions = 8 AND saved_bytes > pg_wal_lsn_diff(end_lsn, start_lsn) AND start_lsn >= '$begin' AND end_lsn >= '$lost_end' FROM quantadb_lost_writes"),
+is($c->sql(4, "SELECT transactions = 8 AND saved_bytes > pg_wal_lsn_diff(end_lsn, start_lsn) AND start_lsn >= '$kept' AND end_lsn >= '$lost_end' FROM quantadb_lost_writes"),
 	't', 'of all its commits') or diag($c->sql(4, 'SELECT * FROM quantadb_lost_writes'));
 like($c->sql(4, 'SELECT relations FROM quantadb_lost_writes'), qr/INSERT 28\d\d\d/, 'and rows');
 my ($folder, $from, $to) = split(/\|/, $c->sql(4, 'SELECT folder, start_lsn, end_lsn FROM quantadb_lost_writes'));

@@ -76,7 +76,7 @@ insert($p, 'after a failover', 21 .. 30, 0);
 $java->kill_kill;
 
 await_archived($p);
-QuantaCluster::run_ok(@barman, qw(recover --standby-mode --target-tli latest shop latest), $c->node(4)->{data});
+QuantaCluster::run_ok(@barman, qw(recover --target-tli latest shop latest), $c->node(4)->{data});
 $c->write_settings(4);
 $c->start(4);
 $c->sql_becomes(4, 'SELECT count(*), min(x) FROM t', '31|0', 'a restore by barman has every row, and not the one that was taken back');
