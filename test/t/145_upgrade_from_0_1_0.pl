@@ -1,6 +1,7 @@
 # A cluster of release 0.1.0 is upgraded member by member under load, once with the primary last
 # and once with it first.  Members of both releases elect, stream and come back together; what
-# 0.1.0 stored opens; and whatever a program could use in 0.1.0 is there afterwards.
+# 0.1.0 stored opens; a member can go back until something new is used;
+# and whatever a program could use in 0.1.0 is there afterwards.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -29,6 +30,8 @@ sub interface
 		  JOIN pg_proc p ON d.classid = 'pg_proc'::regclass AND p.oid = d.objid WHERE p.prorettype <> 'record'::regtype
 		UNION ALL SELECT 'function ' || p.oid::regprocedure || ' shows ' || n
 		  FROM pg_proc p, unnest(p.proargnames, p.proargmodes) AS a(n, m) WHERE p.proname LIKE 'quantadb%' AND m IN ('t', 'o')
+		UNION ALL SELECT 'function ' || proname || ' takes ' || pg_get_function_identity_arguments(oid) || ', at least ' || pronargs - pronargdefaults
+		  FROM pg_proc WHERE proname LIKE 'quantadb%' AND pronargs > 0
 		UNION ALL SELECT 'column ' || attrelid::regclass || '.' || attname || ' ' || format_type(atttypid, atttypmod)
 		  FROM pg_attribute WHERE attrelid::regclass::text LIKE 'quantadb%' AND attnum > 0
 		UNION ALL SELECT 'setting ' || name FROM pg_settings WHERE name LIKE 'quantadb.%'}));
@@ -51,7 +54,7 @@ sub restart_with
 	$c->node($i)->{postgres} = $postgres;
 	$c->start($i);
 	$c->wait_for(sub { $c->state($i) =~ /^(?:replica|primary)$/ }, 90, "n$i is back");
-	return;
+	return $c->wait_complete;
 }
 
 for my $order ('the primary last', 'the primary first')
@@ -74,20 +77,23 @@ for my $order ('the primary last', 'the primary first')
 
 	$c->start_writers(2, 'load');
 	my @members = $order eq 'the primary last' ? (2, 3, 1) : (1, 2, 3);
-	restart_with($c, shift @members, undef);
-	$c->wait_complete;
-	pass("$order: one new member streams with two old ones");
-	# The majority is old, then new: each elects with the other.
-	my $killed = $c->primary;
-	$c->kill_all($killed);
-	$c->await_primary;
-	$c->start($killed);
-	$c->wait_complete;
-	pass("$order: a mixed cluster replaces a dead primary, and takes it back");
 	for my $i (@members)
 	{
 		restart_with($c, $i, undef);
+		last if $i == $members[-1];
+
+		# The majority is old, then new: each elects with the other.
+		my $killed = $c->primary;
+		$c->kill_all($killed);
+		$c->await_primary;
+		$c->start($killed);
 		$c->wait_complete;
+		pass("$order: with n$i upgraded the cluster replaces a dead primary, and takes it back");
+		next if $i == $members[0];
+
+		restart_with($c, $i, "$old/bin/postgres");
+		is($c->sql($i, $dense), $content, "$order: n$i goes back to 0.1.0");
+		restart_with($c, $i, undef);
 	}
 	my $p = $c->primary;
 	$c->stop_writers;
@@ -111,6 +117,17 @@ for my $order ('the primary last', 'the primary first')
 			$c->sql(1, "SELECT default_version FROM pg_available_extensions WHERE name = 'quantadb'"), 'ALTER EXTENSION UPDATE works');
 		my %after = interface($c, 1);
 		is(join("\n", sort grep { !$after{$_} } keys %before), '', 'and afterwards');
+
+		$c->sql(1, "SELECT quantadb_join_token('witness')");
+		$c->stop(3);
+		$c->node(3)->{postgres} = "$old/bin/postgres";
+		$c->start(3);
+		$c->becomes(sub { scalar grep { QuantaCluster::slurp($c->node($_)->{log}) =~ /n3.* takes no part in decisions: its version/ } 1, 2 },
+			2, 'once something new is used, the others say that a member of 0.1.0 takes no part');
+		like(($c->sql_try(1, "SELECT quantadb_promote('n3')", timeout => 60))[2], qr/version of quantadb is older/, 'it gets no seat');
+		$c->sql(1, 'DELETE FROM dense WHERE x < 100');
+		restart_with($c, 3, undef);
+		$c->sql_becomes(3, $dense, $c->sql(1, $dense), 'with the new library it is a whole member again');
 	}
 	$c->teardown;
 }
