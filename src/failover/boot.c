@@ -197,6 +197,7 @@ void
 qdb_boot_as_standby(void)
 {
 	prepare_files();
+	qdb_drop_outdated_files();
 	while (!qdb_write_wal_again())
 	{
 		/* Some file systems need room to write again what is there. */

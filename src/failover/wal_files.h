@@ -93,6 +93,9 @@ extern bool qdb_drop_torn_segments(void);
 /* written_again.c: what can be read of the last segment is on the disk then; false: logged. */
 extern bool qdb_write_wal_again(void);
 
+/* outdated.c: before each recovery. */
+extern void qdb_drop_outdated_files(void);
+
 /* Creates an empty file, if it is not there. */
 extern bool qdb_touch(const char *path);
 

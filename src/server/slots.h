@@ -13,6 +13,13 @@
 #include "replication/slot.h"
 #include "storage/proc.h"
 
+/* From 19 on a logical slot turns decoding on by itself, and keeps it on through a promotion. */
+#define QDB_LEAST_DECODED_LEVEL	(PG_VERSION_NUM >= 190000 ? WAL_LEVEL_REPLICA : WAL_LEVEL_LOGICAL)
+
+/* The server's own, for subscriptions with retain_dead_tuples. */
+#define QDB_HAS_CONFLICT_SLOT	(PG_VERSION_NUM >= 190000)
+#define QDB_CONFLICT_SLOT		"pg_conflict_detection"
+
 static inline void
 qdb_create_slot(const char *name, ReplicationSlotPersistency persistency)
 {

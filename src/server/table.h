@@ -16,6 +16,7 @@
 #include "pgstat.h"
 #include "postmaster/autovacuum.h"
 #include "miscadmin.h"
+#include "replication/logicalworker.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "storage/lock.h"
@@ -109,6 +110,13 @@ qdb_is_removable(GlobalVisState *state, TransactionId xid)
 #define BufferBeginSetHintBits(buf)	true
 #define BufferFinishSetHintBits(buf, dirty, standard)	((dirty) ? MarkBufferDirtyHint(buf, standard) : (void) 0)
 #endif
+
+/* A subscription looks for a deleted row, and would take our slot for one of heap (postgres.md 82). */
+static inline bool
+qdb_reader_expects_heap(Snapshot snapshot)
+{
+	return PG_VERSION_NUM >= 190000 && snapshot == SnapshotAny && IsLogicalWorker();
+}
 
 /* How callbacks are called: 19 has options where there were flags, and more of them. */
 #if PG_VERSION_NUM >= 190000

@@ -19,6 +19,7 @@
 #include "storage/fd.h"
 
 #include "base/base.h"
+#include "server/slots.h"
 #include "slots/list.h"
 
 #define FORMAT			1
@@ -37,7 +38,8 @@ typedef struct FileHeader
 bool
 qdb_is_own_slot(const char *name)
 {
-	return strncmp(name, "quantadb_", strlen("quantadb_")) == 0;
+	return strncmp(name, "quantadb_", strlen("quantadb_")) == 0 ||
+		(QDB_HAS_CONFLICT_SLOT && strcmp(name, QDB_CONFLICT_SLOT) == 0);
 }
 
 void

@@ -56,7 +56,7 @@ extern void qdb_slot_list_save(const char *data, Size length, bool sync_name);
 
 extern const ReplicationSlotPersistentData *qdb_slot_in_list(const QdbSlotList *list, const char *name);
 
-/* Ours are no user's. */
+/* Ours and the server's are no user's. */
 extern bool qdb_is_own_slot(const char *name);
 
 /*

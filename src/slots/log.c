@@ -375,7 +375,7 @@ take_turn(int64 now)
 	QdbSlotList list = {0};
 	bool		names;
 
-	if (wal_level < WAL_LEVEL_LOGICAL)
+	if (wal_level < QDB_LEAST_DECODED_LEVEL)
 		lose_logical_slots();
 	collect_slots(&list);
 	collect_gone(&list);

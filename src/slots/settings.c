@@ -17,6 +17,7 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
+#include "server/slots.h"
 #include "slots/internal.h"
 
 #define SPARE_SLOTS		8		/* ours, and new ones */
@@ -55,7 +56,7 @@ qdb_raise_for_slots(void)
 	char		number[16];
 
 	(void) qdb_slot_list_load(QDB_SLOT_LIST, &list);
-	if (wal_level < WAL_LEVEL_LOGICAL && qdb_slot_list_has_logical(&list))
+	if (wal_level < QDB_LEAST_DECODED_LEVEL && qdb_slot_list_has_logical(&list))
 		raise_setting("wal_level", "logical");
 	snprintf(number, sizeof(number), "%d", list.nslots + SPARE_SLOTS);
 	/* In a crash cycle there are no more than before. */

@@ -111,7 +111,7 @@ qdb_slots_logged(int64 since_us)
 static void
 note_level(const QdbSlotList *told)
 {
-	qdb_note_problem(QDB_PART_SLOTS, wal_level >= WAL_LEVEL_LOGICAL || !qdb_slot_list_has_logical(told) ? "" :
+	qdb_note_problem(QDB_PART_SLOTS, wal_level >= QDB_LEAST_DECODED_LEVEL || !qdb_slot_list_has_logical(told) ? "" :
 					 "the cluster's logical replication slots would be lost here: restart this server, which then has wal_level = logical");
 }
 
@@ -130,7 +130,7 @@ note_lost(const QdbSlotList *told)
 		bool		logical = told->slots[i].database != InvalidOid;
 
 		if (!qdb_is_own_slot(name) &&
-			(slot == NULL || qdb_data_is_lost(&slot->data) || (logical && wal_level < WAL_LEVEL_LOGICAL)))
+			(slot == NULL || qdb_data_is_lost(&slot->data) || (logical && wal_level < QDB_LEAST_DECODED_LEVEL)))
 			names[n++] = name;
 	}
 	qdb_name_lost_slots(&lost, names, n);

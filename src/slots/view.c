@@ -33,7 +33,7 @@ put_row(ReturnSetInfo *rsinfo, const ReplicationSlotPersistentData *data, bool h
 	bool		logical = data->database != InvalidOid;
 	QdbSlotOutlook outlook = {
 		.replica = replica,.told = known != NULL,.lost = qdb_data_is_lost(data),
-		.undecodable = logical && wal_level < WAL_LEVEL_LOGICAL
+		.undecodable = logical && wal_level < QDB_LEAST_DECODED_LEVEL
 	};
 	Datum		values[NCOLUMNS];
 	bool		nulls[NCOLUMNS] = {false};

@@ -23,11 +23,22 @@ sub backup
 
 backup(1, 'full');
 $c->sql(1, q{UPDATE t SET pad = 'b' WHERE x % 500 = 0});
-my $p = $c->diverge(1, 'DELETE FROM t WHERE x < 50');
-$c->sql($p, 'DELETE FROM t WHERE x % 700 = 0');
+$c->sql(1, 'CHECKPOINT; DELETE FROM t WHERE x > 6000');
+
+# What is thrown away truncates the table, and is in one summary with that DELETE.
+my $next = $c->diverge(1, q{DELETE FROM t WHERE x < 50; VACUUM t; CHECKPOINT; DO $$ BEGIN
+	WHILE (pg_get_wal_summarizer_state()).summarized_lsn < (pg_control_checkpoint()).redo_lsn LOOP PERFORM pg_sleep(0.1); END LOOP; END $$});
+$c->sql($next, 'DELETE FROM t WHERE x = 700');
+backup($next, 'next', '--incremental', "$c->{dir}/full/backup_manifest");
+$c->start(1);
+$c->wait_complete;
+my $p = 1;
+$c->sql($p, 'SELECT quantadb_promote()', timeout => 60);
+$c->wait_complete;
 backup($p, 'since', '--incremental', "$c->{dir}/full/backup_manifest");
 my $file = $c->sql($p, q{SELECT pg_relation_filepath('t')}) =~ s/(\d+)$/INCREMENTAL.$1/r;
-ok(-s "$c->{dir}/since/$file", 'the next primary makes an incremental backup');
+ok(-s "$c->{dir}/next/$file", 'the next primary makes an incremental backup');
+ok(-s "$c->{dir}/since/$file", 'and so does the one that was rewound');
 QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_combinebackup", '-N', '-o', $c->node(4)->{data}, map { "$c->{dir}/$_" } qw(full since));
 $c->write_settings(4);
 $c->start(4);
@@ -50,10 +61,10 @@ if ($version >= 19)
 {
 	like($c->sql($p, "$_ EXPLAIN (ANALYZE, IO) SELECT count(pad) FROM t WHERE x > 0"), qr/Prefetch: avg=/, "EXPLAIN tells of reads ahead: $_")
 	  for 'SET enable_indexscan = off; SET enable_bitmapscan = off;', 'SET enable_indexscan = off; SET enable_seqscan = off;';
-	my $replica = 5 - $p;
+	my $replica = 2;
 	my $lsn = $c->sql($p, 'INSERT INTO t VALUES (-1); SELECT pg_current_wal_flush_lsn()');
 	is($c->sql($replica, "WAIT FOR LSN '$lsn'; SELECT min(x) FROM t"), "success\n-1", 'WAIT FOR LSN on a replica');
-	$c->kill_all($replica);
+	$c->kill_all($_) for 2, 3;
 	$c->wait_for(sub { $c->state($p) eq 'fenced' }, 30, "n$p is fenced");
 	is($c->sql($p, "WAIT FOR LSN '$lsn' WITH (MODE 'primary_flush')"), 'success', 'a fence does not take it for a write');
 }

@@ -17,15 +17,19 @@ $c->sql(1, q{SELECT pg_create_physical_replication_slot('backup', true)});
 $c->sql_becomes(2, $slots, 'backup cdc', 'a replica has copies');
 $c->sql_becomes(3, $slots, 'backup behind_n3 cdc', 'and its own slot');
 is($c->sql(2, 'SHOW wal_level'), 'replica', 'one replica runs with a lower wal_level');
-$c->sql_becomes(2, 'SELECT why_not ~ $$restart this server$$ FROM quantadb_status()', 't', 'and says what that would cost');
-my $lost = 'SELECT quantadb_slots_lost($$n2$$)';
-$c->sql_becomes($_, $lost, 'cdc', "n$_ knows of it, too") for 1, 3;
-is($c->sql(3, 'SELECT quantadb_slots_lost($$n1$$) = $$$$'), 't', 'and that the others lose none');
-like(($c->http(3, '/cluster/rehearse?node=n2'))[1], qr/"slots_lost": "cdc"/, 'so it is over HTTP');
+my $needed = QuantaCluster::server_version() < 19 ? 'logical' : 'replica';
+if ($needed eq 'logical')
+{
+	$c->sql_becomes(2, 'SELECT why_not ~ $$restart this server$$ FROM quantadb_status()', 't', 'and says what that would cost');
+	my $lost = 'SELECT quantadb_slots_lost($$n2$$)';
+	$c->sql_becomes($_, $lost, 'cdc', "n$_ knows of it, too") for 1, 3;
+	is($c->sql(3, 'SELECT quantadb_slots_lost($$n1$$) = $$$$'), 't', 'and that the others lose none');
+	like(($c->http(3, '/cluster/rehearse?node=n2'))[1], qr/"slots_lost": "cdc"/, 'so it is over HTTP');
+}
 $c->stop(2);
 $c->start(2);
 $c->wait_for(sub { $c->state(2) eq 'replica' }, 60, 'it starts again');
-is($c->sql(2, 'SHOW wal_level'), 'logical', 'with the wal_level that the slots need');
+is($c->sql(2, 'SHOW wal_level'), $needed, 'with the wal_level that the slots need');
 is($c->sql(2, $slots), 'backup cdc', 'and has them');
 $c->sql_becomes(3, 'SELECT quantadb_slots_lost($$n2$$) = $$$$', 't', 'nothing would be lost there now');
 
