@@ -44,6 +44,9 @@ tell_statement(const char *name, const char *text, size_t length)
 {
 	QdbNote		note = {.kind = QDB_NOTE_STATEMENT};
 
+	/* What a login trigger prepares, it prepares in the next backend too. */
+	if (!qdb_is_serving())
+		return;
 	/* The router will send it as the client did. */
 	text = pg_server_to_client(pnstrdup(text, length), length);
 	if (strlen(text) >= QDB_NOTE_MAX_BYTES)
@@ -171,6 +174,12 @@ qdb_carry_after_transaction(bool committed)
 		untold = true;
 	}
 	differs = false;
+}
+
+bool
+qdb_has_untold_settings(void)
+{
+	return untold;
 }
 
 static void

@@ -48,11 +48,13 @@ extern void qdb_carry_utility(NodeTag kind, const PlannedStmt *pstmt, const char
 extern void qdb_carry_function(Oid function);
 extern void qdb_carry_before_commit(void);
 extern void qdb_carry_after_transaction(bool committed);
+extern bool qdb_has_untold_settings(void);
 extern void qdb_carry_in_receipt(StringInfo answer);
 extern void qdb_carry_after_turn(bool idle);
 
 /* ---- settings.c ---- */
 extern void qdb_pack_settings(StringInfo packed);
+extern void qdb_reset_settings(void);
 extern void qdb_unpack_settings(QdbBytes packed);
 extern void qdb_report_parameters(void);
 

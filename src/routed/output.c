@@ -18,6 +18,7 @@
 #include "libpq/libpq.h"
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
+#include "server/client.h"
 #include "storage/ipc.h"
 #include "storage/pmsignal.h"
 #include "storage/proc.h"
@@ -135,6 +136,7 @@ welcome(void)
 		return;
 	}
 	StartTransactionCommand();
+	qdb_lift_transaction_timeout();
 	qdb_end_former_backend(hello->former);
 	check_last_commit(&hello->committed);
 	if (hello->doubt.link.id != 0)
@@ -143,6 +145,8 @@ welcome(void)
 	pq_flush();
 	qdb_receive_note(QDB_NOTE_RESTORE, &order);
 	phase = PHASE_RESTORING;
+	if (qdb_has_untold_settings())
+		qdb_reset_settings();
 	qdb_unpack_settings(order.restore.settings);
 	CommitTransactionCommand();
 	ReportChangedGUCOptions();
@@ -206,6 +210,7 @@ static int
 put_error(const char *body, size_t length)
 {
 	static const char lost[] = "SERROR\0VERROR\0C40001\0M" LOST_MESSAGE "\0H" LOST_HINT "\0";
+	static const char elsewhere[] = "SFATAL\0VFATAL\0C57P03\0Mthis node cannot run the login trigger now\0";
 	QdbBytes	error = {(const uint8 *) body, length};
 	QdbNote		leave = {.kind = QDB_NOTE_LEAVE,.leave = {qdb_is_busy(), qdb_turn_has_receipt()}};
 
@@ -216,6 +221,8 @@ put_error(const char *body, size_t length)
 		phase = PHASE_LEFT;
 		return 0;
 	}
+	if (phase == PHASE_LOGIN && strncmp(qdb_error_field(error, 'C'), "57P", 3) != 0 && IsNormalProcessingMode() && is_about_this_node(error))
+		return server_methods->putmessage('E', elsewhere, sizeof(elsewhere));
 	if (qdb_error_is_fatal(error))
 		return server_methods->putmessage('E', body, length);
 

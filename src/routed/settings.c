@@ -66,6 +66,31 @@ qdb_pack_settings(StringInfo packed)
 		pack_one(packed, qdb_find_setting(identities[i]));
 }
 
+static void
+reset_one(const struct config_generic *setting)
+{
+	/* The fence sets that one itself where nobody may write. */
+	if (setting->source == PGC_S_SESSION && strcmp(setting->name, "default_transaction_read_only") != 0)
+		(void) set_config_option_ext(setting->name, NULL, setting->scontext, PGC_S_SESSION, setting->srole,
+									 GUC_ACTION_SET, true, ERROR, false);
+}
+
+/* Takes back what a login trigger has set here: the session brings what it has kept of that. */
+void
+qdb_reset_settings(void)
+{
+	int			n;
+	struct config_generic **all = qdb_list_settings(&n);
+
+	for (int i = 0; i < lengthof(identities); i++)
+		reset_one(qdb_find_setting(identities[i]));
+	for (int i = 0; i < n; i++)
+	{
+		if ((all[i]->flags & GUC_NO_RESET_ALL) == 0)
+			reset_one(all[i]);
+	}
+}
+
 void
 qdb_unpack_settings(QdbBytes packed)
 {

@@ -11,6 +11,16 @@
 #include "server/server.h"
 
 #include "libpq/libpq.h"
+#include "utils/timeout.h"
+
+/* For the current transaction, which is ours and not the client's. */
+static inline void
+qdb_lift_transaction_timeout(void)
+{
+#if PG_VERSION_NUM >= 170000
+	disable_timeout(TRANSACTION_TIMEOUT, false);
+#endif
+}
 
 /* Has the server read more from the socket than it has looked at? */
 static inline bool

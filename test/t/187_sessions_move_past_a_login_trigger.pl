@@ -1,0 +1,28 @@
+# A login trigger runs in each backend that a routed session gets.  The session stays as it was.
+use strict;
+use warnings;
+use QuantaCluster;
+use QuantaSession;
+use Test::More;
+
+plan skip_all => 'this is about PostgreSQL 17 and later' if QuantaCluster::server_version() < 17;
+my $c = QuantaCluster->new_cluster(n => 3, conf => 'quantadb.router_timeout = 2min');
+$c->await_routers;
+$c->sql(1, q{CREATE ROLE clerk; CREATE FUNCTION greet() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
+	IF current_setting('application_name') = 'till' THEN
+		SET search_path = shop; SET ROLE clerk; EXECUTE 'PREPARE seven AS SELECT 7';
+	END IF; END $$;
+	CREATE EVENT TRIGGER greet ON login EXECUTE FUNCTION greet()});
+my ($keeps, $resets) = map { QuantaSession->new($c, 3, application_name => 'till') } 1, 2;
+$resets->sql('RESET search_path; RESET ROLE');
+
+my $state = q{SELECT current_setting('quantadb.node_name'), current_user, current_setting('search_path') = 'shop'};
+for my $i (2, 1)
+{
+	$c->sql($i, 'SELECT quantadb_promote()', timeout => 60);
+	$c->wait_complete;
+	is($keeps->sql($state), "n$i|clerk|t", "on n$i a session has what the trigger had set");
+	is($resets->sql($state), "n$i|postgres|f", 'but not what it has reset since');
+	is($keeps->sql('EXECUTE seven'), 7, 'and the prepared statement of the trigger');
+}
+done_testing();
