@@ -10,6 +10,7 @@
 
 #include "server/server.h"
 
+#include "access/xlog.h"
 #include "replication/slot.h"
 #include "storage/proc.h"
 
@@ -50,6 +51,15 @@ qdb_save_slots(void)
 	CheckPointReplicationSlots(false);
 #else
 	CheckPointReplicationSlots();
+#endif
+}
+
+/* From 19 on the checkpointer then turns decoding off, if no slot needs it any more. */
+static inline void
+qdb_after_lost_slot(void)
+{
+#if PG_VERSION_NUM >= 190000
+	RequestDisableLogicalDecoding();
 #endif
 }
 

@@ -113,6 +113,7 @@ qdb_bound_slots(int64 now)
 		return;
 	next_us = now + CHECKPOINT_US;
 	qdb_save_slots();
+	qdb_after_lost_slot();
 	ReplicationSlotsComputeRequiredXmin(false);
 	ReplicationSlotsComputeRequiredLSN();
 	RequestCheckpoint(CHECKPOINT_FAST | CHECKPOINT_FORCE);

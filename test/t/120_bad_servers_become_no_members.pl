@@ -25,6 +25,12 @@ close $held;
 $restart->(1, "max_worker_processes = 1\n");
 ($code, undef, $err) = $c->sql_try(1, "SELECT quantadb_init('test')");
 like($err, qr/does not run.*max_worker_processes/s, 'and a server without room for the workers');
+if (QuantaCluster::server_version() >= 17)
+{
+	$restart->(1, "max_worker_processes = 8\nallow_alter_system = off\n");
+	like(($c->sql_try(1, "SELECT quantadb_init('test')"))[2], qr/allow_alter_system.*HINT/s, 'and one whose settings must not be changed');
+	$conf->(1, "allow_alter_system = on\n");
+}
 $restart->(1, "max_worker_processes = 8\nquantadb.listen_addresses = '127.0.0.1, localhost, 192.0.2.1'\n");
 $c->sql(1, "SELECT quantadb_init('test')");
 is($c->sql(1, 'SELECT state FROM quantadb_status()'), 'primary', 'one of three addresses that is there is enough');
