@@ -262,8 +262,13 @@ sub equal_nodes
 		is(different_wal($p, $i), '', "n$i has the WAL of n$p");
 	}
 	is(different_wal($p, $_), '', "the witness n$_ has the WAL of n$p") for grep { $c->is_witness($_) } $c->all;
+
+	# A replica takes the transactions of a dead primary for running until it hears that no older one runs.
+	# From 16 on verify_heapam would miss the roots of their updates.
+	$c->sql($p, 'CHECKPOINT');
 	for my $i ($c->data_nodes)
 	{
+		$c->wait_replayed($i, $p) if $i != $p;
 		my ($code, undef, $err) = $c->sql_try($i,
 			"SELECT bt_index_check(c.oid, true) FROM pg_class c JOIN pg_am a ON a.oid = relam
 			 WHERE amname = 'btree' AND relkind = 'i' AND relpersistence = 'p'", timeout => 120);

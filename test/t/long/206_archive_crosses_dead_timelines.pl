@@ -22,12 +22,13 @@ as_owner("$bindir/pg_basebackup", '-h', '127.0.0.1', '-p', $c->node(1)->{sql}, '
 	'-D', $base, '-X', 'none', '-c', 'fast', '--no-manifest');
 $c->start_writers(1, 'w');
 
-# Kills the primary, and its successor as soon as it is named.
+# Kills the primary, and its successor as soon as it is named.  Without startup that one cannot begin its timeline.
 sub lose_two
 {
 	my $first = $c->primary;
 	my %marks = map { $_ => -s $c->node($_)->{log} } $c->all;
 	my $second;
+	$c->signal_children('STOP', $_, 'startup') for $c->all_but($first);
 	$c->kill_all($first);
 	$c->wait_for(sub {
 		for my $i (grep { $_ != $first } $c->all)
@@ -38,6 +39,7 @@ sub lose_two
 		return 0;
 	}, 30, 'a successor is named');
 	$c->kill_all($second);
+	$c->signal_children('CONT', $_, 'startup') for grep { $_ != $second } $c->all_but($first);
 	$c->start($_) for $first, $second;
 	$c->wait_for(sub { my $p = $c->primary; $p && $c->write_ok($p) }, 60, 'a primary again');
 }
