@@ -95,8 +95,7 @@ sub kill_everyone
 	for my $i ($c->all)
 	{
 		my $pid = $c->postmaster($i) or next;
-		kill 'STOP', $pid;
-		push @pids, $pid, QuantaCluster::children_of($pid);
+		push @pids, $pid, QuantaCluster::halt($pid);
 	}
 	kill 'KILL', @pids;
 	$c->wait_for(sub { !grep { QuantaCluster::alive($_) } @pids }, 20, 'all are dead');

@@ -371,13 +371,23 @@ sub await_killer
 	$self->forget_zombie($i, $pid);
 }
 
+# Stops a postmaster and returns all of its children.  One that is signaled within a fork ends the fork
+# first.  If that child outlived a kill of the others, it could wait for ever for a lock of theirs, and no
+# server would start in the folder again.
+sub halt
+{
+	my ($pid) = @_;
+	kill 'STOP', $pid;
+	my $until = time + 30;
+	sleep 0.001 while slurp("/proc/$pid/stat") =~ /^\d+ \(.*\) [RSD]/s && time < $until;
+	return children_of($pid);
+}
+
 # Every process of node $i at once.
 sub freeze
 {
 	my ($self, $i) = @_;
-	my $pid = $self->postmaster($i);
-	kill 'STOP', $pid;
-	kill 'STOP', children_of($pid);
+	kill 'STOP', halt($self->postmaster($i));
 }
 
 sub thaw
@@ -431,8 +441,7 @@ sub kill_all
 {
 	my ($self, $i) = @_;
 	my $pid = $self->postmaster($i) or return;
-	kill 'STOP', $pid;			# no new children
-	my @children = children_of($pid);
+	my @children = halt($pid);
 	kill 'KILL', $pid, @children;
 	my $at = time;				# later, or writes that still came through would count
 	$self->wait_for(sub { !grep { alive($_) } $pid, @children }, 10, "n$i is dead");
@@ -444,7 +453,7 @@ sub kill_postmaster
 {
 	my ($self, $i) = @_;
 	my $pid = $self->postmaster($i) or return;
-	my @children = children_of($pid);
+	my @children = halt($pid);
 	my $at = time;
 	kill 'KILL', $pid;
 	$self->wait_for(sub { !grep { alive($_) } $pid, @children }, 30, "the orphans of n$i have gone");
@@ -693,8 +702,7 @@ sub teardown
 	for my $i (@nodes)
 	{
 		my $pid = $self->postmaster($i) or next;
-		kill 'STOP', $pid;
-		my @pids = ($pid, children_of($pid));
+		my @pids = ($pid, halt($pid));
 		free_shared_memory(@pids);
 		kill 'KILL', @pids;
 	}
