@@ -16,7 +16,7 @@
 #include "cluster/internal.h"
 
 #define SCAN_US				(100 * 1000)
-#define CLEAR_US			(200 * 1000)
+#define CLEAR_US			(5 * 1000)
 
 static char problem[QDB_REASON_SIZE];
 static bool have_end = false;

@@ -202,7 +202,10 @@ qdb_promotion_done(const QdbGrant *grant, char *why)
 
 	why[0] = '\0';
 	if (RecoveryInProgress())
+	{
+		WakeupRecovery();		/* postgres.md 84 */
 		return 0;
+	}
 
 	/*
 	 * I15: startup has unlinked it.  Should the machine die now, the next
