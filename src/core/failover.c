@@ -666,7 +666,10 @@ rule_close_change(Scene *scene, QdbAction *action)
 	return true;
 }
 
-/* No single loss should take the primary and the Raft leader. */
+/*
+ * No single loss should take the primary and the Raft leader.  A new primary leads on for a moment: an election
+ * would sync beside its first commits, and could go to the last primary, which is about to restart.
+ */
 static bool
 rule_lead_elsewhere(Scene *scene, QdbAction *action)
 {
@@ -675,7 +678,8 @@ rule_lead_elsewhere(Scene *scene, QdbAction *action)
 	uint64_t	target = 0;
 
 	if (scene->grant->holder != view->self || qdb_count_voters(state) < 3 ||
-		view->now_us - view->leader_since_us <= TRANSFER_AFTER_US)
+		view->now_us - view->leader_since_us <= TRANSFER_AFTER_US ||
+		view->now_us - view->epoch_seen_us <= TRANSFER_AFTER_US)
 		return false;
 	for (uint32_t i = 0; i < state->nmembers; i++)
 	{

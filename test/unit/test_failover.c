@@ -286,6 +286,10 @@ table_of_members(void)
 	make_view(3);
 	v.self = 1;
 	CHECK(decide() == QDB_ACT_TRANSFER && qdb_failover_decide(&s, &v).member == 2);
+	v.epoch_seen_us = NOW - 500 * MS;
+	CHECK(decide() == QDB_ACT_NONE);	/* its first commits come first */
+	v.epoch_seen_us = NOW - 501 * MS;
+	CHECK(decide() == QDB_ACT_TRANSFER);
 	v.leader_since_us = NOW - 500 * MS;
 	CHECK(decide() == QDB_ACT_NONE);
 	make_cluster(1);
