@@ -22,6 +22,7 @@
 #include "nodes/parsenodes.h"
 #include "storage/latch.h"
 #include "utils/guc.h"
+#include "utils/snapmgr.h"
 #include "utils/wait_event.h"
 
 #include "api/hooks.h"
@@ -100,6 +101,20 @@ void
 qdb_outwait_new_fence(void)
 {
 	(void) outwait_fence((int64) pg_atomic_read_u64(&qdb_shared->seat.followed_until));
+}
+
+/* A new session waits while the seat may come to this node (cluster/seat.c), without a snapshot for replay to wait for. */
+void
+qdb_outwait_election(void)
+{
+	int64		left_us;
+
+	while ((left_us = (int64) pg_atomic_read_u64(&qdb_shared->seat.awaited_until) - qdb_now_us()) > 0)
+	{
+		InvalidateCatalogSnapshot();
+		(void) ConditionVariableTimedSleep(&qdb_shared->seat.decided, left_us / 1000 + 1, PG_WAIT_EXTENSION);
+	}
+	ConditionVariableCancelSleep();
 }
 
 /* In PRE_COMMIT and PRE_PREPARE; standbys have no xids. */

@@ -190,6 +190,9 @@ typedef struct QdbSharedSeat
 	pg_atomic_uint64 followed_until;	/* by a majority; monotonic us */
 	pg_atomic_uint64 lease_until;	/* the same, and nobody opens an epoch
 									 * before; only while strict reads want it */
+	pg_atomic_uint64 awaited_until; /* new sessions wait so long, since the
+									 * seat may come here; 0: they do not */
+	ConditionVariable decided;	/* that wait is over */
 } QdbSharedSeat;
 
 /* Where the walreceiver shall connect; epoch 0: nowhere, it waits. */

@@ -70,6 +70,8 @@ qdb_shmem_startup(void)
 		pg_atomic_init_u32(&qdb_shared->key_generation, 1);
 		pg_atomic_init_u64(&qdb_shared->seat.followed_until, 0);
 		pg_atomic_init_u64(&qdb_shared->seat.lease_until, 0);
+		pg_atomic_init_u64(&qdb_shared->seat.awaited_until, 0);
+		ConditionVariableInit(&qdb_shared->seat.decided);
 		pg_atomic_init_u64(&qdb_shared->strict_reads.wanted_us, 0);
 		pg_atomic_init_u64(&qdb_shared->quorum.lsn, 0);
 		pg_atomic_init_u64(&qdb_shared->quorum.epoch, 0);

@@ -25,6 +25,7 @@
 #define PROMOTE_US			(500 * 1000)
 #define GATE_US				(100 * 1000)
 #define CHECKPOINT_US		(1000 * 1000)	/* clients come back first */
+#define AWAIT_US			(500 * 1000)	/* below any connect_timeout */
 #define REPLAYED_BYTES		(16 * 1024 * 1024)
 
 static uint64 secured_epoch = 0;	/* its holder's next boot is a standby's,
@@ -188,6 +189,33 @@ open_gate(const QdbGrant *grant)
 	/* It has waited for this. */
 	if (XLogArchivingActive())
 		PgArchWakeup();
+}
+
+/*
+ * New sessions wait while the seat may come to this node.  Their clients would otherwise try one node after the
+ * other, and each attempt takes a processor from the promotion.  They wait once for each time without a
+ * primary, so replicas of a cluster that stays without one let readers in at once.
+ */
+void
+qdb_arrivals_turn(void)
+{
+	static int64 since_us = 0;	/* no primary from then on; 0: there is one */
+	static uint64 served_epoch = 0;
+	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
+	bool		ours = grant != NULL && qdb_grant_is_ours(grant);
+	bool		may_come;
+	uint64		until;
+
+	if (grant != NULL && grant->opened && (!ours || qdb_may_write()))
+		served_epoch = grant->epoch;
+	if (served_epoch == qdb_co.state->epoch)
+		since_us = 0;
+	else if (since_us == 0)
+		since_us = qdb_co.now_us;
+	may_come = grant != NULL ? ours : RecoveryInProgress() && (qdb_co.why_not[0] == '\0' || qdb_co.reserved);
+	until = since_us != 0 && may_come ? since_us + AWAIT_US : 0;
+	if (pg_atomic_exchange_u64(&qdb_shared->seat.awaited_until, until) != until)
+		ConditionVariableBroadcast(&qdb_shared->seat.decided);
 }
 
 void
