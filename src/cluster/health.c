@@ -23,8 +23,10 @@
 #include <unistd.h>
 
 #include "access/xlog.h"
+#include "access/xlogrecovery.h"
 #include "postmaster/postmaster.h"
 #include "replication/walreceiver.h"
+#include "storage/pmsignal.h"
 #include "storage/proc.h"
 #include "utils/wait_event.h"
 
@@ -154,6 +156,17 @@ ask_postmaster(void)
 		(void) shutdown(asked_fd, SHUT_WR);
 }
 
+/*
+ * The postmaster can miss that this standby takes sessions (postgres.md 85).  It starts the streamer when it
+ * knows, and ignores the signal from then on.
+ */
+static void
+remind_postmaster(void)
+{
+	if (qdb_shared->workers.streamer_pid == 0 && HotStandbyActive())
+		SendPostmasterSignal(PMSIGNAL_BEGIN_HOT_STANDBY);
+}
+
 /* ---- what follows ---- */
 
 static void
@@ -165,6 +178,8 @@ look(void)
 	limits.stall_us = qdb_stall_timeout_ms * INT64CONST(1000);
 	limits.free_bytes = (uint64) qdb_min_free_space_mb << 20;
 	ask_postmaster();
+	if (in_recovery)
+		remind_postmaster();
 	signs.now_us = qdb_co.now_us;
 	signs.writing = is_writing_wal();
 	signs.flush = in_recovery ? GetWalRcvFlushRecPtr(NULL, NULL) : GetFlushRecPtr(NULL);
