@@ -24,8 +24,9 @@ apt_with_sources() {	# folder
 	cat /etc/apt/sources.list /etc/apt/sources.list.d/*.list 2>/dev/null |
 		sed -nE 's/^[[:space:]]*deb[[:space:]]+/deb-src /p' >"$1/parts/all.list"
 	# A folder of debootstrap lacks the security archive, in which PostgreSQL's minor releases appear first.
+	# apt-get asks only the first archive that lists a version.
 	grep -qs -- -security "$1"/parts/* ||
-		sed -nE 's!^(deb-src [^ ]*/debian)/? ([a-z]+) !\1-security \2-security !p' "$1/parts/all.list" >"$1/parts/security.list"
+		sed -nE 's!^(deb-src [^ ]*/debian)/? ([a-z]+) !\1-security \2-security !p' "$1/parts/all.list" >"$1/parts/0-security.list"
 	apt=(-q -o Dir::Etc::sourcelist=/dev/null -o "Dir::Etc::sourceparts=$1/parts"
 		-o "Dir::State::lists=$1/lists" -o "Dir::Cache=$1/cache" -o APT::Get::List-Cleanup=0)
 	[ "$(id -u)" = 0 ] && apt+=(-o APT::Sandbox::User=root)
