@@ -64,14 +64,22 @@ wake_startup(void)
 	}
 }
 
-/* A session whose client does not read hears nothing but the order to end (postgres.md 83). */
+static bool
+is_logging_in(const PGPROC *proc)
+{
+	return !OidIsValid(proc->databaseId);
+}
+
+/* A session whose client does not read, or does not log in, hears nothing but the order to end (postgres.md 83). */
 static void
 end_if_deaf(const PGPROC *proc)
 {
 	pid_t		pid = proc->pid;
+	bool		login = is_logging_in(proc) && TransactionIdIsValid(proc->xmin) && waits_for(proc, WAIT_EVENT_CLIENT_READ);
 
-	if (pid != 0 && waits_for(proc, WAIT_EVENT_CLIENT_WRITE) && kill(pid, SIGTERM) == 0)
-		ereport(LOG, (errmsg("[failover] ending process %d: recovery waits, and its client does not read", (int) pid)));
+	if (pid != 0 && (login || waits_for(proc, WAIT_EVENT_CLIENT_WRITE)) && kill(pid, SIGTERM) == 0)
+		ereport(LOG, (errmsg("[failover] ending process %d: recovery waits, and its client does not %s",
+							 (int) pid, login ? "log in" : "read")));
 }
 
 /* Has startup been in the same wait, at the same place, for some time? */
@@ -159,13 +167,9 @@ qdb_end_blocking_queries(void)
 		if (proc != NULL && spare_asker && qdb_awaits_promotion(proc->pid))
 			continue;
 
-		/*
-		 * A session without a database is still logging in, and reads no
-		 * table.
-		 */
-		if (proc != NULL && !OidIsValid(proc->databaseId))
-			continue;
-		qdb_end_query_in_the_way(*waiters);
+		/* A login has no query, and may be waiting for this very epoch. */
+		if (proc == NULL || !is_logging_in(proc))
+			qdb_end_query_in_the_way(*waiters);
 		if (proc != NULL && held_up)
 			end_if_deaf(proc);
 	}
