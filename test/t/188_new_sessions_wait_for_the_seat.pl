@@ -9,30 +9,40 @@ use Test::More;
 use Time::HiRes qw(time sleep);
 
 my $c = QuantaCluster->new_cluster(n => 3, conf_of => sub { $_[0] == 3 ? "quantadb.priority = 0\n" : '' });
-$c->sql($c->primary, 'CREATE TABLE t (x int); CREATE ROLE app LOGIN');
+$c->sql($c->primary, 'CREATE TABLE t (x int); CREATE ROLE app LOGIN; GRANT ALL ON t TO app');
 
 sub promotions { return scalar(() = QuantaCluster::slurp($c->node($_[0])->{log}) =~ /Promoting to PRIMARY/g) }
 
-# The SQLSTATE of a write by a client that comes as soon as the next primary begins its promotion.
+# The error of a write by a client that comes as soon as the next primary begins its promotion.
 sub write_in_promotion
 {
+	my ($write) = @_;
 	my $old = $c->await_primary;
 	my $new = 3 - $old;
 	my $before = promotions($new);
 	my $until = time + 60;
 	kill 'KILL', $c->postmaster($old);
 	sleep 0.001 while promotions($new) == $before && time < $until;
-	my $session = QuantaClient::connect_to(@{ $c->node($new) }{qw(host sql)});
-	my $state = $session ? QuantaClient::query($session, 'INSERT INTO t VALUES (1)') : undef;
+	my $error = $write->($new);
 	$c->wait_for(sub { $c->pg_ctl($old, '-w', '-l', $c->node($old)->{log}, 'start') }, 60, "n$old starts");
 	$c->wait_complete;
-	return $state // 'no session';
+	return $error;
 }
 
-# On a busy machine a promotion may take longer than sessions wait.
-my $state = write_in_promotion();
-for (1 .. 10) { $state = write_in_promotion() if $state ne '' }
-is($state, '', 'a session that begins during a promotion writes');
+my %clients = (
+	'a session that begins during a promotion writes' => sub {
+		my $session = QuantaClient::connect_to(@{ $c->node($_[0]) }{qw(host sql)});
+		return ($session && QuantaClient::query($session, 'INSERT INTO t VALUES (1)')) // 'no session';
+	},
+	'libpq finds the next primary in one pass over all nodes' =>
+	  sub { (QuantaCluster::psql($c->conninfo_rw . ' user=app', 'INSERT INTO t VALUES (1)'))[2] });
+for my $name (sort keys %clients)
+{
+	# On a busy machine a promotion may take longer than sessions wait.
+	my $error = write_in_promotion($clients{$name});
+	for (1 .. 10) { $error = write_in_promotion($clients{$name}) if $error ne '' }
+	is($error, '', $name);
+}
 
 # n3 can decide, and acknowledge nothing: replay asks for its next stream, and stands still.
 my $old = $c->await_primary;
