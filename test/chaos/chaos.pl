@@ -18,6 +18,7 @@ use ChaosSteps;
 use ChaosTrace;
 use Cwd qw(abs_path);
 use File::Basename qw(dirname);
+use POSIX qw(WNOHANG);
 use QuantaCluster;
 use QuantaWitness;
 use Test::More;
@@ -192,6 +193,9 @@ sub outages
 sub finish
 {
 	kill 'TERM', @clients;
+	eval { $c->wait_for(sub { !(@clients = grep { waitpid($_, WNOHANG) == 0 } @clients) }, 60, 'the clients end') };
+	is(scalar(@clients), 0, 'no client is left waiting for an answer');
+	kill 'KILL', @clients;
 	waitpid($_, 0) for @clients;
 	my $unsettled = grep { !defined $_->{settled} } @events;
 	cmp_ok(scalar(@events), '>', 0, scalar(@events) . ' faults');
