@@ -6,13 +6,13 @@ use QuantaCluster;
 use POSIX ();
 use Test::More;
 
-plan(skip_all => 'needs Debian\'s postgresql-common') unless -x '/usr/bin/pg_createcluster';
+my $version = QuantaCluster::server_version();
+plan(skip_all => 'needs Debian\'s server') unless -x '/usr/bin/pg_createcluster' && -x "/usr/lib/postgresql/$version/bin/initdb";
 
 my $c = QuantaCluster->new(n => 3);
 $ENV{PGCTLTIMEOUT} = 180;
 $ENV{PG_CLUSTER_CONF_ROOT} = "$c->{dir}/etc";
 my $log = "$c->{dir}/ctl.log";
-my $version = QuantaCluster::server_version();
 
 sub run_ctl
 {

@@ -11,6 +11,9 @@ use QuantaCluster;
 use Socket;
 use Test::More;
 
+plan(skip_all => 'this server was built without systemd')
+  unless QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_config", '--configure') =~ /systemd/;
+
 my $c = QuantaCluster->new_cluster(n => 3);
 my $socket = IO::Socket::UNIX->new(Type => SOCK_DGRAM, Local => "$c->{dir}/notify") or die "socket: $!";
 chmod 0777, "$c->{dir}/notify";
