@@ -301,24 +301,24 @@ discard_segment(const TrimContext *trim, const char *path, XLogSegNo segno)
 }
 
 /*
- * Does WAL of this place reach the last page of a segment?  Where a record that is not whole
- * does, startup has asked for the next segment.  It would receive from there on, and what
- * the new timeline has between the fork and that segment would never come.
+ * Does WAL of this place reach the page at that offset of a segment?  Startup gives up a record that
+ * is not whole when it reads a page that does not continue it.  In a segment that is not there it
+ * waits instead, for WAL that the new timeline may never get to.  That is a segment which goes, and
+ * the one after a segment whose last page is reached.
  */
 static bool
-is_filled(const char *path, XLogSegNo segno)
+has_page(const char *path, XLogSegNo segno, uint32 offset)
 {
-	XLogRecPtr	last = (segno + 1) * wal_segment_size - XLOG_BLCKSZ;
 	XLogPageHeaderData header;
 	int			fd = open(path, O_RDONLY | PG_BINARY | O_CLOEXEC);
-	bool		filled;
+	bool		has;
 
 	if (fd < 0)
 		return false;
-	filled = pg_pread(fd, &header, sizeof(header), last % wal_segment_size) == sizeof(header) &&
-		header.xlp_magic == XLOG_PAGE_MAGIC && header.xlp_pageaddr == last;
+	has = pg_pread(fd, &header, sizeof(header), offset) == sizeof(header) &&
+		header.xlp_magic == XLOG_PAGE_MAGIC && header.xlp_pageaddr == segno * wal_segment_size + offset;
 	close(fd);
-	return filled;
+	return has;
 }
 
 /*
@@ -360,7 +360,7 @@ trim_file(const char *path, TimeLineID timeline, XLogSegNo segno, bool history, 
 		return true;
 	else if (limit / wal_segment_size == segno && limit % wal_segment_size != 0)
 	{
-		filled = timeline == trim->last_timeline && is_filled(path, segno);
+		filled = timeline == trim->last_timeline && has_page(path, segno, wal_segment_size - XLOG_BLCKSZ);
 		ok = zero_rest(path, limit % wal_segment_size, &changed);
 		trim->cut_record |= changed && filled;
 		if (changed)
@@ -372,7 +372,7 @@ trim_file(const char *path, TimeLineID timeline, XLogSegNo segno, bool history, 
 	ereport(LOG, (errmsg("[failover] discarding \"%s\": not in the history of timeline %u",
 						 path, trim->grant->timeline)));
 	trim->trimmed = true;
-	trim->cut_record |= !history && timeline == trim->last_timeline && is_filled(path, segno);
+	trim->cut_record |= !history && timeline == trim->last_timeline && has_page(path, segno, 0);
 	return history ? qdb_discard_wal(path) : discard_segment(trim, path, segno);
 }
 
