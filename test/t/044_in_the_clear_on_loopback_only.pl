@@ -29,7 +29,6 @@ sub set
 {
 	my ($i, $line) = @_;
 	QuantaCluster::append_file($c->node($i)->{data} . '/node.conf', "$line\n");
-	$c->give_to_owner($i);
 }
 
 # ---- 8432 ----
