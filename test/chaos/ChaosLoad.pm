@@ -45,7 +45,14 @@ sub query
 	until ($dbh->pg_ready)
 	{
 		my $left = $until - time;
-		die "timed out\n" if $left <= 0;
+		if ($left <= 0)
+		{
+			# DBD::Pg waits for the answer when it frees the statement, unless none can come.
+			open(my $socket, '+<&', $dbh->{pg_socket}) or die "timed out, and no socket: $!\n";
+			shutdown($socket, 2);
+			close $socket;
+			die "timed out\n";
+		}
 		my $bits = '';
 		vec($bits, $dbh->{pg_socket}, 1) = 1;
 		select($bits, undef, undef, $left > 0.5 ? 0.5 : $left);
