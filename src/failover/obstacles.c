@@ -26,9 +26,8 @@
 #include "storage/sinvaladt.h"
 #include "utils/wait_event.h"
 
-#define HELD_UP_US		(100 * 1000)
-#define CANCEL_US		(200 * 1000)	/* short transactions get through in
-										 * between */
+/* So long a cancel has to take effect, and short transactions to get through. */
+#define PATIENCE_US		(200 * 1000)
 #define PROMOTION_US	INT64CONST(3000000)
 
 static bool
@@ -49,19 +48,31 @@ startup_waits_for_all(void)
 	return false;
 }
 
-/* Startup looks at a conflict again after up to a second, or when a signal ends its sleep (postgres.md 84). */
-static void
-wake_startup(void)
+/*
+ * Does startup wait for a session's pin, lock, snapshot or temporary files?  At the last two it
+ * looks again after up to a second, or when a signal ends its sleep (postgres.md 84): it gets one.
+ */
+static bool
+probe_conflict(void)
 {
-	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
+	/* In recovery no other auxiliary process takes heavy locks. */
+	for (uint32 i = MaxBackends; i < ProcGlobal->allProcCount; i++)
 	{
-		const PGPROC *proc = &ProcGlobal->allProcs[i];
+		const volatile PGPROC *proc = &ProcGlobal->allProcs[i];
 		pid_t		pid = proc->pid;
 
-		if (pid != 0 && (waits_for(proc, WAIT_EVENT_RECOVERY_CONFLICT_SNAPSHOT) ||
-						 waits_for(proc, WAIT_EVENT_RECOVERY_CONFLICT_TABLESPACE)))
+		if (pid == 0)
+			continue;
+		if (proc->waitLock != NULL)
+			return true;
+		if (waits_for(proc, WAIT_EVENT_RECOVERY_CONFLICT_SNAPSHOT) ||
+			waits_for(proc, WAIT_EVENT_RECOVERY_CONFLICT_TABLESPACE))
+		{
 			(void) kill(pid, SIGUSR1);
+			return true;
+		}
 	}
+	return GetStartupBufferPinWaitBufId() >= 0;
 }
 
 static bool
@@ -93,25 +104,26 @@ is_held_up(bool waits, bool anew)
 	if (anew || at != place)
 		since_us = qdb_now_us();
 	place = at;
-	return waits && qdb_now_us() - since_us >= HELD_UP_US;
+	return waits && qdb_now_us() - since_us >= PATIENCE_US;
 }
 
 /*
  * qdb_end_blocking_queries
  *		End queries that hold up replay on this standby.
  *
- * Every transaction with a snapshot is cancelled as a recovery conflict, and a pause ends.  Cancels
- * nothing when replay has reached what is known to be there.
+ * A pause ends.  Once replay waits for a session, every transaction is cancelled as a recovery
+ * conflict: startup does not say whom it waits for.  Replay that is only behind costs nobody a query.
  */
 void
 qdb_end_blocking_queries(void)
 {
 	static int64 begun_us = 0;
 	static int64 called_us = 0;
-	static int64 cancelled_us = 0;
+	static int64 acted_us = 0;
 	VirtualTransactionId *waiters;
 	int64		now = qdb_now_us();
 	bool		spare_asker;
+	bool		conflict;
 	bool		behind;
 	bool		barrier;
 	bool		held_up;
@@ -123,10 +135,7 @@ qdb_end_blocking_queries(void)
 	if (now - called_us > PROMOTION_US)
 		begun_us = now;
 	called_us = now;
-	wake_startup();
-	if (now - cancelled_us < CANCEL_US)
-		return;
-	cancelled_us = now;
+	conflict = probe_conflict();
 	spare_asker = now - begun_us < PROMOTION_US;
 	if (GetRecoveryPauseState() != RECOVERY_NOT_PAUSED && !qdb_holds_replay())
 	{
@@ -150,6 +159,9 @@ qdb_end_blocking_queries(void)
 	behind = GetXLogReplayRecPtr(NULL) < end;
 	barrier = startup_waits_for_all();
 	held_up = is_held_up(behind || barrier, begun_us == now);
+	if (!(conflict || held_up) || now - acted_us < PATIENCE_US)
+		return;
+	acted_us = now;
 	for (uint32 i = 0; barrier && held_up && i < ProcGlobal->allProcCount; i++)
 		end_if_deaf(&ProcGlobal->allProcs[i]);
 	if (!HotStandbyActive() || !behind)
@@ -168,7 +180,7 @@ qdb_end_blocking_queries(void)
 			continue;
 
 		/* A login has no query, and may be waiting for this very epoch. */
-		if (proc == NULL || !is_logging_in(proc))
+		if (conflict && (proc == NULL || !is_logging_in(proc)))
 			qdb_end_query_in_the_way(*waiters);
 		if (proc != NULL && held_up)
 			end_if_deaf(proc);

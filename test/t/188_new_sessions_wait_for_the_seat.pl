@@ -52,15 +52,11 @@ $c->wait_replayed($_, $old) for $new, 3;
 my ($startup) = grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ /startup/ } QuantaCluster::children_of($c->postmaster(3));
 kill 'STOP', $startup;
 
-# While replay is behind, a failover cancels transactions, also the short one that ends a login.
 sub seconds_to_log_in
 {
-	for (1 .. 3)
-	{
-		my $begin = time;
-		return time - $begin if QuantaClient::connect_to(@{ $c->node($new) }{qw(host sql)});
-	}
-	die "n$new lets no superuser in";
+	my $begin = time;
+	QuantaClient::connect_to(@{ $c->node($new) }{qw(host sql)}) or die "n$new lets no superuser in";
+	return time - $begin;
 }
 
 my @seconds;

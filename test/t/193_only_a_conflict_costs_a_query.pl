@@ -1,0 +1,69 @@
+# While an epoch opens, a replica cancels transactions when its replay waits for one of them, and not
+# because it is behind.  n3 never gets the seat, and no primary opens before n3 has replayed.
+use strict;
+use warnings;
+use QuantaClient;
+use QuantaCluster;
+use Test::More;
+use Time::HiRes qw(sleep);
+
+my $c = QuantaCluster->new_cluster(n => 3, conf => "max_standby_streaming_delay = -1\nautovacuum = off\n",
+	conf_of => sub { $_[0] == 3 ? "quantadb.priority = 0\n" : '' });
+$c->sql($c->primary, "SELECT quantadb_set('open_timeout', '1h')");
+
+# A session on n3 that has run the SQL on a new table t.
+sub reader
+{
+	my ($sql) = @_;
+	$c->sql($c->primary, 'DROP TABLE IF EXISTS t; CREATE TABLE t USING heap AS SELECT generate_series(1, 10) x');
+	# An aborted row goes without a conflict of snapshots, but not while its page is pinned.
+	$c->sql($c->primary, 'BEGIN; INSERT INTO t VALUES (0); ROLLBACK; BEGIN; SELECT txid_current(); COMMIT');
+	$c->wait_replayed(3, $c->primary);
+	my $session = QuantaClient::connect_to(@{ $c->node(3) }{qw(host sql)}) or die 'n3 lets nobody in';
+	QuantaClient::query($session, $sql) eq '' or die "$sql failed";
+	return $session;
+}
+
+sub comes_back
+{
+	my ($old) = @_;
+	$c->wait_for(sub { $c->pg_ctl($old, '-w', '-l', $c->node($old)->{log}, 'start') }, 60, "n$old starts");
+	$c->wait_complete;
+	return;
+}
+
+sub log_of_n3 { return QuantaCluster::slurp($c->node(3)->{log}) }
+
+my $old = $c->primary;
+my $reader = reader('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t');
+my ($startup) = grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ /startup/ } QuantaCluster::children_of($c->postmaster(3));
+kill 'STOP', $startup;
+$c->sql($old, 'INSERT INTO t VALUES (11)');
+my $end = $c->sql($old, 'SELECT pg_current_wal_flush_lsn()');
+$c->sql_becomes(3, "SELECT pg_last_wal_receive_lsn() >= '$end'", 't', 'n3 has WAL that it has not replayed');
+my $before = $c->sql(3, 'SELECT epoch FROM quantadb_status()');
+$c->kill_all($old);
+$c->sql_becomes(3, "SELECT epoch > $before FROM quantadb_status()", 't', 'it learns of the next epoch');
+sleep 1;
+kill 'CONT', $startup;
+$c->await_primary;
+is(QuantaClient::query($reader, 'SELECT count(*) FROM t; COMMIT'), '', "a transaction that is in nobody's way outlives the failover");
+comes_back($old);
+
+for (
+	[ 'snapshot', 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t', 'UPDATE t SET x = -x; VACUUM (TRUNCATE off) t', "wait_event = 'RecoveryConflictSnapshot'" ],
+	[ 'lock', 'BEGIN; SELECT count(*) FROM t', 'ALTER TABLE t ADD y int', "wait_event_type = 'Lock'" ],
+	[ 'pin', 'BEGIN; DECLARE c CURSOR FOR TABLE t; FETCH c', 'VACUUM (TRUNCATE off) t', "wait_event_type LIKE 'Buffer%'" ])
+{
+	my ($what, $read, $write, $waits) = @$_;
+	$old = $c->primary;
+	$reader = reader($read);
+	$c->sql($old, $write);
+	$c->sql_becomes(3, "SELECT $waits FROM pg_stat_activity WHERE backend_type = 'startup'", 't', "replay waits for a $what");
+	my $logged = length log_of_n3();
+	$c->kill_all($old);
+	$c->sql($c->await_primary, 'INSERT INTO t VALUES (12)');
+	like(substr(log_of_n3(), $logged), qr/conflict with recovery/, "a failover does not wait for that $what");
+	comes_back($old);
+}
+done_testing();
