@@ -44,7 +44,7 @@ $c->sql_becomes(3, "SELECT pg_last_wal_receive_lsn() >= '$end'", 't', 'n3 has WA
 my $before = $c->sql(3, 'SELECT epoch FROM quantadb_status()');
 $c->kill_all($old);
 $c->sql_becomes(3, "SELECT epoch > $before FROM quantadb_status()", 't', 'it learns of the next epoch');
-sleep 1;
+sleep 1;	# the time in which nothing is to happen
 kill 'CONT', $startup;
 $c->await_primary;
 is(QuantaClient::query($reader, 'SELECT count(*) FROM t; COMMIT'), '', "a transaction that is in nobody's way outlives the failover");
