@@ -1,5 +1,5 @@
 # While an epoch opens, a replica cancels transactions when its replay waits for one of them, and not
-# because it is behind.  n3 never gets the seat, and no primary opens before n3 has replayed.
+# because it is behind.  n3 never gets the seat, and after a kill no primary opens before n3 has replayed.
 use strict;
 use warnings;
 use QuantaClient;
@@ -7,7 +7,7 @@ use QuantaCluster;
 use Test::More;
 use Time::HiRes qw(sleep);
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "max_standby_streaming_delay = -1\nautovacuum = off\n",
+my $c = QuantaCluster->new_cluster(n => 3, conf => "max_standby_streaming_delay = -1\nautovacuum = off\nallow_in_place_tablespaces = on\n",
 	conf_of => sub { $_[0] == 3 ? "quantadb.priority = 0\n" : '' });
 $c->sql($c->primary, "SELECT quantadb_set('open_timeout', '1h')");
 
@@ -34,30 +34,36 @@ sub comes_back
 
 sub log_of_n3 { return QuantaCluster::slurp($c->node(3)->{log}) }
 
-my $old = $c->primary;
-my $reader = reader('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t');
-my ($startup) = grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ /startup/ } QuantaCluster::children_of($c->postmaster(3));
-kill 'STOP', $startup;
-$c->sql($old, 'INSERT INTO t VALUES (11)');
-my $end = $c->sql($old, 'SELECT pg_current_wal_flush_lsn()');
-$c->sql_becomes(3, "SELECT pg_last_wal_receive_lsn() >= '$end'", 't', 'n3 has WAL that it has not replayed');
-my $before = $c->sql(3, 'SELECT epoch FROM quantadb_status()');
-$c->kill_all($old);
-$c->sql_becomes(3, "SELECT epoch > $before FROM quantadb_status()", 't', 'it learns of the next epoch');
-sleep 1;	# the time in which nothing is to happen
-kill 'CONT', $startup;
-$c->await_primary;
-is(QuantaClient::query($reader, 'SELECT count(*) FROM t; COMMIT'), '', "a transaction that is in nobody's way outlives the failover");
-comes_back($old);
+for my $move (qw(switchover failover))
+{
+	my $old = $c->primary;
+	my $reader = reader('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t');
+	my ($startup) = grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ /startup/ } QuantaCluster::children_of($c->postmaster(3));
+	kill 'STOP', $startup;
+	$c->sql($old, 'INSERT INTO t VALUES (11)');
+	my $end = $c->sql($old, 'SELECT pg_current_wal_flush_lsn()');
+	$c->sql_becomes(3, "SELECT pg_last_wal_receive_lsn() >= '$end'", 't', 'n3 has WAL that it has not replayed');
+	my $before = $c->sql(3, 'SELECT epoch FROM quantadb_status()');
+	$move eq 'failover' ? $c->kill_all($old) : $c->sql(3 - $old, 'SELECT quantadb_promote()');
+	$c->sql_becomes(3, "SELECT epoch > $before FROM quantadb_status()", 't', 'it learns of the next epoch');
+	sleep 1;	# the time in which nothing is to happen
+	kill 'CONT', $startup;
+	$c->await_primary;
+	$move eq 'failover' ? comes_back($old) : $c->wait_complete;
+	is(QuantaClient::query($reader, 'SELECT count(*) FROM t; COMMIT'), '', "a transaction that is in nobody's way outlives a $move");
+}
 
+$c->sql($c->primary, "CREATE TABLESPACE spare LOCATION ''");
 for (
 	[ 'snapshot', 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t', 'UPDATE t SET x = -x; VACUUM (TRUNCATE off) t', "wait_event = 'RecoveryConflictSnapshot'" ],
 	[ 'lock', 'BEGIN; SELECT count(*) FROM t', 'ALTER TABLE t ADD y int', "wait_event_type = 'Lock'" ],
-	[ 'pin', 'BEGIN; DECLARE c CURSOR FOR TABLE t; FETCH c', 'VACUUM (TRUNCATE off) t', "wait_event_type LIKE 'Buffer%'" ])
+	[ 'pin', 'BEGIN; DECLARE c CURSOR FOR TABLE t; FETCH c', 'VACUUM (TRUNCATE off) t', "wait_event_type LIKE 'Buffer%'" ],
+	[ 'temporary file', "BEGIN; SET temp_tablespaces = spare; SET work_mem = 64; DECLARE c CURSOR FOR SELECT * FROM generate_series(1, 20000); FETCH c",
+		'DROP TABLESPACE spare', "wait_event = 'RecoveryConflictTablespace'" ])
 {
 	my ($what, $read, $write, $waits) = @$_;
-	$old = $c->primary;
-	$reader = reader($read);
+	my $old = $c->primary;
+	my $reader = reader($read);
 	$c->sql($old, $write);
 	$c->sql_becomes(3, "SELECT $waits FROM pg_stat_activity WHERE backend_type = 'startup'", 't', "replay waits for a $what");
 	my $logged = length log_of_n3();
