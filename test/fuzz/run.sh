@@ -13,7 +13,7 @@ targets='frames commands snapshots raft streams compressed transfers plans token
 	peers heartbeats reads proposals handshakes settings names notes'
 [ -f build/deps.mk ] && RAFT_CFLAGS=${RAFT_CFLAGS:-$(sed -n 's/^RAFT_CFLAGS = //p' build/deps.mk)}
 [ -f build/deps.mk ] && RAFT_LIBS=${RAFT_LIBS:-$(sed -n 's/^RAFT_LIBS = //p' build/deps.mk)}
-pg_config=$(test/scripts/pg_config.sh)
+pg_config=$(scripts/pg_config.sh)
 clang=$(compgen -c clang- | grep -xE "clang-[0-9]+" | sort -V | tail -n 1)
 sources="test/fuzz/fuzz.c test/fuzz/peers.c src/raft/wire.c src/wal/messages.c src/wal/compress.c build/fuzz/body.o"
 flags="-std=gnu11 -g -O1 -Isrc -Itest/fuzz ${RAFT_CFLAGS:-}"

@@ -1,5 +1,5 @@
 # QuantaServer.pm
-#	Which server the tests run: PG_BINDIR, or that of test/scripts/pg_config.sh.
+#	Which server the tests run: PG_BINDIR, or that of scripts/pg_config.sh.
 package QuantaServer;
 
 use strict;
@@ -8,7 +8,7 @@ use File::Basename qw(dirname);
 
 if (!$ENV{PG_BINDIR})
 {
-	my $scripts = dirname(__FILE__) . '/../scripts';
+	my $scripts = dirname(__FILE__) . '/../../scripts';
 	chomp(my $config = `sh '$scripts/pg_config.sh'`);
 	chomp($ENV{PG_BINDIR} = `'$config' --bindir`);
 	die "no PostgreSQL server found: set PG_CONFIG\n" if !$ENV{PG_BINDIR};

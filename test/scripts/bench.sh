@@ -22,7 +22,7 @@ trap 'as_root rm -rf "$work"' EXIT
 chmod 755 "$work"
 cp -r test/lib test/bench test/chaos "$work/"
 as_root chown -R postgres: "$work"
-clean_env=(env HOME="$work" TMPDIR="$work" LC_ALL=C PG_BINDIR="${PG_BINDIR:-$("$(test/scripts/pg_config.sh)" --bindir)}")
+clean_env=(env HOME="$work" TMPDIR="$work" LC_ALL=C PG_BINDIR="${PG_BINDIR:-$("$(scripts/pg_config.sh)" --bindir)}")
 for script in test/bench/*.pl; do
 	name=$(basename "$script" .pl)
 	if [ -n "$only" ] && [[ " $only " != *" $name "* ]]; then

@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 # shellcheck disable=SC2016 # it runs in each release
-measure='"$(test/scripts/pg_config.sh)" --version &&
+measure='"$(scripts/pg_config.sh)" --version &&
 	QUANTADB_BENCH_WAYS="kill_all switchover" QUANTADB_BENCH_RUNS=9 make -s bench ONLY=failover &&
 	QUANTADB_BENCH_SECONDS=${QUANTADB_BENCH_SECONDS:-2} make -s bench ONLY=streaming'
 

@@ -101,6 +101,7 @@ sub bad_names
 	{
 		my $name = $1;
 		next if $name =~ /NNN|NAME/;
+		$name =~ s{^t/(?=\d)}{t/*/};	# a test is cited without the directory of its subject
 		next unless $name =~ /^[\w*][\w.*\/-]*$suffix$/ || $name =~ m{^$folder/[\w*]};
 		push @bad, "$page: no file $name"
 		  unless grep { my @found = glob("$_/$name $_/${name}_* $_/$name.*"); grep { -e } @found } @places;
@@ -161,6 +162,6 @@ my @pages = ('README.md', 'CHANGELOG.md', glob('docs/*.md'), files_below(qr{/REA
 result('every link leads somewhere', map { bad_links($_, slurp($_)) } @pages);
 result('every file that is named is there', map { bad_names($_, slurp($_)) } @pages);
 result('every citation in the code leads somewhere',
-	map { bad_citations($_, slurp($_)) } grep { !m{/check_docs[.]pl$} } files_below(qr{(?:[.](?:[ch]|pl|pm|sh|pml)|README(?:[.]md)?)$}, 'src', 'test', 'docs'));
+	map { bad_citations($_, slurp($_)) } grep { !m{/check_docs[.]pl$} } files_below(qr{(?:[.](?:[ch]|pl|pm|sh|pml)|README(?:[.]md)?)$}, 'src', 'test', 'scripts', 'docs'));
 result('the reference is complete', @undocumented);
 exit $failed;

@@ -9,7 +9,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 command -v pg_bsd_indent >/dev/null || { echo "indent: install pg-bsd-indent (test/scripts/deps.sh test)" >&2; exit 1; }
-headers=$("$(test/scripts/pg_config.sh)" --includedir-server)
+headers=$("$(scripts/pg_config.sh)" --includedir-server)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 {

@@ -28,7 +28,7 @@ cd "$(dirname "$0")/../.." || exit 1
 top=$PWD
 subject=${SUBJECT:-quantadb}
 suites=${SUITES:-regress isolation}
-pg_config=$(test/scripts/pg_config.sh)
+pg_config=$(scripts/pg_config.sh)
 bindir=$("$pg_config" --bindir)
 libdir=$("$pg_config" --pkglibdir)
 pgxs_dir=$(dirname "$("$pg_config" --pgxs)")/../..

@@ -26,7 +26,7 @@ model=
 only=${ONLY:-${QUANTADB_TESTS:-}}
 unset ONLY
 
-tests=$(cd test/t && ls ./*.pl | cut -c 3-)
+tests=$(cd test/t && ls -- */*.pl | grep -v ^long/)
 [ "${1:-}" = long ] && [ -d test/t/long ] && tests="$tests $(cd test/t && ls long/*.pl)"
 if [ -n "$only" ]; then
 	tests=$(for t in $tests; do basename "$t" .pl | grep -qE "$(tr ' ' '|' <<<"$only")" && echo "$t"; done)
@@ -43,7 +43,7 @@ level=test
 RAFT_CFLAGS=$(sed -n 's/^RAFT_CFLAGS = //p' build/deps.mk)
 RAFT_LIBS=$(sed -n 's/^RAFT_LIBS = //p' build/deps.mk)
 export RAFT_CFLAGS RAFT_LIBS
-pg_config=$(test/scripts/pg_config.sh)
+pg_config=$(scripts/pg_config.sh)
 bindir=$("$pg_config" --bindir)
 pgxs_dir=$(dirname "$("$pg_config" --pgxs)")/../..
 

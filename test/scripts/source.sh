@@ -10,7 +10,7 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 place=$PWD/build/postgresql
-major=$("$(test/scripts/pg_config.sh)" --version | sed -E 's/^[^0-9]*([0-9]+).*/\1/')
+major=$("$(scripts/pg_config.sh)" --version | sed -E 's/^[^0-9]*([0-9]+).*/\1/')
 
 die() { echo "source: $*" >&2; exit 1; }
 

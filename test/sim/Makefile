@@ -1,6 +1,6 @@
 # Builds the simulator.  OUT: where; FLAGS: optimization and sanitizers.
 ifndef PG_CONFIG
-PG_CONFIG := $(shell test/scripts/pg_config.sh)
+PG_CONFIG := $(shell scripts/pg_config.sh)
 endif
 OUT   ?= build/sim
 FLAGS ?= -O2

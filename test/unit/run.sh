@@ -10,7 +10,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ -f build/deps.mk ] && RAFT_CFLAGS=${RAFT_CFLAGS:-$(sed -n 's/^RAFT_CFLAGS = //p' build/deps.mk)}
 [ -f build/deps.mk ] && RAFT_LIBS=${RAFT_LIBS:-$(sed -n 's/^RAFT_LIBS = //p' build/deps.mk)}
-pg_config=$(test/scripts/pg_config.sh)
+pg_config=$(scripts/pg_config.sh)
 out=$PWD/build/unit
 flags=(-g -O1 -Wall -Wextra -Werror -Wno-unused-parameter -Wno-sign-compare -Wno-missing-field-initializers
 	-fsanitize=address -fsanitize=undefined -fno-sanitize-recover=all "-I$PWD/src")

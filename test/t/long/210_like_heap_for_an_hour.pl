@@ -5,4 +5,4 @@ use FindBin;
 
 $ENV{QUANTADB_FUZZ_SECONDS} ||= 3600;
 $ENV{QUANTADB_FUZZ_SEED} ||= time % 100_000_000;
-do "$FindBin::Bin/../081_like_heap.pl" or die $@ || $!;
+do "$FindBin::Bin/../tableam/081_like_heap.pl" or die $@ || $!;

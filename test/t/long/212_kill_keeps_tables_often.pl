@@ -4,4 +4,4 @@ use warnings;
 use FindBin;
 
 $ENV{QUANTADB_KILLS} ||= 40;
-do "$FindBin::Bin/../084_kill_keeps_tables.pl" or die $@ || $!;
+do "$FindBin::Bin/../tableam/084_kill_keeps_tables.pl" or die $@ || $!;

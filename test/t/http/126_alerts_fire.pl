@@ -36,7 +36,7 @@ sub fires
 }
 
 # Texts are no matter of this test.
-open(my $rules, '<', "$FindBin::Bin/../../docs/alerts.yml") or die $!;
+open(my $rules, '<', "$FindBin::Bin/../../../docs/alerts.yml") or die $!;
 open(my $bare, '>', "$dir/alerts.yml") or die $!;
 my $text = do { local $/ = undef; <$rules> };
 $text =~ s/^        annotations:\n(?:^          .*\n)+//mg;

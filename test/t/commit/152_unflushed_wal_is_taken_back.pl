@@ -3,13 +3,13 @@
 use strict;
 use warnings;
 use FindBin;
-use lib "$FindBin::Bin/../chaos";
+use lib "$FindBin::Bin/../../chaos";
 use ChaosDisk;
 use QuantaCluster;
 use Test::More;
 
 my $c = QuantaCluster->new_cluster(n => 3, quick => 1, conf => "quantadb.send_unflushed = on\n",
-	env => sub { ChaosDisk::environment(@_, "$FindBin::Bin/../chaos") });
+	env => sub { ChaosDisk::environment(@_, "$FindBin::Bin/../../chaos") });
 my $old = $c->primary;
 my ($ahead, $away) = $c->all_but($old);
 $c->sql($old, 'CREATE TABLE t (x int)');

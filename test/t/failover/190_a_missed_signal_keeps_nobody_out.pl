@@ -10,7 +10,7 @@ my ($r) = $c->all_but($c->primary);
 my $node = $c->node($r);
 my $library = "$c->{dir}/lost_signal.so";
 chomp(my $headers = QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_config", '--includedir-server'));
-QuantaCluster::run_ok('cc', '-shared', '-fPIC', '-D_GNU_SOURCE', "-I$headers", '-o', $library, "$FindBin::Bin/../lib/lost_signal.c", '-ldl');
+QuantaCluster::run_ok('cc', '-shared', '-fPIC', '-D_GNU_SOURCE', "-I$headers", '-o', $library, "$FindBin::Bin/../../lib/lost_signal.c", '-ldl');
 $node->{env} = ["LD_PRELOAD=$library"];
 
 # A postmaster that is awake for another reason may see the signal before it is taken away.

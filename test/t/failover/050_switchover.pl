@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 use FindBin;
-use lib "$FindBin::Bin/../chaos";
+use lib "$FindBin::Bin/../../chaos";
 use ChaosTrace;
 use QuantaCluster;
 use Test::More;

@@ -11,8 +11,7 @@ my $c = QuantaCluster->new(n => 1, conf => "fsync = off\nautovacuum = off\nmax_p
 max_pred_locks_per_page = 1000\nmax_pred_locks_per_transaction = 1000\nmax_pred_locks_per_relation = 5000
 max_locks_per_transaction = 200\nlog_min_messages = warning\nlog_min_error_statement = panic\n");
 $c->create_first(1);
-my $fuzzer = "$FindBin::Bin/../differential";
-$fuzzer = "$FindBin::Bin/../../differential" if !-d $fuzzer;
+my $fuzzer = "$FindBin::Bin/../../differential";
 
 sub twin
 {

@@ -6,7 +6,7 @@
 # The version stands in four files; they have to agree.
 #
 set -euo pipefail
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/.."
 die() { echo "dist: $*" >&2; exit 1; }
 
 version=$(sed -nE "s/^default_version = '(.*)'/\1/p" quantadb.control)

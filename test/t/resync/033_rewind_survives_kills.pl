@@ -4,13 +4,13 @@
 use strict;
 use warnings;
 use FindBin;
-use lib "$FindBin::Bin/../chaos";
+use lib "$FindBin::Bin/../../chaos";
 use ChaosDisk;
 use QuantaCluster;
 use Test::More;
 
 my ($blocks, $rename, $unchanged) = (2, 7, 10);	# kinds of steps, as in core/plan.h
-my $c = QuantaCluster->new_cluster(n => 3, env => sub { ChaosDisk::environment(@_, "$FindBin::Bin/../chaos") });
+my $c = QuantaCluster->new_cluster(n => 3, env => sub { ChaosDisk::environment(@_, "$FindBin::Bin/../../chaos") });
 my $first = $c->primary;
 $c->sql($first, 'CREATE EXTENSION amcheck');
 $c->sql($first, 'CREATE TABLE t (id int PRIMARY KEY, v text)');

@@ -46,9 +46,9 @@ stop_demo() {	# folder of the checkout
 
 start_demo() {
 	local dir
-	cd "$(dirname "$0")/../.."
+	cd "$(dirname "$0")/.."
 	say "== Building and installing"
-	test/scripts/deps.sh build
+	scripts/deps.sh
 	${MAKE:-make} -s all
 	as_root "${MAKE:-make}" -s install ${PG_CONFIG:+PG_CONFIG="$PG_CONFIG"} >/dev/null
 	if [ -e demo ] || [ -L demo ]; then
@@ -300,7 +300,7 @@ same_everywhere() { [ "$(rows 1)" = "$(rows 2)" ] && [ "$(rows 2)" = "$(rows 3)"
 
 case ${1:-start} in
 start) start_demo ;;
-stop) stop_demo "$(cd "$(dirname "$0")/../.." && pwd)" ;;
+stop) stop_demo "$(cd "$(dirname "$0")/.." && pwd)" ;;
 run) run_demo "$2" ;;
 *) die "usage: demo.sh start|stop" ;;
 esac

@@ -8,8 +8,8 @@
 # goes along, as make has found or made it: packages are built without the network.
 #
 set -euo pipefail
-cd "$(dirname "$0")/../.."
-test/scripts/deps.sh deb
+cd "$(dirname "$0")/.."
+scripts/deps.sh build-essential debhelper fakeroot postgresql-server-dev-all
 version=$(sed -nE 's/^quantadb \(([^)]*)\).*/\1/p' debian/changelog | head -n 1)
 copy=build/deb/quantadb-$version
 rm -rf build/deb

@@ -31,7 +31,7 @@ sub crc32c
 sub join_frame
 {
 	my ($name, $token) = @_;
-	my $join = QuantaCluster::slurp("$FindBin::Bin/../fuzz/corpus/join/join");
+	my $join = QuantaCluster::slurp("$FindBin::Bin/../../fuzz/corpus/join/join");
 	$join =~ s/\x02\x00n2/pack('v', length $name) . $name/e or die 'the corpus has changed';
 	substr($join, -20) = pack('V5', (100000) x 5);	# limits that suffice
 	my ($id, $secret) = $token =~ /^qdbjoin\.([0-9a-f]{16})\.([0-9a-f]{32})\./ or die "token $token";
@@ -43,7 +43,7 @@ sub join_frame
 	return $file;
 }
 my $flood = "$c->{dir}/join_flood";
-QuantaCluster::run_ok('gcc', '-O1', '-o', $flood, "$FindBin::Bin/../lib/join_flood.c", '-lssl', '-lcrypto', '-lpthread');
+QuantaCluster::run_ok('gcc', '-O1', '-o', $flood, "$FindBin::Bin/../../lib/join_flood.c", '-lssl', '-lcrypto', '-lpthread');
 
 # What node $i answers.
 sub answer

@@ -27,7 +27,7 @@ sub await_whole
 
 await_whole();
 $c->sql(1, 'CREATE TABLE t (who text, x int, UNIQUE (who, x))');
-my ($dir, $port, $drivers) = ($c->{dir}, $c->node(3)->{router}, dirname(__FILE__) . '/../drivers');
+my ($dir, $port, $drivers) = ($c->{dir}, $c->node(3)->{router}, dirname(__FILE__) . '/../../drivers');
 my ($front) = QuantaCluster::free_ports(1);
 QuantaCluster::append_file("$dir/pgbouncer.ini", "[databases]\npostgres = host=127.0.0.1 port=$port user=postgres\n[pgbouncer]\n"
 	  . "listen_addr = 127.0.0.1\nlisten_port = $front\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\n");

@@ -119,7 +119,7 @@ sleep 3;						# the numbers are read every two seconds
 cmp_ok(metric($p, $rows), '>=', $before, 'and stay counted when it is dropped');
 
 # ---- what the documents promise ----
-my $docs = "$FindBin::RealBin/../../docs";
+my $docs = "$FindBin::RealBin/../../../docs";
 my @paths = QuantaCluster::slurp("$docs/openapi.yaml") =~ m{^  (/\S*):$}mg;
 cmp_ok(scalar(@paths), '>=', 20, 'paths are described');
 for my $path (@paths)
@@ -169,7 +169,7 @@ like(QuantaCluster::slurp($c->node($r)->{log}), qr/\[replication\] Stream connec
 
 # ---- a load balancer that comes again goes on with its TLS session ----
 my $load = "$c->{dir}/health_load";
-QuantaCluster::run_ok('gcc', '-O1', '-o', $load, "$FindBin::Bin/../lib/health_load.c", '-lssl', '-lcrypto', '-lpthread');
+QuantaCluster::run_ok('gcc', '-O1', '-o', $load, "$FindBin::Bin/../../lib/health_load.c", '-lssl', '-lcrypto', '-lpthread');
 my ($requests, $failures, $resumed) = split ' ', QuantaCluster::run_ok($load, '127.0.0.1', $c->node($new)->{http}, '/primary', 100, 2, 'resume', 'tls');
 is("$requests $failures", '200 0', 'a connection for each of 200 health checks');
 cmp_ok($resumed, '>=', 180, 'all but the first of each client without a handshake of certificates');
