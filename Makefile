@@ -10,38 +10,54 @@ export PATH := $(PATH):/usr/sbin:/sbin
 ifndef PG_CONFIG
 PG_CONFIG   := $(shell scripts/pg_config.sh)
 endif
+PKG_CONFIG  ?= pkg-config
+
+# scripts/deps.sh has the same list, with the package names.
+modules      = 'libmicrohttpd >= 0.9.71' gnutls 'libcurl >= 7.66' 'openssl >= 3' liblz4 libzstd
 
 # Inlining across the server needs clang and LLVM and gains nothing here.
 override with_llvm = no
 
-PG_CPPFLAGS  = -Isrc $(RAFT_CFLAGS) -DQDB_DASHBOARD_FILE='"src/http/dashboard.html"'
-PG_CFLAGS    = -std=gnu11 -Wall -Wextra -Werror -Wno-unused-parameter -Wno-sign-compare \
+PG_CPPFLAGS  = -Isrc $(RAFT_CFLAGS) $(module_cflags) -DQDB_DASHBOARD_FILE='"src/http/dashboard.html"'
+PG_CFLAGS    = -std=gnu11 -Wall -Wextra $(if $(filter 1,$(WERROR)),-Werror) -Wno-unused-parameter -Wno-sign-compare \
 	-Wno-missing-field-initializers -Wno-declaration-after-statement -fno-semantic-interposition -MMD -MP
-SHLIB_LINK   = $(RAFT_LIBS) -lmicrohttpd -lgnutls -lcurl -lssl -lcrypto -llz4 -lzstd -Wl,--version-script=src/exports.map
+SHLIB_LINK   = $(RAFT_LIBS) $(module_ldflags) -lmicrohttpd -lgnutls -lcurl -lssl -lcrypto -llz4 -lzstd \
+	-Wl,--version-script=src/exports.map
 
 REGRESS      = basic
 REGRESS_OPTS = --inputdir=test --temp-instance=tmp_regress --temp-config=test/quantadb.conf
 EXTRA_CLEAN  = $(OBJS:.o=.d) build/server build/fuzz build/unit build/sim build/model tmp_regress
 
-# Without libraft nothing builds: its place is found, or made, before all else.
-# Goals that need no compiler do without.
-no_deps = clean distclean maintainer-clean uninstall help lint check-assert check-sanitize demo-stop deb dist indent model bench bench-versions chaos test-versions \
+# What the user specified, saved before build/deps.mk sets two of these variables.
+raft_given  := $(strip $(RAFT_SOURCE) $(RAFT_CFLAGS) $(RAFT_LIBS))
+raft_env    := RAFT_SOURCE='$(RAFT_SOURCE)' RAFT_CFLAGS='$(RAFT_CFLAGS)' RAFT_LIBS='$(RAFT_LIBS)'
+run_deps     = $(raft_env) CC='$(CC)' PG_CONFIG='$(PG_CONFIG)' scripts/deps.sh
+postgres_h  := $(wildcard $(shell $(PG_CONFIG) --includedir-server 2>/dev/null)/postgres.h)
+
+# build/deps.mk records that the dependencies were found, and where libraft is.  Goals that
+# need no compiler, or that check the dependencies themselves, do not read it.
+no_deps = clean distclean maintainer-clean uninstall help lint check-assert check-sanitize demo-stop deps deb dist indent model bench bench-versions chaos test-versions \
 	test test-all test-rest test-timing test-stress check-long
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
 include build/deps.mk
+raft_archive   := $(filter %.a,$(filter-out -%,$(RAFT_LIBS)))
+# A module that is missing is reported by scripts/deps.sh.
+module_cflags  := $(shell $(PKG_CONFIG) --cflags $(modules) 2>/dev/null)
+module_ldflags := $(shell $(PKG_CONFIG) --libs-only-L $(modules) 2>/dev/null)
 endif
-export RAFT_CFLAGS RAFT_LIBS PG_CONFIG
+export PG_CONFIG
 
 PGXS := $(shell $(PG_CONFIG) --pgxs 2>/dev/null)
 ifneq ($(PGXS),)
 include $(PGXS)
 # PGXS tracks no headers: the compiler lists those of each file beside its object.
 -include $(OBJS:.o=.d)
-# What was compiled for one server is never linked for another.
+# Objects compiled for one server or libraft are never linked for another.
 $(OBJS): build/server
 build/server: always
-	@mkdir -p build && $(PG_CONFIG) --version | cmp -s - $@ || $(PG_CONFIG) --version >$@
-quantadb.so: src/exports.map
+	@mkdir -p build && now="$$($(PG_CONFIG) --version) $(strip $(RAFT_CFLAGS) $(RAFT_LIBS))" && \
+		{ [ "$$now" = "$$(cat $@ 2>/dev/null)" ] || echo "$$now" >$@; }
+quantadb.so: src/exports.map $(raft_archive)
 src/http/dashboard.o: src/http/dashboard.html
 src/http/patroni.o: quantadb.control
 src/http/patroni.o: override CPPFLAGS += -DQDB_VERSION='"$(shell sed -n "s/^default_version = '\(.*\)'/\1/p" quantadb.control)"'
@@ -49,13 +65,30 @@ else
 all:
 endif
 
-build/deps.mk: scripts/deps.sh
-	@scripts/deps.sh
+# If everything is installed, pkg-config is all it takes.  Other cases go to scripts/deps.sh.
+all_installed = [ -z '$(raft_given)' ] && [ ! -f $@ ] && [ -n '$(postgres_h)' ] && \
+	command -v $(firstword $(CC)) >/dev/null && ! curl-config --ssl-backends 2>/dev/null | grep -q ^GnuTLS && \
+	$(PKG_CONFIG) --exists $(modules) icu-uc krb5-gssapi 'raft >= 0.22' 2>/dev/null
+
+build/deps.mk: $(wildcard scripts/deps.sh)
+	@if $(all_installed); then \
+		mkdir -p build && printf 'RAFT_CFLAGS = %s\nRAFT_LIBS = %s\n' \
+			"$$($(PKG_CONFIG) --cflags raft)" "$$($(PKG_CONFIG) --libs raft)" >$@; \
+	else \
+		$(run_deps); \
+	fi
+
+# Check again, once, if libraft was specified or something that was found is not there now.
+ifndef MAKE_RESTARTS
+ifneq ($(raft_given)$(if $(postgres_h),,headers)$(filter-out $(wildcard $(raft_archive)),$(raft_archive)),)
+build/deps.mk: always
+endif
+endif
 
 .PHONY: always deps demo demo-stop deb dist help
 
 deps:
-	@scripts/deps.sh
+	@$(run_deps)
 
 demo:
 	@MAKE="$(MAKE)" bash scripts/demo.sh start
@@ -70,8 +103,9 @@ dist:
 	@bash scripts/dist.sh
 
 help::
-	@echo "make             build (fetches and builds what is missing first)"
-	@echo "make deps        install the Debian packages that building needs, which make does too"
+	@echo "make             build; on Debian, install missing packages first (WERROR=1: fail on warnings)"
+	@echo "                 libraft: RAFT_SOURCE=directory, or RAFT_CFLAGS=... RAFT_LIBS=..."
+	@echo "make deps        check the dependencies; on Debian, install those that are missing"
 	@echo "make install     install into the server that PG_CONFIG names"
 	@echo "make demo        three nodes on this machine, the primary killed under load"
 	@echo "make demo-stop   stop and remove them"

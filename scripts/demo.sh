@@ -7,7 +7,8 @@
 # Data is below ./demo/.  PostgreSQL does not run as root: then user postgres owns
 # it, and where that user cannot reach the checkout ./demo is a link to a folder
 # below /var/tmp.  The part that runs the servers ("run") is a copy of this script in
-# that folder, so that it can be read by its owner.
+# that folder, so that it can be read by its owner.  The link "bin" there points to the
+# programs of the server that PG_CONFIG named, for "run" and for "stop".
 #
 # QUANTADB_DEMO_PORT=5500: node i takes SQL at this + i, and replication, Raft, HTTP and its router
 # 1000, 2000, 3000 and 4000 above.
@@ -18,7 +19,6 @@ base=${QUANTADB_DEMO_PORT:-5500}
 scale=${QUANTADB_DEMO_SCALE:-5}
 unset PGHOST PGPORT PGUSER PGDATABASE PGDATA PGOPTIONS PGSERVICE PGPASSWORD
 export LC_ALL=C
-bindir=$("$("$(dirname "$0")/pg_config.sh")" --bindir 2>/dev/null || true)	# none before the first build
 hosts=127.0.0.1,127.0.0.1,127.0.0.1
 ports=$((base + 1)),$((base + 2)),$((base + 3))
 rw="host=$hosts port=$ports user=postgres dbname=postgres target_session_attrs=read-write connect_timeout=2"
@@ -37,20 +37,40 @@ stop_demo() {	# folder of the checkout
 	dir=$(readlink -f "$link")
 	for data in "$dir"/n[0-9]; do
 		[ -f "$data/postmaster.pid" ] || continue
-		as_owner "$bindir/pg_ctl" -D "$data" -m immediate -w -s stop 2>/dev/null || true
+		as_owner "$dir/bin/pg_ctl" -D "$data" -m immediate -w -s stop 2>/dev/null || true
 	done
 	[ -L "$link" ] && rm -rf "$dir"
 	rm -rf "$link"
 	say "Stopped and removed."
 }
 
+# The servers outlive this script.  If they inherited the jobserver pipe of "make -j", make
+# would wait for them to exit.
+close_inherited_files() {
+	local fd
+	for fd in "/proc/$BASHPID/fd/"*; do
+		fd=${fd##*/}
+		[ "$fd" -le 2 ] || exec {fd}>&-
+	done
+}
+
+install_extension() {
+	local install=("${MAKE:-make}" -s install PG_CONFIG="$PG_CONFIG")
+	if [ -w "$("$PG_CONFIG" --pkglibdir)" ] && [ -w "$("$PG_CONFIG" --sharedir)/extension" ]; then
+		"${install[@]}"
+	else
+		as_root "${install[@]}"
+	fi
+}
+
 start_demo() {
 	local dir
 	cd "$(dirname "$0")/.."
 	say "== Building and installing"
-	scripts/deps.sh
 	${MAKE:-make} -s all
-	as_root "${MAKE:-make}" -s install ${PG_CONFIG:+PG_CONFIG="$PG_CONFIG"} >/dev/null
+	command -v ps >/dev/null || scripts/deps.sh procps
+	PG_CONFIG=$(command -v "$(scripts/pg_config.sh)")
+	install_extension >/dev/null
 	if [ -e demo ] || [ -L demo ]; then
 		say "== Stopping the demo that is here"
 		stop_demo "$PWD"
@@ -66,10 +86,13 @@ start_demo() {
 		fi
 	fi
 	chmod 700 "$dir"
-	cp "$0" "$(dirname "$0")/pg_config.sh" "$dir/"
-	[ "$(id -u)" = 0 ] && chown postgres: "$dir/demo.sh" "$dir/pg_config.sh"
-	as_owner env QUANTADB_DEMO_PORT="$base" QUANTADB_DEMO_SCALE="$scale" HOME="$dir" \
-		bash "$dir/demo.sh" run "$dir" || die "it did not get to its end; logs are in demo/*.log, make demo-stop cleans up"
+	install -m 644 scripts/demo.sh "$dir/"
+	ln -s "$("$PG_CONFIG" --bindir)" "$dir/bin"
+	(
+		close_inherited_files
+		as_owner env QUANTADB_DEMO_PORT="$base" QUANTADB_DEMO_SCALE="$scale" HOME="$dir" \
+			bash "$dir/demo.sh" run "$dir"
+	) || die "it did not get to its end; logs are in demo/*.log, make demo-stop cleans up"
 }
 
 # ---- as the owner of the servers, in their folder ----
@@ -233,6 +256,7 @@ show_states() {
 run_demo() {
 	local old new at first pid writer_pid load_pid routed_pid epoch total lost
 	cd "$1"
+	bindir=$(readlink bin)
 	trap 'touch stop' EXIT
 	create_nodes
 	say "== pgbench -i -s $scale, then two kinds of load through libpq with all three hosts"

@@ -1,185 +1,222 @@
 #!/usr/bin/env bash
 #
 # deps.sh [PACKAGE...]
-#	Installs the Debian packages that are missing and makes libraft available.
+#	Make the build dependencies available, and the Debian packages named on the command line.
 #
-# These are the packages that compile and run QuantaDB, and those on the command line.
-# apt-get runs only when a package is missing, as root or through sudo.
+# A dependency is present if the compiler or pkg-config finds it, however it was installed.
+# If apt is available, apt.sh installs what is missing.  Whatever is still missing after that
+# is reported with its package names.
 #
-# libraft has to be 0.22 or newer: older ones lack the interface that our I/O
-# is written for.  Where the system's own is older, the source package of a
-# newer Debian release is fetched from the mirror that this system already uses,
-# with a private apt configuration below build/raft, verified with Debian's archive
-# keyring, and linked statically.  The system's apt configuration stays as it is.
+# libraft is taken from the first of these:
+#	1. RAFT_SOURCE, a source directory, which libraft.sh builds
+#	2. RAFT_CFLAGS and RAFT_LIBS
+#	3. the result of the previous run, so that "sudo make install" needs no variables
+#	4. pkg-config
+#	5. a copy that libraft.sh built earlier
+#	6. the package libraft-dev if it is recent enough, or else Debian's source package
 #
-# Result: build/deps.mk with RAFT_CFLAGS and RAFT_LIBS, relative to the top.
+# Result: build/deps.mk with RAFT_CFLAGS and RAFT_LIBS.  Relative paths start at the top.
 #
 set -euo pipefail
 cd "$(dirname "$0")/.."
-raft_suite=${RAFT_SUITE:-trixie}
-raft_min=2200
+# shellcheck source=/dev/null
+. scripts/common.sh
 
-# One at a time in this checkout.
-mkdir -p build
-[ -n "${DEPS_LOCKED:-}" ] || DEPS_LOCKED=1 exec flock -o build/deps.lock scripts/deps.sh "$@"
+raft_version=0.22
+read -r -a cc <<<"${CC:-cc}"
+pkg_config=${PKG_CONFIG:-pkg-config}
 
-say() { printf '%s\n' "deps: $*"; }
-die() { printf '%s\n' "deps: $*" >&2; exit 1; }
+# The functions named missing_* print a row for each dependency that they cannot find:
+# name|Debian and Ubuntu packages|RHEL packages
 
-build_packages=(gcc make pkg-config dpkg-dev autoconf automake libtool ca-certificates
-	libmicrohttpd-dev libgnutls28-dev libkrb5-dev libcurl4-openssl-dev libssl-dev
-	liblz4-dev libzstd-dev libicu-dev
-	curl jq perl procps util-linux)
+missing_program() {	# program, Debian packages, RHEL packages
+	have "$1" || echo "$1|$2|$3"
+}
 
-# The server that PG_CONFIG means, if it is one of Debian's; else the release's own.  Nothing
-# where a server with its development files is there already.
-postgresql_packages() {
-	local config major
+missing_module() {	# pkg-config module, Debian packages, RHEL packages
+	"$pkg_config" --exists "$1" 2>/dev/null || echo "$1|$2|$3"
+}
+
+# Was the server built with this option?  One that is not installed yet is assumed to be.
+server_has() {
+	local header
+	header=$("$(scripts/pg_config.sh)" --includedir-server 2>/dev/null)/pg_config.h || return 0
+	[ ! -f "$header" ] || grep -q "^#define $1 1" "$header"
+}
+
+# The Makefile has the same list of modules.
+missing_libraries() {
+	missing_program "${cc[0]}" 'gcc libc6-dev' gcc
+	missing_program make make make
+	missing_program "$pkg_config" pkg-config pkgconf-pkg-config
+	missing_module 'libmicrohttpd >= 0.9.71' libmicrohttpd-dev libmicrohttpd-devel
+	missing_module gnutls libgnutls28-dev gnutls-devel
+	missing_module 'libcurl >= 7.66' libcurl4-openssl-dev libcurl-devel
+	missing_module 'openssl >= 3' libssl-dev openssl-devel
+	missing_module liblz4 liblz4-dev lz4-devel
+	missing_module libzstd libzstd-dev libzstd-devel
+	# The server's headers include these.
+	if server_has USE_ICU; then missing_module icu-uc libicu-dev libicu-devel; fi
+	if server_has ENABLE_GSS; then missing_module krb5-gssapi libkrb5-dev krb5-devel; fi
+	# quantadb_join() verifies its peer in an OpenSSL callback.
+	if [[ $(curl-config --ssl-backends 2>/dev/null) == GnuTLS* ]]; then
+		echo 'libcurl built with OpenSSL|libcurl4-openssl-dev|libcurl-devel'
+	fi
+}
+
+missing_server() {	# major version, for the package names
+	local config
 	config=$(scripts/pg_config.sh)
-	if [ -f "$("$config" --includedir-server 2>/dev/null)/postgres.h" ] && [ -x "$("$config" --bindir)/postgres" ]; then
+	[ -x "$("$config" --bindir 2>/dev/null)/postgres" ] ||
+		echo "PostgreSQL server ($config)|postgresql-$1|postgresql$1-server"
+	[ -f "$("$config" --includedir-server 2>/dev/null)/postgres.h" ] && [ -f "$("$config" --pgxs)" ] ||
+		echo "PostgreSQL headers and PGXS ($config)|postgresql-server-dev-$1|postgresql$1-devel redhat-rpm-config"
+}
+
+missing_autotools() {
+	missing_program autoreconf autoconf autoconf
+	missing_program automake automake automake
+	missing_program libtoolize libtool libtool
+}
+
+# Rows for all that is needed before libraft can be built.
+missing_rows() {	# major version of the server
+	missing_libraries
+	missing_server "$1"
+	[ -z "${RAFT_SOURCE:-}" ] || missing_autotools
+}
+
+debian_names() { cut -d '|' -f 2 | tr ' ' '\n'; }
+
+# The major version whose Debian packages provide the chosen pg_config.  Prints nothing if
+# that belongs to another installation, which no package would complete.
+debian_major() {
+	local config bindir
+	config=$(scripts/pg_config.sh)
+	bindir=$("$config" --bindir 2>/dev/null) || bindir=$config
+	case $bindir in
+	/usr/lib/postgresql/*) cut -d / -f 5 <<<"$bindir" ;;
+	pg_config | /usr/bin/pg_config) apt-cache depends postgresql | sed -nE 's/^ *Depends: postgresql-([0-9]+)$/\1/p' ;;
+	esac
+}
+
+# Set raft_cflags and raft_libs if a program can be linked with these flags.
+try_raft() {	# compiler flags, linker flags
+	local flags
+	read -r -a flags <<<"$1 $2"
+	raft_error=$("${cc[@]}" -o /dev/null -x c - -x none "${flags[@]}" 2>&1 <<-END
+		#include <raft.h>
+		#if RAFT_VERSION_MAJOR == 0 && RAFT_VERSION_MINOR < ${raft_version#0.}
+		#error "libraft is older than $raft_version"
+		#endif
+		int main(void) { return raft_strerror(0) == 0; }
+	END
+	) || return 1
+	raft_cflags=$1 raft_libs=$2
+}
+
+# The symbols of the archive stay private to quantadb.so.
+try_built_raft() { try_raft -Ibuild/deps/include 'build/deps/lib/libraft.a -Wl,--exclude-libs,libraft.a'; }
+
+previous() { sed -n "s/^$1 = //p" build/deps.mk; }
+
+find_raft() {
+	if [ -f build/deps.mk ] && try_raft "$(previous RAFT_CFLAGS)" "$(previous RAFT_LIBS)"; then
 		return
-	fi
-	major=$(sed -nE 's!^/usr/lib/postgresql/([0-9]+)/.*!\1!p' <<<"$config")
-	[ -n "$major" ] || major=$(apt-cache depends postgresql | sed -nE 's/^ *Depends: postgresql-([0-9]+)$/\1/p')
-	[ -n "$major" ] || die "the package postgresql does not say which version this release has: run apt-get update"
-	echo "postgresql-$major postgresql-server-dev-$major"
-}
-
-# Debian 13 and later have a libraft that will do.
-raft_package() {
-	local candidate
-	candidate=$(apt-cache policy libraft-dev 2>/dev/null | sed -nE 's/^ *Candidate: ([0-9].*)/\1/p')
-	[ -z "$candidate" ] || ! dpkg --compare-versions "$candidate" ge 0.22 || echo libraft-dev
-}
-
-missing_packages() {
-	local p
-	for p in "$@"; do
-		[ "$(dpkg-query -W -f='${db:Status-Status}' "$p" 2>/dev/null)" = installed ] || echo "$p"
-	done
-}
-
-as_root() {
-	if [ "$(id -u)" = 0 ]; then
-		"$@"
-	elif command -v sudo >/dev/null; then
-		sudo "$@"
+	elif "$pkg_config" --atleast-version=$raft_version raft 2>/dev/null; then
+		raft_cflags=$("$pkg_config" --cflags raft) raft_libs=$("$pkg_config" --libs raft)
 	else
-		die "root is needed to run: $*"
+		try_built_raft
 	fi
 }
 
-# A machine that has just booted may be busy with its own updates: apt-get waits for no lock on the lists.
-update_lists() {
-	local i
-	command -v apt-get >/dev/null || die "this needs Debian; elsewhere install the packages in $0 by hand"
-	as_root true || die "root is needed to install packages"
-	for i in 1 2 3 4 5 6; do
-		as_root apt-get -q update && return
-		sleep "$((i * 5))"
-	done
-	return 1
-}
+raft_is_given() { [ -n "${RAFT_SOURCE:-}${RAFT_CFLAGS:-}${RAFT_LIBS:-}" ]; }
 
-install_packages() {
-	command -v dpkg-query >/dev/null || die "this needs Debian; elsewhere install the packages in $0 by hand"
-	mapfile -t missing < <(missing_packages "$@")
-	[ ${#missing[@]} -eq 0 ] && return 0
-	say "installing ${missing[*]}"
-	update_lists
-	as_root env DEBIAN_FRONTEND=noninteractive apt-get -q -y -o DPkg::Lock::Timeout=600 \
-		install --no-install-recommends "${missing[@]}"
-}
-
-# The archives that this system gets Debian itself from, one URI a line.
-debian_archives() {
-	{
-		cat /etc/apt/sources.list /etc/apt/sources.list.d/*.list 2>/dev/null |
-			sed -nE 's/^[[:space:]]*deb(-src)?[[:space:]]+(\[[^]]*\][[:space:]]+)?([^[:space:]]+).*/\3/p'
-		cat /etc/apt/sources.list.d/*.sources 2>/dev/null |
-			sed -nE 's/^URIs:[[:space:]]*//p' | tr -s ' \t' '\n'
-	} | grep -E '/debian/?$|^mirror' | awk '!seen[$0]++' || true
-}
-
-debian_keyring() {
-	local k
-	for k in /usr/share/keyrings/debian-archive-keyring.{gpg,pgp}; do
-		[ -r "$k" ] && { echo "$k"; return; }
-	done
-	die "Debian's archive keyring is missing: install debian-archive-keyring"
-}
-
-version_of_header() {	# raft.h -> 2201
-	awk '/#define RAFT_VERSION_(MAJOR|MINOR|RELEASE) /{v = v * 100 + $3} END {print v + 0}' "$1"
-}
-
-fetch_raft_source() {	# into the current folder
-	local keyring uri apt
-	keyring=$(debian_keyring)
-	mkdir -p apt/lists/partial apt/cache/archives/partial
-	apt=(-q -o "Dir::Etc::sourcelist=$PWD/apt/sources.list" -o Dir::Etc::sourceparts=/dev/null
-		-o "Dir::State::lists=$PWD/apt/lists" -o "Dir::Cache=$PWD/apt/cache"
-		-o APT::Get::List-Cleanup=0 -o APT::Update::Error-Mode=any)
-	[ "$(id -u)" = 0 ] && apt+=(-o APT::Sandbox::User=root)
-	for uri in $(debian_archives); do
-		echo "deb-src [signed-by=$keyring] $uri $raft_suite main" >apt/sources.list
-		if apt-get "${apt[@]}" update && apt-get "${apt[@]}" source --only-source raft; then
-			return 0
-		fi
-		say "no source package of raft under $uri"
-	done
-	return 1
-}
-
-build_raft() {
-	local source version
-	say "building libraft from Debian $raft_suite's source package"
-	rm -rf build/raft
-	mkdir -p build/raft
-	(cd build/raft && fetch_raft_source) || die "could not fetch libraft's source package (Debian $raft_suite)"
-	source=$(find build/raft -mindepth 1 -maxdepth 1 -type d -name 'raft-*' | head -n 1)
-	[ -n "$source" ] || die "the source package of raft did not unpack"
-	(
-		cd "$source"
-		exec >../build.log 2>&1
-		autoreconf -i
-		./configure --disable-uv --enable-static --disable-shared CFLAGS="-O2 -g -fPIC"
-		make libraft.la
-	) || { tail -n 20 build/raft/build.log >&2; die "libraft did not build, see build/raft/build.log"; }
-	version=$(version_of_header "$source/include/raft.h")
-	[ "$version" -ge $raft_min ] || die "libraft $version is too old, $raft_min (0.22) is needed"
-	rm -rf build/deps
-	mkdir -p build/deps/lib
-	cp -r "$source/include" build/deps/include
-	cp "$source/.libs/libraft.a" build/deps/lib/
-	rm -rf build/raft/apt
-}
-
-write_deps_mk() {
-	mkdir -p build
-	printf '# Written by scripts/deps.sh.\nRAFT_CFLAGS = %s\nRAFT_LIBS = %s\n' "$1" "$2" >build/deps.mk
-}
-
-use_raft() {
-	if pkg-config --atleast-version=0.22 raft 2>/dev/null; then
-		write_deps_mk "$(pkg-config --cflags raft)" "$(pkg-config --libs raft)"
-		say "using the system's libraft $(pkg-config --modversion raft)"
-		return
+# libraft's package if it is recent enough; otherwise the tools to build its source package.
+raft_packages() {
+	local candidate
+	candidate=$(LC_ALL=C apt-cache policy libraft-dev | sed -nE 's/^ *Candidate: ([0-9].*)/\1/p')
+	if [ -n "$candidate" ] && dpkg --compare-versions "$candidate" ge $raft_version; then
+		echo libraft-dev
+	else
+		missing_autotools | debian_names
+		printf '%s\n' dpkg-dev ca-certificates
 	fi
-	if [ ! -f build/deps/lib/libraft.a ] || [ ! -f build/deps/include/raft.h ] ||
-		[ "$(version_of_header build/deps/include/raft.h)" -lt $raft_min ]; then
-		build_raft
-	fi
-	# The archive's symbols stay private to our library.
-	write_deps_mk "-Ibuild/deps/include" "build/deps/lib/libraft.a -Wl,--exclude-libs,libraft.a"
-	say "libraft $(version_of_header build/deps/include/raft.h) in build/deps"
 }
 
-# A fresh system has no lists yet.
-[ -n "$(apt-cache depends postgresql 2>/dev/null)" ] || update_lists
-server=$(postgresql_packages)
-read -r -a server <<<"$server"
-build_packages+=(${server[@]+"${server[@]}"})
-mapfile -t -O "${#build_packages[@]}" build_packages < <(raft_package)
-install_packages "${build_packages[@]}" "$@"
-use_raft
+not_installed() {	# packages
+	[ $# -gt 0 ] || return 0
+	# dpkg-query fails for a package that it has never seen, which is then printed.
+	comm -23 <(printf '%s\n' "$@" | sort -u) \
+		<(dpkg-query -W -f '${db:Status-Status} ${Package}\n' "$@" 2>/dev/null | sed -n 's/^installed //p' | sort -u)
+}
+
+install_missing() {	# additional packages
+	local packages major server raft=
+	server=$(missing_server NN)
+	raft_is_given || find_raft || raft=missing
+	mapfile -t packages < <(missing_rows NN | grep -v ^PostgreSQL | debian_names)
+	mapfile -t packages < <(not_installed "${packages[@]}" "$@")
+	[ -n "${packages[*]}$server$raft" ] || return 0
+
+	say "some dependencies are missing; looking for them with apt"
+	scripts/apt.sh lists || return
+	if [ -n "$server" ] && major=$(debian_major) && [ -n "$major" ]; then
+		mapfile -t -O ${#packages[@]} packages < <(missing_server "$major" | debian_names)
+	fi
+	[ -z "$raft" ] || mapfile -t -O ${#packages[@]} packages < <(raft_packages)
+	mapfile -t packages < <(not_installed "${packages[@]}")
+	[ ${#packages[@]} = 0 ] || scripts/apt.sh install "${packages[@]}"
+}
+
+report_missing() {
+	local major rows name debian rhel
+	major=$("$(scripts/pg_config.sh)" --version 2>/dev/null | sed -nE 's/^PostgreSQL ([0-9]+).*/\1/p') || major=
+	rows=$(missing_rows "${major:-NN}")
+	[ -n "$rows" ] || return 0
+	while IFS='|' read -r name debian rhel; do
+		say "could not find $name"
+		printf '      Debian, Ubuntu: %s\n      RHEL:           %s\n' "$debian" "$rhel"
+	done <<<"$rows" >&2
+	die "install these packages, or set PG_CONFIG and PKG_CONFIG_PATH; see docs/install.md"
+}
+
+report_missing_raft() {
+	cat >&2 <<-END
+		deps: could not find libraft >= $raft_version
+		      Debian 13 and later: libraft-dev
+		      Ubuntu:              libraft-dev, if its version is $raft_version or later
+		      RHEL:                no package; use RAFT_SOURCE
+	END
+	die "run make with RAFT_SOURCE=DIRECTORY, or with RAFT_CFLAGS and RAFT_LIBS; see docs/install.md"
+}
+
+choose_raft() {
+	if [ -n "${RAFT_SOURCE:-}" ]; then
+		scripts/libraft.sh build "$RAFT_SOURCE"
+		try_built_raft || die "cannot use the libraft in \"$RAFT_SOURCE\":"$'\n'"$raft_error"
+	elif raft_is_given; then
+		try_raft "${RAFT_CFLAGS:-}" "${RAFT_LIBS:--lraft}" ||
+			die "cannot use the libraft that RAFT_CFLAGS and RAFT_LIBS specify:"$'\n'"$raft_error"
+	elif ! find_raft; then
+		if ! have_apt || ! scripts/libraft.sh debian; then report_missing_raft; fi
+		try_built_raft || die "cannot use the libraft from Debian's source package:"$'\n'"$raft_error"
+	fi
+}
+
+# One run at a time in this checkout.  Daemons that apt starts must not inherit the lock.
+mkdir -p build
+exec 9<build
+flock 9
+
+installed=true
+if have_apt; then
+	install_missing "$@" 9<&- || installed=false
+elif [ $# -gt 0 ]; then
+	say "apt is not available, so these packages were not checked: $*"
+fi
+report_missing
+$installed || die "could not install the missing packages"
+choose_raft
+printf 'RAFT_CFLAGS = %s\nRAFT_LIBS = %s\n' "$raft_cflags" "$raft_libs" >build/deps.mk.new
+mv -f build/deps.mk.new build/deps.mk

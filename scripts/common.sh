@@ -1,0 +1,9 @@
+# shellcheck shell=bash
+#
+# common.sh
+#	Functions shared by deps.sh, apt.sh and libraft.sh.
+#
+say() { printf 'deps: %s\n' "$*"; }
+die() { say "$*" >&2; exit 1; }
+have() { command -v "$1" >/dev/null; }
+have_apt() { have apt-get && have dpkg-query; }
