@@ -18,6 +18,7 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -82,6 +83,23 @@ lock_folder(void)
 	return true;
 }
 
+/*
+ * Close all descriptors from "first" upward.  closefrom() needs glibc 2.34,
+ * and the system call needs Linux 5.9.
+ */
+static void
+close_from(int first)
+{
+	long		limit = sysconf(_SC_OPEN_MAX);
+
+#ifdef SYS_close_range
+	if (syscall(SYS_close_range, first, ~0U, 0) == 0)
+		return;
+#endif
+	for (int fd = first; fd < limit; fd++)
+		close(fd);
+}
+
 /* A program that lies beside this server's own.  SIGQUIT ends it with this process, however that ends. */
 static pid_t
 spawn(const char *argv[])
@@ -106,7 +124,7 @@ spawn(const char *argv[])
 		dup2(open(DEVNULL, O_WRONLY), STDOUT_FILENO) >= 0 &&
 		dup2(passed[0], QDB_GUEST_SOCKET) >= 0 && dup2(passed[1], QDB_GUEST_LOCK) >= 0)
 	{
-		closefrom(QDB_GUEST_LOCK + 1);
+		close_from(QDB_GUEST_LOCK + 1);
 		execv(argv[0], (char **) argv);
 	}
 	write_stderr("[witness] could not start \"%s\": %s\n", argv[0], strerror(errno));
