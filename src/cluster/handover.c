@@ -28,6 +28,7 @@
 
 #include <signal.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "access/xlog.h"
 #include "miscadmin.h"
