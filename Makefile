@@ -36,7 +36,7 @@ postgres_h  := $(wildcard $(shell $(PG_CONFIG) --includedir-server 2>/dev/null)/
 
 # build/deps.mk records that the dependencies were found, and where libraft is.  Goals that
 # need no compiler, or that check the dependencies themselves, do not read it.
-no_deps = clean distclean maintainer-clean uninstall help lint check-assert check-sanitize demo-stop deps deb dist indent model bench bench-versions chaos test-versions \
+no_deps = clean distclean maintainer-clean uninstall help lint check-assert check-sanitize demo-stop deps deb rpm dist indent model bench bench-versions chaos test-versions \
 	test test-all test-rest test-timing test-stress check-long
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
 include build/deps.mk
@@ -85,7 +85,7 @@ build/deps.mk: always
 endif
 endif
 
-.PHONY: always deps demo demo-stop deb dist help
+.PHONY: always deps demo demo-stop deb rpm dist help
 
 deps:
 	@$(run_deps)
@@ -99,6 +99,9 @@ demo-stop:
 deb:
 	@bash scripts/deb.sh
 
+rpm:
+	@bash scripts/rpm.sh
+
 dist:
 	@bash scripts/dist.sh
 
@@ -110,6 +113,7 @@ help::
 	@echo "make demo        three nodes on this machine, the primary killed under load"
 	@echo "make demo-stop   stop and remove them"
 	@echo "make deb         Debian packages for the PostgreSQL versions of this release, in build/deb"
+	@echo "make rpm         the RPM package for the server that PG_CONFIG names, in build/rpm"
 	@echo "make dist        the archive for PGXN, in build"
 
 -include test/targets.mk

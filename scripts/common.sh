@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 #
 # common.sh
-#	Functions shared by deps.sh, apt.sh and libraft.sh.
+#	Functions shared by the scripts that find, install and build dependencies.
 #
 say() { printf 'deps: %s\n' "$*"; }
 die() { say "$*" >&2; exit 1; }

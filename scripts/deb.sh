@@ -25,6 +25,7 @@ cd "$copy"
 pg_buildext updatecontrol
 # make does not look for libraft again: its notes are newer than the script that wrote them.
 touch build/deps.mk
+unset MAKEFLAGS MFLAGS RAFT_SOURCE RAFT_CFLAGS RAFT_LIBS
 dpkg-buildpackage -b -us -uc
 cd ..
 printf 'built: build/deb/%s\n' ./*.deb

@@ -199,7 +199,8 @@ choose_raft() {
 		try_raft "${RAFT_CFLAGS:-}" "${RAFT_LIBS:--lraft}" ||
 			die "cannot use the libraft that RAFT_CFLAGS and RAFT_LIBS specify:"$'\n'"$raft_error"
 	elif ! find_raft; then
-		if ! have_apt || ! scripts/libraft.sh debian; then report_missing_raft; fi
+		if ! have_apt || ! scripts/libraft.sh fetch; then report_missing_raft; fi
+		scripts/libraft.sh build build/raft/raft-*/
 		try_built_raft || die "cannot use the libraft from Debian's source package:"$'\n'"$raft_error"
 	fi
 }

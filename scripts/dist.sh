@@ -3,7 +3,7 @@
 # dist.sh
 #	Makes build/quantadb-VERSION.zip, the archive for PGXN, of the last commit.
 #
-# The version stands in four files; they have to agree.
+# The version is in five files, which have to agree.
 #
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -12,6 +12,7 @@ die() { echo "dist: $*" >&2; exit 1; }
 version=$(sed -nE "s/^default_version = '(.*)'/\1/p" quantadb.control)
 grep -q "\"version\": \"$version\"" META.json || die "META.json is not of version $version"
 grep -q "^quantadb ($version)" debian/changelog || die "debian/changelog is not of version $version"
+grep -q "^Version:\s*$version\$" packaging/rpm/quantadb.spec || die "quantadb.spec is not of version $version"
 grep -q "^## $version" CHANGELOG.md || die "CHANGELOG.md says nothing about version $version"
 mkdir -p build
 git archive --format=zip --prefix="quantadb-$version/" -o "build/quantadb-$version.zip" HEAD

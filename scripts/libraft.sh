@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 #
-# libraft.sh build DIRECTORY | debian
+# libraft.sh build DIRECTORY | fetch
 #	Build a static libraft into build/deps.
 #
 # "build" compiles a copy of the source directory, unless build/deps is up to date with it.
 #
-# "debian" first downloads the source package of a newer Debian release (RAFT_SUITE) from the
-# mirror that this system uses, and verifies it with Debian's archive keyring.  It has a
-# private apt configuration in build/raft, so it needs no root and changes nothing else.
+# "fetch" unpacks the source package of a newer Debian release (RAFT_SUITE) into build/raft.
+# It uses this system's mirror and Debian's archive keyring, with a private apt configuration,
+# so it needs no root and changes nothing else.
 #
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -93,12 +93,11 @@ build() {	# source directory
 
 case ${1:-} in
 build) build "$2" ;;
-debian)
+fetch)
 	say "downloading the source package of libraft from Debian $suite"
 	rm -rf build/raft
 	mkdir -p build/raft
 	(cd build/raft && fetch_source)
-	build build/raft/raft-*/
 	;;
-*) die "usage: libraft.sh build DIRECTORY | debian" ;;
+*) die "usage: libraft.sh build DIRECTORY | fetch" ;;
 esac

@@ -1,0 +1,57 @@
+# rpmbuild -ba --define 'pgmajorversion 18' quantadb.spec
+%global sname quantadb
+%global raftversion 0.22.1
+
+%{!?pgmajorversion:%global pgmajorversion 18}
+%{!?pginstdir:%global pginstdir /usr/pgsql-%{pgmajorversion}}
+%{!?pgconfig:%global pgconfig %{pginstdir}/bin/pg_config}
+
+Name:		%{sname}_%{pgmajorversion}
+Version:	0.2.0
+Release:	1%{?dist}
+Summary:	High availability for PostgreSQL, as an extension
+License:	PostgreSQL AND LGPL-3.0-only WITH LGPL-3.0-linking-exception
+# The archive that "make dist" creates.
+Source0:	%{sname}-%{version}.zip
+# RHEL has no package of libraft, so it is linked statically.
+Source1:	https://github.com/cowsql/raft/archive/v%{raftversion}/raft-%{raftversion}.tar.gz
+
+BuildRequires:	postgresql%{pgmajorversion}-devel postgresql%{pgmajorversion}-server
+BuildRequires:	autoconf automake gcc libtool make unzip util-linux
+BuildRequires:	pkgconfig(gnutls)
+BuildRequires:	pkgconfig(icu-uc)
+BuildRequires:	pkgconfig(krb5-gssapi)
+BuildRequires:	pkgconfig(libcurl) >= 7.66
+BuildRequires:	pkgconfig(liblz4)
+BuildRequires:	pkgconfig(libmicrohttpd) >= 0.9.71
+BuildRequires:	pkgconfig(libzstd)
+BuildRequires:	pkgconfig(openssl) >= 3
+Requires:	postgresql%{pgmajorversion}-server
+Provides:	bundled(raft) = %{raftversion}
+
+%description
+QuantaDB turns unmodified PostgreSQL servers into one highly available
+cluster. The servers elect a primary with Raft, commits wait for a majority,
+and a failed primary is replaced automatically. It needs no agent and no
+external configuration store.
+
+%prep
+%setup -q -n %{sname}-%{version} -a 1
+cp -p raft-%{raftversion}/LICENSE LICENSE.raft
+
+%build
+%make_build PG_CONFIG=%{pgconfig} RAFT_SOURCE=raft-%{raftversion}
+
+%install
+%make_install PG_CONFIG=%{pgconfig} pkglibdir=%{pginstdir}/lib datadir=%{pginstdir}/share
+
+%files
+%license LICENSE LICENSE.raft
+%doc README.md CHANGELOG.md docs
+%{pginstdir}/lib/%{sname}.so
+%{pginstdir}/share/extension/%{sname}.control
+%{pginstdir}/share/extension/%{sname}--*.sql
+
+%changelog
+* Sat Dec 26 2026 QuantaDB contributors <contributors@quantadb.example> - 0.2.0-1
+- Initial RPM packaging
