@@ -1,6 +1,7 @@
 # rpmbuild -ba --define 'pgmajorversion 18' quantadb.spec
 %global sname quantadb
 %global raftversion 0.22.1
+%global _build_id_links none
 
 %{!?pgmajorversion:%global pgmajorversion 18}
 %{!?pginstdir:%global pginstdir /usr/pgsql-%{pgmajorversion}}
@@ -10,6 +11,7 @@ Name:		%{sname}_%{pgmajorversion}
 Version:	0.2.0
 Release:	1%{?dist}
 Summary:	High availability for PostgreSQL, as an extension
+Group:		Applications/Databases
 License:	PostgreSQL AND LGPL-3.0-only WITH LGPL-3.0-linking-exception
 # The archive that "make dist" creates.
 Source0:	%{sname}-%{version}.zip
