@@ -110,6 +110,10 @@ install_packages() {
 	for program in invoke-rc.d deb-systemd-invoke; do
 		install -m 755 scripts/service_guard.sh "$guard/$program"
 	done
+	chmod 755 "$guard"
+	# A colon in the path, or NFS with root_squash, would silently disable the guard.
+	as_root env PATH="$guard" /bin/sh -c 'command -v invoke-rc.d' >/dev/null ||
+		die "root cannot run programs from \"$guard\"; move the source tree to a local directory"
 	try_install "$@" || { update_lists && try_install "$@"; }
 }
 

@@ -166,6 +166,15 @@ no_restart() {
 	[ "$(cat "$T/m/services")" = 'cron restart' ]
 }
 
+unusable_guard() {
+	add_apt
+	mv "$T/m/tree" "$T/m/a:b"
+	mkdir "$T/m/tree"
+	fails on_machine "$T/m/a:b/scripts/deps.sh"
+	printed 'root cannot run programs from'
+	fails test -s "$T/m/installed"
+}
+
 few_updates() {
 	add_apt
 	offer first 1
@@ -215,6 +224,7 @@ check running_server 'an unavoidable upgrade of a running server is refused with
 check stopped_server 'a stopped server that is one minor release behind is upgraded unattended'
 check no_removal 'the server is never removed'
 check no_restart 'package scripts and needrestart cannot restart the server'
+check unusable_guard 'nothing is installed if package scripts could not be kept from the service'
 check few_updates 'the package lists are updated only if they are empty or outdated'
 check parallel_demo 'make -j2 demo returns, and uses the server of PG_CONFIG'
 check spec_version 'the RPM spec has the version of quantadb.control'
