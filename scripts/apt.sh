@@ -67,7 +67,11 @@ server_pid() {	# package
 		for process in /proc/[0-9]*; do
 			{ IFS= read -r -d "" program <"$process/cmdline"; } 2>/dev/null || continue
 			[[ $program == *postgres* || $program == *postmaster ]] || continue
-			program=$(readlink "$process/exe") || IFS= read -r -d "" program <"$process/cmdline"
+			if exe=$(readlink "$process/exe"); then
+				program=$exe
+			elif ! grep -qs . "$process/cmdline"; then
+				continue	# it has just exited
+			fi
 			case ${program% (deleted)} in
 			"$1" | "${1%/*}/postmaster") ;;
 			/* | postgres:*) continue ;;
