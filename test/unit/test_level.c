@@ -108,7 +108,12 @@ draw_command(void)
 	c.token.expires_us = c.api_token.expires_us = 3000000;
 	c.api_token.role = (uint8_t) (1 + draw(2));
 	if (c.type == QDB_CMD_REPORT)
-		report(id, near_by(s.grants[s.ngrants - 1].epoch), 0x5000 + draw(4));
+	{
+		/* The order in which arguments are evaluated differs between platforms. */
+		uint64_t	lsn = 0x5000 + draw(4);
+
+		report(id, near_by(s.grants[s.ngrants - 1].epoch), lsn);
+	}
 	else if (c.type == QDB_CMD_SEAT)
 		seat(id);
 	else if (grant != NULL)
