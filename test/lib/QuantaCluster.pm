@@ -17,11 +17,15 @@ use IO::Socket::INET;
 use IPC::SysV ();
 use IPC::Run;
 use JSON::PP;
+use List::Util qw(min);
 use POSIX ();
 use Test::More;
 use Time::HiRes qw(time sleep);
 use QuantaServer;
 use QuantaCompare;
+use QuantaQuery;
+use QuantaStall;
+use QuantaTemplate;
 
 my $bindir = $ENV{PG_BINDIR};
 my $owner = $$;
@@ -32,7 +36,7 @@ my %given;						# ports that somebody here has or had
 
 # new(n => 3): folders and ports only; nothing runs yet.  env: a sub that is given the
 # cluster and a node's number and returns NAME=VALUE for its server.  quick: silence of half a
-# second is a failure, as by default; else init is patient.  conf_of: a sub that is given a node's
+# second is a failure, as by default; else the timeouts allow for stalls (be_patient).  conf_of: a sub that is given a node's
 # number and returns settings of its own.  postgres: a program that runs the server instead, also
 # that of one node: $c->node(1)->{postgres}.
 sub new
@@ -56,17 +60,19 @@ sub new
 	run_ok('chown', 'postgres:', $self->{dir}) if $> == 0;
 	$_->{env} = $args{env} ? [ $args{env}->($self, $_) ] : [] for grep { defined } @{ $self->{nodes} };
 	push @clusters, $self;
+	$self->{staller} = QuantaStall::start($self);
 	return $self;
 }
 
-# Ports that nobody has, below the range that outgoing connections take theirs from.
+# Free ports, below the range of outgoing connections.  Tests that run side by side have different
+# slots, and so different ports, in case they share a network.
 sub free_ports
 {
 	my ($count) = @_;
 	my @found;
 	for (1 .. 1000)
 	{
-		my $port = 10000 + int(rand(20000));
+		my $port = 10000 + ($ENV{QUANTADB_SLOT} ? 1000 * $ENV{QUANTADB_SLOT} + int(rand(1000)) : int(rand(20000)));
 		next if $given{$port};
 		my $socket = IO::Socket::INET->new(LocalAddr => '127.0.0.1', LocalPort => $port,
 			Listen => 1, Proto => 'tcp') or next;
@@ -136,6 +142,9 @@ quantadb.replication_port = $node->{replication}
 quantadb.http_port = $node->{http}
 quantadb.router_port = $node->{router}
 ";
+	# Raft's election timeout is ten heartbeats.  An election during a stall would leave the outcome
+	# of a command unknown.
+	$preload .= "quantadb.heartbeat_interval = 300ms\n" if $preload ne '' && !$self->{quick};
 	unlink "$node->{data}/node.conf";
 	my $hba = slurp("$node->{data}/pg_hba.conf");
 	append_file("$node->{data}/pg_hba.conf", "host all,replication all samenet trust\n")
@@ -166,8 +175,10 @@ sub create_first
 	my ($self, $i, %args) = @_;
 	$i ||= 1;
 	my $node = $self->node($i);
-	run_ok(@{$node->{enter}}, "$bindir/initdb", '-A', 'trust', '-U', 'postgres', '-N', '-E', 'UTF8',
-		'--locale=C', '-D', $node->{data}, $args{no_checksums} ? without_checksums() : '-k', @{$args{initdb} || []});
+	my $run = sub { run_ok(@{$node->{enter}}, @_) };
+	my @initdb = ("$bindir/initdb", qw(-A trust -U postgres -N -E UTF8 --locale=C), $args{no_checksums} ? without_checksums() : '-k');
+	if ($args{initdb}) { $run->(@initdb, '-D', $node->{data}, @{ $args{initdb} }) }
+	else { QuantaTemplate::initdb($run, $node->{data}, @initdb) }
 	append_file("$node->{data}/postgresql.conf", "include = 'node.conf'\n");
 	$self->write_settings($i, %args);
 	$self->start($i);
@@ -197,13 +208,13 @@ sub init
 	$self->be_patient($i) unless $self->{quick};
 }
 
-# A member that gets no processor for a second has not failed.  Who dies is noticed as
-# soon as ever, and the next one waits for no more than the lease.
+# A member that stalls for two seconds neither fails nor loses its lease.  The death of a server
+# is still noticed at once.
 sub be_patient
 {
 	my ($self, $i) = @_;
-	$self->sql($i, "SELECT quantadb_set('lease_duration', '1s')");
-	$self->sql($i, "SELECT quantadb_set('failover_timeout', '4s')");
+	$self->sql($i, "SELECT quantadb_set('lease_duration', '4s')");
+	$self->sql($i, "SELECT quantadb_set('failover_timeout', '6s')");
 }
 
 # A copy of $from, made with pg_basebackup, started as a standby of nobody.
@@ -212,7 +223,7 @@ sub copy_node
 	my ($self, $i, $from) = @_;
 	my $node = $self->node($i);
 	run_long(@{$node->{enter}}, "$bindir/pg_basebackup", '-h', $self->node($from)->{host}, '-p', $self->node($from)->{sql},
-		'-U', 'postgres', '-D', $node->{data}, '-X', 'stream', '-c', 'fast');
+		'-U', 'postgres', '-D', $node->{data}, '-X', 'stream', '-c', 'fast', '-N');
 	my $auto = "$node->{data}/postgresql.auto.conf";
 	my @kept = grep { !/^\s*primary_(conninfo|slot_name)\b/ } split(/^/, slurp($auto));
 	unlink $auto;
@@ -291,7 +302,7 @@ sub wait_complete
 			my $p = $self->primary or return 0;
 			return 0 if grep { $_ != $p && $self->state($_) ne 'replica' } $self->all;
 			# While a change of the membership is open, can_lose counts it too.
-			my ($code, $out) = $self->sql_try($p,
+			my ($code, $out) = $self->ask($p,
 				"SELECT count(*), (SELECT can_lose FROM quantadb_status()) FROM quantadb_nodes WHERE role = 'voter'");
 			return $code == 0 && $out eq $self->{n} . '|' . int(($self->{n} - 1) / 2);
 		},
@@ -347,14 +358,22 @@ sub starts
 	return $self->postmaster($i) != 0;
 }
 
+# Compiles test/lib/$name.c for LD_PRELOAD, and returns the library's path.
+sub preload_library
+{
+	my ($self, $name, @flags) = @_;
+	my $library = "$self->{dir}/$name.so";
+	my $source = __FILE__ =~ s/QuantaCluster\.pm$/$name.c/r;
+	run_ok('cc', '-shared', '-fPIC', '-O1', '-fno-builtin', @flags, '-o', $library, $source, '-ldl') unless -e $library;
+	return $library;
+}
+
 # The environment in which a node dies right after it did $call (unlink, rename) to the file of
 # that name, the first time after $self->arm_killer.  stop: the process that did it is stopped.
 sub killer_env
 {
 	my ($self, $call, $name, %args) = @_;
-	my $library = "$self->{dir}/killer.so";
-	(my $source = __FILE__) =~ s/QuantaCluster\.pm$/killer.c/;
-	run_ok('cc', '-shared', '-fPIC', '-O1', '-o', $library, $source, '-ldl') unless -e $library;
+	my $library = $self->preload_library('killer');
 	return ("LD_PRELOAD=$library", "QDB_KILL_AT=$call $name", "QDB_KILL_ARMED=$self->{dir}/armed", $args{stop} ? 'QDB_KILL_STOPS=1' : ());
 }
 
@@ -394,7 +413,24 @@ sub halt
 sub freeze
 {
 	my ($self, $i) = @_;
+	my $no_stall = QuantaStall::exclude($self);
 	kill 'STOP', halt($self->postmaster($i));
+}
+
+# Stops the background writer of a primary at a moment when it holds no lock, and returns its process
+# ID.  It would otherwise add a record to the WAL of an idle server at any time.
+sub stop_background_writer
+{
+	my ($self, $i) = @_;
+	my $activity = "FROM pg_stat_activity WHERE backend_type = 'background writer'";
+	my $pid = $self->sql($i, "SELECT pid $activity");
+	$self->wait_for(
+		sub {
+			kill 'CONT', $pid;
+			halt($pid);
+			return $self->sql($i, "SELECT wait_event_type $activity") eq 'Activity';
+		}, 30, "the background writer of n$i is stopped while it sleeps");
+	return $pid;
 }
 
 sub thaw
@@ -447,6 +483,7 @@ sub wal_folder
 sub kill_all
 {
 	my ($self, $i) = @_;
+	my $no_stall = QuantaStall::exclude($self);
 	my $pid = $self->postmaster($i) or return;
 	my @children = halt($pid);
 	kill 'KILL', $pid, @children;
@@ -459,6 +496,7 @@ sub kill_all
 sub kill_postmaster
 {
 	my ($self, $i) = @_;
+	my $no_stall = QuantaStall::exclude($self);
 	my $pid = $self->postmaster($i) or return;
 	my @children = halt($pid);
 	my $at = time;
@@ -555,10 +593,18 @@ sub sql_try
 	return psql($self->conninfo($i, $args{connect}), $query, %args);
 }
 
+# Like sql_try, but cheaper where psql is not needed; stderr then has errors only.
+sub ask
+{
+	my ($self, $i, $query, %args) = @_;
+	my @result = QuantaQuery::query(@{ $self->node($i) }{qw(host sql)}, $query, %args);
+	return @result ? @result : $self->sql_try($i, $query, %args);
+}
+
 sub sql
 {
 	my ($self, $i, $query, %args) = @_;
-	my ($code, $out, $err) = $self->sql_try($i, $query, %args);
+	my ($code, $out, $err) = $self->ask($i, $query, %args);
 	die "n$i: $query: $err" if $code != 0;
 	return $out;
 }
@@ -574,7 +620,7 @@ sub state
 {
 	my ($self, $i) = @_;
 	return '' unless $self->postmaster($i);
-	my ($code, $out) = $self->sql_try($i, 'SELECT state FROM quantadb_status()', timeout => 10, connect => 3);
+	my ($code, $out) = $self->ask($i, 'SELECT state FROM quantadb_status()', timeout => 10, connect => 3);
 	return $code == 0 ? $out : '';
 }
 
@@ -647,7 +693,8 @@ sub status
 sub wait_for
 {
 	my ($self, $condition, $timeout, $what) = @_;
-	my $until = time + 30 + 2 * ($timeout || 30);
+	my $began = time;
+	my $until = $began + 30 + 2 * ($timeout || 30);
 	my $error;
 	while (1)
 	{
@@ -655,7 +702,7 @@ sub wait_for
 		$error = $@;
 		return 1 if $holds;
 		last if time > $until;
-		sleep 0.05;
+		sleep min(0.2, 0.02 + (time - $began) / 10);
 	}
 	my $states = join(', ', map { "n$_ " . ($self->state($_) || "silent") } $self->all);
 	die 'timed out waiting: ' . ($what || 'condition') . " ($states)" . ($error ? ": $error" : '');
@@ -687,7 +734,7 @@ sub wait_replayed
 	my $lsn = $self->sql($primary, 'SELECT pg_current_wal_flush_lsn()');
 	$self->wait_for(
 		sub {
-			my ($code, $out) = $self->sql_try($i, "SELECT pg_last_wal_replay_lsn() >= '$lsn'");
+			my ($code, $out) = $self->ask($i, "SELECT pg_last_wal_replay_lsn() >= '$lsn'");
 			return $code == 0 && $out eq 't';
 		},
 		$timeout || 30, "n$i replays up to $lsn");
@@ -708,6 +755,11 @@ sub free_shared_memory
 sub teardown
 {
 	my ($self) = @_;
+	if (my $staller = delete $self->{staller})
+	{
+		kill 'KILL', $staller;
+		waitpid($staller, 0);
+	}
 	# A test that has made the cluster smaller for a while may end right there.
 	my @nodes = grep { $self->{nodes}[$_] } 1 .. $#{ $self->{nodes} };
 	for my $i (@nodes)

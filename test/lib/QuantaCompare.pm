@@ -6,6 +6,7 @@ package QuantaCluster;
 use strict;
 use warnings;
 use QuantaServer;
+use IO::Select;
 use IPC::Run;
 use POSIX ();
 use Time::HiRes qw(time sleep);
@@ -15,27 +16,41 @@ my @writers;
 
 # ---- a load that knows what was acknowledged ----
 
+# Whether the statement was acknowledged within ten seconds, in a new session on whichever node
+# libpq finds writable.
+sub write_once
+{
+	my ($self, $sql) = @_;
+	my $dbh = DBI->connect('dbi:Pg:' . $self->conninfo_rw(2), '', '', { PrintError => 0, PrintWarn => 0 }) or return 0;
+	my $until = time + 10;
+	my $sent = $dbh->do($sql, { pg_async => DBD::Pg::PG_ASYNC() });
+	my $socket = IO::Select->new($dbh->{pg_socket});
+	$socket->can_read(0.1) while $sent && !$dbh->pg_ready && !$dbh->err && time < $until;
+	return $sent && $dbh->pg_ready && !$dbh->err && $dbh->pg_result;
+}
+
 # Each writer inserts numbers of its own, never one twice, through whoever takes
 # writes.  "number begin end" goes to a file only after the commit was acknowledged.
 sub start_writers
 {
 	my ($self, $count, $table) = @_;
+	require DBI;
+	require DBD::Pg;
 	for my $w (1 .. $count)
 	{
 		my $pid = fork();
 		die "fork: $!" unless defined $pid;
 		if ($pid == 0)
 		{
-			$SIG{TERM} = sub { POSIX::_exit(0) };
+			$SIG{TERM} = 'DEFAULT';
 			open(my $log, '>>', "$self->{dir}/acked.$w") or POSIX::_exit(1);
 			$log->autoflush(1);
 			for (my $k = 0;; $k++)
 			{
 				my $number = $k * $count + $w;
 				my $begin = time;
-				my ($code) = $self->psql_rw("INSERT INTO $table VALUES ($number)", timeout => 10, connect => 2);
-				if ($code == 0) { printf $log "%d %.3f %.3f\n", $number, $begin, time }
-				else { sleep 0.02 }
+				printf $log "%d %.3f %.3f\n", $number, $begin, time if $self->write_once("INSERT INTO $table VALUES ($number)");
+				sleep 0.02;
 			}
 		}
 		push @writers, $pid;
@@ -83,10 +98,19 @@ sub outage_ms
 	return undef;
 }
 
+# Sends a signal to processes of the cluster.  The end of a stall cannot undo it.
+sub signal
+{
+	my ($self, $signal, @pids) = @_;
+	my $no_stall = QuantaStall::exclude($self);
+	return kill $signal, @pids;
+}
+
 # Sends a signal to those children of node $i whose title matches.
 sub signal_children
 {
 	my ($self, $signal, $i, $title) = @_;
+	my $no_stall = QuantaStall::exclude($self);
 	my $postmaster = $self->postmaster($i) or return;
 	for my $pid (children_of($postmaster))
 	{

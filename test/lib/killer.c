@@ -5,9 +5,8 @@
  * QDB_KILL_AT is "unlink NAME" or "rename NAME" (of the target), NAME without folders, and
  * counts only while the file QDB_KILL_ARMED exists, which the kill removes.  Dies: this process
  * and its parent, the postmaster; the others follow by themselves.  With QDB_KILL_STOPS this
- * process is stopped instead.  "pwrite NAME" strikes before the write, and "pwrite +OFFSET"
- * before a write to any segment of WAL from that offset on.  "pread NAME" strikes before a read
- * by the startup process.
+ * process is stopped instead.  "pwrite NAME" strikes before the write, and "pread NAME" before
+ * a read by the startup process.
  *
  * With QDB_NO_EXCHANGE the file system cannot exchange two names, as some cannot.
  */
@@ -85,15 +84,6 @@ rename(const char *from, const char *to)
 	return rc;
 }
 
-static int
-hit_in_wal(const char *path, off_t offset)
-{
-	const char *at = getenv("QDB_KILL_AT");
-	long		from;
-
-	return at != NULL && sscanf(at, "pwrite +%ld", &from) == 1 && offset >= from && strstr(path, "/pg_wal/0") != NULL;
-}
-
 /* The file behind a descriptor; empty if it is not known.  path has PATH_MAX bytes. */
 static void
 path_of(int fd, char *path)
@@ -112,7 +102,7 @@ pwrite(int fd, const void *data, size_t size, off_t offset)
 	char		path[PATH_MAX];
 
 	path_of(fd, path);
-	if (hit("pwrite", path) || hit_in_wal(path, offset))
+	if (hit("pwrite", path))
 		die_if_armed((int (*) (const char *)) dlsym(RTLD_NEXT, "unlink"));
 	return ((ssize_t (*) (int, const void *, size_t, off_t)) dlsym(RTLD_NEXT, "pwrite")) (fd, data, size, offset);
 }
