@@ -1,11 +1,12 @@
 # chaos.pl
 #	A cluster under a load that remembers everything, faults, healing, verdict.
 #
-#	perl -Itest/lib -Itest/chaos test/chaos/chaos.pl SCENARIO [minutes=1 | faults=N] [seed=N] [nodes=3] [witnesses=0]
+#	perl -Itest/lib -Itest/chaos test/chaos/chaos.pl SCENARIO [minutes=1 | faults=N | faults=each] [seed=N] [nodes=3] [witnesses=0] [pause=0.01]
 #
 # Prints what was done and closes with TAP lines: settled after every fault, no
 # anomaly of each kind, equal nodes.  "chaos.pl list" lists the scenarios; several,
-# separated by commas, take turns by chance, "mix" takes all of them.
+# separated by commas, take turns by chance, "mix" takes all of them.  With faults=each,
+# every fault of the scenarios occurs once, in their order.
 use strict;
 use warnings;
 use ChaosCheck;
@@ -36,7 +37,7 @@ if (!$name || $name eq 'list')
 	print "$_\n" for ChaosScenario::names(), 'mix';
 	exit 0;
 }
-my %option = (minutes => 1, seed => $$ ^ time, nodes => 3, witnesses => 0, isolation => 'SERIALIZABLE', map { split(/=/, $_, 2) } @options);
+my %option = (minutes => 1, seed => $$ ^ time, nodes => 3, witnesses => 0, pause => 0.01, isolation => 'SERIALIZABLE', map { split(/=/, $_, 2) } @options);
 my (@faults, $net, $shim, $initial, $changes);
 for my $scenario ($name eq 'mix' ? ChaosScenario::names('mix') : split(/,/, $name))
 {
@@ -99,7 +100,7 @@ sub prepare_load
 		# A time-out must not make a commit that waits for its quorum look done.
 		push @session, "SET statement_timeout = '300ms'" if $w->[0] eq 'unique' && !$routed;
 		push @clients, ChaosLoad::start($c->{dir}, id => $id++, kind => $w->[0], conninfo => $routed ? $routers : $everybody,
-			seed => $option{seed}, isolation => $option{isolation}, pause => 0.01,
+			seed => $option{seed}, isolation => $option{isolation}, pause => $option{pause},
 			session => \@session);
 	}
 	for my $i ($c->data_nodes)
@@ -143,9 +144,11 @@ sub run_faults
 {
 	my @done;
 	my $until = time + 60 * $option{minutes};
-	while ($option{faults} ? @done < $option{faults} : time < $until)
+	my $each = ($option{faults} // '') eq 'each';
+	my $turn = 0;
+	while ($option{faults} ? @done < ($each ? @faults : $option{faults}) : time < $until)
 	{
-		my $f = $faults[ int(rand(@faults)) ];
+		my $f = $faults[ $each ? $turn++ % @faults : int(rand(@faults)) ];
 		my ($function, @args) = @{ $f->{fault} };
 		my $at = time;
 		my ($code) = grep { defined } map { $_->can($function) } qw(ChaosFault ChaosNet ChaosDisk ChaosSteps);

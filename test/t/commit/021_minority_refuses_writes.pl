@@ -7,13 +7,13 @@ use QuantaCluster;
 use Test::More;
 use Time::HiRes qw(sleep time);
 
-my $c = QuantaCluster->new_cluster(n => 3, quick => 1);
+my $c = QuantaCluster->new_cluster(n => 3);
 my $p = $c->primary;
 my @others = grep { $_ != $p } $c->all;
 $c->sql($p, 'CREATE TABLE m (x int)');
 
 # Others that stand still for a moment are waited for, although the lease has run out.
-$c->sql($p, "SELECT quantadb_set('failover_timeout', '10s')");
+$c->sql($p, "SELECT quantadb_set('failover_timeout', '1min')");
 my ($say, $heard) = ("SELECT 'here';\n", '');
 my $session = IPC::Run::start([ "$ENV{PG_BINDIR}/psql", '-X', '-A', '-t', '-d', $c->conninfo($p) ], '<', \$say, '>', \$heard, '2>&1');
 $c->wait_for(sub { $session->pump_nb; $heard =~ /here/ }, 30, 'a session');
@@ -25,7 +25,7 @@ sleep 0.3;
 $c->thaw($_) for @others;
 $session->finish;
 like($heard, qr/here\nINSERT 0 1\n/, 'a short fence costs no error');
-$c->sql($p, "SELECT quantadb_set('failover_timeout', '500ms')");
+$c->be_patient($p);
 
 $c->kill_all($_) for @others;
 

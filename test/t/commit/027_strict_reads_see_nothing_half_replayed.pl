@@ -24,7 +24,7 @@ $c->wait_replayed($_, $p) for $voter, $r;
 
 my $receiver = $c->sql($voter, 'SELECT pid FROM pg_stat_wal_receiver');
 my $checkpointer = $c->sql($r, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'});
-kill 'STOP', $checkpointer, $receiver;
+$c->signal('STOP', $checkpointer, $receiver);
 $in = "COMMIT; SELECT 'committed';\n";
 $c->wait_for(sub { $run->pump_nb; $c->sql($r, 'SELECT count(*) FROM seen') eq '2' }, 60, 'an eventual read shows it');
 isnt($c->sql($r, 'SELECT pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn()'), '0', 'its record is not replayed to the end');

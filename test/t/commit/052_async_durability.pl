@@ -18,7 +18,7 @@ $c->wait_replayed($_, $p) for @others;
 # With replay paused and walreceivers stopped no quorum can be had.
 sub receivers { return map { $c->sql($_, 'SELECT pid FROM pg_stat_wal_receiver') } @others }
 my @stopped = receivers();
-kill 'STOP', @stopped;
+$c->signal('STOP', @stopped);
 ($code) = $c->sql_try($p, "SET statement_timeout = '1s'; INSERT INTO t VALUES (1)", timeout => 3);
 isnt($code, 0, 'under quorum a commit waits for replicas');
 kill 'CONT', @stopped;
@@ -32,7 +32,7 @@ $c->wait_for(sub { $c->sql($p, sprintf($setting, 'durability')) eq 'async' }, 10
 $c->wait_for(sub { $c->sql($p, $closes) > $before }, 10, 'closed');
 $c->sql_becomes($p, "SELECT count(*) FROM quantadb_journal WHERE reason LIKE '%durability = async%'", '1', 'the journal tells of the switch');
 @stopped = receivers();
-kill 'STOP', @stopped;
+$c->signal('STOP', @stopped);
 ($code, $out, $err) = $c->sql_try($p, 'INSERT INTO t VALUES (2)');
 is($code, 0, 'under async it does not wait');
 ($code, $out, $err) = $c->sql_try($p, "SET quantadb.read_consistency = strict; SET quantadb.read_timeout = '500ms'; SELECT count(*) FROM t");
@@ -50,7 +50,7 @@ $c->sql($p, "SELECT quantadb_set('max_lag_on_failover', '64kB')");
 
 # The primary dies far ahead: no failover until it is back.
 @stopped = receivers();
-kill 'STOP', @stopped;
+$c->signal('STOP', @stopped);
 $c->sql($p, 'INSERT INTO t SELECT g FROM generate_series(10, 20000) g');
 my $at = $c->sql($p, 'SELECT pg_current_wal_flush_lsn()');
 my ($o) = @others;

@@ -16,7 +16,7 @@ $c->wait_replayed($_, $p) for @others;
 
 my @stopped;
 # Nobody acknowledges: the replicas' receivers stand still, the lease goes on.
-sub stop_acks { @stopped = map { $c->sql($_, 'SELECT pid FROM pg_stat_wal_receiver') } @others; kill 'STOP', @stopped }
+sub stop_acks { @stopped = map { $c->sql($_, 'SELECT pid FROM pg_stat_wal_receiver') } @others; $c->signal('STOP', @stopped) }
 sub resume_acks { kill 'CONT', @stopped }
 
 # A psql in the background, that says "done" once all its commands are.

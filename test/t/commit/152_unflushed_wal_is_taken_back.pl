@@ -8,7 +8,7 @@ use ChaosDisk;
 use QuantaCluster;
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3, quick => 1, conf => "quantadb.send_unflushed = on\n",
+my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.send_unflushed = on\n",
 	env => sub { ChaosDisk::environment(@_, "$FindBin::Bin/../../chaos") });
 my $old = $c->primary;
 my ($ahead, $away) = $c->all_but($old);
@@ -31,7 +31,6 @@ unlike($out, qr/INSERT/, 'the client was told nothing');
 ChaosDisk::order($c, $old, 'set', 'sync_delay_ms=0');
 $c->start($_) for $old, $away;
 my $new = $c->await_primary;
-$c->be_patient($new);
 is($c->sql($new, 'SELECT string_agg(x::text, \' \') FROM t'), '1', 'two of three go on without it');
 $c->sql($new, 'INSERT INTO t VALUES (3)');
 

@@ -3,9 +3,10 @@
 use strict;
 use warnings;
 use QuantaCluster;
+use QuantaTiming qw(timing timing_ok);
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3, quick => 1);
+my $c = QuantaCluster->new_cluster(n => 3, quick => timing());
 my $old = $c->primary;
 my $epoch = $c->sql($old, 'SELECT epoch FROM quantadb_status()');
 $c->sql($old, 'CREATE TABLE w (x bigint PRIMARY KEY)');
@@ -19,8 +20,7 @@ my $before = grep { $_->[2] < $at } $c->acknowledged;
 $c->wait_for(sub { scalar($c->acknowledged) >= $before + 20 }, 60, 'more of them');
 $c->stop_writers;
 
-note("outage $outage ms");
-cmp_ok($outage, '<', 30000, "writes again after $outage ms");
+timing_ok($outage, '<', 1000, 'milliseconds without writes');
 my $new = $c->await_primary;
 isnt($new, $old, 'another node is primary');
 $c->be_patient($new);

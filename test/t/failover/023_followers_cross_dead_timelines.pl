@@ -45,17 +45,10 @@ sub lose_two
 	$c->wait_for(sub { $c->primary }, 60, 'a primary again');
 }
 
-my ($gap, $timeline, @ancestors) = (0);
-for (1 .. 6)
-{
-	lose_two();
-	$c->wait_for(sub { $c->primary && $c->status($c->primary)->{epoch} }, 30, 'it answers');
-	($timeline, @ancestors) = ancestors();
-	my %known = map { $_ => 1 } @ancestors;
-	$gap = grep { !$known{$_} } 1 .. $timeline - 1;
-	last if $gap;
-	$c->wait_for(sub { 2 == grep { $c->state($_) eq 'replica' } $c->all }, 60, 'all stream');
-}
+lose_two();
+my ($timeline, @ancestors) = ancestors();
+my %known = map { $_ => 1 } @ancestors;
+my $gap = grep { !$known{$_} } 1 .. $timeline - 1;
 ok($gap, "timeline $timeline comes from @ancestors: $gap numbers are missing");
 
 my $all_stream = eval { $c->wait_for(sub { 2 == grep { $c->state($_) eq 'replica' } $c->all }, 45, 'two replicas'); 1 };

@@ -10,7 +10,7 @@ use QuantaCluster;
 use Test::More;
 use Time::HiRes qw(time);
 
-my $c = QuantaCluster->new_cluster(n => 3);
+my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\n");
 $c->sql($c->primary, 'CREATE TABLE w (x bigint PRIMARY KEY)');
 
 sub refused
@@ -76,21 +76,23 @@ is(scalar($c->missing_numbers($p, 'w')), 0, "so has the primary n$p");
 # ---- what everybody has is not sent again while the gate is closed ----
 
 # From where on and of which timeline a log says that the third node was sent WAL; the fork of its last promotion.
-my ($sent, $fork) = ('', 'none');
-for (1 .. 5)
-{
-	$p = $c->primary;
-	($t, $o) = grep { $_ != $p } $c->all;
-	$c->wait_replayed($_, $p) for $t, $o;
-	$c->sql($t, 'SELECT quantadb_promote()', timeout => 45);
-	$c->wait_complete;
-	my $log = QuantaCluster::slurp($c->node($t)->{log});
-	my ($timeline) = $c->sql($t, 'SELECT timeline FROM quantadb_status()');
-	($fork) = $log =~ m{Promoting to PRIMARY role: timeline $timeline, epoch \d+, from (\S+) of};
-	($sent) = $log =~ m{Streaming to node "n$o" from (\S+) on timeline $timeline$}m;
-	# Only where it had all of the old timeline when it was asked: a last record may still come.
-	last if ($sent || '') eq $fork;
-}
+# That requires all of the old timeline on that node, so the primary writes no last record here.
+$c->stop_background_writer($p);
+$c->wait_for(
+	sub {
+		my $end = $c->sql($p, q{SELECT pg_logical_emit_message(true, 'a', ''); SELECT pg_current_wal_flush_lsn()}) =~ s/.*\n//sr;
+		$c->wait_replayed($_, $p) for $c->all_but($p);
+		return $c->sql($p, "SELECT pg_current_wal_insert_lsn() = '$end'") eq 't';
+	}, 30, 'all nodes have the same WAL');
+$c->kill_all($p);
+$t = $c->await_primary;
+($o) = grep { $_ != $t } $c->all_but($p);
+$c->start($p);
+$c->wait_complete;
+my $log = QuantaCluster::slurp($c->node($t)->{log});
+my $timeline = $c->sql($t, 'SELECT timeline FROM quantadb_status()');
+my ($fork) = $log =~ m{Promoting to PRIMARY role: timeline $timeline, epoch \d+, from (\S+) of} or die 'no promotion is logged';
+my ($sent) = $log =~ m{Streaming to node "n$o" from (\S+) on timeline $timeline$}m;
 is($sent, $fork, 'the third node is sent the new timeline from the fork on');
 $p = $c->primary;
 

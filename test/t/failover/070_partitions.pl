@@ -8,14 +8,12 @@ use Test::More;
 use Time::HiRes qw(time);
 
 my $net = QuantaNet->new(3);
-my $c = QuantaCluster->new_cluster(n => 3, quick => 1, net => $net);
+my $c = QuantaCluster->new_cluster(n => 3, net => $net);
 my $p = $c->primary;
 my ($r, $s) = grep { $_ != $p } $c->all;
 $c->sql($p, 'CREATE TABLE w (x bigint PRIMARY KEY)');
 my $epoch = 'SELECT epoch FROM quantadb_status()';
 my ($lease) = $c->sql($p, "SELECT value FROM quantadb_settings WHERE name = 'lease_duration'") =~ /(\d+)/;
-# So that a busy machine is no partition; what is cut is away for much longer.
-$c->sql($p, "SELECT quantadb_set('failover_timeout', '2s')");
 
 # ---- one voter loses only its link to the primary ----
 my $before = $c->sql($p, $epoch);

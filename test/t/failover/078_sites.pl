@@ -5,24 +5,17 @@ use warnings;
 use QuantaNet;
 use QuantaCluster;
 use QuantaClient;
+use QuantaTiming qw(timing_ok);
 use Test::More;
 use Time::HiRes qw(time);
 
 my $net = QuantaNet->new(3);
-my $c = QuantaCluster->new_cluster(n => 3, quick => 1, net => $net);
+my $c = QuantaCluster->new_cluster(n => 3, net => $net);
 (my $source = $INC{'QuantaCluster.pm'}) =~ s/lib\/QuantaCluster\.pm$/chaos\/relay.c/;
 my $relay = "$c->{dir}/relay";
 QuantaCluster::run_ok('gcc', '-O2', '-o', $relay, $source);
 my $epoch = 'SELECT epoch FROM quantadb_status()';
 $c->sql(1, 'CREATE TABLE w (x bigint PRIMARY KEY)');
-$c->sql(1, "SELECT quantadb_set('failover_timeout', '5s')");
-$c->sql(1, "SELECT quantadb_set('lease_duration', '2s')");
-# The lease is that of the grant.
-for my $i (2, 1)
-{
-	$c->sql($c->await_primary, "SELECT quantadb_promote('n$i')", timeout => 60) if $c->await_primary != $i;
-	$c->wait_complete;
-}
 
 # ms of the fastest of those that began after $from
 sub fastest
@@ -44,7 +37,7 @@ my @load = QuantaClient::start($c, 2, 'w');
 my $from = time;
 wait_commits($from, 100);
 $c->wait_for(sub { time > $from + 6 }, 60, 'some seconds');
-cmp_ok(fastest($from), '<', 80, 'a commit does not wait for the other site while two voters are on this one');
+timing_ok(fastest($from), '<', 80, 'a commit does not wait for the other site while two voters are on this one');
 is($c->sql(1, $epoch), $before, 'no failover without a fault');
 $c->wait_replayed(3, 1);
 pass('the other site follows');

@@ -10,8 +10,8 @@ my $c = QuantaCluster->new_cluster(n => 3);
 $c->sql(1, 'CREATE TABLE t (x int)');
 $c->sql(1, q{SELECT quantadb_set('failover_timeout', '1min')});
 
-$c->sql(1, q{SELECT quantadb_set('lease_duration', '2s')});
-$c->becomes(sub { $c->status(1)->{lease_ms} > 1000 }, 1, 'a longer lease_duration needs no new primary');
+$c->sql(1, q{SELECT quantadb_set('lease_duration', '5s')});
+$c->becomes(sub { $c->status(1)->{lease_ms} > 4000 }, 1, 'a longer lease_duration needs no new primary');
 
 sub begin_psql
 {

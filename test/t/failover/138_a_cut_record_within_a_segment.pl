@@ -6,44 +6,29 @@ use warnings;
 use QuantaBench qw(children_named);
 use QuantaCluster;
 use Test::More;
-use Time::HiRes qw(sleep);
 
 my $c = QuantaCluster->new_cluster(n => 3,
-	conf_of => sub { "wal_buffers = '64kB'\nwal_writer_delay = '5ms'\n" . ($_[0] == 3 ? "quantadb.priority = 0\n" : '') },
-	env => sub { $_[1]{name} eq 'n1' ? $_[0]->killer_env('pwrite', '+1048576', stop => 1) : () });
+	conf_of => sub { "autovacuum = off\nwal_buffers = '64kB'\nwal_writer_delay = '5ms'\n" . ($_[0] == 3 ? "quantadb.priority = 0\n" : '') },
+	env => sub { $_[1]{name} eq 'n1' ? ('LD_PRELOAD=' . $_[0]->preload_library('cut_record'), "QDB_KILL_ARMED=$_[0]{dir}/armed") : () });
 $c->sql(1, 'CREATE TABLE t (id int)');
 my $first = $ENV{QUANTADB_CUT_FIRST};
-my ($begin, $long);
+my $begin;
 my ($out, $err) = ('', '');
 sub has { return $c->sql($_[0], "SELECT pg_last_wal_receive_lsn() - '$begin'::pg_lsn") }
 sub process { return (children_named($c, $_[0], qr/$_[1]/))[0] // die "n$_[0] has no $_[1]" }
 
-# The record runs to its second megabyte, and from there in small steps, until one ends where the WAL writer
-# can flush.  On a busy machine a step may be long enough for all, or the background writer's record comes first.
-for (1 .. 20)
-{
-	$begin = $c->sql(1, 'SELECT pg_switch_wal(); SELECT pg_current_wal_insert_lsn()');
-	$begin =~ s/.*\n//s;
-	$c->sql(1, 'INSERT INTO t VALUES (0)') unless $first;
-	$c->arm_killer;
-	$long = IPC::Run::start([ "$ENV{PG_BINDIR}/psql", '-X', '-q', '-d', $c->conninfo(1),
-			'-c', q{SELECT pg_logical_emit_message(false, 'x', repeat('x', 12000000))} ],
-		'<', \undef, '>', \$out, '2>', \$err);
-	$c->wait_for(sub { !-e "$c->{dir}/armed" }, 60, 'the record is under way');
-	my ($backend, $writer) = map { process(1, $_) } 'SELECT', 'walwriter';
-	$c->wait_for(
-		sub {
-			kill 'CONT', $backend, $writer;
-			sleep 0.0003;
-			kill 'STOP', $backend;
-			return has(2) > 500_000 && has(3) > 500_000;
-		},
-		60,
-		'both have the beginning of the record');
-	last if has(2) < 12_000_000 && has(3) < 12_000_000 && (!$first || $c->sql(2, "SELECT pg_last_wal_replay_lsn() < '$begin'") eq 't');
-	kill 'CONT', $backend;
-	$long->finish;
-}
+# The session stops one megabyte into the record (cut_record.c).  No other record must come between
+# the switch and this one: the session reads the catalogs, and so prunes them, before the switch.
+$c->stop_background_writer(1);
+$c->arm_killer;
+my $emit = q{SELECT pg_logical_emit_message(false, 'x', repeat('x', %d))};
+my $long = IPC::Run::start([ "$ENV{PG_BINDIR}/psql", '-XAtq', '-d', $c->conninfo(1),
+		map { ('-c', $_) } sprintf($emit, 1), q{SELECT 'begins at ' || pg_current_wal_insert_lsn() FROM pg_switch_wal()},
+		$first ? () : 'INSERT INTO t VALUES (0)', sprintf($emit, 12_000_000) ],
+	'<', \undef, '>', \$out, '2>', \$err);
+$c->wait_for(sub { $long->pump_nb; ($begin) = $out =~ /^begins at (\S+)\n/m }, 60, 'a new segment');
+$c->wait_for(sub { !-e "$c->{dir}/armed" && has(2) > 500_000 && has(3) > 500_000 }, 60, 'both have the beginning of the record');
+ok($c->sql(2, "SELECT pg_last_wal_replay_lsn() < '$begin'") eq 't', 'the record is the first of its segment') if $first;
 cmp_ok(has($_), '<', 12_000_000, "n$_ has a part of it") for 2, 3;
 my $startup = process(3, 'startup');
 kill 'STOP', $startup;

@@ -7,6 +7,7 @@ use IPC::Run;
 use JSON::PP;
 use QuantaBench qw(children_named cpu_seconds);
 use QuantaCluster;
+use QuantaTiming qw(timing_ok);
 use Test::More;
 use Time::HiRes qw(time);
 
@@ -180,7 +181,9 @@ $_->syswrite("\x16\x03\x01\x01\x00") for @held;
 my ($worker) = children_named($c, $new, qr/quantadb http/);
 my ($cpu, $at) = (cpu_seconds($worker), time);
 $c->wait_for(sub { time > $at + 4 }, 30, 'some seconds');
-cmp_ok(100 * (cpu_seconds($worker) - $cpu) / (time - $at), '<', 5, '% of a core for half a handshake');
+my $percent = 100 * (cpu_seconds($worker) - $cpu) / (time - $at);
+cmp_ok($percent, '<', 25, 'half a handshake causes no busy loop');
+timing_ok($percent, '<', 5, '% of a core for half a handshake');
 ($requests, $failures) = split ' ', QuantaCluster::run_ok($load, '127.0.0.1', $c->node($new)->{http}, '/primary', 80, 1, 'new', 'tls');
 is("$requests $failures", '80 0', 'and others are answered');
 done_testing();

@@ -7,6 +7,7 @@ use HTTP::Tiny;
 use JSON::PP;
 use MIME::Base64;
 use QuantaCluster;
+use QuantaTiming qw(timing_ok);
 use Test::More;
 use Time::HiRes qw(time sleep);
 
@@ -123,7 +124,7 @@ my $named = time;
 $known ||= $named;
 diag(sprintf('the page named the new primary after %.1f s, its node after %.1f s', $named - $at, $known - $at));
 # What a busy machine needs to look at the page is not the page's.
-cmp_ok($named - $known, '<', 3 + 10 * $call, 'within 3 s');
+timing_ok($named - $known, '<', 3 + 10 * $call, 'within 3 s');
 $c->wait_for(sub { text('nodes') =~ /not heard/ }, 30, 'the lost node is shown as not heard');
 $c->wait_for(sub { text('journal') =~ /node lost: n$p/ }, 30, 'the journal says so');
 $c->becomes(sub { text('outage') }, qr/\d+ ms|\d s/, 'how long nobody could write');

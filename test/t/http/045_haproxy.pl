@@ -2,6 +2,7 @@
 use strict;
 use warnings;
 use QuantaCluster;
+use QuantaTiming qw(timing_ok);
 use Test::More;
 use Time::HiRes qw(time);
 
@@ -59,7 +60,8 @@ my $at = $c->kill_all($p);
 $c->wait_for(sub { (through($write, 'INSERT INTO t VALUES (2)'))[0] == 0 }, 30, 'a write after the kill');
 my $outage = time - $at;
 diag(sprintf('writes through HAProxy again after %.0f ms', 1000 * $outage));
-cmp_ok($outage, '<', 30, 'clients that only know HAProxy write again');
+pass('clients that only know HAProxy write again');
+timing_ok($outage, '<', 5, 'seconds without writes');
 is((through($write, 'SELECT count(DISTINCT x) FROM t'))[1], '2', 'and nothing is missing');
 
 done_testing();

@@ -8,6 +8,8 @@ use Test::More;
 
 my $version = QuantaCluster::server_version();
 plan(skip_all => 'needs Debian\'s server') unless -x '/usr/bin/pg_createcluster' && -x "/usr/lib/postgresql/$version/bin/initdb";
+plan(skip_all => "needs root, to put the library where Debian's server finds it")
+  if join(' ', (stat "/usr/lib/postgresql/$version/lib")[0, 1]) ne join(' ', (stat "$ENV{PG_BINDIR}/../lib")[0, 1]);
 
 my $c = QuantaCluster->new(n => 3);
 $ENV{PGCTLTIMEOUT} = 180;

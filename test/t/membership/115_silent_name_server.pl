@@ -4,10 +4,12 @@ use strict;
 use warnings;
 use lib 'test/lib';
 use QuantaCluster;
+use QuantaTiming qw(timing_ok);
 use Test::More;
 use Time::HiRes qw(time sleep);
 
 my $library;
+my $lookup_seconds = 10;		# as in silent_names.c
 
 # What a node's server is started with: our name server.
 sub names
@@ -50,8 +52,9 @@ QuantaCluster::append_file($silent, '');
 $c->sql(1, "SELECT quantadb_set('webhooks', 'http://hook.test:1/')");
 $c->stop(3);
 my ($write, $check) = longest(4, 1, 2);
-cmp_ok($write, '<', 3, 'writes go on when a replica is lost and no name resolves');
-cmp_ok($check, '<', 3, 'health checks answer while the host of a webhook does not resolve');
+cmp_ok($write, '<', $lookup_seconds, 'no write waits for the name server when a replica is lost');
+cmp_ok($check, '<', $lookup_seconds, 'no health check waits for the host of a webhook to resolve');
+timing_ok($_, '<', 1, 'seconds for the slowest') for $write, $check;
 
 $c->start(3);
 $c->wait_for(sub { $c->state(3) eq 'replica' }, 20, 'n3 streams');

@@ -1,15 +1,16 @@
 # A cluster of release 0.1.0 is upgraded member by member under load, once with the primary last
 # and once with it first.  Members of both releases elect, stream and come back together; what
 # 0.1.0 stored opens; a member can go back until something new is used;
-# and whatever a program could use in 0.1.0 is there afterwards.
+# and whatever a program could use in 0.1.0 is there afterwards.  QUANTADB_FROM names another release.
 use strict;
 use warnings;
 use QuantaCluster;
 use JSON::PP;
 use Test::More;
 
-my $old = $ENV{QUANTADB_OLD_RELEASE};
-plan(skip_all => 'release 0.1.0 needs PostgreSQL 15 and the history of this checkout') unless $old;
+my $release = $ENV{QUANTADB_FROM} || '0.1.0';
+my $old = ($ENV{QUANTADB_RELEASES} // '') . "/$release";
+plan(skip_all => "release $release needs the history of this checkout, and a PostgreSQL version that it supports") if !-e "$old/bin/postgres";
 
 # All keys of a JSON value, with their place.
 sub keys_of
@@ -62,7 +63,8 @@ for my $order ('the primary last', 'the primary first')
 	my $c = QuantaCluster->new(n => 3);
 	$c->node($_)->{postgres} = "$old/bin/postgres" for $c->all;
 	$c->create_first(1);
-	$c->sql(1, "CREATE EXTENSION quantadb VERSION '0.1.0'");
+	like(QuantaCluster::slurp('/proc/' . $c->postmaster(1) . '/maps'), qr{/\Q$release\E/.*/quantadb[.]so}, "$order: n1 runs release $release");
+	$c->sql(1, "CREATE EXTENSION quantadb VERSION '$release'");
 	$c->init(1);
 	$c->join_copy($_, 1) for 2, 3;
 	$c->wait_complete;
@@ -92,13 +94,13 @@ for my $order ('the primary last', 'the primary first')
 		next if $i == $members[0];
 
 		restart_with($c, $i, "$old/bin/postgres");
-		is($c->sql($i, $dense), $content, "$order: n$i goes back to 0.1.0");
+		is($c->sql($i, $dense), $content, "$order: n$i goes back to $release");
 		restart_with($c, $i, undef);
 	}
 	my $p = $c->primary;
 	$c->stop_writers;
 	is(join(' ', $c->missing_numbers($p, 'load')), '', "$order: no acknowledged row is missing");
-	is($c->sql($p, $dense), $content, "$order: tables that 0.1.0 wrote read the same");
+	is($c->sql($p, $dense), $content, "$order: tables that $release wrote read the same");
 	$c->sql($p, "UPDATE dense SET t = 'new' WHERE x % 3 = 0");
 	is($c->sql($p, "SELECT * FROM quantadb_check('dense')"), '', "$order: and are sound after updates");
 	is($c->sql($p, $setting), $lag, "$order: settings stay");
@@ -111,13 +113,15 @@ for my $order ('the primary last', 'the primary first')
 		$c->wait_complete;
 		my %with_old_script = interface($c, 1);
 		is(join("\n", sort grep { !$with_old_script{$_} } keys %before), '',
-			'the new library offers all that 0.1.0 did, before the extension is updated');
+			"the new library offers all that $release did, before the extension is updated");
 		$c->sql(1, 'ALTER EXTENSION quantadb UPDATE');
 		is($c->sql(1, "SELECT extversion FROM pg_extension WHERE extname = 'quantadb'"), 
 			$c->sql(1, "SELECT default_version FROM pg_available_extensions WHERE name = 'quantadb'"), 'ALTER EXTENSION UPDATE works');
 		my %after = interface($c, 1);
 		is(join("\n", sort grep { !$after{$_} } keys %before), '', 'and afterwards');
-
+	}
+	if (%before && $release eq '0.1.0')
+	{
 		$c->sql(1, "SELECT quantadb_join_token('witness')");
 		$c->stop(3);
 		$c->node(3)->{postgres} = "$old/bin/postgres";

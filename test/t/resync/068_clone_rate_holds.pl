@@ -4,6 +4,7 @@ use strict;
 use warnings;
 use QuantaCluster;
 use Time::HiRes qw(time);
+use QuantaTiming qw(timing timing_ok);
 use Test::More;
 
 my $c = QuantaCluster->new(n => 2, conf => "wal_compression = off\n");
@@ -35,19 +36,30 @@ sub measure
 	return ($seen[-1][1] - $seen[0][1]) / ($seen[-1][0] - $seen[0][0]);
 }
 
+# A slow machine only makes a clone slower, so the upper bound holds everywhere.  It is checked from a
+# moment and an amount that are both known, with room for what was under way then.
 sub is_about
 {
-	my ($rate, $what) = @_;
-	my $is;
-	# News that came late, or a machine that was busy, make one measurement wrong, but not all.
-	for (1 .. 5)
-	{
-		$is = measure();
-		diag(sprintf('%s: %.2f MB/s', $what, $is / 1e6));
-		last if $is < 1.5 * $rate && $is > 0.25 * $rate;
-	}
-	cmp_ok($is, '<', 1.5 * $rate, "$what: no more than that");
-	cmp_ok($is, '>', 0.25 * $rate, "$what: and not much less");
+	my ($rate, $what, $since, $from) = @_;
+	my ($more, $under_way) = (3 * $rate, 2 * 1024 * 1024);
+	my $now;
+	$c->wait_for(sub { ($now = done()) > $from + $more || $c->state(2) eq 'replica' }, 90, 'the clone goes on');
+	isnt($c->state(2), 'replica', "$what: the clone is still running");
+	cmp_ok($now - $from, '<', $under_way + 1.5 * $rate * (time - $since), "$what: no more than that");
+	return if !timing();
+	my $measured = measure();
+	timing_ok($measured, '<', 1.5 * $rate, "$what: bytes a second");
+	timing_ok($measured, '>', 0.25 * $rate, "$what: and not much less");
+	return;
+}
+
+# Returns a moment, and an amount that is at least what had arrived by then.
+sub fresh_start
+{
+	my ($since, $seen) = (time, done());
+	# The first report after this one may have been written earlier.
+	$c->wait_for(sub { my $now = done(); $now != $seen && ($seen = $now) }, 60, 'a report') for 1, 2;
+	return ($since, $seen);
 }
 
 # At 256 kB/s it would take three minutes.
@@ -59,14 +71,18 @@ $c->wait_for(sub { done() > 0 }, 60, 'data comes');
 $c->sql(1, "SELECT quantadb_remove('n2')");
 $c->wait_for(sub { QuantaCluster::slurp($c->node(2)->{log}) =~ /Joining was given up/ }, 30, 'a joiner that is removed gives up');
 set_rate(2, '1MB');
+my $began = time;
 my ($code, undef, $err) = $c->ask_join(2, 1);
 is($code, 0, 'it may join again at once, and the call returns while the data comes') or diag $err;
-is_about(1024 * 1024, 'set where it is fetched');
+is_about(1024 * 1024, 'set where it is fetched', $began, 0);
 set_rate(1, '256kB');
+# The serving node has read its configuration before the other limit goes.
+$c->sql_becomes(1, 'SHOW quantadb.clone_rate', '256kB', 'the limit is set on the serving node');
+fresh_start();
 set_rate(2, '0');
-is_about(256 * 1024, 'set where it is served, while it runs');
+is_about(256 * 1024, 'set where it is served, while it runs', fresh_start());
 set_rate(1, '2MB');
-is_about(2 * 1024 * 1024, 'raised while it runs');
+is_about(2 * 1024 * 1024, 'raised while it runs', fresh_start());
 set_rate(1, '0');
 $c->wait_for(sub { $c->state(2) eq 'replica' }, 90, 'without a bound it is soon there');
 is($c->sql(2, 'SELECT count(*) FROM big'), '40000', 'all of it');

@@ -88,7 +88,7 @@ waiting_for('PgSleep', scalar @running);
 # The replicas get these commits, and their backends never learn of it.
 $c->signal_receivers('STOP', 1);
 $session{ $_->[0] }->put($_->[2]) for @committed;
-kill 'STOP', waiting_for('SyncRep', scalar @committed);
+$c->signal('STOP', waiting_for('SyncRep', scalar @committed));
 $c->signal_receivers('CONT', 1);
 $c->wait_replayed($_, 1) for 2, 3;
 $c->kill_all(1);

@@ -8,6 +8,7 @@ use QuantaCluster;
 use Socket;
 use Test::More;
 
+srand 71;
 my $c = QuantaCluster->new_cluster(n => 3);
 my $p = $c->primary;
 $c->sql($p, 'CREATE TABLE t (x bigint PRIMARY KEY)');

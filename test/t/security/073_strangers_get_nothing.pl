@@ -2,6 +2,7 @@
 # WAL, no vote, no join.  Members, HTTPS clients and load balancers go on.
 use strict;
 use warnings;
+use Digest::SHA qw(sha256);
 use File::Path qw(make_path);
 use IO::Socket::INET;
 use IPC::Run;
@@ -30,20 +31,20 @@ sub run_out
 
 sub openssl { my $out = run_out('openssl', @_); return $out }
 
-# What a TLS client with these options hears on a port of a node.  Who is let in is not hung
-# up on: it waits as long as it was told, and for longer when that was not enough to hear $want.
+# What a TLS client with these options receives on a port of a node, up to $want or the end of the
+# connection.  A client that is let in is not disconnected.
 sub probe
 {
 	my ($want, $i, $port, @args) = @_;
 	my $heard = '';
-	for my $seconds (2, 5, 15)
-	{
-		$heard = run_out('timeout', $seconds, 'openssl', 's_client', '-tls1_3', '-connect',
-			'127.0.0.1:' . $c->node($i)->{$port}, '-ign_eof', @args);
-		last if $heard =~ $want;
-	}
+	my $client = IPC::Run::start([ qw(stdbuf -oL openssl s_client -tls1_3 -ign_eof -connect), '127.0.0.1:' . $c->node($i)->{$port}, @args ],
+		'<', \undef, '>&', \$heard);
+	$c->wait_for(sub { $client->pump_nb if $client->pumpable; $heard =~ $want || !$client->pumpable }, 30, 'an answer');
+	$client->kill_kill(grace => 0);
 	return $heard;
 }
+
+my $until_closed = qr/(?!)/;
 
 sub hears
 {
@@ -80,12 +81,12 @@ ok(-s "$dir/$_", "$_ was made for this test") for 'w.crt', 'e.crt', 's.crt';
 for my $port ('raft', 'replication')
 {
 	my $required = qr/certificate required|handshake failure/;
-	my $heard = probe($required, 1, $port);
+	my $heard = probe($until_closed, 1, $port);
 	unlike($heard, qr/Verify return code: 0|QDB1/, "$port: no certificate, nothing is served");
 	like($heard, $required, "$port: and TLS says so");
 	hears("$port: a wrong authority", qr/unknown ca|alert/i, 1, $port, '-cert', "$dir/w.crt", '-key', "$dir/w.key");
 	# Dates say nothing between members, whose clocks may be wrong: the key has to be a member's.
-	$heard = probe(qr/closed/, 3, $port, '-cert', "$dir/e.crt", '-key', "$dir/w.key");
+	$heard = probe($until_closed, 3, $port, '-cert', "$dir/e.crt", '-key', "$dir/w.key");
 	like($heard, qr/closed|alert/, "$port: a key that is no member's is turned away");
 	unlike($heard, qr/QDB1/, "$port: and hears nothing");
 	my $socket = IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $c->node(1)->{$port}) or die;
@@ -122,18 +123,19 @@ my $http = $c->node(1)->{http};
 my $token = $c->sql(1, q{SELECT quantadb_join_token('replica', '1 hour')});
 my ($rc, $out, $err);
 (my $guess = $token) =~ s/^(qdbjoin\.[0-9a-f]+\.)[0-9a-f]{32}/$1 . '0' x 32/e;
-# The cluster writes into its log now and then by itself: once in ten times it did not.
-my $entries = -1;
-for (1 .. 10)
-{
-	my $at = $c->sql(1, 'SELECT raft_last_index FROM quantadb_status()');
-	($rc, $out, $err) = $c->sql_try(4, "SELECT quantadb_join('127.0.0.1:$http', '$guess')");
-	last if $err !~ /token is unknown, used or expired/;
-	$entries = $c->sql(1, 'SELECT raft_last_index FROM quantadb_status()') - $at;
-	last if $entries == 0;
-}
+($rc, $out, $err) = $c->sql_try(4, "SELECT quantadb_join('127.0.0.1:$http', '$guess')");
 like($err, qr/token is unknown, used or expired/, 'a guessed secret');
-is($entries, 0, 'does not reach the Raft log');
+
+# A token is created and used with the hash of its secret.
+sub times_in_raft_log
+{
+	my ($shown) = @_;
+	my $hash = sha256(pack('H*', (split /[.]/, $shown)[2]));
+	my $log = join '', map { QuantaCluster::slurp($_) } glob($c->node(1)->{data} . '/quantadb/raft/*');
+	return scalar(() = $log =~ /\Q$hash\E/g);
+}
+is(times_in_raft_log($guess), 0, 'does not reach the Raft log');
+my $mentions = times_in_raft_log($token);
 (my $mitm = $token) =~ s/[0-9a-f]{64}$/'0' x 64/e;
 ($rc, $out, $err) = $c->sql_try(4, "SELECT quantadb_join('127.0.0.1:$http', '$mitm')");
 like($err, qr/certificate|SSL/i, 'a member whose authority is not the one in the token');
@@ -145,7 +147,7 @@ like($err, qr/token is unknown, used or expired/, 'an expired token');
 ($rc, $out, $err) = $c->sql_try(4, "SELECT quantadb_join('127.0.0.1:$http', '$token')", timeout => 120);
 diag("quantadb_join: $err") if $err =~ /ERROR: +(?!57P)/;
 $c->wait_for(sub { $c->state(4) eq 'replica' }, 60, 'n4 streams');
-pass('the token itself works');
+cmp_ok(times_in_raft_log($token), '>', $mentions, 'the token itself works, and does reach the log');
 ok(!-e $c->node(4)->{data} . '/quantadb/keys/ca.key', 'a replica does not get the key of the authority');
 my $keep = "$dir/removed.pem";
 QuantaCluster::run_ok('cp', $c->node(4)->{data} . '/quantadb/keys/node.pem', $keep);
@@ -157,7 +159,7 @@ $c->sql(1, q{SELECT quantadb_remove('n4')});
 $c->wait_for(sub { $c->sql(1, q{SELECT count(*) FROM quantadb_replication WHERE node = 'n4' AND state = 'streaming'}) eq '0' },
 	30, 'the stream to a removed member ends');
 my $offset = length QuantaCluster::slurp($c->node(1)->{log});
-probe(qr/alert|Verify return code/, 1, 'replication', '-cert', $keep, '-key', $keep);
+probe($until_closed, 1, 'replication', '-cert', $keep, '-key', $keep);
 $c->wait_for(sub { substr(QuantaCluster::slurp($c->node(1)->{log}), $offset) =~ /Refused a connection: it was removed/ },
 	20, 'a removed certificate is refused');
 pass('a removed member is refused although its certificate has not expired');
@@ -170,7 +172,7 @@ $c->wait_for(sub { (() = $c->sql(1, q{SELECT reason FROM quantadb_journal WHERE 
 	60, 'three nodes have new keys');
 isnt(QuantaCluster::slurp($old_key), QuantaCluster::slurp($c->node(2)->{data} . '/quantadb/keys/node.pem'), 'there is a new key');
 $offset = length QuantaCluster::slurp($c->node(1)->{log});
-probe(qr/alert|Verify return code/, 1, 'replication', '-cert', $old_key, '-key', $old_key);
+probe($until_closed, 1, 'replication', '-cert', $old_key, '-key', $old_key);
 $c->wait_for(sub { substr(QuantaCluster::slurp($c->node(1)->{log}), $offset) =~ /its key is not the member's/ }, 20, 'an old key is refused');
 pass('the old key is worth nothing');
 $c->kill_all(2);
