@@ -1,5 +1,6 @@
 # The targets that test, lint and measure; see test/README.md.  Included by the top Makefile.
-.PHONY: unit layers lint test test-versions check-long check-assert check-sanitize chaos bench bench-versions indent model sim fuzz
+.PHONY: unit layers lint test test-all test-rest test-timing test-stress test-versions \
+	 check-long check-assert check-sanitize chaos bench bench-versions indent model sim fuzz
 
 unit:
 	@bash test/unit/run.sh
@@ -11,14 +12,22 @@ lint:
 	@bash test/scripts/lint.sh
 
 test:
-	@MAKE="$(MAKE)" bash test/scripts/run_tests.sh
+	@MAKE="$(MAKE)" bash test/scripts/run_tests.sh quick
+
+test-all test-rest test-timing:
+	@MAKE="$(MAKE)" bash test/scripts/run_tests.sh $(@:test-%=%)
+
+test-stress:
+	@MAKE="$(MAKE)" bash test/scripts/stress.sh
 
 test-versions:
 	@bash test/scripts/test_versions.sh
 
 check-long:
-	@chaos=0; [ -n "$(ONLY)" ] || MAKE="$(MAKE)" SCENARIO=all bash test/scripts/chaos.sh || chaos=1; \
-		MAKE="$(MAKE)" bash test/scripts/run_tests.sh long && exit $$chaos
+	@status=0; [ -n "$(ONLY)" ] || MAKE="$(MAKE)" SCENARIO=all bash test/scripts/chaos.sh || status=1; \
+		MAKE="$(MAKE)" bash test/scripts/run_tests.sh long || status=1; \
+		[ -n "$(ONLY)" ] || bash test/scripts/check_server.sh sanitize || status=1; \
+		exit $$status
 
 check-assert:
 	@bash test/scripts/check_server.sh assert
@@ -48,10 +57,14 @@ model:
 	@bash test/scripts/model.sh
 
 help::
-	@echo "make test        everything: unit, layers, regress, clusters"
+	@echo "make test        unit, regression, layers, simulator, and a cluster test for each promise of the README"
 	@echo "                 ONLY=020: only the tests of this name; so for every target below that tests or measures"
-	@echo "make test-versions  some of it on PostgreSQL 17 and 18, in Debian folders below build (as root)"
-	@echo "make check-long  all scenarios of chaos, the same and the tests that take long"
+	@echo "make test-all    every deterministic test, linters, the model, other PostgreSQL versions"
+	@echo "make test-rest   what make test-all adds to make test"
+	@echo "make test-timing the tests that assert a time or a rate, one at a time; needs an idle machine"
+	@echo "make test-stress make test beside busy loops, with nodes stopped at random"
+	@echo "make test-versions  some tests on PostgreSQL 17 and 18, in Debian directories below build (as root)"
+	@echo "make check-long  chaos with random seeds, large sizes, sanitizers"
 	@echo "make check-assert, check-sanitize  suites on a server with assertions, also with ASan and UBSan"
 	@echo "make chaos       SCENARIO=mix MINUTES=1: faults under load, then a verdict"
 	@echo "make unit        src/core and the Raft node alone (ONLY=steps)"

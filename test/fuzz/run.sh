@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 #
 # run.sh replay|fuzz|seeds
-#	replay: the corpora through every decoder, with sanitizers (part of make test).
+#	replay: the corpora through every decoder, with sanitizers (part of make test-all).
 #	fuzz: libFuzzer, FUZZ_SECONDS (default 60) for each target, or until it has had
 #	FUZZ_RUNS executions; prints how many, and in which time.  FUZZ_TARGETS names
 #	those to run.  What it finds lands in build/fuzz/NAME.

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 #
-# deps.sh cluster|test|long|deb|server
+# deps.sh cluster|test|long|deb|server|debootstrap
 #	Installs the Debian packages that a group of tests needs, in addition to those of the build.
 #
 #	cluster	what every cluster test needs; enough for make test
@@ -8,14 +8,17 @@
 #	long	also what make check-long needs
 #	deb		what builds and tests the Debian package
 #	server	what builds PostgreSQL itself (check_server.sh)
+#	debootstrap	what installs another release of Debian (in_debian.sh)
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-packages=(git libipc-run-perl libdbd-pg-perl iproute2 iptables openssl)
+packages=(git curl jq perl procps util-linux mount libipc-run-perl libdbd-pg-perl iproute2 iptables openssl)
 
 add_test_tools() {
 	local clang
+	command -v apt-cache >/dev/null || return 0
+	scripts/apt.sh lists
 	packages+=(haproxy prometheus chromium chromium-driver pgbouncer spin cppcheck shellcheck libperl-critic-perl
 		pyflakes3 python3-psycopg python3-psycopg-pool default-jre-headless libpostgresql-jdbc-java)
 	# These have the version in their name, or come with the server from 17 on.
@@ -24,8 +27,6 @@ add_test_tools() {
 	[ -z "$(apt-cache madison pg-bsd-indent 2>/dev/null)" ] || packages+=(pg-bsd-indent)
 }
 
-# The package lists of a new system are empty until the first installation.
-[ -n "$(apt-cache depends clang 2>/dev/null)" ] || scripts/deps.sh "${packages[@]}"
 
 case ${1:-} in
 cluster) ;;
@@ -38,6 +39,7 @@ long)
 	;;
 deb) packages+=(build-essential debhelper fakeroot postgresql-server-dev-all) ;;
 server) packages+=(zlib1g-dev tar) ;;
-*) echo "usage: deps.sh cluster|test|long|deb|server" >&2; exit 2 ;;
+debootstrap) packages+=(debootstrap) ;;
+*) echo "usage: deps.sh cluster|test|long|deb|server|debootstrap" >&2; exit 2 ;;
 esac
 exec scripts/deps.sh "${packages[@]}"

@@ -49,9 +49,7 @@ inside() {	# network, command...
 
 install_release() {
 	local script=/usr/share/debootstrap/scripts/$suite new=$root.part conf
-	# Two releases may be installed at once, and apt-get does not wait for another one.
-	# shellcheck disable=SC2016
-	flock "$roots/apt.lock" sh -c 'command -v debootstrap >/dev/null || { apt-get -q update && apt-get -q -y install --no-install-recommends debootstrap; }'
+	command -v debootstrap >/dev/null || test/scripts/deps.sh debootstrap
 	# An older debootstrap does not know the names of newer releases.
 	[ -e "$script" ] || script=/usr/share/debootstrap/scripts/sid
 	rm -rf "$new"

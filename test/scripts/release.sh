@@ -1,33 +1,36 @@
 #!/usr/bin/env bash
 #
-# release.sh VERSION FOLDER
-#	Builds an earlier release from the repository's history, and a server that runs with it:
-#	FOLDER/bin/postgres looks for its libraries in FOLDER/lib, since PostgreSQL finds them
-#	by the place of its program.  The tests of upgrades start members of both releases so.
+# release.sh DIRECTORY
+#	Builds the earlier releases from the repository's history, and installs each into its own
+#	copy of PostgreSQL.  The upgrade tests start members with DIRECTORY/VERSION/bin/postgres.
+#
+# A release is left out if it does not support this version of PostgreSQL, or if the history is
+# not available.  Its test then reports that it was skipped.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-case $1 in
-0.1.0) commit=d0f6c30 ;;	# PostgreSQL 15 only
-*) echo "release: no release $1" >&2; exit 1 ;;
-esac
-folder=$2
-pg_config=${PG_CONFIG:-pg_config}
+directory=$1
+pg_config=$(scripts/pg_config.sh)
+major=$("$pg_config" --version | sed -E 's/^[^0-9]*([0-9]+).*/\1/')
 
-git cat-file -e "$commit^{commit}" ||
-	{ echo "release: the history of this checkout does not go back to $1: git fetch --unshallow" >&2; exit 77; }
-tree=build/release-$1
-if [ ! -f "$tree/quantadb.so" ]; then
-	rm -rf "$tree"
-	mkdir -p "$tree/build"
-	git archive "$commit" | tar -x -C "$tree"
-	[ -d build/deps ] && cp -r build/deps "$tree/build/"
-	cp build/deps.mk "$tree/build/"
-	touch "$tree/build/deps.mk"
-	make -s -j2 -C "$tree" PG_CONFIG="$pg_config" all
-fi
-mkdir -p "$folder/bin" "$folder/lib"
-cp "$("$pg_config" --bindir)/postgres" "$folder/bin/"
-ln -sf "$("$pg_config" --pkglibdir)"/* "$folder/lib/"
-rm -f "$folder/lib/quantadb.so"
-cp "$tree/quantadb.so" "$folder/lib/"
+provide() {	# version, commit
+	local tree=build/release-$1-pg$major staged
+	if ! git cat-file -e "$2^{commit}" 2>/dev/null; then
+		echo "release: the history of this checkout does not go back to $1; try git fetch --unshallow" >&2
+		return
+	fi
+	if [ ! -f "$tree/quantadb.so" ]; then
+		rm -rf "$tree"
+		mkdir -p "$tree/build"
+		git archive "$2" | tar -x -C "$tree"
+		[ ! -d build/deps ] || cp -r build/deps "$tree/build/"
+		cp build/deps.mk "$tree/build/"
+		# Without optimization the build takes a third of the time.  Newer compilers may warn.
+		make -s -j"$(nproc)" -C "$tree" PG_CONFIG="$pg_config" CC="${CC:-gcc} -w" COPT='-O0 -g0' all
+	fi
+	staged=$(test/runner/stage.sh "$directory/$1/root" "$tree")
+	ln -s "${staged%/*}" "$directory/$1/bin"
+}
+
+[ "$major" != 15 ] || provide 0.1.0 d0f6c30
+provide 0.2.0 429538c

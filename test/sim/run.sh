@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 #
-# run.sh [test]
+# run.sh [quick|rest]
 #	Builds the simulator and runs SEEDS schedules from seed FIRST on, or the one
 #	of SEED with its trace (RULE=n: with that rule taken out); RULES=n: each rule
 #	taken out alone, for at most n schedules.  ONLY=name: schedules of that scenario, or with
 #	RULES that rule.
-#	test: what make test runs, with a limit of time; a share of it under the sanitizers.
+#	quick: the seeds of make test.  rest: what make test-all adds; more seeds, some of them under
+#	the sanitizers, and each rule taken out.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -16,7 +17,8 @@ make=${MAKE:-make}
 unset MAKEFLAGS MFLAGS MAKELEVEL
 status=0
 
-build() { $make -s -j2 -f test/sim/Makefile OUT="$1" FLAGS="$2"; }
+# quick and rest may run at the same time.
+build() { flock build/sim.lock "$make" -s -j2 -f test/sim/Makefile OUT="$1" FLAGS="$2"; }
 
 # A schedule uses one core: two processes share the seeds.
 both() {	# folder, first, seeds, more arguments
@@ -39,11 +41,13 @@ rules() {	# schedules, more arguments
 build build/sim -O2
 if [ -n "${SEED:-}" ]; then
 	exec build/sim/sim build/sim/image.so "seed=$SEED" ${RULE:+"rule=$RULE"}
-elif [ "${1:-}" = test ]; then
-	both build/sim 1 50000 seconds=60
+elif [ "${1:-}" = quick ]; then
+	both build/sim 1 2000
+elif [ "${1:-}" = rest ]; then
+	both build/sim 2001 18000
 	rules 3000 quick
 	build build/sim/asan "-O1 -fsanitize=address,undefined -fno-sanitize-recover=all"
-	ASAN_OPTIONS=detect_leaks=0:detect_stack_use_after_return=0 both build/sim/asan 1000001 200 seconds=20
+	ASAN_OPTIONS=detect_leaks=0:detect_stack_use_after_return=0 both build/sim/asan 1000001 200
 elif [ -n "${RULES:-}" ]; then
 	rules "$RULES" ${ONLY:+"only=$ONLY"}
 else

@@ -1,0 +1,119 @@
+# Schedule.pm
+#	Which tests exist, and which of them a run selects.
+#
+# A test is a hash:
+#	name		a cluster test's file name without ".pl", or the name of a step
+#	file		of a cluster test, and its subject, the directory below test/t
+#	command		of a step that runs in the checkout as the calling user
+#	server		the command of a test that starts servers
+#	tiers		{quick}, {rest}, {timing} and {long}
+#	seconds		how long it usually takes
+#	root		it needs root
+#	disk		its data must be on a real file system
+#	tools		it needs the packages of "deps.sh test"
+package Schedule;
+
+use strict;
+use warnings;
+
+my $default_seconds = 10;
+
+sub read_file
+{
+	my ($path) = @_;
+	open(my $file, '<', $path) or die "could not open \"$path\": $!\n";
+	my $text = do { local $/ = undef; <$file> };
+	close $file;
+	return $text;
+}
+
+sub steps
+{
+	return (
+		{ name => 'unit', command => [qw(bash test/unit/run.sh)] },
+		{ name => 'regress', server => [qw(bash test/runner/regress.sh)] },
+		{ name => 'layers', command => [qw(bash test/scripts/check_layers.sh)] },
+		{ name => 'sim', command => [qw(bash test/sim/run.sh quick)] },
+		{ name => 'sim_rest', command => [qw(bash test/sim/run.sh rest)] },
+		{ name => 'runner', command => [qw(perl -Itest/runner test/runner/runner.t)] },
+		{ name => 'build', command => [qw(bash test/build/run.sh)] },
+		{ name => 'fuzz_corpus', command => [qw(bash test/fuzz/run.sh replay)] },
+		{ name => 'chaos_check', command => [qw(perl -Itest/chaos test/chaos/check.t)] },
+		{ name => 'chaos_shim', command => [qw(perl test/chaos/shim.t)] },
+		{ name => 'lint', command => [qw(bash test/scripts/lint.sh)], tools => 1 },
+		{ name => 'model', command => [qw(sh test/scripts/model.sh quick)], tools => 1 },
+		(map { { name => $_, command => [ qw(bash test/scripts/test_versions.sh), $_ ], root => 1 } } qw(trixie forky)),
+		{ name => 'model_full', command => [qw(sh test/scripts/model.sh full)], tiers => { long => 1 } },
+		{ name => 'regress_am', command => [qw(env STANDBY=1 bash test/scripts/regress_am.sh)], tiers => { long => 1 } });
+}
+
+sub cluster_test
+{
+	my ($file) = @_;
+	my ($subject, $name) = $file =~ m{([^/]+)/([^/]+)[.]pl$};
+	my $source = read_file($file);
+	return {
+		name => $name,
+		file => $file,
+		subject => $subject,
+		server => [ qw(perl -Itest/lib), $file ],
+		tiers => { $subject eq 'long' ? (long => 1) : (rest => 1), $source =~ /^use QuantaTiming\b/m ? (timing => 1) : () },
+		disk => $subject eq 'long',
+		root => scalar($source =~ /^use QuantaNet\b/m),
+		tools => scalar($source =~ /is not installed/) };
+}
+
+# All tests, with what the text of test/schedule says about them.
+sub all_tests
+{
+	my ($schedule) = @_;
+	my @tests = map { { tiers => { rest => 1 }, seconds => $default_seconds, %$_ } } steps(),
+	  map { cluster_test($_) } glob 'test/t/*/*.pl';
+	my %by_key;
+	for my $test (@tests)
+	{
+		my $key = $test->{name} =~ s/^\d+\K_.*//r;
+		die "two tests have the number $key\n" if $by_key{$key};
+		$by_key{$key} = $test;
+	}
+	for my $line (grep { /\S/ } map { s/#.*//r } split /\n/, $schedule)
+	{
+		my ($key, $seconds, $flags) = $line =~ /^(\w+)\s+(\d+)((?:\s+(?:quick|disk))*)\s*$/
+		  or die "invalid line in test/schedule: $line\n";
+		my $test = $by_key{$key} or die "test/schedule names \"$key\", which is not a test\n";
+		$test->{seconds} = $seconds;
+		$test->{disk} = 1 if $flags =~ /disk/;
+		$test->{tiers}{quick} = delete $test->{tiers}{rest} if $flags =~ /quick/;
+	}
+	return @tests;
+}
+
+# A word is the name of a step, a subject, or a regular expression for the names of cluster
+# tests.  It selects a long test only if it matches no other test.
+sub named
+{
+	my ($word, @tests) = @_;
+	my @found = grep { $_->{name} eq $word || ($_->{subject} // '') eq $word } @tests;
+	return @found if @found;
+	my $pattern = eval { qr/$word/ } or die "\"$word\" is not a valid regular expression\n";
+	@found = grep { $_->{file} && $_->{name} =~ $pattern } @tests;
+	die "no test is called \"$word\": see test/t and test/schedule\n" if !@found;
+	my @short = grep { !$_->{tiers}{long} } @found;
+	return @short ? @short : @found;
+}
+
+# The tests of a tier ("all" is quick and rest), or those that the words of $only name, whatever
+# their tier.  The longest come first, so that no long test runs alone at the end.
+sub select_tests
+{
+	my ($tier, $only, @tests) = @_;
+	my @tiers = $tier eq 'all' ? qw(quick rest) : $tier;
+	my %seen;
+	my @selected = $only =~ /\S/
+	  ? grep { !$seen{$_}++ } map { named($_, @tests) } split ' ', $only
+	  : grep { my $test = $_; grep { $test->{tiers}{$_} } @tiers } @tests;
+	@selected = sort { $b->{seconds} <=> $a->{seconds} || $a->{name} cmp $b->{name} } @selected;
+	return @selected;
+}
+
+1;

@@ -1,0 +1,162 @@
+# run.pl quick|rest|all|timing|long
+#	Builds the extension and runs the tests of a tier, or those that ONLY names.  Prints a line
+#	for each test, the output of those that fail, the ten slowest, and "N passed, N failed".
+#
+# The servers run from a copy of the PostgreSQL installation (stage.sh).  With root, or with a
+# sudo that asks for no password, each test that starts servers gets namespaces of its own
+# (isolate.sh) and runs as user postgres.  That user may be unable to read the checkout, so the
+# tests are copied too.  Everything is in one temporary directory, which is kept after a failure.
+use strict;
+use warnings;
+use Cwd qw(abs_path);
+use File::Temp qw(tempdir);
+use List::Util qw(any max sum0);
+use Pool;
+use Schedule;
+
+my $tier = shift // '';
+die "usage: run.pl quick|rest|all|timing|long\n" if $tier !~ /^(?:quick|rest|all|timing|long)$/;
+my $only = delete $ENV{ONLY} || $ENV{QUANTADB_TESTS} || '';
+my $make = $ENV{MAKE} || 'make';
+delete @ENV{ qw(MAKEFLAGS MFLAGS MAKELEVEL), grep { /^PG(?!_CONFIG)/ } keys %ENV };
+STDOUT->autoflush(1);
+
+my $cores = output_of('nproc');
+my $jobs = $ENV{TEST_JOBS} || ($tier eq 'long' ? 2 : 2 * $cores + 1);
+die "TEST_JOBS must be a positive number\n" if $jobs !~ /^[1-9]\d*$/;
+$jobs = 16 if $jobs > 16;		# each has a thousand ports
+my @tests = Schedule::select_tests($tier, $only, Schedule::all_tests(Schedule::read_file('test/schedule')));
+my @as_root = $> == 0 ? () : qw(sudo -n);
+my @unshare = qw(unshare --net --ipc --mount --pid --fork --kill-child --mount-proc);
+my $isolated = system("@as_root @unshare true >/dev/null 2>&1") == 0;
+my ($work, %server_env, @isolate_env, @results);
+
+local @SIG{qw(INT TERM HUP)} = (sub { Pool::cancel(); die "interrupted\n" }) x 3;
+my $completed = eval { build(); prepare(); run_tests(); 1 };
+print STDERR $@ if !$completed;
+exit finish($completed);
+
+sub run_or_die
+{
+	my (@command) = @_;
+	system(@command) == 0 or die "\"@command\" failed\n";
+	return;
+}
+
+sub output_of
+{
+	my (@command) = @_;
+	open(my $pipe, '-|', @command) or die "could not run \"@command\": $!\n";
+	my $output = do { local $/ = undef; <$pipe> };
+	close $pipe or die "\"@command\" failed\n";
+	chomp $output;
+	return $output;
+}
+
+sub build
+{
+	if (any { $_->{tiers}{long} } @tests) { run_or_die(qw(test/scripts/deps.sh long)) }
+	elsif (any { $_->{tools} } @tests) { run_or_die(qw(test/scripts/deps.sh test)) }
+	run_or_die($make, '-s', "-j$cores", 'WERROR=' . ($ENV{WERROR} // 1), 'all');
+	return;
+}
+
+sub prepare
+{
+	$work = abs_path(tempdir('quantadb-test-XXXXXX', DIR => $ENV{TMPDIR} || '/tmp'));
+	mkdir "$work/$_" or die "could not create \"$work/$_\": $!\n" for qw(log data templates src);
+	my $pg_config = output_of('test/runner/stage.sh', "$work/install");
+	%server_env = (
+		LC_ALL => 'C',
+		PG_BINDIR => output_of($pg_config, '--bindir'),
+		QUANTADB_TEMPLATES => "$work/templates",
+		QUANTADB_RELEASES => "$work/releases",
+		$tier eq 'timing' ? (QUANTADB_TIMING => 1) : ());
+	my @covered = map { s/^\Q$work\E\/install//r } split /\n/, output_of($pg_config, qw(--pkglibdir --sharedir));
+	@isolate_env = ("QUANTADB_INSTALL=$work/install", 'QUANTADB_COVERED=' . join(':', @covered), 'QUANTADB_KEEP=' . ($ENV{QUANTADB_KEEP} // ''));
+	# sudo passes nothing on by itself.
+	$server_env{$_} = $ENV{$_} for grep { /^(?:QUANTADB_\w+|ASAN_OPTIONS|UBSAN_OPTIONS|PATH)$/ } keys %ENV;
+	$_->{command} = [ 'env', "PG_CONFIG=$pg_config", @{ $_->{command} } ] for grep { $_->{name} eq 'regress_am' } @tests;
+	run_or_die('test/scripts/release.sh', "$work/releases")
+	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_RELEASES/ } @tests;
+
+	run_or_die(qw(cp -r test sql docs quantadb.control), $work);
+	run_or_die(qw(cp -r expected), "$work/test");
+	run_or_die(qw(cp -r src/server), "$work/src");
+	for my $test (@tests)
+	{
+		$test->{log} = "$work/log/$test->{name}.log";
+		$test->{data} = "$work/data/" . $test->{name} =~ s/^\d+\K_.*//r;	# paths of sockets must be short
+		mkdir $test->{data} or die "could not create \"$test->{data}\": $!\n" if $test->{server};
+	}
+	run_or_die(qw(chmod -R a+rX), $work);
+	run_or_die(@as_root, qw(chown -R postgres:), "$work/templates", "$work/data") if $isolated || $> == 0;
+	return;
+}
+
+# The data of a test rarely exceeds half a gigabyte.
+sub memory_suffices
+{
+	my ($kilobytes) = Schedule::read_file('/proc/meminfo') =~ /^MemAvailable: *(\d+)/m;
+	return ($kilobytes // 0) > 2 * 1024 * 1024;
+}
+
+sub command_of
+{
+	my ($test, $slot) = @_;
+	my @timeout = ('timeout', '-k', 30, $test->{tiers}{long} ? 7200 : max(1200, 5 * $test->{seconds}));
+	return ('echo', '1..0 # SKIP needs root and namespaces') if $test->{root} && !($isolated && ($test->{server} || $> == 0));
+	# The kernel may share the processors among sessions, and every server process has its own.
+	return ('setsid', @timeout, @{ $test->{command} }) if !$test->{server};
+
+	my %env = (%server_env, HOME => $test->{data}, TMPDIR => $test->{data}, QUANTADB_SLOT => $slot);
+	my @command = (qw(env -C), $work, (map { "$_=$env{$_}" } sort keys %env), @{ $test->{server} });
+	unshift @command, qw(runuser -u postgres --) if !$test->{root} && ($isolated || $> == 0);
+	return (@timeout, @command) if !$isolated;
+	# unshare ignores SIGTERM, but it dies with its parent, and the namespaces with it.
+	return (@as_root, 'env', @isolate_env, 'sh', '-c', 'setpriv --pdeathsig KILL "$@" & wait $!', 'test',
+		@unshare, "$work/test/runner/isolate.sh", $test->{data}, $test->{disk} || !memory_suffices() ? 'disk' : 'memory',
+		@timeout, @command);
+}
+
+sub report
+{
+	my ($result) = @_;
+	push @results, $result;
+	printf "%-6s %-52s %6.1f s  %s\n", $result->{failed} ? 'FAILED' : $result->{skipped} ? 'skip' : 'ok', $result->{name},
+	  $result->{took}, $result->{skipped} // "$result->{passed} passed" . ($result->{failed} ? ", $result->{failed} failed" : '');
+	return if !$result->{failed} && @tests > 1 && $tier ne 'timing';
+	print $result->{output} =~ s/^/    /mgr;
+	printf "    %s ended with %s\n", $result->{name}, $result->{status} & 127 ? 'signal ' . ($result->{status} & 127)
+	  : $result->{status} >> 8 == 124 ? 'a timeout' : 'exit status ' . ($result->{status} >> 8)
+	  if $result->{failed};
+	return;
+}
+
+sub run_tests
+{
+	printf "Running %d test%s on %s\n", scalar(@tests), @tests == 1 ? '' : 's', output_of("$server_env{PG_BINDIR}/pg_config", '--version');
+	Pool::run(tests => \@tests, servers => $jobs, others => $jobs > 1 ? $cores + 1 : 1, alone => $tier eq 'timing' || $jobs == 1,
+		command_of => \&command_of, on_end => \&report);
+	return;
+}
+
+# Prints the summary, and returns the exit status.
+sub finish
+{
+	my ($complete) = @_;
+	my @failures = grep { $_->{failed} } @results;
+	my $skipped = grep { $_->{skipped} } @results;
+	if (@results > 1)
+	{
+		my @slowest = sort { $b->{took} <=> $a->{took} } @results;
+		print "\nThe slowest tests:\n";
+		printf "       %-52s %6.1f s  %5.1f s of CPU\n", @$_{qw(name took cpu)} for splice(@slowest, 0, $ENV{TEST_SLOWEST} || 10);
+	}
+	print "\nFailed: ", join(' ', map { $_->{name} } @failures), "\n" if @failures;
+	if ($work && (@failures || $ENV{QUANTADB_KEEP})) { print "Logs and data are in $work.\n" }
+	elsif ($work) { run_or_die($isolated ? @as_root : (), qw(rm -rf), $work) }
+	printf "%d passed, %d failed%s\n", sum0(map { $_->{passed} } @results), sum0(map { $_->{failed} } @results) + ($complete ? 0 : 1),
+	  $skipped ? ", $skipped skipped" : '';
+	return $complete && !@failures ? 0 : 1;
+}

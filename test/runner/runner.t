@@ -1,0 +1,47 @@
+# The runner selects the right tests, and reports every kind of failure as one.
+use strict;
+use warnings;
+use File::Temp qw(tempdir);
+use Pool;
+use Schedule;
+use Test::More;
+
+my @tests = Schedule::all_tests("020 30 quick\nunit 50 quick  # a comment\n033 99 disk\n");
+
+sub selected
+{
+	my ($tier, $only) = @_;
+	return join ' ', map { $_->{name} =~ s/^\d+\K_.*//r } Schedule::select_tests($tier, $only, @tests);
+}
+
+is(selected('quick', ''), 'unit 020', 'a tier runs its longest test first');
+like(selected('rest', ''), qr/^033 (?!.*\b(?:020|unit|200)\b)/, 'the rest has neither quick nor long tests');
+like(selected('all', ''), qr/^033 unit 020 (?!.*\b200\b)/, 'all is quick and rest');
+is(selected('quick', '033 200 lint 033'), '033 200 lint', 'ONLY selects from every tier, and each test once');
+is(selected('quick', 'witness'), '170 171 172', 'a subject selects its directory');
+unlike(selected('quick', 'rewind'), qr/203/, 'a word that matches short tests selects no long one');
+for my $case (
+	[ sub { selected('quick', '020 nothing_here') }, qr/no test is called "nothing_here"/ ],
+	[ sub { selected('quick', '(') }, qr/not a valid regular expression/ ],
+	[ sub { Schedule::all_tests("999 1\n") }, qr/"999", which is not a test/ ],
+	[ sub { Schedule::all_tests("020 1 qiuck\n") }, qr/invalid line/ ])
+{
+	like(eval { $case->[0]->(); 'accepted' } // $@, $case->[1], "refused: $case->[1]");
+}
+
+my $directory = tempdir(CLEANUP => 1);
+my %script = (
+	good => [ 'echo ok 1; echo ok 2', '2 0' ],
+	bad_check => [ 'echo ok 1; echo not ok 2', '1 1' ],
+	bad_status => [ 'echo ok 1; exit 3', '1 1' ],
+	killed => [ 'echo ok 1; kill -9 $$', '1 1' ],
+	nested => [ 'echo ok 1; echo "ok     020_x  1 s  5 passed"; echo 5 passed, 0 failed', '6 0' ],
+	silent => [ 'true', '0 1' ],
+	skipped => [ 'echo "1..0 # SKIP why"', '0 0 why' ],
+	bad_skip => [ 'echo "1..0 # SKIP why"; exit 1', '0 1' ]);
+my %got;
+Pool::run(tests => [ map { { name => $_, log => "$directory/$_" } } sort keys %script ], others => 2,
+	command_of => sub { ('sh', '-c', $script{ $_[0]{name} }[0]) },
+	on_end => sub { $got{ $_[0]{name} } = join ' ', grep { defined } @{ $_[0] }{qw(passed failed skipped)} });
+is($got{$_}, $script{$_}[1], "the result of a test that is $_") for sort keys %script;
+done_testing();
