@@ -34,12 +34,16 @@ raft_env    := RAFT_SOURCE='$(RAFT_SOURCE)' RAFT_CFLAGS='$(RAFT_CFLAGS)' RAFT_LI
 run_deps     = $(raft_env) CC='$(CC)' PG_CONFIG='$(PG_CONFIG)' scripts/deps.sh
 postgres_h  := $(wildcard $(shell $(PG_CONFIG) --includedir-server 2>/dev/null)/postgres.h)
 
+# "make -n" runs recipes that mention $(MAKE), and those for included files.  It must install nothing.
+dry_run     := $(findstring n,$(firstword -$(MAKEFLAGS)))
+with_make    = $(if $(dry_run),,+)MAKE="$(MAKE)"
+
 # build/deps.mk records that the dependencies were found, and where libraft is.  Goals that
 # need no compiler, or that check the dependencies themselves, do not read it.
 no_deps = clean distclean maintainer-clean uninstall help lint check-assert check-sanitize demo-stop deps deb rpm dist indent model bench bench-versions chaos test-versions \
 	test test-all test-rest test-timing test-stress check-long
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
-include build/deps.mk
+include $(if $(dry_run),$(wildcard build/deps.mk),build/deps.mk)
 raft_archive   := $(filter %.a,$(filter-out -%,$(RAFT_LIBS)))
 # A module that is missing is reported by scripts/deps.sh.
 module_cflags  := $(shell $(PKG_CONFIG) --cflags $(modules) 2>/dev/null)
@@ -71,7 +75,7 @@ all_installed = [ -z '$(raft_given)' ] && [ ! -f $@ ] && [ -n '$(postgres_h)' ] 
 	$(PKG_CONFIG) --exists $(modules) icu-uc krb5-gssapi 'raft >= 0.22' 2>/dev/null
 
 build/deps.mk: $(wildcard scripts/deps.sh)
-	@if $(all_installed); then \
+	@if [ -n "$(dry_run)" ]; then :; elif $(all_installed); then \
 		mkdir -p build && printf 'RAFT_CFLAGS = %s\nRAFT_LIBS = %s\n' \
 			"$$($(PKG_CONFIG) --cflags raft)" "$$($(PKG_CONFIG) --libs raft)" >$@; \
 	else \
@@ -91,7 +95,7 @@ deps:
 	@$(run_deps)
 
 demo:
-	@MAKE="$(MAKE)" bash scripts/demo.sh start
+	@$(with_make) bash scripts/demo.sh start
 
 demo-stop:
 	@bash scripts/demo.sh stop

@@ -12,20 +12,20 @@ lint:
 	@bash test/scripts/lint.sh
 
 test:
-	@MAKE="$(MAKE)" bash test/scripts/run_tests.sh quick
+	@$(with_make) bash test/scripts/run_tests.sh quick
 
 test-all test-rest test-timing:
-	@MAKE="$(MAKE)" bash test/scripts/run_tests.sh $(@:test-%=%)
+	@$(with_make) bash test/scripts/run_tests.sh $(@:test-%=%)
 
 test-stress:
-	@MAKE="$(MAKE)" bash test/scripts/stress.sh
+	@$(with_make) bash test/scripts/stress.sh
 
 test-versions:
 	@bash test/scripts/test_versions.sh
 
 check-long:
-	@status=0; [ -n "$(ONLY)" ] || MAKE="$(MAKE)" SCENARIO=all bash test/scripts/chaos.sh || status=1; \
-		MAKE="$(MAKE)" bash test/scripts/run_tests.sh long || status=1; \
+	@status=0; [ -n "$(ONLY)" ] || SCENARIO=all bash test/scripts/chaos.sh || status=1; \
+		bash test/scripts/run_tests.sh long || status=1; \
 		[ -n "$(ONLY)" ] || bash test/scripts/check_server.sh sanitize || status=1; \
 		exit $$status
 
@@ -36,10 +36,10 @@ check-sanitize:
 	@bash test/scripts/check_server.sh sanitize
 
 chaos:
-	@MAKE="$(MAKE)" bash test/scripts/chaos.sh
+	@$(with_make) bash test/scripts/chaos.sh
 
 bench:
-	@MAKE="$(MAKE)" bash test/scripts/bench.sh
+	@$(with_make) bash test/scripts/bench.sh
 
 bench-versions:
 	@bash test/scripts/bench_versions.sh
@@ -51,7 +51,7 @@ indent:
 	@bash test/scripts/indent.sh
 
 sim:
-	@MAKE="$(MAKE)" SEEDS="$(SEEDS)" SEED="$(SEED)" FIRST="$(FIRST)" RULE="$(RULE)" RULES="$(RULES)" ONLY="$(ONLY)" bash test/sim/run.sh
+	@$(with_make) SEEDS="$(SEEDS)" SEED="$(SEED)" FIRST="$(FIRST)" RULE="$(RULE)" RULES="$(RULES)" ONLY="$(ONLY)" bash test/sim/run.sh
 
 model:
 	@bash test/scripts/model.sh

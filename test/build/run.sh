@@ -45,6 +45,14 @@ no_package_manager() {
 	fails test -e "$T/m/calls"
 }
 
+dry_run() {
+	add_tripwires
+	rm "$T/m/pc/gnutls.pc"
+	on_machine make -n all demo
+	printed 'demo.sh start'
+	fails test -e "$T/m/calls"
+}
+
 without_apt() {
 	on_machine scripts/deps.sh jq
 	printed 'not checked: jq$'
@@ -210,6 +218,7 @@ spec_version() {
 
 create_fixture
 check no_package_manager 'no package manager is called if everything is present'
+check dry_run 'make -n installs nothing'
 check without_apt 'additional packages are not an error without apt'
 check missing_library 'a missing library is reported with its Debian, Ubuntu and RHEL packages'
 check unsuitable_library 'OpenSSL 1.1 and a libcurl for GnuTLS are refused'

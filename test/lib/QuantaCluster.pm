@@ -822,6 +822,7 @@ END
 
 # A psql that cannot connect ends before it reads its query.
 $SIG{PIPE} = 'IGNORE';
-$SIG{INT} = $SIG{TERM} = sub { exit 1 };
+# A second signal must not interrupt the cleanup.
+$SIG{INT} = $SIG{TERM} = sub { $SIG{INT} = $SIG{TERM} = 'IGNORE'; exit 1 };
 
 1;

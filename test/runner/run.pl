@@ -61,9 +61,17 @@ sub build
 	return;
 }
 
+# /tmp is often a tmpfs, and user postgres may be unable to enter a private TMPDIR.
+sub temporary_place
+{
+	my $place = $ENV{TMPDIR} or return '/var/tmp';
+	return $place if !$isolated && $> != 0;
+	return system(@as_root, qw(runuser -u postgres -- test -x), $place) == 0 ? $place : '/var/tmp';
+}
+
 sub prepare
 {
-	$work = abs_path(tempdir('quantadb-test-XXXXXX', DIR => $ENV{TMPDIR} || '/tmp'));
+	$work = abs_path(tempdir('quantadb-test-XXXXXX', DIR => temporary_place()));
 	mkdir "$work/$_" or die "could not create \"$work/$_\": $!\n" for qw(log data templates src);
 	my $pg_config = output_of('test/runner/stage.sh', "$work/install");
 	%server_env = (

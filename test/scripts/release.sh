@@ -16,7 +16,7 @@ major=$("$pg_config" --version | sed -E 's/^[^0-9]*([0-9]+).*/\1/')
 provide() {	# version, commit
 	local tree=build/release-$1-pg$major staged
 	if ! git cat-file -e "$2^{commit}" 2>/dev/null; then
-		echo "release: the history of this checkout does not go back to $1; try git fetch --unshallow" >&2
+		echo "release: release $1 is not available: it needs a git clone with the full history" >&2
 		return
 	fi
 	if [ ! -f "$tree/quantadb.so" ]; then
