@@ -19,6 +19,8 @@
 
 #define CAUGHT_UP_BYTES		(1024 * 1024)
 
+#define ANNOUNCE_US		(100 * 1000)
+
 static int64 next_beat_us = 0;
 
 /* When this node last heard the seat's holder; 0 never. */
@@ -171,9 +173,18 @@ void
 qdb_heartbeat_turn(void)
 {
 	static uint64 last_epoch = 0;
+	static uint64 last_open_epoch = 0;
 	static bool asked_for_lease = false;
 	uint64		lease_epoch = qdb_lease_request();
 	bool		lease = lease_epoch != 0 && qdb_lease_is_wanted();
+
+	/*
+	 * A primary that has opened says so soon, however long the interval is:
+	 * the old one waits only briefly to answer quantadb_promote().
+	 */
+	if (qdb_shared->seat.open_epoch != last_open_epoch)
+		next_beat_us = Min(next_beat_us, qdb_co.now_us + ANNOUNCE_US);
+	last_open_epoch = qdb_shared->seat.open_epoch;
 
 	/*
 	 * A new seat asks at once: its gate waits for nothing else.  So does a

@@ -651,6 +651,14 @@ sub await_primary
 	return $p;
 }
 
+# A switchover to node $i.  That node is asked: the old primary keeps a session for its answer
+# only for a second.
+sub promote
+{
+	my ($self, $i) = @_;
+	return $self->sql($i, 'SELECT quantadb_promote()');
+}
+
 sub write_ok
 {
 	my ($self, $i) = @_;

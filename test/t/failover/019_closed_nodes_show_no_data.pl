@@ -6,7 +6,7 @@ use QuantaCluster;
 use Test::More;
 
 my $c = QuantaCluster->new_cluster(n => 3, conf_of => sub { $_[0] == 3 ? "quantadb.priority = 0\n" : '' });
-$c->sql($c->primary, "SELECT quantadb_promote('n1')") if $c->primary != 1;
+$c->promote(1) if $c->primary != 1;
 $c->wait_complete;
 $c->sql(1, "CREATE TABLE t AS SELECT 1 AS x; SELECT lo_from_bytea(77, 'seen')");
 $c->wait_replayed($_, 1) for 2, 3;

@@ -84,7 +84,7 @@ is(ctl($fg, 'stop'), 0, 'a replica stops');
 my $child = ctl($fg, 'start', '--foreground');
 $c->wait_for(sub { $c->state($fg) eq 'replica' }, 60, "n$fg streams");
 $c->wait_complete;
-$c->sql($q, "SELECT quantadb_promote('n$fg')", timeout => 60);
+$c->promote($fg);
 $c->wait_for(sub { $c->state($fg) eq 'primary' && $c->write_ok($fg) }, 60, "n$fg is primary");
 is(ctl($fg, 'stop'), 0, 'stopped as primary');
 waitpid($child, 0);

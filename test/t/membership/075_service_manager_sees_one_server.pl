@@ -42,7 +42,7 @@ $c->wait_complete;
 
 # The seat comes here and goes again.
 my $first = $c->primary;
-$c->sql($first, "SELECT quantadb_promote('n$n')", timeout => 60);
+$c->promote($n);
 $c->wait_for(sub { $c->primary == $n && $c->write_ok($n) }, 60, "n$n is primary");
 $c->wait_complete;
 $c->sql($first, "SELECT quantadb_promote('n$first')", timeout => 60);

@@ -108,7 +108,7 @@ for my $order ('the primary last', 'the primary first')
 	if (%before)
 	{
 		# The primary is another node now: ask the same one, in the same role.
-		$c->sql($p, "SELECT quantadb_promote('n1')", timeout => 60) if $p != 1;
+		$c->promote(1) if $p != 1;
 		$c->wait_for(sub { $c->state(1) eq 'primary' && $c->write_ok(1) }, 60, 'n1 is primary');
 		$c->wait_complete;
 		my %with_old_script = interface($c, 1);

@@ -27,7 +27,7 @@ sub lead
 {
 	my ($i) = @_;
 	return if $c->primary == $i;
-	$c->sql($c->primary, "SELECT quantadb_promote('n$i')");
+	$c->promote($i);
 	$c->wait_for(sub { $c->primary == $i && $c->write_ok($i) }, 60, "n$i leads");
 	$c->wait_complete(90);
 }

@@ -61,7 +61,7 @@ sub await_writes
 }
 
 await_writes();
-$c->sql(1, q{SELECT quantadb_promote('n2')});
+$c->promote(2);
 await_writes();
 await_whole();
 $c->kill_all(2);

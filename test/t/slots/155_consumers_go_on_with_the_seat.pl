@@ -40,7 +40,7 @@ $c->join_fresh(3, 1);
 $c->wait_complete;
 my $slots = q{SELECT string_agg(slot_name || ' ' || wal_status, ', ' ORDER BY slot_name) FROM pg_replication_slots WHERE slot_type = 'logical'};
 $c->sql_becomes($_, $slots, 'cdc reserved, s reserved', "n$_ has both slots") for 1 .. 3;
-$c->sql(1, "SELECT quantadb_promote('n3')");
+$c->promote(3);
 $c->wait_for(sub { $c->state(3) eq 'primary' }, 60, 'n3 is primary');
 consumers_go_on('the seat is with a clone');
 for my $time (1, 2)

@@ -31,7 +31,7 @@ sub work
 }
 
 work(1, 1);
-$c->sql(1, "SELECT quantadb_promote('n2')");
+$c->promote(2);
 $c->wait_for(sub { $c->state(2) eq 'primary' && $c->write_ok(2) }, 60, 'n2 is primary');
 $c->wait_complete;
 work(2, 2);

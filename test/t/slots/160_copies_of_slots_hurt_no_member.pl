@@ -34,7 +34,7 @@ is($c->sql(2, $slots), 'backup cdc', 'and has them');
 $c->sql_becomes(3, 'SELECT quantadb_slots_lost($$n2$$) = $$$$', 't', 'nothing would be lost there now');
 
 $c->wait_complete;
-$c->sql(1, "SELECT quantadb_promote('n3')");
+$c->promote(3);
 $c->wait_for(sub { $c->state(3) eq 'primary' && $c->write_ok(3) }, 60, 'n3 is primary');
 $c->sql(3, q{SELECT pg_create_physical_replication_slot('new', true)});
 $c->sql_becomes($_, $slots, 'backup cdc new', "n$_ hears of a new slot, and not of the replica's own") for 1, 2;
@@ -43,6 +43,7 @@ $c->sql_becomes($_, $slots, 'new', "what is dropped is dropped on n$_") for 1, 2
 is($c->sql(3, $slots), 'behind_n3 new', 'the own slot is there');
 
 $c->wait_complete;
-$c->sql(3, q{SELECT pg_create_physical_replication_slot('young', true); SELECT pg_drop_replication_slot('new'); SELECT quantadb_promote('n1')});
+$c->sql(3, q{SELECT pg_create_physical_replication_slot('young', true); SELECT pg_drop_replication_slot('new')});
+$c->promote(1);
 $c->sql_becomes(1, $slots, 'young', 'a switchover takes along what was done to slots a moment before');
 done_testing();

@@ -31,7 +31,7 @@ ok(-s $c->node(1)->{data} . '/pg_logical/snapshots/' . ($restart =~ s/\/0*/-/r) 
 $two->commit;
 $c->sql(1, 'INSERT INTO t VALUES (3)');
 $_->disconnect for $one, $two;
-$c->sql(1, "SELECT quantadb_promote('n2')");
+$c->promote(2);
 $c->wait_for(sub { $c->state(2) eq 'primary' && $c->write_ok(2) }, 60, 'n2 is primary');
 $c->sql(2, 'INSERT INTO t VALUES (4)');
 is($c->sql(2, $read), '2 3 4', 'the next primary leaves nothing out');
