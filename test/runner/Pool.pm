@@ -63,17 +63,18 @@ sub collect
 		took => time - $job->{began}, cpu => child_cpu_seconds() - $cpu };
 }
 
-# Runs the tests in their order.  Those that start servers mostly wait, and share "servers"
-# slots; the others mostly compute, and share "others" slots.  command_of is given a test and the
-# number of its slot, and on_end each result.
+# Runs the tests in their order, "jobs" at a time.  Those that start no servers mostly compute, and
+# at most "computing" of them run at a time.  command_of is given a test and the number of its slot,
+# and on_end each result.
 sub run
 {
 	my (%args) = @_;
 	my @waiting = @{ $args{tests} };
 	my $free_slot = sub {
 		my ($test) = @_;
-		my %taken = map { $_->{slot} => 1 } grep { !$_->{test}{server} == !$test->{server} } values %running;
-		return $args{alone} && %running ? 0 : first { !$taken{$_} } 1 .. $args{ $test->{server} ? 'servers' : 'others' };
+		my %taken = map { $_->{slot} => 1 } values %running;
+		my $computing = grep { !$_->{test}{server} } values %running;
+		return !$test->{server} && $computing >= $args{computing} ? 0 : first { !$taken{$_} } 1 .. $args{jobs};
 	};
 	while (@waiting || %running)
 	{

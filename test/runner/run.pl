@@ -22,7 +22,7 @@ delete @ENV{ qw(MAKEFLAGS MFLAGS MAKELEVEL), grep { /^PG(?!_CONFIG)/ } keys %ENV
 STDOUT->autoflush(1);
 
 my $cores = output_of('nproc');
-my $jobs = $ENV{TEST_JOBS} || ($tier eq 'long' ? 2 : 2 * $cores + 1);
+my $jobs = $ENV{TEST_JOBS} || { timing => 1, long => 2 }->{$tier} || 3 * $cores;
 die "TEST_JOBS must be a positive number\n" if $jobs !~ /^[1-9]\d*$/;
 $jobs = 16 if $jobs > 16;		# each has a thousand ports
 my @tests = Schedule::select_tests($tier, $only, Schedule::all_tests(Schedule::read_file('test/schedule')));
@@ -144,8 +144,7 @@ sub report
 sub run_tests
 {
 	printf "Running %d test%s on %s\n", scalar(@tests), @tests == 1 ? '' : 's', output_of("$server_env{PG_BINDIR}/pg_config", '--version');
-	Pool::run(tests => \@tests, servers => $jobs, others => $jobs > 1 ? $cores + 1 : 1, alone => $tier eq 'timing' || $jobs == 1,
-		command_of => \&command_of, on_end => \&report);
+	Pool::run(tests => \@tests, jobs => $jobs, computing => $cores + 1, command_of => \&command_of, on_end => \&report);
 	return;
 }
 

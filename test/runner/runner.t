@@ -40,7 +40,7 @@ my %script = (
 	skipped => [ 'echo "1..0 # SKIP why"', '0 0 why' ],
 	bad_skip => [ 'echo "1..0 # SKIP why"; exit 1', '0 1' ]);
 my %got;
-Pool::run(tests => [ map { { name => $_, log => "$directory/$_" } } sort keys %script ], others => 2,
+Pool::run(tests => [ map { { name => $_, log => "$directory/$_" } } sort keys %script ], jobs => 3, computing => 2,
 	command_of => sub { ('sh', '-c', $script{ $_[0]{name} }[0]) },
 	on_end => sub { $got{ $_[0]{name} } = join ' ', grep { defined } @{ $_[0] }{qw(passed failed skipped)} });
 is($got{$_}, $script{$_}[1], "the result of a test that is $_") for sort keys %script;
