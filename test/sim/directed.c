@@ -40,6 +40,8 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_BOTH_NUMBERS] = "both_numbers",
 	[SIM_SICK] = "sick",
 	[SIM_WITNESS] = "witness",
+	[SIM_LONGER_OLD_WAL] = "longer_old_wal",
+	[SIM_FORGOTTEN_LEASE] = "forgotten_lease",
 };
 
 int
@@ -68,6 +70,8 @@ sim_family_of_rule(int rule)
 		[QDB_RULE_BOTH_NUMBERS] = SIM_BOTH_NUMBERS,
 		[QDB_RULE_WITNESS_SEAT] = SIM_WITNESS,
 		[QDB_RULE_WITNESS_BEGIN] = SIM_WITNESS,
+		[QDB_RULE_LAST_EPOCH] = SIM_LONGER_OLD_WAL,
+		[QDB_RULE_LEASE_RESTART] = SIM_FORGOTTEN_LEASE,
 	};
 
 	/* Where two are out it is about this one. */
@@ -96,7 +100,7 @@ sim_directed_profile(SimProfile * p)
 	p->voters = p->family == SIM_OLD_ACKS ? 5 : 3;
 	p->members = p->force = p->async = p->wipes = p->wild_clocks = false;
 	p->spares = p->family == SIM_OWN_NUMBERS || p->family == SIM_BOTH_NUMBERS ? 2 : 0;
-	p->long_leases = p->family == SIM_BOTH_NUMBERS;
+	p->long_leases = p->family == SIM_BOTH_NUMBERS || p->family == SIM_FORGOTTEN_LEASE;
 	p->length_us = p->family == SIM_LATE_REPLAY || p->family == SIM_SLOW_FLUSH ? 2 * SIM_SECOND : 3500 * SIM_MS;
 }
 
@@ -657,6 +661,60 @@ witness(void)
 	return 0;
 }
 
+/*
+ * I9.  The primary is cut off while it holds a lease.  The other voters restart, and so
+ * forget that they granted it.
+ */
+static int64
+forgotten_lease(void)
+{
+	switch (script.step)
+	{
+		case 0:
+			if (!find_actors() || !sim_lease_alive(script.holder))
+				return POLL_US;
+			cut_off(SIM_MESH, script.holder);
+			cut_off(SIM_STREAMS, script.holder);
+			for (int i = 0; i < 2; i++)
+				lose_power(script.other[i], 2 * SIM_MS + sim_below(30 * SIM_MS));
+			return go_on(2 * SIM_SECOND);
+		case 1:
+			mend(SIM_MESH);
+			mend(SIM_STREAMS);
+			return 0;
+	}
+	return 0;
+}
+
+/*
+ * I11.  A primary writes WAL that reaches no other node, and dies.  Its successor commits less
+ * WAL than that and dies too.  The first one returns and reports the highest position.
+ */
+static int64
+longer_old_wal(void)
+{
+	switch (script.step)
+	{
+		case 0:
+			if (!find_actors())
+				return POLL_US;
+			cut_off(SIM_STREAMS, script.holder);
+			return go_on(300 * SIM_MS + sim_below(500 * SIM_MS));
+		case 1:
+			sim_server_kill(script.holder, false);
+			mend(SIM_STREAMS);
+			return go_on(POLL_US);
+		case 2:
+			script.who = next_holder();
+			return script.who == NULL ? POLL_US : go_on(10 * SIM_MS + sim_below(60 * SIM_MS));
+		case 3:
+			lose_power(script.who, 1500 * SIM_MS);
+			sim_server_start(script.holder);
+			return 0;
+	}
+	return 0;
+}
+
 static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_OLD_PROMISE] = old_promise,
 	[SIM_LATE_REPLAY] = late_replay,
@@ -668,6 +726,8 @@ static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_BOTH_NUMBERS] = both_numbers,
 	[SIM_SICK] = sick,
 	[SIM_WITNESS] = witness,
+	[SIM_LONGER_OLD_WAL] = longer_old_wal,
+	[SIM_FORGOTTEN_LEASE] = forgotten_lease,
 };
 
 static void

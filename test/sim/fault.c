@@ -68,7 +68,7 @@ lean_towards(SimProfile * p, int rule)
 		case QDB_RULE_LEASE_DRIFT:
 			p->clocks = p->long_leases = true;
 			p->wild_clocks = p->no_reads = false;
-			p->steps = rule == QDB_RULE_LEASE_RESTART ? 40 : 0;
+			p->steps = 0;
 			if (rule == QDB_RULE_LEASE_DRIFT)
 			{
 				/* Milliseconds decide: leases run out before the end, and only partitions and clocks come between. */

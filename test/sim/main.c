@@ -42,7 +42,6 @@ sim_applied(const QdbState *state, const QdbCommand *command, QdbResult result)
 static const struct
 {
 	const char *name;
-	uint64		seed;			/* quick begins there; 0: with 1 */
 	int			also;			/* a second rule that covers it, taken out too;
 								 * 0: none */
 }			rules[SIM_NRULES] =
@@ -61,12 +60,12 @@ static const struct
 	[QDB_RULE_NEVER_BACK] = {"quorum_never_back"},
 	[QDB_RULE_NAMED_BOOT] = {"named_boot"},
 	[QDB_RULE_PROMOTING] = {"superseded_promotion"},
-	[QDB_RULE_OWN_START] = {"own_start", 5800},
+	[QDB_RULE_OWN_START] = {"own_start"},
 	[SIM_RULE_FORGET_ACKS] = {"forgotten_acks_before_a_clone"},
 	[SIM_RULE_WIPED_VOTER] = {"lost_disk_does_not_vote"},
 	[SIM_RULE_MIN_RECOVERY] = {"minimum_recovery_point"},
 	/* With either of the two alone majorities still meet. */
-	[QDB_RULE_BOTH_NUMBERS] = {"both_numbers_of_a_change and one_change_at_a_time", 0, QDB_RULE_ONE_CHANGE},
+	[QDB_RULE_BOTH_NUMBERS] = {"both_numbers_of_a_change and one_change_at_a_time", QDB_RULE_ONE_CHANGE},
 	[QDB_RULE_ONE_CHANGE] = {"one_change_at_a_time"},
 	[QDB_RULE_LEASE_WAIT] = {"lease_wait"},
 	[QDB_RULE_LEASE_RESTART] = {"lease_over_a_restart"},
@@ -118,14 +117,13 @@ wall_seconds(void)
 
 /* Each rule alone, every other part-th one beginning with this; true: all were missed. */
 static bool
-run_rules(uint64 n, int part, int parts, bool quick, const char *only)
+run_rules(uint64 n, int part, int parts, const char *only)
 {
 	bool		all = true;
 
 	for (int i = part; i < (int) lengthof(rules); i += parts)
 	{
-		uint64		first = quick && rules[i].seed != 0 ? rules[i].seed : 1;
-		uint64		seed = first;
+		uint64		seed = 1;
 
 		if (rules[i].name == NULL)
 		{
@@ -139,20 +137,20 @@ run_rules(uint64 n, int part, int parts, bool quick, const char *only)
 		if (rules[i].also != 0)
 			qdb_rule_off[rules[i].also] = true;
 		/* Only what a user would lose counts, but for the rule that keeps a cluster alive. */
-		while (seed < first + n && (sim_run(seed, false) ||
+		while (seed <= n && (sim_run(seed, false) ||
 							 (i != QDB_RULE_OWN_START && strcmp(sim.violation, "liveness") == 0)))
 			seed++;
 		qdb_rule_off[i] = false;
 		if (rules[i].also != 0)
 			qdb_rule_off[rules[i].also] = false;
-		if (seed < first + n)
+		if (seed <= n)
 			printf("ok - sim without %s: %s in schedule %llu\n", rules[i].name, sim.violation,
 				   (unsigned long long) seed);
 		else
 			printf("not ok - sim without %s: nothing is violated in %llu schedules\n", rules[i].name,
 				   (unsigned long long) n);
 		fflush(stdout);
-		all = all && seed < first + n;
+		all = all && seed <= n;
 	}
 	return all;
 }
@@ -165,7 +163,6 @@ typedef struct Options
 	double		seconds;
 	bool		all;
 	bool		rules;
-	bool		quick;
 	const char *only;			/* a scenario, or a rule; NULL: all */
 	int			part;
 	int			parts;
@@ -230,8 +227,6 @@ main(int argc, char **argv)
 			options.parts = Max(atoi(argv[i] + 6), 1);
 		else if (strcmp(argv[i], "rules") == 0)
 			options.rules = true;
-		else if (strcmp(argv[i], "quick") == 0)
-			options.quick = true;
 		else if (strcmp(argv[i], "all") == 0)
 			options.all = true;
 		else
@@ -250,7 +245,7 @@ main(int argc, char **argv)
 			   ok ? "nothing violated" : sim.violation);
 	}
 	else if (options.rules)
-		ok = run_rules(options.n, options.part, options.parts, options.quick, options.only);
+		ok = run_rules(options.n, options.part, options.parts, options.only);
 	else
 		ok = run_seeds(&options);
 	return ok ? 0 : 1;

@@ -45,7 +45,7 @@ elif [ "${1:-}" = quick ]; then
 	both build/sim 1 2000
 elif [ "${1:-}" = rest ]; then
 	both build/sim 2001 18000
-	rules 3000 quick
+	rules 20000
 	build build/sim/asan "-O1 -fsanitize=address,undefined -fno-sanitize-recover=all"
 	ASAN_OPTIONS=detect_leaks=0:detect_stack_use_after_return=0 both build/sim/asan 1000001 200
 elif [ -n "${RULES:-}" ]; then

@@ -348,6 +348,8 @@ typedef enum SimFamily
 	SIM_SICK,					/* who has most WAL, or the seat, is not fit */
 	SIM_WITNESS,				/* one of three has no tables, and the others
 								 * lack what it has */
+	SIM_FORGOTTEN_LEASE,		/* the voters that granted a lease restart */
+	SIM_LONGER_OLD_WAL,			/* an old primary returns with the most WAL */
 	SIM_NFAMILIES
 }			SimFamily;
 
