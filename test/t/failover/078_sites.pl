@@ -33,7 +33,7 @@ sub wait_commits
 # ---- two sites: n1 and n2, n3 ----
 my $heal = $net->relay($relay, seed => 1, delay => 40, loss => 1, sites => [ [ 1, 2 ], [3] ]);
 my $before = $c->sql(1, $epoch);
-my @load = QuantaClient::start($c, 2, 'w');
+my @load = QuantaClient::start($c, 2, 'w', 0.01);
 my $from = time;
 wait_commits($from, 100);
 $c->wait_for(sub { time > $from + 6 }, 60, 'some seconds');
@@ -59,7 +59,7 @@ $heal->();
 $heal = $net->relay($relay, seed => 2, delay => 40, loss => 1);
 $new = $c->await_primary;
 $before = $c->sql($new, $epoch);
-@load = QuantaClient::start($c, 1, 'w');
+@load = QuantaClient::start($c, 1, 'w', 0.01);
 $from = time;
 wait_commits($from, 20);
 $c->wait_for(sub { time > $from + 5 }, 60, 'some seconds');
