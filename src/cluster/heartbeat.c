@@ -85,6 +85,12 @@ own_upstream(void)
 	return member;
 }
 
+static bool
+is_eligible(void)
+{
+	return qdb_co.why_not[0] == '\0' || qdb_co.reserved;
+}
+
 static void
 fill_heartbeat(QdbHeartbeat *beat)
 {
@@ -100,7 +106,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 	SpinLockRelease(&qdb_shared->mutex);
 	qdb_read_archived(&archived, &archived_timeline);
 	beat->flags |= QDB_BEAT_LEVELS;
-	if (qdb_co.why_not[0] == '\0' || qdb_co.reserved)
+	if (is_eligible())
 		beat->flags |= QDB_BEAT_ABLE;
 	if (qdb_wants_upstream())
 		beat->flags |= QDB_BEAT_WANTS_UPSTREAM;
@@ -175,6 +181,7 @@ qdb_heartbeat_turn(void)
 	static uint64 last_epoch = 0;
 	static uint64 last_open_epoch = 0;
 	static bool asked_for_lease = false;
+	static bool was_eligible = false;
 	uint64		lease_epoch = qdb_lease_request();
 	bool		lease = lease_epoch != 0 && qdb_lease_is_wanted();
 
@@ -185,6 +192,14 @@ qdb_heartbeat_turn(void)
 	if (qdb_shared->seat.open_epoch != last_open_epoch)
 		next_beat_us = Min(next_beat_us, qdb_co.now_us + ANNOUNCE_US);
 	last_open_epoch = qdb_shared->seat.open_epoch;
+
+	/*
+	 * The Raft leader chooses the primary by the last heartbeats.  It must
+	 * know of a change before this node can request a switchover to itself.
+	 */
+	if (is_eligible() != was_eligible)
+		next_beat_us = 0;
+	was_eligible = is_eligible();
 
 	/*
 	 * A new seat asks at once: its gate waits for nothing else.  So does a

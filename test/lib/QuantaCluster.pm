@@ -293,18 +293,24 @@ sub witness_state
 	return $own ? $own->{state} : '';
 }
 
-# All members are voters, the others stream from one primary.
+# All members are voters, each of them knows that, and the others stream from one primary.
 sub wait_complete
 {
 	my ($self, $timeout) = @_;
 	$self->wait_for(
 		sub {
 			my $p = $self->primary or return 0;
-			return 0 if grep { $_ != $p && $self->state($_) ne 'replica' } $self->all;
 			# While a change of the membership is open, can_lose counts it too.
-			my ($code, $out) = $self->ask($p,
-				"SELECT count(*), (SELECT can_lose FROM quantadb_status()) FROM quantadb_nodes WHERE role = 'voter'");
-			return $code == 0 && $out eq $self->{n} . '|' . int(($self->{n} - 1) / 2);
+			for my $i ($self->all)
+			{
+				my ($code, $out) = $self->ask($i, q{
+					SELECT s.state, count(*), s.can_lose FROM quantadb_status() s, quantadb_nodes n
+					WHERE n.role = 'voter' AND coalesce(n.why_not, '') NOT LIKE '%learner%' GROUP BY 1, 3},
+					timeout => 10, connect => 3);
+				my $state = $i == $p ? 'primary' : 'replica';
+				return 0 if $code != 0 || $out ne "$state|$self->{n}|" . int(($self->{n} - 1) / 2);
+			}
+			return 1;
 		},
 		$timeout || 60,
 		"$self->{n} voters stream");

@@ -104,6 +104,22 @@ my ($sent) = $log =~ m{Streaming to node "n$o" from (\S+) on timeline $timeline$
 is($sent, $fork, 'the third node is sent the new timeline from the fork on');
 $p = $c->primary;
 
+# ---- a node that has just become eligible: the Raft leader must know that without a periodic heartbeat ----
+
+($t) = grep { $c->sql($_, 'SELECT raft_state FROM quantadb_status()') ne 'leader' } $c->all_but($p);
+$c->sql($t, q{ALTER SYSTEM SET quantadb.heartbeat_interval = '1s'});
+for my $priority (0, 100)
+{
+	$c->sql($t, "ALTER SYSTEM SET quantadb.priority = $priority; SELECT pg_reload_conf()");
+	my $reason = $priority == 0 ? 'its priority is 0' : '';
+	$c->sql_becomes($_, "SELECT coalesce(why_not, '') FROM quantadb_nodes WHERE name = 'n$t'", $reason,
+		"n$_ shows the effect of priority $priority") for $priority == 0 ? $c->all : $t;
+}
+is(($c->sql_try($t, 'SELECT quantadb_promote()', timeout => 120))[2], '', 'a switchover at once chooses that node');
+$c->sql($t, 'ALTER SYSTEM RESET quantadb.heartbeat_interval; SELECT pg_reload_conf()');
+$c->wait_complete;
+$p = $c->primary;
+
 # ---- one at a time ----
 
 ($t, $o) = grep { $_ != $p } $c->all;
