@@ -665,6 +665,18 @@ sub promote
 	return $self->sql($i, 'SELECT quantadb_promote()');
 }
 
+# quantadb_set_role() may return before a learner has its vote.  Called for a voter, it returns
+# when the change is complete on that node.
+sub make_voter
+{
+	my ($self, $i) = @_;
+	my $ask = "SELECT quantadb_set_role('n$i', 'voter')";
+	$self->sql($i, $ask, timeout => 90);
+	$self->wait_for(sub { $self->sql($i, "SELECT role FROM quantadb_nodes WHERE name = 'n$i'") eq 'voter' }, 60, "n$i votes");
+	$self->sql($i, $ask, timeout => 90);
+	return;
+}
+
 sub write_ok
 {
 	my ($self, $i) = @_;

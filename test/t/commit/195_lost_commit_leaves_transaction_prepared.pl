@@ -81,7 +81,7 @@ sub is_still_prepared
 	my ($c, $primary, $case) = @_;
 	is($c->sql($primary, 'SELECT gid FROM pg_prepared_xacts'), 'kept', "$case: the new primary has the transaction");
 	ok(replica_log($c, 0) =~ /The rewind is staged/, "$case: the replica is rewound");
-	$c->sql($primary, "SELECT quantadb_set_role('n4', 'voter')");
+	$c->make_voter(4);
 	$c->wait_for(sub { $c->sql($primary, "SELECT eligible FROM quantadb_nodes WHERE name = 'n4'") eq 't' }, 60, 'n4 is eligible');
 	$c->sql(4, 'SELECT quantadb_promote()');
 	$c->wait_for(sub { $c->write_ok(4) }, 60, 'n4 accepts writes');

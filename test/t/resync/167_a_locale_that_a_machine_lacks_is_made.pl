@@ -15,7 +15,7 @@ $c->node(1)->{env} = ["LOCPATH=$folder"];
 $c->create_first;
 $c->init(1);
 $c->join_copy(2);
-$c->sql(1, "SELECT quantadb_set_role('n2', 'voter')");
+$c->make_voter(2);
 
 $c->sql(1, "CREATE DATABASE shop LOCALE '$locale' TEMPLATE template0");
 my $made = $c->node(2)->{data} . '/quantadb/locales/ready';
