@@ -40,6 +40,8 @@ typedef enum QdbRule
 	QDB_RULE_WITNESS_SEAT,		/* I7: who has no tables is never primary */
 	QDB_RULE_WITNESS_BEGIN,		/* I5: it begins anew where all voters have
 								 * WAL */
+	QDB_RULE_DURABLE_CHANGE,	/* liveness: the leader syncs a change of
+								 * Raft's configuration before it sends it */
 	QDB_NCORE_RULES
 } QdbRule;
 

@@ -18,6 +18,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "core/rules.h"
 #include "raft/io.h"
 #include "raft/wire.h"
 
@@ -129,6 +130,15 @@ io_set_vote(struct raft_io *raft_io, raft_id server_id)
 	return 0;
 }
 
+static bool
+changes_configuration(const struct raft_message *m)
+{
+	for (unsigned i = 0; m->type == RAFT_APPEND_ENTRIES && i < m->append_entries.n_entries; i++)
+		if (m->append_entries.entries[i].type == RAFT_CHANGE)
+			return true;
+	return false;
+}
+
 static int
 io_send(struct raft_io *raft_io, struct raft_io_send *req,
 		const struct raft_message *message, raft_io_send_cb cb)
@@ -148,6 +158,14 @@ io_send(struct raft_io *raft_io, struct raft_io_send *req,
 	 * goes.
 	 */
 	if (io->failed || !qdb_io_storage_ok(io, qdb_storage_sync_meta(io->storage)))
+		return 0;
+
+	/*
+	 * A change of the configuration is durable here first.  If only the
+	 * server that it demotes had it, that one would neither stand for
+	 * election nor vote for a shorter log (postgres.md 94).
+	 */
+	if (QDB_KEEPS(QDB_RULE_DURABLE_CHANGE, changes_configuration(&m)) && !qdb_io_storage_ok(io, qdb_storage_sync(io->storage)))
 		return 0;
 
 	/*

@@ -40,6 +40,7 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_BOTH_NUMBERS] = "both_numbers",
 	[SIM_SICK] = "sick",
 	[SIM_WITNESS] = "witness",
+	[SIM_LAST_VOTER] = "last_voter",
 	[SIM_LONGER_OLD_WAL] = "longer_old_wal",
 	[SIM_FORGOTTEN_LEASE] = "forgotten_lease",
 };
@@ -70,6 +71,7 @@ sim_family_of_rule(int rule)
 		[QDB_RULE_BOTH_NUMBERS] = SIM_BOTH_NUMBERS,
 		[QDB_RULE_WITNESS_SEAT] = SIM_WITNESS,
 		[QDB_RULE_WITNESS_BEGIN] = SIM_WITNESS,
+		[QDB_RULE_DURABLE_CHANGE] = SIM_LAST_VOTER,
 		[QDB_RULE_LAST_EPOCH] = SIM_LONGER_OLD_WAL,
 		[QDB_RULE_LEASE_RESTART] = SIM_FORGOTTEN_LEASE,
 	};
@@ -97,7 +99,7 @@ sim_directed_profile(SimProfile * p)
 		p->moves = p->clones = false;
 		p->steps = 0;
 	}
-	p->voters = p->family == SIM_OLD_ACKS ? 5 : 3;
+	p->voters = p->family == SIM_OLD_ACKS ? 5 : p->family == SIM_LAST_VOTER ? 2 : 3;
 	p->members = p->force = p->async = p->wipes = p->wild_clocks = false;
 	p->spares = p->family == SIM_OWN_NUMBERS || p->family == SIM_BOTH_NUMBERS ? 2 : 0;
 	p->long_leases = p->family == SIM_BOTH_NUMBERS || p->family == SIM_FORGOTTEN_LEASE;
@@ -715,6 +717,30 @@ longer_old_wal(void)
 	return 0;
 }
 
+/* One of two voters is demoted, and the disk of the other fills up while Raft's configuration follows. */
+static int64
+last_voter(void)
+{
+	char		name[16];
+
+	switch (script.step)
+	{
+		case 0:
+			if (!find_actors())
+				return POLL_US;
+			snprintf(name, sizeof(name), "n%d", script.other[0]->index + 1);
+			(void) sim_request_named(script.holder, QDB_REQ_ROLE, name, QDB_ROLE_REPLICA);
+			return go_on(SIM_MS + sim_below(12 * SIM_MS));
+		case 1:
+			script.holder->disk.full = true;
+			return go_on(20 * SIM_MS);
+		case 2:
+			script.holder->disk.full = false;
+			return 0;
+	}
+	return 0;
+}
+
 static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_OLD_PROMISE] = old_promise,
 	[SIM_LATE_REPLAY] = late_replay,
@@ -726,6 +752,7 @@ static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_BOTH_NUMBERS] = both_numbers,
 	[SIM_SICK] = sick,
 	[SIM_WITNESS] = witness,
+	[SIM_LAST_VOTER] = last_voter,
 	[SIM_LONGER_OLD_WAL] = longer_old_wal,
 	[SIM_FORGOTTEN_LEASE] = forgotten_lease,
 };

@@ -73,6 +73,7 @@ static const struct
 	[QDB_RULE_OWN_NUMBERS] = {"own_numbers"},
 	[QDB_RULE_WITNESS_SEAT] = {"seats_for_who_has_tables"},
 	[QDB_RULE_WITNESS_BEGIN] = {"begin_of_a_witness"},
+	[QDB_RULE_DURABLE_CHANGE] = {"durable_configuration"},
 };
 
 /* False, and a list of names, where no rule has this one. */
@@ -136,9 +137,9 @@ run_rules(uint64 n, int part, int parts, const char *only)
 		qdb_rule_off[i] = true;
 		if (rules[i].also != 0)
 			qdb_rule_off[rules[i].also] = true;
-		/* Only what a user would lose counts, but for the rule that keeps a cluster alive. */
+		/* Only what a user would lose counts, but for the rules that keep a cluster alive. */
 		while (seed <= n && (sim_run(seed, false) ||
-							 (i != QDB_RULE_OWN_START && strcmp(sim.violation, "liveness") == 0)))
+							 (i != QDB_RULE_OWN_START && i != QDB_RULE_DURABLE_CHANGE && strcmp(sim.violation, "liveness") == 0)))
 			seed++;
 		qdb_rule_off[i] = false;
 		if (rules[i].also != 0)

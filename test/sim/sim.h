@@ -350,6 +350,7 @@ typedef enum SimFamily
 								 * lack what it has */
 	SIM_FORGOTTEN_LEASE,		/* the voters that granted a lease restart */
 	SIM_LONGER_OLD_WAL,			/* an old primary returns with the most WAL */
+	SIM_LAST_VOTER,				/* its disk fills as the other is demoted */
 	SIM_NFAMILIES
 }			SimFamily;
 
