@@ -21,6 +21,7 @@
 #include "miscadmin.h"
 #include "nodes/parsenodes.h"
 #include "storage/latch.h"
+#include "tcop/tcopprot.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
 #include "utils/wait_event.h"
@@ -199,6 +200,25 @@ is_harmless(Node *parsetree)
 	}
 }
 
+/* A login trigger, which runs in no statement of the client, may still write. */
+static bool
+route_forbids_writes(void)
+{
+	return qdb_route == QDB_ROUTE_REPLICA && (debug_query_string != NULL || error_context_stack == NULL) &&
+		!RecoveryInProgress();
+}
+
+/*
+ * A session that asked for a replica is read-only on the primary too.  Refusing its commits would
+ * not be enough: a rollback does not undo setval() or DROP DATABASE.
+ */
+void
+qdb_enforce_route(void)
+{
+	if (route_forbids_writes())
+		XactReadOnly = true;
+}
+
 /* RESET ALL is refused too: it would take ours with it. */
 static void
 check_alter_system(AlterSystemStmt *stmt)
@@ -219,6 +239,15 @@ check_alter_system(AlterSystemStmt *stmt)
 void
 qdb_check_utility(QdbGate gate, Node *parsetree)
 {
+	/*
+	 * A read-only transaction still allows VACUUM, REINDEX and COMMIT
+	 * PREPARED.
+	 */
+	if (route_forbids_writes() && !is_harmless(parsetree))
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot write: this session has asked for a replica"),
+				 errhint("Connect without quantadb.route=replica.")));
 	if (gate == QDB_GATE_INERT)
 		return;
 	if (IsA(parsetree, AlterSystemStmt))

@@ -7,7 +7,7 @@
  * by a query or as libpq's lo_read does, past the executor.  On a closed node
  * it would show what no quorum may have (I8).  A call past the executor is also
  * the only read that does not come by check_read: the lease of a strict read and
- * the postmaster are looked at here.
+ * the postmaster are looked at here.  The same hook sees calls of nextval().
  *
  *-------------------------------------------------------------------------
  */
@@ -34,8 +34,12 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 {
 	if (prev_object_access)
 		prev_object_access(access, class_id, object_id, sub_id, arg);
-	if (access == OAT_FUNCTION_EXECUTE && class_id == ProcedureRelationId &&
-		reads_large_object(object_id) && !IsParallelWorker())
+	if (access != OAT_FUNCTION_EXECUTE || class_id != ProcedureRelationId || IsParallelWorker())
+		return;
+	qdb_enforce_route();
+	if (object_id == F_NEXTVAL)
+		qdb_note_nextval();
+	if (reads_large_object(object_id))
 	{
 		QdbGate		gate = qdb_check_gate();
 

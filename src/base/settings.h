@@ -24,6 +24,22 @@ extern int	qdb_router_port;	/* 0: no router */
 extern int	qdb_router_max_connections;
 extern int	qdb_router_timeout_ms;
 extern bool qdb_router_resend;	/* per session */
+extern char *qdb_router_safe_libraries;
+
+typedef enum QdbRoute
+{
+	QDB_ROUTE_PRIMARY,
+	QDB_ROUTE_REPLICA
+} QdbRoute;
+
+extern int	qdb_route;			/* QdbRoute, per session */
+
+/*
+ * default_transaction_read_only is on because the session began on a node that could not write,
+ * and not because the session set it.
+ */
+extern bool qdb_forced_read_only;
+
 extern int	qdb_switchover_grace_ms;
 extern int	qdb_heartbeat_ms;
 extern int	qdb_replication_buffer_kb;
