@@ -45,6 +45,13 @@ walk_commit(QdbWalker *w, QdbCommitEnd *end)
 	qdb_walk_u64(w, &end->lsn);
 }
 
+/* Are there fields of version 2?  "present" counts when writing. */
+static bool
+has_tail(const QdbWalker *w, bool present)
+{
+	return w->writing ? present : w->reader.pos < w->reader.size;
+}
+
 static void
 walk_hello(QdbWalker *w, QdbRouteHello *hello)
 {
@@ -66,6 +73,37 @@ walk_hello(QdbWalker *w, QdbRouteHello *hello)
 	qdb_walk_u64(w, &hello->doubt.turn);
 	qdb_walk_u64(w, &hello->doubt.since);
 	walk_commit(w, &hello->committed);
+	if (!has_tail(w, hello->version2))
+		return;
+	qdb_walk_bool(w, &hello->version2);
+	w->bad |= !hello->version2;
+	walk_sized(w, &hello->client_chain);
+	qdb_walk_u32(w, &hello->client_pid);
+	walk_commit(w, &hello->seen);
+}
+
+static void
+walk_holds(QdbWalker *w, uint16_t *pins, bool *resend)
+{
+	uint8_t		low = (uint8_t) *pins;
+	uint8_t		high = (uint8_t) (*pins >> 8);
+
+	qdb_walk_u8(w, &low);
+	qdb_walk_bool(w, resend);
+	if (has_tail(w, high != 0))
+	{
+		qdb_walk_u8(w, &high);
+		w->bad |= high == 0;
+	}
+	if (!w->writing)
+		*pins = (uint16_t) (high << 8 | low);
+}
+
+static bool
+is_signature(QdbBytes bytes)
+{
+	return bytes.data != NULL && bytes.length >= 2 &&
+		bytes.length == 2 + 4 * (uint32_t) (bytes.data[0] << 8 | bytes.data[1]) + QDB_RESULT_HASH_SIZE;
 }
 
 static void
@@ -98,8 +136,7 @@ walk_note(QdbWalker *w, void *fields)
 			walk_sized(w, &note->settings);
 			break;
 		case QDB_NOTE_HOLDS:
-			qdb_walk_u8(w, &note->holds.pins);
-			qdb_walk_bool(w, &note->holds.resend);
+			walk_holds(w, &note->holds.pins, &note->holds.resend);
 			break;
 		case QDB_NOTE_STATEMENT:
 			qdb_walk_text(w, note->statement.name, sizeof(note->statement.name));
@@ -111,6 +148,14 @@ walk_note(QdbWalker *w, void *fields)
 		case QDB_NOTE_LEAVE:
 			qdb_walk_bool(w, &note->leave.began);
 			qdb_walk_bool(w, &note->leave.has_receipt);
+			break;
+		case QDB_NOTE_SIGNATURE:
+			qdb_walk_text(w, note->signature.name, sizeof(note->signature.name));
+			walk_sized(w, &note->signature.bytes);
+			w->bad |= note->signature.bytes.length > 0 && !is_signature(note->signature.bytes);
+			break;
+		case QDB_NOTE_SEEN:
+			walk_commit(w, &note->seen);
 			break;
 		default:
 			w->bad = true;
@@ -164,12 +209,24 @@ qdb_error_is_fatal(QdbBytes body)
 }
 
 const char *
-qdb_pin_text(uint8_t pins)
+qdb_pin_text(uint16_t pins)
 {
 	return (pins & QDB_PIN_LOCK) ? "an advisory lock" :
 		(pins & QDB_PIN_TEMPORARY) ? "temporary tables" :
 		(pins & QDB_PIN_CURSOR) ? "a cursor WITH HOLD" :
 		(pins & QDB_PIN_LISTEN) ? "a LISTEN" :
 		(pins & QDB_PIN_LIBRARY) ? "a library from LOAD" :
+		(pins & QDB_PIN_UNLOGGED) ? "used an unlogged table or sequence" :
+		(pins & QDB_PIN_SEED) ? "a random seed" :
+		(pins & QDB_PIN_EXTENSION) ? "called a function that can keep state in the server's memory" :
+		(pins & QDB_PIN_SLOT) ? "a temporary replication slot" :
+		(pins & QDB_PIN_ORIGIN) ? "a replication origin" :
+		(pins & QDB_PIN_BACKUP) ? "a backup in progress" :
 		"more prepared statements or settings than a router keeps";
+}
+
+uint16_t
+qdb_pins_for_version1(uint16_t pins)
+{
+	return pins > UINT8_MAX ? (pins & UINT8_MAX) | QDB_PIN_SIZE : pins;
 }

@@ -8,6 +8,9 @@
  * certificates in a TLS handshake.  From then on the link carries PostgreSQL's protocol and notes:
  * messages of type QDB_NOTE, whose first byte is their kind.  No client sees or can send a note.
  *
+ * Members are upgraded one at a time, so either end may know only version 1 of the notes.  Version 2
+ * is negotiated in the TLS handshake, with ALPN.  It adds kinds of notes, and fields at their end.
+ *
  *-------------------------------------------------------------------------
  */
 #ifndef QDB_CORE_ROUTE_H
@@ -15,8 +18,8 @@
 
 #include "core/state.h"
 
-#define QDB_ROUTE_OPTION		"_pq_.quantadb_router_1"	/* names the version of
-															 * notes */
+#define QDB_ROUTE_OPTION		"_pq_.quantadb_router_1"
+#define QDB_ROUTE_ALPN			"\021quantadb-router-2"
 #define QDB_NOTE				'q'
 #define QDB_LINK_KEY_SIZE		16
 #define QDB_CREDENTIAL_SIZE		32
@@ -53,9 +56,10 @@ typedef struct QdbDoubt
 	uint64_t	since;			/* its receipts lie behind this LSN */
 } QdbDoubt;
 
+/* A position in the history of the WAL. */
 typedef struct QdbCommitEnd
 {
-	uint32_t	timeline;		/* 0: the session has committed nothing */
+	uint32_t	timeline;		/* 0: none */
 	uint64_t	lsn;
 } QdbCommitEnd;
 
@@ -70,8 +74,7 @@ typedef struct QdbRouteHello
 	char		host[QDB_HOST_SIZE];	/* the client's address, numeric */
 	char		port[8];
 	QdbBytes	shown_certificate;	/* DER; empty: the client has no TLS */
-	QdbBytes	client_certificate; /* DER, verified by the router; may be
-									 * empty */
+	QdbBytes	client_certificate; /* DER; may be empty */
 	QdbBytes	parameters;		/* of the client's startup packet */
 	bool		resumes;		/* the client has logged in before */
 	bool		ends_tls;		/* all that follows this note is in the clear */
@@ -79,6 +82,12 @@ typedef struct QdbRouteHello
 	uint64_t	former;			/* id of the session's last link */
 	QdbDoubt	doubt;
 	QdbCommitEnd committed;		/* the last commit that the client was told */
+
+	bool		version2;		/* without it, the rest is zero */
+	QdbBytes	client_chain;	/* DER, one intermediate certificate after
+								 * another */
+	uint32_t	client_pid;		/* the process ID that the client knows */
+	QdbCommitEnd seen;			/* what a read-only session may have read */
 } QdbRouteHello;
 
 /* What became of a turn in doubt. */
@@ -88,7 +97,8 @@ typedef enum QdbOutcome
 	QDB_OUTCOME_COMMITTED,		/* and its answer is known up to that commit */
 	QDB_OUTCOME_UNANSWERED,		/* committed; the answer was too long to keep */
 	QDB_OUTCOME_PARTLY,			/* it committed and went on */
-	QDB_OUTCOME_UNKNOWN			/* the WAL of that time is gone */
+	QDB_OUTCOME_UNKNOWN			/* it may have acted outside its transaction,
+								 * or the WAL of that time is gone */
 } QdbOutcome;
 
 /* What a session holds that no other backend can make again. */
@@ -98,6 +108,20 @@ typedef enum QdbOutcome
 #define QDB_PIN_LOCK			0x08
 #define QDB_PIN_LIBRARY			0x10
 #define QDB_PIN_SIZE			0x20
+#define QDB_PIN_UNLOGGED		0x40
+#define QDB_PIN_OUTSIDE			0x80	/* the open transaction has external
+										 * effects */
+#define QDB_PIN_SEED			0x0100
+#define QDB_PIN_EXTENSION		0x0200
+#define QDB_PIN_SLOT			0x0400
+#define QDB_PIN_ORIGIN			0x0800
+#define QDB_PIN_BACKUP			0x1000
+
+/*
+ * The signature of a prepared statement is its parameter types, as a Parse message lists them,
+ * and a hash of its result type.
+ */
+#define QDB_RESULT_HASH_SIZE	8
 
 typedef enum QdbNoteKind
 {
@@ -112,8 +136,14 @@ typedef enum QdbNoteKind
 	QDB_NOTE_HOLDS,
 	QDB_NOTE_STATEMENT,			/* PREPARE, or DEALLOCATE */
 	QDB_NOTE_COMMITTED,
-	QDB_NOTE_LEAVE				/* instead of an error that another node would
+	QDB_NOTE_LEAVE,				/* instead of an error that another node would
 								 * not raise */
+
+	/* version 2 */
+	QDB_NOTE_SIGNATURE,			/* from the backend: of the statement being
+								 * prepared; from the router: one for each
+								 * turn of RESTORE */
+	QDB_NOTE_SEEN				/* from the backend of a read-only session */
 } QdbNoteKind;
 
 typedef struct QdbNote
@@ -141,7 +171,7 @@ typedef struct QdbNote
 		QdbBytes	settings;
 		struct
 		{
-			uint8_t		pins;
+			uint16_t	pins;	/* in version 1, only the low byte */
 			bool		resend; /* quantadb.router_resend */
 		}			holds;
 		struct
@@ -149,7 +179,13 @@ typedef struct QdbNote
 			char		name[QDB_NAME_SIZE];	/* empty: all of them */
 			QdbBytes	text;	/* empty: it is gone */
 		}			statement;
+		struct
+		{
+			char		name[QDB_NAME_SIZE];	/* only from the router */
+			QdbBytes	bytes;	/* empty: not known */
+		}			signature;
 		QdbCommitEnd committed;
+		QdbCommitEnd seen;
 		struct
 		{
 			bool		began;	/* to run this turn */
@@ -170,6 +206,9 @@ extern const char *qdb_error_field(QdbBytes body, char code);
 extern bool qdb_error_is_fatal(QdbBytes body);
 
 /* One of these pins, in words. */
-extern const char *qdb_pin_text(uint8_t pins);
+extern const char *qdb_pin_text(uint16_t pins);
+
+/* Pins as a router of version 1 takes them: it ends the session for any bit. */
+extern uint16_t qdb_pins_for_version1(uint16_t pins);
 
 #endif							/* QDB_CORE_ROUTE_H */

@@ -9,6 +9,10 @@
 
 #include <string.h>
 
+/* PQ_SMALL_MESSAGE_LIMIT and PQ_LARGE_MESSAGE_LIMIT, which leave out the type byte */
+#define SMALL_REQUEST_BYTES		10000U
+#define LARGE_REQUEST_BYTES		0x3ffffffeU
+
 static bool
 is_one_of(char type, const char *types)
 {
@@ -25,6 +29,12 @@ bool
 qdb_is_request(char type)
 {
 	return qdb_begins_turn(type) || is_one_of(type, "HdcfX");
+}
+
+bool
+qdb_request_fits(char type, uint32_t size)
+{
+	return size - 1 <= (is_one_of(type, "QFBPd") ? LARGE_REQUEST_BYTES : SMALL_REQUEST_BYTES);
 }
 
 /* After an error in the extended protocol the server skips everything up to a Sync. */

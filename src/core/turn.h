@@ -50,6 +50,9 @@ typedef enum QdbSequel
 extern bool qdb_is_request(char type);
 extern bool qdb_begins_turn(char type);
 
+/* Does PostgreSQL accept a request of this size, its header included? */
+extern bool qdb_request_fits(char type, uint32_t size);
+
 extern void qdb_turn_request(QdbTurn *turn, char type);
 
 /* A message of the server, but for ReadyForQuery.  False: the client has it already. */

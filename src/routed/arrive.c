@@ -18,7 +18,6 @@
 #include <netdb.h>
 #include <openssl/err.h>
 #include <poll.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include "access/xlog.h"
@@ -34,6 +33,7 @@
 
 #include "base/status.h"
 #include "net/channel.h"
+#include "net/client_ca.h"
 
 #define OPENING_US		INT64CONST(200000)
 
@@ -47,6 +47,15 @@ hang_up(const char *why)
 {
 	ereport(COMMERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("[router] refused a link: %s", why)));
 	proc_exit(0);
+}
+
+static int
+choose_version(SSL *ssl, const uint8 **out, uint8 *out_length, const uint8 *in, unsigned int in_length, void *arg)
+{
+	static const uint8 ours[] = QDB_ROUTE_ALPN;
+
+	return SSL_select_next_proto((uint8 **) out, out_length, ours, sizeof(ours) - 1, in, in_length) == OPENSSL_NPN_NEGOTIATED ?
+		SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
 
 /* authentication_timeout ends the wait. */
@@ -64,6 +73,7 @@ shake_hands(Port *port)
 		proc_exit(0);
 	if ((ssl = qdb_tls_accept(false, &why)) == NULL)
 		hang_up(why);
+	SSL_CTX_set_alpn_select_cb(SSL_get_SSL_CTX(ssl), choose_version, NULL);
 	SSL_set_fd(ssl, port->sock);
 	SSL_set_read_ahead(ssl, 1);
 	SSL_clear_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
@@ -109,14 +119,42 @@ take_address(Port *port, const QdbRouteHello *hello)
 	freeaddrinfo(found);
 }
 
+/* Takes a certificate off the front. */
 static X509 *
-read_certificate(QdbBytes der)
+take_certificate(QdbBytes *der)
 {
-	X509	   *certificate = d2i_X509(NULL, &der.data, der.length);
+	const uint8 *end = der->data + der->length;
+	X509	   *certificate = d2i_X509(NULL, &der->data, der->length);
 
 	if (certificate == NULL)
 		hang_up("it passed a damaged certificate on");
+	der->length = end - der->data;
 	return certificate;
+}
+
+static X509 *
+read_certificate(QdbBytes der)
+{
+	return take_certificate(&der);
+}
+
+/* The router has verified it by the settings of its own member, which may trust other authorities. */
+static void
+verify_client_certificate(X509 *certificate, QdbBytes intermediates)
+{
+	STACK_OF(X509) * chain = sk_X509_new_null();
+	const char *why;
+
+	while (intermediates.length > 0)
+	{
+		if (chain == NULL || !sk_X509_push(chain, take_certificate(&intermediates)))
+			hang_up("out of memory");
+	}
+	why = qdb_verify_client_certificate(certificate, chain);
+	sk_X509_pop_free(chain, X509_free);
+	if (why != NULL)
+		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
+						errmsg("node \"%s\" does not accept the client certificate: %s", qdb_node_name, why)));
 }
 
 /* A zero in a name would make it another user's. */
@@ -130,15 +168,16 @@ copy_name(const char *name, long length)
 }
 
 static void
-take_client_certificate(Port *port, QdbBytes der)
+take_client_certificate(Port *port, const QdbRouteHello *hello)
 {
-	X509	   *certificate = read_certificate(der);
+	X509	   *certificate = read_certificate(hello->client_certificate);
 	X509_NAME  *subject = X509_get_subject_name(certificate);
 	int			place = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
 	BIO		   *printed = BIO_new(BIO_s_mem());
 	char	   *text;
 	long		length;
 
+	verify_client_certificate(certificate, hello->client_chain);
 	if (printed == NULL || X509_NAME_print_ex(printed, subject, 0, XN_FLAG_RFC2253) < 0)
 		hang_up("the name in its client's certificate cannot be read");
 	length = BIO_get_mem_data(printed, &text);
@@ -152,6 +191,20 @@ take_client_certificate(Port *port, QdbBytes der)
 	}
 	port->peer = certificate;
 	port->peer_cert_valid = true;
+}
+
+/* It goes into the log before PostgreSQL checks it as a setting. */
+static char *
+printable_copy(const char *text)
+{
+	char	   *copy = pstrdup(text);
+
+	for (char *c = copy; *c != '\0'; c++)
+	{
+		if (*c < ' ' || *c > '~')
+			*c = '?';
+	}
+	return copy;
 }
 
 static void
@@ -174,27 +227,9 @@ take_parameters(Port *port, QdbBytes parameters)
 			port->cmdline_options = pstrdup(value);
 		else
 			port->guc_options = lappend(lappend(port->guc_options, pstrdup(name)), pstrdup(value));
+		if (strcmp(name, "application_name") == 0)
+			port->application_name = printable_copy(value);
 	}
-}
-
-/*
- * A client in the middle of its session cannot be asked for a password.  This process reads
- * rules that ask nothing, and qdb_finish_login checks the ticket and the true rules instead.
- */
-static void
-ask_for_nothing(void)
-{
-	static const char rules[] = "host all all all trust\n";
-	char	   *true_file = HbaFileName;
-	int			fd = memfd_create("rules", MFD_CLOEXEC);
-	bool		loaded;
-
-	HbaFileName = psprintf("/proc/self/fd/%d", fd);
-	loaded = fd >= 0 && write(fd, rules, strlen(rules)) == strlen(rules) && load_hba();
-	HbaFileName = true_file;
-	if (!loaded)
-		ereport(FATAL, (errcode(ERRCODE_SYSTEM_ERROR), errmsg("could not prepare to resume a session: %m")));
-	close(fd);
 }
 
 /*
@@ -247,11 +282,11 @@ qdb_meet_router(Port *port)
 	take_parameters(port, hello->parameters);
 	take_address(port, hello);
 	qdb_expect_client_certificates();
-	if (hello->client_certificate.length > 0)
-		take_client_certificate(port, hello->client_certificate);
+	if (hello->client_certificate.length > 0 && qdb_has_client_authorities())
+		take_client_certificate(port, hello);
 	qdb_route_hello = hello;
 	if (hello->resumes)
-		ask_for_nothing();
+		qdb_skip_password();
 	else if (hello->shown_certificate.length > 0)
 	{
 		/* SCRAM binds the exchange to the certificate that the client saw. */
@@ -299,10 +334,20 @@ qdb_admit_router(Port *port)
 		pg_usleep(1000);
 		CHECK_FOR_INTERRUPTS();
 	}
+	while (qdb_is_behind_session())
+	{
+		if (qdb_now_us() > deadline)
+			ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("this replica is behind what the session has read")));
+		pg_usleep(1000);
+		CHECK_FOR_INTERRUPTS();
+	}
 }
 
-/* A role that was made anew has another one; so has one whose password has changed or expired. */
-static void
+/*
+ * The hash changes when the role is re-created or its password changes.  Returns false if the method
+ * needs a password and the role has no valid one: any member could compute that hash.
+ */
+static bool
 hash_credential(const char *user, QdbTicket *ticket)
 {
 	const char *detail;
@@ -312,6 +357,7 @@ hash_credential(const char *user, QdbTicket *ticket)
 
 	if (!EVP_Digest(text, strlen(text), ticket->credential, NULL, EVP_sha256(), NULL))
 		elog(ERROR, "could not hash a credential");
+	return !by_password || verifier != NULL;
 }
 
 static QdbTicket
@@ -322,7 +368,7 @@ make_ticket(const Port *port)
 
 	if (identity != NULL && strlen(identity) < sizeof(ticket.identity))
 		strcpy(ticket.identity, identity);
-	hash_credential(port->user_name, &ticket);
+	(void) hash_credential(port->user_name, &ticket);
 	return ticket;
 }
 
@@ -332,20 +378,10 @@ check_ticket(Port *port, const QdbTicket *shown)
 	QdbTicket	now = *shown;
 	const char *why = NULL;
 
-	hash_credential(port->user_name, &now);
-	if (!qdb_same_bytes(now.credential, shown->credential, sizeof(now.credential)))
+	if (!hash_credential(port->user_name, &now) || !qdb_same_bytes(now.credential, shown->credential, sizeof(now.credential)))
 		why = "Its role or its password has changed or expired since it logged in.";
-	else if (!load_hba())
-		why = "The file pg_hba.conf of that server has errors.";
-	else
-	{
-		pretend_clients_tls(port);
-		hba_getauthmethod(port);
-		qdb_end_pretence(port);
-		if ((port->hba->auth_method != uaTrust && port->hba->auth_method != shown->method) ||
-			port->hba->clientcert > shown->certified)
-			why = "The file pg_hba.conf of that server does not let it in the way it logged in.";
-	}
+	else if (!qdb_rule_accepts(shown->method))
+		why = "The rules in pg_hba.conf of that server require another authentication method.";
 	if (why != NULL)
 		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
 						errmsg("the session cannot move to node \"%s\"", qdb_node_name),

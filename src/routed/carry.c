@@ -1,43 +1,46 @@
 /*-------------------------------------------------------------------------
  *
  * carry.c
- *		Tell the router what a session takes along to another backend, and what pins it to this one.
+ *		Tell the router the settings and prepared statements that a session takes to another backend.
  *
- * Hooks only raise suspicions, which costs a statement next to nothing.  Settings are looked at when a
- * suspect transaction commits, and pins when the session is idle again.
+ * Hooks only mark a transaction as one that may have changed settings, which is cheap.  The settings
+ * are collected when such a transaction commits.
  *
  *-------------------------------------------------------------------------
  */
 #include "routed/internal.h"
 
-#include "access/genam.h"
 #include "access/htup_details.h"
-#include "access/table.h"
 #include "access/xact.h"
 #include "access/xlog.h"
-#include "catalog/namespace.h"
-#include "catalog/pg_depend.h"
 #include "catalog/pg_language.h"
-#include "catalog/pg_namespace.h"
 #include "catalog/pg_proc.h"
-#include "executor/executor.h"
 #include "mb/pg_wchar.h"
-#include "server/process.h"
 #include "utils/fmgroids.h"
+#include "utils/memutils.h"
 #include "utils/syscache.h"
-#include "utils/tuplestore.h"
+#include "utils/timestamp.h"
 
 #define SETTINGS_BYTES	(QDB_NOTE_MAX_BYTES / 2)
 
 static bool suspect = false;	/* this transaction may have changed settings */
-static bool recheck = false;	/* a pin may have gone */
-static uint8 pins = 0;
-static int	told_holds = -1;
+static bool stale = true;		/* they may have changed without a commit */
+static TimestampTz packed_reload = 0;
 static XLogRecPtr told_commit = InvalidXLogRecPtr;
 static StringInfoData settings; /* as of the last suspect commit */
 static StringInfoData coming;	/* as of the commit under way, if they differ */
 static bool differs = false;
 static bool untold = false;
+
+/* The two causes of QDB_PIN_SIZE. */
+static bool long_statement = false;
+static bool long_settings = false;
+
+static void
+update_size_pin(void)
+{
+	qdb_set_pin(QDB_PIN_SIZE, long_statement || long_settings);
+}
 
 static void
 tell_statement(const char *name, const char *text, size_t length)
@@ -49,10 +52,12 @@ tell_statement(const char *name, const char *text, size_t length)
 		return;
 	/* The router will send it as the client did. */
 	text = pg_server_to_client(pnstrdup(text, length), length);
-	if (strlen(text) >= QDB_NOTE_MAX_BYTES)
+	if (strlen(text) >= QDB_NOTE_MAX_BYTES || name[0] == '\0')
 	{
-		pins |= QDB_PIN_SIZE;
-		return;
+		long_statement = name[0] != '\0';
+		update_size_pin();
+		if (long_statement)
+			return;
 	}
 	strlcpy(note.statement.name, name, sizeof(note.statement.name));
 	note.statement.text = (QdbBytes)
@@ -84,20 +89,11 @@ qdb_carry_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text)
 			if (((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_ALL)
 				tell_statement("", "", 0);
 			break;
-		case T_DeclareCursorStmt:
-			if (((const DeclareCursorStmt *) pstmt->utilityStmt)->options & CURSOR_OPT_HOLD)
-				pins |= QDB_PIN_CURSOR;
-			break;
-		case T_ListenStmt:
-			pins |= QDB_PIN_LISTEN;
-			break;
-		case T_LoadStmt:
-			pins |= QDB_PIN_LIBRARY;
-			break;
 		default:
 			break;
 	}
-	suspect = recheck = true;
+	qdb_pin_utility(kind, pstmt);
+	suspect = true;
 }
 
 static bool
@@ -115,30 +111,13 @@ is_written_in_c(Oid function)
 void
 qdb_carry_function(Oid function)
 {
-	switch (function)
-	{
-		case F_PG_ADVISORY_LOCK_INT8:
-		case F_PG_ADVISORY_LOCK_INT4_INT4:
-		case F_PG_ADVISORY_LOCK_SHARED_INT8:
-		case F_PG_ADVISORY_LOCK_SHARED_INT4_INT4:
-		case F_PG_TRY_ADVISORY_LOCK_INT8:
-		case F_PG_TRY_ADVISORY_LOCK_INT4_INT4:
-		case F_PG_TRY_ADVISORY_LOCK_SHARED_INT8:
-		case F_PG_TRY_ADVISORY_LOCK_SHARED_INT4_INT4:
-			pins |= QDB_PIN_LOCK;
-			break;
-		default:
-			suspect = suspect || function == F_SET_CONFIG || (function >= FirstNormalObjectId && is_written_in_c(function));
-	}
+	qdb_pin_function(function);
+	suspect = suspect || function == F_SET_CONFIG || (function >= FirstNormalObjectId && is_written_in_c(function));
 }
 
-void
-qdb_carry_before_commit(void)
+static void
+collect_settings(void)
 {
-	if ((MyXactFlags & XACT_FLAGS_ACCESSEDTEMPNAMESPACE) != 0)
-		pins |= QDB_PIN_TEMPORARY;
-	if (!suspect)
-		return;
 	if (coming.data == NULL)
 	{
 		MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
@@ -146,33 +125,44 @@ qdb_carry_before_commit(void)
 		initStringInfo(&coming);
 		initStringInfo(&settings);
 		MemoryContextSwitchTo(context);
-
-		/*
-		 * Unlike any packed settings: a session that has moved here may have
-		 * some.
-		 */
-		appendStringInfoChar(&settings, '?');
 	}
 	resetStringInfo(&coming);
 	qdb_pack_settings(&coming);
-	if (coming.len > SETTINGS_BYTES)
-		pins |= QDB_PIN_SIZE;
-	else
-		differs = coming.len != settings.len || memcmp(coming.data, settings.data, coming.len) != 0;
+	long_settings = coming.len > SETTINGS_BYTES;
+	update_size_pin();
+	differs = !long_settings && (coming.len != settings.len || memcmp(coming.data, settings.data, coming.len) != 0);
 }
 
-/* Raises no error. */
+static void
+keep_settings(void)
+{
+	StringInfoData spare = settings;
+
+	if (!differs)
+		return;
+	settings = coming;
+	coming = spare;
+	untold = true;
+	differs = false;
+}
+
+void
+qdb_carry_before_commit(void)
+{
+	if ((MyXactFlags & XACT_FLAGS_ACCESSEDTEMPNAMESPACE) != 0)
+		qdb_set_pin(QDB_PIN_TEMPORARY, true);
+	if (suspect)
+		collect_settings();
+}
+
+/* Raises no error.  A custom setting stays defined even if the transaction that named it aborts. */
 void
 qdb_carry_after_transaction(bool committed)
 {
-	if (committed && differs)
-	{
-		StringInfoData spare = settings;
-
-		settings = coming;
-		coming = spare;
-		untold = true;
-	}
+	if (committed)
+		keep_settings();
+	else
+		stale |= suspect;
 	differs = false;
 }
 
@@ -183,110 +173,20 @@ qdb_has_untold_settings(void)
 }
 
 static void
-tell_changes(StringInfo into)
+tell_settings(StringInfo into)
 {
 	const StringInfoData *packed = differs ? &coming : &settings;
+	QdbNote		note = {.kind = QDB_NOTE_SETTINGS,.settings = {(uint8 *) packed->data, packed->len}};
 
 	if (differs || untold)
-	{
-		QdbNote		note = {.kind = QDB_NOTE_SETTINGS,.settings = {(uint8 *) packed->data, packed->len}};
-
 		qdb_put_note(into, &note);
-	}
-	if (told_holds != (pins << 1 | qdb_router_resend))
-	{
-		QdbNote		note = {.kind = QDB_NOTE_HOLDS,.holds = {pins, qdb_router_resend}};
-
-		qdb_put_note(into, &note);
-	}
 }
 
 void
 qdb_carry_in_receipt(StringInfo answer)
 {
-	tell_changes(answer);
-}
-
-/* Between transactions a backend holds no other locks than those of its session. */
-static bool
-holds_locks(void)
-{
-	bool		holds = false;
-
-	for (int i = 0; i < NUM_LOCK_PARTITIONS && !holds; i++)
-	{
-		QdbSharedLink *first = NULL;
-
-		LWLockAcquire(LockHashPartitionLockByIndex(i), LW_SHARED);
-		holds = qdb_shared_list_next(&MyProc->myProcLocks[i], first, PROCLOCK, procLink) != NULL;
-		LWLockRelease(LockHashPartitionLockByIndex(i));
-	}
-	return holds;
-}
-
-static bool
-has_temporary_objects(void)
-{
-	Relation	depend = table_open(DependRelationId, AccessShareLock);
-	ScanKeyData keys[2];
-	SysScanDesc scan;
-	Oid			schema;
-	Oid			toast;
-	bool		found;
-
-	GetTempNamespaceState(&schema, &toast);
-	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(NamespaceRelationId));
-	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(schema));
-	scan = systable_beginscan(depend, DependReferenceIndexId, true, NULL, lengthof(keys), keys);
-	found = HeapTupleIsValid(systable_getnext(scan));
-	systable_endscan(scan);
-	table_close(depend, AccessShareLock);
-	return found;
-}
-
-/* PostgreSQL shows cursors and channels only through the functions behind its views. */
-static bool
-returns_rows(Oid oid)
-{
-	LOCAL_FCINFO(call, 0);
-	ReturnSetInfo rows = {.type = T_ReturnSetInfo,.econtext = CreateStandaloneExprContext(),
-	.allowedModes = SFRM_ValuePerCall | SFRM_Materialize};
-	FmgrInfo	function;
-	bool		found = false;
-
-	fmgr_info(oid, &function);
-	InitFunctionCallInfoData(*call, &function, 0, InvalidOid, NULL, (Node *) &rows);
-	do
-	{
-		(void) FunctionCallInvoke(call);
-		found |= rows.isDone == ExprMultipleResult;
-	} while (rows.isDone == ExprMultipleResult);
-	if (rows.setResult != NULL)
-	{
-		found = tuplestore_tuple_count(rows.setResult) > 0;
-		tuplestore_end(rows.setResult);
-	}
-	FreeExprContext(rows.econtext, true);
-	return found;
-}
-
-static void
-drop_pins(void)
-{
-	if ((pins & QDB_PIN_LOCK) && !holds_locks())
-		pins &= ~QDB_PIN_LOCK;
-	if (recheck && (pins & (QDB_PIN_TEMPORARY | QDB_PIN_CURSOR | QDB_PIN_LISTEN)))
-	{
-		StartTransactionCommand();
-		if (!has_temporary_objects())
-			pins &= ~QDB_PIN_TEMPORARY;
-		if (!returns_rows(F_PG_CURSOR))
-			pins &= ~QDB_PIN_CURSOR;
-		if (!returns_rows(F_PG_LISTENING_CHANNELS))
-			pins &= ~QDB_PIN_LISTEN;
-		CommitTransactionCommand();
-	}
-	recheck = false;
+	tell_settings(answer);
+	qdb_put_pins_in_receipt(answer);
 }
 
 void
@@ -295,11 +195,19 @@ qdb_carry_after_turn(bool idle)
 	if (idle)
 	{
 		suspect = false;
-		drop_pins();
+		if (stale || packed_reload != PgReloadTime)
+		{
+			collect_settings();
+			keep_settings();
+			stale = false;
+			packed_reload = PgReloadTime;
+		}
+		qdb_drop_unused_pins();
 	}
-	tell_changes(NULL);
+	tell_settings(NULL);
 	untold = false;
-	told_holds = pins << 1 | qdb_router_resend;
+	qdb_tell_pins();
+	qdb_tell_seen();
 	if (qdb_turn_has_receipt() && told_commit != XactLastCommitEnd)
 	{
 		QdbNote		note = {.kind = QDB_NOTE_COMMITTED,.committed = {GetWALInsertionTimeLine(), XactLastCommitEnd}};

@@ -14,6 +14,7 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/objectaccess.h"
+#include "catalog/pg_class.h"
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
 #include "libpq/auth.h"
@@ -40,6 +41,9 @@ static int	depth = 0;
 /* PostgreSQL would give this transaction its id only after the moment for a receipt. */
 static bool notifies = false;
 
+/* This transaction calls pg_cancel_backend() or pg_terminate_backend(). */
+static bool signals = false;
+
 static struct sigaction next_quit;
 
 static void
@@ -59,7 +63,13 @@ executor_start(QueryDesc *query, int eflags)
 {
 	qdb_check_lost_transaction();
 	qdb_become_busy();
+	qdb_forbid_resend_now();
+	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
+		qdb_outside_query(query->plannedstmt);
 	next_start(query, eflags);
+	if (signals)
+		qdb_redirect_signals(query->planstate);
+	qdb_tell_seen();
 }
 
 /* The portal of a Query message is the only one without a name that pg_cursors does not show. */
@@ -67,6 +77,7 @@ static void
 executor_run(QDB_EXECUTOR_RUN_PARAMS)
 {
 	next_run(QDB_EXECUTOR_RUN_ARGS);
+	qdb_pin_query(query);
 	if (ActivePortal != NULL && !ActivePortal->visible && ActivePortal->name[0] == '\0' &&
 		list_member_ptr(ActivePortal->stmts, query->plannedstmt))
 	{
@@ -121,12 +132,18 @@ before_utility(const Node *node)
 	 */
 	if (kind == TRANS_STMT_COMMIT || kind == TRANS_STMT_PREPARE || kind == TRANS_STMT_ROLLBACK)
 	{
-		if (kind == TRANS_STMT_ROLLBACK || IsAbortedTransactionBlockState())
-			qdb_forget_lost_transaction();
+		if (kind != TRANS_STMT_ROLLBACK && !IsAbortedTransactionBlockState())
+			return;
+		if (command->chain)
+			qdb_check_chain();
+		qdb_forget_lost_transaction();
 		return;
 	}
 	qdb_check_lost_transaction();
 	qdb_become_busy();
+	qdb_forbid_resend_now();
+	qdb_outside_utility(node);
+	qdb_tell_seen();
 	if (kind == TRANS_STMT_COMMIT_PREPARED || kind == TRANS_STMT_ROLLBACK_PREPARED)
 		write_receipt_for_prepared(command);
 }
@@ -155,6 +172,8 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 
 	notifies |= kind == T_NotifyStmt;
 	before_utility(pstmt->utilityStmt);
+	if (kind == T_PrepareStmt && !read_only_tree)
+		qdb_restore_parameter_types((PrepareStmt *) pstmt->utilityStmt);
 	depth++;
 	PG_TRY();
 	{
@@ -180,11 +199,15 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 {
 	if (next_access)
 		next_access(access, class_id, object_id, sub_id, arg);
+	if (access == OAT_POST_CREATE && class_id == RelationRelationId && sub_id == 0)
+		qdb_pin_new_relation(object_id);
 	if (access != OAT_FUNCTION_EXECUTE)
 		return;
 	/* The planner and FunctionCall messages run functions too. */
 	qdb_check_lost_transaction();
 	notifies |= object_id == F_PG_NOTIFY;
+	signals |= qdb_is_signal_function(object_id);
+	qdb_outside_function(object_id);
 	qdb_carry_function(object_id);
 }
 
@@ -211,7 +234,8 @@ on_transaction(XactEvent event, void *arg)
 	else
 	{
 		qdb_carry_after_transaction(event != XACT_EVENT_ABORT);
-		goes_on = notifies = false;
+		qdb_outside_after_transaction();
+		goes_on = notifies = signals = false;
 	}
 }
 
@@ -251,6 +275,11 @@ authenticated(Port *port, int status)
 	ProcessUtility_hook = process_utility;
 	object_access_hook = object_access;
 	RegisterXactCallback(on_transaction, NULL);
+	qdb_watch_outside();
+	if (qdb_route_hello->version2)
+		qdb_watch_signatures();
+	if (qdb_route_hello->resumes)
+		qdb_save_server_defaults();
 	sigaction(SIGQUIT, NULL, &next_quit);
 	sigaction(SIGQUIT, &on_quit, NULL);
 }

@@ -12,7 +12,6 @@
  */
 #include "routed/internal.h"
 
-#include "access/timeline.h"
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "libpq/libpq.h"
@@ -99,25 +98,15 @@ qdb_forget_lost_transaction(void)
 	transaction_lost = false;
 }
 
-/* A commit that waited for no quorum may be gone: its client must not go on as if it were there. */
-static void
-check_last_commit(const QdbCommitEnd *commit)
+/* The modes of a lost transaction are not known, and AND CHAIN would silently use the defaults. */
+void
+qdb_check_chain(void)
 {
-	ListCell   *cell;
-
-	if (commit->timeline == 0)
-		return;
-	foreach(cell, readTimeLineHistory(GetWALInsertionTimeLine()))
-	{
-		const TimeLineHistoryEntry *entry = lfirst(cell);
-
-		if (entry->tli == commit->timeline && (entry->end == InvalidXLogRecPtr || commit->lsn <= entry->end))
-			return;
-	}
-	ereport(FATAL, (errcode(ERRCODE_CONNECTION_FAILURE),
-					errmsg("the new primary lacks commits of this session"),
-					errdetail("They did not wait for a majority, or the promotion was forced."),
-					errhint("Connect again, and look at what is there.")));
+	if (transaction_lost)
+		ereport(FATAL, (errcode(ERRCODE_CONNECTION_FAILURE),
+						errmsg("AND CHAIN cannot continue a transaction that was lost with its server"),
+						errdetail("The transaction was rolled back. Its isolation level and access mode are not known."),
+						errhint("Connect again and retry the transaction.")));
 }
 
 /* The client has logged in, or its session has come here. */
@@ -138,16 +127,24 @@ welcome(void)
 	StartTransactionCommand();
 	qdb_lift_transaction_timeout();
 	qdb_end_former_backend(hello->former);
-	check_last_commit(&hello->committed);
+	qdb_check_history();
 	if (hello->doubt.link.id != 0)
 		note.welcome.outcome = qdb_find_receipt(&hello->doubt, &note.welcome.answer);
 	qdb_put_note(NULL, &note);
 	pq_flush();
 	qdb_receive_note(QDB_NOTE_RESTORE, &order);
+	if (hello->version2)
+		qdb_receive_signatures(order.restore.turns);
 	phase = PHASE_RESTORING;
 	if (qdb_has_untold_settings())
 		qdb_reset_settings();
-	qdb_unpack_settings(order.restore.settings);
+
+	/*
+	 * Without its defaults, the session may have other values than its client
+	 * was told.
+	 */
+	if (!qdb_unpack_settings(order.restore.settings))
+		order.restore.report = true;
 	CommitTransactionCommand();
 	ReportChangedGUCOptions();
 }
@@ -177,6 +174,8 @@ end_turn(bool idle)
 	}
 	if (phase == PHASE_LOGIN)
 		welcome();
+	else if (phase == PHASE_RESTORING)
+		qdb_finish_restored_statement();
 	if (phase == PHASE_RESTORING)
 	{
 		if (order.restore.turns-- > 0)
@@ -294,6 +293,8 @@ put_message(char type, const char *body, size_t length)
 		return put_ready(body);
 	if (phase == PHASE_RESTORING)
 		return 0;
+	if (type == '3')			/* CloseComplete, perhaps of a held cursor */
+		qdb_recheck_pins();
 	if (phase == PHASE_SERVING)
 		qdb_keep_answer(type, body, length);
 	if (server_methods->putmessage(type, body, length) != 0)

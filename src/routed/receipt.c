@@ -30,6 +30,7 @@
 
 #define PREFIX			"qdb r1"	/* names the format */
 #define ANSWER_BYTES	8192
+#define NOTE_BYTES		(QDB_NOTE_MAX_BYTES / 4)	/* in addition */
 
 typedef struct Receipt
 {
@@ -48,6 +49,7 @@ static uint64 turn = 0;
 static uint64 serial = 0;
 static bool written = false;	/* in this turn */
 static StringInfoData kept;
+static size_t kept_notes = 0;	/* bytes of kept */
 static bool overflowed = false;
 static char expected_tag[COMPLETION_TAG_BUFSIZE];
 
@@ -65,7 +67,10 @@ qdb_keep_answer(char type, const char *body, size_t length)
 		initStringInfo(&kept);
 		MemoryContextSwitchTo(context);
 	}
-	overflowed = kept.len + length > ANSWER_BYTES;
+	if (type == QDB_NOTE)
+		overflowed = (kept_notes += 5 + length) > NOTE_BYTES;
+	else
+		overflowed = kept.len - kept_notes + length > ANSWER_BYTES;
 	if (!overflowed)
 		qdb_append_message(&kept, type, body, length);
 }
@@ -80,7 +85,7 @@ void
 qdb_next_receipts(void)
 {
 	turn++;
-	kept.len = 0;
+	kept.len = kept_notes = 0;
 	written = overflowed = false;
 	expected_tag[0] = '\0';
 }
@@ -105,15 +110,16 @@ apply_cipher(const QdbLinkName *link, uint64 nonce, char *bytes, int length)
 		elog(ERROR, "could not encrypt or decrypt a receipt");
 }
 
-void
-qdb_write_receipt(TransactionId xid, QdbAim aim, bool goes_on)
+/* Returns the end of the record. */
+static XLogRecPtr
+insert_receipt(TransactionId xid, QdbAim aim, QdbOutcome outcome)
 {
 	Receipt		receipt = {
-		.link = qdb_route_hello->link.id,.turn = turn,.serial = serial,.xid = xid,.aim = aim,
-		.outcome = goes_on ? QDB_OUTCOME_PARTLY : overflowed ? QDB_OUTCOME_UNANSWERED : QDB_OUTCOME_COMMITTED
+		.link = qdb_route_hello->link.id,.turn = turn,.serial = serial,.xid = xid,.aim = aim,.outcome = outcome
 	};
 	xl_logical_message header;
 	StringInfoData answer;
+	XLogRecPtr	end;
 
 	initStringInfo(&answer);
 	if (receipt.outcome == QDB_OUTCOME_COMMITTED)
@@ -135,8 +141,22 @@ qdb_write_receipt(TransactionId xid, QdbAim aim, bool goes_on)
 	XLogRegisterData((char *) PREFIX, sizeof(PREFIX));
 	XLogRegisterData((char *) &receipt, RECEIPT_BYTES);
 	XLogRegisterData(answer.data, answer.len);
-	XLogInsert(RM_LOGICALMSG_ID, XLOG_LOGICAL_MESSAGE);
+	end = XLogInsert(RM_LOGICALMSG_ID, XLOG_LOGICAL_MESSAGE);
 	pfree(answer.data);
+	return end;
+}
+
+void
+qdb_write_receipt(TransactionId xid, QdbAim aim, bool goes_on)
+{
+	(void) insert_receipt(xid, aim, goes_on ? QDB_OUTCOME_PARTLY : overflowed ? QDB_OUTCOME_UNANSWERED : QDB_OUTCOME_COMMITTED);
+}
+
+/* The frozen transaction ID always counts as committed, so this receipt holds whatever follows. */
+XLogRecPtr
+qdb_write_receipt_for_effect(void)
+{
+	return insert_receipt(FrozenTransactionId, QDB_AIM_COMMIT, QDB_OUTCOME_UNKNOWN);
 }
 
 static bool

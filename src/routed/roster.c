@@ -29,6 +29,7 @@
 typedef struct Entry
 {
 	pid_t		pid;			/* 0: free */
+	pid_t		client_pid;		/* of its first backend, if it has moved */
 	uint64		link;
 	uint64		member;			/* whose router it came through */
 	bool		tls;			/* between client and router */
@@ -83,6 +84,7 @@ void
 qdb_enter_roster(void)
 {
 	own = &roster->entries[MyProc - ProcGlobal->allProcs];
+	own->client_pid = (pid_t) qdb_route_hello->client_pid;
 	own->link = qdb_route_hello->link.id;
 	own->member = qdb_route_hello->member;
 	own->tls = qdb_route_hello->shown_certificate.length > 0;
@@ -91,6 +93,26 @@ qdb_enter_roster(void)
 	pg_write_barrier();
 	own->pid = MyProcPid;
 	on_shmem_exit(leave_roster, 0);
+}
+
+/* Returns how many moved sessions their clients know by this ID, and the backend of one of them. */
+int
+qdb_find_moved_session(pid_t client_pid, pid_t *backend)
+{
+	int			matches = 0;
+
+	for (int i = 0; client_pid != 0 && i < MaxBackends; i++)
+	{
+		pid_t		pid = roster->entries[i].pid;
+
+		pg_read_barrier();
+		if (pid != 0 && roster->entries[i].client_pid == client_pid)
+		{
+			*backend = pid;
+			matches++;
+		}
+	}
+	return matches;
 }
 
 static void

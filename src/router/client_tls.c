@@ -15,6 +15,8 @@
 #include "postmaster/postmaster.h"
 #include "utils/guc.h"
 
+#include "net/client_ca.h"
+
 static SSL_CTX *current = NULL;
 
 /* NULL: it is empty, or this version has no such setting. */
@@ -54,17 +56,11 @@ use_algorithms(SSL_CTX *context)
 static bool
 use_authorities(SSL_CTX *context)
 {
-	X509_STORE *store = SSL_CTX_get_cert_store(context);
-
-	if (setting("ssl_ca_file") == NULL)
+	if (!qdb_has_client_authorities())
 		return true;
 	SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
 	SSL_CTX_set_client_CA_list(context, SSL_load_client_CA_file(ssl_ca_file));
-	if (!SSL_CTX_load_verify_file(context, ssl_ca_file))
-		return false;
-	return (setting("ssl_crl_file") == NULL && setting("ssl_crl_dir") == NULL) ||
-		(X509_STORE_load_locations(store, setting("ssl_crl_file"), setting("ssl_crl_dir")) &&
-		 X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL));
+	return qdb_load_client_authorities(SSL_CTX_get_cert_store(context));
 }
 
 /* The hook knows how to get the passphrase; told of a reload, it asks nobody at a terminal. */

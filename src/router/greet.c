@@ -78,13 +78,23 @@ cancel(QdbSession *messenger, QdbBytes key)
 		qdb_end_session(messenger);
 }
 
-/* The backend judges the value: here only "replica" matters. */
-static void
+/* As in "-c", a no-break space, "quantadb.route=replica": the server would take it for a custom setting. */
+static bool
+has_foreign_space(const char *word, const char *setting)
+{
+	const char *found = strstr(word, setting);
+
+	return found != NULL && found > word && IS_HIGHBIT_SET(found[-1]);
+}
+
+/* The backend judges the value: here only "replica" matters.  False if the option is garbled. */
+static bool
 read_options(QdbSession *session, const char *options)
 {
 	static const char setting[] = "quantadb.route=";
 	char	  **words = palloc((strlen(options) / 2 + 2) * sizeof(char *));
 	int			n = 0;
+	bool		ok = true;
 
 	pg_split_opts(words, &n, options);
 	for (int i = 0; i < n; i++)
@@ -93,9 +103,11 @@ read_options(QdbSession *session, const char *options)
 
 		if (pg_strncasecmp(word, setting, strlen(setting)) == 0)
 			session->reads_only = pg_strcasecmp(word + strlen(setting), "replica") == 0;
+		ok = ok && !has_foreign_space(word, setting);
 		pfree(words[i]);
 	}
 	pfree(words);
+	return ok;
 }
 
 /* The router speaks version 3.0, without extensions. */
@@ -128,6 +140,7 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 	QdbBuffer	unknown = {0};
 	uint32		nunknown = 0;
 	bool		replicates = false;
+	bool		garbled = false;
 	const char *name;
 	const char *value;
 
@@ -143,12 +156,15 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 		else
 			qdb_buffer_add(&session->parameters, name, strlen(name) + strlen(value) + 2);
 		if (strcmp(name, "options") == 0)
-			read_options(session, value);
+			garbled = !read_options(session, value);
 		else if (pg_strcasecmp(name, "quantadb.route") == 0)
 			session->reads_only = pg_strcasecmp(value, "replica") == 0;
 	}
 	if (name == NULL || name[0] != '\0' || packet.length > 0)
 		qdb_refuse_session(session, "08P01", "invalid startup packet", NULL, NULL);
+	else if (garbled)
+		qdb_refuse_session(session, "42601", "invalid character before \"quantadb.route\" in the connection options", NULL,
+						   "Use an ordinary space. Text copied from a web page can contain a no-break space.");
 	else if (replicates)
 		qdb_refuse_session(session, "0A000", "the router takes no replication connections", NULL,
 						   "Connect to PostgreSQL's own port, with target_session_attrs=primary.");
@@ -210,13 +226,26 @@ read_more(QdbSession *session)
 		qdb_socket_read(client);
 }
 
+/* Without an SSLRequest, only ALPN shows that the client means PostgreSQL's protocol. */
+static void
+finish_handshake(QdbSession *session)
+{
+	const uint8 *protocol;
+	unsigned int length;
+
+	session->stage = QDB_CLIENT_NEW;
+	SSL_get0_alpn_selected(session->client.ssl, &protocol, &length);
+	if (session->negotiations == 0 && length == 0)
+		qdb_refuse_session(session, "08P01", "a direct SSL connection requires the ALPN protocol name \"postgresql\"", NULL, NULL);
+}
+
 void
 qdb_greet_client(QdbSession *session)
 {
 	if (session->stage == QDB_CLIENT_NEW)
 		read_more(session);
 	if (session->stage == QDB_CLIENT_HANDSHAKE && qdb_socket_shake_hands(&session->client))
-		session->stage = QDB_CLIENT_NEW;
+		finish_handshake(session);
 	if (session->stage == QDB_CLIENT_NEW && session->client.in.length >= 4)
 		take_packet(session);
 }

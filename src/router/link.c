@@ -187,6 +187,8 @@ await_greeting(QdbSession *session)
 	{
 		qdb_buffer_clear(&socket->in);
 		qdb_tls_share_certificates(ssl);
+		if (SSL_set_alpn_protos(ssl, (const uint8 *) QDB_ROUTE_ALPN, strlen(QDB_ROUTE_ALPN)) != 0)
+			elog(ERROR, "out of memory");
 		qdb_socket_start_tls(socket, ssl);
 		session->link.stage = QDB_LINK_HANDSHAKE;
 	}
@@ -199,7 +201,11 @@ judge_server(QdbSession *session)
 	const QdbMember *member = qdb_member_by_id(state, session->link.member);
 	const char *why = "The server is no member.";
 	QdbPeerCert peer;
+	const uint8 *protocol;
+	unsigned int length;
 
+	SSL_get0_alpn_selected(session->link.socket.ssl, &protocol, &length);
+	session->link.version2 = length > 0;
 	if (qdb_tls_read_peer(session->link.socket.ssl, &peer) && member != NULL)
 		why = qdb_judge_certificate(state, &peer, state->cluster_id, member->id, member->incarnation, member->name);
 	X509_free(peer.cert);
@@ -219,6 +225,20 @@ pack_certificate(const X509 *certificate)
 	{
 		der, Max(length, 0)
 	};
+}
+
+static void
+pack_chain(const SSL *tls, QdbBuffer *packed)
+{
+	STACK_OF(X509) * chain = tls != NULL ? SSL_get_peer_cert_chain(tls) : NULL;
+
+	for (int i = 0; i < sk_X509_num(chain); i++)
+	{
+		QdbBytes	der = pack_certificate(sk_X509_value(chain, i));
+
+		qdb_buffer_add(packed, der.data, der.length);
+		OPENSSL_free(unconstify(uint8 *, der.data));
+	}
 }
 
 /*
@@ -247,6 +267,7 @@ say_hello(QdbSession *session)
 	const SSL  *tls = session->client.ssl;
 	QdbNote		note = {.kind = QDB_NOTE_HELLO};
 	QdbRouteHello *hello = &note.hello;
+	QdbBuffer	chain = {0};
 
 	if (!pg_strong_random(&link->name, sizeof(link->name)) ||
 		getnameinfo((struct sockaddr *) &session->address, qdb_address_size(&session->address), hello->host, sizeof(hello->host),
@@ -270,7 +291,13 @@ say_hello(QdbSession *session)
 	hello->committed = session->committed;
 	if (!session->reads_only)
 		hello->doubt = session->doubt;
+	hello->version2 = link->version2;
+	pack_chain(tls, &chain);
+	hello->client_chain = qdb_buffer_bytes(&chain);
+	hello->client_pid = hello->resumes ? qdb_read_u32(session->cancel_key) : 0;
+	hello->seen = session->seen;
 	qdb_buffer_add_note(&link->socket.out, &note);
+	qdb_buffer_clear(&chain);
 	OPENSSL_free(unconstify(uint8 *, hello->shown_certificate.data));
 	OPENSSL_free(unconstify(uint8 *, hello->client_certificate.data));
 	link->stage = QDB_LINK_LOGIN;

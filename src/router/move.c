@@ -86,6 +86,13 @@ end_if_pinned(QdbSession *session)
 		return true;
 	if (session->pins == 0 && !session->statements.overflowed)
 		return false;
+	if ((session->pins & QDB_PIN_OUTSIDE) != 0)
+	{
+		end_unmoved(session, "08007", "the server was lost during a transaction that can have had external effects",
+					"It wrote to a foreign table or a file, ran a program, or called a function that a rollback does not undo.",
+					"Check what took effect before you repeat the transaction.");
+		return true;
+	}
 	snprintf(message, sizeof(message), "the server was lost, and the session cannot move because it has %s",
 			 qdb_pin_text(session->pins));
 	end_unmoved(session, "08006", message, "What was not reported as committed is rolled back.", "Connect again.");
@@ -99,7 +106,8 @@ settle_doubt(QdbSession *session, QdbOutcome outcome, bool began)
 	QdbSequel	sequel = qdb_turn_sequel(turn, outcome, session->status, session->may_resend || !began);
 
 	session->doubt.link.id = 0;
-	if (outcome == QDB_OUTCOME_NOTHING && end_if_pinned(session))
+	if ((outcome == QDB_OUTCOME_NOTHING || (outcome == QDB_OUTCOME_UNKNOWN && (session->pins & QDB_PIN_OUTSIDE) != 0)) &&
+		end_if_pinned(session))
 		return;
 	if (sequel == QDB_SEQUEL_RESEND)
 	{
@@ -169,6 +177,8 @@ qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 	note.restore.settings = qdb_buffer_bytes(&session->settings);
 	note.restore.turns = list_length(session->statements.known);
 	qdb_buffer_add_note(out, &note);
+	if (session->link.version2)
+		qdb_send_signatures(&session->statements, out);
 	qdb_prepare_statements(&session->statements, out);
 	qdb_send_turn(session);
 	qdb_count_routed(QDB_ROUTER_MOVED);
@@ -177,7 +187,7 @@ qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 static bool
 may_have_committed(const QdbSession *session)
 {
-	return session->doubt.link.id != 0 && !session->reads_only;
+	return session->doubt.link.id != 0 && (!session->reads_only || (session->pins & QDB_PIN_OUTSIDE) != 0);
 }
 
 /* A server has refused the session for good. */

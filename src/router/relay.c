@@ -128,6 +128,8 @@ qdb_relay_requests(QdbSession *session)
 			return;
 		else if (!qdb_is_request(message.type))
 			qdb_refuse_session(session, "08P01", "invalid frontend message", NULL, NULL);
+		else if (!qdb_request_fits(message.type, message.size))
+			qdb_refuse_session(session, "08P01", "invalid message length", NULL, NULL);
 		else if (message.type == 'X')
 		{
 			if (session->link.stage == QDB_LINK_UP)
@@ -161,6 +163,12 @@ take_note(QdbSession *session, QdbBytes body)
 			break;
 		case QDB_NOTE_COMMITTED:
 			session->committed = note.committed;
+			break;
+		case QDB_NOTE_SIGNATURE:
+			qdb_statement_analyzed(&session->statements, note.signature.bytes);
+			break;
+		case QDB_NOTE_SEEN:
+			session->seen = note.seen;
 			break;
 		case QDB_NOTE_LEAVE:
 			qdb_lose_link(session, note.leave.has_receipt ? QDB_LOSS_ORDERLY : note.leave.began ? QDB_LOSS_CLEAN : QDB_LOSS_EARLY);

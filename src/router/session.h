@@ -66,6 +66,7 @@ typedef struct QdbLink
 	int64		deadline_us;	/* NONE: of the next try */
 	uint64		turns;			/* that it has answered */
 	uint64		position;
+	bool		version2;		/* of the notes */
 	uint8		cancel_key[8];	/* the backend's pid and secret */
 } QdbLink;
 
@@ -77,8 +78,10 @@ typedef struct QdbStatements
 	int			nconfirmed;		/* of these */
 	uint32		nrepeated;		/* confirmations of the last of them */
 	List	   *changes;		/* what the server has done in this turn */
+	QdbBuffer	signature;		/* of the statement being prepared */
 	size_t		bytes;
 	bool		overflowed;		/* some are not kept */
+	bool		emptied;		/* this turn has deallocated all of those */
 } QdbStatements;
 
 typedef struct QdbSession
@@ -100,7 +103,8 @@ typedef struct QdbSession
 	QdbStatements statements;
 	QdbCommitEnd committed;
 	uint64		former;			/* id of the last link that was up */
-	uint8		pins;
+	QdbCommitEnd seen;			/* by a session that only reads */
+	uint16		pins;
 	bool		may_resend;
 	char		status;			/* in the last ReadyForQuery */
 
@@ -172,9 +176,11 @@ extern void qdb_refuse_move(QdbSession *session, QdbBytes error);
 extern void qdb_statement_asked(QdbStatements *all, const QdbMessage *request, bool unkept);
 extern void qdb_statement_confirmed(QdbStatements *all);
 extern void qdb_statement_noted(QdbStatements *all, const char *name, QdbBytes text);
+extern void qdb_statement_analyzed(QdbStatements *all, QdbBytes signature);
 extern void qdb_rewind_statements(QdbStatements *all);
 extern void qdb_settle_statements(QdbStatements *all, bool drop_unnamed);
 extern const char *qdb_request_text(const QdbStatements *all, const QdbMessage *request);
+extern void qdb_send_signatures(const QdbStatements *all, QdbBuffer *out);
 extern void qdb_prepare_statements(const QdbStatements *all, QdbBuffer *out);
 extern void qdb_free_statements(QdbStatements *all);
 

@@ -25,6 +25,7 @@ typedef struct Statement
 	Deed		deed;
 	char		name[NAMEDATALEN];
 	uint32		repeats;		/* further requests that do the same */
+	QdbBytes	signature;		/* empty if the server has sent none */
 	uint32		length;
 	uint8		body[FLEXIBLE_ARRAY_MEMBER];	/* of the message that
 												 * prepares it */
@@ -33,28 +34,60 @@ typedef struct Statement
 static const QdbBytes nothing = {NULL, 0};
 
 static void
+check_size(QdbStatements *all)
+{
+	if (all->bytes <= KEPT_BYTES)
+		return;
+	qdb_free_statements(all);
+	all->overflowed = true;
+}
+
+static Statement *
 add(QdbStatements *all, List **list, Deed deed, const char *name, QdbBytes body)
 {
 	Statement  *statement = palloc(sizeof(Statement) + body.length);
 
 	statement->deed = deed;
 	statement->repeats = 0;
+	statement->signature = nothing;
 	strlcpy(statement->name, name, sizeof(statement->name));
 	statement->length = body.length;
 	if (body.length > 0)
 		memcpy(statement->body, body.data, body.length);
 	*list = lappend(*list, statement);
 	all->bytes += sizeof(Statement) + body.length;
-	if (all->bytes > KEPT_BYTES)
+	return statement;
+}
+
+static void
+forget_signature(QdbStatements *all, Statement *statement)
+{
+	all->bytes -= statement->signature.length;
+	if (statement->signature.length > 0)
+		pfree(unconstify(uint8 *, statement->signature.data));
+	statement->signature = nothing;
+}
+
+/* The signature that the server sent last is that of this statement. */
+static void
+take_signature(QdbStatements *all, Statement *statement)
+{
+	uint32		length = all->signature.length;
+
+	forget_signature(all, statement);
+	if (length > 0 && (statement->deed == DEED_PARSE || statement->deed == DEED_PREPARE))
 	{
-		qdb_free_statements(all);
-		all->overflowed = true;
+		statement->signature.data = memcpy(palloc(length), all->signature.data, length);
+		statement->signature.length = length;
+		all->bytes += length;
 	}
+	qdb_buffer_clear(&all->signature);
 }
 
 static void
 forget(QdbStatements *all, Statement *statement)
 {
+	forget_signature(all, statement);
 	all->bytes -= sizeof(Statement) + statement->length;
 	pfree(statement);
 }
@@ -98,6 +131,14 @@ qdb_statement_asked(QdbStatements *all, const QdbMessage *request, bool unkept)
 		lose_unnamed(all);
 	else
 		add(all, &all->asked, DEED_PARSE, first, request->body);
+	check_size(all);
+}
+
+void
+qdb_statement_analyzed(QdbStatements *all, QdbBytes signature)
+{
+	qdb_buffer_clear(&all->signature);
+	qdb_buffer_add(&all->signature, signature.data, signature.length);
 }
 
 /* ParseComplete or CloseComplete */
@@ -106,20 +147,31 @@ qdb_statement_confirmed(QdbStatements *all)
 {
 	const Statement *last = all->nconfirmed > 0 ? list_nth(all->asked, all->nconfirmed - 1) : NULL;
 
+	all->emptied = false;
 	if (last != NULL && all->nrepeated < last->repeats)
 		all->nrepeated++;
 	else if (all->nconfirmed < list_length(all->asked))
 	{
 		all->changes = lappend(all->changes, list_nth(all->asked, all->nconfirmed++));
 		all->nrepeated = 0;
+		take_signature(all, llast(all->changes));
+		check_size(all);
 	}
+	qdb_buffer_clear(&all->signature);
 }
 
 void
 qdb_statement_noted(QdbStatements *all, const char *name, QdbBytes text)
 {
-	if (!all->overflowed)
-		add(all, &all->changes, text.length > 0 ? DEED_PREPARE : name[0] != '\0' ? DEED_CLOSE : DEED_CLOSE_NAMED, name, text);
+	Deed		deed = text.length > 0 ? DEED_PREPARE : name[0] != '\0' ? DEED_CLOSE : DEED_CLOSE_NAMED;
+
+	if (all->overflowed)
+	{
+		all->emptied = deed == DEED_CLOSE_NAMED;
+		return;
+	}
+	take_signature(all, add(all, &all->changes, deed, name, text));
+	check_size(all);
 }
 
 /* Those of changes that were asked for stay in that list. */
@@ -139,6 +191,8 @@ qdb_rewind_statements(QdbStatements *all)
 	list_free(all->changes);
 	all->changes = NIL;
 	all->nconfirmed = 0;
+	all->emptied = false;
+	qdb_buffer_clear(&all->signature);
 }
 
 /* name NULL: all that have one. */
@@ -164,6 +218,12 @@ qdb_settle_statements(QdbStatements *all, bool drop_unnamed)
 {
 	ListCell   *cell;
 
+	if (all->emptied)
+	{
+		qdb_free_statements(all);
+		all->overflowed = false;
+	}
+	qdb_buffer_clear(&all->signature);
 	foreach(cell, all->changes)
 	{
 		Statement  *change = lfirst(cell);
@@ -208,6 +268,43 @@ qdb_request_text(const QdbStatements *all, const QdbMessage *request)
 	return NULL;
 }
 
+/* One note for each turn of qdb_prepare_statements. */
+void
+qdb_send_signatures(const QdbStatements *all, QdbBuffer *out)
+{
+	ListCell   *cell;
+
+	foreach(cell, all->known)
+	{
+		const Statement *statement = lfirst(cell);
+		QdbNote		note = {.kind = QDB_NOTE_SIGNATURE,.signature.bytes = statement->signature};
+
+		strlcpy(note.signature.name, statement->name, sizeof(note.signature.name));
+		qdb_buffer_add_note(out, &note);
+	}
+}
+
+/* The client's Parse message, with the parameter types that its first server resolved. */
+static void
+add_parse(const Statement *statement, QdbBuffer *out)
+{
+	QdbBytes	types = {statement->body, statement->length};
+	uint32		head;
+
+	(void) qdb_take_string(&types);
+	(void) qdb_take_string(&types);
+	head = statement->length - types.length;
+	if (statement->signature.length > 0)
+	{
+		types = statement->signature;
+		types.length -= QDB_RESULT_HASH_SIZE;
+	}
+	qdb_buffer_add(out, "P", 1);
+	qdb_buffer_add_u32(out, 4 + head + types.length);
+	qdb_buffer_add(out, statement->body, head);
+	qdb_buffer_add(out, types.data, types.length);
+}
+
 /* One turn for each of known, so that one that fails takes no other along. */
 void
 qdb_prepare_statements(const QdbStatements *all, QdbBuffer *out)
@@ -218,9 +315,13 @@ qdb_prepare_statements(const QdbStatements *all, QdbBuffer *out)
 	{
 		const Statement *statement = lfirst(cell);
 
-		qdb_buffer_add_message(out, (char) statement->deed, statement->body, statement->length);
 		if (statement->deed == DEED_PARSE)
+		{
+			add_parse(statement, out);
 			qdb_buffer_add_message(out, 'S', NULL, 0);
+		}
+		else
+			qdb_buffer_add_message(out, 'Q', statement->body, statement->length);
 	}
 }
 

@@ -11,6 +11,8 @@
 #include "server/server.h"
 
 #include "executor/executor.h"
+#include "parser/analyze.h"
+#include "utils/fmgroids.h"
 
 #if PG_VERSION_NUM >= 180000
 #define QDB_EXECUTOR_RUN_PARAMS	QueryDesc *query, ScanDirection direction, uint64 count
@@ -18,6 +20,61 @@
 #else
 #define QDB_EXECUTOR_RUN_PARAMS	QueryDesc *query, ScanDirection direction, uint64 count, bool execute_once
 #define QDB_EXECUTOR_RUN_ARGS	query, direction, count, execute_once
+#endif
+
+#if PG_VERSION_NUM >= 190000
+#define QDB_POST_ANALYZE_PARAMS	ParseState *pstate, Query *query, const JumbleState *jstate
+#else
+#define QDB_POST_ANALYZE_PARAMS	ParseState *pstate, Query *query, JumbleState *jstate
+#endif
+
+/*
+ * The parameter types that the analysis of a Parse message or of PREPARE has resolved.  Returns
+ * their number, or -1 for any other analysis (postgres.md 92).
+ */
+static inline int
+qdb_resolved_parameters(const ParseState *pstate, const Oid **types)
+{
+	const struct
+	{
+		Oid		  **paramTypes;
+		int		   *numParams;
+	}		   *state = pstate->p_ref_hook_state;
+
+	if (pstate->p_coerce_param_hook == NULL)
+		return -1;
+	*types = *state->paramTypes;
+	return *state->numParams;
+}
+
+/* Is this expression step the call of a strict function with one or two arguments? */
+#if PG_VERSION_NUM >= 180000
+#define qdb_is_strict_call(opcode)	((opcode) == EEOP_FUNCEXPR_STRICT_1 || (opcode) == EEOP_FUNCEXPR_STRICT_2)
+#else
+#define qdb_is_strict_call(opcode)	((opcode) == EEOP_FUNCEXPR_STRICT)
+#endif
+
+/* Does the plan modify this entry of its range table? */
+#if PG_VERSION_NUM >= 190000
+#define qdb_writes_relation(plan, index)	bms_is_member(index, (plan)->resultRelationRelids)
+#else
+#define qdb_writes_relation(plan, index)	list_member_int((plan)->resultRelations, index)
+#endif
+
+/* Names one of the system caches. */
+#if PG_VERSION_NUM >= 190000
+#define QdbCacheId	SysCacheIdentifier
+#else
+#define QdbCacheId	int
+#endif
+
+/* pg_logical_emit_message(), which has a fourth argument from 17 on. */
+#if PG_VERSION_NUM >= 170000
+#define qdb_emits_message(function) \
+	((function) == F_PG_LOGICAL_EMIT_MESSAGE_BOOL_TEXT_TEXT_BOOL || (function) == F_PG_LOGICAL_EMIT_MESSAGE_BOOL_TEXT_BYTEA_BOOL)
+#else
+#define qdb_emits_message(function) \
+	((function) == F_PG_LOGICAL_EMIT_MESSAGE_BOOL_TEXT_TEXT || (function) == F_PG_LOGICAL_EMIT_MESSAGE_BOOL_TEXT_BYTEA)
 #endif
 
 /* WAIT FOR LSN. */

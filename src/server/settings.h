@@ -10,6 +10,7 @@
 
 #include "server/server.h"
 
+#include "miscadmin.h"
 #include "utils/guc.h"
 #include "utils/guc_tables.h"
 #include "utils/pg_lsn.h"
@@ -68,25 +69,62 @@ qdb_list_settings(int *n)
 #endif
 }
 
+/* NULL if there is no such setting. */
+static inline struct config_generic *
+qdb_look_up_setting(const char *name)
+{
+#if PG_VERSION_NUM >= 160000
+	return find_option(name, false, true, ERROR);
+#else
+	for (int i = 0; i < GetNumConfigOptions(); i++)
+		if (pg_strcasecmp(get_guc_variables()[i]->name, name) == 0)
+			return get_guc_variables()[i];
+	return NULL;
+#endif
+}
+
 /* One of the server's own settings. */
 static inline struct config_generic *
 qdb_find_setting(const char *name)
 {
-#if PG_VERSION_NUM >= 160000
-	return find_option(name, false, false, ERROR);
-#else
-	for (int i = 0; i < GetNumConfigOptions(); i++)
-		if (strcmp(get_guc_variables()[i]->name, name) == 0)
-			return get_guc_variables()[i];
-	elog(ERROR, "no setting \"%s\"", name);
-#endif
+	struct config_generic *setting = qdb_look_up_setting(name);
+
+	if (setting == NULL)
+		elog(ERROR, "no setting \"%s\"", name);
+	return setting;
 }
 
-/* Where its check hook stands; type is string, bool, ... */
+/* A field that depends on the type of the setting; type is string, bool, ... */
 #if PG_VERSION_NUM >= 190000
 #define qdb_check_hook(setting, type)	((setting)->_##type.check_hook)
+#define qdb_default_value(setting, type, boot) \
+	((boot) ? (setting)->_##type.boot_val : (setting)->_##type.reset_val)
 #else
 #define qdb_check_hook(setting, type)	(((struct config_##type *) (setting))->check_hook)
+#define qdb_default_value(setting, type, boot) \
+	((boot) ? ((struct config_##type *) (setting))->boot_val : ((struct config_##type *) (setting))->reset_val)
+#endif
+
+/* Gives a custom setting that no library has defined yet the state that it has before any value is assigned. */
+static inline void
+qdb_clear_placeholder(struct config_generic *setting)
+{
+#if PG_VERSION_NUM >= 190000
+	struct config_string *string = &setting->_string;
+#else
+	struct config_string *string = (struct config_string *) setting;
+#endif
+
+	string->reset_val = NULL;
+	if (setting->source < PGC_S_INTERACTIVE)
+		*string->variable = NULL;
+}
+
+/* The value of log_min_messages that applies to this process. */
+#if PG_VERSION_NUM >= 190000
+#define qdb_log_level	log_min_messages[MyBackendType]
+#else
+#define qdb_log_level	log_min_messages
 #endif
 
 static inline XLogRecPtr
@@ -123,6 +161,32 @@ qdb_setting_text(struct config_generic *setting, const config_var_value *value)
 		default:
 			return value->val.stringval;
 	}
+}
+
+/* The value that RESET gives it, or with "boot" the built-in one; may be NULL.  Needs no privilege. */
+static inline const char *
+qdb_default_text(struct config_generic *setting, bool boot)
+{
+	config_var_value value = {0};
+
+	switch (setting->vartype)
+	{
+		case PGC_BOOL:
+			value.val.boolval = qdb_default_value(setting, bool, boot);
+			break;
+		case PGC_INT:
+			value.val.intval = qdb_default_value(setting, int, boot);
+			break;
+		case PGC_REAL:
+			value.val.realval = qdb_default_value(setting, real, boot);
+			break;
+		case PGC_ENUM:
+			value.val.enumval = qdb_default_value(setting, enum, boot);
+			break;
+		case PGC_STRING:
+			return qdb_default_value(setting, string, boot);
+	}
+	return qdb_setting_text(setting, &value);
 }
 
 #endif							/* QDB_SERVER_SETTINGS_H */

@@ -103,12 +103,46 @@ comments_are_no_statements(void)
 	CHECK(qdb_has_statement("; -- a\nb") && qdb_has_statement("/* -- */b"));
 }
 
+static void
+requests_have_the_limits_of_the_server(void)
+{
+	CHECK(qdb_request_fits('Q', 0x3fffffff) && !qdb_request_fits('Q', 0x40000000));
+	CHECK(qdb_request_fits('E', 10001) && !qdb_request_fits('E', 10002));
+}
+
+static void
+notes_of_version_2_extend_those_of_version_1(void)
+{
+	QdbNote		note = {.kind = QDB_NOTE_HOLDS,.holds = {QDB_PIN_SEED | QDB_PIN_LOCK, true}};
+	QdbNote		read;
+	uint8_t		bytes[512];
+	uint32_t	length = sizeof(bytes);
+
+	CHECK(qdb_note_encode(&note, bytes, &length) && length == 4);
+	CHECK(qdb_note_decode(bytes, length, &read) && read.holds.pins == note.holds.pins);
+	note.holds.pins = qdb_pins_for_version1(QDB_PIN_SEED);
+	CHECK(note.holds.pins != 0 && qdb_note_encode(&note, bytes, &length) && length == 3);
+
+	memset(&note, 0, sizeof(note));
+	note.kind = QDB_NOTE_HELLO;
+	note.hello.client_pid = 7;
+	for (int version2 = 0; version2 < 2; version2++)
+	{
+		note.hello.version2 = version2;
+		length = sizeof(bytes);
+		CHECK(qdb_note_encode(&note, bytes, &length) && qdb_note_decode(bytes, length, &read));
+		CHECK(read.hello.version2 == version2 && read.hello.client_pid == (version2 ? 7U : 0U));
+	}
+}
+
 static const Test tests[] = {
 	TEST(a_turn_closes_where_the_server_will_be_ready),
 	TEST(a_client_gets_no_message_twice),
 	TEST(only_what_has_done_and_shown_nothing_is_sent_again),
 	TEST(success_needs_an_answer_to_every_request),
 	TEST(comments_are_no_statements),
+	TEST(requests_have_the_limits_of_the_server),
+	TEST(notes_of_version_2_extend_those_of_version_1),
 };
 
 int

@@ -5,6 +5,7 @@
 use strict;
 use warnings;
 use QuantaCluster;
+use QuantaSession qw(parse execute sync);
 use JSON::PP;
 use Test::More;
 
@@ -58,6 +59,29 @@ sub restart_with
 	return $c->wait_complete;
 }
 
+# The routers of both releases lead their sessions to a primary of each.
+sub sessions_move
+{
+	my ($c, $order) = @_;
+	$c->promote(1);
+	$c->wait_complete;
+	$c->await_routers;
+	my @sessions = map { QuantaSession->new($c, $_) } 1, 2;
+	for my $s (@sessions)
+	{
+		$s->sql(q{SET work_mem = '7MB'; PREPARE a AS SELECT $1 + 1});
+		$s->put(parse('b', q{SELECT current_setting($1)}), sync)->answer;
+	}
+	for my $target (2, 1)
+	{
+		$c->promote($target);
+		$c->wait_complete;
+		is($_->put(execute('a', 1), execute('b', 'work_mem'), sync)->answer, '2 D:2 C:SELECT 1 2 D:7MB C:SELECT 1 Z:I',
+			"$order: a session moves to n$target") for @sessions;
+	}
+	return;
+}
+
 for my $order ('the primary last', 'the primary first')
 {
 	my $c = QuantaCluster->new(n => 3);
@@ -83,6 +107,7 @@ for my $order ('the primary last', 'the primary first')
 	{
 		restart_with($c, $i, undef);
 		last if $i == $members[-1];
+		sessions_move($c, $order) if $i == $members[0] && $release ne '0.1.0';
 
 		# The majority is old, then new: each elects with the other.
 		my $killed = $c->primary;

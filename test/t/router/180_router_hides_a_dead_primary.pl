@@ -8,7 +8,7 @@ use Test::More;
 
 my $c = QuantaCluster->new_cluster(n => 3, conf => "max_prepared_transactions = 5\nquantadb.router_timeout = 2min");
 $c->await_routers;
-$c->sql(1, q{CREATE TABLE t (x int); CREATE ROLE clerk; CREATE TABLE slow (x int);
+$c->sql(1, q{CREATE TABLE t (x int); CREATE ROLE clerk; CREATE TABLE slow (x int); CREATE TABLE wide (x int);
 	CREATE FUNCTION stall() RETURNS int LANGUAGE sql
 		AS $$ SELECT 0 FROM pg_sleep(CASE current_setting('quantadb.node_name') WHEN 'n1' THEN 600 ELSE 0 END) $$;
 	CREATE FUNCTION late() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM stall(); RETURN NULL; END';
@@ -50,6 +50,8 @@ my @committed = (
 	[ 'RETURNING', '', query(q{INSERT INTO t VALUES (6) RETURNING x, 'top' || 'secret'}), 'T D:6|topsecret C:INSERT 0 1 Z:I' ],
 	[ 'extended', '', parse('p', 'INSERT INTO t VALUES ($1)') . execute('p', 7) . sync, '1 2 C:INSERT 0 1 Z:I',
 		[ execute('p', 8) . sync, '2 C:INSERT 0 1 Z:I' ] ],
+	[ 'many parameters', '', parse('', 'INSERT INTO wide VALUES ' . join(', ', map { "(\$$_)" } 1 .. 3000)) . execute('', 1 .. 3000) . sync,
+		'1 2 C:INSERT 0 3000 Z:I' ],
 	[ 'COMMIT', q{BEGIN; SET work_mem = '9MB'; INSERT INTO t VALUES (9)}, query('COMMIT; -- done'), 'C:COMMIT Z:I',
 		[ query('SHOW work_mem'), 'T D:9MB C:SHOW Z:I' ] ],
 	[ 'extended COMMIT', 'BEGIN; INSERT INTO t VALUES (10)', parse('', 'COMMIT') . execute('') . sync, '1 2 C:COMMIT Z:I' ],
@@ -105,8 +107,8 @@ is($parsed->put(execute(''), execute('b'), execute('a'), sync)->answer, '2 D:3 C
 	'prepared statements are as they were');
 is($copying->put(message('d', "-7\n"), message('c', ''), sync)->answer, 'E:40001 Z:I', 'the COPY is rolled back');
 is($copying->sql(q{SELECT string_agg(x::text, ' ' ORDER BY x) FROM t}), "@{[ 1 .. 15 ]}", 'each row is there once, or not at all');
-is($c->sql(3, 'SELECT resent, recovered FROM quantadb_router'), '2|11', 'the router has counted');
-like(($c->http(3, '/metrics'))[1], qr/^quantadb_router_recovered_total 11$/m, 'also for Prometheus');
+is($c->sql(3, 'SELECT resent, recovered FROM quantadb_router'), '2|12', 'the router has counted');
+like(($c->http(3, '/metrics'))[1], qr/^quantadb_router_recovered_total 12$/m, 'also for Prometheus');
 my $wal = join('', map { QuantaCluster::slurp($_) } glob($c->node(3)->{data} . '/pg_wal/0*'));
 ok($wal =~ /qdb r1/ && $wal !~ /topsecret/, 'receipts show no results');
 

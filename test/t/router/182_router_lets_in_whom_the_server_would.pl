@@ -4,12 +4,13 @@ use strict;
 use warnings;
 use QuantaNet;
 use DBI;
+use IPC::Run;
 use QuantaCluster;
 use QuantaSession qw(message query);
 use Test::More;
 
 my $net = QuantaNet->new(3);
-my $c = QuantaCluster->new_cluster(n => 3, net => $net, conf => 'quantadb.router_timeout = 2min');
+my $c = QuantaCluster->new_cluster(n => 3, net => $net, conf => "quantadb.router_timeout = 2min\nlog_connections = on");
 my $dir = $c->{dir};
 my $me = $net->host(254);
 for my $name (qw(ca n1 n2 n3 carol))
@@ -19,13 +20,13 @@ for my $name (qw(ca n1 n2 n3 carol))
 }
 QuantaCluster::run_ok('chown', 'postgres:', glob("$dir/n?.key $dir/*.crt"));
 $c->sql(1, q{CREATE TABLE t (x int); CREATE USER alice PASSWORD 'a'; CREATE USER dave PASSWORD 'd'; CREATE USER carol;
-	CREATE USER near; CREATE USER erin; SET password_encryption = md5; CREATE USER bob PASSWORD 'b'});
+	CREATE USER near; CREATE USER erin; CREATE USER frank; SET password_encryption = md5; CREATE USER bob PASSWORD 'b'});
 for my $i ($c->all)
 {
 	my $data = $c->node($i)->{data};
 	truncate("$data/pg_hba.conf", 0) or die "pg_hba.conf: $!";
 	QuantaCluster::append_file("$data/pg_hba.conf", "host all postgres $me/32 trust\nhostssl all alice,dave $me/32 scram-sha-256\n"
-		  . "hostnossl all bob,dave $me/32 md5\nhostssl all carol,near $me/32 cert\nhost all near 127.0.0.1/32 trust\n"
+		  . "hostnossl all bob,dave $me/32 md5\nhostssl all carol,near,frank $me/32 cert\nhost all near 127.0.0.1/32 trust\n"
 		  . ($i == 1 ? "host all erin $me/32 trust\n" : ''));
 	QuantaCluster::append_file("$data/node.conf", "ssl = on\nssl_ca_file = '$dir/ca.crt'\nssl_cert_file = '$dir/n$i.crt'\n"
 		  . "ssl_key_file = '$dir/n$i.key'\nlisten_addresses = '*'\n");
@@ -61,6 +62,29 @@ QuantaCluster::run_ok(qw(openssl ca -config), "$dir/ca.cnf", '-cert', "$dir/ca.c
 chmod 0644, "$dir/crl";
 $c->sql(2, "ALTER SYSTEM SET ssl_crl_file = '$dir/crl'; ALTER SYSTEM SET ssl_min_protocol_version = 'TLSv1.3'; SELECT pg_reload_conf()");
 $c->becomes(sub { login($carol, 2) }, qr/certificate revoked/, 'one that the member has revoked');
+
+# The router of n3 trusts a second authority, which the primary does not.  frank has an intermediate one.
+for my $pair ([qw(other)], [qw(mallory other carol)], [qw(middle ca)], [qw(frank middle)])
+{
+	my ($name, $issuer, $subject) = @$pair;
+	QuantaCluster::run_ok(qw(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj), '/CN=' . ($subject // $name),
+		'-keyout', "$dir/$name.key", '-out', "$dir/$name.crt", $issuer ? ('-CA', "$dir/$issuer.crt", '-CAkey', "$dir/$issuer.key") : ());
+}
+QuantaCluster::append_file("$dir/both.crt", QuantaCluster::slurp("$dir/$_.crt")) for qw(ca other);
+QuantaCluster::append_file("$dir/frank.crt", QuantaCluster::slurp("$dir/middle.crt"));
+chmod 0644, "$dir/both.crt";
+$c->sql(3, "ALTER SYSTEM SET ssl_ca_file = '$dir/both.crt'; SELECT pg_reload_conf()");
+$c->becomes(sub { login("$carol sslcert=$dir/mallory.crt sslkey=$dir/mallory.key") }, qr/node "n1" does not accept the client certificate/,
+	'one that only the router trusts');
+is(login("user=frank sslmode=require sslcert=$dir/frank.crt sslkey=$dir/frank.key"), "frank|$me", 'one with its chain');
+for my $protocol ([ [], '' ], [ [qw(-alpn postgresql)], 'in' ])
+{
+	my $packet = message('', pack('n n', 3, 0) . "user\0postgres\0application_name\0direct_tls\0\0") . message('X', '');
+	IPC::Run::run([ qw(openssl s_client -quiet -connect), join(':', @{ $c->node(3) }{qw(host router)}), @{ $protocol->[0] } ],
+		'<', \$packet, '>', \my $out, '2>', \my $err);
+	like($out, $protocol->[1] ? qr/direct_tls/ : qr/requires the ALPN/, 'direct TLS ' . ($protocol->[1] ? 'with' : 'without') . ' ALPN');
+}
+like(QuantaCluster::slurp($c->node(1)->{log}), qr/connection authorized: .*application_name=direct_tls/, 'the log has the application name');
 like(login("$alice ssl_max_protocol_version=TLSv1.2", 2), qr/protocol version/, 'a version of TLS that it has ruled out');
 like(login('dbname=nowhere'), qr/database "nowhere" does not exist/, "the server's errors arrive");
 like(login('replication=database'), qr/no replication connections/, 'replication is sent elsewhere');
@@ -80,6 +104,7 @@ my %bad = (
 	'bytes before TLS' => message('', pack('n n', 1234, 5679)) . message('', $startup));
 is(QuantaSession->dial($c, 3)->put($bad{$_})->answer, 'FATAL:08P01 closed', "refused: $_") for sort keys %bad;
 is(QuantaSession->new($c, 3)->put(message('q', "\2"))->answer, 'FATAL:08P01 closed', 'a client sends no notes');
+is(QuantaSession->new($c, 3)->put('Q' . pack('N', 0x7fff_0000) . 'a')->answer, 'FATAL:08P01 closed', 'nor more than the server takes');
 is(QuantaSession->dial($c, 3)->put(message('', pack('n n', 3, 2) . "user\0postgres\0_pq_.quantadb_router_1\0on\0\0"))->answer,
 	'v R K Z:I', 'and no options of the protocol');
 {
@@ -107,12 +132,17 @@ is($s->answer, '1 2 C:INSERT 0 1 Z:I', 'the client notices nothing');
 my %client = map { /user=(\w+)/ => DBI->connect('dbi:Pg:' . $c->conninfo_routed(3) . " $_", '', '', { PrintError => 0, PrintWarn => 0 }) }
   $alice, $carol, 'user=dave password=d', 'user=erin';
 $c->sql(1, q{ALTER USER dave PASSWORD 'new'});
+
+# Edits that are not loaded do not count: neither the rule for erin, nor the error.
+$c->sql(2, 'ALTER SYSTEM RESET ssl_crl_file; SELECT pg_reload_conf()');
+$c->becomes(sub { login($carol, 2) }, "carol|$me", 'no member revokes the certificate any more');
+QuantaCluster::append_file($c->node($_)->{data} . '/pg_hba.conf', "host all erin $me/32 trust\nhost all other all scram\n") for 2, 3;
 $net->unplug(1);
 is($s->ask('INSERT INTO t VALUES (2)'), 'C:INSERT 0 1 Z:I', 'nor that the primary falls silent');
 is($s->sql('SELECT count(*), sum(x) FROM t'), '2|3', 'each row is there once');
 is($client{$_}->selectrow_array('SELECT current_user'), $_, "$_ is not asked again") for qw(alice carol);
 ok(!$client{$_}->do('SELECT'), "the session of $_ ends") for qw(dave erin);
-like(QuantaCluster::slurp($c->node(3)->{log}), $_, 'and the log says why') for qr/password has changed/, qr/does not let it in/;
+like(QuantaCluster::slurp($c->node(3)->{log}), $_, 'and the log says why') for qr/password has changed/, qr/no pg_hba.conf entry .* user "erin"/;
 
 $net->plug(1);
 $c->wait_complete;

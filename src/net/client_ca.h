@@ -1,0 +1,24 @@
+/*-------------------------------------------------------------------------
+ *
+ * client_ca.h
+ *		Verification of client certificates by this server's ssl settings.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_NET_CLIENT_CA_H
+#define QDB_NET_CLIENT_CA_H
+
+#include "postgres.h"
+
+#include <openssl/ssl.h>
+
+/* Is ssl_ca_file set?  Without it, PostgreSQL asks no client for a certificate. */
+extern bool qdb_has_client_authorities(void);
+
+/* Adds ssl_ca_file, ssl_crl_file and ssl_crl_dir. */
+extern bool qdb_load_client_authorities(X509_STORE *store);
+
+/* Returns why a TLS handshake with this server would fail, or NULL. */
+extern const char *qdb_verify_client_certificate(X509 *certificate, STACK_OF(X509) * chain);
+
+#endif							/* QDB_NET_CLIENT_CA_H */

@@ -1,0 +1,79 @@
+# A transaction that can have acted outside the database is neither sent again nor reported as rolled back.
+use strict;
+use warnings;
+use QuantaCluster;
+use QuantaSession qw(query);
+use Test::More;
+
+my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.router_timeout = 2min\n");
+my $other = QuantaCluster->new(n => 1);
+$other->create_first(1);
+$other->sql(1, 'CREATE TABLE calls (x text); CREATE TABLE written (x int)');
+$c->await_routers;
+my ($host, $port) = @{ $other->node(1) }{qw(host sql)};
+my $there = "host=$host port=$port dbname=postgres";
+my $runs = $c->node(1)->{data} . '/../runs';
+$c->sql(1, qq{CREATE EXTENSION dblink; CREATE EXTENSION postgres_fdw; CREATE EXTENSION file_fdw; CREATE EXTENSION pgcrypto;
+	CREATE EXTENSION moddatetime;
+	CREATE SERVER other FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host '$host', port '$port', dbname 'postgres');
+	CREATE USER MAPPING FOR postgres SERVER other; CREATE SERVER files FOREIGN DATA WRAPPER file_fdw;
+	CREATE TABLE parts (x int) PARTITION BY LIST (x); CREATE FOREIGN TABLE written PARTITION OF parts DEFAULT SERVER other;
+	CREATE FOREIGN TABLE program (x text) SERVER files OPTIONS (program 'echo scan >>$runs');
+	CREATE TABLE t (x text); CREATE TABLE stamped (at timestamp); INSERT INTO stamped VALUES (now());
+	CREATE TRIGGER stamp BEFORE UPDATE ON stamped FOR EACH ROW EXECUTE FUNCTION moddatetime(at);
+	CREATE FUNCTION call_out(x text) RETURNS text LANGUAGE plpgsql
+		AS \$\$ BEGIN RETURN dblink_exec('$there', format('INSERT INTO calls VALUES (%L)', x)); END \$\$;
+	CREATE FUNCTION stall() RETURNS int LANGUAGE sql
+		AS \$\$ SELECT 0 FROM pg_sleep(CASE current_setting('quantadb.node_name') WHEN 'n1' THEN 600 ELSE 0 END) \$\$});
+
+sub block { my ($body) = @_; return "DO \$\$ BEGIN $body; PERFORM stall(); END \$\$" }
+
+# name, SQL before, SQL under way when the primary dies, answer
+my $unknown = qr/FATAL:08007 closed$/;
+my $resent = qr/^C:DO Z:I$/;
+my @cases = (
+	[ 'dblink', '', block(q{PERFORM call_out('running')}), $unknown ],
+	[ 'dblink in an earlier statement', q{BEGIN; SELECT call_out('idle')}, undef, $unknown ],
+	[ 'synchronous_commit = off', 'SET synchronous_commit = off', block(q{PERFORM call_out('hasty')}), $unknown ],
+	[ 'a program', '', block("COPY (SELECT 'copy') TO PROGRAM 'cat >>$runs'"), $unknown ],
+	[ 'a scan that runs a program', '', block('PERFORM FROM program'), $unknown ],
+	[ 'a foreign table', '', block('INSERT INTO written VALUES (1)'), $unknown ],
+	[ 'a foreign partition', 'BEGIN; INSERT INTO parts VALUES (2)', 'SELECT stall()', $unknown ],
+	[ 'a logical message', '', block(q{PERFORM pg_logical_emit_message(false, 'a', 'b')}), $unknown ],
+	[ 'a trigger in C', q{SET quantadb.router_safe_libraries = 'lo, pgcrypto'}, block('UPDATE stamped SET at = NULL'), $unknown ],
+	[ 'a safe library', '', block('PERFORM gen_random_bytes(1)'), $resent ],
+	[ 'reading a foreign table', '', block('PERFORM FROM written'), $resent ],
+	[ 'a foreign write that has committed', 'INSERT INTO written VALUES (3)', block('NULL'), $resent ],
+	[ 'the state of an extension', qq{SELECT dblink_connect('$there')}, undef, qr/^FATAL:08006 closed$/ ],
+	[ 'router_resend in the same request', '', block('SET LOCAL quantadb.router_resend = off'), qr/^E:40001 Z:I$/ ]);
+my %session = map { $_->[0] => QuantaSession->new($c, 3) } @cases;
+$session{ $_->[0] }->sql($_->[1]) for @cases;
+my @running = grep { defined $_->[2] } @cases;
+$session{ $_->[0] }->put(query($_->[2])) for @running;
+my $waiting = 'SELECT count(*) FROM pg_stat_activity JOIN quantadb_routed_sessions USING (pid) WHERE wait_event = ';
+$c->sql_becomes(1, "$waiting 'PgSleep'", scalar @running, 'the statements run');
+
+# The replicas get this commit, and its backend never learns of it.
+my ($committer, $early) = map { QuantaSession->new($c, 3) } 1, 2;
+$committer->sql(q{BEGIN; INSERT INTO written VALUES (4); INSERT INTO t VALUES ('both')});
+$c->signal_receivers('STOP', 1);
+$committer->put(query('COMMIT'));
+$c->sql_becomes(1, "$waiting 'SyncRep'", 1, 'a commit waits');
+$c->signal('STOP', $c->sql(1, q{SELECT pid FROM pg_stat_activity JOIN quantadb_routed_sessions USING (pid) WHERE wait_event = 'SyncRep'}));
+
+my $early_pid = $early->sql('SELECT pg_backend_pid()');
+$early->put(query(q{SELECT call_out('early')}));
+$c->sql_becomes(1, "SELECT state FROM pg_stat_activity WHERE pid = $early_pid", 'active', 'another statement is about to call out');
+$c->becomes(sub { $early->cancel; $c->sql(1, "SELECT state FROM pg_stat_activity WHERE pid = $early_pid") }, 'idle', 'it can be cancelled');
+like($early->answer, qr/E:57014 Z:I$/, 'it does not go on before a majority knows of it');
+$c->signal_receivers('CONT', 1);
+$c->wait_replayed($_, 1) for 2, 3;
+$c->kill_all(1);
+
+like($session{ $_->[0] }->answer, $_->[3], $_->[0]) for @cases;
+like($session{dblink}{error}, qr/external effects/, 'the error gives the reason');
+is($committer->answer, 'C:COMMIT Z:I', 'a commit that the next primary has is reported');
+is($committer->sql('TABLE t'), 'both', 'and its session goes on');
+is($other->sql(1, q{SELECT string_agg(x, ' ' ORDER BY x) FROM calls}), 'hasty idle running', 'no call was repeated');
+is(join(' ', sort split(/\n/, QuantaCluster::slurp($runs))), 'copy scan', 'and no program');
+done_testing();
