@@ -18,7 +18,6 @@
 #include "mb/pg_wchar.h"
 #include "nodes/makefuncs.h"
 #include "nodes/nodeFuncs.h"
-#include "parser/parser.h"
 #include "server/executor.h"
 #include "utils/memutils.h"
 
@@ -44,7 +43,7 @@ hash_syntax(const char *source, const Query *query)
 {
 	const char *text = source + Max(query->stmt_location, 0);
 	size_t		length = query->stmt_len > 0 ? query->stmt_len : strlen(text);
-	uint64		hash = memchr(text, '\\', length) != NULL && !standard_conforming_strings;
+	uint64		hash = memchr(text, '\\', length) != NULL && qdb_backslash_escapes();
 
 	for (size_t i = 0; i < length; i++)
 	{

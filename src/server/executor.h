@@ -12,6 +12,7 @@
 
 #include "executor/executor.h"
 #include "parser/analyze.h"
+#include "parser/parser.h"
 #include "utils/fmgroids.h"
 
 #if PG_VERSION_NUM >= 180000
@@ -59,6 +60,13 @@ qdb_resolved_parameters(const ParseState *pstate, const Oid **types)
 #define qdb_writes_relation(plan, index)	bms_is_member(index, (plan)->resultRelationRelids)
 #else
 #define qdb_writes_relation(plan, index)	list_member_int((plan)->resultRelations, index)
+#endif
+
+/* Is a backslash an escape character in ordinary string literals? */
+#if PG_VERSION_NUM >= 190000
+#define qdb_backslash_escapes()	false
+#else
+#define qdb_backslash_escapes()	(!standard_conforming_strings)
 #endif
 
 /* Names one of the system caches. */
