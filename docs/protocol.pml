@@ -395,6 +395,17 @@ inline begin_anew(p)
 	wr[2] = fl[p]; fl[2] = fl[p]; conn[2] = promised[2]
 }
 
+/* The other voter is away and commits wait for the witness: it also copies what that voter may lack. */
+inline begin_with_older_wal(p)
+{
+	got[(p) * N + 2] = 0; ack_epoch[2] = 0; ack_len[2] = 0;
+	cut(2, 0);
+	do :: k < fl[p] -> LOG(2, k) = LOG(p, k); k++ :: else -> break od;
+	k = 0;
+	w_from = 0;
+	wr[2] = fl[p]; fl[2] = fl[p]; conn[2] = promised[2]
+}
+
 /* DONATE, and the scan and report after it: only where the log is a prefix of the witness's. */
 inline take_donation(n)
 {
@@ -445,7 +456,9 @@ inline take_donation(n)
 /* a witness begins anew, once the other voter has what comes before */
 #define BEGIN_ANEW(d) \
 	:: atomic { n == 2 && conn[n] == 0 && OPENED(OTHER(d)) && fl[OTHER(d)] > wr[n] && \
-		OTHER_HAS(OTHER(d), fl[OTHER(d)] - 1) -> begin_anew(OTHER(d)) }
+		OTHER_HAS(OTHER(d), fl[OTHER(d)] - 1) -> begin_anew(OTHER(d)) } \
+	:: atomic { n == 2 && conn[n] == 0 && seat[OTHER(d)] != 0 && seat[OTHER(d)] == promised[n] && fl[OTHER(d)] > wr[n] -> \
+		begin_with_older_wal(OTHER(d)) }
 /* a copy of the primary's log is staged; its acks are forgotten first (I11) */
 #define STAGE(d) \
 	:: atomic { copy == nothing && seat[n] == 0 && OPENED(OTHER(d)) -> stage(n, OTHER(d)) }

@@ -27,6 +27,7 @@
 
 #define START_US			(1000 * 1000)
 #define LEAVE_US			(10 * 1000 * 1000)
+#define STREAMS_US			(5 * 1000 * 1000)
 #define AGAIN_US			(60 * 1000 * 1000)
 
 static BackgroundWorkerHandle *worker = NULL;
@@ -376,6 +377,37 @@ finish_clone(void)
 	qdb_start_resync(QDB_RESYNC_CLEAN);
 }
 
+/*
+ * A new primary may have the WAL that the last one lacked.  A clone cannot finish while the node
+ * streams, and each attempt interrupts the stream.  True while it is being canceled.
+ */
+static bool
+cancel_if_streaming(void)
+{
+	static int64 since_us = 0;
+	pid_t		pid = read_clone().worker;
+
+	if (qdb_shared->target.epoch == 0 || qdb_shared->target.donor)
+		since_us = 0;
+	else if (since_us == 0)
+		since_us = qdb_co.now_us;
+	if (since_us == 0 || qdb_co.now_us - since_us < STREAMS_US || qdb_shared->node_state != QDB_NODE_REPLICA)
+		return false;
+	if (qdb_resync_running())
+	{
+		if (pid != 0)
+			(void) kill(pid, SIGTERM);
+		return true;
+	}
+	ereport(LOG, (errmsg("[cluster] canceled the clone, because this node streams from the new primary")));
+	wanted = false;
+	since_us = 0;
+	set_phase(QDB_CLONE_NONE);
+	qdb_set_progress("", 0, 0);
+	qdb_start_resync(QDB_RESYNC_CLEAN);
+	return true;
+}
+
 void
 qdb_clone_turn(void)
 {
@@ -384,20 +416,21 @@ qdb_clone_turn(void)
 	finish_clone();
 	if (!wanted && is_due_again())
 		qdb_want_clone("the last attempt failed");
-	if (!wanted)
+
+	/* Each new primary is tried, also while a clone is under way. */
+	if (lacks_wal())
 	{
-		if (!lacks_wal())
-			return;
 		/* It follows nobody while it gets its data anew. */
 		SpinLockAcquire(&qdb_shared->mutex);
 		qdb_shared->target.epoch = 0;
 		qdb_shared->target.member = 0;
+		qdb_shared->receiver.refused_by = 0;
 		SpinLockRelease(&qdb_shared->mutex);
 		qdb_set_problem("WAL that it needs was removed on the primary: needs a clone");
 		qdb_want_clone("WAL that it needs was removed on the primary");
-		if (!wanted)
-			return;
 	}
+	if (!wanted || cancel_if_streaming())
+		return;
 	clone = read_clone();
 	note_source(&clone);
 	if (clone.phase == QDB_CLONE_FAILED)

@@ -10,6 +10,8 @@
  */
 #include "postgres.h"
 
+#include "access/xlog.h"
+
 #include "cluster/internal.h"
 #include "core/rhythm.h"
 
@@ -35,6 +37,12 @@ own_rewind_moved_us(void)
 	return watch.moved_us;
 }
 
+static XLogRecPtr
+segment_start(XLogRecPtr lsn)
+{
+	return lsn - lsn % wal_segment_size;
+}
+
 static void
 view_self(QdbPeerView *view, const QdbGrant *last)
 {
@@ -45,6 +53,7 @@ view_self(QdbPeerView *view, const QdbGrant *last)
 	view->why_not = qdb_co.why_not;
 	view->boot = qdb_co.self.boot;
 	view->rewound_us = own_rewind_moved_us();
+	view->kept_from = segment_start(qdb_shared->retention.kept_from);
 	view->quorum_epoch = qdb_shared->seat.open_epoch;
 	if (pg_atomic_read_u64(&qdb_shared->quorum.epoch) == qdb_shared->seat.open_epoch)
 		view->closed_membership = pg_atomic_read_u64(&qdb_shared->quorum.membership);
@@ -75,6 +84,7 @@ view_peer(QdbPeerView *view, const QdbPeer *peer, const QdbGrant *last)
 	view->why_not = peer->why_not;
 	view->boot = peer->boot;
 	view->rewound_us = peer->rewound.epoch == qdb_co.state->epoch ? peer->rewound.moved_us : 0;
+	view->kept_from = segment_start(peer->kept_from);
 	view->quorum_epoch = peer->gate_epoch;
 	view->closed_membership = peer->closed_membership;
 }
@@ -267,6 +277,21 @@ note_held_back(uint64 bytes)
 	ereport(LOG, (errmsg("[failover] %s", text)));
 }
 
+/* Once for each election. */
+static void
+note_no_candidate(const QdbLeaderView *view)
+{
+	static uint64 noted_epoch = 0;
+	char		text[QDB_REASON_SIZE];
+
+	if (noted_epoch == qdb_co.state->epoch)
+		return;
+	noted_epoch = qdb_co.state->epoch;
+	qdb_explain_no_candidate(qdb_co.state, view, text, sizeof(text));
+	qdb_note_event("no_candidate", "", text);
+	ereport(LOG, (errmsg("[failover] %s", text)));
+}
+
 void
 qdb_leader_turn(void)
 {
@@ -293,6 +318,8 @@ qdb_leader_turn(void)
 	qdb_build_view(&view);
 	action = qdb_failover_decide(qdb_co.state, &view);
 	note_held_back(action.held_back);
+	if (action.no_candidate)
+		note_no_candidate(&view);
 	if (action.kind == QDB_ACT_TRANSFER)
 	{
 		if (qdb_co.now_us < next_transfer_us)

@@ -16,7 +16,7 @@
  *		  | reports of a majority, its maximum is fit          -> SEAT
  *		  | the maximum is not fit, another is a prefix of it  -> DONATE
  *		  | a majority's maximum without the unfit one is fit  -> SEAT
- *		  | open_timeout                                       -> next epoch
+ *		  | open_timeout, and a voter could become the primary -> next epoch
  *		seated
  *		  | released, restarted or dead                        -> next epoch
  *		  | asked for another, and the holder does not answer  -> next epoch
@@ -519,12 +519,73 @@ rule_new_leader(Scene *scene, QdbAction *action)
 		!(scene->holder != NULL && scene->holder->gone);
 }
 
+/* Why this voter cannot win the open election or a later one; NULL if it might. */
+static const char *
+why_no_candidate(const Scene *scene, const QdbMember *member)
+{
+	const QdbPeerView *peer = find_peer(scene->view, member->id);
+	const QdbReport *own = qdb_report_of(scene->state, member->id);
+	const QdbReport *greatest = find_greatest(scene->state);
+	const QdbMember *ahead = greatest != NULL ? qdb_member_by_id(scene->state, greatest->member) : NULL;
+	const QdbPeerView *donor = ahead != NULL && ahead->witness ? find_peer(scene->view, ahead->id) : NULL;
+
+	if (peer == NULL || !is_connected(scene, member->id))
+		return "it is not connected";
+	if (member->priority <= 0)
+		return "its priority is 0";
+	if (!peer->able)
+		return peer->why_not != NULL && peer->why_not[0] != '\0' ? peer->why_not : "it is not ready";
+	if (own != NULL && donor != NULL && own->end_lsn < donor->kept_from && qdb_report_compare(own, greatest) < 0)
+		return "it lacks WAL that the witness no longer keeps";
+	return NULL;
+}
+
+/*
+ * If all running voters have reported and none can win, another election would end the same way
+ * and only push the cause out of the journal.
+ */
+static bool
+has_no_candidate(const Scene *scene)
+{
+	if (is_report_due(scene) || scene->state->move.target != 0)
+		return false;
+	for (uint32_t i = 0; i < scene->state->nmembers; i++)
+	{
+		const QdbMember *member = &scene->state->members[i];
+
+		if (qdb_is_data_voter(member) && why_no_candidate(scene, member) == NULL)
+			return false;
+	}
+	return true;
+}
+
+void
+qdb_explain_no_candidate(const QdbState *state, const QdbLeaderView *view, char *text, size_t size)
+{
+	Scene		scene = {.state = state,.view = view};
+	QdbAction	said = {0};
+
+	set_reason(&said, "no node can become the primary");
+	for (uint32_t i = 0; i < state->nmembers; i++)
+	{
+		const QdbMember *member = &state->members[i];
+		const char *why = qdb_is_data_voter(member) ? why_no_candidate(&scene, member) : NULL;
+
+		if (why != NULL)
+			add_reason(&said, "; %s: %s", member->name, why);
+	}
+	snprintf(text, size, "%s", said.reason);
+}
+
 static bool
 rule_no_seat(Scene *scene, QdbAction *action)
 {
 	if (scene->grant != NULL)
 		return false;
 	if (!has_passed(scene, scene->view->epoch_seen_us, scene->state->settings.open_ms))
+		return true;
+	action->no_candidate = has_no_candidate(scene);
+	if (action->no_candidate)
 		return true;
 	set_reason(action, "epoch %llu found no primary in time",
 			   (unsigned long long) scene->state->epoch);
@@ -611,8 +672,8 @@ time_to_open_ms(const QdbState *state)
 }
 
 /*
- * When the seat last came nearer to its opening. Where it takes a voter that rewinds to
- * open it, the next seat would take that one too, and its rewind would begin anew.
+ * When the seat last came nearer to its opening. Where it takes a voter that is rewound or
+ * cloned to open it, the next seat would take that one too, and the work would begin again.
  */
 static int64_t
 opening_moved_us(const Scene *scene)

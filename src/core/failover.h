@@ -31,8 +31,10 @@ typedef struct QdbPeerView
 								 * position */
 	uint64_t	wal_end;		/* as its last heartbeat said, of the last
 								 * holder the most that it said; 0 unknown */
-	int64_t		rewound_us;		/* when it last came further in a rewind of
+	int64_t		rewound_us;		/* last progress of its rewind or clone in
 								 * this epoch (resync.h); 0 never */
+	uint64_t	kept_from;		/* start of the oldest WAL segment that it
+								 * keeps; 0 unknown */
 } QdbPeerView;
 
 typedef struct QdbLeaderView
@@ -74,6 +76,8 @@ typedef struct QdbAction
 	bool		suspicion;		/* OPEN_EPOCH: silence is all there is */
 	uint64_t	held_back;		/* async: a failover would lose so many bytes,
 								 * too many; 0 no */
+	bool		no_candidate;	/* an election is open, and no running voter
+								 * can become the primary */
 	QdbGrant	grant;
 	char		reason[QDB_REASON_SIZE];
 } QdbAction;
@@ -86,6 +90,9 @@ qdb_has_reservation(const QdbPeerView *peer)
 }
 
 extern QdbAction qdb_failover_decide(const QdbState *state, const QdbLeaderView *view);
+
+/* Why no voter can become the primary, node by node. */
+extern void qdb_explain_no_candidate(const QdbState *state, const QdbLeaderView *view, char *text, size_t size);
 
 /* ---- move.c: a promotion that somebody asks for ---- */
 

@@ -1,13 +1,18 @@
 /*-------------------------------------------------------------------------
  *
  * resync.c
- *		Whether a member that rewinds comes further.
+ *		Decisions about a rewind or a clone that the quorum depends on.
  *
  *-------------------------------------------------------------------------
  */
 #include "core/resync.h"
 
 #include <string.h>
+
+#include "core/rules.h"
+#include "core/steps.h"
+
+#define QUORUM_WAIT_US	INT64_C(1000000)
 
 /* From 1 on; 0: not a step of a rewind. */
 static int
@@ -41,6 +46,17 @@ qdb_resync_note(QdbResyncWatch *watch, uint64_t epoch, uint64_t boot,
 		watch->worked = false;
 		watch->boot = boot;
 	}
+
+	/*
+	 * A clone has long phases without a measure of progress, such as the
+	 * source's checkpoint.  It gives up by itself if it is stuck.
+	 */
+	if (QDB_KEEPS(QDB_RULE_CLONE_PATIENCE, strcmp(step, QDB_CLONE_STEP) == 0))
+	{
+		watch->step = 0;
+		watch->worked = true;
+		watch->moved_us = now_us;
+	}
 	if (number > watch->step || (number != 0 && number == watch->step && done > watch->done))
 	{
 		watch->step = number;
@@ -48,4 +64,20 @@ qdb_resync_note(QdbResyncWatch *watch, uint64_t epoch, uint64_t boot,
 		watch->worked = true;
 		watch->moved_us = now_us;
 	}
+}
+
+bool
+qdb_clone_may_start(const QdbState *state, uint64_t member)
+{
+	const QdbGrant *grant = qdb_current_grant(state);
+
+	if (grant == NULL || state->seat_released || grant->holder == member)
+		return false;
+	return grant->opened || QDB_KEEPS(QDB_RULE_CLONE_UNOPENED, qdb_counts_as_voter(state, member));
+}
+
+bool
+qdb_clone_is_needed(const QdbState *state, uint64_t member, int64_t waited_us)
+{
+	return QDB_KEEPS(QDB_RULE_CLONE_NEEDED, qdb_counts_as_voter(state, member) && waited_us >= QUORUM_WAIT_US);
 }

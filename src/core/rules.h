@@ -42,6 +42,12 @@ typedef enum QdbRule
 								 * WAL */
 	QDB_RULE_DURABLE_CHANGE,	/* liveness: the leader syncs a change of
 								 * Raft's configuration before it sends it */
+	QDB_RULE_CLONE_UNOPENED,	/* liveness: a voter may be cloned from a
+								 * primary that is not open yet */
+	QDB_RULE_CLONE_NEEDED,		/* liveness: a voter's clone does not wait for
+								 * a quorum that needs this voter */
+	QDB_RULE_CLONE_PATIENCE,	/* liveness: no new election while the voter
+								 * that is needed is being cloned */
 	QDB_NCORE_RULES
 } QdbRule;
 

@@ -6,7 +6,8 @@
  * It can help another voter only with WAL that goes on where that one's ends.  Who begins anew,
  * since it joins or since the primary has removed what it lacks, has none from before.  Were
  * it to acknowledge while another voter lacks that, a commit would be told that is on the
- * primary's disk alone (I5).
+ * primary's disk alone (I5).  So the witness waits for that voter, or, if commits wait for
+ * the witness, also copies the older WAL that the primary has kept for the voter.
  *
  *-------------------------------------------------------------------------
  */

@@ -93,7 +93,7 @@ qdb_clone_progress(QdbClone *clone, uint64 done)
 	qdb_shared->clone.bytes_done = done;
 	qdb_shared->clone.bytes_total = Max(clone->state.bytes_total, done);
 	SpinLockRelease(&qdb_shared->mutex);
-	qdb_set_progress("clone", done, Max(clone->state.bytes_total, done));
+	qdb_set_progress(QDB_CLONE_STEP, done, Max(clone->state.bytes_total, done));
 }
 
 /* ---- what an interrupted clone left ---- */
@@ -250,15 +250,25 @@ begin_or_resume(QdbClone *clone)
 	return true;
 }
 
+static bool
+is_needed(QdbClone *clone, int64 waited_us)
+{
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	clone->needed |= qdb_clone_is_needed(&qdb_shared->state, clone->self.member, waited_us);
+	LWLockRelease(qdb_shared->state_lock);
+	return clone->needed;
+}
+
 /*
  * Waits until the source, or the quorum that the primary counts, has WAL up to lsn.  A failover
- * may throw away what no quorum has; such a clone would be useless.
+ * may throw away what no quorum has; such a clone would need a rewind.  A voter waits only briefly,
+ * because the quorum may need it.
  */
 bool
 qdb_clone_await(QdbClone *clone, bool quorum, XLogRecPtr lsn)
 {
 	QdbFetch   *fetch = quorum ? clone->primary : clone->fetch;
-	int64		deadline = qdb_now_us() + AWAIT_US;
+	int64		began = qdb_now_us();
 	bool		told = quorum;
 	QdbSourcePosition now;
 
@@ -268,13 +278,13 @@ qdb_clone_await(QdbClone *clone, bool quorum, XLogRecPtr lsn)
 			return false;
 		if (now.epoch != clone->welcome.epoch)
 			return qdb_fetch_fail(fetch, "the source is in another epoch");
-		if ((quorum ? now.quorum : now.flush) >= lsn)
+		if ((quorum ? now.quorum : now.flush) >= lsn || (quorum && is_needed(clone, qdb_now_us() - began)))
 			return true;
 		if (!told)
 			ereport(LOG, (errmsg("[failover] The clone waits until %s has WAL up to %X/%X",
 								 qdb_member_label(clone->source.member), LSN_FORMAT_ARGS(lsn))));
 		told = true;
-		if (qdb_now_us() > deadline)
+		if (qdb_now_us() > began + AWAIT_US)
 			return qdb_fetch_fail(fetch, quorum ? "no quorum has what was cloned" :
 								  "the source is too far behind the primary");
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 50, PG_WAIT_EXTENSION);
@@ -306,6 +316,23 @@ find_lacking(const QdbClone *clone)
 	return lacking;
 }
 
+/* The oldest WAL that the primary keeps for members and that fits a witness's limit; 0 if unknown. */
+static XLogRecPtr
+oldest_for_witness(const QdbClone *clone)
+{
+	uint64		room = Max((int64) qdb_wal_retention_limit_mb * 1024 * 1024 - 2 * (int64) wal_segment_size, 0);
+	XLogRecPtr	kept_from = InvalidXLogRecPtr;
+
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		if (qdb_shared->peers[i].member == clone->holder.member)
+			kept_from = qdb_shared->peers[i].kept_from;
+	}
+	LWLockRelease(qdb_shared->state_lock);
+	return kept_from == InvalidXLogRecPtr ? kept_from : Max(kept_from, clone->end.flush - Min(clone->end.flush, room));
+}
+
 /* The primary hangs up on who is silent, so it is asked meanwhile. */
 static bool
 await_others(QdbClone *clone)
@@ -316,6 +343,10 @@ await_others(QdbClone *clone)
 
 	while (clone->self.witness && (lacking = find_lacking(clone)) != 0)
 	{
+		XLogRecPtr	oldest = clone->needed ? oldest_for_witness(clone) : InvalidXLogRecPtr;
+
+		if (oldest != InvalidXLogRecPtr)
+			return qdb_clone_older_wal(clone, oldest);
 		if (qdb_now_us() > deadline)
 			return qdb_fetch_fail(clone->primary, "a witness begins where all voters have WAL up to %X/%X, and %s lacks it",
 								  LSN_FORMAT_ARGS(clone->state.redo), qdb_member_label(lacking));
@@ -352,6 +383,8 @@ attempt(QdbClone *clone, char *why)
 	if (ok)
 	{
 		load_state(&clone->state);
+		clone->needed = false;
+		qdb_clone_progress(clone, clone->state.bytes_done);
 		ok = check_fit(clone) && begin_or_resume(clone) && qdb_clone_files(clone) && fetch_rest(clone) && await_others(clone);
 	}
 	if (!ok)

@@ -72,6 +72,7 @@ typedef struct QdbClone
 	Oid			flushed;		/* the database whose buffers were written
 								 * last */
 	uint64		patched;		/* pages fetched for patches */
+	bool		needed;			/* the quorum seems to wait for this voter */
 	bool		fatal;			/* a failure that will not pass by itself */
 	char		hint[QDB_REASON_SIZE];
 	QdbSourcePosition end;		/* of the staged WAL */
@@ -92,7 +93,7 @@ extern void qdb_clone_set_phase(QdbClonePhase phase, const char *reason, const c
 extern bool qdb_clone_await(QdbClone *clone, bool quorum, XLogRecPtr lsn);
 
 /* clone_source.c */
-/* False: nobody holds an open seat now, or others may still be heard. */
+/* False if there is no primary to clone from, or a better source may still connect. */
 extern bool qdb_clone_find_source(QdbClone *clone);
 
 /* Holder and source; false with *why.  Disconnect is due in any case. */
@@ -123,6 +124,9 @@ extern void qdb_clone_plan_patches(QdbClone *clone, QdbStage *stage);
 
 /* clone_plan.c */
 extern bool qdb_clone_wal(QdbClone *clone);
+
+/* Also stages the WAL from this position up to what qdb_clone_wal has fetched. */
+extern bool qdb_clone_older_wal(QdbClone *clone, XLogRecPtr from);
 extern bool qdb_clone_control(QdbClone *clone);
 extern QdbStage *qdb_clone_plan(QdbClone *clone);
 

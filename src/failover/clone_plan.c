@@ -159,19 +159,56 @@ fetch_range(QdbClone *clone, const QdbWalPath *path, XLogRecPtr from, XLogRecPtr
 	return qdb_fetch_finish(clone->fetch);
 }
 
+/* A fetch that broke off has left segments that look complete. */
+static void
+unstage_wal_before(XLogRecPtr upto)
+{
+	DIR		   *dir = AllocateDir(STAGED_WAL);
+	struct dirent *entry;
+
+	while ((entry = ReadDir(dir, STAGED_WAL)) != NULL)
+	{
+		char		path[MAXPGPATH];
+		TimeLineID	timeline;
+		XLogSegNo	segno;
+
+		if (!IsXLogFileName(entry->d_name))
+			continue;
+		XLogFromFileName(entry->d_name, &timeline, &segno, wal_segment_size);
+		snprintf(path, sizeof(path), STAGED_WAL "/%s", entry->d_name);
+		if (segno < upto / wal_segment_size && unlink(path) != 0)
+			ereport(ERROR, (errcode_for_file_access(), errmsg("could not remove file \"%s\": %m", path)));
+	}
+	FreeDir(dir);
+}
+
+bool
+qdb_clone_older_wal(QdbClone *clone, XLogRecPtr from)
+{
+	XLogRecPtr	upto = clone->state.redo - XLogSegmentOffset(clone->state.redo, wal_segment_size);
+	WalSink		sink = {.clone = clone,.fd = -1};
+	QdbWalPath *path = open_path(clone);
+	bool		ok = path != NULL && fetch_range(clone, path, from - XLogSegmentOffset(from, wal_segment_size), upto, &sink);
+
+	if (sink.fd >= 0)
+		close(sink.fd);
+	return ok;
+}
+
 /*
  * The copies of the users' slots need older WAL than replay does.  A source that has not kept it fails
  * an attempt; the next one does without, and its slots are of use when their consumers have come further.
  */
 static bool
-fetch_for_slots(QdbClone *clone, const QdbWalPath *path, XLogRecPtr upto, WalSink *sink)
+fetch_for_slots(QdbClone *clone, XLogRecPtr upto)
 {
 	static bool failed = false;
 	XLogRecPtr	from = clone->self.witness ? InvalidXLogRecPtr : qdb_effects.slots_need(QDB_CLONE_DIR "/" QDB_SLOT_LIST);
 
+	unstage_wal_before(upto);
 	if (from == InvalidXLogRecPtr || from >= upto || failed)
 		return true;
-	failed = !fetch_range(clone, path, from - XLogSegmentOffset(from, wal_segment_size), upto, sink);
+	failed = !qdb_clone_older_wal(clone, from);
 	return !failed;
 }
 
@@ -188,7 +225,7 @@ qdb_clone_wal(QdbClone *clone)
 	WalSink		sink = {.clone = clone,.fd = -1};
 	QdbWalPath *path = fetch_histories(clone) ? open_path(clone) : NULL;
 	bool		ok = path != NULL && qdb_clone_await(clone, false, clone->welcome.flush) &&
-	(clone->end.flush != InvalidXLogRecPtr || fetch_for_slots(clone, path, from, &sink));
+	(clone->end.flush != InvalidXLogRecPtr || fetch_for_slots(clone, from));
 
 	from = Max(from, clone->end.flush);
 	for (int round = 0; ok && round < CATCH_UP_ROUNDS; round++)

@@ -10,7 +10,7 @@
  *
  * Which replica is only a question of load: what may be taken from it, it says itself
  * (wal/store.c), and what was taken counts only when its WAL has reached that flush
- * position and a quorum has all of it.
+ * position.
  *
  *-------------------------------------------------------------------------
  */
@@ -95,18 +95,18 @@ qdb_clone_find_source(QdbClone *clone)
 	QdbState   *state = qdb_copy_state();
 	const QdbGrant *grant = qdb_current_grant(state);
 	const QdbMember *holder = grant != NULL ? qdb_member_by_id(state, grant->holder) : NULL;
-	bool		found = holder != NULL && grant->opened && !state->seat_released &&
-	holder->id != clone->self.member;
+	bool		found = holder != NULL && qdb_clone_may_start(state, clone->self.member);
 
 	if (found)
 	{
 		const QdbMember *replica;
-		bool		unheard;
+		bool		unheard = false;
 
 		if (clone->epoch != grant->epoch)
 			clone->nspurned = 0;
 		clone->epoch = grant->epoch;
-		replica = choose_replica(clone, state, holder->id, &unheard);
+		/* A replica serves no files before the primary is open. */
+		replica = grant->opened ? choose_replica(clone, state, holder->id, &unheard) : NULL;
 		if (replica == NULL && unheard && qdb_now_us() - clone->begun_us < LISTEN_US)
 		{
 			pfree(state);

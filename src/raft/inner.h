@@ -37,6 +37,9 @@ struct QdbRaft
 	uint64_t	announced_term;
 
 	raft_time	heard_ms;		/* when a leader last sent something; 0 never */
+	uint64_t	shrunk;			/* follower whose log is shorter than it
+								 * acknowledged; 0 none */
+	raft_time	shrunk_ms;		/* since when */
 	uint64_t	dead;			/* leader known dead, 0 none */
 	int			rank;
 	int			jumps;

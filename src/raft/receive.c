@@ -16,6 +16,8 @@
 #include "raft/inner.h"
 #include "raft/wire.h"
 
+#define REVERTED_MS		3000
+
 /*
  * receive_entries
  *		Hands entries [from, to) of m to libraft, as a message of their own.
@@ -192,6 +194,37 @@ receive_vote_request(QdbRaft *r, struct raft_message *m)
 	qdb_raft_drain(r);
 }
 
+/*
+ * A member whose disk was reverted to a snapshot has fewer entries than it acknowledged.  libraft
+ * takes each of its answers for a late one and never sends it anything.  If that lasts, the answer
+ * is given a higher term: the leader steps down, and the next one asks where each log ends.
+ */
+static void
+check_for_reverted_log(QdbRaft *r, uint64_t from, struct raft_append_entries_result *result)
+{
+	raft_time	now = r->io.io.time(&r->io.io);
+	raft_index	match = 0;
+
+	if (raft_state(&r->raft) != RAFT_LEADER || result->term != raft_current_term(&r->raft) ||
+		raft_match_index(&r->raft, from, &match) != 0 || result->last_log_index >= match)
+	{
+		if (r->shrunk == from)
+			r->shrunk = 0;
+		return;
+	}
+	if (r->shrunk == 0 || now - r->shrunk_ms > 4 * REVERTED_MS)
+	{
+		r->shrunk = from;
+		r->shrunk_ms = now;
+	}
+	if (r->shrunk != from || now - r->shrunk_ms < REVERTED_MS)
+		return;
+	r->shrunk = 0;
+	result->term++;
+	if (r->callbacks.reverted != NULL)
+		r->callbacks.reverted(r->callbacks.arg, from);
+}
+
 void
 qdb_raft_receive(QdbRaft *r, uint64_t from, const uint8_t *data, uint32_t len)
 {
@@ -252,6 +285,9 @@ qdb_raft_receive(QdbRaft *r, uint64_t from, const uint8_t *data, uint32_t len)
 		qdb_wire_release(&m);
 		return;
 	}
+	if (m.type == RAFT_APPEND_ENTRIES_RESULT)
+		check_for_reverted_log(r, from, &m.append_entries_result);
+
 	/* libraft takes over what a snapshot's message owns */
 	r->depth++;
 	r->io.recv(&r->io.io, &m);

@@ -27,6 +27,7 @@
 #include "replication/walsender.h"
 #include "storage/fd.h"
 #include "storage/lock.h"
+#include "storage/proc.h"
 #include "utils/memutils.h"
 
 #include "wal/serve_internal.h"
@@ -225,6 +226,29 @@ start_helper(int slot)
 	return started;
 }
 
+/*
+ * Subscriptions can occupy all background workers.  If commits wait for the member that asks, one of
+ * them is ended so that the next request finds a place; PostgreSQL starts it again later.
+ */
+static void
+make_room_for_helper(void)
+{
+	if (qdb_shared->seat.open_epoch != 0 && pg_atomic_read_u64(&qdb_shared->quorum.lsn) >= qdb_store_flush())
+		return;
+	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
+	{
+		pid_t		pid = ProcGlobal->allProcs[i].pid;
+		const char *type = pid != 0 ? GetBackgroundWorkerTypeByPid(pid) : NULL;
+
+		if (type == NULL || strstr(type, "logical replication") != type || strstr(type, "worker") == NULL)
+			continue;
+		ereport(LOG, (errmsg("[replication] terminating %s with PID %d to make room for a rewind or clone", type, (int) pid),
+					  errhint("Raise max_worker_processes.")));
+		(void) kill(pid, SIGTERM);
+		return;
+	}
+}
+
 const char *
 qdb_serve_want_source(QdbServe *serve, const QdbTransferRequest *request)
 {
@@ -255,6 +279,7 @@ qdb_serve_want_source(QdbServe *serve, const QdbTransferRequest *request)
 		SpinLockAcquire(&qdb_shared->mutex);
 		qdb_shared->sources[found].state = QDB_SOURCE_FREE;
 		SpinLockRelease(&qdb_shared->mutex);
+		make_room_for_helper();
 		return "no background worker is free; raise max_worker_processes";
 	}
 	serve->source = found;

@@ -7,6 +7,7 @@
 #	needs	"net": network namespaces, which need root; "shim": test/chaos/shim.c
 #	nodes	number of nodes (3); initial: how many there are at the beginning
 #	alone	not in the mix: it changes who belongs to the cluster
+#	conf	settings for all nodes; such a scenario is not in the mix either
 package ChaosScenario;
 
 use strict;
@@ -41,6 +42,8 @@ our %scenarios = (
 	kill_at_demotion => { faults => [ [ kill_at_step => 'demotion' ], [ kill_at_step => 'demotion', 'other' ] ] },
 	kill_at_rewind => { faults => [ [ kill_at_step => 'rewind' ] ] },
 	kill_source_of_rewind => { faults => [ [ kill_at_step => 'rewind', 'other' ] ] },
+	clone_needed => { faults => [ [ clone_needed => 'primary' ], [ clone_needed => 'replica' ] ],
+		conf => "wal_keep_size = 16MB\nquantadb.wal_retention_limit = 64MB\n" },
 
 	# members
 	grow_and_kill => { faults => [ ['grow_and_kill'] ], nodes => 5, initial => 3, alone => 1 },
@@ -78,7 +81,7 @@ our %scenarios = (
 sub names
 {
 	my ($mix) = @_;
-	return grep { !($mix && $scenarios{$_}{alone}) && (($scenarios{$_}{needs} || '') ne 'net' || $> == 0) } sort keys %scenarios;
+	return grep { !($mix && ($scenarios{$_}{alone} || $scenarios{$_}{conf})) && (($scenarios{$_}{needs} || '') ne 'net' || $> == 0) } sort keys %scenarios;
 }
 
 1;

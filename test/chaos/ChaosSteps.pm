@@ -165,6 +165,22 @@ sub cut_other
 	return $away;
 }
 
+# A voter is away until it needs a clone.  Then another one is lost, and the first returns.
+sub clone_needed
+{
+	my ($c, $role) = @_;
+	my $p = $c->primary or return;
+	my $away = ChaosFault::victim($c, 'replica') or return;
+	my ($third) = grep { $_ != $p && $_ != $away } $c->all;
+	# A witness has no tables to take over with, or to clone from.
+	my $lost = $role eq 'primary' && !$c->is_witness($third) ? $p : $third;
+	$c->kill_all($away);
+	$c->outrun($p, $away);
+	$c->kill_all($lost);
+	$c->start($away);
+	return ("n$away needs a clone, and n$lost was killed", ChaosFault::start_again($c, $lost));
+}
+
 # A node loses its disk; it is removed and joins as a new server, all under load.
 sub wipe
 {

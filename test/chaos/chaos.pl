@@ -46,6 +46,7 @@ for my $scenario ($name eq 'mix' ? ChaosScenario::names('mix') : split(/,/, $nam
 	$option{nodes} = $s->{nodes} if $name ne 'mix' && ($s->{nodes} || 0) > $option{nodes};
 	$initial ||= $s->{initial};
 	$changes ||= $s->{alone};
+	$option{conf} .= $s->{conf} // '';
 	$net = 1 if ($s->{needs} || '') eq 'net';
 	$shim = 1 if ($s->{needs} || '') eq 'shim';
 }
@@ -61,7 +62,7 @@ note("scenario $name, $option{nodes} nodes, $option{witnesses} of them witnesses
 
 my $here = dirname(abs_path($0));
 my $c = QuantaWitness->new(n => $option{nodes}, witnesses => $option{witnesses}, quick => 1, net => $net,
-	conf => "max_prepared_transactions = 100\nallow_in_place_tablespaces = on\n",
+	conf => "max_prepared_transactions = 100\nallow_in_place_tablespaces = on\n$option{conf}",
 	env => $shim ? sub { ChaosDisk::environment(@_, $here) } : undef);
 my $everybody = uri_less($c->conninfo_rw(2));		# also those who come later
 my $routers = uri_less($c->conninfo_routed($c->all) . ' connect_timeout=2');
@@ -158,8 +159,8 @@ sub run_faults
 		note(sprintf('%.3f %s', $at, $words));
 		sleep(($f->{lasts} || $lasts) * (0.5 + rand()));
 		# Else a cluster that needs the lost node back would pass.
-		push @stopped_by, $words
-		  if $option{witnesses} && $single_loss{$function} && !eval { $c->wait_for(\&takes_writes, 5, 'writes go on') };
+		my $must_write = $function eq 'clone_needed' ? 60 : $option{witnesses} && $single_loss{$function} ? 5 : 0;
+		push @stopped_by, $words if $must_write && !eval { $c->wait_for(\&takes_writes, $must_write, 'writes go on') };
 		eval { $heal->(); 1 } or note("healing: $@");
 		my $ok = eval { $c->wait_for(\&settled, 120, 'the cluster settles'); 1 };
 		push @done, { at => $at, words => $words, settled => $ok ? time - $at : undef };
@@ -203,7 +204,7 @@ sub finish
 	my $unsettled = grep { !defined $_->{settled} } @events;
 	cmp_ok(scalar(@events), '>', 0, scalar(@events) . ' faults');
 	is($unsettled, 0, 'after each of them all nodes streamed again without help');
-	is(join('; ', @stopped_by), '', 'writes went on while any one node was down') if $option{witnesses};
+	is(join('; ', @stopped_by), '', 'writes went on while any one node was down');
 	my $p = eval { $c->wait_for(\&settled, 120, 'the end'); settled() };
 	if (!$p) { fail('a primary at the end'); return }
 	$c->be_patient($p);			# the comparison takes a while

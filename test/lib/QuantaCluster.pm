@@ -766,6 +766,25 @@ sub wait_replayed
 		$timeout || 30, "n$i replays up to $lsn");
 }
 
+# Writes WAL on the primary until no running node has what node $away, which is down, would need next.
+# The nodes need a small wal_keep_size and quantadb.wal_retention_limit.
+sub outrun
+{
+	my ($self, $p, $away) = @_;
+	my $needed = substr($self->sql($p, 'SELECT pg_walfile_name(pg_current_wal_lsn())'), 8);
+	my @others = grep { $_ != $away && $self->postmaster($_) } $self->all;
+	my $switch = q{SELECT pg_logical_emit_message(false, 'test', ''), pg_switch_wal()};
+	$self->sql($p, $switch) for 1 .. 6;
+	$self->wait_for(
+		sub {
+			$self->sql($p, $switch);
+			$self->sql($_, 'CHECKPOINT') for $p, grep { $_ != $p } @others;
+			sleep 0.5;
+			return !grep { my @files = glob($self->wal_folder($_) . "/????????$needed"); @files } @others;
+		}, 90, "the WAL that n$away needs is removed");
+	return;
+}
+
 # ---- end ----
 
 # What killed servers leave behind would add up until no server starts on this machine.

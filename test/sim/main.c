@@ -44,6 +44,7 @@ static const struct
 	const char *name;
 	int			also;			/* a second rule that covers it, taken out too;
 								 * 0: none */
+	bool		liveness;		/* the rule keeps a cluster alive */
 }			rules[SIM_NRULES] =
 
 {
@@ -60,7 +61,7 @@ static const struct
 	[QDB_RULE_NEVER_BACK] = {"quorum_never_back"},
 	[QDB_RULE_NAMED_BOOT] = {"named_boot"},
 	[QDB_RULE_PROMOTING] = {"superseded_promotion"},
-	[QDB_RULE_OWN_START] = {"own_start"},
+	[QDB_RULE_OWN_START] = {"own_start",.liveness = true},
 	[SIM_RULE_FORGET_ACKS] = {"forgotten_acks_before_a_clone"},
 	[SIM_RULE_WIPED_VOTER] = {"lost_disk_does_not_vote"},
 	[SIM_RULE_MIN_RECOVERY] = {"minimum_recovery_point"},
@@ -73,7 +74,10 @@ static const struct
 	[QDB_RULE_OWN_NUMBERS] = {"own_numbers"},
 	[QDB_RULE_WITNESS_SEAT] = {"seats_for_who_has_tables"},
 	[QDB_RULE_WITNESS_BEGIN] = {"begin_of_a_witness"},
-	[QDB_RULE_DURABLE_CHANGE] = {"durable_configuration"},
+	[QDB_RULE_DURABLE_CHANGE] = {"durable_configuration",.liveness = true},
+	[QDB_RULE_CLONE_UNOPENED] = {"clone_from_a_closed_primary",.liveness = true},
+	[QDB_RULE_CLONE_NEEDED] = {"clone_without_a_quorum",.liveness = true},
+	[QDB_RULE_CLONE_PATIENCE] = {"time_for_a_clone",.liveness = true},
 };
 
 /* False, and a list of names, where no rule has this one. */
@@ -138,8 +142,7 @@ run_rules(uint64 n, int part, int parts, const char *only)
 		if (rules[i].also != 0)
 			qdb_rule_off[rules[i].also] = true;
 		/* Only what a user would lose counts, but for the rules that keep a cluster alive. */
-		while (seed <= n && (sim_run(seed, false) ||
-							 (i != QDB_RULE_OWN_START && i != QDB_RULE_DURABLE_CHANGE && strcmp(sim.violation, "liveness") == 0)))
+		while (seed <= n && (sim_run(seed, false) || (!rules[i].liveness && strcmp(sim.violation, "liveness") == 0)))
 			seed++;
 		qdb_rule_off[i] = false;
 		if (rules[i].also != 0)

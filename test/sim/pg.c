@@ -665,6 +665,14 @@ qdb_retention_turn(void)
 {
 }
 
+int			wal_segment_size = 16 * 1024 * 1024;
+
+void
+qdb_set_progress(const char *step, uint64 done, uint64 total)
+{
+	strlcpy(sim.current->shared->progress.step, step, sizeof(sim.current->shared->progress.step));
+}
+
 void
 qdb_witness_turn(void)
 {

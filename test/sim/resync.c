@@ -22,6 +22,7 @@ static void
 end_worker(SimNode * node)
 {
 	node->resync.running = false;
+	node->shared->progress.step[0] = '\0';
 	if (node->shared->clone.phase == QDB_CLONE_STAGED)
 		node->shared->clone.phase = QDB_CLONE_CONNECTING;
 	sim_process_wake(node, 50);
@@ -61,7 +62,7 @@ find_source(SimNode * node)
 	const QdbMember *holder = grant != NULL ? qdb_member_by_id(state, grant->holder) : NULL;
 
 	if (holder == NULL || holder->id == node->shared->identity.member || !node->in_recovery ||
-		(node->resync.task != QDB_RESYNC_REWIND && (!grant->opened || state->seat_released)))
+		(node->resync.task != QDB_RESYNC_REWIND && !qdb_clone_may_start(state, node->shared->identity.member)))
 		return false;
 	node->resync.source = holder->replication_port % 100;
 	node->resync.source_boot = grant->boot;
@@ -172,10 +173,47 @@ commit(SimNode * node)
 		disk->rewinds_epoch = node->resync.epoch;
 	}
 	node->disk.plan.staged = true;
+	if (node->resync.task != QDB_RESYNC_REWIND)
+		node->needs_clone = false;
 	sim_trace(node, "%s staged: %u records, replay from %u",
 			  node->resync.task == QDB_RESYNC_REWIND ? "rewind" : "clone",
 			  node->disk.plan.n, node->disk.plan.applied);
 	sim_server_cycle(node);
+}
+
+/* The source writes a checkpoint record, which no quorum has yet. */
+static void
+begin_clone(SimNode * node, SimNode * source)
+{
+	uint32		index;
+
+	strlcpy(node->shared->progress.step, QDB_CLONE_STEP, sizeof(node->shared->progress.step));
+	node->resync.waits_since_us = 0;
+	if (!node->needs_clone || source->frozen || source->disk.log.n >= SIM_MAX_RECORDS - 20)
+		return;
+	sim_insert(source, SIM_RECOVERY, &index);
+	sim_flush_soon(source);
+}
+
+/* As qdb_clone_await in src/failover/clone.c. */
+static bool
+awaits_quorum(SimNode * node, const SimNode * source, bool *needed)
+{
+	SimResync  *resync = &node->resync;
+
+	if (resync->waits_since_us == 0)
+	{
+		resync->waits_since_us = sim.now_us;
+		resync->waits_for = source->disk.log.flushed;
+	}
+	if (pg_atomic_read_u64(&source->shared->quorum.lsn) < sim_lsn(resync->waits_for))
+	{
+		*needed = qdb_clone_is_needed(&node->shared->state, node->shared->identity.member, sim.now_us - resync->waits_since_us);
+		if (!*needed)
+			return true;
+	}
+	resync->waits_since_us = 0;
+	return false;
 }
 
 static void
@@ -183,6 +221,7 @@ step(SimNode * node, uint64 number, uint64 unused)
 {
 	SimNode    *source = sim.nodes[node->resync.source];
 	uint32		start = 0;
+	bool		needed = false;
 
 	if (!node->resync.running)
 		return;
@@ -201,7 +240,10 @@ step(SimNode * node, uint64 number, uint64 unused)
 		node->resync.goal = source->disk.log.flushed;
 		if (!SIM_KEEPS(SIM_RULE_FORGET_ACKS))
 			stage(node, source, 0);
-		sim_later(10 * SIM_MS + sim_below(150 * SIM_MS), step, node, 1, 0);
+		if (node->resync.task != QDB_RESYNC_REWIND)
+			begin_clone(node, source);
+		/* A real clone takes far longer than open_timeout. */
+		sim_later(node->needs_clone ? sim_below(20 * SIM_SECOND) : 10 * SIM_MS + sim_below(150 * SIM_MS), step, node, 1, 0);
 		return;
 	}
 	if (number == 2)
@@ -211,7 +253,6 @@ step(SimNode * node, uint64 number, uint64 unused)
 	}
 	if (!source_there(node))
 	{
-		node->resync.polls = 0;
 		if (node->resync.task == QDB_RESYNC_REWIND)
 			fail(node, true, "the source has gone");
 		else
@@ -219,13 +260,11 @@ step(SimNode * node, uint64 number, uint64 unused)
 		return;
 	}
 	/* Of what no quorum has, a failover may make a clone useless. */
-	if (node->resync.task != QDB_RESYNC_REWIND && node->resync.polls++ < 20 &&
-		pg_atomic_read_u64(&source->shared->quorum.lsn) < sim_lsn(source->disk.log.flushed))
+	if (node->resync.task != QDB_RESYNC_REWIND && awaits_quorum(node, source, &needed))
 	{
 		sim_later(50 * SIM_MS, step, node, 1, 0);
 		return;
 	}
-	node->resync.polls = 0;
 	if (node->resync.task == QDB_RESYNC_REWIND && !find_start(node, source, &start))
 	{
 		fail(node, false, "there is no common history");
@@ -233,7 +272,9 @@ step(SimNode * node, uint64 number, uint64 unused)
 	}
 	if (SIM_KEEPS(SIM_RULE_FORGET_ACKS))
 		stage(node, source, node->resync.task == QDB_RESYNC_REWIND ? start : source->disk.redo);
-	if (!may_begin(node, source))
+	if (needed && !may_begin(node, source))
+		node->disk.plan.begin = 0;	/* the primary has kept all WAL */
+	if (!needed && !may_begin(node, source))
 		sim_later(50 * SIM_MS, step, node, 1, 0);
 	else if (hold_still(node))
 		sim_later(2 * SIM_MS, step, node, 2, 0);

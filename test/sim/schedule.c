@@ -235,7 +235,8 @@ sim_run(uint64 seed, bool trace)
 		sim_trace(NULL, "heals");
 		sim_heal();
 		sim.healed = true;
-		until += HEAL_US;
+		sim_run_degraded();
+		until = Max(until, sim.now_us) + HEAL_US;
 		do
 		{
 			int64		next = sim.now_us + 50 * SIM_MS;

@@ -70,7 +70,7 @@ sim_server_start(SimNode * node)
 {
 	SimDisk    *disk = &node->disk;
 
-	if (node->server_up || disk->wiped || !disk->member)
+	if (node->server_up || disk->wiped || !disk->member || node->held_down)
 		return;
 	node->life++;
 	node->machine_up = node->server_up = true;

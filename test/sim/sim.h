@@ -185,7 +185,8 @@ typedef struct SimResync
 	uint64		source_boot;
 	uint64		epoch;
 	uint32		goal;			/* flush position of the welcome, in records */
-	int			polls;
+	int64		waits_since_us; /* for the quorum; 0: not yet */
+	uint32		waits_for;		/* records */
 }			SimResync;
 
 /* A plan that is applied in the next crash cycle, or boot. */
@@ -240,6 +241,8 @@ struct SimNode
 	bool		stopped;		/* SIGSTOP of all processes */
 	bool		shutdown;		/* SIGTERM was sent */
 	bool		wal_removed;	/* refuses streams for want of WAL */
+	bool		needs_clone;	/* the same on every primary, until a clone */
+	bool		held_down;		/* does not start */
 
 	SimDisk		disk;
 	QdbIdentity lost;			/* of a disk that was lost */
@@ -443,6 +446,10 @@ extern bool sim_next_event(int64 until_us);
 /* Runs one; true: nothing was violated. */
 extern bool sim_run(uint64 seed, bool trace);
 extern void sim_first_raft_disk(SimRaftDisk * disk, uint64 id);
+
+/* ---- degraded.c ---- */
+/* After the faults: one voter stays down, and the others have to commit. */
+extern void sim_run_degraded(void);
 
 /* ---- process.c ---- */
 extern void sim_images_load(const char *path, int n);

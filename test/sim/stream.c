@@ -720,7 +720,7 @@ receiver_tick(SimNode * node, uint64 unused, uint64 unused2)
 	sim_later(TICK_US + sim_below(TICK_US), receiver_tick, node, 0, 0);
 	if (!node->in_recovery || node->stopped)
 		return;
-	if (node->wal_removed && target_valid(node))
+	if ((node->wal_removed || (node->needs_clone && !node->shared->target.donor)) && target_valid(node))
 	{
 		/* What the refusal of the primary's streamer says. */
 		disconnect(node, true);

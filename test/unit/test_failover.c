@@ -176,8 +176,10 @@ rewind_moves_on_past_its_best_attempt(void)
 
 	qdb_resync_note(&w, 7, 3, "", 0, 10);
 	CHECK(w.moved_us == 0);
-	qdb_resync_note(&w, 7, 3, "clone", 100, 20);
-	CHECK(w.moved_us == 0);
+	/* A clone counts for as long as it runs. */
+	qdb_resync_note(&w, 7, 3, QDB_CLONE_STEP, 100, 20);
+	qdb_resync_note(&w, 7, 3, QDB_CLONE_STEP, 100, 25);
+	CHECK(w.moved_us == 25);
 	qdb_resync_note(&w, 7, 3, QDB_REWIND_SCAN, 1000, 30);
 	CHECK(w.moved_us == 30);
 	qdb_resync_note(&w, 7, 3, QDB_REWIND_SCAN, 1000, 40);
