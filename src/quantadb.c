@@ -10,6 +10,7 @@
 #include "fmgr.h"
 #include "miscadmin.h"
 #include "storage/ipc.h"
+#include "utils/guc.h"
 
 #include "api/api.h"
 #include "base/base.h"
@@ -113,6 +114,34 @@ shmem_startup(void)
 		qdb_boot_disowned();
 }
 
+/*
+ * quantadb_init() makes a member of a running server.  It puts this setting into a file and reloads,
+ * which brings every process here.  The logging collector has no shared memory.
+ */
+static void
+assign_adopted(const char *value, void *extra)
+{
+	if (qdb_shared == NULL || MyBackendType == B_LOGGER)
+		return;
+	if (qdb_shared->adopted)
+	{
+		qdb_own_reloadable_settings();
+		qdb_install_archive();
+	}
+	else if (!qdb_shared->member)
+		(void) qdb_disown_settings();
+}
+
+static void
+define_adoption(void)
+{
+	static char *adopted = NULL;
+
+	DefineCustomStringVariable("quantadb.adopted", "Set by quantadb_init() for the processes of a running server.",
+							   NULL, &adopted, "", PGC_SIGHUP, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE,
+							   NULL, assign_adopted, NULL);
+}
+
 void
 _PG_init(void)
 {
@@ -126,7 +155,7 @@ _PG_init(void)
 		return;
 
 	qdb_check_layout();
-	qdb_define_adoption();
+	define_adoption();
 
 	/*
 	 * pg_upgrade starts both servers, and writes to them as no member could
@@ -167,6 +196,7 @@ _PG_init(void)
 	qdb_install_slot_reports();
 	qdb_install_slot_gate();
 	qdb_install_slot_copies();
+	qdb_install_slot_announcements();
 	qdb_install_hooks();
 	qdb_table_install_hooks();
 	qdb_install_routed();

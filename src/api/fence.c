@@ -118,6 +118,19 @@ qdb_outwait_election(void)
 	ConditionVariableCancelSleep();
 }
 
+/* In PRE_COMMIT and PRE_PREPARE on a server that is no member. */
+void
+qdb_check_commit_while_joining(void)
+{
+	if ((qdb_shared->joining || qdb_shared->join_calls > 0) && TransactionIdIsValid(GetTopTransactionIdIfAny()) &&
+		MyBackendType != B_AUTOVAC_WORKER)
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot write: this server is joining a cluster"),
+				 errdetail("Its data is being replaced by the cluster's."),
+				 errhint("Connect to the cluster's primary.")));
+}
+
 /* In PRE_COMMIT and PRE_PREPARE; standbys have no xids. */
 void
 qdb_check_commit(void)
@@ -226,7 +239,13 @@ check_alter_system(AlterSystemStmt *stmt)
 	VariableSetStmt *set = stmt->setstmt;
 
 	if (set->kind != VAR_RESET_ALL && !qdb_is_owned_setting(set->name))
+	{
+		if (qdb_shared->state.nmembers > 1)
+			ereport(NOTICE,
+					(errmsg("ALTER SYSTEM changes node \"%s\" only", qdb_shared->identity.name),
+					 errhint("Repeat it on the other members, or a failover takes the change back.")));
 		return;
+	}
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 set->kind == VAR_RESET_ALL ?

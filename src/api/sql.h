@@ -21,6 +21,20 @@ extern void qdb_run_request(QdbRequest *request, int timeout_ms, const char *wha
 /* Commits a command in Raft; error unless it was done. */
 extern void qdb_run_command(QdbCommand *command, const char *what);
 
+extern void qdb_require_superuser(const char *what);
+
+/* ---- alter_system.c ---- */
+
+extern bool qdb_may_alter_system(void);
+
+/* value NULL: reset. */
+extern void qdb_alter_system(const char *name, const char *value);
+
+/* ---- views.c ---- */
+
+/* As quantadb_settings shows it; NULL if it has no value. */
+extern char *qdb_show_setting(const QdbClusterSettings *settings, const QdbSettingInfo *info);
+
 /* ---- asker.c ---- */
 
 /* Where the call is the whole statement, its snapshot keeps no rows from now on. */

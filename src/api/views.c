@@ -313,9 +313,8 @@ hidden_urls(const char *urls)
 	return text.data;
 }
 
-/* NULL: it has no value. */
-static char *
-show_setting(const QdbClusterSettings *settings, const QdbSettingInfo *info)
+char *
+qdb_show_setting(const QdbClusterSettings *settings, const QdbSettingInfo *info)
 {
 	const void *field = (const char *) settings + info->offset;
 
@@ -351,7 +350,7 @@ qdb_sql_settings(PG_FUNCTION_ARGS)
 	{
 		const QdbSettingInfo *info = &qdb_cluster_settings[i];
 
-		put_setting(fcinfo, info->name, show_setting(&settings, info), info->help);
+		put_setting(fcinfo, info->name, qdb_show_setting(&settings, info), info->help);
 	}
 	return (Datum) 0;
 }

@@ -124,7 +124,7 @@ typedef struct QdbEffects
 
 	/*
 	 * This node has left that cluster for one of its own: the users' slots go
-	 * with it.
+	 * with it.  With NULL it leaves for no cluster, and they are only saved.
 	 */
 	void		(*slots_keep) (const char *old_cluster_id);
 

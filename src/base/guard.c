@@ -3,12 +3,13 @@
  * guard.c
  *		What makes commits wait stays in force while a member runs.
  *
- * A member that was started as one has its settings with source OVERRIDE, and nothing
- * changes them.  The one that quantadb_init has adopted has them from a file until its next
- * start, and files are replaced: a reload would then wake each waiting commit as if
- * it were on a quorum.  So the postmaster puts a check of ours in front of these settings
- * before it forks anybody.  Whatever any process reads for them, from whatever source, becomes
- * the value that a member needs.
+ * A member has its settings with source OVERRIDE (owned.c).  An idle process of an adopted server
+ * may miss that if the files are replaced before it reloads, and a reload must never wake a
+ * waiting commit as if it were on a quorum.  So the postmaster puts a check of ours in front
+ * of these settings, which turns any value into the one that a member needs.
+ *
+ * The same keeps a reload from reporting a pending restart for a setting that was raised or
+ * overridden at the start, and would be again at the next.
  *
  * qdb_commits_wait looks at what is really in force, for what no check can see.
  *
@@ -18,6 +19,7 @@
 
 #include "access/xlog.h"
 #include "miscadmin.h"
+#include "replication/slot.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
 #include "replication/walsender_private.h"
@@ -58,6 +60,55 @@ keep_on(bool *newval, void **extra, GucSource source)
 	return true;
 }
 
+/* Was it overridden when the server started, and is this a value from a file? */
+static bool
+is_overridden(const char *name, GucSource source)
+{
+	return source <= PGC_S_FILE && qdb_find_setting(name)->source == PGC_S_OVERRIDE &&
+		(MyBackendType == B_LOGGER || is_member());
+}
+
+/* A check hook is not told which setting it checks, so each has its own function. */
+#define KEEP_RAISED(name, variable) \
+	static GucIntCheckHook next_##name; \
+	static bool \
+	keep_##name(int *newval, void **extra, GucSource source) \
+	{ \
+		if (is_overridden(#name, source)) \
+			*newval = Max(*newval, variable); \
+		return next_##name == NULL || next_##name(newval, extra, source); \
+	} \
+	extern int no_such_variable
+
+#define INSTALL(name, type) \
+	(next_##name = qdb_check_hook(qdb_find_setting(#name), type), \
+	 qdb_check_hook(qdb_find_setting(#name), type) = keep_##name)
+
+KEEP_RAISED(max_wal_senders, max_wal_senders);
+KEEP_RAISED(max_replication_slots, max_replication_slots);
+
+static bool
+keep_hint_logging(bool *newval, void **extra, GucSource source)
+{
+	*newval |= is_overridden("wal_log_hints", source);
+	return true;
+}
+
+static bool
+keep_hot_standby(bool *newval, void **extra, GucSource source)
+{
+	*newval |= is_overridden("hot_standby", source);
+	return true;
+}
+
+static bool
+keep_archive_mode(int *newval, void **extra, GucSource source)
+{
+	if (*newval == ARCHIVE_MODE_ALWAYS && is_overridden("archive_mode", source))
+		*newval = ARCHIVE_MODE_ON;
+	return true;
+}
+
 void
 qdb_guard_settings(void)
 {
@@ -68,6 +119,11 @@ qdb_guard_settings(void)
 	qdb_check_hook(names, string) = keep_standby_names;
 	for (int i = 0; i < lengthof(switches); i++)
 		qdb_check_hook(qdb_find_setting(switches[i]), bool) = keep_on;
+	qdb_check_hook(qdb_find_setting("wal_log_hints"), bool) = keep_hint_logging;
+	qdb_check_hook(qdb_find_setting("hot_standby"), bool) = keep_hot_standby;
+	qdb_check_hook(qdb_find_setting("archive_mode"), enum) = keep_archive_mode;
+	INSTALL(max_wal_senders, int);
+	INSTALL(max_replication_slots, int);
 }
 
 bool

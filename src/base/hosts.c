@@ -40,6 +40,7 @@ typedef struct Question
 	int64		answered_us;	/* 0: never */
 	QdbAddresses found;			/* by the last one that was good */
 	uint32		failures;		/* of attempts to connect: chooses the address */
+	struct sockaddr_storage first;	/* of the list that failures refers to */
 } Question;
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;	/* guards questions */
@@ -194,6 +195,7 @@ qdb_find_host(const char *host, int patience_ms, QdbAddresses *found, const char
 	Question	copy = {.error = EAI_AGAIN};
 	Question   *question;
 	const QdbKnownHost *known;
+	QdbKnownHost seen = {0};
 
 	if (look_up(host, AI_NUMERICHOST, found) == 0)
 		return QDB_LOOKUP_KNOWN;
@@ -215,18 +217,25 @@ qdb_find_host(const char *host, int patience_ms, QdbAddresses *found, const char
 	pthread_mutex_unlock(&mutex);
 
 	found->n = 0;
-	add_answer(found, &copy.found);
 	if (qdb_shared != NULL)		/* the router has none */
 	{
 		LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 		known = known_host(host);
 		if (known != NULL)
-		{
-			add_address(found, &known->reached);
-			add_address(found, &known->came_from);
-		}
+			seen = *known;
 		LWLockRelease(qdb_shared->state_lock);
 	}
+
+	/*
+	 * A name server may go on giving an old address, so the one at which the
+	 * member was reached comes first, unless it has called from another
+	 * since.
+	 */
+	if (seen.came_from.ss_family == 0 || same_address(&seen.came_from, &seen.reached))
+		add_address(found, &seen.reached);
+	add_answer(found, &copy.found);
+	add_address(found, &seen.came_from);
+	add_address(found, &seen.reached);
 	if (found->n > 0)
 		return QDB_LOOKUP_KNOWN;
 	if (copy.asked && copy.answered_us == 0)
@@ -247,8 +256,12 @@ qdb_next_address(const char *host, struct sockaddr_storage *address, const char 
 	pthread_mutex_lock(&mutex);
 	for (int i = 0; i < MAX_QUESTIONS; i++)
 	{
-		if (strcmp(questions[i].host, host) == 0)
-			failures = questions[i].failures;
+		if (strcmp(questions[i].host, host) != 0)
+			continue;
+		if (!same_address(&questions[i].first, &found.list[0]))
+			questions[i].failures = 0;
+		questions[i].first = found.list[0];
+		failures = questions[i].failures;
 	}
 	pthread_mutex_unlock(&mutex);
 	*address = found.list[failures % found.n];

@@ -19,6 +19,7 @@
 #include "base/locales.h"
 
 #include <fcntl.h>
+#include <langinfo.h>
 #include <locale.h>
 #include <pthread.h>
 #include <signal.h>
@@ -136,7 +137,7 @@ run_localedef(const char *source, const char *charset, const char *folder)
 }
 
 static bool
-make_locale(const char *name)
+make_locale(const char *name, const char *known_charset)
 {
 	char		source[NAME_MAX_BYTES];
 	char		charset[NAME_MAX_BYTES];
@@ -145,13 +146,35 @@ make_locale(const char *name)
 
 	snprintf(path, sizeof(path), FOLDER "/%s", name);
 	snprintf(temp, sizeof(temp), "./" FOLDER "/new");
-	if (!split_name(name, source, charset))
+	if (known_charset != NULL && strchr(name, '.') == NULL)
+		strlcpy(source, name, sizeof(source));
+	else if (!split_name(name, source, charset))
 		return false;
+	if (known_charset != NULL)
+		strlcpy(charset, known_charset, sizeof(charset));
 	if (access(path, F_OK) == 0)
 		return true;
 	if (access(temp, F_OK) == 0)
 		(void) rmtree(temp, true);
 	return run_localedef(source, charset, temp) && rename(temp, path) == 0;
+}
+
+/* The character set of a locale in the machine's archive, which LOCPATH hides; NULL if unknown. */
+static char *
+archived_charset(const char *name)
+{
+	locale_t	locale;
+	char	   *charset = NULL;
+
+	unsetenv("LOCPATH");
+	locale = newlocale(LC_CTYPE_MASK, name, (locale_t) 0);
+	use_folder();
+	if (locale != (locale_t) 0)
+	{
+		charset = pstrdup(nl_langinfo_l(CODESET, locale));
+		freelocale(locale);
+	}
+	return charset;
 }
 
 /* What the C library would no longer find. */
@@ -170,8 +193,8 @@ copy_archive(void)
 	while (ok && fgets(line, sizeof(line), list) != NULL)
 	{
 		line[strcspn(line, "\n")] = '\0';
-		/* Without a character set it is another name of one that has it. */
-		ok = strchr(line, '.') == NULL || make_locale(line);
+		/* The C library resolves aliases such as "german" by itself. */
+		ok = strpbrk(line, "._") == NULL || make_locale(line, archived_charset(line));
 	}
 	(void) ClosePipeStream(list);
 	return ok;
@@ -194,7 +217,7 @@ qdb_make_locale(const char *name)
 
 	if (mkdir(FOLDER, pg_dir_create_mode) != 0 && errno != EEXIST)
 		return false;
-	ok = touch(MAKING) && make_locale(name) && copy_archive() && touch(READY);
+	ok = touch(MAKING) && make_locale(name, NULL) && copy_archive() && touch(READY);
 	(void) unlink(MAKING);
 	if (ok)
 		ereport(LOG,

@@ -77,12 +77,16 @@ typedef enum QdbReadConsistency
 
 extern void qdb_define_settings(void);
 
-/*
- * Owned settings of a member (postgres.md 30): overridden in _PG_init, so that
- * every child inherits them.  Sets *problem to a message where a setting that
- * needs a restart forbids membership (max_wal_senders = 0, ...), else NULL.
- */
+/* ---- owned.c ---- */
+
+/* In the postmaster of a member (postgres.md 30).  FATAL if a setting forbids membership. */
 extern void qdb_own_settings(void);
+
+/* In each process of a running server that quantadb_init() adopts. */
+extern void qdb_own_reloadable_settings(void);
+
+/* Gives back those that need no restart.  False if this process owned none. */
+extern bool qdb_disown_settings(void);
 
 /* What no stock walsender satisfies: commits wait until this library releases them. */
 #define QDB_SYNC_STANDBY_NAMES	"ANY 1000 (quantadb)"

@@ -58,6 +58,7 @@ typedef struct QdbPeerStatus
 {
 	uint64		member;			/* 0: slot unused */
 	bool		connected;
+	bool		failing;		/* clients cannot work there */
 	int64		heard_us;		/* monotonic; 0 never */
 	XLogRecPtr	wal_end;
 	char		state[16];		/* as quantadb_nodes shows it */
@@ -217,10 +218,14 @@ typedef struct QdbSharedTarget
 								 * said last */
 } QdbSharedTarget;
 
-/* The process that tells of users' slots.  The coordinator writes asked_us, that process the rest. */
+/* How the list of the users' slots is written (slots/log.c). */
 typedef struct QdbSharedSlots
 {
-	Latch	   *latch;			/* NULL: it does not run */
+	LWLock	   *lock;			/* held while a list is written or replayed */
+	uint64		generation;		/* of the stored list; under lock */
+	uint64		epoch;			/* in which it was written; under lock */
+	XLogRecPtr	end;			/* of its WAL record; under lock */
+	Latch	   *latch;			/* of the worker; NULL: it does not run */
 	int64		asked_us;		/* a handover wants the slots of this moment */
 	int64		logged_us;		/* the last asked_us that was answered */
 } QdbSharedSlots;
@@ -286,6 +291,8 @@ typedef struct QdbSharedArchive
 {
 	XLogRecPtr	lsn;
 	TimeLineID	timeline;
+	XLogRecPtr	gap_from;		/* WAL that it lacks for good, until the */
+	XLogRecPtr	gap_to;			/* journal has that; else 0 */
 } QdbSharedArchive;
 
 /* The slot that keeps WAL for members. */
@@ -295,6 +302,16 @@ typedef struct QdbSharedRetention
 	XLogRecPtr	from;			/* wanted; coordinator */
 	XLogRecPtr	kept_from;		/* where the slot is, 0 none; streamer */
 } QdbSharedRetention;
+
+/* What health checks and readiness probes go by (cluster/service.c). */
+typedef struct QdbSharedService
+{
+	char		failure[QDB_REASON_SIZE];	/* why clients cannot work here;
+											 * empty if they can */
+	bool		caught_up;		/* at some time since the server started */
+	int64		primary_seen_us;	/* monotonic; 0 never */
+	bool		stopping;
+} QdbSharedService;
 
 /* Raft as users see it. */
 typedef struct QdbSharedRaft
@@ -350,6 +367,7 @@ typedef struct QdbShared
 	 * member.
 	 */
 	bool		member;
+	bool		adopted;		/* quantadb_init() has begun, and not failed */
 	bool		removed;		/* a member that was removed: it takes no part
 								 * and may join again; coordinator */
 	QdbIdentity identity;
@@ -374,6 +392,7 @@ typedef struct QdbShared
 	QdbSharedRetention retention;	/* coordinator and streamer */
 	QdbSharedReads strict_reads;	/* backends and coordinator */
 	QdbSharedRaft raft;			/* coordinator */
+	QdbSharedService service;	/* coordinator */
 	QdbSharedReceiver receiver; /* walreceiver */
 	QdbSharedQuorum quorum;		/* streamer */
 	QdbSharedReplay replay;		/* startup, coordinator, backends */
@@ -401,6 +420,8 @@ typedef struct QdbShared
 	 * has been added to a cluster and is no member yet.
 	 */
 	bool		joining;
+	int			join_calls;		/* of quantadb_join() that may replace the
+								 * data; backends */
 	QdbCloneStatus clone;
 
 	QdbStreamStatus streams[QDB_MAX_MEMBERS];	/* streamer */

@@ -28,7 +28,7 @@ void
 qdb_shmem_request(void)
 {
 	RequestAddinShmemSpace(MAXALIGN(sizeof(QdbShared)));
-	RequestNamedLWLockTranche(TRANCHE, 1);
+	RequestNamedLWLockTranche(TRANCHE, 2);
 }
 
 /* Postmaster: who we are in this cycle. */
@@ -66,6 +66,7 @@ qdb_shmem_startup(void)
 		memset(qdb_shared, 0, sizeof(QdbShared));
 		SpinLockInit(&qdb_shared->mutex);
 		qdb_shared->state_lock = &GetNamedLWLockTranche(TRANCHE)->lock;
+		qdb_shared->slots.lock = &(GetNamedLWLockTranche(TRANCHE) + 1)->lock;
 		qdb_state_init(&qdb_shared->state);
 		pg_atomic_init_u32(&qdb_shared->key_generation, 1);
 		pg_atomic_init_u64(&qdb_shared->seat.followed_until, 0);

@@ -10,6 +10,8 @@
  */
 #include "postgres.h"
 
+#include <sys/utsname.h>
+
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 
@@ -17,6 +19,14 @@
 #include "base/status.h"
 #include "core/witness.h"
 #include "core/typed.h"
+
+const char *
+qdb_architecture(void)
+{
+	static struct utsname system;
+
+	return uname(&system) == 0 ? system.machine : "unknown";
+}
 
 const char *
 qdb_node_state_text(int node_state)
@@ -143,6 +153,7 @@ fill_node(QdbNodeStatus *node, const QdbStatus *status, const QdbMember *member,
 	if (node->self)
 	{
 		node->connected = true;
+		node->failing = status->service.failure[0] != '\0';
 		node->wal_end = status->wal_end;
 		strlcpy(node->state, qdb_node_state_text(status->node_state), sizeof(node->state));
 		strlcpy(node->why_not, own_why_not, sizeof(node->why_not));
@@ -158,11 +169,12 @@ fill_node(QdbNodeStatus *node, const QdbStatus *status, const QdbMember *member,
 		node->wal_end = peer->wal_end;
 		if (peer->heard_us != 0)
 			node->seen_ago_us = Max(qdb_now_us() - peer->heard_us, 0);
-		strlcpy(node->state, peer->state, sizeof(node->state));
-		strlcpy(node->why_not, peer->why_not, sizeof(node->why_not));
 		node->progress = peer->progress;
 		if (peer->connected)
 		{
+			strlcpy(node->state, peer->state, sizeof(node->state));
+			strlcpy(node->why_not, peer->why_not, sizeof(node->why_not));
+			node->failing = peer->failing;
 			node->upstream = qdb_member_by_id(status->state, peer->upstream);
 			node->slots_lost = peer->slots_lost;
 		}
@@ -171,14 +183,14 @@ fill_node(QdbNodeStatus *node, const QdbStatus *status, const QdbMember *member,
 		strlcpy(node->state, "unknown", sizeof(node->state));
 	if (node->why_not[0] == '\0')
 	{
-		if (member->role != QDB_ROLE_VOTER)
+		if (!node->connected)
+			strlcpy(node->why_not, "is not connected", sizeof(node->why_not));
+		else if (member->role != QDB_ROLE_VOTER)
 			snprintf(node->why_not, sizeof(node->why_not), "is no voter but a %s", node->role);
 		else if (member->witness)
 			strlcpy(node->why_not, QDB_WITNESS_WHY, sizeof(node->why_not));
 		else if (member->priority == 0)
 			strlcpy(node->why_not, "has priority 0", sizeof(node->why_not));
-		else if (!node->connected)
-			strlcpy(node->why_not, "is not connected", sizeof(node->why_not));
 	}
 	node->eligible = (node->why_not[0] == '\0');
 }
@@ -312,6 +324,7 @@ static void
 copy_short_fields(QdbStatus *status)
 {
 	status->fenced = qdb_shared->seat.fenced;
+	status->service = qdb_shared->service;
 	status->seat_epoch = qdb_shared->seat.epoch;
 	status->open_epoch = qdb_shared->seat.open_epoch;
 	status->timeline = qdb_shared->seat.timeline;

@@ -22,6 +22,7 @@ typedef struct QdbNodeStatus
 	bool		self;
 	bool		primary;		/* holds the current seat */
 	bool		connected;
+	bool		failing;		/* clients cannot work there */
 	int64		seen_ago_us;	/* -1: never, or self */
 	const char *role;
 	char		state[16];
@@ -46,6 +47,7 @@ typedef struct QdbStatus
 	bool		may_write;
 	bool		followed;		/* the open primary, by a majority */
 	bool		fenced;
+	QdbSharedService service;
 	uint64		self;			/* member id, 0 when no member */
 	uint64		seat_epoch;
 	uint64		open_epoch;
@@ -81,6 +83,9 @@ extern void qdb_refresh_own_status(QdbStatus *status);
 
 /* What a failover to that member would cost; false: no such member. */
 extern bool qdb_rehearse_now(const QdbStatus *status, const char *name, QdbRehearsal *rehearsal);
+
+/* The processor architecture, as uname -m prints it. */
+extern const char *qdb_architecture(void);
 
 extern const char *qdb_node_state_text(int node_state);
 extern const char *qdb_raft_state_text(int raft_state);

@@ -92,7 +92,7 @@ qdb_server_is_stopping(void)
 	bool		stopping = false;
 
 	if (file == NULL)
-		return true;
+		return errno == ENOENT;
 	for (int i = 1; fgets(line, sizeof(line), file) != NULL; i++)
 	{
 		if (i == LOCK_FILE_LINE_PM_STATUS)

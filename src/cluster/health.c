@@ -111,6 +111,7 @@ end_question(int64 interval)
 		close(asked_fd);
 	asked_fd = -1;
 	asked_us = 0;
+	signs.cannot_fork = false;
 	next_ask_us = qdb_co.now_us + interval;
 }
 
@@ -143,7 +144,15 @@ ask_postmaster(void)
 		return;
 	}
 	n = recv(asked_fd, &byte, 1, MSG_DONTWAIT);
-	if (n >= 0 || errno == ECONNRESET || errno == ECONNREFUSED)
+	if (n > 0)
+	{
+		/* Only the report of a failed fork() is sent to a silent client. */
+		signs.cannot_fork = true;
+		close(asked_fd);
+		asked_fd = -1;
+		next_ask_us = qdb_co.now_us + ASK_MIN_US;
+	}
+	else if (n == 0 || errno == ECONNRESET || errno == ECONNREFUSED)
 		end_question(interval);
 	else if (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR)
 	{
@@ -218,6 +227,7 @@ qdb_health_turn(void)
 	look();
 	(void) qdb_health_look(&health, &signs, &limits);
 	qdb_health_text(&health, &signs, &limits, sickness_text, sizeof(sickness_text));
+	qdb_service_turn(qdb_health_fails_clients(&health, &signs, &limits) ? sickness_text : "");
 	if (health.sickness != before)
 	{
 		if (health.sickness == QDB_WELL)

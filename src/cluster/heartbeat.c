@@ -103,6 +103,8 @@ fill_heartbeat(QdbHeartbeat *beat)
 	progress = qdb_shared->progress;
 	beat->slots_lost = qdb_shared->slots_lost;
 	beat->kept_from = qdb_shared->retention.kept_from;
+	if (qdb_shared->service.failure[0] != '\0')
+		beat->flags |= QDB_BEAT_FAILING;
 	SpinLockRelease(&qdb_shared->mutex);
 	qdb_read_archived(&archived, &archived_timeline);
 	beat->flags |= QDB_BEAT_LEVELS;
@@ -256,6 +258,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->ncaught_up = beat->ncaught_up;
 	memcpy(peer->caught_up, beat->caught_up, sizeof(peer->caught_up));
 	peer->able = (beat->flags & QDB_BEAT_ABLE) != 0;
+	peer->failing = (beat->flags & QDB_BEAT_FAILING) != 0;
 	peer->wants_upstream = (beat->flags & QDB_BEAT_WANTS_UPSTREAM) != 0;
 	peer->primary_heard_us = beat->primary_age_us < (uint64) qdb_co.now_us ?
 		qdb_co.now_us - (int64) beat->primary_age_us : 0;
@@ -310,6 +313,7 @@ qdb_publish_peers(void)
 
 		status->member = peer->member;
 		status->connected = qdb_peer_connected(peer);
+		status->failing = peer->failing;
 		status->heard_us = peer->heard_us;
 		status->wal_end = peer->wal_end;
 		strlcpy(status->state, peer->state, sizeof(status->state));

@@ -52,5 +52,6 @@ qdb_leave_turn(void)
 		return;
 	/* Where the crash cycle cannot be had now, the next start does it. */
 	cycle_us = qdb_co.now_us + RETRY_US;
+	qdb_effects.slots_keep(NULL);
 	qdb_effects.demote("it has left its cluster");
 }

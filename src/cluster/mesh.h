@@ -62,6 +62,7 @@ typedef struct QdbPeer
 	XLogRecPtr	redo;			/* of its last checkpoint; 0 unknown */
 	XLogRecPtr	kept_from;		/* it keeps WAL from here on; 0 unknown */
 	bool		able;
+	bool		failing;		/* clients cannot work there */
 	bool		wants_upstream; /* so it passes no WAL on */
 	uint64		promised;
 	uint64		gate_epoch;

@@ -8,6 +8,8 @@
  * begins; the arithmetic is core/retain.c's.  The streamer holds the WAL by a slot
  * (wal/retain.c).
  *
+ * The archive counts as one more member: the next primary archives what this one has not.
+ *
  * A member that this boot has not heard yet may need anything: the slot stays where it
  * is.  Past quantadb.wal_retention_limit it moves on all the same, and the journal says whom
  * that costs a clone.
@@ -123,13 +125,40 @@ limit_bytes(void)
 	return qdb_is_witness() ? Max(limit - 2 * (int64) wal_segment_size, wal_segment_size) : limit;
 }
 
+/* 0 if it is not known yet how far the archive is. */
+static XLogRecPtr
+archive_needs(void)
+{
+	XLogRecPtr	archived = qdb_co.wal_end;
+	TimeLineID	timeline;
+
+	if (XLogArchivingActive())
+		qdb_read_archived(&archived, &timeline);
+	return archived;
+}
+
+static void
+note_archive_gap(void)
+{
+	QdbSharedArchive archive;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	archive = qdb_shared->archive;
+	qdb_shared->archive.gap_to = InvalidXLogRecPtr;
+	SpinLockRelease(&qdb_shared->mutex);
+	if (archive.gap_to != InvalidXLogRecPtr)
+		qdb_note_event("archive_gap", qdb_co.self.name,
+					   psprintf("the archive lacks WAL from %X/%X to %X/%X, which this node does not have: take a new base backup",
+								LSN_FORMAT_ARGS(archive.gap_from), LSN_FORMAT_ARGS(archive.gap_to)));
+}
+
 void
 qdb_retention_turn(void)
 {
 	static int64 next_us = 0;
 	const QdbState *state = qdb_co.state;
 	const QdbGrant *grant = qdb_current_grant(state);
-	uint64		needs[QDB_MAX_MEMBERS];
+	uint64		needs[QDB_MAX_MEMBERS + 1];
 	bool		at_home;
 	QdbPeer    *peers[QDB_MAX_MEMBERS];
 	int			n;
@@ -163,7 +192,9 @@ qdb_retention_turn(void)
 	SpinLockRelease(&qdb_shared->mutex);
 	if (!at_home)
 		return;
-	from = qdb_retain_from(needs, n, qdb_co.wal_end, limit_bytes());
+	note_archive_gap();
+	needs[n] = archive_needs();
+	from = qdb_retain_from(needs, n + 1, qdb_co.wal_end, limit_bytes());
 	for (int i = 0; i < n; i++)
 	{
 		/*

@@ -23,6 +23,7 @@
 											 * watched */
 #define STUCK_US		INT64_C(500000) /* a write may take so long */
 #define FULL_US			INT64_C(1000000)
+#define RECONNECT_US	INT64_C(2000000)	/* for streams to come back */
 
 static void
 look_at_writes(QdbHealth *health, const QdbSigns *signs, int64_t step)
@@ -120,6 +121,8 @@ qdb_health_text(const QdbHealth *health, const QdbSigns *signs, const QdbSignLim
 	else if (now == QDB_SICK_DISK)
 		snprintf(text, size, "its disk is full: %llu MB are left, %llu are wanted",
 				 (unsigned long long) (signs->free_bytes >> 20), (unsigned long long) (limits->free_bytes >> 20));
+	else if (signs->cannot_fork)
+		snprintf(text, size, "its postmaster cannot start processes: no new session for %lld ms", ms);
 	else
 		snprintf(text, size, "its postmaster does not answer: no new session for %lld ms", ms);
 }
@@ -149,4 +152,27 @@ qdb_health_gives_up(const QdbState *state, const QdbLeaderView *view, bool quoru
 	}
 	/* They must be able to decide without a word from this node. */
 	return found && qdb_is_majority(state, ids, n);
+}
+
+bool
+qdb_health_fails_clients(const QdbHealth *health, const QdbSigns *signs, const QdbSignLimits *limits)
+{
+	return (judge(health, signs, limits) == QDB_SICK_WAL && health->stuck) ||
+		(limits->stall_us > 0 && health->deaf_us >= limits->stall_us);
+}
+
+const char *
+qdb_why_commits_stall(QdbCommitWatch *watch, const QdbCommitSigns *signs, int64_t stall_us)
+{
+	if (!signs->waits || signs->majority_streams || watch->streamed_us == 0)
+		watch->streamed_us = signs->now_us;
+	if (!signs->waits || signs->quorum >= signs->flush || signs->quorum != watch->quorum || watch->advanced_us == 0)
+		watch->advanced_us = signs->now_us;
+	watch->quorum = signs->quorum;
+
+	if (signs->now_us - watch->streamed_us >= RECONNECT_US)
+		return "commits cannot complete: too few voters stream from the primary";
+	if (stall_us > 0 && signs->now_us - watch->advanced_us >= stall_us)
+		return "commits cannot complete: too few voters acknowledge WAL";
+	return NULL;
 }

@@ -38,6 +38,7 @@ typedef struct QdbSigns
 								 * unknown */
 	int64_t		asked_us;		/* since when the postmaster owes an answer; 0
 								 * it does not */
+	bool		cannot_fork;	/* its last answer was that fork() failed */
 } QdbSigns;
 
 typedef struct QdbSignLimits
@@ -76,5 +77,29 @@ extern void qdb_health_text(const QdbHealth *health, const QdbSigns *signs, cons
  * not there by itself.
  */
 extern bool qdb_health_gives_up(const QdbState *state, const QdbLeaderView *view, bool quorum_has_all);
+
+/* True if the sickness is present now and keeps clients from working, which a low disk does not. */
+extern bool qdb_health_fails_clients(const QdbHealth *health, const QdbSigns *signs, const QdbSignLimits *limits);
+
+/* What a primary sees of its commits at one moment. */
+typedef struct QdbCommitSigns
+{
+	int64_t		now_us;
+	bool		waits;			/* it is open, and commits wait for a quorum */
+	bool		majority_streams;	/* the voters that stream, with this one */
+	uint64_t	flush;
+	uint64_t	quorum;
+} QdbCommitSigns;
+
+/* Zeroed at first. */
+typedef struct QdbCommitWatch
+{
+	uint64_t	quorum;
+	int64_t		advanced_us;	/* last time the quorum moved or had all */
+	int64_t		streamed_us;	/* last time a majority streamed */
+} QdbCommitWatch;
+
+/* Why no commit completes; NULL if commits do.  stall_us is as in QdbSignLimits. */
+extern const char *qdb_why_commits_stall(QdbCommitWatch *watch, const QdbCommitSigns *signs, int64_t stall_us);
 
 #endif							/* QDB_CORE_HEALTH_H */

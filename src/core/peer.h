@@ -58,6 +58,7 @@ typedef struct QdbRemoved
 #define QDB_BEAT_FOLLOW_REQUEST	0x20	/* as for a lease, but binds nobody:
 										 * not to 0.1.0 */
 #define QDB_BEAT_FOLLOWS		0x40
+#define QDB_BEAT_FAILING		0x80	/* clients cannot work on the sender */
 #define QDB_BEAT_NEVER			UINT64_MAX
 
 typedef struct QdbHeartbeat

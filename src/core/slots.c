@@ -33,6 +33,14 @@ qdb_slot_moved(const QdbSlotPosition *told, const QdbSlotPosition *now, uint64_t
 		(told->restart != now->restart || told->confirmed != now->confirmed || told->catalog_xmin != now->catalog_xmin);
 }
 
+bool
+qdb_slot_went_back(const QdbSlotPosition *told, const QdbSlotPosition *now)
+{
+	return now->restart < told->restart || now->confirmed < told->confirmed ||
+		(told->confirmed != 0 && told->catalog_xmin != 0 && now->catalog_xmin != 0 &&
+		 precedes(now->catalog_xmin, told->catalog_xmin));
+}
+
 QdbSlotPosition
 qdb_slot_follow(const QdbSlotPosition *own, const QdbSlotPosition *told)
 {

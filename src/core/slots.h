@@ -30,6 +30,9 @@ extern uint32_t qdb_older_xid(uint32_t a, uint32_t b);
  */
 extern bool qdb_slot_moved(const QdbSlotPosition *told, const QdbSlotPosition *now, uint64_t written);
 
+/* Was the slot dropped and created again at an earlier position, or with none? */
+extern bool qdb_slot_went_back(const QdbSlotPosition *told, const QdbSlotPosition *now);
+
 /*
  * A copy after the primary has told its position.  It never goes back: what this node knows to be confirmed
  * (it was the primary itself) stays so.

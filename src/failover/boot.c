@@ -60,7 +60,7 @@ drop_line(const char *path, const char *unwanted)
 	return ok;
 }
 
-/* What quantadb_init() has written; false: logged. */
+/* What quantadb_init() of 0.2.0 and before has written; false: logged. */
 static bool
 drop_adopted_line(void)
 {
@@ -172,25 +172,33 @@ qdb_boot_prepare(void)
 	return true;
 }
 
-/* Outranks what the member owned, and lets the files speak again at the next reload. */
+/* quantadb_leave() has turned these off in the file, and they cannot be reloaded. */
 static void
-give_back(const char *name)
+apply_without_restart(void)
 {
-	struct config_generic *setting = qdb_find_setting(name);
+	ConfigVariable *head = NULL;
+	ConfigVariable *tail = NULL;
 
-	SetConfigOption(name, "", PGC_POSTMASTER, PGC_S_OVERRIDE);
-	setting->source = setting->reset_source = PGC_S_FILE;
+	if (!ParseConfigFile(PG_AUTOCONF_FILENAME, false, NULL, 0, 0, LOG, &head, &tail))
+		return;
+	for (const ConfigVariable *item = head; item != NULL; item = item->next)
+	{
+		if ((strcmp(item->name, "archive_mode") == 0 && strcmp(item->value, "off") == 0) ||
+			(strcmp(item->name, "max_logical_replication_workers") == 0 && strcmp(item->value, "0") == 0))
+			SetConfigOption(item->name, item->value, PGC_POSTMASTER, Max(qdb_find_setting(item->name)->source, PGC_S_FILE));
+	}
+	FreeConfigVariables(head);
 }
 
-/* A member that has left since the postmaster started: its settings have a source that no file outranks. */
+/* A member that has left since the postmaster started goes by its files again. */
 void
 qdb_boot_disowned(void)
 {
-	if (SyncRepStandbyNames == NULL || strcmp(SyncRepStandbyNames, QDB_SYNC_STANDBY_NAMES) != 0)
+	if (!qdb_disown_settings())
 		return;
 	disown_settings();
-	give_back("synchronous_standby_names");
-	give_back("primary_conninfo");
+	apply_without_restart();
+	ProcessConfigFile(PGC_SIGHUP);
 }
 
 void

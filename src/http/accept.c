@@ -6,7 +6,8 @@
  * The first byte tells: a TLS handshake begins with 22, and no HTTP request
  * does.  So a load balancer on the same host, curl and a browser all find what
  * they expect on port 8432.  In the clear only loopback addresses are answered,
- * unless quantadb.http_tls is off.
+ * unless quantadb.http_tls is off.  The probes /liveness and /readiness are an exception,
+ * because a kubelet asks them before the server has a certificate.
  *
  * libmicrohttpd gets sockets that have sent something already; those that
  * have not wait in net/door.c.  It does not count connections per address for
@@ -380,6 +381,26 @@ turn_away(int fd)
 	close(fd);
 }
 
+static bool
+asks_for_probe(int fd)
+{
+	char		start[32] = "";
+	const char *path = recv(fd, start, sizeof(start) - 1, MSG_PEEK | MSG_DONTWAIT) > 0 ? strchr(start, ' ') : NULL;
+
+	return path != NULL && (strstr(path, " /liveness") == path || strstr(path, " /readiness") == path);
+}
+
+bool
+qdb_http_lacks_tls(struct MHD_Connection *connection)
+{
+	const union MHD_ConnectionInfo *info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_DAEMON);
+
+	if (!qdb_http_tls || (info != NULL && info->daemon != plain))
+		return false;
+	info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+	return info == NULL || !qdb_is_loopback(info->client_addr);
+}
+
 static void
 hand_over(int fd, const struct sockaddr_storage *address, socklen_t length)
 {
@@ -396,7 +417,7 @@ hand_over(int fd, const struct sockaddr_storage *address, socklen_t length)
 		close(fd);
 	else if (tls)
 		(void) MHD_add_connection(secure, fd, (const struct sockaddr *) address, length);
-	else if (qdb_http_tls && !qdb_is_loopback((const struct sockaddr *) address))
+	else if (qdb_http_tls && !qdb_is_loopback((const struct sockaddr *) address) && !asks_for_probe(fd))
 		turn_away(fd);
 	else
 		(void) MHD_add_connection(plain, fd, (const struct sockaddr *) address, length);

@@ -36,4 +36,7 @@ extern long qdb_http_timeout(long limit);
  */
 extern bool qdb_http_member_certificate(struct MHD_Connection *connection, char *who, size_t who_size);
 
+/* Does it come from another host in the clear, although quantadb.http_tls is on? */
+extern bool qdb_http_lacks_tls(struct MHD_Connection *connection);
+
 #endif							/* QDB_HTTP_ACCEPT_H */

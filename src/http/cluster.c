@@ -108,6 +108,7 @@ qdb_get_status(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbSt
 	qdb_put_int(body, "sql_port", PostPortNumber);
 	qdb_put_int(body, "raft_port", qdb_raft_port);
 	qdb_put_int(body, "postgresql", qdb_server_version() / 10000);
+	qdb_put_text(body, "architecture", qdb_architecture());
 	qdb_put_int(body, "wal_segment_size", wal_segment_size);
 	qdb_put_int(body, "replication_port", qdb_replication_port);
 	qdb_put_int(body, "http_port", qdb_http_port);

@@ -24,6 +24,8 @@ typedef struct QdbHttpRequest
 	int			method;			/* one of the above; HEAD counts as GET */
 	const char *path;
 	bool		wants_html;
+	bool		probe_only;		/* from another host, without the TLS that
+								 * quantadb.http_tls demands */
 	const char *lag;			/* query arguments; NULL: not given, "": no
 								 * value */
 	const char *min_lsn;
@@ -114,6 +116,7 @@ extern void qdb_get_root(const QdbHttpRequest *request, QdbHttpAnswer *answer, c
 extern void qdb_get_primary(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 extern void qdb_get_replica(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 extern void qdb_get_sync(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
+extern void qdb_get_read_only_sync(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 extern void qdb_get_async(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 extern void qdb_get_standby_leader(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 extern void qdb_get_read_only(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);

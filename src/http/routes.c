@@ -34,9 +34,14 @@ static const Route routes[] = {
 	{"/leader", QDB_METHOD_GET, READ, qdb_get_primary, TAGS, true},
 	{"/read-write", QDB_METHOD_GET, READ, qdb_get_primary, TAGS, true},
 	{"/standby-leader", QDB_METHOD_GET, READ, qdb_get_standby_leader, TAGS, true},
+	{"/standby_leader", QDB_METHOD_GET, READ, qdb_get_standby_leader, TAGS, true},
 	{"/replica", QDB_METHOD_GET, READ, qdb_get_replica, REPLICA, true},
 	{"/sync", QDB_METHOD_GET, READ, qdb_get_sync, REPLICA, true},
 	{"/synchronous", QDB_METHOD_GET, READ, qdb_get_sync, REPLICA, true},
+	{"/quorum", QDB_METHOD_GET, READ, qdb_get_sync, REPLICA, true},
+	{"/read-only-sync", QDB_METHOD_GET, READ, qdb_get_read_only_sync, REPLICA, true},
+	{"/read-only-synchronous", QDB_METHOD_GET, READ, qdb_get_read_only_sync, REPLICA, true},
+	{"/read-only-quorum", QDB_METHOD_GET, READ, qdb_get_read_only_sync, REPLICA, true},
 	{"/async", QDB_METHOD_GET, READ, qdb_get_async, REPLICA, true},
 	{"/asynchronous", QDB_METHOD_GET, READ, qdb_get_async, REPLICA, true},
 	{"/read-only", QDB_METHOD_GET, READ, qdb_get_read_only, REPLICA, true},
@@ -103,6 +108,13 @@ find_route(const QdbHttpRequest *request, QdbHttpAnswer *answer)
 	}
 	if (route == NULL)
 		route = find_node_route(request->path);
+	answer->closes |= request->probe_only;
+	if (request->probe_only && (route == NULL || (route->handler != qdb_get_liveness && route->handler != qdb_get_readiness)))
+	{
+		qdb_answer_error(answer, 403, "HTTP in the clear is answered on loopback addresses only", NULL,
+						 "Use https, or set quantadb.http_tls to off.");
+		return NULL;
+	}
 	if (route == NULL)
 	{
 		qdb_answer_error(answer, 404, "no such path", NULL,
@@ -179,6 +191,11 @@ qdb_route_request(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbContr
 	status = route->often ? recent_status() : qdb_collect_status();
 	MemoryContextSwitchTo(old_context);
 	route->handler(request, answer, status);
+	if (request->probe_only)
+	{
+		resetStringInfo(&answer->body);
+		appendStringInfo(&answer->body, "{\"ok\": %s}\n", answer->status == 200 ? "true" : "false");
+	}
 	if (request->method == QDB_METHOD_OPTIONS)
 		answer->allow = route->allow;	/* HAProxy asks so by default */
 	return false;

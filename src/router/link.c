@@ -25,6 +25,7 @@
 
 /* Which of a member's addresses is tried, by its place. */
 static uint32 address_turn[QDB_MAX_MEMBERS];
+static struct sockaddr_storage first_address[QDB_MAX_MEMBERS];
 
 /* In the list of members; -1: it is none. */
 static int
@@ -143,6 +144,9 @@ qdb_open_link(QdbSession *session)
 		fail_link(session, "The server takes no SQL connections at its quantadb.advertise_host: see listen_addresses.");
 		return;
 	}
+	if (memcmp(&first_address[place], &addresses->list[0], sizeof(first_address[place])) != 0)
+		address_turn[place] = 0;
+	first_address[place] = addresses->list[0];
 	link->address_turn = address_turn[place];
 	link->address = addresses->list[link->address_turn % addresses->n];
 	qdb_set_port(&link->address, state->members[place].sql_port);

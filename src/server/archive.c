@@ -4,8 +4,8 @@
  *		An archive module of ours that stands before what the user has configured.
  *
  * From 16 on modules return their callbacks and get a state, and the server refuses
- * archive_command beside archive_library.  So the user's command is taken out of its
- * setting, and put back for as long as the server's own module runs it.
+ * archive_command beside archive_library.  So the setting is given another variable, where
+ * reloads and SHOW find it, and the server's own one is empty except while its module runs.
  *
  * Process: archiver, except qdb_stand_before_archive (postmaster).
  *
@@ -17,11 +17,9 @@
 #include "fmgr.h"
 #include "server/settings.h"
 #include "utils/memutils.h"
-#include "utils/timestamp.h"
 #if PG_VERSION_NUM >= 160000
 #include "archive/archive_module.h"
 #include "archive/shell_archive.h"
-#include "utils/conffiles.h"
 #else
 #include "postmaster/pgarch.h"
 
@@ -62,8 +60,12 @@ check_next(void)
 
 static ArchiveModuleState next_state;
 static char *next_command = NULL;	/* NULL: the user has a library */
-static TimestampTz seen = 0;	/* the reload that it is from */
-static bool from_files;			/* else the command line, which outranks them */
+
+static const char *
+show_command(void)
+{
+	return next_command;
+}
 
 /* Also where there is none: one that comes with a reload would not get along with our library. */
 static void
@@ -71,45 +73,9 @@ take_command(void)
 {
 	if (*next_library != '\0')
 		return;
-	next_command = strdup(XLogArchiveCommand);
-	if (next_command == NULL)
-		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
-	seen = PgReloadTime;
-	from_files = qdb_find_setting("archive_command")->source <= PGC_S_FILE;
-	SetConfigOption("archive_command", "", PGC_POSTMASTER, PGC_S_OVERRIDE);
-}
-
-/* The last value in a configuration file; NULL: they cannot be read. */
-static char *
-configured_command(void)
-{
-	ConfigVariable *head = NULL;
-	ConfigVariable *tail = NULL;
-	char	   *found = NULL;
-
-	if (!ParseConfigFile(ConfigFileName, true, NULL, 0, CONF_FILE_START_DEPTH, LOG, &head, &tail) ||
-		!ParseConfigFile(PG_AUTOCONF_FILENAME, false, NULL, 0, CONF_FILE_START_DEPTH, LOG, &head, &tail))
-		return NULL;
-	for (ConfigVariable *item = head; item != NULL; item = item->next)
-		if (pg_strcasecmp(item->name, "archive_command") == 0)
-			found = item->value;
-	found = strdup(found != NULL ? found : "");
-	FreeConfigVariables(head);
-	return found;
-}
-
-/* After a reload the user may want another one. */
-static void
-refresh_command(void)
-{
-	char	   *command;
-
-	if (seen == PgReloadTime)
-		return;
-	command = from_files ? configured_command() : NULL;
-	if (command != NULL)
-		next_command = command;
-	seen = PgReloadTime;
+	next_command = XLogArchiveCommand;
+	qdb_move_string_setting(qdb_find_setting("archive_command"), &next_command, show_command);
+	XLogArchiveCommand = "";
 }
 
 bool
@@ -120,7 +86,6 @@ qdb_next_archive(const char *name, const char *path)
 
 	if (next_command == NULL)
 		return next.archive_file_cb(&next_state, name, path);
-	refresh_command();
 	PG_TRY();
 	{
 		XLogArchiveCommand = next_command;
@@ -147,7 +112,6 @@ module_configured(ArchiveModuleState * state)
 {
 	if (next_command == NULL)
 		return next.check_configured_cb == NULL || next.check_configured_cb(&next_state);
-	refresh_command();
 	return *next_command != '\0';
 }
 

@@ -10,6 +10,9 @@
 
 #include "server/server.h"
 
+/* Whether stderr is the pipe of a logging collector; only newer servers have it in a header. */
+extern PGDLLIMPORT bool redirection_done;
+
 #include "storage/latch.h"
 #include "storage/lock.h"
 #include "storage/proc.h"

@@ -14,6 +14,9 @@
 #include "utils/guc.h"
 #include "utils/guc_tables.h"
 #include "utils/pg_lsn.h"
+#if PG_VERSION_NUM >= 160000
+#include "utils/conffiles.h"
+#endif
 #if PG_VERSION_NUM >= 190000
 #include "nodes/miscnodes.h"
 #endif
@@ -104,6 +107,30 @@ qdb_find_setting(const char *name)
 #define qdb_default_value(setting, type, boot) \
 	((boot) ? ((struct config_##type *) (setting))->boot_val : ((struct config_##type *) (setting))->reset_val)
 #endif
+
+/* From now on the setting keeps its value in another variable, which the caller has given the current one. */
+static inline void
+qdb_move_string_setting(struct config_generic *setting, char **variable, GucShowHook show)
+{
+#if PG_VERSION_NUM >= 190000
+	struct config_string *string = &setting->_string;
+#else
+	struct config_string *string = (struct config_string *) setting;
+#endif
+
+	string->variable = variable;
+	string->show_hook = show;
+}
+
+static inline void
+qdb_move_int_setting(struct config_generic *setting, int *variable)
+{
+#if PG_VERSION_NUM >= 190000
+	setting->_int.variable = variable;
+#else
+	((struct config_int *) setting)->variable = variable;
+#endif
+}
 
 /* Gives a custom setting that no library has defined yet the state that it has before any value is assigned. */
 static inline void

@@ -11,6 +11,7 @@
 #include "server/server.h"
 
 #include "access/xlog.h"
+#include "replication/origin.h"
 #include "replication/slot.h"
 #include "storage/proc.h"
 
@@ -40,6 +41,17 @@ qdb_acquire_slot(const char *name)
 	ReplicationSlotAcquire(name, true, false);
 #else
 	ReplicationSlotAcquire(name, true);
+#endif
+}
+
+/* Does this transaction record the progress of a replication origin? */
+static inline bool
+qdb_applies_remote_changes(void)
+{
+#if PG_VERSION_NUM >= 190000
+	return replorigin_xact_state.origin != InvalidReplOriginId;
+#else
+	return replorigin_session_origin != InvalidRepOriginId;
 #endif
 }
 

@@ -15,7 +15,8 @@
  * A replica learns of the quorum from the primary's heartbeats.  One that has records which a failover
  * throws away ends all its processes before it follows the next primary.
  *
- * Who waits in a walsender goes on telling its consumer that it lives.
+ * Who waits in a walsender goes on telling its consumer that it lives, unless this primary may have
+ * been replaced: then consumers are disconnected, so that they look for the new one.
  *
  * Process: walsenders, and backends that call functions of logical decoding.
  *
@@ -26,6 +27,7 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogreader.h"
+#include "catalog/pg_authid.h"
 #include "libpq/auth.h"
 #include "libpq/libpq.h"
 #include "miscadmin.h"
@@ -38,13 +40,16 @@
 #include "replication/walsender_private.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
+#include "storage/procarray.h"
 #include "tcop/tcopprot.h"
+#include "utils/guc.h"
 #include "utils/timestamp.h"
 #include "utils/wait_event.h"
 
 #include "slots/internal.h"
 
 #define ALIVE_US			INT64CONST(1000000)
+#define ISOLATED_US			INT64CONST(3000000)
 #define WARN_SECONDS		5
 #define LONGEST_PAUSE_MS	20
 #define WAL_HEADER_BYTES	25	/* 'w', first and last position, time */
@@ -235,6 +240,52 @@ put_message(char type, const char *s, size_t length)
 	server_methods->putmessage_noblock(type, s, length);
 }
 
+/* The completion of CREATE_REPLICATION_SLOT and its siblings. */
+static int
+put_completion(char type, const char *s, size_t length)
+{
+	if (type == 'C' && strstr(s, "_REPLICATION_SLOT") != NULL && strstr(s, "READ_") != s && MyReplicationSlot == NULL)
+		qdb_announce_slots();
+	return server_methods->putmessage(type, s, length);
+}
+
+bool
+qdb_primary_is_isolated(void)
+{
+	static int64 since_us = 0;
+	int64		patience_us;
+
+	if (RecoveryInProgress() || qdb_shared->seat.open_epoch == 0 || qdb_may_write())
+		since_us = 0;
+	else if (since_us == 0)
+		since_us = qdb_now_us();
+	if (since_us == 0)
+		return false;
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	patience_us = Max(qdb_shared->state.settings.failover_ms * INT64CONST(1000), ISOLATED_US);
+	LWLockRelease(qdb_shared->state_lock);
+	return qdb_now_us() - since_us > patience_us;
+}
+
+/* In the streamer, which shows the members in some of these entries under its own PID. */
+void
+qdb_disconnect_consumers(void)
+{
+	for (int i = 0; i < max_wal_senders; i++)
+	{
+		WalSnd	   *sender = &WalSndCtl->walsnds[i];
+		pid_t		pid;
+
+		SpinLockAcquire(&sender->mutex);
+		pid = sender->state == WALSNDSTATE_CATCHUP || sender->state == WALSNDSTATE_STREAMING ? sender->pid : 0;
+		SpinLockRelease(&sender->mutex);
+		if (pid <= 0 || pid == MyProcPid || BackendPidGetProc(pid) == NULL)
+			continue;
+		ereport(LOG, (errmsg("[replication] terminating WAL sender with PID %d, because this primary reaches no majority", (int) pid)));
+		(void) kill(pid, SIGTERM);
+	}
+}
+
 static void
 hold_messages(Port *port, int status)
 {
@@ -245,7 +296,16 @@ hold_messages(Port *port, int status)
 	server_methods = PqCommMethods;
 	held_methods = *server_methods;
 	held_methods.putmessage_noblock = put_message;
+	held_methods.putmessage = put_completion;
 	PqCommMethods = &held_methods;
+
+	/* So that target_session_attrs=read-write passes this node by. */
+	if (qdb_shared != NULL && !RecoveryInProgress() && !qdb_may_write())
+	{
+		(void) set_config_option_ext("default_transaction_read_only", "on", PGC_USERSET, PGC_S_SESSION,
+									 BOOTSTRAP_SUPERUSERID, GUC_ACTION_SET, true, 0, false);
+		qdb_forced_read_only = true;
+	}
 }
 
 void

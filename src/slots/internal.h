@@ -13,7 +13,21 @@
 #define QDB_SLOTS_LEVEL		2
 extern bool qdb_slots_are_told(void);
 
+/*
+ * log.c: writes a list if a slot was created or dropped since the last one, or with "positions"
+ * also if one has moved.  Returns where the latest list ends in WAL.  Raises errors.
+ */
+extern XLogRecPtr qdb_publish_slots(bool positions);
+
+/* announce.c: returns when a quorum knows which slots there are.  Raises errors. */
+extern void qdb_announce_slots(void);
+
+/* gate.c: true on a primary that has been without a majority for so long that it may have been replaced. */
+extern bool qdb_primary_is_isolated(void);
+extern void qdb_disconnect_consumers(void);
+
 /* stale.c: raises errors. */
+extern void qdb_drop_stale_logical_slots(const QdbSlotList *told);
 extern void qdb_drop_stale_slots(const QdbSlotList *told, int64 now);
 
 /* bound.c: raises errors. */

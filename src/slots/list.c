@@ -19,6 +19,7 @@
 #include "storage/fd.h"
 
 #include "base/base.h"
+#include "core/retain.h"
 #include "server/slots.h"
 #include "slots/list.h"
 
@@ -38,7 +39,7 @@ typedef struct FileHeader
 bool
 qdb_is_own_slot(const char *name)
 {
-	return strncmp(name, "quantadb_", strlen("quantadb_")) == 0 ||
+	return strcmp(name, QDB_MEMBERS_SLOT) == 0 || strcmp(name, QDB_CATALOG_SLOT) == 0 ||
 		(QDB_HAS_CONFLICT_SLOT && strcmp(name, QDB_CONFLICT_SLOT) == 0);
 }
 

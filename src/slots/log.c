@@ -12,9 +12,10 @@
  * holds them, and moves on only after the record that tells the new positions: whatever part of the
  * WAL a member has, no removal in it is ahead of the slots in it.
  *
- * This process runs while there are slots of users, and does nothing on a replica.
+ * A worker writes the positions while there are slots of users.  A session that creates or drops a
+ * slot writes a list itself (announce.c), and so does the streamer if no worker is free (turn.c).
  *
- * Process: quantadb slots.
+ * Process: quantadb slots; see above.
  *
  *-------------------------------------------------------------------------
  */
@@ -52,6 +53,7 @@ extern PGDLLEXPORT void qdb_slots_main(Datum arg);
 
 static MemoryContext told_context;	/* of the last list */
 static QdbSlotList told;
+static uint64 told_generation;
 static int64 next_us = 0;
 static bool answered = false;	/* a handover, which may have ended WAL since */
 
@@ -86,7 +88,7 @@ oldest_catalog_xmin(const QdbSlotList *list)
 
 	for (int i = 0; i < list->nslots; i++)
 	{
-		if (list->slots[i].database != InvalidOid)
+		if (list->slots[i].database != InvalidOid && !qdb_data_is_lost(&list->slots[i]))
 			oldest = qdb_older_xid(oldest, list->slots[i].catalog_xmin);
 	}
 	return oldest;
@@ -187,6 +189,31 @@ collect_files(QdbSlotList *list)
 	return true;
 }
 
+/*
+ * Leaves out slots that have only the name in common with those of the last list, so that the members
+ * drop their copies.  True if there were any; the next list has them as new slots.
+ */
+static bool
+omit_recreated(QdbSlotList *list)
+{
+	int			kept = 0;
+	bool		found;
+
+	for (int i = 0; i < list->nslots; i++)
+	{
+		const ReplicationSlotPersistentData *now = &list->slots[i];
+		const ReplicationSlotPersistentData *before = qdb_slot_in_list(&told, NameStr(now->name));
+		QdbSlotPosition from = qdb_slot_position(before);
+		QdbSlotPosition to = qdb_slot_position(now);
+
+		if (before == NULL || qdb_data_is_lost(now) || !qdb_slot_went_back(&from, &to))
+			list->slots[kept++] = *now;
+	}
+	found = kept < list->nslots;
+	list->nslots = kept;
+	return found;
+}
+
 static void
 collect_gone(QdbSlotList *list)
 {
@@ -271,7 +298,8 @@ hold_catalogs(TransactionId xmin)
 {
 	ReplicationSlot *slot = SearchNamedReplicationSlot(QDB_CATALOG_SLOT, true);
 
-	if (slot == NULL && xmin == InvalidTransactionId)
+	/* Created with the first slot of any kind, while there is room for it. */
+	if (slot == NULL && xmin == InvalidTransactionId && wal_level < WAL_LEVEL_LOGICAL)
 		return;
 	if (slot == NULL)
 	{
@@ -327,17 +355,17 @@ write_record(const StringInfoData *bytes)
 	XLogSetRecordFlags(XLOG_MARK_UNIMPORTANT);
 	end = XLogInsert(RM_LOGICALMSG_ID, XLOG_LOGICAL_MESSAGE);
 	XLogFlush(end);
+	qdb_shared->slots.end = end;
 }
 
-/* In told_context's successor: what is told now is what the next list is compared with. */
-static void
+/* False if a slot moved meanwhile, or was recreated: another list is due. */
+static bool
 tell(int64 now, bool names)
 {
-	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "quantadb slots", ALLOCSET_DEFAULT_SIZES);
-	MemoryContext old = MemoryContextSwitchTo(context);
 	QdbSlotList list = {.cluster = qdb_cluster_hash(qdb_shared->identity.cluster_id)};
 	StringInfoData bytes;
 	TransactionId oldest;
+	bool		recreated;
 
 	/*
 	 * First nothing that a slot has now may go, then the positions are read
@@ -347,41 +375,73 @@ tell(int64 now, bool names)
 	hold_catalogs(qdb_older_xid(held_catalogs(), oldest_catalog_xmin(&list)));
 	collect_slots(&list);
 	oldest = oldest_catalog_xmin(&list);
+	recreated = omit_recreated(&list);
 	collect_gone(&list);
 	if (!collect_files(&list))
-	{
-		MemoryContextSwitchTo(old);
-		MemoryContextDelete(context);
-		return;
-	}
+		return false;
 	add_catalog_slot(&list, oldest);
 	initStringInfo(&bytes);
 	qdb_slot_list_encode(&list, &bytes);
 	write_record(&bytes);
 	hold_catalogs(oldest);
+	qdb_shared->slots.generation++;
 	qdb_slot_list_save(bytes.data, bytes.len, names);
+	qdb_shared->slots.epoch = qdb_shared->seat.open_epoch;
 	next_us = now + Max(TELL_US, bytes.len * INT64CONST(1000000) / BYTES_A_SECOND);
-	MemoryContextSwitchTo(old);
-	if (told_context != NULL)
-		MemoryContextDelete(told_context);
-	MemoryContextSetParent(context, TopMemoryContext);
-	told_context = context;
-	told = list;
+	return !recreated;
 }
 
+/* What this node has written or replayed last, whoever was primary then. */
 static void
-take_turn(int64 now)
+load_told(void)
+{
+	MemoryContext old;
+
+	if (told_context != NULL && told_generation == qdb_shared->slots.generation)
+		return;
+	if (told_context == NULL)
+		told_context = AllocSetContextCreate(TopMemoryContext, "quantadb slots", ALLOCSET_DEFAULT_SIZES);
+	MemoryContextReset(told_context);
+	old = MemoryContextSwitchTo(told_context);
+	(void) qdb_slot_list_load(QDB_SLOT_LIST, &told);
+	MemoryContextSwitchTo(old);
+	told_generation = qdb_shared->slots.generation;
+}
+
+/* A new primary always writes a list, which turns the slots of the former one into copies. */
+static bool
+tell_if_due(bool positions)
 {
 	QdbSlotList list = {0};
 	bool		names;
 
+	load_told();
+	collect_slots(&list);
+	(void) omit_recreated(&list);
+	collect_gone(&list);
+	names = has_names_to_tell(&list) || (list.nslots > 0 && qdb_shared->slots.epoch != qdb_shared->seat.open_epoch);
+	if (!names && !(positions && has_moves_to_tell(&list)))
+		return true;
+	if (qdb_shared->seat.open_epoch == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("the other members cannot learn of replication slots on this node, which is not the primary")));
+	return tell(qdb_now_us(), names);
+}
+
+XLogRecPtr
+qdb_publish_slots(bool positions)
+{
+	XLogRecPtr	end;
+
+	LWLockAcquire(qdb_shared->slots.lock, LW_EXCLUSIVE);
 	if (wal_level < QDB_LEAST_DECODED_LEVEL)
 		lose_logical_slots();
-	collect_slots(&list);
-	collect_gone(&list);
-	names = has_names_to_tell(&list);
-	if (names || (now >= next_us && has_moves_to_tell(&list)))
-		tell(now, names);
+	while (!tell_if_due(positions))
+		;
+	end = qdb_shared->slots.end;
+	LWLockRelease(qdb_shared->slots.lock);
+	return end;
 }
 
 /* False: the next turn is some seconds off. */
@@ -397,7 +457,7 @@ guarded_turn(int64 now)
 	MemoryContextSwitchTo(context);
 	PG_TRY();
 	{
-		take_turn(now);
+		(void) qdb_publish_slots(now >= next_us);
 	}
 	PG_CATCH();
 	{
@@ -483,11 +543,6 @@ qdb_slots_main(Datum arg)
 	BackgroundWorkerInitializeConnection(NULL, NULL, 0);
 	publish_latch();
 
-	/* What this node has told or heard last, whoever was primary then. */
-	told_context = AllocSetContextCreate(TopMemoryContext, "quantadb slots", ALLOCSET_DEFAULT_SIZES);
-	MemoryContextSwitchTo(told_context);
-	(void) qdb_slot_list_load(QDB_SLOT_LIST, &told);
-	MemoryContextSwitchTo(TopMemoryContext);
 	while (!ShutdownRequestPending && !RecoveryInProgress())
 	{
 		CHECK_FOR_INTERRUPTS();

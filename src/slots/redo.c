@@ -33,31 +33,20 @@
 #include "storage/lwlock.h"
 #include "utils/memutils.h"
 
+#include "base/wal_range.h"
 #include "slots/internal.h"
 
 static void (*server_redo) (XLogReaderState *record) = NULL;
 static void (*server_startup) (void) = NULL;
 static void (*server_cleanup) (void) = NULL;
 
-/* On this disk, on whatever timeline. */
+/* All of it from there to where replay is, on whatever timeline. */
 static bool
 has_wal(XLogRecPtr lsn)
 {
-	TimeLineID	timeline;
-	XLogSegNo	segno;
+	XLogRecPtr	replayed = GetXLogReplayRecPtr(NULL);
 
-	XLByteToSeg(lsn, segno, wal_segment_size);
-	(void) GetXLogReplayRecPtr(&timeline);
-	for (timeline = Max(timeline, 1); timeline > 0; timeline--)
-	{
-		char		path[MAXPGPATH];
-		struct stat st;
-
-		XLogFilePath(path, timeline, segno, wal_segment_size);
-		if (stat(path, &st) == 0)
-			return true;
-	}
-	return false;
+	return qdb_wal_reaches_back_to(lsn < replayed ? replayed - 1 : lsn) <= lsn;
 }
 
 static bool
@@ -281,8 +270,12 @@ replay_list(const char *data, Size length, XLogRecPtr told_at)
 		ereport(LOG, (errmsg("[replication] The primary's list of replication slots cannot be read: the copies here stay as they are"), errhidecontext(true)));
 	else if (list.cluster == qdb_cluster_hash(qdb_shared->identity.cluster_id))
 	{
+		LWLockAcquire(qdb_shared->slots.lock, LW_EXCLUSIVE);
 		apply_list(&list, told_at);
 		store_list(data, length, &list);
+		/* A failure has released all locks. */
+		if (LWLockHeldByMe(qdb_shared->slots.lock))
+			LWLockRelease(qdb_shared->slots.lock);
 	}
 	MemoryContextSwitchTo(old);
 	MemoryContextDelete(context);
@@ -325,6 +318,16 @@ end_recovery(void)
 	QdbSlotList list;
 
 	(void) qdb_slot_list_load(QDB_SLOT_LIST, &list);
+	PG_TRY();
+	{
+		if (qdb_shared->member)
+			qdb_drop_stale_logical_slots(&list);
+	}
+	PG_CATCH();
+	{
+		(void) note_failure(context, "pg_replslot");
+	}
+	PG_END_TRY();
 	for (int i = 0; i < max_replication_slots && told; i++)
 	{
 		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];

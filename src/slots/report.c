@@ -11,21 +11,28 @@
  * Between messages a worker sleeps for up to a second.  A publisher whose commits wait for this
  * subscription would feel that, so a worker with something to report looks again soon.
  *
+ * The workers of extensions such as pglogical report over connections of their own, which are not
+ * seen here.  Their commits are made to wait for the quorum instead.
+ *
  * Process: apply workers and table synchronisation workers.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
+#include "access/xact.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
+#include "postmaster/bgworker.h"
+#include "replication/logicalworker.h"
 #include "replication/walreceiver.h"
+#include "server/slots.h"
 #include "storage/latch.h"
 #include "utils/wait_event.h"
 
 #include "core/slots.h"
-#include "slots/slots.h"
+#include "slots/internal.h"
 
 #define REPLY_BYTES			34	/* 'r', three positions, time, reply wanted */
 #define FLUSH_OFFSET		9
@@ -104,6 +111,11 @@ report_receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 {
 	int			length = (next_functions->walrcv_receive) (conn, buffer, wait_fd);
 
+	/* The new primary's worker needs the slot at the publisher. */
+	if (is_subscription() && qdb_primary_is_isolated())
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot apply changes: this primary reaches no majority of the voters")));
 	if (length == 0 && conn == reporting && reports.nwaiting > 0 && is_subscription())
 		report_again(conn);
 	return length;
@@ -132,9 +144,29 @@ report_disconnect(WalReceiverConn *conn)
 	(next_functions->walrcv_disconnect) (conn);
 }
 
+static void
+on_transaction(XactEvent event, void *arg)
+{
+	static int	configured = -1;
+
+	if ((event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE) && MyBgworkerEntry != NULL &&
+		synchronous_commit < SYNCHRONOUS_COMMIT_REMOTE_FLUSH && qdb_applies_remote_changes() && !IsLogicalWorker() &&
+		is_subscription())
+	{
+		configured = synchronous_commit;
+		synchronous_commit = SYNCHRONOUS_COMMIT_REMOTE_FLUSH;
+	}
+	else if (configured >= 0)
+	{
+		synchronous_commit = configured;
+		configured = -1;
+	}
+}
+
 void
 qdb_install_slot_reports(void)
 {
+	RegisterXactCallback(on_transaction, NULL);
 	next_functions = WalReceiverFunctions;
 	functions = *next_functions;
 	functions.walrcv_send = report_send;

@@ -19,6 +19,9 @@ extern void qdb_install_slot_reports(void);
 /* Copies of the primary's slots on every other member. */
 extern void qdb_install_slot_copies(void);
 
+/* Creating or dropping a slot waits for a quorum. */
+extern void qdb_install_slot_announcements(void);
+
 /* effects.h. */
 extern void qdb_slots_turn(int64 now);
 extern bool qdb_slots_logged(int64 since_us);

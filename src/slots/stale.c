@@ -14,7 +14,9 @@
  * to come back after the node has started.  Slots that are made later on a replica stay, until
  * they keep more than quantadb.wal_retention_limit for nobody.
  *
- * Process: streamer.
+ * A primary drops none: what is stale there went at the end of its recovery.
+ *
+ * Process: streamer; startup.
  *
  *-------------------------------------------------------------------------
  */
@@ -98,26 +100,20 @@ find_stale(const QdbSlotList *told, XLogRecPtr fork, XLogRecPtr least, bool firs
 		if (qdb_is_own_slot(NameStr(stale->name)) || qdb_slot_in_list(told, NameStr(stale->name)) != NULL)
 			continue;
 		old = was_there(&stale->name, first);
-		stale->left = stale->from <= fork && (stale->logical || (RecoveryInProgress() && old && waited));
-		found = unused && (stale->left || (RecoveryInProgress() && stale->from < least));
+		stale->left = stale->from <= fork && (stale->logical || (old && waited));
+		found = unused && (stale->left || stale->from < least);
 	}
 	LWLockRelease(ReplicationSlotControlLock);
 	return found;
 }
 
-void
-qdb_drop_stale_slots(const QdbSlotList *told, int64 now)
+static void
+drop_stale(const QdbSlotList *told, XLogRecPtr least, bool first, bool waited)
 {
-	static int64 began_us = 0;
-	bool		first = began_us == 0;
-	XLogRecPtr	end = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : InvalidXLogRecPtr;
-	XLogRecPtr	limit = (uint64) qdb_wal_retention_limit_mb * 1024 * 1024;
 	XLogRecPtr	fork = left_at();
 	StaleSlot	stale;
 
-	if (first)
-		began_us = now;
-	while (find_stale(told, fork, end > limit ? end - limit : 0, first, now - began_us > COME_BACK_US, &stale))
+	while (find_stale(told, fork, least, first, waited, &stale))
 	{
 		ReplicationSlotDrop(NameStr(stale.name), true);
 		ereport(LOG,
@@ -128,4 +124,23 @@ qdb_drop_stale_slots(const QdbSlotList *told, int64 now)
 				 errdetail("Nobody uses it on this replica, and it kept more than quantadb.wal_retention_limit."),
 				 errhint("Create it anew on the node that its consumer connects to, and begin with a new copy of the data.")));
 	}
+}
+
+void
+qdb_drop_stale_logical_slots(const QdbSlotList *told)
+{
+	drop_stale(told, InvalidXLogRecPtr, false, false);
+}
+
+void
+qdb_drop_stale_slots(const QdbSlotList *told, int64 now)
+{
+	static int64 began_us = 0;
+	bool		first = began_us == 0;
+	XLogRecPtr	end = GetXLogReplayRecPtr(NULL);
+	XLogRecPtr	limit = (uint64) qdb_wal_retention_limit_mb * 1024 * 1024;
+
+	if (first)
+		began_us = now;
+	drop_stale(told, end > limit ? end - limit : 0, first, now - began_us > COME_BACK_US);
 }

@@ -18,6 +18,8 @@
 
 #include "slots/internal.h"
 
+#define FALLBACK_US		INT64CONST(5000000)
+
 static bool
 has_user_slots(void)
 {
@@ -53,17 +55,18 @@ is_wanted(const QdbSlotList *told)
 		(has_user_slots() || told->nslots > 0);
 }
 
-/* Not where no slot is free (max_worker_processes): then again in the next turn. */
-static void
+/* False if max_worker_processes leaves no room for it. */
+static bool
 start_worker(void)
 {
 	static BackgroundWorkerHandle *last = NULL;
 	BackgroundWorker worker;
 	MemoryContext old;
 	pid_t		pid;
+	bool		started;
 
 	if (qdb_shared->slots.latch != NULL || (last != NULL && GetBackgroundWorkerPid(last, &pid) != BGWH_STOPPED))
-		return;
+		return true;
 	if (last != NULL)
 		pfree(last);
 	last = NULL;
@@ -76,11 +79,25 @@ start_worker(void)
 	strlcpy(worker.bgw_library_name, "quantadb", BGW_MAXLEN);
 	strlcpy(worker.bgw_function_name, "qdb_slots_main", BGW_MAXLEN);
 	old = MemoryContextSwitchTo(TopMemoryContext);
-	if (!RegisterDynamicBackgroundWorker(&worker, &last))
-		ereport(LOG,
-				(errmsg("[replication] The other members are not told of this node's replication slots: no background worker is free"),
-				 errhint("Raise max_worker_processes.")));
+	started = RegisterDynamicBackgroundWorker(&worker, &last);
 	MemoryContextSwitchTo(old);
+	return started;
+}
+
+/* Commits wait while the streamer does this, so it is done less often than by the worker. */
+static void
+publish_without_worker(int64 now)
+{
+	static int64 next_us = 0;
+
+	if (next_us == 0)
+		ereport(LOG,
+				(errmsg("[replication] no background worker is free, so the copies of replication slots are advanced only every 5 seconds"),
+				 errhint("Raise max_worker_processes.")));
+	if (now < next_us)
+		return;
+	next_us = now + FALLBACK_US;
+	(void) qdb_publish_slots(true);
 }
 
 bool
@@ -103,7 +120,7 @@ qdb_slots_logged(int64 since_us)
 	if (!has_user_slots() || !qdb_slots_are_told() || qdb_server_is_stopping())
 		return true;
 	if (before.asked_us != since_us)
-		start_worker();
+		(void) start_worker();
 	return false;
 }
 
@@ -139,6 +156,24 @@ note_lost(const QdbSlotList *told)
 	SpinLockRelease(&qdb_shared->mutex);
 }
 
+/* PostgreSQL does not write a slot of which only the confirmed position has moved. */
+static void
+save_positions(void)
+{
+	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
+	for (int i = 0; i < max_replication_slots; i++)
+	{
+		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+
+		SpinLockAcquire(&slot->mutex);
+		if (slot->in_use)
+			slot->just_dirtied = slot->dirty = true;
+		SpinLockRelease(&slot->mutex);
+	}
+	LWLockRelease(ReplicationSlotControlLock);
+	qdb_save_slots();
+}
+
 /*
  * Under the new cluster's id the copies are known.  What WAL of the old one says of them no replay
  * repeats any more.
@@ -149,8 +184,8 @@ keep_slots(const char *old_cluster_id)
 	QdbSlotList told;
 	StringInfoData bytes;
 
-	qdb_save_slots();
-	if (!qdb_slot_list_load_any(QDB_SLOT_LIST, &told) || told.cluster != qdb_cluster_hash(old_cluster_id))
+	save_positions();
+	if (old_cluster_id == NULL || !qdb_slot_list_load_any(QDB_SLOT_LIST, &told) || told.cluster != qdb_cluster_hash(old_cluster_id))
 		return;
 	told.cluster = qdb_cluster_hash(qdb_shared->identity.cluster_id);
 	initStringInfo(&bytes);
@@ -190,12 +225,20 @@ qdb_slots_turn(int64 now)
 	MemoryContext old = MemoryContextSwitchTo(context);
 	QdbSlotList told;
 
-	(void) qdb_slot_list_load(QDB_SLOT_LIST, &told);
-	if (is_wanted(&told))
-		start_worker();
-	note_level(&told);
-	note_lost(&told);
-	qdb_drop_stale_slots(&told, now);
+	/* The slots and the list agree only while no list is written or replayed. */
+	if (LWLockConditionalAcquire(qdb_shared->slots.lock, LW_SHARED))
+	{
+		(void) qdb_slot_list_load(QDB_SLOT_LIST, &told);
+		note_level(&told);
+		note_lost(&told);
+		if (RecoveryInProgress())
+			qdb_drop_stale_slots(&told, now);
+		LWLockRelease(qdb_shared->slots.lock);
+		if (is_wanted(&told) && !start_worker())
+			publish_without_worker(now);
+	}
+	if (qdb_primary_is_isolated())
+		qdb_disconnect_consumers();
 	qdb_bound_slots(now);
 	MemoryContextSwitchTo(old);
 	MemoryContextDelete(context);

@@ -17,7 +17,4 @@ extern bool qdb_park_receiver(void);
  */
 extern void qdb_install_archive(void);
 
-/* In _PG_init, before the other settings: how quantadb_init() brings that about in a running server. */
-extern void qdb_define_adoption(void);
-
 #endif							/* QDB_WAL_H */

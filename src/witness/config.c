@@ -86,8 +86,7 @@ put_logging(StringInfo text)
 	const char *end = strstr(prefix, "%q");
 
 	put(text, "log_line_prefix", psprintf("%.*s(witness) ", (int) (end != NULL ? end - prefix : strlen(prefix)), prefix));
-	put(text, "log_destination", (Log_destination & LOG_DESTINATION_SYSLOG) == 0 ? "stderr" :
-		Log_destination == LOG_DESTINATION_SYSLOG ? "syslog" : "stderr, syslog");
+	put(text, "log_destination", Log_destination_string);
 }
 
 static bool

@@ -15,6 +15,7 @@
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
+#include "server/process.h"
 #include "storage/ipc.h"
 #include "utils/memutils.h"
 #include "utils/wait_event.h"
@@ -35,6 +36,18 @@ tell(QdbGuestPhase phase, int sqlstate, const char *reason, const char *hint)
 		proc_exit(0);
 }
 
+static emit_log_hook_type next_log = NULL;
+
+/* CSV and JSON logs have no log_line_prefix that would tell the two servers apart. */
+static void
+mark_message(ErrorData *message)
+{
+	if ((Log_destination & (LOG_DESTINATION_CSVLOG | LOG_DESTINATION_JSONLOG)) != 0 && message->message != NULL)
+		message->message = psprintf("(witness) %s", message->message);
+	if (next_log != NULL)
+		next_log(message);
+}
+
 /* What a command leaves running must not hold the lock. */
 void
 qdb_guest_begin(void)
@@ -42,6 +55,17 @@ qdb_guest_begin(void)
 	if (getenv(QDB_GUEST_VARIABLE) != NULL &&
 		fcntl(QDB_GUEST_SOCKET, F_SETFD, FD_CLOEXEC) == 0 && fcntl(QDB_GUEST_LOCK, F_SETFD, FD_CLOEXEC) == 0)
 		qdb_host_addresses = MemoryContextStrdup(TopMemoryContext, getenv(QDB_GUEST_VARIABLE));
+
+	/*
+	 * Speak the protocol of the host's logging collector, as its own
+	 * processes do.
+	 */
+	if (qdb_host_addresses != NULL && getenv(QDB_GUEST_COLLECTED) != NULL)
+	{
+		redirection_done = true;
+		next_log = emit_log_hook;
+		emit_log_hook = mark_message;
+	}
 }
 
 /* A copy must not come as far as recovery: it would replay into tables that it lacks. */

@@ -27,6 +27,7 @@
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
 #include "postmaster/postmaster.h"
+#include "postmaster/syslogger.h"
 #include "storage/fd.h"
 #include "storage/ipc.h"
 #include "utils/guc.h"
@@ -118,6 +119,8 @@ spawn(const char *argv[])
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	unsetenv("NOTIFY_SOCKET");	/* systemd is told of the host alone */
+	if (Logging_collector)
+		(void) setenv(QDB_GUEST_COLLECTED, "1", 1);
 	passed[0] = fcntl(sockets[1], F_DUPFD, QDB_GUEST_LOCK + 1);
 	passed[1] = fcntl(lock, F_DUPFD, QDB_GUEST_LOCK + 1);
 	if (prctl(PR_SET_PDEATHSIG, SIGQUIT) == 0 && getppid() == MyProcPid && setenv(QDB_GUEST_VARIABLE, ListenAddresses, 1) == 0 &&

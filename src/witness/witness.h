@@ -26,6 +26,9 @@
 
 /* A server that finds this variable in its environment is a guest.  It holds the host's listen_addresses. */
 #define QDB_GUEST_VARIABLE	"QUANTADB_GUEST"
+#define QDB_GUEST_COLLECTED	"QUANTADB_GUEST_COLLECTED"	/* set if stderr leads
+														 * to the host's logging
+														 * collector */
 #define QDB_GUEST_SOCKET	3	/* a request to join comes in, QdbGuestReport
 								 * goes out */
 #define QDB_GUEST_LOCK		4	/* of QDB_GUEST_DIR, as long as one of its

@@ -61,7 +61,7 @@ int			XLogArchiveMode = ARCHIVE_MODE_OFF;
 
 static struct Latch latch;
 struct Latch sim_streamer_latch;
-static LWLockPadded locks[NUM_INDIVIDUAL_LWLOCKS + 1];
+static LWLockPadded locks[NUM_INDIVIDUAL_LWLOCKS + 2];
 static bool error_raised;
 static char error_text[512];
 
