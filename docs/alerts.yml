@@ -82,6 +82,13 @@ groups:
         annotations:
           summary: The slot {{ $labels.slot }} of {{ $labels.cluster }} is lost, or a failover could lose it
           description: Look at wal_status in pg_replication_slots of each member.
+      - alert: QuantadbMembersDiffer
+        expr: max by (cluster, node) (quantadb_member_differences * on (job, instance) group_left (cluster) quantadb_info) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.node }} of {{ $labels.cluster }} is configured differently from the primary"
+          description: A failover would change these settings. The view quantadb_differences lists them.
       - alert: QuantadbWebhookBacklog
         expr: max by (cluster) (quantadb_webhook_backlog_events * on (job, instance) group_left (cluster) quantadb_info) > 20
         for: 10m

@@ -15,6 +15,7 @@
 #include "api/api.h"
 #include "base/base.h"
 #include "base/board.h"
+#include "base/configs.h"
 #include "base/guard.h"
 #include "net/keys.h"
 #include "server/layout.h"
@@ -71,6 +72,7 @@ shmem_request(void)
 		prev_shmem_request_hook();
 	qdb_shmem_request();
 	qdb_routed_shmem_request();
+	qdb_configs_shmem_request();
 }
 
 /*
@@ -87,6 +89,7 @@ shmem_startup(void)
 		qdb_check_shared_layout();
 	qdb_shmem_startup();
 	qdb_routed_shmem_startup();
+	qdb_configs_shmem_startup();
 	if (!IsUnderPostmaster)
 	{
 		qdb_register_limits();

@@ -8,7 +8,7 @@
 %{!?pgconfig:%global pgconfig %{pginstdir}/bin/pg_config}
 
 Name:		%{sname}_%{pgmajorversion}
-Version:	0.2.0
+Version:	0.3.0
 Release:	1%{?dist}
 Summary:	High availability for PostgreSQL, as an extension
 Group:		Applications/Databases
@@ -55,5 +55,5 @@ cp -p raft-%{raftversion}/LICENSE LICENSE.raft
 %{pginstdir}/share/extension/%{sname}--*.sql
 
 %changelog
-* Sat Dec 26 2026 QuantaDB contributors <contributors@quantadb.example> - 0.2.0-1
+* Sun Dec 27 2026 QuantaDB contributors <contributors@quantadb.example> - 0.3.0-1
 - Initial RPM packaging

@@ -14,6 +14,8 @@
 #include "utils/builtins.h"
 
 #include "api/sql.h"
+#include "base/configs.h"
+#include "core/typed.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_rehearse);
 PG_FUNCTION_INFO_V1(qdb_sql_slots_lost);
@@ -77,11 +79,16 @@ qdb_sql_rehearse(PG_FUNCTION_ARGS)
 	QdbStatus  *status;
 	QdbRehearsal rehearsal;
 	const QdbMember *chosen;
+	char		differences[QDB_REASON_SIZE];
 
 	if (get_call_result_type(fcinfo, NULL, &desc) != TYPEFUNC_COMPOSITE)
 		elog(ERROR, "return type must be a row type");
 	name = rehearse(fcinfo, &status, &rehearsal);
 	chosen = qdb_member_by_id(status->state, rehearsal.chosen);
+	if (qdb_member_differences(qdb_member_typed(status->state, name)->id, differences) > 0)
+		ereport(NOTICE,
+				(errmsg("this node differs from the primary in %s", differences),
+				 errhint("The view quantadb_differences has the values.")));
 	put_text(values, nulls, 0, name);
 	put_text(values, nulls, 1, chosen != NULL ? chosen->name : NULL);
 	put_text(values, nulls, 2, rehearsal.why_not);

@@ -59,6 +59,7 @@ extern int	qdb_read_timeout_ms;	/* 0: none */
 extern int64 qdb_max_lag_bytes; /* of quantadb.max_replica_lag; -1 off */
 extern int64 qdb_max_lag_us;
 extern char *qdb_peers;			/* addresses to look for members at; "": none */
+extern char *qdb_ignore_differences;
 extern char *qdb_upstream;		/* a member to stream from; "": the primary */
 extern int	qdb_clone_rate_kb;	/* per second; 0: unlimited */
 extern int	qdb_lost_wal_limit_mb;	/* of WAL kept below quantadb/lost */

@@ -15,6 +15,7 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 
+#include "base/configs.h"
 #include "base/known.h"
 #include "base/status.h"
 #include "core/witness.h"
@@ -425,6 +426,7 @@ qdb_rehearse_now(const QdbStatus *status, const char *name, QdbRehearsal *rehear
 {
 	const QdbMember *target = qdb_member_typed(status->state, name);
 	QdbRehearsalNode nodes[QDB_MAX_MEMBERS];
+	char		harm[QDB_REASON_SIZE];
 
 	if (target == NULL)
 		return false;
@@ -439,6 +441,8 @@ qdb_rehearse_now(const QdbStatus *status, const char *name, QdbRehearsal *rehear
 			.slots_lost = &status->nodes[i].slots_lost
 	};
 	qdb_rehearse(status->state, nodes, status->nnodes, target->id, rehearsal);
+	if (!status->in_recovery && target->id != status->self && qdb_switchover_harm(target->id, harm))
+		snprintf(rehearsal->why_not, sizeof(rehearsal->why_not), "a switchover would be refused: %.220s", harm);
 	return true;
 }
 

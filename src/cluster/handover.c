@@ -34,12 +34,14 @@
 #include "miscadmin.h"
 #include "storage/ipc.h"
 
+#include "base/configs.h"
 #include "cluster/internal.h"
 
 #define NEAR_BYTES			(4 * 1024 * 1024)
 #define REPLAY_BYTES		(64 * 1024 * 1024)	/* replayed in no time, while
 												 * nobody can write */
 #define NEAR_US				(5 * 1000 * 1000)
+#define HARM_US				(2500 * 1000)	/* for news of a repair to arrive */
 #define FREEZE_US			(2 * 1000 * 1000)
 #define GRACE_US			(50 * 1000) /* for transactions to end by
 										 * themselves */
@@ -192,7 +194,12 @@ wait_until_near(const QdbMove *move)
 	XLogRecPtr	end = GetFlushRecPtr(NULL);
 	char		why[QDB_REASON_SIZE];
 
-	if (flush != 0 && flush + NEAR_BYTES >= end && applied + REPLAY_BYTES >= end)
+	if (!move->force && qdb_switchover_harm(move->target, why))
+	{
+		if (is_late(HARM_US))
+			give_up(why);
+	}
+	else if (flush != 0 && flush + NEAR_BYTES >= end && applied + REPLAY_BYTES >= end)
 		go_to(STEP_DRAIN);
 	else if (!is_late(move->force ? NEAR_US / 5 : NEAR_US))
 		return;

@@ -108,6 +108,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 	SpinLockRelease(&qdb_shared->mutex);
 	qdb_read_archived(&archived, &archived_timeline);
 	beat->flags |= QDB_BEAT_LEVELS;
+	beat->features = QDB_FEATURE_CONFIG;
 	if (is_eligible())
 		beat->flags |= QDB_BEAT_ABLE;
 	if (qdb_wants_upstream())
@@ -259,6 +260,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	memcpy(peer->caught_up, beat->caught_up, sizeof(peer->caught_up));
 	peer->able = (beat->flags & QDB_BEAT_ABLE) != 0;
 	peer->failing = (beat->flags & QDB_BEAT_FAILING) != 0;
+	peer->takes_config = (beat->features & QDB_FEATURE_CONFIG) != 0;
 	peer->wants_upstream = (beat->flags & QDB_BEAT_WANTS_UPSTREAM) != 0;
 	peer->primary_heard_us = beat->primary_age_us < (uint64) qdb_co.now_us ?
 		qdb_co.now_us - (int64) beat->primary_age_us : 0;

@@ -16,6 +16,14 @@
 #include "base/base.h"
 #include "net/channel.h"
 
+/* Which version of this node's configuration went to which boot, over which connection. */
+typedef struct QdbConfigSent
+{
+	uint64		version;
+	uint64		boot;
+	int64		channel_us;
+} QdbConfigSent;
+
 typedef struct QdbPeer
 {
 	uint64		member;			/* 0: slot unused */
@@ -71,6 +79,12 @@ typedef struct QdbPeer
 	uint32		ncaught_up;
 	uint64		caught_up[QDB_MAX_MEMBERS];
 
+	/* config.c */
+	bool		takes_config;
+	QdbConfigSent config_sent;
+	uint32		differences;	/* digest of their names; 0 none */
+	int64		differences_due_us; /* for the journal; 0: it has them */
+
 	/* retention.c */
 	XLogRecPtr	needs;			/* WAL from here on; 0 unknown */
 	bool		released;		/* the journal says that it is not kept */
@@ -111,7 +125,7 @@ typedef struct QdbStranger
  */
 typedef struct QdbMeshHandlers
 {
-	void		(*frames[QDB_FRAME_REMOVED + 1]) (QdbPeer *peer, const QdbFrame *frame);
+	void		(*frames[QDB_FRAME_CONFIG + 1]) (QdbPeer *peer, const QdbFrame *frame);
 	void		(*join) (QdbStranger *stranger, const QdbFrame *frame);
 	void		(*joiner_turn) (QdbStranger *stranger);
 	void		(*removed) (void);	/* a peer was believed that this node is

@@ -10,6 +10,8 @@
  */
 #include "core/frame.h"
 
+#include "core/config.h"
+
 #include <string.h>
 
 #define KB(n)	((uint32_t) (n) * 1024)
@@ -23,6 +25,8 @@ qdb_frame_max_length(uint8_t type)
 			return KB(1);
 		case QDB_FRAME_HEARTBEAT:
 			return KB(2);
+		case QDB_FRAME_CONFIG:
+			return QDB_CONFIG_MAX_BYTES;
 		case QDB_FRAME_RAFT:
 			return KB(1024);
 		case QDB_FRAME_PROPOSE:

@@ -45,6 +45,8 @@ typedef enum QdbFrameType
 	QDB_FRAME_READ_REQUEST,		/* ticket, epoch: how far is the quorum? */
 	QDB_FRAME_READ_ANSWER,		/* ticket, epoch, 1 under a live lease, LSN */
 	QDB_FRAME_REMOVED,			/* answer to a HELLO: member, incarnation */
+	QDB_FRAME_CONFIG,			/* text (core/config.h); only to members that
+								 * say QDB_FEATURE_CONFIG */
 
 	/* 6432: streaming */
 	QDB_FRAME_STREAM_HELLO = 32,	/* receiver: who, history, epoch */

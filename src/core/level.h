@@ -23,7 +23,7 @@
 #include "core/state.h"
 
 #define QDB_LEVEL_FIRST			1	/* 0.1.0, which says nothing of levels */
-#define QDB_LEVEL				2	/* this version: 0.2.0 */
+#define QDB_LEVEL				2	/* 0.2.0 and 0.3.0 */
 
 /* The least level of the state under which this command is applied. */
 extern uint32_t qdb_command_level(const QdbCommand *command);

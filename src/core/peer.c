@@ -122,6 +122,8 @@ walk_heartbeat(QdbWalker *w, void *fields)
 		qdb_walk_text(w, beat->slots_lost.names, sizeof(beat->slots_lost.names));
 		qdb_walk_u64(w, &beat->kept_from);
 		qdb_walk_u64(w, &beat->quorum);
+		if (w->writing ? beat->features != 0 : w->reader.pos < w->reader.size)
+			qdb_walk_u8(w, &beat->features);
 		qdb_walk_rest(w, &unknown, &length);
 	}
 }

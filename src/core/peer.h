@@ -59,6 +59,7 @@ typedef struct QdbRemoved
 										 * not to 0.1.0 */
 #define QDB_BEAT_FOLLOWS		0x40
 #define QDB_BEAT_FAILING		0x80	/* clients cannot work on the sender */
+#define QDB_FEATURE_CONFIG		0x01	/* takes QDB_FRAME_CONFIG */
 #define QDB_BEAT_NEVER			UINT64_MAX
 
 typedef struct QdbHeartbeat
@@ -94,6 +95,7 @@ typedef struct QdbHeartbeat
 	uint64_t	kept_from;		/* the sender keeps WAL from here on; 0
 								 * unknown */
 	uint64_t	quorum;			/* the quorum LSN of gate_epoch */
+	uint8_t		features;		/* QDB_FEATURE_...; 0.2.0 sends none */
 } QdbHeartbeat;
 
 /* READ_REQUEST has no answer in it: ok and lsn are READ_ANSWER's. */

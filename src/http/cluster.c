@@ -11,12 +11,25 @@
 #include "postmaster/postmaster.h"
 #include "utils/json.h"
 
+#include "base/configs.h"
+#include "core/typed.h"
+
 static void
 put_progress(StringInfo body, const QdbProgress *progress)
 {
 	qdb_put_text(body, "resync", progress->step);
 	qdb_put_known(body, "resync_done", progress->step[0] != '\0' ? (int64) progress->done : -1);
 	qdb_put_known(body, "resync_total", progress->total != 0 ? (int64) progress->total : -1);
+}
+
+/* Only the names: values can be secret. */
+static void
+put_differences(StringInfo body, const QdbMember *member)
+{
+	char		names[QDB_REASON_SIZE];
+
+	(void) qdb_member_differences(member->id, names);
+	qdb_put_text(body, "differences", names);
 }
 
 static void
@@ -46,6 +59,7 @@ put_nodes(StringInfo body, const QdbStatus *status)
 		qdb_put_int(body, "priority", member->priority);
 		qdb_put_flag(body, "eligible", node->eligible);
 		qdb_put_text(body, "why_not", node->why_not);
+		put_differences(body, member);
 		put_progress(body, &node->progress);
 		qdb_put_known(body, "wal_kept_bytes", node->kept_bytes);
 		qdb_put_text(body, "upstream", node->upstream != NULL ? node->upstream->name : NULL);
@@ -177,6 +191,7 @@ qdb_get_rehearse(const QdbHttpRequest *request, QdbHttpAnswer *answer, const Qdb
 	qdb_put_known(body, "switchover_wait_ms", rehearsal.switchover_us < 0 ? -1 : rehearsal.switchover_us / 1000);
 	qdb_put_known(body, "last_outage_ms", status->state->last_outage_us > 0 ? status->state->last_outage_us / 1000 : -1);
 	qdb_put_known(body, "loss_bytes", rehearsal.loss_bytes);
+	put_differences(body, qdb_member_typed(status->state, request->node));
 	qdb_put_key(body, "slots_lost");
 	if (rehearsal.slots_lost.known)
 		escape_json(body, rehearsal.slots_lost.names);	/* "" where none is */

@@ -12,6 +12,8 @@
  */
 #include "http/http.h"
 
+#include "base/configs.h"
+
 #include <sys/statvfs.h>
 
 #include "access/xlog.h"
@@ -107,7 +109,7 @@ put_node(StringInfo out, const QdbStatus *status)
 	put_label(out, qdb_own_name(status));
 	appendStringInfoString(out, "} 1\n");
 	put_states(out, "node_state", "State of this node.", states, qdb_own_state(status));
-	put_one(out, "healthy", "gauge", "1 when a primary is open and a majority of the voters is there.",
+	put_one(out, "healthy", "gauge", "1 when a primary is open and its commits complete.",
 			qdb_cluster_is_healthy(status));
 	put_one(out, "majority", "gauge", "1 when this node hears a majority of the voters.", status->majority);
 	put_one(out, "can_lose_nodes", "gauge", "How many more voters the cluster survives the loss of.",
@@ -166,6 +168,14 @@ put_nodes(StringInfo out, const QdbStatus *status)
 	put_family(out, "member_up", "gauge", "1 for each member that this node hears.");
 	for (int i = 0; i < status->nnodes; i++)
 		put_sample(out, "member_up", "node", status->nodes[i].member->name, status->nodes[i].connected);
+	put_family(out, "member_differences", "gauge", "Settings and authentication files in which a member differs from the primary.");
+	for (int i = 0; i < status->nnodes; i++)
+	{
+		char		names[QDB_REASON_SIZE];
+
+		put_sample(out, "member_differences", "node", status->nodes[i].member->name,
+				   qdb_member_differences(status->nodes[i].member->id, names));
+	}
 	put_family(out, "member_primary", "gauge", "1 for the member that holds the seat.");
 	for (int i = 0; i < status->nnodes; i++)
 		put_sample(out, "member_primary", "node", status->nodes[i].member->name, status->nodes[i].primary);

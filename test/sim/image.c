@@ -15,6 +15,7 @@
 
 #include "access/xlog.h"
 
+#include "base/configs.h"
 #include "cluster/internal.h"
 #include "core/health.h"
 
@@ -112,6 +113,24 @@ sim_image_configuration(const uint64_t *ids, int n, uint8_t *buf, size_t size)
 	raft_free(encoded.base);
 	raft_configuration_close(&conf);
 	return len;
+}
+
+/* ---- in place of config.c and base/harm.c: all nodes are configured alike ---- */
+
+void
+qdb_config_turn(void)
+{
+}
+
+void
+qdb_receive_config(QdbPeer *peer, const QdbFrame *frame)
+{
+}
+
+bool
+qdb_switchover_harm(uint64 target, char why[QDB_REASON_SIZE])
+{
+	return false;
 }
 
 /* ---- in place of health.c ---- */

@@ -1,0 +1,49 @@
+/*-------------------------------------------------------------------------
+ *
+ * harm.c
+ *		Find reasons to refuse a switchover that is not forced.
+ *
+ * None of them holds up a failover: a primary with these faults is better than none.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "base/configs.h"
+
+#include "access/xlog.h"
+
+bool
+qdb_switchover_harm(uint64 target, char why[QDB_REASON_SIZE])
+{
+	char	   *ours = qdb_copy_config(qdb_shared->identity.member);
+	char	   *theirs = qdb_copy_config(target);
+	QdbPeerStatus peer = {0};
+	QdbSlotsLost lost_here;
+	XLogRecPtr	archived;
+	TimeLineID	timeline;
+	char		who[QDB_REASON_SIZE];
+
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		if (qdb_shared->peers[i].member == target)
+			peer = qdb_shared->peers[i];
+	}
+	LWLockRelease(qdb_shared->state_lock);
+	SpinLockAcquire(&qdb_shared->mutex);
+	lost_here = qdb_shared->slots_lost;
+	SpinLockRelease(&qdb_shared->mutex);
+	qdb_read_archived(&archived, &timeline);
+
+	why[0] = '\0';
+	if (qdb_find_refused_login(theirs, who, sizeof(who)))
+		snprintf(why, QDB_REASON_SIZE, "its pg_hba.conf would refuse %.200s", who);
+	else if (qdb_config_stops_archiving(ours, theirs))
+		strlcpy(why, "it would not archive WAL: see archive_mode and archive_command there", QDB_REASON_SIZE);
+	else if (XLogArchivingActive() && archived != InvalidXLogRecPtr && peer.kept_from / wal_segment_size > archived / wal_segment_size)
+		snprintf(why, QDB_REASON_SIZE, "it does not keep the WAL from %X/%X on, which is not archived yet", LSN_FORMAT_ARGS(archived));
+	else if (peer.slots_lost.names[0] != '\0' && strcmp(peer.slots_lost.names, lost_here.names) != 0)
+		snprintf(why, QDB_REASON_SIZE, "replication slots would be lost: %.200s", peer.slots_lost.names);
+	pfree(ours);
+	pfree(theirs);
+	return why[0] != '\0';
+}
