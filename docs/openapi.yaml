@@ -29,6 +29,8 @@ paths:
     get: {summary: As /primary, responses: *health}
   /standby-leader:
     get: {summary: "Always 503: a QuantaDB cluster is no standby cluster", responses: *health}
+  /standby_leader:
+    get: {summary: As /standby-leader, responses: *health}
   /replica:
     get:
       summary: This node is a streaming replica, within the limits that are asked for
@@ -43,6 +45,14 @@ paths:
     get: {summary: "As /replica, and commits wait for this member, among others: a voter, while durability is quorum", parameters: *replica, responses: *of_replica}
   /synchronous:
     get: {summary: As /sync, parameters: *replica, responses: *of_replica}
+  /quorum:
+    get: {summary: As /sync, parameters: *replica, responses: *of_replica}
+  /read-only-sync:
+    get: {summary: "As /primary on the primary, and as /sync elsewhere", parameters: *replica, responses: *of_replica}
+  /read-only-synchronous:
+    get: {summary: As /read-only-sync, parameters: *replica, responses: *of_replica}
+  /read-only-quorum:
+    get: {summary: As /read-only-sync, parameters: *replica, responses: *of_replica}
   /async:
     get: {summary: "As /replica, and no commit waits for this member", parameters: *replica, responses: *of_replica}
   /asynchronous:
@@ -56,11 +66,11 @@ paths:
   /health:
     get: {summary: The server is up, responses: *health}
   /cluster/health:
-    get: {summary: A primary is open and a majority of the voters is there, responses: *health}
+    get: {summary: A primary is open and its commits complete, responses: *health}
   /liveness:
     get: {summary: The workers of this node are alive, responses: *health}
   /readiness:
-    get: {summary: This node serves queries, responses: *health}
+    get: {summary: This member has caught up and reaches a primary, parameters: [{name: lag, in: query, schema: {type: string}}], responses: *of_replica}
   /metrics:
     get:
       summary: Prometheus text
@@ -142,6 +152,7 @@ paths:
                   switchover_wait_ms: {type: integer, nullable: true, description: Before it promotes when it is asked to}
                   last_outage_ms: {type: integer, nullable: true, description: For how long nobody could write the last time}
                   loss_bytes: {type: integer, nullable: true, description: Acknowledged WAL that would be lost; 0 with durability quorum}
+                  differences: {type: string, nullable: true, description: Settings in which it differs from the primary}
                   slots_lost: {type: string, nullable: true, description: "Replication slots that would be lost, separated by commas; empty where none is", example: cdc}
         "400": {description: "No such node, or it is named twice", content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
   /cluster/journal:
@@ -210,10 +221,10 @@ components:
       properties: {ok: {type: boolean}, warning: {type: string, description: role and remove; an even number of voters}, epoch: {type: integer, description: promote only}, token: {type: string, description: join only}, next: {type: string, description: join only}}
     Node:
       type: object
-      properties: {name: {type: string}, role: {type: string}, state: {type: string}, host: {type: string}, sql_port: {type: integer, nullable: true, description: null where nobody listens for clients}, raft_port: {type: integer}, replication_port: {type: integer}, http_port: {type: integer}, connected: {type: boolean}, seen_ms_ago: {type: integer, nullable: true}, wal_end: {type: string, nullable: true}, lag_bytes: {type: integer, nullable: true}, lag_ms: {type: integer, nullable: true}, priority: {type: integer}, eligible: {type: boolean}, why_not: {type: string, nullable: true}, resync: {type: string, nullable: true}, resync_done: {type: integer, nullable: true}, resync_total: {type: integer, nullable: true}, wal_kept_bytes: {type: integer, nullable: true, description: of WAL that the answering node keeps for it}, upstream: {type: string, nullable: true, description: the node that it streams from now}}
+      properties: {name: {type: string}, role: {type: string}, state: {type: string}, host: {type: string}, sql_port: {type: integer, nullable: true, description: null where nobody listens for clients}, raft_port: {type: integer}, replication_port: {type: integer}, http_port: {type: integer}, connected: {type: boolean}, seen_ms_ago: {type: integer, nullable: true}, wal_end: {type: string, nullable: true}, lag_bytes: {type: integer, nullable: true}, lag_ms: {type: integer, nullable: true}, priority: {type: integer}, eligible: {type: boolean}, why_not: {type: string, nullable: true}, differences: {type: string, nullable: true, description: settings in which it differs from the primary}, resync: {type: string, nullable: true}, resync_done: {type: integer, nullable: true}, resync_total: {type: integer, nullable: true}, wal_kept_bytes: {type: integer, nullable: true, description: of WAL that the answering node keeps for it}, upstream: {type: string, nullable: true, description: the node that it streams from now}}
     Status:
       type: object
-      properties: {cluster: {type: string}, node: {type: string}, state: {type: string}, epoch: {type: integer}, primary: {type: string, nullable: true}, wal_segment_size: {type: integer, description: bytes}, can_lose: {type: integer}, paused: {type: boolean}, healthy: {type: boolean}, majority: {type: boolean}, last_outage_ms: {type: integer, nullable: true}, no_primary_since: {type: string, nullable: true}, nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}}
+      properties: {cluster: {type: string}, node: {type: string}, state: {type: string}, epoch: {type: integer}, primary: {type: string, nullable: true}, architecture: {type: string, example: x86_64}, wal_segment_size: {type: integer, description: bytes}, can_lose: {type: integer}, paused: {type: boolean}, healthy: {type: boolean}, majority: {type: boolean}, last_outage_ms: {type: integer, nullable: true}, no_primary_since: {type: string, nullable: true}, nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}}
     Entry:
       type: object
       properties: {number: {type: integer}, time: {type: string}, epoch: {type: integer}, event: {type: string}, node: {type: string, nullable: true}, reason: {type: string, nullable: true}}

@@ -7,6 +7,7 @@
  */
 #include "postgres.h"
 
+#include "access/parallel.h"
 #include "fmgr.h"
 #include "miscadmin.h"
 #include "storage/ipc.h"
@@ -119,12 +120,13 @@ shmem_startup(void)
 
 /*
  * quantadb_init() makes a member of a running server.  It puts this setting into a file and reloads,
- * which brings every process here.  The logging collector has no shared memory.
+ * which brings every process here.  The logging collector has no shared memory, and a parallel
+ * worker is given the settings of its leader.
  */
 static void
 assign_adopted(const char *value, void *extra)
 {
-	if (qdb_shared == NULL || MyBackendType == B_LOGGER)
+	if (qdb_shared == NULL || MyBackendType == B_LOGGER || IsParallelWorker())
 		return;
 	if (qdb_shared->adopted)
 	{

@@ -15,6 +15,7 @@
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "storage/proc.h"
+#include "storage/procarray.h"
 #include "storage/shmem.h"
 
 /* One for each PGPROC of a backend; current while that has this pid.  Under state_lock. */
@@ -70,7 +71,10 @@ qdb_note_login(const Port *port)
 	strlcpy(login.database, port->database_name, sizeof(login.database));
 	strlcpy(login.user, port->user_name, sizeof(login.user));
 
-	/* Each backend writes only its own entry, so the readers take the lock exclusively. */
+	/*
+	 * Each backend writes only its own entry, so the readers take the lock
+	 * exclusively.
+	 */
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	logins[number] = login;
 	LWLockRelease(qdb_shared->state_lock);
@@ -176,7 +180,7 @@ qdb_find_refused_login(const char *config, char *who, size_t size)
 	{
 		char		address[INET6_ADDRSTRLEN] = "";
 
-		found = copy[i].pid != 0 && copy[i].pid == ProcGlobal->allProcs[i].pid && is_refused(rules + 1, &copy[i]);
+		found = copy[i].pid != 0 && BackendPidGetProc(copy[i].pid) == &ProcGlobal->allProcs[i] && is_refused(rules + 1, &copy[i]);
 		if (found)
 			snprintf(who, size, "user \"%s\" of database \"%s\" from %s", copy[i].user, copy[i].database,
 					 inet_ntop(copy[i].family, copy[i].address, address, sizeof(address)));

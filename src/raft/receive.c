@@ -195,8 +195,8 @@ receive_vote_request(QdbRaft *r, struct raft_message *m)
 }
 
 /*
- * A member whose disk was reverted to a snapshot has fewer entries than it acknowledged.  libraft
- * takes each of its answers for a late one and never sends it anything.  If that lasts, the answer
+ * A member whose disk was reverted to a snapshot has fewer entries than it acknowledged.  Its
+ * answers are dropped (io.c), so it would never be sent anything.  If that lasts, the answer
  * is given a higher term: the leader steps down, and the next one asks where each log ends.
  */
 static void
@@ -244,6 +244,8 @@ qdb_raft_receive(QdbRaft *r, uint64_t from, const uint8_t *data, uint32_t len)
 				   (unsigned long long) from, why);
 		return;
 	}
+	if (m.type == RAFT_APPEND_ENTRIES_RESULT)
+		check_for_reverted_log(r, from, &m.append_entries_result);
 	if (!qdb_io_accepts(&r->io, &r->raft, &m, &why) ||
 		(m.type == RAFT_INSTALL_SNAPSHOT && !snapshot_decodes(r, &m.install_snapshot.data)))
 	{
@@ -285,9 +287,6 @@ qdb_raft_receive(QdbRaft *r, uint64_t from, const uint8_t *data, uint32_t len)
 		qdb_wire_release(&m);
 		return;
 	}
-	if (m.type == RAFT_APPEND_ENTRIES_RESULT)
-		check_for_reverted_log(r, from, &m.append_entries_result);
-
 	/* libraft takes over what a snapshot's message owns */
 	r->depth++;
 	r->io.recv(&r->io.io, &m);

@@ -58,6 +58,22 @@ choose_version(SSL *ssl, const uint8 **out, uint8 *out_length, const uint8 *in, 
 		SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
 
+/*
+ * A router connects ahead of time and says hello when the primary opens.  Before PostgreSQL 18 a
+ * shutdown waits for, and does not signal, a process that was started after it had begun.
+ */
+static void
+await_hello(const Port *port, const SSL *ssl)
+{
+	struct pollfd waited = {.fd = port->sock,.events = POLLIN};
+
+	while (!SSL_has_pending(ssl) && poll(&waited, 1, 200) <= 0)
+	{
+		if (qdb_server_is_stopping())
+			proc_exit(0);
+	}
+}
+
 /* authentication_timeout ends the wait. */
 static void
 shake_hands(Port *port)
@@ -91,6 +107,7 @@ shake_hands(Port *port)
 	}
 	if (!qdb_tls_read_peer(ssl, &router_certificate))
 		hang_up("it showed no certificate");
+	await_hello(port, ssl);
 	port->ssl = ssl;
 	port->ssl_in_use = true;
 }

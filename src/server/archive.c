@@ -71,7 +71,7 @@ show_command(void)
 static void
 take_command(void)
 {
-	if (*next_library != '\0')
+	if (*next_library != '\0' || next_command != NULL)
 		return;
 	next_command = XLogArchiveCommand;
 	qdb_move_string_setting(qdb_find_setting("archive_command"), &next_command, show_command);

@@ -190,39 +190,28 @@ collect_files(QdbSlotList *list)
 }
 
 /*
- * Leaves out slots that have only the name in common with those of the last list, so that the members
- * drop their copies.  True if there were any; the next list has them as new slots.
+ * The slots of the last list that were dropped.  One that is back at an earlier position is named
+ * too, so that the members replace their copies.  True if there is such a slot.
  */
 static bool
-omit_recreated(QdbSlotList *list)
-{
-	int			kept = 0;
-	bool		found;
-
-	for (int i = 0; i < list->nslots; i++)
-	{
-		const ReplicationSlotPersistentData *now = &list->slots[i];
-		const ReplicationSlotPersistentData *before = qdb_slot_in_list(&told, NameStr(now->name));
-		QdbSlotPosition from = qdb_slot_position(before);
-		QdbSlotPosition to = qdb_slot_position(now);
-
-		if (before == NULL || qdb_data_is_lost(now) || !qdb_slot_went_back(&from, &to))
-			list->slots[kept++] = *now;
-	}
-	found = kept < list->nslots;
-	list->nslots = kept;
-	return found;
-}
-
-static void
 collect_gone(QdbSlotList *list)
 {
+	bool		recreated = false;
+
 	list->gone = palloc((told.nslots + 1) * sizeof(NameData));
 	for (int i = 0; i < told.nslots; i++)
 	{
-		if (qdb_slot_in_list(list, NameStr(told.slots[i].name)) == NULL && !qdb_is_own_slot(NameStr(told.slots[i].name)))
-			list->gone[list->ngone++] = told.slots[i].name;
+		const ReplicationSlotPersistentData *now = qdb_slot_in_list(list, NameStr(told.slots[i].name));
+		QdbSlotPosition from = qdb_slot_position(&told.slots[i]);
+		QdbSlotPosition to = qdb_slot_position(now);
+
+		if (qdb_is_own_slot(NameStr(told.slots[i].name)) ||
+			(now != NULL && (qdb_data_is_lost(now) || !qdb_slot_went_back(&from, &to))))
+			continue;
+		list->gone[list->ngone++] = told.slots[i].name;
+		recreated |= now != NULL;
 	}
+	return recreated;
 }
 
 /*
@@ -358,7 +347,7 @@ write_record(const StringInfoData *bytes)
 	qdb_shared->slots.end = end;
 }
 
-/* False if a slot moved meanwhile, or was recreated: another list is due. */
+/* False if a slot moved meanwhile, and nothing was written. */
 static bool
 tell(int64 now, bool names)
 {
@@ -375,20 +364,27 @@ tell(int64 now, bool names)
 	hold_catalogs(qdb_older_xid(held_catalogs(), oldest_catalog_xmin(&list)));
 	collect_slots(&list);
 	oldest = oldest_catalog_xmin(&list);
-	recreated = omit_recreated(&list);
-	collect_gone(&list);
+	recreated = collect_gone(&list);
 	if (!collect_files(&list))
 		return false;
 	add_catalog_slot(&list, oldest);
 	initStringInfo(&bytes);
 	qdb_slot_list_encode(&list, &bytes);
 	write_record(&bytes);
+	if (recreated)
+	{
+		/* Members of 0.2.0 drop slots after they have copied the others. */
+		list.ngone = 0;
+		resetStringInfo(&bytes);
+		qdb_slot_list_encode(&list, &bytes);
+		write_record(&bytes);
+	}
 	hold_catalogs(oldest);
 	qdb_shared->slots.generation++;
 	qdb_slot_list_save(bytes.data, bytes.len, names);
 	qdb_shared->slots.epoch = qdb_shared->seat.open_epoch;
 	next_us = now + Max(TELL_US, bytes.len * INT64CONST(1000000) / BYTES_A_SECOND);
-	return !recreated;
+	return true;
 }
 
 /* What this node has written or replayed last, whoever was primary then. */
@@ -417,8 +413,7 @@ tell_if_due(bool positions)
 
 	load_told();
 	collect_slots(&list);
-	(void) omit_recreated(&list);
-	collect_gone(&list);
+	(void) collect_gone(&list);
 	names = has_names_to_tell(&list) || (list.nslots > 0 && qdb_shared->slots.epoch != qdb_shared->seat.open_epoch);
 	if (!names && !(positions && has_moves_to_tell(&list)))
 		return true;

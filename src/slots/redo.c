@@ -222,8 +222,6 @@ apply_list(QdbSlotList *list, XLogRecPtr told_at)
 	MemoryContext context = CurrentMemoryContext;
 	bool		have_files = write_files(list);
 
-	for (int i = 0; i < list->nslots; i++)
-		apply_slot(&list->slots[i], have_files, missing_only);
 	for (int i = 0; i < list->ngone && !missing_only; i++)
 	{
 		PG_TRY();
@@ -236,6 +234,8 @@ apply_list(QdbSlotList *list, XLogRecPtr told_at)
 		}
 		PG_END_TRY();
 	}
+	for (int i = 0; i < list->nslots; i++)
+		apply_slot(&list->slots[i], have_files, missing_only);
 	ReplicationSlotsComputeRequiredXmin(false);
 	ReplicationSlotsComputeRequiredLSN();
 }

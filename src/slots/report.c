@@ -29,6 +29,7 @@
 #include "replication/walreceiver.h"
 #include "server/slots.h"
 #include "storage/latch.h"
+#include "utils/guc.h"
 #include "utils/wait_event.h"
 
 #include "core/slots.h"
@@ -147,20 +148,10 @@ report_disconnect(WalReceiverConn *conn)
 static void
 on_transaction(XactEvent event, void *arg)
 {
-	static int	configured = -1;
-
 	if ((event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE) && MyBgworkerEntry != NULL &&
 		synchronous_commit < SYNCHRONOUS_COMMIT_REMOTE_FLUSH && qdb_applies_remote_changes() && !IsLogicalWorker() &&
 		is_subscription())
-	{
-		configured = synchronous_commit;
-		synchronous_commit = SYNCHRONOUS_COMMIT_REMOTE_FLUSH;
-	}
-	else if (configured >= 0)
-	{
-		synchronous_commit = configured;
-		configured = -1;
-	}
+		(void) set_config_option("synchronous_commit", "on", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_LOCAL, true, 0, false);
 }
 
 void

@@ -13,7 +13,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-packages=(git curl jq perl procps util-linux mount libipc-run-perl libdbd-pg-perl iproute2 iptables openssl)
+packages=(git curl jq perl procps util-linux mount libipc-run-perl libdbd-pg-perl iproute2 iptables openssl pgbackrest)
 
 add_test_tools() {
 	local clang

@@ -1,0 +1,51 @@
+# Members that are configured differently say so, and a switchover that would do harm is refused.
+use strict;
+use warnings;
+use QuantaCluster;
+use QuantaSession;
+use Test::More;
+
+my $c = QuantaCluster->new_cluster(n => 3, conf => "archive_mode = on\narchive_command = 'true'\n");
+my $differing = "SELECT coalesce(string_agg(DISTINCT setting, ' '), 'none') FROM quantadb_differences";
+
+sub configure
+{
+	my ($i, $name, $value) = @_;
+	my (undef, undef, $said) = $c->sql_try($i, defined $value ? "ALTER SYSTEM SET $name = '$value'" : "ALTER SYSTEM RESET $name");
+	$c->sql($i, 'SELECT pg_reload_conf()');
+	return $said;
+}
+
+like(configure(2, 'TimeZone', 'Asia/Tokyo'), qr/changes node "n2" only/, 'ALTER SYSTEM says whom it changes');
+$c->sql_becomes(3, "SELECT value FROM quantadb_differences WHERE setting = 'TimeZone' AND node = 'n2'", 'Asia/Tokyo', 'every member has the value');
+$c->sql_becomes(1, $differing, 'TimeZone', 'members that were configured alike differ in nothing else');
+like(($c->sql_try(1, "SELECT * FROM quantadb_rehearse('n2')"))[2], qr/differs from the primary in TimeZone/, 'the dry run names it');
+like(($c->http(1, '/metrics'))[1], qr/^quantadb_member_differences\{node="n2"\} 1$/m, 'a metric counts it');
+$c->sql_becomes(1, "SELECT count(*) > 0 FROM quantadb_journal WHERE event = 'differs' AND node = 'n2' AND reason ~ 'TimeZone'", 't', 'the journal has it');
+configure(2, 'quantadb.ignore_differences', 'timezone');
+$c->sql_becomes(1, $differing, 'none', 'an intended difference can be ignored');
+
+configure(3, 'max_connections', 60);
+$c->sql_becomes(1, "SELECT node FROM quantadb_differences WHERE pending_restart", 'n3', 'a pending restart is a difference');
+
+configure(2, 'archive_command', '');
+$c->sql_becomes(1, "SELECT why_not FROM quantadb_rehearse('n2')", qr/would not archive/, 'the dry run warns of a node that does not archive');
+like(($c->sql_try(1, "SELECT quantadb_promote('n2')"))[2], qr/would not archive/, 'and the switchover is refused');
+configure(2, 'archive_command', undef);
+
+$c->sql(1, 'CREATE ROLE app LOGIN');
+my $hba = $c->node(2)->{data} . '/pg_hba.conf';
+my $rules = QuantaCluster::slurp($hba);
+truncate($hba, 0);
+QuantaCluster::append_file($hba, "host all app 10.0.0.0/8 trust\nhost all app 127.0.0.0/8 reject\n$rules");
+$c->sql(2, 'SELECT pg_reload_conf()');
+$c->sql_becomes(1, $differing, qr/pg_hba\.conf/, 'other rules are a difference');
+$c->await_routers(3);
+my $session = QuantaSession->new($c, 3, user => 'app');
+like(($c->sql_try(1, "SELECT quantadb_promote('n2')"))[2], qr/would refuse user "app" of database "postgres" from 127\.0\.0\.1/,
+	'a switchover that would lock a client out is refused');
+undef $session;
+$c->sql_becomes(1, "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'", '0', 'the client leaves');
+$c->promote(2);
+is($c->await_primary, 2, 'other rules alone forbid nothing');
+done_testing();
