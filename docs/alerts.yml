@@ -88,7 +88,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.node }} of {{ $labels.cluster }} is configured differently from the primary"
-          description: A failover would change these settings. The view quantadb_differences lists them.
+          description: A failover would change these settings. The dashboard names them.
       - alert: QuantadbWebhookBacklog
         expr: max by (cluster) (quantadb_webhook_backlog_events * on (job, instance) group_left (cluster) quantadb_info) > 20
         for: 10m

@@ -39,10 +39,10 @@ typedef struct QdbRaftCallbacks
 	void		(*named) (void *arg, const QdbMember *member);
 	/* Answer to qdb_raft_propose.  known false: the outcome is unknown. */
 	void		(*proposed) (void *arg, uint64_t request, bool known, QdbResult result);
-	/* The leader found that this member lost entries.  May be NULL. */
-	void		(*reverted) (void *arg, uint64_t member);
 	/* Diagnostics: level as elog's (LOG, DEBUG1, WARNING). */
 	void		(*log) (void *arg, int level, const char *message);
+	/* The leader found that this member lost entries.  May be NULL. */
+	void		(*reverted) (void *arg, uint64_t member);
 } QdbRaftCallbacks;
 
 /* Writes a first log with the one server as its voter.  False with why. */
