@@ -51,6 +51,27 @@ commits_complete(const SimNode * down)
 	return false;
 }
 
+/*
+ * A witness has no tables, so it cannot be the source of a rewind.  If the data node that runs has
+ * WAL of a branch that the witness's history has left, no running node has every commit in usable form.
+ */
+static bool
+witness_cannot_help(const SimNode * down)
+{
+	const		SimDisk *witness = &sim.nodes[2]->disk;
+	const		SimLog *log;
+
+	if (!sim.profile.witness || down->index == 2)
+		return false;
+	log = &sim.nodes[1 - down->index]->disk.log;
+	for (uint32 i = witness->begin; i < log->n && i < witness->log.n; i++)
+	{
+		if (log->rec[i].id != witness->log.rec[i].id)
+			return true;
+	}
+	return false;
+}
+
 void
 sim_run_degraded(void)
 {
@@ -78,7 +99,7 @@ sim_run_degraded(void)
 			;
 		sim.now_us = Max(sim.now_us, next);
 	} while (sim.violation == NULL && !commits_complete(down) && sim.now_us < until);
-	if (sim.violation == NULL && sim.now_us >= until)
+	if (sim.violation == NULL && sim.now_us >= until && !witness_cannot_help(down))
 		sim_violation("liveness", "a majority runs without %s, and nothing commits", down->host);
 	down->held_down = false;
 	sim_server_start(down);
