@@ -2,7 +2,7 @@
 EXTENSION    = quantadb
 MODULE_big   = quantadb
 DATA         = $(wildcard sql/quantadb--*.sql)
-OBJS         = $(patsubst %.c,%.o,$(sort $(wildcard src/*.c src/*/*.c)))
+OBJS         = $(patsubst %.c,%.o,$(sort $(wildcard src/*.c src/*/*.c src/*/*/*.c)))
 
 # "su" keeps the PATH of a user, which has no runuser.
 export PATH := $(PATH):/usr/sbin:/sbin

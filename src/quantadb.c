@@ -15,7 +15,7 @@
 
 #include "api/api.h"
 #include "base/base.h"
-#include "base/board.h"
+#include "base/router_shmem.h"
 #include "base/configs.h"
 #include "base/guard.h"
 #include "net/keys.h"
@@ -23,7 +23,7 @@
 #include "failover/failover.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"
-#include "routed/routed.h"
+#include "router/backend/routed.h"
 #include "slots/slots.h"
 #include "tableam/tableam.h"
 #include "wal/wal.h"
@@ -49,7 +49,7 @@ QdbEffects	qdb_effects = {
 	.sessions_left = qdb_sessions_left,
 	.end_blocking_queries = qdb_end_blocking_queries,
 	.limits_demanded = qdb_limits_demanded,
-	.slots_turn = qdb_slots_turn,
+	.slots_turn = qdb_slots_tick,
 	.slots_logged = qdb_slots_logged,
 	.slots_need = qdb_slots_need,
 	.slots_keep = qdb_slots_keep,
@@ -199,13 +199,13 @@ _PG_init(void)
 	qdb_install_prepared();
 	qdb_install_receiver();
 	qdb_install_slot_reports();
-	qdb_install_slot_gate();
+	qdb_install_slot_quorum_wait();
 	qdb_install_slot_copies();
 	qdb_install_slot_announcements();
 	qdb_install_hooks();
 	qdb_table_install_hooks();
 	qdb_install_routed();
-	qdb_make_board();
+	qdb_make_router_shmem();
 	qdb_register_workers();
 	qdb_register_keeper();
 }

@@ -104,7 +104,7 @@ qdb_outwait_new_fence(void)
 	(void) outwait_fence((int64) pg_atomic_read_u64(&qdb_shared->seat.followed_until));
 }
 
-/* A new session waits while the seat may come to this node (cluster/seat.c), without a snapshot for replay to wait for. */
+/* A new session waits while the seat may come to this node (cluster/election/seat.c), without a snapshot for replay to wait for. */
 void
 qdb_outwait_election(void)
 {

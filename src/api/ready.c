@@ -208,7 +208,7 @@ require_certificates(void)
 {
 	char		why[QDB_REASON_SIZE];
 
-	if (qdb_plaintext() || !qdb_company_certificates() || qdb_judge_company_files(qdb_node_name, why))
+	if (qdb_plaintext() || !qdb_company_certificates() || qdb_check_external_ca_files(qdb_node_name, why))
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_CONFIG_FILE_ERROR),

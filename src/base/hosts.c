@@ -374,7 +374,7 @@ write_line(StringInfo text, const char *host, const struct sockaddr_storage *add
 }
 
 void
-qdb_hosts_turn(void)
+qdb_hosts_tick(void)
 {
 	static int64 next_us = 0;
 	StringInfoData text;

@@ -59,7 +59,7 @@ extern void qdb_note_host(const char *host, const struct sockaddr_storage *addre
 extern void qdb_hosts_load(void);
 
 /* Coordinator: makes durable what is new, now and then. */
-extern void qdb_hosts_turn(void);
+extern void qdb_hosts_tick(void);
 
 extern void qdb_set_port(struct sockaddr_storage *address, int port);
 extern socklen_t qdb_address_size(const struct sockaddr_storage *address);

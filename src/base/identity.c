@@ -30,7 +30,7 @@
 #include "miscadmin.h"
 #include "storage/fd.h"
 
-#include "base/room.h"
+#include "base/disk_space.h"
 
 #define IDENTITY_PATH	QDB_DIR "/identity"
 #define PENDING_PATH	QDB_DIR "/joining"
@@ -519,7 +519,7 @@ qdb_identity_store(const QdbIdentity *id)
 {
 	while (!store_identity(IDENTITY_PATH, id))
 	{
-		if (qdb_use_spare() || (MyProcPid == PostmasterPid && qdb_await_room()))
+		if (qdb_use_spare() || (MyProcPid == PostmasterPid && qdb_await_disk_space()))
 			continue;
 		ereport(ERROR,
 				(errcode(ERRCODE_IO_ERROR),

@@ -303,7 +303,7 @@ typedef struct QdbSharedRetention
 	XLogRecPtr	kept_from;		/* where the slot is, 0 none; streamer */
 } QdbSharedRetention;
 
-/* What health checks and readiness probes go by (cluster/service.c). */
+/* What health checks and readiness probes go by (cluster/election/service.c). */
 typedef struct QdbSharedService
 {
 	char		failure[QDB_REASON_SIZE];	/* why clients cannot work here;

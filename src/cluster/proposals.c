@@ -12,7 +12,7 @@
  */
 #include "postgres.h"
 
-#include "cluster/internal.h"
+#include "cluster/peers/peers.h"
 #include "core/level.h"
 
 #define MAX_PROPOSALS		64

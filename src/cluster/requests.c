@@ -10,7 +10,8 @@
  */
 #include "postgres.h"
 
-#include "cluster/internal.h"
+#include "cluster/election/election.h"
+#include "cluster/membership/membership.h"
 
 /* What was taken before this node started, or was removed, nobody works on. */
 void

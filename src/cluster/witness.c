@@ -18,7 +18,7 @@
 #define START_US			(1000 * 1000)
 
 void
-qdb_witness_turn(void)
+qdb_witness_tick(void)
 {
 	static BackgroundWorkerHandle *streamer = NULL;
 	static int64 next_us = 0;

@@ -8,7 +8,7 @@
  * version that adds something to the replicated state has a level, and the state
  * has one too: only what belongs to the state's level is applied, by anybody.  The
  * leader raises it when a command needs it and all members have said in their
- * heartbeats that they know it (cluster/level.c).
+ * heartbeats that they know it (cluster/peers/level.c).
  *
  * The rows of commands.h and of the table in state_settings.c say what needs which
  * level.  Whoever lets an old command do something else adds a line to

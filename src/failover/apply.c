@@ -29,7 +29,7 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "base/base.h"
-#include "base/room.h"
+#include "base/disk_space.h"
 #include "catalog/pg_control.h"
 #include "common/file_perm.h"
 #include "failover/stage.h"
@@ -611,7 +611,7 @@ apply(Plan *plan)
 		/* Nobody needs what lies there any more, and it may be enough. */
 		before = qdb_least_free_space();
 		if (!remove_below(plan, QDB_DISCARDED_DIR) ||
-			(qdb_least_free_space() <= before && !qdb_await_room()))
+			(qdb_least_free_space() <= before && !qdb_await_disk_space()))
 			return false;
 	}
 }

@@ -22,7 +22,7 @@
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
-#include "base/room.h"
+#include "base/disk_space.h"
 #include "failover/failover.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"
@@ -209,7 +209,7 @@ qdb_boot_as_standby(void)
 	while (!qdb_write_wal_again())
 	{
 		/* Some file systems need room to write again what is there. */
-		if (MyProcPid == PostmasterPid && qdb_await_room())
+		if (MyProcPid == PostmasterPid && qdb_await_disk_space())
 			continue;
 		ereport(FATAL,
 				(errcode(ERRCODE_IO_ERROR),

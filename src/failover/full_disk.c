@@ -35,7 +35,7 @@
 #include "storage/pmsignal.h"
 #include "storage/proc.h"
 
-#include "base/room.h"
+#include "base/disk_space.h"
 #include "core/retain.h"
 #include "failover/failover.h"
 #include "failover/wal_files.h"
@@ -160,7 +160,7 @@ wait_for_room(const char *why)
 	 * when one is new: we need the coordinator.
 	 */
 	SendPostmasterSignal(PMSIGNAL_BACKGROUND_WORKER_CHANGE);
-	while (qdb_least_free_space() < QDB_LEAST_ROOM)
+	while (qdb_least_free_space() < QDB_MIN_FREE_SPACE)
 	{
 		if (shall_end || !PostmasterIsAlive())
 			return;
@@ -177,7 +177,7 @@ static void
 free_room(void)
 {
 	pqsignal(SIGTERM, note_end);
-	for (int i = 0; i < RECEIVER_LOOKS && !shall_end && qdb_least_free_space() < QDB_LEAST_ROOM; i++)
+	for (int i = 0; i < RECEIVER_LOOKS && !shall_end && qdb_least_free_space() < QDB_MIN_FREE_SPACE; i++)
 	{
 		qdb_remove_old_wal(PG_UINT64_MAX, true);
 		pg_usleep(LOOK_US);

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "base/base.h"
-#include "base/room.h"
+#include "base/disk_space.h"
 #include "common/file_perm.h"
 #include "common/file_utils.h"
 #include "common/relpath.h"
@@ -56,11 +56,11 @@ qdb_stage_need_room(uint64 more)
 {
 	uint64		room = qdb_least_free_space();
 
-	if (room != UINT64_MAX && room < more + QDB_LEAST_ROOM)
+	if (room != UINT64_MAX && room < more + QDB_MIN_FREE_SPACE)
 		ereport(ERROR,
 				(errcode(ERRCODE_DISK_FULL),
 				 errmsg("its disk has " UINT64_FORMAT " MB left, and " UINT64_FORMAT " are needed at this point",
-						room >> 20, (more + QDB_LEAST_ROOM) >> 20)));
+						room >> 20, (more + QDB_MIN_FREE_SPACE) >> 20)));
 }
 
 void

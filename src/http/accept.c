@@ -10,7 +10,7 @@
  * because a kubelet asks them before the server has a certificate.
  *
  * libmicrohttpd gets sockets that have sent something already; those that
- * have not wait in net/door.c.  It does not count connections per address for
+ * have not wait in net/listener.c.  It does not count connections per address for
  * sockets that are handed to it, so that is done here.
  *
  * Process: http.
@@ -26,7 +26,7 @@
 #include <unistd.h>
 
 #include "base/base.h"
-#include "net/door.h"
+#include "net/listener.h"
 
 #define MAX_CONNECTIONS		256
 #define MAX_PER_ADDRESS		128
@@ -52,7 +52,7 @@ typedef struct Connection
 	Client	   *client;
 } Connection;
 
-static QdbDoor *door = NULL;
+static QdbListener *door = NULL;
 static MHD_AccessHandlerCallback handler = NULL;
 static MHD_RequestCompletedCallback completed = NULL;
 static struct MHD_Daemon *plain = NULL;
@@ -357,7 +357,7 @@ qdb_http_close(void)
 		MHD_stop_daemon(secure);
 	plain = secure = NULL;
 	secure_generation = 0;
-	qdb_door_close(door);
+	qdb_listener_close(door);
 	door = NULL;
 	fds_changed = true;
 }
@@ -432,9 +432,9 @@ qdb_http_turn(bool woken)
 
 	if (door == NULL)
 		return;
-	qdb_door_turn(door);
+	qdb_listener_tick(door);
 	moved = woken;
-	while ((fd = qdb_door_take_socket(door, &address, &length)) >= 0)
+	while ((fd = qdb_listener_take_socket(door, &address, &length)) >= 0)
 		hand_over(fd, &address, length);
 	(void) MHD_run(plain);
 	if (secure != NULL)
@@ -455,7 +455,7 @@ int
 qdb_http_fds(int *fds, bool *changed)
 {
 	int			n = 0;
-	int			all[QDB_HTTP_MAX_FDS] = {door != NULL ? qdb_door_fd(door) : -1, epoll_fd(plain), epoll_fd(secure)};
+	int			all[QDB_HTTP_MAX_FDS] = {door != NULL ? qdb_listener_fd(door) : -1, epoll_fd(plain), epoll_fd(secure)};
 
 	for (int i = 0; i < QDB_HTTP_MAX_FDS; i++)
 	{

@@ -22,7 +22,7 @@
 #include "server/slots.h"
 #include "storage/lwlock.h"
 
-#include "base/board.h"
+#include "base/router_shmem.h"
 
 static void
 put_family(StringInfo out, const char *name, const char *type, const char *help)

@@ -18,13 +18,13 @@ null_if_empty(const char *setting)
 }
 
 bool
-qdb_has_client_authorities(void)
+qdb_has_client_cas(void)
 {
 	return null_if_empty(ssl_ca_file) != NULL;
 }
 
 bool
-qdb_load_client_authorities(X509_STORE *store)
+qdb_load_client_cas(X509_STORE *store)
 {
 	const char *crl_file = null_if_empty(ssl_crl_file);
 	const char *crl_dir = null_if_empty(ssl_crl_dir);
@@ -46,7 +46,7 @@ qdb_verify_client_certificate(X509 *certificate, STACK_OF(X509) * chain)
 
 	if (defaults == NULL || check == NULL)
 		why = "out of memory";
-	else if (!qdb_load_client_authorities(SSL_CTX_get_cert_store(defaults)))
+	else if (!qdb_load_client_cas(SSL_CTX_get_cert_store(defaults)))
 		why = "ssl_ca_file or the revocation lists cannot be read";
 	else if (!X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(defaults), certificate, chain) ||
 			 !X509_STORE_CTX_set_default(check, "ssl_client"))

@@ -13,10 +13,10 @@
 #include <openssl/ssl.h>
 
 /* Is ssl_ca_file set?  Without it, PostgreSQL asks no client for a certificate. */
-extern bool qdb_has_client_authorities(void);
+extern bool qdb_has_client_cas(void);
 
 /* Adds ssl_ca_file, ssl_crl_file and ssl_crl_dir. */
-extern bool qdb_load_client_authorities(X509_STORE *store);
+extern bool qdb_load_client_cas(X509_STORE *store);
 
 /* Returns why a TLS handshake with this server would fail, or NULL. */
 extern const char *qdb_verify_client_certificate(X509 *certificate, STACK_OF(X509) * chain);

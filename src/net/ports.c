@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "net/door.h"
+#include "net/listener.h"
 
 #include "base/problems.h"
 
@@ -16,16 +16,16 @@ typedef struct Port
 	const char *tag;			/* of log lines */
 	const char *setting;
 	const int  *number;
-	QdbDoorKind kind;
+	QdbListenerKind kind;
 } Port;
 
 static const Port ports[] = {
-	[QDB_PART_RAFT_PORT] = {"raft", "quantadb.raft_port", &qdb_raft_port, QDB_DOOR_STRANGERS},
-	[QDB_PART_REPLICATION_PORT] = {"replication", "quantadb.replication_port", &qdb_replication_port, QDB_DOOR_MEMBERS},
-	[QDB_PART_HTTP_PORT] = {"http", "quantadb.http_port", &qdb_http_port, QDB_DOOR_RAW},
+	[QDB_PART_RAFT_PORT] = {"raft", "quantadb.raft_port", &qdb_raft_port, QDB_LISTENER_UNAUTHENTICATED},
+	[QDB_PART_REPLICATION_PORT] = {"replication", "quantadb.replication_port", &qdb_replication_port, QDB_LISTENER_MEMBERS},
+	[QDB_PART_HTTP_PORT] = {"http", "quantadb.http_port", &qdb_http_port, QDB_LISTENER_RAW},
 };
 
-QdbDoor *
+QdbListener *
 qdb_open_port(QdbPart part)
 {
 	static int64 next_us = 0;	/* a process opens one port */
@@ -33,14 +33,14 @@ qdb_open_port(QdbPart part)
 	const Port *port = &ports[part];
 	char		why[QDB_REASON_SIZE] = "";
 	char		listens[QDB_REASON_SIZE] = "";
-	QdbDoor    *door;
+	QdbListener *door;
 
 	if (qdb_now_us() < next_us)
 		return NULL;
 	next_us = qdb_now_us() + RETRY_US;
-	door = qdb_door_open(qdb_listen_addresses, *port->number, port->kind, why);
+	door = qdb_listener_open(qdb_listen_addresses, *port->number, port->kind, why);
 	if (door != NULL)
-		qdb_door_describe(door, listens, sizeof(listens));
+		qdb_listener_describe(door, listens, sizeof(listens));
 
 	/*
 	 * One address that is missing is no problem: a virtual one belongs to

@@ -170,7 +170,7 @@ make_contexts(Contexts *c)
 
 		if (ca == NULL)
 			strlcpy(why, qdb_keys_error(), sizeof(why));
-		else if (!company || qdb_judge_company_files(NULL, why))
+		else if (!company || qdb_check_external_ca_files(NULL, why))
 			strlcpy(why, "certificate and key do not fit", sizeof(why));
 		snprintf(reason, sizeof(reason), "TLS is not available: %s", why);
 		free_contexts(c);

@@ -78,7 +78,7 @@ extern bool qdb_certificate_names(X509 *cert, const char *node);
  * Are a company's files in order?  With a node's name also: will the other members take its
  * certificate?  False: why (QDB_REASON_SIZE bytes) names file and cause.
  */
-extern bool qdb_judge_company_files(const char *node, char *why);
+extern bool qdb_check_external_ca_files(const char *node, char *why);
 
 /* New files are in place: every process uses them from its next connection on. */
 extern void qdb_keys_changed(void);

@@ -33,7 +33,7 @@ static bool changes_slots = false;
 void
 qdb_announce_slots(void)
 {
-	if (qdb_shared != NULL && !RecoveryInProgress() && qdb_slots_are_told())
+	if (qdb_shared != NULL && !RecoveryInProgress() && qdb_slots_are_announced())
 		qdb_await_quorum(qdb_publish_slots(false));
 }
 

@@ -11,7 +11,7 @@
 
 /* In clusters of this level all members make copies, those that may become primary later, too. */
 #define QDB_SLOTS_LEVEL		2
-extern bool qdb_slots_are_told(void);
+extern bool qdb_slots_are_announced(void);
 
 /*
  * log.c: writes a list if a slot was created or dropped since the last one, or with "positions"

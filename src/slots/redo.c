@@ -314,7 +314,7 @@ end_recovery(void)
 {
 	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "quantadb slots", ALLOCSET_DEFAULT_SIZES);
 	MemoryContext old = MemoryContextSwitchTo(context);
-	bool		told = qdb_slots_are_told();
+	bool		told = qdb_slots_are_announced();
 	QdbSlotList list;
 
 	(void) qdb_slot_list_load(QDB_SLOT_LIST, &list);

@@ -11,7 +11,7 @@
 #include "base/base.h"
 
 /* In _PG_init, after the resource managers: decoding and stock walsenders wait for the quorum. */
-extern void qdb_install_slot_gate(void);
+extern void qdb_install_slot_quorum_wait(void);
 
 /* After qdb_install_receiver. */
 extern void qdb_install_slot_reports(void);
@@ -23,7 +23,7 @@ extern void qdb_install_slot_copies(void);
 extern void qdb_install_slot_announcements(void);
 
 /* effects.h. */
-extern void qdb_slots_turn(int64 now);
+extern void qdb_slots_tick(int64 now);
 extern bool qdb_slots_logged(int64 since_us);
 extern XLogRecPtr qdb_slots_need(const char *path);
 extern void qdb_slots_keep(const char *old_cluster_id);

@@ -124,7 +124,7 @@ write_message(Relation rel, QdbLogicalKind kind, HeapTuple new, HeapTuple old)
 }
 
 void
-qdb_tell_change(Relation rel, QdbLogicalKind kind, const uint8 *new, Size new_len, const uint8 *old, Size old_len)
+qdb_report_change(Relation rel, QdbLogicalKind kind, const uint8 *new, Size new_len, const uint8 *old, Size old_len)
 {
 	MemoryContext context;
 	MemoryContext caller;

@@ -43,7 +43,7 @@ typedef struct QdbLogicalChange
  * Before the change's own record, which the caller writes next.  Rows as they are on pages; NULL:
  * none.  Toasted values of the new row are in the toast table already.
  */
-extern void qdb_tell_change(Relation rel, QdbLogicalKind kind, const uint8 *new, Size new_len,
-							const uint8 *old, Size old_len);
+extern void qdb_report_change(Relation rel, QdbLogicalKind kind, const uint8 *new, Size new_len,
+							  const uint8 *old, Size old_len);
 
 #endif							/* QDB_TABLEAM_LOGICAL_H */

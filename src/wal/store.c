@@ -8,7 +8,7 @@
  * of the epoch if it replays that epoch's timeline, of which no other node has written a byte
  * (I1, I2), and it stays so as long as it promises no newer epoch.  Whether a quorum has it,
  * and that the asking node's acks are forgotten (I11), the holder alone can say: who
- * clones from a replica keeps a connection to the holder too (failover/clone_source.c).
+ * clones from a replica keeps a connection to the holder too (resync/clone_source.c).
  *
  *-------------------------------------------------------------------------
  */

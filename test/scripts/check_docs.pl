@@ -117,7 +117,7 @@ sub bad_citations
 {
 	my ($file, $code) = @_;
 	my @bad;
-	while ($code =~ /\b(I\d+)\b|\bpostgres[.]md\s+(\d+)|\b(hazards? \d+)|\b((?:$ours)\/\w+[.][ch])\b|(?<![\w-])([a-z]\w*[.]md)\b/g)
+	while ($code =~ /\b(I\d+)\b|\bpostgres[.]md\s+(\d+)|\b(hazards? \d+)|\b((?:$ours)(?:\/\w+)+[.][ch])\b|(?<![\w-])([a-z]\w*[.]md)\b/g)
 	{
 		my ($rule, $number, $old, $name, $page) = ($1, $2, $3, $4, $5);
 		push @bad, "$file: $rule is no row of docs/protocol.md" if defined $rule && !$invariant{$rule};
@@ -149,7 +149,7 @@ my @undocumented = (
 	missing('function', 25, grep { !/_(?:get_\w+|handler|check_loaded)$/ } all_of('sql/*.sql') =~ /^CREATE (?:OR REPLACE )?(?:FUNCTION|VIEW) (\w+)/gm),
 	missing('metric', 40, all_of('src/http/metrics.c') =~ /\bput_(?:one|family|states|histogram|stream)\(out,[^"()]*"(?!gauge|counter|histogram)(\w+)"/g),
 	missing('event', 30, grep { defined }
-		  all_of('src/*/*.c') =~ /\bqdb_(?:note_event|add_journal)\([^"()]*"(\w+)"(?: : "(\w+)")?/g));
+		  all_of('src/*/*.c src/*/*/*.c') =~ /\bqdb_(?:note_event|add_journal)\([^"()]*"(\w+)"(?: : "(\w+)")?/g));
 
 # A check that notices nothing would pass for ever.
 my @planted = (

@@ -5,7 +5,8 @@
 #	links and citations lead somewhere (check_docs.pl).
 #
 # core includes core; raft: core and itself; server: itself; base: core, server and base;
-# net: core, server, base and itself; every other folder these, and cluster raft too.
+# net: core, server, base and itself; every other folder these, cluster raft too, and resync
+# failover too.  The two halves of the router do not include each other.
 # quantadb.c wires them and includes anything.  core and raft include no header of
 # PostgreSQL, and core is plain C without allocator, clock or I/O.  Only the folder server
 # asks for PostgreSQL's version.  Prints TAP-like lines; run after make.
@@ -33,16 +34,19 @@ includes=$(awk -F'"' '
 		else place = "stock:" $2
 		sub(/^src\//, "", place)
 		print FILENAME, place
-	}' src/*/*.[ch])
+	}' src/*/*.[ch] src/*/*/*.[ch])
 
-for dir in src/*/; do
-	folder=$(basename "$dir")
+for dir in src/*/ src/router/*/; do
+	folder=${dir#src/}
+	folder=${folder%/}
 	case $folder in
+	router) continue ;;
 	core) allowed='core' ;;
 	raft) allowed='core|raft' ;;
 	server) allowed='server|stock:.*' ;;
 	base) allowed='core|server|base|stock:.*' ;;
-	cluster) allowed='core|server|base|net|raft|cluster|stock:.*' ;;
+	cluster) allowed='core|server|base|net|raft|cluster(/.*)?|stock:.*' ;;
+	resync) allowed='core|server|base|net|failover|resync|stock:.*' ;;
 	*) allowed="core|server|base|net|$folder|stock:.*" ;;
 	esac
 	result "$folder includes only what it may" \
@@ -50,7 +54,7 @@ for dir in src/*/; do
 done
 
 result "only src/server asks for the version of PostgreSQL" \
-	"$(grep -nE 'PG_VERSION_NUM|PG_MAJORVERSION' src/*.[ch] src/*/*.[ch] |
+	"$(grep -nE 'PG_VERSION_NUM|PG_MAJORVERSION' src/*.[ch] src/*/*.[ch] src/*/*/*.[ch] |
 		grep -vE '^src/server/' || true)"
 
 result "core uses standard headers only" \
@@ -67,7 +71,7 @@ fi
 names='qdb_[A-Za-z0-9_]+|_PG_init|_PG_archive_module_init|Pg_magic_func|pg_finfo_[A-Za-z0-9_]+|quantadb_[A-Za-z0-9_]+'
 if ls src/*.o >/dev/null 2>&1; then
 	result "every symbol that is not static has our prefix" \
-		"$(nm -g -A --defined-only src/*.o src/*/*.o | grep -vE " [A-Z] ($names)\$" || true)"
+		"$(nm -g -A --defined-only src/*.o src/*/*.o src/*/*/*.o | grep -vE " [A-Z] ($names)\$" || true)"
 else
 	result "every symbol that is not static has our prefix" "no object files: run make first"
 fi

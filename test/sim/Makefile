@@ -9,12 +9,12 @@ CC     = gcc
 # The coordinator, but for what has no place in a simulator: certificates,
 # joins over the network, the streamer of a witness, other addresses, the router, recovery from the loss of a majority, the freeze of a real
 # server's WAL, and Raft's files.
-LEFT_OUT = address call certificates config databases folder health retention freeze init join news recover seek service token witness
+LEFT_OUT = address call certificates config databases directory health retention freeze init join recover router_state seek service token witness
 RAFT     = $(filter-out src/raft/storage%.c src/raft/disk.c,$(wildcard src/raft/*.c))
-CLUSTER  = $(filter-out $(LEFT_OUT:%=src/cluster/%.c),$(wildcard src/cluster/*.c)) $(RAFT) src/base/shmem.c
+CLUSTER  = $(filter-out $(foreach name,$(LEFT_OUT),%/$(name).c),$(wildcard src/cluster/*.c src/cluster/*/*.c)) $(RAFT) src/base/shmem.c
 CORE     = $(wildcard src/core/*.c)
 SIM      = $(filter-out test/sim/image.c,$(wildcard test/sim/*.c))
-HEADERS  = $(wildcard src/*/*.h test/sim/*.h) test/sim/Makefile
+HEADERS  = $(wildcard src/*/*.h src/*/*/*.h test/sim/*.h) test/sim/Makefile
 
 CFLAGS = -std=gnu11 -g -D_GNU_SOURCE -U_FORTIFY_SOURCE $(FLAGS) -Wall -Wextra -Werror -Wno-unused-parameter \
 	-Wno-sign-compare -Wno-missing-field-initializers -Wno-clobbered -Wno-maybe-uninitialized -fwrapv -fno-strict-aliasing -fPIC -fno-semantic-interposition -fno-plt \

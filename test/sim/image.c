@@ -16,7 +16,8 @@
 #include "access/xlog.h"
 
 #include "base/configs.h"
-#include "cluster/internal.h"
+#include "cluster/election/election.h"
+#include "cluster/peers/peers.h"
 #include "core/health.h"
 
 extern PGDLLEXPORT void sim_image_bind(void);
@@ -118,7 +119,7 @@ sim_image_configuration(const uint64_t *ids, int n, uint8_t *buf, size_t size)
 /* ---- in place of config.c and base/harm.c: all nodes are configured alike ---- */
 
 void
-qdb_config_turn(void)
+qdb_config_tick(void)
 {
 }
 

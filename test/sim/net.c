@@ -16,7 +16,7 @@
 #include <errno.h>
 
 #include "net/channel.h"
-#include "net/door.h"
+#include "net/listener.h"
 
 #define MAX_CHANNELS	512
 #define RETRY_US		(20 * SIM_MS)
@@ -51,7 +51,7 @@ struct QdbChannel
 	Frame	   *current;
 };
 
-struct QdbDoor
+struct QdbListener
 {
 	SimNode    *node;
 	bool		open;
@@ -61,7 +61,7 @@ struct QdbDoor
 
 static QdbChannel channels[MAX_CHANNELS];
 static uint32 next_serial = 1;
-static QdbDoor doors[SIM_MAX_NODES];
+static QdbListener doors[SIM_MAX_NODES];
 
 /* ---- links ---- */
 
@@ -264,7 +264,7 @@ try_connect(SimNode * node, uint64 i, uint64 serial)
 {
 	QdbChannel *c = &channels[i];
 	SimNode    *target;
-	QdbDoor    *door;
+	QdbListener    *door;
 
 	if (c->serial != serial)
 		return;
@@ -436,10 +436,10 @@ qdb_channel_wants_write(const QdbChannel *c)
 
 /* ---- doors ---- */
 
-QdbDoor *
+QdbListener *
 qdb_open_port(QdbPart port)
 {
-	QdbDoor    *door = &doors[sim.current->index];
+	QdbListener    *door = &doors[sim.current->index];
 
 	door->open = true;
 	door->nwaiting = 0;
@@ -447,25 +447,25 @@ qdb_open_port(QdbPart port)
 }
 
 void
-qdb_door_close(QdbDoor *door)
+qdb_listener_close(QdbListener *door)
 {
 	if (door != NULL)
 		door->open = false;
 }
 
 int
-qdb_door_fd(const QdbDoor *door)
+qdb_listener_fd(const QdbListener *door)
 {
 	return -1;
 }
 
 void
-qdb_door_turn(QdbDoor *door)
+qdb_listener_tick(QdbListener *door)
 {
 }
 
 QdbChannel *
-qdb_door_take(QdbDoor *door)
+qdb_listener_take(QdbListener *door)
 {
 	QdbChannel *c;
 

@@ -466,7 +466,10 @@ sim_clock_gettime(clockid_t id, struct timespec *ts)
 
 /* ---- parts of QuantaDB that have no place here ---- */
 
-#include "cluster/internal.h"
+#include "cluster/election/election.h"
+#include "cluster/membership/membership.h"
+#include "cluster/peers/peers.h"
+#include "cluster/replicas/replicas.h"
 
 void
 qdb_certificates_begin(void)
@@ -502,7 +505,7 @@ qdb_tls_expect(const QdbMember *member)
 }
 
 void
-qdb_seek_turn(void)
+qdb_seek_tick(void)
 {
 }
 
@@ -577,17 +580,17 @@ qdb_hosts_load(void)
 }
 
 void
-qdb_hosts_turn(void)
+qdb_hosts_tick(void)
 {
 }
 
 void
-qdb_news_turn(void)
+qdb_router_state_tick(void)
 {
 }
 
 void
-qdb_address_turn(void)
+qdb_address_tick(void)
 {
 }
 
@@ -674,7 +677,7 @@ qdb_set_progress(const char *step, uint64 done, uint64 total)
 }
 
 void
-qdb_witness_turn(void)
+qdb_witness_tick(void)
 {
 }
 

@@ -4,7 +4,7 @@
  *		The resync worker: a rewind or a clone, staged and then applied in a
  *		crash cycle.
  *
- * In the order of src/failover/rewind.c and clone.c: the source forgets the member's acks and
+ * In the order of src/resync/rewind.c and clone.c: the source forgets the member's acks and
  * names its flush position; data and WAL are copied while the node's old data
  * stays; the plan is committed only while nothing newer is promised and nothing is
  * followed; the rest needs no peer.
@@ -122,7 +122,7 @@ stage(SimNode * node, const SimNode * source, uint32 start)
 	memcpy(plan->rec, source->disk.log.rec, sizeof(SimRecord) * plan->n);
 }
 
-/* As await_others in src/failover/clone.c. */
+/* As await_others in src/resync/clone.c. */
 static bool
 may_begin(const SimNode * node, const SimNode * source)
 {
@@ -142,7 +142,7 @@ may_begin(const SimNode * node, const SimNode * source)
 						node->resync.epoch, sim_lsn(node->disk.plan.begin)) == 0;
 }
 
-/* As hold_still in src/failover/rewind.c and clone.c. */
+/* As hold_still in src/resync/rewind.c and clone.c. */
 static bool
 hold_still(SimNode * node)
 {
@@ -195,7 +195,7 @@ begin_clone(SimNode * node, SimNode * source)
 	sim_flush_soon(source);
 }
 
-/* As qdb_clone_await in src/failover/clone.c. */
+/* As qdb_clone_await in src/resync/clone.c. */
 static bool
 awaits_quorum(SimNode * node, const SimNode * source, bool *needed)
 {

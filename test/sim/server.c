@@ -7,7 +7,7 @@
  */
 #include "sim.h"
 
-#include "cluster/internal.h"
+#include "cluster/election/election.h"
 
 /* ---- replay ---- */
 

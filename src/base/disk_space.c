@@ -1,0 +1,92 @@
+/*-------------------------------------------------------------------------
+ *
+ * disk_space.c
+ *		Room on the disk, and a little that is kept for when there is none.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "base/disk_space.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "access/xlog_internal.h"
+#include "common/file_perm.h"
+
+#define SPARE			QDB_DIR "/spare"
+#define SPARE_BYTES		(1024 * 1024)
+
+uint64
+qdb_free_space(const char *path)
+{
+	struct statvfs fs;
+
+	if (statvfs(path, &fs) != 0)
+		return UINT64_MAX;
+	return (uint64) fs.f_bavail * fs.f_frsize;
+}
+
+uint64
+qdb_least_free_space(void)
+{
+	return Min(qdb_free_space("."), qdb_free_space(XLOGDIR));
+}
+
+/* Nothing is lost where it cannot be made: it is tried again. */
+void
+qdb_keep_spare(uint64 free_bytes)
+{
+	int			fd;
+
+	if (free_bytes < SPARE_BYTES)
+		(void) qdb_use_spare();
+	if (free_bytes == UINT64_MAX || free_bytes < QDB_MIN_FREE_SPACE || access(SPARE, F_OK) == 0)
+		return;
+	fd = open(SPARE, O_WRONLY | O_CREAT | O_EXCL | PG_BINARY | O_CLOEXEC, pg_file_create_mode);
+	if (fd < 0)
+		return;
+	if (posix_fallocate(fd, 0, SPARE_BYTES) != 0)
+		(void) unlink(SPARE);
+	close(fd);
+}
+
+bool
+qdb_use_spare(void)
+{
+	return unlink(SPARE) == 0;
+}
+
+/* A signal that ends the server; its handler has to wait until we have returned. */
+static bool
+shall_end(void)
+{
+	sigset_t	pending;
+
+	return sigpending(&pending) == 0 &&
+		(sigismember(&pending, SIGTERM) || sigismember(&pending, SIGINT) || sigismember(&pending, SIGQUIT));
+}
+
+bool
+qdb_await_disk_space(void)
+{
+	sigset_t	all;
+	sigset_t	before;
+	bool		room = qdb_least_free_space() >= QDB_MIN_FREE_SPACE;
+
+	if (room)
+		return false;
+	ereport(LOG,
+			(errmsg("[failover] The disk is full: the server waits until there is room"),
+			 errhint("Make room. It then goes on by itself.")));
+	sigfillset(&all);
+	sigprocmask(SIG_BLOCK, &all, &before);
+	while (!room && !shall_end())
+	{
+		pg_usleep(200 * 1000);
+		room = qdb_least_free_space() >= QDB_MIN_FREE_SPACE;
+	}
+	sigprocmask(SIG_SETMASK, &before, NULL);
+	return room;
+}

@@ -1,0 +1,138 @@
+/*-------------------------------------------------------------------------
+ *
+ * local_state.c
+ *		How this node stands: what keeps it from a seat, where its WAL ends, whether
+ *		it is fenced, and whom its receiver follows.
+ *
+ * The steps (role.c, seat.c, donation.c) set it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/xlogrecovery.h"
+#include "server/receiver.h"
+
+#include "cluster/election/election.h"
+#include "cluster/replicas/replicas.h"
+
+#define SCAN_US				(100 * 1000)
+#define CLEAR_US			(5 * 1000)
+
+static char problem[QDB_REASON_SIZE];
+static bool have_end = false;
+static uint64 end_epoch = 0;	/* promise under which own_end was scanned */
+static QdbEndOfWal own_end;
+static int64 next_scan_us = 0;
+static int64 next_clear_us = 0;
+
+void
+qdb_set_problem(const char *text)
+{
+	if (text[0] != '\0' && strcmp(text, problem) != 0)
+		ereport(LOG, (errmsg("[failover] %s", text)));
+	strlcpy(problem, text, sizeof(problem));
+}
+
+const char *
+qdb_problem(void)
+{
+	return problem;
+}
+
+void
+qdb_clear_replay(void)
+{
+	if (qdb_co.now_us < next_clear_us)
+		return;
+	next_clear_us = qdb_co.now_us + CLEAR_US;
+	qdb_effects.end_blocking_queries();
+}
+
+void
+qdb_forget_end_of_wal(void)
+{
+	have_end = false;
+}
+
+void
+qdb_scan_at_once(void)
+{
+	next_scan_us = 0;
+}
+
+XLogRecPtr
+qdb_scanned_end(void)
+{
+	return have_end ? own_end.end : 0;
+}
+
+const QdbEndOfWal *
+qdb_own_end_of_wal(void)
+{
+	static bool was_consistent = false; /* at the last scan */
+	bool		consistent = HotStandbyActive();
+	char		why[QDB_REASON_SIZE] = "";
+
+	if (have_end && end_epoch == qdb_shared->promise.epoch)
+		return &own_end;
+	/* The streamer wakes this process when startup is consistent. */
+	if ((qdb_co.now_us < next_scan_us && consistent == was_consistent) || !qdb_effects.park_receiver())
+		return NULL;
+	was_consistent = consistent;
+	have_end = qdb_effects.end_of_wal(qdb_co.state, &own_end, why);
+	end_epoch = qdb_shared->promise.epoch;
+	next_scan_us = qdb_now_us() + SCAN_US;
+	qdb_set_problem(have_end ? "" : why);
+	return have_end ? &own_end : NULL;
+}
+
+void
+qdb_fence_seat(void)
+{
+	if (!qdb_co.handing_over)
+		qdb_co.fenced_unix_us = qdb_unix_us();
+	qdb_co.handing_over = true;
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared->seat.fenced = true;
+	SpinLockRelease(&qdb_shared->mutex);
+}
+
+void
+qdb_clear_target(void)
+{
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared->target.epoch = 0;
+	qdb_shared->target.member = 0;
+	qdb_shared->target.donor = false;
+	SpinLockRelease(&qdb_shared->mutex);
+}
+
+void
+qdb_drop_donor(void)
+{
+	if (!qdb_shared->target.donor)
+		return;
+	qdb_clear_target();
+	qdb_forget_end_of_wal();
+}
+
+void
+qdb_set_target(const QdbMember *holder, uint64 epoch, bool donor)
+{
+	/* The receiver will write: what was scanned is no longer the end. */
+	qdb_forget_end_of_wal();
+	SpinLockAcquire(&qdb_shared->mutex);
+	if (!qdb_clone_holds())
+	{
+		strlcpy(qdb_shared->target.host, holder->host, sizeof(qdb_shared->target.host));
+		qdb_shared->target.port = holder->replication_port;
+		qdb_shared->target.member = holder->id;
+		qdb_shared->target.donor = donor;
+		qdb_shared->target.epoch = epoch;
+	}
+	SpinLockRelease(&qdb_shared->mutex);
+	qdb_wake_receiver();		/* a receiver that waits for a target wakes */
+	ereport(LOG, (errmsg("[replication] following node \"%s\" in epoch %llu",
+						 holder->name, (unsigned long long) epoch)));
+}

@@ -1,0 +1,122 @@
+/*-------------------------------------------------------------------------
+ *
+ * service.c
+ *		Publish whether this node can serve clients, for health checks and probes.
+ *
+ * A smart shutdown (SIGTERM, which container runtimes send) refuses new connections
+ * and waits for the existing ones, so it never ends if there is a connection pool.
+ * Meanwhile the node would keep the primary role, or could be elected.  In a cluster
+ * of several members it is therefore turned into a fast shutdown.
+ *
+ * Process: coordinator.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <signal.h>
+#include <unistd.h>
+
+#include "access/xlog.h"
+#include "access/xlogrecovery.h"
+#include "miscadmin.h"
+
+#include "cluster/election/election.h"
+#include "core/health.h"
+
+#define CAUGHT_UP_BYTES		(16 * 1024 * 1024)
+
+static bool
+majority_streams(void)
+{
+	uint64		ids[QDB_MAX_MEMBERS + 1] = {qdb_co.self.member};
+	size_t		n = 1;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		if (qdb_shared->streams[i].member != 0 && qdb_shared->streams[i].streaming)
+			ids[n++] = qdb_shared->streams[i].member;
+	}
+	SpinLockRelease(&qdb_shared->mutex);
+	return qdb_is_majority(qdb_co.state, ids, n);
+}
+
+static const char *
+why_commits_stall(void)
+{
+	static QdbCommitWatch watch;
+	QdbCommitSigns signs = {
+		.now_us = qdb_co.now_us,
+		.waits = !RecoveryInProgress() && qdb_may_write() && !qdb_is_async(qdb_co.state),
+		.majority_streams = majority_streams(),
+		.flush = qdb_co.wal_end,
+		.quorum = pg_atomic_read_u64(&qdb_shared->quorum.lsn)
+	};
+
+	return qdb_why_commits_stall(&watch, &signs, qdb_stall_timeout_ms * INT64CONST(1000));
+}
+
+/* Another member that is the open primary and can be reached; NULL if there is none. */
+static const QdbPeer *
+reachable_primary(void)
+{
+	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
+	const QdbPeer *peer = grant != NULL ? qdb_mesh_peer(grant->holder) : NULL;
+
+	return peer != NULL && qdb_peer_connected(peer) && peer->gate_epoch == grant->epoch ? peer : NULL;
+}
+
+/* A learner that is about to vote is not yet what a rolling update may count on. */
+static bool
+has_caught_up(const QdbPeer *primary)
+{
+	const QdbMember *self = qdb_self_member();
+
+	if (primary == NULL || self == NULL || qdb_shared->node_state != QDB_NODE_REPLICA || qdb_co.state->change_open)
+		return false;
+	if (self->role == QDB_ROLE_LEARNER && (self->alone || qdb_count_voters(qdb_co.state) % 2 == 0))
+		return false;
+	return GetXLogReplayRecPtr(NULL) + CAUGHT_UP_BYTES >= primary->wal_end;
+}
+
+/* Transactions of routed sessions get quantadb.switchover_grace to finish. */
+static bool
+hasten_shutdown(void)
+{
+	static int64 since_us = 0;
+	static bool signaled = false;
+
+	if (since_us == 0 && access("postmaster.pid", R_OK) == 0 && qdb_server_is_stopping())
+		since_us = qdb_co.now_us;
+	if (since_us == 0)
+		return false;
+	if (!signaled && qdb_co.state->nmembers > 1 &&
+		(qdb_effects.drain_routed(true) || qdb_co.now_us - since_us > qdb_switchover_grace_ms * INT64CONST(1000)))
+	{
+		ereport(LOG, (errmsg("[cluster] a member does not wait for its clients to disconnect, requesting a fast shutdown")));
+		signaled = kill(PostmasterPid, SIGINT) == 0;
+	}
+	return true;
+}
+
+void
+qdb_service_tick(const char *sickness)
+{
+	QdbSharedService service = qdb_shared->service;
+	const QdbPeer *primary = reachable_primary();
+	const char *stall = why_commits_stall();
+	bool		is_primary = !RecoveryInProgress() && qdb_is_followed();
+
+	if (stall != NULL && service.failure[0] == '\0')
+		ereport(LOG, (errmsg("[cluster] %s", stall)));
+	strlcpy(service.failure, sickness[0] == '\0' && stall != NULL ? stall : sickness, sizeof(service.failure));
+	service.caught_up |= is_primary || has_caught_up(primary);
+	if (is_primary || primary != NULL)
+		service.primary_seen_us = is_primary ? qdb_co.now_us : primary->heard_us;
+	service.stopping = hasten_shutdown();
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared->service = service;
+	SpinLockRelease(&qdb_shared->mutex);
+}

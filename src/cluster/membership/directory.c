@@ -1,0 +1,55 @@
+/*-------------------------------------------------------------------------
+ *
+ * directory.c
+ *		The folder that a node gets when it becomes a member.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/file_perm.h"
+
+#include "cluster/membership/membership.h"
+
+/* A folder that is not there would be a warning in the log. */
+void
+qdb_drop_folder(const char *path)
+{
+	struct stat st;
+
+	if (stat(path, &st) == 0)
+		(void) rmtree(path, true);
+}
+
+bool
+qdb_make_folder(char *why, size_t why_size)
+{
+	struct stat st;
+
+	if (mkdir(QDB_DIR, pg_dir_create_mode) != 0 && errno != EEXIST)
+	{
+		snprintf(why, why_size, "could not create directory \"%s\": %m", QDB_DIR);
+		return false;
+	}
+	if (stat(QDB_DIR "/identity", &st) == 0 && !qdb_shared->removed)
+	{
+		snprintf(why, why_size, "this server was made a member already: restart it");
+		return false;
+	}
+
+	/*
+	 * Without an identity, what is there belongs to an attempt that failed,
+	 * and what that or a removed member promised binds nobody.
+	 */
+	qdb_drop_folder(QDB_RAFT_DIR);
+	(void) unlink(QDB_DIR "/promise");
+	if (mkdir(QDB_RAFT_DIR, pg_dir_create_mode) != 0 && errno != EEXIST)
+	{
+		snprintf(why, why_size, "could not create directory \"%s\": %m", QDB_RAFT_DIR);
+		return false;
+	}
+	return true;
+}

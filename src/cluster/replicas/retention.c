@@ -1,0 +1,215 @@
+/*-------------------------------------------------------------------------
+ *
+ * retention.c
+ *		Which WAL this node keeps for the other members.
+ *
+ * Every node does, not only the primary: after a failover the new one must have what
+ * a slow member lacks.  Peers say in their heartbeats where their last checkpoint
+ * begins; the arithmetic is core/retain.c's.  The streamer holds the WAL by a slot
+ * (wal/retain.c).
+ *
+ * The archive counts as one more member: the next primary archives what this one has not.
+ *
+ * A member that this boot has not heard yet may need anything: the slot stays where it
+ * is.  Past quantadb.wal_retention_limit it moves on all the same, and the journal says whom
+ * that costs a clone.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/xlog.h"
+#include "catalog/pg_control.h"
+#include "common/controldata_utils.h"
+#include "core/retain.h"
+#include "core/witness.h"
+#include "miscadmin.h"
+#include "postmaster/bgwriter.h"
+
+#include "base/status.h"
+#include "cluster/replicas/replicas.h"
+
+#define TURN_US				(1000 * 1000)
+#define CONTROL_US			(3 * 1000 * 1000)
+
+/* Of the last checkpoint or restartpoint that is complete; what memory says may not be. */
+XLogRecPtr
+qdb_own_redo(void)
+{
+	static XLogRecPtr redo = InvalidXLogRecPtr;
+	static int64 next_us = 0;
+	MemoryContext old = CurrentMemoryContext;
+
+	if (qdb_co.now_us < next_us)
+		return redo;
+	next_us = qdb_co.now_us + CONTROL_US;
+	PG_TRY();
+	{
+		bool		crc_ok;
+		ControlFileData *control = get_controlfile(DataDir, &crc_ok);
+
+		if (crc_ok)
+			redo = control->checkPointCopy.redo;
+		pfree(control);
+	}
+	PG_CATCH();
+	{
+		/* What was read before still holds. */
+		MemoryContextSwitchTo(old);
+		FlushErrorState();
+	}
+	PG_END_TRY();
+	return redo;
+}
+
+static bool
+follows_epoch(const QdbPeer *peer, const QdbGrant *grant)
+{
+	return grant != NULL && qdb_peer_connected(peer) && peer->promised == grant->epoch &&
+		(strcmp(peer->state, qdb_node_state_text(QDB_NODE_REPLICA)) == 0 ||
+		 strcmp(peer->state, qdb_node_state_text(QDB_NODE_PRIMARY)) == 0);
+}
+
+/* Once for each time that a member falls behind so far; the holder tells. */
+static void
+note_released(QdbPeer *peer, const QdbMember *member, XLogRecPtr from)
+{
+	char		reason[QDB_REASON_SIZE];
+
+	if (peer->released || peer->needs == InvalidXLogRecPtr || peer->needs >= from ||
+		qdb_shared->seat.epoch == 0)
+		return;
+	peer->released = true;
+	snprintf(reason, sizeof(reason),
+			 "needs WAL from %X/%X on, which is past quantadb.wal_retention_limit: a clone is due",
+			 LSN_FORMAT_ARGS(peer->needs));
+	qdb_note_event("wal_released", member->name, reason);
+}
+
+/* A witness tells by itself, since its limit may be lower than the primary's. */
+static void
+note_beyond_help(QdbPeer *peer, const QdbMember *member, XLogRecPtr from)
+{
+	bool		told = peer->beyond_help;
+	char		reason[QDB_REASON_SIZE];
+
+	peer->beyond_help = qdb_is_data_voter(member) && qdb_is_beyond_help(peer->wal_end, from, wal_segment_size);
+	if (told || !peer->beyond_help)
+		return;
+	snprintf(reason, sizeof(reason),
+			 "lacks WAL from %X/%X on, which the witness %s no longer keeps: it cannot take over before it has caught up",
+			 LSN_FORMAT_ARGS(peer->wal_end), qdb_co.self.name);
+	qdb_note_event("wal_released", member->name, reason);
+}
+
+/* A witness cannot remove what came after the primary's last checkpoint, so its limit forces one as max_wal_size does. */
+static void
+relieve_witness(const QdbPeer *peer, const QdbMember *member)
+{
+	static XLogRecPtr asked_at = InvalidXLogRecPtr;
+
+	if (!member->witness || peer->kept_from <= Max(asked_at, peer->redo) || peer->kept_from <= qdb_own_redo())
+		return;
+	asked_at = qdb_co.wal_end;
+	ereport(LOG, (errmsg("[cluster] Starting a checkpoint, since the witness \"%s\" is at its limit of WAL", member->name),
+				  errhint("Raise quantadb.wal_retention_limit there above max_wal_size here.")));
+	RequestCheckpoint(CHECKPOINT_FAST | CHECKPOINT_FORCE);
+}
+
+/* For a witness the limit is of its files: the open segment and the next one count. */
+static uint64
+limit_bytes(void)
+{
+	int64		limit = (int64) qdb_wal_retention_limit_mb * 1024 * 1024;
+
+	return qdb_is_witness() ? Max(limit - 2 * (int64) wal_segment_size, wal_segment_size) : limit;
+}
+
+/* 0 if it is not known yet how far the archive is. */
+static XLogRecPtr
+archive_needs(void)
+{
+	XLogRecPtr	archived = qdb_co.wal_end;
+	TimeLineID	timeline;
+
+	if (XLogArchivingActive())
+		qdb_read_archived(&archived, &timeline);
+	return archived;
+}
+
+static void
+note_archive_gap(void)
+{
+	QdbSharedArchive archive;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	archive = qdb_shared->archive;
+	qdb_shared->archive.gap_to = InvalidXLogRecPtr;
+	SpinLockRelease(&qdb_shared->mutex);
+	if (archive.gap_to != InvalidXLogRecPtr)
+		qdb_note_event("archive_gap", qdb_co.self.name,
+					   psprintf("the archive lacks WAL from %X/%X to %X/%X, which this node does not have: take a new base backup",
+								LSN_FORMAT_ARGS(archive.gap_from), LSN_FORMAT_ARGS(archive.gap_to)));
+}
+
+void
+qdb_retention_turn(void)
+{
+	static int64 next_us = 0;
+	const QdbState *state = qdb_co.state;
+	const QdbGrant *grant = qdb_current_grant(state);
+	uint64		needs[QDB_MAX_MEMBERS + 1];
+	bool		at_home;
+	QdbPeer    *peers[QDB_MAX_MEMBERS];
+	int			n;
+	XLogRecPtr	from;
+
+	if (qdb_co.now_us < next_us || state->epoch == 0 || qdb_self_member() == NULL)
+		return;
+	next_us = qdb_co.now_us + TURN_US;
+	for (n = 0; n < state->nmembers; n++)
+	{
+		bool		self = state->members[n].id == qdb_co.self.member;
+		QdbPeer    *peer = self ? NULL : qdb_mesh_peer(state->members[n].id);
+
+		peers[n] = peer;
+		needs[n] = self ? qdb_own_redo() : InvalidXLogRecPtr;
+		if (peer == NULL)
+			continue;
+		needs[n] = peer->needs = qdb_retain_needs(peer->needs, peer->redo, follows_epoch(peer, grant),
+												  grant != NULL ? grant->fork : 0);
+		if (follows_epoch(peer, grant))
+			peer->released = false;
+	}
+
+	/*
+	 * A node that has left the history keeps what it has: where its own
+	 * rewind will begin is not known yet.
+	 */
+	SpinLockAcquire(&qdb_shared->mutex);
+	at_home = grant != NULL &&
+		(qdb_shared->seat.epoch == grant->epoch || qdb_shared->receiver.epoch == grant->epoch);
+	SpinLockRelease(&qdb_shared->mutex);
+	if (!at_home)
+		return;
+	note_archive_gap();
+	needs[n] = archive_needs();
+	from = qdb_retain_from(needs, n + 1, qdb_co.wal_end, limit_bytes());
+	for (int i = 0; i < n; i++)
+	{
+		/*
+		 * Who streams lacks nothing, however long ago its last checkpoint
+		 * was.
+		 */
+		if (peers[i] != NULL && !follows_epoch(peers[i], grant))
+			note_released(peers[i], qdb_member_by_id(state, peers[i]->member), from);
+		if (peers[i] != NULL && follows_epoch(peers[i], grant) && qdb_may_write())
+			relieve_witness(peers[i], &state->members[i]);
+		if (peers[i] != NULL && qdb_is_witness() && peers[i]->member != grant->holder)
+			note_beyond_help(peers[i], &state->members[i], from);
+	}
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared->retention.mode = QDB_KEEP_MEMBERS;
+	qdb_shared->retention.from = from;
+	SpinLockRelease(&qdb_shared->mutex);
+}

@@ -1,0 +1,385 @@
+/*-------------------------------------------------------------------------
+ *
+ * clone_patch.c
+ *		A clone keeps the files that this node has already, and fetches the pages that differ.
+ *
+ * Such a file is borrowed: the stage has a hard link to it, and a patch with the source's pages.  Only the
+ * plan writes those into it, so the old data is whole until the new is (I11).
+ *
+ * The running server may write to a borrowed file after it was compared.  So file and patch get the same
+ * time of modification, one that is past, and any write changes the file's.  A file that has changed is
+ * copied and compared again.  The last look is the postmaster's, when no other process is left (apply.c).
+ *
+ * A patch holds staged blocks (stage.h) and then, in 8 bytes, the length of the source's file.
+ *
+ * Process: quantadb resync.  Errors of the file system are raised.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "access/xlog.h"
+#include "miscadmin.h"
+#include "storage/bufmgr.h"
+#include "storage/copydir.h"
+#include "storage/fd.h"
+
+#include "base/digest.h"
+#include "base/disk_space.h"
+#include "core/level.h"
+#include "resync/checksums.h"
+#include "resync/clone.h"
+#include "server/files.h"
+
+#define PAST_SECONDS	2		/* the coarsest clock of a file system */
+#define ROOM_BYTES		(16 * 1024 * 1024)	/* between two looks at the disk */
+#define ALIVE_US		INT64CONST(60000000)
+
+typedef struct Paths
+{
+	char		own[MAXPGPATH];
+	char		staged[MAXPGPATH];
+	char		patch[MAXPGPATH];
+} Paths;
+
+typedef struct Comparison
+{
+	QdbClone   *clone;
+	Paths		paths;
+	int			fd;
+	FILE	   *patch;
+	BlockNumber length;			/* of the source's file, which may shrink
+								 * meanwhile */
+	bool	   *differs;		/* for each block */
+	int64		alive_us;		/* when the holder was last asked something */
+} Comparison;
+
+static void
+require(bool done, const char *what, const char *path)
+{
+	if (!done)
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not %s \"%s\": %m", what, path)));
+}
+
+/* A tablespace may have a disk of its own. */
+static void
+require_room(const char *path, uint64 bytes)
+{
+	uint64		room = qdb_free_space(path);
+
+	errno = ENOSPC;
+	require(room >= bytes + QDB_MIN_FREE_SPACE, "find room for", path);
+}
+
+static uint64
+size_of(const char *path)
+{
+	struct stat st;
+
+	require(stat(path, &st) == 0, "stat file", path);
+	return st.st_size;
+}
+
+static void
+name_files(const QdbRelationName *name, Paths *paths)
+{
+	qdb_relation_path(name->database, name->tablespace, name->relation, (ForkNumber) name->fork,
+					  name->segment, paths->own, MAXPGPATH);
+	snprintf(paths->staged, MAXPGPATH, QDB_CLONE_DIR "/%s", paths->own);
+	snprintf(paths->patch, MAXPGPATH, QDB_CLONE_PATCHES "/%u.%u.%u.%u.%u",
+			 name->tablespace, name->database, name->relation, name->fork, name->segment);
+}
+
+/* Nobody makes or checks the checksums of pages that are kept, and 0.1.0 has no digests. */
+bool
+qdb_clone_may_borrow(const QdbClone *clone)
+{
+	bool		has_digests = false;
+
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+		has_digests |= qdb_shared->peers[i].member == clone->source.member && qdb_shared->peers[i].level > QDB_LEVEL_FIRST;
+	LWLockRelease(qdb_shared->state_lock);
+	return has_digests && !clone->whole && clone->welcome.system_identifier == GetSystemIdentifier() &&
+		DataChecksumsEnabled() == (clone->control.data_checksum_version != 0);
+}
+
+/*
+ * A small file comes faster than its digests and pages, and what a file has grown by lies on the disk
+ * twice.  A file with a second name may be somebody's backup, and one on another file system than its new
+ * place cannot be linked.
+ */
+uint64
+qdb_clone_borrow(const QdbManifestEntry *entry)
+{
+	Paths		paths;
+	struct stat st;
+
+	name_files(&entry->relation, &paths);
+	if (entry->size <= QDB_TRANSFER_CHUNK || entry->size > (uint64) RELSEG_SIZE * BLCKSZ ||
+		lstat(paths.own, &st) != 0 || !S_ISREG(st.st_mode) || st.st_nlink != 1 || (uint64) st.st_size <= entry->size / 2 ||
+		link(paths.own, paths.staged) != 0)
+		return 0;
+	qdb_stage_mkdir(QDB_CLONE_PATCHES);
+	qdb_stage_text(paths.patch, "");
+	return entry->size - 2 * (entry->size - Min((uint64) st.st_size, entry->size));
+}
+
+static bool
+find_patch(const QdbManifestEntry *entry, Paths *paths, struct stat *patch)
+{
+	name_files(&entry->relation, paths);
+	if (stat(paths->patch, patch) == 0)
+		return true;
+	require(errno == ENOENT, "stat file", paths->patch);
+	return false;
+}
+
+bool
+qdb_clone_has_borrowed(const QdbManifestEntry *entry)
+{
+	Paths		paths;
+	struct stat patch;
+
+	return find_patch(entry, &paths, &patch);
+}
+
+/* The holder hangs up on who is silent. */
+static bool
+ask(Comparison *comparison, const QdbTransferRequest *request, QdbFetchTake take)
+{
+	QdbSourcePosition position;
+
+	CHECK_FOR_INTERRUPTS();
+	if (qdb_now_us() - comparison->alive_us > ALIVE_US)
+	{
+		comparison->alive_us = qdb_now_us();
+		if (!qdb_fetch_position(comparison->clone->primary, &position))
+			return false;
+	}
+	return qdb_fetch_ask(comparison->clone->fetch, request, take, comparison);
+}
+
+static bool
+take_digests(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferAnswer *answer, void *arg)
+{
+	Comparison *comparison = arg;
+	uint8		digests[QDB_MAX_DIGESTS * QDB_DIGEST_SIZE];
+	BlockNumber first = request->offset / BLCKSZ;
+	uint32		theirs = answer->length / QDB_DIGEST_SIZE;
+	int			ours = qdb_digest_pages(comparison->fd, request, digests);
+
+	if (theirs > request->nblocks)
+		return qdb_fetch_fail(fetch, "an answer is too long");
+	if (theirs < request->nblocks)
+		comparison->length = Min(comparison->length, first + theirs);
+	/* What cannot be read here is fetched too. */
+	for (int i = 0, at = 0; i < (int) theirs; i++, at += QDB_DIGEST_SIZE)
+		comparison->differs[first + i] = i >= ours || memcmp(digests + at, answer->data + at, QDB_DIGEST_SIZE) != 0;
+	return true;
+}
+
+static bool
+find_differences(Comparison *comparison, const QdbRelationName *name)
+{
+	QdbTransferRequest request = {.kind = QDB_TRANSFER_DIGESTS,.relation = *name};
+
+	request.flag = comparison->clone->control.data_checksum_version == 0;
+	if (!pg_strong_random(request.key, sizeof(request.key)))
+		elog(ERROR, "could not draw a key for digests");
+	for (BlockNumber block = 0; block < comparison->length; block += request.nblocks)
+	{
+		request.offset = (uint64) block * BLCKSZ;
+		request.nblocks = Min(QDB_MAX_DIGESTS, comparison->length - block);
+		if (!ask(comparison, &request, take_digests))
+			return false;
+	}
+	return qdb_fetch_finish(comparison->clone->fetch);
+}
+
+static bool
+take_pages(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferAnswer *answer, void *arg)
+{
+	Comparison *comparison = arg;
+	QdbClone   *clone = comparison->clone;
+	BlockNumber block = request->offset / BLCKSZ;
+	const uint8 *pages;
+
+	if (answer->length > request->length)
+		return qdb_fetch_fail(fetch, "an answer is too long");
+	pages = qdb_with_checksums(&clone->control, answer->data, answer->length, request->relation.segment * RELSEG_SIZE + block);
+	for (uint32 at = 0; at + BLCKSZ <= answer->length; at += BLCKSZ, block++)
+	{
+		if (clone->patched++ % (ROOM_BYTES / BLCKSZ) == 0)
+			require_room(comparison->paths.patch, ROOM_BYTES);
+		require(fwrite(&block, sizeof(block), 1, comparison->patch) == 1 && fwrite(pages + at, BLCKSZ, 1, comparison->patch) == 1,
+				"write file", comparison->paths.patch);
+	}
+	if (answer->length < request->length)
+		comparison->length = Min(comparison->length, block);
+	return true;
+}
+
+static bool
+fetch_differences(Comparison *comparison, const QdbRelationName *name)
+{
+	QdbTransferRequest request = {.kind = QDB_TRANSFER_RELATION,.relation = *name};
+
+	for (BlockNumber block = 0, run; block < comparison->length; block += Max(run, 1))
+	{
+		run = 0;
+		while (run < QDB_TRANSFER_CHUNK / BLCKSZ && block + run < comparison->length && comparison->differs[block + run])
+			run++;
+		request.offset = (uint64) block * BLCKSZ;
+		request.length = run * BLCKSZ;
+		if (run > 0 && !ask(comparison, &request, take_pages))
+			return false;
+	}
+	return qdb_fetch_finish(comparison->clone->fetch);
+}
+
+/*
+ * Dirty buffers would change their files later, and a standby that gets no WAL makes no restartpoint.
+ * An error ends this process, since nothing else would release the buffer.
+ */
+static void
+flush_buffers(QdbClone *clone, Oid database)
+{
+	if (clone->flushed == database)
+		return;
+	ExitOnAnyError = true;
+	FlushDatabaseBuffers(database);
+	ExitOnAnyError = false;
+	clone->flushed = database;
+}
+
+static void
+set_time(const char *path, time_t seconds)
+{
+	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = seconds}};
+
+	require(utimensat(AT_FDCWD, path, times, 0) == 0, "set the time of", path);
+}
+
+bool
+qdb_clone_compare(QdbClone *clone, const QdbManifestEntry *entry)
+{
+	Comparison	comparison = {.clone = clone,.length = entry->size / BLCKSZ,.alive_us = qdb_now_us()};
+	const Paths *paths = &comparison.paths;
+	time_t		past = time(NULL) - PAST_SECONDS;
+	uint64		length;
+	bool		ok;
+
+	name_files(&entry->relation, &comparison.paths);
+	flush_buffers(clone, entry->relation.database);
+	set_time(paths->staged, past);
+	comparison.fd = OpenTransientFile(paths->staged, O_RDONLY | PG_BINARY);
+	require(comparison.fd >= 0, "open file", paths->staged);
+	comparison.patch = AllocateFile(paths->patch, PG_BINARY_W);
+	require(comparison.patch != NULL, "create file", paths->patch);
+	comparison.differs = palloc0(comparison.length * sizeof(bool));
+
+	ok = find_differences(&comparison, &entry->relation) && fetch_differences(&comparison, &entry->relation);
+
+	pfree(comparison.differs);
+	CloseTransientFile(comparison.fd);
+	length = (uint64) comparison.length * BLCKSZ;
+	require(fwrite(&length, sizeof(length), 1, comparison.patch) == 1 && FreeFile(comparison.patch) == 0,
+			"write file", paths->patch);
+	if (ok)
+		set_time(paths->patch, past);
+	return ok;
+}
+
+static bool
+compare_if_changed(QdbClone *clone, const QdbManifestEntry *entry, uint32 length, void *changed)
+{
+	Paths		paths;
+	struct stat patch;
+	char		copy[MAXPGPATH];
+
+	if (!find_patch(entry, &paths, &patch) || qdb_is_unchanged(paths.staged, patch.st_mtime))
+		return true;
+	*(bool *) changed = true;
+	ereport(LOG, (errmsg("[failover] This server has written to \"%s\" during its clone: a copy is compared", paths.own)));
+	/* These pages may be newer than what the saved state says. */
+	require(unlink(QDB_CLONE_STATE) == 0 || errno == ENOENT, "remove file", QDB_CLONE_STATE);
+	snprintf(copy, sizeof(copy), "%s.copy", paths.staged);
+	require_room(paths.staged, size_of(paths.staged));
+	copy_file(paths.staged, copy);
+	require(rename(copy, paths.staged) == 0, "rename file", copy);
+	return qdb_clone_compare(clone, entry);
+}
+
+bool
+qdb_clone_compare_changed(QdbClone *clone, bool *changed)
+{
+	*changed = false;
+	return qdb_clone_visit_relations(clone, 0, compare_if_changed, changed);
+}
+
+typedef struct Planner
+{
+	QdbStage   *stage;
+	uint64		bytes;			/* of the borrowed files */
+	uint64		pages;			/* in their patches */
+	uint64		growth;			/* bytes that the patches will add to the
+								 * files */
+} Planner;
+
+static bool
+plan_look(QdbClone *clone, const QdbManifestEntry *entry, uint32 length, void *stage)
+{
+	Paths		paths;
+	struct stat patch;
+
+	if (find_patch(entry, &paths, &patch))
+		qdb_stage_add_unchanged(stage, paths.staged, patch.st_mtime);
+	return true;
+}
+
+static bool
+plan_patch(QdbClone *clone, const QdbManifestEntry *entry, uint32 length, void *arg)
+{
+	Planner    *planner = arg;
+	Paths		paths;
+	struct stat patch;
+	uint64		pages;
+	uint64		bytes = 0;
+	int			fd;
+
+	if (!find_patch(entry, &paths, &patch))
+		return true;
+	pages = patch.st_size / QDB_STAGED_BLOCK_SIZE;
+	fd = OpenTransientFile(paths.patch, O_RDONLY | PG_BINARY);
+	require(fd >= 0 && pg_pread(fd, &bytes, sizeof(bytes), pages * QDB_STAGED_BLOCK_SIZE) == sizeof(bytes), "read file", paths.patch);
+	CloseTransientFile(fd);
+	if (bytes > size_of(paths.staged))
+	{
+		planner->growth += bytes - size_of(paths.staged);
+		require_room(paths.staged, planner->growth);
+	}
+	if (pages > 0)
+		qdb_stage_add_blocks(planner->stage, paths.patch, paths.staged, pages);
+	qdb_stage_add_truncate(planner->stage, paths.staged, bytes);
+	planner->bytes += bytes;
+	planner->pages += pages;
+	return true;
+}
+
+void
+qdb_clone_plan_patches(QdbClone *clone, QdbStage *stage)
+{
+	Planner		planner = {stage};
+
+	(void) qdb_clone_visit_relations(clone, 0, plan_look, stage);
+	(void) qdb_clone_visit_relations(clone, 0, plan_patch, &planner);
+	if (planner.bytes > 0)
+		ereport(LOG, (errmsg("[failover] The clone keeps files of " UINT64_FORMAT " MB, in which " UINT64_FORMAT " pages differ",
+							 planner.bytes >> 20, planner.pages)));
+}

@@ -1,0 +1,431 @@
+/*-------------------------------------------------------------------------
+ *
+ * arrive.c
+ *		A router's link arrives, and its client logs in.
+ *
+ * PostgreSQL itself authenticates the client.  Before it looks into pg_hba.conf, this file gives the
+ * connection the client's address, its certificate and its startup parameters, on the word of a
+ * router that has shown a member's certificate.  So every method works, and no router learns
+ * a verifier.
+ *
+ * qdb_meet_router runs while the startup packet is read.  The process has no PGPROC then, and
+ * must take no lock; what needs the replicated state waits for qdb_admit_router.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/internal.h"
+
+#include <netdb.h>
+#include <openssl/err.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include "access/xlog.h"
+#include "libpq/crypt.h"
+#include "libpq/libpq.h"
+#include "miscadmin.h"
+#include "replication/walsender.h"
+#include "server/client.h"
+#include "storage/ipc.h"
+#include "utils/acl.h"
+#include "utils/guc.h"
+#include "utils/memutils.h"
+
+#include "base/status.h"
+#include "net/channel.h"
+#include "net/client_ca.h"
+
+#define OPENING_US		INT64CONST(200000)
+
+const QdbRouteHello *qdb_route_hello = NULL;
+
+static QdbPeerCert router_certificate;
+
+/* The other side would not understand an ErrorResponse in the middle of a handshake. */
+pg_noreturn static void
+hang_up(const char *why)
+{
+	ereport(COMMERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("[router] refused a link: %s", why)));
+	proc_exit(0);
+}
+
+static int
+choose_version(SSL *ssl, const uint8 **out, uint8 *out_length, const uint8 *in, unsigned int in_length, void *arg)
+{
+	static const uint8 ours[] = QDB_ROUTE_ALPN;
+
+	return SSL_select_next_proto((uint8 **) out, out_length, ours, sizeof(ours) - 1, in, in_length) == OPENSSL_NPN_NEGOTIATED ?
+		SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+}
+
+/*
+ * A router connects ahead of time and says hello when the primary opens.  Before PostgreSQL 18 a
+ * shutdown waits for, and does not signal, a process that was started after it had begun.
+ */
+static void
+await_hello(const Port *port, const SSL *ssl)
+{
+	struct pollfd waited = {.fd = port->sock,.events = POLLIN};
+
+	while (!SSL_has_pending(ssl) && poll(&waited, 1, 200) <= 0)
+	{
+		if (qdb_server_is_stopping())
+			proc_exit(0);
+	}
+}
+
+/* authentication_timeout ends the wait. */
+static void
+shake_hands(Port *port)
+{
+	const char	greeting = QDB_NOTE;
+	const char *why;
+	SSL		   *ssl;
+	int			result;
+
+	if (port->ssl_in_use || qdb_unread_input())
+		hang_up("it sent more than a startup packet");
+	if (send(port->sock, &greeting, 1, 0) != 1)
+		proc_exit(0);
+	if ((ssl = qdb_tls_accept(false, &why)) == NULL)
+		hang_up(why);
+	SSL_CTX_set_alpn_select_cb(SSL_get_SSL_CTX(ssl), choose_version, NULL);
+	SSL_set_fd(ssl, port->sock);
+	SSL_set_read_ahead(ssl, 1);
+	SSL_clear_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
+	SSL_set_options(ssl, SSL_OP_IGNORE_UNEXPECTED_EOF);
+	while ((result = SSL_accept(ssl)) != 1)
+	{
+		int			error = SSL_get_error(ssl, result);
+		struct pollfd waited = {.fd = port->sock,.events = error == SSL_ERROR_WANT_READ ? POLLIN : POLLOUT};
+
+		if (error == SSL_ERROR_SSL)
+			hang_up((why = ERR_reason_error_string(ERR_get_error())) != NULL ? why : "TLS failed");
+		if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE)
+			proc_exit(0);
+		(void) poll(&waited, 1, -1);
+	}
+	if (!qdb_tls_read_peer(ssl, &router_certificate))
+		hang_up("it showed no certificate");
+	await_hello(port, ssl);
+	port->ssl = ssl;
+	port->ssl_in_use = true;
+}
+
+/*
+ * pg_hba.conf often trusts loopback addresses, and means the users of this machine.  One who is
+ * local to another machine keeps that machine's address, as if he had come directly.
+ */
+static void
+take_address(Port *port, const QdbRouteHello *hello)
+{
+	struct addrinfo hints = {.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV,.ai_socktype = SOCK_STREAM};
+	struct addrinfo *found;
+
+	if (getaddrinfo(hello->host, hello->port, &hints, &found) != 0)
+		hang_up("it names no address of a client");
+	if (!qdb_is_loopback(found->ai_addr) || qdb_is_loopback((struct sockaddr *) &port->raddr.addr) ||
+		hello->member == qdb_shared->identity.member)
+	{
+		memcpy(&port->raddr.addr, found->ai_addr, found->ai_addrlen);
+		port->raddr.salen = found->ai_addrlen;
+		port->remote_host = pstrdup(hello->host);
+		port->remote_port = pstrdup(hello->port);
+		port->remote_hostname = NULL;
+	}
+	freeaddrinfo(found);
+}
+
+/* Takes a certificate off the front. */
+static X509 *
+take_certificate(QdbBytes *der)
+{
+	const uint8 *end = der->data + der->length;
+	X509	   *certificate = d2i_X509(NULL, &der->data, der->length);
+
+	if (certificate == NULL)
+		hang_up("it passed a damaged certificate on");
+	der->length = end - der->data;
+	return certificate;
+}
+
+static X509 *
+read_certificate(QdbBytes der)
+{
+	return take_certificate(&der);
+}
+
+/* The router has verified it by the settings of its own member, which may trust other authorities. */
+static void
+verify_client_certificate(X509 *certificate, QdbBytes intermediates)
+{
+	STACK_OF(X509) * chain = sk_X509_new_null();
+	const char *why;
+
+	while (intermediates.length > 0)
+	{
+		if (chain == NULL || !sk_X509_push(chain, take_certificate(&intermediates)))
+			hang_up("out of memory");
+	}
+	why = qdb_verify_client_certificate(certificate, chain);
+	sk_X509_pop_free(chain, X509_free);
+	if (why != NULL)
+		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
+						errmsg("node \"%s\" does not accept the client certificate: %s", qdb_node_name, why)));
+}
+
+/* A zero in a name would make it another user's. */
+static char *
+copy_name(const char *name, long length)
+{
+	if (length > 0 && memchr(name, '\0', length) != NULL)
+		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
+						errmsg("a name in the client's certificate has a zero byte")));
+	return length > 0 ? pnstrdup(name, length) : pstrdup("");
+}
+
+static void
+take_client_certificate(Port *port, const QdbRouteHello *hello)
+{
+	X509	   *certificate = read_certificate(hello->client_certificate);
+	X509_NAME  *subject = X509_get_subject_name(certificate);
+	int			place = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+	BIO		   *printed = BIO_new(BIO_s_mem());
+	char	   *text;
+	long		length;
+
+	verify_client_certificate(certificate, hello->client_chain);
+	if (printed == NULL || X509_NAME_print_ex(printed, subject, 0, XN_FLAG_RFC2253) < 0)
+		hang_up("the name in its client's certificate cannot be read");
+	length = BIO_get_mem_data(printed, &text);
+	port->peer_dn = copy_name(text, length);
+	BIO_free(printed);
+	if (place >= 0)
+	{
+		const ASN1_STRING *name = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, place));
+
+		port->peer_cn = copy_name((const char *) ASN1_STRING_get0_data(name), ASN1_STRING_length(name));
+	}
+	port->peer = certificate;
+	port->peer_cert_valid = true;
+}
+
+/* It goes into the log before PostgreSQL checks it as a setting. */
+static char *
+printable_copy(const char *text)
+{
+	char	   *copy = pstrdup(text);
+
+	for (char *c = copy; *c != '\0'; c++)
+	{
+		if (*c < ' ' || *c > '~')
+			*c = '?';
+	}
+	return copy;
+}
+
+static void
+take_parameters(Port *port, QdbBytes parameters)
+{
+	const char *name;
+	const char *value;
+
+	/* The link's own startup packet came before TLS: nothing in it counts. */
+	if (port->user_name != NULL || port->database_name != NULL || port->cmdline_options != NULL ||
+		port->guc_options != NIL || am_walsender)
+		hang_up("its startup packet has parameters");
+	while ((name = qdb_take_string(&parameters)) != NULL && (value = qdb_take_string(&parameters)) != NULL)
+	{
+		if (strcmp(name, "user") == 0)
+			port->user_name = pstrdup(value);
+		else if (strcmp(name, "database") == 0)
+			port->database_name = pstrdup(value);
+		else if (strcmp(name, "options") == 0)
+			port->cmdline_options = pstrdup(value);
+		else
+			port->guc_options = lappend(lappend(port->guc_options, pstrdup(name)), pstrdup(value));
+		if (strcmp(name, "application_name") == 0)
+			port->application_name = printable_copy(value);
+	}
+}
+
+/*
+ * hostssl, hostnossl and the offer of channel binding are about the client's connection, not the
+ * link.  PostgreSQL reads and writes nothing before its next message, which ends this.
+ */
+static void
+pretend_clients_tls(Port *port)
+{
+	port->ssl_in_use = qdb_route_hello->shown_certificate.length > 0;
+}
+
+void
+qdb_end_pretence(Port *port)
+{
+	port->ssl_in_use = port->ssl != NULL;
+}
+
+/*
+ * A client without TLS may say that it could have bound the channel, which PostgreSQL takes for an
+ * attack where it sees TLS.  So the client's answer is fetched first, and judged under the pretence.
+ */
+void
+qdb_after_sasl_offer(Port *port)
+{
+	pq_flush();
+	pq_startmsgread();
+	if (pq_peekbyte() == EOF)
+		proc_exit(0);			/* as psql does, to ask for the password */
+	pq_endmsgread();
+	pretend_clients_tls(port);
+}
+
+void
+qdb_meet_router(Port *port)
+{
+	static QdbNote note;
+	const QdbRouteHello *hello = &note.hello;
+
+	shake_hands(port);
+	qdb_receive_note(QDB_NOTE_HELLO, &note);
+	if (hello->ends_tls)
+	{
+		if (hello->shown_certificate.length > 0)
+			hang_up("it ends TLS for a client that has it");
+		SSL_free(port->ssl);
+		port->ssl = NULL;
+		port->ssl_in_use = false;
+	}
+	take_parameters(port, hello->parameters);
+	take_address(port, hello);
+	qdb_expect_client_certificates();
+	if (hello->client_certificate.length > 0 && qdb_has_client_cas())
+		take_client_certificate(port, hello);
+	qdb_route_hello = hello;
+	if (hello->resumes)
+		qdb_skip_password();
+	else if (hello->shown_certificate.length > 0)
+	{
+		/* SCRAM binds the exchange to the certificate that the client saw. */
+		if (!SSL_use_certificate(port->ssl, read_certificate(hello->shown_certificate)))
+			hang_up("the certificate that it shows to clients is too weak");
+	}
+	pretend_clients_tls(port);
+}
+
+bool
+qdb_serves_route(void)
+{
+	int64		bytes;
+	int64		us;
+
+	if (!qdb_shared->member || qdb_shared->removed || qdb_shared->closing)
+		return false;
+	if (RecoveryInProgress())
+		return qdb_route_hello->epoch == 0 && !qdb_replica_lag_exceeded(&bytes, &us);
+	return qdb_may_write() && (qdb_route_hello->epoch == 0 || qdb_route_hello->epoch == qdb_shared->seat.epoch);
+}
+
+/* Before the client is asked anything, so that the router can still try another node. */
+void
+qdb_admit_router(Port *port)
+{
+	const QdbRouteHello *hello = qdb_route_hello;
+	int64		deadline = qdb_now_us() + OPENING_US;
+	const char *why;
+
+	qdb_end_pretence(port);
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	why = qdb_member_by_id(&qdb_shared->state, hello->member) == NULL ? "it is not known as a member" :
+		qdb_judge_certificate(&qdb_shared->state, &router_certificate, qdb_shared->state.cluster_id,
+							  hello->member, hello->incarnation, hello->name);
+	LWLockRelease(qdb_shared->state_lock);
+	if (why != NULL)
+		ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("the router is refused: %s", why)));
+	while (!qdb_serves_route())
+	{
+		if (hello->epoch == 0 || qdb_now_us() > deadline)
+			ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW),
+							hello->epoch == 0 ? errmsg("this node serves no reads now") :
+							errmsg("this node is not the primary")));
+		pg_usleep(1000);
+		CHECK_FOR_INTERRUPTS();
+	}
+	while (qdb_is_behind_session())
+	{
+		if (qdb_now_us() > deadline)
+			ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("this replica is behind what the session has read")));
+		pg_usleep(1000);
+		CHECK_FOR_INTERRUPTS();
+	}
+}
+
+/*
+ * The hash changes when the role is re-created or its password changes.  Returns false if the method
+ * needs a password and the role has no valid one: any member could compute that hash.
+ */
+static bool
+hash_credential(const char *user, QdbTicket *ticket)
+{
+	const char *detail;
+	bool		by_password = ticket->method == uaSCRAM || ticket->method == uaMD5 || ticket->method == uaPassword;
+	const char *verifier = by_password ? get_role_password(user, &detail) : NULL;
+	char	   *text = psprintf("%u %s", get_role_oid(user, true), verifier != NULL ? verifier : "");
+
+	if (!EVP_Digest(text, strlen(text), ticket->credential, NULL, EVP_sha256(), NULL))
+		elog(ERROR, "could not hash a credential");
+	return !by_password || verifier != NULL;
+}
+
+static QdbTicket
+make_ticket(const Port *port)
+{
+	QdbTicket	ticket = {.method = port->hba->auth_method,.certified = port->hba->clientcert};
+	const char *identity = qdb_client_identity(port);
+
+	if (identity != NULL && strlen(identity) < sizeof(ticket.identity))
+		strcpy(ticket.identity, identity);
+	(void) hash_credential(port->user_name, &ticket);
+	return ticket;
+}
+
+static void
+check_ticket(Port *port, const QdbTicket *shown)
+{
+	QdbTicket	now = *shown;
+	const char *why = NULL;
+
+	if (!hash_credential(port->user_name, &now) || !qdb_same_bytes(now.credential, shown->credential, sizeof(now.credential)))
+		why = "Its role or its password has changed or expired since it logged in.";
+	else if (!qdb_rule_accepts(shown->method))
+		why = "The rules in pg_hba.conf of that server require another authentication method.";
+	if (why != NULL)
+		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
+						errmsg("the session cannot move to node \"%s\"", qdb_node_name),
+						errdetail("%s", why), errhint("Connect again.")));
+	if (shown->identity[0] != '\0')
+		qdb_set_client_identity(port, shown->identity, shown->method);
+}
+
+/* PostgreSQL has accepted the client. */
+void
+qdb_finish_login(Port *port)
+{
+	QdbNote		note = {.kind = QDB_NOTE_TICKET};
+
+	/*
+	 * The ident server was asked about a connection to this port, which is
+	 * not the client's.
+	 */
+	if (port->hba->auth_method == uaIdent)
+		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
+						errmsg("ident authentication does not work through the router"),
+						errhint("%s", qdb_primary_hint())));
+	if (qdb_route_hello->resumes)
+		check_ticket(port, &qdb_route_hello->ticket);
+	else
+	{
+		note.ticket = make_ticket(port);
+		qdb_put_note(NULL, &note);
+	}
+}

@@ -1,0 +1,73 @@
+/*-------------------------------------------------------------------------
+ *
+ * hba.c
+ *		Admit a moved session by the rules of pg_hba.conf that this server has loaded.
+ *
+ * A client in the middle of its session cannot be asked for a password.  So the rule that matches it
+ * is changed to "trust", in this process only, and its ticket is checked against the original method.
+ *
+ * The rule can be looked up only once the catalogs are available, and PostgreSQL has no hook between
+ * that point and authentication.  It does emit a debug message there, which reaches emit_log_hook
+ * (postgres.md 91).  Should that message not come, the server asks for the password and the move fails.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/internal.h"
+
+#include "access/xact.h"
+#include "server/settings.h"
+#include "utils/memutils.h"
+
+static emit_log_hook_type next_log;
+static int	configured_level;
+static UserAuth required_method = uaImplicitReject;
+
+/* PostgreSQL decides these without asking the client anything. */
+static bool
+needs_no_exchange(UserAuth method)
+{
+	return method == uaTrust || method == uaCert || method == uaReject || method == uaImplicitReject;
+}
+
+static void
+waive_exchange(Port *port)
+{
+	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+
+	hba_getauthmethod(port);
+	required_method = port->hba->auth_method;
+	if (!needs_no_exchange(required_method))
+		port->hba->auth_method = uaTrust;
+	MemoryContextSwitchTo(context);
+}
+
+static void
+on_message(ErrorData *message)
+{
+	if (message->elevel <= DEBUG1 && message->elevel < configured_level)
+		message->output_to_server = false;
+	else if (next_log)
+		next_log(message);
+	if (!IsTransactionState())
+		return;
+	emit_log_hook = next_log;
+	qdb_log_level = configured_level;
+	waive_exchange(MyProcPort);
+}
+
+/* While the startup packet is read. */
+void
+qdb_skip_password(void)
+{
+	next_log = emit_log_hook;
+	emit_log_hook = on_message;
+	configured_level = qdb_log_level;
+	qdb_log_level = DEBUG5;
+}
+
+/* After PostgreSQL has accepted the client. */
+bool
+qdb_rule_accepts(UserAuth method)
+{
+	return required_method == uaTrust || required_method == uaCert || required_method == method;
+}

@@ -1,0 +1,83 @@
+/*-------------------------------------------------------------------------
+ *
+ * history.c
+ *		A session moves only to a server that has what the session has committed or read.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/internal.h"
+
+#include "access/timeline.h"
+#include "access/xlog.h"
+#include "access/xlogrecovery.h"
+
+#include "base/epoch_record.h"
+
+static QdbCommitEnd told_seen;
+
+static bool
+is_in_history(const QdbCommitEnd *position, TimeLineID current)
+{
+	ListCell   *cell;
+
+	foreach(cell, readTimeLineHistory(current))
+	{
+		const TimeLineHistoryEntry *entry = lfirst(cell);
+
+		if (entry->tli == position->timeline)
+			return entry->end == InvalidXLogRecPtr || position->lsn <= entry->end;
+	}
+	return false;
+}
+
+/* A commit that waited for no majority may be gone, and so may what a replica has shown. */
+void
+qdb_check_history(void)
+{
+	const QdbRouteHello *hello = qdb_route_hello;
+
+	if (RecoveryInProgress())
+		return;
+	if (hello->committed.timeline != 0 && !is_in_history(&hello->committed, GetWALInsertionTimeLine()))
+		ereport(FATAL, (errcode(ERRCODE_CONNECTION_FAILURE),
+						errmsg("the new primary lacks commits of this session"),
+						errdetail("They did not wait for a majority, or the promotion was forced."),
+						errhint("Connect again, and look at what is there.")));
+	if (hello->seen.timeline != 0 && !is_in_history(&hello->seen, GetWALInsertionTimeLine()))
+		ereport(FATAL, (errcode(ERRCODE_CONNECTION_FAILURE),
+						errmsg("this session may have read changes that a failover discarded"),
+						errhint("Connect again.")));
+}
+
+/* Would a read-only session see older data on this replica than it has seen? */
+bool
+qdb_is_behind_session(void)
+{
+	const QdbCommitEnd *seen = &qdb_route_hello->seen;
+	TimeLineID	timeline;
+
+	if (seen->timeline == 0 || !RecoveryInProgress())
+		return false;
+	return GetXLogReplayRecPtr(&timeline) < seen->lsn || !is_in_history(seen, timeline);
+}
+
+/* After a snapshot was taken, and before its rows are sent.  A commit is visible while it is still being replayed. */
+void
+qdb_report_seen(void)
+{
+	QdbNote		note = {.kind = QDB_NOTE_SEEN};
+
+	if (qdb_route_hello->epoch != 0 || !qdb_route_hello->version2 || !qdb_is_serving())
+		return;
+	if (RecoveryInProgress())
+		note.seen.lsn = GetCurrentReplayRecPtr(&note.seen.timeline);
+	else
+	{
+		note.seen.timeline = GetWALInsertionTimeLine();
+		note.seen.lsn = qdb_insert_end();
+	}
+	if (note.seen.lsn == told_seen.lsn && note.seen.timeline == told_seen.timeline)
+		return;
+	told_seen = note.seen;
+	qdb_put_note(NULL, &note);
+}

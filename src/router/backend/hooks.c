@@ -1,0 +1,293 @@
+/*-------------------------------------------------------------------------
+ *
+ * hooks.c
+ *		Where the statements and commits of a routed session are seen.
+ *
+ * A backend installs these hooks when a router's client has logged in, so other sessions pay nothing.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/internal.h"
+
+#include <signal.h>
+
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "catalog/objectaccess.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_type.h"
+#include "executor/spi.h"
+#include "libpq/auth.h"
+#include "miscadmin.h"
+#include "server/executor.h"
+#include "storage/ipc.h"
+#include "tcop/pquery.h"
+#include "tcop/utility.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/guc.h"
+#include "utils/snapmgr.h"
+
+static ClientAuthentication_hook_type next_authentication;
+static ExecutorStart_hook_type next_start;
+static ExecutorRun_hook_type next_run;
+static ProcessUtility_hook_type next_utility;
+static object_access_hook_type next_access;
+
+/* A commit is not the end of the client's request where more statements follow, or inside of a command. */
+static bool goes_on = false;
+static int	depth = 0;
+
+/* PostgreSQL would give this transaction its id only after the moment for a receipt. */
+static bool notifies = false;
+
+/* This transaction calls pg_cancel_backend() or pg_terminate_backend(). */
+static bool signals = false;
+
+static struct sigaction next_quit;
+
+static void
+expect_tag(CommandTag tag, uint64 rows)
+{
+	char		text[COMPLETION_TAG_BUFSIZE];
+
+	if (command_tag_display_rowcount(tag))
+		snprintf(text, sizeof(text), "%s %s" UINT64_FORMAT, GetCommandTagName(tag), tag == CMDTAG_INSERT ? "0 " : "", rows);
+	else
+		strlcpy(text, GetCommandTagName(tag), sizeof(text));
+	qdb_expect_tag(text);
+}
+
+static void
+executor_start(QueryDesc *query, int eflags)
+{
+	qdb_check_lost_transaction();
+	qdb_become_busy();
+	qdb_forbid_resend_now();
+	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
+		qdb_outside_query(query->plannedstmt);
+	next_start(query, eflags);
+	if (signals)
+		qdb_redirect_signals(query->planstate);
+	qdb_report_seen();
+}
+
+/* The portal of a Query message is the only one without a name that pg_cursors does not show. */
+static void
+executor_run(QDB_EXECUTOR_RUN_PARAMS)
+{
+	next_run(QDB_EXECUTOR_RUN_ARGS);
+	qdb_pin_query(query);
+	if (ActivePortal != NULL && !ActivePortal->visible && ActivePortal->name[0] == '\0' &&
+		list_member_ptr(ActivePortal->stmts, query->plannedstmt))
+	{
+		if (query->plannedstmt->canSetTag)
+			expect_tag(ActivePortal->commandTag, query->estate->es_processed);
+		else if (PortalGetPrimaryStmt(ActivePortal) == NULL)
+			expect_tag(ActivePortal->commandTag, 0);
+	}
+}
+
+static void
+check_may_write(void)
+{
+	if (qdb_route_hello->epoch == 0)
+		ereport(ERROR, (errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+						errmsg("cannot write: this session has asked for a replica"),
+						errhint("Connect without quantadb.route=replica.")));
+}
+
+/* COMMIT PREPARED and ROLLBACK PREPARED end another transaction than their own. */
+static void
+write_receipt_for_prepared(const TransactionStmt *command)
+{
+	bool		commits = command->kind == TRANS_STMT_COMMIT_PREPARED;
+	Oid			type = TEXTOID;
+	Datum		gid = CStringGetTextDatum(command->gid);
+	bool		null;
+
+	check_may_write();
+	expect_tag(commits ? CMDTAG_COMMIT_PREPARED : CMDTAG_ROLLBACK_PREPARED, 0);
+	PushActiveSnapshot(GetTransactionSnapshot());
+	SPI_connect();
+	if (SPI_execute_with_args("SELECT transaction FROM pg_catalog.pg_prepared_xact() WHERE gid OPERATOR(pg_catalog.=) $1",
+							  1, &type, &gid, NULL, true, 1) != SPI_OK_SELECT)
+		elog(ERROR, "could not look for a prepared transaction");
+	if (SPI_processed == 1)
+		qdb_write_receipt(DatumGetTransactionId(SPI_getbinval(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1, &null)),
+						  commits ? QDB_AIM_COMMIT : QDB_AIM_ABORT, false);
+	SPI_finish();
+	PopActiveSnapshot();
+}
+
+static void
+before_utility(const Node *node)
+{
+	const TransactionStmt *command = IsA(node, TransactionStmt) ? (const TransactionStmt *) node : NULL;
+	int			kind = command != NULL ? (int) command->kind : -1;
+
+	/*
+	 * A lost transaction fails when it commits, not here: that ends its block
+	 * too.
+	 */
+	if (kind == TRANS_STMT_COMMIT || kind == TRANS_STMT_PREPARE || kind == TRANS_STMT_ROLLBACK)
+	{
+		if (kind != TRANS_STMT_ROLLBACK && !IsAbortedTransactionBlockState())
+			return;
+		if (command->chain)
+			qdb_check_chain();
+		qdb_forget_lost_transaction();
+		return;
+	}
+	qdb_check_lost_transaction();
+	qdb_become_busy();
+	qdb_forbid_resend_now();
+	qdb_outside_utility(node);
+	qdb_report_seen();
+	if (kind == TRANS_STMT_COMMIT_PREPARED || kind == TRANS_STMT_ROLLBACK_PREPARED)
+		write_receipt_for_prepared(command);
+}
+
+/* The statements of one Query commit together at its end, unless one of them says COMMIT. */
+static bool
+commits_early(const PlannedStmt *pstmt, const char *text)
+{
+	const TransactionStmt *command = (const TransactionStmt *) pstmt->utilityStmt;
+
+	if (!IsA(command, TransactionStmt) || (command->kind != TRANS_STMT_COMMIT && command->kind != TRANS_STMT_PREPARE))
+		return false;
+	if (command->chain)
+		return true;
+	return pstmt->stmt_len > 0 && qdb_has_statement(text + Max(pstmt->stmt_location, 0) + pstmt->stmt_len);
+}
+
+static void
+process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, ProcessUtilityContext context,
+				ParamListInfo params, QueryEnvironment *environment, DestReceiver *dest, QueryCompletion *completion)
+{
+	bool		clients = context == PROCESS_UTILITY_TOPLEVEL;
+	bool		early = clients && commits_early(pstmt, text);
+	CommandTag	tag = CreateCommandTag(pstmt->utilityStmt);
+	NodeTag		kind = nodeTag(pstmt->utilityStmt);
+
+	notifies |= kind == T_NotifyStmt;
+	before_utility(pstmt->utilityStmt);
+	if (kind == T_PrepareStmt && !read_only_tree)
+		qdb_restore_parameter_types((PrepareStmt *) pstmt->utilityStmt);
+	depth++;
+	PG_TRY();
+	{
+		next_utility(pstmt, text, read_only_tree, context, params, environment, dest, completion);
+	}
+	PG_FINALLY();
+	{
+		depth--;
+	}
+	PG_END_TRY();
+	qdb_carry_utility(kind, pstmt, text);
+	if (!clients || depth > 0)
+		return;
+	goes_on = early && !IsAbortedTransactionBlockState();
+	if (completion != NULL && completion->commandTag != CMDTAG_UNKNOWN)
+		expect_tag(completion->commandTag, completion->nprocessed);
+	else
+		expect_tag(tag, 0);
+}
+
+static void
+object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, void *arg)
+{
+	if (next_access)
+		next_access(access, class_id, object_id, sub_id, arg);
+	if (access == OAT_POST_CREATE && class_id == RelationRelationId && sub_id == 0)
+		qdb_pin_new_relation(object_id);
+	if (access != OAT_FUNCTION_EXECUTE)
+		return;
+	/* The planner and FunctionCall messages run functions too. */
+	qdb_check_lost_transaction();
+	notifies |= object_id == F_PG_NOTIFY;
+	signals |= qdb_is_signal_function(object_id);
+	qdb_outside_function(object_id);
+	qdb_carry_function(object_id);
+}
+
+static void
+on_transaction(XactEvent event, void *arg)
+{
+	/*
+	 * A backend that ends drops its temporary tables, which no client has
+	 * asked for.
+	 */
+	if (proc_exit_inprogress)
+		return;
+	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
+	{
+		TransactionId xid = notifies && !RecoveryInProgress() ? GetTopTransactionId() : GetTopTransactionIdIfAny();
+
+		qdb_check_lost_transaction();
+		qdb_carry_before_commit();
+		if (!TransactionIdIsValid(xid) || !qdb_is_serving())
+			return;
+		check_may_write();
+		qdb_write_receipt(xid, event == XACT_EVENT_PRE_COMMIT ? QDB_AIM_COMMIT : QDB_AIM_PREPARE, goes_on || depth > 0);
+	}
+	else
+	{
+		qdb_carry_after_transaction(event != XACT_EVENT_ABORT);
+		qdb_outside_after_transaction();
+		goes_on = notifies = signals = false;
+	}
+}
+
+/*
+ * The router takes the warning of a crash cycle for proof that another session has caused it.  A
+ * parallel query gives no such proof, since one of its workers may be the process that crashed.
+ */
+static void
+quit(int signal_number, siginfo_t * info, void *context)
+{
+	client_min_messages = IsInParallelMode() ? ERROR : WARNING;
+	if (next_quit.sa_flags & SA_SIGINFO)
+		next_quit.sa_sigaction(signal_number, info, context);
+	else
+		next_quit.sa_handler(signal_number);
+}
+
+static void
+authenticated(Port *port, int status)
+{
+	struct sigaction on_quit = {.sa_sigaction = quit,.sa_flags = SA_SIGINFO};
+
+	if (qdb_route_hello != NULL)
+		qdb_admit_router(port);
+	if (next_authentication)
+		next_authentication(port, status);
+	if (qdb_route_hello == NULL || status != STATUS_OK)
+		return;
+	qdb_finish_login(port);
+
+	next_start = ExecutorStart_hook ? ExecutorStart_hook : standard_ExecutorStart;
+	next_run = ExecutorRun_hook ? ExecutorRun_hook : standard_ExecutorRun;
+	next_utility = ProcessUtility_hook ? ProcessUtility_hook : standard_ProcessUtility;
+	next_access = object_access_hook;
+	ExecutorStart_hook = executor_start;
+	ExecutorRun_hook = executor_run;
+	ProcessUtility_hook = process_utility;
+	object_access_hook = object_access;
+	RegisterXactCallback(on_transaction, NULL);
+	qdb_watch_outside();
+	if (qdb_route_hello->version2)
+		qdb_watch_signatures();
+	if (qdb_route_hello->resumes)
+		qdb_save_server_defaults();
+	sigaction(SIGQUIT, NULL, &next_quit);
+	sigaction(SIGQUIT, &on_quit, NULL);
+}
+
+void
+qdb_install_routed(void)
+{
+	next_authentication = ClientAuthentication_hook;
+	ClientAuthentication_hook = authenticated;
+	qdb_watch_output();
+}

@@ -1,0 +1,135 @@
+/*-------------------------------------------------------------------------
+ *
+ * internal.h
+ *		What the files of this folder share.  src/router/README.md tells the whole.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_ROUTER_BACKEND_INTERNAL_H
+#define QDB_ROUTER_BACKEND_INTERNAL_H
+
+#include "base/base.h"
+
+#include "executor/execdesc.h"
+#include "lib/stringinfo.h"
+#include "libpq/libpq-be.h"
+#include "nodes/parsenodes.h"
+#include "nodes/plannodes.h"
+
+#include "core/request.h"
+#include "router/backend/routed.h"
+
+/* ---- arrive.c ---- */
+extern const QdbRouteHello *qdb_route_hello;	/* NULL: the client came
+												 * directly */
+
+extern void qdb_meet_router(Port *port);
+extern void qdb_admit_router(Port *port);
+extern void qdb_end_pretence(Port *port);
+extern void qdb_after_sasl_offer(Port *port);
+extern void qdb_finish_login(Port *port);
+
+/* Is this node what the router took it for? */
+extern bool qdb_serves_route(void);
+
+/* ---- hba.c ---- */
+extern void qdb_skip_password(void);
+
+/* Is a login by this method good enough for the rule that matches the session here? */
+extern bool qdb_rule_accepts(UserAuth method);
+
+/* ---- history.c ---- */
+extern void qdb_check_history(void);
+extern bool qdb_is_behind_session(void);
+extern void qdb_report_seen(void);
+
+/* ---- output.c ---- */
+extern void qdb_watch_output(void);
+extern bool qdb_is_serving(void);	/* what runs now is the client's */
+extern void qdb_receive_note(QdbNoteKind kind, QdbNote *note);
+
+/* into: a receipt's answer; NULL: to the router. */
+extern void qdb_put_note(StringInfo into, const QdbNote *note);
+extern void qdb_append_message(StringInfo into, char type, const char *body, size_t length);
+
+/* Raises 40001 where the client is in a transaction that a former backend took along. */
+extern void qdb_check_lost_transaction(void);
+extern void qdb_forget_lost_transaction(void);
+extern void qdb_check_chain(void);
+
+/* ---- carry.c ---- */
+extern void qdb_carry_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text);
+extern void qdb_carry_function(Oid function);
+extern void qdb_carry_before_commit(void);
+extern void qdb_carry_after_transaction(bool committed);
+extern bool qdb_has_unsent_settings(void);
+extern void qdb_carry_in_receipt(StringInfo answer);
+extern void qdb_carry_after_request(bool idle);
+
+/* ---- pins.c ---- */
+extern void qdb_set_pin(uint16 pin, bool holds);
+extern void qdb_pin_query(const QueryDesc *query);
+extern void qdb_pin_new_relation(Oid oid);
+extern void qdb_pin_utility(NodeTag kind, const PlannedStmt *pstmt);
+extern void qdb_pin_function(Oid function);
+extern void qdb_recheck_pins(void);
+extern void qdb_drop_unused_pins(void);
+extern void qdb_report_pins(void);
+extern void qdb_put_pins_in_receipt(StringInfo answer);
+extern void qdb_forbid_resend_now(void);
+
+/* ---- outside.c ---- */
+extern void qdb_watch_outside(void);
+extern void qdb_outside_query(const PlannedStmt *plan);
+extern void qdb_outside_utility(const Node *node);
+extern void qdb_outside_function(Oid function);
+extern void qdb_outside_after_transaction(void);
+extern bool qdb_is_slot_function(Oid function);
+
+/* ---- signature.c ---- */
+extern void qdb_watch_signatures(void);
+extern void qdb_receive_signatures(uint32 count);
+extern void qdb_restore_parameter_types(PrepareStmt *prepare);
+extern void qdb_finish_restored_statement(void);
+
+/* ---- signal.c ---- */
+extern bool qdb_is_signal_function(Oid function);
+extern void qdb_redirect_signals(PlanState *plan);
+
+/* ---- settings.c ---- */
+extern void qdb_save_server_defaults(void);
+extern void qdb_pack_settings(StringInfo packed);
+extern void qdb_reset_settings(void);
+extern bool qdb_unpack_settings(QdbBytes packed);
+extern void qdb_report_parameters(void);
+
+/* ---- receipt.c ---- */
+extern void qdb_keep_answer(char type, const char *body, size_t length);
+extern void qdb_next_receipts(void);
+extern bool qdb_request_has_receipt(void);
+
+/* The statement has run; PostgreSQL sends this tag only after the commit. */
+extern void qdb_expect_tag(const char *tag);
+
+/* What has become of its transaction where a statement took effect. */
+typedef enum QdbAim
+{
+	QDB_AIM_COMMIT,
+	QDB_AIM_PREPARE,
+	QDB_AIM_ABORT
+} QdbAim;
+
+/* goes_on: more would follow in this turn. */
+extern void qdb_write_receipt(TransactionId xid, QdbAim aim, bool goes_on);
+extern XLogRecPtr qdb_write_receipt_for_effect(void);
+extern QdbOutcome qdb_find_receipt(const QdbDoubt *doubt, QdbBytes *answer);
+
+/* ---- roster.c ---- */
+extern void qdb_register_routed_session(void);
+extern int	qdb_find_moved_session(pid_t client_pid, pid_t *backend);
+extern void qdb_end_former_backend(uint64 link);
+extern void qdb_become_busy(void);
+extern bool qdb_is_busy(void);
+extern void qdb_become_idle(void);
+
+#endif							/* QDB_ROUTER_BACKEND_INTERNAL_H */

@@ -1,0 +1,371 @@
+/*-------------------------------------------------------------------------
+ *
+ * outside.c
+ *		Detect effects that a rollback does not undo, before they happen.
+ *
+ * If the server is lost afterwards, the transaction must neither be sent again nor be reported as
+ * rolled back.  A note could be lost together with the server, so the backend also writes a receipt
+ * whose outcome is "unknown", and goes on only when a majority has it.  The receipt of a later commit
+ * supersedes it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/internal.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xlog.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_foreign_table.h"
+#include "catalog/pg_inherits.h"
+#include "catalog/pg_language.h"
+#include "catalog/pg_proc.h"
+#include "catalog/pg_type.h"
+#include "commands/defrem.h"
+#include "fmgr.h"
+#include "foreign/foreign.h"
+#include "miscadmin.h"
+#include "storage/ipc.h"
+#include "storage/pmsignal.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
+#include "utils/syscache.h"
+
+#include "server/executor.h"
+
+#define FIRST_PAUSE_US	100
+#define MAX_PAUSE_US	10000
+
+static needs_fmgr_hook_type next_needs_call;
+static fmgr_hook_type next_call;
+
+static bool announced = false;	/* for this transaction */
+
+/* Does the database have any foreign table?  Most have none, and then queries need no check. */
+static bool foreign_tables_known = false;
+static bool foreign_tables = false;
+
+static bool
+is_asynchronous(void)
+{
+	bool		async;
+
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	async = qdb_is_async(&qdb_shared->state);
+	LWLockRelease(qdb_shared->state_lock);
+	return async;
+}
+
+/* Regardless of synchronous_commit.  Unlike a commit, this may be cancelled: nothing has happened yet. */
+static void
+wait_for_majority(XLogRecPtr lsn)
+{
+	long		pause_us = FIRST_PAUSE_US;
+
+	XLogFlush(lsn);
+	while ((pg_atomic_read_u64(&qdb_shared->quorum.epoch) != qdb_route_hello->epoch ||
+			pg_atomic_read_u64(&qdb_shared->quorum.lsn) < lsn) && !is_asynchronous())
+	{
+		if (!PostmasterIsAlive())
+			proc_exit(1);
+		CHECK_FOR_INTERRUPTS();
+		pg_usleep(pause_us);
+		pause_us = Min(pause_us + pause_us / 2, MAX_PAUSE_US);
+	}
+}
+
+static void
+announce(void)
+{
+	if (announced || !qdb_is_serving())
+		return;
+	qdb_check_lost_transaction();
+	qdb_become_busy();
+	if (qdb_route_hello->epoch != 0)
+		wait_for_majority(qdb_write_receipt_for_effect());
+	announced = true;
+	qdb_set_pin(QDB_PIN_OUTSIDE, true);
+	qdb_forbid_resend_now();
+}
+
+/* Raises no error. */
+void
+qdb_outside_after_transaction(void)
+{
+	announced = false;
+	qdb_set_pin(QDB_PIN_OUTSIDE, false);
+}
+
+/* ---- functions ---- */
+
+bool
+qdb_is_slot_function(Oid function)
+{
+	switch (function)
+	{
+		case F_PG_CREATE_PHYSICAL_REPLICATION_SLOT:
+		case F_PG_CREATE_LOGICAL_REPLICATION_SLOT:
+		case F_PG_COPY_PHYSICAL_REPLICATION_SLOT_NAME_NAME:
+		case F_PG_COPY_PHYSICAL_REPLICATION_SLOT_NAME_NAME_BOOL:
+		case F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME:
+		case F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME_BOOL:
+		case F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME_BOOL_NAME:
+		case F_PG_DROP_REPLICATION_SLOT:
+		case F_PG_REPLICATION_SLOT_ADVANCE:
+		case F_PG_LOGICAL_SLOT_GET_CHANGES:
+		case F_PG_LOGICAL_SLOT_GET_BINARY_CHANGES:
+			return true;
+		default:
+			return false;
+	}
+}
+
+static bool
+builtin_acts_outside(Oid function)
+{
+	return qdb_is_slot_function(function) || qdb_emits_message(function) || function == F_LO_EXPORT ||
+		function == F_PG_REPLICATION_ORIGIN_ADVANCE || qdb_is_signal_function(function);
+}
+
+static bool
+is_safe_library(const char *path)
+{
+	static const char separators[] = ", \t\"";
+	const char *slash = strrchr(path, '/');
+	const char *name = slash != NULL ? slash + 1 : path;
+	const char *item = qdb_router_safe_libraries;
+
+	while (*(item += strspn(item, separators)) != '\0')
+	{
+		size_t		length = strcspn(item, separators);
+
+		if (length == strlen(name) && strncmp(item, name, length) == 0)
+			return true;
+		item += length;
+	}
+	return strcmp(name, "quantadb") == 0;
+}
+
+static bool
+is_untrusted_language(QdbCacheId cache, Datum key)
+{
+	HeapTuple	tuple = SearchSysCache1(cache, key);
+	Form_pg_language language;
+	bool		untrusted;
+
+	if (!HeapTupleIsValid(tuple))
+		return false;
+	language = (Form_pg_language) GETSTRUCT(tuple);
+	untrusted = language->lanispl && !language->lanpltrusted;
+	ReleaseSysCache(tuple);
+	return untrusted;
+}
+
+/* A volatile function in C or an untrusted language can do anything.  The others call only what the hooks see. */
+static bool
+is_opaque_function(Oid function, bool triggers_only)
+{
+	HeapTuple	tuple = function >= FirstNormalObjectId ? SearchSysCache1(PROCOID, ObjectIdGetDatum(function)) : NULL;
+	Form_pg_proc proc;
+	bool		opaque;
+	bool		null;
+
+	if (!HeapTupleIsValid(tuple))
+		return false;
+	proc = (Form_pg_proc) GETSTRUCT(tuple);
+	if (proc->provolatile != PROVOLATILE_VOLATILE ||
+		(triggers_only && proc->prorettype != TRIGGEROID && proc->prorettype != EVENT_TRIGGEROID))
+		opaque = false;
+	else if (proc->prolang == ClanguageId)
+		opaque = !is_safe_library(TextDatumGetCString(SysCacheGetAttr(PROCOID, tuple, Anum_pg_proc_probin, &null)));
+	else
+		opaque = is_untrusted_language(LANGOID, ObjectIdGetDatum(proc->prolang));
+	ReleaseSysCache(tuple);
+	return opaque;
+}
+
+static void
+announce_opaque_code(void)
+{
+	announce();
+	if (qdb_is_serving())
+		qdb_set_pin(QDB_PIN_EXTENSION, true);
+}
+
+/* The function is about to run. */
+void
+qdb_outside_function(Oid function)
+{
+	if (builtin_acts_outside(function))
+		announce();
+	else if (is_opaque_function(function, false))
+		announce_opaque_code();
+}
+
+/* The object access hook is not called for trigger functions. */
+static bool
+needs_call(Oid function)
+{
+	return (next_needs_call && next_needs_call(function)) || is_opaque_function(function, true);
+}
+
+static void
+on_call(FmgrHookEventType event, FmgrInfo *function, Datum *private)
+{
+	if (event == FHET_START && is_opaque_function(function->fn_oid, true))
+		announce_opaque_code();
+	if (next_call)
+		next_call(event, function, private);
+}
+
+/* ---- foreign tables ---- */
+
+static void
+forget_foreign_tables(Datum arg, QdbCacheId cache, uint32 hash)
+{
+	foreign_tables_known = false;
+}
+
+static bool
+has_foreign_tables(void)
+{
+	while (!foreign_tables_known)
+	{
+		Relation	catalog = table_open(ForeignTableRelationId, AccessShareLock);
+		SysScanDesc scan;
+
+		/*
+		 * An invalidation during the scan repeats it.  After an error, "true"
+		 * is the safe answer.
+		 */
+		foreign_tables_known = foreign_tables = true;
+		scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
+		foreign_tables = HeapTupleIsValid(systable_getnext(scan));
+		systable_endscan(scan);
+		table_close(catalog, AccessShareLock);
+	}
+	return foreign_tables;
+}
+
+/* Which partition a row goes to is not known in advance. */
+static bool
+includes_foreign_table(Oid relation)
+{
+	ListCell   *cell;
+
+	foreach(cell, find_all_inheritors(relation, NoLock, NULL))
+	{
+		if (get_rel_relkind(lfirst_oid(cell)) == RELKIND_FOREIGN_TABLE)
+			return true;
+	}
+	return false;
+}
+
+static bool
+names_foreign_table(const RangeVar *name)
+{
+	Oid			relation = has_foreign_tables() ? RangeVarGetRelid(name, NoLock, true) : InvalidOid;
+
+	return OidIsValid(relation) && includes_foreign_table(relation);
+}
+
+/* As file_fdw does for each scan. */
+static bool
+runs_program(Oid relation)
+{
+	ListCell   *cell;
+
+	foreach(cell, GetForeignTable(relation)->options)
+	{
+		if (strcmp(lfirst_node(DefElem, cell)->defname, "program") == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Before the executor starts. */
+void
+qdb_outside_query(const PlannedStmt *plan)
+{
+	ListCell   *cell;
+
+	if (announced || plan->relationOids == NIL || !has_foreign_tables())
+		return;
+	foreach(cell, plan->rtable)
+	{
+		const RangeTblEntry *entry = lfirst(cell);
+		bool		written = qdb_writes_relation(plan, foreach_current_index(cell) + 1);
+
+		if (entry->rtekind == RTE_RELATION &&
+			(written ? includes_foreign_table(entry->relid) : entry->relkind == RELKIND_FOREIGN_TABLE && runs_program(entry->relid)))
+			announce();
+	}
+}
+
+/* ---- utility commands ---- */
+
+static bool
+command_acts_outside(const Node *node)
+{
+	const CopyStmt *copy = (const CopyStmt *) node;
+	ListCell   *cell;
+
+	switch (nodeTag(node))
+	{
+		case T_CopyStmt:
+			return copy->is_program || (copy->is_from ? names_foreign_table(copy->relation) : copy->filename != NULL);
+		case T_TruncateStmt:
+			foreach(cell, ((const TruncateStmt *) node)->relations)
+			{
+				if (names_foreign_table(lfirst(cell)))
+					return true;
+			}
+			return false;
+		case T_AlterSystemStmt:
+		case T_CreateSubscriptionStmt:
+		case T_AlterSubscriptionStmt:
+		case T_DropSubscriptionStmt:
+			return true;
+		default:
+			return false;
+	}
+}
+
+static bool
+is_untrusted_block(const DoStmt *block)
+{
+	ListCell   *cell;
+
+	foreach(cell, block->args)
+	{
+		DefElem    *option = lfirst(cell);
+
+		if (strcmp(option->defname, "language") == 0)
+			return is_untrusted_language(LANGNAME, CStringGetDatum(defGetString(option)));
+	}
+	return false;
+}
+
+/* Before the command runs. */
+void
+qdb_outside_utility(const Node *node)
+{
+	if (IsA(node, DoStmt) && is_untrusted_block((const DoStmt *) node))
+		announce_opaque_code();
+	else if (command_acts_outside(node))
+		announce();
+}
+
+void
+qdb_watch_outside(void)
+{
+	next_needs_call = needs_fmgr_hook;
+	next_call = fmgr_hook;
+	needs_fmgr_hook = needs_call;
+	fmgr_hook = on_call;
+	CacheRegisterSyscacheCallback(FOREIGNTABLEREL, forget_foreign_tables, (Datum) 0);
+}

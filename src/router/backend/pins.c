@@ -1,0 +1,333 @@
+/*-------------------------------------------------------------------------
+ *
+ * pins.c
+ *		Tell the router which state of a session cannot be re-created in another backend.
+ *
+ * Hooks set a pin when such state may have come into being, which is cheap.  Whether it still
+ * exists is checked when the session is idle again.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/internal.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_depend.h"
+#include "catalog/pg_inherits.h"
+#include "catalog/pg_namespace.h"
+#include "executor/executor.h"
+#include "libpq/libpq.h"
+#include "miscadmin.h"
+#include "server/process.h"
+#include "server/slots.h"
+#include "utils/fmgroids.h"
+#include "utils/rel.h"
+#include "utils/syscache.h"
+#include "utils/tuplestore.h"
+
+/* Pins that no catalog shows.  A pool ends them with DISCARD ALL before it gives the session to another client. */
+#define UNTIL_DISCARD	(QDB_PIN_UNLOGGED | QDB_PIN_SEED | QDB_PIN_EXTENSION)
+
+static uint16 pins = 0;
+static bool recheck = false;	/* a pin may have gone */
+
+/* What the router knows. */
+static bool told = false;
+static uint16 told_pins = 0;
+static bool told_resend = true;
+
+void
+qdb_set_pin(uint16 pin, bool holds)
+{
+	pins = holds ? pins | pin : pins & ~pin;
+}
+
+void
+qdb_recheck_pins(void)
+{
+	recheck = true;
+}
+
+static void
+pin_if_unlogged(Oid relation)
+{
+	HeapTuple	tuple;
+
+	/* A login trigger runs again on the next server. */
+	if (relation < FirstNormalObjectId || (pins & QDB_PIN_UNLOGGED) != 0 || !qdb_is_serving())
+		return;
+	tuple = SearchSysCache1(RELOID, ObjectIdGetDatum(relation));
+	if (!HeapTupleIsValid(tuple))
+		return;
+	if (((Form_pg_class) GETSTRUCT(tuple))->relpersistence == RELPERSISTENCE_UNLOGGED)
+		pins |= QDB_PIN_UNLOGGED;
+	ReleaseSysCache(tuple);
+}
+
+/* After a run of the executor.  The plan lists the sequences that it names, but not the partitions that it inserts into. */
+void
+qdb_pin_query(const QueryDesc *query)
+{
+	ListCell   *cell;
+
+	foreach(cell, query->plannedstmt->relationOids)
+	{
+		pin_if_unlogged(lfirst_oid(cell));
+	}
+	foreach(cell, query->estate->es_tuple_routing_result_relations)
+	{
+		pin_if_unlogged(RelationGetRelid(lfirst_node(ResultRelInfo, cell)->ri_RelationDesc));
+	}
+}
+
+/* The relation was just created, so only the relation cache shows it. */
+void
+qdb_pin_new_relation(Oid oid)
+{
+	Relation	relation = RelationIdGetRelation(oid);
+
+	if (!RelationIsValid(relation))
+		return;
+	if (relation->rd_rel->relpersistence == RELPERSISTENCE_UNLOGGED)
+		pins |= QDB_PIN_UNLOGGED;
+	RelationClose(relation);
+}
+
+static void
+pin_copy(const CopyStmt *copy)
+{
+	Oid			relation = copy->relation != NULL ? RangeVarGetRelid(copy->relation, NoLock, true) : InvalidOid;
+	ListCell   *cell;
+
+	if (!OidIsValid(relation))
+		return;
+	foreach(cell, find_all_inheritors(relation, NoLock, NULL))
+	{
+		pin_if_unlogged(lfirst_oid(cell));
+	}
+}
+
+/* The command has run; see qdb_carry_utility. */
+void
+qdb_pin_utility(NodeTag kind, const PlannedStmt *pstmt)
+{
+	const char *name;
+
+	switch (kind)
+	{
+		case T_CopyStmt:
+			pin_copy((const CopyStmt *) pstmt->utilityStmt);
+			break;
+		case T_DeclareCursorStmt:
+			if (((const DeclareCursorStmt *) pstmt->utilityStmt)->options & CURSOR_OPT_HOLD)
+				pins |= QDB_PIN_CURSOR;
+			break;
+		case T_DiscardStmt:
+			if (((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_ALL)
+				pins &= ~UNTIL_DISCARD;
+			break;
+		case T_ListenStmt:
+			pins |= QDB_PIN_LISTEN;
+			break;
+		case T_LoadStmt:
+			pins |= QDB_PIN_LIBRARY;
+			break;
+		case T_VariableSetStmt:
+			name = ((const VariableSetStmt *) pstmt->utilityStmt)->name;
+			if (name != NULL && strcmp(name, "seed") == 0)
+				pins |= QDB_PIN_SEED;
+			break;
+		default:
+			break;
+	}
+	recheck = true;
+}
+
+/* The function is about to run. */
+void
+qdb_pin_function(Oid function)
+{
+	switch (function)
+	{
+		case F_PG_ADVISORY_LOCK_INT8:
+		case F_PG_ADVISORY_LOCK_INT4_INT4:
+		case F_PG_ADVISORY_LOCK_SHARED_INT8:
+		case F_PG_ADVISORY_LOCK_SHARED_INT4_INT4:
+		case F_PG_TRY_ADVISORY_LOCK_INT8:
+		case F_PG_TRY_ADVISORY_LOCK_INT4_INT4:
+		case F_PG_TRY_ADVISORY_LOCK_SHARED_INT8:
+		case F_PG_TRY_ADVISORY_LOCK_SHARED_INT4_INT4:
+			pins |= QDB_PIN_LOCK;
+			break;
+		case F_SETSEED:
+			pins |= QDB_PIN_SEED;
+			break;
+		case F_PG_BACKUP_START:
+			pins |= QDB_PIN_BACKUP;
+			break;
+		case F_PG_REPLICATION_ORIGIN_SESSION_SETUP:
+		case F_PG_REPLICATION_ORIGIN_SESSION_RESET:
+			if (!RecoveryInProgress())
+				pins |= QDB_PIN_ORIGIN;
+			recheck = true;
+			break;
+		default:
+			if (qdb_is_slot_function(function))
+				pins |= QDB_PIN_SLOT;
+	}
+}
+
+/* Between transactions a backend holds no other locks than those of its session. */
+static bool
+holds_locks(void)
+{
+	bool		holds = false;
+
+	for (int i = 0; i < NUM_LOCK_PARTITIONS && !holds; i++)
+	{
+		QdbSharedLink *first = NULL;
+
+		LWLockAcquire(LockHashPartitionLockByIndex(i), LW_SHARED);
+		holds = qdb_shared_list_next(&MyProc->myProcLocks[i], first, PROCLOCK, procLink) != NULL;
+		LWLockRelease(LockHashPartitionLockByIndex(i));
+	}
+	return holds;
+}
+
+static bool
+has_temporary_objects(void)
+{
+	Relation	depend = table_open(DependRelationId, AccessShareLock);
+	ScanKeyData keys[2];
+	SysScanDesc scan;
+	Oid			schema;
+	Oid			toast;
+	bool		found;
+
+	GetTempNamespaceState(&schema, &toast);
+	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(NamespaceRelationId));
+	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(schema));
+	scan = systable_beginscan(depend, DependReferenceIndexId, true, NULL, lengthof(keys), keys);
+	found = HeapTupleIsValid(systable_getnext(scan));
+	systable_endscan(scan);
+	table_close(depend, AccessShareLock);
+	return found;
+}
+
+/* PostgreSQL shows cursors and channels only through the functions behind its views. */
+static bool
+returns_rows(Oid oid)
+{
+	LOCAL_FCINFO(call, 0);
+	ReturnSetInfo rows = {.type = T_ReturnSetInfo,.econtext = CreateStandaloneExprContext(),
+	.allowedModes = SFRM_ValuePerCall | SFRM_Materialize};
+	FmgrInfo	function;
+	bool		found = false;
+
+	fmgr_info(oid, &function);
+	InitFunctionCallInfoData(*call, &function, 0, InvalidOid, NULL, (Node *) &rows);
+	do
+	{
+		(void) FunctionCallInvoke(call);
+		found |= rows.isDone == ExprMultipleResult;
+	} while (rows.isDone == ExprMultipleResult);
+	if (rows.setResult != NULL)
+	{
+		found = tuplestore_tuple_count(rows.setResult) > 0;
+		tuplestore_end(rows.setResult);
+	}
+	FreeExprContext(rows.econtext, true);
+	return found;
+}
+
+/* Between statements, a backend holds no slots but its temporary ones. */
+static bool
+holds_slots(void)
+{
+	bool		holds = false;
+
+	for (int i = 0; i < max_replication_slots && !holds; i++)
+	{
+		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+
+		SpinLockAcquire(&slot->mutex);
+		holds = slot->in_use && qdb_slot_holder(slot) == MyProcPid;
+		SpinLockRelease(&slot->mutex);
+	}
+	return holds;
+}
+
+/* Outside of a transaction. */
+void
+qdb_drop_unused_pins(void)
+{
+	if ((pins & QDB_PIN_LOCK) && !holds_locks())
+		pins &= ~QDB_PIN_LOCK;
+	if ((pins & QDB_PIN_SLOT) && !holds_slots())
+		pins &= ~QDB_PIN_SLOT;
+	if ((pins & QDB_PIN_BACKUP) && get_backup_status() == SESSION_BACKUP_NONE)
+		pins &= ~QDB_PIN_BACKUP;
+	if (recheck && (pins & (QDB_PIN_TEMPORARY | QDB_PIN_CURSOR | QDB_PIN_LISTEN | QDB_PIN_ORIGIN)))
+	{
+		StartTransactionCommand();
+		if (!has_temporary_objects())
+			pins &= ~QDB_PIN_TEMPORARY;
+		if (!returns_rows(F_PG_CURSOR))
+			pins &= ~QDB_PIN_CURSOR;
+		if (!returns_rows(F_PG_LISTENING_CHANNELS))
+			pins &= ~QDB_PIN_LISTEN;
+		if ((pins & QDB_PIN_ORIGIN) && !DatumGetBool(OidFunctionCall0(F_PG_REPLICATION_ORIGIN_SESSION_IS_SETUP)))
+			pins &= ~QDB_PIN_ORIGIN;
+		CommitTransactionCommand();
+	}
+	recheck = false;
+}
+
+/* into: as for qdb_put_note.  Returns whether the router did not know this yet. */
+static bool
+tell(StringInfo into, uint16 held)
+{
+	QdbNote		note = {.kind = QDB_NOTE_HOLDS,.holds = {held, qdb_router_resend}};
+
+	if (told && told_pins == held && told_resend == qdb_router_resend)
+		return false;
+	if (!qdb_route_hello->version2)
+		note.holds.pins = qdb_pins_for_version1(held);
+	qdb_put_note(into, &note);
+	if (into == NULL)
+	{
+		told = true;
+		told_pins = held;
+		told_resend = qdb_router_resend;
+	}
+	return true;
+}
+
+/* At the end of a turn. */
+void
+qdb_report_pins(void)
+{
+	(void) tell(NULL, pins);
+}
+
+/* The router reads a receipt only if the transaction has committed, and then its outcome is certain. */
+void
+qdb_put_pins_in_receipt(StringInfo answer)
+{
+	(void) tell(answer, pins & ~QDB_PIN_OUTSIDE);
+}
+
+/* In the middle of a turn: what forbids sending it again must reach the router before the turn goes on. */
+void
+qdb_forbid_resend_now(void)
+{
+	bool		outside = (pins & QDB_PIN_OUTSIDE) != 0;
+
+	if (qdb_is_serving() && (outside || !qdb_router_resend) && tell(NULL, outside ? told_pins | QDB_PIN_OUTSIDE : told_pins))
+		pq_flush();
+}

@@ -1,0 +1,375 @@
+/*-------------------------------------------------------------------------
+ *
+ * settings.c
+ *		Pack the settings of a session, and set them again in another backend.
+ *
+ * An entry is three strings: name, value, and "context role".  Each setting keeps the rights with
+ * which it was set, so a session gains none by moving.
+ *
+ * Defaults come first, and have their source as a third number.  They are the values that RESET
+ * returns to: those from ALTER ROLE and ALTER DATABASE as of the login, and those from the server's
+ * configuration that change what a statement means.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/internal.h"
+
+#include "catalog/pg_authid.h"
+#include "libpq/pqformat.h"
+#include "server/settings.h"
+#include "utils/memutils.h"
+
+/* Set last, in this order: the first resets the second. */
+static const char *const identities[] = {"session_authorization", "role"};
+
+/* Settings whose default is carried whatever its source. */
+static const char *const semantic[] = {
+	"array_nulls", "backslash_quote", "bytea_output", "client_encoding", "DateStyle", "default_table_access_method",
+	"default_text_search_config", "default_transaction_deferrable", "default_transaction_isolation", "extra_float_digits",
+	"IntervalStyle", "lc_monetary", "lc_numeric", "lc_time", "row_security", "search_path", "standard_conforming_strings",
+	"TimeZone", "timezone_abbreviations", "transform_null_equals", "xmlbinary", "xmloption"
+};
+
+typedef struct Entry
+{
+	const char *name;
+	const char *value;
+	GucContext	context;
+	Oid			role;
+	GucSource	source;
+} Entry;
+
+/* The defaults of this server, before those of the role and the database were applied. */
+static List *server_defaults = NIL;
+
+static bool
+is_settable(const struct config_generic *setting)
+{
+	/*
+	 * RESET ALL spares the identities, the seed, and the modes of one
+	 * transaction.
+	 */
+	return setting->context >= PGC_SUSET && ((setting->flags & GUC_NO_RESET_ALL) == 0 || strcmp(setting->name, "role") == 0);
+}
+
+static bool
+has_role_default(const struct config_generic *setting)
+{
+	return setting->reset_source >= PGC_S_GLOBAL && setting->reset_source <= PGC_S_DATABASE_USER;
+}
+
+static bool
+carries_default(const struct config_generic *setting)
+{
+	if (!is_settable(setting))
+		return false;
+	/* A custom setting stays defined, and empty, once a session has named it. */
+	if (has_role_default(setting) ||
+		((setting->flags & GUC_CUSTOM_PLACEHOLDER) != 0 && setting->reset_source <= PGC_S_DYNAMIC_DEFAULT))
+		return true;
+	for (int i = 0; i < lengthof(semantic); i++)
+	{
+		if (semantic[i][0] == setting->name[0] && strcmp(semantic[i], setting->name) == 0)
+			return true;
+	}
+	return false;
+}
+
+static Entry
+default_of(struct config_generic *setting)
+{
+	const char *value = qdb_default_text(setting, false);
+
+	return (Entry)
+	{
+		setting->name, value != NULL ? value : "", setting->reset_scontext, setting->reset_srole, setting->reset_source
+	};
+}
+
+static void
+pack_default(StringInfo packed, struct config_generic *setting)
+{
+	Entry		entry = default_of(setting);
+
+	appendStringInfo(packed, "%s%c%s%c%d %u %d%c", entry.name, 0, entry.value, 0, entry.context, entry.role, entry.source, 0);
+}
+
+static void
+pack_one(StringInfo packed, struct config_generic *setting)
+{
+	const GucStack *stack = setting->stack;
+	GucSource	source = setting->source;
+	GucContext	context = setting->scontext;
+	Oid			role = setting->srole;
+	const config_var_value *hidden = NULL;
+	const char *value;
+
+	/* The transaction is about to commit, and SET LOCAL ends with it. */
+	if (stack != NULL && stack->state == GUC_SET_LOCAL)
+	{
+		source = PGC_S_SESSION;
+		context = stack->masked_scontext;
+		role = stack->masked_srole;
+		hidden = &stack->masked;
+	}
+	else if (stack != NULL && stack->state != GUC_SET)
+	{
+		source = stack->source;
+		context = stack->scontext;
+		role = stack->srole;
+		hidden = &stack->prior;
+	}
+	if (source != PGC_S_SESSION ||
+		(qdb_forced_read_only && stack == NULL && strcmp(setting->name, "default_transaction_read_only") == 0))
+		return;
+	value = qdb_setting_text(setting, hidden);
+	appendStringInfo(packed, "%s%c%s%c%d %u%c", setting->name, 0, value != NULL ? value : "", 0, context, role, 0);
+}
+
+/* Between transactions, or just before a commit: the settings as they will be after it. */
+void
+qdb_pack_settings(StringInfo packed)
+{
+	int			n;
+	struct config_generic **all = qdb_list_settings(&n);
+
+	for (int i = 0; i < n; i++)
+	{
+		if (carries_default(all[i]))
+			pack_default(packed, all[i]);
+	}
+	for (int i = 0; i < n; i++)
+	{
+		if ((all[i]->flags & GUC_NO_RESET_ALL) == 0)
+			pack_one(packed, all[i]);
+	}
+	for (int i = 0; i < lengthof(identities); i++)
+		pack_one(packed, qdb_find_setting(identities[i]));
+}
+
+static void
+reset_one(const struct config_generic *setting)
+{
+	/* The fence sets that one itself where nobody may write. */
+	if (setting->source == PGC_S_SESSION && strcmp(setting->name, "default_transaction_read_only") != 0)
+		(void) set_config_option_ext(setting->name, NULL, setting->scontext, PGC_S_SESSION, setting->srole,
+									 GUC_ACTION_SET, true, ERROR, false);
+}
+
+/* Takes back what a login trigger has set here: the session brings what it has kept of that. */
+void
+qdb_reset_settings(void)
+{
+	int			n;
+	struct config_generic **all = qdb_list_settings(&n);
+
+	for (int i = 0; i < lengthof(identities); i++)
+		reset_one(qdb_find_setting(identities[i]));
+	for (int i = 0; i < n; i++)
+	{
+		if ((all[i]->flags & GUC_NO_RESET_ALL) == 0)
+			reset_one(all[i]);
+	}
+}
+
+/* During authentication. */
+void
+qdb_save_server_defaults(void)
+{
+	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+	int			n;
+	struct config_generic **all = qdb_list_settings(&n);
+
+	for (int i = 0; i < n; i++)
+	{
+		Entry	   *entry;
+
+		if (!is_settable(all[i]))
+			continue;
+		entry = palloc(sizeof(Entry));
+		*entry = default_of(all[i]);
+		entry->name = pstrdup(entry->name);
+		entry->value = pstrdup(entry->value);
+		server_defaults = lappend(server_defaults, entry);
+	}
+	MemoryContextSwitchTo(context);
+}
+
+static Entry
+server_default(const char *name)
+{
+	ListCell   *cell;
+
+	foreach(cell, server_defaults)
+	{
+		const Entry *entry = lfirst(cell);
+
+		if (pg_strcasecmp(entry->name, name) == 0)
+			return *entry;
+	}
+
+	/*
+	 * It was not defined then: a custom setting, or one of a library that was
+	 * loaded since.
+	 */
+	return (Entry)
+	{
+		name, NULL, PGC_SUSET, BOOTSTRAP_SUPERUSERID, PGC_S_DEFAULT
+	};
+}
+
+/*
+ * PostgreSQL ignores a value whose source ranks below the current one.  The source is not lowered to
+ * PGC_S_DEFAULT: from 16 on, settings with any other source are in a list that only guc.c maintains.
+ */
+static void
+lower_source(struct config_generic *setting)
+{
+	if (setting->source < PGC_S_INTERACTIVE)
+		setting->source = Min(setting->source, PGC_S_DYNAMIC_DEFAULT);
+	setting->reset_source = Min(setting->reset_source, PGC_S_DYNAMIC_DEFAULT);
+}
+
+static bool
+has_this_default(struct config_generic *setting, const Entry *entry)
+{
+	return strcmp(default_of(setting).value, entry->value) == 0 &&
+		(setting->reset_source == entry->source || (setting->reset_source < PGC_S_GLOBAL && entry->source < PGC_S_GLOBAL));
+}
+
+/* An unchanged default is left alone: PostgreSQL takes some from its files without checking them. */
+static void
+set_default(const Entry *entry)
+{
+	struct config_generic *setting = qdb_look_up_setting(entry->name);
+
+	if (setting != NULL && has_this_default(setting, entry))
+		return;
+	if (setting != NULL)
+		lower_source(setting);
+	(void) set_config_option_ext(entry->name, entry->value, entry->context, Max(entry->source, PGC_S_DYNAMIC_DEFAULT),
+								 entry->role, GUC_ACTION_SET, true, ERROR, false);
+}
+
+/* A custom setting that was named and has no default.  An empty one would be given to its library. */
+static bool
+is_only_named(const Entry *entry)
+{
+	return entry->source <= PGC_S_DYNAMIC_DEFAULT && strchr(entry->name, '.') != NULL;
+}
+
+static void
+undo_role_default(struct config_generic *setting)
+{
+	Entry		entry = server_default(setting->name);
+
+	if ((setting->flags & GUC_CUSTOM_PLACEHOLDER) != 0 && is_only_named(&entry))
+	{
+		lower_source(setting);
+		qdb_clear_placeholder(setting);
+		return;
+	}
+	if (entry.value == NULL && (entry.value = qdb_default_text(setting, true)) == NULL)
+		entry.value = "";
+	set_default(&entry);
+}
+
+static bool
+has_default_for(List *defaults, const char *name)
+{
+	ListCell   *cell;
+
+	foreach(cell, defaults)
+	{
+		const Entry *entry = lfirst(cell);
+
+		if (pg_strcasecmp(entry->name, name) == 0)
+			return !is_only_named(entry);
+	}
+	return false;
+}
+
+/* This backend has applied the current defaults of the role and the database, which the session may not have had. */
+static void
+restore_defaults(List *defaults)
+{
+	int			n;
+	struct config_generic **all = qdb_list_settings(&n);
+	ListCell   *cell;
+
+	for (int i = 0; i < n; i++)
+	{
+		if (is_settable(all[i]) && has_role_default(all[i]) && !has_default_for(defaults, all[i]->name))
+			undo_role_default(all[i]);
+	}
+	foreach(cell, defaults)
+	{
+		const Entry *entry = lfirst(cell);
+
+		if (!is_only_named(entry))
+			set_default(entry);
+		else if (qdb_look_up_setting(entry->name) == NULL)	/* creates it, and
+															 * assigns nothing */
+			(void) set_config_option(entry->name, "", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SET, false, ERROR, false);
+	}
+}
+
+/* NULL at the end. */
+static Entry *
+take_entry(QdbBytes *packed)
+{
+	Entry	   *entry = palloc(sizeof(Entry));
+	const char *rights;
+	int			context;
+	int			source = PGC_S_SESSION;
+
+	if ((entry->name = qdb_take_string(packed)) == NULL)
+		return NULL;
+	entry->value = qdb_take_string(packed);
+	rights = qdb_take_string(packed);
+	if (rights == NULL || sscanf(rights, "%d %u %d", &context, &entry->role, &source) < 2)
+		elog(ERROR, "invalid settings from a router");
+	entry->context = context;
+	entry->source = source;
+	return entry;
+}
+
+/* Returns false if there were no defaults: a server of 0.2.0 sends none. */
+bool
+qdb_unpack_settings(QdbBytes packed)
+{
+	List	   *defaults = NIL;
+	Entry	   *entry;
+
+	while ((entry = take_entry(&packed)) != NULL && entry->source != PGC_S_SESSION)
+		defaults = lappend(defaults, entry);
+	if (defaults != NIL)
+		restore_defaults(defaults);
+	for (; entry != NULL; entry = take_entry(&packed))
+		(void) set_config_option_ext(entry->name, entry->value, entry->context, PGC_S_SESSION, entry->role,
+									 GUC_ACTION_SET, true, ERROR, false);
+	list_free_deep(server_defaults);
+	server_defaults = NIL;
+	return defaults != NIL;
+}
+
+/* The client may have been told values that went with a lost transaction. */
+void
+qdb_report_parameters(void)
+{
+	int			n;
+	struct config_generic **all = qdb_list_settings(&n);
+
+	for (int i = 0; i < n; i++)
+	{
+		const char *value = (all[i]->flags & GUC_REPORT) != 0 ? GetConfigOption(all[i]->name, false, false) : NULL;
+		StringInfoData message;
+
+		if (value == NULL || all[i]->context == PGC_INTERNAL)
+			continue;
+		pq_beginmessage(&message, 'S');
+		pq_sendstring(&message, all[i]->name);
+		pq_sendstring(&message, value);
+		pq_endmessage(&message);
+	}
+}

@@ -1,0 +1,71 @@
+/*-------------------------------------------------------------------------
+ *
+ * signal.c
+ *		pg_cancel_backend() and pg_terminate_backend() reach a session that has moved.
+ *
+ * Some drivers cancel a statement from a second connection, with the process ID that the first one
+ * got at login.  Built-in functions have no hook, so the call is redirected in the initialized
+ * expression.  Only queries without FROM are changed: an ID from pg_stat_activity is a real one.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/internal.h"
+
+#include "executor/execExpr.h"
+#include "miscadmin.h"
+#include "server/executor.h"
+#include "storage/procarray.h"
+
+static void
+translate_pid(FunctionCallInfo fcinfo)
+{
+	pid_t		given = PG_GETARG_INT32(0);
+	pid_t		moved;
+	int			matches;
+
+	if (given == MyProcPid || (matches = qdb_find_moved_session(given, &moved)) == 0)
+		return;
+	if (matches > 1 || (moved != given && BackendPidGetProc(given) != NULL))
+		ereport(ERROR, (errcode(ERRCODE_AMBIGUOUS_PARAMETER),
+						errmsg("process ID %d is ambiguous", (int) given),
+						errdetail("A session had this ID before it moved here, and another session is known by it too."),
+						errhint("Call the function in a query on pg_stat_activity.")));
+	fcinfo->args[0].value = Int32GetDatum(moved);
+}
+
+/* A constant argument is stored only once, so it is put back after the call. */
+static Datum
+signal_session(PG_FUNCTION_ARGS)
+{
+	Datum		given = PG_GETARG_DATUM(0);
+	Datum		result;
+
+	translate_pid(fcinfo);
+	result = fcinfo->flinfo->fn_addr(fcinfo);
+	fcinfo->args[0].value = given;
+	return result;
+}
+
+bool
+qdb_is_signal_function(Oid function)
+{
+	return function == F_PG_CANCEL_BACKEND || function == F_PG_TERMINATE_BACKEND;
+}
+
+/* After the executor has started a query that calls one of these functions. */
+void
+qdb_redirect_signals(PlanState *plan)
+{
+	ExprState  *state;
+
+	if (!IsA(plan, ResultState) || outerPlanState(plan) != NULL || plan->ps_ProjInfo == NULL)
+		return;
+	state = &plan->ps_ProjInfo->pi_state;
+	for (int i = 0; i < state->steps_len; i++)
+	{
+		ExprEvalStep *step = &state->steps[i];
+
+		if (qdb_is_strict_call(ExecEvalStepOp(state, step)) && qdb_is_signal_function(step->d.func.finfo->fn_oid))
+			step->d.func.fn_addr = signal_session;
+	}
+}

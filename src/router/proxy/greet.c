@@ -1,0 +1,251 @@
+/*-------------------------------------------------------------------------
+ *
+ * greet.c
+ *		What a client sends before its login: the wish for TLS, a cancel request, or its parameters.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/session.h"
+
+#include "libpq/libpq.h"
+#include "miscadmin.h"
+#include "postmaster/postmaster.h"
+#include "utils/builtins.h"
+
+#define TLS_HANDSHAKE_BYTE	0x16
+
+static bool
+offers_tls(const QdbSession *session)
+{
+	return EnableSSL && session->client.ssl == NULL;
+}
+
+static void
+start_tls(QdbSession *session)
+{
+	qdb_socket_start_tls(&session->client, qdb_accept_client_tls());
+	session->stage = QDB_CLIENT_HANDSHAKE;
+}
+
+/* Bytes that came before the answer were not encrypted, and would pass for such that were. */
+static void
+negotiate(QdbSession *session, bool tls)
+{
+	QdbSocket  *client = &session->client;
+
+	if (client->in.length > 8 || ++session->negotiations > 2 || client->ssl != NULL ||
+		send(client->fd, tls ? "S" : "N", 1, 0) != 1)
+		qdb_refuse_session(session, "08P01", "invalid request for encryption", NULL, NULL);
+	else if (tls)
+		start_tls(session);
+}
+
+/* The connection stays until the server has closed its own: clients take that for "done". */
+static void
+pass_cancel(QdbSession *messenger, const QdbSession *target)
+{
+	QdbSocket  *socket = &messenger->link.socket;
+
+	if (!qdb_socket_connect(socket, &target->link.address, messenger))
+		return;
+	qdb_buffer_add_u32(&socket->out, 8 + sizeof(target->link.cancel_key));
+	qdb_buffer_add_u32(&socket->out, CANCEL_REQUEST_CODE);
+	qdb_buffer_add(&socket->out, target->link.cancel_key, sizeof(target->link.cancel_key));
+	messenger->stage = QDB_CLIENT_CANCELS;
+}
+
+static void
+cancel(QdbSession *messenger, QdbBytes key)
+{
+	dlist_iter	iter;
+
+	dlist_foreach(iter, &qdb_sessions)
+	{
+		QdbSession *target = dlist_container(QdbSession, node, iter.cur);
+
+		if (target->stage != QDB_CLIENT_SERVED || !target->turn.open || target->abandoned ||
+			key.length != sizeof(target->cancel_key) || !qdb_same_bytes(key.data, target->cancel_key, key.length))
+			continue;
+		target->turn.cancelled = true;
+		if (target->link.stage == QDB_LINK_UP)
+			pass_cancel(messenger, target);
+		else
+			qdb_cancel_held_request(target);
+		qdb_socket_watch(&target->client, true);
+		break;
+	}
+	if (messenger->stage != QDB_CLIENT_CANCELS)
+		qdb_end_session(messenger);
+}
+
+/* As in "-c", a no-break space, "quantadb.route=replica": the server would take it for a custom setting. */
+static bool
+has_foreign_space(const char *word, const char *setting)
+{
+	const char *found = strstr(word, setting);
+
+	return found != NULL && found > word && IS_HIGHBIT_SET(found[-1]);
+}
+
+/* The backend judges the value: here only "replica" matters.  False if the option is garbled. */
+static bool
+read_options(QdbSession *session, const char *options)
+{
+	static const char setting[] = "quantadb.route=";
+	char	  **words = palloc((strlen(options) / 2 + 2) * sizeof(char *));
+	int			n = 0;
+	bool		ok = true;
+
+	pg_split_opts(words, &n, options);
+	for (int i = 0; i < n; i++)
+	{
+		const char *word = words[i] + (strncmp(words[i], "-c", 2) == 0 || strncmp(words[i], "--", 2) == 0 ? 2 : 0);
+
+		if (pg_strncasecmp(word, setting, strlen(setting)) == 0)
+			session->reads_only = pg_strcasecmp(word + strlen(setting), "replica") == 0;
+		ok = ok && !has_foreign_space(word, setting);
+		pfree(words[i]);
+	}
+	pfree(words);
+	return ok;
+}
+
+/* The router speaks version 3.0, without extensions. */
+static void
+negotiate_version(QdbSession *session, const QdbBuffer *unknown, uint32 nunknown)
+{
+	QdbBuffer  *out = &session->client.out;
+
+	qdb_buffer_add(out, "v", 1);
+	qdb_buffer_add_u32(out, 12 + unknown->length);
+	qdb_buffer_add_u32(out, PG_PROTOCOL(3, 0));
+	qdb_buffer_add_u32(out, nunknown);
+	qdb_buffer_add(out, unknown->data, unknown->length);
+}
+
+static bool
+is_full(void)
+{
+	dlist_iter	iter;
+	int			n = 0;
+
+	dlist_foreach(iter, &qdb_sessions)
+		n += dlist_container(QdbSession, node, iter.cur)->stage == QDB_CLIENT_SERVED;
+	return n >= qdb_router_max_connections;
+}
+
+static void
+start_up(QdbSession *session, uint32 version, QdbBytes packet)
+{
+	QdbBuffer	unknown = {0};
+	uint32		nunknown = 0;
+	bool		replicates = false;
+	bool		garbled = false;
+	const char *name;
+	const char *value;
+
+	while ((name = qdb_take_string(&packet)) != NULL && name[0] != '\0' && (value = qdb_take_string(&packet)) != NULL)
+	{
+		if (strncmp(name, "_pq_.", 5) == 0)
+		{
+			qdb_buffer_add(&unknown, name, strlen(name) + 1);
+			nunknown++;
+		}
+		else if (strcmp(name, "replication") == 0)
+			replicates = !parse_bool(value, &replicates) || replicates;
+		else
+			qdb_buffer_add(&session->parameters, name, strlen(name) + strlen(value) + 2);
+		if (strcmp(name, "options") == 0)
+			garbled = !read_options(session, value);
+		else if (pg_strcasecmp(name, "quantadb.route") == 0)
+			session->reads_only = pg_strcasecmp(value, "replica") == 0;
+	}
+	if (name == NULL || name[0] != '\0' || packet.length > 0)
+		qdb_refuse_session(session, "08P01", "invalid startup packet", NULL, NULL);
+	else if (garbled)
+		qdb_refuse_session(session, "42601", "invalid character before \"quantadb.route\" in the connection options", NULL,
+						   "Use an ordinary space. Text copied from a web page can contain a no-break space.");
+	else if (replicates)
+		qdb_refuse_session(session, "0A000", "the router takes no replication connections", NULL,
+						   "Connect to PostgreSQL's own port, with target_session_attrs=primary.");
+	else if (is_full())
+		qdb_refuse_session(session, "53300", "the router has too many clients", NULL, "See quantadb.router_max_connections.");
+	else
+	{
+		if (nunknown > 0 || PG_PROTOCOL_MINOR(version) > 0)
+			negotiate_version(session, &unknown, nunknown);
+		session->stage = QDB_CLIENT_LOGIN;
+	}
+	qdb_buffer_clear(&unknown);
+}
+
+static void
+take_packet(QdbSession *session)
+{
+	QdbBuffer  *in = &session->client.in;
+	uint32		length = qdb_read_u32(in->data);
+	uint32		code;
+	QdbBytes	rest;
+
+	if (length < 8 || length > MAX_STARTUP_PACKET_LENGTH)
+	{
+		qdb_refuse_session(session, "08P01", "invalid startup packet", NULL, "This port speaks PostgreSQL's protocol.");
+		return;
+	}
+	if (in->length < length)
+		return;
+	code = qdb_read_u32(in->data + 4);
+	rest = (QdbBytes)
+	{
+		in->data + 8, length - 8
+	};
+	if (code == NEGOTIATE_SSL_CODE || code == NEGOTIATE_GSS_CODE)
+		negotiate(session, code == NEGOTIATE_SSL_CODE && offers_tls(session));
+	else if (code == CANCEL_REQUEST_CODE)
+		cancel(session, rest);
+	else if (PG_PROTOCOL_MAJOR(code) == 3)
+		start_up(session, code, rest);
+	else
+		qdb_refuse_session(session, "0A000", "unsupported frontend protocol", NULL, "The router speaks version 3.0.");
+	qdb_buffer_drop(in, length);
+}
+
+/* sslnegotiation=direct begins with the handshake, which is for OpenSSL to read. */
+static void
+read_more(QdbSession *session)
+{
+	QdbSocket  *client = &session->client;
+	uint8		first = 0;
+
+	if (offers_tls(session) && session->negotiations == 0 && client->in.length == 0 &&
+		recv(client->fd, &first, 1, MSG_PEEK) < 0 && errno == EAGAIN)
+		return;
+	if (first == TLS_HANDSHAKE_BYTE)
+		start_tls(session);
+	else
+		qdb_socket_read(client);
+}
+
+/* Without an SSLRequest, only ALPN shows that the client means PostgreSQL's protocol. */
+static void
+finish_handshake(QdbSession *session)
+{
+	const uint8 *protocol;
+	unsigned int length;
+
+	session->stage = QDB_CLIENT_NEW;
+	SSL_get0_alpn_selected(session->client.ssl, &protocol, &length);
+	if (session->negotiations == 0 && length == 0)
+		qdb_refuse_session(session, "08P01", "a direct SSL connection requires the ALPN protocol name \"postgresql\"", NULL, NULL);
+}
+
+void
+qdb_greet_client(QdbSession *session)
+{
+	if (session->stage == QDB_CLIENT_NEW)
+		read_more(session);
+	if (session->stage == QDB_CLIENT_HANDSHAKE && qdb_socket_shake_hands(&session->client))
+		finish_handshake(session);
+	if (session->stage == QDB_CLIENT_NEW && session->client.in.length >= 4)
+		take_packet(session);
+}

@@ -1,0 +1,439 @@
+/*-------------------------------------------------------------------------
+ *
+ * link.c
+ *		Find the server for a session, and bring a link to it up.
+ *
+ * A link to a new primary begins when its seat is granted, so that the backend's start and the
+ * handshake are over when the seat opens.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/session.h"
+
+#include <netdb.h>
+
+#include "libpq/pqcomm.h"
+#include "postmaster/postmaster.h"
+
+#include "net/tls.h"
+
+#define CALL_US			INT64CONST(3000000)
+#define PROBES			5		/* the crash cycle also ends processes that
+								 * would answer one */
+#define RETRY_US		INT64CONST(20000)
+#define MAX_RETRY_US	INT64CONST(500000)
+
+/* Which of a member's addresses is tried, by its place. */
+static uint32 address_turn[QDB_MAX_MEMBERS];
+static struct sockaddr_storage first_address[QDB_MAX_MEMBERS];
+
+/* In the list of members; -1: it is none. */
+static int
+place_of(uint64 id)
+{
+	const QdbMember *member = qdb_member_by_id(&qdb_router_state.state, id);
+
+	return member != NULL ? member - qdb_router_state.state.members : -1;
+}
+
+static void
+note_obstacle(QdbSession *session, const char *why)
+{
+	char	   *copy = pstrdup(why);
+
+	if (session->obstacle != NULL)
+		pfree(session->obstacle);
+	session->obstacle = copy;
+}
+
+void
+qdb_close_link(QdbSession *session)
+{
+	QdbLink    *link = &session->link;
+	int			place = place_of(link->member);
+
+	if (link->stage != QDB_LINK_NONE && place >= 0)
+		session->avoided |= 1U << place;
+	qdb_socket_close(&link->socket);
+	link->stage = QDB_LINK_NONE;
+	link->probes = 0;
+	link->deadline_us = qdb_router_now_us + Min(RETRY_US * session->tries, MAX_RETRY_US);
+}
+
+/* A client that was asked for its password cannot be asked again by another server. */
+static void
+fail_link(QdbSession *session, const char *why)
+{
+	int			place = place_of(session->link.member);
+
+	if (session->link.stage == QDB_LINK_CALLING && place >= 0 && !session->link.probes)
+		address_turn[place] = session->link.address_turn + 1;
+	session->tries += !session->link.probes;
+	note_obstacle(session, why);
+	qdb_close_link(session);
+	if (session->stage == QDB_CLIENT_LOGIN && session->asked)
+		qdb_refuse_session(session, "57P03", "the server was lost during the login", session->obstacle, "Connect again.");
+}
+
+static void
+call(QdbSession *session)
+{
+	static const char options[] = QDB_ROUTE_OPTION "\0on\0";
+	QdbLink    *link = &session->link;
+
+	link->stage = QDB_LINK_CALLING;
+	link->deadline_us = qdb_router_now_us + CALL_US;
+	if (!qdb_socket_connect(&link->socket, &link->address, session))
+	{
+		fail_link(session, strerror(errno));
+		return;
+	}
+	qdb_buffer_add_u32(&link->socket.out, 8 + sizeof(options));
+	qdb_buffer_add_u32(&link->socket.out, PG_PROTOCOL(3, 0));
+	qdb_buffer_add(&link->socket.out, options, sizeof(options));
+}
+
+/*
+ * A backend that crashes and one that is killed with its whole server both end without a word.  Only
+ * after a crash does the postmaster still answer, and then the statement may be the cause.
+ */
+void
+qdb_probe_server(QdbSession *session)
+{
+	session->link.probes = PROBES;
+	call(session);
+}
+
+/* Replicas take turns; where none will do, the primary reads. */
+static int
+choose_replica(QdbSession *session)
+{
+	static uint32 next = 0;
+
+	for (uint32 i = 0; i < qdb_router_state.state.nmembers; i++)
+	{
+		uint32		place = next++ % qdb_router_state.state.nmembers;
+
+		if (qdb_router_state.ways[place].replica && (session->avoided & 1U << place) == 0)
+			return place;
+	}
+	session->avoided = 0;
+	return -1;
+}
+
+void
+qdb_open_link(QdbSession *session)
+{
+	const QdbState *state = &qdb_router_state.state;
+	const QdbGrant *grant = state->seat_released ? NULL : qdb_current_grant(state);
+	QdbLink    *link = &session->link;
+	int			place = session->reads_only ? choose_replica(session) : -1;
+	const QdbAddresses *addresses;
+
+	if (place < 0 && (grant == NULL || (place = place_of(grant->holder)) < 0))
+	{
+		note_obstacle(session, "The cluster has no primary.");
+		return;
+	}
+	addresses = &qdb_router_state.ways[place].addresses;
+	link->member = state->members[place].id;
+	link->epoch = session->reads_only ? 0 : grant->epoch;
+	if (addresses->n == 0 || state->members[place].sql_port == 0)
+	{
+		session->avoided |= 1U << place;
+		fail_link(session, "The server takes no SQL connections at its quantadb.advertise_host: see listen_addresses.");
+		return;
+	}
+	if (memcmp(&first_address[place], &addresses->list[0], sizeof(first_address[place])) != 0)
+		address_turn[place] = 0;
+	first_address[place] = addresses->list[0];
+	link->address_turn = address_turn[place];
+	link->address = addresses->list[link->address_turn % addresses->n];
+	qdb_set_port(&link->address, state->members[place].sql_port);
+	call(session);
+}
+
+bool
+qdb_link_is_silent(const QdbSession *session)
+{
+	int			place = place_of(session->link.member);
+
+	return place < 0 || qdb_router_state.ways[place].silent;
+}
+
+bool
+qdb_link_is_stale(const QdbSession *session)
+{
+	const QdbLink *link = &session->link;
+
+	if (link->stage == QDB_LINK_NONE || link->probes)
+		return false;
+	return session->reads_only ? qdb_link_is_silent(session) : link->epoch != qdb_router_state.state.epoch;
+}
+
+static void
+await_greeting(QdbSession *session)
+{
+	QdbSocket  *socket = &session->link.socket;
+	const char *why;
+	SSL		   *ssl;
+
+	if (session->link.probes)
+	{
+		session->turn.crashed = true;
+		qdb_close_link(session);
+	}
+	else if (socket->in.length != 1 || socket->in.data[0] != QDB_NOTE)
+		fail_link(session, "The server takes no links of routers: it may have an older version of QuantaDB.");
+	else if ((ssl = qdb_tls_connect(&why)) == NULL)
+		fail_link(session, why);
+	else
+	{
+		qdb_buffer_clear(&socket->in);
+		qdb_tls_share_certificates(ssl);
+		if (SSL_set_alpn_protos(ssl, (const uint8 *) QDB_ROUTE_ALPN, strlen(QDB_ROUTE_ALPN)) != 0)
+			elog(ERROR, "out of memory");
+		qdb_socket_start_tls(socket, ssl);
+		session->link.stage = QDB_LINK_HANDSHAKE;
+	}
+}
+
+static void
+judge_server(QdbSession *session)
+{
+	const QdbState *state = &qdb_router_state.state;
+	const QdbMember *member = qdb_member_by_id(state, session->link.member);
+	const char *why = "The server is no member.";
+	QdbPeerCert peer;
+	const uint8 *protocol;
+	unsigned int length;
+
+	SSL_get0_alpn_selected(session->link.socket.ssl, &protocol, &length);
+	session->link.version2 = length > 0;
+	if (qdb_tls_read_peer(session->link.socket.ssl, &peer) && member != NULL)
+		why = qdb_judge_certificate(state, &peer, state->cluster_id, member->id, member->incarnation, member->name);
+	X509_free(peer.cert);
+	if (why != NULL)
+		fail_link(session, why);
+	else
+		session->link.stage = QDB_LINK_EARLY;
+}
+
+static QdbBytes
+pack_certificate(const X509 *certificate)
+{
+	uint8	   *der = NULL;
+	int			length = certificate != NULL ? i2d_X509(certificate, &der) : 0;
+
+	return (QdbBytes)
+	{
+		der, Max(length, 0)
+	};
+}
+
+static void
+pack_chain(const SSL *tls, QdbBuffer *packed)
+{
+	STACK_OF(X509) * chain = tls != NULL ? SSL_get_peer_cert_chain(tls) : NULL;
+
+	for (int i = 0; i < sk_X509_num(chain); i++)
+	{
+		QdbBytes	der = pack_certificate(sk_X509_value(chain, i));
+
+		qdb_buffer_add(packed, der.data, der.length);
+		OPENSSL_free(unconstify(uint8 *, der.data));
+	}
+}
+
+/*
+ * The handshake has shown who both ends are.  Where the link stays in this machine, more TLS hides nothing
+ * of a client that has none.  A member's address may also lead back to it through a gateway.
+ */
+static bool
+needs_no_tls(const QdbSession *session)
+{
+	struct sockaddr_storage ends[2] = {0};
+	socklen_t	length = sizeof(ends[0]);
+
+	if (session->client.ssl != NULL || session->link.member != qdb_router_state.self ||
+		getsockname(session->link.socket.fd, (struct sockaddr *) &ends[0], &length) != 0 ||
+		getpeername(session->link.socket.fd, (struct sockaddr *) &ends[1], &length) != 0)
+		return false;
+	qdb_set_port(&ends[0], 0);
+	qdb_set_port(&ends[1], 0);
+	return memcmp(&ends[0], &ends[1], length) == 0;
+}
+
+static void
+say_hello(QdbSession *session)
+{
+	QdbLink    *link = &session->link;
+	const SSL  *tls = session->client.ssl;
+	QdbNote		note = {.kind = QDB_NOTE_HELLO};
+	QdbRouteHello *hello = &note.hello;
+	QdbBuffer	chain = {0};
+
+	if (!pg_strong_random(&link->name, sizeof(link->name)) ||
+		getnameinfo((struct sockaddr *) &session->address, qdb_address_size(&session->address), hello->host, sizeof(hello->host),
+					hello->port, sizeof(hello->port), NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+		elog(ERROR, "could not name a link");
+	hello->host[strcspn(hello->host, "%")] = '\0';	/* names an interface of
+													 * this machine */
+	link->name.id |= 1;
+	hello->member = qdb_router_state.self;
+	hello->incarnation = qdb_router_state.incarnation;
+	strlcpy(hello->name, qdb_router_state.name, sizeof(hello->name));
+	hello->epoch = link->epoch;
+	hello->link = link->name;
+	hello->shown_certificate = pack_certificate(tls != NULL ? SSL_get_certificate(tls) : NULL);
+	hello->client_certificate = pack_certificate(tls != NULL ? SSL_get0_peer_certificate(tls) : NULL);
+	hello->parameters = qdb_buffer_bytes(&session->parameters);
+	hello->resumes = session->stage == QDB_CLIENT_SERVED;
+	hello->ends_tls = link->socket.ends_tls = needs_no_tls(session);
+	hello->ticket = session->ticket;
+	hello->former = session->former;
+	hello->committed = session->committed;
+	if (!session->reads_only)
+		hello->doubt = session->doubt;
+	hello->version2 = link->version2;
+	pack_chain(tls, &chain);
+	hello->client_chain = qdb_buffer_bytes(&chain);
+	hello->client_pid = hello->resumes ? qdb_read_u32(session->cancel_key) : 0;
+	hello->seen = session->seen;
+	qdb_buffer_add_note(&link->socket.out, &note);
+	qdb_buffer_clear(&chain);
+	OPENSSL_free(unconstify(uint8 *, hello->shown_certificate.data));
+	OPENSSL_free(unconstify(uint8 *, hello->client_certificate.data));
+	link->stage = QDB_LINK_LOGIN;
+}
+
+static void
+take_refusal(QdbSession *session, QdbBytes error)
+{
+	const char *sqlstate = qdb_error_field(error, 'C');
+	bool		resumes = session->stage == QDB_CLIENT_SERVED;
+
+	if (strcmp(sqlstate, "57P03") == 0 || strcmp(sqlstate, "57P01") == 0 || strcmp(sqlstate, "40001") == 0 ||
+		(resumes && strcmp(sqlstate, "53300") == 0))
+		fail_link(session, qdb_error_field(error, 'M'));
+	else if (resumes)
+		qdb_refuse_move(session, error);
+	else
+	{
+		qdb_buffer_add_message(&session->client.out, 'E', error.data, error.length);
+		qdb_end_session(session);
+	}
+}
+
+static void
+take_login_note(QdbSession *session, QdbBytes body)
+{
+	QdbLink    *link = &session->link;
+	QdbNote		note;
+
+	if (!qdb_note_decode(body.data, body.length, &note) || (note.kind != QDB_NOTE_TICKET && note.kind != QDB_NOTE_WELCOME))
+		fail_link(session, "The router does not understand the server.");
+	else if (note.kind == QDB_NOTE_TICKET)
+		session->ticket = note.ticket;
+	else
+	{
+		link->stage = QDB_LINK_UP;
+		link->turns = 0;
+		link->position = note.welcome.position;
+		session->former = link->name.id;
+		session->tries = 0;
+		if (session->stage == QDB_CLIENT_SERVED)
+			qdb_resume_session(session, note.welcome.outcome, note.welcome.answer);
+	}
+}
+
+static void
+take_login_message(QdbSession *session, QdbMessage *message)
+{
+	if (message->type == QDB_NOTE || !message->whole)
+	{
+		take_login_note(session, message->body);
+		return;
+	}
+	if (message->type == 'E')
+	{
+		take_refusal(session, message->body);
+		return;
+	}
+	if (message->type == 'K' && message->body.length == sizeof(session->cancel_key))
+	{
+		/* The client keeps the key of its first backend. */
+		memcpy(session->link.cancel_key, message->body.data, sizeof(session->cancel_key));
+		if (session->stage == QDB_CLIENT_LOGIN)
+			memcpy(session->cancel_key, message->body.data, sizeof(session->cancel_key));
+	}
+	if (session->stage != QDB_CLIENT_LOGIN)
+		return;
+	session->asked = true;
+	qdb_buffer_add_message(&session->client.out, message->type, message->body.data, message->body.length);
+}
+
+/* The client and the backend talk about the password; what else the client has sent waits. */
+static void
+relay_login(QdbSession *session)
+{
+	QdbSocket  *server = &session->link.socket;
+	QdbBuffer  *said = &session->client.in;
+	QdbMessage	message;
+
+	while (session->link.stage == QDB_LINK_LOGIN && qdb_peek_message(qdb_buffer_bytes(&server->in), &message))
+	{
+		take_login_message(session, &message);
+		qdb_buffer_drop(&server->in, message.size);
+	}
+	while (session->link.stage == QDB_LINK_LOGIN && session->stage == QDB_CLIENT_LOGIN && session->asked &&
+		   qdb_peek_message(qdb_buffer_bytes(said), &message) && message.type == 'p' && message.whole)
+	{
+		qdb_buffer_add(&server->out, said->data, message.size);
+		qdb_buffer_drop(said, message.size);
+	}
+}
+
+/* Takes a link that is not up as far as it can go now. */
+void
+qdb_drive_link(QdbSession *session)
+{
+	QdbLink    *link = &session->link;
+	const QdbGrant *grant = qdb_current_grant(&qdb_router_state.state);
+
+	if (qdb_link_is_stale(session))
+	{
+		fail_link(session, "The server was replaced.");
+		link->deadline_us = 0;
+	}
+	if (link->stage == QDB_LINK_CALLING && link->socket.in.length > 0)
+		await_greeting(session);
+	if (link->stage == QDB_LINK_HANDSHAKE && qdb_socket_shake_hands(&link->socket))
+		judge_server(session);
+	if (link->stage == QDB_LINK_EARLY && (session->reads_only || (grant != NULL && grant->opened)))
+		say_hello(session);
+	if (link->stage == QDB_LINK_LOGIN)
+		relay_login(session);
+	if (link->stage == QDB_LINK_NONE || link->stage == QDB_LINK_UP)
+		return;
+	if (link->socket.broken && link->probes > 1)
+	{
+		link->probes--;
+		qdb_socket_close(&link->socket);
+		call(session);
+	}
+	else if (link->socket.broken)
+		fail_link(session, link->stage == QDB_LINK_CALLING ? "The server's SQL port refuses connections." :
+				  "The server has closed the connection.");
+	else if (link->stage == QDB_LINK_CALLING && qdb_router_now_us > link->deadline_us)
+	{
+		/*
+		 * The packet has left, so a postmaster listens that is busy with its
+		 * crash cycle.
+		 */
+		session->turn.crashed |= link->probes && link->socket.out.length == 0;
+		fail_link(session, "The server's SQL port does not answer.");
+	}
+	else if (qdb_router_now_us > link->deadline_us + AuthenticationTimeout * USECS_PER_SEC)
+		fail_link(session, "The server does not finish the login.");
+}

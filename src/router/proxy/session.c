@@ -1,0 +1,83 @@
+/*-------------------------------------------------------------------------
+ *
+ * session.c
+ *		The router's sessions, and how one ends.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/session.h"
+
+dlist_head	qdb_sessions = DLIST_STATIC_INIT(qdb_sessions);
+QdbRouterState qdb_router_state;
+int64		qdb_router_now_us;
+
+void
+qdb_count_routed(QdbRouterCount count)
+{
+	pg_atomic_fetch_add_u64(qdb_router_count(count), 1);
+}
+
+/* The router does not know the client's encoding; all of them have ASCII. */
+static void
+add_field(QdbBuffer *body, char code, const char *text)
+{
+	if (text == NULL)
+		return;
+	qdb_buffer_add(body, &code, 1);
+	do
+		qdb_buffer_add(body, IS_HIGHBIT_SET(*text) ? "?" : text, 1);
+	while (*text++ != '\0');
+}
+
+void
+qdb_report_error(QdbSession *session, const char *severity, const char *sqlstate,
+				 const char *message, const char *detail, const char *hint)
+{
+	QdbBuffer	body = {0};
+
+	add_field(&body, 'S', severity);
+	add_field(&body, 'V', severity);
+	add_field(&body, 'C', sqlstate);
+	add_field(&body, 'M', message);
+	add_field(&body, 'D', detail);
+	add_field(&body, 'H', hint);
+	qdb_buffer_add(&body, "", 1);
+	qdb_buffer_add_message(&session->client.out, 'E', body.data, body.length);
+	qdb_buffer_clear(&body);
+}
+
+/* The client still gets what was meant for it. */
+void
+qdb_end_session(QdbSession *session)
+{
+	if (session->stage >= QDB_CLIENT_LEAVING)
+		return;
+	qdb_socket_flush(&session->link.socket);
+	qdb_close_link(session);
+	session->stage = QDB_CLIENT_LEAVING;
+	session->stage_us = qdb_router_now_us;
+	session->held_us = 0;
+}
+
+void
+qdb_refuse_session(QdbSession *session, const char *sqlstate, const char *message, const char *detail, const char *hint)
+{
+	/* In the middle of a row an error would be taken for data. */
+	if (session->stage < QDB_CLIENT_LEAVING && session->stage != QDB_CLIENT_HANDSHAKE && session->link.socket.rest == 0)
+		qdb_report_error(session, "FATAL", sqlstate, message, detail, hint);
+	qdb_end_session(session);
+}
+
+void
+qdb_free_session(QdbSession *session)
+{
+	dlist_delete(&session->node);
+	qdb_buffer_clear(&session->parameters);
+	qdb_buffer_clear(&session->settings);
+	qdb_buffer_clear(&session->text);
+	qdb_free_statements(&session->statements);
+	if (session->obstacle != NULL)
+		pfree(session->obstacle);
+	explicit_bzero(session, sizeof(*session));
+	pfree(session);
+}

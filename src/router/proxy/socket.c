@@ -1,0 +1,281 @@
+/*-------------------------------------------------------------------------
+ *
+ * socket.c
+ *		A connection of the router, with or without TLS, that never blocks.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/socket.h"
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <openssl/err.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include "port/pg_bitutils.h"
+#include "port/pg_bswap.h"
+#include "utils/guc.h"
+#include "utils/memutils.h"
+
+#include "base/hosts.h"
+
+#define CHUNK_BYTES		(64 * 1024)
+
+int			qdb_router_epoll = -1;
+
+void
+qdb_buffer_add(QdbBuffer *buffer, const void *bytes, size_t length)
+{
+	if (length == 0)
+		return;
+	if (buffer->memory == NULL || buffer->data - buffer->memory + buffer->length + length > buffer->size)
+	{
+		uint32		size = pg_nextpower2_32(Max(buffer->length + length, 256));
+		uint8	   *memory = palloc(size);
+
+		if (buffer->memory != NULL)
+		{
+			memcpy(memory, buffer->data, buffer->length);
+			pfree(buffer->memory);
+		}
+		buffer->memory = buffer->data = memory;
+		buffer->size = size;
+	}
+	memcpy(buffer->data + buffer->length, bytes, length);
+	buffer->length += length;
+}
+
+void
+qdb_buffer_add_u32(QdbBuffer *buffer, uint32 number)
+{
+	number = pg_hton32(number);
+	qdb_buffer_add(buffer, &number, sizeof(number));
+}
+
+void
+qdb_buffer_add_message(QdbBuffer *buffer, char type, const void *body, size_t length)
+{
+	qdb_buffer_add(buffer, &type, 1);
+	qdb_buffer_add_u32(buffer, length + 4);
+	qdb_buffer_add(buffer, body, length);
+}
+
+void
+qdb_buffer_add_note(QdbBuffer *buffer, const QdbNote *note)
+{
+	static uint8 body[2 * QDB_NOTE_MAX_BYTES];
+	uint32		length = sizeof(body);
+
+	if (!qdb_note_encode(note, body, &length))
+		elog(ERROR, "could not encode a note of kind %d", note->kind);
+	qdb_buffer_add_message(buffer, QDB_NOTE, body, length);
+}
+
+void
+qdb_buffer_clear(QdbBuffer *buffer)
+{
+	if (buffer->memory != NULL)
+		pfree(buffer->memory);
+	memset(buffer, 0, sizeof(*buffer));
+}
+
+void
+qdb_buffer_drop(QdbBuffer *buffer, size_t length)
+{
+	if (length >= buffer->length)
+		qdb_buffer_clear(buffer);
+	else
+	{
+		buffer->data += length;
+		buffer->length -= length;
+	}
+}
+
+uint32
+qdb_read_u32(const uint8 *bytes)
+{
+	uint32		number;
+
+	memcpy(&number, bytes, sizeof(number));
+	return pg_ntoh32(number);
+}
+
+bool
+qdb_peek_message(QdbBytes bytes, QdbMessage *message)
+{
+	uint32		length;
+
+	if (bytes.length < QDB_HEADER_BYTES)
+		return false;
+	memset(message, 0, sizeof(*message));
+	length = qdb_read_u32(bytes.data + 1);
+	if (length < 4 || length > PG_INT32_MAX)
+		return true;
+	message->type = (char) bytes.data[0];
+	message->size = length + 1;
+	message->whole = message->size <= QDB_WHOLE_BYTES;
+	if (message->whole)
+		message->body = (QdbBytes)
+	{
+		bytes.data + QDB_HEADER_BYTES, length - 4
+	};
+	return !message->whole || bytes.length >= message->size;
+}
+
+/* 0 leaves the system's default, as in PostgreSQL's settings. */
+static void
+set_option(int fd, int level, int name, int value)
+{
+	if (value != 0)
+		(void) setsockopt(fd, level, name, &value, sizeof(value));
+}
+
+void
+qdb_socket_open(QdbSocket *socket, int fd, void *owner)
+{
+	*socket = (QdbSocket)
+	{
+		.fd = fd,.owner = owner
+	};
+	set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
+	set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+	set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, tcp_keepalives_idle);
+	set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, tcp_keepalives_interval);
+	set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, tcp_keepalives_count);
+	set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, tcp_user_timeout);
+}
+
+/* What is sent waits in out until the connection is there. */
+bool
+qdb_socket_connect(QdbSocket *link, const struct sockaddr_storage *address, void *owner)
+{
+	int			fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+	if (fd < 0)
+		return false;
+	qdb_socket_open(link, fd, owner);
+	return connect(fd, (const struct sockaddr *) address, qdb_address_size(address)) == 0 || errno == EINPROGRESS;
+}
+
+void
+qdb_socket_close(QdbSocket *socket)
+{
+	if (socket->ssl != NULL && !socket->broken && !socket->deaf && SSL_is_init_finished(socket->ssl))
+		(void) SSL_shutdown(socket->ssl);
+	SSL_free(socket->ssl);
+	ERR_clear_error();
+	if (socket->fd >= 0)
+		close(socket->fd);
+	qdb_buffer_clear(&socket->in);
+	qdb_buffer_clear(&socket->out);
+	*socket = (QdbSocket)
+	{
+		.fd = -1,.owner = socket->owner
+	};
+}
+
+void
+qdb_socket_start_tls(QdbSocket *socket, SSL *ssl)
+{
+	socket->ssl = ssl;
+	socket->broken |= ssl == NULL || !SSL_set_fd(ssl, socket->fd);
+	if (socket->broken)
+		return;
+	SSL_set_mode(ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS);
+	SSL_set_read_ahead(ssl, 1);
+}
+
+/* After a call that moved no bytes.  Each failure empties OpenSSL's queue of errors, so no call has to. */
+static bool
+has_failed(QdbSocket *socket, int result)
+{
+	int			error;
+
+	if (socket->ssl == NULL)
+		return result == 0 || (errno != EAGAIN && errno != EINTR);
+	error = SSL_get_error(socket->ssl, result);
+	ERR_clear_error();
+	socket->wants_write = error == SSL_ERROR_WANT_WRITE;
+	return error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE;
+}
+
+bool
+qdb_socket_shake_hands(QdbSocket *socket)
+{
+	int			result;
+
+	if (socket->broken)
+		return false;
+	socket->wants_write = false;
+	ERR_clear_error();
+	if ((result = SSL_do_handshake(socket->ssl)) != 1)
+	{
+		socket->broken = has_failed(socket, result);
+		return false;
+	}
+	if (SSL_has_pending(socket->ssl))
+		qdb_socket_read(socket);
+	return true;
+}
+
+/* epoll does not know of bytes that OpenSSL has read ahead, so none are left there. */
+void
+qdb_socket_read(QdbSocket *socket)
+{
+	static uint8 chunk[CHUNK_BYTES];
+	int			rounds = 0;
+	int			n;
+
+	socket->wants_write = false;
+	do
+	{
+		if (socket->ssl != NULL)
+			SSL_set_read_ahead(socket->ssl, rounds++ < 4);
+		n = socket->ssl != NULL ? SSL_read(socket->ssl, chunk, sizeof(chunk)) : recv(socket->fd, chunk, sizeof(chunk), 0);
+		if (n > 0)
+			qdb_buffer_add(&socket->in, chunk, n);
+		else
+			socket->broken = has_failed(socket, n);
+	} while (n > 0 && socket->ssl != NULL && SSL_has_pending(socket->ssl));
+}
+
+void
+qdb_socket_flush(QdbSocket *socket)
+{
+	QdbBuffer  *out = &socket->out;
+
+	while (out->length > 0 && !socket->deaf)
+	{
+		int			n = socket->ssl != NULL ? SSL_write(socket->ssl, out->data, out->length) :
+		send(socket->fd, out->data, out->length, 0);
+
+		if (n > 0)
+			qdb_buffer_drop(out, n);
+		else if (!(socket->deaf = has_failed(socket, n)))
+			return;
+	}
+	qdb_buffer_clear(out);
+	if (socket->ends_tls)
+	{
+		SSL_free(socket->ssl);
+		socket->ssl = NULL;
+		socket->ends_tls = false;
+	}
+}
+
+/* A socket that waits for nothing leaves the set, which would report its hang-up without end. */
+void
+qdb_socket_watch(QdbSocket *socket, bool reads)
+{
+	struct epoll_event event = {.data.ptr = socket};
+
+	reads &= !socket->broken;
+	event.events = (reads ? EPOLLIN : 0) | (socket->out.length > 0 || (reads && socket->wants_write) ? EPOLLOUT : 0);
+	if (socket->fd < 0 || event.events == socket->events)
+		return;
+	if (epoll_ctl(qdb_router_epoll, event.events == 0 ? EPOLL_CTL_DEL : socket->events == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD,
+				  socket->fd, &event) != 0)
+		ereport(ERROR, (errmsg("[router] could not wait for a socket: %m")));
+	socket->events = event.events;
+}

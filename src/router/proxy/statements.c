@@ -1,0 +1,334 @@
+/*-------------------------------------------------------------------------
+ *
+ * statements.c
+ *		Remember a session's prepared statements, to prepare them again on its next server.
+ *
+ * What a turn prepares or closes counts only from the turn's end on, since it may be sent again.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/session.h"
+
+#define KEPT_BYTES		(8 * 1024 * 1024)
+
+typedef enum Deed
+{
+	DEED_PARSE = 'P',
+	DEED_PREPARE = 'Q',
+	DEED_CLOSE,
+	DEED_CLOSE_NAMED,			/* all but the unnamed one */
+	DEED_NONE					/* a portal is closed */
+} Deed;
+
+typedef struct Statement
+{
+	Deed		deed;
+	char		name[NAMEDATALEN];
+	uint32		repeats;		/* further requests that do the same */
+	QdbBytes	signature;		/* empty if the server has sent none */
+	uint32		length;
+	uint8		body[FLEXIBLE_ARRAY_MEMBER];	/* of the message that
+												 * prepares it */
+} Statement;
+
+static const QdbBytes nothing = {NULL, 0};
+
+static void
+check_size(QdbStatements *all)
+{
+	if (all->bytes <= KEPT_BYTES)
+		return;
+	qdb_free_statements(all);
+	all->overflowed = true;
+}
+
+static Statement *
+add(QdbStatements *all, List **list, Deed deed, const char *name, QdbBytes body)
+{
+	Statement  *statement = palloc(sizeof(Statement) + body.length);
+
+	statement->deed = deed;
+	statement->repeats = 0;
+	statement->signature = nothing;
+	strlcpy(statement->name, name, sizeof(statement->name));
+	statement->length = body.length;
+	if (body.length > 0)
+		memcpy(statement->body, body.data, body.length);
+	*list = lappend(*list, statement);
+	all->bytes += sizeof(Statement) + body.length;
+	return statement;
+}
+
+static void
+forget_signature(QdbStatements *all, Statement *statement)
+{
+	all->bytes -= statement->signature.length;
+	if (statement->signature.length > 0)
+		pfree(unconstify(uint8 *, statement->signature.data));
+	statement->signature = nothing;
+}
+
+/* The signature that the server sent last is that of this statement. */
+static void
+take_signature(QdbStatements *all, Statement *statement)
+{
+	uint32		length = all->signature.length;
+
+	forget_signature(all, statement);
+	if (length > 0 && (statement->deed == DEED_PARSE || statement->deed == DEED_PREPARE))
+	{
+		statement->signature.data = memcpy(palloc(length), all->signature.data, length);
+		statement->signature.length = length;
+		all->bytes += length;
+	}
+	qdb_buffer_clear(&all->signature);
+}
+
+static void
+forget(QdbStatements *all, Statement *statement)
+{
+	forget_signature(all, statement);
+	all->bytes -= sizeof(Statement) + statement->length;
+	pfree(statement);
+}
+
+static void
+forget_list(QdbStatements *all, List **list)
+{
+	for (int i = 0; i < list_length(*list); i++)
+		forget(all, list_nth(*list, i));
+	list_free(*list);
+	*list = NIL;
+}
+
+/* The unnamed statement is replaced by one that is not kept.  A batch may do that without end. */
+static void
+lose_unnamed(QdbStatements *all)
+{
+	Statement  *last = all->asked != NIL ? llast(all->asked) : NULL;
+
+	if (last != NULL && last->deed == DEED_CLOSE && last->name[0] == '\0')
+		last->repeats++;
+	else
+		add(all, &all->asked, DEED_CLOSE, "", nothing);
+}
+
+/* A Parse or a Close.  unkept: it has a name, and is too long to keep. */
+void
+qdb_statement_asked(QdbStatements *all, const QdbMessage *request, bool unkept)
+{
+	QdbBytes	body = request->body;
+	const char *first = qdb_take_string(&body);
+
+	all->overflowed |= unkept;
+	if (all->overflowed)
+		return;
+	if (first == NULL)
+		lose_unnamed(all);
+	else if (request->type == 'C')
+		add(all, &all->asked, first[0] == 'S' ? DEED_CLOSE : DEED_NONE, first[0] == 'S' ? first + 1 : "", nothing);
+	else if (first[0] == '\0' && all->asked != NIL && all->bytes > KEPT_BYTES / 2)
+		lose_unnamed(all);
+	else
+		add(all, &all->asked, DEED_PARSE, first, request->body);
+	check_size(all);
+}
+
+void
+qdb_statement_analyzed(QdbStatements *all, QdbBytes signature)
+{
+	qdb_buffer_clear(&all->signature);
+	qdb_buffer_add(&all->signature, signature.data, signature.length);
+}
+
+/* ParseComplete or CloseComplete */
+void
+qdb_statement_confirmed(QdbStatements *all)
+{
+	const Statement *last = all->nconfirmed > 0 ? list_nth(all->asked, all->nconfirmed - 1) : NULL;
+
+	all->emptied = false;
+	if (last != NULL && all->nrepeated < last->repeats)
+		all->nrepeated++;
+	else if (all->nconfirmed < list_length(all->asked))
+	{
+		all->changes = lappend(all->changes, list_nth(all->asked, all->nconfirmed++));
+		all->nrepeated = 0;
+		take_signature(all, llast(all->changes));
+		check_size(all);
+	}
+	qdb_buffer_clear(&all->signature);
+}
+
+void
+qdb_statement_noted(QdbStatements *all, const char *name, QdbBytes text)
+{
+	Deed		deed = text.length > 0 ? DEED_PREPARE : name[0] != '\0' ? DEED_CLOSE : DEED_CLOSE_NAMED;
+
+	if (all->overflowed)
+	{
+		all->emptied = deed == DEED_CLOSE_NAMED;
+		return;
+	}
+	take_signature(all, add(all, &all->changes, deed, name, text));
+	check_size(all);
+}
+
+/* Those of changes that were asked for stay in that list. */
+void
+qdb_rewind_statements(QdbStatements *all)
+{
+	ListCell   *cell;
+	int			next = 0;
+
+	foreach(cell, all->changes)
+	{
+		if (next < all->nconfirmed && lfirst(cell) == list_nth(all->asked, next))
+			next++;
+		else
+			forget(all, lfirst(cell));
+	}
+	list_free(all->changes);
+	all->changes = NIL;
+	all->nconfirmed = 0;
+	all->emptied = false;
+	qdb_buffer_clear(&all->signature);
+}
+
+/* name NULL: all that have one. */
+static void
+close_known(QdbStatements *all, const char *name)
+{
+	for (int i = list_length(all->known) - 1; i >= 0; i--)
+	{
+		Statement  *known = list_nth(all->known, i);
+
+		if (name != NULL ? strcmp(known->name, name) != 0 : known->name[0] == '\0')
+			continue;
+		all->known = list_delete_nth_cell(all->known, i);
+		forget(all, known);
+		if (name != NULL)
+			return;
+	}
+}
+
+/* The turn is over.  A Query ends the unnamed statement. */
+void
+qdb_settle_statements(QdbStatements *all, bool drop_unnamed)
+{
+	ListCell   *cell;
+
+	if (all->emptied)
+	{
+		qdb_free_statements(all);
+		all->overflowed = false;
+	}
+	qdb_buffer_clear(&all->signature);
+	foreach(cell, all->changes)
+	{
+		Statement  *change = lfirst(cell);
+
+		if (change->deed != DEED_NONE)
+			close_known(all, change->deed == DEED_CLOSE_NAMED ? NULL : change->name);
+		if (change->deed == DEED_PARSE)
+			all->known = lappend(all->known, change);
+		else if (change->deed == DEED_PREPARE)
+			all->known = lcons(change, all->known); /* its Query comes before
+													 * the unnamed one */
+		else
+			forget(all, change);
+	}
+	list_free(all->changes);
+	all->changes = NIL;
+	all->asked = list_delete_first_n(all->asked, all->nconfirmed);
+	all->nconfirmed = 0;
+	forget_list(all, &all->asked);
+	if (drop_unnamed)
+		close_known(all, "");
+}
+
+/* The SQL of a Query or a Parse, or what an earlier turn has parsed for a Bind; NULL: there is none. */
+const char *
+qdb_request_text(const QdbStatements *all, const QdbMessage *request)
+{
+	QdbBytes	body = request->body;
+	const char *first = qdb_take_string(&body);
+	const char *second = qdb_take_string(&body);
+
+	if (request->type != 'B')
+		return request->type == 'Q' ? first : request->type == 'P' ? second : NULL;
+	for (int i = 0; second != NULL && i < list_length(all->known); i++)
+	{
+		const Statement *known = list_nth(all->known, i);
+		QdbBytes	parse = {known->body, known->length};
+
+		if (known->deed == DEED_PARSE && strncmp(known->name, second, NAMEDATALEN - 1) == 0 && qdb_take_string(&parse) != NULL)
+			return qdb_take_string(&parse);
+	}
+	return NULL;
+}
+
+/* One note for each turn of qdb_prepare_statements. */
+void
+qdb_send_signatures(const QdbStatements *all, QdbBuffer *out)
+{
+	ListCell   *cell;
+
+	foreach(cell, all->known)
+	{
+		const Statement *statement = lfirst(cell);
+		QdbNote		note = {.kind = QDB_NOTE_SIGNATURE,.signature.bytes = statement->signature};
+
+		strlcpy(note.signature.name, statement->name, sizeof(note.signature.name));
+		qdb_buffer_add_note(out, &note);
+	}
+}
+
+/* The client's Parse message, with the parameter types that its first server resolved. */
+static void
+add_parse(const Statement *statement, QdbBuffer *out)
+{
+	QdbBytes	types = {statement->body, statement->length};
+	uint32		head;
+
+	(void) qdb_take_string(&types);
+	(void) qdb_take_string(&types);
+	head = statement->length - types.length;
+	if (statement->signature.length > 0)
+	{
+		types = statement->signature;
+		types.length -= QDB_RESULT_HASH_SIZE;
+	}
+	qdb_buffer_add(out, "P", 1);
+	qdb_buffer_add_u32(out, 4 + head + types.length);
+	qdb_buffer_add(out, statement->body, head);
+	qdb_buffer_add(out, types.data, types.length);
+}
+
+/* One turn for each of known, so that one that fails takes no other along. */
+void
+qdb_prepare_statements(const QdbStatements *all, QdbBuffer *out)
+{
+	ListCell   *cell;
+
+	foreach(cell, all->known)
+	{
+		const Statement *statement = lfirst(cell);
+
+		if (statement->deed == DEED_PARSE)
+		{
+			add_parse(statement, out);
+			qdb_buffer_add_message(out, 'S', NULL, 0);
+		}
+		else
+			qdb_buffer_add_message(out, 'Q', statement->body, statement->length);
+	}
+}
+
+void
+qdb_free_statements(QdbStatements *all)
+{
+	qdb_rewind_statements(all);
+	forget_list(all, &all->asked);
+	forget_list(all, &all->known);
+}

@@ -1,0 +1,66 @@
+/*
+ * test_failure_detector.c
+ *	How long a silence may last, by how evenly a member was heard.
+ */
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/failure_detector.h"
+#include "core/state.h"
+
+#include "fixture.h"
+
+/* Frames every 100 ms for some seconds. */
+static int64_t
+hear(int64_t longest_us, int seconds)
+{
+	for (int i = 0; i < 10 * seconds; i++)
+		longest_us = qdb_longest_silence(longest_us, 100 * MS);
+	return longest_us;
+}
+
+static void
+who_is_heard_evenly_is_missed_sooner(void)
+{
+	int64_t		longest = hear(0, 1);
+
+	CHECK(qdb_patience_ms(0, 500) == 500);
+	CHECK(qdb_patience_ms(longest, 500) == 500);
+	longest = hear(longest, 120);
+	CHECK(qdb_patience_ms(longest, 500) == 300);
+	CHECK(qdb_patience_ms(longest, 10000) == 6000);
+	CHECK(qdb_patience_ms(longest, 100) == 100);
+}
+
+static void
+a_stall_is_remembered(void)
+{
+	int64_t		longest = qdb_longest_silence(hear(0, 120), 400 * MS);
+
+	CHECK(qdb_patience_ms(hear(longest, 20), 500) == 500);
+	CHECK(qdb_patience_ms(hear(longest, 200), 500) == 300);
+}
+
+static void
+silences_of_any_length_are_taken(void)
+{
+	int64_t		longest = qdb_longest_silence(hear(0, 10), INT64_MAX);
+
+	CHECK(qdb_patience_ms(longest, 500) == 500);
+	CHECK(qdb_patience_ms(longest, UINT32_MAX) <= UINT32_MAX);
+	CHECK(qdb_longest_silence(longest, INT64_MIN) == longest);
+	CHECK(qdb_longest_silence(longest, 0) == longest);
+}
+
+static const Test tests[] = {
+	TEST(who_is_heard_evenly_is_missed_sooner),
+	TEST(a_stall_is_remembered),
+	TEST(silences_of_any_length_are_taken),
+};
+
+int
+main(void)
+{
+	return run_tests(tests, (int) (sizeof(tests) / sizeof(tests[0])));
+}

@@ -1,0 +1,152 @@
+/*
+ * test_request.c
+ *	Where a turn of the protocol ends, and what becomes of one whose server is lost.
+ */
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/request.h"
+
+#include "fixture.h"
+
+static char told[64];			/* to the client, by the last play */
+
+/* Types of messages: the client's after '>', the server's after '<'; '!' loses the server. */
+static QdbClientRequest
+play(const char *script)
+{
+	QdbClientRequest		turn = {0};
+	bool		client = true;
+	int			n = 0;
+
+	for (; *script != '\0'; script++)
+	{
+		if (*script == '<' || *script == '>')
+			client = *script == '>';
+		else if (*script == '!')
+			qdb_request_rewind(&turn);
+		else if (client)
+			qdb_request_add_message(&turn, *script);
+		else if (qdb_request_add_answer(&turn, *script))
+			told[n++] = *script;
+	}
+	told[n] = '\0';
+	return turn;
+}
+
+static QdbRequestAction
+sequel(const char *script, QdbOutcome outcome)
+{
+	QdbClientRequest		turn = play(script);
+
+	return qdb_request_action(&turn, outcome, 'I', true);
+}
+
+static void
+a_turn_closes_where_the_server_will_be_ready(void)
+{
+	CHECK(play("Q").closed && play("F").closed && play("PBDES").closed && play("S").closed);
+	CHECK(!play("PBEH").closed);
+	CHECK(!play("Q<G>dd").closed && play("Q<G>dc").closed && play("Q<G>d<E").closed);
+	CHECK(!play("PBES<12G>dSc").closed && play("PBES<12G>dcS").closed && play("PBES<12G>d<E>S").closed);
+	CHECK(!play("PQ<E").closed && !play("P<E>Q").closed && play("PQ<E>S").closed && play("PQ<1E").closed);
+}
+
+static void
+a_client_gets_no_message_twice(void)
+{
+	play("PDH<1tT>BES<!1tNT2DC");
+	CHECK(strcmp(told, "1tTN2DC") == 0);
+	play("PDH<1!E");
+	CHECK(strcmp(told, "1E") == 0);
+}
+
+static void
+only_what_has_done_and_shown_nothing_is_sent_again(void)
+{
+	CHECK(sequel("Q<TN", QDB_OUTCOME_NOTHING) == QDB_ACTION_RESEND);
+	CHECK(sequel("Q<TD", QDB_OUTCOME_NOTHING) == QDB_ACTION_ROLLED_BACK);
+	CHECK(sequel("Q<E", QDB_OUTCOME_NOTHING) == QDB_ACTION_FINISH);
+	for (int facts = 0; facts < 32; facts++)
+	{
+		QdbClientRequest		turn = play("Q");
+
+		turn.too_long = facts & 1;
+		turn.cancelled = facts & 2;
+		turn.crashed = facts & 4;
+		turn.deaths = facts & 8 ? 2 : 1;
+		for (QdbOutcome outcome = QDB_OUTCOME_NOTHING; outcome <= QDB_OUTCOME_UNKNOWN; outcome++)
+		{
+			QdbRequestAction	next = qdb_request_action(&turn, outcome, 'I', !(facts & 16));
+
+			CHECK((next == QDB_ACTION_RESEND) == (facts == 0 && outcome == QDB_OUTCOME_NOTHING));
+			CHECK((next >= QDB_ACTION_RESULT_LOST) == (outcome != QDB_OUTCOME_NOTHING));
+		}
+	}
+}
+
+static void
+success_needs_an_answer_to_every_request(void)
+{
+	CHECK(sequel("Q<!C", QDB_OUTCOME_COMMITTED) == QDB_ACTION_FINISH);
+	CHECK(sequel("BEBES<!2C2C", QDB_OUTCOME_COMMITTED) == QDB_ACTION_FINISH);
+	CHECK(sequel("BEBES<!2C", QDB_OUTCOME_COMMITTED) == QDB_ACTION_PARTLY_DONE);
+	CHECK(sequel("BEQ<!2C", QDB_OUTCOME_COMMITTED) == QDB_ACTION_PARTLY_DONE);
+}
+
+static void
+comments_are_no_statements(void)
+{
+	CHECK(!qdb_has_statement("") && !qdb_has_statement("; ;\r\n-- a; b") && !qdb_has_statement("/* a /* b */ c */;"));
+	CHECK(qdb_opens_block("-- a\n Begin") && qdb_opens_block("START TRANSACTION") && !qdb_opens_block("DO 'BEGIN END'"));
+	CHECK(qdb_has_statement("; -- a\nb") && qdb_has_statement("/* -- */b"));
+}
+
+static void
+requests_have_the_limits_of_the_server(void)
+{
+	CHECK(qdb_request_fits('Q', 0x3fffffff) && !qdb_request_fits('Q', 0x40000000));
+	CHECK(qdb_request_fits('E', 10001) && !qdb_request_fits('E', 10002));
+}
+
+static void
+notes_of_version_2_extend_those_of_version_1(void)
+{
+	QdbNote		note = {.kind = QDB_NOTE_HOLDS,.holds = {QDB_PIN_SEED | QDB_PIN_LOCK, true}};
+	QdbNote		read;
+	uint8_t		bytes[512];
+	uint32_t	length = sizeof(bytes);
+
+	CHECK(qdb_note_encode(&note, bytes, &length) && length == 4);
+	CHECK(qdb_note_decode(bytes, length, &read) && read.holds.pins == note.holds.pins);
+	note.holds.pins = qdb_pins_for_version1(QDB_PIN_SEED);
+	CHECK(note.holds.pins != 0 && qdb_note_encode(&note, bytes, &length) && length == 3);
+
+	memset(&note, 0, sizeof(note));
+	note.kind = QDB_NOTE_HELLO;
+	note.hello.client_pid = 7;
+	for (int version2 = 0; version2 < 2; version2++)
+	{
+		note.hello.version2 = version2;
+		length = sizeof(bytes);
+		CHECK(qdb_note_encode(&note, bytes, &length) && qdb_note_decode(bytes, length, &read));
+		CHECK(read.hello.version2 == version2 && read.hello.client_pid == (version2 ? 7U : 0U));
+	}
+}
+
+static const Test tests[] = {
+	TEST(a_turn_closes_where_the_server_will_be_ready),
+	TEST(a_client_gets_no_message_twice),
+	TEST(only_what_has_done_and_shown_nothing_is_sent_again),
+	TEST(success_needs_an_answer_to_every_request),
+	TEST(comments_are_no_statements),
+	TEST(requests_have_the_limits_of_the_server),
+	TEST(notes_of_version_2_extend_those_of_version_1),
+};
+
+int
+main(void)
+{
+	return run_tests(tests, (int) (sizeof(tests) / sizeof(tests[0])));
+}
