@@ -20,6 +20,9 @@
  *             incarnation, and votes again, one numbered change each
  *   WITNESS   node 2 has no tables: it never gets a seat, hands its WAL to who can, and
  *             may begin anew with the last entries alone
+ *   BEYOND_LIMIT  with WITNESS: the witness also restarts while the other voter lacks WAL that
+ *             is beyond the retention limit.  A commit may then be on one disk, but no primary
+ *             opens without it
  *
  * Mutations, each of which must give a counterexample, but for NO_GATE, where none is
  * known within bounds that can be searched:
@@ -218,8 +221,12 @@ bool	told[L];
 #define MAY_SIT(n)		((n) != 2)
 #define SKIPPED(n, i)	((n) == 2 && (i) < w_from)
 #define HAS_COMMIT(n, k)	((LOG(n, k) == committed[k]) -> 1 : 0)
+#ifdef BEYOND_LIMIT
+#define ON_TWO_DISKS(k)	true
+#else
 #define ON_TWO_DISKS(k)	(HAS_COMMIT(0, k) + HAS_COMMIT(1, k) + HAS_COMMIT(2, k) >= 2)
-#ifdef EARLY_WITNESS
+#endif
+#if defined(EARLY_WITNESS) || defined(BEYOND_LIMIT)
 #define OTHER_HAS(p, len)	true
 #else
 /* it follows this very primary: on another branch its length says nothing */

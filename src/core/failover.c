@@ -56,15 +56,6 @@ typedef struct Scene
 								 * who has a reservation */
 } Scene;
 
-static const QdbPeerView *
-find_peer(const QdbLeaderView *view, uint64_t member)
-{
-	for (size_t i = 0; i < view->npeers && i < QDB_MAX_MEMBERS; i++)
-		if (view->peers[i].member == member)
-			return &view->peers[i];
-	return NULL;
-}
-
 static const char *
 name_of(const Scene *scene, uint64_t member)
 {
@@ -76,9 +67,7 @@ name_of(const Scene *scene, uint64_t member)
 static bool
 is_connected(const Scene *scene, uint64_t member)
 {
-	const QdbPeerView *peer = find_peer(scene->view, member);
-
-	return member == scene->view->self || (peer != NULL && peer->connected);
+	return qdb_is_connected_in(scene->view, member);
 }
 
 /* Has *ms passed since a time of our clock? */
@@ -202,7 +191,7 @@ static bool
 is_eligible(uint64_t member, void *arg)
 {
 	const Scene *scene = arg;
-	const QdbPeerView *peer = find_peer(scene->view, member);
+	const QdbPeerView *peer = qdb_peer_in(scene->view, member);
 	const QdbReport *report = qdb_report_of(scene->state, member);
 
 	return peer != NULL && report != NULL && peer->able && is_connected(scene, member) &&
@@ -248,9 +237,9 @@ tell_async_loss(const Scene *scene, QdbAction *action)
 		(scene->holder != NULL && scene->holder->member == action->member))
 		return;
 	if (lag == UINT64_MAX)
-		add_reason(action, "; durability is async and the last primary was never heard: what is lost is unknown");
+		add_reason(action, "; durability is async and the former primary was never reached, so the loss is unknown");
 	else
-		add_reason(action, "; durability is async: %llu bytes that %s had may be lost, and what it wrote in the %lld ms since",
+		add_reason(action, "; durability is async: %llu bytes of WAL on %s may be lost, plus its writes of the last %lld ms",
 				   (unsigned long long) lag, name_of(scene, scene->holder->member),
 				   (long long) ((scene->view->now_us - scene->holder->heard_us) / 1000));
 }
@@ -265,41 +254,29 @@ explain_seat(const Scene *scene, QdbAction *action)
 	set_reason(action, "%s was chosen: ", name_of(scene, action->member));
 	qdb_tell_loss(state, &action->grant, loss, sizeof(loss));
 	if (qdb_is_forced(state, action->member))
-		add_reason(action, "it was asked for with force; %s", loss[0] != '\0' ? loss : "nothing is given up");
+		add_reason(action, "forced promotion; %s", loss[0] != '\0' ? loss : "no WAL is discarded");
 	else
 		add_reason(action, "%s, up to %X/%X", state->move.target == action->member ?
-				   "it was asked for and has as much WAL as any" :
-				   "its WAL is the most of a majority",
+				   "it is the switchover target and has all WAL" :
+				   "it has the most WAL of a majority",
 				   (unsigned) (action->grant.fork >> 32), (unsigned) action->grant.fork);
 	tell_async_loss(scene, action);
 	for (uint32_t i = 0; i < state->nreports; i++)
 	{
-		const QdbPeerView *peer = find_peer(scene->view, state->reports[i].member);
+		const QdbPeerView *peer = qdb_peer_in(scene->view, state->reports[i].member);
 
 		if (peer != NULL && peer->why_not != NULL && peer->why_not[0] != '\0' &&
 			(!peer->able || qdb_has_reservation(peer)))
-			add_reason(action, peer->member == action->member ? "; but %s says: %s" : "; %s cannot: %s",
+			add_reason(action, peer->member == action->member ? "; warning for %s: %s" : "; %s is not eligible: %s",
 					   name_of(scene, peer->member), peer->why_not);
 	}
-}
-
-/* The greatest report; NULL without any. */
-static const QdbReport *
-find_greatest(const QdbState *state)
-{
-	const QdbReport *greatest = NULL;
-
-	for (uint32_t i = 0; i < state->nreports; i++)
-		if (greatest == NULL || qdb_report_compare(&state->reports[i], greatest) > 0)
-			greatest = &state->reports[i];
-	return greatest;
 }
 
 /* Can it hand its WAL over: here, in the boot that reported? */
 static bool
 can_donate(const Scene *scene, const QdbReport *report)
 {
-	const QdbPeerView *peer = find_peer(scene->view, report->member);
+	const QdbPeerView *peer = qdb_peer_in(scene->view, report->member);
 
 	return peer != NULL && is_connected(scene, report->member) && peer->boot == report->boot;
 }
@@ -312,7 +289,7 @@ static bool
 donate(const Scene *scene, QdbAction *action)
 {
 	const QdbState *state = scene->state;
-	const QdbReport *donor = find_greatest(state);
+	const QdbReport *donor = qdb_greatest_report(state);
 	const QdbReport *taker = NULL;
 
 	if (donor == NULL || !can_donate(scene, donor) ||
@@ -336,7 +313,7 @@ donate(const Scene *scene, QdbAction *action)
 	action->member = taker->member;
 	action->donor = donor->member;
 	action->epoch = state->epoch;
-	set_reason(action, "%s takes the WAL that it lacks from %s, which cannot be primary",
+	set_reason(action, "%s fetches missing WAL from %s, which cannot become the primary",
 			   name_of(scene, taker->member), name_of(scene, donor->member));
 	return true;
 }
@@ -388,7 +365,7 @@ rule_seat(Scene *scene, QdbAction *action)
 {
 	const QdbState *state = scene->state;
 	const QdbLeaderView *view = scene->view;
-	const QdbReport *greatest = find_greatest(state);
+	const QdbReport *greatest = qdb_greatest_report(state);
 	char		why[QDB_REASON_SIZE];
 	bool		found;
 
@@ -439,7 +416,7 @@ rule_released(Scene *scene, QdbAction *action)
 {
 	if (scene->grant == NULL || !scene->state->seat_released)
 		return false;
-	set_reason(action, "%s gave the seat up", name_of(scene, scene->grant->holder));
+	set_reason(action, "primary %s stepped down", name_of(scene, scene->grant->holder));
 	return open_epoch(scene, action);
 }
 
@@ -450,7 +427,7 @@ rule_restarted(Scene *scene, QdbAction *action)
 	if (scene->grant == NULL || scene->holder == NULL || scene->holder->heard_us == 0 ||
 		scene->holder->boot == 0 || scene->holder->boot == scene->grant->boot)
 		return false;
-	set_reason(action, "%s restarted", name_of(scene, scene->grant->holder));
+	set_reason(action, "primary %s restarted", name_of(scene, scene->grant->holder));
 	return open_epoch(scene, action);
 }
 
@@ -459,7 +436,7 @@ rule_gone(Scene *scene, QdbAction *action)
 {
 	if (scene->grant == NULL || scene->holder == NULL || !scene->holder->gone)
 		return false;
-	set_reason(action, "the server of %s has died", name_of(scene, scene->grant->holder));
+	set_reason(action, "the server process of primary %s has exited", name_of(scene, scene->grant->holder));
 	return open_epoch(scene, action);
 }
 
@@ -492,7 +469,7 @@ rule_moved(Scene *scene, QdbAction *action)
 	if (move->target == scene->grant->holder && scene->grant->opened)
 	{
 		action->kind = QDB_ACT_GIVE_UP_MOVE;
-		set_reason(action, "it is the primary already");
+		set_reason(action, "the target is already the primary");
 		return true;
 	}
 	if (holder_answers(scene) && !(move->force && age > FORCE_US))
@@ -500,13 +477,13 @@ rule_moved(Scene *scene, QdbAction *action)
 		if (age < MOVE_US)
 			return false;
 		action->kind = QDB_ACT_GIVE_UP_MOVE;
-		set_reason(action, "%s did not hand its seat over in time", name_of(scene, scene->grant->holder));
+		set_reason(action, "primary %s did not step down in time", name_of(scene, scene->grant->holder));
 		return true;
 	}
 	if (!qdb_is_majority(scene->state, ids, list_connected(scene, ids)))
 		return true;
-	set_reason(action, move->force ? "%s is promoted by force, %s did not hand its seat over" :
-			   "the promotion of %s was asked for, and %s does not answer",
+	set_reason(action, move->force ? "forced promotion of %s, because primary %s did not step down" :
+			   "a switchover to %s was requested, and primary %s does not respond",
 			   name_of(scene, move->target), name_of(scene, scene->grant->holder));
 	return open_epoch(scene, action);
 }
@@ -519,64 +496,6 @@ rule_new_leader(Scene *scene, QdbAction *action)
 		!(scene->holder != NULL && scene->holder->gone);
 }
 
-/* Why this voter cannot win the open election or a later one; NULL if it might. */
-static const char *
-why_no_candidate(const Scene *scene, const QdbMember *member)
-{
-	const QdbPeerView *peer = find_peer(scene->view, member->id);
-	const QdbReport *own = qdb_report_of(scene->state, member->id);
-	const QdbReport *greatest = find_greatest(scene->state);
-	const QdbMember *ahead = greatest != NULL ? qdb_member_by_id(scene->state, greatest->member) : NULL;
-	const QdbPeerView *donor = ahead != NULL && ahead->witness ? find_peer(scene->view, ahead->id) : NULL;
-
-	if (peer == NULL || !is_connected(scene, member->id))
-		return "it is not connected";
-	if (member->priority <= 0)
-		return "its priority is 0";
-	if (!peer->able)
-		return peer->why_not != NULL && peer->why_not[0] != '\0' ? peer->why_not : "it is not ready";
-	if (own != NULL && donor != NULL && own->end_lsn < donor->kept_from && qdb_report_compare(own, greatest) < 0)
-		return "it lacks WAL that the witness no longer keeps";
-	return NULL;
-}
-
-/*
- * If all running voters have reported and none can win, another election would end the same way
- * and only push the cause out of the journal.
- */
-static bool
-has_no_candidate(const Scene *scene)
-{
-	if (is_report_due(scene) || scene->state->move.target != 0)
-		return false;
-	for (uint32_t i = 0; i < scene->state->nmembers; i++)
-	{
-		const QdbMember *member = &scene->state->members[i];
-
-		if (qdb_is_data_voter(member) && why_no_candidate(scene, member) == NULL)
-			return false;
-	}
-	return true;
-}
-
-void
-qdb_explain_no_candidate(const QdbState *state, const QdbLeaderView *view, char *text, size_t size)
-{
-	Scene		scene = {.state = state,.view = view};
-	QdbAction	said = {0};
-
-	set_reason(&said, "no node can become the primary");
-	for (uint32_t i = 0; i < state->nmembers; i++)
-	{
-		const QdbMember *member = &state->members[i];
-		const char *why = qdb_is_data_voter(member) ? why_no_candidate(&scene, member) : NULL;
-
-		if (why != NULL)
-			add_reason(&said, "; %s: %s", member->name, why);
-	}
-	snprintf(text, size, "%s", said.reason);
-}
-
 static bool
 rule_no_seat(Scene *scene, QdbAction *action)
 {
@@ -584,10 +503,10 @@ rule_no_seat(Scene *scene, QdbAction *action)
 		return false;
 	if (!has_passed(scene, scene->view->epoch_seen_us, scene->state->settings.open_ms))
 		return true;
-	action->no_candidate = has_no_candidate(scene);
+	action->no_candidate = !is_report_due(scene) && qdb_has_no_candidate(scene->state, scene->view);
 	if (action->no_candidate)
 		return true;
-	set_reason(action, "epoch %llu found no primary in time",
+	set_reason(action, "the election of epoch %llu timed out without a primary",
 			   (unsigned long long) scene->state->epoch);
 	return open_epoch(scene, action);
 }
@@ -640,7 +559,7 @@ rule_silent(Scene *scene, QdbAction *action)
 	{
 		action->kind = QDB_ACT_TRANSFER;
 		action->member = witness->member;
-		set_reason(action, "%s still hears the primary", name_of(scene, witness->member));
+		set_reason(action, "%s can still reach the primary", name_of(scene, witness->member));
 		return true;
 	}
 	if (!qdb_is_majority(scene->state, ids, list_connected(scene, ids)))
@@ -648,7 +567,7 @@ rule_silent(Scene *scene, QdbAction *action)
 	if (suspected_lately(scene))
 		return true;
 	action->suspicion = true;
-	set_reason(action, "nobody of a majority has heard %s for %u ms",
+	set_reason(action, "a majority of voters could not reach primary %s for %u ms",
 			   name_of(scene, scene->grant->holder), (unsigned) view->patience_ms);
 	return open_epoch(scene, action);
 }
@@ -672,8 +591,8 @@ time_to_open_ms(const QdbState *state)
 }
 
 /*
- * When the seat last came nearer to its opening. Where it takes a voter that is rewound or
- * cloned to open it, the next seat would take that one too, and the work would begin again.
+ * When the new primary last made progress toward accepting writes.  If its quorum needs a voter
+ * that is being rewound or cloned, another election would only restart that work.
  */
 static int64_t
 opening_moved_us(const Scene *scene)
@@ -686,7 +605,7 @@ opening_moved_us(const Scene *scene)
 	for (uint32_t i = 0; i < state->nmembers; i++)
 	{
 		const QdbMember *m = &state->members[i];
-		const QdbPeerView *peer = find_peer(scene->view, m->id);
+		const QdbPeerView *peer = qdb_peer_in(scene->view, m->id);
 
 		if (m->role != QDB_ROLE_VOTER || peer == NULL || !is_connected(scene, m->id))
 			continue;
@@ -708,7 +627,8 @@ rule_not_opened(Scene *scene, QdbAction *action)
 	if (!has_passed(scene, opening_moved_us(scene), time_to_open_ms(scene->state)) ||
 		!qdb_is_majority(scene->state, ids, list_connected(scene, ids)))
 		return true;
-	set_reason(action, "%s did not open in time", name_of(scene, scene->grant->holder));
+	set_reason(action, "new primary %s did not open in time: no majority confirmed its promotion within open_timeout",
+			   name_of(scene, scene->grant->holder));
 	return open_epoch(scene, action);
 }
 
@@ -722,7 +642,7 @@ rule_close_change(Scene *scene, QdbAction *action)
 		scene->holder->closed_membership != state->membership)
 		return false;
 	action->kind = QDB_ACT_CLOSE_CHANGE;	/* I13 */
-	set_reason(action, "%s counts by membership %llu", name_of(scene, scene->grant->holder),
+	set_reason(action, "primary %s uses the voters of membership %llu", name_of(scene, scene->grant->holder),
 			   (unsigned long long) state->membership);
 	return true;
 }
@@ -754,7 +674,7 @@ rule_lead_elsewhere(Scene *scene, QdbAction *action)
 		return false;
 	action->kind = QDB_ACT_TRANSFER;
 	action->member = target;
-	set_reason(action, "the primary should not also coordinate");
+	set_reason(action, "the primary should not also be the Raft leader");
 	return true;
 }
 
@@ -773,7 +693,7 @@ rule_promote_learner(Scene *scene, QdbAction *action)
 	for (uint32_t i = 0; i < state->nmembers; i++)
 	{
 		const QdbMember *m = &state->members[i];
-		const QdbPeerView *peer = find_peer(scene->view, m->id);
+		const QdbPeerView *peer = qdb_peer_in(scene->view, m->id);
 
 		if (m->role != QDB_ROLE_LEARNER || peer == NULL || !peer->connected || !peer->caught_up)
 			continue;			/* I11 */
@@ -824,7 +744,7 @@ qdb_failover_decide(const QdbState *state, const QdbLeaderView *view)
 
 	memset(&action, 0, sizeof(action));
 	if (state->ngrants > 0)
-		scene.holder = find_peer(view, state->grants[state->ngrants - 1].holder);
+		scene.holder = qdb_peer_in(view, state->grants[state->ngrants - 1].holder);
 	for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
 		if (rules[i].rule(&scene, &action))
 			break;

@@ -82,6 +82,24 @@ typedef struct QdbAction
 	char		reason[QDB_REASON_SIZE];
 } QdbAction;
 
+/* NULL if the view has no such member. */
+static inline const QdbPeerView *
+qdb_peer_in(const QdbLeaderView *view, uint64_t member)
+{
+	for (size_t i = 0; i < view->npeers && i < QDB_MAX_MEMBERS; i++)
+		if (view->peers[i].member == member)
+			return &view->peers[i];
+	return NULL;
+}
+
+static inline bool
+qdb_is_connected_in(const QdbLeaderView *view, uint64_t member)
+{
+	const QdbPeerView *peer = qdb_peer_in(view, member);
+
+	return member == view->self || (peer != NULL && peer->connected);
+}
+
 /* It could be primary, but not serve all databases as they are served now. */
 static inline bool
 qdb_has_reservation(const QdbPeerView *peer)
@@ -90,6 +108,17 @@ qdb_has_reservation(const QdbPeerView *peer)
 }
 
 extern QdbAction qdb_failover_decide(const QdbState *state, const QdbLeaderView *view);
+
+/* ---- candidate.c ---- */
+
+/* The report with the most WAL in the open election; NULL if there is none. */
+extern const QdbReport *qdb_greatest_report(const QdbState *state);
+
+/*
+ * True if no voter can win the open election.  Once all running voters have reported, another
+ * election would end the same way and only push the cause out of the journal.
+ */
+extern bool qdb_has_no_candidate(const QdbState *state, const QdbLeaderView *view);
 
 /* Why no voter can become the primary, node by node. */
 extern void qdb_explain_no_candidate(const QdbState *state, const QdbLeaderView *view, char *text, size_t size);

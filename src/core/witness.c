@@ -1,13 +1,17 @@
 /*-------------------------------------------------------------------------
  *
  * witness.c
- *		When a witness may begin anew, and whom it can help.
+ *		When a witness may restart its WAL at a later position, and which voters it can help.
  *
- * It can help another voter only with WAL that goes on where that one's ends.  Who begins anew,
- * since it joins or since the primary has removed what it lacks, has none from before.  Were
- * it to acknowledge while another voter lacks that, a commit would be told that is on the
- * primary's disk alone (I5).  So the witness waits for that voter, or, if commits wait for
- * the witness, also copies the older WAL that the primary has kept for the voter.
+ * A witness can only help a voter whose WAL ends within the WAL that the witness keeps.  A witness
+ * that restarts its WAL, because it joins or because the primary has removed what it lacks, has
+ * none from before that point.  If it acknowledged while another voter lacked that WAL, a commit
+ * could be on the primary's disk alone (I5).  So the witness waits for that voter or, if commits
+ * wait for the witness, also copies the older WAL that the primary has kept for the voter.
+ *
+ * If the voter is further behind than quantadb.wal_retention_limit, the witness acknowledges
+ * anyway, and the cluster depends on the primary's disk until the voter has caught up.  The voter
+ * cannot be elected in that state.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,8 +29,8 @@ find_follower(const QdbFollower *followers, size_t n, uint64_t member)
 }
 
 /*
- * Where a member follows nobody, or another primary, its position may be on a dead branch.  A
- * learner that does not stream yet gets all there is before it votes.
+ * The position of a member that does not stream from this primary may be on an abandoned timeline.
+ * A learner that does not stream yet receives all WAL before it votes.
  */
 uint64_t
 qdb_lacks_begin(const QdbState *state, const QdbFollower *followers, size_t n,

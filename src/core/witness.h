@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * witness.h
- *		When a witness may begin anew, and whom it can help.
+ *		When a witness may restart its WAL at a later position, and which voters it can help.
  *
  *-------------------------------------------------------------------------
  */
@@ -10,7 +10,7 @@
 
 #include "core/state.h"
 
-/* What a member last said of itself. */
+/* A member's state, from its last heartbeat. */
 typedef struct QdbFollower
 {
 	uint64_t	member;
@@ -20,8 +20,8 @@ typedef struct QdbFollower
 } QdbFollower;
 
 /*
- * A member with tables that lacks WAL before begin, in the history of the epoch that this holder
- * has opened; 0: none, and a witness whose WAL begins there may acknowledge.
+ * Returns a data node that lacks WAL before begin in the history of this primary's epoch.  If it
+ * returns 0, a witness whose WAL starts at begin may acknowledge.
  */
 extern uint64_t qdb_lacks_begin(const QdbState *state, const QdbFollower *followers, size_t n,
 								uint64_t holder, uint64_t epoch, uint64_t begin);

@@ -3,7 +3,8 @@
  *	A name server for tests: LD_PRELOAD it into a server.
  *
  * Hosts that end in ".test" are 127.0.0.1.  While the file that QDB_NAMES_SILENT names exists, the
- * name server is silent: as by default in glibc, the answer is "try again" after 10 seconds.
+ * name server is silent: as by default in glibc, the answer is "try again" after 10 seconds.  The host
+ * that QDB_NAMES_STALE names has an address at which nothing listens.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -19,13 +20,14 @@ getaddrinfo(const char *host, const char *service, const struct addrinfo *hints,
 {
 	Resolver	real = (Resolver) dlsym(RTLD_NEXT, "getaddrinfo");
 	const char *silent = getenv("QDB_NAMES_SILENT");
+	const char *stale = getenv("QDB_NAMES_STALE");
 	size_t		length = host != NULL ? strlen(host) : 0;
 
 	if (length < 5 || strcmp(host + length - 5, ".test") != 0 ||
 		(hints != NULL && (hints->ai_flags & AI_NUMERICHOST) != 0))
 		return real(host, service, hints, found);
 	if (silent == NULL || access(silent, F_OK) != 0)
-		return real("127.0.0.1", service, hints, found);
+		return real(stale != NULL && strcmp(host, stale) == 0 ? "127.0.2.99" : "127.0.0.1", service, hints, found);
 	sleep(10);
 	return EAI_AGAIN;
 }

@@ -763,7 +763,7 @@ async_seat_tells_the_loss(void)
 	report(3, 1, 0x5000);
 	APPLY(QDB_OK);
 	a = qdb_failover_decide(&s, &v);
-	CHECK(a.kind == QDB_ACT_SEAT && strstr(a.reason, "256 bytes that n1 had may be lost") != NULL);
+	CHECK(a.kind == QDB_ACT_SEAT && strstr(a.reason, "256 bytes of WAL on n1 may be lost") != NULL);
 	s.settings.max_lag_bytes = 255;
 	CHECK(decide() != QDB_ACT_SEAT && qdb_failover_decide(&s, &v).held_back == 256);
 }
@@ -813,13 +813,57 @@ who_cannot_serve_all_databases_comes_last(void)
 	report(3, 1, 0x5000);
 	APPLY(QDB_OK);
 	a = qdb_failover_decide(&s, &v);
-	CHECK(a.kind == QDB_ACT_SEAT && a.member == 3 && strstr(a.reason, "n2 cannot: no locale") != NULL);
+	CHECK(a.kind == QDB_ACT_SEAT && a.member == 3 && strstr(a.reason, "n2 is not eligible: no locale") != NULL);
 	v.peers[2].why_not = "other indexes";
 	a = qdb_failover_decide(&s, &v);
-	CHECK(a.kind == QDB_ACT_SEAT && a.member == 2 && strstr(a.reason, "but n2 says: no locale") != NULL);
+	CHECK(a.kind == QDB_ACT_SEAT && a.member == 2 && strstr(a.reason, "warning for n2: no locale") != NULL);
+}
+
+/* n1 is down, n3 is a witness with WAL up to 0x6000 of timeline 2, which left timeline 1 at 0x5000. */
+static bool
+lacks_candidate(uint64_t epoch, uint64_t lsn, uint64_t kept_from)
+{
+	make_cluster(3);
+	s.members[2].witness = true;
+	open_epoch();
+	for (uint64_t member = 1; member <= 3; member += 2)
+	{
+		report(member, 1, 0x5000);
+		APPLY(QDB_OK);
+	}
+	seat(1);
+	APPLY(QDB_OK);
+	open_epoch();
+	report(2, epoch, lsn);
+	APPLY(QDB_OK);
+	report(3, 2, 0x6000);
+	APPLY(QDB_OK);
+	make_view(3);
+	v.peers[0].connected = v.peers[2].able = false;
+	v.peers[2].kept_from = kept_from;
+	qdb_explain_no_candidate(&s, &v, why, sizeof(why));
+	return qdb_failover_decide(&s, &v).no_candidate;
+}
+
+static void
+election_without_candidate_is_not_repeated(void)
+{
+	CHECK(!lacks_candidate(1, 0x4000, 0x3000) && decide() == QDB_ACT_OPEN_EPOCH);
+	s.members[1].priority = 0;
+	CHECK(qdb_failover_decide(&s, &v).no_candidate && decide() == QDB_ACT_NONE);
+
+	CHECK(lacks_candidate(1, 0x4000, 0x4800) && decide() == QDB_ACT_NONE);
+	CHECK(strstr(why, "n1: it is not connected; n2: it lacks WAL") != NULL);
+	CHECK(lacks_candidate(1, 0x5800, 0x3000) && decide() == QDB_ACT_NONE);
+	CHECK(strstr(why, "n2: its WAL has diverged") != NULL);
+
+	/* A voter that returns ends the wait. */
+	v.peers[0].connected = true;
+	CHECK(decide() == QDB_ACT_OPEN_EPOCH);
 }
 
 static const Test tests[] = {
+	TEST(election_without_candidate_is_not_repeated),
 	TEST(who_cannot_serve_all_databases_comes_last),
 	TEST(durability_switches_under_a_number),
 	TEST(async_fails_over_within_its_lag),

@@ -201,7 +201,43 @@ a_seat_is_given_up_only_to_somebody(void)
 	CHECK(!qdb_health_gives_up(&s, &v, true));
 }
 
+/* Looks every 100 ms for so long; true if commits count as stalled at the end. */
+static bool
+stalls_after(QdbCommitWatch *watch, QdbCommitSigns *commits, int ms, uint64_t quorum_step)
+{
+	const char *why = NULL;
+
+	for (int passed = 0; passed < ms; passed += 100)
+	{
+		commits->now_us += 100 * MS;
+		commits->quorum += quorum_step;
+		why = qdb_why_commits_stall(watch, commits, 5000 * MS);
+	}
+	return why != NULL;
+}
+
+static void
+commits_stall_without_streams_or_acknowledgements(void)
+{
+	QdbCommitWatch watch = {0};
+	QdbCommitSigns commits = {.now_us = NOW,.waits = true,.majority_streams = true,.flush = 100,.quorum = 100};
+
+	CHECK(!stalls_after(&watch, &commits, 10000, 0));	/* idle */
+	commits.flush = 100000;
+	CHECK(!stalls_after(&watch, &commits, 10000, 1));	/* behind, but advancing */
+	CHECK(!stalls_after(&watch, &commits, 4900, 0));
+	CHECK(stalls_after(&watch, &commits, 100, 0));
+	commits.quorum = commits.flush;
+	CHECK(!stalls_after(&watch, &commits, 100, 0));
+	commits.majority_streams = false;
+	CHECK(!stalls_after(&watch, &commits, 1900, 0));
+	CHECK(stalls_after(&watch, &commits, 100, 0));
+	commits.waits = false;		/* asynchronous */
+	CHECK(!stalls_after(&watch, &commits, 10000, 0));
+}
+
 static const Test tests[] = {
+	TEST(commits_stall_without_streams_or_acknowledgements),
 	TEST(a_write_that_does_not_end_is_a_sickness),
 	TEST(writes_that_end_are_none),
 	TEST(slow_writes_add_up),

@@ -105,7 +105,7 @@ $c->start($p);
 my $next;
 $c->wait_for(sub { $next = $c->primary; $next && $next != $favourite && $c->write_ok($next) }, 120, 'another one takes over');
 kill 'CONT', $stuck;
-my ($row) = $c->sql($next, "SELECT count(*) FROM quantadb_journal WHERE event = 'open_epoch' AND reason LIKE 'n$favourite did not open in time%'");
+my ($row) = $c->sql($next, "SELECT count(*) FROM quantadb_journal WHERE event = 'open_epoch' AND reason LIKE 'new primary n$favourite did not open in time%'");
 cmp_ok($row, '>=', 1, 'who did not open in time was superseded');
 $c->wait_for(sub { $c->state($favourite) eq 'replica' }, 120, 'and follows');
 is($c->sql($next, 'SELECT count(*) FROM q'), '502', 'nothing is lost');

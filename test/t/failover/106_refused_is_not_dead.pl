@@ -27,7 +27,7 @@ for my $r (@others)
 	$net->heal;
 	$c->wait_complete(60);
 }
-unlike(join(' ', map { QuantaCluster::slurp($c->node($_)->{log}) } $c->all), qr/server of n$p has died/, 'nobody takes it for dead');
+unlike(join(' ', map { QuantaCluster::slurp($c->node($_)->{log}) } $c->all), qr/server process of primary n$p has exited/, 'nobody takes it for dead');
 cmp_ok(lines($_) - $before{$_}, '<', 8 * (time - $began), "n$_ does not fill its log") for $c->all;
 is($c->sql($p, 'SELECT epoch FROM quantadb_status()'), $epoch, 'the primary is the same');
 done_testing();

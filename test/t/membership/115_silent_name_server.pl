@@ -64,5 +64,22 @@ $c->kill_all($_) for 1 .. 3;
 $c->start($_) for 1 .. 3;
 $c->wait_complete;
 is($c->sql($c->primary, "SELECT count(*) > 0 FROM t"), 't', 'so does a whole cluster that was off');
+
+# The name server answers again, but gives the others a wrong address for n3, as a cache does after a move.
+unlink $silent;
+my ($moved, $other) = (3, 2);
+$c->stop($_) for $c->all;
+for my $i (1, 2)
+{
+	push @{ $c->node($i)->{env} }, 'QDB_NAMES_STALE=n3.test';
+	$c->start($i);
+}
+$c->await_primary;
+$c->start(3);
+$c->wait_complete;
+$c->promote($moved);
+$c->wait_complete;
+is($c->primary, $moved, 'the standbys stream from a primary whose name is stale');
+is((QuantaCluster::psql($c->conninfo_routed($other), 'INSERT INTO t VALUES (1)'))[0], 0, 'and their routers reach it');
 is(QuantaCluster::slurp("$c->{dir}/n1.log") =~ /name server|terminated by signal/ ? 1 : 0, 0, 'no process died');
 done_testing();

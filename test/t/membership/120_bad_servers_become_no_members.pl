@@ -43,6 +43,14 @@ my $peer = '127.0.0.1:' . $c->node(1)->{http};
 ($code, undef, $err) = $c->sql_try(2, "SELECT quantadb_join('$peer', '$token', discard_local_data => true)");
 like($err, qr/not reachable.*127\.0\.0\.99/s, 'an advertised address where nobody answers is named');
 is($c->sql(1, 'SELECT count(*) FROM quantadb_nodes'), '1', 'no member is left behind');
+SKIP:
+{
+	skip 'uname cannot report another architecture', 1
+	  if (eval { QuantaCluster::run_ok(qw(linux32 uname -m)) } // '') !~ /^(?:i686|armv)/;
+	local $c->node(2)->{env} = ['linux32'];
+	$restart->(2, "quantadb.advertise_host = '127.0.0.1'\n");
+	like(($c->ask_join(2, 1, token => $token))[2], qr/ERROR.*(?:i686|armv).*architecture/s, 'another processor architecture is refused');
+}
 $restart->(2, "quantadb.advertise_host = '127.0.0.1'\n");
 $c->sql(2, "SELECT quantadb_join(' https://$peer/', E' " . substr($token, 0, 80) . '\n' . substr($token, 80) . "\\r\\n', discard_local_data => true)");
 $c->wait_for(sub { $c->state(2) eq 'replica' }, 60, 'n2 streams');

@@ -54,5 +54,35 @@ sub resumes
 	$c->start(2);
 	$c->wait_for(sub { $c->write_ok(2) }, 90, 'n2 takes over');
 	is($c->sql(2, "SELECT count(*) FROM t WHERE v = 'on the witness'"), '1', 'what the new witness acknowledged survives the primary');
+	$c->teardown;
+}
+
+# The other data node is beyond the retention limit, so the witness cannot copy all that it lacks.
+# Writes resume, the journal warns, and that node is not elected without the commits.
+{
+	my $c = QuantaWitness->new_cluster(n => 3, witnesses => 1, conf => $conf);
+	my $journal = sub { return join "\n", map {"$_->{event} $_->{node}"} @{ $c->journal($_[0]) } };
+	$c->sql(1, 'CREATE TABLE t (v text)');
+	$c->kill_all(3);
+
+	# n2 keeps granting the lease, but receives nothing.
+	kill 'STOP', grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ /walreceiver/ } QuantaCluster::children_of($c->postmaster(2));
+	{
+		local $c->{n} = 1;
+		$c->outrun(1, 3);
+	}
+	$c->kill_all(2);
+	$c->start(3);
+	$c->wait_for(sub { $c->write_ok(1) }, 90, 'writes resume with the witness');
+	$c->becomes(sub { $journal->(1) }, qr/^clone_done n3$/m, 'the witness has restarted its WAL');
+	$c->sql(1, "INSERT INTO t VALUES ('beyond the limit')");
+	$c->becomes(sub { $journal->(1) }, qr/^wal_released n2$/m, 'the journal says that n2 cannot take over');
+	$c->kill_all(1);
+	$c->start(2);
+	$c->becomes(sub { $journal->(3) }, qr/^no_candidate/m, 'n2 is not elected');
+	ok(!$c->write_ok(2), 'and accepts no write');
+	$c->start(1);
+	$c->wait_for(sub { $c->write_ok(1) }, 90, 'n1 is the primary again');
+	is($c->sql(1, 'SELECT v FROM t'), 'beyond the limit', 'the commit is there when n1 returns');
 }
 done_testing();

@@ -49,12 +49,19 @@ for my $command (qw(check backup))
 	ok(eval { pgbackrest(1, $command); 1 }, "pgbackrest $command works on a member") or diag($@);
 }
 
+# No standby takes a restartpoint until the archive has fallen behind.
+write_segments(1, 0);
+my $early = $c->sql(1, q{SELECT pg_current_wal_lsn() - (pg_walfile_name_offset(pg_current_wal_lsn() + 1)).file_offset + 1});
+$c->sql_becomes(1, q{SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name ~ 'ready$'}, '0', 'the archive is current');
 QuantaCluster::append_file("$dir/away", '');
 write_segments(1, 1 .. 5);
 checkpoint_all(1);
 my $redo = $c->sql(1, 'SELECT redo_lsn FROM pg_control_checkpoint()');
-$c->sql_becomes(2, "SELECT restart_lsn < '$redo' FROM pg_replication_slots WHERE slot_name = 'quantadb_members'", 't', 'a replica keeps WAL for the archive');
-sleep 5;						# the time in which the slots would otherwise move on
+
+# The slot can only advance because of these restartpoints, and then only the archive holds it back.
+my $slot = "FROM pg_replication_slots WHERE slot_name = 'quantadb_members'";
+$c->sql_becomes($_, "SELECT restart_lsn >= '$early' $slot", 't', "the slot of n$_ has advanced") for 2, 3;
+is($c->sql(2, "SELECT restart_lsn < '$redo' $slot"), 't', 'a replica keeps WAL for the archive');
 checkpoint_all(1);
 unlink "$dir/away";
 $c->kill_all(1);
@@ -68,5 +75,5 @@ pgbackrest(4, qw(--type=name --target=target --target-action=promote --target-ti
 $c->{conf} = '';
 $c->write_settings(4);
 $c->start(4);
-$c->sql_becomes(4, 'SELECT pg_is_in_recovery(), array_agg(x ORDER BY x) FROM t', 'f|{1,2,3,4,5,6}', 'the backup is recovered to a point after the failover');
+$c->sql_becomes(4, 'SELECT pg_is_in_recovery(), array_agg(x ORDER BY x) FROM t', 'f|{0,1,2,3,4,5,6}', 'the backup is recovered to a point after the failover');
 done_testing();

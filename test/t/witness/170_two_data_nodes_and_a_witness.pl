@@ -48,7 +48,7 @@ $c->wait_for(sub { $c->state($b) eq 'primary' && $c->write_ok($b) }, 60, "n$b is
 note(sprintf('%.1f s from the kill to the first write', time - $begin));
 is($c->sql($b, 'SELECT count(*) FROM k'), '20020', 'every acknowledged row is there');
 is($c->sql($b, "SELECT reason FROM quantadb_journal WHERE event = 'donate' AND node = 'n$b' LIMIT 1"),
-	"n$b takes the WAL that it lacks from n$w, which cannot be primary", 'the journal says how');
+	"n$b fetches missing WAL from n$w, which cannot become the primary", 'the journal says how');
 $c->wait_for(sub { $c->witness_state($w) eq 'replica' }, 60, "n$w streams from n$b");
 $c->start($a);
 $c->wait_for(sub { $c->state($a) eq 'replica' }, 60, "n$a streams from n$b");

@@ -103,6 +103,17 @@ QuantaCluster::append_file("$folder/pg_replslot/postmaster.pid", $c->postmaster(
 $c->start($w);
 acknowledges('and starts with it, though another process has its pid from before a boot');
 
+# ---- a JSON log has no prefix ----
+$c->sql($w, q{ALTER SYSTEM SET logging_collector = on; ALTER SYSTEM SET log_destination = 'stderr, jsonlog'});
+$c->stop($w);
+$c->start($w);
+$c->becomes(sub { join '', map { QuantaCluster::slurp($_) } glob $c->node($w)->{data} . '/log/*.json' },
+	qr/"message":"\(witness\) \[replication\] Stream connected to primary/, "the witness's lines are in the server's JSON log");
+$c->sql($w, 'ALTER SYSTEM RESET logging_collector; ALTER SYSTEM RESET log_destination');
+$c->stop($w);
+$c->start($w);
+acknowledges('and it still acknowledges');
+
 # ---- a backup of the server is no second witness ----
 $c->copy_node(4, $w);
 $c->sql_becomes(4, $state, 'inert', 'a copy of the server is no witness');
