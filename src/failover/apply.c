@@ -177,7 +177,7 @@ do_put(const Plan *plan)
 		return true;
 	if (errno == EXDEV)
 		return put_copy(plan, step.other, step.path);
-	return complain("put in place", step.path);
+	return complain("install", step.path);
 }
 
 static bool
@@ -411,7 +411,7 @@ read_progress(Plan *plan)
 	}
 	if (n < 0 || ftruncate(fd, good) != 0 || pg_fsync(fd) != 0 || !qdb_fsync_path(QDB_STAGE_DIR, true))
 		ereport(FATAL, (errcode_for_file_access(), errmsg("[failover] could not use \"%s\": %m", QDB_STAGE_PROGRESS),
-						errhint("Remove the cause and start the server again. Do not remove the file.")));
+						errhint("Fix the problem and start the server again. Do not remove this file.")));
 	close(fd);
 }
 
@@ -433,7 +433,7 @@ do_rename(Plan *plan)
 		return note_progress(plan, plan->now + 1);	/* killed after it */
 	if (there)
 	{
-		ereport(LOG, (errmsg("[failover] cannot rename \"%s\": \"%s\" exists", step.other, step.path)));
+		ereport(LOG, (errmsg("[failover] could not rename \"%s\": \"%s\" already exists", step.other, step.path)));
 		return false;
 	}
 	if (!make_parents(step.path) || (plan->dirty && !sync_all()) || !note_progress(plan, plan->now))
@@ -539,9 +539,9 @@ is_void(Plan *plan)
 		close(plan->progress_fd);
 	if (holds)
 		return false;
-	ereport(LOG, (errmsg("[failover] The staged work is dropped, and this node keeps its data"),
-				  changed ? errdetail("The server has written to \"%s\".", step.path) :
-				  errdetail("The server has ended before the work began.")));
+	ereport(LOG, (errmsg("[failover] discarding the staged clone, this node keeps its current data"),
+				  changed ? errdetail("File \"%s\" was modified after the clone compared it.", step.path) :
+				  errdetail("The server stopped before the clone could be applied.")));
 	if ((changed ? rename(QDB_STAGE_JOURNAL, QDB_STAGE_VOID) : unlink(QDB_STAGE_JOURNAL)) != 0 ||
 		!qdb_fsync_path(QDB_STAGE_DIR, true))
 		ereport(FATAL, (errcode_for_file_access(), errmsg("[failover] could not remove \"%s\": %m", QDB_STAGE_JOURNAL)));
@@ -571,7 +571,7 @@ open_plan(Plan *plan)
 		plan->header.length != plan->size - QDB_PLAN_HEADER_SIZE ||
 		qdb_crc32c(0, (uint8 *) bytes + QDB_PLAN_HEADER_SIZE, plan->header.length) != plan->header.crc)
 	{
-		ereport(LOG, (errmsg("[failover] \"%s\" is damaged or of another version", QDB_STAGE_JOURNAL)));
+		ereport(LOG, (errmsg("[failover] file \"%s\" is corrupt or has an unsupported version", QDB_STAGE_JOURNAL)));
 		munmap(bytes, plan->size);
 		return;
 	}
@@ -630,7 +630,7 @@ qdb_apply_pending(void)
 	if (ok && (stat(".", &st) != 0 || plan.header.inode != (uint64) st.st_ino))
 	{
 		/* A copy of that server's files: it has only what was copied. */
-		ereport(LOG, (errmsg("[failover] \"%s\" belongs to another data directory", QDB_STAGE_JOURNAL)));
+		ereport(LOG, (errmsg("[failover] file \"%s\" belongs to a different data directory", QDB_STAGE_JOURNAL)));
 		munmap(unconstify(uint8 *, plan.bytes), plan.size);
 		return false;
 	}
@@ -641,7 +641,7 @@ qdb_apply_pending(void)
 	}
 	if (ok)
 	{
-		ereport(LOG, (errmsg("[failover] applying %u steps of staged work", plan.header.nsteps)));
+		ereport(LOG, (errmsg("[failover] applying %u steps of a staged rewind or clone", plan.header.nsteps)));
 		ok = apply(&plan);
 		if (plan.progress_fd >= 0)
 			close(plan.progress_fd);
@@ -650,9 +650,9 @@ qdb_apply_pending(void)
 	if (!ok)
 		ereport(FATAL,
 				(errcode(ERRCODE_IO_ERROR),
-				 errmsg("[failover] could not apply the staged work in \"%s\"", QDB_STAGE_DIR),
-				 errdetail("This data directory is incomplete until that is done."),
-				 errhint("Remove the cause, which the log names, and start the server again.")));
+				 errmsg("[failover] could not apply the rewind or clone staged in \"%s\"", QDB_STAGE_DIR),
+				 errdetail("The data directory is incomplete until all staged changes have been applied."),
+				 errhint("Fix the problem reported earlier in the server log and start the server again.")));
 	return true;
 }
 

@@ -86,8 +86,8 @@ prepare_files(void)
 		!qdb_drop_foreign_histories() || !qdb_drop_torn_segments() || !qdb_secure_boot())	/* I15 */
 		ereport(FATAL,
 				(errcode(ERRCODE_IO_ERROR),
-				 errmsg("[failover] could not make sure that this member of a cluster boots as a standby"),
-				 errhint("Make the data directory writable; the log names the file.")));
+				 errmsg("[failover] could not ensure that this cluster member starts as a standby"),
+				 errhint("Make sure that the data directory is writable. An earlier log message names the affected file.")));
 }
 
 /*
@@ -100,9 +100,9 @@ disown_settings(void)
 	if (SyncRepStandbyNames == NULL || strcmp(SyncRepStandbyNames, QDB_SYNC_STANDBY_NAMES) != 0)
 		return;
 	if (!drop_adopted_line())
-		ereport(LOG, (errmsg("[failover] \"%s\" still names synchronous standbys that there are only in a cluster",
+		ereport(LOG, (errmsg("[failover] could not remove the cluster's synchronous_standby_names setting from \"%s\"",
 							 PG_AUTOCONF_FILENAME),
-					  errhint("ALTER SYSTEM RESET synchronous_standby_names, and reload.")));
+					  errhint("Run ALTER SYSTEM RESET synchronous_standby_names and reload the configuration.")));
 	SetConfigOption("synchronous_standby_names", "", PGC_POSTMASTER, PGC_S_FILE);
 }
 
@@ -132,12 +132,11 @@ qdb_boot_for_upgrade(void)
 	if (member || recovers_from_member())
 		ereport(FATAL,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 member ? errmsg("[failover] pg_upgrade cannot take a member of a cluster") :
-				 errmsg("[failover] pg_upgrade cannot take the copy of a member"),
+				 member ? errmsg("[failover] cannot run pg_upgrade on a cluster member") :
+				 errmsg("[failover] cannot run pg_upgrade on a copy of a cluster member"),
 				 errdetail("Other members may have commits that this data directory lacks."),
-				 member ? errhint("Start the server as usual, remove the other members with quantadb_remove(), "
-								  "call quantadb_leave(), and stop it. Then pg_upgrade takes it.") :
-				 errhint("Start the server as usual, call pg_promote(), and stop it. Then pg_upgrade takes it.")));
+				 member ? errhint("Start the server normally, remove the other members with quantadb_remove(), call quantadb_leave(), and stop the server. Then run pg_upgrade again.") :
+				 errhint("Start the server normally, call pg_promote(), and stop the server. Then run pg_upgrade again.")));
 }
 
 bool
@@ -160,9 +159,9 @@ qdb_boot_prepare(void)
 	}
 	if (strcmp(identity.name, qdb_node_name) != 0)
 		ereport(LOG,
-				(errmsg("[cluster] quantadb.node_name \"%s\" is ignored: this member is \"%s\"",
+				(errmsg("[cluster] ignoring quantadb.node_name \"%s\" because this node joined the cluster as \"%s\"",
 						qdb_node_name, identity.name),
-				 errhint("A member keeps the name that it has joined with. For another one, remove it from the cluster and join it anew.")));
+				 errhint("To rename a node, remove it from the cluster and join it again.")));
 	qdb_own_settings();
 	if (identity.witness)
 		qdb_own_witness_settings();
@@ -213,7 +212,7 @@ qdb_boot_as_standby(void)
 			continue;
 		ereport(FATAL,
 				(errcode(ERRCODE_IO_ERROR),
-				 errmsg("[failover] could not make sure that this node's WAL is on its disk"),
-				 errhint("The log names the file. If the disk is broken, remove this member and join another one.")));
+				 errmsg("[failover] could not flush this node's WAL to disk"),
+				 errhint("An earlier log message names the affected file. If the disk has failed, remove this node from the cluster and add a replacement.")));
 	}
 }

@@ -394,12 +394,12 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 	end->last_timeline = end->timeline;
 	if (sync && !fsync_wal(timeline, replayed, end->end))	/* I6 */
 	{
-		snprintf(why, QDB_REASON_SIZE, "its WAL could not be made durable");
+		snprintf(why, QDB_REASON_SIZE, "could not flush WAL to disk");
 		return false;
 	}
 	if (!find_epoch(state, end))
 	{
-		snprintf(why, QDB_REASON_SIZE, "the history of timeline %u is not known", end->timeline);
+		snprintf(why, QDB_REASON_SIZE, "the history of timeline %u is not available", end->timeline);
 		return false;
 	}
 	return true;
@@ -420,7 +420,7 @@ find_end_safely(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 	why[0] = '\0';
 	if (!RecoveryInProgress())
 	{
-		snprintf(why, QDB_REASON_SIZE, "it is not in recovery");
+		snprintf(why, QDB_REASON_SIZE, "the server is not in recovery");
 		return false;
 	}
 	PG_TRY();

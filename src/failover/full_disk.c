@@ -151,8 +151,8 @@ static void
 wait_for_room(const char *why)
 {
 	ereport(LOG,
-			(errmsg("[failover] Replay waits until there is room on the disk: %s", why),
-			 errhint("Make room. The server then goes on by itself.")));
+			(errmsg("[failover] pausing WAL replay until disk space is available: %s", why),
+			 errhint("Free some disk space. Replay then resumes automatically.")));
 	pqsignal(SIGTERM, note_end);
 
 	/*
@@ -168,7 +168,7 @@ wait_for_room(const char *why)
 		qdb_remove_old_wal(PG_UINT64_MAX, true);
 		pg_usleep(LOOK_US);
 	}
-	ereport(LOG, (errmsg("[failover] There is room again: the server restarts its processes")));
+	ereport(LOG, (errmsg("[failover] disk space is available again, restarting server processes")));
 	restart_processes();
 }
 

@@ -53,7 +53,7 @@ qdb_hold_replay(void)
 	if (!qdb_holds_replay())
 	{
 		held_epoch = qdb_shared->promise.epoch;
-		ereport(LOG, (errmsg("[failover] Replay is held at %X/%X while WAL that counts for nobody is removed",
+		ereport(LOG, (errmsg("[failover] pausing replay at %X/%X to remove diverged WAL",
 							 LSN_FORMAT_ARGS(GetXLogReplayRecPtr(NULL)))));
 	}
 	if (GetRecoveryPauseState() == RECOVERY_NOT_PAUSED)

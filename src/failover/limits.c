@@ -113,8 +113,8 @@ qdb_raise_to_demand(void)
 			continue;
 		snprintf(value, sizeof(value), "%d", wanted[i]);
 		SetConfigOption(qdb_limit_names[i], value, PGC_POSTMASTER, PGC_S_OVERRIDE);
-		ereport(LOG, (errmsg("[failover] %s is raised from %d to %d, which the cluster's WAL demands",
+		ereport(LOG, (errmsg("[failover] raising %s from %d to %d, as required to replay the cluster's WAL",
 							 qdb_limit_names[i], own[i], wanted[i]),
-					  errhint("Set it in the configuration of every node.")));
+					  errhint("Set this parameter to the same value on every node.")));
 	}
 }

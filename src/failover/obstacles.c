@@ -89,8 +89,8 @@ end_if_deaf(const PGPROC *proc)
 	bool		login = is_logging_in(proc) && TransactionIdIsValid(proc->xmin) && waits_for(proc, WAIT_EVENT_CLIENT_READ);
 
 	if (pid != 0 && (login || waits_for(proc, WAIT_EVENT_CLIENT_WRITE)) && kill(pid, SIGTERM) == 0)
-		ereport(LOG, (errmsg("[failover] ending process %d: recovery waits, and its client does not %s",
-							 (int) pid, login ? "log in" : "read")));
+		ereport(LOG, (errmsg("[failover] terminating process %d because it blocks recovery while waiting for its client to %s",
+							 (int) pid, login ? "authenticate" : "read")));
 }
 
 /* Has startup been in the same wait, at the same place, for some time? */

@@ -73,7 +73,7 @@ drop_uncounted(const char *path, TimeLineID timeline, XLogSegNo segno, bool hist
 		return false;
 	if (history && qdb_grant_of_timeline(drop->state, timeline) != NULL)
 		drop->adopted = true;
-	ereport(LOG, (errmsg("[failover] removing \"%s\": timeline %u is no part of the history of timeline %u",
+	ereport(LOG, (errmsg("[failover] removing \"%s\": timeline %u is not in the history of timeline %u",
 						 path, timeline, drop->grant->timeline)));
 	return qdb_remove_file(path);
 }
@@ -106,7 +106,7 @@ fits_grant(const QdbState *state, const QdbGrant *grant, char *why)
 	if (end.end != grant->fork || end.timeline != grant->parent_timeline)
 	{
 		snprintf(why, QDB_REASON_SIZE,
-				 "its WAL ends at %X/%X of timeline %u, but the grant forks at %X/%X of timeline %u",
+				 "local WAL ends at %X/%X on timeline %u, but the election chose switch point %X/%X on timeline %u",
 				 LSN_FORMAT_ARGS(end.end), end.timeline,
 				 LSN_FORMAT_ARGS(grant->fork), grant->parent_timeline);
 		return false;
@@ -114,7 +114,7 @@ fits_grant(const QdbState *state, const QdbGrant *grant, char *why)
 	if (end.replayed > grant->fork)
 	{
 		snprintf(why, QDB_REASON_SIZE,
-				 "needs a rewind: has replayed timeline %u up to %X/%X, past the fork at %X/%X of timeline %u",
+				 "needs a rewind: replayed timeline %u up to %X/%X, past switch point %X/%X of timeline %u",
 				 end.replayed_timeline, LSN_FORMAT_ARGS(end.replayed),
 				 LSN_FORMAT_ARGS(grant->fork), grant->parent_timeline);
 		return false;
@@ -138,7 +138,7 @@ qdb_promote(const QdbState *state, const QdbGrant *grant, char *why)
 	if (grant->parent_timeline == 0 || grant->timeline <= grant->parent_timeline ||
 		grant->timeline - grant->parent_timeline > 100000)
 	{
-		snprintf(why, QDB_REASON_SIZE, "timeline %u cannot follow timeline %u",
+		snprintf(why, QDB_REASON_SIZE, "new timeline %u is not a valid successor of timeline %u",
 				 grant->timeline, grant->parent_timeline);
 		return false;
 	}
@@ -151,7 +151,7 @@ qdb_promote(const QdbState *state, const QdbGrant *grant, char *why)
 		return false;
 	if (!qdb_visit_wal_files(drop_uncounted, &drop) || !qdb_sync_wal_folder())
 	{
-		snprintf(why, QDB_REASON_SIZE, "files in pg_wal could not be removed");
+		snprintf(why, QDB_REASON_SIZE, "could not remove obsolete files from pg_wal");
 		return false;
 	}
 
@@ -162,7 +162,7 @@ qdb_promote(const QdbState *state, const QdbGrant *grant, char *why)
 	 */
 	if (drop.adopted)
 	{
-		snprintf(why, QDB_REASON_SIZE, "recovery follows a timeline that is no part of the grant's history");
+		snprintf(why, QDB_REASON_SIZE, "recovery is following a timeline that is not in the history of the new timeline");
 		qdb_demote(why);
 		return false;
 	}
@@ -175,7 +175,7 @@ qdb_promote(const QdbState *state, const QdbGrant *grant, char *why)
 		!qdb_touch(PROMOTE_SIGNAL_FILE))
 	{
 		(void) qdb_sweep_placeholders();
-		snprintf(why, QDB_REASON_SIZE, "the files of a promotion could not be written");
+		snprintf(why, QDB_REASON_SIZE, "could not write the files needed for promotion");
 		return false;
 	}
 	qdb_release_replay();
@@ -185,13 +185,13 @@ qdb_promote(const QdbState *state, const QdbGrant *grant, char *why)
 	{
 		(void) qdb_remove_file(PROMOTE_SIGNAL_FILE);
 		(void) qdb_sweep_placeholders();
-		snprintf(why, QDB_REASON_SIZE, "the postmaster could not be signaled");
+		snprintf(why, QDB_REASON_SIZE, "could not signal the postmaster");
 		return false;
 	}
 	ereport(LOG, (errmsg("[failover] Promoting to PRIMARY role: timeline %u, epoch " UINT64_FORMAT ", from %X/%X of timeline %u",
 						 grant->timeline, grant->epoch,
 						 LSN_FORMAT_ARGS(grant->fork), grant->parent_timeline),
-				  errdetail("Replay has come to %X/%X.", LSN_FORMAT_ARGS(GetXLogReplayRecPtr(NULL)))));
+				  errdetail("Replay has reached %X/%X.", LSN_FORMAT_ARGS(GetXLogReplayRecPtr(NULL)))));
 	return true;
 }
 
@@ -213,7 +213,7 @@ qdb_promotion_done(const QdbGrant *grant, char *why)
 	 */
 	if (!qdb_touch(STANDBY_SIGNAL_FILE))
 	{
-		snprintf(why, QDB_REASON_SIZE, "standby.signal could not be written");
+		snprintf(why, QDB_REASON_SIZE, "could not create standby.signal");
 		return -1;
 	}
 	(void) qdb_sweep_placeholders();

@@ -59,7 +59,7 @@ qdb_stage_need_room(uint64 more)
 	if (room != UINT64_MAX && room < more + QDB_MIN_FREE_SPACE)
 		ereport(ERROR,
 				(errcode(ERRCODE_DISK_FULL),
-				 errmsg("its disk has " UINT64_FORMAT " MB left, and " UINT64_FORMAT " are needed at this point",
+				 errmsg("not enough disk space: " UINT64_FORMAT " MB available, at least " UINT64_FORMAT " MB required",
 						room >> 20, (more + QDB_MIN_FREE_SPACE) >> 20)));
 }
 
@@ -69,7 +69,7 @@ qdb_stage_mkdir(const char *path)
 	char		copy[MAXPGPATH];
 
 	if (strcmp(path, QDB_STAGE_DIR) != 0 && !qdb_plan_is_staged(path))
-		elog(ERROR, "\"%s\" is not below the stage", path);
+		elog(ERROR, "path \"%s\" is not in the staging directory", path);
 	strlcpy(copy, path, sizeof(copy));
 	if (pg_mkdir_p(copy, pg_dir_create_mode) != 0)
 		report_error("create directory", path);
@@ -82,7 +82,7 @@ qdb_stage_text(const char *path, const char *text)
 	int			fd;
 
 	if (!qdb_plan_is_staged(path))
-		elog(ERROR, "\"%s\" is not below the stage", path);
+		elog(ERROR, "path \"%s\" is not in the staging directory", path);
 	fd = OpenTransientFile(path, O_WRONLY | O_CREAT | O_TRUNC | PG_BINARY);
 	if (fd < 0)
 		report_error("create file", path);
@@ -129,7 +129,7 @@ qdb_stage_clear(void)
 	if (qdb_stage_pending())
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
-				 errmsg("staged work waits to be applied"),
+				 errmsg("a staged rewind or clone has not been applied yet"),
 				 errhint("Restart the server.")));
 	/* No clone may go on from half a stage. */
 	if (!qdb_remove_file(QDB_CLONE_STATE))
@@ -181,7 +181,7 @@ add_step(QdbStage *stage, QdbStepKind kind, uint64 number, const char *path, con
 	if (problem != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("cannot stage work on \"%s\": %s", path, problem)));
+				 errmsg("cannot stage a change to \"%s\": %s", path, problem)));
 	if (stage->complete)
 		elog(ERROR, "the control file must be the last step of a plan");
 	stage->complete = strcmp(path, "global/pg_control") == 0;
@@ -323,7 +323,7 @@ qdb_stage_commit(QdbStage *stage, const char *also)
 		/* Nobody knows whether it counts: a crash cycle finds out. */
 		ereport(PANIC,
 				(errcode_for_file_access(),
-				 errmsg("could not make \"%s\" durable: %m", QDB_STAGE_JOURNAL)));
+				 errmsg("could not fsync file \"%s\": %m", QDB_STAGE_JOURNAL)));
 	}
 	pfree(stage);
 }

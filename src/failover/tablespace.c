@@ -88,17 +88,17 @@ qdb_place_tablespace(Oid oid, const char *location, char *chosen)
 		if (is_usable(chosen))
 		{
 			ereport(LOG,
-					(errmsg("[failover] tablespace %u is put into \"%s\"", oid, chosen),
-					 errdetail("\"%s\" is not empty on this machine.", location)));
+					(errmsg("[failover] placing tablespace %u in \"%s\"", oid, chosen),
+					 errdetail("Directory \"%s\" is not empty on this machine.", location)));
 			return;
 		}
 	}
 	snprintf(chosen, MAXPGPATH, "%s/%s/%u", DataDir, OWN_FOLDER, oid);
 	ereport(WARNING,
 			(errcode_for_file_access(),
-			 errmsg("[failover] tablespace %u is put into the data directory: cannot use \"%s\": %m", oid, location),
-			 errdetail("This member goes on, with the files in \"%s\".", chosen),
-			 errhint("Make the folder and give it to the user that PostgreSQL runs as. Then stop this server, move the files there, and point \"pg_tblspc/%u\" to it.", oid)));
+			 errmsg("[failover] placing tablespace %u in the data directory: could not use directory \"%s\": %m", oid, location),
+			 errdetail("This node stores the files of the tablespace in \"%s\" instead.", chosen),
+			 errhint("Create the directory and make the PostgreSQL system user its owner. Then stop this server, move the files there, and point the symbolic link \"pg_tblspc/%u\" to the directory.", oid)));
 	if (!is_usable(chosen))
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not create directory \"%s\": %m", chosen)));
 }

@@ -143,7 +143,7 @@ zero_rest(const char *path, uint32 offset, bool *changed)
 		note_clean(&before, first);
 	if (!ok)
 		ereport(LOG, (errcode_for_file_access(),
-					  errmsg("[failover] could not trim \"%s\": %m", path)));
+					  errmsg("[failover] could not remove diverged WAL from \"%s\": %m", path)));
 	if (fd >= 0)
 		close(fd);
 	return ok;
@@ -189,7 +189,7 @@ save_tail(TrimContext *trim, XLogReaderState *volatile *reader)
 	(void) GetXLogReplayRecPtr(&replayed);
 	lost->timeline = qdb_newest_timeline(replayed);
 	if (!qdb_history_read(lost->timeline, &history))
-		ereport(ERROR, (errmsg("the history of timeline %u cannot be read", lost->timeline)));
+		ereport(ERROR, (errmsg("could not read the history of timeline %u", lost->timeline)));
 	lost->path = own = qdb_wal_path(XLOGDIR, &history, lost->timeline);
 	qdb_history_free(&history);
 	if (!find_fork(trim, own, &fork_timeline, &lost->start))
@@ -233,7 +233,7 @@ save_before_trim(TrimContext *trim, char *why)
 		error = CopyErrorData();
 		FlushErrorState();
 		saved = false;
-		snprintf(why, QDB_REASON_SIZE, "the WAL past the fork could not be saved: %.150s",
+		snprintf(why, QDB_REASON_SIZE, "could not save diverged WAL: %.150s",
 				 error->message != NULL ? error->message : "out of memory");
 	}
 	PG_END_TRY();
@@ -276,7 +276,7 @@ save_or_give_up(TrimContext *trim, char *why)
 	trim->lost.end = InvalidXLogRecPtr;
 	if (++tries < SAVE_TRIES)
 		return false;
-	ereport(LOG, (errmsg("[failover] %s; it is discarded unsaved", why)));
+	ereport(LOG, (errmsg("[failover] %s; discarding the WAL without a copy", why)));
 	why[0] = '\0';
 	return true;
 }
@@ -364,7 +364,7 @@ trim_file(const char *path, TimeLineID timeline, XLogSegNo segno, bool history, 
 		ok = zero_rest(path, limit % wal_segment_size, &changed);
 		trim->cut_record |= changed && filled;
 		if (changed)
-			ereport(LOG, (errmsg("[failover] trimmed \"%s\" at the fork %X/%X",
+			ereport(LOG, (errmsg("[failover] removed diverged WAL from \"%s\" after switch point %X/%X",
 								 path, LSN_FORMAT_ARGS(limit))));
 		trim->trimmed |= changed;
 		return ok;
@@ -391,7 +391,7 @@ bound_upto(TimeLineID *timeline)
 		return GetCurrentReplayRecPtr(timeline);
 	control = get_controlfile(DataDir, &crc_ok);
 	if (!crc_ok)
-		ereport(ERROR, (errmsg("the checksum of the control file is wrong")));
+		ereport(ERROR, (errmsg("incorrect checksum in control file")));
 	*timeline = control->minRecoveryPointTLI;
 	upto = control->minRecoveryPoint;
 	pfree(control);
@@ -412,14 +412,14 @@ replayed_past(const QdbState *state, const QdbGrant *grant, char *why)
 	if (!qdb_history_limit(state, grant, timeline, &limit))
 	{
 		snprintf(why, QDB_REASON_SIZE,
-				 QDB_NEEDS_REWIND ": has replayed timeline %u up to %X/%X, which is not in the history of timeline %u",
+				 QDB_NEEDS_REWIND ": replayed timeline %u up to %X/%X, which is not in the history of timeline %u",
 				 timeline, LSN_FORMAT_ARGS(replayed), grant->timeline);
 		return true;
 	}
 	if (replayed > limit)
 	{
 		snprintf(why, QDB_REASON_SIZE,
-				 QDB_NEEDS_REWIND ": has replayed timeline %u up to %X/%X, past the fork at %X/%X of timeline %u",
+				 QDB_NEEDS_REWIND ": replayed timeline %u up to %X/%X, past switch point %X/%X of timeline %u",
 				 timeline, LSN_FORMAT_ARGS(replayed), LSN_FORMAT_ARGS(limit), grant->timeline);
 		return true;
 	}
@@ -490,7 +490,7 @@ copy_fork_segment(const QdbGrant *grant, const QdbEndOfWal *end)
 		return;
 	}
 	ereport(LOG, (errcode_for_file_access(),
-				  errmsg("[failover] could not begin timeline %u with the WAL that is here: %m", grant->timeline)));
+				  errmsg("[failover] could not create the first segment of timeline %u from local WAL: %m", grant->timeline)));
 	(void) qdb_remove_file(temp);
 }
 
@@ -524,18 +524,18 @@ match_history(const QdbState *state, const QdbEndOfWal *end, char *why)
 	why[0] = '\0';
 	if (grant == NULL)
 	{
-		snprintf(why, QDB_REASON_SIZE, "no member holds the seat");
+		snprintf(why, QDB_REASON_SIZE, "no primary has been elected");
 		return -1;
 	}
 	if (!RecoveryInProgress())
 	{
-		snprintf(why, QDB_REASON_SIZE, "it is not in recovery");
+		snprintf(why, QDB_REASON_SIZE, "the server is not in recovery");
 		return -1;
 	}
 	tail = !qdb_history_limit(state, grant, end->last_timeline, &limit) || end->last > limit;
 	if (tail && !replayed_past(state, grant, why) && !qdb_is_witness() && !qdb_hold_replay())
 	{
-		snprintf(why, QDB_REASON_SIZE, "replay has to stop before the WAL past the fork is removed");
+		snprintf(why, QDB_REASON_SIZE, "waiting for replay to pause before removing diverged WAL");
 		return -1;
 	}
 
@@ -570,7 +570,7 @@ match_history(const QdbState *state, const QdbEndOfWal *end, char *why)
 	 */
 	if (!qdb_visit_wal_files(trim_file, &trim) || !qdb_sync_wal_folder())
 	{
-		snprintf(why, QDB_REASON_SIZE, "the WAL past the fork could not be removed");
+		snprintf(why, QDB_REASON_SIZE, "could not remove diverged WAL");
 		return -1;
 	}
 	if (replayed_past(state, grant, why))	/* somebody has let it go on */
@@ -584,8 +584,8 @@ match_history(const QdbState *state, const QdbEndOfWal *end, char *why)
 	 */
 	if (tail || trim.cut_record || trim.forgot_timeline)
 	{
-		qdb_demote("recovery must forget the trimmed WAL");
-		snprintf(why, QDB_REASON_SIZE, "recovery may still hold WAL past the fork");
+		qdb_demote("recovery must restart after diverged WAL was removed");
+		snprintf(why, QDB_REASON_SIZE, "the startup process may already have read diverged WAL");
 		return -1;
 	}
 

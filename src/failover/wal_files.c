@@ -239,7 +239,7 @@ qdb_history_read_at(const char *path, QdbHistory *history)
 	history->placeholder = marked && history->nlines == 0;
 	if (!ok)
 	{
-		ereport(LOG, (errmsg("[failover] cannot read history file \"%s\"", path)));
+		ereport(LOG, (errmsg("[failover] could not read history file \"%s\"", path)));
 		qdb_history_free(history);
 	}
 	return ok;
@@ -351,14 +351,14 @@ qdb_history_fits(const QdbGrant *grant, char *why)
 
 	if (!qdb_history_read(grant->timeline, &history))
 	{
-		snprintf(why, QDB_REASON_SIZE, "the history file of timeline %u cannot be read", grant->timeline);
+		snprintf(why, QDB_REASON_SIZE, "could not read the history file of timeline %u", grant->timeline);
 		return false;
 	}
 	fits = history.nlines > 0 &&
 		history.lines[history.nlines - 1].end == grant->fork &&
 		qdb_history_owner(&history, grant->timeline, grant->fork) == grant->parent_timeline;
 	if (!fits)
-		snprintf(why, QDB_REASON_SIZE, "timeline %u does not fork at %X/%X of timeline %u",
+		snprintf(why, QDB_REASON_SIZE, "timeline %u does not branch off at %X/%X of timeline %u",
 				 grant->timeline, LSN_FORMAT_ARGS(grant->fork), grant->parent_timeline);
 	qdb_history_free(&history);
 	return fits;

@@ -75,8 +75,8 @@ write_again(const char *path, TimeLineID timeline, XLogSegNo segno, bool history
 	ok = ok && fd >= 0 && fsync(fd) == 0;
 	if (!ok)
 		ereport(LOG, (errcode_for_file_access(),
-					  errmsg("[failover] could not write \"%s\" again: %m", path),
-					  errdetail("Its last sync may have failed, and then the disk lacks what can be read of it.")));
+					  errmsg("[failover] could not rewrite WAL file \"%s\": %m", path),
+					  errdetail("If an earlier fsync of this file failed, some of its contents may not be on disk.")));
 	if (fd >= 0)
 		close(fd);
 	return ok;

@@ -19,11 +19,11 @@ static const char *
 explain_key(const char *text)
 {
 	if (strstr(text, "PRIVATE KEY-----") == NULL)
-		return "has no private key";
+		return "contains no private key";
 	if (strstr(text, "ENCRYPTED") == NULL)
 		return NULL;
-	return qdb_passphrase() == NULL ? "needs a passphrase, and quantadb.key_passphrase_command is not set" :
-		"does not open with the passphrase that quantadb.key_passphrase_command gives";
+	return qdb_passphrase() == NULL ? "requires a passphrase, but quantadb.key_passphrase_command is not set" :
+		"could not be decrypted with the passphrase from quantadb.key_passphrase_command";
 }
 
 const char *
@@ -36,12 +36,12 @@ qdb_explain_pem(const char *text, size_t length, bool key)
 	if (text[0] == '\x30')
 		return "is DER, not PEM: convert it with \"openssl x509 -inform DER\" or \"openssl pkey -inform DER\"";
 	if (strncmp(text, "\xef\xbb\xbf", 3) == 0)
-		return "begins with a byte-order mark: save it without";
+		return "begins with a byte-order mark: save it without one";
 	if (strstr(text, "-----BEGIN ") == NULL)
-		return "is not PEM: no line in it begins with -----BEGIN";
+		return "is not in PEM format: no line begins with -----BEGIN";
 	if (key)
 		return explain_key(text);
-	return strstr(text, "-----BEGIN CERTIFICATE-----") == NULL ? "has no certificate" : NULL;
+	return strstr(text, "-----BEGIN CERTIFICATE-----") == NULL ? "contains no certificate" : NULL;
 }
 
 /* The certificates of a file, the first one included; NULL: it cannot be read. */
@@ -68,12 +68,12 @@ judge_pair(X509 *cert, EVP_PKEY *key, char *why)
 	why[0] = '\0';
 	if (X509_check_private_key(cert, key) == 1)
 		return;
-	snprintf(why, QDB_REASON_SIZE, "certificate and key do not fit: \"%.90s\" is not for the key in \"%.90s\"",
+	snprintf(why, QDB_REASON_SIZE, "certificate and key do not match: \"%.90s\" was not issued for the key in \"%.90s\"",
 			 qdb_tls_cert_file, qdb_tls_key_file);
 	chain = read_chain(qdb_tls_cert_file);
 	for (int i = 1; i < sk_X509_num(chain); i++)
 		if (X509_check_private_key(sk_X509_value(chain, i), key) == 1)
-			snprintf(why, QDB_REASON_SIZE, "certificate and key do not fit: in \"%.120s\" the node's own certificate must come first",
+			snprintf(why, QDB_REASON_SIZE, "certificate and key do not match: the node's own certificate must come first in \"%.120s\"",
 					 qdb_tls_cert_file);
 	sk_X509_pop_free(chain, X509_free);
 	ERR_clear_error();
@@ -110,13 +110,13 @@ judge_trust(X509 *cert, char *why)
 	if (error == 0)
 		return;
 	if (error == X509_V_ERR_INVALID_PURPOSE)
-		wrong = "is not for both servers and clients, as members need it (extendedKeyUsage serverAuth and clientAuth)";
+		wrong = "must allow both server and client authentication (extendedKeyUsage serverAuth and clientAuth)";
 	else if (error == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT)
-		wrong = "is by an authority whose root is missing in quantadb.tls_ca_file";
+		wrong = "was issued by a CA whose root certificate is missing from quantadb.tls_ca_file";
 	else if (error == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY || error == X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE)
-		wrong = "is by no authority that quantadb.tls_ca_file has";
+		wrong = "was not issued by any CA in quantadb.tls_ca_file";
 	else if (error == X509_V_ERR_CERT_NOT_YET_VALID)
-		wrong = "is not valid yet: is the clock right?";
+		wrong = "is not valid yet: check the system clock";
 	else
 		wrong = X509_verify_cert_error_string(error);
 	snprintf(why, QDB_REASON_SIZE, "the certificate in \"%.100s\" %s", qdb_tls_cert_file, wrong);
@@ -137,7 +137,7 @@ qdb_check_external_ca_files(const char *node, char *why)
 	if (why[0] == '\0' && node != NULL)
 		judge_trust(cert, why);
 	if (why[0] == '\0' && node != NULL && !qdb_certificate_names(cert, node))
-		snprintf(why, QDB_REASON_SIZE, "the certificate in \"%.100s\" does not name this node, \"%s\" (quantadb.node_name)",
+		snprintf(why, QDB_REASON_SIZE, "the certificate in \"%.100s\" does not match node name \"%s\" (quantadb.node_name)",
 				 qdb_tls_cert_file, node);
 	X509_free(cert);
 	EVP_PKEY_free(key);

@@ -160,7 +160,7 @@ read_input(QdbChannel *channel)
 	if (n == 0)
 		qdb_channel_fail(channel, "connection closed by the peer", 0);
 	else if (errno != EAGAIN && errno != EWOULDBLOCK)
-		qdb_channel_fail(channel, "could not receive", errno);
+		qdb_channel_fail(channel, "could not receive data", errno);
 	return false;
 }
 
@@ -186,7 +186,7 @@ write_some(QdbChannel *channel, const uint8_t *bytes, size_t length)
 	error = n < 0 ? errno : EPIPE;
 	/* What the peer said last, a refusal perhaps, is still readable. */
 	(void) read_input(channel);
-	qdb_channel_fail(channel, "could not send", error);
+	qdb_channel_fail(channel, "could not send data", error);
 	return 0;
 }
 
@@ -283,7 +283,7 @@ qdb_channel_receive(QdbChannel *channel, QdbFrame *frame)
 	channel->header_checked = false;
 	if (!qdb_frame_check(channel->header, channel->payload, channel->frame.length))
 	{
-		qdb_channel_fail(channel, "checksum of a frame is wrong", 0);
+		qdb_channel_fail(channel, "incorrect message checksum", 0);
 		channel->input_start = channel->input_end;
 		return false;
 	}

@@ -93,7 +93,7 @@ go_out(QdbChannel *channel)
 	qdb_set_port(&address, channel->port);
 	if (qdb_plaintext() && !qdb_is_loopback((struct sockaddr *) &address))
 	{
-		qdb_channel_fail(channel, "quantadb.development_plaintext is on, and this is not a loopback address", 0);
+		qdb_channel_fail(channel, "quantadb.development_plaintext only allows loopback addresses", 0);
 		return;
 	}
 	channel->fd = socket(address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);

@@ -201,7 +201,7 @@ qdb_channel_shake_hands(QdbChannel *channel)
 			if (qdb_tls_read_peer(channel->ssl, &channel->peer))
 				channel->state = QDB_CHANNEL_UP;
 			else
-				qdb_channel_fail(channel, "the peer showed no certificate", 0);
+				qdb_channel_fail(channel, "the peer did not present a certificate", 0);
 			return;
 		}
 		error = SSL_get_error(channel->ssl, rc);
@@ -242,7 +242,7 @@ qdb_channel_read_tls(QdbChannel *channel)
 		else if (error == SSL_ERROR_WANT_READ && read_raw(channel))
 			continue;
 		else if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE)
-			fail_tls(channel, "could not receive");
+			fail_tls(channel, "could not receive data");
 		return false;
 	}
 }

@@ -47,7 +47,7 @@ qdb_verify_client_certificate(X509 *certificate, STACK_OF(X509) * chain)
 	if (defaults == NULL || check == NULL)
 		why = "out of memory";
 	else if (!qdb_load_client_cas(SSL_CTX_get_cert_store(defaults)))
-		why = "ssl_ca_file or the revocation lists cannot be read";
+		why = "could not read ssl_ca_file or the certificate revocation lists";
 	else if (!X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(defaults), certificate, chain) ||
 			 !X509_STORE_CTX_set_default(check, "ssl_client"))
 		why = "out of memory";

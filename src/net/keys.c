@@ -57,7 +57,7 @@ qdb_new_key(void)
 	EVP_PKEY   *key = EVP_EC_gen("P-256");
 
 	if (key == NULL)
-		note_error("could not make a key");
+		note_error("could not generate a key");
 	return key;
 }
 
@@ -112,7 +112,7 @@ begin_certificate(EVP_PKEY *key, const char *organization, const char *common_na
 		!X509_NAME_add_entry_by_NID(subject, NID_commonName, MBSTRING_UTF8,
 									(const unsigned char *) common_name, -1, -1, 0))
 	{
-		note_error("could not make a certificate");
+		note_error("could not create a certificate");
 		X509_free(cert);
 		cert = NULL;
 	}
@@ -295,7 +295,7 @@ take_pem(BIO *bio, bool ok, char *pem, size_t size)
 	pem[length] = '\0';
 	BIO_free(bio);
 	if (length == 0)
-		note_error("could not write PEM");
+		note_error("could not encode as PEM");
 	return (int) length;
 }
 
@@ -361,7 +361,7 @@ read_file(const char *path, char *buf, size_t size, size_t *length)
 	if (file == NULL)
 	{
 		snprintf(error, sizeof(error), "could not open file \"%.150s\": %s%s", path, strerror(errno),
-				 path[0] == '~' ? " (write the whole path: only a shell knows ~)" : "");
+				 path[0] == '~' ? " (~ is not expanded; use an absolute path)" : "");
 		return false;
 	}
 	*length = fread(buf, 1, size - 1, file);
@@ -369,7 +369,7 @@ read_file(const char *path, char *buf, size_t size, size_t *length)
 	buf[*length] = '\0';
 	if (*length < size - 1)
 		return true;
-	snprintf(error, sizeof(error), "file \"%.150s\" is too long", path);
+	snprintf(error, sizeof(error), "file \"%.150s\" is too large", path);
 	return false;
 }
 

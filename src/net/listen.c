@@ -93,12 +93,12 @@ listen_one(Listeners *all, const struct sockaddr_storage *address, const char *h
 		return true;
 	if (all->n == all->max)
 	{
-		complain(all, "more than %d addresses to listen on", all->max);
+		complain(all, "cannot listen on more than %d addresses", all->max);
 		return false;
 	}
 	if (qdb_plaintext() && !qdb_is_loopback((const struct sockaddr *) address))
 	{
-		complain(all, "quantadb.development_plaintext is on, and address \"%s\" is not a loopback address", host);
+		complain(all, "cannot listen on \"%s\": quantadb.development_plaintext only allows loopback addresses", host);
 		return false;
 	}
 	fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -143,9 +143,9 @@ find_addresses(Listeners *all, const char *host, QdbAddresses *found)
 	}
 	lookup = qdb_find_host(bare, all->patience_ms, found, &reason);
 	if (lookup == QDB_LOOKUP_WAITS)
-		complain(all, "no answer yet about address \"%s\"", host);
+		complain(all, "still resolving host name \"%s\"", host);
 	else if (lookup == QDB_LOOKUP_FAILED)
-		complain(all, "cannot resolve address \"%s\": %s", host, reason);
+		complain(all, "could not resolve host name \"%s\": %s", host, reason);
 	return lookup == QDB_LOOKUP_KNOWN;
 }
 
@@ -200,7 +200,7 @@ qdb_listen(const char *addresses, int port, int *fds, int *n, int max, char *why
 		free(copy);
 	}
 	if (nhosts == 0)
-		complain(&all, "no address to listen on");
+		complain(&all, "no listen address is configured");
 	*n = all.n;
 	return complete && nhosts > 0;
 }

@@ -25,9 +25,9 @@ refuse(const char *why)
 {
 	ereport(FATAL,
 			(errcode(ERRCODE_CONFIG_FILE_ERROR),
-			 errmsg("quantadb.key_passphrase_command gave no passphrase"),
+			 errmsg("could not get a passphrase from quantadb.key_passphrase_command"),
 			 errdetail("%s", why),
-			 errhint("It must print one line of 1 to %d characters and end with status 0.", PASSPHRASE_SIZE - 1)));
+			 errhint("The command must print one line of 1 to %d characters and exit with status 0.", PASSPHRASE_SIZE - 1)));
 }
 
 void
@@ -49,11 +49,11 @@ qdb_read_passphrase(void)
 	length = strcspn(line, "\r\n");
 	line[length] = '\0';
 	if (length >= PASSPHRASE_SIZE)
-		refuse("Its first line is too long.");
+		refuse("The first line of the command's output is too long.");
 	if (status != 0)
 		refuse("The command failed.");
 	if (length == 0)
-		refuse("Its first line is empty: perhaps the server's environment lacks a variable that it uses.");
+		refuse("The first line of the command's output is empty. The command may depend on a variable that is not set in the server's environment.");
 	strlcpy(passphrase, line, sizeof(passphrase));
 	explicit_bzero(line, sizeof(line));
 }

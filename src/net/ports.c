@@ -50,12 +50,12 @@ qdb_open_port(QdbPart part)
 	if (why[0] != '\0' && strcmp(why, logged) != 0)
 		ereport(door != NULL ? WARNING : LOG,
 				(errmsg("[%s] %s", port->tag, why),
-				 errhint("Is another server running on that port? Set %s or quantadb.listen_addresses, and restart; it is tried again all the time.",
+				 errhint("Is another server running on that port? If so, change %s or quantadb.listen_addresses and restart. Until then, the server keeps retrying.",
 						 port->setting)));
 	strlcpy(logged, why, sizeof(logged));
 	if (door != NULL)
 		ereport(LOG,
 				(errmsg("[%s] Listening on port %d", port->tag, *port->number),
-				 errdetail("On %s.", listens)));
+				 errdetail("Listen addresses: %s.", listens)));
 	return door;
 }

@@ -171,7 +171,7 @@ make_contexts(Contexts *c)
 		if (ca == NULL)
 			strlcpy(why, qdb_keys_error(), sizeof(why));
 		else if (!company || qdb_check_external_ca_files(NULL, why))
-			strlcpy(why, "certificate and key do not fit", sizeof(why));
+			strlcpy(why, "certificate and key do not match", sizeof(why));
 		snprintf(reason, sizeof(reason), "TLS is not available: %s", why);
 		free_contexts(c);
 	}
@@ -342,7 +342,7 @@ qdb_tls_join(EVP_PKEY *key, const uint8 *ca_hash, const char **why)
 
 	if (qdb_company_certificates())
 		return qdb_tls_connect(why);
-	*why = "could not prepare TLS";
+	*why = "could not initialize TLS";
 	context = new_context(TLS_client_method());
 	cert = qdb_make_stranger(key);
 	if (context != NULL && cert != NULL && SSL_CTX_use_certificate(context, cert) == 1 &&
@@ -379,8 +379,8 @@ judge_company(const QdbPeerCert *cert, const QdbMember *member, const char *name
 	 */
 	if (X509_check_host(cert->cert, name, 0, X509_CHECK_FLAG_NO_WILDCARDS, NULL) == 1 ||
 		strcmp(cert->name.name, name) == 0)
-		return member == NULL || strcmp(member->name, name) == 0 ? NULL : "it names another member";
-	return "its certificate does not name it";
+		return member == NULL || strcmp(member->name, name) == 0 ? NULL : "the peer identifies itself as a different member";
+	return "the peer's certificate does not match its node name";
 }
 
 bool
@@ -440,26 +440,26 @@ qdb_judge_certificate(const QdbState *state, const QdbPeerCert *cert, const char
 	if (qdb_plaintext())
 		return NULL;
 	if (cert == NULL)
-		return "its connection is not encrypted";
+		return "the connection is not encrypted";
 	if (cert->stranger)
-		return "it has no certificate of this cluster";
+		return "the peer has no certificate issued by this cluster";
 	if (member == NULL && id < state->next_member_id)
-		return "it was removed from the cluster";
+		return "the node was removed from the cluster";
 	if (qdb_company_certificates())
 		return judge_company(cert, member, name);
 	if (strcmp(cert->name.cluster_id, cluster_id) != 0)
-		return "its certificate is of another cluster";
+		return "the peer's certificate belongs to a different cluster";
 	if (cert->name.member != id)
-		return "its certificate is another member's";
+		return "the peer's certificate belongs to a different member";
 	/* Our log may be behind: then the authority's word has to do. */
 	if (member == NULL || cert->name.rotation > state->key_rotation)
 		return X509_cmp_current_time(X509_get0_notAfter(cert->cert)) < 0 && !is_expected(state, cert, id) ?
-			"its certificate has expired, by this server's clock, and its key is not known here" : NULL;
+			"the peer's certificate has expired according to this server's clock, and its key is not known to this node" : NULL;
 	if (memcmp(member->key_hash, none, sizeof(none)) == 0 ||
 		(memcmp(cert->key_hash, member->key_hash, sizeof(none)) != 0 &&
 		 memcmp(cert->key_hash, member->previous_key_hash, sizeof(none)) != 0))
-		return "its key is not the member's";
+		return "the peer's key does not match the key registered for that member";
 	if (cert->name.incarnation != incarnation && member->incarnation != incarnation)
-		return "its certificate is of another incarnation";
+		return "the peer's certificate was issued for a different incarnation of that member";
 	return NULL;
 }

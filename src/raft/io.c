@@ -62,7 +62,7 @@ qdb_io_fail(QdbRaftIo *io, const char *why)
 	if (io->failed)
 		return;
 	io->failed = true;
-	qdb_io_log(io->callbacks, QDB_LOG_WARNING, "[raft] node stops: %s", why);
+	qdb_io_log(io->callbacks, QDB_LOG_WARNING, "[raft] stopping Raft on this node: %s", why);
 }
 
 bool
@@ -463,16 +463,16 @@ accepts_entries(QdbRaftIo *io, struct raft *raft, const struct raft_append_entri
 	uint64_t	local = 0;
 	unsigned	i;
 
-	*why = "comes from a second leader of this term";
+	*why = "sender is a second leader in the same term";
 	if (raft_state(raft) == RAFT_LEADER && m->term == raft_current_term(raft))
 		return false;
-	*why = "starts before this log";
+	*why = "entries start before the local log";
 	if (m->prev_log_index == 0 && m->n_entries > 0 && io->storage->first > 1)
 		return false;
-	*why = "begins a log without its configuration";
+	*why = "first log entry is not a configuration";
 	if (m->prev_log_index == 0 && m->n_entries > 0 && m->entries[0].type != RAFT_CHANGE)
 		return false;
-	*why = "contradicts a committed entry";
+	*why = "entries conflict with a committed entry";
 	if (m->prev_log_index > 0)
 		local = qdb_storage_term_of(io->storage, m->prev_log_index);
 	if (local != 0 && local != m->prev_log_term && m->prev_log_index <= commit)
@@ -492,7 +492,7 @@ accepts_result(struct raft *raft, uint64_t from, const struct raft_append_entrie
 {
 	raft_index	match;
 
-	*why = "denies an entry that the member had acknowledged";
+	*why = "sender rejects an entry that it had acknowledged";
 	if (m->rejected == 0 || m->term != raft_current_term(raft) ||
 		raft_match_index(raft, from, &match) != 0)
 		return true;
@@ -511,15 +511,15 @@ qdb_io_accepts(QdbRaftIo *io, struct raft *raft, const struct raft_message *m, c
 		case RAFT_APPEND_ENTRIES_RESULT:
 			return accepts_result(raft, m->server_id, &m->append_entries_result, why);
 		case RAFT_REQUEST_VOTE_RESULT:
-			*why = "grants a vote of a later term";
+			*why = "vote was granted for a later term";
 			return !m->request_vote_result.vote_granted ||
 				m->request_vote_result.term <= raft_current_term(raft) + 1;
 		case RAFT_INSTALL_SNAPSHOT:
-			*why = "comes from a second leader of this term";
+			*why = "sender is a second leader in the same term";
 			if (raft_state(raft) == RAFT_LEADER &&
 				m->install_snapshot.term == raft_current_term(raft))
 				return false;
-			*why = "snapshot contradicts committed entries";
+			*why = "snapshot conflicts with committed entries";
 			term = qdb_storage_term_of(io->storage, m->install_snapshot.last_index);
 			return m->install_snapshot.last_index > raft_commit_index(raft) ||
 				m->install_snapshot.last_index <= io->storage->snap_index ||

@@ -97,7 +97,7 @@ fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result)
 	if (known)
 		res = qdb_state_apply(r->state, &command);
 	else
-		qdb_io_log(&r->callbacks, QDB_LOG_WARNING, "[raft] entry %llu is malformed and has no effect",
+		qdb_io_log(&r->callbacks, QDB_LOG_WARNING, "[raft] ignoring invalid log entry %llu",
 				   (unsigned long long) index);
 	*result = (void *) (intptr_t) res;
 	r->callbacks.applied(r->callbacks.arg, index, known ? &command : NULL, res);
@@ -112,7 +112,7 @@ fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 
 	if (!qdb_state_encode(r->state, r->snapshot, &len))
 	{
-		qdb_io_log(&r->callbacks, QDB_LOG_WARNING, "[raft] state does not fit a snapshot");
+		qdb_io_log(&r->callbacks, QDB_LOG_WARNING, "[raft] cluster state is too large for a snapshot");
 		return RAFT_TOOBIG;
 	}
 	*bufs = raft_malloc(sizeof(struct raft_buffer));
@@ -155,7 +155,7 @@ qdb_raft_bootstrap(const char *dir, uint64_t id, char *why, size_t why_size)
 	ok = id != 0 && raft_configuration_add(&conf, id, address, RAFT_VOTER) == 0 &&
 		raft_configuration_encode(&conf, &buf) == 0;
 	if (!ok)
-		snprintf(why, why_size, "could not make the first Raft configuration");
+		snprintf(why, why_size, "could not create the initial Raft configuration");
 	else
 		ok = qdb_storage_create(dir, id, RAFT_CHANGE, buf.base, (uint32_t) buf.len,
 								why, why_size);
@@ -187,7 +187,7 @@ qdb_raft_begin_with(const char *dir, uint64_t id, const QdbState *state, char *w
 		raft_configuration_add(&conf, id, address, RAFT_VOTER) == 0 &&
 		raft_configuration_encode(&conf, &buf) == 0;
 	if (!ok)
-		snprintf(why, why_size, "could not make the first Raft snapshot");
+		snprintf(why, why_size, "could not create the initial Raft snapshot");
 	else
 		storage = qdb_storage_open(dir, id, why, why_size);
 	if (storage != NULL)
@@ -341,7 +341,7 @@ qdb_raft_open(const char *dir, uint64_t id, QdbState *state,
 		r->snapshot = malloc(QDB_STATE_MAX_BYTES);
 	if (r == NULL || r->snapshot == NULL || election_ms <= heartbeat_ms || heartbeat_ms == 0)
 	{
-		snprintf(why, why_size, "out of memory, or Raft timeouts are not valid");
+		snprintf(why, why_size, "out of memory, or invalid Raft timeouts");
 		free(r);
 		qdb_storage_close(storage);
 		return NULL;
@@ -358,7 +358,7 @@ qdb_raft_open(const char *dir, uint64_t id, QdbState *state,
 	r->fsm.restore = fsm_restore;
 	qdb_io_init(&r->io, storage, &r->callbacks);
 	if (storage->torn)
-		qdb_io_log(&r->callbacks, QDB_LOG_LOG, "[raft] cut off a batch that a crash had torn");
+		qdb_io_log(&r->callbacks, QDB_LOG_LOG, "[raft] removed an incomplete write, left by a crash, from the end of the log");
 	name_members(r);
 	if (!start(r, id, heartbeat_ms, why, why_size))
 		return NULL;

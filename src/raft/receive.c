@@ -230,7 +230,7 @@ qdb_raft_receive(QdbRaft *r, uint64_t from, const uint8_t *data, uint32_t len)
 {
 	struct raft_message m;
 	char		address[32];
-	const char *why = "it came inside a callback";
+	const char *why = "received during a Raft callback";
 	bool		ok;
 
 	if (r->io.failed)

@@ -29,9 +29,9 @@ finish_change(struct raft_change *req, int status)
 
 	r->changing = false;
 	if (status == 0)
-		qdb_io_log(&r->callbacks, QDB_LOG_DEBUG1, "[raft] Raft's servers follow the members");
+		qdb_io_log(&r->callbacks, QDB_LOG_DEBUG1, "[raft] Raft configuration updated to match the cluster membership");
 	else
-		qdb_io_log(&r->callbacks, QDB_LOG_LOG, "[raft] could not change Raft's servers as the members have changed: %s",
+		qdb_io_log(&r->callbacks, QDB_LOG_LOG, "[raft] could not update the Raft configuration after a membership change: %s",
 				   raft_strerror(status));
 }
 
@@ -154,7 +154,7 @@ qdb_raft_reconcile(QdbRaft *r)
 		rv = start_change(r, &change);
 		r->changing = rv == 0;
 		if (rv != 0)
-			qdb_io_log(&r->callbacks, QDB_LOG_LOG, "[raft] could not change member %llu: %s",
+			qdb_io_log(&r->callbacks, QDB_LOG_LOG, "[raft] could not update member %llu in the Raft configuration: %s",
 					   (unsigned long long) change.id, raft_strerror(rv));
 	}
 	r->depth--;

@@ -30,7 +30,7 @@ qdb_storage_create(const char *dir, uint64_t id, uint8_t type,
 
 	if (id == 0 || len > QDB_RAFT_MAX_ENTRY)
 	{
-		snprintf(why, why_size, "member id or first log entry is not valid");
+		snprintf(why, why_size, "invalid member ID or first Raft log entry");
 		return false;
 	}
 	if (mkdir(dir, QDB_RAFT_DIR_MODE) != 0 && errno != EEXIST)
@@ -46,7 +46,7 @@ qdb_storage_create(const char *dir, uint64_t id, uint8_t type,
 	}
 	if (faccessat(dir_fd, LOG_NAME, F_OK, 0) == 0)
 	{
-		snprintf(why, why_size, "directory \"%s\" has a Raft log already", dir);
+		snprintf(why, why_size, "directory \"%s\" already contains a Raft log", dir);
 		close(dir_fd);
 		return false;
 	}
@@ -111,7 +111,7 @@ settle(QdbRaftStorage *s)
 		qdb_raft_write_at(s->log_fd, buf, len, s->last_batch) &&
 		fsync(s->log_fd) == 0 && fsync(s->dir_fd) == 0;
 	free(buf);
-	return ok || qdb_raft_storage_fail(s, "could not make Raft log \"%s/%s\" durable: %s",
+	return ok || qdb_raft_storage_fail(s, "could not fsync Raft log \"%s/%s\": %s",
 									   s->dir, LOG_NAME, strerror(errno));
 }
 
@@ -206,7 +206,7 @@ qdb_storage_get_snapshot(QdbRaftStorage *s, QdbRaftSnapshot *snap)
 		snap->index == 0 || snap->index > QDB_RAFT_MAX_NUMBER ||
 		snap->term == 0 || snap->term > s->term ||
 		snap->conf_index == 0 || snap->conf_index > snap->index)
-		qdb_raft_storage_fail(s, "Raft snapshot \"%s/%s\" is corrupt or of another version or member",
+		qdb_raft_storage_fail(s, "Raft snapshot \"%s/%s\" is corrupt, has an unsupported version, or belongs to another member",
 							  s->dir, SNAP_NAME);
 	else
 	{
@@ -259,7 +259,7 @@ join_snapshot(QdbRaftStorage *s)
 		return rewrite_log(s, snap.index + 1);
 	}
 	if (s->n > 0 && s->first == snap.index + 1 && s->entries[0].term < snap.term)
-		return qdb_raft_storage_fail(s, "Raft log \"%s\" is corrupt: terms go back after the snapshot",
+		return qdb_raft_storage_fail(s, "Raft log \"%s\" is corrupt: its term is lower than the snapshot's",
 									 s->dir);
 	return true;
 }

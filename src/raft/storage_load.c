@@ -36,7 +36,7 @@ qdb_raft_load_meta(QdbRaftStorage *s)
 	s->term = qdb_get_u64(&r);
 	s->vote = qdb_get_u64(&r);
 	if (magic == META_MAGIC && format != QDB_RAFT_META_FORMAT && !r.failed)
-		qdb_raft_storage_fail(s, "Raft metadata has format %u, this version knows %u",
+		qdb_raft_storage_fail(s, "Raft metadata has format version %u, but this release supports version %u",
 							  format, QDB_RAFT_META_FORMAT);
 	else if (qdb_get_u32(&r) != qdb_crc32c(0, buf, META_SIZE - 4 < len ? META_SIZE - 4 : len) ||
 			 magic != META_MAGIC || !qdb_reader_done(&r) || s->term > QDB_RAFT_MAX_NUMBER)
@@ -130,8 +130,7 @@ scan_log(QdbRaftStorage *s, const uint8_t *buf, size_t len)
 		{
 			/* a torn header is followed by nothing that was written later */
 			if (find_batch(buf + pos + 1, left - 1))
-				return qdb_raft_storage_fail(s, "Raft log \"%s/%s\" is corrupt at offset %zu: "
-											 "damaged before its end", s->dir, LOG_NAME, pos);
+				return qdb_raft_storage_fail(s, "Raft log \"%s/%s\" is corrupt at offset %zu: invalid data before the end of the log", s->dir, LOG_NAME, pos);
 			break;
 		}
 		left -= BATCH_HEADER;
@@ -141,8 +140,7 @@ scan_log(QdbRaftStorage *s, const uint8_t *buf, size_t len)
 		{
 			if (h.len == left)
 				break;
-			return qdb_raft_storage_fail(s, "Raft log \"%s/%s\" is corrupt at offset %zu: "
-										 "wrong checksum before its end", s->dir, LOG_NAME, pos);
+			return qdb_raft_storage_fail(s, "Raft log \"%s/%s\" is corrupt at offset %zu: incorrect checksum before the end of the log", s->dir, LOG_NAME, pos);
 		}
 		if (!load_batch(s, &h, buf + pos + BATCH_HEADER, pos + BATCH_HEADER))
 			return qdb_raft_storage_fail(s, "Raft log \"%s/%s\" is corrupt at offset %zu: "
@@ -173,12 +171,12 @@ qdb_raft_load_log(QdbRaftStorage *s)
 	id = qdb_get_u64(&r);
 	s->first = qdb_get_u64(&r);
 	if (magic == LOG_MAGIC && format != QDB_RAFT_LOG_FORMAT && !r.failed)
-		qdb_raft_storage_fail(s, "Raft log has format %u, this version knows %u",
+		qdb_raft_storage_fail(s, "Raft log has format version %u, but this release supports version %u",
 							  format, QDB_RAFT_LOG_FORMAT);
 	else if (qdb_get_u32(&r) != qdb_crc32c(0, buf, len < LOG_HEADER - 4 ? len : LOG_HEADER - 4) ||
 			 r.failed || magic != LOG_MAGIC ||
 			 s->first == 0 || s->first > QDB_RAFT_MAX_NUMBER)
-		qdb_raft_storage_fail(s, "Raft log \"%s/%s\" is corrupt: bad header", s->dir, LOG_NAME);
+		qdb_raft_storage_fail(s, "Raft log \"%s/%s\" is corrupt: invalid header", s->dir, LOG_NAME);
 	else if (id != s->id)
 		qdb_raft_storage_fail(s, "Raft log belongs to member %llu, not %llu",
 							  (unsigned long long) id, (unsigned long long) s->id);

@@ -326,7 +326,7 @@ get_fields(QdbReader *r, struct raft_message *m, uint8_t version, uint64_t term,
 			m->append_entries_result.last_log_index = qdb_get_u64(r);
 			m->append_entries_result.features = qdb_get_u16(r);
 			m->append_entries_result.capacity = qdb_get_u16(r);
-			*why = "result is not valid";
+			*why = "response is not valid";
 			return m->append_entries_result.rejected <= QDB_RAFT_MAX_NUMBER &&
 				m->append_entries_result.last_log_index <= QDB_RAFT_MAX_NUMBER;
 		case RAFT_REQUEST_VOTE:
@@ -352,7 +352,7 @@ get_fields(QdbReader *r, struct raft_message *m, uint8_t version, uint64_t term,
 			m->timeout_now.last_log_term = qdb_get_u64(r);
 			return true;
 		default:
-			*why = "unknown type";
+			*why = "unknown message type";
 			return false;
 	}
 }
@@ -370,19 +370,19 @@ qdb_wire_decode(const uint8_t *data, uint32_t len, uint64_t from,
 	memset(message, 0, sizeof(*message));
 	message->type = type;
 	message->server_id = from;
-	*why = "unknown format";
+	*why = "unknown message format";
 	if (r.failed || format != QDB_RAFT_WIRE_FORMAT)
 		return false;
 	*why = "term or sender is not valid";
 	if (term == 0 || term > QDB_RAFT_MAX_NUMBER || from == 0)
 		return false;
-	*why = "not valid";
+	*why = "invalid message";
 	if (!get_fields(&r, message, version, term, from, why))
 	{
 		qdb_wire_release(message);
 		return false;
 	}
-	*why = "wrong length";
+	*why = "incorrect message length";
 	if (!qdb_reader_done(&r))
 	{
 		qdb_wire_release(message);

@@ -194,12 +194,12 @@ check_fit(QdbClone *clone)
 	if (!qdb_welcome_misfit(&clone->welcome, &ours, &misfit))
 		return true;
 	if (misfit.kind == QDB_MISFIT_LIMIT)
-		return qdb_clone_refuse(clone, "Raise it in postgresql.conf, restart the server, and join again.",
-								"%s is %u, below the cluster's %u", misfit.what, misfit.ours, misfit.theirs);
+		return qdb_clone_refuse(clone, "Increase the parameter in postgresql.conf, restart the server, and join again.",
+								"%s is %u on this server, but the cluster requires at least %u", misfit.what, misfit.ours, misfit.theirs);
 	return qdb_clone_refuse(clone, misfit.kind == QDB_MISFIT_INITDB ?
-							"Create this server with the same initdb --wal-segsize." :
-							"Install the same major version of PostgreSQL, built the same way.",
-							"the cluster's %s is %u, this server's is %u", misfit.what, misfit.theirs, misfit.ours);
+							"Run initdb for this server with the same --wal-segsize as the cluster." :
+							"Install the same major version of PostgreSQL, built with the same options.",
+							"%s is %u in the cluster, but %u on this server", misfit.what, misfit.theirs, misfit.ours);
 }
 
 static void
@@ -214,7 +214,7 @@ begin_anew(QdbClone *clone)
 	state->timeline = clone->info.timeline;
 	state->redo = clone->info.redo;
 	state->checkpoint = clone->info.checkpoint;
-	ereport(LOG, (errmsg("[failover] Cloning %llu MB in %llu files from %s, to be replayed from %X/%X",
+	ereport(LOG, (errmsg("[failover] Cloning %llu MB in %llu files from %s, replay will start at %X/%X",
 						 (unsigned long long) (clone->info.bytes >> 20),
 						 (unsigned long long) clone->info.nfiles, qdb_member_label(qdb_shared->clone.source),
 						 LSN_FORMAT_ARGS(state->redo))));
@@ -234,15 +234,15 @@ begin_or_resume(QdbClone *clone)
 	clone->flushed = OID_MAX;
 	usable = is_usable(clone, &known);
 	if (!known)
-		return qdb_fetch_fail(clone->fetch, "the source is in another epoch");
+		return qdb_fetch_fail(clone->fetch, "the source node is in a different epoch");
 	qdb_clone_set_phase(QDB_CLONE_PREPARING, "", "", 0);
 	if (!qdb_fetch_prepare(clone->fetch, true, usable ? state->redo : InvalidXLogRecPtr, &clone->info))
 		return false;
 	if (clone->info.resumed && !usable)
-		return qdb_fetch_fail(clone->fetch, "the source goes on with what was not asked for");
+		return qdb_fetch_fail(clone->fetch, "the source node resumed a clone although a new one was requested");
 	clone->resumed = clone->info.resumed;
 	if (clone->resumed)
-		ereport(LOG, (errmsg("[failover] The clone goes on at %llu of %llu MB",
+		ereport(LOG, (errmsg("[failover] Resuming the clone at %llu of %llu MB",
 							 (unsigned long long) (state->bytes_done >> 20),
 							 (unsigned long long) (state->bytes_total >> 20))));
 	else
@@ -277,16 +277,16 @@ qdb_clone_await(QdbClone *clone, bool quorum, XLogRecPtr lsn)
 		if (!qdb_fetch_position(fetch, &now))
 			return false;
 		if (now.epoch != clone->welcome.epoch)
-			return qdb_fetch_fail(fetch, "the source is in another epoch");
+			return qdb_fetch_fail(fetch, "the source node is in a different epoch");
 		if ((quorum ? now.quorum : now.flush) >= lsn || (quorum && is_needed(clone, qdb_now_us() - began)))
 			return true;
 		if (!told)
-			ereport(LOG, (errmsg("[failover] The clone waits until %s has WAL up to %X/%X",
+			ereport(LOG, (errmsg("[failover] Clone is waiting for %s to receive WAL up to %X/%X",
 								 qdb_member_label(clone->source.member), LSN_FORMAT_ARGS(lsn))));
 		told = true;
 		if (qdb_now_us() > began + AWAIT_US)
-			return qdb_fetch_fail(fetch, quorum ? "no quorum has what was cloned" :
-								  "the source is too far behind the primary");
+			return qdb_fetch_fail(fetch, quorum ? "the cloned data has not been replicated to a quorum" :
+								  "the source node is too far behind the primary");
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 50, PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
@@ -348,7 +348,7 @@ await_others(QdbClone *clone)
 		if (oldest != InvalidXLogRecPtr)
 			return qdb_clone_older_wal(clone, oldest);
 		if (qdb_now_us() > deadline)
-			return qdb_fetch_fail(clone->primary, "a witness begins where all voters have WAL up to %X/%X, and %s lacks it",
+			return qdb_fetch_fail(clone->primary, "cannot add a witness until all voters have WAL up to %X/%X, which %s has not received",
 								  LSN_FORMAT_ARGS(clone->state.redo), qdb_member_label(lacking));
 		if (!qdb_fetch_position(clone->primary, &position))
 			return false;
@@ -422,7 +422,7 @@ put_in_place(QdbClone *clone)
 
 	(void) qdb_remove_file(QDB_STAGE_VOID);
 	qdb_stage_commit(stage, "");
-	ereport(LOG, (errmsg("[failover] The clone is complete up to %X/%X: the server restarts with it",
+	ereport(LOG, (errmsg("[failover] Clone is complete up to %X/%X, restarting the server to apply it",
 						 LSN_FORMAT_ARGS(clone->min_recovery))));
 	/* The crash cycle begins; the plan is applied in it. */
 	qdb_end_sessions();
@@ -442,7 +442,7 @@ guarded_attempt(QdbClone *clone, char *why)
 		if (ok && hold_still(clone))
 			put_in_place(clone);
 		else if (ok)
-			strlcpy(why, "this node has followed another primary meanwhile", QDB_REASON_SIZE);
+			strlcpy(why, "this node started following a different primary during the clone", QDB_REASON_SIZE);
 		ok = false;
 	}
 	PG_CATCH();
@@ -481,7 +481,7 @@ pause_ms(int ms)
 static void
 note_attempt(const char *why)
 {
-	ereport(LOG, (errmsg("[failover] The clone was interrupted: %s", why)));
+	ereport(LOG, (errmsg("[failover] Clone was interrupted: %s", why)));
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->clone.attempts++;
 	SpinLockRelease(&qdb_shared->mutex);

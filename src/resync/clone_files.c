@@ -123,14 +123,14 @@ make_tablespace(QdbClone *clone, Oid oid, const char *location)
 	choose_location(clone, location, chosen);
 	strlcpy(path, chosen, sizeof(path));
 	if (pg_mkdir_p(path, pg_dir_create_mode) != 0 && errno != EEXIST)
-		return qdb_clone_refuse(clone, "Create the folder and give it to the user that PostgreSQL runs as.",
-								"could not create directory \"%s\" for a tablespace: %m", chosen);
+		return qdb_clone_refuse(clone, "Create the directory and make the PostgreSQL system user its owner.",
+								"could not create tablespace directory \"%s\": %m", chosen);
 	if (access(chosen, W_OK | X_OK) != 0)
-		return qdb_clone_refuse(clone, "Give the folder to the user that PostgreSQL runs as.",
-								"could not write to directory \"%s\" of a tablespace: %m", chosen);
+		return qdb_clone_refuse(clone, "Make the PostgreSQL system user the owner of the directory.",
+								"could not write to tablespace directory \"%s\": %m", chosen);
 	if (strcmp(chosen, location) != 0)
-		ereport(LOG, (errmsg("[failover] tablespace %u is put into \"%s\"", oid, chosen),
-					  errdetail("\"%s\" is not empty on this machine.", location)));
+		ereport(LOG, (errmsg("[failover] placing tablespace %u in \"%s\"", oid, chosen),
+					  errdetail("Directory \"%s\" is not empty on this machine.", location)));
 	if (symlink(chosen, link) != 0)
 		return fail_errno(clone, "create symbolic link", link);
 	return true;
@@ -171,8 +171,8 @@ check_space(FileSink *sink)
 		available = (uint64) vfs.f_bavail * vfs.f_frsize;
 		if (available < sink->needs[i].bytes + SPARE_BYTES)
 			return qdb_clone_refuse(sink->clone,
-									"Old and new data are there at the same time until the new is complete. Make room and join again.",
-									"the cluster's data needs %llu MB in \"%s\", and %llu MB are free",
+									"The existing data is kept until the clone is complete, so both must fit. Free some disk space and join again.",
+									"not enough disk space: the clone needs %llu MB in \"%s\", but only %llu MB are free",
 									(unsigned long long) ((sink->needs[i].bytes + SPARE_BYTES) >> 20), path,
 									(unsigned long long) (available >> 20));
 	}
@@ -188,7 +188,7 @@ keep_entry(FileSink *sink, const QdbManifestEntry *entry)
 	uint32		len = sizeof(buf);
 
 	if (!qdb_manifest_entry_encode(entry, buf, &len))
-		return qdb_fetch_fail(sink->clone->fetch, "malformed manifest");
+		return qdb_fetch_fail(sink->clone->fetch, "invalid file list from the source node");
 	if (entry->kind == QDB_ENTRY_FILE)
 		appendBinaryStringInfo(&sink->files, (char *) buf, len);
 	else if (sink->relations != NULL && fwrite(buf, len, 1, sink->relations) != 1)
@@ -203,8 +203,8 @@ check_locale(QdbClone *clone, const char *name)
 	locale_t	locale = newlocale(LC_ALL_MASK, name, (locale_t) 0);
 
 	if (locale == (locale_t) 0)
-		return qdb_clone_refuse(clone, "Install it in the operating system (Debian: dpkg-reconfigure locales), and join again.",
-								"a database of the cluster uses the locale \"%s\", which this machine does not have",
+		return qdb_clone_refuse(clone, "Install the locale in the operating system (on Debian, run dpkg-reconfigure locales) and join again.",
+								"a database in the cluster uses locale \"%s\", which is not installed on this machine",
 								name);
 	freelocale(locale);
 	return true;
@@ -330,7 +330,7 @@ static bool
 use_position(FileSink *sink, QdbFetch *fetch, const QdbSourcePosition *position)
 {
 	if (position->epoch != sink->clone->welcome.epoch)
-		return qdb_fetch_fail(fetch, "the source is in another epoch");
+		return qdb_fetch_fail(fetch, "the source node is in a different epoch");
 	if (sink->pending.reach != InvalidXLogRecPtr && position->quorum >= sink->pending.reach)
 	{
 		qdb_clone_save(&sink->pending);
@@ -352,7 +352,7 @@ take_position(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTrans
 
 	if (answer->status != QDB_TRANSFER_OK ||
 		!qdb_source_position_decode(answer->data, answer->length, &position))
-		return qdb_fetch_fail(fetch, "malformed answer");
+		return qdb_fetch_fail(fetch, "invalid response from the source node");
 	return use_position(arg, fetch, &position);
 }
 
@@ -384,7 +384,7 @@ take_piece(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 	char		path[MAXPGPATH];
 
 	if (answer->length > request->length)
-		return qdb_fetch_fail(fetch, "an answer is too long");
+		return qdb_fetch_fail(fetch, "response from the source node is too long");
 	relation_path(&request->relation, path);
 
 
@@ -468,7 +468,7 @@ qdb_clone_visit_relations(QdbClone *clone, uint64 offset, QdbRelationVisit visit
 
 		CHECK_FOR_INTERRUPTS();
 		if (qdb_manifest_entry_decode(buf, have, &entry, &used) <= 0 || entry.kind != QDB_ENTRY_RELATION)
-			ereport(ERROR, (errcode(ERRCODE_DATA_CORRUPTED), errmsg("the list of relations is damaged")));
+			ereport(ERROR, (errcode(ERRCODE_DATA_CORRUPTED), errmsg("the list of relations to clone is corrupt")));
 		have -= used;
 		memmove(buf, buf + used, have);
 		ok = visit(clone, &entry, used, arg);
@@ -504,7 +504,7 @@ take_file(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferA
 	if (answer->length > request->length ||
 		qdb_manifest_entry_decode((uint8 *) sink->files.data + request->lsn,
 								  sink->files.len - request->lsn, &entry, &used) != 1)
-		return qdb_fetch_fail(fetch, "malformed answer");
+		return qdb_fetch_fail(fetch, "invalid response from the source node");
 	if (answer->status == QDB_TRANSFER_OK &&
 		(!open_file(sink, entry.path, entry.mode) ||
 		 (request->offset == 0 && ftruncate(sink->fd, 0) != 0) ||
@@ -527,7 +527,7 @@ fetch_files(FileSink *sink)
 
 		if (qdb_manifest_entry_decode((uint8 *) sink->files.data + pos, sink->files.len - pos,
 									  &entry, &used) != 1)
-			return qdb_fetch_fail(sink->clone->fetch, "malformed manifest");
+			return qdb_fetch_fail(sink->clone->fetch, "invalid file list from the source node");
 		pos += used;
 		if (strcmp(entry.path, "PG_VERSION") == 0)
 			continue;			/* the same here */

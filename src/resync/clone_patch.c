@@ -73,7 +73,7 @@ require_room(const char *path, uint64 bytes)
 	uint64		room = qdb_free_space(path);
 
 	errno = ENOSPC;
-	require(room >= bytes + QDB_MIN_FREE_SPACE, "find room for", path);
+	require(room >= bytes + QDB_MIN_FREE_SPACE, "find enough disk space for", path);
 }
 
 static uint64
@@ -175,7 +175,7 @@ take_digests(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransf
 	int			ours = qdb_digest_pages(comparison->fd, request, digests);
 
 	if (theirs > request->nblocks)
-		return qdb_fetch_fail(fetch, "an answer is too long");
+		return qdb_fetch_fail(fetch, "response from the source node is too long");
 	if (theirs < request->nblocks)
 		comparison->length = Min(comparison->length, first + theirs);
 	/* What cannot be read here is fetched too. */
@@ -191,7 +191,7 @@ find_differences(Comparison *comparison, const QdbRelationName *name)
 
 	request.flag = comparison->clone->control.data_checksum_version == 0;
 	if (!pg_strong_random(request.key, sizeof(request.key)))
-		elog(ERROR, "could not draw a key for digests");
+		elog(ERROR, "could not generate a random key for page digests");
 	for (BlockNumber block = 0; block < comparison->length; block += request.nblocks)
 	{
 		request.offset = (uint64) block * BLCKSZ;
@@ -211,7 +211,7 @@ take_pages(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 	const uint8 *pages;
 
 	if (answer->length > request->length)
-		return qdb_fetch_fail(fetch, "an answer is too long");
+		return qdb_fetch_fail(fetch, "response from the source node is too long");
 	pages = qdb_with_checksums(&clone->control, answer->data, answer->length, request->relation.segment * RELSEG_SIZE + block);
 	for (uint32 at = 0; at + BLCKSZ <= answer->length; at += BLCKSZ, block++)
 	{
@@ -263,7 +263,7 @@ set_time(const char *path, time_t seconds)
 {
 	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = seconds}};
 
-	require(utimensat(AT_FDCWD, path, times, 0) == 0, "set the time of", path);
+	require(utimensat(AT_FDCWD, path, times, 0) == 0, "set modification time of", path);
 }
 
 bool
@@ -306,7 +306,7 @@ compare_if_changed(QdbClone *clone, const QdbManifestEntry *entry, uint32 length
 	if (!find_patch(entry, &paths, &patch) || qdb_is_unchanged(paths.staged, patch.st_mtime))
 		return true;
 	*(bool *) changed = true;
-	ereport(LOG, (errmsg("[failover] This server has written to \"%s\" during its clone: a copy is compared", paths.own)));
+	ereport(LOG, (errmsg("[failover] File \"%s\" was modified during the clone, comparing a copy of it", paths.own)));
 	/* These pages may be newer than what the saved state says. */
 	require(unlink(QDB_CLONE_STATE) == 0 || errno == ENOENT, "remove file", QDB_CLONE_STATE);
 	snprintf(copy, sizeof(copy), "%s.copy", paths.staged);
@@ -380,6 +380,6 @@ qdb_clone_plan_patches(QdbClone *clone, QdbStage *stage)
 	(void) qdb_clone_visit_relations(clone, 0, plan_look, stage);
 	(void) qdb_clone_visit_relations(clone, 0, plan_patch, &planner);
 	if (planner.bytes > 0)
-		ereport(LOG, (errmsg("[failover] The clone keeps files of " UINT64_FORMAT " MB, in which " UINT64_FORMAT " pages differ",
+		ereport(LOG, (errmsg("[failover] Clone reuses " UINT64_FORMAT " MB of existing files, in which " UINT64_FORMAT " pages differ",
 							 planner.bytes >> 20, planner.pages)));
 }

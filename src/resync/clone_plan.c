@@ -77,7 +77,7 @@ take_wal(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferAn
 	XLogSegNo	segno;
 
 	if (answer->status != QDB_TRANSFER_OK || answer->length != request->length)
-		return qdb_fetch_fail(fetch, "WAL at %X/%X is not there", LSN_FORMAT_ARGS(request->lsn));
+		return qdb_fetch_fail(fetch, "WAL at %X/%X is not available on the source node", LSN_FORMAT_ARGS(request->lsn));
 	XLByteToSeg(request->lsn, segno, wal_segment_size);
 	if (!open_segment(sink, request->timeline, segno))
 		return false;
@@ -134,7 +134,7 @@ open_path(QdbClone *clone)
 	TLHistoryFileName(name, tip);
 	if (tip > 1 && !qdb_history_read_at(psprintf(STAGED_WAL "/%s", name), &history))
 	{
-		(void) qdb_fetch_fail(clone->fetch, "the source's history of timeline %u cannot be read", tip);
+		(void) qdb_fetch_fail(clone->fetch, "could not read the source node's history of timeline %u", tip);
 		return NULL;
 	}
 	path = qdb_wal_path(STAGED_WAL, &history, tip);
@@ -236,7 +236,7 @@ qdb_clone_wal(QdbClone *clone)
 			break;
 		}
 		if (clone->end.epoch != clone->welcome.epoch || clone->end.timeline != clone->welcome.timeline)
-			ok = qdb_fetch_fail(clone->fetch, "the source is in another epoch");
+			ok = qdb_fetch_fail(clone->fetch, "the source node is in a different epoch");
 		ok = ok && fetch_range(clone, path, from, clone->end.flush, &sink);
 		if (clone->end.flush - from < (uint64) wal_segment_size && round > 0)
 			break;
@@ -248,7 +248,7 @@ qdb_clone_wal(QdbClone *clone)
 	{
 		clone->min_recovery = qdb_last_record_end(path, clone->state.redo, clone->end.flush);
 		if (clone->min_recovery < clone->state.checkpoint)
-			ok = qdb_fetch_fail(clone->fetch, "the WAL from %X/%X on cannot be read",
+			ok = qdb_fetch_fail(clone->fetch, "could not read the cloned WAL starting at %X/%X",
 								LSN_FORMAT_ARGS(clone->state.redo));
 	}
 	return ok;
@@ -288,7 +288,7 @@ qdb_clone_control(QdbClone *clone)
 	if (!qdb_fetch_control(clone->fetch, &control.data))
 		return false;
 	if (control.data.system_identifier != clone->welcome.system_identifier)
-		return qdb_fetch_fail(clone->fetch, "its control file names another system");
+		return qdb_fetch_fail(clone->fetch, "the source node's control file has a different system identifier");
 
 	/*
 	 * All pages have them, whoever they came from: a node that had checksums
@@ -428,7 +428,7 @@ sync_tablespaces(void)
 		fd = OpenTransientFile(path, O_RDONLY | PG_BINARY);
 		if (fd < 0 || syncfs(fd) != 0)
 			ereport(ERROR, (errcode_for_file_access(),
-							errmsg("could not synchronize \"%s\": %m", path)));
+							errmsg("could not fsync \"%s\": %m", path)));
 		CloseTransientFile(fd);
 		qdb_stage_sync_tree(path, &synced);
 	}

@@ -148,7 +148,7 @@ open_replica(QdbClone *clone, char *why)
 		return false;
 	if (welcome.epoch != clone->welcome.epoch || welcome.timeline != clone->welcome.timeline ||
 		welcome.system_identifier != clone->welcome.system_identifier)
-		return qdb_fetch_fail(clone->fetch, "it serves other data than the primary has");
+		return qdb_fetch_fail(clone->fetch, "the source node's epoch, timeline or system identifier differs from the primary's");
 	return true;
 }
 

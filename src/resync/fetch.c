@@ -113,14 +113,14 @@ await_frame(QdbFetch *fetch, QdbFrame *frame, int64 silence_us)
 		if (qdb_channel_receive(fetch->channel, frame))
 			return true;
 		if (qdb_channel_state(fetch->channel) == QDB_CHANNEL_FAILED)
-			return qdb_fetch_fail(fetch, "the connection failed: %s", qdb_channel_error(fetch->channel));
+			return qdb_fetch_fail(fetch, "connection failed: %s", qdb_channel_error(fetch->channel));
 		if (qdb_channel_bytes_received(fetch->channel) != received)
 		{
 			received = qdb_channel_bytes_received(fetch->channel);
 			deadline = qdb_now_us() + silence_us;
 		}
 		if (qdb_now_us() > deadline)
-			return qdb_fetch_fail(fetch, "no answer in time");
+			return qdb_fetch_fail(fetch, "timed out waiting for a response");
 		wait_channel(fetch->channel, 1000);
 		qdb_channel_drive(fetch->channel);
 	}
@@ -135,9 +135,9 @@ read_greeting(QdbFetch *fetch, const QdbFrame *frame, QdbFilesWelcome *welcome, 
 		qdb_files_welcome_decode(frame->payload, frame->length, welcome))
 		return true;
 	if (frame->type != QDB_FRAME_STREAM_REFUSED)
-		return qdb_fetch_fail(fetch, "unexpected answer to the greeting");
+		return qdb_fetch_fail(fetch, "unexpected response to the handshake");
 	if (!qdb_refusal_decode(frame->payload, frame->length, &refusal))
-		return qdb_fetch_fail(fetch, "malformed refusal");
+		return qdb_fetch_fail(fetch, "invalid error response");
 	*retry = refusal.retry;
 	return qdb_fetch_fail(fetch, "%s", refusal.text);
 }
@@ -147,7 +147,7 @@ static bool
 is_source(QdbFetch *fetch, uint64 source, const QdbFilesHello *hello)
 {
 	const QdbMember *member;
-	const char *complaint = "it is no member any more";
+	const char *complaint = "the node is no longer a cluster member";
 
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	member = qdb_member_by_id(&qdb_shared->state, source);
@@ -180,7 +180,7 @@ greet(QdbFetch *fetch, uint64 source, const char *address, const QdbFilesHello *
 		return false;
 	if (!qdb_files_hello_encode(hello, buf, &len) ||
 		!qdb_channel_send(fetch->channel, QDB_FRAME_FILES_HELLO, buf, len))
-		return qdb_fetch_fail(fetch, "could not send the greeting");
+		return qdb_fetch_fail(fetch, "could not send the handshake");
 	return await_frame(fetch, &frame, CONNECT_US) && read_greeting(fetch, &frame, welcome, retry);
 }
 
@@ -252,14 +252,14 @@ take_answer(QdbFetch *fetch)
 		QdbFilesWelcome welcome;
 		bool		retry;
 
-		return read_greeting(fetch, &frame, &welcome, &retry) && qdb_fetch_fail(fetch, "unexpected answer");
+		return read_greeting(fetch, &frame, &welcome, &retry) && qdb_fetch_fail(fetch, "unexpected response from the source node");
 	}
 	if (frame.type != QDB_FRAME_FILES_DATA || !qdb_transfer_answer_decode(frame.payload, frame.length, &answer))
-		return qdb_fetch_fail(fetch, "malformed answer");
+		return qdb_fetch_fail(fetch, "invalid response from the source node");
 	if (answer.number != fetch->tail - 1)
-		return qdb_fetch_fail(fetch, "an answer is missing");
+		return qdb_fetch_fail(fetch, "a response from the source node is missing");
 	if (answer.status == QDB_TRANSFER_FAILED)
-		return qdb_fetch_fail(fetch, "the source says: %.*s", (int) Min(answer.length, QDB_REASON_SIZE - 32),
+		return qdb_fetch_fail(fetch, "source node reported: %.*s", (int) Min(answer.length, QDB_REASON_SIZE - 32),
 							  (const char *) answer.data);
 	fetch->bytes += answer.length;
 	if (fetch->report != NULL)
@@ -316,7 +316,7 @@ take_one(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferAn
 
 	one->gone = answer->status == QDB_TRANSFER_GONE;
 	if (answer->length > one->size)
-		return qdb_fetch_fail(fetch, "an answer is too long");
+		return qdb_fetch_fail(fetch, "response from the source node is too long");
 	if (answer->length > 0)
 		memcpy(one->buf, answer->data, answer->length);
 	one->length = answer->length;
@@ -336,7 +336,7 @@ qdb_fetch_one(QdbFetch *fetch, const QdbTransferRequest *request, void *buf, siz
 	if (gone != NULL)
 		*gone = one.gone;
 	else if (one.gone)
-		return qdb_fetch_fail(fetch, "the source does not have it");
+		return qdb_fetch_fail(fetch, "the requested data does not exist on the source node");
 	return true;
 }
 
@@ -349,7 +349,7 @@ qdb_fetch_prepare(QdbFetch *fetch, bool checkpoint, XLogRecPtr resume, QdbManife
 
 	if (!qdb_fetch_one(fetch, &request, buf, sizeof(buf), &length, NULL))
 		return false;
-	return qdb_manifest_info_decode(buf, length, info) || qdb_fetch_fail(fetch, "malformed answer");
+	return qdb_manifest_info_decode(buf, length, info) || qdb_fetch_fail(fetch, "invalid response from the source node");
 }
 
 bool
@@ -361,7 +361,7 @@ qdb_fetch_position(QdbFetch *fetch, QdbSourcePosition *position)
 
 	if (!qdb_fetch_one(fetch, &request, buf, sizeof(buf), &length, NULL))
 		return false;
-	return qdb_source_position_decode(buf, length, position) || qdb_fetch_fail(fetch, "malformed answer");
+	return qdb_source_position_decode(buf, length, position) || qdb_fetch_fail(fetch, "invalid response from the source node");
 }
 
 bool
@@ -372,7 +372,7 @@ qdb_fetch_control(QdbFetch *fetch, ControlFileData *control)
 
 	if (!qdb_fetch_one(fetch, &request, control, sizeof(*control), &length, NULL))
 		return false;
-	return length == sizeof(*control) || qdb_fetch_fail(fetch, "its control file has another size");
+	return length == sizeof(*control) || qdb_fetch_fail(fetch, "the source node's control file has an unexpected size");
 }
 
 bool
@@ -401,7 +401,7 @@ take_manifest(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTrans
 	uint32		pos = 0;
 
 	if (answer->length != request->length || input->used + answer->length > sizeof(input->buf))
-		return qdb_fetch_fail(fetch, "the manifest is cut off");
+		return qdb_fetch_fail(fetch, "file list from the source node is truncated");
 	memcpy(input->buf + input->used, answer->data, answer->length);
 	input->used += answer->length;
 	while (!input->ended)
@@ -413,7 +413,7 @@ take_manifest(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTrans
 		if (rc == 0)
 			break;
 		if (rc < 0)
-			return qdb_fetch_fail(fetch, "malformed manifest");
+			return qdb_fetch_fail(fetch, "invalid file list from the source node");
 		pos += used;
 		input->ended = entry.kind == QDB_ENTRY_END;
 		if (!input->take(fetch, &entry, input->arg))
@@ -422,7 +422,7 @@ take_manifest(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTrans
 	input->used -= pos;
 	memmove(input->buf, input->buf + pos, input->used);
 	/* The rest of an entry is never longer than one can be. */
-	return input->used < QDB_MANIFEST_ENTRY_MAX || qdb_fetch_fail(fetch, "malformed manifest");
+	return input->used < QDB_MANIFEST_ENTRY_MAX || qdb_fetch_fail(fetch, "invalid file list from the source node");
 }
 
 bool
@@ -444,7 +444,7 @@ qdb_fetch_manifest(QdbFetch *fetch, const QdbManifestInfo *info, QdbEntryTake ta
 	}
 	ok = ok && qdb_fetch_finish(fetch);
 	if (ok && (!input->ended || input->used > 0))
-		ok = qdb_fetch_fail(fetch, "the manifest has no end");
+		ok = qdb_fetch_fail(fetch, "file list from the source node is incomplete");
 	pfree(input);
 	return ok;
 }

@@ -53,7 +53,7 @@ remove_garbage(void)
 		}
 		FreeDir(dir);
 		if (!used && qdb_file_exists(line) && !rmtree(line, true))
-			ereport(LOG, (errmsg("[failover] Could not remove all of \"%s\"", line)));
+			ereport(LOG, (errmsg("[failover] could not completely remove directory \"%s\"", line)));
 	}
 	if (list != NULL)
 		FreeFile(list);
@@ -72,10 +72,10 @@ clean_up(void)
 	 */
 	(void) unlink(QDB_CLONE_STATE);
 	if (qdb_file_exists(QDB_CLONE_OLD) && !rmtree(QDB_CLONE_OLD, true))
-		ereport(LOG, (errmsg("[failover] Could not remove all of \"%s\"", QDB_CLONE_OLD)));
+		ereport(LOG, (errmsg("[failover] could not completely remove directory \"%s\"", QDB_CLONE_OLD)));
 	qdb_stage_clear();
 	if (qdb_file_exists(QDB_DISCARDED_DIR) && !rmtree(QDB_DISCARDED_DIR, true))
-		ereport(LOG, (errmsg("[failover] Could not remove all of \"%s\"", QDB_DISCARDED_DIR)));
+		ereport(LOG, (errmsg("[failover] could not completely remove directory \"%s\"", QDB_DISCARDED_DIR)));
 }
 
 static void
@@ -129,6 +129,6 @@ qdb_resync_main(Datum arg)
 	else if (task == QDB_RESYNC_REWIND)
 		qdb_rewind_run(&self);
 	else if (!qdb_clone_run(&self, task == QDB_RESYNC_JOIN, why))
-		ereport(LOG, (errmsg("[failover] The clone was given up: %s", why)));
+		ereport(LOG, (errmsg("[failover] Clone was abandoned: %s", why)));
 	proc_exit(0);
 }

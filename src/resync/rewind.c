@@ -50,7 +50,7 @@ read_own_control(QdbRewind *rewind)
 	pfree(control);
 	/* postgres.md 18: without them a page may differ and no record says so. */
 	if (!rewind->own.wal_log_hints && rewind->own.data_checksum_version == 0)
-		qdb_rewind_impossible("hint bits were not logged here; only a restart as a member changes that");
+		qdb_rewind_impossible("neither wal_log_hints nor data checksums were enabled on this node; wal_log_hints takes effect when it restarts as a cluster member");
 }
 
 static void
@@ -62,7 +62,7 @@ connect_source(QdbRewind *rewind)
 	bool		retry;
 
 	if (holder == NULL)
-		ereport(ERROR, (errmsg("the holder of the seat is no member")));
+		ereport(ERROR, (errmsg("the elected primary is not a cluster member")));
 	strlcpy(hello.cluster_id, rewind->self.cluster_id, sizeof(hello.cluster_id));
 	hello.member = rewind->self.member;
 	hello.incarnation = rewind->self.incarnation;
@@ -71,12 +71,12 @@ connect_source(QdbRewind *rewind)
 	rewind->fetch = qdb_fetch_open(holder->id, holder->host, holder->replication_port, &hello, &rewind->welcome, why, &retry);
 	if (rewind->fetch == NULL)
 		ereport(ERROR, (errcode(ERRCODE_CONNECTION_FAILURE),
-						errmsg("node \"%s\" does not serve: %s", holder->name, why)));
+						errmsg("could not fetch files from node \"%s\": %s", holder->name, why)));
 	if (rewind->welcome.system_identifier != rewind->own.system_identifier ||
 		rewind->welcome.timeline != rewind->grant->timeline ||
 		rewind->welcome.wal_segment_size != wal_segment_size || rewind->welcome.block_size != BLCKSZ ||
 		rewind->welcome.segment_blocks != RELSEG_SIZE)
-		ereport(ERROR, (errmsg("node \"%s\" serves other data than epoch " UINT64_FORMAT " has",
+		ereport(ERROR, (errmsg("system identifier, timeline or block sizes of node \"%s\" do not match epoch " UINT64_FORMAT,
 							   holder->name, rewind->epoch)));
 }
 
@@ -112,18 +112,18 @@ hold_still(const QdbRewind *rewind)
 		qdb_shared->clone.phase = QDB_CLONE_STAGED;
 	SpinLockRelease(&qdb_shared->mutex);
 	if (!still)
-		ereport(ERROR, (errmsg("a newer epoch has begun")));
+		ereport(ERROR, (errmsg("a newer epoch has started")));
 	if (GetXLogReplayRecPtr(NULL) > rewind->own_end)
-		ereport(ERROR, (errmsg("this node has replayed more WAL meanwhile")));
+		ereport(ERROR, (errmsg("this node replayed more WAL during the rewind")));
 }
 
 static void
 log_begin(const QdbRewind *rewind)
 {
-	ereport(LOG, (errmsg("[failover] Rewinding from %X/%X of timeline %u to the fork at %X/%X of timeline %u",
+	ereport(LOG, (errmsg("[failover] Rewinding from %X/%X on timeline %u to switch point %X/%X on timeline %u",
 						 LSN_FORMAT_ARGS(rewind->own_end), rewind->own_timeline,
 						 LSN_FORMAT_ARGS(rewind->fork), rewind->fork_timeline),
-				  errdetail("Replay will start at %X/%X; " INT64_FORMAT " relations were changed past the fork.",
+				  errdetail("Replay will start at %X/%X. " INT64_FORMAT " relations were changed after the switch point.",
 							LSN_FORMAT_ARGS(rewind->checkpoint.redo),
 							(int64) hash_get_num_entries(rewind->relations))));
 }
@@ -186,9 +186,9 @@ do_rewind(QdbRewind *rewind)
 	qdb_stage_need_room(rewind->growth);
 	hold_still(rewind);
 	if (!qdb_rewinds_store(rewind->epoch, qdb_rewinds_load(rewind->epoch) + 1))
-		ereport(ERROR, (errcode(ERRCODE_IO_ERROR), errmsg("could not count the rewind")));
+		ereport(ERROR, (errcode(ERRCODE_IO_ERROR), errmsg("could not update the rewind counter")));
 	qdb_stage_commit(rewind->stage, rewind->lost.folder);
-	ereport(LOG, (errmsg("[failover] The rewind is staged: replay restarts at %X/%X and is consistent at %X/%X",
+	ereport(LOG, (errmsg("[failover] Rewind is staged: replay will restart at %X/%X and reach consistency at %X/%X",
 						 LSN_FORMAT_ARGS(rewind->checkpoint.redo), LSN_FORMAT_ARGS(rewind->min_recovery))));
 	/* The crash cycle begins; the plan is applied in it. */
 	qdb_end_sessions();
@@ -202,7 +202,7 @@ begin_state(QdbRewind *rewind, const QdbIdentity *self)
 	rewind->state = qdb_copy_state();
 	rewind->grant = qdb_current_grant(rewind->state);
 	if (rewind->grant == NULL || rewind->grant->holder == self->member || !RecoveryInProgress())
-		ereport(ERROR, (errmsg("nobody else holds the seat now")));
+		ereport(ERROR, (errmsg("no other node is currently the primary")));
 	rewind->epoch = rewind->grant->epoch;
 }
 
@@ -240,7 +240,7 @@ note_failure(const char *reason, int sqlstate)
 	qdb_shared->rewind.unreachable = sqlstate == ERRCODE_CONNECTION_FAILURE || sqlstate == ERRCODE_DISK_FULL;
 	memcpy(qdb_shared->rewind.reason, copy, sizeof(copy));
 	SpinLockRelease(&qdb_shared->mutex);
-	ereport(LOG, (errmsg("[failover] The rewind did not work: %s", copy)));
+	ereport(LOG, (errmsg("[failover] Rewind failed: %s", copy)));
 }
 
 void

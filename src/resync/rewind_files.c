@@ -100,7 +100,7 @@ take_entry(QdbFetch *fetch, const QdbManifestEntry *entry, void *arg)
 	if (entry->kind == QDB_ENTRY_RELATION)
 		relation_path(&entry->relation, path);
 	else if (strlcpy(path, entry->path, sizeof(path)) >= sizeof(path))
-		return qdb_fetch_fail(fetch, "a path of the source is too long");
+		return qdb_fetch_fail(fetch, "a file path on the source node is too long");
 	file = hash_search(work->files, path, HASH_ENTER, NULL);
 	file->kind = entry->kind;
 	file->id = entry->id;
@@ -173,7 +173,7 @@ take_blocks(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfe
 		if ((answer->mask & (uint32) 1 << i) == 0)
 			continue;
 		if (data + BLCKSZ > answer->data + answer->length)
-			return qdb_fetch_fail(fetch, "blocks are missing in an answer");
+			return qdb_fetch_fail(fetch, "response from the source node is missing blocks");
 		write_item(item, &block, sizeof(block), offset);
 		write_item(item, qdb_with_checksums(item->source, data, BLCKSZ, request->blocks[i]), BLCKSZ,
 				   offset + sizeof(block));

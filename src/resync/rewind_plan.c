@@ -88,7 +88,7 @@ qdb_rewind_history(QdbRewind *rewind)
 	TLHistoryFileName(content, rewind->welcome.timeline);
 	if (!qdb_history_read_at(psprintf(QDB_REWIND_WAL "/%s", content), &rewind->history) ||
 		rewind->history.nlines == 0)
-		ereport(ERROR, (errmsg("the source's history of timeline %u cannot be read", rewind->welcome.timeline)));
+		ereport(ERROR, (errmsg("could not read the source node's history of timeline %u", rewind->welcome.timeline)));
 	pfree(content);
 }
 
@@ -102,7 +102,7 @@ take_wal(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferAn
 	char		path[MAXPGPATH];
 
 	if (answer->status != QDB_TRANSFER_OK || answer->length != request->length)
-		return qdb_fetch_fail(fetch, "WAL at %X/%X is not there", LSN_FORMAT_ARGS(request->lsn));
+		return qdb_fetch_fail(fetch, "WAL at %X/%X is not available on the source node", LSN_FORMAT_ARGS(request->lsn));
 	wal_name(path, QDB_REWIND_WAL, request->timeline, segno);
 	if (sink->file < 0 || sink->segno != segno || sink->timeline != request->timeline)
 	{
@@ -152,7 +152,7 @@ find_staged_end(QdbRewind *rewind, const QdbWalPath *source)
 	XLogRecPtr	end = qdb_last_record_end(path, start, rewind->end.flush);
 
 	if (end == InvalidXLogRecPtr)
-		ereport(ERROR, (errmsg("the source's WAL of timeline %u has no record", rewind->welcome.timeline)));
+		ereport(ERROR, (errmsg("the source node has no WAL record on timeline %u", rewind->welcome.timeline)));
 	return end;
 }
 
@@ -207,7 +207,7 @@ qdb_rewind_wal(QdbRewind *rewind)
 
 	qdb_rewind_need(rewind, qdb_fetch_position(rewind->fetch, &rewind->end));
 	if (rewind->end.epoch != rewind->epoch || rewind->end.timeline != rewind->welcome.timeline)
-		ereport(ERROR, (errmsg("the source is in another epoch")));
+		ereport(ERROR, (errmsg("the source node is in a different epoch")));
 	if (!qdb_visit_wal_files(plan_removal, rewind))
 		ereport(ERROR, (errcode(ERRCODE_IO_ERROR), errmsg("could not read directory \"%s\"", XLOGDIR)));
 	for (int i = 0; i < source->nparts; i++)
@@ -241,7 +241,7 @@ qdb_rewind_control(QdbRewind *rewind)
 	memset(&control, 0, sizeof(control));
 	qdb_rewind_need(rewind, qdb_fetch_control(rewind->fetch, &control.data));
 	if (control.data.system_identifier != rewind->own.system_identifier)
-		qdb_rewind_impossible("the source's control file names another system");
+		qdb_rewind_impossible("the source node's control file has a different system identifier");
 	/* Most pages stay, and with them what they have. */
 	control.data.data_checksum_version = rewind->own.data_checksum_version;
 	control.data.state = DB_IN_ARCHIVE_RECOVERY;

@@ -34,7 +34,7 @@ path_of(TimeLineID timeline)
 	QdbWalPath *path;
 
 	if (!qdb_history_read(timeline, &history))
-		qdb_rewind_impossible("the history of timeline %u cannot be read", timeline);
+		qdb_rewind_impossible("could not read the history of timeline %u", timeline);
 	path = qdb_wal_path(XLOGDIR, &history, timeline);
 	qdb_history_free(&history);
 	return path;
@@ -51,7 +51,7 @@ qdb_rewind_find_fork(QdbRewind *rewind)
 	rewind->own_path = path_of(rewind->own_timeline);
 	if (!qdb_rewind_fork(rewind->own_path->parts, rewind->own_path->nparts,
 						 source->parts, source->nparts, &rewind->fork_timeline, &rewind->fork))
-		qdb_rewind_impossible("timeline %u has nothing in common with the primary's timeline %u",
+		qdb_rewind_impossible("timeline %u has no common ancestor with the primary's timeline %u",
 							  rewind->own_timeline, rewind->welcome.timeline);
 	/* I10: the fork is one that the promised epoch's history names. */
 	if (rewind->fork_timeline != rewind->welcome.timeline)
@@ -61,7 +61,7 @@ qdb_rewind_find_fork(QdbRewind *rewind)
 		if (rewind->fork_timeline >= rewind->state->grants[0].timeline &&
 			(!qdb_history_limit(rewind->state, rewind->grant, rewind->fork_timeline, &limit) ||
 			 limit < rewind->fork))
-			qdb_rewind_impossible("the fork at %X/%X of timeline %u is not in the history of epoch "
+			qdb_rewind_impossible("switch point %X/%X of timeline %u is not in the history of epoch "
 								  UINT64_FORMAT, LSN_FORMAT_ARGS(rewind->fork),
 								  rewind->fork_timeline, rewind->epoch);
 	}
@@ -145,18 +145,18 @@ qdb_rewind_find_checkpoint(QdbRewind *rewind)
 		CHECK_FOR_INTERRUPTS();
 		XLogBeginRead(reader, position);
 		if (XLogReadRecord(reader, &message) == NULL)
-			qdb_rewind_impossible("WAL at %X/%X, before the fork at %X/%X, is not there any more",
+			qdb_rewind_impossible("WAL at %X/%X, before switch point %X/%X, is no longer available",
 								  LSN_FORMAT_ARGS(position), LSN_FORMAT_ARGS(rewind->fork));
 		if (take_checkpoint(rewind, reader, &limits))
 			break;
 		position = XLogRecGetPrev(reader);
 		if (position == InvalidXLogRecPtr)
-			qdb_rewind_impossible("no checkpoint before the fork at %X/%X is left",
+			qdb_rewind_impossible("no checkpoint before switch point %X/%X is available",
 								  LSN_FORMAT_ARGS(rewind->fork));
 	}
 	XLogBeginRead(reader, rewind->checkpoint.redo);
 	if (XLogReadRecord(reader, &message) == NULL)
-		qdb_rewind_impossible("WAL at the redo point %X/%X is not there any more",
+		qdb_rewind_impossible("WAL at redo point %X/%X is no longer available",
 							  LSN_FORMAT_ARGS(rewind->checkpoint.redo));
 	qdb_wal_reader_free(reader);
 }
@@ -289,11 +289,11 @@ note_special(QdbRewind *rewind, XLogReaderState *record)
 
 		memcpy(&on, data, sizeof(on));
 		if (!on)
-			qdb_rewind_impossible("full_page_writes was off past the fork");
+			qdb_rewind_impossible("full_page_writes was turned off after the timeline switch point");
 	}
 	else if (rmid != RM_DBASE_ID && rmid != RM_SMGR_ID && rmid != RM_XACT_ID &&
 			 (XLogRecGetInfo(record) & XLR_SPECIAL_REL_UPDATE) != 0)
-		qdb_rewind_impossible("the WAL record at %X/%X changes files in a way that is not known",
+		qdb_rewind_impossible("WAL record at %X/%X modifies relation files in an unrecognized way",
 							  LSN_FORMAT_ARGS(record->ReadRecPtr));
 }
 
@@ -362,6 +362,6 @@ qdb_rewind_scan(QdbRewind *rewind)
 	}
 	qdb_wal_reader_free(reader);
 	if (rewind->own_end < GetXLogReplayRecPtr(NULL))
-		qdb_rewind_impossible("this node has replayed up to %X/%X, and its WAL can be read up to %X/%X only",
+		qdb_rewind_impossible("this node has replayed WAL up to %X/%X, but its WAL is only readable up to %X/%X",
 							  LSN_FORMAT_ARGS(GetXLogReplayRecPtr(NULL)), LSN_FORMAT_ARGS(rewind->own_end));
 }

@@ -40,8 +40,8 @@ find_next(void)
 	if (ours == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_CONFIG_FILE_ERROR),
-				 errmsg("\"archive_library\" cannot be \"%s\" on a server that is no member of a cluster", LIBRARY),
-				 errhint("Remove it from the configuration: a member sets it itself.")));
+				 errmsg("\"archive_library\" cannot be \"%s\" on a server that is not a cluster member", LIBRARY),
+				 errhint("Remove the setting from the configuration. Cluster members set it automatically.")));
 	if (*next_library != '\0')
 		init = (ArchiveModuleInit) load_external_function(next_library, "_PG_archive_module_init", false, NULL);
 	if (init == NULL)

@@ -41,17 +41,17 @@ refuse(const char *what)
 {
 	ereport(FATAL,
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-			 errmsg("quantadb was built for PostgreSQL %s and does not fit this server, which is %s",
+			 errmsg("quantadb was built for PostgreSQL %s and is incompatible with server version %s",
 					PG_VERSION, GetConfigOption("server_version", false, false)),
 			 errdetail("%s.", what),
-			 errhint("Install quantadb as it was built for this minor release, or take it out of \"shared_preload_libraries\".")));
+			 errhint("Install a quantadb build for this minor release, or remove quantadb from \"shared_preload_libraries\".")));
 }
 
 #define RECEIVER_SIZE	sizeof(WalRcvData)
 #define SENDERS_SIZE	(offsetof(WalSndCtlData, walsnds) + max_wal_senders * sizeof(WalSnd))
-#define RECEIVER_DIFFERS	"The server's walreceiver keeps something else in shared memory"
-#define SENDERS_DIFFER		"The server's walsenders keep something else in shared memory"
-#define SLOTS_DIFFER		"The server's replication slots keep something else in shared memory"
+#define RECEIVER_DIFFERS	"The shared memory layout of the WAL receiver is different"
+#define SENDERS_DIFFER		"The shared memory layout of WAL senders is different"
+#define SLOTS_DIFFER		"The shared memory layout of replication slots is different"
 
 static Size
 size_of_slots(int n)
@@ -63,7 +63,7 @@ void
 qdb_check_layout(void)
 {
 	if (atoi(GetConfigOption("server_version_num", false, false)) < LEAST_MINOR)
-		refuse("It needs at least 15.13, 16.9 or 17.5");
+		refuse("The minimum supported minor releases are 15.13, 16.9 and 17.5");
 #if PG_VERSION_NUM < 190000
 	if (WalRcvShmemSize() != RECEIVER_SIZE)
 		refuse(RECEIVER_DIFFERS);
@@ -103,7 +103,7 @@ qdb_check_shared_layout(void)
 	void	   *list = &ProcGlobal->allProcs[1].myProcLocks[NUM_LOCK_PARTITIONS - 1];
 
 	if (*(void **) list != list)
-		refuse("The server's processes keep something else in shared memory");
+		refuse("The shared memory layout of server processes is different");
 #if PG_VERSION_NUM >= 190000
 	attach("Wal Receiver Ctl", RECEIVER_SIZE, RECEIVER_DIFFERS);
 	attach("Wal Sender Ctl", SENDERS_SIZE, SENDERS_DIFFER);

@@ -16,14 +16,14 @@
 #include "postgres.h"
 
 #if PG_VERSION_NUM < 150000 || PG_VERSION_NUM >= 200000
-#error "QuantaDB is for PostgreSQL 15 to 19"
+#error "QuantaDB requires PostgreSQL 15 to 19"
 #endif
 
 /* These changed a struct in shared memory that commits wait in. */
 #if PG_VERSION_NUM < 150013 || \
 	(PG_VERSION_NUM >= 160000 && PG_VERSION_NUM < 160009) || \
 	(PG_VERSION_NUM >= 170000 && PG_VERSION_NUM < 170005)
-#error "QuantaDB needs at least the minor release 15.13, 16.9 or 17.5 of this PostgreSQL"
+#error "QuantaDB requires at least PostgreSQL minor release 15.13, 16.9 or 17.5"
 #endif
 
 static inline int

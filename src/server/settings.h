@@ -93,7 +93,7 @@ qdb_find_setting(const char *name)
 	struct config_generic *setting = qdb_look_up_setting(name);
 
 	if (setting == NULL)
-		elog(ERROR, "no setting \"%s\"", name);
+		elog(ERROR, "unrecognized configuration parameter \"%s\"", name);
 	return setting;
 }
 

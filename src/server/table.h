@@ -195,7 +195,7 @@ qdb_set_in_map(BlockNumber blk, Buffer vmbuffer, uint8 flags, RelFileLocator loc
 #if PG_VERSION_NUM >= 190000
 	(void) visibilitymap_set(blk, vmbuffer, flags, locator);
 #else
-	elog(PANIC, "quantadb WAL record of a newer PostgreSQL");
+	elog(PANIC, "quantadb WAL record was written by a newer PostgreSQL version");
 #endif
 }
 

@@ -65,16 +65,16 @@ check_header(Check *c)
 	QdbSpecial *special = QdbPageSpecial(c->page);
 
 	if (special->version != QDB_PAGE_VERSION)
-		problem(c, 0, "format version %u is not known", special->version);
+		problem(c, 0, "unrecognized page format version %u", special->version);
 	else if (special->kind == QDB_KIND_OVERFLOW && header->pd_special == QDB_OVERFLOW_START)
 		return true;
 	else if (special->kind != QDB_KIND_DATA || header->pd_special != QDB_SPECIAL_OFFSET)
-		problem(c, 0, "page is of unknown kind 0x%02X", special->kind);
+		problem(c, 0, "unrecognized page kind 0x%02X", special->kind);
 	else if (special->cap < 1 || special->cap > QDB_MAX_CAP)
 		problem(c, 0, "transaction table has %u entries", special->cap);
 	else if (header->pd_lower < SizeOfPageHeaderData || header->pd_lower > header->pd_upper ||
 			 header->pd_upper > QDB_SPECIAL_OFFSET - special->cap * sizeof(QdbXact))
-		problem(c, 0, "free space from %u to %u is impossible", header->pd_lower, header->pd_upper);
+		problem(c, 0, "invalid free space bounds %u to %u", header->pd_lower, header->pd_upper);
 	else if (PageGetMaxOffsetNumber(c->page) > QDB_MAX_OFFSETS)
 		problem(c, 0, "page has %u line pointers", (unsigned) PageGetMaxOffsetNumber(c->page));
 	else
@@ -139,12 +139,12 @@ check_xmax(Check *c, OffsetNumber off, const uint8 *row)
 		if (TransactionIdIsValid(x->xid) || (x->mask & QDB_X_MULTI))
 			return check_updater(c, off, x);
 		if (!(x->mask & QDB_X_ABORTED))
-			problem(c, off, "updater %d is a free entry", i);
+			problem(c, off, "updater %d refers to an unused transaction table entry", i);
 		return true;
 	}
 	if (c->overflow == NULL)
 	{
-		problem(c, off, "overflow page %u is none", QdbPageSpecial(c->page)->overflow);
+		problem(c, off, "block %u is not a valid overflow page", QdbPageSpecial(c->page)->overflow);
 		return false;
 	}
 	if (i > QDB_OVERFLOW_ENTRIES)
@@ -174,9 +174,9 @@ check_inserter(Check *c, OffsetNumber off, const uint8 *row)
 	}
 	x = QdbPageXact(c->page, i);
 	if (x->mask & (QDB_X_LOCK_ONLY | QDB_X_MULTI))
-		problem(c, off, "inserter %d is a lock", i);
+		problem(c, off, "inserter %d refers to a lock entry", i);
 	else if (!TransactionIdIsNormal(x->xid) && !(x->mask & QDB_X_ABORTED))
-		problem(c, off, "inserter %d has no transaction", i);
+		problem(c, off, "inserter %d has no transaction ID", i);
 	return check_xid(c, off, "inserter", x->xid);
 }
 
@@ -202,9 +202,9 @@ check_values(Check *c, OffsetNumber off, const uint8 *row, Size len)
 		qdb_cursor_next(&cursor, desc, &value, &size);
 	}
 	if (cursor.damaged)
-		problem(c, off, "values do not end where the row ends");
+		problem(c, off, "column data does not match the row length");
 	else if (cursor.next != end)
-		problem(c, off, "values end %d bytes before the row", (int) (end - cursor.next));
+		problem(c, off, "column data ends %d bytes before the end of the row", (int) (end - cursor.next));
 }
 
 static bool
@@ -225,7 +225,7 @@ check_items(Check *c)
 			continue;
 		if (len < QDB_ROW_HEADER || from < ((PageHeader) c->page)->pd_upper || from + len > start)
 		{
-			problem(c, off, "row from %u to %u is not among the rows", from, from + len);
+			problem(c, off, "row at bytes %u to %u is outside the row area of the page", from, from + len);
 			good = false;
 			continue;
 		}
@@ -233,7 +233,7 @@ check_items(Check *c)
 		{
 			if (used[i])
 			{
-				problem(c, off, "row overlaps another one at %u", i);
+				problem(c, off, "row overlaps another row at byte %u", i);
 				good = false;
 				break;
 			}
@@ -262,7 +262,7 @@ follow(Check *c, QdbView *view, OffsetNumber root)
 	{
 		at = ItemIdGetRedirect(lp);
 		if (!qdb_view_row(view, at, &row) || !QdbRowHeapOnly(&row))
-			problem(c, root, "redirect to %u leads to no version of a row", at);
+			problem(c, root, "redirect to offset %u does not point to a heap-only row version", at);
 	}
 	while (qdb_view_row(view, at, &row) && !c->reached[at] &&
 		   (!TransactionIdIsValid(prior) || QdbRowXmin(&row) == prior))
@@ -307,16 +307,16 @@ check_chains(Check *c)
 		if (!c->reached[off] && qdb_view_row(&view, off, &row) && QdbRowHeapOnly(&row) &&
 			(row.xi == NULL || (!TransactionIdIsInProgress(row.xi->xid) &&
 								TransactionIdDidCommit(row.xi->xid))))
-			problem(c, off, "no index entry leads to this version");
+			problem(c, off, "heap-only row version is not part of any HOT chain");
 	if (c->vm & VISIBILITYMAP_ALL_VISIBLE)
 		for (OffsetNumber off = FirstOffsetNumber; off <= c->max; off++)
 		{
 			if (!qdb_view_row(&view, off, &row))
 				continue;
 			if (qdb_row_satisfies_vacuum(&row, InvalidTransactionId) != HEAPTUPLE_LIVE)
-				problem(c, off, "page is marked all-visible, but not all see this row");
+				problem(c, off, "page is marked all-visible, but this row is not visible to all transactions");
 			else if ((c->vm & VISIBILITYMAP_ALL_FROZEN) && (row.xi != NULL || row.xx != NULL))
-				problem(c, off, "page is marked all-frozen, but this row has a transaction");
+				problem(c, off, "page is marked all-frozen, but this row is not frozen");
 		}
 	qdb_view_done(&view);
 }
@@ -327,7 +327,7 @@ check_visibility(Check *c)
 	if (!(c->vm & VISIBILITYMAP_ALL_VISIBLE))
 		return;
 	if (!PageIsAllVisible(c->page))
-		problem(c, 0, "visibility map says all-visible, the page does not");
+		problem(c, 0, "page is all-visible in the visibility map, but not in its header");
 	for (OffsetNumber off = FirstOffsetNumber; off <= c->max; off++)
 		if (ItemIdIsDead(PageGetItemId(c->page, off)))
 			problem(c, off, "page is marked all-visible, but this item is dead");
@@ -371,7 +371,7 @@ check_owner(Check *c, int i, BlockNumber owner, OffsetNumber off)
 		row = off >= FirstOffsetNumber && off <= PageGetMaxOffsetNumber(page) &&
 			qdb_inspect_row_is_on(page, PageGetItemId(page, off)) ? QdbPageRow(page, off) : NULL;
 		if (row == NULL || !(row[QDB_ROW_FLAGS] & QDB_R_XX_OVERFLOW) || QdbRowXX(row) != i)
-			problem(c, 0, "entry %d belongs to row (%u,%u), which does not name it", i, owner, off);
+			problem(c, 0, "entry %d belongs to row (%u,%u), which does not reference it", i, owner, off);
 		else if (QdbPageSpecial(page)->overflow != c->blk)
 			problem(c, 0, "entry %d belongs to block %u, whose overflow page is %u", i, owner,
 					QdbPageSpecial(page)->overflow);
@@ -410,7 +410,7 @@ check_data_page(Check *c)
 	c->overflow = NULL;
 	memset(c->reached, 0, sizeof(c->reached));
 	if (oblk == c->blk)
-		problem(c, InvalidOffsetNumber, "it names itself as its overflow page");
+		problem(c, InvalidOffsetNumber, "page references itself as its overflow page");
 	else if (oblk != InvalidBlockNumber && oblk < RelationGetNumberOfBlocks(c->rel))
 	{
 		obuf = ReadBuffer(c->rel, oblk);

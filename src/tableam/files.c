@@ -89,9 +89,9 @@ check_file(Relation rel)
 		if (!empty && has_special != ours)
 			ereport(ERROR,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-					 errmsg("the file of table \"%s\" is not of the table's access method", RelationGetRelationName(rel)),
-					 errdetail("This transaction has given the table a file of access method %s.", ours ? "heap" : "quantadb"),
-					 errhint("Set default_table_access_method to the access method of the table for tools that build it anew, or use VACUUM FULL or CLUSTER.")));
+					 errmsg("data file of table \"%s\" does not match the table's access method", RelationGetRelationName(rel)),
+					 errdetail("This transaction assigned the table a file in the format of access method %s.", ours ? "heap" : "quantadb"),
+					 errhint("When using a tool that rebuilds the table, set default_table_access_method to the table's access method. Alternatively, use VACUUM FULL or CLUSTER.")));
 		if (!empty)
 			break;
 		CHECK_FOR_INTERRUPTS();

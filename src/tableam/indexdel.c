@@ -88,13 +88,13 @@ check_entry(TM_IndexDeleteOp *op, QdbView *view, const TM_IndexDelete *d)
 	else if (!ItemIdIsUsed(PageGetItemId(view->page, off)))
 		what = "points to an unused item";
 	else if (qdb_view_row(view, off, &row) && QdbRowHeapOnly(&row))
-		what = "points to a row that has no index entries";
+		what = "points to a heap-only row";
 	if (what != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_INDEX_CORRUPTED),
 				 errmsg("entry at offset %u of block %u in index \"%s\" %s",
 						op->status[d->id].idxoffnum, op->iblknum, RelationGetRelationName(op->irel), what),
-				 errdetail("It names row (%u,%u).", view->blk, off),
+				 errdetail("The index entry points to row (%u,%u).", view->blk, off),
 				 errhint("Rebuild the index with REINDEX.")));
 }
 

@@ -32,7 +32,7 @@ qdb_inspect_open(Oid relid)
 		rel->rd_tableam != qdb_table_routine())
 		ereport(ERROR,
 				(errcode(ERRCODE_WRONG_OBJECT_TYPE),
-				 errmsg("\"%s\" is not a table of access method quantadb", RelationGetRelationName(rel))));
+				 errmsg("\"%s\" is not a table using access method quantadb", RelationGetRelationName(rel))));
 	if (RecoveryInProgress() && !RelationIsPermanent(rel))
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
@@ -40,7 +40,7 @@ qdb_inspect_open(Oid relid)
 	if (RELATION_IS_OTHER_TEMP(rel))
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("cannot look into temporary tables of other sessions")));
+				 errmsg("cannot access temporary tables of other sessions")));
 	return rel;
 }
 

@@ -55,7 +55,7 @@ qdb_page_grow(Page page, int cap)
 	if (cap <= special->cap)
 		return;
 	if (cap > QDB_MAX_CAP || QdbPageGap(page) < shift)
-		elog(ERROR, "no room for %d transactions on the page", cap);
+		elog(ERROR, "not enough space for %d transaction table entries on the page", cap);
 
 	memmove((char *) page + header->pd_upper - shift,
 			(char *) page + header->pd_upper, end - header->pd_upper);
@@ -472,7 +472,7 @@ compact(Page page, int cap)
 		if (item.lp_flags != LP_NORMAL)
 			continue;
 		if (item.lp_off < lower || item.lp_off + item.lp_len > QDB_SPECIAL_OFFSET || lower + item.lp_len > upper)
-			elog(ERROR, "rows of the page overlap");
+			elog(ERROR, "rows on the page overlap");
 		if (item.lp_off + item.lp_len != from)
 		{
 			memcpy((char *) page + upper, copy.data + from, len);

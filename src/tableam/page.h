@@ -120,14 +120,14 @@ typedef struct QdbOverflowEntry
 #define QDB_OVERFLOW_ENTRIES	340
 #define QDB_OVERFLOW_START		SizeOfPageHeaderData
 
-StaticAssertDecl(sizeof(QdbSpecial) == 8, "size of QdbSpecial is on disk");
-StaticAssertDecl(sizeof(QdbXact) == 16, "size of QdbXact is on disk");
-StaticAssertDecl(sizeof(QdbOverflowEntry) == 24, "size of QdbOverflowEntry is on disk");
-StaticAssertDecl(BLCKSZ == 8192, "the page format is for pages of 8 kB");
+StaticAssertDecl(sizeof(QdbSpecial) == 8, "size of QdbSpecial is part of the on-disk format");
+StaticAssertDecl(sizeof(QdbXact) == 16, "size of QdbXact is part of the on-disk format");
+StaticAssertDecl(sizeof(QdbOverflowEntry) == 24, "size of QdbOverflowEntry is part of the on-disk format");
+StaticAssertDecl(BLCKSZ == 8192, "the page format requires 8 kB pages");
 StaticAssertDecl(QDB_OVERFLOW_START + QDB_OVERFLOW_ENTRIES * sizeof(QdbOverflowEntry) <=
-				 BLCKSZ - sizeof(QdbSpecial), "overflow entries fit");
-StaticAssertDecl(QDB_OVERFLOW_ENTRIES < 512, "a row has nine bits for them");
-StaticAssertDecl(QDB_OVERFLOW_ENTRIES >= MaxHeapTuplesPerPage, "one page takes all of a data page");
+				 BLCKSZ - sizeof(QdbSpecial), "overflow entries must fit on a page");
+StaticAssertDecl(QDB_OVERFLOW_ENTRIES < 512, "overflow entry numbers must fit in nine bits");
+StaticAssertDecl(QDB_OVERFLOW_ENTRIES >= MaxHeapTuplesPerPage, "one overflow page must hold entries for all rows of a data page");
 
 static inline QdbSpecial *
 QdbPageSpecial(Page page)

@@ -307,8 +307,8 @@ damaged_row(QdbCursor *c)
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_DATA_CORRUPTED),
-			 errmsg("row of a table of access method quantadb is damaged"),
-			 errdetail("Its values do not end where it ends.")));
+			 errmsg("corrupt row in a table using access method quantadb"),
+			 errdetail("The column data does not match the row length.")));
 }
 
 /*

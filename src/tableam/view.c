@@ -74,17 +74,17 @@ qdb_page_check(Relation rel, Buffer buf)
 	if (special->kind != QDB_KIND_DATA && special->kind != QDB_KIND_OVERFLOW)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("page %u of table \"%s\" is not of access method quantadb",
+				 errmsg("page %u of table \"%s\" is not in the format of access method quantadb",
 						blk, RelationGetRelationName(rel))));
 	if (special->version != QDB_PAGE_VERSION)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("page %u of table \"%s\" has format version %u, but this server knows %u",
+				 errmsg("page %u of table \"%s\" has format version %u, but this server supports version %u",
 						blk, RelationGetRelationName(rel), special->version, QDB_PAGE_VERSION),
-				 errhint("A newer version of the extension may know it.")));
+				 errhint("The page may have been written by a newer version of QuantaDB.")));
 	ereport(ERROR,
 			(errcode(ERRCODE_DATA_CORRUPTED),
-			 errmsg("header of page %u of table \"%s\" is damaged", blk, RelationGetRelationName(rel))));
+			 errmsg("header of page %u of table \"%s\" is corrupt", blk, RelationGetRelationName(rel))));
 }
 
 /*
@@ -161,7 +161,7 @@ corrupt(const QdbView *view, OffsetNumber off, const char *what)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_DATA_CORRUPTED),
-			 errmsg("row (%u,%u) of table \"%s\" is damaged", view->blk, off,
+			 errmsg("row (%u,%u) of table \"%s\" is corrupt", view->blk, off,
 					RelationGetRelationName(view->rel)),
 			 errdetail("%s", what)));
 }
@@ -179,7 +179,7 @@ load_overflow(QdbView *view)
 	Page		page;
 
 	if (blk == InvalidBlockNumber || blk == view->blk)
-		corrupt(view, InvalidOffsetNumber, "Its overflow page is not known.");
+		corrupt(view, InvalidOffsetNumber, "The overflow page of the row is invalid.");
 	view->overflow = palloc0((QDB_OVERFLOW_ENTRIES + 1) * sizeof(QdbXact));
 	buf = qdb_read_buffer(view->rel, blk, NULL);
 	LockBuffer(buf, BUFFER_LOCK_SHARE);
@@ -209,16 +209,16 @@ find_xx(QdbView *view, OffsetNumber off, QdbRow *row)
 	if (row->data[QDB_ROW_FLAGS] & QDB_R_XX_OVERFLOW)
 	{
 		if (i > QDB_OVERFLOW_ENTRIES)
-			corrupt(view, off, "Its entry of the overflow page does not exist.");
+			corrupt(view, off, "The overflow entry of the row does not exist.");
 		if (view->overflow == NULL)
 			load_overflow(view);
 		row->xx = &view->overflow[i];
 		if (row->xx->xid == InvalidTransactionId)
-			corrupt(view, off, "Its entry of the overflow page is not its own.");
+			corrupt(view, off, "The overflow entry of the row is unused or belongs to another row.");
 		return;
 	}
 	if (i > QdbPageSpecial(view->page)->cap)
-		corrupt(view, off, "Its updater is not in the transaction table of the page.");
+		corrupt(view, off, "The updating transaction is not in the transaction table of the page.");
 	row->xx = QdbPageXact(view->page, i);
 	row->xx_local = view->buf != InvalidBuffer;
 }
@@ -241,11 +241,11 @@ qdb_view_row(QdbView *view, OffsetNumber off, QdbRow *row)
 	row->len = ItemIdGetLength(lp);
 	row->data = (uint8 *) view->page + ItemIdGetOffset(lp);
 	if (row->len < QDB_ROW_HEADER || ItemIdGetOffset(lp) + row->len > QDB_SPECIAL_OFFSET)
-		corrupt(view, off, "It does not lie on the page.");
+		corrupt(view, off, "The row extends outside the row area of the page.");
 
 	i = row->data[QDB_ROW_XI];
 	if (i > QdbPageSpecial(view->page)->cap)
-		corrupt(view, off, "Its inserter is not in the transaction table of the page.");
+		corrupt(view, off, "The inserting transaction is not in the transaction table of the page.");
 	row->xi = i == 0 ? NULL : QdbPageXact(view->page, i);
 	find_xx(view, off, row);
 	return true;

@@ -136,7 +136,7 @@ qdb_rec_read_entry(QdbRecReader *r, QdbEntry *e, const QdbXact *def)
 	if (op & XLQ_ENTRY_SPECULATIVE)
 		e->x.mask |= QDB_X_SPECULATIVE;
 	if (e->idx > (e->overflow ? QDB_OVERFLOW_ENTRIES : QDB_MAX_CAP) || e->cap > QDB_MAX_CAP)
-		elog(PANIC, "quantadb WAL record names entry %d", e->idx);
+		elog(PANIC, "quantadb WAL record references invalid transaction table entry %d", e->idx);
 }
 
 void

@@ -42,7 +42,7 @@ read_items(QdbRecReader *r, uint16 *items, int n, int max, bool wide)
 	{
 		items[i] = wide ? qdb_rec_read2(r) : qdb_rec_read1(r);
 		if (items[i] < 1 || items[i] > max)
-			elog(PANIC, "quantadb WAL record prunes item %u", items[i]);
+			elog(PANIC, "quantadb WAL record prunes invalid item %u", items[i]);
 	}
 }
 
@@ -92,7 +92,7 @@ read_set(QdbRecReader *r, uint16 *items, int max, bool wide)
 	{
 		items[0] = n;
 		if (items[0] > max)
-			elog(PANIC, "quantadb WAL record prunes item %u", items[0]);
+			elog(PANIC, "quantadb WAL record prunes invalid item %u", items[0]);
 		return 1;
 	}
 	if (!wide)
@@ -112,7 +112,7 @@ read_set(QdbRecReader *r, uint16 *items, int max, bool wide)
 		if (!(bits[i / 8] & (1 << i % 8)))
 			continue;
 		if (i >= max)
-			elog(PANIC, "quantadb WAL record prunes item %d", i + 1);
+			elog(PANIC, "quantadb WAL record prunes invalid item %d", i + 1);
 		items[n++] = i + 1;
 	}
 	return n;
@@ -301,7 +301,7 @@ add_chains(Page page, QdbPruneList *list, const OffsetNumber *roots, int nroots)
 	{
 		if (!follow_chain(page, roots[i], &end) || list->nredirect >= QDB_MAX_OFFSETS ||
 			list->nunused + end.ngone > QDB_MAX_OFFSETS || end.xi > QDB_MAX_CAP)
-			elog(PANIC, "quantadb WAL record prunes a chain that is not there");
+			elog(PANIC, "quantadb WAL record prunes a nonexistent chain");
 		list->redirect[2 * list->nredirect] = roots[i];
 		list->redirect[2 * list->nredirect + 1] = end.last;
 		list->nredirect++;

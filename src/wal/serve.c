@@ -69,17 +69,16 @@ check_hello(QdbStream *stream, const QdbFilesHello *hello)
 	LWLockRelease(qdb_shared->state_lock);
 
 	if (hello->version != QDB_TRANSFER_VERSION)
-		qdb_stream_refuse(stream, false, "transfer protocol version %u is not %d; run the same version",
+		qdb_stream_refuse(stream, false, "file transfer protocol version %u does not match version %d; run the same QuantaDB version on both nodes",
 						  hello->version, QDB_TRANSFER_VERSION);
 	else if (!same_cluster)
-		qdb_stream_refuse(stream, false, "this node belongs to another cluster");
+		qdb_stream_refuse(stream, false, "this node belongs to a different cluster");
 	else if (qdb_store.epoch == 0 || (qdb_store.replica && hello->purpose != QDB_FILES_CLONE))
 		qdb_stream_refuse(stream, true, "this node is not the primary");
 	else if (hello->epoch != qdb_store.epoch)
-		qdb_stream_refuse(stream, true, "this node serves epoch " UINT64_FORMAT
-						  ", not " UINT64_FORMAT, qdb_store.epoch, hello->epoch);
+		qdb_stream_refuse(stream, true, "this node is in epoch " UINT64_FORMAT ", not " UINT64_FORMAT, qdb_store.epoch, hello->epoch);
 	else if (!known)
-		qdb_stream_refuse(stream, true, "no member " UINT64_FORMAT " with this incarnation",
+		qdb_stream_refuse(stream, true, "member " UINT64_FORMAT " is unknown, or its data directory has been replaced",
 						  hello->member);
 	else if (why != NULL)
 		qdb_stream_refuse(stream, false, "%s", why);
@@ -122,7 +121,7 @@ forget_acks(QdbStream *stream, uint64 member)
 		QdbStream  *other = &qdb_streams[i];
 
 		if (other != stream && other->channel != NULL && other->member == member)
-			qdb_stream_refuse(other, true, "this member gets its data anew");
+			qdb_stream_refuse(other, true, "the node is being resynchronized");
 		else if (other != stream && other->serve != NULL && other->serve->member == member)
 			qdb_stream_refuse(other, true, "replaced by a newer connection");
 	}
@@ -140,7 +139,7 @@ qdb_serve_hello(QdbStream *stream, const QdbFrame *frame)
 	if (stream->member != 0 || stream->serve != NULL ||
 		!qdb_files_hello_decode(frame->payload, frame->length, &hello))
 	{
-		qdb_stream_refuse(stream, false, "malformed greeting");
+		qdb_stream_refuse(stream, false, "invalid handshake");
 		return;
 	}
 	if (!check_hello(stream, &hello))
@@ -171,10 +170,10 @@ qdb_serve_request(QdbStream *stream, const QdbFrame *frame)
 
 	serve->heard_us = qdb_now_us();
 	if (serve->head - serve->tail >= QDB_MAX_QUEUED)
-		qdb_stream_refuse(stream, false, "too many requests are under way");
+		qdb_stream_refuse(stream, false, "too many requests in progress");
 	else if (!qdb_transfer_request_decode(frame->payload, frame->length,
 										  &serve->queue[serve->head % QDB_MAX_QUEUED]))
-		qdb_stream_refuse(stream, false, "malformed request");
+		qdb_stream_refuse(stream, false, "invalid request");
 	else
 		serve->head++;
 }
@@ -242,8 +241,8 @@ make_room_for_helper(void)
 
 		if (type == NULL || strstr(type, "logical replication") != type || strstr(type, "worker") == NULL)
 			continue;
-		ereport(LOG, (errmsg("[replication] terminating %s with PID %d to make room for a rewind or clone", type, (int) pid),
-					  errhint("Raise max_worker_processes.")));
+		ereport(LOG, (errmsg("[replication] terminating %s with PID %d to free a worker slot for a rewind or clone", type, (int) pid),
+					  errhint("Increase max_worker_processes.")));
 		(void) kill(pid, SIGTERM);
 		return;
 	}
@@ -280,7 +279,7 @@ qdb_serve_want_source(QdbServe *serve, const QdbTransferRequest *request)
 		qdb_shared->sources[found].state = QDB_SOURCE_FREE;
 		SpinLockRelease(&qdb_shared->mutex);
 		make_room_for_helper();
-		return "no background worker is free; raise max_worker_processes";
+		return "no background worker slot is available; increase max_worker_processes";
 	}
 	serve->source = found;
 	serve->serial = last_serial;
@@ -356,7 +355,7 @@ qdb_serve_turn(QdbStream *stream, int64 now)
 	if (serve->head == serve->tail)
 	{
 		if (now - serve->heard_us > IDLE_US)
-			qdb_stream_refuse(stream, true, "nothing was asked for too long");
+			qdb_stream_refuse(stream, true, "connection was idle for too long");
 		return false;
 	}
 	note_rate();

@@ -80,7 +80,7 @@ qdb_store_refresh(void)
 	for (int i = 0; i < QDB_MAX_STREAMS; i++)
 	{
 		if (qdb_streams[i].serve != NULL && !qdb_streams[i].closing)
-			qdb_stream_refuse(&qdb_streams[i], true, "the seat has changed");
+			qdb_stream_refuse(&qdb_streams[i], true, "the primary or the role of this node has changed");
 	}
 	list_free_deep(qdb_store.history);
 	qdb_store = now;

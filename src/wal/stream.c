@@ -138,17 +138,16 @@ check_identity(QdbStream *stream, const QdbStreamHello *hello)
 	LWLockRelease(qdb_shared->state_lock);
 
 	if (hello->version != QDB_STREAM_VERSION)
-		qdb_stream_refuse(stream, false, "stream protocol version %u is not %d; run the same version",
+		qdb_stream_refuse(stream, false, "replication protocol version %u does not match version %d; run the same QuantaDB version on both nodes",
 						  hello->version, QDB_STREAM_VERSION);
 	else if (why != NULL)
 		qdb_stream_refuse(stream, false, "%s", why);
 	else if (!same_cluster || hello->system_identifier != GetSystemIdentifier())
-		qdb_stream_refuse(stream, false, "this node belongs to another cluster");
+		qdb_stream_refuse(stream, false, "this node belongs to a different cluster");
 	else if (qdb_seat.epoch == 0)
 		qdb_stream_refuse(stream, true, "this node is not the primary");
 	else if (qdb_seat.relay && !relayed)
-		qdb_stream_refuse(stream, true, "this node is not the primary and passes on WAL of epoch "
-						  UINT64_FORMAT " only, to replicas without a vote", qdb_seat.epoch);
+		qdb_stream_refuse(stream, true, "this node is not the primary; it only relays WAL of epoch " UINT64_FORMAT " to non-voting replicas", qdb_seat.epoch);
 	else if (hello->epoch != qdb_seat.epoch)
 		qdb_stream_refuse(stream, true, "this node is the primary of epoch " UINT64_FORMAT
 						  ", not of " UINT64_FORMAT, qdb_seat.epoch, hello->epoch);
@@ -156,7 +155,7 @@ check_identity(QdbStream *stream, const QdbStreamHello *hello)
 		qdb_stream_refuse(stream, true, "this node is not the primary");
 	else if (!known)
 		/* A membership that we have not applied yet may name it. */
-		qdb_stream_refuse(stream, true, "no member " UINT64_FORMAT " with this incarnation",
+		qdb_stream_refuse(stream, true, "member " UINT64_FORMAT " is unknown, or its data directory has been replaced",
 						  hello->member);
 	else
 		return true;
@@ -178,7 +177,7 @@ check_history(QdbStream *stream, TimeLineID timeline, XLogRecPtr lsn)
 
 	if (!tliInHistory(timeline, qdb_seat.history))
 	{
-		qdb_stream_refuse(stream, false, "timeline %u is not in the history of timeline %u; rewind or re-clone",
+		qdb_stream_refuse(stream, false, "timeline %u is not in the history of timeline %u; a rewind or a new clone is required",
 						  timeline, qdb_seat.timeline);
 		return false;
 	}
@@ -187,13 +186,13 @@ check_history(QdbStream *stream, TimeLineID timeline, XLogRecPtr lsn)
 	if (lsn > limit && qdb_seat.relay)
 	{
 		/* It may have got that from the holder, and we get it too. */
-		qdb_stream_refuse(stream, true, "%X/%X on timeline %u has not come to this node yet, it has %X/%X",
+		qdb_stream_refuse(stream, true, "this node has not received %X/%X on timeline %u yet; its WAL ends at %X/%X",
 						  LSN_FORMAT_ARGS(lsn), timeline, LSN_FORMAT_ARGS(limit));
 		return false;
 	}
 	if (lsn > limit)
 	{
-		qdb_stream_refuse(stream, false, "%X/%X on timeline %u is past the primary's %X/%X; rewind or re-clone",
+		qdb_stream_refuse(stream, false, "%X/%X on timeline %u is past the primary's WAL position %X/%X; a rewind or a new clone is required",
 						  LSN_FORMAT_ARGS(lsn), timeline, LSN_FORMAT_ARGS(limit));
 		return false;
 	}
@@ -212,7 +211,7 @@ replace_older(QdbStream *stream, const QdbStreamHello *hello)
 			continue;
 		if (other->boot > hello->boot)
 		{
-			qdb_stream_refuse(stream, false, "a later boot of this member is connected");
+			qdb_stream_refuse(stream, false, "the node has restarted and already has a newer connection");
 			return false;
 		}
 		qdb_stream_refuse(other, false, "replaced by a newer connection");
@@ -279,7 +278,7 @@ handle_hello(QdbStream *stream, const QdbFrame *frame)
 
 	if (stream->member != 0 || stream->early || stream->serve != NULL ||
 		!qdb_hello_decode(frame->payload, frame->length, &hello))
-		qdb_stream_refuse(stream, false, "malformed greeting");
+		qdb_stream_refuse(stream, false, "invalid handshake");
 	else if (hello.version == QDB_STREAM_VERSION && seat_is_coming(hello.epoch))
 	{
 		stream->early = true;
@@ -330,7 +329,7 @@ handle_history_request(QdbStream *stream, const QdbFrame *frame)
 
 	if (!qdb_history_request_decode(frame->payload, frame->length, &timeline) || timeline <= 1 || timeline > qdb_seat.timeline)
 	{
-		qdb_stream_refuse(stream, false, "no history file of timeline %u", timeline);
+		qdb_stream_refuse(stream, false, "history file of timeline %u does not exist", timeline);
 		return;
 	}
 	if (tliInHistory(timeline, qdb_seat.history))
@@ -340,7 +339,7 @@ handle_history_request(QdbStream *stream, const QdbFrame *frame)
 	if (length < 0 || length > HISTORY_MAX_BYTES)
 	{
 		qdb_stream_refuse(stream, false, "could not read the history file of timeline %u: %s",
-						  timeline, length < 0 ? strerror(errno) : "too long");
+						  timeline, length < 0 ? strerror(errno) : "file is too large");
 		return;
 	}
 	TLHistoryFileName(history.name, timeline);
@@ -368,7 +367,7 @@ handle_start(QdbStream *stream, const QdbFrame *frame)
 
 	if (!qdb_position_decode(frame->payload, frame->length, &timeline, &lsn) || lsn == 0)
 	{
-		qdb_stream_refuse(stream, false, "malformed start");
+		qdb_stream_refuse(stream, false, "invalid request to start streaming");
 		return;
 	}
 	if (!check_history(stream, timeline, lsn))
@@ -421,7 +420,7 @@ handle_reply(QdbStream *stream, const QdbFrame *frame)
 	if (!qdb_reply_decode(frame->payload, frame->length, &reply) ||
 		(reply.raw[0] == 'r' && reply.length != STANDBY_REPLY_BYTES))
 	{
-		qdb_stream_refuse(stream, false, "malformed reply");
+		qdb_stream_refuse(stream, false, "invalid standby status message");
 		return;
 	}
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
@@ -442,7 +441,7 @@ handle_reply(QdbStream *stream, const QdbFrame *frame)
 	if (reply.raw[0] != 'r')
 	{
 		if (!qdb_take_feedback(stream, reply.raw, reply.length))
-			qdb_stream_refuse(stream, false, "malformed feedback");
+			qdb_stream_refuse(stream, false, "invalid standby feedback message");
 		return;
 	}
 
@@ -472,7 +471,7 @@ qdb_stream_read(QdbStream *stream)
 		else if (frame.type == QDB_FRAME_FILES_REQUEST && stream->serve != NULL)
 			qdb_serve_request(stream, &frame);
 		else if (stream->member == 0)
-			qdb_stream_refuse(stream, false, "greeting expected");
+			qdb_stream_refuse(stream, false, "expected a handshake");
 		else if (frame.type == QDB_FRAME_HISTORY_REQUEST)
 			handle_history_request(stream, &frame);
 		else if (frame.type == QDB_FRAME_START)
@@ -480,7 +479,7 @@ qdb_stream_read(QdbStream *stream)
 		else if (frame.type == QDB_FRAME_REPLY)
 			handle_reply(stream, &frame);
 		else
-			qdb_stream_refuse(stream, false, "unexpected frame of type %d", frame.type);
+			qdb_stream_refuse(stream, false, "unexpected message of type %d", frame.type);
 	}
 	if (qdb_channel_state(stream->channel) == QDB_CHANNEL_FAILED)
 		qdb_stream_close(stream, qdb_channel_error(stream->channel));
@@ -517,7 +516,7 @@ next_frame(QdbStream *stream)
 	if (stream->frame == NULL && qdb_seat.relay)
 	{
 		/* The holder keeps WAL for all, this node need not have it. */
-		qdb_stream_refuse(stream, true, "WAL from %X/%X on is not on this node", LSN_FORMAT_ARGS(stream->sent));
+		qdb_stream_refuse(stream, true, "WAL starting at %X/%X is not available on this node", LSN_FORMAT_ARGS(stream->sent));
 		return false;
 	}
 	if (stream->frame == NULL)
@@ -595,7 +594,7 @@ qdb_stream_tick(QdbStream *stream, int64 now)
 		return;
 	if (wal_sender_timeout > 0 && now - stream->reply_us > (int64) wal_sender_timeout * 1000)
 	{
-		qdb_stream_close(stream, "no reply in time");
+		qdb_stream_close(stream, "timed out waiting for a reply");
 		return;
 	}
 	if (now - stream->keepalive_us >= keepalive_interval_us() && stream->frame == NULL &&

@@ -72,6 +72,11 @@ open_segment(TimeLineID timeline, XLogSegNo segno, char *why)
 		}
 	}
 	XLogFileName(name, timeline, segno, wal_segment_size);
+
+	/*
+	 * Do not reword this or the similar message below: standbys of every
+	 * release search for it (cluster/replicas/clone.c).
+	 */
 	snprintf(why, QDB_REASON_SIZE, "WAL segment %s has been removed; re-clone this node", name);
 	return false;
 }

@@ -253,8 +253,8 @@ watch(bool wanted)
 		return;
 	}
 	watch_failed = true;
-	ereport(LOG, (errmsg("[replication] WAL is sent only after it was flushed, since pg_wal cannot be watched: %m"),
-				  errhint("The limits of inotify are in /proc/sys/fs/inotify.")));
+	ereport(LOG, (errmsg("[replication] could not watch pg_wal for changes, WAL will only be sent after it is flushed: %m"),
+				  errhint("Check the inotify limits in /proc/sys/fs/inotify.")));
 	if (watch_fd >= 0)
 		close(watch_fd);
 	watch_fd = -1;
@@ -321,7 +321,7 @@ qdb_copy_written(XLogRecPtr start, char *buf, size_t count, char *why)
 {
 	if (known.timeline != qdb_seat.timeline || start < known.base || start + count > known.end)
 	{
-		snprintf(why, QDB_REASON_SIZE, "WAL at %X/%X is not flushed yet", LSN_FORMAT_ARGS(start));
+		snprintf(why, QDB_REASON_SIZE, "WAL at %X/%X has not been flushed yet", LSN_FORMAT_ARGS(start));
 		return false;
 	}
 	memcpy(buf, known.bytes + (start - known.base), count);

@@ -113,7 +113,7 @@ qdb_write_guest_config(void)
 	StringInfoData text;
 
 	initStringInfo(&text);
-	appendStringInfo(&text, "# Written anew at each start and reload: change the settings of the server around this one.\n%s", own);
+	appendStringInfo(&text, "# Do not edit: this file is regenerated at each start and reload from the settings of the host server.\n%s", own);
 	put(&text, "hba_file", QDB_GUEST_HBA);
 
 	/*

@@ -31,7 +31,7 @@ tell(QdbGuestPhase phase, int sqlstate, const char *reason, const char *hint)
 	strlcpy(report.reason, reason, sizeof(report.reason));
 	strlcpy(report.hint, hint, sizeof(report.hint));
 	if (send(QDB_GUEST_SOCKET, &report, sizeof(report), MSG_NOSIGNAL) < 0)
-		ereport(FATAL, (errcode_for_socket_access(), errmsg("[witness] could not report to the server around this one: %m")));
+		ereport(FATAL, (errcode_for_socket_access(), errmsg("[witness] could not send status to the host server: %m")));
 	if (phase == QDB_GUEST_NONE)
 		proc_exit(0);
 }
@@ -78,7 +78,7 @@ qdb_guest_prepare(bool member)
 	if (qdb_host_addresses == NULL)
 		return;
 	if (!member && !qdb_pending_load(&pending) && recv(QDB_GUEST_SOCKET, &request, 1, MSG_PEEK | MSG_DONTWAIT) <= 0)
-		tell(QDB_GUEST_NONE, 0, "its join was interrupted", "");
+		tell(QDB_GUEST_NONE, 0, "the join was interrupted", "");
 	qdb_register_worker("quantadb guest", "qdb_guest_main", BgWorkerStart_PostmasterStart, BGWORKER_SHMEM_ACCESS);
 }
 
@@ -91,7 +91,7 @@ join(void)
 	if (recv(QDB_GUEST_SOCKET, request->text, sizeof(request->text), MSG_DONTWAIT) <= 0)
 		return;
 	if (!qdb_request(request, JOIN_MS))
-		tell(QDB_GUEST_NONE, ERRCODE_CANNOT_CONNECT_NOW, "no answer from the cluster in time",
+		tell(QDB_GUEST_NONE, ERRCODE_CANNOT_CONNECT_NOW, "timed out waiting for a response from the cluster",
 			 "If quantadb_nodes lists this node, call quantadb_remove(). Then join again with a new token.");
 	else if (!request->ok)
 		tell(QDB_GUEST_NONE, request->sqlstate, request->message, request->hint);
@@ -104,13 +104,13 @@ look(void)
 	QdbCloneStatus clone;
 
 	if (qdb_shared->removed)
-		tell(QDB_GUEST_NONE, 0, "it was removed from its cluster", "");
+		tell(QDB_GUEST_NONE, 0, "the witness was removed from the cluster", "");
 	if (qdb_shared->member || qdb_shared->joining || qdb_pending_load(&pending))
 		return;
 	SpinLockAcquire(&qdb_shared->mutex);
 	clone = qdb_shared->clone;
 	SpinLockRelease(&qdb_shared->mutex);
-	tell(QDB_GUEST_NONE, clone.sqlstate, clone.reason[0] != '\0' ? clone.reason : "its join was interrupted", clone.hint);
+	tell(QDB_GUEST_NONE, clone.sqlstate, clone.reason[0] != '\0' ? clone.reason : "the join was interrupted", clone.hint);
 }
 
 /* A join ends with a crash cycle, after which this begins again. */

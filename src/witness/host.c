@@ -45,7 +45,7 @@ mark_as_restored(void)
 	if (fd < 0)
 		ereport(FATAL,
 				(errcode_for_file_access(),
-				 errmsg("[witness] could not tell the witness that this server was restored: %m"),
+				 errmsg("[witness] could not mark the witness as restored from a backup: %m"),
 				 errhint("Move \"%s\" out of the data directory.", QDB_GUEST_DIR)));
 	close(fd);
 	fsync_fname(QDB_GUEST_DATA, true);
@@ -77,8 +77,8 @@ invite(const char *request, int segment_size)
 	if (access(QDB_GUEST_DATA, F_OK) == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_DUPLICATE_FILE),
-				 errmsg("could not join the cluster: directory \"%s\" has the files of a witness", QDB_GUEST_DIR),
-				 errhint("Restart the server to run that witness, or move the directory away.")));
+				 errmsg("could not join the cluster: directory \"%s\" already contains a witness", QDB_GUEST_DIR),
+				 errhint("Restart the server to run the existing witness, or move the directory out of the data directory.")));
 	strlcpy(guest.request, request, sizeof(guest.request));
 	SpinLockAcquire(&qdb_shared->mutex);
 	busy = qdb_hosts_witness() || qdb_shared->joining;
@@ -88,8 +88,8 @@ invite(const char *request, int segment_size)
 	if (busy)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
-				 errmsg("could not join the cluster: a join is under way"),
-				 errhint("See quantadb_status().")));
+				 errmsg("could not join the cluster: another join is in progress"),
+				 errhint("Check its progress with quantadb_status().")));
 	if (RegisterDynamicBackgroundWorker(&keeper, NULL))
 		return;
 	SpinLockAcquire(&qdb_shared->mutex);
@@ -97,8 +97,8 @@ invite(const char *request, int segment_size)
 	SpinLockRelease(&qdb_shared->mutex);
 	ereport(ERROR,
 			(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
-			 errmsg("could not join the cluster: no background worker is free for a witness"),
-			 errhint("Raise max_worker_processes and restart the server.")));
+			 errmsg("could not join the cluster: no background worker slot is available for the witness"),
+			 errhint("Increase max_worker_processes and restart the server.")));
 }
 
 /* The keeper goes on, or cleans up, also where the caller gives up waiting. */
@@ -123,12 +123,12 @@ qdb_host_witness(const char *request, int segment_size)
 					 errmsg("could not join the cluster"),
 					 errdetail("%s", report.reason),
 					 errhint("%s", report.hint[0] != '\0' ? report.hint :
-							 "The server log says more. Remove the cause, and join again with a new token.")));
+							 "See the server log for details. Fix the problem and join again with a new token.")));
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 20, PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}
 	ereport(NOTICE,
 			(errmsg("the witness is still joining"),
-			 errhint("The server log, and the view quantadb_nodes on a member, say what it waits for.")));
+			 errhint("To see what the witness is waiting for, check the server log, or quantadb_nodes on a cluster member.")));
 }

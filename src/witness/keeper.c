@@ -230,7 +230,7 @@ run_guest(void)
 	(void) qdb_write_guest_config();
 	status = supervise(argv);
 	if (report.phase != QDB_GUEST_NONE && !qdb_worker_shutdown_requested())
-		ereport(LOG, (errmsg("[witness] The witness has ended: %s", wait_result_to_str(status))));
+		ereport(LOG, (errmsg("[witness] Witness server stopped: %s", wait_result_to_str(status))));
 }
 
 static bool
@@ -254,8 +254,8 @@ remove_guest(void)
 	/* It stays where it holds more, or leads to another disk. */
 	(void) rmdir(QDB_GUEST_DIR);
 	ereport(LOG,
-			(errmsg("[witness] This server is no witness: %s", copy ? "its data directory is a copy" : report.reason),
-			 copy ? errhint("Nothing uses \"%s\"; you may remove it.", aside) : 0));
+			(errmsg("[witness] This server is not running a witness: %s", copy ? "the data directory is a copy" : report.reason),
+			 copy ? errhint("Directory \"%s\" is no longer used and can be removed.", aside) : 0));
 	publish();
 }
 
@@ -277,11 +277,11 @@ qdb_keeper_main(Datum arg)
 	if (wanted.request[0] != '\0')
 		create_guest(&wanted);
 	else if (!lock_folder() || (access(QDB_GUEST_DATA "/" QDB_DIR, F_OK) != 0 && errno == ENOENT))
-		give_up("it has none of the files of one");
+		give_up("the witness data directory is missing or incomplete");
 	if (report.phase != QDB_GUEST_NONE)
 		run_guest();
 	if (wanted.request[0] != '\0' && report.phase == QDB_GUEST_STARTING)
-		give_up("the server of the witness did not start");
+		give_up("the witness server did not start");
 	if (report.phase != QDB_GUEST_NONE)
 	{
 		report.phase = QDB_GUEST_STARTING;
