@@ -1,20 +1,23 @@
 /*-------------------------------------------------------------------------
  *
  * full_disk.c
- *		A full disk ends no member for good.
+ *		Let a member survive a full disk.
  *
- * Where replay finds no room PostgreSQL ends the startup process, and with it the postmaster;
- * somebody would have to start the server again.  On a member that process waits instead, and
- * when there is room the postmaster goes through its crash cycle, after which replay begins
- * anew.
+ * If replay runs out of disk space, PostgreSQL terminates the startup process
+ * and with it the postmaster, and the server has to be started manually.  On a
+ * member, the startup process waits instead.  When space is available again,
+ * it triggers a crash restart, and replay starts over.
  *
- * Some of the room may be the server's own to give.  Old WAL goes with a restartpoint, of which
- * there is none while replay stands still.  And a user's slot that fills the disks is dropped on the
- * primary, which a member that stands still does not hear.  So what neither its replay nor another member
- * needs is removed here; a copy of a slot then lacks WAL on this member.
+ * The server may be able to free some space itself.  Old WAL is normally
+ * removed by a restartpoint, but none occurs while replay is stalled.  Also,
+ * if a user slot fills the disks and is dropped on the primary, a stalled
+ * member does not learn of it.  We therefore remove the WAL that neither local
+ * replay nor another member needs.  The local copy of a slot may lose WAL as a
+ * result.
  *
- * The same is true of a standby whose receiver finds no room for new WAL: without new WAL there is no
- * restartpoint, and without that no room.
+ * The same applies to a standby whose walreceiver has no space for new WAL:
+ * without new WAL there is no restartpoint, and without a restartpoint no
+ * space is freed.
  *
  * Process: startup, walreceiver, resync; the streamer of a witness.
  *
@@ -40,23 +43,26 @@
 #include "failover/failover.h"
 #include "failover/wal_files.h"
 
-#define LOOK_US			(200 * 1000)
-#define RECEIVER_LOOKS	15
-#define CYCLE_US		INT64CONST(10000000)	/* for the postmaster to begin
-												 * it */
+#define POLL_US			(200 * 1000)
+#define RECEIVER_POLLS	15
+#define RESTART_US		INT64CONST(10000000)	/* time allowed for a crash
+												 * restart to begin */
 
 static emit_log_hook_type prev_emit_log = NULL;
-static volatile sig_atomic_t shall_end = false;
+static volatile sig_atomic_t shutdown_requested = false;
 
 static void
-note_end(SIGNAL_ARGS)
+handle_sigterm(SIGNAL_ARGS)
 {
-	shall_end = true;
+	shutdown_requested = true;
 }
 
-/* Then the users' slots here are copies, which may lack WAL: their consumers read from the holder. */
+/*
+ * Is another node the primary?  If so, the local user slots are copies and may
+ * lose WAL, because their consumers read from the primary.
+ */
 static bool
-other_holds_seat(void)
+other_is_primary(void)
 {
 	const QdbGrant *grant;
 	bool		other;
@@ -68,12 +74,12 @@ other_holds_seat(void)
 	return other;
 }
 
-/* Of slots whose WAL has to stay here; PG_UINT64_MAX: there is none. */
+/* Oldest position of the slots whose WAL must be kept, or PG_UINT64_MAX. */
 static XLogRecPtr
 least_slot_position(bool for_members)
 {
 	XLogRecPtr	least = PG_UINT64_MAX;
-	bool		copies = other_holds_seat();
+	bool		copies = other_is_primary();
 
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	for (int i = 0; i < max_replication_slots; i++)
@@ -88,7 +94,7 @@ least_slot_position(bool for_members)
 	return least;
 }
 
-/* The begin of the last restartpoint; 0 where the file cannot be read now. */
+/* Redo pointer of the last restartpoint, or 0 if pg_control is unreadable. */
 static XLogRecPtr
 own_redo(void)
 {
@@ -115,7 +121,7 @@ qdb_remove_old_wal(XLogRecPtr needed, bool for_members)
 {
 	XLogSegNo	first;
 
-	/* Before replay begins the slots are not known yet. */
+	/* The slots have not been loaded before replay begins. */
 	if (GetXLogReplayRecPtr(NULL) == InvalidXLogRecPtr)
 		return;
 	needed = Min(needed, own_redo());
@@ -124,13 +130,15 @@ qdb_remove_old_wal(XLogRecPtr needed, bool for_members)
 }
 
 /*
- * A process that ends so is a crash to the postmaster; this one would be the end of it.  The server's own
- * helpers are the last in the list, and the first that there are.
+ * Trigger a crash restart by sending SIGQUIT to another process.  If the
+ * startup process itself failed, the postmaster would exit instead.  Search
+ * from the end of the array, where the auxiliary processes are, since they
+ * start first.
  */
 static void
 restart_processes(void)
 {
-	int64		deadline = qdb_now_us() + CYCLE_US;
+	int64		deadline = qdb_now_us() + RESTART_US;
 
 	while (qdb_now_us() < deadline && PostmasterIsAlive())
 	{
@@ -143,48 +151,52 @@ restart_processes(void)
 			(void) kill(pid, SIGQUIT);
 			break;
 		}
-		pg_usleep(LOOK_US);
+		pg_usleep(POLL_US);
 	}
 }
 
 static void
-wait_for_room(const char *why)
+wait_for_disk_space(const char *why)
 {
 	ereport(LOG,
 			(errmsg("[failover] pausing WAL replay until disk space is available: %s", why),
 			 errhint("Free some disk space. Replay then resumes automatically.")));
-	pqsignal(SIGTERM, note_end);
+	pqsignal(SIGTERM, handle_sigterm);
 
 	/*
-	 * In a crash cycle it starts workers when the server is consistent, or
-	 * when one is new: we need the coordinator.
+	 * We need the coordinator.  During a crash restart, the postmaster only
+	 * starts background workers when recovery is consistent or when it is
+	 * notified of a new worker.
 	 */
 	SendPostmasterSignal(PMSIGNAL_BACKGROUND_WORKER_CHANGE);
 	while (qdb_least_free_space() < QDB_MIN_FREE_SPACE)
 	{
-		if (shall_end || !PostmasterIsAlive())
+		if (shutdown_requested || !PostmasterIsAlive())
 			return;
 		(void) qdb_use_spare();
 		qdb_remove_old_wal(PG_UINT64_MAX, true);
-		pg_usleep(LOOK_US);
+		pg_usleep(POLL_US);
 	}
 	ereport(LOG, (errmsg("[failover] disk space is available again, restarting server processes")));
 	restart_processes();
 }
 
-/* The startup process asks for another receiver as soon as this one has ended. */
+/*
+ * Free space before exiting: the startup process requests a new walreceiver as
+ * soon as this one is gone.
+ */
 static void
-free_room(void)
+free_disk_space(void)
 {
-	pqsignal(SIGTERM, note_end);
-	for (int i = 0; i < RECEIVER_LOOKS && !shall_end && qdb_least_free_space() < QDB_MIN_FREE_SPACE; i++)
+	pqsignal(SIGTERM, handle_sigterm);
+	for (int i = 0; i < RECEIVER_POLLS && !shutdown_requested && qdb_least_free_space() < QDB_MIN_FREE_SPACE; i++)
 	{
 		qdb_remove_old_wal(PG_UINT64_MAX, true);
-		pg_usleep(LOOK_US);
+		pg_usleep(POLL_US);
 	}
 }
 
-/* Sees errors before they are logged, and before they end the process. */
+/* Intercept errors before they are logged and terminate the process. */
 static void
 emit_log(ErrorData *error)
 {
@@ -197,9 +209,9 @@ emit_log(ErrorData *error)
 		return;
 	waited = true;
 	if (MyBackendType == B_STARTUP)
-		wait_for_room(error->message);
+		wait_for_disk_space(error->message);
 	else if (MyBackendType == B_WAL_RECEIVER)
-		free_room();
+		free_disk_space();
 }
 
 void

@@ -1,14 +1,16 @@
 /*-------------------------------------------------------------------------
  *
  * hold.c
- *		Replay stands still while WAL that it could read next is taken away.
+ *		Pause replay while WAL that it could read next is removed.
  *
- * A position that was looked at while startup works says nothing a moment later.  Where
- * replay passes the fork while the WAL behind it is removed, the node needs a rewind, and the
- * rewind needs that very WAL: only a copy of everything would bring the node back.
+ * While the startup process runs, any replay position that we read is
+ * immediately stale.  If replay passes the timeline switch point while the WAL
+ * after it is being removed, the node needs a rewind.  The rewind needs that
+ * same WAL, so only a full clone could repair the node.
  *
- * Startup pauses between two records.  The request stays until it is answered, so that replay
- * goes no further than the record that it is at, however long that one takes.
+ * The startup process pauses between two records.  The pause request stays in
+ * effect until it is honored, so replay stops after the current record,
+ * however long that record takes.
  *
  * Process: coordinator, in recovery.
  *
@@ -20,15 +22,15 @@
 #include "access/xlogrecovery.h"
 #include "failover/hold.h"
 
-#define LOOKS			10
-#define LOOK_US			500
-#define STILL_US		(1000 * 1000)
+#define MAX_POLLS			10
+#define POLL_US			500
+#define IDLE_US		(1000 * 1000)
 
-static uint64 held_epoch = 0;	/* the promise under which it is held; 0: none */
+static uint64 held_epoch = 0;	/* promised epoch of the pause, or 0 */
 
 /*
- * Before it takes connections startup does not pause.  Then it replays what it can read, and
- * stands still only where it waits for WAL.
+ * The startup process does not pause before hot standby is active.  Until then
+ * it replays all that it can read, and only stops to wait for more WAL.
  */
 static bool
 waits_for_wal(void)
@@ -42,7 +44,7 @@ waits_for_wal(void)
 		seen = begun;
 		since_us = qdb_now_us();
 	}
-	return qdb_now_us() - since_us > STILL_US;
+	return qdb_now_us() - since_us > IDLE_US;
 }
 
 bool
@@ -59,8 +61,8 @@ qdb_hold_replay(void)
 	if (GetRecoveryPauseState() == RECOVERY_NOT_PAUSED)
 		SetRecoveryPause(true);
 	WakeupRecovery();
-	for (int i = 0; i < LOOKS && GetRecoveryPauseState() != RECOVERY_PAUSED; i++)
-		pg_usleep(LOOK_US);
+	for (int i = 0; i < MAX_POLLS && GetRecoveryPauseState() != RECOVERY_PAUSED; i++)
+		pg_usleep(POLL_US);
 	return GetRecoveryPauseState() == RECOVERY_PAUSED;
 }
 

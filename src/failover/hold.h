@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * hold.h
- *		Replay stands still while WAL that it could read next is taken away.
+ *		Pause replay while WAL that it could read next is removed.
  *
  * Process: coordinator, in recovery.
  *
@@ -13,13 +13,15 @@
 #include "base/base.h"
 
 /*
- * Stops replay under the current promise.  False: startup is still at work, ask again.  Once
- * this is true the replay position stays where it is, until qdb_release_replay or a crash cycle.
+ * Pause replay for the currently promised epoch.  Returns false if the startup
+ * process has not paused yet; call again later.  After a true result, the
+ * replay position does not change until qdb_release_replay() or a crash
+ * restart.
  */
 extern bool qdb_hold_replay(void);
 extern void qdb_release_replay(void);
 
-/* Replay is held, or about to be, and nobody shall end that pause. */
+/* True if our pause is in effect or pending.  It must not be lifted then. */
 extern bool qdb_holds_replay(void);
 
 #endif							/* QDB_HOLD_H */

@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * obstacles.c
- *		End what holds up replay on this standby while an epoch opens (postgres.md 33).
+ *		Remove whatever blocks replay on this standby during an election
+ *		(postgres.md 33).
  *
  * Process: coordinator.
  *
@@ -26,8 +27,8 @@
 #include "storage/sinvaladt.h"
 #include "utils/wait_event.h"
 
-/* So long a cancel has to take effect, and short transactions to get through. */
-#define PATIENCE_US		(200 * 1000)
+/* Time for a cancel to take effect, and for short transactions to finish. */
+#define GRACE_US		(200 * 1000)
 #define PROMOTION_US	INT64CONST(3000000)
 
 static bool
@@ -36,9 +37,9 @@ waits_for(const volatile PGPROC *proc, uint32 event)
 	return proc->pid != 0 && proc->wait_event_info == event;
 }
 
-/* In recovery only startup waits so. */
+/* During recovery, only the startup process waits for a signal barrier. */
 static bool
-startup_waits_for_all(void)
+startup_waits_for_barrier(void)
 {
 	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
 	{
@@ -49,13 +50,14 @@ startup_waits_for_all(void)
 }
 
 /*
- * Does startup wait for a session's pin, lock, snapshot or temporary files?  At the last two it
- * looks again after up to a second, or when a signal ends its sleep (postgres.md 84): it gets one.
+ * Is the startup process waiting for a session's buffer pin, lock, snapshot or
+ * temporary files?  In the last two cases it sleeps for up to a second between
+ * checks, so wake it with a signal (postgres.md 84).
  */
 static bool
 probe_conflict(void)
 {
-	/* In recovery no other auxiliary process takes heavy locks. */
+	/* During recovery, no other auxiliary process takes heavyweight locks. */
 	for (uint32 i = MaxBackends; i < ProcGlobal->allProcCount; i++)
 	{
 		const volatile PGPROC *proc = &ProcGlobal->allProcs[i];
@@ -81,9 +83,12 @@ is_logging_in(const PGPROC *proc)
 	return !OidIsValid(proc->databaseId);
 }
 
-/* A session whose client does not read, or does not log in, hears nothing but the order to end (postgres.md 83). */
+/*
+ * A session that is blocked writing to its client, or waiting for it to
+ * authenticate, only responds to SIGTERM (postgres.md 83).
+ */
 static void
-end_if_deaf(const PGPROC *proc)
+terminate_if_stuck(const PGPROC *proc)
 {
 	pid_t		pid = proc->pid;
 	bool		login = is_logging_in(proc) && TransactionIdIsValid(proc->xmin) && waits_for(proc, WAIT_EVENT_CLIENT_READ);
@@ -93,26 +98,28 @@ end_if_deaf(const PGPROC *proc)
 							 (int) pid, login ? "authenticate" : "read")));
 }
 
-/* Has startup been in the same wait, at the same place, for some time? */
+/* Has the startup process been waiting at the same position for a while? */
 static bool
-is_held_up(bool waits, bool anew)
+is_blocked(bool waits, bool reset)
 {
 	static XLogRecPtr place = InvalidXLogRecPtr;
 	static int64 since_us = 0;
 	XLogRecPtr	at = waits ? GetXLogReplayRecPtr(NULL) : InvalidXLogRecPtr;
 
-	if (anew || at != place)
+	if (reset || at != place)
 		since_us = qdb_now_us();
 	place = at;
-	return waits && qdb_now_us() - since_us >= PATIENCE_US;
+	return waits && qdb_now_us() - since_us >= GRACE_US;
 }
 
 /*
  * qdb_end_blocking_queries
- *		End queries that hold up replay on this standby.
+ *		Cancel queries that block replay on this standby.
  *
- * A pause ends.  Once replay waits for a session, every transaction is cancelled as a recovery
- * conflict: startup does not say whom it waits for.  Replay that is only behind costs nobody a query.
+ * A recovery pause is lifted.  Once replay waits for a session, all
+ * transactions are canceled with a recovery conflict, because the startup
+ * process does not publish which one it waits for.  No query is canceled if
+ * replay is merely lagging.
  */
 void
 qdb_end_blocking_queries(void)
@@ -122,11 +129,11 @@ qdb_end_blocking_queries(void)
 	static int64 acted_us = 0;
 	VirtualTransactionId *waiters;
 	int64		now = qdb_now_us();
-	bool		spare_asker;
+	bool		spare_requester;
 	bool		conflict;
 	bool		behind;
 	bool		barrier;
-	bool		held_up;
+	bool		blocked;
 	char		why[QDB_REASON_SIZE];
 	XLogRecPtr	end;
 
@@ -136,12 +143,12 @@ qdb_end_blocking_queries(void)
 		begun_us = now;
 	called_us = now;
 	conflict = probe_conflict();
-	spare_asker = now - begun_us < PROMOTION_US;
+	spare_requester = now - begun_us < PROMOTION_US;
 	if (GetRecoveryPauseState() != RECOVERY_NOT_PAUSED && !qdb_holds_replay())
 	{
 		/*
-		 * The end of a pause for want of a setting would be the server's, and
-		 * until then no query is in the way.
+		 * Lifting a pause caused by an insufficient parameter setting would
+		 * shut the server down.  No query blocks replay during such a pause.
 		 */
 		if (!qdb_limits_demanded(why))
 			return;
@@ -152,18 +159,18 @@ qdb_end_blocking_queries(void)
 	SpinLockRelease(&qdb_shared->mutex);
 
 	/*
-	 * What was received before this epoch counts too, also if nobody is
-	 * followed yet.
+	 * Include WAL received before this epoch, even if the node is not
+	 * following a primary yet.
 	 */
 	end = Max(end, GetWalRcvFlushRecPtr(NULL, NULL));
 	behind = GetXLogReplayRecPtr(NULL) < end;
-	barrier = startup_waits_for_all();
-	held_up = is_held_up(behind || barrier, begun_us == now);
-	if (!(conflict || held_up) || now - acted_us < PATIENCE_US)
+	barrier = startup_waits_for_barrier();
+	blocked = is_blocked(behind || barrier, begun_us == now);
+	if (!(conflict || blocked) || now - acted_us < GRACE_US)
 		return;
 	acted_us = now;
-	for (uint32 i = 0; barrier && held_up && i < ProcGlobal->allProcCount; i++)
-		end_if_deaf(&ProcGlobal->allProcs[i]);
+	for (uint32 i = 0; barrier && blocked && i < ProcGlobal->allProcCount; i++)
+		terminate_if_stuck(&ProcGlobal->allProcs[i]);
 	if (!HotStandbyActive() || !behind)
 		return;
 	/* The result is kept in static memory by the process array. */
@@ -173,16 +180,19 @@ qdb_end_blocking_queries(void)
 		const PGPROC *proc = qdb_proc_of(*waiters);
 
 		/*
-		 * Who asked for all this gets his answer, unless he is in the way for
-		 * long.
+		 * Spare the session that requested the promotion, unless it blocks
+		 * replay for too long.
 		 */
-		if (proc != NULL && spare_asker && qdb_awaits_promotion(proc->pid))
+		if (proc != NULL && spare_requester && qdb_awaits_promotion(proc->pid))
 			continue;
 
-		/* A login has no query, and may be waiting for this very epoch. */
+		/*
+		 * A session that is logging in has no query, and may be waiting for
+		 * this election.
+		 */
 		if (conflict && (proc == NULL || !is_logging_in(proc)))
 			qdb_end_query_in_the_way(*waiters);
-		if (proc != NULL && held_up)
-			end_if_deaf(proc);
+		if (proc != NULL && blocked)
+			terminate_if_stuck(proc);
 	}
 }

@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * outdated.c
- *		Removes what PostgreSQL has derived from a past that may not be the cluster's.
+ *		Remove files that PostgreSQL derived from possibly diverged WAL.
  *
- * Each demotion, rewind and trim ends in a new recovery.  Before it begins nobody uses
- * these files, and PostgreSQL makes them again where it needs them.
+ * Every demotion, rewind and trim is followed by a new recovery.  These files
+ * are not in use before it starts, and PostgreSQL recreates them as needed.
  *
  * Process: postmaster.
  *
@@ -24,36 +24,39 @@
 #define SLOT_PATH	"pg_replslot/" QDB_CONFLICT_SLOT
 
 /*
- * A summary of WAL that was thrown away would spoil incremental backups (postgres.md 81).  Recovery
- * begins before any fork, and the WAL from there on is here to be summarized again.
+ * A summary of discarded WAL would corrupt incremental backups (postgres.md
+ * 81).  Recovery starts before any timeline switch point, and the WAL from
+ * there on is available to be summarized again.
  */
 static void
 drop_summaries(void)
 {
-	bool		sound;
-	ControlFileData *control = get_controlfile(DataDir, &sound);
-	DIR		   *folder = AllocateDir(SUMMARIES);
+	bool		crc_ok;
+	ControlFileData *control = get_controlfile(DataDir, &crc_ok);
+	DIR		   *dir = AllocateDir(SUMMARIES);
 	const struct dirent *entry;
 
-	/* With a damaged control file the server does not start. */
-	while (sound && (entry = ReadDir(folder, SUMMARIES)) != NULL)
+	/* If the control file is corrupt, the server will not start anyway. */
+	while (crc_ok && (entry = ReadDir(dir, SUMMARIES)) != NULL)
 	{
 		char		path[MAXPGPATH];
 		unsigned long long end;
 
-		/* The name is timeline, start and end. */
+		/* The file name consists of timeline, start LSN and end LSN. */
 		if (sscanf(entry->d_name, "%*24[0-9A-F]%16llX", &end) != 1 || end <= control->checkPointCopy.redo)
 			continue;
 		snprintf(path, sizeof(path), SUMMARIES "/%s", entry->d_name);
 		(void) durable_unlink(path, FATAL);
 	}
-	FreeDir(folder);
+	FreeDir(dir);
 	pfree(control);
 }
 
 /*
- * Only a primary advances or drops that slot.  Here its xmin would stand still, and through
- * hot_standby_feedback stop VACUUM for ever.  Startup removes a folder with such a name.
+ * Only a primary advances or drops the conflict detection slot.  On a standby
+ * its xmin would never advance, and would block VACUUM forever through
+ * hot_standby_feedback.  The startup process removes slot directories whose
+ * names end in ".tmp".
  */
 static void
 drop_conflict_slot(void)

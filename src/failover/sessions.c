@@ -1,15 +1,17 @@
 /*-------------------------------------------------------------------------
  *
  * sessions.c
- *		End the sessions of clients in order, before a crash cycle that this node begins.
+ *		Terminate client sessions cleanly before a deliberate crash restart.
  *
- * In a crash cycle the postmaster tells every client that a server process may have
- * corrupted shared memory (57P02), and pools and people believe it.  So a process that
- * begins a cycle on purpose first ends the sessions as "pg_ctl restart" does: with
- * SIGTERM, which they answer with 57P01.
+ * In a crash restart, every client is warned that a server process may have
+ * corrupted shared memory (57P02), which alarms connection pools and users.  A
+ * process that triggers a crash restart on purpose therefore first terminates
+ * the sessions as "pg_ctl restart" does: with SIGTERM, which they report as
+ * 57P01.
  *
- * A session that cannot end is left to the cycle: its commit waits for a quorum
- * that does not come, or it has to write WAL that is frozen.
+ * A session that cannot exit is left to the crash restart.  That happens if
+ * its commit waits for an unavailable quorum, or if it has to write WAL while
+ * WAL is frozen.
  *
  * Process: coordinator, resync worker.
  *
@@ -27,9 +29,9 @@
 #include "storage/procarray.h"
 
 #define ENDING_US			INT64CONST(200000)
-#define TURN_US				2000
+#define POLL_US				2000
 
-/* A PGPROC keeps the pid of a process that has gone. */
+/* A PGPROC retains the PID of a process that has exited. */
 static bool
 is_alive(const PGPROC *proc)
 {
@@ -49,9 +51,9 @@ qdb_sessions_left(void)
 	return false;
 }
 
-/* Returns how many there were that can end. */
+/* Returns the number of signaled sessions that are able to exit. */
 static int
-signal_sessions(bool spare_askers)
+signal_sessions(bool spare_requesters)
 {
 	int			n = 0;
 
@@ -60,7 +62,7 @@ signal_sessions(bool spare_askers)
 		const PGPROC *proc = &ProcGlobal->allProcs[i];
 
 		if (!qdb_is_session(proc) || !is_alive(proc) ||
-			(spare_askers && qdb_awaits_promotion(proc->pid)))
+			(spare_requesters && qdb_awaits_promotion(proc->pid)))
 			continue;
 		(void) kill(proc->pid, SIGTERM);
 		if (proc->syncRepState != SYNC_REP_WAITING)
@@ -71,9 +73,10 @@ signal_sessions(bool spare_askers)
 
 /*
  * qdb_dismiss_sessions
- *		Ask all sessions to end, but those that wait for the answer of quantadb_promote().
+ *		Ask all sessions to exit, except those waiting in quantadb_promote().
  *
- * Returns at once.  Clients can go to the next primary while this node still runs.
+ * Does not wait.  Clients can connect to the new primary while this node is
+ * still running.
  */
 void
 qdb_dismiss_sessions(void)
@@ -83,9 +86,10 @@ qdb_dismiss_sessions(void)
 
 /*
  * qdb_end_sessions
- *		End all sessions and let no new one in.  The caller begins the crash cycle next.
+ *		Terminate all sessions and reject new ones.
  *
- * Takes as long as they need, at most ENDING_US.
+ * Waits at most ENDING_US for them to exit.  The caller triggers the crash
+ * restart next.
  */
 void
 qdb_end_sessions(void)
@@ -96,5 +100,5 @@ qdb_end_sessions(void)
 	qdb_shared->closing = true;
 	SpinLockRelease(&qdb_shared->mutex);
 	while (signal_sessions(false) > 0 && qdb_now_us() < deadline)
-		pg_usleep(TURN_US);
+		pg_usleep(POLL_US);
 }

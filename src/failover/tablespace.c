@@ -1,15 +1,16 @@
 /*-------------------------------------------------------------------------
  *
  * tablespace.c
- *		Where a tablespace lies on this member.
+ *		Choose the location of a tablespace on this member.
  *
- * PostgreSQL ends a standby that replays CREATE TABLESPACE without the folder
- * at hand.  In a cluster one statement would so end all replicas, and with them the
- * quorum.  A member therefore never fails here: it makes the folder, or puts the
- * tablespace elsewhere and says so.  Where members share a machine each gets a folder
- * of its own, since PostgreSQL would let them write to the same files.
+ * PostgreSQL shuts a standby down if it replays CREATE TABLESPACE and the
+ * directory does not exist.  In a cluster, a single statement could stop all
+ * replicas, and with them the quorum.  A member therefore creates the
+ * directory, or places the tablespace elsewhere and logs that.  Members that
+ * share a machine each get their own directory, because PostgreSQL would let
+ * them write to the same files.
  *
- * Process: startup (redo), resync (a rewind's plan).
+ * Process: startup (redo), resync (when planning a rewind).
  *
  *-------------------------------------------------------------------------
  */
@@ -29,15 +30,15 @@
 #include "failover/failover.h"
 
 /*
- * In the data directory, for what can lie nowhere else.  Not in pg_tblspc itself, where
- * recovery ends the server over anything but links, nor in our own folder, which
- * somebody may remove to leave the cluster.
+ * Fallback location, inside the data directory.  It cannot be in pg_tblspc,
+ * where recovery accepts only symbolic links, nor in the extension's own
+ * directory, which an administrator may remove to leave the cluster.
  */
-#define OWN_FOLDER			"quantadb_tablespaces"
+#define FALLBACK_DIR			"quantadb_tablespaces"
 
 static void (*server_redo) (XLogReaderState *record) = NULL;
 
-/* A folder that is there or can be made, and takes files. */
+/* Create the directory if necessary, and check that it is writable. */
 static bool
 is_usable(const char *path)
 {
@@ -93,7 +94,7 @@ qdb_place_tablespace(Oid oid, const char *location, char *chosen)
 			return;
 		}
 	}
-	snprintf(chosen, MAXPGPATH, "%s/%s/%u", DataDir, OWN_FOLDER, oid);
+	snprintf(chosen, MAXPGPATH, "%s/%s/%u", DataDir, FALLBACK_DIR, oid);
 	ereport(WARNING,
 			(errcode_for_file_access(),
 			 errmsg("[failover] placing tablespace %u in the data directory: could not use directory \"%s\": %m", oid, location),
@@ -103,7 +104,7 @@ qdb_place_tablespace(Oid oid, const char *location, char *chosen)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not create directory \"%s\": %m", chosen)));
 }
 
-/* Also after a crash, when the record is replayed again and all is there. */
+/* Must be idempotent, because the record is replayed again after a crash. */
 static void
 create_tablespace(Oid oid, const char *location)
 {
@@ -114,7 +115,10 @@ create_tablespace(Oid oid, const char *location)
 
 	snprintf(link, sizeof(link), "pg_tblspc/%u", oid);
 	snprintf(version, sizeof(version), "%s/%s", link, TABLESPACE_VERSION_DIRECTORY);
-	/* A link whose folder has gone: the folder is made again or replaced. */
+
+	/*
+	 * Remove a dangling link; its directory is recreated or replaced below.
+	 */
 	if (lstat(link, &st) == 0 && stat(link, &st) != 0 && unlink(link) != 0)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not remove symbolic link \"%s\": %m", link)));
 	if (lstat(link, &st) != 0)
@@ -133,8 +137,8 @@ redo_tablespace(XLogReaderState *record)
 	const xl_tblspc_create_rec *create = (const xl_tblspc_create_rec *) XLogRecGetData(record);
 
 	/*
-	 * An empty location: in the data directory, as the developers' setting
-	 * allows it.
+	 * An empty location means an in-place tablespace
+	 * (allow_in_place_tablespaces).
 	 */
 	if (qdb_shared->member && (XLogRecGetInfo(record) & ~XLR_INFO_MASK) == XLOG_TBLSPC_CREATE &&
 		create->ts_path[0] != '\0')

@@ -1,15 +1,17 @@
 /*-------------------------------------------------------------------------
  *
  * witness.c
- *		A witness replays nothing: its server is a standby that has the WAL and no tables.
+ *		Disable redo on a witness, which is a standby with WAL but no tables.
  *
- * So all that is done with a standby's WAL is the same there: what comes in, what it is compared
- * with, how its end is found, what is handed on and what is removed.  Startup reads each record
- * and checks its CRC, and applies those alone that say where recovery could begin: checkpoints,
- * and ends of recovery.  There is no catalog, hence nobody can log in.  The server that users
- * see runs this one beside itself (witness/witness.h).
+ * A witness handles WAL exactly like any other standby: the same code receives
+ * it, compares it, finds its end, forwards it and removes it.  The startup
+ * process reads each record and checks its CRC, but only applies the records
+ * that determine where recovery can start: checkpoints and end-of-recovery
+ * records.  There is no catalog, so logging in is impossible.  The server that
+ * users see runs this one as a child (witness/witness.h).
  *
- * Process: postmaster; startup inherits the table.
+ * Process: postmaster; the startup process inherits the resource manager
+ * table.
  *
  *-------------------------------------------------------------------------
  */
@@ -26,7 +28,7 @@
 
 static void (*redo_xlog) (XLogReaderState *record) = NULL;
 
-/* What wal_consistency_checking has added would be compared with pages that are not here. */
+/* Skip wal_consistency_checking, since there are no pages to compare with. */
 static void
 redo_nothing(XLogReaderState *record)
 {
@@ -44,14 +46,14 @@ describe_nothing(StringInfo text, XLogReaderState *record)
 {
 }
 
-/* Whole pages are records of the same manager. */
+/* Full-page image records belong to the same resource manager; skip them. */
 static void
 redo_without_pages(XLogReaderState *record)
 {
 	redo_nothing(record);
 	if (!XLogRecHasAnyBlockRefs(record))
 		redo_xlog(record);
-	/* A restartpoint costs nothing here, and lets the WAL before it go. */
+	/* A restartpoint is cheap here, and allows older WAL to be removed. */
 	if ((XLogRecGetInfo(record) & ~XLR_INFO_MASK) == XLOG_CHECKPOINT_ONLINE)
 		RequestCheckpoint(0);
 }
@@ -63,8 +65,8 @@ qdb_own_witness_settings(void)
 	SetConfigOption("recovery_prefetch", "off", PGC_POSTMASTER, PGC_S_OVERRIDE);
 
 	/*
-	 * Other members keep a gigabyte for copies that join, which get nothing
-	 * here.
+	 * Other members keep 1 GB of WAL for base backups that join, but those
+	 * never stream from a witness.
 	 */
 	SetConfigOption("wal_keep_size", "0", PGC_POSTMASTER, PGC_S_OVERRIDE);
 }
@@ -78,7 +80,7 @@ qdb_replay_nothing(void)
 	for (int i = 0; i <= RM_MAX_ID; i++)
 	{
 		/*
-		 * The primary may have libraries with records of their own, which a
+		 * The primary may use custom resource managers from libraries that a
 		 * witness does not load.
 		 */
 		if (RmgrTable[i].rm_name == NULL)

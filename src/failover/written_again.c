@@ -1,17 +1,19 @@
 /*-------------------------------------------------------------------------
  *
  * written_again.c
- *		WAL that could not be synced is written again before anybody counts it.
+ *		Rewrite WAL whose fsync may have failed, before reporting it as durable.
  *
- * PostgreSQL ends all processes when a sync of WAL fails.  Linux has marked the pages as
- * clean by then: they are still read as if all were well, and the next sync succeeds without
- * writing them.  A report of this node's end of WAL would name bytes that the disk does not have.
- * So the same bytes are written once more at each start, which makes the pages dirty again.  What the
- * kernel has dropped reads as what the disk has, and the scan ends there.
+ * PostgreSQL panics when an fsync of WAL fails.  By then Linux has marked the
+ * pages clean: they can still be read from the cache, and the next fsync
+ * succeeds without writing them.  This node could then report a WAL position
+ * that includes bytes that are not on disk.  We therefore write the same bytes
+ * again at each start, which dirties the pages.  Pages that the kernel has
+ * evicted are read from disk, and the scan for the end of WAL stops there.
  *
- * Each segment is synced before the next one is begun, so it is the last one.
+ * Each segment is synced before the next one is started, so only the last
+ * segment is affected.
  *
- * Process: postmaster, without children.
+ * Process: postmaster, while it has no children.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,7 +27,10 @@
 #include "failover/wal_files.h"
 #include "storage/fd.h"
 
-/* The page with the header of its place, or not: what a recycled file still has. */
+/*
+ * Returns false unless the page header matches its address.  A recycled
+ * segment still contains old pages.
+ */
 static bool
 read_page(int fd, XLogSegNo segno, uint32 offset, char *page)
 {

@@ -1,11 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * certificate_check.c
- *		What is wrong with a file of keys or certificates, and with a company's
- *		three files together, in words that lead to the mistake.
+ *		Diagnose mistakes in key and certificate files.
  *
- * OpenSSL says "no start line" for a file that Windows has saved as UTF-16, and an
- * authority that signs for servers only shows in the logs of other nodes.
+ * This checks single files, and also that the certificate, key and CA file of
+ * an external CA are consistent.  OpenSSL alone is of little help: it reports
+ * "no start line" for a file that Windows saved as UTF-16, and a certificate
+ * that is only valid for servers causes errors only in the logs of other
+ * nodes.
  *
  *-------------------------------------------------------------------------
  */
@@ -14,7 +16,7 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
-/* A key, by the line that begins it. */
+/* Diagnose a private key from its PEM header. */
 static const char *
 explain_key(const char *text)
 {
@@ -44,7 +46,10 @@ qdb_explain_pem(const char *text, size_t length, bool key)
 	return strstr(text, "-----BEGIN CERTIFICATE-----") == NULL ? "contains no certificate" : NULL;
 }
 
-/* The certificates of a file, the first one included; NULL: it cannot be read. */
+/*
+ * Read all certificates in a file, including the first.  Returns NULL on
+ * failure.
+ */
 static STACK_OF(X509) *read_chain(const char *path)
 {
 	BIO		   *bio = BIO_new_file(path, "r");
@@ -61,7 +66,7 @@ static STACK_OF(X509) *read_chain(const char *path)
 }
 
 static void
-judge_pair(X509 *cert, EVP_PKEY *key, char *why)
+check_key_pair(X509 *cert, EVP_PKEY *key, char *why)
 {
 	STACK_OF(X509) * chain;
 
@@ -79,7 +84,10 @@ judge_pair(X509 *cert, EVP_PKEY *key, char *why)
 	ERR_clear_error();
 }
 
-/* What the peers will say when they see this certificate; 0: nothing. */
+/*
+ * Return the verification error that peers would get for this certificate, or
+ * 0.
+ */
 static int
 verify(X509 *cert, int purpose)
 {
@@ -100,7 +108,7 @@ verify(X509 *cert, int purpose)
 }
 
 static void
-judge_trust(X509 *cert, char *why)
+check_trust(X509 *cert, char *why)
 {
 	int			error = verify(cert, X509_PURPOSE_SSL_SERVER);
 	const char *wrong = NULL;
@@ -133,9 +141,9 @@ qdb_check_external_ca_files(const char *node, char *why)
 	if (ca == NULL)
 		strlcpy(why, qdb_keys_error(), QDB_REASON_SIZE);
 	else
-		judge_pair(cert, key, why);
+		check_key_pair(cert, key, why);
 	if (why[0] == '\0' && node != NULL)
-		judge_trust(cert, why);
+		check_trust(cert, why);
 	if (why[0] == '\0' && node != NULL && !qdb_certificate_names(cert, node))
 		snprintf(why, QDB_REASON_SIZE, "the certificate in \"%.100s\" does not match node name \"%s\" (quantadb.node_name)",
 				 qdb_tls_cert_file, node);

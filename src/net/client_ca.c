@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * client_ca.c
- *		Verification of client certificates by this server's ssl settings.
+ *		Verify client certificates according to this server's SSL settings.
  *
  *-------------------------------------------------------------------------
  */

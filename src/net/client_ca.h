@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * client_ca.h
- *		Verification of client certificates by this server's ssl settings.
+ *		Verify client certificates according to this server's SSL settings.
  *
  *-------------------------------------------------------------------------
  */
@@ -12,7 +12,10 @@
 
 #include <openssl/ssl.h>
 
-/* Is ssl_ca_file set?  Without it, PostgreSQL asks no client for a certificate. */
+/*
+ * Is ssl_ca_file set?  If not, PostgreSQL does not request client
+ * certificates.
+ */
 extern bool qdb_has_client_cas(void);
 
 /* Adds ssl_ca_file, ssl_crl_file and ssl_crl_dir. */

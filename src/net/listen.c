@@ -3,12 +3,11 @@
  * listen.c
  *		Listening sockets for quantadb.listen_addresses.
  *
- * As in PostgreSQL, an address that is not there now, such as a virtual one that another
- * server has, keeps nobody from the others.  It is tried again: qdb_listen adds what is
- * missing to the sockets that are open.
+ * As in PostgreSQL, an unavailable address, such as a virtual IP address that
+ * another server holds, does not prevent listening on the others.  It is
+ * retried: qdb_listen() adds the missing sockets to those already open.
  *
- * In the clear (quantadb.development_plaintext) only loopback addresses are
- * listened on.
+ * With quantadb.development_plaintext, only loopback addresses are allowed.
  *
  *-------------------------------------------------------------------------
  */
@@ -22,19 +21,18 @@
 #include "core/typed.h"
 
 #define BACKLOG			128
-#define PATIENCE_MS		100		/* for names from /etc/hosts, such as
+#define LOOKUP_WAIT_MS		100 /* for names from /etc/hosts, such as
 								 * localhost */
 
-/* What the addresses are bound to so far. */
+/* The sockets bound so far. */
 typedef struct Listeners
 {
 	int		   *fds;
 	int			n;
 	int			max;
 	int			port;
-	int			patience_ms;
-	char	   *why;			/* of the first address that is missing;
-								 * QDB_REASON_SIZE */
+	int			lookup_wait_ms;
+	char	   *why;			/* first failure; QDB_REASON_SIZE bytes */
 } Listeners;
 
 static void
@@ -66,7 +64,7 @@ is_same(const struct sockaddr_storage *a, const struct sockaddr_storage *b)
 		memcmp(&((const struct sockaddr_in6 *) a)->sin6_addr, &((const struct sockaddr_in6 *) b)->sin6_addr, 16) == 0;
 }
 
-/* One socket is enough for an address that is there twice, or as a part of "*". */
+/* An address that is listed twice, or covered by "*", needs no second socket. */
 static bool
 is_covered(const Listeners *all, const struct sockaddr_storage *address)
 {
@@ -82,7 +80,7 @@ is_covered(const Listeners *all, const struct sockaddr_storage *address)
 	return false;
 }
 
-/* True: the address is listened on. */
+/* Returns true if we are listening on the address. */
 static bool
 listen_one(Listeners *all, const struct sockaddr_storage *address, const char *host)
 {
@@ -141,7 +139,7 @@ find_addresses(Listeners *all, const char *host, QdbAddresses *found)
 		complain(all, "cannot listen on \"%s\": %s", host, why);
 		return false;
 	}
-	lookup = qdb_find_host(bare, all->patience_ms, found, &reason);
+	lookup = qdb_find_host(bare, all->lookup_wait_ms, found, &reason);
 	if (lookup == QDB_LOOKUP_WAITS)
 		complain(all, "still resolving host name \"%s\"", host);
 	else if (lookup == QDB_LOOKUP_FAILED)
@@ -149,7 +147,10 @@ find_addresses(Listeners *all, const char *host, QdbAddresses *found)
 	return lookup == QDB_LOOKUP_KNOWN;
 }
 
-/* True: at least one address of the host is listened on; a machine without IPv6 has only the others. */
+/*
+ * Returns true if we are listening on at least one address of the host.  A
+ * machine without IPv6 can only bind some of them.
+ */
 static bool
 listen_host(Listeners *all, const char *host)
 {
@@ -178,13 +179,10 @@ qdb_listen(const char *addresses, int port, int *fds, int *n, int max, char *why
 	int			nhosts = 0;
 
 	why[0] = '\0';
-	/* A node that listens already has other work. */
-	all.patience_ms = *n > 0 ? 0 : PATIENCE_MS;
+	/* A node that is already listening has other work and must not wait. */
+	all.lookup_wait_ms = *n > 0 ? 0 : LOOKUP_WAIT_MS;
 
-	/*
-	 * "*" first: nothing can be bound to all addresses once one of them is
-	 * taken.
-	 */
+	/* Bind "*" first, which fails once any specific address is bound. */
 	for (int everywhere = 1; everywhere >= 0; everywhere--)
 	{
 		char	   *copy = strdup(addresses);

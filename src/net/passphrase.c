@@ -3,8 +3,9 @@
  * passphrase.c
  *		The passphrase of the private keys.
  *
- * The postmaster asks quantadb.key_passphrase_command once; its children inherit the
- * answer, so that a renewal or a new walreceiver does not run the command again.
+ * The postmaster runs quantadb.key_passphrase_command once.  Its children
+ * inherit the result, so a certificate renewal or a new walreceiver does not
+ * run the command again.
  *
  *-------------------------------------------------------------------------
  */
@@ -12,10 +13,10 @@
 
 #include <openssl/pem.h>
 
-/* OpenSSL reads no longer one. */
+/* The longest passphrase that OpenSSL accepts. */
 #define PASSPHRASE_SIZE		PEM_BUFSIZE
 
-/* Version 0.1.0 used no more than this of a longer one. */
+/* Release 0.1.0 truncated passphrases to this length. */
 #define OLD_LENGTH			255
 
 static char passphrase[PASSPHRASE_SIZE];

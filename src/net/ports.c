@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * ports.c
- *		The three ports of this node: each is opened by the worker that serves it.
+ *		Open this node's three ports, each in the worker that serves it.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,7 +13,7 @@
 
 typedef struct Port
 {
-	const char *tag;			/* of log lines */
+	const char *tag;			/* log message prefix */
 	const char *setting;
 	const int  *number;
 	QdbListenerKind kind;
@@ -28,34 +28,34 @@ static const Port ports[] = {
 QdbListener *
 qdb_open_port(QdbPart part)
 {
-	static int64 next_us = 0;	/* a process opens one port */
+	static int64 next_us = 0;	/* each process opens only one port */
 	static char logged[QDB_REASON_SIZE] = "";	/* the last failure */
 	const Port *port = &ports[part];
 	char		why[QDB_REASON_SIZE] = "";
 	char		listens[QDB_REASON_SIZE] = "";
-	QdbListener *door;
+	QdbListener *listener;
 
 	if (qdb_now_us() < next_us)
 		return NULL;
 	next_us = qdb_now_us() + RETRY_US;
-	door = qdb_listener_open(qdb_listen_addresses, *port->number, port->kind, why);
-	if (door != NULL)
-		qdb_listener_describe(door, listens, sizeof(listens));
+	listener = qdb_listener_open(qdb_listen_addresses, *port->number, port->kind, why);
+	if (listener != NULL)
+		qdb_listener_describe(listener, listens, sizeof(listens));
 
 	/*
-	 * One address that is missing is no problem: a virtual one belongs to
-	 * another server now.
+	 * Only report a problem if no address could be bound.  A virtual IP
+	 * address may currently belong to another server.
 	 */
-	qdb_note_problem(part, door == NULL ? why : "");
+	qdb_note_problem(part, listener == NULL ? why : "");
 	if (why[0] != '\0' && strcmp(why, logged) != 0)
-		ereport(door != NULL ? WARNING : LOG,
+		ereport(listener != NULL ? WARNING : LOG,
 				(errmsg("[%s] %s", port->tag, why),
 				 errhint("Is another server running on that port? If so, change %s or quantadb.listen_addresses and restart. Until then, the server keeps retrying.",
 						 port->setting)));
 	strlcpy(logged, why, sizeof(logged));
-	if (door != NULL)
+	if (listener != NULL)
 		ereport(LOG,
 				(errmsg("[%s] Listening on port %d", port->tag, *port->number),
 				 errdetail("Listen addresses: %s.", listens)));
-	return door;
+	return listener;
 }

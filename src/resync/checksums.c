@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * checksums.c
- *		Gives pages the checksums that their source does not keep.
+ *		Add checksums to pages from a source node that has them disabled.
  *
- * A page may be torn, because the source wrote it while it was read: replay puts
- * its image there before anybody looks at it.
+ * A page may be torn, if the source wrote it while it was being read.  That is
+ * harmless: replay restores its full-page image before the page is used.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,8 +20,7 @@ qdb_with_checksums(const ControlFileData *source, const uint8 *data, uint32 leng
 {
 	static union
 	{
-		char		bytes[QDB_TRANSFER_CHUNK + BLCKSZ]; /* more than a frame
-														 * holds */
+		char		bytes[QDB_TRANSFER_CHUNK + BLCKSZ]; /* larger than any frame */
 		double		align;
 	}			copy;
 

@@ -1,10 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * checksums.h
- *		Data checksums of one node, and pages from another that has none.
+ *		Add checksums to pages from a source node that has them disabled.
  *
- * pg_checksums switches them node by node, so that for a while some have them and some do
- * not.  Which a node has is in its control file, and all of its pages have to agree.
+ * pg_checksums is run on one node at a time, so a cluster can temporarily have
+ * nodes with and without data checksums.  All pages of a node must match the
+ * setting in its own control file.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,9 +16,10 @@
 #include "storage/block.h"
 
 /*
- * The pages that came from this source, each with its checksum, the first one being block
- * first of its relation.  What it returns is data itself or lives until the next call; length is
- * at most QDB_TRANSFER_CHUNK.
+ * Return the pages received from "source" with valid checksums.  "first" is
+ * the block number of the first page in its relation, and "length" is at most
+ * QDB_TRANSFER_CHUNK.  The result is either "data" itself or a buffer that is
+ * valid until the next call.
  */
 extern const uint8 *qdb_with_checksums(const ControlFileData *source, const uint8 *data, uint32 length,
 									   BlockNumber first);

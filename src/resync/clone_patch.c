@@ -1,18 +1,25 @@
 /*-------------------------------------------------------------------------
  *
  * clone_patch.c
- *		A clone keeps the files that this node has already, and fetches the pages that differ.
+ *		Incremental clone: reuse local files and fetch only the pages that
+ *		differ.
  *
- * Such a file is borrowed: the stage has a hard link to it, and a patch with the source's pages.  Only the
- * plan writes those into it, so the old data is whole until the new is (I11).
+ * A reused file is called "borrowed".  The staging directory holds a hard link
+ * to it, and a patch file with the source's pages.  The patch is only written
+ * into the file when the plan is applied, so the old data stays intact until
+ * the new data is complete (I11).
  *
- * The running server may write to a borrowed file after it was compared.  So file and patch get the same
- * time of modification, one that is past, and any write changes the file's.  A file that has changed is
- * copied and compared again.  The last look is the postmaster's, when no other process is left (apply.c).
+ * The running server may write to a borrowed file after it was compared.  To
+ * detect that, the file and its patch get the same modification time in the
+ * past, so that any write changes the file's time.  A modified file is copied
+ * and compared again.  The postmaster makes the final check when no other
+ * process is left (apply.c).
  *
- * A patch holds staged blocks (stage.h) and then, in 8 bytes, the length of the source's file.
+ * A patch consists of staged blocks (stage.h), followed by the length of the
+ * source's file in 8 bytes.
  *
- * Process: quantadb resync.  Errors of the file system are raised.
+ * Process: quantadb resync.  File system errors are raised with
+ * ereport(ERROR).
  *
  *-------------------------------------------------------------------------
  */
@@ -36,9 +43,10 @@
 #include "resync/clone.h"
 #include "server/files.h"
 
-#define PAST_SECONDS	2		/* the coarsest clock of a file system */
-#define ROOM_BYTES		(16 * 1024 * 1024)	/* between two looks at the disk */
-#define ALIVE_US		INT64CONST(60000000)
+#define PAST_SECONDS	2		/* coarsest file timestamp resolution */
+#define SPACE_CHECK_BYTES		(16 * 1024 * 1024)	/* between free space
+													 * checks */
+#define KEEPALIVE_US		INT64CONST(60000000)
 
 typedef struct Paths
 {
@@ -53,10 +61,9 @@ typedef struct Comparison
 	Paths		paths;
 	int			fd;
 	FILE	   *patch;
-	BlockNumber length;			/* of the source's file, which may shrink
-								 * meanwhile */
-	bool	   *differs;		/* for each block */
-	int64		alive_us;		/* when the holder was last asked something */
+	BlockNumber length;			/* of the source's file, which may shrink */
+	bool	   *differs;		/* one entry per block */
+	int64		alive_us;		/* time of the last request to the primary */
 } Comparison;
 
 static void
@@ -66,14 +73,14 @@ require(bool done, const char *what, const char *path)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not %s \"%s\": %m", what, path)));
 }
 
-/* A tablespace may have a disk of its own. */
+/* Check the file system of this path, since a tablespace may have its own. */
 static void
-require_room(const char *path, uint64 bytes)
+require_space(const char *path, uint64 bytes)
 {
-	uint64		room = qdb_free_space(path);
+	uint64		available = qdb_free_space(path);
 
 	errno = ENOSPC;
-	require(room >= bytes + QDB_MIN_FREE_SPACE, "find enough disk space for", path);
+	require(available >= bytes + QDB_MIN_FREE_SPACE, "find enough disk space for", path);
 }
 
 static uint64
@@ -95,7 +102,10 @@ name_files(const QdbRelationName *name, Paths *paths)
 			 name->tablespace, name->database, name->relation, name->fork, name->segment);
 }
 
-/* Nobody makes or checks the checksums of pages that are kept, and 0.1.0 has no digests. */
+/*
+ * Checksums of reused pages are neither computed nor verified, so both nodes
+ * must have the same checksum setting.  Release 0.1.0 cannot send digests.
+ */
 bool
 qdb_clone_may_borrow(const QdbClone *clone)
 {
@@ -110,9 +120,10 @@ qdb_clone_may_borrow(const QdbClone *clone)
 }
 
 /*
- * A small file comes faster than its digests and pages, and what a file has grown by lies on the disk
- * twice.  A file with a second name may be somebody's backup, and one on another file system than its new
- * place cannot be linked.
+ * Try to borrow a file.  A small file is faster to fetch than to compare.  A
+ * file that has grown much is not borrowed, because the added part is stored
+ * twice.  A file with another hard link may be part of a backup, and a file on
+ * a different file system than its destination cannot be linked.
  */
 uint64
 qdb_clone_borrow(const QdbManifestEntry *entry)
@@ -149,14 +160,14 @@ qdb_clone_has_borrowed(const QdbManifestEntry *entry)
 	return find_patch(entry, &paths, &patch);
 }
 
-/* The holder hangs up on who is silent. */
+/* Send a request, and keep the primary from closing its connection as idle. */
 static bool
-ask(Comparison *comparison, const QdbTransferRequest *request, QdbFetchTake take)
+send_request(Comparison *comparison, const QdbTransferRequest *request, QdbFetchTake take)
 {
 	QdbSourcePosition position;
 
 	CHECK_FOR_INTERRUPTS();
-	if (qdb_now_us() - comparison->alive_us > ALIVE_US)
+	if (qdb_now_us() - comparison->alive_us > KEEPALIVE_US)
 	{
 		comparison->alive_us = qdb_now_us();
 		if (!qdb_fetch_position(comparison->clone->primary, &position))
@@ -178,7 +189,7 @@ take_digests(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransf
 		return qdb_fetch_fail(fetch, "response from the source node is too long");
 	if (theirs < request->nblocks)
 		comparison->length = Min(comparison->length, first + theirs);
-	/* What cannot be read here is fetched too. */
+	/* Also fetch the blocks that could not be read locally. */
 	for (int i = 0, at = 0; i < (int) theirs; i++, at += QDB_DIGEST_SIZE)
 		comparison->differs[first + i] = i >= ours || memcmp(digests + at, answer->data + at, QDB_DIGEST_SIZE) != 0;
 	return true;
@@ -196,7 +207,7 @@ find_differences(Comparison *comparison, const QdbRelationName *name)
 	{
 		request.offset = (uint64) block * BLCKSZ;
 		request.nblocks = Min(QDB_MAX_DIGESTS, comparison->length - block);
-		if (!ask(comparison, &request, take_digests))
+		if (!send_request(comparison, &request, take_digests))
 			return false;
 	}
 	return qdb_fetch_finish(comparison->clone->fetch);
@@ -215,8 +226,8 @@ take_pages(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 	pages = qdb_with_checksums(&clone->control, answer->data, answer->length, request->relation.segment * RELSEG_SIZE + block);
 	for (uint32 at = 0; at + BLCKSZ <= answer->length; at += BLCKSZ, block++)
 	{
-		if (clone->patched++ % (ROOM_BYTES / BLCKSZ) == 0)
-			require_room(comparison->paths.patch, ROOM_BYTES);
+		if (clone->patched++ % (SPACE_CHECK_BYTES / BLCKSZ) == 0)
+			require_space(comparison->paths.patch, SPACE_CHECK_BYTES);
 		require(fwrite(&block, sizeof(block), 1, comparison->patch) == 1 && fwrite(pages + at, BLCKSZ, 1, comparison->patch) == 1,
 				"write file", comparison->paths.patch);
 	}
@@ -237,15 +248,16 @@ fetch_differences(Comparison *comparison, const QdbRelationName *name)
 			run++;
 		request.offset = (uint64) block * BLCKSZ;
 		request.length = run * BLCKSZ;
-		if (run > 0 && !ask(comparison, &request, take_pages))
+		if (run > 0 && !send_request(comparison, &request, take_pages))
 			return false;
 	}
 	return qdb_fetch_finish(comparison->clone->fetch);
 }
 
 /*
- * Dirty buffers would change their files later, and a standby that gets no WAL makes no restartpoint.
- * An error ends this process, since nothing else would release the buffer.
+ * Flush dirty buffers, which would otherwise modify their files later; a
+ * standby that receives no WAL performs no restartpoint.  An error must
+ * terminate this process, because nothing else would release the buffer.
  */
 static void
 flush_buffers(QdbClone *clone, Oid database)
@@ -307,10 +319,10 @@ compare_if_changed(QdbClone *clone, const QdbManifestEntry *entry, uint32 length
 		return true;
 	*(bool *) changed = true;
 	ereport(LOG, (errmsg("[failover] File \"%s\" was modified during the clone, comparing a copy of it", paths.own)));
-	/* These pages may be newer than what the saved state says. */
+	/* These pages may be newer than the saved clone state accounts for. */
 	require(unlink(QDB_CLONE_STATE) == 0 || errno == ENOENT, "remove file", QDB_CLONE_STATE);
 	snprintf(copy, sizeof(copy), "%s.copy", paths.staged);
-	require_room(paths.staged, size_of(paths.staged));
+	require_space(paths.staged, size_of(paths.staged));
 	copy_file(paths.staged, copy);
 	require(rename(copy, paths.staged) == 0, "rename file", copy);
 	return qdb_clone_compare(clone, entry);
@@ -326,14 +338,14 @@ qdb_clone_compare_changed(QdbClone *clone, bool *changed)
 typedef struct Planner
 {
 	QdbStage   *stage;
-	uint64		bytes;			/* of the borrowed files */
-	uint64		pages;			/* in their patches */
+	uint64		bytes;			/* total size of the borrowed files */
+	uint64		pages;			/* number of pages in their patches */
 	uint64		growth;			/* bytes that the patches will add to the
 								 * files */
 } Planner;
 
 static bool
-plan_look(QdbClone *clone, const QdbManifestEntry *entry, uint32 length, void *stage)
+plan_unchanged_check(QdbClone *clone, const QdbManifestEntry *entry, uint32 length, void *stage)
 {
 	Paths		paths;
 	struct stat patch;
@@ -362,7 +374,7 @@ plan_patch(QdbClone *clone, const QdbManifestEntry *entry, uint32 length, void *
 	if (bytes > size_of(paths.staged))
 	{
 		planner->growth += bytes - size_of(paths.staged);
-		require_room(paths.staged, planner->growth);
+		require_space(paths.staged, planner->growth);
 	}
 	if (pages > 0)
 		qdb_stage_add_blocks(planner->stage, paths.patch, paths.staged, pages);
@@ -377,7 +389,7 @@ qdb_clone_plan_patches(QdbClone *clone, QdbStage *stage)
 {
 	Planner		planner = {stage};
 
-	(void) qdb_clone_visit_relations(clone, 0, plan_look, stage);
+	(void) qdb_clone_visit_relations(clone, 0, plan_unchanged_check, stage);
 	(void) qdb_clone_visit_relations(clone, 0, plan_patch, &planner);
 	if (planner.bytes > 0)
 		ereport(LOG, (errmsg("[failover] Clone reuses " UINT64_FORMAT " MB of existing files, in which " UINT64_FORMAT " pages differ",

@@ -1,11 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * archive.c
- *		An archive module of ours that stands before what the user has configured.
+ *		An archive module that wraps the user's archive library or command.
  *
- * From 16 on modules return their callbacks and get a state, and the server refuses
- * archive_command beside archive_library.  So the setting is given another variable, where
- * reloads and SHOW find it, and the server's own one is empty except while its module runs.
+ * Since PostgreSQL 16, modules return their callbacks and receive a state
+ * argument, and the server rejects archive_command if archive_library is set
+ * too.  We therefore point archive_command at another variable, which reloads
+ * and SHOW use.  The server's own variable is empty except while its shell
+ * module runs.
  *
  * Process: archiver, except qdb_stand_before_archive (postmaster).
  *
@@ -29,7 +31,7 @@ extern PGDLLEXPORT void _PG_archive_module_init(ArchiveModuleCallbacks *cb);
 #define LIBRARY			"quantadb"
 
 static const QdbArchiver *ours = NULL;
-static const char *next_library = "";	/* that the user had configured */
+static const char *next_library = "";	/* the user's archive_library */
 static ArchiveModuleCallbacks next;
 
 static ArchiveModuleInit
@@ -59,7 +61,7 @@ check_next(void)
 #if PG_VERSION_NUM >= 160000
 
 static ArchiveModuleState next_state;
-static char *next_command = NULL;	/* NULL: the user has a library */
+static char *next_command = NULL;	/* NULL if the user has a library */
 
 static const char *
 show_command(void)
@@ -67,7 +69,10 @@ show_command(void)
 	return next_command;
 }
 
-/* Also where there is none: one that comes with a reload would not get along with our library. */
+/*
+ * Do this even if no command is set: one added by a reload would conflict with
+ * our library.
+ */
 static void
 take_command(void)
 {
@@ -188,7 +193,7 @@ qdb_stand_before_archive(const QdbArchiver *archiver)
 	ours = archiver;
 	if (strcmp(XLogArchiveLibrary, LIBRARY) == 0)
 		return;
-	/* Not palloc: the archiver drops the postmaster's contexts. */
+	/* Cannot use palloc: the archiver deletes the postmaster's contexts. */
 	next_library = strdup(XLogArchiveLibrary);
 	if (next_library == NULL)
 		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * archive.h
- *		An archive module of ours that stands before what the user has configured.
+ *		An archive module that wraps the user's archive library or command.
  *
  *-------------------------------------------------------------------------
  */
@@ -12,15 +12,15 @@
 
 typedef struct QdbArchiver
 {
-	void		(*start) (void);	/* in the archiver, before the first file */
-	bool		(*archive) (const char *name, const char *path);	/* false: try again
-																	 * later */
+	void		(*start) (void);	/* called in the archiver before the first
+									 * file */
+	bool		(*archive) (const char *name, const char *path);	/* false: retry later */
 } QdbArchiver;
 
-/* Where archiving is on.  Doing it again changes nothing. */
+/* Install the module if archiving is enabled.  Repeated calls have no effect. */
 extern void qdb_stand_before_archive(const QdbArchiver *archiver);
 
-/* Archives as the user has configured it: archive_library, or else archive_command. */
+/* Archive a file with the user's archive_library, or else archive_command. */
 extern bool qdb_next_archive(const char *name, const char *path);
 
 #endif							/* QDB_SERVER_ARCHIVE_H */

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * client.h
- *		The connection of a backend to its client.
+ *		Version compatibility for a backend's client connection.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,7 +13,7 @@
 #include "libpq/libpq.h"
 #include "utils/timeout.h"
 
-/* For the current transaction, which is ours and not the client's. */
+/* Disable transaction_timeout for the current, internal transaction. */
 static inline void
 qdb_lift_transaction_timeout(void)
 {
@@ -22,7 +22,7 @@ qdb_lift_transaction_timeout(void)
 #endif
 }
 
-/* Has the server read more from the socket than it has looked at? */
+/* Is there unprocessed data in the server's receive buffer? */
 static inline bool
 qdb_unread_input(void)
 {
@@ -33,7 +33,7 @@ qdb_unread_input(void)
 #endif
 }
 
-/* Whom the authentication has found the client to be; NULL: nobody has asked. */
+/* The client's authenticated identity, or NULL if it was not authenticated. */
 static inline const char *
 qdb_client_identity(const Port *port)
 {
@@ -55,7 +55,10 @@ qdb_set_client_identity(Port *port, const char *identity, UserAuth method)
 #endif
 }
 
-/* From 19 on the server notes only in its own handshake that it has authorities for clients. */
+/*
+ * Since 19, the server only records that it has client CAs during its own TLS
+ * handshake.
+ */
 static inline void
 qdb_expect_client_certificates(void)
 {

@@ -1,10 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * dead.c
- *		The dead items that a VACUUM remembers until the indexes have let go of them.
+ *		Storage for dead items that VACUUM has yet to remove from the indexes.
  *
- * Up to PostgreSQL 16 they are a sorted array, from 17 on a TID store.  The form is the
- * server's, since its parallel workers and its bulk deletion read it.
+ * This is a sorted array up to PostgreSQL 16, and a TID store since 17.  We
+ * use the server's representation because its parallel workers and bulk
+ * deletion code read it.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,7 +21,7 @@
 #include "utils/memutils.h"
 #include "utils/rel.h"
 
-/* Heap's: with less than this the indexes may wait. */
+/* As in heap: below this size, index vacuuming may be skipped. */
 #define FEW_BYTES		(32 * 1024 * 1024)
 
 static int
@@ -29,7 +30,10 @@ memory_kb(void)
 	return AmAutoVacuumWorkerProcess() && autovacuum_work_mem != -1 ? autovacuum_work_mem : maintenance_work_mem;
 }
 
-/* limit: kilobytes, before 17 items.  NULL: not in parallel. */
+/*
+ * "limit" is in kilobytes, or in items before 17.  Returns NULL if the vacuum
+ * is not parallel.
+ */
 static ParallelVacuumState *
 begin_parallel(Relation rel, Relation *indexes, int nindexes, int workers, int limit,
 			   bool verbose, BufferAccessStrategy strategy)
@@ -122,7 +126,7 @@ qdb_dead_forget(QdbDead *dead)
 	dead->walk = NULL;
 	if (dead->parallel != NULL)
 	{
-		/* That frees the store: ask for the new one. */
+		/* This frees the store, so fetch the new one. */
 		parallel_vacuum_reset_dead_items(dead->parallel);
 		dead->items = parallel_vacuum_get_dead_items(dead->parallel, &dead->info);
 		return;
@@ -140,7 +144,7 @@ qdb_dead_delete_from(QdbDead *dead, IndexVacuumInfo *index, IndexBulkDeleteResul
 
 #else
 
-/* As many as memory has room for, but no more than the table can have. */
+/* As many items as fit in memory, but no more than the table can hold. */
 static int
 max_items(Relation rel, int nindexes)
 {

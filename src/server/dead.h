@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * dead.h
- *		The dead items that a VACUUM remembers until the indexes have let go of them.
+ *		Storage for dead items that VACUUM has yet to remove from the indexes.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,12 +19,11 @@
 
 typedef struct QdbDead
 {
-	ParallelVacuumState *parallel;	/* NULL: the indexes are cleaned one by
-									 * one */
+	ParallelVacuumState *parallel;	/* NULL if indexes are vacuumed serially */
 #if PG_VERSION_NUM >= 170000
 	TidStore   *items;
 	VacDeadItemsInfo *info;
-	TidStoreIter *walk;			/* of qdb_dead_next */
+	TidStoreIter *walk;			/* iterator of qdb_dead_next */
 #else
 	VacDeadItems *items;
 	int			walk;
@@ -37,22 +36,27 @@ typedef struct QdbDeadItems
 	OffsetNumber offs[MaxHeapTuplesPerPage];
 } QdbDeadItems;
 
-/* *dead is zeroed.  workers: as VacuumParams.nworkers says it, -1 for none. */
+/*
+ * *dead must be zeroed.  "workers" is as in VacuumParams.nworkers: -1 for
+ * none.
+ */
 extern void qdb_dead_begin(QdbDead *dead, Relation rel, Relation *indexes, int nindexes, int workers,
 						   bool verbose, BufferAccessStrategy strategy);
 extern int64 qdb_dead_count(const QdbDead *dead);
-extern int64 qdb_dead_limit(const QdbDead *dead);	/* as
-													 * pg_stat_progress_vacuum
-													 * shows it */
+extern int64 qdb_dead_limit(const QdbDead *dead);	/* as shown in
+													 * pg_stat_progress_vacuum */
 
-/* No room for another page's items. */
+/* True if the items of another page might not fit. */
 extern bool qdb_dead_is_full(const QdbDead *dead);
 
-/* So few that heap would leave them for the next VACUUM. */
+/* True if there are so few that heap would leave them for the next VACUUM. */
 extern bool qdb_dead_are_few(const QdbDead *dead);
 extern void qdb_dead_add(QdbDead *dead, BlockNumber blk, const OffsetNumber *offs, int n);
 
-/* Page after page; InvalidBlockNumber from the end on, until they are forgotten. */
+/*
+ * Return the items of the next page.  After the last page, returns
+ * InvalidBlockNumber until qdb_dead_forget() is called.
+ */
 extern BlockNumber qdb_dead_next(QdbDead *dead, QdbDeadItems *found);
 extern void qdb_dead_forget(QdbDead *dead);
 extern IndexBulkDeleteResult *qdb_dead_delete_from(QdbDead *dead, IndexVacuumInfo *index,

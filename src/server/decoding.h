@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * decoding.h
- *		Changes that logical decoding queues.
+ *		Version compatibility for changes queued by logical decoding.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,14 +17,14 @@
 #define ReorderBufferAllocTupleBuf	ReorderBufferGetTupleBuf
 #endif
 
-/* The file of a change's table. */
+/* The file locator of the changed relation. */
 #if PG_VERSION_NUM >= 160000
 #define QdbChangeLocator(change)	((change)->data.tp.rlocator)
 #else
 #define QdbChangeLocator(change)	((change)->data.tp.relnode)
 #endif
 
-/* A row of a change, and the tuple in it. */
+/* A row of a change, and the heap tuple that it contains. */
 #if PG_VERSION_NUM >= 170000
 typedef HeapTuple QdbDecodedRow;
 #define QdbDecodedTuple(row)	(row)

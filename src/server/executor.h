@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * executor.h
- *		Hooks of the executor.
+ *		Version compatibility for the executor and its hooks.
  *
  *-------------------------------------------------------------------------
  */
@@ -69,7 +69,7 @@ qdb_resolved_parameters(const ParseState *pstate, const Oid **types)
 #define qdb_backslash_escapes()	(!standard_conforming_strings)
 #endif
 
-/* Names one of the system caches. */
+/* Identifier of a system cache. */
 #if PG_VERSION_NUM >= 190000
 #define QdbCacheId	SysCacheIdentifier
 #else

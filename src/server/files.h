@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * files.h
- *		Names of relations' files.
+ *		Version compatibility for relation file names.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,7 +13,7 @@
 #include "common/relpath.h"
 #include "storage/reinit.h"
 
-/* path has size bytes. */
+/* "size" is the size of the "path" buffer. */
 static inline void
 qdb_relation_path(Oid database, Oid tablespace, Oid relation, ForkNumber fork, uint32 segment,
 				  char *path, Size size)
@@ -36,7 +36,10 @@ qdb_relation_path(Oid database, Oid tablespace, Oid relation, ForkNumber fork, u
 #endif
 }
 
-/* The number, fork and segment in a file name; false: no relation, or a temporary one. */
+/*
+ * Parse the relation number, fork and segment from a file name.  Returns false
+ * if it is not a relation file, or belongs to a temporary relation.
+ */
 static inline bool
 qdb_parse_relation_file(const char *name, Oid *relation, ForkNumber *fork, uint32 *segment)
 {

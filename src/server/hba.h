@@ -14,7 +14,10 @@
 #include "storage/fd.h"
 #include "utils/memutils.h"
 
-/* Calls visit for each line that is not empty, those of included files too.  A missing file has none. */
+/*
+ * Call "visit" for each nonempty line, including lines of included files.  A
+ * missing file is treated as empty.
+ */
 static inline void
 qdb_visit_auth_file(const char *path, void (*visit) (const TokenizedAuthLine *line, void *arg), void *arg)
 {

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * json.h
- *		The server's JSON parser.  Also built without a server (FRONTEND).
+ *		Version compatibility for the JSON parser.  Also built with FRONTEND.
  *
  *-------------------------------------------------------------------------
  */
@@ -11,7 +11,9 @@
 #include "common/jsonapi.h"
 #include "mb/pg_wchar.h"
 
-/* What an action returns, and how it says that parsing goes on. */
+/*
+ * The return type of a semantic action, and the result that continues parsing.
+ */
 #if PG_VERSION_NUM >= 160000
 #define QDB_JSON_ACTION		JsonParseErrorType
 #define QDB_JSON_GO_ON		JSON_SUCCESS

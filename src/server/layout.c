@@ -1,14 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * layout.c
- *		Is the server that runs laid out as this library was compiled for?
+ *		Check that the running server has the struct layout we were compiled
+ *		for.
  *
- * A minor release replaces the server's program and leaves the library as it is.
- * PostgreSQL keeps what extensions use, but this library also reads structs of the
- * server's shared memory: those of walsenders, of the walreceiver, of slots and of
- * processes.  The server knows their sizes, and a library that has others would
- * wake the wrong process or acknowledge a commit too early.  So it is asked before anything
- * else is done.
+ * A minor upgrade replaces the server executable but not this library.
+ * PostgreSQL keeps the ABI that extensions normally use stable, but we also
+ * read the shared memory structs of walsenders, the walreceiver, slots and
+ * processes.  With the wrong sizes, we could wake the wrong process or
+ * acknowledge a commit too early.  We therefore compare our sizes with the
+ * server's before doing anything else.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,7 +26,10 @@
 
 #include "server/layout.h"
 
-/* The first minor release whose structs the code reads; server.h has the same for the compiler. */
+/*
+ * The oldest supported minor release. server.h has the same check at compile
+ * time.
+ */
 #if PG_VERSION_NUM < 160000
 #define LEAST_MINOR		150013
 #elif PG_VERSION_NUM < 170000
@@ -74,7 +78,10 @@ qdb_check_layout(void)
 #endif
 }
 
-/* From 19 on no function tells these sizes, but the server raises an error for who attaches with another. */
+/*
+ * Since 19, no function returns these sizes, but attaching with a different
+ * size raises an error.
+ */
 #if PG_VERSION_NUM >= 190000
 static void
 attach(const char *name, Size size, const char *what)
@@ -96,7 +103,10 @@ attach(const char *name, Size size, const char *what)
 }
 #endif
 
-/* The server has made empty lists of locks in each process's struct: the second one's last list points to itself. */
+/*
+ * The server has initialized empty lock lists in each PGPROC.  If our layout
+ * is right, the last list of the second PGPROC points to itself.
+ */
 void
 qdb_check_shared_layout(void)
 {

@@ -1,17 +1,21 @@
 /*-------------------------------------------------------------------------
  *
  * layout.h
- *		Is the server that runs laid out as this library was compiled for?
+ *		Check that the running server has the struct layout we were compiled
+ *		for.
  *
  *-------------------------------------------------------------------------
  */
 #ifndef QDB_SERVER_LAYOUT_H
 #define QDB_SERVER_LAYOUT_H
 
-/* While libraries are preloaded: ends the server where it is not. */
+/* Called while preloading libraries.  Stops the server on a mismatch. */
 extern void qdb_check_layout(void);
 
-/* In the postmaster, once the server has made its shared memory: the same for what shows only there. */
+/*
+ * Called in the postmaster after shared memory is initialized, for the checks
+ * that need it.
+ */
 extern void qdb_check_shared_layout(void);
 
 #endif							/* QDB_SERVER_LAYOUT_H */

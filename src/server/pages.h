@@ -1,10 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * pages.h
- *		Streams of pages, and the pages of a bitmap.
+ *		Version compatibility for read streams and bitmap pages.
  *
- * From PostgreSQL 17 on a read stream asks its callback for blocks ahead of time, and reads neighbours
- * together.  On older servers the same calls read one block at a time.
+ * Since PostgreSQL 17, a read stream asks its callback for block numbers in
+ * advance and combines reads of adjacent blocks.  On older servers, the same
+ * calls read one block at a time.
  *
  *-------------------------------------------------------------------------
  */
@@ -69,7 +70,10 @@ read_stream_next_buffer(ReadStream *stream, void **page_data)
 #define read_stream_end(stream)		pfree(stream)
 #endif
 
-/* For EXPLAIN (ANALYZE, IO), from 19 on.  The counters end with the current memory context. */
+/*
+ * Count reads for EXPLAIN (ANALYZE, IO), since 19.  The counters are allocated
+ * in the current memory context.
+ */
 static inline void
 qdb_count_reads(TableScanDesc scan, ReadStream *stream)
 {
@@ -82,7 +86,10 @@ qdb_count_reads(TableScanDesc scan, ReadStream *stream)
 #endif
 }
 
-/* Up to 17 the executor walks a bitmap and names page after page; from 18 on the access method does. */
+/*
+ * Up to 17, the executor iterates over the bitmap and passes each page.  Since
+ * 18, the access method iterates.
+ */
 #if PG_VERSION_NUM >= 180000
 #define QDB_BITMAP_ROW_PARAMS	TableScanDesc sscan, TupleTableSlot *slot, bool *recheck, \
 	uint64 *lossy_pages, uint64 *exact_pages
@@ -96,7 +103,10 @@ qdb_count_reads(TableScanDesc scan, ReadStream *stream)
 #define qdb_tell_bitmap_page(page)		((void) 0)
 #endif
 
-/* The rows that a bitmap names on a page; -1: it is lossy.  offs has MaxOffsetNumber places. */
+/*
+ * Extract the offsets of a bitmap page into "offs", which has MaxOffsetNumber
+ * elements.  Returns their number, or -1 if the page is lossy.
+ */
 static inline int
 qdb_bitmap_offsets(TBMIterateResult *page, OffsetNumber *offs)
 {

@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * process.h
- *		Processes: what they wait in, their lists in shared memory, their locks.
+ *		Version compatibility for processes, wait events, shared lists and
+ *		locks.
  *
  *-------------------------------------------------------------------------
  */
@@ -10,7 +11,10 @@
 
 #include "server/server.h"
 
-/* Whether stderr is the pipe of a logging collector; only newer servers have it in a header. */
+/*
+ * True if stderr is the logging collector's pipe.  Only newer servers declare
+ * this in a header.
+ */
 extern PGDLLIMPORT bool redirection_done;
 
 #include "storage/latch.h"
@@ -32,7 +36,7 @@ typedef ResourceOwner QdbWaitSetOwner;
 typedef MemoryContext QdbWaitSetOwner;
 #endif
 
-/* A set that lives as long as the process or until it is freed. */
+/* Create a set that lasts until it is freed or the process exits. */
 static inline WaitEventSet *
 qdb_create_wait_set(int nevents)
 {
@@ -43,7 +47,7 @@ qdb_create_wait_set(int nevents)
 #endif
 }
 
-/* NULL: it has gone. */
+/* Returns NULL if the process has exited. */
 static inline PGPROC *
 qdb_proc_of(VirtualTransactionId vxid)
 {
@@ -54,12 +58,12 @@ qdb_proc_of(VirtualTransactionId vxid)
 #endif
 }
 
-/* A client's, replication connections included. */
+/* Is this a client session?  Includes replication connections. */
 static inline bool
 qdb_is_session(const PGPROC *proc)
 {
 #if PG_VERSION_NUM >= 180000
-	/* To 18 a replication connection is no regular backend. */
+	/* In 18, a replication connection is not a regular backend. */
 	return OidIsValid(proc->roleId) && (proc->procgloballist == &ProcGlobal->freeProcs ||
 										proc->procgloballist == &ProcGlobal->walsenderFreeProcs);
 #else
@@ -68,12 +72,15 @@ qdb_is_session(const PGPROC *proc)
 }
 
 /*
- * The kernel gives nobody such a pid or a greater one (PID_MAX_LIMIT): for entries of what
- * is no process.
+ * The kernel never assigns this PID or a greater one (PID_MAX_LIMIT).  Used
+ * for entries that have no process.
  */
 #define QDB_NO_PID				4194304
 
-/* One of the MaxBackends entries that pg_stat_activity shows; in a process that has one itself. */
+/*
+ * Return one of the MaxBackends entries behind pg_stat_activity.  The calling
+ * process must have an entry itself.
+ */
 static inline PgBackendStatus *
 qdb_status_entry(int i)
 {
@@ -84,7 +91,7 @@ qdb_status_entry(int i)
 #endif
 }
 
-/* From 17 on an entry belongs to a PGPROC, whose process will write it. */
+/* Since 17, each entry belongs to a PGPROC, whose process will overwrite it. */
 static inline bool
 qdb_status_entry_is_free(int i)
 {
@@ -95,7 +102,10 @@ qdb_status_entry_is_free(int i)
 #endif
 }
 
-/* The nth of pgstat_fetch_stat_numbackends(), from 1 on; NULL: it has gone. */
+/*
+ * Return entry n, from 1 to pgstat_fetch_stat_numbackends(), or NULL if the
+ * backend has exited.
+ */
 static inline const PgBackendStatus *
 qdb_nth_backend(int n)
 {
@@ -109,9 +119,9 @@ qdb_nth_backend(int n)
 }
 
 /*
- * Lists in shared memory: those of commits that wait, and of locks.  With link NULL
- * qdb_shared_list_next gives the first.  A link that was deleted says so itself, which
- * the server relies on.
+ * Shared memory lists, as used for synchronous commit waiters and locks.
+ * qdb_shared_list_next returns the first element if "link" is NULL.  A deleted
+ * link is marked as detached, which the server relies on.
  */
 #if PG_VERSION_NUM >= 160000
 typedef dlist_head QdbSharedList;

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * receiver.h
- *		The walreceiver, and the functions that it calls to talk to its primary.
+ *		Version compatibility for the walreceiver and its connection callbacks.
  *
  *-------------------------------------------------------------------------
  */
@@ -14,7 +14,7 @@
 #include "replication/walreceiver.h"
 
 #if PG_VERSION_NUM >= 170000
-/* The slot sync worker connects without replication. */
+/* The slot sync worker uses a non-replication connection. */
 #define QDB_WALRCV_CONNECT_PARAMS	const char *conninfo, bool replication, bool logical, \
 	bool must_use_password, const char *appname, char **err
 #define QDB_WALRCV_CONNECT_ARGS		conninfo, replication, logical, must_use_password, appname, err

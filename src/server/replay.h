@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * replay.h
- *		Reading WAL, and queries that are in the way of its replay.
+ *		Version compatibility for reading WAL and for recovery conflicts.
  *
  *-------------------------------------------------------------------------
  */
@@ -28,7 +28,7 @@ qdb_find_next_record(XLogReaderState *reader, XLogRecPtr from)
 #endif
 }
 
-/* A query on a standby that holds up replay: ends as by a conflict of its snapshot. */
+/* Cancel a standby query that blocks replay, as for a snapshot conflict. */
 static inline void
 qdb_end_query_in_the_way(VirtualTransactionId vxid)
 {
@@ -39,7 +39,7 @@ qdb_end_query_in_the_way(VirtualTransactionId vxid)
 #endif
 }
 
-/* Of a table that no logical decoding reads. */
+/* Only for tables that logical decoding does not use as catalogs. */
 static inline void
 qdb_end_conflicting_snapshots(TransactionId horizon, RelFileLocator locator)
 {

@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * server.h
- *		Which servers this library is for, and names that have changed.
+ *		Supported PostgreSQL versions, and renamed identifiers.
  *
- * The code is written for the newest PostgreSQL.  Where an older one only spells a
- * thing differently it gets the new name here.  Where it behaves differently, another
- * header of this folder has a function that is named after what it does.  No other
- * folder asks for the server's version; see README.
+ * The code is written for the newest PostgreSQL.  If an older version only
+ * uses a different name, the new name is defined here.  If it behaves
+ * differently, another header in this directory provides a wrapper named after
+ * its purpose.  No other directory tests the server version; see README.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,7 +19,7 @@
 #error "QuantaDB requires PostgreSQL 15 to 19"
 #endif
 
-/* These changed a struct in shared memory that commits wait in. */
+/* These minor releases changed a shared memory struct used for commit waits. */
 #if PG_VERSION_NUM < 150013 || \
 	(PG_VERSION_NUM >= 160000 && PG_VERSION_NUM < 160009) || \
 	(PG_VERSION_NUM >= 170000 && PG_VERSION_NUM < 170005)
@@ -59,7 +59,7 @@ qdb_server_version(void)
 #define ReplOriginId			RepOriginId
 #endif
 
-/* A member of a struct's initializer that only servers from 17 on have, or only older ones. */
+/* Struct initializer members that exist only since 17, or only before 17. */
 #if PG_VERSION_NUM >= 170000
 #define QDB_SINCE_17(...)		__VA_ARGS__
 #else

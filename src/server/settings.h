@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * settings.h
- *		Settings: which of them a server has, and what their hooks use.
+ *		Version compatibility for configuration parameters and their hooks.
  *
  *-------------------------------------------------------------------------
  */
@@ -21,14 +21,16 @@
 #include "nodes/miscnodes.h"
 #endif
 
-/* A row of a table of settings.  To set one that the server does not know is an error. */
+/*
+ * An entry in a table of parameters.  Setting one that the server does not
+ * have is an error.
+ */
 typedef struct QdbServerSetting
 {
 	const char *name;
 	const char *value;
-	int			since;			/* major version that brought it; 0: all have
-								 * it */
-	int			until;			/* the last one that has it; 0: the newest has */
+	int			since;			/* first major version that has it, or 0 */
+	int			until;			/* last major version that has it, or 0 */
 } QdbServerSetting;
 
 static inline bool
@@ -39,7 +41,7 @@ qdb_server_has(const QdbServerSetting *setting)
 	return major >= setting->since && (setting->until == 0 || major <= setting->until);
 }
 
-/* For the "extra" of a check hook, which the server frees. */
+/* Allocate the "extra" data of a check hook, which the server frees. */
 static inline void *
 qdb_guc_malloc(Size size)
 {
@@ -60,7 +62,7 @@ qdb_guc_free(void *memory)
 #endif
 }
 
-/* All that are known now, also those that no library has defined yet. */
+/* All current parameters, including placeholders. */
 static inline struct config_generic **
 qdb_list_settings(int *n)
 {
@@ -86,7 +88,7 @@ qdb_look_up_setting(const char *name)
 #endif
 }
 
-/* One of the server's own settings. */
+/* Find a built-in parameter; raises an error if it does not exist. */
 static inline struct config_generic *
 qdb_find_setting(const char *name)
 {
@@ -97,7 +99,7 @@ qdb_find_setting(const char *name)
 	return setting;
 }
 
-/* A field that depends on the type of the setting; type is string, bool, ... */
+/* Access a type-specific field.  "type" is string, bool, etc. */
 #if PG_VERSION_NUM >= 190000
 #define qdb_check_hook(setting, type)	((setting)->_##type.check_hook)
 #define qdb_default_value(setting, type, boot) \
@@ -108,7 +110,10 @@ qdb_find_setting(const char *name)
 	((boot) ? ((struct config_##type *) (setting))->boot_val : ((struct config_##type *) (setting))->reset_val)
 #endif
 
-/* From now on the setting keeps its value in another variable, which the caller has given the current one. */
+/*
+ * Make the parameter store its value in another variable, which the caller has
+ * initialized with the current value.
+ */
 static inline void
 qdb_move_string_setting(struct config_generic *setting, char **variable, GucShowHook show)
 {
@@ -132,7 +137,7 @@ qdb_move_int_setting(struct config_generic *setting, int *variable)
 #endif
 }
 
-/* Gives a custom setting that no library has defined yet the state that it has before any value is assigned. */
+/* Reset a placeholder parameter to its state before any value was assigned. */
 static inline void
 qdb_clear_placeholder(struct config_generic *setting)
 {
@@ -168,7 +173,10 @@ qdb_parse_lsn(const char *text, bool *bad)
 #endif
 }
 
-/* A value as SET takes it, also one that a transaction hides; NULL: the current one. */
+/*
+ * Format a value as input for SET.  It can be a value on the transaction's
+ * stack, or NULL for the current value.
+ */
 static inline const char *
 qdb_setting_text(struct config_generic *setting, const config_var_value *value)
 {
@@ -183,14 +191,17 @@ qdb_setting_text(struct config_generic *setting, const config_var_value *value)
 		case PGC_REAL:
 			return psprintf("%g", value->val.realval);
 		case PGC_ENUM:
-			/* It takes another struct from 19 on. */
+			/* The argument has a different struct type since 19. */
 			return config_enum_lookup_by_value((void *) setting, value->val.enumval);
 		default:
 			return value->val.stringval;
 	}
 }
 
-/* The value that RESET gives it, or with "boot" the built-in one; may be NULL.  Needs no privilege. */
+/*
+ * Return the reset value, or the built-in default if "boot" is true.  The
+ * result can be NULL.  Requires no privileges.
+ */
 static inline const char *
 qdb_default_text(struct config_generic *setting, bool boot)
 {

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * slots.h
- *		Physical replication slots.
+ *		Version compatibility for replication slots.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,10 +15,13 @@
 #include "replication/slot.h"
 #include "storage/proc.h"
 
-/* From 19 on a logical slot turns decoding on by itself, and keeps it on through a promotion. */
+/*
+ * Since 19, a logical slot enables logical decoding by itself, and keeps it
+ * enabled across a promotion.
+ */
 #define QDB_LEAST_DECODED_LEVEL	(PG_VERSION_NUM >= 190000 ? WAL_LEVEL_REPLICA : WAL_LEVEL_LOGICAL)
 
-/* The server's own, for subscriptions with retain_dead_tuples. */
+/* The server's internal slot for subscriptions with retain_dead_tuples. */
 #define QDB_HAS_CONFLICT_SLOT	(PG_VERSION_NUM >= 190000)
 #define QDB_CONFLICT_SLOT		"pg_conflict_detection"
 
@@ -55,7 +58,7 @@ qdb_applies_remote_changes(void)
 #endif
 }
 
-/* To the disk, as at a checkpoint. */
+/* Flush the slots to disk, as a checkpoint does. */
 static inline void
 qdb_save_slots(void)
 {
@@ -66,7 +69,10 @@ qdb_save_slots(void)
 #endif
 }
 
-/* From 19 on the checkpointer then turns decoding off, if no slot needs it any more. */
+/*
+ * Since 19, ask the checkpointer to disable logical decoding if no slot needs
+ * it anymore.
+ */
 static inline void
 qdb_after_lost_slot(void)
 {
@@ -75,7 +81,7 @@ qdb_after_lost_slot(void)
 #endif
 }
 
-/* WAL or rows that it needs have gone. */
+/* Has WAL or a row that the slot needs been removed? */
 static inline bool
 qdb_data_is_lost(const ReplicationSlotPersistentData *data)
 {
@@ -105,8 +111,8 @@ qdb_slot_is_lost(const ReplicationSlot *slot)
 }
 
 /*
- * ReplicationSlotRelease for the startup process, which is not in the array of processes
- * that the server's function writes to.
+ * ReplicationSlotRelease() for the startup process.  The original updates the
+ * process array, in which the startup process has no entry.
  */
 static inline void
 qdb_let_go_of_slot(void)
@@ -135,7 +141,7 @@ qdb_slot_is_held(const ReplicationSlot *slot)
 #endif
 }
 
-/* The same; 0: nobody. */
+/* The PID using the slot, or 0.  The caller holds the slot's mutex. */
 static inline pid_t
 qdb_slot_holder(const ReplicationSlot *slot)
 {
@@ -147,8 +153,9 @@ qdb_slot_holder(const ReplicationSlot *slot)
 }
 
 /*
- * The server's own synchronisation must not take a copy for one of its slots.  "failover" stays as
- * the consumer has set it, so that the next primary shows what the subscription says.
+ * Keep PostgreSQL's slot synchronization from treating our copy as one of its
+ * slots.  "failover" keeps the value set by the consumer, so that it matches
+ * the subscription on the next primary.
  */
 static inline void
 qdb_data_is_ours(ReplicationSlotPersistentData *data)

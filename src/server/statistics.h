@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * statistics.h
- *		Counters of the cumulative statistics.
+ *		Version compatibility for cumulative statistics counters.
  *
  *-------------------------------------------------------------------------
  */
@@ -12,7 +12,7 @@
 
 #include "pgstat.h"
 
-/* A counter of a PgStat_StatDBEntry, by its name since 16. */
+/* Access a counter of PgStat_StatDBEntry by the name that it has since 16. */
 #if PG_VERSION_NUM >= 160000
 #define qdb_database_counter(db, name)	((db)->name)
 #else

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * table.h
- *		What the server asks of a table access method, and what such a method asks for.
+ *		Version compatibility for the table access method interface.
  *
  *-------------------------------------------------------------------------
  */
@@ -27,7 +27,7 @@
 
 #include "server/pages.h"
 
-/* old_snapshot_threshold: gone since 17. */
+/* old_snapshot_threshold was removed in 17. */
 #if PG_VERSION_NUM >= 170000
 #define TestForOldSnapshot(snapshot, rel, page)	((void) 0)
 #define qdb_old_snapshots_are_cut()		false
@@ -35,7 +35,10 @@
 #define qdb_old_snapshots_are_cut()		(old_snapshot_threshold >= 0)
 #endif
 
-/* All xids before it are seen by everybody, and what they have deleted by nobody. */
+/*
+ * Transactions before this XID are visible to all snapshots, and rows that
+ * they deleted are visible to none.
+ */
 static inline TransactionId
 qdb_removable_horizon(Relation rel)
 {
@@ -46,7 +49,7 @@ qdb_removable_horizon(Relation rel)
 #endif
 }
 
-/* Which indexes an update needs: none of them, those of summaries (BRIN), all. */
+/* Which indexes an update must maintain: none, summarizing (BRIN), or all. */
 #if PG_VERSION_NUM < 160000
 #define relation_set_new_filelocator relation_set_new_filenode
 typedef bool TU_UpdateIndexes;
@@ -62,7 +65,7 @@ typedef bool TU_UpdateIndexes;
 #define qdb_tid_range(scan)	(scan)
 #endif
 
-/* Waits for nobody; false: someone has it. */
+/* Does not wait.  Returns false if the lock is not available. */
 static inline bool
 qdb_try_lock_tuple(Relation rel, ItemPointer tid, LOCKMODE mode, bool may_log)
 {
@@ -105,20 +108,25 @@ qdb_is_removable(GlobalVisState *state, TransactionId xid)
 #endif
 }
 
-/* Before 19 the share lock is enough for a hint (postgres.md 80). */
+/* Before 19, a share lock suffices to set hint bits (postgres.md 80). */
 #if PG_VERSION_NUM < 190000
 #define BufferBeginSetHintBits(buf)	true
 #define BufferFinishSetHintBits(buf, dirty, standard)	((dirty) ? MarkBufferDirtyHint(buf, standard) : (void) 0)
 #endif
 
-/* A subscription looks for a deleted row, and would take our slot for one of heap (postgres.md 82). */
+/*
+ * True if a subscription is searching for a deleted row, in which case it
+ * would treat our tuple slot as a heap slot (postgres.md 82).
+ */
 static inline bool
 qdb_reader_expects_heap(Snapshot snapshot)
 {
 	return PG_VERSION_NUM >= 190000 && snapshot == SnapshotAny && IsLogicalWorker();
 }
 
-/* How callbacks are called: 19 has options where there were flags, and more of them. */
+/*
+ * Callback signatures: 19 replaces flag arguments with options, and adds more.
+ */
 #if PG_VERSION_NUM >= 190000
 typedef uint32 QdbInsertOptions;
 #define QDB_INDEX_FETCH_PARAMS	Relation rel, uint32 flags
@@ -164,7 +172,7 @@ typedef int QdbInsertOptions;
 #define qdb_begin_parallel(rel, worker, scan, start, n)	table_block_parallelscan_startblock_init(rel, worker, scan)
 #endif
 
-/* ANALYZE: 17 and later pass a stream of pages, older servers the block. */
+/* ANALYZE passes a read stream since 17, and a block number before. */
 #if PG_VERSION_NUM >= 170000
 #define QDB_ANALYZE_PAGE_PARAMS	TableScanDesc sscan, ReadStream *stream
 #define qdb_next_analyzed()		read_stream_next_buffer(stream, NULL)
@@ -175,7 +183,10 @@ typedef int QdbInsertOptions;
 
 #define QDB_HAS_WAL_SUMMARIES	(PG_VERSION_NUM >= 170000)
 
-/* False from 19 on, where an access method locks the visibility map, sets its bits and logs that itself. */
+/*
+ * Returns false since 19, where the access method must lock, update and
+ * WAL-log the visibility map itself.
+ */
 static inline bool
 qdb_server_marks_visible(Relation rel, Buffer buf, Buffer vmbuffer, TransactionId cutoff, uint8 flags)
 {
@@ -199,7 +210,10 @@ qdb_set_in_map(BlockNumber blk, Buffer vmbuffer, uint8 flags, RelFileLocator loc
 #endif
 }
 
-/* A slot's copy_minimal_tuple; 18 wants room before the tuple. */
+/*
+ * Signature of copy_minimal_tuple.  Since 18, it reserves space before the
+ * tuple.
+ */
 #if PG_VERSION_NUM >= 180000
 #define QDB_COPY_MINIMAL_PARAMS	TupleTableSlot *slot, Size extra
 #define QDB_MINIMAL_EXTRA		extra
@@ -212,7 +226,10 @@ qdb_set_in_map(BlockNumber blk, Buffer vmbuffer, uint8 flags, RelFileLocator loc
 	heap_form_minimal_tuple((slot)->tts_tupleDescriptor, (slot)->tts_values, (slot)->tts_isnull)
 #endif
 
-/* Columns that were added after the row was written.  Before 19 the caller of a slot fills them. */
+/*
+ * Fill in columns added after the row was written.  Before 19, the caller of
+ * the slot callback does this.
+ */
 static inline void
 qdb_fill_missing_columns(TupleTableSlot *slot, int natts)
 {
@@ -224,7 +241,7 @@ qdb_fill_missing_columns(TupleTableSlot *slot, int natts)
 #endif
 }
 
-/* Columns of BRIN indexes; before 16 they keep an update from being HOT. */
+/* Columns of BRIN indexes.  Before 16, changing them prevents a HOT update. */
 static inline Bitmapset *
 qdb_summary_columns(Relation rel)
 {

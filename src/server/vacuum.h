@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * vacuum.h
- *		What VACUUM and ANALYZE ask the server for.
+ *		Version compatibility for VACUUM and ANALYZE.
  *
  *-------------------------------------------------------------------------
  */
@@ -44,7 +44,7 @@ static inline void
 qdb_end_vacuum_delays(void)
 {
 #if PG_VERSION_NUM >= 160000
-	VacuumFailsafeActive = true;	/* or a reload turns them on again */
+	VacuumFailsafeActive = true;	/* else a reload re-enables cost delays */
 #endif
 	VacuumCostActive = false;
 	VacuumCostBalance = 0;
@@ -65,7 +65,7 @@ qdb_end_vacuum_delays(void)
 #define QDB_PROGRESS_MAX_DEAD	PROGRESS_VACUUM_MAX_DEAD_TUPLES
 #endif
 
-/* True: aggressive. */
+/* Returns true if the vacuum must be aggressive. */
 static inline bool
 qdb_vacuum_limits(Relation rel, QdbVacuumParams *params, TransactionId *oldest_xmin, MultiXactId *oldest_multi,
 				  TransactionId *freeze_limit, MultiXactId *multi_cutoff)

@@ -1,12 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * walsender.c
- *		Entries among the server's walsenders, and being woken when WAL is flushed.
+ *		Allocate walsender entries, and get woken up when WAL is flushed.
  *
- * From 16 on a flush wakes who sleeps on a condition variable; whatever else this process
- * does with one takes it from that list, so it is joined last before each wait.  In 15 a
- * flush sets the latches of the walsenders' entries: one of ours has it, so that we are
- * woken once.
+ * Since PostgreSQL 16, a flush wakes the processes sleeping on a condition
+ * variable.  Using any other condition variable removes this process from the
+ * wait list, so it registers again immediately before each wait.  In 15, a
+ * flush sets the latches in the walsender entries.  Only one of our entries
+ * has the latch, so that we are woken only once.
  *
  *-------------------------------------------------------------------------
  */
@@ -23,8 +24,7 @@ static bool wants_flushes = false;
 static bool exit_registered = false;
 
 #if PG_VERSION_NUM < 160000
-static int	own_slot = -1;		/* for the latch, while there is no other
-								 * entry */
+static int	own_slot = -1;		/* holds the latch if we have no other entry */
 static int	latch_slot = -1;	/* the one entry that has our latch */
 #endif
 
@@ -38,7 +38,10 @@ qdb_walsnd_free(int slot)
 	walsnd = &WalSndCtl->walsnds[slot];
 	SpinLockAcquire(&walsnd->mutex);
 #if PG_VERSION_NUM < 160000
-	/* Under the lock, so that WalSndWakeup never sees a dead latch. */
+
+	/*
+	 * Do this under the lock, so that WalSndWakeup never sees a stale latch.
+	 */
 	if (slot == latch_slot)
 		latch_slot = -1;
 	walsnd->latch = NULL;
@@ -47,14 +50,17 @@ qdb_walsnd_free(int slot)
 	SpinLockRelease(&walsnd->mutex);
 }
 
-/* With our pid, or one that stands for a stream (wal/shown.c) or nothing. */
+/*
+ * Our entries have our PID, a stream's pseudo-PID (wal/shown.c), or
+ * QDB_NO_PID.
+ */
 static bool
 is_ours(const WalSnd *walsnd)
 {
 	return walsnd->pid == MyProcPid || walsnd->pid >= QDB_NO_PID;
 }
 
-/* At exit. */
+/* Exit callback. */
 static void
 free_all(int code, Datum arg)
 {
@@ -134,13 +140,13 @@ give_latch(int slot)
 	WalSnd	   *walsnd = &WalSndCtl->walsnds[slot];
 
 	SpinLockAcquire(&walsnd->mutex);
-	/* Of no stream: no row of pg_stat_replication. */
+	/* Keep an entry without a stream out of pg_stat_replication. */
 	if (slot == own_slot)
 		walsnd->pid = QDB_NO_PID;
 	walsnd->latch = &MyProc->procLatch;
 	SpinLockRelease(&walsnd->mutex);
 	latch_slot = slot;
-	/* A flush in between has woken nobody. */
+	/* We may have missed a flush in the meantime. */
 	SetLatch(MyLatch);
 }
 

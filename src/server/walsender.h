@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * walsender.h
- *		Entries among the server's walsenders, and being woken when WAL is flushed.
+ *		Allocate walsender entries, and get woken up when WAL is flushed.
  *
  *-------------------------------------------------------------------------
  */
@@ -10,14 +10,20 @@
 
 #include "server/server.h"
 
-/* An entry for this process, which it loses when it ends; -1: none is free. */
+/*
+ * Allocate an entry, which is freed at process exit.  Returns -1 if none is
+ * free.
+ */
 extern int	qdb_walsnd_claim(void);
-extern void qdb_walsnd_free(int slot);	/* -1: nothing */
+extern void qdb_walsnd_free(int slot);	/* no-op for -1 */
 
-/* Sees to it that flushes of WAL wake this process, or do no more. */
+/* Enable or disable wakeups of this process on WAL flushes. */
 extern void qdb_want_flushes(bool wanted);
 
-/* The last thing before waiting: a flush from now on wakes this process.  False: none is to. */
+/*
+ * Call immediately before waiting, so that any later flush wakes this process.
+ * Returns false if wakeups are disabled.
+ */
 extern bool qdb_listen_for_flushes(void);
 
 #endif							/* QDB_SERVER_WALSENDER_H */

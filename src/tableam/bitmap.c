@@ -3,8 +3,8 @@
  * bitmap.c
  *		Bitmap scans.
  *
- * Up to PostgreSQL 17 the executor walks the bitmap and asks page by page, from 18 on the
- * access method does.
+ * Up to PostgreSQL 17, the executor iterates over the bitmap and requests one
+ * page at a time.  Since 18, the access method iterates.
  *
  *-------------------------------------------------------------------------
  */
@@ -14,7 +14,10 @@
 #include "nodes/tidbitmap.h"
 #include "pgstat.h"
 
-/* The rows of a bitmap's page: those it names, or if it is lossy (n < 0), all. */
+/*
+ * Collect the rows at the given offsets, or all rows if the page is lossy (n <
+ * 0).
+ */
 static void
 list_bitmap_rows(QdbScan *scan, QdbView *view, const OffsetNumber *offs, int n)
 {
@@ -85,7 +88,10 @@ next_bitmap_row(QdbScan *scan, TupleTableSlot *slot)
 	return true;
 }
 
-/* Serializable: invisible rows behind the end must be looked at, too. */
+/*
+ * Under SERIALIZABLE, invisible rows past the end of the scan must be checked
+ * too.
+ */
 static bool
 is_wanted(const QdbScan *scan, const TBMIterateResult *page)
 {

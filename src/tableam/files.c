@@ -1,16 +1,19 @@
 /*-------------------------------------------------------------------------
  *
  * files.c
- *		A table's file is of the access method that pg_class names.
+ *		Ensure that a table's file matches the access method in pg_class.
  *
- * Tools like pg_repack build a table anew under default_table_access_method and exchange
- * the files in pg_class, but not the access methods.  Heap would take our pages for its own:
- * it would show garbage or end the server.  So a transaction that has written a table's row of
- * pg_class is refused, before its next query and at the latest before it commits, where the
- * first page of the table's file is of the other method.
+ * Tools such as pg_repack rebuild a table using default_table_access_method,
+ * and then swap the files in pg_class but not the access methods.  Heap would
+ * interpret our pages as its own, and return garbage or crash.  If a
+ * transaction has modified a table's pg_class row, we therefore check the
+ * first page of the table's file, and raise an error if it belongs to the
+ * other access method.  The check runs before the next query, and at the
+ * latest before commit.
  *
- * Extensions that write their own tables with heap's functions need heap: what the script of
- * an extension creates is heap, unless it names another method.
+ * Extensions that access their own tables with heap functions need heap
+ * tables.  Tables created by an extension script therefore use heap unless the
+ * script specifies another access method.
  *
  *-------------------------------------------------------------------------
  */
@@ -34,10 +37,16 @@
 static ExecutorStart_hook_type prev_executor_start = NULL;
 static ProcessUtility_hook_type prev_process_utility = NULL;
 
-/* Tables whose catalog entries have changed in this transaction; in its memory. */
+/*
+ * Tables whose catalog entries changed in this transaction.  Allocated in
+ * transaction memory.
+ */
 static List *changed = NIL;
 
-/* Others' changes come by here, too; theirs is not a transaction that writes. */
+/*
+ * Also called for invalidations from other sessions.  Ignore those if this
+ * transaction has not written anything.
+ */
 static void
 note_change(Datum arg, Oid relid)
 {
@@ -51,7 +60,7 @@ note_change(Datum arg, Oid relid)
 	MemoryContextSwitchTo(old);
 }
 
-/* A table of heap or of ours whose row in pg_class this transaction has written? */
+/* Is this a heap or quantadb table whose pg_class row this transaction wrote? */
 static bool
 is_own_change(Oid relid)
 {
@@ -69,7 +78,7 @@ is_own_change(Oid relid)
 	return own;
 }
 
-/* Heap has no special space, our pages always have some. */
+/* Heap pages have no special space, while ours always do. */
 static void
 check_file(Relation rel)
 {
@@ -137,7 +146,7 @@ executor_start(QueryDesc *query, int eflags)
 		standard_ExecutorStart(query, eflags);
 }
 
-/* Is ours what tables get that name no access method? */
+/* Is quantadb the default table access method? */
 static bool
 is_default(void)
 {

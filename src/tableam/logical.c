@@ -1,11 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * logical.c
- *		Rows for logical decoding.
+ *		WAL-log rows for logical decoding.
  *
- * Decoding works without the catalog, so that our rows could not be read there.  With wal_level =
- * logical each change is therefore also written as the heap tuples that heap would log, in one of
- * core's logical messages before the change's own record: replay skips it, and decode.c hands it on.
+ * Decoding has no catalog access, so it cannot interpret our row format.  With
+ * wal_level = logical, each change is therefore also logged as the tuples that
+ * heap would log, in a logical message that precedes the change's own record.
+ * Replay ignores the message, and decode.c turns it into a change.
  *
  *-------------------------------------------------------------------------
  */
@@ -42,7 +43,10 @@ flatten(Relation rel, HeapTuple tuple)
 	return HeapTupleHasExternal(tuple) ? toast_flatten_tuple(tuple, RelationGetDescr(rel)) : tuple;
 }
 
-/* Stored values count, as in heap; one that is out of line may be gone when it is asked for. */
+/*
+ * Compare the stored representations, as heap does.  An out-of-line value may
+ * no longer exist by the time it is needed.
+ */
 static bool
 key_changes(TupleDesc desc, Bitmapset *key, const Datum *old, const bool *old_null, const Datum *new, const bool *new_null)
 {
@@ -61,7 +65,10 @@ key_changes(TupleDesc desc, Bitmapset *key, const Datum *old, const bool *old_nu
 	return false;
 }
 
-/* What a subscriber finds the old row by; NULL: nothing, or the new row has it.  new NULL: the row goes. */
+/*
+ * Build the replica identity of the old row.  Returns NULL if there is none,
+ * or if the new row contains it.  "new" is NULL for a delete.
+ */
 static HeapTuple
 make_identity(Relation rel, HeapTuple old, HeapTuple new)
 {

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * logical.h
- *		How changes of our tables are told to logical decoding.
+ *		Format of the changes that our tables log for logical decoding.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,7 +17,7 @@
 
 #define QDB_LOGICAL_PREFIX		"quantadb change"
 
-/* Of a tuple's header decoding wants what follows the transactions and the place. */
+/* Decoding needs the part of the tuple header after the XIDs and t_ctid. */
 #define QDB_TUPLE_SKIPPED		offsetof(HeapTupleHeaderData, t_infomask2)
 
 typedef enum QdbLogicalKind
@@ -25,23 +25,27 @@ typedef enum QdbLogicalKind
 	QDB_LOGICAL_INSERT = 1,
 	QDB_LOGICAL_UPDATE,
 	QDB_LOGICAL_DELETE,
-	QDB_LOGICAL_SPECULATIVE,	/* an insertion of ON CONFLICT, which ... */
-	QDB_LOGICAL_CONFIRM,		/* ... stays */
-	QDB_LOGICAL_RETRACT			/* ... or goes */
+	QDB_LOGICAL_SPECULATIVE,	/* speculative insertion for ON CONFLICT */
+	QDB_LOGICAL_CONFIRM,		/* the speculative insertion succeeded */
+	QDB_LOGICAL_RETRACT			/* the speculative insertion was aborted */
 } QdbLogicalKind;
 
-/* In WAL, after the message's prefix; the new row and the old one's identity follow. */
+/*
+ * Stored in WAL after the message prefix, and followed by the new row and the
+ * replica identity of the old row.
+ */
 typedef struct QdbLogicalChange
 {
 	uint8		kind;			/* QdbLogicalKind */
 	RelFileLocator locator;
-	uint32		new_len;		/* 0: none */
+	uint32		new_len;		/* 0 if there is no new row */
 	uint32		old_len;
 } QdbLogicalChange;
 
 /*
- * Before the change's own record, which the caller writes next.  Rows as they are on pages; NULL:
- * none.  Toasted values of the new row are in the toast table already.
+ * Call this before writing the change's own WAL record.  The rows are in
+ * on-page format, or NULL if absent.  Toasted values of the new row must
+ * already be in the TOAST table.
  */
 extern void qdb_report_change(Relation rel, QdbLogicalKind kind, const uint8 *new, Size new_len,
 							  const uint8 *old, Size old_len);

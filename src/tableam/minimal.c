@@ -1,10 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * minimal.c
- *		A row in the form that sorts and hash tables keep.
+ *		Convert a row to a MinimalTuple, as stored by sorts and hash tables.
  *
- * That form is heap's: the same bitmap of nulls and the same values, with padding between some.  So
- * the row is copied in a few pieces, and no column is taken out of it.
+ * A MinimalTuple uses the heap format: it has the same null bitmap and values
+ * as our row, with alignment padding between some values.  We can therefore
+ * copy the row in a few pieces without deforming it.
  *
  *-------------------------------------------------------------------------
  */
@@ -12,14 +13,20 @@
 
 #define MAX_PIECES		32
 
-/* Values that follow each other without padding in both forms; offsets from the first value. */
+/*
+ * A run of values without padding in either format.  Offsets are relative to
+ * the first value.
+ */
 typedef struct Piece
 {
 	Size		from;
 	Size		to;
 } Piece;
 
-/* Returns the number of pieces, after which one more says where both forms end; 0: the row is no plain one. */
+/*
+ * Returns the number of pieces, or 0 if the row cannot be copied this way.  An
+ * extra element after the last piece holds the end offsets in both formats.
+ */
 static int
 find_pieces(TupleDesc desc, const QdbCursor *c, Piece *pieces, uint16 *mask)
 {
@@ -56,7 +63,10 @@ find_pieces(TupleDesc desc, const QdbCursor *c, Piece *pieces, uint16 *mask)
 	return at.from <= length ? n : 0;
 }
 
-/* With extra zeroes before it.  NULL: the row has long values or lacks columns, and goes the usual way. */
+/*
+ * The result is preceded by "extra" zero bytes.  Returns NULL if the row has
+ * long values or missing columns; the caller then uses the general path.
+ */
 MinimalTuple
 qdb_row_as_minimal(TupleDesc desc, const uint8 *row, Size len, Size extra)
 {

@@ -1,11 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * feedback.c
- *		hot_standby_feedback: rows that a replica's queries still see are not removed here.
+ *		hot_standby_feedback: retain rows that queries on a replica can still
+ *		see.
  *
- * Replicas say which is the oldest transaction that their queries need.  As a stock
- * walsender without a slot does, this process holds its own xmin there, for as long as the
- * stream lives.  On a replica that passes WAL on, its own feedback then includes theirs.
+ * Replicas report the oldest transaction that their queries need.  Like a
+ * regular walsender without a slot, this process sets its own xmin to that
+ * value for the lifetime of the stream.  On a cascading replica, its own
+ * feedback therefore includes that of its downstream replicas.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,8 +21,8 @@
 
 #include "wal/streamer.h"
 
-#define FEEDBACK_BYTES		25	/* 'h', time, and xmin and catalog_xmin, each
-								 * with its epoch */
+#define FEEDBACK_BYTES		25	/* 'h', timestamp, xmin and catalog_xmin with
+								 * their epochs */
 
 static uint32
 get_int32(const uint8 *p)
@@ -31,7 +33,7 @@ get_int32(const uint8 *p)
 	return pg_ntoh32(v);
 }
 
-/* Not from the future, nor so old that it would be taken for it. */
+/* Is the XID neither in the future nor old enough to have wrapped around? */
 static bool
 is_recent(TransactionId xid, uint32 epoch)
 {
@@ -60,8 +62,9 @@ older(TransactionId a, TransactionId b)
 }
 
 /*
- * Copies of the users' slots on the replica ask for old catalog rows, which a slot of ours holds here
- * already.  To hold them as this process does would keep old rows of all tables.
+ * Ignore a catalog_xmin that our catalog slot already covers.  It comes from
+ * the replica's copies of user slots, and including it in this process's xmin
+ * would retain old rows in all tables.
  */
 static TransactionId
 beyond_slots(TransactionId catalog_xmin)
@@ -73,7 +76,7 @@ beyond_slots(TransactionId catalog_xmin)
 		!TransactionIdPrecedes(catalog_xmin, held) ? InvalidTransactionId : catalog_xmin;
 }
 
-/* False: malformed. */
+/* Returns false if the message is malformed. */
 bool
 qdb_take_feedback(QdbStream *stream, const uint8 *raw, uint32 length)
 {
@@ -83,9 +86,9 @@ qdb_take_feedback(QdbStream *stream, const uint8 *raw, uint32 length)
 	return true;
 }
 
-/* No database: what it holds back counts for all, as a walsender's does. */
+/* Make our xmin apply to all databases, like that of a physical walsender. */
 static void
-count_for_all(void)
+affect_all_horizons(void)
 {
 	if ((MyProc->statusFlags & PROC_AFFECTS_ALL_HORIZONS) != 0)
 		return;
@@ -110,7 +113,7 @@ qdb_feedback_turn(void)
 			oldest = stream;
 	}
 	if (oldest != NULL)
-		count_for_all();
+		affect_all_horizons();
 	MyProc->xmin = oldest != NULL ? oldest->xmin : InvalidTransactionId;
 	qdb_show_oldest(oldest);
 }

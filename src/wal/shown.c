@@ -1,19 +1,23 @@
 /*-------------------------------------------------------------------------
  *
  * shown.c
- *		What makes a stream a row of pg_stat_replication that names its member.
+ *		Show each stream as a row of pg_stat_replication, with its member's
+ *		name.
  *
- * The view joins the walsenders' entries with those of pg_stat_activity by pid.  A stock
- * walsender is a process and has one of each.  One process serves all members here, so each
- * stream gets a second entry of its own, with a pid that the kernel gives to nobody: a
- * signal to it finds no process.
+ * The view joins the walsender entries with pg_stat_activity by PID.  A
+ * regular walsender is a process and has one entry of each kind.  Here one
+ * process serves all members, so each stream gets its own backend status
+ * entry, with a PID that the kernel never assigns.  A signal sent to that PID
+ * reaches no process.
  *
- * The entries are the last ones of the server's array.  It gives them out from the first one
- * on, and a stream holds an entry among the walsenders, so there is one walsender less that
- * could want them.  Should one take it all the same, the stream gets another.
+ * We take entries from the end of the server's array, while the server
+ * allocates them from the start.  A stream also occupies a walsender entry, so
+ * there is one walsender fewer that could need a status entry.  If a process
+ * takes the entry anyway, the stream gets another one.
  *
- * backend_xmin comes from a process's own entry, and all feedback holds back the xmin of this
- * one (feedback.c).  So the stream whose feedback is the oldest is shown with our own pid.
+ * backend_xmin comes from a real process, and all feedback is applied to the
+ * xmin of this one (feedback.c).  The stream with the oldest feedback is
+ * therefore shown with our own PID.
  *
  *-------------------------------------------------------------------------
  */
@@ -30,7 +34,7 @@
 #include "server/process.h"
 #include "wal/streamer.h"
 
-static const QdbStream *held_by = NULL; /* shown with our own pid */
+static const QdbStream *held_by = NULL; /* the stream shown with our PID */
 
 static void
 fill(PgBackendStatus *entry, const SockAddr *address, const char *name)
@@ -39,7 +43,7 @@ fill(PgBackendStatus *entry, const SockAddr *address, const char *name)
 	strlcpy(entry->st_appname, name, NAMEDATALEN);
 }
 
-/* The whole entry; pid 0 frees it. */
+/* Overwrite the whole entry.  A PID of 0 frees it. */
 static void
 write_entry(PgBackendStatus *entry, int pid, const SockAddr *address, const char *name)
 {
@@ -102,7 +106,7 @@ has_entry(const QdbStream *stream)
 	return stream->shown > 0 && qdb_status_entry(stream->shown)->st_procpid == stream->shown_pid;
 }
 
-/* Whatever is left of an earlier life of this process is free as well. */
+/* Also frees entries left behind by a previous instance of this process. */
 static void
 hide_all(int code, Datum arg)
 {
@@ -113,7 +117,7 @@ hide_all(int code, Datum arg)
 
 /*
  * qdb_show_stream
- *		Called now and then for a stream that has an entry among the walsenders.
+ *		Called periodically for each stream that has a walsender entry.
  */
 void
 qdb_show_stream(QdbStream *stream)
@@ -143,7 +147,7 @@ qdb_show_stream(QdbStream *stream)
 		set_pid(stream, stream->shown_pid);
 }
 
-/* Before its entry among the walsenders is freed. */
+/* Must be called before the stream's walsender entry is freed. */
 void
 qdb_hide_stream(QdbStream *stream)
 {
@@ -158,7 +162,7 @@ qdb_hide_stream(QdbStream *stream)
 
 /*
  * qdb_show_oldest
- *		The stream whose feedback holds back this process's xmin; NULL: none does.
+ *		Set the stream whose feedback determines our xmin, or NULL if none.
  */
 void
 qdb_show_oldest(const QdbStream *stream)

@@ -1,22 +1,24 @@
 /*-------------------------------------------------------------------------
  *
  * written.c
- *		WAL that this primary has written and not flushed yet.
+ *		Find WAL that this primary has written but not yet flushed.
  *
- * PostgreSQL writes WAL to its file and then syncs the file, which takes much longer.  The
- * voters whose acks a commit waits for get it in between, so that their syncs and this
- * node's run at the same time (I4).  The server does not say how far it has written
- * (postgres.md 79): the kernel tells this process that a file in pg_wal has changed, and the
- * end is where the last whole record in the file ends.
+ * PostgreSQL writes WAL to its file and then syncs the file, which takes much
+ * longer.  We send the WAL to the synchronous voters between these steps, so
+ * that their syncs overlap with the local one (I4).  The server does not
+ * publish how far it has written (postgres.md 79).  Instead, inotify reports
+ * that a file in pg_wal has changed, and we look for the end of the last
+ * complete record in that file.
  *
- * A page is written while others still insert into it, and a recycled file has old records
- * behind the new ones.  So each record has to name the one before it and to have the right
- * CRC.  It also must not end in zeros: a record that is half there has zeros where the rest
- * will be, and a CRC alone would be deceived by one of 2^32 such.  What is sent is the very
- * memory that was checked.
+ * A page can be written while other backends are still inserting into it, and
+ * a recycled file has old records after the new ones.  Each record must
+ * therefore link to the previous one and have a valid CRC.  It must also not
+ * end in zeros: a partially copied record has zeros in place of its remainder,
+ * and the CRC alone would accept one in 2^32 of those.  We send the same
+ * buffer that we validated.
  *
- * Only what is not flushed is read here, and no more than WINDOW_BYTES of it: who writes that
- * much does not wait for a commit.
+ * Only unflushed WAL is read here, and at most WINDOW_BYTES of it.  A backend
+ * that writes more than that is not waiting for a commit.
  *
  *-------------------------------------------------------------------------
  */
@@ -36,28 +38,28 @@
 #include "wal/streamer.h"
 
 #define WINDOW_BYTES			(512 * 1024)
-#define TAIL_BYTES				8	/* of a record; not all of them are zero */
+#define TAIL_BYTES				8	/* a record must not end in this many
+									 * zeros */
 
-/* The file's bytes, as they were read. */
+/* Buffered contents of the WAL file. */
 typedef struct WrittenWal
 {
 	TimeLineID	timeline;
 	char	   *bytes;
-	XLogRecPtr	base;			/* of the first byte; begin of a page */
-	XLogRecPtr	read;			/* they are there up to here */
-	XLogRecPtr	last;			/* begin of the last whole record; 0: not
-								 * known */
-	XLogRecPtr	end;			/* its end; 0: not known */
+	XLogRecPtr	base;			/* LSN of the first byte; page aligned */
+	XLogRecPtr	read;			/* end of the buffered bytes */
+	XLogRecPtr	last;			/* start of the last complete record, or 0 */
+	XLogRecPtr	end;			/* end of that record, or 0 */
 } WrittenWal;
 
 static WrittenWal known;
-static int	watch_fd = -1;		/* tells of writes */
+static int	watch_fd = -1;		/* inotify descriptor */
 static bool watch_failed = false;
-static bool has_changed = false;	/* since the file was looked at */
+static bool has_changed = false;	/* since the file was last read */
 
-/* ---- the file ---- */
+/* ---- reading WAL ---- */
 
-/* Sees to it that all bytes of the page with this one are there. */
+/* Make sure that the whole page containing "at" is in the buffer. */
 static bool
 read_page(XLogRecPtr at)
 {
@@ -73,7 +75,7 @@ read_page(XLogRecPtr at)
 	return true;
 }
 
-/* The header of the page that begins there; NULL: the file has none of now. */
+/* Return the header of the given page, or NULL if it is not written yet. */
 static XLogPageHeader
 page_header(XLogRecPtr page)
 {
@@ -86,8 +88,10 @@ page_header(XLogRecPtr page)
 }
 
 /*
- * The bytes of a record that lie together from *at on, at most left; *at is moved over the header of a
- * page, which has to say that so many are still to come (0: that a record begins).  NULL: they are not there.
+ * Return the contiguous part of a record that starts at *at, or NULL if it is
+ * not available.  "rest" is the number of bytes remaining in the record, or 0
+ * at its start.  *at is advanced past a page header, which must agree with
+ * "rest".
  */
 static const char *
 next_piece(XLogRecPtr *at, uint32 rest, uint32 *length)
@@ -119,8 +123,9 @@ is_zero(const char *bytes, uint32 length)
 }
 
 /*
- * Goes on over the next record; false: it is not whole, or not to be sent before it is flushed.
- * That is a switch of segments: what follows it in the file is not written yet.
+ * Advance over the next record.  Returns false if it is incomplete, or must
+ * not be sent before it is flushed.  The latter applies to a segment switch,
+ * because the rest of that segment has not been written yet.
  */
 static bool
 next_record(XLogRecPtr flush)
@@ -178,8 +183,9 @@ next_record(XLogRecPtr flush)
 }
 
 /*
- * Finds the records anew: from the first one that begins on the page with the last flushed byte.
- * False: none does, and it will work after another flush.
+ * Restart the scan at the first record that begins on the page with the last
+ * flushed byte.  Returns false if there is none; a later flush will resolve
+ * that.
  */
 static bool
 find_records(TimeLineID timeline, XLogRecPtr flush)
@@ -202,7 +208,7 @@ find_records(TimeLineID timeline, XLogRecPtr flush)
 	return known.end != InvalidXLogRecPtr;
 }
 
-/* Bytes from the page of the last flushed one on are kept; so there is room for others. */
+/* Free buffer space by discarding the pages before the flush position. */
 static void
 forget_flushed(XLogRecPtr flush)
 {
@@ -215,7 +221,7 @@ forget_flushed(XLogRecPtr flush)
 	known.base = from;
 }
 
-/* Moves known.end to where the last whole record ends. */
+/* Advance known.end to the end of the last complete record. */
 static void
 find_end(TimeLineID timeline, XLogRecPtr flush)
 {
@@ -226,13 +232,13 @@ find_end(TimeLineID timeline, XLogRecPtr flush)
 	if ((known.timeline != timeline || known.end < flush) && !find_records(timeline, flush))
 		return;
 	forget_flushed(flush);
-	/* More may have come to the page since. */
+	/* The last page may have been extended since we read it. */
 	known.read = known.end;
 	while (next_record(flush))
 		;
 }
 
-/* ---- being told of writes ---- */
+/* ---- write notifications ---- */
 
 static void
 watch(bool wanted)
@@ -276,10 +282,10 @@ qdb_written_event(void)
 	has_changed = true;
 }
 
-/* ---- who gets it ---- */
+/* ---- recipients ---- */
 
 static bool
-find_takers(void)
+find_recipients(void)
 {
 	bool		found = false;
 
@@ -299,10 +305,10 @@ find_takers(void)
 void
 qdb_written_turn(void)
 {
-	bool		holder = qdb_seat.epoch != 0 && qdb_seat.taker == 0 && !qdb_seat.relay;
+	bool		is_primary = qdb_seat.epoch != 0 && qdb_seat.taker == 0 && !qdb_seat.relay;
 
 	qdb_seat.written = qdb_seat.flush;
-	watch(find_takers() && holder && qdb_send_unflushed);
+	watch(find_recipients() && is_primary && qdb_send_unflushed);
 	if (watch_fd < 0)
 		return;
 	if (has_changed)
@@ -311,7 +317,11 @@ qdb_written_turn(void)
 	if (known.timeline != qdb_seat.timeline || known.end <= qdb_seat.flush)
 		return;
 	qdb_seat.written = known.end;
-	/* Before it leaves: another streamer has to know what members may have. */
+
+	/*
+	 * Record this before sending: a restarted streamer must know what members
+	 * may have received.
+	 */
 	if (known.end > pg_atomic_read_u64(&qdb_shared->quorum.sent))
 		pg_atomic_write_u64(&qdb_shared->quorum.sent, known.end);
 }

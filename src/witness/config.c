@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * config.c
- *		The guest's configuration, made of the host's at each start and reload.
+ *		Generate the guest's configuration from the host's, at start and reload.
  *
  * Process: keeper.
  *
@@ -17,7 +17,9 @@
 #include "server/settings.h"
 #include "storage/fd.h"
 
-/* How their names begin.  The router needs those about clients. */
+/*
+ * Prefixes of inherited parameters.  The router needs the client-related ones.
+ */
 static const char *const inherited[] = {
 	"quantadb.", "ssl", "tcp_", "authentication_timeout",
 	"dynamic_library_path", "wal_sync_method",
@@ -25,8 +27,10 @@ static const char *const inherited[] = {
 };
 
 /*
- * Nobody logs in.  No segment waits to be used again, which would take room beyond the limit.  So the sizes
- * of WAL reserve nothing: PostgreSQL only wants them to hold two segments, of up to 1 GB.
+ * The guest accepts no logins.  WAL recycling is off, because recycled
+ * segments would use disk space beyond the limit.  The WAL sizes therefore
+ * reserve nothing; PostgreSQL only requires them to cover two segments, of up
+ * to 1 GB each.
  */
 static const char own[] =
 "shared_preload_libraries = quantadb\n"
@@ -42,7 +46,10 @@ static const char own[] =
 "max_wal_size = 2GB\n"
 "ident_file = '/dev/null'\n";
 
-/* Paths and commands mean the host's data directory, in which this process works. */
+/*
+ * Paths and commands are relative to the host's data directory, which is the
+ * working directory of this process.
+ */
 static void
 put(StringInfo text, const char *name, const char *value)
 {
@@ -78,7 +85,10 @@ put_inherited(StringInfo text)
 	}
 }
 
-/* Both write one log, in which the guest's starts and stops must not be taken for the host's. */
+/*
+ * Both servers write to the same log.  Mark the guest's lines, so that its
+ * starts and stops are not mistaken for the host's.
+ */
 static void
 put_logging(StringInfo text)
 {
@@ -117,8 +127,8 @@ qdb_write_guest_config(void)
 	put(&text, "hba_file", QDB_GUEST_HBA);
 
 	/*
-	 * A server does not start without a socket.  This kind leaves no file for
-	 * backups to stumble over.
+	 * A server needs at least one socket to start.  An abstract socket leaves
+	 * no file that could disturb backups.
 	 */
 	put(&text, "unix_socket_directories", psprintf("@quantadb-witness-%d-" INT64_FORMAT, MyProcPid, (int64) MyStartTimestamp));
 	put_logging(&text);

@@ -1,7 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * guest.c
- *		Joins for a server on which nobody can call quantadb_join(), and reports to its keeper.
+ *		Join the cluster from the guest, and report its state to the keeper.
+ *
+ * The guest accepts no logins, so quantadb_join() cannot be called there.
  *
  * Process: quantadb guest, in the guest.
  *
@@ -21,10 +23,10 @@
 #include "utils/wait_event.h"
 
 #define JOIN_MS			60000
-#define TURN_MS			200
+#define POLL_MS			200
 
 static void
-tell(QdbGuestPhase phase, int sqlstate, const char *reason, const char *hint)
+send_report(QdbGuestPhase phase, int sqlstate, const char *reason, const char *hint)
 {
 	QdbGuestReport report = {.phase = phase,.sqlstate = sqlstate};
 
@@ -38,7 +40,7 @@ tell(QdbGuestPhase phase, int sqlstate, const char *reason, const char *hint)
 
 static emit_log_hook_type next_log = NULL;
 
-/* CSV and JSON logs have no log_line_prefix that would tell the two servers apart. */
+/* CSV and JSON logs have no log_line_prefix to distinguish the two servers. */
 static void
 mark_message(ErrorData *message)
 {
@@ -48,7 +50,10 @@ mark_message(ErrorData *message)
 		next_log(message);
 }
 
-/* What a command leaves running must not hold the lock. */
+/*
+ * Set close-on-exec, so that a process left behind by a shell command does not
+ * keep the lock.
+ */
 void
 qdb_guest_begin(void)
 {
@@ -57,8 +62,8 @@ qdb_guest_begin(void)
 		qdb_host_addresses = MemoryContextStrdup(TopMemoryContext, getenv(QDB_GUEST_VARIABLE));
 
 	/*
-	 * Speak the protocol of the host's logging collector, as its own
-	 * processes do.
+	 * Use the pipe protocol of the host's logging collector, like the host's
+	 * own processes.
 	 */
 	if (qdb_host_addresses != NULL && getenv(QDB_GUEST_COLLECTED) != NULL)
 	{
@@ -68,7 +73,7 @@ qdb_guest_begin(void)
 	}
 }
 
-/* A copy must not come as far as recovery: it would replay into tables that it lacks. */
+/* A copy must not reach recovery: it would replay into tables that it lacks. */
 void
 qdb_guest_prepare(bool member)
 {
@@ -78,7 +83,7 @@ qdb_guest_prepare(bool member)
 	if (qdb_host_addresses == NULL)
 		return;
 	if (!member && !qdb_pending_load(&pending) && recv(QDB_GUEST_SOCKET, &request, 1, MSG_PEEK | MSG_DONTWAIT) <= 0)
-		tell(QDB_GUEST_NONE, 0, "the join was interrupted", "");
+		send_report(QDB_GUEST_NONE, 0, "the join was interrupted", "");
 	qdb_register_worker("quantadb guest", "qdb_guest_main", BgWorkerStart_PostmasterStart, BGWORKER_SHMEM_ACCESS);
 }
 
@@ -91,40 +96,40 @@ join(void)
 	if (recv(QDB_GUEST_SOCKET, request->text, sizeof(request->text), MSG_DONTWAIT) <= 0)
 		return;
 	if (!qdb_request(request, JOIN_MS))
-		tell(QDB_GUEST_NONE, ERRCODE_CANNOT_CONNECT_NOW, "timed out waiting for a response from the cluster",
-			 "If quantadb_nodes lists this node, call quantadb_remove(). Then join again with a new token.");
+		send_report(QDB_GUEST_NONE, ERRCODE_CANNOT_CONNECT_NOW, "timed out waiting for a response from the cluster",
+					"If quantadb_nodes lists this node, call quantadb_remove(). Then join again with a new token.");
 	else if (!request->ok)
-		tell(QDB_GUEST_NONE, request->sqlstate, request->message, request->hint);
+		send_report(QDB_GUEST_NONE, request->sqlstate, request->message, request->hint);
 }
 
 static void
-look(void)
+check_membership(void)
 {
 	QdbIdentity pending;
 	QdbCloneStatus clone;
 
 	if (qdb_shared->removed)
-		tell(QDB_GUEST_NONE, 0, "the witness was removed from the cluster", "");
+		send_report(QDB_GUEST_NONE, 0, "the witness was removed from the cluster", "");
 	if (qdb_shared->member || qdb_shared->joining || qdb_pending_load(&pending))
 		return;
 	SpinLockAcquire(&qdb_shared->mutex);
 	clone = qdb_shared->clone;
 	SpinLockRelease(&qdb_shared->mutex);
-	tell(QDB_GUEST_NONE, clone.sqlstate, clone.reason[0] != '\0' ? clone.reason : "the join was interrupted", clone.hint);
+	send_report(QDB_GUEST_NONE, clone.sqlstate, clone.reason[0] != '\0' ? clone.reason : "the join was interrupted", clone.hint);
 }
 
-/* A join ends with a crash cycle, after which this begins again. */
+/* A join ends with a crash restart, after which this worker starts again. */
 void
 qdb_guest_main(Datum arg)
 {
 	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
 	BackgroundWorkerUnblockSignals();
-	tell(qdb_shared->member ? QDB_GUEST_MEMBER : QDB_GUEST_JOINING, 0, "", "");
+	send_report(qdb_shared->member ? QDB_GUEST_MEMBER : QDB_GUEST_JOINING, 0, "", "");
 	join();
 	while (!qdb_worker_shutdown_requested())
 	{
-		look();
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, TURN_MS, PG_WAIT_EXTENSION);
+		check_membership();
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS, PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}

@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * host.c
- *		Starts the keeper: at a join, and with a server that has a guest.
+ *		Start the keeper when joining as a witness, or at startup if a guest
+ *		exists.
  *
  *-------------------------------------------------------------------------
  */
@@ -34,7 +35,10 @@ has_guest(void)
 	return access(QDB_GUEST_DATA, F_OK) == 0 || access(QDB_GUEST_PARTIAL, F_OK) == 0;
 }
 
-/* I16: a snapshot has set the guest back with its host, whose signs of that are gone after this start. */
+/*
+ * I16: restoring a snapshot has reverted the guest along with its host.  Pass
+ * that on, because the host's own signal files are gone after this start.
+ */
 static void
 mark_as_restored(void)
 {
@@ -69,7 +73,7 @@ qdb_find_guest(void)
 }
 
 static void
-invite(const char *request, int segment_size)
+start_keeper(const char *request, int segment_size)
 {
 	QdbSharedGuest guest = {.report.phase = QDB_GUEST_STARTING,.segment_size = segment_size};
 	bool		busy;
@@ -101,13 +105,13 @@ invite(const char *request, int segment_size)
 			 errhint("Increase max_worker_processes and restart the server.")));
 }
 
-/* The keeper goes on, or cleans up, also where the caller gives up waiting. */
+/* The keeper continues, or cleans up, even if the caller stops waiting. */
 void
 qdb_host_witness(const char *request, int segment_size)
 {
 	int64		deadline = qdb_now_us() + JOIN_US;
 
-	invite(request, segment_size);
+	start_keeper(request, segment_size);
 	while (qdb_now_us() < deadline)
 	{
 		QdbGuestReport report;

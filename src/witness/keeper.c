@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * keeper.c
- *		Creates the guest, runs it, and removes it when it is no member any more.
+ *		Create and run the guest, and remove it when it is no longer a member.
  *
- * One keeper runs one guest.  When either dies the other ends too, and the host's postmaster starts the
- * next keeper a second later.
+ * One keeper runs one guest.  If either dies, the other exits too, and the
+ * host's postmaster starts a new keeper one second later.
  *
  * Process: quantadb witness, in the host.
  *
@@ -34,17 +34,17 @@
 #include "utils/memutils.h"
 #include "utils/wait_event.h"
 
-#define TURN_MS			100
+#define POLL_MS			100
 #define STOP_US			(10 * INT64CONST(1000000))
 
 static int	lock = -1;
-static int	sockets[2];			/* this process's end, and the guest's */
+static int	sockets[2];			/* the keeper's end and the guest's end */
 static QdbGuestReport report = {.phase = QDB_GUEST_STARTING};
 
 static void
 nap(void)
 {
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, TURN_MS, PG_WAIT_EXTENSION);
+	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS, PG_WAIT_EXTENSION);
 	ResetLatch(MyLatch);
 	CHECK_FOR_INTERRUPTS();
 }
@@ -64,9 +64,12 @@ give_up(const char *reason)
 	strlcpy(report.reason, reason, sizeof(report.reason));
 }
 
-/* Returns when the last process of an earlier guest has ended.  False: there is no folder. */
+/*
+ * Lock the guest's directory, waiting for all processes of a previous guest to
+ * exit.  Returns false if the directory does not exist.
+ */
 static bool
-lock_folder(void)
+lock_directory(void)
 {
 	if (lock >= 0)
 		close(lock);
@@ -101,7 +104,10 @@ close_from(int first)
 		close(fd);
 }
 
-/* A program that lies beside this server's own.  SIGQUIT ends it with this process, however that ends. */
+/*
+ * Start a program from the server's bin directory.  It receives SIGQUIT when
+ * this process exits for any reason.
+ */
 static pid_t
 spawn(const char *argv[])
 {
@@ -118,7 +124,7 @@ spawn(const char *argv[])
 	signal(SIGQUIT, SIG_DFL);
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
-	unsetenv("NOTIFY_SOCKET");	/* systemd is told of the host alone */
+	unsetenv("NOTIFY_SOCKET");	/* only the host notifies systemd */
 	if (Logging_collector)
 		(void) setenv(QDB_GUEST_COLLECTED, "1", 1);
 	passed[0] = fcntl(sockets[1], F_DUPFD, QDB_GUEST_LOCK + 1);
@@ -134,7 +140,7 @@ spawn(const char *argv[])
 	_exit(127);
 }
 
-/* That the guest is gone is published when its folder is gone too. */
+/* QDB_GUEST_NONE is only published after the guest's directory is removed. */
 static void
 read_reports(void)
 {
@@ -162,7 +168,7 @@ reload(pid_t guest)
 	MemoryContextDelete(scratch);
 }
 
-/* Runs a program to its end; returns its status. */
+/* Run a program to completion and return its wait status. */
 static int
 supervise(const char *argv[])
 {
@@ -180,7 +186,7 @@ supervise(const char *argv[])
 		}
 		else if (deadline != 0 && qdb_now_us() > deadline)
 			kill(pid, SIGKILL);
-		/* Before the guest has said anything, SIGHUP could end it. */
+		/* SIGHUP could kill the guest before it has sent its first report. */
 		else if (ConfigReloadPending && report.phase > QDB_GUEST_STARTING)
 			reload(pid);
 		nap();
@@ -197,11 +203,15 @@ create_guest(const QdbSharedGuest *wanted)
 	pg_dir_create_mode == PG_DIR_MODE_GROUP ? "--allow-group-access" : NULL, NULL};
 	int			status;
 
-	if ((MakePGDirectory(QDB_GUEST_DIR) != 0 && errno != EEXIST) || !lock_folder())
+	if ((MakePGDirectory(QDB_GUEST_DIR) != 0 && errno != EEXIST) || !lock_directory())
 		give_up(psprintf("could not create directory \"%s\": %m", QDB_GUEST_DIR));
 	else if ((status = supervise(argv)) != 0)
 		give_up(psprintf("initdb failed: %s", wait_result_to_str(status)));
-	/* Without its own configuration nobody starts it by hand, past the lock. */
+
+	/*
+	 * Remove its postgresql.conf, so that it cannot be started manually
+	 * without the lock.
+	 */
 	else if (unlink(QDB_GUEST_PARTIAL "/postgresql.conf") != 0 || rename(QDB_GUEST_PARTIAL, QDB_GUEST_DATA) != 0 ||
 			 fsync(lock) != 0 || fsync_fname_ext(".", true, false, LOG) != 0 ||
 			 send(sockets[0], wanted->request, sizeof(wanted->request), 0) < 0)
@@ -216,17 +226,17 @@ run_guest(void)
 	int			status;
 
 	/*
-	 * The lock says that none runs.  After a boot, the pid in there may well
-	 * be one of the host's.
+	 * We hold the lock, so no guest is running.  After a reboot, the PID in
+	 * this file could belong to one of the host's processes.
 	 */
 	(void) unlink(QDB_GUEST_DATA "/postmaster.pid");
 
 	/*
-	 * Some tools open a whole volume to its group, and then mend the host's
-	 * folder alone.
+	 * Some tools grant group access to a whole volume, and then restore the
+	 * permissions of the host's data directory only.
 	 */
 	(void) chmod(QDB_GUEST_DATA, pg_dir_create_mode);
-	/* On a full disk the last one has to do. */
+	/* If the disk is full, use the previous configuration. */
 	(void) qdb_write_guest_config();
 	status = supervise(argv);
 	if (report.phase != QDB_GUEST_NONE && !qdb_worker_shutdown_requested())
@@ -240,18 +250,21 @@ remove_data(void)
 		(access(QDB_GUEST_PARTIAL, F_OK) != 0 || rmtree(QDB_GUEST_PARTIAL, true));
 }
 
-/* The WAL of a copy stays: who has moved a data directory may not have meant to lose it. */
+/*
+ * Keep the WAL of a copy: an administrator who moved the data directory may
+ * not have intended to lose it.
+ */
 static void
 remove_guest(void)
 {
 	char	   *aside = psprintf("%s/stranger." INT64_FORMAT, QDB_GUEST_DIR, qdb_unix_us() / 1000000);
 	bool		copy = access(QDB_GUEST_DATA "/" QDB_DIR ".stranger.1", F_OK) == 0;
 
-	if (lock_folder() && (copy ? rename(QDB_GUEST_DATA, aside) != 0 : !remove_data()))
+	if (lock_directory() && (copy ? rename(QDB_GUEST_DATA, aside) != 0 : !remove_data()))
 		ereport(ERROR, (errcode_for_file_access(), errmsg("[witness] could not remove directory \"%s\": %m", QDB_GUEST_DATA)));
 	(void) unlink(QDB_GUEST_CONFIG);
 	(void) unlink(QDB_GUEST_HBA);
-	/* It stays where it holds more, or leads to another disk. */
+	/* This fails harmlessly if it is not empty or leads to another disk. */
 	(void) rmdir(QDB_GUEST_DIR);
 	ereport(LOG,
 			(errmsg("[witness] This server is not running a witness: %s", copy ? "the data directory is a copy" : report.reason),
@@ -276,7 +289,7 @@ qdb_keeper_main(Datum arg)
 
 	if (wanted.request[0] != '\0')
 		create_guest(&wanted);
-	else if (!lock_folder() || (access(QDB_GUEST_DATA "/" QDB_DIR, F_OK) != 0 && errno == ENOENT))
+	else if (!lock_directory() || (access(QDB_GUEST_DATA "/" QDB_DIR, F_OK) != 0 && errno == ENOENT))
 		give_up("the witness data directory is missing or incomplete");
 	if (report.phase != QDB_GUEST_NONE)
 		run_guest();

@@ -1,12 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * witness.h
- *		A witness lives beside the databases of an ordinary server.
+ *		Run a witness alongside the databases of an ordinary server.
  *
- * PostgreSQL receives, checks and removes the WAL of one system only, its own.  So the server that joins as
- * a witness, the host, stays what it is and runs a second, tiny one in a folder of its data directory.
- * That guest is the member: a standby that replays nothing (failover/witness.c).  It has the host's name,
- * ports, certificates and log, and starts and stops with it.
+ * A PostgreSQL server can only receive, validate and remove WAL with its own
+ * system identifier.  The server that joins as a witness, the "host",
+ * therefore stays unchanged and runs a second, minimal server, the "guest", in
+ * a subdirectory of its data directory.  The guest is the cluster member: a
+ * standby that replays nothing (failover/witness.c).  It uses the host's name,
+ * ports, certificates and log.  A background worker of the host, the "keeper",
+ * starts and stops it with the host.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,38 +18,50 @@
 
 #include "base/base.h"
 
-#define QDB_GUEST_DIR		"quantadb_witness"	/* below the host's $PGDATA */
+#define QDB_GUEST_DIR		"quantadb_witness"	/* in the host's $PGDATA */
 #define QDB_GUEST_HBA		QDB_GUEST_DIR "/pg_hba.conf"
 #define QDB_GUEST_CONFIG	QDB_GUEST_DIR "/postgresql.conf"
 
-/* Base backups leave out what a folder of this name holds, at any depth: here another cluster's WAL and keys. */
+/*
+ * Base backups omit the contents of any directory with this name, at any
+ * depth.  That keeps another cluster's WAL and keys out of the host's backups.
+ */
 #define QDB_GUEST_DATA		QDB_GUEST_DIR "/pg_replslot"
-#define QDB_GUEST_PARTIAL	QDB_GUEST_DIR "/partial"	/* while it is made or
-														 * removed */
+#define QDB_GUEST_PARTIAL	QDB_GUEST_DIR "/partial"	/* during creation or
+														 * removal */
 
-/* A server that finds this variable in its environment is a guest.  It holds the host's listen_addresses. */
+/*
+ * This environment variable marks a server as a guest.  Its value is the
+ * host's listen_addresses.
+ */
 #define QDB_GUEST_VARIABLE	"QUANTADB_GUEST"
-#define QDB_GUEST_COLLECTED	"QUANTADB_GUEST_COLLECTED"	/* set if stderr leads
-														 * to the host's logging
+#define QDB_GUEST_COLLECTED	"QUANTADB_GUEST_COLLECTED"	/* set if stderr goes to
+														 * the host's logging
 														 * collector */
-#define QDB_GUEST_SOCKET	3	/* a request to join comes in, QdbGuestReport
-								 * goes out */
-#define QDB_GUEST_LOCK		4	/* of QDB_GUEST_DIR, as long as one of its
-								 * processes lives */
+#define QDB_GUEST_SOCKET	3	/* receives the join request, sends
+								 * QdbGuestReport */
+#define QDB_GUEST_LOCK		4	/* lock on QDB_GUEST_DIR, held while any guest
+								 * process runs */
 
 /* ---- host.c ---- */
 extern void qdb_register_keeper(void);	/* _PG_init */
 extern void qdb_find_guest(void);	/* shmem_startup */
 
-/* Backend: returns when the guest is a member.  request: the text of QDB_REQ_JOIN. */
+/*
+ * Called in a backend; waits for the guest to become a member.  "request" is
+ * the text of QDB_REQ_JOIN.
+ */
 extern void qdb_host_witness(const char *request, int segment_size);
 
 /* ---- config.c ---- */
 
-/* From the settings of this process; false: logged, and the files are as before. */
+/*
+ * Write the configuration from this process's settings.  On failure, logs the
+ * error, leaves the file unchanged and returns false.
+ */
 extern bool qdb_write_guest_config(void);
 
-/* ---- guest.c; both in _PG_init, and nothing on any other server ---- */
+/* ---- guest.c: called in _PG_init; no-ops except in a guest ---- */
 extern void qdb_guest_begin(void);
 extern void qdb_guest_prepare(bool member);
 

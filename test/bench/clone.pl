@@ -30,7 +30,7 @@ sub clone
 	$c->ask_join($i, 1);
 	my $there;
 	$c->wait_for(sub {
-			$there = time if !$there && QuantaCluster::slurp($c->node($i)->{log}) =~ /The clone is complete/;
+			$there = time if !$there && QuantaCluster::slurp($c->node($i)->{log}) =~ /Clone is complete/;
 			return $c->state($i) eq 'replica';
 		}, 600, "n$i streams");
 	return ($there - $begin, time - $begin);

@@ -27,7 +27,7 @@ for my $run (1 .. $ENV{QUANTADB_BENCH_RUNS} || 3)
 	truncate($log, 0);
 	my $begin = time;
 	$c->pg_ctl(3, '-W', '-l', $log, 'start');
-	$c->wait_for(sub { QuantaCluster::slurp($log) =~ /The clone is complete/ }, 600, 'n3 has the data');
+	$c->wait_for(sub { QuantaCluster::slurp($log) =~ /Clone is complete/ }, 600, 'n3 has the data');
 	push @there, time - $begin;
 	$c->wait_for(sub { QuantaCluster::slurp($log) =~ /applying.*Stream connected/s }, 600, 'n3 streams');
 	push @streams, time - $begin;

@@ -19,7 +19,7 @@ my %steps = (
 		'archive recovery complete', 'Serving epoch', 'is open on timeline' ],
 	demotion => [ 'Demoting to standby', 'terminating any other active', 'all server processes terminated', 'entering standby mode',
 		'consistent recovery state', 'following node' ],
-	rewind => [ 'needs a rewind', 'Rewinding from', 'rewind is staged', 'applying \d+ steps', 'restarting backup recovery',
+	rewind => [ 'needs a rewind', 'Rewinding from', 'Rewind is staged', 'applying \d+ steps', 'restarting backup recovery',
 		'completed backup recovery', 'consistent recovery state', 'Stream connected' ]);
 
 # Waits until a log of the nodes says it; the node's number, or 0 after some seconds.

@@ -189,7 +189,7 @@ sim_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why)
 	}
 	if (node->disk.full)
 	{
-		snprintf(why, QDB_REASON_SIZE, "its WAL could not be made durable");
+		snprintf(why, QDB_REASON_SIZE, "could not flush WAL to disk");
 		return false;
 	}
 	end->end = sim_lsn(log->n);
@@ -221,7 +221,7 @@ replayed_past(const SimNode * node, const QdbState *state, const QdbGrant *grant
 
 	if (qdb_history_limit(state, grant, timeline, &limit) && replayed <= limit)
 		return false;
-	snprintf(why, QDB_REASON_SIZE, "needs a rewind: has replayed timeline %u up to %u", timeline, bound);
+	snprintf(why, QDB_REASON_SIZE, "needs a rewind: replayed timeline %u up to %u", timeline, bound);
 	return true;
 }
 
@@ -236,7 +236,7 @@ sim_match_history(const QdbState *state, const QdbEndOfWal *end, char *why)
 	why[0] = '\0';
 	if (grant == NULL || !node->in_recovery)
 	{
-		snprintf(why, QDB_REASON_SIZE, "no member holds the seat");
+		snprintf(why, QDB_REASON_SIZE, "no primary has been elected");
 		return -1;
 	}
 	if (!SIM_KEEPS(SIM_RULE_MATCH))
@@ -255,7 +255,7 @@ sim_match_history(const QdbState *state, const QdbEndOfWal *end, char *why)
 	if (n == log->n)
 		return 1;
 	sim_log_cut(node, n, "it is past the fork");
-	qdb_effects.demote("recovery must forget the trimmed WAL");
-	snprintf(why, QDB_REASON_SIZE, "recovery may still hold WAL past the fork");
+	qdb_effects.demote("recovery must restart after diverged WAL was removed");
+	snprintf(why, QDB_REASON_SIZE, "the startup process may already have read diverged WAL");
 	return -1;
 }

@@ -226,14 +226,14 @@ promote(const QdbState *state, const QdbGrant *grant, char *why)
 	}
 	if (end.replayed > grant->fork)
 	{
-		snprintf(why, QDB_REASON_SIZE, "needs a rewind: has replayed past the fork");
+		snprintf(why, QDB_REASON_SIZE, "needs a rewind: replayed past the switch point");
 		return false;
 	}
 	if (node->disk.log.n > sim_index(grant->fork))
 	{
 		/* Startup may hold what is dropped: a new one forgets it. */
 		sim_log_cut(node, sim_index(grant->fork), "it does not count");
-		qdb_effects.demote("recovery follows a timeline that is no part of the grant's history");
+		qdb_effects.demote("recovery is following a timeline that is not in the history of the new timeline");
 		return false;
 	}
 	node->promoting = true;

@@ -128,7 +128,7 @@ for my $i ($c->all)
 	is($c->fingerprint($i), $c->fingerprint($new), "n$i has the primary's tables") if $i != $new;
 }
 # In front of an upstream that is behind it, it waits: its own WAL is good.
-is(scalar(logged(4, 'rewind or re-clone')), 0, 'none of this was a reason to resynchronise');
+is(scalar(logged(4, 'a rewind or a new clone is required')), 0, 'none of this was a reason to resynchronise');
 
 # It becomes a voter only over a stream from the holder, where its acks count.
 my $other = $new == 2 ? 3 : 2;

@@ -91,7 +91,7 @@ for my $i (1, 2)
 }
 $c->signal_children('CONT', 3, 'quantadb resync');
 promote(3);
-like(log_of($c, 3), qr/The clone goes on at.*$future/s, 'clone: recovery has found a newer state file');
+like(log_of($c, 3), qr/Resuming the clone at.*$future/s, 'clone: recovery has found a newer state file');
 ok(!-e $c->node(3)->{data} . '/pg_twophase/earlier_attempt', 'clone: no state file of an earlier attempt remains');
 commits_as_primary($c, 3, 'clone', qw(before during));
 
@@ -104,7 +104,7 @@ checkpoint($c, $primary);
 my $offset = length log_of($c, 3);
 $c->start(3);
 promote(3);
-like(substr(log_of($c, 3), $offset), qr/The rewind is staged.*$future/s, 'rewind: recovery has found a newer state file');
+like(substr(log_of($c, 3), $offset), qr/Rewind is staged.*$future/s, 'rewind: recovery has found a newer state file');
 commits_as_primary($c, 3, 'rewind', qw(after before));
 
 # ---- a replica crashes in a restartpoint; the transaction began before the previous one ----

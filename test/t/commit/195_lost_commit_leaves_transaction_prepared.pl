@@ -70,7 +70,7 @@ sub crash_and_fail_over
 	$c->wait_for(sub { !-e "$c->{dir}/armed" }, 60, "replay has reached $segment");
 	if (replica_log($c, $offset) =~ /consistent recovery state reached/)
 	{
-		$c->wait_for(sub { replica_log($c, $offset) =~ /Replay is held/ }, 60, 'n4 is about to remove the diverged WAL');
+		$c->wait_for(sub { replica_log($c, $offset) =~ /pausing replay at/ }, 60, 'n4 is about to remove the diverged WAL');
 	}
 	$c->wait_for(sub { $c->signal_children('CONT', 4, 'startup'); $c->state(4) eq 'replica' }, 120, 'n4 streams');
 	return $primary;
@@ -80,7 +80,7 @@ sub is_still_prepared
 {
 	my ($c, $primary, $case) = @_;
 	is($c->sql($primary, 'SELECT gid FROM pg_prepared_xacts'), 'kept', "$case: the new primary has the transaction");
-	ok(replica_log($c, 0) =~ /The rewind is staged/, "$case: the replica is rewound");
+	ok(replica_log($c, 0) =~ /Rewind is staged/, "$case: the replica is rewound");
 	$c->make_voter(4);
 	$c->wait_for(sub { $c->sql($primary, "SELECT eligible FROM quantadb_nodes WHERE name = 'n4'") eq 't' }, 60, 'n4 is eligible');
 	$c->sql(4, 'SELECT quantadb_promote()');

@@ -87,7 +87,7 @@ $c->wait_for(sub { ($c->sql_try($o, "SELECT quantadb_set('open_timeout', '20s')"
 $c->stop($_) for $p, $o;
 $c->start($_) for $p, $o;
 is($c->sql($_, 'SHOW max_connections'), '80', "n$_ has what the WAL demands") for $p, $o;
-like(QuantaCluster::slurp($c->node($o)->{log}), qr/max_connections is raised from 50 to 80/, 'and its log says so');
+like(QuantaCluster::slurp($c->node($o)->{log}), qr/raising max_connections from 50 to 80/, 'and its log says so');
 $c->wait_for(sub { $c->primary }, 60, 'a primary');
 is($c->sql($c->await_primary, 'SELECT count(*) FROM l'), '1', 'with every row');
 $c->start($t);

@@ -16,7 +16,7 @@ $c->create_first(2);
 $c->sql(2, 'CREATE EXTENSION quantadb; CREATE TABLE mine AS SELECT generate_series(1, 3) x');
 my ($code, $out, $err) = $c->ask_join(2, 1);
 isnt($code, 0, 'refused');
-like($err, qr/needs \d+ MB in .*, and \d+ MB are free.*Make room and join again/s, 'with both numbers, and what to do');
+like($err, qr/needs \d+ MB in .*, but only \d+ MB are free.*Free some disk space and join again/s, 'with both numbers, and what to do');
 is($c->sql(2, 'SELECT count(*) FROM mine'), '3', 'its data is there');
 is($c->state_now(2), 'inert', 'it is no member');
 $c->wait_for(sub { $c->sql(1, 'SELECT count(*) FROM quantadb_nodes') eq '1' }, 30, 'it has left');

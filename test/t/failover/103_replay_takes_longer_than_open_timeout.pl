@@ -32,7 +32,7 @@ pass('a primary in spite of that');
 note(sprintf('%.1f s, %d epochs', time - $begin, $c->sql($n, 'SELECT epoch FROM quantadb_status()') - $epoch));
 is($c->sql($n, 'SELECT min(x) FROM t'), '81', 'nothing is lost');
 my $log = join('', map { QuantaCluster::slurp($c->node($_)->{log}) } @others);
-my @begun = $log =~ m{Promoting to PRIMARY role: .* from ([0-9A-F]+)/([0-9A-F]+) of timeline \d+\n.*Replay has come to ([0-9A-F]+)/([0-9A-F]+)}g;
+my @begun = $log =~ m{Promoting to PRIMARY role: .* from ([0-9A-F]+)/([0-9A-F]+) of timeline \d+\n.*Replay has reached ([0-9A-F]+)/([0-9A-F]+)}g;
 cmp_ok(scalar @begun, '>=', 4, 'a promotion was begun');
 while (my ($fork_hi, $fork, $hi, $lo) = map { hex } splice(@begun, 0, 4))
 {

@@ -38,7 +38,7 @@ my $ready = $first ? qr/discarding "/ : qr/following node "n2" in epoch 2/;
 $c->wait_for(sub { QuantaCluster::slurp($c->node(3)->{log}) =~ $ready }, 60, 'n3 has no WAL past the fork');
 kill 'CONT', $startup;
 $c->wait_for(sub { $c->write_ok(2) }, 30, 'n2 opens');
-like(QuantaCluster::slurp($c->node(3)->{log}), $first ? qr/WAL ends at \w+\/\w+000000 / : qr/trimmed "/, 'n3 had to cut the record off');
+like(QuantaCluster::slurp($c->node(3)->{log}), $first ? qr/WAL ends at \w+\/\w+000000 / : qr/removed diverged WAL from "/, 'n3 had to cut the record off');
 $c->sql(2, 'INSERT INTO t VALUES (1)');
 $c->wait_replayed(3, 2);
 is($c->sql(3, 'SELECT count(*) FROM t'), $c->sql(2, 'SELECT count(*) FROM t'), 'n3 has what the new primary writes');

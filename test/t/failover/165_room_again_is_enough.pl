@@ -49,7 +49,7 @@ $c->sql(1, "SET synchronous_commit = local; INSERT INTO t SELECT repeat('x', 100
 leave_mb(3);
 $c->wait_for(sub {
 	$c->sql_try(1, $load[1], timeout => 60);
-	log_of(1) =~ /Replay waits until there is room on the disk/;
+	log_of(1) =~ /pausing WAL replay until disk space is available/;
 }, 60, 'n1 has died of its full disk');
 $c->signal_receivers('TERM', 1);
 $c->signal_receivers('CONT', 1);
@@ -60,7 +60,7 @@ $c->wait_complete(90);
 # A replica that has no room for new WAL, or for what it replays.
 $c->becomes(sub { $c->sql(2, "SELECT quantadb_promote('n2') > 0") }, 't', 'n2 is primary') if $c->primary != 2;
 $c->wait_complete(60);
-my $full = qr/walreceiver (?:FATAL|PANIC): .*No space left on device|Replay waits until there is room/;
+my $full = qr/walreceiver (?:FATAL|PANIC): .*No space left on device|pausing WAL replay until disk space is available/;
 my $before = length log_of(1);
 $c->wait_for(sub {
 	leave_mb(3);

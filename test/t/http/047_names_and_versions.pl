@@ -58,7 +58,7 @@ my $at = log_size(2);
 $c->start(2);
 $c->wait_for(sub { $c->state(2) eq 'replica' }, 60, 'a member with another name in its settings streams');
 is($c->sql(2, 'SELECT node FROM quantadb_status()'), 'n2', 'under the name that it has joined with');
-like(log_since(2, $at), qr/node_name "another" is ignored: this member is "n2".*\n.*HINT:/, 'and says so');
+like(log_since(2, $at), qr/ignoring quantadb\.node_name "another" because this node joined the cluster as "n2".*\n.*HINT:/, 'and says so');
 put($conf, $settings);
 
 # ---- files of another version ----
@@ -80,7 +80,7 @@ for my $name (qw(raft.log raft.meta))
 	put($path, substr($bytes, 0, 4) . pack('V', 99) . substr($bytes, 8));
 	$at = log_size(2);
 	$c->start(2);
-	$c->wait_for(sub { log_since(2, $at) =~ /format 99, this version knows/ }, 60, "$name of another version is named");
+	$c->wait_for(sub { log_since(2, $at) =~ /format version 99, but this release supports/ }, 60, "$name of another version is named");
 	is($c->sql(2, 'SELECT count(*) FROM t'), '100', 'the server runs, for reads');
 	isnt(($c->sql_try(2, 'INSERT INTO t VALUES (0)'))[0], 0, 'and takes no writes');
 	unlike(log_since(2, $at), qr/PANIC|terminated by signal/, 'no worker crashes');

@@ -45,5 +45,5 @@ $c->stop(2);
 $c->sql(1, 'UPDATE t1_1 SET x = 3');
 $c->remove_old_wal(1, grep { $_ > 2 } $c->data_nodes);
 timed('n2 comes back', sub { $c->start(2); $c->wait_for(sub { $c->sql(2, 'SELECT x FROM t1_1') == 3 }, 900, 'n2 has the row') });
-like(QuantaCluster::slurp($c->node(2)->{log}), qr/The clone keeps files/, 'it has kept its files');
+like(QuantaCluster::slurp($c->node(2)->{log}), qr/Clone reuses \d+ MB of existing files/, 'it has kept its files');
 done_testing();

@@ -45,6 +45,6 @@ for my $another ('', '-DANOTHER_MINOR')
 		next;
 	}
 	isnt($code, 0, 'one that was compiled for other structs does not');
-	like($log, qr/FATAL: .*does not fit this server.*\n.*DETAIL: .*walreceiver.*\n.*HINT: /, 'and says why, and what to do');
+	like($log, qr/FATAL: .*is incompatible with server version.*\n.*DETAIL: .*WAL receiver.*\n.*HINT: /, 'and says why, and what to do');
 }
 done_testing();

@@ -63,7 +63,7 @@ $c->wait_for(sub { $c->sql(4, "SELECT pg_last_wal_receive_lsn() >= '$end'") eq '
 my $new = fail_over(1);
 
 # Where much of what differs has come, the files were compared. Then replay drops the tables.
-sub staged { return QuantaCluster::slurp($c->node(4)->{log}) =~ /The rewind is staged/ }
+sub staged { return QuantaCluster::slurp($c->node(4)->{log}) =~ /Rewind is staged/ }
 $c->wait_for(sub { staged() || $c->sql(4, q{SELECT resync = 'rewind' AND resync_done > resync_total / 3 FROM quantadb_nodes WHERE name = 'n4'}) eq 't' }, 90,
 	'n4 is being rewound');
 $c->signal_children('CONT', 4, 'startup');

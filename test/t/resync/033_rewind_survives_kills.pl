@@ -52,7 +52,7 @@ sub comes_back
 	QuantaCluster::append_file("$node->{data}/node.conf", "quantadb.debug_apply_stop = 0\n");
 	$c->start($i);
 	$c->wait_for(sub { !$c->postmaster($i) }, 120, 'killed before the first step');
-	my ($steps) = substr(QuantaCluster::slurp($node->{log}), $logged) =~ /applying (\d+) steps of staged work/;
+	my ($steps) = substr(QuantaCluster::slurp($node->{log}), $logged) =~ /applying (\d+) steps of a staged rewind or clone/;
 	cmp_ok($steps, '>', 20, "a plan of $steps steps");
 	ok(-e $journal, 'which is still to be done');
 	# A clone throws away what lies there, before its first rename.
@@ -73,7 +73,7 @@ sub comes_back
 	QuantaCluster::append_file("$node->{data}/node.conf", "quantadb.debug_apply_stop = -1\n");
 	$c->start($i) unless $c->postmaster($i);
 	$c->wait_for(sub { $c->state($i) eq 'replica' }, 120, "n$i streams");
-	my $plans = () = substr(QuantaCluster::slurp($node->{log}), $logged) =~ /The (rewind is staged|clone is complete)/g;
+	my $plans = () = substr(QuantaCluster::slurp($node->{log}), $logged) =~ /(Rewind is staged|Clone is complete)/g;
 	is($plans, 1, 'which was the only one');
 	$c->wait_replayed($i, $new);
 	is($c->fingerprint($i), $c->fingerprint($new), 'its tables are the primary\'s');

@@ -47,7 +47,7 @@ $c->wait_for(sub { $new = $c->primary; $new && $new != 1 }, 60, 'a new primary')
 $c->wait_for(sub { $c->write_ok($new) }, 30, "n$new takes writes");
 
 # Replay goes on when n4 is about to trim; the coordinator stops when all is saved and nothing removed.
-$c->wait_for(sub { !-e "$c->{dir}/armed" || QuantaCluster::slurp($replica->{log}) =~ /Replay is held/ }, 60, 'n4 is about to trim');
+$c->wait_for(sub { !-e "$c->{dir}/armed" || QuantaCluster::slurp($replica->{log}) =~ /pausing replay at/ }, 60, 'n4 is about to trim');
 $c->signal_children('CONT', 4, 'startup');
 $c->wait_for(sub { !-e "$c->{dir}/armed" }, 60, 'n4 has saved what it discards');
 my $at = $c->sql(4, 'SELECT pg_last_wal_replay_lsn()');

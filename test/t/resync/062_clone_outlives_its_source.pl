@@ -43,7 +43,7 @@ cmp_ok($total, '>', 70e6, 'how much there is to do');
 cmp_ok(scalar @seen, '>', 2, 'and how far it is, every few MB');
 # It gets no further before the source is dead, and then as fast as it can.
 $c->signal_children('STOP', 4, 'quantadb resync');
-is(() = QuantaCluster::slurp($log) =~ /The clone is complete/g, 0, 'it is in the middle');
+is(() = QuantaCluster::slurp($log) =~ /Clone is complete/g, 0, 'it is in the middle');
 $c->kill_all(1);
 my $p;
 $c->wait_for(sub { $p = $c->primary; $p && $p != 1 }, 60, 'another primary');
@@ -53,11 +53,11 @@ $c->wait_for(sub { $c->sql_try($p, q{INSERT INTO wide SELECT repeat('y', 1000000
 	120, 'n4 streams');
 $c->stop_writers;
 my $text = QuantaCluster::slurp($log);
-like($text, qr/The clone goes on at ([1-9]\d) of \d+ MB/, 'it went on with what it had');
+like($text, qr/Resuming the clone at ([1-9]\d) of \d+ MB/, 'it went on with what it had');
 is(() = $text =~ /Cloning \d+ MB/g, 1, 'and did not begin anew');
 
 # The minimum recovery point is one that replay can reach: a record begins there.
-my ($lsn) = $text =~ m{The clone is complete up to (\S+):};
+my ($lsn) = $text =~ m{Clone is complete up to (\S+),};
 my $timeline = $c->sql($p, 'SELECT timeline FROM quantadb_status()');
 my $dump = QuantaCluster::run_ok(@{$c->node($p)->{enter}}, "$bindir/pg_waldump", '-p', $c->node($p)->{data} . '/pg_wal',
 	'-t', $timeline, '-s', $lsn, '-n', '1');

@@ -37,18 +37,18 @@ QuantaCluster::append_file("$four->{data}/postgresql.conf", "include = 'node.con
 $c->write_settings(4);
 $c->start(4);
 $c->sql(4, 'CREATE EXTENSION quantadb; CREATE TABLE mine AS SELECT generate_series(1, 3) x');
-is_refused('another WAL segment size', qr/WAL segment size is 16777216, this server's is 1048576.*--wal-segsize/s);
+is_refused('another WAL segment size', qr/WAL segment size is 16777216 in the cluster, but 1048576 on this server.*--wal-segsize/s);
 $c->stop(4);
 QuantaCluster::run_ok('rm', '-rf', $four->{data});
 $c->create_first(4);
 $c->sql(4, 'CREATE EXTENSION quantadb; CREATE TABLE mine AS SELECT generate_series(1, 3) x');
 chmod 0555, $space;
-is_refused('a tablespace that cannot be put anywhere', qr/could not (create|write to) directory.*tablespace.*Create the folder/s);
+is_refused('a tablespace that cannot be put anywhere', qr/could not (create|write to) tablespace directory.*Create the directory/s);
 chmod 0700, $space;
 # As on a machine where it is installed.
 $c->sql(1, q{CREATE DATABASE elsewhere; UPDATE pg_database SET datcollate = 'xx_YY.utf8', datctype = 'xx_YY.utf8'
 	WHERE datname = 'elsewhere'});
-is_refused('a locale that this machine lacks', qr/uses the locale "xx_YY.utf8".*Install it/s);
+is_refused('a locale that this machine lacks', qr/uses locale "xx_YY.utf8".*Install the locale/s);
 $c->sql(1, 'DROP DATABASE elsewhere');
 $c->{n} = 4;
 $c->stop(4);

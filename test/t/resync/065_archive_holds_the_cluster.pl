@@ -46,7 +46,7 @@ my $dead = $c->sql(1, q{SET synchronous_commit = local;
 	INSERT INTO gone SELECT 'taken back' FROM generate_series(1, 100);
 	SELECT pg_walfile_name(pg_switch_wal())});
 my ($tried) = $dead =~ /([0-9A-F]{24})/;
-$c->wait_for(sub { QuantaCluster::slurp($c->node(1)->{log}) =~ /"$tried" is not archived yet/ || has_archived($tried) }, 60,
+$c->wait_for(sub { QuantaCluster::slurp($c->node(1)->{log}) =~ /postponing archiving of "$tried"/ || has_archived($tried) }, 60,
 	'the archiver has come to it');
 ok(!has_archived($tried), 'what no quorum has is not archived');
 $c->kill_all(1);

@@ -24,11 +24,11 @@ my $keep = $c->sql($p, 'SELECT pg_walfile_name(pg_current_wal_lsn())');
 unlink grep { m{/([0-9A-F]{24})$} && $1 lt $keep } glob($c->node($p)->{data} . '/pg_wal/*');
 $c->start($cloned);
 my $log = $c->node($cloned)->{log};
-$c->wait_for(sub { QuantaCluster::slurp($log) =~ /The clone (waits until node "n$behind" has WAL up to|is complete)/ }, 120,
+$c->wait_for(sub { QuantaCluster::slurp($log) =~ /Clone is (waiting for node "n$behind" to receive WAL up to|complete)/ }, 120,
 	"all files have come from n$behind");
 like($c->sql($p, "SELECT string_agg(event, ' ' ORDER BY number) FROM quantadb_journal WHERE node = 'n$cloned' AND event LIKE 'clone%'"),
 	qr/^clone_due clone\b/, 'the journal says that a clone is due and where its data come from');
-my $waits = QuantaCluster::slurp($log) =~ /The clone waits until node "n$behind"/;
+my $waits = QuantaCluster::slurp($log) =~ /Clone is waiting for node "n$behind"/;
 
 $c->kill_all($p);
 # Before it reads on what is in its socket.

@@ -39,7 +39,7 @@ sub rewind
 	my $new = $c->diverge($old, 'INSERT INTO t VALUES (0)', 'CHECKPOINT', 'INSERT INTO t VALUES (0)');
 	$c->start($old);
 	$c->wait_complete(120);
-	like(QuantaCluster::slurp($c->node($old)->{log}), qr/The rewind is staged/, "n$old was rewound");
+	like(QuantaCluster::slurp($c->node($old)->{log}), qr/Rewind is staged/, "n$old was rewound");
 	return $new;
 }
 

@@ -25,7 +25,7 @@ $c->start($away);
 $c->wait_complete;
 $c->wait_replayed($away, $p);
 is($c->sql($away, 'SELECT sum(x) FROM far'), 500500, 'one that was away and cannot write there has it too');
-like(QuantaCluster::slurp($c->node($away)->{log}), qr/tablespace \d+ is put into the data directory.*Permission denied/, 'and says where');
+like(QuantaCluster::slurp($c->node($away)->{log}), qr/placing tablespace \d+ in the data directory.*Permission denied/, 'and says where');
 
 # Replayed again after a crash, and dropped.
 $c->kill_all($away);

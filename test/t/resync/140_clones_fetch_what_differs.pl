@@ -70,7 +70,7 @@ stay_away(q{INSERT INTO grows SELECT * FROM grows LIMIT 70; DELETE FROM shrinks 
 my $inodes = inodes();
 scribble();
 $c->start(3);
-my ($megabytes, $pages) = comes_back('away for long') =~ /keeps files of (\d+) MB, in which (\d+) pages/;
+my ($megabytes, $pages) = comes_back('away for long') =~ /reuses (\d+) MB of existing files, in which (\d+) pages/;
 cmp_ok($pages, '<', $megabytes * 128 / 10, "only $pages pages of $megabytes MB were fetched");
 is(inodes(), $inodes, 'into the files that were there');
 is(-s $file{shrinks}, $c->sql(2, q{SELECT pg_relation_size('shrinks')}), 'a file that has shrunk is cut');
@@ -84,7 +84,7 @@ my @patches = glob("$data/quantadb/stage/patches/*");
 QuantaCluster::append_file("$data/node.conf", 'quantadb.debug_apply_stop = ' . 3 * int(1.5 * @patches) . "\n");
 $c->pg_ctl(3, '-W', '-l', $log, 'start');
 $c->wait_for(sub { QuantaCluster::slurp($log) =~ /applying/ && !$c->postmaster(3) }, 60, 'n3 dies among the patches');
-like(QuantaCluster::slurp($log), qr/ended before the work began/, 'a boot drops a plan whose files nobody has looked at');
+like(QuantaCluster::slurp($log), qr/stopped before the clone could be applied/, 'a boot drops a plan whose files nobody has looked at');
 $c->write_settings(3);
 chmod 0, "$data/quantadb/stage/progress";
 ok(!$c->starts(3), 'it does not start where it cannot read how far it came');
@@ -96,13 +96,13 @@ is(inodes(), $inodes, 'still in the same files');
 stop_after_rename_of($history);
 scribble();
 $c->thaw(3);
-like(comes_back('a write after the comparison'), qr/has written to .* a copy is compared/, 'that file was compared again');
+like(comes_back('a write after the comparison'), qr/was modified during the clone, comparing a copy/, 'that file was compared again');
 
 stop_after_rename_of('journal');
 scribble();
 $c->thaw(3);
-like(comes_back('a write after the plan'), qr/staged work is dropped.*\n.*has written to/, 'that plan was not applied');
-unlike(QuantaCluster::slurp($log), qr/is dropped.*keeps files/s, 'and the next one borrows nothing');
+like(comes_back('a write after the plan'), qr/discarding the staged clone.*\n.*was modified after/, 'that plan was not applied');
+unlike(QuantaCluster::slurp($log), qr/discarding the staged clone.*Clone reuses/s, 'and the next one borrows nothing');
 
 # A restored backup that has been a server of its own.
 $c->stop(3);
@@ -113,7 +113,7 @@ truncate($log, 0);
 $c->start(3);
 $c->sql(3, q{SELECT pg_promote(wait_seconds => 120); UPDATE still SET pad = 'its own' WHERE x % 500 = 0});
 $c->join_fresh(3, 2);
-like(comes_back('a restored backup'), qr/keeps files of/, 'it has kept its files too');
+like(comes_back('a restored backup'), qr/Clone reuses/, 'it has kept its files too');
 $c->stop(3);
 like(QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_checksums", '-D', $data), qr/Bad checksums: +0/, 'all checksums are right');
 done_testing();

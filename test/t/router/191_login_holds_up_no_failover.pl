@@ -32,5 +32,5 @@ $c->wait_for(sub {
 $c->kill_all($old);
 my $new = $c->await_primary;
 is($c->sql($new, 'CREATE TABLE t (x int); SELECT count(*) FROM t'), 0, 'the next primary commits');
-like(QuantaCluster::slurp($c->node(3)->{log}), qr/ending process \d+: recovery waits, and its client does not log in/, 'the login was ended');
+like(QuantaCluster::slurp($c->node(3)->{log}), qr/terminating process \d+ because it blocks recovery while waiting for its client to authenticate/, 'the login was ended');
 done_testing();

@@ -68,7 +68,7 @@ is($c->sql(1, 'SELECT count(*) FROM quantadb_nodes'), '1', 'and is none');
 set(2, "quantadb.listen_addresses = '" . $net->host(2) . "'");
 $c->stop(2);
 $c->start(2);
-my $said = sub { return scalar(() = QuantaCluster::slurp($c->node(2)->{log}) =~ /is not a loopback address/g) };
+my $said = sub { return scalar(() = QuantaCluster::slurp($c->node(2)->{log}) =~ /only allows loopback addresses/g) };
 $c->wait_for($said, 60, 'the log says why');
 for my $port ('raft', 'replication', 'http')
 {

@@ -104,7 +104,7 @@ my $mine = QuantaCluster::slurp($c->node(3)->{data} . '/quantadb/keys/node.pem')
 $c->stop(3);
 QuantaCluster::run_ok('cp', $other, $c->node(3)->{data} . '/quantadb/keys/node.pem');
 $c->start(3);
-$c->wait_for(sub { QuantaCluster::slurp($c->node(1)->{log}) =~ /its certificate is another member's|refused/ ||
+$c->wait_for(sub { QuantaCluster::slurp($c->node(1)->{log}) =~ /certificate belongs to a different member|refused/ ||
 	$c->sql(1, q{SELECT connected FROM quantadb_nodes WHERE name = 'n3'}) eq 'f' }, 30, 'n3 is not let in');
 $c->sql(1, 'CREATE TABLE t (x int)');
 $c->sql_becomes(1, q{SELECT connected FROM quantadb_nodes WHERE name = 'n3'}, 'f', 'a node with the key of another is not let in');
@@ -160,7 +160,7 @@ $c->wait_for(sub { $c->sql(1, q{SELECT count(*) FROM quantadb_replication WHERE 
 	30, 'the stream to a removed member ends');
 my $offset = length QuantaCluster::slurp($c->node(1)->{log});
 probe($until_closed, 1, 'replication', '-cert', $keep, '-key', $keep);
-$c->wait_for(sub { substr(QuantaCluster::slurp($c->node(1)->{log}), $offset) =~ /Refused a connection: it was removed/ },
+$c->wait_for(sub { substr(QuantaCluster::slurp($c->node(1)->{log}), $offset) =~ /Refused a connection: the node was removed/ },
 	20, 'a removed certificate is refused');
 pass('a removed member is refused although its certificate has not expired');
 
@@ -173,7 +173,7 @@ $c->wait_for(sub { (() = $c->sql(1, q{SELECT reason FROM quantadb_journal WHERE 
 isnt(QuantaCluster::slurp($old_key), QuantaCluster::slurp($c->node(2)->{data} . '/quantadb/keys/node.pem'), 'there is a new key');
 $offset = length QuantaCluster::slurp($c->node(1)->{log});
 probe($until_closed, 1, 'replication', '-cert', $old_key, '-key', $old_key);
-$c->wait_for(sub { substr(QuantaCluster::slurp($c->node(1)->{log}), $offset) =~ /its key is not the member's/ }, 20, 'an old key is refused');
+$c->wait_for(sub { substr(QuantaCluster::slurp($c->node(1)->{log}), $offset) =~ /key does not match the key registered for that member/ }, 20, 'an old key is refused');
 pass('the old key is worth nothing');
 $c->kill_all(2);
 $c->start(2);

@@ -130,7 +130,7 @@ my @started = map { $c->postmaster($_) } $c->all;
 
 # A certificate without its key is named, and harms no process that runs.
 put("$dir/n3.cert", "$dir/n3.new.crt");
-reload(3, qr/new certificate files cannot be used: .*certificate and key do not fit/);
+reload(3, qr/new certificate files cannot be used: .*certificate and key do not match/);
 $c->becomes(sub { $c->state(3) }, 'replica', 'with files that do not fit a member stays');
 put_certificate(3, 'old');
 reload(3, qr/certificate files were read again/);

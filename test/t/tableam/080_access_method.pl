@@ -173,6 +173,6 @@ is(value('SELECT count(*) FROM d'), 300, 'with the right version it is read');
 my ($length) = $p->selectrow_array(q{SELECT length FROM quantadb_page_items('d', 0) WHERE item = 1});
 $old = damage(8184 - 16 * 4 - $length + 2, chr 200);
 like(value(q{SELECT string_agg(problem, ',') FROM quantadb_check('d')}), qr/inserter 200 is not in the transaction table/, 'a damaged row is found');
-like(error_of('SELECT count(*) FROM d'), qr/^XX001 .*damaged/s, 'and not read');
+like(error_of('SELECT count(*) FROM d'), qr/^XX001 .*corrupt/s, 'and not read');
 $p->disconnect;
 done_testing();

@@ -69,20 +69,20 @@ sub answer
 	return eval { $p->pg_result; join ' ', map { map { defined $_ ? $_ : '' } @$_ } @{$h->fetchall_arrayref || []} } // $p->state . ' ' . $@;
 }
 
-like(answer(q{SELECT * FROM quantadb_check('far')}), qr/is not among the rows/, 'rows that lie elsewhere: quantadb_check says so');
+like(answer(q{SELECT * FROM quantadb_check('far')}), qr/is outside the row area/, 'rows that lie elsewhere: quantadb_check says so');
 like(answer(q{SELECT count(*) FROM quantadb_page_transactions('far', 0)}), qr/^\d/, 'and the page can be looked at');
-like(answer('SELECT sum(i) FROM far'), qr/^XX001 .*damaged/s, 'but is not read');
+like(answer('SELECT sum(i) FROM far'), qr/^XX001 .*corrupt/s, 'but is not read');
 for my $name (qw(many deep))
 {
 	like(answer("SELECT * FROM quantadb_check('$name')"), qr/line pointers|free space/, "a header that is $name: quantadb_check says so");
-	like(answer($_), qr/^XX001 .*header of page 0 .*damaged/s, "$_ does, too") for "SELECT count(v) FROM $name", "VACUUM $name";
+	like(answer($_), qr/^XX001 .*header of page 0 .*corrupt/s, "$_ does, too") for "SELECT count(v) FROM $name", "VACUUM $name";
 }
-like(answer(q{SELECT * FROM quantadb_check('itself')}), qr/names itself/, 'a page that is its own overflow page: quantadb_check says so');
-like(answer($_), qr/^XX001 .*header of page 0 .*damaged/s, "$_ does, too") for 'DELETE FROM itself WHERE i = 2', 'VACUUM itself';
+like(answer(q{SELECT * FROM quantadb_check('itself')}), qr/references itself/, 'a page that is its own overflow page: quantadb_check says so');
+like(answer($_), qr/^XX001 .*header of page 0 .*corrupt/s, "$_ does, too") for 'DELETE FROM itself WHERE i = 2', 'VACUUM itself';
 like(answer(q{SELECT * FROM quantadb_check('overlap')}), qr/overlaps another/, 'rows that overlap: quantadb_check says so');
 like(answer('VACUUM overlap'), qr/^XX001 .*overlap/s, 'VACUUM does, too');
 like(answer(q{SELECT * FROM quantadb_check('future')}), qr/1000000 is in the future/, 'a transaction of the future: quantadb_check says so');
-like(answer('SELECT v FROM ring WHERE i = 1'), qr/^XX001 .*ring/s, 'a chain that is a ring is not followed for ever');
+like(answer('SELECT v FROM ring WHERE i = 1'), qr/^XX001 .*contains a cycle/s, 'a chain that is a ring is not followed for ever');
 unlike(QuantaCluster::slurp($c->node(1)->{log}), qr/terminated by signal|PANIC/, 'nothing crashed');
 
 for my $name (grep { /random/ } sort keys %damage)

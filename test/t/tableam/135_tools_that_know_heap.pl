@@ -61,7 +61,7 @@ sub exchange
 }
 for my $then (0, 1)
 {
-	like(exchange('swap_heap', "swap_$am", $then), qr/^0A000 .*is not of the table's access method/, 'an exchange with a heap table is refused ' . ($then ? 'when it is read' : 'at the commit'));
+	like(exchange('swap_heap', "swap_$am", $then), qr/^0A000 .*does not match the table's access method/, 'an exchange with a heap table is refused ' . ($then ? 'when it is read' : 'at the commit'));
 }
 is(value("SELECT count(*) || ' ' || max(length(t)) FROM $_"), '500 100', "$_ is as before") for 'swap_heap', "swap_$am";
 is(exchange("swap_$am", 'swap_same', 1), '', 'one of the same access method works');

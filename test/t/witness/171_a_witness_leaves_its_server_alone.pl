@@ -92,7 +92,7 @@ my $secret = $c->node($w)->{data} . "/it's secret";
 rename($secret, "$secret.away") or die "rename: $!";
 kill 'KILL', processes(qr/postgres\0-D.*quantadb_witness/);
 $c->sql_becomes($w, 'SELECT why_not FROM quantadb_status()', qr/the witness does not run/, 'the server says that its witness cannot start');
-$c->wait_for(sub { log_of($w) =~ /gave no passphrase/ }, 30, 'the log says why');
+$c->wait_for(sub { log_of($w) =~ /could not get a passphrase/ }, 30, 'the log says why');
 rename("$secret.away", $secret) or die "rename: $!";
 acknowledges('it comes back when the cause is gone');
 
@@ -117,7 +117,7 @@ acknowledges('and it still acknowledges');
 # ---- a backup of the server is no second witness ----
 $c->copy_node(4, $w);
 $c->sql_becomes(4, $state, 'inert', 'a copy of the server is no witness');
-like(log_of(4), qr/is no witness: it has none of the files/, "the cluster's WAL and keys are not in the backup");
+like(log_of(4), qr/is not running a witness: the witness data directory is missing/, "the cluster's WAL and keys are not in the backup");
 is($c->sql(4, 'SELECT sum(x) FROM own'), 3, 'it has the table');
 $c->stop(4);
 
