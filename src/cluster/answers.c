@@ -1,9 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * answers.c
- *		Answers to the requests in the mailbox (requests.c).
+ *		Reply to the requests in the shared-memory mailbox (requests.c).
  *
- *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 

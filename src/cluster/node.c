@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * node.c
- *		This node as all files of the coordinator see it: who it is, its Raft, and the
- *		replicated state that everybody else reads.
+ *		State shared by all files of the coordinator: this node's identity, its
+ *		Raft instance, and the copy of the replicated state that other processes
+ *		read.
  *
- *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
@@ -52,9 +52,9 @@ qdb_set_raft_callbacks(const QdbRaftCallbacks *callbacks)
 }
 
 /*
- * Raft's heartbeats.  Without a leader no failover can be decided, so a long
- * quantadb.heartbeat_interval must not put its election off, and with a short one it would
- * be elected anew whenever a machine is busy for a moment.
+ * Raft's heartbeat interval.  A failover needs a Raft leader, so a long
+ * quantadb.heartbeat_interval must not delay the leader's election.  A very
+ * short one would cause an election whenever a host is briefly busy.
  */
 static int
 raft_heartbeat_ms(void)
@@ -81,8 +81,8 @@ qdb_close_raft(void)
 }
 
 /*
- * After a restart of this worker Raft applies its log again from a snapshot;
- * until it has come to where it was, the older state must not be shown.
+ * After a restart of this worker, Raft replays its log from a snapshot.  Do
+ * not publish the state until it has caught up with what was published before.
  */
 void
 qdb_publish_state(void)

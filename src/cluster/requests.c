@@ -21,7 +21,7 @@ qdb_requests_begin(void)
 	{
 		if (qdb_shared->requests[slot].state == QDB_REQUEST_TAKEN)
 			qdb_refuse_request(slot, ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN,
-							   "this node has started again or was removed, the outcome is unknown", NULL);
+							   "the coordinator of this node was restarted or the node was removed, the outcome is unknown", NULL);
 		LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
 		if (qdb_shared->requests[slot].state == QDB_REQUEST_ABANDONED)
 			qdb_shared->requests[slot].state = QDB_REQUEST_FREE;
@@ -56,8 +56,8 @@ propose_done(uint64 slot, uint64 unused, bool known, QdbResult result)
 	qdb_publish_state();
 	if (!known)
 		qdb_refuse_request((int) slot, ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN,
-						   "no answer from the Raft leader in time, the outcome is unknown",
-						   "Look at quantadb_status() and repeat the command.");
+						   "timed out waiting for the Raft leader, the outcome is unknown",
+						   "Check quantadb_status(), and repeat the command if it did not take effect.");
 	else if (result == QDB_OK || result == QDB_UNCHANGED)
 		qdb_finish_request((int) slot, true, result, 0, qdb_co.state->epoch, "", NULL);
 	else
@@ -74,7 +74,7 @@ start_propose(int slot, const QdbRequest *request)
 		qdb_refuse_request(slot, ERRCODE_INVALID_PARAMETER_VALUE, "malformed command", NULL);
 	else if (!qdb_propose(&command, propose_done, slot, 0))
 		qdb_refuse_request(slot, ERRCODE_CONFIGURATION_LIMIT_EXCEEDED,
-						   "too many commands are under way", "Try again.");
+						   "too many cluster commands are in progress", "Try again later.");
 }
 
 static void
@@ -86,20 +86,20 @@ start(int slot, const QdbRequest *request)
 	{
 		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
 						   "this node was removed from the cluster",
-						   "Ask another member; quantadb_join() with a new token makes this one a member again.");
+						   "Run the command on another member. To make this node a member again, call quantadb_join() with a new token.");
 		return;
 	}
 	if (qdb_shared->member && for_strangers && !(qdb_shared->removed && request->kind == QDB_REQ_JOIN))
 	{
 		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
-						   "this server is a member of a cluster already", NULL);
+						   "this server is already a member of a cluster", NULL);
 		return;
 	}
 	if (!qdb_shared->member && !for_strangers)
 	{
 		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
-						   "this server is no member of a cluster",
-						   "Use quantadb_init() or quantadb_join().");
+						   "this server is not a member of a cluster",
+						   "Create a cluster with quantadb_init(), or join one with quantadb_join().");
 		return;
 	}
 	switch (request->kind)
@@ -130,7 +130,7 @@ start(int slot, const QdbRequest *request)
 			qdb_start_recover(slot, request);
 			break;
 		default:
-			qdb_refuse_request(slot, ERRCODE_FEATURE_NOT_SUPPORTED, "unknown request", NULL);
+			qdb_refuse_request(slot, ERRCODE_FEATURE_NOT_SUPPORTED, "unrecognized request type", NULL);
 			break;
 	}
 }

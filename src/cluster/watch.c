@@ -61,7 +61,7 @@ qdb_note_event(const char *event, const char *node, const char *reason)
 		strlcpy(note->command.text, reason, sizeof(note->command.text));
 		return;
 	}
-	ereport(LOG, (errmsg("[cluster] not in the journal, too much waits for a leader: %s %s: %s",
+	ereport(LOG, (errmsg("[cluster] could not add event to the journal, too many events are waiting for a Raft leader: %s %s: %s",
 						 event, node, reason)));
 }
 
@@ -122,12 +122,12 @@ is_ill(const QdbPeer *peer, char *why, size_t size)
 	int64		limit = Max(qdb_co.state->settings.failover_ms, 3 * qdb_heartbeat_ms) * INT64CONST(1000);
 
 	if (peer == NULL || (peer->heard_us == 0 && !peer->gone))
-		strlcpy(why, "it was not heard yet", size);
+		strlcpy(why, "no heartbeat received yet", size);
 	else if (peer->gone && peer->goodbye_boot == peer->boot && peer->boot != 0)
 		strlcpy(why, peer->goodbye_reason == QDB_GOODBYE_SHUTDOWN ?
-				"it was shut down" : "its server has died", size);
+				"the server was shut down" : "the postmaster exited unexpectedly", size);
 	else if (peer->gone)
-		strlcpy(why, "its port refuses connections", size);
+		strlcpy(why, "connection refused", size);
 	else if (qdb_co.now_us - peer->heard_us > limit)
 		snprintf(why, size, "no heartbeat for " INT64_FORMAT " ms",
 				 (qdb_co.now_us - peer->heard_us) / 1000);
@@ -141,7 +141,7 @@ static void
 log_illness(Watched *w, const QdbMember *member)
 {
 	if (w->logged || (w->reason[0] == '\0') ||
-		(strcmp(w->reason, "it was not heard yet") == 0 && qdb_co.now_us - w->since_us < LOST_US))
+		(strcmp(w->reason, "no heartbeat received yet") == 0 && qdb_co.now_us - w->since_us < LOST_US))
 		return;
 	w->logged = true;
 	ereport(LOG, (errmsg("[cluster] Health check failed for node %s: %s", member->name, w->reason)));

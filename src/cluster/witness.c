@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * witness.c
- *		The streamer of a witness.
+ *		Start the WAL streamer on a witness.
  *
- * The postmaster starts the streamer once a server takes sessions, which a witness never
- * does (failover/witness.c).  There it is started from here.
+ * The postmaster starts the streamer once the server accepts connections,
+ * which a witness never does (failover/witness.c).  The coordinator starts it
+ * instead.
  *
- *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
@@ -40,7 +40,7 @@ qdb_witness_tick(void)
 	strlcpy(worker.bgw_function_name, "qdb_streamer_main", BGW_MAXLEN);
 	old = MemoryContextSwitchTo(TopMemoryContext);
 	if (!RegisterDynamicBackgroundWorker(&worker, &streamer))
-		ereport(LOG, (errmsg("[cluster] No background worker is free for the streamer of this witness"),
-					  errhint("Raise max_worker_processes.")));
+		ereport(LOG, (errmsg("[cluster] could not start the WAL streamer of this witness: no background worker slot is free"),
+					  errhint("Increase max_worker_processes.")));
 	MemoryContextSwitchTo(old);
 }

@@ -1,21 +1,21 @@
 /*-------------------------------------------------------------------------
  *
  * commands.h
- *		The commands that Raft replicates: one row each.
+ *		The commands that Raft replicates.
  *
- * COMMAND(name, function that applies it, level that the cluster needs for it).  Included where
- * the rows are wanted, each time with another meaning of COMMAND: state.h makes the enum of
- * them, state.c the call, level.c the level.  Their order is stored: a new one goes to the
- * end, with QDB_LEVEL of its release.
+ * Each entry is COMMAND(name, apply function, required cluster level),
+ * preceded by the fields of QdbCommand that it uses.  The file is included
+ * with different definitions of COMMAND: state.h builds the enum, state.c the
+ * dispatch, and level.c the table of levels.  The order is part of the on-disk
+ * format, so add a new command at the end, with the QDB_LEVEL of its release.
  *
- *-------------------------------------------------------------------------
  */
 
 /* member, grant, text = cluster name, value = cluster id, system_identifier */
 COMMAND(INIT, qdb_apply_init, 1)
 /* a journal entry: event in value, node and text */
 COMMAND(NOTE, qdb_apply_note, 1)
-/* epoch = state's + 1; flag: on suspicion */
+/* epoch = current epoch + 1; flag: caused only by missed heartbeats */
 COMMAND(OPEN_EPOCH, qdb_apply_open_epoch, 1)
 /* epoch, report */
 COMMAND(REPORT, qdb_apply_report, 1)
@@ -23,7 +23,7 @@ COMMAND(REPORT, qdb_apply_report, 1)
 COMMAND(SEAT, qdb_apply_seat, 1)
 /* grant.{epoch,holder,incarnation,boot} */
 COMMAND(GATE_OPEN, qdb_apply_holder_step, 1)
-/* the same: the holder gives its seat up */
+/* same fields: the primary steps down */
 COMMAND(RELEASE, qdb_apply_holder_step, 1)
 /* member (id = next_member_id), token */
 COMMAND(MEMBER_ADD, qdb_apply_member_add, 1)
@@ -35,18 +35,18 @@ COMMAND(MEMBER_ROLE, qdb_apply_member_role, 1)
 COMMAND(MEMBER_REMOVE, qdb_apply_member_remove, 1)
 /* membership */
 COMMAND(MEMBERSHIP_CLOSE, qdb_apply_membership_close, 1)
-/* node = name, value; a setting has a level of its own */
+/* node = name, value; each setting has its own level */
 COMMAND(SETTING, qdb_apply_setting, 1)
 /* token */
 COMMAND(TOKEN_ADD, qdb_apply_token_add, 1)
 /* api_token */
 COMMAND(API_TOKEN_ADD, qdb_apply_api_token_add, 1)
 /*
- * member: id, incarnation, key_hash, and the one in use as previous_key_hash; zero: the old one is
- * not needed any more
+ * member: id, incarnation, key_hash, and the key in use as previous_key_hash,
+ * which is zero to retire the old key
  */
 COMMAND(MEMBER_KEY, qdb_apply_member_key, 1)
-/* all members make new keys */
+/* all members generate new keys */
 COMMAND(ROTATE_KEYS, qdb_apply_rotate_keys, 1)
 /* api_token.id */
 COMMAND(API_TOKEN_REVOKE, qdb_apply_api_token_revoke, 1)
@@ -56,12 +56,12 @@ COMMAND(MEMBER_LOST, qdb_apply_presence, 1)
 COMMAND(MEMBER_BACK, qdb_apply_presence, 1)
 /* value = URL, number */
 COMMAND(WEBHOOK_TOLD, qdb_apply_webhook_told, 1)
-/* epoch = state's, member.id = target, flag = force; target 0: given up, text says why */
+/* epoch = current epoch, member.id = target, flag = force; target 0 cancels, with the reason in text */
 COMMAND(MOVE, qdb_apply_move, 1)
-/* epoch, member.id = taker, grant.holder = donor */
+/* epoch, member.id = receiver of the WAL, grant.holder = sender */
 COMMAND(DONATE, qdb_apply_donate, 1)
 
-/* number, member.id = next_member_id; it looks at the level itself */
+/* number, member.id = next_member_id; the apply function checks the level */
 COMMAND(LEVEL, qdb_apply_level, 1)
 /* token.id */
 COMMAND(TOKEN_REVOKE, qdb_apply_token_revoke, 2)

@@ -1,9 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * config.c
- *		The configuration of a member as text, and how two of them differ.
+ *		Parse and compare the text form of members' configurations.
  *
- *-------------------------------------------------------------------------
  */
 #include "core/config.h"
 
@@ -54,7 +53,7 @@ qdb_config_lists(const char *list, const char *name)
 		bool		prefix = list[length - 1] == '*';
 		size_t		i = 0;
 
-		/* Setting names are ASCII, and their case does not matter. */
+		/* Setting names are ASCII and case-insensitive. */
 		while (i < length - prefix && name[i] != '\0' && (name[i] | 0x20) == (list[i] | 0x20))
 			i++;
 		if (i == length - prefix && (prefix || name[i] == '\0'))

@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * config.h
- *		The configuration of a member as text, and how two of them differ.
+ *		Parse and compare the text form of members' configurations.
  *
- * Each line has a name, a tab, "R" if a restart is pending or else "-", a tab and the
- * value.  Lines named QDB_CONFIG_RULE are the rules of pg_hba.conf, in their order.
+ * Each line has a name, a tab, "R" if a restart is pending or else "-", a tab
+ * and the value.  Lines named QDB_CONFIG_RULE are the rules of pg_hba.conf, in
+ * order.
  *
- *-------------------------------------------------------------------------
  */
 #ifndef QDB_CORE_CONFIG_H
 #define QDB_CORE_CONFIG_H
@@ -33,13 +33,13 @@ extern bool qdb_config_find(const char *config, const char *name, QdbConfigItem 
 /* Is the name in a list that is separated by commas or spaces?  An entry may end in "*". */
 extern bool qdb_config_lists(const char *list, const char *name);
 
-/* Has the other configuration this setting with another value?  What only one server knows is no difference. */
+/* Does the other configuration have a different value?  A setting that it lacks does not count. */
 extern bool qdb_config_differs(const QdbConfigItem *item, const char *other);
 
 /* The number of settings that differ; names gets as many as fit, as in "a, b and 3 more". */
 extern int	qdb_config_differences(const char *config, const char *other, char *names, size_t size);
 
-/* Does the first one archive WAL, and the second one not? */
+/* Does the primary archive WAL while the target would not? */
 extern bool qdb_config_stops_archiving(const char *primary, const char *target);
 
 #endif							/* QDB_CORE_CONFIG_H */

@@ -1,14 +1,14 @@
 /*-------------------------------------------------------------------------
  *
  * failure_detector.c
- *		From the silences between frames to the one that means a loss.
+ *		Adaptive failure detector: derive a peer's timeout from its longest
+ *		recent heartbeat gap.
  *
- *-------------------------------------------------------------------------
  */
 #include "core/failure_detector.h"
 
 #define FORGET_US	INT64_C(60000000)
-#define UNKNOWN_US	INT64_C(170000) /* what is assumed of who has just come */
+#define UNKNOWN_US	INT64_C(170000) /* gap assumed for a new peer */
 
 int64_t
 qdb_longest_silence(int64_t longest_us, int64_t silence_us)

@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * failure_detector.h
- *		How evenly a member is heard, and how long a silence of it may last.
+ *		Adaptive failure detector: derive a peer's timeout from its longest
+ *		recent heartbeat gap.
  *
- * Where frames come evenly, a silence says more than where the network or the
- * processors hold them up now and then.
+ * If frames arrive regularly, a gap is stronger evidence of a failure than if
+ * network or CPU load often delays them.
  *
- *-------------------------------------------------------------------------
  */
 #ifndef QDB_CORE_FAILURE_DETECTOR_H
 #define QDB_CORE_FAILURE_DETECTOR_H
@@ -14,12 +14,12 @@
 #include <stdint.h>
 
 /*
- * The longest silence of the last minutes, the older the less of it, once a frame has
- * ended one more.  0 before: this is the first frame.
+ * Update the longest recent gap when a frame arrives after silence_us.  Older
+ * gaps decay over a few minutes.  longest_us is 0 for the first frame.
  */
 extern int64_t qdb_longest_silence(int64_t longest_us, int64_t silence_us);
 
-/* The silence that is taken for a loss: failover_timeout, or down to three fifths of it. */
+/* The gap that counts as a failure: between three fifths of failover_timeout and all of it. */
 extern uint32_t qdb_patience_ms(int64_t longest_us, uint32_t failover_ms);
 
 #endif							/* QDB_CORE_FAILURE_DETECTOR_H */

@@ -187,15 +187,15 @@ qdb_frame_decode_header(const uint8_t *buf, QdbFrameHeader *header, const char *
 	header->crc = read_u32(buf + 12);
 	*why = NULL;
 	if (memcmp(buf, "QDB1", 4) != 0)
-		*why = "not a QuantaDB frame";
+		*why = "not a QuantaDB protocol message";
 	else if (buf[4] != QDB_PROTOCOL_VERSION)
-		*why = "unknown protocol version";
+		*why = "unsupported protocol version";
 	else if (cap == 0)
-		*why = "unknown frame type";
+		*why = "unrecognized message type";
 	else if (buf[6] != 0 || buf[7] != 0)
-		*why = "reserved bits are set";
+		*why = "reserved bits are set in the message header";
 	else if (header->length > cap)
-		*why = "frame is too long for its type";
+		*why = "message is too long for its type";
 	return *why == NULL;
 }
 

@@ -113,18 +113,18 @@ qdb_health_text(const QdbHealth *health, const QdbSigns *signs, const QdbSignLim
 	if (health->sickness == QDB_WELL)
 		return;
 	if (now != health->sickness)
-		snprintf(text, size, "%s, not long enough ago",
-				 health->sickness == QDB_SICK_WAL ? "its WAL did not reach the disk in time" :
-				 health->sickness == QDB_SICK_DISK ? "its disk was full" : "its postmaster did not answer");
+		snprintf(text, size, "%s recently",
+				 health->sickness == QDB_SICK_WAL ? "WAL writes stalled" :
+				 health->sickness == QDB_SICK_DISK ? "the disk was almost full" : "the postmaster did not respond");
 	else if (now == QDB_SICK_WAL)
-		snprintf(text, size, "its WAL does not reach the disk: a write takes more than %lld ms, or many are slow", ms);
+		snprintf(text, size, "WAL writes are stalled: one write has taken more than %lld ms, or many writes are slow", ms);
 	else if (now == QDB_SICK_DISK)
-		snprintf(text, size, "its disk is full: %llu MB are left, %llu are wanted",
+		snprintf(text, size, "the disk is almost full: %llu MB are free, quantadb.min_free_space is %llu MB",
 				 (unsigned long long) (signs->free_bytes >> 20), (unsigned long long) (limits->free_bytes >> 20));
 	else if (signs->cannot_fork)
-		snprintf(text, size, "its postmaster cannot start processes: no new session for %lld ms", ms);
+		snprintf(text, size, "the postmaster cannot start processes: no connection was accepted for %lld ms", ms);
 	else
-		snprintf(text, size, "its postmaster does not answer: no new session for %lld ms", ms);
+		snprintf(text, size, "the postmaster is not responding: no connection was accepted for %lld ms", ms);
 }
 
 bool
@@ -171,8 +171,8 @@ qdb_why_commits_stall(QdbCommitWatch *watch, const QdbCommitSigns *signs, int64_
 	watch->quorum = signs->quorum;
 
 	if (signs->now_us - watch->streamed_us >= RECONNECT_US)
-		return "commits cannot complete: too few voters stream from the primary";
+		return "commits cannot complete: too few voters are streaming from the primary";
 	if (stall_us > 0 && signs->now_us - watch->advanced_us >= stall_us)
-		return "commits cannot complete: too few voters acknowledge WAL";
+		return "commits cannot complete: too few voters are acknowledging WAL";
 	return NULL;
 }

@@ -1,9 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * level.c
- *		Which level a command needs, and the command that raises it.
+ *		The cluster level that each command needs, and the command that raises
+ *		the level.
  *
- *-------------------------------------------------------------------------
  */
 #include "core/level.h"
 
@@ -27,13 +27,13 @@ qdb_command_level(const QdbCommand *command)
 		return setting->level;
 	if (command->type == QDB_CMD_TOKEN_ADD && command->token.role == QDB_ROLE_WITNESS)
 		return 2;
-	/* What nobody knows is refused by all alike. */
+	/* An unknown command is rejected by all versions alike. */
 	return command->type < QDB_CMD_END ? levels[command->type] : QDB_LEVEL_FIRST;
 }
 
 /*
- * The leader has heard all members that it knows; with another next_member_id somebody has
- * joined whom it had not heard.
+ * The leader has checked the level of every member it knew.  If next_member_id
+ * has changed, a member has joined since then whose level was not checked.
  */
 QdbResult
 qdb_apply_level(QdbState *state, const QdbCommand *command)
@@ -47,7 +47,7 @@ qdb_apply_level(QdbState *state, const QdbCommand *command)
 	if (command->member.id != state->next_member_id)
 		return QDB_STALE;
 	state->level = (uint32_t) command->number;
-	snprintf(text, sizeof(text), "all members know what level %u has added; older versions can no longer take part",
+	snprintf(text, sizeof(text), "cluster version raised to %u; nodes with an older quantadb version can no longer take part",
 			 state->level);
 	qdb_add_journal(state, command, "level", "", text);
 	return QDB_OK;

@@ -66,7 +66,7 @@ warn_even(const QdbState *state, const QdbMember *member, bool joins, char *warn
 	voters = joins ? voters + 1 : voters - (member->role == QDB_ROLE_VOTER);
 	if (voters == 0 || voters % 2 == 1 || waiting > 0)
 		return;
-	snprintf(warning, QDB_REASON_SIZE, "the cluster will have %u voters, which survive the loss of %u, as %u would",
+	snprintf(warning, QDB_REASON_SIZE, "the cluster will have %u voters and tolerate the loss of %u, no more than with %u",
 			 (unsigned) voters, (unsigned) (voters - 1) / 2, (unsigned) voters - 1);
 }
 
@@ -87,14 +87,14 @@ check_leaving(const QdbState *state, const QdbMember *member, char *why, char *h
 	const QdbGrant *grant = qdb_current_grant(state);
 
 	if (!member->witness && count_role(state, QDB_ROLE_VOTER) > 1 && !has_other_data_voter(state, member->id))
-		return refuse(QDB_LAST_VOTER, why, hint, "no other voter has the cluster's tables",
+		return refuse(QDB_LAST_VOTER, why, hint, "all other voters are witnesses, which cannot become primary",
 					  "Make another member a voter first, or remove the witnesses.");
 	if (grant != NULL && grant->holder == member->id && count_role(state, QDB_ROLE_VOTER) > 1)
 		return refuse(QDB_HOLDS_SEAT, why, hint, qdb_result_text(QDB_HOLDS_SEAT),
-					  "Switch over first: quantadb_promote() with the name of another voter.");
+					  "First switch over to another voter with quantadb_promote().");
 	if (count_role(state, QDB_ROLE_VOTER) <= 1)
 		return refuse(QDB_LAST_VOTER, why, hint, qdb_result_text(QDB_LAST_VOTER),
-					  "Make another member a voter first: quantadb_join(), or quantadb_set_role().");
+					  "First add another voter with quantadb_join() or quantadb_set_role().");
 	return QDB_OK;
 }
 
@@ -111,11 +111,11 @@ plan_role(const QdbState *state, const QdbMember *member, int role, QdbCommand *
 		  char *why, char *hint, char *warning)
 {
 	if (role == QDB_ROLE_WITNESS && !member->witness)
-		return refuse(QDB_BAD_VALUE, why, hint, "a member with tables cannot become a witness",
-					  "Remove it, and join a new server with a token of quantadb_join_token('witness').");
+		return refuse(QDB_BAD_VALUE, why, hint, "a data node cannot be converted to a witness",
+					  "Remove the node, and join a new server with a token from quantadb_join_token('witness').");
 	if (role == QDB_ROLE_REPLICA && member->witness)
 		return refuse(QDB_BAD_VALUE, why, hint, "a witness has no tables and cannot serve reads",
-					  "Remove it with quantadb_remove(), and join a new server as a replica.");
+					  "Remove the witness with quantadb_remove(), and join a new server as a replica.");
 	if (role != QDB_ROLE_REPLICA)
 	{
 		if (member->role == QDB_ROLE_VOTER || (member->role == QDB_ROLE_LEARNER && member->alone))
@@ -164,7 +164,7 @@ qdb_plan_wish(const QdbState *state, const QdbMemberWish *wish, QdbCommand *comm
 	why[0] = hint[0] = warning[0] = '\0';
 	if (member == NULL)
 		return wish->remove ? QDB_UNCHANGED :
-			refuse(QDB_NO_MEMBER, why, hint, "the node was removed meanwhile",
+			refuse(QDB_NO_MEMBER, why, hint, "the node was removed concurrently",
 				   "The members are listed in the view quantadb_nodes.");
 	command->member = *member;
 	command->membership = state->membership;

@@ -60,42 +60,43 @@ judge_target(const QdbState *state, const QdbLeaderView *view, const QdbMember *
 
 	if (target->role != QDB_ROLE_VOTER)
 	{
-		snprintf(why, QDB_REASON_SIZE, "node \"%s\" is no voter but a %s", target->name,
+		snprintf(why, QDB_REASON_SIZE, "node \"%s\" is a %s, not a voter", target->name,
 				 target->role == QDB_ROLE_LEARNER ? "learner" : "replica");
 		snprintf(hint, QDB_REASON_SIZE, "%s", target->role == QDB_ROLE_LEARNER ?
-				 "It becomes a voter when it has caught up, in a pair with another learner." :
-				 "Make it a voter first: quantadb_set_role().");
+				 "A learner becomes a voter once it has caught up. If that would make the "
+				 "number of voters even, it waits for a second learner." :
+				 "First make the node a voter with quantadb_set_role().");
 		return QDB_NOT_VOTER;
 	}
 	if (!qdb_is_data_voter(target))
 	{
-		snprintf(why, QDB_REASON_SIZE, "node \"%s\" is a witness: it has no tables", target->name);
-		snprintf(hint, QDB_REASON_SIZE, "%s", "Promote another one; the view quantadb_nodes shows them.");
+		snprintf(why, QDB_REASON_SIZE, "node \"%s\" is a witness and has no tables", target->name);
+		snprintf(hint, QDB_REASON_SIZE, "%s", "Promote another node. The members are listed in the view quantadb_nodes.");
 		return QDB_BAD_VALUE;
 	}
 	if (target->priority <= 0)
 	{
-		say(why, hint, "its priority is 0, which means never primary",
-			"Set quantadb.priority on that node above 0 and reload.");
+		say(why, hint, "the node cannot become primary because quantadb.priority is 0",
+			"Set quantadb.priority above 0 on that node and reload the configuration.");
 		return QDB_PRIORITY_ZERO;
 	}
 	if (!has_majority(state, view))
 	{
-		say(why, hint, "no majority of the voters can be reached from here, so nothing can be decided; nothing was changed",
-			"Bring voters back. If they are gone for good, see quantadb_recover().");
+		say(why, hint, "a majority of voters is not reachable from this node; nothing was changed",
+			"Restart or reconnect the missing voters. If they are permanently lost, use quantadb_recover().");
 		return QDB_NO_MAJORITY;
 	}
 	if (!is_connected(view, target->id))
 	{
 		snprintf(why, QDB_REASON_SIZE, "node \"%s\" is not connected", target->name);
-		snprintf(hint, QDB_REASON_SIZE, "%s", "Start it, or promote another one; the view quantadb_nodes shows them.");
+		snprintf(hint, QDB_REASON_SIZE, "%s", "Start that node, or promote another one. The members are listed in the view quantadb_nodes.");
 		return QDB_NO_MAJORITY;
 	}
 	if (peer != NULL && !peer->able)
 	{
-		snprintf(why, QDB_REASON_SIZE, "node \"%s\" cannot be primary: %s", target->name,
-				 peer->why_not != NULL && peer->why_not[0] != '\0' ? peer->why_not : "it does not say why");
-		snprintf(hint, QDB_REASON_SIZE, "%s", "The column why_not of quantadb_nodes shows it for every node.");
+		snprintf(why, QDB_REASON_SIZE, "node \"%s\" cannot become primary: %s", target->name,
+				 peer->why_not != NULL && peer->why_not[0] != '\0' ? peer->why_not : "no reason was reported");
+		snprintf(hint, QDB_REASON_SIZE, "%s", "The column why_not of quantadb_nodes shows the reason for each node.");
 		return QDB_BAD_VALUE;
 	}
 	return QDB_OK;
@@ -111,7 +112,7 @@ judge_reservation(const QdbLeaderView *view, const QdbGrant *grant, const QdbMem
 	if (peer == NULL || !qdb_has_reservation(peer) || (holder != NULL && qdb_has_reservation(holder)))
 		return QDB_OK;
 	snprintf(why, QDB_REASON_SIZE, "node \"%s\" could not serve all databases: %s", target->name, peer->why_not);
-	snprintf(hint, QDB_REASON_SIZE, "%s", "Remove the cause there, or use force.");
+	snprintf(hint, QDB_REASON_SIZE, "%s", "Correct the problem on that node, or promote it with force.");
 	return QDB_BAD_VALUE;
 }
 
@@ -123,25 +124,25 @@ judge_planned(const QdbState *state, const QdbMember *target, char *why, char *h
 	if (!state->settings.auto_failover &&
 		(state->ngrants == 0 || state->grants[state->ngrants - 1].holder != target->id))
 	{
-		say(why, hint, "the cluster is paused, and then only the last primary gets the seat",
-			"Call quantadb_resume() first, or use force.");
+		say(why, hint, "the cluster is paused, so only the most recent primary can be promoted",
+			"Call quantadb_resume() first, or promote with force.");
 		return QDB_PAUSED;
 	}
 	if (grant == NULL || !grant->opened || state->seat_released)
 	{
-		say(why, hint, "a failover is under way",
-			"Wait until quantadb_status() shows a primary; force does not wait.");
+		say(why, hint, "a failover is in progress",
+			"Wait until quantadb_status() shows a primary, or promote with force.");
 		return QDB_CHANGE_OPEN;
 	}
 	if (state->change_open)
 	{
-		say(why, hint, "a change of the membership is under way", "Try again in a few seconds.");
+		say(why, hint, "a membership change is in progress", "Try again in a few seconds.");
 		return QDB_CHANGE_OPEN;
 	}
 	if (state->move.target != 0 && state->move.target != target->id)
 	{
-		say(why, hint, "the promotion of another node is under way",
-			"The view quantadb_journal shows it. Try again in a few seconds.");
+		say(why, hint, "the promotion of another node is in progress",
+			"Check its progress in quantadb_journal, and try again in a few seconds.");
 		return QDB_MOVE_OPEN;
 	}
 	return QDB_OK;
@@ -158,7 +159,7 @@ qdb_judge_move(const QdbState *state, const QdbLeaderView *view, uint64_t id,
 	why[0] = hint[0] = '\0';
 	if (target == NULL)
 	{
-		say(why, hint, "there is no such node", "The members are listed in the view quantadb_nodes.");
+		say(why, hint, "the node does not exist", "The members are listed in the view quantadb_nodes.");
 		return QDB_NO_MEMBER;
 	}
 	if (grant != NULL && grant->opened && !state->seat_released && grant->holder == id &&
@@ -188,12 +189,12 @@ qdb_tell_loss(const QdbState *state, const QdbGrant *grant, char *text, size_t s
 		return;
 	member = qdb_member_by_id(state, most->member);
 	if (most->last_timeline == won->last_timeline)
-		snprintf(text, size, "%llu bytes of WAL are given up: %s has it up to %X/%X, the new primary up to %X/%X",
+		snprintf(text, size, "%llu bytes of WAL are discarded: %s has WAL up to %X/%X, the new primary up to %X/%X",
 				 (unsigned long long) (most->end_lsn - won->end_lsn), member == NULL ? "?" : member->name,
 				 (unsigned) (most->end_lsn >> 32), (unsigned) most->end_lsn,
 				 (unsigned) (won->end_lsn >> 32), (unsigned) won->end_lsn);
 	else
-		snprintf(text, size, "WAL is given up: %s has it in epoch %llu up to %X/%X, the new primary in epoch %llu up to %X/%X",
+		snprintf(text, size, "WAL is discarded: %s has WAL of epoch %llu up to %X/%X, the new primary of epoch %llu up to %X/%X",
 				 member == NULL ? "?" : member->name, (unsigned long long) most->last_epoch,
 				 (unsigned) (most->end_lsn >> 32), (unsigned) most->end_lsn,
 				 (unsigned long long) won->last_epoch,

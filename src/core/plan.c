@@ -90,31 +90,31 @@ const char *
 qdb_step_problem(const QdbStep *step)
 {
 	if (step->kind < QDB_STEP_PUT || step->kind > QDB_STEP_UNCHANGED)
-		return "unknown kind of step";
+		return "unrecognized operation type";
 	if (!qdb_plan_path_ok(step->path))
-		return "a path that must not be changed";
+		return "the path is protected or outside the data directory";
 	if (step->kind != QDB_STEP_PUT && step->kind != QDB_STEP_MKDIR &&
 		(is_needed_to_boot(step->path) || is_needed_to_boot(step->other)))
-		return "a boot needs it at every moment";
+		return "the server cannot start without this path";
 	switch (step->kind)
 	{
 		case QDB_STEP_PUT:
 		case QDB_STEP_BLOCKS:
 			if (!qdb_plan_is_staged(step->other) || strcmp(step->path, step->other) == 0)
-				return "its file is not in the stage";
+				return "the source file is not in the staging directory";
 			break;
 		case QDB_STEP_RENAME:
 			if (!qdb_plan_path_ok(step->other) || strcmp(step->path, step->other) == 0)
-				return "a path that must not be renamed";
+				return "the other path of the rename is not allowed";
 			break;
 		case QDB_STEP_SYMLINK:
 			if (strncmp(step->path, "pg_tblspc/", 10) != 0 || strchr(step->path + 10, '/') != NULL ||
 				step->other[0] != '/' || strlen(step->other) >= QDB_PLAN_PATH_SIZE)
-				return "not a tablespace";
+				return "not a valid tablespace link";
 			break;
 		default:
 			if (step->other[0] != '\0')
-				return "a second path";
+				return "the operation does not take a second path";
 			break;
 	}
 	return NULL;

@@ -274,7 +274,7 @@ qdb_choose_seat(const QdbState *state, QdbEligible eligible, void *arg,
 		QDB_KEEPS(QDB_RULE_REPORT_MAJORITY, !qdb_is_majority(state, ids, state->nreports)))
 	{
 		snprintf(why, why_size, "%s", state->epoch_open ?
-				 "a majority of the voters has not reported yet" : "no epoch is open");
+				 "a majority of voters has not reported its WAL position yet" : "no election is in progress");
 		return false;
 	}
 	for (uint32_t i = 0; i < state->nreports; i++)
@@ -288,7 +288,7 @@ qdb_choose_seat(const QdbState *state, QdbEligible eligible, void *arg,
 	}
 	if (best == NULL)
 	{
-		snprintf(why, why_size, "no member whose WAL is the greatest of a majority can be primary now");
+		snprintf(why, why_size, "none of the nodes with enough WAL can currently become primary");
 		return false;
 	}
 	fill_grant(state, best, grant);

@@ -71,21 +71,21 @@ explain(const QdbState *state, const QdbRehearsalNode *target, const QdbRehearsa
 	const QdbMember *winner = chosen != NULL ? qdb_member_by_id(state, chosen->member) : NULL;
 
 	if (target->member == primary)
-		snprintf(r->why_not, sizeof(r->why_not), "it is the primary");
+		snprintf(r->why_not, sizeof(r->why_not), "the node is already the primary");
 	else if (target->why_not[0] != '\0')
 		snprintf(r->why_not, sizeof(r->why_not), "%s", target->why_not);
 	else if (chosen == NULL)
-		snprintf(r->why_not, sizeof(r->why_not), "without the primary no majority of the voters would be left");
+		snprintf(r->why_not, sizeof(r->why_not), "without the primary, there would be no majority of voters or no eligible node");
 	else if (!state->settings.auto_failover)
-		snprintf(r->why_not, sizeof(r->why_not), "the cluster is paused: there is no failover");
+		snprintf(r->why_not, sizeof(r->why_not), "the cluster is paused, so automatic failover is disabled");
 	else if (r->loss_bytes > 0 && (uint64_t) r->loss_bytes > state->settings.max_lag_bytes)
-		snprintf(r->why_not, sizeof(r->why_not), "it would lose %lld bytes, max_lag_on_failover is %llu",
+		snprintf(r->why_not, sizeof(r->why_not), "a failover would lose %lld bytes, but max_lag_on_failover is %llu",
 				 (long long) r->loss_bytes, (unsigned long long) state->settings.max_lag_bytes);
 	else if (chosen->member != target->member && chosen->wal_end > target->wal_end)
-		snprintf(r->why_not, sizeof(r->why_not), "%s has %llu bytes more", winner->name,
+		snprintf(r->why_not, sizeof(r->why_not), "%s has %llu bytes more WAL", winner->name,
 				 (unsigned long long) (chosen->wal_end - target->wal_end));
 	else if (chosen->member != target->member)
-		snprintf(r->why_not, sizeof(r->why_not), "%s has as much WAL and comes first by priority or number", winner->name);
+		snprintf(r->why_not, sizeof(r->why_not), "%s has as much WAL, and has a higher priority or joined earlier", winner->name);
 }
 
 void
@@ -106,7 +106,7 @@ qdb_rehearse(const QdbState *state, const QdbRehearsalNode *nodes, size_t n,
 	};
 	if (node == NULL)
 	{
-		snprintf(r->why_not, sizeof(r->why_not), "it is not known here");
+		snprintf(r->why_not, sizeof(r->why_not), "the node is not known to this server");
 		return;
 	}
 	if (holder != NULL && holder->wal_end != 0 && node->wal_end != 0)

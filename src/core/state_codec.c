@@ -265,7 +265,7 @@ walk_settings(QdbWalker *w, QdbState *s)
 {
 	_Static_assert(offsetof(QdbClusterSettings, webhook_secret) + QDB_WEBHOOK_SECRET_SIZE ==
 				   4 * sizeof(uint32_t) + 8 * sizeof(bool) + sizeof(uint64_t) + QDB_VALUE_SIZE + QDB_WEBHOOK_SECRET_SIZE,
-				   "a new setting is written and read here, or a restart forgets it");
+				   "a new cluster setting must be serialized here, or it is lost at a restart");
 
 	qdb_walk_u32(w, &s->settings.lease_ms);
 	qdb_walk_u32(w, &s->settings.failover_ms);

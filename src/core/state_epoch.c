@@ -1,13 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * state_epoch.c
- *		Commands about epochs and seats.
+ *		Apply the commands that start an election, elect a primary and end its
+ *		term.
  *
- * The seat rules are checked here and not only where a seat is chosen: a
- * leader with an old view, or a wrong one, cannot seat a node that is not the
- * maximum of a majority (I6).
+ * The election rules are checked here as well as where the primary is chosen.
+ * A leader with a stale or wrong view therefore cannot elect a node that does
+ * not have the most WAL among a majority (I6).
  *
- *-------------------------------------------------------------------------
  */
 #include "core/state_internal.h"
 
@@ -17,7 +17,7 @@
 #include "core/quorum.h"
 #include "core/rules.h"
 
-/* Does another one, or the next, begin where it ends? */
+/* Is this grant's timeline the parent of another stored grant, or of the next one? */
 static bool
 is_parent(const QdbState *state, const QdbGrant *grant, const QdbGrant *next)
 {
@@ -28,13 +28,14 @@ is_parent(const QdbState *state, const QdbGrant *grant, const QdbGrant *next)
 }
 
 /*
- * Which one is given up where there is no room?  The oldest, unless it is the last that was
- * opened: the WAL of all others counts by it, and were it gone, that would count for
- * nothing and nobody could be primary any more.  Then it is a seat that was never opened,
- * so that nothing was acknowledged under it, and that no other one came from.
+ * Choose the grant to evict when the array is full.  Normally that is the
+ * oldest.  But the last grant that was opened must stay: reports are validated
+ * against it, and without it no node could be elected.  In that case, evict a
+ * grant that was never opened, so that no commit was acknowledged under it,
+ * and that is not the parent of another.
  */
 static uint32_t
-choose_oldest(const QdbState *state, const QdbGrant *next)
+choose_evicted(const QdbState *state, const QdbGrant *next)
 {
 	for (uint32_t i = 1; i < state->ngrants; i++)
 		if (state->grants[i].opened)
@@ -50,7 +51,7 @@ add_grant(QdbState *state, const QdbGrant *grant)
 {
 	if (state->ngrants == QDB_MAX_GRANTS)
 	{
-		uint32_t	i = choose_oldest(state, grant);
+		uint32_t	i = choose_evicted(state, grant);
 
 		memmove(&state->grants[i], &state->grants[i + 1], (QDB_MAX_GRANTS - 1 - i) * sizeof(QdbGrant));
 		state->ngrants--;
@@ -88,7 +89,7 @@ qdb_apply_init(QdbState *state, const QdbCommand *command)
 	state->epoch_time_us = command->time_us;
 	state->last_open_us = command->time_us;
 
-	/* Its epoch record was written before: one voter is its own quorum. */
+	/* The epoch record is already written, and a single voter is a quorum. */
 	grant.opened = true;
 	if (grant.lease_ms == 0)
 		grant.lease_ms = state->settings.lease_ms;
@@ -107,9 +108,9 @@ qdb_apply_note(QdbState *state, const QdbCommand *command)
 }
 
 /*
- * The next epoch.  Also while the current one waits for its seat, which it
- * then never gets.  Reports belong to one epoch: the promise behind an older
- * one is weaker (I6).
+ * Start an election.  This also abandons an election that is still in
+ * progress.  Earlier reports are discarded, because they were made under the
+ * promise of an older epoch (I6).
  */
 QdbResult
 qdb_apply_open_epoch(QdbState *state, const QdbCommand *command)
@@ -127,13 +128,14 @@ qdb_apply_open_epoch(QdbState *state, const QdbCommand *command)
 	if (command->flag)
 		state->suspected_us = command->time_us;
 	qdb_add_journal(state, command, "open_epoch", qdb_name_of(state, command->member.id),
-					"a new primary is needed");
+					"election started for a new primary");
 	return QDB_OK;
 }
 
 /*
- * May this member report?  Voters of the membership, and under an open change
- * those of the one before (I13).  Returns it, or NULL.
+ * Return the member if it may report, otherwise NULL.  Current voters may, and
+ * during a membership change so may the voters of the previous membership
+ * (I13).
  */
 static const QdbMember *
 find_reporter(const QdbState *state, uint64_t id)
@@ -160,7 +162,7 @@ is_known_origin(const QdbState *state, const QdbReport *report)
 		return false;
 	if (grant != NULL)
 		return grant->timeline == report->last_timeline;
-	/* Nothing counted yet, or older than the grants we still have. */
+	/* The node has no WAL of any epoch yet, or its grant has been evicted. */
 	return report->last_epoch == 0 || report->last_epoch < state->grants[0].epoch;
 }
 
@@ -178,7 +180,7 @@ qdb_apply_report(QdbState *state, const QdbCommand *command)
 	if (member == NULL)
 		return QDB_NO_MEMBER;
 	if (report->incarnation != member->incarnation)
-		return QDB_STALE;		/* I16: not the data that votes */
+		return QDB_STALE;		/* I16: not the voter's data directory */
 	if (!is_known_origin(state, report))
 		return QDB_BAD_VALUE;
 
@@ -202,9 +204,9 @@ qdb_apply_report(QdbState *state, const QdbCommand *command)
 	return QDB_OK;
 }
 
-/* Is this the maximum of a majority's reports, in the boot that reported? */
+/* Check that the node has the most WAL among a majority, and has not restarted since it reported. */
 static QdbResult
-check_seat(const QdbState *state, const QdbGrant *grant)
+check_grant(const QdbState *state, const QdbGrant *grant)
 {
 	const QdbMember *holder = qdb_member_by_id(state, grant->holder);
 	const QdbReport *report = qdb_report_of(state, grant->holder);
@@ -218,7 +220,7 @@ check_seat(const QdbState *state, const QdbGrant *grant)
 	if (!qdb_is_maximum(state, report) && !qdb_is_forced(state, grant->holder))
 		return QDB_NO_MAJORITY; /* I6 */
 	if (report->last_epoch == 0)
-		return QDB_NO_MAJORITY; /* nothing in its WAL counts */
+		return QDB_NO_MAJORITY; /* it has no WAL of any epoch */
 	if (holder == NULL || !qdb_is_data_voter(holder) || holder->priority <= 0)
 		return QDB_NO_MAJORITY;
 	if (grant->incarnation != report->incarnation || grant->boot != report->boot)
@@ -230,7 +232,7 @@ check_seat(const QdbState *state, const QdbGrant *grant)
 	return grant->lease_ms == 0 ? QDB_BAD_VALUE : QDB_OK;
 }
 
-/* Why this voter did not get the seat, as far as the reports tell. */
+/* Explain why this voter was not elected, as far as the reports show. */
 static void
 explain_loser(const QdbState *state, const QdbMember *member, const QdbReport *won, char *text)
 {
@@ -239,29 +241,29 @@ explain_loser(const QdbState *state, const QdbMember *member, const QdbReport *w
 	unsigned long long epoch = report == NULL ? 0 : report->last_epoch;
 
 	if (report == NULL)
-		snprintf(text, QDB_REASON_SIZE, "it had not reported");
+		snprintf(text, QDB_REASON_SIZE, "the node had not reported its WAL position");
 	else if (report->last_epoch < won->last_epoch)
-		snprintf(text, QDB_REASON_SIZE, "its WAL ends in epoch %llu, the winner's in epoch %llu",
+		snprintf(text, QDB_REASON_SIZE, "the node's WAL ends in epoch %llu, the new primary's in epoch %llu",
 				 epoch, (unsigned long long) won->last_epoch);
 	else if (report->last_epoch == won->last_epoch && report->end_lsn < won->end_lsn)
-		snprintf(text, QDB_REASON_SIZE, "its WAL ends %llu bytes before the winner's",
+		snprintf(text, QDB_REASON_SIZE, "the node's WAL ends %llu bytes before the new primary's",
 				 (unsigned long long) (won->end_lsn - report->end_lsn));
 	else if (qdb_report_compare(report, won) > 0)
-		snprintf(text, QDB_REASON_SIZE, "it has more WAL, in epoch %llu up to %X/%X, but %s", epoch,
+		snprintf(text, QDB_REASON_SIZE, "the node has more WAL (epoch %llu, up to %X/%X), but %s", epoch,
 				 (unsigned) (report->end_lsn >> 32), (unsigned) report->end_lsn,
-				 qdb_is_forced(state, won->member) ? "the promotion was forced" :
-				 "could not take the seat, and a majority does without it");
+				 qdb_is_forced(state, won->member) ? "the promotion of another node was forced" :
+				 "could not become primary, and the additional WAL had not reached a quorum");
 	else if (won->member == state->move.target)
-		snprintf(text, QDB_REASON_SIZE, "it has as much WAL, but the other was asked for");
+		snprintf(text, QDB_REASON_SIZE, "the node has as much WAL, but another node was the switchover target");
 	else if (winner != NULL && member->priority < winner->priority)
-		snprintf(text, QDB_REASON_SIZE, "it has as much WAL and a lower priority");
+		snprintf(text, QDB_REASON_SIZE, "the node has as much WAL, but a lower priority");
 	else if (winner != NULL && member->priority == winner->priority && member->id > winner->id)
-		snprintf(text, QDB_REASON_SIZE, "it has as much WAL and the same priority: the older member wins");
+		snprintf(text, QDB_REASON_SIZE, "the node has as much WAL and the same priority, but joined later");
 	else
-		snprintf(text, QDB_REASON_SIZE, "it has as much WAL, but could not take the seat");
+		snprintf(text, QDB_REASON_SIZE, "the node has as much WAL, but could not become primary");
 }
 
-/* The journal says for every voter why it was not chosen. */
+/* Record in the journal why each other voter was not elected. */
 static void
 explain_losers(QdbState *state, const QdbCommand *command, uint64_t holder)
 {
@@ -280,7 +282,7 @@ explain_losers(QdbState *state, const QdbCommand *command, uint64_t holder)
 }
 
 static bool
-is_same_seat(const QdbGrant *a, const QdbGrant *b)
+is_same_grant(const QdbGrant *a, const QdbGrant *b)
 {
 	return a->epoch == b->epoch && a->holder == b->holder &&
 		a->incarnation == b->incarnation && a->boot == b->boot;
@@ -293,11 +295,11 @@ qdb_apply_seat(QdbState *state, const QdbCommand *command)
 	QdbGrant	grant = command->grant;
 	QdbResult	result;
 
-	if (current != NULL && is_same_seat(current, &grant) && current->timeline == grant.timeline)
+	if (current != NULL && is_same_grant(current, &grant) && current->timeline == grant.timeline)
 		return QDB_UNCHANGED;
 	if (!state->epoch_open || grant.epoch != state->epoch)
 		return QDB_STALE;
-	result = check_seat(state, &grant);
+	result = check_grant(state, &grant);
 	if (result != QDB_OK)
 		return result;
 
@@ -306,13 +308,13 @@ qdb_apply_seat(QdbState *state, const QdbCommand *command)
 	state->epoch_open = false;
 	state->seat_released = false;
 	qdb_add_journal(state, command, "seat", qdb_name_of(state, grant.holder),
-					"its WAL is the maximum of a majority of the voters");
+					"the node has the most WAL among a majority of voters");
 	explain_losers(state, command, grant.holder);
 	qdb_clear_move(state);
 	return QDB_OK;
 }
 
-/* GATE_OPEN and RELEASE: only by the boot that holds the seat now. */
+/* GATE_OPEN and RELEASE are accepted only from the elected node, in the boot that was elected. */
 QdbResult
 qdb_apply_holder_step(QdbState *state, const QdbCommand *command)
 {
@@ -320,24 +322,24 @@ qdb_apply_holder_step(QdbState *state, const QdbCommand *command)
 	bool		release = command->type == QDB_CMD_RELEASE;
 	char		text[QDB_REASON_SIZE];
 
-	if (current == NULL || !is_same_seat(current, &command->grant))
+	if (current == NULL || !is_same_grant(current, &command->grant))
 		return QDB_STALE;
 	if (release ? state->seat_released : current->opened)
 		return QDB_UNCHANGED;
 	if (state->seat_released)
-		return QDB_STALE;		/* what was given up does not open */
+		return QDB_STALE;		/* it has already stepped down */
 
 	if (release)
 	{
 		state->seat_released = true;
 		qdb_note_outage(state, command);
-		qdb_copy_text(text, sizeof(text), "the primary gave its seat up", sizeof(text));
+		qdb_copy_text(text, sizeof(text), "the primary stepped down", sizeof(text));
 	}
 	else
 	{
 		current->opened = true; /* I8 */
 		qdb_end_outage(state, command);
-		snprintf(text, sizeof(text), "its epoch record is on a quorum; nobody could write for %lld ms",
+		snprintf(text, sizeof(text), "a majority of voters confirmed the promotion; writes were unavailable for %lld ms",
 				 (long long) (state->last_outage_us / 1000));
 	}
 	qdb_add_journal(state, command, release ? "release" : "gate_open",

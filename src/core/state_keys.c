@@ -50,7 +50,7 @@ qdb_apply_member_key(QdbState *state, const QdbCommand *command)
 		if (is_zero(member->previous_key_hash))
 			return QDB_UNCHANGED;
 		memset(member->previous_key_hash, 0, QDB_KEY_HASH_SIZE);
-		qdb_add_journal(state, command, "certificate", member->name, "its old key is worth nothing now");
+		qdb_add_journal(state, command, "certificate", member->name, "the node's old key is no longer accepted");
 		return QDB_OK;
 	}
 	if (is_same(told->key_hash, member->key_hash))
@@ -60,7 +60,7 @@ qdb_apply_member_key(QdbState *state, const QdbCommand *command)
 		return QDB_STALE;
 	memcpy(member->previous_key_hash, told->previous_key_hash, QDB_KEY_HASH_SIZE);
 	memcpy(member->key_hash, told->key_hash, QDB_KEY_HASH_SIZE);
-	qdb_add_journal(state, command, "certificate", member->name, "has a new key");
+	qdb_add_journal(state, command, "certificate", member->name, "the node has a new key");
 	return QDB_OK;
 }
 
@@ -68,6 +68,6 @@ QdbResult
 qdb_apply_rotate_keys(QdbState *state, const QdbCommand *command)
 {
 	state->key_rotation++;
-	qdb_add_journal(state, command, "certificate", command->node, "all members make new keys");
+	qdb_add_journal(state, command, "certificate", command->node, "key rotation requested for all members");
 	return QDB_OK;
 }

@@ -1,10 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * state_lookup.c
- *		What all files of the replicated state use: members, grants and reports by their
- *		number, entries of the journal, texts of results.
+ *		Helpers for the replicated state: look up members, grants and reports,
+ *		add journal entries, and describe result codes.
  *
- *-------------------------------------------------------------------------
  */
 #include "core/state_internal.h"
 
@@ -91,14 +90,14 @@ qdb_add_journal(QdbState *state, const QdbCommand *command, const char *event,
 				const char *node, const char *default_reason)
 {
 	QdbJournalEntry *entry = &state->journal[(state->journal_next - 1) % QDB_MAX_JOURNAL];
-	bool		told = command->type != QDB_CMD_INIT && command->text[0] != '\0';
+	bool		has_reason = command->type != QDB_CMD_INIT && command->text[0] != '\0';
 
 	entry->number = state->journal_next++;
 	entry->time_us = command->time_us;
 	entry->epoch = state->epoch;
 	qdb_copy_text(entry->event, sizeof(entry->event), event, QDB_VALUE_SIZE);
 	qdb_copy_text(entry->node, sizeof(entry->node), node, QDB_NAME_SIZE);
-	if (told)
+	if (has_reason)
 		qdb_copy_text(entry->reason, sizeof(entry->reason), command->text, sizeof(command->text));
 	else
 		qdb_copy_text(entry->reason, sizeof(entry->reason), default_reason, QDB_REASON_SIZE);
@@ -122,27 +121,28 @@ qdb_result_text(QdbResult result)
 	static const char *const texts[] = {
 		[QDB_OK] = "done",
 		[QDB_UNCHANGED] = "nothing to change",
-		[QDB_STALE] = "superseded by a newer epoch, boot or membership",
+		[QDB_STALE] = "the request was superseded by an election, a restart, or a membership change",
 		[QDB_NOT_INITIALIZED] = "the cluster is not initialized",
 		[QDB_ALREADY_INITIALIZED] = "the cluster is already initialized",
-		[QDB_NO_MAJORITY] = "not the maximum of the reports of a majority",
-		[QDB_NO_MEMBER] = "there is no such member",
-		[QDB_DUPLICATE_NAME] = "a member with this name exists",
-		[QDB_TOO_MANY] = "the limit is reached",
-		[QDB_BAD_TOKEN] = "the token is unknown, used or expired",
-		[QDB_CHANGE_OPEN] = "another membership change or a failover is under way",
-		[QDB_LAST_VOTER] = "this is the last voter",
+		[QDB_NO_MAJORITY] = "the node does not have the most WAL among a majority of voters",
+		[QDB_NO_MEMBER] = "the member does not exist",
+		[QDB_DUPLICATE_NAME] = "a member with this name already exists",
+		[QDB_TOO_MANY] = "the maximum number of members or tokens has been reached",
+		[QDB_BAD_TOKEN] = "the token is unknown, already used, or expired",
+		[QDB_CHANGE_OPEN] = "another membership change or a failover is in progress",
+		[QDB_LAST_VOTER] = "the node is the last voter",
 		[QDB_HOLDS_SEAT] = "the node is the primary",
-		[QDB_NOT_VOTER] = "the node is no voter",
-		[QDB_PRIORITY_ZERO] = "the priority of the node is 0",
-		[QDB_PAUSED] = "the cluster is paused, and then only the last primary gets the seat",
-		[QDB_MOVE_OPEN] = "the promotion of another node is under way",
+		[QDB_NOT_VOTER] = "the node is not a voter",
+		[QDB_PRIORITY_ZERO] = "the node has priority 0 or is a witness",
+		[QDB_PAUSED] = "the cluster is paused, so only the most recent primary can be promoted",
+		[QDB_MOVE_OPEN] = "the promotion of another node is in progress",
 		[QDB_BAD_VALUE] = "the value is not valid",
 		[QDB_MALFORMED] = "malformed command",
-		[QDB_OLD_MEMBERS] = "a member runs an older version of quantadb that does not know this, or has not been heard yet",
+		[QDB_OLD_MEMBERS] = "a member runs an older version of quantadb that does not support this "
+		"operation, or has not reported its version yet",
 	};
 
 	if ((unsigned) result >= sizeof(texts) / sizeof(texts[0]))
-		return "unknown result";
+		return "unrecognized result code";
 	return texts[result];
 }

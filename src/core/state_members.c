@@ -55,7 +55,7 @@ qdb_apply_member_add(QdbState *state, const QdbCommand *command)
 	state->next_member_id++;
 	memset(token, 0, sizeof(*token));	/* one use */
 	qdb_add_journal(state, command, "join", added->name,
-					added->witness ? "joined as a witness: it will vote, and has no tables" :
+					added->witness ? "joined as a witness, which votes but has no tables" :
 					added->role == QDB_ROLE_LEARNER ? "joined as a learner" : "joined as a replica");
 	return QDB_OK;
 }
@@ -145,7 +145,7 @@ qdb_open_change(QdbState *state)
 QdbResult
 qdb_apply_member_role(QdbState *state, const QdbCommand *command)
 {
-	static const char *const reasons[] = {"now a replica", "now a learner", "now a voter"};
+	static const char *const reasons[] = {"role changed to replica", "role changed to learner", "role changed to voter"};
 	uint8_t		role = command->member.role;
 	uint64_t	incarnation = command->member.incarnation;
 	int			i = qdb_member_index(state, command->member.id);
@@ -243,6 +243,6 @@ qdb_apply_membership_close(QdbState *state, const QdbCommand *command)
 	memset(state->previous_roles, 0, sizeof(state->previous_roles));
 	state->has_removed = false;
 	memset(&state->removed, 0, sizeof(state->removed));
-	qdb_add_journal(state, command, "membership_close", "", "the primary counts by the new membership");
+	qdb_add_journal(state, command, "membership_close", "", "the membership change has taken effect on the primary");
 	return QDB_OK;
 }

@@ -34,7 +34,7 @@ give_up_move(QdbState *state, const QdbCommand *command)
 	if (state->move.target == 0)
 		return QDB_UNCHANGED;
 	qdb_add_journal(state, command, "switchover_failed", target == NULL ? "" : target->name,
-					"the switchover was given up");
+					"the switchover was canceled");
 	qdb_clear_move(state);
 	return QDB_OK;
 }
@@ -92,7 +92,7 @@ qdb_apply_move(QdbState *state, const QdbCommand *command)
 	state->move.force = command->flag;
 	state->move.time_us = command->time_us;
 	qdb_add_journal(state, command, command->flag ? "force" : "switchover", target->name,
-					command->flag ? "a promotion was asked for, with force" : "a promotion was asked for");
+					command->flag ? "a forced promotion was requested" : "a promotion was requested");
 	return QDB_OK;
 }
 
@@ -115,7 +115,7 @@ qdb_apply_donate(QdbState *state, const QdbCommand *command)
 	if (memcmp(&state->donation, &wanted, sizeof(wanted)) == 0)
 		return QDB_UNCHANGED;
 	state->donation = wanted;
-	snprintf(text, sizeof(text), "it takes the WAL that it lacks from %s",
+	snprintf(text, sizeof(text), "fetching missing WAL from %s",
 			 qdb_member_by_id(state, wanted.donor) != NULL ?
 			 qdb_member_by_id(state, wanted.donor)->name : "a node that was removed");
 	qdb_add_journal(state, command, "donate", member->name, text);

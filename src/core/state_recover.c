@@ -69,6 +69,6 @@ qdb_state_recover(QdbState *state, const QdbRecovery *recovery)
 	memset(&command, 0, sizeof(command));
 	command.time_us = recovery->time_us;
 	qdb_add_journal(state, &command, "recover", state->members[0].name,
-					"a new cluster of this node alone; a majority of the old one's voters was given up");
+					"created a new cluster from this node alone, abandoning the other members of the old cluster");
 	return QDB_OK;
 }

@@ -20,23 +20,23 @@
 /* All of a setting: what is not in its row here nothing else asks for.  In the order of the view. */
 const QdbSettingInfo qdb_cluster_settings[QDB_NSETTINGS] = {
 	{"lease_duration", QDB_SETTING_TIME, QDB_LEVEL_FIRST, FIELD(lease_ms), 400, 50, 60000,
-	"How long a majority promises not to follow a new primary; strict reads need it."},
+	"Time for which voters promise not to elect a new primary; strict reads depend on it."},
 	{"failover_timeout", QDB_SETTING_TIME, QDB_LEVEL_FIRST, FIELD(failover_ms), 500, 100, 600000,
-	"Silence of the primary after which the others may replace it."},
+	"Time without a heartbeat from the primary after which a failover can start."},
 	{"open_timeout", QDB_SETTING_TIME, QDB_LEVEL_FIRST, FIELD(open_ms), 5000, 500, 3600000,
-	"Time for a new primary to open before another is chosen."},
+	"Time for a new primary to start accepting writes before another node is elected."},
 	{"min_failover_interval", QDB_SETTING_TIME, QDB_LEVEL_FIRST, FIELD(min_failover_ms), 0, 0, 86400000,
-	"Shortest time between two failovers on suspicion."},
+	"Minimum time between two failovers caused only by missed heartbeats."},
 	{"webhooks", QDB_SETTING_URLS, QDB_LEVEL_FIRST, FIELD(webhooks), 0, 0, 0,
-	"URLs that are told what happens; shown without their paths, which may be secret."},
+	"URLs that are notified of cluster events; shown without their paths, which may be secret."},
 	{"webhook_secret", QDB_SETTING_SECRET, QDB_LEVEL_FIRST, FIELD(webhook_secret), 0, 0, 0,
-	"Key of the signature in each webhook call."},
+	"Key used to sign webhook requests."},
 	{"durability", QDB_SETTING_DURABILITY, QDB_LEVEL_FIRST, FIELD(async), false, 0, 0,
-	"What an acknowledged commit is on: a quorum, or the primary alone."},
+	"Whether a commit waits for a majority of voters (quorum) or only for the primary (async)."},
 	{"max_lag_on_failover", QDB_SETTING_SIZE, QDB_LEVEL_FIRST, FIELD(max_lag_bytes), 1024 * 1024, 0, 0,
-	"Under async: WAL that an automatic failover may lose at most."},
+	"Maximum amount of WAL that an automatic failover may lose if durability is async."},
 	{"auto_failover", QDB_SETTING_SWITCH, QDB_LEVEL_FIRST, FIELD(auto_failover), true, 0, 0,
-	"Whether the cluster replaces a lost primary by itself."},
+	"Whether the cluster automatically replaces a failed primary."},
 };
 
 const QdbSettingInfo *
@@ -188,7 +188,7 @@ qdb_check_setting(const char *name, const char *value, char *why, size_t size)
 
 	if (info == NULL)
 	{
-		snprintf(why, size, "there is no setting \"%.64s\"", name);
+		snprintf(why, size, "unrecognized cluster setting \"%.64s\"", name);
 		return false;
 	}
 	if (set_value(&settings, info, value))
@@ -196,23 +196,23 @@ qdb_check_setting(const char *name, const char *value, char *why, size_t size)
 	switch (info->kind)
 	{
 		case QDB_SETTING_TIME:
-			snprintf(why, size, "%s is a time from %u to %u ms, such as 800ms or 1s", name, info->least, info->greatest);
+			snprintf(why, size, "%s must be a duration from %u to %u ms, such as 800ms or 1s", name, info->least, info->greatest);
 			break;
 		case QDB_SETTING_SIZE:
-			snprintf(why, size, "%s is a size such as 16MB, less than 1048576 TB", name);
+			snprintf(why, size, "%s must be a size below 1048576 TB, such as 16MB", name);
 			break;
 		case QDB_SETTING_SWITCH:
-			snprintf(why, size, "%s is on or off", name);
+			snprintf(why, size, "%s must be on or off", name);
 			break;
 		case QDB_SETTING_DURABILITY:
-			snprintf(why, size, "%s is quorum or async", name);
+			snprintf(why, size, "%s must be quorum or async", name);
 			break;
 		case QDB_SETTING_URLS:
-			snprintf(why, size, "%s is at most %d different URLs with http:// or https://, separated by spaces",
+			snprintf(why, size, "%s must be at most %d distinct http:// or https:// URLs, separated by spaces",
 					 name, QDB_MAX_WEBHOOKS);
 			break;
 		case QDB_SETTING_SECRET:
-			snprintf(why, size, "%s has at most %d bytes", name, QDB_WEBHOOK_SECRET_SIZE - 1);
+			snprintf(why, size, "%s must be at most %d bytes long", name, QDB_WEBHOOK_SECRET_SIZE - 1);
 			break;
 	}
 	return false;

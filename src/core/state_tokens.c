@@ -60,8 +60,8 @@ qdb_apply_token_add(QdbState *state, const QdbCommand *command)
 		return QDB_TOO_MANY;
 	*slot = *token;
 	qdb_add_journal(state, command, "token", command->node,
-					token->role == QDB_ROLE_WITNESS ? "join token for a witness" :
-					token->role == QDB_ROLE_VOTER ? "join token for a voter" : "join token for a replica");
+					token->role == QDB_ROLE_WITNESS ? "join token created for a witness" :
+					token->role == QDB_ROLE_VOTER ? "join token created for a voter" : "join token created for a replica");
 	return QDB_OK;
 }
 

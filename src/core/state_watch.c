@@ -74,7 +74,7 @@ qdb_apply_presence(QdbState *state, const QdbCommand *command)
 		return QDB_TOO_MANY;
 	*lost = back ? 0 : member->id;
 	qdb_add_journal(state, command, back ? "node_back" : "node_lost", member->name,
-					back ? "it is heard again" : "it is not heard any more");
+					back ? "the node is reachable again" : "the node is unreachable");
 	return QDB_OK;
 }
 

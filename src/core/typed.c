@@ -1,9 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * typed.c
- *		Read words, host names, addresses and tokens as people type them.
+ *		Parse words, host names, addresses and tokens from user input.
  *
- *-------------------------------------------------------------------------
  */
 #include "core/typed.h"
 
@@ -15,7 +14,7 @@
 #define HEX_DIGITS	DIGITS "abcdefABCDEF"
 #define NAME_BYTES	LETTERS DIGITS ".-_"
 
-/* How many bytes of white space the text begins with: one character's, or 0. */
+/* Byte length of the first character if it is white space, otherwise 0. */
 static size_t
 space_at(const char *text)
 {
@@ -96,8 +95,8 @@ qdb_member_typed(const QdbState *state, const char *name)
 	for (uint32_t i = 0; i < state->nmembers; i++)
 	{
 		/*
-		 * One that joined an earlier version may have a space around its
-		 * name.
+		 * A member that joined under an earlier version may have spaces
+		 * around its name.
 		 */
 		if (!qdb_read_word(state->members[i].name, kept, sizeof(kept)) || !same_letters(kept, word))
 			continue;
@@ -116,7 +115,7 @@ refuse(char *why, const char *text)
 	return false;
 }
 
-/* A group of hex digits, or "" at the "::"; the dotted end of an address counts as two. */
+/* Number of IPv6 groups in this part: 1 for hex digits, 2 for a final dotted quad, -1 if invalid. */
 static int
 count_group(const char *group, size_t length, bool last)
 {
@@ -125,7 +124,10 @@ count_group(const char *group, size_t length, bool last)
 	return length <= 4 && strspn(group, HEX_DIGITS) >= length ? 1 : -1;
 }
 
-/* Looks like an IPv6 address; getaddrinfo has the last word.  "%eth0" may follow. */
+/*
+ * Does this look like an IPv6 address, with an optional zone such as "%eth0"?
+ * getaddrinfo() does the final check.
+ */
 static bool
 is_ipv6(const char *text)
 {
@@ -141,7 +143,7 @@ is_ipv6(const char *text)
 	{
 		size_t		n = strcspn(text + at, ":%");
 
-		/* Only the two colons of the gap may have nothing beside them. */
+		/* An empty group is allowed only next to the "::". */
 		bool		beside_gap = gap != NULL && (text + at == gap || text + at == gap + 1 || text + at == gap + 2);
 		int			counts = n == 0 ? 0 : count_group(text + at, n, at + n == length);
 
@@ -153,7 +155,7 @@ is_ipv6(const char *text)
 	return gap != NULL ? groups < 8 : groups == 8;
 }
 
-/* Digits only, 1 to 65535; 0: none. */
+/* Parse a port number from 1 to 65535.  Returns 0 if it is invalid. */
 static uint16_t
 read_port(const char *text)
 {
@@ -166,21 +168,24 @@ read_port(const char *text)
 	return port <= UINT16_MAX ? (uint16_t) port : 0;
 }
 
-/* A name or a dotted address, or an IPv6 address; the port was taken off. */
+/* Is this a host name, or an IPv4 or IPv6 address, without a port? */
 static bool
 is_host(const char *host)
 {
 	const char *p = host;
 
-	/* /etc/hosts may have names beyond ASCII. */
+	/* /etc/hosts may contain non-ASCII names. */
 	while (*p != '\0' && (strchr(NAME_BYTES, *p) != NULL || (*p & 0x80) != 0))
 		p++;
 	return (p != host && *p == '\0') || is_ipv6(host);
 }
 
-/* Takes "[" and "]" off, which have an IPv6 address between them.  Returns what follows them; NULL: it is otherwise. */
+/*
+ * Remove the brackets around an IPv6 address.  Returns the text after them, or
+ * NULL if the input is malformed.
+ */
 static char *
-open_brackets(char *host)
+strip_brackets(char *host)
 {
 	char	   *end = strchr(host, ']');
 	size_t		length;
@@ -193,7 +198,7 @@ open_brackets(char *host)
 	return is_ipv6(host) ? end + 1 : NULL;
 }
 
-/* Cuts the port off; "" where there is none, NULL where what follows the host is no port. */
+/* Split off the port and return it: "" if there is none, NULL if the input is malformed. */
 static const char *
 split_port(char *host)
 {
@@ -201,7 +206,7 @@ split_port(char *host)
 
 	if (host[0] == '[')
 	{
-		char	   *after = open_brackets(host);
+		char	   *after = strip_brackets(host);
 
 		if (after == NULL || (*after != ':' && *after != '\0') || strcmp(after, ":") == 0)
 			return NULL;
@@ -213,14 +218,14 @@ split_port(char *host)
 	*colon = '\0';
 	if (strchr(host, ':') != NULL && !(strlen(colon + 1) >= 4 && read_port(colon + 1) != 0 && is_ipv6(host)))
 	{
-		/* Several colons, and no address before the last one. */
+		/* The last colon is part of an IPv6 address, not a port separator. */
 		*colon = ':';
 		return "";
 	}
 	return colon[1] != '\0' ? colon + 1 : NULL;
 }
 
-/* Leaves "https://" and what follows the host out. */
+/* Reduce a URL to its host and port. */
 static void
 strip_url(char *text)
 {
@@ -238,7 +243,11 @@ strip_url(char *text)
 		text[strcspn(text, "/?#")] = '\0';
 		return;
 	}
-	/* Without one only a slash: "10.0.0.1/24" is a network, and no host. */
+
+	/*
+	 * Without a scheme, strip only a trailing slash: "10.0.0.1/24" is a
+	 * network, not a host.
+	 */
 	if (text[0] != '\0' && text[strlen(text) - 1] == '/')
 		text[strlen(text) - 1] = '\0';
 }
@@ -250,15 +259,15 @@ qdb_read_address(const char *text, uint16_t port, QdbAddress *address, char *why
 	const char *digits;
 
 	if (!qdb_read_word(text, word, sizeof(word)))
-		return refuse(why, "It is too long for an address.");
+		return refuse(why, "The address is too long.");
 	strip_url(word);
 	if (word[0] == '\0')
-		return refuse(why, "It is empty.");
+		return refuse(why, "The address is empty.");
 	digits = split_port(word);
 	if (digits == NULL || (digits[0] != '\0' && read_port(digits) == 0))
-		return refuse(why, "What follows the host is no port: a number from 1 to 65535.");
+		return refuse(why, "The port must be a number from 1 to 65535.");
 	if (!is_host(word) || strlen(word) >= sizeof(address->host))
-		return refuse(why, "It is neither a host name nor an address.");
+		return refuse(why, "The host is neither a host name nor an IP address.");
 	strcpy(address->host, word);
 	address->port = digits[0] != '\0' ? read_port(digits) : port;
 	return true;
@@ -271,15 +280,15 @@ qdb_read_host(const char *text, char *host, char *why)
 	QdbAddress	address;
 
 	if (!qdb_read_word(text, word, sizeof(word)))
-		return refuse(why, "It is too long for a host name or an address.");
+		return refuse(why, "The value is too long for a host name or an IP address.");
 	if (is_host(word))
 	{
 		strcpy(host, word);
 		return true;
 	}
 	if (!qdb_read_address(word, 0, &address, why))
-		return refuse(why, word[0] == '\0' ? "It is empty." : "It is neither a host name nor an address.");
-	snprintf(why, QDB_REASON_SIZE, address.port != 0 ? "It has a port, which has a setting of its own: write \"%s\"." :
+		return refuse(why, word[0] == '\0' ? "The value is empty." : "The value is neither a host name nor an IP address.");
+	snprintf(why, QDB_REASON_SIZE, address.port != 0 ? "The value must not include a port, which has its own parameter. Write \"%s\"." :
 			 "Write \"%s\".", address.host);
 	return false;
 }
@@ -313,15 +322,15 @@ qdb_read_token(const char *text, bool join, QdbTokenText *token, char *why)
 	memset(token, 0, sizeof(*token));
 	wanted = qdb_token_length(join);
 	if (length == 0)
-		return refuse(why, "It is empty.");
+		return refuse(why, "The token is empty.");
 	if (strncmp(word, other, strlen(other)) == 0)
-		return refuse(why, join ? "It is a token for HTTP, and not for joining." : "It is a token for joining, and not for HTTP.");
+		return refuse(why, join ? "The token is for HTTP, not for joining." : "The token is for joining, not for HTTP.");
 	if (strncmp(word, prefix, strlen(prefix)) != 0)
-		snprintf(why, QDB_REASON_SIZE, "It does not begin with \"%s\".", prefix);
+		snprintf(why, QDB_REASON_SIZE, "The token does not begin with \"%s\".", prefix);
 	else if (length != wanted)
-		snprintf(why, QDB_REASON_SIZE, "It is too %s: it has %zu characters, and a whole one has %zu.",
+		snprintf(why, QDB_REASON_SIZE, "The token is too %s: it has %zu characters instead of %zu.",
 				 length < wanted ? "short" : "long", length, wanted);
 	else
-		refuse(why, "A character in it is none that tokens have.");
+		refuse(why, "The token contains an invalid character.");
 	return false;
 }

@@ -1,16 +1,16 @@
 /*-------------------------------------------------------------------------
  *
  * typed.h
- *		What people type and paste: words, host names, addresses and tokens.
+ *		Parse words, host names, addresses and tokens from user input.
  *
- * SQL, HTTP and the settings read through here, so that all take the same.  White
- * space around a word counts nowhere; that is also what cannot be seen but comes along
- * with a paste: non-breaking and zero-width spaces, and the byte-order mark.
+ * SQL functions, the HTTP API and the settings all use these functions, so
+ * that they accept the same input.  Surrounding white space is ignored,
+ * including invisible characters that come with pasted text: non-breaking and
+ * zero-width spaces, and the byte-order mark.
  *
- * Every reader returns false with why, a sentence for a DETAIL, in a buffer
- * of QDB_REASON_SIZE bytes.
+ * On failure, a function with a "why" argument returns false and stores a
+ * sentence suitable for errdetail() in that buffer of QDB_REASON_SIZE bytes.
  *
- *-------------------------------------------------------------------------
  */
 #ifndef QDB_CORE_TYPED_H
 #define QDB_CORE_TYPED_H
@@ -20,7 +20,7 @@
 
 #define QDB_DEFAULT_HTTP_PORT	8432
 
-/* A host as getaddrinfo takes it, so an IPv6 address without brackets. */
+/* The host is in the form for getaddrinfo(), so an IPv6 address has no brackets. */
 typedef struct QdbAddress
 {
 	char		host[QDB_HOST_SIZE];
@@ -29,31 +29,31 @@ typedef struct QdbAddress
 
 #define QDB_ADDRESS_SIZE		(QDB_HOST_SIZE + 8)
 
-/* Where the text without white space around it begins, and how long it is. */
+/* Return the start and length of the text without surrounding white space. */
 extern const char *qdb_trim(const char *text, size_t *length);
 
-/* The same as a copy.  False: it does not fit. */
+/* Copy the trimmed text.  Returns false if it does not fit. */
 extern bool qdb_read_word(const char *text, char *word, size_t size);
 
-/* The member of that name; in another letter case too, where that is one only.  NULL: none. */
+/* Find a member by name, ignoring case if that is unambiguous.  Returns NULL if not found. */
 extern const QdbMember *qdb_member_typed(const QdbState *state, const char *name);
 
-/* A host name or an address alone, as settings have it: without brackets and port. */
+/* Parse a host name or address without brackets or port, as used in settings. */
 extern bool qdb_read_host(const char *text, char *host, char *why);
 
 /*
- * "host:port", "host", "[::1]:port", "::1", "::1:port" or what a browser shows,
- * "https://host:port/".  Without a port it is the given one.
+ * Parse "host:port", "host", "[::1]:port", "::1", "::1:port" or a URL such as
+ * "https://host:port/".  The port argument is the default.
  *
- * "::1:8432" could be an address as well: the last group counts as a port where it has
- * four or five decimal digits and the rest is an address.
+ * "::1:8432" is ambiguous.  The last group is taken as a port if it has four
+ * or five decimal digits and the rest is a valid address.
  */
 extern bool qdb_read_address(const char *text, uint16_t port, QdbAddress *address, char *why);
 
-/* As in a URL: "host:port" or "[::1]:port"; text has QDB_ADDRESS_SIZE bytes. */
+/* Format as "host:port" or "[::1]:port" into a buffer of QDB_ADDRESS_SIZE bytes. */
 extern void qdb_write_address(const char *host, uint16_t port, char *text);
 
-/* A token for joining, or else for HTTP; white space inside it, where a line was wrapped, is left out too. */
+/* Parse a join token or an HTTP token.  Embedded white space, as from a wrapped line, is ignored. */
 extern bool qdb_read_token(const char *text, bool join, QdbTokenText *token, char *why);
 
 #endif							/* QDB_CORE_TYPED_H */

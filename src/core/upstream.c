@@ -48,7 +48,7 @@ leave(QdbUpstream *upstream, const QdbUpstreamView *view)
 	upstream->chosen = false;
 	upstream->fit_since_us = 0;
 	upstream->avoid_until_us = failed ? view->now_us + QDB_UPSTREAM_AVOID_US : 0;
-	return failed ? "it does not bring WAL" : "it does not stream itself";
+	return failed ? "no WAL is arriving from that node" : "that node is not streaming from the primary";
 }
 
 uint64_t

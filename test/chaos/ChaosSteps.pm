@@ -15,8 +15,8 @@ use Time::HiRes qw(time sleep);
 
 # What the log says at the beginning of each step.
 my %steps = (
-	promotion => [ 'reporting for epoch', 'Promoting to PRIMARY', 'received promote request', 'selected new timeline',
-		'archive recovery complete', 'Serving epoch', 'is open on timeline' ],
+	promotion => [ 'reporting WAL position for the election of epoch', 'Promoting to PRIMARY', 'received promote request', 'selected new timeline',
+		'archive recovery complete', 'Serving epoch', 'is accepting writes on timeline' ],
 	demotion => [ 'Demoting to standby', 'terminating any other active', 'all server processes terminated', 'entering standby mode',
 		'consistent recovery state', 'following node' ],
 	rewind => [ 'needs a rewind', 'Rewinding from', 'Rewind is staged', 'applying \d+ steps', 'restarting backup recovery',

@@ -13,10 +13,10 @@ sub lsn { my ($high, $low) = split(m{/}, $_[0]); return hex($high) * 4294967296 
 # What a line tells: pattern => names of what it captures.
 my @patterns = (
 	[ boot => qr/\[cluster\] node ".*" is (member \d+, boot \d+)/, 'boot' ],
-	[ report => qr/reporting for epoch (\d+): WAL ends at (\S+) of timeline (\d+), epoch (\d+)/, qw(epoch end timeline last) ],
+	[ report => qr/reporting WAL position for the election of epoch (\d+): WAL ends at (\S+) of timeline (\d+), epoch (\d+)/, qw(epoch end timeline last) ],
 	[ promote => qr/Promoting to PRIMARY role: timeline (\d+), epoch (\d+), from (\S+) of timeline (\d+)/, qw(timeline epoch end parent) ],
 	[ serve => qr/Serving epoch (\d+) on timeline (\d+)/, qw(epoch timeline) ],
-	[ open => qr/primary of epoch (\d+) is open on timeline (\d+)/, qw(epoch timeline) ],
+	[ open => qr/primary of epoch (\d+) is accepting writes on timeline (\d+)/, qw(epoch timeline) ],
 	[ follow => qr/following node ".*" in epoch (\d+)/, 'epoch' ],
 	[ stream => qr/From .* at \S+:\d+, epoch (\d+), timeline (\d+), from/, qw(epoch served) ]);
 

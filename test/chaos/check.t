@@ -105,9 +105,9 @@ sub trace
 }
 
 sub boot { return qq{[cluster] node "x" is member 1, boot $_[0]} }
-sub report { return "[failover] reporting for epoch $_[0]: WAL ends at $_[1] of timeline $_[2], epoch $_[3]" }
+sub report { return "[failover] reporting WAL position for the election of epoch $_[0]: WAL ends at $_[1] of timeline $_[2], epoch $_[3]" }
 sub promote { return "[failover] Promoting to PRIMARY role: timeline $_[0], epoch $_[0], from $_[1] of timeline $_[2]" }
-sub opens { return ("[replication] Serving epoch $_[0] on timeline $_[0]", "[failover] primary of epoch $_[0] is open on timeline $_[0]") }
+sub opens { return ("[replication] Serving epoch $_[0] on timeline $_[0]", "[failover] primary of epoch $_[0] is accepting writes on timeline $_[0]") }
 sub streams { return "DETAIL:  From node \"n2\" at x:1, epoch $_[0], timeline $_[0], from 0/1000000." }
 
 my @n1 = (boot(1), report(2, '0/2000', 1, 1), promote(2, '0/2000', 1), opens(2), boot(2), report(3, '0/3000', 2, 2), streams(3));

@@ -13,7 +13,7 @@
 
 #define SEG			UINT64_C(0x1000000)
 
-/* Epoch 5 on timeline 6 out of 3 at 2.5 segments; 4 was never opened, 5 was. */
+/* Epoch 5 on timeline 6 out of 3 at 2.5 segments; 4 never accepted writes, 5 did. */
 static QdbArchiveView
 set_up(void)
 {
@@ -50,21 +50,21 @@ archive_takes_what_a_quorum_has(void)
 	view.open_epoch = 0;		/* fenced, or a replica */
 	CHECK(judge(&view, "000000060000000000000004") == QDB_ARCHIVE_WAIT);
 	CHECK(judge(&view, "00000006.history") == QDB_ARCHIVE_WAIT);
-	view.open_epoch = 3;		/* the seat has moved on */
+	view.open_epoch = 3;		/* a later epoch has begun */
 	CHECK(judge(&view, "000000060000000000000004") == QDB_ARCHIVE_WAIT);
 }
 
 static void
-archive_never_takes_what_was_taken_back(void)
+archive_never_takes_discarded_wal(void)
 {
 	QdbArchiveView view = set_up();
 
 	CHECK(judge(&view, "000000030000000000000001") == QDB_ARCHIVE_NOW);
-	CHECK(judge(&view, "000000030000000000000000") == QDB_ARCHIVE_NEVER);	/* it is there */
-	CHECK(judge(&view, "000000030000000000000002") == QDB_ARCHIVE_NEVER);	/* beyond the fork */
+	CHECK(judge(&view, "000000030000000000000000") == QDB_ARCHIVE_NEVER);	/* already archived */
+	CHECK(judge(&view, "000000030000000000000002") == QDB_ARCHIVE_NEVER);	/* past the switch point */
 	CHECK(judge(&view, "000000030000000000000002.partial") == QDB_ARCHIVE_NOW);
 	CHECK(judge(&view, "000000030000000000000003.partial") == QDB_ARCHIVE_NEVER);
-	CHECK(judge(&view, "000000050000000000000002") == QDB_ARCHIVE_NEVER);	/* a dead timeline */
+	CHECK(judge(&view, "000000050000000000000002") == QDB_ARCHIVE_NEVER);	/* an abandoned timeline */
 	CHECK(judge(&view, "00000005.history") == QDB_ARCHIVE_NEVER);
 	CHECK(judge(&view, "00000006.history") == QDB_ARCHIVE_NOW);
 	CHECK(judge(&view, "000000020000000000000002") == QDB_ARCHIVE_NOW); /* before the cluster */
@@ -72,8 +72,8 @@ archive_never_takes_what_was_taken_back(void)
 }
 
 /*
- * As many failovers as the state keeps grants, one each after a quarter of a segment, and more:
- * what it has dropped is not taken for the time before the cluster.
+ * Run more failovers than the state keeps grants, one every quarter of a segment.  An evicted
+ * grant must not be mistaken for history that predates the cluster.
  */
 static void
 archive_remembers_more_than_the_grants(void)
@@ -86,7 +86,7 @@ archive_remembers_more_than_the_grants(void)
 		s.grants[i] = (QdbGrant) {.epoch = 10 + i,.timeline = 12 + i,.parent_timeline = 11 + i,.fork = 2 * SEG + SEG / 4 * i,.opened = true};
 	s.epoch = view.open_epoch = view.quorum_epoch = 9 + QDB_MAX_GRANTS;
 	view.quorum_lsn = 100 * SEG;
-	/* Timeline 5 died; 4 was left in the third segment. */
+	/* Timeline 5 was abandoned; 4 ended in the third segment. */
 	CHECK(judge(&view, "000000050000000000000002") == QDB_ARCHIVE_NEVER);
 	CHECK(judge(&view, "00000005.history") == QDB_ARCHIVE_NEVER);
 	CHECK(qdb_archive_file_parse("000000040000000000000002", SEG, &file));
@@ -109,14 +109,14 @@ archive_fills_gaps_only(void)
 {
 	(void) set_up();
 	CHECK(qdb_archive_is_gap(&s, 6, 4));
-	CHECK(!qdb_archive_is_gap(&s, 6, 5));	/* its holder may have archived it */
+	CHECK(!qdb_archive_is_gap(&s, 6, 5));	/* its primary may have archived it */
 	CHECK(!qdb_archive_is_gap(&s, 6, 3));
 	CHECK(!qdb_archive_is_gap(&s, 6, 6));
 	CHECK(!qdb_archive_is_gap(&s, 9, 8));
 }
 
 static void
-archive_knows_its_names(void)
+archive_parses_file_names(void)
 {
 	static const char *const bad[] = {"", "0000000", "00000001", "00000000.history", "00000001.histor", "xlogtemp.12",
 		"00000001000000000000000", "0000000100000000000001FF1", "000000010000000000000100", "000000010000000000000001.par",
@@ -131,10 +131,10 @@ archive_knows_its_names(void)
 
 static const Test tests[] = {
 	TEST(archive_takes_what_a_quorum_has),
-	TEST(archive_never_takes_what_was_taken_back),
+	TEST(archive_never_takes_discarded_wal),
 	TEST(archive_remembers_more_than_the_grants),
 	TEST(archive_fills_gaps_only),
-	TEST(archive_knows_its_names),
+	TEST(archive_parses_file_names),
 };
 
 int

@@ -507,7 +507,7 @@ force_seats_below_the_maximum_and_says_so(void)
 	v.epoch_seen_us = NOW - 200 * MS;
 	a = qdb_failover_decide(&s, &v);
 	CHECK(a.kind == QDB_ACT_SEAT && a.grant.holder == 3);
-	CHECK(strstr(a.reason, "4096 bytes of WAL are given up: n1") != NULL);
+	CHECK(strstr(a.reason, "4096 bytes of WAL are discarded: n1") != NULL);
 	seat(3);
 	APPLY(QDB_OK);
 	qdb_tell_loss(&s, qdb_current_grant(&s), why, sizeof(why));

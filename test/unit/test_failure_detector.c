@@ -1,6 +1,6 @@
 /*
  * test_failure_detector.c
- *	How long a silence may last, by how evenly a member was heard.
+ *	Unit tests of the adaptive failure detector.
  */
 #include <stdint.h>
 #include <stdio.h>
@@ -21,7 +21,7 @@ hear(int64_t longest_us, int seconds)
 }
 
 static void
-who_is_heard_evenly_is_missed_sooner(void)
+regular_heartbeats_shorten_the_timeout(void)
 {
 	int64_t		longest = hear(0, 1);
 
@@ -43,7 +43,7 @@ a_stall_is_remembered(void)
 }
 
 static void
-silences_of_any_length_are_taken(void)
+gaps_of_any_length_are_accepted(void)
 {
 	int64_t		longest = qdb_longest_silence(hear(0, 10), INT64_MAX);
 
@@ -54,9 +54,9 @@ silences_of_any_length_are_taken(void)
 }
 
 static const Test tests[] = {
-	TEST(who_is_heard_evenly_is_missed_sooner),
+	TEST(regular_heartbeats_shorten_the_timeout),
 	TEST(a_stall_is_remembered),
-	TEST(silences_of_any_length_are_taken),
+	TEST(gaps_of_any_length_are_accepted),
 };
 
 int

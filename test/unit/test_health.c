@@ -48,7 +48,7 @@ a_write_that_does_not_end_is_a_sickness(void)
 	CHECK(pass(1900) == QDB_WELL);
 	CHECK(pass(300) == QDB_SICK_WAL);
 	qdb_health_text(&health, &signs, &limits, text, sizeof(text));
-	CHECK(strstr(text, "does not reach the disk") != NULL);
+	CHECK(strstr(text, "WAL writes are stalled") != NULL);
 }
 
 static void
@@ -108,7 +108,7 @@ a_sick_node_must_be_well_for_a_while(void)
 	signs.writing = false;
 	CHECK(pass(9000) == QDB_SICK_WAL);
 	qdb_health_text(&health, &signs, &limits, text, sizeof(text));
-	CHECK(strstr(text, "not long enough ago") != NULL);
+	CHECK(strstr(text, "recently") != NULL);
 	CHECK(pass(2000) == QDB_WELL);
 	qdb_health_text(&health, &signs, &limits, text, sizeof(text));
 	CHECK(text[0] == '\0');

@@ -3,11 +3,11 @@
  * test_level.c
  *		Clusters of several versions: all members apply a command alike.
  *
- * The first test holds this version to 0.1.0.  It draws commands at random from small
- * ranges, applies them, and compares a sum over all results and states with what the
- * src/core of 0.1.0 gave for the same commands (build this file with -DFIRST=1 there to see the
- * numbers).  It fails for whoever changes what an old command does without a level
- * (core/level.h).  Texts of the journal may differ: nothing is decided by them.
+ * The first test checks this version against 0.1.0.  It applies random commands and
+ * compares a checksum of all results and states with the one that src/core of 0.1.0
+ * produces (build this file there with -DFIRST=1 to print the checksums).  It fails if the
+ * behavior of an existing command changes without a new level (core/level.h).  Journal
+ * reasons may differ, because no decision depends on them.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,8 +19,8 @@
 #include "fixture.h"
 
 #define LAST_OF_FIRST	QDB_CMD_DONATE
-#define LIVES			100		/* clusters of a run */
-#define COMMANDS		300		/* of a life */
+#define CLUSTERS		100		/* clusters per run */
+#define COMMANDS		300		/* per cluster */
 
 static uint64_t seed;
 
@@ -56,7 +56,7 @@ draw_setting(void)
 }
 
 static void
-begin_life(void)
+begin_cluster(void)
 {
 	make_cluster(1 + draw(5));
 	command(QDB_CMD_SETTING);
@@ -65,7 +65,7 @@ begin_life(void)
 	APPLY(QDB_OK);
 }
 
-/* Often the one that the cluster waits for: else no life would get far. */
+/* Favor the command that the cluster is waiting for, or few would be accepted. */
 static uint8_t
 draw_type(void)
 {
@@ -151,12 +151,12 @@ old_commands_do_what_the_first_version_did(void)
 		int			accepted[LAST_OF_FIRST + 1] = {0};
 
 		seed = 88172645463325252 + (uint64_t) run;
-		for (int i = 0; i < LIVES * COMMANDS; i++)
+		for (int i = 0; i < CLUSTERS * COMMANDS; i++)
 		{
 			uint8_t		result;
 
 			if (i % COMMANDS == 0)
-				begin_life();
+				begin_cluster();
 			draw_command();
 			result = (uint8_t) qdb_state_apply(&s, &c);
 			accepted[c.type] += result == QDB_OK;
@@ -203,7 +203,7 @@ what_is_new_waits_for_the_level(void)
 	raise_level(QDB_LEVEL + 1);
 	APPLY(QDB_OLD_MEMBERS);
 	raise_level(QDB_LEVEL);
-	c.member.id--;				/* somebody has joined unheard */
+	c.member.id--;				/* a member joined after the check */
 	APPLY(QDB_STALE);
 	raise_level(QDB_LEVEL);
 	APPLY(QDB_OK);
@@ -231,9 +231,9 @@ servers_of_the_first_version_join_until_then(void)
 	APPLY(QDB_OK);
 }
 
-/* Who has not said that it takes more gets a heartbeat that ends where 0.1.0 expects it. */
+/* A peer that has not announced support for levels gets a heartbeat in the format of 0.1.0. */
 static void
-heartbeats_grow_behind_their_end(void)
+heartbeats_are_extended_compatibly(void)
 {
 	static QdbHeartbeat beat;
 	static QdbHeartbeat got;
@@ -263,7 +263,7 @@ main(void)
 #ifndef FIRST
 		TEST(what_is_new_waits_for_the_level),
 		TEST(servers_of_the_first_version_join_until_then),
-		TEST(heartbeats_grow_behind_their_end),
+		TEST(heartbeats_are_extended_compatibly),
 #endif
 	};
 

@@ -50,7 +50,7 @@ replica_votes_only_after_it_was_a_learner(void)
 	APPLY(QDB_NOT_VOTER);
 	CHECK(wish(4, false, QDB_ROLE_VOTER, true) == QDB_OK);
 	CHECK(c.type == QDB_CMD_MEMBER_ROLE && c.member.role == QDB_ROLE_LEARNER && c.flag);
-	CHECK(strstr(warning, "4 voters, which survive the loss of 1, as 3 would") != NULL);
+	CHECK(strstr(warning, "4 voters and tolerate the loss of 1, no more than with 3") != NULL);
 	APPLY(QDB_OK);
 	CHECK(wish(4, false, QDB_ROLE_VOTER, true) == QDB_UNCHANGED && !done(4, false, QDB_ROLE_VOTER));
 	set_role(4, QDB_ROLE_VOTER);
@@ -84,7 +84,7 @@ even_numbers_are_told(void)
 {
 	make_cluster(3);
 	CHECK(wish(3, false, QDB_ROLE_REPLICA, true) == QDB_OK && strstr(warning, "2 voters") != NULL);
-	CHECK(wish(3, true, 0, true) == QDB_OK && strstr(warning, "survive the loss of 0, as 1 would") != NULL);
+	CHECK(wish(3, true, 0, true) == QDB_OK && strstr(warning, "tolerate the loss of 0, no more than with 1") != NULL);
 	make_cluster(4);
 	CHECK(wish(4, true, 0, true) == QDB_OK && warning[0] == '\0');
 	add_replica(5);

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_quorum.c
- *		Unit tests of what a majority has, and how long its lease lasts.
+ *		Unit tests of the quorum LSN and the lease.
  *
  *-------------------------------------------------------------------------
  */
@@ -26,7 +26,7 @@ quorum_lsn_is_what_a_majority_has(void)
 	CHECK(qdb_quorum_lsn(&s, acks, 2) == 200);
 	add_member(4);
 	APPLY(QDB_OK);
-	CHECK(qdb_quorum_lsn(&s, acks, 5) == 200);	/* a learner counts nowhere */
+	CHECK(qdb_quorum_lsn(&s, acks, 5) == 200);	/* a learner does not count */
 	set_role(4, QDB_ROLE_VOTER);
 	APPLY(QDB_OK);
 	CHECK(qdb_quorum_lsn(&s, acks, 5) == 100);	/* 3 of 4 */
@@ -36,7 +36,7 @@ quorum_lsn_is_what_a_majority_has(void)
 	set_role(3, QDB_ROLE_VOTER);
 	APPLY(QDB_OK);
 	acks[1].lsn = 50;
-	CHECK(qdb_quorum_lsn(&s, acks, 5) == 50);	/* the number before says less */
+	CHECK(qdb_quorum_lsn(&s, acks, 5) == 50);	/* the previous membership has less */
 	close_change();
 	APPLY(QDB_OK);
 	CHECK(qdb_quorum_lsn(&s, acks, 5) == 100);

@@ -49,7 +49,7 @@ ties_go_by_priority(void)
 	CHECK(r.chosen == 2 && r.why_not[0] == '\0');
 	s.members[2].priority = 200;
 	ask(2);
-	CHECK(r.chosen == 3 && strstr(r.why_not, "comes first") != NULL);
+	CHECK(r.chosen == 3 && strstr(r.why_not, "higher priority or joined earlier") != NULL);
 	s.members[1].priority = s.members[2].priority = 0;
 	ask(2);
 	CHECK(r.chosen == 0);
@@ -60,7 +60,7 @@ who_cannot_says_why(void)
 {
 	begin();
 	ask(1);
-	CHECK(strcmp(r.why_not, "it is the primary") == 0 && r.failover_us == -1);
+	CHECK(strcmp(r.why_not, "the node is already the primary") == 0 && r.failover_us == -1);
 	nodes[1].why_not = "its disk is full";
 	ask(2);
 	CHECK(strcmp(r.why_not, "its disk is full") == 0 && r.chosen == 3);

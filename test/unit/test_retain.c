@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_retain.c
- *		Unit tests of how much WAL is kept, and when only a clone helps.
+ *		Unit tests of WAL retention, and of the choice between rewind and clone.
  *
  *-------------------------------------------------------------------------
  */
@@ -21,7 +21,7 @@ wal_is_kept_for_the_slowest(void)
 	CHECK(qdb_retain_from(needs, 3, 1000, 900) == 300);
 	CHECK(qdb_retain_from(needs, 3, 1000, 600) == 400);
 	CHECK(qdb_retain_from(needs, 0, 1000, 600) == 1000);
-	/* Not heard yet: only the limit lets go. */
+	/* For a member that has not reported, only the limit releases WAL. */
 	needs[1] = 0;
 	CHECK(qdb_retain_from(needs, 3, 1000, 2000) == 0);
 	CHECK(qdb_retain_from(needs, 3, 1000, 600) == 400);
@@ -29,14 +29,14 @@ wal_is_kept_for_the_slowest(void)
 	CHECK(qdb_retain_needs(0, 0, false, 0) == 0);
 	CHECK(qdb_retain_needs(0, 70, false, 0) == 70);
 	CHECK(qdb_retain_needs(50, 70, true, 60) == 70);
-	/* One that went away keeps what it needed; past a fork, from the fork on. */
+	/* A disconnected member keeps its position, or the switch point if that is earlier. */
 	CHECK(qdb_retain_needs(50, 70, false, 60) == 50);
 	CHECK(qdb_retain_needs(70, 70, false, 60) == 60);
 	CHECK(qdb_retain_needs(70, 0, true, 60) == 70);
 }
 
 static void
-ladder_ends_at_a_clone(void)
+rejoin_falls_back_to_a_clone(void)
 {
 	QdbLadder	ladder = {.now_us = 10};
 
@@ -61,7 +61,7 @@ ladder_ends_at_a_clone(void)
 
 static const Test tests[] = {
 	TEST(wal_is_kept_for_the_slowest),
-	TEST(ladder_ends_at_a_clone),
+	TEST(rejoin_falls_back_to_a_clone),
 };
 
 int

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_rewind.c
- *		Unit tests of where a rewind forks, what replay starts from, and which segments change.
+ *		Unit tests of a rewind's divergence point, replay start and changed segments.
  *
  *-------------------------------------------------------------------------
  */
@@ -58,7 +58,7 @@ segments_change_as_their_sizes_say(void)
 
 	CHECK(!change.whole && !change.truncate && change.tail_from == QDB_NO_BLOCK && change.nblocks == 10);
 	view.source_size = 96;
-	view.local_size = 84;		/* a block that was not written whole */
+	view.local_size = 84;		/* a partially written block */
 	change = qdb_rewind_segment(&view, 8);
 	CHECK(!change.truncate && change.tail_from == 10 && change.nblocks == 12);
 	view.source_size = 40;

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_state_codec.c
- *		Unit tests of states and commands as bytes.
+ *		Unit tests of the encoding of states and commands.
  *
  *-------------------------------------------------------------------------
  */
@@ -34,7 +34,7 @@ codec_round_trips(void)
 	}
 	CHECK(s.ngrants == QDB_MAX_GRANTS && s.njournal == QDB_MAX_JOURNAL);
 	set_role(2, QDB_ROLE_REPLICA);
-	APPLY(QDB_CHANGE_OPEN);		/* I13: not before the gate */
+	APPLY(QDB_CHANGE_OPEN);		/* I13: not before writes are accepted */
 	command(QDB_CMD_GATE_OPEN);
 	c.grant = *qdb_current_grant(&s);
 	APPLY(QDB_OK);

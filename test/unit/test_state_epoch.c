@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_state_epoch.c
- *		Unit tests of the commands about epochs and seats.
+ *		Unit tests of the commands that elect a primary.
  *
  *-------------------------------------------------------------------------
  */
@@ -68,12 +68,12 @@ reports_are_replaced_by_newer_boots_only(void)
 	APPLY(QDB_STALE);
 	report(9, 1, 0x5000);
 	APPLY(QDB_NO_MEMBER);
-	report(2, 2, 0x5000);		/* claims the epoch that has no seat */
+	report(2, 2, 0x5000);		/* claims the epoch that has no primary yet */
 	APPLY(QDB_BAD_VALUE);
 }
 
 static void
-seat_needs_maximum_report(void)
+election_needs_maximum_report(void)
 {
 	uint64_t	dead = 2;
 	QdbGrant	g;
@@ -115,7 +115,7 @@ seat_needs_maximum_report(void)
 }
 
 static void
-seat_ties_go_by_priority_then_id(void)
+election_ties_go_by_priority_then_id(void)
 {
 	QdbGrant	g;
 	char		why[64];
@@ -130,7 +130,7 @@ seat_ties_go_by_priority_then_id(void)
 	CHECK(qdb_choose_seat(&s, anyone, NULL, &g, why, sizeof(why)) && g.holder == 1);
 	s.members[2].priority = 200;
 	CHECK(qdb_choose_seat(&s, anyone, NULL, &g, why, sizeof(why)) && g.holder == 3);
-	s.settings.auto_failover = false;	/* paused: the last holder only */
+	s.settings.auto_failover = false;	/* paused: only the last primary */
 	CHECK(qdb_choose_seat(&s, anyone, NULL, &g, why, sizeof(why)) && g.holder == 1);
 	s.members[0].priority = 0;
 	CHECK(!qdb_choose_seat(&s, anyone, NULL, &g, why, sizeof(why)));
@@ -162,7 +162,7 @@ later_epoch_wins_over_longer_log(void)
 }
 
 static void
-seat_needs_both_majorities_while_change_open(void)
+election_needs_both_majorities_while_change_open(void)
 {
 	uint64_t	without_2[] = {1, 3}, both[] = {1, 2};
 
@@ -207,7 +207,7 @@ removed_voter_counts_until_the_change_closes(void)
 	CHECK(!qdb_is_majority(&s, one, 1) && qdb_is_majority(&s, both, 2));
 	open_epoch();
 	report(3, 1, 0x5000);
-	APPLY(QDB_OK);				/* under the number before it votes */
+	APPLY(QDB_OK);				/* it votes in the previous membership */
 	report(1, 1, 0x5000);
 	APPLY(QDB_OK);
 	seat(3);
@@ -225,7 +225,7 @@ removed_voter_counts_until_the_change_closes(void)
 }
 
 static void
-only_the_seated_boot_opens_and_releases(void)
+only_the_elected_boot_opens_and_releases(void)
 {
 	make_cluster(1);
 	open_epoch();
@@ -251,11 +251,11 @@ only_the_seated_boot_opens_and_releases(void)
 }
 
 /*
- * However many seats are never opened, the epoch of what was acknowledged is known, and
- * each history leads back to it: WAL that counts for nothing could never be primary.
+ * However many elected nodes fail to open, the last epoch with acknowledged commits stays known
+ * and every history leads back to it.  Otherwise no node could be elected.
  */
 static void
-seats_that_never_open_leave_the_last_that_did(void)
+last_opened_grant_is_never_evicted(void)
 {
 	uint64_t	own[4] = {1, 1, 1, 1};	/* epoch of a member's last byte */
 
@@ -268,7 +268,7 @@ seats_that_never_open_leave_the_last_that_did(void)
 		for (uint64_t id = 1; id <= 3; id++)
 		{
 			if (qdb_grant_of_epoch(&s, own[id]) == NULL)
-				own[id] = 1;	/* its tail is nobody's */
+				own[id] = 1;	/* its WAL tail is discarded */
 			report(id, own[id], 0x5000);
 			APPLY(QDB_OK);
 		}
@@ -276,7 +276,7 @@ seats_that_never_open_leave_the_last_that_did(void)
 		s.move.target = winner;
 		seat(winner);
 		APPLY(QDB_OK);
-		/* Now and then it comes as far as its epoch record. */
+		/* Sometimes the node gets as far as writing its epoch record. */
 		if (next_random() % 16 == 0)
 			own[winner] = s.epoch;
 		CHECK(s.grants[0].epoch == 1 && s.grants[0].opened);
@@ -286,7 +286,7 @@ seats_that_never_open_leave_the_last_that_did(void)
 				  s.grants[k].epoch > s.grants[k - 1].epoch);
 		round_trip_state();
 	}
-	/* Once one has opened, the older ones go. */
+	/* Once one has opened, the older grants are evicted. */
 	command(QDB_CMD_GATE_OPEN);
 	c.grant = *qdb_current_grant(&s);
 	APPLY(QDB_OK);
@@ -305,13 +305,13 @@ static const Test tests[] = {
 	TEST(apply_needs_init_once),
 	TEST(apply_rejects_stale_epoch),
 	TEST(reports_are_replaced_by_newer_boots_only),
-	TEST(seat_needs_maximum_report),
-	TEST(seat_ties_go_by_priority_then_id),
+	TEST(election_needs_maximum_report),
+	TEST(election_ties_go_by_priority_then_id),
 	TEST(later_epoch_wins_over_longer_log),
-	TEST(seat_needs_both_majorities_while_change_open),
+	TEST(election_needs_both_majorities_while_change_open),
 	TEST(removed_voter_counts_until_the_change_closes),
-	TEST(only_the_seated_boot_opens_and_releases),
-	TEST(seats_that_never_open_leave_the_last_that_did),
+	TEST(only_the_elected_boot_opens_and_releases),
+	TEST(last_opened_grant_is_never_evicted),
 };
 
 int

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_state_members.c
- *		Unit tests of the commands that change who is a member.
+ *		Unit tests of the commands that change the membership.
  *
  *-------------------------------------------------------------------------
  */
@@ -11,7 +11,7 @@
 #include "core/quorum.h"
 #include "fixture.h"
 
-/* Who is removed does nothing more, and of two both are needed to close the change. */
+/* A removed member stops, but with two voters both are needed to close the change. */
 static void
 second_voter_hands_its_vote_back_first(void)
 {
@@ -54,9 +54,9 @@ one_membership_change_at_a_time(void)
 	command(QDB_CMD_MEMBER_REMOVE);
 	c.member.id = 3;
 	c.membership = s.membership;
-	APPLY(QDB_CHANGE_OPEN);		/* still votes under the number before */
+	APPLY(QDB_CHANGE_OPEN);		/* still votes in the previous membership */
 	c.member.id = 4;
-	APPLY(QDB_OK);				/* a learner goes freely */
+	APPLY(QDB_OK);				/* a learner can be removed at once */
 	close_change();
 	APPLY(QDB_OK);
 	open_epoch();

@@ -52,14 +52,14 @@ api_tokens_come_and_go(void)
 	APPLY(QDB_OK);
 	APPLY(QDB_UNCHANGED);
 	c.api_token.secret_hash[0] = 8;
-	APPLY(QDB_BAD_TOKEN);		/* nobody takes over an id */
+	APPLY(QDB_BAD_TOKEN);		/* an id cannot be reused */
 	CHECK(qdb_find_api_token(&s, 5, hash, 4999) != NULL);
 	CHECK(qdb_find_api_token(&s, 5, hash, 5000) == NULL);
 	CHECK(qdb_find_api_token(&s, 6, hash, 0) == NULL);
 	hash[31] = 1;
 	CHECK(qdb_find_api_token(&s, 5, hash, 0) == NULL);
 	memset(hash, 0, sizeof(hash));
-	CHECK(qdb_find_api_token(&s, 0, hash, -1) == NULL); /* an empty slot is none */
+	CHECK(qdb_find_api_token(&s, 0, hash, -1) == NULL); /* empty slots never match */
 	command(QDB_CMD_API_TOKEN_REVOKE);
 	c.api_token.id = 5;
 	APPLY(QDB_OK);
@@ -95,7 +95,7 @@ a_revoked_token_admits_nobody(void)
 	APPLY(QDB_OLD_MEMBERS);
 	s.level = 2;
 	c.token.id = 0;
-	APPLY(QDB_BAD_TOKEN);		/* an empty slot is none */
+	APPLY(QDB_BAD_TOKEN);		/* empty slots never match */
 	c.token = token;
 	CHECK(qdb_find_token(&s, &token, 1000) != NULL);
 	APPLY(QDB_OK);

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_state_watch.c
- *		Unit tests of what the state remembers of outages, of lost members, and of webhooks.
+ *		Unit tests of the tracking of outages, unreachable members and webhooks.
  *
  *-------------------------------------------------------------------------
  */
@@ -30,7 +30,7 @@ webhook_told(const char *url, uint64_t number)
 }
 
 static void
-webhooks_go_on_where_they_were(void)
+webhooks_keep_their_position(void)
 {
 	uint64_t	first;
 
@@ -59,7 +59,7 @@ webhooks_go_on_where_they_were(void)
 }
 
 static void
-loss_and_return_are_said_once(void)
+loss_and_return_are_recorded_once(void)
 {
 	make_cluster(3);
 	command(QDB_CMD_MEMBER_LOST);
@@ -82,7 +82,7 @@ loss_and_return_are_said_once(void)
 		CHECK(s.lost[i] == 0);
 }
 
-/* From the first sign of the loss, over an epoch that found nobody, to the open gate. */
+/* From the first sign of failure, through a failed election, until writes are accepted. */
 static void
 outage_is_counted_from_the_first_sign(void)
 {
@@ -119,8 +119,8 @@ outage_is_counted_from_the_first_sign(void)
 }
 
 static const Test tests[] = {
-	TEST(webhooks_go_on_where_they_were),
-	TEST(loss_and_return_are_said_once),
+	TEST(webhooks_keep_their_position),
+	TEST(loss_and_return_are_recorded_once),
 	TEST(outage_is_counted_from_the_first_sign),
 };
 

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_token_text.c
- *		Unit tests of tokens as people see them.
+ *		Unit tests of the text form of tokens.
  *
  *-------------------------------------------------------------------------
  */

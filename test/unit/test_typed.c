@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_typed.c
- *		Unit tests of how typed and pasted text is read.
+ *		Unit tests of the parsing of user input.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,7 +13,7 @@
 
 static char why[QDB_REASON_SIZE];
 
-/* The address as the reader understands it, "" where it refuses. */
+/* The parsed address, or "" if it is rejected. */
 static const char *
 address(const char *text)
 {
@@ -31,7 +31,7 @@ address(const char *text)
 }
 
 static void
-white_space_around_a_word_counts_nowhere(void)
+surrounding_white_space_is_ignored(void)
 {
 	char		word[4];
 
@@ -79,7 +79,7 @@ addresses_are_read_as_people_write_them(void)
 }
 
 static void
-what_is_no_address_is_refused(void)
+invalid_addresses_are_rejected(void)
 {
 	static const char *const bad[] = {
 		"", "  ", ":", ":8432", "db1:", "db1:0", "db1:65536", "db1:84x2", "db1:-1", "db1:123456", "db 1:8432", "db1 :8432",
@@ -114,8 +114,8 @@ a_host_has_no_port(void)
 	CHECK(qdb_read_host(" db1 ", host, why) && strcmp(host, "db1") == 0);
 	CHECK(!qdb_read_host("[::1]", host, why) && strstr(why, "Write \"::1\"") != NULL);
 	CHECK(qdb_read_host("::1", host, why) && strcmp(host, "::1") == 0);
-	CHECK(!qdb_read_host("10.0.0.1:8432", host, why) && strstr(why, "It has a port") != NULL);
-	CHECK(!qdb_read_host("[::1]:8432", host, why) && strstr(why, "It has a port") != NULL);
+	CHECK(!qdb_read_host("10.0.0.1:8432", host, why) && strstr(why, "must not include a port") != NULL);
+	CHECK(!qdb_read_host("[::1]:8432", host, why) && strstr(why, "must not include a port") != NULL);
 	CHECK(!qdb_read_host("db1, db2", host, why) && strstr(why, "neither") != NULL);
 	CHECK(!qdb_read_host("", host, why) && !qdb_read_host("db1/", host, why) && !qdb_read_host("[db1]", host, why));
 }
@@ -153,9 +153,9 @@ a_token_is_found_in_what_was_pasted(void)
 }
 
 static const Test tests[] = {
-	TEST(white_space_around_a_word_counts_nowhere),
+	TEST(surrounding_white_space_is_ignored),
 	TEST(addresses_are_read_as_people_write_them),
-	TEST(what_is_no_address_is_refused),
+	TEST(invalid_addresses_are_rejected),
 	TEST(a_host_has_no_port),
 	TEST(a_token_is_found_in_what_was_pasted),
 };

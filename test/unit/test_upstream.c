@@ -122,7 +122,7 @@ two_seconds_without_wal_and_it_is_left(void)
 	CHECK(pass(1000, false) == NAMED);
 	CHECK(pass(2000, false) == NAMED);
 	CHECK(pass(100, false) == HOLDER);
-	CHECK(left != NULL && strcmp(left, "it does not bring WAL") == 0);
+	CHECK(left != NULL && strcmp(left, "no WAL is arriving from that node") == 0);
 
 	/* A receiver of an earlier epoch brings none of this one. */
 	begin_at_upstream();
@@ -161,7 +161,7 @@ one_that_went_away_is_taken_when_it_is_back(void)
 {
 	begin_at_upstream();
 	CHECK(pass(3000, true) == HOLDER);
-	CHECK(left != NULL && strcmp(left, "it does not stream itself") == 0);
+	CHECK(left != NULL && strcmp(left, "that node is not streaming from the primary") == 0);
 	CHECK(pass(5000, true) == HOLDER);
 	CHECK(pass(0, false) == HOLDER);
 	view.heard_us = view.now_us;

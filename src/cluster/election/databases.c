@@ -1,20 +1,22 @@
 /*-------------------------------------------------------------------------
  *
  * databases.c
- *		Could clients use every database here, if this node were primary?
+ *		Check whether clients could use every database if this node became
+ *		primary.
  *
- * A database may need a locale that only the primary's machine has, its indexes may be in the
- * order of another version of the C library, and pages may be unreadable. Replay notices none of
- * that; the first client after a failover does.  So a short-lived worker looks through
- * pg_database, when a database has come or gone and once a minute.
+ * A database may need a locale that only the primary's host has, its indexes
+ * may have been built with another collation version, or its pages may be
+ * unreadable.  WAL replay notices none of this, but the first client after a
+ * failover would.  A short-lived worker therefore scans pg_database once a
+ * minute, and whenever a database is created or dropped.
  *
- * A locale that is missing is made, where the machine has its source (base/locales.c).  What else it
- * finds is a reservation: the node says it in why_not, and gets the seat only where no other
- * can (core/failover.c), since one closed database is better than no primary.
+ * A missing locale is generated if the host has its source (base/locales.c).
+ * Any other finding is a "reservation": the node shows it in why_not and is
+ * elected only if no other node can be (core/failover.c), because one unusable
+ * database is better than no primary.
  *
  * Process: coordinator, and quantadb databases.
  *
- *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
@@ -37,11 +39,11 @@
 #include "base/locales.h"
 #include "cluster/election/election.h"
 
-#define LOOK_US			(500 * 1000)
-#define AGAIN_US		(60 * 1000 * 1000)
-#define MAX_MADE		16		/* locales in one go */
-#define SETTLE_US		(10 * 1000 * 1000)	/* a folder is there before its
-											 * database */
+#define CHECK_US		(500 * 1000)
+#define RESCAN_US		(60 * 1000 * 1000)
+#define MAX_NEW_LOCALES	16		/* locales generated per run */
+#define SETTLE_US		(10 * 1000 * 1000)	/* a directory precedes its
+											 * pg_database row */
 
 extern PGDLLEXPORT void qdb_databases_main(Datum arg);
 
@@ -56,9 +58,9 @@ text_of(HeapTuple tuple, TupleDesc desc, int column)
 	return isnull ? NULL : TextDatumGetCString(value);
 }
 
-/* False: clients could use it as on the machine where it was made. */
+/* Returns true, with the reason in why, if the database is not fully usable on this host. */
 static bool
-judge_database(HeapTuple tuple, TupleDesc desc, char *why, char *lacks)
+check_database(HeapTuple tuple, TupleDesc desc, char *why, char *missing_locale)
 {
 	Form_pg_database database = (Form_pg_database) GETSTRUCT(tuple);
 	char	   *collate = text_of(tuple, desc, Anum_pg_database_datcollate);
@@ -72,8 +74,8 @@ judge_database(HeapTuple tuple, TupleDesc desc, char *why, char *lacks)
 		return false;
 	if (missing != NULL)
 	{
-		strlcpy(lacks, missing, QDB_REASON_SIZE);
-		snprintf(why, QDB_REASON_SIZE, "database \"%s\" needs the locale \"%s\", which this machine does not have",
+		strlcpy(missing_locale, missing, QDB_REASON_SIZE);
+		snprintf(why, QDB_REASON_SIZE, "database \"%s\" needs the locale \"%s\", which is not installed on this host",
 				 NameStr(database->datname), missing);
 		return true;
 	}
@@ -84,27 +86,27 @@ judge_database(HeapTuple tuple, TupleDesc desc, char *why, char *lacks)
 	if (own != NULL && strcmp(own, version) == 0)
 		return false;
 	snprintf(why, QDB_REASON_SIZE,
-			 "text may sort otherwise here than in the indexes of database \"%s\": they are of collation version %s, this machine has %s",
+			 "collation version mismatch: database \"%s\" was created with version %s, but this host provides version %s",
 			 NameStr(database->datname), version, own != NULL ? own : "none");
 	return true;
 }
 
-/* lacks: the locale that is missing, if it is that. */
+/* If the problem is a missing locale, its name is stored in missing_locale. */
 static void
-judge_databases(char *why, char *lacks)
+check_databases(char *why, char *missing_locale)
 {
 	Relation	relation;
 	TableScanDesc scan;
 	HeapTuple	tuple;
 
-	why[0] = lacks[0] = '\0';
+	why[0] = missing_locale[0] = '\0';
 	StartTransactionCommand();
 	(void) GetTransactionSnapshot();
 	relation = table_open(DatabaseRelationId, AccessShareLock);
 	scan = table_beginscan_catalog(relation, 0, NULL);
 	while ((tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)
 	{
-		if (judge_database(tuple, RelationGetDescr(relation), why, lacks))
+		if (check_database(tuple, RelationGetDescr(relation), why, missing_locale))
 			break;
 	}
 	table_endscan(scan);
@@ -117,16 +119,16 @@ qdb_databases_main(Datum arg)
 {
 	MemoryContext context = CurrentMemoryContext;
 	char		why[QDB_REASON_SIZE] = "";
-	char		lacks[QDB_REASON_SIZE];
+	char		missing_locale[QDB_REASON_SIZE];
 
 	BackgroundWorkerUnblockSignals();
 	BackgroundWorkerInitializeConnection(NULL, NULL, 0);
 	PG_TRY();
 	{
 		qdb_refresh_locales();
-		judge_databases(why, lacks);
-		for (int i = 0; i < MAX_MADE && lacks[0] != '\0' && qdb_make_locale(lacks); i++)
-			judge_databases(why, lacks);
+		check_databases(why, missing_locale);
+		for (int i = 0; i < MAX_NEW_LOCALES && missing_locale[0] != '\0' && qdb_make_locale(missing_locale); i++)
+			check_databases(why, missing_locale);
 	}
 	PG_CATCH();
 	{
@@ -134,11 +136,11 @@ qdb_databases_main(Datum arg)
 
 		MemoryContextSwitchTo(context);
 		edata = CopyErrorData();
-		/* A conflict with replay, or a shutdown, says nothing of the data. */
+		/* A recovery conflict or a shutdown does not indicate damaged data. */
 		if (ERRCODE_TO_CATEGORY(edata->sqlerrcode) == ERRCODE_DATA_CORRUPTED ||
 			ERRCODE_TO_CATEGORY(edata->sqlerrcode) == ERRCODE_IO_ERROR ||
 			edata->sqlerrcode == ERRCODE_DATA_CORRUPTED || edata->sqlerrcode == ERRCODE_INDEX_CORRUPTED)
-			snprintf(why, sizeof(why), "its databases cannot be read: %s", edata->message);
+			snprintf(why, sizeof(why), "could not read the list of databases: %s", edata->message);
 		else
 			proc_exit(0);
 	}
@@ -151,7 +153,7 @@ qdb_databases_main(Datum arg)
 
 /* ---- the coordinator ---- */
 
-/* False: no slot is free (max_worker_processes), or the last one still runs. */
+/* Returns false if no worker slot is free, or the previous worker is still running. */
 static bool
 start_worker(void)
 {
@@ -183,22 +185,22 @@ start_worker(void)
 void
 qdb_databases_tick(void)
 {
-	static int64 next_look_us = 0;
+	static int64 next_check_us = 0;
 	static int64 next_worker_us = 0;
 	static int64 settled_us = 0;
 	static struct timespec changed;
 	struct stat st;
 
-	if (qdb_co.now_us < next_look_us || qdb_is_witness())
+	if (qdb_co.now_us < next_check_us || qdb_is_witness())
 		return;
-	next_look_us = qdb_co.now_us + LOOK_US;
+	next_check_us = qdb_co.now_us + CHECK_US;
 	if (stat("base", &st) != 0)
 		return;
 	if (memcmp(&st.st_mtim, &changed, sizeof(changed)) != 0)
 		settled_us = qdb_co.now_us + SETTLE_US;
 	changed = st.st_mtim;
 	if ((qdb_co.now_us < settled_us || qdb_co.now_us >= next_worker_us) && start_worker())
-		next_worker_us = qdb_co.now_us + AGAIN_US;
+		next_worker_us = qdb_co.now_us + RESCAN_US;
 }
 
 const char *
@@ -214,9 +216,9 @@ qdb_reservation(void)
 	{
 		memcpy(text, now, sizeof(text));
 		if (text[0] != '\0')
-			ereport(LOG, (errmsg("[cluster] This node could not serve all databases as the primary: %s", text)));
+			ereport(LOG, (errmsg("[cluster] this node could not serve all databases if it became primary: %s", text)));
 		else
-			ereport(LOG, (errmsg("[cluster] This node could serve all databases again")));
+			ereport(LOG, (errmsg("[cluster] this node can serve all databases again")));
 	}
 	return text;
 }

@@ -86,7 +86,7 @@ qdb_take_donation(const QdbState *state)
 	if (!has_reached(state, report))
 		return true;
 	taken = *donation;
-	ereport(LOG, (errmsg("[failover] WAL up to %X/%X has come from node \"%s\"",
+	ereport(LOG, (errmsg("[failover] received missing WAL up to %X/%X from node \"%s\"",
 						 LSN_FORMAT_ARGS((XLogRecPtr) report->end_lsn), donor->name)));
 	qdb_drop_donor();
 	qdb_scan_at_once();			/* nobody can write before the next report */

@@ -11,75 +11,86 @@
 #include "cluster/internal.h"
 
 /* ---- lease.c ---- */
-/* Epoch of the lease that this node asks for now; 0 none. */
+/* Epoch for which this node currently requests a lease, or 0. */
 extern uint64 qdb_lease_request(void);
 
-/* Does it ask for a lease, and not only who follows? */
+/* Is a binding lease needed, rather than only confirmation that voters follow this node? */
 extern bool qdb_lease_is_wanted(void);
 
-/* A peer asks: true when this node follows it; binding: and has promised to (I9). */
+/*
+ * Answer a peer's lease request.  Returns true if this node follows the peer.
+ * If binding is set, that is also a promise not to vote until the lease
+ * expires (I9).
+ */
 extern bool qdb_lease_grant(QdbPeer *peer, uint64 epoch, bool binding);
 
-/* A peer granted what was asked for at sent_us. */
+/* Record that a peer granted the lease request that was sent at sent_us. */
 extern void qdb_lease_take(QdbPeer *peer, uint64 epoch, int64 sent_us, bool binding);
 
-/* Recomputes lease_until and the fence. */
+/* Recompute lease_until, and whether this primary is fenced. */
 extern void qdb_lease_turn(void);
 
-/* A grant given by this node may still be alive: no report yet (I9). */
+/* True while a lease granted by this node may be valid, which delays its election report (I9). */
 extern bool qdb_lease_blocks_report(void);
 
 /* ---- role.c, seat.c ---- */
 extern void qdb_role_turn(void);
 
-/* The holder's steps, QDB_STEP_PROMOTE and what follows it; grant is ours. */
+/* Run a step of the elected node: QDB_STEP_PROMOTE or a later one.  The grant is this node's. */
 extern void qdb_seat_turn(QdbNodeStep step, const QdbGrant *grant);
 
-/* The one after a promotion; each turn. */
+/* Request the checkpoint after a promotion when it is due.  Called on every tick. */
 extern void qdb_hasten_checkpoint(void);
 
-/* Whether new sessions wait for this node's seat; each turn, after the fence is known. */
+/* Decide whether new sessions wait for this node's promotion.  Call after qdb_lease_turn(). */
 extern void qdb_arrivals_turn(void);
 
 /* ---- local_state.c ---- */
-/* What keeps this node from following or holding a seat; "" when nothing does. */
+/* Why this node cannot stream or become primary, or "" if there is no problem. */
 extern void qdb_set_problem(const char *problem);
 extern const char *qdb_problem(void);
 
-/* Refuses writes from now on; sticky. */
+/* Reject writes until further notice. */
 extern void qdb_fence_seat(void);
 
-/* This node's scanned end of WAL, of the promised epoch; NULL: not known (the problem says why). */
+/*
+ * The end of local WAL, as scanned under the promised epoch.  Returns NULL if
+ * it is not known; qdb_problem() has the reason.
+ */
 extern const QdbEndOfWal *qdb_own_end_of_wal(void);
 extern void qdb_forget_end_of_wal(void);
 
-/* The next question for it does not wait for the pause between two scans. */
+/* Let the next qdb_own_end_of_wal() skip the pause between scans. */
 extern void qdb_scan_at_once(void);
 
-/* As far as a scan has come that still holds; 0 none. */
+/* Result of the last scan if it is still valid, otherwise 0. */
 extern XLogRecPtr qdb_scanned_end(void);
 
-/* Where the receiver shall connect, under this epoch; donor: to somebody without the seat. */
+/*
+ * Set the node that the WAL receiver connects to in this epoch.  donor means
+ * that it is a peer that supplies missing WAL during an election, not the
+ * primary.
+ */
 extern void qdb_set_target(const QdbMember *member, uint64 epoch, bool donor);
 extern void qdb_clear_target(void);
 
-/* Nowhere, if it is a donor now. */
+/* Clear the receiver's target if it is a donor. */
 extern void qdb_drop_donor(void);
 
-/* Ends queries that hold up replay, now and then. */
+/* Cancel queries that block replay.  Rate-limited. */
 extern void qdb_clear_replay(void);
 
 /* ---- donation.c ---- */
 extern void qdb_give_donation(const QdbState *state, const QdbEndOfWal *end);
 
-/* True while WAL is coming: no scan, no report. */
+/* Returns true while WAL is arriving; the caller must neither scan nor report. */
 extern bool qdb_take_donation(const QdbState *state);
 extern void qdb_end_donation(void);
 
 /* ---- leader.c ---- */
 extern void qdb_leader_turn(void);
 
-/* What this node sees of the cluster; decisions are the leader's, judgements anyone's. */
+/* Build this node's view of the cluster.  Any node may evaluate it; only the Raft leader acts on it. */
 extern void qdb_build_view(QdbLeaderView *view);
 
 /* ---- promotion.c ---- */
@@ -88,7 +99,7 @@ extern void qdb_promotion_turn(void);
 extern void qdb_promotion_given_up(const char *why);
 
 /* ---- freeze.c ---- */
-/* WAL ends at *end and nothing more becomes durable; false: not yet, try again. */
+/* Stop WAL from becoming durable beyond *end.  Returns false if the caller must try again. */
 extern bool qdb_freeze_wal(XLogRecPtr *end);
 extern void qdb_thaw_wal(void);
 extern void qdb_end_writers(void);
@@ -96,31 +107,31 @@ extern void qdb_end_writers(void);
 /* ---- health.c ---- */
 extern void qdb_health_turn(void);
 
-/* Why this node is too sick for a seat; "" when it is not. */
+/* Why this node is too unhealthy to be primary, or "" if it is healthy. */
 extern const char *qdb_sickness(void);
 
-/* It does not answer now: a crash cycle would wait for it. */
+/* True if the postmaster is not responding, so that a crash restart would hang. */
 extern bool qdb_postmaster_hangs(void);
 
 /* ---- service.c ---- */
 
-/* sickness: why clients cannot work on this node, or "". */
+/* sickness is the reason why clients cannot work on this node, or "". */
 extern void qdb_service_tick(const char *sickness);
 
 /* ---- databases.c ---- */
 extern void qdb_databases_tick(void);
 
-/* Which database clients could not use here, and why; "": they could use all. */
+/* Which database clients could not use on this node and why, or "" if all are usable. */
 extern const char *qdb_reservation(void);
 
 /* ---- handover.c ---- */
 extern void qdb_handover_turn(void);
 extern void qdb_give_seat_up(const char *why, bool stuck);
 
-/* The seat is given up, and this node waits with its demotion. */
+/* True while this node has stepped down but delays its demotion. */
 extern bool qdb_handover_lingers(void);
 
-/* SIGTERM: says goodbye, gives the seat back; does not return. */
+/* Handle SIGTERM: step down if primary, notify the peers, and exit. */
 pg_noreturn extern void qdb_shut_down(void);
 
 #endif							/* QDB_CLUSTER_ELECTION_H */

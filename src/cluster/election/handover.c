@@ -126,7 +126,7 @@ give_up(const char *why)
 {
 	QdbCommand	command;
 
-	ereport(LOG, (errmsg("[failover] the switchover was given up: %s", why)));
+	ereport(LOG, (errmsg("[failover] switchover canceled: %s", why)));
 	if (sickness[0] != '\0')
 	{
 		keep_seat();
@@ -207,14 +207,14 @@ wait_until_near(const QdbMove *move)
 	else if (move->force)
 		begin_freeze();
 	else if (flush == 0)
-		give_up("it does not stream from the primary");
+		give_up("the target node is not streaming from the primary");
 	else
 	{
 		if (flush + NEAR_BYTES >= end)
-			snprintf(why, sizeof(why), "its replay is %llu bytes behind and does not catch up",
+			snprintf(why, sizeof(why), "replay on the target node is %llu bytes behind and did not catch up in time",
 					 (unsigned long long) (end - applied));
 		else
-			snprintf(why, sizeof(why), "it is %llu bytes behind and does not catch up",
+			snprintf(why, sizeof(why), "the target node is %llu bytes behind and did not catch up in time",
 					 (unsigned long long) (end - flush));
 		give_up(why);
 	}
@@ -229,7 +229,7 @@ freeze(bool force)
 	{
 		if (!force)
 		{
-			give_up("writes on the primary did not end in time");
+			give_up("writes on the primary did not finish in time");
 			return;
 		}
 		goal = GetFlushRecPtr(NULL);
@@ -251,7 +251,7 @@ catch_up(const QdbMove *move)
 	else if (is_late(CATCH_UP_US) && (sick ? !qdb_is_async(qdb_co.state) : move->force))
 		go_to(STEP_RELEASE);
 	else if (is_late(CATCH_UP_US))
-		give_up("a quorum, or it, did not get the last WAL in time");
+		give_up("the last WAL did not reach the required nodes in time");
 }
 
 /*
@@ -269,7 +269,7 @@ qdb_give_seat_up(const char *why, bool stuck)
 	if (step != STEP_NONE || grant == NULL || !qdb_grant_is_ours(grant) ||
 		qdb_shared->seat.open_epoch != grant->epoch || qdb_co.now_us < next_sick_us)
 		return;
-	ereport(LOG, (errmsg("[failover] Giving the seat up: %s", why)));
+	ereport(LOG, (errmsg("[failover] stepping down as primary: %s", why)));
 	strlcpy(sickness, why, sizeof(sickness));
 	epoch = grant->epoch;
 	begin_freeze();
@@ -290,7 +290,7 @@ take_step(const QdbGrant *grant, const QdbMove *move)
 				return;
 			move_time_us = move->time_us;
 			epoch = grant->epoch;
-			ereport(LOG, (errmsg("[failover] handing the seat over to %s", qdb_member_label(move->target))));
+			ereport(LOG, (errmsg("[failover] starting switchover to %s", qdb_member_label(move->target))));
 			go_to(STEP_NEAR);
 			break;
 		case STEP_NEAR:
@@ -442,7 +442,7 @@ release_seat(void)
 
 	epoch = qdb_shared->seat.epoch;
 	if (!freeze_for_shutdown())
-		ereport(LOG, (errmsg("[failover] writes did not end in time: this node may come back with WAL that nobody has")));
+		ereport(LOG, (errmsg("[failover] writes did not finish before shutdown, this node may restart with WAL that no other node has")));
 	go_to(STEP_CATCH_UP);
 	while (!quorum_has(goal) && !is_late(CATCH_UP_US) && !is_alone())
 	{
@@ -485,7 +485,7 @@ leave_leadership(void)
 static void
 end_server(void)
 {
-	ereport(LOG, (errmsg("[failover] the seat is given up: ending the server without a shutdown checkpoint")));
+	ereport(LOG, (errmsg("[failover] stepped down as primary, shutting down without a checkpoint")));
 	qdb_shared->handed_over = true;
 	kill(PostmasterPid, SIGQUIT);
 	for (int i = 0; i < 1000; i++)

@@ -231,11 +231,11 @@ qdb_health_turn(void)
 	if (health.sickness != before)
 	{
 		if (health.sickness == QDB_WELL)
-			ereport(LOG, (errmsg("[cluster] This node is well again")));
+			ereport(LOG, (errmsg("[cluster] this node is healthy again")));
 		else
-			ereport(LOG, (errmsg("[cluster] This node is sick: %s", sickness_text)));
+			ereport(LOG, (errmsg("[cluster] this node is unhealthy: %s", sickness_text)));
 		qdb_note_event(health.sickness == QDB_WELL ? "well" : "sick", qdb_co.self.name,
-					   health.sickness == QDB_WELL ? "it may be primary again" : sickness_text);
+					   health.sickness == QDB_WELL ? "the node passes its health checks again" : sickness_text);
 	}
 	if (health.sickness == QDB_WELL || qdb_shared->seat.open_epoch == 0 || RecoveryInProgress())
 		return;

@@ -157,7 +157,7 @@ decision_done(uint64 a, uint64 b, bool known, QdbResult result)
 	pending = false;
 	next_decision_us = qdb_now_us() + (known && result == QDB_OK ? 0 : RETRY_US);
 	if (known && result != QDB_OK && result != QDB_UNCHANGED)
-		ereport(LOG, (errmsg("[failover] a decision was refused: %s", qdb_result_text(result))));
+		ereport(LOG, (errmsg("[failover] a decision of the Raft leader was rejected: %s", qdb_result_text(result))));
 }
 
 static const char *
@@ -269,9 +269,11 @@ note_held_back(uint64 bytes)
 		return;
 	noted_epoch = qdb_co.state->epoch;
 	if (bytes == UINT64_MAX)
-		snprintf(text, sizeof(text), "no failover: how much the lost primary was ahead is unknown; bring it back, or use quantadb_promote");
+		snprintf(text, sizeof(text), "automatic failover is blocked because the amount of WAL that would be lost is "
+				 "unknown; restart the old primary, or use quantadb_promote()");
 	else
-		snprintf(text, sizeof(text), "no failover: %llu bytes would be lost, max_lag_on_failover is %llu; bring the primary back, or use quantadb_promote",
+		snprintf(text, sizeof(text), "automatic failover is blocked because %llu bytes would be lost and "
+				 "max_lag_on_failover is %llu; restart the old primary, or use quantadb_promote()",
 				 (unsigned long long) bytes, (unsigned long long) qdb_co.state->settings.max_lag_bytes);
 	qdb_note_event("held_back", "", text);
 	ereport(LOG, (errmsg("[failover] %s", text)));

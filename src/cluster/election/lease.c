@@ -126,14 +126,15 @@ tell_fence(bool fenced, bool was_fenced)
 	if (fenced && !was_fenced && !qdb_co.handing_over)
 	{
 		since_us = qdb_now_us();
-		ereport(LOG, (errmsg("[failover] Fenced: a majority of the voters does not answer this node, writes and strict reads are refused")));
+		ereport(LOG, (errmsg("[failover] primary is fenced: cannot reach a majority of voters, rejecting writes and strict reads")));
 	}
 	else if (!fenced && was_fenced && since_us != 0)
 	{
-		snprintf(text, sizeof(text), "a majority did not answer it: it refused writes and strict reads for " INT64_FORMAT " ms",
+		snprintf(text, sizeof(text), "the primary could not reach a majority of voters and rejected "
+				 "writes and strict reads for " INT64_FORMAT " ms",
 				 (qdb_now_us() - since_us) / 1000);
 		since_us = 0;
-		ereport(LOG, (errmsg("[failover] A majority answers again: writes are accepted")));
+		ereport(LOG, (errmsg("[failover] a majority of voters is reachable again, accepting writes")));
 		qdb_note_event("fence", qdb_co.self.name, text);
 	}
 }

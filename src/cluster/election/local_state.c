@@ -1,12 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * local_state.c
- *		How this node stands: what keeps it from a seat, where its WAL ends, whether
- *		it is fenced, and whom its receiver follows.
+ *		Local election state: why this node cannot become primary, where its WAL
+ *		ends, whether it is fenced, and which node its WAL receiver follows.
  *
- * The steps (role.c, seat.c, donation.c) set it.
+ * The state is set by role.c, seat.c and donation.c.
  *
- *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
@@ -21,7 +20,7 @@
 
 static char problem[QDB_REASON_SIZE];
 static bool have_end = false;
-static uint64 end_epoch = 0;	/* promise under which own_end was scanned */
+static uint64 end_epoch = 0;	/* promised epoch when own_end was scanned */
 static QdbEndOfWal own_end;
 static int64 next_scan_us = 0;
 static int64 next_clear_us = 0;
@@ -76,7 +75,7 @@ qdb_own_end_of_wal(void)
 
 	if (have_end && end_epoch == qdb_shared->promise.epoch)
 		return &own_end;
-	/* The streamer wakes this process when startup is consistent. */
+	/* The streamer wakes this process when recovery reaches consistency. */
 	if ((qdb_co.now_us < next_scan_us && consistent == was_consistent) || !qdb_effects.park_receiver())
 		return NULL;
 	was_consistent = consistent;
@@ -120,7 +119,7 @@ qdb_drop_donor(void)
 void
 qdb_set_target(const QdbMember *holder, uint64 epoch, bool donor)
 {
-	/* The receiver will write: what was scanned is no longer the end. */
+	/* The receiver will append WAL, which invalidates the last scan. */
 	qdb_forget_end_of_wal();
 	SpinLockAcquire(&qdb_shared->mutex);
 	if (!qdb_clone_holds())
@@ -132,7 +131,7 @@ qdb_set_target(const QdbMember *holder, uint64 epoch, bool donor)
 		qdb_shared->target.epoch = epoch;
 	}
 	SpinLockRelease(&qdb_shared->mutex);
-	qdb_wake_receiver();		/* a receiver that waits for a target wakes */
+	qdb_wake_receiver();		/* it may be waiting for a target */
 	ereport(LOG, (errmsg("[replication] following node \"%s\" in epoch %llu",
 						 holder->name, (unsigned long long) epoch)));
 }

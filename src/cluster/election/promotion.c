@@ -92,8 +92,8 @@ move_done(uint64 number, uint64 unused, bool known, QdbResult result)
 	}
 	if (!known)
 		fail(slot, ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN,
-			 "no answer from the Raft leader in time, the outcome is unknown",
-			 "The view quantadb_journal shows whether the promotion was begun.");
+			 "timed out waiting for the Raft leader, the outcome is unknown",
+			 "Check quantadb_journal to see whether the promotion was started.");
 	else if (waiter->repeated && (result == QDB_STALE || result == QDB_CHANGE_OPEN))
 		return;
 	else if (result == QDB_UNCHANGED)
@@ -103,7 +103,7 @@ move_done(uint64 number, uint64 unused, bool known, QdbResult result)
 	}
 	else
 		fail(slot, sqlstate_of(result), qdb_result_text(result),
-			 "The cluster is changing now. Look at quantadb_status() and try again.");
+			 "The state of the cluster is changing. Check quantadb_status() and try again.");
 }
 
 /* NULL: the name is not known. */
@@ -139,7 +139,7 @@ qdb_start_promote(int slot, const QdbRequest *request)
 			.deadline_us = qdb_co.now_us + PROMOTE_US
 	};
 	if (!propose_move(slot))
-		fail(slot, ERRCODE_CONFIGURATION_LIMIT_EXCEEDED, "too many commands are under way", "Try again.");
+		fail(slot, ERRCODE_CONFIGURATION_LIMIT_EXCEEDED, "too many cluster commands are in progress", "Try again later.");
 }
 
 /* A MOVE to nobody was applied. */
@@ -150,7 +150,7 @@ qdb_promotion_given_up(const char *why)
 	{
 		if (waiters[slot].used && waiters[slot].after_epoch == qdb_co.state->epoch)
 			fail(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, why,
-				 "The primary is as before. The column why_not of quantadb_nodes, and the journal, say more.");
+				 "The primary has not changed. For details, see quantadb_journal and the column why_not of quantadb_nodes.");
 	}
 }
 
@@ -162,7 +162,7 @@ take_outcome(int slot, const QdbGrant *grant)
 	if (grant->holder != waiters[slot].target)
 	{
 		fail(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "another node became primary",
-			 "The view quantadb_journal says why.");
+			 "See quantadb_journal for the reason.");
 		return;
 	}
 	if (waiters[slot].force)
@@ -199,7 +199,7 @@ qdb_promotion_turn(void)
 			take_outcome(slot, grant);
 		else if (qdb_co.now_us > waiter->deadline_us)
 			fail(slot, ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN,
-				 "the promotion did not finish in time, and may still do",
-				 "The view quantadb_journal shows how far it came.");
+				 "the promotion did not finish in time, but may still complete",
+				 "Check its progress in quantadb_journal.");
 	}
 }

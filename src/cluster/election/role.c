@@ -84,7 +84,7 @@ make_promise(uint64 epoch, bool will_report)
 		return false;
 	if (!qdb_promise_store(epoch))
 	{
-		qdb_set_problem("cannot store its promise");
+		qdb_set_problem("could not write the current election epoch to disk");
 		return false;
 	}
 	SpinLockAcquire(&qdb_shared->mutex);
@@ -106,7 +106,7 @@ log_report(const QdbCommand *command)
 		return;
 	logged_epoch = command->epoch;
 	logged_end = command->report.end_lsn;
-	ereport(LOG, (errmsg("[failover] reporting for epoch %llu: WAL ends at %X/%X of timeline %u, epoch %llu",
+	ereport(LOG, (errmsg("[failover] reporting WAL position for the election of epoch %llu: WAL ends at %X/%X of timeline %u, epoch %llu",
 						 (unsigned long long) command->epoch, LSN_FORMAT_ARGS((XLogRecPtr) command->report.end_lsn),
 						 command->report.last_timeline, (unsigned long long) command->report.last_epoch)));
 }
@@ -191,7 +191,7 @@ follow_holder(const QdbState *state, const QdbGrant *grant)
 		return;
 	if (qdb_effects.match_history(state, end, why) < 0)
 	{
-		qdb_set_problem(why[0] != '\0' ? why : "its WAL has left the primary's history");
+		qdb_set_problem(why[0] != '\0' ? why : "WAL has diverged from the primary's timeline history");
 		next_match_us = qdb_now_us() + MATCH_US;
 		if (strncmp(why, QDB_NEEDS_REWIND, strlen(QDB_NEEDS_REWIND)) != 0)
 			return;
@@ -237,13 +237,13 @@ standing_reason(const QdbMember *self)
 	if (self == NULL)
 		return qdb_not_found();
 	if (self->role == QDB_ROLE_LEARNER)
-		return "it is a learner: it gets a vote when it has caught up and the number of voters stays odd";
+		return "the node is a learner, and becomes a voter once it has caught up and the number of voters would be odd";
 	if (self->role != QDB_ROLE_VOTER)
-		return "it is no voter";
+		return "the node is not a voter";
 	if (!qdb_is_data_voter(self))
 		return QDB_WITNESS_WHY;
 	if (self->priority <= 0)
-		return "its priority is 0";
+		return "quantadb.priority is 0";
 	return "";
 }
 
@@ -303,7 +303,7 @@ publish_role(bool in_recovery)
 static void
 leave_cluster(bool in_recovery)
 {
-	qdb_set_problem("it was removed from the cluster");
+	qdb_set_problem("the node was removed from the cluster");
 	qdb_clear_target();
 	qdb_learn_removal();
 	if (!in_recovery)
@@ -340,7 +340,7 @@ take_step(const QdbState *state, bool in_recovery)
 		case QDB_STEP_STOP:
 			if (qdb_handover_lingers())
 				break;
-			stop_primary(grant == NULL ? "a new epoch was opened" : "this node does not hold the seat");
+			stop_primary(grant == NULL ? "an election for a new primary has started" : "this node is not the elected primary");
 			break;
 		case QDB_STEP_ANSWER:
 			answer_epoch(state);

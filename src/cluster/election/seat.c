@@ -46,7 +46,7 @@ ends_at_fork(const QdbGrant *grant)
 		return false;
 	if (end->end == grant->fork && end->timeline == grant->parent_timeline)
 		return true;
-	snprintf(why, sizeof(why), "its WAL ends at %X/%X, not at the fork %X/%X of its seat",
+	snprintf(why, sizeof(why), "WAL ends at %X/%X, but the node was elected with the timeline switch point %X/%X",
 			 LSN_FORMAT_ARGS(end->end), LSN_FORMAT_ARGS((XLogRecPtr) grant->fork));
 	qdb_set_problem(why);
 	return false;
@@ -101,7 +101,7 @@ secure_next_boot(const QdbGrant *grant)
 		return true;
 	if (!qdb_effects.secure_boot())
 	{
-		qdb_set_problem("standby.signal could not be written");
+		qdb_set_problem("could not write file \"standby.signal\"");
 		return false;
 	}
 	secured_epoch = grant->epoch;
@@ -182,7 +182,7 @@ open_gate(const QdbGrant *grant)
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->seat.open_epoch = grant->epoch;
 	SpinLockRelease(&qdb_shared->mutex);
-	ereport(LOG, (errmsg("[failover] primary of epoch %llu is open on timeline %u",
+	ereport(LOG, (errmsg("[failover] primary of epoch %llu is accepting writes on timeline %u",
 						 (unsigned long long) grant->epoch, grant->timeline)));
 	qdb_wake_streamer();
 	checkpoint_us = qdb_co.now_us + CHECKPOINT_US;

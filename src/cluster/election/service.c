@@ -57,7 +57,7 @@ why_commits_stall(void)
 	return qdb_why_commits_stall(&watch, &signs, qdb_stall_timeout_ms * INT64CONST(1000));
 }
 
-/* Another member that is the open primary and can be reached; NULL if there is none. */
+/* The primary, if it is another node that is reachable and accepts writes; otherwise NULL. */
 static const QdbPeer *
 reachable_primary(void)
 {
@@ -67,7 +67,7 @@ reachable_primary(void)
 	return peer != NULL && qdb_peer_connected(peer) && peer->gate_epoch == grant->epoch ? peer : NULL;
 }
 
-/* A learner that is about to vote is not yet what a rolling update may count on. */
+/* A learner that is about to become a voter does not count: a rolling update must wait for it. */
 static bool
 has_caught_up(const QdbPeer *primary)
 {
@@ -94,7 +94,7 @@ hasten_shutdown(void)
 	if (!signaled && qdb_co.state->nmembers > 1 &&
 		(qdb_effects.drain_routed(true) || qdb_co.now_us - since_us > qdb_switchover_grace_ms * INT64CONST(1000)))
 	{
-		ereport(LOG, (errmsg("[cluster] a member does not wait for its clients to disconnect, requesting a fast shutdown")));
+		ereport(LOG, (errmsg("[cluster] converting smart shutdown to fast shutdown, because this server is a cluster member")));
 		signaled = kill(PostmasterPid, SIGINT) == 0;
 	}
 	return true;

@@ -1,9 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * directory.c
- *		The folder that a node gets when it becomes a member.
+ *		Create the state directory of a node that becomes a member.
  *
- *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
@@ -14,7 +13,7 @@
 
 #include "cluster/membership/membership.h"
 
-/* A folder that is not there would be a warning in the log. */
+/* Check first, because rmtree() logs a warning for a missing directory. */
 void
 qdb_drop_folder(const char *path)
 {
@@ -36,13 +35,13 @@ qdb_make_folder(char *why, size_t why_size)
 	}
 	if (stat(QDB_DIR "/identity", &st) == 0 && !qdb_shared->removed)
 	{
-		snprintf(why, why_size, "this server was made a member already: restart it");
+		snprintf(why, why_size, "this server has already been made a cluster member and must be restarted");
 		return false;
 	}
 
 	/*
-	 * Without an identity, what is there belongs to an attempt that failed,
-	 * and what that or a removed member promised binds nobody.
+	 * Any existing files are left from a failed attempt or from a removed
+	 * member. In both cases the promised epoch is no longer binding.
 	 */
 	qdb_drop_folder(QDB_RAFT_DIR);
 	(void) unlink(QDB_DIR "/promise");

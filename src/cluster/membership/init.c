@@ -81,14 +81,14 @@ init_done(uint64 slot, uint64 unused, bool known, QdbResult result)
 {
 	if (!known || (result != QDB_OK && result != QDB_UNCHANGED))
 	{
-		give_up((int) slot, known ? qdb_result_text(result) : "Raft did not answer in time");
+		give_up((int) slot, known ? qdb_result_text(result) : "timed out waiting for the Raft log to commit");
 		return;
 	}
 	qdb_identity_store(&qdb_co.self);
 	if (!qdb_effects.secure_boot())
 	{
 		(void) unlink(QDB_DIR "/identity");
-		give_up((int) slot, "cannot make sure that this server boots as a standby");
+		give_up((int) slot, "could not configure this server to restart as a standby");
 		return;
 	}
 	pg_atomic_write_u64(&qdb_shared->quorum.lsn, 0);
@@ -151,7 +151,7 @@ begin_raft(char *why, size_t why_size)
 		return false;
 	if (!qdb_promise_store(1))
 	{
-		snprintf(why, why_size, "could not store the promise of epoch 1");
+		snprintf(why, why_size, "could not write the initial election epoch to disk");
 		return false;
 	}
 	if (!qdb_make_certificates(key_hash, why, why_size))
@@ -169,20 +169,20 @@ qdb_start_init(int slot, const QdbRequest *request)
 
 	if (qdb_co.raft != NULL || qdb_join_channel() != NULL)
 	{
-		qdb_refuse_request(slot, ERRCODE_OBJECT_IN_USE, "an init or a join is under way", NULL);
+		qdb_refuse_request(slot, ERRCODE_OBJECT_IN_USE, "quantadb_init() or quantadb_join() is already in progress", NULL);
 		return;
 	}
 	if (RecoveryInProgress())
 	{
 		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
 						   "a server in recovery cannot become the first member",
-						   "Run quantadb_init() on the primary, and quantadb_join() on its copies.");
+						   "Run quantadb_init() on the primary, and quantadb_join() on its standbys.");
 		return;
 	}
 	if (strlen(request->text) >= QDB_NAME_SIZE || !make_identity(&qdb_co.self))
 	{
 		qdb_refuse_request(slot, ERRCODE_INVALID_PARAMETER_VALUE,
-						   "the cluster name is too long, or there are no random numbers", NULL);
+						   "the cluster name is too long, or a random cluster ID could not be generated", NULL);
 		return;
 	}
 	if (!begin_raft(why, sizeof(why)))
@@ -201,5 +201,5 @@ qdb_start_init(int slot, const QdbRequest *request)
 	start = qdb_write_epoch_record(&record, false, &record_end);
 	fill_init(&command, start, request->text);
 	if (!qdb_propose(&command, init_done, slot, 0))
-		give_up(slot, "too many commands are under way");
+		give_up(slot, "too many cluster commands are in progress");
 }

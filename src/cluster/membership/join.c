@@ -89,13 +89,13 @@ qdb_start_join(int slot, const QdbRequest *request)
 	if (token == NULL || port == NULL || atoi(port) <= 0 || atoi(port) > 65535 ||
 		!qdb_parse_token(token, &token_shown))
 	{
-		qdb_refuse_request(slot, ERRCODE_INVALID_PARAMETER_VALUE, "malformed peer or token",
-						   "The peer is host:port, the token what quantadb_join_token() returned.");
+		qdb_refuse_request(slot, ERRCODE_INVALID_PARAMETER_VALUE, "invalid peer address or join token",
+						   "Specify the peer as host:port, and the token as returned by quantadb_join_token().");
 		return;
 	}
 	if (channel != NULL || cycle_us != 0 || qdb_shared->joining)
 	{
-		qdb_refuse_request(slot, ERRCODE_OBJECT_IN_USE, "a join is under way", NULL);
+		qdb_refuse_request(slot, ERRCODE_OBJECT_IN_USE, "quantadb_join() is already in progress", NULL);
 		return;
 	}
 	if (!pg_strong_random(&incarnation, sizeof(incarnation)))
@@ -115,7 +115,7 @@ qdb_start_join(int slot, const QdbRequest *request)
 	join_slot = slot;
 	deadline_us = qdb_co.now_us + JOIN_US;
 	if (channel == NULL)
-		end_join(ERRCODE_CONNECTION_FAILURE, "could not open a connection", NULL);
+		end_join(ERRCODE_CONNECTION_FAILURE, "could not open a connection to the peer", NULL);
 }
 
 static void
@@ -163,7 +163,7 @@ store_certificates(const QdbJoinResult *result, char *why, size_t why_size)
 		X509_verify(cert, X509_get0_pubkey(ca)) == 1 && qdb_hash_certificate(ca, hash) &&
 		qdb_same_bytes(hash, token_shown.ca_hash, sizeof(hash));
 	if (!ok)
-		strlcpy(why, "the certificate that came does not fit the token", why_size);
+		strlcpy(why, "the certificate received from the peer does not match the join token", why_size);
 	else
 	{
 		(void) unlink(QDB_CA_KEY);	/* of another cluster, perhaps */
@@ -219,8 +219,8 @@ store_membership(const QdbJoinResult *result, const QdbState *state)
 
 	if (qdb_shared->removed && !copy)
 	{
-		end_join(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "this server has the data of another cluster, which has removed it",
-				 "Stop it, move \"quantadb\" out of its data directory, start it and join again.");
+		end_join(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "this server was removed from another cluster and still has that cluster's data",
+				 "Stop the server, move the directory \"quantadb\" out of the data directory, then start the server and join again.");
 		return;
 	}
 	make_identity(member, state);
@@ -230,8 +230,8 @@ store_membership(const QdbJoinResult *result, const QdbState *state)
 		!qdb_promise_store(state->epoch_open ? 0 : state->epoch) ||
 		(!copy && !qdb_begin_joining(why, sizeof(why))))
 	{
-		end_join(ERRCODE_IO_ERROR, why[0] != '\0' ? why : "could not store the promise",
-				 "Remove the new member from the cluster before you try again.");
+		end_join(ERRCODE_IO_ERROR, why[0] != '\0' ? why : "could not write the current election epoch to disk",
+				 "Remove the new member with quantadb_remove() before you try again.");
 		return;
 	}
 	qdb_keys_changed();
@@ -250,15 +250,15 @@ take_result(const QdbFrame *frame)
 	QdbState   *state;
 
 	if (!qdb_join_result_decode(frame->payload, frame->length, &result))
-		end_join(ERRCODE_PROTOCOL_VIOLATION, "malformed answer", NULL);
+		end_join(ERRCODE_PROTOCOL_VIOLATION, "received a malformed response from the peer", NULL);
 	else if (result.member == 0)
 		end_join(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
-				 result.why[0] != '\0' ? result.why : "malformed answer", NULL);
+				 result.why[0] != '\0' ? result.why : "received a malformed response from the peer", NULL);
 	else
 	{
 		state = palloc(sizeof(QdbState));
 		if (!qdb_state_decode(result.state, result.state_length, state))
-			end_join(ERRCODE_PROTOCOL_VIOLATION, "malformed answer", NULL);
+			end_join(ERRCODE_PROTOCOL_VIOLATION, "received a malformed response from the peer", NULL);
 		else
 			store_membership(&result, state);
 	}
@@ -285,7 +285,7 @@ qdb_join_turn(void)
 		if (frame.type == QDB_FRAME_JOIN_RESULT)
 			take_result(&frame);
 		else
-			end_join(ERRCODE_PROTOCOL_VIOLATION, "the peer does not speak this protocol", NULL);
+			end_join(ERRCODE_PROTOCOL_VIOLATION, "received an unexpected message type from the peer", NULL);
 	}
 	else if (qdb_channel_state(channel) == QDB_CHANNEL_FAILED)
 	{
@@ -295,7 +295,7 @@ qdb_join_turn(void)
 		end_join(ERRCODE_CONNECTION_FAILURE, why, NULL);
 	}
 	else if (qdb_co.now_us > deadline_us)
-		end_join(ERRCODE_CONNECTION_FAILURE, "no answer from the peer in time", NULL);
+		end_join(ERRCODE_CONNECTION_FAILURE, "timed out waiting for a response from the peer", NULL);
 }
 
 /* ---- the member's side ---- */
@@ -397,7 +397,7 @@ add_done(uint64 number, uint64 serial, bool known, QdbResult result)
 		stranger->added = true;
 	else if (!known || !passes(stranger, result))
 		answer_joiner(stranger, 0, known ? qdb_result_text(result) :
-					  "no answer from the Raft leader in time");
+					  "timed out waiting for the Raft leader");
 }
 
 /* Reads a JOIN into the command; NULL when well-formed and acceptable. */
@@ -412,19 +412,19 @@ judge_join(const QdbFrame *frame, QdbCommand *command)
 	const QdbToken *token;
 
 	if (join.command_format != QDB_COMMAND_FORMAT || join.state_format != QDB_STATE_FORMAT)
-		return "its version of quantadb does not fit this cluster's";
+		return "the quantadb version of the joining server is not compatible with the cluster";
 	command->token.id = join.token_id;
 	command->member = join.member;
 	if (!whole || !qdb_hash_secret(join.secret, command->token.secret_hash))
-		return "malformed request";
+		return "malformed join request";
 	if (join.system_identifier == GetSystemIdentifier() && !join.in_recovery)
-		return "it is a copy of the cluster's data that was started without standby.signal: "
-			"create that file and restart it, or join with a fresh server";
+		return "the joining server is a copy of the cluster's data that was started without standby.signal; "
+			"create that file and restart the server, or join a newly initialized server";
 	same = qdb_member_typed(qdb_co.state, join.member.name);
 	if (same != NULL)
 	{
-		snprintf(why, sizeof(why), "a member is named \"%s\" already; if it is gone for good, "
-				 "SELECT quantadb_remove('%s') there and join again", same->name, same->name);
+		snprintf(why, sizeof(why), "a member named \"%s\" already exists; if it is permanently lost, run "
+				 "quantadb_remove('%s') in the cluster and join again", same->name, same->name);
 		return why;
 	}
 	token = qdb_find_token(qdb_co.state, &command->token, qdb_unix_us());
@@ -454,7 +454,7 @@ try_join(QdbStranger *stranger)
 		why = qdb_result_text(QDB_BAD_TOKEN);
 	}
 	else if (!qdb_can_sign())
-		why = "this member cannot issue certificates: join through a voter";
+		why = "the contacted member cannot issue certificates; join through a voter";
 	if (why != NULL)
 	{
 		answer_joiner(stranger, 0, why);
@@ -465,7 +465,7 @@ try_join(QdbStranger *stranger)
 	command->time_us = qdb_unix_us();
 	stranger->vouched = true;
 	if (!qdb_propose(command, add_done, qdb_mesh_stranger_number(stranger), stranger->serial))
-		answer_joiner(stranger, 0, "too many commands are under way");
+		answer_joiner(stranger, 0, "too many cluster commands are in progress");
 }
 
 void

@@ -1,15 +1,16 @@
 /*-------------------------------------------------------------------------
  *
  * joiner.c
- *		Members that have joined and were never heard.
+ *		Remove new members that never connect.
  *
- * A joiner that gives up removes itself.  One that has died, or lost its connection, before it had
- * the answer does not even know that it is a member.  So who has let it in waits for a word of it, and
- * removes it where none comes: it may join again with a new token.
+ * A joining server that fails normally removes itself.  But if it crashes or
+ * loses its connection before it receives the response, it does not know that
+ * it is a member.  The member that admitted it therefore waits for it to
+ * connect, and removes it after a timeout.  The server can then join again
+ * with a new token.
  *
  * Process: coordinator.
  *
- *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
@@ -18,7 +19,7 @@
 #define SILENT_US			(20 * 1000 * 1000)
 #define RETRY_US			(1000 * 1000)
 
-/* Of the last ones that this process has let in. */
+/* Members that this process admitted recently. */
 static struct
 {
 	uint64		member;			/* 0: unused */
@@ -44,8 +45,8 @@ remove_joiner(const QdbMember *member)
 	QdbCommand	command = {.type = QDB_CMD_MEMBER_REMOVE,.membership = qdb_co.state->membership};
 
 	ereport(LOG,
-			(errmsg("[cluster] Removing node \"%s\": it was not heard since it joined", member->name),
-			 errhint("Join it again with a new token.")));
+			(errmsg("[cluster] removing node \"%s\" because it has not connected since it joined", member->name),
+			 errhint("Join the node again with a new token.")));
 	command.member.id = member->id;
 	strlcpy(command.node, member->name, sizeof(command.node));
 	(void) qdb_propose(&command, NULL, 0, 0);

@@ -1,16 +1,16 @@
 /*-------------------------------------------------------------------------
  *
  * leave.c
- *		quantadb_leave(): this server is no member any more, and keeps its data.
+ *		quantadb_leave(): end this server's membership and keep its data.
  *
- * Only who cannot take anything from the others leaves: the last member, which goes on as
- * an ordinary primary, and one that the others have removed, which goes on as an ordinary
- * standby.  A mark on disk says so before anything else happens; the crash cycle that
- * follows, or the next start, sets this library's folder aside (base/identity.c).
+ * A server may leave only if that cannot harm other members.  The last member
+ * continues as an ordinary primary, and a member that was removed continues as
+ * an ordinary standby.  A marker file is written first.  The crash restart
+ * that follows, or the next start, then moves the extension's directory aside
+ * (base/identity.c).
  *
  * Process: coordinator.
  *
- *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
@@ -21,7 +21,7 @@
 #define ANSWER_US		(200 * 1000)
 #define RETRY_US		(1000 * 1000)
 
-static int64 cycle_us = 0;
+static int64 restart_us = 0;
 
 void
 qdb_start_leave(int slot)
@@ -30,17 +30,18 @@ qdb_start_leave(int slot)
 
 	if (!qdb_shared->removed && !last)
 		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
-						   "the cluster has other members, which count on this one",
-						   "Remove this node with quantadb_remove() on another member, or remove the others first; then call quantadb_leave() here.");
+						   "the cluster has other members that depend on this node",
+						   "Remove this node with quantadb_remove() on another member, or remove the other "
+						   "members first. Then call quantadb_leave() on this node.");
 	else if (!qdb_shared->removed && !qdb_may_write())
 		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
-						   "this node is not the primary yet", "Try again when quantadb_status() says so.");
+						   "this node is not the primary yet", "Try again when quantadb_status() shows this node as the primary.");
 	else if (!qdb_left_store(!RecoveryInProgress()))
-		qdb_refuse_request(slot, ERRCODE_IO_ERROR, "could not store that this server leaves", "The server log names the file.");
+		qdb_refuse_request(slot, ERRCODE_IO_ERROR, "could not record on disk that this server is leaving the cluster", "See the server log for details.");
 	else
 	{
-		ereport(LOG, (errmsg("[cluster] This server leaves cluster %s for good", qdb_co.self.cluster_id)));
-		cycle_us = qdb_now_us() + ANSWER_US;
+		ereport(LOG, (errmsg("[cluster] this server is permanently leaving cluster %s", qdb_co.self.cluster_id)));
+		restart_us = qdb_now_us() + ANSWER_US;
 		qdb_answer_request(slot, 0, "");
 	}
 }
@@ -48,10 +49,14 @@ qdb_start_leave(int slot)
 void
 qdb_leave_tick(void)
 {
-	if (cycle_us == 0 || qdb_co.now_us < cycle_us)
+	if (restart_us == 0 || qdb_co.now_us < restart_us)
 		return;
-	/* Where the crash cycle cannot be had now, the next start does it. */
-	cycle_us = qdb_co.now_us + RETRY_US;
+
+	/*
+	 * If the crash restart is not possible, the next start completes the
+	 * work.
+	 */
+	restart_us = qdb_co.now_us + RETRY_US;
 	qdb_effects.slots_keep(NULL);
-	qdb_effects.demote("it has left its cluster");
+	qdb_effects.demote("this server has left its cluster");
 }

@@ -88,7 +88,7 @@ command_done(uint64 number, uint64 unused, bool known, QdbResult result)
 		waiter->changed = true;
 	else if (result != QDB_STALE && result != QDB_CHANGE_OPEN)
 		fail(slot, sqlstate_of(result), qdb_result_text(result),
-			 "The view quantadb_journal shows what the cluster decided lately.");
+			 "See quantadb_journal for recent changes in the cluster.");
 }
 
 static void
@@ -124,8 +124,8 @@ propose(int slot)
 	}
 	if (warning[0] != '\0')
 		strlcpy(waiter->warning, warning, sizeof(waiter->warning));
-	strlcpy(command.text, waiter->wish.remove ? "asked for with quantadb_remove" :
-			"asked for with quantadb_set_role", sizeof(command.text));
+	strlcpy(command.text, waiter->wish.remove ? "requested with quantadb_remove()" :
+			"requested with quantadb_set_role()", sizeof(command.text));
 	waiter->proposed = true;
 	waiter->catch_up_us = qdb_co.now_us + CATCH_UP_US;
 	if (!qdb_propose(&command, command_done, slot, 0))
@@ -152,12 +152,12 @@ turn(int slot)
 	else if (waiter->proposed || qdb_co.now_us < waiter->next_us)
 		return;
 	else if (catches_up(waiter))
-		succeed(slot, "it votes once it has caught up");
+		succeed(slot, "the node will become a voter once it has caught up");
 	else if (qdb_co.now_us > waiter->deadline_us)
 		fail(slot, ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN,
-			 waiter->changed ? "the change is not closed yet: the primary does not count by it" :
-			 "the cluster could not decide in time",
-			 "See quantadb_nodes and the view quantadb_journal; a majority of the voters must be there.");
+			 waiter->changed ? "the membership change was recorded, but has not yet taken effect on the primary" :
+			 "timed out waiting for the cluster to commit the membership change",
+			 "A majority of voters must be reachable. Check quantadb_nodes and quantadb_journal.");
 	else
 	{
 		waiter->next_us = qdb_co.now_us + RETRY_US;
@@ -209,6 +209,6 @@ qdb_end_wishes(void)
 			succeed(slot, "");
 		else
 			fail(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
-				 "this node was removed from the cluster", "Ask another member.");
+				 "this node was removed from the cluster", "Run the command on another member.");
 	}
 }

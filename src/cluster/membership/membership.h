@@ -17,11 +17,11 @@ extern void qdb_leave_tick(void);
 /* ---- init.c ---- */
 extern void qdb_start_init(int slot, const QdbRequest *request);
 
-/* Room for QDB_CLUSTER_ID_SIZE bytes; false: no random numbers. */
+/* The buffer must hold QDB_CLUSTER_ID_SIZE bytes.  Returns false if the random source fails. */
 extern bool qdb_make_cluster_id(char *cluster_id);
 
 /* ---- directory.c ---- */
-/* An empty folder for a new member's Raft.  False with why. */
+/* Create an empty Raft directory for a new member.  On failure, returns false and sets why. */
 extern bool qdb_make_folder(char *why, size_t why_size);
 extern void qdb_drop_folder(const char *path);
 
@@ -30,22 +30,22 @@ extern void qdb_start_join(int slot, const QdbRequest *request);
 extern void qdb_join_turn(void);
 extern QdbChannel *qdb_join_channel(void);
 
-/* A join is under way, its crash cycle included. */
+/* Is a join in progress, including its final crash restart? */
 extern bool qdb_join_pending(void);
 
-/* The other side: a stranger's JOIN frame. */
+/* The member's side: handle the JOIN frame of a server that is not yet a member. */
 extern void qdb_receive_join(QdbStranger *stranger, const QdbFrame *frame);
 extern void qdb_stranger_turn(QdbStranger *stranger);
 
 /* ---- token.c ---- */
 extern void qdb_start_token(int slot, const QdbRequest *request);
 
-/* False: no join token. */
+/* Returns false if the text is not a join token. */
 extern bool qdb_parse_token(const char *text, QdbTokenText *token);
 
 /* ---- joiner.c ---- */
 
-/* This member has let it in: it is to be heard soon. */
+/* Note that this node admitted the member, which must connect soon. */
 extern void qdb_expect_joiner(uint64 member);
 extern void qdb_joiners_tick(void);
 
@@ -55,15 +55,15 @@ extern void qdb_wishes_turn(void);
 extern void qdb_end_wishes(void);
 
 /* ---- removed.c ---- */
-/* The others have removed this member; who says so was believed. */
+/* Note that this member was removed.  The caller has verified the source of that information. */
 extern void qdb_learn_removal(void);
 extern void qdb_forget_removal(void);
 extern bool qdb_removal_learned(void);
 
-/* True: this node takes no part any more, nothing of this turn is left to do. */
+/* Returns true if this node has stopped taking part, and the rest of the tick must be skipped. */
 extern bool qdb_removal_turn(void);
 
-/* Instead of a member's turn: stays a standby that follows nobody. */
+/* The tick of a removed node, which remains a standby without a primary. */
 extern void qdb_removed_turn(void);
 
 /* ---- recover.c ---- */

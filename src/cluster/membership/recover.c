@@ -53,17 +53,19 @@ tell_loss(const QdbState *state, char *text, size_t size)
 	}
 	member = most == NULL ? NULL : qdb_member_by_id(state, most->member);
 	if (member == NULL)
-		snprintf(text, size, "This node's WAL ends at %X/%X. No other member was heard since it started: "
-				 "whatever they acknowledged together after that is lost.", LSN_FORMAT_ARGS(qdb_co.wal_end));
+		snprintf(text, size, "This node's WAL ends at %X/%X. No other member has reported a WAL position since this node started. "
+				 "Any transactions that the other members committed after that point are lost.",
+				 LSN_FORMAT_ARGS(qdb_co.wal_end));
 	else if (most->wal_end > qdb_co.wal_end)
-		snprintf(text, size, "This node's WAL ends at %X/%X. Node \"%s\", last heard %lld s ago, had it up to %X/%X: "
-				 "%llu bytes, and what was acknowledged without this node since, are lost.",
+		snprintf(text, size, "This node's WAL ends at %X/%X. Node \"%s\", last reached %lld s ago, had WAL up to %X/%X. Those %llu "
+				 "bytes are lost, as are any transactions committed without this node since then.",
 				 LSN_FORMAT_ARGS(qdb_co.wal_end), member->name,
 				 (long long) ((qdb_co.now_us - most->heard_us) / 1000000), LSN_FORMAT_ARGS(most->wal_end),
 				 (unsigned long long) (most->wal_end - qdb_co.wal_end));
 	else
-		snprintf(text, size, "This node's WAL ends at %X/%X, and nobody was heard to have more; the last was node \"%s\", %lld s ago. "
-				 "What others acknowledged without this node since is lost.",
+		snprintf(text, size, "This node's WAL ends at %X/%X, and no member is known to have more. The most "
+				 "advanced other member, node \"%s\", was last reached %lld s ago. Any transactions "
+				 "committed without this node since then are lost.",
 				 LSN_FORMAT_ARGS(qdb_co.wal_end), member->name,
 				 (long long) ((qdb_co.now_us - most->heard_us) / 1000000));
 }
@@ -122,7 +124,7 @@ qdb_finish_exchange(void)
 		return;
 	if (stat(QDB_RAFT_DIR, &st) != 0 && errno == ENOENT && stat(NEW_DIR, &st) == 0)
 	{
-		ereport(LOG, (errmsg("[cluster] The exchange of \"%s\" goes on", QDB_RAFT_DIR)));
+		ereport(LOG, (errmsg("[cluster] completing interrupted replacement of directory \"%s\"", QDB_RAFT_DIR)));
 		if (rename(NEW_DIR, QDB_RAFT_DIR) != 0)
 			ereport(ERROR, (errcode_for_file_access(),
 							errmsg("could not rename directory \"%s\" to \"%s\": %m", NEW_DIR, QDB_RAFT_DIR)));
@@ -205,16 +207,16 @@ refuse_recovery(const QdbState *state, const char **hint)
 
 	*hint = "Try again in a few seconds.";
 	if (restart_us != 0)
-		return "this node is recovering already";
+		return "quantadb_recover() is already in progress on this node";
 	if (self == NULL)
-		return "this node does not know its cluster yet";
+		return "this node has not loaded the cluster state yet";
 	if (has_majority(state))
 	{
-		*hint = "Wait for a primary, or use quantadb_promote(); see the view quantadb_nodes.";
-		return "a majority of the voters can be reached from here: nothing is lost";
+		*hint = "Wait for a primary to be elected, or use quantadb_promote(). Check the members in quantadb_nodes.";
+		return "a majority of voters is reachable from this node, so the cluster does not need to be recovered";
 	}
-	*hint = "Set quantadb.priority above 0, reload, or take another survivor.";
-	return self->priority <= 0 ? "its priority is 0, which means never primary" : NULL;
+	*hint = "Set quantadb.priority above 0 and reload, or use another surviving node.";
+	return self->priority <= 0 ? "this node cannot become primary because quantadb.priority is 0" : NULL;
 }
 
 void
@@ -225,15 +227,15 @@ qdb_start_recover(int slot, const QdbRequest *request)
 	char		loss[2 * QDB_REASON_SIZE];
 	char		answer[QDB_REQUEST_TEXT];
 	const char *refusal;
-	const char *hint = "Copy what it has with pg_basebackup and begin anew with quantadb_init().";
+	const char *hint = "Copy the data with pg_basebackup, and create a new cluster from the copy with quantadb_init().";
 	QdbRecovery recovery;
 
 	if (!qdb_raft_foresee(qdb_co.raft, state))
-		refusal = "its Raft log cannot be read";
+		refusal = "could not read the Raft log of this node";
 	else
 		refusal = refuse_recovery(state, &hint);
 	if (refusal == NULL && !fill_recovery(&recovery, request->text))
-		refusal = "there are no random numbers";
+		refusal = "could not generate a random cluster ID";
 	if (refusal != NULL)
 	{
 		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, refusal, hint);
@@ -242,12 +244,12 @@ qdb_start_recover(int slot, const QdbRequest *request)
 	tell_loss(state, loss, sizeof(loss));
 	if (!become_cluster(state, &recovery, why, sizeof(why)))
 	{
-		qdb_refuse_request(slot, ERRCODE_IO_ERROR, why, "Remove the cause and call it again.");
+		qdb_refuse_request(slot, ERRCODE_IO_ERROR, why, "Correct the problem and call quantadb_recover() again.");
 		if (qdb_co.raft == NULL)
 			proc_exit(1);
 		return;
 	}
-	ereport(LOG, (errmsg("[cluster] This node begins the new cluster %s; a majority of the old one was given up",
+	ereport(LOG, (errmsg("[cluster] creating new cluster %s from this node, abandoning the other members of the old cluster",
 						 qdb_co.self.cluster_id),
 				  errdetail("%s", loss)));
 	restart_us = qdb_now_us() + ANSWER_US;
@@ -281,7 +283,7 @@ qdb_recover_turn(void)
 	qdb_shared->seat.open_epoch = 0;
 	SpinLockRelease(&qdb_shared->mutex);
 	if (!RecoveryInProgress())
-		qdb_effects.demote("this node begins a new cluster");
+		qdb_effects.demote("this node is starting a new cluster");
 	proc_exit(1);
 }
 
@@ -294,7 +296,7 @@ qdb_finish_recovery(void)
 
 	if (self == NULL || strcmp(qdb_co.state->cluster_id, qdb_co.self.cluster_id) == 0)
 		return;
-	ereport(LOG, (errmsg("[cluster] This node belongs to the new cluster %s", qdb_co.state->cluster_id)));
+	ereport(LOG, (errmsg("[cluster] this node belongs to the new cluster %s", qdb_co.state->cluster_id)));
 	strlcpy(qdb_co.self.cluster_id, qdb_co.state->cluster_id, sizeof(qdb_co.self.cluster_id));
 	qdb_identity_store(&qdb_co.self);
 	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);

@@ -85,8 +85,8 @@ qdb_removal_turn(void)
 	next_us = qdb_co.now_us + RETRY_US;
 	if (!qdb_removed_store(&qdb_co.self))
 		return false;
-	ereport(LOG, (errmsg("[cluster] This node was removed from the cluster: it takes no part in it any more"),
-				  errhint("quantadb_join() with a new token makes it a member again.")));
+	ereport(LOG, (errmsg("[cluster] this node was removed from the cluster and no longer takes part in it"),
+				  errhint("To make this node a member again, call quantadb_join() with a new token.")));
 	qdb_end_wishes();
 	forget_cluster();
 	qdb_requests_begin();		/* nobody works on the others any more */
@@ -100,7 +100,7 @@ qdb_removed_turn(void)
 {
 	bool		in_recovery = RecoveryInProgress();
 
-	strlcpy(qdb_co.why_not, "it was removed from the cluster", sizeof(qdb_co.why_not));
+	strlcpy(qdb_co.why_not, "the node was removed from the cluster", sizeof(qdb_co.why_not));
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->node_state = QDB_NODE_STANDBY;
 	qdb_shared->seat.open_epoch = 0;

@@ -30,12 +30,12 @@ token_done(uint64 slot, uint64 unused, bool known, QdbResult result)
 		qdb_answer_request((int) slot, 0, texts[slot]);
 	else if (known && result == QDB_TOO_MANY)
 		qdb_refuse_request((int) slot, ERRCODE_CONFIGURATION_LIMIT_EXCEEDED,
-						   "there are 16 unused join tokens already",
-						   "Use one of them, or revoke it with quantadb_revoke_join_token(); the view quantadb_join_tokens lists them.");
+						   "the limit of 16 unused join tokens has been reached",
+						   "Use one of the tokens listed in quantadb_join_tokens, or revoke one with quantadb_revoke_join_token().");
 	else
 		qdb_refuse_request((int) slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
-						   known ? qdb_result_text(result) : "no answer from the Raft leader in time",
-						   "Ask for a token again; an unused one expires.");
+						   known ? qdb_result_text(result) : "timed out waiting for the Raft leader",
+						   "Request another token. Unused tokens expire automatically.");
 	memset(texts[slot], 0, sizeof(texts[slot]));
 }
 
@@ -49,14 +49,14 @@ qdb_start_token(int slot, const QdbRequest *request)
 	memset(&command, 0, sizeof(command));
 	if (request->text[0] != '\0' && !qdb_parse_role(request->text, &role))
 	{
-		qdb_refuse_request(slot, ERRCODE_INVALID_PARAMETER_VALUE, "no such role",
-						   "Roles are voter, witness and replica.");
+		qdb_refuse_request(slot, ERRCODE_INVALID_PARAMETER_VALUE, "unrecognized member role",
+						   "Valid roles are \"voter\", \"witness\", and \"replica\".");
 		return;
 	}
 	if (!qdb_new_secret(&token.id, token.secret) ||
 		!qdb_hash_secret(token.secret, command.token.secret_hash))
 	{
-		qdb_refuse_request(slot, ERRCODE_INTERNAL_ERROR, "could not make random numbers", NULL);
+		qdb_refuse_request(slot, ERRCODE_INTERNAL_ERROR, "could not generate a random token", NULL);
 		return;
 	}
 	if (role == QDB_ROLE_WITNESS)
@@ -74,5 +74,5 @@ qdb_start_token(int slot, const QdbRequest *request)
 	qdb_token_format(&token, texts[slot]);
 	if (!qdb_propose(&command, token_done, slot, 0))
 		qdb_refuse_request(slot, ERRCODE_CONFIGURATION_LIMIT_EXCEEDED,
-						   "too many commands are under way", "Try again.");
+						   "too many cluster commands are in progress", "Try again later.");
 }

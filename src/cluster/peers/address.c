@@ -1,15 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * address.c
- *		Where this node says that it is.
+ *		Keep this node's address up to date in the replicated state.
  *
- * PostgreSQL has an address list of its own, and by default only this machine is on it.  Then
- * nobody takes clients at the address that quantadb_nodes and the hint of a refused write name.  So
- * a node whose SQL port refuses there tells the cluster no such port (0).
+ * PostgreSQL has its own listen_addresses, which defaults to localhost.
+ * Clients then cannot connect to the address shown in quantadb_nodes and in
+ * the hint of a rejected write.  A node whose SQL port refuses connections at
+ * that address therefore advertises port 0.
  *
  * Process: coordinator.
  *
- *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
@@ -22,10 +22,10 @@
 #include "cluster/peers/peers.h"
 
 #define UPDATE_US			(1000 * 1000)
-#define LOOK_US				(10 * 1000 * 1000)
+#define CHECK_US			(10 * 1000 * 1000)
 #define MAX_WORD			256
 
-/* Is it one of these?  Names and addresses, separated by commas. */
+/* Is the address in this comma-separated list of host names and addresses? */
 static bool
 is_listed(const char *list, const struct sockaddr_storage *address)
 {
@@ -53,8 +53,10 @@ is_listed(const char *list, const struct sockaddr_storage *address)
 }
 
 /*
- * Of an address of this machine a refusal says that nobody gets in: within a machine it comes at once.
- * Another one may lead here through a router.  A pool may listen in PostgreSQL's place.
+ * Does the SQL port refuse connections at this address?  Only local addresses
+ * are tested, where a refusal is immediate and conclusive; any other address
+ * may be forwarded to this host.  We try to connect because a connection
+ * pooler may be listening in place of PostgreSQL.
  */
 static bool
 is_refused(const struct sockaddr_storage *address)
@@ -77,34 +79,34 @@ is_refused(const struct sockaddr_storage *address)
 	return error == ECONNREFUSED;
 }
 
-/* Where clients are sent to; 0: nowhere. */
+/* The SQL port to advertise, or 0 if clients cannot connect. */
 static uint16
-told_sql_port(void)
+advertised_sql_port(void)
 {
 	static int64 next_us = 0;
-	static bool told = true;
+	static bool advertised = true;
 	QdbAddresses found;
 	const char *why;
 	bool		open = false;
 
 	if (qdb_co.now_us < next_us)
-		return told ? (uint16) PostPortNumber : 0;
-	next_us = qdb_co.now_us + LOOK_US;
+		return advertised ? (uint16) PostPortNumber : 0;
+	next_us = qdb_co.now_us + CHECK_US;
 	if (qdb_find_host(qdb_advertise_host, 0, &found, &why) != QDB_LOOKUP_KNOWN)
 		found.n = 0;
 	for (int i = 0; i < found.n && !open; i++)
 		open = is_listed(ListenAddresses, &found.list[i]) || !is_refused(&found.list[i]);
 	open |= found.n == 0;
-	if (told && !open)
+	if (advertised && !open)
 		ereport(LOG,
-				(errmsg("[cluster] No clients are sent to this node: nobody listens at \"%s\" port %d",
+				(errmsg("[cluster] clients will not be directed to this node, because PostgreSQL is not listening on \"%s\" port %d",
 						qdb_advertise_host, PostPortNumber),
-				 errhint("Add the address to listen_addresses, and restart.")));
-	told = open;
-	return told ? (uint16) PostPortNumber : 0;
+				 errhint("Add the address to listen_addresses and restart the server.")));
+	advertised = open;
+	return advertised ? (uint16) PostPortNumber : 0;
 }
 
-/* The others learn where this node is when its settings have changed. */
+/* Propose an update if this node's address, ports or priority have changed. */
 void
 qdb_address_tick(void)
 {
@@ -115,7 +117,7 @@ qdb_address_tick(void)
 
 	if (member == NULL || qdb_co.now_us < next_us || qdb_raft_leader(qdb_co.raft) == 0)
 		return;
-	sql_port = qdb_is_witness() ? 0 : told_sql_port();
+	sql_port = qdb_is_witness() ? 0 : advertised_sql_port();
 	if (strcmp(member->host, qdb_advertise_host) == 0 && member->sql_port == sql_port &&
 		member->raft_port == qdb_raft_port && member->http_port == qdb_http_port &&
 		member->replication_port == qdb_replication_port && member->priority == qdb_priority)

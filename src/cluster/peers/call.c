@@ -1,19 +1,20 @@
 /*-------------------------------------------------------------------------
  *
  * call.c
- *		Members that have lost each other call on their own network.
+ *		Multicast discovery of members on the local network.
  *
- * Where all servers got other addresses while they were down, each looks for the others where nobody
- * is.  Then it calls: a multicast that no router passes on, from each address that it listens on,
- * with nothing in it but a number for the cluster, its member id and its port.  Who hears the call of
- * a missing member connects to where it came from, and believes only what is said
- * there under a certificate (seek.c).
+ * If all servers got new addresses while they were down, none can reach the
+ * others at the stored addresses.  Each then sends a link-local multicast
+ * announcement from every address that it listens on.  The announcement
+ * contains only a hash of the cluster ID, the member ID and the Raft port.  A
+ * node that receives one from a missing member connects to the sender, and
+ * trusts only what it learns over that authenticated connection (seek.c).
  *
- * The port is open only while a majority is missing, and not where quantadb.peers is set.
+ * The port is open only while a majority is unreachable, and never if
+ * quantadb.peers is set.
  *
  * Process: coordinator.
  *
- *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
@@ -28,13 +29,13 @@
 #include "cluster/internal.h"
 
 #define GROUP				"239.255.74.32"
-#define PORT				7432	/* one for all, whatever
-									 * quantadb.raft_port is */
+#define PORT				7432	/* fixed, independent of
+									 * quantadb.raft_port */
 #define MAGIC				0x43424451	/* "QDBC" */
 #define CALL_BYTES			18
 #define CALL_US				(1000 * 1000)
-#define RARELY_US			(10 * 1000 * 1000)
-#define OFTEN				60	/* so many calls before it calls rarely */
+#define SLOW_CALL_US		(10 * 1000 * 1000)
+#define FAST_CALLS			60	/* announcements before slowing down */
 
 static int	fd = -1;
 static struct in_addr from[QDB_HOST_ADDRESSES]; /* own addresses */
@@ -108,7 +109,7 @@ qdb_call_end(void)
 	next_us = 0;
 }
 
-/* Several servers of one machine may listen: each gets each call. */
+/* Several servers on one host may listen, and each receives every announcement. */
 static bool
 listen_for_calls(void)
 {
@@ -129,8 +130,9 @@ listen_for_calls(void)
 }
 
 /*
- * Before each call, since an address may come after this server has started.  Refused for one that has
- * gone, was joined before, or shares its interface with another.
+ * Called before each announcement, because an address may appear after the
+ * server has started.  Errors are expected for an address that has
+ * disappeared, has already joined, or shares its interface with another.
  */
 static void
 join_group(void)
@@ -169,13 +171,13 @@ qdb_call_tick(void)
 {
 	if (qdb_co.now_us < next_us)
 		return;
-	next_us = qdb_co.now_us + (ncalls < OFTEN ? CALL_US : RARELY_US);
+	next_us = qdb_co.now_us + (ncalls < FAST_CALLS ? CALL_US : SLOW_CALL_US);
 	find_own();
 	if (nfrom == 0 || (fd < 0 && !listen_for_calls()))
 		return;
 	join_group();
 	if (ncalls++ == 0)
-		ereport(LOG, (errmsg("[cluster] Calling the other members on this server's own network")));
+		ereport(LOG, (errmsg("[cluster] searching for other members on the local network by multicast")));
 	call();
 }
 

@@ -1,14 +1,14 @@
-/* call.h - members that have lost each other call on their own network */
+/* call.h - multicast discovery of members on the local network */
 #ifndef QDB_CLUSTER_PEERS_CALL_H
 #define QDB_CLUSTER_PEERS_CALL_H
 
 #include "core/typed.h"
 
-/* Now and then, while a majority is missing. */
+/* Called periodically while a majority is unreachable. */
 extern void qdb_call_tick(void);
 extern void qdb_call_end(void);
 
-/* Where a missing member has called from, with its Raft port; false: nobody has. */
+/* Get the address and Raft port announced by a missing member.  Returns false if there is none. */
 extern bool qdb_call_heard(QdbAddress *address);
 
 #endif							/* QDB_CLUSTER_PEERS_CALL_H */

@@ -86,7 +86,7 @@ qdb_make_certificates(uint8 *key_hash, char *why, size_t why_size)
 		qdb_store_key(QDB_CA_KEY, ca_key) && qdb_store_certificate(QDB_CA_CERT, ca) &&
 		qdb_store_node(key, cert);
 	if (!ok)
-		snprintf(why, why_size, "could not make certificates: %s", qdb_keys_error());
+		snprintf(why, why_size, "could not create certificates: %s", qdb_keys_error());
 	else
 		qdb_keys_changed();
 	EVP_PKEY_free(ca_key);
@@ -131,7 +131,7 @@ install(X509 *cert, EVP_PKEY *key)
 		return;
 	}
 	qdb_keys_changed();
-	ereport(LOG, (errmsg("[cluster] this node has a new certificate%s", rotated ? " and a new key" : "")));
+	ereport(LOG, (errmsg("[cluster] installed a new certificate%s for this node", rotated ? " and a new key" : "")));
 	if (rotated)
 	{
 		EVP_PKEY_free(new_key);
@@ -149,7 +149,7 @@ take_certificate(X509 *cert)
 	if (wanted != NULL && X509_check_private_key(cert, wanted) == 1)
 		install(cert, wanted);
 	else
-		ereport(LOG, (errmsg("[cluster] a certificate came that does not fit this node's key")));
+		ereport(LOG, (errmsg("[cluster] received a certificate that does not match this node's key")));
 	ERR_clear_error();
 	EVP_PKEY_free(key);
 }
@@ -207,7 +207,7 @@ announced(uint64 unused, uint64 unused2, bool known, QdbResult result)
 {
 	if (known && result != QDB_OK && result != QDB_UNCHANGED)
 	{
-		ereport(LOG, (errmsg("[cluster] a new key of this node was refused: %s", qdb_result_text(result))));
+		ereport(LOG, (errmsg("[cluster] the cluster rejected the new key of this node: %s", qdb_result_text(result))));
 		EVP_PKEY_free(new_key);
 		new_key = NULL;
 	}
@@ -295,7 +295,8 @@ judge_company_files(void)
 
 	if (!qdb_check_external_ca_files(qdb_node_name, why))
 		ereport(WARNING, (errmsg("[cluster] %s", why),
-						  errhint("Mend the files that quantadb.tls_cert_file, quantadb.tls_key_file and quantadb.tls_ca_file name, and reload.")));
+						  errhint("Correct the files specified by quantadb.tls_cert_file, quantadb.tls_key_file, "
+								  "and quantadb.tls_ca_file, and reload the configuration.")));
 	qdb_note_problem(QDB_PART_KEYS, why);
 }
 
@@ -314,12 +315,13 @@ qdb_certificates_reload(void)
 	{
 		ereport(LOG,
 				(errmsg("[cluster] the new certificate files cannot be used: %s", why),
-				 errhint("Mend the files and reload. Processes that run go on with those before; one that starts has none.")));
+				 errhint("Correct the files and reload the configuration. Until then, running processes "
+						 "keep the previous certificate, and new processes have none.")));
 		return;
 	}
 	qdb_keys_changed();
 	judge_company_files();
-	ereport(LOG, (errmsg("[cluster] the certificate files were read again")));
+	ereport(LOG, (errmsg("[cluster] reloaded the certificate files")));
 }
 
 void
@@ -343,7 +345,7 @@ qdb_certificates_begin(void)
 
 		qdb_note_problem(QDB_PART_KEYS, qdb_keys_error());
 		ereport(LOG, (errmsg("[cluster] this member has no usable certificate: %s", qdb_keys_error()),
-					  errhint("Without it no member talks to this one: %s.",
+					  errhint("This node cannot communicate with other members until you %s.",
 							  locked ? "correct quantadb.key_passphrase_command and restart" :
 							  "restore the file, or remove the member and join it again")));
 	}
@@ -420,7 +422,7 @@ take_authority_key(const QdbFrame *frame)
 
 	if (access(QDB_CA_KEY, F_OK) != 0 && key != NULL && ca != NULL && X509_check_private_key(ca, key) == 1 &&
 		!qdb_store_key(QDB_CA_KEY, key))
-		ereport(LOG, (errmsg("[cluster] could not store the authority's key: %s", qdb_keys_error())));
+		ereport(LOG, (errmsg("[cluster] could not store the CA key: %s", qdb_keys_error())));
 	ERR_clear_error();
 	EVP_PKEY_free(key);
 	X509_free(ca);

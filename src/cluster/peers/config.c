@@ -20,8 +20,8 @@
 #include "base/configs.h"
 #include "cluster/peers/peers.h"
 
-#define TURN_US			(100 * 1000)
-#define SETTLE_US		(2 * 1000 * 1000)	/* for reloads of several members */
+#define TICK_US			(100 * 1000)
+#define SETTLE_US		(2 * 1000 * 1000)	/* time to reload several members */
 
 static char *own = NULL;
 static uint64 own_version = 0;
@@ -64,7 +64,7 @@ note_differences(QdbPeer *peer, const QdbMember *member)
 	if (digest == 0 || peer->differences_due_us == 0 || qdb_co.now_us < peer->differences_due_us)
 		return;
 	peer->differences_due_us = 0;
-	qdb_note_event("differs", member->name, psprintf("differs from the primary in %s", names));
+	qdb_note_event("differs", member->name, psprintf("configuration differs from the primary in %s", names));
 }
 
 void
@@ -74,7 +74,7 @@ qdb_config_tick(void)
 
 	if (qdb_co.now_us < next_us || qdb_is_witness())
 		return;
-	next_us = qdb_co.now_us + TURN_US;
+	next_us = qdb_co.now_us + TICK_US;
 	refresh_own();
 	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
 	{

@@ -49,22 +49,22 @@ qdb_judge_hello(const QdbHello *hello, const QdbChannel *channel)
 	const char *why;
 
 	if (strcmp(hello->cluster_id, qdb_co.self.cluster_id) != 0)
-		return "it belongs to another cluster";
+		return "the node belongs to another cluster";
 	why = qdb_judge_certificate(qdb_co.state, qdb_channel_peer(channel), qdb_co.self.cluster_id,
 								hello->member, hello->incarnation, hello->name);
 	if (why != NULL)
 		return why;
 	if (hello->system_identifier != qdb_co.self.system_identifier)
-		return "it has another system identifier";
+		return "the node has a different database system identifier";
 	if (hello->member == 0 || hello->member == qdb_co.self.member)
-		return "it has a wrong member id";
+		return "the node sent an invalid member ID";
 	if (member == NULL && hello->member < qdb_co.state->next_member_id)
-		return "it was removed from the cluster";
+		return "the node was removed from the cluster";
 	if (member != NULL && member->incarnation != hello->incarnation)
-		return "it has another incarnation than the member it names";
+		return "the node's data directory is not the one registered for this member";
 	if (peer != NULL && peer->boot != 0 &&
 		(peer->incarnation != hello->incarnation ? member == NULL : hello->boot < peer->boot))
-		return "a later boot of it has been seen";
+		return "a more recently started instance of this node has already connected";
 	return NULL;
 }
 
@@ -131,5 +131,5 @@ qdb_log_refusal(const QdbHello *hello, const QdbChannel *channel, const char *wh
 	last[i].member = hello->member;
 	last[i].why = why;
 	last[i].at_us = qdb_co.now_us;
-	ereport(LOG, (errmsg("[cluster] Refused node %s: %s", hello->name, why)));
+	ereport(LOG, (errmsg("[cluster] rejected connection from node %s: %s", hello->name, why)));
 }

@@ -1,22 +1,23 @@
 /*-------------------------------------------------------------------------
  *
  * level.c
- *		What the members' versions know (core/level.h).
+ *		Track the cluster version ("level") that each member supports
+ *		(core/level.h).
  *
- * A heartbeat says it, in a way that 0.1.0 skips.  The cluster's level rises only when
- * something needs it, so that an upgrade can be taken back until then.
+ * Heartbeats carry the level in a form that 0.1.0 ignores.  The cluster's
+ * level is raised only when a feature needs it, so that an upgrade can be
+ * rolled back until then.
  *
- *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
 #include "cluster/peers/peers.h"
 #include "core/level.h"
 
-#define TAKE_BACK_US		(INT64CONST(24) * 3600 * 1000 * 1000)
+#define ROLLBACK_WINDOW_US	(INT64CONST(24) * 3600 * 1000 * 1000)
 #define RETRY_US			(10 * 1000 * 1000)
 
-/* All members, also those that are not here now: their last word counts. */
+/* All members count.  For one that is disconnected, its last reported level is used. */
 QdbLevelAnswer
 qdb_ask_level(uint32 level)
 {
@@ -61,17 +62,18 @@ qdb_note_level(QdbPeer *peer, const QdbHeartbeat *beat)
 	if (!qdb_peer_is_old(peer))
 		return;
 	peer->able = false;
-	strlcpy(peer->why_not, "its version of quantadb is older than what the cluster uses", sizeof(peer->why_not));
+	strlcpy(peer->why_not, "the node's quantadb version is older than the cluster requires", sizeof(peer->why_not));
 	if (!was_old)
 		ereport(LOG,
-				(errmsg("[cluster] %s takes no part in decisions: %s", qdb_member_label(peer->member), peer->why_not),
-				 errhint("Install the version there that the other members have, and restart it.")));
+				(errmsg("[cluster] %s is excluded from elections: %s", qdb_member_label(peer->member), peer->why_not),
+				 errhint("Upgrade quantadb on that node to the version that the other members run, and restart it.")));
 }
 
 /*
- * Servers without the library can follow a cluster whose epoch records have the newer form
- * (epoch_record.c), which needs the level.  An upgraded cluster gets it once its leader has run
- * this version for a while: until then the upgrade can be taken back.
+ * Servers without the library can follow a cluster only if its epoch records
+ * have the newer format (epoch_record.c), which needs the level.  An upgraded
+ * cluster is raised to it once the leader has run this version for a day.
+ * Until then the upgrade can be rolled back.
  */
 void
 qdb_level_tick(void)
@@ -79,7 +81,7 @@ qdb_level_tick(void)
 	static int64 next_us = 0;
 
 	if (qdb_co.state->level >= QDB_LEVEL || qdb_co.now_us < next_us ||
-		qdb_co.now_us - qdb_co.started_us < TAKE_BACK_US || !qdb_is_raft_leader())
+		qdb_co.now_us - qdb_co.started_us < ROLLBACK_WINDOW_US || !qdb_is_raft_leader())
 		return;
 	next_us = qdb_co.now_us + RETRY_US;
 	(void) qdb_ask_level(QDB_LEVEL);

@@ -243,14 +243,14 @@ note_boot(QdbPeer *peer, const QdbHello *hello)
 	peer->gone = false;
 }
 
-static const char *const already_here = "another connection of it is alive";
+static const char *const already_here = "the node already has an active connection";
 
 /* A stranger's HELLO: it becomes the incoming channel of its peer, or is refused. */
 static void
 admit_peer(QdbStranger *stranger, const QdbFrame *frame)
 {
 	QdbHello	hello = {0};
-	const char *why = "its HELLO is malformed";
+	const char *why = "malformed handshake message";
 	QdbPeer    *peer = NULL;
 	struct sockaddr_storage address;
 
@@ -260,7 +260,7 @@ admit_peer(QdbStranger *stranger, const QdbFrame *frame)
 	{
 		peer = make_peer(hello.member);
 		if (peer == NULL)
-			why = "there are too many peers";
+			why = "too many nodes are connected";
 		else if (peer->in != NULL && peer->boot == hello.boot &&
 				 qdb_co.now_us - peer->heard_us < 2000L * qdb_heartbeat_ms)
 			why = already_here;
@@ -350,7 +350,7 @@ take_answer(QdbPeer *peer)
 			return;
 		}
 		if (!peer->out_up)
-			ereport(LOG, (errmsg("[cluster] Connected to node %s", hello.name)));
+			ereport(LOG, (errmsg("[cluster] connected to node %s", hello.name)));
 		if (!peer->out_up && qdb_channel_address(peer->out, &address))
 			qdb_note_host(peer->host, &address, true);
 		peer->out_up = true;
@@ -393,7 +393,7 @@ lose_out(QdbPeer *peer)
 	int64		pause_us = RETRY_US;
 
 	if (was_up)
-		ereport(LOG, (errmsg("[cluster] Lost the connection to node %s: %s",
+		ereport(LOG, (errmsg("[cluster] lost connection to node %s: %s",
 							 peer_name(peer), qdb_channel_error(peer->out))));
 	close_out(peer);
 	if (refused && still_speaks(peer))

@@ -19,37 +19,37 @@ extern void qdb_wanted_limits(int32 *wanted);
 /* ---- level.c ---- */
 typedef enum QdbLevelAnswer
 {
-	QDB_LEVEL_READY,			/* the state has it */
-	QDB_LEVEL_COMES,			/* ask again in a moment */
-	QDB_LEVEL_LACKS				/* a member does not know it */
+	QDB_LEVEL_READY,			/* the cluster has reached the level */
+	QDB_LEVEL_COMES,			/* ask again shortly */
+	QDB_LEVEL_LACKS				/* a member does not support it */
 } QdbLevelAnswer;
 
-/* May what needs this level be proposed?  The leader raises the cluster's level for it. */
+/* May a command that needs this level be proposed?  On the leader, also proposes raising the level. */
 extern QdbLevelAnswer qdb_ask_level(uint32 level);
 
-/* Each turn: raises it where nothing asks for it. */
+/* Raise the level after a delay, even if no command needs it. */
 extern void qdb_level_tick(void);
 
-/* What a heartbeat says of the sender's version. */
+/* Record the level reported in a peer's heartbeat. */
 extern void qdb_note_level(QdbPeer *peer, const QdbHeartbeat *beat);
 
-/* It came back with an older version than the cluster's state needs: it takes no part. */
+/* True if the peer runs an older version than the cluster requires, and is therefore excluded. */
 extern bool qdb_peer_is_old(const QdbPeer *peer);
 
 /* ---- certificates.c ---- */
-/* Authority, key and certificate of a new cluster's first member.  False with why. */
+/* Create the CA, key and certificate of the first member.  On failure, returns false and sets why. */
 extern bool qdb_make_certificates(uint8 *key_hash, char *why, size_t why_size);
 
-/* Renews what is due, before any connection; then with each turn. */
+/* Renew certificates that are due: at startup before any connection, then on every tick. */
 extern void qdb_certificates_begin(void);
 extern void qdb_certificates_turn(void);
 extern void qdb_certificates_reload(void);
 extern void qdb_receive_certificate_frame(QdbPeer *peer, const QdbFrame *frame);
 
-/* Has this node the authority's key?  Also true where none is needed. */
+/* Does this node have the CA key?  Also true if none is needed. */
 extern bool qdb_can_sign(void);
 
-/* The certificate of a member that was let in; PEM length, 0: failed. */
+/* Issue the certificate of an admitted member.  Returns the PEM length, or 0 on failure. */
 extern int	qdb_sign_joiner(const QdbMember *member, EVP_PKEY *public_key, char *pem, size_t size);
 
 /* ---- address.c ---- */
@@ -58,7 +58,7 @@ extern void qdb_address_tick(void);
 /* ---- seek.c ---- */
 extern void qdb_seek_tick(void);
 
-/* Why this node is not in the replicated state: who is not found, and where. */
+/* Explain why this node is not in the replicated state, naming an unreachable member if any. */
 extern const char *qdb_not_found(void);
 
 /* ---- config.c ---- */

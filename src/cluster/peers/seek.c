@@ -1,17 +1,17 @@
 /*-------------------------------------------------------------------------
  *
  * seek.c
- *		Finds members that are not where the cluster knows them.
+ *		Find members whose addresses have changed.
  *
- * Where one server moves, it tells the others.  Where all have moved while they were
- * down, nobody can: each asks at addresses that are nobody's any more.  On one network they
- * call each other (call.c); else the operator names them in quantadb.peers.  Who answers there says in
- * its HELLO who it is and where it listens, and its certificate vouches for that; from then on the mesh
- * connects as ever.
+ * A single server that moves informs the others.  If all servers moved while
+ * they were down, every stored address is stale.  On a single network they
+ * find each other by multicast (call.c); otherwise the operator lists them in
+ * quantadb.peers.  The node that answers sends its identity and address in its
+ * HELLO, which its certificate authenticates.  From then on the mesh connects
+ * as usual.
  *
  * Process: coordinator.
  *
- *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
@@ -25,9 +25,9 @@
 #define ANSWER_US			(2 * 1000 * 1000)
 
 static QdbChannel *channel = NULL;	/* to one address at a time */
-static bool greeted = false;
+static bool hello_sent = false;
 
-/* A member that cannot be connected to, and has not been heard for a while; NULL: none. */
+/* A member with no outgoing connection that has been silent for a while, or NULL. */
 static const QdbPeer *
 missing_peer(void)
 {
@@ -42,11 +42,14 @@ missing_peer(void)
 	return NULL;
 }
 
-/* The addresses of the setting in turn, or without one who has called; false: there is none. */
+/*
+ * Get the next address from quantadb.peers, or from a multicast announcement
+ * if that is not set.  Returns false if there is none.
+ */
 static bool
 next_address(QdbAddress *address)
 {
-	static int	turn = 0;
+	static int	position = 0;
 	char	   *copy = pstrdup(qdb_peers);
 	char	   *save = NULL;
 	char		why[QDB_REASON_SIZE];
@@ -56,62 +59,63 @@ next_address(QdbAddress *address)
 		return qdb_call_heard(address);
 	for (char *text = strtok_r(copy, ",", &save); text != NULL; text = strtok_r(NULL, ",", &save))
 	{
-		if (i++ == turn && qdb_read_address(text, (uint16) qdb_raft_port, address, why))
+		if (i++ == position && qdb_read_address(text, (uint16) qdb_raft_port, address, why))
 		{
-			turn++;
+			position++;
 			return true;
 		}
 	}
-	turn = 0;
+	position = 0;
 	return false;
 }
 
 static void
-leave(void)
+close_probe(void)
 {
 	qdb_channel_close(channel);
 	channel = NULL;
-	greeted = false;
+	hello_sent = false;
 }
 
 static void
-listen_for_answer(void)
+poll_probe(void)
 {
 	QdbFrame	frame;
 	QdbHello	hello;
 
 	qdb_channel_drive(channel);
-	if (!greeted && qdb_channel_state(channel) == QDB_CHANNEL_UP)
-		greeted = qdb_send_hello(channel);
-	if (greeted && qdb_channel_receive(channel, &frame))
+	if (!hello_sent && qdb_channel_state(channel) == QDB_CHANNEL_UP)
+		hello_sent = qdb_send_hello(channel);
+	if (hello_sent && qdb_channel_receive(channel, &frame))
 	{
 		if (frame.type == QDB_FRAME_HELLO && qdb_read_hello(&frame, &hello) &&
 			qdb_judge_hello(&hello, channel) == NULL)
 			qdb_mesh_met(&hello);
-		leave();
+		close_probe();
 	}
 	else if (qdb_channel_state(channel) == QDB_CHANNEL_FAILED ||
 			 qdb_co.now_us - qdb_channel_created_us(channel) > ANSWER_US)
-		leave();
+		close_probe();
 }
 
-/* Once for each start: who was heard since is missed elsewhere. */
+/* Log once per start.  Members that have connected since then are reported by watch.c. */
 static void
-tell(const QdbPeer *peer)
+log_unreachable(const QdbPeer *peer)
 {
-	static uint64 told[QDB_MAX_MEMBERS];
+	static uint64 logged[QDB_MAX_MEMBERS];
 	char		address[QDB_ADDRESS_SIZE];
 	int			i = 0;
 
-	while (i < QDB_MAX_MEMBERS && told[i] != 0 && told[i] != peer->member)
+	while (i < QDB_MAX_MEMBERS && logged[i] != 0 && logged[i] != peer->member)
 		i++;
-	if (peer->heard_us != 0 || i == QDB_MAX_MEMBERS || told[i] != 0)
+	if (peer->heard_us != 0 || i == QDB_MAX_MEMBERS || logged[i] != 0)
 		return;
-	told[i] = peer->member;
+	logged[i] = peer->member;
 	qdb_write_address(peer->host, (uint16) peer->port, address);
 	ereport(LOG,
-			(errmsg("[cluster] Member " UINT64_FORMAT " is not found at %s", peer->member, address),
-			 errhint("If all servers have new addresses and are not on one network, name those of the others in quantadb.peers on each server, and reload.")));
+			(errmsg("[cluster] could not reach member " UINT64_FORMAT " at %s", peer->member, address),
+			 errhint("If all servers have new addresses and are not on the same network, list the addresses of the "
+					 "other servers in quantadb.peers on each server, and reload the configuration.")));
 }
 
 void
@@ -123,7 +127,7 @@ qdb_seek_tick(void)
 
 	if (channel != NULL)
 	{
-		listen_for_answer();
+		poll_probe();
 		return;
 	}
 	if (qdb_co.now_us < next_us)
@@ -136,7 +140,7 @@ qdb_seek_tick(void)
 		qdb_call_tick();
 	if (peer == NULL)
 		return;
-	tell(peer);
+	log_unreachable(peer);
 	if (next_address(&address) &&
 		(strcmp(address.host, qdb_advertise_host) != 0 || address.port != qdb_raft_port))
 		channel = qdb_channel_connect(address.host, address.port);
@@ -150,9 +154,10 @@ qdb_not_found(void)
 	char		address[QDB_ADDRESS_SIZE];
 
 	if (peer == NULL)
-		return "it is not in the replicated state yet";
+		return "the node has not loaded the cluster state yet";
 	qdb_write_address(peer->host, (uint16) peer->port, address);
-	snprintf(text, sizeof(text), "it is not in the replicated state yet: member " UINT64_FORMAT
-			 " is not found at %s (see quantadb.peers)", peer->member, address);
+	snprintf(text, sizeof(text),
+			 "the node has not loaded the cluster state yet: could not reach member " UINT64_FORMAT " at %s (see quantadb.peers)",
+			 peer->member, address);
 	return text;
 }

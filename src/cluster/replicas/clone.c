@@ -81,8 +81,8 @@ qdb_start_resync(QdbResyncTask task)
 	bgw.bgw_main_arg = Int32GetDatum((int32) task);
 	bgw.bgw_notify_pid = MyProcPid;
 	if (!RegisterDynamicBackgroundWorker(&bgw, &worker))
-		ereport(LOG, (errmsg("[cluster] No background worker is free for a clone"),
-					  errhint("Raise max_worker_processes.")));
+		ereport(LOG, (errmsg("[cluster] could not start resynchronization: no background worker slot is free"),
+					  errhint("Increase max_worker_processes.")));
 	MemoryContextSwitchTo(old);
 }
 
@@ -138,7 +138,7 @@ qdb_begin_joining(char *why, size_t why_size)
 {
 	if (!qdb_pending_store(&qdb_co.self))
 	{
-		snprintf(why, why_size, "could not store the identity");
+		snprintf(why, why_size, "could not write the node identity file");
 		return false;
 	}
 	if (!qdb_open_raft(why, why_size))
@@ -161,12 +161,12 @@ qdb_resume_joining(void)
 	qdb_co.self.boot++;
 	if (!qdb_pending_store(&qdb_co.self) || !qdb_open_raft(why, sizeof(why)))
 	{
-		ereport(LOG, (errmsg("[cluster] Joining does not go on: %s", why)));
+		ereport(LOG, (errmsg("[cluster] could not resume joining the cluster: %s", why)));
 		memset(&qdb_co.self, 0, sizeof(qdb_co.self));
 		return;
 	}
 	qdb_certificates_begin();
-	ereport(LOG, (errmsg("[cluster] Joining as member %llu goes on",
+	ereport(LOG, (errmsg("[cluster] resuming interrupted join as member %llu",
 						 (unsigned long long) qdb_co.self.member)));
 	take_part();
 }
@@ -182,7 +182,7 @@ left(uint64 a, uint64 b, bool known, QdbResult result)
 static void
 stop_joining(void)
 {
-	ereport(LOG, (errmsg("[cluster] Joining was given up: %s", read_clone().reason)));
+	ereport(LOG, (errmsg("[cluster] could not join the cluster: %s", read_clone().reason)));
 	(void) qdb_pending_remove();
 	(void) unlink(QDB_DIR "/promise");
 	qdb_close_raft();
@@ -242,7 +242,7 @@ note_source(const QdbCloneStatus *clone)
 		return;
 	noted_epoch = clone->epoch;
 	noted_source = clone->source;
-	snprintf(reason, sizeof(reason), "gets its data from %s", source->name);
+	snprintf(reason, sizeof(reason), "copying data from %s", source->name);
 	qdb_note_event("clone", qdb_co.self.name, reason);
 }
 
@@ -250,9 +250,9 @@ static void
 describe(const QdbCloneStatus *clone, char *text)
 {
 	if (clone->reason[0] != '\0' && clone->phase < QDB_CLONE_COPYING)
-		snprintf(text, QDB_REASON_SIZE, "its data is being cloned: %.200s", clone->reason);
+		snprintf(text, QDB_REASON_SIZE, "the node is being cloned: %.200s", clone->reason);
 	else
-		snprintf(text, QDB_REASON_SIZE, "its data is being cloned");
+		snprintf(text, QDB_REASON_SIZE, "the node is being cloned");
 }
 
 /* The others have removed it while it joins. */
@@ -277,7 +277,7 @@ end_unwanted(const QdbCloneStatus *clone)
 	}
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->clone.phase = QDB_CLONE_FAILED;
-	strlcpy(qdb_shared->clone.reason, "it was removed from the cluster", QDB_REASON_SIZE);
+	strlcpy(qdb_shared->clone.reason, "the node was removed from the cluster", QDB_REASON_SIZE);
 	SpinLockRelease(&qdb_shared->mutex);
 }
 
@@ -376,7 +376,7 @@ finish_clone(void)
 	looked = true;
 	if (stat(QDB_CLONE_DONE, &st) != 0)
 		return;
-	qdb_note_event("clone_done", qdb_co.self.name, "has the cluster's data and catches up");
+	qdb_note_event("clone_done", qdb_co.self.name, "the clone is complete, and the node is catching up");
 	qdb_start_resync(QDB_RESYNC_CLEAN);
 }
 
@@ -402,7 +402,7 @@ cancel_if_streaming(void)
 			(void) kill(pid, SIGTERM);
 		return true;
 	}
-	ereport(LOG, (errmsg("[cluster] canceled the clone, because this node streams from the new primary")));
+	ereport(LOG, (errmsg("[cluster] canceled the clone, because this node is streaming from the new primary")));
 	wanted = false;
 	since_us = 0;
 	set_phase(QDB_CLONE_NONE);
@@ -418,7 +418,7 @@ qdb_clone_turn(void)
 
 	finish_clone();
 	if (!wanted && is_due_again())
-		qdb_want_clone("the last attempt failed");
+		qdb_want_clone("retrying after a failed clone");
 
 	/* Each new primary is tried, also while a clone is under way. */
 	if (lacks_wal())
@@ -429,8 +429,8 @@ qdb_clone_turn(void)
 		qdb_shared->target.member = 0;
 		qdb_shared->receiver.refused_by = 0;
 		SpinLockRelease(&qdb_shared->mutex);
-		qdb_set_problem("WAL that it needs was removed on the primary: needs a clone");
-		qdb_want_clone("WAL that it needs was removed on the primary");
+		qdb_set_problem("required WAL was removed on the primary, the node needs a clone");
+		qdb_want_clone("required WAL was removed on the primary");
 	}
 	if (!wanted || cancel_if_streaming())
 		return;

@@ -161,7 +161,7 @@ take_failure(void)
 		failures++;
 	else if (unserved++ < SOON_TRIES)
 		not_before_us = qdb_co.now_us + SOON_US;
-	snprintf(text, sizeof(text), "%.120s; the rewind did not work: %.100s", wanted_why, status.reason);
+	snprintf(text, sizeof(text), "%.120s; the rewind failed: %.100s", wanted_why, status.reason);
 	qdb_set_problem(text);
 	if (!status.unreachable)
 		qdb_note_event("rewind_failed", qdb_co.self.name, status.reason);
@@ -187,7 +187,7 @@ watch_recovery(const QdbGrant *grant)
 		since_us = qdb_co.now_us;
 	}
 	else if (qdb_co.now_us - since_us > STUCK_US)
-		qdb_want_clone("recovery waits for WAL that is not here and has not reached a consistent state");
+		qdb_want_clone("recovery cannot reach a consistent state because required WAL is missing");
 }
 
 void
@@ -222,7 +222,7 @@ qdb_ladder_turn(void)
 			qdb_start_resync(QDB_RESYNC_REWIND);
 			break;
 		case QDB_RUNG_CLONE:
-			qdb_want_clone(useless ? qdb_shared->rewind.reason : "rewinds did not bring it back");
+			qdb_want_clone(useless ? qdb_shared->rewind.reason : "repeated rewinds did not resynchronize the node");
 			break;
 	}
 }

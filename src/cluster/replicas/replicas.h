@@ -27,35 +27,38 @@ extern void qdb_retention_turn(void);
 extern XLogRecPtr qdb_own_redo(void);
 
 /* ---- clone.c ---- */
-/* Join by a clone: self is stored as pending, Raft opened, the worker started. */
+/* Start joining by a clone: store the pending identity and open Raft. */
 extern bool qdb_begin_joining(char *why, size_t why_size);
 
-/* At the start of the coordinator: goes on with what a restart interrupted. */
+/* At coordinator startup, resume a join that was interrupted by a restart. */
 extern void qdb_resume_joining(void);
 
-/* A turn of a node that joins; and of a member, for its clone. */
+/* Advance the clone of a joining node, and of an existing member. */
 extern void qdb_joining_turn(void);
 extern void qdb_clone_turn(void);
 
-/* The resync worker, one at a time, for one task. */
+/* The resync worker.  Only one runs at a time, and it performs a single task. */
 extern void qdb_start_resync(QdbResyncTask task);
 extern bool qdb_resync_running(void);
 extern bool qdb_resync_may_start(void);
 extern bool qdb_clone_wanted(void);
 
 /* ---- ladder.c ---- */
-/* This node has replayed past the fork; or it can follow after all. */
+/* Request a rewind because replay has passed the timeline switch point, or withdraw the request. */
 extern void qdb_want_rewind(const char *reason);
 extern void qdb_forget_rewind(void);
 
-/* Puts into the journal what a trim has thrown away, if there is news. */
+/* Record in the journal any WAL that a trim has discarded since the last call. */
 extern void qdb_note_trim(void);
 extern void qdb_ladder_turn(void);
 
-/* This member's data cannot follow the primary's. */
+/* Request a clone because this member's data cannot follow the primary. */
 extern void qdb_want_clone(const char *reason);
 
-/* Under the mutex: a clone is being committed, nothing is promised or followed (I11). */
+/*
+ * True while a clone is being committed, when the node must neither promise an
+ * epoch nor stream (I11).  The caller must hold the mutex.
+ */
 #define qdb_clone_holds()	(qdb_shared->clone.phase == QDB_CLONE_STAGED)
 
 #endif							/* QDB_CLUSTER_REPLICAS_H */

@@ -81,7 +81,7 @@ note_released(QdbPeer *peer, const QdbMember *member, XLogRecPtr from)
 		return;
 	peer->released = true;
 	snprintf(reason, sizeof(reason),
-			 "needs WAL from %X/%X on, which is past quantadb.wal_retention_limit: a clone is due",
+			 "the node needs WAL from %X/%X, which exceeds quantadb.wal_retention_limit, and will have to be cloned",
 			 LSN_FORMAT_ARGS(peer->needs));
 	qdb_note_event("wal_released", member->name, reason);
 }
@@ -97,7 +97,7 @@ note_beyond_help(QdbPeer *peer, const QdbMember *member, XLogRecPtr from)
 	if (told || !peer->beyond_help)
 		return;
 	snprintf(reason, sizeof(reason),
-			 "lacks WAL from %X/%X on, which the witness %s no longer keeps: it cannot take over before it has caught up",
+			 "the node needs WAL from %X/%X, which the witness %s no longer keeps, and cannot become primary until it has caught up",
 			 LSN_FORMAT_ARGS(peer->wal_end), qdb_co.self.name);
 	qdb_note_event("wal_released", member->name, reason);
 }
@@ -111,8 +111,8 @@ relieve_witness(const QdbPeer *peer, const QdbMember *member)
 	if (!member->witness || peer->kept_from <= Max(asked_at, peer->redo) || peer->kept_from <= qdb_own_redo())
 		return;
 	asked_at = qdb_co.wal_end;
-	ereport(LOG, (errmsg("[cluster] Starting a checkpoint, since the witness \"%s\" is at its limit of WAL", member->name),
-				  errhint("Raise quantadb.wal_retention_limit there above max_wal_size here.")));
+	ereport(LOG, (errmsg("[cluster] requesting a checkpoint because witness \"%s\" has reached its WAL retention limit", member->name),
+				  errhint("Set quantadb.wal_retention_limit on the witness higher than max_wal_size on the primary.")));
 	RequestCheckpoint(CHECKPOINT_FAST | CHECKPOINT_FORCE);
 }
 
@@ -148,7 +148,7 @@ note_archive_gap(void)
 	SpinLockRelease(&qdb_shared->mutex);
 	if (archive.gap_to != InvalidXLogRecPtr)
 		qdb_note_event("archive_gap", qdb_co.self.name,
-					   psprintf("the archive lacks WAL from %X/%X to %X/%X, which this node does not have: take a new base backup",
+					   psprintf("the archive lacks WAL from %X/%X to %X/%X, which this node does not have; take a new base backup",
 								LSN_FORMAT_ARGS(archive.gap_from), LSN_FORMAT_ARGS(archive.gap_to)));
 }
 

@@ -53,7 +53,7 @@ named_upstream(void)
 	{
 		strlcpy(unknown, qdb_upstream, sizeof(unknown));
 		ereport(LOG,
-				(errmsg("[replication] Streaming from the primary: quantadb.upstream \"%s\" is no member with tables", qdb_upstream),
+				(errmsg("[replication] streaming from the primary because quantadb.upstream \"%s\" is not a member or is a witness", qdb_upstream),
 				 errhint("The members are listed in the view quantadb_nodes.")));
 	}
 	return named;
@@ -87,7 +87,7 @@ qdb_stream_source(const QdbGrant *grant, const QdbMember *holder)
 		look_at_peer(&view);
 	source = qdb_upstream_choose(&upstream, &view, &left);
 	if (left != NULL)
-		ereport(LOG, (errmsg("[replication] Streaming from the primary instead of %s: %s",
+		ereport(LOG, (errmsg("[replication] streaming from the primary instead of %s: %s",
 							 qdb_member_label(view.named), left)));
 	return named != NULL && source == named->id ? named : holder;
 }

@@ -70,7 +70,7 @@ my $epoch = $c->sql($next, 'SELECT epoch + 1 FROM quantadb_status()');
 $c->kill_all($next);
 $c->wait_for(sub { $c->sql($now, 'SELECT epoch FROM quantadb_status()') eq $epoch }, 60, 'an epoch is opened');
 $c->kill_all($third);
-my $line = qr/reporting for epoch $epoch:/;
+my $line = qr/reporting WAL position for the election of epoch $epoch:/;
 my $log = sub { return grep { /$line/ } split /\n/, QuantaCluster::slurp($c->node($now)->{log}) };
 my $since;
 $c->wait_for(sub { $since ||= time if $log->(); return $since && time > $since + 3 }, 60, "n$now reports for seconds");

@@ -59,7 +59,7 @@ $c->kill_all($p);
 # They end without having read what waits in their sockets.
 kill 'TERM', @stopped;
 kill 'CONT', @stopped;
-$c->wait_for(sub { $c->sql($o, "SELECT count(*) FROM quantadb_journal WHERE event = 'held_back' AND reason ~ 'no failover: \\d+ bytes'") ge '1' },
+$c->wait_for(sub { $c->sql($o, "SELECT count(*) FROM quantadb_journal WHERE event = 'held_back' AND reason ~ 'failover is blocked because \\d+ bytes'") ge '1' },
 	30, 'the journal says why there is no failover');
 is($c->primary, 0, 'there is no primary');
 $c->start($p);

@@ -53,7 +53,7 @@ sub logged
 	my ($i, $pattern) = @_;
 	return map { /^\S+ (\d+):(\d+):([\d.]+) .*$pattern/ ? 3600 * $1 + 60 * $2 + $3 : () } split /\n/, QuantaCluster::slurp($c->node($i)->{log});
 }
-my $instead = 'Streaming from the primary instead of node "n2": ';
+my $instead = 'streaming from the primary instead of node "n2": ';
 
 my $p = 1;
 $c->wait_for(sub { $c->sql(1, "SELECT count(*) FROM quantadb_nodes WHERE role = 'voter'") eq '3' }, 90, 'three voters');
@@ -63,7 +63,7 @@ upstream('n2');
 wait_source(2, 'with it from the upstream');
 $c->start_writers(2, 'w');
 $c->wait_for(sub { scalar($c->acknowledged) >= 30 }, 60, 'writes go on');
-is($c->sql(4, "SELECT why_not FROM quantadb_nodes WHERE name = 'n4'"), 'it is no voter', 'as any replica without a vote');
+is($c->sql(4, "SELECT why_not FROM quantadb_nodes WHERE name = 'n4'"), 'the node is not a voter', 'as any replica without a vote');
 $c->wait_replayed(4, 1);
 is($c->sql(2, "SELECT count(*) FROM pg_stat_replication WHERE state IN ('streaming', 'catchup')"), 1, 'the upstream shows it in pg_stat_replication');
 my %upstream = map { $_->{name} => $_->{upstream} } @{ decode_json(($c->http(3, '/cluster/nodes'))[1])->{nodes} };
@@ -78,7 +78,7 @@ my $had = scalar($c->acknowledged);
 $c->wait_for(sub { scalar($c->acknowledged) > $had + 10 }, 60, 'writes go on');
 $c->wait_replayed(4, 1);
 upstream('n2');
-$c->wait_for(sub { logged(4, "${instead}it does not bring WAL") }, 60, 'an upstream that brings nothing is left');
+$c->wait_for(sub { logged(4, "${instead}no WAL is arriving from that node") }, 60, 'an upstream that brings nothing is left');
 my $left = time;
 
 # ---- meanwhile: one link, no chains ----
@@ -96,7 +96,7 @@ wait_source(2, 'and back');
 # ---- it hangs ----
 $c->freeze(2);
 wait_source(1, 'the primary takes over from an upstream that hangs', 2);
-is(scalar(logged(4, "${instead}it does not stream itself")), 1, 'which is seen by its silence');
+is(scalar(logged(4, "${instead}that node is not streaming")), 1, 'which is seen by its silence');
 $c->thaw(2);
 $c->wait_for(sub { $c->state(2) eq 'replica' }, 90, 'the upstream goes on');
 wait_source(2, 'which is taken again when it goes on');
@@ -135,9 +135,9 @@ my $other = $new == 2 ? 3 : 2;
 upstream("n$other");
 wait_source($other, 'a replica of the cluster that is now');
 is(scalar(logged(5, 'following node "n4"')), 0, 'who has an upstream is none');
-$tries = logged(4, 'Streaming from the primary instead');
+$tries = logged(4, 'streaming from the primary instead');
 $c->sql($new, "SELECT quantadb_set_role('n4', 'voter')", timeout => 90);
 $c->wait_for(sub { streams_from($new) && !streams_from($other) && says_upstream(5, 'n4') eq "n$new" }, 60, 'a voter streams from the primary');
 $c->wait_for(sub { streams_from(4, 'n5') && says_upstream($other, 'n5') eq 'n4' }, 60, 'and passes on');
-is(scalar(logged(4, 'Streaming from the primary instead')), $tries, 'a voter streams from the primary, whatever the setting says');
+is(scalar(logged(4, 'streaming from the primary instead')), $tries, 'a voter streams from the primary, whatever the setting says');
 done_testing();

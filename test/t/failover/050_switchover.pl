@@ -28,7 +28,7 @@ sub refused
 
 my $p = $c->primary;
 my ($t, $o) = grep { $_ != $p } $c->all;
-refused($o, "SELECT quantadb_promote('n9')", '42704', qr/no such node/, 'an unknown node');
+refused($o, "SELECT quantadb_promote('n9')", '42704', qr/node does not exist/, 'an unknown node');
 $c->sql($p, 'SELECT quantadb_pause()');
 $c->wait_for(sub { $c->sql($o, 'SELECT paused FROM quantadb_status()') eq 't' }, 30, "n$o knows of the pause");
 refused($o, "SELECT quantadb_promote('n$t')", '55000', qr/paused/, 'a paused cluster');
@@ -111,7 +111,7 @@ $c->sql($t, q{ALTER SYSTEM SET quantadb.heartbeat_interval = '1s'});
 for my $priority (0, 100)
 {
 	$c->sql($t, "ALTER SYSTEM SET quantadb.priority = $priority; SELECT pg_reload_conf()");
-	my $reason = $priority == 0 ? 'its priority is 0' : '';
+	my $reason = $priority == 0 ? 'quantadb.priority is 0' : '';
 	$c->sql_becomes($_, "SELECT coalesce(why_not, '') FROM quantadb_nodes WHERE name = 'n$t'", $reason,
 		"n$_ shows the effect of priority $priority") for $priority == 0 ? $c->all : $t;
 }

@@ -29,7 +29,7 @@ is($c->sql($t, 'SELECT count(*) FROM w'), '20020', 'every acknowledged row is th
 is($c->sql($t, "SELECT reason FROM quantadb_journal WHERE event = 'donate' AND node = 'n$t' LIMIT 1"),
 	"n$t fetches missing WAL from n$d, which cannot become the primary", 'the journal says how');
 like(QuantaCluster::slurp($c->node($d)->{log}), qr/Sending WAL up to .* to node "n$t"/, 'the donor says so');
-like(QuantaCluster::slurp($c->node($t)->{log}), qr/has come from node "n$d"/, 'and the taker');
+like(QuantaCluster::slurp($c->node($t)->{log}), qr/received missing WAL up to \S+ from node "n$d"/, 'and the taker');
 $c->wait_for(sub { $c->state($d) eq 'replica' }, 60, "n$d streams from n$t");
 $c->start($p);
 $c->wait_complete;

@@ -48,7 +48,7 @@ sub reason_is
 QuantaCluster::append_file($c->node($p)->{data} . '/stall_disk', '');
 my $stalled = $p;
 $p = next_primary($stalled, 'a stalled disk');
-reason_is($p, $stalled, qr/its WAL does not reach the disk/, 'a stalled disk');
+reason_is($p, $stalled, qr/WAL writes are stalled/, 'a stalled disk');
 unlink $c->node($stalled)->{data} . '/stall_disk';
 $c->wait_for(sub { $c->state($stalled) eq 'replica' }, 60, "n$stalled streams again");
 pass("n$stalled streams again once its disk works");
@@ -69,7 +69,7 @@ my $postmaster = $c->postmaster($p);
 kill 'STOP', $postmaster;
 my $hung = $p;
 $p = next_primary($hung, 'a stopped postmaster');
-reason_is($p, $hung, qr/its postmaster does not answer/, 'a stopped postmaster');
+reason_is($p, $hung, qr/the postmaster is not responding/, 'a stopped postmaster');
 my $said = QuantaClient::query($session, 'INSERT INTO w VALUES (-2)');
 ok(!defined $said || $said ne '', 'the session that is still there cannot write');
 kill 'CONT', $postmaster;

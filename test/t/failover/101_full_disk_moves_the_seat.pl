@@ -40,13 +40,13 @@ my ($rc) = $c->sql_try($p, "SELECT quantadb_promote('n1')", timeout => 120);
 isnt($rc, 0, 'it cannot be promoted as soon as it is back');
 QuantaClient::stop(@load);
 like($c->sql($p, "SELECT string_agg(reason, ' ') FROM quantadb_journal WHERE event = 'release'"),
-	qr/its disk is full: \d+ MB are left, 64 are wanted/, 'the journal says why');
+	qr/the disk is almost full: \d+ MB are free, quantadb\.min_free_space is 64 MB/, 'the journal says why');
 is($c->sql(1, 'SELECT count(*) FROM quantadb_lost_writes'), '0', 'nothing was thrown away');
 $c->wait_for(sub { $c->sql($p, "SELECT why_not FROM quantadb_nodes WHERE name = 'n1'") =~ /disk/ }, 20, 'why_not of n1');
 pass('why_not says so as well');
 my ($code, undef, $err) = $c->sql_try($p, "SELECT quantadb_promote('n1')", timeout => 120);
 isnt($code, 0, 'it cannot be promoted');
-like($err, qr/its disk/, 'with the reason');
+like($err, qr/the disk (is|was) almost full/, 'with the reason');
 
 unlink "$data/ballast";
 $c->wait_for(sub { $c->sql($p, "SELECT why_not FROM quantadb_nodes WHERE name = 'n1'") eq '' }, 40, 'n1 is fit again');

@@ -21,7 +21,7 @@ sub rehearse
 $c->wait_for(sub { rehearse($p, "n$r")->{bytes_behind} eq '0' }, 30, "n$r has all WAL");
 $c->becomes(sub { rehearse($p, "n$r")->{loss_bytes} }, '0', 'quorum loses nothing');
 $c->becomes(sub { rehearse($p, "n$r")->{failover_wait_ms} }, qr/^\d+$/, 'the primary knows the wait');
-$c->becomes(sub { rehearse($p, "n$p")->{why_not} }, 'it is the primary', 'the primary itself');
+$c->becomes(sub { rehearse($p, "n$p")->{why_not} }, 'the node is already the primary', 'the primary itself');
 $c->becomes(sub { rehearse($s, "n$r")->{loss_bytes} }, '0', 'another node answers, too');
 
 # One falls behind: the other would be chosen, and is.

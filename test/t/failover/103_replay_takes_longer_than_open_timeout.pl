@@ -22,7 +22,7 @@ for my $i (@others)
 $c->sql($p, "DO 'BEGIN FOR i IN 1..80 LOOP UPDATE t SET x = x + 1; COMMIT; END LOOP; END'");
 my $epoch = $c->sql($p, 'SELECT epoch FROM quantadb_status()');
 my ($code, undef, $err) = $c->sql_try($p, "SELECT quantadb_promote('n$others[0]')", timeout => 120);
-like($err, qr/its replay is \d+ bytes behind/, 'no switchover to who has that much to replay');
+like($err, qr/replay on the target node is \d+ bytes behind/, 'no switchover to who has that much to replay');
 is($c->sql($p, 'SELECT epoch FROM quantadb_status()'), $epoch, 'the primary is as before');
 $c->kill_all($p);
 my $begin = time;

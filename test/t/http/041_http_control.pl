@@ -80,13 +80,13 @@ for my $case (@bad)
 	ok($code == 400 && $answer->{error} && ($answer->{detail} || $answer->{hint}), "$case->[1] " . substr($case->[2], 0, 40) . ' is refused')
 	  or diag("$code " . encode_json($answer));
 }
-my $range = 'failover_timeout is a time from 100 to 600000 ms, such as 800ms or 1s';
+my $range = 'failover_timeout must be a duration from 100 to 600000 ms, such as 800ms or 1s';
 is((call($r, 'PATCH', '/cluster/settings', $admin, '{"failover_timeout": "1ms"}'))[1]{detail}, $range, 'a refusal says what a setting takes');
 my $refused = ($c->sql_try($r, "SELECT quantadb_set('failover_timeout', '1ms')"))[2];
 like($refused, qr/22023.*$range/s, 'so does SQL');
-like(($c->sql_try($r, "SELECT quantadb_set('failower_timeout', '1s')"))[2], qr/22023.*there is no setting "failower_timeout"/s, 'and that there is none');
+like(($c->sql_try($r, "SELECT quantadb_set('failower_timeout', '1s')"))[2], qr/22023.*unrecognized cluster setting "failower_timeout"/s, 'and that there is none');
 like(($c->sql_try($r, "SELECT quantadb_promote('')"))[2], qr/42704.*there is no node ""/s, 'no name is not this node');
-my $urls = 'webhooks is at most 4 different URLs with http:// or https://, separated by spaces';
+my $urls = 'webhooks must be at most 4 distinct http:// or https:// URLs, separated by spaces';
 is((call($r, 'PATCH', '/cluster/settings', $admin, '{"webhooks": "ftp://x"}'))[1]{detail}, $urls, 'of a list of URLs too');
 # Every refusal has an SQLSTATE, a detail and a hint, on a member that is not the primary too.
 my @calls = ("init('again')", "join('127.0.0.1:1', 'x')", "join_token('king')", "join_token('voter', '0')", "promote('n9')", "promote('')",
@@ -155,7 +155,7 @@ is($answer->{epoch}, $c->sql($r, 'SELECT epoch FROM quantadb_status()'), 'answer
 is($c->state_now($r), 'primary', 'to the node that was named');
 $c->becomes(sub { scalar(grep { $_->{event} eq 'control' && $_->{reason} =~ /of postgres asked to promote n$r/ } @{ $c->journal($r) }) }, 1,
 	'the journal says who asked');
-$c->becomes(sub { (grep { $_->{event} eq 'gate_open' && $_->{reason} =~ /nobody could write for \d+ ms/ } @{ $c->journal($r) }) ? 'yes' : 'no' }, 'yes',
+$c->becomes(sub { (grep { $_->{event} eq 'gate_open' && $_->{reason} =~ /writes were unavailable for \d+ ms/ } @{ $c->journal($r) }) ? 'yes' : 'no' }, 'yes',
 	'and for how long nobody could write');
 
 # ---- the leader is lost, the webhooks go on ----

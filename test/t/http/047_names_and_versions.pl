@@ -124,5 +124,5 @@ $c->stop(2, 'fast');
 rename($c->node(2)->{data} . '.quantadb', $c->node(2)->{data} . '/quantadb') or die "rename: $!";
 $c->start(2);
 $c->wait_for(sub { $c->state(2) eq 'replica' }, 60, 'with its own identity it is back');
-unlike(log_since(1, $at), qr/Refused node/, 'and not refused');
+unlike(log_since(1, $at), qr/rejected connection from node/, 'and not refused');
 done_testing();

@@ -56,7 +56,7 @@ for my $i ($c->all_but($p))
 }
 $c->sql_becomes($other, 'SELECT count(*) FROM quantadb_nodes WHERE priority = 0', '2', 'both replicas have priority 0');
 $c->kill_all($p);
-$c->sql_becomes($other, "SELECT reason FROM quantadb_journal WHERE event = 'no_candidate'", qr/n$other: its priority is 0/,
+$c->sql_becomes($other, "SELECT reason FROM quantadb_journal WHERE event = 'no_candidate'", qr/n$other: quantadb\.priority is 0/,
 	'the journal says why nobody is chosen');
 $c->start($p);
 is($c->await_primary, $p, 'the election ends when a candidate returns');

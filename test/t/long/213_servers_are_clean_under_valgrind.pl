@@ -69,7 +69,7 @@ sub joins
 		my $token = ask(1, 'SELECT quantadb_join_token()');
 		my $join = "SELECT quantadb_join('$peer', '$token'$more);\n";
 		my ($code, $out, $err) = $c->sql_try($i, "\\set ON_ERROR_STOP off\n" . $join x 3, timeout => 900);
-		last if $code == 2 || $err !~ /no answer from the peer|could not ask/ || $err =~ /is a member|under way|another join is in progress|57P/;
+		last if $code == 2 || $err !~ /timed out waiting for a response from the peer|could not ask/ || $err =~ /is a member|under way|another join is in progress|57P/;
 		note($err);
 		ask(1, "SELECT quantadb_remove('$name')") if answer(1, "SELECT count(*) FROM quantadb_nodes WHERE name = '$name'") eq '1';
 	}
@@ -155,7 +155,7 @@ for my $i (1, 2)
 	is(curl($i, 'https', '/cluster/resume', '-X', 'POST', @as_admin), '200', "n$i: resume");
 }
 ask(1, 'SELECT quantadb_rotate_certificates()');
-waits(sub { answer(1, q{SELECT count(*) FROM quantadb_journal WHERE event = 'certificate' AND reason ~ 'worth nothing'}) eq '3' },
+waits(sub { answer(1, q{SELECT count(*) FROM quantadb_journal WHERE event = 'certificate' AND reason ~ 'no longer accepted'}) eq '3' },
 	'all members have new keys');
 
 # ---- a switchover ----

@@ -68,7 +68,7 @@ for my $i ($w, 3 - $p)
 	$i == $w ? $c->join_witness($i, $p) : $c->join_fresh($i, $p);
 	$c->wait_complete;
 }
-is($c->sql($p, qq{SELECT count(*) FROM quantadb_journal WHERE reason = 'gets its data from n$w'}), 0, 'nobody is cloned from the witness');
+is($c->sql($p, qq{SELECT count(*) FROM quantadb_journal WHERE reason = 'copying data from n$w'}), 0, 'nobody is cloned from the witness');
 $c->kill_all($p);
 is(count(writable()), $rows, 'the two new members go on alone');
 $c->start($p);

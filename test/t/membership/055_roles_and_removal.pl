@@ -30,21 +30,21 @@ $c->sql($p, 'CREATE TABLE r (x int); INSERT INTO r VALUES (1)');
 
 # ---- what cannot be ----
 refused($o, "SELECT quantadb_remove('n9')", '42704', qr/does not exist.*HINT/s, 'an unknown node');
-refused($t, "SELECT quantadb_remove('n$p')", '55000', qr/is the primary.*HINT: +Switch over first: quantadb_promote/s, 'the primary');
+refused($t, "SELECT quantadb_remove('n$p')", '55000', qr/is the primary.*HINT: +First switch over to another voter with quantadb_promote/s, 'the primary');
 refused($t, "SELECT quantadb_set_role('n$p', 'replica')", '55000', qr/is the primary/, 'a primary without a vote');
 refused($p, "SELECT quantadb_set_role('n$t', 'king')", '22023', qr/voter.*replica/, 'a role that is none');
 
 # ---- a replica ----
 my (undef, undef, $err) = $c->sql_try($t, "SELECT quantadb_set_role('n$o', 'replica')");
-like($err, qr/WARNING:.*2 voters, which survive the loss of 0, as 1 would/, 'an even number is told');
+like($err, qr/WARNING:.*2 voters and tolerate the loss of 0, no more than with 1/, 'an even number is told');
 is(role($o), 'replica', 'it is a replica when the call returns');
 is(can_lose(), '0', 'two voters survive no loss, and the cluster says so');
-$c->sql_becomes($p, "SELECT why_not FROM quantadb_nodes WHERE name = 'n$o'", qr/is no voter/, 'nor can it be primary');
+$c->sql_becomes($p, "SELECT why_not FROM quantadb_nodes WHERE name = 'n$o'", qr/is not a voter/, 'nor can it be primary');
 $c->sql($p, 'INSERT INTO r VALUES (2)');
 $c->wait_replayed($o, $p);
 is($c->sql($o, 'SELECT count(*) FROM r'), '2', 'it serves reads');
 $c->becomes(sub { ($c->http($o, '/replica'))[0] }, 200, 'and its health says so');
-refused($t, "SELECT quantadb_promote('n$o')", '55000', qr/no voter but a replica/, 'a replica as primary');
+refused($t, "SELECT quantadb_promote('n$o')", '55000', qr/is a replica, not a voter/, 'a replica as primary');
 # It counts for nothing: without the other voter no commit gets through.
 $c->stop($t, 'immediate');
 my ($code) = $c->sql_try($p, "SET statement_timeout = '2s'; INSERT INTO r VALUES (3)", timeout => 5);
@@ -67,9 +67,9 @@ my $id = $c->sql($p, "SELECT raft_leader FROM quantadb_status()");
 is($code, 0, 'a voter is removed') or diag($err);
 is($c->sql($p, 'SELECT string_agg(name, \',\' ORDER BY name) FROM quantadb_nodes'), join(',', sort map { "n$_" } $p, $t),
 	'it is gone when the call returns');
-$c->wait_for(sub { $c->sql($o, 'SELECT why_not FROM quantadb_status()') eq 'it was removed from the cluster' }, 30, "n$o says so");
+$c->wait_for(sub { $c->sql($o, 'SELECT why_not FROM quantadb_status()') eq 'the node was removed from the cluster' }, 30, "n$o says so");
 $c->becomes(sub { $c->state($o) }, 'standby', 'the removed node is a standby');
-like(QuantaCluster::slurp($c->node($o)->{log}), qr/This node was removed from the cluster/, 'and its log says why');
+like(QuantaCluster::slurp($c->node($o)->{log}), qr/this node was removed from the cluster and no longer/, 'and its log says why');
 $c->becomes(sub { ($c->http($o, '/replica'))[0] }, 503, 'no health check takes it for a replica');
 is(($c->http($o, '/primary'))[0], 503, 'nor for a primary');
 ok(!$c->write_ok($o), 'nobody writes to it');
@@ -107,7 +107,7 @@ like($err, qr/WARNING:.*2 voters/, 'with the warning');
 $c->sql($p, 'INSERT INTO r VALUES (5)');
 pass('the rest goes on');
 $c->start($o);
-$c->wait_for(sub { $c->sql($o, 'SELECT why_not FROM quantadb_status()') eq 'it was removed from the cluster' }, 30, "n$o learns of it");
+$c->wait_for(sub { $c->sql($o, 'SELECT why_not FROM quantadb_status()') eq 'the node was removed from the cluster' }, 30, "n$o learns of it");
 pass('the dead node learns of it when it starts');
 
 # ---- one of the last two goes: the one that stays is its own majority ----

@@ -24,7 +24,7 @@ my $timeline = $c->sql($p, 'SELECT timeline FROM quantadb_status()');
 # ---- where a majority can be reached ----
 my ($code, undef, $err) = $c->sql_try($s, "SELECT quantadb_recover('shop')");
 isnt($code, 0, 'with a majority: refused');
-like($err, qr/ERROR:\s+55000.*majority of the voters can be reached.*HINT/s, 'and says why');
+like($err, qr/ERROR:\s+55000.*majority of voters is reachable.*HINT/s, 'and says why');
 is($c->state_now($p), 'primary', 'nothing has changed');
 
 # ---- the survivor lacks a commit of the two that are lost ----

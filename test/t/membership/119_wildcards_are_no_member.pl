@@ -38,7 +38,7 @@ pass('a certificate for the name of the member is good');
 $c->stop(2);
 issue(2, 'web server', '*.db.test');
 $c->start(2);
-$c->wait_for(sub { QuantaCluster::slurp($c->node(1)->{log}) =~ /Refused node n2\.db\.test: the peer's certificate does not match its node name/ }, 30, 'n1 refuses n2');
+$c->wait_for(sub { QuantaCluster::slurp($c->node(1)->{log}) =~ /rejected connection from node n2\.db\.test: the peer's certificate does not match its node name/ }, 30, 'n1 refuses n2');
 is($c->sql(1, "SELECT connected FROM quantadb_nodes WHERE name = 'n2.db.test'"), 'f', 'one for all names of its domain is not');
 
 $c->stop(2);

@@ -76,5 +76,5 @@ $c->wait_for(sub { $c->state(3) eq 'replica' }, 60, 'n3 streams');
 is($c->sql(3, "SELECT to_regclass('own') IS NULL"), 't', 'and is cloned like any other');
 
 $c->wait_for(sub { $c->sql(1, "SELECT count(*) FROM quantadb_nodes WHERE name = 'n4'") eq '0' }, 60, 'the joiner that was never heard is removed');
-like(QuantaCluster::slurp($c->node(1)->{log}), qr/Removing node "n4": it was not heard since it joined/, 'and the log says so');
+like(QuantaCluster::slurp($c->node(1)->{log}), qr/removing node "n4" because it has not connected since it joined/, 'and the log says so');
 done_testing();

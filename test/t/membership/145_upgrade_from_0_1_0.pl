@@ -151,9 +151,9 @@ for my $order ('the primary last', 'the primary first')
 		$c->stop(3);
 		$c->node(3)->{postgres} = "$old/bin/postgres";
 		$c->start(3);
-		$c->becomes(sub { scalar grep { QuantaCluster::slurp($c->node($_)->{log}) =~ /n3.* takes no part in decisions: its version/ } 1, 2 },
+		$c->becomes(sub { scalar grep { QuantaCluster::slurp($c->node($_)->{log}) =~ /n3.* is excluded from elections: the node's quantadb version/ } 1, 2 },
 			2, 'once something new is used, the others say that a member of 0.1.0 takes no part');
-		like(($c->sql_try(1, "SELECT quantadb_promote('n3')", timeout => 60))[2], qr/version of quantadb is older/, 'it gets no seat');
+		like(($c->sql_try(1, "SELECT quantadb_promote('n3')", timeout => 60))[2], qr/quantadb version is older/, 'it gets no seat');
 		$c->sql(1, 'DELETE FROM dense WHERE x < 100');
 		restart_with($c, 3, undef);
 		$c->sql_becomes(3, $dense, $c->sql(1, $dense), 'with the new library it is a whole member again');

@@ -37,7 +37,7 @@ $c->wait_for(sub { QuantaCluster::slurp($log3) =~ /Clone is (waiting|complete)/ 
 kill 'CONT', $receiver;
 $c->wait_for(sub { $c->state(3) eq 'replica' }, 120, 'n3 streams');
 is($c->sql(1, q{SELECT string_agg(reason, ',') FROM quantadb_journal WHERE event = 'clone' AND node = 'n3'}),
-	'gets its data from n2', 'the data came from the replica');
+	'copying data from n2', 'the data came from the replica');
 is(served(1, 'n3'), 0, 'and none of it from the primary');
 cmp_ok(served(2, 'n3'), '>', 0, 'as the log of the replica says');
 like(QuantaCluster::slurp($log3), qr/Clone is waiting for node "n2" to receive WAL up to/, 'which the clone waited for');
@@ -53,7 +53,7 @@ $c->sql(4, q{CREATE EXTENSION quantadb; ALTER SYSTEM SET quantadb.clone_rate = '
 begin_join(4, 'replica');
 my $log4 = $c->node(4)->{log};
 
-# The node that n4 gets its data from now, once more than $bytes have come.
+# The node that n4 copying data from now, once more than $bytes have come.
 sub source_now
 {
 	my ($bytes, $but) = @_;

@@ -69,7 +69,7 @@ set_rate(2, '256kB');
 $c->ask_join(2, 1);
 $c->wait_for(sub { done() > 0 }, 60, 'data comes');
 $c->sql(1, "SELECT quantadb_remove('n2')");
-$c->wait_for(sub { QuantaCluster::slurp($c->node(2)->{log}) =~ /Joining was given up/ }, 30, 'a joiner that is removed gives up');
+$c->wait_for(sub { QuantaCluster::slurp($c->node(2)->{log}) =~ /\[cluster\] could not join the cluster/ }, 30, 'a joiner that is removed gives up');
 set_rate(2, '1MB');
 my $began = time;
 my ($code, undef, $err) = $c->ask_join(2, 1);

@@ -25,7 +25,7 @@ is($s->sql('SELECT application_name, router, moved FROM pg_stat_activity JOIN qu
 ok($s->sql("SELECT repeat('" . 'ab' x 1e6 . "', 3)") eq 'ab' x 3e6, 'long messages pass');
 $s->sql('BEGIN; INSERT INTO t VALUES (1)');
 $admin->put(query(q{SELECT quantadb_promote('n2')}));
-$c->wait_for(sub { QuantaCluster::slurp($c->node(1)->{log}) =~ /handing the seat over/ }, 30, 'the switchover begins');
+$c->wait_for(sub { QuantaCluster::slurp($c->node(1)->{log}) =~ /starting switchover to/ }, 30, 'the switchover begins');
 is($s->ask('SELECT FROM pg_sleep(0.3); INSERT INTO t VALUES (2); COMMIT'), 'T D: C:SELECT 1 C:INSERT 0 1 C:COMMIT Z:I',
 	'an open transaction may end');
 is($admin->answer, 'T D:2 C:SELECT 1 Z:I', 'who asked gets the epoch');

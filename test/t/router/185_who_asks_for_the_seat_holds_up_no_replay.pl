@@ -13,7 +13,7 @@ my ($writer, $asker) = map { local $c->node($_)->{router} = $c->node($_)->{sql};
 
 $slow->sql('BEGIN; SELECT');
 $asker->put(query('SELECT quantadb_promote()'));
-$c->wait_for(sub { QuantaCluster::slurp($c->node(1)->{log}) =~ /handing the seat over/ }, 30, 'the switchover begins');
+$c->wait_for(sub { QuantaCluster::slurp($c->node(1)->{log}) =~ /starting switchover to/ }, 30, 'the switchover begins');
 $writer->sql($_) for 'UPDATE t SET x = 2', 'VACUUM t';
 $slow->sql('COMMIT');
 like($asker->answer, qr/^T D:\d+ C:SELECT 1 Z:I$/, 'the caller gets its epoch');

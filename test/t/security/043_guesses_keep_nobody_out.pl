@@ -53,7 +53,7 @@ sub answer
 	IPC::Run::run([ $flood, '127.0.0.1', $c->node($i)->{raft}, join_frame($name, $token), 0, 1 ], '<', \undef, '>', \$out);
 	return $out;
 }
-my $unknown = qr/token is unknown, used or expired/;
+my $unknown = qr/token is unknown, already used, or expired/;
 my $guess = 'qdbjoin.' . '1' x 16 . '.' . '2' x 32 . '.';
 like(answer(1, 'xx', $guess), $unknown, 'a guess is refused');
 

@@ -124,7 +124,7 @@ my $token = $c->sql(1, q{SELECT quantadb_join_token('replica', '1 hour')});
 my ($rc, $out, $err);
 (my $guess = $token) =~ s/^(qdbjoin\.[0-9a-f]+\.)[0-9a-f]{32}/$1 . '0' x 32/e;
 ($rc, $out, $err) = $c->sql_try(4, "SELECT quantadb_join('127.0.0.1:$http', '$guess')");
-like($err, qr/token is unknown, used or expired/, 'a guessed secret');
+like($err, qr/token is unknown, already used, or expired/, 'a guessed secret');
 
 # A token is created and used with the hash of its secret.
 sub times_in_raft_log
@@ -143,7 +143,7 @@ my $short = $c->sql(1, q{SELECT quantadb_join_token('replica', '1 second')});
 my $over = $c->sql(1, q{SELECT now() + interval '1.2 s'});
 $c->wait_for(sub { $c->sql(1, "SELECT now() > '$over'") eq 't' }, 10, 'a second passes');
 ($rc, $out, $err) = $c->sql_try(4, "SELECT quantadb_join('127.0.0.1:$http', '$short')");
-like($err, qr/token is unknown, used or expired/, 'an expired token');
+like($err, qr/token is unknown, already used, or expired/, 'an expired token');
 ($rc, $out, $err) = $c->sql_try(4, "SELECT quantadb_join('127.0.0.1:$http', '$token')", timeout => 120);
 diag("quantadb_join: $err") if $err =~ /ERROR: +(?!57P)/;
 $c->wait_for(sub { $c->state(4) eq 'replica' }, 60, 'n4 streams');
@@ -168,7 +168,7 @@ pass('a removed member is refused although its certificate has not expired');
 my $old_key = "$dir/old.pem";
 QuantaCluster::run_ok('cp', $c->node(2)->{data} . '/quantadb/keys/node.pem', $old_key);
 $c->sql(1, 'SELECT quantadb_rotate_certificates()');
-$c->wait_for(sub { (() = $c->sql(1, q{SELECT reason FROM quantadb_journal WHERE event = 'certificate'}) =~ /worth nothing/g) == 3 },
+$c->wait_for(sub { (() = $c->sql(1, q{SELECT reason FROM quantadb_journal WHERE event = 'certificate'}) =~ /no longer accepted/g) == 3 },
 	60, 'three nodes have new keys');
 isnt(QuantaCluster::slurp($old_key), QuantaCluster::slurp($c->node(2)->{data} . '/quantadb/keys/node.pem'), 'there is a new key');
 $offset = length QuantaCluster::slurp($c->node(1)->{log});

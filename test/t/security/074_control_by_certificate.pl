@@ -92,6 +92,6 @@ is(control_resumed("$dir/own.pem", '-sess_in', "$dir/session"), 'resumed 401', '
 $c->wait_for(sub { my ($code, $out) = $c->sql_try(2, 'SELECT why_not FROM quantadb_nodes LIMIT 1');
 		QuantaCluster::slurp($c->node(2)->{log}) =~ /removed from the cluster/ }, 60, 'n2 knows');
 my ($code, $out, $err) = $c->sql_try(2, "SELECT quantadb_join('127.0.0.1:$http', '$token')");
-like($err, qr/token is unknown, used or expired/, 'a token that was used');
+like($err, qr/token is unknown, already used, or expired/, 'a token that was used');
 is($c->sql(1, 'SELECT count(*) FROM quantadb_nodes'), '1', 'lets nobody in');
 done_testing();

@@ -91,7 +91,7 @@ sub reconnect_stream
 sub reconnect_mesh
 {
 	my ($i) = @_;
-	log_says($i, sub { kill 'TERM', process($i, qr/quantadb coordinator/) }, map { qr/Connected to node n$_/ } $c->all_but($i));
+	log_says($i, sub { kill 'TERM', process($i, qr/quantadb coordinator/) }, map { qr/\] connected to node n$_/ } $c->all_but($i));
 }
 
 # What a client with this certificate hears on a port; who is let in is not hung up on.
@@ -133,7 +133,7 @@ put("$dir/n3.cert", "$dir/n3.new.crt");
 reload(3, qr/new certificate files cannot be used: .*certificate and key do not match/);
 $c->becomes(sub { $c->state(3) }, 'replica', 'with files that do not fit a member stays');
 put_certificate(3, 'old');
-reload(3, qr/certificate files were read again/);
+reload(3, qr/reloaded the certificate files/);
 reconnect_stream(3);
 pass('and connects anew when they are mended');
 
@@ -145,7 +145,7 @@ for my $step ([ 'both are trusted', sub { put("$dir/n$_[0].ca", "$dir/old.crt", 
 	for my $i ($c->all)
 	{
 		$do->($i);
-		reload($i, qr/certificate files were read again/);
+		reload($i, qr/reloaded the certificate files/);
 	}
 	reconnect_stream($_) for 2, 3;
 	reconnect_mesh(3);

@@ -24,13 +24,13 @@ $c->sql_becomes($a, "SELECT string_agg(name, ' ') FROM quantadb_nodes WHERE sql_
 unlike(($c->http($a, '/cluster'))[1], qr/"n$w"/, 'nor by scripts for Patroni');
 ok(!glob($c->wal_folder($w) . '/../base/*/*'), 'it has no tables of the cluster');
 my ($code, undef, $err) = $c->sql_try($a, "SELECT quantadb_promote('n$w')");
-like($err, qr/is a witness: it has no tables/, 'it cannot be promoted');
+like($err, qr/is a witness and has no tables/, 'it cannot be promoted');
 ($code, undef, $err) = $c->sql_try($a, "SELECT quantadb_promote('n$w', true)");
-like($err, qr/is a witness: it has no tables/, 'nor by force');
+like($err, qr/is a witness and has no tables/, 'nor by force');
 ($code, undef, $err) = $c->sql_try($a, "SELECT quantadb_set_role('n$w', 'replica')");
 like($err, qr/has no tables and cannot serve reads/, 'it cannot become a replica');
 ($code, undef, $err) = $c->sql_try($a, "SELECT quantadb_set_role('n$b', 'witness')");
-like($err, qr/cannot become a witness/, 'nor a data node a witness');
+like($err, qr/cannot be converted to a witness/, 'nor a data node a witness');
 ($code) = $c->sql_try($a, "SELECT quantadb_set_role('n$w', 'witness')");
 is($code, 0, 'it is one already');
 

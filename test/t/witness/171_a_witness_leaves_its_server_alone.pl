@@ -72,7 +72,7 @@ my @aside = glob $other->node(2)->{data} . '/quantadb_witness/stranger.*/pg_wal'
 is(scalar @aside, 1, 'its WAL is set aside');
 $other->teardown;
 
-unlike(log_of(1), qr/is at its limit/, 'below its limit a witness costs no checkpoint');
+unlike(log_of(1), qr/has reached its WAL retention limit/, 'below its limit a witness costs no checkpoint');
 
 # ---- a reload reaches it: the limit holds, though no checkpoint is due ----
 $c->sql($w, q{ALTER SYSTEM SET quantadb.wal_retention_limit = '64MB'; SELECT pg_reload_conf()});
