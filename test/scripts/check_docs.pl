@@ -1,17 +1,19 @@
 #!/usr/bin/env perl
 # check_docs.pl
-#	Every link and every file name in the docs, and every citation in the code, leads somewhere.
+#	Check that links, file names and citations resolve, and that the reference is complete.
 #
-# Docs are README.md, CHANGELOG.md, docs/*.md and every README below src and test.  In them
-#	[text](target#part)		the file is there, and has a heading of that name
-#	`wal/stream.c`			the file is there, seen from the top, from src, test or docs, or from
+# The docs are README.md, CHANGELOG.md, docs/*.md and every README under src and test.  In the docs:
+#	[text](target#part)		the file must exist and have a heading with that anchor
+#	`wal/stream.c`			the file must exist relative to the top directory, src, test, docs or
 #							the page; `t/020` is the test with that number
-# In the code and the tests
-#	I7						is a row of the table of invariants in docs/protocol.md
-#	postgres.md 8			is a numbered fact in docs/postgres.md
-#	wal/stream.c			is a file below src
+# In the code and the tests:
+#	I7						must be a row in the table of invariants in docs/protocol.md
+#	postgres.md 8			must be a numbered fact in docs/postgres.md
+#	wal/stream.c			must be a file under src
 #
-# docs/reference.md has every setting, SQL function, metric and event of the journal.
+# docs/reference.md must list every setting, SQL function, metric and journal event.  Each view and
+# each function with OUT parameters must have a section there that lists exactly its columns, in
+# order and with their types.
 #
 # Prints TAP-like lines.  Part of "make layers".
 use strict;
@@ -144,6 +146,58 @@ sub all_of
 	return join "\n", map { slurp($_) } glob "@_";
 }
 
+my %type_name = (int => 'integer', bool => 'boolean');
+
+# Map the heading of each view and row-returning function to its columns, as "name type".
+sub result_columns
+{
+	my ($sql) = @_;
+	my %columns;
+	while ($sql =~ /^CREATE (?:OR REPLACE )?FUNCTION (\w+)\((.*?)^AS /gms)
+	{
+		my ($function, $signature) = ($1, $2);
+		my @out;
+		push @out, "$1 " . ($type_name{$2} // $2) while $signature =~ /\bOUT "?(\w+)"? ([\w\[\]]+)/g;
+		$columns{"$function()"} = \@out if @out;
+	}
+
+	# A view is documented instead of the function that it selects from.
+	while ($sql =~ /^CREATE (?:OR REPLACE )?VIEW (\w+)([^;]*);/gm)
+	{
+		my ($view, $query) = ($1, $2);
+		my ($function) = $query =~ /^\s+AS SELECT \* FROM (\w+\(\))$/;
+		die "cannot determine the columns of view $view" unless defined $function && $columns{$function};
+		$columns{$view} = delete $columns{$function};
+	}
+	return \%columns;
+}
+
+sub bad_columns
+{
+	my ($columns, $least, $reference) = @_;
+	my %section = $reference =~ /^### (\S+)\n(.*?)(?=^#|\z)/gms;
+	my @bad;
+	return 'the check finds only ' . keys(%$columns) . ' views and row-returning functions' if keys %$columns < $least;
+	for my $object (sort keys %$columns)
+	{
+		if (!defined $section{$object})
+		{
+			push @bad, "no section \"### $object\"";
+			next;
+		}
+		my @defined = @{ $columns->{$object} };
+		my @listed = map { s/` [|] `/ /r } $section{$object} =~ /^[|] `(\w+` [|] `[^`]+)` [|]/gm;
+		my %defined = map { $_ => 1 } @defined;
+		my %listed = map { $_ => 1 } @listed;
+		my @wrong = (
+			(map { "$object: column \"$_\" is not documented" } grep { !$listed{$_} } @defined),
+			(map { "$object: documented column \"$_\" does not exist" } grep { !$defined{$_} } @listed));
+		push @wrong, "$object: columns are not in the order of their definition" if !@wrong && "@listed" ne "@defined";
+		push @bad, @wrong;
+	}
+	return @bad;
+}
+
 my @undocumented = (
 	missing('setting', 25, all_of('src/base/*.c') =~ /"(quantadb[.]\w+)"\s*,/g),
 	missing('function', 25, grep { !/_(?:get_\w+|handler|check_loaded)$/ } all_of('sql/*.sql') =~ /^CREATE (?:OR REPLACE )?(?:FUNCTION|VIEW) (\w+)/gm),
@@ -158,10 +212,32 @@ my @planted = (
 	bad_citations('src/core/x.c', '/* I99, postgres.md 999, hazards 8, core/nowhere.c, nowhere.md */'));
 result('what leads nowhere is noticed', @planted == 10 ? () : @planted);
 
+# Column b is documented only in the wrong section, c has the wrong type, and h() has no section.
+my $planted_sql = <<'SQL';
+CREATE FUNCTION f(OUT a int, OUT "b" text[], OUT c bool) RETURNS SETOF record
+AS 'f' LANGUAGE C;
+CREATE VIEW v AS SELECT * FROM f();
+CREATE FUNCTION g(x int, OUT a int, OUT b text[])
+AS 'g' LANGUAGE C;
+CREATE FUNCTION h(OUT a int)
+AS 'h' LANGUAGE C;
+SQL
+my $planted_reference = <<'REFERENCE';
+### v
+| `a` | `integer` |
+| `c` | `text` |
+### g()
+| `b` | `text[]` |
+| `a` | `integer` |
+REFERENCE
+my @planted_columns = bad_columns(result_columns($planted_sql), 3, $planted_reference);
+result('undocumented columns are detected', @planted_columns == 5 ? () : ('expected 5 complaints', @planted_columns));
+
 my @pages = ('README.md', 'CHANGELOG.md', glob('docs/*.md'), files_below(qr{/README(?:[.]md)?$}, 'src', 'test'));
 result('every link leads somewhere', map { bad_links($_, slurp($_)) } @pages);
 result('every file that is named is there', map { bad_names($_, slurp($_)) } @pages);
 result('every citation in the code leads somewhere',
 	map { bad_citations($_, slurp($_)) } grep { !m{/check_docs[.]pl$} } files_below(qr{(?:[.](?:[ch]|pl|pm|sh|pml)|README(?:[.]md)?)$}, 'src', 'test', 'scripts', 'docs'));
 result('the reference is complete', @undocumented);
+result('the reference lists every result column', bad_columns(result_columns(all_of('sql/*.sql')), 16, slurp('docs/reference.md')));
 exit $failed;
