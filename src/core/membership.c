@@ -154,11 +154,21 @@ plan_removal(const QdbState *state, const QdbMember *member, bool connected, Qdb
 	return QDB_OK;
 }
 
+/* Such a change would stop writes, and no majority would be left to undo it. */
+static bool
+loses_majority(const QdbState *state, const QdbMember *member, const QdbMemberWish *wish)
+{
+	uint32_t	remaining = count_role(state, QDB_ROLE_VOTER) - 1;
+
+	return member->role == QDB_ROLE_VOTER && 2 * wish->unreachable >= remaining;
+}
+
 QdbResult
 qdb_plan_wish(const QdbState *state, const QdbMemberWish *wish, QdbCommand *command,
 			  char *why, char *hint, char *warning)
 {
 	const QdbMember *member = qdb_member_by_id(state, wish->member);
+	QdbResult	result;
 
 	memset(command, 0, sizeof(*command));
 	why[0] = hint[0] = warning[0] = '\0';
@@ -169,9 +179,13 @@ qdb_plan_wish(const QdbState *state, const QdbMemberWish *wish, QdbCommand *comm
 	command->member = *member;
 	command->membership = state->membership;
 	memcpy(command->node, member->name, sizeof(command->node));
-	return wish->remove ?
+	result = wish->remove ?
 		plan_removal(state, member, wish->connected, command, why, hint, warning) :
 		plan_role(state, member, wish->role, command, why, hint, warning);
+	if (result == QDB_OK && loses_majority(state, member, wish))
+		return refuse(QDB_NO_MAJORITY, why, hint, "without this voter, a majority of the remaining voters would not be reachable",
+					  "First start or remove the voters that quantadb_nodes shows as not connected.");
+	return result;
 }
 
 bool

@@ -188,7 +188,30 @@ survivor_begins_alone(void)
 	APPLY(QDB_OK);
 }
 
+static QdbResult
+leave_while_down(uint64_t voters, bool removal, uint32_t unreachable)
+{
+	QdbMemberWish w = {2, removal, QDB_ROLE_REPLICA, true, unreachable};
+
+	make_cluster(voters);
+	return qdb_plan_wish(&s, &w, &c, why, hint, warning);
+}
+
+static void
+no_change_takes_the_majority_away(void)
+{
+	for (int removal = 0; removal <= 1; removal++)
+	{
+		CHECK(leave_while_down(2, removal, 0) == QDB_OK);
+		CHECK(leave_while_down(3, removal, 1) == QDB_NO_MAJORITY && hint[0] != '\0');
+		CHECK(leave_while_down(4, removal, 1) == QDB_OK);
+		CHECK(leave_while_down(5, removal, 1) == QDB_OK);
+		CHECK(leave_while_down(5, removal, 2) == QDB_NO_MAJORITY);
+	}
+}
+
 static const Test tests[] = {
+	TEST(no_change_takes_the_majority_away),
 	TEST(replica_votes_only_after_it_was_a_learner),
 	TEST(waiting_learner_is_only_sent_alone),
 	TEST(even_numbers_are_told),

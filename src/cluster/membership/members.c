@@ -91,6 +91,26 @@ command_done(uint64 number, uint64 unused, bool known, QdbResult result)
 			 "See quantadb_journal for recent changes in the cluster.");
 }
 
+static bool
+is_reachable(uint64 member)
+{
+	return member == qdb_co.self.member || qdb_peer_connected(qdb_mesh_peer(member));
+}
+
+static uint32
+count_unreachable_voters(uint64 except)
+{
+	uint32		n = 0;
+
+	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
+	{
+		const QdbMember *member = &qdb_co.state->members[i];
+
+		n += member->role == QDB_ROLE_VOTER && member->id != except && !is_reachable(member->id);
+	}
+	return n;
+}
+
 static void
 propose(int slot)
 {
@@ -112,8 +132,8 @@ propose(int slot)
 		waiter->next_us = qdb_co.now_us + RETRY_US;
 		return;
 	}
-	waiter->wish.connected = waiter->wish.member == qdb_co.self.member ||
-		qdb_peer_connected(qdb_mesh_peer(waiter->wish.member));
+	waiter->wish.connected = is_reachable(waiter->wish.member);
+	waiter->wish.unreachable = count_unreachable_voters(waiter->wish.member);
 	result = qdb_plan_wish(qdb_co.state, &waiter->wish, &command, why, hint, warning);
 	if (result == QDB_UNCHANGED)
 		return;

@@ -101,6 +101,9 @@ is($c->sql($o, 'SELECT count(*) FROM r WHERE x IN (1, 2, 4)'), '3', 'with all ro
 
 # ---- removal of one that is dead; it hears of it when it starts ----
 $c->kill_all($o);
+$c->sql_becomes($p, "SELECT connected FROM quantadb_nodes WHERE name = 'n$o'", 'f', 'the primary notices the failure');
+like(($c->sql_try($p, "SELECT $_"))[2], qr/ERROR.*majority of the remaining voters/s, "refused, because it would stop writes: $_")
+  for "quantadb_remove('n$t')", "quantadb_set_role('n$t', 'replica')";
 ($code, undef, $err) = $c->sql_try($t, "SELECT quantadb_remove('n$o')", timeout => 120);
 is($code, 0, 'a dead node is removed') or diag($err);
 like($err, qr/WARNING:.*2 voters/, 'with the warning');
