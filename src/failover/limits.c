@@ -3,10 +3,9 @@
  * limits.c
  *		What this node's own WAL demands of its settings (postgres.md 34).
  *
- * The control file has what the last record about it demanded.  A running standby that
- * has less pauses there: a node that cannot be primary, and to end the pause would end the
- * server.  A start is the moment to mend that: the settings are raised before shared
- * memory is sized.
+ * The control file records the primary's max_connections and similar limits.  A standby with a
+ * lower one pauses replay, and ending that pause would shut the server down.  The limits size
+ * shared memory, so they are raised at a start and during a crash restart.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,6 +19,8 @@
 #include "replication/walsender.h"
 #include "storage/ipc.h"
 #include "utils/guc.h"
+
+#define ADDIN_BYTES_PER_BACKEND	8192
 
 /* False: the control file cannot be read.  Raises no errors. */
 static bool
@@ -82,12 +83,49 @@ qdb_raise_for_members(void)
 	raise_to("max_replication_slots", max_replication_slots, QDB_MEMBER_SENDERS);
 }
 
-/* They size shared memory, which the postmaster makes anew next. */
+/* Returns true if a limit was raised. */
+static bool
+raise_to_control_file(void)
+{
+	int32		own[QDB_NLIMITS];
+	int32		wanted[QDB_NLIMITS];
+	bool		raised = false;
+
+	qdb_own_limits(own);
+	if (!read_demand(wanted))
+		return false;
+	for (int i = 0; i < QDB_NLIMITS; i++)
+	{
+		if (own[i] >= wanted[i])
+			continue;
+		raise_to(qdb_limit_names[i], own[i], wanted[i]);
+		raised = true;
+		ereport(LOG, (errmsg("[failover] raising %s from %d to %d, as required to replay the cluster's WAL",
+							 qdb_limit_names[i], own[i], wanted[i]),
+					  errhint("Set this parameter to the same value on every node.")));
+	}
+	return raised;
+}
+
+/*
+ * The postmaster creates shared memory next.  It computes MaxBackends and collects the libraries'
+ * requests only at its start, so repeat the former and leave room for per-backend arrays.
+ */
 static void
 raise_in_cycle(int code, Datum arg)
 {
-	if (!proc_exit_inprogress && (qdb_shared->member || qdb_shared->joining))
-		qdb_raise_for_members();
+	int			old_backends = MaxBackends;
+
+	if (proc_exit_inprogress || !(qdb_shared->member || qdb_shared->joining))
+		return;
+	qdb_raise_for_members();
+	if (qdb_is_witness() || !raise_to_control_file())
+		return;
+	MaxBackends = 0;
+	InitializeMaxBackends();
+	process_shmem_requests_in_progress = true;
+	RequestAddinShmemSpace(mul_size(MaxBackends - old_backends, ADDIN_BYTES_PER_BACKEND));
+	process_shmem_requests_in_progress = false;
 }
 
 void
@@ -99,22 +137,6 @@ qdb_register_limits(void)
 void
 qdb_raise_to_demand(void)
 {
-	int32		own[QDB_NLIMITS];
-	int32		wanted[QDB_NLIMITS];
-	char		value[16];
-
 	qdb_raise_for_members();
-	qdb_own_limits(own);
-	if (!read_demand(wanted))
-		return;
-	for (int i = 0; i < QDB_NLIMITS; i++)
-	{
-		if (own[i] >= wanted[i])
-			continue;
-		snprintf(value, sizeof(value), "%d", wanted[i]);
-		SetConfigOption(qdb_limit_names[i], value, PGC_POSTMASTER, PGC_S_OVERRIDE);
-		ereport(LOG, (errmsg("[failover] raising %s from %d to %d, as required to replay the cluster's WAL",
-							 qdb_limit_names[i], own[i], wanted[i]),
-					  errhint("Set this parameter to the same value on every node.")));
-	}
+	(void) raise_to_control_file();
 }

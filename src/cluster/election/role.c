@@ -230,6 +230,22 @@ lacking_limits(bool in_recovery)
 	return why;
 }
 
+/*
+ * If replay is paused because a limit is too low, the existing stream still acknowledges commits.
+ * But only the startup process can start another stream or finish recovery, so from then on the
+ * node is of no use to the quorum.  A crash restart raises the limit.
+ */
+static void
+restart_for_limits(void)
+{
+	char		why[QDB_REASON_SIZE];
+
+	if (qdb_co.now_us < next_demote_us || qdb_postmaster_hangs() || qdb_effects.limits_demanded(why))
+		return;
+	next_demote_us = qdb_co.now_us + DEMOTE_US;
+	qdb_effects.demote(why);
+}
+
 /* Reasons that do not come from a step. */
 static const char *
 standing_reason(const QdbMember *self)
@@ -280,6 +296,8 @@ publish_role(bool in_recovery)
 	const char *reason = lacking_limits(in_recovery);
 	int			node_state = current_node_state(in_recovery);
 
+	if (reason[0] != '\0' && node_state != QDB_NODE_REPLICA)
+		restart_for_limits();
 	if (reason[0] == '\0')
 		reason = qdb_problem();
 	if (reason[0] == '\0')

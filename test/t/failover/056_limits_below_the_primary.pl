@@ -1,8 +1,9 @@
 # A server whose max_connections and the like are below the primary's can never replay
-# its WAL: it is not let in, or says why it cannot be primary; nothing ends it, and a
-# restart mends it.  And a joiner does not notice that the member it asks is behind.
+# its WAL: it is not let in, or says why it cannot be primary; it raises the limit
+# when the quorum needs it.  And a joiner does not notice that the member it asks is behind.
 use strict;
 use warnings;
+use QuantaClient;
 use QuantaCluster;
 use Test::More;
 
@@ -72,23 +73,17 @@ $c->sql($t, 'INSERT INTO l VALUES (1)');
 pass('commits go on: what is flushed there counts');
 $c->sql_becomes($t, 'SELECT can_lose FROM quantadb_status()', '0', 'but nobody could follow the primary, and can_lose says so');
 
-# ---- the primary goes: none of the others can open, and none of them ends ----
-$c->sql($t, "SELECT quantadb_set('open_timeout', '1s')");
+# ---- the primary fails: the others raise their limits in a crash restart, and elect a primary ----
+my @postmasters = map { $c->postmaster($_) } $p, $o;
 $c->kill_all($t);
-$c->wait_for(sub { $c->sql($o, 'SELECT epoch FROM quantadb_status()') >= $c->sql($o, "SELECT max(epoch) FROM quantadb_journal WHERE event = 'seat'") + 2 },
-	30, 'epochs pass without a primary');
-is($c->sql($o, 'SELECT pg_get_wal_replay_pause_state()'), 'paused', 'nobody ends the pause, which would end the server');
-# No query is in the way of a replay that cannot go on.
-is($c->sql($_, 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM l; SELECT pg_sleep(3); COMMIT'), "0\n", "n$_ serves") for $p, $o;
-is($c->primary, 0, 'there is no primary');
-
-# ---- a restart is all it takes ----
-$c->wait_for(sub { ($c->sql_try($o, "SELECT quantadb_set('open_timeout', '20s')"))[0] == 0 }, 60, 'time to open');
-$c->stop($_) for $p, $o;
-$c->start($_) for $p, $o;
+$c->await_primary;
+ok($c->write_ok($c->primary), 'writes resume without an operator');
+is_deeply([ map { $c->postmaster($_) } $p, $o ], \@postmasters, 'under the same postmasters');
 is($c->sql($_, 'SHOW max_connections'), '80', "n$_ has what the WAL demands") for $p, $o;
 like(QuantaCluster::slurp($c->node($o)->{log}), qr/raising max_connections from 50 to 80/, 'and its log says so');
-$c->wait_for(sub { $c->primary }, 60, 'a primary');
+my @sessions = map { QuantaClient::connect_to('127.0.0.1', $c->node($o)->{sql}) } 1 .. 70;
+is(scalar(grep { $_ && QuantaClient::query($_, 'SELECT 1') eq '' } @sessions), 70, 'the additional connections work');
+@sessions = ();
 is($c->sql($c->await_primary, 'SELECT count(*) FROM l'), '1', 'with every row');
 $c->start($t);
 $c->wait_complete(90);
