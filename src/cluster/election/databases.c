@@ -21,6 +21,7 @@
 #include "postgres.h"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "access/genam.h"
 #include "access/heapam.h"
@@ -29,12 +30,14 @@
 #include "access/xact.h"
 #include "catalog/pg_collation.h"
 #include "catalog/pg_database.h"
+#include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "storage/ipc.h"
 #include "utils/builtins.h"
 #include "utils/memutils.h"
 #include "utils/pg_locale.h"
 #include "utils/snapmgr.h"
+#include "utils/varlena.h"
 
 #include "base/locales.h"
 #include "cluster/election/election.h"
@@ -114,6 +117,28 @@ check_databases(char *why, char *missing_locale)
 	CommitTransactionCommand();
 }
 
+/* Every login fails if one of these libraries is missing.  Only those in $libdir are checked. */
+static void
+check_session_libraries(char *why)
+{
+	List	   *names;
+	ListCell   *cell;
+
+	if (session_preload_libraries_string == NULL || strcmp(Dynamic_library_path, "$libdir") != 0 ||
+		!SplitDirectoriesString(pstrdup(session_preload_libraries_string), ',', &names))
+		return;
+	foreach(cell, names)
+	{
+		const char *name = lfirst(cell);
+
+		if (strncmp(name, "$libdir/", strlen("$libdir/")) == 0)
+			name += strlen("$libdir/");
+		if (strchr(name, '/') == NULL && access(psprintf("%s/%s", pkglib_path, name), F_OK) != 0 &&
+			access(psprintf("%s/%s%s", pkglib_path, name, DLSUFFIX), F_OK) != 0)
+			snprintf(why, QDB_REASON_SIZE, "clients cannot connect: library \"%s\" of session_preload_libraries is not installed", name);
+	}
+}
+
 void
 qdb_databases_main(Datum arg)
 {
@@ -129,6 +154,8 @@ qdb_databases_main(Datum arg)
 		check_databases(why, missing_locale);
 		for (int i = 0; i < MAX_NEW_LOCALES && missing_locale[0] != '\0' && qdb_make_locale(missing_locale); i++)
 			check_databases(why, missing_locale);
+		if (why[0] == '\0')
+			check_session_libraries(why);
 	}
 	PG_CATCH();
 	{
@@ -137,8 +164,7 @@ qdb_databases_main(Datum arg)
 		MemoryContextSwitchTo(context);
 		edata = CopyErrorData();
 		/* A recovery conflict or a shutdown does not indicate damaged data. */
-		if (ERRCODE_TO_CATEGORY(edata->sqlerrcode) == ERRCODE_DATA_CORRUPTED ||
-			ERRCODE_TO_CATEGORY(edata->sqlerrcode) == ERRCODE_IO_ERROR ||
+		if (edata->sqlerrcode == ERRCODE_IO_ERROR ||
 			edata->sqlerrcode == ERRCODE_DATA_CORRUPTED || edata->sqlerrcode == ERRCODE_INDEX_CORRUPTED)
 			snprintf(why, sizeof(why), "could not read the list of databases: %s", edata->message);
 		else
