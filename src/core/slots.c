@@ -41,6 +41,14 @@ qdb_slot_went_back(const QdbSlotPosition *told, const QdbSlotPosition *now)
 		 precedes(now->catalog_xmin, told->catalog_xmin));
 }
 
+bool
+qdb_slot_was_recreated(const QdbSlotPosition *before, const QdbSlotPosition *now)
+{
+	bool		logical = before->confirmed != 0;
+
+	return qdb_slot_went_back(before, now) && (logical || now->restart == 0);
+}
+
 QdbSlotPosition
 qdb_slot_follow(const QdbSlotPosition *own, const QdbSlotPosition *told)
 {
@@ -103,10 +111,10 @@ const char *
 qdb_slot_outlook(const QdbSlotOutlook *outlook)
 {
 	if (outlook->lost)
-		return outlook->replica ? "would be lost here: the WAL that it needs is not on this node" : "is lost: create it anew";
+		return outlook->replica ? "would be lost here: this node lacks WAL that the slot needs" : "is lost: drop the slot and create it again";
 	if (outlook->undecodable)
-		return "would be lost here: wal_level is below logical, restart this server";
+		return "would be lost here: wal_level is lower than logical, restart this server";
 	if (!outlook->told)
-		return outlook->replica ? "stays on this node" : "would be missing: the other members do not know it";
+		return outlook->replica ? "stays on this node" : "would be missing: the slot has not been copied to the replicas";
 	return outlook->replica ? "would go on here" : "goes on";
 }

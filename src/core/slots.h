@@ -30,8 +30,15 @@ extern uint32_t qdb_older_xid(uint32_t a, uint32_t b);
  */
 extern bool qdb_slot_moved(const QdbSlotPosition *told, const QdbSlotPosition *now, uint64_t written);
 
-/* Was the slot dropped and created again at an earlier position, or with none? */
+/* Does the slot need older WAL or catalog rows than before, or has it stopped reserving WAL? */
 extern bool qdb_slot_went_back(const QdbSlotPosition *told, const QdbSlotPosition *now);
+
+/*
+ * Does a backward move show that the slot was dropped and created again?  For a physical slot it
+ * does only if the slot reserves no WAL anymore: a consumer that reconnects starts at the beginning
+ * of a segment and takes the slot back with it.
+ */
+extern bool qdb_slot_was_recreated(const QdbSlotPosition *before, const QdbSlotPosition *now);
 
 /*
  * A copy after the primary has told its position.  It never goes back: what this node knows to be confirmed

@@ -5,7 +5,11 @@
  *
  * Slots are not transactional, so the wait comes at the end of the statement that called
  * one of the functions, or at the commit if PL/pgSQL evaluated the call without the
- * executor.  gate.c does the same for the commands of the replication protocol.
+ * executor.  quorum_wait.c does the same for the commands of the replication protocol.
+ *
+ * A fenced primary refuses the functions before they change anything.  No hook runs before a
+ * replication command, so such a command takes effect locally and then fails with an error
+ * that says so.
  *
  * Process: backends and walsenders.
  *
@@ -18,11 +22,16 @@
 #include "catalog/objectaccess.h"
 #include "catalog/pg_proc.h"
 #include "executor/executor.h"
+#include "miscadmin.h"
 #include "server/executor.h"
+#include "storage/latch.h"
 #include "utils/builtins.h"
 #include "utils/fmgrtab.h"
+#include "utils/wait_event.h"
 
 #include "slots/internal.h"
+
+#define FENCE_POLL_MS	10
 
 static object_access_hook_type next_object_access = NULL;
 static ExecutorRun_hook_type next_executor_run = NULL;
@@ -30,11 +39,60 @@ static ExecutorRun_hook_type next_executor_run = NULL;
 /* This transaction calls a function that creates or drops slots. */
 static bool changes_slots = false;
 
+static bool
+must_announce(void)
+{
+	return qdb_shared != NULL && !RecoveryInProgress() && qdb_slots_are_announced();
+}
+
+/* A query cancel or a termination does not undo the change, so the client has to learn of it. */
+static void
+announce_error_callback(void *arg)
+{
+	errcontext("waiting for a quorum to confirm a replication slot change that has already taken effect on this node");
+}
+
 void
 qdb_announce_slots(void)
 {
-	if (qdb_shared != NULL && !RecoveryInProgress() && qdb_slots_are_announced())
-		qdb_await_quorum(qdb_publish_slots(false));
+	ErrorContextCallback callback = {.previous = error_context_stack,.callback = announce_error_callback};
+	bool		confirmed;
+
+	if (!must_announce())
+		return;
+	error_context_stack = &callback;
+	confirmed = qdb_await_quorum_unless_isolated(qdb_publish_slots(false));
+	error_context_stack = callback.previous;
+	if (!confirmed)
+		ereport(ERROR,
+				(errcode(ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN),
+				 errmsg("could not confirm replication slot change because this primary cannot reach a majority of voters"),
+				 errdetail("The change has already taken effect on this node, but a failover can undo it."),
+				 errhint("Check pg_replication_slots on the primary before you repeat the command.")));
+}
+
+/*
+ * Refuse to change slots on a fenced primary.  Like a write, the change waits for a fence that has
+ * only just begun, unless the reason is a switchover.
+ */
+static void
+refuse_if_fenced(void)
+{
+	while (must_announce() && qdb_shared->seat.open_epoch != 0 && !qdb_may_write())
+	{
+		bool		switchover = qdb_shared->seat.handing_over;
+
+		if (switchover || qdb_primary_is_isolated())
+			ereport(ERROR,
+					(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+					 switchover ?
+					 errmsg("cannot create or drop a replication slot during a switchover") :
+					 errmsg("cannot create or drop a replication slot because this primary cannot reach a majority of voters"),
+					 errhint("Repeat the command on the primary when it accepts writes.")));
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, FENCE_POLL_MS, PG_WAIT_EXTENSION);
+		ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+	}
 }
 
 /* By name, because the signatures, and with them the macros for the OIDs, differ between versions. */
@@ -54,7 +112,10 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	if (next_object_access != NULL)
 		next_object_access(access, class_id, object_id, sub_id, arg);
 	if (access == OAT_FUNCTION_EXECUTE && class_id == ProcedureRelationId && creates_or_drops(object_id))
+	{
+		refuse_if_fenced();
 		changes_slots = true;
+	}
 }
 
 static void

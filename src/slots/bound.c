@@ -106,8 +106,9 @@ qdb_bound_slots(int64 now)
 	lost = slot != NULL && qdb_free_space(XLOGDIR) < qdb_min_free_space_mb * MB + MARGIN_MB * MB && give_up(slot);
 	if (lost)
 		ereport(WARNING,
-				(errmsg("[replication] Replication slot \"%s\" is lost: its WAL would fill the disk", NameStr(slot->data.name)),
-				 errhint("Drop the slot and let its consumer begin anew. max_slot_wal_keep_size sets another bound.")));
+				(errmsg("[replication] invalidating replication slot \"%s\" because the WAL it retains is about to fill the disk",
+						NameStr(slot->data.name)),
+				 errhint("Drop the slot, then create it again and reinitialize its consumer. To choose a different limit, set max_slot_wal_keep_size.")));
 	LWLockRelease(ReplicationSlotControlLock);
 	if (!lost)
 		return;

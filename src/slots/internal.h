@@ -24,6 +24,7 @@ extern void qdb_announce_slots(void);
 
 /* gate.c: true on a primary that has been without a majority for so long that it may have been replaced. */
 extern bool qdb_primary_is_isolated(void);
+extern bool qdb_await_quorum_unless_isolated(XLogRecPtr lsn);	/* false if isolated */
 extern void qdb_disconnect_consumers(void);
 
 /* stale.c: raises errors. */

@@ -92,8 +92,8 @@ publish_without_worker(int64 now)
 
 	if (next_us == 0)
 		ereport(LOG,
-				(errmsg("[replication] no background worker is free, so the copies of replication slots are advanced only every 5 seconds"),
-				 errhint("Raise max_worker_processes.")));
+				(errmsg("[replication] no background worker is free, so replication slots are synchronized to replicas only every 5 seconds"),
+				 errhint("Increase max_worker_processes.")));
 	if (now < next_us)
 		return;
 	next_us = now + FALLBACK_US;
@@ -129,7 +129,7 @@ static void
 note_level(const QdbSlotList *told)
 {
 	qdb_note_problem(QDB_PART_SLOTS, wal_level >= QDB_LEAST_DECODED_LEVEL || !qdb_slot_list_has_logical(told) ? "" :
-					 "the cluster's logical replication slots would be lost here: restart this server, which then has wal_level = logical");
+					 "logical replication slots would be lost if this node became the primary: restart this server, which sets wal_level to logical");
 }
 
 /* What a rehearsal says of this node, on each member. */
@@ -212,7 +212,7 @@ qdb_slots_keep(const char *old_cluster_id)
 		LWLockReleaseAll();
 		AtEOXact_Files(false);
 		ereport(LOG,
-				(errmsg("[replication] The new cluster may lack replication slots of the old one: %s",
+				(errmsg("[replication] could not carry replication slots over to the new cluster: %s",
 						error->message != NULL ? error->message : "unknown error")));
 	}
 	PG_END_TRY();

@@ -207,7 +207,7 @@ write_file(const char *path, const char *head, Size head_length, const char *dat
 	if (sync_name)
 		(void) durable_rename(TEMPORARY, path, ERROR);
 	else if (rename(TEMPORARY, path) != 0)
-		ereport(ERROR, (errcode_for_file_access(), errmsg("could not rename file \"%s\": %m", TEMPORARY)));
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not rename file \"%s\" to \"%s\": %m", TEMPORARY, path)));
 }
 
 void

@@ -206,7 +206,7 @@ collect_gone(QdbSlotList *list)
 		QdbSlotPosition to = qdb_slot_position(now);
 
 		if (qdb_is_own_slot(NameStr(told.slots[i].name)) ||
-			(now != NULL && (qdb_data_is_lost(now) || !qdb_slot_went_back(&from, &to))))
+			(now != NULL && (qdb_data_is_lost(now) || !qdb_slot_was_recreated(&from, &to))))
 			continue;
 		list->gone[list->ngone++] = told.slots[i].name;
 		recreated |= now != NULL;
@@ -235,9 +235,9 @@ lose_logical_slots(void)
 		SpinLockRelease(&slot->mutex);
 		if (lost)
 			ereport(LOG,
-					(errmsg("[replication] Logical replication slot \"%s\" is lost: this primary has a wal_level below logical",
+					(errmsg("[replication] invalidating logical replication slot \"%s\" because wal_level on this primary is lower than \"logical\"",
 							NameStr(slot->data.name)),
-					 errhint("Set wal_level = logical on every node.")));
+					 errhint("Set wal_level to \"logical\" on every node, then drop the slot and create it again.")));
 	}
 	LWLockRelease(ReplicationSlotControlLock);
 }
@@ -254,9 +254,14 @@ has_names_to_tell(const QdbSlotList *list)
 	{
 		const ReplicationSlotPersistentData *now = &list->slots[i];
 		const ReplicationSlotPersistentData *before = qdb_slot_in_list(&told, NameStr(now->name));
+		QdbSlotPosition from = qdb_slot_position(before);
+		QdbSlotPosition to = qdb_slot_position(now);
 
 		if (before == NULL || before->two_phase != now->two_phase || before->database != now->database ||
 			strcmp(NameStr(before->plugin), NameStr(now->plugin)) != 0)
+			return true;
+		/* This may be a new physical slot, and the copies keep too little WAL for it. */
+		if (!qdb_data_is_lost(now) && qdb_slot_went_back(&from, &to))
 			return true;
 	}
 	return false;
@@ -420,7 +425,7 @@ tell_if_due(bool positions)
 	if (qdb_shared->seat.open_epoch == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-				 errmsg("the other members cannot learn of replication slots on this node, which is not the primary")));
+				 errmsg("cannot synchronize replication slots to other nodes because this node is not the primary")));
 	return tell(qdb_now_us(), names);
 }
 
@@ -467,9 +472,9 @@ guarded_turn(int64 now)
 		if (MyReplicationSlot != NULL)
 			ReplicationSlotRelease();
 		ereport(LOG,
-				(errmsg("[replication] The other members cannot be told of this node's replication slots: %s",
+				(errmsg("[replication] could not synchronize replication slots to the replicas: %s",
 						error->message != NULL ? error->message : "unknown error"),
-				 errdetail("A failover would take the slots back to what they were told last.")));
+				 errdetail("After a failover, the slots would be as they were at the last successful synchronization.")));
 		FreeErrorData(error);
 		resume_us = now + RETRY_US;
 	}

@@ -143,29 +143,32 @@ end_with_server(void)
 	if (streamer == 0 && qdb_server_is_stopping())
 		ereport(FATAL,
 				(errcode(ERRCODE_ADMIN_SHUTDOWN),
-				 errmsg("the server stops, and WAL from %X/%X on is not on a quorum", LSN_FORMAT_ARGS(known))));
+				 errmsg("terminating connection because the server is shutting down and no quorum has confirmed the WAL after %X/%X", LSN_FORMAT_ARGS(known))));
 }
 
-void
-qdb_await_quorum(XLogRecPtr lsn)
+/* Returns false if unless_isolated is set and the wait ended because this primary is isolated. */
+static bool
+await_quorum(XLogRecPtr lsn, bool unless_isolated)
 {
 	long		pause_ms = 1;
 	int64		alive_us;
 	int			seconds = 0;
 
 	if (lsn <= known || lsn <= qdb_known_quorum())
-		return;
+		return true;
 	alive_us = qdb_now_us() + ALIVE_US;
 	while (lsn > qdb_known_quorum() && is_gated())
 	{
 		CHECK_FOR_INTERRUPTS();
 		end_with_server();
+		if (unless_isolated && qdb_primary_is_isolated())
+			return false;
 		if (qdb_now_us() >= alive_us)
 		{
 			if (++seconds == WARN_SECONDS && RecoveryInProgress())
 				ereport(WARNING,
-						(errmsg("this replica holds WAL back until a primary says that a quorum has it"),
-						 errhint("Without a primary, pg_basebackup works with --wal-method=fetch.")));
+						(errmsg("this replica cannot send more WAL until a primary confirms that a quorum has received it"),
+						 errhint("To take a base backup while the cluster has no primary, run pg_basebackup with --wal-method=fetch.")));
 			if (streams_to_client())
 				say_alive();
 			alive_us = qdb_now_us() + ALIVE_US;
@@ -176,6 +179,19 @@ qdb_await_quorum(XLogRecPtr lsn)
 	}
 	/* What has set it was for the caller. */
 	SetLatch(MyLatch);
+	return true;
+}
+
+void
+qdb_await_quorum(XLogRecPtr lsn)
+{
+	(void) await_quorum(lsn, false);
+}
+
+bool
+qdb_await_quorum_unless_isolated(XLogRecPtr lsn)
+{
+	return await_quorum(lsn, true);
 }
 
 /*
@@ -193,8 +209,9 @@ refuse_copy(const ReplicationSlot *slot)
 	if (qdb_slot_list_load(QDB_SLOT_LIST, &told) && qdb_slot_in_list(&told, NameStr(slot->data.name)) != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("replication slot \"%s\" is a copy of the primary's", NameStr(slot->data.name)),
-				 errhint("Read from it on the primary, or create another slot here.")));
+				 errmsg("cannot read from replication slot \"%s\" on a replica", NameStr(slot->data.name)),
+				 errdetail("This slot is a copy of the primary's slot, kept for use after a failover."),
+				 errhint("Connect to the primary, or create a slot with a different name on this replica.")));
 	checked = slot->data.name;
 }
 
@@ -249,22 +266,43 @@ put_completion(char type, const char *s, size_t length)
 	return server_methods->putmessage(type, s, length);
 }
 
+/*
+ * Returns when this primary stopped accepting writes, or 0 if it accepts them or is no primary.
+ *
+ * The time comes from shared memory, so that a process that starts during the fence does not begin
+ * to count from zero.  There is none during a switchover, or if no majority has answered since the
+ * coordinator started.  Then it is the time at which this process first saw the fence.
+ */
+static int64
+fenced_since(int64 now)
+{
+	static int64 first_seen_us = 0;
+	int64		followed_until;
+
+	if (RecoveryInProgress() || qdb_shared->seat.open_epoch == 0 || qdb_may_write())
+	{
+		first_seen_us = 0;
+		return 0;
+	}
+	if (first_seen_us == 0)
+		first_seen_us = now;
+	followed_until = (int64) pg_atomic_read_u64(&qdb_shared->seat.followed_until);
+	return followed_until != 0 ? followed_until : first_seen_us;
+}
+
 bool
 qdb_primary_is_isolated(void)
 {
-	static int64 since_us = 0;
-	int64		patience_us;
+	int64		now = qdb_now_us();
+	int64		since_us = fenced_since(now);
+	int64		timeout_us;
 
-	if (RecoveryInProgress() || qdb_shared->seat.open_epoch == 0 || qdb_may_write())
-		since_us = 0;
-	else if (since_us == 0)
-		since_us = qdb_now_us();
 	if (since_us == 0)
 		return false;
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	patience_us = Max(qdb_shared->state.settings.failover_ms * INT64CONST(1000), ISOLATED_US);
+	timeout_us = Max(qdb_shared->state.settings.failover_ms * INT64CONST(1000), ISOLATED_US);
 	LWLockRelease(qdb_shared->state_lock);
-	return qdb_now_us() - since_us > patience_us;
+	return now - since_us > timeout_us;
 }
 
 /* In the streamer, which shows the members in some of these entries under its own PID. */
@@ -281,7 +319,7 @@ qdb_disconnect_consumers(void)
 		SpinLockRelease(&sender->mutex);
 		if (pid <= 0 || pid == MyProcPid || BackendPidGetProc(pid) == NULL)
 			continue;
-		ereport(LOG, (errmsg("[replication] terminating WAL sender with PID %d, because this primary reaches no majority", (int) pid)));
+		ereport(LOG, (errmsg("[replication] terminating WAL sender with PID %d because this primary cannot reach a majority of voters", (int) pid)));
 		(void) kill(pid, SIGTERM);
 	}
 }

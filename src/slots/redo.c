@@ -19,8 +19,6 @@
  */
 #include "postgres.h"
 
-#include <sys/stat.h>
-
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogreader.h"
@@ -55,6 +53,13 @@ is_same_slot(const ReplicationSlotPersistentData *a, const ReplicationSlotPersis
 	return a->database == b->database && strcmp(NameStr(a->plugin), NameStr(b->plugin)) == 0;
 }
 
+/* A physical slot consists of its position, so its copy can follow it backward as a new copy would. */
+static bool
+is_physical_retreat(const ReplicationSlotPersistentData *own, const ReplicationSlotPersistentData *data)
+{
+	return data->database == InvalidOid && data->restart_lsn != InvalidXLogRecPtr && data->restart_lsn < own->restart_lsn;
+}
+
 /* What the slot becomes; own NULL: it is new here. */
 static ReplicationSlotPersistentData
 next_data(const ReplicationSlotPersistentData *own, const ReplicationSlotPersistentData *data)
@@ -65,7 +70,8 @@ next_data(const ReplicationSlotPersistentData *own, const ReplicationSlotPersist
 	/* What a standby outside wants of rows it says again when it comes. */
 	if (data->database == InvalidOid && !qdb_is_own_slot(NameStr(data->name)))
 		next.xmin = next.catalog_xmin = InvalidTransactionId;
-	if (own != NULL && is_same_slot(own, data) && !qdb_data_is_lost(own) && !qdb_data_is_lost(data))
+	if (own != NULL && is_same_slot(own, data) && !qdb_data_is_lost(own) && !qdb_data_is_lost(data) &&
+		!is_physical_retreat(own, data))
 	{
 		QdbSlotPosition before = qdb_slot_position(own);
 		QdbSlotPosition after = qdb_slot_position(data);
@@ -106,10 +112,10 @@ make_copy(const ReplicationSlotPersistentData *data)
 	ReplicationSlotSave();
 	qdb_let_go_of_slot();
 	ereport(LOG,
-			(errmsg("[replication] Copied %s replication slot \"%s\" of the primary",
+			(errmsg("[replication] copied %s replication slot \"%s\" from the primary",
 					data->database != InvalidOid ? "logical" : "physical", NameStr(data->name)),
 			 qdb_data_is_lost(&next) && !qdb_data_is_lost(data) ?
-			 errdetail("The WAL that it needs, from %X/%X on, is not on this node: the copy is of use when the consumer has come further.",
+			 errdetail("The slot needs WAL starting at %X/%X, which this node does not have. The copy is marked as lost until the slot advances to WAL that this node has.",
 					   LSN_FORMAT_ARGS(data->restart_lsn)) : 0,
 			 errhidecontext(true)));
 }
@@ -143,7 +149,7 @@ drop_copy(const char *name, XLogRecPtr told_at)
 	if (slot == NULL || Max(slot->data.restart_lsn, slot->data.confirmed_flush) > told_at)
 		return;
 	ReplicationSlotDrop(name, true);
-	ereport(LOG, (errmsg("[replication] Dropped replication slot \"%s\", as the primary has", name), errhidecontext(true)));
+	ereport(LOG, (errmsg("[replication] dropped replication slot \"%s\" because it was dropped on the primary", name), errhidecontext(true)));
 }
 
 static void
@@ -159,7 +165,7 @@ copy_slot(const ReplicationSlotPersistentData *data, bool missing_only)
 
 /* An error becomes a line in the log; false then. */
 static bool
-note_failure(MemoryContext context, const char *what)
+note_failure(MemoryContext context, const char *action, const char *name)
 {
 	ErrorData  *error;
 
@@ -170,9 +176,10 @@ note_failure(MemoryContext context, const char *what)
 	if (MyReplicationSlot != NULL)
 		qdb_let_go_of_slot();
 	ereport(LOG,
-			(errmsg("[replication] Could not copy \"%s\" of the primary's replication slots: %s", what,
+			(errmsg("[replication] could not %s \"%s\": %s", action, name,
 					error->message != NULL ? error->message : "unknown error"),
-			 errhint("Slots are limited by max_replication_slots."), errhidecontext(true)));
+			 error->sqlerrcode == ERRCODE_CONFIGURATION_LIMIT_EXCEEDED ? errhint("Increase max_replication_slots.") : 0,
+			 errhidecontext(true)));
 	return false;
 }
 
@@ -190,7 +197,7 @@ write_files(const QdbSlotList *list)
 	}
 	PG_CATCH();
 	{
-		ok = note_failure(context, "pg_logical");
+		ok = note_failure(context, "store the files of logical replication slots in", "pg_logical");
 	}
 	PG_END_TRY();
 	return ok;
@@ -209,7 +216,7 @@ apply_slot(ReplicationSlotPersistentData *data, bool have_files, bool missing_on
 	}
 	PG_CATCH();
 	{
-		(void) note_failure(context, NameStr(data->name));
+		(void) note_failure(context, "synchronize replication slot", NameStr(data->name));
 	}
 	PG_END_TRY();
 }
@@ -230,7 +237,7 @@ apply_list(QdbSlotList *list, XLogRecPtr told_at)
 		}
 		PG_CATCH();
 		{
-			(void) note_failure(context, NameStr(list->gone[i]));
+			(void) note_failure(context, "drop replication slot", NameStr(list->gone[i]));
 		}
 		PG_END_TRY();
 	}
@@ -254,7 +261,7 @@ store_list(const char *data, Size length, const QdbSlotList *list)
 	}
 	PG_CATCH();
 	{
-		(void) note_failure(context, QDB_SLOT_LIST);
+		(void) note_failure(context, "save the list of replication slots in", QDB_SLOT_LIST);
 	}
 	PG_END_TRY();
 }
@@ -267,7 +274,10 @@ replay_list(const char *data, Size length, XLogRecPtr told_at)
 	QdbSlotList list;
 
 	if (!qdb_slot_list_decode(data, length, &list))
-		ereport(LOG, (errmsg("[replication] The primary's list of replication slots cannot be read: the copies here stay as they are"), errhidecontext(true)));
+		ereport(LOG,
+				(errmsg("[replication] ignoring invalid list of replication slots in WAL record at %X/%X", LSN_FORMAT_ARGS(told_at)),
+				 errdetail("The copies of the primary's slots on this node were not updated."),
+				 errhidecontext(true)));
 	else if (list.cluster == qdb_cluster_hash(qdb_shared->identity.cluster_id))
 	{
 		LWLockAcquire(qdb_shared->slots.lock, LW_EXCLUSIVE);
@@ -325,7 +335,7 @@ end_recovery(void)
 	}
 	PG_CATCH();
 	{
-		(void) note_failure(context, "pg_replslot");
+		(void) note_failure(context, "drop stale replication slots from", "pg_replslot");
 	}
 	PG_END_TRY();
 	for (int i = 0; i < max_replication_slots && told; i++)

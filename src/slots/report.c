@@ -107,16 +107,30 @@ report_again(WalReceiverConn *conn)
 	SetLatch(MyLatch);
 }
 
+/* Leave the slot on the publisher to the apply worker of the new primary. */
+static void
+refuse_if_isolated(void)
+{
+	if (is_subscription() && qdb_primary_is_isolated())
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot apply changes because this primary cannot reach a majority of voters"),
+				 errdetail("The subscription resumes when a majority is reachable again, or on the next primary.")));
+}
+
+static bool
+report_start(WalReceiverConn *conn, const WalRcvStreamOptions *options)
+{
+	refuse_if_isolated();
+	return (next_functions->walrcv_startstreaming) (conn, options);
+}
+
 static int
 report_receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 {
 	int			length = (next_functions->walrcv_receive) (conn, buffer, wait_fd);
 
-	/* The new primary's worker needs the slot at the publisher. */
-	if (is_subscription() && qdb_primary_is_isolated())
-		ereport(ERROR,
-				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-				 errmsg("cannot apply changes: this primary reaches no majority of the voters")));
+	refuse_if_isolated();
 	if (length == 0 && conn == reporting && reports.nwaiting > 0 && is_subscription())
 		report_again(conn);
 	return length;
@@ -160,6 +174,7 @@ qdb_install_slot_reports(void)
 	RegisterXactCallback(on_transaction, NULL);
 	next_functions = WalReceiverFunctions;
 	functions = *next_functions;
+	functions.walrcv_startstreaming = report_start;
 	functions.walrcv_send = report_send;
 	functions.walrcv_receive = report_receive;
 	functions.walrcv_exec = report_exec;

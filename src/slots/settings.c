@@ -42,8 +42,8 @@ qdb_slots_need(const char *path)
 static void
 raise_setting(const char *name, const char *value)
 {
-	ereport(LOG, (errmsg("[replication] %s is raised to %s for the cluster's replication slots", name, value),
-				  errhint("Set it in the configuration of every node.")));
+	ereport(LOG, (errmsg("[replication] raising %s to %s because the cluster's replication slots require it", name, value),
+				  errhint("Set %s in the configuration file of every node.", name)));
 	SetConfigOption(name, value, PGC_POSTMASTER, PGC_S_OVERRIDE);
 }
 

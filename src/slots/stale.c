@@ -117,12 +117,12 @@ drop_stale(const QdbSlotList *told, XLogRecPtr least, bool first, bool waited)
 	{
 		ReplicationSlotDrop(NameStr(stale.name), true);
 		ereport(LOG,
-				(errmsg("[replication] Dropped %s replication slot \"%s\", which kept WAL from %X/%X on",
+				(errmsg("[replication] dropped stale %s replication slot \"%s\" with restart_lsn %X/%X",
 						stale.logical ? "logical" : "physical", NameStr(stale.name), LSN_FORMAT_ARGS(stale.from)),
 				 stale.left ?
-				 errdetail("Another node has been primary since and does not know this slot: what it would give out now has holes.") :
-				 errdetail("Nobody uses it on this replica, and it kept more than quantadb.wal_retention_limit."),
-				 errhint("Create it anew on the node that its consumer connects to, and begin with a new copy of the data.")));
+				 errdetail("The slot existed only on this node, and another node has been the primary since it last advanced. Its consumer could miss changes.") :
+				 errdetail("The slot was inactive on this replica and retained more WAL than quantadb.wal_retention_limit allows."),
+				 errhint("If the slot is still needed, create it again on the node that its consumer connects to, and reinitialize the consumer.")));
 	}
 }
 

@@ -52,6 +52,56 @@ physical_slots_have_no_other_position(void)
 	CHECK(!qdb_slot_moved(&told, &now, 99));
 }
 
+static bool
+went_back(const QdbSlotPosition *before, uint64_t restart, uint64_t confirmed, uint32_t catalog_xmin)
+{
+	QdbSlotPosition now = {restart, confirmed, catalog_xmin};
+
+	return qdb_slot_went_back(before, &now);
+}
+
+static void
+any_earlier_position_is_a_backward_move(void)
+{
+	const QdbSlotPosition before = {100, 200, 10};
+	const QdbSlotPosition before_wraparound = {100, 200, 4294967000u};
+
+	CHECK(!qdb_slot_went_back(&before, &before));
+	CHECK(!went_back(&before, 101, 201, 11));
+	CHECK(went_back(&before, 99, 201, 11));
+	CHECK(went_back(&before, 101, 199, 11));
+	CHECK(went_back(&before, 101, 201, 9));
+	CHECK(!went_back(&before, 100, 200, 0));
+	CHECK(!qdb_slot_went_back(&before_wraparound, &before));
+	CHECK(qdb_slot_went_back(&before, &before_wraparound));
+}
+
+static void
+standby_feedback_is_no_backward_move(void)
+{
+	const QdbSlotPosition physical = {.restart = 100,.catalog_xmin = 10};
+
+	CHECK(!went_back(&physical, 100, 0, 9));
+}
+
+static void
+physical_slots_move_backward_without_being_recreated(void)
+{
+	const QdbSlotPosition physical = {.restart = 100};
+	const QdbSlotPosition earlier = {.restart = 64};
+	const QdbSlotPosition unreserved = {0};
+	const QdbSlotPosition logical = {100, 200, 10};
+	const QdbSlotPosition earlier_logical = {100, 199, 10};
+
+	CHECK(qdb_slot_went_back(&physical, &earlier));
+	CHECK(!qdb_slot_was_recreated(&physical, &earlier));
+	CHECK(qdb_slot_was_recreated(&physical, &unreserved));
+	CHECK(!qdb_slot_was_recreated(&unreserved, &unreserved));
+	CHECK(!qdb_slot_was_recreated(&logical, &logical));
+	CHECK(qdb_slot_was_recreated(&logical, &earlier_logical));
+	CHECK(qdb_slot_was_recreated(&logical, &physical));
+}
+
 static void
 copies_never_go_back(void)
 {
@@ -119,7 +169,7 @@ each_slot_has_an_outlook(void)
 	outlook.lost = true;
 	CHECK(strstr(qdb_slot_outlook(&outlook), "lost") != NULL);
 	outlook.replica = false;
-	CHECK(strstr(qdb_slot_outlook(&outlook), "create it anew") != NULL);
+	CHECK(strstr(qdb_slot_outlook(&outlook), "create it again") != NULL);
 }
 
 static void
@@ -143,6 +193,9 @@ static const Test tests[] = {
 	TEST(older_ids_are_older_across_the_wrap),
 	TEST(moves_are_told_until_nothing_new_was_written),
 	TEST(physical_slots_have_no_other_position),
+	TEST(any_earlier_position_is_a_backward_move),
+	TEST(standby_feedback_is_no_backward_move),
+	TEST(physical_slots_move_backward_without_being_recreated),
 	TEST(copies_never_go_back),
 	TEST(reports_wait_for_the_quorum),
 	TEST(many_reports_wait_longer_but_never_less),

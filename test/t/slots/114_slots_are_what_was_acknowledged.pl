@@ -30,13 +30,32 @@ is($c->sql($p, $names), 'backup last quantadb_cdc', 'the next primary has exactl
 is($c->sql($p, $due), '10', 'the slot that was set back gives its changes again');
 is($c->sql($p, "SELECT restart_lsn IS NULL FROM pg_replication_slots WHERE slot_name = 'backup'"), 't', 'and the new physical slot keeps no WAL');
 
-$c->sql($p, "SELECT pg_copy_logical_replication_slot('quantadb_cdc', 'copy' || g), pg_sleep(0.3) FROM generate_series(1, 5) g");
-is($c->sql($p, "SELECT count(*) FROM pg_replication_slots WHERE slot_name ~ '^copy'"), '5', 'copies of a slot from before the failover stay');
+# After a switchover, the position of the slot precedes a period in which another node was the primary.
+# That makes a slot stale on a replica if no list names it, but must not do so on the primary.
+my $other = $p;
+($p) = grep { $_ != $other } 2, 3;
+$c->wait_replayed($p, $other);
+$c->promote($p);
+$c->wait_for(sub { $c->state($other) eq 'replica' && $c->write_ok($p) }, 60, "n$p accepts writes");
 
-my ($other) = grep { $_ != $p } 2, 3;
+# With the worker stopped, no list names the new slot before the statement ends.  The search for stale
+# slots, which runs every second, leaves no trace if it drops nothing.
+my $activity = "FROM pg_stat_activity WHERE backend_type = 'quantadb slots'";
+my $worker;
+$c->wait_for(sub { $worker = $c->sql($p, "SELECT pid $activity") }, 30, 'the slot worker runs');
+$c->wait_for(
+	sub {
+		kill 'CONT', $worker;
+		QuantaCluster::halt($worker);
+		return $c->sql($p, "SELECT wait_event_type $activity") eq 'Extension';
+	}, 30, 'the slot worker is stopped while it sleeps');
+$c->sql($p, "SELECT pg_copy_logical_replication_slot('quantadb_cdc', 'copy1'), pg_sleep(2.5)");
+kill 'CONT', $worker;
+is($c->sql($p, "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'copy1'"), '1', 'the primary keeps a new copy of an old slot');
+
 $c->signal_children('STOP', $other, 'walreceiver');
-like(($c->sql_try($p, "SET statement_timeout = '1s';\nSELECT pg_create_physical_replication_slot('unconfirmed');"))[2], qr/57014/,
-	'without a quorum a creation is not acknowledged');
+like(($c->sql_try($p, "SET statement_timeout = '1s';\nSELECT pg_create_physical_replication_slot('unconfirmed');"))[2], qr/57014.*already taken effect on this node/s,
+	'without a quorum a creation is not acknowledged, and the error says that the slot exists');
 $c->signal_children('CONT', $other, 'walreceiver');
 
 # A subscriber must not stay with a primary that may have been replaced.

@@ -20,7 +20,7 @@ like($metrics, qr/^quantadb_slot_lost\{slot="cdc"\} 0/m, 'and one for lost slots
 
 # What somebody reads there the consumer would miss after a failover; PostgreSQL 15 reads nothing on a replica.
 my (undef, undef, $err) = $c->sql_try(2, q{SELECT count(*) FROM pg_logical_slot_get_changes('cdc', NULL, NULL)});
-like($err, QuantaCluster::server_version() >= 16 ? qr/55000.*is a copy of the primary's/s : qr/in recovery/, 'only the primary reads from it');
+like($err, QuantaCluster::server_version() >= 16 ? qr/55000.*is a copy of the primary's slot/s : qr/in recovery/, 'only the primary reads from it');
 
 # A replica decodes from a slot of its own, and goes on with it as the primary.
 if (QuantaCluster::server_version() >= 16)

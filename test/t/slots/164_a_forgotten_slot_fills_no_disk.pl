@@ -48,7 +48,7 @@ alter_system('RESET quantadb.min_free_space');
 is($c->sql(1, $slots), 'cdc_old false, cdc_young false', "the user's own bound alone counts");
 alter_system('RESET max_slot_wal_keep_size');
 $c->sql_becomes($_, $slots, 'cdc_old true, cdc_young false', "short of room, n$_ loses the old one") for 1, 2;
-like(QuantaCluster::slurp($c->node(1)->{log}), qr/"cdc_old" is lost: its WAL would fill the disk/, 'the log says why');
+like(QuantaCluster::slurp($c->node(1)->{log}), qr/invalidating replication slot "cdc_old" because the WAL it retains is about to fill the disk/, 'the log says why');
 like(($c->sql_try(1, q{SELECT pg_logical_slot_get_changes('cdc_old', NULL, NULL)}))[2], qr/55000/, 'its consumer gets an error');
 ok($c->wait_for(sub { !-e $c->wal_folder(1) . "/$first" }, 30, 'WAL goes'), 'the primary frees its disk');
 ok($c->wait_for(sub { $c->sql($_, 'CHECKPOINT') for 1, 2; !-e $c->wal_folder(2) . "/$first" }, 30, 'WAL goes'), 'so does the replica');
