@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * slots.c
- *		Positions that replication slots and subscriptions may speak of.
+ *		Rules for the positions of replication slots and subscriptions.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,20 +25,20 @@ qdb_older_xid(uint32_t a, uint32_t b)
 }
 
 bool
-qdb_slot_moved(const QdbSlotPosition *told, const QdbSlotPosition *now, uint64_t written)
+qdb_slot_moved(const QdbSlotPosition *published, const QdbSlotPosition *now, uint64_t written)
 {
-	uint64_t	has = told->confirmed != 0 ? told->confirmed : told->restart;
+	uint64_t	has = published->confirmed != 0 ? published->confirmed : published->restart;
 
 	return has <= written &&
-		(told->restart != now->restart || told->confirmed != now->confirmed || told->catalog_xmin != now->catalog_xmin);
+		(published->restart != now->restart || published->confirmed != now->confirmed || published->catalog_xmin != now->catalog_xmin);
 }
 
 bool
-qdb_slot_went_back(const QdbSlotPosition *told, const QdbSlotPosition *now)
+qdb_slot_went_back(const QdbSlotPosition *published, const QdbSlotPosition *now)
 {
-	return now->restart < told->restart || now->confirmed < told->confirmed ||
-		(told->confirmed != 0 && told->catalog_xmin != 0 && now->catalog_xmin != 0 &&
-		 precedes(now->catalog_xmin, told->catalog_xmin));
+	return now->restart < published->restart || now->confirmed < published->confirmed ||
+		(published->confirmed != 0 && published->catalog_xmin != 0 && now->catalog_xmin != 0 &&
+		 precedes(now->catalog_xmin, published->catalog_xmin));
 }
 
 bool
@@ -50,9 +50,9 @@ qdb_slot_was_recreated(const QdbSlotPosition *before, const QdbSlotPosition *now
 }
 
 QdbSlotPosition
-qdb_slot_follow(const QdbSlotPosition *own, const QdbSlotPosition *told)
+qdb_slot_follow(const QdbSlotPosition *own, const QdbSlotPosition *published)
 {
-	QdbSlotPosition next = *told;
+	QdbSlotPosition next = *published;
 
 	if (own->restart > next.restart)
 		next.restart = own->restart;
@@ -72,8 +72,8 @@ qdb_report_flush(QdbReports *reports, uint64_t remote, uint64_t local, uint64_t 
 	if (remote > last)
 	{
 		/*
-		 * Without room the newest entry waits for more: later than needed,
-		 * never too early.
+		 * If the array is full, merge into the newest entry.  That delays a
+		 * report, but never makes one too early.
 		 */
 		if (reports->nwaiting == QDB_REPORTS)
 			reports->nwaiting--;
@@ -91,14 +91,14 @@ qdb_report_flush(QdbReports *reports, uint64_t remote, uint64_t local, uint64_t 
 void
 qdb_name_lost_slots(QdbSlotsLost *lost, const char *const *names, int n)
 {
-	size_t		room = sizeof(lost->names) - sizeof(" and 2147483647 more");
+	size_t		capacity = sizeof(lost->names) - sizeof(" and 2147483647 more");
 	size_t		length = 0;
 
 	memset(lost, 0, sizeof(*lost));
 	lost->known = true;
 	for (int i = 0; i < n; i++)
 	{
-		if (length + strlen(", ") + strlen(names[i]) > room)
+		if (length + strlen(", ") + strlen(names[i]) > capacity)
 		{
 			snprintf(lost->names + length, sizeof(lost->names) - length, " and %d more", n - i);
 			return;
@@ -114,7 +114,7 @@ qdb_slot_outlook(const QdbSlotOutlook *outlook)
 		return outlook->replica ? "would be lost here: this node lacks WAL that the slot needs" : "is lost: drop the slot and create it again";
 	if (outlook->undecodable)
 		return "would be lost here: wal_level is lower than logical, restart this server";
-	if (!outlook->told)
+	if (!outlook->published)
 		return outlook->replica ? "stays on this node" : "would be missing: the slot has not been copied to the replicas";
 	return outlook->replica ? "would go on here" : "goes on";
 }

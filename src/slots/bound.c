@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * bound.c
- *		A user's slot is given up before it fills the primary's disk.
+ *		Invalidate a user slot before it fills the primary's disk.
  *
- * Every member keeps the WAL of every slot, so one forgotten consumer would stop all of them at about the
- * same time, with nobody left to take over.  The slot is marked as lost, as max_slot_wal_keep_size does it,
- * and the next checkpoint removes the WAL.  The copies follow the primary's list.  Where that setting
- * names a bound, it alone counts.
+ * Every member retains the WAL of every slot, so one forgotten consumer would stop all
+ * members at about the same time, leaving none to take over.  The slot is invalidated as by
+ * max_slot_wal_keep_size, and the next checkpoint removes the WAL.  The copies follow
+ * through the slot list.  If max_slot_wal_keep_size is set, only that limit applies.
  *
  * Process: streamer.
  *
@@ -26,12 +26,16 @@
 #include "slots/internal.h"
 
 #define MB				INT64CONST(1048576)
-#define MARGIN_MB		1024	/* WAL grows on until the checkpoint is done */
-#define HOLDER_MS		20		/* commits wait meanwhile */
-#define CHECKPOINT_US	(30 * INT64CONST(1000000))	/* for it to show what the
-													 * last slot has freed */
+#define MARGIN_MB		1024	/* WAL keeps growing until the checkpoint ends */
+#define HOLDER_MS		20		/* commits are delayed for this long */
+#define CHECKPOINT_US	(30 * INT64CONST(1000000))	/* time for a checkpoint
+													 * to free the WAL of the
+													 * last slot */
 
-/* The user's slot that keeps most, if that is from before least.  The caller holds ReplicationSlotControlLock. */
+/*
+ * Find the user slot with the oldest restart_lsn before least.  The caller holds
+ * ReplicationSlotControlLock.
+ */
 static ReplicationSlot *
 find_oldest(XLogRecPtr least)
 {
@@ -54,9 +58,12 @@ find_oldest(XLogRecPtr least)
 	return oldest;
 }
 
-/* A consumer that holds it is ended, and must not be back first.  False: it takes longer; the next turn tries again. */
+/*
+ * Terminate the process that holds the slot, and invalidate the slot before the consumer can
+ * reconnect. Returns false if the process is slow to exit; the next tick tries again.
+ */
 static bool
-give_up(ReplicationSlot *slot)
+invalidate_slot(ReplicationSlot *slot)
 {
 	for (int ms = 0; ms < HOLDER_MS; ms++)
 	{
@@ -78,9 +85,9 @@ give_up(ReplicationSlot *slot)
 	return false;
 }
 
-/* WAL from here on would stay without the users' slots too. */
+/* The position from which WAL would be retained even without user slots. */
 static XLogRecPtr
-kept_anyway(void)
+retained_without_slots(void)
 {
 	XLogRecPtr	end = GetFlushRecPtr(NULL);
 	XLogRecPtr	limit = Max(qdb_wal_retention_limit_mb, wal_keep_size_mb) * MB;
@@ -102,8 +109,8 @@ qdb_bound_slots(int64 now)
 	if (now < next_us || max_slot_wal_keep_size_mb >= 0 || qdb_min_free_space_mb == 0 || RecoveryInProgress())
 		return;
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	slot = find_oldest(kept_anyway());
-	lost = slot != NULL && qdb_free_space(XLOGDIR) < qdb_min_free_space_mb * MB + MARGIN_MB * MB && give_up(slot);
+	slot = find_oldest(retained_without_slots());
+	lost = slot != NULL && qdb_free_space(XLOGDIR) < qdb_min_free_space_mb * MB + MARGIN_MB * MB && invalidate_slot(slot);
 	if (lost)
 		ereport(WARNING,
 				(errmsg("[replication] invalidating replication slot \"%s\" because the WAL it retains is about to fill the disk",

@@ -1,4 +1,4 @@
-/* internal.h - what the files of src/slots share */
+/* internal.h - declarations shared by the files in src/slots */
 #ifndef QDB_SLOTS_INTERNAL_H
 #define QDB_SLOTS_INTERNAL_H
 
@@ -6,35 +6,42 @@
 #include "slots/list.h"
 #include "slots/slots.h"
 
-/* Of the logical message that carries a list.  Nobody else can write one without a database. */
+/*
+ * Prefix of the logical message that carries a slot list.  Users cannot forge one: theirs name
+ * a database.
+ */
 #define QDB_SLOTS_PREFIX	"quantadb slots"
 
-/* In clusters of this level all members make copies, those that may become primary later, too. */
+/* From this cluster version on, every member, and so every future primary, copies slots. */
 #define QDB_SLOTS_LEVEL		2
 extern bool qdb_slots_are_announced(void);
 
 /*
- * log.c: writes a list if a slot was created or dropped since the last one, or with "positions"
- * also if one has moved.  Returns where the latest list ends in WAL.  Raises errors.
+ * log.c: write a slot list if a slot was created or dropped since the last list or, with
+ * "positions", if one has advanced.  Returns the end of the latest list in WAL.  Can raise
+ * errors.
  */
 extern XLogRecPtr qdb_publish_slots(bool positions);
 
-/* announce.c: returns when a quorum knows which slots there are.  Raises errors. */
+/* announce.c: wait until a quorum has the current set of slots.  Can raise errors. */
 extern void qdb_announce_slots(void);
 
-/* gate.c: true on a primary that has been without a majority for so long that it may have been replaced. */
+/*
+ * quorum_wait.c: true on a primary that has lacked a majority for so long that it may have been
+ * replaced.
+ */
 extern bool qdb_primary_is_isolated(void);
 extern bool qdb_await_quorum_unless_isolated(XLogRecPtr lsn);	/* false if isolated */
 extern void qdb_disconnect_consumers(void);
 
-/* stale.c: raises errors. */
-extern void qdb_drop_stale_logical_slots(const QdbSlotList *told);
-extern void qdb_drop_stale_slots(const QdbSlotList *told, int64 now);
+/* stale.c: these can raise errors. */
+extern void qdb_drop_stale_logical_slots(const QdbSlotList *published);
+extern void qdb_drop_stale_slots(const QdbSlotList *published, int64 now);
 
-/* bound.c: raises errors. */
+/* bound.c: can raise errors. */
 extern void qdb_bound_slots(int64 now);
 
-/* data NULL: nowhere. */
+/* Returns all zeros if data is NULL. */
 static inline QdbSlotPosition
 qdb_slot_position(const ReplicationSlotPersistentData *data)
 {

@@ -1,9 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * launcher.c
- *		Starts the process that tells of slots, where there are any.
+ *		Periodic maintenance of user slots, and start of the slot synchronization worker.
  *
- * Process: streamer; the coordinator at a handover.
+ * Process: streamer; the coordinator during a switchover.
  *
  *-------------------------------------------------------------------------
  */
@@ -49,13 +49,13 @@ qdb_slots_are_announced(void)
 }
 
 static bool
-is_wanted(const QdbSlotList *told)
+worker_is_needed(const QdbSlotList *published)
 {
 	return !RecoveryInProgress() && qdb_may_write() && qdb_slots_are_announced() &&
-		(has_user_slots() || told->nslots > 0);
+		(has_user_slots() || published->nslots > 0);
 }
 
-/* False if max_worker_processes leaves no room for it. */
+/* Returns false if no background worker is free. */
 static bool
 start_worker(void)
 {
@@ -84,7 +84,7 @@ start_worker(void)
 	return started;
 }
 
-/* Commits wait while the streamer does this, so it is done less often than by the worker. */
+/* Commits are delayed while the streamer writes a list, so it does that less often than the worker. */
 static void
 publish_without_worker(int64 now)
 {
@@ -116,7 +116,11 @@ qdb_slots_logged(int64 since_us)
 		SetLatch(before.latch);
 		return false;
 	}
-	/* At a shutdown the process has told before it ended, and none starts. */
+
+	/*
+	 * At a shutdown, the worker wrote a last list before it exited, and no
+	 * new worker can start.
+	 */
 	if (!has_user_slots() || !qdb_slots_are_announced() || qdb_server_is_stopping())
 		return true;
 	if (before.asked_us != since_us)
@@ -124,27 +128,30 @@ qdb_slots_logged(int64 since_us)
 	return false;
 }
 
-/* It would write WAL that logical slots cannot read, and they would be lost. */
+/* Report a wal_level with which this node, as the primary, would invalidate the logical slots. */
 static void
-note_level(const QdbSlotList *told)
+note_wal_level(const QdbSlotList *published)
 {
-	qdb_note_problem(QDB_PART_SLOTS, wal_level >= QDB_LEAST_DECODED_LEVEL || !qdb_slot_list_has_logical(told) ? "" :
+	qdb_note_problem(QDB_PART_SLOTS, wal_level >= QDB_LEAST_DECODED_LEVEL || !qdb_slot_list_has_logical(published) ? "" :
 					 "logical replication slots would be lost if this node became the primary: restart this server, which sets wal_level to logical");
 }
 
-/* What a rehearsal says of this node, on each member. */
+/*
+ * Publish the slots that would be lost if this node became the primary, for the dry run of a
+ * switchover.
+ */
 static void
-note_lost(const QdbSlotList *told)
+note_lost(const QdbSlotList *published)
 {
-	const char **names = palloc((told->nslots + 1) * sizeof(char *));
+	const char **names = palloc((published->nslots + 1) * sizeof(char *));
 	QdbSlotsLost lost;
 	int			n = 0;
 
-	for (int i = 0; i < told->nslots; i++)
+	for (int i = 0; i < published->nslots; i++)
 	{
-		const char *name = NameStr(told->slots[i].name);
+		const char *name = NameStr(published->slots[i].name);
 		ReplicationSlot *slot = SearchNamedReplicationSlot(name, true);
-		bool		logical = told->slots[i].database != InvalidOid;
+		bool		logical = published->slots[i].database != InvalidOid;
 
 		if (!qdb_is_own_slot(name) &&
 			(slot == NULL || qdb_data_is_lost(&slot->data) || (logical && wal_level < QDB_LEAST_DECODED_LEVEL)))
@@ -156,7 +163,7 @@ note_lost(const QdbSlotList *told)
 	SpinLockRelease(&qdb_shared->mutex);
 }
 
-/* PostgreSQL does not write a slot of which only the confirmed position has moved. */
+/* Force all slots to disk.  PostgreSQL skips a slot if only its confirmed position has changed. */
 static void
 save_positions(void)
 {
@@ -175,21 +182,22 @@ save_positions(void)
 }
 
 /*
- * Under the new cluster's id the copies are known.  What WAL of the old one says of them no replay
- * repeats any more.
+ * Store the slot list under the ID of the new cluster, so that the copies are still recognized.
+ * Their positions are saved first, because replay ignores the lists in the old cluster's WAL
+ * from here on.
  */
 static void
 keep_slots(const char *old_cluster_id)
 {
-	QdbSlotList told;
+	QdbSlotList published;
 	StringInfoData bytes;
 
 	save_positions();
-	if (old_cluster_id == NULL || !qdb_slot_list_load_any(QDB_SLOT_LIST, &told) || told.cluster != qdb_cluster_hash(old_cluster_id))
+	if (old_cluster_id == NULL || !qdb_slot_list_load_any(QDB_SLOT_LIST, &published) || published.cluster != qdb_cluster_hash(old_cluster_id))
 		return;
-	told.cluster = qdb_cluster_hash(qdb_shared->identity.cluster_id);
+	published.cluster = qdb_cluster_hash(qdb_shared->identity.cluster_id);
 	initStringInfo(&bytes);
-	qdb_slot_list_encode(&told, &bytes);
+	qdb_slot_list_encode(&published, &bytes);
 	qdb_slot_list_save(bytes.data, bytes.len, true);
 }
 
@@ -223,18 +231,18 @@ qdb_slots_tick(int64 now)
 {
 	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "quantadb slots", ALLOCSET_DEFAULT_SIZES);
 	MemoryContext old = MemoryContextSwitchTo(context);
-	QdbSlotList told;
+	QdbSlotList published;
 
 	/* The slots and the list agree only while no list is written or replayed. */
 	if (LWLockConditionalAcquire(qdb_shared->slots.lock, LW_SHARED))
 	{
-		(void) qdb_slot_list_load(QDB_SLOT_LIST, &told);
-		note_level(&told);
-		note_lost(&told);
+		(void) qdb_slot_list_load(QDB_SLOT_LIST, &published);
+		note_wal_level(&published);
+		note_lost(&published);
 		if (RecoveryInProgress())
-			qdb_drop_stale_slots(&told, now);
+			qdb_drop_stale_slots(&published, now);
 		LWLockRelease(qdb_shared->slots.lock);
-		if (is_wanted(&told) && !start_worker())
+		if (worker_is_needed(&published) && !start_worker())
 			publish_without_worker(now);
 	}
 	if (qdb_primary_is_isolated())

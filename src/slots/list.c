@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * list.c
- *		The users' slots as the primary's WAL tells them to the other members.
+ *		Encode, decode and store the list of user slots.
  *
- * A list is whole: all slots, and the files that decoding from their positions needs.  So
- * whoever has one needs no other.
+ * Each list is self-contained: it has all slots, and the files that are needed to decode
+ * from their positions.  A member never needs an earlier list.
  *
  *-------------------------------------------------------------------------
  */
@@ -29,11 +29,11 @@
 #define TEMPORARY		"pg_logical/quantadb.tmp"	/* one process writes at a
 													 * time */
 
-/* At the begin of the file. */
+/* Header of the stored list. */
 typedef struct FileHeader
 {
 	uint32		length;
-	pg_crc32c	crc;			/* of what follows */
+	pg_crc32c	crc;			/* of the data after the header */
 } FileHeader;
 
 bool
@@ -120,7 +120,7 @@ get_number(QdbReader *r)
 	return number;
 }
 
-/* A copy, since the bytes may lie anywhere. */
+/* Returns a copy, because the input may be unaligned. */
 static void *
 get_array(QdbReader *r, uint32 count, Size size)
 {
@@ -233,7 +233,7 @@ qdb_slot_list_save(const char *data, Size length, bool sync_name)
 	write_file(QDB_SLOT_LIST, (const char *) &header, sizeof(header), data, length, sync_name);
 }
 
-/* A server that joins is no member yet, and takes what the member has that it was copied from. */
+/* A joining server is not a member yet, and accepts the list of the member that it was copied from. */
 static bool
 is_of_this_cluster(const QdbSlotList *list)
 {

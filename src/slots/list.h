@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * list.h
- *		The users' slots as the primary's WAL tells them to the other members.
+ *		The list of user slots that the primary sends to the other members in its WAL.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,7 +17,7 @@
 
 #define QDB_SLOT_FILE_NAME	80
 
-/* What decoding needs beside WAL: snapshots and mappings, below pg_logical. */
+/* A file below pg_logical that decoding needs: a snapshot or a rewrite mapping. */
 typedef struct QdbSlotFile
 {
 	char		name[QDB_SLOT_FILE_NAME];	/* "snapshots/..." or
@@ -28,45 +28,46 @@ typedef struct QdbSlotFile
 
 typedef struct QdbSlotList
 {
-	uint64		cluster;		/* qdb_cluster_hash: another one's list says
-								 * nothing here */
+	uint64		cluster;		/* qdb_cluster_hash(); lists of other clusters
+								 * are ignored */
 	int			nslots;
 	ReplicationSlotPersistentData *slots;
 	int			ngone;
-	NameData   *gone;			/* dropped since the list before */
+	NameData   *gone;			/* dropped since the previous list */
 	int			nfiles;
 	QdbSlotFile *files;
 } QdbSlotList;
 
-/* The bytes are the same on all members: they run one major version. */
+/* The encoding can use the server's structs, because all members run the same major version. */
 extern void qdb_slot_list_encode(const QdbSlotList *list, StringInfo out);
 
-/* palloc'd, the files' data within the bytes.  False: they are no list. */
+/* The result is palloc'd, and file contents point into data.  Returns false if the input is invalid. */
 extern bool qdb_slot_list_decode(const char *data, Size length, QdbSlotList *list);
 
-/* QDB_SLOT_LIST: the last one that this node has written or replayed.  False: there is none that can be read. */
+/* Load the last list that this node wrote or replayed.  Returns false if it is missing or unreadable. */
 extern bool qdb_slot_list_load(const char *path, QdbSlotList *list);
 
-/* Also one of another cluster. */
+/* The same, but also accepts the list of another cluster. */
 extern bool qdb_slot_list_load_any(const char *path, QdbSlotList *list);
 extern bool qdb_slot_list_has_logical(const QdbSlotList *list);
 
-/* Raises errors.  Without sync_name a loss of power may bring the list before this one back. */
+/* Can raise errors.  Without sync_name, a power failure may bring the previous list back. */
 extern void qdb_slot_list_save(const char *data, Size length, bool sync_name);
 
 extern const ReplicationSlotPersistentData *qdb_slot_in_list(const QdbSlotList *list, const char *name);
 
-/* Ours and the server's are no user's. */
+/* Is this an internal slot of QuantaDB or PostgreSQL, as opposed to a user slot? */
 extern bool qdb_is_own_slot(const char *name);
 
 /*
- * A physical slot that was made on a replica is for a standby behind that very node: it stays there, also
- * while the node is primary.  The mark is in a field that only logical slots use.
+ * A physical slot that was created on a replica serves a standby of that node, so it is not
+ * copied even while the node is the primary.  The mark is stored in a field that only logical
+ * slots use.
  */
 extern void qdb_mark_local(ReplicationSlotPersistentData *data);
 extern bool qdb_is_local(const ReplicationSlotPersistentData *data);
 
-/* Below pg_logical, with its folder; raises errors.  Nothing where the file is there in that length. */
+/* Write the file below pg_logical, unless it exists with at least that length.  Can raise errors. */
 extern void qdb_slot_file_write(const QdbSlotFile *file);
 
 #endif							/* QDB_SLOTS_LIST_H */

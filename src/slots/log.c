@@ -1,21 +1,23 @@
 /*-------------------------------------------------------------------------
  *
  * log.c
- *		The primary tells the other members where its users' slots are.
+ *		Publish the primary's user slots in its WAL.
  *
- * It does so in its WAL, in one of core's logical messages, which every server replays and
- * only ours understand.  So a member that has WAL up to some position has the slots as they
- * were there, with no more than is in that WAL confirmed: a failover needs no further agreement
- * on slots.
+ * The list of slots is written as a logical message, which any server can replay and only
+ * QuantaDB interprets.  A member that has the WAL up to some position therefore has the
+ * slots as they were at that position, and no slot is confirmed beyond that WAL.  A
+ * failover needs no further agreement about slots.
  *
- * The same order keeps the catalog rows that decoding from a copy needs.  A slot of our own
- * holds them, and moves on only after the record that tells the new positions: whatever part of the
- * WAL a member has, no removal in it is ahead of the slots in it.
+ * The order of the WAL also protects the catalog rows that are needed to decode from a
+ * copy.  An internal slot holds those rows back, and advances only after the record with
+ * the new positions is written.  So no prefix of the WAL removes a row that a slot in the
+ * same prefix still needs.
  *
- * A worker writes the positions while there are slots of users.  A session that creates or drops a
- * slot writes a list itself (announce.c), and so does the streamer if no worker is free (turn.c).
+ * A background worker writes the positions as long as user slots exist.  A session that
+ * creates or drops a slot writes a list itself (announce.c), and so does the streamer if no
+ * worker is free (launcher.c).
  *
- * Process: quantadb slots; see above.
+ * Process: quantadb slots, and those named above.
  *
  *-------------------------------------------------------------------------
  */
@@ -42,22 +44,23 @@
 #include "core/slots.h"
 #include "slots/internal.h"
 
-#define TURN_MS				200
-#define TELL_US				INT64CONST(1000000) /* between lists that say no
-												 * more than positions */
-#define BYTES_A_SECOND		(256 * 1024)	/* of WAL for lists, on the long
-											 * run */
+#define TICK_MS				200
+#define POSITIONS_US				INT64CONST(1000000) /* between lists that
+														 * only update positions */
+#define BYTES_PER_SECOND		(256 * 1024)	/* average limit on the WAL
+												 * written for lists */
 #define RETRY_US			INT64CONST(10000000)
 
 extern PGDLLEXPORT void qdb_slots_main(Datum arg);
 
-static MemoryContext told_context;	/* of the last list */
-static QdbSlotList told;
-static uint64 told_generation;
+static MemoryContext published_context; /* holds the last list */
+static QdbSlotList published;
+static uint64 published_generation;
 static int64 next_us = 0;
-static bool answered = false;	/* a handover, which may have ended WAL since */
+static bool served_switchover = false;	/* a switchover was served, and may
+										 * have fixed the end of WAL */
 
-/* ---- what there is ---- */
+/* ---- collecting slots and their files ---- */
 
 static void
 collect_slots(QdbSlotList *list)
@@ -129,13 +132,13 @@ has_file(const QdbSlotList *list, const char *name)
 	return false;
 }
 
-/* The mappings that a rewrite of a catalog has left, from a position on. */
+/* Add the mapping files that catalog rewrites have created at or after the given position. */
 static void
 collect_mappings(QdbSlotList *list, XLogRecPtr from)
 {
 	DIR		   *dir = AllocateDir("pg_logical/mappings");
 	struct dirent *entry;
-	int			room = list->nfiles;
+	int			capacity = list->nfiles;
 
 	while ((entry = ReadDir(dir, "pg_logical/mappings")) != NULL)
 	{
@@ -145,10 +148,10 @@ collect_mappings(QdbSlotList *list, XLogRecPtr from)
 		if (sscanf(entry->d_name, LOGICAL_REWRITE_FORMAT, &n[0], &n[1], &n[2], &n[3], &n[4], &n[5]) != 6 ||
 			(((uint64) n[2]) << 32 | n[3]) < from)
 			continue;
-		if (list->nfiles >= room)
+		if (list->nfiles >= capacity)
 		{
-			room = list->nfiles + 16;
-			list->files = repalloc(list->files, room * sizeof(QdbSlotFile));
+			capacity = list->nfiles + 16;
+			list->files = repalloc(list->files, capacity * sizeof(QdbSlotFile));
 		}
 		snprintf(name, sizeof(name), "mappings/%s", entry->d_name);
 		read_file(list, name);
@@ -157,8 +160,9 @@ collect_mappings(QdbSlotList *list, XLogRecPtr from)
 }
 
 /*
- * A slot that was never moved begins without a snapshot.  One whose snapshot was removed
- * since has moved on: false, its position is to be read again.
+ * Add the snapshot and mapping files of the logical slots.  A slot that has never advanced has
+ * no snapshot.  Returns false if a snapshot is missing because its slot has just advanced; the
+ * caller must then read the positions again.
  */
 static bool
 collect_files(QdbSlotList *list)
@@ -190,36 +194,37 @@ collect_files(QdbSlotList *list)
 }
 
 /*
- * The slots of the last list that were dropped.  One that is back at an earlier position is named
- * too, so that the members replace their copies.  True if there is such a slot.
+ * Collect the slots of the previous list that were dropped.  A slot that was created again at
+ * an earlier position is included, so that the members replace their copies.  Returns true if
+ * there is such a slot.
  */
 static bool
 collect_gone(QdbSlotList *list)
 {
 	bool		recreated = false;
 
-	list->gone = palloc((told.nslots + 1) * sizeof(NameData));
-	for (int i = 0; i < told.nslots; i++)
+	list->gone = palloc((published.nslots + 1) * sizeof(NameData));
+	for (int i = 0; i < published.nslots; i++)
 	{
-		const ReplicationSlotPersistentData *now = qdb_slot_in_list(list, NameStr(told.slots[i].name));
-		QdbSlotPosition from = qdb_slot_position(&told.slots[i]);
+		const ReplicationSlotPersistentData *now = qdb_slot_in_list(list, NameStr(published.slots[i].name));
+		QdbSlotPosition from = qdb_slot_position(&published.slots[i]);
 		QdbSlotPosition to = qdb_slot_position(now);
 
-		if (qdb_is_own_slot(NameStr(told.slots[i].name)) ||
+		if (qdb_is_own_slot(NameStr(published.slots[i].name)) ||
 			(now != NULL && (qdb_data_is_lost(now) || !qdb_slot_was_recreated(&from, &to))))
 			continue;
-		list->gone[list->ngone++] = told.slots[i].name;
+		list->gone[list->ngone++] = published.slots[i].name;
 		recreated |= now != NULL;
 	}
 	return recreated;
 }
 
 /*
- * A server that became primary with a lower wal_level writes WAL that cannot be decoded.  Its logical
- * slots would leave that out without a word.
+ * A primary with too low a wal_level writes WAL that cannot be decoded.  Invalidate its logical
+ * slots, which would otherwise skip those changes silently.
  */
 static void
-lose_logical_slots(void)
+invalidate_logical_slots(void)
 {
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	for (int i = 0; i < max_replication_slots; i++)
@@ -242,25 +247,29 @@ lose_logical_slots(void)
 	LWLockRelease(ReplicationSlotControlLock);
 }
 
-/* ---- what there is to tell ---- */
+/* ---- deciding whether a list is due ---- */
 
-/* What a slot is, and not where it is: its consumer relies on it from the next moment on. */
+/* Has anything changed other than by advancing?  Consumers rely on such a change immediately. */
 static bool
-has_names_to_tell(const QdbSlotList *list)
+definitions_changed(const QdbSlotList *list)
 {
 	if (list->ngone > 0)
 		return true;
 	for (int i = 0; i < list->nslots; i++)
 	{
 		const ReplicationSlotPersistentData *now = &list->slots[i];
-		const ReplicationSlotPersistentData *before = qdb_slot_in_list(&told, NameStr(now->name));
+		const ReplicationSlotPersistentData *before = qdb_slot_in_list(&published, NameStr(now->name));
 		QdbSlotPosition from = qdb_slot_position(before);
 		QdbSlotPosition to = qdb_slot_position(now);
 
 		if (before == NULL || before->two_phase != now->two_phase || before->database != now->database ||
 			strcmp(NameStr(before->plugin), NameStr(now->plugin)) != 0)
 			return true;
-		/* This may be a new physical slot, and the copies keep too little WAL for it. */
+
+		/*
+		 * This may be a new physical slot, and the copies keep too little WAL
+		 * for it.
+		 */
 		if (!qdb_data_is_lost(now) && qdb_slot_went_back(&from, &to))
 			return true;
 	}
@@ -268,13 +277,13 @@ has_names_to_tell(const QdbSlotList *list)
 }
 
 static bool
-has_moves_to_tell(const QdbSlotList *list)
+positions_changed(const QdbSlotList *list)
 {
 	XLogRecPtr	written = GetLastImportantRecPtr();
 
 	for (int i = 0; i < list->nslots; i++)
 	{
-		const ReplicationSlotPersistentData *before = qdb_slot_in_list(&told, NameStr(list->slots[i].name));
+		const ReplicationSlotPersistentData *before = qdb_slot_in_list(&published, NameStr(list->slots[i].name));
 		QdbSlotPosition then = qdb_slot_position(before);
 		QdbSlotPosition now = qdb_slot_position(&list->slots[i]);
 
@@ -284,15 +293,18 @@ has_moves_to_tell(const QdbSlotList *list)
 	return false;
 }
 
-/* ---- telling ---- */
+/* ---- writing the list ---- */
 
-/* What a vacuum removes from now on is newer than what this transaction sees; invalid: no slot needs any. */
+/* Keep VACUUM from removing catalog rows that xmin can see.  An invalid xmin releases all rows. */
 static void
 hold_catalogs(TransactionId xmin)
 {
 	ReplicationSlot *slot = SearchNamedReplicationSlot(QDB_CATALOG_SLOT, true);
 
-	/* Created with the first slot of any kind, while there is room for it. */
+	/*
+	 * Create it with the first user slot of any kind, while a slot is still
+	 * free.
+	 */
 	if (slot == NULL && xmin == InvalidTransactionId && wal_level < WAL_LEVEL_LOGICAL)
 		return;
 	if (slot == NULL)
@@ -316,7 +328,7 @@ held_catalogs(void)
 	return slot != NULL ? slot->data.catalog_xmin : InvalidTransactionId;
 }
 
-/* The copy of our own slot begins to hold with the first moment of a new primary. */
+/* List the internal slot too, so that its copy holds catalog rows as soon as a replica is promoted. */
 static void
 add_catalog_slot(QdbSlotList *list, TransactionId xmin)
 {
@@ -352,9 +364,9 @@ write_record(const StringInfoData *bytes)
 	qdb_shared->slots.end = end;
 }
 
-/* False if a slot moved meanwhile, and nothing was written. */
+/* Returns false, without writing anything, if a slot advanced concurrently. */
 static bool
-tell(int64 now, bool names)
+write_list(int64 now, bool names)
 {
 	QdbSlotList list = {.cluster = qdb_cluster_hash(qdb_shared->identity.cluster_id)};
 	StringInfoData bytes;
@@ -362,8 +374,8 @@ tell(int64 now, bool names)
 	bool		recreated;
 
 	/*
-	 * First nothing that a slot has now may go, then the positions are read
-	 * that are told.
+	 * First protect the rows that any slot needs at this moment, then read
+	 * the positions to publish.
 	 */
 	collect_slots(&list);
 	hold_catalogs(qdb_older_xid(held_catalogs(), oldest_catalog_xmin(&list)));
@@ -388,45 +400,45 @@ tell(int64 now, bool names)
 	qdb_shared->slots.generation++;
 	qdb_slot_list_save(bytes.data, bytes.len, names);
 	qdb_shared->slots.epoch = qdb_shared->seat.open_epoch;
-	next_us = now + Max(TELL_US, bytes.len * INT64CONST(1000000) / BYTES_A_SECOND);
+	next_us = now + Max(POSITIONS_US, bytes.len * INT64CONST(1000000) / BYTES_PER_SECOND);
 	return true;
 }
 
-/* What this node has written or replayed last, whoever was primary then. */
+/* Load the last list that this node wrote or replayed, whichever primary it came from. */
 static void
-load_told(void)
+load_published(void)
 {
 	MemoryContext old;
 
-	if (told_context != NULL && told_generation == qdb_shared->slots.generation)
+	if (published_context != NULL && published_generation == qdb_shared->slots.generation)
 		return;
-	if (told_context == NULL)
-		told_context = AllocSetContextCreate(TopMemoryContext, "quantadb slots", ALLOCSET_DEFAULT_SIZES);
-	MemoryContextReset(told_context);
-	old = MemoryContextSwitchTo(told_context);
-	(void) qdb_slot_list_load(QDB_SLOT_LIST, &told);
+	if (published_context == NULL)
+		published_context = AllocSetContextCreate(TopMemoryContext, "quantadb slots", ALLOCSET_DEFAULT_SIZES);
+	MemoryContextReset(published_context);
+	old = MemoryContextSwitchTo(published_context);
+	(void) qdb_slot_list_load(QDB_SLOT_LIST, &published);
 	MemoryContextSwitchTo(old);
-	told_generation = qdb_shared->slots.generation;
+	published_generation = qdb_shared->slots.generation;
 }
 
 /* A new primary always writes a list, which turns the slots of the former one into copies. */
 static bool
-tell_if_due(bool positions)
+write_list_if_due(bool positions)
 {
 	QdbSlotList list = {0};
 	bool		names;
 
-	load_told();
+	load_published();
 	collect_slots(&list);
 	(void) collect_gone(&list);
-	names = has_names_to_tell(&list) || (list.nslots > 0 && qdb_shared->slots.epoch != qdb_shared->seat.open_epoch);
-	if (!names && !(positions && has_moves_to_tell(&list)))
+	names = definitions_changed(&list) || (list.nslots > 0 && qdb_shared->slots.epoch != qdb_shared->seat.open_epoch);
+	if (!names && !(positions && positions_changed(&list)))
 		return true;
 	if (qdb_shared->seat.open_epoch == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 				 errmsg("cannot synchronize replication slots to other nodes because this node is not the primary")));
-	return tell(qdb_now_us(), names);
+	return write_list(qdb_now_us(), names);
 }
 
 XLogRecPtr
@@ -436,24 +448,24 @@ qdb_publish_slots(bool positions)
 
 	LWLockAcquire(qdb_shared->slots.lock, LW_EXCLUSIVE);
 	if (wal_level < QDB_LEAST_DECODED_LEVEL)
-		lose_logical_slots();
-	while (!tell_if_due(positions))
+		invalidate_logical_slots();
+	while (!write_list_if_due(positions))
 		;
 	end = qdb_shared->slots.end;
 	LWLockRelease(qdb_shared->slots.lock);
 	return end;
 }
 
-/* False: the next turn is some seconds off. */
+/* Write a list if one is due.  An error is logged, and the next attempt is made after RETRY_US. */
 static void
-guarded_turn(int64 now)
+guarded_tick(int64 now)
 {
 	static int64 resume_us = 0;
 	MemoryContext context;
 
 	if (now < resume_us)
 		return;
-	context = AllocSetContextCreate(TopMemoryContext, "quantadb slots turn", ALLOCSET_DEFAULT_SIZES);
+	context = AllocSetContextCreate(TopMemoryContext, "quantadb slots tick", ALLOCSET_DEFAULT_SIZES);
 	MemoryContextSwitchTo(context);
 	PG_TRY();
 	{
@@ -483,17 +495,20 @@ guarded_turn(int64 now)
 	MemoryContextDelete(context);
 }
 
-/* The seat is about to move, and may be fenced already: what is not told now stays behind. */
+/*
+ * Write the last list before this node steps down, even if it is fenced already.  Later changes
+ * are not copied.
+ */
 static void
-last_turn(void)
+final_tick(void)
 {
 	next_us = 0;
 	if (qdb_shared->seat.open_epoch != 0)
-		guarded_turn(qdb_now_us());
+		guarded_tick(qdb_now_us());
 }
 
 static void
-answer_handover(void)
+serve_switchover(void)
 {
 	QdbSharedSlots slots;
 
@@ -502,8 +517,8 @@ answer_handover(void)
 	SpinLockRelease(&qdb_shared->mutex);
 	if (slots.asked_us == slots.logged_us)
 		return;
-	last_turn();
-	answered = true;
+	final_tick();
+	served_switchover = true;
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->slots.logged_us = slots.asked_us;
 	SpinLockRelease(&qdb_shared->mutex);
@@ -518,7 +533,7 @@ withdraw_latch(int code, Datum arg)
 	SpinLockRelease(&qdb_shared->mutex);
 }
 
-/* Streamer and coordinator may each have started this process: the second one ends here. */
+/* The streamer and the coordinator may both have started a worker.  The second one exits here. */
 static void
 publish_latch(void)
 {
@@ -546,16 +561,16 @@ qdb_slots_main(Datum arg)
 	while (!ShutdownRequestPending && !RecoveryInProgress())
 	{
 		CHECK_FOR_INTERRUPTS();
-		answer_handover();
+		serve_switchover();
 		if (qdb_may_write())
 		{
-			answered = false;
-			guarded_turn(qdb_now_us());
+			served_switchover = false;
+			guarded_tick(qdb_now_us());
 		}
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, TURN_MS, PG_WAIT_EXTENSION);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, TICK_MS, PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 	}
-	if (!answered)
-		last_turn();
+	if (!served_switchover)
+		final_tick();
 	proc_exit(0);
 }

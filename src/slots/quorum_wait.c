@@ -1,24 +1,26 @@
 /*-------------------------------------------------------------------------
  *
  * quorum_wait.c
- *		Consumers get nothing that a failover can take back.
+ *		Keep consumers from receiving WAL that a failover can discard.
  *
- * A subscriber, a CDC consumer or a standby outside of the cluster that has more than the
- * next primary would keep rows that the cluster does not have; and its slot, confirmed past
- * the fork, would leave out as much of the new history.
+ * A subscriber, CDC consumer or external standby that is ahead of the next primary would
+ * keep rows that the cluster does not have.  Its slot, confirmed beyond the timeline switch
+ * point, would also skip as much of the new timeline.
  *
- * All logical decoding, by walsenders and by SQL functions, goes record by record through
- * the resource managers' decode callbacks: there a record waits until a quorum has it.  So
- * nothing is decoded, confirmed, told in a keepalive or put into an exported snapshot before.
- * A physical walsender does not decode: what it puts into messages waits where it is sent.
+ * All logical decoding, in walsenders and in SQL functions, passes each record to the
+ * decode callback of its resource manager.  We wrap those callbacks to wait until a quorum
+ * has the record, so nothing is decoded, confirmed, reported in a keepalive or included in
+ * an exported snapshot before then.  A physical walsender does not decode, so it waits when
+ * it sends a message.
  *
- * A replica learns of the quorum from the primary's heartbeats.  One that has records which a failover
- * throws away ends all its processes before it follows the next primary.
+ * A replica learns the quorum position from the primary's heartbeats.  If it has records
+ * that a failover discards, it terminates all its processes before it follows the next
+ * primary.
  *
- * Who waits in a walsender goes on telling its consumer that it lives, unless this primary may have
- * been replaced: then consumers are disconnected, so that they look for the new one.
+ * A waiting walsender keeps sending keepalives.  If this primary may have been replaced,
+ * its consumers are disconnected instead, so that they look for the new primary.
  *
- * Process: walsenders, and backends that call functions of logical decoding.
+ * Process: walsenders, and backends that call logical decoding functions.
  *
  *-------------------------------------------------------------------------
  */
@@ -48,7 +50,7 @@
 
 #include "slots/internal.h"
 
-#define ALIVE_US			INT64CONST(1000000)
+#define KEEPALIVE_US			INT64CONST(1000000)
 #define ISOLATED_US			INT64CONST(3000000)
 #define WARN_SECONDS		5
 #define LONGEST_PAUSE_MS	20
@@ -62,7 +64,7 @@ static ClientAuthentication_hook_type next_authentication = NULL;
 static const PQcommMethods *server_methods = NULL;
 static PQcommMethods held_methods;
 
-/* What once was on a quorum stays in every later primary (I7). */
+/* Can be cached, because every later primary has the WAL that a quorum once had (I7). */
 static XLogRecPtr known = InvalidXLogRecPtr;
 
 XLogRecPtr
@@ -84,9 +86,9 @@ qdb_known_quorum(void)
 	return known;
 }
 
-/* A member that was removed hears of no quorum any more. */
+/* A removed member no longer learns the quorum position, so it must not wait for it. */
 static bool
-is_gated(void)
+must_wait_for_quorum(void)
 {
 	return qdb_shared != NULL && qdb_shared->member && !(qdb_shared->removed && RecoveryInProgress());
 }
@@ -115,9 +117,9 @@ get_position(const char *from)
 	return pg_ntoh64(value);
 }
 
-/* Consumers leave a server that is silent for wal_receiver_timeout. */
+/* Send a keepalive, because consumers disconnect after wal_receiver_timeout without a message. */
 static void
-say_alive(void)
+send_keepalive(void)
 {
 	char		message[KEEPALIVE_BYTES] = "k";
 
@@ -131,9 +133,12 @@ say_alive(void)
 	}
 }
 
-/* At a shutdown the server waits for its walsenders, and nobody counts acks any more. */
+/*
+ * At a shutdown the server waits for its walsenders, but the quorum position stops advancing
+ * when the streamer exits.
+ */
 static void
-end_with_server(void)
+exit_if_shutting_down(void)
 {
 	pid_t		streamer;
 
@@ -151,33 +156,33 @@ static bool
 await_quorum(XLogRecPtr lsn, bool unless_isolated)
 {
 	long		pause_ms = 1;
-	int64		alive_us;
+	int64		keepalive_us;
 	int			seconds = 0;
 
 	if (lsn <= known || lsn <= qdb_known_quorum())
 		return true;
-	alive_us = qdb_now_us() + ALIVE_US;
-	while (lsn > qdb_known_quorum() && is_gated())
+	keepalive_us = qdb_now_us() + KEEPALIVE_US;
+	while (lsn > qdb_known_quorum() && must_wait_for_quorum())
 	{
 		CHECK_FOR_INTERRUPTS();
-		end_with_server();
+		exit_if_shutting_down();
 		if (unless_isolated && qdb_primary_is_isolated())
 			return false;
-		if (qdb_now_us() >= alive_us)
+		if (qdb_now_us() >= keepalive_us)
 		{
 			if (++seconds == WARN_SECONDS && RecoveryInProgress())
 				ereport(WARNING,
 						(errmsg("this replica cannot send more WAL until a primary confirms that a quorum has received it"),
 						 errhint("To take a base backup while the cluster has no primary, run pg_basebackup with --wal-method=fetch.")));
 			if (streams_to_client())
-				say_alive();
-			alive_us = qdb_now_us() + ALIVE_US;
+				send_keepalive();
+			keepalive_us = qdb_now_us() + KEEPALIVE_US;
 		}
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, pause_ms, PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 		pause_ms = Min(pause_ms * 2, LONGEST_PAUSE_MS);
 	}
-	/* What has set it was for the caller. */
+	/* The caller may have been the one for whom the latch was set. */
 	SetLatch(MyLatch);
 	return true;
 }
@@ -195,18 +200,18 @@ qdb_await_quorum_unless_isolated(XLogRecPtr lsn)
 }
 
 /*
- * Where a copy is moved on by somebody who reads from it on a replica, the consumer itself would miss as much
- * after a failover.
+ * Refuse to decode from a copy.  That would advance it, and its real consumer would miss those
+ * changes after a failover.
  */
 static void
 refuse_copy(const ReplicationSlot *slot)
 {
 	static NameData checked;
-	QdbSlotList told;
+	QdbSlotList published;
 
 	if (strcmp(NameStr(checked), NameStr(slot->data.name)) == 0)
 		return;
-	if (qdb_slot_list_load(QDB_SLOT_LIST, &told) && qdb_slot_in_list(&told, NameStr(slot->data.name)) != NULL)
+	if (qdb_slot_list_load(QDB_SLOT_LIST, &published) && qdb_slot_in_list(&published, NameStr(slot->data.name)) != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("cannot read from replication slot \"%s\" on a replica", NameStr(slot->data.name)),
@@ -220,7 +225,7 @@ decode(LogicalDecodingContext *ctx, XLogRecordBuffer *buf)
 {
 	RmgrId		rmid = XLogRecGetRmid(buf->record);
 
-	if (is_gated())
+	if (must_wait_for_quorum())
 	{
 		if (RecoveryInProgress())
 			refuse_copy(ctx->slot);
@@ -233,15 +238,15 @@ decode(LogicalDecodingContext *ctx, XLogRecordBuffer *buf)
 }
 
 /*
- * Only the messages of replication come this way; the rows of a COPY have a function of their own.
- * Those of logical replication have waited where they were decoded.
+ * Only replication messages are sent through this method; the rows of a COPY use putmessage.
+ * Logical replication messages have already waited in decode().
  */
 static void
 put_message(char type, const char *s, size_t length)
 {
 	char		keepalive[KEEPALIVE_BYTES];
 
-	if (type == 'd' && is_gated())
+	if (type == 'd' && must_wait_for_quorum())
 	{
 		bool		logical = MyReplicationSlot != NULL && SlotIsLogical(MyReplicationSlot);
 
@@ -257,7 +262,7 @@ put_message(char type, const char *s, size_t length)
 	server_methods->putmessage_noblock(type, s, length);
 }
 
-/* The completion of CREATE_REPLICATION_SLOT and its siblings. */
+/* Delay the CommandComplete message of replication commands that change slots. */
 static int
 put_completion(char type, const char *s, size_t length)
 {
@@ -305,7 +310,7 @@ qdb_primary_is_isolated(void)
 	return now - since_us > timeout_us;
 }
 
-/* In the streamer, which shows the members in some of these entries under its own PID. */
+/* Called in the streamer, which lists the members in some of the WalSnd entries under its own PID. */
 void
 qdb_disconnect_consumers(void)
 {
@@ -337,7 +342,7 @@ hold_messages(Port *port, int status)
 	held_methods.putmessage = put_completion;
 	PqCommMethods = &held_methods;
 
-	/* So that target_session_attrs=read-write passes this node by. */
+	/* Make target_session_attrs=read-write skip this node. */
 	if (qdb_shared != NULL && !RecoveryInProgress() && !qdb_may_write())
 	{
 		(void) set_config_option_ext("default_transaction_read_only", "on", PGC_USERSET, PGC_S_SESSION,

@@ -1,17 +1,19 @@
 /*-------------------------------------------------------------------------
  *
  * redo.c
- *		Every other member has copies of the users' slots.
+ *		Maintain copies of the primary's user slots on the other members.
  *
- * Replay of a list (log.c) makes this node's slots what the list says.  They are usual slots: they
- * keep WAL, and a new primary has them from its first moment on.  At the begin of recovery the
- * copies that are missing are made from the stored list, so that a node that was cloned or rewound,
- * which empties pg_replslot, has them before its first restartpoint removes what they need.
+ * Replaying a slot list (log.c) makes this node's slots match the list.  The copies are
+ * ordinary slots: they retain WAL, and a new primary has them as soon as it is promoted.
+ * At the start of recovery, missing copies are created from the stored list.  A clone or a
+ * rewind empties pg_replslot, and the node needs the copies before its first restartpoint
+ * removes their WAL.
  *
- * Nothing here may end the startup process, and with it the server: what fails is logged, and the
- * copy is marked as lost where it would have holes.
+ * An error here must not terminate the startup process, and with it the server.  Failures
+ * are logged, and a copy that would skip changes is marked as lost.
  *
- * A name belongs to the primary's slot.  One that somebody uses here is left alone.
+ * The primary's slot takes precedence over a local slot of the same name, unless that one
+ * is in use.
  *
  * Process: startup.
  *
@@ -38,7 +40,7 @@ static void (*server_redo) (XLogReaderState *record) = NULL;
 static void (*server_startup) (void) = NULL;
 static void (*server_cleanup) (void) = NULL;
 
-/* All of it from there to where replay is, on whatever timeline. */
+/* Does pg_wal have every segment from lsn to the replay position, on any timeline? */
 static bool
 has_wal(XLogRecPtr lsn)
 {
@@ -60,14 +62,14 @@ is_physical_retreat(const ReplicationSlotPersistentData *own, const ReplicationS
 	return data->database == InvalidOid && data->restart_lsn != InvalidXLogRecPtr && data->restart_lsn < own->restart_lsn;
 }
 
-/* What the slot becomes; own NULL: it is new here. */
+/* Compute the new contents of a copy from the primary's data.  own is NULL if the copy is new. */
 static ReplicationSlotPersistentData
 next_data(const ReplicationSlotPersistentData *own, const ReplicationSlotPersistentData *data)
 {
 	ReplicationSlotPersistentData next = *data;
 
 	qdb_data_is_ours(&next);
-	/* What a standby outside wants of rows it says again when it comes. */
+	/* An external standby sends its feedback again when it reconnects. */
 	if (data->database == InvalidOid && !qdb_is_own_slot(NameStr(data->name)))
 		next.xmin = next.catalog_xmin = InvalidTransactionId;
 	if (own != NULL && is_same_slot(own, data) && !qdb_data_is_lost(own) && !qdb_data_is_lost(data) &&
@@ -86,7 +88,7 @@ next_data(const ReplicationSlotPersistentData *own, const ReplicationSlotPersist
 	return next;
 }
 
-/* The caller holds the slot's mutex, or the slot. */
+/* The caller holds the slot's mutex, or has acquired the slot. */
 static void
 set_data(ReplicationSlot *slot, const ReplicationSlotPersistentData *data)
 {
@@ -120,7 +122,7 @@ make_copy(const ReplicationSlotPersistentData *data)
 			 errhidecontext(true)));
 }
 
-/* Not saved at once: what a restartpoint has not saved is replayed again. */
+/* The change need not be saved: a restartpoint saves it, or it is replayed again. */
 static void
 move_copy(ReplicationSlot *slot, const ReplicationSlotPersistentData *data)
 {
@@ -140,13 +142,16 @@ move_copy(ReplicationSlot *slot, const ReplicationSlotPersistentData *data)
 	SpinLockRelease(&slot->mutex);
 }
 
-/* After a restart the slot may be a newer one of that name, which a later list has. */
+/*
+ * When WAL is replayed again after a restart, the slot may be a newer one of the same name,
+ * from a later list.
+ */
 static void
-drop_copy(const char *name, XLogRecPtr told_at)
+drop_copy(const char *name, XLogRecPtr list_lsn)
 {
 	ReplicationSlot *slot = SearchNamedReplicationSlot(name, true);
 
-	if (slot == NULL || Max(slot->data.restart_lsn, slot->data.confirmed_flush) > told_at)
+	if (slot == NULL || Max(slot->data.restart_lsn, slot->data.confirmed_flush) > list_lsn)
 		return;
 	ReplicationSlotDrop(name, true);
 	ereport(LOG, (errmsg("[replication] dropped replication slot \"%s\" because it was dropped on the primary", name), errhidecontext(true)));
@@ -163,7 +168,7 @@ copy_slot(const ReplicationSlotPersistentData *data, bool missing_only)
 		move_copy(slot, data);
 }
 
-/* An error becomes a line in the log; false then. */
+/* Log the error that was caught, and clean up after it.  Always returns false. */
 static bool
 note_failure(MemoryContext context, const char *action, const char *name)
 {
@@ -183,7 +188,7 @@ note_failure(MemoryContext context, const char *action, const char *name)
 	return false;
 }
 
-/* Without its files a slot would leave changes out and say nothing. */
+/* Returns false on failure.  Without its files, a logical slot would silently skip changes. */
 static bool
 write_files(const QdbSlotList *list)
 {
@@ -221,11 +226,11 @@ apply_slot(ReplicationSlotPersistentData *data, bool have_files, bool missing_on
 	PG_END_TRY();
 }
 
-/* told_at: where the list stands in WAL; invalid: slots that are here already are left alone. */
+/* list_lsn is the position of the list in WAL.  If it is invalid, only missing slots are created. */
 static void
-apply_list(QdbSlotList *list, XLogRecPtr told_at)
+apply_list(QdbSlotList *list, XLogRecPtr list_lsn)
 {
-	bool		missing_only = told_at == InvalidXLogRecPtr;
+	bool		missing_only = list_lsn == InvalidXLogRecPtr;
 	MemoryContext context = CurrentMemoryContext;
 	bool		have_files = write_files(list);
 
@@ -233,7 +238,7 @@ apply_list(QdbSlotList *list, XLogRecPtr told_at)
 	{
 		PG_TRY();
 		{
-			drop_copy(NameStr(list->gone[i]), told_at);
+			drop_copy(NameStr(list->gone[i]), list_lsn);
 		}
 		PG_CATCH();
 		{
@@ -267,7 +272,7 @@ store_list(const char *data, Size length, const QdbSlotList *list)
 }
 
 static void
-replay_list(const char *data, Size length, XLogRecPtr told_at)
+replay_list(const char *data, Size length, XLogRecPtr list_lsn)
 {
 	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "quantadb slots", ALLOCSET_DEFAULT_SIZES);
 	MemoryContext old = MemoryContextSwitchTo(context);
@@ -275,13 +280,13 @@ replay_list(const char *data, Size length, XLogRecPtr told_at)
 
 	if (!qdb_slot_list_decode(data, length, &list))
 		ereport(LOG,
-				(errmsg("[replication] ignoring invalid list of replication slots in WAL record at %X/%X", LSN_FORMAT_ARGS(told_at)),
+				(errmsg("[replication] ignoring invalid list of replication slots in WAL record at %X/%X", LSN_FORMAT_ARGS(list_lsn)),
 				 errdetail("The copies of the primary's slots on this node were not updated."),
 				 errhidecontext(true)));
 	else if (list.cluster == qdb_cluster_hash(qdb_shared->identity.cluster_id))
 	{
 		LWLockAcquire(qdb_shared->slots.lock, LW_EXCLUSIVE);
-		apply_list(&list, told_at);
+		apply_list(&list, list_lsn);
 		store_list(data, length, &list);
 		/* A failure has released all locks. */
 		if (LWLockHeldByMe(qdb_shared->slots.lock))
@@ -318,13 +323,13 @@ begin_recovery(void)
 		server_startup();
 }
 
-/* The last moment in which a slot that no list has can only be this node's own. */
+/* This is the last moment at which a slot that is not in the list can only be local to this node. */
 static void
 end_recovery(void)
 {
 	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "quantadb slots", ALLOCSET_DEFAULT_SIZES);
 	MemoryContext old = MemoryContextSwitchTo(context);
-	bool		told = qdb_slots_are_announced();
+	bool		published = qdb_slots_are_announced();
 	QdbSlotList list;
 
 	(void) qdb_slot_list_load(QDB_SLOT_LIST, &list);
@@ -338,7 +343,7 @@ end_recovery(void)
 		(void) note_failure(context, "drop stale replication slots from", "pg_replslot");
 	}
 	PG_END_TRY();
-	for (int i = 0; i < max_replication_slots && told; i++)
+	for (int i = 0; i < max_replication_slots && published; i++)
 	{
 		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
 

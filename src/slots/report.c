@@ -1,20 +1,21 @@
 /*-------------------------------------------------------------------------
  *
  * report.c
- *		The cluster as a subscriber: a publisher hears of what a quorum has.
+ *		Make subscriptions report to their publishers only what a quorum has.
  *
- * Apply workers commit without waiting and tell the publisher what this node's disk has.  It
- * then forgets that part, and a failover here could lose it.  So the position in their
- * messages is held back until a quorum has the WAL that they had written (core/slots.h).  No
- * commit waits for that.
+ * Apply workers commit asynchronously and report to the publisher what this node has
+ * flushed.  The publisher then discards those changes, although a failover in this cluster
+ * could still lose them.  So the position in each status message is held back until a
+ * quorum has the WAL that the worker had written (core/slots.h).  No commit waits for that.
  *
- * Between messages a worker sleeps for up to a second.  A publisher whose commits wait for this
- * subscription would feel that, so a worker with something to report looks again soon.
+ * A worker sleeps for up to a second between messages.  That would delay a publisher that
+ * uses this subscription as a synchronous standby, so a worker with a pending report polls
+ * more often.
  *
- * The workers of extensions such as pglogical report over connections of their own, which are not
- * seen here.  Their commits are made to wait for the quorum instead.
+ * The workers of extensions such as pglogical report over their own connections, which
+ * cannot be intercepted here.  Their commits are made to wait for the quorum instead.
  *
- * Process: apply workers and table synchronisation workers.
+ * Process: apply workers and table synchronization workers.
  *
  *-------------------------------------------------------------------------
  */
@@ -45,8 +46,10 @@ static WalReceiverFunctionsType *next_functions = NULL;
 static WalReceiverFunctionsType functions;
 
 static QdbReports reports;
-static WalReceiverConn *reporting = NULL;	/* whose positions these are */
-static char last_reply[REPLY_BYTES];	/* as the worker wrote it */
+static WalReceiverConn *reporting = NULL;	/* the connection that "reports"
+											 * belongs to */
+static char last_reply[REPLY_BYTES];	/* with the worker's original
+										 * positions */
 static int64 replied_us = 0;
 
 static bool
@@ -91,7 +94,7 @@ report_send(WalReceiverConn *conn, const char *buffer, int nbytes)
 	send_reply(conn, allowed_flush(last_reply));
 }
 
-/* Nothing has come: the moment to say what a quorum has since the last reply. */
+/* The connection is idle: report what has reached a quorum since the last reply. */
 static void
 report_again(WalReceiverConn *conn)
 {
@@ -102,7 +105,11 @@ report_again(WalReceiverConn *conn)
 		send_reply(conn, now);
 	if (reports.nwaiting == 0 || qdb_now_us() - replied_us > SOON_US)
 		return;
-	/* The worker comes back at once. */
+
+	/*
+	 * Pause briefly, and set the latch so that the worker skips its own
+	 * sleep.
+	 */
 	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, PAUSE_MS, PG_WAIT_EXTENSION);
 	SetLatch(MyLatch);
 }
@@ -137,8 +144,8 @@ report_receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 }
 
 /*
- * When a table has been copied its slot at the publisher goes.  A failover that took the copy
- * back would need it again.
+ * The slot of a table synchronization is dropped when the table has been copied.  Wait for the
+ * quorum first, because a failover that discarded the copy would need the slot again.
  */
 static WalRcvExecResult *
 report_exec(WalReceiverConn *conn, const char *query, const int nRetTypes, const Oid *retTypes)

@@ -1,10 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * settings.c
- *		What the users' slots demand of a member's settings and WAL.
+ *		The settings and the WAL that user slots require on a member.
  *
- * A server does not start with a logical slot and a wal_level below logical, or with more slots
- * than max_replication_slots.  A copy shall keep no member from starting, so both are raised.
+ * PostgreSQL refuses to start with a logical slot and a wal_level below logical, or with
+ * more slots than max_replication_slots.  A copied slot must not keep a member from
+ * starting, so both settings are raised as needed.
  *
  * Process: postmaster, and quantadb resync (qdb_slots_need).
  *
@@ -20,7 +21,7 @@
 #include "server/slots.h"
 #include "slots/internal.h"
 
-#define SPARE_SLOTS		8		/* ours, and new ones */
+#define SPARE_SLOTS		8		/* for internal and new slots */
 
 XLogRecPtr
 qdb_slots_need(const char *path)
@@ -59,7 +60,7 @@ qdb_raise_for_slots(void)
 	if (wal_level < QDB_LEAST_DECODED_LEVEL && qdb_slot_list_has_logical(&list))
 		raise_setting("wal_level", "logical");
 	snprintf(number, sizeof(number), "%d", list.nslots + SPARE_SLOTS);
-	/* In a crash cycle there are no more than before. */
+	/* A crash restart cannot find more slots than the server had room for. */
 	if (process_shared_preload_libraries_in_progress && max_replication_slots < list.nslots + SPARE_SLOTS)
 		raise_setting("max_replication_slots", number);
 	MemoryContextSwitchTo(old);

@@ -1,20 +1,22 @@
 /*-------------------------------------------------------------------------
  *
  * stale.c
- *		Slots that no other member knows of, where the seat has left a node.
+ *		Drop slots that exist only on a former primary.
  *
- * The primary tells all members of its users' slots (log.c).  One that was made in the last
- * moment before a failover, or before the cluster's level let the primary tell, is on one node only.
- * Nothing moves it there any more, so it would keep WAL without bound, and no catalog rows are
- * kept for it: a consumer that came back to it with the seat would get changes with holes.  So
- * it is dropped, as pg_rewind does, and the consumer hears that it is gone.
+ * The primary publishes its user slots to all members (log.c).  A slot whose creation was
+ * interrupted by a failover, or that was created before the cluster version allowed
+ * publishing, exists on one node only.  Nothing advances it there, so it would retain WAL
+ * without limit.  No catalog rows are kept for it either, so its consumer would miss
+ * changes if that node became the primary again.  Such a slot is dropped, as pg_rewind
+ * would do, and its consumer gets an error.
  *
- * A logical slot is stale as soon as another member has opened an epoch after its position.
- * A physical one may serve a standby that streams from this very node: it has some seconds
- * to come back after the node has started.  Slots that are made later on a replica stay, until
- * they keep more than quantadb.wal_retention_limit for nobody.
+ * A logical slot is stale as soon as another member has become the primary after the slot's
+ * position.  A physical slot may serve a standby of this particular node, which gets a few
+ * seconds to reconnect after the node has started.  Slots that are created later on a
+ * replica are kept, unless they are inactive and retain more than
+ * quantadb.wal_retention_limit.
  *
- * A primary drops none: what is stale there went at the end of its recovery.
+ * A primary drops no slots.  Its stale slots were dropped at the end of recovery.
  *
  * Process: streamer; startup.
  *
@@ -29,37 +31,37 @@
 
 #include "slots/internal.h"
 
-#define COME_BACK_US	(10 * 1000 * 1000)
-#define MAX_FOUND		64		/* of the slots that were there at the start */
+#define RECONNECT_US	(10 * 1000 * 1000)
+#define MAX_FOUND		64		/* slots remembered as existing at startup */
 
 typedef struct StaleSlot
 {
 	NameData	name;
 	bool		logical;
 	XLogRecPtr	from;
-	bool		left;			/* made before another member had the seat */
+	bool		superseded;		/* older than another member's promotion */
 } StaleSlot;
 
-/* The fork of the last epoch that another member has opened; 0: there is none. */
+/* The timeline switch point of the latest promotion of another member, or 0 if there was none. */
 static XLogRecPtr
-left_at(void)
+last_foreign_promotion(void)
 {
 	QdbState   *state = qdb_copy_state();
-	XLogRecPtr	fork = InvalidXLogRecPtr;
+	XLogRecPtr	switch_point = InvalidXLogRecPtr;
 
 	for (uint32 i = 0; i < state->ngrants; i++)
 	{
 		if (state->grants[i].opened && state->grants[i].parent_timeline != 0 &&
 			state->grants[i].holder != qdb_shared->identity.member)
-			fork = Max(fork, state->grants[i].fork);
+			switch_point = Max(switch_point, state->grants[i].fork);
 	}
 	pfree(state);
-	return fork;
+	return switch_point;
 }
 
-/* Was it there when this process began?  Later ones are made for this node. */
+/* Did the slot exist when this process started?  Later slots were created for this node on purpose. */
 static bool
-was_there(const NameData *name, bool first)
+existed_at_startup(const NameData *name, bool first)
 {
 	static NameData found[MAX_FOUND];
 	static int	nfound = 0;
@@ -75,9 +77,9 @@ was_there(const NameData *name, bool first)
 	return true;
 }
 
-/* The next one that has to go. */
+/* Find the next slot to drop. */
 static bool
-find_stale(const QdbSlotList *told, XLogRecPtr fork, XLogRecPtr least, bool first, bool waited, StaleSlot *stale)
+find_stale(const QdbSlotList *published, XLogRecPtr switch_point, XLogRecPtr least, bool first, bool waited, StaleSlot *stale)
 {
 	bool		found = false;
 
@@ -97,29 +99,29 @@ find_stale(const QdbSlotList *told, XLogRecPtr fork, XLogRecPtr least, bool firs
 		stale->logical = slot->data.database != InvalidOid;
 		stale->from = slot->data.restart_lsn;
 		SpinLockRelease(&slot->mutex);
-		if (qdb_is_own_slot(NameStr(stale->name)) || qdb_slot_in_list(told, NameStr(stale->name)) != NULL)
+		if (qdb_is_own_slot(NameStr(stale->name)) || qdb_slot_in_list(published, NameStr(stale->name)) != NULL)
 			continue;
-		old = was_there(&stale->name, first);
-		stale->left = stale->from <= fork && (stale->logical || (old && waited));
-		found = unused && (stale->left || stale->from < least);
+		old = existed_at_startup(&stale->name, first);
+		stale->superseded = stale->from <= switch_point && (stale->logical || (old && waited));
+		found = unused && (stale->superseded || stale->from < least);
 	}
 	LWLockRelease(ReplicationSlotControlLock);
 	return found;
 }
 
 static void
-drop_stale(const QdbSlotList *told, XLogRecPtr least, bool first, bool waited)
+drop_stale(const QdbSlotList *published, XLogRecPtr least, bool first, bool waited)
 {
-	XLogRecPtr	fork = left_at();
+	XLogRecPtr	switch_point = last_foreign_promotion();
 	StaleSlot	stale;
 
-	while (find_stale(told, fork, least, first, waited, &stale))
+	while (find_stale(published, switch_point, least, first, waited, &stale))
 	{
 		ReplicationSlotDrop(NameStr(stale.name), true);
 		ereport(LOG,
 				(errmsg("[replication] dropped stale %s replication slot \"%s\" with restart_lsn %X/%X",
 						stale.logical ? "logical" : "physical", NameStr(stale.name), LSN_FORMAT_ARGS(stale.from)),
-				 stale.left ?
+				 stale.superseded ?
 				 errdetail("The slot existed only on this node, and another node has been the primary since it last advanced. Its consumer could miss changes.") :
 				 errdetail("The slot was inactive on this replica and retained more WAL than quantadb.wal_retention_limit allows."),
 				 errhint("If the slot is still needed, create it again on the node that its consumer connects to, and reinitialize the consumer.")));
@@ -127,13 +129,13 @@ drop_stale(const QdbSlotList *told, XLogRecPtr least, bool first, bool waited)
 }
 
 void
-qdb_drop_stale_logical_slots(const QdbSlotList *told)
+qdb_drop_stale_logical_slots(const QdbSlotList *published)
 {
-	drop_stale(told, InvalidXLogRecPtr, false, false);
+	drop_stale(published, InvalidXLogRecPtr, false, false);
 }
 
 void
-qdb_drop_stale_slots(const QdbSlotList *told, int64 now)
+qdb_drop_stale_slots(const QdbSlotList *published, int64 now)
 {
 	static int64 began_us = 0;
 	bool		first = began_us == 0;
@@ -142,5 +144,5 @@ qdb_drop_stale_slots(const QdbSlotList *told, int64 now)
 
 	if (first)
 		began_us = now;
-	drop_stale(told, end > limit ? end - limit : 0, first, now - began_us > COME_BACK_US);
+	drop_stale(published, end > limit ? end - limit : 0, first, now - began_us > RECONNECT_US);
 }

@@ -1,10 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * view.c
- *		The function behind quantadb_slots: what a failover would mean for each slot.
+ *		The function behind the view quantadb_slots.
  *
- * Each node speaks of its own slots: the primary of what the others were told, a replica of what it
- * would go on with.
+ * Each node reports on its own slots.  The primary shows whether they have been published
+ * to the other members, and a replica shows whether they would be usable after its
+ * promotion.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,14 +26,14 @@
 PG_FUNCTION_INFO_V1(qdb_sql_slots);
 
 static void
-put_row(ReturnSetInfo *rsinfo, const ReplicationSlotPersistentData *data, bool held, const QdbSlotList *told)
+put_row(ReturnSetInfo *rsinfo, const ReplicationSlotPersistentData *data, bool held, const QdbSlotList *published)
 {
-	const ReplicationSlotPersistentData *known = qdb_slot_in_list(told, NameStr(data->name));
+	const ReplicationSlotPersistentData *known = qdb_slot_in_list(published, NameStr(data->name));
 	bool		replica = RecoveryInProgress();
 	XLogRecPtr	end = replica ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL);
 	bool		logical = data->database != InvalidOid;
 	QdbSlotOutlook outlook = {
-		.replica = replica,.told = known != NULL,.lost = qdb_data_is_lost(data),
+		.replica = replica,.published = known != NULL,.lost = qdb_data_is_lost(data),
 		.undecodable = logical && wal_level < QDB_LEAST_DECODED_LEVEL
 	};
 	Datum		values[NCOLUMNS];
@@ -55,13 +56,13 @@ qdb_sql_slots(PG_FUNCTION_ARGS)
 	ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
 	ReplicationSlotPersistentData *data = palloc((max_replication_slots + 1) * sizeof(*data));
 	bool	   *held = palloc((max_replication_slots + 1) * sizeof(bool));
-	QdbSlotList told;
+	QdbSlotList published;
 	int			n = 0;
 
 	InitMaterializedSRF(fcinfo, 0);
 	if (qdb_shared == NULL || !qdb_shared->member)
 		return (Datum) 0;
-	(void) qdb_slot_list_load(QDB_SLOT_LIST, &told);
+	(void) qdb_slot_list_load(QDB_SLOT_LIST, &published);
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	for (int i = 0; i < max_replication_slots; i++)
 	{
@@ -78,6 +79,6 @@ qdb_sql_slots(PG_FUNCTION_ARGS)
 	}
 	LWLockRelease(ReplicationSlotControlLock);
 	for (int i = 0; i < n; i++)
-		put_row(rsinfo, &data[i], held[i], &told);
+		put_row(rsinfo, &data[i], held[i], &published);
 	return (Datum) 0;
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_slots.c
- *		Unit tests of what slots and subscriptions may say of positions.
+ *		Unit tests for the positions of replication slots and subscriptions.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,7 +13,7 @@
 #include "fixture.h"
 
 static void
-older_ids_are_older_across_the_wrap(void)
+xids_compare_across_wraparound(void)
 {
 	CHECK(qdb_older_xid(100, 200) == 100);
 	CHECK(qdb_older_xid(200, 100) == 100);
@@ -24,32 +24,32 @@ older_ids_are_older_across_the_wrap(void)
 }
 
 static void
-moves_are_told_until_nothing_new_was_written(void)
+moves_are_published_only_after_important_records(void)
 {
-	QdbSlotPosition told = {.restart = 100,.confirmed = 200,.catalog_xmin = 10};
-	QdbSlotPosition now = told;
+	QdbSlotPosition published = {.restart = 100,.confirmed = 200,.catalog_xmin = 10};
+	QdbSlotPosition now = published;
 
-	CHECK(!qdb_slot_moved(&told, &now, 1000));
+	CHECK(!qdb_slot_moved(&published, &now, 1000));
 	now.confirmed = 300;
-	CHECK(qdb_slot_moved(&told, &now, 250));
-	/* The consumer had all that says anything; it only follows the record that told of it. */
-	CHECK(!qdb_slot_moved(&told, &now, 150));
-	now = told;
+	CHECK(qdb_slot_moved(&published, &now, 250));
+	/* The consumer had every important record, and has only advanced over a slot list. */
+	CHECK(!qdb_slot_moved(&published, &now, 150));
+	now = published;
 	now.restart = 150;
-	CHECK(qdb_slot_moved(&told, &now, 250));
-	now = told;
+	CHECK(qdb_slot_moved(&published, &now, 250));
+	now = published;
 	now.catalog_xmin = 11;
-	CHECK(qdb_slot_moved(&told, &now, 250));
+	CHECK(qdb_slot_moved(&published, &now, 250));
 }
 
 static void
 physical_slots_have_no_other_position(void)
 {
-	QdbSlotPosition told = {.restart = 100};
+	QdbSlotPosition published = {.restart = 100};
 	QdbSlotPosition now = {.restart = 200};
 
-	CHECK(qdb_slot_moved(&told, &now, 100));
-	CHECK(!qdb_slot_moved(&told, &now, 99));
+	CHECK(qdb_slot_moved(&published, &now, 100));
+	CHECK(!qdb_slot_moved(&published, &now, 99));
 }
 
 static bool
@@ -125,7 +125,7 @@ reports_wait_for_the_quorum(void)
 {
 	QdbReports	reports = {0};
 
-	/* Position 50 of the publisher was applied when own WAL ended at 1000. */
+	/* Position 50 of the publisher was applied when the local WAL ended at 1000. */
 	CHECK(qdb_report_flush(&reports, 50, 1000, 900) == 0);
 	CHECK(qdb_report_flush(&reports, 60, 1100, 999) == 0);
 	CHECK(qdb_report_flush(&reports, 60, 1200, 1000) == 50);
@@ -137,7 +137,7 @@ reports_wait_for_the_quorum(void)
 }
 
 static void
-many_reports_wait_longer_but_never_less(void)
+overflow_only_delays_reports(void)
 {
 	QdbReports	reports = {0};
 	uint64_t	allowed;
@@ -155,14 +155,14 @@ many_reports_wait_longer_but_never_less(void)
 static void
 each_slot_has_an_outlook(void)
 {
-	QdbSlotOutlook outlook = {.told = true};
+	QdbSlotOutlook outlook = {.published = true};
 
 	CHECK(strcmp(qdb_slot_outlook(&outlook), "goes on") == 0);
-	outlook.told = false;
+	outlook.published = false;
 	CHECK(strstr(qdb_slot_outlook(&outlook), "missing") != NULL);
 	outlook.replica = true;
 	CHECK(strcmp(qdb_slot_outlook(&outlook), "stays on this node") == 0);
-	outlook.told = true;
+	outlook.published = true;
 	CHECK(strcmp(qdb_slot_outlook(&outlook), "would go on here") == 0);
 	outlook.undecodable = true;
 	CHECK(strstr(qdb_slot_outlook(&outlook), "wal_level") != NULL);
@@ -173,7 +173,7 @@ each_slot_has_an_outlook(void)
 }
 
 static void
-lost_slots_are_named_as_far_as_there_is_room(void)
+long_lists_of_lost_slots_are_truncated(void)
 {
 	static const char *const names[] = {"a", "b", "a_name_of_63_bytes_is_the_longest_one_that_postgresql_takes_here",
 		"a_name_of_63_bytes_is_the_longest_one_that_postgresql_takes_her2", "a_name_of_63_bytes_is_the_longest_one_that_postgresql_takes_her3",
@@ -190,17 +190,17 @@ lost_slots_are_named_as_far_as_there_is_room(void)
 }
 
 static const Test tests[] = {
-	TEST(older_ids_are_older_across_the_wrap),
-	TEST(moves_are_told_until_nothing_new_was_written),
+	TEST(xids_compare_across_wraparound),
+	TEST(moves_are_published_only_after_important_records),
 	TEST(physical_slots_have_no_other_position),
 	TEST(any_earlier_position_is_a_backward_move),
 	TEST(standby_feedback_is_no_backward_move),
 	TEST(physical_slots_move_backward_without_being_recreated),
 	TEST(copies_never_go_back),
 	TEST(reports_wait_for_the_quorum),
-	TEST(many_reports_wait_longer_but_never_less),
+	TEST(overflow_only_delays_reports),
 	TEST(each_slot_has_an_outlook),
-	TEST(lost_slots_are_named_as_far_as_there_is_room),
+	TEST(long_lists_of_lost_slots_are_truncated),
 };
 
 int

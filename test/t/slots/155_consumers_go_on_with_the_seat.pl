@@ -1,6 +1,6 @@
-# pg_recvlogical and a subscriber outside follow the seat under load: through a switchover to a node
-# that was cloned, two killed primaries and a rewind.  They get every acknowledged row, in the order of the
-# commits, and none that the cluster does not have.
+# pg_recvlogical and an external subscriber follow the primary under load, through a switchover to a cloned
+# node, two killed primaries and a rewind.  They receive every acknowledged row in commit order, and no row that
+# the cluster lacks.
 use strict;
 use warnings;
 use QuantaClient;
@@ -14,7 +14,7 @@ $c->{n} = 2;
 $c->create_first(1);
 $c->init(1);
 $c->join_copy(2, 1);
-$c->{n} = 3;					# consumers know of the third already
+$c->{n} = 3;					# the consumers already list the third node
 $c->create_first($outside);
 $c->sql($_, 'CREATE TABLE t (x bigint PRIMARY KEY)') for 1, $outside;
 $c->sql(1, 'CREATE PUBLICATION p FOR TABLE t');
@@ -42,11 +42,11 @@ my $slots = q{SELECT string_agg(slot_name || ' ' || wal_status, ', ' ORDER BY sl
 $c->sql_becomes($_, $slots, 'cdc reserved, s reserved', "n$_ has both slots") for 1 .. 3;
 $c->promote(3);
 $c->wait_for(sub { $c->state(3) eq 'primary' }, 60, 'n3 is primary');
-consumers_go_on('the seat is with a clone');
+consumers_go_on('a cloned node is the primary');
 for my $time (1, 2)
 {
 	my $killed = $c->await_primary;
-	# Commits that nobody else has: it will have to rewind.
+	# Commits that no other node has, so that this one has to rewind.
 	$time == 1 ? $c->diverge($killed, 'INSERT INTO t SELECT g FROM generate_series(1000000001, 1000000100) g') : $c->kill_all($killed);
 	$c->await_primary;
 	consumers_go_on("killed primary $time");

@@ -1,6 +1,6 @@
-# What no quorum has leaves the primary by no way: not to pg_recvlogical, a subscriber or pg_receivewal,
-# and not as the answer of a function.  Their slots are confirmed no further, and they are told all the
-# time that the server lives.
+# WAL that no quorum has does not leave the primary: not to pg_recvlogical, a subscriber or pg_receivewal, and
+# not as the result of a function.  Slots are not confirmed beyond the quorum, and waiting consumers receive
+# keepalives.
 use strict;
 use warnings;
 use IPC::Run;
@@ -34,19 +34,19 @@ $c->sql_becomes(1, q{SELECT count(*) FROM pg_stat_replication WHERE application_
 $c->sql_becomes($_, q{SELECT count(*) FROM pg_replication_slots WHERE slot_name IN ('cdc', 'called', 'wal', 's')}, '4',
 	"n$_ has the slots") for 2, 3;
 
-# Both replicas stop taking WAL; what is committed from now on, one disk has.
+# Both replicas stop receiving WAL, so later commits are only on the primary.
 $c->signal_receivers('STOP', 1);
 my $quorum = $c->sql(1, 'SELECT quorum_lsn FROM quantadb_status()');
 $c->sql(1, 'SET synchronous_commit = local; INSERT INTO t SELECT generate_series(2, 100)');
 my ($code, undef, $why) = $c->sql_try(1, "SET statement_timeout = '2s'; SELECT count(*) FROM pg_logical_slot_get_changes('called', NULL, NULL)");
 isnt($code, 0, 'a function that reads changes waits');
-like($why, qr/57014/, 'and can be cancelled');
+like($why, qr/57014/, 'and can be canceled');
 ($code) = $c->sql_try(1, "SET statement_timeout = '2s'; SELECT pg_replication_slot_advance('called', pg_current_wal_lsn())");
 isnt($code, 0, 'so does one that moves a slot on');
 is($c->sql($outside, 'SELECT count(*) FROM t'), '1', 'the subscriber got nothing more');
 is(join(' ', QuantaConsumer::numbers($c, 'cdc')), '1', 'nor did pg_recvlogical');
 is($c->sql(1, sprintf($confirmed, $c->sql(1, 'SELECT quorum_lsn FROM quantadb_status()'))), 't', 'no slot is past the quorum');
-unlike(QuantaCluster::slurp($c->node($outside)->{log}), qr/due to timeout/, 'the subscriber hears that the server lives');
+unlike(QuantaCluster::slurp($c->node($outside)->{log}), qr/due to timeout/, 'the subscriber receives keepalives');
 
 $c->kill_all(1);
 $c->signal_receivers('TERM', 1);
@@ -57,7 +57,7 @@ is($c->sql($p, 'SELECT count(*) FROM t'), '1', 'it does not have those rows');
 $c->sql($p, 'INSERT INTO t SELECT generate_series(101, 110)');
 $c->sql_becomes($outside, 'SELECT count(*), min(x), sum(x) FROM t', '11|1|1056', 'the subscriber has what the cluster has');
 $c->becomes(sub { join(' ', QuantaConsumer::numbers($c, 'cdc')) }, join(' ', 1, 101 .. 110), 'so has pg_recvlogical');
-is($c->sql($p, q{SELECT count(*) FROM pg_logical_slot_get_changes('called', NULL, NULL) WHERE data ~ 'INSERT'}), '11', 'a function gives out all of it');
+is($c->sql($p, q{SELECT count(*) FROM pg_logical_slot_get_changes('called', NULL, NULL) WHERE data ~ 'INSERT'}), '11', 'a function returns all changes');
 $receiver->finish;
 $c->start(1);
 $c->wait_complete;

@@ -1,5 +1,5 @@
-# The cluster subscribes to a server outside.  A publisher forgets what the subscriber has flushed, so it is
-# told only of what a quorum has: rows that a dead primary had applied alone come again.
+# The cluster subscribes to an external server.  A publisher discards what its subscriber has flushed, so the
+# cluster reports only what a quorum has.  Rows that only a failed primary had applied are sent again.
 use strict;
 use warnings;
 use QuantaCluster;

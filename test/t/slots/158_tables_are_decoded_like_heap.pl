@@ -1,6 +1,6 @@
-# What logical decoding gives out of tables USING quantadb is what it gives out of heap tables with the
-# same statements: rows, identities of old rows, values out of line, TRUNCATE, COPY, subtransactions, large
-# transactions streamed before their end, prepared ones. Publications take them, and a subscriber has their rows.
+# Logical decoding returns the same changes for tables USING quantadb as for heap tables: rows, replica
+# identities, TOASTed values, TRUNCATE, COPY, subtransactions, streamed transactions and prepared transactions.
+# Such tables can be published, and a subscriber receives their rows.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -48,7 +48,7 @@ my @work = (
 	[ 'a large transaction', q{INSERT INTO keyed SELECT g, 0, repeat('large', 20) FROM generate_series(10000, 13000) g; DELETE FROM keyed WHERE id >= 10000} ],
 	[ 'a prepared transaction', q{BEGIN; INSERT INTO keyed VALUES (5001); UPDATE keyed SET a = 9 WHERE id = 1; PREPARE TRANSACTION 'p'; COMMIT PREPARED 'p'} ]);
 
-# What differs by itself: schema, transaction ids, and the size of streamed blocks.
+# Mask the expected differences: schema, transaction IDs, and the size of streamed blocks.
 sub decode
 {
 	my ($options) = @_;
@@ -82,7 +82,7 @@ for (@work)
 	is($own_streamed, $heap_streamed, "$name: the same with streaming");
 }
 
-# A subscriber: first what is there, then what comes.
+# A subscriber: first the initial copy, then the changes.
 $c->sql(1, q{TRUNCATE h.parts, q.parts, h.none, q.none});
 $c->sql(1, 'CREATE PUBLICATION p FOR TABLE q.keyed, q.whole, q.other');
 $c->sql($outside, "CREATE SUBSCRIPTION sub CONNECTION '" . $c->conninfo(1, 2) . "' PUBLICATION p WITH (streaming = on)");

@@ -1,5 +1,6 @@
-# A consumer is away while the seat moves twice, tables change, and the catalogs are vacuumed and rewritten on
-# each primary.  When it comes back it gets every change, with the columns of that time.
+# A consumer is offline while the primary changes twice, tables are altered, and the catalogs are vacuumed and
+# rewritten on each primary.  When it returns, it receives every change with the columns that the table had at
+# the time.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -12,7 +13,7 @@ my $old = q{SELECT catalog_xmin::text FROM pg_replication_slots WHERE slot_name 
 my $xmin = $c->sql(1, $old);
 
 my @expected;
-# One table a time, whose columns come and go; then nothing of that is left in the catalogs but what slots hold.
+# Add and drop columns of one table, then remove every old catalog row that no slot holds back.
 sub work
 {
 	my ($p, $time) = @_;

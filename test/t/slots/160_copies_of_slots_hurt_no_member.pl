@@ -1,5 +1,6 @@
-# A copy of a slot keeps no member from starting, whatever its settings are: they are raised.  A replica's own slot
-# stays its own, also while that node is primary; and one that was dropped is dropped everywhere.
+# A copied slot never keeps a member from starting, because settings that are too low are raised.  A slot
+# created on a replica stays local, even while that node is the primary.  A dropped slot is dropped on every
+# member.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -37,7 +38,7 @@ $c->wait_complete;
 $c->promote(3);
 $c->wait_for(sub { $c->state(3) eq 'primary' && $c->write_ok(3) }, 60, 'n3 is primary');
 $c->sql(3, q{SELECT pg_create_physical_replication_slot('new', true)});
-$c->sql_becomes($_, $slots, 'backup cdc new', "n$_ hears of a new slot, and not of the replica's own") for 1, 2;
+$c->sql_becomes($_, $slots, 'backup cdc new', "n$_ copies a new slot, but not the local one") for 1, 2;
 $c->sql(3, qq{SELECT pg_drop_replication_slot('$_')}) for 'cdc', 'backup';
 $c->sql_becomes($_, $slots, 'new', "what is dropped is dropped on n$_") for 1, 2;
 is($c->sql(3, $slots), 'behind_n3 new', 'the own slot is there');
@@ -45,5 +46,5 @@ is($c->sql(3, $slots), 'behind_n3 new', 'the own slot is there');
 $c->wait_complete;
 $c->sql(3, q{SELECT pg_create_physical_replication_slot('young', true); SELECT pg_drop_replication_slot('new')});
 $c->promote(1);
-$c->sql_becomes(1, $slots, 'young', 'a switchover takes along what was done to slots a moment before');
+$c->sql_becomes(1, $slots, 'young', 'slot changes made just before a switchover are kept');
 done_testing();

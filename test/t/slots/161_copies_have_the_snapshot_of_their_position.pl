@@ -1,5 +1,6 @@
-# Decoding begins where some transaction was running, and leaves out what commits until it has seen the end of all of
-# these, unless it finds the snapshot that the old primary had saved there.  The next primary has it.
+# Decoding that starts while a transaction is running skips commits until all such transactions have ended,
+# unless it finds the snapshot that the former primary saved at that position.  The next primary has that
+# snapshot.
 use strict;
 use warnings;
 use DBI;
@@ -15,7 +16,7 @@ my $read = q{SELECT string_agg(substring(data FROM 'integer.:(\d+)'), ' ') FROM 
 
 $one->begin_work;
 $one->do('INSERT INTO t VALUES (1)');
-$c->sql(1, 'CHECKPOINT');		# says in WAL that the first one runs
+$c->sql(1, 'CHECKPOINT');		# logs the first transaction as running
 $c->sql(1, $read);
 $two->begin_work;
 $two->do('INSERT INTO t VALUES (2)');

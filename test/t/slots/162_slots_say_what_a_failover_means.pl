@@ -1,4 +1,5 @@
-# quantadb_slots and the metrics say what a failover would mean for each slot, on the primary and on a replica.
+# The view quantadb_slots and the metrics show the effect of a failover on each slot, on the primary and on a
+# replica.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -18,11 +19,11 @@ my (undef, $metrics) = $c->http(1, '/metrics');
 like($metrics, qr/^quantadb_slot_kept_bytes\{slot="cdc"\} \d{7}/m, 'there is a metric for it');
 like($metrics, qr/^quantadb_slot_lost\{slot="cdc"\} 0/m, 'and one for lost slots');
 
-# What somebody reads there the consumer would miss after a failover; PostgreSQL 15 reads nothing on a replica.
+# After a failover, the consumer would miss changes that were read from a copy.  PostgreSQL 15 cannot decode on a replica.
 my (undef, undef, $err) = $c->sql_try(2, q{SELECT count(*) FROM pg_logical_slot_get_changes('cdc', NULL, NULL)});
 like($err, QuantaCluster::server_version() >= 16 ? qr/55000.*is a copy of the primary's slot/s : qr/in recovery/, 'only the primary reads from it');
 
-# A replica decodes from a slot of its own, and goes on with it as the primary.
+# A replica decodes from a slot of its own, and keeps it when it becomes the primary.
 if (QuantaCluster::server_version() >= 16)
 {
 	my $marked = QuantaCluster::server_version() >= 17 ? ', failover => true' : '';

@@ -1,5 +1,5 @@
-# A replica without a vote has WAL that no quorum has.  None of it reaches a standby that streams from
-# that replica, or a slot that decodes there, so the standby can follow the next primary.
+# A non-voting replica has WAL that no quorum has.  None of that WAL reaches a standby that streams from the
+# replica or a slot that decodes there, so the standby can follow the next primary.
 use strict;
 use warnings;
 use IPC::Run;
@@ -41,7 +41,7 @@ $c->sql_becomes($outside, 'SELECT sum(x) FROM t', 5, 'the standby follows the ne
 $c->kill_all($_) for $c->all, $replica;
 truncate($c->node($replica)->{log}, 0);
 $c->start($replica);
-$c->becomes(sub { QuantaCluster::slurp($c->node($replica)->{log}) }, qr/cannot send more WAL.*fetch/s, 'a consumer that waits for a primary is told so');
+$c->becomes(sub { QuantaCluster::slurp($c->node($replica)->{log}) }, qr/cannot send more WAL.*fetch/s, 'a consumer that waits for a primary gets a warning');
 QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_basebackup", '-d', $c->conninfo($replica), '-D', "$c->{dir}/last", qw(-N -c fast -X fetch));
 ok(-s "$c->{dir}/last/backup_manifest", 'the last node that is left can be backed up');
 done_testing();

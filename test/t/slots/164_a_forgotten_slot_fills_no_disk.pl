@@ -1,5 +1,6 @@
-# When room gets short, the primary gives up the slot that keeps most WAL, also where a consumer holds it,
-# and every member removes that WAL.  A slot that keeps little stays.  A small file system takes root.
+# When disk space runs short, the primary invalidates the slot that retains the most WAL, even if a consumer
+# holds it, and every member removes that WAL.  A slot that retains little is kept.  Mounting a small file
+# system needs root.
 use strict;
 use warnings;
 use IPC::Run;
@@ -23,7 +24,7 @@ $c->init(1);
 $c->join_copy($_) for 2, 3;
 $c->wait_complete;
 
-# Nothing shows that the primary has looked at its slots and kept them.  It looks each second.
+# The primary checks its slots every second, and leaves no trace if it keeps them.
 sub alter_system
 {
 	my ($change) = @_;
@@ -40,14 +41,14 @@ END { $consumer->signal('KILL') if $consumer }
 $c->sql(1, "CREATE TABLE t$_ (); SELECT pg_switch_wal()") for 1 .. 7;
 $c->sql(1, q{SELECT pg_create_logical_replication_slot('cdc_young', 'test_decoding'); CHECKPOINT});
 alter_system(q{SET quantadb.min_free_space = '256MB'});
-$c->sql_becomes($_, $slots, 'cdc_old false, cdc_young false', "with room enough n$_ keeps both") for 1, 2;
+$c->sql_becomes($_, $slots, 'cdc_old false, cdc_young false', "with enough disk space n$_ keeps both") for 1, 2;
 
 alter_system(q{SET max_slot_wal_keep_size = '1TB'});
 QuantaNet::run('mount', '-o', 'remount,size=1g', $disk);
 alter_system('RESET quantadb.min_free_space');
-is($c->sql(1, $slots), 'cdc_old false, cdc_young false', "the user's own bound alone counts");
+is($c->sql(1, $slots), 'cdc_old false, cdc_young false', "max_slot_wal_keep_size takes precedence");
 alter_system('RESET max_slot_wal_keep_size');
-$c->sql_becomes($_, $slots, 'cdc_old true, cdc_young false', "short of room, n$_ loses the old one") for 1, 2;
+$c->sql_becomes($_, $slots, 'cdc_old true, cdc_young false', "short of disk space, n$_ loses the old one") for 1, 2;
 like(QuantaCluster::slurp($c->node(1)->{log}), qr/invalidating replication slot "cdc_old" because the WAL it retains is about to fill the disk/, 'the log says why');
 like(($c->sql_try(1, q{SELECT pg_logical_slot_get_changes('cdc_old', NULL, NULL)}))[2], qr/55000/, 'its consumer gets an error');
 ok($c->wait_for(sub { !-e $c->wal_folder(1) . "/$first" }, 30, 'WAL goes'), 'the primary frees its disk');

@@ -1,5 +1,5 @@
-# PostgreSQL 19 decodes with wal_level = replica, and its subscriptions can keep deleted rows to name
-# conflicts, with a slot of the server's own.  Both work on members, and across a switchover.
+# PostgreSQL 19 decodes with wal_level = replica, and its subscriptions can retain deleted rows for conflict
+# detection, using an internal slot.  Both features work on members and across a switchover.
 use strict;
 use warnings;
 use QuantaCluster;
