@@ -55,14 +55,17 @@ announce_error_callback(void *arg)
 void
 qdb_announce_slots(void)
 {
-	ErrorContextCallback callback = {.previous = error_context_stack,.callback = announce_error_callback};
+	ErrorContextCallback context;
 	bool		confirmed;
 
 	if (!must_announce())
 		return;
-	error_context_stack = &callback;
+	context.callback = announce_error_callback;
+	context.arg = NULL;
+	context.previous = error_context_stack;
+	error_context_stack = &context;
 	confirmed = qdb_await_quorum_unless_isolated(qdb_publish_slots(false));
-	error_context_stack = callback.previous;
+	error_context_stack = context.previous;
 	if (!confirmed)
 		ereport(ERROR,
 				(errcode(ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN),
