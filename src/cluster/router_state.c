@@ -33,8 +33,8 @@ start_router(void)
 	bool		started = RegisterDynamicBackgroundWorker(&worker, NULL);
 
 	if (!started && !complained)
-		ereport(LOG, (errmsg("[router] could not start: no background worker is free"),
-					  errhint("It needs one for a moment. Raise max_worker_processes.")));
+		ereport(LOG, (errmsg("[router] could not start the router: no background worker slot is available"),
+					  errhint("Increase max_worker_processes. The router needs a slot only while it starts.")));
 	complained = !started;
 }
 

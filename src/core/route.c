@@ -212,17 +212,17 @@ const char *
 qdb_pin_text(uint16_t pins)
 {
 	return (pins & QDB_PIN_LOCK) ? "an advisory lock" :
-		(pins & QDB_PIN_TEMPORARY) ? "temporary tables" :
+		(pins & QDB_PIN_TEMPORARY) ? "temporary objects" :
 		(pins & QDB_PIN_CURSOR) ? "a cursor WITH HOLD" :
-		(pins & QDB_PIN_LISTEN) ? "a LISTEN" :
-		(pins & QDB_PIN_LIBRARY) ? "a library from LOAD" :
+		(pins & QDB_PIN_LISTEN) ? "an active LISTEN" :
+		(pins & QDB_PIN_LIBRARY) ? "loaded a library with LOAD" :
 		(pins & QDB_PIN_UNLOGGED) ? "used an unlogged table or sequence" :
-		(pins & QDB_PIN_SEED) ? "a random seed" :
+		(pins & QDB_PIN_SEED) ? "set a random seed" :
 		(pins & QDB_PIN_EXTENSION) ? "called a function that can keep state in the server's memory" :
 		(pins & QDB_PIN_SLOT) ? "a temporary replication slot" :
 		(pins & QDB_PIN_ORIGIN) ? "a replication origin" :
 		(pins & QDB_PIN_BACKUP) ? "a backup in progress" :
-		"more prepared statements or settings than a router keeps";
+		"more prepared statements or settings than the router can store";
 }
 
 uint16_t

@@ -45,7 +45,7 @@ static QdbPeerCert router_certificate;
 pg_noreturn static void
 hang_up(const char *why)
 {
-	ereport(COMMERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("[router] refused a link: %s", why)));
+	ereport(COMMERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("[router] rejected connection from a router: %s", why)));
 	proc_exit(0);
 }
 
@@ -84,7 +84,7 @@ shake_hands(Port *port)
 	int			result;
 
 	if (port->ssl_in_use || qdb_unread_input())
-		hang_up("it sent more than a startup packet");
+		hang_up("received unexpected data or encryption before the TLS handshake");
 	if (send(port->sock, &greeting, 1, 0) != 1)
 		proc_exit(0);
 	if ((ssl = qdb_tls_accept(false, &why)) == NULL)
@@ -100,13 +100,13 @@ shake_hands(Port *port)
 		struct pollfd waited = {.fd = port->sock,.events = error == SSL_ERROR_WANT_READ ? POLLIN : POLLOUT};
 
 		if (error == SSL_ERROR_SSL)
-			hang_up((why = ERR_reason_error_string(ERR_get_error())) != NULL ? why : "TLS failed");
+			hang_up((why = ERR_reason_error_string(ERR_get_error())) != NULL ? why : "TLS handshake failed");
 		if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE)
 			proc_exit(0);
 		(void) poll(&waited, 1, -1);
 	}
 	if (!qdb_tls_read_peer(ssl, &router_certificate))
-		hang_up("it showed no certificate");
+		hang_up("the router presented no certificate");
 	await_hello(port, ssl);
 	port->ssl = ssl;
 	port->ssl_in_use = true;
@@ -123,7 +123,7 @@ take_address(Port *port, const QdbRouteHello *hello)
 	struct addrinfo *found;
 
 	if (getaddrinfo(hello->host, hello->port, &hints, &found) != 0)
-		hang_up("it names no address of a client");
+		hang_up("the router sent an invalid client address");
 	if (!qdb_is_loopback(found->ai_addr) || qdb_is_loopback((struct sockaddr *) &port->raddr.addr) ||
 		hello->member == qdb_shared->identity.member)
 	{
@@ -144,7 +144,7 @@ take_certificate(QdbBytes *der)
 	X509	   *certificate = d2i_X509(NULL, &der->data, der->length);
 
 	if (certificate == NULL)
-		hang_up("it passed a damaged certificate on");
+		hang_up("could not parse a forwarded certificate");
 	der->length = end - der->data;
 	return certificate;
 }
@@ -180,7 +180,7 @@ copy_name(const char *name, long length)
 {
 	if (length > 0 && memchr(name, '\0', length) != NULL)
 		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
-						errmsg("a name in the client's certificate has a zero byte")));
+						errmsg("client certificate name contains an embedded null byte")));
 	return length > 0 ? pnstrdup(name, length) : pstrdup("");
 }
 
@@ -196,7 +196,7 @@ take_client_certificate(Port *port, const QdbRouteHello *hello)
 
 	verify_client_certificate(certificate, hello->client_chain);
 	if (printed == NULL || X509_NAME_print_ex(printed, subject, 0, XN_FLAG_RFC2253) < 0)
-		hang_up("the name in its client's certificate cannot be read");
+		hang_up("could not read the subject name of the client certificate");
 	length = BIO_get_mem_data(printed, &text);
 	port->peer_dn = copy_name(text, length);
 	BIO_free(printed);
@@ -210,20 +210,6 @@ take_client_certificate(Port *port, const QdbRouteHello *hello)
 	port->peer_cert_valid = true;
 }
 
-/* It goes into the log before PostgreSQL checks it as a setting. */
-static char *
-printable_copy(const char *text)
-{
-	char	   *copy = pstrdup(text);
-
-	for (char *c = copy; *c != '\0'; c++)
-	{
-		if (*c < ' ' || *c > '~')
-			*c = '?';
-	}
-	return copy;
-}
-
 static void
 take_parameters(Port *port, QdbBytes parameters)
 {
@@ -233,7 +219,7 @@ take_parameters(Port *port, QdbBytes parameters)
 	/* The link's own startup packet came before TLS: nothing in it counts. */
 	if (port->user_name != NULL || port->database_name != NULL || port->cmdline_options != NULL ||
 		port->guc_options != NIL || am_walsender)
-		hang_up("its startup packet has parameters");
+		hang_up("the startup packet contains unexpected parameters");
 	while ((name = qdb_take_string(&parameters)) != NULL && (value = qdb_take_string(&parameters)) != NULL)
 	{
 		if (strcmp(name, "user") == 0)
@@ -245,7 +231,7 @@ take_parameters(Port *port, QdbBytes parameters)
 		else
 			port->guc_options = lappend(lappend(port->guc_options, pstrdup(name)), pstrdup(value));
 		if (strcmp(name, "application_name") == 0)
-			port->application_name = printable_copy(value);
+			port->application_name = qdb_clean_ascii(value);
 	}
 }
 
@@ -291,7 +277,7 @@ qdb_meet_router(Port *port)
 	if (hello->ends_tls)
 	{
 		if (hello->shown_certificate.length > 0)
-			hang_up("it ends TLS for a client that has it");
+			hang_up("the router requested an unencrypted connection for a client that uses TLS");
 		SSL_free(port->ssl);
 		port->ssl = NULL;
 		port->ssl_in_use = false;
@@ -308,7 +294,7 @@ qdb_meet_router(Port *port)
 	{
 		/* SCRAM binds the exchange to the certificate that the client saw. */
 		if (!SSL_use_certificate(port->ssl, read_certificate(hello->shown_certificate)))
-			hang_up("the certificate that it shows to clients is too weak");
+			hang_up("could not use the SSL certificate that the router presents to clients, which may be too weak");
 	}
 	pretend_clients_tls(port);
 }
@@ -336,25 +322,26 @@ qdb_admit_router(Port *port)
 
 	qdb_end_pretence(port);
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	why = qdb_member_by_id(&qdb_shared->state, hello->member) == NULL ? "it is not known as a member" :
+	why = qdb_member_by_id(&qdb_shared->state, hello->member) == NULL ? "its node is not a member of the cluster" :
 		qdb_judge_certificate(&qdb_shared->state, &router_certificate, qdb_shared->state.cluster_id,
 							  hello->member, hello->incarnation, hello->name);
 	LWLockRelease(qdb_shared->state_lock);
 	if (why != NULL)
-		ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("the router is refused: %s", why)));
+		ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("rejected connection from a router: %s", why)));
 	while (!qdb_serves_route())
 	{
 		if (hello->epoch == 0 || qdb_now_us() > deadline)
 			ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW),
-							hello->epoch == 0 ? errmsg("this node serves no reads now") :
-							errmsg("this node is not the primary")));
+							hello->epoch == 0 ? errmsg("node \"%s\" is not currently accepting read-only sessions", qdb_node_name) :
+							errmsg("node \"%s\" is not the primary", qdb_node_name)));
 		pg_usleep(1000);
 		CHECK_FOR_INTERRUPTS();
 	}
 	while (qdb_is_behind_session())
 	{
 		if (qdb_now_us() > deadline)
-			ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("this replica is behind what the session has read")));
+			ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), 
+							errmsg("replica \"%s\" has not yet replayed all changes that the session may have read", qdb_node_name)));
 		pg_usleep(1000);
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -373,7 +360,7 @@ hash_credential(const char *user, QdbTicket *ticket)
 	char	   *text = psprintf("%u %s", get_role_oid(user, true), verifier != NULL ? verifier : "");
 
 	if (!EVP_Digest(text, strlen(text), ticket->credential, NULL, EVP_sha256(), NULL))
-		elog(ERROR, "could not hash a credential");
+		elog(ERROR, "could not compute the hash of the role's credentials");
 	return !by_password || verifier != NULL;
 }
 
@@ -396,13 +383,13 @@ check_ticket(Port *port, const QdbTicket *shown)
 	const char *why = NULL;
 
 	if (!hash_credential(port->user_name, &now) || !qdb_same_bytes(now.credential, shown->credential, sizeof(now.credential)))
-		why = "Its role or its password has changed or expired since it logged in.";
+		why = "The role was re-created, or its password has changed or expired, since the session logged in.";
 	else if (!qdb_rule_accepts(shown->method))
-		why = "The rules in pg_hba.conf of that server require another authentication method.";
+		why = "The pg_hba.conf file of that node requires a different authentication method.";
 	if (why != NULL)
 		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
-						errmsg("the session cannot move to node \"%s\"", qdb_node_name),
-						errdetail("%s", why), errhint("Connect again.")));
+						errmsg("could not move the session to node \"%s\"", qdb_node_name),
+						errdetail("%s", why), errhint("Reconnect to authenticate again.")));
 	if (shown->identity[0] != '\0')
 		qdb_set_client_identity(port, shown->identity, shown->method);
 }
@@ -419,7 +406,7 @@ qdb_finish_login(Port *port)
 	 */
 	if (port->hba->auth_method == uaIdent)
 		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
-						errmsg("ident authentication does not work through the router"),
+						errmsg("ident authentication is not supported through the router"),
 						errhint("%s", qdb_primary_hint())));
 	if (qdb_route_hello->resumes)
 		check_ticket(port, &qdb_route_hello->ticket);

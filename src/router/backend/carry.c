@@ -149,8 +149,7 @@ keep_settings(void)
 void
 qdb_carry_before_commit(void)
 {
-	if ((MyXactFlags & XACT_FLAGS_ACCESSEDTEMPNAMESPACE) != 0)
-		qdb_set_pin(QDB_PIN_TEMPORARY, true);
+	qdb_pin_before_commit();
 	if (suspect)
 		collect_settings();
 }

@@ -40,13 +40,13 @@ qdb_check_history(void)
 		return;
 	if (hello->committed.timeline != 0 && !is_in_history(&hello->committed, GetWALInsertionTimeLine()))
 		ereport(FATAL, (errcode(ERRCODE_CONNECTION_FAILURE),
-						errmsg("the new primary lacks commits of this session"),
-						errdetail("They did not wait for a majority, or the promotion was forced."),
-						errhint("Connect again, and look at what is there.")));
+						errmsg("transactions committed by this session are missing on the new primary"),
+						errdetail("The commits did not wait for a quorum, or the promotion was forced."),
+						errhint("Reconnect and check which transactions were lost.")));
 	if (hello->seen.timeline != 0 && !is_in_history(&hello->seen, GetWALInsertionTimeLine()))
 		ereport(FATAL, (errcode(ERRCODE_CONNECTION_FAILURE),
 						errmsg("this session may have read changes that a failover discarded"),
-						errhint("Connect again.")));
+						errhint("Reconnect and repeat the queries.")));
 }
 
 /* Would a read-only session see older data on this replica than it has seen? */

@@ -93,7 +93,7 @@ check_may_write(void)
 {
 	if (qdb_route_hello->epoch == 0)
 		ereport(ERROR, (errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-						errmsg("cannot write: this session has asked for a replica"),
+						errmsg("cannot write in a session that requested a replica"),
 						errhint("Connect without quantadb.route=replica.")));
 }
 
@@ -112,7 +112,7 @@ write_receipt_for_prepared(const TransactionStmt *command)
 	SPI_connect();
 	if (SPI_execute_with_args("SELECT transaction FROM pg_catalog.pg_prepared_xact() WHERE gid OPERATOR(pg_catalog.=) $1",
 							  1, &type, &gid, NULL, true, 1) != SPI_OK_SELECT)
-		elog(ERROR, "could not look for a prepared transaction");
+		elog(ERROR, "could not look up prepared transaction");
 	if (SPI_processed == 1)
 		qdb_write_receipt(DatumGetTransactionId(SPI_getbinval(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1, &null)),
 						  commits ? QDB_AIM_COMMIT : QDB_AIM_ABORT, false);
@@ -276,6 +276,7 @@ authenticated(Port *port, int status)
 	object_access_hook = object_access;
 	RegisterXactCallback(on_transaction, NULL);
 	qdb_watch_outside();
+	qdb_watch_seed();
 	if (qdb_route_hello->version2)
 		qdb_watch_signatures();
 	if (qdb_route_hello->resumes)

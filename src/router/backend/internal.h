@@ -67,6 +67,8 @@ extern void qdb_carry_in_receipt(StringInfo answer);
 extern void qdb_carry_after_request(bool idle);
 
 /* ---- pins.c ---- */
+extern void qdb_watch_seed(void);
+extern void qdb_pin_before_commit(void);
 extern void qdb_set_pin(uint16 pin, bool holds);
 extern void qdb_pin_query(const QueryDesc *query);
 extern void qdb_pin_new_relation(Oid oid);

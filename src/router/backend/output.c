@@ -23,7 +23,8 @@
 #include "storage/proc.h"
 #include "utils/guc.h"
 
-#define LOST_MESSAGE	"the transaction was rolled back because its server was lost"
+#define LOST_MESSAGE	"transaction was rolled back because the session moved to another server"
+#define LOST_DETAIL		"The router moves a session after a switchover, a failover, or a broken connection between nodes."
 #define LOST_HINT		"Retry the transaction."
 
 typedef enum Phase
@@ -57,7 +58,7 @@ qdb_receive_note(QdbNoteKind kind, QdbNote *note)
 	if (pq_getbyte() != QDB_NOTE || pq_getmessage(&body, 2 * QDB_NOTE_MAX_BYTES) != 0)
 		proc_exit(0);			/* the router has changed its mind */
 	if (!qdb_note_decode((uint8 *) body.data, body.len, note) || note->kind != kind)
-		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid message from a router")));
+		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
 }
 
 void
@@ -78,7 +79,7 @@ qdb_put_note(StringInfo into, const QdbNote *note)
 	uint32		length = sizeof(body);
 
 	if (!qdb_note_encode(note, (uint8 *) body, &length))
-		elog(FATAL, "could not encode a note of kind %d", note->kind);
+		elog(FATAL, "could not encode router control message of kind %d", note->kind);
 	if (into != NULL)
 		qdb_append_message(into, QDB_NOTE, body, length);
 	else
@@ -89,7 +90,8 @@ void
 qdb_check_lost_transaction(void)
 {
 	if (transaction_lost)
-		ereport(ERROR, (errcode(ERRCODE_T_R_SERIALIZATION_FAILURE), errmsg(LOST_MESSAGE), errhint(LOST_HINT)));
+		ereport(ERROR, (errcode(ERRCODE_T_R_SERIALIZATION_FAILURE), errmsg(LOST_MESSAGE),
+						errdetail(LOST_DETAIL), errhint(LOST_HINT)));
 }
 
 void
@@ -104,9 +106,9 @@ qdb_check_chain(void)
 {
 	if (transaction_lost)
 		ereport(FATAL, (errcode(ERRCODE_CONNECTION_FAILURE),
-						errmsg("AND CHAIN cannot continue a transaction that was lost with its server"),
-						errdetail("The transaction was rolled back. Its isolation level and access mode are not known."),
-						errhint("Connect again and retry the transaction.")));
+						errmsg("cannot use AND CHAIN in a transaction that began on another server"),
+						errdetail("The transaction was rolled back when the session moved, and its isolation level and access mode are unknown."),
+						errhint("Reconnect and retry the transaction.")));
 }
 
 /* The client has logged in, or its session has come here. */
@@ -208,8 +210,8 @@ is_about_this_node(QdbBytes error)
 static int
 put_error(const char *body, size_t length)
 {
-	static const char lost[] = "SERROR\0VERROR\0C40001\0M" LOST_MESSAGE "\0H" LOST_HINT "\0";
-	static const char elsewhere[] = "SFATAL\0VFATAL\0C57P03\0Mthis node cannot run the login trigger now\0";
+	static const char lost[] = "SERROR\0VERROR\0C40001\0M" LOST_MESSAGE "\0D" LOST_DETAIL "\0H" LOST_HINT "\0";
+	static const char elsewhere[] = "SFATAL\0VFATAL\0C57P03\0Mcould not run the login trigger because this node is not available for the session\0";
 	QdbBytes	error = {(const uint8 *) body, length};
 	QdbNote		leave = {.kind = QDB_NOTE_LEAVE,.leave = {qdb_is_busy(), qdb_request_has_receipt()}};
 

@@ -24,7 +24,9 @@
 #include "libpq/libpq.h"
 #include "miscadmin.h"
 #include "server/process.h"
+#include "server/settings.h"
 #include "server/slots.h"
+#include "storage/lmgr.h"
 #include "utils/fmgroids.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
@@ -35,6 +37,8 @@
 
 static uint16 pins = 0;
 static bool recheck = false;	/* a pin may have gone */
+static bool may_use_sequence = false;	/* since the last commit */
+static GucRealCheckHook next_check_seed;
 
 /* What the router knows. */
 static bool told = false;
@@ -53,6 +57,24 @@ qdb_recheck_pins(void)
 	recheck = true;
 }
 
+/* SET, set_config() and the SET clause of a function all pass through the parameter's check hook. */
+static bool
+check_seed(double *value, void **extra, GucSource source)
+{
+	if (source == PGC_S_SESSION)
+		pins |= QDB_PIN_SEED;
+	return next_check_seed(value, extra, source);
+}
+
+void
+qdb_watch_seed(void)
+{
+	struct config_generic *seed = qdb_find_setting("seed");
+
+	next_check_seed = qdb_check_hook(seed, real);
+	qdb_check_hook(seed, real) = check_seed;
+}
+
 static void
 pin_if_unlogged(Oid relation)
 {
@@ -69,12 +91,74 @@ pin_if_unlogged(Oid relation)
 	ReleaseSysCache(tuple);
 }
 
+/* Returns the OIDs of all relations that this backend has locked, and possibly of some that it has unlocked since. */
+static List *
+list_locked_relations(void)
+{
+	List	   *relations = NIL;
+
+	/* Only this backend writes to fpRelId, so reading it needs no lock. */
+	for (int i = 0; i < qdb_fast_path_slots(); i++)
+	{
+		if (MyProc->fpRelId[i] >= FirstNormalObjectId)
+			relations = lappend_oid(relations, MyProc->fpRelId[i]);
+	}
+	for (int i = 0; i < NUM_LOCK_PARTITIONS; i++)
+	{
+		QdbSharedLink *link = NULL;
+		PROCLOCK   *lock;
+
+		/* Another backend can add only a lock that it takes from fpRelId. */
+		if (qdb_shared_list_next(&MyProc->myProcLocks[i], link, PROCLOCK, procLink) == NULL)
+			continue;
+		LWLockAcquire(LockHashPartitionLockByIndex(i), LW_SHARED);
+		while ((lock = qdb_shared_list_next(&MyProc->myProcLocks[i], link, PROCLOCK, procLink)) != NULL)
+		{
+			if (lock->tag.myLock->tag.locktag_type == LOCKTAG_RELATION)
+				relations = lappend_oid(relations, lock->tag.myLock->tag.locktag_field2);
+			link = &lock->procLink;
+		}
+		LWLockRelease(LockHashPartitionLockByIndex(i));
+	}
+	return relations;
+}
+
+/*
+ * A plan does not list a sequence whose name is computed at run time, or that of an identity column.
+ * Every use of a sequence takes a RowExclusiveLock until the end of the transaction, so check the locks.
+ */
+static void
+pin_locked_sequences(void)
+{
+	ListCell   *cell;
+
+	foreach(cell, list_locked_relations())
+	{
+		/* The relation may be unlocked, so it must not be opened.  Only its lock ID is read. */
+		RelationData relation = {.rd_lockInfo.lockRelId = {.relId = lfirst_oid(cell),.dbId = MyDatabaseId}};
+
+		if (CheckRelationLockedByMe(&relation, RowExclusiveLock, false))
+			pin_if_unlogged(lfirst_oid(cell));
+	}
+}
+
+void
+qdb_pin_before_commit(void)
+{
+	if ((MyXactFlags & XACT_FLAGS_ACCESSEDTEMPNAMESPACE) != 0)
+		pins |= QDB_PIN_TEMPORARY;
+	if (may_use_sequence)
+		pin_locked_sequences();
+	may_use_sequence = false;
+}
+
 /* After a run of the executor.  The plan lists the sequences that it names, but not the partitions that it inserts into. */
 void
 qdb_pin_query(const QueryDesc *query)
 {
 	ListCell   *cell;
 
+	may_use_sequence |= query->operation != CMD_SELECT || query->plannedstmt->hasModifyingCTE;
 	foreach(cell, query->plannedstmt->relationOids)
 	{
 		pin_if_unlogged(lfirst_oid(cell));
@@ -106,6 +190,7 @@ pin_copy(const CopyStmt *copy)
 
 	if (!OidIsValid(relation))
 		return;
+	may_use_sequence |= copy->is_from;
 	foreach(cell, find_all_inheritors(relation, NoLock, NULL))
 	{
 		pin_if_unlogged(lfirst_oid(cell));
@@ -116,8 +201,6 @@ pin_copy(const CopyStmt *copy)
 void
 qdb_pin_utility(NodeTag kind, const PlannedStmt *pstmt)
 {
-	const char *name;
-
 	switch (kind)
 	{
 		case T_CopyStmt:
@@ -136,11 +219,6 @@ qdb_pin_utility(NodeTag kind, const PlannedStmt *pstmt)
 			break;
 		case T_LoadStmt:
 			pins |= QDB_PIN_LIBRARY;
-			break;
-		case T_VariableSetStmt:
-			name = ((const VariableSetStmt *) pstmt->utilityStmt)->name;
-			if (name != NULL && strcmp(name, "seed") == 0)
-				pins |= QDB_PIN_SEED;
 			break;
 		default:
 			break;
@@ -163,6 +241,11 @@ qdb_pin_function(Oid function)
 		case F_PG_TRY_ADVISORY_LOCK_SHARED_INT8:
 		case F_PG_TRY_ADVISORY_LOCK_SHARED_INT4_INT4:
 			pins |= QDB_PIN_LOCK;
+			break;
+		case F_NEXTVAL:
+		case F_SETVAL_REGCLASS_INT8:
+		case F_SETVAL_REGCLASS_INT8_BOOL:
+			may_use_sequence = true;
 			break;
 		case F_SETSEED:
 			pins |= QDB_PIN_SEED;

@@ -107,7 +107,7 @@ apply_cipher(const QdbLinkName *link, uint64 nonce, char *bytes, int length)
 		 ((cipher = EVP_CIPHER_CTX_new()) == NULL || !EVP_EncryptInit_ex(cipher, EVP_aes_128_ctr(), NULL, NULL, NULL))) ||
 		!EVP_EncryptInit_ex(cipher, NULL, NULL, link->key, (const uint8 *) vector) ||
 		!EVP_EncryptUpdate(cipher, (uint8 *) bytes, &length, (uint8 *) bytes, length))
-		elog(ERROR, "could not encrypt or decrypt a receipt");
+		elog(ERROR, "could not encrypt or decrypt the statement result in a commit receipt");
 }
 
 /* Returns the end of the record. */

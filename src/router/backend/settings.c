@@ -328,7 +328,7 @@ take_entry(QdbBytes *packed)
 	entry->value = qdb_take_string(packed);
 	rights = qdb_take_string(packed);
 	if (rights == NULL || sscanf(rights, "%d %u %d", &context, &entry->role, &source) < 2)
-		elog(ERROR, "invalid settings from a router");
+		elog(ERROR, "invalid session settings received from router");
 	entry->context = context;
 	entry->source = source;
 	return entry;

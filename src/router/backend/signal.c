@@ -28,8 +28,8 @@ translate_pid(FunctionCallInfo fcinfo)
 	if (matches > 1 || (moved != given && BackendPidGetProc(given) != NULL))
 		ereport(ERROR, (errcode(ERRCODE_AMBIGUOUS_PARAMETER),
 						errmsg("process ID %d is ambiguous", (int) given),
-						errdetail("A session had this ID before it moved here, and another session is known by it too."),
-						errhint("Call the function in a query on pg_stat_activity.")));
+						errdetail("A session had this process ID before it moved to this server, and another session has the same ID."),
+						errhint("Select the process from pg_stat_activity in the query that calls the function.")));
 	fcinfo->args[0].value = Int32GetDatum(moved);
 }
 

@@ -100,8 +100,8 @@ qdb_load_client_tls(void)
 	else
 	{
 		why = ERR_reason_error_string(ERR_peek_last_error());
-		ereport(LOG, (errmsg("[router] could not load the TLS settings for clients: %s", why != NULL ? why : "unknown error"),
-					  errhint("See the ssl settings. A key with a passphrase needs ssl_passphrase_command_supports_reload.")));
+		ereport(LOG, (errmsg("[router] could not load the SSL configuration for client connections: %s", why != NULL ? why : "unknown error"),
+					  errhint("Check the ssl_* parameters. A private key with a passphrase requires ssl_passphrase_command_supports_reload = on.")));
 		SSL_CTX_free(fresh);
 	}
 	ERR_clear_error();

@@ -35,7 +35,7 @@ negotiate(QdbSession *session, bool tls)
 
 	if (client->in.length > 8 || ++session->negotiations > 2 || client->ssl != NULL ||
 		send(client->fd, tls ? "S" : "N", 1, 0) != 1)
-		qdb_refuse_session(session, "08P01", "invalid request for encryption", NULL, NULL);
+		qdb_refuse_session(session, "08P01", "invalid SSL or GSSAPI encryption request", NULL, NULL);
 	else if (tls)
 		start_tls(session);
 }
@@ -63,7 +63,7 @@ cancel(QdbSession *messenger, QdbBytes key)
 	{
 		QdbSession *target = dlist_container(QdbSession, node, iter.cur);
 
-		if (target->stage != QDB_CLIENT_SERVED || !target->turn.open || target->abandoned ||
+		if (target->stage != QDB_CLIENT_SERVED || !(target->turn.open || target->half_closed) || target->abandoned ||
 			key.length != sizeof(target->cancel_key) || !qdb_same_bytes(key.data, target->cancel_key, key.length))
 			continue;
 		target->turn.cancelled = true;
@@ -161,15 +161,15 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 			session->reads_only = pg_strcasecmp(value, "replica") == 0;
 	}
 	if (name == NULL || name[0] != '\0' || packet.length > 0)
-		qdb_refuse_session(session, "08P01", "invalid startup packet", NULL, NULL);
+		qdb_refuse_session(session, "08P01", "invalid startup packet layout", NULL, NULL);
 	else if (garbled)
 		qdb_refuse_session(session, "42601", "invalid character before \"quantadb.route\" in the connection options", NULL,
 						   "Use an ordinary space. Text copied from a web page can contain a no-break space.");
 	else if (replicates)
-		qdb_refuse_session(session, "0A000", "the router takes no replication connections", NULL,
-						   "Connect to PostgreSQL's own port, with target_session_attrs=primary.");
+		qdb_refuse_session(session, "0A000", "the router does not accept replication connections", NULL,
+						   "Connect directly to the PostgreSQL port, with target_session_attrs=primary.");
 	else if (is_full())
-		qdb_refuse_session(session, "53300", "the router has too many clients", NULL, "See quantadb.router_max_connections.");
+		qdb_refuse_session(session, "53300", "the router has too many clients", NULL, "Close unused connections or increase quantadb.router_max_connections.");
 	else
 	{
 		if (nunknown > 0 || PG_PROTOCOL_MINOR(version) > 0)
@@ -189,7 +189,7 @@ take_packet(QdbSession *session)
 
 	if (length < 8 || length > MAX_STARTUP_PACKET_LENGTH)
 	{
-		qdb_refuse_session(session, "08P01", "invalid startup packet", NULL, "This port speaks PostgreSQL's protocol.");
+		qdb_refuse_session(session, "08P01", "invalid length of startup packet", NULL, "Connect to this port with a PostgreSQL client.");
 		return;
 	}
 	if (in->length < length)
@@ -206,7 +206,7 @@ take_packet(QdbSession *session)
 	else if (PG_PROTOCOL_MAJOR(code) == 3)
 		start_up(session, code, rest);
 	else
-		qdb_refuse_session(session, "0A000", "unsupported frontend protocol", NULL, "The router speaks version 3.0.");
+		qdb_refuse_session(session, "0A000", "unsupported frontend protocol", "The router supports protocol version 3.0.", NULL);
 	qdb_buffer_drop(in, length);
 }
 

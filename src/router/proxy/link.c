@@ -72,7 +72,7 @@ fail_link(QdbSession *session, const char *why)
 	note_obstacle(session, why);
 	qdb_close_link(session);
 	if (session->stage == QDB_CLIENT_LOGIN && session->asked)
-		qdb_refuse_session(session, "57P03", "the server was lost during the login", session->obstacle, "Connect again.");
+		qdb_refuse_session(session, "57P03", "lost connection to the server during authentication", session->obstacle, "Try connecting again.");
 }
 
 static void
@@ -141,7 +141,7 @@ qdb_open_link(QdbSession *session)
 	if (addresses->n == 0 || state->members[place].sql_port == 0)
 	{
 		session->avoided |= 1U << place;
-		fail_link(session, "The server takes no SQL connections at its quantadb.advertise_host: see listen_addresses.");
+		fail_link(session, "The quantadb.advertise_host of the server could not be resolved, or is not in its listen_addresses.");
 		return;
 	}
 	if (memcmp(&first_address[place], &addresses->list[0], sizeof(first_address[place])) != 0)
@@ -184,7 +184,7 @@ await_greeting(QdbSession *session)
 		qdb_close_link(session);
 	}
 	else if (socket->in.length != 1 || socket->in.data[0] != QDB_NOTE)
-		fail_link(session, "The server takes no links of routers: it may have an older version of QuantaDB.");
+		fail_link(session, "The server did not accept the router's connection. It may be running an older version of QuantaDB.");
 	else if ((ssl = qdb_tls_connect(&why)) == NULL)
 		fail_link(session, why);
 	else
@@ -203,7 +203,7 @@ judge_server(QdbSession *session)
 {
 	const QdbState *state = &qdb_router_state.state;
 	const QdbMember *member = qdb_member_by_id(state, session->link.member);
-	const char *why = "The server is no member.";
+	const char *why = "The server is not a member of the cluster.";
 	QdbPeerCert peer;
 	const uint8 *protocol;
 	unsigned int length;
@@ -276,7 +276,7 @@ say_hello(QdbSession *session)
 	if (!pg_strong_random(&link->name, sizeof(link->name)) ||
 		getnameinfo((struct sockaddr *) &session->address, qdb_address_size(&session->address), hello->host, sizeof(hello->host),
 					hello->port, sizeof(hello->port), NI_NUMERICHOST | NI_NUMERICSERV) != 0)
-		elog(ERROR, "could not name a link");
+		elog(ERROR, "could not generate a connection ID or format the client address");
 	hello->host[strcspn(hello->host, "%")] = '\0';	/* names an interface of
 													 * this machine */
 	link->name.id |= 1;
@@ -332,7 +332,7 @@ take_login_note(QdbSession *session, QdbBytes body)
 	QdbNote		note;
 
 	if (!qdb_note_decode(body.data, body.length, &note) || (note.kind != QDB_NOTE_TICKET && note.kind != QDB_NOTE_WELCOME))
-		fail_link(session, "The router does not understand the server.");
+		fail_link(session, "The router received an invalid message from the server.");
 	else if (note.kind == QDB_NOTE_TICKET)
 		session->ticket = note.ticket;
 	else
@@ -403,7 +403,7 @@ qdb_drive_link(QdbSession *session)
 
 	if (qdb_link_is_stale(session))
 	{
-		fail_link(session, "The server was replaced.");
+		fail_link(session, "The primary changed, or the replica became unreachable, while the router was connecting.");
 		link->deadline_us = 0;
 	}
 	if (link->stage == QDB_LINK_CALLING && link->socket.in.length > 0)
@@ -423,8 +423,8 @@ qdb_drive_link(QdbSession *session)
 		call(session);
 	}
 	else if (link->socket.broken)
-		fail_link(session, link->stage == QDB_LINK_CALLING ? "The server's SQL port refuses connections." :
-				  "The server has closed the connection.");
+		fail_link(session, link->stage == QDB_LINK_CALLING ? "The router could not connect to the server's PostgreSQL port." :
+				  "The server closed the connection unexpectedly.");
 	else if (link->stage == QDB_LINK_CALLING && qdb_router_now_us > link->deadline_us)
 	{
 		/*
@@ -432,8 +432,8 @@ qdb_drive_link(QdbSession *session)
 		 * crash cycle.
 		 */
 		session->turn.crashed |= link->probes && link->socket.out.length == 0;
-		fail_link(session, "The server's SQL port does not answer.");
+		fail_link(session, "The connection to the server's PostgreSQL port timed out.");
 	}
 	else if (qdb_router_now_us > link->deadline_us + AuthenticationTimeout * USECS_PER_SEC)
-		fail_link(session, "The server does not finish the login.");
+		fail_link(session, "The server did not complete the login within authentication_timeout.");
 }

@@ -76,15 +76,13 @@ drop_client(QdbSession *session)
 	session->stage = QDB_CLIENT_GONE;
 }
 
-/* A client that has said all and closed its end still has its requests carried out. */
+/* A half-closed session ends when its backend does, or when a write to the client fails. */
 static bool
 has_hung_up(const QdbSession *session)
 {
 	if (session->stage == QDB_CLIENT_CANCELS)
 		return session->link.socket.broken;
-	if (!session->client.broken)
-		return session->client.deaf;
-	return session->link.stage != QDB_LINK_UP || !session->turn.closed || session->client.in.length <= QDB_HEADER_BYTES;
+	return session->client.deaf || (session->client.broken && !session->half_closed);
 }
 
 /* Does all that can be done for a session now. */
@@ -172,7 +170,7 @@ accept_client(QdbSocket *listener)
 	{
 		if (errno != EMFILE && errno != ENFILE)
 			return;
-		ereport(LOG, (errmsg("[router] could not accept a client: %m")));
+		ereport(LOG, (errmsg("[router] could not accept new connection: %m")));
 		qdb_socket_watch(listener, false);	/* until listen_more */
 		return;
 	}
@@ -201,7 +199,7 @@ listen_more(void)
 									  qdb_router_port, fds, &nlisteners, MAX_LISTENERS, why);
 	if (why[0] != '\0' && strcmp(why, logged) != 0)
 		ereport(LOG, (errmsg("[router] %s", why),
-					  errhint("See quantadb.router_port and listen_addresses; it is tried again all the time.")));
+					  errhint("Check quantadb.router_port and listen_addresses. The router retries every second.")));
 	strlcpy(logged, why, sizeof(logged));
 	if (had == 0 && nlisteners > 0)
 		ereport(LOG, (errmsg("[router] Listening on port %d", qdb_router_port)));
@@ -392,7 +390,8 @@ run(void)
 	{
 		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
 
-		qdb_refuse_session(session, "57P01", "the router of this member stops", NULL, "Connect through another member.");
+		qdb_refuse_session(session, "57P01", "terminating connection because the router is shutting down", NULL,
+						   "Reconnect through the router of another node.");
 		qdb_socket_flush(&session->client);
 	}
 }
@@ -443,7 +442,7 @@ stay_apart_from_process_one(void)
 	pid_t		pid = PostmasterPid == 1 || qdb_host_addresses != NULL ? fork() : 0;
 
 	if (pid < 0)
-		ereport(ERROR, (errmsg("[router] could not start: %m")));
+		ereport(ERROR, (errmsg("[router] could not fork router process: %m")));
 	if (pid > 0)
 	{
 		(void) waitpid(pid, NULL, 0);
@@ -458,7 +457,7 @@ qdb_router_main(Datum arg)
 	pid_t		pid = fork_process();
 
 	if (pid < 0)
-		ereport(ERROR, (errmsg("[router] could not start: %m")));
+		ereport(ERROR, (errmsg("[router] could not fork router process: %m")));
 	if (pid > 0)
 		return;
 	leave_server();
@@ -467,7 +466,7 @@ qdb_router_main(Datum arg)
 		_exit(0);
 	MemoryContextSwitchTo(TopMemoryContext);
 	if ((qdb_router_epoll = epoll_create1(EPOLL_CLOEXEC)) < 0)
-		ereport(ERROR, (errmsg("[router] could not start: %m")));
+		ereport(ERROR, (errmsg("[router] could not create epoll instance: %m")));
 	board.fd = qdb_router_shmem_fd();
 	postmaster.fd = postmaster_alive_fds[POSTMASTER_FD_WATCH];
 	qdb_socket_watch(&board, true);

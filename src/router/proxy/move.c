@@ -19,23 +19,23 @@ typedef struct Verdict
 
 /* Clients retry by the class of an SQLSTATE, and none knows class QD. */
 static const Verdict verdicts[] = {
-	[QDB_ACTION_ROLLED_BACK] = {false, "40001", "the statement was rolled back because its server was lost",
+	[QDB_ACTION_ROLLED_BACK] = {false, "40001", "statement was rolled back because the session had to move to another server",
 	"Retry the transaction."},
 	[QDB_ACTION_CANCELLED] = {false, "57014", "canceling statement due to user request", NULL},
-	[QDB_ACTION_CRASHED] = {false, "QD003", "the server process crashed while it ran this statement, which was rolled back",
-	"The statement may crash the next server too. Look into the log of the former one first."},
-	[QDB_ACTION_RESULT_LOST] = {true, "QD001", "the statement was committed, but its result was lost with its server",
-	"Do not send it again."},
-	[QDB_ACTION_PARTLY_DONE] = {true, "QD002", "the server was lost after a part of the request was committed",
-	"Look at what is there before you send it again."},
-	[QDB_ACTION_UNKNOWN] = {true, "08007", "the server was lost, and no other could say whether the statement was committed",
-	"Look at what is there before you send it again."},
+	[QDB_ACTION_CRASHED] = {false, "QD003", "statement was rolled back because the server process executing it crashed",
+	"The statement might crash the server again. Check the log of the server that crashed before retrying it."},
+	[QDB_ACTION_RESULT_LOST] = {true, "QD001", "statement was committed, but its result was lost when the session moved to another server",
+	"Do not retry the statement."},
+	[QDB_ACTION_PARTLY_DONE] = {true, "QD002", "lost connection to the server after part of the request was committed",
+	"Check which changes took effect before retrying the request."},
+	[QDB_ACTION_UNKNOWN] = {true, "08007", "lost connection to the server, outcome of the statement is unknown",
+	"Check whether the statement took effect before retrying it."},
 };
 
 static void
 end_unmoved(QdbSession *session, const char *sqlstate, const char *message, const char *detail, const char *hint)
 {
-	ereport(LOG, (errmsg("[router] a session ends: %s", message), detail != NULL ? errdetail("%s", detail) : 0));
+	ereport(LOG, (errmsg("[router] terminating client session: %s", message), detail != NULL ? errdetail("%s", detail) : 0));
 	qdb_count_routed(QDB_ROUTER_ENDED);
 	qdb_refuse_session(session, sqlstate, message, detail, hint);
 }
@@ -88,14 +88,16 @@ end_if_pinned(QdbSession *session)
 		return false;
 	if ((session->pins & QDB_PIN_OUTSIDE) != 0)
 	{
-		end_unmoved(session, "08007", "the server was lost during a transaction that can have had external effects",
-					"It wrote to a foreign table or a file, ran a program, or called a function that a rollback does not undo.",
-					"Check what took effect before you repeat the transaction.");
+		end_unmoved(session, "08007", "lost connection to the server during a transaction that may have had external effects",
+					"The transaction wrote to a foreign table or a file, ran a program, or called a function that a rollback does not undo.",
+					"Check what took effect before retrying the transaction.");
 		return true;
 	}
-	snprintf(message, sizeof(message), "the server was lost, and the session cannot move because it has %s",
+	snprintf(message, sizeof(message), "could not move the session to another server because it has %s",
 			 qdb_pin_text(session->pins));
-	end_unmoved(session, "08006", message, "What was not reported as committed is rolled back.", "Connect again.");
+	end_unmoved(session, "08006", message, 
+				"Its previous server is no longer available for this session. Any open transaction was rolled back.",
+				"Reconnect and re-create the session state.");
 	return true;
 }
 
@@ -135,9 +137,18 @@ qdb_lose_link(QdbSession *session, QdbLoss loss)
 {
 	bool		doubts = session->doubt.link.id != 0;
 
+	if (session->half_closed)
+	{
+		/* After the client's EOF, a backend normally exits without a message. */
+		if (loss == QDB_LOSS_WORDLESS)
+			qdb_end_session(session);
+		else
+			fail_turn(session, &verdicts[QDB_ACTION_UNKNOWN], NULL);
+		return;
+	}
 	if (session->stage != QDB_CLIENT_SERVED || session->link.socket.rest > 0)
 	{
-		end_unmoved(session, "08006", "the server was lost in the middle of an answer", NULL, "Connect again.");
+		end_unmoved(session, "08006", "lost connection to the server in the middle of a response", NULL, "Reconnect to start a new session.");
 		return;
 	}
 	qdb_close_link(session);
@@ -200,7 +211,7 @@ qdb_refuse_move(QdbSession *session, QdbBytes error)
 	if (may_have_committed(session))
 		fail_turn(session, &verdicts[QDB_ACTION_UNKNOWN], message);
 	else
-		end_unmoved(session, qdb_error_field(error, 'C'), message, detail[0] != '\0' ? detail : NULL, "Connect again.");
+		end_unmoved(session, qdb_error_field(error, 'C'), message, detail[0] != '\0' ? detail : NULL, "Reconnect to start a new session.");
 }
 
 /* A turn in doubt goes on waiting: it may have committed. */
@@ -214,8 +225,8 @@ qdb_cancel_held_request(QdbSession *session)
 void
 qdb_give_up_waiting(QdbSession *session)
 {
-	static const Verdict unserved = {false, "57P03", "the router has found no server in time",
-	"The views quantadb_nodes and quantadb_journal say what the cluster lacks."};
+	static const Verdict unserved = {false, "57P03", "the router timed out waiting for an available server",
+	"Check the state of the cluster in the views quantadb_nodes and quantadb_journal."};
 	const QdbState *state = &qdb_router_state.state;
 	const char *detail = session->obstacle;
 

@@ -113,8 +113,8 @@ take_request(QdbSession *session, const QdbMessage *message)
 	return true;
 }
 
-void
-qdb_relay_requests(QdbSession *session)
+static void
+relay_client_input(QdbSession *session)
 {
 	QdbSocket  *client = &session->client;
 	QdbBuffer  *out = &session->link.socket.out;
@@ -124,12 +124,17 @@ qdb_relay_requests(QdbSession *session)
 	{
 		if (client->rest > 0)
 			pass_rest(client, session->dropping ? NULL : out);
-		else if (session->turn.closed || !qdb_peek_message(qdb_buffer_bytes(&client->in), &message))
+		else if ((session->turn.closed && !session->half_closed) || !qdb_peek_message(qdb_buffer_bytes(&client->in), &message))
 			return;
 		else if (!qdb_is_request(message.type))
-			qdb_refuse_session(session, "08P01", "invalid frontend message", NULL, NULL);
+			qdb_refuse_session(session, "08P01", "invalid frontend message type", NULL, NULL);
 		else if (!qdb_request_fits(message.type, message.size))
 			qdb_refuse_session(session, "08P01", "invalid message length", NULL, NULL);
+		else if (session->half_closed)
+		{
+			session->dropping = false;
+			client->rest = message.size;
+		}
 		else if (message.type == 'X')
 		{
 			if (session->link.stage == QDB_LINK_UP)
@@ -141,6 +146,24 @@ qdb_relay_requests(QdbSession *session)
 		else
 			return;
 	}
+}
+
+/*
+ * EOF during a request can mean that the client has died, or that it has shut down its sending side and
+ * still reads.  Let PostgreSQL decide, as for a direct connection: forward all queued messages and then
+ * the EOF.  The backend answers them and exits, or exits early if client_connection_check_interval is set.
+ * Several requests can then be in progress at once, so the session can no longer move.
+ */
+void
+qdb_relay_requests(QdbSession *session)
+{
+	relay_client_input(session);
+	if (!session->client.broken || session->half_closed || session->stage != QDB_CLIENT_SERVED ||
+		session->link.stage != QDB_LINK_UP || !session->turn.open || session->abandoned)
+		return;
+	session->half_closed = true;
+	relay_client_input(session);
+	session->link.socket.sends_eof = session->link.stage == QDB_LINK_UP;
 }
 
 static void
@@ -174,7 +197,7 @@ take_note(QdbSession *session, QdbBytes body)
 			qdb_lose_link(session, note.leave.has_receipt ? QDB_LOSS_ORDERLY : note.leave.began ? QDB_LOSS_CLEAN : QDB_LOSS_EARLY);
 			break;
 		default:
-			qdb_refuse_session(session, "08P01", "the router does not understand its server", NULL, NULL);
+			qdb_refuse_session(session, "08P01", "router received an invalid message from the server", NULL, NULL);
 	}
 }
 

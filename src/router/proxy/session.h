@@ -94,6 +94,7 @@ typedef struct QdbSession
 	int			negotiations;	/* SSLRequest and GSSENCRequest */
 	QdbBuffer	parameters;
 	bool		reads_only;		/* quantadb.route=replica */
+	bool		half_closed;	/* the client sent EOF during a request; see relay.c */
 	bool		asked;			/* a server has spoken to the client */
 	uint8		cancel_key[8];	/* as the client knows it */
 

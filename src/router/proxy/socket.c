@@ -68,7 +68,7 @@ qdb_buffer_add_note(QdbBuffer *buffer, const QdbNote *note)
 	uint32		length = sizeof(body);
 
 	if (!qdb_note_encode(note, body, &length))
-		elog(ERROR, "could not encode a note of kind %d", note->kind);
+		elog(ERROR, "could not encode router control message of kind %d", note->kind);
 	qdb_buffer_add_message(buffer, QDB_NOTE, body, length);
 }
 
@@ -256,6 +256,11 @@ qdb_socket_flush(QdbSocket *socket)
 			return;
 	}
 	qdb_buffer_clear(out);
+	if (socket->sends_eof && !socket->deaf)
+	{
+		(void) shutdown(socket->fd, SHUT_WR);
+		socket->deaf = true;
+	}
 	if (socket->ends_tls)
 	{
 		SSL_free(socket->ssl);
@@ -276,6 +281,6 @@ qdb_socket_watch(QdbSocket *socket, bool reads)
 		return;
 	if (epoll_ctl(qdb_router_epoll, event.events == 0 ? EPOLL_CTL_DEL : socket->events == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD,
 				  socket->fd, &event) != 0)
-		ereport(ERROR, (errmsg("[router] could not wait for a socket: %m")));
+		ereport(ERROR, (errmsg("[router] could not register socket with epoll: %m")));
 	socket->events = event.events;
 }

@@ -38,6 +38,7 @@ typedef struct QdbSocket
 	bool		ends_tls;		/* once out is sent, both ends go on in the
 								 * clear */
 	bool		deaf;			/* nothing more can be sent */
+	bool		sends_eof;		/* shut down the sending side once out is sent */
 	bool		wants_write;	/* to connect, or for TLS */
 	uint32		events;			/* that epoll watches */
 	uint32		rest;			/* bytes still to come of a message in pieces */

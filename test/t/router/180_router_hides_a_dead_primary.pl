@@ -102,7 +102,7 @@ for my $case (@idle, @running, @committed)
 	like($s->answer, ref $answer ? $answer : qr/^\Q$answer\E$/, "$name: $answer") if defined $answer;
 	is($s->put($_->[0])->answer, $_->[1], "$name, then: $_->[1]") for @then;
 }
-like($session{'LISTEN a'}{error}, qr/because it has a LISTEN/, 'a session that ends is told why');
+like($session{'LISTEN a'}{error}, qr/because it has an active LISTEN/, 'a session that ends is told why');
 is($parsed->put(execute(''), execute('b'), execute('a'), sync)->answer, '2 D:3 C:SELECT 1 2 D:2 C:SELECT 1 E:26000 Z:I',
 	'prepared statements are as they were');
 is($copying->put(message('d', "-7\n"), message('c', ''), sync)->answer, 'E:40001 Z:I', 'the COPY is rolled back');

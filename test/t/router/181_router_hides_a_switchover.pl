@@ -82,7 +82,7 @@ my $prepared = QuantaSession->new($c, $last);
 $prepared->put(QuantaSession::parse('b', 'BEGIN'), QuantaSession::sync())->answer;
 $c->kill_all($_) for grep { $_ != $p } $c->all_but($last);
 $c->kill_all($p);
-$c->wait_for(sub { (QuantaCluster::psql($c->conninfo_routed($last), 'SELECT'))[2] =~ /found no server/ }, 30, 'newcomers are sent away');
+$c->wait_for(sub { (QuantaCluster::psql($c->conninfo_routed($last), 'SELECT'))[2] =~ /timed out waiting for an available server/ }, 30, 'newcomers are sent away');
 $s->put(query('INSERT INTO t VALUES (5)'));
 $c->sql_becomes($last, 'SELECT waiting FROM quantadb_router', 1, 'a statement waits');
 $s->cancel;

@@ -4,7 +4,9 @@ use strict;
 use warnings;
 use QuantaNet;
 use DBI;
+use Digest::MD5 qw(md5_hex);
 use IPC::Run;
+use QuantaClient;
 use QuantaCluster;
 use QuantaSession qw(message query);
 use Test::More;
@@ -20,13 +22,14 @@ for my $name (qw(ca n1 n2 n3 carol))
 }
 QuantaCluster::run_ok('chown', 'postgres:', glob("$dir/n?.key $dir/*.crt"));
 $c->sql(1, q{CREATE TABLE t (x int); CREATE USER alice PASSWORD 'a'; CREATE USER dave PASSWORD 'd'; CREATE USER carol;
-	CREATE USER near; CREATE USER erin; CREATE USER frank; SET password_encryption = md5; CREATE USER bob PASSWORD 'b'});
+	CREATE USER near; CREATE USER erin; CREATE USER frank; SET password_encryption = md5; CREATE USER bob PASSWORD 'b';
+	CREATE USER grace PASSWORD 'g'});
 for my $i ($c->all)
 {
 	my $data = $c->node($i)->{data};
 	truncate("$data/pg_hba.conf", 0) or die "pg_hba.conf: $!";
 	QuantaCluster::append_file("$data/pg_hba.conf", "host all postgres $me/32 trust\nhostssl all alice,dave $me/32 scram-sha-256\n"
-		  . "hostnossl all bob,dave $me/32 md5\nhostssl all carol,near,frank $me/32 cert\nhost all near 127.0.0.1/32 trust\n"
+		  . "hostnossl all bob,dave,grace $me/32 md5\nhostssl all carol,near,frank $me/32 cert\nhost all near 127.0.0.1/32 trust\n"
 		  . ($i == 1 ? "host all erin $me/32 trust\n" : ''));
 	QuantaCluster::append_file("$data/node.conf", "ssl = on\nssl_ca_file = '$dir/ca.crt'\nssl_cert_file = '$dir/n$i.crt'\n"
 		  . "ssl_key_file = '$dir/n$i.key'\nlisten_addresses = '*'\n");
@@ -87,7 +90,7 @@ for my $protocol ([ [], '' ], [ [qw(-alpn postgresql)], 'in' ])
 like(QuantaCluster::slurp($c->node(1)->{log}), qr/connection authorized: .*application_name=direct_tls/, 'the log has the application name');
 like(login("$alice ssl_max_protocol_version=TLSv1.2", 2), qr/protocol version/, 'a version of TLS that it has ruled out');
 like(login('dbname=nowhere'), qr/database "nowhere" does not exist/, "the server's errors arrive");
-like(login('replication=database'), qr/no replication connections/, 'replication is sent elsewhere');
+like(login('replication=database'), qr/does not accept replication connections/, 'replication is sent elsewhere');
 ok(!eval { QuantaCluster::run_ok($net->enter(3), "$ENV{PG_BINDIR}/psql", '-Xc', '', $c->conninfo_routed(3) . ' host=127.0.0.1 user=near'); 1 },
 	"the primary's trust in its own machine is not for users of another");
 like($@, qr/no pg_hba.conf entry for host "\Q${\ $net->host(3)}\E"/, 'they have the address of that machine');
@@ -97,6 +100,12 @@ $npgsql->put(message('', pack('n n', 3, 0) . "user\0dave\0\0"))->answer('R');
 is($npgsql->put(message('p', pack('Z* N/a*', 'SCRAM-SHA-256', 'y,,n=,r=nonce')))->answer('R'), 'R',
 	'a client without TLS may say that it could bind the channel');
 is(login('user=dave password=d sslmode=disable'), "dave|$me", 'SCRAM without TLS');
+
+# The password of grace expires between the challenge and the response, so her ticket is that of a role without a password.
+my $expiry = $c->sql(1, q{SELECT now() + '5 s'});
+$c->sql(1, "ALTER USER grace VALID UNTIL '$expiry'");
+my $grace = QuantaSession->dial($c, 3)->put(message('', pack('n n', 3, 0) . "user\0grace\0database\0postgres\0\0"));
+my $salt = substr(QuantaClient::read_bytes($grace->{socket}, 13, time + 60), 9);
 
 my $startup = pack('n n', 3, 0) . "user\0postgres\0\0";
 my %bad = (
@@ -113,6 +122,9 @@ is(QuantaSession->dial($c, 3)->put(message('', pack('n n', 3, 2) . "user\0postgr
 	sysread($stranger->{socket}, my $greeting, 1);
 	is($greeting . $stranger->put(message('q', "\1" x 500))->answer, 'qclosed', 'without TLS nobody is a router');
 }
+
+$c->sql_becomes(1, "SELECT now() > '$expiry'", 't', 'a password expires during a login');
+is($grace->put(message('p', 'md5' . md5_hex(md5_hex('ggrace') . $salt) . "\0"))->answer, 'R K Z:I', 'the login succeeds');
 
 # Only the router's end of the link breaks: its backend is still on the way to a commit.
 my ($s, $blocker) = map { QuantaSession->new($c, $_) } 3, 2;
@@ -142,6 +154,7 @@ is($s->ask('INSERT INTO t VALUES (2)'), 'C:INSERT 0 1 Z:I', 'nor that the primar
 is($s->sql('SELECT count(*), sum(x) FROM t'), '2|3', 'each row is there once');
 is($client{$_}->selectrow_array('SELECT current_user'), $_, "$_ is not asked again") for qw(alice carol);
 ok(!$client{$_}->do('SELECT'), "the session of $_ ends") for qw(dave erin);
+is($grace->answer, 'FATAL:28000 closed', 'a ticket for a role without a valid password is refused');
 like(QuantaCluster::slurp($c->node(3)->{log}), $_, 'and the log says why') for qr/password has changed/, qr/no pg_hba.conf entry .* user "erin"/;
 
 $net->plug(1);
@@ -151,6 +164,6 @@ $locker->sql('SELECT pg_advisory_lock(1)');
 $net->isolate(1);
 is($locker->answer, 'FATAL:08006 closed', 'a member that is cut off lets nobody believe that he holds a lock');
 my $newcomer = sub { return join('', (QuantaCluster::psql($c->conninfo_routed(@_), 'SELECT 1'))[ 1, 2 ]) };
-$c->becomes(sub { $newcomer->(1) }, qr/found no server/, 'it sends newcomers away');
+$c->becomes(sub { $newcomer->(1) }, qr/timed out waiting for an available server/, 'it sends newcomers away');
 is($newcomer->(1, 3), '1', 'and libpq goes on to the next host');
 done_testing();

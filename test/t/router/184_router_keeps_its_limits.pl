@@ -25,6 +25,9 @@ $c->becomes(sub { login(3) }, qr/too many.*router_max_connections/s, 'one client
 set(3, router_max_connections => 100);
 $c->await_routers(3);
 
+like((QuantaCluster::psql($c->conninfo_routed(3) . " options='-c\xc2\xa0quantadb.route=replica'", 'SELECT'))[2],
+	qr/invalid character before "quantadb.route"/, 'a no-break space in the options is refused');
+
 my $has_tls = 'SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()';
 is(join(' ', map { QuantaSession->new($c, $_)->sql($has_tls) } 1, 2), 'f t', 'a link has TLS where it leaves its member');
 
@@ -34,6 +37,17 @@ is(join(' ', map { QuantaSession->new($c, $_)->sql($has_tls) } 1, 2), 'f t', 'a 
 	is($silent[0]->answer, 'closed', 'of too many that do not log in, the oldest is pushed out');
 	is(login(2), 'n1', 'and a user still gets in');
 }
+
+my $piped = QuantaSession->new($c, 3)->put(query('SELECT 1 FROM pg_sleep(0.2)'), query('SELECT 2 FROM pg_sleep(0.2)'));
+shutdown($piped->{socket}, 1) or die "shutdown: $!";
+is(join(', ', map { $piped->answer } 1 .. 3), 'T D:1 C:SELECT 1 Z:I, T D:2 C:SELECT 1 Z:I, closed',
+	'a client that shuts down its sending side gets all answers');
+my $dying = QuantaSession->new($c, 3, client_connection_check_interval => 50);
+$dying->put(query('SELECT pg_sleep(600)'), query('SELECT 1'));
+my $sleeping = q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'};
+$c->sql_becomes(1, $sleeping, 1, 'a client has one query running and one queued');
+close($dying->{socket});
+$c->sql_becomes(1, $sleeping, 0, 'client_connection_check_interval ends its backend when it disconnects');
 
 my $reader;
 $c->wait_for(sub { ($reader = QuantaSession->new($c, 1, options => '-c quantadb.route=replica'))->sql('SHOW quantadb.node_name') eq 'n2' },
@@ -51,7 +65,7 @@ my $greedy = QuantaSession->new($c, 3)->put(query(q{SELECT repeat('x', 60000000)
 $c->sql_becomes(1, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'ClientWrite'}, 1, 'a long row is under way');
 my $late = QuantaSession->new($c, 3);
 $s->put(query('INSERT INTO t SELECT 2 FROM pg_sleep(600)'));
-$c->sql_becomes(1, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'}, 1, 'a statement runs');
+$c->sql_becomes(1, $sleeping, 1, 'a statement runs');
 $c->kill_all($_) for 2, 1;
 is($greedy->answer, 'T closed', 'half a row ends its connection');
 set(3, router_timeout => '1s');

@@ -10,7 +10,8 @@ my $c = QuantaCluster->new_cluster(n => 3,
 	conf_of => sub { $_[0] == 2 ? "datestyle = 'iso, dmy'\ntimezone = 'Asia/Tokyo'\nwork_mem = 9MB\n" : "datestyle = 'iso, mdy'\ntimezone = 'UTC'\n" });
 $c->await_routers;
 $c->sql(1, q{CREATE TABLE prices (x int); CREATE TABLE kinds (x int); INSERT INTO kinds VALUES (100);
-	CREATE UNLOGGED TABLE staged (x int); CREATE UNLOGGED SEQUENCE counter;
+	CREATE UNLOGGED TABLE staged (x int); CREATE UNLOGGED SEQUENCE counter; CREATE SEQUENCE logged;
+	CREATE TABLE numbered (x int GENERATED ALWAYS AS IDENTITY); ALTER SEQUENCE numbered_x_seq SET UNLOGGED;
 	CREATE TABLE parts (x int) PARTITION BY LIST (x); CREATE UNLOGGED TABLE part PARTITION OF parts DEFAULT;
 	CREATE ROLE team; CREATE USER app IN ROLE team; CREATE USER late IN ROLE team;
 	ALTER ROLE app SET statement_timeout = '77s'; ALTER ROLE app SET log_min_duration_statement = '1h';
@@ -55,11 +56,14 @@ my %pinned = (
 	'INSERT INTO staged VALUES (1)' => 'unlogged', 'TABLE staged' => 'unlogged', 'COPY staged TO STDOUT' => 'unlogged',
 	'INSERT INTO parts VALUES (1)' => 'unlogged', 'CREATE UNLOGGED TABLE made AS SELECT 1' => 'unlogged',
 	q{SELECT nextval('counter')} => 'unlogged', 'SELECT setseed(0.5)' => 'seed', 'SET seed = 0.5' => 'seed',
+	q{SELECT set_config('seed', '0.5', true)} => 'seed', q{SELECT nextval('counter'::text)} => 'unlogged',
+	'INSERT INTO numbered DEFAULT VALUES' => 'unlogged',
+	q{ALTER SEQUENCE counter CACHE 1; SELECT setval('counter'::text, 5)} => 'unlogged',
 	q{SELECT pg_create_physical_replication_slot('mine', false, true)} => 'temporary replication slot',
 	q{SELECT pg_replication_origin_session_setup('one')} => 'origin', q{SELECT pg_backup_start('a', true)} => 'backup');
 my %pinned_session = map { $_ => session($_) } keys %pinned;
 my %released = map { $_->[0] => session($_) } (
-	[ 'TABLE staged', 'DISCARD ALL' ],
+	[ 'TABLE staged', 'DISCARD ALL' ], [ q{SELECT nextval('counter'::text)}, 'DISCARD ALL', q{SELECT nextval('logged'::text)} ],
 	[ q{SELECT pg_replication_origin_session_setup('two')}, 'SELECT pg_replication_origin_session_reset()' ],
 	[ q{SELECT pg_create_physical_replication_slot('gone', false, true)}, q{SELECT pg_drop_replication_slot('gone')} ],
 	[ q{SELECT 'long PREPARE'}, q{PREPARE a AS SELECT '} . 'x' x 600_000 . q{'}, 'DEALLOCATE ALL' ],
@@ -91,6 +95,7 @@ is($overridden->sql("RESET ALL; $settings"), $before{app}, 'RESET returns to the
 is($custom->sql(q{SELECT current_setting('app.committed') || current_setting('app.aborted') || '.'}), '.', 'custom settings stay defined');
 is($early->ask(q{DO 'BEGIN END'; SHOW plpgsql.print_strict_params}), 'C:DO T D:on C:SHOW Z:I', 'a library takes them without a warning');
 is($chained->ask('SELECT 1'), 'E:40001 Z:E', 'a transaction is lost');
+like($chained->{error}, qr/session moved to another server/, 'the error after a switchover reports no failure');
 is($chained->ask('ROLLBACK AND CHAIN'), 'FATAL:08006 closed', 'AND CHAIN does not go on with other modes');
 
 for my $sql (sort keys %pinned)

@@ -14,7 +14,7 @@ my ($host, $port) = @{ $other->node(1) }{qw(host sql)};
 my $there = "host=$host port=$port dbname=postgres";
 my $runs = $c->node(1)->{data} . '/../runs';
 $c->sql(1, qq{CREATE EXTENSION dblink; CREATE EXTENSION postgres_fdw; CREATE EXTENSION file_fdw; CREATE EXTENSION pgcrypto;
-	CREATE EXTENSION moddatetime;
+	CREATE EXTENSION moddatetime; CREATE USER tuner; GRANT ALTER SYSTEM ON PARAMETER work_mem TO tuner;
 	CREATE SERVER other FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host '$host', port '$port', dbname 'postgres');
 	CREATE USER MAPPING FOR postgres SERVER other; CREATE SERVER files FOREIGN DATA WRAPPER file_fdw;
 	CREATE TABLE parts (x int) PARTITION BY LIST (x); CREATE FOREIGN TABLE written PARTITION OF parts DEFAULT SERVER other;
@@ -53,6 +53,12 @@ $session{ $_->[0] }->put(query($_->[2])) for @running;
 my $waiting = 'SELECT count(*) FROM pg_stat_activity JOIN quantadb_routed_sessions USING (pid) WHERE wait_event = ';
 $c->sql_becomes(1, "$waiting 'PgSleep'", scalar @running, 'the statements run');
 
+# ALTER SYSTEM blocks in its privilege check.
+my ($locker, $tuner) = map { QuantaSession->new($c, 3, user => $_) } qw(postgres tuner);
+$locker->sql('BEGIN; LOCK pg_parameter_acl');
+$tuner->put(query(q{ALTER SYSTEM SET work_mem = '5MB'}));
+$c->sql_becomes(1, "$waiting 'relation'", 1, 'ALTER SYSTEM runs');
+
 # The replicas get this commit, and its backend never learns of it.
 my ($committer, $early) = map { QuantaSession->new($c, 3) } 1, 2;
 $committer->sql(q{BEGIN; INSERT INTO written VALUES (4); INSERT INTO t VALUES ('both')});
@@ -71,6 +77,7 @@ $c->wait_replayed($_, 1) for 2, 3;
 $c->kill_all(1);
 
 like($session{ $_->[0] }->answer, $_->[3], $_->[0]) for @cases;
+like($tuner->answer, $unknown, 'ALTER SYSTEM');
 like($session{dblink}{error}, qr/external effects/, 'the error gives the reason');
 is($committer->answer, 'C:COMMIT Z:I', 'a commit that the next primary has is reported');
 is($committer->sql('TABLE t'), 'both', 'and its session goes on');
