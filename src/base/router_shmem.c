@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * router_shmem.c
- *		The memory that the router shares with the server.
+ *		Memory shared between the router and the server.
  *
  *-------------------------------------------------------------------------
  */
@@ -12,64 +12,64 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-typedef struct Board
+typedef struct RouterShmem
 {
 	pg_atomic_uint64 counts[QDB_ROUTER_NCOUNTS];
-	pg_atomic_uint64 epoch;		/* of position */
+	pg_atomic_uint64 epoch;		/* the epoch that position belongs to */
 	pg_atomic_uint64 position;
-	pg_atomic_uint32 edition;	/* odd while news is written */
-	QdbRouterState news;
-} Board;
+	pg_atomic_uint32 change_count;	/* odd while state is being written */
+	QdbRouterState state;
+} RouterShmem;
 
-static Board *board;
-static int	file;				/* only for its lock, which ends with its
-								 * owner */
-static int	bell;
+static RouterShmem *shmem;
+static int	lock_fd;			/* used only for its fcntl lock, which is
+								 * released when the router exits */
+static int	wakeup_fd;
 
 void
 qdb_make_router_shmem(void)
 {
-	if ((board = mmap(NULL, sizeof(Board), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0)) == MAP_FAILED ||
-		(file = memfd_create("quantadb router", MFD_CLOEXEC)) < 0 ||
-		(bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) < 0)
+	if ((shmem = mmap(NULL, sizeof(RouterShmem), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0)) == MAP_FAILED ||
+		(lock_fd = memfd_create("quantadb router", MFD_CLOEXEC)) < 0 ||
+		(wakeup_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) < 0)
 		ereport(FATAL, (errmsg("[router] could not create shared memory: %m")));
 	for (int i = 0; i < QDB_ROUTER_NCOUNTS; i++)
-		pg_atomic_init_u64(&board->counts[i], 0);
-	pg_atomic_init_u64(&board->epoch, 0);
-	pg_atomic_init_u64(&board->position, 0);
-	pg_atomic_init_u32(&board->edition, 1);
+		pg_atomic_init_u64(&shmem->counts[i], 0);
+	pg_atomic_init_u64(&shmem->epoch, 0);
+	pg_atomic_init_u64(&shmem->position, 0);
+	pg_atomic_init_u32(&shmem->change_count, 1);
 }
 
 void
-qdb_publish_router_state(const QdbRouterState *news)
+qdb_publish_router_state(const QdbRouterState *state)
 {
-	pg_atomic_fetch_or_u32(&board->edition, 1);
-	board->news = *news;
-	pg_atomic_fetch_add_u32(&board->edition, 1);
-	(void) eventfd_write(bell, 1);
+	pg_atomic_fetch_or_u32(&shmem->change_count, 1);
+	shmem->state = *state;
+	pg_atomic_fetch_add_u32(&shmem->change_count, 1);
+	(void) eventfd_write(wakeup_fd, 1);
 }
 
 bool
-qdb_read_router_state(QdbRouterState *news)
+qdb_read_router_state(QdbRouterState *state)
 {
-	eventfd_t	rings;
-	uint32		edition;
+	eventfd_t	wakeups;
+	uint32		change_count;
 
-	(void) eventfd_read(bell, &rings);
-	edition = pg_atomic_read_u32(&board->edition);
+	(void) eventfd_read(wakeup_fd, &wakeups);
+	change_count = pg_atomic_read_u32(&shmem->change_count);
 	pg_read_barrier();
-	*news = board->news;
+	*state = shmem->state;
 	pg_read_barrier();
-	return edition % 2 == 0 && edition == pg_atomic_read_u32(&board->edition);
+	return change_count % 2 == 0 && change_count == pg_atomic_read_u32(&shmem->change_count);
 }
 
 void
 qdb_post_position(uint64 epoch, uint64 position)
 {
-	if (pg_atomic_read_u64(&board->epoch) != epoch)
-		pg_atomic_exchange_u64(&board->epoch, 0);
-	pg_atomic_exchange_u64(&board->position, position);
-	pg_atomic_write_u64(&board->epoch, epoch);
+	if (pg_atomic_read_u64(&shmem->epoch) != epoch)
+		pg_atomic_exchange_u64(&shmem->epoch, 0);
+	pg_atomic_exchange_u64(&shmem->position, position);
+	pg_atomic_write_u64(&shmem->epoch, epoch);
 }
 
 uint64
@@ -77,18 +77,18 @@ qdb_posted_position(uint64 epoch)
 {
 	uint64		position;
 
-	if (pg_atomic_read_u64(&board->epoch) != epoch)
+	if (pg_atomic_read_u64(&shmem->epoch) != epoch)
 		return 0;
 	pg_read_barrier();
-	position = pg_atomic_read_u64(&board->position);
+	position = pg_atomic_read_u64(&shmem->position);
 	pg_read_barrier();
-	return pg_atomic_read_u64(&board->epoch) == epoch ? position : 0;
+	return pg_atomic_read_u64(&shmem->epoch) == epoch ? position : 0;
 }
 
 int
 qdb_router_shmem_fd(void)
 {
-	return bell;
+	return wakeup_fd;
 }
 
 bool
@@ -96,7 +96,7 @@ qdb_claim_router_shmem(void)
 {
 	struct flock lock = {.l_type = F_WRLCK};
 
-	return fcntl(file, F_SETLK, &lock) == 0;
+	return fcntl(lock_fd, F_SETLK, &lock) == 0;
 }
 
 pid_t
@@ -104,11 +104,11 @@ qdb_router_pid(void)
 {
 	struct flock lock = {.l_type = F_WRLCK};
 
-	return fcntl(file, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK ? lock.l_pid : 0;
+	return fcntl(lock_fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK ? lock.l_pid : 0;
 }
 
 pg_atomic_uint64 *
 qdb_router_count(QdbRouterCount count)
 {
-	return &board->counts[count];
+	return &shmem->counts[count];
 }

@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * router_shmem.h
- *		The memory that the router shares with the server.
+ *		Memory shared between the router and the server.
  *
- * The router outlives crash cycles, so it must not touch PostgreSQL's shared memory.  The postmaster
- * maps the board once for its whole life.  Nobody locks it: a process that is killed while it
- * writes holds nobody up.
+ * The router survives crash restarts, so it must not use PostgreSQL's shared memory.  The postmaster
+ * maps this segment once for its whole lifetime.  It has no locks, so a process that is killed while
+ * writing cannot block another.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,34 +20,34 @@
 #include "base/hosts.h"
 
 /* What the coordinator knows of state.members[i]. */
-typedef struct QdbWay
+typedef struct QdbMemberRoute
 {
 	QdbAddresses addresses;
-	bool		heard;			/* lately */
-	bool		silent;			/* it was heard, but not lately */
-	bool		replica;		/* it streams, and has tables */
-} QdbWay;
+	bool		reachable;		/* recently reachable */
+	bool		timed_out;		/* was reachable, but has timed out */
+	bool		replica;		/* a streaming replica, not a witness */
+} QdbMemberRoute;
 
 typedef struct QdbRouterState
 {
-	uint64		self;			/* 0: this server is no member any more */
+	uint64		self;			/* 0 if this node is no longer a member */
 	uint64		incarnation;
 	uint64		boot;
 	char		name[QDB_NAME_SIZE];
 	uint32		key_generation;
 	TimestampTz reloaded;
-	QdbWay		ways[QDB_MAX_MEMBERS];
+	QdbMemberRoute routes[QDB_MAX_MEMBERS];
 	QdbState	state;
 } QdbRouterState;
 
 typedef enum QdbRouterCount
 {
-	QDB_ROUTER_CLIENTS,			/* now */
-	QDB_ROUTER_WAITING,			/* now, for a server */
+	QDB_ROUTER_CLIENTS,			/* currently connected */
+	QDB_ROUTER_WAITING,			/* currently waiting for a server */
 	QDB_ROUTER_ACCEPTED,
 	QDB_ROUTER_MOVED,
 	QDB_ROUTER_RESENT,
-	QDB_ROUTER_RECOVERED,		/* answers out of receipts */
+	QDB_ROUTER_RECOVERED,		/* responses recovered from receipts */
 	QDB_ROUTER_ENDED,			/* sessions that could not move */
 	QDB_ROUTER_LISTENS,			/* 0 or 1 */
 	QDB_ROUTER_NCOUNTS
@@ -55,18 +55,21 @@ typedef enum QdbRouterCount
 
 extern void qdb_make_router_shmem(void);
 
-/* Coordinator.  position: the primary of that epoch has written WAL at least up to there. */
-extern void qdb_publish_router_state(const QdbRouterState *news);
+/* For the coordinator.  The primary of the given epoch has written WAL at least up to position. */
+extern void qdb_publish_router_state(const QdbRouterState *state);
 extern void qdb_post_position(uint64 epoch, uint64 position);
 
-/* Router.  The descriptor is readable when there is news; false: *news is of no use. */
+/*
+ * For the router.  The descriptor becomes readable when the state changes.  qdb_read_router_state
+ * returns false if *state is not a consistent copy.
+ */
 extern int	qdb_router_shmem_fd(void);
-extern bool qdb_read_router_state(QdbRouterState *news);
+extern bool qdb_read_router_state(QdbRouterState *state);
 extern uint64 qdb_posted_position(uint64 epoch);
 
-/* The router holds the board until it ends.  False: another one does. */
+/* The router holds a claim until it exits.  Returns false if another router holds it. */
 extern bool qdb_claim_router_shmem(void);
-extern pid_t qdb_router_pid(void);	/* 0: none runs */
+extern pid_t qdb_router_pid(void);	/* 0 if no router is running */
 
 extern pg_atomic_uint64 *qdb_router_count(QdbRouterCount count);
 

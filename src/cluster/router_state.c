@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * router_state.c
- *		Start this member's router, and tell it where the others are.
+ *		Start this node's router, and publish the cluster state and member addresses to it.
  *
  * Process: coordinator.
  *
@@ -15,10 +15,10 @@
 #include "base/router_shmem.h"
 #include "cluster/internal.h"
 
-#define LOOK_US			INT64CONST(1000000)
-#define LEAST_SILENCE_US INT64CONST(1000000)
+#define REFRESH_US		INT64CONST(1000000)
+#define MIN_TIMEOUT_US	INT64CONST(1000000)
 
-static QdbRouterState news;
+static QdbRouterState published;
 
 static void
 start_router(void)
@@ -38,9 +38,9 @@ start_router(void)
 	complained = !started;
 }
 
-/* True: it has changed. */
+/* Copies fresh to known.  Returns true if they differed. */
 static bool
-renew(void *known, const void *fresh, size_t size)
+update(void *known, const void *fresh, size_t size)
 {
 	if (memcmp(known, fresh, size) == 0)
 		return false;
@@ -49,32 +49,32 @@ renew(void *known, const void *fresh, size_t size)
 }
 
 static bool
-renew_way(QdbWay *known, const QdbMember *member, bool look_up)
+update_route(QdbMemberRoute *known, const QdbMember *member, bool resolve)
 {
 	const QdbPeer *peer = qdb_mesh_peer(member->id);
-	int64		patience = Max(LEAST_SILENCE_US, qdb_co.state->settings.failover_ms * INT64CONST(1000));
+	int64		timeout_us = Max(MIN_TIMEOUT_US, qdb_co.state->settings.failover_ms * INT64CONST(1000));
 	const char *state = "";
 	const char *why;
-	QdbWay		way;
+	QdbMemberRoute route;
 
-	memset(&way, 0, sizeof(way));
-	if (!look_up)
-		way.addresses = known->addresses;
-	else if (qdb_find_host(member->host, 0, &way.addresses, &why) != QDB_LOOKUP_KNOWN)
-		way.addresses.n = 0;
+	memset(&route, 0, sizeof(route));
+	if (!resolve)
+		route.addresses = known->addresses;
+	else if (qdb_find_host(member->host, 0, &route.addresses, &why) != QDB_LOOKUP_KNOWN)
+		route.addresses.n = 0;
 	if (member->id == qdb_co.self.member)
 	{
-		way.heard = true;
+		route.reachable = true;
 		state = qdb_shared->node_state == QDB_NODE_REPLICA ? "replica" : "";
 	}
 	else if (peer != NULL && peer->heard_us != 0)
 	{
-		way.silent = qdb_co.now_us - peer->heard_us > patience;
-		way.heard = !way.silent && qdb_peer_connected(peer);
+		route.timed_out = qdb_co.now_us - peer->heard_us > timeout_us;
+		route.reachable = !route.timed_out && qdb_peer_connected(peer);
 		state = peer->state;
 	}
-	way.replica = way.heard && !member->witness && strcmp(state, "replica") == 0;
-	return renew(known, &way, sizeof(way));
+	route.replica = route.reachable && !member->witness && strcmp(state, "replica") == 0;
+	return update(known, &route, sizeof(route));
 }
 
 static void
@@ -92,34 +92,34 @@ post_position(void)
 void
 qdb_router_state_tick(void)
 {
-	static int64 next_look_us = 0;
+	static int64 next_refresh_us = 0;
 	uint64		self = qdb_shared->member && !qdb_shared->removed ? qdb_co.self.member : 0;
 	uint32		keys = pg_atomic_read_u32(&qdb_shared->key_generation);
-	bool		changed = next_look_us == 0;
-	bool		look = qdb_co.now_us >= next_look_us;
+	bool		changed = next_refresh_us == 0;
+	bool		refresh = qdb_co.now_us >= next_refresh_us;
 	bool		moved;
 
-	/* Without certificates no backend could tell a router from a stranger. */
+	/* Without certificates, a backend could not authenticate a router. */
 	if (qdb_router_port == 0 || qdb_development_plaintext)
 		return;
-	news.incarnation = qdb_co.self.incarnation;
-	news.boot = qdb_co.self.boot;
-	strlcpy(news.name, qdb_co.self.name, sizeof(news.name));
-	moved = renew(news.state.members, qdb_co.state->members, sizeof(news.state.members));
+	published.incarnation = qdb_co.self.incarnation;
+	published.boot = qdb_co.self.boot;
+	strlcpy(published.name, qdb_co.self.name, sizeof(published.name));
+	moved = update(published.state.members, qdb_co.state->members, sizeof(published.state.members));
 	changed |= moved;
-	changed |= renew(&news.state, qdb_co.state, sizeof(news.state));
-	changed |= renew(&news.self, &self, sizeof(self));
-	changed |= renew(&news.key_generation, &keys, sizeof(keys));
-	changed |= renew(&news.reloaded, &PgReloadTime, sizeof(PgReloadTime));
-	for (uint32 i = 0; self != 0 && i < news.state.nmembers; i++)
-		changed |= renew_way(&news.ways[i], &news.state.members[i], look || moved);
+	changed |= update(&published.state, qdb_co.state, sizeof(published.state));
+	changed |= update(&published.self, &self, sizeof(self));
+	changed |= update(&published.key_generation, &keys, sizeof(keys));
+	changed |= update(&published.reloaded, &PgReloadTime, sizeof(PgReloadTime));
+	for (uint32 i = 0; self != 0 && i < published.state.nmembers; i++)
+		changed |= update_route(&published.routes[i], &published.state.members[i], refresh || moved);
 	if (changed)
-		qdb_publish_router_state(&news);
-	if (look)
-		next_look_us = qdb_co.now_us + LOOK_US;
+		qdb_publish_router_state(&published);
+	if (refresh)
+		next_refresh_us = qdb_co.now_us + REFRESH_US;
 	if (self == 0)
 		return;
 	post_position();
-	if (look && qdb_router_pid() == 0)
+	if (refresh && qdb_router_pid() == 0)
 		start_router();
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * request.c
- *		Follow a turn of PostgreSQL's protocol, and decide what becomes of it when its server is lost.
+ *		Track a client request, and decide what to do with it if its server is lost.
  *
  *-------------------------------------------------------------------------
  */
@@ -9,101 +9,156 @@
 
 #include <string.h>
 
-/* PQ_SMALL_MESSAGE_LIMIT and PQ_LARGE_MESSAGE_LIMIT, which leave out the type byte */
+/* PQ_SMALL_MESSAGE_LIMIT and PQ_LARGE_MESSAGE_LIMIT, which exclude the type byte */
 #define SMALL_REQUEST_BYTES		10000U
 #define LARGE_REQUEST_BYTES		0x3ffffffeU
 
+/* Is this a message of the extended query protocol that gets its own response? */
 static bool
-is_one_of(char type, const char *types)
+is_extended_query_message(char type)
 {
-	return type != '\0' && strchr(types, type) != NULL;
+	switch (type)
+	{
+		case QDB_MSG_PARSE:
+		case QDB_MSG_BIND:
+		case QDB_MSG_DESCRIBE:
+		case QDB_MSG_EXECUTE:
+		case QDB_MSG_CLOSE:
+			return true;
+		default:
+			return false;
+	}
+}
+
+/* Does this server message complete the response to one client message? */
+static bool
+completes_response(char type)
+{
+	switch (type)
+	{
+		case QDB_MSG_PARSE_COMPLETE:
+		case QDB_MSG_BIND_COMPLETE:
+		case QDB_MSG_CLOSE_COMPLETE:
+		case QDB_MSG_ROW_DESCRIPTION:
+		case QDB_MSG_NO_DATA:
+		case QDB_MSG_COMMAND_COMPLETE:
+		case QDB_MSG_EMPTY_QUERY_RESPONSE:
+		case QDB_MSG_PORTAL_SUSPENDED:
+		case QDB_MSG_FUNCTION_CALL_RESPONSE:
+			return true;
+		default:
+			return false;
+	}
+}
+
+/* Does this server message only acknowledge or describe, so that a resent request would produce it again? */
+static bool
+is_description(char type)
+{
+	switch (type)
+	{
+		case QDB_MSG_PARSE_COMPLETE:
+		case QDB_MSG_BIND_COMPLETE:
+		case QDB_MSG_CLOSE_COMPLETE:
+		case QDB_MSG_PARAMETER_DESCRIPTION:
+		case QDB_MSG_ROW_DESCRIPTION:
+		case QDB_MSG_NO_DATA:
+			return true;
+		default:
+			return false;
+	}
 }
 
 bool
 qdb_begins_client_request(char type)
 {
-	return is_one_of(type, "QBESPDCF");
+	return is_extended_query_message(type) ||
+		type == QDB_MSG_QUERY || type == QDB_MSG_FUNCTION_CALL || type == QDB_MSG_SYNC;
 }
 
 bool
-qdb_is_request(char type)
+qdb_is_client_message(char type)
 {
-	return qdb_begins_client_request(type) || is_one_of(type, "HdcfX");
+	return qdb_begins_client_request(type) || type == QDB_MSG_FLUSH || type == QDB_MSG_TERMINATE ||
+		type == QDB_MSG_COPY_DATA || type == QDB_MSG_COPY_DONE || type == QDB_MSG_COPY_FAIL;
 }
 
 bool
-qdb_request_fits(char type, uint32_t size)
+qdb_client_message_fits(char type, uint32_t size)
 {
-	return size - 1 <= (is_one_of(type, "QFBPd") ? LARGE_REQUEST_BYTES : SMALL_REQUEST_BYTES);
+	bool		large = type == QDB_MSG_QUERY || type == QDB_MSG_FUNCTION_CALL || type == QDB_MSG_BIND ||
+	type == QDB_MSG_PARSE || type == QDB_MSG_COPY_DATA;
+
+	return size - 1 <= (large ? LARGE_REQUEST_BYTES : SMALL_REQUEST_BYTES);
 }
 
-/* After an error in the extended protocol the server skips everything up to a Sync. */
+/* After an error in the extended query protocol, the server discards messages until a Sync. */
 static bool
-skips_to_sync(const QdbClientRequest *turn)
+skips_to_sync(const QdbClientRequest *request)
 {
-	return turn->failed && turn->replies < turn->requests;
+	return request->failed && request->replies < request->messages;
 }
 
 void
-qdb_request_add_message(QdbClientRequest *turn, char type)
+qdb_request_add_message(QdbClientRequest *request, char type)
 {
-	turn->open = true;
-	if (type == 'S')
-		turn->closed = !turn->copying;
-	else if (type == 'Q' || type == 'F')
-		turn->closed = turn->simple = !skips_to_sync(turn);
-	else if (is_one_of(type, "PBDEC"))
-		turn->requests++;
-	else if (turn->copying && (type == 'c' || type == 'f'))
+	request->open = true;
+	if (type == QDB_MSG_SYNC)
+		request->closed = !request->copying;
+	else if (type == QDB_MSG_QUERY || type == QDB_MSG_FUNCTION_CALL)
+		request->closed = request->simple = !skips_to_sync(request);
+	else if (is_extended_query_message(type))
+		request->messages++;
+	else if (request->copying && (type == QDB_MSG_COPY_DONE || type == QDB_MSG_COPY_FAIL))
 	{
-		turn->copying = false;
-		turn->closed = turn->simple;
+		request->copying = false;
+		request->closed = request->simple;
 	}
 }
 
 bool
-qdb_request_add_answer(QdbClientRequest *turn, char type)
+qdb_request_add_answer(QdbClientRequest *request, char type)
 {
-	/* Notices, notifications and parameters come at any time. */
-	if (is_one_of(type, "NAS"))
+	/* These are not part of a response, and can arrive at any time. */
+	if (type == QDB_MSG_NOTICE || type == QDB_MSG_NOTIFICATION || type == QDB_MSG_PARAMETER_STATUS)
 		return true;
-	if (is_one_of(type, "123TnCIsV"))
-		turn->replies++;
-	if (type == 'E')
+	if (completes_response(type))
+		request->replies++;
+	if (type == QDB_MSG_ERROR)
 	{
-		turn->failed = true;
-		turn->copying = false;
-		if (turn->simple)
-			turn->closed = turn->simple = !skips_to_sync(turn);
+		request->failed = true;
+		request->copying = false;
+		if (request->simple)
+			request->closed = request->simple = !skips_to_sync(request);
 		return true;
 	}
-	if (++turn->seen <= turn->told)
+	if (++request->seen <= request->forwarded)
 		return false;
-	turn->told++;
-	turn->has_results |= !is_one_of(type, "123tTn");
-	if (type == 'G')
+	request->forwarded++;
+	request->has_results |= !is_description(type);
+	if (type == QDB_MSG_COPY_IN_RESPONSE)
 	{
-		turn->copying = true;
-		turn->closed = false;
+		request->copying = true;
+		request->closed = false;
 	}
 	return true;
 }
 
 void
-qdb_request_rewind(QdbClientRequest *turn)
+qdb_request_rewind(QdbClientRequest *request)
 {
-	turn->seen = turn->replies = 0;
+	request->seen = request->replies = 0;
 }
 
 QdbRequestAction
-qdb_request_action(const QdbClientRequest *turn, QdbOutcome outcome, char status, bool may_resend)
+qdb_request_action(const QdbClientRequest *request, QdbOutcome outcome, char status, bool may_resend)
 {
-	if (turn->failed)
+	if (request->failed)
 		return QDB_ACTION_FINISH;
 	switch (outcome)
 	{
 		case QDB_OUTCOME_COMMITTED:
-			return turn->replies >= turn->requests + turn->simple ? QDB_ACTION_FINISH : QDB_ACTION_PARTLY_DONE;
+			return request->replies >= request->messages + request->simple ? QDB_ACTION_FINISH : QDB_ACTION_PARTLY_DONE;
 		case QDB_OUTCOME_UNANSWERED:
 			return QDB_ACTION_RESULT_LOST;
 		case QDB_OUTCOME_PARTLY:
@@ -113,16 +168,16 @@ qdb_request_action(const QdbClientRequest *turn, QdbOutcome outcome, char status
 		case QDB_OUTCOME_NOTHING:
 			break;
 	}
-	if (turn->crashed)
+	if (request->crashed)
 		return QDB_ACTION_CRASHED;
-	if (turn->cancelled)
+	if (request->cancelled)
 		return QDB_ACTION_CANCELLED;
-	if (turn->has_results || turn->too_long || turn->deaths > 1)
+	if (request->has_results || request->too_long || request->server_failures > 1)
 		return QDB_ACTION_ROLLED_BACK;
 
 	/*
-	 * In a lost transaction nothing runs: the turn is sent so that PostgreSQL
-	 * answers it, since only PostgreSQL knows a COMMIT or a ROLLBACK.
+	 * Nothing is executed in a lost transaction.  The request is still sent,
+	 * because only PostgreSQL can recognize a COMMIT or ROLLBACK in it.
 	 */
 	return may_resend || status != 'I' ? QDB_ACTION_RESEND : QDB_ACTION_ROLLED_BACK;
 }
@@ -139,7 +194,7 @@ first_word(const char *text)
 			depth = *text == '/' ? depth + 1 : depth - 1;
 			text += 2;
 		}
-		else if (depth > 0 || is_one_of(*text, "; \t\r\n\f\v"))
+		else if (depth > 0 || strchr("; \t\r\n\f\v", *text) != NULL)
 			text++;
 		else if (strncmp(text, "--", 2) == 0)
 			text += strcspn(text, "\r\n");
@@ -155,7 +210,7 @@ qdb_has_statement(const char *text)
 	return *first_word(text) != '\0';
 }
 
-/* In either case, whatever the locale says. */
+/* Ignores ASCII case, regardless of the locale. */
 static bool
 begins_with(const char *text, const char *letters)
 {

@@ -1,10 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * request.h
- *		Follow a turn of PostgreSQL's protocol, and decide what becomes of it when its server is lost.
+ *		Track a client request, and decide what to do with it if its server is lost.
  *
- * A turn is all that a client sends for one ReadyForQuery: a Query, a FunctionCall, or messages up to
- * a Sync.  A router has one turn of a session under way at a time, so at most one is ever in doubt.
+ * A request is everything that a client sends for one ReadyForQuery: a Query, a FunctionCall, or the
+ * messages up to a Sync.  The router forwards one request of a session at a time, so at most one
+ * request is ever in doubt.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,32 +14,71 @@
 
 #include "core/route.h"
 
+/* Types of the messages that a client sends. */
+#define QDB_MSG_BIND					'B'
+#define QDB_MSG_CLOSE					'C'
+#define QDB_MSG_COPY_DONE				'c'
+#define QDB_MSG_COPY_DATA				'd'
+#define QDB_MSG_COPY_FAIL				'f'
+#define QDB_MSG_DESCRIBE				'D'
+#define QDB_MSG_EXECUTE					'E'
+#define QDB_MSG_FLUSH					'H'
+#define QDB_MSG_FUNCTION_CALL			'F'
+#define QDB_MSG_PARSE					'P'
+#define QDB_MSG_PASSWORD				'p'
+#define QDB_MSG_QUERY					'Q'
+#define QDB_MSG_SYNC					'S'
+#define QDB_MSG_TERMINATE				'X'
+
+/* Types of the messages that a server sends, as far as the router examines them. */
+#define QDB_MSG_AUTHENTICATION			'R'
+#define QDB_MSG_BACKEND_KEY_DATA		'K'
+#define QDB_MSG_BIND_COMPLETE			'2'
+#define QDB_MSG_CLOSE_COMPLETE			'3'
+#define QDB_MSG_COMMAND_COMPLETE		'C'
+#define QDB_MSG_COPY_IN_RESPONSE		'G'
+#define QDB_MSG_EMPTY_QUERY_RESPONSE	'I'
+#define QDB_MSG_ERROR					'E'
+#define QDB_MSG_FUNCTION_CALL_RESPONSE	'V'
+#define QDB_MSG_NEGOTIATE_VERSION		'v'
+#define QDB_MSG_NO_DATA					'n'
+#define QDB_MSG_NOTICE					'N'
+#define QDB_MSG_NOTIFICATION			'A'
+#define QDB_MSG_PARAMETER_DESCRIPTION	't'
+#define QDB_MSG_PARAMETER_STATUS		'S'
+#define QDB_MSG_PARSE_COMPLETE			'1'
+#define QDB_MSG_PORTAL_SUSPENDED		's'
+#define QDB_MSG_READY_FOR_QUERY			'Z'
+#define QDB_MSG_ROW_DESCRIPTION			'T'
+
 typedef struct QdbClientRequest
 {
-	bool		open;			/* the client has begun it */
-	bool		closed;			/* the server has all that it needs to end it */
-	bool		simple;			/* a Query or a FunctionCall closed it */
-	bool		copying;		/* the server takes CopyData, and ignores Sync */
-	bool		failed;			/* the client has an error */
-	bool		has_results;	/* the client has more than descriptions */
-	uint64_t	requests;		/* Parse, Bind, Describe, Execute and Close */
-	uint64_t	replies;		/* messages that end the answer to one of
-								 * these */
-	uint64_t	seen;			/* messages of the answer that is coming */
-	uint64_t	told;			/* messages that the client has, of any answer */
+	bool		open;			/* the client has started it */
+	bool		closed;			/* the client has sent all of it */
+	bool		simple;			/* it ended with Query or FunctionCall */
+	bool		copying;		/* COPY FROM STDIN; Sync is ignored */
+	bool		failed;			/* the client has received an error */
+	bool		has_results;	/* the client has received more than
+								 * descriptions */
+	uint64_t	messages;		/* number of Parse, Bind, Describe, Execute
+								 * and Close messages */
+	uint64_t	replies;		/* number of completed responses to messages */
+	uint64_t	seen;			/* messages in the current server's response */
+	uint64_t	forwarded;		/* messages forwarded to the client, from any
+								 * server */
 
-	/* What the router knows besides. */
-	bool		too_long;		/* to keep */
+	/* Set by the router. */
+	bool		too_long;		/* too long to store for resending */
 	bool		cancelled;
-	bool		crashed;		/* its backend died alone */
-	int			deaths;			/* of servers while they ran it */
+	bool		crashed;		/* its backend crashed */
+	int			server_failures;	/* servers that failed while executing it */
 } QdbClientRequest;
 
 typedef enum QdbRequestAction
 {
 	QDB_ACTION_RESEND,
-	QDB_ACTION_FINISH,			/* the client lacks only ReadyForQuery */
-	QDB_ACTION_ROLLED_BACK,		/* each of the rest is an error for the client */
+	QDB_ACTION_FINISH,			/* only ReadyForQuery is missing */
+	QDB_ACTION_ROLLED_BACK,		/* this and the following report an error */
 	QDB_ACTION_CANCELLED,
 	QDB_ACTION_CRASHED,
 	QDB_ACTION_RESULT_LOST,
@@ -46,28 +86,28 @@ typedef enum QdbRequestAction
 	QDB_ACTION_UNKNOWN
 } QdbRequestAction;
 
-/* May a client that has logged in send this type?  Does it begin a turn? */
-extern bool qdb_is_request(char type);
+/* May an authenticated client send this message type?  Does it start a request? */
+extern bool qdb_is_client_message(char type);
 extern bool qdb_begins_client_request(char type);
 
-/* Does PostgreSQL accept a request of this size, its header included? */
-extern bool qdb_request_fits(char type, uint32_t size);
+/* Does PostgreSQL accept a message of this size, including its header? */
+extern bool qdb_client_message_fits(char type, uint32_t size);
 
-extern void qdb_request_add_message(QdbClientRequest *turn, char type);
+extern void qdb_request_add_message(QdbClientRequest *request, char type);
 
-/* A message of the server, but for ReadyForQuery.  False: the client has it already. */
-extern bool qdb_request_add_answer(QdbClientRequest *turn, char type);
+/* Records a server message other than ReadyForQuery.  Returns false if the client has already received it. */
+extern bool qdb_request_add_answer(QdbClientRequest *request, char type);
 
-/* The answer will come again from its beginning. */
-extern void qdb_request_rewind(QdbClientRequest *turn);
+/* Prepares for receiving the response again from its beginning. */
+extern void qdb_request_rewind(QdbClientRequest *request);
 
 /*
- * The answer of a receipt has gone through qdb_request_add_answer before.  status: of the
- * transaction when the turn began.
+ * If a receipt contains a response, pass that to qdb_request_add_answer first.  status is the
+ * transaction status at the start of the request.
  */
-extern QdbRequestAction qdb_request_action(const QdbClientRequest *turn, QdbOutcome outcome, char status, bool may_resend);
+extern QdbRequestAction qdb_request_action(const QdbClientRequest *request, QdbOutcome outcome, char status, bool may_resend);
 
-/* Is there more in this SQL than white space, semicolons and comments? */
+/* Does the SQL text contain anything but white space, semicolons and comments? */
 extern bool qdb_has_statement(const char *text);
 
 /* Is its first statement BEGIN or START TRANSACTION? */

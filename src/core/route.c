@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * route.c
- *		Encode and decode the notes between a router and a backend.
+ *		Encode and decode the control messages (notes) between a router and a backend.
  *
  *-------------------------------------------------------------------------
  */
@@ -45,7 +45,7 @@ walk_commit(QdbWalker *w, QdbCommitEnd *end)
 	qdb_walk_u64(w, &end->lsn);
 }
 
-/* Are there fields of version 2?  "present" counts when writing. */
+/* Does the note have version 2 fields?  "present" is used only when writing. */
 static bool
 has_tail(const QdbWalker *w, bool present)
 {
@@ -62,7 +62,7 @@ walk_hello(QdbWalker *w, QdbRouteHello *hello)
 	walk_link(w, &hello->link);
 	qdb_walk_text(w, hello->host, sizeof(hello->host));
 	qdb_walk_text(w, hello->port, sizeof(hello->port));
-	walk_sized(w, &hello->shown_certificate);
+	walk_sized(w, &hello->server_certificate);
 	walk_sized(w, &hello->client_certificate);
 	walk_sized(w, &hello->parameters);
 	qdb_walk_bool(w, &hello->resumes);
@@ -70,7 +70,7 @@ walk_hello(QdbWalker *w, QdbRouteHello *hello)
 	walk_ticket(w, &hello->ticket);
 	qdb_walk_u64(w, &hello->former);
 	walk_link(w, &hello->doubt.link);
-	qdb_walk_u64(w, &hello->doubt.turn);
+	qdb_walk_u64(w, &hello->doubt.request_number);
 	qdb_walk_u64(w, &hello->doubt.since);
 	walk_commit(w, &hello->committed);
 	if (!has_tail(w, hello->version2))
@@ -120,7 +120,7 @@ walk_note(QdbWalker *w, void *fields)
 		case QDB_NOTE_RESTORE:
 			qdb_walk_u8(w, &note->restore.status);
 			qdb_walk_bool(w, &note->restore.report);
-			qdb_walk_u32(w, &note->restore.turns);
+			qdb_walk_u32(w, &note->restore.nstatements);
 			walk_sized(w, &note->restore.settings);
 			break;
 		case QDB_NOTE_TICKET:

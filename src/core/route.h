@@ -1,15 +1,17 @@
 /*-------------------------------------------------------------------------
  *
  * route.h
- *		What a router and the backend of its session tell each other.
+ *		The protocol between a router and the backend of a session.
  *
- * A link is a connection to a member's SQL port.  The router asks for QDB_ROUTE_OPTION in its
- * startup packet, the backend answers with the byte QDB_NOTE, and both show their members'
- * certificates in a TLS handshake.  From then on the link carries PostgreSQL's protocol and notes:
- * messages of type QDB_NOTE, whose first byte is their kind.  No client sees or can send a note.
+ * A link is the router's connection to a member's PostgreSQL port.  The router requests
+ * QDB_ROUTE_OPTION in its startup packet, the backend replies with the byte QDB_NOTE, and both present
+ * their member certificates in a TLS handshake.  After that the link carries PostgreSQL's protocol
+ * plus notes: control messages of type QDB_NOTE, whose first byte is their kind.  Clients can neither
+ * see nor send notes.
  *
- * Members are upgraded one at a time, so either end may know only version 1 of the notes.  Version 2
- * is negotiated in the TLS handshake, with ALPN.  It adds kinds of notes, and fields at their end.
+ * Members are upgraded one at a time, so either end may support only version 1 of the notes.  Version
+ * 2 is negotiated with ALPN during the TLS handshake.  It adds new kinds of notes, and appends fields
+ * to existing ones.
  *
  *-------------------------------------------------------------------------
  */
@@ -31,77 +33,80 @@ typedef struct QdbBytes
 	uint32_t	length;
 } QdbBytes;
 
-/* The backend marks its receipts with id and encrypts the answers in them with key. */
+/* The backend tags its receipts with id, and encrypts the responses in them with key. */
 typedef struct QdbLinkName
 {
 	uint64_t	id;
 	uint8_t		key[QDB_LINK_KEY_SIZE];
 } QdbLinkName;
 
-/* How a client logged in.  With it the session goes on without the password. */
+/* Records how a client authenticated, so that its session can move without the password. */
 typedef struct QdbTicket
 {
 	uint8_t		method;			/* UserAuth */
 	uint8_t		certified;		/* ClientCertMode */
 	uint8_t		credential[QDB_CREDENTIAL_SIZE];	/* hash of role and
 													 * verifier */
-	char		identity[QDB_REASON_SIZE];	/* of SYSTEM_USER; may be empty */
+	char		identity[QDB_REASON_SIZE];	/* for SYSTEM_USER; may be empty */
 } QdbTicket;
 
-/* A turn that was sent and not answered. */
+/* A request in doubt: it was sent, but its response is incomplete. */
 typedef struct QdbDoubt
 {
-	QdbLinkName link;			/* id 0: there is none */
-	uint64_t	turn;			/* how many that link had answered before */
-	uint64_t	since;			/* its receipts lie behind this LSN */
+	QdbLinkName link;			/* id is 0 if no request is in doubt */
+	uint64_t	request_number; /* number of earlier requests on that link */
+	uint64_t	since;			/* its receipts are at or after this LSN */
 } QdbDoubt;
 
 /* A position in the history of the WAL. */
 typedef struct QdbCommitEnd
 {
-	uint32_t	timeline;		/* 0: none */
+	uint32_t	timeline;		/* 0 if not set */
 	uint64_t	lsn;
 } QdbCommitEnd;
 
 typedef struct QdbRouteHello
 {
-	uint64_t	member;			/* the router's */
+	uint64_t	member;			/* the member that runs the router */
 	uint64_t	incarnation;
 	char		name[QDB_NAME_SIZE];
-	uint64_t	epoch;			/* whose primary is meant; 0: the session only
-								 * reads */
+	uint64_t	epoch;			/* epoch of the expected primary; 0 for a
+								 * read-only session */
 	QdbLinkName link;
 	char		host[QDB_HOST_SIZE];	/* the client's address, numeric */
 	char		port[8];
-	QdbBytes	shown_certificate;	/* DER; empty: the client has no TLS */
+	QdbBytes	server_certificate; /* DER; empty if the client does not use
+									 * TLS */
 	QdbBytes	client_certificate; /* DER; may be empty */
 	QdbBytes	parameters;		/* of the client's startup packet */
-	bool		resumes;		/* the client has logged in before */
-	bool		ends_tls;		/* all that follows this note is in the clear */
+	bool		resumes;		/* the session is moving, not logging in */
+	bool		ends_tls;		/* the link is unencrypted after this note */
 	QdbTicket	ticket;
-	uint64_t	former;			/* id of the session's last link */
+	uint64_t	former;			/* ID of the session's previous link */
 	QdbDoubt	doubt;
-	QdbCommitEnd committed;		/* the last commit that the client was told */
+	QdbCommitEnd committed;		/* last commit reported to the client */
 
-	bool		version2;		/* without it, the rest is zero */
-	QdbBytes	client_chain;	/* DER, one intermediate certificate after
-								 * another */
+	bool		version2;		/* if false, the following fields are zero */
+	QdbBytes	client_chain;	/* intermediate certificates, as concatenated
+								 * DER */
 	uint32_t	client_pid;		/* the process ID that the client knows */
 	QdbCommitEnd seen;			/* what a read-only session may have read */
 } QdbRouteHello;
 
-/* What became of a turn in doubt. */
+/* The outcome of a request in doubt. */
 typedef enum QdbOutcome
 {
-	QDB_OUTCOME_NOTHING,		/* it has committed nothing, and never will */
-	QDB_OUTCOME_COMMITTED,		/* and its answer is known up to that commit */
-	QDB_OUTCOME_UNANSWERED,		/* committed; the answer was too long to keep */
-	QDB_OUTCOME_PARTLY,			/* it committed and went on */
-	QDB_OUTCOME_UNKNOWN			/* it may have acted outside its transaction,
-								 * or the WAL of that time is gone */
+	QDB_OUTCOME_NOTHING,		/* nothing was committed, or ever will be */
+	QDB_OUTCOME_COMMITTED,		/* committed; the response is known up to the
+								 * commit */
+	QDB_OUTCOME_UNANSWERED,		/* committed; the response was too long to
+								 * store */
+	QDB_OUTCOME_PARTLY,			/* committed, and then continued executing */
+	QDB_OUTCOME_UNKNOWN			/* may have had external effects, or the WAL
+								 * was removed */
 } QdbOutcome;
 
-/* What a session holds that no other backend can make again. */
+/* Pins: session state that cannot be re-created in another backend. */
 #define QDB_PIN_TEMPORARY		0x01
 #define QDB_PIN_CURSOR			0x02
 #define QDB_PIN_LISTEN			0x04
@@ -109,8 +114,8 @@ typedef enum QdbOutcome
 #define QDB_PIN_LIBRARY			0x10
 #define QDB_PIN_SIZE			0x20
 #define QDB_PIN_UNLOGGED		0x40
-#define QDB_PIN_OUTSIDE			0x80	/* the open transaction has external
-										 * effects */
+#define QDB_PIN_EXTERNAL_EFFECT			0x80	/* the open transaction has
+												 * external effects */
 #define QDB_PIN_SEED			0x0100
 #define QDB_PIN_EXTENSION		0x0200
 #define QDB_PIN_SLOT			0x0400
@@ -127,22 +132,22 @@ typedef enum QdbNoteKind
 {
 	/* from the router */
 	QDB_NOTE_HELLO = 1,
-	QDB_NOTE_RESTORE,			/* answers WELCOME where the session resumes */
+	QDB_NOTE_RESTORE,			/* reply to WELCOME if the session is moving */
 
 	/* from the backend */
 	QDB_NOTE_TICKET,
 	QDB_NOTE_WELCOME,
-	QDB_NOTE_SETTINGS,			/* all that the session has set */
+	QDB_NOTE_SETTINGS,			/* all settings of the session */
 	QDB_NOTE_HOLDS,
-	QDB_NOTE_STATEMENT,			/* PREPARE, or DEALLOCATE */
+	QDB_NOTE_STATEMENT,			/* PREPARE or DEALLOCATE */
 	QDB_NOTE_COMMITTED,
-	QDB_NOTE_LEAVE,				/* instead of an error that another node would
+	QDB_NOTE_LEAVE,				/* replaces an error that another node would
 								 * not raise */
 
 	/* version 2 */
-	QDB_NOTE_SIGNATURE,			/* from the backend: of the statement being
-								 * prepared; from the router: one for each
-								 * turn of RESTORE */
+	QDB_NOTE_SIGNATURE,			/* from the backend: for the statement being
+								 * prepared; from the router: one per request
+								 * of RESTORE */
 	QDB_NOTE_SEEN				/* from the backend of a read-only session */
 } QdbNoteKind;
 
@@ -154,17 +159,18 @@ typedef struct QdbNote
 		QdbRouteHello hello;
 		struct
 		{
-			uint8_t		status; /* the last that the client has seen: I, T or
-								 * E */
-			bool		report; /* the client is told its parameters again */
-			uint32_t	turns;	/* that follow to prepare statements,
-								 * unanswered */
+			uint8_t		status; /* the client's last transaction status: I, T
+								 * or E */
+			bool		report; /* send all ParameterStatus messages again */
+			uint32_t	nstatements;	/* number of following requests that
+										 * prepare statements; they get no
+										 * response */
 			QdbBytes	settings;
 		}			restore;
 		QdbTicket	ticket;
 		struct
 		{
-			uint64_t	position;	/* receipts of this link lie behind it */
+			uint64_t	position;	/* this link's receipts are at or after it */
 			uint8_t		outcome;	/* QdbOutcome */
 			QdbBytes	answer; /* messages and notes, without ReadyForQuery */
 		}			welcome;
@@ -176,20 +182,20 @@ typedef struct QdbNote
 		}			holds;
 		struct
 		{
-			char		name[QDB_NAME_SIZE];	/* empty: all of them */
-			QdbBytes	text;	/* empty: it is gone */
+			char		name[QDB_NAME_SIZE];	/* empty for all statements */
+			QdbBytes	text;	/* empty if deallocated */
 		}			statement;
 		struct
 		{
 			char		name[QDB_NAME_SIZE];	/* only from the router */
-			QdbBytes	bytes;	/* empty: not known */
+			QdbBytes	bytes;	/* empty if unknown */
 		}			signature;
 		QdbCommitEnd committed;
 		QdbCommitEnd seen;
 		struct
 		{
-			bool		began;	/* to run this turn */
-			bool		has_receipt;	/* so it may have committed */
+			bool		began;	/* the request started executing */
+			bool		has_receipt;	/* the request may have committed */
 		}			leave;
 	};
 } QdbNote;
@@ -198,17 +204,17 @@ typedef struct QdbNote
 extern bool qdb_note_encode(const QdbNote *note, uint8_t *buf, uint32_t *len);
 extern bool qdb_note_decode(const uint8_t *buf, uint32_t len, QdbNote *note);
 
-/* Takes a string with its zero off the front; NULL: there is none. */
+/* Consumes a null-terminated string from the front of bytes.  Returns NULL if there is none. */
 extern const char *qdb_take_string(QdbBytes *bytes);
 
-/* A field of an ErrorResponse or a NoticeResponse; "" where it has none. */
+/* Returns a field of an ErrorResponse or NoticeResponse, or "" if it is absent. */
 extern const char *qdb_error_field(QdbBytes body, char code);
 extern bool qdb_error_is_fatal(QdbBytes body);
 
-/* One of these pins, in words. */
+/* Describes one of the pins, to follow "because it has" in a message. */
 extern const char *qdb_pin_text(uint16_t pins);
 
-/* Pins as a router of version 1 takes them: it ends the session for any bit. */
+/* Converts pins for a version 1 router, which ends the session if any bit is set. */
 extern uint16_t qdb_pins_for_version1(uint16_t pins);
 
 #endif							/* QDB_CORE_ROUTE_H */

@@ -1,6 +1,6 @@
 /*
  * test_request.c
- *	Where a turn of the protocol ends, and what becomes of one whose server is lost.
+ *	Test where a client request ends, and what happens to it if its server is lost.
  */
 #include <stdint.h>
 #include <stdio.h>
@@ -10,13 +10,13 @@
 
 #include "fixture.h"
 
-static char told[64];			/* to the client, by the last play */
+static char forwarded[64];			/* to the client, by the last call of play() */
 
-/* Types of messages: the client's after '>', the server's after '<'; '!' loses the server. */
+/* The script lists message types: the client's after '>', the server's after '<'.  '!' is a lost server. */
 static QdbClientRequest
 play(const char *script)
 {
-	QdbClientRequest		turn = {0};
+	QdbClientRequest request = {0};
 	bool		client = true;
 	int			n = 0;
 
@@ -25,26 +25,26 @@ play(const char *script)
 		if (*script == '<' || *script == '>')
 			client = *script == '>';
 		else if (*script == '!')
-			qdb_request_rewind(&turn);
+			qdb_request_rewind(&request);
 		else if (client)
-			qdb_request_add_message(&turn, *script);
-		else if (qdb_request_add_answer(&turn, *script))
-			told[n++] = *script;
+			qdb_request_add_message(&request, *script);
+		else if (qdb_request_add_answer(&request, *script))
+			forwarded[n++] = *script;
 	}
-	told[n] = '\0';
-	return turn;
+	forwarded[n] = '\0';
+	return request;
 }
 
 static QdbRequestAction
-sequel(const char *script, QdbOutcome outcome)
+action_for(const char *script, QdbOutcome outcome)
 {
-	QdbClientRequest		turn = play(script);
+	QdbClientRequest request = play(script);
 
-	return qdb_request_action(&turn, outcome, 'I', true);
+	return qdb_request_action(&request, outcome, 'I', true);
 }
 
 static void
-a_turn_closes_where_the_server_will_be_ready(void)
+a_request_ends_where_the_server_sends_ready(void)
 {
 	CHECK(play("Q").closed && play("F").closed && play("PBDES").closed && play("S").closed);
 	CHECK(!play("PBEH").closed);
@@ -57,28 +57,28 @@ static void
 a_client_gets_no_message_twice(void)
 {
 	play("PDH<1tT>BES<!1tNT2DC");
-	CHECK(strcmp(told, "1tTN2DC") == 0);
+	CHECK(strcmp(forwarded, "1tTN2DC") == 0);
 	play("PDH<1!E");
-	CHECK(strcmp(told, "1E") == 0);
+	CHECK(strcmp(forwarded, "1E") == 0);
 }
 
 static void
-only_what_has_done_and_shown_nothing_is_sent_again(void)
+only_a_request_without_commit_or_results_is_resent(void)
 {
-	CHECK(sequel("Q<TN", QDB_OUTCOME_NOTHING) == QDB_ACTION_RESEND);
-	CHECK(sequel("Q<TD", QDB_OUTCOME_NOTHING) == QDB_ACTION_ROLLED_BACK);
-	CHECK(sequel("Q<E", QDB_OUTCOME_NOTHING) == QDB_ACTION_FINISH);
+	CHECK(action_for("Q<TN", QDB_OUTCOME_NOTHING) == QDB_ACTION_RESEND);
+	CHECK(action_for("Q<TD", QDB_OUTCOME_NOTHING) == QDB_ACTION_ROLLED_BACK);
+	CHECK(action_for("Q<E", QDB_OUTCOME_NOTHING) == QDB_ACTION_FINISH);
 	for (int facts = 0; facts < 32; facts++)
 	{
-		QdbClientRequest		turn = play("Q");
+		QdbClientRequest request = play("Q");
 
-		turn.too_long = facts & 1;
-		turn.cancelled = facts & 2;
-		turn.crashed = facts & 4;
-		turn.deaths = facts & 8 ? 2 : 1;
+		request.too_long = facts & 1;
+		request.cancelled = facts & 2;
+		request.crashed = facts & 4;
+		request.server_failures = facts & 8 ? 2 : 1;
 		for (QdbOutcome outcome = QDB_OUTCOME_NOTHING; outcome <= QDB_OUTCOME_UNKNOWN; outcome++)
 		{
-			QdbRequestAction	next = qdb_request_action(&turn, outcome, 'I', !(facts & 16));
+			QdbRequestAction next = qdb_request_action(&request, outcome, 'I', !(facts & 16));
 
 			CHECK((next == QDB_ACTION_RESEND) == (facts == 0 && outcome == QDB_OUTCOME_NOTHING));
 			CHECK((next >= QDB_ACTION_RESULT_LOST) == (outcome != QDB_OUTCOME_NOTHING));
@@ -89,14 +89,14 @@ only_what_has_done_and_shown_nothing_is_sent_again(void)
 static void
 success_needs_an_answer_to_every_request(void)
 {
-	CHECK(sequel("Q<!C", QDB_OUTCOME_COMMITTED) == QDB_ACTION_FINISH);
-	CHECK(sequel("BEBES<!2C2C", QDB_OUTCOME_COMMITTED) == QDB_ACTION_FINISH);
-	CHECK(sequel("BEBES<!2C", QDB_OUTCOME_COMMITTED) == QDB_ACTION_PARTLY_DONE);
-	CHECK(sequel("BEQ<!2C", QDB_OUTCOME_COMMITTED) == QDB_ACTION_PARTLY_DONE);
+	CHECK(action_for("Q<!C", QDB_OUTCOME_COMMITTED) == QDB_ACTION_FINISH);
+	CHECK(action_for("BEBES<!2C2C", QDB_OUTCOME_COMMITTED) == QDB_ACTION_FINISH);
+	CHECK(action_for("BEBES<!2C", QDB_OUTCOME_COMMITTED) == QDB_ACTION_PARTLY_DONE);
+	CHECK(action_for("BEQ<!2C", QDB_OUTCOME_COMMITTED) == QDB_ACTION_PARTLY_DONE);
 }
 
 static void
-comments_are_no_statements(void)
+comments_are_not_statements(void)
 {
 	CHECK(!qdb_has_statement("") && !qdb_has_statement("; ;\r\n-- a; b") && !qdb_has_statement("/* a /* b */ c */;"));
 	CHECK(qdb_opens_block("-- a\n Begin") && qdb_opens_block("START TRANSACTION") && !qdb_opens_block("DO 'BEGIN END'"));
@@ -106,8 +106,8 @@ comments_are_no_statements(void)
 static void
 requests_have_the_limits_of_the_server(void)
 {
-	CHECK(qdb_request_fits('Q', 0x3fffffff) && !qdb_request_fits('Q', 0x40000000));
-	CHECK(qdb_request_fits('E', 10001) && !qdb_request_fits('E', 10002));
+	CHECK(qdb_client_message_fits('Q', 0x3fffffff) && !qdb_client_message_fits('Q', 0x40000000));
+	CHECK(qdb_client_message_fits('E', 10001) && !qdb_client_message_fits('E', 10002));
 }
 
 static void
@@ -136,11 +136,11 @@ notes_of_version_2_extend_those_of_version_1(void)
 }
 
 static const Test tests[] = {
-	TEST(a_turn_closes_where_the_server_will_be_ready),
+	TEST(a_request_ends_where_the_server_sends_ready),
 	TEST(a_client_gets_no_message_twice),
-	TEST(only_what_has_done_and_shown_nothing_is_sent_again),
+	TEST(only_a_request_without_commit_or_results_is_resent),
 	TEST(success_needs_an_answer_to_every_request),
-	TEST(comments_are_no_statements),
+	TEST(comments_are_not_statements),
 	TEST(requests_have_the_limits_of_the_server),
 	TEST(notes_of_version_2_extend_those_of_version_1),
 };

@@ -1,14 +1,16 @@
 /*-------------------------------------------------------------------------
  *
  * hba.c
- *		Admit a moved session by the rules of pg_hba.conf that this server has loaded.
+ *		Admit a moved session according to the pg_hba.conf rules that this server has loaded.
  *
- * A client in the middle of its session cannot be asked for a password.  So the rule that matches it
- * is changed to "trust", in this process only, and its ticket is checked against the original method.
+ * A client cannot be asked for a password in the middle of its session.  So the matching rule is
+ * changed to "trust", in this process only, and the session's ticket is checked against the original
+ * method.
  *
  * The rule can be looked up only once the catalogs are available, and PostgreSQL has no hook between
  * that point and authentication.  It does emit a debug message there, which reaches emit_log_hook
- * (postgres.md 91).  Should that message not come, the server asks for the password and the move fails.
+ * (postgres.md 91).  If that message is not emitted, the server asks for the password and the move
+ * fails.
  *
  *-------------------------------------------------------------------------
  */
@@ -22,7 +24,7 @@ static emit_log_hook_type next_log;
 static int	configured_level;
 static UserAuth required_method = uaImplicitReject;
 
-/* PostgreSQL decides these without asking the client anything. */
+/* These methods exchange no messages with the client. */
 static bool
 needs_no_exchange(UserAuth method)
 {
@@ -55,7 +57,7 @@ on_message(ErrorData *message)
 	waive_exchange(MyProcPort);
 }
 
-/* While the startup packet is read. */
+/* Called while the startup packet is being processed. */
 void
 qdb_skip_password(void)
 {
@@ -65,7 +67,7 @@ qdb_skip_password(void)
 	qdb_log_level = DEBUG5;
 }
 
-/* After PostgreSQL has accepted the client. */
+/* Called after PostgreSQL has authenticated the client. */
 bool
 qdb_rule_accepts(UserAuth method)
 {

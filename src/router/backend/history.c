@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * history.c
- *		A session moves only to a server that has what the session has committed or read.
+ *		Ensure that a session moves only to a server that has everything the session has committed
+ *		or read.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,7 +14,7 @@
 
 #include "base/epoch_record.h"
 
-static QdbCommitEnd told_seen;
+static QdbCommitEnd sent_seen;
 
 static bool
 is_in_history(const QdbCommitEnd *position, TimeLineID current)
@@ -30,7 +31,10 @@ is_in_history(const QdbCommitEnd *position, TimeLineID current)
 	return false;
 }
 
-/* A commit that waited for no majority may be gone, and so may what a replica has shown. */
+/*
+ * A failover can discard commits that did not wait for a quorum, and changes that were visible on a
+ * replica.
+ */
 void
 qdb_check_history(void)
 {
@@ -49,7 +53,7 @@ qdb_check_history(void)
 						errhint("Reconnect and repeat the queries.")));
 }
 
-/* Would a read-only session see older data on this replica than it has seen? */
+/* Would a read-only session see older data on this replica than it has already seen? */
 bool
 qdb_is_behind_session(void)
 {
@@ -61,7 +65,10 @@ qdb_is_behind_session(void)
 	return GetXLogReplayRecPtr(&timeline) < seen->lsn || !is_in_history(seen, timeline);
 }
 
-/* After a snapshot was taken, and before its rows are sent.  A commit is visible while it is still being replayed. */
+/*
+ * Called after a snapshot is taken and before its rows are sent.  A commit becomes visible while its
+ * record is still being replayed, so that record is included.
+ */
 void
 qdb_report_seen(void)
 {
@@ -76,8 +83,8 @@ qdb_report_seen(void)
 		note.seen.timeline = GetWALInsertionTimeLine();
 		note.seen.lsn = qdb_insert_end();
 	}
-	if (note.seen.lsn == told_seen.lsn && note.seen.timeline == told_seen.timeline)
+	if (note.seen.lsn == sent_seen.lsn && note.seen.timeline == sent_seen.timeline)
 		return;
-	told_seen = note.seen;
+	sent_seen = note.seen;
 	qdb_put_note(NULL, &note);
 }

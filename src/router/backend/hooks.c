@@ -1,9 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * hooks.c
- *		Where the statements and commits of a routed session are seen.
+ *		Executor, utility and transaction hooks of a routed session.
  *
- * A backend installs these hooks when a router's client has logged in, so other sessions pay nothing.
+ * A backend installs these hooks only after a router's client has logged in, so they add no overhead
+ * to other sessions.
  *
  *-------------------------------------------------------------------------
  */
@@ -34,11 +35,11 @@ static ExecutorRun_hook_type next_run;
 static ProcessUtility_hook_type next_utility;
 static object_access_hook_type next_access;
 
-/* A commit is not the end of the client's request where more statements follow, or inside of a command. */
-static bool goes_on = false;
+/* A commit does not end the client's request if more statements follow, or if it happens inside a command. */
+static bool continues = false;
 static int	depth = 0;
 
-/* PostgreSQL would give this transaction its id only after the moment for a receipt. */
+/* With NOTIFY, PostgreSQL would assign a transaction ID only after the receipt has to be written. */
 static bool notifies = false;
 
 /* This transaction calls pg_cancel_backend() or pg_terminate_backend(). */
@@ -65,14 +66,14 @@ executor_start(QueryDesc *query, int eflags)
 	qdb_become_busy();
 	qdb_forbid_resend_now();
 	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
-		qdb_outside_query(query->plannedstmt);
+		qdb_check_query_effects(query->plannedstmt);
 	next_start(query, eflags);
 	if (signals)
 		qdb_redirect_signals(query->planstate);
 	qdb_report_seen();
 }
 
-/* The portal of a Query message is the only one without a name that pg_cursors does not show. */
+/* The portal of a Query message is the only unnamed portal that is hidden from pg_cursors. */
 static void
 executor_run(QDB_EXECUTOR_RUN_PARAMS)
 {
@@ -97,7 +98,7 @@ check_may_write(void)
 						errhint("Connect without quantadb.route=replica.")));
 }
 
-/* COMMIT PREPARED and ROLLBACK PREPARED end another transaction than their own. */
+/* COMMIT PREPARED and ROLLBACK PREPARED finish a transaction other than their own. */
 static void
 write_receipt_for_prepared(const TransactionStmt *command)
 {
@@ -115,7 +116,7 @@ write_receipt_for_prepared(const TransactionStmt *command)
 		elog(ERROR, "could not look up prepared transaction");
 	if (SPI_processed == 1)
 		qdb_write_receipt(DatumGetTransactionId(SPI_getbinval(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1, &null)),
-						  commits ? QDB_AIM_COMMIT : QDB_AIM_ABORT, false);
+						  commits ? QDB_INTENT_COMMIT : QDB_INTENT_ABORT, false);
 	SPI_finish();
 	PopActiveSnapshot();
 }
@@ -127,8 +128,8 @@ before_utility(const Node *node)
 	int			kind = command != NULL ? (int) command->kind : -1;
 
 	/*
-	 * A lost transaction fails when it commits, not here: that ends its block
-	 * too.
+	 * COMMIT of a lost transaction fails in the pre-commit callback rather
+	 * than here, so that the error also ends the transaction block.
 	 */
 	if (kind == TRANS_STMT_COMMIT || kind == TRANS_STMT_PREPARE || kind == TRANS_STMT_ROLLBACK)
 	{
@@ -142,13 +143,13 @@ before_utility(const Node *node)
 	qdb_check_lost_transaction();
 	qdb_become_busy();
 	qdb_forbid_resend_now();
-	qdb_outside_utility(node);
+	qdb_check_utility_effects(node);
 	qdb_report_seen();
 	if (kind == TRANS_STMT_COMMIT_PREPARED || kind == TRANS_STMT_ROLLBACK_PREPARED)
 		write_receipt_for_prepared(command);
 }
 
-/* The statements of one Query commit together at its end, unless one of them says COMMIT. */
+/* The statements of a Query message commit together at its end, unless one of them is a COMMIT. */
 static bool
 commits_early(const PlannedStmt *pstmt, const char *text)
 {
@@ -165,8 +166,8 @@ static void
 process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, ProcessUtilityContext context,
 				ParamListInfo params, QueryEnvironment *environment, DestReceiver *dest, QueryCompletion *completion)
 {
-	bool		clients = context == PROCESS_UTILITY_TOPLEVEL;
-	bool		early = clients && commits_early(pstmt, text);
+	bool		top_level = context == PROCESS_UTILITY_TOPLEVEL;
+	bool		early = top_level && commits_early(pstmt, text);
 	CommandTag	tag = CreateCommandTag(pstmt->utilityStmt);
 	NodeTag		kind = nodeTag(pstmt->utilityStmt);
 
@@ -184,10 +185,10 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 		depth--;
 	}
 	PG_END_TRY();
-	qdb_carry_utility(kind, pstmt, text);
-	if (!clients || depth > 0)
+	qdb_track_utility(kind, pstmt, text);
+	if (!top_level || depth > 0)
 		return;
-	goes_on = early && !IsAbortedTransactionBlockState();
+	continues = early && !IsAbortedTransactionBlockState();
 	if (completion != NULL && completion->commandTag != CMDTAG_UNKNOWN)
 		expect_tag(completion->commandTag, completion->nprocessed);
 	else
@@ -203,20 +204,20 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		qdb_pin_new_relation(object_id);
 	if (access != OAT_FUNCTION_EXECUTE)
 		return;
-	/* The planner and FunctionCall messages run functions too. */
+	/* The planner and FunctionCall messages also execute functions. */
 	qdb_check_lost_transaction();
 	notifies |= object_id == F_PG_NOTIFY;
 	signals |= qdb_is_signal_function(object_id);
-	qdb_outside_function(object_id);
-	qdb_carry_function(object_id);
+	qdb_check_function_effects(object_id);
+	qdb_track_function(object_id);
 }
 
 static void
 on_transaction(XactEvent event, void *arg)
 {
 	/*
-	 * A backend that ends drops its temporary tables, which no client has
-	 * asked for.
+	 * An exiting backend drops its temporary tables in a transaction that is
+	 * not the client's.
 	 */
 	if (proc_exit_inprogress)
 		return;
@@ -225,23 +226,24 @@ on_transaction(XactEvent event, void *arg)
 		TransactionId xid = notifies && !RecoveryInProgress() ? GetTopTransactionId() : GetTopTransactionIdIfAny();
 
 		qdb_check_lost_transaction();
-		qdb_carry_before_commit();
+		qdb_track_before_commit();
 		if (!TransactionIdIsValid(xid) || !qdb_is_serving())
 			return;
 		check_may_write();
-		qdb_write_receipt(xid, event == XACT_EVENT_PRE_COMMIT ? QDB_AIM_COMMIT : QDB_AIM_PREPARE, goes_on || depth > 0);
+		qdb_write_receipt(xid, event == XACT_EVENT_PRE_COMMIT ? QDB_INTENT_COMMIT : QDB_INTENT_PREPARE, continues || depth > 0);
 	}
 	else
 	{
-		qdb_carry_after_transaction(event != XACT_EVENT_ABORT);
-		qdb_outside_after_transaction();
-		goes_on = notifies = signals = false;
+		qdb_track_after_transaction(event != XACT_EVENT_ABORT);
+		qdb_reset_effects();
+		continues = notifies = signals = false;
 	}
 }
 
 /*
- * The router takes the warning of a crash cycle for proof that another session has caused it.  A
- * parallel query gives no such proof, since one of its workers may be the process that crashed.
+ * The router treats the warning from quickdie() as proof that another session caused the crash
+ * restart.  Suppress it in a parallel query, because the process that crashed may be one of our
+ * workers.
  */
 static void
 quit(int signal_number, siginfo_t * info, void *context)
@@ -275,7 +277,7 @@ authenticated(Port *port, int status)
 	ProcessUtility_hook = process_utility;
 	object_access_hook = object_access;
 	RegisterXactCallback(on_transaction, NULL);
-	qdb_watch_outside();
+	qdb_watch_effects();
 	qdb_watch_seed();
 	if (qdb_route_hello->version2)
 		qdb_watch_signatures();

@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * internal.h
- *		What the files of this folder share.  src/router/README.md tells the whole.
+ *		Declarations shared by the files in this directory.  See src/router/README.md for an
+ *		overview.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,23 +20,23 @@
 #include "core/request.h"
 #include "router/backend/routed.h"
 
-/* ---- arrive.c ---- */
-extern const QdbRouteHello *qdb_route_hello;	/* NULL: the client came
-												 * directly */
+/* ---- login.c ---- */
+extern const QdbRouteHello *qdb_route_hello;	/* NULL for a direct
+												 * connection */
 
-extern void qdb_meet_router(Port *port);
+extern void qdb_accept_router(Port *port);
 extern void qdb_admit_router(Port *port);
-extern void qdb_end_pretence(Port *port);
+extern void qdb_restore_ssl_in_use(Port *port);
 extern void qdb_after_sasl_offer(Port *port);
 extern void qdb_finish_login(Port *port);
 
-/* Is this node what the router took it for? */
+/* Does this node still have the role that the router expects? */
 extern bool qdb_serves_route(void);
 
 /* ---- hba.c ---- */
 extern void qdb_skip_password(void);
 
-/* Is a login by this method good enough for the rule that matches the session here? */
+/* Does a login by this method satisfy the rule that matches the session on this server? */
 extern bool qdb_rule_accepts(UserAuth method);
 
 /* ---- history.c ---- */
@@ -45,26 +46,26 @@ extern void qdb_report_seen(void);
 
 /* ---- output.c ---- */
 extern void qdb_watch_output(void);
-extern bool qdb_is_serving(void);	/* what runs now is the client's */
+extern bool qdb_is_serving(void);	/* false during login and restore */
 extern void qdb_receive_note(QdbNoteKind kind, QdbNote *note);
 
-/* into: a receipt's answer; NULL: to the router. */
+/* Appends the note to a receipt's response, or sends it to the router if "into" is NULL. */
 extern void qdb_put_note(StringInfo into, const QdbNote *note);
 extern void qdb_append_message(StringInfo into, char type, const char *body, size_t length);
 
-/* Raises 40001 where the client is in a transaction that a former backend took along. */
+/* Raises 40001 if the client is in a transaction that was lost with its previous backend. */
 extern void qdb_check_lost_transaction(void);
 extern void qdb_forget_lost_transaction(void);
 extern void qdb_check_chain(void);
 
-/* ---- carry.c ---- */
-extern void qdb_carry_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text);
-extern void qdb_carry_function(Oid function);
-extern void qdb_carry_before_commit(void);
-extern void qdb_carry_after_transaction(bool committed);
+/* ---- state.c ---- */
+extern void qdb_track_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text);
+extern void qdb_track_function(Oid function);
+extern void qdb_track_before_commit(void);
+extern void qdb_track_after_transaction(bool committed);
 extern bool qdb_has_unsent_settings(void);
-extern void qdb_carry_in_receipt(StringInfo answer);
-extern void qdb_carry_after_request(bool idle);
+extern void qdb_put_state_in_receipt(StringInfo answer);
+extern void qdb_report_session_state(bool idle);
 
 /* ---- pins.c ---- */
 extern void qdb_watch_seed(void);
@@ -80,12 +81,12 @@ extern void qdb_report_pins(void);
 extern void qdb_put_pins_in_receipt(StringInfo answer);
 extern void qdb_forbid_resend_now(void);
 
-/* ---- outside.c ---- */
-extern void qdb_watch_outside(void);
-extern void qdb_outside_query(const PlannedStmt *plan);
-extern void qdb_outside_utility(const Node *node);
-extern void qdb_outside_function(Oid function);
-extern void qdb_outside_after_transaction(void);
+/* ---- effects.c ---- */
+extern void qdb_watch_effects(void);
+extern void qdb_check_query_effects(const PlannedStmt *plan);
+extern void qdb_check_utility_effects(const Node *node);
+extern void qdb_check_function_effects(Oid function);
+extern void qdb_reset_effects(void);
 extern bool qdb_is_slot_function(Oid function);
 
 /* ---- signature.c ---- */
@@ -110,23 +111,23 @@ extern void qdb_keep_answer(char type, const char *body, size_t length);
 extern void qdb_next_receipts(void);
 extern bool qdb_request_has_receipt(void);
 
-/* The statement has run; PostgreSQL sends this tag only after the commit. */
+/* Records the tag of a completed statement, which PostgreSQL sends only after the commit. */
 extern void qdb_expect_tag(const char *tag);
 
-/* What has become of its transaction where a statement took effect. */
-typedef enum QdbAim
+/* The state that the transaction must reach for the statement to have taken effect. */
+typedef enum QdbIntent
 {
-	QDB_AIM_COMMIT,
-	QDB_AIM_PREPARE,
-	QDB_AIM_ABORT
-} QdbAim;
+	QDB_INTENT_COMMIT,
+	QDB_INTENT_PREPARE,
+	QDB_INTENT_ABORT
+} QdbIntent;
 
-/* goes_on: more would follow in this turn. */
-extern void qdb_write_receipt(TransactionId xid, QdbAim aim, bool goes_on);
+/* "continues" is true if the request has more work to do after this commit. */
+extern void qdb_write_receipt(TransactionId xid, QdbIntent intent, bool continues);
 extern XLogRecPtr qdb_write_receipt_for_effect(void);
 extern QdbOutcome qdb_find_receipt(const QdbDoubt *doubt, QdbBytes *answer);
 
-/* ---- roster.c ---- */
+/* ---- sessions.c ---- */
 extern void qdb_register_routed_session(void);
 extern int	qdb_find_moved_session(pid_t client_pid, pid_t *backend);
 extern void qdb_end_former_backend(uint64 link);

@@ -1,12 +1,27 @@
 /*-------------------------------------------------------------------------
  *
  * output.c
- *		Every message that a backend sends to a router passes here.
+ *		Intercept the protocol messages that a backend sends to a router.
  *
- * PostgreSQL has no hook before authentication and none at the end of a turn, but it sends all
- * messages through PqCommMethods.  NegotiateProtocolVersion is its answer to the router's option, and
- * ReadyForQuery ends a turn.  A client that came directly gets PostgreSQL's own methods back with
- * its first message.
+ * PostgreSQL has no hook before authentication and none at the end of a request, but it sends every
+ * message through PqCommMethods.  We replace putmessage and use three messages as hooks:
+ *
+ * NegotiateProtocolVersion is PostgreSQL's reply to the unknown option in a router's startup packet.
+ * It starts the router handshake.  If the first message is anything else, the client is connected
+ * directly, and the original methods are restored.
+ *
+ * ReadyForQuery ends a request.  Before it is sent, we report changes of session state to the router.
+ * The first one completes the login, and restores the state of a session that has moved.
+ *
+ * ErrorResponse is replaced with a LEAVE note if another node would not raise the error.
+ *
+ * All of this runs inside pq_putmessage(), but before the original putmessage is called.  PostgreSQL's
+ * output buffer is therefore not busy, and we can send and receive messages.  Messages that we send
+ * pass through put_message recursively.
+ *
+ * A new session goes through the phases STARTUP, LOGIN and SERVING.  A moved session has the phase
+ * RESTORING before SERVING.  Its client has already seen the responses to the statements that are
+ * prepared then, so all output except FATAL errors and LEAVE is discarded.
  *
  *-------------------------------------------------------------------------
  */
@@ -29,17 +44,19 @@
 
 typedef enum Phase
 {
-	PHASE_ARRIVING,
-	PHASE_LOGIN,
-	PHASE_RESTORING,			/* the router prepares statements again */
+	PHASE_STARTUP,				/* the router is not yet admitted */
+	PHASE_LOGIN,				/* until the first ReadyForQuery */
+	PHASE_RESTORING,			/* the router is preparing statements again */
 	PHASE_SERVING,
-	PHASE_LEFT					/* the router goes elsewhere */
+	PHASE_LEFT					/* LEAVE was sent; discard all output */
 } Phase;
 
 static const PQcommMethods *server_methods;
 static PQcommMethods methods;
-static Phase phase = PHASE_ARRIVING;
-static QdbNote order;			/* RESTORE */
+static Phase phase = PHASE_STARTUP;
+static QdbNote restore_note;	/* the RESTORE note */
+
+/* The open transaction block is a placeholder for one that was lost with the previous backend. */
 static bool transaction_lost = false;
 
 bool
@@ -48,6 +65,7 @@ qdb_is_serving(void)
 	return phase >= PHASE_SERVING;
 }
 
+/* Waits for a note of the given kind.  The decoded note points into memory of the current context. */
 void
 qdb_receive_note(QdbNoteKind kind, QdbNote *note)
 {
@@ -56,7 +74,7 @@ qdb_receive_note(QdbNoteKind kind, QdbNote *note)
 	initStringInfo(&body);
 	pq_startmsgread();
 	if (pq_getbyte() != QDB_NOTE || pq_getmessage(&body, 2 * QDB_NOTE_MAX_BYTES) != 0)
-		proc_exit(0);			/* the router has changed its mind */
+		proc_exit(0);			/* the router has abandoned this link */
 	if (!qdb_note_decode((uint8 *) body.data, body.len, note) || note->kind != kind)
 		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
 }
@@ -100,7 +118,7 @@ qdb_forget_lost_transaction(void)
 	transaction_lost = false;
 }
 
-/* The modes of a lost transaction are not known, and AND CHAIN would silently use the defaults. */
+/* The modes of a lost transaction are unknown, and AND CHAIN would silently use the defaults. */
 void
 qdb_check_chain(void)
 {
@@ -111,9 +129,13 @@ qdb_check_chain(void)
 						errhint("Reconnect and retry the transaction.")));
 }
 
-/* The client has logged in, or its session has come here. */
+/*
+ * Sends WELCOME at the first ReadyForQuery.  For a moved session, first ends its previous backend, so
+ * that the outcome of a request in doubt cannot change any more, and looks up that outcome.  The
+ * router replies with RESTORE, and we apply the session's settings.
+ */
 static void
-welcome(void)
+send_welcome(void)
 {
 	const QdbRouteHello *hello = qdb_route_hello;
 	QdbNote		note = {.kind = QDB_NOTE_WELCOME};
@@ -134,24 +156,30 @@ welcome(void)
 		note.welcome.outcome = qdb_find_receipt(&hello->doubt, &note.welcome.answer);
 	qdb_put_note(NULL, &note);
 	pq_flush();
-	qdb_receive_note(QDB_NOTE_RESTORE, &order);
+	qdb_receive_note(QDB_NOTE_RESTORE, &restore_note);
 	if (hello->version2)
-		qdb_receive_signatures(order.restore.turns);
+		qdb_receive_signatures(restore_note.restore.nstatements);
 	phase = PHASE_RESTORING;
+
+	/* Only a login trigger can have changed settings so far. */
 	if (qdb_has_unsent_settings())
 		qdb_reset_settings();
 
 	/*
-	 * Without its defaults, the session may have other values than its client
-	 * was told.
+	 * If the session's defaults were not restored, the client may have been
+	 * sent different parameter values.
 	 */
-	if (!qdb_unpack_settings(order.restore.settings))
-		order.restore.report = true;
+	if (!qdb_unpack_settings(restore_note.restore.settings))
+		restore_note.restore.report = true;
 	CommitTransactionCommand();
 	ReportChangedGUCOptions();
 }
 
-/* PostgreSQL itself then answers COMMIT, ROLLBACK and all else as the client expects it. */
+/*
+ * If the client is in a transaction block, opens an empty one in the same state.  PostgreSQL then
+ * handles COMMIT, ROLLBACK and other commands as the client expects, and transaction_lost makes
+ * everything but ROLLBACK fail.
+ */
 static void
 reopen_transaction(char status)
 {
@@ -165,9 +193,13 @@ reopen_transaction(char status)
 	transaction_lost = true;
 }
 
-/* False: the router does not wait for this ReadyForQuery. */
+/*
+ * Handles a ReadyForQuery.  Returns false if it must not be sent: that is the case for the one that
+ * completes the login of a moved session, and for those of the requests that prepare its statements
+ * again.
+ */
 static bool
-end_turn(bool idle)
+end_request(bool idle)
 {
 	if (idle)
 	{
@@ -175,27 +207,28 @@ end_turn(bool idle)
 		qdb_become_idle();
 	}
 	if (phase == PHASE_LOGIN)
-		welcome();
+		send_welcome();
 	else if (phase == PHASE_RESTORING)
 		qdb_finish_restored_statement();
 	if (phase == PHASE_RESTORING)
 	{
-		if (order.restore.turns-- > 0)
+		/* One more ReadyForQuery follows for each statement. */
+		if (restore_note.restore.nstatements-- > 0)
 			return false;
 		phase = PHASE_SERVING;
-		if (order.restore.report)
+		if (restore_note.restore.report)
 			qdb_report_parameters();
-		reopen_transaction(order.restore.status);
+		reopen_transaction(restore_note.restore.status);
 		return false;
 	}
-	qdb_carry_after_request(idle);
+	qdb_report_session_state(idle);
 	if (phase == PHASE_SERVING)
 		qdb_next_receipts();
 	phase = PHASE_SERVING;
 	return true;
 }
 
-/* Is this node the reason for the error, and not the statement or an administrator? */
+/* Was the error caused by this node's role or state, rather than by the statement or an administrator? */
 static bool
 is_about_this_node(QdbBytes error)
 {
@@ -207,6 +240,10 @@ is_about_this_node(QdbBytes error)
 	return !qdb_serves_route() || !PostmasterIsAliveInternal() || qdb_server_is_stopping();
 }
 
+/*
+ * Sends, replaces or discards an ErrorResponse.  We are called from within error reporting, so a replacement
+ * is a prebuilt message body rather than another ereport().
+ */
 static int
 put_error(const char *body, size_t length)
 {
@@ -215,6 +252,10 @@ put_error(const char *body, size_t length)
 	QdbBytes	error = {(const uint8 *) body, length};
 	QdbNote		leave = {.kind = QDB_NOTE_LEAVE,.leave = {qdb_is_busy(), qdb_request_has_receipt()}};
 
+	/*
+	 * Make the router move the session.  In PHASE_RESTORING, put_message
+	 * would discard the note.
+	 */
 	if (phase >= PHASE_RESTORING && is_about_this_node(error))
 	{
 		phase = PHASE_SERVING;
@@ -222,24 +263,33 @@ put_error(const char *body, size_t length)
 		phase = PHASE_LEFT;
 		return 0;
 	}
-	if (phase == PHASE_LOGIN && strncmp(qdb_error_field(error, 'C'), "57P", 3) != 0 && IsNormalProcessingMode() && is_about_this_node(error))
-		return server_methods->putmessage('E', elsewhere, sizeof(elsewhere));
-	if (qdb_error_is_fatal(error))
-		return server_methods->putmessage('E', body, length);
 
-	/* A statement that cannot be prepared any more is missed when it is used. */
+	/*
+	 * A login trigger failed because of this node.  On 57P03 the router tries
+	 * again.
+	 */
+	if (phase == PHASE_LOGIN && strncmp(qdb_error_field(error, 'C'), "57P", 3) != 0 && IsNormalProcessingMode() && is_about_this_node(error))
+		return server_methods->putmessage(QDB_MSG_ERROR, elsewhere, sizeof(elsewhere));
+	if (qdb_error_is_fatal(error))
+		return server_methods->putmessage(QDB_MSG_ERROR, body, length);
+
+	/*
+	 * A statement that can no longer be prepared is reported as missing when
+	 * the client uses it.
+	 */
 	if (phase == PHASE_RESTORING)
 		return 0;
 
 	/*
-	 * Whatever is missing, a table, a cursor or a savepoint, went with the
-	 * transaction.
+	 * Any other error, such as a missing table, cursor or savepoint, is a
+	 * consequence of the lost transaction.
 	 */
 	if (transaction_lost && strcmp(qdb_error_field(error, 'C'), "25P02") != 0)
-		return server_methods->putmessage('E', lost, sizeof(lost));
-	return server_methods->putmessage('E', body, length);
+		return server_methods->putmessage(QDB_MSG_ERROR, lost, sizeof(lost));
+	return server_methods->putmessage(QDB_MSG_ERROR, body, length);
 }
 
+/* Runs the end-of-request work, which may start transactions, and then sends ReadyForQuery if it is due. */
 static int
 put_ready(const char *status)
 {
@@ -248,26 +298,31 @@ put_ready(const char *status)
 	bool		awaited;
 
 	/*
-	 * After an ERROR the session would go on half restored, or with two
-	 * answers.
+	 * After an ERROR the session would continue half restored, or the client
+	 * would get two responses.  So promote errors to FATAL, and hold off
+	 * query cancellation.
 	 */
 	ExitOnAnyError = true;
 	HOLD_CANCEL_INTERRUPTS();
-	awaited = end_turn(*status == 'I');
+	awaited = end_request(*status == 'I');
 	RESUME_CANCEL_INTERRUPTS();
 	ExitOnAnyError = exits;
 	MemoryContextSwitchTo(context);
-	return awaited ? server_methods->putmessage('Z', status, 1) : 0;
+	return awaited ? server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, status, 1) : 0;
 }
 
+/* Handles the first message of a connection, which shows whether the peer is a router. */
 static int
 put_first(char type, const char *body, size_t length)
 {
-	/* The version and the number of unknown options come before their names. */
-	if (type == 'v' && qdb_shared != NULL && qdb_shared->member && !qdb_development_plaintext &&
+	/*
+	 * The option name follows the protocol version and the number of unknown
+	 * options.
+	 */
+	if (type == QDB_MSG_NEGOTIATE_VERSION && qdb_shared != NULL && qdb_shared->member && !qdb_development_plaintext &&
 		length == 8 + sizeof(QDB_ROUTE_OPTION) && memcmp(body + 8, QDB_ROUTE_OPTION, sizeof(QDB_ROUTE_OPTION)) == 0)
 	{
-		qdb_meet_router(MyProcPort);
+		qdb_accept_router(MyProcPort);
 		return 0;
 	}
 	if (PqCommMethods == &methods)
@@ -275,37 +330,52 @@ put_first(char type, const char *body, size_t length)
 	return server_methods->putmessage(type, body, length);
 }
 
+/* Replaces PqCommMethods->putmessage.  Returns 0 on success, including for a discarded message, or EOF. */
 static int
 put_message(char type, const char *body, size_t length)
 {
 	if (qdb_route_hello == NULL)
 		return put_first(type, body, length);
+
+	/*
+	 * I/O must use the TLS state of the link, not that of the client; see
+	 * login.c.
+	 */
 	if (phase <= PHASE_LOGIN)
-		qdb_end_pretence(MyProcPort);
-	if (phase == PHASE_ARRIVING && (type == 'R' || type == QDB_NOTE))
+		qdb_restore_ssl_in_use(MyProcPort);
+
+	/*
+	 * Check the router before the first authentication request or ticket
+	 * reaches it.
+	 */
+	if (phase == PHASE_STARTUP && (type == QDB_MSG_AUTHENTICATION || type == QDB_NOTE))
 	{
 		phase = PHASE_LOGIN;
 		qdb_admit_router(MyProcPort);
 	}
 	if (phase == PHASE_LEFT)
 		return 0;
-	if (type == 'E')
+	if (type == QDB_MSG_ERROR)
 		return put_error(body, length);
-	if (type == 'Z')
+	if (type == QDB_MSG_READY_FOR_QUERY)
 		return put_ready(body);
 	if (phase == PHASE_RESTORING)
 		return 0;
-	if (type == '3')			/* CloseComplete, perhaps of a held cursor */
+	if (type == QDB_MSG_CLOSE_COMPLETE) /* this may have closed a cursor WITH
+										 * HOLD */
 		qdb_recheck_pins();
+
+	/* Keep a copy of the response for the receipt of a commit. */
 	if (phase == PHASE_SERVING)
 		qdb_keep_answer(type, body, length);
 	if (server_methods->putmessage(type, body, length) != 0)
 		return EOF;
-	if (type == 'R' && body[3] == AUTH_REQ_SASL && qdb_route_hello->shown_certificate.length == 0)
+	if (type == QDB_MSG_AUTHENTICATION && body[3] == AUTH_REQ_SASL && qdb_route_hello->server_certificate.length == 0)
 		qdb_after_sasl_offer(MyProcPort);
 	return 0;
 }
 
+/* Called in the postmaster, so that every backend inherits the replaced methods. */
 void
 qdb_watch_output(void)
 {

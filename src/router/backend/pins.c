@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * pins.c
- *		Tell the router which state of a session cannot be re-created in another backend.
+ *		Report pins to the router: session state that cannot be re-created in another backend.
  *
- * Hooks set a pin when such state may have come into being, which is cheap.  Whether it still
- * exists is checked when the session is idle again.
+ * The hooks set a pin whenever such state may have been created, which is cheap.  Whether the state
+ * still exists is checked when the session becomes idle.
  *
  *-------------------------------------------------------------------------
  */
@@ -32,18 +32,21 @@
 #include "utils/syscache.h"
 #include "utils/tuplestore.h"
 
-/* Pins that no catalog shows.  A pool ends them with DISCARD ALL before it gives the session to another client. */
+/*
+ * Pins whose state cannot be inspected.  A connection pool clears them with DISCARD ALL before it
+ * reuses the session.
+ */
 #define UNTIL_DISCARD	(QDB_PIN_UNLOGGED | QDB_PIN_SEED | QDB_PIN_EXTENSION)
 
 static uint16 pins = 0;
-static bool recheck = false;	/* a pin may have gone */
+static bool recheck = false;	/* a pin may have been released */
 static bool may_use_sequence = false;	/* since the last commit */
 static GucRealCheckHook next_check_seed;
 
-/* What the router knows. */
-static bool told = false;
-static uint16 told_pins = 0;
-static bool told_resend = true;
+/* The values last sent to the router. */
+static bool sent = false;
+static uint16 sent_pins = 0;
+static bool sent_resend = true;
 
 void
 qdb_set_pin(uint16 pin, bool holds)
@@ -134,7 +137,10 @@ pin_locked_sequences(void)
 
 	foreach(cell, list_locked_relations())
 	{
-		/* The relation may be unlocked, so it must not be opened.  Only its lock ID is read. */
+		/*
+		 * The relation may be unlocked, so it must not be opened.  Only its
+		 * lock ID is read.
+		 */
 		RelationData relation = {.rd_lockInfo.lockRelId = {.relId = lfirst_oid(cell),.dbId = MyDatabaseId}};
 
 		if (CheckRelationLockedByMe(&relation, RowExclusiveLock, false))
@@ -152,7 +158,10 @@ qdb_pin_before_commit(void)
 	may_use_sequence = false;
 }
 
-/* After a run of the executor.  The plan lists the sequences that it names, but not the partitions that it inserts into. */
+/*
+ * Called after the executor has run.  The plan lists the sequences that it names, but not the
+ * partitions that it inserts into.
+ */
 void
 qdb_pin_query(const QueryDesc *query)
 {
@@ -169,7 +178,7 @@ qdb_pin_query(const QueryDesc *query)
 	}
 }
 
-/* The relation was just created, so only the relation cache shows it. */
+/* The relation was just created, so it is visible only in the relation cache. */
 void
 qdb_pin_new_relation(Oid oid)
 {
@@ -197,7 +206,7 @@ pin_copy(const CopyStmt *copy)
 	}
 }
 
-/* The command has run; see qdb_carry_utility. */
+/* Called after a utility command; see qdb_track_utility. */
 void
 qdb_pin_utility(NodeTag kind, const PlannedStmt *pstmt)
 {
@@ -226,7 +235,7 @@ qdb_pin_utility(NodeTag kind, const PlannedStmt *pstmt)
 	recheck = true;
 }
 
-/* The function is about to run. */
+/* Called before a function is executed. */
 void
 qdb_pin_function(Oid function)
 {
@@ -265,7 +274,7 @@ qdb_pin_function(Oid function)
 	}
 }
 
-/* Between transactions a backend holds no other locks than those of its session. */
+/* Between transactions, a backend holds only session-level locks. */
 static bool
 holds_locks(void)
 {
@@ -302,7 +311,7 @@ has_temporary_objects(void)
 	return found;
 }
 
-/* PostgreSQL shows cursors and channels only through the functions behind its views. */
+/* PostgreSQL exposes cursors and LISTEN channels only through set-returning functions. */
 static bool
 returns_rows(Oid oid)
 {
@@ -328,7 +337,7 @@ returns_rows(Oid oid)
 	return found;
 }
 
-/* Between statements, a backend holds no slots but its temporary ones. */
+/* Between statements, a backend holds only its temporary slots. */
 static bool
 holds_slots(void)
 {
@@ -345,7 +354,7 @@ holds_slots(void)
 	return holds;
 }
 
-/* Outside of a transaction. */
+/* Must be called outside a transaction. */
 void
 qdb_drop_unused_pins(void)
 {
@@ -371,46 +380,49 @@ qdb_drop_unused_pins(void)
 	recheck = false;
 }
 
-/* into: as for qdb_put_note.  Returns whether the router did not know this yet. */
+/*
+ * Emits a HOLDS note if the router's values are out of date, and returns whether it did.  "into" is as
+ * for qdb_put_note.
+ */
 static bool
-tell(StringInfo into, uint16 held)
+send_pins(StringInfo into, uint16 held)
 {
 	QdbNote		note = {.kind = QDB_NOTE_HOLDS,.holds = {held, qdb_router_resend}};
 
-	if (told && told_pins == held && told_resend == qdb_router_resend)
+	if (sent && sent_pins == held && sent_resend == qdb_router_resend)
 		return false;
 	if (!qdb_route_hello->version2)
 		note.holds.pins = qdb_pins_for_version1(held);
 	qdb_put_note(into, &note);
 	if (into == NULL)
 	{
-		told = true;
-		told_pins = held;
-		told_resend = qdb_router_resend;
+		sent = true;
+		sent_pins = held;
+		sent_resend = qdb_router_resend;
 	}
 	return true;
 }
 
-/* At the end of a turn. */
+/* Called at the end of a request. */
 void
 qdb_report_pins(void)
 {
-	(void) tell(NULL, pins);
+	(void) send_pins(NULL, pins);
 }
 
 /* The router reads a receipt only if the transaction has committed, and then its outcome is certain. */
 void
 qdb_put_pins_in_receipt(StringInfo answer)
 {
-	(void) tell(answer, pins & ~QDB_PIN_OUTSIDE);
+	(void) send_pins(answer, pins & ~QDB_PIN_EXTERNAL_EFFECT);
 }
 
-/* In the middle of a turn: what forbids sending it again must reach the router before the turn goes on. */
+/* During a request, anything that forbids resending it must reach the router before execution continues. */
 void
 qdb_forbid_resend_now(void)
 {
-	bool		outside = (pins & QDB_PIN_OUTSIDE) != 0;
+	bool		has_effects = (pins & QDB_PIN_EXTERNAL_EFFECT) != 0;
 
-	if (qdb_is_serving() && (outside || !qdb_router_resend) && tell(NULL, outside ? told_pins | QDB_PIN_OUTSIDE : told_pins))
+	if (qdb_is_serving() && (has_effects || !qdb_router_resend) && send_pins(NULL, has_effects ? sent_pins | QDB_PIN_EXTERNAL_EFFECT : sent_pins))
 		pq_flush();
 }

@@ -1,15 +1,17 @@
 /*-------------------------------------------------------------------------
  *
  * receipt.c
- *		Did it commit?  Receipts in the WAL answer that on every later primary.
+ *		Write receipts to the WAL, so that any later primary can determine whether a request
+ *		committed.
  *
- * Before each commit of a routed session its backend writes a receipt: link, turn, transaction, and the
- * answer that the client is about to get.  A primary that has the commit has the receipt, and one
- * that has the receipt never uses that transaction id again.  So the commit log decides.
+ * Before each commit of a routed session, the backend writes a receipt.  It contains the link, the
+ * request number, the transaction ID, and the response that the client is about to get.  A primary
+ * that has the commit record also has the receipt, and a primary that has the receipt never reuses its
+ * transaction ID.  So the commit log gives the outcome.
  *
- * A receipt is a logical message without a database: every server replays it, and no decoding
- * gives it out.  The answer is encrypted, since a query may return what must not be stored; only the
- * router and the session's backends ever have the key.
+ * A receipt is a logical message that belongs to no database: every server replays it, and logical
+ * decoding never outputs it.  The response is encrypted, because a query may return data that must not
+ * be stored.  Only the router and the session's backends have the key.
  *
  *-------------------------------------------------------------------------
  */
@@ -28,37 +30,45 @@
 #include "tcop/dest.h"
 #include "utils/memutils.h"
 
-#define PREFIX			"qdb r1"	/* names the format */
+#define PREFIX			"qdb r1"	/* identifies the format */
 #define ANSWER_BYTES	8192
-#define NOTE_BYTES		(QDB_NOTE_MAX_BYTES / 4)	/* in addition */
+#define NOTE_BYTES		(QDB_NOTE_MAX_BYTES / 4)	/* in addition to
+													 * ANSWER_BYTES */
 
+/*
+ * The first RECEIPT_BYTES of this struct are written as they are.  Like the rest of the WAL, they are in
+ * the byte order of the machine.  Changing the layout requires a new PREFIX.
+ */
 typedef struct Receipt
 {
 	uint64		link;
-	uint64		turn;
-	uint64		serial;			/* within the link; the nonce of the answer */
+	uint64		request_number;
+	uint64		serial;			/* counts per link; nonce for the response */
 	TransactionId xid;
-	uint8		aim;			/* QdbAim */
-	uint8		outcome;		/* QdbOutcome, if xid has ended as meant */
+	uint8		intent;			/* QdbAim */
+	uint8		outcome;		/* QdbOutcome, if xid reached the intended
+								 * state */
 } Receipt;
 
 #define RECEIPT_BYTES	(offsetof(Receipt, outcome) + 1)
 #define HEAD_BYTES		(SizeOfLogicalMessage + sizeof(PREFIX) + RECEIPT_BYTES)
 
-static uint64 turn = 0;
+StaticAssertDecl(RECEIPT_BYTES == 30, "a receipt must not contain padding");
+
+static uint64 request_number = 0;
 static uint64 serial = 0;
-static bool written = false;	/* in this turn */
+static bool written = false;	/* in the current request */
 static StringInfoData kept;
-static size_t kept_notes = 0;	/* bytes of kept */
+static size_t kept_notes = 0;	/* bytes of notes in kept */
 static bool overflowed = false;
 static char expected_tag[COMPLETION_TAG_BUFSIZE];
 
 void
 qdb_keep_answer(char type, const char *body, size_t length)
 {
-	if (type == 'C')
+	if (type == QDB_MSG_COMMAND_COMPLETE)
 		expected_tag[0] = '\0';
-	if (overflowed || type == 'N' || type == 'A' || type == 'S')
+	if (overflowed || type == QDB_MSG_NOTICE || type == QDB_MSG_NOTIFICATION || type == QDB_MSG_PARAMETER_STATUS)
 		return;
 	if (kept.data == NULL)
 	{
@@ -84,7 +94,7 @@ qdb_expect_tag(const char *tag)
 void
 qdb_next_receipts(void)
 {
-	turn++;
+	request_number++;
 	kept.len = kept_notes = 0;
 	written = overflowed = false;
 	expected_tag[0] = '\0';
@@ -110,12 +120,12 @@ apply_cipher(const QdbLinkName *link, uint64 nonce, char *bytes, int length)
 		elog(ERROR, "could not encrypt or decrypt the statement result in a commit receipt");
 }
 
-/* Returns the end of the record. */
+/* Returns the end LSN of the record. */
 static XLogRecPtr
-insert_receipt(TransactionId xid, QdbAim aim, QdbOutcome outcome)
+insert_receipt(TransactionId xid, QdbIntent intent, QdbOutcome outcome)
 {
 	Receipt		receipt = {
-		.link = qdb_route_hello->link.id,.turn = turn,.serial = serial,.xid = xid,.aim = aim,.outcome = outcome
+		.link = qdb_route_hello->link.id,.request_number = request_number,.serial = serial,.xid = xid,.intent = intent,.outcome = outcome
 	};
 	xl_logical_message header;
 	StringInfoData answer;
@@ -127,8 +137,8 @@ insert_receipt(TransactionId xid, QdbAim aim, QdbOutcome outcome)
 		if (kept.len > 0)
 			appendBinaryStringInfo(&answer, kept.data, kept.len);
 		if (expected_tag[0] != '\0')
-			qdb_append_message(&answer, 'C', expected_tag, strlen(expected_tag) + 1);
-		qdb_carry_in_receipt(&answer);
+			qdb_append_message(&answer, QDB_MSG_COMMAND_COMPLETE, expected_tag, strlen(expected_tag) + 1);
+		qdb_put_state_in_receipt(&answer);
 		apply_cipher(&qdb_route_hello->link, receipt.serial, answer.data, answer.len);
 	}
 	memset(&header, 0, sizeof(header));
@@ -147,16 +157,16 @@ insert_receipt(TransactionId xid, QdbAim aim, QdbOutcome outcome)
 }
 
 void
-qdb_write_receipt(TransactionId xid, QdbAim aim, bool goes_on)
+qdb_write_receipt(TransactionId xid, QdbIntent intent, bool continues)
 {
-	(void) insert_receipt(xid, aim, goes_on ? QDB_OUTCOME_PARTLY : overflowed ? QDB_OUTCOME_UNANSWERED : QDB_OUTCOME_COMMITTED);
+	(void) insert_receipt(xid, intent, continues ? QDB_OUTCOME_PARTLY : overflowed ? QDB_OUTCOME_UNANSWERED : QDB_OUTCOME_COMMITTED);
 }
 
-/* The frozen transaction ID always counts as committed, so this receipt holds whatever follows. */
+/* FrozenTransactionId always counts as committed, so this receipt applies even if the transaction aborts. */
 XLogRecPtr
 qdb_write_receipt_for_effect(void)
 {
-	return insert_receipt(FrozenTransactionId, QDB_AIM_COMMIT, QDB_OUTCOME_UNKNOWN);
+	return insert_receipt(FrozenTransactionId, QDB_INTENT_COMMIT, QDB_OUTCOME_UNKNOWN);
 }
 
 static bool
@@ -176,21 +186,27 @@ read_receipt(XLogReaderState *reader, Receipt *receipt)
 static bool
 took_effect(const Receipt *receipt)
 {
-	/* Its backend has ended, so a transaction that goes on is a prepared one. */
+	/*
+	 * The backend has exited, so a transaction that is still in progress is a
+	 * prepared one.
+	 */
 	bool		prepared = TransactionIdIsInProgress(receipt->xid);
 
-	switch (receipt->aim)
+	switch (receipt->intent)
 	{
-		case QDB_AIM_PREPARE:
+		case QDB_INTENT_PREPARE:
 			return prepared || TransactionIdDidCommit(receipt->xid);
-		case QDB_AIM_ABORT:
+		case QDB_INTENT_ABORT:
 			return !prepared && TransactionIdDidAbort(receipt->xid);
 		default:
 			return !prepared && TransactionIdDidCommit(receipt->xid);
 	}
 }
 
-/* The backend of that link has ended.  The last receipt of the turn that took effect counts. */
+/*
+ * Searches the WAL for the outcome of a request in doubt.  The backend of its link must have exited.
+ * The last receipt that took effect determines the outcome.
+ */
 QdbOutcome
 qdb_find_receipt(const QdbDoubt *doubt, QdbBytes *answer)
 {
@@ -216,10 +232,10 @@ qdb_find_receipt(const QdbDoubt *doubt, QdbBytes *answer)
 		char	   *bytes;
 
 		CHECK_FOR_INTERRUPTS();
-		if (!read_receipt(reader, &receipt) || receipt.link != doubt->link.id || receipt.turn < doubt->turn ||
+		if (!read_receipt(reader, &receipt) || receipt.link != doubt->link.id || receipt.request_number < doubt->request_number ||
 			!took_effect(&receipt))
 			continue;
-		outcome = receipt.turn == doubt->turn ? receipt.outcome : QDB_OUTCOME_PARTLY;
+		outcome = receipt.request_number == doubt->request_number ? receipt.outcome : QDB_OUTCOME_PARTLY;
 		answer->length = XLogRecGetDataLen(reader) - HEAD_BYTES;
 		bytes = memcpy(palloc(answer->length), XLogRecGetData(reader) + HEAD_BYTES, answer->length);
 		apply_cipher(&doubt->link, receipt.serial, bytes, answer->length);

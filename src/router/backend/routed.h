@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * routed.h
- *		The backend's half of a session that came through a router.
+ *		The backend's part of a session that is connected through a router.
  *
  *-------------------------------------------------------------------------
  */

@@ -1,10 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * sessions.c
- *		The routed sessions of this server, in shared memory, and what SQL shows of them and the router.
+ *		The list of this server's routed sessions in shared memory, and the SQL functions that show
+ *		them and the router.
  *
- * Each backend writes its own entry.  The next backend of a session finds the former one here, and
- * a primary that hands its seat over waits here until no transaction is open.
+ * Each backend writes its own entry.  A session's new backend uses the list to find the previous one.
+ * During a switchover, the primary uses it to wait until no transaction is open.
  *
  *-------------------------------------------------------------------------
  */
@@ -28,54 +29,54 @@
 
 typedef struct Entry
 {
-	pid_t		pid;			/* 0: free */
-	pid_t		client_pid;		/* of its first backend, if it has moved */
+	pid_t		pid;			/* 0 if the entry is free */
+	pid_t		client_pid;		/* PID of its first backend, if it has moved */
 	uint64		link;
-	uint64		member;			/* whose router it came through */
+	uint64		member;			/* the member that runs its router */
 	bool		tls;			/* between client and router */
 	bool		moved;
 	bool		busy;			/* in a statement or a transaction */
 } Entry;
 
-typedef struct Roster
+typedef struct SessionList
 {
-	pid_t		drainer;		/* the coordinator that wants no new
+	pid_t		drainer;		/* PID of the coordinator, while it blocks new
 								 * transactions */
-	Entry		entries[FLEXIBLE_ARRAY_MEMBER]; /* by PGPROC */
-} Roster;
+	Entry		entries[FLEXIBLE_ARRAY_MEMBER]; /* indexed like PGPROCs */
+} SessionList;
 
-static volatile Roster *roster = NULL;
+static volatile SessionList *sessions = NULL;
 static volatile Entry *own = NULL;
 
 PG_FUNCTION_INFO_V1(qdb_sql_routed_sessions);
 PG_FUNCTION_INFO_V1(qdb_sql_router);
 
 static Size
-roster_size(void)
+session_list_size(void)
 {
-	return offsetof(Roster, entries) + MaxBackends * sizeof(Entry);
+	return offsetof(SessionList, entries) + MaxBackends * sizeof(Entry);
 }
 
 void
 qdb_routed_shmem_request(void)
 {
-	RequestAddinShmemSpace(roster_size());
+	RequestAddinShmemSpace(session_list_size());
 }
 
 void
 qdb_routed_shmem_startup(void)
 {
 	bool		found;
-	Roster	   *memory = ShmemInitStruct("quantadb routed sessions", roster_size(), &found);
+	SessionList *memory = ShmemInitStruct("quantadb routed sessions", session_list_size(), &found);
 
 	if (!found)
-		memset(memory, 0, roster_size());
-	roster = memory;
+		memset(memory, 0, session_list_size());
+	sessions = memory;
 }
 
-/* on_shmem_exit: the last transaction has ended by then. */
+/* An on_shmem_exit callback, so it runs after the last transaction has ended. */
 static void
-leave_roster(int code, Datum arg)
+unregister_session(int code, Datum arg)
 {
 	own->pid = 0;
 }
@@ -83,19 +84,22 @@ leave_roster(int code, Datum arg)
 void
 qdb_register_routed_session(void)
 {
-	own = &roster->entries[MyProc - ProcGlobal->allProcs];
+	own = &sessions->entries[MyProc - ProcGlobal->allProcs];
 	own->client_pid = (pid_t) qdb_route_hello->client_pid;
 	own->link = qdb_route_hello->link.id;
 	own->member = qdb_route_hello->member;
-	own->tls = qdb_route_hello->shown_certificate.length > 0;
+	own->tls = qdb_route_hello->server_certificate.length > 0;
 	own->moved = qdb_route_hello->resumes;
 	own->busy = false;
 	pg_write_barrier();
 	own->pid = MyProcPid;
-	on_shmem_exit(leave_roster, 0);
+	on_shmem_exit(unregister_session, 0);
 }
 
-/* Returns how many moved sessions their clients know by this ID, and the backend of one of them. */
+/*
+ * Returns the number of moved sessions whose clients know them by this PID, and sets *backend for one
+ * of them.
+ */
 int
 qdb_find_moved_session(pid_t client_pid, pid_t *backend)
 {
@@ -103,10 +107,10 @@ qdb_find_moved_session(pid_t client_pid, pid_t *backend)
 
 	for (int i = 0; client_pid != 0 && i < MaxBackends; i++)
 	{
-		pid_t		pid = roster->entries[i].pid;
+		pid_t		pid = sessions->entries[i].pid;
 
 		pg_read_barrier();
-		if (pid != 0 && roster->entries[i].client_pid == client_pid)
+		if (pid != 0 && sessions->entries[i].client_pid == client_pid)
 		{
 			*backend = pid;
 			matches++;
@@ -116,7 +120,7 @@ qdb_find_moved_session(pid_t client_pid, pid_t *backend)
 }
 
 static void
-wait_a_moment(void)
+wait_briefly(void)
 {
 	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 5, PG_WAIT_EXTENSION);
 	ResetLatch(MyLatch);
@@ -124,15 +128,15 @@ wait_a_moment(void)
 }
 
 /*
- * Where only the link broke, its backend may still be on its way to a commit.  It ends only when a
- * quorum has what it committed (api/commit.c).
+ * If only the link was broken, its backend may still be about to commit.  Terminate it and wait.  It
+ * exits only once a quorum has its commits (api/commit.c).
  */
 void
 qdb_end_former_backend(uint64 link)
 {
 	for (int i = 0; i < MaxBackends; i++)
 	{
-		volatile Entry *entry = &roster->entries[i];
+		volatile Entry *entry = &sessions->entries[i];
 		pid_t		pid = entry->pid;
 
 		pg_read_barrier();
@@ -140,10 +144,10 @@ qdb_end_former_backend(uint64 link)
 			continue;
 		(void) kill(pid, SIGTERM);
 		while (entry->pid == pid)
-			wait_a_moment();
+			wait_briefly();
 	}
 
-	/* The death of the postmaster also ends that wait for a quorum. */
+	/* Postmaster death also interrupts that wait for a quorum. */
 	if (!PostmasterIsAliveInternal())
 		proc_exit(1);
 }
@@ -151,10 +155,13 @@ qdb_end_former_backend(uint64 link)
 static bool
 is_draining(void)
 {
-	return roster->drainer != 0 && roster->drainer == qdb_shared->workers.coordinator_pid;
+	return sessions->drainer != 0 && sessions->drainer == qdb_shared->workers.coordinator_pid;
 }
 
-/* During a handover the statement waits here, until the seat is kept or the session is dismissed. */
+/*
+ * During a switchover, a new transaction waits here until the switchover is canceled or the session is
+ * terminated.
+ */
 void
 qdb_become_busy(void)
 {
@@ -166,7 +173,7 @@ qdb_become_busy(void)
 			return;
 		own->busy = false;
 		while (is_draining())
-			wait_a_moment();
+			wait_briefly();
 	}
 }
 
@@ -189,13 +196,13 @@ qdb_become_idle(void)
 bool
 qdb_drain_routed(bool drain)
 {
-	roster->drainer = drain ? MyProcPid : 0;
+	sessions->drainer = drain ? MyProcPid : 0;
 	pg_memory_barrier();
 	for (int i = 0; i < MaxBackends; i++)
 	{
-		pid_t		pid = roster->entries[i].pid;
+		pid_t		pid = sessions->entries[i].pid;
 
-		if (pid != 0 && roster->entries[i].busy && !qdb_awaits_promotion(pid))
+		if (pid != 0 && sessions->entries[i].busy && !qdb_awaits_promotion(pid))
 			return false;
 	}
 	return true;
@@ -205,12 +212,12 @@ Datum
 qdb_sql_routed_sessions(PG_FUNCTION_ARGS)
 {
 	ReturnSetInfo *rows = (ReturnSetInfo *) fcinfo->resultinfo;
-	const QdbState *state = roster != NULL ? qdb_copy_state() : NULL;
+	const QdbState *state = sessions != NULL ? qdb_copy_state() : NULL;
 
 	InitMaterializedSRF(fcinfo, 0);
 	for (int i = 0; state != NULL && i < MaxBackends; i++)
 	{
-		Entry		entry = roster->entries[i];
+		Entry		entry = sessions->entries[i];
 		const QdbMember *member = qdb_member_by_id(state, entry.member);
 		Datum		values[] = {Int32GetDatum(entry.pid), 0, BoolGetDatum(entry.tls), BoolGetDatum(entry.moved)};
 		bool		nulls[] = {false, member == NULL, false, false};
@@ -228,7 +235,7 @@ Datum
 qdb_sql_router(PG_FUNCTION_ARGS)
 {
 	ReturnSetInfo *rows = (ReturnSetInfo *) fcinfo->resultinfo;
-	pid_t		pid = roster != NULL ? qdb_router_pid() : 0;
+	pid_t		pid = sessions != NULL ? qdb_router_pid() : 0;
 	Datum		values[1 + QDB_ROUTER_NCOUNTS] = {Int32GetDatum(pid)};
 	bool		nulls[1 + QDB_ROUTER_NCOUNTS] = {false};
 

@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * settings.c
- *		Pack the settings of a session, and set them again in another backend.
+ *		Serialize the settings of a session, and restore them in another backend.
  *
- * An entry is three strings: name, value, and "context role".  Each setting keeps the rights with
- * which it was set, so a session gains none by moving.
+ * An entry is three strings: name, value, and "context role".  Each setting is restored with the
+ * privileges that it was set with, so a session gains no privileges by moving.
  *
  * Defaults come first, and have their source as a third number.  They are the values that RESET
  * returns to: those from ALTER ROLE and ALTER DATABASE as of the login, and those from the server's
@@ -19,10 +19,10 @@
 #include "server/settings.h"
 #include "utils/memutils.h"
 
-/* Set last, in this order: the first resets the second. */
+/* These are set last, and in this order, because the first resets the second. */
 static const char *const identities[] = {"session_authorization", "role"};
 
-/* Settings whose default is carried whatever its source. */
+/* Settings whose default is preserved regardless of its source. */
 static const char *const semantic[] = {
 	"array_nulls", "backslash_quote", "bytea_output", "client_encoding", "DateStyle", "default_table_access_method",
 	"default_text_search_config", "default_transaction_deferrable", "default_transaction_isolation", "extra_float_digits",
@@ -46,8 +46,8 @@ static bool
 is_settable(const struct config_generic *setting)
 {
 	/*
-	 * RESET ALL spares the identities, the seed, and the modes of one
-	 * transaction.
+	 * GUC_NO_RESET_ALL marks the identities, the seed, and the transaction
+	 * modes.
 	 */
 	return setting->context >= PGC_SUSET && ((setting->flags & GUC_NO_RESET_ALL) == 0 || strcmp(setting->name, "role") == 0);
 }
@@ -59,11 +59,15 @@ has_role_default(const struct config_generic *setting)
 }
 
 static bool
-carries_default(const struct config_generic *setting)
+preserves_default(const struct config_generic *setting)
 {
 	if (!is_settable(setting))
 		return false;
-	/* A custom setting stays defined, and empty, once a session has named it. */
+
+	/*
+	 * A custom setting stays defined, with an empty value, once a session has
+	 * set it.
+	 */
 	if (has_role_default(setting) ||
 		((setting->flags & GUC_CUSTOM_PLACEHOLDER) != 0 && setting->reset_source <= PGC_S_DYNAMIC_DEFAULT))
 		return true;
@@ -126,7 +130,10 @@ pack_one(StringInfo packed, struct config_generic *setting)
 	appendStringInfo(packed, "%s%c%s%c%d %u%c", setting->name, 0, value != NULL ? value : "", 0, context, role, 0);
 }
 
-/* Between transactions, or just before a commit: the settings as they will be after it. */
+/*
+ * Serializes the settings as they will be after the current transaction.  Call this between
+ * transactions or just before a commit.
+ */
 void
 qdb_pack_settings(StringInfo packed)
 {
@@ -135,7 +142,7 @@ qdb_pack_settings(StringInfo packed)
 
 	for (int i = 0; i < n; i++)
 	{
-		if (carries_default(all[i]))
+		if (preserves_default(all[i]))
 			pack_default(packed, all[i]);
 	}
 	for (int i = 0; i < n; i++)
@@ -150,13 +157,19 @@ qdb_pack_settings(StringInfo packed)
 static void
 reset_one(const struct config_generic *setting)
 {
-	/* The fence sets that one itself where nobody may write. */
+	/*
+	 * Fencing sets default_transaction_read_only itself on a node that must
+	 * not write.
+	 */
 	if (setting->source == PGC_S_SESSION && strcmp(setting->name, "default_transaction_read_only") != 0)
 		(void) set_config_option_ext(setting->name, NULL, setting->scontext, PGC_S_SESSION, setting->srole,
 									 GUC_ACTION_SET, true, ERROR, false);
 }
 
-/* Takes back what a login trigger has set here: the session brings what it has kept of that. */
+/*
+ * Undoes the settings of a login trigger on this server.  Those that the session still had are
+ * restored with its other settings.
+ */
 void
 qdb_reset_settings(void)
 {
@@ -172,7 +185,7 @@ qdb_reset_settings(void)
 	}
 }
 
-/* During authentication. */
+/* Called during authentication. */
 void
 qdb_save_server_defaults(void)
 {
@@ -209,8 +222,8 @@ server_default(const char *name)
 	}
 
 	/*
-	 * It was not defined then: a custom setting, or one of a library that was
-	 * loaded since.
+	 * The setting was not defined then: it is a custom setting, or belongs to
+	 * a library that was loaded later.
 	 */
 	return (Entry)
 	{
@@ -237,7 +250,10 @@ has_this_default(struct config_generic *setting, const Entry *entry)
 		(setting->reset_source == entry->source || (setting->reset_source < PGC_S_GLOBAL && entry->source < PGC_S_GLOBAL));
 }
 
-/* An unchanged default is left alone: PostgreSQL takes some from its files without checking them. */
+/*
+ * Skips an unchanged default, because PostgreSQL accepts some values from its configuration files
+ * without checking them.
+ */
 static void
 set_default(const Entry *entry)
 {
@@ -251,7 +267,10 @@ set_default(const Entry *entry)
 								 entry->role, GUC_ACTION_SET, true, ERROR, false);
 }
 
-/* A custom setting that was named and has no default.  An empty one would be given to its library. */
+/*
+ * Is this a custom setting that exists but has no default?  An empty default would be passed to its
+ * library when that is loaded.
+ */
 static bool
 is_only_named(const Entry *entry)
 {
@@ -308,13 +327,13 @@ restore_defaults(List *defaults)
 
 		if (!is_only_named(entry))
 			set_default(entry);
-		else if (qdb_look_up_setting(entry->name) == NULL)	/* creates it, and
-															 * assigns nothing */
+		else if (qdb_look_up_setting(entry->name) == NULL)	/* creates the
+															 * placeholder only */
 			(void) set_config_option(entry->name, "", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SET, false, ERROR, false);
 	}
 }
 
-/* NULL at the end. */
+/* Returns NULL after the last entry. */
 static Entry *
 take_entry(QdbBytes *packed)
 {
@@ -334,7 +353,7 @@ take_entry(QdbBytes *packed)
 	return entry;
 }
 
-/* Returns false if there were no defaults: a server of 0.2.0 sends none. */
+/* Returns false if there were no defaults.  A server running 0.2.0 sends none. */
 bool
 qdb_unpack_settings(QdbBytes packed)
 {
@@ -353,7 +372,10 @@ qdb_unpack_settings(QdbBytes packed)
 	return defaults != NIL;
 }
 
-/* The client may have been told values that went with a lost transaction. */
+/*
+ * Sends all reported parameters, because the client may have received values that were set in a lost
+ * transaction.
+ */
 void
 qdb_report_parameters(void)
 {
@@ -367,7 +389,7 @@ qdb_report_parameters(void)
 
 		if (value == NULL || all[i]->context == PGC_INTERNAL)
 			continue;
-		pq_beginmessage(&message, 'S');
+		pq_beginmessage(&message, QDB_MSG_PARAMETER_STATUS);
 		pq_sendstring(&message, all[i]->name);
 		pq_sendstring(&message, value);
 		pq_endmessage(&message);

@@ -1,11 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * signal.c
- *		pg_cancel_backend() and pg_terminate_backend() reach a session that has moved.
+ *		Make pg_cancel_backend() and pg_terminate_backend() reach a session that has moved.
  *
- * Some drivers cancel a statement from a second connection, with the process ID that the first one
+ * Some drivers cancel a statement from a second connection, using the process ID that the first one
  * got at login.  Built-in functions have no hook, so the call is redirected in the initialized
- * expression.  Only queries without FROM are changed: an ID from pg_stat_activity is a real one.
+ * expression.  Only queries without FROM are changed, because an ID from pg_stat_activity needs no
+ * translation.
  *
  *-------------------------------------------------------------------------
  */
@@ -33,7 +34,7 @@ translate_pid(FunctionCallInfo fcinfo)
 	fcinfo->args[0].value = Int32GetDatum(moved);
 }
 
-/* A constant argument is stored only once, so it is put back after the call. */
+/* A constant argument is initialized only once, so restore it after the call. */
 static Datum
 signal_session(PG_FUNCTION_ARGS)
 {
@@ -52,7 +53,7 @@ qdb_is_signal_function(Oid function)
 	return function == F_PG_CANCEL_BACKEND || function == F_PG_TERMINATE_BACKEND;
 }
 
-/* After the executor has started a query that calls one of these functions. */
+/* Called after ExecutorStart for a query that calls one of these functions. */
 void
 qdb_redirect_signals(PlanState *plan)
 {

@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * signature.c
- *		A prepared statement keeps its parameter types and its result type when the session moves.
+ *		Preserve the parameter types and result type of a prepared statement when its session moves.
  *
- * PostgreSQL resolves both once, and clients that use the binary format rely on that.  The next
- * backend would resolve them from the current tables.  So each backend sends the signature of a
- * statement when it is prepared, and the router gives it to the next one.
+ * PostgreSQL resolves both once, and clients that use the binary format rely on that.  A new backend
+ * would resolve them from the current table definitions.  So each backend sends the signature of a
+ * statement when it is prepared, and the router passes it to the next backend.
  *
  *-------------------------------------------------------------------------
  */
@@ -37,7 +37,10 @@ static post_parse_analyze_hook_type next_analyze;
 /* In reverse order: the last one is being prepared. */
 static List *expected = NIL;
 
-/* The same bytes can be another statement under another encoding or rule for backslashes. */
+/*
+ * The same bytes can be a different statement under another client_encoding or
+ * standard_conforming_strings.
+ */
 static uint64
 hash_syntax(const char *source, const Query *query)
 {
@@ -75,7 +78,7 @@ hash_result(const char *source, const Query *query)
 }
 
 static void
-tell_signature(const Oid *types, int ntypes, uint64 result_hash)
+send_signature(const Oid *types, int ntypes, uint64 result_hash)
 {
 	QdbNote		note = {.kind = QDB_NOTE_SIGNATURE};
 	StringInfoData signature;
@@ -91,7 +94,7 @@ tell_signature(const Oid *types, int ntypes, uint64 result_hash)
 	pfree(signature.data);
 }
 
-/* An error leaves the statement unprepared.  It is for those that invalidate_result cannot reach. */
+/* For statements that invalidate_result cannot handle, raises an error, which leaves them unprepared. */
 static void
 compare_result(Expected *statement, const Query *query, uint64 result_hash)
 {
@@ -114,10 +117,10 @@ post_analyze(QDB_POST_ANALYZE_PARAMS)
 	if (expected != NIL)
 		compare_result(llast(expected), query, hash_result(pstate->p_sourcetext, query));
 	else if (qdb_is_serving())
-		tell_signature(types, ntypes, hash_result(pstate->p_sourcetext, query));
+		send_signature(types, ntypes, hash_result(pstate->p_sourcetext, query));
 }
 
-/* Reads the router's notes for as many statements. */
+/* Reads the SIGNATURE notes for count statements. */
 void
 qdb_receive_signatures(uint32 count)
 {
@@ -162,8 +165,8 @@ qdb_restore_parameter_types(PrepareStmt *prepare)
 }
 
 /*
- * Gives the statement a result type that no query has.  PostgreSQL then raises its own "cached plan
- * must not change result type", which drivers recognize.
+ * Gives the statement a result type that matches no query.  PostgreSQL then raises its own "cached
+ * plan must not change result type", which drivers recognize.
  */
 static void
 invalidate_result(const char *name)
@@ -182,7 +185,7 @@ invalidate_result(const char *name)
 	source->is_valid = false;
 }
 
-/* The turn that prepared a statement again has ended. */
+/* Called at the end of each request that prepares a statement again. */
 void
 qdb_finish_restored_statement(void)
 {

@@ -1,9 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * client_tls.c
- *		TLS for the router's clients, by the settings that PostgreSQL has for its own.
+ *		TLS for the router's clients, configured by PostgreSQL's ssl_* parameters.
  *
- * PostgreSQL keeps its context to itself, and from 19 on a background worker has none.
+ * PostgreSQL does not export its SSL context, and in version 19 and later a background worker has
+ * none.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,7 +20,7 @@
 
 static SSL_CTX *current = NULL;
 
-/* NULL: it is empty, or this version has no such setting. */
+/* Returns NULL if the parameter is empty or does not exist in this PostgreSQL version. */
 static const char *
 setting(const char *name)
 {
@@ -52,9 +53,9 @@ use_algorithms(SSL_CTX *context)
 	return ok && SSL_CTX_set_num_tickets(context, 0);
 }
 
-/* A client need not show a certificate, but one that it shows has to be good. */
+/* A client certificate is optional, but must be valid if it is presented. */
 static bool
-use_authorities(SSL_CTX *context)
+use_client_cas(SSL_CTX *context)
 {
 	if (!qdb_has_client_cas())
 		return true;
@@ -63,7 +64,7 @@ use_authorities(SSL_CTX *context)
 	return qdb_load_client_cas(SSL_CTX_get_cert_store(context));
 }
 
-/* The hook knows how to get the passphrase; told of a reload, it asks nobody at a terminal. */
+/* The hook installs the passphrase callback.  In reload mode, it does not prompt on a terminal. */
 static bool
 use_certificate(SSL_CTX *context)
 {
@@ -81,7 +82,7 @@ choose_protocol(SSL *ssl, const uint8 **out, uint8 *out_length, const uint8 *in,
 		SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 
-/* At the start and at each reload.  Where the files cannot be used, the last good ones stay. */
+/* Called at startup and at each reload.  If the files are unusable, the previous context remains in use. */
 void
 qdb_load_client_tls(void)
 {
@@ -91,7 +92,7 @@ qdb_load_client_tls(void)
 	if (!EnableSSL)
 		return;
 	fresh = SSL_CTX_new(TLS_server_method());
-	if (fresh != NULL && use_certificate(fresh) && use_algorithms(fresh) && use_authorities(fresh))
+	if (fresh != NULL && use_certificate(fresh) && use_algorithms(fresh) && use_client_cas(fresh))
 	{
 		SSL_CTX_set_alpn_select_cb(fresh, choose_protocol, NULL);
 		SSL_CTX_free(current);

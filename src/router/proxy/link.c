@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * link.c
- *		Find the server for a session, and bring a link to it up.
+ *		Choose the server for a session, and establish a link to it.
  *
- * A link to a new primary begins when its seat is granted, so that the backend's start and the
- * handshake are over when the seat opens.
+ * The router connects to a new primary as soon as it is elected, so that backend startup and the TLS
+ * handshake are complete by the time it accepts writes.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,19 +17,19 @@
 
 #include "net/tls.h"
 
-#define CALL_US			INT64CONST(3000000)
-#define PROBES			5		/* the crash cycle also ends processes that
-								 * would answer one */
+#define CONNECT_US		INT64CONST(3000000)
+#define PROBES			5		/* a crash restart also kills the processes
+								 * that would answer a probe */
 #define RETRY_US		INT64CONST(20000)
 #define MAX_RETRY_US	INT64CONST(500000)
 
-/* Which of a member's addresses is tried, by its place. */
-static uint32 address_turn[QDB_MAX_MEMBERS];
+/* For each member, the index of the address to try. */
+static uint32 address_index[QDB_MAX_MEMBERS];
 static struct sockaddr_storage first_address[QDB_MAX_MEMBERS];
 
-/* In the list of members; -1: it is none. */
+/* Returns the index in the member list, or -1 if there is no such member. */
 static int
-place_of(uint64 id)
+member_slot(uint64 id)
 {
 	const QdbMember *member = qdb_member_by_id(&qdb_router_state.state, id);
 
@@ -37,52 +37,52 @@ place_of(uint64 id)
 }
 
 static void
-note_obstacle(QdbSession *session, const char *why)
+set_last_failure(QdbSession *session, const char *why)
 {
 	char	   *copy = pstrdup(why);
 
-	if (session->obstacle != NULL)
-		pfree(session->obstacle);
-	session->obstacle = copy;
+	if (session->last_failure != NULL)
+		pfree(session->last_failure);
+	session->last_failure = copy;
 }
 
 void
 qdb_close_link(QdbSession *session)
 {
 	QdbLink    *link = &session->link;
-	int			place = place_of(link->member);
+	int			slot = member_slot(link->member);
 
-	if (link->stage != QDB_LINK_NONE && place >= 0)
-		session->avoided |= 1U << place;
+	if (link->stage != QDB_LINK_NONE && slot >= 0)
+		session->avoided |= 1U << slot;
 	qdb_socket_close(&link->socket);
 	link->stage = QDB_LINK_NONE;
 	link->probes = 0;
 	link->deadline_us = qdb_router_now_us + Min(RETRY_US * session->tries, MAX_RETRY_US);
 }
 
-/* A client that was asked for its password cannot be asked again by another server. */
+/* Once a server has started authenticating the client, the login cannot continue on another server. */
 static void
 fail_link(QdbSession *session, const char *why)
 {
-	int			place = place_of(session->link.member);
+	int			slot = member_slot(session->link.member);
 
-	if (session->link.stage == QDB_LINK_CALLING && place >= 0 && !session->link.probes)
-		address_turn[place] = session->link.address_turn + 1;
+	if (session->link.stage == QDB_LINK_CONNECTING && slot >= 0 && !session->link.probes)
+		address_index[slot] = session->link.address_index + 1;
 	session->tries += !session->link.probes;
-	note_obstacle(session, why);
+	set_last_failure(session, why);
 	qdb_close_link(session);
 	if (session->stage == QDB_CLIENT_LOGIN && session->asked)
-		qdb_refuse_session(session, "57P03", "lost connection to the server during authentication", session->obstacle, "Try connecting again.");
+		qdb_refuse_session(session, "57P03", "lost connection to the server during authentication", session->last_failure, "Try connecting again.");
 }
 
 static void
-call(QdbSession *session)
+start_connect(QdbSession *session)
 {
 	static const char options[] = QDB_ROUTE_OPTION "\0on\0";
 	QdbLink    *link = &session->link;
 
-	link->stage = QDB_LINK_CALLING;
-	link->deadline_us = qdb_router_now_us + CALL_US;
+	link->stage = QDB_LINK_CONNECTING;
+	link->deadline_us = qdb_router_now_us + CONNECT_US;
 	if (!qdb_socket_connect(&link->socket, &link->address, session))
 	{
 		fail_link(session, strerror(errno));
@@ -94,17 +94,21 @@ call(QdbSession *session)
 }
 
 /*
- * A backend that crashes and one that is killed with its whole server both end without a word.  Only
- * after a crash does the postmaster still answer, and then the statement may be the cause.
+ * The connection closes without a message both if the backend crashes and if the whole server is
+ * killed.  The postmaster still answers only after a backend crash, and then the statement may have
+ * caused it.
  */
 void
 qdb_probe_server(QdbSession *session)
 {
 	session->link.probes = PROBES;
-	call(session);
+	start_connect(session);
 }
 
-/* Replicas take turns; where none will do, the primary reads. */
+/*
+ * Chooses replicas round-robin.  Returns -1 if none is suitable, and the session then reads on the
+ * primary.
+ */
 static int
 choose_replica(QdbSession *session)
 {
@@ -112,10 +116,10 @@ choose_replica(QdbSession *session)
 
 	for (uint32 i = 0; i < qdb_router_state.state.nmembers; i++)
 	{
-		uint32		place = next++ % qdb_router_state.state.nmembers;
+		uint32		slot = next++ % qdb_router_state.state.nmembers;
 
-		if (qdb_router_state.ways[place].replica && (session->avoided & 1U << place) == 0)
-			return place;
+		if (qdb_router_state.routes[slot].replica && (session->avoided & 1U << slot) == 0)
+			return slot;
 	}
 	session->avoided = 0;
 	return -1;
@@ -127,38 +131,38 @@ qdb_open_link(QdbSession *session)
 	const QdbState *state = &qdb_router_state.state;
 	const QdbGrant *grant = state->seat_released ? NULL : qdb_current_grant(state);
 	QdbLink    *link = &session->link;
-	int			place = session->reads_only ? choose_replica(session) : -1;
+	int			slot = session->read_only ? choose_replica(session) : -1;
 	const QdbAddresses *addresses;
 
-	if (place < 0 && (grant == NULL || (place = place_of(grant->holder)) < 0))
+	if (slot < 0 && (grant == NULL || (slot = member_slot(grant->holder)) < 0))
 	{
-		note_obstacle(session, "The cluster has no primary.");
+		set_last_failure(session, "The cluster has no primary.");
 		return;
 	}
-	addresses = &qdb_router_state.ways[place].addresses;
-	link->member = state->members[place].id;
-	link->epoch = session->reads_only ? 0 : grant->epoch;
-	if (addresses->n == 0 || state->members[place].sql_port == 0)
+	addresses = &qdb_router_state.routes[slot].addresses;
+	link->member = state->members[slot].id;
+	link->epoch = session->read_only ? 0 : grant->epoch;
+	if (addresses->n == 0 || state->members[slot].sql_port == 0)
 	{
-		session->avoided |= 1U << place;
+		session->avoided |= 1U << slot;
 		fail_link(session, "The quantadb.advertise_host of the server could not be resolved, or is not in its listen_addresses.");
 		return;
 	}
-	if (memcmp(&first_address[place], &addresses->list[0], sizeof(first_address[place])) != 0)
-		address_turn[place] = 0;
-	first_address[place] = addresses->list[0];
-	link->address_turn = address_turn[place];
-	link->address = addresses->list[link->address_turn % addresses->n];
-	qdb_set_port(&link->address, state->members[place].sql_port);
-	call(session);
+	if (memcmp(&first_address[slot], &addresses->list[0], sizeof(first_address[slot])) != 0)
+		address_index[slot] = 0;
+	first_address[slot] = addresses->list[0];
+	link->address_index = address_index[slot];
+	link->address = addresses->list[link->address_index % addresses->n];
+	qdb_set_port(&link->address, state->members[slot].sql_port);
+	start_connect(session);
 }
 
 bool
-qdb_link_is_silent(const QdbSession *session)
+qdb_link_timed_out(const QdbSession *session)
 {
-	int			place = place_of(session->link.member);
+	int			slot = member_slot(session->link.member);
 
-	return place < 0 || qdb_router_state.ways[place].silent;
+	return slot < 0 || qdb_router_state.routes[slot].timed_out;
 }
 
 bool
@@ -168,11 +172,11 @@ qdb_link_is_stale(const QdbSession *session)
 
 	if (link->stage == QDB_LINK_NONE || link->probes)
 		return false;
-	return session->reads_only ? qdb_link_is_silent(session) : link->epoch != qdb_router_state.state.epoch;
+	return session->read_only ? qdb_link_timed_out(session) : link->epoch != qdb_router_state.state.epoch;
 }
 
 static void
-await_greeting(QdbSession *session)
+start_handshake(QdbSession *session)
 {
 	QdbSocket  *socket = &session->link.socket;
 	const char *why;
@@ -180,7 +184,7 @@ await_greeting(QdbSession *session)
 
 	if (session->link.probes)
 	{
-		session->turn.crashed = true;
+		session->request.crashed = true;
 		qdb_close_link(session);
 	}
 	else if (socket->in.length != 1 || socket->in.data[0] != QDB_NOTE)
@@ -199,7 +203,7 @@ await_greeting(QdbSession *session)
 }
 
 static void
-judge_server(QdbSession *session)
+verify_server(QdbSession *session)
 {
 	const QdbState *state = &qdb_router_state.state;
 	const QdbMember *member = qdb_member_by_id(state, session->link.member);
@@ -246,8 +250,9 @@ pack_chain(const SSL *tls, QdbBuffer *packed)
 }
 
 /*
- * The handshake has shown who both ends are.  Where the link stays in this machine, more TLS hides nothing
- * of a client that has none.  A member's address may also lead back to it through a gateway.
+ * The handshake has authenticated both ends.  If the link stays on this machine and the client does
+ * not use TLS, further encryption protects nothing.  Compare the socket addresses too, because a
+ * member's own address may be routed through a gateway.
  */
 static bool
 needs_no_tls(const QdbSession *session)
@@ -265,7 +270,7 @@ needs_no_tls(const QdbSession *session)
 }
 
 static void
-say_hello(QdbSession *session)
+send_hello(QdbSession *session)
 {
 	QdbLink    *link = &session->link;
 	const SSL  *tls = session->client.ssl;
@@ -277,15 +282,15 @@ say_hello(QdbSession *session)
 		getnameinfo((struct sockaddr *) &session->address, qdb_address_size(&session->address), hello->host, sizeof(hello->host),
 					hello->port, sizeof(hello->port), NI_NUMERICHOST | NI_NUMERICSERV) != 0)
 		elog(ERROR, "could not generate a connection ID or format the client address");
-	hello->host[strcspn(hello->host, "%")] = '\0';	/* names an interface of
-													 * this machine */
+	hello->host[strcspn(hello->host, "%")] = '\0';	/* the zone is valid only
+													 * on this machine */
 	link->name.id |= 1;
 	hello->member = qdb_router_state.self;
 	hello->incarnation = qdb_router_state.incarnation;
 	strlcpy(hello->name, qdb_router_state.name, sizeof(hello->name));
 	hello->epoch = link->epoch;
 	hello->link = link->name;
-	hello->shown_certificate = pack_certificate(tls != NULL ? SSL_get_certificate(tls) : NULL);
+	hello->server_certificate = pack_certificate(tls != NULL ? SSL_get_certificate(tls) : NULL);
 	hello->client_certificate = pack_certificate(tls != NULL ? SSL_get0_peer_certificate(tls) : NULL);
 	hello->parameters = qdb_buffer_bytes(&session->parameters);
 	hello->resumes = session->stage == QDB_CLIENT_SERVED;
@@ -293,7 +298,7 @@ say_hello(QdbSession *session)
 	hello->ticket = session->ticket;
 	hello->former = session->former;
 	hello->committed = session->committed;
-	if (!session->reads_only)
+	if (!session->read_only)
 		hello->doubt = session->doubt;
 	hello->version2 = link->version2;
 	pack_chain(tls, &chain);
@@ -302,13 +307,13 @@ say_hello(QdbSession *session)
 	hello->seen = session->seen;
 	qdb_buffer_add_note(&link->socket.out, &note);
 	qdb_buffer_clear(&chain);
-	OPENSSL_free(unconstify(uint8 *, hello->shown_certificate.data));
+	OPENSSL_free(unconstify(uint8 *, hello->server_certificate.data));
 	OPENSSL_free(unconstify(uint8 *, hello->client_certificate.data));
 	link->stage = QDB_LINK_LOGIN;
 }
 
 static void
-take_refusal(QdbSession *session, QdbBytes error)
+handle_login_error(QdbSession *session, QdbBytes error)
 {
 	const char *sqlstate = qdb_error_field(error, 'C');
 	bool		resumes = session->stage == QDB_CLIENT_SERVED;
@@ -320,13 +325,13 @@ take_refusal(QdbSession *session, QdbBytes error)
 		qdb_refuse_move(session, error);
 	else
 	{
-		qdb_buffer_add_message(&session->client.out, 'E', error.data, error.length);
+		qdb_buffer_add_message(&session->client.out, QDB_MSG_ERROR, error.data, error.length);
 		qdb_end_session(session);
 	}
 }
 
 static void
-take_login_note(QdbSession *session, QdbBytes body)
+handle_login_note(QdbSession *session, QdbBytes body)
 {
 	QdbLink    *link = &session->link;
 	QdbNote		note;
@@ -338,7 +343,7 @@ take_login_note(QdbSession *session, QdbBytes body)
 	else
 	{
 		link->stage = QDB_LINK_UP;
-		link->turns = 0;
+		link->requests_done = 0;
 		link->position = note.welcome.position;
 		session->former = link->name.id;
 		session->tries = 0;
@@ -348,21 +353,21 @@ take_login_note(QdbSession *session, QdbBytes body)
 }
 
 static void
-take_login_message(QdbSession *session, QdbMessage *message)
+handle_login_message(QdbSession *session, QdbMessage *message)
 {
 	if (message->type == QDB_NOTE || !message->whole)
 	{
-		take_login_note(session, message->body);
+		handle_login_note(session, message->body);
 		return;
 	}
-	if (message->type == 'E')
+	if (message->type == QDB_MSG_ERROR)
 	{
-		take_refusal(session, message->body);
+		handle_login_error(session, message->body);
 		return;
 	}
-	if (message->type == 'K' && message->body.length == sizeof(session->cancel_key))
+	if (message->type == QDB_MSG_BACKEND_KEY_DATA && message->body.length == sizeof(session->cancel_key))
 	{
-		/* The client keeps the key of its first backend. */
+		/* The client keeps the cancel key of its first backend. */
 		memcpy(session->link.cancel_key, message->body.data, sizeof(session->cancel_key));
 		if (session->stage == QDB_CLIENT_LOGIN)
 			memcpy(session->cancel_key, message->body.data, sizeof(session->cancel_key));
@@ -373,28 +378,28 @@ take_login_message(QdbSession *session, QdbMessage *message)
 	qdb_buffer_add_message(&session->client.out, message->type, message->body.data, message->body.length);
 }
 
-/* The client and the backend talk about the password; what else the client has sent waits. */
+/* Relays the authentication exchange.  Any other messages from the client stay queued. */
 static void
 relay_login(QdbSession *session)
 {
 	QdbSocket  *server = &session->link.socket;
-	QdbBuffer  *said = &session->client.in;
+	QdbBuffer  *input = &session->client.in;
 	QdbMessage	message;
 
 	while (session->link.stage == QDB_LINK_LOGIN && qdb_peek_message(qdb_buffer_bytes(&server->in), &message))
 	{
-		take_login_message(session, &message);
+		handle_login_message(session, &message);
 		qdb_buffer_drop(&server->in, message.size);
 	}
 	while (session->link.stage == QDB_LINK_LOGIN && session->stage == QDB_CLIENT_LOGIN && session->asked &&
-		   qdb_peek_message(qdb_buffer_bytes(said), &message) && message.type == 'p' && message.whole)
+		   qdb_peek_message(qdb_buffer_bytes(input), &message) && message.type == QDB_MSG_PASSWORD && message.whole)
 	{
-		qdb_buffer_add(&server->out, said->data, message.size);
-		qdb_buffer_drop(said, message.size);
+		qdb_buffer_add(&server->out, input->data, message.size);
+		qdb_buffer_drop(input, message.size);
 	}
 }
 
-/* Takes a link that is not up as far as it can go now. */
+/* Advances a link that is not yet established as far as possible without blocking. */
 void
 qdb_drive_link(QdbSession *session)
 {
@@ -406,32 +411,32 @@ qdb_drive_link(QdbSession *session)
 		fail_link(session, "The primary changed, or the replica became unreachable, while the router was connecting.");
 		link->deadline_us = 0;
 	}
-	if (link->stage == QDB_LINK_CALLING && link->socket.in.length > 0)
-		await_greeting(session);
-	if (link->stage == QDB_LINK_HANDSHAKE && qdb_socket_shake_hands(&link->socket))
-		judge_server(session);
-	if (link->stage == QDB_LINK_EARLY && (session->reads_only || (grant != NULL && grant->opened)))
-		say_hello(session);
+	if (link->stage == QDB_LINK_CONNECTING && link->socket.in.length > 0)
+		start_handshake(session);
+	if (link->stage == QDB_LINK_HANDSHAKE && qdb_socket_handshake(&link->socket))
+		verify_server(session);
+	if (link->stage == QDB_LINK_EARLY && (session->read_only || (grant != NULL && grant->opened)))
+		send_hello(session);
 	if (link->stage == QDB_LINK_LOGIN)
 		relay_login(session);
 	if (link->stage == QDB_LINK_NONE || link->stage == QDB_LINK_UP)
 		return;
-	if (link->socket.broken && link->probes > 1)
+	if (link->socket.read_closed && link->probes > 1)
 	{
 		link->probes--;
 		qdb_socket_close(&link->socket);
-		call(session);
+		start_connect(session);
 	}
-	else if (link->socket.broken)
-		fail_link(session, link->stage == QDB_LINK_CALLING ? "The router could not connect to the server's PostgreSQL port." :
+	else if (link->socket.read_closed)
+		fail_link(session, link->stage == QDB_LINK_CONNECTING ? "The router could not connect to the server's PostgreSQL port." :
 				  "The server closed the connection unexpectedly.");
-	else if (link->stage == QDB_LINK_CALLING && qdb_router_now_us > link->deadline_us)
+	else if (link->stage == QDB_LINK_CONNECTING && qdb_router_now_us > link->deadline_us)
 	{
 		/*
-		 * The packet has left, so a postmaster listens that is busy with its
-		 * crash cycle.
+		 * If the packet was sent, a postmaster is listening but is busy with
+		 * a crash restart.
 		 */
-		session->turn.crashed |= link->probes && link->socket.out.length == 0;
+		session->request.crashed |= link->probes && link->socket.out.length == 0;
 		fail_link(session, "The connection to the server's PostgreSQL port timed out.");
 	}
 	else if (qdb_router_now_us > link->deadline_us + AuthenticationTimeout * USECS_PER_SEC)

@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * loop.c
- *		The router's process and its loop.
+ *		The router process and its event loop.
  *
- * A primary becomes a standby through a crash cycle, which ends every child of the postmaster.  The
- * clients of that member shall stay, so the router is a grandchild: a background worker forks it
- * and ends.  It gives PostgreSQL's shared memory up, and ends with the postmaster.  Its own death
- * harms no database; the coordinator starts another.
+ * A primary becomes a standby through a crash restart, which terminates every child of the postmaster.
+ * That node's clients must stay connected, so the router is a grandchild: a background worker forks it
+ * and exits.  The router detaches from PostgreSQL's shared memory, and exits with the postmaster.  A
+ * crash of the router does not affect the database; the coordinator starts a new one.
  *
  *-------------------------------------------------------------------------
  */
@@ -33,24 +33,23 @@
 
 #include "net/listener.h"
 
-#define MAX_LISTENERS	16
-#define MAX_STRANGERS	1024	/* connections that have not logged in */
-#define STRANGER_BYTES	(64 * 1024)
-#define IDLE_MOVES		2		/* at a time, for sessions in which nobody
-								 * waits */
-#define ROUND_US		INT64CONST(100000)
-#define HURRIED_US		INT64CONST(10000)
-#define LISTEN_US		INT64CONST(1000000)
-#define LOGIN_HOLD_US	INT64CONST(3000000)
-#define LEAVING_US		INT64CONST(10000000)
+#define MAX_LISTENERS		16
+#define MAX_PENDING_LOGINS	1024	/* connections that have not logged in */
+#define LOGIN_INPUT_BYTES	(64 * 1024)
+#define IDLE_MOVES			2	/* concurrent moves of idle sessions */
+#define TICK_US				INT64CONST(100000)
+#define FAST_TICK_US		INT64CONST(10000)
+#define LISTEN_US			INT64CONST(1000000)
+#define LOGIN_HOLD_US		INT64CONST(3000000)
+#define CLOSING_US			INT64CONST(10000000)
 
 static QdbSocket listeners[MAX_LISTENERS];
 static int	nlisteners = 0;
-static QdbSocket board;
+static QdbSocket state_wakeup;
 static QdbSocket postmaster;
 static volatile sig_atomic_t stopping = false;
-static int64 next_round_us = 0;
-static int64 primary_heard_us;
+static int64 next_tick_us = 0;
+static int64 primary_seen_us;
 static int64 epoch_seen_us;
 
 static bool
@@ -59,7 +58,7 @@ waits_for_server(const QdbSession *session)
 	if (session->link.stage == QDB_LINK_UP)
 		return false;
 	return session->stage == QDB_CLIENT_LOGIN ? !session->asked :
-		session->stage == QDB_CLIENT_SERVED && session->turn.open && !session->abandoned;
+		session->stage == QDB_CLIENT_SERVED && session->request.open && !session->abandoned;
 }
 
 static bool
@@ -73,19 +72,19 @@ drop_client(QdbSession *session)
 {
 	qdb_end_session(session);
 	qdb_socket_close(&session->client);
-	session->stage = QDB_CLIENT_GONE;
+	session->stage = QDB_CLIENT_CLOSED;
 }
 
 /* A half-closed session ends when its backend does, or when a write to the client fails. */
 static bool
 has_hung_up(const QdbSession *session)
 {
-	if (session->stage == QDB_CLIENT_CANCELS)
-		return session->link.socket.broken;
-	return session->client.deaf || (session->client.broken && !session->half_closed);
+	if (session->stage == QDB_CLIENT_CANCELING)
+		return session->link.socket.read_closed;
+	return session->client.write_closed || (session->client.read_closed && !session->half_closed);
 }
 
-/* Does all that can be done for a session now. */
+/* Makes as much progress on a session as is possible without blocking. */
 static void
 advance(QdbSession *session)
 {
@@ -104,19 +103,22 @@ advance(QdbSession *session)
 			session->held_us = qdb_router_now_us;
 		if (may_try_link(session))
 			qdb_open_link(session);
-		next_round_us = Min(next_round_us, qdb_router_now_us + HURRIED_US);
+		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
 	}
 	qdb_socket_flush(server);
 	qdb_socket_flush(client);
 	if (has_hung_up(session))
 		qdb_end_session(session);
-	if (session->stage == QDB_CLIENT_LEAVING && client->out.length == 0)
+	if (session->stage == QDB_CLIENT_CLOSING && client->out.length == 0)
 		drop_client(session);
 
-	/* Nobody is read whose bytes would only pile up here. */
+	/*
+	 * Apply backpressure: stop reading from a socket whose data cannot be
+	 * forwarded.
+	 */
 	qdb_socket_watch(server, client->out.length < QDB_BACKLOG_BYTES || session->link.stage != QDB_LINK_UP);
-	qdb_socket_watch(client, session->stage != QDB_CLIENT_LEAVING && server->out.length < QDB_BACKLOG_BYTES &&
-					 client->in.length < (session->stage == QDB_CLIENT_SERVED ? QDB_WHOLE_BYTES : STRANGER_BYTES));
+	qdb_socket_watch(client, session->stage != QDB_CLIENT_CLOSING && server->out.length < QDB_BACKLOG_BYTES &&
+					 client->in.length < (session->stage == QDB_CLIENT_SERVED ? QDB_WHOLE_BYTES : LOGIN_INPUT_BYTES));
 }
 
 static void
@@ -127,16 +129,19 @@ serve(QdbSocket *socket, uint32 events)
 	if (socket->fd < 0)
 		return;
 	if (socket == &session->client && session->stage <= QDB_CLIENT_HANDSHAKE)
-		qdb_greet_client(session);
+		qdb_process_startup(session);
 	else if ((socket->events & EPOLLIN) != 0 && (events != EPOLLOUT || socket->wants_write) &&
 			 (socket == &session->client || session->link.stage != QDB_LINK_HANDSHAKE))
 		qdb_socket_read(socket);
 	advance(session);
 }
 
-/* Who opens connections without end pushes his own out. */
+/*
+ * At the limit, drops the oldest unauthenticated connection.  One from the same address is preferred,
+ * so that a flood displaces its own connections.
+ */
 static void
-make_room(const struct sockaddr_storage *address)
+limit_pending_logins(const struct sockaddr_storage *address)
 {
 	QdbSession *oldest = NULL;
 	QdbSession *oldest_same = NULL;
@@ -154,7 +159,7 @@ make_room(const struct sockaddr_storage *address)
 		if (qdb_same_client(&session->address, address))
 			oldest_same = session;
 	}
-	if (n >= MAX_STRANGERS)
+	if (n >= MAX_PENDING_LOGINS)
 		drop_client(oldest_same != NULL ? oldest_same : oldest);
 }
 
@@ -171,10 +176,10 @@ accept_client(QdbSocket *listener)
 		if (errno != EMFILE && errno != ENFILE)
 			return;
 		ereport(LOG, (errmsg("[router] could not accept new connection: %m")));
-		qdb_socket_watch(listener, false);	/* until listen_more */
+		qdb_socket_watch(listener, false);	/* until open_listeners runs again */
 		return;
 	}
-	make_room(&address);
+	limit_pending_logins(&address);
 	session = palloc0(sizeof(QdbSession));
 	session->address = address;
 	session->stage_us = qdb_router_now_us;
@@ -185,9 +190,12 @@ accept_client(QdbSocket *listener)
 	qdb_count_routed(QDB_ROUTER_ACCEPTED);
 }
 
-/* Where PostgreSQL listens: nobody reaches the router who is not meant to reach the server. */
+/*
+ * Listens on the same addresses as PostgreSQL, so that the router exposes the server on no additional
+ * network.
+ */
 static void
-listen_more(void)
+open_listeners(void)
 {
 	static int	fds[MAX_LISTENERS];
 	static bool complete = false;
@@ -206,8 +214,8 @@ listen_more(void)
 	for (int i = 0; i < nlisteners; i++)
 	{
 		if (i >= had)
-			(void) listen(fds[i], MAX_STRANGERS);	/* pools connect all at
-													 * once */
+			(void) listen(fds[i], MAX_PENDING_LOGINS);	/* pools connect in
+														 * bursts */
 		listeners[i].fd = fds[i];
 		qdb_socket_watch(&listeners[i], true);
 	}
@@ -215,7 +223,7 @@ listen_more(void)
 }
 
 static void
-take_news(void)
+refresh_state(void)
 {
 	static QdbRouterState fresh;
 	dlist_iter	iter;
@@ -226,7 +234,9 @@ take_news(void)
 							strcmp(fresh.state.cluster_id, qdb_router_state.state.cluster_id) != 0))
 		stopping = true;
 
-	/* After a crash cycle the coordinator goes through old states once more. */
+	/*
+	 * After a crash restart the coordinator replays old states; ignore those.
+	 */
 	if (fresh.state.journal_next < qdb_router_state.state.journal_next || fresh.state.epoch < qdb_router_state.state.epoch)
 		return;
 	if (fresh.key_generation != qdb_router_state.key_generation || fresh.boot != qdb_router_state.boot)
@@ -246,32 +256,33 @@ take_news(void)
 	if (fresh.state.epoch != qdb_router_state.state.epoch)
 		epoch_seen_us = qdb_router_now_us;
 	qdb_router_state = fresh;
-	next_round_us = 0;
+	next_tick_us = 0;
 }
 
-/* A member that is cut off sends newcomers away soon, so that they try the next host of their list. */
+/* An isolated node rejects new clients early, so that they try the next host in their list. */
 static bool
 has_waited_enough(const QdbSession *session)
 {
 	if (session->held_us == 0)
 		return false;
-	if (session->stage == QDB_CLIENT_LOGIN && session->link.stage <= QDB_LINK_CALLING &&
-		qdb_router_now_us - (session->reads_only ? session->held_us : Min(primary_heard_us, session->held_us)) > LOGIN_HOLD_US)
+	if (session->stage == QDB_CLIENT_LOGIN && session->link.stage <= QDB_LINK_CONNECTING &&
+		qdb_router_now_us - (session->read_only ? session->held_us : Min(primary_seen_us, session->held_us)) > LOGIN_HOLD_US)
 		return true;
 	return qdb_router_now_us - session->held_us > qdb_router_timeout_ms * INT64CONST(1000);
 }
 
 /*
- * A backend of the last primary gets a moment to say how far it came.  A member that is cut off hears
- * of no next primary: there silence decides, and soon for the holder of a lock that another may get.
+ * A backend of the previous primary gets a short time to report how far it got.  An isolated node does
+ * not learn of a new primary, so it relies on a timeout.  A session with an advisory lock gives up
+ * sooner, because another session may acquire that lock on the new primary.
  */
 static bool
 has_lost_server(const QdbSession *session)
 {
 	if (qdb_link_is_stale(session))
-		return !session->turn.open || !qdb_router_state.state.epoch_open || qdb_router_now_us - epoch_seen_us > ROUND_US;
-	return qdb_link_is_silent(session) && ((session->pins & QDB_PIN_LOCK) != 0 ||
-										   qdb_router_now_us - primary_heard_us > qdb_router_timeout_ms * INT64CONST(1000));
+		return !session->request.open || !qdb_router_state.state.epoch_open || qdb_router_now_us - epoch_seen_us > TICK_US;
+	return qdb_link_timed_out(session) && ((session->pins & QDB_PIN_LOCK) != 0 ||
+										   qdb_router_now_us - primary_seen_us > qdb_router_timeout_ms * INT64CONST(1000));
 }
 
 static void
@@ -279,7 +290,7 @@ check_session(QdbSession *session)
 {
 	int64		age = qdb_router_now_us - session->stage_us;
 
-	if (session->stage == QDB_CLIENT_LEAVING ? age > LEAVING_US :
+	if (session->stage == QDB_CLIENT_CLOSING ? age > CLOSING_US :
 		session->stage < QDB_CLIENT_SERVED && age > AuthenticationTimeout * USECS_PER_SEC)
 		drop_client(session);
 	else if (has_waited_enough(session))
@@ -295,11 +306,11 @@ check_session(QdbSession *session)
 }
 
 /*
- * Idle sessions move a few at a time, after those that are waited for.  They do not stay without a
- * backend, since an administrator could neither see nor end them.
+ * Idle sessions move a few at a time, after those with a waiting client.  They are not left without a
+ * backend, because an administrator could then neither see nor terminate them.
  */
 static void
-move_idle_sessions(int room)
+move_idle_sessions(int limit)
 {
 	dlist_iter	iter;
 
@@ -309,48 +320,51 @@ move_idle_sessions(int room)
 
 		if (session->stage != QDB_CLIENT_SERVED || !may_try_link(session))
 			continue;
-		next_round_us = Min(next_round_us, qdb_router_now_us + HURRIED_US);
-		if (room-- <= 0)
+		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
+		if (limit-- <= 0)
 			return;
 		qdb_open_link(session);
 		advance(session);
 	}
 }
 
-/* What depends on time or on news.  Only here are sessions freed, when no event names them. */
+/*
+ * Handles timeouts and changes of the cluster state.  Sessions are freed only here, when no pending
+ * event refers to them.
+ */
 static void
-make_round(void)
+tick(void)
 {
 	static int64 next_listen_us = 0;
 	const QdbGrant *grant = qdb_current_grant(&qdb_router_state.state);
 	const QdbMember *holder = grant != NULL && grant->opened ? qdb_member_by_id(&qdb_router_state.state, grant->holder) : NULL;
-	bool		heard = holder != NULL && qdb_router_state.ways[holder - qdb_router_state.state.members].heard;
+	bool		reachable = holder != NULL && qdb_router_state.routes[holder - qdb_router_state.state.members].reachable;
 	dlist_mutable_iter iter;
 	int			clients = 0;
 	int			waiting = 0;
 	int			moving = 0;
 
-	next_round_us = qdb_router_now_us + (dlist_is_empty(&qdb_sessions) ? LISTEN_US : ROUND_US);
-	if (heard)
-		primary_heard_us = qdb_router_now_us;
+	next_tick_us = qdb_router_now_us + (dlist_is_empty(&qdb_sessions) ? LISTEN_US : TICK_US);
+	if (reachable)
+		primary_seen_us = qdb_router_now_us;
 	if (qdb_router_now_us >= next_listen_us)
 	{
 		next_listen_us = qdb_router_now_us + LISTEN_US;
-		listen_more();
+		open_listeners();
 	}
 	dlist_foreach_modify(iter, &qdb_sessions)
 	{
 		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
 
-		if (session->stage != QDB_CLIENT_GONE)
+		if (session->stage != QDB_CLIENT_CLOSED)
 			check_session(session);
 		clients += session->stage == QDB_CLIENT_SERVED;
 		waiting += session->held_us != 0;
 		moving += session->stage == QDB_CLIENT_SERVED && session->link.stage != QDB_LINK_NONE && session->link.stage != QDB_LINK_UP;
-		if (session->stage == QDB_CLIENT_GONE)
+		if (session->stage == QDB_CLIENT_CLOSED)
 			qdb_free_session(session);
 	}
-	if (heard)
+	if (reachable)
 		move_idle_sessions(IDLE_MOVES - moving);
 	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_CLIENTS), clients);
 	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_WAITING), waiting);
@@ -362,15 +376,15 @@ run(void)
 	struct epoll_event events[128];
 	dlist_iter	iter;
 
-	primary_heard_us = qdb_router_now_us = qdb_now_us();
-	take_news();
+	primary_seen_us = qdb_router_now_us = qdb_now_us();
+	refresh_state();
 	while (!stopping)
 	{
 		int			n;
 
-		if (qdb_router_now_us >= next_round_us)
-			make_round();
-		n = epoll_wait(qdb_router_epoll, events, lengthof(events), (next_round_us - qdb_router_now_us) / 1000 + 1);
+		if (qdb_router_now_us >= next_tick_us)
+			tick();
+		n = epoll_wait(qdb_router_epoll, events, lengthof(events), (next_tick_us - qdb_router_now_us) / 1000 + 1);
 		qdb_router_now_us = qdb_now_us();
 		for (int i = 0; i < n; i++)
 		{
@@ -378,8 +392,8 @@ run(void)
 
 			if (socket->owner != NULL)
 				serve(socket, events[i].events);
-			else if (socket == &board)
-				take_news();
+			else if (socket == &state_wakeup)
+				refresh_state();
 			else if (socket == &postmaster)
 				stopping = true;
 			else
@@ -402,9 +416,9 @@ ask_to_stop(int signal_number)
 	stopping = true;
 }
 
-/* The worker's PGPROC and all that it has registered end with the worker. */
+/* The worker's PGPROC and exit callbacks belong to the worker, and must not be used by the router. */
 static void
-leave_server(void)
+detach_from_server(void)
 {
 	static Latch unused;
 	static const int ignored[] = {SIGHUP, SIGINT, SIGUSR1, SIGUSR2, SIGALRM, SIGPIPE};
@@ -414,7 +428,8 @@ leave_server(void)
 	on_exit_reset();
 	pgstat_reset_wait_event_storage();
 	PG_exception_stack = NULL;
-	emit_log_hook = NULL;		/* another library's may use shared memory */
+	emit_log_hook = NULL;		/* another library's hook may use shared
+								 * memory */
 	MyProc = NULL;
 	MyLatch = &unused;
 	qdb_shared = NULL;
@@ -433,11 +448,12 @@ leave_server(void)
 }
 
 /*
- * In a container the postmaster, or a witness's host, may be process 1.  It then adopts orphans, and takes the death of
- * any child for a crash.  So a parent stays with the router, and always ends well.
+ * In a container, the postmaster or the host of a witness may be process 1.  It then adopts orphans,
+ * and treats the abnormal exit of any child as a crash.  So the router keeps an intermediate parent,
+ * which always exits with status 0.
  */
 static void
-stay_apart_from_process_one(void)
+shield_from_process_one(void)
 {
 	pid_t		pid = PostmasterPid == 1 || qdb_host_addresses != NULL ? fork() : 0;
 
@@ -460,16 +476,16 @@ qdb_router_main(Datum arg)
 		ereport(ERROR, (errmsg("[router] could not fork router process: %m")));
 	if (pid > 0)
 		return;
-	leave_server();
-	stay_apart_from_process_one();
+	detach_from_server();
+	shield_from_process_one();
 	if (!qdb_claim_router_shmem())
 		_exit(0);
 	MemoryContextSwitchTo(TopMemoryContext);
 	if ((qdb_router_epoll = epoll_create1(EPOLL_CLOEXEC)) < 0)
 		ereport(ERROR, (errmsg("[router] could not create epoll instance: %m")));
-	board.fd = qdb_router_shmem_fd();
+	state_wakeup.fd = qdb_router_shmem_fd();
 	postmaster.fd = postmaster_alive_fds[POSTMASTER_FD_WATCH];
-	qdb_socket_watch(&board, true);
+	qdb_socket_watch(&state_wakeup, true);
 	qdb_socket_watch(&postmaster, true);
 	qdb_load_client_tls();
 	run();

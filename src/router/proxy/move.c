@@ -1,24 +1,25 @@
 /*-------------------------------------------------------------------------
  *
  * move.c
- *		A session loses its server, and goes on with the next one.
+ *		Move a session to another server after it has lost its own.
  *
- * core/request.c decides what becomes of the turn that was under way; this file tells the client.
+ * core/request.c decides what happens to the request in progress.  This file carries out the decision
+ * and informs the client.
  *
  *-------------------------------------------------------------------------
  */
 #include "router/proxy/session.h"
 
-typedef struct Verdict
+typedef struct Failure
 {
-	bool		ends;			/* the state of the session is not known */
+	bool		ends;			/* the session state is unknown */
 	const char *sqlstate;
 	const char *message;
 	const char *hint;
-} Verdict;
+} Failure;
 
-/* Clients retry by the class of an SQLSTATE, and none knows class QD. */
-static const Verdict verdicts[] = {
+/* Clients decide whether to retry by the SQLSTATE class, and none retries class QD. */
+static const Failure failures[] = {
 	[QDB_ACTION_ROLLED_BACK] = {false, "40001", "statement was rolled back because the session had to move to another server",
 	"Retry the transaction."},
 	[QDB_ACTION_CANCELLED] = {false, "57014", "canceling statement due to user request", NULL},
@@ -41,22 +42,22 @@ end_unmoved(QdbSession *session, const char *sqlstate, const char *message, cons
 }
 
 /*
- * JDBC and others send BEGIN and the first statement at once.  After a BEGIN that has failed, the
- * statement would commit alone.
+ * JDBC and other drivers send BEGIN together with the first statement.  If only the BEGIN failed, the
+ * statement would commit on its own.
  */
 static bool
 may_be_begin(const QdbSession *session)
 {
 	QdbBytes	rest = qdb_buffer_bytes(&session->text);
-	QdbMessage	request;
+	QdbMessage	message;
 
 	if (session->in_block)
 		return false;
-	if (session->turn.closed && session->client.in.length > session->client.rest)
+	if (session->request.closed && session->client.in.length > session->client.rest)
 		return true;
-	for (; qdb_peek_message(rest, &request) && request.whole; rest.data += request.size, rest.length -= request.size)
+	for (; qdb_peek_message(rest, &message) && message.whole; rest.data += message.size, rest.length -= message.size)
 	{
-		const char *text = qdb_request_text(&session->statements, &request);
+		const char *text = qdb_request_text(&session->statements, &message);
 
 		if (text != NULL && qdb_opens_block(text))
 			return true;
@@ -65,15 +66,15 @@ may_be_begin(const QdbSession *session)
 }
 
 static void
-fail_turn(QdbSession *session, const Verdict *verdict, const char *detail)
+fail_request(QdbSession *session, const Failure *failure, const char *detail)
 {
-	if (verdict->ends || may_be_begin(session))
+	if (failure->ends || may_be_begin(session))
 	{
-		end_unmoved(session, verdict->sqlstate, verdict->message, detail, verdict->hint);
+		end_unmoved(session, failure->sqlstate, failure->message, detail, failure->hint);
 		return;
 	}
-	qdb_report_error(session, "ERROR", verdict->sqlstate, verdict->message, detail, verdict->hint);
-	(void) qdb_request_add_answer(&session->turn, 'E');
+	qdb_report_error(session, "ERROR", failure->sqlstate, failure->message, detail, failure->hint);
+	(void) qdb_request_add_answer(&session->request, QDB_MSG_ERROR);
 	qdb_abandon_client_request(session);
 }
 
@@ -86,7 +87,7 @@ end_if_pinned(QdbSession *session)
 		return true;
 	if (session->pins == 0 && !session->statements.overflowed)
 		return false;
-	if ((session->pins & QDB_PIN_OUTSIDE) != 0)
+	if ((session->pins & QDB_PIN_EXTERNAL_EFFECT) != 0)
 	{
 		end_unmoved(session, "08007", "lost connection to the server during a transaction that may have had external effects",
 					"The transaction wrote to a foreign table or a file, ran a program, or called a function that a rollback does not undo.",
@@ -95,39 +96,39 @@ end_if_pinned(QdbSession *session)
 	}
 	snprintf(message, sizeof(message), "could not move the session to another server because it has %s",
 			 qdb_pin_text(session->pins));
-	end_unmoved(session, "08006", message, 
+	end_unmoved(session, "08006", message,
 				"Its previous server is no longer available for this session. Any open transaction was rolled back.",
 				"Reconnect and re-create the session state.");
 	return true;
 }
 
 static void
-settle_doubt(QdbSession *session, QdbOutcome outcome, bool began)
+resolve_request(QdbSession *session, QdbOutcome outcome, bool began)
 {
-	QdbClientRequest *turn = &session->turn;
-	QdbRequestAction sequel = qdb_request_action(turn, outcome, session->status, session->may_resend || !began);
+	QdbClientRequest *request = &session->request;
+	QdbRequestAction action = qdb_request_action(request, outcome, session->status, session->may_resend || !began);
 
 	session->doubt.link.id = 0;
-	if ((outcome == QDB_OUTCOME_NOTHING || (outcome == QDB_OUTCOME_UNKNOWN && (session->pins & QDB_PIN_OUTSIDE) != 0)) &&
+	if ((outcome == QDB_OUTCOME_NOTHING || (outcome == QDB_OUTCOME_UNKNOWN && (session->pins & QDB_PIN_EXTERNAL_EFFECT) != 0)) &&
 		end_if_pinned(session))
 		return;
-	if (sequel == QDB_ACTION_RESEND)
+	if (action == QDB_ACTION_RESEND)
 	{
-		qdb_request_rewind(turn);
+		qdb_request_rewind(request);
 		qdb_rewind_statements(&session->statements);
 		if (session->status == 'I')
 			qdb_count_routed(QDB_ROUTER_RESENT);
 	}
-	else if (sequel != QDB_ACTION_FINISH)
-		fail_turn(session, &verdicts[sequel], NULL);
-	else if (turn->failed)
+	else if (action != QDB_ACTION_FINISH)
+		fail_request(session, &failures[action], NULL);
+	else if (request->failed)
 		qdb_abandon_client_request(session);
 	else
 	{
 		qdb_count_routed(QDB_ROUTER_RECOVERED);
 		session->status = 'I';
-		if (turn->closed)
-			qdb_buffer_add_message(&session->client.out, 'Z', &session->status, 1);
+		if (request->closed)
+			qdb_buffer_add_message(&session->client.out, QDB_MSG_READY_FOR_QUERY, &session->status, 1);
 		qdb_close_client_request(session);
 	}
 }
@@ -135,15 +136,15 @@ settle_doubt(QdbSession *session, QdbOutcome outcome, bool began)
 void
 qdb_lose_link(QdbSession *session, QdbLoss loss)
 {
-	bool		doubts = session->doubt.link.id != 0;
+	bool		in_doubt = session->doubt.link.id != 0;
 
 	if (session->half_closed)
 	{
 		/* After the client's EOF, a backend normally exits without a message. */
-		if (loss == QDB_LOSS_WORDLESS)
+		if (loss == QDB_LOSS_EOF)
 			qdb_end_session(session);
 		else
-			fail_turn(session, &verdicts[QDB_ACTION_UNKNOWN], NULL);
+			fail_request(session, &failures[QDB_ACTION_UNKNOWN], NULL);
 		return;
 	}
 	if (session->stage != QDB_CLIENT_SERVED || session->link.socket.rest > 0)
@@ -153,40 +154,43 @@ qdb_lose_link(QdbSession *session, QdbLoss loss)
 	}
 	qdb_close_link(session);
 	session->dropping = true;
-	if (!doubts)
+	if (!in_doubt)
 	{
 		(void) end_if_pinned(session);
 		return;
 	}
-	session->turn.deaths += loss >= QDB_LOSS_DEATH;
+	session->request.server_failures += loss >= QDB_LOSS_DEATH;
 	if (loss <= QDB_LOSS_CLEAN)
-		settle_doubt(session, QDB_OUTCOME_NOTHING, loss != QDB_LOSS_EARLY);
-	else if (loss == QDB_LOSS_WORDLESS)
+		resolve_request(session, QDB_OUTCOME_NOTHING, loss != QDB_LOSS_EARLY);
+	else if (loss == QDB_LOSS_EOF)
 		qdb_probe_server(session);
 }
 
-/* The next backend has sent WELCOME, and waits for the session's state. */
+/* Called when the new backend has sent WELCOME and is waiting for the session's state. */
 void
 qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 {
 	QdbNote		note = {.kind = QDB_NOTE_RESTORE};
 	QdbBuffer  *out = &session->link.socket.out;
 
-	note.restore.report = session->turn.open || session->status != 'I';
+	note.restore.report = session->request.open || session->status != 'I';
 	if (session->doubt.link.id != 0)
 	{
-		/* A crash ends the epoch: here only the connection had broken. */
+		/*
+		 * A crash would have ended the epoch, so only the connection was
+		 * broken.
+		 */
 		if (session->doubt_epoch != 0 && session->doubt_epoch == session->link.epoch)
-			session->turn.crashed = false;
-		if (outcome == QDB_OUTCOME_COMMITTED && !session->turn.failed)
+			session->request.crashed = false;
+		if (outcome == QDB_OUTCOME_COMMITTED && !session->request.failed)
 			qdb_replay_answer(session, answer);
-		settle_doubt(session, outcome, true);
+		resolve_request(session, outcome, true);
 	}
 	if (end_if_pinned(session))
 		return;
 	note.restore.status = session->status;
 	note.restore.settings = qdb_buffer_bytes(&session->settings);
-	note.restore.turns = list_length(session->statements.known);
+	note.restore.nstatements = list_length(session->statements.known);
 	qdb_buffer_add_note(out, &note);
 	if (session->link.version2)
 		qdb_send_signatures(&session->statements, out);
@@ -198,10 +202,10 @@ qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 static bool
 may_have_committed(const QdbSession *session)
 {
-	return session->doubt.link.id != 0 && (!session->reads_only || (session->pins & QDB_PIN_OUTSIDE) != 0);
+	return session->doubt.link.id != 0 && (!session->read_only || (session->pins & QDB_PIN_EXTERNAL_EFFECT) != 0);
 }
 
-/* A server has refused the session for good. */
+/* Called when a server has rejected the session with an error that retrying cannot fix. */
 void
 qdb_refuse_move(QdbSession *session, QdbBytes error)
 {
@@ -209,28 +213,28 @@ qdb_refuse_move(QdbSession *session, QdbBytes error)
 	const char *detail = qdb_error_field(error, 'D');
 
 	if (may_have_committed(session))
-		fail_turn(session, &verdicts[QDB_ACTION_UNKNOWN], message);
+		fail_request(session, &failures[QDB_ACTION_UNKNOWN], message);
 	else
 		end_unmoved(session, qdb_error_field(error, 'C'), message, detail[0] != '\0' ? detail : NULL, "Reconnect to start a new session.");
 }
 
-/* A turn in doubt goes on waiting: it may have committed. */
+/* A request in doubt cannot be canceled, because it may have committed. */
 void
 qdb_cancel_held_request(QdbSession *session)
 {
 	if (!may_have_committed(session))
-		fail_turn(session, &verdicts[QDB_ACTION_CANCELLED], NULL);
+		fail_request(session, &failures[QDB_ACTION_CANCELLED], NULL);
 }
 
 void
 qdb_give_up_waiting(QdbSession *session)
 {
-	static const Verdict unserved = {false, "57P03", "the router timed out waiting for an available server",
+	static const Failure unserved = {false, "57P03", "the router timed out waiting for an available server",
 	"Check the state of the cluster in the views quantadb_nodes and quantadb_journal."};
 	const QdbState *state = &qdb_router_state.state;
-	const char *detail = session->obstacle;
+	const char *detail = session->last_failure;
 
-	/* The journal is not for those who have not logged in. */
+	/* Do not reveal the journal to unauthenticated clients. */
 	if (session->stage != QDB_CLIENT_SERVED)
 	{
 		qdb_refuse_session(session, unserved.sqlstate, unserved.message, detail, unserved.hint);
@@ -238,5 +242,5 @@ qdb_give_up_waiting(QdbSession *session)
 	}
 	if (state->epoch_open && state->njournal > 0)
 		detail = state->journal[(state->journal_next - 2) % QDB_MAX_JOURNAL].reason;
-	fail_turn(session, may_have_committed(session) ? &verdicts[QDB_ACTION_UNKNOWN] : &unserved, detail);
+	fail_request(session, may_have_committed(session) ? &failures[QDB_ACTION_UNKNOWN] : &unserved, detail);
 }

@@ -1,41 +1,41 @@
 /*-------------------------------------------------------------------------
  *
  * relay.c
- *		Pass the messages of a session that has logged in, one turn at a time.
+ *		Relay the messages of an authenticated session, one request at a time.
  *
  *-------------------------------------------------------------------------
  */
 #include "router/proxy/session.h"
 
-/* From now on the turn is in doubt, until it is answered. */
+/* The request is in doubt from now until its response is complete. */
 static void
-entrust_turn(QdbSession *session)
+mark_in_doubt(QdbSession *session)
 {
 	const QdbLink *link = &session->link;
 
 	session->doubt = (QdbDoubt)
 	{
-		link->name, link->turns, Max(link->position, qdb_posted_position(link->epoch))
+		link->name, link->requests_done, Max(link->position, qdb_posted_position(link->epoch))
 	};
 	session->doubt_epoch = link->epoch;
 }
 
-/* The link has come up, and gets what the client has sent so far. */
+/* Sends the part of the request received so far over a newly established link. */
 void
 qdb_send_client_request(QdbSession *session)
 {
-	if (!session->turn.open || session->abandoned)
+	if (!session->request.open || session->abandoned)
 		return;
-	entrust_turn(session);
+	mark_in_doubt(session);
 	qdb_buffer_add(&session->link.socket.out, session->text.data, session->text.length);
 }
 
 void
 qdb_close_client_request(QdbSession *session)
 {
-	qdb_settle_statements(&session->statements, session->turn.simple);
+	qdb_settle_statements(&session->statements, session->request.simple);
 	qdb_buffer_clear(&session->text);
-	memset(&session->turn, 0, sizeof(session->turn));
+	memset(&session->request, 0, sizeof(session->request));
 	session->doubt.link.id = 0;
 	session->abandoned = false;
 	session->in_block = session->status != 'I';
@@ -44,13 +44,16 @@ qdb_close_client_request(QdbSession *session)
 static void
 answer_abandoned(QdbSession *session)
 {
-	if (!session->abandoned || !session->turn.closed)
+	if (!session->abandoned || !session->request.closed)
 		return;
-	qdb_buffer_add_message(&session->client.out, 'Z', &session->status, 1);
+	qdb_buffer_add_message(&session->client.out, QDB_MSG_READY_FOR_QUERY, &session->status, 1);
 	qdb_close_client_request(session);
 }
 
-/* No server will get the rest of this turn; the router ends it when the client does. */
+/*
+ * Discards the rest of the request.  The router sends ReadyForQuery itself when the client completes
+ * the request.
+ */
 void
 qdb_abandon_client_request(QdbSession *session)
 {
@@ -61,7 +64,7 @@ qdb_abandon_client_request(QdbSession *session)
 	answer_abandoned(session);
 }
 
-/* Passes on what has come of a long message; to NULL: nowhere. */
+/* Forwards the available bytes of the current message, or discards them if "to" is NULL. */
 static void
 pass_rest(QdbSocket *from, QdbBuffer *to)
 {
@@ -73,38 +76,38 @@ pass_rest(QdbSocket *from, QdbBuffer *to)
 	from->rest -= n;
 }
 
-/* False: the message has to wait. */
+/* Returns false if the message must stay queued. */
 static bool
-take_request(QdbSession *session, const QdbMessage *message)
+handle_client_message(QdbSession *session, const QdbMessage *message)
 {
 	const QdbBuffer *in = &session->client.in;
-	QdbClientRequest *turn = &session->turn;
+	QdbClientRequest *request = &session->request;
 	bool		up = session->link.stage == QDB_LINK_UP;
-	bool		fits = !turn->too_long && session->text.length + message->size <= QDB_WHOLE_BYTES;
+	bool		fits = !request->too_long && session->text.length + message->size <= QDB_WHOLE_BYTES;
 
 	/*
-	 * PostgreSQL ignores these too: the rest of a COPY that has failed, or a
-	 * Flush of nothing.
+	 * Outside a request, drop what PostgreSQL would ignore too: the rest of a
+	 * failed COPY, or a Flush with nothing to flush.
 	 */
 	session->dropping = true;
-	if (!turn->open && !qdb_begins_client_request(message->type))
+	if (!request->open && !qdb_begins_client_request(message->type))
 		return true;
 	if (session->abandoned)
 	{
-		qdb_request_add_message(turn, message->type);
+		qdb_request_add_message(request, message->type);
 		answer_abandoned(session);
 		return true;
 	}
-	if (up && !turn->open)
-		entrust_turn(session);
-	turn->open = true;
+	if (up && !request->open)
+		mark_in_doubt(session);
+	request->open = true;
 	if ((!up && (!fits || session->doubt.link.id != 0)) || (!message->whole && in->length == QDB_HEADER_BYTES))
 		return false;
 
-	qdb_request_add_message(turn, message->type);
-	if (message->type == 'P' || message->type == 'C')
-		qdb_statement_asked(&session->statements, message, !message->whole && in->data[QDB_HEADER_BYTES] != '\0');
-	turn->too_long = !fits;
+	qdb_request_add_message(request, message->type);
+	if (message->type == QDB_MSG_PARSE || message->type == QDB_MSG_CLOSE)
+		qdb_statement_requested(&session->statements, message, !message->whole && in->data[QDB_HEADER_BYTES] != '\0');
+	request->too_long = !fits;
 	if (fits)
 		qdb_buffer_add(&session->text, in->data, message->size);
 	else
@@ -124,24 +127,24 @@ relay_client_input(QdbSession *session)
 	{
 		if (client->rest > 0)
 			pass_rest(client, session->dropping ? NULL : out);
-		else if ((session->turn.closed && !session->half_closed) || !qdb_peek_message(qdb_buffer_bytes(&client->in), &message))
+		else if ((session->request.closed && !session->half_closed) || !qdb_peek_message(qdb_buffer_bytes(&client->in), &message))
 			return;
-		else if (!qdb_is_request(message.type))
+		else if (!qdb_is_client_message(message.type))
 			qdb_refuse_session(session, "08P01", "invalid frontend message type", NULL, NULL);
-		else if (!qdb_request_fits(message.type, message.size))
+		else if (!qdb_client_message_fits(message.type, message.size))
 			qdb_refuse_session(session, "08P01", "invalid message length", NULL, NULL);
 		else if (session->half_closed)
 		{
 			session->dropping = false;
 			client->rest = message.size;
 		}
-		else if (message.type == 'X')
+		else if (message.type == QDB_MSG_TERMINATE)
 		{
 			if (session->link.stage == QDB_LINK_UP)
-				qdb_buffer_add_message(out, 'X', NULL, 0);
+				qdb_buffer_add_message(out, QDB_MSG_TERMINATE, NULL, 0);
 			qdb_end_session(session);
 		}
-		else if (take_request(session, &message))
+		else if (handle_client_message(session, &message))
 			client->rest = message.size;
 		else
 			return;
@@ -158,8 +161,8 @@ void
 qdb_relay_requests(QdbSession *session)
 {
 	relay_client_input(session);
-	if (!session->client.broken || session->half_closed || session->stage != QDB_CLIENT_SERVED ||
-		session->link.stage != QDB_LINK_UP || !session->turn.open || session->abandoned)
+	if (!session->client.read_closed || session->half_closed || session->stage != QDB_CLIENT_SERVED ||
+		session->link.stage != QDB_LINK_UP || !session->request.open || session->abandoned)
 		return;
 	session->half_closed = true;
 	relay_client_input(session);
@@ -167,7 +170,7 @@ qdb_relay_requests(QdbSession *session)
 }
 
 static void
-take_note(QdbSession *session, QdbBytes body)
+handle_note(QdbSession *session, QdbBytes body)
 {
 	QdbNote		note;
 
@@ -202,8 +205,9 @@ take_note(QdbSession *session, QdbBytes body)
 }
 
 /*
- * Where it is not certain that a block has ended, it counts as open: the client then gets
- * errors until it rolls back, and nothing that it meant to be in a transaction commits alone.
+ * If it is not certain that a transaction block has ended, treat it as open.  The client then gets
+ * errors until it rolls back, and no statement that was meant to be in a transaction commits on its
+ * own.
  */
 static void
 follow_tag(QdbSession *session, QdbBytes body)
@@ -213,66 +217,69 @@ follow_tag(QdbSession *session, QdbBytes body)
 	session->in_block |= tag != NULL && (strcmp(tag, "BEGIN") == 0 || strcmp(tag, "START TRANSACTION") == 0);
 }
 
-/* A PANIC, or the warning with which a backend obeys SIGQUIT. */
+/* Is this a PANIC, or the warning that a backend sends when it receives SIGQUIT? */
 static bool
-tells_of_death(const QdbMessage *message)
+reports_crash(const QdbMessage *message)
 {
-	if (message->type == 'E')
+	if (message->type == QDB_MSG_ERROR)
 		return strcmp(qdb_error_field(message->body, 'V'), "PANIC") == 0;
 	return strcmp(qdb_error_field(message->body, 'R'), "quickdie") == 0;
 }
 
-/* True: the client gets it.  The link may be closed afterwards, and the message gone. */
+/*
+ * Returns true if the message is to be forwarded to the client.  This may close the link, which frees
+ * the message.
+ */
 static bool
-take_answer(QdbSession *session, const QdbMessage *message)
+handle_server_message(QdbSession *session, const QdbMessage *message)
 {
 	switch (message->type)
 	{
 		case 0:
 		case QDB_NOTE:
-			take_note(session, message->body);
+			handle_note(session, message->body);
 			return false;
-		case 'Z':
+		case QDB_MSG_READY_FOR_QUERY:
 			session->status = message->body.length == 1 ? message->body.data[0] : 'E';
-			session->link.turns += session->stage == QDB_CLIENT_SERVED;
+			session->link.requests_done += session->stage == QDB_CLIENT_SERVED;
 			session->stage = QDB_CLIENT_SERVED;
 			session->avoided = 0;
 			qdb_close_client_request(session);
 			return true;
-		case 'N':
-		case 'E':
-			if (tells_of_death(message))
+		case QDB_MSG_NOTICE:
+		case QDB_MSG_ERROR:
+			if (reports_crash(message))
 			{
-				session->turn.crashed |= session->turn.open && message->type == 'E' &&
+				session->request.crashed |= session->request.open && message->type == QDB_MSG_ERROR &&
 					strncmp(qdb_error_field(message->body, 'C'), "XX", 2) == 0;
 				qdb_lose_link(session, QDB_LOSS_DEATH);
 				return false;
 			}
 			if (qdb_error_is_fatal(message->body))
 			{
-				qdb_buffer_add_message(&session->client.out, 'E', message->body.data, message->body.length);
+				qdb_buffer_add_message(&session->client.out, QDB_MSG_ERROR, message->body.data, message->body.length);
 				qdb_end_session(session);
 				return false;
 			}
 			break;
-		case 'A':
+		case QDB_MSG_NOTIFICATION:
 
 			/*
-			 * The client knows its own notifications by the pid of its first
-			 * backend.
+			 * The client recognizes its own notifications by the PID of its
+			 * first backend.
 			 */
 			if (message->body.length >= 4 && memcmp(message->body.data, session->link.cancel_key, 4) == 0)
 				memcpy(unconstify(uint8 *, message->body.data), session->cancel_key, 4);
 			break;
-		case '1':
-		case '3':
+		case QDB_MSG_PARSE_COMPLETE:
+		case QDB_MSG_CLOSE_COMPLETE:
 			qdb_statement_confirmed(&session->statements);
 			break;
-		case 'C':
+		case QDB_MSG_COMMAND_COMPLETE:
 			follow_tag(session, message->body);
 			break;
 	}
-	return !session->turn.open || qdb_request_add_answer(&session->turn, message->type);
+	return !session->request.open || qdb_request_add_answer(&session->request, message->type);
 }
 
 void
@@ -287,26 +294,26 @@ qdb_relay_answers(QdbSession *session)
 			pass_rest(server, &session->client.out);
 		else if (!qdb_peek_message(qdb_buffer_bytes(&server->in), &message))
 			break;
-		else if (take_answer(session, &message))
+		else if (handle_server_message(session, &message))
 			server->rest = message.size;
 		else
 			qdb_buffer_drop(&server->in, message.size);
 	}
-	if (session->link.stage == QDB_LINK_UP && server->broken)
-		qdb_lose_link(session, QDB_LOSS_WORDLESS);
+	if (session->link.stage == QDB_LINK_UP && server->read_closed)
+		qdb_lose_link(session, QDB_LOSS_EOF);
 }
 
-/* The client gets what it lacks of the answer in a receipt. */
+/* Sends the client the part of a receipt's response that it has not received yet. */
 void
 qdb_replay_answer(QdbSession *session, QdbBytes answer)
 {
 	QdbMessage	message;
 
-	qdb_request_rewind(&session->turn);
+	qdb_request_rewind(&session->request);
 	qdb_rewind_statements(&session->statements);
 	while (session->link.stage == QDB_LINK_UP && qdb_peek_message(answer, &message) && message.whole)
 	{
-		if (take_answer(session, &message))
+		if (handle_server_message(session, &message))
 			qdb_buffer_add(&session->client.out, answer.data, message.size);
 		answer.data += message.size;
 		answer.length -= message.size;

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * session.c
- *		The router's sessions, and how one ends.
+ *		The router's list of sessions, error reports, and session termination.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,7 +17,7 @@ qdb_count_routed(QdbRouterCount count)
 	pg_atomic_fetch_add_u64(qdb_router_count(count), 1);
 }
 
-/* The router does not know the client's encoding; all of them have ASCII. */
+/* The router does not know the client encoding, so it sends only ASCII. */
 static void
 add_field(QdbBuffer *body, char code, const char *text)
 {
@@ -42,19 +42,19 @@ qdb_report_error(QdbSession *session, const char *severity, const char *sqlstate
 	add_field(&body, 'D', detail);
 	add_field(&body, 'H', hint);
 	qdb_buffer_add(&body, "", 1);
-	qdb_buffer_add_message(&session->client.out, 'E', body.data, body.length);
+	qdb_buffer_add_message(&session->client.out, QDB_MSG_ERROR, body.data, body.length);
 	qdb_buffer_clear(&body);
 }
 
-/* The client still gets what was meant for it. */
+/* Output that is already queued for the client is still sent. */
 void
 qdb_end_session(QdbSession *session)
 {
-	if (session->stage >= QDB_CLIENT_LEAVING)
+	if (session->stage >= QDB_CLIENT_CLOSING)
 		return;
 	qdb_socket_flush(&session->link.socket);
 	qdb_close_link(session);
-	session->stage = QDB_CLIENT_LEAVING;
+	session->stage = QDB_CLIENT_CLOSING;
 	session->stage_us = qdb_router_now_us;
 	session->held_us = 0;
 }
@@ -62,8 +62,8 @@ qdb_end_session(QdbSession *session)
 void
 qdb_refuse_session(QdbSession *session, const char *sqlstate, const char *message, const char *detail, const char *hint)
 {
-	/* In the middle of a row an error would be taken for data. */
-	if (session->stage < QDB_CLIENT_LEAVING && session->stage != QDB_CLIENT_HANDSHAKE && session->link.socket.rest == 0)
+	/* In the middle of a message, the client would read an error as data. */
+	if (session->stage < QDB_CLIENT_CLOSING && session->stage != QDB_CLIENT_HANDSHAKE && session->link.socket.rest == 0)
 		qdb_report_error(session, "FATAL", sqlstate, message, detail, hint);
 	qdb_end_session(session);
 }
@@ -76,8 +76,8 @@ qdb_free_session(QdbSession *session)
 	qdb_buffer_clear(&session->settings);
 	qdb_buffer_clear(&session->text);
 	qdb_free_statements(&session->statements);
-	if (session->obstacle != NULL)
-		pfree(session->obstacle);
+	if (session->last_failure != NULL)
+		pfree(session->last_failure);
 	explicit_bzero(session, sizeof(*session));
 	pfree(session);
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * session.h
- *		A client of the router, and what the files of this folder do with it.
+ *		A client session of the router, and the functions shared in this directory.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,35 +19,33 @@
 
 typedef enum QdbClientStage
 {
-	QDB_CLIENT_NEW,				/* its startup packet is to come */
+	QDB_CLIENT_NEW,				/* waiting for the startup packet */
 	QDB_CLIENT_HANDSHAKE,
-	QDB_CLIENT_CANCELS,			/* it only brought a cancel request */
+	QDB_CLIENT_CANCELING,		/* forwarding a cancel request */
 	QDB_CLIENT_LOGIN,
 	QDB_CLIENT_SERVED,
-	QDB_CLIENT_LEAVING,			/* its last bytes are on their way */
-	QDB_CLIENT_GONE
+	QDB_CLIENT_CLOSING,			/* sending the remaining output */
+	QDB_CLIENT_CLOSED
 } QdbClientStage;
 
 typedef enum QdbLinkStage
 {
 	QDB_LINK_NONE,
-	QDB_LINK_CALLING,			/* the greeting is to come */
+	QDB_LINK_CONNECTING,		/* waiting for the backend's first byte */
 	QDB_LINK_HANDSHAKE,
-	QDB_LINK_EARLY,				/* the seat is not open yet */
-	QDB_LINK_LOGIN,				/* WELCOME is to come */
+	QDB_LINK_EARLY,				/* the primary does not accept writes yet */
+	QDB_LINK_LOGIN,				/* waiting for WELCOME */
 	QDB_LINK_UP
 } QdbLinkStage;
 
-/* How a link that was up has ended. */
+/* How an established link ended. */
 typedef enum QdbLoss
 {
-	QDB_LOSS_EARLY,				/* the backend left before the turn began to
-								 * run */
-	QDB_LOSS_CLEAN,				/* the backend left, and said that nothing has
-								 * committed */
-	QDB_LOSS_ORDERLY,			/* it left */
-	QDB_LOSS_DEATH,				/* its server has ended, or was replaced */
-	QDB_LOSS_WORDLESS,			/* the connection ended; the backend may have
+	QDB_LOSS_EARLY,				/* LEAVE, before the request started executing */
+	QDB_LOSS_CLEAN,				/* LEAVE, and nothing was committed */
+	QDB_LOSS_ORDERLY,			/* LEAVE, and the request may have committed */
+	QDB_LOSS_DEATH,				/* the server failed or was replaced */
+	QDB_LOSS_EOF,				/* EOF without a message; the backend may have
 								 * crashed */
 } QdbLoss;
 
@@ -57,31 +55,30 @@ typedef struct QdbLink
 	QdbSocket	socket;
 	QdbLinkName name;
 	uint64		member;
-	uint64		epoch;			/* of the seat; 0 for a session that only
-								 * reads */
+	uint64		epoch;			/* the primary's; 0 for a read-only session */
 	struct sockaddr_storage address;
-	uint32		address_turn;
-	int			probes;			/* tries left to ask whether the former server
-								 * lives; 0: it is a real link */
-	int64		deadline_us;	/* NONE: of the next try */
-	uint64		turns;			/* that it has answered */
+	uint32		address_index;
+	int			probes;			/* remaining attempts to probe the previous
+								 * server; 0 for a real link */
+	int64		deadline_us;	/* in stage NONE, time of the next attempt */
+	uint64		requests_done;	/* number of completed requests */
 	uint64		position;
-	bool		version2;		/* of the notes */
-	uint8		cancel_key[8];	/* the backend's pid and secret */
+	bool		version2;		/* the backend supports version 2 notes */
+	uint8		cancel_key[8];	/* the backend's PID and secret key */
 } QdbLink;
 
 /* The prepared statements of a session. */
 typedef struct QdbStatements
 {
-	List	   *known;			/* as of the last turn's end */
-	List	   *asked;			/* Parse and Close of this turn */
-	int			nconfirmed;		/* of these */
-	uint32		nrepeated;		/* confirmations of the last of them */
-	List	   *changes;		/* what the server has done in this turn */
+	List	   *known;			/* as of the end of the last request */
+	List	   *asked;			/* Parse and Close messages of this request */
+	int			nconfirmed;		/* how many of those the server has confirmed */
+	uint32		nrepeated;		/* repeats confirmed for the last of them */
+	List	   *changes;		/* changes made by this request */
 	QdbBuffer	signature;		/* of the statement being prepared */
 	size_t		bytes;
-	bool		overflowed;		/* some are not kept */
-	bool		emptied;		/* this turn has deallocated all of those */
+	bool		overflowed;		/* some statements are not stored */
+	bool		emptied;		/* this request has deallocated all of them */
 } QdbStatements;
 
 typedef struct QdbSession
@@ -90,40 +87,41 @@ typedef struct QdbSession
 	QdbClientStage stage;
 	QdbSocket	client;
 	struct sockaddr_storage address;
-	int64		stage_us;		/* when it came, or began to leave */
+	int64		stage_us;		/* when it connected, or started closing */
 	int			negotiations;	/* SSLRequest and GSSENCRequest */
 	QdbBuffer	parameters;
-	bool		reads_only;		/* quantadb.route=replica */
-	bool		half_closed;	/* the client sent EOF during a request; see relay.c */
-	bool		asked;			/* a server has spoken to the client */
+	bool		read_only;		/* quantadb.route=replica */
+	bool		half_closed;	/* the client sent EOF during a request; see
+								 * relay.c */
+	bool		asked;			/* a server has started authenticating it */
 	uint8		cancel_key[8];	/* as the client knows it */
 
-	/* What the next backend needs. */
+	/* State for the next backend. */
 	QdbTicket	ticket;
 	QdbBuffer	settings;
 	QdbStatements statements;
 	QdbCommitEnd committed;
-	uint64		former;			/* id of the last link that was up */
-	QdbCommitEnd seen;			/* by a session that only reads */
+	uint64		former;			/* ID of the last established link */
+	QdbCommitEnd seen;			/* what a read-only session may have read */
 	uint16		pins;
 	bool		may_resend;
 	char		status;			/* in the last ReadyForQuery */
 
-	/* The turn under way. */
-	QdbClientRequest turn;
-	QdbBuffer	text;			/* its messages, to send them again */
-	QdbDoubt	doubt;			/* link.id 0: no server has it */
+	/* The request in progress. */
+	QdbClientRequest request;
+	QdbBuffer	text;			/* its messages, for resending */
+	QdbDoubt	doubt;			/* link.id is 0 if no server has the request */
 	uint64		doubt_epoch;
-	bool		in_block;		/* by the tags that the client has got */
-	bool		abandoned;		/* the router answers it, and drops the rest */
-	bool		dropping;		/* the message in pieces goes nowhere */
+	bool		in_block;		/* according to the command tags sent */
+	bool		abandoned;		/* the router answers it and discards the rest */
+	bool		dropping;		/* discard the rest of the current message */
 
 	QdbLink		link;
-	int64		held_us;		/* since when the client waits for a server;
-								 * 0: it does not */
+	int64		held_us;		/* when the client started waiting for a
+								 * server, or 0 */
 	uint32		tries;
-	uint32		avoided;		/* a bit for each place in the list of members */
-	char	   *obstacle;		/* why the last try has failed; may be NULL */
+	uint32		avoided;		/* bitmap of member indexes to skip */
+	char	   *last_failure;	/* why the last attempt failed, or NULL */
 } QdbSession;
 
 /* ---- session.c ---- */
@@ -141,12 +139,12 @@ extern void qdb_refuse_session(QdbSession *session, const char *sqlstate,
 							   const char *message, const char *detail, const char *hint);
 extern void qdb_free_session(QdbSession *session);
 
-/* ---- greet.c ---- */
-extern void qdb_greet_client(QdbSession *session);
+/* ---- startup.c ---- */
+extern void qdb_process_startup(QdbSession *session);
 
 /* ---- client_tls.c ---- */
 extern void qdb_load_client_tls(void);
-extern SSL *qdb_accept_client_tls(void);	/* NULL: there is none */
+extern SSL *qdb_accept_client_tls(void);	/* NULL if TLS is unavailable */
 
 /* ---- relay.c ---- */
 extern void qdb_relay_requests(QdbSession *session);
@@ -162,9 +160,9 @@ extern void qdb_open_link(QdbSession *session);
 extern void qdb_probe_server(QdbSession *session);
 extern void qdb_close_link(QdbSession *session);
 
-/* Is its server not the right one any more? */
+/* Does the link lead to a server that the session should no longer use? */
 extern bool qdb_link_is_stale(const QdbSession *session);
-extern bool qdb_link_is_silent(const QdbSession *session);
+extern bool qdb_link_timed_out(const QdbSession *session);
 
 /* ---- move.c ---- */
 extern void qdb_lose_link(QdbSession *session, QdbLoss loss);
@@ -174,7 +172,7 @@ extern void qdb_give_up_waiting(QdbSession *session);
 extern void qdb_refuse_move(QdbSession *session, QdbBytes error);
 
 /* ---- statements.c ---- */
-extern void qdb_statement_asked(QdbStatements *all, const QdbMessage *request, bool unkept);
+extern void qdb_statement_requested(QdbStatements *all, const QdbMessage *request, bool unkept);
 extern void qdb_statement_confirmed(QdbStatements *all);
 extern void qdb_statement_noted(QdbStatements *all, const char *name, QdbBytes text);
 extern void qdb_statement_analyzed(QdbStatements *all, QdbBytes signature);

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * socket.c
- *		A connection of the router, with or without TLS, that never blocks.
+ *		Nonblocking connections of the router, with or without TLS.
  *
  *-------------------------------------------------------------------------
  */
@@ -123,7 +123,7 @@ qdb_peek_message(QdbBytes bytes, QdbMessage *message)
 	return !message->whole || bytes.length >= message->size;
 }
 
-/* 0 leaves the system's default, as in PostgreSQL's settings. */
+/* 0 selects the system default, as in PostgreSQL's parameters. */
 static void
 set_option(int fd, int level, int name, int value)
 {
@@ -146,7 +146,7 @@ qdb_socket_open(QdbSocket *socket, int fd, void *owner)
 	set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, tcp_user_timeout);
 }
 
-/* What is sent waits in out until the connection is there. */
+/* Output stays queued in "out" until the connection is established. */
 bool
 qdb_socket_connect(QdbSocket *link, const struct sockaddr_storage *address, void *owner)
 {
@@ -161,7 +161,7 @@ qdb_socket_connect(QdbSocket *link, const struct sockaddr_storage *address, void
 void
 qdb_socket_close(QdbSocket *socket)
 {
-	if (socket->ssl != NULL && !socket->broken && !socket->deaf && SSL_is_init_finished(socket->ssl))
+	if (socket->ssl != NULL && !socket->read_closed && !socket->write_closed && SSL_is_init_finished(socket->ssl))
 		(void) SSL_shutdown(socket->ssl);
 	SSL_free(socket->ssl);
 	ERR_clear_error();
@@ -179,14 +179,17 @@ void
 qdb_socket_start_tls(QdbSocket *socket, SSL *ssl)
 {
 	socket->ssl = ssl;
-	socket->broken |= ssl == NULL || !SSL_set_fd(ssl, socket->fd);
-	if (socket->broken)
+	socket->read_closed |= ssl == NULL || !SSL_set_fd(ssl, socket->fd);
+	if (socket->read_closed)
 		return;
 	SSL_set_mode(ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS);
 	SSL_set_read_ahead(ssl, 1);
 }
 
-/* After a call that moved no bytes.  Each failure empties OpenSSL's queue of errors, so no call has to. */
+/*
+ * Called after an operation that transferred no data.  Clearing OpenSSL's error queue after each
+ * failure saves clearing it before each call.
+ */
 static bool
 has_failed(QdbSocket *socket, int result)
 {
@@ -201,17 +204,17 @@ has_failed(QdbSocket *socket, int result)
 }
 
 bool
-qdb_socket_shake_hands(QdbSocket *socket)
+qdb_socket_handshake(QdbSocket *socket)
 {
 	int			result;
 
-	if (socket->broken)
+	if (socket->read_closed)
 		return false;
 	socket->wants_write = false;
 	ERR_clear_error();
 	if ((result = SSL_do_handshake(socket->ssl)) != 1)
 	{
-		socket->broken = has_failed(socket, result);
+		socket->read_closed = has_failed(socket, result);
 		return false;
 	}
 	if (SSL_has_pending(socket->ssl))
@@ -219,7 +222,7 @@ qdb_socket_shake_hands(QdbSocket *socket)
 	return true;
 }
 
-/* epoll does not know of bytes that OpenSSL has read ahead, so none are left there. */
+/* epoll cannot see data that OpenSSL has read ahead, so consume all of it. */
 void
 qdb_socket_read(QdbSocket *socket)
 {
@@ -236,7 +239,7 @@ qdb_socket_read(QdbSocket *socket)
 		if (n > 0)
 			qdb_buffer_add(&socket->in, chunk, n);
 		else
-			socket->broken = has_failed(socket, n);
+			socket->read_closed = has_failed(socket, n);
 	} while (n > 0 && socket->ssl != NULL && SSL_has_pending(socket->ssl));
 }
 
@@ -245,21 +248,21 @@ qdb_socket_flush(QdbSocket *socket)
 {
 	QdbBuffer  *out = &socket->out;
 
-	while (out->length > 0 && !socket->deaf)
+	while (out->length > 0 && !socket->write_closed)
 	{
 		int			n = socket->ssl != NULL ? SSL_write(socket->ssl, out->data, out->length) :
 		send(socket->fd, out->data, out->length, 0);
 
 		if (n > 0)
 			qdb_buffer_drop(out, n);
-		else if (!(socket->deaf = has_failed(socket, n)))
+		else if (!(socket->write_closed = has_failed(socket, n)))
 			return;
 	}
 	qdb_buffer_clear(out);
-	if (socket->sends_eof && !socket->deaf)
+	if (socket->sends_eof && !socket->write_closed)
 	{
 		(void) shutdown(socket->fd, SHUT_WR);
-		socket->deaf = true;
+		socket->write_closed = true;
 	}
 	if (socket->ends_tls)
 	{
@@ -269,13 +272,16 @@ qdb_socket_flush(QdbSocket *socket)
 	}
 }
 
-/* A socket that waits for nothing leaves the set, which would report its hang-up without end. */
+/*
+ * A socket with no events to wait for is removed from the set, because epoll would report its hangup
+ * continuously.
+ */
 void
 qdb_socket_watch(QdbSocket *socket, bool reads)
 {
 	struct epoll_event event = {.data.ptr = socket};
 
-	reads &= !socket->broken;
+	reads &= !socket->read_closed;
 	event.events = (reads ? EPOLLIN : 0) | (socket->out.length > 0 || (reads && socket->wants_write) ? EPOLLOUT : 0);
 	if (socket->fd < 0 || event.events == socket->events)
 		return;

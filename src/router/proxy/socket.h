@@ -1,9 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * socket.h
- *		A connection of the router, with or without TLS, that never blocks.
+ *		Nonblocking connections of the router, with or without TLS.
  *
- * A buffer has memory only while it has bytes, so an idle connection costs little.
+ * A buffer holds memory only while it contains data, so an idle connection is cheap.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,9 +18,9 @@
 #include "core/route.h"
 
 #define QDB_HEADER_BYTES	5
-#define QDB_WHOLE_BYTES		(1024 * 1024)	/* longer messages pass in pieces */
-#define QDB_BACKLOG_BYTES	(128 * 1024)	/* unsent, before the sender has
-											 * to wait */
+#define QDB_WHOLE_BYTES		(1024 * 1024)	/* longer messages are streamed */
+#define QDB_BACKLOG_BYTES	(128 * 1024)	/* unsent bytes at which the
+											 * sender must wait */
 
 typedef struct QdbBuffer
 {
@@ -32,16 +32,15 @@ typedef struct QdbBuffer
 
 typedef struct QdbSocket
 {
-	int			fd;				/* -1: closed */
+	int			fd;				/* -1 if closed */
 	SSL		   *ssl;
-	bool		broken;			/* nothing more will come */
-	bool		ends_tls;		/* once out is sent, both ends go on in the
-								 * clear */
-	bool		deaf;			/* nothing more can be sent */
+	bool		read_closed;	/* EOF or read error */
+	bool		ends_tls;		/* stop using TLS once out is sent */
+	bool		write_closed;	/* write error, or shut down */
 	bool		sends_eof;		/* shut down the sending side once out is sent */
 	bool		wants_write;	/* to connect, or for TLS */
-	uint32		events;			/* that epoll watches */
-	uint32		rest;			/* bytes still to come of a message in pieces */
+	uint32		events;			/* registered with epoll */
+	uint32		rest;			/* remaining bytes of the current message */
 	QdbBuffer	in;
 	QdbBuffer	out;
 	void	   *owner;
@@ -50,8 +49,9 @@ typedef struct QdbSocket
 typedef struct QdbMessage
 {
 	char		type;
-	uint32		size;			/* with the header */
-	bool		whole;			/* false: it is too long, and body is empty */
+	uint32		size;			/* including the header */
+	bool		whole;			/* false if too long to buffer; body is then
+								 * empty */
 	QdbBytes	body;
 } QdbMessage;
 
@@ -74,7 +74,10 @@ qdb_buffer_bytes(const QdbBuffer *buffer)
 	};
 }
 
-/* The first message; false: more has to come.  One with an impossible length has type 0. */
+/*
+ * Parses the first message.  Returns false if more data is needed.  A message with an invalid length
+ * gets type 0.
+ */
 extern bool qdb_peek_message(QdbBytes bytes, QdbMessage *message);
 
 extern void qdb_socket_open(QdbSocket *socket, int fd, void *owner);
@@ -82,12 +85,12 @@ extern bool qdb_socket_connect(QdbSocket *socket, const struct sockaddr_storage 
 extern void qdb_socket_close(QdbSocket *socket);
 extern void qdb_socket_start_tls(QdbSocket *socket, SSL *ssl);
 
-/* True when the handshake is through. */
-extern bool qdb_socket_shake_hands(QdbSocket *socket);
+/* Returns true when the handshake is complete. */
+extern bool qdb_socket_handshake(QdbSocket *socket);
 extern void qdb_socket_read(QdbSocket *socket);
 extern void qdb_socket_flush(QdbSocket *socket);
 
-/* Tells epoll what the socket waits for now. */
+/* Updates the events that epoll watches for this socket. */
 extern void qdb_socket_watch(QdbSocket *socket, bool reads);
 
 #endif							/* QDB_ROUTER_PROXY_SOCKET_H */

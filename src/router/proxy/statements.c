@@ -1,9 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * statements.c
- *		Remember a session's prepared statements, to prepare them again on its next server.
+ *		Store a session's prepared statements, so that they can be prepared again on its next
+ *		server.
  *
- * What a turn prepares or closes counts only from the turn's end on, since it may be sent again.
+ * The changes that a request makes are applied only when it ends, because the request may be resent.
  *
  *-------------------------------------------------------------------------
  */
@@ -11,23 +12,23 @@
 
 #define KEPT_BYTES		(8 * 1024 * 1024)
 
-typedef enum Deed
+typedef enum Operation
 {
-	DEED_PARSE = 'P',
-	DEED_PREPARE = 'Q',
-	DEED_CLOSE,
-	DEED_CLOSE_NAMED,			/* all but the unnamed one */
-	DEED_NONE					/* a portal is closed */
-} Deed;
+	OP_PARSE = 'P',
+	OP_PREPARE = 'Q',
+	OP_CLOSE,
+	OP_CLOSE_NAMED,				/* all but the unnamed one */
+	OP_NONE						/* closes a portal */
+} Operation;
 
 typedef struct Statement
 {
-	Deed		deed;
+	Operation	operation;
 	char		name[NAMEDATALEN];
-	uint32		repeats;		/* further requests that do the same */
+	uint32		repeats;		/* number of further identical messages */
 	QdbBytes	signature;		/* empty if the server has sent none */
 	uint32		length;
-	uint8		body[FLEXIBLE_ARRAY_MEMBER];	/* of the message that
+	uint8		body[FLEXIBLE_ARRAY_MEMBER];	/* body of the message that
 												 * prepares it */
 } Statement;
 
@@ -43,11 +44,11 @@ check_size(QdbStatements *all)
 }
 
 static Statement *
-add(QdbStatements *all, List **list, Deed deed, const char *name, QdbBytes body)
+add(QdbStatements *all, List **list, Operation operation, const char *name, QdbBytes body)
 {
 	Statement  *statement = palloc(sizeof(Statement) + body.length);
 
-	statement->deed = deed;
+	statement->operation = operation;
 	statement->repeats = 0;
 	statement->signature = nothing;
 	strlcpy(statement->name, name, sizeof(statement->name));
@@ -68,14 +69,14 @@ forget_signature(QdbStatements *all, Statement *statement)
 	statement->signature = nothing;
 }
 
-/* The signature that the server sent last is that of this statement. */
+/* Attaches the signature that the server sent last to this statement. */
 static void
 take_signature(QdbStatements *all, Statement *statement)
 {
 	uint32		length = all->signature.length;
 
 	forget_signature(all, statement);
-	if (length > 0 && (statement->deed == DEED_PARSE || statement->deed == DEED_PREPARE))
+	if (length > 0 && (statement->operation == OP_PARSE || statement->operation == OP_PREPARE))
 	{
 		statement->signature.data = memcpy(palloc(length), all->signature.data, length);
 		statement->signature.length = length;
@@ -101,21 +102,24 @@ forget_list(QdbStatements *all, List **list)
 	*list = NIL;
 }
 
-/* The unnamed statement is replaced by one that is not kept.  A batch may do that without end. */
+/*
+ * Records that the unnamed statement is replaced by one that is not stored.  A batch can do this any
+ * number of times, so repeats are only counted.
+ */
 static void
 lose_unnamed(QdbStatements *all)
 {
 	Statement  *last = all->asked != NIL ? llast(all->asked) : NULL;
 
-	if (last != NULL && last->deed == DEED_CLOSE && last->name[0] == '\0')
+	if (last != NULL && last->operation == OP_CLOSE && last->name[0] == '\0')
 		last->repeats++;
 	else
-		add(all, &all->asked, DEED_CLOSE, "", nothing);
+		add(all, &all->asked, OP_CLOSE, "", nothing);
 }
 
-/* A Parse or a Close.  unkept: it has a name, and is too long to keep. */
+/* Records a Parse or Close message.  "unkept" means a named statement that is too long to store. */
 void
-qdb_statement_asked(QdbStatements *all, const QdbMessage *request, bool unkept)
+qdb_statement_requested(QdbStatements *all, const QdbMessage *request, bool unkept)
 {
 	QdbBytes	body = request->body;
 	const char *first = qdb_take_string(&body);
@@ -125,12 +129,12 @@ qdb_statement_asked(QdbStatements *all, const QdbMessage *request, bool unkept)
 		return;
 	if (first == NULL)
 		lose_unnamed(all);
-	else if (request->type == 'C')
-		add(all, &all->asked, first[0] == 'S' ? DEED_CLOSE : DEED_NONE, first[0] == 'S' ? first + 1 : "", nothing);
+	else if (request->type == QDB_MSG_CLOSE)
+		add(all, &all->asked, first[0] == 'S' ? OP_CLOSE : OP_NONE, first[0] == 'S' ? first + 1 : "", nothing);
 	else if (first[0] == '\0' && all->asked != NIL && all->bytes > KEPT_BYTES / 2)
 		lose_unnamed(all);
 	else
-		add(all, &all->asked, DEED_PARSE, first, request->body);
+		add(all, &all->asked, OP_PARSE, first, request->body);
 	check_size(all);
 }
 
@@ -141,7 +145,7 @@ qdb_statement_analyzed(QdbStatements *all, QdbBytes signature)
 	qdb_buffer_add(&all->signature, signature.data, signature.length);
 }
 
-/* ParseComplete or CloseComplete */
+/* Handles ParseComplete and CloseComplete. */
 void
 qdb_statement_confirmed(QdbStatements *all)
 {
@@ -163,18 +167,18 @@ qdb_statement_confirmed(QdbStatements *all)
 void
 qdb_statement_noted(QdbStatements *all, const char *name, QdbBytes text)
 {
-	Deed		deed = text.length > 0 ? DEED_PREPARE : name[0] != '\0' ? DEED_CLOSE : DEED_CLOSE_NAMED;
+	Operation	operation = text.length > 0 ? OP_PREPARE : name[0] != '\0' ? OP_CLOSE : OP_CLOSE_NAMED;
 
 	if (all->overflowed)
 	{
-		all->emptied = deed == DEED_CLOSE_NAMED;
+		all->emptied = operation == OP_CLOSE_NAMED;
 		return;
 	}
-	take_signature(all, add(all, &all->changes, deed, name, text));
+	take_signature(all, add(all, &all->changes, operation, name, text));
 	check_size(all);
 }
 
-/* Those of changes that were asked for stay in that list. */
+/* Discards the changes of the current request.  Entries that are also in "asked" remain in that list. */
 void
 qdb_rewind_statements(QdbStatements *all)
 {
@@ -195,7 +199,7 @@ qdb_rewind_statements(QdbStatements *all)
 	qdb_buffer_clear(&all->signature);
 }
 
-/* name NULL: all that have one. */
+/* If name is NULL, closes all named statements. */
 static void
 close_known(QdbStatements *all, const char *name)
 {
@@ -212,7 +216,7 @@ close_known(QdbStatements *all, const char *name)
 	}
 }
 
-/* The turn is over.  A Query ends the unnamed statement. */
+/* Applies the changes at the end of a request.  A Query message destroys the unnamed statement. */
 void
 qdb_settle_statements(QdbStatements *all, bool drop_unnamed)
 {
@@ -228,12 +232,12 @@ qdb_settle_statements(QdbStatements *all, bool drop_unnamed)
 	{
 		Statement  *change = lfirst(cell);
 
-		if (change->deed != DEED_NONE)
-			close_known(all, change->deed == DEED_CLOSE_NAMED ? NULL : change->name);
-		if (change->deed == DEED_PARSE)
+		if (change->operation != OP_NONE)
+			close_known(all, change->operation == OP_CLOSE_NAMED ? NULL : change->name);
+		if (change->operation == OP_PARSE)
 			all->known = lappend(all->known, change);
-		else if (change->deed == DEED_PREPARE)
-			all->known = lcons(change, all->known); /* its Query comes before
+		else if (change->operation == OP_PREPARE)
+			all->known = lcons(change, all->known); /* its Query would destroy
 													 * the unnamed one */
 		else
 			forget(all, change);
@@ -247,7 +251,10 @@ qdb_settle_statements(QdbStatements *all, bool drop_unnamed)
 		close_known(all, "");
 }
 
-/* The SQL of a Query or a Parse, or what an earlier turn has parsed for a Bind; NULL: there is none. */
+/*
+ * Returns the SQL text of a Query or Parse, or of the statement from an earlier request that a Bind
+ * refers to.  Returns NULL if there is none.
+ */
 const char *
 qdb_request_text(const QdbStatements *all, const QdbMessage *request)
 {
@@ -255,20 +262,20 @@ qdb_request_text(const QdbStatements *all, const QdbMessage *request)
 	const char *first = qdb_take_string(&body);
 	const char *second = qdb_take_string(&body);
 
-	if (request->type != 'B')
-		return request->type == 'Q' ? first : request->type == 'P' ? second : NULL;
+	if (request->type != QDB_MSG_BIND)
+		return request->type == QDB_MSG_QUERY ? first : request->type == QDB_MSG_PARSE ? second : NULL;
 	for (int i = 0; second != NULL && i < list_length(all->known); i++)
 	{
 		const Statement *known = list_nth(all->known, i);
 		QdbBytes	parse = {known->body, known->length};
 
-		if (known->deed == DEED_PARSE && strncmp(known->name, second, NAMEDATALEN - 1) == 0 && qdb_take_string(&parse) != NULL)
+		if (known->operation == OP_PARSE && strncmp(known->name, second, NAMEDATALEN - 1) == 0 && qdb_take_string(&parse) != NULL)
 			return qdb_take_string(&parse);
 	}
 	return NULL;
 }
 
-/* One note for each turn of qdb_prepare_statements. */
+/* Sends one note for each request of qdb_prepare_statements. */
 void
 qdb_send_signatures(const QdbStatements *all, QdbBuffer *out)
 {
@@ -284,7 +291,7 @@ qdb_send_signatures(const QdbStatements *all, QdbBuffer *out)
 	}
 }
 
-/* The client's Parse message, with the parameter types that its first server resolved. */
+/* Appends the client's Parse message, with the parameter types that its first server resolved. */
 static void
 add_parse(const Statement *statement, QdbBuffer *out)
 {
@@ -305,7 +312,7 @@ add_parse(const Statement *statement, QdbBuffer *out)
 	qdb_buffer_add(out, types.data, types.length);
 }
 
-/* One turn for each of known, so that one that fails takes no other along. */
+/* Sends a separate request for each statement, so that one failure does not affect the others. */
 void
 qdb_prepare_statements(const QdbStatements *all, QdbBuffer *out)
 {
@@ -315,13 +322,13 @@ qdb_prepare_statements(const QdbStatements *all, QdbBuffer *out)
 	{
 		const Statement *statement = lfirst(cell);
 
-		if (statement->deed == DEED_PARSE)
+		if (statement->operation == OP_PARSE)
 		{
 			add_parse(statement, out);
-			qdb_buffer_add_message(out, 'S', NULL, 0);
+			qdb_buffer_add_message(out, QDB_MSG_SYNC, NULL, 0);
 		}
 		else
-			qdb_buffer_add_message(out, 'Q', statement->body, statement->length);
+			qdb_buffer_add_message(out, QDB_MSG_QUERY, statement->body, statement->length);
 	}
 }
 

@@ -1,5 +1,5 @@
-# The primary is killed under sessions in every state.  Each gets what PostgreSQL would have answered,
-# or an error that tells the truth, and no row is written twice.
+# Kill the primary while routed sessions are in every possible state.  Each session gets PostgreSQL's own
+# response or an accurate error, and no row is written twice.
 use strict;
 use warnings;
 use QuantaCluster;

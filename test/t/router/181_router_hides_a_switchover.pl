@@ -1,5 +1,5 @@
-# Switchovers break no routed connection, also not through the member that gives its seat up, and
-# raise no error.  What is no change of the primary is not hidden.
+# A switchover breaks no routed connection and raises no error, even through the router of the old primary.
+# Events other than a change of primary, such as pg_terminate_backend(), still reach the client.
 use strict;
 use warnings;
 use QuantaCluster;

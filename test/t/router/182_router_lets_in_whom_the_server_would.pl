@@ -1,5 +1,5 @@
-# Passwords, certificates and pg_hba.conf count through the router as they do at PostgreSQL's port,
-# for the client's true address.  Sessions outlive a broken link and a primary that falls silent.
+# Passwords, certificates and pg_hba.conf apply through the router as they do on PostgreSQL's port, using
+# the client's real address.  Sessions survive a broken link and an unreachable primary.
 use strict;
 use warnings;
 use QuantaNet;

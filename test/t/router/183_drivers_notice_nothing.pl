@@ -1,5 +1,5 @@
-# psycopg with a pool, JDBC, and pgbench behind PgBouncer write through the router of a witness,
-# while the primary is moved and killed.  None loses its connection, and each has the rows that it counted.
+# psycopg with a pool, JDBC, and pgbench behind PgBouncer write through the router of a witness during a
+# switchover and a failover.  No client loses its connection, and each has as many rows as it counted.
 use strict;
 use warnings;
 use File::Basename qw(dirname);

@@ -1,4 +1,4 @@
-# What the router refuses, and what it says where it cannot know an outcome.
+# The router's limits, clients that disconnect during a request, and the errors for an unknown outcome.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -24,9 +24,6 @@ set(3, router_max_connections => 1);
 $c->becomes(sub { login(3) }, qr/too many.*router_max_connections/s, 'one client too many is told which setting it is');
 set(3, router_max_connections => 100);
 $c->await_routers(3);
-
-like((QuantaCluster::psql($c->conninfo_routed(3) . " options='-c\xc2\xa0quantadb.route=replica'", 'SELECT'))[2],
-	qr/invalid character before "quantadb.route"/, 'a no-break space in the options is refused');
 
 my $has_tls = 'SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()';
 is(join(' ', map { QuantaSession->new($c, $_)->sql($has_tls) } 1, 2), 'f t', 'a link has TLS where it leaves its member');

@@ -1,4 +1,5 @@
-# The primary removes rows that the snapshot of SELECT quantadb_promote() on its successor could see.
+# The snapshot of SELECT quantadb_promote() on a replica must not block replay when the primary removes
+# rows that are visible to it.
 use strict;
 use warnings;
 use QuantaCluster;

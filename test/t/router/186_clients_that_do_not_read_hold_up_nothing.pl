@@ -1,5 +1,5 @@
-# An export from each replica stands still, because its client does not read.  The primary is replaced all
-# the same: where replay waits for their snapshots, and where only PostgreSQL 19's promotion waits for them.
+# An export from each replica is stalled because its client does not read.  Failover still succeeds, both
+# when replay waits for their snapshots and when only PostgreSQL 19's promotion waits for them.
 use strict;
 use warnings;
 use QuantaCluster;

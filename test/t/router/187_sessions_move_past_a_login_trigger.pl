@@ -1,4 +1,4 @@
-# A login trigger runs in each backend that a routed session gets.  The session stays as it was.
+# A login trigger runs in each backend of a routed session, but does not change the state of a moved session.
 use strict;
 use warnings;
 use QuantaCluster;

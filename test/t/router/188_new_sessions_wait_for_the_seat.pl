@@ -1,5 +1,5 @@
-# A client that connects while the seat may come to its node is let in when the gate opens, and needs
-# no second attempt.  Where the gate stays closed, clients wait once and are then refused at once.
+# A client that connects to a node during its promotion is admitted once the node accepts writes, without
+# reconnecting.  If the node does not start accepting writes, only the first clients wait before being refused.
 use strict;
 use warnings;
 use IPC::Run;

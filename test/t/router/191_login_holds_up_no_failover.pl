@@ -1,5 +1,5 @@
-# A login has a snapshot while it waits for its client's password, and hears no cancel.  Replay of a VACUUM
-# of a shared catalog waits for that snapshot; a failover does not.
+# A login holds a snapshot while it waits for the client's password, and ignores query cancellation.  Replay
+# of a VACUUM of a shared catalog waits for that snapshot, but a failover must not.
 use strict;
 use warnings;
 use IO::Socket::INET;

@@ -1,5 +1,5 @@
-# While an epoch opens, a replica cancels transactions when its replay waits for one of them, and not
-# because it is behind.  n3 never gets the seat, and after a kill no primary opens before n3 has replayed.
+# During an election, a replica cancels a transaction only if replay waits for it, not merely because replay
+# is behind.  n3 is never promoted, and after a kill no primary accepts writes until n3 has replayed its WAL.
 use strict;
 use warnings;
 use QuantaClient;

@@ -1,15 +1,15 @@
 /*-------------------------------------------------------------------------
  *
- * arrive.c
- *		A router's link arrives, and its client logs in.
+ * login.c
+ *		Accept a connection from a router, and authenticate its client.
  *
- * PostgreSQL itself authenticates the client.  Before it looks into pg_hba.conf, this file gives the
- * connection the client's address, its certificate and its startup parameters, on the word of a
- * router that has shown a member's certificate.  So every method works, and no router learns
- * a verifier.
+ * PostgreSQL itself authenticates the client.  Before it consults pg_hba.conf, we replace the
+ * connection's address, certificate and startup parameters with those of the client.  We trust the
+ * router for these because it has presented a member certificate.  This way PostgreSQL's own
+ * authentication methods apply, and the router never sees a password verifier.
  *
- * qdb_meet_router runs while the startup packet is read.  The process has no PGPROC then, and
- * must take no lock; what needs the replicated state waits for qdb_admit_router.
+ * qdb_accept_router runs while the startup packet is being processed.  The process has no PGPROC yet
+ * and must not take locks, so checks against the replicated state are deferred to qdb_admit_router.
  *
  *-------------------------------------------------------------------------
  */
@@ -41,9 +41,9 @@ const QdbRouteHello *qdb_route_hello = NULL;
 
 static QdbPeerCert router_certificate;
 
-/* The other side would not understand an ErrorResponse in the middle of a handshake. */
+/* Exits without sending an ErrorResponse, which the peer would not understand during a handshake. */
 pg_noreturn static void
-hang_up(const char *why)
+reject_link(const char *why)
 {
 	ereport(COMMERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("[router] rejected connection from a router: %s", why)));
 	proc_exit(0);
@@ -59,8 +59,9 @@ choose_version(SSL *ssl, const uint8 **out, uint8 *out_length, const uint8 *in, 
 }
 
 /*
- * A router connects ahead of time and says hello when the primary opens.  Before PostgreSQL 18 a
- * shutdown waits for, and does not signal, a process that was started after it had begun.
+ * A router connects early, and sends HELLO once the primary accepts writes.  Before PostgreSQL 18, a
+ * shutdown waits for a process that started after the shutdown began but does not signal it, so we
+ * must poll.
  */
 static void
 await_hello(const Port *port, const SSL *ssl)
@@ -74,9 +75,9 @@ await_hello(const Port *port, const SSL *ssl)
 	}
 }
 
-/* authentication_timeout ends the wait. */
+/* The waits in this function are bounded by authentication_timeout. */
 static void
-shake_hands(Port *port)
+accept_tls(Port *port)
 {
 	const char	greeting = QDB_NOTE;
 	const char *why;
@@ -84,11 +85,11 @@ shake_hands(Port *port)
 	int			result;
 
 	if (port->ssl_in_use || qdb_unread_input())
-		hang_up("received unexpected data or encryption before the TLS handshake");
+		reject_link("received unexpected data or encryption before the TLS handshake");
 	if (send(port->sock, &greeting, 1, 0) != 1)
 		proc_exit(0);
 	if ((ssl = qdb_tls_accept(false, &why)) == NULL)
-		hang_up(why);
+		reject_link(why);
 	SSL_CTX_set_alpn_select_cb(SSL_get_SSL_CTX(ssl), choose_version, NULL);
 	SSL_set_fd(ssl, port->sock);
 	SSL_set_read_ahead(ssl, 1);
@@ -100,21 +101,21 @@ shake_hands(Port *port)
 		struct pollfd waited = {.fd = port->sock,.events = error == SSL_ERROR_WANT_READ ? POLLIN : POLLOUT};
 
 		if (error == SSL_ERROR_SSL)
-			hang_up((why = ERR_reason_error_string(ERR_get_error())) != NULL ? why : "TLS handshake failed");
+			reject_link((why = ERR_reason_error_string(ERR_get_error())) != NULL ? why : "TLS handshake failed");
 		if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE)
 			proc_exit(0);
 		(void) poll(&waited, 1, -1);
 	}
 	if (!qdb_tls_read_peer(ssl, &router_certificate))
-		hang_up("the router presented no certificate");
+		reject_link("the router presented no certificate");
 	await_hello(port, ssl);
 	port->ssl = ssl;
 	port->ssl_in_use = true;
 }
 
 /*
- * pg_hba.conf often trusts loopback addresses, and means the users of this machine.  One who is
- * local to another machine keeps that machine's address, as if he had come directly.
+ * pg_hba.conf often trusts loopback addresses, meaning the users of this machine.  A client that is
+ * local to another machine therefore keeps that machine's address, as if it had connected directly.
  */
 static void
 take_address(Port *port, const QdbRouteHello *hello)
@@ -123,7 +124,7 @@ take_address(Port *port, const QdbRouteHello *hello)
 	struct addrinfo *found;
 
 	if (getaddrinfo(hello->host, hello->port, &hints, &found) != 0)
-		hang_up("the router sent an invalid client address");
+		reject_link("the router sent an invalid client address");
 	if (!qdb_is_loopback(found->ai_addr) || qdb_is_loopback((struct sockaddr *) &port->raddr.addr) ||
 		hello->member == qdb_shared->identity.member)
 	{
@@ -136,7 +137,7 @@ take_address(Port *port, const QdbRouteHello *hello)
 	freeaddrinfo(found);
 }
 
-/* Takes a certificate off the front. */
+/* Consumes one certificate from the front of der. */
 static X509 *
 take_certificate(QdbBytes *der)
 {
@@ -144,7 +145,7 @@ take_certificate(QdbBytes *der)
 	X509	   *certificate = d2i_X509(NULL, &der->data, der->length);
 
 	if (certificate == NULL)
-		hang_up("could not parse a forwarded certificate");
+		reject_link("could not parse a forwarded certificate");
 	der->length = end - der->data;
 	return certificate;
 }
@@ -155,7 +156,7 @@ read_certificate(QdbBytes der)
 	return take_certificate(&der);
 }
 
-/* The router has verified it by the settings of its own member, which may trust other authorities. */
+/* The router has verified the certificate with its own node's settings, which may trust different CAs. */
 static void
 verify_client_certificate(X509 *certificate, QdbBytes intermediates)
 {
@@ -165,7 +166,7 @@ verify_client_certificate(X509 *certificate, QdbBytes intermediates)
 	while (intermediates.length > 0)
 	{
 		if (chain == NULL || !sk_X509_push(chain, take_certificate(&intermediates)))
-			hang_up("out of memory");
+			reject_link("out of memory");
 	}
 	why = qdb_verify_client_certificate(certificate, chain);
 	sk_X509_pop_free(chain, X509_free);
@@ -174,7 +175,7 @@ verify_client_certificate(X509 *certificate, QdbBytes intermediates)
 						errmsg("node \"%s\" does not accept the client certificate: %s", qdb_node_name, why)));
 }
 
-/* A zero in a name would make it another user's. */
+/* An embedded null byte would truncate the name, possibly to that of another user. */
 static char *
 copy_name(const char *name, long length)
 {
@@ -189,20 +190,20 @@ take_client_certificate(Port *port, const QdbRouteHello *hello)
 {
 	X509	   *certificate = read_certificate(hello->client_certificate);
 	X509_NAME  *subject = X509_get_subject_name(certificate);
-	int			place = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+	int			position = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
 	BIO		   *printed = BIO_new(BIO_s_mem());
 	char	   *text;
 	long		length;
 
 	verify_client_certificate(certificate, hello->client_chain);
 	if (printed == NULL || X509_NAME_print_ex(printed, subject, 0, XN_FLAG_RFC2253) < 0)
-		hang_up("could not read the subject name of the client certificate");
+		reject_link("could not read the subject name of the client certificate");
 	length = BIO_get_mem_data(printed, &text);
 	port->peer_dn = copy_name(text, length);
 	BIO_free(printed);
-	if (place >= 0)
+	if (position >= 0)
 	{
-		const ASN1_STRING *name = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, place));
+		const ASN1_STRING *name = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, position));
 
 		port->peer_cn = copy_name((const char *) ASN1_STRING_get0_data(name), ASN1_STRING_length(name));
 	}
@@ -216,10 +217,13 @@ take_parameters(Port *port, QdbBytes parameters)
 	const char *name;
 	const char *value;
 
-	/* The link's own startup packet came before TLS: nothing in it counts. */
+	/*
+	 * The link's own startup packet was sent before TLS, so it cannot be
+	 * trusted.
+	 */
 	if (port->user_name != NULL || port->database_name != NULL || port->cmdline_options != NULL ||
 		port->guc_options != NIL || am_walsender)
-		hang_up("the startup packet contains unexpected parameters");
+		reject_link("the startup packet contains unexpected parameters");
 	while ((name = qdb_take_string(&parameters)) != NULL && (value = qdb_take_string(&parameters)) != NULL)
 	{
 		if (strcmp(name, "user") == 0)
@@ -236,24 +240,26 @@ take_parameters(Port *port, QdbBytes parameters)
 }
 
 /*
- * hostssl, hostnossl and the offer of channel binding are about the client's connection, not the
- * link.  PostgreSQL reads and writes nothing before its next message, which ends this.
+ * hostssl, hostnossl and the offer of channel binding must reflect the client's connection, not the
+ * link.  Overriding ssl_in_use is safe because PostgreSQL does no I/O until its next message, which
+ * restores the flag.
  */
 static void
-pretend_clients_tls(Port *port)
+override_ssl_in_use(Port *port)
 {
-	port->ssl_in_use = qdb_route_hello->shown_certificate.length > 0;
+	port->ssl_in_use = qdb_route_hello->server_certificate.length > 0;
 }
 
 void
-qdb_end_pretence(Port *port)
+qdb_restore_ssl_in_use(Port *port)
 {
 	port->ssl_in_use = port->ssl != NULL;
 }
 
 /*
- * A client without TLS may say that it could have bound the channel, which PostgreSQL takes for an
- * attack where it sees TLS.  So the client's answer is fetched first, and judged under the pretence.
+ * A client without TLS may announce that it supports channel binding, which PostgreSQL treats as a
+ * downgrade attack if ssl_in_use is set.  So buffer the client's response first, and override the flag
+ * while PostgreSQL checks it.
  */
 void
 qdb_after_sasl_offer(Port *port)
@@ -261,23 +267,23 @@ qdb_after_sasl_offer(Port *port)
 	pq_flush();
 	pq_startmsgread();
 	if (pq_peekbyte() == EOF)
-		proc_exit(0);			/* as psql does, to ask for the password */
+		proc_exit(0);			/* psql disconnects to prompt for a password */
 	pq_endmsgread();
-	pretend_clients_tls(port);
+	override_ssl_in_use(port);
 }
 
 void
-qdb_meet_router(Port *port)
+qdb_accept_router(Port *port)
 {
 	static QdbNote note;
 	const QdbRouteHello *hello = &note.hello;
 
-	shake_hands(port);
+	accept_tls(port);
 	qdb_receive_note(QDB_NOTE_HELLO, &note);
 	if (hello->ends_tls)
 	{
-		if (hello->shown_certificate.length > 0)
-			hang_up("the router requested an unencrypted connection for a client that uses TLS");
+		if (hello->server_certificate.length > 0)
+			reject_link("the router requested an unencrypted connection for a client that uses TLS");
 		SSL_free(port->ssl);
 		port->ssl = NULL;
 		port->ssl_in_use = false;
@@ -290,13 +296,13 @@ qdb_meet_router(Port *port)
 	qdb_route_hello = hello;
 	if (hello->resumes)
 		qdb_skip_password();
-	else if (hello->shown_certificate.length > 0)
+	else if (hello->server_certificate.length > 0)
 	{
 		/* SCRAM binds the exchange to the certificate that the client saw. */
-		if (!SSL_use_certificate(port->ssl, read_certificate(hello->shown_certificate)))
-			hang_up("could not use the SSL certificate that the router presents to clients, which may be too weak");
+		if (!SSL_use_certificate(port->ssl, read_certificate(hello->server_certificate)))
+			reject_link("could not use the SSL certificate that the router presents to clients, which may be too weak");
 	}
-	pretend_clients_tls(port);
+	override_ssl_in_use(port);
 }
 
 bool
@@ -312,7 +318,7 @@ qdb_serves_route(void)
 	return qdb_may_write() && (qdb_route_hello->epoch == 0 || qdb_route_hello->epoch == qdb_shared->seat.epoch);
 }
 
-/* Before the client is asked anything, so that the router can still try another node. */
+/* Runs before the client is asked for credentials, so that the router can still try another node. */
 void
 qdb_admit_router(Port *port)
 {
@@ -320,7 +326,7 @@ qdb_admit_router(Port *port)
 	int64		deadline = qdb_now_us() + OPENING_US;
 	const char *why;
 
-	qdb_end_pretence(port);
+	qdb_restore_ssl_in_use(port);
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	why = qdb_member_by_id(&qdb_shared->state, hello->member) == NULL ? "its node is not a member of the cluster" :
 		qdb_judge_certificate(&qdb_shared->state, &router_certificate, qdb_shared->state.cluster_id,
@@ -340,7 +346,7 @@ qdb_admit_router(Port *port)
 	while (qdb_is_behind_session())
 	{
 		if (qdb_now_us() > deadline)
-			ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), 
+			ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW),
 							errmsg("replica \"%s\" has not yet replayed all changes that the session may have read", qdb_node_name)));
 		pg_usleep(1000);
 		CHECK_FOR_INTERRUPTS();
@@ -377,32 +383,32 @@ make_ticket(const Port *port)
 }
 
 static void
-check_ticket(Port *port, const QdbTicket *shown)
+check_ticket(Port *port, const QdbTicket *ticket)
 {
-	QdbTicket	now = *shown;
+	QdbTicket	now = *ticket;
 	const char *why = NULL;
 
-	if (!hash_credential(port->user_name, &now) || !qdb_same_bytes(now.credential, shown->credential, sizeof(now.credential)))
+	if (!hash_credential(port->user_name, &now) || !qdb_same_bytes(now.credential, ticket->credential, sizeof(now.credential)))
 		why = "The role was re-created, or its password has changed or expired, since the session logged in.";
-	else if (!qdb_rule_accepts(shown->method))
+	else if (!qdb_rule_accepts(ticket->method))
 		why = "The pg_hba.conf file of that node requires a different authentication method.";
 	if (why != NULL)
 		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
 						errmsg("could not move the session to node \"%s\"", qdb_node_name),
 						errdetail("%s", why), errhint("Reconnect to authenticate again.")));
-	if (shown->identity[0] != '\0')
-		qdb_set_client_identity(port, shown->identity, shown->method);
+	if (ticket->identity[0] != '\0')
+		qdb_set_client_identity(port, ticket->identity, ticket->method);
 }
 
-/* PostgreSQL has accepted the client. */
+/* Called after PostgreSQL has authenticated the client. */
 void
 qdb_finish_login(Port *port)
 {
 	QdbNote		note = {.kind = QDB_NOTE_TICKET};
 
 	/*
-	 * The ident server was asked about a connection to this port, which is
-	 * not the client's.
+	 * The ident server was queried about a connection to this port, which is
+	 * not the client's connection.
 	 */
 	if (port->hba->auth_method == uaIdent)
 		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),

@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
- * greet.c
- *		What a client sends before its login: the wish for TLS, a cancel request, or its parameters.
+ * startup.c
+ *		Handle a client's first packets: SSL and GSSAPI negotiation, a cancel request, or the
+ *		startup packet.
  *
  *-------------------------------------------------------------------------
  */
@@ -27,7 +28,7 @@ start_tls(QdbSession *session)
 	session->stage = QDB_CLIENT_HANDSHAKE;
 }
 
-/* Bytes that came before the answer were not encrypted, and would pass for such that were. */
+/* Data received before our reply is unencrypted, and must not be mistaken for encrypted data. */
 static void
 negotiate(QdbSession *session, bool tls)
 {
@@ -40,22 +41,25 @@ negotiate(QdbSession *session, bool tls)
 		start_tls(session);
 }
 
-/* The connection stays until the server has closed its own: clients take that for "done". */
+/*
+ * Keeps the client's connection open until the server closes ours, because clients treat EOF as
+ * confirmation.
+ */
 static void
-pass_cancel(QdbSession *messenger, const QdbSession *target)
+pass_cancel(QdbSession *canceler, const QdbSession *target)
 {
-	QdbSocket  *socket = &messenger->link.socket;
+	QdbSocket  *socket = &canceler->link.socket;
 
-	if (!qdb_socket_connect(socket, &target->link.address, messenger))
+	if (!qdb_socket_connect(socket, &target->link.address, canceler))
 		return;
 	qdb_buffer_add_u32(&socket->out, 8 + sizeof(target->link.cancel_key));
 	qdb_buffer_add_u32(&socket->out, CANCEL_REQUEST_CODE);
 	qdb_buffer_add(&socket->out, target->link.cancel_key, sizeof(target->link.cancel_key));
-	messenger->stage = QDB_CLIENT_CANCELS;
+	canceler->stage = QDB_CLIENT_CANCELING;
 }
 
 static void
-cancel(QdbSession *messenger, QdbBytes key)
+cancel(QdbSession *canceler, QdbBytes key)
 {
 	dlist_iter	iter;
 
@@ -63,22 +67,25 @@ cancel(QdbSession *messenger, QdbBytes key)
 	{
 		QdbSession *target = dlist_container(QdbSession, node, iter.cur);
 
-		if (target->stage != QDB_CLIENT_SERVED || !(target->turn.open || target->half_closed) || target->abandoned ||
+		if (target->stage != QDB_CLIENT_SERVED || !(target->request.open || target->half_closed) || target->abandoned ||
 			key.length != sizeof(target->cancel_key) || !qdb_same_bytes(key.data, target->cancel_key, key.length))
 			continue;
-		target->turn.cancelled = true;
+		target->request.cancelled = true;
 		if (target->link.stage == QDB_LINK_UP)
-			pass_cancel(messenger, target);
+			pass_cancel(canceler, target);
 		else
 			qdb_cancel_held_request(target);
 		qdb_socket_watch(&target->client, true);
 		break;
 	}
-	if (messenger->stage != QDB_CLIENT_CANCELS)
-		qdb_end_session(messenger);
+	if (canceler->stage != QDB_CLIENT_CANCELING)
+		qdb_end_session(canceler);
 }
 
-/* As in "-c", a no-break space, "quantadb.route=replica": the server would take it for a custom setting. */
+/*
+ * Detects a no-break space between "-c" and "quantadb.route=replica", which the server would accept as
+ * a custom setting.
+ */
 static bool
 has_foreign_space(const char *word, const char *setting)
 {
@@ -87,7 +94,7 @@ has_foreign_space(const char *word, const char *setting)
 	return found != NULL && found > word && IS_HIGHBIT_SET(found[-1]);
 }
 
-/* The backend judges the value: here only "replica" matters.  False if the option is garbled. */
+/* The backend validates the value; we only look for "replica".  Returns false if the option is garbled. */
 static bool
 read_options(QdbSession *session, const char *options)
 {
@@ -102,7 +109,7 @@ read_options(QdbSession *session, const char *options)
 		const char *word = words[i] + (strncmp(words[i], "-c", 2) == 0 || strncmp(words[i], "--", 2) == 0 ? 2 : 0);
 
 		if (pg_strncasecmp(word, setting, strlen(setting)) == 0)
-			session->reads_only = pg_strcasecmp(word + strlen(setting), "replica") == 0;
+			session->read_only = pg_strcasecmp(word + strlen(setting), "replica") == 0;
 		ok = ok && !has_foreign_space(word, setting);
 		pfree(words[i]);
 	}
@@ -110,7 +117,7 @@ read_options(QdbSession *session, const char *options)
 	return ok;
 }
 
-/* The router speaks version 3.0, without extensions. */
+/* The router supports protocol version 3.0, without extensions. */
 static void
 negotiate_version(QdbSession *session, const QdbBuffer *unknown, uint32 nunknown)
 {
@@ -158,7 +165,7 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 		if (strcmp(name, "options") == 0)
 			garbled = !read_options(session, value);
 		else if (pg_strcasecmp(name, "quantadb.route") == 0)
-			session->reads_only = pg_strcasecmp(value, "replica") == 0;
+			session->read_only = pg_strcasecmp(value, "replica") == 0;
 	}
 	if (name == NULL || name[0] != '\0' || packet.length > 0)
 		qdb_refuse_session(session, "08P01", "invalid startup packet layout", NULL, NULL);
@@ -210,7 +217,7 @@ take_packet(QdbSession *session)
 	qdb_buffer_drop(in, length);
 }
 
-/* sslnegotiation=direct begins with the handshake, which is for OpenSSL to read. */
+/* With sslnegotiation=direct the first bytes belong to the TLS handshake, and must be left for OpenSSL. */
 static void
 read_more(QdbSession *session)
 {
@@ -226,7 +233,7 @@ read_more(QdbSession *session)
 		qdb_socket_read(client);
 }
 
-/* Without an SSLRequest, only ALPN shows that the client means PostgreSQL's protocol. */
+/* Without an SSLRequest, only ALPN confirms that the client intends to use PostgreSQL's protocol. */
 static void
 finish_handshake(QdbSession *session)
 {
@@ -240,11 +247,11 @@ finish_handshake(QdbSession *session)
 }
 
 void
-qdb_greet_client(QdbSession *session)
+qdb_process_startup(QdbSession *session)
 {
 	if (session->stage == QDB_CLIENT_NEW)
 		read_more(session);
-	if (session->stage == QDB_CLIENT_HANDSHAKE && qdb_socket_shake_hands(&session->client))
+	if (session->stage == QDB_CLIENT_HANDSHAKE && qdb_socket_handshake(&session->client))
 		finish_handshake(session);
 	if (session->stage == QDB_CLIENT_NEW && session->client.in.length >= 4)
 		take_packet(session);

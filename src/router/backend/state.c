@@ -1,10 +1,11 @@
 /*-------------------------------------------------------------------------
  *
- * carry.c
- *		Tell the router the settings and prepared statements that a session takes to another backend.
+ * state.c
+ *		Report a session's settings and prepared statements to the router, which restores them after
+ *		a move.
  *
- * Hooks only mark a transaction as one that may have changed settings, which is cheap.  The settings
- * are collected when such a transaction commits.
+ * The hooks only flag a transaction that may have changed settings, which is cheap.  The settings are
+ * collected when a flagged transaction commits.
  *
  *-------------------------------------------------------------------------
  */
@@ -23,14 +24,15 @@
 
 #define SETTINGS_BYTES	(QDB_NOTE_MAX_BYTES / 2)
 
-static bool suspect = false;	/* this transaction may have changed settings */
-static bool stale = true;		/* they may have changed without a commit */
+static bool may_have_changed = false;	/* this transaction may have changed
+										 * settings */
+static bool stale = true;		/* settings may have changed without a commit */
 static TimestampTz packed_reload = 0;
-static XLogRecPtr told_commit = InvalidXLogRecPtr;
-static StringInfoData settings; /* as of the last suspect commit */
-static StringInfoData coming;	/* as of the commit under way, if they differ */
+static XLogRecPtr sent_commit = InvalidXLogRecPtr;
+static StringInfoData settings; /* as of the last flagged commit */
+static StringInfoData pending;	/* as of the current commit */
 static bool differs = false;
-static bool untold = false;
+static bool unsent = false;
 
 /* The two causes of QDB_PIN_SIZE. */
 static bool long_statement = false;
@@ -43,14 +45,19 @@ update_size_pin(void)
 }
 
 static void
-tell_statement(const char *name, const char *text, size_t length)
+send_statement(const char *name, const char *text, size_t length)
 {
 	QdbNote		note = {.kind = QDB_NOTE_STATEMENT};
 
-	/* What a login trigger prepares, it prepares in the next backend too. */
+	/*
+	 * A login trigger will prepare its statements again in the next backend.
+	 */
 	if (!qdb_is_serving())
 		return;
-	/* The router will send it as the client did. */
+
+	/*
+	 * The router will resend this text, so it must be in the client encoding.
+	 */
 	text = pg_server_to_client(pnstrdup(text, length), length);
 	if (strlen(text) >= QDB_NOTE_MAX_BYTES || name[0] == '\0')
 	{
@@ -67,9 +74,12 @@ tell_statement(const char *name, const char *text, size_t length)
 	qdb_put_note(NULL, &note);
 }
 
-/* The command has run, at any depth.  One that has ended a transaction may have freed pstmt. */
+/*
+ * Called after a utility command at any nesting depth.  A command that ended a transaction may have
+ * freed pstmt.
+ */
 void
-qdb_carry_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text)
+qdb_track_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text)
 {
 	switch (kind)
 	{
@@ -79,21 +89,21 @@ qdb_carry_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text)
 			return;
 		case T_PrepareStmt:
 			text += Max(pstmt->stmt_location, 0);
-			tell_statement(((const PrepareStmt *) pstmt->utilityStmt)->name, text, pstmt->stmt_len > 0 ? pstmt->stmt_len : strlen(text));
+			send_statement(((const PrepareStmt *) pstmt->utilityStmt)->name, text, pstmt->stmt_len > 0 ? pstmt->stmt_len : strlen(text));
 			break;
 		case T_DeallocateStmt:
 			text = ((const DeallocateStmt *) pstmt->utilityStmt)->name;
-			tell_statement(text != NULL ? text : "", "", 0);
+			send_statement(text != NULL ? text : "", "", 0);
 			break;
 		case T_DiscardStmt:
 			if (((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_ALL)
-				tell_statement("", "", 0);
+				send_statement("", "", 0);
 			break;
 		default:
 			break;
 	}
 	qdb_pin_utility(kind, pstmt);
-	suspect = true;
+	may_have_changed = true;
 }
 
 static bool
@@ -107,30 +117,30 @@ is_written_in_c(Oid function)
 	return found;
 }
 
-/* The function is about to run. */
+/* Called before a function is executed. */
 void
-qdb_carry_function(Oid function)
+qdb_track_function(Oid function)
 {
 	qdb_pin_function(function);
-	suspect = suspect || function == F_SET_CONFIG || (function >= FirstNormalObjectId && is_written_in_c(function));
+	may_have_changed = may_have_changed || function == F_SET_CONFIG || (function >= FirstNormalObjectId && is_written_in_c(function));
 }
 
 static void
 collect_settings(void)
 {
-	if (coming.data == NULL)
+	if (pending.data == NULL)
 	{
 		MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
 
-		initStringInfo(&coming);
+		initStringInfo(&pending);
 		initStringInfo(&settings);
 		MemoryContextSwitchTo(context);
 	}
-	resetStringInfo(&coming);
-	qdb_pack_settings(&coming);
-	long_settings = coming.len > SETTINGS_BYTES;
+	resetStringInfo(&pending);
+	qdb_pack_settings(&pending);
+	long_settings = pending.len > SETTINGS_BYTES;
 	update_size_pin();
-	differs = !long_settings && (coming.len != settings.len || memcmp(coming.data, settings.data, coming.len) != 0);
+	differs = !long_settings && (pending.len != settings.len || memcmp(pending.data, settings.data, pending.len) != 0);
 }
 
 static void
@@ -140,60 +150,60 @@ keep_settings(void)
 
 	if (!differs)
 		return;
-	settings = coming;
-	coming = spare;
-	untold = true;
+	settings = pending;
+	pending = spare;
+	unsent = true;
 	differs = false;
 }
 
 void
-qdb_carry_before_commit(void)
+qdb_track_before_commit(void)
 {
 	qdb_pin_before_commit();
-	if (suspect)
+	if (may_have_changed)
 		collect_settings();
 }
 
-/* Raises no error.  A custom setting stays defined even if the transaction that named it aborts. */
+/* Must not raise an error.  A custom setting stays defined even if the transaction that created it aborts. */
 void
-qdb_carry_after_transaction(bool committed)
+qdb_track_after_transaction(bool committed)
 {
 	if (committed)
 		keep_settings();
 	else
-		stale |= suspect;
+		stale |= may_have_changed;
 	differs = false;
 }
 
 bool
 qdb_has_unsent_settings(void)
 {
-	return untold;
+	return unsent;
 }
 
 static void
-tell_settings(StringInfo into)
+send_settings(StringInfo into)
 {
-	const StringInfoData *packed = differs ? &coming : &settings;
+	const StringInfoData *packed = differs ? &pending : &settings;
 	QdbNote		note = {.kind = QDB_NOTE_SETTINGS,.settings = {(uint8 *) packed->data, packed->len}};
 
-	if (differs || untold)
+	if (differs || unsent)
 		qdb_put_note(into, &note);
 }
 
 void
-qdb_carry_in_receipt(StringInfo answer)
+qdb_put_state_in_receipt(StringInfo answer)
 {
-	tell_settings(answer);
+	send_settings(answer);
 	qdb_put_pins_in_receipt(answer);
 }
 
 void
-qdb_carry_after_request(bool idle)
+qdb_report_session_state(bool idle)
 {
 	if (idle)
 	{
-		suspect = false;
+		may_have_changed = false;
 		if (stale || packed_reload != PgReloadTime)
 		{
 			collect_settings();
@@ -203,15 +213,15 @@ qdb_carry_after_request(bool idle)
 		}
 		qdb_drop_unused_pins();
 	}
-	tell_settings(NULL);
-	untold = false;
+	send_settings(NULL);
+	unsent = false;
 	qdb_report_pins();
 	qdb_report_seen();
-	if (qdb_request_has_receipt() && told_commit != XactLastCommitEnd)
+	if (qdb_request_has_receipt() && sent_commit != XactLastCommitEnd)
 	{
 		QdbNote		note = {.kind = QDB_NOTE_COMMITTED,.committed = {GetWALInsertionTimeLine(), XactLastCommitEnd}};
 
-		told_commit = XactLastCommitEnd;
+		sent_commit = XactLastCommitEnd;
 		qdb_put_note(NULL, &note);
 	}
 }

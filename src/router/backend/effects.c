@@ -1,12 +1,11 @@
 /*-------------------------------------------------------------------------
  *
- * outside.c
- *		Detect effects that a rollback does not undo, before they happen.
+ * effects.c
+ *		Detect external effects, which a rollback does not undo, before they happen.
  *
- * If the server is lost afterwards, the transaction must neither be sent again nor be reported as
- * rolled back.  A note could be lost together with the server, so the backend also writes a receipt
- * whose outcome is "unknown", and goes on only when a majority has it.  The receipt of a later commit
- * supersedes it.
+ * If the server is lost afterward, the transaction must be neither resent nor reported as rolled back.
+ * A note could be lost together with the server, so the backend also writes a receipt with the outcome
+ * "unknown", and continues only when a quorum has it.  The receipt of a later commit supersedes it.
  *
  *-------------------------------------------------------------------------
  */
@@ -43,7 +42,7 @@
 static needs_fmgr_hook_type next_needs_call;
 static fmgr_hook_type next_call;
 
-static bool announced = false;	/* for this transaction */
+static bool recorded = false;	/* in the current transaction */
 
 /* Does the database have any foreign table?  Most have none, and then queries need no check. */
 static bool foreign_tables_known = false;
@@ -60,7 +59,10 @@ is_asynchronous(void)
 	return async;
 }
 
-/* Regardless of synchronous_commit.  Unlike a commit, this may be cancelled: nothing has happened yet. */
+/*
+ * Waits regardless of synchronous_commit.  Unlike a commit, this wait can be canceled, because nothing
+ * has happened yet.
+ */
 static void
 wait_for_majority(XLogRecPtr lsn)
 {
@@ -79,25 +81,25 @@ wait_for_majority(XLogRecPtr lsn)
 }
 
 static void
-announce(void)
+record_effect(void)
 {
-	if (announced || !qdb_is_serving())
+	if (recorded || !qdb_is_serving())
 		return;
 	qdb_check_lost_transaction();
 	qdb_become_busy();
 	if (qdb_route_hello->epoch != 0)
 		wait_for_majority(qdb_write_receipt_for_effect());
-	announced = true;
-	qdb_set_pin(QDB_PIN_OUTSIDE, true);
+	recorded = true;
+	qdb_set_pin(QDB_PIN_EXTERNAL_EFFECT, true);
 	qdb_forbid_resend_now();
 }
 
-/* Raises no error. */
+/* Must not raise an error. */
 void
-qdb_outside_after_transaction(void)
+qdb_reset_effects(void)
 {
-	announced = false;
-	qdb_set_pin(QDB_PIN_OUTSIDE, false);
+	recorded = false;
+	qdb_set_pin(QDB_PIN_EXTERNAL_EFFECT, false);
 }
 
 /* ---- functions ---- */
@@ -125,7 +127,7 @@ qdb_is_slot_function(Oid function)
 }
 
 static bool
-builtin_acts_outside(Oid function)
+builtin_has_effects(Oid function)
 {
 	return qdb_is_slot_function(function) || qdb_emits_message(function) || function == F_LO_EXPORT ||
 		function == F_PG_REPLICATION_ORIGIN_ADVANCE || qdb_is_signal_function(function);
@@ -165,7 +167,10 @@ is_untrusted_language(QdbCacheId cache, Datum key)
 	return untrusted;
 }
 
-/* A volatile function in C or an untrusted language can do anything.  The others call only what the hooks see. */
+/*
+ * A volatile function in C or an untrusted language can do anything.  The actions of other functions
+ * are visible to our hooks.
+ */
 static bool
 is_opaque_function(Oid function, bool triggers_only)
 {
@@ -189,21 +194,21 @@ is_opaque_function(Oid function, bool triggers_only)
 }
 
 static void
-announce_opaque_code(void)
+record_opaque_call(void)
 {
-	announce();
+	record_effect();
 	if (qdb_is_serving())
 		qdb_set_pin(QDB_PIN_EXTENSION, true);
 }
 
-/* The function is about to run. */
+/* Called before a function is executed. */
 void
-qdb_outside_function(Oid function)
+qdb_check_function_effects(Oid function)
 {
-	if (builtin_acts_outside(function))
-		announce();
+	if (builtin_has_effects(function))
+		record_effect();
 	else if (is_opaque_function(function, false))
-		announce_opaque_code();
+		record_opaque_call();
 }
 
 /* The object access hook is not called for trigger functions. */
@@ -217,7 +222,7 @@ static void
 on_call(FmgrHookEventType event, FmgrInfo *function, Datum *private)
 {
 	if (event == FHET_START && is_opaque_function(function->fn_oid, true))
-		announce_opaque_code();
+		record_opaque_call();
 	if (next_call)
 		next_call(event, function, private);
 }
@@ -239,8 +244,8 @@ has_foreign_tables(void)
 		SysScanDesc scan;
 
 		/*
-		 * An invalidation during the scan repeats it.  After an error, "true"
-		 * is the safe answer.
+		 * An invalidation during the scan causes another scan.  After an
+		 * error, "true" is the safe answer.
 		 */
 		foreign_tables_known = foreign_tables = true;
 		scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
@@ -251,7 +256,7 @@ has_foreign_tables(void)
 	return foreign_tables;
 }
 
-/* Which partition a row goes to is not known in advance. */
+/* Checks all partitions, because the target partition of a row is not known in advance. */
 static bool
 includes_foreign_table(Oid relation)
 {
@@ -273,7 +278,7 @@ names_foreign_table(const RangeVar *name)
 	return OidIsValid(relation) && includes_foreign_table(relation);
 }
 
-/* As file_fdw does for each scan. */
+/* file_fdw runs the command in this option for each scan. */
 static bool
 runs_program(Oid relation)
 {
@@ -287,13 +292,13 @@ runs_program(Oid relation)
 	return false;
 }
 
-/* Before the executor starts. */
+/* Called before the executor starts. */
 void
-qdb_outside_query(const PlannedStmt *plan)
+qdb_check_query_effects(const PlannedStmt *plan)
 {
 	ListCell   *cell;
 
-	if (announced || plan->relationOids == NIL || !has_foreign_tables())
+	if (recorded || plan->relationOids == NIL || !has_foreign_tables())
 		return;
 	foreach(cell, plan->rtable)
 	{
@@ -302,14 +307,14 @@ qdb_outside_query(const PlannedStmt *plan)
 
 		if (entry->rtekind == RTE_RELATION &&
 			(written ? includes_foreign_table(entry->relid) : entry->relkind == RELKIND_FOREIGN_TABLE && runs_program(entry->relid)))
-			announce();
+			record_effect();
 	}
 }
 
 /* ---- utility commands ---- */
 
 static bool
-command_acts_outside(const Node *node)
+command_has_effects(const Node *node)
 {
 	const CopyStmt *copy = (const CopyStmt *) node;
 	ListCell   *cell;
@@ -350,18 +355,18 @@ is_untrusted_block(const DoStmt *block)
 	return false;
 }
 
-/* Before the command runs. */
+/* Called before a utility command is executed. */
 void
-qdb_outside_utility(const Node *node)
+qdb_check_utility_effects(const Node *node)
 {
 	if (IsA(node, DoStmt) && is_untrusted_block((const DoStmt *) node))
-		announce_opaque_code();
-	else if (command_acts_outside(node))
-		announce();
+		record_opaque_call();
+	else if (command_has_effects(node))
+		record_effect();
 }
 
 void
-qdb_watch_outside(void)
+qdb_watch_effects(void)
 {
 	next_needs_call = needs_fmgr_hook;
 	next_call = fmgr_hook;
