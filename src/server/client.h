@@ -10,6 +10,7 @@
 
 #include "server/server.h"
 
+#include "common/string.h"
 #include "libpq/libpq.h"
 #include "utils/timeout.h"
 
@@ -64,6 +65,20 @@ qdb_expect_client_certificates(void)
 {
 #if PG_VERSION_NUM >= 190000
 	ssl_loaded_verify_locations = ssl_ca_file[0] != '\0';
+#endif
+}
+
+/* Returns a copy of the string in which pg_clean_ascii() has replaced unprintable bytes. */
+static inline char *
+qdb_clean_ascii(const char *string)
+{
+#if PG_VERSION_NUM >= 160000
+	return pg_clean_ascii(string, 0);
+#else
+	char	   *copy = pstrdup(string);
+
+	pg_clean_ascii(copy);
+	return copy;
 #endif
 }
 

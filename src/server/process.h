@@ -151,4 +151,11 @@ qdb_lock_is_awaited(const LOCK *lock)
 #endif
 }
 
+/* The number of elements in PGPROC.fpRelId. */
+#if PG_VERSION_NUM >= 180000
+#define qdb_fast_path_slots()	FastPathLockSlotsPerBackend()
+#else
+#define qdb_fast_path_slots()	FP_LOCK_SLOTS_PER_BACKEND
+#endif
+
 #endif							/* QDB_SERVER_PROCESS_H */

@@ -274,7 +274,7 @@ sub check_reads
 			my $there = $order->{$k}[$i];
 			# Where a direct client is left in doubt, a routed one is told that its commit was taken back.
 			my $may_go = $t->{node} ne '' && $writer->{$x}
-			  && ($writer->{$x}{status} eq 'unknown' || $writer->{$x}{op}{result} =~ /^40001 .*its server was lost/);
+			  && ($writer->{$x}{status} eq 'unknown' || $writer->{$x}{op}{result} =~ /^40001 .*(?:moved? to another server|its server was lost)/);
 			if ($writer->{$x} && $writer->{$x}{status} eq 'fail' && !$may_go)
 			{
 				push @anomalies, "G1a: $who read $x of a failed transaction in list $k";

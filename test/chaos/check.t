@@ -66,7 +66,7 @@ finds(qr/^lost: 6 was acknowledged/, 'a lost append',
 finds(qr/^lost: client .* read 6/, 'a read of what is gone',
 	lists({ 1 => ',5' }, op('lists', 'ok', 'a 1 5'), op('lists', 'unknown', 'a 1 6'), op('lists', 'ok', 'r 1', 'r 1 ,5,6')));
 finds(qr/^G1a/, 'a failed append', lists({ 1 => ',5' }, op('lists', 'fail', 'a 1 5')));
-my $taken_back = op('lists', 'fail', 'a 1 5', '40001 because its server was lost');
+my $taken_back = op('lists', 'fail', 'a 1 5', '40001 because the session moved to another server');
 is_deeply([ lists({}, $taken_back, op('lists_read', 'ok', 'n1', 'r 1 ,5')) ], [], 'an eventual read may show what a failover takes back');
 finds(qr/^G1a/, 'a read of a writer may not', lists({}, $taken_back, op('lists', 'ok', 'r 1', 'r 1 ,5')));
 finds(qr/^G1a/, 'nor may it stay', lists({ 1 => ',5' }, $taken_back));
