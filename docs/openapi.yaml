@@ -1,86 +1,88 @@
 openapi: 3.0.3
 info:
   title: QuantaDB
-  version: 0.1.0
+  version: 0.3.0
   description: |
-    Every member answers on quantadb.http_port (8432). Health paths say 200 or 503; a load balancer needs the
-    status only. Paths that change the cluster need a bearer token from quantadb_api_token('admin').
-    HEAD answers as GET without a body, and OPTIONS of a path that knows GET has its status. A method that a path does
-    not know gets 405 with Allow, and an argument that it does not know gets 400. Letter case and white space around names,
-    values and tokens do not count, nor do slashes that are too many. A body is JSON in UTF-8, or in UTF-16 with its mark.
+    Every member serves this API on quantadb.http_port (8432). Health checks return 200 or 503; a load balancer needs only
+    the status code. Requests that change the cluster need a bearer token from quantadb_api_token('admin').
 
-    The paths that load balancers and scripts use with Patroni are here too: /master, /standby-leader, /sync, /async, /patroni
-    and /cluster besides those with the same name. Its arguments lag, replication_state and tag_... are known: paths of
-    the primary ignore tags, as Patroni does, and no replica has any.
+    HEAD returns the same response as GET without a body, and OPTIONS on a GET path returns the same status code. An
+    unsupported method returns 405 with an Allow header. Paths that validate their arguments, marked by a 400 response below,
+    reject unrecognized ones; other paths ignore them. Letter case, white space around names, values and tokens, and extra
+    slashes are ignored. A request body is JSON in UTF-8, or in UTF-16 with a byte order mark.
+
+    The paths that load balancers and scripts use with Patroni are supported, including /master, /standby-leader, /sync,
+    /async, /patroni and /cluster. So are Patroni's arguments lag, replication_state and tag_NAME. Nodes have no tags: checks
+    for the primary ignore tag arguments, as in Patroni, and checks for a replica fail if one is given.
 paths:
   /:
     get:
-      summary: Status of /primary; with "Accept text/html" the dashboard as body
+      summary: Same status code as /primary; returns the dashboard if the client accepts text/html
       responses: &health
-        "200": {description: Yes, content: {application/json: {schema: {$ref: "#/components/schemas/Health"}}}}
-        "503": {description: No; "reason" says why, content: {application/json: {schema: {$ref: "#/components/schemas/Health"}}}}
+        "200": {description: The check passed, content: {application/json: {schema: {$ref: "#/components/schemas/Health"}}}}
+        "503": {description: The check failed; "reason" explains why, content: {application/json: {schema: {$ref: "#/components/schemas/Health"}}}}
   /primary:
-    get: {summary: "This node holds the seat, is open, and a majority follows it", responses: *health}
+    get: {summary: "This node is the primary, a majority follows it, and commits complete", responses: *health}
   /master:
-    get: {summary: "As /primary, for what was made for Patroni", responses: *health}
+    get: {summary: "Same as /primary, for compatibility with Patroni", responses: *health}
   /leader:
-    get: {summary: As /primary, responses: *health}
+    get: {summary: Same as /primary, responses: *health}
   /read-write:
-    get: {summary: As /primary, responses: *health}
+    get: {summary: Same as /primary, responses: *health}
   /standby-leader:
-    get: {summary: "Always 503: a QuantaDB cluster is no standby cluster", responses: *health}
+    get: {summary: "Always 503: standby clusters are not supported", responses: *health}
   /standby_leader:
-    get: {summary: As /standby-leader, responses: *health}
+    get: {summary: Same as /standby-leader, responses: *health}
   /replica:
     get:
-      summary: This node is a streaming replica, within the limits that are asked for
+      summary: This node is a streaming replica, within the requested limits
       parameters: &replica
-        - {name: replication_state, in: query, schema: {type: string, enum: [streaming]}, description: "For what was made for Patroni; with another value 503"}
-        - {name: lag, in: query, schema: {type: string}, example: 10MB, description: "Size (10MB; a plain number is bytes) or time (5s)"}
-        - {name: min_lsn, in: query, schema: {type: string}, example: 0/3000148, description: "What this node has to show, as quantadb_last_commit_lsn() says"}
+        - {name: replication_state, in: query, schema: {type: string, enum: [streaming]}, description: "For compatibility with Patroni; any other value returns 503"}
+        - {name: lag, in: query, schema: {type: string}, example: 10MB, description: "Maximum replay lag, as a size (10MB; a plain number means bytes) or a duration (5s)"}
+        - {name: min_lsn, in: query, schema: {type: string}, example: 0/3000148, description: "LSN that this node must have replayed, as returned by quantadb_last_commit_lsn()"}
       responses: &of_replica
         <<: *health
         "400": {description: "An argument is unknown or malformed, has no value or is given twice", content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
   /sync:
-    get: {summary: "As /replica, and commits wait for this member, among others: a voter, while durability is quorum", parameters: *replica, responses: *of_replica}
+    get: {summary: "Like /replica, and this node is part of the commit quorum: it is a voter and durability is quorum", parameters: *replica, responses: *of_replica}
   /synchronous:
-    get: {summary: As /sync, parameters: *replica, responses: *of_replica}
+    get: {summary: Same as /sync, parameters: *replica, responses: *of_replica}
   /quorum:
-    get: {summary: As /sync, parameters: *replica, responses: *of_replica}
+    get: {summary: Same as /sync, parameters: *replica, responses: *of_replica}
   /read-only-sync:
-    get: {summary: "As /primary on the primary, and as /sync elsewhere", parameters: *replica, responses: *of_replica}
+    get: {summary: "Same as /primary on the primary, and as /sync on other nodes", parameters: *replica, responses: *of_replica}
   /read-only-synchronous:
-    get: {summary: As /read-only-sync, parameters: *replica, responses: *of_replica}
+    get: {summary: Same as /read-only-sync, parameters: *replica, responses: *of_replica}
   /read-only-quorum:
-    get: {summary: As /read-only-sync, parameters: *replica, responses: *of_replica}
+    get: {summary: Same as /read-only-sync, parameters: *replica, responses: *of_replica}
   /async:
-    get: {summary: "As /replica, and no commit waits for this member", parameters: *replica, responses: *of_replica}
+    get: {summary: "Like /replica, and this node is not part of the commit quorum", parameters: *replica, responses: *of_replica}
   /asynchronous:
-    get: {summary: As /async, parameters: *replica, responses: *of_replica}
+    get: {summary: Same as /async, parameters: *replica, responses: *of_replica}
   /read-only:
     get:
-      summary: This node serves reads; "stale" is true in a minority and between two primaries
-      description: What /replica may be asked for counts on replicas only.
+      summary: This node accepts read queries; "stale" is true if it cannot reach a majority or is not streaming from a primary
+      description: The arguments apply only on replicas.
       parameters: *replica
       responses: *of_replica
   /health:
     get: {summary: The server is up, responses: *health}
   /cluster/health:
-    get: {summary: A primary is open and its commits complete, responses: *health}
+    get: {summary: The cluster has a primary on which commits complete, responses: *health}
   /liveness:
-    get: {summary: The workers of this node are alive, responses: *health}
+    get: {summary: The background workers of this node are running, responses: *health}
   /readiness:
     get: {summary: This member has caught up and reaches a primary, parameters: [{name: lag, in: query, schema: {type: string}}], responses: *of_replica}
   /metrics:
     get:
-      summary: Prometheus text
+      summary: Metrics in the Prometheus text format
       responses: {"200": {description: Metrics, content: {text/plain: {schema: {type: string}}}}}
   /patroni:
     get:
-      summary: This node, with the keys of Patroni 4
+      summary: Status of this node, in the format of Patroni 4
       responses:
         "200":
-          description: Always
+          description: Success
           content:
             application/json:
               schema:
@@ -91,22 +93,22 @@ paths:
                   postmaster_start_time: {type: string}
                   role: {type: string, enum: [primary, replica]}
                   server_version: {type: integer, example: 150020}
-                  xlog: {type: object, description: "location of the primary; received_location, replayed_location, replayed_timestamp and paused of a replica. Locations are in bytes"}
-                  replication_state: {type: string, description: "streaming, or left out"}
-                  sync_standby: {type: boolean, description: "true, or left out"}
+                  xlog: {type: object, description: "On the primary: location. On a replica: received_location, replayed_location, replayed_timestamp and paused. Locations are byte positions"}
+                  replication_state: {type: string, description: "streaming, or omitted"}
+                  sync_standby: {type: boolean, description: "true, or omitted"}
                   timeline: {type: integer}
-                  replication: {type: array, items: {type: object}, description: "Who streams from here: usename, application_name, client_addr, state, sync_state, sync_priority"}
-                  cluster_unlocked: {type: boolean, description: "true while there is no primary, or left out"}
-                  pause: {type: boolean, description: "true while automatic failover is off, or left out"}
-                  dcs_last_seen: {type: integer, description: When a majority of the voters was last heard; Unix time}
+                  replication: {type: array, items: {type: object}, description: "Standbys that stream from this node: usename, application_name, client_addr, state, sync_state, sync_priority"}
+                  cluster_unlocked: {type: boolean, description: "true while there is no primary, or omitted"}
+                  pause: {type: boolean, description: "true while automatic failover is off, or omitted"}
+                  dcs_last_seen: {type: integer, description: Unix time of the last contact with a majority of voters}
                   database_system_identifier: {type: string}
                   patroni: {type: object, description: "version of QuantaDB, scope (the cluster's name) and name"}
   /cluster:
     get:
-      summary: The members, with the keys of Patroni 4
+      summary: Cluster members, in the format of Patroni 4
       responses:
         "200":
-          description: Always
+          description: Success
           content:
             application/json:
               schema:
@@ -116,93 +118,93 @@ paths:
                     type: array
                     items:
                       type: object
-                      properties: {name: {type: string}, role: {type: string, enum: [leader, sync_standby, replica]}, state: {type: string, description: "running, streaming, or as quantadb_nodes has it"}, api_url: {type: string}, host: {type: string}, port: {type: integer}, timeline: {type: integer}, lag: {description: "Bytes, or \"unknown\""}}
-                  pause: {type: boolean, description: "true, or left out"}
+                      properties: {name: {type: string}, role: {type: string, enum: [leader, sync_standby, replica]}, state: {type: string, description: "running, streaming, or the state in quantadb_nodes"}, api_url: {type: string}, host: {type: string}, port: {type: integer}, timeline: {type: integer}, lag: {description: "Bytes, or \"unknown\""}}
+                  pause: {type: boolean, description: "true, or omitted"}
                   scope: {type: string, description: The cluster's name}
   /cluster/status:
     get:
-      summary: Everything this node knows
+      summary: Status of the cluster, as seen by this node
       responses: {"200": {description: Status, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}}
   /cluster/nodes:
     get:
-      summary: The members, as this node sees them
+      summary: Cluster members, as seen by this node
       responses:
         "200":
           description: Members
           content: {application/json: {schema: {type: object, properties: {nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}}}}}
   /cluster/rehearse:
     get:
-      summary: What a failover to a member would cost now; as quantadb_rehearse()
+      summary: Dry run of a failover to a member; same as quantadb_rehearse()
       parameters:
         - {name: node, in: query, required: true, schema: {type: string}, example: n2}
       responses:
         "200":
-          description: One object; null is not known here (the primary knows most)
+          description: Values unknown to this node are null; the primary has the most complete information
           content:
             application/json:
               schema:
                 type: object
                 properties:
                   name: {type: string}
-                  chosen: {type: string, nullable: true, description: Whom a failover would take}
-                  why_not: {type: string, nullable: true, description: Why not this one}
+                  chosen: {type: string, nullable: true, description: Node that a failover would promote}
+                  why_not: {type: string, nullable: true, description: Why the requested node would not be promoted}
                   bytes_behind: {type: integer, nullable: true}
                   replay_lag_ms: {type: integer, nullable: true}
-                  failover_wait_ms: {type: integer, nullable: true, description: Before it promotes when the primary falls silent}
-                  switchover_wait_ms: {type: integer, nullable: true, description: Before it promotes when it is asked to}
-                  last_outage_ms: {type: integer, nullable: true, description: For how long nobody could write the last time}
+                  failover_wait_ms: {type: integer, nullable: true, description: Delay before promotion if the primary becomes unreachable}
+                  switchover_wait_ms: {type: integer, nullable: true, description: Delay before promotion in a switchover}
+                  last_outage_ms: {type: integer, nullable: true, description: How long writes were unavailable during the last failover or switchover}
                   loss_bytes: {type: integer, nullable: true, description: Acknowledged WAL that would be lost; 0 with durability quorum}
-                  differences: {type: string, nullable: true, description: Settings in which it differs from the primary}
-                  slots_lost: {type: string, nullable: true, description: "Replication slots that would be lost, separated by commas; empty where none is", example: cdc}
-        "400": {description: "No such node, or it is named twice", content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
+                  differences: {type: string, nullable: true, description: Settings that differ from the primary's}
+                  slots_lost: {type: string, nullable: true, description: "Replication slots that would be lost, separated by commas; empty if there are none", example: cdc}
+        "400": {description: "The node does not exist, or the argument is missing or repeated", content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
   /cluster/journal:
     get:
-      summary: Decisions and their reasons, oldest first
+      summary: Cluster events and their reasons, oldest first
       responses:
         "200":
           description: Journal
           content: {application/json: {schema: {type: object, properties: {journal: {type: array, items: {$ref: "#/components/schemas/Entry"}}}}}}
   /cluster/promote:
     post:
-      summary: As quantadb_promote(node, force)
+      summary: Same as quantadb_promote(node, force)
       security: [{token: []}]
-      requestBody: {content: {application/json: {schema: {type: object, properties: {node: {type: string, description: This node where it is left out}, force: {type: boolean}}}}}}
+      requestBody: {content: {application/json: {schema: {type: object, properties: {node: {type: string, description: Defaults to this node}, force: {type: boolean}}}}}}
       responses: &control
-        "200": {description: Done, content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}}
-        "400": {description: Malformed, content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
-        "401": {description: No valid token}
-        "403": {description: The token may only read}
-        "404": {description: No such node}
-        "409": {description: Refused now; detail and hint say why, content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
-        "413": {description: Body over 8192 bytes}
-        "503": {description: Too much is under way}
-        "504": {description: No answer in time; the outcome is unknown}
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}}
+        "400": {description: Malformed request, content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
+        "401": {description: The token is missing or invalid}
+        "403": {description: The token has a read-only role}
+        "404": {description: The node does not exist}
+        "409": {description: Rejected in the current state of the cluster; see detail and hint, content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
+        "413": {description: The body exceeds 8192 bytes}
+        "503": {description: Too many requests are in progress or the cluster is unavailable}
+        "504": {description: Timed out; the outcome is unknown}
   /cluster/pause:
-    post: {summary: As quantadb_pause(), security: [{token: []}], responses: *control}
+    post: {summary: Same as quantadb_pause(), security: [{token: []}], responses: *control}
   /cluster/resume:
-    post: {summary: As quantadb_resume(), security: [{token: []}], responses: *control}
+    post: {summary: Same as quantadb_resume(), security: [{token: []}], responses: *control}
   /cluster/join:
     post:
-      summary: As quantadb_join_token(role, ttl); the answer says what to run on the new server
+      summary: Same as quantadb_join_token(role, ttl); the response includes the statement to run on the new server
       security: [{token: []}]
       requestBody: {content: {application/json: {schema: {type: object, properties: {role: {type: string, enum: [voter, witness, replica]}, ttl_seconds: {type: integer, minimum: 1, maximum: 2592000}}}}}}
       responses: *control
   /cluster/nodes/{name}:
     delete:
-      summary: As quantadb_remove(node)
+      summary: Same as quantadb_remove(node)
       security: [{token: []}]
       parameters: [{name: name, in: path, required: true, schema: {type: string}}]
       responses: *control
   /cluster/nodes/{name}/role:
     post:
-      summary: As quantadb_set_role(node, role)
+      summary: Same as quantadb_set_role(node, role)
       security: [{token: []}]
       parameters: [{name: name, in: path, required: true, schema: {type: string}}]
       requestBody: {required: true, content: {application/json: {schema: {type: object, required: [role], properties: {role: {type: string, enum: [voter, replica]}}}}}}
       responses: *control
   /cluster/settings:
     patch:
-      summary: As quantadb_set(name, value), one setting a call
+      summary: Same as quantadb_set(name, value), one setting per request
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {type: object, minProperties: 1, maxProperties: 1}, example: {failover_timeout: 1s}}}}
       responses: *control
@@ -218,10 +220,10 @@ components:
       properties: {error: {type: string}, detail: {type: string, nullable: true}, hint: {type: string, nullable: true}}
     Done:
       type: object
-      properties: {ok: {type: boolean}, warning: {type: string, description: role and remove; an even number of voters}, epoch: {type: integer, description: promote only}, token: {type: string, description: join only}, next: {type: string, description: join only}}
+      properties: {ok: {type: boolean}, warning: {type: string, description: set if a role change or removal leaves an even number of voters}, epoch: {type: integer, description: promote only}, token: {type: string, description: join only}, next: {type: string, description: join only}}
     Node:
       type: object
-      properties: {name: {type: string}, role: {type: string}, state: {type: string}, host: {type: string}, sql_port: {type: integer, nullable: true, description: null where nobody listens for clients}, raft_port: {type: integer}, replication_port: {type: integer}, http_port: {type: integer}, connected: {type: boolean}, seen_ms_ago: {type: integer, nullable: true}, wal_end: {type: string, nullable: true}, lag_bytes: {type: integer, nullable: true}, lag_ms: {type: integer, nullable: true}, priority: {type: integer}, eligible: {type: boolean}, why_not: {type: string, nullable: true}, differences: {type: string, nullable: true, description: settings in which it differs from the primary}, resync: {type: string, nullable: true}, resync_done: {type: integer, nullable: true}, resync_total: {type: integer, nullable: true}, wal_kept_bytes: {type: integer, nullable: true, description: of WAL that the answering node keeps for it}, upstream: {type: string, nullable: true, description: the node that it streams from now}}
+      properties: {name: {type: string}, role: {type: string}, state: {type: string}, host: {type: string}, sql_port: {type: integer, nullable: true, description: null if PostgreSQL does not listen on the member's host}, raft_port: {type: integer}, replication_port: {type: integer}, http_port: {type: integer}, connected: {type: boolean}, seen_ms_ago: {type: integer, nullable: true}, wal_end: {type: string, nullable: true}, lag_bytes: {type: integer, nullable: true}, lag_ms: {type: integer, nullable: true}, priority: {type: integer}, eligible: {type: boolean}, why_not: {type: string, nullable: true}, differences: {type: string, nullable: true, description: settings that differ from the primary's}, resync: {type: string, nullable: true}, resync_done: {type: integer, nullable: true}, resync_total: {type: integer, nullable: true}, wal_kept_bytes: {type: integer, nullable: true, description: WAL that the responding node retains for this member}, upstream: {type: string, nullable: true, description: node from which this member is streaming}}
     Status:
       type: object
       properties: {cluster: {type: string}, node: {type: string}, state: {type: string}, epoch: {type: integer}, primary: {type: string, nullable: true}, architecture: {type: string, example: x86_64}, wal_segment_size: {type: integer, description: bytes}, can_lose: {type: integer}, paused: {type: boolean}, healthy: {type: boolean}, majority: {type: boolean}, last_outage_ms: {type: integer, nullable: true}, no_primary_since: {type: string, nullable: true}, nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}}

@@ -33,7 +33,7 @@ as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
 
 stop_demo() {	# folder of the checkout
 	local link=$1/demo dir data
-	[ -e "$link" ] || [ -L "$link" ] || { say "There is no demo."; return 0; }
+	[ -e "$link" ] || [ -L "$link" ] || { say "No demo cluster found."; return 0; }
 	dir=$(readlink -f "$link")
 	for data in "$dir"/n[0-9]; do
 		[ -f "$data/postmaster.pid" ] || continue
@@ -41,7 +41,7 @@ stop_demo() {	# folder of the checkout
 	done
 	[ -L "$link" ] && rm -rf "$dir"
 	rm -rf "$link"
-	say "Stopped and removed."
+	say "Demo cluster stopped and removed."
 }
 
 # The servers outlive this script.  If they inherited the jobserver pipe of "make -j", make
@@ -72,7 +72,7 @@ start_demo() {
 	PG_CONFIG=$(command -v "$(scripts/pg_config.sh)")
 	install_extension >/dev/null
 	if [ -e demo ] || [ -L demo ]; then
-		say "== Stopping the demo that is here"
+		say "== Stopping the previous demo cluster"
 		stop_demo "$PWD"
 	fi
 	mkdir demo
@@ -92,7 +92,7 @@ start_demo() {
 		close_inherited_files
 		as_owner env QUANTADB_DEMO_PORT="$base" QUANTADB_DEMO_SCALE="$scale" HOME="$dir" \
 			bash "$dir/demo.sh" run "$dir"
-	) || die "it did not get to its end; logs are in demo/*.log, make demo-stop cleans up"
+	) || die "the demo failed; see demo/*.log, then run 'make demo-stop' to clean up"
 }
 
 # ---- as the owner of the servers, in their folder ----
@@ -110,7 +110,7 @@ wait_for() {	# seconds, what, command...
 	local until=$(($(date +%s) + $1)) what=$2
 	shift 2
 	until "$@" >/dev/null 2>&1; do
-		[ "$(date +%s)" -lt "$until" ] || { say "Gave up waiting: $what"; return 1; }
+		[ "$(date +%s)" -lt "$until" ] || { say "Timed out waiting for $what"; return 1; }
 		sleep 0.1
 	done
 }
@@ -167,7 +167,7 @@ require_ports() {
 		for more in 0 1000 2000 3000 4000; do
 			port=$((base + more + i))
 			(: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null || continue
-			die "port $port is in use: stop what listens there, or choose others with QUANTADB_DEMO_PORT=$((base + 100)) make demo"
+			die "port $port is in use: stop the program that uses it, or choose other ports with QUANTADB_DEMO_PORT=$((base + 100)) make demo"
 		done
 	done
 }
@@ -178,14 +178,14 @@ create_nodes() {
 	say "== Node n1: initdb, CREATE EXTENSION quantadb, SELECT quantadb_init('demo')"
 	new_server 1
 	sql 1 "SELECT quantadb_init('demo')" >/dev/null
-	wait_for 30 "n1 is primary" is_state 1 primary
+	wait_for 30 "n1 to become the primary" is_state 1 primary
 	for i in 2 3; do
 		say "== Node n$i: initdb, CREATE EXTENSION quantadb, SELECT quantadb_join('$peer', TOKEN, discard_local_data => true)"
 		new_server "$i"
 		token=$(sql 1 "SELECT quantadb_join_token()")
 		# The server restarts with the cluster's data under that session.
 		sql "$i" "SELECT quantadb_join('$peer', '$token', discard_local_data => true)" >>join.log 2>&1 || true
-		wait_for 60 "n$i streams" is_state "$i" replica || { cat join.log; return 1; }
+		wait_for 60 "n$i to start streaming" is_state "$i" replica || { cat join.log; return 1; }
 	done
 	wait_for 60 "three voters" three_voters
 }
@@ -224,8 +224,8 @@ show_routed() {	# node
 	local told there
 	told=$(wc -l <routed.out)
 	there=$(sql_rw "SELECT count(*) FROM demo_routed")
-	say "   one psql through the router of n$1, without any retry: $told inserts, $there rows, $(wc -l <routed.err) errors"
-	[[ ! -s routed.err && $told == "$there" ]] || die "the client of the router has noticed: $(cat routed.err)"
+	say "   psql session through the router of n$1, no client retries: $told inserts, $there rows, $(wc -l <routed.err) errors"
+	[[ ! -s routed.err && $told == "$there" ]] || die "the session through the router had errors or missing rows: $(cat routed.err)"
 }
 
 acked_at_least() { [ "$(wc -l <acked)" -ge "$1" ]; }
@@ -259,7 +259,7 @@ run_demo() {
 	bindir=$(readlink bin)
 	trap 'touch stop' EXIT
 	create_nodes
-	say "== pgbench -i -s $scale, then two kinds of load through libpq with all three hosts"
+	say "== pgbench -i -s $scale, then pgbench and single inserts, using a libpq connection string with all three hosts"
 	PGTARGETSESSIONATTRS=read-write "$bindir/pgbench" -q -i -s "$scale" -h "$hosts" -p "$ports" -U postgres postgres >pgbench-init.log 2>&1
 	sql_rw "CREATE TABLE demo_writes (n bigint PRIMARY KEY)"
 	sql_rw "CREATE TABLE demo_routed (n bigint PRIMARY KEY)"
@@ -272,7 +272,7 @@ run_demo() {
 	routed_writer $((old % 3 + 1)) & routed_pid=$!
 	wait_for 60 "writes through the router" test -s routed.out
 	show_states
-	say "== kill -9 of every process of n$old, the primary"
+	say "== Killing every process of the primary, n$old, with kill -9"
 	at=$(now_ms)
 	pid=$(head -n 1 "n$old/postmaster.pid")
 	kill_everything "$old"
@@ -283,10 +283,10 @@ run_demo() {
 	wait $writer_pid $load_pid $routed_pid || true
 	new=$(find_primary)
 
-	say "== What happened (quantadb_journal, UTC; killed at $(date -u -d "@$((at / 1000)).$(printf %03d $((at % 1000)))" +%H:%M:%S.%3N))"
+	say "== Failover events (quantadb_journal, UTC; killed at $(date -u -d "@$((at / 1000)).$(printf %03d $((at % 1000)))" +%H:%M:%S.%3N))"
 	sql "$new" "SELECT format('   %s  epoch %s  %-10s %-4s %s', to_char(j.\"time\" AT TIME ZONE 'UTC', 'HH24:MI:SS.MS'),
 		epoch, event, coalesce(node, ''), reason) FROM quantadb_journal j WHERE epoch > $epoch ORDER BY number"
-	say "   outage: $((first - at)) ms from the kill to the first acknowledged write; n$new is primary"
+	say "   outage: $((first - at)) ms from the kill to the first acknowledged write; n$new is the new primary"
 
 	total=$(wc -l <acked)
 	cut -d ' ' -f 1 acked >numbers
@@ -296,22 +296,22 @@ CREATE TEMP TABLE acked (n bigint);
 SELECT count(*) FROM acked WHERE n NOT IN (SELECT n FROM demo_writes);
 SQL
 	)
-	say "   acknowledged writes: $total, of these missing on n$new: $lost"
-	[ "$lost" = 0 ] || die "acknowledged writes are gone"
+	say "   acknowledged writes: $total, missing on n$new: $lost"
+	[ "$lost" = 0 ] || die "acknowledged writes were lost"
 	show_routed $((old % 3 + 1))
 
-	say "== n$old starts again"
+	say "== Restarting n$old"
 	forget_zombie "$old" "$pid"
 	start_node "$old"
 	at=$(now_ms)
-	wait_for 120 "n$old streams again" is_state "$old" replica || die "n$old did not come back"
-	say "   n$old streams from n$new again, $(($(now_ms) - at)) ms after its start, without help"
-	wait_for 30 "n$new hears that" seen_as_replica "$old" || die "n$new does not see n$old as a replica"
+	wait_for 120 "n$old to resume streaming" is_state "$old" replica || die "n$old did not rejoin the cluster"
+	say "   n$old rejoined automatically and was streaming from n$new $(($(now_ms) - at)) ms after startup"
+	wait_for 30 "n$new to list n$old as a replica" seen_as_replica "$old" || die "n$new does not see n$old as a replica"
 	show_states
-	wait_for 30 "the same on all nodes" same_everywhere || die "the nodes differ"
+	wait_for 30 "equal row counts on all nodes" same_everywhere || die "row counts differ between the nodes"
 	say "   rows in demo_writes on n1, n2, n3: $(rows 1), $(rows 2), $(rows 3)"
 	say ""
-	say "The cluster is running.  Reach it:"
+	say "The cluster is still running. To connect, monitor or stop it:"
 	say "   $bindir/psql 'host=$hosts port=$((base + 4001)),$((base + 4002)),$((base + 4003)) user=postgres'"
 	say "   http://127.0.0.1:$((base + 3000 + new))/      dashboard"
 	say "   http://127.0.0.1:$((base + 3000 + new))/cluster/status"

@@ -268,7 +268,7 @@ read_text(const char *path, char *text, size_t size, char *why, size_t why_size)
 	text[length] = '\0';
 	if (length > 0 && length < size - 1)
 		return true;
-	snprintf(why, why_size, length == 0 ? "file \"%s\" is empty" : "file \"%s\" is too long", path);
+	snprintf(why, why_size, length == 0 ? "file \"%s\" is empty" : "file \"%s\" is too large", path);
 	return false;
 }
 
@@ -294,7 +294,7 @@ read_identity(char *why, size_t why_size)
 	strlcpy(why, qdb_keys_error(), why_size);
 	if (length == 0 || !read_text(QDB_CA_CERT, ca_pem, sizeof(ca_pem), why, why_size))
 		return false;
-	strlcpy(why, "the certificates are too long", why_size);
+	strlcpy(why, "the certificate chain is too large", why_size);
 	return strlcpy(cert_pem + length, ca_pem, sizeof(cert_pem) - length) < sizeof(cert_pem) - length;
 }
 
@@ -314,7 +314,7 @@ qdb_http_follow_keys(bool may_restart)
 		return;
 	if (!read_identity(why, sizeof(why)))
 	{
-		ereport(LOG, (errmsg("[http] there is no HTTPS: %s", why)));
+		ereport(LOG, (errmsg("[http] could not enable HTTPS: %s", why)));
 		return;
 	}
 	if (secure != NULL)
@@ -370,9 +370,9 @@ turn_away(int fd)
 	char		body[256];
 	int			length;
 
-	length = snprintf(body, sizeof(body), "{\"error\": \"HTTP in the clear is answered on loopback addresses only\", \"hint\": \"%s\"}\n",
-					  secure != NULL ? "Use https, or set quantadb.http_tls to off." :
-					  "https is answered when this server is a member of a cluster.");
+	length = snprintf(body, sizeof(body), "{\"error\": \"unencrypted HTTP is allowed only from loopback addresses\", \"hint\": \"%s\"}\n",
+					  secure != NULL ? "Use HTTPS, or set quantadb.http_tls to off." :
+					  "HTTPS becomes available once this server is a member of a cluster.");
 	length = snprintf(answer, sizeof(answer),
 					  "HTTP/1.1 403 Forbidden\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s",
 					  length, body);
@@ -521,7 +521,7 @@ bool
 qdb_http_member_certificate(struct MHD_Connection *connection, char *who, size_t who_size)
 {
 	QdbPeerCert peer = {.cert = client_certificate(connection)};
-	const char *why = "no member's certificate was shown";
+	const char *why = "client did not present a member certificate";
 	const QdbMember *member = NULL;
 	EVP_PKEY   *key = peer.cert != NULL ? X509_get0_pubkey(peer.cert) : NULL;
 
@@ -542,6 +542,6 @@ qdb_http_member_certificate(struct MHD_Connection *connection, char *who, size_t
 	X509_free(peer.cert);
 	if (member != NULL && why == NULL && !qdb_plaintext())
 		return true;
-	strlcpy(who, why != NULL ? why : "connections are in the clear", who_size);
+	strlcpy(who, why != NULL ? why : "client certificates are not accepted while quantadb.development_plaintext is on", who_size);
 	return false;
 }

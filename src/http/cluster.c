@@ -175,8 +175,8 @@ qdb_get_rehearse(const QdbHttpRequest *request, QdbHttpAnswer *answer, const Qdb
 	if (request->node == NULL || !qdb_rehearse_now(status, request->node, &rehearsal))
 	{
 		qdb_answer_error(answer, 400, "invalid argument \"node\"",
-						 request->node == NULL ? "It is missing." : "There is no such node.",
-						 "Name a member, as in /cluster/rehearse?node=n2; /cluster/nodes lists them.");
+						 request->node == NULL ? "The argument is required." : "The cluster has no member with that name.",
+						 "Specify a member, as in /cluster/rehearse?node=n2. GET /cluster/nodes lists the members.");
 		return;
 	}
 	chosen = qdb_member_by_id(status->state, rehearsal.chosen);

@@ -39,12 +39,12 @@ qdb_authorize(const QdbHttpRequest *request, QdbHttpAnswer *answer, char *who, s
 	if (role == QDB_API_NONE)
 	{
 		qdb_answer_error(answer, 401, "not authorized", who,
-						 "Send \"Authorization: Bearer TOKEN\" with what quantadb_api_token('admin') returned on a member.");
+						 "Send \"Authorization: Bearer TOKEN\" with a token from quantadb_api_token('admin').");
 		answer->challenge = true;
 		return false;
 	}
-	qdb_answer_error(answer, 403, "not allowed", "The token's role may only read.",
-					 "Use a token of role \"admin\".");
+	qdb_answer_error(answer, 403, "permission denied", "The token has a read-only role.",
+					 "Use a token with role \"admin\".");
 	return false;
 }
 
@@ -73,7 +73,7 @@ parse_body(const QdbHttpRequest *request, QdbHttpAnswer *answer)
 	PG_END_TRY();
 	if (why == NULL)
 		return body;
-	qdb_answer_error(out, 400, "the body is not a JSON object of plain values", why,
+	qdb_answer_error(out, 400, "request body is not a JSON object with scalar values", why,
 					 "Send an object, for example {\"node\": \"n2\"}.");
 	return NULL;
 }
@@ -90,9 +90,9 @@ check_fields(const QdbBody *body, const char *const *names, QdbHttpAnswer *answe
 			known = known || strcmp(names[i], body->fields[f].name) == 0;
 		if (known)
 			continue;
-		qdb_answer_error(answer, 400, "the body has an unknown member",
-						 psprintf("Member \"%s\".", body->fields[f].name),
-						 names[0] == NULL ? "This call takes none." : psprintf("It may have \"%s\"%s%s%s.", names[0],
+		qdb_answer_error(answer, 400, "request body contains an unrecognized key",
+						 psprintf("The key is \"%s\".", body->fields[f].name),
+						 names[0] == NULL ? "This request accepts no keys." : psprintf("This request accepts \"%s\"%s%s%s.", names[0],
 																			   names[1] ? " and \"" : "",
 																			   names[1] ? names[1] : "",
 																			   names[1] ? "\"" : ""));
@@ -115,7 +115,7 @@ text_field(const QdbBody *body, const char *name, char *field, size_t size, QdbH
 	if (f->kind == QDB_BODY_TEXT && !f->too_long && strlcpy(field, f->text, size) < size)
 		return true;
 	qdb_answer_error(answer, 400, psprintf("invalid \"%s\"", name),
-					 psprintf("It must be a text of at most %zu bytes.", size - 1), NULL);
+					 psprintf("The value must be a string of at most %zu bytes.", size - 1), NULL);
 	return false;
 }
 
@@ -131,7 +131,7 @@ bool_field(const QdbBody *body, const char *name, bool *field, QdbHttpAnswer *an
 		*field = f->flag;
 		return true;
 	}
-	qdb_answer_error(answer, 400, psprintf("invalid \"%s\"", name), "It must be true or false.", NULL);
+	qdb_answer_error(answer, 400, psprintf("invalid \"%s\"", name), "The value must be true or false.", NULL);
 	return false;
 }
 
@@ -145,7 +145,7 @@ put_command(QdbControl *control, QdbCommand *command, QdbHttpAnswer *answer)
 	control->request.kind = QDB_REQ_PROPOSE;
 	if (!qdb_command_encode(command, control->request.command, &length))
 	{
-		qdb_answer_error(answer, 400, "the command is too long", NULL, NULL);
+		qdb_answer_error(answer, 400, "request is too large", NULL, NULL);
 		return false;
 	}
 	control->request.length = (uint32) length;
@@ -194,7 +194,8 @@ prepare_promote(const QdbBody *body, QdbControl *control, char *note, QdbHttpAns
 		return false;
 	if (names_nobody(body, request->text))
 	{
-		qdb_answer_error(answer, 400, "invalid \"node\"", "It is null or empty.", "Name a member, or leave it out for this node.");
+		qdb_answer_error(answer, 400, "invalid \"node\"", "The value is null or empty.",
+						 "Specify a member, or omit the key to promote this node.");
 		return false;
 	}
 	control->deadline_us = qdb_now_us() + PROMOTE_TIMEOUT_US;
@@ -222,15 +223,15 @@ prepare_settings(const QdbBody *body, QdbControl *control, char *note, QdbHttpAn
 
 	if (body->nfields != 1)
 	{
-		qdb_answer_error(answer, 400, "the body must name one setting",
-						 psprintf("It names %u.", body->nfields),
+		qdb_answer_error(answer, 400, "request body must contain exactly one setting",
+						 psprintf("The body contains %u settings.", body->nfields),
 						 "Send, for example, {\"failover_timeout\": \"1s\"}.");
 		return false;
 	}
 	if (f->kind == QDB_BODY_NULL || f->too_long)
 	{
-		qdb_answer_error(answer, 400, "invalid value of the setting",
-						 psprintf("It must be a text of at most %d bytes, a number or true or false.", QDB_VALUE_SIZE - 1), NULL);
+		qdb_answer_error(answer, 400, "invalid value for the setting",
+						 psprintf("The value must be a string of at most %d bytes, a number, or a boolean.", QDB_VALUE_SIZE - 1), NULL);
 		return false;
 	}
 	snprintf(note, QDB_REASON_SIZE, "set %s", f->name);
@@ -254,13 +255,13 @@ prepare_join(const QdbBody *body, QdbControl *control, char *note, QdbHttpAnswer
 		return false;
 	if (!qdb_parse_role(request->text, &role))
 	{
-		qdb_answer_error(answer, 400, "invalid role", NULL, "Roles are \"voter\", \"witness\" and \"replica\".");
+		qdb_answer_error(answer, 400, "invalid role", NULL, "Valid roles are \"voter\", \"witness\", and \"replica\".");
 		return false;
 	}
 	if (ttl != NULL && (!qdb_body_integer(ttl, &request->number) || request->number < 1 || request->number > MAX_TTL_SECONDS))
 	{
 		qdb_answer_error(answer, 400, "invalid \"ttl_seconds\"",
-						 "It must be a whole number between 1 and 2592000, which is 30 days.", NULL);
+						 "The value must be an integer between 1 and 2592000 (30 days).", NULL);
 		return false;
 	}
 	snprintf(note, QDB_REASON_SIZE, "create a join token for a %s", request->text);
@@ -280,8 +281,8 @@ prepare_wish(const char *path, QdbControl *control, QdbHttpAnswer *answer)
 
 	if (member == NULL)
 	{
-		qdb_answer_error(answer, 404, "no such node", psprintf("Node \"%s\".", node),
-						 "The members are listed under /cluster/nodes.");
+		qdb_answer_error(answer, 404, "node does not exist", psprintf("The cluster has no member named \"%s\".", node),
+						 "GET /cluster/nodes lists the members.");
 		return false;
 	}
 	strlcpy(control->request.text, member->name, sizeof(control->request.text));
@@ -356,7 +357,7 @@ post(QdbControl *control, const QdbRequest *request, QdbHttpAnswer *answer)
 	if (control->slot >= 0)
 		return true;
 	qdb_answer_error(answer, 503, psprintf("could not %s", control->what),
-					 "Too many requests are under way.", "Try again.");
+					 "Too many requests are in progress.", "Try again.");
 	return false;
 }
 
@@ -390,7 +391,7 @@ qdb_start_control(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbContr
 	if (!qdb_shared->member)
 	{
 		qdb_answer_error(answer, 409, "this server is not a member of a cluster", NULL,
-						 "Only SQL can make it one: quantadb_init(), or quantadb_join() with a token that POST /cluster/join on a member returns.");
+						 "Connect with SQL and call quantadb_init(), or quantadb_join() with a token from POST /cluster/join on a member.");
 		return false;
 	}
 	if (!qdb_authorize(request, answer, who, sizeof(who)) ||
@@ -474,7 +475,7 @@ answer_refused(QdbHttpAnswer *answer, const QdbControl *control, const QdbReques
 					 request->hint[0] != '\0' ? request->hint :
 					 request->kind == QDB_REQ_PROPOSE && request->result == QDB_BAD_VALUE ?
 					 QDB_SETTINGS_HINT :
-					 "The journal under /cluster/journal shows what the cluster decided lately.");
+					 "See /cluster/journal for recent cluster events.");
 }
 
 bool
@@ -487,9 +488,9 @@ qdb_control_poll(QdbControl *control, QdbHttpAnswer *answer)
 		if (qdb_now_us() <= control->deadline_us)
 			return false;
 		qdb_control_abandon(control);
-		qdb_answer_error(answer, 504, psprintf("could not %s: no answer from the cluster in time", control->what),
-						 "The outcome is unknown: it may still happen.",
-						 "Look at /cluster/status and /cluster/journal, then try again.");
+		qdb_answer_error(answer, 504, psprintf("could not %s: timed out waiting for the cluster", control->what),
+						 "The outcome is unknown. The request might still take effect.",
+						 "Check /cluster/status and /cluster/journal before retrying.");
 		return true;
 	}
 	control->slot = -1;

@@ -109,15 +109,15 @@ put_node(StringInfo out, const QdbStatus *status)
 	put_label(out, qdb_own_name(status));
 	appendStringInfoString(out, "} 1\n");
 	put_states(out, "node_state", "State of this node.", states, qdb_own_state(status));
-	put_one(out, "healthy", "gauge", "1 when a primary is open and its commits complete.",
+	put_one(out, "healthy", "gauge", "1 if this node can reach a majority of voters and a primary on which commits complete.",
 			qdb_cluster_is_healthy(status));
-	put_one(out, "majority", "gauge", "1 when this node hears a majority of the voters.", status->majority);
-	put_one(out, "can_lose_nodes", "gauge", "How many more voters the cluster survives the loss of.",
+	put_one(out, "majority", "gauge", "1 if this node can reach a majority of voters.", status->majority);
+	put_one(out, "can_lose_nodes", "gauge", "Number of additional voter failures that the cluster can tolerate.",
 			status->can_lose);
-	put_one(out, "coordinator_up", "gauge", "1 while the coordinator of this node turns.",
+	put_one(out, "coordinator_up", "gauge", "1 if the coordinator process of this node is running and responsive.",
 			qdb_coordinator_beats(status));
-	put_one(out, "fenced", "gauge", "1 while this node holds the seat and refuses writes.", status->fenced);
-	put_one(out, "lease_remaining_seconds", "gauge", "Rest of this node's lease; 0 where it has none.",
+	put_one(out, "fenced", "gauge", "1 if this node has the primary role but is fenced and refuses writes.", status->fenced);
+	put_one(out, "lease_remaining_seconds", "gauge", "Time remaining on this node's primary lease; 0 if it holds none.",
 			status->lease_left_us / 1e6);
 }
 
@@ -128,11 +128,11 @@ put_raft(StringInfo out, const QdbStatus *status)
 
 	put_states(out, "raft_state", "Raft state of this node.", states,
 			   status->member ? qdb_raft_state_text(status->raft_state) : "unavailable");
-	put_one(out, "raft_term", "gauge", "Raft term.", status->raft_term);
+	put_one(out, "raft_term", "gauge", "Current Raft term.", status->raft_term);
 	put_one(out, "raft_last_index", "gauge", "Index of the last entry in this node's Raft log.",
 			status->raft_last_index);
 	put_histogram(out, "raft_commit_duration_seconds",
-				  "Time from this node's proposal of a command to the answer that it is committed.",
+				  "Commit latency of Raft commands proposed by this node.",
 				  &qdb_shared->counters.proposals);
 }
 
@@ -143,32 +143,32 @@ put_failover(StringInfo out, const QdbStatus *status)
 	const QdbState *state = status->state;
 	const QdbGrant *grant = qdb_current_grant(state);
 
-	put_states(out, "failover_state", "Where the cluster stands between two primaries.", states,
+	put_states(out, "failover_state", "Failover phase: seated (normal operation), released (primary stepped down), choosing (election), opening (promotion), or none.", states,
 			   state->epoch == 0 ? "none" : grant == NULL ? "choosing" : state->seat_released ? "released" :
 			   grant->opened ? "seated" : "opening");
-	put_one(out, "epoch", "gauge", "Number of the last seat that was opened or granted.", state->epoch);
+	put_one(out, "epoch", "gauge", "Current epoch, which increases with each election of a primary.", state->epoch);
 	put_one(out, "timeline", "gauge", "Timeline of this node.", status->timeline);
-	put_one(out, "paused", "gauge", "1 while automatic failover is off.",
+	put_one(out, "paused", "gauge", "1 if automatic failover is paused.",
 			status->member && !state->settings.auto_failover);
-	put_one(out, "journal_entries_total", "counter", "Decisions that were ever put into the journal.",
+	put_one(out, "journal_entries_total", "counter", "Events recorded in the cluster journal.",
 			state->journal_next - 1);
 	if (state->last_open_us != 0)
 		put_one(out, "failover_last_transition_timestamp_seconds", "gauge",
-				"Unix time when the current primary opened.", state->last_open_us / 1e6);
+				"Unix time at which the current primary began accepting writes.", state->last_open_us / 1e6);
 	if (state->last_outage_us != 0)
 		put_one(out, "failover_last_outage_seconds", "gauge",
-				"How long nobody could write at the last change of the primary.", state->last_outage_us / 1e6);
-	put_one(out, "failover_outage_seconds", "gauge", "How long there has been no primary; 0 while there is one.",
+				"How long writes were unavailable during the last failover or switchover.", state->last_outage_us / 1e6);
+	put_one(out, "failover_outage_seconds", "gauge", "How long the cluster has been without a primary; 0 if it has one.",
 			state->outage_since_us == 0 ? 0 : Max(qdb_unix_us() - state->outage_since_us, 0) / 1e6);
 }
 
 static void
 put_nodes(StringInfo out, const QdbStatus *status)
 {
-	put_family(out, "member_up", "gauge", "1 for each member that this node hears.");
+	put_family(out, "member_up", "gauge", "1 if the member is reachable from this node.");
 	for (int i = 0; i < status->nnodes; i++)
 		put_sample(out, "member_up", "node", status->nodes[i].member->name, status->nodes[i].connected);
-	put_family(out, "member_differences", "gauge", "Settings and authentication files in which a member differs from the primary.");
+	put_family(out, "member_differences", "gauge", "Number of settings and authentication files that differ between the member and the primary.");
 	for (int i = 0; i < status->nnodes; i++)
 	{
 		char		names[QDB_REASON_SIZE];
@@ -176,13 +176,13 @@ put_nodes(StringInfo out, const QdbStatus *status)
 		put_sample(out, "member_differences", "node", status->nodes[i].member->name,
 				   qdb_member_differences(status->nodes[i].member->id, names));
 	}
-	put_family(out, "member_primary", "gauge", "1 for the member that holds the seat.");
+	put_family(out, "member_primary", "gauge", "1 if the member is the primary.");
 	for (int i = 0; i < status->nnodes; i++)
 		put_sample(out, "member_primary", "node", status->nodes[i].member->name, status->nodes[i].primary);
-	put_family(out, "member_eligible", "gauge", "1 for each member that could become primary now.");
+	put_family(out, "member_eligible", "gauge", "1 if the member is eligible to become the primary.");
 	for (int i = 0; i < status->nnodes; i++)
 		put_sample(out, "member_eligible", "node", status->nodes[i].member->name, status->nodes[i].eligible);
-	put_family(out, "replication_lag_bytes", "gauge", "WAL that a member has not flushed yet.");
+	put_family(out, "replication_lag_bytes", "gauge", "WAL that the member has not yet flushed.");
 	for (int i = 0; i < status->nnodes; i++)
 	{
 		if (status->nodes[i].lag_bytes >= 0)
@@ -190,28 +190,28 @@ put_nodes(StringInfo out, const QdbStatus *status)
 					   status->nodes[i].lag_bytes);
 	}
 	put_family(out, "replication_lag_seconds", "gauge",
-			   "Age of what a member has not replayed yet, as the primary measures it.");
+			   "Replay lag of the member, as measured by the primary.");
 	for (int i = 0; i < status->nnodes; i++)
 	{
 		if (status->nodes[i].lag_us >= 0)
 			put_sample(out, "replication_lag_seconds", "node", status->nodes[i].member->name,
 					   status->nodes[i].lag_us / 1e6);
 	}
-	put_family(out, "wal_kept_bytes", "gauge", "WAL that this node keeps for a member; for itself: for all.");
+	put_family(out, "wal_kept_bytes", "gauge", "WAL that this node retains for the member; under this node's own name, for all members.");
 	for (int i = 0; i < status->nnodes; i++)
 	{
 		if (status->nodes[i].kept_bytes >= 0)
 			put_sample(out, "wal_kept_bytes", "node", status->nodes[i].member->name,
 					   status->nodes[i].kept_bytes);
 	}
-	put_family(out, "resync_done_bytes", "gauge", "How far a clone or rewind of a member has come.");
+	put_family(out, "resync_done_bytes", "gauge", "Bytes processed by the member's current clone or rewind.");
 	for (int i = 0; i < status->nnodes; i++)
 	{
 		if (status->nodes[i].progress.step[0] != '\0')
 			put_sample(out, "resync_done_bytes", "node", status->nodes[i].member->name,
 					   status->nodes[i].progress.done);
 	}
-	put_family(out, "resync_size_bytes", "gauge", "How much a clone or rewind of a member has to do.");
+	put_family(out, "resync_size_bytes", "gauge", "Total bytes to be processed by the member's current clone or rewind.");
 	for (int i = 0; i < status->nnodes; i++)
 	{
 		if (status->nodes[i].progress.total != 0)
@@ -254,14 +254,14 @@ put_streams(StringInfo out, const QdbStatus *status)
 	SpinLockAcquire(&qdb_shared->mutex);
 	memcpy(streams, qdb_shared->streams, sizeof(qdb_shared->streams));
 	SpinLockRelease(&qdb_shared->mutex);
-	put_stream(out, status, streams, "stream_up", "gauge", "1 for each stream from this node that is up.",
+	put_stream(out, status, streams, "stream_up", "gauge", "1 if this node is streaming WAL to the member.",
 			   offsetof(QdbStreamStatus, streaming));
 	put_stream(out, status, streams, "stream_raw_bytes_total", "counter",
-			   "WAL sent to a node, before compression.", offsetof(QdbStreamStatus, bytes_raw));
+			   "WAL sent to the member, before compression.", offsetof(QdbStreamStatus, bytes_raw));
 	put_stream(out, status, streams, "stream_wire_bytes_total", "counter",
-			   "Bytes sent to a node.", offsetof(QdbStreamStatus, bytes_wire));
+			   "Bytes sent to the member, after compression.", offsetof(QdbStreamStatus, bytes_wire));
 	put_stream(out, status, streams, "stream_reconnects_total", "counter",
-			   "Times that a node's stream was made again.", offsetof(QdbStreamStatus, reconnects));
+			   "Number of times that the member's WAL stream has reconnected.", offsetof(QdbStreamStatus, reconnects));
 }
 
 static void
@@ -271,21 +271,21 @@ put_server(StringInfo out, const QdbStatus *status)
 	XLogRecPtr	end = status->wal_end;
 
 	qdb_read_server_stats(&stats);
-	put_family(out, "transactions_total", "counter", "Transactions of all databases, by how they ended.");
+	put_family(out, "transactions_total", "counter", "Transactions in all databases, by result.");
 	put_sample(out, "transactions_total", "result", "commit", stats.commits);
 	put_sample(out, "transactions_total", "result", "rollback", stats.rollbacks);
-	put_one(out, "queries_total", "counter", "Queries that were started.",
+	put_one(out, "queries_total", "counter", "Queries started.",
 			pg_atomic_read_u64(&qdb_shared->counters.queries));
-	put_one(out, "rows_read_total", "counter", "Rows read by scans of all databases.", stats.rows_read);
+	put_one(out, "rows_read_total", "counter", "Rows read by scans in all databases.", stats.rows_read);
 	put_one(out, "rows_written_total", "counter", "Rows inserted, updated or deleted.", stats.rows_written);
 	put_one(out, "deadlocks_total", "counter", "Deadlocks in all databases.", stats.deadlocks);
 	put_one(out, "temp_bytes_total", "counter", "Bytes written to temporary files.", stats.temp_bytes);
 	put_one(out, "wal_end_bytes", "gauge", "End of this node's durable WAL, as a byte position.", end);
-	put_one(out, "quorum_wal_bytes", "gauge", "WAL that a majority has, as a byte position; 0 off the primary.",
+	put_one(out, "quorum_wal_bytes", "gauge", "End of the WAL stored on a quorum, as a byte position; 0 on a standby.",
 			status->quorum_lsn);
-	put_one(out, "commits_waiting", "gauge", "Sessions that wait for the quorum.", qdb_count_waiting_commits());
+	put_one(out, "commits_waiting", "gauge", "Sessions waiting for a quorum to acknowledge a commit.", qdb_count_waiting_commits());
 	put_histogram(out, "commit_duration_seconds",
-				  "Time from the commit of a writing transaction to its acknowledgement, local flush and quorum included.",
+				  "Commit latency of write transactions, including the local WAL flush and the wait for a quorum.",
 				  &qdb_shared->counters.commits);
 }
 
@@ -299,13 +299,13 @@ put_disk(StringInfo out)
 
 	for (int i = 0; i < lengthof(folders); i++)
 		known[i] = statvfs(folders[i], &fs[i]) == 0;
-	put_family(out, "disk_free_bytes", "gauge", "Free space for this server where its data and its WAL are.");
+	put_family(out, "disk_free_bytes", "gauge", "Space available to the server on the file system of the data or WAL directory.");
 	for (int i = 0; i < lengthof(folders); i++)
 	{
 		if (known[i])
 			put_sample(out, "disk_free_bytes", "folder", names[i], (double) fs[i].f_bavail * fs[i].f_frsize);
 	}
-	put_family(out, "disk_size_bytes", "gauge", "Size of these file systems.");
+	put_family(out, "disk_size_bytes", "gauge", "Size of the file system of the data or WAL directory.");
 	for (int i = 0; i < lengthof(folders); i++)
 	{
 		if (known[i])
@@ -333,13 +333,13 @@ put_slots(StringInfo out)
 			strncmp(NameStr(slots[n].name), "quantadb_", strlen("quantadb_")) != 0;
 	}
 	LWLockRelease(ReplicationSlotControlLock);
-	put_family(out, "slot_kept_bytes", "gauge", "WAL that a replication slot keeps on this node.");
+	put_family(out, "slot_kept_bytes", "gauge", "WAL retained on this node by the replication slot.");
 	for (int i = 0; i < n; i++)
 	{
 		if (slots[i].restart_lsn != InvalidXLogRecPtr)
 			put_sample(out, "slot_kept_bytes", "slot", NameStr(slots[i].name), end - Min(end, slots[i].restart_lsn));
 	}
-	put_family(out, "slot_lost", "gauge", "1 for a replication slot that is, or would be, of no use on this node.");
+	put_family(out, "slot_lost", "gauge", "1 if the replication slot is invalidated on this node.");
 	for (int i = 0; i < n; i++)
 		put_sample(out, "slot_lost", "slot", NameStr(slots[i].name), qdb_data_is_lost(&slots[i]));
 }
@@ -355,11 +355,11 @@ put_webhooks(StringInfo out, const QdbStatus *status)
 		if (state->webhook_told[i] != 0)
 			waiting = Max(waiting, state->journal_next - 1 - state->webhook_told[i]);
 	}
-	put_one(out, "webhook_backlog_events", "gauge", "Events that the slowest webhook was not told yet.", waiting);
-	put_family(out, "webhook_calls_total", "counter", "Webhook calls of this node, by result.");
+	put_one(out, "webhook_backlog_events", "gauge", "Events not yet delivered to the slowest webhook.", waiting);
+	put_family(out, "webhook_calls_total", "counter", "Webhook requests made by this node, by result.");
 	put_sample(out, "webhook_calls_total", "result", "ok", pg_atomic_read_u64(&qdb_shared->counters.webhooks_sent));
 	put_sample(out, "webhook_calls_total", "result", "failed", pg_atomic_read_u64(&qdb_shared->counters.webhooks_failed));
-	put_one(out, "webhook_events_lost_total", "counter", "Events that a webhook was never told.",
+	put_one(out, "webhook_events_lost_total", "counter", "Events dropped without being delivered to a webhook.",
 			pg_atomic_read_u64(&qdb_shared->counters.webhooks_lost));
 }
 
@@ -374,14 +374,14 @@ put_router(StringInfo out)
 {
 	bool		runs = qdb_router_pid() != 0;
 
-	put_one(out, "router_up", "gauge", "1 while the router of this node listens.", runs ? routed(QDB_ROUTER_LISTENS) : 0);
-	put_one(out, "router_clients", "gauge", "Clients that have logged in through it.", runs ? routed(QDB_ROUTER_CLIENTS) : 0);
-	put_one(out, "router_waiting_clients", "gauge", "Clients that wait for a server.", runs ? routed(QDB_ROUTER_WAITING) : 0);
-	put_one(out, "router_connections_total", "counter", "Connections that it has accepted.", routed(QDB_ROUTER_ACCEPTED));
-	put_one(out, "router_moved_total", "counter", "Sessions that went on with another backend.", routed(QDB_ROUTER_MOVED));
-	put_one(out, "router_resent_total", "counter", "Statements that were sent again.", routed(QDB_ROUTER_RESENT));
-	put_one(out, "router_recovered_total", "counter", "Commits whose lost answer was found.", routed(QDB_ROUTER_RECOVERED));
-	put_one(out, "router_ended_total", "counter", "Sessions that could not move.", routed(QDB_ROUTER_ENDED));
+	put_one(out, "router_up", "gauge", "1 if the router of this node is listening.", runs ? routed(QDB_ROUTER_LISTENS) : 0);
+	put_one(out, "router_clients", "gauge", "Authenticated clients connected to the router.", runs ? routed(QDB_ROUTER_CLIENTS) : 0);
+	put_one(out, "router_waiting_clients", "gauge", "Router clients waiting for a server to become available.", runs ? routed(QDB_ROUTER_WAITING) : 0);
+	put_one(out, "router_connections_total", "counter", "Connections accepted by the router.", routed(QDB_ROUTER_ACCEPTED));
+	put_one(out, "router_moved_total", "counter", "Sessions that the router moved to another backend.", routed(QDB_ROUTER_MOVED));
+	put_one(out, "router_resent_total", "counter", "Statements that the router resent after losing a server connection.", routed(QDB_ROUTER_RESENT));
+	put_one(out, "router_recovered_total", "counter", "Commits whose outcome the router recovered after losing a server connection.", routed(QDB_ROUTER_RECOVERED));
+	put_one(out, "router_ended_total", "counter", "Sessions that the router closed because they could not be moved to another backend.", routed(QDB_ROUTER_ENDED));
 }
 
 void

@@ -1,11 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * patroni.c
- *		/patroni and /cluster, as Patroni documents them.
+ *		Patroni-compatible /patroni and /cluster endpoints.
  *
- * Monitoring and scripts that were made for Patroni read these two.  They have the keys
- * and values of its version 4, as far as QuantaDB has what they mean; its health
- * paths are in health.c.  A replica that counts in the quorum is a "sync_standby".
+ * Monitoring tools and scripts written for Patroni read these two endpoints.  They use the
+ * keys and values of Patroni 4 wherever QuantaDB has an equivalent.  A replica that is part
+ * of the commit quorum is reported as "sync_standby".  Patroni's health check paths are in
+ * health.c.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,7 +21,7 @@
 
 #include "net/tls.h"
 
-/* Patroni writes a time with a space in the middle. */
+/* Patroni separates date and time with a space instead of "T". */
 static void
 put_time(StringInfo body, const char *key, TimestampTz time)
 {
@@ -54,7 +55,7 @@ put_xlog(StringInfo body, const QdbStatus *status)
 	appendStringInfoChar(body, '}');
 }
 
-/* Who streams from this node. */
+/* List the standbys that stream from this node. */
 static void
 put_replication(StringInfo body, const QdbStatus *status)
 {
@@ -101,9 +102,9 @@ compare_ages(const void *a, const void *b)
 	return x < y ? -1 : x > y;
 }
 
-/* When this node last heard a majority of the voters, itself included; unix s, 0: never. */
+/* Unix time of the last contact with a majority of voters, counting this node; 0 if never. */
 static int64
-majority_heard(const QdbStatus *status)
+last_majority_contact(const QdbStatus *status)
 {
 	int64		ages[QDB_MAX_MEMBERS] = {0};
 	int			n = 0;
@@ -145,7 +146,7 @@ qdb_get_patroni(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 		qdb_put_flag(body, "cluster_unlocked", true);
 	if (status->member && !status->state->settings.auto_failover)
 		qdb_put_flag(body, "pause", true);
-	qdb_put_int(body, "dcs_last_seen", majority_heard(status));
+	qdb_put_int(body, "dcs_last_seen", last_majority_contact(status));
 	qdb_put_text(body, "database_system_identifier", identifier);
 	qdb_put_key(body, "patroni");
 	appendStringInfoChar(body, '{');
@@ -168,7 +169,7 @@ put_member(StringInfo body, const QdbStatus *status, const QdbNodeStatus *node)
 										   qdb_plaintext() ? "http" : "https", member->host, member->http_port));
 	qdb_put_text(body, "host", member->host);
 	qdb_put_known(body, "port", member->sql_port != 0 ? member->sql_port : -1);
-	/* Who streams is on the timeline of the primary that it streams from. */
+	/* A streaming replica is on the primary's timeline. */
 	if (node->self || node->primary || streams)
 		qdb_put_int(body, "timeline", status->timeline);
 	if (node->primary)
@@ -183,7 +184,7 @@ void
 qdb_get_cluster(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status)
 {
 	StringInfo	body = &answer->body;
-	const char *between = "{";
+	const char *separator = "{";
 
 	answer->status = 200;
 	appendStringInfoChar(body, '{');
@@ -192,9 +193,9 @@ qdb_get_cluster(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 	for (int i = 0; i < status->nnodes; i++)
 	{
 		if (status->nodes[i].member->witness)
-			continue;			/* scripts send reads to whom they find here */
-		appendStringInfoString(body, between);
-		between = ", {";
+			continue;			/* scripts send queries to listed members */
+		appendStringInfoString(body, separator);
+		separator = ", {";
 		put_member(body, status, &status->nodes[i]);
 		appendStringInfoChar(body, '}');
 	}

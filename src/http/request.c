@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * request.c
- *		Requests as people, scripts and load balancers write them.
+ *		Normalize request paths and validate query arguments.
  *
- * "/primary/", "//primary" and a request line with the whole URL are the same path.  An
- * argument that a path does not know is refused: "max_lag" where "lag" is meant would
- * send reads to a replica however far behind it is.
+ * "/primary/", "//primary" and an absolute URL in the request line all name the same path.
+ * Unrecognized arguments are rejected, because ignoring "max_lag" when "lag" was meant would
+ * send reads to a replica regardless of its lag.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,7 +13,7 @@
 
 #include "core/typed.h"
 
-/* No path and no name of a node is as long. */
+/* Longer than any valid path, including one that contains a node name. */
 #define MAX_PATH	256
 
 const char *
@@ -33,7 +33,7 @@ qdb_read_path(const char *url)
 		if (*from == '/' && n > 0 && path[n - 1] == '/')
 			continue;
 		if (n == MAX_PATH - 1)
-			return url;			/* which no route has */
+			return url;			/* too long to match any route */
 		path[n++] = *from;
 	}
 	if (n > 1 && path[n - 1] == '/')
@@ -42,7 +42,7 @@ qdb_read_path(const char *url)
 	return n > 0 ? path : "/";
 }
 
-/* The others of Patroni's name tags of nodes, see patroni.c. */
+/* Return the field that stores this argument, or NULL if there is none. */
 static const char **
 find_argument(QdbHttpRequest *request, const char *name)
 {
@@ -74,7 +74,7 @@ qdb_take_argument(QdbHttpRequest *request, const char *name, const char *value)
 	*field = value != NULL ? value : "";
 }
 
-/* known: "lag, min_lsn"; "tag_" stands for all names that begin so. */
+/* "known" is a list such as "lag, min_lsn".  An entry that ends in "_" matches as a prefix. */
 static bool
 is_known(const char *name, const char *known)
 {
@@ -91,17 +91,17 @@ is_known(const char *name, const char *known)
 	return false;
 }
 
-/* What a path takes, for the reader: the tags of Patroni are nothing that QuantaDB has. */
+/* Build a hint that lists the accepted arguments, omitting Patroni's tags, which QuantaDB lacks. */
 static const char *
-say_known(const char *known, bool control)
+arguments_hint(const char *known, bool control)
 {
 	size_t		length = strlen(known);
 
 	if (control)
-		return "This call takes none: what it needs is in its body, for example {\"node\": \"n2\"}.";
+		return "This request accepts no query arguments. Send its parameters in the body, for example {\"node\": \"n2\"}.";
 	if (length >= 4 && strcmp(known + length - 4, "tag_") == 0)
 		length -= length > 6 ? 6 : 4;
-	return length == 0 ? "This path takes none." : psprintf("This path takes %.*s.", (int) length, known);
+	return length == 0 ? "This path accepts no arguments." : psprintf("This path accepts %.*s.", (int) length, known);
 }
 
 bool
@@ -113,13 +113,13 @@ qdb_refuse_arguments(const QdbHttpRequest *request, const char *known, bool cont
 			continue;
 		qdb_answer_error(answer, 400,
 						 i < QDB_HTTP_MAX_ARGUMENTS ? psprintf("unknown argument \"%s\"", request->arguments[i]) :
-						 "there are too many arguments",
-						 "It is in the URL, behind the question mark.", say_known(known, control));
+						 "too many arguments",
+						 "The argument is in the query string of the URL.", arguments_hint(known, control));
 		return true;
 	}
 	if (request->repeated == NULL)
 		return false;
-	qdb_answer_error(answer, 400, psprintf("invalid argument \"%s\"", request->repeated), "It is given twice.",
-					 "Give it once.");
+	qdb_answer_error(answer, 400, psprintf("invalid argument \"%s\"", request->repeated), "The argument is specified more than once.",
+					 "Specify each argument only once.");
 	return true;
 }

@@ -111,14 +111,14 @@ find_route(const QdbHttpRequest *request, QdbHttpAnswer *answer)
 	answer->closes |= request->probe_only;
 	if (request->probe_only && (route == NULL || (route->handler != qdb_get_liveness && route->handler != qdb_get_readiness)))
 	{
-		qdb_answer_error(answer, 403, "HTTP in the clear is answered on loopback addresses only", NULL,
-						 "Use https, or set quantadb.http_tls to off.");
+		qdb_answer_error(answer, 403, "unencrypted HTTP is allowed only from loopback addresses", NULL,
+						 "Use HTTPS, or set quantadb.http_tls to off.");
 		return NULL;
 	}
 	if (route == NULL)
 	{
-		qdb_answer_error(answer, 404, "no such path", NULL,
-						 "See /cluster/status for the cluster, /primary and /replica for health checks.");
+		qdb_answer_error(answer, 404, "path not found", NULL,
+						 "Use /cluster/status for the state of the cluster, or /primary and /replica for health checks.");
 		return NULL;
 	}
 	if (route->handler == NULL && request->method == QDB_METHOD_OPTIONS)
@@ -129,8 +129,8 @@ find_route(const QdbHttpRequest *request, QdbHttpAnswer *answer)
 	}
 	if ((request->method & (route->methods | QDB_METHOD_OPTIONS)) == 0)
 	{
-		qdb_answer_error(answer, 405, "this path does not know that method", NULL,
-						 psprintf("It knows %s.", route->allow));
+		qdb_answer_error(answer, 405, "method not allowed for this path", NULL,
+						 psprintf("Allowed methods are %s.", route->allow));
 		answer->allow = route->allow;
 		return NULL;
 	}
