@@ -18,6 +18,7 @@ is(join(' ', map { code(1, $_) } qw(/quorum /read-only-quorum /read-only-sync)),
 $c->sql(2, 'SELECT pg_wal_replay_pause()');
 $c->sql(1, 'INSERT INTO t SELECT generate_series(1, 60000)');
 code_becomes(2, '/readiness?lag=1MB', 503, 'readiness minds the lag that is asked for');
+code_becomes(2, "/readiness?$_", 200, "readiness ignores $_") for qw(lag=nonsense lag= min_lsn=nonsense lag=1GB&tag_dc=a);
 $c->sql(2, 'SELECT pg_wal_replay_resume()');
 
 # The voters answer heartbeats, and acknowledge nothing.
@@ -58,6 +59,13 @@ $c->sql_becomes($other, 'SELECT count(*) FROM quantadb_nodes WHERE priority = 0'
 $c->kill_all($p);
 $c->sql_becomes($other, "SELECT reason FROM quantadb_journal WHERE event = 'no_candidate'", qr/n$other: quantadb\.priority is 0/,
 	'the journal says why nobody is chosen');
+
+# An election without a result is normally repeated after open_timeout, so watch for three times as long.
+my $progress = "SELECT epoch, (SELECT count(*) FROM quantadb_journal WHERE event IN ('open_epoch', 'no_candidate')) FROM quantadb_status()";
+my $before = $c->sql($other, $progress);
+$c->sql_becomes($other, "SELECT clock_timestamp() > max(time) + interval '6 s' FROM quantadb_journal WHERE event = 'no_candidate'", 't',
+	'no_candidate is not recorded again');
+is($c->sql($other, $progress), $before, 'no further election starts while there is no candidate');
 $c->start($p);
 is($c->await_primary, $p, 'the election ends when a candidate returns');
 

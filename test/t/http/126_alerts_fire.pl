@@ -14,20 +14,22 @@ my $dir = tempdir(CLEANUP => 1);
 sub series
 {
 	my ($instance, $cluster, %metrics) = @_;
-	return map { my $labels = $_ eq 'quantadb_info' ? qq(,cluster="$cluster",node="$instance") : /_slot_/ ? ',slot="cdc"' : '';
+	return map { my $labels = $_ eq 'quantadb_info' ? qq(,cluster="$cluster",node="$instance") : /_slot_/ ? ',slot="cdc"' :
+		  /_member_/ ? ',node="n2"' : '';
 		qq(      - series: '$_\{job="db",instance="$instance"$labels\}'\n        values: '$metrics{$_}'\n) } sort keys %metrics;
 }
 
-# Is the alert there after 10 minutes, for these clusters?
+# Is the alert firing for these clusters after 10 minutes, or after 20 if it needs more than 10?
 sub fires
 {
 	my ($name, $alert, $clusters, @series) = @_;
 	my %labels = (QuantadbNoPrimary => 'page', QuantadbFailover => 'ticket', QuantadbFlapping => 'page',
-		QuantadbSlotKeepsWal => 'ticket, slot: cdc', QuantadbSlotLost => 'ticket, slot: cdc');
+		QuantadbSlotKeepsWal => 'ticket, slot: cdc', QuantadbSlotLost => 'ticket, slot: cdc', QuantadbMembersDiffer => 'ticket, node: n2');
+	my $when = $alert eq 'QuantadbMembersDiffer' ? '20m' : '10m';
 	my $expected = join '', map { "          - exp_labels: {severity: $labels{$alert}" . ($_ ne '' ? ", cluster: $_" : '') . "}\n" } @$clusters;
 	open(my $file, '>', "$dir/test.yml") or die $!;
 	print $file "rule_files: [$dir/alerts.yml]\nevaluation_interval: 5s\ntests:\n  - interval: 15s\n    input_series:\n", @series,
-	  "    alert_rule_test:\n      - eval_time: 10m\n        alertname: $alert\n        exp_alerts:", $expected ne '' ? "\n$expected" : " []\n";
+	  "    alert_rule_test:\n      - eval_time: $when\n        alertname: $alert\n        exp_alerts:", $expected ne '' ? "\n$expected" : " []\n";
 	close $file or die $!;
 	my $said = '';
 	local $Test::Builder::Level = $Test::Builder::Level + 1;
@@ -58,4 +60,9 @@ my @in_use = series('b1', 'b', %up, quantadb_slot_kept_bytes => '50000000x80', q
 fires('a consumer has gone', 'QuantadbSlotKeepsWal', ['a'], @in_use, map { series($_, 'a', %up, quantadb_slot_kept_bytes => '3000000000x80') } 'a1', 'a2');
 fires('one member has lost its copy of a slot', 'QuantadbSlotLost', ['a'], @in_use,
 	series('a1', 'a', %up, quantadb_slot_lost => '0x80'), series('a2', 'a', %up, quantadb_slot_lost => '1x80'));
+my @alike = series('b1', 'b', %up, quantadb_member_differences => '0x80');
+fires('a member has differed for 20 minutes', 'QuantadbMembersDiffer', ['a'], @alike,
+	map { series($_, 'a', %up, quantadb_member_differences => '2x80') } 'a1', 'a2');
+fires('a rolling change has taken only 10 minutes so far', 'QuantadbMembersDiffer', [], @alike,
+	series('a1', 'a', %up, quantadb_member_differences => '0x40 2x40'));
 done_testing();
