@@ -1,6 +1,10 @@
-# Alert rules for Prometheus; "promtool check rules docs/alerts.yml" checks them.
-# One Prometheus may watch several clusters: quantadb_info says of which one a server is.  A server that
-# cannot be scraped has no metrics, so the first rule looks for clusters that were there within a day.
+# Prometheus alerting rules.  Validate them with "promtool check rules docs/alerts.yml".
+#
+# Each alert has a section in docs/runbook.md, named in its "runbook" annotation.  The dashboard of any
+# member shows the same section, for example at https://HOST:8432/#quantadbnoprimary.
+#
+# One Prometheus can monitor several clusters; quantadb_info maps each server to its cluster.  A server that
+# cannot be scraped has no metrics, so the first rule considers every cluster seen within the last day.
 groups:
   - name: quantadb
     rules:
@@ -12,8 +16,9 @@ groups:
         for: 5s
         labels: {severity: page}
         annotations:
-          summary: Nobody can write to {{ $labels.cluster }}
-          description: No member that answers sees an open primary and a majority. Open the dashboard of any member; the journal says why.
+          summary: Writes are unavailable in cluster {{ $labels.cluster }}
+          description: No scraped member sees both a majority of voters and a working primary. Open the dashboard of any member to see why.
+          runbook: docs/runbook.md#quantadbnoprimary
       - alert: QuantadbNoSpareNode
         expr: >
           max by (cluster) (quantadb_can_lose_nodes * on (job, instance) group_left (cluster) quantadb_info) == 0
@@ -21,38 +26,48 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.cluster }} stops at the next loss"
-          description: A member is down or not ready; quantadb_nodes.why_not says what it waits for.
+          summary: Cluster {{ $labels.cluster }} cannot tolerate another node failure
+          description: A voter is down, not streaming or not eligible for promotion. Check why_not in quantadb_nodes.
+          runbook: docs/runbook.md#quantadbnosparenode
       - alert: QuantadbMemberLost
         expr: max by (cluster, node) (quantadb_member_up * on (job, instance) group_left (cluster) quantadb_info) == 0
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.node }} of {{ $labels.cluster }} is not heard by anybody"
+          summary: Node {{ $labels.node }} of cluster {{ $labels.cluster }} is unreachable
+          description: No other member can reach this node. Start its server or check the network.
+          runbook: docs/runbook.md#quantadbmemberlost
       - alert: QuantadbPaused
         expr: max by (cluster) (quantadb_paused * on (job, instance) group_left (cluster) quantadb_info) == 1
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: Automatic failover of {{ $labels.cluster }} has been paused for an hour
+          summary: Automatic failover has been paused for an hour in cluster {{ $labels.cluster }}
+          description: A failed primary will not be replaced. Resume automatic failover when the maintenance is finished.
+          runbook: docs/runbook.md#quantadbpaused
       - alert: QuantadbReplicationLag
         expr: max by (cluster, node) (quantadb_replication_lag_bytes * on (job, instance) group_left (cluster) quantadb_info) > 256 * 1024 * 1024
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.node }} of {{ $labels.cluster }} is {{ $value | humanize1024 }}B behind"
-      # A server that joins comes from epoch 0, which is no failover.
+          summary: Node {{ $labels.node }} of cluster {{ $labels.cluster }} is {{ $value | humanize1024 }}B behind the primary
+          description: Check the node's disk and network, and whether it is resynchronizing.
+          runbook: docs/runbook.md#quantadbreplicationlag
+      # A joining server starts at epoch 0; that change is not a failover.
       - alert: QuantadbFailover
         expr: changes(max by (cluster) ((quantadb_epoch > 0) * on (job, instance) group_left (cluster) quantadb_info)[10m:15s]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: The primary of {{ $labels.cluster }} has changed
+          summary: Failover or switchover in cluster {{ $labels.cluster }}
+          description: An election took place in the last 10 minutes. The journal records the cause.
+          runbook: docs/runbook.md#quantadbfailover
       - alert: QuantadbFlapping
         expr: changes(max by (cluster) ((quantadb_epoch > 0) * on (job, instance) group_left (cluster) quantadb_info)[1h:15s]) > 4
         labels: {severity: page}
         annotations:
-          summary: The primary of {{ $labels.cluster }} changes again and again
-          description: Look for an overloaded or half-dead node in the journal; quantadb_pause() stops it.
+          summary: Repeated failovers in cluster {{ $labels.cluster }}
+          description: There were more than four elections in an hour. Check the journal for an overloaded or unhealthy node. quantadb_pause() stops automatic failover.
+          runbook: docs/runbook.md#quantadbflapping
       - alert: QuantadbCommitsSlow
         expr: >
           histogram_quantile(0.99, sum by (cluster, le)
@@ -60,38 +75,47 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: One commit in a hundred in {{ $labels.cluster }} takes longer than a second
+          summary: 99th percentile commit latency exceeds 1 second in cluster {{ $labels.cluster }}
+          description: Check the disks of the voters and the network between them.
+          runbook: docs/runbook.md#quantadbcommitsslow
       - alert: QuantadbDiskFilling
         expr: quantadb_disk_free_bytes / quantadb_disk_size_bytes < 0.1
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} has less than a tenth of its {{ $labels.folder }} disk left"
+          summary: Less than 10% of the {{ $labels.folder }} disk is free on {{ $labels.instance }}
+          description: Check for WAL retained by replication slots, absent members or a failing archive.
+          runbook: docs/runbook.md#quantadbdiskfilling
       # Keep the threshold well below max_slot_wal_keep_size and the size of the disk.
       - alert: QuantadbSlotKeepsWal
         expr: max by (cluster, slot) (quantadb_slot_kept_bytes * on (job, instance) group_left (cluster) quantadb_info) > 2 * 1024 * 1024 * 1024
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: The slot {{ $labels.slot }} of {{ $labels.cluster }} keeps more than 2 GB of WAL
-          description: It does so on every member. Start its consumer, or drop the slot on the primary.
+          summary: Replication slot {{ $labels.slot }} retains more than 2 GB of WAL in cluster {{ $labels.cluster }}
+          description: The WAL is retained on every member. Start the slot's consumer, or drop the slot on the primary.
+          runbook: docs/runbook.md#quantadbslotkeepswal
       - alert: QuantadbSlotLost
         expr: max by (cluster, slot) (quantadb_slot_lost * on (job, instance) group_left (cluster) quantadb_info) == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: The slot {{ $labels.slot }} of {{ $labels.cluster }} is lost, or a failover could lose it
-          description: Look at wal_status in pg_replication_slots of each member.
+          summary: Replication slot {{ $labels.slot }} in cluster {{ $labels.cluster }} is lost, or could be lost in a failover
+          description: Check wal_status in pg_replication_slots on each member.
+          runbook: docs/runbook.md#quantadbslotlost
       - alert: QuantadbMembersDiffer
         expr: max by (cluster, node) (quantadb_member_differences * on (job, instance) group_left (cluster) quantadb_info) > 0
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.node }} of {{ $labels.cluster }} is configured differently from the primary"
-          description: A failover would change these settings. The dashboard names them.
+          summary: Node {{ $labels.node }} of cluster {{ $labels.cluster }} is configured differently from the primary
+          description: A failover to this node would change settings or authentication rules. The dashboard lists the differences.
+          runbook: docs/runbook.md#quantadbmembersdiffer
       - alert: QuantadbWebhookBacklog
         expr: max by (cluster) (quantadb_webhook_backlog_events * on (job, instance) group_left (cluster) quantadb_info) > 20
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: A webhook of {{ $labels.cluster }} does not take its events
+          summary: A webhook of cluster {{ $labels.cluster }} is not accepting events
+          description: More than 20 events are waiting for delivery. The log of the Raft leader has the error.
+          runbook: docs/runbook.md#quantadbwebhookbacklog

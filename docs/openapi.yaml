@@ -72,11 +72,53 @@ paths:
   /liveness:
     get: {summary: The background workers of this node are running, responses: *health}
   /readiness:
-    get: {summary: This member has caught up and reaches a primary, parameters: [{name: lag, in: query, schema: {type: string}}], responses: *of_replica}
+    get:
+      summary: This member has caught up and can reach a primary
+      parameters:
+        - {name: lag, in: query, schema: {type: string}, example: 10MB, description: "Maximum replay lag, as for /replica. An invalid value is ignored, as in Patroni"}
+      responses: *health
   /metrics:
     get:
       summary: Metrics in the Prometheus text format
       responses: {"200": {description: Metrics, content: {text/plain: {schema: {type: string}}}}}
+  /node:
+    get:
+      summary: Versions, router, replication slots, WAL archiving and disks of this node
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  node: {type: string}
+                  quantadb_version: {type: string, example: 0.3.0}
+                  postgresql_version: {type: string, description: Value of server_version}
+                  router:
+                    type: object
+                    properties: {port: {type: integer, description: 0 if the router is disabled}, listening: {type: boolean}, clients: {type: integer}, waiting: {type: integer, description: Clients waiting for a server}, moved: {type: integer, description: Sessions moved to another backend}, ended: {type: integer, description: Sessions closed because they could not be moved}}
+                  slots:
+                    type: array
+                    items:
+                      type: object
+                      properties: {name: {type: string}, kind: {type: string, enum: [logical, physical]}, kept_bytes: {type: integer, nullable: true, description: WAL retained by the slot}, lost: {type: boolean}}
+                  archive:
+                    type: object
+                    properties:
+                      enabled: {type: boolean, description: Whether archive_mode is on}
+                      archived_lsn: {type: string, nullable: true, description: Position up to which the archive is complete}
+                      pending_segments: {type: integer, nullable: true, description: "WAL segments waiting to be archived. The primary counts at most 10000; a standby reports null until a segment has been archived"}
+                  disks:
+                    type: array
+                    items:
+                      type: object
+                      properties: {name: {type: string, enum: [data, wal]}, free_bytes: {type: integer}, size_bytes: {type: integer}}
+                  webhook_backlog: {type: integer, description: Events not yet delivered to the slowest webhook}
+  /runbook:
+    get:
+      summary: The runbook of this version, in Markdown; the dashboard displays its sections
+      responses: {"200": {description: Runbook, content: {text/plain: {schema: {type: string}}}}}
   /patroni:
     get:
       summary: Status of this node, in the format of Patroni 4

@@ -93,9 +93,9 @@ check_fields(const QdbBody *body, const char *const *names, QdbHttpAnswer *answe
 		qdb_answer_error(answer, 400, "request body contains an unrecognized key",
 						 psprintf("The key is \"%s\".", body->fields[f].name),
 						 names[0] == NULL ? "This request accepts no keys." : psprintf("This request accepts \"%s\"%s%s%s.", names[0],
-																			   names[1] ? " and \"" : "",
-																			   names[1] ? names[1] : "",
-																			   names[1] ? "\"" : ""));
+																					   names[1] ? " and \"" : "",
+																					   names[1] ? names[1] : "",
+																					   names[1] ? "\"" : ""));
 		return false;
 	}
 	return true;

@@ -26,6 +26,16 @@ __asm__(".section .rodata\n"
 		".byte 0\n"
 		".previous\n");
 
+/* The dashboard shows sections of the runbook, which must be readable without Internet access. */
+extern const char qdb_runbook_text[];
+
+__asm__(".section .rodata\n"
+		".global qdb_runbook_text\n"
+		"qdb_runbook_text:\n"
+		".incbin \"docs/runbook.md\"\n"
+		".byte 0\n"
+		".previous\n");
+
 static char policy[512];
 
 /* 'sha256-...' of what is between two tags. */
@@ -66,4 +76,12 @@ qdb_put_dashboard(QdbHttpAnswer *answer)
 						   (int) (qdb_dashboard_end - qdb_dashboard_html));
 	answer->content_type = "text/html; charset=utf-8";
 	answer->policy = policy;
+}
+
+void
+qdb_get_runbook(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status)
+{
+	answer->status = 200;
+	answer->content_type = "text/plain; charset=utf-8";
+	appendStringInfoString(&answer->body, qdb_runbook_text);
 }

@@ -143,6 +143,35 @@ extern const char *qdb_own_state(const QdbStatus *status);
 /* The coordinator turns; true where it does. */
 extern bool qdb_coordinator_beats(const QdbStatus *status);
 
+/* ---- node.c ---- */
+typedef struct QdbSlotUsage
+{
+	NameData	name;
+	bool		logical;
+	bool		lost;
+	int64		kept_bytes;		/* -1 if the slot retains no WAL */
+} QdbSlotUsage;
+
+#define QDB_NDISKS	2
+
+typedef struct QdbDiskUsage
+{
+	const char *name;			/* "data" or "wal" */
+	int64		free_bytes;
+	int64		size_bytes;
+} QdbDiskUsage;
+
+/* Persistent slots other than QuantaDB's own, in a palloc'd array.  Returns their number. */
+extern int	qdb_read_user_slots(QdbSlotUsage **usage);
+
+/* Returns the number of file systems that could be examined. */
+extern int	qdb_read_disks(QdbDiskUsage disks[QDB_NDISKS]);
+
+/* Number of events not yet delivered to the slowest webhook. */
+extern uint64 qdb_webhook_backlog(const QdbState *state);
+
+extern void qdb_get_node(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
+
 /* ---- pgstats.c ---- */
 typedef struct QdbServerStats
 {
@@ -176,6 +205,7 @@ extern bool qdb_authorize(const QdbHttpRequest *request, QdbHttpAnswer *answer, 
 /* ---- dashboard.c ---- */
 extern void qdb_prepare_dashboard(void);
 extern void qdb_put_dashboard(QdbHttpAnswer *answer);
+extern void qdb_get_runbook(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 
 /* ---- webhooks.c ---- */
 

@@ -13,15 +13,6 @@
 #include "http/http.h"
 
 #include "base/configs.h"
-
-#include <sys/statvfs.h>
-
-#include "access/xlog.h"
-#include "access/xlog_internal.h"
-#include "access/xlogrecovery.h"
-#include "server/slots.h"
-#include "storage/lwlock.h"
-
 #include "base/router_shmem.h"
 
 static void
@@ -292,70 +283,40 @@ put_server(StringInfo out, const QdbStatus *status)
 static void
 put_disk(StringInfo out)
 {
-	static const char *const folders[] = {".", XLOGDIR};
-	static const char *const names[] = {"data", "wal"};
-	struct statvfs fs[lengthof(folders)];
-	bool		known[lengthof(folders)];
+	QdbDiskUsage disks[QDB_NDISKS];
+	int			n = qdb_read_disks(disks);
 
-	for (int i = 0; i < lengthof(folders); i++)
-		known[i] = statvfs(folders[i], &fs[i]) == 0;
 	put_family(out, "disk_free_bytes", "gauge", "Space available to the server on the file system of the data or WAL directory.");
-	for (int i = 0; i < lengthof(folders); i++)
-	{
-		if (known[i])
-			put_sample(out, "disk_free_bytes", "folder", names[i], (double) fs[i].f_bavail * fs[i].f_frsize);
-	}
+	for (int i = 0; i < n; i++)
+		put_sample(out, "disk_free_bytes", "folder", disks[i].name, disks[i].free_bytes);
 	put_family(out, "disk_size_bytes", "gauge", "Size of the file system of the data or WAL directory.");
-	for (int i = 0; i < lengthof(folders); i++)
-	{
-		if (known[i])
-			put_sample(out, "disk_size_bytes", "folder", names[i], (double) fs[i].f_blocks * fs[i].f_frsize);
-	}
+	for (int i = 0; i < n; i++)
+		put_sample(out, "disk_size_bytes", "folder", disks[i].name, disks[i].size_bytes);
 }
 
 /* Of users; on a replica those that it would go on with. */
 static void
 put_slots(StringInfo out)
 {
-	ReplicationSlotPersistentData *slots = palloc((max_replication_slots + 1) * sizeof(*slots));
-	XLogRecPtr	end = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL);
-	int			n = 0;
+	QdbSlotUsage *slots;
+	int			n = qdb_read_user_slots(&slots);
 
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
-	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-
-		SpinLockAcquire(&slot->mutex);
-		slots[n] = slot->data;
-		SpinLockRelease(&slot->mutex);
-		n += slot->in_use && slots[n].persistency == RS_PERSISTENT &&
-			strncmp(NameStr(slots[n].name), "quantadb_", strlen("quantadb_")) != 0;
-	}
-	LWLockRelease(ReplicationSlotControlLock);
 	put_family(out, "slot_kept_bytes", "gauge", "WAL retained on this node by the replication slot.");
 	for (int i = 0; i < n; i++)
 	{
-		if (slots[i].restart_lsn != InvalidXLogRecPtr)
-			put_sample(out, "slot_kept_bytes", "slot", NameStr(slots[i].name), end - Min(end, slots[i].restart_lsn));
+		if (slots[i].kept_bytes >= 0)
+			put_sample(out, "slot_kept_bytes", "slot", NameStr(slots[i].name), slots[i].kept_bytes);
 	}
 	put_family(out, "slot_lost", "gauge", "1 if the replication slot is invalidated on this node.");
 	for (int i = 0; i < n; i++)
-		put_sample(out, "slot_lost", "slot", NameStr(slots[i].name), qdb_data_is_lost(&slots[i]));
+		put_sample(out, "slot_lost", "slot", NameStr(slots[i].name), slots[i].lost);
 }
 
 static void
 put_webhooks(StringInfo out, const QdbStatus *status)
 {
-	const QdbState *state = status->state;
-	uint64		waiting = 0;
-
-	for (int i = 0; i < QDB_MAX_WEBHOOKS; i++)
-	{
-		if (state->webhook_told[i] != 0)
-			waiting = Max(waiting, state->journal_next - 1 - state->webhook_told[i]);
-	}
-	put_one(out, "webhook_backlog_events", "gauge", "Events not yet delivered to the slowest webhook.", waiting);
+	put_one(out, "webhook_backlog_events", "gauge", "Events not yet delivered to the slowest webhook.",
+			qdb_webhook_backlog(status->state));
 	put_family(out, "webhook_calls_total", "counter", "Webhook requests made by this node, by result.");
 	put_sample(out, "webhook_calls_total", "result", "ok", pg_atomic_read_u64(&qdb_shared->counters.webhooks_sent));
 	put_sample(out, "webhook_calls_total", "result", "failed", pg_atomic_read_u64(&qdb_shared->counters.webhooks_failed));

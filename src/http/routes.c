@@ -50,6 +50,8 @@ static const Route routes[] = {
 	{"/liveness", QDB_METHOD_GET, READ, qdb_get_liveness, "", true},
 	{"/readiness", QDB_METHOD_GET, READ, qdb_get_readiness, "", true},
 	{"/metrics", QDB_METHOD_GET, READ, qdb_get_metrics, ""},
+	{"/node", QDB_METHOD_GET, READ, qdb_get_node, ""},
+	{"/runbook", QDB_METHOD_GET, READ, qdb_get_runbook, ""},
 	{"/patroni", QDB_METHOD_GET, READ, qdb_get_patroni, ""},
 	{"/cluster", QDB_METHOD_GET, READ, qdb_get_cluster, ""},
 	{"/cluster/status", QDB_METHOD_GET, READ, qdb_get_status, ""},

@@ -92,7 +92,7 @@ for my $i ($p, $r)
 		"n$i: promtool finds nothing wrong") if $promtool;
 	my $text = sub { return ($c->http($i, '/metrics'))[1] };
 	$c->becomes($text, qr/^quantadb_member_primary\{node="n$p"\} 1$/m, "n$i: the primary");
-	$c->becomes($text, qr/^quantadb_member_up\{node="n$_"\} 1$/m, "n$i: n$_ is heard") for $c->all;
+	$c->becomes($text, qr/^quantadb_member_up\{node="n$_"\} 1$/m, "n$i: n$_ is reachable") for $c->all;
 	$c->becomes($text, qr/^quantadb_failover_state\{state="seated"\} 1$/m, "n$i: a seat is taken");
 	$c->becomes($text, qr/^quantadb_disk_free_bytes\{folder="wal"\} \d{6,}$/m, "n$i: free space");
 }

@@ -1,5 +1,5 @@
 # The page in a real browser: it names the new primary soon after a kill, acts only
-# when asked twice, and says when it is old.
+# when asked twice, says when it is old, and links each problem to the runbook.
 use strict;
 use warnings;
 use File::Temp qw(tempdir);
@@ -7,6 +7,7 @@ use HTTP::Tiny;
 use JSON::PP;
 use MIME::Base64;
 use QuantaCluster;
+use QuantaSession;
 use QuantaTiming qw(timing_ok);
 use Test::More;
 use Time::HiRes qw(time sleep);
@@ -84,7 +85,24 @@ END
 	$? = $code;
 }
 
-my $c = QuantaCluster->new_cluster(n => 3);
+# Wait until the page lists the problem, follow its link, and check the runbook section that opens.
+sub links_to
+{
+	my ($cluster, $problem, $section) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+	$cluster->wait_for(sub { js(<<'JS', $problem) }, 30, "the page lists: $problem");
+const item = [...document.querySelectorAll("#problems li")].find(li => li.innerText.includes(arguments[0]));
+item?.querySelector("a").click();
+return !!item;
+JS
+	$cluster->becomes(sub { js('return el("runbook").open ? el("runbook_text").firstChild.innerText : ""') }, $section, "\"$problem\" links to $section");
+	screenshot("runbook-$section", 1200);
+	js('el("runbook_close").click()');
+	$cluster->wait_for(sub { js('return location.hash') eq '' }, 30, 'the runbook closes');
+	return;
+}
+
+my $c = QuantaCluster->new_cluster(n => 3, conf => "archive_mode = on\narchive_command = 'test ! -e ../archive_down'\n");
 my $p = $c->primary;
 my ($r, $s) = grep { $_ != $p } $c->all;
 my $token = $c->sql($p, "SELECT quantadb_api_token('admin')");
@@ -92,8 +110,10 @@ start_browser();
 
 # ---- what it shows ----
 wd('POST', '/url', { url => 'http://127.0.0.1:' . $c->node($r)->{http} . '/' });
-$c->wait_for(sub { text('headline') eq "n$p is the primary" }, 30, 'the page names the primary');
-$c->becomes(sub { text('detail') }, qr/All is well/, 'and is calm');
+$c->wait_for(sub { text('detail') eq "n$p is the primary." }, 30, 'the page names the primary');
+# The disk of the test machine may really be more than 90% full.
+$c->becomes(sub { js('return judge(last, findProblems(last, { ...local, disks: [] }, events))[1]') }, 'Healthy: tolerates 1 node failure', 'and reports a healthy cluster');
+like(text('headline'), qr/: tolerates 1 node failure$/, 'in its headline');
 $c->becomes(sub { text('nodes') }, qr/n1.*n2.*n3/s, 'all nodes are there');
 $c->becomes(sub { text('journal') }, qr/primary|node joined/, 'and the journal');
 is(js('return document.querySelectorAll("#nodes button").length'), 0, 'no buttons without a token');
@@ -108,6 +128,55 @@ screenshot('well', 1200);
 screenshot('well', 400);
 ok(js('return document.documentElement.scrollWidth <= window.innerWidth'), 'no sideways scrolling on a phone');
 
+# ---- router, slots, archiving, disks and versions ----
+my $routed = QuantaSession->new($c, $r);
+$c->becomes(sub { text('router') }, qr/^Port ${\ $c->node($r)->{router}}\n1 client,/, 'the router and its client');
+undef $routed;
+my ($version) = split ' ', $c->sql($r, 'SHOW server_version');
+is(text('versions'), 'QuantaDB ' . $c->sql($r, "SELECT extversion FROM pg_extension WHERE extname = 'quantadb'") . "\nPostgreSQL $version", 'versions');
+like(text('disks'), qr/^data: [\d.]+ .?B of [\d.]+ .?B\nWAL: [\d.]+ .?B of/, 'free disk space');
+is(text('slots'), 'None', "the cluster's own slots are not listed");
+$c->sql($p, "SELECT pg_create_physical_replication_slot('reports', true)");
+$c->becomes(sub { text('slots') }, qr/^reports \(physical\): retains \d/, 'the copy of a replication slot');
+$c->sql($p, "SELECT pg_drop_replication_slot('reports')");
+$c->sql($p, 'CREATE TABLE t (x int)');
+sub finish_segment { return $c->sql($p, 'INSERT INTO t VALUES (1); SELECT pg_switch_wal()') }
+finish_segment();
+$c->becomes(sub { text('archive') }, qr/^On, 0 segments waiting\nComplete up to \w+\/\w+$/, 'archiving keeps up');
+QuantaCluster::append_file("$c->{dir}/archive_down", '');
+finish_segment() for 1, 2;
+$c->becomes(sub { text('archive') }, qr/^On, 2 segments waiting/, 'a standby shows the backlog of a failing archive');
+$c->becomes(sub { decode_json(($c->http($p, '/node'))[1])->{archive}{pending_segments} }, 2, 'and the primary agrees');
+unlink "$c->{dir}/archive_down" or die "could not remove archive_down: $!";
+
+# ---- problems and the runbook ----
+$c->sql($s, "ALTER SYSTEM SET lock_timeout = '1h'");
+$c->sql($s, 'SELECT pg_reload_conf()');
+links_to($c, "n$s is configured differently", 'QuantadbMembersDiffer');
+is(text('headline'), 'Needs attention: tolerates 1 node failure', 'the headline reflects the problem');
+$c->sql($s, 'ALTER SYSTEM RESET lock_timeout');
+$c->sql($s, 'SELECT pg_reload_conf()');
+
+# Conditions that take gigabytes or hours to produce are given to the page as data.
+is(js(<<'JS'), 'QuantadbReplicationLag, QuantadbFlapping, Archiving is behind, The router is not listening, QuantadbSlotLost, '
+const status = { ...last, nodes: [{ ...last.nodes[0], differences: null, lag_bytes: 2 ** 30 }] };
+const node = { router: { port: 9432, listening: false }, slots: [{ name: "a", lost: true }, { name: "b", kept_bytes: 2 ** 32 }],
+  archive: { pending_segments: 16 }, disks: [{ name: "wal", free_bytes: 9, size_bytes: 100 }], webhook_backlog: 21 };
+const journal = [...Array(5).fill("open_epoch"), "archive_gap"].map(event => ({ event, time: last.time }));
+return findProblems(status, node, journal).map(([, , section]) => {
+  history.replaceState(null, "", "#" + section);
+  showRunbook();
+  return el("runbook").open ? el("runbook_text").firstChild.innerText : section;
+}).join(", ");
+JS
+	  . 'QuantadbSlotKeepsWal, Archiving is behind, QuantadbDiskFilling, QuantadbWebhookBacklog', 'every other problem has its section');
+wd('POST', '/url', { url => 'about:blank' });
+wd('POST', '/url', { url => 'http://127.0.0.1:' . $c->node($r)->{http} . '/#runbook-index' });
+$c->becomes(sub { text('runbook_text') }, qr/^Runbook.*SELECT quantadb_recover/s, 'a URL opens the whole runbook');
+unlike(text('runbook_text'), qr/`|\*\*|\]\(|\|-|^#/m, 'all of its Markdown is rendered');
+is(js('return inline(make("p"), "<img src=x> [a](javascript:b)").querySelectorAll("img, a").length'), 0, 'markup in it would stay text');
+js('el("runbook_close").click()');
+
 # ---- kill the primary: a page names the new one within 3 s of its own node ----
 my $asked = time;
 text('headline') for 1 .. 3;
@@ -117,7 +186,7 @@ my ($new, $known) = ('');
 $c->wait_for(sub {
 	my $says = ($c->status($r) || {})->{primary};
 	$known ||= time if ($says || "n$p") ne "n$p";
-	($new) = text('headline') =~ /^(n\d) is the primary$/;
+	($new) = text('detail') =~ /^(n\d) is the primary\.$/;
 	return ($new || "n$p") ne "n$p";
 }, 30, 'the page names the new primary');
 my $named = time;
@@ -125,9 +194,12 @@ $known ||= $named;
 diag(sprintf('the page named the new primary after %.1f s, its node after %.1f s', $named - $at, $known - $at));
 # What a busy machine needs to look at the page is not the page's.
 timing_ok($named - $known, '<', 3 + 10 * $call, 'within 3 s');
-$c->wait_for(sub { text('nodes') =~ /not heard/ }, 30, 'the lost node is shown as not heard');
-$c->wait_for(sub { text('journal') =~ /node lost: n$p/ }, 30, 'the journal says so');
+$c->wait_for(sub { text('nodes') =~ /unreachable/ }, 30, 'the lost node is shown as unreachable');
+$c->wait_for(sub { text('journal') =~ /node unreachable: n$p/ }, 30, 'the journal says so');
 $c->becomes(sub { text('outage') }, qr/\d+ ms|\d s/, 'how long nobody could write');
+$c->becomes(sub { text('headline') }, 'At risk: cannot tolerate a node failure', 'the headline warns');
+links_to($c, "n$p is unreachable", 'QuantadbMemberLost');
+links_to($c, 'One more node failure', 'QuantadbNoSpareNode');
 screenshot('lost', 1200);
 screenshot('lost', 400);
 
@@ -147,22 +219,25 @@ is($c->sql($r, 'SELECT paused FROM quantadb_status()'), 'f', 'cancel does nothin
 js('document.getElementById("pause").click(); document.getElementById("ask_yes").click()');
 $c->wait_for(sub { $c->sql($r, 'SELECT paused FROM quantadb_status()') eq 't' }, 30, 'pause pauses');
 $c->wait_for(sub { text('auto') eq 'paused' }, 30, 'and is shown');
+links_to($c, 'failover is paused', 'QuantadbPaused');
 js('document.getElementById("pause").click(); document.getElementById("ask_yes").click()');
 $c->wait_for(sub { $c->sql($r, 'SELECT paused FROM quantadb_status()') eq 'f' }, 30, 'resume resumes');
 my $other = $new eq "n$r" ? "n$s" : "n$r";
 $c->wait_for(sub { js('const b = [...document.querySelectorAll("#nodes button")].find(b => b.dataset.key === "promote " + arguments[0]); return b && !b.disabled', $other) }, 30,
 	"$other can be chosen");
 js('[...document.querySelectorAll("#nodes button")].find(b => b.dataset.key === "promote " + arguments[0]).click(); document.getElementById("ask_yes").click()', $other);
-$c->wait_for(sub { text('headline') eq "$other is the primary" }, 30, 'a switchover by button');
+$c->wait_for(sub { text('detail') eq "$other is the primary." }, 30, 'a switchover by button');
 pass('a switchover by button');
 
 # ---- the node of the page loses its peers, then goes away itself ----
 my ($page) = $r;
 $c->kill_all($_) for grep { $_ != $page } $c->all;
-$c->wait_for(sub { text('headline') =~ /hears no majority/ }, 30, 'the page says that its node is alone');
+$c->wait_for(sub { text('headline') =~ /cannot reach a majority/ }, 30, 'the page says that its node is alone');
+links_to($c, 'Writes are unavailable', 'QuantadbNoPrimary');
 screenshot('alone', 1200);
 $c->kill_all($page);
-$c->wait_for(sub { text('headline') =~ /does not answer/ && text('stale') =~ /old/ }, 30, 'and that its picture is old');
+$c->wait_for(sub { text('headline') =~ /^n$page is not responding/ && text('stale') =~ /old/ }, 30, 'and that its picture is old');
+links_to($c, "cannot reach n$page", 'QuantadbMemberLost');
 screenshot('stale', 400);
 like(js('return [...document.querySelectorAll("#stale a")].map(a => a.href).join(" ")'),
 	qr{http://127.0.0.1:\d+/ http://127.0.0.1:\d+/}, 'with links to the others');

@@ -91,7 +91,7 @@ my $ca = $c->node(2)->{data} . '/quantadb/keys/ca.crt';
 rename($ca, "$ca.away") or die "rename: $!";
 $at = log_size(2);
 $c->start(2);
-$c->wait_for(sub { log_since(2, $at) =~ /there is no HTTPS: could not open file ".*ca\.crt": No such file/ }, 60,
+$c->wait_for(sub { log_since(2, $at) =~ /could not enable HTTPS: could not open file ".*ca\.crt": No such file/ }, 60,
 	'a lost certificate of the authority is named');
 $c->stop(2, 'immediate');
 rename("$ca.away", $ca) or die "rename: $!";

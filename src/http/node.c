@@ -1,0 +1,201 @@
+/*-------------------------------------------------------------------------
+ *
+ * node.c
+ *		/node: versions, router, slots, archiving and disks of this node.
+ *
+ * The dashboard shows these facts.  They are separate from /cluster/status, which joining
+ * servers also read and which does not touch the file system.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "http/http.h"
+
+#include <sys/statvfs.h>
+
+#include "access/xlog.h"
+#include "access/xlog_internal.h"
+#include "access/xlogrecovery.h"
+#include "server/slots.h"
+#include "storage/fd.h"
+#include "storage/lwlock.h"
+#include "utils/guc.h"
+
+#include "base/router_shmem.h"
+
+/* Bounds the time that a request spends in archive_status. */
+#define MAX_STATUS_FILES	10000
+
+int
+qdb_read_user_slots(QdbSlotUsage **usage)
+{
+	XLogRecPtr	end = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL);
+	int			n = 0;
+
+	*usage = palloc((max_replication_slots + 1) * sizeof(QdbSlotUsage));
+	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
+	for (int i = 0; i < max_replication_slots; i++)
+	{
+		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+		QdbSlotUsage *entry = &(*usage)[n];
+		ReplicationSlotPersistentData data;
+
+		SpinLockAcquire(&slot->mutex);
+		data = slot->data;
+		SpinLockRelease(&slot->mutex);
+		if (!slot->in_use || data.persistency != RS_PERSISTENT ||
+			strncmp(NameStr(data.name), "quantadb_", strlen("quantadb_")) == 0)
+			continue;
+		entry->name = data.name;
+		entry->logical = data.database != InvalidOid;
+		entry->lost = qdb_data_is_lost(&data);
+		entry->kept_bytes = data.restart_lsn == InvalidXLogRecPtr ? -1 : (int64) (end - Min(end, data.restart_lsn));
+		n++;
+	}
+	LWLockRelease(ReplicationSlotControlLock);
+	return n;
+}
+
+int
+qdb_read_disks(QdbDiskUsage disks[QDB_NDISKS])
+{
+	static const char *const paths[QDB_NDISKS] = {".", XLOGDIR};
+	static const char *const names[QDB_NDISKS] = {"data", "wal"};
+	int			n = 0;
+
+	for (int i = 0; i < QDB_NDISKS; i++)
+	{
+		struct statvfs fs;
+
+		if (statvfs(paths[i], &fs) != 0)
+			continue;
+		disks[n].name = names[i];
+		disks[n].free_bytes = (int64) fs.f_bavail * (int64) fs.f_frsize;
+		disks[n].size_bytes = (int64) fs.f_blocks * (int64) fs.f_frsize;
+		n++;
+	}
+	return n;
+}
+
+uint64
+qdb_webhook_backlog(const QdbState *state)
+{
+	uint64		waiting = 0;
+
+	for (int i = 0; i < QDB_MAX_WEBHOOKS; i++)
+	{
+		if (state->webhook_told[i] != 0)
+			waiting = Max(waiting, state->journal_next - 1 - state->webhook_told[i]);
+	}
+	return waiting;
+}
+
+static void
+put_router(StringInfo body)
+{
+	bool		running = qdb_router_pid() != 0;
+
+	qdb_put_key(body, "router");
+	appendStringInfoChar(body, '{');
+	qdb_put_int(body, "port", qdb_router_port);
+	qdb_put_flag(body, "listening", running && pg_atomic_read_u64(qdb_router_count(QDB_ROUTER_LISTENS)) != 0);
+	qdb_put_int(body, "clients", running ? pg_atomic_read_u64(qdb_router_count(QDB_ROUTER_CLIENTS)) : 0);
+	qdb_put_int(body, "waiting", running ? pg_atomic_read_u64(qdb_router_count(QDB_ROUTER_WAITING)) : 0);
+	qdb_put_int(body, "moved", pg_atomic_read_u64(qdb_router_count(QDB_ROUTER_MOVED)));
+	qdb_put_int(body, "ended", pg_atomic_read_u64(qdb_router_count(QDB_ROUTER_ENDED)));
+	appendStringInfoChar(body, '}');
+}
+
+static void
+put_slots(StringInfo body)
+{
+	QdbSlotUsage *slots;
+	int			n = qdb_read_user_slots(&slots);
+
+	qdb_put_key(body, "slots");
+	appendStringInfoChar(body, '[');
+	for (int i = 0; i < n; i++)
+	{
+		appendStringInfoString(body, i == 0 ? "{" : ", {");
+		qdb_put_text(body, "name", NameStr(slots[i].name));
+		qdb_put_text(body, "kind", slots[i].logical ? "logical" : "physical");
+		qdb_put_known(body, "kept_bytes", slots[i].kept_bytes);
+		qdb_put_flag(body, "lost", slots[i].lost);
+		appendStringInfoChar(body, '}');
+	}
+	appendStringInfoChar(body, ']');
+}
+
+/* Number of WAL segments marked as ready for archiving, or -1 if the directory cannot be read. */
+static int64
+count_ready_segments(void)
+{
+	const char *path = XLOGDIR "/archive_status";
+	DIR		   *dir = AllocateDir(path);
+	const struct dirent *entry;
+	int64		n = 0;
+
+	if (dir == NULL)
+		return -1;
+	for (int i = 0; i < MAX_STATUS_FILES && (entry = ReadDirExtended(dir, path, DEBUG1)) != NULL; i++)
+		n += strlen(entry->d_name) > XLOG_FNAME_LEN && strcmp(entry->d_name + XLOG_FNAME_LEN, ".ready") == 0;
+	FreeDir(dir);
+	return n;
+}
+
+/* A standby does not archive, so it derives the backlog from the position that the primary reports. */
+static void
+put_archive(StringInfo body, const QdbStatus *status)
+{
+	XLogRecPtr	archived;
+	TimeLineID	timeline;
+	int64		pending = -1;
+
+	qdb_read_archived(&archived, &timeline);
+	if (XLogArchivingActive() && !status->in_recovery)
+		pending = count_ready_segments();
+	else if (XLogArchivingActive() && archived != InvalidXLogRecPtr)
+		pending = (int64) ((status->wal_end - Min(status->wal_end, archived)) / wal_segment_size);
+	qdb_put_key(body, "archive");
+	appendStringInfoChar(body, '{');
+	qdb_put_flag(body, "enabled", XLogArchivingActive());
+	qdb_put_lsn(body, "archived_lsn", archived);
+	qdb_put_known(body, "pending_segments", pending);
+	appendStringInfoChar(body, '}');
+}
+
+static void
+put_disks(StringInfo body)
+{
+	QdbDiskUsage disks[QDB_NDISKS];
+	int			n = qdb_read_disks(disks);
+
+	qdb_put_key(body, "disks");
+	appendStringInfoChar(body, '[');
+	for (int i = 0; i < n; i++)
+	{
+		appendStringInfoString(body, i == 0 ? "{" : ", {");
+		qdb_put_text(body, "name", disks[i].name);
+		qdb_put_int(body, "free_bytes", disks[i].free_bytes);
+		qdb_put_int(body, "size_bytes", disks[i].size_bytes);
+		appendStringInfoChar(body, '}');
+	}
+	appendStringInfoChar(body, ']');
+}
+
+void
+qdb_get_node(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status)
+{
+	StringInfo	body = &answer->body;
+
+	answer->status = 200;
+	appendStringInfoChar(body, '{');
+	qdb_put_text(body, "node", qdb_own_name(status));
+	qdb_put_text(body, "quantadb_version", QDB_VERSION);
+	qdb_put_text(body, "postgresql_version", GetConfigOption("server_version", false, false));
+	put_router(body);
+	put_slots(body);
+	put_archive(body, status);
+	put_disks(body);
+	qdb_put_int(body, "webhook_backlog", qdb_webhook_backlog(status->state));
+	appendStringInfoString(body, "}\n");
+}
