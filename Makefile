@@ -62,9 +62,9 @@ build/server: always
 	@mkdir -p build && now="$$($(PG_CONFIG) --version) $(strip $(RAFT_CFLAGS) $(RAFT_LIBS))" && \
 		{ [ "$$now" = "$$(cat $@ 2>/dev/null)" ] || echo "$$now" >$@; }
 quantadb.so: src/exports.map $(raft_archive)
-src/http/dashboard.o: src/http/dashboard.html
-src/http/patroni.o: quantadb.control
-src/http/patroni.o: override CPPFLAGS += -DQDB_VERSION='"$(shell sed -n "s/^default_version = '\(.*\)'/\1/p" quantadb.control)"'
+src/http/dashboard.o: src/http/dashboard.html docs/runbook.md
+src/http/node.o src/http/patroni.o: quantadb.control
+src/http/node.o src/http/patroni.o: override CPPFLAGS += -DQDB_VERSION='"$(shell sed -n "s/^default_version = '\(.*\)'/\1/p" quantadb.control)"'
 else
 all:
 endif

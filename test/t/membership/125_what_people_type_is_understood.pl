@@ -105,7 +105,7 @@ for my $path ('/primary?nocache=1', '/cluster/status?node=n1', '/metrics?x', '/l
 for my $path ('/replica?max_lag=10MB', '/read-only?x', '/cluster/rehearse?name=n1')
 {
 	($code, $answer) = call($path);
-	ok($code == 400 && $answer->{hint} =~ /^This path takes /, "$path is refused, and what is known named") or diag($code);
+	ok($code == 400 && $answer->{hint} =~ /^This path accepts /, "$path is refused, and what is known named") or diag($code);
 }
 
 # ---- a promotion that lost its node promotes nobody; one without a node is for the node that is asked ----
