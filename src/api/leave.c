@@ -14,6 +14,8 @@
 #include "catalog/pg_subscription.h"
 #include "lib/stringinfo.h"
 #include "server/settings.h"
+#include "storage/ipc.h"
+#include "storage/lwlock.h"
 
 #include "api/sql.h"
 
@@ -21,7 +23,10 @@
 
 PG_FUNCTION_INFO_V1(qdb_sql_leave);
 
-/* What quantadb_init() of 0.2.0 and before wrote beside quantadb.adopted, which it set to a number. */
+/*
+ * Settings that quantadb_init() of 0.2.0 and earlier wrote to
+ * postgresql.auto.conf.  Those releases set quantadb.adopted to a number.
+ */
 static const QdbServerSetting formerly_adopted[] = {
 	{"synchronous_standby_names", QDB_SYNC_STANDBY_NAMES},
 	{"wal_retrieve_retry_interval", "100ms"},
@@ -32,25 +37,50 @@ static const QdbServerSetting formerly_adopted[] = {
 	{"idle_replication_slot_timeout", "0"},
 };
 
+typedef struct Leave
+{
+	QdbRequest	request;
+	bool		stop_archiving;
+	bool		stop_subscriptions;
+	ConfigVariable *original;	/* postgresql.auto.conf before the call */
+	List	   *changed;		/* names of the settings changed since */
+} Leave;
+
+/* Returns NULL if postgresql.auto.conf did not have the setting. */
+static const char *
+original_value(const Leave *leave, const char *name)
+{
+	const char *value = NULL;
+
+	for (const ConfigVariable *item = leave->original; item != NULL; item = item->next)
+	{
+		if (pg_strcasecmp(item->name, name) == 0)
+			value = item->value;
+	}
+	return value;
+}
+
 static void
-reset_adopted_settings(void)
+change_setting(Leave *leave, const char *name, const char *value)
+{
+	qdb_alter_system(name, value);
+	leave->changed = lappend(leave->changed, pstrdup(name));
+}
+
+static void
+reset_adopted_settings(Leave *leave)
 {
 	const char *adopted = GetConfigOption("quantadb.adopted", false, false);
 	bool		by_older_release = adopted[0] != '\0' && strcmp(adopted, "on") != 0;
-	ConfigVariable *head = NULL;
-	ConfigVariable *tail = NULL;
 
-	if (by_older_release)
-		(void) ParseConfigFile(PG_AUTOCONF_FILENAME, false, NULL, 0, 0, ERROR, &head, &tail);
-	for (const ConfigVariable *item = head; item != NULL; item = item->next)
+	for (int i = 0; by_older_release && i < lengthof(formerly_adopted); i++)
 	{
-		for (int i = 0; i < lengthof(formerly_adopted); i++)
-		{
-			if (strcmp(item->name, formerly_adopted[i].name) == 0 && strcmp(item->value, formerly_adopted[i].value) == 0)
-				qdb_alter_system(item->name, NULL);
-		}
+		const char *value = original_value(leave, formerly_adopted[i].name);
+
+		if (value != NULL && strcmp(value, formerly_adopted[i].value) == 0)
+			change_setting(leave, formerly_adopted[i].name, NULL);
 	}
-	qdb_alter_system("quantadb.adopted", NULL);
+	change_setting(leave, "quantadb.adopted", NULL);
 }
 
 static bool
@@ -65,24 +95,75 @@ has_subscriptions(void)
 	return found;
 }
 
-/* The cluster goes on, so a promotion of this copy must not take over its dealings with the outside. */
 static void
-turn_off(const char *name, const char *value, const char *what)
+warn_turned_off(const char *name, const char *value, const char *what)
 {
-	if (!qdb_may_alter_system())
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("quantadb_leave() has to turn off %s, but \"allow_alter_system\" is off", what),
-				 errhint("Turn it on and reload for this call.")));
-	qdb_alter_system(name, value);
 	ereport(WARNING,
-			(errmsg("turned off %s on this server, because the cluster goes on with that", what),
+			(errmsg("turned off %s on this server to avoid conflicts with the cluster", what),
 			 errdetail("\"%s\" was set to %s with ALTER SYSTEM.", name, value),
-			 errhint("When it no longer conflicts with the cluster, change the setting back and restart the server.")));
+			 errhint("When this server can no longer conflict with the cluster, restore the setting and restart the server.")));
 }
 
 static void
-tell_what_ends(const QdbState *state)
+warn_about_changes(const Leave *leave)
+{
+	if (leave->stop_archiving)
+		warn_turned_off("archive_mode", "off", "archiving");
+	if (leave->stop_subscriptions)
+		warn_turned_off("max_logical_replication_workers", "0", "subscriptions");
+}
+
+/*
+ * Error cleanup: restore postgresql.auto.conf.  If the coordinator took the
+ * request and did not refuse it, the server may still leave, and then needs
+ * the changes.
+ */
+static void
+undo_changes(int code, Datum arg)
+{
+	const Leave *leave = (const Leave *) DatumGetPointer(arg);
+	ListCell   *cell;
+
+	if (leave->request.ok || leave->request.state == QDB_REQUEST_ABANDONED)
+	{
+		warn_about_changes(leave);
+		return;
+	}
+
+	/* A failed ALTER SYSTEM still holds AutoFileLock. */
+	LWLockReleaseAll();
+	HOLD_INTERRUPTS();
+	foreach(cell, leave->changed)
+		qdb_alter_system(lfirst(cell), original_value(leave, lfirst(cell)));
+	RESUME_INTERRUPTS();
+}
+
+/*
+ * The server restarts its processes right after the request is granted, so
+ * the settings must be written first.
+ */
+static void
+request_leave(Leave *leave, bool may_leave)
+{
+	ConfigVariable *tail = NULL;
+
+	(void) ParseConfigFile(PG_AUTOCONF_FILENAME, false, NULL, 0, 0, ERROR, &leave->original, &tail);
+	leave->request.kind = QDB_REQ_LEAVE;
+	PG_ENSURE_ERROR_CLEANUP(undo_changes, PointerGetDatum(leave));
+	{
+		if (leave->stop_archiving)
+			change_setting(leave, "archive_mode", "off");
+		if (leave->stop_subscriptions)
+			change_setting(leave, "max_logical_replication_workers", "0");
+		if (may_leave && qdb_may_alter_system())
+			reset_adopted_settings(leave);
+		qdb_run_request(&leave->request, LEAVE_TIMEOUT_MS, "leave the cluster");
+	}
+	PG_END_ENSURE_ERROR_CLEANUP(undo_changes, PointerGetDatum(leave));
+}
+
+static void
+report_discarded_settings(const QdbState *state)
 {
 	QdbState   *fresh = palloc(sizeof(QdbState));
 	StringInfoData changed;
@@ -106,7 +187,7 @@ tell_what_ends(const QdbState *state)
 Datum
 qdb_sql_leave(PG_FUNCTION_ARGS)
 {
-	QdbRequest *request = palloc0(sizeof(QdbRequest));
+	Leave	   *leave = palloc0(sizeof(Leave));
 	QdbState   *state;
 
 	qdb_refuse_in_block("quantadb_leave()");
@@ -115,20 +196,23 @@ qdb_sql_leave(PG_FUNCTION_ARGS)
 	state = qdb_copy_state();
 
 	/*
-	 * The server restarts its processes right after the request, which
-	 * refuses all other members.
+	 * The cluster of a removed member keeps running.  If this copy is
+	 * promoted, it must not write to the cluster's archive or consume the
+	 * changes meant for the cluster's subscriptions.
 	 */
-	if (qdb_shared->removed && XLogArchivingActive())
-		turn_off("archive_mode", "off", "archiving");
-	if (qdb_shared->removed && has_subscriptions())
-		turn_off("max_logical_replication_workers", "0", "applying subscriptions");
-	if ((qdb_shared->removed || state->nmembers == 1) && qdb_may_alter_system())
-		reset_adopted_settings();
+	leave->stop_archiving = qdb_shared->removed && XLogArchivingActive();
+	leave->stop_subscriptions = qdb_shared->removed && has_subscriptions();
+	if ((leave->stop_archiving || leave->stop_subscriptions) && !qdb_may_alter_system())
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("quantadb_leave() must turn off %s, but \"allow_alter_system\" is off",
+						leave->stop_archiving ? "archiving" : "subscriptions"),
+				 errhint("Turn on \"allow_alter_system\" for this call and reload the configuration.")));
 
-	request->kind = QDB_REQ_LEAVE;
-	qdb_run_request(request, LEAVE_TIMEOUT_MS, "leave the cluster");
+	request_leave(leave, qdb_shared->removed || state->nmembers == 1);
+	warn_about_changes(leave);
 	if (!qdb_shared->removed)
-		tell_what_ends(state);
+		report_discarded_settings(state);
 	ereport(NOTICE,
 			(errmsg("this server leaves its cluster"),
 			 errdetail("It restarts its processes now, which ends all connections, and is an ordinary server then.")));

@@ -57,17 +57,20 @@ qdb_request_poll(int slot, QdbRequest *answer)
 	return done;
 }
 
-void
+bool
 qdb_request_abandon(int slot)
 {
 	QdbRequest *request = &qdb_shared->requests[slot];
+	bool		taken;
 
 	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
+	taken = request->state != QDB_REQUEST_FILLED;
 	if (request->state == QDB_REQUEST_TAKEN)
 		request->state = QDB_REQUEST_ABANDONED;
 	else
 		request->state = QDB_REQUEST_FREE;
 	LWLockRelease(qdb_shared->state_lock);
+	return taken;
 }
 
 bool
@@ -88,22 +91,31 @@ qdb_awaits_promotion(int pid)
 	return found;
 }
 
+typedef struct Wait
+{
+	int			slot;
+	QdbRequest *request;		/* the caller's copy */
+} Wait;
+
 /* Also for a terminated backend, whose FATAL no PG_CATCH sees. */
 static void
-abandon_at_exit(int code, Datum slot)
+abandon_wait(int code, Datum arg)
 {
+	const Wait *wait = (const Wait *) DatumGetPointer(arg);
+
 	ConditionVariableCancelSleep();
-	qdb_request_abandon(DatumGetInt32(slot));
+	if (qdb_request_abandon(wait->slot))
+		wait->request->state = QDB_REQUEST_ABANDONED;
 }
 
 bool
 qdb_request(QdbRequest *request, int timeout_ms)
 {
 	int64		deadline = qdb_now_us() + (int64) timeout_ms * 1000;
-	int			slot;
+	Wait		wait = {.request = request};
 	volatile bool done = false;
 
-	while ((slot = qdb_request_post(request)) < 0)
+	while ((wait.slot = qdb_request_post(request)) < 0)
 	{
 		CHECK_FOR_INTERRUPTS();
 		if (qdb_now_us() > deadline)
@@ -111,14 +123,14 @@ qdb_request(QdbRequest *request, int timeout_ms)
 		pg_usleep(10000);
 	}
 
-	PG_ENSURE_ERROR_CLEANUP(abandon_at_exit, Int32GetDatum(slot));
+	PG_ENSURE_ERROR_CLEANUP(abandon_wait, PointerGetDatum(&wait));
 	{
 		ConditionVariablePrepareToSleep(&qdb_shared->request_done);
 		for (;;)
 		{
 			int64		left = (deadline - qdb_now_us()) / 1000;
 
-			done = qdb_request_poll(slot, request);
+			done = qdb_request_poll(wait.slot, request);
 			if (done || left <= 0)
 				break;
 
@@ -131,9 +143,9 @@ qdb_request(QdbRequest *request, int timeout_ms)
 		}
 		ConditionVariableCancelSleep();
 	}
-	PG_END_ENSURE_ERROR_CLEANUP(abandon_at_exit, Int32GetDatum(slot));
+	PG_END_ENSURE_ERROR_CLEANUP(abandon_wait, PointerGetDatum(&wait));
 
 	if (!done)
-		qdb_request_abandon(slot);
+		abandon_wait(0, PointerGetDatum(&wait));
 	return done;
 }

@@ -67,7 +67,9 @@ typedef struct QdbRequest
 /*
  * Puts a request into the mailbox and waits (interruptibly, at most timeout_ms)
  * for the answer, copied into *request.  False: no answer in time or no
- * coordinator; the outcome is then unknown.  Backends only.
+ * coordinator.  If the wait ends without an answer, also by an error,
+ * request->state is QDB_REQUEST_ABANDONED if the coordinator may have acted on
+ * the request.  Backends only.
  */
 extern bool qdb_request(QdbRequest *request, int timeout_ms);
 
@@ -78,6 +80,8 @@ extern bool qdb_awaits_promotion(int pid);
 extern int	qdb_request_post(const QdbRequest *request);
 extern bool qdb_request_poll(int slot, QdbRequest *answer); /* true: done, slot
 															 * freed */
-extern void qdb_request_abandon(int slot);
+
+/* Returns false if the request was withdrawn before the coordinator took it. */
+extern bool qdb_request_abandon(int slot);
 
 #endif							/* QDB_BASE_MAILBOX_H */
