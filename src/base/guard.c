@@ -17,12 +17,14 @@
  */
 #include "postgres.h"
 
+#include "access/twophase.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
 #include "replication/slot.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
 #include "replication/walsender_private.h"
+#include "storage/lock.h"
 
 #include "base/base.h"
 #include "base/guard.h"
@@ -80,12 +82,43 @@ is_overridden(const char *name, GucSource source)
 	} \
 	extern int no_such_variable
 
+#define KEEP_EMPTY(name) \
+	static GucStringCheckHook next_##name; \
+	static bool \
+	keep_##name(char **newval, void **extra, GucSource source) \
+	{ \
+		if (*newval != NULL && is_overridden(#name, source)) \
+			**newval = '\0'; \
+		return next_##name == NULL || next_##name(newval, extra, source); \
+	} \
+	extern int no_such_variable
+
 #define INSTALL(name, type) \
 	(next_##name = qdb_check_hook(qdb_find_setting(#name), type), \
 	 qdb_check_hook(qdb_find_setting(#name), type) = keep_##name)
 
 KEEP_RAISED(max_wal_senders, max_wal_senders);
 KEEP_RAISED(max_replication_slots, max_replication_slots);
+KEEP_RAISED(max_connections, MaxConnections);
+KEEP_RAISED(max_worker_processes, max_worker_processes);
+KEEP_RAISED(max_prepared_transactions, max_prepared_xacts);
+KEEP_RAISED(max_locks_per_transaction, max_locks_per_xact);
+KEEP_EMPTY(recovery_target);
+KEEP_EMPTY(recovery_target_lsn);
+KEEP_EMPTY(recovery_target_name);
+KEEP_EMPTY(recovery_target_time);
+KEEP_EMPTY(recovery_target_xid);
+
+static GucEnumCheckHook next_wal_level;
+
+/* "minimal" remains a pending change, because a member refuses to start with it. */
+static bool
+keep_wal_level(int *newval, void **extra, GucSource source)
+{
+	if (*newval == WAL_LEVEL_REPLICA && is_overridden("wal_level", source))
+		*newval = wal_level;
+	return next_wal_level == NULL || next_wal_level(newval, extra, source);
+}
 
 static bool
 keep_hint_logging(bool *newval, void **extra, GucSource source)
@@ -94,10 +127,12 @@ keep_hint_logging(bool *newval, void **extra, GucSource source)
 	return true;
 }
 
+/* It is on for members with data and off for a witness. */
 static bool
 keep_hot_standby(bool *newval, void **extra, GucSource source)
 {
-	*newval |= is_overridden("hot_standby", source);
+	if (is_overridden("hot_standby", source))
+		*newval = EnableHotStandby;
 	return true;
 }
 
@@ -124,6 +159,16 @@ qdb_guard_settings(void)
 	qdb_check_hook(qdb_find_setting("archive_mode"), enum) = keep_archive_mode;
 	INSTALL(max_wal_senders, int);
 	INSTALL(max_replication_slots, int);
+	INSTALL(max_connections, int);
+	INSTALL(max_worker_processes, int);
+	INSTALL(max_prepared_transactions, int);
+	INSTALL(max_locks_per_transaction, int);
+	INSTALL(recovery_target, string);
+	INSTALL(recovery_target_lsn, string);
+	INSTALL(recovery_target_name, string);
+	INSTALL(recovery_target_time, string);
+	INSTALL(recovery_target_xid, string);
+	INSTALL(wal_level, enum);
 }
 
 bool

@@ -37,7 +37,7 @@ static const QdbServerSetting owned_settings[] = {
 													 * waited for it would
 													 * wait for ever */
 	{"idle_replication_slot_timeout", "0",.since = 18}, /* ours is never held */
-	{"recovery_target", ""},	/* see clear_setting for all five */
+	{"recovery_target", ""},	/* see override_setting for all five */
 	{"recovery_target_lsn", ""},
 	{"recovery_target_name", ""},
 	{"recovery_target_time", ""},
