@@ -1,14 +1,21 @@
-/* ready.h - may this server become a member?  For quantadb_init() and quantadb_join(). */
+/*-------------------------------------------------------------------------
+ *
+ * ready.h
+ *		Checks made by quantadb_init() and quantadb_join() before a server
+ *		becomes a member.
+ *
+ *-------------------------------------------------------------------------
+ */
 #ifndef QDB_READY_H
 #define QDB_READY_H
 
-/* Raises an error that names the cause: a setting, a worker, a port or a certificate. */
+/* Throws an error if a setting, worker, port or certificate is unsuitable. */
 extern void qdb_require_ready(void);
 
-/* The part of that which the host of a witness needs: workers, ports and certificates. */
+/* The subset needed to host a witness: workers, ports and certificates. */
 extern void qdb_require_reachable(void);
 
-/* For a joiner: error where only this machine can reach it, and the peer is another one. */
+/* Throws an error if a joining server advertises a loopback address to a remote peer. */
 extern void qdb_require_common_address(const char *peer);
 
 #endif							/* QDB_READY_H */

@@ -1,15 +1,22 @@
-/* cluster_setting.h - settings of the cluster as people write them */
+/*-------------------------------------------------------------------------
+ *
+ * cluster_setting.h
+ *		Parse cluster settings as users enter them.
+ *
+ *-------------------------------------------------------------------------
+ */
 #ifndef QDB_CLUSTER_SETTING_H
 #define QDB_CLUSTER_SETTING_H
 
 #include "core/state.h"
 
-#define QDB_SETTINGS_HINT	"The settings and their values are listed in the view quantadb_settings."
+#define QDB_SETTINGS_HINT	"The view quantadb_settings lists the cluster settings and their values."
 
 /*
- * The command that sets name to value.  Both are taken as postgresql.conf takes its settings: any
- * letter case of a name and a word, white space, fractions and all units.  False: why
- * has room for size bytes and says what the setting is, hint where to look.
+ * Builds the command that sets name to value.  Both are parsed as in
+ * postgresql.conf: names and keywords in any case, surrounding white space,
+ * fractions and all units.  On failure, returns false with the reason in why
+ * (size bytes) and a hint in *hint.
  */
 extern bool qdb_read_cluster_setting(const char *name, const char *value, QdbCommand *command,
 									 char *why, size_t size, const char **hint);

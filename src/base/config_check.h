@@ -1,8 +1,14 @@
-/* config_check.h - what is wrong in the configuration, in settings of this library */
+/*-------------------------------------------------------------------------
+ *
+ * config_check.h
+ *		Refuse to start if a quantadb.* parameter has an invalid value.
+ *
+ *-------------------------------------------------------------------------
+ */
 #ifndef QDB_BASE_CONFIG_CHECK_H
 #define QDB_BASE_CONFIG_CHECK_H
 
-/* Before the settings are defined, and after: a wrong value ends the start. */
+/* Call the first before defining the parameters, and the second afterward. */
 extern void qdb_keep_typed_settings(void);
 extern void qdb_check_typed_settings(void);
 

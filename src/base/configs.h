@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * configs.h
- *		The members' configurations, and the clients that are logged in here.
+ *		The members' configurations, and the clients logged in to this server.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,18 +18,21 @@ struct Port;
 extern void qdb_configs_shmem_request(void);
 extern void qdb_configs_shmem_startup(void);
 
-/* Coordinator. */
+/* Called by the coordinator. */
 extern void qdb_store_config(uint64 member, const char *config, Size length);
 
-/* As that member last sent it, palloc'd; empty if it has not. */
+/* Returns a palloc'd copy of what the member last sent, or an empty string. */
 extern char *qdb_copy_config(uint64 member);
 
-/* The settings in which a member differs from the primary, or without one from this node. */
+/*
+ * Counts and names the settings in which a member differs from the primary, or
+ * from this node if there is no primary.
+ */
 extern int	qdb_member_differences(uint64 member, char names[QDB_REASON_SIZE]);
 
 /* ---- own_config.c ---- */
 
-/* From this process's settings and the authentication files; palloc'd. */
+/* Returns a palloc'd description of this process's settings and the authentication files. */
 extern char *qdb_describe_own_config(void);
 
 /* ---- logins.c ---- */
@@ -38,12 +41,18 @@ extern Size qdb_logins_size(void);
 extern void qdb_logins_startup(void);
 extern void qdb_note_login(const struct Port *port);
 
-/* Is a client logged in here whom the rules in that configuration would certainly refuse?  If so, who. */
+/*
+ * Returns true if the pg_hba.conf rules in config would certainly refuse a
+ * client that is logged in here, and describes that client in who.
+ */
 extern bool qdb_find_refused_login(const char *config, char *who, size_t size);
 
 /* ---- harm.c ---- */
 
-/* On the primary: would a switchover to this member do damage that waiting or a repair avoids? */
+/*
+ * On the primary, returns true if a switchover to this member would cause
+ * damage that waiting or a repair can avoid.
+ */
 extern bool qdb_switchover_harm(uint64 target, char why[QDB_REASON_SIZE]);
 
 #endif							/* QDB_BASE_CONFIGS_H */

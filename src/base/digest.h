@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * digest.h
- *		Digests of pages, by which two nodes find those that differ.
+ *		Page digests, which two nodes compare to find the pages that differ.
  *
  *-------------------------------------------------------------------------
  */
@@ -11,8 +11,9 @@
 #include "core/transfer.h"
 
 /*
- * Reads what a request for DIGESTS names from fd, and writes QDB_DIGEST_SIZE bytes for each whole page
- * there.  Returns how many pages; -1 with errno.  Raises no errors.
+ * Reads the range named by a DIGESTS request from fd, and writes
+ * QDB_DIGEST_SIZE bytes for each complete page.  Returns the number of pages,
+ * or -1 with errno set.  Does not throw errors.
  */
 extern int	qdb_digest_pages(int fd, const QdbTransferRequest *request, uint8 *digests);
 

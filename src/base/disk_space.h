@@ -1,30 +1,38 @@
-/* disk_space.h - room on the disk, and a little that is kept for when there is none */
+/*-------------------------------------------------------------------------
+ *
+ * disk_space.h
+ *		Free disk space, and a small reserve for when the disk is full.
+ *
+ *-------------------------------------------------------------------------
+ */
 #ifndef QDB_BASE_DISK_SPACE_H
 #define QDB_BASE_DISK_SPACE_H
 
 #include "base/base.h"
 
-/* Two segments of WAL: with less a server cannot go on for long. */
+/* Two WAL segments.  With less, a server cannot run for long. */
 #define QDB_MIN_FREE_SPACE		(UINT64CONST(32) * 1024 * 1024)
 
-/* Free bytes for this server where the path lies; UINT64_MAX: unknown. */
+/* Returns the bytes available on the file system of path, or UINT64_MAX if unknown. */
 extern uint64 qdb_free_space(const char *path);
 
-/* Where there is less of it: at the data, or at the WAL. */
+/* The smaller of the free space for the data directory and for WAL. */
 extern uint64 qdb_least_free_space(void);
 
 /*
- * The spare is a file of 1 MB that goes when the disk is full: identity, promise and Raft log are
- * small, and without them a member could not even learn who is primary.
+ * The spare is a 1 MB file that is removed when the disk is full.  That is
+ * enough to write the identity, the promise and the Raft log, without which a
+ * member could not even learn which node is the primary.
  */
 extern void qdb_keep_spare(uint64 free_bytes);
 
-/* False: it was used already. */
+/* Removes the spare file.  Returns false if it was already gone. */
 extern bool qdb_use_spare(void);
 
 /*
- * For the postmaster while it has no child: a disk without room is waited for, since nobody would
- * start the server again.  False: there is room, so that was not it, or the server shall end.
+ * Called by the postmaster while it has no children.  Waits for disk space
+ * instead of exiting, because nothing would restart the server.  Returns false
+ * if the disk was not full, or if a shutdown is requested.
  */
 extern bool qdb_await_disk_space(void);
 

@@ -1,7 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * effects.h
- *		What the coordinator makes the other folders do to this server.
+ *		Operations on this server that the coordinator requests from other
+ *		subsystems.
+ *
+ * quantadb.c fills in the table of callbacks, so that the subsystems do not
+ * include each other's headers.
  *
  *-------------------------------------------------------------------------
  */
@@ -16,23 +20,20 @@
 #include "core/state.h"
 #include "base/identity.h"
 
-/*
- * The seam: what the coordinator (cluster) makes the other folders do.
- * quantadb.c fills it, so that no folder includes another.
- */
+/* The end of this node's WAL. */
 typedef struct QdbEndOfWal
 {
-	uint64		epoch;			/* that owns the last counted byte */
+	uint64		epoch;			/* epoch of the last valid byte */
 	TimeLineID	timeline;
 	XLogRecPtr	end;
 
 	/*
-	 * The last record that startup could read, also one that counts for
-	 * nobody.
+	 * The last record that the startup process could read, even if it has
+	 * diverged.
 	 */
 	TimeLineID	last_timeline;
 	XLogRecPtr	last;
-	/* What startup has replayed; beyond end there is something to rewind. */
+	/* The replay position.  If it is beyond end, a rewind is needed. */
 	XLogRecPtr	replayed;
 	TimeLineID	replayed_timeline;
 } QdbEndOfWal;
@@ -42,131 +43,142 @@ typedef struct QdbEndOfWal
 typedef struct QdbEffects
 {
 	/*
-	 * Scans this node's WAL to its true end and fsyncs it (I6).  Only in
-	 * recovery, with the receiver parked.  False with *why (QDB_REASON_SIZE
-	 * bytes) when there is no answer, e.g. not consistent yet.
+	 * Scans this node's WAL to its actual end and fsyncs it (I6).  Call only
+	 * in recovery, with the receiver parked.  Returns false with a reason in
+	 * why (QDB_REASON_SIZE bytes) if the end cannot be determined, for
+	 * example before consistency is reached.
 	 */
 	bool		(*end_of_wal) (const QdbState *state, QdbEndOfWal *end, char *why);
 
-	/* Asks a walreceiver to end; true once none holds a connection (I2). */
+	/*
+	 * Asks the walreceiver to exit.  Returns true once none is connected
+	 * (I2).
+	 */
 	bool		(*park_receiver) (void);
 
 	/*
-	 * Starts a promotion onto the grant's timeline: placeholders, promote
-	 * file, signal.  Returns at once; poll promotion_done.
+	 * Starts a promotion to the grant's timeline: writes the placeholder
+	 * history files and the promote file, and signals the server.  Returns
+	 * immediately; poll promotion_done.
 	 */
 	bool		(*promote) (const QdbState *state, const QdbGrant *grant, char *why);
 
 	/*
-	 * 1: writable for PostgreSQL, on the grant's timeline, standby.signal in
-	 * place again; 0 not yet; -1 failed, why.
+	 * Returns 1 once recovery has ended on the grant's timeline and
+	 * standby.signal is back in place, 0 while in progress, and -1 with a
+	 * reason in why on failure.
 	 */
 	int			(*promotion_done) (const QdbGrant *grant, char *why);
 
-	/*
-	 * A promotion was begun in this life of the server and is not over.
-	 * Nothing takes it back but a crash cycle.
-	 */
+	/* Is a promotion in progress?  Only a crash restart can cancel one. */
 	bool		(*promoting) (void);
 
-	/* Makes this server a standby again: never returns when it works. */
+	/* Restarts this server as a standby.  Does not return on success. */
 	void		(*demote) (const char *reason);
 
 	/*
-	 * Is this node's WAL a prefix of what the grant's holder has?  1 yes; 0
-	 * after an unreplayed tail was trimmed; -1 not now, why says what stands
-	 * in the way; it begins with QDB_NEEDS_REWIND where nothing but a rewind
-	 * helps.
+	 * Checks that this node's WAL is a prefix of the new primary's.  Returns
+	 * 1 if so, 0 after trimming an unreplayed tail, and otherwise -1 with a
+	 * reason in why.  The reason begins with QDB_NEEDS_REWIND if only a
+	 * rewind can help.
 	 */
 	int			(*match_history) (const QdbState *state, const QdbEndOfWal *end, char *why);
 
 	/*
-	 * True when standby.signal and friends are in place for the next boot,
-	 * durably.
+	 * Returns true if standby.signal and the related files are durably in
+	 * place for the next start.
 	 */
 	bool		(*secure_boot) (void);
 
 	/*
-	 * Asks all sessions to end, but those that wait for a promotion; returns
-	 * at once.
+	 * Asks all sessions to end, except those waiting for a switchover.
+	 * Returns immediately.
 	 */
 	void		(*dismiss_sessions) (void);
 
-	/* Is a client connected, or does a commit wait for a quorum? */
+	/* Is any client connected, or any commit waiting for a quorum? */
 	bool		(*sessions_left) (void);
 
-	/* Ends queries that hold up replay on this standby. */
+	/* Cancels queries that block replay on this standby. */
 	void		(*end_blocking_queries) (void);
 
 	/*
-	 * Are this server's settings what its own WAL demands?  If not, why:
-	 * replay pauses there, and a restart of recovery would end the server.
+	 * Returns false, with a reason, if this server's limits are lower than
+	 * its own WAL requires.  Replay then pauses, and resuming it would shut
+	 * the server down.
 	 */
 	bool		(*limits_demanded) (char *why);
 
 	/*
-	 * Once a second in the streamer: sees to the users' slots.  Raises
-	 * errors.
+	 * Maintains the user slots.  The streamer calls it once a second.  Can
+	 * throw errors.
 	 */
 	void		(*slots_turn) (int64 now);
 
 	/*
-	 * The coordinator asks before WAL ends for a handover.  True: WAL has the
-	 * users' slots as they were at since_us.  It does not wait.
+	 * Called by the coordinator before it stops WAL for a switchover.
+	 * Returns true if WAL contains the state of the user slots as of
+	 * since_us.  Does not wait.
 	 */
 	bool		(*slots_logged) (int64 since_us);
 
 	/*
-	 * From where on the slots in such a list (slots/list.h) need WAL; 0: none
-	 * does.
+	 * Returns the oldest WAL position needed by the slots in a list file
+	 * (slots/list.h), or 0.
 	 */
 	XLogRecPtr	(*slots_need) (const char *path);
 
 	/*
-	 * This node has left that cluster for one of its own: the users' slots go
-	 * with it.  With NULL it leaves for no cluster, and they are only saved.
+	 * Carries the user slots over to the new cluster that this node has
+	 * formed.  With NULL, the node is leaving without a new cluster, and the
+	 * slots are only saved.
 	 */
 	void		(*slots_keep) (const char *old_cluster_id);
 
 	/*
-	 * While drain is set, routed sessions begin no transactions.  True: none
-	 * of them is in one.
+	 * While drain is set, routed sessions start no transactions.  Returns
+	 * true once none of them is in a transaction.
 	 */
 	bool		(*drain_routed) (bool drain);
 
 	/*
-	 * Segments before needed that neither replay nor a slot keeps; raises
-	 * errors.
+	 * Removes the segments before "needed" that neither replay nor a slot
+	 * requires.  Can throw errors.
 	 */
 	void		(*remove_old_wal) (XLogRecPtr needed, bool for_members);
 
-	/* Backend: joins a witness beside this server's databases; raises errors. */
+	/*
+	 * Starts a witness alongside this server's databases.  Called in a
+	 * backend; can throw errors.
+	 */
 	void		(*host_witness) (const char *request, int segment_size);
 } QdbEffects;
 
 extern QdbEffects qdb_effects;
 
-/* Placed by the plan of a rewind: what the journal shall say after the boot. */
+/* Written when a rewind is applied.  Holds the journal entry to add after the restart. */
 #define QDB_REWIND_DONE			QDB_STAGE_DIR "/rewind.done"
 
-/* Placed by a trim: what the journal shall say. */
+/* Written by a trim.  Holds the journal entry to add. */
 #define QDB_TRIM_DONE			QDB_DIR "/trim.done"
 
-/* WAL files that were taken out of pg_wal in a hurry; QDB_RESYNC_CLEAN removes them. */
+/* WAL files moved out of pg_wal to save time.  QDB_RESYNC_CLEAN removes them. */
 #define QDB_DISCARDED_DIR		QDB_DIR "/discarded"
 
-/* Placed by the plan of a clone: says, after the boot, that one was applied. */
+/* Written when a clone is applied, so that the next start can tell. */
 #define QDB_CLONE_DONE			QDB_STAGE_DIR "/clone.done"
 
 /*
- * On the primary this slot holds the catalog rows that the oldest copy of a user's logical slot needs
- * (slots/log.c).  The other members have a copy of it, too.
+ * On the primary, this slot retains the catalog rows needed by the oldest copy
+ * of any logical user slot (slots/log.c).  The other members have a copy of
+ * it.
  */
 #define QDB_CATALOG_SLOT		"quantadb_slots"
 
 /*
- * The users' slots as this node knows them.  In a folder that base backups, clones and rewinds
- * copy whole, so that a node that gets its data anew gets the slots, too.
+ * This node's list of user slots.  It is in a directory that base backups,
+ * clones and rewinds copy entirely, so a resynchronized node also gets the
+ * slots.
  */
 #define QDB_SLOT_LIST			"pg_logical/quantadb.slots"
 

@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * epoch_record.h
- *		The WAL record that begins an epoch, and our resource manager.
+ *		The WAL record that begins an epoch, and the extension's resource
+ *		manager.
  *
  *-------------------------------------------------------------------------
  */
@@ -30,7 +31,7 @@ typedef struct xl_qdb_epoch
 #define XLOG_QDB_EPOCH			0x00	/* xl_info of the epoch record */
 #define QDB_EPOCH_FORMAT		1
 
-/* The whole content of a history file that only fills a gap in the numbers. */
+/* Entire content of a history file that only fills a gap in the timeline numbers. */
 #define QDB_PLACEHOLDER			"# quantadb placeholder\n"
 
 #define QDB_RMGR_OPMASK			0x70	/* of xl_info: the operation */
@@ -51,16 +52,16 @@ typedef struct QdbTableRecords
 extern void qdb_register_rmgr(const QdbTableRecords *records);
 
 /*
- * Writes and flushes the record; returns its start, *end its end.  first_form: as members of
- * 0.1.0 read it.
+ * Writes and flushes the record.  Returns its start, and its end in *end.
+ * first_form selects the format that members running 0.1.0 can read.
  */
 extern XLogRecPtr qdb_write_epoch_record(const xl_qdb_epoch *record, bool first_form, XLogRecPtr *end);
 
-/* Is the record one, of either form? */
+/* Returns true if this is an epoch record, in either format. */
 extern bool qdb_read_epoch_record(struct XLogReaderState *record, xl_qdb_epoch *epoch);
 extern uint64 qdb_cluster_hash(const char *cluster_id);
 
-/* Where the WAL of a primary ends, flushed or not. */
+/* Returns the end of a primary's WAL, flushed or not. */
 extern XLogRecPtr qdb_insert_end(void);
 
 #endif							/* QDB_BASE_EPOCH_RECORD_H */

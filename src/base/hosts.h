@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * hosts.h
- *		Addresses of hosts, without ever waiting for a name server.
+ *		Resolve host names without blocking on a name server.
  *
- * A name is looked up by a thread, while the caller goes on with the address that
- * is known: a name server that is silent, or was lost together with a member,
- * then costs the cluster nothing.  Addresses that worked are shared by the
- * processes of a server and outlive its restart.
+ * A thread resolves the name while the caller continues with the known
+ * address, so a name server that does not respond, or that failed together
+ * with a member, does not delay the cluster.  Addresses that worked are shared
+ * by the processes of a server and survive a restart.
  *
  *-------------------------------------------------------------------------
  */
@@ -28,37 +28,40 @@ typedef struct QdbAddresses
 typedef enum QdbLookup
 {
 	QDB_LOOKUP_KNOWN,
-	QDB_LOOKUP_WAITS,			/* ask again a little later */
+	QDB_LOOKUP_WAITS,			/* in progress; retry shortly */
 	QDB_LOOKUP_FAILED
 } QdbLookup;
 
-/* Where a member was that goes by this name; in shared memory.  ss_family 0: no address. */
+/*
+ * Known addresses of the member with this host name, in shared memory.
+ * ss_family is 0 if there is none.
+ */
 typedef struct QdbKnownHost
 {
 	char		host[QDB_HOST_SIZE];	/* empty: unused */
-	struct sockaddr_storage reached;	/* where it was connected to last */
-	struct sockaddr_storage came_from;	/* where it connected from since */
+	struct sockaddr_storage reached;	/* last outgoing connection */
+	struct sockaddr_storage came_from;	/* incoming connection since then */
 	int64_t		noted_us;		/* monotonic */
 } QdbKnownHost;
 
 /*
- * All addresses that this host, a name or an address, may have, the likeliest first; their port is
- * 0.  Answers at once; *why is set where it failed.  patience_ms: how long a look-up that
- * begins now may take.
+ * Returns the candidate addresses of a host name or address, the most likely
+ * first, with port 0.  Waits at most patience_ms, and only for a lookup that
+ * this call starts.  Sets *why on failure.
  */
 extern QdbLookup qdb_find_host(const char *host, int patience_ms, QdbAddresses *found, const char **why);
 
-/* The same for one attempt to connect: the address after that which failed last. */
+/* Likewise for one connection attempt: returns the address after the one that failed last. */
 extern QdbLookup qdb_next_address(const char *host, struct sockaddr_storage *address, const char **why);
 extern void qdb_address_failed(const char *host);
 
-/* A member that goes by this name was connected to, or has connected, from there. */
+/* Records the address of an outgoing (reached) or incoming connection with a member. */
 extern void qdb_note_host(const char *host, const struct sockaddr_storage *address, bool reached);
 
-/* Postmaster, while it makes the shared memory. */
+/* Called by the postmaster while it initializes shared memory. */
 extern void qdb_hosts_load(void);
 
-/* Coordinator: makes durable what is new, now and then. */
+/* Called by the coordinator.  Periodically writes changed addresses to disk. */
 extern void qdb_hosts_tick(void);
 
 extern void qdb_set_port(struct sockaddr_storage *address, int port);

@@ -1,7 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * identity.h
- *		What a node stores of itself: $PGDATA/quantadb/identity, its promise, its rewinds.
+ *		A node's persistent identity, election promise and rewind count.
+ *
+ * They are stored in $PGDATA/quantadb.
  *
  *-------------------------------------------------------------------------
  */
@@ -21,56 +23,61 @@ typedef struct QdbIdentity
 	uint64		system_identifier;
 	uint64		inode;			/* of $PGDATA */
 	uint64		incarnation;
-	uint64		boot;			/* raised and fsynced at every postmaster
-								 * start and crash cycle */
+	uint64		boot;			/* incremented and fsynced at every postmaster
+								 * start and crash restart */
 	char		name[QDB_NAME_SIZE];
-	bool		witness;		/* it has the cluster's WAL and no tables */
+	bool		witness;		/* stores the cluster's WAL but no tables */
 } QdbIdentity;
 
 /*
- * Reads the identity.  False: no member.  A folder that does not fit this data
- * directory (a copy), or that a restored backup has brought, is renamed to
- * quantadb.stranger.N and counts as none.
+ * Reads the identity.  Returns false if this server is not a member.  If the
+ * quantadb directory came from a copy of another data directory or from a
+ * restored backup, it is renamed to quantadb.stranger.N and ignored.
  */
 extern bool qdb_identity_load(QdbIdentity *identity);
 
 /*
- * A node that joins by a clone is known to the cluster before it has its data.  Until
- * the data directory has the cluster's system identifier, its identity is stored as a
- * pending one; qdb_identity_load makes it the identity as soon as they fit.
+ * A node that joins by cloning is known to the cluster before it has the data.
+ * Its identity is stored as pending until the data directory has the cluster's
+ * system identifier; qdb_identity_load then makes it the identity.
  */
 extern bool qdb_pending_load(QdbIdentity *identity);
-extern bool qdb_pending_store(const QdbIdentity *identity); /* false: logged */
+extern bool qdb_pending_store(const QdbIdentity *identity); /* logs failures */
 extern bool qdb_pending_remove(void);
 
 /*
- * A node that the others have removed keeps its identity, and with it all that holds a
- * member back from writing, until it joins again; a mark says that it takes no part.
+ * A removed node keeps its identity until it joins again, and with it all the
+ * protections against writing.  A marker file records that it no longer takes
+ * part in the cluster.
  */
 extern bool qdb_removed_load(const QdbIdentity *identity);
-extern bool qdb_removed_store(const QdbIdentity *identity); /* false: logged */
+extern bool qdb_removed_store(const QdbIdentity *identity); /* logs failures */
 extern void qdb_identity_store(const QdbIdentity *identity);	/* ereport(ERROR) on
 																 * failure */
 
 /*
- * This server leaves its cluster: from the next boot on it is no member, and starts as a primary
- * or as a standby.  False: logged.
+ * Records that this server leaves its cluster.  At the next start it is no
+ * longer a member, and runs as a primary or as a standby.  Logs a failure and
+ * returns false.
  */
 extern bool qdb_left_store(bool as_primary);
 
-/* Durable promise; 0 when there is none. */
+/* Returns the epoch of the stored promise, or 0 if there is none. */
 extern uint64 qdb_promise_load(void);
-extern void qdb_promise_require(void);	/* FATAL: a member without one */
-extern bool qdb_promise_store(uint64 epoch);	/* false: not durable, logged */
+extern void qdb_promise_require(void);	/* FATAL if it is missing */
+extern bool qdb_promise_store(uint64 epoch);	/* logs failures */
 
-/* Atomic, fsynced replacement of a small file below $PGDATA/quantadb; false: logged. */
+/*
+ * Atomically and durably replaces a small file below $PGDATA/quantadb.  Logs a
+ * failure and returns false.
+ */
 extern bool qdb_write_file(const char *path, const void *data, size_t len);
 
 /*
- * How many rewinds were begun onto an epoch; outlives the crash cycles in which they are
- * applied, so that their number is bounded.
+ * The number of rewinds started toward an epoch.  It survives the crash
+ * restarts that apply them, so that the number of attempts can be limited.
  */
 extern uint32 qdb_rewinds_load(uint64 epoch);
-extern bool qdb_rewinds_store(uint64 epoch, uint32 n);	/* false: logged */
+extern bool qdb_rewinds_store(uint64 epoch, uint32 n);	/* logs failures */
 
 #endif							/* QDB_BASE_IDENTITY_H */

@@ -1,15 +1,22 @@
-/* known.h - the cluster as this node last knew it, for when it cannot know better */
+/*-------------------------------------------------------------------------
+ *
+ * known.h
+ *		The last known cluster state, shown while no current one is available.
+ *
+ *-------------------------------------------------------------------------
+ */
 #ifndef QDB_BASE_KNOWN_H
 #define QDB_BASE_KNOWN_H
 
 #include "core/state.h"
 
-/* Coordinator, with the state that holds now: stores it where it has changed, without its secrets. */
+/* Called by the coordinator.  Stores the state, without its secrets, if it has changed. */
 extern void qdb_store_known(const QdbState *state);
 
 /*
- * After a restart the replicated state is empty until a majority is there.  Who looks is shown the
- * last one meanwhile, without a primary.  Nothing is decided by it.
+ * After a restart, the replicated state is empty until a majority is
+ * reachable.  Until then, this substitutes the stored state, with no primary.
+ * The result is for display only.
  */
 extern void qdb_show_known(QdbState *state);
 

@@ -1,22 +1,28 @@
-/* locales.h - locales that databases need and this machine lacks */
+/*-------------------------------------------------------------------------
+ *
+ * locales.h
+ *		Build locales that a database needs and this machine lacks.
+ *
+ *-------------------------------------------------------------------------
+ */
 #ifndef QDB_BASE_LOCALES_H
 #define QDB_BASE_LOCALES_H
 
 #include "postgres.h"
 
-/* In the postmaster: every process that it forks from now on finds what was made. */
+/* Called in the postmaster.  Processes forked afterward find the built locales. */
 extern void qdb_install_locales(void);
 
-/* A session that begins while one is being made waits for it. */
+/* Makes a new session wait while a locale is being built. */
 extern void qdb_await_locales(void);
 
-/* For sessions that begin now. */
+/* Would a new session fail to load this locale? */
 extern bool qdb_lacks_locale(const char *name);
 
-/* Makes it from the source that the machine has, which may take seconds; false: it cannot. */
+/* Builds the locale from its source, which can take seconds.  Returns false on failure. */
 extern bool qdb_make_locale(const char *name);
 
-/* Once any was made: those that somebody has installed since are found, too. */
+/* If any locale was built, also makes the locales installed since then available. */
 extern void qdb_refresh_locales(void);
 
 #endif							/* QDB_BASE_LOCALES_H */

@@ -12,33 +12,33 @@
 
 #include "core/state.h"
 
-/* A request from a backend or the http worker to the coordinator. */
+/* Kinds of requests. */
 typedef enum QdbRequestKind
 {
 	QDB_REQ_PROPOSE = 1,		/* encoded QdbCommand: commit it in Raft,
 								 * wherever the leader is */
-	QDB_REQ_INIT,				/* text: cluster name; the node is no member
-								 * yet */
+	QDB_REQ_INIT,				/* text: cluster name; sent before the node is
+								 * a member */
 	QDB_REQ_JOIN,				/* text: "host:port token" */
 	QDB_REQ_PROMOTE,			/* text: node name or empty; flag: force */
 	QDB_REQ_TOKEN,				/* text: role; number: ttl seconds; the
 								 * answer's text is the token */
 	QDB_REQ_ROLE,				/* text: node name; number: QdbRole; the
 								 * answer's text is a warning or empty */
-	QDB_REQ_REMOVE,				/* text: node name; the same */
+	QDB_REQ_REMOVE,				/* text: node name; answered like QDB_REQ_ROLE */
 	QDB_REQ_RECOVER,			/* text: cluster name; the answer's text: the
 								 * new id, a space, what may be lost */
-	QDB_REQ_LEAVE				/* this server shall be no member any more */
+	QDB_REQ_LEAVE				/* this server stops being a member */
 } QdbRequestKind;
 
 typedef enum QdbRequestState
 {
 	QDB_REQUEST_FREE,
 	QDB_REQUEST_FILLED,			/* written by the caller */
-	QDB_REQUEST_TAKEN,			/* the coordinator works on it */
-	QDB_REQUEST_DONE,			/* the answer is there; the caller frees it */
-	QDB_REQUEST_ABANDONED		/* the caller has gone; the coordinator frees
-								 * it */
+	QDB_REQUEST_TAKEN,			/* being processed by the coordinator */
+	QDB_REQUEST_DONE,			/* answered; the caller frees the slot */
+	QDB_REQUEST_ABANDONED		/* the caller stopped waiting; the coordinator
+								 * frees the slot */
 } QdbRequestState;
 
 #define QDB_MAX_REQUESTS		16
@@ -73,10 +73,13 @@ typedef struct QdbRequest
  */
 extern bool qdb_request(QdbRequest *request, int timeout_ms);
 
-/* Does this backend wait for a promotion that it has asked for? */
+/* Is this backend waiting for a switchover that it requested? */
 extern bool qdb_awaits_promotion(int pid);
 
-/* For a loop that may not wait (http): slot number or -1, then poll. */
+/*
+ * Nonblocking interface for the HTTP worker.  Posting returns a slot number,
+ * or -1 if none is free.
+ */
 extern int	qdb_request_post(const QdbRequest *request);
 extern bool qdb_request_poll(int slot, QdbRequest *answer); /* true: done, slot
 															 * freed */

@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * problems.h
- *		What keeps this server from being a good member, though it runs.
+ *		Problems that keep a running server from working as a member.
  *
- * Each worker notes what it finds about its own part.  quantadb_init() and
- * quantadb_join() refuse because of it, and why_not in the views says it of a member.
+ * Each worker records the problems of its own part.  They make quantadb_init()
+ * and quantadb_join() fail, and appear in a member's why_not column.
  *
  *-------------------------------------------------------------------------
  */
@@ -24,19 +24,22 @@ typedef enum QdbPart
 	QDB_NPARTS
 } QdbPart;
 
-/* In shared memory, under its mutex; "": nothing is wrong. */
+/* In shared memory, protected by mutex.  An empty string means no problem. */
 typedef struct QdbProblems
 {
 	char		why[QDB_NPARTS][QDB_REASON_SIZE];
 } QdbProblems;
 
-/* why "" or NULL: it is in order again. */
+/* Passing "" or NULL clears the problem. */
 extern void qdb_note_problem(QdbPart part, const char *why);
 
-/* A worker of this library that should run and does not; NULL: all do. */
+/* Returns the name of a required worker that is not running, or NULL. */
 extern const char *qdb_missing_worker(void);
 
-/* The first problem into why (QDB_REASON_SIZE bytes); false: there is none. */
+/*
+ * Copies the first problem into why (QDB_REASON_SIZE bytes).  Returns false if
+ * there is none.
+ */
 extern bool qdb_find_problem(char *why);
 
 #endif							/* QDB_BASE_PROBLEMS_H */

@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * settings.h
- *		The settings of a node, and the settings of PostgreSQL that a member owns.
+ *		Parameters of a node, and the PostgreSQL settings that a member
+ *		overrides.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,7 +19,7 @@ extern char *qdb_advertise_host;	/* never NULL or empty after startup */
 extern int	qdb_raft_port;
 extern int	qdb_replication_port;
 extern int	qdb_http_port;
-extern const char *qdb_host_addresses;	/* of a witness: its host's
+extern const char *qdb_host_addresses;	/* on a witness, the host server's
 										 * listen_addresses */
 extern int	qdb_router_port;	/* 0: no router */
 extern int	qdb_router_max_connections;
@@ -35,8 +36,8 @@ typedef enum QdbRoute
 extern int	qdb_route;			/* QdbRoute, per session */
 
 /*
- * default_transaction_read_only is on because the session began on a node that could not write,
- * and not because the session set it.
+ * True if default_transaction_read_only is on because the session started on a
+ * node that was not accepting writes, and not because the session set it.
  */
 extern bool qdb_forced_read_only;
 
@@ -58,16 +59,16 @@ extern char *qdb_min_lsn;
 extern int	qdb_read_timeout_ms;	/* 0: none */
 extern int64 qdb_max_lag_bytes; /* of quantadb.max_replica_lag; -1 off */
 extern int64 qdb_max_lag_us;
-extern char *qdb_peers;			/* addresses to look for members at; "": none */
+extern char *qdb_peers;			/* additional member addresses, or "" */
 extern char *qdb_ignore_differences;
-extern char *qdb_upstream;		/* a member to stream from; "": the primary */
+extern char *qdb_upstream;		/* member to stream from; "" for the primary */
 extern int	qdb_clone_rate_kb;	/* per second; 0: unlimited */
 extern int	qdb_lost_wal_limit_mb;	/* of WAL kept below quantadb/lost */
 extern int	qdb_wal_retention_limit_mb; /* of WAL kept for members */
-extern int	qdb_stall_timeout_ms;	/* 0: for ever */
-extern int	qdb_min_free_space_mb;	/* 0: never too little */
-extern int	qdb_debug_apply_stop;	/* point at which the application of
-									 * staged work dies; -1: none */
+extern int	qdb_stall_timeout_ms;	/* 0 disables the timeout */
+extern int	qdb_min_free_space_mb;	/* 0 disables the check */
+extern int	qdb_debug_apply_stop;	/* crash point while applying staged
+									 * files, or -1 */
 
 typedef enum QdbReadConsistency
 {
@@ -80,16 +81,19 @@ extern void qdb_define_settings(void);
 
 /* ---- owned.c ---- */
 
-/* In the postmaster of a member (postgres.md 30).  FATAL if a setting forbids membership. */
+/*
+ * Called in a member's postmaster (postgres.md 30).  FATAL if a setting rules
+ * out membership.
+ */
 extern void qdb_own_settings(void);
 
-/* In each process of a running server that quantadb_init() adopts. */
+/* Called in each process of a running server that quantadb_init() adopts. */
 extern void qdb_own_reloadable_settings(void);
 
-/* Gives back those that need no restart.  False if this process owned none. */
+/* Restores the settings that need no restart.  Returns false if none was overridden. */
 extern bool qdb_disown_settings(void);
 
-/* What no stock walsender satisfies: commits wait until this library releases them. */
+/* No ordinary walsender can satisfy this, so commits wait until this library releases them. */
 #define QDB_SYNC_STANDBY_NAMES	"ANY 1000 (quantadb)"
 extern bool qdb_is_owned_setting(const char *name);
 
@@ -99,13 +103,19 @@ extern bool qdb_is_owned_setting(const char *name);
 extern const char *const qdb_limit_names[QDB_NLIMITS];
 extern void qdb_own_limits(int32 *limits);
 
-/* Members have as many walsenders and slots at least, so that each can replay any other's WAL. */
+/*
+ * Minimum number of walsenders and slots on a member, so that each member can
+ * replay the WAL of any other.
+ */
 #define QDB_MEMBER_SENDERS	32
 
-/* What this server will have as a member. */
+/* The limits that this server will have as a member. */
 extern void qdb_member_limits(int32 *limits);
 
-/* Is each at least what is wanted?  If not, why (QDB_REASON_SIZE bytes) names the first. */
+/*
+ * Returns false if a limit is too low, and names the first such in why
+ * (QDB_REASON_SIZE bytes).
+ */
 extern bool qdb_limits_suffice(const int32 *limits, const int32 *wanted, char *why);
 
 #endif							/* QDB_BASE_SETTINGS_H */

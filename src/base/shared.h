@@ -1,10 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * shared.h
- *		Shared memory: what the workers and backends know of each other.
+ *		Shared memory of the workers and backends.
  *
- * Each part says who writes it.  Lock order: state_lock, then mutex, then anything of
- * PostgreSQL's (SyncRepLock).  Nothing blocks under the spinlock.
+ * The comment on each part names the process that writes it.  The lock order
+ * is state_lock, then mutex, then PostgreSQL's locks (SyncRepLock).  Nothing
+ * may block while holding the spinlock.
  *
  *-------------------------------------------------------------------------
  */
@@ -28,7 +29,7 @@
 #include "base/stats.h"
 #include "core/slots.h"
 
-/* One stream as the streamer sees it. */
+/* Status of one WAL stream, maintained by the streamer. */
 typedef struct QdbStreamStatus
 {
 	uint64		member;			/* 0: slot unused */
@@ -44,28 +45,28 @@ typedef struct QdbStreamStatus
 	uint64		reconnects;
 } QdbStreamStatus;
 
-/* A clone, rewind or other resynchronisation of a node. */
+/* Progress of a clone, rewind or other resynchronization. */
 typedef struct QdbProgress
 {
-	char		step[16];		/* "clone", or of a rewind (core/resync.h);
-								 * empty: none */
+	char		step[16];		/* "clone", a rewind step (core/resync.h), or
+								 * empty */
 	uint64		done;			/* bytes */
 	uint64		total;			/* bytes; 0 unknown */
 } QdbProgress;
 
-/* One peer as the coordinator sees it. */
+/* Status of one peer, maintained by the coordinator. */
 typedef struct QdbPeerStatus
 {
 	uint64		member;			/* 0: slot unused */
 	bool		connected;
-	bool		failing;		/* clients cannot work there */
+	bool		failing;		/* cannot serve clients */
 	int64		heard_us;		/* monotonic; 0 never */
 	XLogRecPtr	wal_end;
 	char		state[16];		/* as quantadb_nodes shows it */
 	char		why_not[QDB_REASON_SIZE];	/* empty: may become primary */
 	QdbProgress progress;
-	XLogRecPtr	needs;			/* WAL from here on; 0 unknown */
-	XLogRecPtr	kept_from;		/* it keeps WAL from here on; 0 unknown */
+	XLogRecPtr	needs;			/* oldest WAL it needs; 0 unknown */
+	XLogRecPtr	kept_from;		/* oldest WAL it retains; 0 unknown */
 	uint64		upstream;		/* member that it streams from; 0 none */
 	uint64		promised;
 	uint32		level;			/* core/level.h; 0 unknown */
@@ -73,16 +74,16 @@ typedef struct QdbPeerStatus
 } QdbPeerStatus;
 
 /*
- * A source of a clone: the helper process that makes a checkpoint and a manifest for
- * one connection of the streamer, and keeps WAL from the checkpoint on for as
- * long as it lives.
+ * The source of a clone is a helper process that serves one connection of the
+ * streamer.  It performs a checkpoint, builds a manifest, and retains WAL from
+ * that checkpoint until it exits.
  */
 #define QDB_MAX_SOURCES			4
 
 typedef enum QdbSourceState
 {
 	QDB_SOURCE_FREE,
-	QDB_SOURCE_WANTED,			/* streamer: asked for; the helper starts */
+	QDB_SOURCE_WANTED,			/* streamer: the helper is starting */
 	QDB_SOURCE_READY,			/* helper */
 	QDB_SOURCE_FAILED			/* helper; reason says why */
 } QdbSourceState;
@@ -91,38 +92,39 @@ typedef struct QdbSource
 {
 	int			state;			/* QdbSourceState */
 	uint64		serial;			/* of this use of the slot; streamer */
-	bool		stop;			/* streamer: the helper shall end */
+	bool		stop;			/* streamer: the helper must exit */
 	bool		checkpoint;		/* streamer: keep WAL from a checkpoint on */
-	uint64		member;			/* streamer: for whom */
-	XLogRecPtr	resume;			/* streamer: redo to take up again from, or 0 */
-	pid_t		streamer;		/* process that asked */
+	uint64		member;			/* streamer: the member being cloned */
+	XLogRecPtr	resume;			/* streamer: redo position to resume from, or
+								 * 0 */
+	pid_t		streamer;		/* requesting process */
 	pid_t		pid;			/* helper */
 	QdbManifestInfo info;		/* helper */
 	char		reason[QDB_REASON_SIZE];	/* helper */
 } QdbSource;
 
-/* How far a node has come that gets its data anew. */
+/* Phase of a node that is being cloned. */
 typedef enum QdbClonePhase
 {
 	QDB_CLONE_NONE,
 	QDB_CLONE_CONNECTING,
-	QDB_CLONE_PREPARING,		/* the source makes a checkpoint and its
-								 * manifest */
+	QDB_CLONE_PREPARING,		/* the source is checkpointing and building
+								 * the manifest */
 	QDB_CLONE_COPYING,
-	QDB_CLONE_STAGED,			/* all is there; the coordinator decides when
-								 * it counts */
-	QDB_CLONE_FAILED			/* for good; reason says why */
+	QDB_CLONE_STAGED,			/* complete; the coordinator decides when to
+								 * apply it */
+	QDB_CLONE_FAILED			/* permanently; see reason */
 } QdbClonePhase;
 
 typedef struct QdbCloneStatus
 {
 	int			phase;			/* QdbClonePhase */
-	uint64		epoch;			/* of the source's seat */
+	uint64		epoch;			/* in which the source is the primary */
 	uint64		source;			/* member id */
 	uint64		bytes_done;
 	uint64		bytes_total;
 	uint32		attempts;
-	pid_t		worker;			/* that clones; 0 none */
+	pid_t		worker;			/* cloning process, or 0 */
 	int			sqlstate;		/* of a failure */
 	char		reason[QDB_REASON_SIZE];	/* why the last attempt ended */
 	char		hint[QDB_REASON_SIZE];
@@ -130,107 +132,113 @@ typedef struct QdbCloneStatus
 
 typedef enum QdbNodeState
 {
-	QDB_NODE_INERT,				/* loaded, no member */
-	QDB_NODE_FOLLOWER,			/* no primary to stream from yet */
+	QDB_NODE_INERT,				/* loaded, but not a member */
+	QDB_NODE_FOLLOWER,			/* not streaming from a primary yet */
 	QDB_NODE_REPLICA,			/* streaming */
-	QDB_NODE_PRIMARY,			/* seat, open, lease alive */
-	QDB_NODE_STANDBY,			/* resynchronising, not eligible */
-	QDB_NODE_FENCED				/* seat without a live lease, or not open yet */
+	QDB_NODE_PRIMARY,			/* accepting writes, with a valid lease */
+	QDB_NODE_STANDBY,			/* resynchronizing, not eligible */
+	QDB_NODE_FENCED				/* primary with no valid lease, or not yet
+								 * accepting writes */
 } QdbNodeState;
 
-/* What the slot of the streamer does. */
+/* Behavior of the streamer's WAL retention slot. */
 typedef enum QdbKeepMode
 {
-	QDB_KEEP_ALL,				/* it stays where it is: nothing is known yet */
-	QDB_KEEP_MEMBERS,			/* it moves up to keep_from */
-	QDB_KEEP_NOTHING			/* there is none */
+	QDB_KEEP_ALL,				/* not advanced: the members' needs are
+								 * unknown */
+	QDB_KEEP_MEMBERS,			/* advanced to keep_from */
+	QDB_KEEP_NOTHING			/* no slot */
 } QdbKeepMode;
 
-/* How the last rewind ended that did not lead to the crash cycle. */
+/* Outcome of the last rewind that failed before the crash restart. */
 typedef struct QdbRewindStatus
 {
-	uint32		failed;			/* how many have */
-	bool		useless;		/* it never will work */
-	bool		unreachable;	/* there was nobody to get data from */
+	uint32		failed;			/* number of failures */
+	bool		useless;		/* retrying cannot succeed */
+	bool		unreachable;	/* no source was reachable */
 	char		reason[QDB_REASON_SIZE];
 } QdbRewindStatus;
 
-/* The promise as it is durable (I2). */
+/* The durable election promise (I2). */
 typedef struct QdbSharedPromise
 {
 	uint64		epoch;
 
 	/*
-	 * Set before the receiver is parked: from then on no WAL of an epoch
-	 * below it is taken or acknowledged, though it is not durable yet.
+	 * Set before the receiver is parked.  From then on, WAL of earlier epochs
+	 * is neither accepted nor acknowledged, although the promise is not
+	 * durable yet.
 	 */
 	uint64		making;
 } QdbSharedPromise;
 
 /*
- * The seat.  epoch is the one whose grant this very boot holds (promoted, epoch record
- * flushed), else 0; open_epoch is set from it once its gate is open.  The node may write
- * iff open_epoch != 0 && open_epoch == promise.epoch && promise.making == promise.epoch,
- * and strict reads additionally need now < lease_until.
+ * The primary role.  epoch is the epoch granted to this boot of the server,
+ * once it is promoted and has flushed the epoch record, else 0.  It is copied
+ * to open_epoch when the node starts accepting writes.  The node may write if
+ * and only if open_epoch != 0 && open_epoch == promise.epoch && promise.making
+ * == promise.epoch.  Strict reads also require now < lease_until.
  */
 typedef struct QdbSharedSeat
 {
 	uint64		epoch;
 	uint64		open_epoch;
-	bool		fenced;			/* writes and strict reads refused (no
-								 * majority follows, handing over) */
-	bool		handing_over;	/* so no write waits for the fence to go */
+	bool		fenced;			/* writes and strict reads are refused (no
+								 * majority, or switchover) */
+	bool		handing_over;	/* switchover: writes do not wait for the
+								 * fence to be lifted */
 
 	/*
-	 * A RELEASE of this epoch may be under way: the holder asks for no lease,
-	 * also after a restart of its coordinator (I9).
+	 * A RELEASE of this epoch may be in progress, so the primary must not
+	 * request a lease, even after its coordinator restarts (I9).
 	 */
 	uint64		releasing_epoch;
 	XLogRecPtr	record_end;		/* of the epoch record */
 	TimeLineID	timeline;
 	pg_atomic_uint64 followed_until;	/* by a majority; monotonic us */
-	pg_atomic_uint64 lease_until;	/* the same, and nobody opens an epoch
-									 * before; only while strict reads want it */
-	pg_atomic_uint64 awaited_until; /* new sessions wait so long, since the
-									 * seat may come here; 0: they do not */
-	ConditionVariable decided;	/* that wait is over */
+	pg_atomic_uint64 lease_until;	/* likewise, and no election starts
+									 * earlier; maintained only for strict
+									 * reads */
+	pg_atomic_uint64 awaited_until; /* new sessions wait until then, as this
+									 * node may be promoted; 0 if not */
+	ConditionVariable decided;	/* signaled when that wait ends */
 } QdbSharedSeat;
 
-/* Where the walreceiver shall connect; epoch 0: nowhere, it waits. */
+/* The member that the walreceiver must connect to.  With epoch 0 it waits. */
 typedef struct QdbSharedTarget
 {
 	uint64		epoch;
 	uint64		member;
-	bool		donor;			/* not the seat's holder: it hands WAL over
-								 * while the epoch is open */
+	bool		donor;			/* a peer that supplies WAL during an
+								 * election, not the primary */
 	char		host[QDB_HOST_SIZE];
 	uint16		port;
 
 	/*
-	 * This node's file of begun_timeline's first segment has all bytes before
-	 * begun_upto, matched with the grant's history: they need not be sent.
-	 * Written while the receiver is parked.
+	 * This node already has the bytes before begun_upto in the first segment
+	 * of begun_timeline, verified against the grant's history, so they need
+	 * not be sent.  Written while the receiver is parked.
 	 */
 	TimeLineID	begun_timeline;
 	XLogRecPtr	begun_upto;
 
-	XLogRecPtr	quorum;			/* as the holder that this node follows has
-								 * said last */
+	XLogRecPtr	quorum;			/* quorum LSN last reported by the primary */
 } QdbSharedTarget;
 
-/* How the list of the users' slots is written (slots/log.c). */
+/* State of the WAL logging of user slots (slots/log.c). */
 typedef struct QdbSharedSlots
 {
 	LWLock	   *lock;			/* held while a list is written or replayed */
 	uint64		generation;		/* of the stored list; under lock */
 	uint64		epoch;			/* in which it was written; under lock */
 	XLogRecPtr	end;			/* of its WAL record; under lock */
-	Latch	   *latch;			/* of the worker; NULL: it does not run */
-	int64		asked_us;		/* a handover wants the slots of this moment */
+	Latch	   *latch;			/* of the worker; NULL if not running */
+	int64		asked_us;		/* a switchover needs the slots as of this
+								 * time */
 	int64		logged_us;		/* the last asked_us that was answered */
 } QdbSharedSlots;
 
-/* The connection of the walreceiver: under this epoch, 0 parked, to that member. */
+/* The epoch and member of the walreceiver's connection.  Epoch 0 means parked. */
 typedef struct QdbSharedReceiver
 {
 	uint64		epoch;
@@ -240,8 +248,8 @@ typedef struct QdbSharedReceiver
 } QdbSharedReceiver;
 
 /*
- * This node hands its WAL up to end to one member, under the promise of an open epoch;
- * epoch 0: it does not.
+ * During an election, this node sends its WAL up to "end" to a member that is
+ * catching up.  Inactive if epoch is 0.
  */
 typedef struct QdbSharedDonation
 {
@@ -251,20 +259,19 @@ typedef struct QdbSharedDonation
 	XLogRecPtr	end;
 } QdbSharedDonation;
 
-/* What a quorum has, under seat.epoch; lsn never goes back within one. */
+/* The position flushed by a quorum in seat.epoch.  Within an epoch, lsn never decreases. */
 typedef struct QdbSharedQuorum
 {
 	pg_atomic_uint64 lsn;
 	pg_atomic_uint64 epoch;
-	pg_atomic_uint64 membership;	/* number of the membership it was counted
-									 * under */
+	pg_atomic_uint64 membership;	/* membership version used to compute it */
 	pg_atomic_uint64 sent;		/* members may have WAL up to here that this
 								 * node has not flushed (I4) */
 } QdbSharedQuorum;
 
 /*
- * Strict reads on a replica: backends draw tickets, the coordinator answers all up to
- * answered.  epoch 0: refused.
+ * Strict reads on a replica.  Backends take tickets, and the coordinator
+ * answers all tickets up to "answered".  Epoch 0 means refused.
  */
 typedef struct QdbSharedReads
 {
@@ -272,48 +279,53 @@ typedef struct QdbSharedReads
 	uint64		answered;
 	uint64		epoch;
 	XLogRecPtr	lsn;
-	ConditionVariable done;		/* also when the holder gets its lease */
-	pg_atomic_uint64 wanted_us; /* on the holder: the last one; 0 none */
+	ConditionVariable done;		/* also signaled when the primary gets its
+								 * lease */
+	pg_atomic_uint64 wanted_us; /* on the primary: time of the last strict
+								 * read, or 0 */
 } QdbSharedReads;
 
 typedef struct QdbSharedReplay
 {
 	/* A replica's lag; coordinator. */
 	pg_atomic_uint64 lag_bytes;
-	pg_atomic_uint64 level_us;	/* when it last showed all there was,
-								 * monotonic; 0 unknown */
+	pg_atomic_uint64 level_us;	/* when replay was last caught up, monotonic;
+								 * 0 unknown */
 	pg_atomic_uint64 wanted_us; /* backends: when a commit last wanted
 								 * remote_apply, monotonic */
 } QdbSharedReplay;
 
-/* The archive has all WAL up to lsn, and the histories up to timeline; never back. */
+/*
+ * The archive has all WAL up to lsn and the history files up to timeline.
+ * Neither decreases.
+ */
 typedef struct QdbSharedArchive
 {
 	XLogRecPtr	lsn;
 	TimeLineID	timeline;
-	XLogRecPtr	gap_from;		/* WAL that it lacks for good, until the */
-	XLogRecPtr	gap_to;			/* journal has that; else 0 */
+	XLogRecPtr	gap_from;		/* range permanently missing from the */
+	XLogRecPtr	gap_to;			/* archive, until journaled; else 0 */
 } QdbSharedArchive;
 
-/* The slot that keeps WAL for members. */
+/* The slot that retains WAL for members. */
 typedef struct QdbSharedRetention
 {
 	int			mode;			/* QdbKeepMode; coordinator */
 	XLogRecPtr	from;			/* wanted; coordinator */
-	XLogRecPtr	kept_from;		/* where the slot is, 0 none; streamer */
+	XLogRecPtr	kept_from;		/* slot position, or 0; streamer */
 } QdbSharedRetention;
 
-/* What health checks and readiness probes go by (cluster/election/service.c). */
+/* Input for health checks and readiness probes (cluster/election/service.c). */
 typedef struct QdbSharedService
 {
-	char		failure[QDB_REASON_SIZE];	/* why clients cannot work here;
-											 * empty if they can */
+	char		failure[QDB_REASON_SIZE];	/* why this node cannot serve
+											 * clients, or empty */
 	bool		caught_up;		/* at some time since the server started */
 	int64		primary_seen_us;	/* monotonic; 0 never */
 	bool		stopping;
 } QdbSharedService;
 
-/* Raft as users see it. */
+/* Raft status for display. */
 typedef struct QdbSharedRaft
 {
 	int			state;			/* enum raft_state */
@@ -322,7 +334,7 @@ typedef struct QdbSharedRaft
 	uint64		last_index;
 } QdbSharedRaft;
 
-/* Set by each worker at its start; a latch is NULL while its worker does not run. */
+/* Set by each worker at startup.  A latch is NULL while its worker is not running. */
 typedef struct QdbSharedWorkers
 {
 	Latch	   *coordinator_latch;
@@ -331,10 +343,11 @@ typedef struct QdbSharedWorkers
 	pid_t		coordinator_pid;
 	pid_t		streamer_pid;
 	pid_t		http_pid;
-	int64		coordinator_beat_us;	/* monotonic, each turn of its loop */
+	int64		coordinator_beat_us;	/* monotonic; updated in each loop
+										 * iteration */
 } QdbSharedWorkers;
 
-/* The witness that this server runs beside its databases (witness/witness.h). */
+/* The witness that this server runs alongside its databases (witness/witness.h). */
 typedef enum QdbGuestPhase
 {
 	QDB_GUEST_NONE,
@@ -343,11 +356,14 @@ typedef enum QdbGuestPhase
 	QDB_GUEST_MEMBER
 } QdbGuestPhase;
 
-/* A guest that starts after an upgrade sends this to a keeper from before it: fields stay as they are. */
+/*
+ * After an upgrade, a new witness sends this to a keeper of the old version,
+ * so the layout must not change.
+ */
 typedef struct QdbGuestReport
 {
 	QdbGuestPhase phase;
-	int			sqlstate;		/* these three: why there is none any more */
+	int			sqlstate;		/* with reason and hint: why the witness ended */
 	char		reason[QDB_REASON_SIZE];
 	char		hint[QDB_REASON_SIZE];
 } QdbGuestReport;
@@ -355,21 +371,22 @@ typedef struct QdbGuestReport
 typedef struct QdbSharedGuest
 {
 	QdbGuestReport report;
-	char		request[QDB_REQUEST_TEXT];	/* to join; the keeper takes it */
+	char		request[QDB_REQUEST_TEXT];	/* join request, consumed by the
+											 * keeper */
 	int			segment_size;	/* of the cluster to join */
 } QdbSharedGuest;
 
 typedef struct QdbShared
 {
 	/*
-	 * Written by the postmaster in shmem_startup; constant until a crash
-	 * cycle, except that a join or init (coordinator) makes the node a
-	 * member.
+	 * Written by the postmaster in shmem_startup.  Constant until a crash
+	 * restart, except that the coordinator makes the node a member on init or
+	 * join.
 	 */
 	bool		member;
-	bool		adopted;		/* quantadb_init() has begun, and not failed */
-	bool		removed;		/* a member that was removed: it takes no part
-								 * and may join again; coordinator */
+	bool		adopted;		/* quantadb_init() has started and not failed */
+	bool		removed;		/* removed from the cluster, and may join
+								 * again; coordinator */
 	QdbIdentity identity;
 
 	LWLock	   *state_lock;
@@ -378,12 +395,13 @@ typedef struct QdbShared
 	QdbRequest	requests[QDB_MAX_REQUESTS]; /* under state_lock */
 	ConditionVariable request_done;
 
-	pg_atomic_uint32 key_generation;	/* raised when key files were replaced */
+	pg_atomic_uint32 key_generation;	/* incremented when key files are
+										 * replaced */
 
 	QdbKnownHost hosts[QDB_MAX_MEMBERS];	/* under state_lock */
 	bool		hosts_changed;	/* since they were stored */
 
-	slock_t		mutex;			/* of all parts below but for what is atomic */
+	slock_t		mutex;			/* protects all non-atomic fields below */
 
 	QdbSharedPromise promise;	/* coordinator */
 	QdbSharedSeat seat;			/* coordinator */
@@ -398,30 +416,28 @@ typedef struct QdbShared
 	QdbSharedReplay replay;		/* startup, coordinator, backends */
 	QdbSharedArchive archive;	/* archiver and coordinator */
 	QdbSharedGuest guest;		/* keeper, and the backend that starts it */
-	QdbSharedWorkers workers;	/* each worker its own */
+	QdbSharedWorkers workers;	/* each worker writes its own fields */
 
 	int			node_state;		/* QdbNodeState; coordinator */
 	char		why_not[QDB_REASON_SIZE];	/* coordinator */
-	char		databases[QDB_REASON_SIZE]; /* why clients could not use one
-											 * of them here; quantadb
-											 * databases */
+	char		databases[QDB_REASON_SIZE]; /* why a database is unusable on
+											 * this node; quantadb databases */
 	XLogRecPtr	wal_end;		/* last scanned or streamed end; coordinator */
-	bool		closing;		/* a crash cycle begins, no new sessions; the
-								 * process that begins it */
-	bool		handed_over;	/* coordinator: the server ends as it was
-								 * asked to, the seat is given away */
+	bool		closing;		/* a crash restart is starting, so refuse new
+								 * sessions; the initiating process */
+	bool		handed_over;	/* shutting down on request after stepping
+								 * down as primary; coordinator */
 
 	QdbRewindStatus rewind;		/* resync worker */
-	QdbProgress progress;		/* of this node; the process that
-								 * resynchronises it */
+	QdbProgress progress;		/* of this node; the resynchronizing process */
 
 	/*
-	 * This node is being cloned, by the process that writes it.  joining: it
-	 * has been added to a cluster and is no member yet.
+	 * Written by the process that clones this node.  "joining" means that the
+	 * cluster has added the node, but it is not a member yet.
 	 */
 	bool		joining;
-	int			join_calls;		/* of quantadb_join() that may replace the
-								 * data; backends */
+	int			join_calls;		/* running quantadb_join() calls that may
+								 * replace the data; backends */
 	QdbCloneStatus clone;
 
 	QdbStreamStatus streams[QDB_MAX_MEMBERS];	/* streamer */
@@ -433,16 +449,16 @@ typedef struct QdbShared
 	QdbCounters counters;
 } QdbShared;
 
-extern QdbShared *qdb_shared;	/* NULL without the preload */
+extern QdbShared *qdb_shared;	/* NULL if the library is not preloaded */
 
-/* A member that has the WAL and no tables; not yet while it joins. */
+/* Is this a member that stores WAL but no tables?  False while it is joining. */
 static inline bool
 qdb_is_witness(void)
 {
 	return qdb_shared->member && qdb_shared->identity.witness;
 }
 
-/* No member itself, this server runs one that is a witness. */
+/* Does this server, which is not a member itself, run a witness? */
 static inline bool
 qdb_hosts_witness(void)
 {
@@ -451,13 +467,13 @@ qdb_hosts_witness(void)
 
 extern void qdb_shmem_request(void);	/* shmem_request_hook body */
 extern void qdb_shmem_startup(void);	/* shmem_startup_hook body; also runs
-										 * in a crash cycle */
+										 * in a crash restart */
 
 /* Monotonic microseconds, comparable between the processes of one machine. */
 extern int64 qdb_now_us(void);
 extern int64 qdb_unix_us(void);
 
-/* The member whose WAL comes in now, 0 none; the caller holds mutex. */
+/* Returns the member that this node streams from, or 0.  The caller holds mutex. */
 static inline uint64
 qdb_streaming_from(void)
 {
@@ -468,35 +484,36 @@ qdb_streaming_from(void)
 /* True when this node may write at this moment (I15). */
 extern bool qdb_may_write(void);
 
-/* True when strict reads may be answered: qdb_may_write, lease and postmaster alive. */
+/* True if strict reads are allowed: qdb_may_write(), a valid lease and a live postmaster. */
 extern bool qdb_lease_alive(void);
 
-/* A strict read needs it: the coordinator asks for it, and keeps it for a while. */
+/* Makes the coordinator acquire the lease for a strict read, and keep it for a while. */
 extern void qdb_want_lease(void);
 
-/* It is the open primary, and a majority says that it follows. */
+/* True if this node is accepting writes and a majority confirms that it is the primary. */
 extern bool qdb_is_followed(void);
 
 /* True on a replica that is further behind than quantadb.max_replica_lag allows. */
 extern bool qdb_replica_lag_exceeded(int64 *lag_bytes, int64 *lag_us);
 
-/* How far the archive is complete: takes note of it, if it is news. */
+/* Advance or read the position up to which the archive is complete. */
 extern void qdb_note_archived(XLogRecPtr lsn, TimeLineID timeline);
 extern void qdb_read_archived(XLogRecPtr *lsn, TimeLineID *timeline);
 
-/* Wakes; safe from any process and when the worker does not run. */
+/* Safe to call from any process, even if the worker is not running. */
 extern void qdb_wake_coordinator(void);
 extern void qdb_wake_streamer(void);
 
 /*
- * Says how far this node has come; step "" when it is done or given up.  From
- * any process; peers see it with the next heartbeat.
+ * Publishes resynchronization progress.  step is "" when finished or
+ * abandoned.  Any process may call it; peers see the change with the next
+ * heartbeat.
  */
 extern void qdb_set_progress(const char *step, uint64 done, uint64 total);
 
 /*
- * How messages name a member: 'node "n2"', or 'member 5' where the state does not
- * know it (any more).  Static memory of this process; takes state_lock.
+ * Returns a member's name for messages: 'node "n2"', or 'member 5' if it is
+ * not in the state.  The result is in static memory.  Acquires state_lock.
  */
 extern const char *qdb_member_label(uint64 member);
 

@@ -11,8 +11,9 @@
 #include "access/xlogdefs.h"
 
 /*
- * The start of the consecutive segments, of any timeline, that end with the one that contains lsn.
- * A position after lsn if that segment is missing.  Raises errors.
+ * Returns the start of the consecutive segments, of any timeline, that end
+ * with the segment containing lsn.  Returns a position after lsn if that
+ * segment is missing.  Can throw errors.
  */
 extern XLogRecPtr qdb_wal_reaches_back_to(XLogRecPtr lsn);
 
