@@ -142,7 +142,7 @@ define_adoption(void)
 {
 	static char *adopted = NULL;
 
-	DefineCustomStringVariable("quantadb.adopted", "Set by quantadb_init() for the processes of a running server.",
+	DefineCustomStringVariable("quantadb.adopted", "Marks a running server that quantadb_init() made a cluster member. For internal use.",
 							   NULL, &adopted, "", PGC_SIGHUP, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE,
 							   NULL, assign_adopted, NULL);
 }

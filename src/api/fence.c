@@ -62,8 +62,8 @@ qdb_refuse_closed(void)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
-			 errmsg("the new primary is not open yet"),
-			 errdetail("This node serves nothing until its epoch is on a quorum."),
+			 errmsg("the new primary is not yet accepting queries"),
+			 errdetail("A majority of voters has not yet confirmed its promotion."),
 			 errhint("%s", qdb_primary_hint())));
 }
 
@@ -127,7 +127,7 @@ qdb_check_commit_while_joining(void)
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 				 errmsg("cannot write: this server is joining a cluster"),
-				 errdetail("Its data is being replaced by the cluster's."),
+				 errdetail("This server's data is being replaced with a copy of the cluster's data."),
 				 errhint("Connect to the cluster's primary.")));
 }
 
@@ -145,9 +145,9 @@ qdb_check_commit(void)
 	if (why != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("cannot write: a commit would not wait until a majority has it"),
-				 errdetail("On this server %s.", why),
-				 errhint("Restart it: a member sets what commits depend on when it starts.")));
+				 errmsg("cannot write: commits would not wait for a quorum"),
+				 errdetail("On this server, %s.", why),
+				 errhint("Restart the server. A member applies the required settings at startup.")));
 }
 
 /*
@@ -243,7 +243,7 @@ check_alter_system(AlterSystemStmt *stmt)
 		if (qdb_shared->state.nmembers > 1)
 			ereport(NOTICE,
 					(errmsg("ALTER SYSTEM changes node \"%s\" only", qdb_shared->identity.name),
-					 errhint("Repeat it on the other members, or a failover takes the change back.")));
+					 errhint("Run the command on the other members too, so that the change still applies after a failover.")));
 		return;
 	}
 	ereport(ERROR,
@@ -251,8 +251,8 @@ check_alter_system(AlterSystemStmt *stmt)
 			 set->kind == VAR_RESET_ALL ?
 			 errmsg("cannot reset all settings of a cluster member") :
 			 errmsg("cannot change \"%s\" on a cluster member", set->name),
-			 errdetail("QuantaDB sets what replication and failover depend on by itself."),
-			 errhint("Reset or change other settings by name; use quantadb_set() for what the cluster does.")));
+			 errdetail("QuantaDB manages the parameters that replication and failover depend on."),
+			 errhint("You can set or reset other parameters by name. Use quantadb_set() to change cluster settings.")));
 }
 
 void
@@ -265,7 +265,7 @@ qdb_check_utility(QdbGate gate, Node *parsetree)
 	if (route_forbids_writes() && !is_harmless(parsetree))
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-				 errmsg("cannot write: this session has asked for a replica"),
+				 errmsg("cannot write: this session was opened with quantadb.route=replica"),
 				 errhint("Connect without quantadb.route=replica.")));
 	if (gate == QDB_GATE_INERT)
 		return;

@@ -66,9 +66,9 @@ qdb_require_no_witness(void)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("this server is the witness of a cluster"),
-				 errdetail("Its own databases are no part of that cluster, and its ports serve one cluster at most."),
-				 errhint("Call the cluster's functions on a member with tables; quantadb_remove() there ends this witness. "
-						 "If that cluster is gone, stop this server and remove \"quantadb_witness\" from its data directory.")));
+				 errdetail("This server's databases are not part of that cluster, and a server can take part in only one cluster."),
+				 errhint("Call cluster functions on a member that stores data. To remove this witness, call quantadb_remove() there. "
+						 "If the cluster no longer exists, stop this server and remove \"quantadb_witness\" from its data directory.")));
 }
 
 void
@@ -79,7 +79,7 @@ qdb_require_member(void)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("this server is not a member of a cluster"),
-				 errdetail("It behaves as without the library until it is one."),
+				 errdetail("Until it becomes a member, it runs as an ordinary PostgreSQL server."),
 				 errhint("Create a cluster with quantadb_init(), or join one with quantadb_join().")));
 }
 
@@ -92,19 +92,19 @@ result_hint(QdbResult result)
 			return "The members are listed in the view quantadb_nodes.";
 		case QDB_STALE:
 		case QDB_CHANGE_OPEN:
-			return "The cluster is changing now. Try again in a few seconds.";
+			return "Another cluster change is in progress. Try again in a few seconds.";
 		case QDB_LAST_VOTER:
-			return "Move the primary with quantadb_promote(), or make another member a voter, first.";
+			return "First switch over with quantadb_promote(), or make another member a voter.";
 		case QDB_BAD_TOKEN:
-			return "The views quantadb_api_tokens and quantadb_join_tokens list the tokens that are good.";
+			return "The views quantadb_api_tokens and quantadb_join_tokens list the valid tokens.";
 		case QDB_BAD_VALUE:
 			return QDB_SETTINGS_HINT;
 		case QDB_TOO_MANY:
-			return "Remove members that are gone with quantadb_remove().";
+			return "Remove unused members with quantadb_remove().";
 		case QDB_NO_MAJORITY:
 			return "A majority of the voters must be reachable.";
 		default:
-			return "The view quantadb_journal shows what the cluster decided lately.";
+			return "The view quantadb_journal shows recent cluster events.";
 	}
 }
 
@@ -122,11 +122,11 @@ adds_api_token(const QdbRequest *request)
 static const char *
 join_hint(const char *why)
 {
-	if (strstr(why, "token is") != NULL)
-		return "A token of quantadb_join_token() is good for one use, within its time.";
+	if (strstr(why, qdb_result_text(QDB_BAD_TOKEN)) != NULL || strstr(why, "token is") != NULL)
+		return "A join token can be used only once, and only until it expires. Create a new one with quantadb_join_token().";
 	if (strstr(why, "certificate") != NULL || strstr(why, "unknown ca") != NULL)
-		return "Compare the clocks of both servers, and look into the log of the one that was asked.";
-	return "Remove the cause and call it again.";
+		return "Check that the clocks of both servers agree, and check the server log of the member that was contacted.";
+	return "Fix the problem, then call quantadb_join() again.";
 }
 
 static const char *
@@ -135,7 +135,7 @@ refusal_hint(const QdbRequest *request)
 	if (request->hint[0] != '\0')
 		return request->hint;
 	if (request->result == QDB_TOO_MANY && adds_api_token(request))
-		return psprintf("There are at most %d HTTP tokens. Revoke one with quantadb_revoke_api_token(); the view quantadb_api_tokens lists them.",
+		return psprintf("A cluster can have at most %d HTTP tokens. Revoke one with quantadb_revoke_api_token(); the view quantadb_api_tokens lists them.",
 						QDB_MAX_API_TOKENS);
 	if (request->kind == QDB_REQ_JOIN)
 		return join_hint(request->message);
@@ -159,9 +159,9 @@ qdb_run_request(QdbRequest *request, int timeout_ms, const char *what)
 	if (!qdb_request(request, timeout_ms))
 		ereport(ERROR,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
-				 errmsg("could not %s: no answer from the cluster in time", what),
-				 errdetail("The outcome is unknown: it may still happen."),
-				 errhint("See quantadb_status() and the view quantadb_journal, then try again.")));
+				 errmsg("could not %s: timed out waiting for the cluster", what),
+				 errdetail("The outcome is unknown. The request may still take effect."),
+				 errhint("Check quantadb_status() and the view quantadb_journal before you try again.")));
 	if (!request->ok)
 		raise_refusal(request, what);
 	qdb_note_done(what);
@@ -194,8 +194,8 @@ role_argument(const char *text)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("invalid role: \"%s\"", text),
-				 errdetail("A voter counts in majorities; a witness does too, and has no tables; a replica has no vote."),
-				 errhint("Roles are \"voter\", \"witness\" and \"replica\".")));
+				 errdetail("A voter stores the data and counts toward the quorum. A witness counts toward the quorum but stores only WAL. A replica stores the data but does not vote."),
+				 errhint("Valid roles are \"voter\", \"witness\" and \"replica\".")));
 	return role;
 }
 
@@ -207,9 +207,9 @@ qdb_cluster_name_argument(const struct varlena *value)
 	if (!qdb_read_word(qdb_utf8_argument(value), name, QDB_NAME_SIZE) || name[0] == '\0')
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("invalid name of a cluster"),
-				 errdetail("It must have 1 to %d bytes.", QDB_NAME_SIZE - 1),
-				 errhint("Give a short name, for example 'shop'.")));
+				 errmsg("invalid cluster name"),
+				 errdetail("A cluster name must be 1 to %d bytes long.", QDB_NAME_SIZE - 1),
+				 errhint("Specify a short name, for example 'shop'.")));
 	return name;
 }
 
@@ -242,9 +242,9 @@ qdb_sql_join_token(PG_FUNCTION_ARGS)
 	if (ttl < 1 || ttl > 30 * SECS_PER_DAY)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("invalid lifetime of a token"),
-				 errdetail("It must be between 1 second and 30 days."),
-				 errhint("Give an interval, for example '1 hour'.")));
+				 errmsg("invalid token lifetime"),
+				 errdetail("The lifetime must be between 1 second and 30 days."),
+				 errhint("Specify an interval, for example '1 hour'.")));
 	request->kind = QDB_REQ_TOKEN;
 	request->number = ttl;
 	strlcpy(request->text, role, sizeof(request->text));
@@ -262,8 +262,8 @@ node_argument(QdbRequest *request, const struct varlena *name)
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_UNDEFINED_OBJECT),
-			 errmsg("there is no node \"%s\"", typed),
-			 errdetail("A name has 1 to %d bytes.", QDB_NAME_SIZE - 1),
+			 errmsg("node \"%s\" does not exist", typed),
+			 errdetail("A node name must be 1 to %d bytes long.", QDB_NAME_SIZE - 1),
 			 errhint("The members are listed in the view quantadb_nodes.")));
 }
 
@@ -278,7 +278,7 @@ promote(QdbRequest *request, bool force)
 		ereport(NOTICE,
 				(errmsg("the promotion was forced"),
 				 errdetail("%s.", request->message),
-				 errhint("What was given up is saved where the old primary rejoins: see quantadb_lost_writes.")));
+				 errhint("Any discarded WAL is saved on the old primary when it rejoins. See the view quantadb_lost_writes on that node.")));
 	return (int64) request->answer;
 }
 
@@ -329,7 +329,7 @@ run_wish(QdbRequestKind kind, const struct varlena *name, int role, const char *
 	if (request->message[0] != '\0')
 		ereport(WARNING,
 				(errmsg("%s", request->message),
-				 errhint("quantadb_status().can_lose says how many losses the cluster survives now.")));
+				 errhint("The can_lose column of quantadb_status() shows how many node failures the cluster can tolerate.")));
 	pfree(request);
 }
 
@@ -373,12 +373,12 @@ qdb_sql_recover(PG_FUNCTION_ARGS)
 	qdb_run_request(request, PROPOSE_TIMEOUT_MS, "recover the cluster");
 	loss = strchr(request->message, ' ');
 	if (loss == NULL)
-		elog(ERROR, "malformed answer of the coordinator");
+		elog(ERROR, "malformed response from the coordinator");
 	*loss++ = '\0';
 	ereport(NOTICE,
-			(errmsg("this node begins a new cluster, of which it is the only voter"),
+			(errmsg("creating a new cluster with this node as its only voter"),
 			 errdetail("%s", loss),
-			 errhint("The members of the old cluster are refused: give each new data, and join it. See quantadb_status() for when this node takes writes.")));
+			 errhint("Members of the old cluster cannot connect to the new one. Reinitialize each of them and join it again. quantadb_status() shows when this node accepts writes.")));
 	PG_RETURN_TEXT_P(cstring_to_text(request->message));
 }
 

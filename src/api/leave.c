@@ -179,8 +179,8 @@ report_discarded_settings(const QdbState *state)
 			appendStringInfo(&changed, "%s%s = %s", changed.len > 0 ? ", " : "", qdb_cluster_settings[i].name, value);
 	}
 	ereport(NOTICE,
-			(errmsg("the cluster's settings, webhooks and API tokens end with it"),
-			 changed.len > 0 ? errdetail("These differ from the defaults: %s.", changed.data) : 0,
+			(errmsg("the cluster's settings, webhooks and API tokens are discarded"),
+			 changed.len > 0 ? errdetail("These settings had nondefault values: %s.", changed.data) : 0,
 			 XLogArchivingActive() ? errhint("After pg_upgrade, use a new, empty WAL archive.") : 0));
 }
 
@@ -214,7 +214,7 @@ qdb_sql_leave(PG_FUNCTION_ARGS)
 	if (!qdb_shared->removed)
 		report_discarded_settings(state);
 	ereport(NOTICE,
-			(errmsg("this server leaves its cluster"),
-			 errdetail("It restarts its processes now, which ends all connections, and is an ordinary server then.")));
+			(errmsg("this server is leaving its cluster"),
+			 errdetail("The server will close all connections and restart its processes as an ordinary PostgreSQL server.")));
 	PG_RETURN_VOID();
 }

@@ -52,8 +52,8 @@ qdb_refuse_in_block(const char *function)
 		ereport(ERROR,
 				(errcode(ERRCODE_ACTIVE_SQL_TRANSACTION),
 				 errmsg("%s cannot run inside a transaction block", function),
-				 errdetail("What it does in the cluster cannot be rolled back."),
-				 errhint("Call it without BEGIN, and with the client's autocommit on.")));
+				 errdetail("Changes to the cluster cannot be rolled back."),
+				 errhint("Call the function without BEGIN, and with autocommit enabled in the client.")));
 }
 
 void
@@ -74,8 +74,8 @@ on_end(XactEvent event, void *arg)
 	if (event == XACT_EVENT_ABORT && what != NULL)
 		ereport(WARNING,
 				(errcode(ERRCODE_WARNING),
-				 errmsg("the rollback does not undo what the cluster has done: %s", what),
-				 errhint("See quantadb_nodes, quantadb_settings and quantadb_journal for how it is now.")));
+				 errmsg("the rollback does not undo the completed request to %s", what),
+				 errhint("The views quantadb_nodes, quantadb_settings and quantadb_journal show the current state.")));
 }
 
 void

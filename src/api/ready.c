@@ -43,7 +43,7 @@ require_setting(bool good, const char *name, const char *wanted)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("\"%s\" must be %s on a cluster member", name, wanted),
-				 errhint("Change it in postgresql.conf and restart the server.")));
+				 errhint("Change the parameter in postgresql.conf and restart the server.")));
 }
 
 /* Settings that only a restart changes, and that membership needs. */
@@ -71,9 +71,9 @@ require_workers(void)
 		if (qdb_now_us() > deadline)
 			ereport(ERROR,
 					(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
-					 errmsg("the background worker \"%s\" does not run", missing),
-					 errdetail("A member needs three workers of this library, and max_worker_processes is %d.", max_worker_processes),
-					 errhint("Raise max_worker_processes by 8 and restart the server.")));
+					 errmsg("background worker \"%s\" is not running", missing),
+					 errdetail("A member needs three QuantaDB background workers, and max_worker_processes is %d.", max_worker_processes),
+					 errhint("Increase max_worker_processes by 8 and restart the server.")));
 		CHECK_FOR_INTERRUPTS();
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 50, PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
@@ -122,7 +122,7 @@ try_advertised(int port, char *why)
 	QdbLookup	lookup = qdb_find_host(qdb_advertise_host, LOOKUP_MS, &found, &reason);
 
 	if (lookup == QDB_LOOKUP_FAILED)
-		snprintf(why, QDB_REASON_SIZE, "host name \"%s\" cannot be resolved: %s", qdb_advertise_host, reason);
+		snprintf(why, QDB_REASON_SIZE, "could not resolve host name \"%s\": %s", qdb_advertise_host, reason);
 	if (lookup != QDB_LOOKUP_KNOWN)
 		return lookup == QDB_LOOKUP_FAILED ? NOBODY_THERE : UNCLEAR;
 	for (int i = 0; i < found.n; i++)
@@ -134,7 +134,7 @@ try_advertised(int port, char *why)
 			return REACHED;
 		if (reached == UNCLEAR)
 			worst = UNCLEAR;
-		snprintf(why, QDB_REASON_SIZE, "nobody answers at \"%s\" port %d: %s", qdb_advertise_host, port, strerror(error));
+		snprintf(why, QDB_REASON_SIZE, "could not connect to \"%s\" port %d: %s", qdb_advertise_host, port, strerror(error));
 	}
 	return worst;
 }
@@ -144,9 +144,9 @@ refuse_port(const char *setting, const char *why)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("this server does not listen for the cluster's members"),
+			 errmsg("could not listen for connections from other cluster members"),
 			 errdetail("%s.", why),
-			 errhint("Free the port, or change %s or quantadb.listen_addresses and restart.", setting)));
+			 errhint("Free the port, or change %s or quantadb.listen_addresses and restart the server.", setting)));
 }
 
 /* Until it is a member only the HTTP port is open: opens the others for a moment. */
@@ -168,9 +168,9 @@ try_port(const char *setting, int port)
 	if (reached == NOBODY_THERE)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("this server is not reachable under the address that it tells the other members"),
+				 errmsg("this server is not reachable at its advertised address"),
 				 errdetail("%s.", why),
-				 errhint("Set quantadb.advertise_host to a name or an address that quantadb.listen_addresses has, and restart.")));
+				 errhint("Set quantadb.advertise_host to a host name or address covered by quantadb.listen_addresses, and restart the server.")));
 }
 
 /* Clients are sent there as well; PostgreSQL has an address list of its own. */
@@ -183,7 +183,7 @@ warn_of_sql_port(void)
 		ereport(WARNING,
 				(errmsg("clients will be sent to an address where this server does not listen"),
 				 errdetail("%s.", why),
-				 errhint("Add it to listen_addresses, and restart.")));
+				 errhint("Add the address to listen_addresses and restart the server.")));
 }
 
 static void
@@ -212,9 +212,9 @@ require_certificates(void)
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_CONFIG_FILE_ERROR),
-			 errmsg("the certificate files of this server cannot be used"),
+			 errmsg("could not use this server's certificate files"),
 			 errdetail("%s.", why),
-			 errhint("Mend the files that quantadb.tls_cert_file, quantadb.tls_key_file and quantadb.tls_ca_file name; a restart is needed only where the settings change.")));
+			 errhint("Correct the files named by quantadb.tls_cert_file, quantadb.tls_key_file and quantadb.tls_ca_file. A restart is needed only if you change these parameters.")));
 }
 
 void
@@ -255,12 +255,12 @@ qdb_require_common_address(const char *peer)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("quantadb.development_plaintext is on, and \"%s\" is not a loopback address", peer),
-				 errhint("Turn it off: the token would be sent in the clear.")));
+				 errhint("Turn off quantadb.development_plaintext. Otherwise the token would be sent unencrypted.")));
 	if (!is_loopback_host(qdb_advertise_host) || is_loopback_host(peer))
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("this server is not reachable under the address that it tells the other members"),
-			 errdetail("It tells them \"%s\", which leads each of them to itself.", qdb_advertise_host),
-			 errhint("Set quantadb.listen_addresses to an address of this server that \"%s\" can reach, and restart.", peer)));
+			 errmsg("this server is not reachable at its advertised address"),
+			 errdetail("quantadb.advertise_host is \"%s\", a loopback address that other machines cannot reach.", qdb_advertise_host),
+			 errhint("Set quantadb.listen_addresses to an address of this server that \"%s\" can reach, and restart the server.", peer)));
 }

@@ -50,7 +50,7 @@ rehearse(FunctionCallInfo fcinfo, QdbStatus **status, QdbRehearsal *rehearsal)
 	if (!qdb_rehearse_now(*status, name, rehearsal))
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_OBJECT),
-				 errmsg("there is no node \"%s\"", name),
+				 errmsg("node \"%s\" does not exist", name),
 				 errdetail("No member of the cluster has that name."),
 				 errhint("The members are listed in the view quantadb_nodes.")));
 	return name;
@@ -87,8 +87,8 @@ qdb_sql_rehearse(PG_FUNCTION_ARGS)
 	chosen = qdb_member_by_id(status->state, rehearsal.chosen);
 	if (qdb_member_differences(qdb_member_typed(status->state, name)->id, differences) > 0)
 		ereport(NOTICE,
-				(errmsg("this node differs from the primary in %s", differences),
-				 errhint("The view quantadb_differences has the values.")));
+				(errmsg("the configuration of the target node differs from the primary in %s", differences),
+				 errhint("The view quantadb_differences shows the values.")));
 	put_text(values, nulls, 0, name);
 	put_text(values, nulls, 1, chosen != NULL ? chosen->name : NULL);
 	put_text(values, nulls, 2, rehearsal.why_not);

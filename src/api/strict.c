@@ -50,9 +50,9 @@ fail_strict(const char *detail)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("could not answer a strict read in time"),
+			 errmsg("could not perform a strict read in time"),
 			 errdetail("%s", detail),
-			 errhint("Try again, raise quantadb.read_timeout, or read with quantadb.read_consistency = 'eventual'.")));
+			 errhint("Try again, increase quantadb.read_timeout, or set quantadb.read_consistency = 'eventual'.")));
 }
 
 /* The answer to a ticket drawn now; false: refused for now, or late. */
@@ -101,13 +101,13 @@ qdb_begin_strict_read(TransactionId xmin)
 		if (ask(deadline, &lsn))
 			break;
 		if (qdb_now_us() >= deadline)
-			fail_strict("The primary did not say, under a live lease, how far its quorum is.");
+			fail_strict("No primary with a valid lease reported its latest committed WAL position.");
 		pause_asking();
 	}
 	if (!qdb_wait_for_replay(lsn, xmin, Max(deadline - qdb_now_us(), 0)))
-		fail_strict("This node has not replayed what the quorum has.");
+		fail_strict("This node has not yet replayed all committed WAL.");
 	if (followed_epoch() == 0)
-		fail_strict("A failover has begun.");
+		fail_strict("A failover is in progress.");
 	return lsn;
 }
 
@@ -126,7 +126,7 @@ qdb_finish_strict_read(XLogRecPtr known)
 		if (ask(deadline, &lsn) && lsn >= shown)
 			return;
 		if (qdb_now_us() >= deadline)
-			fail_strict("What this node shows is not on a quorum.");
+			fail_strict("This node has replayed WAL that a quorum has not yet confirmed.");
 		pause_asking();
 	}
 }

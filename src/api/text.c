@@ -68,8 +68,8 @@ qdb_require_arguments(FunctionCallInfo fcinfo, int n)
 					(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
 					 errmsg("argument \"%s\" of %s() is NULL",
 							argument_name(fcinfo->flinfo->fn_oid, i), get_func_name(fcinfo->flinfo->fn_oid)),
-					 errdetail("Nothing was done."),
-					 errhint("A query that finds no row gives NULL too: see that it finds one.")));
+					 errdetail("No changes were made."),
+					 errhint("If the argument comes from a subquery, check that the subquery returns a row.")));
 	}
 }
 

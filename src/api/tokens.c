@@ -51,8 +51,8 @@ role_argument(const char *text)
 	ereport(ERROR,
 			(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 			 errmsg("invalid role: \"%s\"", text),
-			 errdetail("A token of role \"monitor\" may only read."),
-			 errhint("Roles of HTTP tokens are \"admin\" and \"monitor\".")));
+			 errdetail("A token with the role \"monitor\" is read-only."),
+			 errhint("Valid roles for HTTP tokens are \"admin\" and \"monitor\".")));
 	return QDB_API_NONE;
 }
 
@@ -73,14 +73,14 @@ qdb_sql_api_token(PG_FUNCTION_ARGS)
 	if (ttl < USECS_PER_SEC || ttl > MAX_TTL_US)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("invalid lifetime of a token"),
-				 errdetail("It must be between 1 second and 10 years."),
-				 errhint("Give an interval, for example '90 days'.")));
+				 errmsg("invalid token lifetime"),
+				 errdetail("The lifetime must be between 1 second and 10 years."),
+				 errhint("Specify an interval, for example '90 days'.")));
 	if (!qdb_new_secret(&token.id, token.secret) ||
 		!qdb_hash_secret(token.secret, stored->secret_hash))
 		ereport(ERROR,
 				(errcode(ERRCODE_INTERNAL_ERROR),
-				 errmsg("could not make random numbers"),
+				 errmsg("could not generate a random token"),
 				 errhint("Try again.")));
 	stored->id = token.id;
 	stored->expires_us = qdb_unix_us() + ttl;
@@ -112,9 +112,9 @@ id_argument(const struct varlena *argument, const char *prefix, const char *view
 	if (*id == '\0' || *end != '\0')
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("invalid id of a token: \"%s\"", id),
-				 errdetail("It must be a number of up to 16 hexadecimal digits."),
-				 errhint("The ids are listed in the view %s.", view)));
+				 errmsg("invalid token ID: \"%s\"", id),
+				 errdetail("A token ID consists of up to 16 hexadecimal digits."),
+				 errhint("The IDs are listed in the view %s.", view)));
 	return number;
 }
 
@@ -214,8 +214,8 @@ qdb_sql_rotate_certificates(PG_FUNCTION_ARGS)
 	if (qdb_company_certificates())
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("cannot rotate certificates that the cluster has not issued"),
-				 errhint("Replace the files that quantadb.tls_cert_file and its like name, and reload.")));
+				 errmsg("cannot rotate certificates issued by an external CA"),
+				 errhint("Replace the files named by quantadb.tls_cert_file and quantadb.tls_key_file, then reload the configuration.")));
 	qdb_run_command(&command, "rotate the certificates");
 	PG_RETURN_VOID();
 }

@@ -160,7 +160,7 @@ qdb_sql_status(PG_FUNCTION_ARGS)
 	add_datum(&row, Int32GetDatum(status->can_lose), outside);
 	add_datum(&row, BoolGetDatum(!status->state->settings.auto_failover), outside);
 	if (qdb_hosts_witness() && qdb_shared->guest.report.phase != QDB_GUEST_MEMBER)
-		add_text(&row, "the witness does not run, or is still joining: see the server log");
+		add_text(&row, "the witness is not running or is still joining; see the server log");
 	else
 		add_text(&row, outside ? NULL : status->why_not);
 	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(desc, row.values, row.nulls)));

@@ -41,7 +41,7 @@ qdb_api_token_check(const char *authorization, char *who, size_t who_size)
 
 	if (authorization == NULL || pg_strncasecmp(authorization, scheme, sizeof(scheme) - 1) != 0)
 	{
-		strlcpy(who, "no bearer token was given", who_size);
+		strlcpy(who, "no bearer token was provided", who_size);
 		return QDB_API_NONE;
 	}
 	authorization += sizeof(scheme) - 1;

@@ -106,11 +106,11 @@ hint_for(const char *name)
 	const QdbSettingInfo *info = qdb_find_cluster_setting(name);
 
 	if (info != NULL && info->kind == QDB_SETTING_TIME)
-		return "Its unit is us, ms, s, min, h or d, in this letter case.";
+		return "Valid units for this setting are \"us\", \"ms\", \"s\", \"min\", \"h\", and \"d\". Units are case-sensitive.";
 	if (info != NULL && info->kind == QDB_SETTING_SIZE)
-		return "Its unit is B, kB, MB, GB or TB, in this letter case.";
+		return "Valid units for this setting are \"B\", \"kB\", \"MB\", \"GB\", and \"TB\". Units are case-sensitive.";
 	if (strlen(name) < QDB_NAME_SIZE && GetConfigOption(psprintf("quantadb.%s", name), true, false) != NULL)
-		return psprintf("quantadb.%s is a setting of each server: change it in postgresql.conf, or with ALTER SYSTEM.", name);
+		return psprintf("quantadb.%s is a per-server parameter. Change it in postgresql.conf or with ALTER SYSTEM.", name);
 	return QDB_SETTINGS_HINT;
 }
 

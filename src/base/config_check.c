@@ -83,8 +83,8 @@ check(const Typed *one)
 	if (GetConfigOptionFlags(one->name, true) & GUC_CUSTOM_PLACEHOLDER)
 		ereport(WARNING,
 				(errcode(ERRCODE_UNDEFINED_OBJECT),
-				 errmsg("[cluster] %s is no setting of a server, and is ignored", one->name),
-				 errhint("A setting of the cluster is changed on a member, with SELECT quantadb_set('%s', '%s').",
+				 errmsg("[cluster] ignoring unrecognized parameter \"%s\"", one->name),
+				 errhint("If this is a cluster setting, change it on a member with SELECT quantadb_set('%s', '%s').",
 						 name, one->value)));
 	else
 		(void) set_config_option(one->name, one->value, PGC_POSTMASTER, PGC_S_FILE, GUC_ACTION_SET, false, FATAL, false);

@@ -78,8 +78,8 @@ qdb_await_disk_space(void)
 	if (room)
 		return false;
 	ereport(LOG,
-			(errmsg("[failover] The disk is full: the server waits until there is room"),
-			 errhint("Make room. It then goes on by itself.")));
+			(errmsg("[failover] disk is full, waiting for free space"),
+			 errhint("Free some disk space. The server will then continue automatically.")));
 	sigfillset(&all);
 	sigprocmask(SIG_BLOCK, &all, &before);
 	while (!room && !shall_end())

@@ -45,6 +45,6 @@ qdb_register_ending(void)
 
 	on_shmem_exit(remember, (Datum) 0);
 	if (!registered && atexit(replace_status) != 0)
-		ereport(LOG, (errmsg("[cluster] a shutdown of the primary will exit with status 1")));
+		ereport(LOG, (errmsg("[cluster] could not register exit callback, a shutdown of the primary will exit with status 1")));
 	registered = true;
 }

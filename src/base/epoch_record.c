@@ -49,9 +49,9 @@ epoch_redo(XLogReaderState *record)
 	if (rec.format != QDB_EPOCH_FORMAT)
 		ereport(FATAL,
 				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("[replication] cannot replay the WAL record of quantadb at %X/%X",
+				 errmsg("[replication] cannot replay unrecognized quantadb WAL record at %X/%X",
 						LSN_FORMAT_ARGS(record->ReadRecPtr)),
-				 errhint("A newer version of the extension may know it.")));
+				 errhint("The record might have been written by a newer version of QuantaDB. Install the version that the primary runs.")));
 }
 
 /* All operations but the epoch record's belong to the storage access method. */

@@ -189,7 +189,7 @@ qdb_why_commits_do_not_wait(void)
 	if (max_wal_senders == 0)
 		return "\"max_wal_senders\" is 0";
 	if ((status & (SYNC_STANDBY_INIT | SYNC_STANDBY_DEFINED)) == SYNC_STANDBY_INIT)
-		return "\"synchronous_standby_names\" is not what a member needs";
+		return "\"synchronous_standby_names\" does not have the value that a member requires";
 	if (!enableFsync)
 		return "\"fsync\" is off";
 	return fullPageWrites ? NULL : "\"full_page_writes\" is off";

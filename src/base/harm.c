@@ -36,11 +36,11 @@ qdb_switchover_harm(uint64 target, char why[QDB_REASON_SIZE])
 
 	why[0] = '\0';
 	if (qdb_find_refused_login(theirs, who, sizeof(who)))
-		snprintf(why, QDB_REASON_SIZE, "its pg_hba.conf would refuse %.200s", who);
+		snprintf(why, QDB_REASON_SIZE, "the target's pg_hba.conf would refuse %.200s", who);
 	else if (qdb_config_stops_archiving(ours, theirs))
-		strlcpy(why, "it would not archive WAL: see archive_mode and archive_command there", QDB_REASON_SIZE);
+		strlcpy(why, "the target would not archive WAL; check its archive_mode and archive_command", QDB_REASON_SIZE);
 	else if (XLogArchivingActive() && archived != InvalidXLogRecPtr && peer.kept_from / wal_segment_size > archived / wal_segment_size)
-		snprintf(why, QDB_REASON_SIZE, "it does not keep the WAL from %X/%X on, which is not archived yet", LSN_FORMAT_ARGS(archived));
+		snprintf(why, QDB_REASON_SIZE, "the target does not retain the unarchived WAL starting at %X/%X", LSN_FORMAT_ARGS(archived));
 	else if (peer.slots_lost.names[0] != '\0' && strcmp(peer.slots_lost.names, lost_here.names) != 0)
 		snprintf(why, QDB_REASON_SIZE, "replication slots would be lost: %.200s", peer.slots_lost.names);
 	pfree(ours);

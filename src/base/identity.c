@@ -193,7 +193,7 @@ read_system_identifier(void)
 	if (!crc_ok)
 		ereport(FATAL,
 				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("[cluster] checksum of the control file is wrong")));
+				 errmsg("[cluster] incorrect checksum in control file")));
 	result = control->system_identifier;
 	pfree(control);
 	return result;
@@ -292,7 +292,7 @@ remove_keys(const char *folder)
 			ereport(WARNING,
 					(errcode_for_file_access(),
 					 errmsg("[cluster] could not remove file \"%s\": %m", path),
-					 errhint("It is the key of another server: remove it.")));
+					 errhint("The file contains a private key that this server must not use. Remove it manually.")));
 	}
 }
 
@@ -309,12 +309,12 @@ set_aside(const char *what, const char *reason, const char *hint)
 		if (rename(QDB_DIR, path) != 0 || !sync_directory("."))
 			ereport(FATAL,
 					(errcode_for_file_access(),
-					 errmsg("[cluster] could not set aside the identity of another server: %m"),
+					 errmsg("[cluster] could not rename the directory of an obsolete cluster identity: %m"),
 					 errhint("Move \"%s\" out of the data directory.", QDB_DIR)));
 		remove_keys(path);
 		ereport(LOG,
 				(errmsg("[cluster] %s: %s", what, reason),
-				 errdetail("\"%s\" was renamed to \"%s\", its keys were removed; this server is no member.", QDB_DIR, path),
+				 errdetail("Directory \"%s\" was renamed to \"%s\" and its private keys were removed. This server is not a cluster member.", QDB_DIR, path),
 				 errhint("%s", hint)));
 		return;
 	}
@@ -344,7 +344,7 @@ has_left(void)
 				(errcode_for_file_access(),
 				 errmsg("[cluster] could not remove file \"%s\": %m", STANDBY_SIGNAL_FILE)));
 	set_aside("this server has left its cluster", "quantadb_leave() was called",
-			  "quantadb_init() or quantadb_join() makes it a member again.");
+			  "To make this server a member again, call quantadb_init() or quantadb_join().");
 	return true;
 }
 
@@ -364,9 +364,9 @@ is_restored(void)
 			ereport(FATAL,
 					(errcode_for_file_access(),
 					 errmsg("[cluster] could not remove file \"%s\": %m", STANDBY_SIGNAL_FILE)));
-		set_aside(a_copy, "\"" RECOVERY_SIGNAL_FILE "\" asks for a recovery of its own",
-				  "When that has ended, SELECT quantadb_init(...) makes a new cluster of it. "
-				  "Its archive_command must name another archive.");
+		set_aside(a_copy, "\"" RECOVERY_SIGNAL_FILE "\" requests archive recovery",
+				  "After recovery ends, you can create a new cluster with quantadb_init(). "
+				  "Set archive_command to use a different archive than the original cluster.");
 	}
 	return true;
 }
@@ -457,24 +457,24 @@ qdb_identity_load(QdbIdentity *identity)
 	if (n > 0 && sscanf(buf, "format=%d\n", &format) == 1 && !is_known_format(format, &witness))
 		ereport(FATAL,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("[cluster] file \"%s\" has format %d, this version of quantadb reads format %d",
+				 errmsg("[cluster] file \"%s\" has format %d, but this version of QuantaDB supports format %d",
 						IDENTITY_PATH, format, IDENTITY_FORMAT),
-				 errhint("Install the version of quantadb that this member ran with, or a later one that can read it.")));
+				 errhint("Install the QuantaDB version that this member last ran, or a later compatible one.")));
 	if (n < 0 || !parse_identity(buf, identity, &file))
 		ereport(FATAL,
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("[cluster] file \"%s\" is damaged", IDENTITY_PATH),
 				 errhint("To join again as a new node, move \"%s\" out of the data directory.", QDB_DIR)));
 	if (identity->inode != data_directory_inode())
-		strange = "its identity names another directory";
+		strange = "the identity file was created in a different directory";
 	else if (identity->system_identifier != read_system_identifier())
-		strange = "its identity names another system identifier";
+		strange = "the identity file has a different system identifier";
 	else if (!is_original(IDENTITY_PATH, &file))
-		strange = "its identity was put back from a copy";
+		strange = "the identity file was restored from a copy";
 	else if (has_foreign_label())
-		strange = "\"" BACKUP_LABEL_FILE "\" says that it was restored from a backup";
+		strange = "\"" BACKUP_LABEL_FILE "\" shows that it was restored from a backup";
 	if (strange != NULL)
-		set_aside(a_copy, strange, "SELECT quantadb_join(...) makes it one.");
+		set_aside(a_copy, strange, "To make this server a member, call quantadb_join().");
 	return strange == NULL;
 }
 
@@ -524,7 +524,7 @@ qdb_identity_store(const QdbIdentity *id)
 		ereport(ERROR,
 				(errcode(ERRCODE_IO_ERROR),
 				 errmsg("could not store this node's identity"),
-				 errhint("Check space and permissions of \"%s\" in the data directory.", QDB_DIR)));
+				 errhint("Check the free disk space, and the permissions of \"%s\" in the data directory.", QDB_DIR)));
 	}
 }
 
@@ -534,7 +534,7 @@ lose_promise(const char *how)
 	ereport(FATAL,
 			(errcode(ERRCODE_DATA_CORRUPTED),
 			 errmsg("[cluster] file \"%s\" is %s", PROMISE_PATH, how),
-			 errhint("This node has lost its promise and must not vote: remove \"%s\" and join it again.",
+			 errhint("This node cannot vote safely without the record of its last election. Remove \"%s\" from the data directory and join the cluster again.",
 					 QDB_DIR)));
 }
 
@@ -568,7 +568,7 @@ qdb_promise_store(uint64 epoch)
 	if (epoch < qdb_promise_load()) /* I2 */
 	{
 		ereport(LOG,
-				(errmsg("[cluster] refused to take a promise back to epoch " UINT64_FORMAT, epoch)));
+				(errmsg("[cluster] refusing to lower the recorded election epoch to " UINT64_FORMAT, epoch)));
 		return false;
 	}
 	snprintf(text, sizeof(text), "format=1\nepoch=" UINT64_FORMAT "\n", epoch);

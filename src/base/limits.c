@@ -46,7 +46,7 @@ qdb_limits_suffice(const int32 *limits, const int32 *wanted, char *why)
 	{
 		if (limits[i] >= wanted[i])
 			continue;
-		snprintf(why, QDB_REASON_SIZE, "its %s is below the cluster's %d", qdb_limit_names[i], wanted[i]);
+		snprintf(why, QDB_REASON_SIZE, "its %s is below the cluster's required value of %d", qdb_limit_names[i], wanted[i]);
 		return false;
 	}
 	return true;

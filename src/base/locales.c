@@ -221,8 +221,8 @@ qdb_make_locale(const char *name)
 	(void) unlink(MAKING);
 	if (ok)
 		ereport(LOG,
-				(errmsg("[cluster] Made the locale \"%s\", which a database needs and this machine lacks", name),
-				 errhint("Install it here as the system does, for example with locale-gen.")));
+				(errmsg("[cluster] built locale \"%s\", which a database needs but is not installed on this machine", name),
+				 errhint("Install the locale in the operating system, for example with locale-gen.")));
 	use_folder();
 	return ok;
 }

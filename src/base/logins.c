@@ -182,7 +182,7 @@ qdb_find_refused_login(const char *config, char *who, size_t size)
 
 		found = copy[i].pid != 0 && BackendPidGetProc(copy[i].pid) == &ProcGlobal->allProcs[i] && is_refused(rules + 1, &copy[i]);
 		if (found)
-			snprintf(who, size, "user \"%s\" of database \"%s\" from %s", copy[i].user, copy[i].database,
+			snprintf(who, size, "user \"%s\" on database \"%s\" from %s", copy[i].user, copy[i].database,
 					 inet_ntop(copy[i].family, copy[i].address, address, sizeof(address)));
 	}
 	pfree(copy);

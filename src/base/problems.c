@@ -48,7 +48,7 @@ qdb_find_problem(char *why)
 	why[0] = '\0';
 	if (worker != NULL && TimestampDifferenceExceeds(PgStartTime, GetCurrentTimestamp(), PATIENCE_MS))
 	{
-		snprintf(why, QDB_REASON_SIZE, "its background worker \"%s\" does not run: see max_worker_processes", worker);
+		snprintf(why, QDB_REASON_SIZE, "background worker \"%s\" is not running; check max_worker_processes", worker);
 		return true;
 	}
 	SpinLockAcquire(&qdb_shared->mutex);

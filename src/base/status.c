@@ -187,7 +187,7 @@ fill_node(QdbNodeStatus *node, const QdbStatus *status, const QdbMember *member,
 		if (!node->connected)
 			strlcpy(node->why_not, "is not connected", sizeof(node->why_not));
 		else if (member->role != QDB_ROLE_VOTER)
-			snprintf(node->why_not, sizeof(node->why_not), "is no voter but a %s", node->role);
+			snprintf(node->why_not, sizeof(node->why_not), "is a %s, not a voter", node->role);
 		else if (member->witness)
 			strlcpy(node->why_not, QDB_WITNESS_WHY, sizeof(node->why_not));
 		else if (member->priority == 0)
@@ -454,9 +454,9 @@ qdb_primary_hint(void)
 	char	   *hint;
 
 	if (primary == NULL || primary->id == qdb_shared->identity.member)
-		hint = pstrdup("There is no primary now. Try again shortly.");
+		hint = pstrdup("There is currently no primary. Try again shortly.");
 	else if (primary->sql_port == 0)
-		hint = psprintf("The primary is node \"%s\", where nobody listens for clients at %s: see listen_addresses there.",
+		hint = psprintf("The primary is node \"%s\", but it does not accept client connections at %s. Check its listen_addresses.",
 						primary->name, primary->host);
 	else
 		hint = psprintf(strchr(primary->host, ':') ?
