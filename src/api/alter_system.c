@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * alter_system.c
- *		ALTER SYSTEM on behalf of quantadb_init() and quantadb_leave().
+ *		Run ALTER SYSTEM on behalf of quantadb_init() and quantadb_leave().
  *
  *-------------------------------------------------------------------------
  */

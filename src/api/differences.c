@@ -35,7 +35,7 @@ put_values(ReturnSetInfo *result, const QdbState *state, char **configs, const c
 	}
 }
 
-/* Each member's value of each setting in which any member differs from this one. */
+/* Returns every member's value of each setting in which some member differs from this one. */
 Datum
 qdb_sql_differences(PG_FUNCTION_ARGS)
 {

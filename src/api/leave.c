@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * leave.c
- *		quantadb_leave(): what changes when a member becomes an ordinary server.
+ *		quantadb_leave(): turn a member into an ordinary server.
  *
  *-------------------------------------------------------------------------
  */

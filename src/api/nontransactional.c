@@ -1,16 +1,16 @@
 /*-------------------------------------------------------------------------
  *
  * nontransactional.c
- *		Calls that a ROLLBACK does not take back.
+ *		Handle function calls that ROLLBACK cannot undo.
  *
- * The cluster commits what it is told in Raft, outside of the session's transaction.
- * So these calls are refused after BEGIN, as ALTER SYSTEM is: who looks first and then
- * rolls back, or whose client opens transactions by itself, would have changed the
- * cluster unawares.
+ * Cluster changes are committed through Raft, outside the session's
+ * transaction.  Like ALTER SYSTEM, these calls are therefore refused after
+ * BEGIN.  Otherwise a user who tries a call and rolls back, or whose client
+ * opens transactions implicitly, would change the cluster unintentionally.
  *
- * Several statements in one message (psql -c) and functions have no BEGIN, and
- * scripts make clusters so: there the call works, and a WARNING comes with the rollback
- * if a later statement fails.
+ * Functions and multi-statement query strings (psql -c) have no BEGIN, and
+ * scripts use them to set up clusters.  The call is allowed there, and if a
+ * later statement fails, the rollback emits a WARNING.
  *
  *-------------------------------------------------------------------------
  */
@@ -22,8 +22,8 @@
 #include "api/hooks.h"
 #include "api/sql.h"
 
-static bool begun = false;		/* by BEGIN, in this transaction */
-static const char *done = NULL; /* what the cluster did last in this
+static bool begun = false;		/* this transaction ran BEGIN */
+static const char *done = NULL; /* last cluster change made in this
 								 * transaction */
 
 void
@@ -37,7 +37,10 @@ qdb_note_begin(const Node *parsetree)
 	begun = begun || kind == TRANS_STMT_BEGIN || kind == TRANS_STMT_START;
 }
 
-/* A transaction that is older than the client's message was begun by an earlier one: BEGIN, or COMMIT AND CHAIN. */
+/*
+ * A transaction that is older than the client's current message was started by
+ * an earlier one, with BEGIN or COMMIT AND CHAIN.
+ */
 static bool
 in_block(void)
 {

@@ -1,10 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * promote_snapshot.c
- *		Who asks a replica for a promotion must not hold up its replay.
+ *		Keep the snapshot of a quantadb_promote() call from blocking replay on a
+ *		replica.
  *
- * The statement has a snapshot like any other.  Writes go on while the seat is handed over, and when the
- * primary removes a row that this snapshot could see, replay waits for the statement, which waits for replay.
+ * The calling statement has a snapshot like any other, and writes continue
+ * during a switchover.  If the primary removes a row that the snapshot could
+ * see, replay waits for the statement, which in turn waits for replay.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,7 +20,10 @@
 
 #include "api/sql.h"
 
-/* Is this call all that the transaction still does under its snapshot?  Only a client's portal has no name. */
+/*
+ * Is this call the only remaining use of the transaction's snapshot?  Only a
+ * portal opened by the client is unnamed.
+ */
 static bool
 is_whole_statement(FunctionCallInfo fcinfo)
 {
@@ -32,7 +37,7 @@ is_whole_statement(FunctionCallInfo fcinfo)
 		(Node *) linitial_node(TargetEntry, plan->targetlist)->expr == fcinfo->flinfo->fn_expr;
 }
 
-/* The next snapshot of this session protects its rows again. */
+/* Clears this backend's xmin.  The session's next snapshot sets it again. */
 void
 qdb_stop_holding_replay(FunctionCallInfo fcinfo)
 {

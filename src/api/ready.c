@@ -1,10 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * ready.c
- *		Looks at this server before it becomes a member.
+ *		Check that this server is fit to become a member.
  *
- * What is wrong here would show much later otherwise: as commits that wait for ever,
- * as a member that nobody reaches, or as a line in another server's log.
+ * Without these checks, problems would surface much later: as commits that
+ * wait forever, as an unreachable member, or as a line in another server's
+ * log.
  *
  *-------------------------------------------------------------------------
  */
@@ -31,10 +32,11 @@
 #define MAX_TRIED		8
 #define CONNECT_MS		2000
 #define LOOKUP_MS		2000
-#define LEAST_SENDERS	5		/* the next start as a member raises both to
-								 * 32 */
-#define WORKERS_US		(3 * INT64CONST(1000000))	/* one that has died comes
-													 * back within a second */
+#define MIN_SENDERS	5			/* both are raised to 32 at the next start as
+								 * a member */
+#define WORKER_WAIT_US		(3 * INT64CONST(1000000))	/* a failed worker
+														 * restarts within a
+														 * second */
 
 static void
 require_setting(bool good, const char *name, const char *wanted)
@@ -46,13 +48,13 @@ require_setting(bool good, const char *name, const char *wanted)
 				 errhint("Change the parameter in postgresql.conf and restart the server.")));
 }
 
-/* Settings that only a restart changes, and that membership needs. */
+/* Checks the required settings that cannot be changed without a restart. */
 static void
 require_settings(void)
 {
 	require_setting(wal_level >= WAL_LEVEL_REPLICA, "wal_level", "\"replica\" or \"logical\"");
-	require_setting(max_wal_senders >= LEAST_SENDERS, "max_wal_senders", "5 or more");
-	require_setting(max_replication_slots >= LEAST_SENDERS, "max_replication_slots", "5 or more");
+	require_setting(max_wal_senders >= MIN_SENDERS, "max_wal_senders", "5 or more");
+	require_setting(max_replication_slots >= MIN_SENDERS, "max_replication_slots", "5 or more");
 	require_setting(EnableHotStandby, "hot_standby", "on");
 	require_setting(enableFsync, "fsync", "on");
 	require_setting(fullPageWrites, "full_page_writes", "on");
@@ -63,7 +65,7 @@ require_settings(void)
 static void
 require_workers(void)
 {
-	int64		deadline = qdb_now_us() + WORKERS_US;
+	int64		deadline = qdb_now_us() + WORKER_WAIT_US;
 	const char *missing;
 
 	while ((missing = qdb_missing_worker()) != NULL)
@@ -80,12 +82,13 @@ require_workers(void)
 	}
 }
 
-/* What a connection to this server's advertised address, made from here, says. */
+/* Result of connecting from this server to its own advertised address. */
 typedef enum Reached
 {
 	REACHED,
-	NOBODY_THERE,				/* it refuses, or there is no such address */
-	UNCLEAR						/* no answer: a router may let only others in */
+	UNREACHABLE,				/* connection refused, or unknown host */
+	UNCLEAR						/* no response; a firewall may admit only
+								 * other hosts */
 } Reached;
 
 static Reached
@@ -108,23 +111,23 @@ connect_once(struct sockaddr_storage *address, int port, int *error)
 			*error = ETIMEDOUT;
 	}
 	close(fd);
-	return *error == 0 ? REACHED : *error == ECONNREFUSED ? NOBODY_THERE : UNCLEAR;
+	return *error == 0 ? REACHED : *error == ECONNREFUSED ? UNREACHABLE : UNCLEAR;
 }
 
-/* why (QDB_REASON_SIZE bytes) is filled where nobody is there. */
+/* Fills why (QDB_REASON_SIZE bytes) if the result is UNREACHABLE. */
 static Reached
 try_advertised(int port, char *why)
 {
 	QdbAddresses found;
 	const char *reason = "";
-	Reached		worst = NOBODY_THERE;
+	Reached		worst = UNREACHABLE;
 
 	QdbLookup	lookup = qdb_find_host(qdb_advertise_host, LOOKUP_MS, &found, &reason);
 
 	if (lookup == QDB_LOOKUP_FAILED)
 		snprintf(why, QDB_REASON_SIZE, "could not resolve host name \"%s\": %s", qdb_advertise_host, reason);
 	if (lookup != QDB_LOOKUP_KNOWN)
-		return lookup == QDB_LOOKUP_FAILED ? NOBODY_THERE : UNCLEAR;
+		return lookup == QDB_LOOKUP_FAILED ? UNREACHABLE : UNCLEAR;
 	for (int i = 0; i < found.n; i++)
 	{
 		int			error;
@@ -149,7 +152,7 @@ refuse_port(const char *setting, const char *why)
 			 errhint("Free the port, or change %s or quantadb.listen_addresses and restart the server.", setting)));
 }
 
-/* Until it is a member only the HTTP port is open: opens the others for a moment. */
+/* Only the HTTP port is open on a non-member, so the others are opened briefly for the test. */
 static void
 try_port(const char *setting, int port)
 {
@@ -165,7 +168,7 @@ try_port(const char *setting, int port)
 	reached = try_advertised(port, why);
 	for (int i = 0; i < n; i++)
 		close(fds[i]);
-	if (reached == NOBODY_THERE)
+	if (reached == UNREACHABLE)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("this server is not reachable at its advertised address"),
@@ -173,13 +176,13 @@ try_port(const char *setting, int port)
 				 errhint("Set quantadb.advertise_host to a host name or address covered by quantadb.listen_addresses, and restart the server.")));
 }
 
-/* Clients are sent there as well; PostgreSQL has an address list of its own. */
+/* Clients are also sent to the advertised host, but PostgreSQL has its own listen_addresses. */
 static void
 warn_of_sql_port(void)
 {
 	char		why[QDB_REASON_SIZE];
 
-	if (try_advertised(PostPortNumber, why) == NOBODY_THERE)
+	if (try_advertised(PostPortNumber, why) == UNREACHABLE)
 		ereport(WARNING,
 				(errmsg("clients will be sent to an address where this server does not listen"),
 				 errdetail("%s.", why),
@@ -196,7 +199,7 @@ require_ports(void)
 	SpinLockRelease(&qdb_shared->mutex);
 	if (why[0] != '\0')
 		refuse_port("quantadb.http_port", why);
-	/* One that was removed, or joins already, has them open. */
+	/* A removed or joining server already has these ports open. */
 	if (qdb_shared->member || qdb_shared->joining)
 		return;
 	try_port("quantadb.raft_port", qdb_raft_port);

@@ -1,11 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * sequences.c
- *		A value that nextval() returned to a committed transaction is not returned again.
+ *		Ensure that a value returned by nextval() to a committed transaction is
+ *		never returned again.
  *
- * One WAL record covers the next 32 values of a sequence, and log_cnt in its page counts those
- * that are left.  Taking one of them writes no WAL.  That is safe only if the record is on a
- * majority, and if there is such a record at all (postgres.md 93).
+ * One WAL record covers the next 32 values of a sequence, and log_cnt in the
+ * sequence's page counts those that remain.  Taking one of them writes no WAL.
+ * That is safe only if such a record exists and a majority has it (postgres.md
+ * 93).
  *
  *-------------------------------------------------------------------------
  */
@@ -59,8 +61,9 @@ qdb_forget_sequences(void)
 }
 
 /*
- * Before a commit, with signals held.  The record may be that of another transaction which is still
- * open, and its position is not known here, so this waits for all WAL written so far.
+ * Called before a commit, with signals blocked.  The sequence's record may
+ * belong to another transaction that is still open, and its position is
+ * unknown here, so wait for all WAL written so far.
  */
 void
 qdb_wait_for_sequences(void)
@@ -69,7 +72,7 @@ qdb_wait_for_sequences(void)
 
 	if (!used_nextval || RecoveryInProgress() || synchronous_commit <= SYNCHRONOUS_COMMIT_LOCAL_FLUSH)
 		return;
-	/* Then the wait for the commit record covers it. */
+	/* In this case the wait for the commit record is sufficient. */
 	if (TransactionIdIsValid(GetTopTransactionIdIfAny()) && XactLastRecEnd != InvalidXLogRecPtr)
 		return;
 	end = qdb_insert_end();
@@ -79,7 +82,7 @@ qdb_wait_for_sequences(void)
 	RESUME_INTERRUPTS();
 }
 
-/* NULL if this is not the page of a sequence. */
+/* Returns NULL if the page does not belong to a sequence. */
 static SequenceRow *
 sequence_row(Page page)
 {
@@ -154,7 +157,7 @@ reset_database(const char *name)
 	FreeDir(directory);
 }
 
-/* A sequence, or those that a table owns.  The command holds their locks. */
+/* Resets a sequence, or the sequences that a table owns.  The command holds their locks. */
 static void
 reset_relation(const RangeVar *name)
 {
@@ -189,7 +192,7 @@ qdb_copies_sequences(const Node *parsetree)
 	return false;
 }
 
-/* After such a command, before its commit. */
+/* Called after such a command, before its commit. */
 void
 qdb_reset_copied_sequences(const Node *parsetree)
 {

@@ -1,11 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * cluster_setting.c
- *		Settings of the cluster as people write them, for SQL and HTTP.
+ *		Parse cluster settings as users enter them in SQL or over HTTP.
  *
- * The replicated state reads values on every member, and so only as all versions
- * of this library read them.  What PostgreSQL's parsers take besides is written in
- * that form before it is proposed.
+ * Every member parses the value when it applies the command, so the replicated
+ * state accepts only the syntax that all versions of this library understand.
+ * Anything else that PostgreSQL's parsers accept is converted to that syntax
+ * before it is proposed.
  *
  *-------------------------------------------------------------------------
  */
@@ -29,9 +30,12 @@ lower_case(const char *text)
 	return lower;
 }
 
-/* Digits and a unit; the state counts no more than 32 bits of a unit. */
+/*
+ * Formats a size as digits and a unit.  The replicated state accepts at most
+ * 32 bits for the number.
+ */
 static void
-write_size(double bytes, char *text)
+format_size(double bytes, char *text)
 {
 	static const char *const units[] = {"B", "kB", "MB", "GB", "TB"};
 	int			unit = 0;
@@ -41,9 +45,9 @@ write_size(double bytes, char *text)
 	snprintf(text, QDB_VALUE_SIZE, "%.0f%s", bytes, units[unit]);
 }
 
-/* URLs between which people put a semicolon or a line end get a space there. */
+/* Replaces semicolons and line breaks between URLs with spaces. */
 static void
-write_list(char *text)
+normalize_url_list(char *text)
 {
 	for (char *p = text; *p != '\0'; p++)
 	{
@@ -55,9 +59,9 @@ write_list(char *text)
 	}
 }
 
-/* What was typed, as the state writes a value of this kind; false: it is none. */
+/* Converts the input to the syntax of the replicated state.  Returns false if it is invalid. */
 static bool
-write_meaning(QdbSettingKind kind, const char *typed, char *text)
+normalize_value(QdbSettingKind kind, const char *typed, char *text)
 {
 	int			ms;
 	double		bytes;
@@ -66,7 +70,7 @@ write_meaning(QdbSettingKind kind, const char *typed, char *text)
 	if (kind == QDB_SETTING_TIME && parse_int(typed, &ms, GUC_UNIT_MS, NULL))
 		snprintf(text, QDB_VALUE_SIZE, "%dms", ms);
 	else if (kind == QDB_SETTING_SIZE && parse_real(typed, &bytes, GUC_UNIT_BYTE, NULL) && bytes >= 0)
-		write_size(bytes, text);
+		format_size(bytes, text);
 	else if (kind == QDB_SETTING_SWITCH && parse_bool(typed, &flag))
 		strlcpy(text, flag ? "on" : "off", QDB_VALUE_SIZE);
 	else if (kind == QDB_SETTING_DURABILITY)
@@ -76,7 +80,7 @@ write_meaning(QdbSettingKind kind, const char *typed, char *text)
 	return true;
 }
 
-/* The prefix that settings have in postgresql.conf is no part of a name here. */
+/* Normalizes a name, and strips the "quantadb." prefix used in postgresql.conf. */
 static char *
 read_name(const char *typed)
 {
@@ -86,7 +90,7 @@ read_name(const char *typed)
 	return strncmp(name, "quantadb.", 9) == 0 ? name + 9 : name;
 }
 
-/* The secret is taken to its last space. */
+/* White space is significant in the webhook secret, and trimmed from other values. */
 static bool
 read_value(const char *name, const char *typed, char *value)
 {
@@ -95,11 +99,11 @@ read_value(const char *name, const char *typed, char *value)
 	if (!qdb_read_word(typed, value, QDB_VALUE_SIZE))
 		return false;
 	if (strcmp(name, "webhooks") == 0)
-		write_list(value);
+		normalize_url_list(value);
 	return true;
 }
 
-/* Where else to look after a refusal. */
+/* Returns the hint for a rejected setting. */
 static const char *
 hint_for(const char *name)
 {
@@ -138,7 +142,7 @@ qdb_read_cluster_setting(const char *name, const char *value, QdbCommand *comman
 	if (qdb_check_setting(name, typed, why, size))
 		return true;
 	info = qdb_find_cluster_setting(name);
-	if (info != NULL && write_meaning(info->kind, typed, command->value) &&
+	if (info != NULL && normalize_value(info->kind, typed, command->value) &&
 		qdb_check_setting(name, command->value, unused, sizeof(unused)))
 		return true;
 	*hint = hint_for(name);

@@ -1,16 +1,18 @@
 /*-------------------------------------------------------------------------
  *
  * config_check.c
- *		Slips in postgresql.conf, in settings of this library.
+ *		Refuse to start if a quantadb.* parameter has an invalid value.
  *
- * PostgreSQL does not start with a wrong value of a setting of its own.  Of a library it drops the
- * value with a warning, and the server would run under another name, or as one
- * that may become primary.  So the values are kept before the settings are defined,
- * and tried again after that.
+ * PostgreSQL does not start if a built-in parameter has an invalid value.  For
+ * a library's parameter it only warns and uses the default, so the server
+ * could run under the wrong name or unintentionally become eligible as
+ * primary.  The configured values are therefore saved before the parameters
+ * are defined, and validated afterward.
  *
- * An unknown name stays a warning: a server has to start with the file of a newer version.
+ * An unknown name remains a warning, so that a server can start with the
+ * configuration file of a newer version.
  *
- * Process: postmaster, before it has any child.
+ * This runs in the postmaster, before it has any children.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,33 +27,33 @@
 
 #define PREFIX	"quantadb."
 
-typedef struct Typed
+typedef struct SavedSetting
 {
 	char	   *name;
 	char	   *value;
-	char	   *file;			/* NULL: it is from the command line */
+	char	   *file;			/* NULL if set on the command line */
 	int			line;
-} Typed;
+} SavedSetting;
 
-static List *typed = NIL;
+static List *saved_settings = NIL;
 
 static void
-keep(const struct config_generic *setting)
+save_setting(const struct config_generic *setting)
 {
 	const char *value;
-	Typed	   *one;
+	SavedSetting *saved;
 
 	if ((setting->flags & GUC_CUSTOM_PLACEHOLDER) == 0 || pg_strncasecmp(setting->name, PREFIX, strlen(PREFIX)) != 0)
 		return;
 	value = GetConfigOption(setting->name, true, false);
 	if (value == NULL)
 		return;
-	one = palloc0(sizeof(Typed));
-	one->name = pstrdup(setting->name);
-	one->value = pstrdup(value);
-	one->file = setting->sourcefile != NULL ? pstrdup(setting->sourcefile) : NULL;
-	one->line = setting->sourceline;
-	typed = lappend(typed, one);
+	saved = palloc0(sizeof(SavedSetting));
+	saved->name = pstrdup(setting->name);
+	saved->value = pstrdup(value);
+	saved->file = setting->sourcefile != NULL ? pstrdup(setting->sourcefile) : NULL;
+	saved->line = setting->sourceline;
+	saved_settings = lappend(saved_settings, saved);
 }
 
 void
@@ -62,32 +64,32 @@ qdb_keep_typed_settings(void)
 	struct config_generic **settings = qdb_list_settings(&n);
 
 	for (int i = 0; i < n; i++)
-		keep(settings[i]);
+		save_setting(settings[i]);
 	MemoryContextSwitchTo(old_context);
 }
 
 static void
-say_where(void *arg)
+setting_error_context(void *arg)
 {
-	const Typed *one = arg;
+	const SavedSetting *saved = arg;
 
-	if (one->file != NULL)
-		errcontext("line %d of configuration file \"%s\"", one->line, one->file);
+	if (saved->file != NULL)
+		errcontext("line %d of configuration file \"%s\"", saved->line, saved->file);
 }
 
 static void
-check(const Typed *one)
+check(const SavedSetting *saved)
 {
-	const char *name = one->name + strlen(PREFIX);
+	const char *name = saved->name + strlen(PREFIX);
 
-	if (GetConfigOptionFlags(one->name, true) & GUC_CUSTOM_PLACEHOLDER)
+	if (GetConfigOptionFlags(saved->name, true) & GUC_CUSTOM_PLACEHOLDER)
 		ereport(WARNING,
 				(errcode(ERRCODE_UNDEFINED_OBJECT),
-				 errmsg("[cluster] ignoring unrecognized parameter \"%s\"", one->name),
+				 errmsg("[cluster] ignoring unrecognized parameter \"%s\"", saved->name),
 				 errhint("If this is a cluster setting, change it on a member with SELECT quantadb_set('%s', '%s').",
-						 name, one->value)));
+						 name, saved->value)));
 	else
-		(void) set_config_option(one->name, one->value, PGC_POSTMASTER, PGC_S_FILE, GUC_ACTION_SET, false, FATAL, false);
+		(void) set_config_option(saved->name, saved->value, PGC_POSTMASTER, PGC_S_FILE, GUC_ACTION_SET, false, FATAL, false);
 }
 
 void
@@ -95,9 +97,9 @@ qdb_check_typed_settings(void)
 {
 	ListCell   *cell;
 
-	foreach(cell, typed)
+	foreach(cell, saved_settings)
 	{
-		ErrorContextCallback where = {.previous = error_context_stack,.callback = say_where,.arg = lfirst(cell)};
+		ErrorContextCallback where = {.previous = error_context_stack,.callback = setting_error_context,.arg = lfirst(cell)};
 
 		error_context_stack = &where;
 		check(lfirst(cell));

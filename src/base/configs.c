@@ -3,8 +3,9 @@
  * configs.c
  *		Keep the members' configurations in shared memory.
  *
- * They are guarded by state_lock.  Each differs from the primary in a few names, which are
- * computed when a configuration or the primary has changed, not for each health check.
+ * They are protected by state_lock.  The names in which a member differs from
+ * the primary are recomputed when a configuration or the primary changes, not
+ * for each health check.
  *
  *-------------------------------------------------------------------------
  */
@@ -40,7 +41,7 @@ qdb_configs_shmem_startup(void)
 }
 
 static int
-place_of(uint64 member)
+index_of(uint64 member)
 {
 	for (int i = 0; i < QDB_MAX_MEMBERS && member != 0; i++)
 	{
@@ -53,25 +54,25 @@ place_of(uint64 member)
 void
 qdb_store_config(uint64 member, const char *config, Size length)
 {
-	int			place;
+	int			slot;
 
 	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
-	place = place_of(member);
-	for (int i = 0; i < QDB_MAX_MEMBERS && place < 0; i++)
+	slot = index_of(member);
+	for (int i = 0; i < QDB_MAX_MEMBERS && slot < 0; i++)
 	{
 		if (configs->members[i] == 0)
-			place = i;
+			slot = i;
 	}
-	for (int i = 0; i < QDB_MAX_MEMBERS && place < 0; i++)
+	for (int i = 0; i < QDB_MAX_MEMBERS && slot < 0; i++)
 	{
 		if (qdb_member_by_id(&qdb_shared->state, configs->members[i]) == NULL)
-			place = i;
+			slot = i;
 	}
-	if (place >= 0 && length <= QDB_CONFIG_MAX_BYTES)
+	if (slot >= 0 && length <= QDB_CONFIG_MAX_BYTES)
 	{
-		configs->members[place] = member;
-		memcpy(configs->texts[place], config, length);
-		configs->texts[place][length] = '\0';
+		configs->members[slot] = member;
+		memcpy(configs->texts[slot], config, length);
+		configs->texts[slot][length] = '\0';
 		configs->generation++;
 	}
 	LWLockRelease(qdb_shared->state_lock);
@@ -81,11 +82,11 @@ char *
 qdb_copy_config(uint64 member)
 {
 	char	   *copy;
-	int			place;
+	int			slot;
 
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	place = place_of(member);
-	copy = pstrdup(place >= 0 ? configs->texts[place] : "");
+	slot = index_of(member);
+	copy = pstrdup(slot >= 0 ? configs->texts[slot] : "");
 	LWLockRelease(qdb_shared->state_lock);
 	return copy;
 }
@@ -99,33 +100,33 @@ qdb_member_differences(uint64 member, char names[QDB_REASON_SIZE])
 		uint64		reference;
 		int			count;
 		char		names[QDB_REASON_SIZE];
-	}			known[QDB_MAX_MEMBERS];
+	}			cache[QDB_MAX_MEMBERS];
 	const QdbGrant *grant;
 	uint64		reference;
 	uint64		generation;
-	int			place;
+	int			slot;
 
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	grant = qdb_current_grant(&qdb_shared->state);
 	reference = grant != NULL ? grant->holder : qdb_shared->identity.member;
 	generation = configs->generation;
-	place = place_of(member);
+	slot = index_of(member);
 	LWLockRelease(qdb_shared->state_lock);
 
 	names[0] = '\0';
-	if (place < 0)
+	if (slot < 0)
 		return 0;
-	if (known[place].generation != generation || known[place].reference != reference)
+	if (cache[slot].generation != generation || cache[slot].reference != reference)
 	{
 		char	   *ours = qdb_copy_config(reference);
 		char	   *theirs = qdb_copy_config(member);
 
-		known[place].count = qdb_config_differences(ours, theirs, known[place].names, QDB_REASON_SIZE);
-		known[place].generation = generation;
-		known[place].reference = reference;
+		cache[slot].count = qdb_config_differences(ours, theirs, cache[slot].names, QDB_REASON_SIZE);
+		cache[slot].generation = generation;
+		cache[slot].reference = reference;
 		pfree(ours);
 		pfree(theirs);
 	}
-	strlcpy(names, known[place].names, QDB_REASON_SIZE);
-	return known[place].count;
+	strlcpy(names, cache[slot].names, QDB_REASON_SIZE);
+	return cache[slot].count;
 }

@@ -1,14 +1,16 @@
 /*-------------------------------------------------------------------------
  *
  * digest.c
- *		Digests of pages, by which two nodes find those that differ.
+ *		Page digests, which two nodes compare to find the pages that differ.
  *
- * The digest is GMAC under a random key that the asking node draws.  Users choose what pages hold, but
- * do not know the key: two different pages get the same 128 bits with a chance below 2^-118.  It is
- * several times as fast as SHA-256.  Digests travel beside their key, so a fixed nonce gives nothing away.
+ * The digest is GMAC with a random key chosen by the requesting node.  Users
+ * control the contents of pages but do not know the key, so two different
+ * pages get the same 128 bits with a probability below 2^-118.  GMAC is
+ * several times faster than SHA-256.  The digests travel on the same
+ * connection as their key, so a fixed nonce reveals nothing.
  *
- * All of a page counts, not only its LSN: a hint bit for a commit that was thrown away would make an
- * aborted row visible.
+ * The whole page is digested, not only its LSN, because a hint bit set for a
+ * discarded commit would make an aborted row visible.
  *
  *-------------------------------------------------------------------------
  */
@@ -21,7 +23,7 @@
 
 #include "base/digest.h"
 
-#define READ_PAGES		8		/* they stay in the processor's cache */
+#define READ_PAGES		8		/* few enough to stay in the CPU cache */
 
 static bool
 digest_page(EVP_CIPHER_CTX * mac, const char *page, uint8 *digest)

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * disk_space.c
- *		Room on the disk, and a little that is kept for when there is none.
+ *		Free disk space, and a small reserve for when the disk is full.
  *
  *-------------------------------------------------------------------------
  */
@@ -34,7 +34,7 @@ qdb_least_free_space(void)
 	return Min(qdb_free_space("."), qdb_free_space(XLOGDIR));
 }
 
-/* Nothing is lost where it cannot be made: it is tried again. */
+/* Failure to create the file is harmless; the next call tries again. */
 void
 qdb_keep_spare(uint64 free_bytes)
 {
@@ -58,9 +58,9 @@ qdb_use_spare(void)
 	return unlink(SPARE) == 0;
 }
 
-/* A signal that ends the server; its handler has to wait until we have returned. */
+/* Is a shutdown signal pending?  Its handler cannot run until we return. */
 static bool
-shall_end(void)
+shutdown_pending(void)
 {
 	sigset_t	pending;
 
@@ -73,20 +73,20 @@ qdb_await_disk_space(void)
 {
 	sigset_t	all;
 	sigset_t	before;
-	bool		room = qdb_least_free_space() >= QDB_MIN_FREE_SPACE;
+	bool		has_space = qdb_least_free_space() >= QDB_MIN_FREE_SPACE;
 
-	if (room)
+	if (has_space)
 		return false;
 	ereport(LOG,
 			(errmsg("[failover] disk is full, waiting for free space"),
 			 errhint("Free some disk space. The server will then continue automatically.")));
 	sigfillset(&all);
 	sigprocmask(SIG_BLOCK, &all, &before);
-	while (!room && !shall_end())
+	while (!has_space && !shutdown_pending())
 	{
 		pg_usleep(200 * 1000);
-		room = qdb_least_free_space() >= QDB_MIN_FREE_SPACE;
+		has_space = qdb_least_free_space() >= QDB_MIN_FREE_SPACE;
 	}
 	sigprocmask(SIG_SETMASK, &before, NULL);
-	return room;
+	return has_space;
 }

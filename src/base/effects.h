@@ -116,9 +116,9 @@ typedef struct QdbEffects
 	void		(*slots_turn) (int64 now);
 
 	/*
-	 * Called by the coordinator before it stops WAL for a switchover.
-	 * Returns true if WAL contains the state of the user slots as of
-	 * since_us.  Does not wait.
+	 * Called by the coordinator before it stops WAL for a switchover. Returns
+	 * true if WAL contains the state of the user slots as of since_us.  Does
+	 * not wait.
 	 */
 	bool		(*slots_logged) (int64 since_us);
 

@@ -1,17 +1,19 @@
 /*-------------------------------------------------------------------------
  *
  * guard.c
- *		What makes commits wait stays in force while a member runs.
+ *		Protect the settings that make commits wait for a quorum.
  *
- * A member has its settings with source OVERRIDE (owned.c).  An idle process of an adopted server
- * may miss that if the files are replaced before it reloads, and a reload must never wake a
- * waiting commit as if it were on a quorum.  So the postmaster puts a check of ours in front
- * of these settings, which turns any value into the one that a member needs.
+ * A member's settings have the source OVERRIDE (owned.c).  An idle process of
+ * an adopted server can miss the override if the files are replaced before it
+ * reloads, and a reload must never release a waiting commit as if a quorum had
+ * confirmed it.  The postmaster therefore installs check hooks on these
+ * settings that replace any value with the one a member needs.
  *
- * The same keeps a reload from reporting a pending restart for a setting that was raised or
- * overridden at the start, and would be again at the next.
+ * Similar hooks keep a reload from reporting a pending restart for a setting
+ * that was raised or overridden at startup, and would be again at the next.
  *
- * qdb_commits_wait looks at what is really in force, for what no check can see.
+ * qdb_why_commits_do_not_wait() examines the values in effect, to catch what
+ * no check hook sees.
  *
  *-------------------------------------------------------------------------
  */
@@ -32,7 +34,7 @@
 
 static GucStringCheckHook check_standby_names = NULL;
 
-/* The logging collector reads settings too, and has given the shared memory up. */
+/* The logging collector also reloads settings, but has detached from shared memory. */
 static bool
 is_member(void)
 {
@@ -62,7 +64,7 @@ keep_on(bool *newval, void **extra, GucSource source)
 	return true;
 }
 
-/* Was it overridden when the server started, and is this a value from a file? */
+/* Was the setting overridden at startup, and does the new value come from a file? */
 static bool
 is_overridden(const char *name, GucSource source)
 {
@@ -181,8 +183,8 @@ const char *
 qdb_why_commits_do_not_wait(void)
 {
 	/*
-	 * As SyncRepWaitForLSN looks: without a lock, and not before the
-	 * checkpointer has said it.
+	 * Read the flags like SyncRepWaitForLSN: without a lock, and trusting
+	 * them only after the checkpointer has initialized them.
 	 */
 	int			status = ((volatile WalSndCtlData *) WalSndCtl)->sync_standbys_status;
 

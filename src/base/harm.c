@@ -1,9 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * harm.c
- *		Find reasons to refuse a switchover that is not forced.
+ *		Find reasons to refuse an unforced switchover.
  *
- * None of them holds up a failover: a primary with these faults is better than none.
+ * None of them prevents a failover, because a primary with these problems is
+ * better than no primary.
  *
  *-------------------------------------------------------------------------
  */

@@ -1,15 +1,16 @@
 /*-------------------------------------------------------------------------
  *
  * hosts.c
- *		Addresses of hosts, without ever waiting for a name server.
+ *		Resolve host names without blocking on a name server.
  *
- * getaddrinfo() blocks until the resolver gives up, by default for ten seconds, and
- * a lease lasts less than one.  So each look-up has a thread.  The thread touches
- * its entry of questions[] and nothing of PostgreSQL's; all signals are blocked in it,
- * because the server's handlers may only run in the process's own thread.
+ * getaddrinfo() blocks until the resolver times out, by default after ten
+ * seconds, while a lease lasts less than one.  Each lookup therefore runs in a
+ * thread.  The thread touches only its entry in lookups[], never PostgreSQL's
+ * state.  It blocks all signals, because the server's handlers must run in the
+ * main thread.
  *
- * glibc's getaddrinfo_a() would do the same, but it passes by what a
- * library such as nss_wrapper puts in getaddrinfo's place, and others lack it.
+ * glibc's getaddrinfo_a() would do the same, but it bypasses replacements of
+ * getaddrinfo() such as nss_wrapper, and other C libraries lack it.
  *
  *-------------------------------------------------------------------------
  */
@@ -27,24 +28,26 @@
 #include "base/hosts.h"
 
 #define HOSTS_FILE			QDB_DIR "/hosts"
-#define MAX_QUESTIONS			(2 * QDB_MAX_MEMBERS)
-#define FRESH_US			INT64CONST(500000)	/* an answer is not asked for
-												 * again */
+#define MAX_LOOKUPS			(2 * QDB_MAX_MEMBERS)
+#define FRESH_US			INT64CONST(500000)	/* minimum time between
+												 * lookups of a name */
 #define STORE_US			INT64CONST(5000000)
 
-typedef struct Question
+typedef struct Lookup
 {
 	char		host[QDB_HOST_SIZE];	/* empty: unused */
-	bool		asked;			/* a thread is at it: the entry stays */
-	int			error;			/* of the last answer, EAI_...; 0 good */
+	bool		running;		/* a thread is using the entry */
+	int			error;			/* EAI_* code of the last lookup, or 0 */
 	int64		answered_us;	/* 0: never */
-	QdbAddresses found;			/* by the last one that was good */
-	uint32		failures;		/* of attempts to connect: chooses the address */
-	struct sockaddr_storage first;	/* of the list that failures refers to */
-} Question;
+	QdbAddresses found;			/* result of the last successful lookup */
+	uint32		failures;		/* failed connection attempts; selects the
+								 * address */
+	struct sockaddr_storage first;	/* first address of the list that
+									 * "failures" refers to */
+} Lookup;
 
-static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;	/* guards questions */
-static Question questions[MAX_QUESTIONS];
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;	/* guards lookups */
+static Lookup lookups[MAX_LOOKUPS];
 
 void
 qdb_set_port(struct sockaddr_storage *address, int port)
@@ -83,25 +86,25 @@ look_up(const char *host, int flags, QdbAddresses *found)
 }
 
 static void *
-ask(void *arg)
+lookup_thread(void *arg)
 {
-	Question   *question = arg;
+	Lookup	   *entry = arg;
 	QdbAddresses found;
-	int			error = look_up(question->host, 0, &found);
+	int			error = look_up(entry->host, 0, &found);
 
 	pthread_mutex_lock(&mutex);
-	question->error = error;
-	question->answered_us = qdb_now_us();
+	entry->error = error;
+	entry->answered_us = qdb_now_us();
 	if (error == 0)
-		question->found = found;
-	question->asked = false;
+		entry->found = found;
+	entry->running = false;
 	pthread_mutex_unlock(&mutex);
 	return NULL;
 }
 
-/* Under the mutex. */
+/* The caller holds the mutex. */
 static void
-start_asking(Question *question)
+start_lookup(Lookup *entry)
 {
 	pthread_t	thread;
 	pthread_attr_t detached;
@@ -109,32 +112,35 @@ start_asking(Question *question)
 	sigset_t	before;
 
 	sigfillset(&all);
-	question->asked = true;
+	entry->running = true;
 	pthread_attr_init(&detached);
 	pthread_attr_setdetachstate(&detached, PTHREAD_CREATE_DETACHED);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
-	if (pthread_create(&thread, &detached, ask, question) != 0)
+	if (pthread_create(&thread, &detached, lookup_thread, entry) != 0)
 	{
-		question->asked = false;
-		question->error = EAI_MEMORY;
-		question->answered_us = qdb_now_us();
+		entry->running = false;
+		entry->error = EAI_MEMORY;
+		entry->answered_us = qdb_now_us();
 	}
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	pthread_attr_destroy(&detached);
 }
 
-/* The entry of a host, if need be that which was answered longest ago; NULL: all are being asked for. */
-static Question *
+/*
+ * Returns the entry for a host, recycling the oldest one if necessary, or NULL
+ * if all entries are busy.
+ */
+static Lookup *
 entry_of(const char *host)
 {
-	Question   *spare = NULL;
+	Lookup	   *spare = NULL;
 
-	for (int i = 0; i < MAX_QUESTIONS; i++)
+	for (int i = 0; i < MAX_LOOKUPS; i++)
 	{
-		if (strcmp(questions[i].host, host) == 0)
-			return &questions[i];
-		if (!questions[i].asked && (spare == NULL || questions[i].answered_us < spare->answered_us))
-			spare = &questions[i];
+		if (strcmp(lookups[i].host, host) == 0)
+			return &lookups[i];
+		if (!lookups[i].running && (spare == NULL || lookups[i].answered_us < spare->answered_us))
+			spare = &lookups[i];
 	}
 	if (spare != NULL)
 	{
@@ -150,7 +156,7 @@ same_address(const struct sockaddr_storage *a, const struct sockaddr_storage *b)
 	return memcmp(a, b, sizeof(*a)) == 0;
 }
 
-/* Adds an address that is not among them yet. */
+/* Adds an address unless it is already in the list. */
 static void
 add_address(QdbAddresses *addresses, const struct sockaddr_storage *address)
 {
@@ -164,7 +170,7 @@ add_address(QdbAddresses *addresses, const struct sockaddr_storage *address)
 	addresses->list[addresses->n++] = *address;
 }
 
-/* IPv4 first: "localhost" listens on both, a peer's name may not. */
+/* Prefer IPv4: "localhost" listens on both families, but a peer might not. */
 static void
 add_answer(QdbAddresses *addresses, const QdbAddresses *answer)
 {
@@ -177,7 +183,7 @@ add_answer(QdbAddresses *addresses, const QdbAddresses *answer)
 		add_address(addresses, &answer->list[i]);
 }
 
-/* Under state_lock; NULL: no member has gone by this name. */
+/* Returns NULL if no member has used this name.  The caller holds state_lock. */
 static QdbKnownHost *
 known_host(const char *host)
 {
@@ -192,32 +198,32 @@ known_host(const char *host)
 QdbLookup
 qdb_find_host(const char *host, int patience_ms, QdbAddresses *found, const char **why)
 {
-	Question	copy = {.error = EAI_AGAIN};
-	Question   *question;
+	Lookup		copy = {.error = EAI_AGAIN};
+	Lookup	   *entry;
 	const QdbKnownHost *known;
 	QdbKnownHost seen = {0};
 
 	if (look_up(host, AI_NUMERICHOST, found) == 0)
 		return QDB_LOOKUP_KNOWN;
 	pthread_mutex_lock(&mutex);
-	question = entry_of(host);
-	if (question != NULL && !question->asked &&
-		(question->answered_us == 0 || qdb_now_us() - question->answered_us > FRESH_US))
+	entry = entry_of(host);
+	if (entry != NULL && !entry->running &&
+		(entry->answered_us == 0 || qdb_now_us() - entry->answered_us > FRESH_US))
 	{
-		start_asking(question);
-		for (int i = 0; i < patience_ms && question->asked; i++)
+		start_lookup(entry);
+		for (int i = 0; i < patience_ms && entry->running; i++)
 		{
 			pthread_mutex_unlock(&mutex);
 			pg_usleep(1000);
 			pthread_mutex_lock(&mutex);
 		}
 	}
-	if (question != NULL)
-		copy = *question;
+	if (entry != NULL)
+		copy = *entry;
 	pthread_mutex_unlock(&mutex);
 
 	found->n = 0;
-	if (qdb_shared != NULL)		/* the router has none */
+	if (qdb_shared != NULL)		/* the router is not attached to it */
 	{
 		LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 		known = known_host(host);
@@ -227,9 +233,9 @@ qdb_find_host(const char *host, int patience_ms, QdbAddresses *found, const char
 	}
 
 	/*
-	 * A name server may go on giving an old address, so the one at which the
-	 * member was reached comes first, unless it has called from another
-	 * since.
+	 * A name server can keep returning an old address.  So the address at
+	 * which the member was last reached comes first, unless the member has
+	 * since connected from a different one.
 	 */
 	if (seen.came_from.ss_family == 0 || same_address(&seen.came_from, &seen.reached))
 		add_address(found, &seen.reached);
@@ -238,7 +244,7 @@ qdb_find_host(const char *host, int patience_ms, QdbAddresses *found, const char
 	add_address(found, &seen.reached);
 	if (found->n > 0)
 		return QDB_LOOKUP_KNOWN;
-	if (copy.asked && copy.answered_us == 0)
+	if (copy.running && copy.answered_us == 0)
 		return QDB_LOOKUP_WAITS;
 	*why = gai_strerror(copy.error);
 	return QDB_LOOKUP_FAILED;
@@ -254,14 +260,14 @@ qdb_next_address(const char *host, struct sockaddr_storage *address, const char 
 	if (lookup != QDB_LOOKUP_KNOWN)
 		return lookup;
 	pthread_mutex_lock(&mutex);
-	for (int i = 0; i < MAX_QUESTIONS; i++)
+	for (int i = 0; i < MAX_LOOKUPS; i++)
 	{
-		if (strcmp(questions[i].host, host) != 0)
+		if (strcmp(lookups[i].host, host) != 0)
 			continue;
-		if (!same_address(&questions[i].first, &found.list[0]))
-			questions[i].failures = 0;
-		questions[i].first = found.list[0];
-		failures = questions[i].failures;
+		if (!same_address(&lookups[i].first, &found.list[0]))
+			lookups[i].failures = 0;
+		lookups[i].first = found.list[0];
+		failures = lookups[i].failures;
 	}
 	pthread_mutex_unlock(&mutex);
 	*address = found.list[failures % found.n];
@@ -272,19 +278,22 @@ void
 qdb_address_failed(const char *host)
 {
 	pthread_mutex_lock(&mutex);
-	for (int i = 0; i < MAX_QUESTIONS; i++)
+	for (int i = 0; i < MAX_LOOKUPS; i++)
 	{
-		if (strcmp(questions[i].host, host) == 0)
-			questions[i].failures++;
+		if (strcmp(lookups[i].host, host) == 0)
+			lookups[i].failures++;
 	}
 	pthread_mutex_unlock(&mutex);
 }
 
-/* ---- what all processes of the server know ---- */
+/* ---- addresses shared by all processes of the server ---- */
 
-/* Under state_lock: the entry of a host, if need be that which was noted longest ago. */
+/*
+ * Returns the entry for a host, recycling the oldest one if necessary.  The
+ * caller holds state_lock.
+ */
 static QdbKnownHost *
-place_for(const char *host)
+known_host_entry(const char *host)
 {
 	QdbKnownHost *place = known_host(host);
 
@@ -315,7 +324,7 @@ qdb_note_host(const char *host, const struct sockaddr_storage *address, bool rea
 		return;
 	qdb_set_port(&plain, 0);
 	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
-	known = place_for(host);
+	known = known_host_entry(host);
 	known->noted_us = qdb_now_us();
 	noted = reached ? &known->reached : &known->came_from;
 	if (!same_address(noted, &plain))
@@ -325,15 +334,18 @@ qdb_note_host(const char *host, const struct sockaddr_storage *address, bool rea
 	}
 
 	/*
-	 * Where it came from need not be where it listens: only a guess until it
-	 * is reached.
+	 * The source address of a connection need not be one that the member
+	 * listens on, so it is only a guess until the member is reached.
 	 */
 	if (reached)
 		memset(&known->came_from, 0, sizeof(known->came_from));
 	LWLockRelease(qdb_shared->state_lock);
 }
 
-/* A line each: address, blank, host.  What cannot be read is left out: the name is looked up then. */
+/*
+ * Each line has an address, a space and a host name.  Invalid lines are
+ * skipped, and those names are resolved normally.
+ */
 void
 qdb_hosts_load(void)
 {
@@ -352,7 +364,7 @@ qdb_hosts_load(void)
 		*host++ = '\0';
 		if (look_up(line, AI_NUMERICHOST, &found) != 0)
 			continue;
-		known = place_for(host);
+		known = known_host_entry(host);
 		if (known->reached.ss_family == 0)
 			known->reached = found.list[0];
 		else
@@ -393,8 +405,8 @@ qdb_hosts_tick(void)
 	LWLockRelease(qdb_shared->state_lock);
 
 	/*
-	 * Logged where it fails; without the file names have to be looked up
-	 * after a restart.
+	 * A failure is logged.  Without the file, names must be resolved after a
+	 * restart.
 	 */
 	(void) qdb_write_file(HOSTS_FILE, text.data, text.len);
 }

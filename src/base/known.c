@@ -1,9 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * known.c
- *		The cluster as this node last knew it.
+ *		The last known cluster state, shown while no current one is available.
  *
- * Process: coordinator stores it, whoever shows the cluster reads it.
+ * The coordinator writes it, and any process that reports the cluster status
+ * reads it.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,7 +19,10 @@
 #define KNOWN_FILE		QDB_DIR "/known"
 #define STORE_US		INT64CONST(5000000)
 
-/* Not synced: nobody lacks it but who looks, and the coordinator has no time for a disk. */
+/*
+ * The file is not fsynced, because it is for display only and the coordinator
+ * must not wait for the disk.
+ */
 static bool
 replace_file(const void *data, size_t length)
 {
@@ -30,7 +34,7 @@ replace_file(const void *data, size_t length)
 	return ok && rename(KNOWN_FILE ".tmp", KNOWN_FILE) == 0;
 }
 
-/* Without what is nobody's business but the cluster's. */
+/* Removes the tokens and the webhook configuration. */
 static void
 drop_secrets(QdbState *state)
 {
@@ -38,7 +42,7 @@ drop_secrets(QdbState *state)
 	memset(state->api_tokens, 0, sizeof(state->api_tokens));
 	memset(state->settings.webhooks, 0, sizeof(state->settings.webhooks));
 	memset(state->settings.webhook_secret, 0, sizeof(state->settings.webhook_secret));
-	/* Who is primary is what nobody knows then. */
+	/* When this copy is shown, the primary is unknown. */
 	state->seat_released = true;
 }
 
@@ -57,8 +61,8 @@ qdb_store_known(const QdbState *state)
 		return;
 
 	/*
-	 * Who the members are is not put off: the cluster may be switched off
-	 * next.
+	 * Store a membership change immediately, since the cluster may be shut
+	 * down next.
 	 */
 	if (now < next_us && state->membership == membership)
 		return;

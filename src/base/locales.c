@@ -1,18 +1,20 @@
 /*-------------------------------------------------------------------------
  *
  * locales.c
- *		Locales that databases need and this machine lacks.
+ *		Build locales that a database needs and this machine lacks.
  *
- * A database can be created with a locale that only the primary's machine has.  After a failover
- * nobody could open it.  So a member makes the locale for itself, as it makes the folder of a
- * tablespace, where the machine has its source: Debian's package "locales" has them all, and
- * compiles few.
+ * A database can be created with a locale that is installed only on the
+ * primary's machine, and could then not be opened after a failover.  A member
+ * therefore builds the locale itself, just as it creates tablespace
+ * directories, provided that the machine has the locale's source.  Debian's
+ * "locales" package ships all sources but compiles few.
  *
- * The C library looks into LOCPATH for it, and then no longer into its archive of all other locales:
- * these are made again, too, before the folder counts.  The variable is set in each process right after
- * the postmaster has forked it, since a database is opened before any hook of ours is called.
+ * The C library finds the locale through LOCPATH, but then ignores its locale
+ * archive, so the archived locales are also rebuilt before the directory is
+ * used.  The variable is set in each process right after the postmaster forks
+ * it, because a database is opened before any of our hooks runs.
  *
- * Process: quantadb databases; all.
+ * The "quantadb databases" worker builds locales, and all processes use them.
  *
  *-------------------------------------------------------------------------
  */
@@ -33,25 +35,26 @@
 #include "miscadmin.h"
 #include "storage/fd.h"
 
-#define FOLDER			QDB_DIR "/locales"
-#define READY			FOLDER "/ready"
-#define MAKING			FOLDER "/making"
+#define LOCALE_DIR			QDB_DIR "/locales"
+#define READY_FILE			LOCALE_DIR "/ready"
+#define BUILDING_FILE			LOCALE_DIR "/making"
 #define NAME_MAX_BYTES	64
-#define PATIENCE_S		30
+#define BUILD_TIMEOUT_S		30
 #define NAME_CHARS		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.@-"
 
-/* What LOCPATH was before; NULL: not set. */
-static char *given = NULL;
+/* NULL if LOCPATH was not set. */
+static char *original_locpath = NULL;
 
-/* Plain calls only: it also runs right after a fork. */
+/* Also runs right after fork(), so it must use only libc. */
 static void
-use_folder(void)
+set_locpath(void)
 {
 	char		path[2 * MAXPGPATH];
 
-	if (access(READY, F_OK) != 0)
+	if (access(READY_FILE, F_OK) != 0)
 		return;
-	snprintf(path, sizeof(path), "%s/" FOLDER "%s%s", DataDir, given != NULL ? ":" : "", given != NULL ? given : "");
+	snprintf(path, sizeof(path), "%s/" LOCALE_DIR "%s%s", DataDir,
+			 original_locpath != NULL ? ":" : "", original_locpath != NULL ? original_locpath : "");
 	setenv("LOCPATH", path, 1);
 }
 
@@ -60,30 +63,30 @@ qdb_install_locales(void)
 {
 	const char *path = getenv("LOCPATH");
 
-	given = path != NULL && *path != '\0' ? strdup(path) : NULL;
-	(void) pthread_atfork(NULL, NULL, use_folder);
+	original_locpath = path != NULL && *path != '\0' ? strdup(path) : NULL;
+	(void) pthread_atfork(NULL, NULL, set_locpath);
 }
 
-/* An old mark is what a process has left that was killed. */
+/* An old marker file was left behind by a process that was killed. */
 static bool
-is_making(void)
+is_building(void)
 {
 	struct stat st;
 
-	return stat(MAKING, &st) == 0 && time(NULL) - st.st_mtime < PATIENCE_S;
+	return stat(BUILDING_FILE, &st) == 0 && time(NULL) - st.st_mtime < BUILD_TIMEOUT_S;
 }
 
 void
 qdb_await_locales(void)
 {
-	if (!is_making())
+	if (!is_building())
 		return;
-	while (is_making())
+	while (is_building())
 	{
 		CHECK_FOR_INTERRUPTS();
 		pg_usleep(50 * 1000);
 	}
-	use_folder();
+	set_locpath();
 }
 
 bool
@@ -96,14 +99,17 @@ qdb_lacks_locale(const char *name)
 	return locale == (locale_t) 0;
 }
 
-/* "de_DE.UTF-8@euro" has the source "de_DE@euro" and the character set "UTF-8"; false: it cannot be made. */
+/*
+ * Splits "de_DE.UTF-8@euro" into the source "de_DE@euro" and the character set
+ * "UTF-8".  Returns false if the name cannot be built.
+ */
 static bool
 split_name(const char *name, char *source, char *charset)
 {
 	const char *dot = strchr(name, '.');
 	size_t		length = dot != NULL ? strcspn(dot + 1, "@") : 0;
 
-	/* Who may create a database chooses the name. */
+	/* The name is untrusted: any user with CREATEDB can choose it. */
 	if (dot == NULL || length == 0 || strlen(name) >= NAME_MAX_BYTES ||
 		strspn(name, NAME_CHARS) != strlen(name) || strspn(name, ".-@") != 0)
 		return false;
@@ -114,9 +120,9 @@ split_name(const char *name, char *source, char *charset)
 	return true;
 }
 
-/* The C library's own program, without a shell; true: it has written all of it. */
+/* Runs localedef without a shell.  Returns true on success. */
 static bool
-run_localedef(const char *source, const char *charset, const char *folder)
+run_localedef(const char *source, const char *charset, const char *directory)
 {
 	int			status = 0;
 	pid_t		pid = fork();
@@ -128,7 +134,7 @@ run_localedef(const char *source, const char *charset, const char *folder)
 		(void) dup2(null, STDOUT_FILENO);
 		(void) dup2(null, STDERR_FILENO);
 		unsetenv("LOCPATH");
-		execlp("localedef", "localedef", "--no-archive", "-i", source, "-f", charset, folder, (char *) NULL);
+		execlp("localedef", "localedef", "--no-archive", "-i", source, "-f", charset, directory, (char *) NULL);
 		_exit(127);
 	}
 	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
@@ -144,8 +150,8 @@ make_locale(const char *name, const char *known_charset)
 	char		path[MAXPGPATH];
 	char		temp[MAXPGPATH];
 
-	snprintf(path, sizeof(path), FOLDER "/%s", name);
-	snprintf(temp, sizeof(temp), "./" FOLDER "/new");
+	snprintf(path, sizeof(path), LOCALE_DIR "/%s", name);
+	snprintf(temp, sizeof(temp), "./" LOCALE_DIR "/new");
 	if (known_charset != NULL && strchr(name, '.') == NULL)
 		strlcpy(source, name, sizeof(source));
 	else if (!split_name(name, source, charset))
@@ -168,7 +174,7 @@ archived_charset(const char *name)
 
 	unsetenv("LOCPATH");
 	locale = newlocale(LC_CTYPE_MASK, name, (locale_t) 0);
-	use_folder();
+	set_locpath();
 	if (locale != (locale_t) 0)
 	{
 		charset = pstrdup(nl_langinfo_l(CODESET, locale));
@@ -177,7 +183,7 @@ archived_charset(const char *name)
 	return charset;
 }
 
-/* What the C library would no longer find. */
+/* Rebuilds the archived locales, which LOCPATH would hide. */
 static bool
 copy_archive(void)
 {
@@ -185,8 +191,8 @@ copy_archive(void)
 	bool		ok = true;
 	FILE	   *list;
 
-	if (given != NULL)
-		return true;			/* it does not look there now either */
+	if (original_locpath != NULL)
+		return true;			/* the archive is already hidden */
 	list = OpenPipeStream("localedef --list-archive 2>/dev/null", "r");
 	if (list == NULL)
 		return false;
@@ -215,21 +221,21 @@ qdb_make_locale(const char *name)
 {
 	bool		ok;
 
-	if (mkdir(FOLDER, pg_dir_create_mode) != 0 && errno != EEXIST)
+	if (mkdir(LOCALE_DIR, pg_dir_create_mode) != 0 && errno != EEXIST)
 		return false;
-	ok = touch(MAKING) && make_locale(name, NULL) && copy_archive() && touch(READY);
-	(void) unlink(MAKING);
+	ok = touch(BUILDING_FILE) && make_locale(name, NULL) && copy_archive() && touch(READY_FILE);
+	(void) unlink(BUILDING_FILE);
 	if (ok)
 		ereport(LOG,
-				(errmsg("[cluster] built locale \"%s\", which a database needs but is not installed on this machine", name),
+				(errmsg("[cluster] Made the locale \"%s\", which a database needs but is not installed on this machine", name),
 				 errhint("Install the locale in the operating system, for example with locale-gen.")));
-	use_folder();
+	set_locpath();
 	return ok;
 }
 
 void
 qdb_refresh_locales(void)
 {
-	if (access(READY, F_OK) == 0)
+	if (access(READY_FILE, F_OK) == 0)
 		(void) copy_archive();
 }

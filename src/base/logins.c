@@ -1,10 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * logins.c
- *		Check the clients that are logged in here against another member's pg_hba.conf.
+ *		Check the clients logged in to this server against another member's
+ *		pg_hba.conf.
  *
- * The answer is "refused" only if that is certain.  A rule that depends on TLS, groups, regular
- * expressions or host names may or may not match, and counts in favor of the client.
+ * A client is reported as refused only if that is certain.  A rule that
+ * depends on TLS, groups, regular expressions or host names may or may not
+ * match, and is resolved in the client's favor.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,7 +20,10 @@
 #include "storage/procarray.h"
 #include "storage/shmem.h"
 
-/* One for each PGPROC of a backend; current while that has this pid.  Under state_lock. */
+/*
+ * One entry per backend PGPROC, valid while the PGPROC has this pid.
+ * Protected by state_lock.
+ */
 typedef struct Login
 {
 	pid_t		pid;
@@ -53,7 +58,7 @@ qdb_logins_startup(void)
 		memset(logins, 0, qdb_logins_size());
 }
 
-/* A client of a Unix socket cannot follow the primary to another machine. */
+/* Unix-socket clients are ignored, since they cannot follow the primary to another machine. */
 void
 qdb_note_login(const Port *port)
 {
@@ -122,7 +127,7 @@ match_address(char *text, const Login *login)
 	return MATCH_YES;
 }
 
-/* The rule is cut into its fields. */
+/* Modifies the rule by splitting it into fields. */
 static Match
 match_rule(char *rule, const Login *login, bool *rejects)
 {
@@ -146,7 +151,7 @@ match_rule(char *rule, const Login *login, bool *rejects)
 	return least;
 }
 
-/* rules: the lines of a configuration from its first rule on. */
+/* "rules" points to the first rule line of a configuration. */
 static bool
 is_refused(const char *rules, const Login *login)
 {

@@ -1,9 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * own_config.c
- *		Describe this member's configuration for comparison with the others'.
+ *		Describe this member's configuration for comparison with other members.
  *
- * Process: coordinator, which has no session, so the values are those of the server.
+ * This runs in the coordinator, which has no session, so the values are the
+ * server-wide ones.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,10 +16,10 @@
 #include "server/hba.h"
 #include "server/settings.h"
 
-/* Of a rule: type, databases, users, address, and the mask or the method, and the method. */
+/* Fields kept of a rule: type, databases, users, address, optional mask, and method. */
 #define RULE_FIELDS		6
 
-/* Names, addresses, paths, sizes of memory, and what a member raises by itself. */
+/* Names, addresses, paths, memory sizes, and limits that a member raises automatically. */
 static const char expected_to_differ[] =
 "bonjour* cluster_name effective_cache_size event_source krb_server_keyfile listen_addresses log_directory "
 "log_filename max_replication_slots max_wal_senders port ssl_ca_file ssl_cert_file ssl_crl_* ssl_dh_params_file "
@@ -46,7 +47,7 @@ digest_of(const char *text)
 	return hash_bytes((const unsigned char *) text, (int) strlen(text));
 }
 
-/* A long value is cut, and ends with a digest of all of it. */
+/* A long value is truncated and followed by a digest of the full value. */
 static void
 put_item(StringInfo config, const char *name, bool pending_restart, const char *value)
 {

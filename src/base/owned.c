@@ -1,11 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * owned.c
- *		The settings of PostgreSQL that a member owns.
+ *		PostgreSQL settings that a member overrides.
  *
- * One table serves the start of a member, the adoption of a running server, the refusal of
- * ALTER SYSTEM, and leaving.  The values have the source OVERRIDE, so neither a reload nor
- * the command line changes them, and no configuration file contains them.
+ * One table is used for starting a member, adopting a running server, refusing
+ * ALTER SYSTEM, and leaving.  The values have the source OVERRIDE, so neither
+ * a reload nor the command line changes them, and no configuration file
+ * contains them.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,38 +19,42 @@
 #include "server/settings.h"
 #include "utils/memutils.h"
 
-/* How soon recovery looks for WAL again.  Subscriptions keep wal_retrieve_retry_interval. */
+/*
+ * Interval at which recovery retries reading WAL.  Subscriptions keep using
+ * wal_retrieve_retry_interval.
+ */
 #define RECOVERY_RETRY_MS	100
 
 #define KEEP_WAL			"1GB"
 
-/* value NULL: refused in ALTER SYSTEM, not overridden. */
+/* A setting with a NULL value is refused in ALTER SYSTEM but not overridden. */
 static const QdbServerSetting owned_settings[] = {
-	{"primary_conninfo", "quantadb=member"},	/* where to is in shared
-												 * memory */
+	{"primary_conninfo", "quantadb=member"},	/* the real target is in
+												 * shared memory */
 	{"primary_slot_name", ""},
 	{"restore_command", ""},	/* I2: no WAL past our stream */
 	{"recovery_end_command", ""},
 	{"promote_trigger_file", "",.until = 15},
 	{"sync_replication_slots", "off",.since = 17},	/* connects with
 													 * primary_conninfo */
-	{"synchronized_standby_slots", "",.since = 17}, /* ours is never held: who
-													 * waited for it would
-													 * wait for ever */
-	{"idle_replication_slot_timeout", "0",.since = 18}, /* ours is never held */
+	{"synchronized_standby_slots", "",.since = 17}, /* our slot is never
+													 * acquired, so a wait for
+													 * it would not end */
+	{"idle_replication_slot_timeout", "0",.since = 18}, /* our slot is never
+														 * acquired */
 	{"recovery_target", ""},	/* see override_setting for all five */
 	{"recovery_target_lsn", ""},
 	{"recovery_target_name", ""},
 	{"recovery_target_time", ""},
 	{"recovery_target_xid", ""},
-	{"archive_library", NULL},	/* ours comes first, see wal/archive.c */
+	{"archive_library", NULL},	/* our module wraps it, see wal/archive.c */
 	{"recovery_target_action", NULL},
 	{"recovery_target_inclusive", NULL},
 	{"recovery_target_timeline", "latest"},
 	{"synchronous_standby_names", QDB_SYNC_STANDBY_NAMES},
 	{"restart_after_crash", "on"},
 	{"wal_log_hints", "on"},
-	{"fsync", "on"},			/* I3: an ack says that it is on the disk */
+	{"fsync", "on"},			/* I3: acknowledged WAL must be on disk */
 	{"full_page_writes", "on"},
 	{"hot_standby", "on"},
 	{"recovery_init_sync_method", "syncfs"},
@@ -58,7 +63,7 @@ static const QdbServerSetting owned_settings[] = {
 	{"wal_receiver_status_interval", "1s"},
 };
 
-/* What this process had before; value NULL: the setting was not overridden. */
+/* This process's original values.  value is NULL if the setting was not overridden. */
 static struct
 {
 	char	   *value;
@@ -68,8 +73,9 @@ static struct
 static int	configured_retry_ms = 0;
 
 /*
- * To empty one recovery target while another one is set is an error in PostgreSQL, and only one
- * can be set, so one that is empty already is left alone.
+ * PostgreSQL allows only one recovery target, and throws an error if one is
+ * cleared while another is set.  So a target that is already empty is left
+ * alone.
  */
 static void
 override_setting(int i)
@@ -93,7 +99,7 @@ restore_retry_interval(XactEvent event, void *arg)
 }
 
 static void
-hasten_recovery(void)
+shorten_recovery_retry(void)
 {
 	if (configured_retry_ms == 0)
 	{
@@ -114,7 +120,10 @@ qdb_own_reloadable_settings(void)
 			override_setting(i);
 	}
 
-	/* For nodes that are no members yet, unless it is configured. */
+	/*
+	 * Retain WAL for nodes that have not joined yet, unless the user has
+	 * configured it.
+	 */
 	if (wal_keep_size_mb == 0)
 		SetConfigOption("wal_keep_size", KEEP_WAL, PGC_POSTMASTER, PGC_S_DYNAMIC_DEFAULT);
 }
@@ -139,7 +148,7 @@ qdb_own_settings(void)
 		if (owned_settings[i].value != NULL && qdb_server_has(&owned_settings[i]))
 			override_setting(i);
 	}
-	hasten_recovery();
+	shorten_recovery_retry();
 
 	/*
 	 * Only the primary archives (core/archive.h).  With "always" a replica

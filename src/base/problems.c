@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * problems.c
- *		Note and find what is wrong with this server's part in a cluster.
+ *		Track problems that keep a running server from working as a member.
  *
  *-------------------------------------------------------------------------
  */
@@ -11,8 +11,8 @@
 
 #include "base/problems.h"
 
-/* Workers start after the server, and again a second after they died. */
-#define PATIENCE_MS		10000
+/* Workers start after the server, and restart a second after a failure. */
+#define STARTUP_GRACE_MS		10000
 
 void
 qdb_note_problem(QdbPart part, const char *why)
@@ -22,7 +22,7 @@ qdb_note_problem(QdbPart part, const char *why)
 	SpinLockRelease(&qdb_shared->mutex);
 }
 
-/* The server logs that there was no room for one, and runs on. */
+/* If no worker slot is free, the server only logs that and keeps running. */
 const char *
 qdb_missing_worker(void)
 {
@@ -46,7 +46,7 @@ qdb_find_problem(char *why)
 	const char *worker = qdb_missing_worker();
 
 	why[0] = '\0';
-	if (worker != NULL && TimestampDifferenceExceeds(PgStartTime, GetCurrentTimestamp(), PATIENCE_MS))
+	if (worker != NULL && TimestampDifferenceExceeds(PgStartTime, GetCurrentTimestamp(), STARTUP_GRACE_MS))
 	{
 		snprintf(why, QDB_REASON_SIZE, "background worker \"%s\" is not running; check max_worker_processes", worker);
 		return true;

@@ -28,9 +28,9 @@ qdb_wal_reaches_back_to(XLogRecPtr lsn)
 	XLogSegNo	first = lsn / wal_segment_size + 1;
 	DIR		   *dir = AllocateDir(XLOGDIR);
 	struct dirent *entry;
-	Size		room = 256;
+	Size		capacity = 256;
 	Size		n = 0;
-	XLogSegNo  *segments = palloc(room * sizeof(XLogSegNo));
+	XLogSegNo  *segments = palloc(capacity * sizeof(XLogSegNo));
 
 	while ((entry = ReadDir(dir, XLOGDIR)) != NULL)
 	{
@@ -38,10 +38,10 @@ qdb_wal_reaches_back_to(XLogRecPtr lsn)
 
 		if (!IsXLogFileName(entry->d_name))
 			continue;
-		if (n == room)
+		if (n == capacity)
 		{
-			room *= 2;
-			segments = repalloc(segments, room * sizeof(XLogSegNo));
+			capacity *= 2;
+			segments = repalloc(segments, capacity * sizeof(XLogSegNo));
 		}
 		XLogFromFileName(entry->d_name, &timeline, &segments[n++], wal_segment_size);
 	}
