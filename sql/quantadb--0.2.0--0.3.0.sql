@@ -9,3 +9,194 @@ CREATE VIEW quantadb_differences AS SELECT * FROM quantadb_get_differences();
 REVOKE ALL ON FUNCTION quantadb_get_differences() FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_get_differences() TO pg_monitor;
 GRANT SELECT ON quantadb_differences TO pg_monitor;
+
+-- Descriptions of all objects.
+
+COMMENT ON FUNCTION quantadb_init(text) IS
+	'create a cluster with this server as its first member and primary; returns the cluster ID';
+COMMENT ON FUNCTION quantadb_join_token(text, interval) IS
+	'create a single-use token with which a server can join as a voter, replica or witness';
+COMMENT ON FUNCTION quantadb_revoke_join_token(text) IS 'revoke a join token, given its ID or its full text';
+COMMENT ON FUNCTION quantadb_join(text, text, bool) IS
+	'join the cluster of the given member; except for a witness, this replaces the server''s data unless it is already a standby of that cluster';
+COMMENT ON FUNCTION quantadb_leave() IS
+	'turn the last member, or a removed member, into an ordinary server; closes all connections';
+COMMENT ON FUNCTION quantadb_promote(text, bool) IS
+	'switch over to the given node, by default this one, and return the new epoch; force can lose committed transactions';
+COMMENT ON FUNCTION quantadb_set_role(text, text) IS 'make a member a voter or a non-voting replica';
+COMMENT ON FUNCTION quantadb_remove(text) IS 'remove a member from the cluster, even if it is unreachable';
+COMMENT ON FUNCTION quantadb_recover(text) IS
+	'create a new cluster from this node after the permanent loss of a majority, and return its ID; can lose committed transactions';
+COMMENT ON FUNCTION quantadb_pause() IS 'disable automatic failover for the whole cluster';
+COMMENT ON FUNCTION quantadb_resume() IS 'enable automatic failover for the whole cluster';
+COMMENT ON FUNCTION quantadb_set(text, text) IS
+	'change a cluster setting on all members; see quantadb_settings';
+COMMENT ON FUNCTION quantadb_api_token(text, interval) IS
+	'create a bearer token for the HTTP API with the role monitor or admin; the token is shown only once';
+COMMENT ON FUNCTION quantadb_revoke_api_token(text) IS
+	'revoke an HTTP API token, given its ID or its full text';
+COMMENT ON FUNCTION quantadb_rotate_certificates() IS
+	'make every member replace its private key and certificate';
+COMMENT ON FUNCTION quantadb_last_commit_lsn() IS
+	'WAL position of this session''s last commit, or the flush position if there was none; on a standby, the replay position';
+COMMENT ON FUNCTION quantadb_wait_for_lsn(pg_lsn, interval) IS
+	'wait until changes up to the given WAL position are visible on this node; returns false on timeout';
+COMMENT ON FUNCTION quantadb_status() IS 'status of this node and its cluster, as known to this node';
+COMMENT ON FUNCTION quantadb_rehearse(text) IS
+	'estimate the outcome, delay and data loss of a failover to the given node, without changing anything';
+COMMENT ON FUNCTION quantadb_slots_lost(text) IS
+	'names of the replication slots that would be lost if the given node became the primary; null if unknown';
+COMMENT ON FUNCTION quantadb_handler(internal) IS 'handler for the quantadb table access method';
+COMMENT ON FUNCTION quantadb_page_items(regclass, bigint) IS
+	'line pointers and row headers of a page of a table that uses the quantadb access method';
+COMMENT ON FUNCTION quantadb_page_transactions(regclass, bigint) IS
+	'transaction entries of a page of a table that uses the quantadb access method';
+COMMENT ON FUNCTION quantadb_check(regclass) IS
+	'check a table that uses the quantadb access method for corruption; returns one row per problem';
+
+COMMENT ON FUNCTION quantadb_get_nodes() IS 'rows of the view quantadb_nodes';
+COMMENT ON VIEW quantadb_nodes IS 'one row per cluster member, as known to this node';
+COMMENT ON COLUMN quantadb_nodes.name IS 'node name';
+COMMENT ON COLUMN quantadb_nodes.role IS
+	'voter, learner (catching up to become a voter), replica (non-voting) or witness';
+COMMENT ON COLUMN quantadb_nodes.state IS
+	'primary, replica (streaming), follower (not streaming), standby (resynchronizing), fenced (primary that is not accepting writes) or unknown (unreachable)';
+COMMENT ON COLUMN quantadb_nodes.host IS 'advertised host name or address';
+COMMENT ON COLUMN quantadb_nodes.sql_port IS
+	'PostgreSQL port; null if the server does not listen at the advertised host';
+COMMENT ON COLUMN quantadb_nodes.raft_port IS 'port for Raft and other control traffic';
+COMMENT ON COLUMN quantadb_nodes.replication_port IS 'port for WAL streaming and data copies';
+COMMENT ON COLUMN quantadb_nodes.http_port IS 'port of the HTTP API';
+COMMENT ON COLUMN quantadb_nodes.connected IS 'true if this node is connected to the member, or is the member';
+COMMENT ON COLUMN quantadb_nodes.last_seen IS
+	'time of the last message from the member; null if none has been received';
+COMMENT ON COLUMN quantadb_nodes.wal_end IS 'last known end of the member''s WAL';
+COMMENT ON COLUMN quantadb_nodes.lag_bytes IS 'bytes by which wal_end is behind that of the primary';
+COMMENT ON COLUMN quantadb_nodes.lag_ms IS
+	'replay lag in milliseconds; 0 for the primary, otherwise known only for members that stream from this node';
+COMMENT ON COLUMN quantadb_nodes.priority IS 'failover priority (quantadb.priority)';
+COMMENT ON COLUMN quantadb_nodes.eligible IS 'true if the member could become the primary';
+COMMENT ON COLUMN quantadb_nodes.why_not IS 'reason why the member could not become the primary';
+COMMENT ON COLUMN quantadb_nodes.resync IS
+	'current resynchronization step: clone, or scan, rewind or sync during a rewind; null if none';
+COMMENT ON COLUMN quantadb_nodes.resync_done IS 'bytes processed in the current resynchronization step';
+COMMENT ON COLUMN quantadb_nodes.resync_total IS
+	'total bytes of the current resynchronization step; null if unknown';
+COMMENT ON COLUMN quantadb_nodes.wal_kept_bytes IS
+	'bytes of WAL that this node retains for the member; in this node''s own row, for all members';
+COMMENT ON COLUMN quantadb_nodes.upstream IS 'name of the member from which the member streams WAL';
+
+COMMENT ON FUNCTION quantadb_get_replication() IS 'rows of the view quantadb_replication';
+COMMENT ON VIEW quantadb_replication IS 'one row per member to which this node streams, or has streamed, WAL';
+COMMENT ON COLUMN quantadb_replication.node IS 'name of the receiving member';
+COMMENT ON COLUMN quantadb_replication.state IS 'streaming or connecting';
+COMMENT ON COLUMN quantadb_replication.sent_lsn IS 'last WAL position sent to the member';
+COMMENT ON COLUMN quantadb_replication.write_lsn IS 'last WAL position written by the member';
+COMMENT ON COLUMN quantadb_replication.flush_lsn IS 'last WAL position flushed to disk by the member';
+COMMENT ON COLUMN quantadb_replication.apply_lsn IS 'last WAL position replayed by the member';
+COMMENT ON COLUMN quantadb_replication.lag_bytes IS
+	'bytes by which apply_lsn is behind the end of this node''s WAL';
+COMMENT ON COLUMN quantadb_replication.lag_ms IS 'replay lag in milliseconds';
+COMMENT ON COLUMN quantadb_replication.bytes_raw IS 'bytes of WAL sent, before compression';
+COMMENT ON COLUMN quantadb_replication.bytes_wire IS 'bytes sent, after compression';
+COMMENT ON COLUMN quantadb_replication.reconnects IS 'number of times the stream was reestablished';
+
+COMMENT ON FUNCTION quantadb_get_journal() IS 'rows of the view quantadb_journal';
+COMMENT ON VIEW quantadb_journal IS 'the last 128 cluster events, such as failovers and membership changes';
+COMMENT ON COLUMN quantadb_journal.number IS 'sequence number of the event';
+COMMENT ON COLUMN quantadb_journal.time IS 'time of the event';
+COMMENT ON COLUMN quantadb_journal.epoch IS
+	'epoch at the time of the event; the epoch increases with each election of a primary';
+COMMENT ON COLUMN quantadb_journal.event IS 'type of the event';
+COMMENT ON COLUMN quantadb_journal.node IS 'name of the node that the event concerns';
+COMMENT ON COLUMN quantadb_journal.reason IS 'cause or description of the event';
+
+COMMENT ON FUNCTION quantadb_get_lost_writes() IS 'rows of the view quantadb_lost_writes';
+COMMENT ON VIEW quantadb_lost_writes IS
+	'one row per range of diverged WAL that this node discarded in order to follow a new primary';
+COMMENT ON COLUMN quantadb_lost_writes.number IS 'sequence number of the entry on this node';
+COMMENT ON COLUMN quantadb_lost_writes.discarded IS 'time at which the WAL was discarded';
+COMMENT ON COLUMN quantadb_lost_writes.epoch IS 'epoch for which the WAL was discarded';
+COMMENT ON COLUMN quantadb_lost_writes.timeline IS 'timeline of the end of the discarded WAL';
+COMMENT ON COLUMN quantadb_lost_writes.start_lsn IS 'start of the discarded WAL';
+COMMENT ON COLUMN quantadb_lost_writes.end_lsn IS 'end of the discarded WAL';
+COMMENT ON COLUMN quantadb_lost_writes.transactions IS 'number of commit records in the discarded WAL';
+COMMENT ON COLUMN quantadb_lost_writes.first_commit IS
+	'time of the first discarded commit; null if there was none';
+COMMENT ON COLUMN quantadb_lost_writes.last_commit IS
+	'time of the last discarded commit; null if there was none';
+COMMENT ON COLUMN quantadb_lost_writes.relations IS
+	'discarded changes, as a list of database OID/relfilenode, operation and count';
+COMMENT ON COLUMN quantadb_lost_writes.saved_bytes IS
+	'bytes of WAL saved for inspection; 0 if the WAL exceeded quantadb.lost_wal_limit';
+COMMENT ON COLUMN quantadb_lost_writes.folder IS
+	'directory with the summary and the saved WAL, relative to the data directory';
+
+COMMENT ON FUNCTION quantadb_get_settings() IS 'rows of the view quantadb_settings';
+COMMENT ON VIEW quantadb_settings IS 'cluster-wide settings, which are changed with quantadb_set()';
+COMMENT ON COLUMN quantadb_settings.name IS 'name of the setting';
+COMMENT ON COLUMN quantadb_settings.value IS 'current value, with secrets and the paths of webhook URLs hidden';
+COMMENT ON COLUMN quantadb_settings.description IS 'description of the setting';
+
+COMMENT ON FUNCTION quantadb_get_api_tokens() IS 'rows of the view quantadb_api_tokens';
+COMMENT ON VIEW quantadb_api_tokens IS 'HTTP API tokens that have not expired or been revoked';
+COMMENT ON COLUMN quantadb_api_tokens.id IS 'token ID, for quantadb_revoke_api_token()';
+COMMENT ON COLUMN quantadb_api_tokens.role IS 'admin, or monitor for read-only access';
+COMMENT ON COLUMN quantadb_api_tokens.creator IS 'database role that created the token';
+COMMENT ON COLUMN quantadb_api_tokens.created IS 'time at which the token was created';
+COMMENT ON COLUMN quantadb_api_tokens.expires IS 'time at which the token expires';
+
+COMMENT ON FUNCTION quantadb_get_join_tokens() IS 'rows of the view quantadb_join_tokens';
+COMMENT ON VIEW quantadb_join_tokens IS 'join tokens that can still be used';
+COMMENT ON COLUMN quantadb_join_tokens.id IS 'token ID, for quantadb_revoke_join_token()';
+COMMENT ON COLUMN quantadb_join_tokens.role IS 'role of the joining server: voter, replica or witness';
+COMMENT ON COLUMN quantadb_join_tokens.expires IS 'time at which the token expires';
+
+COMMENT ON FUNCTION quantadb_get_slots() IS 'rows of the view quantadb_slots';
+COMMENT ON VIEW quantadb_slots IS
+	'one row per persistent user replication slot on this node, with the effect of a failover on it';
+COMMENT ON COLUMN quantadb_slots.name IS 'name of the slot';
+COMMENT ON COLUMN quantadb_slots.kind IS 'logical or physical';
+COMMENT ON COLUMN quantadb_slots.active IS 'true if the slot is in use';
+COMMENT ON COLUMN quantadb_slots.keeps_bytes IS
+	'bytes of WAL that the slot retains; null if it has no restart position';
+COMMENT ON COLUMN quantadb_slots.after_failover IS 'description of what a failover would do to the slot';
+COMMENT ON COLUMN quantadb_slots.repeats_bytes IS
+	'bytes of WAL whose changes a consumer could receive again after a failover; null on a standby, for a physical slot, and for a slot not yet replicated';
+
+COMMENT ON FUNCTION quantadb_get_router() IS 'rows of the view quantadb_router';
+COMMENT ON VIEW quantadb_router IS 'statistics of this node''s router; empty if the router is not running';
+COMMENT ON COLUMN quantadb_router.pid IS 'process ID of the router';
+COMMENT ON COLUMN quantadb_router.clients IS 'number of clients currently logged in';
+COMMENT ON COLUMN quantadb_router.waiting IS 'number of clients currently waiting for a server';
+COMMENT ON COLUMN quantadb_router.connections IS 'total number of connections accepted';
+COMMENT ON COLUMN quantadb_router.moved IS 'total number of times a session was moved to another backend';
+COMMENT ON COLUMN quantadb_router.resent IS 'total number of statements resent after a lost server connection';
+COMMENT ON COLUMN quantadb_router.recovered IS
+	'total number of commits confirmed after their response was lost';
+COMMENT ON COLUMN quantadb_router.ended IS
+	'total number of sessions terminated because they could not be moved';
+COMMENT ON COLUMN quantadb_router.listens IS 'true if the router is listening for connections';
+
+COMMENT ON FUNCTION quantadb_get_routed_sessions() IS 'rows of the view quantadb_routed_sessions';
+COMMENT ON VIEW quantadb_routed_sessions IS
+	'one row per session on this node that is connected through a router';
+COMMENT ON COLUMN quantadb_routed_sessions.pid IS 'process ID of the backend';
+COMMENT ON COLUMN quantadb_routed_sessions.router IS
+	'name of the member whose router the client is connected to';
+COMMENT ON COLUMN quantadb_routed_sessions.ssl IS
+	'true if the connection between the client and the router uses TLS';
+COMMENT ON COLUMN quantadb_routed_sessions.moved IS 'true if the session was moved here from another backend';
+
+COMMENT ON FUNCTION quantadb_get_differences() IS 'rows of the view quantadb_differences';
+COMMENT ON VIEW quantadb_differences IS
+	'settings and authentication files that differ between members, with one row per setting and member';
+COMMENT ON COLUMN quantadb_differences.setting IS 'name of the parameter, or pg_hba.conf or pg_ident.conf';
+COMMENT ON COLUMN quantadb_differences.node IS 'name of the member';
+COMMENT ON COLUMN quantadb_differences.value IS
+	'value on the member; for a file, the number of rules and a digest';
+COMMENT ON COLUMN quantadb_differences.pending_restart IS
+	'true if the member needs a restart to apply a changed value';
+
+COMMENT ON ACCESS METHOD quantadb IS
+	'table access method with dense row storage, whose WAL replay does not wait for readers';

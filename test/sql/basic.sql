@@ -13,6 +13,22 @@ FROM pg_class c
 WHERE c.relkind = 'v' AND c.relname ~ '^quantadb'
 ORDER BY c.relname COLLATE "C";
 
+-- every object and view column has a comment; the row types of views need none
+WITH member AS (
+    SELECT d.classid, d.objid
+    FROM pg_depend d JOIN pg_extension e ON e.oid = d.refobjid
+    WHERE d.refclassid = 'pg_extension'::regclass AND d.deptype = 'e' AND e.extname = 'quantadb'
+      AND NOT EXISTS (SELECT FROM pg_depend i WHERE (i.classid, i.objid, i.deptype) = (d.classid, d.objid, 'i'))
+), object AS (
+    SELECT classid, objid, 0 AS subid FROM member
+    UNION ALL
+    SELECT classid, objid, attnum
+    FROM member JOIN pg_attribute ON classid = 'pg_class'::regclass AND attrelid = objid AND attnum > 0
+)
+SELECT count(*) FILTER (WHERE subid = 0) > 0 AS has_objects, count(*) FILTER (WHERE subid > 0) > 0 AS has_columns,
+       string_agg(pg_describe_object(classid, objid, subid), ', ') FILTER (WHERE description IS NULL) AS without_comment
+FROM object LEFT JOIN pg_description ON (classoid, objoid, objsubid) = (classid, objid, subid);
+
 -- views are empty, the status says so
 SELECT * FROM quantadb_nodes;
 SELECT * FROM quantadb_replication;
