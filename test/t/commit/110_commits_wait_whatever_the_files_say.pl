@@ -22,7 +22,7 @@ sub start_with
 start_with("-c synchronous_standby_names='*'");
 my ($code, $out, $err) = $c->sql_try(1, "SELECT quantadb_init('test')");
 isnt($code, 0, 'no cluster where the command line says what commits wait for');
-like($err, qr/command line.*HINT: +Start the server without it/s, 'and it says so');
+like($err, qr/command line.*HINT: +Remove the parameter from the command line/s, 'and it says so');
 $c->stop(1);
 $c->start(1);
 $c->init(1);

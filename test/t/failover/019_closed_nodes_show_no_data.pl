@@ -22,7 +22,7 @@ $c->becomes(sub { $c->state_now(2) }, 'fenced', 'and not open');
 for my $query ('SELECT * FROM t', 'SELECT lo_get(77)', 'SELECT lo_get(n::oid) FROM generate_series(77, 77) n',
 	'SELECT lo_get(n::oid, 0, 1) FROM generate_series(77, 77) n', 'SELECT loread(lo_open(n::oid, 262144), 4) FROM generate_series(77, 77) n')
 {
-	like(($c->sql_try(2, $query))[2], qr/57P03.*not open yet/s, "$query is refused");
+	like(($c->sql_try(2, $query))[2], qr/57P03.*not yet accepting queries/s, "$query is refused");
 }
 kill 'CONT', $startup;
 $c->wait_for(sub { $c->state(2) eq 'primary' }, 60, 'n2 opens');

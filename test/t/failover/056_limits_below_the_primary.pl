@@ -28,7 +28,7 @@ my $p = $c->primary;
 my ($t, $o) = grep { $_ != $p } 1 .. 3;
 my ($code, undef, $err) = $c->ask_join(4, $p);
 isnt($code, 0, 'a server with fewer connections is not let in');
-like($err, qr/its max_connections is below the cluster's 50/, 'and told why');
+like($err, qr/its max_connections is below the cluster's required value of 50/, 'and told why');
 
 # A member whose coordinator stands still while the token is made has not heard of it.
 configure(4, "max_connections = 50\n");
@@ -64,7 +64,7 @@ $c->wait_complete;
 $c->sql($t, 'SELECT quantadb_promote()', timeout => 120);
 for my $i ($p, $o)
 {
-	$c->wait_for(sub { why_not($t, $i) =~ /^false its max_connections is below the cluster's 80/ }, 30, "n$i says why");
+	$c->wait_for(sub { why_not($t, $i) =~ /^false its max_connections is below the cluster's required value of 80/ }, 30, "n$i says why");
 	pass("n$i cannot be primary and says why");
 	$c->sql_becomes($i, "SELECT why_not FROM quantadb_status()", qr/max_connections/, 'on itself too');
 }

@@ -38,7 +38,7 @@ cmp_ok($json->{bytes_behind}, '>', 0, 'with the bytes');
 is(($c->http($p, '/cluster/rehearse'))[0], 400, 'a missing argument is refused');
 is(($c->http($p, '/cluster/rehearse?node=n9'))[0], 400, 'so is an unknown node');
 my (undef, undef, $err) = $c->sql_try($p, "SELECT * FROM quantadb_rehearse('n9')");
-like($err, qr/42704.*no node "n9"/s, 'in SQL with an SQLSTATE');
+like($err, qr/42704.*node "n9" does not exist/s, 'in SQL with an SQLSTATE');
 $c->kill_all($p);
 # It ends without having read what waits in its socket.
 kill 'TERM', @stopped;

@@ -85,7 +85,7 @@ is((call($r, 'PATCH', '/cluster/settings', $admin, '{"failover_timeout": "1ms"}'
 my $refused = ($c->sql_try($r, "SELECT quantadb_set('failover_timeout', '1ms')"))[2];
 like($refused, qr/22023.*$range/s, 'so does SQL');
 like(($c->sql_try($r, "SELECT quantadb_set('failower_timeout', '1s')"))[2], qr/22023.*unrecognized cluster setting "failower_timeout"/s, 'and that there is none');
-like(($c->sql_try($r, "SELECT quantadb_promote('')"))[2], qr/42704.*there is no node ""/s, 'no name is not this node');
+like(($c->sql_try($r, "SELECT quantadb_promote('')"))[2], qr/42704.*node "" does not exist/s, 'no name is not this node');
 my $urls = 'webhooks must be at most 4 distinct http:// or https:// URLs, separated by spaces';
 is((call($r, 'PATCH', '/cluster/settings', $admin, '{"webhooks": "ftp://x"}'))[1]{detail}, $urls, 'of a list of URLs too');
 # Every refusal has an SQLSTATE, a detail and a hint, on a member that is not the primary too.

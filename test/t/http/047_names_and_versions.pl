@@ -50,7 +50,7 @@ my $settings = QuantaCluster::slurp($conf);
 for my $bad ('a/b', 'x' x 100, "tab\there")
 {
 	put($conf, "$settings\nquantadb.node_name = '$bad'\n");
-	like(refused_start(), qr/FATAL: .*invalid value for parameter "quantadb.node_name".*\n.*DETAIL:.*node name has at most/,
+	like(refused_start(), qr/FATAL: .*invalid value for parameter "quantadb.node_name".*\n.*DETAIL:.*node name must be valid UTF-8 of at most/,
 		'a name that is none: ' . substr($bad, 0, 10));
 }
 put($conf, "$settings\nquantadb.node_name = 'another'\n");
@@ -68,7 +68,7 @@ my $good = QuantaCluster::slurp($identity);
 (my $other = $good) =~ s/^format=\d+/format=99/;
 $other =~ s/crc=[0-9a-f]{8}\n\z//;
 put($identity, $other . sprintf("crc=%08x\n", crc32c($other)));
-like(refused_start(), qr/FATAL: .*identity" has format 99, this version of quantadb reads.*\n.*HINT:.*[Ii]nstall/,
+like(refused_start(), qr/FATAL: .*identity" has format 99, but this version of QuantaDB supports.*\n.*HINT:.*[Ii]nstall/,
 	'an identity of another version is no damaged one');
 put($identity, substr($good, 0, 40));
 like(refused_start(), qr/FATAL: .*identity" is damaged\n.*HINT:.*join/, 'a damaged one is');
@@ -112,7 +112,7 @@ rename($c->node(2)->{data} . '/quantadb', $c->node(2)->{data} . '.quantadb') or 
 $c->start(2);
 ($code, $out, $err) = $c->ask_join(2, 1, token => $token);
 isnt($code, 0, 'a token of another cluster is refused');
-like($err, qr/ERROR: +22023.*not of the cluster that the token is for.*HINT: .*quantadb_join_token/s, 'as one');
+like($err, qr/ERROR: +22023.*does not belong to the cluster that issued the token.*HINT: .*token and the address/s, 'as one');
 is($c->state_now(1), 'primary', 'n1 goes on');
 is($c->state_now(3), 'primary', 'so does the other one');
 

@@ -58,7 +58,7 @@ $c->start(2);
 ($code, $out, $err) = $c->sql_try(2, "SELECT quantadb_join('127.0.0.1:$http', '$token')", timeout => 60);
 $c->wait_for(sub { $c->state(2) eq 'replica' }, 60, 'n2 streams');
 ($code, $out, $err) = $c->sql_try(3, "SELECT quantadb_join('127.0.0.1:$http', '$token', discard_local_data => true)", timeout => 60);
-like($err, qr/already used, or expired.*HINT:.*one use/s, 'a token that was used is refused, and the hint is about tokens');
+like($err, qr/already used, or expired.*HINT:.*used only once/s, 'a token that was used is refused, and the hint is about tokens');
 $c->stop(2, 'fast');
 
 # ---- a member whose Raft port somebody else has ----

@@ -41,7 +41,7 @@ $c->wait_for(sub { ($code, $out, $err) = $c->sql_try($s, "SELECT quantadb_recove
 	30, 'the answer of quantadb_recover()');
 is($code, 0, 'the survivor recovers without any majority') or diag($err);
 like($out, qr/^[0-9a-f]{8}-[0-9a-f-]{27}$/, 'the new cluster id is returned');
-like($err, qr/NOTICE:.*only voter.*DETAIL:.*WAL ends at.*lost.*HINT:.*old cluster are refused/s, 'what may be lost is said, and what to do');
+like($err, qr/NOTICE:.*only voter.*DETAIL:.*WAL ends at.*lost.*HINT:.*old cluster cannot connect/s, 'what may be lost is said, and what to do');
 $c->wait_for(sub { $c->state($s) eq 'primary' && $c->write_ok($s) }, 30, "n$s takes writes");
 is($c->sql($s, 'SELECT cluster FROM quantadb_status()'), 'shop', 'under the new name');
 isnt(QuantaCluster::slurp($authority), $old_authority, 'with a new authority');

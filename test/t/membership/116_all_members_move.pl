@@ -40,7 +40,7 @@ $c->sql_becomes($p, "SELECT string_agg(host, ' ' ORDER BY host) FROM quantadb_no
 $c->sql_becomes($p, 'SELECT count(sql_port) FROM quantadb_nodes', '0', 'and that PostgreSQL does not listen there');
 my ($r) = grep { $_ != $p } $c->all;
 my ($code, undef, $err) = $c->sql_try($r, 'CREATE TABLE u (x int)');
-like($err, qr/nobody listens for clients at 127\.0\.2\.1$p: see listen_addresses/, 'so nobody is sent there');
+like($err, qr/does not accept client connections at 127\.0\.2\.1$p\. Check its listen_addresses/, 'so nobody is sent there');
 ($code, undef, $err) = $c->sql_try($p, "ALTER SYSTEM SET quantadb.peers = 'n2:http'");
 like($err, qr/invalid value for parameter "quantadb\.peers".*\n.*DETAIL: .*n2:http/, 'an address that is none is refused');
 

@@ -20,11 +20,11 @@ $c->sql(1, 'CREATE EXTENSION quantadb');
 my $held_port = $c->node(1)->{replication};
 my $held = IO::Socket::INET->new(LocalAddr => '127.0.0.1', LocalPort => $held_port, Listen => 1, ReuseAddr => 1) or die "port $held_port: $!";
 ($code, undef, $err) = $c->sql_try(1, "SELECT quantadb_init('test')");
-like($err, qr/does not listen.*port $held_port/s, 'a port that somebody else has is refused');
+like($err, qr/could not listen for connections.*port $held_port/s, 'a port that somebody else has is refused');
 close $held;
 $restart->(1, "max_worker_processes = 1\n");
 ($code, undef, $err) = $c->sql_try(1, "SELECT quantadb_init('test')");
-like($err, qr/does not run.*max_worker_processes/s, 'and a server without room for the workers');
+like($err, qr/is not running.*max_worker_processes/s, 'and a server without room for the workers');
 if (QuantaCluster::server_version() >= 17)
 {
 	$restart->(1, "max_worker_processes = 8\nallow_alter_system = off\n");

@@ -42,8 +42,39 @@ $c->sql(2, 'SELECT pg_reload_conf()');
 $c->sql_becomes(1, $differing, qr/pg_hba\.conf/, 'other rules are a difference');
 $c->await_routers(3);
 my $session = QuantaSession->new($c, 3, user => 'app');
-like(($c->sql_try(1, "SELECT quantadb_promote('n2')"))[2], qr/would refuse user "app" of database "postgres" from 127\.0\.0\.1/,
+like(($c->sql_try(1, "SELECT quantadb_promote('n2')"))[2], qr/would refuse user "app" on database "postgres" from 127\.0\.0\.1/,
 	'a switchover that would lock a client out is refused');
+
+# Replaces the rules for "app" on n2, and returns the primary's reason against a switchover.
+sub objection_with
+{
+	my ($lines) = @_;
+	my $digest = "SELECT value FROM quantadb_differences WHERE setting = 'pg_hba.conf' AND node = 'n2'";
+	my $old = $c->sql(1, $digest);
+	truncate($hba, 0);
+	QuantaCluster::append_file($hba, "$lines\nlocal all postgres trust\nhost all postgres all trust\n");
+	$c->sql(2, 'SELECT pg_reload_conf()');
+	$c->wait_for(sub { $c->sql(1, $digest) ne $old }, 30, 'the primary has the new rules');
+	return $c->sql(1, "SELECT why_not FROM quantadb_rehearse('n2')");
+}
+
+my $refused = qr/pg_hba\.conf would refuse user "app"/;
+like(objection_with($_->[0]), $refused, "refused: $_->[1]")
+  for ([ 'host all other all trust', 'no rule for the user' ],
+	[ 'host template1 app all trust', 'no rule for the database' ],
+	[ 'local all app trust', 'only a rule for Unix sockets' ],
+	[ 'host all app ::/0 trust', 'only a rule for IPv6' ],
+	[ 'host all app 127.0.0.2/31 trust', 'the address is just outside the network' ],
+	[ "host template1,postgres other,app all reject\nhost all all all trust", 'rejected through lists' ]);
+unlike(objection_with($_->[0]), $refused, "not refused: $_->[1]")
+  for ([ 'host all app 127.0.0.0/31 trust', 'the address is inside the network' ],
+	[ "host all app all scram-sha-256\nhost all app all reject", 'the first matching rule decides' ],
+	[ "hostssl all app all reject\nhost all app all trust", 'a rejection depends on TLS' ],
+	[ 'hostnossl all app all trust', 'an admission depends on TLS' ],
+	[ 'host all +staff all trust', 'the user may be in the group' ],
+	[ 'host samerole app all trust', 'the user may be in the role of the database' ],
+	[ 'host all app 127.0.0.0 255.0.0.0 trust', 'a separate netmask' ]);
+like(objection_with('host all app all reject'), $refused, 'refused: rejected from any address');
 undef $session;
 $c->sql_becomes(1, "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'", '0', 'the client leaves');
 $c->promote(2);

@@ -57,8 +57,8 @@ my $nowhere = 'http://127.0.0.1:1';
 $c->sql(1, "SELECT quantadb_set('webhooks', '$nowhere/one;$nowhere/two')");
 like(setting('webhooks'), qr/^\S+127\.0\.0\.1:1\S* \S+127\.0\.0\.1:1\S*$/, 'two URLs with a semicolon between them are two');
 $c->sql(1, "SELECT quantadb_set('webhooks', '')");
-refused("SELECT quantadb_set('max_lag_on_failover', '16mb')", qr/unit is B, kB, MB, GB or TB/, 'the units are named');
-refused("SELECT quantadb_set('priority', '5')", qr/unrecognized cluster setting.*quantadb\.priority is a setting of each server/s, 'and so is the place of others');
+refused("SELECT quantadb_set('max_lag_on_failover', '16mb')", qr/units for this setting are "B", "kB", "MB", "GB", and "TB"/, 'the units are named');
+refused("SELECT quantadb_set('priority', '5')", qr/unrecognized cluster setting.*quantadb\.priority is a per-server parameter/s, 'and so is the place of others');
 
 # ---- the 33rd token ----
 my $admin = $c->sql(1, "SELECT quantadb_api_token(' Admin ')");

@@ -44,7 +44,7 @@ my ($bad, undef, $why) = $c->ask_join(2, 1, token => '1234.' . 'ab' x 16);
 isnt($bad, 0, 'a wrong token is refused');
 is($c->sql(2, 'SELECT state FROM quantadb_status()'), 'inert', 'and the server is no member');
 ($bad, undef, $why) = $c->ask_join(2, 1, http => 1);
-like($why, qr/08006|could not ask/, 'an unreachable peer is named');
+like($why, qr/08006|could not get the cluster status/, 'an unreachable peer is named');
 
 $c->join_fresh(2, 1);
 is($c->sql(2, 'SELECT count(*) FROM before'), '20000', 'the data is the primary\'s');

@@ -63,7 +63,7 @@ kill 'STOP', $startup;
 
 $c->kill_all($old);
 $c->wait_for(sub { $c->state($new) eq 'fenced' }, 60, "n$new is promoted");
-like((QuantaCluster::psql($c->conninfo($new) . ' user=app', 'SELECT 1'))[2], qr/not open yet/, 'if it does not open, users are refused');
+like((QuantaCluster::psql($c->conninfo($new) . ' user=app', 'SELECT 1'))[2], qr/not yet accepting queries/, 'if it does not open, users are refused');
 my $began = time;
 $c->sql($new, 'SELECT 1');
 timing_ok(time - $began, '<', 0.25, 'and no session waits a second time');

@@ -138,7 +138,7 @@ is(times_in_raft_log($guess), 0, 'does not reach the Raft log');
 my $mentions = times_in_raft_log($token);
 (my $mitm = $token) =~ s/[0-9a-f]{64}$/'0' x 64/e;
 ($rc, $out, $err) = $c->sql_try(4, "SELECT quantadb_join('127.0.0.1:$http', '$mitm')");
-like($err, qr/is not of the cluster that the token is for/, 'a member whose authority is not the one in the token');
+like($err, qr/does not belong to the cluster that issued the token/, 'a member whose authority is not the one in the token');
 my $short = $c->sql(1, q{SELECT quantadb_join_token('replica', '1 second')});
 my $over = $c->sql(1, q{SELECT now() + interval '1.2 s'});
 $c->wait_for(sub { $c->sql(1, "SELECT now() > '$over'") eq 't' }, 10, 'a second passes');

@@ -91,7 +91,7 @@ for my $title (qr/postgres\0-D.*quantadb_witness/, qr/^postgres: quantadb witnes
 my $secret = $c->node($w)->{data} . "/it's secret";
 rename($secret, "$secret.away") or die "rename: $!";
 kill 'KILL', processes(qr/postgres\0-D.*quantadb_witness/);
-$c->sql_becomes($w, 'SELECT why_not FROM quantadb_status()', qr/the witness does not run/, 'the server says that its witness cannot start');
+$c->sql_becomes($w, 'SELECT why_not FROM quantadb_status()', qr/the witness is not running/, 'the server says that its witness cannot start');
 $c->wait_for(sub { log_of($w) =~ /could not get a passphrase/ }, 30, 'the log says why');
 rename("$secret.away", $secret) or die "rename: $!";
 acknowledges('it comes back when the cause is gone');
