@@ -30,6 +30,7 @@
 #include "base/guard.h"
 #include "base/status.h"
 #include "server/executor.h"
+#include "server/wait_event.h"
 
 QdbGate
 qdb_check_gate(void)
@@ -84,7 +85,8 @@ outwait_fence(int64 since_us)
 	{
 		if (qdb_now_us() > deadline || qdb_shared->seat.handing_over)
 			return qdb_may_write();
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 10, PG_WAIT_EXTENSION);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 10,
+			qdb_wait_event(QDB_WAIT_PRIMARY));
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -113,7 +115,8 @@ qdb_outwait_election(void)
 	while ((left_us = (int64) pg_atomic_read_u64(&qdb_shared->seat.awaited_until) - qdb_now_us()) > 0)
 	{
 		InvalidateCatalogSnapshot();
-		(void) ConditionVariableTimedSleep(&qdb_shared->seat.decided, left_us / 1000 + 1, PG_WAIT_EXTENSION);
+		(void) ConditionVariableTimedSleep(&qdb_shared->seat.decided, left_us / 1000 + 1,
+			qdb_wait_event(QDB_WAIT_PRIMARY));
 	}
 	ConditionVariableCancelSleep();
 }

@@ -28,6 +28,7 @@
 #include "base/problems.h"
 #include "net/channel.h"
 #include "net/tls.h"
+#include "server/wait_event.h"
 
 #define MAX_TRIED		8
 #define CONNECT_MS		2000
@@ -77,7 +78,8 @@ require_workers(void)
 					 errdetail("A member needs three QuantaDB background workers, and max_worker_processes is %d.", max_worker_processes),
 					 errhint("Increase max_worker_processes by 8 and restart the server.")));
 		CHECK_FOR_INTERRUPTS();
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 50, PG_WAIT_EXTENSION);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 50,
+			qdb_wait_event(QDB_WAIT_MEMBERSHIP));
 		ResetLatch(MyLatch);
 	}
 }
@@ -106,7 +108,7 @@ connect_once(struct sockaddr_storage *address, int port, int *error)
 	if (*error == EINPROGRESS)
 	{
 		if ((WaitLatchOrSocket(NULL, WL_SOCKET_CONNECTED | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, fd,
-							   CONNECT_MS, PG_WAIT_EXTENSION) & WL_SOCKET_CONNECTED) == 0 ||
+							   CONNECT_MS, qdb_wait_event(QDB_WAIT_MEMBERSHIP)) & WL_SOCKET_CONNECTED) == 0 ||
 			getsockopt(fd, SOL_SOCKET, SO_ERROR, error, &length) != 0)
 			*error = ETIMEDOUT;
 	}

@@ -28,6 +28,7 @@
 
 #include "api/hooks.h"
 #include "base/status.h"
+#include "server/wait_event.h"
 
 #define ASK_AGAIN_MS	1
 
@@ -73,7 +74,8 @@ ask(int64 deadline, XLogRecPtr *lsn)
 		*lsn = qdb_shared->strict_reads.lsn;
 		SpinLockRelease(&qdb_shared->mutex);
 		if (!answered)
-			(void) ConditionVariableTimedSleep(&qdb_shared->strict_reads.done, 20, PG_WAIT_EXTENSION);
+			(void) ConditionVariableTimedSleep(&qdb_shared->strict_reads.done, 20,
+			qdb_wait_event(QDB_WAIT_STRICT_READ));
 	}
 	ConditionVariableCancelSleep();
 	return answered && epoch != 0 && epoch == followed_epoch();

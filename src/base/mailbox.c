@@ -14,6 +14,7 @@
 #include "miscadmin.h"
 #include "storage/ipc.h"
 #include "utils/wait_event.h"
+#include "server/wait_event.h"
 
 int
 qdb_request_post(const QdbRequest *request)
@@ -139,7 +140,7 @@ qdb_request(QdbRequest *request, int timeout_ms)
 			 * restarted.
 			 */
 			(void) ConditionVariableTimedSleep(&qdb_shared->request_done, Min(left, 100),
-											   PG_WAIT_EXTENSION);
+											   qdb_wait_event(QDB_WAIT_REQUEST));
 		}
 		ConditionVariableCancelSleep();
 	}

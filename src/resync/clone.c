@@ -36,6 +36,7 @@
 #include "storage/lock.h"
 #include "utils/memutils.h"
 #include "utils/wait_event.h"
+#include "server/wait_event.h"
 
 #define GIVE_UP_US			INT64CONST(300000000)	/* without any progress */
 #define RETRY_MS			1000
@@ -287,7 +288,7 @@ qdb_clone_await(QdbClone *clone, bool quorum, XLogRecPtr lsn)
 		if (qdb_now_us() > began + AWAIT_US)
 			return qdb_fetch_fail(fetch, quorum ? "the cloned data has not been replicated to a quorum" :
 								  "the source node is too far behind the primary");
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 50, PG_WAIT_EXTENSION);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 50, qdb_wait_event(QDB_WAIT_RESYNC));
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -352,7 +353,8 @@ await_others(QdbClone *clone)
 								  LSN_FORMAT_ARGS(clone->state.redo), qdb_member_label(lacking));
 		if (!qdb_fetch_position(clone->primary, &position))
 			return false;
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 100, PG_WAIT_EXTENSION);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 100,
+			qdb_wait_event(QDB_WAIT_RESYNC));
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -472,7 +474,7 @@ pause_ms(int ms)
 	while ((left = until - qdb_now_us()) > 0)
 	{
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-						 left / 1000 + 1, PG_WAIT_EXTENSION);
+						 left / 1000 + 1, qdb_wait_event(QDB_WAIT_RESYNC));
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}

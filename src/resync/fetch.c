@@ -19,6 +19,7 @@
 #include "storage/latch.h"
 #include "utils/guc.h"
 #include "utils/wait_event.h"
+#include "server/wait_event.h"
 
 #define UNDER_WAY			32
 #define CONNECT_US			INT64CONST(10000000)
@@ -93,7 +94,7 @@ wait_channel(QdbChannel *channel, int timeout_ms)
 	else
 		events |= WL_SOCKET_READABLE | (qdb_channel_wants_write(channel) ? WL_SOCKET_WRITEABLE : 0);
 	if (WaitLatchOrSocket(MyLatch, events, qdb_channel_fd(channel), timeout_ms,
-						  PG_WAIT_EXTENSION) & WL_LATCH_SET)
+						  qdb_wait_event(QDB_WAIT_RESYNC)) & WL_LATCH_SET)
 		ResetLatch(MyLatch);
 	CHECK_FOR_INTERRUPTS();
 }
@@ -230,7 +231,7 @@ throttle(QdbFetch *fetch, uint32 bytes)
 	while ((now = qdb_now_us()) < fetch->free_us)
 	{
 		if (WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-					  (fetch->free_us - now) / 1000 + 1, PG_WAIT_EXTENSION) & WL_LATCH_SET)
+					  (fetch->free_us - now) / 1000 + 1, qdb_wait_event(QDB_WAIT_RESYNC)) & WL_LATCH_SET)
 			ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 		take_settings(fetch);

@@ -25,6 +25,7 @@
 #include "storage/latch.h"
 #include "utils/memutils.h"
 #include "utils/wait_event.h"
+#include "server/wait_event.h"
 
 #define ROOM_BYTES		(4 * 1024 * 1024)	/* room is looked for each time so
 											 * much has come */
@@ -224,7 +225,8 @@ give_room_back(const QdbRewind *rewind)
 		qdb_remove_old_wal(rewind->checkpoint.redo, false);
 	if (rewind->lost.folder[0] != '\0')
 		(void) rmtree(rewind->lost.folder, true);
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, NO_ROOM_MS, PG_WAIT_EXTENSION);
+	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, NO_ROOM_MS,
+			qdb_wait_event(QDB_WAIT_RESYNC));
 }
 
 /* Takes the error that ended the attempt. */

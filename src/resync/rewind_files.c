@@ -31,6 +31,7 @@
 #include "server/files.h"
 #include "storage/fd.h"
 #include "utils/wait_event.h"
+#include "server/wait_event.h"
 
 /* A file or folder of the source. */
 typedef struct SourceFile
@@ -133,7 +134,7 @@ begin_fetch(FileWork *work, const SourceFile *source, bool whole)
 static void
 write_item(Fetched *item, const void *data, int length, off_t offset)
 {
-	int			n = FileWrite(item->file, unconstify(void *, data), length, offset, PG_WAIT_EXTENSION);
+	int			n = FileWrite(item->file, unconstify(void *, data), length, offset, qdb_wait_event(QDB_WAIT_RESYNC));
 
 	if (n != length)
 	{

@@ -25,6 +25,7 @@
 #include "miscadmin.h"
 #include "storage/fd.h"
 #include "utils/wait_event.h"
+#include "server/wait_event.h"
 
 #define HISTORY_MAX		(64 * 1024)
 
@@ -112,11 +113,11 @@ take_wal(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferAn
 		sink->timeline = request->timeline;
 		sink->file = PathNameOpenFile(path, O_RDWR | O_CREAT | PG_BINARY);
 		/* What follows the last byte is zero. */
-		if (sink->file < 0 || FileTruncate(sink->file, wal_segment_size, PG_WAIT_EXTENSION) != 0)
+		if (sink->file < 0 || FileTruncate(sink->file, wal_segment_size, qdb_wait_event(QDB_WAIT_RESYNC)) != 0)
 			ereport(ERROR, (errcode_for_file_access(), errmsg("could not create file \"%s\": %m", path)));
 	}
 	if (FileWrite(sink->file, (char *) answer->data, answer->length,
-				  request->lsn % wal_segment_size, PG_WAIT_EXTENSION) != answer->length)
+				  request->lsn % wal_segment_size, qdb_wait_event(QDB_WAIT_RESYNC)) != answer->length)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", path)));
 	return true;
 }

@@ -30,6 +30,7 @@
 #include "utils/wait_event.h"
 
 #include "slots/internal.h"
+#include "server/wait_event.h"
 
 #define FENCE_POLL_MS	10
 
@@ -92,7 +93,8 @@ refuse_if_fenced(void)
 					 errmsg("cannot create or drop a replication slot during a switchover") :
 					 errmsg("cannot create or drop a replication slot because this primary cannot reach a majority of voters"),
 					 errhint("Repeat the command on the primary when it accepts writes.")));
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, FENCE_POLL_MS, PG_WAIT_EXTENSION);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, FENCE_POLL_MS,
+			qdb_wait_event(QDB_WAIT_QUORUM));
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}

@@ -43,6 +43,7 @@
 
 #include "core/slots.h"
 #include "slots/internal.h"
+#include "server/wait_event.h"
 
 #define TICK_MS				200
 #define POSITIONS_US				INT64CONST(1000000) /* between lists that
@@ -567,7 +568,8 @@ qdb_slots_main(Datum arg)
 			served_switchover = false;
 			guarded_tick(qdb_now_us());
 		}
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, TICK_MS, PG_WAIT_EXTENSION);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, TICK_MS,
+			qdb_wait_event(QDB_WAIT_SLOTS_MAIN));
 		ResetLatch(MyLatch);
 	}
 	if (!served_switchover)

@@ -49,6 +49,7 @@
 #include "utils/wait_event.h"
 
 #include "slots/internal.h"
+#include "server/wait_event.h"
 
 #define KEEPALIVE_US			INT64CONST(1000000)
 #define ISOLATED_US			INT64CONST(3000000)
@@ -178,7 +179,8 @@ await_quorum(XLogRecPtr lsn, bool unless_isolated)
 				send_keepalive();
 			keepalive_us = qdb_now_us() + KEEPALIVE_US;
 		}
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, pause_ms, PG_WAIT_EXTENSION);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, pause_ms,
+			qdb_wait_event(QDB_WAIT_QUORUM));
 		ResetLatch(MyLatch);
 		pause_ms = Min(pause_ms * 2, LONGEST_PAUSE_MS);
 	}

@@ -35,6 +35,7 @@
 
 #include "core/slots.h"
 #include "slots/internal.h"
+#include "server/wait_event.h"
 
 #define REPLY_BYTES			34	/* 'r', three positions, time, reply wanted */
 #define FLUSH_OFFSET		9
@@ -110,7 +111,8 @@ report_again(WalReceiverConn *conn)
 	 * Pause briefly, and set the latch so that the worker skips its own
 	 * sleep.
 	 */
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, PAUSE_MS, PG_WAIT_EXTENSION);
+	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, PAUSE_MS,
+			qdb_wait_event(QDB_WAIT_QUORUM));
 	SetLatch(MyLatch);
 }
 

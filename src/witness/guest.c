@@ -21,6 +21,7 @@
 #include "storage/ipc.h"
 #include "utils/memutils.h"
 #include "utils/wait_event.h"
+#include "server/wait_event.h"
 
 #define JOIN_MS			60000
 #define POLL_MS			200
@@ -129,7 +130,8 @@ qdb_guest_main(Datum arg)
 	while (!qdb_worker_shutdown_requested())
 	{
 		check_membership();
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS, PG_WAIT_EXTENSION);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS,
+			qdb_wait_event(QDB_WAIT_WITNESS_MAIN));
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}

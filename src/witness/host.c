@@ -16,6 +16,7 @@
 #include "postmaster/bgworker.h"
 #include "storage/fd.h"
 #include "utils/wait_event.h"
+#include "server/wait_event.h"
 
 #define JOIN_US			(90 * INT64CONST(1000000))
 
@@ -128,7 +129,8 @@ qdb_host_witness(const char *request, int segment_size)
 					 errdetail("%s", report.reason),
 					 errhint("%s", report.hint[0] != '\0' ? report.hint :
 							 "See the server log for details. Fix the problem and join again with a new token.")));
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 20, PG_WAIT_EXTENSION);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 20,
+			qdb_wait_event(QDB_WAIT_WITNESS_MAIN));
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}

@@ -33,6 +33,7 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/wait_event.h"
+#include "server/wait_event.h"
 
 #define POLL_MS			100
 #define STOP_US			(10 * INT64CONST(1000000))
@@ -44,7 +45,8 @@ static QdbGuestReport report = {.phase = QDB_GUEST_STARTING};
 static void
 nap(void)
 {
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS, PG_WAIT_EXTENSION);
+	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS,
+			qdb_wait_event(QDB_WAIT_WITNESS_MAIN));
 	ResetLatch(MyLatch);
 	CHECK_FOR_INTERRUPTS();
 }

@@ -331,6 +331,12 @@ AddWaitEventToSet(WaitEventSet *set, uint32 events, pgsocket fd, Latch *l, void 
 	return 0;
 }
 
+uint32
+qdb_wait_event(QdbWaitEvent event)
+{
+	return 0;
+}
+
 int
 WaitEventSetWait(WaitEventSet *set, long timeout, WaitEvent *events, int nevents, uint32 info)
 {
@@ -469,6 +475,7 @@ sim_clock_gettime(clockid_t id, struct timespec *ts)
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
+#include "server/wait_event.h"
 #include "cluster/replicas/replicas.h"
 
 void

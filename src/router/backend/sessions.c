@@ -26,6 +26,7 @@
 #include "utils/wait_event.h"
 
 #include "base/router_shmem.h"
+#include "server/wait_event.h"
 
 typedef struct Entry
 {
@@ -122,7 +123,7 @@ qdb_find_moved_session(pid_t client_pid, pid_t *backend)
 static void
 wait_briefly(void)
 {
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 5, PG_WAIT_EXTENSION);
+	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 5, qdb_wait_event(QDB_WAIT_ROUTER));
 	ResetLatch(MyLatch);
 	CHECK_FOR_INTERRUPTS();
 }

@@ -1,5 +1,5 @@
 # Incremental backups from WAL summaries (17), reads of several pages at once (counted from 18 on), and
-# WAIT FOR LSN (19), in a cluster and with tables of the access method.
+# WAIT FOR LSN (19), in a cluster and with tables of the access method.  Named wait events (17).
 use strict;
 use warnings;
 use QuantaCluster;
@@ -14,6 +14,8 @@ $c->init(1);
 $c->join_copy($_, 1) for 2, 3;
 $c->wait_complete;
 $c->sql(1, q{CREATE TABLE t USING quantadb AS SELECT x, repeat('a', 1000) pad FROM generate_series(1, 8000) x; CREATE INDEX ON t (x); VACUUM t});
+$c->sql_becomes(1, "SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'quantadb $_'", 'Quantadb' . ucfirst($_) . 'Main', "the $_ worker names its wait event")
+  for qw(coordinator streamer http);
 
 sub backup
 {
