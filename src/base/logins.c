@@ -5,8 +5,9 @@
  *		pg_hba.conf.
  *
  * A client is reported as refused only if that is certain.  A rule that
- * depends on TLS, groups, regular expressions or host names may or may not
- * match, and is resolved in the client's favor.
+ * depends on TLS or host names may or may not match, and is resolved in the
+ * client's favor.  The coordinator cannot read catalogs, so each backend
+ * records its role memberships at login.
  *
  *-------------------------------------------------------------------------
  */
@@ -14,11 +15,22 @@
 
 #include <arpa/inet.h>
 
+#include "access/htup_details.h"
+#include "catalog/pg_auth_members.h"
+#include "catalog/pg_collation.h"
+#include "common/hashfn.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
+#include "regex/regex.h"
+#include "replication/walsender.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
 #include "storage/shmem.h"
+#include "utils/acl.h"
+#include "utils/catcache.h"
+#include "utils/syscache.h"
+
+#define MAX_ROLES		16
 
 /*
  * One entry per backend PGPROC, valid while the PGPROC has this pid.
@@ -31,6 +43,9 @@ typedef struct Login
 	char		user[NAMEDATALEN];
 	int			family;
 	uint8		address[16];
+	bool		physical;		/* a physical replication connection */
+	int			nroles;			/* more than MAX_ROLES: the list is incomplete */
+	uint32		roles[MAX_ROLES];	/* hashed names of the user and its groups */
 } Login;
 
 typedef enum Match
@@ -58,6 +73,33 @@ qdb_logins_startup(void)
 		memset(logins, 0, qdb_logins_size());
 }
 
+static uint32
+hash_name(const char *name)
+{
+	return hash_bytes((const unsigned char *) name, strlen(name));
+}
+
+static void
+note_roles(Login *login)
+{
+	Oid			user = get_role_oid(login->user, true);
+	List	   *roles = OidIsValid(user) ? list_make1_oid(user) : NIL;
+
+	for (int i = 0; i < Min(list_length(roles), MAX_ROLES); i++)
+	{
+		Oid			role = list_nth_oid(roles, i);
+		const char *name = GetUserNameFromId(role, true);
+		CatCList   *groups = SearchSysCacheList1(AUTHMEMMEMROLE, ObjectIdGetDatum(role));
+
+		login->roles[i] = name != NULL ? hash_name(name) : 0;
+		for (int k = 0; k < groups->n_members; k++)
+			roles = list_append_unique_oid(roles, ((Form_pg_auth_members) GETSTRUCT(&groups->members[k]->tuple))->roleid);
+		ReleaseSysCacheList(groups);
+	}
+	login->nroles = list_length(roles);
+	list_free(roles);
+}
+
 /* Unix-socket clients are ignored, since they cannot follow the primary to another machine. */
 void
 qdb_note_login(const Port *port)
@@ -75,6 +117,9 @@ qdb_note_login(const Port *port)
 		login.pid = 0;
 	strlcpy(login.database, port->database_name, sizeof(login.database));
 	strlcpy(login.user, port->user_name, sizeof(login.user));
+	login.physical = am_walsender && !am_db_walsender;
+	if (login.pid != 0)
+		note_roles(&login);
 
 	/*
 	 * Each backend writes only its own entry, so the readers take the lock
@@ -86,19 +131,74 @@ qdb_note_login(const Port *port)
 }
 
 static Match
-match_names(char *list, const char *name)
+match_group(const char *group, const Login *login)
 {
-	Match		match = MATCH_NO;
+	uint32		hash = hash_name(group);
+
+	for (int i = 0; i < Min(login->nroles, MAX_ROLES); i++)
+	{
+		if (login->roles[i] == hash)
+			return MATCH_YES;
+	}
+	return login->nroles > MAX_ROLES ? MATCH_MAYBE : MATCH_NO;
+}
+
+/* A literal name, or a regular expression after a slash. */
+static Match
+match_name(const char *word, const char *name)
+{
+	pg_wchar   *text;
+	regex_t		regex;
+	Match		match = MATCH_MAYBE;
+
+	if (word[0] != '/')
+		return strcmp(word, "all") == 0 || strcmp(word, name) == 0 ? MATCH_YES : MATCH_NO;
+	text = palloc((strlen(word) + strlen(name) + 1) * sizeof(pg_wchar));
+	if (pg_regcomp(&regex, text, pg_mb2wchar(word + 1, text), REG_ADVANCED, C_COLLATION_OID) == REG_OKAY)
+	{
+		int			result = pg_regexec(&regex, text, pg_mb2wchar(name, text), 0, NULL, 0, NULL, 0);
+
+		if (result == REG_OKAY || result == REG_NOMATCH)
+			match = result == REG_OKAY ? MATCH_YES : MATCH_NO;
+		pg_regfree(&regex);
+	}
+	pfree(text);
+	return match;
+}
+
+static Match
+match_user(const char *word, const Login *login)
+{
+	return word[0] == '+' ? match_group(word + 1, login) : match_name(word, login->user);
+}
+
+static Match
+match_database(const char *word, const Login *login)
+{
+	bool		replication = strcmp(word, "replication") == 0;
+
+	if (replication || login->physical)
+		return replication && login->physical ? MATCH_YES : MATCH_NO;
+	if (strcmp(word, "sameuser") == 0)
+		return strcmp(login->database, login->user) == 0 ? MATCH_YES : MATCH_NO;
+	if (strcmp(word, "samerole") == 0 || strcmp(word, "samegroup") == 0)
+		return match_group(login->database, login);
+	return match_name(word, login->database);
+}
+
+static Match
+match_list(char *list, Match (*match_word) (const char *word, const Login *login), const Login *login)
+{
+	Match		best = MATCH_NO;
 	char	   *save = NULL;
 
 	for (const char *word = strtok_r(list, ",", &save); word != NULL; word = strtok_r(NULL, ",", &save))
 	{
-		if (strcmp(word, "all") == 0 || strcmp(word, name) == 0)
-			return MATCH_YES;
-		if (word[0] == '+' || word[0] == '/' || strncmp(word, "same", 4) == 0)
-			match = MATCH_MAYBE;
+		Match		match = match_word(word, login);
+
+		best = Max(best, match);
 	}
-	return match;
+	return best;
 }
 
 static Match
@@ -143,8 +243,8 @@ match_rule(char *rule, const Login *login, bool *rejects)
 		return MATCH_NO;
 	*rejects = strcmp(fields[n - 1], "reject") == 0;
 	matches[0] = strcmp(fields[0], "host") == 0 ? MATCH_YES : MATCH_MAYBE;
-	matches[1] = match_names(fields[1], login->database);
-	matches[2] = match_names(fields[2], login->user);
+	matches[1] = match_list(fields[1], match_database, login);
+	matches[2] = match_list(fields[2], match_user, login);
 	matches[3] = match_address(fields[3], login);
 	for (int i = 0; i < lengthof(matches); i++)
 		least = Min(least, matches[i]);
@@ -187,7 +287,8 @@ qdb_find_refused_login(const char *config, char *who, size_t size)
 
 		found = copy[i].pid != 0 && BackendPidGetProc(copy[i].pid) == &ProcGlobal->allProcs[i] && is_refused(rules + 1, &copy[i]);
 		if (found)
-			snprintf(who, size, "user \"%s\" on database \"%s\" from %s", copy[i].user, copy[i].database,
+			snprintf(who, size, "user \"%s\" on database \"%s\" from %s", copy[i].user,
+					 copy[i].physical ? "replication" : copy[i].database,
 					 inet_ntop(copy[i].family, copy[i].address, address, sizeof(address)));
 	}
 	pfree(copy);

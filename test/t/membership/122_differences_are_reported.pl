@@ -3,6 +3,7 @@ use strict;
 use warnings;
 use QuantaCluster;
 use QuantaSession;
+use Symbol ();
 use Test::More;
 
 my $c = QuantaCluster->new_cluster(n => 3, conf => "archive_mode = on\narchive_command = 'true'\n");
@@ -33,7 +34,7 @@ $c->sql_becomes(1, "SELECT why_not FROM quantadb_rehearse('n2')", qr/would not a
 like(($c->sql_try(1, "SELECT quantadb_promote('n2')"))[2], qr/would not archive/, 'and the switchover is refused');
 configure(2, 'archive_command', undef);
 
-$c->sql(1, 'CREATE ROLE app LOGIN');
+$c->sql(1, 'CREATE ROLE staff; CREATE ROLE team IN ROLE staff; CREATE ROLE app LOGIN IN ROLE team');
 my $hba = $c->node(2)->{data} . '/pg_hba.conf';
 my $rules = QuantaCluster::slurp($hba);
 truncate($hba, 0);
@@ -62,6 +63,10 @@ my $refused = qr/pg_hba\.conf would refuse user "app"/;
 like(objection_with($_->[0]), $refused, "refused: $_->[1]")
   for ([ 'host all other all trust', 'no rule for the user' ],
 	[ 'host template1 app all trust', 'no rule for the database' ],
+	[ 'host all +pg_monitor all trust', 'only a rule for another group' ],
+	[ "host all +staff all reject\nhost all all all trust", 'an indirect group is rejected' ],
+	[ 'host samerole,sameuser,replication app all trust', 'the keywords do not match the database' ],
+	(QuantaCluster::server_version() >= 16 ? [ "host all /^a.p\$ all reject\nhost all all all trust", 'rejected by a regular expression' ] : ()),
 	[ 'local all app trust', 'only a rule for Unix sockets' ],
 	[ 'host all app ::/0 trust', 'only a rule for IPv6' ],
 	[ 'host all app 127.0.0.2/31 trust', 'the address is just outside the network' ],
@@ -71,12 +76,26 @@ unlike(objection_with($_->[0]), $refused, "not refused: $_->[1]")
 	[ "host all app all scram-sha-256\nhost all app all reject", 'the first matching rule decides' ],
 	[ "hostssl all app all reject\nhost all app all trust", 'a rejection depends on TLS' ],
 	[ 'hostnossl all app all trust', 'an admission depends on TLS' ],
-	[ 'host all +staff all trust', 'the user may be in the group' ],
-	[ 'host samerole app all trust', 'the user may be in the role of the database' ],
+	[ 'host all +staff all trust', 'the user is in the group' ],
 	[ 'host all app 127.0.0.0 255.0.0.0 trust', 'a separate netmask' ]);
 like(objection_with('host all app all reject'), $refused, 'refused: rejected from any address');
 undef $session;
 $c->sql_becomes(1, "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'", '0', 'the client leaves');
+
+my $input = Symbol::gensym();
+my $receiver = IPC::Run::start([ "$ENV{PG_BINDIR}/psql", '-X', $c->conninfo(1) . ' host=127.0.0.1 replication=true' ], '<pipe', $input, '>&', \my $output);
+$c->sql_becomes(1, "SELECT why_not FROM quantadb_rehearse('n2')", qr/would refuse user "postgres" on database "replication"/,
+	'a rule for all databases does not admit physical replication');
+close $input;
+$receiver->finish;
+$c->sql_becomes(1, "SELECT why_not ~ 'refuse' IS NOT TRUE FROM quantadb_rehearse('n2')", 't', 'that client leaves too');
 $c->promote(2);
 is($c->await_primary, 2, 'other rules alone forbid nothing');
+
+$c->wait_complete;
+$c->sql(3, "ALTER SYSTEM SET session_preload_libraries = 'not_installed'");
+$c->stop(3);
+$c->start(3);
+$c->sql_becomes(2, "SELECT why_not FROM quantadb_nodes WHERE name = 'n3'", qr/library "not_installed"/, 'a node on which every login fails says so');
+like(($c->sql_try(2, "SELECT quantadb_promote('n3')"))[2], qr/ERROR.*not_installed/s, 'and is not promoted');
 done_testing();
