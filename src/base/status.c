@@ -272,16 +272,32 @@ fill_lags(QdbStatus *status, const QdbStreamStatus *streams)
 
 /*
  * The member that holds the current seat.  The grant outlives its holder, so
- * a holder that released it is none.
+ * a holder that released it is none.  Neither is an unreachable one if this node
+ * has no majority: the node would not learn of a newer epoch.
  */
 static const QdbMember *
 current_primary(const QdbState *state)
 {
 	const QdbGrant *grant = qdb_current_grant(state);
+	uint64		reachable[QDB_MAX_MEMBERS + 1] = {qdb_shared->identity.member};
+	size_t		n = 1;
+	bool		reached;
 
 	if (grant == NULL || !grant->opened || state->seat_released)
 		return NULL;
-	return qdb_member_by_id(state, grant->holder);
+	reached = grant->holder == reachable[0];
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		const QdbPeerStatus *peer = &qdb_shared->peers[i];
+
+		if (peer->member == 0 || !peer->connected)
+			continue;
+		reachable[n++] = peer->member;
+		reached |= peer->member == grant->holder;
+	}
+	LWLockRelease(qdb_shared->state_lock);
+	return reached || qdb_is_majority(state, reachable, n) ? qdb_member_by_id(state, grant->holder) : NULL;
 }
 
 /*

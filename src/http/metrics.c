@@ -127,6 +127,22 @@ put_raft(StringInfo out, const QdbStatus *status)
 				  &qdb_shared->counters.proposals);
 }
 
+/* Without a majority no election starts, so count from the last contact with the primary. */
+static int64
+outage_us(const QdbStatus *status)
+{
+	const QdbGrant *grant = qdb_current_grant(status->state);
+
+	if (status->state->outage_since_us != 0)
+		return Max(qdb_unix_us() - status->state->outage_since_us, 0);
+	for (int i = 0; i < status->nnodes && status->primary == NULL && grant != NULL; i++)
+	{
+		if (status->nodes[i].member->id == grant->holder)
+			return Max(status->nodes[i].seen_ago_us, 0);
+	}
+	return 0;
+}
+
 static void
 put_failover(StringInfo out, const QdbStatus *status)
 {
@@ -150,7 +166,7 @@ put_failover(StringInfo out, const QdbStatus *status)
 		put_one(out, "failover_last_outage_seconds", "gauge",
 				"How long writes were unavailable during the last failover or switchover.", state->last_outage_us / 1e6);
 	put_one(out, "failover_outage_seconds", "gauge", "How long the cluster has been without a primary; 0 if it has one.",
-			state->outage_since_us == 0 ? 0 : Max(qdb_unix_us() - state->outage_since_us, 0) / 1e6);
+			outage_us(status) / 1e6);
 }
 
 static void

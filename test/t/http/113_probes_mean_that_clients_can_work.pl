@@ -76,4 +76,10 @@ my $token = $c->sql($p, "SELECT quantadb_join_token('replica')");
 $new->sql(1, "SELECT quantadb_join('127.0.0.1:" . $c->node($p)->{http} . "', '$token')");
 like(($new->sql_try(1, 'CREATE TABLE discarded (x int)'))[2], qr/25006.*joining a cluster/, 'a server that is being cloned refuses writes');
 is(($new->http(1, '/readiness'))[0], 503, 'and is not ready');
+
+# Without a majority no election starts, so the replicated state still names the primary.
+$c->kill_all($_) for $c->all_but($other);
+$c->sql_becomes($other, 'SELECT "primary" IS NULL FROM quantadb_status()', 't', 'the last node does not show a dead primary');
+like(($c->sql_try($other, 'CREATE TABLE refused ()'))[2], qr/HINT: .*no primary/, 'does not send clients there');
+$c->becomes(sub { ($c->http($other, '/metrics'))[1] }, qr/^quantadb_failover_outage_seconds(?:\{.*\})? [1-9]/m, 'and counts the outage');
 done_testing();
