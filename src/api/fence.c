@@ -86,7 +86,7 @@ outwait_fence(int64 since_us)
 		if (qdb_now_us() > deadline || qdb_shared->seat.handing_over)
 			return qdb_may_write();
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 10,
-			qdb_wait_event(QDB_WAIT_PRIMARY));
+						 qdb_wait_event(QDB_WAIT_PRIMARY));
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -116,7 +116,7 @@ qdb_outwait_election(void)
 	{
 		InvalidateCatalogSnapshot();
 		(void) ConditionVariableTimedSleep(&qdb_shared->seat.decided, left_us / 1000 + 1,
-			qdb_wait_event(QDB_WAIT_PRIMARY));
+										   qdb_wait_event(QDB_WAIT_PRIMARY));
 	}
 	ConditionVariableCancelSleep();
 }

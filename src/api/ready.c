@@ -79,7 +79,7 @@ require_workers(void)
 					 errhint("Increase max_worker_processes by 8 and restart the server.")));
 		CHECK_FOR_INTERRUPTS();
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 50,
-			qdb_wait_event(QDB_WAIT_MEMBERSHIP));
+						 qdb_wait_event(QDB_WAIT_MEMBERSHIP));
 		ResetLatch(MyLatch);
 	}
 }

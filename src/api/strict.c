@@ -75,7 +75,7 @@ ask(int64 deadline, XLogRecPtr *lsn)
 		SpinLockRelease(&qdb_shared->mutex);
 		if (!answered)
 			(void) ConditionVariableTimedSleep(&qdb_shared->strict_reads.done, 20,
-			qdb_wait_event(QDB_WAIT_STRICT_READ));
+											   qdb_wait_event(QDB_WAIT_STRICT_READ));
 	}
 	ConditionVariableCancelSleep();
 	return answered && epoch != 0 && epoch == followed_epoch();

@@ -24,7 +24,8 @@ typedef struct QdbMemberWish
 	int			role;			/* QDB_ROLE_VOTER or QDB_ROLE_REPLICA */
 	bool		connected;		/* it is here: it hands its vote back before
 								 * it goes */
-	uint32_t	unreachable;	/* number of other voters that are not connected */
+	uint32_t	unreachable;	/* number of other voters that are not
+								 * connected */
 } QdbMemberWish;
 
 extern QdbResult qdb_plan_wish(const QdbState *state, const QdbMemberWish *wish, QdbCommand *command,

@@ -354,7 +354,7 @@ await_others(QdbClone *clone)
 		if (!qdb_fetch_position(clone->primary, &position))
 			return false;
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 100,
-			qdb_wait_event(QDB_WAIT_RESYNC));
+						 qdb_wait_event(QDB_WAIT_RESYNC));
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}

@@ -226,7 +226,7 @@ give_room_back(const QdbRewind *rewind)
 	if (rewind->lost.folder[0] != '\0')
 		(void) rmtree(rewind->lost.folder, true);
 	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, NO_ROOM_MS,
-			qdb_wait_event(QDB_WAIT_RESYNC));
+					 qdb_wait_event(QDB_WAIT_RESYNC));
 }
 
 /* Takes the error that ended the attempt. */

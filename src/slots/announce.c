@@ -94,7 +94,7 @@ refuse_if_fenced(void)
 					 errmsg("cannot create or drop a replication slot because this primary cannot reach a majority of voters"),
 					 errhint("Repeat the command on the primary when it accepts writes.")));
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, FENCE_POLL_MS,
-			qdb_wait_event(QDB_WAIT_QUORUM));
+						 qdb_wait_event(QDB_WAIT_QUORUM));
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}

@@ -569,7 +569,7 @@ qdb_slots_main(Datum arg)
 			guarded_tick(qdb_now_us());
 		}
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, TICK_MS,
-			qdb_wait_event(QDB_WAIT_SLOTS_MAIN));
+						 qdb_wait_event(QDB_WAIT_SLOTS_MAIN));
 		ResetLatch(MyLatch);
 	}
 	if (!served_switchover)

@@ -180,7 +180,7 @@ await_quorum(XLogRecPtr lsn, bool unless_isolated)
 			keepalive_us = qdb_now_us() + KEEPALIVE_US;
 		}
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, pause_ms,
-			qdb_wait_event(QDB_WAIT_QUORUM));
+						 qdb_wait_event(QDB_WAIT_QUORUM));
 		ResetLatch(MyLatch);
 		pause_ms = Min(pause_ms * 2, LONGEST_PAUSE_MS);
 	}

@@ -112,7 +112,7 @@ report_again(WalReceiverConn *conn)
 	 * sleep.
 	 */
 	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, PAUSE_MS,
-			qdb_wait_event(QDB_WAIT_QUORUM));
+					 qdb_wait_event(QDB_WAIT_QUORUM));
 	SetLatch(MyLatch);
 }
 

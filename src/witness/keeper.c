@@ -46,7 +46,7 @@ static void
 nap(void)
 {
 	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS,
-			qdb_wait_event(QDB_WAIT_WITNESS_MAIN));
+					 qdb_wait_event(QDB_WAIT_WITNESS_MAIN));
 	ResetLatch(MyLatch);
 	CHECK_FOR_INTERRUPTS();
 }
