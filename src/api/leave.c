@@ -134,7 +134,11 @@ undo_changes(int code, Datum arg)
 	LWLockReleaseAll();
 	HOLD_INTERRUPTS();
 	foreach(cell, leave->changed)
-		qdb_alter_system(lfirst(cell), original_value(leave, lfirst(cell)));
+	{
+		const char *name = lfirst(cell);
+
+		qdb_alter_system(name, original_value(leave, name));
+	}
 	RESUME_INTERRUPTS();
 }
 
