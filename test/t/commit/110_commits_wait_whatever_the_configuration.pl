@@ -1,5 +1,5 @@
-# What makes commits wait for a majority is in force on a primary that was adopted and never
-# restarted, whatever becomes of its configuration files, and whatever its command line says.
+# Commits wait for a quorum on a primary that was adopted and never restarted, regardless of changes to its
+# configuration files and of its command line.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -18,7 +18,7 @@ sub start_with
 	ok($c->pg_ctl(1, '-w', '-t', '180', '-l', $node->{log}, '-o', $options, 'start'), "starts with $options");
 }
 
-# A walsender that this names would release commits by itself.
+# A walsender that matches this setting would release waiting commits without a quorum.
 start_with("-c synchronous_standby_names='*'");
 my ($code, $out, $err) = $c->sql_try(1, "SELECT quantadb_init('test')");
 isnt($code, 0, 'no cluster where the command line says what commits wait for');
@@ -51,7 +51,7 @@ reloaded(97);
 is($c->sql(1, $owned), "on on on $names", 'postgresql.conf says otherwise');
 ok($c->write_ok(1), 'writes are accepted');
 
-# What is acknowledged is on both.
+# Both nodes have every acknowledged commit.
 $c->sql(1, 'CREATE TABLE t (x int)');
 $c->freeze(2);
 ($code) = $c->sql_try(1, 'INSERT INTO t VALUES (1)', timeout => 3);

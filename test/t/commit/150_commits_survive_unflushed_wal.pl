@@ -1,5 +1,5 @@
-# Voters get WAL while the primary is still flushing it.  A primary that loses its power in between
-# lacks what the others have: nothing that was acknowledged is lost, and it comes back without a rewind.
+# Voters receive WAL while the primary is still flushing it.  A primary that loses power at that point lacks
+# WAL that the voters have.  No acknowledged commit is lost, and the node rejoins without a rewind.
 use strict;
 use warnings;
 use FindBin;
@@ -16,7 +16,7 @@ $c->sql($old, 'CREATE TABLE w (x bigint PRIMARY KEY)');
 $c->sql($old, 'CREATE TABLE slow (x int)');
 ChaosDisk::begin($c);
 
-# The primary's disk is busy; the others have the commit meanwhile.  Another sync may have begun before.
+# The replicas receive the commit while the primary's sync is delayed.  An earlier sync may still be running.
 ChaosDisk::order($c, $old, 'set', 'path=pg_wal', 'sync_delay_ms=8000');
 my $client = IPC::Run::start([ "$ENV{PG_BINDIR}/psql", '-X', '-d', $c->conninfo($old), '-c', 'INSERT INTO slow VALUES (1)' ],
 	'<', \undef, '>', \my $out, '2>', \my $err);
@@ -31,14 +31,14 @@ is($c->sql($old, 'SELECT bool_and(flush_lsn > pg_current_wal_flush_lsn()) FROM q
 is($c->sql($old, 'SELECT count(*) FROM pg_stat_replication WHERE flush_lsn > pg_current_wal_flush_lsn()'), 0,
 	'tools see nobody ahead of the primary');
 
-# A streamer that starts anew knows what the others may have.
+# A restarted streamer must know how much WAL the replicas may already have.
 $c->sql($old, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'quantadb streamer'");
 $c->wait_for(sub { $c->sql($old, "SELECT count(*) FROM quantadb_replication WHERE state = 'streaming'") eq '2' }, 30, 'both stream again');
 $client->finish;
 like($out, qr/INSERT 0 1/, 'the client hears of it after the primary has flushed it');
 unlike(QuantaCluster::slurp($c->node($old)->{log}), qr/is past the primary's/, 'and refuses nobody');
 
-# Now under load, with a disk that takes 30 ms, the power goes.
+# Power failure under load, with a disk that takes 30 ms to sync.
 ChaosDisk::order($c, $old, 'set', 'path=pg_wal', 'sync_delay_ms=30');
 $c->start_writers(4, 'w');
 $c->wait_for(sub { scalar($c->acknowledged) >= 60 }, 60, '60 acknowledged rows');

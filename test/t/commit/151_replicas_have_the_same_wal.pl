@@ -1,5 +1,5 @@
-# WAL that voters get before the primary has flushed it is, byte for byte, what the primary has in the end:
-# through records longer than pages, switches of segments, and buffers that overflow.
+# WAL that voters receive before the primary has flushed it is identical to what the primary finally writes,
+# including records that span pages, segment switches, and buffer overflows.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -24,7 +24,7 @@ SQL
 chmod 0644, $script;
 my $pgbench = IPC::Run::start([ "$ENV{PG_BINDIR}/pgbench", '-n', '-f', $script, '-c', 8, '-T', 15, $c->conninfo($p) ],
 	'<', \undef, '>', \my $out, '2>', \my $err);
-# Whoever connects anew begins in the middle.
+# A replica that reconnects starts in the middle of the stream.
 for my $i ($c->all_but($p))
 {
 	$c->sql($i, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'walreceiver'");

@@ -1,5 +1,5 @@
-# One voter has a commit that the primary had not flushed when its power went, and is away itself while
-# the two others go on.  The client was told nothing; the voter gives the commit up and follows.
+# One voter has a commit that the primary had not flushed when it lost power.  That voter is down while the
+# other two continue.  The commit was never acknowledged, so the voter discards it and rejoins.
 use strict;
 use warnings;
 use FindBin;
@@ -38,7 +38,7 @@ $c->start($ahead);
 $c->wait_for(sub { $c->state($ahead) eq 'replica' }, 90, "n$ahead follows");
 $c->wait_replayed($ahead, $new);
 is($c->sql($ahead, 'SELECT string_agg(x::text, \' \' ORDER BY x) FROM t'), '1 3', 'it has what the others have');
-# The server's own commits, such as notifications of events, may be lost with it.
+# Internal commits, such as event notifications, may be discarded along with it.
 like($c->sql($ahead, 'SELECT * FROM quantadb_lost_writes WHERE transactions >= 1'), qr/INSERT 1\b/, 'and says what it has given up');
 
 done_testing();

@@ -1,5 +1,5 @@
-# A sync of WAL fails once.  Linux then reads what is not on the disk as if it were, and the next sync
-# succeeds: so the server writes it again before anybody can count it.
+# A WAL sync fails once.  Linux then serves the unwritten data from its cache, and the next sync succeeds, so
+# the server must write that WAL again before it counts toward a quorum.
 use strict;
 use warnings;
 use FindBin;

@@ -24,7 +24,7 @@ $c->sql(1, 'ALTER SEQUENCE alone SET LOGGED; ALTER TABLE owner SET LOGGED');
 my @copied = ([qw(tenant s)], [qw(postgres alone)], [qw(postgres owner_id_seq)]);
 is(in_database(1, $_->[0], "SELECT max(nextval('$_->[1]')) FROM generate_series(1, 3)"), 4, "$_->[1] goes on without a gap") for @copied;
 
-# ---- the record is that of a transaction which is still open ----
+# ---- the WAL record belongs to a transaction that is still open ----
 $c->sql(1, 'CREATE SEQUENCE shared');
 my ($open, $taker) = map { local $c->node(1)->{router} = $c->node(1)->{sql}; QuantaSession->new($c, 1) } 1, 2;
 $c->signal_receivers('STOP', 1);

@@ -1,5 +1,5 @@
-# A primary that hears no majority for a moment lets writers wait, also those whose session begins
-# in that moment.
+# When a primary briefly cannot reach a majority, writes wait instead of failing, even in sessions that start
+# during that time.
 use strict;
 use warnings;
 use IPC::Run;

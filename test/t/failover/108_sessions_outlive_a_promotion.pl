@@ -1,5 +1,5 @@
-# A session that began on a replica writes as soon as that node is the primary, also one that has
-# had nothing but errors, and what the session had chosen itself holds on.
+# A session that started on a replica can write as soon as that node is the primary, even if all its earlier
+# statements failed.  Settings that the session chose itself are kept.
 use strict;
 use warnings;
 use QuantaCluster;

@@ -1,5 +1,5 @@
-# A node says when clients could not use a database here, and is primary all the same where no other
-# can be; one that has lost its promise does not start.
+# A node reports a database that clients could not use on it, but still becomes the primary if no other node
+# can.  A node that has lost its stored promise refuses to start.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -10,7 +10,7 @@ $c->create_first(1);
 $c->init(1);
 my $why_not = "SELECT why_not FROM quantadb_nodes WHERE name = 'n1'";
 
-# What another machine lacks, said here of this one.
+# Simulate a machine that lacks a locale by changing the catalog.
 $c->sql(1, 'CREATE DATABASE shop');
 $c->sql(1, "UPDATE pg_database SET datcollate = 'xx_XX.UTF-8' WHERE datname = 'shop'");
 $c->wait_for(sub { $c->sql(1, $why_not) =~ /database "shop" needs the locale "xx_XX.UTF-8"/ }, 30, 'a locale is missing');

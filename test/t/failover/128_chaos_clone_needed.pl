@@ -1,4 +1,4 @@
-# Under a load that remembers everything, one voter is lost while another needs a clone: writes resume.
+# One voter is lost while another needs a clone, under a workload that records its history.  Writes resume.
 use strict;
 use warnings;
 use FindBin;

@@ -1,5 +1,5 @@
-# Faults of the machine below a member: its disk is reverted to a snapshot, its postmaster cannot
-# fork, and it is shut down as a new primary that no standby can stream from.
+# Faults of a member's host: the disk is reverted to a snapshot, the postmaster cannot fork, and a new primary
+# is shut down while no standby can stream from it.
 use strict;
 use warnings;
 use QuantaNet;
@@ -12,7 +12,7 @@ my $p = $c->primary;
 
 # ---- reverted to a snapshot ----
 
-# The Raft leader remembers how far the member's log was.
+# The Raft leader remembers the member's last log position.
 my $leader = $c->sql($p, 'SELECT raft_leader FROM quantadb_status()');
 my ($reverted) = grep { "n$_" ne $leader } $c->all_but($p);
 my $data = $c->node($reverted)->{data};

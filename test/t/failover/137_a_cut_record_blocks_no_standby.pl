@@ -1,5 +1,5 @@
-# The primary dies in the middle of a record that reaches over several segments.  The others have its
-# beginning, which counts for nobody, and follow the new primary all the same.
+# The primary dies in the middle of a WAL record that spans several segments.  The standbys have the
+# incomplete record, and still follow the new primary.
 use strict;
 use warnings;
 use QuantaCluster;

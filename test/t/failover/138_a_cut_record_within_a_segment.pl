@@ -1,6 +1,6 @@
-# The primary dies in the middle of a record, of which the others have a part that ends within
-# a segment.  One of them has not read it when it is cut off for the new primary's WAL, and still
-# finds the new timeline.  With QUANTADB_CUT_FIRST the record is the first of its segment.
+# The primary dies in the middle of a WAL record, and the part that the standbys have ends within a segment.
+# One standby has not read that part when it is removed to make way for the new primary's WAL, and still finds
+# the new timeline.  With QUANTADB_CUT_FIRST, the record is the first of its segment.
 use strict;
 use warnings;
 use QuantaBench qw(children_named);

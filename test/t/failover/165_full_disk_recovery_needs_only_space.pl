@@ -1,5 +1,5 @@
-# A member whose disk is full ends neither its server nor its way back: it waits, frees what only itself
-# keeps, and goes on as soon as there is room.  A small file system of its own needs root.
+# A member whose disk is full keeps running and can still rejoin: it waits, frees what it retains only for
+# itself, and continues as soon as space is available.  Mounting a small file system needs root.
 use strict;
 use warnings;
 use QuantaNet;
@@ -26,7 +26,7 @@ $c->join_copy($_) for 2, 3;
 $c->wait_complete;
 $c->sql(1, 'CREATE TABLE t (x text)');
 
-# A slot that nobody uses keeps all WAL, until a load finds no room: too fast for a seat that moves in order.
+# An unused slot retains all WAL until the load fills the disk, too quickly for an orderly switchover.
 $c->sql(1, "SELECT pg_create_physical_replication_slot('forgotten', true)");
 my $postmaster = $c->postmaster(1);
 my @load = ("INSERT INTO t SELECT repeat('x', 1000) FROM generate_series(1, 15000); TRUNCATE t",
@@ -34,8 +34,8 @@ my @load = ("INSERT INTO t SELECT repeat('x', 1000) FROM generate_series(1, 1500
 sub free_mb { return (QuantaCluster::run_ok('df', '-B', '1M', '--output=avail', $disk) =~ /(\d+)\s*$/)[0] }
 $c->wait_for(sub { $c->sql(1, $load[0], timeout => 60); free_mb() < 64 }, 60, 'the disk of n1 is nearly full');
 
-# The last of it nobody else has: so n1 has to be rewound, and has no room for that either, nor for the
-# rows that went with the TRUNCATE and come back while it replays.
+# No other node has the last of this WAL, so n1 must be rewound.  It has no disk space for the rewind, nor for
+# the truncated rows that replay writes again.
 sub leave_mb
 {
 	my ($left) = @_;
@@ -57,7 +57,7 @@ $c->wait_for(sub { $c->state(1) =~ /^(replica|primary)$/ && $c->write_ok($c->pri
 is($c->postmaster(1), $postmaster, 'in the same postmaster, without a hand');
 $c->wait_complete(90);
 
-# A replica that has no room for new WAL, or for what it replays.
+# A replica that has no disk space for new WAL, or for the data that it replays.
 $c->becomes(sub { $c->sql(2, "SELECT quantadb_promote('n2') > 0") }, 't', 'n2 is primary') if $c->primary != 2;
 $c->wait_complete(60);
 my $full = qr/walreceiver (?:FATAL|PANIC): .*No space left on device|pausing WAL replay until disk space is available/;

@@ -1,5 +1,5 @@
-# Replay that waits for a query looks again once a second.  While an epoch opens it looks much more often,
-# or nobody could write for that second after the query has ended.
+# Replay that waits for a query normally checks again once a second.  During an election it checks much more
+# often; otherwise writes would be unavailable for up to a second after the query has ended.
 use strict;
 use warnings;
 use QuantaClient;
@@ -14,7 +14,7 @@ $c->sql($old, "SELECT quantadb_set('open_timeout', '1h')");
 $c->sql($old, 'CREATE TABLE t AS SELECT generate_series(1, 1000) x');
 $c->wait_replayed(3, $old);
 
-# Stopped, the reader takes no cancel, and holds up replay for as long as the test wants.
+# A stopped backend cannot process a cancel request, so it blocks replay for as long as the test needs.
 my $reader = QuantaClient::connect_to(@{ $c->node(3) }{qw(host sql)});
 is(QuantaClient::query($reader, 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t'), '', 'a reader has its snapshot');
 my $reader_pid = $c->sql(3, "SELECT pid FROM pg_stat_activity WHERE state = 'idle in transaction'");

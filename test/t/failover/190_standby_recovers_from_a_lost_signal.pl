@@ -1,4 +1,4 @@
-# A member whose postmaster has missed that recovery is consistent takes sessions all the same.
+# A member accepts connections even if its postmaster missed the signal that recovery is consistent.
 use strict;
 use warnings;
 use QuantaCluster;

@@ -1,4 +1,4 @@
-# 138_a_cut_record_within_a_segment.pl, where the whole segment goes in which replay waits for the rest.
+# Runs 138_a_cut_record_within_a_segment.pl so that the whole segment in which replay waits is removed.
 use strict;
 use warnings;
 use FindBin;

@@ -1,4 +1,4 @@
-# Health checks and readiness say whether clients can work, and a smart shutdown hands the primary role over.
+# Health and readiness checks report whether clients can work, and a smart shutdown causes a switchover.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -21,7 +21,7 @@ code_becomes(2, '/readiness?lag=1MB', 503, 'readiness minds the lag that is aske
 code_becomes(2, "/readiness?$_", 200, "readiness ignores $_") for qw(lag=nonsense lag= min_lsn=nonsense lag=1GB&tag_dc=a);
 $c->sql(2, 'SELECT pg_wal_replay_resume()');
 
-# The voters answer heartbeats, and acknowledge nothing.
+# The voters answer heartbeats, but acknowledge no WAL.
 $c->signal_receivers('STOP', 1);
 $c->sql(1, 'SET synchronous_commit = local; INSERT INTO t VALUES (0)');
 code_becomes(1, '/primary', 503, 'a primary on which no commit completes fails its check');

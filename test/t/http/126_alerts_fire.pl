@@ -10,7 +10,7 @@ my ($promtool) = grep { -x } '/usr/bin/promtool';
 plan skip_all => 'promtool is not installed' unless $promtool;
 my $dir = tempdir(CLEANUP => 1);
 
-# Metrics of one server for 20 minutes, a value each 15 s: "1x80" is 1 all the time, "_" is no answer.
+# Metrics of one server for 20 minutes, sampled every 15 s: "1x80" is a constant 1, "_" is a failed scrape.
 sub series
 {
 	my ($instance, $cluster, %metrics) = @_;
@@ -37,7 +37,7 @@ sub fires
 	return;
 }
 
-# Texts are no matter of this test.
+# This test does not check the text of the alerts.
 open(my $rules, '<', "$FindBin::Bin/../../../docs/alerts.yml") or die $!;
 open(my $bare, '>', "$dir/alerts.yml") or die $!;
 my $text = do { local $/ = undef; <$rules> };

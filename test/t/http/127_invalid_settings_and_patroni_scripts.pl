@@ -1,5 +1,5 @@
-# A slip in postgresql.conf ends the start, as for PostgreSQL's own settings.  What was made for
-# Patroni finds its paths and keys.
+# An invalid value in postgresql.conf prevents startup, as it does for PostgreSQL's own parameters.  Scripts
+# written for Patroni find the paths and JSON keys that they expect.
 use strict;
 use warnings;
 use JSON::PP;

@@ -1,5 +1,5 @@
-# Random sessions on heap and quantadb twins leave a subscriber with the rows of their source.
-# QUANTADB_FUZZ_SECONDS (600) and QUANTADB_FUZZ_SEED.
+# Random sessions run on identical heap and quantadb tables, and a subscriber ends up with the same rows as
+# the publisher.  Options: QUANTADB_FUZZ_SECONDS (default 600) and QUANTADB_FUZZ_SEED.
 use strict;
 use warnings;
 use FindBin;

@@ -1,7 +1,6 @@
-# A subscriber, pg_recvlogical and pg_receivewal follow a cluster under pgbench through kills, switchovers,
-# rewinds and clones, drawn by chance.  Of heap and quantadb tables they get every acknowledged row, in the
-# order of the commits, and none that the cluster does not have.
-# QUANTADB_FAULTS (100) and QUANTADB_SEED.
+# A subscriber, pg_recvlogical and pg_receivewal follow a cluster under pgbench through random kills,
+# switchovers, rewinds and clones.  They receive every acknowledged row of heap and quantadb tables in commit
+# order, and no row that the cluster lacks.  Options: QUANTADB_FAULTS (default 100) and QUANTADB_SEED.
 use strict;
 use warnings;
 use File::Path qw(remove_tree);
@@ -21,7 +20,7 @@ $c->join_copy($_) for 2, 3;
 $c->wait_complete;
 $c->create_first($outside, no_preload => 1);
 
-# No keys on the subscriber's t and history: a row that is applied twice stays there twice.
+# The subscriber's t and history have no keys, so a row that is applied twice shows up as a duplicate.
 my @tables = qw(t pgbench_accounts pgbench_tellers pgbench_branches pgbench_history);
 pgbench($c, 1, '-i', '-q');
 pgbench($c, $outside, '-i', '-I', 'tp');
@@ -43,7 +42,7 @@ END { my $code = $?; QuantaClient::stop(@writers) if @writers; $? = $code }
 
 sub pick { my (@all) = @_; return $all[ rand @all ] }
 
-# Each is given the primary and another node.
+# Each function takes the primary and another node as arguments.
 my %faults = (
 	'kill of the primary' => sub { $c->kill_all($_[0]); $c->await_primary },
 	'kill of a replica' => sub { $c->kill_all($_[1]) },

@@ -1,5 +1,6 @@
-# A witness keeps no more WAL than its limit and says whom it can no longer help.  It can be replaced, strict
-# reads and asynchronous commits work beside it, and five voters with two witnesses survive two losses.
+# A witness retains no more WAL than its limit, and reports a node that can no longer catch up from it.  A
+# witness can be replaced, strict reads and asynchronous commits work with one, and five voters with two
+# witnesses survive the loss of two.
 use strict;
 use warnings;
 use File::Path qw(remove_tree);
@@ -28,7 +29,7 @@ like($c->sql(1, "SELECT r::text FROM quantadb_rehearse('n$w') r"), qr/is a witne
 like(($c->http($w, '/metrics'))[1], qr/^quantadb_epoch [1-9]/m, 'the witness has metrics');
 like(($c->http($w, '/', '-H', 'Accept: text/html'))[1], qr/<title>/, 'and the dashboard');
 
-# ---- a data node that is connected falls behind what the witness keeps ----
+# ---- a connected data node falls behind the WAL that the witness retains ----
 my $why_not = q{SELECT why_not FROM quantadb_nodes WHERE name = 'n2'};
 my $first = $c->wal_folder($w) . '/' . $c->sql(1, 'SELECT pg_walfile_name(pg_current_wal_flush_lsn())');
 $c->signal_children('STOP', 2, 'walreceiver');

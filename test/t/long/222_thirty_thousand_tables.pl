@@ -1,7 +1,7 @@
-# With 30,000 tables a server joins, the HTTP port and the rehearsal answer, an old primary comes back
-# by a rewind, and a member whose WAL is gone by its differences.
-# QUANTADB_SCALE (5) is the scale of pgbench beside them: 1400 is 20 GB on each node.
-# QUANTADB_WITNESSES=1 spares the disk one of the three copies.
+# With 30,000 tables, a server can join, the HTTP API and quantadb_rehearse() respond, a former primary
+# rejoins by a rewind, and a member whose WAL is gone rejoins by fetching the pages that differ.
+# QUANTADB_SCALE (default 5) is the scale factor of additional pgbench tables: 1400 is 20 GB on each node.
+# QUANTADB_WITNESSES=1 saves the disk space of one of the three copies.
 use strict;
 use warnings;
 use QuantaWitness;

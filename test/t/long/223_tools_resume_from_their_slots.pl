@@ -1,5 +1,5 @@
-# wal2json through pg_recvlogical, pgoutput through JDBC, and barman read from their slots across a
-# switchover and a failover that takes a commit back.  Barman's backup then restores every row.
+# wal2json through pg_recvlogical, pgoutput through JDBC, and Barman read from their slots across a switchover
+# and a failover that discards a commit.  Barman's backup then restores every row.
 use strict;
 use warnings;
 use File::Basename qw(dirname);

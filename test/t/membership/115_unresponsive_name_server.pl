@@ -1,5 +1,5 @@
-# A name server that does not answer costs a cluster nothing, whatever dies or starts
-# meanwhile: all members go by names here, and so does a webhook.
+# An unresponsive name server does not delay the cluster, even if nodes die or start meanwhile.  All members
+# and a webhook are addressed by host name.
 use strict;
 use warnings;
 use lib 'test/lib';
@@ -11,7 +11,7 @@ use Time::HiRes qw(time sleep);
 my $library;
 my $lookup_seconds = 10;		# as in silent_names.c
 
-# What a node's server is started with: our name server.
+# The environment that makes a node use the test's name server.
 sub names
 {
 	my ($c) = @_;
@@ -27,7 +27,7 @@ my $silent = "$c->{dir}/silent";
 $c->sql(1, 'CREATE TABLE t (x int)');
 is($c->sql(1, "SELECT string_agg(host, ' ' ORDER BY host) FROM quantadb_nodes"), 'n1.test n2.test n3.test', 'members go by names');
 
-# The longest time that a write, or a health check of any of these nodes, takes within some seconds.
+# The longest duration of a write, or of a health check of any of these nodes, during a period of some seconds.
 sub longest
 {
 	my ($seconds, @nodes) = @_;

@@ -1,5 +1,6 @@
-# All servers get other addresses while they are down.  On one network they find each other by
-# themselves, else where quantadb.peers says; until then each shows whom it misses, and where.
+# All servers get new addresses while they are down.  On the same network they find each other automatically,
+# and otherwise through quantadb.peers.  Until then, each reports the members and addresses that it cannot
+# reach.
 use strict;
 use warnings;
 use QuantaCluster;

@@ -1,5 +1,5 @@
-# With a company's authority a certificate for any host of a domain, such as a web server's, is no
-# member's, also where the members' names are in that domain.
+# With an external CA, a wildcard certificate, such as a web server's, does not authenticate a member, even if
+# the members' names are in its domain.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -14,7 +14,7 @@ mkdir $dir;
 
 sub openssl { return QuantaCluster::run_ok('openssl', @_) }
 
-# A certificate of the company for node $i, with these names.
+# Issue a certificate with these names for node $i from the external CA.
 sub issue
 {
 	my ($i, $common, $other) = @_;

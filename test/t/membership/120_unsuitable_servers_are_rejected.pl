@@ -1,5 +1,5 @@
-# What would make a bad member is found by quantadb_init() and quantadb_join(), which name the
-# cause at once; no member is left behind and the token stays good.
+# quantadb_init() and quantadb_join() reject an unsuitable server immediately and name the cause.  No member
+# is left behind, and the join token remains valid.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -12,7 +12,7 @@ my $conf = sub { my ($i, $text) = @_; return QuantaCluster::append_file($c->node
 my $restart = sub { my ($i, $text) = @_; $c->stop($i, 'fast'); $conf->($i, $text); return $c->start($i) };
 
 $c->create_first(1);
-# A machine image with PostgreSQL in it: all servers made from it have one system identifier.
+# All servers created from a machine image that includes a data directory have the same system identifier.
 $c->stop(1);
 QuantaCluster::run_ok('cp', '-a', $c->node(1)->{data}, $c->node(3)->{data});
 $c->start(1);
@@ -56,7 +56,7 @@ $c->sql(2, "SELECT quantadb_join(' https://$peer/', E' " . substr($token, 0, 80)
 $c->wait_for(sub { $c->state(2) eq 'replica' }, 60, 'n2 streams');
 pass('the same token is good for a server that is in order, as people paste it');
 
-# A joiner that dies before it has spoken leaves nobody behind.
+# A joining server that dies before its first contact leaves no member behind.
 $c->create_first(4);
 $c->stop(4);
 $c->start_with_killer(4, 'rename', 'joining');

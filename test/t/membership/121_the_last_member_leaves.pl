@@ -1,5 +1,5 @@
-# quantadb_leave(): the last member is an ordinary server afterwards, also over a restart, and
-# may begin a new cluster; one that others count on does not leave.
+# After quantadb_leave(), the last member is an ordinary server, even after a restart, and can create a new
+# cluster.  A member that others depend on cannot leave.
 use strict;
 use warnings;
 use QuantaCluster;

@@ -1,4 +1,4 @@
-# Members that are configured differently say so, and a switchover that would do harm is refused.
+# Members report differences in their configuration, and a switchover that would do harm is refused.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -46,7 +46,7 @@ my $session = QuantaSession->new($c, 3, user => 'app');
 like(($c->sql_try(1, "SELECT quantadb_promote('n2')"))[2], qr/would refuse user "app" on database "postgres" from 127\.0\.0\.1/,
 	'a switchover that would lock a client out is refused');
 
-# Replaces the rules for "app" on n2, and returns the primary's reason against a switchover.
+# Replaces the rules for "app" on n2, and returns the primary's reason for refusing a switchover.
 sub objection_with
 {
 	my ($lines) = @_;

@@ -1,5 +1,5 @@
-# An adopted server has the settings of a restarted member, and after leaving those of a plain server.
-# A failed quantadb_leave() changes nothing, and a removed member that leaves stays out of the cluster's way.
+# An adopted server has the same settings as a restarted member, and those of a plain server after leaving.  A
+# failed quantadb_leave() changes nothing, and a removed member that leaves does not disturb the cluster.
 use strict;
 use warnings;
 use QuantaCluster;

@@ -1,5 +1,5 @@
-# Names, values and requests count as people write them.  What names nobody changes nothing,
-# and neither does a call that somebody wants to roll back.
+# Names, values and requests are accepted in the forms that users commonly write.  A call that names no node
+# changes nothing, and neither does a call in a transaction that could be rolled back.
 use strict;
 use warnings;
 use Encode qw(encode);
@@ -19,7 +19,7 @@ sub refused
 	return;
 }
 
-# ---- NULL is nobody ----
+# ---- NULL arguments are rejected ----
 for my $call ('init(NULL)', 'join(NULL, NULL)', 'join_token(NULL)', 'promote(NULL)', "set_role(NULL, 'voter')", "set_role('n2', NULL)",
 	'remove(NULL)', "remove((SELECT name FROM quantadb_nodes WHERE name = 'N2'))", 'recover(NULL)', "set('failover_timeout', NULL)",
 	'api_token(NULL)', 'revoke_api_token(NULL)', 'rehearse(NULL)')
@@ -27,7 +27,7 @@ for my $call ('init(NULL)', 'join(NULL, NULL)', 'join_token(NULL)', 'promote(NUL
 	refused("SELECT quantadb_$call", qr/22004: argument "\w+" of quantadb_\w+\(\) is NULL/, "$call is refused, and the argument named");
 }
 
-# ---- what lasts is not done in a transaction that can be rolled back ----
+# ---- nontransactional functions are rejected in a transaction that can be rolled back ----
 for my $call ("init('x')", "join('x', 'x')", "promote('n2')", "set_role('n2', 'replica')", "remove('n2')", "recover('x')", 'pause()',
 	'resume()', "set('failover_timeout', '3s')", "revoke_api_token('1')", 'rotate_certificates()')
 {
@@ -91,7 +91,7 @@ for my $form (sort keys %bodies)
 	is("$code " . setting('failover_timeout'), "200 ${value}ms", "a body $form") or diag(encode_json($answer));
 }
 my ($code, $answer) = call('/cluster/resume', '-X', 'POST', '-H', "Authorization: Bearer $admin \r");
-# From 1.0 on libmicrohttpd refuses a header with a bare CR before any handler sees it.
+# Since version 1.0, libmicrohttpd rejects a header with a bare CR before any handler sees it.
 is($code, system(qw(pkg-config --atleast-version=1.0 libmicrohttpd)) == 0 ? 400 : 200, 'a token from a file with CRLF');
 for my $path ('/primary/', '//primary', '/cluster//status/')
 {
@@ -108,7 +108,7 @@ for my $path ('/replica?max_lag=10MB', '/read-only?x', '/cluster/rehearse?name=n
 	ok($code == 400 && $answer->{hint} =~ /^This path accepts /, "$path is refused, and what is known named") or diag($code);
 }
 
-# ---- a promotion that lost its node promotes nobody; one without a node is for the node that is asked ----
+# ---- a promotion with a misplaced or empty node name fails; one without a name promotes the local node ----
 my $epoch = $c->sql(1, 'SELECT epoch FROM quantadb_status()');
 for my $call ([ '/cluster/promote?node=n2', '' ], [ '/cluster/promote', '{"node": null}' ], [ '/cluster/promote', '{"node": " "}' ])
 {
@@ -121,7 +121,7 @@ $c->wait_for(sub { $c->state(2) eq 'primary' && $c->state(1) eq 'replica' }, 60,
 $c->sql_try(1, 'SELECT quantadb_promote()');
 $c->wait_for(sub { $c->state(1) eq 'primary' && $c->state(2) eq 'replica' }, 60, 'without a name it is this node');
 
-# ---- a database of another encoding hears of names as they are ----
+# ---- notifications preserve names in a database with another encoding ----
 $c->sql(1, "CREATE DATABASE latin ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0");
 $admin = $c->sql(1, qq{CREATE ROLE "J\xc3\xbcrgen" IN ROLE quantadb_admin; SET ROLE "J\xc3\xbcrgen"; SELECT quantadb_api_token('admin')});
 my ($in, $heard, $err) = ("LISTEN quantadb;\n\\echo listens\n", '', '');
@@ -131,7 +131,7 @@ $c->http(1, '/cluster/resume', '-X', 'POST', '-H', "Authorization: Bearer $admin
 $c->wait_for(sub { $in .= "SELECT 1;\n"; $listener->pump_nb; $heard =~ /"event": "control".*J\\u00fcrgen asked/ }, 30, 'and hears who asked for what');
 $listener->kill_kill(grace => 1);
 
-# ---- who has not updated the extension has the functions of 0.1.0 ----
+# ---- an extension that has not been updated keeps the functions of 0.1.0 ----
 $c->sql(1, 'CREATE DATABASE old');
 my $old = $c->conninfo(1) =~ s/dbname=postgres/dbname=old/r;
 ($code, my $out, $said) = QuantaCluster::psql($old, "CREATE EXTENSION quantadb VERSION '0.1.0'; SELECT quantadb_promote(force => false) > 0, quantadb_set('x', NULL) IS NULL");

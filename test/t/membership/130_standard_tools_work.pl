@@ -1,6 +1,6 @@
-# What PostgreSQL's own tools, pools and exporters rely on: replicas that can be told apart,
-# hot_standby_feedback, sessions that end in order at a switchover, a checkpoint after
-# it, files for the group, and a last primary that was shut down cleanly.
+# Behavior that PostgreSQL's own tools, poolers and exporters rely on: distinguishable replicas,
+# hot_standby_feedback, orderly termination of sessions at a switchover, a checkpoint after the switchover,
+# group access to files, and a clean shutdown of the last primary.
 use strict;
 use warnings;
 use File::Find;
@@ -12,7 +12,7 @@ use Test::More;
 my $bindir = $ENV{PG_BINDIR} || '/usr/lib/postgresql/15/bin';
 my $c = QuantaCluster->new(n => 3, conf => "hot_standby_feedback = on\nmax_standby_streaming_delay = 1s\nlog_checkpoints = on\n");
 
-# A session that is given its queries one by one; ->{out} and ->{err} have what it heard.
+# A session that receives its queries one at a time; ->{out} and ->{err} collect its output.
 sub session
 {
 	my ($i) = @_;
@@ -60,7 +60,7 @@ my $xmin = $c->sql($r, 'SELECT min(backend_xmin::text::bigint) FROM pg_stat_acti
 $c->sql_becomes($p, "SELECT backend_xmin::text FROM pg_stat_replication WHERE application_name = 'n$r'", $xmin,
 	'the primary shows which member holds rows back');
 $c->sql($p, 'DELETE FROM t WHERE x % 2 = 0');
-# No feedback helps against the lock with which VACUUM cuts empty pages off.
+# Feedback does not prevent a conflict with the lock that VACUUM takes to truncate empty pages.
 $c->sql($p, 'VACUUM (TRUNCATE false) t');
 $c->sql($p, 'INSERT INTO t VALUES (0)');
 $c->wait_replayed($r, $p);
@@ -100,7 +100,7 @@ is($c->primary, $r, "n$r is primary");
 $c->sql_becomes($r, 'SELECT c.timeline_id = s.timeline FROM pg_control_checkpoint() c, quantadb_status() s', 't', 'a checkpoint on the new timeline');
 like(QuantaCluster::slurp($c->node($r)->{log}), qr/checkpoint starting: (immediate|fast) force$/m, 'was not spread over minutes');
 
-# ---- all are stopped in order ----
+# ---- all nodes are shut down cleanly ----
 
 $c->stop($_) for $c->all_but($r), $r;
 like(QuantaCluster::run_ok("$bindir/pg_controldata", $c->node($r)->{data}), qr/cluster state: +shut down$/m, 'the last primary was shut down cleanly');

@@ -1,6 +1,6 @@
-# A server that has loaded the library and is no member has the settings, the archive and the
-# standbys that it would have without; and a standby without the library follows it also
-# when it is a member, through a change of the primary.
+# Loading the library does not change the settings, the archive or the standbys of a server that is not a
+# member.  A standby without the library keeps following the server after it becomes a member, and across a
+# change of primary.
 use strict;
 use warnings;
 use QuantaCluster;

@@ -1,4 +1,4 @@
-# The logging collector has no shared memory, and reads the settings that a member guards like everybody.
+# The logging collector has no shared memory, but reloads the settings that a member protects like any other process.
 use strict;
 use warnings;
 use QuantaCluster;

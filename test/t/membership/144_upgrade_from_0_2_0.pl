@@ -1,4 +1,4 @@
-# 145_upgrade_from_0_1_0.pl, beginning with release 0.2.0, which the runner builds in QUANTADB_RELEASES.
+# Runs 145_upgrade_from_0_1_0.pl starting from release 0.2.0, which the runner builds in QUANTADB_RELEASES.
 use strict;
 use warnings;
 use FindBin;

@@ -1,7 +1,7 @@
-# A cluster of release 0.1.0 is upgraded member by member under load, once with the primary last
-# and once with it first.  Members of both releases elect, stream and come back together; what
-# 0.1.0 stored opens; a member can go back until something new is used;
-# and whatever a program could use in 0.1.0 is there afterwards.  QUANTADB_FROM names another release.
+# A cluster of release 0.1.0 is upgraded one member at a time under load, once with the primary last and once
+# with the primary first.  Members of both releases elect, stream and rejoin together.  Data stored by 0.1.0
+# remains readable, a member can be downgraded until a new feature is used, and every interface of 0.1.0 still
+# exists afterward.  QUANTADB_FROM selects another release.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -13,7 +13,7 @@ my $release = $ENV{QUANTADB_FROM} || '0.1.0';
 my $old = ($ENV{QUANTADB_RELEASES} // '') . "/$release";
 plan(skip_all => "release $release needs the history of this checkout, and a PostgreSQL version that it supports") if !-e "$old/bin/postgres";
 
-# All keys of a JSON value, with their place.
+# All keys of a JSON value, with their paths.
 sub keys_of
 {
 	my ($value, $place) = @_;
@@ -22,7 +22,7 @@ sub keys_of
 	return map { ("$place.$_", keys_of($value->{$_}, "$place.$_")) } keys %$value;
 }
 
-# What programs can use of a server, as one name each.
+# The interfaces that a server offers to programs, as a list of names.
 sub interface
 {
 	my ($c, $i) = @_;
@@ -59,7 +59,7 @@ sub restart_with
 	return $c->wait_complete;
 }
 
-# The routers of both releases lead their sessions to a primary of each.
+# The routers of both releases route their sessions to a primary of either release.
 sub sessions_move
 {
 	my ($c, $order) = @_;
@@ -109,7 +109,7 @@ for my $order ('the primary last', 'the primary first')
 		last if $i == $members[-1];
 		sessions_move($c, $order) if $i == $members[0] && $release ne '0.1.0';
 
-		# The majority is old, then new: each elects with the other.
+		# The majority runs the old release at first and the new one later.  Elections must work in both cases.
 		my $killed = $c->primary;
 		$c->kill_all($killed);
 		$c->await_primary;
@@ -132,7 +132,7 @@ for my $order ('the primary last', 'the primary first')
 
 	if (%before)
 	{
-		# The primary is another node now: ask the same one, in the same role.
+		# The primary may have changed.  Query the same node as before, in the same role.
 		$c->promote(1) if $p != 1;
 		$c->wait_for(sub { $c->state(1) eq 'primary' && $c->write_ok(1) }, 60, 'n1 is primary');
 		$c->wait_complete;

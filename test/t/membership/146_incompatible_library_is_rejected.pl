@@ -1,7 +1,7 @@
-# A minor release of PostgreSQL replaces the server and not the library.  Where the server's
-# structs are no longer those that the library was compiled with, the server says so and ends
-# before the library touches anything.  The check of src/server/layout.c is compiled twice: as it
-# is, and with headers in which one struct is larger.
+# A minor release of PostgreSQL replaces the server but not the library.  If the server's structs differ from
+# those that the library was compiled with, the server reports that and exits before the library touches
+# anything.  The check in src/server/layout.c is compiled twice: unchanged, and with headers in which one
+# struct is larger.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -34,7 +34,7 @@ for my $another ('', '-DANOTHER_MINOR')
 		'-o', $library, "$c->{dir}/check.c");
 	QuantaCluster::append_file($c->node(1)->{data} . '/node.conf', "shared_preload_libraries = '$library'\n");
 	my $at = -s $c->node(1)->{log};
-	# From 18 on pg_ctl says "done" of such a start: whether somebody answers counts.
+	# Since PostgreSQL 18, pg_ctl reports success for such a start, so check whether the server answers a query.
 	$c->pg_ctl(1, '-w', '-t', '60', '-l', $c->node(1)->{log}, 'start');
 	my ($code) = $c->sql_try(1, 'SELECT 1');
 	my $log = substr(QuantaCluster::slurp($c->node(1)->{log}), $at);

@@ -1,5 +1,5 @@
-# Incremental backups from WAL summaries (17), reads of several pages at once (counted from 18 on), and
-# WAIT FOR LSN (19), in a cluster and with tables of the access method.  Named wait events (17).
+# Features of newer PostgreSQL versions work in a cluster and with tables USING quantadb: incremental backups
+# from WAL summaries (17), multi-page reads (counted since 18), WAIT FOR LSN (19), and named wait events (17).
 use strict;
 use warnings;
 use QuantaCluster;
@@ -27,7 +27,7 @@ backup(1, 'full');
 $c->sql(1, q{UPDATE t SET pad = 'b' WHERE x % 500 = 0});
 $c->sql(1, 'CHECKPOINT; DELETE FROM t WHERE x > 6000');
 
-# What is thrown away truncates the table, and is in one summary with that DELETE.
+# The WAL that will be discarded truncates the table, and is in the same summary as the preceding DELETE.
 my $next = $c->diverge(1, q{DELETE FROM t WHERE x < 50; VACUUM t; CHECKPOINT; DO $$ BEGIN
 	WHILE (pg_get_wal_summarizer_state()).summarized_lsn < (pg_control_checkpoint()).redo_lsn LOOP PERFORM pg_sleep(0.1); END LOOP; END $$});
 $c->sql($next, 'DELETE FROM t WHERE x = 700');

@@ -1,5 +1,6 @@
-# A server does not join a cluster of another major version of PostgreSQL, and the token stays good.
-# A machine has one version, so a stand-in shows the status of a real member with another number.
+# A server cannot join a cluster of another major version of PostgreSQL, and the join token remains valid.
+# The machine has one version, so a mock server returns the status of a real member with another version
+# number.
 use strict;
 use warnings;
 use IO::Socket::INET;

@@ -1,6 +1,6 @@
-# The way to another major version: the last member leaves, pg_upgrade takes its data along, and the
-# new server begins a cluster that others join.  The old server is the oldest that is installed with the
-# library; where there is only one version, pg_upgrade does the same within it.
+# A major version upgrade: the last member leaves, pg_upgrade migrates its data, and the new server creates a
+# cluster that others join.  The old server is the oldest version that is installed with the library.  If only
+# one version is installed, pg_upgrade runs from that version to itself.
 use strict;
 use warnings;
 use QuantaCluster;

@@ -23,8 +23,8 @@ sub blocks_to_run
 	} QuantaManual::blocks($page);
 }
 
-# Output without trailing white space, the random ID of the cluster, and notices, which depend on
-# how far an earlier join has come.  Warnings and errors remain.
+# Output without trailing white space, the random ID of the cluster, and notices, which depend on the progress
+# of an earlier join.  Warnings and errors remain.
 sub normalized
 {
 	my ($output) = @_;

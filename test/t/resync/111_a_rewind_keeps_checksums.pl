@@ -1,6 +1,6 @@
-# Data checksums are switched on node by node, and a failover comes in between.  The old primary
-# is rewound from a node that has them, and one that has them from a node that has not: both keep what they
-# had, and can be read.
+# A failover occurs while data checksums are being enabled one node at a time.  A former primary without
+# checksums is rewound from a node that has them, and vice versa.  Each keeps its checksum setting and remains
+# readable.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -13,7 +13,7 @@ $c->init(1);
 $c->join_copy($_) for 2, 3;
 $c->wait_complete;
 
-# From its next start on n1 logs hints, without which nobody rewinds.
+# After its next start, n1 logs hint bits, which a rewind requires.
 sub restart
 {
 	my ($i, $between) = @_;
@@ -32,7 +32,7 @@ sub lead
 	$c->wait_complete(90);
 }
 
-# The primary dies with WAL that nobody else has, and comes back.
+# The primary dies with WAL that no other node has, and then rejoins.
 sub rewind
 {
 	my ($old) = @_;

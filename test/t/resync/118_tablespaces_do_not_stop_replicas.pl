@@ -1,5 +1,5 @@
-# CREATE TABLESPACE stops no replica: not one that finds the folder in use by another member, nor one
-# that was away and cannot write to it.
+# CREATE TABLESPACE does not stop a replica that finds the directory in use by another member, nor one that
+# was down and cannot write to the directory.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -27,7 +27,7 @@ $c->wait_replayed($away, $p);
 is($c->sql($away, 'SELECT sum(x) FROM far'), 500500, 'one that was away and cannot write there has it too');
 like(QuantaCluster::slurp($c->node($away)->{log}), qr/placing tablespace \d+ in the data directory.*Permission denied/, 'and says where');
 
-# Replayed again after a crash, and dropped.
+# The tablespace is replayed again after a crash, and then dropped.
 $c->kill_all($away);
 $c->start($away);
 $c->wait_complete;

@@ -1,5 +1,5 @@
-# A node that has most of the data keeps its files and fetches the pages that differ.  It ends with the
-# cluster's data whenever it is killed, and whenever something writes to those files meanwhile.
+# A node that has most of the data keeps its files and fetches the pages that differ.  It ends up with the
+# cluster's data even if it is killed at any point, or if something modifies those files meanwhile.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -10,7 +10,7 @@ $c->create_first(1, initdb => ['--wal-segsize=1']);
 $c->init(1);
 $c->join_copy($_) for 2, 3;
 $c->wait_complete;
-# Each clone then stages a history file, after it has compared.
+# After this promotion, each clone stages a history file once it has compared the data files.
 $c->sql(2, 'SELECT quantadb_promote()');
 $c->wait_complete;
 my $history = substr($c->sql(2, 'SELECT pg_walfile_name(pg_current_wal_lsn())'), 0, 8) . '.history';
@@ -24,7 +24,7 @@ my %file = map { $_ => "$data/" . $c->sql(2, "SELECT pg_relation_filepath('$_')"
 
 sub inodes { return join(' ', map { (stat $file{$_})[1] } qw(still grows shrinks far dense)) }
 
-# The page keeps its LSN.
+# Modify a page without changing its LSN.
 sub scribble
 {
 	open(my $f, '+<', $file{still}) or die "$file{still}: $!";
@@ -80,7 +80,7 @@ is($c->amcheck(3), '', 'amcheck has nothing to say');
 stop_after_rename_of('journal');
 $c->kill_all(3);
 my @patches = glob("$data/quantadb/stage/patches/*");
-# A step has three points; each file has a step that looks at it, and later one or two that patch it.
+# Each step has three stop points.  Each file has one step that checks it, and later one or two that patch it.
 QuantaCluster::append_file("$data/node.conf", 'quantadb.debug_apply_stop = ' . 3 * int(1.5 * @patches) . "\n");
 $c->pg_ctl(3, '-W', '-l', $log, 'start');
 $c->wait_for(sub { QuantaCluster::slurp($log) =~ /applying/ && !$c->postmaster(3) }, 60, 'n3 dies among the patches');
@@ -104,7 +104,7 @@ $c->thaw(3);
 like(comes_back('a write after the plan'), qr/discarding the staged clone.*\n.*was modified after/, 'that plan was not applied');
 unlike(QuantaCluster::slurp($log), qr/discarding the staged clone.*Clone reuses/s, 'and the next one borrows nothing');
 
-# A restored backup that has been a server of its own.
+# A restored backup that has run as an independent server.
 $c->stop(3);
 $c->sql(2, q{SELECT quantadb_remove('n3')});
 QuantaCluster::run_ok('mv', $data, "$data.old");

@@ -1,5 +1,5 @@
-# A database has a locale that only the primary's machine has.  The other member makes it for itself,
-# so that clients can use the database after the seat has moved.
+# A database uses a locale that only the primary's machine has.  The other member generates the locale, so
+# that clients can use the database after that member becomes the primary.
 use strict;
 use warnings;
 use QuantaCluster;

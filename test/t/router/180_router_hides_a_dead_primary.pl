@@ -14,7 +14,7 @@ $c->sql(1, q{CREATE TABLE t (x int); CREATE ROLE clerk; CREATE TABLE slow (x int
 	CREATE FUNCTION late() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM stall(); RETURN NULL; END';
 	CREATE CONSTRAINT TRIGGER late AFTER INSERT ON slow INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION late()});
 
-# name, SQL before, messages under way at the kill, their answer; then messages and their answers.
+# Fields: name, setup SQL, messages in flight at the kill, their response; then further messages and responses.
 my $rolled_back = [ query('ROLLBACK'), 'C:ROLLBACK Z:I' ];
 my @idle = (
 	[ 'settings', q{SET work_mem = '77MB'; SELECT set_config('app.user', 'o''x', false); SET LOCAL work_mem = '1MB';

@@ -66,7 +66,7 @@ chmod 0644, "$dir/crl";
 $c->sql(2, "ALTER SYSTEM SET ssl_crl_file = '$dir/crl'; ALTER SYSTEM SET ssl_min_protocol_version = 'TLSv1.3'; SELECT pg_reload_conf()");
 $c->becomes(sub { login($carol, 2) }, qr/certificate revoked/, 'one that the member has revoked');
 
-# The router of n3 trusts a second authority, which the primary does not.  frank has an intermediate one.
+# The router of n3 trusts a second CA, which the primary does not.  frank has an intermediate CA.
 for my $pair ([qw(other)], [qw(mallory other carol)], [qw(middle ca)], [qw(frank middle)])
 {
 	my ($name, $issuer, $subject) = @$pair;
@@ -126,7 +126,7 @@ is(QuantaSession->dial($c, 3)->put(message('', pack('n n', 3, 2) . "user\0postgr
 $c->sql_becomes(1, "SELECT now() > '$expiry'", 't', 'a password expires during a login');
 is($grace->put(message('p', 'md5' . md5_hex(md5_hex('ggrace') . $salt) . "\0"))->answer, 'R K Z:I', 'the login succeeds');
 
-# Only the router's end of the link breaks: its backend is still on the way to a commit.
+# Only the router's end of the link breaks, while its backend is still about to commit.
 my ($s, $blocker) = map { QuantaSession->new($c, $_) } 3, 2;
 my $blocked = q{SELECT string_agg(pid::text, ' ') FROM pg_locks WHERE NOT granted};
 my $first = $s->sql('SELECT pg_backend_pid()');
@@ -145,7 +145,7 @@ my %client = map { /user=(\w+)/ => DBI->connect('dbi:Pg:' . $c->conninfo_routed(
   $alice, $carol, 'user=dave password=d', 'user=erin';
 $c->sql(1, q{ALTER USER dave PASSWORD 'new'});
 
-# Edits that are not loaded do not count: neither the rule for erin, nor the error.
+# Edits that have not been reloaded have no effect: neither the rule for erin, nor the error.
 $c->sql(2, 'ALTER SYSTEM RESET ssl_crl_file; SELECT pg_reload_conf()');
 $c->becomes(sub { login($carol, 2) }, "carol|$me", 'no member revokes the certificate any more');
 QuantaCluster::append_file($c->node($_)->{data} . '/pg_hba.conf', "host all erin $me/32 trust\nhost all other all scram\n") for 2, 3;

@@ -20,7 +20,7 @@ sub stalled_export
 	my ($i) = @_;
 	local $c->node($i)->{router} = $c->node($i)->{sql};
 	my $session = QuantaSession->new($c, $i);
-	# No socket has room for one row.
+	# A single row is larger than the socket buffers.
 	$session->put(query(q{COPY (SELECT generate_series(1, 9), repeat('a', 30000000)) TO STDOUT}));
 	await_event($i, 'ClientWrite');
 	return $session;

@@ -8,7 +8,7 @@ use QuantaTiming qw(timing_ok);
 use Test::More;
 use Time::HiRes qw(time);
 
-# A promotion stops half way, and meanwhile no time passes for sessions: they do not give up waiting.
+# The promotion stops halfway.  Meanwhile the sessions' clock is stopped, so their wait does not time out.
 sub stop_points
 {
 	my ($c) = @_;
@@ -54,7 +54,7 @@ sub write_in_promotion
 write_in_promotion('a session that begins during a promotion', sub { $c->conninfo($_[0]) });
 write_in_promotion('libpq, in one pass over all nodes', sub { $c->conninfo_rw . ' user=app' });
 
-# n3 can decide, and acknowledge nothing: replay asks for its next stream, and stands still.
+# n3 can vote but cannot acknowledge WAL: its startup process, which requests the next stream, is stopped.
 my $old = $c->await_primary;
 my $new = 3 - $old;
 $c->wait_replayed($_, $old) for $new, 3;

@@ -16,7 +16,7 @@ sub reader
 {
 	my ($sql) = @_;
 	$c->sql($c->primary, 'DROP TABLE IF EXISTS t; CREATE TABLE t USING heap AS SELECT generate_series(1, 10) x');
-	# An aborted row goes without a conflict of snapshots, but not while its page is pinned.
+	# Removing an aborted row causes no snapshot conflict, but has to wait while its page is pinned.
 	$c->sql($c->primary, 'BEGIN; INSERT INTO t VALUES (0); ROLLBACK; BEGIN; SELECT txid_current(); COMMIT');
 	$c->wait_replayed(3, $c->primary);
 	my $session = QuantaClient::connect_to(@{ $c->node(3) }{qw(host sql)}) or die 'n3 lets nobody in';

@@ -32,7 +32,7 @@ sub statement_text
 
 sub execute_int4 { my ($name) = @_; return message('B', "\0$name\0" . pack('n n n N N n', 1, 1, 1, 4, rand 9, 0)) . message('E', "\0\0\0\0\0") }
 
-# One step: who sends what.  A column never returns to an earlier type.
+# One step: a session and what it sends.  A column never returns to an earlier type.
 sub step
 {
 	my ($n, $types) = @_;

@@ -28,7 +28,7 @@ $c->sql(1, qq{CREATE EXTENSION dblink; CREATE EXTENSION postgres_fdw; CREATE EXT
 
 sub block { my ($body) = @_; return "DO \$\$ BEGIN $body; PERFORM stall(); END \$\$" }
 
-# name, SQL before, SQL under way when the primary dies, answer
+# Fields: name, setup SQL, SQL in flight when the primary dies, response.
 my $unknown = qr/FATAL:08007 closed$/;
 my $resent = qr/^C:DO Z:I$/;
 my @cases = (

@@ -1,5 +1,5 @@
-# Servers whose clocks were wrong for a while, all or one of them, are a cluster again; and a server whose clock
-# is off can join.
+# The cluster recovers after the clocks of one or all servers were wrong for a while, and a server whose clock
+# is wrong can join.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -10,14 +10,14 @@ my $library = "$c->{dir}/wrong_clock.so";
 QuantaCluster::run_ok('cc', '-shared', '-fPIC', '-O1', '-o', $library, 'test/lib/wrong_clock.c');
 chmod 0755, $library;
 
-# From its next start on a node's clock is so many days ahead.
+# After its next start, the node's clock is this many days ahead.
 sub set_clock
 {
 	my ($i, $days) = @_;
 	$c->node($i)->{env} = [ "LD_PRELOAD=$library", 'QDB_CLOCK_AHEAD=' . int($days * 86400) ];
 }
 
-# For the last one all certificates have expired.
+# By the clock of n3, all certificates have expired.
 $c->create_first(1);
 $c->init(1);
 set_clock(2, -3);

@@ -1,5 +1,5 @@
-# A slot that was invalidated does not hold back VACUUM.  A copy whose WAL has a gap counts as lost, and a
-# switchover to its node needs "force".  A physical slot that its consumer takes backward keeps its copies.
+# An invalidated slot does not hold back VACUUM.  A copy whose WAL has a gap counts as lost, and a switchover
+# to its node needs "force".  A physical slot that its consumer moves backward keeps its copies.
 use strict;
 use warnings;
 use IO::Socket::INET;

@@ -15,7 +15,7 @@ $c->create_first($outside);
 $c->sql($_, 'CREATE SCHEMA h; CREATE SCHEMA q') for 1, $outside;
 $c->sql(1, q{SELECT pg_create_logical_replication_slot('s', 'test_decoding', false, true)});
 
-# Tables of one schema, by the access method.
+# The tables to create in one schema per access method.
 my $tables = q{
 	CREATE TABLE keyed (id int PRIMARY KEY, a int, v text, big text); ALTER TABLE keyed ALTER big SET STORAGE EXTERNAL;
 	CREATE TABLE whole (id int, v text, big text); ALTER TABLE whole ALTER big SET STORAGE EXTERNAL; ALTER TABLE whole REPLICA IDENTITY FULL;

@@ -1,6 +1,6 @@
-# Scans read pages ahead.  A cursor that moves to and fro at random gets the rows that it gets from a
-# sort, over a whole table and over a range of it; so do parallel scans and scans that begin again.
-# VACUUM reads ahead too.
+# Scans read pages ahead.  A cursor that moves forward and backward at random returns the same rows as it does
+# from a sort, over a whole table and over a range.  So do parallel scans and rescans.  VACUUM also reads
+# ahead.
 use strict;
 use warnings;
 use QuantaTable;

@@ -1,6 +1,6 @@
-# What extensions and tools do with tables of a heap works with those of the access method, or ends
-# in an error: rows that C code copies as composite values, files that are exchanged in pg_class, tables
-# that the scripts of extensions create.
+# What extensions and tools do with heap tables either works with tables USING quantadb or raises an error:
+# copying rows as composite values in C code, swapping files in pg_class, and creating tables in extension
+# scripts.
 use strict;
 use warnings;
 use QuantaTable;
@@ -38,7 +38,7 @@ like($notes{heap}, qr/^\(1,v1,"\{1,NULL\}",0\.3+,later\)$/m, 'a trigger in C see
 is($notes{$QuantaTable::am}, $notes{heap}, 'and the same ones in a table of the access method');
 
 
-# ---- files that a tool exchanges ----
+# ---- files that a tool swaps ----
 my $am = $QuantaTable::am;
 $p->do("CREATE TABLE swap_heap USING heap AS SELECT i, repeat('x', 100) AS t FROM generate_series(1, 500) i");
 $p->do("CREATE TABLE swap_$am USING $am AS SELECT * FROM swap_heap");

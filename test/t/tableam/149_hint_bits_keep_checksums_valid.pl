@@ -1,5 +1,5 @@
-# A reader notes on a page which transactions have committed.  If it does so while the page is on its
-# way to the disk, the checksum that arrives there still fits (postgres.md 80).
+# A reader sets hint bits on a page while that page is being written.  The checksum that reaches the disk is
+# still valid (postgres.md 80).
 use strict;
 use warnings;
 use DBD::Pg qw(:async);

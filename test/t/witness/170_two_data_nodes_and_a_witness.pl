@@ -1,5 +1,5 @@
-# Two servers with the data and a witness, which has the WAL and no tables: each of the three may
-# die at any moment, and nothing that was acknowledged is lost.
+# Two data nodes and a witness, which stores WAL but no tables.  Any one of the three can die at any moment
+# without the loss of an acknowledged commit.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -13,7 +13,7 @@ $c->init($a);
 $c->join_copy($b);
 $c->join_witness($w);
 
-# ---- what it is ----
+# ---- properties of a witness ----
 $c->sql_becomes($a, "SELECT string_agg(role, ' ' ORDER BY name) FROM quantadb_nodes", 'voter voter witness', 'the witness votes');
 $c->sql_becomes($a, 'SELECT can_lose FROM quantadb_status()', '1', 'one loss is survived');
 $c->sql_becomes($a, "SELECT eligible || ' ' || why_not FROM quantadb_nodes WHERE name = 'n$w'",
@@ -34,7 +34,7 @@ like($err, qr/cannot be converted to a witness/, 'nor a data node a witness');
 ($code) = $c->sql_try($a, "SELECT quantadb_set_role('n$w', 'witness')");
 is($code, 0, 'it is one already');
 
-# ---- the witness alone has the newest commits: more than a segment of them ----
+# ---- only the witness has the newest commits, more than a segment of them ----
 $c->sql($a, 'CREATE TABLE k (x bigint PRIMARY KEY, y text)');
 $c->wait_replayed($b, $a);
 $c->stop($b, 'immediate');
@@ -55,7 +55,7 @@ $c->wait_for(sub { $c->state($a) eq 'replica' }, 60, "n$a streams from n$b");
 $c->wait_replayed($a, $b);
 is($c->sql($a, 'SELECT count(*) FROM k'), '20020', "n$a has them too");
 
-# ---- away and back ----
+# ---- stopped and restarted ----
 $c->stop($w, 'fast');
 $c->sql($b, "INSERT INTO k VALUES (200001, '')");
 $c->start($w);
@@ -66,7 +66,7 @@ $c->sql($b, "INSERT INTO k VALUES (200002, '')");
 $c->start($a);
 $c->wait_for(sub { $c->state($a) eq 'replica' }, 60, "n$a streams");
 
-# The primary has removed what it lacks: it begins anew, and helps again.
+# The primary has removed WAL that the witness lacks.  The witness starts over and counts toward the quorum again.
 $c->stop($w, 'fast');
 my ($last) = $c->sql($b, 'SELECT pg_walfile_name(pg_current_wal_flush_lsn())');
 my $rows = 0;
@@ -93,7 +93,7 @@ $c->start($b);
 $c->wait_for(sub { $c->state($b) eq 'replica' }, 60, "n$b streams");
 ($a, $b) = ($b, $a);
 
-# ---- removed ----
+# ---- removal ----
 $c->sql($b, "SELECT quantadb_remove('n$w')");
 is($c->sql($b, 'SELECT count(*) FROM quantadb_nodes'), '2', 'it can be removed');
 done_testing();

@@ -1,5 +1,6 @@
-# A server that joins as a witness keeps its databases, sessions and writes.  The witness follows its settings,
-# lives and dies with it, stays within its limit, and leaves nothing behind.  Two clusters share a machine.
+# A server that joins as a witness keeps its databases, sessions and writes.  The witness follows the server's
+# settings, starts and stops with the server, stays within its WAL limit, and leaves nothing behind when
+# removed.  Two clusters can share a machine.
 use strict;
 use warnings;
 use QuantaWitness;
@@ -13,7 +14,7 @@ my $state = 'SELECT state FROM quantadb_status()';
 sub processes { my ($title) = @_; return grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ $title } QuantaCluster::children_of($c->postmaster($w)) }
 sub log_of { my ($i) = @_; return QuantaCluster::slurp($c->node($i)->{log}) }
 
-# While n2 is down no commit ends without the witness.
+# While n2 is down, no commit completes without the witness.
 sub acknowledges
 {
 	my ($name) = @_;
@@ -32,7 +33,7 @@ $c->sql($w, q{CREATE EXTENSION IF NOT EXISTS quantadb; CREATE TABLE own AS SELEC
 $c->stop($w);
 $c->start($w);
 
-# ---- joins ----
+# ---- joining ----
 my $token = $c->sql(1, q{SELECT quantadb_join_token('witness')});
 $c->sql(1, "SELECT quantadb_revoke_join_token('$token')");
 like(($c->ask_join($w, 1, token => $token))[2], qr/could not join the cluster.*token/s, 'a join that fails says why');
@@ -53,7 +54,7 @@ $c->await_routers($w);
 is((QuantaCluster::psql($c->conninfo_routed($w) . ' sslmode=require', 'SHOW quantadb.node_name'))[1], 'n1', "its router has the server's certificate");
 $c->stop(2);
 
-# ---- a second cluster, with other segments, has its witness on this machine too ----
+# ---- a second cluster, with another segment size, also has its witness on this machine ----
 my $other = QuantaWitness->new(n => 2, witnesses => 1);
 $other->create_first(1, initdb => ['--wal-segsize=1']);
 $other->init(1);
@@ -62,7 +63,7 @@ my ($segment) = glob $other->wal_folder(2) . '/0*';
 is(-s $segment, 2**20, 'a witness has the segments of its cluster');
 acknowledges('the first one goes on beside it');
 
-# A snapshot of the disk keeps all that would tell the witness that it is a copy.
+# A disk snapshot preserves everything by which the witness could otherwise detect that it is a copy.
 $other->sql(2, q{ALTER SYSTEM SET restore_command = 'false'});
 $other->stop(2);
 QuantaCluster::append_file($other->node(2)->{data} . '/recovery.signal', '');
@@ -74,13 +75,13 @@ $other->teardown;
 
 unlike(log_of(1), qr/has reached its WAL retention limit/, 'below its limit a witness costs no checkpoint');
 
-# ---- a reload reaches it: the limit holds, though no checkpoint is due ----
+# ---- a reload reaches the witness: the limit applies although no checkpoint is due ----
 $c->sql($w, q{ALTER SYSTEM SET quantadb.wal_retention_limit = '64MB'; SELECT pg_reload_conf()});
 $c->sql(1, "CREATE TABLE t$_ (); SELECT pg_switch_wal()") for 1 .. 7;
 $c->sql(1, 'DROP TABLE t1');
 ok($c->wait_for(sub { $c->wal_mb($w) <= 64 }, 30, 'the limit holds'), 'of 128 MB that n2 lacks it keeps its limit');
 
-# ---- whatever dies ----
+# ---- process crashes ----
 for my $title (qr/postgres\0-D.*quantadb_witness/, qr/^postgres: quantadb witness/)
 {
 	my @old = processes(qr/witness/);
@@ -114,14 +115,14 @@ $c->stop($w);
 $c->start($w);
 acknowledges('and it still acknowledges');
 
-# ---- a backup of the server is no second witness ----
+# ---- a backup of the server does not become a second witness ----
 $c->copy_node(4, $w);
 $c->sql_becomes(4, $state, 'inert', 'a copy of the server is no witness');
 like(log_of(4), qr/is not running a witness: the witness data directory is missing/, "the cluster's WAL and keys are not in the backup");
 is($c->sql(4, 'SELECT sum(x) FROM own'), 3, 'it has the table');
 $c->stop(4);
 
-# ---- removed ----
+# ---- removal ----
 $c->start(2);
 $c->sql_becomes(1, 'SELECT can_lose FROM quantadb_status()', 1, 'n2 has caught up');
 $c->sql($c->await_primary, "SELECT quantadb_remove('n$w')");

@@ -1,5 +1,5 @@
-# A witness on a small file system of its own, which takes root: while that is full the cluster and the
-# witness's own server go on, and with room the witness counts again.
+# The disk of a witness fills up.  The cluster and the witness's own server keep working, and the witness
+# counts toward the quorum again once space is available.  Mounting a small file system needs root.
 use strict;
 use warnings;
 use QuantaNet;
