@@ -18,11 +18,11 @@
  *   RESYNC    a rewind or a clone: a copy is staged, then replaces a node's data
  *   LOST=n    node n may lose its disk; it is removed, joins as another
  *             incarnation, and votes again, one numbered change each
- *   WITNESS   node 2 has no tables: it never gets a seat, hands its WAL to who can, and
- *             may begin anew with the last entries alone
- *   BEYOND_LIMIT  with WITNESS: the witness also restarts while the other voter lacks WAL that
- *             is beyond the retention limit.  A commit may then be on one disk, but no primary
- *             opens without it
+ *   WITNESS   node 2 has no tables: it never becomes the primary, passes its WAL to a
+ *             candidate, and may restart its log with only the last entries
+ *   BEYOND_LIMIT  with WITNESS: the witness also restarts its log while the other voter lacks
+ *             WAL that is beyond the retention limit.  A commit may then be on only one disk,
+ *             but no primary accepts writes without it
  *
  * Mutations, each of which must give a counterexample, but for NO_GATE, where none is
  * known within bounds that can be searched:
@@ -40,7 +40,7 @@
  *   EARLY_REPORT      who has begun to replace its data reports before it is done (I11)
  *   OLD_PLAN          a copy of an older epoch replaces newer data (I11)
  *   OLD_IDENTITY      who lost its disk goes on as the same voter (I11, I16)
- *   EARLY_WITNESS     a witness begins anew while another voter lacks what is before (I5)
+ *   EARLY_WITNESS     a witness restarts its log while another voter lacks earlier WAL (I5)
  */
 
 #ifdef GROWING
@@ -198,7 +198,7 @@ bool	rep_reborn = false;		/* and its report */
 
 /* p holds n's promised epoch, and its epoch record is flushed. */
 #define OPENED(p)	(seat[p] != 0 && seat[p] == promised[n] && LOG(p, fl[p] - 1) == seat[p])
-/* I4: what is written is sent and matched; what is counted ends where the primary has flushed. */
+/* I4: written WAL is sent and matched, but counts only up to the primary's flush position. */
 #define SENDS(p)	(promised[n] == conn[n] && seat[p] == conn[n] && wr[n] < wr[p])
 #ifdef MATCH_FLUSHED
 #define MATCHED(p)	fl[p]
@@ -212,13 +212,13 @@ bool	rep_reborn = false;		/* and its report */
 #endif
 
 /*
- * What is before w_from the witness does not have.  A commit that is told has to be on two disks
- * at that moment, or the loss of one could be the loss of it.
+ * The witness has no entries before w_from.  A commit must be on two disks when it is
+ * acknowledged, or the loss of one disk could lose it.
  */
 #ifdef WITNESS
 byte	w_from = 0;
-bool	told[L];
-#define MAY_SIT(n)		((n) != 2)
+bool	was_acknowledged[L];
+#define MAY_BE_PRIMARY(n)		((n) != 2)
 #define SKIPPED(n, i)	((n) == 2 && (i) < w_from)
 #define HAS_COMMIT(n, k)	((LOG(n, k) == committed[k]) -> 1 : 0)
 #ifdef BEYOND_LIMIT
@@ -229,11 +229,11 @@ bool	told[L];
 #if defined(EARLY_WITNESS) || defined(BEYOND_LIMIT)
 #define OTHER_HAS(p, len)	true
 #else
-/* it follows this very primary: on another branch its length says nothing */
+/* the other voter must follow this primary: a length on another timeline is meaningless */
 #define OTHER_HAS(p, len)	(conn[1 - (p)] == seat[p] && promised[1 - (p)] == seat[p] && fl[1 - (p)] >= (len))
 #endif
 #else
-#define MAY_SIT(n)		true
+#define MAY_BE_PRIMARY(n)		true
 #define SKIPPED(n, i)	false
 #endif
 
@@ -286,8 +286,8 @@ inline promise_entries(p, upto)
 		fi;
 		committed[k] = LOG(p, k);
 #ifdef WITNESS
-		assert(told[k] || ON_TWO_DISKS(k));
-		told[k] = true;
+		assert(was_acknowledged[k] || ON_TWO_DISKS(k));
+		was_acknowledged[k] = true;
 #endif
 		k++
 	:: else -> break
@@ -306,7 +306,7 @@ inline advance(p)
 	clen[p] = i; i = 0
 }
 
-/* I5: what the quorum has, once the gate is open; a client waits for the primary's own flush first. */
+/* I5: once writes are accepted, acknowledge what both a quorum and the primary have flushed. */
 inline acknowledge(p)
 {
 	if
@@ -339,7 +339,7 @@ inline end_boot(n)
 	:: else -> skip
 	fi;
 #ifdef RESYNC
-	/* what was staged and not begun with is staged anew: acks may have come since */
+	/* discard a staged copy that is not being applied yet: the node may have acknowledged WAL since */
 	if
 	:: copy == staged && copy_node == n ->
 		k = 0;
@@ -392,8 +392,8 @@ inline stage(n, p)
 #endif
 
 #ifdef WITNESS
-/* The primary has removed what the witness lacks: it begins with the last entry. */
-inline begin_anew(p)
+/* The primary has removed WAL that the witness lacks, so the witness restarts at the last entry. */
+inline restart_log(p)
 {
 	got[(p) * N + 2] = 0; ack_epoch[2] = 0; ack_len[2] = 0;
 	cut(2, 0);
@@ -402,7 +402,7 @@ inline begin_anew(p)
 	wr[2] = fl[p]; fl[2] = fl[p]; conn[2] = promised[2]
 }
 
-/* The other voter is away and commits wait for the witness: it also copies what that voter may lack. */
+/* The other voter is down and commits wait for the witness, which also copies WAL that voter may lack. */
 inline begin_with_older_wal(p)
 {
 	got[(p) * N + 2] = 0; ack_epoch[2] = 0; ack_len[2] = 0;
@@ -413,7 +413,7 @@ inline begin_with_older_wal(p)
 	wr[2] = fl[p]; fl[2] = fl[p]; conn[2] = promised[2]
 }
 
-/* DONATE, and the scan and report after it: only where the log is a prefix of the witness's. */
+/* DONATE, followed by a scan and a report.  Applies only if the log is a prefix of the witness's. */
 inline take_donation(n)
 {
 	common_prefix(n, 2);
@@ -445,7 +445,7 @@ inline take_donation(n)
  */
 #define CONNECT(d) \
 	:: atomic { seat[n] == 0 && conn[n] == 0 && OPENED(OTHER(d)) && !REPLACING(n) -> connect(n, OTHER(d)) }
-/* receive one entry of WAL that is written (I4); of five nodes no ack is ever under way, to save states */
+/* receive one entry of written WAL (I4); with five nodes no ack is ever in flight, to save states */
 #ifdef GROWING
 #define RECEIVE_WAL(d) \
 	:: atomic { conn[n] != 0 && SENDS(OTHER(d)) -> \
@@ -460,10 +460,10 @@ inline take_donation(n)
 #define GRANT_LEASE(d) \
 	:: atomic { seat[OTHER(d)] != 0 && promised[n] == seat[OTHER(d)] && !lease_held[n] && epoch == promised[n] -> \
 		lease_held[n] = true; lease_given[n] = true; lease_to[n] = promised[n] }
-/* a witness begins anew, once the other voter has what comes before */
-#define BEGIN_ANEW(d) \
+/* a witness restarts its log once the other voter has the earlier WAL */
+#define RESTART_LOG(d) \
 	:: atomic { n == 2 && conn[n] == 0 && OPENED(OTHER(d)) && fl[OTHER(d)] > wr[n] && \
-		OTHER_HAS(OTHER(d), fl[OTHER(d)] - 1) -> begin_anew(OTHER(d)) } \
+		OTHER_HAS(OTHER(d), fl[OTHER(d)] - 1) -> restart_log(OTHER(d)) } \
 	:: atomic { n == 2 && conn[n] == 0 && seat[OTHER(d)] != 0 && seat[OTHER(d)] == promised[n] && fl[OTHER(d)] > wr[n] -> \
 		begin_with_older_wal(OTHER(d)) }
 /* a copy of the primary's log is staged; its acks are forgotten first (I11) */
@@ -479,7 +479,7 @@ end:
 		LOG(n, wr[n]) = seat[n]; wr[n]++ }
 	:: atomic { wr[n] > fl[n] -> fl[n] = wr[n];
 #ifdef UNCAPPED
-		/* who waits for the quorum comes to it after his own flush */
+		/* a backend waits for the quorum only after its own flush */
 		acknowledge(n)
 #endif
 		}
@@ -520,8 +520,8 @@ end:
 #endif
 
 #ifdef WITNESS
-	WITH_OTHERS(BEGIN_ANEW)
-	/* the witness has the most WAL, and hands over what the others lack */
+	WITH_OTHERS(RESTART_LOG)
+	/* the witness has the most WAL, and passes on the WAL that the others lack */
 	:: atomic { n != 2 && is_open && ENOUGH_REPORTS && reported[n] && reported[2] && BEATS(2, n) &&
 		promised[n] == epoch && promised[2] == epoch && rep_len[n] == wr[n] && rep_len[2] == wr[2] ->
 		take_donation(n) }
@@ -553,7 +553,7 @@ end:
 #endif
 		rep_epoch[n] = (fl[n] > 0 -> LOG(n, fl[n] - 1) : 0) }
 	/* SEAT for me */
-	:: atomic { MAY_SIT(n) && is_open && reported[n] && COUNTS(n, number) && ENOUGH_REPORTS && IS_MAXIMUM(n) &&
+	:: atomic { MAY_BE_PRIMARY(n) && is_open && reported[n] && COUNTS(n, number) && ENOUGH_REPORTS && IS_MAXIMUM(n) &&
 		rep_epoch[n] != 0 && !AWAY(n) ->
 		is_open = false; holder = n; fork = rep_len[n]; boot_ok = true }
 	/* promote: the boot and the end that the seat names */
@@ -671,7 +671,7 @@ init
 		od;
 		k = 0;
 #ifdef WITNESS
-		told[0] = true;
+		was_acknowledged[0] = true;
 #endif
 		seat[0] = 1; committed[0] = 1; acked_in[0] = 1; clen[0] = 1; gate[0] = true;
 		do :: k < N -> run node(k); k++ :: else -> break od;

@@ -3,9 +3,9 @@
 # deb.sh
 #	Builds the Debian packages postgresql-NN-quantadb of this release into build/deb/.
 #
-# The packages are built from a copy of what git knows (of everything but build/ where there
-# is no git), so that a checkout with objects of another server in it does no harm.  libraft
-# goes along, as make has found or made it: packages are built without the network.
+# The packages are built from a copy of the files that git lists (without git, of everything but
+# build/), so objects that were compiled for another server do no harm.  The copy includes the
+# libraft that make has found or built, because packages are built without the network.
 #
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -23,7 +23,7 @@ fi
 cp build/deps.mk "$copy/build/"
 cd "$copy"
 pg_buildext updatecontrol
-# make does not look for libraft again: its notes are newer than the script that wrote them.
+# make does not look for libraft again, because deps.mk is newer than the script that wrote it.
 touch build/deps.mk
 unset MAKEFLAGS MFLAGS RAFT_SOURCE RAFT_CFLAGS RAFT_LIBS
 dpkg-buildpackage -b -us -uc

@@ -35,12 +35,12 @@ extern void qdb_alter_system(const char *name, const char *value);
 /* As quantadb_settings shows it; NULL if it has no value. */
 extern char *qdb_show_setting(const QdbClusterSettings *settings, const QdbSettingInfo *info);
 
-/* ---- asker.c ---- */
+/* ---- promote_snapshot.c ---- */
 
 /* Where the call is the whole statement, its snapshot keeps no rows from now on. */
 extern void qdb_stop_holding_replay(FunctionCallInfo fcinfo);
 
-/* ---- lasting.c ---- */
+/* ---- nontransactional.c ---- */
 
 /* Error after BEGIN: what the function does cannot be rolled back. */
 extern void qdb_refuse_in_block(const char *function);

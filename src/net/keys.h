@@ -41,7 +41,7 @@ extern const char *qdb_passphrase(void);	/* NULL: there is none */
 extern int	qdb_give_passphrase(char *buf, int size, int writing, void *arg);
 extern EVP_PKEY *qdb_read_key(BIO *bio);
 
-/* ---- slips.c ---- */
+/* ---- certificate_check.c ---- */
 /* Why such a text, with a zero behind it, has no key or certificate: "is DER, ..."; NULL: it does not show. */
 extern const char *qdb_explain_pem(const char *text, size_t length, bool key);
 

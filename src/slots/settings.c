@@ -60,7 +60,7 @@ qdb_raise_for_slots(void)
 	if (wal_level < QDB_LEAST_DECODED_LEVEL && qdb_slot_list_has_logical(&list))
 		raise_setting("wal_level", "logical");
 	snprintf(number, sizeof(number), "%d", list.nslots + SPARE_SLOTS);
-	/* A crash restart cannot find more slots than the server had room for. */
+	/* A crash restart cannot find more slots than the server had allocated. */
 	if (process_shared_preload_libraries_in_progress && max_replication_slots < list.nslots + SPARE_SLOTS)
 		raise_setting("max_replication_slots", number);
 	MemoryContextSwitchTo(old);

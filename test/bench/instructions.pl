@@ -1,5 +1,5 @@
-# Instructions of one backend for tables USING quantadb and for heap, counted by callgrind: unlike times,
-# they do not depend on what else the machine does.
+# Counts the instructions that one backend executes for quantadb tables and for heap tables, with
+# callgrind.  Unlike times, the counts do not depend on the machine's load.
 use strict;
 use warnings;
 use File::Path qw(remove_tree);

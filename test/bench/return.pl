@@ -1,7 +1,8 @@
-# How long a member whose WAL is gone needs to come back when 1 % of the pages have changed, against a
-# pg_basebackup of the same server in the same run.
-#	QUANTADB_BENCH_SCALE	of pgbench, 15 MB each (default 20)
-#	QUANTADB_BENCH_RUNS		default 3
+# Measures how long a member needs to rejoin if the WAL that it needs has been removed and 1% of
+# the pages have changed.  The baseline is a pg_basebackup of the same server in the same run.
+#
+# QUANTADB_BENCH_SCALE  pgbench scale factor, 15 MB each (default 20)
+# QUANTADB_BENCH_RUNS   number of runs (default 3)
 use strict;
 use warnings;
 use File::Path qw(remove_tree);
@@ -20,7 +21,7 @@ for my $run (1 .. $ENV{QUANTADB_BENCH_RUNS} || 3)
 {
 	$c->wait_replayed(3, 1, 600);
 	$c->stop(3);
-	# A page has 61 rows, and each update changes one of the table and one of its index.
+	# A page has 61 rows, and each update changes one table page and one index page.
 	$c->sql(1, "UPDATE pgbench_accounts SET abalance = $run WHERE aid = ANY (ARRAY(SELECT generate_series($run * 100, $scale * 100000, 10500)))");
 	$c->remove_old_wal(1, 2);
 	QuantaCluster::run_long('sync', '-f', $log);
@@ -38,7 +39,7 @@ for my $run (1 .. $ENV{QUANTADB_BENCH_RUNS} || 3)
 	push @copy, time - $begin;
 	remove_tree("$c->{dir}/copy");
 }
-printf "return: %d MB of %d differ: data there and durable %.1f s after the start, streams after %.1f s; pg_basebackup %.1f s (%.1f times the former)\n",
+printf "return: %d MB of %d differ: data copied and synced %.1f s after startup, streaming after %.1f s; pg_basebackup %.1f s (%.1f times the copy)\n",
   percentile(50, @pages) / 128, $megabytes, (map { percentile(50, @$_) } \@there, \@streams, \@copy), percentile(50, @copy) / percentile(50, @there);
 $c->wait_replayed(3, 1);
 is($c->fingerprint(3), $c->fingerprint(1), "n3 has the primary's tables");

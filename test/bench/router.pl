@@ -1,7 +1,9 @@
-# The router beside PgBouncer in session mode, and what its clients notice of kills and switchovers.
+# Compares the router with PgBouncer in session mode, and measures how long its clients pause in a
+# failover or switchover.
 #
-# QUANTADB_BENCH_RUNS kills (default 20) and half as many switchovers; QUANTADB_BENCH_SECONDS (3) for
-# each of seven turns of pgbench.  QUANTADB_BENCH_PARTS='speed memory kills switchovers' chooses.
+# QUANTADB_BENCH_RUNS     number of kills (default 20); there are half as many switchovers
+# QUANTADB_BENCH_SECONDS  length of each pgbench run, in seven rounds (default 3)
+# QUANTADB_BENCH_PARTS    parts to run (default 'speed memory kills switchovers')
 use strict;
 use warnings;
 use IPC::Run;
@@ -47,13 +49,13 @@ sub speed
 				  $c->conninfo_routed(1), $bouncers[0]{conninfo}, $c->conninfo_routed(2), $bouncers[1]{conninfo} ]
 		} 1 .. 7;
 		my $ratio = sub { my ($ours, $theirs) = @_; median(map { $_->[$ours] / $_->[$theirs] } @turns) };
-		printf "router, %d clients, of the primary's member: %d queries a second, %.2f of PgBouncer's; both links in the clear\n",
+		printf "router, %d clients, on the primary: %d queries/s, %.2f times PgBouncer; both without TLS\n",
 		  $clients, median(map { $_->[0] } @turns), $ratio->(0, 1);
-		printf "router, %d clients, of another member: %d queries a second, %.2f of PgBouncer's; both links with TLS (%.2f of its clear one)\n",
+		printf "router, %d clients, on a standby: %d queries/s, %.2f times PgBouncer; both with TLS to the primary (%.2f times PgBouncer without TLS)\n",
 		  $clients, median(map { $_->[2] } @turns), $ratio->(2, 3), $ratio->(2, 1);
 	}
 	$_->{run}->kill_kill for @bouncers;
-	return pass('pgbench has run through both');
+	return pass('pgbench ran through the router and through PgBouncer');
 }
 
 sub memory
@@ -62,11 +64,12 @@ sub memory
 	my $before = private_kb($pid);
 	my @sessions = map { QuantaSession->new($c, 3) } 1 .. 1000;
 	is(scalar(grep { $_->sql('SELECT 1') } @sessions), 1000, '1,000 sessions are served');
-	return printf "router, 1,000 idle connections: %.1f MB of private memory, beside %.1f MB without any\n",
+	return printf "router, 1,000 idle connections: %.1f MB of private memory, in addition to %.1f MB without connections\n",
 	  (private_kb($pid) - $before) / 1024, $before / 1024;
 }
 
-# Inserts numbers until there is a file stop, and prints how many, and its longest pause.  It never retries.
+# Inserts numbers until the file "stop" exists, then prints their count and the longest pause.
+# Never retries.
 sub start_inserter
 {
 	my ($through, $first) = @_;
@@ -84,9 +87,10 @@ sub start_inserter
 	return POSIX::_exit(0);
 }
 
-# One fault under load.  The longest pause of a routed client, and with $compares that of one that
-# connects by itself.  Its attempts take processors from the servers, and so lengthen both.
-sub suffer
+# Injects one fault under load.  Returns the longest pause of a routed client and, if $compares is
+# set, that of a client that connects directly.  That client's attempts compete with the servers for
+# CPU time, which lengthens both pauses.
+sub measure_fault
 {
 	my ($through, $tries, $compares, $fault) = @_;
 	$c->await_routers($through);
@@ -99,7 +103,7 @@ sub suffer
 	$fault->();
 	my $over = time;
 	sleep 0.3;
-	$c->wait_for(sub { !$compares || (stat "$dir/acked.1")[7] && (`tail -n 1 $dir/acked.1` =~ /(\S+)$/)[0] > $over + 0.3 }, 60, 'writes go on');
+	$c->wait_for(sub { !$compares || (stat "$dir/acked.1")[7] && (`tail -n 1 $dir/acked.1` =~ /(\S+)$/)[0] > $over + 0.3 }, 60, 'writes resume');
 	QuantaCluster::append_file("$dir/stop", '');
 	$bench->signal('ALRM');
 	my @reports = map { [ split(' ', readline($_), 3) ] } @inserters;
@@ -108,16 +112,16 @@ sub suffer
 	my $rows = $reports[0][0] + $reports[1][0];
 	is(join(', ', (map { $_->[2] } @reports), $c->sql($c->await_primary, 'SELECT count(*), count(DISTINCT x) FROM t')),
 		"C:INSERT 0 1 Z:I, C:INSERT 0 1 Z:I, $rows|$rows", 'no error, and each number once');
-	ok($ended && $said =~ /failed transactions: 0 /, 'no transaction of pgbench has failed') or diag($said);
+	ok($ended && $said =~ /failed transactions: 0 /, 'no pgbench transaction failed') or diag($said);
 	my @at = QuantaCluster::slurp("$dir/acked.1") =~ /(\S+)$/mg;
 	return [ 1000 * max(map { $_->[1] } @reports), 1000 * max(0, map { $at[$_] - $at[ $_ - 1 ] } 1 .. $#at) ];
 }
 
-sub tell_pauses
+sub print_pauses
 {
 	my ($what, @pauses) = @_;
-	my $beside = sprintf('; p50 %+d ms beside a client that asks every node in turn', median(map { $_->[0] - $_->[1] } @pauses));
-	return printf "router, %d %s: longest pause p50 %d ms, greatest %d ms%s\n",
+	my $beside = sprintf('; p50 %+d ms compared with a client that tries each node', median(map { $_->[0] - $_->[1] } @pauses));
+	return printf "router, %d %s: longest pause p50 %d ms, max %d ms%s\n",
 	  scalar @pauses, $what, median(map { $_->[0] } @pauses), max(map { $_->[0] } @pauses), $pauses[0][1] ? $beside : '';
 }
 
@@ -127,11 +131,11 @@ sub kills
 	for my $run (1 .. $runs)
 	{
 		my $p = $c->await_primary;
-		push @pauses, suffer(($c->all_but($p))[ $run % 2 ], 10, 1, sub { $c->kill_all($p) });
+		push @pauses, measure_fault(($c->all_but($p))[ $run % 2 ], 10, 1, sub { $c->kill_all($p) });
 		$c->start($p);
 		$c->wait_complete;
 	}
-	return tell_pauses('kills', @pauses);
+	return print_pauses('kills', @pauses);
 }
 
 sub switchovers
@@ -140,12 +144,12 @@ sub switchovers
 	for my $run (1 .. max(1, $runs / 2))
 	{
 		my $next = $c->await_primary % 3 + 1;
-		push @pauses, suffer(1, 1, 0, sub { $c->sql($next, 'SELECT quantadb_promote()') });
+		push @pauses, measure_fault(1, 1, 0, sub { $c->sql($next, 'SELECT quantadb_promote()') });
 		$c->wait_complete;
 	}
-	return tell_pauses('switchovers', @pauses);
+	return print_pauses('switchovers', @pauses);
 }
 
 my %part = (speed => \&speed, memory => \&memory, kills => \&kills, switchovers => \&switchovers);
-($part{$_} or die "there is no part \"$_\"")->() for split(' ', $ENV{QUANTADB_BENCH_PARTS} || 'speed memory kills switchovers');
+($part{$_} or die "unrecognized part \"$_\"")->() for split(' ', $ENV{QUANTADB_BENCH_PARTS} || 'speed memory kills switchovers');
 done_testing();

@@ -1,12 +1,12 @@
-# How long nobody can write when the primary's machine falls silent: its cable is pulled out
-# under load, so that nothing refuses or resets a connection.  Three nodes in networks of
-# their own, default settings; needs root.
+# Measures how long writes are unavailable if the primary's machine disappears.  Its network link is
+# cut under load, so no connection is refused or reset.  Uses three nodes with default settings, each
+# in its own network namespace.  Needs root.
 #
-# QUANTADB_BENCH_RUNS times (default 5) on one cluster, which has half a minute before each to learn how
-# evenly heartbeats come: that decides how long a silence is borne.  Counted from the loss
-# to the first acknowledgement of a write by one of the others.  Every acknowledged row is
-# looked for afterwards, on all nodes.  Then QUANTADB_BENCH_MINUTES (default 1) without a fault, with more
-# load than the machine has processors: a failover there would be a false alarm.
+# The fault is injected QUANTADB_BENCH_RUNS times (default 5) into one cluster.  Before each, the
+# failure detector gets half a minute to observe heartbeats, from which it derives its timeout.  The
+# outage lasts from the fault until another node acknowledges a write.  Afterward, all nodes are
+# checked for every acknowledged row.  Finally the machine is overloaded for QUANTADB_BENCH_MINUTES
+# (default 1) without a fault, which must not cause a failover.
 use strict;
 use warnings;
 use QuantaNet;
@@ -22,7 +22,7 @@ my $minutes = $ENV{QUANTADB_BENCH_MINUTES} || 1;
 my $net = QuantaNet->new(3);
 my $c = QuantaCluster->new_cluster(n => 3, quick => 1, net => $net);
 
-# Asks one node until it takes a write, and tells when that was.
+# Retries a write on one node until it succeeds, and appends the time to $file.
 sub first_write
 {
 	my ($node, $table, $number, $file) = @_;
@@ -32,7 +32,7 @@ sub first_write
 	{
 		$socket ||= QuantaClient::connect_to($node->{host}, $node->{sql});
 		my $state = $socket ? QuantaClient::query($socket, "INSERT INTO $table VALUES ($number)") : undef;
-		last if defined $state && $state =~ /^(23505)?$/;	# or an earlier one had come through
+		last if defined $state && $state =~ /^(23505)?$/;	# 23505: an earlier attempt committed
 		$socket = undef unless defined $state;
 		sleep 0.005;
 	}
@@ -50,18 +50,18 @@ sub run
 	$c->wait_for(sub { scalar($c->acknowledged) >= 2000 }, 60, '2000 acknowledged rows');
 	my $at = time;
 	$net->unplug($old);
-	my @askers;
+	my @writers;
 	for my $i ($c->all_but($old))
 	{
 		my $pid = fork();
 		die "fork: $!" unless defined $pid;
 		if ($pid == 0) { first_write($c->node($i), $table, -$i, $file); POSIX::_exit(0) }
-		push @askers, $pid;
+		push @writers, $pid;
 	}
-	$c->wait_for(sub { -s $file }, 60, 'another node takes writes');
+	$c->wait_for(sub { -s $file }, 60, 'another node accepts writes');
 	my $ms = int(1000 * ((split /\n/, QuantaCluster::slurp($file))[0] - $at));
-	kill 'KILL', @askers;
-	waitpid($_, 0) for @askers;
+	kill 'KILL', @writers;
+	waitpid($_, 0) for @writers;
 	QuantaClient::stop(@load);
 	$net->plug($old);
 	$c->wait_complete(120);
@@ -77,7 +77,7 @@ sub run
 }
 
 my @ms = map { run("t$_") } 1 .. $runs;
-printf "no writes after the primary fell silent, %d runs: p50 %d ms, p99 %d ms, max %d ms (%s)\n", $runs,
+printf "write outage after the primary became unreachable, %d runs: p50 %d ms, p99 %d ms, max %d ms (%s)\n", $runs,
   percentile(50, @ms), percentile(99, @ms), percentile(100, @ms), join(' ', @ms);
 
 my $epoch = $c->sql($c->primary, 'SELECT epoch FROM quantadb_status()');

@@ -1,6 +1,9 @@
-# Commits a second with wal_level = logical and a slot that pg_recvlogical reads through pgoutput, beside
-# stock servers that wait for one of two standbys and have the same consumer.  Only one of the two clusters runs at a time.
-# QUANTADB_BENCH_RUNS turns (default 5) of QUANTADB_BENCH_SECONDS (10), median of their ratios.
+# Measures commits per second with wal_level = logical, while pg_recvlogical reads a slot through
+# pgoutput.  The baseline is stock PostgreSQL that waits for one of two standbys and has the same
+# consumer.  Only one of the two clusters runs at a time.
+#
+# Prints the median ratio of QUANTADB_BENCH_RUNS rounds (default 5), each of QUANTADB_BENCH_SECONDS
+# (default 10).
 use strict;
 use warnings;
 use QuantaBench qw(median pgbench stock_cluster);
@@ -22,7 +25,7 @@ for my $run (1 .. $runs)
 		pgbench($c, 1, '-i', '-q', '-s', 2);
 		$c->sql(1, q{CREATE PUBLICATION p FOR ALL TABLES; SELECT pg_create_logical_replication_slot('cdc', 'pgoutput'); CHECKPOINT});
 		$c->wait_replayed($_, 1) for 2, 3;
-		# ANY 1 (*) would take the consumer for a standby.
+		# ANY 1 (*) would count the consumer as a standby.
 		$c->sql(1, q{ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (walreceiver)'; SELECT pg_reload_conf()}) if $side eq 'stock';
 		QuantaConsumer::consume($c, 'cdc', 'proto_version=1', 'publication_names=p');
 		push @{ $tps{$side} }, pgbench($c, 1, '-N', '-c', 4, '-j', 2, '-T', $seconds);

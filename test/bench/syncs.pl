@@ -1,9 +1,12 @@
-# Commits a second that wait for a quorum, beside stock ANY 1 (*) and stock asynchronous
-# replication in the same run, in turns: on this machine's disk, and with each sync of WAL 2 ms
-# longer, as on disks behind a network.
-# QUANTADB_BENCH_RUNS turns (default 3), medians of their ratios; QUANTADB_BENCH_SECONDS a run;
-# QUANTADB_BENCH_CLIENTS and QUANTADB_BENCH_SYNC_MS lists; QUANTADB_BENCH_OFF=1: also without
-# quantadb.send_unflushed.
+# Measures commits per second with quorum commit, alternating with stock ANY 1 (*) and stock
+# asynchronous replication.  Runs once with each WAL sync delayed by 2 ms, as on network storage,
+# and once at the speed of this machine's disk.
+#
+# QUANTADB_BENCH_RUNS     number of rounds (default 3); the median ratio is printed
+# QUANTADB_BENCH_SECONDS  length of each pgbench run (default 10)
+# QUANTADB_BENCH_CLIENTS  client counts (default '1 4 16')
+# QUANTADB_BENCH_SYNC_MS  sync delays (default '2 0')
+# QUANTADB_BENCH_OFF      if 1, also measure with quantadb.send_unflushed = off
 use strict;
 use warnings;
 use FindBin;
@@ -30,7 +33,7 @@ for my $delay (@delays)
 {
 	my $library = QuantaCluster->new(n => 1)->{dir} . '/slow_sync.so';
 	QuantaCluster::run_ok('cc', '-O2', '-shared', '-fPIC', '-o', $library, "$FindBin::Bin/../lib/slow_sync.c", '-ldl');
-	# Also without a delay, so that the library costs both alike.
+	# Preload the library even for a delay of 0, so that its overhead is the same in all runs.
 	local @ENV{qw(LD_PRELOAD QDB_SYNC_US)} = ($library, 1000 * $delay);
 
 	my $ours = QuantaCluster->new_cluster(n => 3, quick => 1);
@@ -64,10 +67,10 @@ for my $delay (@delays)
 		{
 			$ratio{$name} = [ map { $tps{ours}[$_] / $tps{$name}[$_] } 0 .. $runs - 1 ];
 		}
-		printf "syncs %d ms longer, %2d clients: %.0f commits/s; over ANY 1 (*) %.2f (%s), over asynchronous %.2f (%s)%s; load %s\n",
+		printf "syncs %d ms longer, %2d clients: %.0f commits/s; ratio to ANY 1 (*) %.2f (%s), to asynchronous %.2f (%s)%s; load %s\n",
 		  $delay, $clients, median(@{ $tps{ours} }),
 		  (map { (median(@{ $ratio{$_} }), join(' ', map { sprintf '%.2f', $_ } @{ $ratio{$_} })) } qw(quorum async)),
-		  ($ratio{late} ? sprintf(', over ours without send_unflushed %.2f', median(@{ $ratio{late} })) : ''), load();
+		  ($ratio{late} ? sprintf(', to send_unflushed = off %.2f', median(@{ $ratio{late} })) : ''), load();
 	}
 	for my $c ($ours, $stock)
 	{

@@ -1,7 +1,9 @@
-# Two data nodes and a witness beside three data nodes, one cluster after the other: commits a second, the
-# time without writes after kill -9 of the primary, also where the witness has to hand WAL over, and
-# the memory of the witness's whole server.
-# QUANTADB_BENCH_RUNS turns (default 3) with QUANTADB_BENCH_SECONDS (10) of pgbench and three kills of each kind.
+# Compares two data nodes and a witness with three data nodes, one cluster at a time.  Measures commits
+# per second, the write outage after kill -9 of the primary (also if the new primary must fetch WAL
+# from the witness), and the memory of all the witness's processes.
+#
+# There are QUANTADB_BENCH_RUNS rounds (default 3), each with QUANTADB_BENCH_SECONDS (default 10) of
+# pgbench and three kills of each kind.
 use strict;
 use warnings;
 use List::Util qw(max sum);
@@ -14,7 +16,8 @@ my $runs = $ENV{QUANTADB_BENCH_RUNS} || 3;
 my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 10;
 my (%figures, $missing);
 
-# With $behind the other data node lacks the last commits.  Returns ms, and whether WAL was handed over.
+# If $behind is set, the other data node misses the last commits.  Returns the outage in milliseconds,
+# and whether WAL was fetched from the witness.
 sub kill_primary
 {
 	my ($c, $behind) = @_;
@@ -28,9 +31,9 @@ sub kill_primary
 	kill 'STOP', $postmaster;
 	kill 'KILL', $postmaster, QuantaCluster::children_of($postmaster);
 	my $at = Time::HiRes::time();
-	kill $_, @held for qw(TERM CONT);		# it ends before it reads its socket
+	kill $_, @held for qw(TERM CONT);		# the walreceiver exits before it reads its socket
 	my $ms;
-	$c->wait_for(sub { defined($ms = $c->outage_ms($at)) }, 60, 'writes go on');
+	$c->wait_for(sub { defined($ms = $c->outage_ms($at)) }, 60, 'writes resume');
 	QuantaClient::stop(@load);
 	my $new = $c->await_primary;
 	$missing += $c->missing_numbers($new, 't');
@@ -50,16 +53,16 @@ for my $run (1 .. $runs)
 		for my $behind ((0) x 3, (1) x (3 * $witnesses))
 		{
 			my ($ms, $handed) = kill_primary($c, $behind);
-			push @{ $figures{ "ms without writes, $side" . ($handed ? ', WAL handed over' : '') } }, $ms;
+			push @{ $figures{ "ms without writes, $side" . ($handed ? ', WAL fetched from the witness' : '') } }, $ms;
 		}
 		my $p = $c->await_primary;
 		pgbench($c, $p, '-i', '-q', '-s', 2);
-		push @{ $figures{"commits a second, $side"} }, pgbench($c, $p, '-N', '-c', 4, '-j', 2, '-T', $seconds);
+		push @{ $figures{"commits per second, $side"} }, pgbench($c, $p, '-N', '-c', 4, '-j', 2, '-T', $seconds);
 		if ($witnesses)
 		{
 			my @pids = ($c->postmaster(3), QuantaCluster::children_of($c->postmaster(3)));
 			push @{ $figures{'kB of the witness, private'} }, sum(map { private_kb($_) } @pids);
-			push @{ $figures{'kB of the witness, with its part of what is shared'} },
+			push @{ $figures{'kB of the witness, with its part of shared memory (PSS)'} },
 			  sum(map { QuantaCluster::slurp("/proc/$_/smaps_rollup") =~ /^Pss:\s+(\d+)/m } @pids);
 		}
 		$c->teardown;
@@ -68,7 +71,7 @@ for my $run (1 .. $runs)
 for my $name (sort keys %figures)
 {
 	my @values = map { int } @{ $figures{$name} };
-	printf "%s: p50 %d, greatest %d (%s)\n", $name, median(@values), max(@values), "@values";
+	printf "%s: p50 %d, max %d (%s)\n", $name, median(@values), max(@values), "@values";
 }
 is($missing, 0, 'no acknowledged row is missing');
 done_testing();

@@ -1,8 +1,9 @@
 # Subscriber.pm
 #	A copy of a script's tables on another server, kept by logical replication.
 #
-# The copy is of heap tables with primary keys only, since a deferred constraint may be violated in the middle
-# of a transaction.  Two tables are published by their whole rows, the others by their key.
+# The copies are heap tables whose only constraint is the primary key, since a deferred constraint
+# may be violated in the middle of a transaction.  Two tables have REPLICA IDENTITY FULL, and the
+# others are identified by their key.
 package Subscriber;
 
 use strict;
@@ -64,7 +65,7 @@ sub subscribe
 	return;
 }
 
-# A line for each table whose copy differs, once all commits have arrived.
+# Waits until all commits have arrived, and returns a line for each table whose copy differs.
 sub differences
 {
 	my ($self) = @_;

@@ -1,6 +1,6 @@
-// Reads pgoutput through JDBC as change data capture tools do: it keeps the position of the last commit
-// itself, confirms it, and names it when it connects again.  Prints the first column of each committed
-// insert, and ends after the value 0.
+// Reads pgoutput through JDBC as change data capture tools do: stores the position of the last commit,
+// confirms it, and resumes from it after reconnecting.  Prints the first column of each committed
+// insert, and exits after the value 0.
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.sql.Connection;

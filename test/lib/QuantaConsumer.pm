@@ -1,6 +1,6 @@
 # QuantaConsumer.pm
-#	Consumers outside of a cluster: pg_recvlogical, started again each time that it ends, and a
-#	server that subscribes.
+#	Logical replication consumers outside the cluster: pg_recvlogical, which is restarted
+#	whenever it exits, and a subscriber.
 package QuantaConsumer;
 
 use strict;
@@ -11,7 +11,7 @@ use Time::HiRes qw(sleep);
 
 my @consumers;
 
-# Writes what a slot gives out to $c->{dir}/$slot.  Lines may come again after an interruption.
+# Writes a slot's output to $c->{dir}/$slot.  Lines may be repeated after an interruption.
 sub consume
 {
 	my ($c, $slot, @options) = @_;
@@ -19,7 +19,8 @@ sub consume
 		'-n', '-F', '1', '-s', '1', map { ('-o', $_) } @options);
 }
 
-# Runs a program, by default of PostgreSQL, again and again until stop; what it says goes to $c->{dir}/$name.err.
+# Runs a program (by default one of PostgreSQL's) in a loop until stop() is called.  Its messages go
+# to $c->{dir}/$name.err.
 sub repeat
 {
 	my ($c, $name, $program, @arguments) = @_;
@@ -53,7 +54,7 @@ sub stop
 	return;
 }
 
-# Numbers that came in a column x of type bigint, in the order of their first arrival.
+# Returns the values received for the bigint column x, in the order of their first arrival.
 sub numbers
 {
 	my ($c, $slot) = @_;
@@ -61,7 +62,7 @@ sub numbers
 	return -e "$c->{dir}/$slot" ? grep { !$seen{$_}++ } QuantaCluster::slurp("$c->{dir}/$slot") =~ /: INSERT: x\[bigint\]:(-?\d+)/g : ();
 }
 
-# Node $i, a server of its own, subscribes to publication p.
+# Subscribes node $i, a standalone server, to publication p.
 sub subscribe
 {
 	my ($c, $i) = @_;

@@ -1,8 +1,8 @@
 # QuantaSession.pm
 #	One connection that speaks PostgreSQL's protocol message by message, and never retries.
 #
-# An answer is one line with a word for each message, so a test sees one that is missing or comes
-# twice: "T D:7 C:SELECT 1 Z:I", "E:40001 Z:E", "FATAL:08006 closed".
+# An answer is one line with a word for each message, so a test can detect missing or
+# duplicate messages: "T D:7 C:SELECT 1 Z:I", "E:40001 Z:E", "FATAL:08006 closed".
 package QuantaSession;
 
 use strict;
@@ -26,12 +26,12 @@ sub execute
 	return message('B', "\0$name\0" . pack('n n/(N/a*)', 0, @values) . "\0\0") . message('E', "\0\0\0\0\0");
 }
 
-# A connection to the router of node $i, before any packet.
+# Connects to the router of node $i, without sending a packet.
 sub dial
 {
 	my ($class, $c, $i) = @_;
 	my $socket = IO::Socket::INET->new(PeerAddr => $c->node($i)->{host}, PeerPort => $c->node($i)->{router})
-	  or die "the router of n$i: $!";
+	  or die "could not connect to the router of n$i: $!";
 	setsockopt($socket, IPPROTO_TCP, TCP_NODELAY, 1);
 	return bless { socket => $socket, through => [ $c, $i ] }, $class;
 }
@@ -42,7 +42,7 @@ sub new
 	my $self = $class->dial($c, $i);
 	my $packet = pack('n n', 3, 0) . join("\0", user => 'postgres', database => 'postgres', %parameters, '', '');
 	my $answer = $self->put(message('', $packet))->answer;
-	die "login through n$i: $answer $self->{error}" unless $answer eq 'R K Z:I';
+	die "could not log in through n$i: $answer $self->{error}" unless $answer eq 'R K Z:I';
 	return $self;
 }
 
@@ -65,7 +65,7 @@ sub word
 	return ($field{V} eq 'ERROR' ? 'E' : $field{V}) . ":$field{C}";
 }
 
-# Up to a message of type $last, without parameters.
+# Reads up to a message of type $last, omitting ParameterStatus messages.
 sub answer
 {
 	my ($self, $last) = @_;
@@ -83,7 +83,7 @@ sub answer
 
 sub ask { my ($self, $sql) = @_; return $self->put(query($sql))->answer }
 
-# The last row, or '' where there is none; dies of an error.
+# Returns the last row, or '' if there is none.  Dies on error.
 sub sql
 {
 	my ($self, $sql) = @_;

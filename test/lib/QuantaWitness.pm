@@ -1,7 +1,7 @@
 # QuantaWitness.pm
 #	A QuantaCluster whose last nodes may be witnesses: new(n => 5, witnesses => 2).
 #
-# SQL does not reach a witness, so it is asked over HTTP, in the clear also on another host.
+# A witness accepts no SQL, so it is queried over HTTP, without TLS even if it is on another host.
 package QuantaWitness;
 
 use strict;
@@ -32,7 +32,7 @@ sub new_cluster
 sub is_witness { my ($self, $i) = @_; return $i > $self->{last_data_node} }
 sub data_nodes { my ($self) = @_; return grep { !$self->is_witness($_) } $self->all }
 
-# Without the witnesses: their hosts accept writes to their own databases, so libpq would choose them.
+# Omits the witnesses: their hosts accept writes to their own databases, so libpq would choose them.
 sub conninfo_rw
 {
 	my ($self, $timeout) = @_;
@@ -65,7 +65,7 @@ sub wait_complete
 		$timeout || 60, "$self->{n} voters stream");
 }
 
-# Megabytes of segments in the pg_wal of node $i.
+# Size of the WAL segments of node $i, in megabytes.
 sub wal_mb
 {
 	my ($self, $i) = @_;

@@ -1,13 +1,13 @@
 /*
  * bad_sync.c
- *		For LD_PRELOAD: one sync of WAL fails, as Linux reports it.
+ *		For LD_PRELOAD: make one WAL sync fail, with the semantics of Linux.
  *
- * The kernel says so once and forgets: the pages that did not reach the disk are read as if they had,
- * and the next sync succeeds without them, unless somebody has written them again.
+ * The kernel reports the error only once.  Reads still return the pages that did not reach the disk,
+ * and the next sync succeeds without them unless they have been written again.
  *
- * QDB_SYNC_DIR is a folder.  While "armed" is there, the next sync of a WAL file fails; "lost" then has
- * the file and the place of its last write.  It is renamed to "healed" when the postmaster
- * has written that place again and synced the file.
+ * QDB_SYNC_DIR names a directory.  If the file "armed" exists there, the next sync of a WAL file fails,
+ * and the file "lost" records that WAL file and the position of its last write.  "lost" is renamed to
+ * "healed" when the postmaster has rewritten that position and synced the file.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -18,7 +18,7 @@
 #include <string.h>
 #include <unistd.h>
 
-static pid_t postmaster;		/* whoever was executed; its children inherit the number */
+static pid_t postmaster;		/* the process that was executed; children inherit the value */
 static char last_file[PATH_MAX];
 static long last_offset;
 static int	rewritten = 0;
@@ -38,7 +38,7 @@ in_folder(const char *name, char *path)
 	return path;
 }
 
-/* The name of a WAL file, else NULL. */
+/* Return the file's name if it is a WAL file, otherwise NULL. */
 static const char *
 wal_file(int fd, char *path)
 {
@@ -51,7 +51,7 @@ wal_file(int fd, char *path)
 	return strstr(path, "/pg_wal/0") != NULL ? path : NULL;
 }
 
-/* Does the postmaster write what was lost? */
+/* Is the postmaster rewriting the lost data? */
 static void
 compare(const char *file, long offset, size_t length)
 {
@@ -95,7 +95,7 @@ pwrite64(int fd, const void *data, size_t length, off64_t offset)
 	return ((ssize_t (*) (int, const void *, size_t, off64_t)) dlsym(RTLD_NEXT, "pwrite64")) (fd, data, length, offset);
 }
 
-/* True: this sync fails. */
+/* Return true if this sync is to fail. */
 static int
 fails(int fd)
 {

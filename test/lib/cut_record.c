@@ -14,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* What fits into a WAL page behind its short header. */
+/* Payload size of a WAL page with a short header. */
 #define PAGE_PAYLOAD	(8192 - 24)
 #define PAGES			128
 

@@ -1,6 +1,7 @@
 /*
  * lost_signal.c
- *		For LD_PRELOAD: the postmaster does not hear from startup that sessions may come (postgres.md 85).
+ *		For LD_PRELOAD: the postmaster misses the startup process's signal that it can accept
+ *		connections (postgres.md 85).
  *
  * The startup process sets a flag and then sends a signal.  The flag is cleared in between.  So
  * that the postmaster cannot see it first, the postmaster is stopped from the log message that
@@ -15,7 +16,7 @@
 #include "miscadmin.h"
 #include "storage/pmsignal.h"
 
-/* Programs that start the server have neither. */
+/* The programs that start the server define neither symbol. */
 #pragma weak MyBackendType
 #pragma weak CheckPostmasterSignal
 

@@ -1,8 +1,8 @@
 /*
  * row_values.c
- *		What extensions in C do with rows: they copy them as composite values.
+ *		Copy rows as composite values, as C extensions do.
  *
- * For a test; built and loaded by it.
+ * The test that uses this module builds and loads it.
  */
 #include "postgres.h"
 
@@ -18,7 +18,7 @@ PG_MODULE_MAGIC;
 PG_FUNCTION_INFO_V1(note_rows);
 PG_FUNCTION_INFO_V1(first_row);
 
-/* INSERTs the rows of a trigger into table notes as text of their composite values. */
+/* Insert a trigger's rows into table "notes", as the text of their composite values. */
 Datum
 note_rows(PG_FUNCTION_ARGS)
 {
@@ -36,13 +36,13 @@ note_rows(PG_FUNCTION_ARGS)
 			continue;
 		values[0] = heap_copy_tuple_as_datum(rows[i], desc);
 		if (SPI_execute_with_args("INSERT INTO notes (note) SELECT $1::text", 1, types, values, NULL, false, 0) != SPI_OK_INSERT)
-			elog(ERROR, "could not take a note");
+			elog(ERROR, "could not insert into table \"notes\"");
 	}
 	SPI_finish();
 	return PointerGetDatum(trigger->tg_newtuple ? trigger->tg_newtuple : trigger->tg_trigtuple);
 }
 
-/* The first row of a query, as SPI has it, as a composite value. */
+/* Return the first row that SPI produces for a query, as a composite value. */
 Datum
 first_row(PG_FUNCTION_ARGS)
 {

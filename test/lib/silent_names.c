@@ -2,9 +2,9 @@
  * silent_names.c
  *	A name server for tests: LD_PRELOAD it into a server.
  *
- * Hosts that end in ".test" are 127.0.0.1.  While the file that QDB_NAMES_SILENT names exists, the
- * name server is silent: as by default in glibc, the answer is "try again" after 10 seconds.  The host
- * that QDB_NAMES_STALE names has an address at which nothing listens.
+ * Host names that end in ".test" resolve to 127.0.0.1.  While the file named by QDB_NAMES_SILENT
+ * exists, lookups time out: they fail with "try again" after 10 seconds, which is glibc's default.
+ * The host named by QDB_NAMES_STALE resolves to an address at which nothing listens.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>

@@ -1,7 +1,7 @@
 /*
  * slow_sync.c
- *		For benches, by LD_PRELOAD: each fdatasync, as of WAL, takes QDB_SYNC_US microseconds
- *		longer, as on a disk behind a network.
+ *		For LD_PRELOAD in benchmarks: delay each fdatasync() by QDB_SYNC_US microseconds,
+ *		to simulate WAL on storage that is attached over a network.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>

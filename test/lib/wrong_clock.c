@@ -1,8 +1,8 @@
 /*
  * wrong_clock.c
- *		For LD_PRELOAD: the date of a server is QDB_CLOCK_AHEAD seconds ahead (or, below 0, behind).
+ *		For LD_PRELOAD: shift a server's wall clock by QDB_CLOCK_AHEAD seconds, which may be negative.
  *
- * Clocks that only measure how long something takes are right.
+ * Monotonic clocks are not affected.
  */
 #define _GNU_SOURCE
 #include <stdlib.h>

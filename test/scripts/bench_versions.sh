@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 #
 # bench_versions.sh
-#	Prints the figures of failovers and commits side by side: of this machine's PostgreSQL, and of
-#	those in Debian 13 and testing (in_debian.sh).  Needs root.
+#	Prints failover and commit benchmarks side by side for this machine's PostgreSQL and
+#	for the versions in Debian 13 and testing (in_debian.sh).  Needs root.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."

@@ -56,7 +56,7 @@ sub files_below
 	return @found;
 }
 
-# What GitHub and other viewers make of a heading.
+# The anchor that GitHub and other viewers generate for a heading.
 sub anchors
 {
 	my ($markdown) = @_;
@@ -131,7 +131,7 @@ sub bad_citations
 	return @bad;
 }
 
-# What the code defines and the reference does not have.
+# The names that the code defines but the reference omits.
 sub missing
 {
 	my ($what, $least, @names) = @_;
@@ -205,7 +205,7 @@ my @undocumented = (
 	missing('event', 30, grep { defined }
 		  all_of('src/*/*.c src/*/*/*.c') =~ /\bqdb_(?:note_event|add_journal)\([^"()]*"(\w+)"(?: : "(\w+)")?/g));
 
-# A check that notices nothing would pass for ever.
+# Test the checks themselves: one that detects nothing would always pass.
 my @planted = (
 	bad_links('README.md', 'see [that](docs/nowhere.md) and [this](docs/protocol.md#nowhere)'),
 	bad_names('README.md', 'see `core/nowhere.c`, `t/999` and `docs/nowhere.md`'),

@@ -4,17 +4,18 @@
 #	Runs a command on a copy of this tree in another release of Debian, with that
 #	release's PostgreSQL: in_debian.sh trixie make test.  Needs root.
 #
-# The first call installs the release below DEBIAN_ROOTS (build/debian) with what
-# building and testing need, or only what deps.sh brings for DEBIAN_LEVEL=cluster, which
-# is a third of it; make check-long needs DEBIAN_LEVEL=long.
-# The command has no network but loopback, sees no other
-# process, and all that it has started and mounted ends with it, also when it is killed.
-# The copy, /src in there, keeps its objects for the next call.
+# The first call installs the release under DEBIAN_ROOTS (build/debian), with the packages needed
+# to build and test.  DEBIAN_LEVEL=cluster installs only those for the cluster tests, about a
+# third as much; make check-long needs DEBIAN_LEVEL=long.
+#
+# The command has only a loopback network and sees no other processes.  Its processes and mounts
+# end with it, even if it is killed.  The copy of the tree, /src in the release, keeps its object
+# files for the next call.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ $# -ge 2 ] || { echo "usage: in_debian.sh SUITE command..." >&2; exit 2; }
-[ "$(id -u)" = 0 ] || { echo "in_debian: this needs root" >&2; exit 1; }
+[ "$(id -u)" = 0 ] || { echo "in_debian: must be run as root" >&2; exit 1; }
 suite=$1
 shift
 roots=$(realpath -m "${DEBIAN_ROOTS:-build/debian}")
@@ -22,10 +23,10 @@ root=$roots/$suite
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 level=${DEBIAN_LEVEL:-test}
 
-# These say where things are out here.
+# These variables describe the host.
 unset PG_CONFIG PG_BINDIR RAFT_CFLAGS RAFT_LIBS MAKEFLAGS MFLAGS MAKELEVEL TMPDIR
 
-# In mounts and processes of its own; "network" is "--net" for none but loopback.
+# Run in new mount and PID namespaces.  If "network" is "--net", only loopback is available.
 inside() {	# network, command...
 	local network=$1
 	shift
@@ -58,9 +59,9 @@ install_release() {
 	for conf in /etc/apt/apt.conf.d/*proxy*; do
 		[ -e "$conf" ] && cp "$conf" "$new/etc/apt/apt.conf.d/"
 	done
-	# A mirror may be behind with testing; the signature is checked all the same.
+	# A mirror's copy of testing may have expired.  The signature is still checked.
 	printf 'Acquire::Check-Valid-Until "false";\nAcquire::Retries "3";\n' >"$new/etc/apt/apt.conf.d/99quantadb"
-	# Nothing in there has to outlive a loss of power.
+	# These files need not survive a power failure.
 	echo force-unsafe-io >"$new/etc/dpkg/dpkg.cfg.d/unsafe-io"
 	cp -L /etc/resolv.conf "$new/etc/resolv.conf"
 	printf '#!/bin/sh\nexit 101\n' >"$new/usr/sbin/policy-rc.d"
@@ -68,7 +69,7 @@ install_release() {
 	mv "$new" "$root"
 }
 
-# Files that are gone here go there too; what was built there stays.
+# Files that were deleted from the tree are deleted from the copy.  Build products are kept.
 copy_tree() {
 	mkdir -p "$root/src"
 	find "$root/src" -type f ! -path "$root/src/build/*" ! -name '*.[od]' ! -name '*.so' -delete
@@ -79,13 +80,13 @@ copy_tree() {
 
 mkdir -p "$roots"
 exec 9>"$roots/$suite.lock"
-flock -n 9 || { echo "in_debian: another command runs in $root" >&2; exit 1; }
+flock -n 9 || { echo "in_debian: another command is running in $root" >&2; exit 1; }
 [ -d "$root" ] || install_release
 copy_tree
 [ -e "$root/.quantadb-$level" ] || {
 	inside "" bash -c "cd /src && test/scripts/deps.sh $level"
 	touch "$root/.quantadb-$level"
 }
-# PostgreSQL's own suites need its source.  Without it only they fail, and say why.
+# PostgreSQL's own suites need its source.  If it is missing, only those suites fail, and report why.
 [ "$level" != long ] || inside "" bash /src/test/scripts/source.sh >/dev/null || true
 inside --net bash -c 'cd /src && exec "$@"' in_debian "$@"

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 #
 # lint.sh
-#	Looks at new files as strangers would: cppcheck for C, shellcheck for shell, perlcritic for Perl,
+#	Runs the linters on new files: cppcheck for C, shellcheck for shell, perlcritic for Perl,
 #	pyflakes for Python, and the compiler's warnings for Java.
 #
 #	ONLY='src/wal/stream.c'	these files, whether they are exempt or not
 #
-# test/scripts/lint-exempt lists files with complaints that are older than this check.  It only gets
-# shorter: take a file off it that you have cleaned.  Prints TAP-like lines.
+# test/scripts/lint-exempt lists files whose warnings predate this check.  Never add to it, and
+# remove a file from it once you have fixed its warnings.  Prints TAP-like lines.
 #
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
@@ -38,8 +38,8 @@ mapfile -t perl < <(chosen \( -name '*.pl' -o -name '*.pm' -o -name '*.t' \))
 mapfile -t python < <(chosen -name '*.py')
 mapfile -t java < <(chosen -name '*.java')
 
-# Macros of the server, whose headers would take too long.  That ereport(ERROR) does not return cppcheck
-# does not know, so a look at NULL before it means nothing.
+# Define the server's macros here, because parsing its headers would take too long.  cppcheck does not
+# know that ereport(ERROR) never returns, so a NULL check before it means nothing.
 macros=(-DPG_VERSION_NUM=150018 '-DUINT64_FORMAT="%lu"' '-DINT64_FORMAT="%ld"'
 	'-DLSN_FORMAT_ARGS(lsn)=(unsigned)((lsn)>>32),(unsigned)(lsn)'
 	'-DXL_ROUTINE(...)=(&(XLogReaderRoutine){__VA_ARGS__})')
@@ -55,6 +55,6 @@ macros=(-DPG_VERSION_NUM=150018 '-DUINT64_FORMAT="%lu"' '-DINT64_FORMAT="%ld"'
 [ ${#java[@]} = 0 ] || result "javac of ${#java[@]} files" \
 	"$(said=$(java -m jdk.compiler/com.sun.tools.javac.Main -Xlint:all,-path,-classfile -Werror -cp /usr/share/java/postgresql.jar \
 		-d build/java "${java[@]}" 2>&1) || echo "$said")"
-result "files that are exempt are there" \
-	"$(while read -r file; do [ -f "$file" ] || echo "test/scripts/lint-exempt: no file $file"; done <test/scripts/lint-exempt)"
+result "all exempt files exist" \
+	"$(while read -r file; do [ -f "$file" ] || echo "test/scripts/lint-exempt: file $file does not exist"; done <test/scripts/lint-exempt)"
 exit $failed

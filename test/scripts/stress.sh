@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 #
 # stress.sh
-#	Runs make test on a machine that is made slow: beside a busy loop for each processor, and
+#	Runs make test on a deliberately slow machine: with a busy loop on each processor, and
 #	with nodes that are stopped at random for two seconds (test/lib/QuantaStall.pm).
 #
 set -euo pipefail

@@ -5,7 +5,7 @@
 #	forky.  Needs root, and a mirror (DEBIAN_MIRROR).
 #
 # Each release gets a directory (in_debian.sh).  There the SQL regression test runs, a few schedules
-# of the simulator, and the cluster tests that meet most of src/server.  ONLY="020 regress" chooses
+# of the simulator, and the cluster tests that exercise most of src/server.  ONLY="020 regress" chooses
 # others.  Without ONLY, trixie also runs the unit tests, builds the package, installs it and runs
 # its autopkgtest.
 #
@@ -32,6 +32,6 @@ for suite in "$@"; do
 		dpkg -i build/deb/postgresql-*-quantadb_*.deb
 		trap "dpkg -r $(dpkg-deb -f build/deb/postgresql-*-quantadb_*.deb Package)" EXIT
 		debian/tests/cluster
-		echo "ok - three servers of the Debian package outlive their primary"' || failed=1
+		echo "ok - three servers of the Debian package survive the loss of their primary"' || failed=1
 done
 exit $failed

@@ -26,7 +26,7 @@ is_chosen(void)
 		!SIM_KEEPS(QDB_RULE_CLONE_PATIENCE);
 }
 
-/* Has a primary a quorum for all that it has written, without the voter that is down? */
+/* Does a primary have a quorum for all its WAL, without the voter that is down? */
 static bool
 commits_complete(const SimNode * down)
 {

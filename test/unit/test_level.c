@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_level.c
- *		Clusters of several versions: all members apply a command alike.
+ *		Unit tests of mixed-version clusters: all members apply a command identically.
  *
  * The first test checks this version against 0.1.0.  It applies random commands and
  * compares a checksum of all results and states with the one that src/core of 0.1.0

@@ -1,6 +1,6 @@
 /*
  * test_witness.c
- *	A member that votes and has no tables.
+ *	Unit tests of witnesses, which vote but have no tables.
  */
 #include <stdio.h>
 #include <string.h>
@@ -11,7 +11,7 @@
 #include "core/witness.h"
 #include "fixture.h"
 
-/* Voters 1 and 2 with tables, and 3, which begins as a learner. */
+/* Voters 1 and 2 are data nodes.  Member 3 is a witness that starts as a learner. */
 static void
 make_cluster_with_witness(void)
 {
@@ -38,7 +38,7 @@ make_cluster_with_witness(void)
 }
 
 static void
-old_members_are_given_none(void)
+old_members_cannot_have_a_witness(void)
 {
 	make_cluster(2);
 	add_token(3, QDB_ROLE_WITNESS);
@@ -47,7 +47,7 @@ old_members_are_given_none(void)
 }
 
 static void
-it_votes_and_never_has_the_seat(void)
+witness_votes_but_is_never_primary(void)
 {
 	uint64_t	both[] = {1, 3};
 
@@ -60,7 +60,7 @@ it_votes_and_never_has_the_seat(void)
 }
 
 static void
-it_begins_where_all_others_have_wal(void)
+witness_starts_where_all_others_have_wal(void)
 {
 	QdbFollower followers[] = {{2, true, 1, 500}, {3, true, 1, 0}};
 
@@ -68,20 +68,20 @@ it_begins_where_all_others_have_wal(void)
 	CHECK(qdb_lacks_begin(&s, followers, 2, 1, 1, 500) == 0);
 	CHECK(qdb_lacks_begin(&s, followers, 2, 1, 1, 501) == 2);
 	CHECK(qdb_lacks_begin(&s, followers, 0, 1, 1, 500) == 2);
-	followers[0].promised = 2;	/* on another branch, perhaps */
+	followers[0].promised = 2;	/* possibly on another timeline */
 	CHECK(qdb_lacks_begin(&s, followers, 2, 1, 1, 500) == 2);
 	followers[0] = (QdbFollower)
 	{
 		2, false, 1, 500
 	};
 	CHECK(qdb_lacks_begin(&s, followers, 2, 1, 1, 500) == 2);
-	/* Who has no vote yet gets all that there is first. */
+	/* A learner does not count: it receives all available WAL before it votes. */
 	s.members[1].role = QDB_ROLE_LEARNER;
 	CHECK(qdb_lacks_begin(&s, followers, 2, 1, 1, 500) == 0);
 }
 
 static void
-its_vote_can_be_asked_for_by_either_name(void)
+witness_vote_is_requested_by_either_name(void)
 {
 	QdbMemberWish w = {3, false, QDB_ROLE_WITNESS, true};
 
@@ -97,7 +97,7 @@ its_vote_can_be_asked_for_by_either_name(void)
 }
 
 static void
-it_helps_from_its_oldest_segment_on(void)
+witness_serves_wal_from_its_oldest_segment(void)
 {
 	CHECK(qdb_is_beyond_help(2047, 2500, 1024));
 	CHECK(!qdb_is_beyond_help(2048, 2500, 1024));
@@ -107,11 +107,11 @@ it_helps_from_its_oldest_segment_on(void)
 }
 
 static const Test tests[] = {
-	TEST(it_helps_from_its_oldest_segment_on),
-	TEST(old_members_are_given_none),
-	TEST(it_votes_and_never_has_the_seat),
-	TEST(it_begins_where_all_others_have_wal),
-	TEST(its_vote_can_be_asked_for_by_either_name),
+	TEST(witness_serves_wal_from_its_oldest_segment),
+	TEST(old_members_cannot_have_a_witness),
+	TEST(witness_votes_but_is_never_primary),
+	TEST(witness_starts_where_all_others_have_wal),
+	TEST(witness_vote_is_requested_by_either_name),
 };
 
 int
