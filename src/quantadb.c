@@ -49,7 +49,7 @@ QdbEffects	qdb_effects = {
 	.sessions_left = qdb_sessions_left,
 	.end_blocking_queries = qdb_end_blocking_queries,
 	.limits_demanded = qdb_limits_demanded,
-	.slots_turn = qdb_slots_tick,
+	.slots_tick = qdb_slots_tick,
 	.slots_logged = qdb_slots_logged,
 	.slots_need = qdb_slots_need,
 	.slots_keep = qdb_slots_keep,
@@ -115,7 +115,7 @@ shmem_startup(void)
 		qdb_boot_as_standby();
 	}
 	else if (!IsUnderPostmaster)
-		qdb_boot_disowned();
+		qdb_boot_as_former_member();
 }
 
 /*
@@ -134,7 +134,7 @@ assign_adopted(const char *value, void *extra)
 		qdb_install_archive();
 	}
 	else if (!qdb_shared->member)
-		(void) qdb_disown_settings();
+		(void) qdb_restore_settings();
 }
 
 static void

@@ -101,14 +101,14 @@ may_write_again(void)
 
 /* For who may only want to read: a fence that has lasted costs him no time. */
 void
-qdb_outwait_new_fence(void)
+qdb_wait_out_recent_fence(void)
 {
 	(void) outwait_fence((int64) pg_atomic_read_u64(&qdb_shared->seat.followed_until));
 }
 
 /* A new session waits while the seat may come to this node (cluster/election/seat.c), without a snapshot for replay to wait for. */
 void
-qdb_outwait_election(void)
+qdb_wait_for_election(void)
 {
 	int64		left_us;
 

@@ -82,7 +82,7 @@ on_end(XactEvent event, void *arg)
 }
 
 void
-qdb_watch_lasting_calls(void)
+qdb_watch_nontransactional(void)
 {
 	RegisterXactCallback(on_end, NULL);
 }

@@ -53,6 +53,6 @@ extern bool qdb_find_refused_login(const char *config, char *who, size_t size);
  * On the primary, returns true if a switchover to this member would cause
  * damage that waiting or a repair can avoid.
  */
-extern bool qdb_switchover_harm(uint64 target, char why[QDB_REASON_SIZE]);
+extern bool qdb_switchover_is_unsafe(uint64 target, char why[QDB_REASON_SIZE]);
 
 #endif							/* QDB_BASE_CONFIGS_H */

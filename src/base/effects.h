@@ -113,7 +113,7 @@ typedef struct QdbEffects
 	 * Maintains the user slots.  The streamer calls it once a second.  Can
 	 * throw errors.
 	 */
-	void		(*slots_turn) (int64 now);
+	void		(*slots_tick) (int64 now);
 
 	/*
 	 * Called by the coordinator before it stops WAL for a switchover. Returns

@@ -139,9 +139,9 @@ insert_message(const xl_qdb_epoch *record)
 }
 
 XLogRecPtr
-qdb_write_epoch_record(const xl_qdb_epoch *record, bool first_form, XLogRecPtr *end)
+qdb_write_epoch_record(const xl_qdb_epoch *record, bool old_format, XLogRecPtr *end)
 {
-	if (first_form)
+	if (old_format)
 	{
 		XLogBeginInsert();
 		XLogRegisterData(unconstify(char *, (const char *) record), sizeof(*record));

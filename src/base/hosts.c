@@ -237,15 +237,15 @@ qdb_find_host(const char *host, int patience_ms, QdbAddresses *found, const char
 	 * which the member was last reached comes first, unless the member has
 	 * since connected from a different one.
 	 */
-	if (seen.came_from.ss_family == 0 || same_address(&seen.came_from, &seen.reached))
+	if (seen.incoming_address.ss_family == 0 || same_address(&seen.incoming_address, &seen.reached))
 		add_address(found, &seen.reached);
 	add_answer(found, &copy.found);
-	add_address(found, &seen.came_from);
+	add_address(found, &seen.incoming_address);
 	add_address(found, &seen.reached);
 	if (found->n > 0)
 		return QDB_LOOKUP_KNOWN;
 	if (copy.running && copy.answered_us == 0)
-		return QDB_LOOKUP_WAITS;
+		return QDB_LOOKUP_PENDING;
 	*why = gai_strerror(copy.error);
 	return QDB_LOOKUP_FAILED;
 }
@@ -326,7 +326,7 @@ qdb_note_host(const char *host, const struct sockaddr_storage *address, bool rea
 	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
 	known = known_host_entry(host);
 	known->noted_us = qdb_now_us();
-	noted = reached ? &known->reached : &known->came_from;
+	noted = reached ? &known->reached : &known->incoming_address;
 	if (!same_address(noted, &plain))
 	{
 		*noted = plain;
@@ -338,7 +338,7 @@ qdb_note_host(const char *host, const struct sockaddr_storage *address, bool rea
 	 * listens on, so it is only a guess until the member is reached.
 	 */
 	if (reached)
-		memset(&known->came_from, 0, sizeof(known->came_from));
+		memset(&known->incoming_address, 0, sizeof(known->incoming_address));
 	LWLockRelease(qdb_shared->state_lock);
 }
 
@@ -368,7 +368,7 @@ qdb_hosts_load(void)
 		if (known->reached.ss_family == 0)
 			known->reached = found.list[0];
 		else
-			known->came_from = found.list[0];
+			known->incoming_address = found.list[0];
 	}
 	if (file != NULL)
 		fclose(file);
@@ -400,7 +400,7 @@ qdb_hosts_tick(void)
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
 		write_line(&text, qdb_shared->hosts[i].host, &qdb_shared->hosts[i].reached);
-		write_line(&text, qdb_shared->hosts[i].host, &qdb_shared->hosts[i].came_from);
+		write_line(&text, qdb_shared->hosts[i].host, &qdb_shared->hosts[i].incoming_address);
 	}
 	LWLockRelease(qdb_shared->state_lock);
 

@@ -28,7 +28,7 @@ typedef struct QdbAddresses
 typedef enum QdbLookup
 {
 	QDB_LOOKUP_KNOWN,
-	QDB_LOOKUP_WAITS,			/* in progress; retry shortly */
+	QDB_LOOKUP_PENDING,			/* in progress; retry shortly */
 	QDB_LOOKUP_FAILED
 } QdbLookup;
 
@@ -40,7 +40,8 @@ typedef struct QdbKnownHost
 {
 	char		host[QDB_HOST_SIZE];	/* empty: unused */
 	struct sockaddr_storage reached;	/* last outgoing connection */
-	struct sockaddr_storage came_from;	/* incoming connection since then */
+	struct sockaddr_storage incoming_address;	/* incoming connection since
+												 * then */
 	int64_t		noted_us;		/* monotonic */
 } QdbKnownHost;
 

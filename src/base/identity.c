@@ -321,7 +321,7 @@ set_aside(const char *what, const char *reason, const char *hint)
 }
 
 bool
-qdb_left_store(bool as_primary)
+qdb_store_left_marker(bool as_primary)
 {
 	return write_checked(LEFT_PATH, as_primary ? "format=1\nas=primary\n" : "format=1\nas=standby\n");
 }

@@ -60,7 +60,7 @@ extern void qdb_identity_store(const QdbIdentity *identity);	/* ereport(ERROR) o
  * longer a member, and runs as a primary or as a standby.  Logs a failure and
  * returns false.
  */
-extern bool qdb_left_store(bool as_primary);
+extern bool qdb_store_left_marker(bool as_primary);
 
 /* Returns the epoch of the stored promise, or 0 if there is none. */
 extern uint64 qdb_promise_load(void);

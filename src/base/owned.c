@@ -159,7 +159,7 @@ qdb_own_settings(void)
 }
 
 bool
-qdb_disown_settings(void)
+qdb_restore_settings(void)
 {
 	bool		found = false;
 

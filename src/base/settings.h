@@ -91,7 +91,7 @@ extern void qdb_own_settings(void);
 extern void qdb_own_reloadable_settings(void);
 
 /* Restores the settings that need no restart.  Returns false if none was overridden. */
-extern bool qdb_disown_settings(void);
+extern bool qdb_restore_settings(void);
 
 /* No ordinary walsender can satisfy this, so commits wait until this library releases them. */
 #define QDB_SYNC_STANDBY_NAMES	"ANY 1000 (quantadb)"

@@ -233,7 +233,7 @@ fill_beyond_help(QdbStatus *status, const QdbPeerStatus *peers, XLogRecPtr own_k
 			QdbNodeStatus *node = &status->nodes[i];
 
 			if (node->primary || !qdb_is_data_voter(node->member) || (node->connected && !node->eligible) ||
-				!qdb_is_beyond_help(node->wal_end, kept_from, wal_segment_size))
+				!qdb_is_before_kept_wal(node->wal_end, kept_from, wal_segment_size))
 				continue;
 			snprintf(node->why_not, sizeof(node->why_not), "%slacks WAL that the witness %s no longer keeps",
 					 node->connected ? "" : "is not connected, and ", witness->member->name);
@@ -457,7 +457,7 @@ qdb_rehearse_now(const QdbStatus *status, const char *name, QdbRehearsal *rehear
 			.slots_lost = &status->nodes[i].slots_lost
 	};
 	qdb_rehearse(status->state, nodes, status->nnodes, target->id, rehearsal);
-	if (!status->in_recovery && target->id != status->self && qdb_switchover_harm(target->id, harm))
+	if (!status->in_recovery && target->id != status->self && qdb_switchover_is_unsafe(target->id, harm))
 		snprintf(rehearsal->why_not, sizeof(rehearsal->why_not), "a switchover would be refused: %.220s", harm);
 	return true;
 }

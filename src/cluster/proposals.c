@@ -151,7 +151,7 @@ try_send(Proposal *proposal)
 		return;
 	}
 	level = qdb_ask_level(qdb_command_level(&command));
-	if (level == QDB_LEVEL_LACKS)
+	if (level == QDB_LEVEL_UNSUPPORTED)
 	{
 		finish(proposal, true, QDB_OLD_MEMBERS);
 		return;

@@ -11,7 +11,7 @@
 #define UNKNOWN_US	INT64_C(170000) /* gap assumed for a new peer */
 
 int64_t
-qdb_longest_silence(int64_t longest_us, int64_t silence_us)
+qdb_longest_gap(int64_t longest_us, int64_t silence_us)
 {
 	if (longest_us == 0)
 		return UNKNOWN_US;
@@ -24,7 +24,7 @@ qdb_longest_silence(int64_t longest_us, int64_t silence_us)
 }
 
 uint32_t
-qdb_patience_ms(int64_t longest_us, uint32_t failover_ms)
+qdb_failure_timeout_ms(int64_t longest_us, uint32_t failover_ms)
 {
 	int64_t		least = failover_ms * INT64_C(3) / 5;
 	int64_t		ms = longest_us * 3 / 1000;

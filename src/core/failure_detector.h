@@ -17,9 +17,9 @@
  * Update the longest recent gap when a frame arrives after silence_us.  Older
  * gaps decay over a few minutes.  longest_us is 0 for the first frame.
  */
-extern int64_t qdb_longest_silence(int64_t longest_us, int64_t silence_us);
+extern int64_t qdb_longest_gap(int64_t longest_us, int64_t silence_us);
 
 /* The gap that counts as a failure: between three fifths of failover_timeout and all of it. */
-extern uint32_t qdb_patience_ms(int64_t longest_us, uint32_t failover_ms);
+extern uint32_t qdb_failure_timeout_ms(int64_t longest_us, uint32_t failover_ms);
 
 #endif							/* QDB_CORE_FAILURE_DETECTOR_H */

@@ -104,7 +104,7 @@ judge_target(const QdbState *state, const QdbLeaderView *view, const QdbMember *
 
 /* Nothing is lost by a move between two nodes that have the same trouble. */
 static QdbResult
-judge_reservation(const QdbLeaderView *view, const QdbGrant *grant, const QdbMember *target, char *why, char *hint)
+check_reservation(const QdbLeaderView *view, const QdbGrant *grant, const QdbMember *target, char *why, char *hint)
 {
 	const QdbPeerView *peer = find_peer(view, target->id);
 	const QdbPeerView *holder = grant != NULL ? find_peer(view, grant->holder) : NULL;
@@ -167,7 +167,7 @@ qdb_judge_move(const QdbState *state, const QdbLeaderView *view, uint64_t id,
 		return QDB_UNCHANGED;
 	result = judge_target(state, view, target, why, hint);
 	if (result == QDB_OK && !force)
-		result = judge_reservation(view, grant, target, why, hint);
+		result = check_reservation(view, grant, target, why, hint);
 	if (result == QDB_OK && !force)
 		result = judge_planned(state, target, why, hint);
 	return result;

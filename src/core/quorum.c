@@ -195,7 +195,7 @@ qdb_report_is_prefix(const QdbState *state, const QdbReport *a, const QdbReport 
 bool
 qdb_is_data_voter(const QdbMember *member)
 {
-	return member->role == QDB_ROLE_VOTER && !QDB_KEEPS(QDB_RULE_WITNESS_SEAT, member->witness);
+	return member->role == QDB_ROLE_VOTER && !QDB_KEEPS(QDB_RULE_WITNESS_NO_PRIMARY, member->witness);
 }
 
 bool

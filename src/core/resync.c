@@ -51,7 +51,7 @@ qdb_resync_note(QdbResyncWatch *watch, uint64_t epoch, uint64_t boot,
 	 * A clone has long phases without a measure of progress, such as the
 	 * source's checkpoint.  It gives up by itself if it is stuck.
 	 */
-	if (QDB_KEEPS(QDB_RULE_CLONE_PATIENCE, strcmp(step, QDB_CLONE_STEP) == 0))
+	if (QDB_KEEPS(QDB_RULE_CLONE_WAIT, strcmp(step, QDB_CLONE_STEP) == 0))
 	{
 		watch->step = 0;
 		watch->worked = true;

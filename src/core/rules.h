@@ -37,7 +37,7 @@ typedef enum QdbRule
 	QDB_RULE_LEASE_WAIT,		/* I9: no report while a grant lives */
 	QDB_RULE_LEASE_RESTART,		/* I9: also for grants that were forgotten */
 	QDB_RULE_LEASE_DRIFT,		/* I9: two clocks do not run alike */
-	QDB_RULE_WITNESS_SEAT,		/* I7: who has no tables is never primary */
+	QDB_RULE_WITNESS_NO_PRIMARY,	/* I7: who has no tables is never primary */
 	QDB_RULE_WITNESS_BEGIN,		/* I5: it begins anew where all voters have
 								 * WAL */
 	QDB_RULE_DURABLE_CHANGE,	/* liveness: the leader syncs a change of
@@ -46,7 +46,7 @@ typedef enum QdbRule
 								 * primary that is not open yet */
 	QDB_RULE_CLONE_NEEDED,		/* liveness: a voter's clone does not wait for
 								 * a quorum that needs this voter */
-	QDB_RULE_CLONE_PATIENCE,	/* liveness: no new election while the voter
+	QDB_RULE_CLONE_WAIT,		/* liveness: no new election while the voter
 								 * that is needed is being cloned */
 	QDB_NCORE_RULES
 } QdbRule;

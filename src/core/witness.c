@@ -33,8 +33,8 @@ find_follower(const QdbFollower *followers, size_t n, uint64_t member)
  * A learner that does not stream yet receives all WAL before it votes.
  */
 uint64_t
-qdb_lacks_begin(const QdbState *state, const QdbFollower *followers, size_t n,
-				uint64_t holder, uint64_t epoch, uint64_t begin)
+qdb_find_member_behind(const QdbState *state, const QdbFollower *followers, size_t n,
+					   uint64_t holder, uint64_t epoch, uint64_t begin)
 {
 	for (uint32_t i = 0; i < state->nmembers; i++)
 	{
@@ -52,7 +52,7 @@ qdb_lacks_begin(const QdbState *state, const QdbFollower *followers, size_t n,
 
 /* WAL is removed in whole segments. */
 bool
-qdb_is_beyond_help(uint64_t wal_end, uint64_t kept_from, uint32_t segment_size)
+qdb_is_before_kept_wal(uint64_t wal_end, uint64_t kept_from, uint32_t segment_size)
 {
 	return wal_end != 0 && wal_end / segment_size < kept_from / segment_size;
 }

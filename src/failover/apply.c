@@ -63,7 +63,7 @@ typedef struct Plan
 } Plan;
 
 /* The last step that failed did so for want of room. */
-static bool no_room = false;
+static bool out_of_space = false;
 
 /* Too large for the stack of a signal handler's process to waste. */
 static uint8 copy_buffer[COPY_SIZE];
@@ -79,7 +79,7 @@ reach(const Plan *plan, int point)
 static bool
 complain(const char *what, const char *path)
 {
-	no_room = errno == ENOSPC || errno == EDQUOT;
+	out_of_space = errno == ENOSPC || errno == EDQUOT;
 	ereport(LOG, (errcode_for_file_access(),
 				  errmsg("[failover] could not %s \"%s\": %m", what, path)));
 	return false;
@@ -600,13 +600,13 @@ apply(Plan *plan)
 		uint64		before;
 
 		read_progress(plan);
-		no_room = false;
+		out_of_space = false;
 		if (do_steps(plan) && finish(plan))
 			return true;
 		if (plan->progress_fd >= 0)
 			close(plan->progress_fd);
 		plan->progress_fd = -1;
-		if (!no_room)
+		if (!out_of_space)
 			return false;
 		/* Nobody needs what lies there any more, and it may be enough. */
 		before = qdb_least_free_space();

@@ -191,9 +191,9 @@ apply_without_restart(void)
 
 /* A member that has left since the postmaster started goes by its files again. */
 void
-qdb_boot_disowned(void)
+qdb_boot_as_former_member(void)
 {
-	if (!qdb_disown_settings())
+	if (!qdb_restore_settings())
 		return;
 	disown_settings();
 	apply_without_restart();

@@ -13,7 +13,7 @@ extern bool qdb_boot_prepare(void);
 
 /* The same for a crash cycle, from shmem_startup. */
 extern void qdb_boot_as_standby(void);
-extern void qdb_boot_disowned(void);
+extern void qdb_boot_as_former_member(void);
 
 /* The functions of QdbEffects; see there. */
 extern bool qdb_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why);
@@ -82,9 +82,9 @@ extern void qdb_install_tablespaces(void);
 extern void qdb_place_tablespace(Oid oid, const char *location, char *chosen);
 
 /* Empty, or not there. */
-extern bool qdb_is_empty_folder(const char *path);
+extern bool qdb_is_empty_directory(const char *path);
 
 /* A name below the location that nobody else uses. */
-extern void qdb_own_tablespace_folder(const char *location, uint64 member, char *path);
+extern void qdb_own_tablespace_dir(const char *location, uint64 member, char *path);
 
 #endif							/* QDB_FAILOVER_H */

@@ -191,7 +191,7 @@ qdb_end_blocking_queries(void)
 		 * this election.
 		 */
 		if (conflict && (proc == NULL || !is_logging_in(proc)))
-			qdb_end_query_in_the_way(*waiters);
+			qdb_cancel_conflicting_query(*waiters);
 		if (proc != NULL && blocked)
 			terminate_if_stuck(proc);
 	}

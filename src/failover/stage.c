@@ -52,7 +52,7 @@ qdb_stage_pending(void)
 }
 
 void
-qdb_stage_need_room(uint64 more)
+qdb_stage_require_space(uint64 more)
 {
 	uint64		room = qdb_least_free_space();
 

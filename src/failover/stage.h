@@ -80,7 +80,7 @@ extern void qdb_stage_discard(QdbStage *stage);
  * ERROR where the disk has no room for so many bytes more and for what the running server writes:
  * staged work must not be what fills it.
  */
-extern void qdb_stage_need_room(uint64 more);
+extern void qdb_stage_require_space(uint64 more);
 
 /* A committed plan waits for its crash cycle. */
 extern bool qdb_stage_pending(void);

@@ -51,7 +51,7 @@ is_usable(const char *path)
 }
 
 bool
-qdb_is_empty_folder(const char *path)
+qdb_is_empty_directory(const char *path)
 {
 	DIR		   *dir = opendir(path);
 	struct dirent *entry;
@@ -69,7 +69,7 @@ qdb_is_empty_folder(const char *path)
 }
 
 void
-qdb_own_tablespace_folder(const char *location, uint64 member, char *path)
+qdb_own_tablespace_dir(const char *location, uint64 member, char *path)
 {
 	snprintf(path, MAXPGPATH, "%s/quantadb-" UINT64_FORMAT "-%llx", location, member,
 			 (unsigned long long) qdb_unix_us());
@@ -81,11 +81,11 @@ qdb_place_tablespace(Oid oid, const char *location, char *chosen)
 	bool		usable = is_usable(location);
 
 	strlcpy(chosen, location, MAXPGPATH);
-	if (usable && qdb_is_empty_folder(location))
+	if (usable && qdb_is_empty_directory(location))
 		return;
 	if (usable)
 	{
-		qdb_own_tablespace_folder(location, qdb_shared->identity.member, chosen);
+		qdb_own_tablespace_dir(location, qdb_shared->identity.member, chosen);
 		if (is_usable(chosen))
 		{
 			ereport(LOG,

@@ -140,7 +140,7 @@ find_addresses(Listeners *all, const char *host, QdbAddresses *found)
 		return false;
 	}
 	lookup = qdb_find_host(bare, all->lookup_wait_ms, found, &reason);
-	if (lookup == QDB_LOOKUP_WAITS)
+	if (lookup == QDB_LOOKUP_PENDING)
 		complain(all, "still resolving host name \"%s\"", host);
 	else if (lookup == QDB_LOOKUP_FAILED)
 		complain(all, "could not resolve host name \"%s\": %s", host, reason);

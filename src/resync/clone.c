@@ -311,8 +311,8 @@ find_lacking(const QdbClone *clone)
 			peer->member, strcmp(peer->state, qdb_node_state_text(QDB_NODE_REPLICA)) == 0, peer->promised, peer->wal_end
 		};
 	}
-	lacking = qdb_lacks_begin(&qdb_shared->state, followers, lengthof(followers), clone->holder.member,
-							  clone->welcome.epoch, clone->state.redo);
+	lacking = qdb_find_member_behind(&qdb_shared->state, followers, lengthof(followers), clone->holder.member,
+									 clone->welcome.epoch, clone->state.redo);
 	LWLockRelease(qdb_shared->state_lock);
 	return lacking;
 }

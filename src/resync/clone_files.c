@@ -103,10 +103,10 @@ remove_staged_state_files(QdbClone *clone)
 static void
 choose_location(QdbClone *clone, const char *location, char *chosen)
 {
-	if (qdb_is_empty_folder(location))
+	if (qdb_is_empty_directory(location))
 		strlcpy(chosen, location, MAXPGPATH);
 	else
-		qdb_own_tablespace_folder(location, clone->self.member, chosen);
+		qdb_own_tablespace_dir(location, clone->self.member, chosen);
 }
 
 static bool

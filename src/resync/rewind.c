@@ -27,9 +27,9 @@
 #include "utils/wait_event.h"
 #include "server/wait_event.h"
 
-#define ROOM_BYTES		(4 * 1024 * 1024)	/* room is looked for each time so
-											 * much has come */
-#define NO_ROOM_MS		3000
+#define SPACE_STEP_BYTES		(4 * 1024 * 1024)	/* room is looked for each
+													 * time so much has come */
+#define NO_SPACE_MS		3000
 
 void
 qdb_rewind_need(QdbRewind *rewind, bool ok)
@@ -159,10 +159,10 @@ show_fetched(uint64 done, void *arg)
 	QdbRewind  *rewind = arg;
 
 	qdb_set_progress(QDB_REWIND_FETCH, done, Max(rewind->bytes_total, done));
-	if (done != 0 && done < rewind->bytes_checked + ROOM_BYTES)
+	if (done != 0 && done < rewind->bytes_checked + SPACE_STEP_BYTES)
 		return;
 	rewind->bytes_checked = done;
-	qdb_stage_need_room(ROOM_BYTES);
+	qdb_stage_require_space(SPACE_STEP_BYTES);
 }
 
 static void
@@ -184,7 +184,7 @@ do_rewind(QdbRewind *rewind)
 	check_recovery(rewind);
 	save_lost(rewind);
 	add_note(rewind);
-	qdb_stage_need_room(rewind->growth);
+	qdb_stage_require_space(rewind->growth);
 	hold_still(rewind);
 	if (!qdb_rewinds_store(rewind->epoch, qdb_rewinds_load(rewind->epoch) + 1))
 		ereport(ERROR, (errcode(ERRCODE_IO_ERROR), errmsg("could not update the rewind counter")));
@@ -212,7 +212,7 @@ begin_state(QdbRewind *rewind, const QdbIdentity *self)
  * what was fetched is in the way of everybody else.
  */
 static void
-give_room_back(const QdbRewind *rewind)
+release_staged_space(const QdbRewind *rewind)
 {
 	AtEOXact_Files(false);
 	qdb_stage_clear();
@@ -225,7 +225,7 @@ give_room_back(const QdbRewind *rewind)
 		qdb_remove_old_wal(rewind->checkpoint.redo, false);
 	if (rewind->lost.folder[0] != '\0')
 		(void) rmtree(rewind->lost.folder, true);
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, NO_ROOM_MS,
+	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, NO_SPACE_MS,
 					 qdb_wait_event(QDB_WAIT_RESYNC));
 }
 
@@ -269,7 +269,7 @@ qdb_rewind_run(const QdbIdentity *self)
 		if (rewind->fetch != NULL)
 			qdb_fetch_close(rewind->fetch);
 		if (edata->sqlerrcode == ERRCODE_DISK_FULL)
-			give_room_back(rewind);
+			release_staged_space(rewind);
 	}
 	PG_END_TRY();
 	qdb_set_progress("", 0, 0);

@@ -9,7 +9,7 @@
  * and SHOW use.  The server's own variable is empty except while its shell
  * module runs.
  *
- * Process: archiver, except qdb_stand_before_archive (postmaster).
+ * Process: archiver, except qdb_install_archiver (postmaster).
  *
  *-------------------------------------------------------------------------
  */
@@ -188,7 +188,7 @@ _PG_archive_module_init(ArchiveModuleCallbacks *cb)
 #endif
 
 void
-qdb_stand_before_archive(const QdbArchiver *archiver)
+qdb_install_archiver(const QdbArchiver *archiver)
 {
 	ours = archiver;
 	if (strcmp(XLogArchiveLibrary, LIBRARY) == 0)

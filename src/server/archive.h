@@ -18,7 +18,7 @@ typedef struct QdbArchiver
 } QdbArchiver;
 
 /* Install the module if archiving is enabled.  Repeated calls have no effect. */
-extern void qdb_stand_before_archive(const QdbArchiver *archiver);
+extern void qdb_install_archiver(const QdbArchiver *archiver);
 
 /* Archive a file with the user's archive_library, or else archive_command. */
 extern bool qdb_next_archive(const char *name, const char *path);

@@ -16,10 +16,10 @@
  */
 #if PG_VERSION_NUM >= 160000
 #define QDB_JSON_ACTION		JsonParseErrorType
-#define QDB_JSON_GO_ON		JSON_SUCCESS
+#define QDB_JSON_CONTINUE		JSON_SUCCESS
 #else
 #define QDB_JSON_ACTION		void
-#define QDB_JSON_GO_ON
+#define QDB_JSON_CONTINUE
 #endif
 
 static inline JsonLexContext *

@@ -95,12 +95,12 @@ qdb_count_reads(TableScanDesc scan, ReadStream *stream)
 	uint64 *lossy_pages, uint64 *exact_pages
 #define QDB_WALKS_BITMAPS		true
 #define qdb_next_in_bitmap(scan, page)	tbm_iterate(&(scan)->st.rs_tbmiterator, page)
-#define qdb_tell_bitmap_page(page)		(*recheck = (page)->recheck, *((page)->lossy ? lossy_pages : exact_pages) += 1)
+#define qdb_report_bitmap_page(page)		(*recheck = (page)->recheck, *((page)->lossy ? lossy_pages : exact_pages) += 1)
 #else
 #define QDB_BITMAP_ROW_PARAMS	TableScanDesc sscan, TBMIterateResult *named, TupleTableSlot *slot
 #define QDB_WALKS_BITMAPS		false
 #define qdb_next_in_bitmap(scan, page)	false
-#define qdb_tell_bitmap_page(page)		((void) 0)
+#define qdb_report_bitmap_page(page)		((void) 0)
 #endif
 
 /*

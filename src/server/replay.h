@@ -30,7 +30,7 @@ qdb_find_next_record(XLogReaderState *reader, XLogRecPtr from)
 
 /* Cancel a standby query that blocks replay, as for a snapshot conflict. */
 static inline void
-qdb_end_query_in_the_way(VirtualTransactionId vxid)
+qdb_cancel_conflicting_query(VirtualTransactionId vxid)
 {
 #if PG_VERSION_NUM >= 190000
 	(void) SignalRecoveryConflictWithVirtualXID(vxid, RECOVERY_CONFLICT_SNAPSHOT);

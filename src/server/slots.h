@@ -115,7 +115,7 @@ qdb_slot_is_lost(const ReplicationSlot *slot)
  * process array, in which the startup process has no entry.
  */
 static inline void
-qdb_let_go_of_slot(void)
+qdb_clear_slot_owner(void)
 {
 	ReplicationSlot *slot = MyReplicationSlot;
 

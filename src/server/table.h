@@ -30,9 +30,9 @@
 /* old_snapshot_threshold was removed in 17. */
 #if PG_VERSION_NUM >= 170000
 #define TestForOldSnapshot(snapshot, rel, page)	((void) 0)
-#define qdb_old_snapshots_are_cut()		false
+#define qdb_has_snapshot_threshold()		false
 #else
-#define qdb_old_snapshots_are_cut()		(old_snapshot_threshold >= 0)
+#define qdb_has_snapshot_threshold()		(old_snapshot_threshold >= 0)
 #endif
 
 /*

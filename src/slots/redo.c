@@ -112,7 +112,7 @@ make_copy(const ReplicationSlotPersistentData *data)
 	set_data(MyReplicationSlot, &next);
 	SpinLockRelease(&MyReplicationSlot->mutex);
 	ReplicationSlotSave();
-	qdb_let_go_of_slot();
+	qdb_clear_slot_owner();
 	ereport(LOG,
 			(errmsg("[replication] copied %s replication slot \"%s\" from the primary",
 					data->database != InvalidOid ? "logical" : "physical", NameStr(data->name)),
@@ -179,7 +179,7 @@ note_failure(MemoryContext context, const char *action, const char *name)
 	FlushErrorState();
 	LWLockReleaseAll();
 	if (MyReplicationSlot != NULL)
-		qdb_let_go_of_slot();
+		qdb_clear_slot_owner();
 	ereport(LOG,
 			(errmsg("[replication] could not %s \"%s\": %s", action, name,
 					error->message != NULL ? error->message : "unknown error"),

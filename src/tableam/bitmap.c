@@ -139,7 +139,7 @@ qdb_scan_bitmap_next_tuple(QDB_BITMAP_ROW_PARAMS)
 		buf = qdb_next_buffer(sscan->rs_rd, scan->stream, &page);
 		if (!BufferIsValid(buf))
 			return false;
-		qdb_tell_bitmap_page((TBMIterateResult *) page);
+		qdb_report_bitmap_page((TBMIterateResult *) page);
 		(void) load_bitmap_page(scan, buf, page);
 	}
 	return true;

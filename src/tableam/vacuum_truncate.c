@@ -27,7 +27,7 @@ worth_it(QdbVacuum *v)
 {
 	BlockNumber free = v->pages - v->nonempty;
 
-	return v->do_truncate && !v->failsafe && !qdb_old_snapshots_are_cut() && free > 0 &&
+	return v->do_truncate && !v->failsafe && !qdb_has_snapshot_threshold() && free > 0 &&
 		(free >= TRUNCATE_MINIMUM || free >= v->pages / TRUNCATE_FRACTION);
 }
 

@@ -99,7 +99,7 @@ affect_all_horizons(void)
 }
 
 void
-qdb_feedback_turn(void)
+qdb_feedback_tick(void)
 {
 	const QdbStream *oldest = NULL;
 

@@ -230,7 +230,7 @@ start_helper(int slot)
  * them is ended so that the next request finds a place; PostgreSQL starts it again later.
  */
 static void
-make_room_for_helper(void)
+free_helper_slot(void)
 {
 	if (qdb_shared->seat.open_epoch != 0 && pg_atomic_read_u64(&qdb_shared->quorum.lsn) >= qdb_store_flush())
 		return;
@@ -278,7 +278,7 @@ qdb_serve_want_source(QdbServe *serve, const QdbTransferRequest *request)
 		SpinLockAcquire(&qdb_shared->mutex);
 		qdb_shared->sources[found].state = QDB_SOURCE_FREE;
 		SpinLockRelease(&qdb_shared->mutex);
-		make_room_for_helper();
+		free_helper_slot();
 		return "no background worker slot is available; increase max_worker_processes";
 	}
 	serve->source = found;

@@ -303,7 +303,7 @@ find_recipients(void)
 }
 
 void
-qdb_written_turn(void)
+qdb_written_tick(void)
 {
 	bool		is_primary = qdb_seat.epoch != 0 && qdb_seat.taker == 0 && !qdb_seat.relay;
 

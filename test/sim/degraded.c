@@ -23,7 +23,7 @@ is_chosen(void)
 	if (p->voters < 3 || p->members || p->wipes || p->async || p->force || p->spares > 0 || p->family == SIM_LOST_DISK)
 		return false;
 	return sim_chance(SHARE) || !SIM_KEEPS(QDB_RULE_CLONE_UNOPENED) || !SIM_KEEPS(QDB_RULE_CLONE_NEEDED) ||
-		!SIM_KEEPS(QDB_RULE_CLONE_PATIENCE);
+		!SIM_KEEPS(QDB_RULE_CLONE_WAIT);
 }
 
 /* Does a primary have a quorum for all its WAL, without the voter that is down? */

@@ -129,7 +129,7 @@ qdb_receive_config(QdbPeer *peer, const QdbFrame *frame)
 }
 
 bool
-qdb_switchover_harm(uint64 target, char why[QDB_REASON_SIZE])
+qdb_switchover_is_unsafe(uint64 target, char why[QDB_REASON_SIZE])
 {
 	return false;
 }

@@ -72,12 +72,12 @@ static const struct
 	[QDB_RULE_LEASE_RESTART] = {"lease_over_a_restart"},
 	[QDB_RULE_LEASE_DRIFT] = {"lease_drift"},
 	[QDB_RULE_OWN_NUMBERS] = {"own_numbers"},
-	[QDB_RULE_WITNESS_SEAT] = {"seats_for_who_has_tables"},
+	[QDB_RULE_WITNESS_NO_PRIMARY] = {"seats_for_who_has_tables"},
 	[QDB_RULE_WITNESS_BEGIN] = {"begin_of_a_witness"},
 	[QDB_RULE_DURABLE_CHANGE] = {"durable_configuration",.liveness = true},
 	[QDB_RULE_CLONE_UNOPENED] = {"clone_from_a_closed_primary",.liveness = true},
 	[QDB_RULE_CLONE_NEEDED] = {"clone_without_a_quorum",.liveness = true},
-	[QDB_RULE_CLONE_PATIENCE] = {"time_for_a_clone",.liveness = true},
+	[QDB_RULE_CLONE_WAIT] = {"time_for_a_clone",.liveness = true},
 };
 
 /* False, and a list of names, where no rule has this one. */

@@ -517,7 +517,7 @@ qdb_seek_tick(void)
 }
 
 const char *
-qdb_not_found(void)
+qdb_why_not_in_state(void)
 {
 	return "it is not in the replicated state yet";
 }

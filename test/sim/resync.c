@@ -138,7 +138,7 @@ may_begin(const SimNode * node, const SimNode * source)
 		};
 	}
 	return !node->disk.identity.witness ||
-		qdb_lacks_begin(&node->shared->state, followers, lengthof(followers), source->disk.identity.member,
+		qdb_find_member_behind(&node->shared->state, followers, lengthof(followers), source->disk.identity.member,
 						node->resync.epoch, sim_lsn(node->disk.plan.begin)) == 0;
 }
 

@@ -348,7 +348,7 @@ qdb_promise_store(uint64 epoch)
 
 /* Writes and flushes, so it waits. */
 XLogRecPtr
-qdb_write_epoch_record(const xl_qdb_epoch *record, bool first_form, XLogRecPtr *end)
+qdb_write_epoch_record(const xl_qdb_epoch *record, bool old_format, XLogRecPtr *end)
 {
 	SimNode    *node = sim.current;
 	uint32		index;
@@ -414,7 +414,7 @@ sim_exit(int code)
 
 /* No schedule has a server leave its cluster. */
 bool
-qdb_left_store(bool as_primary)
+qdb_store_left_marker(bool as_primary)
 {
 	return false;
 }

@@ -16,7 +16,7 @@ static int64_t
 hear(int64_t longest_us, int seconds)
 {
 	for (int i = 0; i < 10 * seconds; i++)
-		longest_us = qdb_longest_silence(longest_us, 100 * MS);
+		longest_us = qdb_longest_gap(longest_us, 100 * MS);
 	return longest_us;
 }
 
@@ -25,32 +25,32 @@ regular_heartbeats_shorten_the_timeout(void)
 {
 	int64_t		longest = hear(0, 1);
 
-	CHECK(qdb_patience_ms(0, 500) == 500);
-	CHECK(qdb_patience_ms(longest, 500) == 500);
+	CHECK(qdb_failure_timeout_ms(0, 500) == 500);
+	CHECK(qdb_failure_timeout_ms(longest, 500) == 500);
 	longest = hear(longest, 120);
-	CHECK(qdb_patience_ms(longest, 500) == 300);
-	CHECK(qdb_patience_ms(longest, 10000) == 6000);
-	CHECK(qdb_patience_ms(longest, 100) == 100);
+	CHECK(qdb_failure_timeout_ms(longest, 500) == 300);
+	CHECK(qdb_failure_timeout_ms(longest, 10000) == 6000);
+	CHECK(qdb_failure_timeout_ms(longest, 100) == 100);
 }
 
 static void
 a_stall_is_remembered(void)
 {
-	int64_t		longest = qdb_longest_silence(hear(0, 120), 400 * MS);
+	int64_t		longest = qdb_longest_gap(hear(0, 120), 400 * MS);
 
-	CHECK(qdb_patience_ms(hear(longest, 20), 500) == 500);
-	CHECK(qdb_patience_ms(hear(longest, 200), 500) == 300);
+	CHECK(qdb_failure_timeout_ms(hear(longest, 20), 500) == 500);
+	CHECK(qdb_failure_timeout_ms(hear(longest, 200), 500) == 300);
 }
 
 static void
 gaps_of_any_length_are_accepted(void)
 {
-	int64_t		longest = qdb_longest_silence(hear(0, 10), INT64_MAX);
+	int64_t		longest = qdb_longest_gap(hear(0, 10), INT64_MAX);
 
-	CHECK(qdb_patience_ms(longest, 500) == 500);
-	CHECK(qdb_patience_ms(longest, UINT32_MAX) <= UINT32_MAX);
-	CHECK(qdb_longest_silence(longest, INT64_MIN) == longest);
-	CHECK(qdb_longest_silence(longest, 0) == longest);
+	CHECK(qdb_failure_timeout_ms(longest, 500) == 500);
+	CHECK(qdb_failure_timeout_ms(longest, UINT32_MAX) <= UINT32_MAX);
+	CHECK(qdb_longest_gap(longest, INT64_MIN) == longest);
+	CHECK(qdb_longest_gap(longest, 0) == longest);
 }
 
 static const Test tests[] = {

@@ -65,19 +65,19 @@ witness_starts_where_all_others_have_wal(void)
 	QdbFollower followers[] = {{2, true, 1, 500}, {3, true, 1, 0}};
 
 	make_cluster_with_witness();
-	CHECK(qdb_lacks_begin(&s, followers, 2, 1, 1, 500) == 0);
-	CHECK(qdb_lacks_begin(&s, followers, 2, 1, 1, 501) == 2);
-	CHECK(qdb_lacks_begin(&s, followers, 0, 1, 1, 500) == 2);
+	CHECK(qdb_find_member_behind(&s, followers, 2, 1, 1, 500) == 0);
+	CHECK(qdb_find_member_behind(&s, followers, 2, 1, 1, 501) == 2);
+	CHECK(qdb_find_member_behind(&s, followers, 0, 1, 1, 500) == 2);
 	followers[0].promised = 2;	/* possibly on another timeline */
-	CHECK(qdb_lacks_begin(&s, followers, 2, 1, 1, 500) == 2);
+	CHECK(qdb_find_member_behind(&s, followers, 2, 1, 1, 500) == 2);
 	followers[0] = (QdbFollower)
 	{
 		2, false, 1, 500
 	};
-	CHECK(qdb_lacks_begin(&s, followers, 2, 1, 1, 500) == 2);
+	CHECK(qdb_find_member_behind(&s, followers, 2, 1, 1, 500) == 2);
 	/* A learner does not count: it receives all available WAL before it votes. */
 	s.members[1].role = QDB_ROLE_LEARNER;
-	CHECK(qdb_lacks_begin(&s, followers, 2, 1, 1, 500) == 0);
+	CHECK(qdb_find_member_behind(&s, followers, 2, 1, 1, 500) == 0);
 }
 
 static void
@@ -99,11 +99,11 @@ witness_vote_is_requested_by_either_name(void)
 static void
 witness_serves_wal_from_its_oldest_segment(void)
 {
-	CHECK(qdb_is_beyond_help(2047, 2500, 1024));
-	CHECK(!qdb_is_beyond_help(2048, 2500, 1024));
-	CHECK(!qdb_is_beyond_help(9000, 2500, 1024));
-	CHECK(!qdb_is_beyond_help(0, 2500, 1024));
-	CHECK(!qdb_is_beyond_help(100, 0, 1024));
+	CHECK(qdb_is_before_kept_wal(2047, 2500, 1024));
+	CHECK(!qdb_is_before_kept_wal(2048, 2500, 1024));
+	CHECK(!qdb_is_before_kept_wal(9000, 2500, 1024));
+	CHECK(!qdb_is_before_kept_wal(0, 2500, 1024));
+	CHECK(!qdb_is_before_kept_wal(100, 0, 1024));
 }
 
 static const Test tests[] = {

@@ -89,7 +89,7 @@ qdb_take_donation(const QdbState *state)
 	ereport(LOG, (errmsg("[failover] received missing WAL up to %X/%X from node \"%s\"",
 						 LSN_FORMAT_ARGS((XLogRecPtr) report->end_lsn), donor->name)));
 	qdb_drop_donor();
-	qdb_scan_at_once();			/* nobody can write before the next report */
+	qdb_skip_scan_delay();		/* nobody can write before the next report */
 	return false;
 }
 

@@ -40,10 +40,10 @@ extern void qdb_role_turn(void);
 extern void qdb_seat_turn(QdbNodeStep step, const QdbGrant *grant);
 
 /* Request the checkpoint after a promotion when it is due.  Called on every tick. */
-extern void qdb_hasten_checkpoint(void);
+extern void qdb_promotion_checkpoint_tick(void);
 
 /* Decide whether new sessions wait for this node's promotion.  Call after qdb_lease_turn(). */
-extern void qdb_arrivals_turn(void);
+extern void qdb_arrivals_tick(void);
 
 /* ---- local_state.c ---- */
 /* Why this node cannot stream or become primary, or "" if there is no problem. */
@@ -61,7 +61,7 @@ extern const QdbEndOfWal *qdb_own_end_of_wal(void);
 extern void qdb_forget_end_of_wal(void);
 
 /* Let the next qdb_own_end_of_wal() skip the pause between scans. */
-extern void qdb_scan_at_once(void);
+extern void qdb_skip_scan_delay(void);
 
 /* Result of the last scan if it is still valid, otherwise 0. */
 extern XLogRecPtr qdb_scanned_end(void);

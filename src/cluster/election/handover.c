@@ -195,7 +195,7 @@ wait_until_near(const QdbMove *move)
 	XLogRecPtr	end = GetFlushRecPtr(NULL);
 	char		why[QDB_REASON_SIZE];
 
-	if (!move->force && qdb_switchover_harm(move->target, why))
+	if (!move->force && qdb_switchover_is_unsafe(move->target, why))
 	{
 		if (is_late(HARM_US))
 			give_up(why);

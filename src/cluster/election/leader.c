@@ -80,7 +80,7 @@ view_peer(QdbPeerView *view, const QdbPeer *peer, const QdbGrant *last)
 	view->able = peer->able;
 	view->wal_end = peer->wal_end;
 	if (last != NULL && last->holder == peer->member && last->epoch == peer->seat_epoch)
-		view->wal_end = Max(peer->wal_end, peer->seat_end);
+		view->wal_end = Max(peer->wal_end, peer->primary_wal_end);
 	view->why_not = peer->why_not;
 	view->boot = peer->boot;
 	view->rewound_us = peer->rewound.epoch == qdb_co.state->epoch ? peer->rewound.moved_us : 0;
@@ -121,7 +121,7 @@ patience_with(const QdbGrant *last)
 {
 	const QdbPeer *holder = last != NULL ? qdb_mesh_peer(last->holder) : NULL;
 
-	return qdb_patience_ms(holder != NULL ? holder->longest_silence_us : 0, qdb_co.state->settings.failover_ms);
+	return qdb_failure_timeout_ms(holder != NULL ? holder->longest_gap_us : 0, qdb_co.state->settings.failover_ms);
 }
 
 void

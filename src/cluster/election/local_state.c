@@ -55,7 +55,7 @@ qdb_forget_end_of_wal(void)
 }
 
 void
-qdb_scan_at_once(void)
+qdb_skip_scan_delay(void)
 {
 	next_scan_us = 0;
 }

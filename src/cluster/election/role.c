@@ -90,7 +90,7 @@ make_promise(uint64 epoch, bool will_report)
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->promise.epoch = epoch;
 	SpinLockRelease(&qdb_shared->mutex);
-	qdb_scan_at_once();
+	qdb_skip_scan_delay();
 	next_report_us = 0;
 	return true;
 }
@@ -251,7 +251,7 @@ static const char *
 standing_reason(const QdbMember *self)
 {
 	if (self == NULL)
-		return qdb_not_found();
+		return qdb_why_not_in_state();
 	if (self->role == QDB_ROLE_LEARNER)
 		return "the node is a learner, and becomes a voter once it has caught up and the number of voters would be odd";
 	if (self->role != QDB_ROLE_VOTER)
@@ -377,6 +377,6 @@ qdb_role_turn(void)
 	bool		in_recovery = RecoveryInProgress();
 
 	take_step(qdb_co.state, in_recovery);
-	qdb_hasten_checkpoint();
+	qdb_promotion_checkpoint_tick();
 	publish_role(in_recovery);
 }

@@ -168,7 +168,7 @@ propose_gate(const QdbGrant *grant)
  * control file names the old timeline, which backup tools refuse, and a crash replays all since.
  */
 void
-qdb_hasten_checkpoint(void)
+qdb_promotion_checkpoint_tick(void)
 {
 	if (checkpoint_us == 0 || qdb_co.now_us < checkpoint_us)
 		return;
@@ -197,7 +197,7 @@ open_gate(const QdbGrant *grant)
  * primary, so replicas of a cluster that stays without one let readers in at once.
  */
 void
-qdb_arrivals_turn(void)
+qdb_arrivals_tick(void)
 {
 	static int64 since_us = 0;	/* no primary from then on; 0: there is one */
 	static uint64 served_epoch = 0;

@@ -36,7 +36,7 @@ qdb_start_leave(int slot)
 	else if (!qdb_shared->removed && !qdb_may_write())
 		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
 						   "this node is not the primary yet", "Try again when quantadb_status() shows this node as the primary.");
-	else if (!qdb_left_store(!RecoveryInProgress()))
+	else if (!qdb_store_left_marker(!RecoveryInProgress()))
 		qdb_refuse_request(slot, ERRCODE_IO_ERROR, "could not record on disk that this server is leaving the cluster", "See the server log for details.");
 	else
 	{

@@ -182,7 +182,7 @@ qdb_call_tick(void)
 }
 
 bool
-qdb_call_heard(QdbAddress *address)
+qdb_call_get_address(QdbAddress *address)
 {
 	uint8		bytes[CALL_BYTES];
 

@@ -9,6 +9,6 @@ extern void qdb_call_tick(void);
 extern void qdb_call_end(void);
 
 /* Get the address and Raft port announced by a missing member.  Returns false if there is none. */
-extern bool qdb_call_heard(QdbAddress *address);
+extern bool qdb_call_get_address(QdbAddress *address);
 
 #endif							/* QDB_CLUSTER_PEERS_CALL_H */

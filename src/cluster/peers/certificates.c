@@ -289,7 +289,7 @@ note_company_files(void)
 
 /* A company's certificate that the other members will not take is no news in their logs only. */
 static void
-judge_company_files(void)
+check_external_ca(void)
 {
 	char		why[QDB_REASON_SIZE];
 
@@ -320,7 +320,7 @@ qdb_certificates_reload(void)
 		return;
 	}
 	qdb_keys_changed();
-	judge_company_files();
+	check_external_ca();
 	ereport(LOG, (errmsg("[cluster] reloaded the certificate files")));
 }
 
@@ -333,7 +333,7 @@ qdb_certificates_begin(void)
 	if (qdb_company_certificates() && !qdb_plaintext())
 	{
 		(void) note_company_files();
-		judge_company_files();
+		check_external_ca();
 	}
 	if (qdb_company_certificates() || qdb_plaintext())
 		return;

@@ -235,7 +235,7 @@ note_end_of_holder(QdbPeer *peer, XLogRecPtr end)
 
 	if (last == NULL || last->holder != peer->member || last->boot != peer->boot)
 		return;
-	peer->seat_end = peer->seat_epoch == last->epoch ? Max(peer->seat_end, end) : end;
+	peer->primary_wal_end = peer->seat_epoch == last->epoch ? Max(peer->primary_wal_end, end) : end;
 	peer->seat_epoch = last->epoch;
 }
 

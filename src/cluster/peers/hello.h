@@ -13,7 +13,7 @@
 #include "core/peer.h"
 
 /* mesh.c: a member has said where it is, on a connection that is not the mesh's. */
-extern void qdb_mesh_met(const QdbHello *hello);
+extern void qdb_mesh_note_hello(const QdbHello *hello);
 
 extern bool qdb_send_hello(QdbChannel *channel);
 extern bool qdb_read_hello(const QdbFrame *frame, QdbHello *hello);

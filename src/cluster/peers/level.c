@@ -36,7 +36,7 @@ qdb_ask_level(uint32 level)
 		if (peer == NULL || peer->level == 0)
 			silent = true;
 		else if (peer->level < level)
-			return QDB_LEVEL_LACKS;
+			return QDB_LEVEL_UNSUPPORTED;
 	}
 	if (!silent && qdb_is_raft_leader())
 	{
@@ -44,7 +44,7 @@ qdb_ask_level(uint32 level)
 		command.time_us = qdb_unix_us();
 		(void) qdb_raft_propose(qdb_co.raft, &command, 0);
 	}
-	return QDB_LEVEL_COMES;
+	return QDB_LEVEL_PENDING;
 }
 
 bool

@@ -198,7 +198,7 @@ note_address(QdbPeer *peer, const QdbHello *hello)
 }
 
 void
-qdb_mesh_met(const QdbHello *hello)
+qdb_mesh_note_hello(const QdbHello *hello)
 {
 	QdbPeer    *peer = make_peer(hello->member);
 
@@ -236,7 +236,7 @@ note_boot(QdbPeer *peer, const QdbHello *hello)
 	{
 		peer->refused_us = 0;
 		peer->level = 0;
-		peer->longest_silence_us = 0;
+		peer->longest_gap_us = 0;
 	}
 	peer->incarnation = hello->incarnation;
 	peer->boot = hello->boot;
@@ -321,7 +321,7 @@ drive_in(QdbPeer *peer)
 	/* A handler may close the channel, hence the check in each round. */
 	while (peer->in != NULL && qdb_channel_receive(peer->in, &frame))
 	{
-		peer->longest_silence_us = qdb_longest_silence(peer->longest_silence_us, qdb_co.now_us - peer->heard_us);
+		peer->longest_gap_us = qdb_longest_gap(peer->longest_gap_us, qdb_co.now_us - peer->heard_us);
 		peer->heard_us = qdb_co.now_us;
 		dispatch(peer, &frame);
 	}
@@ -528,7 +528,7 @@ drive_stranger(QdbStranger *stranger)
 		if (stranger->channel == NULL)
 			return;
 	}
-	handlers->joiner_turn(stranger);
+	handlers->joiner_tick(stranger);
 	if (stranger->channel == NULL)
 		return;
 	age = qdb_co.now_us - qdb_channel_created_us(stranger->channel);

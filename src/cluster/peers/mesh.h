@@ -54,7 +54,7 @@ typedef struct QdbPeer
 	uint64		goodbye_boot;	/* this boot said goodbye; 0 none */
 	uint8		goodbye_reason; /* QDB_GOODBYE_... */
 	int64		heard_us;		/* monotonic, last frame; 0 never */
-	int64		longest_silence_us; /* of this boot (core/failure_detector.h) */
+	int64		longest_gap_us; /* of this boot (core/failure_detector.h) */
 
 	uint32		level;			/* that this boot knows; 0: not heard yet */
 
@@ -88,11 +88,11 @@ typedef struct QdbPeer
 	/* retention.c */
 	XLogRecPtr	needs;			/* WAL from here on; 0 unknown */
 	bool		released;		/* the journal says that it is not kept */
-	bool		beyond_help;	/* the same of what this witness keeps */
+	bool		before_kept_wal;	/* the same of what this witness keeps */
 
 	/* The most WAL that it said it had while it held the seat of this epoch. */
 	uint64		seat_epoch;
-	XLogRecPtr	seat_end;
+	XLogRecPtr	primary_wal_end;
 
 	/* It follows us, and the lease that it granted to us. */
 	uint64		lease_epoch;
@@ -127,7 +127,7 @@ typedef struct QdbMeshHandlers
 {
 	void		(*frames[QDB_FRAME_CONFIG + 1]) (QdbPeer *peer, const QdbFrame *frame);
 	void		(*join) (QdbStranger *stranger, const QdbFrame *frame);
-	void		(*joiner_turn) (QdbStranger *stranger);
+	void		(*joiner_tick) (QdbStranger *stranger);
 	void		(*removed) (void);	/* a peer was believed that this node is
 									 * no member any more */
 } QdbMeshHandlers;

@@ -20,8 +20,8 @@ extern void qdb_wanted_limits(int32 *wanted);
 typedef enum QdbLevelAnswer
 {
 	QDB_LEVEL_READY,			/* the cluster has reached the level */
-	QDB_LEVEL_COMES,			/* ask again shortly */
-	QDB_LEVEL_LACKS				/* a member does not support it */
+	QDB_LEVEL_PENDING,			/* ask again shortly */
+	QDB_LEVEL_UNSUPPORTED		/* a member does not support it */
 } QdbLevelAnswer;
 
 /* May a command that needs this level be proposed?  On the leader, also proposes raising the level. */
@@ -59,7 +59,7 @@ extern void qdb_address_tick(void);
 extern void qdb_seek_tick(void);
 
 /* Explain why this node is not in the replicated state, naming an unreachable member if any. */
-extern const char *qdb_not_found(void);
+extern const char *qdb_why_not_in_state(void);
 
 /* ---- config.c ---- */
 

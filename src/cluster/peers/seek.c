@@ -56,7 +56,7 @@ next_address(QdbAddress *address)
 	int			i = 0;
 
 	if (*qdb_peers == '\0')
-		return qdb_call_heard(address);
+		return qdb_call_get_address(address);
 	for (char *text = strtok_r(copy, ",", &save); text != NULL; text = strtok_r(NULL, ",", &save))
 	{
 		if (i++ == position && qdb_read_address(text, (uint16) qdb_raft_port, address, why))
@@ -90,7 +90,7 @@ poll_probe(void)
 	{
 		if (frame.type == QDB_FRAME_HELLO && qdb_read_hello(&frame, &hello) &&
 			qdb_judge_hello(&hello, channel) == NULL)
-			qdb_mesh_met(&hello);
+			qdb_mesh_note_hello(&hello);
 		close_probe();
 	}
 	else if (qdb_channel_state(channel) == QDB_CHANNEL_FAILED ||
@@ -147,7 +147,7 @@ qdb_seek_tick(void)
 }
 
 const char *
-qdb_not_found(void)
+qdb_why_not_in_state(void)
 {
 	static char text[QDB_REASON_SIZE];
 	const QdbPeer *peer = missing_peer();

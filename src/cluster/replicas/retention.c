@@ -90,11 +90,11 @@ note_released(QdbPeer *peer, const QdbMember *member, XLogRecPtr from)
 static void
 note_beyond_help(QdbPeer *peer, const QdbMember *member, XLogRecPtr from)
 {
-	bool		told = peer->beyond_help;
+	bool		told = peer->before_kept_wal;
 	char		reason[QDB_REASON_SIZE];
 
-	peer->beyond_help = qdb_is_data_voter(member) && qdb_is_beyond_help(peer->wal_end, from, wal_segment_size);
-	if (told || !peer->beyond_help)
+	peer->before_kept_wal = qdb_is_data_voter(member) && qdb_is_before_kept_wal(peer->wal_end, from, wal_segment_size);
+	if (told || !peer->before_kept_wal)
 		return;
 	snprintf(reason, sizeof(reason),
 			 "the node needs WAL from %X/%X, which the witness %s no longer keeps, and cannot become primary until it has caught up",
