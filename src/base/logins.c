@@ -151,6 +151,8 @@ match_name(const char *word, const char *name)
 	regex_t		regex;
 	Match		match = MATCH_MAYBE;
 
+	if (strcmp(word, "/") == 0)
+		return MATCH_MAYBE;		/* a name that own_config.c could not send */
 	if (word[0] != '/')
 		return strcmp(word, "all") == 0 || strcmp(word, name) == 0 ? MATCH_YES : MATCH_NO;
 	text = palloc((strlen(word) + strlen(name) + 1) * sizeof(pg_wchar));

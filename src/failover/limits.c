@@ -20,7 +20,7 @@
 #include "storage/ipc.h"
 #include "utils/guc.h"
 
-#define ADDIN_BYTES_PER_BACKEND	8192
+#define ADDIN_BYTES_PER_BACKEND	65536
 
 /* False: the control file cannot be read.  Raises no errors. */
 static bool
@@ -126,6 +126,10 @@ raise_in_cycle(int code, Datum arg)
 	process_shmem_requests_in_progress = true;
 	RequestAddinShmemSpace(mul_size(MaxBackends - old_backends, ADDIN_BYTES_PER_BACKEND));
 	process_shmem_requests_in_progress = false;
+	ereport(WARNING,
+			(errmsg("[failover] limits were raised without restarting the postmaster"),
+			 errdetail("PostgreSQL 18 and later still limit the number of processes by the old values."),
+			 errhint("Change the settings in the configuration, and restart this server when possible.")));
 }
 
 void

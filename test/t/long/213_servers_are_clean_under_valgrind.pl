@@ -69,7 +69,7 @@ sub joins
 		my $token = ask(1, 'SELECT quantadb_join_token()');
 		my $join = "SELECT quantadb_join('$peer', '$token'$more);\n";
 		my ($code, $out, $err) = $c->sql_try($i, "\\set ON_ERROR_STOP off\n" . $join x 3, timeout => 900);
-		last if $code == 2 || $err !~ /timed out waiting for a response from the peer|could not get the cluster status/ || $err =~ /is (?:already )?a member|under way|another join is in progress|57P/;
+		last if $code == 2 || $err !~ /timed out waiting for a response from the peer|could not get the cluster status/ || $err =~ /is (?:already )?a member|another join is in progress|57P/;
 		note($err);
 		ask(1, "SELECT quantadb_remove('$name')") if answer(1, "SELECT count(*) FROM quantadb_nodes WHERE name = '$name'") eq '1';
 	}

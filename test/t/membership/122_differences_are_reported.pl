@@ -75,6 +75,7 @@ unlike(objection_with($_->[0]), $refused, "not refused: $_->[1]")
   for ([ 'host all app 127.0.0.0/31 trust', 'the address is inside the network' ],
 	[ "host all app all scram-sha-256\nhost all app all reject", 'the first matching rule decides' ],
 	[ "hostssl all app all reject\nhost all app all trust", 'a rejection depends on TLS' ],
+	[ qq{host "old db" all all reject\nhost all app all trust}, 'a rejection for a name with a space' ],
 	[ 'hostnossl all app all trust', 'an admission depends on TLS' ],
 	[ 'host all +staff all trust', 'the user is in the group' ],
 	[ 'host all app 127.0.0.0 255.0.0.0 trust', 'a separate netmask' ]);
