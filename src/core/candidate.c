@@ -48,7 +48,7 @@ why_no_candidate(const QdbState *state, const QdbLeaderView *view, const QdbMemb
 	if (peer == NULL || !qdb_is_connected_in(view, member->id))
 		return "it is not connected";
 	if (member->priority <= 0)
-		return "its priority is 0";
+		return "quantadb.priority is 0";
 	if (!peer->able)
 		return peer->why_not != NULL && peer->why_not[0] != '\0' ? peer->why_not : "it is not ready";
 	return own != NULL ? why_witness_cannot_help(state, view, own) : NULL;

@@ -113,7 +113,7 @@ qdb_slot_outlook(const QdbSlotOutlook *outlook)
 	if (outlook->lost)
 		return outlook->replica ? "would be lost here: this node lacks WAL that the slot needs" : "is lost: drop the slot and create it again";
 	if (outlook->undecodable)
-		return "would be lost here: wal_level is lower than logical, restart this server";
+		return "would be lost here: wal_level is lower than logical; restarting this server raises it";
 	if (!outlook->published)
 		return outlook->replica ? "stays on this node" : "would be missing: the slot has not been copied to the replicas";
 	return outlook->replica ? "would go on here" : "goes on";

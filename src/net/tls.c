@@ -460,6 +460,6 @@ qdb_judge_certificate(const QdbState *state, const QdbPeerCert *cert, const char
 		 memcmp(cert->key_hash, member->previous_key_hash, sizeof(none)) != 0))
 		return "the peer's key does not match the key registered for that member";
 	if (cert->name.incarnation != incarnation && member->incarnation != incarnation)
-		return "the peer's certificate was issued for a different incarnation of that member";
+		return "the peer's certificate was issued for a different data directory of that member";
 	return NULL;
 }

@@ -29,7 +29,7 @@ my @stopped = grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ /walreceiver/ }
 kill 'STOP', @stopped;
 $c->sql($p, 'CREATE TABLE t AS SELECT generate_series(1, 10000) AS x');
 $c->wait_for(sub { my $now = rehearse($p, "n$r"); $now->{bytes_behind} > 0 && $now->{chosen} eq "n$s" }, 30, "n$r is behind");
-$c->becomes(sub { rehearse($p, "n$r")->{why_not} }, qr/^n$s has \d+ bytes more$/, 'and it says who comes before it');
+$c->becomes(sub { rehearse($p, "n$r")->{why_not} }, qr/^n$s has \d+ bytes more WAL$/, 'and it says who comes before it');
 my ($code, $body) = $c->http($p, "/cluster/rehearse?node=n$r");
 is($code, 200, 'over HTTP');
 my $json = decode_json($body);
