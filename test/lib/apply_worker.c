@@ -57,5 +57,8 @@ apply_worker_main(Datum arg)
 	SPI_finish();
 	PopActiveSnapshot();
 	CommitTransactionCommand();
+
+	/* A report over a connection would not check for interrupts first. */
+	HOLD_INTERRUPTS();
 	elog(LOG, "reported to the provider: %s", MyBgworkerEntry->bgw_extra);
 }

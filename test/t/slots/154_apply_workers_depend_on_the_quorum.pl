@@ -41,7 +41,13 @@ $c->sql_becomes(1, "SELECT wait_event FROM pg_stat_activity WHERE backend_type =
 is(count_in_log(1, qr/reported to the provider.*\(2\)/), 0, 'and has not reported its commit');
 $c->signal_receivers('CONT', 1);
 $c->becomes(sub { count_in_log(1, qr/reported to the provider.*\(2\)/) }, 1, 'it reports the commit when a quorum has it');
-$c->kill_all(1);
+
+$c->signal_receivers('STOP', 1);
+apply("SELECT pg_replication_origin_session_setup('provider'); INSERT INTO applied VALUES (3)");
+$c->sql_becomes(1, "SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'test apply'", 'SyncRep', 'the next worker waits');
+$c->kill_postmaster(1);
+is(count_in_log(1, qr/reported to the provider.*\(3\)/), 0, 'it reports nothing if the death of the postmaster ends the wait');
+$c->signal_receivers('CONT', 1);
 my $p = $c->await_primary;
 my ($other) = grep { $_ != $p } 2, 3;
 $c->sql_becomes($p, 'SELECT count(*) FROM applied WHERE x = 2', '1', 'the next primary has the reported row');
