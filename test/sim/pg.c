@@ -27,6 +27,7 @@
 
 #include "server/process.h"
 #include "server/receiver.h"
+#include "server/wait_event.h"
 
 #undef printf
 #undef fprintf
@@ -475,7 +476,6 @@ sim_clock_gettime(clockid_t id, struct timespec *ts)
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
-#include "server/wait_event.h"
 #include "cluster/replicas/replicas.h"
 
 void
