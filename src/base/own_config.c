@@ -21,8 +21,8 @@
 
 /* Names, addresses, paths, memory sizes, and limits that a member raises automatically. */
 static const char expected_to_differ[] =
-"bonjour* cluster_name effective_cache_size event_source krb_server_keyfile listen_addresses log_directory "
-"log_filename max_replication_slots max_wal_senders port ssl_ca_file ssl_cert_file ssl_crl_* ssl_dh_params_file "
+"bonjour* cluster_name effective_cache_size event_source io_max_concurrency krb_server_keyfile listen_addresses "
+"log_directory log_filename max_replication_slots max_wal_senders port ssl_ca_file ssl_cert_file ssl_crl_* ssl_dh_params_file "
 "ssl_key_file ssl_passphrase_command syslog_ident transaction_deferrable transaction_isolation "
 "transaction_read_only unix_socket_* wal_buffers quantadb.advertise_host quantadb.http_port "
 "quantadb.ignore_differences quantadb.key_passphrase_command quantadb.listen_addresses quantadb.node_name "

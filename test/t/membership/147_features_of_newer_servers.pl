@@ -14,8 +14,8 @@ $c->init(1);
 $c->join_copy($_, 1) for 2, 3;
 $c->wait_complete;
 $c->sql(1, q{CREATE TABLE t USING quantadb AS SELECT x, repeat('a', 1000) pad FROM generate_series(1, 8000) x; CREATE INDEX ON t (x); VACUUM t});
-$c->sql_becomes(1, "SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'quantadb $_'", 'Quantadb' . ucfirst($_) . 'Main', "the $_ worker names its wait event")
-  for qw(coordinator streamer http);
+$c->sql_becomes(1, "SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'quantadb streamer'", 'QuantadbStreamerMain', 'a worker names its wait event');
+$c->sql_becomes(2, "SELECT count(*) FROM pg_wait_events WHERE name IN ('QuantadbCoordinatorMain', 'QuantadbHttpMain')", '2', 'so do those without a session');
 
 sub backup
 {
