@@ -34,6 +34,9 @@ $c->sql($next, 'DELETE FROM t WHERE x = 700');
 backup($next, 'next', '--incremental', "$c->{dir}/full/backup_manifest");
 $c->start(1);
 $c->wait_complete;
+
+# A backup ends with a segment switch.  PostgreSQL cannot summarize across a timeline that starts there.
+$c->sql($next, 'DELETE FROM t WHERE x = 701');
 my $p = 1;
 $c->sql($p, 'SELECT quantadb_promote()', timeout => 60);
 $c->wait_complete;
