@@ -140,8 +140,9 @@ $c->sql($p, "SELECT pg_create_physical_replication_slot('reports', true)");
 $c->becomes(sub { text('slots') }, qr/^reports \(physical\): retains \d/, 'the copy of a replication slot');
 $c->sql($p, "SELECT pg_drop_replication_slot('reports')");
 $c->sql($p, 'CREATE TABLE t (x int)');
-sub finish_segment { return $c->sql($p, 'INSERT INTO t VALUES (1); SELECT pg_switch_wal()') }
-finish_segment();
+sub finish_segment { return $c->sql($p, 'INSERT INTO t VALUES (1); SELECT pg_walfile_name(pg_switch_wal())') }
+my $finished = finish_segment();
+$c->sql_becomes($p, 'SELECT last_archived_wal FROM pg_stat_archiver', $finished, 'a segment is archived');
 $c->becomes(sub { text('archive') }, qr/^On, 0 segments waiting\nComplete up to \w+\/\w+$/, 'archiving keeps up');
 QuantaCluster::append_file("$c->{dir}/archive_down", '');
 finish_segment() for 1, 2;
