@@ -10,6 +10,15 @@ REVOKE ALL ON FUNCTION quantadb_get_differences() FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_get_differences() TO pg_monitor;
 GRANT SELECT ON quantadb_differences TO pg_monitor;
 
+-- The view quantadb_router gains columns.  A function's result cannot be extended, so the view gets a new one.
+CREATE FUNCTION quantadb_get_router_statistics(OUT pid int, OUT clients bigint, OUT waiting bigint, OUT connections bigint,
+	OUT moved bigint, OUT resent bigint, OUT recovered bigint, OUT ended bigint, OUT listens bool,
+	OUT replayed bigint, OUT replay_failed bigint) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_router' LANGUAGE C STRICT;
+CREATE OR REPLACE VIEW quantadb_router AS SELECT * FROM quantadb_get_router_statistics();
+REVOKE ALL ON FUNCTION quantadb_get_router_statistics() FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_get_router_statistics() TO pg_monitor;
+
 -- Descriptions of all objects.
 
 COMMENT ON FUNCTION quantadb_init(text) IS
@@ -164,7 +173,8 @@ COMMENT ON COLUMN quantadb_slots.after_failover IS 'description of what a failov
 COMMENT ON COLUMN quantadb_slots.repeats_bytes IS
 	'bytes of WAL whose changes a consumer could receive again after a failover; null on a standby, for a physical slot, and for a slot not yet replicated';
 
-COMMENT ON FUNCTION quantadb_get_router() IS 'rows of the view quantadb_router';
+COMMENT ON FUNCTION quantadb_get_router() IS 'rows of the view quantadb_router, without the columns on replay';
+COMMENT ON FUNCTION quantadb_get_router_statistics() IS 'rows of the view quantadb_router';
 COMMENT ON VIEW quantadb_router IS 'statistics of this node''s router; empty if the router is not running';
 COMMENT ON COLUMN quantadb_router.pid IS 'process ID of the router';
 COMMENT ON COLUMN quantadb_router.clients IS 'number of clients currently logged in';
@@ -177,6 +187,8 @@ COMMENT ON COLUMN quantadb_router.recovered IS
 COMMENT ON COLUMN quantadb_router.ended IS
 	'total number of sessions terminated because they could not be moved';
 COMMENT ON COLUMN quantadb_router.listens IS 'true if the router is listening for connections';
+COMMENT ON COLUMN quantadb_router.replayed IS 'total number of open transactions replayed on another server';
+COMMENT ON COLUMN quantadb_router.replay_failed IS 'total number of replays that failed, so that the client had to retry';
 
 COMMENT ON FUNCTION quantadb_get_routed_sessions() IS 'rows of the view quantadb_routed_sessions';
 COMMENT ON VIEW quantadb_routed_sessions IS

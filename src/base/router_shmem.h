@@ -50,6 +50,8 @@ typedef enum QdbRouterCount
 	QDB_ROUTER_RECOVERED,		/* responses recovered from receipts */
 	QDB_ROUTER_ENDED,			/* sessions that could not move */
 	QDB_ROUTER_LISTENS,			/* 0 or 1 */
+	QDB_ROUTER_REPLAYED,
+	QDB_ROUTER_REPLAY_FAILED,
 	QDB_ROUTER_NCOUNTS
 } QdbRouterCount;
 

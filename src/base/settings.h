@@ -25,6 +25,7 @@ extern int	qdb_router_port;	/* 0: no router */
 extern int	qdb_router_max_connections;
 extern int	qdb_router_timeout_ms;
 extern bool qdb_router_resend;	/* per session */
+extern bool qdb_router_replay;	/* per session */
 extern char *qdb_router_safe_libraries;
 
 typedef enum QdbRoute

@@ -69,6 +69,13 @@ is_description(char type)
 	}
 }
 
+/* Such a message is not part of a response, and can arrive at any time. */
+static bool
+is_asynchronous(char type)
+{
+	return type == QDB_MSG_NOTICE || type == QDB_MSG_NOTIFICATION || type == QDB_MSG_PARAMETER_STATUS;
+}
+
 bool
 qdb_begins_client_request(char type)
 {
@@ -119,8 +126,7 @@ qdb_request_add_message(QdbClientRequest *request, char type)
 bool
 qdb_request_add_answer(QdbClientRequest *request, char type)
 {
-	/* These are not part of a response, and can arrive at any time. */
-	if (type == QDB_MSG_NOTICE || type == QDB_MSG_NOTIFICATION || type == QDB_MSG_PARAMETER_STATUS)
+	if (is_asynchronous(type))
 		return true;
 	if (completes_response(type))
 		request->replies++;
@@ -176,10 +182,27 @@ qdb_request_action(const QdbClientRequest *request, QdbOutcome outcome, char sta
 		return QDB_ACTION_ROLLED_BACK;
 
 	/*
-	 * Nothing is executed in a lost transaction.  The request is still sent,
-	 * because only PostgreSQL can recognize a COMMIT or ROLLBACK in it.
+	 * In a transaction block the request is always sent.  If the transaction
+	 * is not replayed, nothing is executed, but only PostgreSQL can recognize
+	 * a COMMIT or ROLLBACK in the request.
 	 */
 	return may_resend || status != 'I' ? QDB_ACTION_RESEND : QDB_ACTION_ROLLED_BACK;
+}
+
+/* The router keeps what the notes on prepared statements said the first time, so those must not change either. */
+bool
+qdb_is_compared_in_replay(char type, QdbBytes body)
+{
+	if (type == QDB_NOTE)
+		return body.length > 0 && (body.data[0] == QDB_NOTE_STATEMENT || body.data[0] == QDB_NOTE_SIGNATURE);
+	return !is_asynchronous(type);
+}
+
+/* The source file, line and routine differ between minor versions. */
+bool
+qdb_is_compared_error_field(char code)
+{
+	return code != 'F' && code != 'L' && code != 'R';
 }
 
 static const char *

@@ -37,6 +37,7 @@
 #define QDB_MSG_CLOSE_COMPLETE			'3'
 #define QDB_MSG_COMMAND_COMPLETE		'C'
 #define QDB_MSG_COPY_IN_RESPONSE		'G'
+#define QDB_MSG_DATA_ROW				'D'
 #define QDB_MSG_EMPTY_QUERY_RESPONSE	'I'
 #define QDB_MSG_ERROR					'E'
 #define QDB_MSG_FUNCTION_CALL_RESPONSE	'V'
@@ -106,6 +107,10 @@ extern void qdb_request_rewind(QdbClientRequest *request);
  * transaction status at the start of the request.
  */
 extern QdbRequestAction qdb_request_action(const QdbClientRequest *request, QdbOutcome outcome, char status, bool may_resend);
+
+/* Must a replay produce this server message, and this field of an error, exactly as the original did? */
+extern bool qdb_is_compared_in_replay(char type, QdbBytes body);
+extern bool qdb_is_compared_error_field(char code);
 
 /* Does the SQL text contain anything but white space, semicolons and comments? */
 extern bool qdb_has_statement(const char *text);

@@ -122,6 +122,11 @@ walk_note(QdbWalker *w, void *fields)
 			qdb_walk_bool(w, &note->restore.report);
 			qdb_walk_u32(w, &note->restore.nstatements);
 			walk_sized(w, &note->restore.settings);
+			if (has_tail(w, note->restore.nreplayed > 0))
+			{
+				qdb_walk_u32(w, &note->restore.nreplayed);
+				w->bad |= note->restore.nreplayed == 0;
+			}
 			break;
 		case QDB_NOTE_TICKET:
 			walk_ticket(w, &note->ticket);
@@ -156,6 +161,14 @@ walk_note(QdbWalker *w, void *fields)
 			break;
 		case QDB_NOTE_SEEN:
 			walk_commit(w, &note->seen);
+			break;
+		case QDB_NOTE_TRANSCRIPT:
+			qdb_walk_bytes(w, note->transcript.digest, sizeof(note->transcript.digest));
+			qdb_walk_u64(w, &note->transcript.start);
+			walk_sized(w, &note->transcript.values);
+			break;
+		case QDB_NOTE_REPLAYED:
+			qdb_walk_bool(w, &note->replayed);
 			break;
 		default:
 			w->bad = true;

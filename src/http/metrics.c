@@ -358,6 +358,8 @@ put_router(StringInfo out)
 	put_one(out, "router_moved_total", "counter", "Sessions that the router moved to another backend.", routed(QDB_ROUTER_MOVED));
 	put_one(out, "router_resent_total", "counter", "Statements that the router resent after losing a server connection.", routed(QDB_ROUTER_RESENT));
 	put_one(out, "router_recovered_total", "counter", "Commits whose outcome the router recovered after losing a server connection.", routed(QDB_ROUTER_RECOVERED));
+	put_one(out, "router_replayed_total", "counter", "Open transactions that were replayed on another server.", routed(QDB_ROUTER_REPLAYED));
+	put_one(out, "router_replay_failed_total", "counter", "Replays of open transactions that failed.", routed(QDB_ROUTER_REPLAY_FAILED));
 	put_one(out, "router_ended_total", "counter", "Sessions that the router closed because they could not be moved to another backend.", routed(QDB_ROUTER_ENDED));
 }
 

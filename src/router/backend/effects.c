@@ -61,16 +61,17 @@ is_asynchronous(void)
 
 /*
  * Waits regardless of synchronous_commit.  Unlike a commit, this wait can be canceled, because nothing
- * has happened yet.
+ * has happened yet.  A timeout of 0 means none.
  */
-static void
-wait_for_majority(XLogRecPtr lsn)
+void
+qdb_wait_for_quorum(XLogRecPtr lsn, int64 timeout_us)
 {
 	long		pause_us = FIRST_PAUSE_US;
+	int64		deadline_us = timeout_us > 0 ? qdb_now_us() + timeout_us : PG_INT64_MAX;
 
 	XLogFlush(lsn);
 	while ((pg_atomic_read_u64(&qdb_shared->quorum.epoch) != qdb_route_hello->epoch ||
-			pg_atomic_read_u64(&qdb_shared->quorum.lsn) < lsn) && !is_asynchronous())
+			pg_atomic_read_u64(&qdb_shared->quorum.lsn) < lsn) && !is_asynchronous() && qdb_now_us() < deadline_us)
 	{
 		if (!PostmasterIsAlive())
 			proc_exit(1);
@@ -86,9 +87,10 @@ record_effect(void)
 	if (recorded || !qdb_is_serving())
 		return;
 	qdb_check_lost_transaction();
+	qdb_forbid_replay();
 	qdb_become_busy();
 	if (qdb_route_hello->epoch != 0)
-		wait_for_majority(qdb_write_receipt_for_effect());
+		qdb_wait_for_quorum(qdb_write_receipt_for_effect(), 0);
 	recorded = true;
 	qdb_set_pin(QDB_PIN_EXTERNAL_EFFECT, true);
 	qdb_forbid_resend_now();

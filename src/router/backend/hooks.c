@@ -70,6 +70,7 @@ executor_start(QueryDesc *query, int eflags)
 	next_start(query, eflags);
 	if (signals)
 		qdb_redirect_signals(query->planstate);
+	qdb_redirect_generators(query);
 	qdb_report_seen();
 }
 
@@ -126,6 +127,8 @@ before_utility(const Node *node)
 {
 	const TransactionStmt *command = IsA(node, TransactionStmt) ? (const TransactionStmt *) node : NULL;
 	int			kind = command != NULL ? (int) command->kind : -1;
+
+	qdb_check_utility_replay(node);
 
 	/*
 	 * COMMIT of a lost transaction fails in the pre-commit callback rather
@@ -208,6 +211,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	qdb_check_lost_transaction();
 	notifies |= object_id == F_PG_NOTIFY;
 	signals |= qdb_is_signal_function(object_id);
+	qdb_check_function_replay(object_id);
 	qdb_check_function_effects(object_id);
 	qdb_track_function(object_id);
 }
@@ -226,6 +230,7 @@ on_transaction(XactEvent event, void *arg)
 		TransactionId xid = notifies && !RecoveryInProgress() ? GetTopTransactionId() : GetTopTransactionIdIfAny();
 
 		qdb_check_lost_transaction();
+		qdb_forbid_replay();
 		qdb_track_before_commit();
 		if (!TransactionIdIsValid(xid) || !qdb_is_serving())
 			return;
@@ -236,6 +241,7 @@ on_transaction(XactEvent event, void *arg)
 	{
 		qdb_track_after_transaction(event != XACT_EVENT_ABORT);
 		qdb_reset_effects();
+		qdb_replay_after_transaction();
 		continues = notifies = signals = false;
 	}
 }

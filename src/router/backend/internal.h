@@ -43,10 +43,12 @@ extern bool qdb_rule_accepts(UserAuth method);
 extern void qdb_check_history(void);
 extern bool qdb_is_behind_session(void);
 extern void qdb_report_seen(void);
+extern bool qdb_primary_has_position(const QdbCommitEnd *position);
 
 /* ---- output.c ---- */
 extern void qdb_watch_output(void);
 extern bool qdb_is_serving(void);	/* false during login and restore */
+extern void qdb_discard_output(void);
 extern void qdb_receive_note(QdbNoteKind kind, QdbNote *note);
 
 /* Appends the note to a receipt's response, or sends it to the router if "into" is NULL. */
@@ -88,6 +90,27 @@ extern void qdb_check_utility_effects(const Node *node);
 extern void qdb_check_function_effects(Oid function);
 extern void qdb_reset_effects(void);
 extern bool qdb_is_slot_function(Oid function);
+extern void qdb_wait_for_quorum(XLogRecPtr lsn, int64 timeout_us);
+
+/* ---- replay.c ---- */
+extern bool qdb_transaction_is_replayable(void);
+extern void qdb_forbid_replay(void);
+extern void qdb_check_utility_replay(const Node *node);
+extern void qdb_check_function_replay(Oid function);
+extern void qdb_replay_after_transaction(void);
+extern void qdb_digest_answer(char type, const char *body, size_t length);
+extern void qdb_report_transcript(char status);
+extern void qdb_start_replay(uint32 nrequests);
+extern bool qdb_continue_replay(char status);
+
+/* ---- values.c ---- */
+extern void qdb_redirect_generators(QueryDesc *query);
+extern void qdb_secure_sequence_values(void);
+extern QdbBytes qdb_recorded_values(void);
+extern void qdb_offer_values(QdbBytes values);
+extern void qdb_reset_values(void);
+extern bool qdb_has_reused_values(void);
+extern void qdb_forget_reused_values(void);
 
 /* ---- signature.c ---- */
 extern void qdb_watch_signatures(void);
@@ -108,6 +131,7 @@ extern void qdb_report_parameters(void);
 
 /* ---- receipt.c ---- */
 extern void qdb_keep_answer(char type, const char *body, size_t length);
+extern bool qdb_kept_answer(QdbBytes *answer);
 extern void qdb_next_receipts(void);
 extern bool qdb_request_has_receipt(void);
 

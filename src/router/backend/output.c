@@ -20,8 +20,8 @@
  * pass through put_message recursively.
  *
  * A new session goes through the phases STARTUP, LOGIN and SERVING.  A moved session has the phase
- * RESTORING before SERVING.  Its client has already seen the responses to the statements that are
- * prepared then, so all output except FATAL errors and LEAVE is discarded.
+ * RESTORING before SERVING, and then REPLAYING if its open transaction is replayed.  Its client has
+ * already seen the responses to the requests of these phases, so they are discarded.
  *
  *-------------------------------------------------------------------------
  */
@@ -47,8 +47,11 @@ typedef enum Phase
 	PHASE_STARTUP,				/* the router is not yet admitted */
 	PHASE_LOGIN,				/* until the first ReadyForQuery */
 	PHASE_RESTORING,			/* the router is preparing statements again */
+	PHASE_REPLAYING,			/* the router is sending the open transaction
+								 * again */
 	PHASE_SERVING,
-	PHASE_LEFT					/* LEAVE was sent; discard all output */
+	PHASE_LEFT					/* the router has given up this link; discard
+								 * all output */
 } Phase;
 
 static const PQcommMethods *server_methods;
@@ -62,7 +65,13 @@ static bool transaction_lost = false;
 bool
 qdb_is_serving(void)
 {
-	return phase >= PHASE_SERVING;
+	return phase >= PHASE_REPLAYING;
+}
+
+void
+qdb_discard_output(void)
+{
+	phase = PHASE_LEFT;
 }
 
 /* Waits for a note of the given kind.  The decoded note points into memory of the current context. */
@@ -193,14 +202,43 @@ reopen_transaction(char status)
 	transaction_lost = true;
 }
 
-/*
- * Handles a ReadyForQuery.  Returns false if it must not be sent: that is the case for the one that
- * completes the login of a moved session, and for those of the requests that prepare its statements
- * again.
- */
-static bool
-end_request(bool idle)
+static void
+finish_move(void)
 {
+	phase = PHASE_SERVING;
+	qdb_expect_tag("");
+	if (restore_note.restore.report)
+		qdb_report_parameters();
+	if (restore_note.restore.nreplayed == 0)
+		reopen_transaction(restore_note.restore.status);
+}
+
+/* One ReadyForQuery completes the login, and one more follows for each statement and each replayed request. */
+static void
+continue_move(char status)
+{
+	if (phase == PHASE_REPLAYING)
+	{
+		if (qdb_continue_replay(status))
+			finish_move();
+	}
+	else if (restore_note.restore.nstatements > 0)
+		restore_note.restore.nstatements--;
+	else if (restore_note.restore.nreplayed > 0)
+	{
+		phase = PHASE_REPLAYING;
+		qdb_start_replay(restore_note.restore.nreplayed);
+	}
+	else
+		finish_move();
+}
+
+/* Handles a ReadyForQuery.  Returns false if it belongs to a move, and so must not be sent. */
+static bool
+end_request(char status)
+{
+	bool		idle = status == 'I';
+
 	if (idle)
 	{
 		transaction_lost = false;
@@ -210,18 +248,13 @@ end_request(bool idle)
 		send_welcome();
 	else if (phase == PHASE_RESTORING)
 		qdb_finish_restored_statement();
-	if (phase == PHASE_RESTORING)
+	if (phase == PHASE_RESTORING || phase == PHASE_REPLAYING)
 	{
-		/* One more ReadyForQuery follows for each statement. */
-		if (restore_note.restore.nstatements-- > 0)
-			return false;
-		phase = PHASE_SERVING;
-		if (restore_note.restore.report)
-			qdb_report_parameters();
-		reopen_transaction(restore_note.restore.status);
+		continue_move(status);
 		return false;
 	}
 	qdb_report_session_state(idle);
+	qdb_report_transcript(status);
 	if (phase == PHASE_SERVING)
 		qdb_next_receipts();
 	phase = PHASE_SERVING;
@@ -240,6 +273,16 @@ is_about_this_node(QdbBytes error)
 	return !qdb_serves_route() || !PostmasterIsAliveInternal() || qdb_server_is_stopping();
 }
 
+/* Would currval() or lastval() have succeeded, had the transaction not been replayed? */
+static bool
+misses_reused_value(QdbBytes error)
+{
+	const char *routine = qdb_error_field(error, 'R');
+
+	return qdb_has_reused_values() && strcmp(qdb_error_field(error, 'C'), "55000") == 0 &&
+		(strcmp(routine, "currval_oid") == 0 || strcmp(routine, "lastval") == 0);
+}
+
 /*
  * Sends, replaces or discards an ErrorResponse.  We are called from within error reporting, so a replacement
  * is a prebuilt message body rather than another ereport().
@@ -248,13 +291,14 @@ static int
 put_error(const char *body, size_t length)
 {
 	static const char lost[] = "SERROR\0VERROR\0C40001\0M" LOST_MESSAGE "\0D" LOST_DETAIL "\0H" LOST_HINT "\0";
+	static const char no_value[] = "SERROR\0VERROR\0C40001\0Mcurrent value of the sequence was lost because the session moved to another server\0H" LOST_HINT "\0";
 	static const char elsewhere[] = "SFATAL\0VFATAL\0C57P03\0Mcould not run the login trigger because this node is not available for the session\0";
 	QdbBytes	error = {(const uint8 *) body, length};
 	QdbNote		leave = {.kind = QDB_NOTE_LEAVE,.leave = {qdb_is_busy(), qdb_request_has_receipt()}};
 
 	/*
-	 * Make the router move the session.  In PHASE_RESTORING, put_message
-	 * would discard the note.
+	 * Make the router move the session.  During a move, put_message would
+	 * discard the note.
 	 */
 	if (phase >= PHASE_RESTORING && is_about_this_node(error))
 	{
@@ -279,6 +323,11 @@ put_error(const char *body, size_t length)
 	 */
 	if (phase == PHASE_RESTORING)
 		return 0;
+	qdb_digest_answer(QDB_MSG_ERROR, body, length);
+	if (phase == PHASE_REPLAYING)
+		return 0;
+	if (misses_reused_value(error))
+		return server_methods->putmessage(QDB_MSG_ERROR, no_value, sizeof(no_value));
 
 	/*
 	 * Any other error, such as a missing table, cursor or savepoint, is a
@@ -304,7 +353,7 @@ put_ready(const char *status)
 	 */
 	ExitOnAnyError = true;
 	HOLD_CANCEL_INTERRUPTS();
-	awaited = end_request(*status == 'I');
+	awaited = end_request(*status);
 	RESUME_CANCEL_INTERRUPTS();
 	ExitOnAnyError = exits;
 	MemoryContextSwitchTo(context);
@@ -361,6 +410,11 @@ put_message(char type, const char *body, size_t length)
 		return put_ready(body);
 	if (phase == PHASE_RESTORING)
 		return 0;
+	qdb_digest_answer(type, body, length);
+	if (phase == PHASE_REPLAYING && (type != QDB_NOTE || (body[0] != QDB_NOTE_REPLAYED && body[0] != QDB_NOTE_SEEN)))
+		return 0;
+	if (type == QDB_MSG_DATA_ROW)
+		qdb_secure_sequence_values();
 	if (type == QDB_MSG_CLOSE_COMPLETE) /* this may have closed a cursor WITH
 										 * HOLD */
 		qdb_recheck_pins();

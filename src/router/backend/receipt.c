@@ -85,6 +85,15 @@ qdb_keep_answer(char type, const char *body, size_t length)
 		qdb_append_message(&kept, type, body, length);
 }
 
+/* Returns false if the response so far is too long to have been kept. */
+bool
+qdb_kept_answer(QdbBytes *answer)
+{
+	answer->data = (const uint8 *) kept.data;
+	answer->length = kept.len;
+	return !overflowed;
+}
+
 void
 qdb_expect_tag(const char *tag)
 {

@@ -126,6 +126,7 @@ resolve_request(QdbSession *session, QdbOutcome outcome, bool began)
 	else
 	{
 		qdb_count_routed(QDB_ROUTER_RECOVERED);
+		qdb_drop_transcript(session);
 		session->status = 'I';
 		if (request->closed)
 			qdb_buffer_add_message(&session->client.out, QDB_MSG_READY_FOR_QUERY, &session->status, 1);
@@ -153,6 +154,7 @@ qdb_lose_link(QdbSession *session, QdbLoss loss)
 		return;
 	}
 	qdb_close_link(session);
+	qdb_interrupt_transcript(session, loss);
 	session->dropping = true;
 	if (!in_doubt)
 	{
@@ -166,14 +168,36 @@ qdb_lose_link(QdbSession *session, QdbLoss loss)
 		qdb_probe_server(session);
 }
 
+/* A replay starts outside the transaction, with the prepared statements that existed before it. */
+static void
+send_session_state(QdbSession *session, bool report)
+{
+	QdbNote		note = {.kind = QDB_NOTE_RESTORE};
+	QdbBuffer  *out = &session->link.socket.out;
+	List	   *statements;
+
+	if (!session->link.version2)
+		qdb_drop_transcript(session);
+	statements = qdb_statements_to_restore(&session->statements);
+	note.restore.report = report;
+	note.restore.status = session->status;
+	note.restore.settings = qdb_buffer_bytes(&session->settings);
+	note.restore.nstatements = list_length(statements);
+	note.restore.nreplayed = session->transcript.nrequests;
+	qdb_buffer_add_note(out, &note);
+	if (session->link.version2)
+		qdb_send_signatures(statements, out);
+	qdb_prepare_statements(statements, out);
+	qdb_send_transcript(session);
+	list_free(statements);
+}
+
 /* Called when the new backend has sent WELCOME and is waiting for the session's state. */
 void
 qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 {
-	QdbNote		note = {.kind = QDB_NOTE_RESTORE};
-	QdbBuffer  *out = &session->link.socket.out;
+	bool		report = session->request.open || session->status != 'I';
 
-	note.restore.report = session->request.open || session->status != 'I';
 	if (session->doubt.link.id != 0)
 	{
 		/*
@@ -188,13 +212,7 @@ qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 	}
 	if (end_if_pinned(session))
 		return;
-	note.restore.status = session->status;
-	note.restore.settings = qdb_buffer_bytes(&session->settings);
-	note.restore.nstatements = list_length(session->statements.known);
-	qdb_buffer_add_note(out, &note);
-	if (session->link.version2)
-		qdb_send_signatures(&session->statements, out);
-	qdb_prepare_statements(&session->statements, out);
+	send_session_state(session, report);
 	qdb_send_client_request(session);
 	qdb_count_routed(QDB_ROUTER_MOVED);
 }

@@ -57,6 +57,7 @@ answer_abandoned(QdbSession *session)
 void
 qdb_abandon_client_request(QdbSession *session)
 {
+	qdb_drop_transcript(session);
 	qdb_settle_statements(&session->statements, false);
 	session->status = session->in_block ? 'E' : 'I';
 	session->doubt.link.id = 0;
@@ -196,6 +197,12 @@ handle_note(QdbSession *session, QdbBytes body)
 		case QDB_NOTE_SEEN:
 			session->seen = note.seen;
 			break;
+		case QDB_NOTE_TRANSCRIPT:
+			qdb_take_transcript_note(session, body);
+			break;
+		case QDB_NOTE_REPLAYED:
+			qdb_finish_replay(session, note.replayed);
+			break;
 		case QDB_NOTE_LEAVE:
 			qdb_lose_link(session, note.leave.has_receipt ? QDB_LOSS_ORDERLY : note.leave.began ? QDB_LOSS_CLEAN : QDB_LOSS_EARLY);
 			break;
@@ -240,6 +247,7 @@ handle_server_message(QdbSession *session, const QdbMessage *message)
 			handle_note(session, message->body);
 			return false;
 		case QDB_MSG_READY_FOR_QUERY:
+			qdb_extend_transcript(session);
 			session->status = message->body.length == 1 ? message->body.data[0] : 'E';
 			session->link.requests_done += session->stage == QDB_CLIENT_SERVED;
 			session->stage = QDB_CLIENT_SERVED;

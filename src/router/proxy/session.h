@@ -79,7 +79,21 @@ typedef struct QdbStatements
 	size_t		bytes;
 	bool		overflowed;		/* some statements are not stored */
 	bool		emptied;		/* this request has deallocated all of them */
+
+	/* The statements as of the start of a transaction, for its replay. */
+	bool		marked;
+	uint64		marks;			/* number of marks set so far */
+	List	   *displaced;		/* known at the mark, and closed since */
 } QdbStatements;
+
+/* The completed requests of the open transaction, if it can be replayed. */
+typedef struct QdbTranscript
+{
+	QdbBuffer	requests;		/* each preceded by its TRANSCRIPT note */
+	uint32		nrequests;
+	QdbBuffer	note;			/* of the request in progress */
+	bool		replaying;
+} QdbTranscript;
 
 typedef struct QdbSession
 {
@@ -100,6 +114,7 @@ typedef struct QdbSession
 	QdbTicket	ticket;
 	QdbBuffer	settings;
 	QdbStatements statements;
+	QdbTranscript transcript;
 	QdbCommitEnd committed;
 	uint64		former;			/* ID of the last established link */
 	QdbCommitEnd seen;			/* what a read-only session may have read */
@@ -179,8 +194,19 @@ extern void qdb_statement_analyzed(QdbStatements *all, QdbBytes signature);
 extern void qdb_rewind_statements(QdbStatements *all);
 extern void qdb_settle_statements(QdbStatements *all, bool drop_unnamed);
 extern const char *qdb_request_text(const QdbStatements *all, const QdbMessage *request);
-extern void qdb_send_signatures(const QdbStatements *all, QdbBuffer *out);
-extern void qdb_prepare_statements(const QdbStatements *all, QdbBuffer *out);
+extern void qdb_mark_statements(QdbStatements *all);
+extern void qdb_forget_statement_mark(QdbStatements *all);
+extern List *qdb_statements_to_restore(const QdbStatements *all);
+extern void qdb_send_signatures(const List *statements, QdbBuffer *out);
+extern void qdb_prepare_statements(const List *statements, QdbBuffer *out);
 extern void qdb_free_statements(QdbStatements *all);
+
+/* ---- transcript.c ---- */
+extern void qdb_take_transcript_note(QdbSession *session, QdbBytes body);
+extern void qdb_extend_transcript(QdbSession *session);
+extern void qdb_interrupt_transcript(QdbSession *session, QdbLoss loss);
+extern void qdb_drop_transcript(QdbSession *session);
+extern void qdb_send_transcript(QdbSession *session);
+extern void qdb_finish_replay(QdbSession *session, bool succeeded);
 
 #endif							/* QDB_ROUTER_PROXY_SESSION_H */

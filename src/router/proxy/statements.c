@@ -27,6 +27,7 @@ typedef struct Statement
 	char		name[NAMEDATALEN];
 	uint32		repeats;		/* number of further identical messages */
 	QdbBytes	signature;		/* empty if the server has sent none */
+	uint64		marks;			/* of the session, when it became known */
 	uint32		length;
 	uint8		body[FLEXIBLE_ARRAY_MEMBER];	/* body of the message that
 												 * prepares it */
@@ -199,6 +200,19 @@ qdb_rewind_statements(QdbStatements *all)
 	qdb_buffer_clear(&all->signature);
 }
 
+static size_t
+size_of(const Statement *statement)
+{
+	return sizeof(Statement) + statement->length + statement->signature.length;
+}
+
+/* Keeps the list in an order in which it can be prepared: the Query of a PREPARE would destroy the unnamed statement. */
+static List *
+add_in_order(List *list, Statement *statement)
+{
+	return statement->operation == OP_PREPARE ? lcons(statement, list) : lappend(list, statement);
+}
+
 /* If name is NULL, closes all named statements. */
 static void
 close_known(QdbStatements *all, const char *name)
@@ -210,7 +224,13 @@ close_known(QdbStatements *all, const char *name)
 		if (name != NULL ? strcmp(known->name, name) != 0 : known->name[0] == '\0')
 			continue;
 		all->known = list_delete_nth_cell(all->known, i);
-		forget(all, known);
+		if (all->marked && known->marks < all->marks)
+		{
+			all->bytes -= size_of(known);
+			all->displaced = lappend(all->displaced, known);
+		}
+		else
+			forget(all, known);
 		if (name != NULL)
 			return;
 	}
@@ -234,11 +254,9 @@ qdb_settle_statements(QdbStatements *all, bool drop_unnamed)
 
 		if (change->operation != OP_NONE)
 			close_known(all, change->operation == OP_CLOSE_NAMED ? NULL : change->name);
-		if (change->operation == OP_PARSE)
-			all->known = lappend(all->known, change);
-		else if (change->operation == OP_PREPARE)
-			all->known = lcons(change, all->known); /* its Query would destroy
-													 * the unnamed one */
+		change->marks = all->marks;
+		if (change->operation == OP_PARSE || change->operation == OP_PREPARE)
+			all->known = add_in_order(all->known, change);
 		else
 			forget(all, change);
 	}
@@ -275,13 +293,50 @@ qdb_request_text(const QdbStatements *all, const QdbMessage *request)
 	return NULL;
 }
 
-/* Sends one note for each request of qdb_prepare_statements. */
+/* Remembers the statements that are known now, before the changes of the current request are applied. */
 void
-qdb_send_signatures(const QdbStatements *all, QdbBuffer *out)
+qdb_mark_statements(QdbStatements *all)
 {
+	all->marked = true;
+	all->marks++;
+}
+
+/* Displaced statements do not count toward the limit, so that replay never keeps a session from moving. */
+void
+qdb_forget_statement_mark(QdbStatements *all)
+{
+	for (int i = 0; i < list_length(all->displaced); i++)
+		all->bytes += size_of(list_nth(all->displaced, i));
+	forget_list(all, &all->displaced);
+	all->marked = false;
+}
+
+/* Returns the statements as of the mark, if one is set.  The caller frees the list, but not its elements. */
+List *
+qdb_statements_to_restore(const QdbStatements *all)
+{
+	List	   *statements = NIL;
 	ListCell   *cell;
 
 	foreach(cell, all->known)
+	{
+		Statement  *statement = lfirst(cell);
+
+		if (!all->marked || statement->marks < all->marks)
+			statements = lappend(statements, statement);
+	}
+	foreach(cell, all->displaced)
+		statements = add_in_order(statements, lfirst(cell));
+	return statements;
+}
+
+/* Sends one note for each request of qdb_prepare_statements. */
+void
+qdb_send_signatures(const List *statements, QdbBuffer *out)
+{
+	ListCell   *cell;
+
+	foreach(cell, statements)
 	{
 		const Statement *statement = lfirst(cell);
 		QdbNote		note = {.kind = QDB_NOTE_SIGNATURE,.signature.bytes = statement->signature};
@@ -314,11 +369,11 @@ add_parse(const Statement *statement, QdbBuffer *out)
 
 /* Sends a separate request for each statement, so that one failure does not affect the others. */
 void
-qdb_prepare_statements(const QdbStatements *all, QdbBuffer *out)
+qdb_prepare_statements(const List *statements, QdbBuffer *out)
 {
 	ListCell   *cell;
 
-	foreach(cell, all->known)
+	foreach(cell, statements)
 	{
 		const Statement *statement = lfirst(cell);
 

@@ -1,0 +1,335 @@
+/*-------------------------------------------------------------------------
+ *
+ * replay.c
+ *		Record the responses in a transaction block, and compare them when the block is replayed.
+ *
+ * A transaction that was lost with its server has not committed and never will, so its replay is the
+ * only execution that can take effect.  The client chose each request from the responses before it.  If
+ * the new server gives the same responses, the client could have had this dialogue with the new server,
+ * and the transaction may continue.
+ *
+ * Responses are not stored.  At the end of each request the backend sends the router a TRANSCRIPT note,
+ * with a digest of the response and the generated values (values.c).  In a replay, each request is
+ * preceded by its note.  At the first difference the backend exits, and the router moves the session
+ * again without the transaction.
+ *
+ * A replay can take another path than the original did, and reach a COMMIT or an external effect that
+ * the original never reached.  So whatever makes a transaction unfit for replay also abandons a replay,
+ * before it is done.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/internal.h"
+
+#include <openssl/evp.h>
+
+#include "access/parallel.h"
+#include "access/xact.h"
+#include "catalog/pg_proc.h"
+#include "libpq/libpq.h"
+#include "libpq/pqformat.h"
+#include "miscadmin.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/timeout.h"
+#include "utils/timestamp.h"
+
+/* Limits for a transaction: the responses that are worth hashing, and the time that it has executed. */
+#define MAX_ANSWER_BYTES	(16 * 1024 * 1024)
+#define MAX_WORK_US			INT64CONST(5000000)
+
+/* A replay can take longer than the original, because of cold caches or locks. */
+#define MAX_REPLAY_US		(2 * MAX_WORK_US)
+
+/* The current transaction block. */
+static bool in_block = false;
+static bool forbidden = false;
+static uint64 answer_bytes = 0;
+static int64 work_us = 0;
+static EVP_MD_CTX * digest = NULL;	/* of the current response */
+
+/* The replay in progress. */
+static uint32 remaining = 0;	/* requests, including the current one */
+static QdbNote original;		/* the note of the current request */
+static MemoryContext original_context;
+static TimeoutId timeout;
+static TimestampTz deadline;
+
+bool
+qdb_transaction_is_replayable(void)
+{
+	return in_block && !forbidden;
+}
+
+static void
+report_replay(bool succeeded)
+{
+	QdbNote		note = {.kind = QDB_NOTE_REPLAYED,.replayed = succeeded};
+
+	qdb_put_note(NULL, &note);
+	pq_flush();
+}
+
+pg_noreturn static void
+abandon_replay(const char *why)
+{
+	report_replay(false);
+	qdb_discard_output();
+	ereport(FATAL, (errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+					errmsg("could not replay the transaction of a moved session"), errdetail("%s", why),
+					errhint("The session continues in another process, and the client is told to retry the transaction.")));
+	pg_unreachable();
+}
+
+/* Called before the transaction does something that a replay must not repeat. */
+void
+qdb_forbid_replay(void)
+{
+	if (remaining > 0)
+		abandon_replay("The replay reached a command that the original transaction did not execute.");
+	if (!qdb_transaction_is_replayable())
+		return;
+	forbidden = true;
+	qdb_become_busy();
+}
+
+/* Must not raise an error.  The block itself lasts until the session is idle, as after COMMIT AND CHAIN. */
+void
+qdb_replay_after_transaction(void)
+{
+	forbidden = in_block;
+	qdb_forget_reused_values();
+}
+
+/* ---- the digest of a response ---- */
+
+static void
+start_digest(void)
+{
+	static EVP_MD * sha256 = NULL;
+
+	if ((sha256 == NULL && (sha256 = EVP_MD_fetch(NULL, "SHA256", NULL)) == NULL) ||
+		(digest == NULL && (digest = EVP_MD_CTX_new()) == NULL) || !EVP_DigestInit_ex(digest, sha256, NULL))
+		elog(ERROR, "could not compute the digest of a response");
+}
+
+/* Runs within error reporting too, so a failure only makes the transaction unfit for replay. */
+static void
+add_to_digest(char type, const void *bytes, uint32 length)
+{
+	const uint32 header[] = {(uint8) type, length};
+
+	answer_bytes += length;
+	if (answer_bytes > MAX_ANSWER_BYTES || !EVP_DigestUpdate(digest, header, sizeof(header)) || !EVP_DigestUpdate(digest, bytes, length))
+		forbidden = true;
+}
+
+/* Called for each message that the backend sends, except ReadyForQuery. */
+void
+qdb_digest_answer(char type, const char *body, size_t length)
+{
+	QdbBytes	fields = {(const uint8 *) body, length};
+	const char *field;
+
+	if (forbidden || (!in_block && remaining == 0) || !qdb_is_compared_in_replay(type, fields))
+		return;
+	if (type != QDB_MSG_ERROR)
+		add_to_digest(type, body, length);
+	while (type == QDB_MSG_ERROR && (field = qdb_take_string(&fields)) != NULL)
+	{
+		if (qdb_is_compared_error_field(field[0]))
+			add_to_digest(type, field, strlen(field));
+	}
+}
+
+/* Returns false if the transaction cannot be replayed. */
+static bool
+finish_digest(char status, uint8 *result)
+{
+	uint8		full[EVP_MAX_MD_SIZE];
+
+	if (!qdb_transaction_is_replayable())
+		return false;
+	add_to_digest(QDB_MSG_READY_FOR_QUERY, &status, 1);
+	if (forbidden || !EVP_DigestFinal_ex(digest, full, NULL))
+		return false;
+	memcpy(result, full, QDB_DIGEST_SIZE);
+	return true;
+}
+
+/*
+ * Hashes the part of the response that precedes BEGIN.  If the request has executed other statements
+ * first, it may have committed them.
+ */
+static void
+digest_start_of_request(void)
+{
+	StringInfoData answer = {0};
+	QdbBytes	kept;
+
+	forbidden = !qdb_kept_answer(&kept);
+	answer.data = (char *) unconstify(uint8 *, kept.data);
+	answer.len = kept.length;
+	while (!forbidden && answer.cursor < answer.len)
+	{
+		char		type = pq_getmsgbyte(&answer);
+		int			length = pq_getmsgint(&answer, 4) - 4;
+
+		forbidden = type == QDB_MSG_COMMAND_COMPLETE || type == QDB_MSG_PORTAL_SUSPENDED;
+		qdb_digest_answer(type, pq_getmsgbytes(&answer, length), length);
+	}
+}
+
+/* ---- recording ---- */
+
+/* PostgreSQL can set the time that now() returns, but expects to do so only in a parallel worker. */
+static void
+set_transaction_start(TimestampTz start)
+{
+	ParallelWorkerNumber = 0;
+	SetParallelStartTimestamps(start, GetCurrentStatementStartTimestamp());
+	ParallelWorkerNumber = -1;
+}
+
+static void
+begin_block(void)
+{
+	if (in_block || !qdb_route_hello->version2 || !qdb_is_serving())
+		return;
+	if (remaining > 0)
+	{
+		in_block = true;
+		set_transaction_start(original.transcript.start);
+	}
+	else if (qdb_router_replay && qdb_router_resend)
+	{
+		start_digest();
+		in_block = true;
+		digest_start_of_request();
+	}
+}
+
+/* Called before a utility command is executed. */
+void
+qdb_check_utility_replay(const Node *node)
+{
+	TransactionStmtKind kind = IsA(node, TransactionStmt) ? ((const TransactionStmt *) node)->kind : TRANS_STMT_SAVEPOINT;
+
+	if (kind == TRANS_STMT_BEGIN || kind == TRANS_STMT_START)
+		begin_block();
+	else if (kind == TRANS_STMT_COMMIT || kind == TRANS_STMT_ROLLBACK || kind == TRANS_STMT_PREPARE ||
+			 IsA(node, LockStmt) || (IsA(node, CopyStmt) && ((const CopyStmt *) node)->is_from))
+		qdb_forbid_replay();
+	else if (IsA(node, DiscardStmt) && ((const DiscardStmt *) node)->target == DISCARD_SEQUENCES)
+		qdb_forget_reused_values();
+}
+
+/*
+ * An advisory lock protects something outside the database, and another session may have held it in the
+ * meantime without leaving a trace.  A second setval() would move a sequence back that others have used
+ * since.  Functions of this extension act on the cluster.
+ */
+static bool
+is_unrepeatable(Oid function)
+{
+	static const char *const prefixes[] = {"pg_advisory_", "pg_try_advisory_", "setval", "quantadb_"};
+	const char *name = func_volatile(function) == PROVOLATILE_VOLATILE ? get_func_name(function) : NULL;
+
+	for (int i = 0; name != NULL && i < lengthof(prefixes); i++)
+	{
+		if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Called before a function is executed. */
+void
+qdb_check_function_replay(Oid function)
+{
+	if (qdb_transaction_is_replayable() && is_unrepeatable(function))
+		qdb_forbid_replay();
+}
+
+/* Called at the end of each request of the client. */
+void
+qdb_report_transcript(char status)
+{
+	QdbNote		note = {.kind = QDB_NOTE_TRANSCRIPT};
+
+	if (status == 'I')
+	{
+		in_block = forbidden = false;
+		answer_bytes = work_us = 0;
+	}
+	if (qdb_transaction_is_replayable())
+	{
+		work_us += GetCurrentTimestamp() - GetCurrentStatementStartTimestamp();
+		if (work_us > MAX_WORK_US || !qdb_router_replay || !qdb_router_resend || !finish_digest(status, note.transcript.digest))
+			forbidden = true;
+	}
+	if (qdb_transaction_is_replayable())
+	{
+		qdb_secure_sequence_values();
+		note.transcript.start = GetCurrentTransactionStartTimestamp();
+		note.transcript.values = qdb_recorded_values();
+		qdb_put_note(NULL, &note);
+		start_digest();
+	}
+	qdb_reset_values();
+}
+
+/* ---- replaying ---- */
+
+static void
+cancel_replay(void)
+{
+	QueryCancelPending = InterruptPending = true;
+}
+
+/* An error disables all timeouts, so the timeout is set for each request. */
+static void
+expect_request(void)
+{
+	MemoryContext context = MemoryContextSwitchTo(original_context);
+
+	MemoryContextReset(original_context);
+	qdb_receive_note(QDB_NOTE_TRANSCRIPT, &original);
+	qdb_offer_values(original.transcript.values);
+	MemoryContextSwitchTo(context);
+	enable_timeout_at(timeout, deadline);
+}
+
+void
+qdb_start_replay(uint32 nrequests)
+{
+	remaining = nrequests;
+	original_context = AllocSetContextCreate(TopMemoryContext, "quantadb replay", ALLOCSET_SMALL_SIZES);
+	timeout = RegisterTimeout(USER_TIMEOUT, cancel_replay);
+	deadline = GetCurrentTimestamp() + MAX_REPLAY_US;
+	start_digest();
+	expect_request();
+}
+
+/* Called at the end of each replayed request.  Returns true if it was the last one. */
+bool
+qdb_continue_replay(char status)
+{
+	uint8		result[QDB_DIGEST_SIZE];
+
+	disable_timeout(timeout, false);
+	if (GetCurrentTimestamp() >= deadline)
+		abandon_replay("The replay took too long.");
+	if (!finish_digest(status, result) || memcmp(result, original.transcript.digest, sizeof(result)) != 0)
+		abandon_replay("A statement gave another response than the client had received.");
+	qdb_reset_values();
+	start_digest();
+	if (--remaining > 0)
+	{
+		expect_request();
+		return false;
+	}
+	MemoryContextDelete(original_context);
+	report_replay(true);
+	return true;
+}

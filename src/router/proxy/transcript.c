@@ -1,0 +1,98 @@
+/*-------------------------------------------------------------------------
+ *
+ * transcript.c
+ *		Store the requests of an open transaction, so that the session's next backend can replay it.
+ *
+ * The backend decides whether a transaction can be replayed: it sends a TRANSCRIPT note at the end of
+ * each request for as long as that is so.  We store each note with its request, and do not interpret it.
+ * The next backend compares the responses; see backend/replay.c.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/session.h"
+
+#define SESSION_BYTES	(1024 * 1024)
+#define ROUTER_BYTES	(64 * 1024 * 1024)
+
+/* Memory allocated for the requests of all sessions. */
+static size_t allocated = 0;
+
+/* The open transaction, if any, can no longer be replayed. */
+void
+qdb_drop_transcript(QdbSession *session)
+{
+	QdbTranscript *transcript = &session->transcript;
+
+	allocated -= transcript->requests.size;
+	qdb_buffer_clear(&transcript->requests);
+	qdb_buffer_clear(&transcript->note);
+	transcript->nrequests = 0;
+	transcript->replaying = false;
+	qdb_forget_statement_mark(&session->statements);
+}
+
+void
+qdb_take_transcript_note(QdbSession *session, QdbBytes body)
+{
+	qdb_buffer_clear(&session->transcript.note);
+	qdb_buffer_add_message(&session->transcript.note, QDB_NOTE, body.data, body.length);
+}
+
+/* Called at ReadyForQuery, while the session still has the status from before the request. */
+void
+qdb_extend_transcript(QdbSession *session)
+{
+	QdbTranscript *transcript = &session->transcript;
+	QdbBuffer  *requests = &transcript->requests;
+	bool		is_complete = (session->status == 'I' || transcript->nrequests > 0) &&
+	!session->request.too_long && !session->statements.overflowed && !session->half_closed;
+
+	if (transcript->note.length == 0 && transcript->nrequests == 0)
+		return;
+	if (transcript->note.length == 0 || !is_complete ||
+		requests->length + transcript->note.length + session->text.length > SESSION_BYTES)
+	{
+		qdb_drop_transcript(session);
+		return;
+	}
+	if (transcript->nrequests++ == 0)
+		qdb_mark_statements(&session->statements);
+	allocated -= requests->size;
+	qdb_buffer_add(requests, transcript->note.data, transcript->note.length);
+	qdb_buffer_add(requests, session->text.data, session->text.length);
+	qdb_buffer_clear(&transcript->note);
+	allocated += requests->size;
+	if (allocated > ROUTER_BYTES)
+		qdb_drop_transcript(session);
+}
+
+/* A replay during which the server failed is not repeated, because it may have caused the failure. */
+void
+qdb_interrupt_transcript(QdbSession *session, QdbLoss loss)
+{
+	if (session->transcript.replaying && loss >= QDB_LOSS_DEATH)
+		qdb_drop_transcript(session);
+	qdb_buffer_clear(&session->transcript.note);
+	session->transcript.replaying = false;
+}
+
+void
+qdb_send_transcript(QdbSession *session)
+{
+	QdbTranscript *transcript = &session->transcript;
+
+	transcript->replaying = transcript->nrequests > 0;
+	qdb_buffer_add(&session->link.socket.out, transcript->requests.data, transcript->requests.length);
+}
+
+/* After a failed replay the backend exits, and has not read the request that was sent after it. */
+void
+qdb_finish_replay(QdbSession *session, bool succeeded)
+{
+	qdb_count_routed(succeeded ? QDB_ROUTER_REPLAYED : QDB_ROUTER_REPLAY_FAILED);
+	session->transcript.replaying = false;
+	if (succeeded)
+		return;
+	qdb_drop_transcript(session);
+	qdb_lose_link(session, QDB_LOSS_EARLY);
+}
