@@ -135,6 +135,35 @@ notes_of_version_2_extend_those_of_version_1(void)
 	}
 }
 
+static void
+restore_without_replay_has_the_format_of_version_1(void)
+{
+	QdbNote		note = {.kind = QDB_NOTE_RESTORE,.restore.status = 'T'};
+	QdbNote		read;
+	uint8_t		bytes[64];
+	uint32_t	length = sizeof(bytes);
+
+	CHECK(qdb_note_encode(&note, bytes, &length) && length == 11);
+	note.restore.nreplayed = 3;
+	length = sizeof(bytes);
+	CHECK(qdb_note_encode(&note, bytes, &length) && qdb_note_decode(bytes, length, &read) && read.restore.nreplayed == 3);
+}
+
+static void
+a_replay_compares_what_the_client_or_the_router_relies_on(void)
+{
+	const uint8_t kinds[] = {QDB_NOTE_STATEMENT, QDB_NOTE_SIGNATURE, QDB_NOTE_SEEN};
+	const QdbBytes empty = {NULL, 0};
+
+	for (const char *type = "123CDEHITVcdnst"; *type != '\0'; type++)
+		CHECK(qdb_is_compared_in_replay(*type, empty));
+	for (const char *type = "ANSq"; *type != '\0'; type++)
+		CHECK(!qdb_is_compared_in_replay(*type, empty));
+	for (int i = 0; i < 3; i++)
+		CHECK(qdb_is_compared_in_replay(QDB_NOTE, (QdbBytes) {&kinds[i], 1}) == (kinds[i] != QDB_NOTE_SEEN));
+	CHECK(qdb_is_compared_error_field('C') && qdb_is_compared_error_field('D') && !qdb_is_compared_error_field('L'));
+}
+
 static const Test tests[] = {
 	TEST(a_request_ends_where_the_server_sends_ready),
 	TEST(a_client_gets_no_message_twice),
@@ -143,6 +172,8 @@ static const Test tests[] = {
 	TEST(comments_are_not_statements),
 	TEST(requests_have_the_limits_of_the_server),
 	TEST(notes_of_version_2_extend_those_of_version_1),
+	TEST(restore_without_replay_has_the_format_of_version_1),
+	TEST(a_replay_compares_what_the_client_or_the_router_relies_on),
 };
 
 int

@@ -16,6 +16,7 @@ $c->sql(1, q{CREATE TABLE t (x int); CREATE ROLE clerk; CREATE TABLE slow (x int
 
 # Fields: name, setup SQL, messages in flight at the kill, their response; then further messages and responses.
 my $rolled_back = [ query('ROLLBACK'), 'C:ROLLBACK Z:I' ];
+my $begin = 'BEGIN; SET LOCAL quantadb.router_replay = off';
 my @idle = (
 	[ 'settings', q{SET work_mem = '77MB'; SELECT set_config('app.user', 'o''x', false); SET LOCAL work_mem = '1MB';
 		SET LOCAL search_path = x; SET log_min_duration_statement = '1h'; SET ROLE clerk}, '', undef,
@@ -24,11 +25,11 @@ my @idle = (
 	[ 'session user', 'SET SESSION AUTHORIZATION clerk', '', undef, [ query('TABLE t'), 'E:42501 Z:I' ] ],
 	[ 'PREPARE', 'PREPARE a AS SELECT 1; PREPARE b AS SELECT 2; DEALLOCATE a', '', undef,
 		[ query('EXECUTE b'), 'T D:2 C:SELECT 1 Z:I' ], [ query('EXECUTE a'), 'E:26000 Z:I' ] ],
-	[ 'open transaction', 'BEGIN; CREATE TABLE u (); SAVEPOINT s', '', undef, [ query('TABLE u'), 'E:40001 Z:E' ],
+	[ 'open transaction', "$begin; CREATE TABLE u (); SAVEPOINT s", '', undef, [ query('TABLE u'), 'E:40001 Z:E' ],
 		[ query('SELECT 1'), 'E:25P02 Z:E' ], [ query('ROLLBACK TO s'), 'E:40001 Z:E' ], $rolled_back,
 		[ query('TABLE u'), 'E:42P01 Z:I' ] ],
-	[ 'its COMMIT', 'BEGIN; INSERT INTO t VALUES (-1)', '', undef, [ query('COMMIT'), 'E:40001 Z:I' ] ],
-	[ 'its ROLLBACK', 'BEGIN; INSERT INTO t VALUES (-2)', '', undef, $rolled_back ],
+	[ 'its COMMIT', "$begin; INSERT INTO t VALUES (-1)", '', undef, [ query('COMMIT'), 'E:40001 Z:I' ] ],
+	[ 'its ROLLBACK', "$begin; INSERT INTO t VALUES (-2)", '', undef, $rolled_back ],
 	[ 'pins that are gone', 'CREATE TEMP TABLE a () ON COMMIT DROP; LISTEN a; UNLISTEN a; DECLARE c CURSOR WITH HOLD FOR SELECT;
 		CLOSE c; SELECT pg_advisory_lock(2), pg_advisory_unlock(2)', '', undef, [ query('SELECT 1'), 'T D:1 C:SELECT 1 Z:I' ] ],
 	map { [ $_, $_, '', 'FATAL:08006 closed' ] }
@@ -42,8 +43,9 @@ my @running = (
 	[ 'too long to keep', '', query('INSERT INTO t SELECT -4 + stall()' . ' ' x 2e6), 'E:40001 Z:I' ],
 	[ 'half a result', '', parse('', 'SELECT 1') . execute('') . message('H', '') . parse('', 'SELECT stall()') . execute('') . sync,
 		'1 2 D:1 C:SELECT 1 E:40001 Z:I' ],
-	[ 'in a transaction', 'BEGIN', query('INSERT INTO t SELECT -5 + stall()'), 'E:40001 Z:E', $rolled_back ],
-	[ 'COMMIT that did not', 'BEGIN; INSERT INTO slow VALUES (1)', query('COMMIT'), 'E:40001 Z:I' ],
+	[ 'in a transaction', $begin, query('INSERT INTO t SELECT -5 + stall()'), 'E:40001 Z:E', $rolled_back ],
+	[ 'COMMIT that did not', "$begin; INSERT INTO slow VALUES (1)", query('COMMIT'), 'E:40001 Z:I' ],
+	[ 'COMMIT that is replayed', 'BEGIN; INSERT INTO slow VALUES (2)', query('COMMIT'), 'C:COMMIT Z:I', [ query('TABLE slow'), 'T D:2 C:SELECT 1 Z:I' ] ],
 	[ 'procedure', '', query(q{DO 'BEGIN INSERT INTO t VALUES (4); COMMIT; PERFORM stall(); END'}), 'FATAL:QD002 closed' ],
 	[ 'script', 'BEGIN', query('INSERT INTO t VALUES (5); COMMIT; SELECT stall()'), 'FATAL:QD002 closed' ]);
 my @committed = (

@@ -48,7 +48,7 @@ my $overridden = session(q{SET statement_timeout = '5min'; SET timezone = 'Europ
 my $custom = session(q{BEGIN; SET LOCAL app.committed = 1; COMMIT});
 $custom->sql(q{BEGIN; SET app.aborted = 1; ROLLBACK});
 my $early = session('SET plpgsql.print_strict_params = on');
-my $chained = session('BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY; SELECT 1');
+my $chained = session('BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY; SELECT random()');
 my $sleeper = session('');
 my $first_pid = unpack('N', $sleeper->{key});
 

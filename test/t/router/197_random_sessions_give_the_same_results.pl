@@ -6,9 +6,9 @@ use QuantaCluster;
 use QuantaSession qw(message query parse execute sync);
 use Test::More;
 
-my ($sessions, $rounds, $steps) = (12, 5, 30);
+my ($sessions, $rounds, $steps) = (24, 5, 30);
 my $seed = $ENV{QUANTADB_SEED} // 1;
-my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.router_timeout = 2min\n",
+my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.router_timeout = 2min\nquantadb.switchover_grace = 100ms\n",
 	conf_of => sub { $_[0] == 2 ? "datestyle = 'sql, dmy'\ntimezone = 'Asia/Tokyo'\nextra_float_digits = -2\n" : '' });
 $c->await_routers;
 
@@ -32,6 +32,9 @@ sub statement_text
 
 sub execute_int4 { my ($name) = @_; return message('B', "\0$name\0" . pack('n n n N N n', 1, 1, 1, 4, rand 9, 0)) . message('E', "\0\0\0\0\0") }
 
+# These sessions keep transactions open across the switchovers, so their tables cannot be altered.
+sub uses_blocks { my ($n) = @_; return $n > $sessions / 2 }
+
 # One step: a session and what it sends.  A column never returns to an earlier type.
 sub step
 {
@@ -47,7 +50,9 @@ sub step
 		sub { query(pick(("DEALLOCATE $name") x 6, 'DEALLOCATE ALL', 'DISCARD ALL')) },
 		(sub { execute($name, int rand 9) . sync }, sub { execute_int4($name) . sync }, sub { query($observe) }) x 2);
 	my $chance = rand;
-	return [ admin => query("ALTER TABLE t$n ALTER x TYPE " . shift(@$types)) ] if $chance < 0.03 && @$types;
+	return [ session => query(pick(('BEGIN; SAVEPOINT s', 'ROLLBACK TO s') x 3, 'SAVEPOINT s', 'COMMIT', 'ROLLBACK')) ]
+	  if uses_blocks($n) && $chance > 0.65;
+	return [ admin => query("ALTER TABLE t$n ALTER x TYPE " . shift(@$types)) ] if $chance < 0.03 && @$types && !uses_blocks($n);
 	return [ admin => query("ALTER ROLE u$n " . pick('SET ' . assignment(), 'SET role = team', 'RESET ALL')) ] if $chance < 0.12;
 	return [ session => pick(@kinds)->() ];
 }
@@ -75,6 +80,7 @@ sub play
 			  for @{ $scripts[$i] }[ $round * $steps .. ($round + 1) * $steps - 1 ];
 		}
 	}
+	$_->sql('ROLLBACK') for @all;
 	$admin->sql("DROP TABLE t$_; DROP USER u$_") for 1 .. $sessions;
 	$admin->sql('DROP ROLE team');
 	return @answers;
@@ -84,4 +90,5 @@ my @direct = do { local @{ $c->node(3) }{qw(host router)} = @{ $c->node(1) }{qw(
 my @routed = play(sub { $c->promote(1 + $_[0] % 2); $c->wait_complete });
 is_deeply($routed[$_], $direct[$_], "seed $seed, session $_") for 0 .. $sessions - 1;
 ok(scalar(grep { /$_/ } map { @$_ } @direct), "the sessions cover $_") for 'E:0A000', 'C:INSERT', 'D:team';
+cmp_ok($c->sql(3, 'SELECT replayed FROM quantadb_router'), '>', 10, 'transactions were replayed');
 done_testing();
