@@ -189,12 +189,14 @@ qdb_request_action(const QdbClientRequest *request, QdbOutcome outcome, char sta
 	return may_resend || status != 'I' ? QDB_ACTION_RESEND : QDB_ACTION_ROLLED_BACK;
 }
 
-/* The router keeps what the notes on prepared statements said the first time, so those must not change either. */
+/* The router keeps what the notes on prepared statements said the first time, so those must not change either.  A notice can show data. */
 bool
 qdb_is_compared_in_replay(char type, QdbBytes body)
 {
 	if (type == QDB_NOTE)
 		return body.length > 0 && (body.data[0] == QDB_NOTE_STATEMENT || body.data[0] == QDB_NOTE_SIGNATURE);
+	if (type == QDB_MSG_NOTICE)
+		return strcmp(qdb_error_field(body, 'V'), "DEBUG") != 0 && strcmp(qdb_error_field(body, 'V'), "LOG") != 0;
 	return !is_asynchronous(type);
 }
 

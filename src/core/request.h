@@ -108,7 +108,7 @@ extern void qdb_request_rewind(QdbClientRequest *request);
  */
 extern QdbRequestAction qdb_request_action(const QdbClientRequest *request, QdbOutcome outcome, char status, bool may_resend);
 
-/* Must a replay produce this server message, and this field of an error, exactly as the original did? */
+/* Must a replay produce this server message, and this field of an error or notice, exactly as the original did? */
 extern bool qdb_is_compared_in_replay(char type, QdbBytes body);
 extern bool qdb_is_compared_error_field(char code);
 

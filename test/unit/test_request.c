@@ -155,12 +155,13 @@ a_replay_compares_what_the_client_or_the_router_relies_on(void)
 	const uint8_t kinds[] = {QDB_NOTE_STATEMENT, QDB_NOTE_SIGNATURE, QDB_NOTE_SEEN};
 	const QdbBytes empty = {NULL, 0};
 
-	for (const char *type = "123CDEHITVcdnst"; *type != '\0'; type++)
+	for (const char *type = "123CDEHINTVcdnst"; *type != '\0'; type++)
 		CHECK(qdb_is_compared_in_replay(*type, empty));
-	for (const char *type = "ANSq"; *type != '\0'; type++)
+	for (const char *type = "ASq"; *type != '\0'; type++)
 		CHECK(!qdb_is_compared_in_replay(*type, empty));
 	for (int i = 0; i < 3; i++)
 		CHECK(qdb_is_compared_in_replay(QDB_NOTE, (QdbBytes) {&kinds[i], 1}) == (kinds[i] != QDB_NOTE_SEEN));
+	CHECK(!qdb_is_compared_in_replay('N', (QdbBytes) {(const uint8_t *) "VLOG", 5}));
 	CHECK(qdb_is_compared_error_field('C') && qdb_is_compared_error_field('D') && !qdb_is_compared_error_field('L'));
 }
 

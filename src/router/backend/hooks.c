@@ -45,6 +45,9 @@ static bool notifies = false;
 /* This transaction calls pg_cancel_backend() or pg_terminate_backend(). */
 static bool signals = false;
 
+/* The executor is initializing the expressions of a plan. */
+static bool starting = false;
+
 static struct sigaction next_quit;
 
 static void
@@ -67,7 +70,16 @@ executor_start(QueryDesc *query, int eflags)
 	qdb_forbid_resend_now();
 	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
 		qdb_check_query_effects(query->plannedstmt);
-	next_start(query, eflags);
+	starting = true;
+	PG_TRY();
+	{
+		next_start(query, eflags);
+	}
+	PG_FINALLY();
+	{
+		starting = false;
+	}
+	PG_END_TRY();
 	if (signals)
 		qdb_redirect_signals(query->planstate);
 	qdb_redirect_generators(query);
@@ -211,7 +223,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	qdb_check_lost_transaction();
 	notifies |= object_id == F_PG_NOTIFY;
 	signals |= qdb_is_signal_function(object_id);
-	qdb_check_function_replay(object_id);
+	qdb_check_function_replay(object_id, starting);
 	qdb_check_function_effects(object_id);
 	qdb_track_function(object_id);
 }

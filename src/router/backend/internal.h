@@ -96,7 +96,7 @@ extern void qdb_wait_for_quorum(XLogRecPtr lsn, int64 timeout_us);
 extern bool qdb_transaction_is_replayable(void);
 extern void qdb_forbid_replay(void);
 extern void qdb_check_utility_replay(const Node *node);
-extern void qdb_check_function_replay(Oid function);
+extern void qdb_check_function_replay(Oid function, bool in_plan);
 extern void qdb_replay_after_transaction(void);
 extern void qdb_digest_answer(char type, const char *body, size_t length);
 extern void qdb_report_transcript(char status);
@@ -111,6 +111,7 @@ extern void qdb_offer_values(QdbBytes values);
 extern void qdb_reset_values(void);
 extern bool qdb_has_reused_values(void);
 extern void qdb_forget_reused_values(void);
+extern void qdb_values_after_transaction(void);
 
 /* ---- signature.c ---- */
 extern void qdb_watch_signatures(void);

@@ -29,6 +29,7 @@
 #include "libpq/libpq.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
+#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/timeout.h"
@@ -129,13 +130,14 @@ void
 qdb_digest_answer(char type, const char *body, size_t length)
 {
 	QdbBytes	fields = {(const uint8 *) body, length};
+	bool		has_fields = type == QDB_MSG_ERROR || type == QDB_MSG_NOTICE;
 	const char *field;
 
 	if (forbidden || (!in_block && remaining == 0) || !qdb_is_compared_in_replay(type, fields))
 		return;
-	if (type != QDB_MSG_ERROR)
+	if (!has_fields)
 		add_to_digest(type, body, length);
-	while (type == QDB_MSG_ERROR && (field = qdb_take_string(&fields)) != NULL)
+	while (has_fields && (field = qdb_take_string(&fields)) != NULL)
 	{
 		if (qdb_is_compared_error_field(field[0]))
 			add_to_digest(type, field, strlen(field));
@@ -243,11 +245,14 @@ is_unrepeatable(Oid function)
 	return false;
 }
 
-/* Called before a function is executed. */
+/*
+ * Called before a function is executed.  values.c cannot redirect a currval() outside a plan, which would
+ * fail in a replay, and PL/pgSQL might catch that error.
+ */
 void
-qdb_check_function_replay(Oid function)
+qdb_check_function_replay(Oid function, bool in_plan)
 {
-	if (qdb_transaction_is_replayable() && is_unrepeatable(function))
+	if (qdb_transaction_is_replayable() && (is_unrepeatable(function) || (!in_plan && (function == F_CURRVAL || function == F_LASTVAL))))
 		qdb_forbid_replay();
 }
 

@@ -70,12 +70,18 @@ static int	noffered = 0;
 /* The last sequence value that this transaction has reused. */
 static Generated last_reused;
 
+/*
+ * The transaction has locked rows explicitly.  Applications do that to get values in commit order, and
+ * another session may get the lock before the replay does.  So later values are not recorded.
+ */
+static bool locks_rows = false;
+
 /* ---- the values of a request ---- */
 
 static void
 record(const Generated *value)
 {
-	if (!qdb_transaction_is_replayable() || recorded.len >= MAX_VALUES_BYTES)
+	if (!qdb_transaction_is_replayable() || locks_rows || recorded.len >= MAX_VALUES_BYTES)
 		return;
 	if (recorded.data == NULL)
 	{
@@ -186,7 +192,7 @@ next_in_sequence(Oid sequence, bool check_permissions)
 		return value.number;
 	}
 	value.number = nextval_internal(sequence, check_permissions);
-	if (qdb_transaction_is_replayable())
+	if (qdb_transaction_is_replayable() && !locks_rows)
 		record_sequence_value(sequence, value.number);
 	return value.number;
 }
@@ -209,7 +215,7 @@ next_identity(ExprState *state, ExprEvalStep *step, ExprContext *context)
 
 /*
  * PostgreSQL's currval() or lastval() fails exactly if it has generated no value since we reused the last
- * one.  That one is then the answer.
+ * one.  That one is then the answer, unless the call is about another sequence.
  */
 static Datum
 call_currval(PG_FUNCTION_ARGS)
@@ -218,7 +224,7 @@ call_currval(PG_FUNCTION_ARGS)
 	ResourceOwner owner = CurrentResourceOwner;
 	volatile Datum result = Int64GetDatum(last_reused.number);
 
-	if (!qdb_has_reused_values() || IsInParallelMode() || (PG_NARGS() > 0 && PG_GETARG_OID(0) != last_reused.sequence))
+	if (!qdb_has_reused_values() || IsInParallelMode())
 		return fcinfo->flinfo->fn_addr(fcinfo);
 	BeginInternalSubTransaction(NULL);
 	MemoryContextSwitchTo(context);
@@ -238,6 +244,11 @@ call_currval(PG_FUNCTION_ARGS)
 		CurrentResourceOwner = owner;
 		if (error->sqlerrcode != ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE)
 			ReThrowError(error);
+		if (PG_NARGS() > 0 && PG_GETARG_OID(0) != last_reused.sequence)
+		{
+			qdb_forbid_replay();
+			ReThrowError(error);
+		}
 	}
 	PG_END_TRY();
 	MemoryContextSwitchTo(context);
@@ -255,6 +266,13 @@ void
 qdb_forget_reused_values(void)
 {
 	last_reused.sequence = InvalidOid;
+}
+
+void
+qdb_values_after_transaction(void)
+{
+	qdb_forget_reused_values();
+	locks_rows = false;
 }
 
 /* ---- UUIDs and the clock ---- */
@@ -387,6 +405,7 @@ qdb_redirect_generators(QueryDesc *query)
 {
 	MemoryContext context;
 
+	locks_rows |= query->operation == CMD_SELECT && query->plannedstmt->rowMarks != NIL;
 	if ((!qdb_transaction_is_replayable() && !qdb_has_reused_values()) || (query->estate->es_jit_flags & PGJIT_EXPR) != 0)
 		return;
 	context = MemoryContextSwitchTo(query->estate->es_query_cxt);

@@ -31,7 +31,10 @@ my @cases = (
 	[ 'values read later', [ "WITH x AS ($insert ('later')) SELECT", q{SELECT generated FROM generated WHERE name = 'later'} ], $replayed ],
 	[ 'currval', [ q{SELECT nextval('s1')}, q{SELECT currval('s1'), lastval()} ], $replayed ],
 	[ 'an error after a savepoint', [ 'SAVEPOINT a', 'INSERT INTO rival VALUES (1)', 'ROLLBACK TO a' ], $replayed ],
-	[ 'a random value that is not seen', [ 'DO $$ BEGIN PERFORM random(); RAISE NOTICE $x$%$x$, random(); END $$' ], $replayed ],
+	[ 'a random value that is not seen', [ 'DO $$ BEGIN PERFORM random(); RAISE NOTICE $x$same$x$; END $$' ], $replayed ],
+	[ 'a random value in a notice', ['DO $$ BEGIN RAISE NOTICE $x$%$x$, random(); END $$'], $lost ],
+	[ 'a value drawn under a row lock', [ 'SELECT FROM rival WHERE x = 1 FOR KEY SHARE', q{SELECT nextval('s2')} ], $lost ],
+	[ 'currval in PL/pgSQL', [q{DO $$ DECLARE n int; BEGIN PERFORM FROM (VALUES (1)) v (x) WHERE nextval('s1') > x; n := lastval(); END $$}], $lost ],
 	[ 'a random value that is seen', ['SELECT random()'], $lost ],
 	[ 'a row that a rival has added since', ['SELECT count(*) FROM rival'], $lost ],
 	[ 'an error that does not recur', [ 'SAVEPOINT a', 'SELECT 1 / (NOT on_n1())::int', 'ROLLBACK TO a' ], $lost ],
@@ -98,7 +101,7 @@ $seen{twice} = $twice->ask("$insert ('one') RETURNING generated");
 is($session{ $_->[0] }->ask('COMMIT'), $_->[2], $_->[0]) for grep { $session{ $_->[0] } } @cases;
 ok(!-e $runs, 'the replay stopped before the effect');
 is($c->sql($primary, q{SELECT nextval('restarted_id_seq')}), 2, 'the restarted sequence has advanced');
-is($c->sql(3, 'SELECT replay_failed FROM quantadb_router') - ($hasty_end eq $lost), 5, 'failed replays are counted');
+is($c->sql(3, 'SELECT replay_failed FROM quantadb_router') - ($hasty_end eq $lost), 7, 'failed replays are counted');
 $_->sql('ROLLBACK') for $prepared, $two, $cursor;
 
 # The same transactions lose a second backend.
