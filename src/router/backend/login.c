@@ -5,7 +5,7 @@
  *
  * PostgreSQL itself authenticates the client.  Before it consults pg_hba.conf, we replace the
  * connection's address, certificate and startup parameters with those of the client.  We trust the
- * router for these because it has presented a member certificate.  This way PostgreSQL's own
+ * router for these because it has proved that it is a member.  This way PostgreSQL's own
  * authentication methods apply, and the router never sees a password verifier.
  *
  * qdb_accept_router runs while the startup packet is being processed.  The process has no PGPROC yet
@@ -13,11 +13,9 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/handshake.h"
 
 #include <netdb.h>
-#include <openssl/err.h>
-#include <poll.h>
 #include <unistd.h>
 
 #include "access/xlog.h"
@@ -39,80 +37,6 @@
 
 const QdbRouteHello *qdb_route_hello = NULL;
 
-static QdbPeerCert router_certificate;
-
-/* Exits without sending an ErrorResponse, which the peer would not understand during a handshake. */
-pg_noreturn static void
-reject_link(const char *why)
-{
-	ereport(COMMERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("[router] rejected connection from a router: %s", why)));
-	proc_exit(0);
-}
-
-static int
-choose_version(SSL *ssl, const uint8 **out, uint8 *out_length, const uint8 *in, unsigned int in_length, void *arg)
-{
-	static const uint8 ours[] = QDB_ROUTE_ALPN;
-
-	return SSL_select_next_proto((uint8 **) out, out_length, ours, sizeof(ours) - 1, in, in_length) == OPENSSL_NPN_NEGOTIATED ?
-		SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
-}
-
-/*
- * A router connects early, and sends HELLO once the primary accepts writes.  Before PostgreSQL 18, a
- * shutdown waits for a process that started after the shutdown began but does not signal it, so we
- * must poll.
- */
-static void
-await_hello(const Port *port, const SSL *ssl)
-{
-	struct pollfd waited = {.fd = port->sock,.events = POLLIN};
-
-	while (!SSL_has_pending(ssl) && poll(&waited, 1, 200) <= 0)
-	{
-		if (qdb_server_is_stopping())
-			proc_exit(0);
-	}
-}
-
-/* The waits in this function are bounded by authentication_timeout. */
-static void
-accept_tls(Port *port)
-{
-	const char	greeting = QDB_NOTE;
-	const char *why;
-	SSL		   *ssl;
-	int			result;
-
-	if (port->ssl_in_use || qdb_unread_input())
-		reject_link("received unexpected data or encryption before the TLS handshake");
-	if (send(port->sock, &greeting, 1, 0) != 1)
-		proc_exit(0);
-	if ((ssl = qdb_tls_accept(false, &why)) == NULL)
-		reject_link(why);
-	SSL_CTX_set_alpn_select_cb(SSL_get_SSL_CTX(ssl), choose_version, NULL);
-	SSL_set_fd(ssl, port->sock);
-	SSL_set_read_ahead(ssl, 1);
-	SSL_clear_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
-	SSL_set_options(ssl, SSL_OP_IGNORE_UNEXPECTED_EOF);
-	while ((result = SSL_accept(ssl)) != 1)
-	{
-		int			error = SSL_get_error(ssl, result);
-		struct pollfd waited = {.fd = port->sock,.events = error == SSL_ERROR_WANT_READ ? POLLIN : POLLOUT};
-
-		if (error == SSL_ERROR_SSL)
-			reject_link((why = ERR_reason_error_string(ERR_get_error())) != NULL ? why : "TLS handshake failed");
-		if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE)
-			proc_exit(0);
-		(void) poll(&waited, 1, -1);
-	}
-	if (!qdb_tls_read_peer(ssl, &router_certificate))
-		reject_link("the router presented no certificate");
-	await_hello(port, ssl);
-	port->ssl = ssl;
-	port->ssl_in_use = true;
-}
-
 /*
  * pg_hba.conf often trusts loopback addresses, meaning the users of this machine.  A client that is
  * local to another machine therefore keeps that machine's address, as if it had connected directly.
@@ -124,7 +48,7 @@ take_address(Port *port, const QdbRouteHello *hello)
 	struct addrinfo *found;
 
 	if (getaddrinfo(hello->host, hello->port, &hints, &found) != 0)
-		reject_link("the router sent an invalid client address");
+		qdb_reject_link("the router sent an invalid client address");
 	if (!qdb_is_loopback(found->ai_addr) || qdb_is_loopback((struct sockaddr *) &port->raddr.addr) ||
 		hello->member == qdb_shared->identity.member)
 	{
@@ -145,7 +69,7 @@ take_certificate(QdbBytes *der)
 	X509	   *certificate = d2i_X509(NULL, &der->data, der->length);
 
 	if (certificate == NULL)
-		reject_link("could not parse a forwarded certificate");
+		qdb_reject_link("could not parse a forwarded certificate");
 	der->length = end - der->data;
 	return certificate;
 }
@@ -166,7 +90,7 @@ verify_client_certificate(X509 *certificate, QdbBytes intermediates)
 	while (intermediates.length > 0)
 	{
 		if (chain == NULL || !sk_X509_push(chain, take_certificate(&intermediates)))
-			reject_link("out of memory");
+			qdb_reject_link("out of memory");
 	}
 	why = qdb_verify_client_certificate(certificate, chain);
 	sk_X509_pop_free(chain, X509_free);
@@ -197,7 +121,7 @@ take_client_certificate(Port *port, const QdbRouteHello *hello)
 
 	verify_client_certificate(certificate, hello->client_chain);
 	if (printed == NULL || X509_NAME_print_ex(printed, subject, 0, XN_FLAG_RFC2253) < 0)
-		reject_link("could not read the subject name of the client certificate");
+		qdb_reject_link("could not read the subject name of the client certificate");
 	length = BIO_get_mem_data(printed, &text);
 	port->peer_dn = copy_name(text, length);
 	BIO_free(printed);
@@ -223,7 +147,7 @@ take_parameters(Port *port, QdbBytes parameters)
 	 */
 	if (port->user_name != NULL || port->database_name != NULL || port->cmdline_options != NULL ||
 		port->guc_options != NIL || am_walsender)
-		reject_link("the startup packet contains unexpected parameters");
+		qdb_reject_link("the startup packet contains unexpected parameters");
 	while ((name = qdb_take_string(&parameters)) != NULL && (value = qdb_take_string(&parameters)) != NULL)
 	{
 		if (strcmp(name, "user") == 0)
@@ -278,12 +202,12 @@ qdb_accept_router(Port *port)
 	static QdbNote note;
 	const QdbRouteHello *hello = &note.hello;
 
-	accept_tls(port);
+	qdb_shake_hands(port);
 	qdb_receive_note(QDB_NOTE_HELLO, &note);
-	if (hello->ends_tls)
+	if (hello->ends_tls || port->ssl == NULL)
 	{
 		if (hello->server_certificate.length > 0)
-			reject_link("the router requested an unencrypted connection for a client that uses TLS");
+			qdb_reject_link("the router requested an unencrypted connection for a client that uses TLS");
 		SSL_free(port->ssl);
 		port->ssl = NULL;
 		port->ssl_in_use = false;
@@ -300,7 +224,7 @@ qdb_accept_router(Port *port)
 	{
 		/* SCRAM binds the exchange to the certificate that the client saw. */
 		if (!SSL_use_certificate(port->ssl, read_certificate(hello->server_certificate)))
-			reject_link("could not use the SSL certificate that the router presents to clients, which may be too weak");
+			qdb_reject_link("could not use the SSL certificate that the router presents to clients, which may be too weak");
 	}
 	override_ssl_in_use(port);
 }
@@ -324,16 +248,9 @@ qdb_admit_router(Port *port)
 {
 	const QdbRouteHello *hello = qdb_route_hello;
 	int64		deadline = qdb_now_us() + OPENING_US;
-	const char *why;
 
 	qdb_restore_ssl_in_use(port);
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	why = qdb_member_by_id(&qdb_shared->state, hello->member) == NULL ? "its node is not a member of the cluster" :
-		qdb_judge_certificate(&qdb_shared->state, &router_certificate, qdb_shared->state.cluster_id,
-							  hello->member, hello->incarnation, hello->name);
-	LWLockRelease(qdb_shared->state_lock);
-	if (why != NULL)
-		ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("rejected connection from a router: %s", why)));
+	qdb_check_router(hello);
 	while (!qdb_serves_route())
 	{
 		if (hello->epoch == 0 || qdb_now_us() > deadline)

@@ -8,14 +8,14 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/session.h"
+#include "router/proxy/link_auth.h"
 
 #include <netdb.h>
 
 #include "libpq/pqcomm.h"
 #include "postmaster/postmaster.h"
 
-#include "net/tls.h"
+#include "net/pass.h"
 
 #define CONNECT_US		INT64CONST(3000000)
 #define PROBES			5		/* a crash restart also kills the processes
@@ -65,12 +65,16 @@ static void
 fail_link(QdbSession *session, const char *why)
 {
 	int			slot = member_slot(session->link.member);
+	bool		outdated_pass = session->link.stage == QDB_LINK_HANDSHAKE && session->link.uses_pass;
 
 	if (session->link.stage == QDB_LINK_CONNECTING && slot >= 0 && !session->link.probes)
 		address_index[slot] = session->link.address_index + 1;
-	session->tries += !session->link.probes;
+	qdb_distrust_pass(&session->link);
+	session->tries += !session->link.probes && !outdated_pass;
 	set_last_failure(session, why);
 	qdb_close_link(session);
+	if (outdated_pass && slot >= 0)
+		session->avoided &= ~(1U << slot);
 	if (session->stage == QDB_CLIENT_LOGIN && session->asked)
 		qdb_refuse_session(session, "57P03", "lost connection to the server during authentication", session->last_failure, "Try connecting again.");
 }
@@ -175,12 +179,31 @@ qdb_link_is_stale(const QdbSession *session)
 	return session->read_only ? qdb_link_timed_out(session) : link->epoch != qdb_router_state.state.epoch;
 }
 
+/*
+ * The handshake authenticates both ends.  If the link stays on this machine and the client does
+ * not use TLS, encryption protects nothing.  Compare the socket addresses too, because a
+ * member's own address may be routed through a gateway.
+ */
+static bool
+needs_no_tls(const QdbSession *session)
+{
+	struct sockaddr_storage ends[2] = {0};
+	socklen_t	length = sizeof(ends[0]);
+
+	if (session->client.ssl != NULL || session->link.member != qdb_router_state.self ||
+		getsockname(session->link.socket.fd, (struct sockaddr *) &ends[0], &length) != 0 ||
+		getpeername(session->link.socket.fd, (struct sockaddr *) &ends[1], &length) != 0)
+		return false;
+	qdb_set_port(&ends[0], 0);
+	qdb_set_port(&ends[1], 0);
+	return memcmp(&ends[0], &ends[1], length) == 0;
+}
+
 static void
 start_handshake(QdbSession *session)
 {
 	QdbSocket  *socket = &session->link.socket;
 	const char *why;
-	SSL		   *ssl;
 
 	if (session->link.probes)
 	{
@@ -189,38 +212,12 @@ start_handshake(QdbSession *session)
 	}
 	else if (socket->in.length != 1 || socket->in.data[0] != QDB_NOTE)
 		fail_link(session, "The server did not accept the router's connection. It may be running an older version of QuantaDB.");
-	else if ((ssl = qdb_tls_connect(&why)) == NULL)
-		fail_link(session, why);
 	else
 	{
 		qdb_buffer_clear(&socket->in);
-		qdb_tls_share_certificates(ssl);
-		if (SSL_set_alpn_protos(ssl, (const uint8 *) QDB_ROUTE_ALPN, strlen(QDB_ROUTE_ALPN)) != 0)
-			elog(ERROR, "out of memory");
-		qdb_socket_start_tls(socket, ssl);
-		session->link.stage = QDB_LINK_HANDSHAKE;
+		if ((why = qdb_start_link_auth(&session->link, needs_no_tls(session))) != NULL)
+			fail_link(session, why);
 	}
-}
-
-static void
-verify_server(QdbSession *session)
-{
-	const QdbState *state = &qdb_router_state.state;
-	const QdbMember *member = qdb_member_by_id(state, session->link.member);
-	const char *why = "The server is not a member of the cluster.";
-	QdbPeerCert peer;
-	const uint8 *protocol;
-	unsigned int length;
-
-	SSL_get0_alpn_selected(session->link.socket.ssl, &protocol, &length);
-	session->link.version2 = length > 0;
-	if (qdb_tls_read_peer(session->link.socket.ssl, &peer) && member != NULL)
-		why = qdb_judge_certificate(state, &peer, state->cluster_id, member->id, member->incarnation, member->name);
-	X509_free(peer.cert);
-	if (why != NULL)
-		fail_link(session, why);
-	else
-		session->link.stage = QDB_LINK_EARLY;
 }
 
 static QdbBytes
@@ -249,26 +246,6 @@ pack_chain(const SSL *tls, QdbBuffer *packed)
 	}
 }
 
-/*
- * The handshake has authenticated both ends.  If the link stays on this machine and the client does
- * not use TLS, further encryption protects nothing.  Compare the socket addresses too, because a
- * member's own address may be routed through a gateway.
- */
-static bool
-needs_no_tls(const QdbSession *session)
-{
-	struct sockaddr_storage ends[2] = {0};
-	socklen_t	length = sizeof(ends[0]);
-
-	if (session->client.ssl != NULL || session->link.member != qdb_router_state.self ||
-		getsockname(session->link.socket.fd, (struct sockaddr *) &ends[0], &length) != 0 ||
-		getpeername(session->link.socket.fd, (struct sockaddr *) &ends[1], &length) != 0)
-		return false;
-	qdb_set_port(&ends[0], 0);
-	qdb_set_port(&ends[1], 0);
-	return memcmp(&ends[0], &ends[1], length) == 0;
-}
-
 static void
 send_hello(QdbSession *session)
 {
@@ -294,7 +271,7 @@ send_hello(QdbSession *session)
 	hello->client_certificate = pack_certificate(tls != NULL ? SSL_get0_peer_certificate(tls) : NULL);
 	hello->parameters = qdb_buffer_bytes(&session->parameters);
 	hello->resumes = session->stage == QDB_CLIENT_SERVED;
-	hello->ends_tls = link->socket.ends_tls = needs_no_tls(session);
+	hello->ends_tls = link->socket.ends_tls = link->socket.ssl != NULL && needs_no_tls(session);
 	hello->ticket = session->ticket;
 	hello->former = session->former;
 	hello->committed = session->committed;
@@ -352,6 +329,18 @@ handle_login_note(QdbSession *session, QdbBytes body)
 	}
 }
 
+/* The client keeps the cancel key of its first backend.  In protocol 3.2, the router extends that key. */
+static void
+take_cancel_key(QdbSession *session, const uint8 *key)
+{
+	memcpy(session->link.cancel_key, key, sizeof(session->link.cancel_key));
+	if (session->stage != QDB_CLIENT_LOGIN)
+		return;
+	memcpy(session->cancel_key, key, sizeof(session->link.cancel_key));
+	session->asked = true;
+	qdb_buffer_add_message(&session->client.out, QDB_MSG_BACKEND_KEY_DATA, session->cancel_key, session->cancel_key_length);
+}
+
 static void
 handle_login_message(QdbSession *session, QdbMessage *message)
 {
@@ -365,12 +354,15 @@ handle_login_message(QdbSession *session, QdbMessage *message)
 		handle_login_error(session, message->body);
 		return;
 	}
-	if (message->type == QDB_MSG_BACKEND_KEY_DATA && message->body.length == sizeof(session->cancel_key))
+	if (message->type == QDB_MSG_PASS)
 	{
-		/* The client keeps the cancel key of its first backend. */
-		memcpy(session->link.cancel_key, message->body.data, sizeof(session->cancel_key));
-		if (session->stage == QDB_CLIENT_LOGIN)
-			memcpy(session->cancel_key, message->body.data, sizeof(session->cancel_key));
+		qdb_keep_pass(&session->link, message->body);
+		return;
+	}
+	if (message->type == QDB_MSG_BACKEND_KEY_DATA && message->body.length == sizeof(session->link.cancel_key))
+	{
+		take_cancel_key(session, message->body.data);
+		return;
 	}
 	if (session->stage != QDB_CLIENT_LOGIN)
 		return;
@@ -405,6 +397,7 @@ qdb_drive_link(QdbSession *session)
 {
 	QdbLink    *link = &session->link;
 	const QdbGrant *grant = qdb_current_grant(&qdb_router_state.state);
+	const char *why;
 
 	if (qdb_link_is_stale(session))
 	{
@@ -413,8 +406,8 @@ qdb_drive_link(QdbSession *session)
 	}
 	if (link->stage == QDB_LINK_CONNECTING && link->socket.in.length > 0)
 		start_handshake(session);
-	if (link->stage == QDB_LINK_HANDSHAKE && qdb_socket_handshake(&link->socket))
-		verify_server(session);
+	if (link->stage == QDB_LINK_HANDSHAKE && (why = qdb_continue_link_auth(link)) != NULL)
+		fail_link(session, why);
 	if (link->stage == QDB_LINK_EARLY && (session->read_only || (grant != NULL && grant->opened)))
 		send_hello(session);
 	if (link->stage == QDB_LINK_LOGIN)

@@ -68,7 +68,7 @@ cancel(QdbSession *canceler, QdbBytes key)
 		QdbSession *target = dlist_container(QdbSession, node, iter.cur);
 
 		if (target->stage != QDB_CLIENT_SERVED || !(target->request.open || target->half_closed) || target->abandoned ||
-			key.length != sizeof(target->cancel_key) || !qdb_same_bytes(key.data, target->cancel_key, key.length))
+			key.length != target->cancel_key_length || !qdb_same_bytes(key.data, target->cancel_key, key.length))
 			continue;
 		target->request.cancelled = true;
 		if (target->link.stage == QDB_LINK_UP)
@@ -117,15 +117,24 @@ read_options(QdbSession *session, const char *options)
 	return ok;
 }
 
-/* The router supports protocol version 3.0, without extensions. */
+/*
+ * The router supports protocol versions 3.0 and 3.2, without extensions.  They differ only in the length
+ * of the cancel key, which the router checks itself, so links always use 3.0.
+ */
 static void
-negotiate_version(QdbSession *session, const QdbBuffer *unknown, uint32 nunknown)
+negotiate_version(QdbSession *session, uint32 requested, const QdbBuffer *unknown, uint32 nunknown)
 {
 	QdbBuffer  *out = &session->client.out;
+	uint32		version = PG_PROTOCOL(3, PG_PROTOCOL_MINOR(requested) >= 2 ? 2 : 0);
 
+	session->cancel_key_length = version == PG_PROTOCOL(3, 2) ? sizeof(session->cancel_key) : sizeof(session->link.cancel_key);
+	if (version == PG_PROTOCOL(3, 2) && !pg_strong_random(session->cancel_key, sizeof(session->cancel_key)))
+		elog(ERROR, "could not generate a cancel key");
+	if (version == requested && nunknown == 0)
+		return;
 	qdb_buffer_add(out, "v", 1);
 	qdb_buffer_add_u32(out, 12 + unknown->length);
-	qdb_buffer_add_u32(out, PG_PROTOCOL(3, 0));
+	qdb_buffer_add_u32(out, version);
 	qdb_buffer_add_u32(out, nunknown);
 	qdb_buffer_add(out, unknown->data, unknown->length);
 }
@@ -179,8 +188,7 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 		qdb_refuse_session(session, "53300", "the router has too many clients", NULL, "Close unused connections or increase quantadb.router_max_connections.");
 	else
 	{
-		if (nunknown > 0 || PG_PROTOCOL_MINOR(version) > 0)
-			negotiate_version(session, &unknown, nunknown);
+		negotiate_version(session, version, &unknown, nunknown);
 		session->stage = QDB_CLIENT_LOGIN;
 	}
 	qdb_buffer_clear(&unknown);
@@ -213,7 +221,7 @@ take_packet(QdbSession *session)
 	else if (PG_PROTOCOL_MAJOR(code) == 3)
 		start_up(session, code, rest);
 	else
-		qdb_refuse_session(session, "0A000", "unsupported frontend protocol", "The router supports protocol version 3.0.", NULL);
+		qdb_refuse_session(session, "0A000", "unsupported frontend protocol", "The router supports protocol versions 3.0 and 3.2.", NULL);
 	qdb_buffer_drop(in, length);
 }
 

@@ -1,0 +1,22 @@
+/*-------------------------------------------------------------------------
+ *
+ * handshake.h
+ *		Authenticate a router, by its certificate or by a pass.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_ROUTER_BACKEND_HANDSHAKE_H
+#define QDB_ROUTER_BACKEND_HANDSHAKE_H
+
+#include "router/backend/internal.h"
+
+/* Exits without sending an ErrorResponse, which the peer would not understand during a handshake. */
+pg_noreturn extern void qdb_reject_link(const char *why);
+
+/* Returns when HELLO can be read.  port->ssl is NULL if the link is not encrypted. */
+extern void qdb_shake_hands(Port *port);
+
+/* Raises FATAL unless the router is the member that HELLO names. */
+extern void qdb_check_router(const QdbRouteHello *hello);
+
+#endif							/* QDB_ROUTER_BACKEND_HANDSHAKE_H */
