@@ -19,6 +19,7 @@
 #include "base/configs.h"
 #include "base/guard.h"
 #include "net/keys.h"
+#include "net/pass.h"
 #include "server/layout.h"
 #include "failover/failover.h"
 #include "failover/stage.h"
@@ -93,6 +94,7 @@ shmem_startup(void)
 	qdb_configs_shmem_startup();
 	if (!IsUnderPostmaster)
 	{
+		qdb_prepare_passes();
 		qdb_register_limits();
 		qdb_apply_register();
 		qdb_register_ending();

@@ -2,8 +2,8 @@
 # failover or switchover.
 #
 # QUANTADB_BENCH_RUNS     number of kills (default 20); there are half as many switchovers
-# QUANTADB_BENCH_SECONDS  length of each pgbench run, in seven rounds (default 3)
-# QUANTADB_BENCH_PARTS    parts to run (default 'speed memory kills switchovers')
+# QUANTADB_BENCH_SECONDS  length of each pgbench run, in five rounds (default 2)
+# QUANTADB_BENCH_PARTS    parts to run (default 'logins speed memory kills switchovers')
 use strict;
 use warnings;
 use IPC::Run;
@@ -16,7 +16,7 @@ use Test::More;
 use Time::HiRes qw(time sleep);
 
 my $runs = $ENV{QUANTADB_BENCH_RUNS} || 20;
-my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 3;
+my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 2;
 my $pgbench = "$ENV{PG_BINDIR}/pgbench";
 my $c = QuantaCluster->new_cluster(n => 3, quick => 1, conf => "max_connections = 1050\nshared_buffers = 64MB");
 my $dir = $c->{dir};
@@ -36,23 +36,61 @@ sub start_bouncer
 	return { run => $run, conninfo => $conninfo };
 }
 
-sub speed
+sub enable_tls
 {
 	my $data = $c->node(1)->{data};
+	return if -e "$data/server.key";
 	QuantaCluster::run_ok(qw(openssl req -x509 -nodes -subj /CN=n1 -keyout), "$data/server.key", '-out', "$data/server.crt");
 	$c->sql(1, 'ALTER SYSTEM SET ssl = on; SELECT pg_reload_conf()');
-	my @bouncers = map { start_bouncer($_) } qw(disable require);
-	for my $clients (1, 16)
+	return $c->wait_for(sub { (QuantaCluster::psql($c->conninfo(1) . ' sslmode=require', 'SELECT'))[0] == 0 }, 10, 'TLS');
+}
+
+sub median_ratio
+{
+	my ($rounds, $ours, $theirs) = @_;
+	return median(map { $_->[$ours] / $_->[$theirs] } @$rounds);
+}
+
+# The time of a login, an empty query and a logout, as pgbench sees it.
+sub logins
+{
+	enable_tls();
+	QuantaCluster::append_file("$dir/empty.sql", "SELECT;\n");
+	my ($direct, $own, $other) = ($c->conninfo(1), $c->conninfo_routed(1), $c->conninfo_routed(2));
+	my @rounds = map {
+		[ map { QuantaCluster::run_ok($pgbench, qw(-n -C -t 30 -f), "$dir/empty.sql", $_) =~ /latency average = ([\d.]+)/ }
+			  "$direct sslmode=disable", "$own sslmode=disable", "$direct sslmode=require", "$other sslmode=disable", "$own sslmode=require" ]
+	} 1 .. 9;
+	for (
+		[ "on the primary", 1, 0, 'a direct login; both without TLS' ],
+		[ "on a standby", 3, 2, 'a direct login with TLS; both with TLS to the primary' ],
+		[ "on the primary, client with TLS", 4, 2, 'a direct login with TLS' ])
 	{
-		my @turns = map {
-			[ map { QuantaCluster::run_ok($pgbench, '-nS', '-c', $clients, '-T', $seconds, "$_ sslmode=disable") =~ /tps = (\d+)/ }
+		my ($where, $ours, $theirs, $what) = @$_;
+		printf "router, login %s: %.1f ms, %.2f times %s\n", $where, median(map { $_->[$ours] } @rounds), median_ratio(\@rounds, $ours, $theirs), $what;
+	}
+	return pass('pgbench logged in through the router and directly');
+}
+
+# The transaction block does not wait for a commit, which would hide the cost of the router.
+sub speed
+{
+	enable_tls();
+	QuantaCluster::append_file("$dir/block.sql", "\\set aid random(1, 200000)\nBEGIN;\n"
+		  . "SELECT abalance FROM pgbench_accounts WHERE aid = :aid;\nUPDATE pgbench_accounts SET abalance = abalance + 1 WHERE aid = :aid;\n"
+		  . "SELECT abalance FROM pgbench_accounts WHERE aid = :aid;\nROLLBACK;\n");
+	my @bouncers = map { start_bouncer($_) } qw(disable require);
+	for ([ '1 client', 1, 1, '-S' ], [ '16 clients', 16, 1, '-S' ], [ '16 clients in transaction blocks', 16, 5, "-f$dir/block.sql" ])
+	{
+		my ($what, $clients, $queries, $script) = @$_;
+		my @rounds = map {
+			[ map { QuantaCluster::run_ok($pgbench, '-n', $script, '-c', $clients, '-T', $seconds, "$_ sslmode=disable") =~ /tps = (\d+)/ }
 				  $c->conninfo_routed(1), $bouncers[0]{conninfo}, $c->conninfo_routed(2), $bouncers[1]{conninfo} ]
-		} 1 .. 7;
-		my $ratio = sub { my ($ours, $theirs) = @_; median(map { $_->[$ours] / $_->[$theirs] } @turns) };
-		printf "router, %d clients, on the primary: %d queries/s, %.2f times PgBouncer; both without TLS\n",
-		  $clients, median(map { $_->[0] } @turns), $ratio->(0, 1);
-		printf "router, %d clients, on a standby: %d queries/s, %.2f times PgBouncer; both with TLS to the primary (%.2f times PgBouncer without TLS)\n",
-		  $clients, median(map { $_->[2] } @turns), $ratio->(2, 3), $ratio->(2, 1);
+		} 1 .. 5;
+		printf "router, %s, on the primary: %d queries/s, %.2f times PgBouncer; both without TLS\n",
+		  $what, $queries * median(map { $_->[0] } @rounds), median_ratio(\@rounds, 0, 1);
+		printf "router, %s, on a standby: %d queries/s, %.2f times PgBouncer; both with TLS to the primary (%.2f times PgBouncer without TLS)\n",
+		  $what, $queries * median(map { $_->[2] } @rounds), median_ratio(\@rounds, 2, 3), median_ratio(\@rounds, 2, 1);
 	}
 	$_->{run}->kill_kill for @bouncers;
 	return pass('pgbench ran through the router and through PgBouncer');
@@ -150,6 +188,6 @@ sub switchovers
 	return print_pauses('switchovers', @pauses);
 }
 
-my %part = (speed => \&speed, memory => \&memory, kills => \&kills, switchovers => \&switchovers);
-($part{$_} or die "unrecognized part \"$_\"")->() for split(' ', $ENV{QUANTADB_BENCH_PARTS} || 'speed memory kills switchovers');
+my %part = (logins => \&logins, speed => \&speed, memory => \&memory, kills => \&kills, switchovers => \&switchovers);
+($part{$_} or die "unrecognized part \"$_\"")->() for split(' ', $ENV{QUANTADB_BENCH_PARTS} || 'logins speed memory kills switchovers');
 done_testing();

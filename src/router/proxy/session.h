@@ -64,6 +64,10 @@ typedef struct QdbLink
 	uint64		requests_done;	/* number of completed requests */
 	uint64		position;
 	bool		version2;		/* the backend supports version 2 notes */
+	bool		uses_pass;		/* instead of certificates; see link_auth.c */
+	uint64		server_serial;
+	uint64		own_keys;
+	uint8		nonce[16];
 	uint8		cancel_key[8];	/* the backend's PID and secret key */
 } QdbLink;
 
@@ -108,7 +112,8 @@ typedef struct QdbSession
 	bool		half_closed;	/* the client sent EOF during a request; see
 								 * relay.c */
 	bool		asked;			/* a server has started authenticating it */
-	uint8		cancel_key[8];	/* as the client knows it */
+	uint8		cancel_key[36]; /* as the client knows it */
+	uint8		cancel_key_length;
 
 	/* State for the next backend. */
 	QdbTicket	ticket;
