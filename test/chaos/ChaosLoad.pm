@@ -72,6 +72,14 @@ sub connect_client
 	query($client, $_) for @{ $client->{session} || [] };
 }
 
+# Keeps the transaction open, so that a fault is likely to interrupt it.
+sub linger
+{
+	my ($client) = @_;
+	sleep $client->{linger} if $client->{linger};
+	return;
+}
+
 # ---- history ----
 
 sub record
@@ -182,6 +190,8 @@ sub step_lists
 	for my $i (0 .. int(rand(4)))
 	{
 		my $k = list_base() + int(rand(KEYS));
+		# Slow clients compete only with each other.  Against the fast ones they would rarely commit.
+		$k = -$k if $client->{linger};
 		push @plan, rand() < 0.5 ? [ 'r', $k ] : [ 'a', $k, $client->{id} * 1_000_000 + $client->{sequence} * 10 + $i ];
 	}
 	my $level = $client->{isolation} || 'SERIALIZABLE';
@@ -200,6 +210,7 @@ sub step_lists
 					query($client, "INSERT INTO lists VALUES ($op->[1], ',$op->[2]')
 						ON CONFLICT (k) DO UPDATE SET v = lists.v || excluded.v");
 				}
+				linger($client);
 			}
 			return join(';', @done);
 		}, join(';', map { join(' ', @$_) } @plan));
@@ -255,7 +266,11 @@ sub step_sequence
 	my ($client) = @_;
 	my $name = "$client->{id}/" . ($client->{sequence} + 1);
 	transaction($client, 'BEGIN',
-		sub { return query($client, "INSERT INTO drawn VALUES (nextval('s'), '$name') RETURNING x")->[0][0] }, $name);
+		sub {
+			my $x = query($client, "INSERT INTO drawn VALUES (nextval('s'), '$name') RETURNING x")->[0][0];
+			linger($client);
+			return $x;
+		}, $name);
 }
 
 sub setup_two_phase { return 'CREATE TABLE prepared (x bigint PRIMARY KEY)' }
@@ -315,7 +330,7 @@ sub step_two_phase
 # ---- processes ----
 
 # Starts one client; %client: id, kind, conninfo, node (of readers), session
-# (statements after connecting), isolation.
+# (statements after connecting), isolation, linger (seconds to wait after a statement).
 sub start
 {
 	my ($dir, %client) = @_;

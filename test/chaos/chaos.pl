@@ -19,6 +19,7 @@ use ChaosSteps;
 use ChaosTrace;
 use Cwd qw(abs_path);
 use File::Basename qw(dirname);
+use List::Util qw(max sum0);
 use POSIX qw(WNOHANG);
 use QuantaCluster;
 use QuantaWitness;
@@ -74,7 +75,7 @@ $c->wait_complete;
 $c->{net} = $net;
 $c->{chaos} = $here;
 ChaosDisk::begin($c) if $shim;
-my (@clients, @stopped_by);
+my (@clients, @stopped_by, %replays);
 prepare_load();
 my @events = run_faults();
 finish();
@@ -103,6 +104,14 @@ sub prepare_load
 		push @clients, ChaosLoad::start($c->{dir}, id => $id++, kind => $w->[0], conninfo => $routed ? $routers : $everybody,
 			seed => $option{seed}, isolation => $option{isolation}, pause => $option{pause},
 			session => \@session);
+	}
+	# These are nearly always in a transaction, which their router replays when the primary is lost.
+	for my $i ($c->all)
+	{
+		my %routed = (conninfo => uri_less($c->conninfo_routed($i) . ' connect_timeout=2'), seed => $option{seed});
+		push @clients, ChaosLoad::start($c->{dir}, %routed, id => $id++, kind => 'sequence', linger => 0.2);
+		push @clients, ChaosLoad::start($c->{dir}, %routed, id => $id++, kind => 'lists', linger => 0.03,
+			isolation => $option{isolation}, session => ["SET deadlock_timeout = '50ms'"]);
 	}
 	for my $i ($c->data_nodes)
 	{
@@ -141,6 +150,30 @@ sub takes_writes
 	return $p && $c->write_ok($p);
 }
 
+# A router's counters end with it, so they are read after every fault.  The sum is a lower bound.
+sub count_replays
+{
+	for my $i ($c->data_nodes)
+	{
+		my ($code, $row) = $c->ask($i, 'SELECT pid, replayed, replay_failed FROM quantadb_router', timeout => 10, connect => 3);
+		next if $code != 0 || $row eq '';
+		my ($pid, %now);
+		($pid, @now{qw(replayed failed)}) = split(/\|/, $row);
+		$replays{$_}{"$i $pid"} = max($now{$_}, $replays{$_}{"$i $pid"} // 0) for keys %now;
+	}
+	return;
+}
+
+# Each router that outlives a killed primary almost certainly has a transaction that it can replay.
+sub check_replays
+{
+	my ($replayed, $failed) = map { sum0(values %{ $replays{$_} }) } qw(replayed failed);
+	my $chances = (grep { $_->{kills_primary} } @events) * (scalar(() = $c->data_nodes) - 1);
+	note("$replayed transactions were replayed, $failed replays failed");
+	cmp_ok($replayed, '>', 0, 'the history includes replayed transactions') if $chances >= 4;
+	return;
+}
+
 sub run_faults
 {
 	my @done;
@@ -163,13 +196,15 @@ sub run_faults
 		push @stopped_by, $words if $must_write && !eval { $c->wait_for(\&takes_writes, $must_write, 'writes go on') };
 		eval { $heal->(); 1 } or note("healing: $@");
 		my $ok = eval { $c->wait_for(\&settled, 120, 'the cluster settles'); 1 };
-		push @done, { at => $at, words => $words, settled => $ok ? time - $at : undef };
+		push @done, { at => $at, words => $words, settled => $ok ? time - $at : undef,
+			kills_primary => "$function @args" =~ /^kill_(?:all|postmaster) primary$/ ? 1 : 0 };
 		if (!$ok)
 		{
 			diag("after $words: $@");
 			last;
 		}
 		sleep(0.5 + rand());
+		count_replays();
 	}
 	return @done;
 }
@@ -219,6 +254,7 @@ sub finish
 			$name, scalar(@events), scalar(@operations), map({ $count{$_} || 0 } qw(ok fail unknown)),
 			@ms ? ($ms[ @ms / 2 ], $ms[ $#ms * 0.99 ]) : (0, 0)));
 	cmp_ok($count{ok} || 0, '>', 100, 'operations were acknowledged');
+	check_replays();
 
 	my %anomalies = (
 		'unique inserts' => [ ChaosCheck::check_set('insert', [ split(/\n/, $c->sql($p, 'SELECT x FROM uniq')) ],
