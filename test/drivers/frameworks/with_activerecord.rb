@@ -1,0 +1,69 @@
+# Places orders with ActiveRecord, and never retries. QuantaFrameworks.pm describes the arguments and the output.
+require 'active_record'
+require 'fileutils'
+
+NAME, CONTROL = ARGV
+ActiveRecord::Base.establish_connection(adapter: 'postgresql', database: ENV.fetch('PGDATABASE'))
+
+class Account < ActiveRecord::Base
+  has_many :orders
+end
+
+class Order < ActiveRecord::Base
+  self.record_timestamps = false # created_at comes from the server
+  has_many :items
+end
+
+class Item < ActiveRecord::Base
+end
+
+def think
+  sleep(rand * 0.02)
+end
+
+# Keeps the transaction open for as long as the file "hold" exists.
+def hold_if_asked
+  FileUtils.touch("#{CONTROL}/#{NAME}.held") if File.exist?("#{CONTROL}/hold")
+  sleep 0.02 while File.exist?("#{CONTROL}/hold")
+end
+
+def try_to_add_item(order, quantity)
+  Item.transaction(requires_new: true) { Item.create!(order_id: order.id, quantity: quantity).tap { hold_if_asked } }
+rescue ActiveRecord::StatementInvalid => e
+  raise unless quantity.zero? && e.cause.is_a?(PG::CheckViolation)
+end
+
+def place_order(label)
+  Account.transaction do
+    account = Account.lock.find_by!(name: NAME)
+    items = [1, 2].map { |quantity| Item.new(quantity: quantity) }
+    order = account.orders.create!(label: label, number: account.placed + 1, items: items).reload
+    think
+    items += [0, 3].filter_map { |quantity| try_to_add_item(order, quantity) }
+    account.update!(placed: order.number)
+    think
+    [order.id, order.number, order.token, order.created_at.utc.strftime('%FT%T.%6N'), *items.map(&:id).sort].join(' ')
+  end
+end
+
+# ActiveRecord wraps the driver's error, and can meet further errors while it rolls back.
+def first_sqlstate(error)
+  return if error.nil?
+
+  first_sqlstate(error.cause) || (error.result&.error_field(PG::PG_DIAG_SQLSTATE) if error.is_a?(PG::Error))
+end
+
+$stdout.sync = true
+1.step do |attempt|
+  break if File.exist?("#{CONTROL}/stop")
+
+  label = "#{NAME}/#{attempt}"
+  began = Time.now.to_f
+  result = begin
+    ['ok', place_order(label)]
+  rescue ActiveRecord::ActiveRecordError => e
+    [first_sqlstate(e) || 'none', e.message.split.join(' ')]
+  end
+  puts [label, began, Time.now.to_f, *result].join("\t")
+  think
+end
