@@ -5,7 +5,7 @@
 # and a control directory.  In each transaction it locks and updates its own account, inserts an order and
 # its items, reads the generated values, and uses two savepoints, one of which it rolls back after an error.
 #
-# A worker prints a line for each transaction: label, start, end, "ok" or a SQLSTATE, and the values that
+# A worker prints a line for each transaction: label, start, end, "ok" or the SQLSTATEs, and the values that
 # it saw or the error message.  It exits when the file "stop" exists in the control directory.  While "hold"
 # exists, it waits within the second savepoint, and announces that by creating NAME.held.
 package QuantaFrameworks;

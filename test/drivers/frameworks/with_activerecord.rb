@@ -47,10 +47,10 @@ def place_order(label)
 end
 
 # ActiveRecord wraps the driver's error, and can meet further errors while it rolls back.
-def first_sqlstate(error)
-  return if error.nil?
-
-  first_sqlstate(error.cause) || (error.result&.error_field(PG::PG_DIAG_SQLSTATE) if error.is_a?(PG::Error))
+def sqlstates(error)
+  causes = Enumerator.produce(error, &:cause).take_while(&:itself)
+  found = causes.grep(PG::Error).filter_map { |cause| cause.result&.error_field(PG::PG_DIAG_SQLSTATE) }
+  found.empty? ? 'none' : found.uniq.sort.join('+')
 end
 
 $stdout.sync = true
@@ -62,7 +62,7 @@ $stdout.sync = true
   result = begin
     ['ok', place_order(label)]
   rescue ActiveRecord::ActiveRecordError => e
-    [first_sqlstate(e) || 'none', e.message.split.join(' ')]
+    [sqlstates(e), e.message.split.join(' ')]
   end
   puts [label, began, Time.now.to_f, *result].join("\t")
   think

@@ -29,13 +29,13 @@ def describe(order_id: int, number: int, token: UUID, created_at: datetime, item
     return " ".join(map(str, [order_id, number, token, created, *sorted(item_ids)]))
 
 
-def first_sqlstate(error: Optional[BaseException]) -> str:
+def sqlstates(error: Optional[BaseException]) -> str:
     """A framework wraps the driver's error, and can meet further errors while it rolls back."""
-    sqlstate = "none"
+    found = set()
     while error is not None:
-        sqlstate = getattr(error, "pgcode", None) or getattr(error, "sqlstate", None) or sqlstate
+        found.add(getattr(error, "pgcode", None) or getattr(error, "sqlstate", None))
         error = error.__cause__ or error.__context__
-    return sqlstate
+    return "+".join(sorted(filter(None, found))) or "none"
 
 
 def run(place_order: Callable[[str], str], database_error: type[Exception]) -> None:
@@ -47,6 +47,6 @@ def run(place_order: Callable[[str], str], database_error: type[Exception]) -> N
         try:
             outcome, detail = "ok", place_order(label)
         except database_error as error:
-            outcome, detail = first_sqlstate(error), " ".join(str(error).split())
+            outcome, detail = sqlstates(error), " ".join(str(error).split())
         print(label, began, time.time(), outcome, detail, sep="\t", flush=True)
         think()

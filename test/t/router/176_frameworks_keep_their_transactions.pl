@@ -9,16 +9,19 @@ plan skip_all => 'Django, SQLAlchemy or ActiveRecord is not installed' unless Qu
 
 sub listed { return join("\n", map { "$_->{label}: $_->{outcome} $_->{detail}" } @_) }
 
+# Django discards an error of ROLLBACK TO SAVEPOINT, and refuses the next query itself.
+sub is_rollback { my ($error) = @_; return $error->{outcome} =~ /40001/ || $error->{detail} =~ /end of the 'atomic' block/ }
+
 my $c = QuantaFrameworks::new_cluster();
 my $load = QuantaFrameworks->start($c, workers => 2, replay => 'on');
 $load->kill_in_transactions;
 is(listed($load->errors), '', 'no worker sees an error when its open transaction loses the primary');
 is($load->counted('replayed'), 6, 'each transaction was replayed');
 
-# A stall can keep a sequence value from reaching a quorum in time, so a replay may fail here.
+# A kill in the middle of a response, or a stall that keeps a sequence value from a quorum, prevents a replay.
 $load->kill_at_random for 1 .. 2;
 $load->stop;
-is(listed(grep { $_->{outcome} ne '40001' } $load->errors), '', 'a kill at any moment causes at most a serialization failure');
+is(listed(grep { !is_rollback($_) } $load->errors), '', 'a kill at any moment causes at most a serialization failure');
 is(join("\n", $load->anomalies), '', 'each acknowledged order is stored once, with the values that its worker saw, and no other');
 
 $load = QuantaFrameworks->start($c, workers => 1, replay => 'off');
