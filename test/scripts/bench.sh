@@ -20,7 +20,7 @@ as_root "${MAKE:-make}" -s install ${PG_CONFIG:+PG_CONFIG="$PG_CONFIG"} >/dev/nu
 work=$(mktemp -d "${TMPDIR:-/tmp}/quantadb-bench-XXXXXX")
 trap 'as_root rm -rf "$work"' EXIT
 chmod 755 "$work"
-cp -r test/lib test/bench test/chaos "$work/"
+cp -r test/lib test/bench test/chaos test/drivers "$work/"
 as_root chown -R postgres: "$work"
 clean_env=(env HOME="$work" TMPDIR="$work" LC_ALL=C PG_BINDIR="${PG_BINDIR:-$("$(scripts/pg_config.sh)" --bindir)}")
 for script in test/bench/*.pl; do

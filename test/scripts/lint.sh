@@ -2,7 +2,7 @@
 #
 # lint.sh
 #	Runs the linters on new files: cppcheck for C, shellcheck for shell, perlcritic for Perl,
-#	pyflakes for Python, and the compiler's warnings for Java.
+#	pyflakes for Python, and the compiler's warnings for Java and Ruby.
 #
 #	ONLY='src/wal/stream.c'	these files, whether they are exempt or not
 #
@@ -36,6 +36,7 @@ mapfile -t c < <(chosen -name '*.c')
 mapfile -t shell < <(chosen \( -name '*.sh' -o -path '.ci/*' \))
 mapfile -t perl < <(chosen \( -name '*.pl' -o -name '*.pm' -o -name '*.t' \))
 mapfile -t python < <(chosen -name '*.py')
+mapfile -t ruby < <(chosen -name '*.rb')
 mapfile -t java < <(chosen -name '*.java')
 
 # Define the server's macros here, because parsing its headers would take too long.  cppcheck does not
@@ -52,6 +53,8 @@ macros=(-DPG_VERSION_NUM=150018 '-DUINT64_FORMAT="%lu"' '-DINT64_FORMAT="%ld"'
 [ ${#perl[@]} = 0 ] || result "perlcritic of ${#perl[@]} files" \
 	"$(perlcritic --gentle --quiet --verbose '%f:%l: %m\n' "${perl[@]}" 2>&1)"
 [ ${#python[@]} = 0 ] || result "pyflakes of ${#python[@]} files" "$(pyflakes3 "${python[@]}" 2>&1)"
+[ ${#ruby[@]} = 0 ] || result "ruby -wc of ${#ruby[@]} files" \
+	"$(for file in "${ruby[@]}"; do ruby -wc "$file" 2>&1 >/dev/null; done)"
 [ ${#java[@]} = 0 ] || result "javac of ${#java[@]} files" \
 	"$(said=$(java -m jdk.compiler/com.sun.tools.javac.Main -Xlint:all,-path,-classfile -Werror -cp /usr/share/java/postgresql.jar \
 		-d build/java "${java[@]}" 2>&1) || echo "$said")"
