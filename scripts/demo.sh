@@ -31,6 +31,16 @@ as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
 
 # ---- as the user who called ----
 
+# A router that has sessions outlives its server.  Its process title names the data directory.
+stop_routers() {	# directory of the demo
+	local process
+	for process in /proc/[0-9]*; do
+		case $(tr -d '\0' 2>/dev/null <"$process/cmdline") in
+		"postgres: "*"quantadb router $1/"*) kill "${process#/proc/}" 2>/dev/null || true ;;
+		esac
+	done
+}
+
 stop_demo() {	# folder of the checkout
 	local link=$1/demo dir data
 	[ -e "$link" ] || [ -L "$link" ] || { say "No demo cluster found."; return 0; }
@@ -39,6 +49,7 @@ stop_demo() {	# folder of the checkout
 		[ -f "$data/postmaster.pid" ] || continue
 		as_owner "$dir/bin/pg_ctl" -D "$data" -m immediate -w -s stop 2>/dev/null || true
 	done
+	stop_routers "$dir"
 	[ -L "$link" ] && rm -rf "$dir"
 	rm -rf "$link"
 	say "Demo cluster stopped and removed."

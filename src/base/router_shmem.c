@@ -18,6 +18,7 @@ typedef struct RouterShmem
 	pg_atomic_uint64 epoch;		/* the epoch that position belongs to */
 	pg_atomic_uint64 position;
 	pg_atomic_uint32 change_count;	/* odd while state is being written */
+	pg_atomic_uint32 grace_ended;
 	QdbRouterState state;
 } RouterShmem;
 
@@ -38,6 +39,7 @@ qdb_make_router_shmem(void)
 	pg_atomic_init_u64(&shmem->epoch, 0);
 	pg_atomic_init_u64(&shmem->position, 0);
 	pg_atomic_init_u32(&shmem->change_count, 1);
+	pg_atomic_init_u32(&shmem->grace_ended, 0);
 }
 
 void
@@ -53,10 +55,22 @@ bool
 qdb_read_router_state(QdbRouterState *state)
 {
 	eventfd_t	wakeups;
-	uint32		change_count;
 
 	(void) eventfd_read(wakeup_fd, &wakeups);
-	change_count = pg_atomic_read_u32(&shmem->change_count);
+	return qdb_copy_router_state(state);
+}
+
+uint32
+qdb_router_state_version(void)
+{
+	return pg_atomic_read_u32(&shmem->change_count);
+}
+
+bool
+qdb_copy_router_state(QdbRouterState *state)
+{
+	uint32		change_count = qdb_router_state_version();
+
 	pg_read_barrier();
 	*state = shmem->state;
 	pg_read_barrier();
@@ -111,4 +125,16 @@ pg_atomic_uint64 *
 qdb_router_count(QdbRouterCount count)
 {
 	return &shmem->counts[count];
+}
+
+void
+qdb_end_shutdown_grace(void)
+{
+	pg_atomic_write_u32(&shmem->grace_ended, 1);
+}
+
+bool
+qdb_shutdown_grace_ended(void)
+{
+	return pg_atomic_read_u32(&shmem->grace_ended) != 0;
 }

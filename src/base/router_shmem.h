@@ -55,6 +55,7 @@ typedef enum QdbRouterCount
 	QDB_ROUTER_NCOUNTS
 } QdbRouterCount;
 
+
 extern void qdb_make_router_shmem(void);
 
 /* For the coordinator.  The primary of the given epoch has written WAL at least up to position. */
@@ -68,6 +69,14 @@ extern void qdb_post_position(uint64 epoch, uint64 position);
 extern int	qdb_router_shmem_fd(void);
 extern bool qdb_read_router_state(QdbRouterState *state);
 extern uint64 qdb_posted_position(uint64 epoch);
+
+/* For other processes.  The version changes with the state.  Returns false if the copy is not consistent. */
+extern uint32 qdb_router_state_version(void);
+extern bool qdb_copy_router_state(QdbRouterState *state);
+
+/* During a shutdown, routed sessions stay until the coordinator has drained them. */
+extern void qdb_end_shutdown_grace(void);
+extern bool qdb_shutdown_grace_ended(void);
 
 /* The router holds a claim until it exits.  Returns false if another router holds it. */
 extern bool qdb_claim_router_shmem(void);

@@ -22,6 +22,8 @@ extern int	qdb_http_port;
 extern const char *qdb_host_addresses;	/* on a witness, the host server's
 										 * listen_addresses */
 extern int	qdb_router_port;	/* 0: no router */
+extern int	qdb_router_replica_port;	/* 0 if there is none */
+extern int	qdb_router_linger_ms;
 extern int	qdb_router_max_connections;
 extern int	qdb_router_timeout_ms;
 extern bool qdb_router_resend;	/* per session */

@@ -100,7 +100,7 @@ qdb_router_state_tick(void)
 	bool		moved;
 
 	/* Without certificates, a backend could not authenticate a router. */
-	if (qdb_router_port == 0 || qdb_development_plaintext)
+	if (qdb_development_plaintext)
 		return;
 	published.incarnation = qdb_co.self.incarnation;
 	published.boot = qdb_co.self.boot;
@@ -120,6 +120,8 @@ qdb_router_state_tick(void)
 	if (self == 0)
 		return;
 	post_position();
-	if (refresh && qdb_router_pid() == 0)
+
+	/* A node without a router still serves the state to other nodes' routers. */
+	if (refresh && qdb_router_port != 0 && qdb_router_pid() == 0)
 		start_router();
 }

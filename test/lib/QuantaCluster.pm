@@ -485,13 +485,23 @@ sub wal_folder
 	return -d "$data/quantadb_witness" ? "$data/quantadb_witness/pg_replslot/pg_wal" : "$data/pg_wal";
 }
 
+# The routers of node $i, including those of its earlier postmasters.  Their title names the data directory.
+sub routers
+{
+	my ($self, $i) = @_;
+	my $data = $self->node($i)->{data};
+	return grep { slurp("/proc/$_/cmdline") =~ m{^postgres: .*quantadb router \Q$data\E(?![^/\s\0])} }
+	  map { m{(\d+)} } glob '/proc/[0-9]*';
+}
+
 # kill -9 of the postmaster and everything it started, at one moment.
 sub kill_all
 {
 	my ($self, $i) = @_;
 	my $no_stall = QuantaStall::exclude($self);
 	my $pid = $self->postmaster($i) or return;
-	my @children = halt($pid);
+	my @routers = $self->routers($i);
+	my @children = (halt($pid), @routers);
 	kill 'KILL', $pid, @children;
 	my $at = time;				# later, or writes that still came through would count
 	$self->wait_for(sub { !grep { alive($_) } $pid, @children }, 10, "n$i is dead");
@@ -816,6 +826,7 @@ sub teardown
 	}
 	for my $i (@nodes)
 	{
+		kill 'KILL', $self->routers($i);
 		for (1 .. 100)
 		{
 			last unless $self->postmaster($i);

@@ -35,6 +35,7 @@
 #include "storage/ipc.h"
 
 #include "base/configs.h"
+#include "base/router_shmem.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
 
@@ -395,6 +396,17 @@ short_turn(void)
 	pg_usleep(1000);
 }
 
+/* Routed backends postpone their exit until this is done (router/backend/grace.c). */
+static void
+drain_for_shutdown(void)
+{
+	int64		deadline = qdb_now_us() + qdb_switchover_grace_ms * INT64CONST(1000);
+
+	while (!qdb_shutdown_grace_ended() && !qdb_effects.drain_routed(true) && qdb_now_us() < deadline)
+		short_turn();
+	qdb_end_shutdown_grace();
+}
+
 /* All backends end by themselves; what they insert until then is flushed. */
 static bool
 freeze_for_shutdown(void)
@@ -554,6 +566,7 @@ qdb_shut_down(void)
 		qdb_close_raft();
 		proc_exit(1);
 	}
+	drain_for_shutdown();
 	grant = qdb_current_grant(qdb_co.state);
 	held = grant != NULL && qdb_grant_is_ours(grant) && qdb_shared->seat.epoch == grant->epoch;
 	/* Who is its own majority may write what it likes. */

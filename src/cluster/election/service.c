@@ -21,6 +21,7 @@
 #include "access/xlogrecovery.h"
 #include "miscadmin.h"
 
+#include "base/router_shmem.h"
 #include "cluster/election/election.h"
 #include "core/health.h"
 
@@ -95,6 +96,7 @@ hasten_shutdown(void)
 		(qdb_effects.drain_routed(true) || qdb_co.now_us - since_us > qdb_switchover_grace_ms * INT64CONST(1000)))
 	{
 		ereport(LOG, (errmsg("[cluster] converting smart shutdown to fast shutdown, because this server is a cluster member")));
+		qdb_end_shutdown_grace();
 		signaled = kill(PostmasterPid, SIGINT) == 0;
 	}
 	return true;

@@ -21,6 +21,7 @@
 
 #include "base/status.h"
 #include "net/pass.h"
+#include "router/backend/outlive.h"
 
 /* The label of a pass.  Only the postmaster's own children read it, so its layout may change freely. */
 typedef struct Label
@@ -206,6 +207,8 @@ qdb_shake_hands(Port *port)
 	if (port->ssl == NULL || !SSL_has_pending(port->ssl))
 		await_input(port);
 	port->ssl_in_use = port->ssl != NULL;
+	if (router_certificate.cert != NULL)
+		qdb_serve_feed_if_requested(&router_certificate);
 }
 
 /* The certificate was verified for this name when the pass was issued, but its key may have been replaced since. */

@@ -32,6 +32,7 @@
 #include "base/status.h"
 #include "net/channel.h"
 #include "net/client_ca.h"
+#include "router/backend/outlive.h"
 
 #define OPENING_US		INT64CONST(200000)
 
@@ -331,6 +332,7 @@ qdb_finish_login(Port *port)
 		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
 						errmsg("ident authentication is not supported through the router"),
 						errhint("%s", qdb_primary_hint())));
+	qdb_install_shutdown_grace();
 	if (qdb_route_hello->resumes)
 		check_ticket(port, &qdb_route_hello->ticket);
 	else

@@ -201,6 +201,12 @@ qdb_put_state_in_receipt(StringInfo answer)
 void
 qdb_report_session_state(bool idle)
 {
+	/*
+	 * A catalog scan below can prune a page, which advances
+	 * XactLastCommitEnd.
+	 */
+	XLogRecPtr	commit_end = XactLastCommitEnd;
+
 	if (idle)
 	{
 		may_have_changed = false;
@@ -217,11 +223,11 @@ qdb_report_session_state(bool idle)
 	unsent = false;
 	qdb_report_pins();
 	qdb_report_seen();
-	if (qdb_request_has_receipt() && sent_commit != XactLastCommitEnd)
+	if (qdb_request_has_receipt() && sent_commit != commit_end)
 	{
-		QdbNote		note = {.kind = QDB_NOTE_COMMITTED,.committed = {GetWALInsertionTimeLine(), XactLastCommitEnd}};
+		QdbNote		note = {.kind = QDB_NOTE_COMMITTED,.committed = {GetWALInsertionTimeLine(), commit_end}};
 
-		sent_commit = XactLastCommitEnd;
+		sent_commit = commit_end;
 		qdb_put_note(NULL, &note);
 	}
 }

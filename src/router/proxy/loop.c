@@ -1,40 +1,26 @@
 /*-------------------------------------------------------------------------
  *
  * loop.c
- *		The router process and its event loop.
+ *		The router's event loop and timeouts.
  *
- * A primary becomes a standby through a crash restart, which terminates every child of the postmaster.
- * That node's clients must stay connected, so the router is a grandchild: a background worker forks it
- * and exits.  The router detaches from PostgreSQL's shared memory, and exits with the postmaster.  A
- * crash of the router does not affect the database; the coordinator starts a new one.
+ * When its postmaster exits, the router closes its ports but keeps its sessions.  It then gets the
+ * cluster state from other members (follow.c), or from the router of the restarted server
+ * (succession.c).  It exits with its last session.  If the server stays down for quantadb.router_linger,
+ * the router ends each session between two transactions.
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/session.h"
+#include "router/proxy/process.h"
 
 #include <signal.h>
 #include <sys/epoll.h>
-#include <sys/resource.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
-#include "miscadmin.h"
-#include "postmaster/bgworker.h"
-#include "postmaster/fork_process.h"
 #include "postmaster/postmaster.h"
-#include "storage/dsm.h"
-#include "storage/ipc.h"
-#include "storage/pg_shmem.h"
-#include "storage/proc.h"
 #include "utils/guc.h"
-#include "utils/memutils.h"
 #include "utils/timestamp.h"
-#include "utils/wait_event.h"
 
-#include "net/listener.h"
+#include "net/tls.h"
 
-#define MAX_LISTENERS		16
-#define MAX_PENDING_LOGINS	1024	/* connections that have not logged in */
 #define LOGIN_INPUT_BYTES	(64 * 1024)
 #define IDLE_MOVES			2	/* concurrent moves of idle sessions */
 #define TICK_US				INT64CONST(100000)
@@ -43,14 +29,22 @@
 #define LOGIN_HOLD_US		INT64CONST(3000000)
 #define CLOSING_US			INT64CONST(10000000)
 
-static QdbSocket listeners[MAX_LISTENERS];
-static int	nlisteners = 0;
 static QdbSocket state_wakeup;
 static QdbSocket postmaster;
 static volatile sig_atomic_t stopping = false;
 static int64 next_tick_us = 0;
 static int64 primary_seen_us;
 static int64 epoch_seen_us;
+static bool detached = false;	/* the postmaster has exited */
+static int64 server_seen_us;	/* when this member last had a running server */
+static bool retiring = false;	/* quantadb.router_linger has passed since */
+
+static void
+end_for_shutdown(QdbSession *session)
+{
+	qdb_refuse_session(session, "57P01", "terminating connection because the router is shutting down", NULL,
+					   "Reconnect through the router of another node.");
+}
 
 static bool
 waits_for_server(const QdbSession *session)
@@ -67,14 +61,6 @@ may_try_link(const QdbSession *session)
 	return session->link.stage == QDB_LINK_NONE && qdb_router_now_us >= session->link.deadline_us;
 }
 
-static void
-drop_client(QdbSession *session)
-{
-	qdb_end_session(session);
-	qdb_socket_close(&session->client);
-	session->stage = QDB_CLIENT_CLOSED;
-}
-
 /* A half-closed session ends when its backend does, or when a write to the client fails. */
 static bool
 has_hung_up(const QdbSession *session)
@@ -85,8 +71,8 @@ has_hung_up(const QdbSession *session)
 }
 
 /* Makes as much progress on a session as is possible without blocking. */
-static void
-advance(QdbSession *session)
+void
+qdb_advance_session(QdbSession *session)
 {
 	QdbSocket  *client = &session->client;
 	QdbSocket  *server = &session->link.socket;
@@ -94,6 +80,8 @@ advance(QdbSession *session)
 	if (session->link.stage != QDB_LINK_NONE && session->link.stage != QDB_LINK_UP)
 		qdb_drive_link(session);
 	qdb_relay_answers(session);
+	if (retiring && session->stage == QDB_CLIENT_SERVED && session->status == 'I' && !session->request.open)
+		end_for_shutdown(session);
 	qdb_relay_requests(session);
 	if (!waits_for_server(session))
 		session->held_us = 0;
@@ -110,7 +98,7 @@ advance(QdbSession *session)
 	if (has_hung_up(session))
 		qdb_end_session(session);
 	if (session->stage == QDB_CLIENT_CLOSING && client->out.length == 0)
-		drop_client(session);
+		qdb_drop_client(session);
 
 	/*
 	 * Apply backpressure: stop reading from a socket whose data cannot be
@@ -133,130 +121,106 @@ serve(QdbSocket *socket, uint32 events)
 	else if ((socket->events & EPOLLIN) != 0 && (events != EPOLLOUT || socket->wants_write) &&
 			 (socket == &session->client || session->link.stage != QDB_LINK_HANDSHAKE))
 		qdb_socket_read(socket);
-	advance(session);
+	qdb_advance_session(session);
 }
 
-/*
- * At the limit, drops the oldest unauthenticated connection.  One from the same address is preferred,
- * so that a flood displaces its own connections.
- */
-static void
-limit_pending_logins(const struct sockaddr_storage *address)
+void
+qdb_stop_router(void)
 {
-	QdbSession *oldest = NULL;
-	QdbSession *oldest_same = NULL;
-	dlist_iter	iter;
-	int			n = 0;
+	stopping = true;
+}
 
-	dlist_reverse_foreach(iter, &qdb_sessions)
+/* Orders the states of one epoch. */
+static int
+epoch_progress(const QdbState *state)
+{
+	const QdbGrant *grant = qdb_current_grant(state);
+
+	return grant == NULL ? 0 : state->seat_released ? 3 : grant->opened ? 2 : 1;
+}
+
+/* A coordinator replays old states after a restart, and another member may lag. */
+static bool
+is_older(const QdbState *fresh, const QdbState *known)
+{
+	if (fresh->journal_next < known->journal_next || fresh->epoch < known->epoch)
+		return true;
+	return fresh->journal_next == known->journal_next && fresh->epoch == known->epoch && epoch_progress(fresh) < epoch_progress(known);
+}
+
+bool
+qdb_adopt_state(const QdbRouterState *fresh)
+{
+	dlist_iter	iter;
+
+	if (is_older(&fresh->state, &qdb_router_state.state))
+		return false;
+	dlist_foreach(iter, &qdb_sessions)
 	{
 		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
 
-		if (session->stage >= QDB_CLIENT_SERVED)
-			continue;
-		n++;
-		oldest = session;
-		if (qdb_same_client(&session->address, address))
-			oldest_same = session;
+		if (session->link.stage == QDB_LINK_NONE && fresh->state.epoch != session->link.epoch)
+			session->link.deadline_us = session->tries = 0;
 	}
-	if (n >= MAX_PENDING_LOGINS)
-		drop_client(oldest_same != NULL ? oldest_same : oldest);
-}
-
-static void
-accept_client(QdbSocket *listener)
-{
-	struct sockaddr_storage address;
-	socklen_t	length = sizeof(address);
-	int			fd = accept4(listener->fd, (struct sockaddr *) &address, &length, SOCK_NONBLOCK | SOCK_CLOEXEC);
-	QdbSession *session;
-
-	if (fd < 0)
-	{
-		if (errno != EMFILE && errno != ENFILE)
-			return;
-		ereport(LOG, (errmsg("[router] could not accept new connection: %m")));
-		qdb_socket_watch(listener, false);	/* until open_listeners runs again */
-		return;
-	}
-	limit_pending_logins(&address);
-	session = palloc0(sizeof(QdbSession));
-	session->address = address;
-	session->stage_us = qdb_router_now_us;
-	session->link.socket.fd = -1;
-	qdb_socket_open(&session->client, fd, session);
-	qdb_socket_watch(&session->client, true);
-	dlist_push_tail(&qdb_sessions, &session->node);
-	qdb_count_routed(QDB_ROUTER_ACCEPTED);
-}
-
-/*
- * Listens on the same addresses as PostgreSQL, so that the router exposes the server on no additional
- * network.
- */
-static void
-open_listeners(void)
-{
-	static int	fds[MAX_LISTENERS];
-	static bool complete = false;
-	static char logged[QDB_REASON_SIZE];
-	char		why[QDB_REASON_SIZE] = "";
-	int			had = nlisteners;
-
-	complete = complete || qdb_listen(qdb_host_addresses != NULL ? qdb_host_addresses : ListenAddresses,
-									  qdb_router_port, fds, &nlisteners, MAX_LISTENERS, why);
-	if (why[0] != '\0' && strcmp(why, logged) != 0)
-		ereport(LOG, (errmsg("[router] %s", why),
-					  errhint("Check quantadb.router_port and listen_addresses. The router retries every second.")));
-	strlcpy(logged, why, sizeof(logged));
-	if (had == 0 && nlisteners > 0)
-		ereport(LOG, (errmsg("[router] Listening on port %d", qdb_router_port)));
-	for (int i = 0; i < nlisteners; i++)
-	{
-		if (i >= had)
-			(void) listen(fds[i], MAX_PENDING_LOGINS);	/* pools connect in
-														 * bursts */
-		listeners[i].fd = fds[i];
-		qdb_socket_watch(&listeners[i], true);
-	}
-	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_LISTENS), nlisteners > 0);
+	if (fresh->state.epoch != qdb_router_state.state.epoch)
+		epoch_seen_us = qdb_router_now_us;
+	qdb_router_state = *fresh;
+	next_tick_us = 0;
+	return true;
 }
 
 static void
 refresh_state(void)
 {
 	static QdbRouterState fresh;
-	dlist_iter	iter;
+	uint32		key_generation = qdb_router_state.key_generation;
+	uint64		boot = qdb_router_state.boot;
 
 	if (!qdb_read_router_state(&fresh))
 		return;
 	if (fresh.self == 0 || (fresh.state.cluster_id[0] != '\0' && qdb_router_state.state.cluster_id[0] != '\0' &&
 							strcmp(fresh.state.cluster_id, qdb_router_state.state.cluster_id) != 0))
 		stopping = true;
-
-	/*
-	 * After a crash restart the coordinator replays old states; ignore those.
-	 */
-	if (fresh.state.journal_next < qdb_router_state.state.journal_next || fresh.state.epoch < qdb_router_state.state.epoch)
+	if (!qdb_adopt_state(&fresh))
 		return;
-	if (fresh.key_generation != qdb_router_state.key_generation || fresh.boot != qdb_router_state.boot)
+	if (fresh.key_generation != key_generation || fresh.boot != boot)
 		qdb_keys_changed();
 	if (fresh.reloaded > PgReloadTime)
 	{
 		ProcessConfigFile(PGC_SIGHUP);
 		qdb_load_client_tls();
 	}
-	dlist_foreach(iter, &qdb_sessions)
-	{
-		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
+	qdb_serve_predecessors(true);
+}
 
-		if (session->link.stage == QDB_LINK_NONE && fresh.state.epoch != session->link.epoch)
-			session->link.deadline_us = session->tries = 0;
-	}
-	if (fresh.state.epoch != qdb_router_state.state.epoch)
-		epoch_seen_us = qdb_router_now_us;
-	qdb_router_state = fresh;
+/* Called when the postmaster has exited. */
+static void
+detach(void)
+{
+	if (!dlist_is_empty(&qdb_sessions))
+		ereport(LOG, (errmsg("[router] server has exited, the router keeps its sessions and accepts no new ones")));
+	qdb_socket_watch(&state_wakeup, false);
+	qdb_socket_watch(&postmaster, false);
+	qdb_close_router_ports();
+	qdb_become_predecessor();
+	qdb_release_server_resources();
+	detached = true;
+	server_seen_us = qdb_router_now_us;
 	next_tick_us = 0;
+}
+
+/* An open transaction gets quantadb.router_timeout in addition to quantadb.router_linger. */
+static void
+linger(void)
+{
+	int64		overdue_us;
+
+	if (qdb_follow_successor())
+		server_seen_us = qdb_router_now_us;
+	overdue_us = qdb_router_now_us - server_seen_us - qdb_router_linger_ms * INT64CONST(1000);
+	retiring = overdue_us > 0;
+	if (overdue_us > qdb_router_timeout_ms * INT64CONST(1000))
+		stopping = true;
 }
 
 /* An isolated node rejects new clients early, so that they try the next host in their list. */
@@ -292,7 +256,7 @@ check_session(QdbSession *session)
 
 	if (session->stage == QDB_CLIENT_CLOSING ? age > CLOSING_US :
 		session->stage < QDB_CLIENT_SERVED && age > AuthenticationTimeout * USECS_PER_SEC)
-		drop_client(session);
+		qdb_drop_client(session);
 	else if (has_waited_enough(session))
 	{
 		qdb_give_up_waiting(session);
@@ -300,9 +264,9 @@ check_session(QdbSession *session)
 	}
 	else if (session->link.stage == QDB_LINK_UP && has_lost_server(session))
 		qdb_lose_link(session, QDB_LOSS_DEATH);
-	else if (session->link.stage == QDB_LINK_UP)
+	else if (session->link.stage == QDB_LINK_UP && !retiring)
 		return;
-	advance(session);
+	qdb_advance_session(session);
 }
 
 /*
@@ -324,7 +288,7 @@ move_idle_sessions(int limit)
 		if (limit-- <= 0)
 			return;
 		qdb_open_link(session);
-		advance(session);
+		qdb_advance_session(session);
 	}
 }
 
@@ -347,10 +311,13 @@ tick(void)
 	next_tick_us = qdb_router_now_us + (dlist_is_empty(&qdb_sessions) ? LISTEN_US : TICK_US);
 	if (reachable)
 		primary_seen_us = qdb_router_now_us;
-	if (qdb_router_now_us >= next_listen_us)
+	if (detached)
+		linger();
+	else if (qdb_router_now_us >= next_listen_us)
 	{
 		next_listen_us = qdb_router_now_us + LISTEN_US;
-		open_listeners();
+		qdb_open_router_ports();
+		qdb_serve_predecessors(false);
 	}
 	dlist_foreach_modify(iter, &qdb_sessions)
 	{
@@ -364,6 +331,8 @@ tick(void)
 		if (session->stage == QDB_CLIENT_CLOSED)
 			qdb_free_session(session);
 	}
+	if (detached && dlist_is_empty(&qdb_sessions))
+		stopping = true;
 	if (reachable)
 		move_idle_sessions(IDLE_MOVES - moving);
 	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_CLIENTS), clients);
@@ -371,11 +340,32 @@ tick(void)
 }
 
 static void
-run(void)
+dispatch(QdbSocket *socket, uint32 events)
+{
+	if (socket->owner != NULL)
+		serve(socket, events);
+	else if (socket == &state_wakeup && !detached)
+		refresh_state();
+	else if (socket == &postmaster)
+		detach();
+	else
+	{
+		qdb_router_port_event(socket);
+		qdb_follow_event(socket);
+		qdb_succession_event(socket);
+	}
+}
+
+void
+qdb_run_router(void)
 {
 	struct epoll_event events[128];
 	dlist_iter	iter;
 
+	state_wakeup.fd = qdb_router_shmem_fd();
+	postmaster.fd = postmaster_alive_fds[POSTMASTER_FD_WATCH];
+	qdb_socket_watch(&state_wakeup, true);
+	qdb_socket_watch(&postmaster, true);
 	primary_seen_us = qdb_router_now_us = qdb_now_us();
 	refresh_state();
 	while (!stopping)
@@ -384,110 +374,18 @@ run(void)
 
 		if (qdb_router_now_us >= next_tick_us)
 			tick();
+		if (stopping)
+			break;
 		n = epoll_wait(qdb_router_epoll, events, lengthof(events), (next_tick_us - qdb_router_now_us) / 1000 + 1);
 		qdb_router_now_us = qdb_now_us();
 		for (int i = 0; i < n; i++)
-		{
-			QdbSocket  *socket = events[i].data.ptr;
-
-			if (socket->owner != NULL)
-				serve(socket, events[i].events);
-			else if (socket == &state_wakeup)
-				refresh_state();
-			else if (socket == &postmaster)
-				stopping = true;
-			else
-				accept_client(socket);
-		}
+			dispatch(events[i].data.ptr, events[i].events);
 	}
 	dlist_foreach(iter, &qdb_sessions)
 	{
 		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
 
-		qdb_refuse_session(session, "57P01", "terminating connection because the router is shutting down", NULL,
-						   "Reconnect through the router of another node.");
+		end_for_shutdown(session);
 		qdb_socket_flush(&session->client);
 	}
-}
-
-static void
-ask_to_stop(int signal_number)
-{
-	stopping = true;
-}
-
-/* The worker's PGPROC and exit callbacks belong to the worker, and must not be used by the router. */
-static void
-detach_from_server(void)
-{
-	static Latch unused;
-	static const int ignored[] = {SIGHUP, SIGINT, SIGUSR1, SIGUSR2, SIGALRM, SIGPIPE};
-	struct rlimit files;
-
-	(void) setsid();
-	on_exit_reset();
-	pgstat_reset_wait_event_storage();
-	PG_exception_stack = NULL;
-	emit_log_hook = NULL;		/* another library's hook may use shared
-								 * memory */
-	MyProc = NULL;
-	MyLatch = &unused;
-	qdb_shared = NULL;
-	dsm_detach_all();
-	PGSharedMemoryDetach();
-	for (int i = 0; i < lengthof(ignored); i++)
-		signal(ignored[i], SIG_IGN);
-	signal(SIGTERM, ask_to_stop);
-	signal(SIGQUIT, ask_to_stop);
-	BackgroundWorkerUnblockSignals();
-	if (getrlimit(RLIMIT_NOFILE, &files) == 0)
-	{
-		files.rlim_cur = files.rlim_max;
-		(void) setrlimit(RLIMIT_NOFILE, &files);
-	}
-}
-
-/*
- * In a container, the postmaster or the host of a witness may be process 1.  It then adopts orphans,
- * and treats the abnormal exit of any child as a crash.  So the router keeps an intermediate parent,
- * which always exits with status 0.
- */
-static void
-shield_from_process_one(void)
-{
-	pid_t		pid = PostmasterPid == 1 || qdb_host_addresses != NULL ? fork() : 0;
-
-	if (pid < 0)
-		ereport(ERROR, (errmsg("[router] could not fork router process: %m")));
-	if (pid > 0)
-	{
-		(void) waitpid(pid, NULL, 0);
-		_exit(0);
-	}
-	MyProcPid = getpid();
-}
-
-void
-qdb_router_main(Datum arg)
-{
-	pid_t		pid = fork_process();
-
-	if (pid < 0)
-		ereport(ERROR, (errmsg("[router] could not fork router process: %m")));
-	if (pid > 0)
-		return;
-	detach_from_server();
-	shield_from_process_one();
-	if (!qdb_claim_router_shmem())
-		_exit(0);
-	MemoryContextSwitchTo(TopMemoryContext);
-	if ((qdb_router_epoll = epoll_create1(EPOLL_CLOEXEC)) < 0)
-		ereport(ERROR, (errmsg("[router] could not create epoll instance: %m")));
-	state_wakeup.fd = qdb_router_shmem_fd();
-	postmaster.fd = postmaster_alive_fds[POSTMASTER_FD_WATCH];
-	qdb_socket_watch(&state_wakeup, true);
-	qdb_socket_watch(&postmaster, true);
-	qdb_load_client_tls();
-	run();
-	_exit(0);
 }

@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/session.h"
+#include "router/proxy/process.h"
 
 dlist_head	qdb_sessions = DLIST_STATIC_INIT(qdb_sessions);
 QdbRouterState qdb_router_state;
@@ -66,6 +66,25 @@ qdb_refuse_session(QdbSession *session, const char *sqlstate, const char *messag
 	if (session->stage < QDB_CLIENT_CLOSING && session->stage != QDB_CLIENT_HANDSHAKE && session->link.socket.rest == 0)
 		qdb_report_error(session, "FATAL", sqlstate, message, detail, hint);
 	qdb_end_session(session);
+}
+
+void
+qdb_drop_client(QdbSession *session)
+{
+	qdb_end_session(session);
+	qdb_socket_close(&session->client);
+	session->stage = QDB_CLIENT_CLOSED;
+}
+
+QdbSession *
+qdb_new_session(void)
+{
+	QdbSession *session = palloc0(sizeof(QdbSession));
+
+	session->stage_us = qdb_router_now_us;
+	session->client.fd = session->link.socket.fd = -1;
+	dlist_push_tail(&qdb_sessions, &session->node);
+	return session;
 }
 
 void

@@ -6,7 +6,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/session.h"
+#include "router/proxy/process.h"
 
 #include "libpq/libpq.h"
 #include "miscadmin.h"
@@ -58,8 +58,8 @@ pass_cancel(QdbSession *canceler, const QdbSession *target)
 	canceler->stage = QDB_CLIENT_CANCELING;
 }
 
-static void
-cancel(QdbSession *canceler, QdbBytes key)
+void
+qdb_cancel_by_key(QdbSession *canceler, QdbBytes key)
 {
 	dlist_iter	iter;
 
@@ -78,8 +78,10 @@ cancel(QdbSession *canceler, QdbBytes key)
 		qdb_socket_watch(&target->client, true);
 		break;
 	}
-	if (canceler->stage != QDB_CLIENT_CANCELING)
-		qdb_end_session(canceler);
+	if (canceler->stage == QDB_CLIENT_CANCELING)
+		return;
+	qdb_forward_cancel(key);
+	qdb_end_session(canceler);
 }
 
 /*
@@ -157,6 +159,7 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 	uint32		nunknown = 0;
 	bool		replicates = false;
 	bool		garbled = false;
+	bool		on_replica_port = session->read_only;
 	const char *name;
 	const char *value;
 
@@ -176,6 +179,8 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 		else if (pg_strcasecmp(name, "quantadb.route") == 0)
 			session->read_only = pg_strcasecmp(value, "replica") == 0;
 	}
+	if (on_replica_port && session->read_only)
+		qdb_buffer_add(&session->parameters, "quantadb.route\0replica", sizeof("quantadb.route\0replica"));
 	if (name == NULL || name[0] != '\0' || packet.length > 0)
 		qdb_refuse_session(session, "08P01", "invalid startup packet layout", NULL, NULL);
 	else if (garbled)
@@ -217,7 +222,7 @@ take_packet(QdbSession *session)
 	if (code == NEGOTIATE_SSL_CODE || code == NEGOTIATE_GSS_CODE)
 		negotiate(session, code == NEGOTIATE_SSL_CODE && offers_tls(session));
 	else if (code == CANCEL_REQUEST_CODE)
-		cancel(session, rest);
+		qdb_cancel_by_key(session, rest);
 	else if (PG_PROTOCOL_MAJOR(code) == 3)
 		start_up(session, code, rest);
 	else

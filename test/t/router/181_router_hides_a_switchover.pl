@@ -6,7 +6,7 @@ use QuantaCluster;
 use QuantaSession qw(query);
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.switchover_grace = 5s\nquantadb.router_timeout = 2min");
+my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.switchover_grace = 5s\nquantadb.router_timeout = 2min\nquantadb.router_linger = 0");
 $c->await_routers;
 my $admin = QuantaSession->new($c, 1);
 $admin->sql('CREATE TABLE t (x int)');
@@ -94,5 +94,5 @@ is($prepared->put(QuantaSession::execute('b'), QuantaSession::sync())->answer, '
 $c->start($p);
 $c->becomes(sub { $s->sql('SELECT sum(x) FROM t') }, 3, 'none is sent later');
 $c->stop($last);
-is($s->answer, 'FATAL:57P01 closed', 'the router ends with its member');
+is($s->answer, 'FATAL:57P01 closed', 'without router_linger, the router ends with its member');
 done_testing();

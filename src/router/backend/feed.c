@@ -1,0 +1,103 @@
+/*-------------------------------------------------------------------------
+ *
+ * feed.c
+ *		Send the cluster state to a router whose own server has exited.
+ *
+ * This runs in place of the startup packet's processing, so it needs no connection slot and works on
+ * a standby that accepts no sessions.  It takes no locks.  authentication_timeout ends the process, and
+ * the router then connects again.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/internal.h"
+
+#include <poll.h>
+#include <signal.h>
+
+#include "libpq/libpq.h"
+#include "miscadmin.h"
+#include "storage/ipc.h"
+
+#include "base/router_feed.h"
+#include "router/backend/outlive.h"
+
+#define POLL_MS				10
+#define MAX_REQUEST_BYTES	4096
+
+static void
+send_message(char type, StringInfo body)
+{
+	if (pq_putmessage(type, body->data, body->len) != 0 || pq_flush() != 0)
+		proc_exit(0);
+	resetStringInfo(body);
+}
+
+/*
+ * Without a coordinator the state is stale.  Also, a shutdown or crash restart may be waiting for this
+ * process without having signaled it.
+ */
+static bool
+has_coordinator(void)
+{
+	pid_t		pid = qdb_shared->workers.coordinator_pid;
+
+	return pid != 0 && kill(pid, 0) == 0;
+}
+
+static void
+check_router(const QdbState *state, const QdbPeerCert *certificate, const QdbFeedRequest *request)
+{
+	const char *why = qdb_member_by_id(state, request->member) == NULL ? "its node is not a member of the cluster" :
+	qdb_judge_certificate(state, certificate, state->cluster_id, request->member, request->incarnation, request->name);
+
+	if (why == NULL)
+		return;
+	ereport(COMMERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("[router] rejected connection from a router: %s", why)));
+	proc_exit(0);
+}
+
+void
+qdb_serve_feed_if_requested(const QdbPeerCert *certificate)
+{
+	struct pollfd hangup = {.fd = MyProcPort->sock,.events = POLLIN};
+	QdbFeedRequest request;
+	QdbRouterState *view;
+	StringInfoData body;
+	uint32		sent = 1;		/* no consistent state has an odd version */
+	uint64		epoch = 0;
+	int64		beat_us = 0;
+
+	pq_startmsgread();
+	if (pq_peekbyte() != QDB_FEED_REQUEST)
+	{
+		pq_endmsgread();
+		return;
+	}
+	initStringInfo(&body);
+	if (pq_getbyte() == EOF || pq_getmessage(&body, MAX_REQUEST_BYTES) != 0 || !qdb_decode_feed_request(body.data, body.len, &request))
+		proc_exit(0);
+	resetStringInfo(&body);
+	view = palloc(sizeof(*view));
+	while (has_coordinator())
+	{
+		uint32		version = qdb_router_state_version();
+
+		if (version != sent && qdb_copy_router_state(view))
+		{
+			check_router(&view->state, certificate, &request);
+			qdb_encode_feed_view(&body, view);
+			send_message(QDB_FEED_VIEW, &body);
+			sent = version;
+			epoch = view->state.epoch;
+		}
+		if (epoch != 0 && qdb_now_us() >= beat_us)
+		{
+			qdb_encode_feed_position(&body, epoch);
+			send_message(QDB_FEED_POSITION, &body);
+			beat_us = qdb_now_us() + QDB_FEED_BEAT_US;
+		}
+		if (poll(&hangup, 1, POLL_MS) > 0)
+			break;
+	}
+	proc_exit(0);
+}

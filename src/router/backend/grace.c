@@ -1,0 +1,89 @@
+/*-------------------------------------------------------------------------
+ *
+ * grace.c
+ *		Give a routed session quantadb.switchover_grace during a fast shutdown.
+ *
+ * The postmaster sends SIGTERM to all backends at once.  A routed backend postpones that signal until
+ * the coordinator has drained the routed sessions, as it does for a switchover.  A timer repeats the
+ * signal, so the backend exits even if the coordinator does not run.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/internal.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "utils/pidfile.h"
+
+#include "base/router_shmem.h"
+#include "router/backend/outlive.h"
+
+#define REPEAT_NS	(10 * 1000 * 1000)
+#define MARGIN_US	INT64CONST(500000)	/* the coordinator's deadline should
+										 * come first */
+
+static struct sigaction next_terminate;
+static timer_t timer;
+
+/* Unlike qdb_server_is_stopping, this is safe in a signal handler. */
+static bool
+is_stopping(void)
+{
+	char		text[4 * MAXPGPATH];
+	int			fd = open("postmaster.pid", O_RDONLY | O_CLOEXEC);
+	ssize_t		length;
+
+	if (fd < 0)
+		return false;
+	length = read(fd, text, sizeof(text) - 1);
+	close(fd);
+	text[Max(length, 0)] = '\0';
+	return strstr(text, "\n" PM_STATUS_STOPPING "\n") != NULL;
+}
+
+static bool
+postpone(void)
+{
+	static const struct itimerspec soon = {.it_value.tv_nsec = REPEAT_NS};
+	static int64 deadline_us = 0;
+
+	if (qdb_shutdown_grace_ended() || qdb_shared->workers.coordinator_pid == 0)
+		return false;
+	if (deadline_us == 0 && is_stopping())
+		deadline_us = qdb_now_us() + qdb_switchover_grace_ms * INT64CONST(1000) + MARGIN_US;
+	return qdb_now_us() < deadline_us && timer_settime(timer, 0, &soon, NULL) == 0;
+}
+
+static void
+terminate(int signal_number, siginfo_t * info, void *context)
+{
+	int			saved_errno = errno;
+	bool		postponed = postpone();
+
+	errno = saved_errno;
+	if (postponed)
+		return;
+	if (next_terminate.sa_flags & SA_SIGINFO)
+		next_terminate.sa_sigaction(signal_number, info, context);
+	else
+		next_terminate.sa_handler(signal_number);
+}
+
+void
+qdb_install_shutdown_grace(void)
+{
+	struct sigevent event = {.sigev_notify = SIGEV_SIGNAL,.sigev_signo = SIGTERM};
+	struct sigaction action = {.sa_sigaction = terminate,.sa_flags = SA_SIGINFO | SA_RESTART};
+
+	if (timer_create(CLOCK_MONOTONIC, &event, &timer) != 0)
+	{
+		ereport(LOG, (errmsg("[router] could not create timer: %m"),
+					  errdetail("A fast shutdown will not wait for this session's transaction.")));
+		return;
+	}
+	sigaction(SIGTERM, NULL, &next_terminate);
+	sigaction(SIGTERM, &action, NULL);
+}

@@ -1,0 +1,271 @@
+/*-------------------------------------------------------------------------
+ *
+ * follow.c
+ *		Get the cluster state from other members while this member's server is not running.
+ *
+ * The router requests the feed from every other member that has data, and keeps the newest state.
+ * Members send only committed states, so a member that lags or is isolated can delay nothing.  The
+ * heartbeats on these connections tell the router which members it can reach.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/process.h"
+
+#include "libpq/pqcomm.h"
+
+#include "base/router_feed.h"
+#include "net/tls.h"
+
+#define RETRY_US		INT64CONST(500000)
+#define SILENCE_US		INT64CONST(3000000)
+#define RESOLVE_US		INT64CONST(1000000)
+
+typedef struct FeedSource
+{
+	uint64		member;			/* 0 if the entry is free */
+	QdbLinkStage stage;
+	QdbSocket	socket;
+	uint32		attempts;		/* selects the address */
+	int64		deadline_us;	/* in stage NONE, time of the next attempt */
+	int64		heard_us;		/* 0 if it has sent nothing yet */
+	bool		replica;
+} FeedSource;
+
+static FeedSource sources[QDB_MAX_MEMBERS];
+
+/* Returns NULL if there is no such member. */
+static QdbMemberRoute *
+route_of(QdbRouterState *view, uint64 id)
+{
+	const QdbMember *member = qdb_member_by_id(&view->state, id);
+
+	return member != NULL ? &view->routes[member - view->state.members] : NULL;
+}
+
+static FeedSource *
+find_source(uint64 member)
+{
+	for (int i = 0; i < lengthof(sources); i++)
+	{
+		if (sources[i].member == member)
+			return &sources[i];
+	}
+	return NULL;
+}
+
+/*
+ * sender is 0 for this member's new router.  Only its opinion of which members are reachable applies
+ * to this machine.  Returns true if the view was adopted.
+ */
+bool
+qdb_adopt_view(QdbBytes body, uint64 sender)
+{
+	static QdbRouterState fresh;
+	const QdbMember *self;
+
+	if (!qdb_decode_feed_view(body.data, body.length, &fresh) ||
+		strcmp(fresh.state.cluster_id, qdb_router_state.state.cluster_id) != 0)
+		return false;
+	if (sender != 0 && route_of(&fresh, sender) != NULL)
+		find_source(sender)->replica = route_of(&fresh, sender)->replica;
+	for (uint32 i = 0; i < fresh.state.nmembers; i++)
+	{
+		const QdbMemberRoute *known = route_of(&qdb_router_state, fresh.state.members[i].id);
+
+		if (known != NULL && sender != 0)
+			fresh.routes[i] = *known;
+		else if (known != NULL)
+			fresh.routes[i].addresses = known->addresses;
+	}
+	self = qdb_member_by_id(&fresh.state, qdb_router_state.self);
+	fresh.self = qdb_router_state.self;
+	fresh.incarnation = self != NULL ? self->incarnation : qdb_router_state.incarnation;
+	strlcpy(fresh.name, qdb_router_state.name, sizeof(fresh.name));
+	if (!qdb_adopt_state(&fresh))
+		return false;
+	if (self == NULL)
+		qdb_stop_router();
+	return true;
+}
+
+/* The primary had reached the position before we received it, and so before any later request. */
+void
+qdb_adopt_position(QdbBytes body)
+{
+	QdbFeedPosition note;
+
+	if (qdb_decode_feed_position(body.data, body.length, &note) && note.epoch == qdb_router_state.state.epoch &&
+		note.position > qdb_posted_position(note.epoch))
+		qdb_post_position(note.epoch, note.position);
+}
+
+/* A member ends a working feed after authentication_timeout, so reconnect to it at once. */
+static void
+disconnect(FeedSource *source)
+{
+	bool		worked = source->stage == QDB_LINK_UP;
+
+	if (source->stage != QDB_LINK_NONE)
+		qdb_socket_close(&source->socket);
+	source->attempts += !worked;
+	source->stage = QDB_LINK_NONE;
+	source->deadline_us = qdb_router_now_us + (worked ? 0 : RETRY_US);
+}
+
+static void
+connect_source(FeedSource *source, const QdbMember *member, const QdbAddresses *addresses)
+{
+	static const char options[] = QDB_ROUTE_OPTION "\0on\0";
+	struct sockaddr_storage address = addresses->list[source->attempts % addresses->n];
+
+	qdb_set_port(&address, member->sql_port);
+	source->socket.fd = -1;
+	source->stage = QDB_LINK_CONNECTING;
+	source->deadline_us = qdb_router_now_us + SILENCE_US;
+	if (!qdb_socket_connect(&source->socket, &address, NULL))
+	{
+		disconnect(source);
+		return;
+	}
+	qdb_buffer_add_u32(&source->socket.out, 8 + sizeof(options));
+	qdb_buffer_add_u32(&source->socket.out, PG_PROTOCOL(3, 0));
+	qdb_buffer_add(&source->socket.out, options, sizeof(options));
+	qdb_socket_watch(&source->socket, true);
+}
+
+static bool
+start_handshake(FeedSource *source)
+{
+	QdbSocket  *socket = &source->socket;
+	const char *why;
+
+	if (socket->in.length != 1 || socket->in.data[0] != QDB_NOTE)
+		return false;
+	qdb_buffer_clear(&socket->in);
+	qdb_socket_start_tls(socket, qdb_tls_connect(&why));
+	source->stage = QDB_LINK_HANDSHAKE;
+	return true;
+}
+
+static bool
+request_feed(FeedSource *source)
+{
+	const QdbState *state = &qdb_router_state.state;
+	const QdbMember *member = qdb_member_by_id(state, source->member);
+	QdbFeedRequest request = {qdb_router_state.self, qdb_router_state.incarnation};
+	QdbPeerCert peer;
+	StringInfoData body;
+	bool		trusted = qdb_tls_read_peer(source->socket.ssl, &peer) && member != NULL &&
+	qdb_judge_certificate(state, &peer, state->cluster_id, member->id, member->incarnation, member->name) == NULL;
+
+	X509_free(peer.cert);
+	if (!trusted)
+		return false;
+	strlcpy(request.name, qdb_router_state.name, sizeof(request.name));
+	initStringInfo(&body);
+	qdb_encode_feed_request(&body, request);
+	qdb_buffer_add_message(&source->socket.out, QDB_FEED_REQUEST, body.data, body.len);
+	pfree(body.data);
+	source->stage = QDB_LINK_LOGIN;
+	return true;
+}
+
+/* Returns false if the connection has failed. */
+static bool
+drive(FeedSource *source)
+{
+	QdbSocket  *socket = &source->socket;
+	QdbMessage	message;
+
+	if (source->stage != QDB_LINK_HANDSHAKE)
+		qdb_socket_read(socket);
+	if (source->stage == QDB_LINK_CONNECTING && socket->in.length > 0 && !start_handshake(source))
+		return false;
+	if (source->stage == QDB_LINK_HANDSHAKE && qdb_socket_handshake(socket) && !request_feed(source))
+		return false;
+	while (source->stage >= QDB_LINK_LOGIN && qdb_peek_message(qdb_buffer_bytes(&socket->in), &message))
+	{
+		if (!message.whole)
+			return false;
+		if (message.type == QDB_FEED_VIEW)
+			(void) qdb_adopt_view(message.body, source->member);
+		else if (message.type == QDB_FEED_POSITION)
+			qdb_adopt_position(message.body);
+		qdb_buffer_drop(&socket->in, message.size);
+		source->stage = QDB_LINK_UP;
+		source->heard_us = qdb_router_now_us;
+		source->deadline_us = qdb_router_now_us + SILENCE_US;
+	}
+	qdb_socket_flush(socket);
+	qdb_socket_watch(socket, true);
+	return !socket->read_closed && !socket->write_closed;
+}
+
+void
+qdb_follow_event(QdbSocket *socket)
+{
+	for (int i = 0; i < lengthof(sources); i++)
+	{
+		if (socket == &sources[i].socket && sources[i].stage != QDB_LINK_NONE && !drive(&sources[i]))
+			disconnect(&sources[i]);
+	}
+}
+
+/* A member of version 0.2.0 has no feed, and keeps the status that the coordinator last published. */
+static void
+follow_member(const QdbMember *member, QdbMemberRoute *route)
+{
+	FeedSource *source = find_source(member->id);
+
+	if (source == NULL)
+	{
+		source = find_source(0);
+		*source = (FeedSource)
+		{
+			.member = member->id
+		};
+	}
+	if (qdb_router_now_us >= source->deadline_us && source->stage != QDB_LINK_NONE)
+		disconnect(source);
+	if (qdb_router_now_us >= source->deadline_us && route->addresses.n > 0)
+		connect_source(source, member, &route->addresses);
+	if (source->heard_us == 0)
+		return;
+	route->timed_out = qdb_router_now_us - source->heard_us > SILENCE_US;
+	route->reachable = !route->timed_out;
+	route->replica = source->stage == QDB_LINK_UP && source->replica;
+}
+
+/* Called at each tick.  Keeps the members' addresses current, and if follow is set, their feeds open. */
+void
+qdb_follow_members(bool follow)
+{
+	static int64 next_resolve_us = 0;
+	const QdbState *state = &qdb_router_state.state;
+	bool		resolve = qdb_router_now_us >= next_resolve_us;
+
+	if (resolve)
+		next_resolve_us = qdb_router_now_us + RESOLVE_US;
+	for (int i = 0; i < lengthof(sources); i++)
+	{
+		if (sources[i].member != 0 && (!follow || qdb_member_by_id(state, sources[i].member) == NULL))
+		{
+			disconnect(&sources[i]);
+			sources[i].member = 0;
+		}
+	}
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		const QdbMember *member = &state->members[i];
+		QdbMemberRoute *route = &qdb_router_state.routes[i];
+		QdbAddresses found;
+		const char *why;
+
+		if (resolve && qdb_find_host(member->host, 0, &found, &why) == QDB_LOOKUP_KNOWN)
+			route->addresses = found;
+		if (follow && member->id == qdb_router_state.self)
+			route->reachable = route->replica = false;
+		else if (follow && !member->witness && member->sql_port != 0)
+			follow_member(member, route);
+	}
+}

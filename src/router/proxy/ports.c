@@ -1,0 +1,146 @@
+/*-------------------------------------------------------------------------
+ *
+ * ports.c
+ *		The router's listening sockets.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/process.h"
+
+#include "postmaster/postmaster.h"
+
+#include "net/listener.h"
+
+#define MAX_LISTENERS		16
+#define MAX_PENDING_LOGINS	1024	/* connections that have not logged in */
+
+typedef struct RouterPort
+{
+	const char *setting;
+	const int  *number;
+	bool		read_only;		/* the default route is a replica */
+	bool		complete;		/* listening on all addresses */
+	int			n;
+	int			fds[MAX_LISTENERS];
+	QdbSocket	sockets[MAX_LISTENERS];
+	char		logged[QDB_REASON_SIZE];
+} RouterPort;
+
+static RouterPort ports[] = {
+	{"quantadb.router_port", &qdb_router_port, false},
+	{"quantadb.router_replica_port", &qdb_router_replica_port, true}
+};
+
+/*
+ * At the limit, drops the oldest unauthenticated connection.  One from the same address is preferred,
+ * so that a flood displaces its own connections.
+ */
+static void
+limit_pending_logins(const struct sockaddr_storage *address)
+{
+	QdbSession *oldest = NULL;
+	QdbSession *oldest_same = NULL;
+	dlist_iter	iter;
+	int			n = 0;
+
+	dlist_reverse_foreach(iter, &qdb_sessions)
+	{
+		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
+
+		if (session->stage >= QDB_CLIENT_SERVED)
+			continue;
+		n++;
+		oldest = session;
+		if (qdb_same_client(&session->address, address))
+			oldest_same = session;
+	}
+	if (n >= MAX_PENDING_LOGINS)
+		qdb_drop_client(oldest_same != NULL ? oldest_same : oldest);
+}
+
+static void
+accept_client(QdbSocket *listener, bool read_only)
+{
+	struct sockaddr_storage address;
+	socklen_t	length = sizeof(address);
+	int			fd = accept4(listener->fd, (struct sockaddr *) &address, &length, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	QdbSession *session;
+
+	if (fd < 0)
+	{
+		if (errno != EMFILE && errno != ENFILE)
+			return;
+		ereport(LOG, (errmsg("[router] could not accept new connection: %m")));
+		qdb_socket_watch(listener, false);	/* until open_port runs again */
+		return;
+	}
+	limit_pending_logins(&address);
+	session = qdb_new_session();
+	session->address = address;
+	session->read_only = read_only;
+	qdb_socket_open(&session->client, fd, session);
+	qdb_socket_watch(&session->client, true);
+	qdb_count_routed(QDB_ROUTER_ACCEPTED);
+}
+
+/*
+ * Listens on the same addresses as PostgreSQL, so that the router exposes the server on no additional
+ * network.
+ */
+static void
+open_port(RouterPort *port)
+{
+	char		why[QDB_REASON_SIZE] = "";
+	int			had = port->n;
+
+	port->complete = port->complete || qdb_listen(qdb_host_addresses != NULL ? qdb_host_addresses : ListenAddresses,
+												  *port->number, port->fds, &port->n, MAX_LISTENERS, why);
+	if (why[0] != '\0' && strcmp(why, port->logged) != 0)
+		ereport(LOG, (errmsg("[router] %s", why),
+					  errhint("Check %s and listen_addresses. The router retries every second.", port->setting)));
+	strlcpy(port->logged, why, sizeof(port->logged));
+	if (had == 0 && port->n > 0)
+		ereport(LOG, (errmsg("[router] Listening on port %d", *port->number)));
+	for (int i = 0; i < port->n; i++)
+	{
+		/* Pools connect in bursts. */
+		if (i >= had)
+			(void) listen(port->fds[i], MAX_PENDING_LOGINS);
+		port->sockets[i].fd = port->fds[i];
+		qdb_socket_watch(&port->sockets[i], true);
+	}
+}
+
+void
+qdb_open_router_ports(void)
+{
+	for (int i = 0; i < lengthof(ports); i++)
+	{
+		if (*ports[i].number != 0)
+			open_port(&ports[i]);
+	}
+	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_LISTENS), ports[0].n > 0);
+}
+
+void
+qdb_close_router_ports(void)
+{
+	for (int i = 0; i < lengthof(ports); i++)
+	{
+		while (ports[i].n > 0)
+			qdb_socket_close(&ports[i].sockets[--ports[i].n]);
+	}
+}
+
+void
+qdb_router_port_event(QdbSocket *socket)
+{
+	for (int i = 0; i < lengthof(ports); i++)
+	{
+		for (int j = 0; j < ports[i].n; j++)
+		{
+			if (socket == &ports[i].sockets[j])
+				accept_client(socket, ports[i].read_only);
+		}
+	}
+}
