@@ -229,7 +229,7 @@ paths:
     post:
       summary: Same as quantadb_join_token(role, ttl); the response includes the statement to run on the new server
       security: [{token: []}]
-      requestBody: {content: {application/json: {schema: {type: object, properties: {role: {type: string, enum: [voter, witness, replica]}, ttl_seconds: {type: integer, minimum: 1, maximum: 2592000}}}}}}
+      requestBody: {content: {application/json: {schema: {type: object, properties: {role: {type: string, enum: [voter, witness, replica, router]}, ttl_seconds: {type: integer, minimum: 1, maximum: 2592000}}}}}}
       responses: *control
   /cluster/nodes/{name}:
     delete:

@@ -24,10 +24,10 @@ GRANT EXECUTE ON FUNCTION quantadb_get_router_statistics() TO pg_monitor;
 COMMENT ON FUNCTION quantadb_init(text) IS
 	'create a cluster with this server as its first member and primary; returns the cluster ID';
 COMMENT ON FUNCTION quantadb_join_token(text, interval) IS
-	'create a single-use token with which a server can join as a voter, replica or witness';
+	'create a single-use token with which a server can join as a voter, replica, witness or router';
 COMMENT ON FUNCTION quantadb_revoke_join_token(text) IS 'revoke a join token, given its ID or its full text';
 COMMENT ON FUNCTION quantadb_join(text, text, bool) IS
-	'join the cluster of the given member; except for a witness, this replaces the server''s data unless it is already a standby of that cluster';
+	'join the cluster of the given member; except for a witness or router member, this replaces the server''s data unless it is already a standby of that cluster';
 COMMENT ON FUNCTION quantadb_leave() IS
 	'turn the last member, or a removed member, into an ordinary server; closes all connections';
 COMMENT ON FUNCTION quantadb_promote(text, bool) IS
@@ -67,9 +67,9 @@ COMMENT ON FUNCTION quantadb_get_nodes() IS 'rows of the view quantadb_nodes';
 COMMENT ON VIEW quantadb_nodes IS 'one row per cluster member, as known to this node';
 COMMENT ON COLUMN quantadb_nodes.name IS 'node name';
 COMMENT ON COLUMN quantadb_nodes.role IS
-	'voter, learner (catching up to become a voter), replica (non-voting) or witness';
+	'voter, learner (catching up to become a voter), replica (non-voting), witness or router';
 COMMENT ON COLUMN quantadb_nodes.state IS
-	'primary, replica (streaming), follower (not streaming), standby (resynchronizing), fenced (primary that is not accepting writes) or unknown (unreachable)';
+	'primary, replica (streaming), follower (not streaming), standby (resynchronizing), fenced (primary that is not accepting writes), router or unknown (unreachable)';
 COMMENT ON COLUMN quantadb_nodes.host IS 'advertised host name or address';
 COMMENT ON COLUMN quantadb_nodes.sql_port IS
 	'PostgreSQL port; null if the server does not listen at the advertised host';
@@ -158,7 +158,7 @@ COMMENT ON COLUMN quantadb_api_tokens.expires IS 'time at which the token expire
 COMMENT ON FUNCTION quantadb_get_join_tokens() IS 'rows of the view quantadb_join_tokens';
 COMMENT ON VIEW quantadb_join_tokens IS 'join tokens that can still be used';
 COMMENT ON COLUMN quantadb_join_tokens.id IS 'token ID, for quantadb_revoke_join_token()';
-COMMENT ON COLUMN quantadb_join_tokens.role IS 'role of the joining server: voter, replica or witness';
+COMMENT ON COLUMN quantadb_join_tokens.role IS 'role of the joining server: voter, replica, witness or router';
 COMMENT ON COLUMN quantadb_join_tokens.expires IS 'time at which the token expires';
 
 COMMENT ON FUNCTION quantadb_get_slots() IS 'rows of the view quantadb_slots';

@@ -65,9 +65,10 @@ qdb_require_no_witness(void)
 	if (qdb_hosts_witness())
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 qdb_shared->guest.report.router ? errmsg("this server is a router member of a cluster") :
 				 errmsg("this server is the witness of a cluster"),
 				 errdetail("This server's databases are not part of that cluster, and a server can take part in only one cluster."),
-				 errhint("Call cluster functions on a member that stores data. To remove this witness, call quantadb_remove() there. "
+				 errhint("Call cluster functions on a member that stores data. To remove this member, call quantadb_remove() there. "
 						 "If the cluster no longer exists, stop this server and remove \"quantadb_witness\" from its data directory.")));
 }
 
@@ -194,8 +195,8 @@ role_argument(const char *text)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("invalid role: \"%s\"", text),
-				 errdetail("A voter stores the data and counts toward the quorum. A witness counts toward the quorum but stores only WAL. A replica stores the data but does not vote."),
-				 errhint("Valid roles are \"voter\", \"witness\" and \"replica\".")));
+				 errdetail("A voter stores the data and counts toward the quorum. A witness counts toward the quorum but stores only WAL. A replica stores the data but does not vote. A router member only forwards connections."),
+				 errhint("Valid roles are \"voter\", \"witness\", \"replica\" and \"router\".")));
 	return role;
 }
 

@@ -150,7 +150,8 @@ qdb_sql_status(PG_FUNCTION_ARGS)
 
 	add_text(&row, status->state->cluster_name);
 	add_text(&row, outside ? qdb_node_name : qdb_shared->identity.name);
-	add_text(&row, qdb_hosts_witness() ? "witness" : qdb_node_state_text(outside ? QDB_NODE_INERT : status->node_state));
+	add_text(&row, qdb_hosts_witness() ? (qdb_shared->guest.report.router ? "router" : "witness") :
+			 qdb_node_state_text(outside ? QDB_NODE_INERT : status->node_state));
 	add_datum(&row, Int64GetDatum(status->state->epoch), outside);
 	add_int4(&row, status->timeline);
 	add_text(&row, status->primary ? status->primary->name : NULL);
@@ -160,7 +161,8 @@ qdb_sql_status(PG_FUNCTION_ARGS)
 	add_datum(&row, Int32GetDatum(status->can_lose), outside);
 	add_datum(&row, BoolGetDatum(!status->state->settings.auto_failover), outside);
 	if (qdb_hosts_witness() && qdb_shared->guest.report.phase != QDB_GUEST_MEMBER)
-		add_text(&row, "the witness is not running or is still joining; see the server log");
+		add_text(&row, qdb_shared->guest.report.router ? "the router member is not running; see the server log" :
+				 "the witness is not running or is still joining; see the server log");
 	else
 		add_text(&row, outside ? NULL : status->why_not);
 	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(desc, row.values, row.nulls)));

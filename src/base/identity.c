@@ -41,6 +41,7 @@
 #define IDENTITY_FORMAT	2		/* another one is refused */
 #define WITNESS_FORMAT	3		/* of a witness: who does not know them must
 								 * not start one */
+#define ROUTER_FORMAT	4		/* of a router member, likewise */
 #define MAX_FILE		2048
 #define LABEL_SIZE		1024	/* of backup_label that is looked at */
 #define OUR_LABEL		"BACKUP METHOD: quantadb"
@@ -207,10 +208,11 @@ typedef struct IdentityFile
 } IdentityFile;
 
 static bool
-is_known_format(int format, bool *witness)
+is_known_format(int format, QdbIdentity *id)
 {
-	*witness = format == WITNESS_FORMAT;
-	return *witness || format == IDENTITY_FORMAT;
+	id->router = format == ROUTER_FORMAT;
+	id->witness = format == WITNESS_FORMAT || id->router;
+	return id->witness || format == IDENTITY_FORMAT;
 }
 
 static bool
@@ -227,7 +229,7 @@ parse_identity(const char *text, QdbIdentity *id, IdentityFile *file)
 	return sscanf(text, form, &format, id->cluster_id, id->name, &id->member,
 				  &id->system_identifier, &id->inode, &id->incarnation, &id->boot,
 				  &file->inode, &file->born) == 10 &&
-		is_known_format(format, &id->witness) && id->member != 0;
+		is_known_format(format, id) && id->member != 0;
 }
 
 /* Is the file still the one that was written here? */
@@ -440,7 +442,6 @@ qdb_identity_load(QdbIdentity *identity)
 	const char *strange = NULL;
 	int			format;
 	int			n;
-	bool		witness;
 
 	if (is_restored() || has_left())
 		return false;
@@ -454,7 +455,7 @@ qdb_identity_load(QdbIdentity *identity)
 	 * Neither is a stranger: one could be promoted by hand and written to
 	 * (I15).
 	 */
-	if (n > 0 && sscanf(buf, "format=%d\n", &format) == 1 && !is_known_format(format, &witness))
+	if (n > 0 && sscanf(buf, "format=%d\n", &format) == 1 && !is_known_format(format, identity))
 		ereport(FATAL,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("[cluster] file \"%s\" has format %d, but this version of QuantaDB supports format %d",
@@ -467,7 +468,7 @@ qdb_identity_load(QdbIdentity *identity)
 				 errhint("To join again as a new node, move \"%s\" out of the data directory.", QDB_DIR)));
 	if (identity->inode != data_directory_inode())
 		strange = "the identity file was created in a different directory";
-	else if (identity->system_identifier != read_system_identifier())
+	else if (!identity->router && identity->system_identifier != read_system_identifier())
 		strange = "the identity file has a different system identifier";
 	else if (!is_original(IDENTITY_PATH, &file))
 		strange = "the identity file was restored from a copy";
@@ -492,7 +493,8 @@ store_identity(const char *path, const QdbIdentity *id)
 					 "format=%d\ncluster=%s\nname=%s\nmember=" UINT64_FORMAT "\nsystem=" UINT64_FORMAT
 					 "\ninode=" UINT64_FORMAT "\nincarnation=" UINT64_FORMAT "\nboot=" UINT64_FORMAT
 					 "\nfile=" UINT64_FORMAT "\nborn=" UINT64_FORMAT "\n",
-					 id->witness ? WITNESS_FORMAT : IDENTITY_FORMAT, id->cluster_id, id->name, id->member, id->system_identifier,
+					 id->router ? ROUTER_FORMAT : id->witness ? WITNESS_FORMAT : IDENTITY_FORMAT,
+					 id->cluster_id, id->name, id->member, id->system_identifier,
 					 id->inode != 0 ? id->inode : data_directory_inode(), id->incarnation, id->boot,
 					 file.inode, file.born);
 	if (n <= 0 || n >= sizeof(text) - CRC_LINE)

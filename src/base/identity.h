@@ -27,6 +27,7 @@ typedef struct QdbIdentity
 								 * start and crash restart */
 	char		name[QDB_NAME_SIZE];
 	bool		witness;		/* stores the cluster's WAL but no tables */
+	bool		router;			/* with witness: stores no WAL either */
 } QdbIdentity;
 
 /*

@@ -137,8 +137,9 @@ typedef enum QdbNodeState
 	QDB_NODE_REPLICA,			/* streaming */
 	QDB_NODE_PRIMARY,			/* accepting writes, with a valid lease */
 	QDB_NODE_STANDBY,			/* resynchronizing, not eligible */
-	QDB_NODE_FENCED				/* primary with no valid lease, or not yet
+	QDB_NODE_FENCED,			/* primary with no valid lease, or not yet
 								 * accepting writes */
+	QDB_NODE_ROUTER				/* a router member, which never streams */
 } QdbNodeState;
 
 /* Behavior of the streamer's WAL retention slot. */
@@ -363,6 +364,7 @@ typedef enum QdbGuestPhase
 typedef struct QdbGuestReport
 {
 	QdbGuestPhase phase;
+	bool		router;			/* it is a router member, not a witness */
 	int			sqlstate;		/* with reason and hint: why the witness ended */
 	char		reason[QDB_REASON_SIZE];
 	char		hint[QDB_REASON_SIZE];
@@ -458,7 +460,13 @@ qdb_is_witness(void)
 	return qdb_shared->member && qdb_shared->identity.witness;
 }
 
-/* Does this server, which is not a member itself, run a witness? */
+static inline bool
+qdb_is_router_member(void)
+{
+	return qdb_shared->member && qdb_shared->identity.router;
+}
+
+/* Does this server, which is not a member itself, run a witness or a router member? */
 static inline bool
 qdb_hosts_witness(void)
 {

@@ -46,6 +46,8 @@ qdb_node_state_text(int node_state)
 			return "standby";
 		case QDB_NODE_FENCED:
 			return "fenced";
+		case QDB_NODE_ROUTER:
+			return "router";
 	}
 	return "unknown";
 }
@@ -77,6 +79,8 @@ qdb_role_text(int role)
 			return "learner";
 		case QDB_ROLE_WITNESS:
 			return "witness";
+		case QDB_ROLE_ROUTER:
+			return "router";
 	}
 	return "replica";
 }
@@ -84,6 +88,8 @@ qdb_role_text(int role)
 const char *
 qdb_member_role_text(const QdbMember *member)
 {
+	if (member->router)
+		return qdb_role_text(QDB_ROLE_ROUTER);
 	return qdb_role_text(member->witness && member->role == QDB_ROLE_VOTER ? QDB_ROLE_WITNESS : member->role);
 }
 
@@ -100,6 +106,8 @@ qdb_parse_role(const char *text, int *role)
 		*role = QDB_ROLE_REPLICA;
 	else if (pg_strcasecmp(word, "witness") == 0)
 		*role = QDB_ROLE_WITNESS;
+	else if (pg_strcasecmp(word, "router") == 0)
+		*role = QDB_ROLE_ROUTER;
 	else
 		return false;
 	return true;
@@ -111,6 +119,8 @@ own_wal_end(XLogRecPtr noted)
 {
 	XLogRecPtr	replayed;
 
+	if (qdb_is_router_member())
+		return InvalidXLogRecPtr;
 	if (!RecoveryInProgress())
 		return GetFlushRecPtr(NULL);
 	replayed = GetXLogReplayRecPtr(NULL);

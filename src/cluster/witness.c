@@ -27,7 +27,8 @@ qdb_witness_tick(void)
 	MemoryContext old;
 	pid_t		pid;
 
-	if (!qdb_is_witness() || qdb_shared->workers.streamer_pid != 0 || qdb_co.now_us < next_us ||
+	if (!qdb_is_witness() || qdb_is_router_member() ||
+		qdb_shared->workers.streamer_pid != 0 || qdb_co.now_us < next_us ||
 		(streamer != NULL && GetBackgroundWorkerPid(streamer, &pid) != BGWH_STOPPED))
 		return;
 	next_us = qdb_co.now_us + START_US;

@@ -27,6 +27,8 @@ qdb_command_level(const QdbCommand *command)
 		return setting->level;
 	if (command->type == QDB_CMD_TOKEN_ADD && command->token.role == QDB_ROLE_WITNESS)
 		return 2;
+	if (command->type == QDB_CMD_TOKEN_ADD && command->token.role == QDB_ROLE_ROUTER)
+		return 3;
 	/* An unknown command is rejected by all versions alike. */
 	return command->type < QDB_CMD_END ? levels[command->type] : QDB_LEVEL_FIRST;
 }

@@ -110,6 +110,13 @@ static QdbResult
 plan_role(const QdbState *state, const QdbMember *member, int role, QdbCommand *command,
 		  char *why, char *hint, char *warning)
 {
+	if (role == QDB_ROLE_ROUTER)
+		return member->router ? QDB_UNCHANGED :
+			refuse(QDB_BAD_VALUE, why, hint, "a member that stores WAL cannot be converted to a router member",
+				   "Remove the node, and join a new server with a token from quantadb_join_token('router').");
+	if (member->router)
+		return refuse(QDB_BAD_VALUE, why, hint, "a router member has no WAL and no tables, so its role cannot be changed",
+					  "Remove the member with quantadb_remove(), and join the server again with a token for the new role.");
 	if (role == QDB_ROLE_WITNESS && !member->witness)
 		return refuse(QDB_BAD_VALUE, why, hint, "a data node cannot be converted to a witness",
 					  "Remove the node, and join a new server with a token from quantadb_join_token('witness').");
@@ -199,5 +206,7 @@ qdb_wish_is_done(const QdbState *state, const QdbMemberWish *wish)
 		return wish->remove && member == NULL;
 	if (wish->role == QDB_ROLE_WITNESS)
 		return member->witness && member->role == QDB_ROLE_VOTER;
+	if (wish->role == QDB_ROLE_ROUTER || member->router)
+		return wish->role == QDB_ROLE_ROUTER && member->router;
 	return member->role == wish->role;
 }

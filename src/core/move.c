@@ -58,6 +58,12 @@ judge_target(const QdbState *state, const QdbLeaderView *view, const QdbMember *
 {
 	const QdbPeerView *peer = find_peer(view, target->id);
 
+	if (target->router)
+	{
+		snprintf(why, QDB_REASON_SIZE, "node \"%s\" is a router member and has no data", target->name);
+		snprintf(hint, QDB_REASON_SIZE, "%s", "Promote another node. The members are listed in the view quantadb_nodes.");
+		return QDB_NOT_VOTER;
+	}
 	if (target->role != QDB_ROLE_VOTER)
 	{
 		snprintf(why, QDB_REASON_SIZE, "node \"%s\" is a %s, not a voter", target->name,

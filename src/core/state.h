@@ -47,8 +47,10 @@ typedef enum QdbRole
 	QDB_ROLE_REPLICA = 0,		/* no vote, serves reads */
 	QDB_ROLE_LEARNER = 1,		/* becomes a voter once it has caught up */
 	QDB_ROLE_VOTER = 2,
-	QDB_ROLE_WITNESS = 3		/* of join tokens; such a member has one of
+	QDB_ROLE_WITNESS = 3,		/* of join tokens; such a member has one of
 								 * the roles above, and witness set */
+	QDB_ROLE_ROUTER = 4			/* of join tokens; such a member always has
+								 * QDB_ROLE_REPLICA, witness and router */
 } QdbRole;
 
 typedef struct QdbMember
@@ -65,6 +67,8 @@ typedef struct QdbMember
 	bool		alone;			/* a learner that need not wait for a second
 								 * one to vote: it was asked for */
 	bool		witness;		/* has the WAL and no tables: never primary */
+	bool		router;			/* a witness that has no WAL either, and
+								 * therefore never votes */
 	int32_t		priority;		/* 0: never primary */
 
 	/*

@@ -18,6 +18,7 @@
 #define STATE_MAGIC		0x53424451	/* "QDBS" */
 
 #define WITNESS_BIT		0x80	/* beside a member's role */
+#define ROUTER_ROLE		(WITNESS_BIT | QDB_ROLE_ROUTER)
 
 static void
 walk_role(QdbWalker *w, uint8_t *role, uint8_t last)
@@ -26,17 +27,18 @@ walk_role(QdbWalker *w, uint8_t *role, uint8_t last)
 	w->bad |= *role > last;
 }
 
-/* 0.1.0 knows no witness, and refuses the byte of one (core/level.h). */
+/* 0.1.0 refuses the byte of a witness, and 0.2.0 that of a router member (core/level.h). */
 static void
 walk_member_role(QdbWalker *w, QdbMember *m)
 {
-	uint8_t		role = m->role | (m->witness ? WITNESS_BIT : 0);
+	uint8_t		role = m->router ? ROUTER_ROLE : m->role | (m->witness ? WITNESS_BIT : 0);
 
-	walk_role(w, &role, WITNESS_BIT | QDB_ROLE_VOTER);
+	walk_role(w, &role, ROUTER_ROLE);
 	if (w->writing)
 		return;
 	m->witness = (role & WITNESS_BIT) != 0;
-	m->role = role & ~WITNESS_BIT;
+	m->router = role == ROUTER_ROLE;
+	m->role = m->router ? QDB_ROLE_REPLICA : role & ~WITNESS_BIT;
 	w->bad |= m->role > QDB_ROLE_VOTER;
 }
 
@@ -94,7 +96,7 @@ walk_token(QdbWalker *w, QdbToken *t)
 {
 	qdb_walk_u64(w, &t->id);
 	walk_hash(w, t->secret_hash);
-	walk_role(w, &t->role, QDB_ROLE_WITNESS);
+	walk_role(w, &t->role, QDB_ROLE_ROUTER);
 	qdb_walk_i64(w, &t->expires_us);
 }
 

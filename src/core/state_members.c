@@ -47,14 +47,16 @@ qdb_apply_member_add(QdbState *state, const QdbCommand *command)
 	/* It votes only after it has caught up (I11): not a numbered change. */
 	added = &state->members[state->nmembers];
 	*added = *member;
-	added->role = token->role == QDB_ROLE_REPLICA ? QDB_ROLE_REPLICA : QDB_ROLE_LEARNER;
+	added->router = token->role == QDB_ROLE_ROUTER;
+	added->role = token->role == QDB_ROLE_REPLICA || added->router ? QDB_ROLE_REPLICA : QDB_ROLE_LEARNER;
 	added->alone = false;
-	added->witness = token->role == QDB_ROLE_WITNESS;
+	added->witness = token->role == QDB_ROLE_WITNESS || added->router;
 	state->previous_roles[state->nmembers] = QDB_ROLE_REPLICA;
 	state->nmembers++;
 	state->next_member_id++;
 	memset(token, 0, sizeof(*token));	/* one use */
 	qdb_add_journal(state, command, "join", added->name,
+					added->router ? "joined as a router member, which has no vote and no data" :
 					added->witness ? "joined as a witness, which votes but has no tables" :
 					added->role == QDB_ROLE_LEARNER ? "joined as a learner" : "joined as a replica");
 	return QDB_OK;
@@ -157,6 +159,8 @@ qdb_apply_member_role(QdbState *state, const QdbCommand *command)
 	if (i < 0)
 		return QDB_NO_MEMBER;
 	member = &state->members[i];
+	if (member->router && role != QDB_ROLE_REPLICA)
+		return QDB_BAD_VALUE;
 	if (incarnation == 0)
 		incarnation = member->incarnation;
 	if (incarnation < member->incarnation ||

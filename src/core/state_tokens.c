@@ -44,7 +44,7 @@ qdb_apply_token_add(QdbState *state, const QdbCommand *command)
 	const QdbToken *token = &command->token;
 	QdbToken   *slot = NULL;
 
-	if (token->id == 0 || token->role > QDB_ROLE_WITNESS || token->expires_us <= command->time_us)
+	if (token->id == 0 || token->role > QDB_ROLE_ROUTER || token->expires_us <= command->time_us)
 		return QDB_BAD_VALUE;
 	for (int i = 0; i < QDB_MAX_TOKENS; i++)
 	{
@@ -60,6 +60,7 @@ qdb_apply_token_add(QdbState *state, const QdbCommand *command)
 		return QDB_TOO_MANY;
 	*slot = *token;
 	qdb_add_journal(state, command, "token", command->node,
+					token->role == QDB_ROLE_ROUTER ? "join token created for a router member" :
 					token->role == QDB_ROLE_WITNESS ? "join token created for a witness" :
 					token->role == QDB_ROLE_VOTER ? "join token created for a voter" : "join token created for a replica");
 	return QDB_OK;

@@ -71,9 +71,19 @@ qdb_own_witness_settings(void)
 	SetConfigOption("wal_keep_size", "0", PGC_POSTMASTER, PGC_S_OVERRIDE);
 }
 
+/* A router member is not cloned, so it still has the databases that initdb created. */
+static void
+remove_databases(void)
+{
+	if (!rmtree("base", false))
+		ereport(LOG, (errmsg("[witness] could not remove the unused databases of this router member")));
+}
+
 void
 qdb_replay_nothing(void)
 {
+	if (qdb_is_router_member())
+		remove_databases();
 	if (redo_xlog != NULL)
 		return;
 	redo_xlog = RmgrTable[RM_XLOG_ID].rm_redo;

@@ -97,7 +97,8 @@ qdb_get_status(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbSt
 	const QdbMember *leader = qdb_member_by_id(status->state, status->raft_leader);
 	char		identifier[32];
 
-	snprintf(identifier, sizeof(identifier), UINT64_FORMAT, GetSystemIdentifier());
+	snprintf(identifier, sizeof(identifier), UINT64_FORMAT,
+			 qdb_is_router_member() ? qdb_shared->identity.system_identifier : GetSystemIdentifier());
 	answer->status = 200;
 	appendStringInfoChar(body, '{');
 	qdb_put_text(body, "cluster", status->state->cluster_name);

@@ -255,7 +255,7 @@ prepare_join(const QdbBody *body, QdbControl *control, char *note, QdbHttpAnswer
 		return false;
 	if (!qdb_parse_role(request->text, &role))
 	{
-		qdb_answer_error(answer, 400, "invalid role", NULL, "Valid roles are \"voter\", \"witness\", and \"replica\".");
+		qdb_answer_error(answer, 400, "invalid role", NULL, "Valid roles are \"voter\", \"witness\", \"replica\", and \"router\".");
 		return false;
 	}
 	if (ttl != NULL && (!qdb_body_integer(ttl, &request->number) || request->number < 1 || request->number > MAX_TTL_SECONDS))

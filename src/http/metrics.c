@@ -91,7 +91,7 @@ put_histogram(StringInfo out, const char *name, const char *help, QdbHistogram *
 static void
 put_node(StringInfo out, const QdbStatus *status)
 {
-	static const char *const states[] = {"inert", "follower", "replica", "primary", "standby", "fenced", NULL};
+	static const char *const states[] = {"inert", "follower", "replica", "primary", "standby", "fenced", "router", NULL};
 
 	put_family(out, "info", "gauge", "Names of this node and its cluster.");
 	appendStringInfoString(out, "quantadb_info{cluster=");
@@ -186,6 +186,9 @@ put_nodes(StringInfo out, const QdbStatus *status)
 	put_family(out, "member_primary", "gauge", "1 if the member is the primary.");
 	for (int i = 0; i < status->nnodes; i++)
 		put_sample(out, "member_primary", "node", status->nodes[i].member->name, status->nodes[i].primary);
+	put_family(out, "member_router", "gauge", "1 if the member has the role router, and therefore no vote and no data.");
+	for (int i = 0; i < status->nnodes; i++)
+		put_sample(out, "member_router", "node", status->nodes[i].member->name, status->nodes[i].member->router);
 	put_family(out, "member_eligible", "gauge", "1 if the member is eligible to become the primary.");
 	for (int i = 0; i < status->nnodes; i++)
 		put_sample(out, "member_eligible", "node", status->nodes[i].member->name, status->nodes[i].eligible);

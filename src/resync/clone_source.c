@@ -71,7 +71,7 @@ choose_replica(const QdbClone *clone, const QdbState *state, uint64 holder, bool
 
 		if (member == NULL || member->id == clone->self.member)
 			continue;
-		heard += peer->state[0] != '\0' ? 1 : 0;
+		heard += peer->state[0] != '\0' || member->router ? 1 : 0;
 		if (member->id != holder && !member->witness && !is_spurned(clone, member->id) && is_fit(peer, most) &&
 			is_better(member, best))
 			best = member;

@@ -29,7 +29,7 @@
 static void
 send_report(QdbGuestPhase phase, int sqlstate, const char *reason, const char *hint)
 {
-	QdbGuestReport report = {.phase = phase,.sqlstate = sqlstate};
+	QdbGuestReport report = {.phase = phase,.router = qdb_is_router_member(),.sqlstate = sqlstate};
 
 	strlcpy(report.reason, reason, sizeof(report.reason));
 	strlcpy(report.hint, hint, sizeof(report.hint));

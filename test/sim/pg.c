@@ -684,6 +684,11 @@ qdb_set_progress(const char *step, uint64 done, uint64 total)
 }
 
 void
+qdb_service_tick(const char *sickness)
+{
+}
+
+void
 qdb_witness_tick(void)
 {
 }

@@ -107,7 +107,7 @@ init_done(uint64 slot, uint64 unused, bool known, QdbResult result)
 	qdb_become_member();
 	qdb_wake_streamer();
 	/* A new cluster has no upgrade to take back. */
-	(void) qdb_ask_level(QDB_LEVEL);
+	(void) qdb_ask_level(QDB_LEVEL_DEFAULT);
 	ereport(LOG, (errmsg("[cluster] node \"%s\" is the first member of cluster %s",
 						 qdb_co.self.name, qdb_co.self.cluster_id)));
 	qdb_answer_request((int) slot, 1, qdb_co.self.cluster_id);

@@ -192,6 +192,7 @@ make_identity(uint64 member, const QdbState *state)
 	self->incarnation = incarnation;
 	self->boot = 1;
 	self->witness = listed != NULL && listed->witness;
+	self->router = listed != NULL && listed->router;
 	if (stat(DataDir, &st) == 0)
 		self->inode = st.st_ino;
 }
@@ -202,6 +203,17 @@ join_as_copy(void)
 {
 	qdb_identity_store(&qdb_co.self);
 	cycle_us = qdb_now_us() + ANSWER_US;
+}
+
+/*
+ * A router member needs no data.  It becomes a member before the request is
+ * answered, or its guest process would conclude that the join has failed.
+ */
+static void
+join_as_router(void)
+{
+	join_as_copy();
+	qdb_become_member();
 }
 
 /*
@@ -228,7 +240,7 @@ store_membership(const QdbJoinResult *result, const QdbState *state)
 		!store_certificates(result, why, sizeof(why)) ||
 		!qdb_raft_prepare(QDB_RAFT_DIR, member, why, sizeof(why)) ||
 		!qdb_promise_store(state->epoch_open ? 0 : state->epoch) ||
-		(!copy && !qdb_begin_joining(why, sizeof(why))))
+		(!copy && !qdb_co.self.router && !qdb_begin_joining(why, sizeof(why))))
 	{
 		end_join(ERRCODE_IO_ERROR, why[0] != '\0' ? why : "could not write the current election epoch to disk",
 				 "Remove the new member with quantadb_remove() before you try again.");
@@ -237,6 +249,8 @@ store_membership(const QdbJoinResult *result, const QdbState *state)
 	qdb_keys_changed();
 	if (copy)
 		join_as_copy();
+	else if (qdb_co.self.router)
+		join_as_router();
 	ereport(LOG, (errmsg("[cluster] joined cluster %s as member %llu", qdb_co.self.cluster_id,
 						 (unsigned long long) member)));
 	qdb_answer_request(join_slot, member, qdb_co.self.cluster_id);
@@ -428,7 +442,7 @@ judge_join(const QdbFrame *frame, QdbCommand *command)
 		return why;
 	}
 	token = qdb_find_token(qdb_co.state, &command->token, qdb_unix_us());
-	if (token != NULL && token->role == QDB_ROLE_WITNESS)
+	if (token != NULL && (token->role == QDB_ROLE_WITNESS || token->role == QDB_ROLE_ROUTER))
 		return NULL;
 	qdb_wanted_limits(wanted);
 	return qdb_limits_suffice(join.limits, wanted, why) ? NULL : why;
@@ -453,6 +467,8 @@ try_join(QdbStranger *stranger)
 			return;
 		why = qdb_result_text(QDB_BAD_TOKEN);
 	}
+	else if (qdb_is_router_member())
+		why = "the contacted member is a router member; join through a voter";
 	else if (!qdb_can_sign())
 		why = "the contacted member cannot issue certificates; join through a voter";
 	if (why != NULL)

@@ -32,6 +32,9 @@ token_done(uint64 slot, uint64 unused, bool known, QdbResult result)
 		qdb_refuse_request((int) slot, ERRCODE_CONFIGURATION_LIMIT_EXCEEDED,
 						   "the limit of 16 unused join tokens has been reached",
 						   "Use one of the tokens listed in quantadb_join_tokens, or revoke one with quantadb_revoke_join_token().");
+	else if (known && result == QDB_OLD_MEMBERS)
+		qdb_refuse_request((int) slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, qdb_result_text(result),
+						   "A witness needs quantadb 0.2.0 or later on all members, and a router member needs 0.3.0 or later. Upgrade and start all members first.");
 	else
 		qdb_refuse_request((int) slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
 						   known ? qdb_result_text(result) : "timed out waiting for the Raft leader",
@@ -50,7 +53,7 @@ qdb_start_token(int slot, const QdbRequest *request)
 	if (request->text[0] != '\0' && !qdb_parse_role(request->text, &role))
 	{
 		qdb_refuse_request(slot, ERRCODE_INVALID_PARAMETER_VALUE, "unrecognized member role",
-						   "Valid roles are \"voter\", \"witness\", and \"replica\".");
+						   "Valid roles are \"voter\", \"witness\", \"replica\", and \"router\".");
 		return;
 	}
 	if (!qdb_new_secret(&token.id, token.secret) ||
@@ -59,7 +62,7 @@ qdb_start_token(int slot, const QdbRequest *request)
 		qdb_refuse_request(slot, ERRCODE_INTERNAL_ERROR, "could not generate a random token", NULL);
 		return;
 	}
-	if (role == QDB_ROLE_WITNESS)
+	if (role == QDB_ROLE_WITNESS || role == QDB_ROLE_ROUTER)
 		token.id <<= 1;			/* see qdb_is_witness_token */
 	command.type = QDB_CMD_TOKEN_ADD;
 	command.token.id = token.id;

@@ -143,7 +143,7 @@ send_heartbeat(QdbPeer *peer, uint8 flags, uint64 lease_epoch, int64 lease_sent)
 	uint32		length = sizeof(buf);
 
 	fill_heartbeat(&beat);
-	if (peer->level > QDB_LEVEL_FIRST)
+	if (peer->level > QDB_LEVEL_FIRST || qdb_co.state->level > QDB_LEVEL_DEFAULT)
 		beat.level = QDB_LEVEL;
 	if (qdb_heartbeat_encode(&beat, buf, &length))
 		(void) qdb_channel_send(peer->out, QDB_FRAME_HEARTBEAT, buf, length);

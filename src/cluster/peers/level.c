@@ -59,6 +59,10 @@ qdb_note_level(QdbPeer *peer, const QdbHeartbeat *beat)
 	bool		was_old = qdb_peer_is_old(peer);
 
 	peer->level = (beat->flags & QDB_BEAT_LEVELS) == 0 ? QDB_LEVEL_FIRST : Max(beat->level, QDB_LEVEL_FIRST + 1);
+
+	/* A peer omits its level until it knows that this node can parse it. */
+	if (peer->level > QDB_LEVEL_FIRST && beat->level == 0 && qdb_peer_is_old(peer))
+		peer->level = 0;
 	if (!qdb_peer_is_old(peer))
 		return;
 	peer->able = false;
@@ -80,9 +84,9 @@ qdb_level_tick(void)
 {
 	static int64 next_us = 0;
 
-	if (qdb_co.state->level >= QDB_LEVEL || qdb_co.now_us < next_us ||
+	if (qdb_co.state->level >= QDB_LEVEL_DEFAULT || qdb_co.now_us < next_us ||
 		qdb_co.now_us - qdb_co.started_us < ROLLBACK_WINDOW_US || !qdb_is_raft_leader())
 		return;
 	next_us = qdb_co.now_us + RETRY_US;
-	(void) qdb_ask_level(QDB_LEVEL);
+	(void) qdb_ask_level(QDB_LEVEL_DEFAULT);
 }

@@ -170,10 +170,10 @@ qdb_retention_turn(void)
 	for (n = 0; n < state->nmembers; n++)
 	{
 		bool		self = state->members[n].id == qdb_co.self.member;
-		QdbPeer    *peer = self ? NULL : qdb_mesh_peer(state->members[n].id);
+		QdbPeer    *peer = self || state->members[n].router ? NULL : qdb_mesh_peer(state->members[n].id);
 
 		peers[n] = peer;
-		needs[n] = self ? qdb_own_redo() : InvalidXLogRecPtr;
+		needs[n] = self ? qdb_own_redo() : state->members[n].router ? qdb_co.wal_end : InvalidXLogRecPtr;
 		if (peer == NULL)
 			continue;
 		needs[n] = peer->needs = qdb_retain_needs(peer->needs, peer->redo, follows_epoch(peer, grant),
