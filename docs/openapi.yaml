@@ -196,6 +196,7 @@ paths:
                   switchover_wait_ms: {type: integer, nullable: true, description: Delay before promotion in a switchover}
                   last_outage_ms: {type: integer, nullable: true, description: How long writes were unavailable during the last failover or switchover}
                   loss_bytes: {type: integer, nullable: true, description: Acknowledged WAL that would be lost; 0 with durability quorum}
+                  sessions_ended: {type: integer, nullable: true, description: Sessions that a switchover would end}
                   differences: {type: string, nullable: true, description: Settings that differ from the primary's}
                   slots_lost: {type: string, nullable: true, description: "Replication slots that would be lost, separated by commas; empty if there are none", example: cdc}
         "400": {description: "The node does not exist, or the argument is missing or repeated", content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}

@@ -19,6 +19,12 @@ CREATE OR REPLACE VIEW quantadb_router AS SELECT * FROM quantadb_get_router_stat
 REVOKE ALL ON FUNCTION quantadb_get_router_statistics() FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_get_router_statistics() TO pg_monitor;
 
+-- The result of quantadb_rehearse() cannot be extended without dropping the function and its grants.
+CREATE FUNCTION quantadb_sessions_ended(node text) RETURNS bigint
+AS 'MODULE_PATHNAME', 'qdb_sql_sessions_ended' LANGUAGE C VOLATILE;
+REVOKE ALL ON FUNCTION quantadb_sessions_ended(text) FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_sessions_ended(text) TO pg_monitor;
+
 -- Descriptions of all objects.
 
 COMMENT ON FUNCTION quantadb_init(text) IS
@@ -53,6 +59,8 @@ COMMENT ON FUNCTION quantadb_wait_for_lsn(pg_lsn, interval) IS
 COMMENT ON FUNCTION quantadb_status() IS 'status of this node and its cluster, as known to this node';
 COMMENT ON FUNCTION quantadb_rehearse(text) IS
 	'estimate the outcome, delay and data loss of a failover to the given node, without changing anything';
+COMMENT ON FUNCTION quantadb_sessions_ended(text) IS
+	'number of other sessions that a switchover to the given node would end; null on a standby';
 COMMENT ON FUNCTION quantadb_slots_lost(text) IS
 	'names of the replication slots that would be lost if the given node became the primary; null if unknown';
 COMMENT ON FUNCTION quantadb_handler(internal) IS 'handler for the quantadb table access method';

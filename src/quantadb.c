@@ -55,6 +55,12 @@ QdbEffects	qdb_effects = {
 	.slots_need = qdb_slots_need,
 	.slots_keep = qdb_slots_keep,
 	.drain_routed = qdb_drain_routed,
+	.prepare_carry = qdb_prepare_carry,
+	.cancel_carry = qdb_cancel_carry,
+	.send_off_carried = qdb_send_off_carried,
+	.expect_carried = qdb_expect_carried,
+	.carry_tick = qdb_carry_tick,
+	.count_unmovable_sessions = qdb_count_unmovable_sessions,
 	.remove_old_wal = qdb_remove_old_wal,
 	.host_witness = qdb_host_witness,
 };

@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * rehearse.c
- *		What a failover to a node would cost now: quantadb_rehearse(node), one row, and
- *		quantadb_slots_lost(node), the replication slots.
+ *		What a failover to a node would cost now: quantadb_rehearse(node), one row,
+ *		quantadb_slots_lost(node), the replication slots, and quantadb_sessions_ended(node).
  *
  *-------------------------------------------------------------------------
  */
@@ -19,6 +19,7 @@
 
 PG_FUNCTION_INFO_V1(qdb_sql_rehearse);
 PG_FUNCTION_INFO_V1(qdb_sql_slots_lost);
+PG_FUNCTION_INFO_V1(qdb_sql_sessions_ended);
 
 #define NCOLUMNS	9
 
@@ -70,6 +71,18 @@ qdb_sql_slots_lost(PG_FUNCTION_ARGS)
 }
 
 Datum
+qdb_sql_sessions_ended(PG_FUNCTION_ARGS)
+{
+	QdbStatus  *status;
+	QdbRehearsal rehearsal;
+
+	(void) rehearse(fcinfo, &status, &rehearsal);
+	if (rehearsal.sessions_ended < 0)
+		PG_RETURN_NULL();
+	PG_RETURN_INT64(rehearsal.sessions_ended);
+}
+
+Datum
 qdb_sql_rehearse(PG_FUNCTION_ARGS)
 {
 	const char *name;
@@ -89,6 +102,10 @@ qdb_sql_rehearse(PG_FUNCTION_ARGS)
 		ereport(NOTICE,
 				(errmsg("the configuration of the target node differs from the primary in %s", differences),
 				 errhint("The view quantadb_differences shows the values.")));
+	if (rehearsal.sessions_ended > 0)
+		ereport(NOTICE,
+				(errmsg("a switchover would end %lld of the other sessions", (long long) rehearsal.sessions_ended),
+				 errdetail("They are connected directly, or have state that the router cannot move.")));
 	put_text(values, nulls, 0, name);
 	put_text(values, nulls, 1, chosen != NULL ? chosen->name : NULL);
 	put_text(values, nulls, 2, rehearsal.why_not);

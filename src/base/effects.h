@@ -136,10 +136,25 @@ typedef struct QdbEffects
 	void		(*slots_keep) (const char *old_cluster_id);
 
 	/*
-	 * While drain is set, routed sessions start no transactions.  Returns
-	 * true once none of them is in a transaction.
+	 * Starts, advances or cancels the drain of routed sessions.  Returns true
+	 * once a switchover need not wait for them any longer.
 	 */
 	bool		(*drain_routed) (bool drain);
+
+	/*
+	 * Carry LISTEN channels and advisory locks over a switchover.  A fenced
+	 * primary calls prepare_carry until it returns true, and then either
+	 * cancel_carry, or send_off_carried until it returns true.  The next
+	 * primary calls expect_carried before its promotion.
+	 */
+	bool		(*prepare_carry) (void);
+	void		(*cancel_carry) (void);
+	bool		(*send_off_carried) (uint32 *ncarried);
+	void		(*expect_carried) (const QdbState *state);
+	void		(*carry_tick) (void);
+
+	/* Counts the sessions that a switchover would end, except the caller's. */
+	int			(*count_unmovable_sessions) (void);
 
 	/*
 	 * Removes the segments before "needed" that neither replay nor a slot

@@ -467,6 +467,7 @@ qdb_rehearse_now(const QdbStatus *status, const char *name, QdbRehearsal *rehear
 			.slots_lost = &status->nodes[i].slots_lost
 	};
 	qdb_rehearse(status->state, nodes, status->nnodes, target->id, rehearsal);
+	rehearsal->sessions_ended = status->in_recovery ? -1 : target->id == status->self ? 0 : qdb_effects.count_unmovable_sessions();
 	if (!status->in_recovery && target->id != status->self && qdb_switchover_is_unsafe(target->id, harm))
 		snprintf(rehearsal->why_not, sizeof(rehearsal->why_not), "a switchover would be refused: %.220s", harm);
 	return true;

@@ -35,6 +35,7 @@ typedef struct QdbRehearsal
 	int64_t		switchover_us;	/* the same when it is asked for; -1 unknown */
 	int64_t		loss_bytes;		/* of acknowledged WAL that a failover to it
 								 * loses; -1 unknown */
+	int64_t		sessions_ended; /* by a switchover; -1 unknown */
 	QdbSlotsLost slots_lost;
 } QdbRehearsal;
 

@@ -170,6 +170,12 @@ walk_note(QdbWalker *w, void *fields)
 		case QDB_NOTE_REPLAYED:
 			qdb_walk_bool(w, &note->replayed);
 			break;
+		case QDB_NOTE_CARRY:
+			qdb_walk_u64(w, &note->carry.epoch);
+			qdb_walk_u8(w, &note->carry.pins);
+			walk_sized(w, &note->carry.channels);
+			walk_sized(w, &note->carry.locks);
+			break;
 		default:
 			w->bad = true;
 	}

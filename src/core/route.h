@@ -153,7 +153,10 @@ typedef enum QdbNoteKind
 	QDB_NOTE_TRANSCRIPT,		/* from the backend: at the end of a request
 								 * that can be replayed; from the router:
 								 * before that request is replayed */
-	QDB_NOTE_REPLAYED			/* from the backend: the result of a replay */
+	QDB_NOTE_REPLAYED,			/* from the backend: the result of a replay */
+	QDB_NOTE_CARRY = 20			/* from the backend: before LEAVE in a
+								 * switchover; from the router: the same note,
+								 * before RESTORE */
 } QdbNoteKind;
 
 typedef struct QdbNote
@@ -212,6 +215,13 @@ typedef struct QdbNote
 			bool		began;	/* the request started executing */
 			bool		has_receipt;	/* the request may have committed */
 		}			leave;
+		struct
+		{
+			uint64_t	epoch;	/* of the primary that stepped down */
+			uint8_t		pins;	/* those that the note covers */
+			QdbBytes	channels;	/* both are packed by backend/carry.c */
+			QdbBytes	locks;
+		}			carry;
 	};
 } QdbNote;
 

@@ -192,6 +192,7 @@ qdb_get_rehearse(const QdbHttpRequest *request, QdbHttpAnswer *answer, const Qdb
 	qdb_put_known(body, "switchover_wait_ms", rehearsal.switchover_us < 0 ? -1 : rehearsal.switchover_us / 1000);
 	qdb_put_known(body, "last_outage_ms", status->state->last_outage_us > 0 ? status->state->last_outage_us / 1000 : -1);
 	qdb_put_known(body, "loss_bytes", rehearsal.loss_bytes);
+	qdb_put_known(body, "sessions_ended", rehearsal.sessions_ended);
 	put_differences(body, qdb_member_typed(status->state, request->node));
 	qdb_put_key(body, "slots_lost");
 	if (rehearsal.slots_lost.known)

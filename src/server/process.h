@@ -71,6 +71,17 @@ qdb_is_session(const PGPROC *proc)
 #endif
 }
 
+/* Acquire a session-level lock without waiting, and return its local entry. */
+static inline LockAcquireResult
+qdb_try_session_lock(const LOCKTAG *tag, LOCKMODE mode, LOCALLOCK **local)
+{
+#if PG_VERSION_NUM >= 180000
+	return LockAcquireExtended(tag, mode, true, true, true, local, false);
+#else
+	return LockAcquireExtended(tag, mode, true, true, true, local);
+#endif
+}
+
 /*
  * The kernel never assigns this PID or a greater one (PID_MAX_LIMIT).  Used
  * for entries that have no process.

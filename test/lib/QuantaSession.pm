@@ -59,6 +59,7 @@ sub word
 	$self->{key} = $body if $type eq 'K';
 	return "$type:" . unpack('Z*', $body) if $type =~ /[CZ]/;
 	return 'D:' . join('|', unpack('n/(N/a*)', $body)) if $type eq 'D';
+	push @{ $self->{notifications} }, (unpack('N Z* Z*', $body))[2] if $type eq 'A';
 	return $type if $type ne 'E';
 	my %field = map { unpack('a a*', $_) } split(/\0/, $body);
 	$self->{error} = "$field{M} " . ($field{D} // '');

@@ -5,10 +5,11 @@
  *		shuts down.
  *
  *	near		the target streams and is nearly there, its replay too; writes go on
- *	drain		transactions of routed sessions end; new ones wait
+ *	drain		transactions of routed sessions end, or can be replayed (core/drain.c)
  *	freeze		fenced: no write is acknowledged any more; WAL ends for good
  *	catch up	a quorum and the target have all of it
- *	release		RELEASE is proposed until its outcome is known
+ *	release		sessions with LISTEN or advisory locks depart;
+ *				RELEASE is proposed until its outcome is known
  *	linger		others choose; this node, frozen, keeps the sessions that wait
  *
  * A sick holder (health.c) has no target: whoever has the most takes over.  Where WAL
@@ -38,6 +39,7 @@
 #include "base/router_shmem.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
+#include "core/carry.h"
 
 #define NEAR_BYTES			(4 * 1024 * 1024)
 #define REPLAY_BYTES		(64 * 1024 * 1024)	/* replayed in no time, while
@@ -114,6 +116,7 @@ static void
 keep_seat(void)
 {
 	qdb_thaw_wal();
+	qdb_effects.cancel_carry();
 	(void) qdb_effects.drain_routed(false);
 	qdb_co.handing_over = false;
 	sickness[0] = '\0';
@@ -149,19 +152,22 @@ static void
 propose_release(const QdbGrant *grant, const char *reason)
 {
 	QdbCommand	command;
+	uint32		ncarried;
 
 	if (qdb_now_us() < next_release_us)
 		return;
-	next_release_us = qdb_now_us() + RELEASE_US;
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->seat.releasing_epoch = grant->epoch;
 	SpinLockRelease(&qdb_shared->mutex);
+	if (!qdb_effects.send_off_carried(&ncarried))
+		return;
+	next_release_us = qdb_now_us() + RELEASE_US;
 	memset(&command, 0, sizeof(command));
 	command.type = QDB_CMD_RELEASE;
 	command.epoch = grant->epoch;
 	command.grant = *grant;
 	command.since_us = qdb_co.fenced_unix_us;
-	strlcpy(command.text, reason, sizeof(command.text));
+	qdb_describe_release(command.text, sizeof(command.text), reason, ncarried);
 	(void) qdb_propose(&command, NULL, 0, 0);
 }
 
@@ -184,7 +190,7 @@ begin_freeze(void)
 static void
 drain(bool force)
 {
-	if (qdb_effects.drain_routed(true) || force || is_late(qdb_switchover_grace_ms * INT64CONST(1000)))
+	if (qdb_effects.drain_routed(true) || force)
 		begin_freeze();
 }
 
@@ -221,10 +227,17 @@ wait_until_near(const QdbMove *move)
 	}
 }
 
+/* A NOTIFY in progress must finish first: once WAL is frozen, it could not. */
+static bool
+try_freeze(void)
+{
+	return (sickness[0] != '\0' || qdb_effects.prepare_carry()) && qdb_freeze_wal(&goal);
+}
+
 static void
 freeze(bool force)
 {
-	if (qdb_freeze_wal(&goal))
+	if (try_freeze())
 		go_to(STEP_CATCH_UP);
 	else if (is_late(FREEZE_US))
 	{
@@ -414,7 +427,7 @@ freeze_for_shutdown(void)
 	begin_freeze();
 	while (!is_late(FREEZE_US))
 	{
-		if (qdb_freeze_wal(&goal))
+		if (try_freeze())
 			return true;
 		if (is_late(GRACE_US))
 			qdb_end_writers();
@@ -462,7 +475,7 @@ release_seat(void)
 		short_turn();
 	}
 	go_to(STEP_RELEASE);
-	while (qdb_co.released_epoch != epoch && !is_late(5 * RELEASE_US) && !is_alone())
+	while (qdb_co.released_epoch != epoch && !is_late(10 * RELEASE_US) && !is_alone())
 	{
 		grant = qdb_current_grant(qdb_co.state);
 		if (grant == NULL || !qdb_grant_is_ours(grant))

@@ -83,6 +83,7 @@ promote(const QdbGrant *grant)
 	if (qdb_co.now_us < next_promote_us || qdb_shared->promise.epoch != grant->epoch ||
 		!ends_at_fork(grant) || !is_replayed(grant))
 		return;
+	qdb_effects.expect_carried(qdb_co.state);
 	if (qdb_effects.promote(qdb_co.state, grant, why))
 	{
 		promoting_epoch = grant->epoch;
@@ -206,6 +207,7 @@ qdb_arrivals_tick(void)
 	bool		may_come;
 	uint64		until;
 
+	qdb_effects.carry_tick();
 	if (grant != NULL && grant->opened && (!ours || qdb_may_write()))
 		served_epoch = grant->epoch;
 	if (served_epoch == qdb_co.state->epoch)

@@ -92,8 +92,7 @@ hasten_shutdown(void)
 		since_us = qdb_co.now_us;
 	if (since_us == 0)
 		return false;
-	if (!signaled && qdb_co.state->nmembers > 1 &&
-		(qdb_effects.drain_routed(true) || qdb_co.now_us - since_us > qdb_switchover_grace_ms * INT64CONST(1000)))
+	if (!signaled && qdb_co.state->nmembers > 1 && qdb_effects.drain_routed(true))
 	{
 		ereport(LOG, (errmsg("[cluster] converting smart shutdown to fast shutdown, because this server is a cluster member")));
 		qdb_end_shutdown_grace();

@@ -311,4 +311,5 @@ qdb_install_routed(void)
 	next_authentication = ClientAuthentication_hook;
 	ClientAuthentication_hook = authenticated;
 	qdb_watch_output();
+	qdb_install_carry_barrier();
 }

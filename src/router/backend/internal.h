@@ -77,6 +77,9 @@ extern void qdb_pin_query(const QueryDesc *query);
 extern void qdb_pin_new_relation(Oid oid);
 extern void qdb_pin_utility(NodeTag kind, const PlannedStmt *pstmt);
 extern void qdb_pin_function(Oid function);
+extern bool qdb_acquires_session_lock(Oid function);
+extern uint16 qdb_pins_to_carry(void);
+extern void qdb_restore_pins(uint16 carried);
 extern void qdb_recheck_pins(void);
 extern void qdb_drop_unused_pins(void);
 extern void qdb_report_pins(void);
@@ -158,6 +161,29 @@ extern int	qdb_find_moved_session(pid_t client_pid, pid_t *backend);
 extern void qdb_end_former_backend(uint64 link);
 extern void qdb_become_busy(void);
 extern bool qdb_is_busy(void);
+extern void qdb_become_parked(void);
 extern void qdb_become_idle(void);
+extern void qdb_wait_briefly(void);
+extern void qdb_publish_pins(uint16 pins);
+extern bool qdb_session_is_carried(void);
+extern void qdb_mark_departed(void);
+extern bool qdb_has_carried_listeners(void);
+extern void qdb_terminate_carried_sessions(void);
+extern bool qdb_count_departed_sessions(uint32 *count);
+
+/* ---- carry.c ---- */
+extern bool qdb_defer_leave(const QdbNote *leave);
+extern void qdb_restore_carried(const QdbNote *note);
+
+/* ---- carry_barrier.c ---- */
+extern void qdb_carry_shmem_request(void);
+extern void qdb_carry_shmem_startup(void);
+extern void qdb_install_carry_barrier(void);
+extern bool qdb_switchover_may_carry(void);
+extern bool qdb_await_departure(void);
+extern bool qdb_notifications_are_sealed(void);
+extern void qdb_await_demotion(void);
+extern bool qdb_expects_carried(uint64 former_epoch);
+extern void qdb_count_arrival(void);
 
 #endif							/* QDB_ROUTER_BACKEND_INTERNAL_H */

@@ -37,6 +37,7 @@
 #include "storage/pmsignal.h"
 #include "storage/proc.h"
 #include "utils/guc.h"
+#include "utils/memutils.h"
 
 #define LOST_MESSAGE	"transaction was rolled back because the session moved to another server"
 #define LOST_DETAIL		"The router moves a session after a switchover, a failover, or a broken connection between nodes."
@@ -50,6 +51,7 @@ typedef enum Phase
 	PHASE_REPLAYING,			/* the router is sending the open transaction
 								 * again */
 	PHASE_SERVING,
+	PHASE_LEAVING,				/* carry.c is about to send LEAVE */
 	PHASE_LEFT					/* the router has given up this link; discard
 								 * all output */
 } Phase;
@@ -58,6 +60,7 @@ static const PQcommMethods *server_methods;
 static PQcommMethods methods;
 static Phase phase = PHASE_STARTUP;
 static QdbNote restore_note;	/* the RESTORE note */
+static QdbNote carry_note;		/* kind is 0 if there is none */
 
 /* The open transaction block is a placeholder for one that was lost with the previous backend. */
 static bool transaction_lost = false;
@@ -74,9 +77,8 @@ qdb_discard_output(void)
 	phase = PHASE_LEFT;
 }
 
-/* Waits for a note of the given kind.  The decoded note points into memory of the current context. */
-void
-qdb_receive_note(QdbNoteKind kind, QdbNote *note)
+static void
+receive_either_note(QdbNoteKind kind, QdbNoteKind other, QdbNote *note)
 {
 	StringInfoData body;
 
@@ -84,8 +86,30 @@ qdb_receive_note(QdbNoteKind kind, QdbNote *note)
 	pq_startmsgread();
 	if (pq_getbyte() != QDB_NOTE || pq_getmessage(&body, 2 * QDB_NOTE_MAX_BYTES) != 0)
 		proc_exit(0);			/* the router has abandoned this link */
-	if (!qdb_note_decode((uint8 *) body.data, body.len, note) || note->kind != kind)
+	if (!qdb_note_decode((uint8 *) body.data, body.len, note) || (note->kind != kind && note->kind != other))
 		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
+}
+
+/* Waits for a note of the given kind.  The decoded note points into memory of the current context. */
+void
+qdb_receive_note(QdbNoteKind kind, QdbNote *note)
+{
+	receive_either_note(kind, kind, note);
+}
+
+/* A CARRY note may precede RESTORE.  It is used after the current transaction has ended. */
+static void
+receive_restore_note(void)
+{
+	MemoryContext context = MemoryContextSwitchTo(MessageContext);
+
+	receive_either_note(QDB_NOTE_RESTORE, QDB_NOTE_CARRY, &restore_note);
+	if (restore_note.kind == QDB_NOTE_CARRY)
+	{
+		carry_note = restore_note;
+		qdb_receive_note(QDB_NOTE_RESTORE, &restore_note);
+	}
+	MemoryContextSwitchTo(context);
 }
 
 void
@@ -165,7 +189,7 @@ send_welcome(void)
 		note.welcome.outcome = qdb_find_receipt(&hello->doubt, &note.welcome.answer);
 	qdb_put_note(NULL, &note);
 	pq_flush();
-	qdb_receive_note(QDB_NOTE_RESTORE, &restore_note);
+	receive_restore_note();
 	if (hello->version2)
 		qdb_receive_signatures(restore_note.restore.nstatements);
 	phase = PHASE_RESTORING;
@@ -181,6 +205,8 @@ send_welcome(void)
 	if (!qdb_unpack_settings(restore_note.restore.settings))
 		restore_note.restore.report = true;
 	CommitTransactionCommand();
+	if (carry_note.kind == QDB_NOTE_CARRY)
+		qdb_restore_carried(&carry_note);
 	ReportChangedGUCOptions();
 }
 
@@ -302,7 +328,9 @@ put_error(const char *body, size_t length)
 	 */
 	if (phase >= PHASE_RESTORING && is_about_this_node(error))
 	{
-		phase = PHASE_SERVING;
+		phase = PHASE_LEAVING;
+		if (qdb_defer_leave(&leave))
+			return 0;
 		qdb_put_note(NULL, &leave);
 		phase = PHASE_LEFT;
 		return 0;
@@ -354,6 +382,8 @@ put_ready(const char *status)
 	ExitOnAnyError = true;
 	HOLD_CANCEL_INTERRUPTS();
 	awaited = end_request(*status);
+	if (*status != 'I')
+		qdb_become_parked();
 	RESUME_CANCEL_INTERRUPTS();
 	ExitOnAnyError = exits;
 	MemoryContextSwitchTo(context);
@@ -404,6 +434,12 @@ put_message(char type, const char *body, size_t length)
 	}
 	if (phase == PHASE_LEFT)
 		return 0;
+
+	/* A carried listener can get notifications at any point of its move. */
+	if (type == QDB_MSG_NOTIFICATION && phase >= PHASE_RESTORING)
+		return server_methods->putmessage(type, body, length);
+	if (phase == PHASE_LEAVING)
+		return type == QDB_NOTE ? server_methods->putmessage(type, body, length) : 0;
 	if (type == QDB_MSG_ERROR)
 		return put_error(body, length);
 	if (type == QDB_MSG_READY_FOR_QUERY)

@@ -32,6 +32,8 @@
 #include "utils/syscache.h"
 #include "utils/tuplestore.h"
 
+#include "core/carry.h"
+
 /*
  * Pins whose state cannot be inspected.  A connection pool clears them with DISCARD ALL before it
  * reuses the session.
@@ -41,6 +43,7 @@
 static uint16 pins = 0;
 static bool recheck = false;	/* a pin may have been released */
 static bool may_use_sequence = false;	/* since the last commit */
+static bool locks_may_differ = false;	/* from when the session was last idle */
 static GucRealCheckHook next_check_seed;
 
 /* The values last sent to the router. */
@@ -221,7 +224,10 @@ qdb_pin_utility(NodeTag kind, const PlannedStmt *pstmt)
 			break;
 		case T_DiscardStmt:
 			if (((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_ALL)
+			{
 				pins &= ~UNTIL_DISCARD;
+				locks_may_differ = true;
+			}
 			break;
 		case T_ListenStmt:
 			pins |= QDB_PIN_LISTEN;
@@ -235,9 +241,8 @@ qdb_pin_utility(NodeTag kind, const PlannedStmt *pstmt)
 	recheck = true;
 }
 
-/* Called before a function is executed. */
-void
-qdb_pin_function(Oid function)
+bool
+qdb_acquires_session_lock(Oid function)
 {
 	switch (function)
 	{
@@ -249,7 +254,29 @@ qdb_pin_function(Oid function)
 		case F_PG_TRY_ADVISORY_LOCK_INT4_INT4:
 		case F_PG_TRY_ADVISORY_LOCK_SHARED_INT8:
 		case F_PG_TRY_ADVISORY_LOCK_SHARED_INT4_INT4:
-			pins |= QDB_PIN_LOCK;
+			return true;
+		default:
+			return false;
+	}
+}
+
+/* Called before a function is executed. */
+void
+qdb_pin_function(Oid function)
+{
+	if (qdb_acquires_session_lock(function))
+	{
+		pins |= QDB_PIN_LOCK;
+		locks_may_differ = true;
+	}
+	switch (function)
+	{
+		case F_PG_ADVISORY_UNLOCK_INT8:
+		case F_PG_ADVISORY_UNLOCK_INT4_INT4:
+		case F_PG_ADVISORY_UNLOCK_SHARED_INT8:
+		case F_PG_ADVISORY_UNLOCK_SHARED_INT4_INT4:
+		case F_PG_ADVISORY_UNLOCK_ALL:
+			locks_may_differ = true;
 			break;
 		case F_NEXTVAL:
 		case F_SETVAL_REGCLASS_INT8:
@@ -377,7 +404,29 @@ qdb_drop_unused_pins(void)
 			pins &= ~QDB_PIN_ORIGIN;
 		CommitTransactionCommand();
 	}
-	recheck = false;
+	recheck = locks_may_differ = false;
+}
+
+/*
+ * Returns the pins that a CARRY note can cover, or 0.  A rollback does not undo changes to session-level
+ * locks, so after an interrupted change they would not be the ones that the client knows of.
+ */
+uint16
+qdb_pins_to_carry(void)
+{
+	if (!locks_may_differ)
+		return (pins | sent_pins) & QDB_CARRIED_PINS;
+	return (sent_pins & QDB_PIN_LOCK) != 0 ? 0 : (pins | sent_pins) & QDB_PIN_LISTEN;
+}
+
+/* The router already has these pins. */
+void
+qdb_restore_pins(uint16 carried)
+{
+	pins |= carried;
+	sent_pins = carried;
+	recheck = true;
+	qdb_publish_pins(pins);
 }
 
 /*
@@ -398,6 +447,7 @@ send_pins(StringInfo into, uint16 held)
 	{
 		sent = true;
 		sent_pins = held;
+		qdb_publish_pins(held);
 		sent_resend = qdb_router_resend;
 	}
 	return true;

@@ -10,11 +10,19 @@
 
 #include "postgres.h"
 
+#include "core/state.h"
+
 extern void qdb_install_routed(void);
 extern void qdb_routed_shmem_request(void);
 extern void qdb_routed_shmem_startup(void);
 
 /* See QdbEffects. */
-extern bool qdb_drain_routed(bool drain);
+extern bool qdb_drain_routed(bool drains);
+extern bool qdb_prepare_carry(void);
+extern void qdb_cancel_carry(void);
+extern bool qdb_send_off_carried(uint32 *ncarried);
+extern void qdb_expect_carried(const QdbState *state);
+extern void qdb_carry_tick(void);
+extern int	qdb_count_unmovable_sessions(void);
 
 #endif							/* QDB_ROUTER_BACKEND_ROUTED_H */

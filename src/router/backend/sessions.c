@@ -5,7 +5,8 @@
  *		them and the router.
  *
  * Each backend writes its own entry.  A session's new backend uses the list to find the previous one.
- * During a switchover, the primary uses it to wait until no transaction is open.
+ * During a switchover, the primary uses it to wait for open transactions, and to find the sessions
+ * whose channels and locks are carried.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,6 +14,7 @@
 
 #include <signal.h>
 
+#include "access/xact.h"
 #include "funcapi.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
@@ -22,11 +24,17 @@
 #include "storage/procarray.h"
 #include "storage/shmem.h"
 #include "utils/builtins.h"
+#include "utils/snapmgr.h"
 #include "utils/tuplestore.h"
 #include "utils/wait_event.h"
 
 #include "base/router_shmem.h"
+#include "core/carry.h"
+#include "core/drain.h"
+#include "server/process.h"
 #include "server/wait_event.h"
+
+#define WAIT_CLASS_MASK		0xFF000000
 
 typedef struct Entry
 {
@@ -36,13 +44,19 @@ typedef struct Entry
 	uint64		member;			/* the member that runs its router */
 	bool		tls;			/* between client and router */
 	bool		moved;
-	bool		busy;			/* in a statement or a transaction */
+	QdbActivity activity;
+	bool		has_worked;		/* see QdbDrainSession */
+	uint32		drain_number;	/* when its transaction began */
+	uint16		pins;			/* as its router knows them */
+	bool		can_carry;		/* its router and its route allow it */
+	bool		departed;		/* it has sent CARRY */
 } Entry;
 
 typedef struct SessionList
 {
-	pid_t		drainer;		/* PID of the coordinator, while it blocks new
-								 * transactions */
+	pid_t		drainer;		/* PID of the coordinator, while it drains */
+	QdbDrainStage stage;
+	uint32		drain_number;	/* incremented by each drain */
 	Entry		entries[FLEXIBLE_ARRAY_MEMBER]; /* indexed like PGPROCs */
 } SessionList;
 
@@ -62,6 +76,7 @@ void
 qdb_routed_shmem_request(void)
 {
 	RequestAddinShmemSpace(session_list_size());
+	qdb_carry_shmem_request();
 }
 
 void
@@ -73,6 +88,7 @@ qdb_routed_shmem_startup(void)
 	if (!found)
 		memset(memory, 0, session_list_size());
 	sessions = memory;
+	qdb_carry_shmem_startup();
 }
 
 /* An on_shmem_exit callback, so it runs after the last transaction has ended. */
@@ -91,7 +107,10 @@ qdb_register_routed_session(void)
 	own->member = qdb_route_hello->member;
 	own->tls = qdb_route_hello->server_certificate.length > 0;
 	own->moved = qdb_route_hello->resumes;
-	own->busy = false;
+	own->activity = QDB_ACTIVITY_IDLE;
+	own->pins = 0;
+	own->can_carry = qdb_route_hello->version2 && qdb_route_hello->epoch != 0;
+	own->departed = false;
 	pg_write_barrier();
 	own->pid = MyProcPid;
 	on_shmem_exit(unregister_session, 0);
@@ -120,8 +139,8 @@ qdb_find_moved_session(pid_t client_pid, pid_t *backend)
 	return matches;
 }
 
-static void
-wait_briefly(void)
+void
+qdb_wait_briefly(void)
 {
 	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 5, qdb_wait_event(QDB_WAIT_ROUTER));
 	ResetLatch(MyLatch);
@@ -145,7 +164,7 @@ qdb_end_former_backend(uint64 link)
 			continue;
 		(void) kill(pid, SIGTERM);
 		while (entry->pid == pid)
-			wait_briefly();
+			qdb_wait_briefly();
 	}
 
 	/* Postmaster death also interrupts that wait for a quorum. */
@@ -153,61 +172,222 @@ qdb_end_former_backend(uint64 link)
 		proc_exit(1);
 }
 
-static bool
-is_draining(void)
+/* ---- the drain before a switchover ---- */
+
+static QdbDrainStage
+drain_stage(void)
 {
-	return sessions->drainer != 0 && sessions->drainer == qdb_shared->workers.coordinator_pid;
+	return sessions->drainer != 0 && sessions->drainer == qdb_shared->workers.coordinator_pid ? sessions->stage : QDB_DRAIN_NONE;
+}
+
+/* Could the router resend or replay the current work on another server? */
+static bool
+is_repeatable(void)
+{
+	return (own->pins == 0 || qdb_session_is_carried()) && qdb_router_resend && !qdb_request_has_receipt() &&
+		(qdb_transaction_is_replayable() || !IsTransactionBlock());
+}
+
+static void
+set_activity(QdbActivity activity)
+{
+	own->has_worked = FirstSnapshotSet && qdb_transaction_is_replayable();
+	own->activity = activity;
 }
 
 /*
- * During a switchover, a new transaction waits here until the switchover is canceled or the session is
+ * Called before each statement, and when a transaction stops being replayable.  During a switchover, a
+ * session that was idle or parked waits here until the switchover is canceled or the session is
  * terminated.
  */
 void
 qdb_become_busy(void)
 {
-	while (own != NULL && !own->busy)
+	QdbActivity before;
+
+	if (own == NULL)
+		return;
+	before = own->activity;
+	for (;;)
 	{
-		own->busy = true;
+		if (before == QDB_ACTIVITY_IDLE)
+			own->drain_number = sessions->drain_number;
+		set_activity(is_repeatable() ? QDB_ACTIVITY_REPEATABLE : QDB_ACTIVITY_UNREPEATABLE);
 		pg_memory_barrier();
-		if (!is_draining())
+		if (!qdb_drain_blocks(drain_stage(), before) || InterruptHoldoffCount > 0)
 			return;
-		own->busy = false;
-		while (is_draining())
-			wait_briefly();
+		own->activity = before;
+		qdb_wake_coordinator();
+		while (qdb_drain_blocks(drain_stage(), before))
+			qdb_wait_briefly();
 	}
 }
 
 bool
 qdb_is_busy(void)
 {
-	return own != NULL && own->busy;
+	return own != NULL && own->activity != QDB_ACTIVITY_IDLE;
+}
+
+static void
+end_activity(QdbActivity activity)
+{
+	set_activity(activity);
+	if (drain_stage() != QDB_DRAIN_NONE)
+		qdb_wake_coordinator();
+}
+
+/* Called at each ReadyForQuery in a transaction block.  The session is parked only if the block is replayable. */
+void
+qdb_become_parked(void)
+{
+	if (qdb_is_busy())
+		end_activity(qdb_transaction_is_replayable() && is_repeatable() ? QDB_ACTIVITY_PARKED : QDB_ACTIVITY_UNREPEATABLE);
 }
 
 void
 qdb_become_idle(void)
 {
-	if (own == NULL)
-		return;
-	own->busy = false;
-	if (is_draining())
-		qdb_wake_coordinator();
+	if (own != NULL)
+		end_activity(QDB_ACTIVITY_IDLE);
+}
+
+static QdbDrainCensus
+take_census(void)
+{
+	QdbDrainCensus census = {0};
+
+	for (int i = 0; i < MaxBackends; i++)
+	{
+		Entry		entry = sessions->entries[i];
+		QdbDrainSession session = {
+			.activity = entry.activity,.has_worked = entry.has_worked,
+			.predates_drain = entry.drain_number != sessions->drain_number,
+			.awaits_lock = (ProcGlobal->allProcs[i].wait_event_info & WAIT_CLASS_MASK) == PG_WAIT_LOCK
+		};
+
+		if (entry.pid != 0 && entry.activity != QDB_ACTIVITY_IDLE && !qdb_awaits_promotion(entry.pid))
+			qdb_drain_count(&census, &session);
+	}
+	return census;
 }
 
 bool
-qdb_drain_routed(bool drain)
+qdb_drain_routed(bool drains)
 {
-	sessions->drainer = drain ? MyProcPid : 0;
-	pg_memory_barrier();
+	static QdbDrain drain;
+	QdbDrainCensus census;
+	int64		now_us = qdb_now_us();
+
+	if (!drains)
+	{
+		sessions->stage = drain.stage = QDB_DRAIN_NONE;
+		return false;
+	}
+	if (drain.stage == QDB_DRAIN_NONE)
+		sessions->drain_number++;
+	do
+	{
+		sessions->stage = drain.stage;
+		sessions->drainer = MyProcPid;
+		pg_memory_barrier();
+		census = take_census();
+	} while (qdb_drain_advance(&drain, &census, now_us, qdb_switchover_grace_ms * INT64CONST(1000)));
+	return drain.stage == QDB_DRAIN_DONE;
+}
+
+/* ---- sessions whose channels and locks are carried ---- */
+
+void
+qdb_publish_pins(uint16 pins)
+{
+	if (own != NULL)
+		own->pins = pins;
+}
+
+static bool
+is_carried(const volatile Entry *entry)
+{
+	return entry->pid != 0 && entry->can_carry && qdb_pins_are_carried(entry->pins);
+}
+
+bool
+qdb_session_is_carried(void)
+{
+	return own != NULL && is_carried(own);
+}
+
+void
+qdb_mark_departed(void)
+{
+	own->departed = true;
+	qdb_wake_coordinator();
+}
+
+bool
+qdb_has_carried_listeners(void)
+{
 	for (int i = 0; i < MaxBackends; i++)
 	{
-		pid_t		pid = sessions->entries[i].pid;
-
-		if (pid != 0 && sessions->entries[i].busy && !qdb_awaits_promotion(pid))
-			return false;
+		if (is_carried(&sessions->entries[i]) && (sessions->entries[i].pins & QDB_PIN_LISTEN) != 0)
+			return true;
 	}
-	return true;
+	return false;
 }
+
+/* A session that waits in quantadb_promote() must stay for its answer. */
+static bool
+must_depart(const Entry *entry)
+{
+	return is_carried(entry) && !entry->departed && !qdb_awaits_promotion(entry->pid);
+}
+
+void
+qdb_terminate_carried_sessions(void)
+{
+	for (int i = 0; i < MaxBackends; i++)
+	{
+		Entry		entry = sessions->entries[i];
+
+		if (must_depart(&entry))
+			(void) kill(entry.pid, SIGTERM);
+	}
+}
+
+/* Returns false if more sessions are about to depart. */
+bool
+qdb_count_departed_sessions(uint32 *count)
+{
+	bool		complete = true;
+
+	*count = 0;
+	for (int i = 0; i < MaxBackends; i++)
+	{
+		Entry		entry = sessions->entries[i];
+
+		*count += entry.pid != 0 && entry.departed;
+		complete &= !must_depart(&entry);
+	}
+	return complete;
+}
+
+int
+qdb_count_unmovable_sessions(void)
+{
+	int			count = 0;
+
+	for (int i = 0; i < MaxBackends; i++)
+	{
+		PGPROC	   *proc = &ProcGlobal->allProcs[i];
+		Entry		entry = sessions->entries[i];
+
+		if (proc != MyProc && proc->pid != 0 && qdb_is_session(proc) && BackendPidGetProc(proc->pid) == proc)
+			count += entry.pid == 0 || (entry.pins != 0 && !is_carried(&entry));
+	}
+	return count;
+}
+
+/* ---- SQL functions ---- */
 
 Datum
 qdb_sql_routed_sessions(PG_FUNCTION_ARGS)

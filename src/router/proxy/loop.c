@@ -93,6 +93,8 @@ qdb_advance_session(QdbSession *session)
 			qdb_open_link(session);
 		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
 	}
+	if (qdb_drive_carry(session))
+		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
 	qdb_socket_flush(server);
 	qdb_socket_flush(client);
 	if (has_hung_up(session))

@@ -81,11 +81,12 @@ fail_request(QdbSession *session, const Failure *failure, const char *detail)
 static bool
 end_if_pinned(QdbSession *session)
 {
+	uint16		pins = session->pins & ~session->carry.pins;
 	char		message[160];
 
 	if (session->stage != QDB_CLIENT_SERVED)
 		return true;
-	if (session->pins == 0 && !session->statements.overflowed)
+	if (pins == 0 && !session->statements.overflowed)
 		return false;
 	if ((session->pins & QDB_PIN_EXTERNAL_EFFECT) != 0)
 	{
@@ -95,7 +96,7 @@ end_if_pinned(QdbSession *session)
 		return true;
 	}
 	snprintf(message, sizeof(message), "could not move the session to another server because it has %s",
-			 qdb_pin_text(session->pins));
+			 qdb_pin_text(pins));
 	end_unmoved(session, "08006", message,
 				"Its previous server is no longer available for this session. Any open transaction was rolled back.",
 				"Reconnect and re-create the session state.");
@@ -184,6 +185,7 @@ send_session_state(QdbSession *session, bool report)
 	note.restore.settings = qdb_buffer_bytes(&session->settings);
 	note.restore.nstatements = list_length(statements);
 	note.restore.nreplayed = session->transcript.nrequests;
+	qdb_send_carry(session);
 	qdb_buffer_add_note(out, &note);
 	if (session->link.version2)
 		qdb_send_signatures(statements, out);
@@ -198,6 +200,8 @@ qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 {
 	bool		report = session->request.open || session->status != 'I';
 
+	if (!session->link.version2)
+		qdb_drop_carry(session);
 	if (session->doubt.link.id != 0)
 	{
 		/*
@@ -242,6 +246,15 @@ qdb_cancel_held_request(QdbSession *session)
 {
 	if (!may_have_committed(session))
 		fail_request(session, &failures[QDB_ACTION_CANCELLED], NULL);
+}
+
+/* A request in doubt is resolved first, and the session ends after that. */
+void
+qdb_abandon_carry(QdbSession *session)
+{
+	qdb_drop_carry(session);
+	if (session->doubt.link.id == 0)
+		(void) end_if_pinned(session);
 }
 
 void

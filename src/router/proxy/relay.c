@@ -203,6 +203,9 @@ handle_note(QdbSession *session, QdbBytes body)
 		case QDB_NOTE_REPLAYED:
 			qdb_finish_replay(session, note.replayed);
 			break;
+		case QDB_NOTE_CARRY:
+			qdb_take_carry_note(session, note.carry.pins, body);
+			break;
 		case QDB_NOTE_LEAVE:
 			qdb_lose_link(session, note.leave.has_receipt ? QDB_LOSS_ORDERLY : note.leave.began ? QDB_LOSS_CLEAN : QDB_LOSS_EARLY);
 			break;

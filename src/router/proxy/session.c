@@ -94,6 +94,7 @@ qdb_free_session(QdbSession *session)
 	qdb_buffer_clear(&session->parameters);
 	qdb_buffer_clear(&session->settings);
 	qdb_buffer_clear(&session->text);
+	qdb_drop_carry(session);
 	qdb_drop_transcript(session);
 	qdb_free_statements(&session->statements);
 	if (session->last_failure != NULL)

@@ -99,6 +99,14 @@ typedef struct QdbTranscript
 	bool		replaying;
 } QdbTranscript;
 
+/* The CARRY note of a session that is between two primaries. */
+typedef struct QdbCarry
+{
+	uint16		pins;			/* those that it covers; 0 if there is none */
+	int64		since_us;
+	QdbBuffer	note;
+} QdbCarry;
+
 typedef struct QdbSession
 {
 	dlist_node	node;
@@ -124,6 +132,7 @@ typedef struct QdbSession
 	uint64		former;			/* ID of the last established link */
 	QdbCommitEnd seen;			/* what a read-only session may have read */
 	uint16		pins;
+	QdbCarry	carry;
 	bool		may_resend;
 	char		status;			/* in the last ReadyForQuery */
 
@@ -188,8 +197,15 @@ extern bool qdb_link_timed_out(const QdbSession *session);
 extern void qdb_lose_link(QdbSession *session, QdbLoss loss);
 extern void qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer);
 extern void qdb_cancel_held_request(QdbSession *session);
+extern void qdb_abandon_carry(QdbSession *session);
 extern void qdb_give_up_waiting(QdbSession *session);
 extern void qdb_refuse_move(QdbSession *session, QdbBytes error);
+
+/* ---- carry.c ---- */
+extern void qdb_take_carry_note(QdbSession *session, uint16 pins, QdbBytes body);
+extern void qdb_drop_carry(QdbSession *session);
+extern void qdb_send_carry(QdbSession *session);
+extern bool qdb_drive_carry(QdbSession *session);
 
 /* ---- statements.c ---- */
 extern void qdb_statement_requested(QdbStatements *all, const QdbMessage *request, bool unkept);

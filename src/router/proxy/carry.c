@@ -1,0 +1,59 @@
+/*-------------------------------------------------------------------------
+ *
+ * carry.c
+ *		Keep a session's LISTEN channels and advisory locks between two primaries.
+ *
+ * The backend sends them in a CARRY note when it leaves in a switchover.  The note is valid for one
+ * attempt to restore the session.  Without it, the pins end the session as after a failover.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/session.h"
+
+#include "core/carry.h"
+
+void
+qdb_take_carry_note(QdbSession *session, uint16 pins, QdbBytes body)
+{
+	qdb_drop_carry(session);
+	qdb_buffer_add(&session->carry.note, body.data, body.length);
+	session->carry.pins = pins & QDB_CARRIED_PINS;
+	session->carry.since_us = qdb_router_now_us;
+}
+
+void
+qdb_drop_carry(QdbSession *session)
+{
+	qdb_buffer_clear(&session->carry.note);
+	session->carry.pins = 0;
+}
+
+/* Must be called just before RESTORE is sent. */
+void
+qdb_send_carry(QdbSession *session)
+{
+	if (session->carry.pins == 0)
+		return;
+	qdb_buffer_add_message(&session->link.socket.out, QDB_NOTE, session->carry.note.data, session->carry.note.length);
+	qdb_drop_carry(session);
+}
+
+/*
+ * The new primary is waiting for the session, so it connects at once even if it is idle.  Returns true
+ * while it is between two backends.
+ */
+bool
+qdb_drive_carry(QdbSession *session)
+{
+	if (session->carry.pins == 0 || session->stage != QDB_CLIENT_SERVED || session->link.stage == QDB_LINK_UP)
+		return false;
+	if (qdb_carry_has_expired(session->carry.pins, qdb_router_now_us - session->carry.since_us,
+							  qdb_switchover_grace_ms, qdb_router_timeout_ms))
+	{
+		qdb_abandon_carry(session);
+		return false;
+	}
+	if (session->link.stage == QDB_LINK_NONE && qdb_router_now_us >= session->link.deadline_us)
+		qdb_open_link(session);
+	return true;
+}
