@@ -19,7 +19,7 @@ add_test_tools() {
 	local clang
 	command -v apt-cache >/dev/null || return 0
 	scripts/apt.sh lists
-	packages+=(haproxy prometheus chromium chromium-driver pgbouncer spin cppcheck shellcheck libperl-critic-perl
+	packages+=(haproxy prometheus strace chromium chromium-driver pgbouncer spin cppcheck shellcheck libperl-critic-perl
 		pyflakes3 python3-psycopg python3-psycopg-pool default-jre-headless libpostgresql-jdbc-java
 		python3-django python3-sqlalchemy python3-psycopg2 ruby-activerecord ruby-pg)
 	# These have the version in their name, or come with the server from 17 on.

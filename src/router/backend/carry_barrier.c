@@ -43,7 +43,7 @@ typedef enum CarryStage
 
 typedef struct CarryBarrier
 {
-	CarryStage		stage;
+	CarryStage	stage;
 	bool		sealed;			/* the coordinator holds the NOTIFY lock */
 	uint64		epoch;			/* the last one that expected sessions */
 	pg_atomic_uint32 arrived;
@@ -66,7 +66,7 @@ void
 qdb_carry_shmem_startup(void)
 {
 	bool		found;
-	CarryBarrier    *memory = ShmemInitStruct("quantadb carried sessions", sizeof(CarryBarrier), &found);
+	CarryBarrier *memory = ShmemInitStruct("quantadb carried sessions", sizeof(CarryBarrier), &found);
 
 	if (!found)
 	{

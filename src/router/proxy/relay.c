@@ -180,6 +180,8 @@ handle_note(QdbSession *session, QdbBytes body)
 		case QDB_NOTE_SETTINGS:
 			qdb_buffer_clear(&session->settings);
 			qdb_buffer_add(&session->settings, note.settings.data, note.settings.length);
+			qdb_buffer_trim(&session->settings);
+			qdb_buffer_trim(&session->parameters);
 			break;
 		case QDB_NOTE_HOLDS:
 			session->pins = note.holds.pins;
@@ -293,6 +295,34 @@ handle_server_message(QdbSession *session, const QdbMessage *message)
 	return !session->request.open || qdb_request_add_answer(&session->request, message->type);
 }
 
+static bool
+contains_ready(QdbBytes bytes)
+{
+	QdbMessage	message;
+
+	for (; qdb_peek_message(bytes, &message) && message.whole && message.type != 0; bytes.data += message.size, bytes.length -= message.size)
+	{
+		if (message.type == QDB_MSG_READY_FOR_QUERY)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * PostgreSQL sends an error at once, and ReadyForQuery only after it has cleaned up.  If the server failed
+ * in between, the client would have seen a response that is not in the transcript.  So the error waits for
+ * ReadyForQuery, if that is certain to come without further input, and is discarded if the link ends.
+ */
+static bool
+is_premature_error(const QdbSession *session, const QdbMessage *message)
+{
+	const QdbClientRequest *request = &session->request;
+
+	return message->type == QDB_MSG_ERROR && session->transcript.nrequests > 0 && request->closed &&
+		!(request->simple && request->messages > 0) && !session->half_closed && message->whole &&
+		!qdb_error_is_fatal(message->body) && !contains_ready(qdb_buffer_bytes(&session->link.socket.in));
+}
+
 void
 qdb_relay_answers(QdbSession *session)
 {
@@ -305,6 +335,12 @@ qdb_relay_answers(QdbSession *session)
 			pass_rest(server, &session->client.out);
 		else if (!qdb_peek_message(qdb_buffer_bytes(&server->in), &message))
 			break;
+		else if (is_premature_error(session, &message))
+		{
+			if (!server->read_closed)
+				break;
+			qdb_buffer_drop(&server->in, message.size);
+		}
 		else if (handle_server_message(session, &message))
 			server->rest = message.size;
 		else

@@ -7,6 +7,8 @@
  */
 #include "router/proxy/process.h"
 
+#include "utils/memutils.h"
+
 dlist_head	qdb_sessions = DLIST_STATIC_INIT(qdb_sessions);
 QdbRouterState qdb_router_state;
 int64		qdb_router_now_us;
@@ -76,11 +78,16 @@ qdb_drop_client(QdbSession *session)
 	session->stage = QDB_CLIENT_CLOSED;
 }
 
+/* A slab does not round the size of a session up to a power of two. */
 QdbSession *
 qdb_new_session(void)
 {
-	QdbSession *session = palloc0(sizeof(QdbSession));
+	static MemoryContext slab = NULL;
+	QdbSession *session;
 
+	if (slab == NULL)
+		slab = SlabContextCreate(TopMemoryContext, "quantadb router sessions", 64 * 1024, sizeof(QdbSession));
+	session = MemoryContextAllocZero(slab, sizeof(QdbSession));
 	session->stage_us = qdb_router_now_us;
 	session->client.fd = session->link.socket.fd = -1;
 	dlist_push_tail(&qdb_sessions, &session->node);

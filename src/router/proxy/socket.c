@@ -80,6 +80,20 @@ qdb_buffer_clear(QdbBuffer *buffer)
 	memset(buffer, 0, sizeof(*buffer));
 }
 
+/* Frees the unused space of a buffer that an idle session keeps. */
+void
+qdb_buffer_trim(QdbBuffer *buffer)
+{
+	uint8	   *memory;
+
+	if (buffer->length == buffer->size)
+		return;
+	memory = memcpy(palloc(buffer->length), buffer->data, buffer->length);
+	pfree(buffer->memory);
+	buffer->memory = buffer->data = memory;
+	buffer->size = buffer->length;
+}
+
 void
 qdb_buffer_drop(QdbBuffer *buffer, size_t length)
 {

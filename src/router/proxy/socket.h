@@ -62,6 +62,7 @@ extern void qdb_buffer_add_message(QdbBuffer *buffer, char type, const void *bod
 extern void qdb_buffer_add_note(QdbBuffer *buffer, const QdbNote *note);
 extern void qdb_buffer_add_u32(QdbBuffer *buffer, uint32 number);
 extern void qdb_buffer_drop(QdbBuffer *buffer, size_t length);
+extern void qdb_buffer_trim(QdbBuffer *buffer);
 extern void qdb_buffer_clear(QdbBuffer *buffer);
 extern uint32 qdb_read_u32(const uint8 *bytes);
 
