@@ -114,7 +114,6 @@ extern void qdb_offer_values(QdbBytes values);
 extern void qdb_reset_values(void);
 extern bool qdb_has_reused_values(void);
 extern void qdb_forget_reused_values(void);
-extern void qdb_values_after_transaction(void);
 
 /* ---- signature.c ---- */
 extern void qdb_watch_signatures(void);

@@ -99,7 +99,7 @@ void
 qdb_replay_after_transaction(void)
 {
 	forbidden = in_block;
-	qdb_values_after_transaction();
+	qdb_forget_reused_values();
 }
 
 /* ---- the digest of a response ---- */

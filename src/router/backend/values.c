@@ -70,18 +70,12 @@ static int	noffered = 0;
 /* The last sequence value that this transaction has reused. */
 static Generated last_reused;
 
-/*
- * The transaction has locked rows explicitly.  Applications do that to get values in commit order, and
- * another session may get the lock before the replay does.  So later values are not recorded.
- */
-static bool locks_rows = false;
-
 /* ---- the values of a request ---- */
 
 static void
 record(const Generated *value)
 {
-	if (!qdb_transaction_is_replayable() || locks_rows || recorded.len >= MAX_VALUES_BYTES)
+	if (!qdb_transaction_is_replayable() || recorded.len >= MAX_VALUES_BYTES)
 		return;
 	if (recorded.data == NULL)
 	{
@@ -192,7 +186,7 @@ next_in_sequence(Oid sequence, bool check_permissions)
 		return value.number;
 	}
 	value.number = nextval_internal(sequence, check_permissions);
-	if (qdb_transaction_is_replayable() && !locks_rows)
+	if (qdb_transaction_is_replayable())
 		record_sequence_value(sequence, value.number);
 	return value.number;
 }
@@ -266,13 +260,6 @@ void
 qdb_forget_reused_values(void)
 {
 	last_reused.sequence = InvalidOid;
-}
-
-void
-qdb_values_after_transaction(void)
-{
-	qdb_forget_reused_values();
-	locks_rows = false;
 }
 
 /* ---- UUIDs and the clock ---- */
@@ -405,7 +392,6 @@ qdb_redirect_generators(QueryDesc *query)
 {
 	MemoryContext context;
 
-	locks_rows |= query->operation == CMD_SELECT && query->plannedstmt->rowMarks != NIL;
 	if ((!qdb_transaction_is_replayable() && !qdb_has_reused_values()) || (query->estate->es_jit_flags & PGJIT_EXPR) != 0)
 		return;
 	context = MemoryContextSwitchTo(query->estate->es_query_cxt);

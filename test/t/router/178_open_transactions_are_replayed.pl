@@ -14,7 +14,7 @@ $c->sql(1, q{CREATE EXTENSION "uuid-ossp";
 		d uuid DEFAULT uuid_generate_v4(), e timestamptz DEFAULT now(), f timestamptz DEFAULT clock_timestamp(),
 		g timestamptz DEFAULT statement_timestamp(), h timestamptz DEFAULT CURRENT_TIMESTAMP, name text);
 	CREATE TABLE locked (); CREATE TABLE restarted (id serial); CREATE TABLE copied (x int);
-	CREATE SEQUENCE s1; CREATE SEQUENCE s2; CREATE SEQUENCE s3; CREATE SEQUENCE s4; CREATE SEQUENCE unflushed;
+	CREATE SEQUENCE s1; CREATE SEQUENCE s2; CREATE SEQUENCE s3; CREATE SEQUENCE s4; CREATE SEQUENCE s5; CREATE SEQUENCE unflushed;
 	CREATE FUNCTION on_n1() RETURNS bool LANGUAGE sql AS $$ SELECT current_setting('quantadb.node_name') = 'n1' $$;
 	CREATE FUNCTION stall() RETURNS int LANGUAGE sql AS $$ SELECT 0 FROM pg_sleep(CASE WHEN on_n1() THEN 600 ELSE 0 END) $$});
 
@@ -33,7 +33,7 @@ my @cases = (
 	[ 'an error after a savepoint', [ 'SAVEPOINT a', 'INSERT INTO rival VALUES (1)', 'ROLLBACK TO a' ], $replayed ],
 	[ 'a random value that is not seen', [ 'DO $$ BEGIN PERFORM random(); RAISE NOTICE $x$same$x$; END $$' ], $replayed ],
 	[ 'a random value in a notice', ['DO $$ BEGIN RAISE NOTICE $x$%$x$, random(); END $$'], $lost ],
-	[ 'a value drawn under a row lock', [ 'SELECT FROM rival WHERE x = 1 FOR KEY SHARE', q{SELECT nextval('s2')} ], $lost ],
+	[ 'a value drawn under a row lock', [ 'SELECT FROM rival WHERE x = 1 FOR KEY SHARE', q{SELECT nextval('s5')} ], $replayed ],
 	[ 'currval in PL/pgSQL', [q{DO $$ DECLARE n int; BEGIN PERFORM FROM (VALUES (1)) v (x) WHERE nextval('s1') > x; n := lastval(); END $$}], $lost ],
 	[ 'a random value that is seen', ['SELECT random()'], $lost ],
 	[ 'a row that a rival has added since', ['SELECT count(*) FROM rival'], $lost ],
@@ -101,7 +101,7 @@ $seen{twice} = $twice->ask("$insert ('one') RETURNING generated");
 is($session{ $_->[0] }->ask('COMMIT'), $_->[2], $_->[0]) for grep { $session{ $_->[0] } } @cases;
 ok(!-e $runs, 'the replay stopped before the effect');
 is($c->sql($primary, q{SELECT nextval('restarted_id_seq')}), 2, 'the restarted sequence has advanced');
-is($c->sql(3, 'SELECT replay_failed FROM quantadb_router') - ($hasty_end eq $lost), 7, 'failed replays are counted');
+is($c->sql(3, 'SELECT replay_failed FROM quantadb_router') - ($hasty_end eq $lost), 6, 'failed replays are counted');
 $_->sql('ROLLBACK') for $prepared, $two, $cursor;
 
 # The same transactions lose a second backend.
