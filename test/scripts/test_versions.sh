@@ -11,7 +11,7 @@
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-only=${ONLY:-regress ^020 ^032 ^053 ^056 ^060 ^065 ^073 ^080 ^089 ^114 ^12[2-4] ^140 ^14[6-9] ^162 ^163 ^180 ^181 ^187 ^19[456]}
+only=${ONLY:-regress ^020 ^032 ^053 ^056 ^060 ^065 ^073 ^080 ^089 ^114 ^12[2-4] ^140 ^14[6-9] ^162 ^163 ^169 ^178 ^180 ^181 ^187 ^19[456]}
 package=${ONLY:+none}
 unset ONLY
 # Other tests may be running outside.

@@ -372,7 +372,9 @@ redirect_in_rows(ValuesScanState *scan)
 		if (scan->exprstatelists[i] == NIL && contain_mutable_functions((Node *) scan->exprlists[i]))
 			scan->exprstatelists[i] = ExecInitExprList(scan->exprlists[i], &scan->ss.ps);
 		foreach(cell, scan->exprstatelists[i])
+		{
 			redirect_in_expression(lfirst(cell));
+		}
 	}
 }
 

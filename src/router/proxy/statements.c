@@ -326,7 +326,9 @@ qdb_statements_to_restore(const QdbStatements *all)
 			statements = lappend(statements, statement);
 	}
 	foreach(cell, all->displaced)
+	{
 		statements = add_in_order(statements, lfirst(cell));
+	}
 	return statements;
 }
 
