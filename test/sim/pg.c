@@ -596,6 +596,18 @@ qdb_router_state_tick(void)
 {
 }
 
+/* There are no routed sessions for a shutdown to wait for. */
+bool
+qdb_shutdown_grace_ended(void)
+{
+	return true;
+}
+
+void
+qdb_end_shutdown_grace(void)
+{
+}
+
 void
 qdb_address_tick(void)
 {

@@ -311,8 +311,37 @@ drain_routed(bool drain)
 	return true;
 }
 
+/* So no session is carried over a switchover either. */
+static bool
+prepare_carry(void)
+{
+	return true;
+}
+
+static bool
+send_off_carried(uint32 *ncarried)
+{
+	*ncarried = 0;
+	return true;
+}
+
+static void
+expect_carried(const QdbState *state)
+{
+}
+
+static void
+carry_nothing(void)
+{
+}
+
 QdbEffects	qdb_effects = {
 	.drain_routed = drain_routed,
+	.prepare_carry = prepare_carry,
+	.cancel_carry = carry_nothing,
+	.send_off_carried = send_off_carried,
+	.expect_carried = expect_carried,
+	.carry_tick = carry_nothing,
 	.dismiss_sessions = dismiss_sessions,
 	.sessions_left = sessions_left,
 	.end_of_wal = sim_end_of_wal,
