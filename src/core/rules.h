@@ -40,6 +40,7 @@ typedef enum QdbRule
 	QDB_RULE_WITNESS_NO_PRIMARY,	/* I7: who has no tables is never primary */
 	QDB_RULE_WITNESS_BEGIN,		/* I5: it begins anew where all voters have
 								 * WAL */
+	QDB_RULE_ROUTER_NO_VOTE,	/* I11: a router member never becomes a voter */
 	QDB_RULE_DURABLE_CHANGE,	/* liveness: the leader syncs a change of
 								 * Raft's configuration before it sends it */
 	QDB_RULE_CLONE_UNOPENED,	/* liveness: a voter may be cloned from a

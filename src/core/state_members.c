@@ -159,7 +159,7 @@ qdb_apply_member_role(QdbState *state, const QdbCommand *command)
 	if (i < 0)
 		return QDB_NO_MEMBER;
 	member = &state->members[i];
-	if (member->router && role != QDB_ROLE_REPLICA)
+	if (QDB_KEEPS(QDB_RULE_ROUTER_NO_VOTE, member->router && role != QDB_ROLE_REPLICA))
 		return QDB_BAD_VALUE;
 	if (incarnation == 0)
 		incarnation = member->incarnation;

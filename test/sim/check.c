@@ -53,6 +53,20 @@ check_membership(const QdbCommand *command, const QdbState *state)
 		ghost->change_open = false;
 }
 
+/* ---- I11: a router member has no WAL to vouch for ---- */
+
+static void
+check_routers(const QdbState *state)
+{
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		const QdbMember *member = &state->members[i];
+
+		if (member->router && (member->role == QDB_ROLE_VOTER || qdb_report_of(state, member->id) != NULL))
+			sim_violation("I11", "the router member %s takes part in elections", member->name);
+	}
+}
+
 /* ---- I9: no seat while an older one's lease lives ---- */
 
 static void
@@ -86,6 +100,7 @@ sim_check_applied(SimNode * node, const QdbCommand *command, QdbResult result, c
 		sim_trace(node, "applies command %d, epoch %" PRIu64 ", membership %" PRIu64 "%s", command->type,
 				  state->epoch, state->membership, state->change_open ? " open" : "");
 	check_membership(command, state);
+	check_routers(state);
 	sim_step_made(node, command->type, command->type == QDB_CMD_REPORT ? command->report.member :
 				  command->type == QDB_CMD_SEAT || command->type == QDB_CMD_GATE_OPEN ? command->grant.holder :
 				  command->type == QDB_CMD_MEMBER_ROLE ? command->member.id : 0);
@@ -347,6 +362,8 @@ sim_check_node(SimNode * node)
 		return;
 	if (shared->promise.epoch > node->disk.promised && SIM_KEEPS(SIM_RULE_DURABLE_PROMISE))
 		sim_violation("I2", "%s acts on a promise that is not durable", node->host);
+	if (shared->identity.router && shared->target.epoch != 0)
+		sim_violation("I11", "the router member %s asks for WAL", node->host);
 	if (shared->seat.open_epoch == 0)
 		return;
 	if (shared->seat.open_epoch != node->seen_open)
@@ -389,6 +406,13 @@ sim_check_healed(char *why, size_t size)
 
 		if (node == NULL || node == primary)
 			continue;
+		if (member->router)
+		{
+			if (node->server_up && node->shared->state.epoch == primary->shared->state.epoch)
+				continue;
+			snprintf(why, size, "the router member %s does not know the current epoch", node->host);
+			return false;
+		}
 		for (int k = 0; k < SIM_MAX_NODES; k++)
 			streams = streams || (primary->streams[k].used && primary->streams[k].streaming &&
 								  primary->streams[k].member == member->id && primary->streams[k].flush > 0);

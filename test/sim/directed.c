@@ -43,6 +43,7 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_LAST_VOTER] = "last_voter",
 	[SIM_LONGER_OLD_WAL] = "longer_old_wal",
 	[SIM_FORGOTTEN_LEASE] = "forgotten_lease",
+	[SIM_ROUTER_MEMBER] = "router_member",
 };
 
 int
@@ -53,7 +54,7 @@ sim_family(uint64 seed)
 	if (sim_only_family < SIM_NFAMILIES)
 		return sim_only_family;
 	z ^= z >> 29;
-	return z % 100 < SHARE ? SIM_UNDIRECTED + 1 + (int) (z / 100 % (SIM_NFAMILIES - 1)) : SIM_UNDIRECTED;
+	return z % 100 < SHARE ? SIM_UNDIRECTED + 1 + (int) (z / 100 % (SIM_ROUTER_MEMBER - 1)) : SIM_UNDIRECTED;
 }
 
 /* Where a rule that was taken out is missed. */
@@ -71,6 +72,7 @@ sim_family_of_rule(int rule)
 		[QDB_RULE_BOTH_NUMBERS] = SIM_BOTH_NUMBERS,
 		[QDB_RULE_WITNESS_NO_PRIMARY] = SIM_WITNESS,
 		[QDB_RULE_WITNESS_BEGIN] = SIM_WITNESS,
+		[QDB_RULE_ROUTER_NO_VOTE] = SIM_ROUTER_MEMBER,
 		[QDB_RULE_DURABLE_CHANGE] = SIM_LAST_VOTER,
 		[QDB_RULE_LAST_EPOCH] = SIM_LONGER_OLD_WAL,
 		[QDB_RULE_LEASE_RESTART] = SIM_FORGOTTEN_LEASE,
@@ -101,7 +103,8 @@ sim_directed_profile(SimProfile * p)
 	}
 	p->voters = p->family == SIM_OLD_ACKS ? 5 : p->family == SIM_LAST_VOTER ? 2 : 3;
 	p->members = p->force = p->async = p->wipes = p->wild_clocks = false;
-	p->spares = p->family == SIM_OWN_NUMBERS || p->family == SIM_BOTH_NUMBERS ? 2 : 0;
+	p->spares = p->family == SIM_OWN_NUMBERS || p->family == SIM_BOTH_NUMBERS ? 2 :
+		p->family == SIM_ROUTER_MEMBER ? 1 : 0;
 	p->long_leases = p->family == SIM_BOTH_NUMBERS || p->family == SIM_FORGOTTEN_LEASE;
 	p->length_us = p->family == SIM_LATE_REPLAY || p->family == SIM_SLOW_FLUSH ? 2 * SIM_SECOND : 3500 * SIM_MS;
 }
@@ -741,6 +744,49 @@ last_voter(void)
 	return 0;
 }
 
+/* Bypasses qdb_plan_wish(), which refuses such a request before it reaches the state machine. */
+static void
+propose_role(SimNode * at, const SimNode * node, uint8 role)
+{
+	QdbCommand	command = {.type = QDB_CMD_MEMBER_ROLE,.membership = at->shared->state.membership};
+
+	command.member.id = node->disk.identity.member;
+	command.member.role = role;
+	(void) sim_request(at, &command);
+}
+
+/*
+ * I11.  A router member joins and is proposed as a learner and then as a voter.  Then the primary
+ * fails, and the router member has to learn of the next epoch without taking part in the election.
+ */
+static int64
+router_member(void)
+{
+	SimNode    *router = sim.nodes[3];
+	SimNode    *holder = open_holder();
+
+	if (holder == NULL)
+		return POLL_US;
+	switch (script.step)
+	{
+		case 0:
+			sim_join(router, QDB_ROLE_ROUTER);
+			return go_on(POLL_US);
+		case 1:
+			if (!router->server_up || qdb_member_by_id(&router->shared->state, router->disk.identity.member) == NULL)
+				return POLL_US;
+			propose_role(holder, router, QDB_ROLE_LEARNER);
+			return go_on(100 * SIM_MS);
+		case 2:
+			propose_role(holder, router, QDB_ROLE_VOTER);
+			return go_on(50 * SIM_MS + sim_below(200 * SIM_MS));
+		case 3:
+			lose_power(holder, 500 * SIM_MS + sim_below(SIM_SECOND));
+			return go_on(POLL_US);
+	}
+	return 0;
+}
+
 static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_OLD_PROMISE] = old_promise,
 	[SIM_LATE_REPLAY] = late_replay,
@@ -755,6 +801,7 @@ static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_LAST_VOTER] = last_voter,
 	[SIM_LONGER_OLD_WAL] = longer_old_wal,
 	[SIM_FORGOTTEN_LEASE] = forgotten_lease,
+	[SIM_ROUTER_MEMBER] = router_member,
 };
 
 static void

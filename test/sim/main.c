@@ -74,6 +74,7 @@ static const struct
 	[QDB_RULE_OWN_NUMBERS] = {"own_numbers"},
 	[QDB_RULE_WITNESS_NO_PRIMARY] = {"seats_for_who_has_tables"},
 	[QDB_RULE_WITNESS_BEGIN] = {"begin_of_a_witness"},
+	[QDB_RULE_ROUTER_NO_VOTE] = {"router_never_votes"},
 	[QDB_RULE_DURABLE_CHANGE] = {"durable_configuration",.liveness = true},
 	[QDB_RULE_CLONE_UNOPENED] = {"clone_from_a_closed_primary",.liveness = true},
 	[QDB_RULE_CLONE_NEEDED] = {"clone_without_a_quorum",.liveness = true},

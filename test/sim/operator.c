@@ -102,11 +102,11 @@ copy_data(SimNode * node)
 }
 
 static void
-become_member(SimNode * node, uint64 id, uint64 incarnation, uint64 boot)
+become_member(SimNode * node, uint64 id, uint64 incarnation, uint64 boot, bool router)
 {
 	SimDisk    *disk = &node->disk;
 
-	if (!copy_data(node))
+	if (!router && !copy_data(node))
 		return;
 	disk->wiped = false;
 	disk->member = true;
@@ -116,6 +116,7 @@ become_member(SimNode * node, uint64 id, uint64 incarnation, uint64 boot)
 	disk->identity.system_identifier = 7;
 	disk->identity.incarnation = incarnation;
 	disk->identity.boot = boot;
+	disk->identity.witness = disk->identity.router = router;
 	if (node->lost.member == id)
 		sim_first_raft_disk(&disk->raft, id);
 	else
@@ -165,14 +166,14 @@ join_step(SimNode * node, uint64 unused, uint64 unused2)
 	if (!SIM_KEEPS(SIM_RULE_WIPED_VOTER) && node->lost.member != 0)
 	{
 		/* The primary's data, and of the Raft folder there was a backup. */
-		become_member(node, node->lost.member, node->lost.incarnation, node->lost.boot + 100);
+		become_member(node, node->lost.member, node->lost.incarnation, node->lost.boot + 100, false);
 		return;
 	}
 	state = &other->shared->state;
 	member = find_incarnation(state, node->joining);
 	if (member != NULL)
 	{
-		become_member(node, member->id, member->incarnation, 0);
+		become_member(node, member->id, member->incarnation, 0, member->router);
 		return;
 	}
 	if (node->lost.member != 0 && qdb_member_by_id(state, node->lost.member) != NULL)

@@ -43,8 +43,10 @@ if [ -n "${SEED:-}" ]; then
 	exec build/sim/sim build/sim/image.so "seed=$SEED" ${RULE:+"rule=$RULE"}
 elif [ "${1:-}" = quick ]; then
 	both build/sim 1 2000
+	both build/sim 1 40 only=router_member
 elif [ "${1:-}" = rest ]; then
 	both build/sim 2001 18000
+	both build/sim 41 360 only=router_member
 	rules 20000
 	build build/sim/asan "-O1 -fsanitize=address,undefined -fno-sanitize-recover=all"
 	ASAN_OPTIONS=detect_leaks=0:detect_stack_use_after_return=0 both build/sim/asan 1000001 200

@@ -354,6 +354,8 @@ typedef enum SimFamily
 	SIM_FORGOTTEN_LEASE,		/* the voters that granted a lease restart */
 	SIM_LONGER_OLD_WAL,			/* an old primary returns with the most WAL */
 	SIM_LAST_VOTER,				/* its disk fills as the other is demoted */
+	/* No seed selects the families from here on; they run by name. */
+	SIM_ROUTER_MEMBER,			/* a member without WAL is proposed as a voter */
 	SIM_NFAMILIES
 }			SimFamily;
 
