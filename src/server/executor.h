@@ -62,6 +62,13 @@ qdb_resolved_parameters(const ParseState *pstate, const Oid **types)
 #define QDB_EEOP_DONE	EEOP_DONE
 #endif
 
+/* The WHEN NOT MATCHED actions of MERGE for a result relation. */
+#if PG_VERSION_NUM >= 170000
+#define qdb_merge_insert_actions(relation)	((relation)->ri_MergeActions[MERGE_WHEN_NOT_MATCHED_BY_TARGET])
+#else
+#define qdb_merge_insert_actions(relation)	((relation)->ri_notMatchedMergeAction)
+#endif
+
 /* Does the plan modify this entry of its range table? */
 #if PG_VERSION_NUM >= 190000
 #define qdb_writes_relation(plan, index)	bms_is_member(index, (plan)->resultRelationRelids)

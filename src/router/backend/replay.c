@@ -50,6 +50,7 @@ static int64 work_us = 0;
 static EVP_MD_CTX * digest = NULL;	/* of the current response */
 
 /* The replay in progress. */
+static uint32 total = 0;
 static uint32 remaining = 0;	/* requests, including the current one */
 static QdbNote original;		/* the note of the current request */
 static MemoryContext original_context;
@@ -77,7 +78,7 @@ abandon_replay(const char *why)
 	report_replay(false);
 	qdb_discard_output();
 	ereport(FATAL, (errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-					errmsg("could not replay the transaction of a moved session"), errdetail("%s", why),
+					errmsg("could not replay the transaction of a moved session"), errdetail("%s It was request %u of %u.", why, total - remaining + 1, total),
 					errhint("The session continues in another process, and the client is told to retry the transaction.")));
 	pg_unreachable();
 }
@@ -308,7 +309,7 @@ expect_request(void)
 void
 qdb_start_replay(uint32 nrequests)
 {
-	remaining = nrequests;
+	total = remaining = nrequests;
 	original_context = AllocSetContextCreate(TopMemoryContext, "quantadb replay", ALLOCSET_SMALL_SIZES);
 	timeout = RegisterTimeout(USER_TIMEOUT, cancel_replay);
 	deadline = GetCurrentTimestamp() + MAX_REPLAY_US;
@@ -326,7 +327,7 @@ qdb_continue_replay(char status)
 	if (GetCurrentTimestamp() >= deadline)
 		abandon_replay("The replay took too long.");
 	if (!finish_digest(status, result) || memcmp(result, original.transcript.digest, sizeof(result)) != 0)
-		abandon_replay("A statement gave another response than the client had received.");
+		abandon_replay("A response differed from the one that the client had received.");
 	qdb_reset_values();
 	start_digest();
 	if (--remaining > 0)

@@ -378,6 +378,20 @@ redirect_in_rows(ValuesScanState *scan)
 	}
 }
 
+static void
+redirect_in_merge(ModifyTableState *modify)
+{
+	ListCell   *cell;
+
+	foreach(cell, qdb_merge_insert_actions(modify->resultRelInfo))
+	{
+		ProjectionInfo *projection = lfirst_node(MergeActionState, cell)->mas_proj;
+
+		if (projection != NULL)
+			redirect_in_expression(&projection->pi_state);
+	}
+}
+
 static bool
 redirect_in_plan(PlanState *plan, void *unused)
 {
@@ -385,6 +399,8 @@ redirect_in_plan(PlanState *plan, void *unused)
 		redirect_in_expression(&plan->ps_ProjInfo->pi_state);
 	if (IsA(plan, ValuesScanState))
 		redirect_in_rows((ValuesScanState *) plan);
+	if (IsA(plan, ModifyTableState) && ((ModifyTableState *) plan)->mt_nrels > 0)
+		redirect_in_merge((ModifyTableState *) plan);
 	return planstate_tree_walker(plan, redirect_in_plan, NULL);
 }
 

@@ -29,6 +29,8 @@ my @cases = (
 	[ 'several rows', [ "$insert ('many'), ('many') RETURNING generated",
 		q{INSERT INTO generated (a, c, name) VALUES (DEFAULT, DEFAULT, 'many'), (DEFAULT, DEFAULT, 'many') RETURNING generated} ], $replayed ],
 	[ 'values read later', [ "WITH x AS ($insert ('later')) SELECT", q{SELECT generated FROM generated WHERE name = 'later'} ], $replayed ],
+	[ 'MERGE', [ q{MERGE INTO generated USING (SELECT) s ON false WHEN NOT MATCHED THEN INSERT (name) VALUES ('merged')},
+		q{SELECT generated FROM generated WHERE name = 'merged'} ], $replayed ],
 	[ 'currval', [ q{SELECT nextval('s1')}, q{SELECT currval('s1'), lastval()} ], $replayed ],
 	[ 'an error after a savepoint', [ 'SAVEPOINT a', 'INSERT INTO rival VALUES (1)', 'ROLLBACK TO a' ], $replayed ],
 	[ 'a random value that is not seen', [ 'DO $$ BEGIN PERFORM random(); RAISE NOTICE $x$same$x$; END $$' ], $replayed ],
@@ -118,5 +120,5 @@ is($twice->sql(q{SELECT string_agg(name, ', ' ORDER BY name COLLATE "C") FROM t}
 	'exactly the acknowledged rows exist, once each');
 is_deeply([ sort $twice->ask('SELECT generated FROM generated') =~ /D:(\(.*?\))/g ], [ sort map { /D:(\(.*?\))/g } values %seen ],
 	'the rows have the values that the clients saw');
-is($twice->sql('SELECT count(*) FROM generated'), 7, 'and there are seven');
+is($twice->sql('SELECT count(*) FROM generated'), 8, 'and there are eight');
 done_testing();
