@@ -13,6 +13,9 @@ my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.send_unflushed = on
 my $old = $c->primary;
 my ($ahead, $away) = $c->all_but($old);
 $c->sql($old, 'CREATE TABLE t (x int)');
+
+# The client's catalog lookups must not prune a page.  Its image can end in zeros, and is then sent only after the flush.
+$c->sql($old, 'VACUUM');
 $c->sql($old, 'INSERT INTO t VALUES (1)');
 $c->wait_replayed($ahead, $old);
 $c->kill_all($away);
