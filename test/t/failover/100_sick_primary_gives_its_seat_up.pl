@@ -20,6 +20,9 @@ chmod 0755, "$c->{dir}/slow_disk.so";
 	$c->wait_complete;
 }
 my $p = $c->primary;
+
+# A change of the Raft leader syncs files.  If the stall began then, the coordinator would hang before it could step down.
+$c->wait_for(sub { $c->sql($p, "SELECT raft_leader <> 'n$p' FROM quantadb_status()") eq 't' }, 60, 'another node leads Raft');
 $c->sql($p, 'CREATE TABLE w (x bigint PRIMARY KEY)');
 my @load = QuantaClient::start($c, 2, 'w');
 END { my $code = $?; QuantaClient::stop(@load) if @load; $? = $code }
