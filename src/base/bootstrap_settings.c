@@ -1,0 +1,86 @@
+/*-------------------------------------------------------------------------
+ *
+ * bootstrap_settings.c
+ *		Define the parameters of the declarative bootstrap.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "base/base.h"
+
+#include "server/settings.h"
+#include "utils/timestamp.h"
+
+#include "base/bootstrap_settings.h"
+
+char	   *qdb_cluster_name = NULL;
+char	   *qdb_secret_file = NULL;
+int			qdb_found = QDB_FOUND_AUTO;
+int			qdb_join_as = QDB_ROLE_REPLICA;
+int			qdb_forget_after_s = SECS_PER_HOUR;
+
+static char *voters_text = NULL;
+static QdbVoters voters;
+
+static const struct config_enum_entry found_options[] = {
+	{"auto", QDB_FOUND_AUTO, false},
+	{"copy", QDB_FOUND_COPY, false},
+	{"never", QDB_FOUND_NEVER, false},
+	{NULL, 0, false}
+};
+
+static const struct config_enum_entry join_as_options[] = {
+	{"replica", QDB_ROLE_REPLICA, false},
+	{"router", QDB_ROLE_ROUTER, false},
+	{NULL, 0, false}
+};
+
+static bool
+check_voters(char **newval, void **extra, GucSource source)
+{
+	QdbVoters	parsed;
+	char		why[QDB_REASON_SIZE];
+
+	if (!qdb_read_voters(*newval, (uint16) qdb_http_port, &parsed, why))
+	{
+		GUC_check_errdetail("%s", why);
+		GUC_check_errhint("Separate the entries with commas, as in 'db1, db2:8432, db3/witness'.");
+		return false;
+	}
+	*extra = qdb_guc_malloc(sizeof(parsed));
+	if (*extra == NULL)
+		return false;
+	memcpy(*extra, &parsed, sizeof(parsed));
+	return true;
+}
+
+static void
+assign_voters(const char *newval, void *extra)
+{
+	memcpy(&voters, extra, sizeof(voters));
+}
+
+const QdbVoters *
+qdb_listed_voters(void)
+{
+	return &voters;
+}
+
+/* quantadb.http_port must already be defined, because it is the default port of an entry. */
+void
+qdb_define_bootstrap_settings(void)
+{
+	DefineCustomStringVariable("quantadb.cluster_name", "Sets the name of the cluster that the servers in quantadb.voters form.",
+							   NULL, &qdb_cluster_name, "", PGC_SIGHUP, 0, NULL, NULL, NULL);
+	DefineCustomStringVariable("quantadb.voters", "Lists the servers that form the cluster and vote in it.",
+							   "A comma-separated list of host[:port][/witness], where port is the server's quantadb.http_port.",
+							   &voters_text, "", PGC_SIGHUP, 0, check_voters, assign_voters, NULL);
+	DefineCustomStringVariable("quantadb.secret_file", "Location of the file with the secret that lets servers form and join the cluster.",
+							   NULL, &qdb_secret_file, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
+	DefineCustomEnumVariable("quantadb.found", "Controls whether the servers in quantadb.voters create a cluster if none of them is a member.",
+							 NULL, &qdb_found, QDB_FOUND_AUTO, found_options, PGC_SIGHUP, 0, NULL, NULL, NULL);
+	DefineCustomEnumVariable("quantadb.join_as", "Sets the role with which this server joins if it is not in quantadb.voters.",
+							 NULL, &qdb_join_as, QDB_ROLE_REPLICA, join_as_options, PGC_SIGHUP, 0, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.forget_after", "Sets the time after which an unreachable member that is not in quantadb.voters is removed.",
+							"0 disables the removal.", &qdb_forget_after_s, SECS_PER_HOUR, 0, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
+}

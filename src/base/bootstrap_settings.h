@@ -1,0 +1,25 @@
+/*-------------------------------------------------------------------------
+ *
+ * bootstrap_settings.h
+ *		Parameters with which servers form a cluster without SQL calls.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_BASE_BOOTSTRAP_SETTINGS_H
+#define QDB_BASE_BOOTSTRAP_SETTINGS_H
+
+#include "core/founding.h"
+#include "core/voters.h"
+
+extern char *qdb_cluster_name;
+extern char *qdb_secret_file;
+extern int	qdb_found;			/* QdbFoundPolicy */
+extern int	qdb_join_as;		/* QDB_ROLE_REPLICA or QDB_ROLE_ROUTER */
+extern int	qdb_forget_after_s; /* 0: never */
+
+/* The current value of quantadb.voters.  The result is valid until the next reload. */
+extern const QdbVoters *qdb_listed_voters(void);
+
+extern void qdb_define_bootstrap_settings(void);
+
+#endif							/* QDB_BASE_BOOTSTRAP_SETTINGS_H */

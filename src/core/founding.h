@@ -1,0 +1,132 @@
+/*-------------------------------------------------------------------------
+ *
+ * founding.h
+ *		Decide which server creates the cluster, and which servers join it.
+ *
+ * Every server that has quantadb.voters and is not a member asks all listed
+ * servers to describe themselves, and passes the answers to qdb_plan_bootstrap().
+ * The following rules ensure that a cluster is never created twice (I17).
+ *
+ * - A server creates the cluster only if every listed server, including itself,
+ *   has durably promised it so in the same numbered round.  No answer is never
+ *   taken for a promise.
+ * - A server promises only if it is not a member, has the same list, has not
+ *   promised a later round, and has no data that the founder would overwrite.
+ * - The new cluster is "forming", and acknowledges no writes of clients, until a
+ *   majority of the listed servers are voters in it.  A server joins a forming
+ *   cluster only if that cluster's round is its last promise.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_CORE_FOUNDING_H
+#define QDB_CORE_FOUNDING_H
+
+#include "core/voters.h"
+
+/* quantadb.found */
+typedef enum QdbFoundPolicy
+{
+	QDB_FOUND_AUTO,				/* from blank servers, or one that has data */
+	QDB_FOUND_COPY,				/* also if all are copies of one cluster */
+	QDB_FOUND_NEVER
+} QdbFoundPolicy;
+
+/* What a data directory contains.  The numbers are sent between servers. */
+typedef enum QdbDirectoryKind
+{
+	QDB_DIRECTORY_UNKNOWN = 0,	/* no valid answer */
+	QDB_DIRECTORY_BLANK = 1,	/* only what initdb created */
+	QDB_DIRECTORY_DATA = 2,		/* user data, and not a member */
+	QDB_DIRECTORY_COPY = 3,		/* a copy of a member's directory */
+	QDB_DIRECTORY_MEMBER = 4,	/* a member, or about to become one */
+	QDB_DIRECTORY_REMOVED = 5	/* a member that was removed */
+} QdbDirectoryKind;
+
+/* One attempt to create the cluster. */
+typedef struct QdbRound
+{
+	uint64_t	number;			/* 0: none */
+	uint64_t	founder;		/* random, chosen for this attempt */
+	uint32_t	nlisted;		/* length of the founder's list */
+} QdbRound;
+
+/* What a server says about itself. */
+typedef struct QdbDirectory
+{
+	uint8_t		kind;			/* QdbDirectoryKind */
+	uint8_t		policy;			/* QdbFoundPolicy */
+	uint64_t	start;			/* random, identifies the running server */
+	uint64_t	list;			/* qdb_voters_digest() */
+
+	/* The last promise.  A member has one only while its cluster is forming. */
+	QdbRound	promised;
+
+	/* For a copy or a removed member, its former cluster; for a member, its cluster. */
+	char		cluster_id[QDB_CLUSTER_ID_SIZE];
+
+	/* Of the data; for a member, of its cluster.  0 if it has none yet. */
+	uint64_t	system_identifier;
+
+	/* For a copy, the timeline that owns the last byte of its WAL, and that position. */
+	uint32_t	timeline;
+	uint64_t	end_lsn;
+
+	/* A member that can admit others now. */
+	bool		admits;
+
+	/* For a member, the cluster from whose copies its cluster was created, or empty. */
+	char		parent_id[QDB_CLUSTER_ID_SIZE];
+} QdbDirectory;
+
+typedef enum QdbBootstrapStep
+{
+	QDB_BOOTSTRAP_WAIT,			/* for the reason in why */
+	QDB_BOOTSTRAP_FOUND,		/* collect promises for round, then create the
+								 * cluster */
+	QDB_BOOTSTRAP_JOIN			/* join through the entry in "through" */
+} QdbBootstrapStep;
+
+typedef struct QdbBootstrapPlan
+{
+	QdbBootstrapStep step;
+	int			own_entry;		/* this server's position in the list, or -1 */
+	int			through;
+
+	/*
+	 * FOUND: the round to propose; the caller sets its founder.  JOIN: the
+	 * round of a forming cluster, which must be promised first; number 0
+	 * otherwise.
+	 */
+	QdbRound	round;
+	bool		all_blank;		/* FOUND: no listed server has data */
+	char		why[QDB_REASON_SIZE];
+} QdbBootstrapPlan;
+
+/* answers has one element for each entry of the list. */
+extern void qdb_plan_bootstrap(const QdbVoters *voters, const QdbDirectory *self,
+							   const QdbDirectory *answers, QdbBootstrapPlan *plan);
+
+/*
+ * May this server promise the round to that founder, which can be the server
+ * itself?  If so, the caller stores the round durably before it answers.
+ */
+extern bool qdb_may_promise(const QdbDirectory *self, const QdbDirectory *founder, const QdbRound *round);
+
+/*
+ * May this server create the cluster?  answers are the listed servers' answers
+ * to the request for a promise.
+ */
+extern bool qdb_may_found(const QdbVoters *voters, const QdbDirectory *self,
+						  const QdbDirectory *answers, const QdbRound *round);
+
+/*
+ * May this server join the cluster of a member that reports this round?  If so,
+ * the caller stores the round as its promise, and must make no other promise
+ * until the join has failed.
+ */
+extern bool qdb_may_join_round(const QdbRound *promised, const QdbRound *round);
+
+/* Is the cluster that was created in this round still forming with that many voters? */
+extern bool qdb_is_forming(const QdbRound *round, uint32_t nvoters, bool change_open);
+
+#endif							/* QDB_CORE_FOUNDING_H */
