@@ -58,6 +58,14 @@ typedef struct QdbDirectory
 	uint64_t	start;			/* random, identifies the running server */
 	uint64_t	list;			/* qdb_voters_digest() */
 
+	/*
+	 * The address that it advertises.  The host is empty until it knows.  An
+	 * answer counts only for the entry with this address, because an outdated
+	 * DNS record can lead to another server.
+	 */
+	QdbAddress	address;
+	bool		address_configured; /* by quantadb.advertise_host */
+
 	/* The last promise.  A member has one only while its cluster is forming. */
 	QdbRound	promised;
 
@@ -91,6 +99,8 @@ typedef struct QdbBootstrapPlan
 	QdbBootstrapStep step;
 	int			own_entry;		/* this server's position in the list, or -1 */
 	int			through;
+	uint8_t		role;			/* JOIN: QDB_ROLE_VOTER or QDB_ROLE_WITNESS if
+								 * listed, else QDB_ROLE_REPLICA */
 
 	/*
 	 * FOUND: the round to propose; the caller sets its founder.  JOIN: the
@@ -102,13 +112,16 @@ typedef struct QdbBootstrapPlan
 	char		why[QDB_REASON_SIZE];
 } QdbBootstrapPlan;
 
-/* answers has one element for each entry of the list. */
+/*
+ * answers has one element for each entry of the list.  If self has no address
+ * yet and the plan has an own_entry, the caller adopts that entry's address.
+ */
 extern void qdb_plan_bootstrap(const QdbVoters *voters, const QdbDirectory *self,
 							   const QdbDirectory *answers, QdbBootstrapPlan *plan);
 
 /*
  * May this server promise the round to that founder, which can be the server
- * itself?  If so, the caller stores the round durably before it answers.
+ * itself?  The host of a witness counts as blank, because its data is kept.  If so, the caller stores the round durably before it answers.
  */
 extern bool qdb_may_promise(const QdbDirectory *self, const QdbDirectory *founder, const QdbRound *round);
 

@@ -49,6 +49,12 @@ typedef enum QdbRule
 								 * a quorum that needs this voter */
 	QDB_RULE_CLONE_WAIT,		/* liveness: no new election while the voter
 								 * that is needed is being cloned */
+	QDB_RULE_EVERY_PROMISE,		/* I17: every listed server has promised, not
+								 * just a majority */
+	QDB_RULE_MEMBER_VETO,		/* I17: a member makes no promise */
+	QDB_RULE_DATA_VETO,			/* I17: a server with data is not overwritten */
+	QDB_RULE_LAST_ROUND,		/* I17: no joining under a superseded round */
+	QDB_RULE_FORMING,			/* I17: no writes before a majority votes */
 	QDB_NCORE_RULES
 } QdbRule;
 
