@@ -15,6 +15,7 @@
 
 #include "api/api.h"
 #include "base/base.h"
+#include "base/bootstrap.h"
 #include "base/router_shmem.h"
 #include "base/configs.h"
 #include "base/guard.h"
@@ -81,6 +82,7 @@ shmem_request(void)
 	qdb_shmem_request();
 	qdb_routed_shmem_request();
 	qdb_configs_shmem_request();
+	qdb_bootstrap_shmem_request();
 }
 
 /*
@@ -98,6 +100,7 @@ shmem_startup(void)
 	qdb_shmem_startup();
 	qdb_routed_shmem_startup();
 	qdb_configs_shmem_startup();
+	qdb_bootstrap_shmem_startup();
 	if (!IsUnderPostmaster)
 	{
 		qdb_prepare_passes();

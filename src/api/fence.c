@@ -27,6 +27,7 @@
 #include "utils/wait_event.h"
 
 #include "api/hooks.h"
+#include "base/bootstrap.h"
 #include "base/guard.h"
 #include "base/status.h"
 #include "server/executor.h"
@@ -66,6 +67,16 @@ qdb_refuse_closed(void)
 			 errmsg("the new primary is not yet accepting queries"),
 			 errdetail("A majority of voters has not yet confirmed its promotion."),
 			 errhint("%s", qdb_primary_hint())));
+}
+
+void
+qdb_refuse_bootstrapping(int elevel)
+{
+	ereport(elevel,
+			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+			 errmsg("this server is not yet part of a working cluster"),
+			 errdetail("Current state: %s.", qdb_why_bootstrapping()),
+			 errhint("Wait until GET /readiness returns status 200.")));
 }
 
 /*
@@ -121,6 +132,14 @@ qdb_wait_for_election(void)
 	ConditionVariableCancelSleep();
 }
 
+/* In PRE_COMMIT and PRE_PREPARE (I17). */
+void
+qdb_check_commit_while_bootstrapping(void)
+{
+	if (qdb_is_bootstrapping() && TransactionIdIsValid(GetTopTransactionIdIfAny()) && MyBackendType != B_AUTOVAC_WORKER)
+		qdb_refuse_bootstrapping(ERROR);
+}
+
 /* In PRE_COMMIT and PRE_PREPARE on a server that is no member. */
 void
 qdb_check_commit_while_joining(void)
@@ -162,6 +181,8 @@ qdb_check_query(QdbGate gate, const PlannedStmt *plan)
 {
 	bool		writes = plan->commandType != CMD_SELECT || plan->hasModifyingCTE || plan->rowMarks != NIL;
 
+	if (writes && qdb_is_bootstrapping())
+		qdb_refuse_bootstrapping(ERROR);
 	if (gate == QDB_GATE_INERT || gate == QDB_GATE_OPEN)
 		return;
 	if (gate == QDB_GATE_CLOSED && (writes || plan->relationOids != NIL))
@@ -231,7 +252,7 @@ route_forbids_writes(void)
 void
 qdb_enforce_route(void)
 {
-	if (route_forbids_writes())
+	if (route_forbids_writes() || qdb_is_bootstrapping())
 		XactReadOnly = true;
 }
 
@@ -270,6 +291,8 @@ qdb_check_utility(QdbGate gate, Node *parsetree)
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 				 errmsg("cannot write: this session was opened with quantadb.route=replica"),
 				 errhint("Connect without quantadb.route=replica.")));
+	if (qdb_is_bootstrapping() && !is_harmless(parsetree))
+		qdb_refuse_bootstrapping(ERROR);
 	if (gate == QDB_GATE_INERT)
 		return;
 	if (IsA(parsetree, AlterSystemStmt))

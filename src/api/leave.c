@@ -18,6 +18,7 @@
 #include "storage/lwlock.h"
 
 #include "api/sql.h"
+#include "base/bootstrap_settings.h"
 
 #define LEAVE_TIMEOUT_MS		60000
 
@@ -197,6 +198,12 @@ qdb_sql_leave(PG_FUNCTION_ARGS)
 	qdb_refuse_in_block("quantadb_leave()");
 	qdb_require_superuser("leave the cluster");
 	qdb_require_member();
+	if (qdb_listed_voters()->n > 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot leave the cluster while \"quantadb.voters\" is set"),
+				 errdetail("The server would refuse writes and try to join again."),
+				 errhint("Remove the parameter on this server and reload the configuration.")));
 	state = qdb_copy_state();
 
 	/*

@@ -21,6 +21,7 @@
 #include "utils/tuplestore.h"
 
 #include "api/sql.h"
+#include "base/bootstrap.h"
 #include "base/known.h"
 
 #define MAX_COLUMNS		24
@@ -163,6 +164,8 @@ qdb_sql_status(PG_FUNCTION_ARGS)
 	if (qdb_hosts_witness() && qdb_shared->guest.report.phase != QDB_GUEST_MEMBER)
 		add_text(&row, qdb_shared->guest.report.router ? "the router member is not running; see the server log" :
 				 "the witness is not running or is still joining; see the server log");
+	else if (qdb_awaits_cluster() || qdb_is_bootstrapping())
+		add_text(&row, qdb_why_bootstrapping());
 	else
 		add_text(&row, outside ? NULL : status->why_not);
 	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(desc, row.values, row.nulls)));

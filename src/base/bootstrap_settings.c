@@ -7,6 +7,7 @@
  */
 #include "base/base.h"
 
+#include "mb/pg_wchar.h"
 #include "server/settings.h"
 #include "utils/timestamp.h"
 
@@ -17,6 +18,8 @@ char	   *qdb_secret_file = NULL;
 int			qdb_found = QDB_FOUND_AUTO;
 int			qdb_join_as = QDB_ROLE_REPLICA;
 int			qdb_forget_after_s = SECS_PER_HOUR;
+bool		qdb_stop_if_blank = false;
+bool		qdb_advertise_host_configured = false;
 
 static char *voters_text = NULL;
 static QdbVoters voters;
@@ -33,6 +36,20 @@ static const struct config_enum_entry join_as_options[] = {
 	{"router", QDB_ROLE_ROUTER, false},
 	{NULL, 0, false}
 };
+
+static bool
+check_cluster_name(char **newval, void **extra, GucSource source)
+{
+	char		name[QDB_NAME_SIZE];
+
+	if (!qdb_read_word(*newval, name, sizeof(name)) || pg_encoding_verifymbstr(PG_UTF8, name, strlen(name)) != strlen(name))
+	{
+		GUC_check_errdetail("A cluster name must be valid UTF-8 of at most %d bytes.", QDB_NAME_SIZE - 1);
+		return false;
+	}
+	strcpy(*newval, name);		/* only white space was removed */
+	return true;
+}
 
 static bool
 check_voters(char **newval, void **extra, GucSource source)
@@ -65,12 +82,24 @@ qdb_listed_voters(void)
 	return &voters;
 }
 
-/* quantadb.http_port must already be defined, because it is the default port of an entry. */
+static bool
+lists_other_machines(void)
+{
+	for (uint32 i = 0; i < voters.n; i++)
+	{
+		const char *host = voters.entries[i].address.host;
+
+		if (strcmp(host, "localhost") != 0 && strcmp(host, "::1") != 0 && strncmp(host, "127.", 4) != 0)
+			return true;
+	}
+	return false;
+}
+
 void
 qdb_define_bootstrap_settings(void)
 {
 	DefineCustomStringVariable("quantadb.cluster_name", "Sets the name of the cluster that the servers in quantadb.voters form.",
-							   NULL, &qdb_cluster_name, "", PGC_SIGHUP, 0, NULL, NULL, NULL);
+							   NULL, &qdb_cluster_name, "", PGC_SIGHUP, 0, check_cluster_name, NULL, NULL);
 	DefineCustomStringVariable("quantadb.voters", "Lists the servers that form the cluster and vote in it.",
 							   "A comma-separated list of host[:port][/witness], where port is the server's quantadb.http_port.",
 							   &voters_text, "", PGC_SIGHUP, 0, check_voters, assign_voters, NULL);
@@ -83,4 +112,10 @@ qdb_define_bootstrap_settings(void)
 	DefineCustomIntVariable("quantadb.forget_after", "Sets the time after which an unreachable member that is not in quantadb.voters is removed.",
 							"0 disables the removal.", &qdb_forget_after_s, SECS_PER_HOUR, 0, INT_MAX,
 							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
+	DefineCustomBoolVariable("quantadb.stop_if_blank", "Shuts the server down instead of creating a cluster without data.",
+							 "This lets a start script restore a backup or load the initial data on exactly one server.",
+							 &qdb_stop_if_blank, false, PGC_SIGHUP, 0, NULL, NULL, NULL);
+	qdb_advertise_host_configured = qdb_advertise_host[0] != '\0';
+	if (lists_other_machines())
+		SetConfigOption("quantadb.listen_addresses", "*", PGC_POSTMASTER, PGC_S_DYNAMIC_DEFAULT);
 }

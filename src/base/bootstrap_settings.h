@@ -15,11 +15,16 @@ extern char *qdb_cluster_name;
 extern char *qdb_secret_file;
 extern int	qdb_found;			/* QdbFoundPolicy */
 extern int	qdb_join_as;		/* QDB_ROLE_REPLICA or QDB_ROLE_ROUTER */
+extern bool qdb_stop_if_blank;
 extern int	qdb_forget_after_s; /* 0: never */
 
 /* The current value of quantadb.voters.  The result is valid until the next reload. */
 extern const QdbVoters *qdb_listed_voters(void);
 
+/* Was quantadb.advertise_host set by the user? */
+extern bool qdb_advertise_host_configured;
+
+/* Must be called after the addresses and ports are defined, and before their defaults are computed. */
 extern void qdb_define_bootstrap_settings(void);
 
 #endif							/* QDB_BASE_BOOTSTRAP_SETTINGS_H */

@@ -10,6 +10,7 @@
  */
 #include "postgres.h"
 
+#include "base/bootstrap.h"
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 
@@ -102,6 +103,8 @@ start(int slot, const QdbRequest *request)
 						   "Create a cluster with quantadb_init(), or join one with quantadb_join().");
 		return;
 	}
+	if (for_strangers)
+		qdb_apply_listed_host();
 	switch (request->kind)
 	{
 		case QDB_REQ_PROPOSE:

@@ -6,6 +6,7 @@
  *-------------------------------------------------------------------------
  */
 #include "http/http.h"
+#include "base/bootstrap.h"
 
 #include "access/xlog.h"
 #include "postmaster/postmaster.h"
@@ -118,6 +119,7 @@ qdb_get_status(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbSt
 	qdb_put_int(body, "lease_ms", status->lease_left_us / 1000);
 	qdb_put_int(body, "can_lose", status->can_lose);
 	qdb_put_flag(body, "paused", status->member && !status->state->settings.auto_failover);
+	qdb_put_text(body, "why_not", qdb_awaits_cluster() || qdb_is_bootstrapping() ? qdb_why_bootstrapping() : status->why_not);
 	put_failover(body, status);
 	qdb_put_int(body, "commits_waiting", qdb_count_waiting_commits());
 	qdb_put_int(body, "sql_port", PostPortNumber);

@@ -14,6 +14,7 @@
 #include "http/http.h"
 
 #include "base/api_token.h"
+#include "base/bootstrap.h"
 #include "base/cluster_setting.h"
 #include "core/typed.h"
 #include "http/body.h"
@@ -402,6 +403,17 @@ qdb_start_control(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbContr
 	return true;
 }
 
+bool
+qdb_start_command(QdbCommand *command, const char *what, int64 timeout_us, QdbHttpAnswer *answer, QdbControl *control)
+{
+	memset(control, 0, sizeof(*control));
+	control->slot = -1;
+	control->noted = true;
+	control->what = what;
+	control->deadline_us = qdb_now_us() + timeout_us;
+	return put_command(control, command, answer) && post(control, &control->request, answer);
+}
+
 static unsigned int
 status_of(const QdbRequest *request)
 {
@@ -429,9 +441,11 @@ join_address(void)
 {
 	const QdbStatus *status = qdb_collect_status();
 	const QdbMember *voter = NULL;
-	const char *host = qdb_advertise_host;
+	const char *host;
 	int			port = qdb_http_port;
 
+	qdb_apply_listed_host();
+	host = qdb_advertise_host;
 	for (int i = 0; i < status->nnodes; i++)
 	{
 		const QdbNodeStatus *node = &status->nodes[i];

@@ -195,12 +195,21 @@ extern int	qdb_count_waiting_commits(void);
 /* ---- control.c ---- */
 extern bool qdb_start_control(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbControl *control);
 
+/* Like qdb_start_control(), for a command that the caller has authorized. */
+extern bool qdb_start_command(QdbCommand *command, const char *what, int64 timeout_us,
+							  QdbHttpAnswer *answer, QdbControl *control);
+
 /* True: finished, answer is filled.  The caller catches errors. */
 extern bool qdb_control_poll(QdbControl *control, QdbHttpAnswer *answer);
 extern void qdb_control_abandon(QdbControl *control);
 
 /* False: answer says why (401, 403). */
 extern bool qdb_authorize(const QdbHttpRequest *request, QdbHttpAnswer *answer, char *who, size_t who_size);
+
+/* ---- bootstrap.c ---- */
+
+/* Returns true if the answer has to wait for control, like qdb_route_request(). */
+extern bool qdb_post_bootstrap(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbControl *control);
 
 /* ---- dashboard.c ---- */
 extern void qdb_prepare_dashboard(void);

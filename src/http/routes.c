@@ -65,6 +65,9 @@ static const Route routes[] = {
 	{"/cluster/settings", QDB_METHOD_PATCH, "PATCH, OPTIONS", NULL, ""},
 };
 
+/* Its messages authenticate themselves, and their senders have no certificates yet. */
+static const Route bootstrap_route = {"/bootstrap", QDB_METHOD_POST, "POST, OPTIONS", NULL, ""};
+
 static const Route node_route = {NODES, QDB_METHOD_DELETE, "DELETE, OPTIONS", NULL, ""};
 static const Route role_route = {NODES, QDB_METHOD_POST, "POST, OPTIONS", NULL, ""};
 
@@ -109,9 +112,10 @@ find_route(const QdbHttpRequest *request, QdbHttpAnswer *answer)
 			route = &routes[i];
 	}
 	if (route == NULL)
-		route = find_node_route(request->path);
+		route = strcmp(request->path, bootstrap_route.path) == 0 ? &bootstrap_route : find_node_route(request->path);
 	answer->closes |= request->probe_only;
-	if (request->probe_only && (route == NULL || (route->handler != qdb_get_liveness && route->handler != qdb_get_readiness)))
+	if (request->probe_only && route != &bootstrap_route &&
+		(route == NULL || (route->handler != qdb_get_liveness && route->handler != qdb_get_readiness)))
 	{
 		qdb_answer_error(answer, 403, "unencrypted HTTP is allowed only from loopback addresses", NULL,
 						 "Use HTTPS, or set quantadb.http_tls to off.");
@@ -175,7 +179,8 @@ qdb_route_takes_body(const QdbHttpRequest *request, QdbHttpAnswer *answer)
 	const Route *route = find_route(request, answer);
 	char		who[QDB_REASON_SIZE];
 
-	return route != NULL && route->handler == NULL && qdb_authorize(request, answer, who, sizeof(who));
+	return route == &bootstrap_route ||
+		(route != NULL && route->handler == NULL && qdb_authorize(request, answer, who, sizeof(who)));
 }
 
 bool
@@ -187,6 +192,8 @@ qdb_route_request(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbContr
 
 	if (route == NULL)
 		return false;
+	if (route == &bootstrap_route)
+		return qdb_post_bootstrap(request, answer, control);
 	if (route->handler == NULL)
 		return qdb_start_control(request, answer, control);
 	old_context = CurrentMemoryContext;

@@ -17,6 +17,8 @@
 #include "server/settings.h"
 #include "storage/fd.h"
 
+#include "base/bootstrap.h"
+
 /*
  * Prefixes of inherited parameters.  The router needs the client-related ones.
  */
@@ -122,6 +124,7 @@ qdb_write_guest_config(void)
 {
 	StringInfoData text;
 
+	qdb_apply_listed_host();
 	initStringInfo(&text);
 	appendStringInfo(&text, "# Do not edit: this file is regenerated at each start and reload from the settings of the host server.\n%s", own);
 	put(&text, "hba_file", QDB_GUEST_HBA);

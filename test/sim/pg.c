@@ -596,6 +596,18 @@ qdb_router_state_tick(void)
 {
 }
 
+/* The declarative bootstrap has its own simulator, test/founding. */
+bool
+qdb_bootstrap_tick(void)
+{
+	return false;
+}
+
+void
+qdb_apply_listed_host(void)
+{
+}
+
 /* There are no routed sessions for a shutdown to wait for. */
 bool
 qdb_shutdown_grace_ended(void)

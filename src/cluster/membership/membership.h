@@ -10,6 +10,11 @@
 
 #include "cluster/internal.h"
 
+/* ---- bootstrap.c ---- */
+
+/* Returns true while this server waits for the cluster that quantadb.voters describes. */
+extern bool qdb_bootstrap_tick(void);
+
 /* ---- leave.c ---- */
 extern void qdb_start_leave(int slot);
 extern void qdb_leave_tick(void);

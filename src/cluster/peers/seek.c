@@ -15,6 +15,7 @@
  */
 #include "postgres.h"
 
+#include "base/bootstrap_settings.h"
 #include "cluster/peers/call.h"
 #include "cluster/peers/hello.h"
 #include "cluster/peers/peers.h"
@@ -42,9 +43,23 @@ missing_peer(void)
 	return NULL;
 }
 
+/* The list has HTTP ports, so assume that the Raft port is the same everywhere. */
+static bool
+next_listed_address(QdbAddress *address)
+{
+	static uint32 position = 0;
+	const QdbVoters *voters = qdb_listed_voters();
+
+	if (voters->n == 0)
+		return false;
+	*address = voters->entries[position++ % voters->n].address;
+	address->port = (uint16) qdb_raft_port;
+	return true;
+}
+
 /*
- * Get the next address from quantadb.peers, or from a multicast announcement
- * if that is not set.  Returns false if there is none.
+ * Get the next address from quantadb.peers.  If that is not set, take it from a
+ * multicast announcement, or else from quantadb.voters.  Returns false if there is none.
  */
 static bool
 next_address(QdbAddress *address)
@@ -56,7 +71,7 @@ next_address(QdbAddress *address)
 	int			i = 0;
 
 	if (*qdb_peers == '\0')
-		return qdb_call_get_address(address);
+		return qdb_call_get_address(address) || next_listed_address(address);
 	for (char *text = strtok_r(copy, ",", &save); text != NULL; text = strtok_r(NULL, ",", &save))
 	{
 		if (i++ == position && qdb_read_address(text, (uint16) qdb_raft_port, address, why))

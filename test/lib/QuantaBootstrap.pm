@@ -1,0 +1,111 @@
+# QuantaBootstrap.pm
+#	A QuantaCluster whose servers have quantadb.voters, and are not joined by SQL calls.
+package QuantaBootstrap;
+
+use strict;
+use warnings;
+use Test::More;
+use parent 'QuantaCluster';
+
+# voters: the numbers of the listed nodes, such as [1, 2, '3/witness'].
+sub new
+{
+	my ($class, %args) = @_;
+	my $self = $class->SUPER::new(%args);
+	my $list = join(', ', map { s/^(\d+)/$self->entry($1)/er } @{ $args{voters} });
+	$self->set_secret($self->secret . "\n");
+	$self->{conf_of} = sub {
+		my ($i) = @_;
+		return '' if $self->{unlisted};
+		return "quantadb.cluster_name = 'shop'\nquantadb.voters = '$list'\n"
+		  . "quantadb.secret_file = '$self->{dir}/secret'\n" . ($self->node($i)->{extra} // '') . "\n";
+	};
+	return $self;
+}
+
+sub secret { return '0123456789abcdef0123456789abcdef' }
+
+# The name differs from the default of quantadb.advertise_host, so a server has to discover it.
+sub entry
+{
+	my ($self, $i) = @_;
+	return 'localhost:' . $self->node($i)->{http};
+}
+
+sub set_secret
+{
+	my ($self, $text, $path) = @_;
+	$path //= "$self->{dir}/secret";
+	QuantaCluster::append_file("$path.new", $text);
+	chmod 0644, "$path.new";
+	rename "$path.new", $path or die "$path: $!";
+	return;
+}
+
+# Replaces the additional settings of node $i, and reloads them if it runs.
+sub configure
+{
+	my ($self, $i, $settings) = @_;
+	$self->node($i)->{extra} = $settings;
+	return unless -d $self->node($i)->{data};
+	$self->write_settings($i);
+	$self->pg_ctl($i, 'reload') if -e $self->node($i)->{data} . '/postmaster.pid';
+	return;
+}
+
+# Creates a server that has run $sql before it got the settings.  By default that creates a table
+# "own" with the node's number.
+sub create_with_data
+{
+	my ($self, $i, $sql) = @_;
+	{
+		local $self->{unlisted} = 1;
+		$self->create_first($i);
+	}
+	$self->sql($i, $sql // "CREATE TABLE own AS SELECT $i i");
+	$self->stop($i);
+	$self->write_settings($i);
+	$self->start($i);
+	return;
+}
+
+# Creates a server, and gives it the settings while it runs.
+sub starts_blank
+{
+	my ($self, $i) = @_;
+	{
+		local $self->{unlisted} = 1;
+		$self->create_first($i);
+	}
+	$self->configure($i, '');
+	return;
+}
+
+# A test that why_not of node $i comes to match the pattern.
+sub await_reason
+{
+	my ($self, $i, $pattern, $name) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+	return $self->becomes(sub { $self->status($i)->{why_not} }, $pattern, $name);
+}
+
+# Waits until these nodes are ready and the primary among them accepts writes, and returns its number.
+sub await_cluster
+{
+	my ($self, @nodes) = @_;
+	my $primary;
+	for my $i (@nodes)
+	{
+		$self->wait_for(sub { ($self->http($i, '/readiness'))[0] == 200 }, 60, "n$i is ready");
+	}
+	$self->wait_for(
+		sub {
+			($primary) = grep { $self->state($_) eq 'primary' } @nodes;
+			return $primary && $self->write_ok($primary) && (@nodes == 1 || $self->status($primary)->{can_lose} > 0);
+		},
+		60, 'the cluster accepts writes');
+	$self->be_patient($primary);
+	return $primary;
+}
+
+1;
