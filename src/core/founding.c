@@ -159,10 +159,7 @@ plan_join(const Survey *survey, int member)
 							"run quantadb_recover() on the member with the most WAL", name_of(survey, named).text);
 	plan->round = survey->answers[through].promised;
 	if (plan->round.number != 0 && plan->own_entry < 0)
-		return wait_because(survey, "waiting for a majority of quantadb.voters to join the new cluster");
-	if (!qdb_may_join_round(&survey->self->promised, &plan->round))
-		return wait_because(survey, "another server began to create a cluster after %s did; "
-							"empty the data directory of one of them", name_of(survey, through).text);
+		return wait_because(survey, "waiting for the servers in quantadb.voters to join the new cluster");
 	plan->step = QDB_BOOTSTRAP_JOIN;
 	plan->through = through;
 	return true;
@@ -274,7 +271,6 @@ plan_founding(const Survey *survey)
 			plan->round.number = survey->answers[i].promised.number;
 	}
 	plan->round.number++;
-	plan->round.nlisted = survey->voters->n;
 	plan->all_blank = survey->answers[founder].kind == QDB_DIRECTORY_BLANK;
 	plan->step = QDB_BOOTSTRAP_FOUND;
 	return true;
@@ -330,7 +326,7 @@ bool
 qdb_may_promise(const QdbDirectory *self, const QdbDirectory *founder, const QdbRound *round)
 {
 	return round->number != 0 && self->policy != QDB_FOUND_NEVER && self->list == founder->list &&
-		(round->number > self->promised.number || same_round(round, &self->promised)) &&
+		!QDB_KEEPS(QDB_RULE_LAST_ROUND, round->number <= self->promised.number && !same_round(round, &self->promised)) &&
 		yields_to(self, founder);
 }
 
@@ -343,20 +339,38 @@ qdb_may_found(const QdbVoters *voters, const QdbDirectory *self,
 	for (uint32_t i = 0; i < voters->n; i++)
 		promises += answers[i].kind != QDB_DIRECTORY_UNKNOWN && same_round(&answers[i].promised, round) &&
 			same_address(&answers[i].address, &voters->entries[i].address);
-	if (round->number == 0 || !same_round(&self->promised, round))
+	if (round->number == 0 || QDB_KEEPS(QDB_RULE_LAST_ROUND, !same_round(&self->promised, round)))
 		return false;
 	return QDB_KEEPS(QDB_RULE_EVERY_PROMISE, true) ? promises == voters->n : 2 * promises > voters->n;
 }
 
-bool
-qdb_may_join_round(const QdbRound *promised, const QdbRound *round)
+static bool
+is_voter(const QdbState *state, const QdbAddress *address)
 {
-	return round->number == 0 || round->number > promised->number || same_round(round, promised) ||
-		!QDB_KEEPS(QDB_RULE_LAST_ROUND, true);
+	for (uint32_t i = 0; i < state->nmembers; i++)
+	{
+		const QdbMember *member = &state->members[i];
+
+		if (member->role == QDB_ROLE_VOTER && member->http_port == address->port &&
+			strcasecmp(member->host, address->host) == 0)
+			return true;
+	}
+	return false;
 }
 
 bool
-qdb_is_forming(const QdbRound *round, uint32_t nvoters, bool change_open)
+qdb_is_forming(const QdbRound *round, const QdbVoters *voters, const QdbState *state, int *missing)
 {
-	return QDB_KEEPS(QDB_RULE_FORMING, round->number != 0 && (2 * nvoters <= round->nlisted || change_open));
+	uint32_t	nmissing = 0;
+
+	*missing = -1;
+	if (!QDB_KEEPS(QDB_RULE_FORMING, round->number != 0))
+		return false;
+	for (uint32_t i = 0; i < voters->n; i++)
+	{
+		if (!is_voter(state, &voters->entries[i].address) && nmissing++ == 0)
+			*missing = (int) i;
+	}
+	return state->change_open ||
+		(nmissing > 0 && (QDB_KEEPS(QDB_RULE_EVERY_VOTER, true) || 2 * nmissing >= voters->n));
 }

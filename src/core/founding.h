@@ -12,9 +12,14 @@
  *   taken for a promise.
  * - A server promises only if it is not a member, has the same list, has not
  *   promised a later round, and has no data that the founder would overwrite.
- * - The new cluster is "forming", and acknowledges no writes of clients, until a
- *   majority of the listed servers are voters in it.  A server joins a forming
- *   cluster only if that cluster's round is its last promise.
+ * - The new cluster is "forming", and acknowledges no writes of clients, until
+ *   every listed server is a voter in it.
+ *
+ * The promises prevent a second creation unless a disk is lost or one name leads
+ * to two servers.  The last rule covers those cases: a data directory belongs to
+ * one cluster, so a single name that keeps its disk is enough to hold one of two
+ * clusters back.  A promise does not restrict which cluster a server joins,
+ * because a round that never completes would then block the cluster forever.
  *
  *-------------------------------------------------------------------------
  */
@@ -47,7 +52,6 @@ typedef struct QdbRound
 {
 	uint64_t	number;			/* 0: none */
 	uint64_t	founder;		/* random, chosen for this attempt */
-	uint32_t	nlisted;		/* length of the founder's list */
 } QdbRound;
 
 /* What a server says about itself. */
@@ -104,8 +108,8 @@ typedef struct QdbBootstrapPlan
 
 	/*
 	 * FOUND: the round to propose; the caller sets its founder.  JOIN: the
-	 * round of a forming cluster, which must be promised first; number 0
-	 * otherwise.
+	 * round of a forming cluster, and number 0 otherwise; the caller durably
+	 * replaces its promise with it before it joins.
 	 */
 	QdbRound	round;
 	bool		all_blank;		/* FOUND: no listed server has data */
@@ -121,25 +125,24 @@ extern void qdb_plan_bootstrap(const QdbVoters *voters, const QdbDirectory *self
 
 /*
  * May this server promise the round to that founder, which can be the server
- * itself?  The host of a witness counts as blank, because its data is kept.  If so, the caller stores the round durably before it answers.
+ * itself?  If so, the caller stores the round durably before it answers.  The
+ * host of a witness counts as blank, because its data is kept.
  */
 extern bool qdb_may_promise(const QdbDirectory *self, const QdbDirectory *founder, const QdbRound *round);
 
 /*
  * May this server create the cluster?  answers are the listed servers' answers
- * to the request for a promise.
+ * to the request for a promise.  If so, the server must count as a member before
+ * it answers another request.
  */
 extern bool qdb_may_found(const QdbVoters *voters, const QdbDirectory *self,
 						  const QdbDirectory *answers, const QdbRound *round);
 
 /*
- * May this server join the cluster of a member that reports this round?  If so,
- * the caller stores the round as its promise, and must make no other promise
- * until the join has failed.
+ * Is the cluster of a member that has stored this round still forming?  Sets
+ * *missing to an entry that is not a voter yet, or to -1.  Once the result is
+ * false, the member deletes its round, so that later changes do not count.
  */
-extern bool qdb_may_join_round(const QdbRound *promised, const QdbRound *round);
-
-/* Is the cluster that was created in this round still forming with that many voters? */
-extern bool qdb_is_forming(const QdbRound *round, uint32_t nvoters, bool change_open);
+extern bool qdb_is_forming(const QdbRound *round, const QdbVoters *voters, const QdbState *state, int *missing);
 
 #endif							/* QDB_CORE_FOUNDING_H */

@@ -53,8 +53,10 @@ typedef enum QdbRule
 								 * just a majority */
 	QDB_RULE_MEMBER_VETO,		/* I17: a member makes no promise */
 	QDB_RULE_DATA_VETO,			/* I17: a server with data is not overwritten */
-	QDB_RULE_LAST_ROUND,		/* I17: no joining under a superseded round */
-	QDB_RULE_FORMING,			/* I17: no writes before a majority votes */
+	QDB_RULE_LAST_ROUND,		/* I17: no creation under a superseded round */
+	QDB_RULE_FORMING,			/* I17: no writes while the cluster is forming */
+	QDB_RULE_EVERY_VOTER,		/* I17: it is forming until every listed
+								 * server votes, not just a majority */
 	QDB_NCORE_RULES
 } QdbRule;
 
