@@ -47,6 +47,8 @@
 
 extern PGDLLEXPORT void qdb_bootstrap_main(Datum arg);
 
+static int64 joined_us = 0;		/* when the last join was accepted */
+
 /* Objects other than tables that a user would not want to lose. */
 static const char other_objects_query[] =
 "SELECT FROM pg_authid WHERE oid >= 16384 AND rolname <> 'quantadb_admin'"
@@ -152,9 +154,7 @@ create_cluster(QdbSurvey *survey, QdbBootstrapPlan *plan)
 	if (!pg_strong_random(&plan->round.founder, sizeof(plan->round.founder)))
 		elog(ERROR, "could not generate a random number");
 	qdb_ask_promises(survey, &plan->round);
-	qdb_describe_self(&survey->self);
-	if (!qdb_may_found(&survey->voters, &survey->self, survey->directories, &plan->round) ||
-		!qdb_enter_round(&plan->round))
+	if (!qdb_begin_founding(&survey->voters, survey->directories, &plan->round))
 	{
 		report_waiting("waiting for all listed servers to agree that this server creates the cluster");
 		return;
@@ -163,7 +163,9 @@ create_cluster(QdbSurvey *survey, QdbBootstrapPlan *plan)
 	if (execute("SELECT FROM pg_extension WHERE extname = 'quantadb'", true) == 0)
 		(void) execute("CREATE EXTENSION quantadb SCHEMA public", false);
 	commit_and_begin();
-	(void) qdb_create_cluster(qdb_cluster_name);
+
+	/* The configuration is reloaded meanwhile, which frees the setting's value. */
+	(void) qdb_create_cluster(pstrdup(qdb_cluster_name));
 }
 
 static void
@@ -174,9 +176,9 @@ join_cluster(const QdbSurvey *survey, const QdbBootstrapPlan *plan)
 	QdbTokenText token;
 
 	qdb_ask_admission(survey, plan->through, role, &token);
-	if (!qdb_enter_round(&plan->round))
-		return;
+	qdb_begin_listed_join(&plan->round);
 	qdb_join_cluster(&survey->voters.entries[plan->through].address, &token, &options);
+	joined_us = qdb_now_us();
 	report_waiting("joining the cluster");
 }
 
@@ -271,8 +273,10 @@ is_becoming_member(void)
 {
 	QdbIdentity identity;
 
-	return qdb_shared->joining || qdb_pending_load(&identity) ||
-		(!qdb_shared->member && access(QDB_DIR "/identity", F_OK) == 0);
+	/* A server that needs no clone restarts shortly after its join was accepted. */
+	if (qdb_shared->removed)
+		return joined_us != 0 && qdb_now_us() - joined_us < QUICK_PERIOD_US;
+	return qdb_shared->joining || qdb_pending_load(&identity) || access(QDB_DIR "/identity", F_OK) == 0;
 }
 
 static bool

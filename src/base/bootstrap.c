@@ -38,7 +38,7 @@ typedef struct Bootstrap
 	uint64		start;			/* constant */
 	pg_atomic_flag has_worker;
 	Stored		stored;
-	bool		busy;			/* between entering and abandoning a round */
+	bool		busy;			/* it is creating or joining a cluster */
 	QdbDirectory contents;
 	char		why[QDB_REASON_SIZE];
 } Bootstrap;
@@ -58,7 +58,6 @@ walk_stored(QdbWalker *w, void *fields)
 	qdb_walk_text(w, stored->host, sizeof(stored->host));
 	qdb_walk_u64(w, &stored->promised.number);
 	qdb_walk_u64(w, &stored->promised.founder);
-	qdb_walk_u32(w, &stored->promised.nlisted);
 	qdb_walk_bool(w, &stored->entered);
 }
 
@@ -78,6 +77,15 @@ store(const Stored *stored)
 		return false;
 	bootstrap->stored = *stored;
 	return true;
+}
+
+static void
+must_store(const Stored *stored)
+{
+	if (!store(stored))
+		ereport(ERROR,
+				(errcode(ERRCODE_IO_ERROR),
+				 errmsg("could not write file \"%s\"", STATE_FILE)));
 }
 
 static void
@@ -164,14 +172,12 @@ qdb_why_bootstrapping(void)
 {
 	static char why[QDB_REASON_SIZE];
 
-	if (qdb_shared->member && !qdb_shared->removed)
-		return "waiting for a majority of quantadb.voters to join the new cluster";
 	if (qdb_shared->joining)
 		return "this server is still copying the cluster's data";
 	LWLockAcquire(bootstrap->lock, LW_SHARED);
 	strlcpy(why, bootstrap->why, sizeof(why));
 	LWLockRelease(bootstrap->lock);
-	return why[0] != '\0' ? why : "the bootstrap worker has not started yet";
+	return why[0] != '\0' ? why : "this server is starting";
 }
 
 bool
@@ -250,25 +256,41 @@ qdb_promise_round(const QdbDirectory *founder, const QdbRound *round)
 	LWLockRelease(bootstrap->lock);
 }
 
-bool
-qdb_enter_round(const QdbRound *round)
+/* The caller holds the lock. */
+static void
+enter_round(const QdbRound *round)
 {
-	Stored		stored;
-	bool		allowed;
+	Stored		stored = bootstrap->stored;
 
-	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
-	stored = bootstrap->stored;
-	allowed = qdb_may_join_round(&stored.promised, round);
 	stored.entered = round->number != 0;
 	if (stored.entered)
 		stored.promised = *round;
-	if (allowed && (stored.entered || bootstrap->stored.entered) && !store(&stored))
-		ereport(ERROR,
-				(errcode(ERRCODE_IO_ERROR),
-				 errmsg("could not write file \"%s\"", STATE_FILE)));
-	bootstrap->busy = allowed;
+	if (stored.entered || bootstrap->stored.entered)
+		must_store(&stored);
+	bootstrap->busy = true;
+}
+
+bool
+qdb_begin_founding(const QdbVoters *voters, const QdbDirectory *answers, const QdbRound *round)
+{
+	QdbDirectory self;
+	bool		allowed;
+
+	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
+	describe(&self);
+	allowed = qdb_may_found(voters, &self, answers, round);
+	if (allowed)
+		enter_round(round);
 	LWLockRelease(bootstrap->lock);
 	return allowed;
+}
+
+void
+qdb_begin_listed_join(const QdbRound *round)
+{
+	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
+	enter_round(round);
+	LWLockRelease(bootstrap->lock);
 }
 
 void
@@ -279,23 +301,29 @@ qdb_abandon_round(void)
 	LWLockRelease(bootstrap->lock);
 }
 
-/* Emptying quantadb.voters is the operator's way to give up on the other servers. */
 void
 qdb_check_forming(const QdbState *state)
 {
+	const QdbVoters *voters = qdb_listed_voters();
 	Stored		stored;
-	bool		formed;
+	int			missing;
 
 	if (!bootstrap->stored.entered || state->nmembers == 0)
 		return;
 	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
 	stored = bootstrap->stored;
-	stored.entered = false;
-	formed = (qdb_listed_voters()->n == 0 ||
-			  !qdb_is_forming(&stored.promised, qdb_count_voters(state), state->change_open)) && store(&stored);
-	LWLockRelease(bootstrap->lock);
-	if (formed)
+	stored.entered = qdb_is_forming(&stored.promised, voters, state, &missing);
+	if (stored.entered)
+	{
+		char		entry[QDB_ADDRESS_SIZE] = "all listed servers";
+
+		if (missing >= 0)
+			qdb_write_address(voters->entries[missing].address.host, voters->entries[missing].address.port, entry);
+		snprintf(bootstrap->why, sizeof(bootstrap->why), "waiting for %s to get a vote in the new cluster", entry);
+	}
+	else if (store(&stored))
 		ereport(LOG, (errmsg("[cluster] the new cluster has formed and accepts writes")));
+	LWLockRelease(bootstrap->lock);
 }
 
 void
@@ -306,10 +334,7 @@ qdb_store_listed_host(const char *host)
 	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
 	stored = bootstrap->stored;
 	strlcpy(stored.host, host, sizeof(stored.host));
-	if (strcmp(host, bootstrap->stored.host) != 0 && !store(&stored))
-		ereport(ERROR,
-				(errcode(ERRCODE_IO_ERROR),
-				 errmsg("could not write file \"%s\"", STATE_FILE)));
+	must_store(&stored);
 	LWLockRelease(bootstrap->lock);
 	apply_host(host);
 }

@@ -46,14 +46,15 @@ extern void qdb_describe_self(QdbDirectory *self);
 extern void qdb_promise_round(const QdbDirectory *founder, const QdbRound *round);
 
 /*
- * Begin to create or join a cluster under this round, whose number is 0 for a
- * cluster that has formed.  Returns false if a later round was promised.
- * Otherwise the server answers as a member until qdb_abandon_round().
+ * Begin to create the cluster, if qdb_may_found() allows it, or to join one.
+ * The round's number is 0 for a cluster that has formed.  The server then
+ * answers as a member until qdb_abandon_round().
  */
-extern bool qdb_enter_round(const QdbRound *round);
+extern bool qdb_begin_founding(const QdbVoters *voters, const QdbDirectory *answers, const QdbRound *round);
+extern void qdb_begin_listed_join(const QdbRound *round);
 extern void qdb_abandon_round(void);
 
-/* The coordinator of a member ends the forming phase when enough members vote. */
+/* The coordinator of a member ends the forming phase when all listed servers vote. */
 extern void qdb_check_forming(const QdbState *state);
 
 /* Store the host of this server's entry as the default of quantadb.advertise_host. */

@@ -23,8 +23,6 @@ walk_round(QdbWalker *w, QdbRound *round)
 {
 	qdb_walk_u64(w, &round->number);
 	qdb_walk_u64(w, &round->founder);
-	qdb_walk_u32(w, &round->nlisted);
-	w->bad |= round->nlisted > QDB_MAX_LISTED;
 }
 
 static void

@@ -1,5 +1,5 @@
 # I17: servers create a cluster only if all of them agree, data is never overwritten, and a new
-# cluster accepts no writes before a majority of the list is in it.  Each refusal names its cause.
+# cluster accepts no writes before all listed servers vote in it.  Each refusal names its cause.
 use strict;
 use warnings;
 use File::Path qw(remove_tree);
@@ -52,7 +52,7 @@ $c->sql_becomes(3, "SELECT state FROM quantadb_nodes WHERE name = 'n1'", 'replic
 $c->kill_all(3);
 $c->start(3);
 $c->wait_for(sub { $c->state(3) eq 'primary' }, 30, 'n3 is the primary again');
-like(($c->sql_try(3, 'INSERT INTO own VALUES (0)'))[2], qr/57P03.*majority of quantadb.voters/s,
+like(($c->sql_try(3, 'INSERT INTO own VALUES (0)'))[2], qr/57P03.*to get a vote in the new cluster/s,
 	'with one voter of three it refuses writes, also after a restart');
 is(($c->http(3, '/primary'))[0], 503, 'and load balancers are told so');
 
@@ -63,8 +63,7 @@ $c->set_secret("a secret that the others do not have\r\n" . $c->secret . "\r\n")
 $c->configure(2, 'quantadb.found = auto');
 $c->create_first(2);
 my $primary = $c->await_cluster(1, 2, 3);
-$c->wait_replayed(2);
-is($c->sql(2, 'SELECT i FROM own'), 3, 'the cluster forms with the data of that server');
+$c->sql_becomes(2, 'SELECT i FROM own', 3, 'the cluster forms with the data of that server');
 
 # One surviving disk is enough to prevent a new cluster.
 my $id = $c->status(3)->{cluster_id};
