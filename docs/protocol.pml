@@ -18,6 +18,7 @@
  *   RESYNC    a rewind or a clone: a copy is staged, then replaces a node's data
  *   LOST=n    node n may lose its disk; it is removed, joins as another
  *             incarnation, and votes again, one numbered change each
+ *   REPLACE   with LOST: the removal and the join are one command
  *   WITNESS   node 2 has no tables: it never becomes the primary, passes its WAL to a
  *             candidate, and may restart its log with only the last entries
  *   BEYOND_LIMIT  with WITNESS: the witness also restarts its log while the other voter lacks
@@ -40,6 +41,7 @@
  *   EARLY_REPORT      who has begun to replace its data reports before it is done (I11)
  *   OLD_PLAN          a copy of an older epoch replaces newer data (I11)
  *   OLD_IDENTITY      who lost its disk goes on as the same voter (I11, I16)
+ *   KEPT_VOTE         with REPLACE: the new node takes over the vote at once (I13, I16)
  *   EARLY_WITNESS     a witness restarts its log while another voter lacks earlier WAL (I5)
  */
 
@@ -645,10 +647,21 @@ end:
 		skip }
 #else
 		away = true }
+#ifdef REPLACE
+	/* MEMBER_REPLACE: one command removes it and adds a learner */
+	:: atomic { n == LOST && away && number == 0 && !is_open && MAY_CHANGE && holder != n ->
+		away = false; reborn = true;
+#ifdef KEPT_VOTE
+		number = 2 }
+#else
+		number = 1; closed = false }
+#endif
+#else
 	/* it is removed, joins as another incarnation, and votes again */
 	:: atomic { n == LOST && away && number == 0 && !is_open && MAY_CHANGE && holder != n ->
 		number = 1; closed = false }
 	:: atomic { n == LOST && away && number == 1 -> away = false; reborn = true }
+#endif
 	:: atomic { n == LOST && reborn && number == 1 && !is_open && MAY_CHANGE -> number = 2; closed = false }
 #endif
 #endif

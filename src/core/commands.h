@@ -65,3 +65,5 @@ COMMAND(DONATE, qdb_apply_donate, 1)
 COMMAND(LEVEL, qdb_apply_level, 1)
 /* token.id */
 COMMAND(TOKEN_REVOKE, qdb_apply_token_revoke, 2)
+/* as MEMBER_ADD; number = ID of the member that it replaces, membership */
+COMMAND(MEMBER_REPLACE, qdb_apply_member_replace, 3)

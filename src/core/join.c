@@ -33,6 +33,11 @@ walk_join(QdbWalker *w, void *fields)
 	qdb_walk_i32(w, &member->priority);
 	for (int i = 0; i < QDB_NLIMITS; i++)
 		qdb_walk_i32(w, &join->limits[i]);
+	if (w->writing ? join->replace : w->reader.pos < w->reader.size)
+	{
+		qdb_walk_bool(w, &join->replace);
+		w->bad |= !join->replace;
+	}
 }
 
 bool

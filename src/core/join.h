@@ -33,6 +33,8 @@ typedef struct QdbJoin
 	bool		in_recovery;
 	QdbMember	member;			/* incarnation, name, host, ports, priority */
 	int32_t		limits[QDB_NLIMITS];
+	bool		replace;		/* also a member with another address; sent
+								 * only if set, because 0.2.0 rejects it */
 } QdbJoin;
 
 typedef struct QdbJoinResult

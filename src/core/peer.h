@@ -96,6 +96,7 @@ typedef struct QdbHeartbeat
 								 * unknown */
 	uint64_t	quorum;			/* the quorum LSN of gate_epoch */
 	uint8_t		features;		/* QDB_FEATURE_...; 0.2.0 sends none */
+	uint64_t	voters_digest;	/* of the sender's quantadb.voters; 0: none */
 } QdbHeartbeat;
 
 /* READ_REQUEST has no answer in it: ok and lsn are READ_ANSWER's. */

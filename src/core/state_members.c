@@ -16,15 +16,15 @@
 #include <string.h>
 
 #include "core/level.h"
+#include "core/replace.h"
 #include "core/rules.h"
 
-QdbResult
-qdb_apply_member_add(QdbState *state, const QdbCommand *command)
+/* May the server join, in place of the member old (NULL: in addition to the others)? */
+static QdbResult
+check_joiner(const QdbState *state, const QdbCommand *command, const QdbMember *old)
 {
 	const QdbMember *member = &command->member;
 	const QdbMember *same;
-	QdbMember  *added;
-	QdbToken   *token;
 
 	if (!qdb_is_filled_text(member->name, QDB_NAME_SIZE) ||
 		memchr(member->host, '\0', QDB_HOST_SIZE) == NULL || member->priority < 0)
@@ -32,21 +32,27 @@ qdb_apply_member_add(QdbState *state, const QdbCommand *command)
 	same = qdb_member_by_name(state, member->name);
 	if (same != NULL && same->id == member->id && same->incarnation == member->incarnation)
 		return QDB_UNCHANGED;
-	token = (QdbToken *) qdb_find_token(state, &command->token, command->time_us);
-	if (token == NULL)
+	if (qdb_find_token(state, &command->token, command->time_us) == NULL)
 		return QDB_BAD_TOKEN;
-	if (same != NULL)
+	if (same != NULL && same != old)
 		return QDB_DUPLICATE_NAME;
 	if (member->id != state->next_member_id)
 		return QDB_STALE;
-	if (state->nmembers == QDB_MAX_MEMBERS)
+	if (state->nmembers == QDB_MAX_MEMBERS && old == NULL)
 		return QDB_TOO_MANY;
 	if (state->level > QDB_LEVEL_FIRST && qdb_joins_from_first(member->incarnation))
 		return QDB_OLD_MEMBERS;
+	return QDB_OK;
+}
 
-	/* It votes only after it has caught up (I11): not a numbered change. */
-	added = &state->members[state->nmembers];
-	*added = *member;
+/* It votes only after it has caught up (I11): not a numbered change. */
+static QdbMember *
+add_joiner(QdbState *state, const QdbCommand *command)
+{
+	QdbToken   *token = (QdbToken *) qdb_find_token(state, &command->token, command->time_us);
+	QdbMember  *added = &state->members[state->nmembers];
+
+	*added = command->member;
 	added->router = token->role == QDB_ROLE_ROUTER;
 	added->role = token->role == QDB_ROLE_REPLICA || added->router ? QDB_ROLE_REPLICA : QDB_ROLE_LEARNER;
 	added->alone = false;
@@ -55,6 +61,18 @@ qdb_apply_member_add(QdbState *state, const QdbCommand *command)
 	state->nmembers++;
 	state->next_member_id++;
 	memset(token, 0, sizeof(*token));	/* one use */
+	return added;
+}
+
+QdbResult
+qdb_apply_member_add(QdbState *state, const QdbCommand *command)
+{
+	QdbResult	result = check_joiner(state, command, NULL);
+	const QdbMember *added;
+
+	if (result != QDB_OK)
+		return result;
+	added = add_joiner(state, command);
 	qdb_add_journal(state, command, "join", added->name,
 					added->router ? "joined as a router member, which has no vote and no data" :
 					added->witness ? "joined as a witness, which votes but has no tables" :
@@ -105,11 +123,11 @@ qdb_count_voters(const QdbState *state)
  * May the set of voters change now, by taking this member in or out?
  */
 static QdbResult
-check_voter_change(const QdbState *state, const QdbCommand *command, bool leaves)
+check_voter_change(const QdbState *state, uint64_t membership, uint64_t member, bool leaves)
 {
 	const QdbGrant *grant = qdb_current_grant(state);
 
-	if (command->membership != state->membership)
+	if (membership != state->membership)
 		return QDB_STALE;
 
 	/*
@@ -121,7 +139,7 @@ check_voter_change(const QdbState *state, const QdbCommand *command, bool leaves
 		return QDB_CHANGE_OPEN;
 	if (leaves && qdb_count_voters(state) <= 1)
 		return QDB_LAST_VOTER;
-	if (leaves && grant != NULL && grant->holder == command->member.id)
+	if (leaves && grant != NULL && grant->holder == member)
 		return QDB_HOLDS_SEAT;
 	return QDB_OK;
 }
@@ -174,7 +192,7 @@ qdb_apply_member_role(QdbState *state, const QdbCommand *command)
 
 	if ((member->role == QDB_ROLE_VOTER) != (role == QDB_ROLE_VOTER))
 	{
-		QdbResult	result = check_voter_change(state, command, role != QDB_ROLE_VOTER);
+		QdbResult	result = check_voter_change(state, command->membership, member->id, role != QDB_ROLE_VOTER);
 
 		if (result != QDB_OK)
 			return result;
@@ -187,44 +205,112 @@ qdb_apply_member_role(QdbState *state, const QdbCommand *command)
 	return QDB_OK;
 }
 
-QdbResult
-qdb_apply_member_remove(QdbState *state, const QdbCommand *command)
+static QdbResult
+check_removal(const QdbState *state, uint64_t membership, const QdbMember *member)
 {
-	int			i = qdb_member_index(state, command->member.id);
-	QdbMember	member;
-	uint32_t	after;
+	QdbResult	result;
 
-	if (i < 0)
-		return QDB_NO_MEMBER;
-	member = state->members[i];
+	/* A former voter still counts under the number before. */
+	if (member->role != QDB_ROLE_VOTER)
+		return state->change_open && state->previous_roles[member - state->members] == QDB_ROLE_VOTER ?
+			QDB_CHANGE_OPEN : QDB_OK;
+	result = check_voter_change(state, membership, member->id, true);
+
+	/*
+	 * Who is removed does nothing more; of two voters that one is needed to
+	 * close the change, so it hands its vote back first.
+	 */
+	return result == QDB_OK && qdb_count_voters(state) == 2 ? QDB_CHANGE_OPEN : result;
+}
+
+/* Returns the member as it was. */
+static QdbMember
+remove_member(QdbState *state, uint64_t id)
+{
+	int			i = qdb_member_index(state, id);
+	QdbMember	member = state->members[i];
+	uint32_t	after = state->nmembers - (uint32_t) i - 1;
+
 	if (member.role == QDB_ROLE_VOTER)
 	{
-		QdbResult	result = check_voter_change(state, command, true);
-
-		if (result != QDB_OK)
-			return result;
-
-		/*
-		 * Who is removed does nothing more; of two voters that one is needed
-		 * to close the change, so it hands its vote back first.
-		 */
-		if (qdb_count_voters(state) == 2)
-			return QDB_CHANGE_OPEN;
 		qdb_open_change(state);
 		state->has_removed = true;
 		state->removed = member;
 	}
-	else if (state->change_open && state->previous_roles[i] == QDB_ROLE_VOTER)
-		return QDB_CHANGE_OPEN; /* it still counts under the number before */
-
-	after = state->nmembers - (uint32_t) i - 1;
 	memmove(&state->members[i], &state->members[i + 1], after * sizeof(QdbMember));
 	memmove(&state->previous_roles[i], &state->previous_roles[i + 1], after);
 	state->nmembers--;
 	memset(&state->members[state->nmembers], 0, sizeof(QdbMember));
 	qdb_forget_presence(state, member.id);
 	state->previous_roles[state->nmembers] = 0;
-	qdb_add_journal(state, command, "remove", member.name, "removed from the cluster");
+	return member;
+}
+
+QdbResult
+qdb_apply_member_remove(QdbState *state, const QdbCommand *command)
+{
+	const QdbMember *member = qdb_member_by_id(state, command->member.id);
+	QdbResult	result = member == NULL ? QDB_NO_MEMBER : check_removal(state, command->membership, member);
+	QdbMember	removed;
+
+	if (result != QDB_OK)
+		return result;
+	removed = remove_member(state, member->id);
+	qdb_add_journal(state, command, "remove", removed.name, "removed from the cluster");
+	return QDB_OK;
+}
+
+const QdbMember *
+qdb_awaited_voter(const QdbState *state)
+{
+	for (uint32_t i = 0; i < state->nmembers; i++)
+		if (state->members[i].role == QDB_ROLE_LEARNER && state->members[i].alone)
+			return &state->members[i];
+	return NULL;
+}
+
+/*
+ * Each replaced voter is missing until its successor has caught up.  With two
+ * missing, five voters would acknowledge commits that only two of them have.
+ */
+QdbResult
+qdb_check_replaceable(const QdbState *state, const QdbMember *old, uint8_t token_role)
+{
+	if (old->role == QDB_ROLE_VOTER && (token_role == QDB_ROLE_REPLICA || token_role == QDB_ROLE_ROUTER))
+		return QDB_NOT_VOTER;
+	if (old->role == QDB_ROLE_VOTER && QDB_KEEPS(QDB_RULE_ONE_REPLACEMENT, qdb_awaited_voter(state) != NULL))
+		return QDB_CHANGE_OPEN;
+	return check_removal(state, state->membership, old);
+}
+
+/*
+ * A removal and a join in one step.  The successor of a voter has none of its
+ * WAL and promises, so it starts as a learner (I16).  It does not wait for a
+ * second learner, so the number of voters is restored.
+ */
+QdbResult
+qdb_apply_member_replace(QdbState *state, const QdbCommand *command)
+{
+	const QdbMember *old = qdb_member_by_id(state, command->number);
+	QdbResult	result = check_joiner(state, command, old);
+	QdbMember	removed;
+	QdbMember  *added;
+
+	if (result != QDB_OK)
+		return result;
+	if (old == NULL || command->membership != state->membership)
+		return QDB_STALE;
+	result = qdb_check_replaceable(state, old, qdb_find_token(state, &command->token, command->time_us)->role);
+	if (result != QDB_OK)
+		return result;
+	removed = remove_member(state, old->id);
+	added = add_joiner(state, command);
+	added->alone = added->role == QDB_ROLE_LEARNER && (removed.role == QDB_ROLE_VOTER || removed.alone);
+	if (!QDB_KEEPS(QDB_RULE_REPLACE_NO_VOTE, true))
+		added->role = removed.role;
+	qdb_add_journal(state, command, "replace", added->name, added->alone ?
+					"replaced the unreachable member of this name, and becomes a voter once it has caught up" :
+					"replaced the unreachable member of this name");
 	return QDB_OK;
 }
 

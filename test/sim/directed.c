@@ -44,6 +44,8 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_LONGER_OLD_WAL] = "longer_old_wal",
 	[SIM_FORGOTTEN_LEASE] = "forgotten_lease",
 	[SIM_ROUTER_MEMBER] = "router_member",
+	[SIM_REPLACED] = "replaced",
+	[SIM_LISTED] = "listed",
 };
 
 int
@@ -73,6 +75,9 @@ sim_family_of_rule(int rule)
 		[QDB_RULE_WITNESS_NO_PRIMARY] = SIM_WITNESS,
 		[QDB_RULE_WITNESS_BEGIN] = SIM_WITNESS,
 		[QDB_RULE_ROUTER_NO_VOTE] = SIM_ROUTER_MEMBER,
+		[QDB_RULE_REPLACE_NO_VOTE] = SIM_REPLACED,
+		[QDB_RULE_ONE_REPLACEMENT] = SIM_REPLACED,
+		[QDB_RULE_GIVE_BEFORE_TAKE] = SIM_LISTED,
 		[QDB_RULE_DURABLE_CHANGE] = SIM_LAST_VOTER,
 		[QDB_RULE_LAST_EPOCH] = SIM_LONGER_OLD_WAL,
 		[QDB_RULE_LEASE_RESTART] = SIM_FORGOTTEN_LEASE,
@@ -107,6 +112,13 @@ sim_directed_profile(SimProfile * p)
 		p->family == SIM_ROUTER_MEMBER ? 1 : 0;
 	p->long_leases = p->family == SIM_BOTH_NUMBERS || p->family == SIM_FORGOTTEN_LEASE;
 	p->length_us = p->family == SIM_LATE_REPLAY || p->family == SIM_SLOW_FLUSH ? 2 * SIM_SECOND : 3500 * SIM_MS;
+	if (p->family == SIM_REPLACED)
+	{
+		p->voters = sim_chance(50) ? 3 : 5;
+		p->length_us = 12 * SIM_SECOND;
+	}
+	else if (p->family == SIM_LISTED)
+		p->spares = 2;
 }
 
 /* ---- what scripts look at ---- */
@@ -823,6 +835,6 @@ void
 sim_directed_begin(void)
 {
 	memset(&script, 0, sizeof(script));
-	if (sim.profile.family != SIM_UNDIRECTED)
+	if (families[sim.profile.family] != NULL)
 		sim_at(50 * SIM_MS + sim_below(200 * SIM_MS), drive, NULL, 0, 0);
 }

@@ -111,7 +111,10 @@ become_member(SimNode * node, uint64 id, uint64 incarnation, uint64 boot, bool r
 	disk->wiped = false;
 	disk->member = true;
 	strlcpy(disk->identity.cluster_id, "00000000-0000-4000-8000-000000000001", QDB_CLUSTER_ID_SIZE);
-	snprintf(disk->identity.name, sizeof(disk->identity.name), "n%llu", (unsigned long long) id);
+	if (sim.profile.family == SIM_REPLACED)
+		strlcpy(disk->identity.name, node->lost.name, sizeof(disk->identity.name));
+	else
+		snprintf(disk->identity.name, sizeof(disk->identity.name), "n%llu", (unsigned long long) id);
 	disk->identity.member = id;
 	disk->identity.system_identifier = 7;
 	disk->identity.incarnation = incarnation;
@@ -150,6 +153,21 @@ removal_waits(const SimNode * node)
 	return false;
 }
 
+/* What cluster/membership/join.c proposes for a server with the name of a member. */
+static void
+ask_replacement(SimNode * node, SimNode * other)
+{
+	const QdbState *state = &other->shared->state;
+	QdbCommand	command = {.type = QDB_CMD_TOKEN_ADD,.number = node->lost.member,.membership = state->membership};
+
+	command.token = (QdbToken) {.id = node->joining,.role = QDB_ROLE_VOTER,.expires_us = SIM_UNIX * 2};
+	if (qdb_find_token(state, &command.token, 0) != NULL)
+		command.type = QDB_CMD_MEMBER_REPLACE;
+	sim_set_member(&command.member, node->index, state->next_member_id, node->joining);
+	strlcpy(command.member.name, node->lost.name, sizeof(command.member.name));
+	(void) sim_request(other, &command);
+}
+
 static void
 join_step(SimNode * node, uint64 unused, uint64 unused2)
 {
@@ -174,6 +192,11 @@ join_step(SimNode * node, uint64 unused, uint64 unused2)
 	if (member != NULL)
 	{
 		become_member(node, member->id, member->incarnation, 0, member->router);
+		return;
+	}
+	if (sim.profile.family == SIM_REPLACED)
+	{
+		ask_replacement(node, other);
 		return;
 	}
 	if (node->lost.member != 0 && qdb_member_by_id(state, node->lost.member) != NULL)

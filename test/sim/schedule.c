@@ -215,6 +215,7 @@ set_up(void)
 	sim_streams_begin();
 	sim_directed_begin();
 	sim_operators_begin();
+	sim_repair_begin();
 }
 
 bool

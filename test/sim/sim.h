@@ -356,6 +356,8 @@ typedef enum SimFamily
 	SIM_LAST_VOTER,				/* its disk fills as the other is demoted */
 	/* No seed selects the families from here on; they run by name. */
 	SIM_ROUTER_MEMBER,			/* a member without WAL is proposed as a voter */
+	SIM_REPLACED,				/* voters return with empty disks (repair.c) */
+	SIM_LISTED,					/* votes follow quantadb.voters (repair.c) */
 	SIM_NFAMILIES
 }			SimFamily;
 
@@ -524,6 +526,11 @@ extern void sim_streams_begin(void);
 /* ---- resync.c ---- */
 extern void sim_resync_start(SimNode * node, int task);
 extern void sim_apply_plan(SimNode * node);
+
+/* ---- repair.c ---- */
+extern void sim_repair_begin(void);
+extern void sim_check_repair(const QdbCommand *command, const QdbState *state);
+extern bool sim_is_repaired(const QdbState *state, char *why, size_t size);
 
 /* ---- directed.c ---- */
 

@@ -8,6 +8,10 @@
  * joiner stores a promise, an empty Raft folder and then its identity, and
  * goes through a crash cycle: what a member owns must hold in every process.
  *
+ * If a member has the joiner's name, MEMBER_REPLACE is committed instead
+ * (core/replace.h).  The joiner is kept waiting while an obstacle to that is
+ * likely to end, so that one call is usually enough.
+ *
  * The peer is "host:port" of its raft_port; the SQL side finds that out.
  *
  *-------------------------------------------------------------------------
@@ -23,12 +27,14 @@
 #include "storage/ipc.h"
 
 #include "base/api_token.h"
+#include "base/bootstrap_settings.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
 #include "core/typed.h"
 #include "core/join.h"
 #include "core/level.h"
+#include "core/replace.h"
 
 #define JOIN_US				(15 * 1000 * 1000)
 #define ANSWER_US			(200 * 1000)
@@ -36,6 +42,9 @@
 												 * to come to what the joiner
 												 * knows */
 #define FOLLOW_RETRY_US		(50 * 1000)
+
+/* For a member to be declared absent.  The last proposal must end within JOIN_US. */
+#define PLACE_US			(QDB_ABSENT_US + 1000 * 1000)
 
 /* The joiner's side. */
 static QdbChannel *channel = NULL;
@@ -46,6 +55,7 @@ static int64 cycle_us = 0;		/* joined; the crash cycle begins then */
 static QdbTokenText token_shown;
 static EVP_PKEY *join_key = NULL;
 static uint64 incarnation;
+static bool replace;
 
 bool
 qdb_join_pending(void)
@@ -113,6 +123,7 @@ qdb_start_join(int slot, const QdbRequest *request)
 	SpinLockRelease(&qdb_shared->mutex);
 	sent = false;
 	join_slot = slot;
+	replace = request->number != 0;
 	deadline_us = qdb_co.now_us + JOIN_US;
 	if (channel == NULL)
 		end_join(ERRCODE_CONNECTION_FAILURE, "could not open a connection to the peer", NULL);
@@ -128,6 +139,7 @@ send_join(void)
 	join.token_id = token_shown.id;
 	memcpy(join.secret, token_shown.secret, sizeof(join.secret));
 	join.in_recovery = RecoveryInProgress();
+	join.replace = replace;
 
 	/*
 	 * Servers of one machine image all have the same: only a standby is a
@@ -386,17 +398,43 @@ answer_added(QdbStranger *stranger)
 	return false;
 }
 
-/*
- * This member's own log is behind the one that gave the token out, or another joiner
- * was first: both pass.
- */
+/* For how long after the JOIN is a command that was refused with this result proposed again? */
+static int64
+patience_us(const QdbCommand *command, QdbResult result)
+{
+	if (command->type == QDB_CMD_MEMBER_REPLACE && qdb_replacement_may_follow(result))
+		return PLACE_US;
+	/* The Raft leader may remove an absent member to make room. */
+	if (result == QDB_TOO_MANY && qdb_listed_voters()->n > 0)
+		return PLACE_US;
+
+	/*
+	 * This member's log is behind the one that issued the token, or another
+	 * joiner was first.
+	 */
+	return result == QDB_BAD_TOKEN || result == QDB_STALE ? FOLLOW_US : 0;
+}
+
 static bool
 passes(QdbStranger *stranger, QdbResult result)
 {
-	if ((result != QDB_BAD_TOKEN && result != QDB_STALE) || qdb_co.now_us > stranger->follow_until_us)
+	if (qdb_co.now_us >= stranger->asked_us + patience_us(&stranger->command, result))
 		return false;
 	stranger->retry_us = qdb_co.now_us + FOLLOW_RETRY_US;
 	return true;
+}
+
+static void
+refuse_joiner(QdbStranger *stranger, QdbResult result)
+{
+	const QdbMember *old = qdb_member_by_id(qdb_co.state, stranger->command.number);
+	char		why[QDB_REASON_SIZE];
+
+	if (old != NULL && result != QDB_BAD_TOKEN)
+		qdb_explain_replacement(qdb_co.state, old, result, why);
+	else
+		strlcpy(why, qdb_result_text(result), sizeof(why));
+	answer_joiner(stranger, 0, why);
 }
 
 static void
@@ -409,19 +447,49 @@ add_done(uint64 number, uint64 serial, bool known, QdbResult result)
 	/* The leader has it; our own log follows in a moment. */
 	if (known && (result == QDB_OK || result == QDB_UNCHANGED))
 		stranger->added = true;
-	else if (!known || !passes(stranger, result))
-		answer_joiner(stranger, 0, known ? qdb_result_text(result) :
-					  "timed out waiting for the Raft leader");
+	else if (known && !passes(stranger, result))
+		refuse_joiner(stranger, result);
+	else if (!known)
+		answer_joiner(stranger, 0, qdb_majority_is_reachable() ? "timed out waiting for the Raft leader" :
+					  QDB_NO_MAJORITY_FOR_JOIN);
+}
+
+/*
+ * Choose between MEMBER_ADD and MEMBER_REPLACE.  Returns NULL, or why the
+ * joiner cannot have its name.
+ */
+static const char *
+claim_name(QdbStranger *stranger)
+{
+	static char why[QDB_REASON_SIZE];
+	QdbCommand *command = &stranger->command;
+	const QdbMember *same = qdb_member_typed(qdb_co.state, command->member.name);
+	const QdbPeer *peer = same != NULL ? qdb_mesh_peer(same->id) : NULL;
+
+	command->type = same != NULL ? QDB_CMD_MEMBER_REPLACE : QDB_CMD_MEMBER_ADD;
+	command->number = same != NULL ? same->id : 0;
+	if (same == NULL)
+		return NULL;
+	if (!stranger->replace && !qdb_same_address(same, &command->member))
+		snprintf(why, sizeof(why), "a member named \"%s\" already exists at another address; if it is permanently lost, "
+				 "call quantadb_join() with replace => true", same->name);
+	else if (same->id == qdb_co.self.member || (peer != NULL && peer->heard_us > stranger->asked_us))
+		snprintf(why, sizeof(why), "a member named \"%s\" already exists and is running; "
+				 "stop it, or set another quantadb.node_name", same->name);
+	else
+		return NULL;
+	return why;
 }
 
 /* Reads a JOIN into the command; NULL when well-formed and acceptable. */
 static const char *
-judge_join(const QdbFrame *frame, QdbCommand *command)
+judge_join(const QdbFrame *frame, QdbStranger *stranger)
 {
+	QdbCommand *command = &stranger->command;
 	QdbJoin		join;
 	bool		whole = qdb_join_decode(frame->payload, frame->length, &join);
 	static char why[QDB_REASON_SIZE];
-	const QdbMember *same;
+	const char *taken;
 	int32		wanted[QDB_NLIMITS];
 	const QdbToken *token;
 
@@ -434,13 +502,10 @@ judge_join(const QdbFrame *frame, QdbCommand *command)
 	if (join.system_identifier == GetSystemIdentifier() && !join.in_recovery)
 		return "the joining server is a copy of the cluster's data that was started without standby.signal; "
 			"create that file and restart the server, or join a newly initialized server";
-	same = qdb_member_typed(qdb_co.state, join.member.name);
-	if (same != NULL)
-	{
-		snprintf(why, sizeof(why), "a member named \"%s\" already exists; if it is permanently lost, run "
-				 "quantadb_remove('%s') in the cluster and join again", same->name, same->name);
-		return why;
-	}
+	stranger->replace = join.replace;
+	taken = claim_name(stranger);
+	if (taken != NULL)
+		return taken;
 	token = qdb_find_token(qdb_co.state, &command->token, qdb_unix_us());
 	if (token != NULL && (token->role == QDB_ROLE_WITNESS || token->role == QDB_ROLE_ROUTER))
 		return NULL;
@@ -448,7 +513,7 @@ judge_join(const QdbFrame *frame, QdbCommand *command)
 	return qdb_limits_suffice(join.limits, wanted, why) ? NULL : why;
 }
 
-/* Commits MEMBER_ADD, or waits until this member's log has come so far. */
+/* Commits the command, or waits until this member's log has come so far. */
 static void
 try_join(QdbStranger *stranger)
 {
@@ -471,6 +536,8 @@ try_join(QdbStranger *stranger)
 		why = "the contacted member is a router member; join through a voter";
 	else if (!qdb_can_sign())
 		why = "the contacted member cannot issue certificates; join through a voter";
+	else
+		why = claim_name(stranger);
 	if (why != NULL)
 	{
 		answer_joiner(stranger, 0, why);
@@ -493,7 +560,8 @@ qdb_receive_join(QdbStranger *stranger, const QdbFrame *frame)
 
 	memset(command, 0, sizeof(*command));
 	stranger->joining = true;
-	why = judge_join(frame, command);
+	stranger->asked_us = qdb_co.now_us;
+	why = judge_join(frame, stranger);
 	if (why != NULL)
 	{
 		answer_joiner(stranger, 0, why);
@@ -502,8 +570,6 @@ qdb_receive_join(QdbStranger *stranger, const QdbFrame *frame)
 	if (peer != NULL && !qdb_company_certificates())
 		memcpy(command->member.key_hash, peer->key_hash, sizeof(peer->key_hash));
 	stranger->incarnation = command->member.incarnation;
-	stranger->follow_until_us = qdb_co.now_us + FOLLOW_US;
-	command->type = QDB_CMD_MEMBER_ADD;
 	strlcpy(command->node, command->member.name, sizeof(command->node));
 	try_join(stranger);
 }

@@ -190,14 +190,19 @@ qdb_start_wish(int slot, const QdbRequest *request)
 {
 	const QdbMember *member = qdb_member_typed(qdb_co.state, request->text);
 	Waiter	   *waiter = &waiters[slot];
+	char		why[QDB_REASON_SIZE];
+	char		hint[QDB_REASON_SIZE];
 
 	if (member == NULL)
 	{
-		char		why[QDB_REASON_SIZE];
-
 		snprintf(why, sizeof(why), "node \"%.100s\" does not exist", request->text);
 		qdb_refuse_request(slot, ERRCODE_UNDEFINED_OBJECT, why,
 						   "The members are listed in the view quantadb_nodes.");
+		return;
+	}
+	if (request->kind == QDB_REQ_ROLE && qdb_role_is_denied(member, (int) request->number, why, hint))
+	{
+		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, why, hint);
 		return;
 	}
 	*waiter = (Waiter)

@@ -13,6 +13,7 @@
 
 #include "access/xlog.h"
 
+#include "base/bootstrap_settings.h"
 #include "base/status.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
@@ -111,6 +112,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 	qdb_read_archived(&archived, &archived_timeline);
 	beat->flags |= QDB_BEAT_LEVELS;
 	beat->features = QDB_FEATURE_CONFIG;
+	beat->voters_digest = qdb_voters_digest(qdb_listed_voters());
 	if (is_eligible())
 		beat->flags |= QDB_BEAT_ABLE;
 	if (qdb_wants_upstream())
@@ -257,6 +259,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->promised = beat->promised;
 	peer->gate_epoch = beat->gate_epoch;
 	peer->closed_membership = beat->closed_membership;
+	peer->voters_digest = beat->voters_digest;
 	memcpy(peer->limits, beat->limits, sizeof(peer->limits));
 	peer->ncaught_up = beat->ncaught_up;
 	memcpy(peer->caught_up, beat->caught_up, sizeof(peer->caught_up));

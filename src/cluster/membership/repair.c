@@ -1,0 +1,222 @@
+/*-------------------------------------------------------------------------
+ *
+ * repair.c
+ *		The Raft leader's part in self-repair: admit replacements, make the
+ *		votes follow quantadb.voters, and remove absent members.
+ *
+ * The decisions are made in core/replace.c and core/votes.c.
+ *
+ * Process: coordinator.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "base/bootstrap_settings.h"
+#include "cluster/election/election.h"
+#include "cluster/membership/membership.h"
+#include "cluster/peers/peers.h"
+#include "core/level.h"
+#include "core/replace.h"
+#include "core/votes.h"
+
+#define STEP_US				(50 * 1000)
+#define RETRY_US			(1000 * 1000)
+#define SWITCHOVER_MIN_US	(10 * INT64CONST(1000000))
+#define SWITCHOVER_MAX_US	(3600 * INT64CONST(1000000))
+
+static bool pending = false;
+static int64 next_step_us = 0;
+static int64 next_level_us = 0;
+
+/* Until this time, a joining server is known to wait for a free member slot. */
+static int64 slot_wanted_us = 0;
+
+/*
+ * Silence counts only while this node is the Raft leader.  Before that, it may
+ * have been the isolated one, and a member that is being cloned talks only to
+ * the leader.
+ */
+static void
+build_view(QdbLeaderView *view)
+{
+	qdb_build_view(view);
+	for (size_t i = 0; i < view->npeers; i++)
+	{
+		QdbPeerView *seen = &view->peers[i];
+		const QdbPeer *peer = qdb_mesh_peer(seen->member);
+
+		seen->raft_voter = qdb_raft_votes(qdb_co.raft, seen->member);
+		if (seen->member == view->self)
+			seen->voters_digest = qdb_voters_digest(qdb_listed_voters());
+		else if (peer != NULL)
+		{
+			seen->voters_digest = peer->voters_digest;
+			if (qdb_co.was_leader)
+				seen->silent_us = view->now_us - Max(Max(peer->heard_us, peer->known_us), view->leader_since_us);
+		}
+	}
+}
+
+/* Returns NULL if no list is in force.  Otherwise, the view is filled in. */
+static const QdbVoters *
+list_in_force(QdbLeaderView *view)
+{
+	const QdbVoters *list = qdb_listed_voters();
+
+	if (list->n == 0)
+		return NULL;
+	build_view(view);
+	return qdb_list_in_force(qdb_co.state, view, list) ? list : NULL;
+}
+
+bool
+qdb_majority_is_reachable(void)
+{
+	QdbLeaderView view;
+
+	qdb_build_view(&view);
+	return qdb_has_majority_without(qdb_co.state, &view, 0);
+}
+
+QdbResult
+qdb_screen_join(const QdbCommand *command)
+{
+	QdbLeaderView view;
+
+	if (command->type == QDB_CMD_MEMBER_REPLACE)
+	{
+		build_view(&view);
+		return qdb_judge_replacement(qdb_co.state, &view, command);
+	}
+	if (command->type == QDB_CMD_MEMBER_ADD && qdb_co.state->nmembers == QDB_MAX_MEMBERS &&
+		qdb_find_token(qdb_co.state, &command->token, command->time_us) != NULL)
+	{
+		slot_wanted_us = qdb_co.now_us + RETRY_US;
+		return QDB_TOO_MANY;
+	}
+	return QDB_OK;
+}
+
+bool
+qdb_vote_is_denied(uint64 id)
+{
+	QdbLeaderView view;
+	const QdbVoters *list = list_in_force(&view);
+	const QdbMember *member = qdb_member_by_id(qdb_co.state, id);
+
+	return list != NULL && member != NULL && qdb_list_denies_vote(qdb_co.state, list, member);
+}
+
+bool
+qdb_role_is_denied(const QdbMember *member, int role, char *why, char *hint)
+{
+	QdbLeaderView view;
+	const QdbVoters *list = list_in_force(&view);
+
+	return list != NULL && qdb_role_contradicts_list(list, member, role, why, hint);
+}
+
+static void
+step_done(uint64 unused, uint64 unused2, bool known, QdbResult result)
+{
+	pending = false;
+	if (known && result != QDB_OK && result != QDB_UNCHANGED && result != QDB_STALE && result != QDB_CHANGE_OPEN)
+	{
+		ereport(LOG, (errmsg("[cluster] could not apply quantadb.voters: %s", qdb_result_text(result))));
+		next_step_us = qdb_co.now_us + RETRY_US;
+	}
+}
+
+static void
+propose(QdbCommand *command)
+{
+	ereport(LOG, (errmsg("[cluster] node \"%s\": %s", command->node, command->text)));
+	pending = true;
+	if (!qdb_propose(command, step_done, 0, 0))
+		pending = false;
+}
+
+static bool
+remove_absent(const QdbLeaderView *view, const QdbVoters *list)
+{
+	const QdbState *state = qdb_co.state;
+	bool		needs_slot = state->nmembers == QDB_MAX_MEMBERS && qdb_co.now_us < slot_wanted_us;
+	const QdbMember *member = needs_slot ? qdb_longest_absent(state, view, list, QDB_ABSENT_US) : NULL;
+	QdbCommand	command = {.type = QDB_CMD_MEMBER_REMOVE,.membership = state->membership};
+
+	if (member != NULL)
+	{
+		slot_wanted_us = 0;
+		strlcpy(command.text, "removed to make room for a joining server, because the node is unreachable "
+				"and not in quantadb.voters", sizeof(command.text));
+	}
+	else if (qdb_forget_after_s > 0)
+	{
+		member = qdb_longest_absent(state, view, list, qdb_forget_after_s * INT64CONST(1000000));
+		snprintf(command.text, sizeof(command.text), "removed because the node is not in quantadb.voters and "
+				 "was unreachable for quantadb.forget_after (%d s)", qdb_forget_after_s);
+	}
+	if (member == NULL)
+		return false;
+	command.member.id = member->id;
+	strlcpy(command.node, member->name, sizeof(command.node));
+	propose(&command);
+	return true;
+}
+
+/* A switchover that fails pauses writes and adds to the journal, so each attempt doubles the interval. */
+static bool
+may_switch_over(void)
+{
+	static uint64 epoch = 0;
+	static int64 next_us;
+	static int64 interval_us;
+
+	if (epoch == qdb_co.state->epoch && qdb_co.now_us < next_us)
+		return false;
+	interval_us = epoch == qdb_co.state->epoch ? Min(2 * interval_us, SWITCHOVER_MAX_US) : SWITCHOVER_MIN_US;
+	epoch = qdb_co.state->epoch;
+	next_us = qdb_co.now_us + interval_us;
+	return true;
+}
+
+/*
+ * Raise the cluster version while all members are reachable.  When a
+ * replacement needs it, several of them may be unable to report theirs.
+ */
+static void
+prepare_for_replacements(void)
+{
+	QdbCommand	replacement = {.type = QDB_CMD_MEMBER_REPLACE};
+
+	if (qdb_co.now_us < next_level_us)
+		return;
+	next_level_us = qdb_co.now_us + RETRY_US;
+	(void) qdb_ask_level(qdb_command_level(&replacement));
+}
+
+void
+qdb_repair_tick(void)
+{
+	QdbLeaderView view;
+	QdbListStep step;
+	const QdbVoters *list;
+
+	if (pending || qdb_co.now_us < next_step_us || !qdb_is_raft_leader())
+		return;
+	next_step_us = qdb_co.now_us + STEP_US;
+	list = list_in_force(&view);
+	if (list == NULL)
+		return;
+	prepare_for_replacements();
+	if (remove_absent(&view, list) || !qdb_follow_list(qdb_co.state, &view, list, &step))
+		return;
+	if (step.leader != 0)
+	{
+		next_step_us = qdb_co.now_us + RETRY_US;
+		(void) qdb_raft_transfer(qdb_co.raft, step.leader);
+	}
+	else if (step.command.type != QDB_CMD_MOVE || may_switch_over())
+		propose(&step.command);
+}
