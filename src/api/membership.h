@@ -15,6 +15,7 @@
 typedef struct QdbJoinOptions
 {
 	bool		discard_local_data;
+	bool		replace;		/* even a member at another address */
 } QdbJoinOptions;
 
 /* The work of quantadb_init().  Returns the cluster's ID. */

@@ -19,7 +19,7 @@ typedef enum QdbRequestKind
 								 * wherever the leader is */
 	QDB_REQ_INIT,				/* text: cluster name; sent before the node is
 								 * a member */
-	QDB_REQ_JOIN,				/* text: "host:port token" */
+	QDB_REQ_JOIN,				/* text: "host:port token"; number: replace */
 	QDB_REQ_PROMOTE,			/* text: node name or empty; flag: force */
 	QDB_REQ_TOKEN,				/* text: role; number: ttl seconds; the
 								 * answer's text is the token */
@@ -43,6 +43,9 @@ typedef enum QdbRequestState
 
 #define QDB_MAX_REQUESTS		16
 #define QDB_REQUEST_TEXT		1024
+
+/* A guest receives only the text of QDB_REQ_JOIN, so this suffix stands for its number. */
+#define QDB_JOIN_REPLACE	" replace"
 
 typedef struct QdbRequest
 {

@@ -12,6 +12,7 @@
  */
 #include "postgres.h"
 
+#include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
 #include "core/level.h"
 
@@ -141,6 +142,7 @@ try_send(Proposal *proposal)
 	uint64		leader;
 	QdbCommand	command;
 	QdbLevelAnswer level;
+	QdbResult	screened;
 
 	proposal->next_send_us = qdb_now_us() + RESEND_US;
 	if (qdb_co.raft == NULL)
@@ -150,7 +152,13 @@ try_send(Proposal *proposal)
 		finish(proposal, true, QDB_MALFORMED);
 		return;
 	}
-	level = qdb_ask_level(qdb_command_level(&command));
+	screened = qdb_is_raft_leader() ? qdb_screen_join(&command) : QDB_OK;
+	if (screened != QDB_OK)
+	{
+		qdb_proposal_finished(proposal->id, true, screened);
+		return;
+	}
+	level = qdb_ask_level_without(qdb_command_level(&command), command.type == QDB_CMD_MEMBER_REPLACE ? command.number : 0);
 	if (level == QDB_LEVEL_UNSUPPORTED)
 	{
 		finish(proposal, true, QDB_OLD_MEMBERS);

@@ -35,6 +35,12 @@ typedef struct QdbPeerView
 								 * this epoch (resync.h); 0 never */
 	uint64_t	kept_from;		/* start of the oldest WAL segment that it
 								 * keeps; 0 unknown */
+
+	/* Only for replace.h and votes.h. */
+	int64_t		silent_us;		/* how long this leader has listened for it in
+								 * vain */
+	uint64_t	voters_digest;	/* of its quantadb.voters */
+	bool		raft_voter;		/* it votes in Raft's configuration */
 } QdbPeerView;
 
 typedef struct QdbLeaderView

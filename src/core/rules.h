@@ -41,6 +41,10 @@ typedef enum QdbRule
 	QDB_RULE_WITNESS_BEGIN,		/* I5: it begins anew where all voters have
 								 * WAL */
 	QDB_RULE_ROUTER_NO_VOTE,	/* I11: a router member never becomes a voter */
+	QDB_RULE_REPLACE_NO_VOTE,	/* I16: a replacement does not inherit a vote */
+	QDB_RULE_ONE_REPLACEMENT,	/* I13: one voter is replaced at a time */
+	QDB_RULE_GIVE_BEFORE_TAKE,	/* I13: no vote is taken until all listed
+								 * servers have one */
 	QDB_RULE_DURABLE_CHANGE,	/* liveness: the leader syncs a change of
 								 * Raft's configuration before it sends it */
 	QDB_RULE_CLONE_UNOPENED,	/* liveness: a voter may be cloned from a

@@ -45,7 +45,11 @@ extern QdbResult qdb_apply_member_add(QdbState *state, const QdbCommand *command
 extern QdbResult qdb_apply_member_update(QdbState *state, const QdbCommand *command);
 extern QdbResult qdb_apply_member_role(QdbState *state, const QdbCommand *command);
 extern QdbResult qdb_apply_member_remove(QdbState *state, const QdbCommand *command);
+extern QdbResult qdb_apply_member_replace(QdbState *state, const QdbCommand *command);
 extern QdbResult qdb_apply_membership_close(QdbState *state, const QdbCommand *command);
+
+/* A learner that was promised a vote, by a replacement or on request; NULL if there is none. */
+extern const QdbMember *qdb_awaited_voter(const QdbState *state);
 
 /* state_keys.c */
 extern QdbResult qdb_apply_member_key(QdbState *state, const QdbCommand *command);

@@ -292,7 +292,7 @@ name_members(QdbRaft *r)
 			!qdb_command_decode(buf, s->entries[i].len, &command))
 			continue;
 		if (command.type == QDB_CMD_INIT || command.type == QDB_CMD_MEMBER_ADD ||
-			command.type == QDB_CMD_MEMBER_UPDATE)
+			command.type == QDB_CMD_MEMBER_REPLACE || command.type == QDB_CMD_MEMBER_UPDATE)
 			r->callbacks.named(r->callbacks.arg, &command.member);
 	}
 	free(buf);

@@ -14,6 +14,7 @@
 #include <fcntl.h>
 #include <sys/socket.h>
 
+#include "common/string.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
@@ -96,6 +97,9 @@ join(void)
 	request->kind = QDB_REQ_JOIN;
 	if (recv(QDB_GUEST_SOCKET, request->text, sizeof(request->text), MSG_DONTWAIT) <= 0)
 		return;
+	request->number = pg_str_endswith(request->text, QDB_JOIN_REPLACE);
+	if (request->number != 0)
+		request->text[strlen(request->text) - strlen(QDB_JOIN_REPLACE)] = '\0';
 	if (!qdb_request(request, JOIN_MS))
 		send_report(QDB_GUEST_NONE, ERRCODE_CANNOT_CONNECT_NOW, "timed out waiting for a response from the cluster",
 					"If quantadb_nodes lists this node, call quantadb_remove(). Then join again with a new token.");

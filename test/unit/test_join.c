@@ -33,6 +33,25 @@ a_join_comes_as_it_was_sent(void)
 	CHECK(!qdb_join_decode(buf, 8, &got) && got.command_format == 1 && got.state_format == 2);
 }
 
+/* 0.2.0 accepts only the shorter message. */
+static void
+a_request_to_replace_adds_one_byte(void)
+{
+	QdbJoin		join = {0};
+	QdbJoin		got;
+	uint8_t		buf[QDB_JOIN_MAX];
+	uint32_t	plain = sizeof(buf);
+	uint32_t	length = sizeof(buf);
+
+	CHECK(qdb_join_encode(&join, buf, &plain));
+	join.replace = true;
+	CHECK(qdb_join_encode(&join, buf, &length) && length == plain + 1);
+	CHECK(qdb_join_decode(buf, length, &got) && got.replace);
+	CHECK(qdb_join_decode(buf, plain, &got) && !got.replace);
+	buf[plain] = 0;
+	CHECK(!qdb_join_decode(buf, length, &got));
+}
+
 static void
 only_a_member_gets_the_state(void)
 {
@@ -59,6 +78,7 @@ only_a_member_gets_the_state(void)
 
 static const Test tests[] = {
 	TEST(a_join_comes_as_it_was_sent),
+	TEST(a_request_to_replace_adds_one_byte),
 	TEST(only_a_member_gets_the_state),
 };
 

@@ -196,7 +196,7 @@ what_is_new_waits_for_the_level(void)
 	for (int type = LAST_OF_FIRST + 1; type < QDB_CMD_END; type++)
 	{
 		command((uint8_t) type);
-		CHECK(type == QDB_CMD_LEVEL || qdb_command_level(&c) == QDB_LEVEL_DEFAULT);
+		CHECK(type == QDB_CMD_LEVEL || qdb_command_level(&c) >= QDB_LEVEL_DEFAULT);
 		if (type != QDB_CMD_LEVEL)
 			APPLY(QDB_OLD_MEMBERS);
 	}

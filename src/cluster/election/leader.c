@@ -13,6 +13,7 @@
 #include "access/xlog.h"
 
 #include "cluster/election/election.h"
+#include "cluster/membership/membership.h"
 #include "core/failure_detector.h"
 
 #define TRANSFER_US			(1000 * 1000)
@@ -205,7 +206,7 @@ propose_action(const QdbAction *action)
 			strlcpy(command.node, member_name(action->grant.holder), sizeof(command.node));
 			break;
 		case QDB_ACT_PROMOTE_LEARNER:
-			if (member == NULL)
+			if (member == NULL || qdb_vote_is_denied(member->id))
 				return;
 			command.type = QDB_CMD_MEMBER_ROLE;
 			command.member = *member;

@@ -59,6 +59,24 @@ extern void qdb_start_wish(int slot, const QdbRequest *request);
 extern void qdb_wishes_turn(void);
 extern void qdb_end_wishes(void);
 
+/* ---- repair.c ---- */
+extern void qdb_repair_tick(void);
+
+/* On the Raft leader: QDB_OK, or why this command, if it adds a member, must not be appended now. */
+extern QdbResult qdb_screen_join(const QdbCommand *command);
+
+/* Does quantadb.voters forbid a vote for this learner, or this role for the member? */
+extern bool qdb_vote_is_denied(uint64 id);
+extern bool qdb_role_is_denied(const QdbMember *member, int role, char *why, char *hint);
+
+/* Is this node connected to a majority of the voters? */
+extern bool qdb_majority_is_reachable(void);
+
+/* One text without a hint, because it is also sent to joining servers. */
+#define QDB_NO_MAJORITY_FOR_JOIN \
+	"timed out waiting for the Raft leader because a majority of voters is not reachable; start them, " \
+	"or if their data is lost, run quantadb_recover() on the surviving node with the most WAL"
+
 /* ---- removed.c ---- */
 /* Note that this member was removed.  The caller has verified the source of that information. */
 extern void qdb_learn_removal(void);

@@ -21,6 +21,12 @@
 QdbLevelAnswer
 qdb_ask_level(uint32 level)
 {
+	return qdb_ask_level_without(level, 0);
+}
+
+QdbLevelAnswer
+qdb_ask_level_without(uint32 level, uint64 member)
+{
 	const QdbState *state = qdb_co.state;
 	bool		silent = false;
 	QdbCommand	command = {.type = QDB_CMD_LEVEL,.number = level};
@@ -31,7 +37,7 @@ qdb_ask_level(uint32 level)
 	{
 		const QdbPeer *peer = qdb_mesh_peer(state->members[i].id);
 
-		if (state->members[i].id == qdb_co.self.member)
+		if (state->members[i].id == qdb_co.self.member || state->members[i].id == member)
 			continue;
 		if (peer == NULL || peer->level == 0)
 			silent = true;

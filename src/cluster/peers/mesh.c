@@ -143,6 +143,7 @@ make_peer(uint64 member)
 			peer = &peers[i];
 			memset(peer, 0, sizeof(*peer));
 			peer->member = member;
+			peer->known_us = qdb_co.now_us;
 		}
 	}
 	return peer;

@@ -53,6 +53,7 @@ typedef struct QdbPeer
 	int64		refused_us;		/* since when it does; 0: it does not */
 	uint64		goodbye_boot;	/* this boot said goodbye; 0 none */
 	uint8		goodbye_reason; /* QDB_GOODBYE_... */
+	int64		known_us;		/* when this process learned of the member */
 	int64		heard_us;		/* monotonic, last frame; 0 never */
 	int64		longest_gap_us; /* of this boot (core/failure_detector.h) */
 
@@ -75,6 +76,7 @@ typedef struct QdbPeer
 	uint64		promised;
 	uint64		gate_epoch;
 	uint64		closed_membership;
+	uint64		voters_digest;
 	int32		limits[QDB_NLIMITS];
 	uint32		ncaught_up;
 	uint64		caught_up[QDB_MAX_MEMBERS];
@@ -110,8 +112,9 @@ typedef struct QdbStranger
 	bool		dismissed;		/* a member that was removed, and told so */
 	uint64		incarnation;	/* of the joiner */
 	bool		added;			/* committed, but not yet in our own state */
-	QdbCommand	command;		/* MEMBER_ADD */
-	int64		follow_until_us;	/* what our own log may lack is waited for */
+	QdbCommand	command;		/* MEMBER_ADD or MEMBER_REPLACE */
+	bool		replace;		/* it asks to replace a member at any address */
+	int64		asked_us;		/* when its JOIN arrived */
 	int64		retry_us;		/* when to propose it again; 0 not */
 } QdbStranger;
 

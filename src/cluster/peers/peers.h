@@ -27,6 +27,9 @@ typedef enum QdbLevelAnswer
 /* May a command that needs this level be proposed?  On the leader, also proposes raising the level. */
 extern QdbLevelAnswer qdb_ask_level(uint32 level);
 
+/* The same, ignoring a member that is about to be replaced. */
+extern QdbLevelAnswer qdb_ask_level_without(uint32 level, uint64 member);
+
 /* Raise the level after a delay, even if no command needs it. */
 extern void qdb_level_tick(void);
 
