@@ -74,6 +74,8 @@ typedef struct QdbRewind
 	TimeLineID	own_timeline;	/* tip */
 	TimeLineID	fork_timeline;
 	XLogRecPtr	fork;
+	XLogRecPtr	source_fork;	/* where the source leaves fork_timeline; later
+								 * than fork if this node's WAL ends earlier */
 	XLogRecPtr	own_end;		/* true end of this node's WAL */
 	XLogRecPtr	checkpoint_lsn;
 	CheckPoint	checkpoint;		/* where replay starts */

@@ -59,37 +59,56 @@ stage_history(QdbRewind *rewind, TimeLineID timeline, const char *content)
 	qdb_stage_add_put(rewind->stage, staged, path);
 }
 
+static void
+fetch_history(QdbRewind *rewind, TimeLineID timeline, char *content)
+{
+	size_t		length = 0;
+	bool		gone = true;
+
+	qdb_rewind_need(rewind, qdb_fetch_history(rewind->fetch, timeline, content, HISTORY_MAX - 1, &length, &gone));
+	content[length] = '\0';
+	stage_history(rewind, timeline, gone ? QDB_PLACEHOLDER : content);
+}
+
+static bool
+is_ancestor(const QdbHistory *history, TimeLineID timeline)
+{
+	for (int i = 0; i < history->nlines; i++)
+	{
+		if (history->lines[i].timeline == timeline)
+			return true;
+	}
+	return false;
+}
+
 /*
- * The histories from this node's oldest granted timeline to the source's.  A number between
- * that leads nowhere gets a placeholder where its file is missing, or startup would
- * not see past the gap.
+ * Stages the source's history file, and those of its ancestors that are missing
+ * here.  Any other missing number gets a placeholder, or startup would not see
+ * past the gap.
  */
 void
 qdb_rewind_history(QdbRewind *rewind)
 {
 	char	   *content = palloc(HISTORY_MAX);
 
-	for (TimeLineID timeline = 2; timeline <= rewind->welcome.timeline; timeline++)
-	{
-		char		path[MAXPGPATH];
-		XLogRecPtr	limit;
-		size_t		length = 0;
-		bool		gone = true;
-
-		TLHistoryFilePath(path, timeline);
-		if (timeline == rewind->welcome.timeline ||
-			(qdb_history_limit(rewind->state, rewind->grant, timeline, &limit) && !qdb_file_exists(path)))
-			qdb_rewind_need(rewind, qdb_fetch_history(rewind->fetch, timeline, content, HISTORY_MAX - 1,
-													  &length, &gone));
-		if (gone && qdb_file_exists(path))
-			continue;
-		content[length] = '\0';
-		stage_history(rewind, timeline, gone ? QDB_PLACEHOLDER : content);
-	}
+	if (rewind->welcome.timeline > 1)
+		fetch_history(rewind, rewind->welcome.timeline, content);
 	TLHistoryFileName(content, rewind->welcome.timeline);
 	if (!qdb_history_read_at(psprintf(QDB_REWIND_WAL "/%s", content), &rewind->history) ||
 		rewind->history.nlines == 0)
 		ereport(ERROR, (errmsg("could not read the source node's history of timeline %u", rewind->welcome.timeline)));
+	for (TimeLineID timeline = 2; timeline < rewind->welcome.timeline; timeline++)
+	{
+		char		path[MAXPGPATH];
+
+		TLHistoryFilePath(path, timeline);
+		if (qdb_file_exists(path))
+			continue;
+		if (is_ancestor(&rewind->history, timeline))
+			fetch_history(rewind, timeline, content);
+		else
+			stage_history(rewind, timeline, QDB_PLACEHOLDER);
+	}
 	pfree(content);
 }
 
@@ -169,7 +188,7 @@ plan_removal(const char *path, TimeLineID timeline, XLogSegNo segno, bool histor
 	if (timeline < rewind->state->grants[0].timeline && timeline != rewind->fork_timeline)
 		return true;
 	if (timeline == rewind->fork_timeline)
-		limit = known ? Min(limit, rewind->fork) : rewind->fork;
+		limit = known ? Min(limit, rewind->fork) : rewind->source_fork;
 	else if (timeline == rewind->welcome.timeline)
 		limit = rewind->end.flush;
 	else if (!known)
@@ -217,7 +236,15 @@ qdb_rewind_wal(QdbRewind *rewind)
 		XLogRecPtr	from = part->begin - part->begin % wal_segment_size;
 		XLogRecPtr	to = Min(part->end, rewind->end.flush);
 
-		if (part->begin < rewind->fork || part->timeline == rewind->fork_timeline)
+		if (part->timeline == rewind->fork_timeline)
+		{
+			/* The segment in which it ends comes with the next timeline. */
+			from = rewind->fork - rewind->fork % wal_segment_size;
+			to = rewind->source_fork - rewind->source_fork % wal_segment_size;
+			if (from >= to)
+				continue;
+		}
+		else if (part->begin < rewind->fork)
 			continue;
 		rewind->bytes_total += to - from;
 		qdb_rewind_need(rewind, qdb_fetch_wal(rewind->fetch, part->timeline, from, to, take_wal, &sink) &&

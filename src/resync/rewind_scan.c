@@ -40,6 +40,25 @@ path_of(TimeLineID timeline)
 	return path;
 }
 
+/*
+ * No grant describes the timelines that are older than the cluster, so a node
+ * on one of them is rewound even if it is only behind.  It then needs the
+ * source's WAL from the end of its own.
+ */
+static void
+move_fork_to_own_end(QdbRewind *rewind, const QdbWalPath *source)
+{
+	XLogRecPtr	end = qdb_last_record_end(rewind->own_path, rewind->own.checkPoint, PG_UINT64_MAX);
+
+	if (end == InvalidXLogRecPtr)
+		qdb_rewind_impossible("the checkpoint at %X/%X is no longer available", LSN_FORMAT_ARGS(rewind->own.checkPoint));
+	if (end >= rewind->fork)
+		return;
+	rewind->fork = end;
+	for (int i = 0; i < source->nparts && source->parts[i].begin < end; i++)
+		rewind->fork_timeline = source->parts[i].timeline;
+}
+
 void
 qdb_rewind_find_fork(QdbRewind *rewind)
 {
@@ -64,6 +83,15 @@ qdb_rewind_find_fork(QdbRewind *rewind)
 			qdb_rewind_impossible("switch point %X/%X of timeline %u is not in the history of epoch "
 								  UINT64_FORMAT, LSN_FORMAT_ARGS(rewind->fork),
 								  rewind->fork_timeline, rewind->epoch);
+	}
+	rewind->source_fork = rewind->fork;
+	if (rewind->fork_timeline >= rewind->state->grants[0].timeline)
+		return;
+	move_fork_to_own_end(rewind, source);
+	for (int i = 0; i < source->nparts; i++)
+	{
+		if (source->parts[i].timeline == rewind->fork_timeline)
+			rewind->source_fork = source->parts[i].end;
 	}
 }
 
