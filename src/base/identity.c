@@ -30,6 +30,7 @@
 #include "miscadmin.h"
 #include "storage/fd.h"
 
+#include "base/aside.h"
 #include "base/disk_space.h"
 
 #define IDENTITY_PATH	QDB_DIR "/identity"
@@ -257,8 +258,8 @@ exists(const char *path)
  * A label that a base backup has left.  A running server has none, and those that
  * a clone or a rewind puts into place are known by their method.
  */
-static bool
-has_foreign_label(void)
+bool
+qdb_has_foreign_label(void)
 {
 	char		buf[LABEL_SIZE + 1];
 	int			fd = open(BACKUP_LABEL_FILE, O_RDONLY | PG_BINARY);
@@ -303,23 +304,37 @@ set_aside(const char *what, const char *reason, const char *hint)
 {
 	char		path[MAXPGPATH];
 
-	for (int n = 1; n < 10000; n++)
-	{
-		snprintf(path, sizeof(path), "%s.stranger.%d", QDB_DIR, n);
-		if (exists(path))
-			continue;
-		if (rename(QDB_DIR, path) != 0 || !sync_directory("."))
-			ereport(FATAL,
-					(errcode_for_file_access(),
-					 errmsg("[cluster] could not rename the directory of an obsolete cluster identity: %m"),
-					 errhint("Move \"%s\" out of the data directory.", QDB_DIR)));
-		remove_keys(path);
-		ereport(LOG,
-				(errmsg("[cluster] %s: %s", what, reason),
-				 errdetail("Directory \"%s\" was renamed to \"%s\" and its private keys were removed. This server is not a cluster member.", QDB_DIR, path),
-				 errhint("%s", hint)));
-		return;
-	}
+	qdb_aside_path(path, qdb_newest_aside() + 1, NULL);
+	if (rename(QDB_DIR, path) != 0 || !sync_directory("."))
+		ereport(FATAL,
+				(errcode_for_file_access(),
+				 errmsg("[cluster] could not rename the directory of an obsolete cluster identity: %m"),
+				 errhint("Move \"%s\" out of the data directory.", QDB_DIR)));
+	remove_keys(path);
+	ereport(LOG,
+			(errmsg("[cluster] %s: %s", what, reason),
+			 errdetail("Directory \"%s\" was renamed to \"%s\" and its private keys were removed. This server is not a cluster member.", QDB_DIR, path),
+			 errhint("%s", hint)));
+}
+
+const char *
+qdb_parent_cluster_id(void)
+{
+	/* An identity is set aside only while the postmaster has no children. */
+	static QdbIdentity former;
+	static bool loaded = false;
+	char		path[MAXPGPATH];
+	char		buf[MAX_FILE];
+	IdentityFile file;
+
+	if (loaded)
+		return former.cluster_id;
+	qdb_aside_path(path, qdb_newest_aside(), "identity");
+	if (!qdb_aside_has(QDB_ASIDE_COPY) || read_checked(path, buf, sizeof(buf)) <= 0 ||
+		!parse_identity(buf, &former, &file) || former.system_identifier != GetSystemIdentifier())
+		former.cluster_id[0] = '\0';
+	loaded = IsUnderPostmaster;
+	return former.cluster_id;
 }
 
 bool
@@ -472,11 +487,15 @@ qdb_identity_load(QdbIdentity *identity)
 		strange = "the identity file has a different system identifier";
 	else if (!is_original(IDENTITY_PATH, &file))
 		strange = "the identity file was restored from a copy";
-	else if (has_foreign_label())
+	else if (qdb_has_foreign_label())
 		strange = "\"" BACKUP_LABEL_FILE "\" shows that it was restored from a backup";
-	if (strange != NULL)
-		set_aside(a_copy, strange, "To make this server a member, call quantadb_join().");
-	return strange == NULL;
+	if (strange == NULL)
+		return true;
+	if (!identity->witness && identity->system_identifier == read_system_identifier())
+		qdb_mark_copy();
+	set_aside(a_copy, strange,
+			  "To make this server a member, call quantadb_join(). If all members were copied, first call quantadb_recover() on the copy that has the most WAL.");
+	return false;
 }
 
 static bool
@@ -528,6 +547,7 @@ qdb_identity_store(const QdbIdentity *id)
 				 errmsg("could not store this node's identity"),
 				 errhint("Check the free disk space, and the permissions of \"%s\" in the data directory.", QDB_DIR)));
 	}
+	qdb_retire_copy(LOG);
 }
 
 static void

@@ -38,6 +38,16 @@ typedef struct QdbIdentity
 extern bool qdb_identity_load(QdbIdentity *identity);
 
 /*
+ * If the newest identity that was set aside came with a copy of a member, and
+ * the server still has that cluster's data, returns the ID of that cluster.
+ * Otherwise returns "", also after quantadb_leave() or a point-in-time recovery.
+ */
+extern const char *qdb_parent_cluster_id(void);
+
+/* Is there a backup_label that neither a clone nor a rewind has written? */
+extern bool qdb_has_foreign_label(void);
+
+/*
  * A node that joins by cloning is known to the cluster before it has the data.
  * Its identity is stored as pending until the data directory has the cluster's
  * system identifier; qdb_identity_load then makes it the identity.

@@ -627,9 +627,14 @@ qdb_apply_pending(void)
 		return false;
 	open_plan(&plan);
 	ok = plan.bytes != NULL;
-	if (ok && (stat(".", &st) != 0 || plan.header.inode != (uint64) st.st_ino))
+
+	/*
+	 * A base backup was taken before the plan was applied, and has only a part
+	 * of the staged files.  Any other copy can be in the middle of the plan,
+	 * and must complete it as the original would.
+	 */
+	if (ok && (stat(".", &st) != 0 || plan.header.inode != (uint64) st.st_ino) && qdb_has_foreign_label())
 	{
-		/* A copy of that server's files: it has only what was copied. */
 		ereport(LOG, (errmsg("[failover] file \"%s\" belongs to a different data directory", QDB_STAGE_JOURNAL)));
 		munmap(unconstify(uint8 *, plan.bytes), plan.size);
 		return false;

@@ -22,6 +22,7 @@
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
+#include "base/aside.h"
 #include "base/disk_space.h"
 #include "failover/failover.h"
 #include "failover/stage.h"
@@ -111,7 +112,7 @@ static bool
 recovers_from_member(void)
 {
 	return (qdb_file_exists(RECOVERY_SIGNAL_FILE) || qdb_file_exists(STANDBY_SIGNAL_FILE)) &&
-		(qdb_file_exists(QDB_DIR) || qdb_file_exists(QDB_DIR ".stranger.1"));
+		(qdb_file_exists(QDB_DIR) || qdb_newest_aside() > 0);
 }
 
 /*
@@ -155,6 +156,7 @@ qdb_boot_prepare(void)
 		disown_settings();
 		if (recovers_from_member())
 			qdb_raise_for_members();
+		qdb_configure_copy();
 		return false;
 	}
 	if (strcmp(identity.name, qdb_node_name) != 0)
@@ -193,6 +195,7 @@ apply_without_restart(void)
 void
 qdb_boot_as_former_member(void)
 {
+	qdb_boot_as_copy();
 	if (!qdb_restore_settings())
 		return;
 	disown_settings();

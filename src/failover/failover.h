@@ -51,6 +51,19 @@ extern void qdb_raise_for_members(void);
  */
 extern void qdb_register_limits(void);
 
+/* Creates a placeholder for each timeline in [from, to) that has no history file.  Logs a failure. */
+extern bool qdb_place_placeholders(TimeLineID from, TimeLineID to);
+
+/* ---- copy.c ---- */
+
+/* In _PG_init of a non-member, and before each of its recoveries.  They do nothing except on a copy. */
+extern void qdb_configure_copy(void);
+extern void qdb_boot_as_copy(void);
+
+/* Functions of QdbEffects. */
+extern void qdb_end_of_copy(TimeLineID *timeline, XLogRecPtr *end);
+extern void qdb_end_recovery_of_copy(void);
+
 /* ---- full_disk.c ---- */
 
 /* In _PG_init: replay waits where the disk is full. */

@@ -78,8 +78,8 @@ drop_uncounted(const char *path, TimeLineID timeline, XLogSegNo segno, bool hist
 	return qdb_remove_file(path);
 }
 
-static bool
-place_placeholders(TimeLineID from, TimeLineID to)
+bool
+qdb_place_placeholders(TimeLineID from, TimeLineID to)
 {
 	for (TimeLineID timeline = from; timeline < to; timeline++)
 	{
@@ -171,7 +171,7 @@ qdb_promote(const QdbState *state, const QdbGrant *grant, char *why)
 	 * The last file is for the postmaster at once: it must not outlive this
 	 * boot.
 	 */
-	if (!place_placeholders(grant->parent_timeline + 1, grant->timeline) ||
+	if (!qdb_place_placeholders(grant->parent_timeline + 1, grant->timeline) ||
 		!qdb_touch(PROMOTE_SIGNAL_FILE))
 	{
 		(void) qdb_sweep_placeholders();
