@@ -64,6 +64,8 @@ QdbEffects	qdb_effects = {
 	.count_unmovable_sessions = qdb_count_unmovable_sessions,
 	.remove_old_wal = qdb_remove_old_wal,
 	.host_witness = qdb_host_witness,
+	.end_of_copy = qdb_end_of_copy,
+	.end_recovery_of_copy = qdb_end_recovery_of_copy,
 };
 
 static const QdbTableRecords table_records = {

@@ -31,6 +31,7 @@
 #include "utils/snapmgr.h"
 
 #include "api/bootstrap_client.h"
+#include "api/copy.h"
 #include "api/membership.h"
 #include "api/ready.h"
 #include "base/bootstrap.h"
@@ -93,7 +94,7 @@ inspect_directory(const QdbVoters *voters)
 {
 	QdbDirectory contents = {.kind = QDB_DIRECTORY_BLANK};
 
-	if (!is_listed_as_witness(voters) && !qdb_shared->removed &&
+	if (!is_listed_as_witness(voters) && !qdb_shared->removed && !qdb_describe_copy(&contents) &&
 		(RecoveryInProgress() || qdb_has_user_tables() || execute(other_objects_query, true) > 0))
 		contents.kind = QDB_DIRECTORY_DATA;
 	qdb_publish_directory(&contents);
@@ -160,6 +161,14 @@ create_cluster(QdbSurvey *survey, QdbBootstrapPlan *plan)
 		return;
 	}
 	report_waiting("creating the cluster");
+	if (survey->self.kind == QDB_DIRECTORY_COPY)
+	{
+		/* A snapshot would delay replay, and this transaction is read-only. */
+		PopActiveSnapshot();
+		qdb_promote_copy();
+		PushActiveSnapshot(GetTransactionSnapshot());
+		commit_and_begin();
+	}
 	if (execute("SELECT FROM pg_extension WHERE extname = 'quantadb'", true) == 0)
 		(void) execute("CREATE EXTENSION quantadb SCHEMA public", false);
 	commit_and_begin();

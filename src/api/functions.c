@@ -26,6 +26,7 @@
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
+#include "api/copy.h"
 #include "api/hooks.h"
 #include "api/sql.h"
 #include "base/cluster_setting.h"
@@ -367,6 +368,9 @@ qdb_sql_recover(PG_FUNCTION_ARGS)
 
 	qdb_refuse_in_block("quantadb_recover()");
 	qdb_require_arguments(fcinfo, 1);
+	qdb_require_no_witness();
+	if (qdb_is_copy())
+		return qdb_recover_copy(fcinfo);
 	qdb_require_member();
 	name = qdb_cluster_name_argument(PG_GETARG_TEXT_PP(0));
 	request->kind = QDB_REQ_RECOVER;

@@ -20,6 +20,7 @@
 #include "utils/timestamp.h"
 #include "utils/tuplestore.h"
 
+#include "api/copy.h"
 #include "api/sql.h"
 #include "base/bootstrap.h"
 #include "base/known.h"
@@ -167,7 +168,7 @@ qdb_sql_status(PG_FUNCTION_ARGS)
 	else if (qdb_awaits_cluster() || qdb_is_bootstrapping())
 		add_text(&row, qdb_why_bootstrapping());
 	else
-		add_text(&row, outside ? NULL : status->why_not);
+		add_text(&row, outside ? qdb_explain_copy() : status->why_not);
 	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(desc, row.values, row.nulls)));
 }
 

@@ -219,6 +219,7 @@ describe(QdbDirectory *self)
 		pg_read_barrier();
 		strlcpy(self->cluster_id, qdb_shared->identity.cluster_id, sizeof(self->cluster_id));
 		self->system_identifier = qdb_shared->identity.system_identifier;
+		strlcpy(self->parent_id, qdb_parent_cluster_id(), sizeof(self->parent_id));
 	}
 	if (self->kind != QDB_DIRECTORY_MEMBER || (member && stored->entered))
 		self->promised = stored->promised;

@@ -167,6 +167,13 @@ typedef struct QdbEffects
 	 * backend; can throw errors.
 	 */
 	void		(*host_witness) (const char *request, int segment_size);
+
+	/*
+	 * On a copy of a member: find the end of its WAL, and promote it.  See
+	 * api/copy.h.  Both can throw errors.
+	 */
+	void		(*end_of_copy) (TimeLineID *timeline, XLogRecPtr *end);
+	void		(*end_recovery_of_copy) (void);
 } QdbEffects;
 
 extern QdbEffects qdb_effects;

@@ -33,6 +33,7 @@
 #include "storage/lwlock.h"
 #include "utils/memutils.h"
 
+#include "base/aside.h"
 #include "base/wal_range.h"
 #include "slots/internal.h"
 
@@ -271,6 +272,22 @@ store_list(const char *data, Size length, const QdbSlotList *list)
 	PG_END_TRY();
 }
 
+/*
+ * Returns the ID of the cluster whose slots this server keeps, or "".  A copied volume can
+ * become the primary of a new cluster, so its slots must keep up with replay too.
+ */
+static const char *
+followed_cluster(void)
+{
+	static const char *copied = NULL;
+
+	if (qdb_shared->member)
+		return qdb_shared->identity.cluster_id;
+	if (copied == NULL)
+		copied = qdb_is_volume_copy() ? qdb_parent_cluster_id() : "";
+	return copied;
+}
+
 static void
 replay_list(const char *data, Size length, XLogRecPtr list_lsn)
 {
@@ -283,7 +300,7 @@ replay_list(const char *data, Size length, XLogRecPtr list_lsn)
 				(errmsg("[replication] ignoring invalid list of replication slots in WAL record at %X/%X", LSN_FORMAT_ARGS(list_lsn)),
 				 errdetail("The copies of the primary's slots on this node were not updated."),
 				 errhidecontext(true)));
-	else if (list.cluster == qdb_cluster_hash(qdb_shared->identity.cluster_id))
+	else if (list.cluster == qdb_cluster_hash(followed_cluster()))
 	{
 		LWLockAcquire(qdb_shared->slots.lock, LW_EXCLUSIVE);
 		apply_list(&list, list_lsn);
@@ -301,7 +318,7 @@ redo_message(XLogReaderState *record)
 {
 	const xl_logical_message *message = (const xl_logical_message *) XLogRecGetData(record);
 
-	if (qdb_shared->member && message->dbId == InvalidOid && !message->transactional &&
+	if (followed_cluster()[0] != '\0' && message->dbId == InvalidOid && !message->transactional &&
 		message->prefix_size == sizeof(QDB_SLOTS_PREFIX) &&
 		memcmp(message->message, QDB_SLOTS_PREFIX, sizeof(QDB_SLOTS_PREFIX)) == 0)
 		replay_list(message->message + message->prefix_size, message->message_size, record->ReadRecPtr);
@@ -315,7 +332,7 @@ begin_recovery(void)
 	MemoryContext old = MemoryContextSwitchTo(context);
 	QdbSlotList list;
 
-	if (qdb_shared->member && qdb_slot_list_load(QDB_SLOT_LIST, &list))
+	if (followed_cluster()[0] != '\0' && qdb_slot_list_load(QDB_SLOT_LIST, &list))
 		apply_list(&list, InvalidXLogRecPtr);
 	MemoryContextSwitchTo(old);
 	MemoryContextDelete(context);
@@ -335,7 +352,7 @@ end_recovery(void)
 	(void) qdb_slot_list_load(QDB_SLOT_LIST, &list);
 	PG_TRY();
 	{
-		if (qdb_shared->member)
+		if (followed_cluster()[0] != '\0')
 			qdb_drop_stale_logical_slots(&list);
 	}
 	PG_CATCH();
