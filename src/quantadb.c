@@ -19,6 +19,7 @@
 #include "base/router_shmem.h"
 #include "base/configs.h"
 #include "base/guard.h"
+#include "base/locked_storage.h"
 #include "net/keys.h"
 #include "net/pass.h"
 #include "server/layout.h"
@@ -199,6 +200,7 @@ _PG_init(void)
 	prev_shmem_startup_hook = shmem_startup_hook;
 	shmem_startup_hook = shmem_startup;
 
+	qdb_await_unlocked_storage();
 	member = qdb_boot_prepare();
 	qdb_guest_prepare(member);
 	if (member)

@@ -12,7 +12,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #include "core/rules.h"
 
@@ -34,7 +33,7 @@ static EntryName
 name_of(const Survey *survey, int entry)
 {
 	const QdbAddress *address = &survey->voters->entries[entry].address;
-	EntryName	name;
+	EntryName	name = {""};
 
 	qdb_write_address(address->host, address->port, name.text);
 	return name;
@@ -56,7 +55,7 @@ wait_because(const Survey *survey, const char *format,...)
 static bool
 same_address(const QdbAddress *a, const QdbAddress *b)
 {
-	return a->port == b->port && strcasecmp(a->host, b->host) == 0;
+	return a->port == b->port && qdb_same_word(a->host, b->host);
 }
 
 static bool
@@ -352,7 +351,7 @@ is_voter(const QdbState *state, const QdbAddress *address)
 		const QdbMember *member = &state->members[i];
 
 		if (member->role == QDB_ROLE_VOTER && member->http_port == address->port &&
-			strcasecmp(member->host, address->host) == 0)
+			qdb_same_word(member->host, address->host))
 			return true;
 	}
 	return false;

@@ -12,14 +12,14 @@
 #include "core/replace.h"
 
 #include <stdio.h>
-#include <strings.h>
 
 #include "core/state_internal.h"
+#include "core/typed.h"
 
 bool
 qdb_same_address(const QdbMember *a, const QdbMember *b)
 {
-	return strcasecmp(a->host, b->host) == 0 && a->raft_port == b->raft_port &&
+	return qdb_same_word(a->host, b->host) && a->raft_port == b->raft_port &&
 		a->replication_port == b->replication_port && a->http_port == b->http_port;
 }
 

@@ -334,3 +334,20 @@ qdb_read_token(const char *text, bool join, QdbTokenText *token, char *why)
 		refuse(why, "The token contains an invalid character.");
 	return false;
 }
+
+static int
+ascii_lower(char c)
+{
+	return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
+}
+
+bool
+qdb_same_word(const char *a, const char *b)
+{
+	while (*a != '\0' && ascii_lower(*a) == ascii_lower(*b))
+	{
+		a++;
+		b++;
+	}
+	return *a == *b;
+}

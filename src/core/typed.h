@@ -35,6 +35,9 @@ extern const char *qdb_trim(const char *text, size_t *length);
 /* Copy the trimmed text.  Returns false if it does not fit. */
 extern bool qdb_read_word(const char *text, char *word, size_t size);
 
+/* Compare host names or other ASCII words, ignoring case. */
+extern bool qdb_same_word(const char *a, const char *b);
+
 /* Find a member by name, ignoring case if that is unambiguous.  Returns NULL if not found. */
 extern const QdbMember *qdb_member_typed(const QdbState *state, const char *name);
 

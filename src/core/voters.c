@@ -9,7 +9,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #define WITNESS_SUFFIX		"/witness"
 #define ENTRY_SIZE			(QDB_ADDRESS_SIZE + 32)
@@ -21,7 +20,7 @@ strip_witness_suffix(char *entry)
 	size_t		length = strlen(entry);
 	size_t		suffix = strlen(WITNESS_SUFFIX);
 
-	if (length <= suffix || strcasecmp(entry + length - suffix, WITNESS_SUFFIX) != 0)
+	if (length <= suffix || !qdb_same_word(entry + length - suffix, WITNESS_SUFFIX))
 		return false;
 	entry[length - suffix] = '\0';
 	return true;
@@ -103,7 +102,7 @@ qdb_find_listed(const QdbVoters *voters, const char *host, uint16_t http_port)
 	{
 		const QdbAddress *address = &voters->entries[i].address;
 
-		if (address->port == http_port && strcasecmp(address->host, host) == 0)
+		if (address->port == http_port && qdb_same_word(address->host, host))
 			return (int) i;
 	}
 	return -1;

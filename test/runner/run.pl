@@ -88,7 +88,7 @@ sub prepare
 	run_or_die('test/scripts/release.sh', "$work/releases")
 	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_RELEASES/ } @tests;
 
-	run_or_die(qw(cp -r test sql docs README.md quantadb.control), $work);
+	run_or_die(qw(cp -r test sql docs packaging README.md quantadb.control), $work);
 	run_or_die(qw(cp -r expected), "$work/test");
 	run_or_die(qw(cp -r src/server), "$work/src");
 	for my $test (@tests)

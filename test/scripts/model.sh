@@ -1,6 +1,6 @@
 #!/bin/sh
-# Checks docs/protocol.pml with spin: the protocol itself must have no
-# violation, each mutation must have one.  Usage: model.sh [quick|full]
+# Checks docs/protocol.pml and docs/founding.pml with spin: the protocol itself
+# must have no violation, each mutation must have one.  Usage: model.sh [quick|full]
 # quick leaves out the runs that take minutes.
 set -u
 top=$(cd "$(dirname "$0")/../.." && pwd)
@@ -15,7 +15,7 @@ run()
 {
 	cd "$work" || exit 1
 	# shellcheck disable=SC2086
-	spin -a $3 "$top/docs/protocol.pml" >spin.out 2>&1 &&
+	spin -a $3 "$top/docs/$model.pml" >spin.out 2>&1 &&
 		gcc -w -O2 -DSAFETY -DCOLLAPSE -DMEMLIM=8000 -DVECTORSZ=2048 -o pan pan.c ||
 		{ cat spin.out; echo "not ok - model $1: cannot be built"; failed=1; return; }
 	./pan -m300000 >pan.out 2>&1
@@ -31,6 +31,18 @@ run()
 	fi
 }
 
+model=founding
+run "founding" holds ""
+run "founding_from_data" holds "-DDATA"
+run "founding_with_a_twin_and_a_lost_disk" holds "-DTWIN -DLOST"
+run "a_majority_of_promises" violated "-DMAJORITY_PROMISES"
+run "a_member_promises" violated "-DNO_MEMBER_VETO"
+run "data_is_overwritten" violated "-DDATA -DNO_DATA_VETO"
+run "founding_without_rounds" violated "-DNO_ROUNDS"
+run "writes_while_forming" violated "-DTWIN -DNO_FORMING"
+run "writes_once_a_majority_votes" violated "-DTWIN -DLOST -DMAJORITY_VOTES"
+
+model=protocol
 resync="-DL=2 -DE=2 -DCRASHES=0 -DRESYNC"
 growing="-DL=2 -DE=2 -DCRASHES=0 -DGROWING"
 leases="-DL=2 -DE=2 -DCRASHES=0 -DLEASES"

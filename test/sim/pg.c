@@ -608,6 +608,12 @@ qdb_apply_listed_host(void)
 {
 }
 
+int
+qdb_file_watch_tick(void)
+{
+	return INT_MAX;
+}
+
 /* There are no routed sessions for a shutdown to wait for. */
 bool
 qdb_shutdown_grace_ended(void)

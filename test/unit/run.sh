@@ -42,6 +42,7 @@ build_test() {
 			-I"$("$pg_config" --includedir-server)" -c src/http/body.c -o "$out/body.o"
 		build body "$out/body.o" -- -L"$("$pg_config" --pkglibdir)" -lpgcommon -lpgport
 		;;
+	founding) build founding -DQDB_RULE_SWITCHES src/core/founding.c ;;
 	raft)
 		# shellcheck disable=SC2086
 		build raft ${RAFT_CFLAGS:-} src/raft/*.c -- ${RAFT_LIBS:--lraft}

@@ -281,7 +281,8 @@ an_unusable_list_takes_no_vote(void)
 {
 	start(3, 0, "h1, mistyped");
 	CHECK(!has_step());
-	start(3, 0, "h3/witness");
+	start(4, 0, "h1, h2, h3/witness");
+	member(1)->priority = member(2)->priority = 0;
 	member(3)->witness = true;
 	CHECK(!has_step());
 
