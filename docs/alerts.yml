@@ -119,3 +119,24 @@ groups:
           summary: A webhook of cluster {{ $labels.cluster }} is not accepting events
           description: More than 20 events are waiting for delivery. The log of the Raft leader has the error.
           runbook: docs/runbook.md#quantadbwebhookbacklog
+      # The second part covers a cluster that has never completed a backup.
+      - alert: QuantadbBackupOverdue
+        expr: >
+          time() - max by (cluster) (quantadb_backup_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info)
+          > 1.5 * max by (cluster) (quantadb_backup_interval_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
+          or (max by (cluster) (quantadb_backup_interval_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
+          unless max by (cluster) (quantadb_backup_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info))
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has no recent backup
+          description: No backup has succeeded within 1.5 times quantadb.backup_interval. Check quantadb_backups and the primary's log.
+          runbook: docs/runbook.md#quantadbbackupoverdue
+      - alert: QuantadbBackupFailing
+        expr: max by (cluster) (quantadb_backup_failures * on (job, instance) group_left (cluster) quantadb_info) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: Backups of cluster {{ $labels.cluster }} are failing
+          description: The last {{ $value }} runs of quantadb.backup_command failed. The primary's log has the command's output.
+          runbook: docs/runbook.md#quantadbbackupfailing

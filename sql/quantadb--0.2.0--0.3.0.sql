@@ -10,6 +10,18 @@ REVOKE ALL ON FUNCTION quantadb_get_differences() FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_get_differences() TO pg_monitor;
 GRANT SELECT ON quantadb_differences TO pg_monitor;
 
+-- Scheduled backups.
+CREATE FUNCTION quantadb_backup() RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_backup' LANGUAGE C VOLATILE;
+REVOKE ALL ON FUNCTION quantadb_backup() FROM PUBLIC;
+CREATE FUNCTION quantadb_get_backups(OUT last_success timestamptz, OUT last_success_node text,
+	OUT last_failure timestamptz, OUT failures bigint, OUT error text, OUT running bool) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_backups' LANGUAGE C VOLATILE STRICT;
+CREATE VIEW quantadb_backups AS SELECT * FROM quantadb_get_backups();
+REVOKE ALL ON FUNCTION quantadb_get_backups() FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_get_backups() TO pg_monitor;
+GRANT SELECT ON quantadb_backups TO pg_monitor;
+
 -- The view quantadb_router gains columns.  A function's result cannot be extended, so the view gets a new one.
 CREATE FUNCTION quantadb_get_router_statistics(OUT pid int, OUT clients bigint, OUT waiting bigint, OUT connections bigint,
 	OUT moved bigint, OUT resent bigint, OUT recovered bigint, OUT ended bigint, OUT listens bool,
@@ -215,6 +227,16 @@ COMMENT ON COLUMN quantadb_routed_sessions.router IS
 COMMENT ON COLUMN quantadb_routed_sessions.ssl IS
 	'true if the connection between the client and the router uses TLS';
 COMMENT ON COLUMN quantadb_routed_sessions.moved IS 'true if the session was moved here from another backend';
+
+COMMENT ON FUNCTION quantadb_backup() IS 'make the primary run quantadb.backup_command now; does not wait for the backup';
+COMMENT ON FUNCTION quantadb_get_backups() IS 'rows of the view quantadb_backups';
+COMMENT ON VIEW quantadb_backups IS 'one row with the cluster''s latest results of quantadb.backup_command';
+COMMENT ON COLUMN quantadb_backups.last_success IS 'time at which the last successful backup ended; null if there was none';
+COMMENT ON COLUMN quantadb_backups.last_success_node IS 'name of the node that took the last successful backup';
+COMMENT ON COLUMN quantadb_backups.last_failure IS 'time at which the last failed backup ended; null if there was none';
+COMMENT ON COLUMN quantadb_backups.failures IS 'number of backups that have failed since the last successful one';
+COMMENT ON COLUMN quantadb_backups.error IS 'why the last backup failed; null if it succeeded';
+COMMENT ON COLUMN quantadb_backups.running IS 'true if a backup is running or has been requested on this node';
 
 COMMENT ON FUNCTION quantadb_get_differences() IS 'rows of the view quantadb_differences';
 COMMENT ON VIEW quantadb_differences IS

@@ -308,6 +308,13 @@ typedef struct QdbSharedArchive
 	XLogRecPtr	gap_to;			/* archive, until journaled; else 0 */
 } QdbSharedArchive;
 
+/* Backups on this node (cluster/backup.c). */
+typedef struct QdbSharedBackup
+{
+	bool		requested;		/* by quantadb_backup(), and not yet started */
+	bool		running;		/* or its result is being recorded */
+} QdbSharedBackup;
+
 /* The slot that retains WAL for members. */
 typedef struct QdbSharedRetention
 {
@@ -417,6 +424,7 @@ typedef struct QdbShared
 	QdbSharedQuorum quorum;		/* streamer */
 	QdbSharedReplay replay;		/* startup, coordinator, backends */
 	QdbSharedArchive archive;	/* archiver and coordinator */
+	QdbSharedBackup backup;		/* backends and coordinator */
 	QdbSharedGuest guest;		/* keeper, and the backend that starts it */
 	QdbSharedWorkers workers;	/* each worker writes its own fields */
 

@@ -67,3 +67,5 @@ COMMAND(LEVEL, qdb_apply_level, 1)
 COMMAND(TOKEN_REVOKE, qdb_apply_token_revoke, 2)
 /* as MEMBER_ADD; number = ID of the member that it replaces, membership */
 COMMAND(MEMBER_REPLACE, qdb_apply_member_replace, 3)
+/* number of the run, flag: it succeeded, node, text */
+COMMAND(BACKUP, qdb_apply_backup, 3)

@@ -186,6 +186,17 @@ typedef struct QdbClusterSettings
 	char		webhook_secret[QDB_WEBHOOK_SECRET_SIZE];
 } QdbClusterSettings;
 
+/* Results of quantadb.backup_command (core/backup.h).  Times are Unix times, or 0 for never. */
+typedef struct QdbBackups
+{
+	uint64_t	runs;			/* number of the last recorded run */
+	int64_t		success_us;		/* end of the last successful run */
+	char		node[QDB_NAME_SIZE];	/* on which that ran */
+	int64_t		failure_us;		/* end of the last failed run */
+	uint64_t	failures;		/* since the last success */
+	char		error[QDB_REASON_SIZE]; /* of the last of these failures */
+} QdbBackups;
+
 typedef struct QdbState
 {
 	char		cluster_id[QDB_CLUSTER_ID_SIZE];	/* empty: not initialized */
@@ -237,6 +248,8 @@ typedef struct QdbState
 
 	/* By place in settings.webhooks: journal number up to which it was told. */
 	uint64_t	webhook_told[QDB_MAX_WEBHOOKS];
+
+	QdbBackups	backups;		/* from level 3 on */
 
 	QdbClusterSettings settings;
 	QdbToken	tokens[QDB_MAX_TOKENS];

@@ -316,6 +316,18 @@ walk_journal(QdbWalker *w, QdbState *s)
 	}
 }
 
+static void
+walk_backups(QdbWalker *w, QdbBackups *b)
+{
+	qdb_walk_u64(w, &b->runs);
+	qdb_walk_i64(w, &b->success_us);
+	qdb_walk_text(w, b->node, sizeof(b->node));
+	qdb_walk_i64(w, &b->failure_us);
+	qdb_walk_u64(w, &b->failures);
+	qdb_walk_text(w, b->error, sizeof(b->error));
+	w->bad |= b->failures > b->runs || b->success_us < 0 || b->failure_us < 0;
+}
+
 /*
  * What 0.1.0 does not know stands behind all that it reads, and only once the cluster has no
  * such member any more.  The filling at the end is shorter than the level.
@@ -332,6 +344,8 @@ walk_later(QdbWalker *w, QdbState *s)
 	}
 	if (!w->writing)
 		s->level = (uint32_t) level;
+	if (level >= 3)
+		walk_backups(w, &s->backups);
 }
 
 static void

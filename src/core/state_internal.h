@@ -79,6 +79,9 @@ extern bool qdb_parse_webhooks(const char *value, char *list);
 extern bool qdb_set_webhooks(QdbState *state, const char *value);
 extern QdbResult qdb_apply_webhook_told(QdbState *state, const QdbCommand *command);
 
+/* backup.c */
+extern QdbResult qdb_apply_backup(QdbState *state, const QdbCommand *command);
+
 /* level.c */
 extern QdbResult qdb_apply_level(QdbState *state, const QdbCommand *command);
 

@@ -53,6 +53,7 @@ qdb_state_recover(QdbState *state, const QdbRecovery *recovery)
 	memset(&state->removed, 0, sizeof(state->removed));
 	memset(state->lost, 0, sizeof(state->lost));
 	memset(state->tokens, 0, sizeof(state->tokens));
+	memset(&state->backups, 0, sizeof(state->backups));
 
 	state->epoch = (state->epoch > recovery->promised ? state->epoch : recovery->promised) + 1;
 	state->epoch_open = true;

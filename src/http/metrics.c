@@ -12,6 +12,7 @@
  */
 #include "http/http.h"
 
+#include "base/backup_settings.h"
 #include "base/configs.h"
 #include "base/router_shmem.h"
 
@@ -343,6 +344,18 @@ put_webhooks(StringInfo out, const QdbStatus *status)
 			pg_atomic_read_u64(&qdb_shared->counters.webhooks_lost));
 }
 
+static void
+put_backups(StringInfo out, const QdbBackups *backups)
+{
+	if (qdb_backup_command[0] != '\0' && qdb_backup_interval_s > 0)
+		put_one(out, "backup_interval_seconds", "gauge", "Time between scheduled backups, as configured on this node.",
+				qdb_backup_interval_s);
+	if (backups->success_us != 0)
+		put_one(out, "backup_last_success_timestamp_seconds", "gauge",
+				"Unix time at which the cluster's last successful backup ended.", backups->success_us / 1e6);
+	put_one(out, "backup_failures", "gauge", "Backups that have failed since the last successful one.", backups->failures);
+}
+
 static double
 routed(QdbRouterCount count)
 {
@@ -383,4 +396,5 @@ qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 	put_slots(out);
 	put_router(out);
 	put_webhooks(out, status);
+	put_backups(out, &status->state->backups);
 }

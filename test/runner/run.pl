@@ -82,6 +82,7 @@ sub prepare
 		$tier eq 'timing' ? (QUANTADB_TIMING => 1) : ());
 	my @covered = map { s/^\Q$work\E\/install//r } split /\n/, output_of($pg_config, qw(--pkglibdir --sharedir));
 	@isolate_env = ("QUANTADB_INSTALL=$work/install", 'QUANTADB_COVERED=' . join(':', @covered), 'QUANTADB_KEEP=' . ($ENV{QUANTADB_KEEP} // ''));
+	$server_env{QUANTADB_WEED} = abs_path('build/seaweedfs/bin/weed') if -x 'build/seaweedfs/bin/weed';
 	# sudo passes nothing on by itself.
 	$server_env{$_} = $ENV{$_} for grep { /^(?:QUANTADB_\w+|ASAN_OPTIONS|UBSAN_OPTIONS|PATH)$/ } keys %ENV;
 	$_->{command} = [ 'env', "PG_CONFIG=$pg_config", @{ $_->{command} } ] for grep { $_->{name} eq 'regress_am' } @tests;
@@ -91,6 +92,7 @@ sub prepare
 	run_or_die(qw(cp -r test sql docs packaging README.md quantadb.control), $work);
 	run_or_die(qw(cp -r expected), "$work/test");
 	run_or_die(qw(cp -r src/server), "$work/src");
+	run_or_die(qw(cp packaging/container/backup.sh), "$work/quantadb-backup");
 	for my $test (@tests)
 	{
 		$test->{log} = "$work/log/$test->{name}.log";

@@ -15,8 +15,16 @@ cd "$(dirname "$0")/../.."
 
 packages=(git curl jq perl procps util-linux mount libipc-run-perl libdbd-pg-perl iproute2 iptables openssl pgbackrest)
 
+# Debian has no server for the S3 protocol.  Without one, t/008 backs up to a directory.
+add_object_store() {
+	if [ ! -x build/seaweedfs/bin/weed ] && command -v micromamba >/dev/null; then
+		micromamba create -q -y -p "$PWD/build/seaweedfs" -c conda-forge seaweedfs
+	fi
+}
+
 add_test_tools() {
 	local clang
+	add_object_store
 	command -v apt-cache >/dev/null || return 0
 	scripts/apt.sh lists
 	packages+=(haproxy prometheus strace chromium chromium-driver pgbouncer spin cppcheck shellcheck libperl-critic-perl

@@ -608,6 +608,11 @@ qdb_apply_listed_host(void)
 {
 }
 
+void
+qdb_backup_tick(void)
+{
+}
+
 int
 qdb_file_watch_tick(void)
 {

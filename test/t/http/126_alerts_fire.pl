@@ -25,7 +25,8 @@ sub fires
 	my ($name, $alert, $clusters, @series) = @_;
 	my %labels = (QuantadbNoPrimary => 'page', QuantadbFailover => 'ticket', QuantadbFlapping => 'page',
 		QuantadbSlotKeepsWal => 'ticket, slot: cdc', QuantadbSlotLost => 'ticket, slot: cdc', QuantadbMembersDiffer => 'ticket, node: n2');
-	my $when = $alert eq 'QuantadbMembersDiffer' ? '20m' : '10m';
+	$labels{$alert} //= 'ticket';
+	my $when = { QuantadbMembersDiffer => '20m', QuantadbBackupFailing => '20m', QuantadbBackupOverdue => '80m' }->{$alert} // '10m';
 	my $expected = join '', map { "          - exp_labels: {severity: $labels{$alert}" . ($_ ne '' ? ", cluster: $_" : '') . "}\n" } @$clusters;
 	open(my $file, '>', "$dir/test.yml") or die $!;
 	print $file "rule_files: [$dir/alerts.yml]\nevaluation_interval: 5s\ntests:\n  - interval: 15s\n    input_series:\n", @series,
@@ -65,4 +66,10 @@ fires('a member has differed for 20 minutes', 'QuantadbMembersDiffer', ['a'], @a
 	map { series($_, 'a', %up, quantadb_member_differences => '2x80') } 'a1', 'a2');
 fires('a rolling change has taken only 10 minutes so far', 'QuantadbMembersDiffer', [], @alike,
 	series('a1', 'a', %up, quantadb_member_differences => '0x40 2x40'));
+fires('backups fail', 'QuantadbBackupFailing', ['a'], series('a1', 'a', %up, quantadb_backup_failures => '3x80'),
+	series('b1', 'b', %up, quantadb_backup_failures => '0x80'));
+my %scheduled = (quantadb_info => '1x320', quantadb_backup_interval_seconds => '300x320');
+fires('the last backup is old, or there is none', 'QuantadbBackupOverdue', [ 'a', 'b' ],
+	series('a1', 'a', %scheduled, quantadb_backup_last_success_timestamp_seconds => '1x320'), series('b1', 'b', %scheduled),
+	series('c1', 'c', %scheduled, quantadb_backup_last_success_timestamp_seconds => '0+15x320'), series('d1', 'd', quantadb_info => '1x320'));
 done_testing();

@@ -1,0 +1,202 @@
+/*-------------------------------------------------------------------------
+ *
+ * job.c
+ *		Run a shell command under a supervisor process.
+ *
+ * A worker that is killed cannot clean up, so a supervisor stands between it
+ * and the command.  The two share a socket.  When the supervisor reads the end
+ * of the stream, it terminates the command; when the command has ended, it
+ * writes the exit status.
+ *
+ * The supervisor adopts the command's orphans.  That lets it find processes
+ * that left the process group, and keeps them from a postmaster that is
+ * process 1, which would take their exit for the crash of a backend.  For the
+ * same reason the supervisor always exits with status 0.  It has no access to
+ * shared memory and must not call ereport().
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "storage/pg_shmem.h"
+#include "utils/ps_status.h"
+
+#include "base/job.h"
+
+#define SOCKET_FD		3		/* in the supervisor */
+#define POLL_MS			50
+#define TERM_POLLS		(2000 / POLL_MS)	/* until SIGKILL follows SIGTERM */
+#define KILL_POLLS		(10000 / POLL_MS)	/* until the supervisor gives up */
+#define CANNOT_RUN		126		/* the shell's exit code for that */
+
+/* An inherited listening socket would keep a restarted worker from binding its port. */
+static void
+close_inherited_files(int keep)
+{
+	long		limit = sysconf(_SC_OPEN_MAX);
+
+	(void) dup2(keep, SOCKET_FD);
+	(void) fcntl(SOCKET_FD, F_SETFD, FD_CLOEXEC);
+#ifdef SYS_close_range
+	if (syscall(SYS_close_range, SOCKET_FD + 1, ~0U, 0) == 0)
+		return;
+#endif
+	for (int fd = SOCKET_FD + 1; fd < limit; fd++)
+		(void) close(fd);
+}
+
+static void
+exec_command(const char *command)
+{
+	struct sigaction action = {.sa_handler = SIG_DFL};
+	sigset_t	none;
+
+	(void) setpgid(0, 0);
+	(void) prctl(PR_SET_PDEATHSIG, SIGKILL);
+	(void) dup2(open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
+
+	/* The logging collector captures only standard error for certain. */
+	(void) dup2(STDERR_FILENO, STDOUT_FILENO);
+	for (int signo = 1; signo < NSIG; signo++)
+		(void) sigaction(signo, &action, NULL);
+	sigemptyset(&none);
+	(void) sigprocmask(SIG_SETMASK, &none, NULL);
+	execl("/bin/sh", "sh", "-c", command, (char *) NULL);
+	_exit(CANNOT_RUN);
+}
+
+/* Collects the children that have exited.  Returns false if none is left. */
+static bool
+reap_children(pid_t command, int *status)
+{
+	pid_t		pid;
+	int			result;
+
+	while ((pid = waitpid(-1, &result, WNOHANG)) > 0)
+	{
+		if (pid == command)
+			*status = result;
+	}
+	return pid == 0;
+}
+
+/* Kills the adopted processes.  Their children are adopted next. */
+static void
+kill_children(void)
+{
+	FILE	   *file = fopen("/proc/thread-self/children", "re");
+	int			pid;
+
+	if (file == NULL)
+		return;
+	while (fscanf(file, "%d", &pid) == 1)
+		(void) kill(pid, SIGKILL);
+	fclose(file);
+}
+
+static void
+end_processes(pid_t command, int *status)
+{
+	for (int i = 0; i < KILL_POLLS && reap_children(command, status); i++)
+	{
+		if (i == 0 || i == TERM_POLLS)
+			(void) kill(-command, i == 0 ? SIGTERM : SIGKILL);
+		if (i >= TERM_POLLS)
+			kill_children();
+		(void) poll(NULL, 0, POLL_MS);
+	}
+}
+
+/* Returns the command's wait status.  All signals stay blocked. */
+static int
+supervise(const char *command)
+{
+	struct pollfd caller = {.fd = SOCKET_FD,.events = POLLIN};
+	int			status = -1;
+	pid_t		pid;
+
+	(void) setsid();
+	(void) prctl(PR_SET_CHILD_SUBREAPER, 1);
+	pid = fork();
+	if (pid < 0)
+		return W_EXITCODE(CANNOT_RUN, 0);
+	if (pid == 0)
+		exec_command(command);
+
+	/* The child does the same, but may not have run yet when it is signaled. */
+	(void) setpgid(pid, pid);
+	while (reap_children(pid, &status) && status == -1 && poll(&caller, 1, POLL_MS) <= 0)
+		;
+	end_processes(pid, &status);
+	return status == -1 ? W_EXITCODE(0, SIGKILL) : status;
+}
+
+bool
+qdb_start_job(QdbJob *job, const char *title, const char *command)
+{
+	int			sockets[2];
+	sigset_t	all;
+	sigset_t	before;
+	pid_t		pid;
+	int			saved_errno;
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, sockets) != 0)
+		return false;
+	sigfillset(&all);
+	(void) sigprocmask(SIG_SETMASK, &all, &before);
+	pid = fork();
+	if (pid == 0)
+	{
+		int			status;
+
+		close_inherited_files(sockets[1]);
+
+		/* A postmaster does not start while the old segment is attached. */
+		PGSharedMemoryDetach();
+		init_ps_display(title);
+		status = supervise(command);
+		(void) send(SOCKET_FD, &status, sizeof(status), MSG_NOSIGNAL);
+		_exit(0);
+	}
+	saved_errno = errno;
+	(void) sigprocmask(SIG_SETMASK, &before, NULL);
+	close(sockets[1]);
+	if (pid < 0)
+	{
+		close(sockets[0]);
+		errno = saved_errno;
+		return false;
+	}
+	job->supervisor = pid;
+	job->socket = sockets[0];
+	return true;
+}
+
+void
+qdb_stop_job(const QdbJob *job)
+{
+	(void) shutdown(job->socket, SHUT_WR);
+}
+
+bool
+qdb_job_has_ended(QdbJob *job, int *status)
+{
+	if (waitpid(job->supervisor, NULL, WNOHANG) == 0)
+		return false;
+
+	/* A supervisor that was killed has sent nothing, and the shell died with it. */
+	if (recv(job->socket, status, sizeof(*status), 0) != sizeof(*status))
+		*status = W_EXITCODE(0, SIGKILL);
+	close(job->socket);
+	job->supervisor = 0;
+	return true;
+}

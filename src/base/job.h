@@ -1,0 +1,31 @@
+/*-------------------------------------------------------------------------
+ *
+ * job.h
+ *		Run a shell command in the background, without ever waiting for it.
+ *
+ * The command and all processes that it started end when the caller stops the
+ * job or exits, however it exits.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_BASE_JOB_H
+#define QDB_BASE_JOB_H
+
+#include <sys/types.h>
+
+typedef struct QdbJob
+{
+	pid_t		supervisor;		/* 0: not running */
+	int			socket;
+} QdbJob;
+
+/* title is shown by ps.  On failure, returns false with errno set. */
+extern bool qdb_start_job(QdbJob *job, const char *title, const char *command);
+
+/* Asks the job to end.  It still has to be collected with qdb_job_has_ended. */
+extern void qdb_stop_job(const QdbJob *job);
+
+/* Returns true once, when the job has ended.  *status is then a status of wait(). */
+extern bool qdb_job_has_ended(QdbJob *job, int *status);
+
+#endif							/* QDB_BASE_JOB_H */

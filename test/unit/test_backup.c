@@ -1,0 +1,125 @@
+/*-------------------------------------------------------------------------
+ *
+ * test_backup.c
+ *		Unit tests of the schedule of backups and of their record in the state.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "core/backup.h"
+#include "fixture.h"
+
+#define SECOND		INT64_C(1000000)
+#define HOUR		(3600 * SECOND)
+#define TODAY		(500000 * HOUR)
+
+static bool
+is_due_after(const QdbBackups *backups, int64_t interval_us, int64_t wait_us)
+{
+	return !qdb_backup_is_due(backups, interval_us, TODAY + wait_us - 1) && qdb_backup_is_due(backups, interval_us, TODAY + wait_us);
+}
+
+static void
+schedule_follows_the_last_success(void)
+{
+	QdbBackups	backups = {0};
+
+	CHECK(qdb_backup_is_due(&backups, 2 * TODAY, TODAY));
+	CHECK(!qdb_backup_is_due(&backups, 0, TODAY));
+	backups.success_us = TODAY;
+	CHECK(is_due_after(&backups, HOUR, HOUR));
+	CHECK(!qdb_backup_is_due(&backups, 0, 2 * TODAY));
+	/* The previous primary's clock was slightly ahead, or wrong. */
+	CHECK(!qdb_backup_is_due(&backups, HOUR, TODAY - QDB_BACKUP_CLOCK_SKEW_US));
+	CHECK(qdb_backup_is_due(&backups, HOUR, TODAY - QDB_BACKUP_CLOCK_SKEW_US - 1));
+}
+
+static void
+retries_back_off(void)
+{
+	QdbBackups	backups = {.success_us = TODAY - 1,.failure_us = TODAY,.failures = 1};
+
+	CHECK(is_due_after(&backups, HOUR, 2 * SECOND));
+	CHECK(is_due_after(&backups, 0, 2 * SECOND));
+	backups.failures = 4;
+	CHECK(is_due_after(&backups, HOUR, 16 * SECOND));
+	CHECK(is_due_after(&backups, 10 * SECOND, 10 * SECOND));
+	backups.failures = UINT64_MAX;
+	CHECK(is_due_after(&backups, HOUR, HOUR / 4));
+	CHECK(qdb_backup_is_due(&backups, HOUR, TODAY - HOUR));
+}
+
+static void
+result(uint64_t run, bool success)
+{
+	command(QDB_CMD_BACKUP);
+	c.number = run;
+	c.flag = success;
+	c.time_us = TODAY + (int64_t) run;
+	strcpy(c.node, "n1");
+	strcpy(c.text, success ? "completed" : "exit code 1");
+}
+
+static void
+results_are_recorded_once(void)
+{
+	static uint8_t bytes[QDB_STATE_MAX_BYTES];
+	static QdbState decoded;
+	size_t		n = sizeof(bytes);
+	uint64_t	first;
+
+	make_cluster(3);
+	first = s.journal_next;
+	result(1, true);
+	APPLY(QDB_OLD_MEMBERS);
+	s.level = 3;
+	APPLY(QDB_OK);
+	APPLY(QDB_UNCHANGED);
+	result(2, true);
+	APPLY(QDB_OK);
+	CHECK(s.backups.success_us == TODAY + 2 && s.journal_next == first + 1);
+	result(3, false);
+	APPLY(QDB_OK);
+	result(6, false);
+	APPLY(QDB_OK);
+	result(5, true);
+	APPLY(QDB_UNCHANGED);
+	CHECK(s.backups.failures == 4 && s.backups.success_us == TODAY + 2 && s.journal_next == first + 2);
+	CHECK(qdb_state_encode(&s, bytes, &n) && qdb_state_decode(bytes, n, &decoded));
+	CHECK(memcmp(&s.backups, &decoded.backups, sizeof(s.backups)) == 0);
+	result(7, true);
+	c.time_us = -1;
+	APPLY(QDB_BAD_VALUE);
+	result(7, true);
+	APPLY(QDB_OK);
+	CHECK(s.backups.failures == 0 && s.backups.error[0] == '\0' && s.journal_next == first + 3);
+}
+
+/* Its repository is new and empty. */
+static void
+recovered_cluster_has_no_backup(void)
+{
+	QdbRecovery recovery = {.member = 1,.cluster_id = "new",.cluster_name = "test"};
+
+	make_cluster(3);
+	s.level = 3;
+	result(1, true);
+	APPLY(QDB_OK);
+	CHECK(qdb_state_recover(&s, &recovery) == QDB_OK);
+	CHECK(qdb_backup_is_due(&s.backups, HOUR, TODAY + 1));
+}
+
+static const Test tests[] = {
+	TEST(schedule_follows_the_last_success),
+	TEST(retries_back_off),
+	TEST(results_are_recorded_once),
+	TEST(recovered_cluster_has_no_backup),
+};
+
+int
+main(void)
+{
+	return run_tests(tests, (int) (sizeof(tests) / sizeof(tests[0])));
+}
