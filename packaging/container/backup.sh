@@ -58,6 +58,8 @@ prepare_pgbackrest() {
 	export PGBACKREST_REPO1_BUNDLE=${PGBACKREST_REPO1_BUNDLE:-y}
 	# After a failover, the unfinished backup may still be written by the old primary.
 	export PGBACKREST_RESUME=n
+	# A restore empties this directory, and the default belongs to another user or is read-only.
+	export PGBACKREST_SPOOL_PATH=$scratch/spool
 	# Asynchronous archiving would bypass the server's check that WAL has reached a quorum.
 	export PGBACKREST_ARCHIVE_ASYNC=n
 }
@@ -185,7 +187,8 @@ describe_cluster() {	# name, ID
 	local written=0
 	repository=$prefix/$1/$2
 	ask_store --stanza=$stanza --output=json info || die "could not read repository \"$repository\""
-	cp "$work/output" "$work/info"
+	# With a wrong passphrase, pgBackRest quotes raw bytes in its message, which is not valid JSON.
+	LC_ALL=C tr -d '\000-\037' <"$work/output" >"$work/info"
 	# The codes mean: ok, no stanza, no backup, and an incomplete stanza.
 	if ! jq -e 'length == 1 and (.[0].status.code | IN(0, 1, 2, 3))' "$work/info" >/dev/null; then
 		jq -r '.[].repo[].status.message' "$work/info" >&2

@@ -73,8 +73,8 @@ lower(char c)
 	return c >= 'A' && c <= 'Z' ? (char) (c - 'A' + 'a') : c;
 }
 
-static bool
-same_letters(const char *a, const char *b)
+bool
+qdb_same_word(const char *a, const char *b)
 {
 	for (; lower(*a) == lower(*b); a++, b++)
 		if (*a == '\0')
@@ -98,7 +98,7 @@ qdb_member_typed(const QdbState *state, const char *name)
 		 * A member that joined under an earlier version may have spaces
 		 * around its name.
 		 */
-		if (!qdb_read_word(state->members[i].name, kept, sizeof(kept)) || !same_letters(kept, word))
+		if (!qdb_read_word(state->members[i].name, kept, sizeof(kept)) || !qdb_same_word(kept, word))
 			continue;
 		if (strcmp(kept, word) == 0)
 			return &state->members[i];
@@ -333,21 +333,4 @@ qdb_read_token(const char *text, bool join, QdbTokenText *token, char *why)
 	else
 		refuse(why, "The token contains an invalid character.");
 	return false;
-}
-
-static int
-ascii_lower(char c)
-{
-	return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
-}
-
-bool
-qdb_same_word(const char *a, const char *b)
-{
-	while (*a != '\0' && ascii_lower(*a) == ascii_lower(*b))
-	{
-		a++;
-		b++;
-	}
-	return *a == *b;
 }
