@@ -78,10 +78,11 @@ $c->configure($_, 'quantadb.found = copy') for $c->all;
 # node has.  The position of the slot changes after the standbys' last restartpoint.
 my $old = $primary;
 my @others = $c->all_but($old);
-$c->kill_all($_) for @others;
+QuantaCluster::halt($c->sql($_, 'SELECT pid FROM pg_stat_wal_receiver')) for @others;
 $c->sql($old, q{SET synchronous_commit = local; INSERT INTO t VALUES (-1);
 	SELECT pg_logical_emit_message(false, 'test', repeat('x', 2000000)); INSERT INTO t VALUES (-1)});
-$c->kill_all($old);
+$c->freeze($old);
+$c->kill_all($_) for @others, $old;
 $c->start($_) for @others;
 $c->wait_for(sub { $primary = $c->primary; $primary && $c->write_ok($primary) }, 60, 'a failover');
 insert();
@@ -94,6 +95,13 @@ isnt(check_cluster('across a failover', $c->all), $old, 'the copy of the old pri
 $c->sql_becomes($_, $slot, $confirmed, "n$_ has the logical slot at its last position") for $c->all;
 
 # ---- one copy among live members ----
+my ($one) = $c->all_but($primary);
+my $id = $c->status($primary)->{cluster_id};
+$c->stop($one);
+insert();
+start_copies($one);
+check_cluster('one copy', $c->all);
+is($c->status($one)->{cluster_id}, $id, 'a single copy replaces its member in the running cluster');
 $c->teardown;
 
 # ---- a witness ----
