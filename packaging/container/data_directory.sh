@@ -1,0 +1,124 @@
+# shellcheck shell=bash
+#
+# data_directory.sh
+#	Part of the entrypoint: checks the data directory, and replaces its contents atomically.
+#
+# PGDATA can be a mount point, and a member is recognized by the directory's inode, so PGDATA itself
+# is never renamed or removed.  Instead, two entries in it record its state:
+#
+#	quantadb.incomplete		The contents are being created.  If the container stops meanwhile, the
+#							next start discards them.  This directory also holds the staged files.
+#	quantadb.unfilled		The contents come from initdb alone, and may be replaced if all listed
+#							servers turn out to be blank.
+#
+incomplete=$PGDATA/quantadb.incomplete
+unfilled=$PGDATA/quantadb.unfilled
+staged=$incomplete/data
+
+# This option marks the server that runs the initialization scripts in postmaster.opts.
+temporary_server_mark=cluster_name=initializing
+
+find_contents() { find -H "$PGDATA" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name quantadb.incomplete "$@"; }
+
+# Two containers cannot see each other's processes, so postmaster.pid does not keep them apart.
+# The server inherits the lock.  A file system without such locks is not an error.
+lock_data_directory() {
+	local status=0
+	exec 9<"$PGDATA"
+	flock --nonblock --conflict-exit-code 200 9 || status=$?
+	[ $status = 200 ] || return 0
+	say "waiting for another container to stop using \"$PGDATA\""
+	flock 9
+}
+
+# Kubernetes' fsGroup makes the directory writable for the group, which the server does not accept.
+set_mode() { [ "$(stat -L -c %a "$PGDATA")" = 750 ] || chmod 00700 "$PGDATA"; }
+
+discard_contents() {
+	if [ -d "$incomplete/wal" ]; then
+		find "$incomplete/wal/" -mindepth 1 -delete
+	fi
+	find_contents -exec rm -rf --one-file-system {} +
+	find "$incomplete" -mindepth 1 -delete
+}
+
+discard_incomplete_directory() {
+	local options=$PGDATA/postmaster.opts
+	if [ -s "$options" ] && [ ! -e "$unfilled" ] && ! grep -qF $temporary_server_mark "$options"; then
+		die "the initialization of \"$PGDATA\" was interrupted, but another server has used the directory since" \
+			"To keep the data, remove \"$incomplete\".  To start again, empty the directory."
+	fi
+	say "discarding the results of an interrupted initialization"
+	discard_contents
+	finish_contents
+}
+
+# Data that is merely in an unexpected place must not be mistaken for a first start.
+check_first_start() {
+	local found
+	found=$(find_contents -print -quit)
+	[ -z "$found" ] || die "\"$PGDATA\" is neither empty nor a data directory: it contains \"${found##*/}\"" \
+		"Check PGDATA and the volume's mount point.  If the directory is encrypted, unlock it."
+	[[ $PGDATA =~ ^/var/lib/postgresql/(data|[0-9]+/docker)$ ]] || return 0
+	for found in /var/lib/postgresql/{.,data,*/docker}/PG_VERSION; do
+		[ ! -e "$found" ] || die "\"$PGDATA\" is empty, but \"${found%/*}\" has data of PostgreSQL $(<"$found")" \
+			"Set PGDATA to that directory and use the image for its version, or run pg_upgrade."
+	done
+}
+
+open_data_directory() {
+	mkdir -p "$PGDATA" || die "could not create directory \"$PGDATA\"" \
+		"Mount a volume that user $(id -u) can write to.  If the volume is encrypted, unlock it."
+	[ -O "$PGDATA" ] || die "\"$PGDATA\" belongs to user $(stat -L -c %u "$PGDATA"), but the container runs as user $(id -u)" \
+		"Change the owner, or start the container as root.  For a new volume, you can also set PGDATA to a subdirectory."
+	lock_data_directory
+	set_mode
+	[ ! -e "$incomplete" ] || discard_incomplete_directory
+	[ -e "$PGDATA/PG_VERSION" ] || check_first_start
+	[ ! -e "$PGDATA/quantadb/identity" ] || rm -f "$unfilled"
+}
+
+is_unfilled() { [ -e "$unfilled" ]; }
+
+# Leave PGDATA empty and marked as incomplete.  The caller then creates a data directory in $staged.
+begin_contents() {
+	mkdir "$incomplete"
+	[ ! -L "$PGDATA/pg_wal" ] || ln -s "$(readlink -f "$PGDATA/pg_wal")" "$incomplete/wal"
+	sync "$incomplete" "$PGDATA"
+	# discard_incomplete_directory must not find this file without quantadb.unfilled.
+	rm -f "$PGDATA/postmaster.opts"
+	discard_contents
+	mkdir -m 700 "$staged"
+	[ -z "${POSTGRES_INITDB_WALDIR:-}" ] || claim_wal_directory
+}
+
+# The link allows discard_contents to empty the directory, so it must not point to older files.
+claim_wal_directory() {
+	mkdir -p "$POSTGRES_INITDB_WALDIR"
+	[ -z "$(ls -A "$POSTGRES_INITDB_WALDIR")" ] || die "WAL directory \"$POSTGRES_INITDB_WALDIR\" is not empty" \
+		"If it is a mount point, set POSTGRES_INITDB_WALDIR to a subdirectory."
+	chmod 00700 "$POSTGRES_INITDB_WALDIR"
+	ln -s "$POSTGRES_INITDB_WALDIR" "$incomplete/wal"
+	sync "$incomplete"
+}
+
+install_staged_contents() {
+	if [ -L "$incomplete/wal" ]; then
+		find "$staged/pg_wal" -mindepth 1 -maxdepth 1 -exec mv -t "$POSTGRES_INITDB_WALDIR" {} +
+		rmdir "$staged/pg_wal"
+		ln -s "$POSTGRES_INITDB_WALDIR" "$staged/pg_wal"
+	fi
+	rm -f "$staged"/{postmaster.opts,quantadb.unfilled,quantadb.all_blank}
+	rm -rf "$staged"/{lost+found,quantadb.incomplete}
+	find "$staged" -mindepth 1 -maxdepth 1 -exec mv -t "$PGDATA" {} +
+	chmod --reference="$staged" "$PGDATA"
+	set_mode
+	rmdir "$staged"
+}
+
+finish_contents() {
+	[ ! -e "$PGDATA/PG_VERSION" ] || initdb --sync-only "$PGDATA" >/dev/null
+	sync "$PGDATA"
+	rm -r "$incomplete"
+	sync "$PGDATA"
+}

@@ -1,0 +1,76 @@
+#!/usr/bin/env bash
+#
+# quantadb-entrypoint [postgres] [OPTION...] | COMMAND...
+#	Creates the data directory if necessary, and runs the server.  Other commands are run as they are.
+#
+# A server with a list of voters starts from a blank data directory, which is replaced by a clone if
+# another server has data.  Only if all listed servers are blank does one of them stop, so that this
+# script can fill its directory.  A restore or the initialization scripts therefore run once per cluster.
+#
+# shellcheck disable=SC2034,SC2154 # variables shared with the other parts
+set -euo pipefail
+parts=$(dirname "$(readlink -f "$0")")
+# shellcheck source=/dev/null
+{
+	. "$parts/environment.sh"
+	. "$parts/configuration.sh"
+	. "$parts/data_directory.sh"
+	. "$parts/initialize.sh"
+}
+
+starts_server() {	# command
+	local argument
+	[ "$1" = postgres ] || return 1
+	for argument in "${@:2}"; do
+		case $argument in
+		-V | --version | '-?' | --help | --describe-config | -C | --single) return 1 ;;
+		esac
+	done
+}
+
+# Return only if the server has stopped because all listed servers are blank.
+run_blank_server() {
+	rm -f "$PGDATA/quantadb.all_blank"
+	publish_probe
+	# The server gets these signals too, and the shell handles them after the server has exited.
+	trap 'exit $?' INT TERM QUIT
+	env -u POSTGRES_PASSWORD postgres "${server_options[@]}" -c quantadb.stop_if_blank=on
+	stop_on_signal
+	[ -e "$PGDATA/quantadb.all_blank" ] || exit 0
+	withdraw_probe
+}
+
+stop_on_signal() { trap 'die "interrupted before the server was started"' INT TERM QUIT; }
+
+[[ $# != 0 && $1 != -* ]] || set -- postgres "$@"
+starts_server "$@" || exec "$@"
+read_environment
+quantadb-wait-for-storage "$PGDATA" ${POSTGRES_INITDB_WALDIR:+"$POSTGRES_INITDB_WALDIR"}
+[ "$(id -u)" != 0 ] || drop_privileges "$0" "$@"
+user_options=("${@:2}")
+stop_on_signal
+trap : HUP
+
+prepare_runtime_directory
+open_data_directory
+write_configuration
+voters=$(setting quantadb.voters)
+
+ask_the_others=true
+if [ ! -e "$PGDATA/PG_VERSION" ]; then
+	if [ -z "$voters" ]; then
+		create_filled_directory
+	else
+		create_blank_directory
+		# Filling the directory would make no difference, so the cluster can form without a restart.
+		has_initial_content || ask_the_others=false
+	fi
+fi
+if [ -n "$voters" ] && $ask_the_others && is_unfilled; then
+	run_blank_server
+	say "all listed servers are blank, so this one creates the cluster's data"
+	create_filled_directory
+fi
+
+publish_probe
+exec env -u POSTGRES_PASSWORD postgres "${server_options[@]}"

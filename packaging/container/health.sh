@@ -1,0 +1,13 @@
+#!/usr/bin/env bash
+#
+# quantadb-health
+#	The image's health check.  A server of a cluster must be ready, and any other must accept
+#	connections.  The entrypoint writes the file "probe" just before it starts the server.
+#
+set -u
+{ read -r kind port http_port data </tmp/quantadb/probe; } 2>/dev/null || { echo "the data directory is being prepared"; exit 1; }
+if [ "$kind" = cluster ] || [ -e "$data/quantadb/identity" ]; then
+	curl --silent --show-error --fail-with-body --noproxy '*' "http://localhost:$http_port/readiness" || exit 1
+else
+	pg_isready --port "$port" --dbname postgres || exit 1
+fi

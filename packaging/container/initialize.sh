@@ -1,0 +1,95 @@
+# shellcheck shell=bash disable=SC2154 # the variables of the other parts
+#
+# initialize.sh
+#	Part of the entrypoint: creates the contents of a data directory, with initdb or from a backup.
+#
+scripts=/docker-entrypoint-initdb.d
+
+allows_login() { [ -n "${POSTGRES_PASSWORD:-}" ] || [ "${POSTGRES_HOST_AUTH_METHOD:-}" = trust ]; }
+
+needs_sql() { [ "$POSTGRES_DB" != postgres ] || compgen -G "$scripts/*" >/dev/null; }
+
+# Would create_filled_directory do anything that create_blank_directory does not?
+has_initial_content() { backups_enabled || needs_sql || ! allows_login; }
+
+run_initdb() {
+	local options=() method=${POSTGRES_HOST_AUTH_METHOD:-scram-sha-256}
+	eval "options=(${POSTGRES_INITDB_ARGS:-})"
+	[ -z "${POSTGRES_PASSWORD:-}" ] || options+=(--pwfile=/dev/stdin)
+	[ "$method" != trust ] || say "warning: with POSTGRES_HOST_AUTH_METHOD=trust, anyone who can connect is a superuser"
+	with_user_name initdb --no-sync --no-instructions --username="$POSTGRES_USER" "${options[@]}" "$staged" <<<"${POSTGRES_PASSWORD:-}"
+	printf '\nhost all all all %s\n' "$method" >>"$staged/pg_hba.conf"
+}
+
+# Shell scripts that were written for the official image call this function.
+docker_process_sql() { psql --no-psqlrc --no-password --set ON_ERROR_STOP=1 "$@"; }
+
+run_script() {	# file
+	say "running $1"
+	case $1 in
+	*.sh) if [ -x "$1" ]; then "$1"; else bash -e -o pipefail -c '. "$0"' "$1"; fi ;;
+	*.sql) docker_process_sql --file "$1" ;;
+	*.sql.gz) gzip -dc "$1" | docker_process_sql --file - ;;
+	*.sql.xz) xz -dc "$1" | docker_process_sql --file - ;;
+	*.sql.zst) zstd -dc "$1" | docker_process_sql --file - ;;
+	esac
+}
+
+# The temporary server accepts no TCP connections and is not part of any cluster.
+run_scripts() (
+	local file options port sockets
+	port=$(setting port)
+	sockets=$(setting unix_socket_directories)
+	options=("${server_options[@]}" -c "$temporary_server_mark" -c listen_addresses= -c "hba_file=$PGDATA/pg_hba.conf"
+		-c archive_mode=off -c quantadb.voters= -c quantadb.listen_addresses=localhost)
+	export PGHOST=${sockets%%,*} PGPORT=$port PGDATABASE=$POSTGRES_DB PGPASSWORD=${POSTGRES_PASSWORD:-} PGCTLTIMEOUT=3600
+	export -f docker_process_sql
+	pg_ctl --silent start --options "${options[*]@Q}"
+	docker_process_sql --dbname postgres --set name="$POSTGRES_DB" <<-'END'
+		SELECT format('CREATE DATABASE %I', :'name') WHERE :'name' NOT IN (SELECT datname FROM pg_database) \gexec
+	END
+	for file in "$scripts"/*; do
+		case $file in
+		*.sh | *.sql | *.sql.gz | *.sql.xz | *.sql.zst)
+			run_script "$file" || die "$file failed" "The next start initializes the data directory again."
+			;;
+		*) [ ! -e "$file" ] || say "ignoring $file" ;;
+		esac
+	done
+	pg_ctl --silent stop --mode fast
+)
+
+# Return false if there is no backup to restore.
+restore_backup() {
+	local status=0
+	backups_enabled || return 1
+	with_user_name quantadb-backup restore "$staged" || status=$?
+	[[ $status == [03] ]] || die "could not restore a backup: quantadb-backup exited with status $status"
+	return $status
+}
+
+# No password is required, because a clone usually replaces this directory.
+create_blank_directory() {
+	begin_contents
+	run_initdb
+	install_staged_contents
+	touch "$unfilled"
+	finish_contents
+	write_configuration
+}
+
+create_filled_directory() {
+	begin_contents
+	if restore_backup; then
+		install_staged_contents
+	else
+		allows_login || die "the superuser of a new database needs a password" \
+			"Set POSTGRES_PASSWORD or POSTGRES_PASSWORD_FILE."
+		run_initdb
+		install_staged_contents
+		write_configuration
+		if needs_sql; then with_user_name run_scripts; fi
+	fi
+	finish_contents
+	write_configuration
+}

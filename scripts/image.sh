@@ -1,0 +1,12 @@
+#!/usr/bin/env bash
+#
+# image.sh
+#	Builds the container image: make image.  See docs/containers.md for the variables.
+#
+set -euo pipefail
+cd "$(dirname "$0")/.."
+major=${PG_MAJOR:-18}
+engine=${ENGINE:-$(command -v docker || command -v podman)} || { echo "make image needs docker or podman" >&2; exit 1; }
+# Podman's default format has no health check.
+BUILDAH_FORMAT=docker exec "$engine" build --file packaging/container/Containerfile --tag "${IMAGE:-quantadb:$major}" \
+	--build-arg "PG_MAJOR=$major" ${BASE:+--build-arg "BASE=$BASE"} .
