@@ -1,0 +1,142 @@
+# Prometheus alerting rules.  Validate them with "promtool check rules docs/alerts.yml".
+#
+# Each alert has a section in docs/runbook.md, named in its "runbook" annotation.  The dashboard of any
+# member shows the same section, for example at https://HOST:8432/#quantadbnoprimary.
+#
+# One Prometheus can monitor several clusters; quantadb_info maps each server to its cluster.  A server that
+# cannot be scraped has no metrics, so the first rule considers every cluster seen within the last day.
+groups:
+  - name: quantadb
+    rules:
+      - alert: QuantadbNoPrimary
+        expr: >
+          max by (cluster) (last_over_time(quantadb_info{cluster!=""}[1d]))
+          unless on (cluster) max by (cluster) (quantadb_healthy * on (job, instance) group_left (cluster) quantadb_info) == 1
+          or absent(quantadb_healthy)
+        for: 5s
+        labels: {severity: page}
+        annotations:
+          summary: Writes are unavailable in cluster {{ $labels.cluster }}
+          description: No scraped member sees both a majority of voters and a working primary. Open the dashboard of any member to see why.
+          runbook: docs/runbook.md#quantadbnoprimary
+      - alert: QuantadbNoSpareNode
+        expr: >
+          max by (cluster) (quantadb_can_lose_nodes * on (job, instance) group_left (cluster) quantadb_info) == 0
+          and on (cluster) count by (cluster) (quantadb_info) > 1
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: Cluster {{ $labels.cluster }} cannot tolerate another node failure
+          description: A voter is down, not streaming or not eligible for promotion. Check why_not in quantadb_nodes.
+          runbook: docs/runbook.md#quantadbnosparenode
+      - alert: QuantadbMemberLost
+        expr: max by (cluster, node) (quantadb_member_up * on (job, instance) group_left (cluster) quantadb_info) == 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: Node {{ $labels.node }} of cluster {{ $labels.cluster }} is unreachable
+          description: No other member can reach this node. Start its server or check the network.
+          runbook: docs/runbook.md#quantadbmemberlost
+      - alert: QuantadbPaused
+        expr: max by (cluster) (quantadb_paused * on (job, instance) group_left (cluster) quantadb_info) == 1
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: Automatic failover has been paused for an hour in cluster {{ $labels.cluster }}
+          description: A failed primary will not be replaced. Resume automatic failover when the maintenance is finished.
+          runbook: docs/runbook.md#quantadbpaused
+      - alert: QuantadbReplicationLag
+        expr: max by (cluster, node) (quantadb_replication_lag_bytes * on (job, instance) group_left (cluster) quantadb_info) > 256 * 1024 * 1024
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: Node {{ $labels.node }} of cluster {{ $labels.cluster }} is {{ $value | humanize1024 }}B behind the primary
+          description: Check the node's disk and network, and whether it is resynchronizing.
+          runbook: docs/runbook.md#quantadbreplicationlag
+      # A joining server starts at epoch 0; that change is not a failover.
+      - alert: QuantadbFailover
+        expr: changes(max by (cluster) ((quantadb_epoch > 0) * on (job, instance) group_left (cluster) quantadb_info)[10m:15s]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: Failover or switchover in cluster {{ $labels.cluster }}
+          description: An election took place in the last 10 minutes. The journal records the cause.
+          runbook: docs/runbook.md#quantadbfailover
+      - alert: QuantadbFlapping
+        expr: changes(max by (cluster) ((quantadb_epoch > 0) * on (job, instance) group_left (cluster) quantadb_info)[1h:15s]) > 4
+        labels: {severity: page}
+        annotations:
+          summary: Repeated failovers in cluster {{ $labels.cluster }}
+          description: There were more than four elections in an hour. Check the journal for an overloaded or unhealthy node. quantadb_pause() stops automatic failover.
+          runbook: docs/runbook.md#quantadbflapping
+      - alert: QuantadbCommitsSlow
+        expr: >
+          histogram_quantile(0.99, sum by (cluster, le)
+          (rate(quantadb_commit_duration_seconds_bucket[5m]) * on (job, instance) group_left (cluster) quantadb_info)) > 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 99th percentile commit latency exceeds 1 second in cluster {{ $labels.cluster }}
+          description: Check the disks of the voters and the network between them.
+          runbook: docs/runbook.md#quantadbcommitsslow
+      - alert: QuantadbDiskFilling
+        expr: quantadb_disk_free_bytes / quantadb_disk_size_bytes < 0.1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: Less than 10% of the {{ $labels.folder }} disk is free on {{ $labels.instance }}
+          description: Check for WAL retained by replication slots, absent members or a failing archive.
+          runbook: docs/runbook.md#quantadbdiskfilling
+      # Keep the threshold well below max_slot_wal_keep_size and the size of the disk.
+      - alert: QuantadbSlotKeepsWal
+        expr: max by (cluster, slot) (quantadb_slot_kept_bytes * on (job, instance) group_left (cluster) quantadb_info) > 2 * 1024 * 1024 * 1024
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: Replication slot {{ $labels.slot }} retains more than 2 GB of WAL in cluster {{ $labels.cluster }}
+          description: The WAL is retained on every member. Start the slot's consumer, or drop the slot on the primary.
+          runbook: docs/runbook.md#quantadbslotkeepswal
+      - alert: QuantadbSlotLost
+        expr: max by (cluster, slot) (quantadb_slot_lost * on (job, instance) group_left (cluster) quantadb_info) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: Replication slot {{ $labels.slot }} in cluster {{ $labels.cluster }} is lost, or could be lost in a failover
+          description: Check wal_status in pg_replication_slots on each member.
+          runbook: docs/runbook.md#quantadbslotlost
+      - alert: QuantadbMembersDiffer
+        expr: max by (cluster, node) (quantadb_member_differences * on (job, instance) group_left (cluster) quantadb_info) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: Node {{ $labels.node }} of cluster {{ $labels.cluster }} is configured differently from the primary
+          description: A failover to this node would change settings or authentication rules. The dashboard lists the differences.
+          runbook: docs/runbook.md#quantadbmembersdiffer
+      - alert: QuantadbWebhookBacklog
+        expr: max by (cluster) (quantadb_webhook_backlog_events * on (job, instance) group_left (cluster) quantadb_info) > 20
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: A webhook of cluster {{ $labels.cluster }} is not accepting events
+          description: More than 20 events are waiting for delivery. The log of the Raft leader has the error.
+          runbook: docs/runbook.md#quantadbwebhookbacklog
+      # The second part covers a cluster that has never completed a backup.
+      - alert: QuantadbBackupOverdue
+        expr: >
+          time() - max by (cluster) (quantadb_backup_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info)
+          > 1.5 * max by (cluster) (quantadb_backup_interval_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
+          or (max by (cluster) (quantadb_backup_interval_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
+          unless max by (cluster) (quantadb_backup_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info))
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has no recent backup
+          description: No backup has succeeded within 1.5 times quantadb.backup_interval. Check quantadb_backups and the primary's log.
+          runbook: docs/runbook.md#quantadbbackupoverdue
+      - alert: QuantadbBackupFailing
+        expr: max by (cluster) (quantadb_backup_failures * on (job, instance) group_left (cluster) quantadb_info) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: Backups of cluster {{ $labels.cluster }} are failing
+          description: The last {{ $value }} runs of quantadb.backup_command failed. The primary's log has the command's output.
+          runbook: docs/runbook.md#quantadbbackupfailing

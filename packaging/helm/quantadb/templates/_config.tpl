@@ -1,0 +1,35 @@
+{{/*
+The parameters of a component, as lines of postgresql.conf.  Takes a list of the context and the
+component.  A witness or router has no tables, so it gets only QuantaDB's, TLS and logging parameters.
+*/}}
+{{- define "quantadb.parameters" -}}
+{{- $ := first . -}}
+{{- $server := eq (last .) "server" -}}
+{{- $all := dict "quantadb.cluster_name" (include "quantadb.clusterName" $) "quantadb.voters" (include "quantadb.voters" $) "quantadb.found" $.Values.found -}}
+{{- if not $server -}}
+  {{- $_ := set $all "shared_buffers" "8MB" -}}
+{{- end -}}
+{{- if $.Values.tls.existingSecret -}}
+  {{- $all = merge $all (dict "ssl" "on" "ssl_cert_file" "/etc/quantadb/tls/tls.crt" "ssl_key_file" "/etc/quantadb/tls/tls.key") -}}
+{{- end -}}
+{{- range $name, $value := $.Values.parameters -}}
+  {{- if and (not (kindIs "invalid" $value)) (or $server (regexMatch "^(quantadb[.]|ssl|log_)" $name)) -}}
+    {{- $_ := set $all $name $value -}}
+  {{- end -}}
+{{- end -}}
+{{- range $name, $value := $all }}
+{{ $name }} = '{{ include "quantadb.text" $value | replace "\\" "\\\\" | replace "'" "''" }}'
+{{- end -}}
+{{- end }}
+
+{{/* Changes only if the component needs a restart to apply its parameters.  Takes the same list. */}}
+{{- define "quantadb.restartChecksum" -}}
+{{- $names := (first .).Files.Lines "files/restart-parameters.txt" -}}
+{{- $lines := list -}}
+{{- range include "quantadb.parameters" . | trim | splitList "\n" -}}
+  {{- if has (splitList " " . | first | lower) $names -}}
+    {{- $lines = append $lines . -}}
+  {{- end -}}
+{{- end -}}
+{{ join "\n" $lines | sha256sum }}
+{{- end }}

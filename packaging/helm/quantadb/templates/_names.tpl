@@ -1,0 +1,69 @@
+{{/*
+The prefix of all object names.  A StatefulSet's name can have 52 characters, and the witness adds
+eight.  A longer name ends in a hash, so that two releases do not collide.
+*/}}
+{{- define "quantadb.name" -}}
+{{- $name := .Values.fullnameOverride | default .Release.Name -}}
+{{- if gt (len $name) 44 -}}
+{{ $name | trunc 35 | trimSuffix "-" }}-{{ $name | sha256sum | trunc 8 }}
+{{- else -}}
+{{ $name }}
+{{- end -}}
+{{- end }}
+
+{{- define "quantadb.clusterName" -}}
+{{ .Values.clusterName | default (include "quantadb.name" .) }}
+{{- end }}
+
+{{- define "quantadb.secretName" -}}
+{{ .Values.auth.existingSecret | default (include "quantadb.name" .) }}
+{{- end }}
+
+{{- define "quantadb.image" -}}
+{{ .Values.image.repository }}{{ with .Values.image.tag }}:{{ . }}{{ end }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
+{{- end }}
+
+{{- define "quantadb.replicas" -}}
+{{ kindIs "invalid" .Values.replicas | ternary .Values.voters .Values.replicas | int }}
+{{- end }}
+
+{{/* Empty if the release is scaled to zero. */}}
+{{- define "quantadb.running" -}}
+{{ if ne (include "quantadb.replicas" .) "0" }}true{{ end }}
+{{- end }}
+
+{{/* quantadb.voters.  A member's host name is the name of its pod; see services.yaml. */}}
+{{- define "quantadb.voters" -}}
+{{- $name := include "quantadb.name" . -}}
+{{- range $i := until (int .Values.voters) }}{{ if $i }}, {{ end }}{{ $name }}-{{ $i }}{{ end -}}
+{{- if .Values.witness.enabled }}, {{ $name }}-witness-0/witness{{ end -}}
+{{- end }}
+
+{{- define "quantadb.selector" -}}
+app.kubernetes.io/name: quantadb
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* Selects the pods that can vote, as the body of a label selector. */}}
+{{- define "quantadb.statefulPods" -}}
+matchLabels:
+  {{- include "quantadb.selector" . | nindent 2 }}
+matchExpressions:
+  - {key: app.kubernetes.io/component, operator: In, values: [server, witness]}
+{{- end }}
+
+{{/* Takes a list of the context and the suffix of the object's name. */}}
+{{- define "quantadb.metadata" -}}
+{{- $ := first . -}}
+name: {{ print (include "quantadb.name" $) (last .) | quote }}
+namespace: {{ $.Release.Namespace | quote }}
+labels:
+  {{- include "quantadb.selector" $ | nindent 2 }}
+  app.kubernetes.io/managed-by: {{ $.Release.Service }}
+  helm.sh/chart: {{ $.Chart.Name }}-{{ $.Chart.Version | replace "+" "_" }}
+{{- end }}
+
+{{/* A value as text.  Helm would print a large number with an exponent. */}}
+{{- define "quantadb.text" -}}
+{{ if kindIs "string" . }}{{ . }}{{ else }}{{ toJson . }}{{ end }}
+{{- end }}

@@ -1,0 +1,215 @@
+{{/*
+The pod template of a component.  Takes a list of the context and "server", "witness" or "router".
+Any change of the result restarts the pods, so it has neither the voters nor the chart's version.
+*/}}
+{{- define "quantadb.pod" -}}
+{{- $ := first . -}}
+{{- $component := last . -}}
+{{- $server := eq $component "server" -}}
+{{- $own := ternary $.Values (get $.Values $component) $server -}}
+{{- $name := include "quantadb.name" $ -}}
+{{- $scripts := and $server (or $.Values.initdb.scripts $.Values.initdb.existingConfigMap) -}}
+{{- $backup := and $server $.Values.backup.enabled -}}
+metadata:
+  labels:
+    {{- include "quantadb.selector" $ | nindent 4 }}
+    app.kubernetes.io/component: {{ $component }}
+    {{- with $.Values.podLabels }}{{ toYaml . | nindent 4 }}{{ end }}
+  annotations:
+    checksum/restart-parameters: {{ include "quantadb.restartChecksum" . | quote }}
+    {{- with $.Values.podAnnotations }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  automountServiceAccountToken: false
+  # A Service named "quantadb" or "postgres" would define variables that look like the image's.
+  enableServiceLinks: false
+  {{- with $.Values.serviceAccountName }}
+  serviceAccountName: {{ quote . }}
+  {{- end }}
+  {{- with $.Values.priorityClassName }}
+  priorityClassName: {{ quote . }}
+  {{- end }}
+  {{- with $.Values.image.pullSecrets }}
+  imagePullSecrets:
+    {{- range . }}
+    - name: {{ quote . }}
+    {{- end }}
+  {{- end }}
+  terminationGracePeriodSeconds: {{ int $.Values.terminationGracePeriodSeconds }}
+  securityContext:
+    {{- toYaml $.Values.podSecurityContext | nindent 4 }}
+  dnsConfig:
+    # A pod that "kubectl scale" added has no Service of its own, and is found here.
+    searches: [{{ $name }}-pods.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}]
+  {{- include "quantadb.placement" (list $ $component $own) | nindent 2 }}
+  containers:
+    - name: postgres
+      image: {{ include "quantadb.image" $ | quote }}
+      imagePullPolicy: {{ $.Values.image.pullPolicy }}
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities: {drop: [ALL]}
+      resources:
+        {{- toYaml $own.resources | nindent 8 }}
+      ports:
+        - {name: postgres, containerPort: 5432}
+        - {name: replication, containerPort: 6432}
+        - {name: raft, containerPort: 7432}
+        - {name: http, containerPort: 8432}
+        - {name: router, containerPort: 9432}
+        - {name: router-ro, containerPort: 9433}
+      # There is no liveness probe: the port is closed while a clone is applied, and an unhealthy
+      # primary steps down by itself.
+      readinessProbe:
+        httpGet: {path: /readiness, port: http}
+        periodSeconds: 1
+        timeoutSeconds: 3
+        failureThreshold: 3
+      {{- if $.Values.stopDelaySeconds }}
+      lifecycle:
+        preStop:
+          exec: {command: [sleep, {{ int $.Values.stopDelaySeconds | quote }}]}
+      {{- end }}
+      env:
+        {{- include "quantadb.environment" . | nindent 8 }}
+      {{- if and $backup $.Values.backup.existingSecret }}
+      envFrom:
+        - secretRef: {name: {{ quote $.Values.backup.existingSecret }}}
+      {{- end }}
+      volumeMounts:
+        - {name: data, mountPath: /var/lib/postgresql/data}
+        - {name: tmp, mountPath: /tmp}
+        - {name: shm, mountPath: /dev/shm}
+        - {name: config, mountPath: /etc/quantadb/conf.d, readOnly: true}
+        - {name: secrets, mountPath: /etc/quantadb/secrets, readOnly: true}
+        {{- if and $server $.Values.pgHba }}
+        - {name: hba, mountPath: /etc/quantadb/hba, readOnly: true}
+        {{- end }}
+        {{- if $.Values.tls.existingSecret }}
+        - {name: tls, mountPath: /etc/quantadb/tls, readOnly: true}
+        {{- end }}
+        {{- if $scripts }}
+        - {name: initdb, mountPath: /docker-entrypoint-initdb.d, readOnly: true}
+        {{- end }}
+        {{- if and $backup $.Values.backup.caConfigMap }}
+        - {name: backup-ca, mountPath: /etc/quantadb/backup-ca, readOnly: true}
+        {{- end }}
+  volumes:
+    {{- if eq $component "router" }}
+    - {name: data, emptyDir: {}}
+    {{- end }}
+    - {name: tmp, emptyDir: {}}
+    - {name: shm, emptyDir: {medium: Memory}}
+    - name: config
+      configMap:
+        name: {{ quote $name }}
+        items: [{key: {{ $component }}.conf, path: chart.conf}]
+    - name: secrets
+      secret:
+        secretName: {{ include "quantadb.secretName" $ | quote }}
+        defaultMode: 288 # 0440
+        items: [{key: password, path: password}, {key: cluster-secret, path: cluster-secret}]
+    {{- if and $server $.Values.pgHba }}
+    - name: hba
+      configMap:
+        name: {{ quote $name }}
+        items: [{key: pg_hba.conf, path: pg_hba.conf}]
+    {{- end }}
+    {{- with $.Values.tls.existingSecret }}
+    - name: tls
+      secret: {secretName: {{ quote . }}, defaultMode: 288}
+    {{- end }}
+    {{- if $scripts }}
+    - name: initdb
+      projected:
+        sources:
+          {{- if $.Values.initdb.scripts }}
+          - configMap: {name: {{ $name }}-initdb}
+          {{- end }}
+          {{- with $.Values.initdb.existingConfigMap }}
+          - configMap: {name: {{ quote . }}}
+          {{- end }}
+    {{- end }}
+    {{- if and $backup $.Values.backup.caConfigMap }}
+    - name: backup-ca
+      configMap: {name: {{ quote $.Values.backup.caConfigMap }}}
+    {{- end }}
+{{- end }}
+
+{{/* Takes a list of the context and the component. */}}
+{{- define "quantadb.environment" -}}
+{{- $ := first . -}}
+{{- $component := last . -}}
+{{- /* PGDATA is the same for every major version, so the wrong image fails instead of finding no data. */ -}}
+{{- $env := dict
+  "PGDATA" "/var/lib/postgresql/data/pgdata"
+  "POSTGRES_USER" $.Values.auth.username
+  "POSTGRES_PASSWORD_FILE" "/etc/quantadb/secrets/password"
+  "QUANTADB_SECRET_FILE" "/etc/quantadb/secrets/cluster-secret"
+  "QUANTADB_CLUSTER_NAME" (include "quantadb.clusterName" $) -}}
+{{- if eq $component "router" -}}
+  {{- $_ := set $env "QUANTADB_JOIN_AS" "router" -}}
+{{- else if eq $component "server" -}}
+  {{- $env = merge $env (dict "POSTGRES_DB" $.Values.auth.database "POSTGRES_INITDB_ARGS" $.Values.initdb.args) -}}
+  {{- if $.Values.backup.enabled -}}
+    {{- $env = merge $env (dict
+      "QUANTADB_BACKUP" "on"
+      "QUANTADB_BACKUP_PATH" ($.Values.backup.path | default (print "/" $.Release.Namespace))
+      "QUANTADB_BACKUP_INTERVAL" $.Values.backup.interval
+      "QUANTADB_RESTORE_FROM" $.Values.restore.from
+      "QUANTADB_RESTORE_TIME" $.Values.restore.time) -}}
+    {{- if $.Values.backup.caConfigMap -}}
+      {{- $_ := set $env "PGBACKREST_REPO1_STORAGE_CA_FILE" "/etc/quantadb/backup-ca/ca.crt" -}}
+    {{- end -}}
+    {{- range $option, $value := $.Values.backup.repository -}}
+      {{- /* YAML reads pgBackRest's "y" and "n" as Booleans. */ -}}
+      {{- $text := kindIs "bool" $value | ternary (empty $value | ternary "n" "y") (include "quantadb.text" $value) -}}
+      {{- $_ := set $env (print "PGBACKREST_REPO1_" ($option | upper | replace "-" "_")) $text -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+- name: QUANTADB_ADVERTISE_HOST
+  valueFrom:
+    fieldRef: {fieldPath: {{ eq $component "router" | ternary "status.podIP" "metadata.name" }}}
+{{- range $variable, $value := $env }}
+{{- if $value }}
+- {name: {{ $variable }}, value: {{ quote $value }}}
+{{- end }}
+{{- end }}
+{{- with $.Values.extraEnv }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/* Takes a list of the context, the component and its values.  Routers avoid only each other. */}}
+{{- define "quantadb.placement" -}}
+{{- $ := first . -}}
+{{- $router := eq (index . 1) "router" -}}
+{{- $own := last . -}}
+{{- $peers := include "quantadb.statefulPods" $ | fromYaml -}}
+{{- if $router -}}
+  {{- $peers = dict "matchLabels" (set $peers.matchLabels "app.kubernetes.io/component" "router") -}}
+{{- end -}}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $peers -}}
+topologySpreadConstraints:
+  - topologyKey: topology.kubernetes.io/zone
+    maxSkew: 1
+    whenUnsatisfiable: ScheduleAnyway
+    labelSelector: {{ toJson $peers }}
+affinity:
+  podAntiAffinity:
+    {{- if and (eq $.Values.podAntiAffinity "required") (not $router) }}
+    requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $term }}]
+    {{- else }}
+    preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ toJson $term }}}]
+    {{- end }}
+  {{- with $own.nodeAffinity }}
+  nodeAffinity: {{ toJson . }}
+  {{- end }}
+{{- with $own.nodeSelector }}
+nodeSelector: {{ toJson . }}
+{{- end }}
+{{- with $own.tolerations }}
+tolerations: {{ toJson . }}
+{{- end }}
+{{- end }}

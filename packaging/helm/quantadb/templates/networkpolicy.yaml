@@ -1,0 +1,25 @@
+{{- if .Values.networkPolicy.enabled }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "quantadb.metadata" (list . "") | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "quantadb.selector" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels:
+              {{- include "quantadb.selector" . | nindent 14 }}
+    {{- /* A rule with an empty "from" would admit everyone. */}}
+    {{- with .Values.networkPolicy.clients }}
+    - from: {{ toJson . }}
+      ports: [{port: 5432}, {port: 9432}, {port: 9433}]
+    {{- end }}
+    {{- with .Values.networkPolicy.monitoring }}
+    - from: {{ toJson . }}
+      ports: [{port: 8432}]
+    {{- end }}
+{{- end }}

@@ -1,0 +1,25 @@
+{{- if not .Values.auth.existingSecret }}
+{{- $kept := lookup "v1" "Secret" .Release.Namespace (include "quantadb.name" .) | dig "data" dict }}
+{{- $data := dict }}
+{{- range $key, $given := dict "password" .Values.auth.password "cluster-secret" .Values.auth.clusterSecret }}
+  {{- $value := $given | b64enc | default (get $kept $key) }}
+  {{- if not $value }}
+    {{- /* Without a connection even a list is empty, and each rendering would generate another value. */}}
+    {{- if not (lookup "v1" "Secret" $.Release.Namespace "") }}
+      {{- fail "cannot generate secrets without a connection to Kubernetes: set auth.existingSecret, or auth.password and auth.clusterSecret" }}
+    {{- end }}
+    {{- $value = randAlphaNum 32 | b64enc }}
+  {{- end }}
+  {{- $_ := set $data $key $value }}
+{{- end }}
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "quantadb.metadata" (list . "") | nindent 2 }}
+  annotations:
+    # The volumes outlive the release, and the password is stored in them.
+    helm.sh/resource-policy: keep
+type: Opaque
+data:
+  {{- toYaml $data | nindent 2 }}
+{{- end }}

@@ -1,0 +1,140 @@
+# docs/kubernetes.md describes the tasks that these values serve.
+
+# Required.  Build the image with "make image" and push it to your registry.
+image:
+  repository: ""
+  tag: ""
+  digest: ""                  # "sha256:...", instead of the tag or in addition to it
+  pullPolicy: IfNotPresent
+  pullSecrets: []             # names of Secrets
+
+# The name of the objects.  The default is the name of the release.  Do not change it later.
+fullnameOverride: ""
+# quantadb.cluster_name, which also names the backups.  The default is the name of the objects.
+clusterName: ""
+# The DNS domain of the Kubernetes cluster.
+clusterDomain: cluster.local
+
+# The first pods vote and can become the primary.  Their number must be odd, or even with a witness.
+voters: 3
+# The number of pods with data.  Those beyond the voters are read replicas, and 0 stops everything.
+# The default is the number of voters.
+replicas: null
+# quantadb.found: auto, copy or never.  With "never", voters that have all lost their volumes wait
+# instead of creating an empty cluster.
+found: copy
+
+auth:
+  # A Secret with the keys "password" and "cluster-secret".  Without it, the chart creates a Secret
+  # from the next two values, and generates those that are empty.
+  existingSecret: ""
+  password: ""                # of the superuser; applied only when the cluster is created
+  clusterSecret: ""           # lets pods join; at least 22 random characters
+  username: postgres          # the superuser
+  database: postgres          # created with the cluster
+
+# These are used once, when the cluster is created.
+initdb:
+  args: ""                    # POSTGRES_INITDB_ARGS
+  scripts: {}                 # file name (*.sql or *.sh): contents
+  existingConfigMap: ""       # more such files
+
+# Lines of postgresql.conf, such as "work_mem: 16MB".  A change is reloaded, or restarts the pods one
+# at a time if the parameter is listed in files/restart-parameters.txt.
+parameters: {}
+# The complete pg_hba.conf.  By default, connections from the network need a password.
+pgHba: ""
+
+tls:
+  # A Secret with "tls.crt" and "tls.key", which all pods present to clients.
+  existingSecret: ""
+
+storage:
+  size: 10Gi
+  className: ""               # the default class
+
+# Do not set a CPU limit: a throttled primary misses heartbeats and is replaced.
+resources:
+  requests: {cpu: 250m, memory: 512Mi}
+
+service:
+  type: ClusterIP
+  port: 5432
+  annotations: {}
+
+# A voter without tables, for a cluster of two or four pods with data.
+witness:
+  enabled: false
+  storage:
+    size: 8Gi                 # more than quantadb.wal_retention_limit, which is 4GB by default
+    className: ""
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+  nodeSelector: {}
+  tolerations: []
+  nodeAffinity: {}
+
+# Pods that only route.  If there are any, the Services lead to them, and sessions survive the
+# restart of every pod with data.
+router:
+  replicas: 0
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+  nodeSelector: {}
+  tolerations: []
+  nodeAffinity: {}
+
+# WAL archiving and scheduled backups with pgBackRest.  If all volumes are empty and the repository
+# has backups of this cluster name, the newest one is restored.
+backup:
+  enabled: false
+  # pgBackRest's repo1-* options without that prefix, such as "type: s3" and "s3-bucket: backups".
+  repository: {}
+  # A Secret whose keys are environment variables, such as PGBACKREST_REPO1_S3_KEY.
+  existingSecret: ""
+  # A ConfigMap with the key "ca.crt", if a private CA signed the certificate of the store.
+  caConfigMap: ""
+  path: ""                    # the prefix in the bucket; the default is /NAMESPACE
+  interval: 24h
+
+# Used only while all volumes are empty.
+restore:
+  from: ""                    # the name of another cluster under backup.path
+  time: ""                    # such as "2026-03-01 12:00:00+00"; the default is the end of the archive
+
+networkPolicy:
+  enabled: false
+  clients:                    # NetworkPolicy peers that may open sessions
+    - podSelector: {}
+  monitoring: []              # peers that may use the HTTP port
+
+# Both need the Prometheus operator.
+monitoring:
+  podMonitor: false
+  alerts: false               # the rules cover all clusters, so enable them in one release only
+  interval: 15s
+  labels: {}                  # by which your Prometheus selects these objects
+
+# With "required", two voters never share a node, and a pod waits until a node is free.
+podAntiAffinity: preferred
+nodeSelector: {}
+tolerations: []
+nodeAffinity: {}
+priorityClassName: ""
+serviceAccountName: ""        # only needed for a cloud identity that grants access to the bucket
+podLabels: {}
+podAnnotations: {}
+extraEnv: []
+
+# On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 999
+  runAsGroup: 999
+  fsGroup: 999
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+# How long a terminating pod keeps running, so that the Services stop sending it new connections.
+stopDelaySeconds: 3
+terminationGracePeriodSeconds: 60

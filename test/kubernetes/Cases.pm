@@ -1,0 +1,399 @@
+# Cases.pm
+#	The cases of "make test-kubernetes", in the order in which they run.
+#
+# A case gets an installed release with the default values, and leaves it in that state.  A case
+# with "values" gets a release of its own, which is not installed yet.  "confined" is the reason
+# why a case cannot run on the user's cluster.
+package Cases;
+
+use strict;
+use warnings;
+use Client;
+use JSON::PP ();
+use Kube qw(attempt create kubectl_command on_node wait_for);
+use MIME::Base64 qw(decode_base64);
+use Test::More;
+use Time::Piece ();
+
+my $true = JSON::PP::true;
+my @figures;
+
+sub figures { return @figures }
+
+sub all
+{
+	return (
+		{ name => 'install', run => \&install, figure => 1 },
+		{ name => 'update', run => \&update, figure => 1 },
+		{ name => 'primary', run => \&delete_primary, figure => 1 },
+		{ name => 'each_pod', run => \&delete_each_pod },
+		{ name => 'all_pods', run => \&delete_all_pods },
+		{ name => 'eviction', run => \&evict },
+		{ name => 'drain', run => \&drain, confined => 'cordons a node' },
+		{ name => 'api_server', run => \&fail_over_without_api, confined => 'stops the API server' },
+		{ name => 'reinstall', run => \&reinstall },
+		{ name => 'each_volume', run => \&delete_each_volume },
+		{ name => 'first_volume', run => \&delete_first_volume },
+		{ name => 'two_volumes', run => \&delete_two_volumes },
+		{ name => 'scale', run => \&scale },
+		{ name => 'voters', run => \&change_voters },
+		{ name => 'settings', run => \&change_settings, values => {} },
+		{ name => 'witness', run => \&witness, values => { voters => 2, witness => { enabled => $true } } },
+		{ name => 'routers', run => \&routers, values => { router => { replicas => 2 } } },
+		{ name => 'restore', run => \&restore, values => {}, confined => 'needs the object store of the confined node' });
+}
+
+sub epoch_seconds { my ($text) = @_; return Time::Piece->strptime($text, '%Y-%m-%dT%H:%M:%SZ')->epoch }
+sub pod_ids { my ($db, $component) = @_; return [ map { $_->{metadata}{uid} } $db->pods($component) ] }
+sub password { my ($db) = @_; return decode_base64($db->object('secret/' . $db->secret)->{data}{password}) }
+
+sub stop_all
+{
+	my ($db) = @_;
+	$db->scale(0);
+	wait_for('all pods to stop', sub { !$db->pods });
+	return;
+}
+
+sub install
+{
+	my ($db) = @_;
+	push @figures, [ 'helm install to can_lose = 1', $db->{install_seconds}, 20 ];
+	$db->under_writes(sub {
+		is($db->remote_sql('host=db', 'SELECT pg_is_in_recovery()'), 'f', 'db leads to the primary');
+		is($db->remote_sql('host=db-ro', 'SELECT pg_is_in_recovery()'), 't', 'db-ro leads to a replica');
+		eval { $db->remote_sql('host=db password=wrong', 'SELECT 1') };
+		like($@, qr/password authentication failed/, 'a wrong password is rejected');
+	});
+	is_deeply([ map { $_->{status}{containerStatuses}[0]{restartCount} } $db->pods ], [ 0, 0, 0 ], 'no container was restarted');
+	return;
+}
+
+sub update
+{
+	my ($db) = @_;
+	my ($before, $password) = (pod_ids($db), password($db));
+	my $watcher = Client->start($db, statement => 'SELECT can_lose FROM quantadb_status()', interval => 0.1);
+	my $pause = $db->under_writes(sub { $db->upgrade(podAnnotations => { update => '1' }); $db->await_rollout });
+	push @figures, [ 'longest write pause in a rolling update', $pause, 1 ];
+	my @pods = $db->pods;
+	my @tolerant = map { $_->{time} } grep { $_->{result} == 1 } $watcher->successes;
+	$watcher->stop;
+	isnt($pods[$_]{metadata}{uid}, $before->[$_], "db-$_ was replaced") for 0 .. 2;
+	is(password($db), $password, 'the generated password is unchanged');
+
+	# A pod is created as soon as its predecessor has stopped.  Kubernetes truncates times to seconds.
+	for my $i (2, 1)
+	{
+		my $started = epoch_seconds($pods[$i]{status}{containerStatuses}[0]{state}{running}{startedAt}) + 1;
+		my $next_stopped = epoch_seconds($pods[ $i - 1 ]{metadata}{creationTimestamp}) + 1;
+		ok(scalar(grep { $_ >= $started && $_ < $next_stopped } @tolerant), "can_lose was 1 between the start of db-$i and the stop of the next pod");
+	}
+	return;
+}
+
+sub delete_primary
+{
+	my ($db) = @_;
+	my $primary = $db->primary;
+	my ($other) = $db->standbys;
+	my $pause = $db->under_writes(sub {
+		my ($writer) = @_;
+		$db->delete_pods($primary);
+		$writer->await_progress;
+		isnt($db->primary, $primary, 'another pod is the primary');
+		is_deeply([ $writer->failures ], [], "a client of another pod's router gets no error");
+	}, host => $other, port => 9432);
+	push @figures, [ "primary's pod deleted, longest pause through another pod's router", $pause, 1 ];
+	return;
+}
+
+sub delete_each_pod
+{
+	my ($db) = @_;
+	for my $pod ($db->names) { $db->under_writes(sub { $db->delete_pods($pod) }) }
+	return;
+}
+
+sub delete_all_pods
+{
+	my ($db) = @_;
+	$db->under_writes(sub { $db->delete_pods($db->names) });
+	# The old containers are killed, and may still be running when the new pods start.
+	$db->under_writes(sub { $db->delete_pods($db->names, qw(--force --grace-period=0)) });
+	return;
+}
+
+sub await_budget
+{
+	my ($db) = @_;
+	wait_for('the budget to allow a disruption', sub { $db->object('pdb/db')->{status}{disruptionsAllowed} == 1 });
+	return;
+}
+
+# What a drain does to the pods, without cordoning a node.
+sub evict
+{
+	my ($db) = @_;
+	$db->under_writes(sub {
+		my $primary = $db->primary;
+		my ($other) = $db->standbys;
+		await_budget($db);
+		ok(defined $db->evict($primary), 'the primary can be evicted') or diag $@;
+		$db->evict($other);
+		like($@, qr/disruption budget/, 'a second pod cannot');
+	});
+	return;
+}
+
+# The only node has all pods, and the evicted one has nowhere to go.
+sub drain
+{
+	my ($db) = @_;
+	$db->under_writes(sub {
+		my ($writer) = @_;
+		await_budget($db);
+		attempt(kubectl_command($db->{namespace}, qw(drain node --delete-emptydir-data --timeout=20s --pod-selector=app.kubernetes.io/instance=db)));
+		my $messages = $@;
+		my $survived = eval {
+			wait_for('a pod without a node', sub { grep { !$_->{spec}{nodeName} } $db->pods });
+			$writer->await_progress;
+			grep { $_->{spec}{nodeName} } $db->pods;
+		};
+		my $error = $@;
+		$db->ctl(qw(uncordon node));
+		die $error if $error;
+		like($messages, qr/disruption budget/, 'the budget stops the drain');
+		is($survived, 2, 'two pods remain and accept writes');
+	});
+	return;
+}
+
+sub fail_over_without_api
+{
+	my ($db) = @_;
+	my $primary = $db->primary;
+	my ($other) = $db->standbys;
+	my $container = $db->object("pod/$primary")->{status}{containerStatuses}[0]{containerID} =~ s{.*//}{}r;
+	my $connection = sprintf 'host=%s port=9432 user=postgres password=%s connect_timeout=5', $db->object("service/$other")->{spec}{clusterIP}, password($db);
+	my $ask = sub { on_node(qw(psql -XAt), $connection, '-c', @_) };
+	my $api_server = on_node(qw(pgrep --parent 1 --exact kube-apiserver));
+	$db->under_writes(sub {
+		on_node(qw(kill -STOP), $api_server);
+		my $done = eval {
+			on_node(qw(ctr --namespace k8s.io tasks kill --all --signal KILL), $container);
+			wait_for('another primary', sub { $ask->('SELECT node FROM quantadb_status()') ne $primary });
+			my $rows = $ask->('SELECT count(*) FROM written');
+			wait_for('the writer to continue', sub { $ask->('SELECT count(*) FROM written') > $rows + 10 });
+		};
+		my $error = $@;
+		on_node(qw(kill -CONT), $api_server);
+		ok($done, 'writes continue on another primary while the API server is stopped') or die $error;
+	});
+	return;
+}
+
+sub reinstall
+{
+	my ($db) = @_;
+	my $password = password($db);
+	$db->under_writes(sub {
+		$db->uninstall;
+		wait_for('all pods to stop', sub { !$db->pods });
+		$db->install;
+	});
+	is(password($db), $password, 'the password is kept with the volumes');
+	return;
+}
+
+sub delete_each_volume
+{
+	my ($db) = @_;
+	for my $pod ($db->names) { $db->under_writes(sub { $db->delete_volumes($pod) }) }
+	return;
+}
+
+# The first pod is the one that would create a cluster.
+sub delete_first_volume
+{
+	my ($db) = @_;
+	$db->under_writes(sub {
+		stop_all($db);
+		$db->ctl(qw(delete pvc data-db-0));
+		$db->scale(1);
+		$db->await_log('db-0', qr/waiting for \S*db-[12]\S* to answer/);
+		ok(!Release::is_ready($db->pods), 'an empty first pod is not ready while the others are down');
+		eval { $db->sql('db-0', 'CREATE TABLE stray ()') };
+		like($@, qr/ERROR: /, 'and refuses writes');
+		$db->scale(3);
+	});
+	return;
+}
+
+# The primary survives, because only it is certain to have every acknowledged row.
+sub delete_two_volumes
+{
+	my ($db) = @_;
+	$db->under_writes(sub {
+		my $survivor = $db->primary;
+		my @lost = $db->standbys;
+		$db->delete_volumes(@lost);
+		$db->await_log($_, qr/quantadb_recover/) for @lost;
+		wait_for('no pod to be ready', sub { !grep { Release::is_ready($_) } $db->pods });
+		is($db->sql($_, q{SELECT to_regclass('written') IS NULL}), 't', "$_ stays empty until a person decides") for @lost;
+		$db->sql($survivor, q{SELECT quantadb_recover('db')});
+	});
+	return;
+}
+
+sub scale
+{
+	my ($db) = @_;
+	$db->under_writes(sub {
+		my ($writer) = @_;
+		$db->scale(5);
+		$db->settle(5);
+		is($db->sql('db-0', q{SELECT string_agg(name, ' ' ORDER BY name) FROM quantadb_nodes WHERE role = 'replica'}), 'db-3 db-4', 'the new pods do not vote');
+		$db->remember($writer);
+		$db->check_rows;
+		$db->scale(3);
+		$db->settle;
+		is_deeply([ $writer->failures ], [], 'scaling to five and back causes no error');
+		stop_all($db);
+		$db->scale(3);
+	});
+	return;
+}
+
+sub change_voters
+{
+	my ($db) = @_;
+	my $before = pod_ids($db);
+	$db->under_writes(sub {
+		$db->upgrade(voters => 5);
+		$db->settle;
+		eval { $db->upgrade(voters => 3) };
+		like($@, qr/lower voters first with replicas=5/, 'the chart refuses to delete pods that vote');
+		$db->sql($db->primary, q{SELECT quantadb_promote('db-4')});
+		$db->upgrade(voters => 3, replicas => 5);
+		$db->settle;
+		like($db->primary, qr/^db-[012]$/, 'the primary role has moved to a remaining voter');
+		$db->upgrade(replicas => undef);
+	});
+	is_deeply(pod_ids($db), $before, 'no pod was restarted');
+	return;
+}
+
+sub await_setting
+{
+	my ($db, $name, $value) = @_;
+	for my $pod ($db->names) { wait_for("$name = $value on $pod", sub { $db->sql($pod, "SHOW $name") eq $value }) }
+	return;
+}
+
+sub change_settings
+{
+	my ($db) = @_;
+	my $pem = attempt([qw(openssl req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=db -keyout /dev/stdout)]) // die $@;
+	my ($key, $certificate) = $pem =~ /(-----BEGIN.*?-----END[^\n]*)/gs;
+	create($db->{namespace}, 'Secret', 'certificate', stringData => { 'tls.key' => "$key\n", 'tls.crt' => "$certificate\n" });
+	$db->set(
+		auth => { database => 'shop' },
+		podSecurityContext => { map { $_ => 12345 } qw(runAsUser runAsGroup fsGroup) },
+		tls => { existingSecret => 'certificate' },
+		pgHba => "local all all trust\nhostssl all all all scram-sha-256",
+		initdb => { scripts => { 'a.sql' => 'CREATE TABLE seeded AS SELECT 1 AS n' } });
+	$db->install;
+	is($db->remote_sql('host=db-ro dbname=shop sslmode=require', 'SELECT count(*) FROM seeded'), '1', 'the script has run once, and TLS works');
+	eval { $db->remote_sql('host=db sslmode=disable', 'SELECT 1') };
+	like($@, qr/no pg_hba.conf entry/, 'pgHba is in effect');
+
+	my $before = pod_ids($db);
+	$db->under_writes(sub {
+		$db->upgrade(parameters => { work_mem => '7MB' });
+		await_setting($db, work_mem => '7MB');
+		is_deeply(pod_ids($db), $before, 'work_mem is changed without a restart');
+		$db->upgrade(parameters => { max_connections => 150 });
+		$db->await_rollout;
+		await_setting($db, max_connections => '150');
+	});
+
+	# The recipe for larger volumes, without the step that needs a storage driver.
+	$before = pod_ids($db);
+	$db->under_writes(sub {
+		$db->ctl(qw(delete statefulset db --cascade=orphan));
+		$db->upgrade(storage => { size => '11Gi' });
+		$db->await_rollout;
+	});
+	is_deeply(pod_ids($db), $before, 'storage.size is changed without a restart');
+	return;
+}
+
+sub witness
+{
+	my ($db) = @_;
+	$db->install;
+	is($db->sql('db-0', q{SELECT role FROM quantadb_nodes WHERE name = 'db-witness-0'}), 'witness', 'the third voter is a witness');
+	$db->under_writes(sub {
+		await_budget($db);
+		ok(defined $db->evict($db->primary), 'the primary can be evicted') or diag $@;
+		$db->evict('db-witness-0');
+		like($@, qr/disruption budget/, 'the witness cannot be evicted at the same time');
+	});
+	$db->under_writes(sub {
+		my $before = pod_ids($db, 'witness');
+		$db->upgrade(podAnnotations => { update => '1' });
+		$db->await_rollout;
+		is_deeply(pod_ids($db, 'witness'), $before, 'an update leaves the witness running');
+		$db->delete_pods('db-witness-0');
+	});
+	$db->under_writes(sub { $db->delete_volumes('db-witness-0') });
+	return;
+}
+
+sub routers
+{
+	my ($db) = @_;
+	$db->install;
+	is($db->remote_sql('host=db-ro', 'SELECT pg_is_in_recovery()'), 't', 'db-ro leads to a replica');
+	$db->under_writes(sub {
+		my ($writer) = @_;
+		$db->ctl(qw(rollout restart statefulset/db));
+		$db->await_rollout;
+		$writer->await_progress;
+		is_deeply([ $writer->failures ], [], 'a session survives the restart of every pod with data');
+	});
+	$db->under_writes(sub { $db->delete_pods($db->names('router')) });
+	return;
+}
+
+sub restore
+{
+	my ($db) = @_;
+	my %keys = (PGBACKREST_REPO1_S3_KEY => 'test', PGBACKREST_REPO1_S3_KEY_SECRET => 'secret-of-the-test');
+	my $certificate = on_node('test/kubernetes/store.sh', @keys{ sort keys %keys });
+	my $install = sub {
+		create($db->{namespace}, 'Secret', 'keys', stringData => \%keys);
+		create($db->{namespace}, 'Secret', 'auth', stringData => { password => 'kept elsewhere', 'cluster-secret' => join '', map { int rand 10 } 1 .. 40 });
+		create($db->{namespace}, 'ConfigMap', 'ca', data => { 'ca.crt' => "$certificate\n" });
+		$db->install;
+		wait_for('a backup', sub { $db->sql('db-0', 'SELECT last_success FROM quantadb_backups') });
+	};
+	$db->set(auth => { existingSecret => 'auth' }, backup => {
+		enabled => $true, existingSecret => 'keys', caConfigMap => 'ca',
+		repository => { type => 's3', 's3-endpoint' => 'store.default.svc', 's3-bucket' => 'backups', 's3-region' => 'us-east-1', 's3-uri-style' => 'path' } });
+	$install->();
+	$db->under_writes(sub { $db->delete_pods($db->primary) });
+
+	# Archiving is asynchronous, so only the rows that precede the last archived segment are promised.
+	my $writer = Client->start($db);
+	$db->remember($writer);
+	$db->ctl('exec', $db->primary, qw(-- quantadb-backup pgbackrest check));
+	$db->delete_namespace;
+	$db->create_namespace;
+	$install->();
+	$db->under_writes(sub { });
+	return;
+}
+
+1;

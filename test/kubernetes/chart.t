@@ -1,0 +1,209 @@
+# Lints and renders the Helm chart, and checks the objects and the rejection of invalid values.
+# Needs no Kubernetes cluster.
+use strict;
+use warnings;
+use File::Temp qw(tempdir);
+use IPC::Run qw(run);
+use JSON::PP qw(encode_json);
+use List::Util qw(uniq);
+use Test::More;
+use YAML::XS qw(Load LoadFile);
+
+my $chart = 'packaging/helm/quantadb';
+my ($true, $false) = (JSON::PP::true, JSON::PP::false);
+my %required = (image => { repository => 'example.com/quantadb', tag => '1' }, auth => { existingSecret => 'mine' });
+my %store = (enabled => $true, repository => { type => 's3' });
+my %witness = (voters => 2, witness => { enabled => $true });
+local $ENV{KUBECONFIG} = tempdir(CLEANUP => 1) . '/none';
+
+# Returns whether helm succeeded, its output, and its messages.
+sub helm
+{
+	my ($arguments, %values) = @_;
+	my $ok = run([ 'helm', @$arguments, $chart, qw(--namespace shop --kube-version 1.30.0 --values -) ],
+		\encode_json({ %required, %values }), \my $output, \my $messages);
+	return ($ok, $output, $messages);
+}
+
+# Returns the objects by "Kind/name".
+sub render_as
+{
+	my ($release, %values) = @_;
+	my ($ok, $output, $messages) = helm([ 'template', $release ], %values);
+	die "helm template failed: $messages\n" if !$ok;
+	return { map { ("$_->{kind}/$_->{metadata}{name}" => $_) } grep { defined } Load($output) };
+}
+
+sub render { my (%values) = @_; return render_as('db', %values) }
+sub pod { my ($objects, $name) = @_; return $objects->{ $name // 'StatefulSet/db' }{spec}{template} }
+
+sub environment
+{
+	my ($pod) = @_;
+	return { map { $_->{name} => $_->{value} // $_->{valueFrom}{fieldRef}{fieldPath} } @{ $pod->{spec}{containers}[0]{env} } };
+}
+
+sub parameters
+{
+	my ($objects, $component) = @_;
+	return { $objects->{'ConfigMap/db'}{data}{"$component.conf"} =~ /^(\S+) = '(.*)'$/gm };
+}
+
+# The components whose pods a label selector matches.
+sub selected
+{
+	my ($objects, $selector) = @_;
+	my @found;
+	for my $labels (map { $_->{spec}{template}{metadata}{labels} } grep { $_->{kind} =~ /StatefulSet|Deployment/ } values %$objects)
+	{
+		next if grep { ($labels->{$_} // '') ne $selector->{matchLabels}{$_} } keys %{ $selector->{matchLabels} };
+		next if grep { my $value = $labels->{ $_->{key} }; !grep { $_ eq $value } @{ $_->{values} } } @{ $selector->{matchExpressions} // [] };
+		push @found, $labels->{'app.kubernetes.io/component'};
+	}
+	return join ' ', sort @found;
+}
+
+sub behind { my ($objects, $service) = @_; return selected($objects, { matchLabels => $objects->{"Service/$service"}{spec}{selector} }) }
+
+my %everything = (
+	%witness,
+	replicas => 3,
+	router => { replicas => 2 },
+	tls => { existingSecret => 'certificate' },
+	pgHba => "local all all trust\nhostssl all all all scram-sha-256",
+	initdb => { scripts => { 'a.sql' => "SELECT '{{ 1 }}';" }, existingConfigMap => 'more' },
+	parameters => { work_mem => '8MB', 'quantadb.router_timeout' => '5s' },
+	backup => {
+		enabled => $true, existingSecret => 'keys', caConfigMap => 'ca',
+		repository => { type => 's3', 's3-bucket' => 'b', 'storage-port' => 8333, 'storage-verify-tls' => $false } },
+	restore => { from => 'old', time => '2026-03-01 12:00:00+00' },
+	networkPolicy => { enabled => $true, monitoring => [ { namespaceSelector => {} } ] },
+	monitoring => { podMonitor => $true, alerts => $true, labels => { release => 'prometheus' } },
+	podAntiAffinity => 'required',
+	podLabels => { team => 'a' },
+	extraEnv => [ { name => 'TZ', value => 'UTC' } ]);
+
+for my $values ({}, \%everything)
+{
+	my ($ok, $output, $messages) = helm([qw(lint --strict)], %$values);
+	ok($ok, 'helm lint accepts ' . (%$values ? 'all options' : 'the defaults')) or diag $output, $messages;
+}
+is(LoadFile("$chart/Chart.yaml")->{appVersion}, do { local @ARGV = 'quantadb.control'; (map { /^default_version = '(.*)'/ } <>)[0] },
+	'the chart has the version of the extension');
+
+# ---- the defaults ----
+
+my $plain = render();
+is_deeply([ sort keys %$plain ],
+	[ 'ConfigMap/db', 'PodDisruptionBudget/db', (map { "Service/db$_" } '', qw(-0 -1 -2 -pods -ro)), 'StatefulSet/db' ],
+	'by default there is no role, custom resource or optional object');
+is(parameters($plain, 'server')->{'quantadb.voters'}, 'db-0, db-1, db-2', 'three pods vote');
+is(parameters($plain, 'server')->{'quantadb.found'}, 'copy', 'copied volumes become a cluster');
+is(environment(pod($plain))->{QUANTADB_ADVERTISE_HOST}, 'metadata.name', 'a pod advertises the name under which it is listed');
+is_deeply([ @{ $plain->{'StatefulSet/db'}{spec} }{qw(replicas podManagementPolicy)} ], [ 3, 'Parallel' ], 'the pods start together');
+ok($plain->{"Service/db-$_"}{spec}{publishNotReadyAddresses}, "db-$_ leads to pods that are not ready") for qw(0 1 2 pods);
+for ([ db => 'router' ], [ 'db-ro' => 'router-ro' ])
+{
+	my $spec = $plain->{"Service/$_->[0]"}{spec};
+	is_deeply([ $spec->{ports}[0]{targetPort}, $spec->{sessionAffinity}, $spec->{publishNotReadyAddresses} ],
+		[ $_->[1], 'ClientIP', undef ], "$_->[0] leads a client to port $_->[1] of one ready pod");
+}
+
+# ---- all options ----
+
+my $full = render(%everything);
+for my $name (qw(StatefulSet/db StatefulSet/db-witness Deployment/db-router))
+{
+	my $spec = pod($full, $name)->{spec};
+	my $container = $spec->{containers}[0];
+	my $security = $container->{securityContext};
+	ok($spec->{securityContext}{runAsNonRoot} && $spec->{securityContext}{seccompProfile}{type} eq 'RuntimeDefault'
+		  && !($security->{allowPrivilegeEscalation} // 1) && $security->{capabilities}{drop}[0] eq 'ALL' && $security->{readOnlyRootFilesystem},
+		"$name is restricted");
+	ok(!($spec->{automountServiceAccountToken} // 1), "$name has no API token");
+	ok(!$container->{resources}{limits}{cpu} && !$container->{livenessProbe}, "$name has neither a CPU limit nor a liveness probe");
+	is_deeply([ sort map { $_->{name} } @{ $container->{volumeMounts} } ],
+		[ sort((map { $_->{name} } @{ $spec->{volumes} }), map { $_->{metadata}{name} } @{ $full->{$name}{spec}{volumeClaimTemplates} // [] }) ],
+		"$name mounts exactly its volumes");
+	is(selected($full, $full->{$name}{spec}{selector}), $name =~ /-(\w+)/ ? $1 : 'server', "$name selects only its own pods");
+}
+is(parameters($full, $_)->{'quantadb.voters'}, 'db-0, db-1, db-witness-0/witness', "a $_ lists the witness but not the read replica")
+  for qw(server witness router);
+is_deeply([ @{ parameters($full, 'witness') }{qw(work_mem quantadb.router_timeout ssl)} ], [ undef, '5s', 'on' ],
+	'the witness gets only the parameters that concern it');
+is($full->{'StatefulSet/db-witness'}{spec}{updateStrategy}{type}, 'OnDelete', 'an update does not stop the witness along with another voter');
+is(selected($full, $full->{'PodDisruptionBudget/db'}{spec}{selector}), 'server witness', 'one disruption budget covers all voters');
+is(behind($full, $_), 'router', "$_ leads to the router pods") for qw(db db-ro);
+is(behind(render(%witness), 'db'), 'server', 'without router pods, db leads to the pods with data');
+ok(!grep({ $_->{port} == 5432 } @{ $full->{'Service/db-witness-0'}{spec}{ports} }), "the witness's Service omits the port of its host");
+is_deeply([ @{ environment(pod($full, 'Deployment/db-router')) }{qw(QUANTADB_JOIN_AS QUANTADB_ADVERTISE_HOST QUANTADB_BACKUP)} ],
+	[ 'router', 'status.podIP', undef ], 'a router joins under its address and makes no backups');
+is_deeply(
+	[ @{ environment(pod($full)) }{ (map { "QUANTADB_$_" } qw(BACKUP BACKUP_PATH RESTORE_FROM)), (map { "PGBACKREST_REPO1_$_" } qw(S3_BUCKET STORAGE_PORT STORAGE_VERIFY_TLS)), 'TZ' } ],
+	[qw(on /shop old b 8333 n UTC)], 'the values for backups become variables');
+is($full->{'ConfigMap/db-initdb'}{data}{'a.sql'}, "SELECT '{{ 1 }}';", 'scripts are not treated as templates');
+is(selected($full, $full->{'PodMonitor/db'}{spec}{selector}), 'router server witness', 'all members are scraped');
+is($full->{'PrometheusRule/db'}{metadata}{labels}{release}, 'prometheus', 'the rules have the labels for Prometheus');
+is_deeply($full->{'PrometheusRule/db'}{spec}, LoadFile('docs/alerts.yml'), 'the alert rules are those of docs/alerts.yml')
+  or diag "Copy docs/alerts.yml to $chart/files.";
+is_deeply([ map { join ' ', map { $_->{port} } @{ $_->{ports} // [] } } @{ $full->{'NetworkPolicy/db'}{spec}{ingress} } ],
+	[ '', '5432 9432 9433', '8432' ], 'only members may use the ports for Raft and replication');
+is(scalar @{ render(networkPolicy => { enabled => $true, clients => [] })->{'NetworkPolicy/db'}{spec}{ingress} }, 1, 'an empty list of clients admits none');
+
+my $stopped = render(%everything, replicas => 0);
+is_deeply([ map { $stopped->{$_}{spec}{replicas} } qw(StatefulSet/db StatefulSet/db-witness Deployment/db-router) ], [ 0, 0, 0 ], 'replicas=0 stops all pods');
+is_deeply($stopped->{'ConfigMap/db'}, $full->{'ConfigMap/db'}, 'and changes no vote');
+
+# ---- changes ----
+
+is_deeply(pod(render(voters => 5, replicas => 7, found => 'never', parameters => { work_mem => '1MB' })), pod($plain),
+	'scaling, other voters and reloadable parameters restart no pod');
+isnt(pod(render(parameters => { shared_buffers => '1GB' }))->{metadata}{annotations}{'checksum/restart-parameters'},
+	pod($plain)->{metadata}{annotations}{'checksum/restart-parameters'}, 'shared_buffers restarts the pods');
+is_deeply([ @{ parameters(render(parameters => { a => 200_000_000, b => 1.5, c => $false, d => q{it's \ #} }), 'server') }{qw(a b c d)} ],
+	[ '200000000', '1.5', 'false', q{it''s \\\\ #} ], 'numbers and quotes are written as PostgreSQL reads them');
+
+my %given = (auth => { password => 'open sesame', clusterSecret => 'x' x 22 });
+my $secret = render(%given)->{'Secret/db'};
+is($secret->{data}{password}, 'b3BlbiBzZXNhbWU=', 'a given password is stored');
+is($secret->{metadata}{annotations}{'helm.sh/resource-policy'}, 'keep', 'the Secret outlives the release, as the volumes do');
+is_deeply(render(%everything, %given), render(%everything, %given), 'two renderings are equal');
+
+my @long = map { render_as('a' x 52 . $_, %everything) } qw(b c);
+my @names = map { keys %$_ } @long;
+is(scalar(uniq @names), scalar(@names), 'long release names that differ only at the end do not collide');
+is_deeply([ grep { my ($kind, $name) = split m{/}; length $name > ($kind eq 'StatefulSet' ? 52 : 63) } @names ], [], 'and no name is too long');
+
+# ---- invalid values ----
+
+for my $case (
+	[ qr/image.repository and image.tag are required/, image => {} ],
+	[ qr/cannot generate secrets/, auth => { password => 'a' } ],
+	[ qr/cannot be combined/, auth => { existingSecret => 'a', password => 'b' } ],
+	[ qr/clusterSecret/, auth => { password => 'a', clusterSecret => 'short' } ],
+	[ qr/must be odd/, voters => 2 ],
+	[ qr/must be odd/, witness => { enabled => $true } ],
+	[ qr/voters/, voters => 11 ],
+	[ qr/replicas \(2\) must be 0 or at least voters \(3\)/, replicas => 2 ],
+	[ qr/at most 32 members/, replicas => 30, router => { replicas => 3 } ],
+	[ qr/replicaCount/, replicaCount => 3 ],
+	[ qr/found/, found => 'always' ],
+	[ qr/clusterName/, clusterName => '../other' ],
+	[ qr/size/, storage => { size => '10GB' } ],
+	[ qr/quantadb.voters/, parameters => { 'quantadb.voters' => 'a' } ],
+	[ qr/work_mem/, parameters => { work_mem => "1MB\nport = 1" } ],
+	[ qr/archive_command cannot be set/, backup => \%store, parameters => { archive_command => 'true' } ],
+	[ qr/requires backup.repository.type/, backup => { enabled => $true } ],
+	[ qr/s3-key-secret/, backup => { %store, repository => { type => 's3', 's3-key-secret' => 'a' } } ],
+	[ qr/require backup.enabled/, restore => { from => 'old' } ],
+	[ qr/time/, backup => \%store, restore => { time => 'yesterday' } ],
+	[ qr/component/, podLabels => { 'app.kubernetes.io/component' => 'a' } ],
+	[ qr/must exceed stopDelaySeconds/, stopDelaySeconds => 55 ])
+{
+	my ($expected, %values) = @$case;
+	my ($ok, undef, $messages) = helm([qw(template db)], %values);
+	like($ok ? '' : $messages, $expected, 'rejected: ' . JSON::PP->new->canonical->encode(\%values));
+}
+like((helm([qw(template 1.db)]))[2], qr/set fullnameOverride/, 'rejected: a release name that no Service can have');
+
+done_testing();
