@@ -1,5 +1,5 @@
 # The targets that test, lint and measure; see test/README.md.  Included by the top Makefile.
-.PHONY: unit layers lint test test-all test-rest test-timing test-stress test-versions \
+.PHONY: unit layers lint test test-all test-rest test-timing test-stress test-versions test-kubernetes \
 	 check-long check-assert check-sanitize chaos bench bench-versions indent model sim fuzz
 
 unit:
@@ -22,6 +22,9 @@ test-stress:
 
 test-versions:
 	@bash test/scripts/test_versions.sh
+
+test-kubernetes:
+	@bash test/kubernetes/run.sh
 
 check-long:
 	@status=0; [ -n "$(ONLY)" ] || SCENARIO=all bash test/scripts/chaos.sh || status=1; \
@@ -64,6 +67,7 @@ help::
 	@echo "make test-timing the tests that assert a time or a rate, one at a time; needs an idle machine"
 	@echo "make test-stress make test under CPU load, with nodes paused at random"
 	@echo "make test-versions  some tests on PostgreSQL 17 and 18, in Debian root file systems under build (as root)"
+	@echo "make test-kubernetes  the Helm chart under writes, on a confined node (as root) or with CONTEXT=... IMAGE=..."
 	@echo "make check-long  chaos with random seeds, large sizes, sanitizers"
 	@echo "make check-assert, check-sanitize  suites on a server with assertions, also with ASan and UBSan"
 	@echo "make chaos       SCENARIO=mix MINUTES=1: inject faults under load and check the results"

@@ -42,6 +42,8 @@ sub steps
 		{ name => 'chaos_shim', command => [qw(perl test/chaos/shim.t)] },
 		{ name => 'lint', command => [qw(bash test/scripts/lint.sh)], tools => 1 },
 		{ name => 'model', command => [qw(sh test/scripts/model.sh quick)], tools => 1 },
+		{ name => 'chart', command => [qw(bash test/kubernetes/chart.sh)], tools => 1 },
+		{ name => 'image', command => [qw(bash test/containers/run.sh)], root => 1 },
 		(map { { name => $_, command => [ qw(bash test/scripts/test_versions.sh), $_ ], root => 1 } } qw(trixie forky)),
 		{ name => 'model_full', command => [qw(sh test/scripts/model.sh full)], tiers => { long => 1 } },
 		{ name => 'regress_am', command => [qw(env STANDBY=1 bash test/scripts/regress_am.sh)], tiers => { long => 1 } });

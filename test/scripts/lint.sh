@@ -28,7 +28,7 @@ chosen() {	# find's arguments
 		# shellcheck disable=SC2086
 		find $ONLY -type f "$@"
 	else
-		find src test scripts .ci -type f "$@" | grep -vxFf test/scripts/lint-exempt
+		find src test scripts packaging .ci -type f "$@" | grep -vxFf test/scripts/lint-exempt
 	fi | sort
 }
 

@@ -609,6 +609,11 @@ qdb_apply_listed_host(void)
 }
 
 void
+qdb_copy_tick(void)
+{
+}
+
+void
 qdb_backup_tick(void)
 {
 }

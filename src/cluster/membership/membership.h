@@ -15,6 +15,9 @@
 /* Returns true while this server waits for the cluster that quantadb.voters describes. */
 extern bool qdb_bootstrap_tick(void);
 
+/* ---- copy.c ---- */
+extern void qdb_copy_tick(void);
+
 /* ---- leave.c ---- */
 extern void qdb_start_leave(int slot);
 extern void qdb_leave_tick(void);
