@@ -74,7 +74,7 @@ qdb_serve_feed_if_requested(const QdbPeerCert *certificate)
 		return;
 	}
 	initStringInfo(&body);
-	if (pq_getbyte() == EOF || pq_getmessage(&body, MAX_REQUEST_BYTES) != 0 || !qdb_decode_feed_request(body.data, body.len, &request))
+	if (pq_getbyte() == EOF || pq_getmessage(&body, MAX_REQUEST_BYTES) != 0 || !qdb_feed_request_decode((uint8 *) body.data, body.len, &request))
 		proc_exit(0);
 	resetStringInfo(&body);
 	view = palloc(sizeof(*view));
@@ -85,14 +85,14 @@ qdb_serve_feed_if_requested(const QdbPeerCert *certificate)
 		if (version != sent && qdb_copy_router_state(view))
 		{
 			check_router(&view->state, certificate, &request);
-			qdb_encode_feed_view(&body, view);
+			qdb_put_feed_view(&body, view);
 			send_message(QDB_FEED_VIEW, &body);
 			sent = version;
 			epoch = view->state.epoch;
 		}
 		if (epoch != 0 && qdb_now_us() >= beat_us)
 		{
-			qdb_encode_feed_position(&body, epoch);
+			qdb_put_feed_position(&body, epoch);
 			send_message(QDB_FEED_POSITION, &body);
 			beat_us = qdb_now_us() + QDB_FEED_BEAT_US;
 		}

@@ -63,7 +63,7 @@ qdb_adopt_view(QdbBytes body, uint64 sender)
 	static QdbRouterState fresh;
 	const QdbMember *self;
 
-	if (!qdb_decode_feed_view(body.data, body.length, &fresh) ||
+	if (!qdb_get_feed_view(body.data, body.length, &fresh) ||
 		strcmp(fresh.state.cluster_id, qdb_router_state.state.cluster_id) != 0)
 		return false;
 	if (sender != 0 && route_of(&fresh, sender) != NULL)
@@ -94,7 +94,7 @@ qdb_adopt_position(QdbBytes body)
 {
 	QdbFeedPosition note;
 
-	if (qdb_decode_feed_position(body.data, body.length, &note) && note.epoch == qdb_router_state.state.epoch &&
+	if (qdb_feed_position_decode(body.data, body.length, &note) && note.epoch == qdb_router_state.state.epoch &&
 		note.position > qdb_posted_position(note.epoch))
 		qdb_post_position(note.epoch, note.position);
 }
@@ -163,7 +163,7 @@ request_feed(FeedSource *source)
 		return false;
 	strlcpy(request.name, qdb_router_state.name, sizeof(request.name));
 	initStringInfo(&body);
-	qdb_encode_feed_request(&body, request);
+	qdb_put_feed_request(&body, &request);
 	qdb_buffer_add_message(&source->socket.out, QDB_FEED_REQUEST, body.data, body.len);
 	pfree(body.data);
 	source->stage = QDB_LINK_LOGIN;

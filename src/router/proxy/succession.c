@@ -122,11 +122,11 @@ qdb_serve_predecessors(bool state_changed)
 	initStringInfo(&body);
 	if (state_changed)
 	{
-		qdb_encode_feed_view(&body, &qdb_router_state);
+		qdb_put_feed_view(&body, &qdb_router_state);
 		broadcast(QDB_FEED_VIEW, body.data, body.len);
 		resetStringInfo(&body);
 	}
-	qdb_encode_feed_position(&body, qdb_router_state.state.epoch);
+	qdb_put_feed_position(&body, qdb_router_state.state.epoch);
 	broadcast(QDB_FEED_POSITION, body.data, body.len);
 	pfree(body.data);
 }
