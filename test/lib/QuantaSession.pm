@@ -29,8 +29,8 @@ sub execute
 # Connects to the router of node $i, without sending a packet.
 sub dial
 {
-	my ($class, $c, $i) = @_;
-	my $socket = IO::Socket::INET->new(PeerAddr => $c->node($i)->{host}, PeerPort => $c->node($i)->{router})
+	my ($class, $c, $i, %options) = @_;
+	my $socket = IO::Socket::INET->new(PeerAddr => $c->node($i)->{host}, PeerPort => $c->node($i)->{router}, %options)
 	  or die "could not connect to the router of n$i: $!";
 	setsockopt($socket, IPPROTO_TCP, TCP_NODELAY, 1);
 	return bless { socket => $socket, through => [ $c, $i ] }, $class;

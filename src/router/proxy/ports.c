@@ -32,30 +32,61 @@ static RouterPort ports[] = {
 };
 
 /*
- * At the limit, drops the oldest unauthenticated connection.  One from the same address is preferred,
- * so that a flood displaces its own connections.
+ * Returns the address of more than half of the connections that have not logged in, if there is one.
+ * Otherwise the result is an arbitrary address, or NULL.  This is the Boyer-Moore majority vote.
+ */
+static const struct sockaddr_storage *
+find_majority_address(int *npending)
+{
+	const struct sockaddr_storage *candidate = NULL;
+	dlist_iter	iter;
+	int			lead = 0;
+
+	*npending = 0;
+	dlist_foreach(iter, &qdb_sessions)
+	{
+		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
+
+		if (session->stage >= QDB_CLIENT_SERVED)
+			continue;
+		(*npending)++;
+		if (lead == 0)
+			candidate = &session->address;
+		lead += qdb_same_client(&session->address, candidate) ? 1 : -1;
+	}
+	return candidate;
+}
+
+/*
+ * At the limit, drops the oldest unauthenticated connection.  If one address has most of them, its oldest
+ * is dropped instead, so that it cannot displace the logins of other clients.
  */
 static void
-limit_pending_logins(const struct sockaddr_storage *address)
+limit_pending_logins(void)
 {
+	int			npending;
+	const struct sockaddr_storage *address = find_majority_address(&npending);
 	QdbSession *oldest = NULL;
 	QdbSession *oldest_same = NULL;
 	dlist_iter	iter;
-	int			n = 0;
+	int			nsame = 0;
 
+	if (npending < MAX_PENDING_LOGINS)
+		return;
 	dlist_reverse_foreach(iter, &qdb_sessions)
 	{
 		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
 
 		if (session->stage >= QDB_CLIENT_SERVED)
 			continue;
-		n++;
 		oldest = session;
 		if (qdb_same_client(&session->address, address))
+		{
 			oldest_same = session;
+			nsame++;
+		}
 	}
-	if (n >= MAX_PENDING_LOGINS)
-		qdb_drop_client(oldest_same != NULL ? oldest_same : oldest);
+	qdb_drop_client(nsame > npending / 2 ? oldest_same : oldest);
 }
 
 static void
@@ -74,7 +105,7 @@ accept_client(QdbSocket *listener, bool read_only)
 		qdb_socket_watch(listener, false);	/* until open_port runs again */
 		return;
 	}
-	limit_pending_logins(&address);
+	limit_pending_logins();
 	session = qdb_new_session();
 	session->address = address;
 	session->read_only = read_only;

@@ -2,7 +2,7 @@
 use strict;
 use warnings;
 use QuantaCluster;
-use QuantaSession qw(query parse execute sync);
+use QuantaSession qw(message query parse execute sync);
 use Test::More;
 
 my $c = QuantaCluster->new_cluster(n => 3, conf => 'quantadb.router_timeout = 2min');
@@ -30,9 +30,16 @@ is(join(' ', map { QuantaSession->new($c, $_)->sql($has_tls) } 1, 2), 'f t', 'a 
 
 {
 	QuantaCluster::run_ok('prlimit', "--pid=$$", '--nofile=2048:');
-	my @silent = map { QuantaSession->dial($c, 2) } 1 .. 1030;
+	my @silent = map { QuantaSession->dial($c, 2, LocalAddr => '127.0.0.2') } 1 .. 1030;
 	is($silent[0]->answer, 'closed', 'of too many that do not log in, the oldest is pushed out');
 	is(login(2), 'n1', 'and a user still gets in');
+
+	# The router accepts connections in order, so it has seen the whole pool when the last one has logged in.
+	my @pool = map { QuantaSession->dial($c, 2) } 1 .. 5;
+	my $startup = message('', pack('n n', 3, 0) . "user\0postgres\0\0");
+	local $SIG{PIPE} = 'IGNORE';
+	is(join(', ', map { $_->put($startup)->answer } reverse @pool), join(', ', ('R K Z:I') x 5),
+		'concurrent logins from another address do not displace each other');
 }
 
 my $piped = QuantaSession->new($c, 3)->put(query('SELECT 1 FROM pg_sleep(0.2)'), query('SELECT 2 FROM pg_sleep(0.2)'));
