@@ -2,6 +2,7 @@
 # No notification is lost, and no rival acquires a lock in between.  A late session gets 08006.
 use strict;
 use warnings;
+use JSON::PP qw(decode_json);
 use POSIX ();
 use QuantaCluster;
 use QuantaSession qw(query);
@@ -18,6 +19,10 @@ my $locks = q{SELECT string_agg(concat_ws(' ', classid, objid, objsubid, mode), 
 	FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()};
 my $held = $holder->sql($locks);
 $c->becomes(sub { $admin->sql(q{SELECT quantadb_sessions_ended('n2')}) }, 1, 'the dry run counts the session that cannot move');
+
+sub ended_over_http { my ($i) = @_; return decode_json(($c->http($i, '/cluster/rehearse?node=n2'))[1])->{sessions_ended} }
+$c->becomes(sub { ended_over_http(1) }, 1, 'so does the dry run over HTTP');
+is(ended_over_http(3), undef, 'a replica does not know the number');
 $rival->put(query('SELECT pg_advisory_lock(-1)'));
 
 # Notifies over a direct connection until that fails.
@@ -40,13 +45,21 @@ sub check_move
 {
 	my ($what, $notifier) = @_;
 	$admin->sql(q{WITH s AS (INSERT INTO sent DEFAULT VALUES RETURNING n) SELECT pg_notify('jobs', n::text) FROM s});
-	waitpid($notifier, 0);
+	waitpid($notifier, 0) if $notifier;
 	my $sent = $admin->sql(q{SELECT string_agg(n::text, ' ' ORDER BY n) FROM sent});
 	$c->becomes(sub { $listener->sql('SELECT'); "@{ $listener->{notifications} }" }, $sent, "$what: each notification arrives once");
 	is($holder->sql($locks), $held, "$what: the locks have the same keys and modes");
 	$c->becomes(sub { $admin->sql(q{SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted}) }, 1,
 		"$what: the rival still waits");
 }
+
+# The target stops receiving WAL, so the switchover is canceled after the primary has blocked NOTIFY.
+$c->signal_children('STOP', 2, 'walreceiver');
+$admin->sql(q{WITH s AS (INSERT INTO sent DEFAULT VALUES RETURNING n) SELECT pg_notify('jobs', n::text) FROM s});
+like(($c->sql_try(1, q{SELECT quantadb_promote('n2')}))[2], qr/the last WAL did not reach/, 'a switchover is canceled at its last step');
+$c->signal_children('CONT', 2, 'walreceiver');
+check_move('canceled switchover');
+$c->wait_complete;
 
 my $notifier = start_notifier(1);
 $admin->sql(q{SELECT quantadb_promote('n2')});

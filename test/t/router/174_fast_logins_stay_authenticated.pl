@@ -133,4 +133,31 @@ $c->wait_for(sub { QuantaCluster::slurp($log) =~ /rejected connection from a rou
 pass("a removed member's pass is refused");
 $c->kill_all(2);
 
+# ---- An external CA ----
+
+my $files = "$c->{dir}/external";
+my @new_key = qw(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes);
+mkdir $files or die "mkdir: $!";
+QuantaCluster::run_ok(qw(openssl req -x509 -days 2 -subj /CN=external), @new_key, '-keyout', "$files/ca.key", '-out', "$files/ca.crt");
+for my $name (qw(n1 n2))
+{
+	QuantaCluster::run_ok(qw(openssl req -x509 -days 2), '-subj', "/CN=$name", @new_key, '-CA', "$files/ca.crt", '-CAkey', "$files/ca.key",
+		map({ ('-addext', $_) } 'basicConstraints = CA:FALSE', "subjectAltName = DNS:$name, IP:127.0.0.1", 'extendedKeyUsage = serverAuth, clientAuth'),
+		'-keyout', "$files/$name.key", '-out', "$files/$name.crt");
+}
+QuantaCluster::run_ok('chown', '-R', 'postgres:', $files) if $> == 0;
+$c->kill_all($_) for 1, 3;
+$c = QuantaCluster->new(n => 2, conf_of => sub {
+	my ($i) = @_;
+	return "quantadb.tls_ca_file = '$files/ca.crt'\nquantadb.tls_cert_file = '$files/n$i.crt'\nquantadb.tls_key_file = '$files/n$i.key'\n" });
+$c->create_first(1);
+$c->init(1);
+$c->join_copy(2);
+$c->await_routers;
+is(cipher(2), $PASS_CIPHER, 'a certificate of an external CA is exchanged for a pass');
+is(cipher(1), 'none', "and the primary's own router needs no encryption");
+QuantaCluster::append_file("$files/ca.crt", "\n");
+like(cipher(2), qr/^(?!$PASS_CIPHER)TLS/, 'a change of the CA file invalidates the pass');
+is(cipher(2), $PASS_CIPHER, 'and that login gets a new one');
+
 done_testing();

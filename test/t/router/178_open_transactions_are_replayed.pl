@@ -1,6 +1,7 @@
 # An open transaction continues on the next primary exactly if its client could not tell the difference.
 use strict;
 use warnings;
+use IPC::Run;
 use QuantaCluster;
 use QuantaSession qw(query parse execute sync message);
 use Test::More;
@@ -77,6 +78,23 @@ $running->sql(q{BEGIN; INSERT INTO t VALUES ('running')});
 $running->put(query('SELECT stall()'));
 $c->sql_becomes(1, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'}, 1, 'a statement runs');
 
+# Returns a session whose backend has sent an error, and is stopped before it sends ReadyForQuery.
+sub stop_after_error
+{
+	# The error is not logged, so the backend's first write() is to the router.
+	my $session = QuantaSession->new($c, 3, log_min_messages => 'fatal');
+	my $pid = $session->sql('SELECT pg_backend_pid()');
+	$session->sql('BEGIN; SAVEPOINT a');
+	my $tracer = IPC::Run::start([ qw(strace -e trace=write -e inject=write:signal=STOP:when=1 -p), $pid ], '2>', \my $said, IPC::Run::timeout(60));
+	$tracer->pump until ($said // '') =~ /attached/;
+	$session->put(query('SELECT 1 / 0'));
+	$tracer->pump until $said =~ /stopped by SIGSTOP/;
+	$tracer->signal('TERM');
+	$tracer->finish;
+	return $session;
+}
+my $erring = -x '/usr/bin/strace' ? stop_after_error() : undef;
+
 # Nothing flushes the record that reserves this value, so the next primary gives the value out again.
 $c->sql(1, 'CHECKPOINT');
 $c->wait_replayed($_, 1) for 2, 3;
@@ -86,6 +104,12 @@ $c->kill_all(1);
 
 is($running->answer, 'T D:0 C:SELECT 1 Z:T', 'a running statement is sent again after the replay');
 my ($primary) = grep { $c->sql($_, 'SELECT pg_is_in_recovery()') eq 'f' } 2, 3;
+SKIP:
+{
+	skip('strace is not installed', 1) unless $erring;
+	is($erring->answer . ' ' . $erring->ask('ROLLBACK TO a; COMMIT'), 'E:22012 Z:E C:ROLLBACK C:COMMIT Z:I',
+		'an error without its ReadyForQuery does not prevent the replay');
+}
 my $hasty_end = $hasty->ask('COMMIT');
 ok($hasty_end eq $lost || $c->sql($primary, q{SELECT nextval('unflushed')}) > 2, "a value is not given out twice: $hasty_end");
 is($prepared->put(execute('old'), sync)->answer, '2 D:2 C:SELECT 1 Z:T', 'the replaced statement is the new one');
