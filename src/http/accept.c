@@ -7,7 +7,7 @@
  * does.  So a load balancer on the same host, curl and a browser all find what
  * they expect on port 8432.  In the clear only loopback addresses are answered,
  * unless quantadb.http_tls is off.  The probes /liveness and /readiness are an exception,
- * because a kubelet asks them before the server has a certificate.
+ * because a kubelet asks them before the server has a certificate, and so is /bootstrap.
  *
  * libmicrohttpd gets sockets that have sent something already; those that
  * have not wait in net/listener.c.  It does not count connections per address for
@@ -382,12 +382,13 @@ turn_away(int fd)
 }
 
 static bool
-asks_for_probe(int fd)
+needs_no_tls(int fd)
 {
 	char		start[32] = "";
 	const char *path = recv(fd, start, sizeof(start) - 1, MSG_PEEK | MSG_DONTWAIT) > 0 ? strchr(start, ' ') : NULL;
 
-	return path != NULL && (strstr(path, " /liveness") == path || strstr(path, " /readiness") == path);
+	return path != NULL && (strstr(path, " /liveness") == path || strstr(path, " /readiness") == path ||
+							strstr(path, " /bootstrap") == path);
 }
 
 bool
@@ -417,7 +418,7 @@ hand_over(int fd, const struct sockaddr_storage *address, socklen_t length)
 		close(fd);
 	else if (tls)
 		(void) MHD_add_connection(secure, fd, (const struct sockaddr *) address, length);
-	else if (qdb_http_tls && !qdb_is_loopback((const struct sockaddr *) address) && !asks_for_probe(fd))
+	else if (qdb_http_tls && !qdb_is_loopback((const struct sockaddr *) address) && !needs_no_tls(fd))
 		turn_away(fd);
 	else
 		(void) MHD_add_connection(plain, fd, (const struct sockaddr *) address, length);

@@ -24,6 +24,7 @@ sub fetch
 my $passes = qq({"ok": true}\n200\n);
 $c->becomes(sub { fetch("http://$address/liveness") }, $passes, 'a server that is not yet a member is alive');
 is(fetch("http://$address/readiness"), qq({"ok": false}\n503\n), 'it is not ready, and does not reveal why');
+like(fetch('-d', 'x', "http://$address/bootstrap"), qr/voters is not set.*^409$/ms, 'bootstrap requests need no TLS either');
 
 $c->init(1);
 $c->becomes(sub { fetch("http://$address/$_") }, $passes, "a member passes /$_") for 'liveness', 'readiness', 'readiness?lag=1MB';
