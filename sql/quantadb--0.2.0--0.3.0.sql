@@ -37,10 +37,8 @@ AS 'MODULE_PATHNAME', 'qdb_sql_sessions_ended' LANGUAGE C VOLATILE;
 REVOKE ALL ON FUNCTION quantadb_sessions_ended(text) FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_sessions_ended(text) TO pg_monitor;
 
--- quantadb_join() gains an argument.  Keeping the old function would make calls ambiguous.
-DROP FUNCTION quantadb_join(text, text, bool);
-CREATE FUNCTION quantadb_join(peer text, token text, discard_local_data bool DEFAULT false, replace bool DEFAULT false)
-RETURNS void
+-- Defaults would make calls of the form with three arguments ambiguous.
+CREATE FUNCTION quantadb_join(peer text, token text, discard_local_data bool, replace bool) RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_join' LANGUAGE C;
 REVOKE ALL ON FUNCTION quantadb_join(text, text, bool, bool) FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_join(text, text, bool, bool) TO quantadb_admin;
@@ -53,6 +51,8 @@ COMMENT ON FUNCTION quantadb_join_token(text, interval) IS
 	'create a single-use token with which a server can join as a voter, replica, witness or router';
 COMMENT ON FUNCTION quantadb_revoke_join_token(text) IS 'revoke a join token, given its ID or its full text';
 COMMENT ON FUNCTION quantadb_join(text, text, bool, bool) IS
+	'join the cluster of the given member, optionally in place of a lost member that had the same name and another address';
+COMMENT ON FUNCTION quantadb_join(text, text, bool) IS
 	'join the cluster of the given member; except for a witness or router member, this replaces the server''s data unless it is already a standby of that cluster';
 COMMENT ON FUNCTION quantadb_leave() IS
 	'turn the last member, or a removed member, into an ordinary server; closes all connections';

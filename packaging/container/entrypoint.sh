@@ -55,6 +55,7 @@ prepare_runtime_directory
 open_data_directory
 write_configuration
 voters=$(setting quantadb.voters)
+[ -n "$voters" ] || ! backups_enabled || die "QUANTADB_BACKUP needs a list of voters" "For a single server, list only that one."
 
 ask_the_others=true
 if [ ! -e "$PGDATA/PG_VERSION" ]; then

@@ -66,7 +66,8 @@ bootstrap() {	# suite, target, options of mmdebstrap...
 	"$tree/scripts/apt.sh" lists
 	# shellcheck disable=SC2016 # a field of apt-get
 	mirror=${DEBIAN_MIRROR:-$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)}
-	mmdebstrap --variant=apt --dpkgopt=force-unsafe-io --aptopt='Acquire::Check-Valid-Until "false"' --aptopt='Acquire::Retries "3"' \
+	# If mmdebstrap is killed, its mounts must not stay behind.
+	unshare --mount mmdebstrap --variant=apt --dpkgopt=force-unsafe-io --aptopt='Acquire::Check-Valid-Until "false"' --aptopt='Acquire::Retries "3"' \
 		--dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/man/*' \
 		--dpkgopt='path-exclude=/usr/share/locale/*/*' "${@:3}" "$1" "$2" "$mirror"
 }

@@ -134,6 +134,9 @@ run_rules(uint64 n, int part, int parts, const char *only)
 	{
 		uint64		seed = 1;
 
+		/* test/unit/test_founding.c removes the rules of I17. */
+		if (i >= QDB_RULE_EVERY_PROMISE && i <= QDB_RULE_EVERY_VOTER)
+			continue;
 		if (rules[i].name == NULL)
 		{
 			printf("not ok - sim without rule %d: no row in test/sim/main.c\n", i);

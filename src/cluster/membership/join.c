@@ -472,7 +472,7 @@ claim_name(QdbStranger *stranger)
 		return NULL;
 	if (!stranger->replace && !qdb_same_address(same, &command->member))
 		snprintf(why, sizeof(why), "a member named \"%s\" already exists at another address; if it is permanently lost, "
-				 "call quantadb_join() with replace => true", same->name);
+				 "call quantadb_join() with discard_local_data and replace => true", same->name);
 	else if (same->id == qdb_co.self.member || (peer != NULL && peer->heard_us > stranger->asked_us))
 		snprintf(why, sizeof(why), "a member named \"%s\" already exists and is running; "
 				 "stop it, or set another quantadb.node_name", same->name);

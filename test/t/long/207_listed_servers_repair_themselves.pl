@@ -1,4 +1,4 @@
-# Servers with quantadb.voters need no operator: each disk is lost in turn, a witness leaves the list,
+# Servers with quantadb.voters need no operator: each disk is lost in turn,
 # and router members with ever new names do not exhaust the member slots.
 use strict;
 use warnings;

@@ -66,7 +66,7 @@ empty_server(5);
 my $replica_token = token('replica');
 like(join_error(5, 1, $replica_token), qr/"n4" already exists at another address.*replace => true/,
 	'another address needs replace => true');
-like(join_error(5, 1, $replica_token, ', replace => true'), qr/"n4" already exists and is running/,
+like(join_error(5, 1, $replica_token, ', false, replace => true'), qr/"n4" already exists and is running/,
 	'a running member is not replaced');
 
 # ---- the primary and the replica lose their disks ----
@@ -80,7 +80,7 @@ $c->wait_for(sub { $c->state($new) eq 'primary' }, 60, 'a failover');
 like(join_when_absent($old, $new, $replica_token), qr/cannot replace member "n$old": it is a voter/,
 	'a voter is not replaced by a replica');
 is(join_when_absent($old, $new, token('voter')), '', 'the former primary joins at its old address');
-is(join_when_absent(5, $new, $replica_token, ', replace => true'), '',
+is(join_when_absent(5, $new, $replica_token, ', false, replace => true'), '',
 	'the replica joins at another address, with the token that was refused before');
 $c->wait_for(sub { $c->state($_) eq 'replica' }, 90, "n$_ streams") for $old, 5;
 is_complete('the members have their roles again');
