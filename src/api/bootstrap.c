@@ -56,6 +56,12 @@ static const char other_objects_query[] =
 " UNION ALL SELECT FROM pg_extension WHERE oid >= 16384 AND extname <> 'quantadb'"
 " UNION ALL SELECT FROM pg_namespace WHERE oid >= 16384 AND nspname !~ '^pg_'"
 " UNION ALL SELECT FROM pg_largeobject_metadata"
+" UNION ALL SELECT FROM pg_publication"
+" UNION ALL SELECT FROM pg_subscription"
+" UNION ALL SELECT FROM pg_foreign_data_wrapper"
+" UNION ALL SELECT FROM pg_event_trigger"
+" UNION ALL SELECT FROM pg_cast WHERE oid >= 16384"
+" UNION ALL SELECT FROM pg_language WHERE oid >= 16384"
 " UNION ALL SELECT FROM pg_depend d WHERE d.objid >= 16384 AND d.refclassid = 'pg_namespace'::regclass"
 " AND d.classid <> 'pg_extension'::regclass"
 " AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.classid = d.classid AND e.objid = d.objid AND e.deptype = 'e')";
@@ -169,7 +175,8 @@ create_cluster(QdbSurvey *survey, QdbBootstrapPlan *plan)
 		PushActiveSnapshot(GetTransactionSnapshot());
 		commit_and_begin();
 	}
-	if (execute("SELECT FROM pg_extension WHERE extname = 'quantadb'", true) == 0)
+	if (execute("SELECT FROM pg_extension WHERE extname = 'quantadb'", true) == 0 &&
+		execute("SELECT FROM pg_namespace WHERE nspname = 'public'", true) > 0)
 		(void) execute("CREATE EXTENSION quantadb SCHEMA public", false);
 	commit_and_begin();
 

@@ -81,8 +81,8 @@ is($c->sql($primary, 'SELECT i FROM own'), 3, 'and the data is there');
 my $lost = $primary == 1 ? 2 : 1;
 $c->stop($lost);
 remove_tree($c->node($lost)->{data});
-$c->create_with_data($lost);
+$c->create_with_data($lost, 'CREATE PUBLICATION own');
 $c->await_reason($lost, qr/has data of its own/, 'a server with other data does not join');
-is($c->sql($lost, 'SELECT i FROM own'), $lost, 'and keeps it');
+is($c->sql($lost, 'SELECT pubname FROM pg_publication'), 'own', 'and keeps it');
 
 done_testing();
