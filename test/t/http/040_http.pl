@@ -144,6 +144,8 @@ for my $file ('grafana.json', 'alerts.yml')
 }
 # The last one appears with the first failover.
 delete $used{$_} for qw(quantadb_nodes quantadb_pause quantadb_failover_last_outage_seconds);
+# These need a backup command; t/007 has one.
+delete $used{$_} for qw(quantadb_backups quantadb_backup_interval_seconds quantadb_backup_last_success_timestamp_seconds);
 is(join(' ', grep { (my $f = $_) =~ s/_(bucket|sum|count)$//; !$families{$f} } sort keys %used), '',
 	'dashboard and alerts use metrics that exist');
 

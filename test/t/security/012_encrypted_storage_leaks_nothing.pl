@@ -83,6 +83,10 @@ $c->create_first($_, initdb => ['--wal-segsize=1']) for 2, 3;
 $c->join_fresh(2);
 $c->join_witness(3);
 $c->wait_complete;
+
+# A voter fetches the CA's key some time after it got its vote.
+$c->wait_for(sub { -e "$disk/n2/data/quantadb/keys/ca.key" && -e "$disk/n3/quantadb_witness/pg_replslot/quantadb/keys/ca.key" }, 30,
+	'all voters have the key of the CA');
 $c->sql(1, insert('streamed'));
 $c->wait_replayed(2, 1);
 $c->becomes(sub { has_marker('streamed', $c->wal_folder(3)) }, 1, 'the WAL of the witness contains rows');
