@@ -106,7 +106,7 @@ is($running->answer, 'T D:0 C:SELECT 1 Z:T', 'a running statement is sent again 
 my ($primary) = grep { $c->sql($_, 'SELECT pg_is_in_recovery()') eq 'f' } 2, 3;
 SKIP:
 {
-	skip('strace is not installed', 1) unless $erring;
+	skip('this needs strace', 1) unless $erring;
 	is($erring->answer . ' ' . $erring->ask('ROLLBACK TO a; COMMIT'), 'E:22012 Z:E C:ROLLBACK C:COMMIT Z:I',
 		'an error without its ReadyForQuery does not prevent the replay');
 }
