@@ -41,7 +41,9 @@ sub probe
 		'<', \undef, '>&', \$heard);
 	$c->wait_for(sub { $client->pump_nb if $client->pumpable; $heard =~ $want || !$client->pumpable }, 30, 'an answer');
 	$client->kill_kill(grace => 0);
-	return $heard;
+
+	# The base64 text of a certificate can contain the magic word of a frame.
+	return $heard =~ s/-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----//gsr;
 }
 
 my $until_closed = qr/(?!)/;
