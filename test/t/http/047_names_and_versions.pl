@@ -109,6 +109,11 @@ isnt($code, 0, 'a member joins no other cluster');
 like($err, qr/ERROR: +55000.*member/s, 'since it is a member');
 $c->stop(2, 'fast');
 rename($c->node(2)->{data} . '/quantadb', $c->node(2)->{data} . '.quantadb') or die "rename: $!";
+{
+	# At its old address, the server would replace its former self.
+	local $c->{conf} = "$c->{conf}\nquantadb.advertise_host = localhost\n";
+	$c->write_settings(2);
+}
 $c->start(2);
 ($code, $out, $err) = $c->ask_join(2, 1, token => $token);
 isnt($code, 0, 'a token of another cluster is refused');
@@ -121,6 +126,7 @@ is($c->state_now(3), 'primary', 'so does the other one');
 like($err, qr/ERROR: +(?!XX000)\w{5}.*n2/s, 'the name of a member that is only gone is taken');
 $at = log_size(1);
 $c->stop(2, 'fast');
+$c->write_settings(2);
 rename($c->node(2)->{data} . '.quantadb', $c->node(2)->{data} . '/quantadb') or die "rename: $!";
 $c->start(2);
 $c->wait_for(sub { $c->state(2) eq 'replica' }, 60, 'with its own identity it is back');
