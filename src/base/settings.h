@@ -64,6 +64,7 @@ extern int64 qdb_max_lag_bytes; /* of quantadb.max_replica_lag; -1 off */
 extern int64 qdb_max_lag_us;
 extern char *qdb_peers;			/* additional member addresses, or "" */
 extern char *qdb_ignore_differences;
+extern char *qdb_region;		/* "" if none is set */
 extern char *qdb_upstream;		/* member to stream from; "" for the primary */
 extern int	qdb_clone_rate_kb;	/* per second; 0: unlimited */
 extern int	qdb_lost_wal_limit_mb;	/* of WAL kept below quantadb/lost */

@@ -69,3 +69,5 @@ COMMAND(TOKEN_REVOKE, qdb_apply_token_revoke, 2)
 COMMAND(MEMBER_REPLACE, qdb_apply_member_replace, 3)
 /* number of the run, flag: it succeeded, node, text */
 COMMAND(BACKUP, qdb_apply_backup, 3)
+/* member: id, incarnation; value = region, or empty */
+COMMAND(MEMBER_REGION, qdb_apply_member_region, 3)

@@ -70,6 +70,7 @@ typedef struct QdbMember
 	bool		router;			/* a witness that has no WAL either, and
 								 * therefore never votes */
 	int32_t		priority;		/* 0: never primary */
+	char		region[QDB_NAME_SIZE];	/* or empty; set only by MEMBER_REGION */
 
 	/*
 	 * The public keys that speak for it: the current one, and while a new one

@@ -328,6 +328,16 @@ walk_backups(QdbWalker *w, QdbBackups *b)
 	w->bad |= b->failures > b->runs || b->success_us < 0 || b->failure_us < 0;
 }
 
+/* Older releases read walk_member(), so the regions are stored apart from the members. */
+static void
+walk_regions(QdbWalker *w, QdbState *s)
+{
+	for (uint32_t i = 0; i < s->nmembers && i < QDB_MAX_MEMBERS; i++)
+		qdb_walk_text(w, s->members[i].region, sizeof(s->members[i].region));
+	if (s->has_removed)
+		qdb_walk_text(w, s->removed.region, sizeof(s->removed.region));
+}
+
 /*
  * What 0.1.0 does not know stands behind all that it reads, and only once the cluster has no
  * such member any more.  The filling at the end is shorter than the level.
@@ -345,7 +355,10 @@ walk_later(QdbWalker *w, QdbState *s)
 	if (!w->writing)
 		s->level = (uint32_t) level;
 	if (level >= 3)
+	{
 		walk_backups(w, &s->backups);
+		walk_regions(w, s);
+	}
 }
 
 static void

@@ -43,6 +43,7 @@ extern QdbResult qdb_apply_holder_step(QdbState *state, const QdbCommand *comman
 /* state_members.c */
 extern QdbResult qdb_apply_member_add(QdbState *state, const QdbCommand *command);
 extern QdbResult qdb_apply_member_update(QdbState *state, const QdbCommand *command);
+extern QdbResult qdb_apply_member_region(QdbState *state, const QdbCommand *command);
 extern QdbResult qdb_apply_member_role(QdbState *state, const QdbCommand *command);
 extern QdbResult qdb_apply_member_remove(QdbState *state, const QdbCommand *command);
 extern QdbResult qdb_apply_member_replace(QdbState *state, const QdbCommand *command);

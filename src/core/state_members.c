@@ -56,6 +56,7 @@ add_joiner(QdbState *state, const QdbCommand *command)
 	added->router = token->role == QDB_ROLE_ROUTER;
 	added->role = token->role == QDB_ROLE_REPLICA || added->router ? QDB_ROLE_REPLICA : QDB_ROLE_LEARNER;
 	added->alone = false;
+	memset(added->region, 0, sizeof(added->region));
 	added->witness = token->role == QDB_ROLE_WITNESS || added->router;
 	state->previous_roles[state->nmembers] = QDB_ROLE_REPLICA;
 	state->nmembers++;
@@ -106,6 +107,26 @@ qdb_apply_member_update(QdbState *state, const QdbCommand *command)
 	stored->http_port = member->http_port;
 	stored->priority = member->priority;
 	qdb_add_journal(state, command, "update", stored->name, "address or priority changed");
+	return QDB_OK;
+}
+
+QdbResult
+qdb_apply_member_region(QdbState *state, const QdbCommand *command)
+{
+	int			i = qdb_member_index(state, command->member.id);
+	QdbMember  *member;
+
+	if (i < 0)
+		return QDB_NO_MEMBER;
+	member = &state->members[i];
+	if (command->member.incarnation != member->incarnation)
+		return QDB_STALE;
+	if (memchr(command->value, '\0', sizeof(member->region)) == NULL)
+		return QDB_BAD_VALUE;
+	if (strcmp(member->region, command->value) == 0)
+		return QDB_UNCHANGED;
+	qdb_copy_text(member->region, sizeof(member->region), command->value, sizeof(command->value));
+	qdb_add_journal(state, command, "update", member->name, "region changed");
 	return QDB_OK;
 }
 

@@ -106,7 +106,16 @@ advertised_sql_port(void)
 	return advertised ? (uint16) PostPortNumber : 0;
 }
 
-/* Propose an update if this node's address, ports or priority have changed. */
+static void
+propose_region(const QdbMember *member)
+{
+	QdbCommand	command = {.type = QDB_CMD_MEMBER_REGION,.member = *member};
+
+	strlcpy(command.value, qdb_region, sizeof(command.value));
+	(void) qdb_propose(&command, NULL, 0, 0);
+}
+
+/* Propose an update if this node's region, address, ports or priority have changed. */
 void
 qdb_address_tick(void)
 {
@@ -117,6 +126,11 @@ qdb_address_tick(void)
 
 	if (member == NULL || qdb_co.now_us < next_us || qdb_raft_leader(qdb_co.raft) == 0)
 		return;
+	if (strcmp(member->region, qdb_region) != 0)
+	{
+		next_us = qdb_co.now_us + UPDATE_US;
+		propose_region(member);
+	}
 	sql_port = qdb_is_witness() ? 0 : advertised_sql_port();
 	if (strcmp(member->host, qdb_advertise_host) == 0 && member->sql_port == sql_port &&
 		member->raft_port == qdb_raft_port && member->http_port == qdb_http_port &&
