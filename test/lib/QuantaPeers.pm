@@ -37,7 +37,7 @@ sub skip_unless_supported
 #	regions		their names; eu and us by default
 #	members		the size of each cluster, 1 by default, or a hash of sizes by region
 #	conf		more settings for all servers
-#	env			a sub that is given the cluster and a node, as for QuantaCluster
+#	env			a sub that is given a cluster, a node and the region, and returns NAME=VALUE for the server
 #	quick		the default failover timeouts, as for QuantaCluster
 #	net			each server gets a network namespace; the test must begin with "use QuantaNet"
 #	round_trip	with "net": milliseconds between regions, 80 by default
@@ -53,7 +53,8 @@ sub new
 	{
 		my $site = $self->{site}{$region} = [ map { ++$hosts } 1 .. $members{$region} ];
 		my $c = $self->{cluster}{$region} = QuantaCluster->new(
-			n => $members{$region}, conf => $settings . ($args{conf} // ''), env => $args{env}, quick => $args{quick},
+			n => $members{$region}, conf => $settings . ($args{conf} // ''), quick => $args{quick},
+			env => $args{env} && sub { $args{env}->(@_, $region) },
 			net => $self->{net} && bless({ net => $self->{net}, site => $site }, 'QuantaPeers::Site'));
 		note("region $region is in $c->{dir}");
 		form_cluster($c, $region);
@@ -167,12 +168,12 @@ sub sql_becomes
 }
 
 # Waits until every region has applied all changes, including initial copies and the reports of
-# conflicts.  Applying a change can cause a message, and that one an answer, hence three rounds.
+# conflicts.
 sub converge
 {
 	my ($self, $seconds) = @_;
 	$seconds ||= 120;
-	$self->sql($self->{regions}[0], "SELECT quantadb_wait_for_peers(timeout => '$seconds s')", timeout => $seconds + 60) for 1 .. 3;
+	$self->sql($self->{regions}[0], "SELECT quantadb_wait_for_peers(timeout => '$seconds s')", timeout => $seconds + 60);
 	return;
 }
 
@@ -242,6 +243,20 @@ sub set_round_trip
 	my $relay = $self->cluster($self->{regions}[0])->{dir} . '/relay';
 	QuantaCluster::run_ok('cc', '-O2', '-o', $relay, __FILE__ =~ s{lib/QuantaPeers[.]pm$}{chaos/relay.c}r) if !-e $relay;
 	$self->{stop_relay} = $self->{net}->relay($relay, seed => 1, delay => int($ms / 2), sites => [ values %{ $self->{site} } ]);
+	return;
+}
+
+# Ends the servers and the network, so that a test can build another setup.
+sub teardown
+{
+	my ($self) = @_;
+	$self->cluster($_)->teardown for $self->regions;
+	my $net = delete $self->{net} or return;
+	$self->set_round_trip(0);
+	my @holders = @{ $net->{holder} }[ 1 .. $net->{n} ];
+	QuantaNet::run(qw(ip link delete), "qdb$_") for 0 .. $net->{n};
+	kill 'KILL', @holders;
+	waitpid($_, 0) for @holders;
 	return;
 }
 
