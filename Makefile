@@ -1,7 +1,9 @@
 # QuantaDB: see README.md.  "make help" lists the targets.
 EXTENSION    = quantadb
 MODULE_big   = quantadb
-DATA         = $(wildcard sql/quantadb--*.sql)
+DATA         = $(wildcard sql/quantadb--*.sql src/multiregion/sql/*.control)
+DATA_built   = $(if $(multimaster_sql),build/quantadb_multimaster--0.3.0.sql)
+multimaster_sql = $(sort $(wildcard src/multiregion/sql/*.sql))
 OBJS         = $(patsubst %.c,%.o,$(sort $(wildcard src/*.c src/*/*.c src/*/*/*.c)))
 
 # "su" keeps the PATH of a user, which has no runuser.
@@ -18,10 +20,11 @@ modules      = 'libmicrohttpd >= 0.9.71' gnutls 'libcurl >= 7.66' 'openssl >= 3'
 # Inlining across the server needs clang and LLVM and gains nothing here.
 override with_llvm = no
 
-PG_CPPFLAGS  = -Isrc $(RAFT_CFLAGS) $(module_cflags) -DQDB_DASHBOARD_FILE='"src/http/dashboard.html"'
+# libpq's directory is searched last, because it can have the pg_config.h of another major version.
+PG_CPPFLAGS  = -Isrc $(RAFT_CFLAGS) $(module_cflags) -idirafter $(includedir) -DQDB_DASHBOARD_FILE='"src/http/dashboard.html"'
 PG_CFLAGS    = -std=gnu11 -Wall -Wextra $(if $(filter 1,$(WERROR)),-Werror) -Wno-unused-parameter -Wno-sign-compare \
 	-Wno-missing-field-initializers -Wno-declaration-after-statement -fno-semantic-interposition -MMD -MP
-SHLIB_LINK   = $(RAFT_LIBS) $(module_ldflags) -lmicrohttpd -lgnutls -lcurl -lssl -lcrypto -llz4 -lzstd \
+SHLIB_LINK   = $(RAFT_LIBS) $(module_ldflags) -lmicrohttpd -lgnutls -lcurl -lssl -lcrypto -llz4 -lzstd $(libpq) \
 	-Wl,--version-script=src/exports.map
 
 REGRESS      = basic
@@ -61,6 +64,8 @@ $(OBJS): build/server
 build/server: always
 	@mkdir -p build && now="$$($(PG_CONFIG) --version) $(strip $(RAFT_CFLAGS) $(RAFT_LIBS))" && \
 		{ [ "$$now" = "$$(cat $@ 2>/dev/null)" ] || echo "$$now" >$@; }
+build/quantadb_multimaster--0.3.0.sql: $(multimaster_sql)
+	@mkdir -p build && awk 'FNR == 1 && NR > 1 {print ""} 1' $^ >$@
 quantadb.so: src/exports.map $(raft_archive)
 src/http/dashboard.o: src/http/dashboard.html docs/runbook.md
 src/http/node.o src/http/patroni.o: quantadb.control

@@ -20,6 +20,7 @@
 #include "base/configs.h"
 #include "base/guard.h"
 #include "base/locked_storage.h"
+#include "multiregion/peers.h"
 #include "net/keys.h"
 #include "net/pass.h"
 #include "server/layout.h"
@@ -214,6 +215,7 @@ _PG_init(void)
 	qdb_install_prepared();
 	qdb_install_receiver();
 	qdb_install_slot_reports();
+	qdb_install_peer_subscriptions();
 	qdb_install_slot_quorum_wait();
 	qdb_install_slot_copies();
 	qdb_install_slot_announcements();

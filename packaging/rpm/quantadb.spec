@@ -51,8 +51,8 @@ cp -p raft-%{raftversion}/LICENSE LICENSE.raft
 %license LICENSE LICENSE.raft
 %doc README.md CHANGELOG.md docs
 %{pginstdir}/lib/%{sname}.so
-%{pginstdir}/share/extension/%{sname}.control
-%{pginstdir}/share/extension/%{sname}--*.sql
+%{pginstdir}/share/extension/%{sname}*.control
+%{pginstdir}/share/extension/%{sname}*--*.sql
 
 %changelog
 * Sun Dec 27 2026 QuantaDB contributors <contributors@quantadb.example> - 0.3.0-1

@@ -26,6 +26,7 @@ qdb_init_counters(QdbCounters *counters)
 	init_histogram(&counters->commits);
 	init_histogram(&counters->proposals);
 	pg_atomic_init_u64(&counters->queries, 0);
+	pg_atomic_init_u64(&counters->conflicts, 0);
 	pg_atomic_init_u64(&counters->webhooks_sent, 0);
 	pg_atomic_init_u64(&counters->webhooks_failed, 0);
 	pg_atomic_init_u64(&counters->webhooks_lost, 0);

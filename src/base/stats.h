@@ -26,6 +26,7 @@ typedef struct QdbCounters
 	QdbHistogram commits;		/* backends: from PRE_COMMIT to the quorum */
 	QdbHistogram proposals;		/* coordinator: from proposal to answer */
 	pg_atomic_uint64 queries;	/* backends: plans that were started */
+	pg_atomic_uint64 conflicts; /* apply workers: writes that lost */
 	pg_atomic_uint64 webhooks_sent; /* http */
 	pg_atomic_uint64 webhooks_failed;	/* http: attempts without a 2xx */
 	pg_atomic_uint64 webhooks_lost; /* http: given up */

@@ -64,6 +64,22 @@ typedef enum QdbRule
 	QDB_NCORE_RULES
 } QdbRule;
 
+/* The rules of core/row_version.c, which its unit test removes. */
+typedef enum QdbMergeRule
+{
+	QDB_MERGE_CLOCK_ABOVE,		/* a write's clock exceeds all that it has
+								 * seen */
+	QDB_MERGE_GREATEST_WINS,	/* the greatest write wins, not the last to
+								 * arrive */
+	QDB_MERGE_REGION_BREAKS_TIE,	/* equal clocks are ordered by region */
+	QDB_MERGE_KEEP_DELETED,		/* a deleted row keeps its version */
+	QDB_MERGE_VECTOR,			/* the vector tells concurrent writes from
+								 * later ones */
+	QDB_MERGE_REGION_TOTALS,	/* each region's increments are merged
+								 * separately */
+	QDB_NMERGE_RULES
+} QdbMergeRule;
+
 #ifdef QDB_RULE_SWITCHES
 extern bool qdb_rule_off[];
 #define QDB_KEEPS(rule, condition)	(!qdb_rule_off[rule] && (condition))

@@ -149,6 +149,7 @@ typedef struct QdbSlotUsage
 	NameData	name;
 	bool		logical;
 	bool		lost;
+	bool		active;
 	int64		kept_bytes;		/* -1 if the slot retains no WAL */
 } QdbSlotUsage;
 

@@ -12,6 +12,8 @@
  */
 #include "http/http.h"
 
+#include "access/xlog.h"
+
 #include "base/backup_settings.h"
 #include "base/configs.h"
 #include "base/router_shmem.h"
@@ -330,6 +332,11 @@ put_slots(StringInfo out)
 	put_family(out, "slot_lost", "gauge", "1 if the replication slot is invalidated on this node.");
 	for (int i = 0; i < n; i++)
 		put_sample(out, "slot_lost", "slot", NameStr(slots[i].name), slots[i].lost);
+	put_family(out, "slot_active", "gauge", "1 if a consumer is using the replication slot. Only on the primary.");
+	for (int i = 0; i < n && !RecoveryInProgress(); i++)
+		put_sample(out, "slot_active", "slot", NameStr(slots[i].name), slots[i].active);
+	put_one(out, "conflicts_total", "counter", "Writes to shared tables that lost a conflict, as detected by this node.",
+			pg_atomic_read_u64(&qdb_shared->counters.conflicts));
 }
 
 static void

@@ -41,6 +41,7 @@ qdb_read_user_slots(QdbSlotUsage **usage)
 
 		SpinLockAcquire(&slot->mutex);
 		data = slot->data;
+		entry->active = qdb_slot_is_held(slot);
 		SpinLockRelease(&slot->mutex);
 		if (!slot->in_use || data.persistency != RS_PERSISTENT ||
 			strncmp(NameStr(data.name), "quantadb_", strlen("quantadb_")) == 0)

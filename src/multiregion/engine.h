@@ -1,0 +1,167 @@
+/*-------------------------------------------------------------------------
+ *
+ * engine.h
+ *		Shared tables: capturing local writes, and applying those of peers.
+ *
+ * A trigger on each shared table (capture.c) gives every written key a new
+ * version (versions.c) and inserts the row into quantadb_mm.changes.
+ * Logical replication carries only those inserts.  On the peer, a trigger merges
+ * each of them into the real table (merge.c).  README.md explains why.
+ *
+ * A row is an array of values in the order of QdbSharedTable.columns.  Unless
+ * noted otherwise, the functions need an SPI connection.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_MULTIREGION_ENGINE_H
+#define QDB_MULTIREGION_ENGINE_H
+
+#include "executor/spi.h"
+#include "utils/jsonb.h"
+#include "utils/rel.h"
+
+#include "core/row_version.h"
+
+#define QDB_MM_SCHEMA			"quantadb_mm"
+
+typedef struct QdbSharedColumn
+{
+	char	   *name;
+	AttrNumber	attnum;
+	Form_pg_attribute attribute;
+	bool		key;
+	bool		counter;
+	FmgrInfo	output;
+	FmgrInfo	input;
+	Oid			input_param;
+} QdbSharedColumn;
+
+/* A statement whose plan is kept once it has been used. */
+typedef struct QdbStatement
+{
+	const char *sql;
+	int			nargs;
+	const Oid  *types;
+	SPIPlanPtr	plan;
+} QdbStatement;
+
+/* Statements on a shared table.  Each takes a row as its parameters. */
+typedef enum QdbRowStatement
+{
+	QDB_ROW_SCAN,
+	QDB_ROW_LOCK,
+	QDB_ROW_INSERT,
+	QDB_ROW_UPDATE,
+	QDB_ROW_DELETE,
+	QDB_NROW_STATEMENTS
+} QdbRowStatement;
+
+/* What a process caches about a shared table. */
+typedef struct QdbSharedTable
+{
+	Oid			relid;			/* hash key */
+	bool		valid;
+	MemoryContext context;
+	Oid			owner;
+	int32		id;
+	char	   *name;			/* the same in all regions */
+	char	   *sharing;		/* kind, key and counters, as text */
+	char	   *region;			/* the local one */
+	int			ncolumns;		/* without generated columns */
+	QdbSharedColumn *columns;	/* in the order of a jsonb object's keys */
+	int			region_column;	/* of an owned table, otherwise -1 */
+	int			ncounters;
+	int			counters[QDB_MAX_COUNTERS];
+	uint32		settings;		/* that the columns' text depends on */
+	Jsonb	   *added;			/* values for columns that a peer may lack */
+	Jsonb	   *dropped;		/* has a key for each column that was dropped */
+	QdbStatement statements[QDB_NROW_STATEMENTS];
+	Oid			versions_table;
+	Oid			versions_index;
+	Oid			changes_table;
+} QdbSharedTable;
+
+typedef struct QdbRow
+{
+	Datum	   *values;
+	bool	   *nulls;
+} QdbRow;
+
+/* A key's version as it was read from quantadb_mm.versions. */
+typedef struct QdbStoredVersion
+{
+	text	   *key;
+	HeapTuple	tuple;			/* NULL if the key has none */
+	bool		live;
+	Datum		encoded;
+} QdbStoredVersion;
+
+/* The columns of quantadb_mm.changes. */
+typedef enum QdbChangeColumn
+{
+	QDB_CHANGE_ORIGIN,
+	QDB_CHANGE_TARGET,
+	QDB_CHANGE_KIND,
+	QDB_CHANGE_TABLE,
+	QDB_CHANGE_SHARING,
+	QDB_CHANGE_VERSION,
+	QDB_CHANGE_DATA,
+	QDB_NCHANGE_COLUMNS
+} QdbChangeColumn;
+
+#define QDB_CHANGE_KIND_ROW		'w'
+
+typedef struct QdbSavedUser
+{
+	Oid			user;
+	int			context;
+	int			guc_level;
+} QdbSavedUser;
+
+/* statement.c */
+extern void qdb_connect_spi(void);
+extern void qdb_become_user(Oid user, QdbSavedUser *saved);
+extern void qdb_restore_user(const QdbSavedUser *saved);
+extern SPIPlanPtr qdb_statement_plan(QdbStatement *statement);
+extern uint64 qdb_run_statement(QdbStatement *statement, Datum *values, const bool *nulls);
+extern uint64 qdb_run_internal(QdbStatement *statement, Datum *values, const bool *nulls);
+
+/* shared_table.c */
+extern Oid	qdb_internal_relation(const char *name);
+extern QdbSharedTable *qdb_shared_table(Oid relid);
+extern QdbSharedTable *qdb_shared_table_named(const char *name);
+
+/* row_statements.c */
+extern void qdb_build_row_statements(QdbSharedTable *table, Relation rel, Relation key_index);
+extern uint64 qdb_run_on_row(QdbSharedTable *table, QdbRowStatement which, const QdbRow *row);
+extern QdbRow *qdb_lock_row(QdbSharedTable *table, const QdbRow *key);
+
+/* row_text.c; no SPI connection is needed */
+extern uint32 qdb_settings_of_type(Oid type);
+extern void qdb_use_canonical_settings(const QdbSharedTable *table);
+extern QdbRow *qdb_new_row(const QdbSharedTable *table);
+extern QdbRow *qdb_row_from_slot(const QdbSharedTable *table, TupleTableSlot *slot);
+extern QdbRow *qdb_row_from_json(QdbSharedTable *table, Jsonb *data, bool key_only, const char *origin);
+extern Jsonb *qdb_row_to_json(QdbSharedTable *table, const QdbRow *row, bool key_only);
+extern text *qdb_row_key(QdbSharedTable *table, const QdbRow *row);
+extern bool qdb_same_values(const QdbSharedTable *table, const QdbRow *a, const QdbRow *b, bool with_counters);
+
+/* versions.c */
+extern bool qdb_is_own_row(QdbSharedTable *table, const QdbRow *row);
+extern void qdb_row_counters(const QdbSharedTable *table, const QdbRow *row, int64_t *counters);
+extern void qdb_initial_version(QdbSharedTable *table, const QdbRow *row, QdbRowVersion *version);
+extern bytea *qdb_version_to_bytea(const QdbRowVersion *version);
+extern void qdb_version_from_datum(const QdbSharedTable *table, Datum encoded, QdbRowVersion *version);
+extern void qdb_load_version(const QdbSharedTable *table, text *key, QdbStoredVersion *stored, QdbRowVersion *version);
+extern bool qdb_store_version(const QdbSharedTable *table, const QdbStoredVersion *stored,
+							  const QdbRowVersion *version, bool row_locked);
+extern int64 qdb_purged_clock(const QdbSharedTable *table);
+extern void qdb_too_many_regions(const QdbSharedTable *table);
+
+/* capture.c */
+extern bool qdb_applying_change;
+
+/* merge.c */
+extern void qdb_merge_change(QdbSharedTable *table, const char *origin, Datum version, Jsonb *data);
+
+#endif							/* QDB_MULTIREGION_ENGINE_H */

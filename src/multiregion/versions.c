@@ -1,0 +1,192 @@
+/*-------------------------------------------------------------------------
+ *
+ * versions.c
+ *		Read and write the table quantadb_mm.versions.
+ *
+ * The version of an existing row is protected by the lock on that row.  A key
+ * without a row has nothing to lock, so its version is replaced only if it is
+ * still the one that was read, and the caller starts over otherwise.  Locking the
+ * version first would deadlock with a concurrent INSERT, which creates its row
+ * before the trigger runs.
+ *
+ * A row that has not been written since its table was shared has no stored
+ * version; see qdb_initial_version().
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/genam.h"
+#include "access/stratnum.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "catalog/pg_type.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/snapmgr.h"
+
+#include "multiregion/engine.h"
+
+/* The columns of quantadb_mm.versions. */
+enum
+{
+	VERSION_TABLE, VERSION_KEY, VERSION_LIVE, VERSION_CLOCK, VERSION_ENCODED, NVERSION_COLUMNS
+};
+
+static QdbStatement insert_version = {
+	"INSERT INTO quantadb_mm.versions VALUES ($1, $2, $3, $4, $5) ON CONFLICT DO NOTHING",
+	NVERSION_COLUMNS, (const Oid[]) {INT4OID, TEXTOID, BOOLOID, INT8OID, BYTEAOID}
+};
+static QdbStatement replace_version = {
+	"UPDATE quantadb_mm.versions SET live = $3, clock = $4, version = $5 "
+	"WHERE table_id OPERATOR(pg_catalog.=) $1 AND key OPERATOR(pg_catalog.=) $2 AND version OPERATOR(pg_catalog.=) $6",
+	NVERSION_COLUMNS + 1, (const Oid[]) {INT4OID, TEXTOID, BOOLOID, INT8OID, BYTEAOID, BYTEAOID}
+};
+
+/* Does the row of an owned table belong to the local region? */
+bool
+qdb_is_own_row(QdbSharedTable *table, const QdbRow *row)
+{
+	int			i = table->region_column;
+
+	return strcmp(OutputFunctionCall(&table->columns[i].output, row->values[i]), table->region) == 0;
+}
+
+void
+qdb_row_counters(const QdbSharedTable *table, const QdbRow *row, int64_t *counters)
+{
+	for (int i = 0; i < table->ncounters; i++)
+		counters[i] = DatumGetInt64(row->values[table->counters[i]]);
+}
+
+/*
+ * The version of a row that existed when the table was shared.  Table IDs only
+ * grow, so sharing a table again gives new versions.  If several regions had a
+ * row of an owned table, its owner's copy wins.
+ */
+void
+qdb_initial_version(QdbSharedTable *table, const QdbRow *row, QdbRowVersion *version)
+{
+	int64_t		counters[QDB_MAX_COUNTERS];
+	bool		own = table->region_column >= 0 && qdb_is_own_row(table, row);
+
+	qdb_row_counters(table, row, counters);
+	qdb_version_initial(version, table->region, table->id + (own ? QDB_FIRST_WRITE_CLOCK / 2 : 0), table->ncounters, counters);
+}
+
+bytea *
+qdb_version_to_bytea(const QdbRowVersion *version)
+{
+	uint8_t		bytes[QDB_ROW_VERSION_MAX_BYTES];
+	uint32_t	length = sizeof(bytes);
+
+	if (!qdb_version_encode(version, bytes, &length))
+		elog(ERROR, "could not encode a row version");
+	return (bytea *) cstring_to_text_with_len((const char *) bytes, length);
+}
+
+void
+qdb_version_from_datum(const QdbSharedTable *table, Datum encoded, QdbRowVersion *version)
+{
+	bytea	   *bytes = DatumGetByteaPP(encoded);
+
+	if (!qdb_version_decode((const uint8_t *) VARDATA_ANY(bytes), VARSIZE_ANY_EXHDR(bytes), version) ||
+		version->ncounters != table->ncounters)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("invalid row version for shared table \"%s\"", table->name)));
+}
+
+void
+qdb_too_many_regions(const QdbSharedTable *table)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+			 errmsg("a row of shared table \"%s\" has been written by too many regions", table->name),
+			 errhint("Stop sharing the table in all regions, and share it again.")));
+}
+
+/* Return a copy of the latest tuple with this key, and its values; NULL if there is none. */
+static HeapTuple
+fetch_tuple(const QdbSharedTable *table, text *key, Datum *values)
+{
+	Relation	rel = table_open(table->versions_table, RowExclusiveLock);
+	bool		nulls[NVERSION_COLUMNS];
+	ScanKeyData keys[2];
+	Snapshot	snapshot;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	if (RelationGetDescr(rel)->natts != NVERSION_COLUMNS)
+		elog(ERROR, "table quantadb_mm.versions has unexpected columns");
+	CommandCounterIncrement();
+	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	ScanKeyInit(&keys[0], VERSION_TABLE + 1, BTEqualStrategyNumber, F_INT4EQ, Int32GetDatum(table->id));
+	ScanKeyInit(&keys[1], VERSION_KEY + 1, BTEqualStrategyNumber, F_TEXTEQ, PointerGetDatum(key));
+	scan = systable_beginscan(rel, table->versions_index, true, snapshot, lengthof(keys), keys);
+	tuple = heap_copytuple(systable_getnext(scan));
+	if (tuple != NULL)
+		heap_deform_tuple(tuple, RelationGetDescr(rel), values, nulls);
+	systable_endscan(scan);
+	UnregisterSnapshot(snapshot);
+	table_close(rel, NoLock);
+	return tuple;
+}
+
+/* If the key has no stored version, the result is the empty version. */
+void
+qdb_load_version(const QdbSharedTable *table, text *key, QdbStoredVersion *stored, QdbRowVersion *version)
+{
+	Datum		values[NVERSION_COLUMNS];
+
+	*stored = (QdbStoredVersion) {.key = key,.tuple = fetch_tuple(table, key, values)};
+	if (stored->tuple == NULL)
+	{
+		qdb_version_empty(version, table->ncounters);
+		return;
+	}
+	stored->encoded = values[VERSION_ENCODED];
+	qdb_version_from_datum(table, stored->encoded, version);
+	stored->live = version->live;
+}
+
+/* The greatest clock that quantadb_purge_deleted() has removed is kept under the empty key. */
+int64
+qdb_purged_clock(const QdbSharedTable *table)
+{
+	Datum		values[NVERSION_COLUMNS];
+
+	return fetch_tuple(table, cstring_to_text(""), values) != NULL ? DatumGetInt64(values[VERSION_CLOCK]) : 0;
+}
+
+/*
+ * Replace a loaded version.  Returns false if another transaction has changed
+ * it since.  row_locked says that the row was locked before the version was
+ * loaded.
+ */
+bool
+qdb_store_version(const QdbSharedTable *table, const QdbStoredVersion *stored, const QdbRowVersion *version, bool row_locked)
+{
+	Datum		values[NVERSION_COLUMNS + 1] = {
+		[VERSION_TABLE] = Int32GetDatum(table->id),
+		[VERSION_KEY] = PointerGetDatum(stored->key),
+		[VERSION_LIVE] = BoolGetDatum(version->live),
+		[VERSION_CLOCK] = Int64GetDatum(qdb_version_winner(version).clock),
+		[VERSION_ENCODED] = PointerGetDatum(qdb_version_to_bytea(version)),
+		[NVERSION_COLUMNS] = stored->encoded
+	};
+	bool		nulls[NVERSION_COLUMNS] = {0};
+	Relation	rel;
+
+	if (stored->tuple == NULL)
+		return qdb_run_internal(&insert_version, values, NULL) == 1;
+	if (!row_locked || !stored->live)
+		return qdb_run_internal(&replace_version, values, NULL) == 1;
+
+	/* The common case has no competitor, and can do without the executor. */
+	rel = table_open(table->versions_table, RowExclusiveLock);
+	CatalogTupleUpdate(rel, &stored->tuple->t_self, heap_form_tuple(RelationGetDescr(rel), values, nulls));
+	table_close(rel, NoLock);
+	return true;
+}
