@@ -1,5 +1,5 @@
-# Counts the instructions and system calls of a transaction block, in a backend behind the router or
-# PgBouncer, with callgrind.  Unlike times, the counts do not depend on the machine's load.  They omit the
+# Counts the instructions and system calls of a transaction block, in the router or PgBouncer and in the
+# backend, with callgrind.  Unlike times, the counts depend little on the machine's load.  They omit the
 # kernel.  valgrind hides the SHA instructions, and turns each reading of the clock into a system call.
 #
 # QUANTADB_BENCH_PROFILES  directory in which to keep the profiles, for callgrind_annotate
@@ -32,8 +32,8 @@ $c->wait_for(sub { (QuantaCluster::psql($c->conninfo_routed(1), 'SELECT 1'))[0] 
 
 my ($port) = QuantaCluster::free_ports(1);
 QuantaCluster::append_file("$dir/bouncer.ini", "[databases]\npostgres = host=127.0.0.1 user=postgres port=" . $c->node(1)->{sql}
-	  . "\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = $port\nunix_socket_dir =\nauth_type = any\n");
-my $bouncer = IPC::Run::start([ qw(setpriv --pdeathsig KILL /usr/sbin/pgbouncer -q), "$dir/bouncer.ini" ]);
+	  . "\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = $port\nunix_socket_dir =\nauth_type = any\npidfile = $dir/bouncer.pid\n");
+my $bouncer = IPC::Run::start([ qw(setpriv --pdeathsig KILL), @callgrind, qw(/usr/sbin/pgbouncer -q), "$dir/bouncer.ini" ]);
 $c->wait_for(sub { (QuantaCluster::psql("host=127.0.0.1 port=$port user=postgres", 'SELECT'))[0] == 0 }, 120, 'PgBouncer');
 
 # The block of test/bench/router.pl.
@@ -64,22 +64,24 @@ sub collect
 
 sub measure
 {
-	my ($name, $session) = @_;
+	my ($name, $proxy, $session) = @_;
 	my $backend = $session->sql('SELECT pg_backend_pid()');
 	$c->sql(1, 'VACUUM FULL accounts');
-	control($backend, qw(instrumentation on));
+	control($_, qw(instrumentation on)) for $backend, $proxy;
 	run_block($session) for 1 .. 20;
-	control($backend, 'zero');
+	control($_, 'zero') for $backend, $proxy;
 	$id = 0;
 	run_block($session) for 1 .. $TRANSACTIONS;
-	printf "a block through %s: %s in the backend\n", $name =~ tr/_/ /r, collect($backend, $name);
+	printf "a block through %s: %s in the proxy, %s in the backend\n",
+	  $name =~ tr/_/ /r, collect($proxy, "$name.proxy"), collect($backend, "$name.backend");
 	return pass("the blocks ran through $name");
 }
 
-measure("router_with_replay_$_", QuantaSession->new($c, 1, 'quantadb.router_replay' => $_)) for qw(on off);
+my $router = $c->sql(1, 'SELECT pid FROM quantadb_router');
+measure("router_with_replay_$_", $router, QuantaSession->new($c, 1, 'quantadb.router_replay' => $_)) for qw(on off);
 {
 	local $c->node(1)->{router} = $port;
-	measure('PgBouncer', QuantaSession->new($c, 1));
+	measure('PgBouncer', QuantaCluster::slurp("$dir/bouncer.pid") + 0, QuantaSession->new($c, 1));
 }
 $bouncer->kill_kill;
 done_testing();
