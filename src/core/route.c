@@ -163,7 +163,7 @@ walk_note(QdbWalker *w, void *fields)
 			walk_commit(w, &note->seen);
 			break;
 		case QDB_NOTE_TRANSCRIPT:
-			qdb_walk_bytes(w, note->transcript.digest, sizeof(note->transcript.digest));
+			walk_sized(w, &note->transcript.summary);
 			qdb_walk_u64(w, &note->transcript.start);
 			walk_sized(w, &note->transcript.values);
 			break;

@@ -86,19 +86,22 @@ qdb_is_behind_session(void)
 void
 qdb_report_seen(void)
 {
-	QdbNote		note = {.kind = QDB_NOTE_SEEN};
+	QdbCommitEnd seen;
 
 	if (qdb_route_hello->epoch != 0 || !qdb_route_hello->version2 || !qdb_is_serving())
 		return;
 	if (RecoveryInProgress())
-		note.seen.lsn = GetCurrentReplayRecPtr(&note.seen.timeline);
+		seen.lsn = GetCurrentReplayRecPtr(&seen.timeline);
 	else
 	{
-		note.seen.timeline = GetWALInsertionTimeLine();
-		note.seen.lsn = qdb_insert_end();
+		seen.timeline = GetWALInsertionTimeLine();
+		seen.lsn = qdb_insert_end();
 	}
-	if (note.seen.lsn == sent_seen.lsn && note.seen.timeline == sent_seen.timeline)
-		return;
-	sent_seen = note.seen;
-	qdb_put_note(NULL, &note);
+	if (seen.lsn != sent_seen.lsn || seen.timeline != sent_seen.timeline)
+	{
+		QdbNote		note = {.kind = QDB_NOTE_SEEN,.seen = seen};
+
+		sent_seen = seen;
+		qdb_put_note(NULL, &note);
+	}
 }

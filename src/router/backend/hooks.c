@@ -51,18 +51,6 @@ static bool starting = false;
 static struct sigaction next_quit;
 
 static void
-expect_tag(CommandTag tag, uint64 rows)
-{
-	char		text[COMPLETION_TAG_BUFSIZE];
-
-	if (command_tag_display_rowcount(tag))
-		snprintf(text, sizeof(text), "%s %s" UINT64_FORMAT, GetCommandTagName(tag), tag == CMDTAG_INSERT ? "0 " : "", rows);
-	else
-		strlcpy(text, GetCommandTagName(tag), sizeof(text));
-	qdb_expect_tag(text);
-}
-
-static void
 executor_start(QueryDesc *query, int eflags)
 {
 	qdb_check_lost_transaction();
@@ -96,9 +84,9 @@ executor_run(QDB_EXECUTOR_RUN_PARAMS)
 		list_member_ptr(ActivePortal->stmts, query->plannedstmt))
 	{
 		if (query->plannedstmt->canSetTag)
-			expect_tag(ActivePortal->commandTag, query->estate->es_processed);
+			qdb_expect_tag(ActivePortal->commandTag, query->estate->es_processed);
 		else if (PortalGetPrimaryStmt(ActivePortal) == NULL)
-			expect_tag(ActivePortal->commandTag, 0);
+			qdb_expect_tag(ActivePortal->commandTag, 0);
 	}
 }
 
@@ -121,7 +109,7 @@ write_receipt_for_prepared(const TransactionStmt *command)
 	bool		null;
 
 	check_may_write();
-	expect_tag(commits ? CMDTAG_COMMIT_PREPARED : CMDTAG_ROLLBACK_PREPARED, 0);
+	qdb_expect_tag(commits ? CMDTAG_COMMIT_PREPARED : CMDTAG_ROLLBACK_PREPARED, 0);
 	PushActiveSnapshot(GetTransactionSnapshot());
 	SPI_connect();
 	if (SPI_execute_with_args("SELECT transaction FROM pg_catalog.pg_prepared_xact() WHERE gid OPERATOR(pg_catalog.=) $1",
@@ -205,9 +193,9 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 		return;
 	continues = early && !IsAbortedTransactionBlockState();
 	if (completion != NULL && completion->commandTag != CMDTAG_UNKNOWN)
-		expect_tag(completion->commandTag, completion->nprocessed);
+		qdb_expect_tag(completion->commandTag, completion->nprocessed);
 	else
-		expect_tag(tag, 0);
+		qdb_expect_tag(tag, 0);
 }
 
 static void

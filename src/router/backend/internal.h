@@ -16,6 +16,7 @@
 #include "libpq/libpq-be.h"
 #include "nodes/parsenodes.h"
 #include "nodes/plannodes.h"
+#include "tcop/cmdtag.h"
 
 #include "core/request.h"
 #include "router/backend/routed.h"
@@ -139,7 +140,8 @@ extern void qdb_next_receipts(void);
 extern bool qdb_request_has_receipt(void);
 
 /* Records the tag of a completed statement, which PostgreSQL sends only after the commit. */
-extern void qdb_expect_tag(const char *tag);
+extern void qdb_expect_tag(CommandTag tag, uint64 rows);
+extern void qdb_forget_tag(void);
 
 /* The state that the transaction must reach for the statement to have taken effect. */
 typedef enum QdbIntent

@@ -117,10 +117,14 @@ qdb_append_message(StringInfo into, char type, const char *body, size_t length)
 {
 	uint32		counted = pg_hton32(length + 4);
 
-	appendStringInfoChar(into, type);
-	appendBinaryStringInfo(into, (char *) &counted, 4);
+	if (into->len + 5 + length >= into->maxlen)
+		enlargeStringInfo(into, 5 + length);
+	into->data[into->len] = type;
+	memcpy(into->data + into->len + 1, &counted, 4);
 	if (length > 0)
-		appendBinaryStringInfo(into, body, length);
+		memcpy(into->data + into->len + 5, body, length);
+	into->len += 5 + length;
+	into->data[into->len] = '\0';
 }
 
 void
@@ -232,7 +236,7 @@ static void
 finish_move(void)
 {
 	phase = PHASE_SERVING;
-	qdb_expect_tag("");
+	qdb_forget_tag();
 	if (restore_note.restore.report)
 		qdb_report_parameters();
 	if (restore_note.restore.nreplayed == 0)

@@ -436,12 +436,13 @@ qdb_restore_pins(uint16 carried)
 static bool
 send_pins(StringInfo into, uint16 held)
 {
-	QdbNote		note = {.kind = QDB_NOTE_HOLDS,.holds = {held, qdb_router_resend}};
+	QdbNote		note;
 
 	if (sent && sent_pins == held && sent_resend == qdb_router_resend)
 		return false;
-	if (!qdb_route_hello->version2)
-		note.holds.pins = qdb_pins_for_version1(held);
+	note.kind = QDB_NOTE_HOLDS;
+	note.holds.pins = qdb_route_hello->version2 ? held : qdb_pins_for_version1(held);
+	note.holds.resend = qdb_router_resend;
 	qdb_put_note(into, &note);
 	if (into == NULL)
 	{

@@ -61,13 +61,14 @@ static bool written = false;	/* in the current request */
 static StringInfoData kept;
 static size_t kept_notes = 0;	/* bytes of notes in kept */
 static bool overflowed = false;
-static char expected_tag[COMPLETION_TAG_BUFSIZE];
+static bool expects_tag = false;
+static QueryCompletion expected;
 
 void
 qdb_keep_answer(char type, const char *body, size_t length)
 {
 	if (type == QDB_MSG_COMMAND_COMPLETE)
-		expected_tag[0] = '\0';
+		qdb_forget_tag();
 	if (overflowed || type == QDB_MSG_NOTICE || type == QDB_MSG_NOTIFICATION || type == QDB_MSG_PARAMETER_STATUS)
 		return;
 	if (kept.data == NULL)
@@ -95,9 +96,29 @@ qdb_kept_answer(QdbBytes *answer)
 }
 
 void
-qdb_expect_tag(const char *tag)
+qdb_expect_tag(CommandTag tag, uint64 rows)
 {
-	strlcpy(expected_tag, tag, sizeof(expected_tag));
+	SetQueryCompletion(&expected, tag, rows);
+	expects_tag = true;
+}
+
+void
+qdb_forget_tag(void)
+{
+	expects_tag = false;
+}
+
+static void
+append_expected_tag(StringInfo answer)
+{
+	CommandTag	tag = expected.commandTag;
+	char		text[COMPLETION_TAG_BUFSIZE];
+
+	if (command_tag_display_rowcount(tag))
+		snprintf(text, sizeof(text), "%s %s" UINT64_FORMAT, GetCommandTagName(tag), tag == CMDTAG_INSERT ? "0 " : "", expected.nprocessed);
+	else
+		strlcpy(text, GetCommandTagName(tag), sizeof(text));
+	qdb_append_message(answer, QDB_MSG_COMMAND_COMPLETE, text, strlen(text) + 1);
 }
 
 void
@@ -105,8 +126,7 @@ qdb_next_receipts(void)
 {
 	request_number++;
 	kept.len = kept_notes = 0;
-	written = overflowed = false;
-	expected_tag[0] = '\0';
+	written = overflowed = expects_tag = false;
 }
 
 bool
@@ -145,8 +165,8 @@ insert_receipt(TransactionId xid, QdbIntent intent, QdbOutcome outcome)
 	{
 		if (kept.len > 0)
 			appendBinaryStringInfo(&answer, kept.data, kept.len);
-		if (expected_tag[0] != '\0')
-			qdb_append_message(&answer, QDB_MSG_COMMAND_COMPLETE, expected_tag, strlen(expected_tag) + 1);
+		if (expects_tag)
+			append_expected_tag(&answer);
 		qdb_put_state_in_receipt(&answer);
 		apply_cipher(&qdb_route_hello->link, receipt.serial, answer.data, answer.len);
 	}

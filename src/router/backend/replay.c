@@ -8,10 +8,11 @@
  * the new server gives the same responses, the client could have had this dialogue with the new server,
  * and the transaction may continue.
  *
- * Responses are not stored.  At the end of each request the backend sends the router a TRANSCRIPT note,
- * with a digest of the response and the generated values (values.c).  In a replay, each request is
- * preceded by its note.  At the first difference the backend exits, and the router moves the session
- * again without the transaction.
+ * At the end of each request the backend sends the router a TRANSCRIPT note, with a summary of the
+ * response and the generated values (values.c).  The summary of a short response is the response itself,
+ * because entering OpenSSL costs more than sending it.  That of a longer one is its SHA-256 digest.  In a
+ * replay, each request is preceded by its note.  At the first difference the backend exits, and the router
+ * moves the session again without the transaction.
  *
  * A replay can take another path than the original did, and reach a COMMIT or an external effect that
  * the original never reached.  So whatever makes a transaction unfit for replay also abandons a replay,
@@ -24,6 +25,7 @@
 #include <openssl/evp.h>
 
 #include "access/parallel.h"
+#include "access/transam.h"
 #include "access/xact.h"
 #include "catalog/pg_proc.h"
 #include "libpq/libpq.h"
@@ -42,12 +44,21 @@
 /* A replay can take longer than the original, because of cold caches or locks. */
 #define MAX_REPLAY_US		(2 * MAX_WORK_US)
 
+#define HEADER_BYTES		5	/* type and length of a message */
+#define SHORT_BYTES			128
+#define DIGEST_BYTES		16
+
 /* The current transaction block. */
 static bool in_block = false;
 static bool forbidden = false;
 static uint64 answer_bytes = 0;
 static int64 work_us = 0;
-static EVP_MD_CTX * digest = NULL;	/* of the current response */
+
+/* The current response. */
+static uint8 buffer[1024];		/* the part that has not been hashed */
+static uint32 nbuffered = 0;
+static bool hashing = false;	/* digest has the part before it */
+static EVP_MD_CTX * digest = NULL;
 
 /* The replay in progress. */
 static uint32 total = 0;
@@ -103,27 +114,52 @@ qdb_replay_after_transaction(void)
 	qdb_forget_reused_values();
 }
 
-/* ---- the digest of a response ---- */
+/* ---- the summary of a response ---- */
 
 static void
-start_digest(void)
+start_summary(void)
 {
-	static EVP_MD * sha256 = NULL;
-
-	if ((sha256 == NULL && (sha256 = EVP_MD_fetch(NULL, "SHA256", NULL)) == NULL) ||
-		(digest == NULL && (digest = EVP_MD_CTX_new()) == NULL) || !EVP_DigestInit_ex(digest, sha256, NULL))
-		elog(ERROR, "could not compute the digest of a response");
+	nbuffered = 0;
+	hashing = false;
 }
 
-/* Runs within error reporting too, so a failure only makes the transaction unfit for replay. */
-static void
-add_to_digest(char type, const void *bytes, uint32 length)
+/* Hashes the buffer, and then the given bytes. */
+static bool
+hash_buffer(const void *bytes, uint32 length)
 {
-	const uint32 header[] = {(uint8) type, length};
+	static EVP_MD * sha256 = NULL;
+	uint32		count = nbuffered;
 
+	if (!hashing &&
+		((sha256 == NULL && (sha256 = EVP_MD_fetch(NULL, "SHA256", NULL)) == NULL) ||
+		 (digest == NULL && (digest = EVP_MD_CTX_new()) == NULL) || !EVP_DigestInit_ex(digest, sha256, NULL)))
+		return false;
+	hashing = true;
+	nbuffered = 0;
+	return EVP_DigestUpdate(digest, buffer, count) && EVP_DigestUpdate(digest, bytes, length);
+}
+
+/*
+ * Runs within error reporting too, so a failure only makes the transaction unfit for replay.  The buffer
+ * always has room for one more header.
+ */
+static void
+add_to_summary(char type, const void *bytes, uint32 length)
+{
 	answer_bytes += length;
-	if (answer_bytes > MAX_ANSWER_BYTES || !EVP_DigestUpdate(digest, header, sizeof(header)) || !EVP_DigestUpdate(digest, bytes, length))
-		forbidden = true;
+	forbidden |= answer_bytes > MAX_ANSWER_BYTES;
+	if (forbidden)
+		return;
+	buffer[nbuffered] = type;
+	memcpy(buffer + nbuffered + 1, &length, sizeof(length));
+	nbuffered += HEADER_BYTES;
+	if (nbuffered + length + HEADER_BYTES > sizeof(buffer))
+		forbidden = !hash_buffer(bytes, length);
+	else if (length > 0)
+	{
+		memcpy(buffer + nbuffered, bytes, length);
+		nbuffered += length;
+	}
 }
 
 /* Called for each message that the backend sends, except ReadyForQuery. */
@@ -137,35 +173,43 @@ qdb_digest_answer(char type, const char *body, size_t length)
 	if (forbidden || (!in_block && remaining == 0) || !qdb_is_compared_in_replay(type, fields))
 		return;
 	if (!has_fields)
-		add_to_digest(type, body, length);
+		add_to_summary(type, body, length);
 	while (has_fields && (field = qdb_take_string(&fields)) != NULL)
 	{
 		if (qdb_is_compared_error_field(field[0]))
-			add_to_digest(type, field, strlen(field));
+			add_to_summary(type, field, strlen(field));
 	}
 }
 
-/* Returns false if the transaction cannot be replayed. */
+/*
+ * Returns false if the transaction cannot be replayed.  The summary is valid until the next message.  A
+ * digest starts with a zero byte, which is not a message type, so it never equals a short response.
+ */
 static bool
-finish_digest(char status, uint8 *result)
+finish_summary(char status, QdbBytes *summary)
 {
-	uint8		full[EVP_MAX_MD_SIZE];
-
 	if (!qdb_transaction_is_replayable())
 		return false;
-	add_to_digest(QDB_MSG_READY_FOR_QUERY, &status, 1);
-	if (forbidden || !EVP_DigestFinal_ex(digest, full, NULL))
+	add_to_summary(QDB_MSG_READY_FOR_QUERY, &status, 1);
+	if (forbidden)
 		return false;
-	memcpy(result, full, QDB_DIGEST_SIZE);
+	summary->data = buffer;
+	summary->length = nbuffered;
+	if (!hashing && nbuffered <= SHORT_BYTES)
+		return true;
+	if (!hash_buffer("", 0) || !EVP_DigestFinal_ex(digest, buffer + 1, NULL))
+		return false;
+	buffer[0] = '\0';
+	summary->length = 1 + DIGEST_BYTES;
 	return true;
 }
 
 /*
- * Hashes the part of the response that precedes BEGIN.  If the request has executed other statements
+ * Adds the part of the response that precedes BEGIN.  If the request has executed other statements
  * first, it may have committed them.
  */
 static void
-digest_start_of_request(void)
+summarize_start_of_request(void)
 {
 	StringInfoData answer = {0};
 	QdbBytes	kept;
@@ -206,9 +250,9 @@ begin_block(void)
 	}
 	else if (qdb_router_replay && qdb_router_resend)
 	{
-		start_digest();
+		start_summary();
 		in_block = true;
-		digest_start_of_request();
+		summarize_start_of_request();
 	}
 }
 
@@ -231,18 +275,26 @@ qdb_check_utility_replay(const Node *node)
  * An advisory lock protects something outside the database, and another session may have held it in the
  * meantime without leaving a trace.  A second setval() would move a sequence back that others have used
  * since.  Functions of this extension act on the cluster.
+ *
+ * Every operator of a query is checked, so built-in functions that have passed are remembered.
  */
 static bool
 is_unrepeatable(Oid function)
 {
 	static const char *const prefixes[] = {"pg_advisory_", "pg_try_advisory_", "setval", "quantadb_"};
-	const char *name = func_volatile(function) == PROVOLATILE_VOLATILE ? get_func_name(function) : NULL;
+	static Oid	repeatable[61];
+	const char *name;
 
+	if (repeatable[function % lengthof(repeatable)] == function)
+		return false;
+	name = func_volatile(function) == PROVOLATILE_VOLATILE ? get_func_name(function) : NULL;
 	for (int i = 0; name != NULL && i < lengthof(prefixes); i++)
 	{
 		if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
 			return true;
 	}
+	if (function < FirstGenbkiObjectId)
+		repeatable[function % lengthof(repeatable)] = function;
 	return false;
 }
 
@@ -257,11 +309,11 @@ qdb_check_function_replay(Oid function, bool in_plan)
 		qdb_forbid_replay();
 }
 
-/* Called at the end of each request of the client. */
+/* Called at the end of each request of the client.  Only the fields that the note uses are set. */
 void
 qdb_report_transcript(char status)
 {
-	QdbNote		note = {.kind = QDB_NOTE_TRANSCRIPT};
+	QdbNote		note;
 
 	if (status == 'I')
 	{
@@ -271,16 +323,17 @@ qdb_report_transcript(char status)
 	if (qdb_transaction_is_replayable())
 	{
 		work_us += GetCurrentTimestamp() - GetCurrentStatementStartTimestamp();
-		if (work_us > MAX_WORK_US || !qdb_router_replay || !qdb_router_resend || !finish_digest(status, note.transcript.digest))
+		if (work_us > MAX_WORK_US || !qdb_router_replay || !qdb_router_resend || !finish_summary(status, &note.transcript.summary))
 			forbidden = true;
 	}
 	if (qdb_transaction_is_replayable())
 	{
 		qdb_secure_sequence_values();
+		note.kind = QDB_NOTE_TRANSCRIPT;
 		note.transcript.start = GetCurrentTransactionStartTimestamp();
 		note.transcript.values = qdb_recorded_values();
 		qdb_put_note(NULL, &note);
-		start_digest();
+		start_summary();
 	}
 	qdb_reset_values();
 }
@@ -313,7 +366,7 @@ qdb_start_replay(uint32 nrequests)
 	original_context = AllocSetContextCreate(TopMemoryContext, "quantadb replay", ALLOCSET_SMALL_SIZES);
 	timeout = RegisterTimeout(USER_TIMEOUT, cancel_replay);
 	deadline = GetCurrentTimestamp() + MAX_REPLAY_US;
-	start_digest();
+	start_summary();
 	expect_request();
 }
 
@@ -321,15 +374,16 @@ qdb_start_replay(uint32 nrequests)
 bool
 qdb_continue_replay(char status)
 {
-	uint8		result[QDB_DIGEST_SIZE];
+	QdbBytes	summary;
 
 	disable_timeout(timeout, false);
 	if (GetCurrentTimestamp() >= deadline)
 		abandon_replay("The replay took too long.");
-	if (!finish_digest(status, result) || memcmp(result, original.transcript.digest, sizeof(result)) != 0)
+	if (!finish_summary(status, &summary) || summary.length != original.transcript.summary.length ||
+		memcmp(summary.data, original.transcript.summary.data, summary.length) != 0)
 		abandon_replay("A response differed from the one that the client had received.");
 	qdb_reset_values();
-	start_digest();
+	start_summary();
 	if (--remaining > 0)
 	{
 		expect_request();

@@ -185,10 +185,13 @@ static void
 send_settings(StringInfo into)
 {
 	const StringInfoData *packed = differs ? &pending : &settings;
-	QdbNote		note = {.kind = QDB_NOTE_SETTINGS,.settings = {(uint8 *) packed->data, packed->len}};
 
 	if (differs || unsent)
+	{
+		QdbNote		note = {.kind = QDB_NOTE_SETTINGS,.settings = {(uint8 *) packed->data, packed->len}};
+
 		qdb_put_note(into, &note);
+	}
 }
 
 void

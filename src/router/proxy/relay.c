@@ -224,7 +224,7 @@ handle_note(QdbSession *session, QdbBytes body)
 static void
 follow_tag(QdbSession *session, QdbBytes body)
 {
-	const char *tag = qdb_take_string(&body);
+	const char *tag = session->in_block ? NULL : qdb_take_string(&body);
 
 	session->in_block |= tag != NULL && (strcmp(tag, "BEGIN") == 0 || strcmp(tag, "START TRANSACTION") == 0);
 }

@@ -260,11 +260,14 @@ qdb_settle_statements(QdbStatements *all, bool drop_unnamed)
 		else
 			forget(all, change);
 	}
-	list_free(all->changes);
-	all->changes = NIL;
-	all->asked = list_delete_first_n(all->asked, all->nconfirmed);
+	if (all->changes != NIL || all->asked != NIL)
+	{
+		list_free(all->changes);
+		all->changes = NIL;
+		all->asked = list_delete_first_n(all->asked, all->nconfirmed);
+		forget_list(all, &all->asked);
+	}
 	all->nconfirmed = 0;
-	forget_list(all, &all->asked);
 	if (drop_unnamed)
 		close_known(all, "");
 }

@@ -39,6 +39,10 @@ my @cases = (
 	[ 'a value drawn under a row lock', [ 'SELECT FROM rival WHERE x = 1 FOR KEY SHARE', q{SELECT nextval('s5')} ], $replayed ],
 	[ 'currval in PL/pgSQL', [q{DO $$ DECLARE n int; BEGIN PERFORM FROM (VALUES (1)) v (x) WHERE nextval('s1') > x; n := lastval(); END $$}], $lost ],
 	[ 'a random value that is seen', ['SELECT random()'], $lost ],
+	[ 'responses of many lengths', [ (map { "SELECT repeat('x', $_)" } 50 .. 80, 950 .. 990, 5000), 'SELECT generate_series(1, 999)' ], $replayed ],
+	[ 'a difference in a digest', [q{SELECT repeat('x', 200), on_n1()}], $lost ],
+	[ 'a difference in a long row', [q{SELECT repeat('x', 5000), on_n1()}], $lost ],
+	[ 'a difference in the first of many rows', ['SELECT x = 1 AND on_n1() FROM generate_series(1, 999) x'], $lost ],
 	[ 'a row that a rival has added since', ['SELECT count(*) FROM rival'], $lost ],
 	[ 'an error that does not recur', [ 'SAVEPOINT a', 'SELECT 1 / (NOT on_n1())::int', 'ROLLBACK TO a' ], $lost ],
 	[ 'a COMMIT that only the replay reaches',
@@ -127,7 +131,7 @@ $seen{twice} = $twice->ask("$insert ('one') RETURNING generated");
 is($session{ $_->[0] }->ask('COMMIT'), $_->[2], $_->[0]) for grep { $session{ $_->[0] } } @cases;
 ok(!-e $runs, 'the replay stopped before the effect');
 is($c->sql($primary, q{SELECT nextval('restarted_id_seq')}), 2, 'the restarted sequence has advanced');
-is($c->sql(3, 'SELECT replay_failed FROM quantadb_router') - ($hasty_end eq $lost), 6, 'failed replays are counted');
+is($c->sql(3, 'SELECT replay_failed FROM quantadb_router') - ($hasty_end eq $lost), 9, 'failed replays are counted');
 $_->sql('ROLLBACK') for $prepared, $two, $cursor;
 
 # The same transactions lose a second backend.
