@@ -64,7 +64,7 @@ typedef enum QdbRule
 	QDB_NCORE_RULES
 } QdbRule;
 
-/* The rules of core/row_version.c, which its unit test removes. */
+/* The rules of core/row_version.c, which test/unit/test_row_version.c removes. */
 typedef enum QdbMergeRule
 {
 	QDB_MERGE_CLOCK_ABOVE,		/* a write's clock exceeds all that it has

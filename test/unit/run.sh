@@ -43,6 +43,7 @@ build_test() {
 		build body "$out/body.o" -- -L"$("$pg_config" --pkglibdir)" -lpgcommon -lpgport
 		;;
 	founding) build founding -DQDB_RULE_SWITCHES src/core/founding.c ;;
+	row_version) build row_version -DQDB_RULE_SWITCHES src/core/row_version.c ;;
 	raft)
 		# shellcheck disable=SC2086
 		build raft ${RAFT_CFLAGS:-} src/raft/*.c -- ${RAFT_LIBS:--lraft}

@@ -1,0 +1,240 @@
+/*-------------------------------------------------------------------------
+ *
+ * test_row_version.c
+ *		Simulate regions that write one row with the rules of core/row_version.c.
+ *
+ * Each seed gives one schedule of writes, deletes, increments and copies, with
+ * skewed clocks, and with messages delivered in any order and repeatedly.  The
+ * test keeps its own record of which write has seen which.  It also removes
+ * each rule in turn, and then expects a violation.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "core/row_version.h"
+#include "core/rules.h"
+#include "fixture.h"
+
+#define REGIONS		3
+#define STEPS		40
+#define SEEDS		2000
+#define BIT(n)		(UINT64_C(1) << (n))
+
+bool		qdb_rule_off[QDB_NMERGE_RULES];
+
+/* A region's copy of the row.  A message is a snapshot of one. */
+typedef struct Copy
+{
+	QdbRowVersion version;
+	int			write;			/* whose values the row has; 0: none */
+	uint64_t	seen;			/* a bit for each write that has reached it */
+} Copy;
+
+static const char *const names[REGIONS] = {"ap", "eu", "us"};
+static uint64_t random_state;
+static struct
+{
+	Copy		regions[REGIONS];
+	Copy		messages[STEPS];
+	int			nmessages;
+	int			nwrites;
+	uint64_t	seen_by[STEPS + 1]; /* what each write had seen */
+	uint64_t	replaced;		/* writes that a client has overwritten */
+	uint64_t	reported;		/* writes that were reported as lost */
+	int64_t		increments;
+	const char *violation;
+}			world;
+
+static uint32_t
+draw(uint32_t n)
+{
+	random_state = random_state * 6364136223846793005u + 1442695040888963407u;
+	return (uint32_t) (random_state >> 33) % n;
+}
+
+static void
+require(bool condition, const char *violation)
+{
+	if (!condition && world.violation == NULL)
+		world.violation = violation;
+}
+
+static void
+deliver(const Copy *message, Copy *copy)
+{
+	uint8_t		bytes[QDB_ROW_VERSION_MAX_BYTES];
+	uint32_t	length = sizeof(bytes);
+	QdbRowVersion incoming;
+	QdbMergeResult result;
+
+	CHECK(qdb_version_encode(&message->version, bytes, &length) && qdb_version_decode(bytes, length, &incoming));
+	CHECK(qdb_version_merge(&copy->version, &incoming, &result));
+	if (result.concurrent)
+	{
+		require(!(world.seen_by[message->write] & BIT(copy->write)) && !(world.seen_by[copy->write] & BIT(message->write)),
+				"a later write was reported as a conflict");
+		world.reported |= BIT(result.incoming_wins ? copy->write : message->write);
+	}
+	if (result.incoming_wins)
+		copy->write = message->write;
+	copy->seen |= message->seen;
+}
+
+static void
+write_row(int region, int64_t now, bool live)
+{
+	Copy	   *copy = &world.regions[region];
+
+	CHECK(qdb_version_write(&copy->version, names[region], now, live));
+	world.replaced |= BIT(copy->write);
+	copy->write = ++world.nwrites;
+	world.seen_by[copy->write] = copy->seen;
+	copy->seen |= BIT(copy->write);
+}
+
+static void
+step(int64_t time, bool deletes)
+{
+	int			region = (int) draw(REGIONS);
+	Copy	   *copy = &world.regions[region];
+	int64_t		now = QDB_FIRST_WRITE_CLOCK + time / 4 + draw(4) * (region + 1);
+	uint32_t	action = draw(8);
+
+	if (action < 4 && world.nmessages > 0)
+	{
+		deliver(&world.messages[draw((uint32_t) world.nmessages)], copy);
+		return;
+	}
+	if (!copy->version.live || action == 4)
+		write_row(region, now, true);
+	else if (action == 5 && deletes)
+		write_row(region, now, false);
+	else if (action == 6)
+	{
+		int64_t		value = qdb_version_counter(&copy->version, 0) + 1;
+
+		CHECK(qdb_version_count(&copy->version, names[region], now, &value));
+		world.increments++;
+	}
+	world.messages[world.nmessages++] = *copy;
+}
+
+static const char *
+simulate(uint64_t seed)
+{
+	const Copy *first = &world.regions[0];
+	bool		deletes = seed % 2 == 0;
+
+	memset(&world, 0, sizeof(world));
+	random_state = seed;
+	for (int i = 0; i < REGIONS; i++)
+		qdb_version_empty(&world.regions[i].version, 1);
+	for (int time = 0; time < STEPS; time++)
+		step(time, deletes);
+	for (int i = 0; i < REGIONS; i++)
+	{
+		const Copy *copy = &world.regions[i];
+		int			start = (int) draw((uint32_t) world.nmessages);
+
+		for (int m = 0; m < world.nmessages; m++)
+			deliver(&world.messages[(start + m) % world.nmessages], &world.regions[i]);
+		require(copy->write == first->write && copy->version.live == first->version.live, "the rows differ");
+		require(qdb_version_counter(&copy->version, 0) == qdb_version_counter(&first->version, 0), "the counters differ");
+	}
+	require(deletes || qdb_version_counter(&first->version, 0) == world.increments, "an increment was lost");
+	for (int w = 1; w <= world.nwrites; w++)
+	{
+		require(!(world.seen_by[w] & BIT(first->write)), "a write lost against one that it had seen");
+		require(w == first->write || ((world.replaced | world.reported) & BIT(w)), "a write was lost silently");
+	}
+	return world.violation;
+}
+
+static void
+regions_converge_and_report_every_lost_write(void)
+{
+	for (uint64_t seed = 1; seed <= SEEDS && !failed; seed++)
+	{
+		const char *violation = simulate(seed);
+
+		if (violation != NULL)
+			printf("# seed %d: %s\n", (int) seed, violation);
+		CHECK(violation == NULL);
+	}
+}
+
+static void
+each_removed_merge_rule_is_detected(void)
+{
+	for (int rule = 0; rule < QDB_NMERGE_RULES; rule++)
+	{
+		const char *violation = NULL;
+		int			seed = 0;
+
+		qdb_rule_off[rule] = true;
+		while (violation == NULL && seed < SEEDS)
+			violation = simulate((uint64_t) ++seed);
+		qdb_rule_off[rule] = false;
+		printf("# without rule %d, seed %d: %s\n", rule, seed, violation != NULL ? violation : "no violation");
+		CHECK(violation != NULL);
+	}
+}
+
+static void
+the_largest_version_fits_and_no_more(void)
+{
+	int64_t		counters[QDB_MAX_COUNTERS] = {0};
+	uint8_t		bytes[QDB_ROW_VERSION_MAX_BYTES];
+	uint32_t	length = sizeof(bytes);
+	char		region[QDB_NAME_SIZE];
+	QdbRowVersion version;
+
+	qdb_version_empty(&version, QDB_MAX_COUNTERS);
+	for (int i = 0; i < QDB_MAX_ROW_REGIONS; i++)
+	{
+		snprintf(region, sizeof(region), "%063d", i);
+		counters[0] = INT64_MAX - i;
+		CHECK(qdb_version_write(&version, region, 0, true) && qdb_version_count(&version, region, 0, counters));
+		CHECK(qdb_version_counter(&version, 0) == counters[0]);
+	}
+	CHECK(qdb_version_write(&version, region, 0, false) && qdb_version_write(&version, region, 0, true));
+	CHECK(qdb_version_counter(&version, 0) == 0);
+	CHECK(qdb_version_encode(&version, bytes, &length));
+	CHECK(!qdb_version_write(&version, "one more", 0, true));
+}
+
+static void
+damaged_versions_are_decoded_strictly(void)
+{
+	for (uint64_t seed = 1; seed <= SEEDS; seed++)
+	{
+		uint8_t		bytes[QDB_ROW_VERSION_MAX_BYTES];
+		uint8_t		again[QDB_ROW_VERSION_MAX_BYTES];
+		uint32_t	length = sizeof(bytes);
+		uint32_t	again_length = sizeof(again);
+		QdbRowVersion decoded;
+
+		simulate(seed % 20);
+		random_state = seed;
+		CHECK(qdb_version_encode(&world.regions[0].version, bytes, &length));
+		CHECK(!qdb_version_decode(bytes, draw(length), &decoded));
+		bytes[draw(length)] = (uint8_t) draw(256);
+		if (qdb_version_decode(bytes, length, &decoded))
+			CHECK(qdb_version_encode(&decoded, again, &again_length) && again_length == length && memcmp(bytes, again, length) == 0);
+	}
+}
+
+static const Test tests[] = {
+	TEST(regions_converge_and_report_every_lost_write),
+	TEST(each_removed_merge_rule_is_detected),
+	TEST(the_largest_version_fits_and_no_more),
+	TEST(damaged_versions_are_decoded_strictly),
+};
+
+int
+main(void)
+{
+	return run_tests(tests, (int) (sizeof(tests) / sizeof(tests[0])));
+}
