@@ -24,6 +24,10 @@ BEGIN
 			RAISE feature_not_supported USING
 				MESSAGE = format('cannot rename column "%s" of shared table %s', c.name, t.relation),
 				HINT = 'Add a new column, copy the values, and drop the old column.';
+		ELSIF c.old_type IS NULL AND t.dropped ? c.name THEN
+			RAISE feature_not_supported USING
+				MESSAGE = format('cannot add column "%s" to shared table %s: a column of that name has been dropped', c.name, t.relation),
+				DETAIL = 'Values of the old column could still arrive from another region.', HINT = 'Choose another name.';
 		ELSIF c.old_type IS NULL AND quantadb_mm.has_mutable_default(t.relation, c.attnum) THEN
 			RAISE feature_not_supported USING
 				MESSAGE = format('cannot add column "%s" to shared table %s: its default is not a constant', c.name, t.relation),
@@ -31,7 +35,6 @@ BEGIN
 				HINT = 'Add the column with a constant default or none, and then use ALTER COLUMN SET DEFAULT.';
 		ELSIF c.old_type IS NULL THEN
 			t.added := t.added || jsonb_build_object(c.name, c.initial);
-			t.dropped := t.dropped - c.name;
 		ELSIF NOT (c.old_type ~ '^(text|character varying(\(\d+\))?)$' AND c.new_type ~ '^(text|character varying(\(\d+\))?)$') THEN
 			RAISE feature_not_supported USING
 				MESSAGE = format('cannot change the type of column "%s" of shared table %s', c.name, t.relation),
@@ -39,7 +42,7 @@ BEGIN
 		END IF;
 	END LOOP;
 	IF now_columns <> t.columns THEN
-		UPDATE quantadb_mm.tables SET columns = now_columns, added = t.added, dropped = t.dropped WHERE id = t.id;
+		UPDATE quantadb_mm.tables SET columns = now_columns, added = t.added WHERE id = t.id;
 	END IF;
 END
 $$;

@@ -86,6 +86,7 @@ refused(@$_) for (
 	[ 'DROP TRIGGER quantadb_capture ON t', 'cannot drop trigger' ],
 	[ 'CREATE RULE r AS ON DELETE TO t DO INSTEAD NOTHING', 'has rule' ],
 	[ 'ALTER TABLE t SET UNLOGGED', 'unlogged' ],
+	[ 'ALTER TABLE t DROP v, ADD v text', 'has been dropped' ],
 	[ 'ALTER TABLE t RENAME v TO w', 'cannot rename' ],
 	[ 'ALTER TABLE t ALTER v TYPE varchar(10) USING upper(v)', 'new values' ],
 	[ 'ALTER TABLE t ADD r float8 DEFAULT random()', 'new values' ],
