@@ -1,6 +1,6 @@
 #!/bin/sh
-# Checks docs/protocol.pml and docs/founding.pml with spin: the protocol itself
-# must have no violation, each mutation must have one.  Usage: model.sh [quick|full]
+# Checks the models in docs with spin: the protocol itself must have no
+# violation, each mutation must have one.  Usage: model.sh [quick|full]
 # quick leaves out the runs that take minutes.
 set -u
 top=$(cd "$(dirname "$0")/../.." && pwd)
@@ -41,6 +41,17 @@ run "data_is_overwritten" violated "-DDATA -DNO_DATA_VETO"
 run "founding_without_rounds" violated "-DNO_ROUNDS"
 run "writes_while_forming" violated "-DTWIN -DNO_FORMING"
 run "writes_once_a_majority_votes" violated "-DTWIN -DLOST -DMAJORITY_VOTES"
+
+model=region_swap
+run "region_swap" holds "-DLISTED"
+run "region_swap_with_a_commit" holds "-DCOMMIT -DSTOPS=1"
+run "a_swap_does_not_wait_for_raft" violated "-DNO_RAFT_WAIT"
+run "the_old_region_loses_its_majority_early" violated "-DNO_OLD_MAJORITY"
+run "a_swap_takes_a_vote_that_is_needed" violated "-DNO_LIVE_MAJORITY"
+run "a_swap_is_never_undone" violated "-DNO_UNDO"
+run "a_swap_without_closing_a_change" violated "-DCOMMIT -DSTOPS=1 -DNO_CLOSE"
+run "learners_vote_during_a_swap" violated "-DLEARNERS_VOTE"
+run "the_list_undoes_a_swap" violated "-DLISTED -DLIST_APPLIES"
 
 model=protocol
 resync="-DL=2 -DE=2 -DCRASHES=0 -DRESYNC"

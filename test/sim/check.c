@@ -102,6 +102,7 @@ sim_check_applied(SimNode * node, const QdbCommand *command, QdbResult result, c
 	check_membership(command, state);
 	check_routers(state);
 	sim_check_repair(command, state);
+	sim_check_swap(command, state);
 	sim_step_made(node, command->type, command->type == QDB_CMD_REPORT ? command->report.member :
 				  command->type == QDB_CMD_SEAT || command->type == QDB_CMD_GATE_OPEN ? command->grant.holder :
 				  command->type == QDB_CMD_MEMBER_ROLE ? command->member.id : 0);
@@ -428,5 +429,5 @@ sim_check_healed(char *why, size_t size)
 		snprintf(why, size, "a membership change is open");
 		return false;
 	}
-	return sim_is_repaired(&primary->shared->state, why, size);
+	return sim_is_repaired(&primary->shared->state, why, size) && sim_is_swapped(&primary->shared->state, why, size);
 }

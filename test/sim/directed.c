@@ -46,6 +46,7 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_ROUTER_MEMBER] = "router_member",
 	[SIM_REPLACED] = "replaced",
 	[SIM_LISTED] = "listed",
+	[SIM_REGIONS] = "regions",
 };
 
 int
@@ -78,6 +79,10 @@ sim_family_of_rule(int rule)
 		[QDB_RULE_REPLACE_NO_VOTE] = SIM_REPLACED,
 		[QDB_RULE_ONE_REPLACEMENT] = SIM_REPLACED,
 		[QDB_RULE_GIVE_BEFORE_TAKE] = SIM_LISTED,
+		[QDB_RULE_SWAP_OLD_MAJORITY] = SIM_REGIONS,
+		[QDB_RULE_SWAP_LIVE_MAJORITY] = SIM_REGIONS,
+		[QDB_RULE_SWAP_GIVES_VOTES] = SIM_REGIONS,
+		[QDB_RULE_SWAP_OVER_LIST] = SIM_REGIONS,
 		[QDB_RULE_DURABLE_CHANGE] = SIM_LAST_VOTER,
 		[QDB_RULE_LAST_EPOCH] = SIM_LONGER_OLD_WAL,
 		[QDB_RULE_LEASE_RESTART] = SIM_FORGOTTEN_LEASE,
@@ -98,7 +103,9 @@ sim_snapshot_threshold(void)
 void
 sim_directed_profile(SimProfile * p)
 {
-	if (p->family == SIM_UNDIRECTED)
+	if (p->family == SIM_REGIONS)
+		sim_regions_profile(p);
+	if (p->family == SIM_UNDIRECTED || p->family == SIM_REGIONS)
 		return;
 	if (sim_chance(80))
 	{

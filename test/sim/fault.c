@@ -334,6 +334,7 @@ sim_step_made(SimNode * node, uint8 command, uint64 member)
 		case QDB_CMD_RELEASE:
 		case QDB_CMD_MEMBER_ROLE:
 		case QDB_CMD_MEMBERSHIP_CLOSE:
+		case QDB_CMD_SWAP:
 			break;
 		default:
 			return;

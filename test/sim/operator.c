@@ -206,7 +206,7 @@ join_step(SimNode * node, uint64 unused, uint64 unused2)
 		return;
 	}
 	/* With faults, a token for each attempt can use up all slots, and a listed node has to join. */
-	command.token.id = sim.profile.family == SIM_LISTED ? node->joining : sim_random() | 1;
+	command.token.id = sim.profile.family == SIM_LISTED || sim.profile.family == SIM_REGIONS ? node->joining : sim_random() | 1;
 	command.token.role = node->join_role >= 0 ? node->join_role :
 		sim_chance(80) ? QDB_ROLE_VOTER : QDB_ROLE_REPLICA;
 	command.token.expires_us = SIM_UNIX * 2;

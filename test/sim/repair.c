@@ -49,12 +49,8 @@ receive_list(SimNode * node, uint64 unused, uint64 unused2)
 }
 
 static void
-begin_listed(void)
+make_list(uint32 hosts)
 {
-	uint32		hosts = 1 + (uint32) sim_below((1 << sim.nnodes) - 1);
-
-	if (sim_chance(25))
-		hosts |= 1 << MISSING_HOST;
 	for (int i = 0; i < SIM_MAX_NODES; i++)
 	{
 		QdbAddress *address = &list.entries[list.n].address;
@@ -65,6 +61,23 @@ begin_listed(void)
 		address->port = (uint16) (8000 + i);
 		list.n++;
 	}
+}
+
+void
+sim_list_first(int n)
+{
+	make_list((1 << n) - 1);
+	memset(has_list, true, sizeof(has_list));
+}
+
+static void
+begin_listed(void)
+{
+	uint32		hosts = 1 + (uint32) sim_below((1 << sim.nnodes) - 1);
+
+	if (sim_chance(25))
+		hosts |= 1 << MISSING_HOST;
+	make_list(hosts);
 	for (int i = 0; i < sim.nnodes; i++)
 	{
 		sim_join(sim.nodes[i], QDB_ROLE_REPLICA);

@@ -46,11 +46,13 @@ elif [ "${1:-}" = quick ]; then
 	both build/sim 1 40 only=router_member
 	both build/sim 1 10 only=replaced
 	both build/sim 1 40 only=listed
+	both build/sim 1 40 only=regions
 elif [ "${1:-}" = rest ]; then
 	both build/sim 2001 18000
 	both build/sim 41 360 only=router_member
 	both build/sim 11 90 only=replaced
 	both build/sim 41 360 only=listed
+	both build/sim 41 960 only=regions
 	rules 20000
 	build build/sim/asan "-O1 -fsanitize=address,undefined -fno-sanitize-recover=all"
 	ASAN_OPTIONS=detect_leaks=0:detect_stack_use_after_return=0 both build/sim/asan 1000001 200

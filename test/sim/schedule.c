@@ -216,6 +216,7 @@ set_up(void)
 	sim_directed_begin();
 	sim_operators_begin();
 	sim_repair_begin();
+	sim_regions_begin();
 }
 
 bool
@@ -237,6 +238,7 @@ sim_run(uint64 seed, bool trace)
 		sim_heal();
 		sim.healed = true;
 		sim_run_degraded();
+		sim_run_swap_outage();
 		until = Max(until, sim.now_us) + HEAL_US;
 		do
 		{

@@ -358,6 +358,7 @@ typedef enum SimFamily
 	SIM_ROUTER_MEMBER,			/* a member without WAL is proposed as a voter */
 	SIM_REPLACED,				/* voters return with empty disks (repair.c) */
 	SIM_LISTED,					/* votes follow quantadb.voters (repair.c) */
+	SIM_REGIONS,				/* a swap to another region (regions.c) */
 	SIM_NFAMILIES
 }			SimFamily;
 
@@ -531,6 +532,18 @@ extern void sim_apply_plan(SimNode * node);
 extern void sim_repair_begin(void);
 extern void sim_check_repair(const QdbCommand *command, const QdbState *state);
 extern bool sim_is_repaired(const QdbState *state, char *why, size_t size);
+
+/* Gives all nodes a quantadb.voters that names the first ones. */
+extern void sim_list_first(int n);
+
+/* ---- regions.c ---- */
+extern void sim_regions_profile(SimProfile * p);
+extern void sim_regions_begin(void);
+extern void sim_check_swap(const QdbCommand *command, const QdbState *state);
+
+/* After the faults: nodes that failed during the swap stay down, and the others have to end it. */
+extern void sim_run_swap_outage(void);
+extern bool sim_is_swapped(const QdbState *state, char *why, size_t size);
 
 /* ---- directed.c ---- */
 
