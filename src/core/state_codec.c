@@ -338,6 +338,27 @@ walk_regions(QdbWalker *w, QdbState *s)
 		qdb_walk_text(w, s->removed.region, sizeof(s->removed.region));
 }
 
+static void
+walk_swap(QdbWalker *w, QdbState *s)
+{
+	QdbSwap    *swap = &s->swap;
+
+	qdb_walk_u64(w, &swap->number);
+	qdb_walk_bool(w, &swap->active);
+	qdb_walk_bool(w, &swap->undoing);
+	qdb_walk_u32(w, &swap->switchovers);
+	qdb_walk_text(w, swap->region, sizeof(swap->region));
+	qdb_walk_text(w, swap->origin, sizeof(swap->origin));
+	w->bad |= swap->active ? swap->number == 0 || swap->region[0] == '\0' || swap->origin[0] == '\0' :
+		swap->undoing || swap->switchovers != 0 || swap->origin[0] != '\0';
+	for (uint32_t i = 0; i < s->nmembers && i < QDB_MAX_MEMBERS; i++)
+	{
+		qdb_walk_u8(w, &s->members[i].swap_part);
+		qdb_walk_bool(w, &s->members[i].stays_replica);
+		w->bad |= s->members[i].swap_part > (swap->active ? QDB_SWAP_LOSES : QDB_SWAP_NO_PART);
+	}
+}
+
 /*
  * What 0.1.0 does not know stands behind all that it reads, and only once the cluster has no
  * such member any more.  The filling at the end is shorter than the level.
@@ -358,6 +379,7 @@ walk_later(QdbWalker *w, QdbState *s)
 	{
 		walk_backups(w, &s->backups);
 		walk_regions(w, s);
+		walk_swap(w, s);
 	}
 }
 

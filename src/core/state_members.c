@@ -57,6 +57,8 @@ add_joiner(QdbState *state, const QdbCommand *command)
 	added->role = token->role == QDB_ROLE_REPLICA || added->router ? QDB_ROLE_REPLICA : QDB_ROLE_LEARNER;
 	added->alone = false;
 	memset(added->region, 0, sizeof(added->region));
+	added->swap_part = QDB_SWAP_NO_PART;
+	added->stays_replica = false;
 	added->witness = token->role == QDB_ROLE_WITNESS || added->router;
 	state->previous_roles[state->nmembers] = QDB_ROLE_REPLICA;
 	state->nmembers++;
@@ -198,6 +200,10 @@ qdb_apply_member_role(QdbState *state, const QdbCommand *command)
 	if (i < 0)
 		return QDB_NO_MEMBER;
 	member = &state->members[i];
+	if (qdb_is_stale_swap_step(state, command))
+		return QDB_STALE;
+	if (QDB_KEEPS(QDB_RULE_SWAP_GIVES_VOTES, state->swap.active && command->number == 0 && role == QDB_ROLE_VOTER))
+		return QDB_CHANGE_OPEN;
 	if (QDB_KEEPS(QDB_RULE_ROUTER_NO_VOTE, member->router && role != QDB_ROLE_REPLICA))
 		return QDB_BAD_VALUE;
 	if (incarnation == 0)
@@ -222,6 +228,7 @@ qdb_apply_member_role(QdbState *state, const QdbCommand *command)
 	member->role = role;
 	member->incarnation = incarnation;
 	member->alone = alone;
+	member->stays_replica = member->stays_replica && role == QDB_ROLE_REPLICA;
 	qdb_add_journal(state, command, "role", member->name, reasons[role]);
 	return QDB_OK;
 }
@@ -257,6 +264,7 @@ remove_member(QdbState *state, uint64_t id)
 		qdb_open_change(state);
 		state->has_removed = true;
 		state->removed = member;
+		state->removed.swap_part = QDB_SWAP_NO_PART;
 	}
 	memmove(&state->members[i], &state->members[i + 1], after * sizeof(QdbMember));
 	memmove(&state->previous_roles[i], &state->previous_roles[i + 1], after);
@@ -327,6 +335,8 @@ qdb_apply_member_replace(QdbState *state, const QdbCommand *command)
 	removed = remove_member(state, old->id);
 	added = add_joiner(state, command);
 	added->alone = added->role == QDB_ROLE_LEARNER && (removed.role == QDB_ROLE_VOTER || removed.alone);
+	added->swap_part = added->router ? QDB_SWAP_NO_PART : removed.swap_part;
+	added->stays_replica = removed.stays_replica && added->role == QDB_ROLE_REPLICA;
 	if (!QDB_KEEPS(QDB_RULE_REPLACE_NO_VOTE, true))
 		added->role = removed.role;
 	qdb_add_journal(state, command, "replace", added->name, added->alone ?

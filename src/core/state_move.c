@@ -75,7 +75,7 @@ qdb_apply_move(QdbState *state, const QdbCommand *command)
 	const QdbMember *target = qdb_member_by_id(state, command->member.id);
 	QdbResult	result;
 
-	if (command->epoch != state->epoch)
+	if (command->epoch != state->epoch || qdb_is_stale_swap_step(state, command))
 		return QDB_STALE;
 	if (command->member.id == 0)
 		return give_up_move(state, command);
@@ -91,6 +91,8 @@ qdb_apply_move(QdbState *state, const QdbCommand *command)
 	state->move.epoch = state->epoch;
 	state->move.force = command->flag;
 	state->move.time_us = command->time_us;
+	if (state->swap.active && command->number != 0)
+		state->swap.switchovers++;
 	qdb_add_journal(state, command, command->flag ? "force" : "switchover", target->name,
 					command->flag ? "a forced promotion was requested" : "a promotion was requested");
 	return QDB_OK;

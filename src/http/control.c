@@ -207,6 +207,28 @@ prepare_promote(const QdbBody *body, QdbControl *control, char *note, QdbHttpAns
 }
 
 static bool
+prepare_promote_region(const QdbBody *body, QdbControl *control, char *note, QdbHttpAnswer *answer)
+{
+	static const char *const names[] = {"region", NULL};
+	QdbRequest *request = &control->request;
+	char		typed[QDB_NAME_SIZE] = "";
+
+	request->kind = QDB_REQ_SWAP;
+	control->what = "promote the region";
+	if (!check_fields(body, names, answer) || !text_field(body, "region", typed, sizeof(typed), answer))
+		return false;
+	if (!qdb_read_word(typed, request->text, QDB_NAME_SIZE) || request->text[0] == '\0')
+	{
+		qdb_answer_error(answer, 400, "invalid \"region\"", "The value is missing, null or empty.",
+						 "Send, for example, {\"region\": \"us\"}.");
+		return false;
+	}
+	control->deadline_us = qdb_now_us() + QDB_SWAP_REQUEST_MS * INT64CONST(1000);
+	snprintf(note, QDB_REASON_SIZE, "promote region %.*s", QDB_NAME_SIZE, request->text);
+	return true;
+}
+
+static bool
 prepare_pause(const QdbBody *body, QdbControl *control, bool pause, char *note, QdbHttpAnswer *answer)
 {
 	static const char *const names[] = {NULL};
@@ -337,6 +359,8 @@ prepare(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbControl *contro
 		return false;
 	if (strcmp(path, "/cluster/promote") == 0)
 		return prepare_promote(body, control, note, answer);
+	if (strcmp(path, "/cluster/promote_region") == 0)
+		return prepare_promote_region(body, control, note, answer);
 	if (strcmp(path, "/cluster/pause") == 0)
 		return prepare_pause(body, control, true, note, answer);
 	if (strcmp(path, "/cluster/resume") == 0)
@@ -471,6 +495,11 @@ answer_done(QdbHttpAnswer *answer, const QdbRequest *request)
 	qdb_put_flag(body, "ok", true);
 	if (request->kind == QDB_REQ_PROMOTE)
 		qdb_put_int(body, "epoch", request->answer);
+	else if (request->kind == QDB_REQ_SWAP)
+	{
+		qdb_put_int(body, "epoch", request->answer);
+		qdb_put_flag(body, "finished", request->message[0] == '\0');
+	}
 	else if (request->kind == QDB_REQ_TOKEN)
 	{
 		qdb_put_text(body, "token", request->message);

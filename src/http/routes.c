@@ -59,6 +59,7 @@ static const Route routes[] = {
 	{"/cluster/journal", QDB_METHOD_GET, READ, qdb_get_journal, ""},
 	{"/cluster/rehearse", QDB_METHOD_GET, READ, qdb_get_rehearse, "node"},
 	{"/cluster/promote", QDB_METHOD_POST, "POST, OPTIONS", NULL, ""},
+	{"/cluster/promote_region", QDB_METHOD_POST, "POST, OPTIONS", NULL, ""},
 	{"/cluster/pause", QDB_METHOD_POST, "POST, OPTIONS", NULL, ""},
 	{"/cluster/resume", QDB_METHOD_POST, "POST, OPTIONS", NULL, ""},
 	{"/cluster/join", QDB_METHOD_POST, "POST, OPTIONS", NULL, ""},

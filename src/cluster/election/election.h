@@ -98,6 +98,11 @@ extern void qdb_start_promote(int slot, const QdbRequest *request);
 extern void qdb_promotion_turn(void);
 extern void qdb_promotion_given_up(const char *why);
 
+/* ---- swap.c ---- */
+extern void qdb_start_swap(int slot, const QdbRequest *request);
+extern void qdb_swap_tick(void);
+extern void qdb_end_swap_requests(void);
+
 /* ---- freeze.c ---- */
 /* Stop WAL from becoming durable beyond *end.  Returns false if the caller must try again. */
 extern bool qdb_freeze_wal(XLogRecPtr *end);

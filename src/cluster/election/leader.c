@@ -15,10 +15,12 @@
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "core/failure_detector.h"
+#include "core/rules.h"
 
 #define TRANSFER_US			(1000 * 1000)
 #define DEAD_US				(500 * 1000)
 #define RETRY_US			(50 * 1000)
+#define IN_FLIGHT_BYTES		(1024 * 1024)
 
 static bool pending = false;
 static int64 next_decision_us = 0;
@@ -52,6 +54,7 @@ view_self(QdbPeerView *view, const QdbGrant *last)
 	view->able = (qdb_co.why_not[0] == '\0' || qdb_co.reserved) && !qdb_co.handing_over;
 	view->wal_end = qdb_co.wal_end;
 	view->why_not = qdb_co.why_not;
+	view->streaming = qdb_shared->node_state == QDB_NODE_REPLICA;
 	view->boot = qdb_co.self.boot;
 	view->rewound_us = own_rewind_moved_us();
 	view->kept_from = segment_start(qdb_shared->retention.kept_from);
@@ -83,6 +86,7 @@ view_peer(QdbPeerView *view, const QdbPeer *peer, const QdbGrant *last)
 	if (last != NULL && last->holder == peer->member && last->epoch == peer->seat_epoch)
 		view->wal_end = Max(peer->wal_end, peer->primary_wal_end);
 	view->why_not = peer->why_not;
+	view->streaming = strcmp(peer->state, "replica") == 0;
 	view->boot = peer->boot;
 	view->rewound_us = peer->rewound.epoch == qdb_co.state->epoch ? peer->rewound.moved_us : 0;
 	view->kept_from = segment_start(peer->kept_from);
@@ -90,7 +94,10 @@ view_peer(QdbPeerView *view, const QdbPeer *peer, const QdbGrant *last)
 	view->closed_membership = peer->closed_membership;
 }
 
-/* Has the seat's holder seen this learner at its own flush position? */
+/*
+ * Has the seat's holder seen this learner at its own flush position?  Under
+ * load, a node in another region always lacks the WAL that is in flight.
+ */
 static bool
 is_caught_up(const QdbGrant *last, uint64 member)
 {
@@ -100,12 +107,13 @@ is_caught_up(const QdbGrant *last, uint64 member)
 	if (last != NULL && qdb_grant_is_ours(last))
 	{
 		XLogRecPtr	end = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
+		uint64		slack = qdb_co.state->swap.active ? IN_FLIGHT_BYTES : 0;
 
 		SpinLockAcquire(&qdb_shared->mutex);
 		for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 		{
 			if (qdb_shared->streams[i].member == member && qdb_shared->streams[i].streaming &&
-				qdb_shared->streams[i].flush >= end)
+				qdb_shared->streams[i].flush + slack >= end)
 				found = true;
 		}
 		SpinLockRelease(&qdb_shared->mutex);
@@ -206,7 +214,7 @@ propose_action(const QdbAction *action)
 			strlcpy(command.node, member_name(action->grant.holder), sizeof(command.node));
 			break;
 		case QDB_ACT_PROMOTE_LEARNER:
-			if (member == NULL || qdb_vote_is_denied(member->id))
+			if (member == NULL || qdb_vote_is_denied(member->id) || QDB_KEEPS(QDB_RULE_SWAP_GIVES_VOTES, state->swap.active))
 				return;
 			command.type = QDB_CMD_MEMBER_ROLE;
 			command.member = *member;

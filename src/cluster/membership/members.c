@@ -14,6 +14,7 @@
 
 #include "core/membership.h"
 
+#include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "core/typed.h"
 
@@ -200,6 +201,15 @@ qdb_start_wish(int slot, const QdbRequest *request)
 						   "The members are listed in the view quantadb_nodes.");
 		return;
 	}
+
+	/* The swap would undo the change.  A node that is lost may be what blocks it. */
+	if (qdb_co.state->swap.active && (request->kind == QDB_REQ_ROLE || is_reachable(member->id)))
+	{
+		snprintf(why, sizeof(why), "a swap to region \"%s\" is in progress", qdb_co.state->swap.region);
+		qdb_refuse_request(slot, ERRCODE_OBJECT_IN_USE, why,
+						   "Wait for the event swap_end in quantadb_journal. Until then, only unreachable members can be removed.");
+		return;
+	}
 	if (request->kind == QDB_REQ_ROLE && qdb_role_is_denied(member, (int) request->number, why, hint))
 	{
 		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, why, hint);
@@ -226,6 +236,7 @@ qdb_wishes_turn(void)
 void
 qdb_end_wishes(void)
 {
+	qdb_end_swap_requests();
 	for (int slot = 0; slot < QDB_MAX_REQUESTS; slot++)
 	{
 		if (!waiters[slot].used)
