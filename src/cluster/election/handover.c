@@ -53,6 +53,7 @@
 #define RELEASE_US			(200 * 1000)
 #define ALONE_US			(300 * 1000)
 #define LINGER_US			(1000 * 1000)
+#define SWAP_LINGER_US		(3 * 1000 * 1000)
 #define ANSWER_US			(250 * 1000)
 #define SICK_AGAIN_US		(10 * 1000 * 1000)	/* after the seat was kept */
 
@@ -391,7 +392,12 @@ qdb_handover_lingers(void)
 		opened_us = qdb_co.now_us;
 	if (opened_us != 0)
 		return qdb_co.now_us - opened_us < ANSWER_US;
-	return qdb_co.now_us - released_us < LINGER_US;
+
+	/*
+	 * A primary in another region takes longer to open.  If this node restarted
+	 * before that, its router would learn of the new primary only afterwards.
+	 */
+	return qdb_co.now_us - released_us < (qdb_co.state->swap.active ? SWAP_LINGER_US : LINGER_US);
 }
 
 /* ---- shutdown ---- */

@@ -169,7 +169,7 @@ is($code, 200, 'HTTP starts a swap') or diag($body);
 ok(decode_json($body)->{finished}, 'and a node that stays up answers at its end');
 $primary = await_region('us');
 ($code, undef, my $warning) = $c->sql_try($primary, promote('eu'));
-# The old primary keeps the session for a second at most.
+# The old primary keeps the session for a few seconds at most.
 like($warning, qr/WARNING.*the primary has moved.*HINT.*repeat the call|57P01/s, 'a direct session on the old primary cannot wait for the end');
 is(refusal(1, promote('eu')), '', 'a repeated call does');
 
