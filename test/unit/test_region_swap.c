@@ -46,7 +46,6 @@ static void
 start(uint64_t voters, const char *regions)
 {
 	make_cluster(voters);
-	s.level = QDB_LEVEL;
 	s.grants[0].opened = true;
 	for (uint64_t id = voters + 1; id <= strlen(regions); id++)
 	{
@@ -56,6 +55,7 @@ start(uint64_t voters, const char *regions)
 	}
 	for (uint32_t i = 0; i < s.nmembers; i++)
 		s.members[i].region[0] = regions[i];
+	s.level = QDB_LEVEL;
 	down = 0;
 	look();
 }
