@@ -15,7 +15,7 @@
  * With COMMIT, one commit is acknowledged at some moment, and every later primary must have it.
  *
  * Rules that can be removed:
- *	NO_OLD_MAJORITY, NO_LIVE_MAJORITY, NO_RAFT_WAIT, NO_UNDO, NO_CLOSE, LEARNERS_VOTE, LIST_APPLIES
+ *	NO_OLD_MAJORITY, NO_LIVE_MAJORITY, NO_RAFT_WAIT, NO_UNDO, LEARNERS_VOTE, LIST_APPLIES
  */
 #ifndef STOPS
 #define STOPS		2
@@ -50,11 +50,7 @@ byte stops;
 #define SERVES		(DECIDES && IN(primary, up) && QUORUM(up))
 #define AT_GOAL		IN(primary, goal)
 
-#ifdef NO_CLOSE
-#define CLOSED		true
-#else
 #define CLOSED		(voters == previous)
-#endif
 #ifdef NO_RAFT_WAIT
 #define FOLLOWED	true
 #else

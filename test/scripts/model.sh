@@ -49,7 +49,6 @@ run "a_swap_does_not_wait_for_raft" violated "-DNO_RAFT_WAIT"
 run "the_old_region_loses_its_majority_early" violated "-DNO_OLD_MAJORITY"
 run "a_swap_takes_a_vote_that_is_needed" violated "-DNO_LIVE_MAJORITY"
 run "a_swap_is_never_undone" violated "-DNO_UNDO"
-run "a_swap_without_closing_a_change" violated "-DCOMMIT -DSTOPS=1 -DNO_CLOSE"
 run "learners_vote_during_a_swap" violated "-DLEARNERS_VOTE"
 run "the_list_undoes_a_swap" violated "-DLISTED -DLIST_APPLIES"
 
