@@ -222,6 +222,12 @@ paths:
         "413": {description: The body exceeds 8192 bytes}
         "503": {description: Too many requests are in progress or the cluster is unavailable}
         "504": {description: Timed out; the outcome is unknown}
+  /cluster/promote_region:
+    post:
+      summary: Same as quantadb_promote_region(region)
+      security: [{token: []}]
+      requestBody: {required: true, content: {application/json: {schema: {type: object, required: [region], properties: {region: {type: string}}}}}}
+      responses: *control
   /cluster/pause:
     post: {summary: Same as quantadb_pause(), security: [{token: []}], responses: *control}
   /cluster/resume:
@@ -263,7 +269,7 @@ components:
       properties: {error: {type: string}, detail: {type: string, nullable: true}, hint: {type: string, nullable: true}}
     Done:
       type: object
-      properties: {ok: {type: boolean}, warning: {type: string, description: set if a role change or removal leaves an even number of voters}, epoch: {type: integer, description: promote only}, token: {type: string, description: join only}, next: {type: string, description: join only}}
+      properties: {ok: {type: boolean}, warning: {type: string, description: set if a role change or removal leaves an even number of voters}, epoch: {type: integer, description: promote and promote_region only}, finished: {type: boolean, description: promote_region only; false if votes are still moving}, token: {type: string, description: join only}, next: {type: string, description: join only}}
     Node:
       type: object
       properties: {name: {type: string}, role: {type: string}, state: {type: string}, host: {type: string}, sql_port: {type: integer, nullable: true, description: null if PostgreSQL does not listen on the member's host}, raft_port: {type: integer}, replication_port: {type: integer}, http_port: {type: integer}, connected: {type: boolean}, seen_ms_ago: {type: integer, nullable: true}, wal_end: {type: string, nullable: true}, lag_bytes: {type: integer, nullable: true}, lag_ms: {type: integer, nullable: true}, priority: {type: integer}, eligible: {type: boolean}, why_not: {type: string, nullable: true}, differences: {type: string, nullable: true, description: settings that differ from the primary's}, resync: {type: string, nullable: true}, resync_done: {type: integer, nullable: true}, resync_total: {type: integer, nullable: true}, wal_kept_bytes: {type: integer, nullable: true, description: WAL that the responding node retains for this member}, upstream: {type: string, nullable: true, description: node from which this member is streaming}}

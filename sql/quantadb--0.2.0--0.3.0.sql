@@ -250,3 +250,10 @@ COMMENT ON COLUMN quantadb_differences.pending_restart IS
 
 COMMENT ON ACCESS METHOD quantadb IS
 	'table access method with dense row storage, whose WAL replay does not wait for readers';
+
+CREATE FUNCTION quantadb_promote_region(region text) RETURNS bigint
+AS 'MODULE_PATHNAME', 'qdb_sql_promote_region' LANGUAGE C;
+REVOKE ALL ON FUNCTION quantadb_promote_region(text) FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_promote_region(text) TO quantadb_admin;
+COMMENT ON FUNCTION quantadb_promote_region(text) IS
+	'move the votes and the primary to the given region without losing a commit, and return the new epoch';

@@ -21,6 +21,8 @@ typedef enum QdbRequestKind
 								 * a member */
 	QDB_REQ_JOIN,				/* text: "host:port token"; number: replace */
 	QDB_REQ_PROMOTE,			/* text: node name or empty; flag: force */
+	QDB_REQ_SWAP,				/* text: region; the answer's text is a
+								 * warning or empty */
 	QDB_REQ_TOKEN,				/* text: role; number: ttl seconds; the
 								 * answer's text is the token */
 	QDB_REQ_ROLE,				/* text: node name; number: QdbRole; the
@@ -43,6 +45,10 @@ typedef enum QdbRequestState
 
 #define QDB_MAX_REQUESTS		16
 #define QDB_REQUEST_TEXT		1024
+
+/* The coordinator answers QDB_REQ_SWAP within the first time, and callers wait for the second. */
+#define QDB_SWAP_WAIT_MS		120000
+#define QDB_SWAP_REQUEST_MS		(QDB_SWAP_WAIT_MS + 15000)
 
 /* A guest receives only the text of QDB_REQ_JOIN, so this suffix stands for its number. */
 #define QDB_JOIN_REPLACE	" replace"

@@ -119,6 +119,9 @@ start(int slot, const QdbRequest *request)
 		case QDB_REQ_PROMOTE:
 			qdb_start_promote(slot, request);
 			break;
+		case QDB_REQ_SWAP:
+			qdb_start_swap(slot, request);
+			break;
 		case QDB_REQ_TOKEN:
 			qdb_start_token(slot, request);
 			break;

@@ -71,3 +71,10 @@ COMMAND(MEMBER_REPLACE, qdb_apply_member_replace, 3)
 COMMAND(BACKUP, qdb_apply_backup, 3)
 /* member: id, incarnation; value = region, or empty */
 COMMAND(MEMBER_REGION, qdb_apply_member_region, 3)
+/*
+ * Begin a region swap, or reverse it: value = region, number = swap.number.
+ * Its steps are MEMBER_ROLE and MOVE commands with that number and the epoch.
+ */
+COMMAND(SWAP, qdb_apply_swap, 3)
+/* number = swap.number, epoch, membership */
+COMMAND(SWAP_END, qdb_apply_swap_end, 3)

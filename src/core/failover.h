@@ -36,7 +36,9 @@ typedef struct QdbPeerView
 	uint64_t	kept_from;		/* start of the oldest WAL segment that it
 								 * keeps; 0 unknown */
 
-	/* Only for replace.h and votes.h. */
+	bool		streaming;		/* it receives WAL of the current primary */
+
+	/* Only for replace.h, votes.h and region_swap.h. */
 	int64_t		silent_us;		/* how long this leader has listened for it in
 								 * vain */
 	uint64_t	voters_digest;	/* of its quantadb.voters */

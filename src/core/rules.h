@@ -45,6 +45,11 @@ typedef enum QdbRule
 	QDB_RULE_ONE_REPLACEMENT,	/* I13: one voter is replaced at a time */
 	QDB_RULE_GIVE_BEFORE_TAKE,	/* I13: no vote is taken until all listed
 								 * servers have one */
+	QDB_RULE_SWAP_OLD_MAJORITY, /* I13: a region keeps its majority until the
+								 * primary has left it */
+	QDB_RULE_SWAP_LIVE_MAJORITY,	/* I13: a swap leaves a majority that runs */
+	QDB_RULE_SWAP_GIVES_VOTES,	/* I13: only the swap gives votes meanwhile */
+	QDB_RULE_SWAP_OVER_LIST,	/* I13: quantadb.voters does not undo a swap */
 	QDB_RULE_DURABLE_CHANGE,	/* liveness: the leader syncs a change of
 								 * Raft's configuration before it sends it */
 	QDB_RULE_CLONE_UNOPENED,	/* liveness: a voter may be cloned from a

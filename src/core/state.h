@@ -53,6 +53,14 @@ typedef enum QdbRole
 								 * QDB_ROLE_REPLICA, witness and router */
 } QdbRole;
 
+/* What the region swap in progress does with a member's vote. */
+typedef enum QdbSwapPart
+{
+	QDB_SWAP_NO_PART = 0,
+	QDB_SWAP_GAINS = 1,
+	QDB_SWAP_LOSES = 2
+} QdbSwapPart;
+
 typedef struct QdbMember
 {
 	uint64_t	id;				/* Raft id, never used twice */
@@ -71,6 +79,8 @@ typedef struct QdbMember
 								 * therefore never votes */
 	int32_t		priority;		/* 0: never primary */
 	char		region[QDB_NAME_SIZE];	/* or empty; set only by MEMBER_REGION */
+	uint8_t		swap_part;		/* QdbSwapPart */
+	bool		stays_replica;	/* it had no vote when its region had them */
 
 	/*
 	 * The public keys that speak for it: the current one, and while a new one
@@ -198,6 +208,17 @@ typedef struct QdbBackups
 	char		error[QDB_REASON_SIZE]; /* of the last of these failures */
 } QdbBackups;
 
+/* The region swap in progress, or the result of the last one (core/region_swap.h). */
+typedef struct QdbSwap
+{
+	uint64_t	number;			/* grows when a swap begins, reverses or ends */
+	bool		active;
+	bool		undoing;		/* it leads back to where it began */
+	uint32_t	switchovers;	/* attempted in this direction */
+	char		region[QDB_NAME_SIZE];	/* where it leads or led; or empty */
+	char		origin[QDB_NAME_SIZE];	/* the other region, while active */
+} QdbSwap;
+
 typedef struct QdbState
 {
 	char		cluster_id[QDB_CLUSTER_ID_SIZE];	/* empty: not initialized */
@@ -251,6 +272,7 @@ typedef struct QdbState
 	uint64_t	webhook_told[QDB_MAX_WEBHOOKS];
 
 	QdbBackups	backups;		/* from level 3 on */
+	QdbSwap		swap;			/* likewise */
 
 	QdbClusterSettings settings;
 	QdbToken	tokens[QDB_MAX_TOKENS];

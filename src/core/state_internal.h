@@ -67,6 +67,14 @@ extern QdbResult qdb_apply_move(QdbState *state, const QdbCommand *command);
 extern QdbResult qdb_apply_donate(QdbState *state, const QdbCommand *command);
 extern void qdb_clear_move(QdbState *state);
 
+/* state_swap.c */
+extern QdbResult qdb_apply_swap(QdbState *state, const QdbCommand *command);
+extern QdbResult qdb_apply_swap_end(QdbState *state, const QdbCommand *command);
+extern bool qdb_is_stale_swap_step(const QdbState *state, const QdbCommand *command);
+
+/* Ends any swap, and records the region that the cluster is in now. */
+extern void qdb_settle_in_region(QdbState *state, const char *region);
+
 /* state_settings.c */
 extern void qdb_default_settings(QdbClusterSettings *settings);
 extern QdbResult qdb_apply_setting(QdbState *state, const QdbCommand *command);

@@ -63,6 +63,7 @@ qdb_state_recover(QdbState *state, const QdbRecovery *recovery)
 	memset(state->reports, 0, sizeof(state->reports));
 	memset(&state->donation, 0, sizeof(state->donation));
 	qdb_clear_move(state);
+	qdb_settle_in_region(state, state->members[0].region);
 	state->greatest_timeline += recovery->skip_timelines;
 	state->settings.auto_failover = true;	/* paused, it would wait for the
 											 * old holder */

@@ -21,6 +21,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/region_swap.h"
 #include "core/rules.h"
 
 static int
@@ -75,7 +76,7 @@ qdb_list_in_force(const QdbState *state, const QdbLeaderView *view, const QdbVot
 		if (reports_list(view, list, state->members[i].id))
 			ids[n++] = state->members[i].id;
 	}
-	return matches && qdb_is_majority(state, ids, n);
+	return matches && qdb_is_majority(state, ids, n) && !qdb_swap_suspends_list(state, list);
 }
 
 /* The replacement of a voter gets its vote back as long as that voter would have kept it. */

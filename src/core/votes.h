@@ -26,7 +26,8 @@ typedef struct QdbListStep
 
 /*
  * A list is in force if a majority of the voters is connected and reports it,
- * and at least one member is listed.  The functions below expect such a list.
+ * at least one member is listed, and no region swap has suspended it.  The
+ * functions below expect such a list.
  */
 extern bool qdb_list_in_force(const QdbState *state, const QdbLeaderView *view, const QdbVoters *list);
 
