@@ -116,6 +116,9 @@ $p->sql('eu', 'SELECT quantadb_wait_for_peers(\'2 min\')', timeout => 180);
 $p->all_are('SELECT count(*) FROM t', '3000', 'one wait covers the initial copy in both directions');
 is($p->sql('eu', "SET ROLE watcher; $state"), 'us|streaming|', 'a monitor sees the peer');
 is($p->sql('us', 'SELECT count(*) FROM quantadb_compare(\'t\')'), '0', 'the role can compare');
+$p->sql_all("CREATE TABLE later (k int PRIMARY KEY); SELECT quantadb_share('later', 'latest')");
+$p->sql('us', "SELECT quantadb_resync_peer('eu')");
+$p->sql_becomes('eu', $state, 'us|streaming|', 'share a table, and resynchronize');
 
 my $slot = $p->sql('us', 'SELECT slot FROM quantadb_peers');
 my $node = $p->cluster('us')->node(1);
