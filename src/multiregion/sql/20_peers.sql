@@ -142,30 +142,32 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.describe() IS 'this region''s name, cluster, peers, shared tables and slots';
 
-CREATE FUNCTION quantadb_mm.release_slot(slot name) RETURNS void
-LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	SELECT pg_terminate_backend(active_pid, 5000) FROM quantadb_mm.slots WHERE slot_name = slot AND active_pid IS NOT NULL
-$$;
-COMMENT ON FUNCTION quantadb_mm.release_slot(name) IS 'end the process that holds a peer''s slot';
-
 CREATE FUNCTION quantadb_mm.drop_slots(subscriber text, only_slot name DEFAULT NULL) RETURNS void
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	slot name;
-	attempts int := 0;
+	holder int;
+	signaled int;
+	deadline timestamptz := clock_timestamp() + '30 s';
 BEGIN
 	LOOP
-		SELECT slot_name INTO slot FROM quantadb_mm.slots WHERE region = subscriber AND slot_name = coalesce(only_slot, slot_name);
+		SELECT slot_name, active_pid INTO slot, holder FROM quantadb_mm.slots
+		WHERE region = subscriber AND slot_name = coalesce(only_slot, slot_name);
 		EXIT WHEN NOT FOUND;
-		PERFORM quantadb_mm.release_slot(slot);
+
+		-- pg_terminate_backend() would wait in steps of 100 ms, which is enough for the consumer to return.
+		IF holder IS NOT NULL AND holder IS DISTINCT FROM signaled THEN
+			PERFORM pg_terminate_backend(holder);
+			signaled := holder;
+		END IF;
 		BEGIN
 			PERFORM pg_drop_replication_slot(slot);
 		EXCEPTION WHEN object_in_use OR undefined_object THEN
-			-- Its consumer has reconnected, or it was still being created and has gone with its process.
-			attempts := attempts + 1;
-			IF attempts = 10 THEN
+			-- A slot that was still being created disappears with its process.
+			IF clock_timestamp() > deadline THEN
 				RAISE;
 			END IF;
+			PERFORM pg_sleep(0.005);
 		END;
 	END LOOP;
 END
@@ -210,7 +212,7 @@ BEGIN
 		RAISE object_not_in_prerequisite_state USING
 			MESSAGE = format('the peer has given up replication slot "%s"; call quantadb_resync_peer() or quantadb_remove_peer()', slot);
 	END IF;
-	PERFORM quantadb_mm.release_slot(slot);
+	PERFORM pg_terminate_backend(active_pid, 5000) FROM quantadb_mm.slots WHERE slot_name = slot AND active_pid IS NOT NULL;
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.attach(name, text) IS 'check and free a slot for an apply worker that is about to connect';
