@@ -14,7 +14,8 @@ my $dir = tempdir(CLEANUP => 1);
 sub series
 {
 	my ($instance, $cluster, %metrics) = @_;
-	return map { my $labels = $_ eq 'quantadb_info' ? qq(,cluster="$cluster",node="$instance") : /_slot_/ ? ',slot="cdc"' :
+	return map { my $labels = $_ eq 'quantadb_info' ? qq(,cluster="$cluster",node="$instance") :
+		  /_slot_active/ ? ',slot="peer_us"' : /_slot_/ ? ',slot="cdc"' :
 		  /_member_/ ? ',node="n2"' : '';
 		qq(      - series: '$_\{job="db",instance="$instance"$labels\}'\n        values: '$metrics{$_}'\n) } sort keys %metrics;
 }
@@ -25,6 +26,7 @@ sub fires
 	my ($name, $alert, $clusters, @series) = @_;
 	my %labels = (QuantadbNoPrimary => 'page', QuantadbFailover => 'ticket', QuantadbFlapping => 'page',
 		QuantadbSlotKeepsWal => 'ticket, slot: cdc', QuantadbSlotLost => 'ticket, slot: cdc', QuantadbMembersDiffer => 'ticket, node: n2');
+	$labels{QuantadbPeerDisconnected} = 'ticket, slot: peer_us';
 	$labels{$alert} //= 'ticket';
 	my $when = { QuantadbMembersDiffer => '20m', QuantadbBackupFailing => '20m', QuantadbBackupOverdue => '80m' }->{$alert} // '10m';
 	my $expected = join '', map { "          - exp_labels: {severity: $labels{$alert}" . ($_ ne '' ? ", cluster: $_" : '') . "}\n" } @$clusters;
@@ -59,6 +61,8 @@ fires('one failover is one ticket', 'QuantadbFailover', ['a'], map { series($_, 
 fires('and no flapping', 'QuantadbFlapping', [], map { series($_, 'a', quantadb_info => '1x80', quantadb_epoch => '3x20 4x60') } 'a1', 'a2');
 my @in_use = series('b1', 'b', %up, quantadb_slot_kept_bytes => '50000000x80', quantadb_slot_lost => '0x80');
 fires('a consumer has gone', 'QuantadbSlotKeepsWal', ['a'], @in_use, map { series($_, 'a', %up, quantadb_slot_kept_bytes => '3000000000x80') } 'a1', 'a2');
+fires('the apply worker of a peer keeps failing', 'QuantadbPeerDisconnected', ['a'], series('b1', 'b', %up, quantadb_slot_active => '1x20 0 1x60'),
+	series('a1', 'a', %up, quantadb_slot_active => '0 0 0 1 ' x 20));
 fires('one member has lost its copy of a slot', 'QuantadbSlotLost', ['a'], @in_use,
 	series('a1', 'a', %up, quantadb_slot_lost => '0x80'), series('a2', 'a', %up, quantadb_slot_lost => '1x80'));
 my @alike = series('b1', 'b', %up, quantadb_member_differences => '0x80');

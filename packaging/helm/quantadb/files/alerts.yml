@@ -103,6 +103,14 @@ groups:
           summary: Replication slot {{ $labels.slot }} in cluster {{ $labels.cluster }} is lost, or could be lost in a failover
           description: Check wal_status in pg_replication_slots on each member.
           runbook: docs/runbook.md#quantadbslotlost
+      - alert: QuantadbPeerDisconnected
+        expr: max by (cluster, slot) (avg_over_time(quantadb_slot_active{slot=~"peer_.+"}[2m]) * on (job, instance) group_left (cluster) quantadb_info) < 0.5
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: Another region is not receiving the changes of cluster {{ $labels.cluster }} through slot {{ $labels.slot }}
+          description: Check why_not in quantadb_peers, in both regions.
+          runbook: docs/runbook.md#quantadbpeerdisconnected
       - alert: QuantadbMembersDiffer
         expr: max by (cluster, node) (quantadb_member_differences * on (job, instance) group_left (cluster) quantadb_info) > 0
         for: 15m
