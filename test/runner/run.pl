@@ -88,6 +88,11 @@ sub prepare
 	$_->{command} = [ 'env', "PG_CONFIG=$pg_config", @{ $_->{command} } ] for grep { $_->{name} eq 'regress_am' } @tests;
 	run_or_die('test/scripts/release.sh', "$work/releases")
 	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_RELEASES/ } @tests;
+	if (any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_RULES_LIBRARY/ } @tests)
+	{
+		run_or_die($make, '-s', 'build/merge_rules/quantadb.so');
+		run_or_die('cp', 'build/merge_rules/quantadb.so', $server_env{QUANTADB_RULES_LIBRARY} = "$work/merge_rules.so");
+	}
 
 	run_or_die(qw(cp -r test sql docs packaging README.md quantadb.control), $work);
 	run_or_die(qw(cp -r expected), "$work/test");

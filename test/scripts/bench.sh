@@ -2,7 +2,7 @@
 #
 # bench.sh
 #	Builds, installs and runs test/bench/*.pl; ONLY='health reads' runs those only (so does
-#	QUANTADB_BENCH).
+#	QUANTADB_BENCH).  With QUANTADB_BENCH_PRIVATE=1 it installs into a temporary copy of PostgreSQL.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -11,15 +11,19 @@ unset ONLY
 for name in $only; do
 	[ -f "test/bench/$name.pl" ] || { echo "bench: there is no \"$name\"; there are $(cd test/bench && echo *.pl)" >&2; exit 1; }
 done
-test/scripts/deps.sh test
+if [ "$only" = multimaster ]; then test/scripts/deps.sh cluster; else test/scripts/deps.sh test; fi
 as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
 as_postgres() { (cd "$work" && as_root runuser -u postgres -- "$@"); }
 
 ${MAKE:-make} -s all
-as_root "${MAKE:-make}" -s install ${PG_CONFIG:+PG_CONFIG="$PG_CONFIG"} >/dev/null
 work=$(mktemp -d "${TMPDIR:-/tmp}/quantadb-bench-XXXXXX")
 trap 'as_root rm -rf "$work"' EXIT
 chmod 755 "$work"
+if [ -n "${QUANTADB_BENCH_PRIVATE:-}" ]; then
+	PG_BINDIR=$(dirname "$(test/runner/stage.sh "$work/install")")
+else
+	as_root "${MAKE:-make}" -s install ${PG_CONFIG:+PG_CONFIG="$PG_CONFIG"} >/dev/null
+fi
 cp -r test/lib test/bench test/chaos test/drivers "$work/"
 as_root chown -R postgres: "$work"
 clean_env=(env HOME="$work" TMPDIR="$work" LC_ALL=C PG_BINDIR="${PG_BINDIR:-$("$(scripts/pg_config.sh)" --bindir)}")

@@ -7,7 +7,7 @@
 # Each release gets a directory (in_debian.sh).  There the SQL regression test runs, a few schedules
 # of the simulator, and the cluster tests that exercise most of src/server.  ONLY="020 regress" chooses
 # others.  Without ONLY, trixie also runs the unit tests, builds the package, installs it and runs
-# its autopkgtest.
+# its autopkgtest.  The multi-master tests need 16 or later: trixie runs all of them, forky the quick ones.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -22,7 +22,8 @@ export COPT=-g0
 failed=0
 for suite in "$@"; do
 	tests=$only
-	[ "$suite" != "${package:-trixie}" ] || tests+=' unit'
+	[ "$suite" != "${package:-trixie}" ] || tests+=' unit multimaster'
+	[ "$suite" != "${package:-forky}" ] || tests+=' ^30[0-9]'
 	DEBIAN_LEVEL=${DEBIAN_LEVEL:-cluster} test/scripts/in_debian.sh "$suite" make sim SEEDS=20 || failed=1
 	DEBIAN_LEVEL=${DEBIAN_LEVEL:-cluster} test/scripts/in_debian.sh "$suite" make test ONLY="$tests" || failed=1
 	# The packaging is tested here, so the package is compiled without optimization.
