@@ -99,6 +99,10 @@ create_stanza() {
 	flock "$PGBACKREST_LOCK_PATH/stanza" pgbackrest --no-config --repo1-path="$repository" --stanza=$stanza stanza-create
 }
 
+# The host of a witness or router member has a database of its own, which is not the cluster's.  It
+# can have the same settings as the members, because its role is known only after it has started.
+hosts_only_a_guest() { [ -d quantadb_witness ] && [ ! -e quantadb/identity ]; }
+
 archive() {	# path of the file
 	local output status=0
 	output=$(backrest archive-push "$1" 2>&1) || status=$?
@@ -269,8 +273,10 @@ fetch() {	# repository, file name, destination
 control_value() { LC_ALL=C pg_controldata "$directory" | sed -n "s/^$1: *//p"; }
 
 # The backup's postgresql.conf may name files and addresses that exist only on the original server.
+# Recovery needs a slot for each prepared transaction, and the limit may have been raised after the backup.
 write_recovery_configuration() {
-	local libraries
+	local libraries prepared
+	prepared=$(control_value 'max_prepared_xacts setting')
 	libraries=$(postgres -D "$directory" -C shared_preload_libraries 2>/dev/null) || libraries=
 	echo "local all all reject" >"$work/pg_hba.conf"
 	: >"$work/pg_ident.conf"
@@ -279,7 +285,7 @@ write_recovery_configuration() {
 		wal_level = $(control_value 'wal_level setting')
 		wal_log_hints = $(control_value 'wal_log_hints setting')
 		track_commit_timestamp = $(control_value 'track_commit_timestamp setting')
-		max_prepared_transactions = $(control_value 'max_prepared_xacts setting')
+		max_prepared_transactions = $((prepared + 1000))
 		max_locks_per_transaction = $(control_value 'max_locks_per_xact setting')
 	END
 }
@@ -378,6 +384,13 @@ restore) begin_work; restore "$2"; outcome=0 ;;
 list) begin_work; list_backups; outcome=0 ;;
 pgbackrest) use_member "${PGDATA:-.}"; backrest "${@:2}" ;;
 backup) use_member "$PWD"; backup ;;
-pgbackrest-archive) use_member "$PWD"; archive "$2" ;;
+pgbackrest-archive)
+	if hosts_only_a_guest; then
+		say "not archiving \"$2\", because this server only hosts a witness or router member"
+	else
+		use_member "$PWD"
+		archive "$2"
+	fi
+	;;
 fetch) work=$2; fetch "${@:3}" ;;
 esac

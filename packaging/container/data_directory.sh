@@ -31,6 +31,18 @@ lock_data_directory() {
 	flock 9
 }
 
+# A power failure can leave a lock file empty, and the server then refuses to start until it is removed.
+# The lock on the data directory shows that no other container is writing it.
+remove_empty_lock_files() {
+	local file
+	for file in "$PGDATA/postmaster.pid" {/tmp,/var/run/postgresql}/.s.PGSQL.*.lock; do
+		if [ -O "$file" ] && [ ! -s "$file" ]; then
+			say "removing empty lock file \"$file\""
+			rm "$file"
+		fi
+	done
+}
+
 # Kubernetes' fsGroup makes the directory writable for the group, which the server does not accept.
 set_mode() { [ "$(stat -L -c %a "$PGDATA")" = 750 ] || chmod 00700 "$PGDATA"; }
 
@@ -73,6 +85,7 @@ open_data_directory() {
 		"Change the owner, or start the container as root.  For a new volume, you can also set PGDATA to a subdirectory."
 	lock_data_directory
 	set_mode
+	remove_empty_lock_files
 	[ ! -e "$incomplete" ] || discard_incomplete_directory
 	[ -e "$PGDATA/PG_VERSION" ] || check_first_start
 	[ ! -e "$PGDATA/quantadb/identity" ] || rm -f "$unfilled"
@@ -95,6 +108,9 @@ begin_contents() {
 # The link allows discard_contents to empty the directory, so it must not point to older files.
 claim_wal_directory() {
 	mkdir -p "$POSTGRES_INITDB_WALDIR"
+	[ ! -d "$POSTGRES_INITDB_WALDIR/archive_status" ] ||
+		die "\"$PGDATA\" is empty, but \"$POSTGRES_INITDB_WALDIR\" has the WAL of a data directory" \
+			"Mount the volume with that data directory.  If it is lost, empty the WAL directory too."
 	[ -z "$(ls -A "$POSTGRES_INITDB_WALDIR")" ] || die "WAL directory \"$POSTGRES_INITDB_WALDIR\" is not empty" \
 		"If it is a mount point, set POSTGRES_INITDB_WALDIR to a subdirectory."
 	chmod 00700 "$POSTGRES_INITDB_WALDIR"

@@ -31,6 +31,8 @@ read_environment() {
 	export POSTGRES_DB=${POSTGRES_DB:-$POSTGRES_USER} PGUSER=$POSTGRES_USER
 	[[ ${PGDATA:-} == /?* ]] || die "PGDATA must be an absolute path"
 	[[ ${POSTGRES_INITDB_WALDIR:-/} == /* ]] || die "POSTGRES_INITDB_WALDIR must be an absolute path"
+	[[ $(realpath -m "${POSTGRES_INITDB_WALDIR:-/}")/ != "$(realpath -m "$PGDATA")"/* ]] ||
+		die "POSTGRES_INITDB_WALDIR must be outside PGDATA" "To keep the WAL in the data directory, do not set it."
 	[[ ${QUANTADB_BACKUP:-off} =~ ^(on|off)$ ]] || die "QUANTADB_BACKUP must be \"on\" or \"off\""
 }
 

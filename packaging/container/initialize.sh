@@ -21,8 +21,13 @@ run_initdb() {
 	printf '\nhost all all all %s\n' "$method" >>"$staged/pg_hba.conf"
 }
 
-# Shell scripts that were written for the official image call this function.
+# Shell scripts that were written for the official image call these two functions.
 docker_process_sql() { psql --no-psqlrc --no-password --set ON_ERROR_STOP=1 "$@"; }
+
+file_env() {	# name of a variable that can have a _FILE form, default
+	read_variable_file "$1"
+	export "$1=${!1:-${2:-}}"
+}
 
 run_script() {	# file
 	say "running $1"
@@ -35,15 +40,26 @@ run_script() {	# file
 	esac
 }
 
+configuration_checksum() { cat "$PGDATA"/{postgresql.conf,postgresql.auto.conf,pg_hba.conf,pg_ident.conf} | cksum; }
+
+# The other nodes keep their own configuration files.  They would differ from this node after a
+# failover, or be unable to join it, for example with a lower max_connections.
+check_configuration() {	# script, checksum from before it ran
+	[[ $voters == *,* && $(configuration_checksum) != "$2" ]] || return 0
+	die "$1 changed the server's configuration, which the other nodes do not copy" \
+		"Instead of using ALTER SYSTEM or editing files, give all nodes /etc/quantadb/conf.d and /etc/quantadb/hba/pg_hba.conf."
+}
+
 # The temporary server accepts no TCP connections and is not part of any cluster.
 run_scripts() (
-	local file options port sockets
+	local file options port sockets checksum
+	checksum=$(configuration_checksum)
 	port=$(setting port)
 	sockets=$(setting unix_socket_directories)
 	options=("${server_options[@]}" -c "$temporary_server_mark" -c listen_addresses= -c "hba_file=$PGDATA/pg_hba.conf"
 		-c archive_mode=off -c quantadb.voters= -c quantadb.listen_addresses=localhost)
 	export PGHOST=${sockets%%,*} PGPORT=$port PGDATABASE=$POSTGRES_DB PGPASSWORD=${POSTGRES_PASSWORD:-} PGCTLTIMEOUT=3600
-	export -f docker_process_sql
+	export -f docker_process_sql file_env read_variable_file die say
 	pg_ctl --silent start --options "${options[*]@Q}"
 	docker_process_sql --dbname postgres --set name="$POSTGRES_DB" <<-'END'
 		SELECT format('CREATE DATABASE %I', :'name') WHERE :'name' NOT IN (SELECT datname FROM pg_database) \gexec
@@ -52,6 +68,7 @@ run_scripts() (
 		case $file in
 		*.sh | *.sql | *.sql.gz | *.sql.xz | *.sql.zst)
 			run_script "$file" || die "$file failed" "The next start initializes the data directory again."
+			check_configuration "$file" "$checksum"
 			;;
 		*) [ ! -e "$file" ] || say "ignoring $file" ;;
 		esac
