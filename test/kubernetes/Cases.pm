@@ -10,7 +10,7 @@ use strict;
 use warnings;
 use Client;
 use JSON::PP ();
-use Kube qw(attempt create kubectl_command on_node wait_for);
+use Kube qw(attempt create helm kubectl_command on_node wait_for);
 use MIME::Base64 qw(decode_base64);
 use Test::More;
 use Time::Piece ();
@@ -393,6 +393,26 @@ sub restore
 	$db->create_namespace;
 	$install->();
 	$db->under_writes(sub { });
+	clone($db);
+	return;
+}
+
+# Installs a second release from the backups of the first, as of a time before a table was dropped.
+sub clone
+{
+	my ($db) = @_;
+	my $primary = $db->primary;
+	wait_for('a second to pass after the backup', sub { $db->sql($primary, q{SELECT now() > last_success + '1s' FROM quantadb_backups}) eq 't' });
+	$db->sql($primary, 'CREATE TABLE dropped AS SELECT 42 AS n');
+	my $time = $db->sql($primary, 'SELECT now()');
+	$db->sql($primary, 'DROP TABLE dropped');
+	$db->ctl('exec', $primary, qw(-- quantadb-backup pgbackrest check));
+	helm($db->{namespace}, { %{ $db->{values} }, restore => { from => 'db', time => $time } }, qw(install copy packaging/helm/quantadb));
+	wait_for('a backup of the clone', sub { $db->sql('copy-0', 'SELECT last_success FROM quantadb_backups') });
+	wait_for('the Service of the clone', sub { $db->remote_sql('host=copy connect_timeout=5', 'SELECT can_lose FROM quantadb_status()') eq '1' });
+	is($db->remote_sql('host=copy', 'TABLE dropped'), '42', "a clone has the data of restore.time, and the original's password");
+	is($db->sql($primary, q{SELECT to_regclass('dropped') IS NULL}), 't', 'the original is unchanged');
+	like($db->ctl(qw(exec db-0 -- quantadb-backup list)), qr{\A(db/\S+\n( .*\n?)+){2}\z}, "and the clone's backups are not among the original's");
 	return;
 }
 

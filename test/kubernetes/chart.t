@@ -109,6 +109,9 @@ for ([ db => 'router' ], [ 'db-ro' => 'router-ro' ])
 		[ $_->[1], 'ClientIP', undef ], "$_->[0] leads a client to port $_->[1] of one ready pod");
 }
 
+is_deeply([ @{ environment(pod(render(auth => { existingSecret => 'mine', username => 'owner' }))) }{qw(PGUSER PGDATABASE)} ],
+	[qw(owner postgres)], 'psql in a pod connects as the superuser, to the database that has the extension');
+
 # ---- all options ----
 
 my $full = render(%everything);
@@ -196,6 +199,7 @@ for my $case (
 	[ qr/requires backup.repository.type/, backup => { enabled => $true } ],
 	[ qr/s3-key-secret/, backup => { %store, repository => { type => 's3', 's3-key-secret' => 'a' } } ],
 	[ qr/require backup.enabled/, restore => { from => 'old' } ],
+	[ qr/has the password of its backup/, auth => { clusterSecret => 'x' x 22 }, backup => \%store, restore => { from => 'old' } ],
 	[ qr/time/, backup => \%store, restore => { time => 'yesterday' } ],
 	[ qr/component/, podLabels => { 'app.kubernetes.io/component' => 'a' } ],
 	[ qr/must exceed stopDelaySeconds/, stopDelaySeconds => 55 ])

@@ -97,7 +97,8 @@ backup:
   path: ""                    # the prefix in the bucket; the default is /NAMESPACE
   interval: 24h
 
-# Used only while all volumes are empty.
+# Used only while all volumes are empty.  The restored cluster has the password of its backup, so set
+# auth.existingSecret or auth.password to that one.
 restore:
   from: ""                    # the name of another cluster under backup.path
   time: ""                    # such as "2026-03-01 12:00:00+00"; the default is the end of the archive

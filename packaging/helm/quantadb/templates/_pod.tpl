@@ -144,6 +144,8 @@ spec:
 {{- $env := dict
   "PGDATA" "/var/lib/postgresql/data/pgdata"
   "POSTGRES_USER" $.Values.auth.username
+  "PGUSER" $.Values.auth.username
+  "PGDATABASE" "postgres"
   "POSTGRES_PASSWORD_FILE" "/etc/quantadb/secrets/password"
   "QUANTADB_SECRET_FILE" "/etc/quantadb/secrets/cluster-secret"
   "QUANTADB_CLUSTER_NAME" (include "quantadb.clusterName" $) -}}

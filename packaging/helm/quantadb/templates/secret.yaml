@@ -4,6 +4,9 @@
 {{- range $key, $given := dict "password" .Values.auth.password "cluster-secret" .Values.auth.clusterSecret }}
   {{- $value := $given | b64enc | default (get $kept $key) }}
   {{- if not $value }}
+    {{- if and (eq $key "password") (or $.Values.restore.from $.Values.restore.time) }}
+      {{- fail "a restored cluster has the password of its backup, so a generated one would not work: set auth.password or auth.existingSecret" }}
+    {{- end }}
     {{- /* Without a connection even a list is empty, and each rendering would generate another value. */}}
     {{- if not (lookup "v1" "Secret" $.Release.Namespace "") }}
       {{- fail "cannot generate secrets without a connection to Kubernetes: set auth.existingSecret, or auth.password and auth.clusterSecret" }}
