@@ -3,7 +3,8 @@
 # node.sh prepare [kubernetes|docker] | up [kubernetes|docker] | image [NAME] | run COMMAND... | down | supported
 #	Runs a one-node Kubernetes cluster or a Docker engine for the tests.  Needs root.
 #
-#	prepare		installs the node and the base images; the only step that uses the network
+#	prepare		installs the node and the base images, if they are missing or out of date; the only
+#				step that uses the network
 #	up			prepares if necessary, and starts the node without any containers or volumes
 #	image		builds this tree's Containerfile, and loads it into the node as localhost/NAME
 #				(default: localhost/quantadb)
@@ -72,11 +73,21 @@ bootstrap() {	# suite, target, options of mmdebstrap...
 		--dpkgopt='path-exclude=/usr/share/locale/*/*' "${@:3}" "$1" "$2" "$mirror"
 }
 
+# Changes whenever the installation would have another result, as after a change of the packages.
+recipe() {	# function, its inputs...
+	{ declare -f bootstrap "$1"; echo "${@:2}"; } | cksum
+}
+
+node_recipe() { recipe install_node; }
+bases_recipe() { recipe install_bases "$suite" "$(cat "$tree/packaging/container/packages")"; }
+
+is_current() { [ -e "$1" ] && [ "$(cat "$1")" = "$2" ]; }	# stamp file, recipe
+
 install_node() {
-	rm -rf "$root"
+	rm -rf "$state/have-node" "$root"
 	bootstrap trixie "$root" --include=mount,containerd,runc,containernetworking-plugins,iptables,iproute2,conntrack,buildah,netavark \
 		--include=catatonit,docker.io,docker-cli,docker-compose,openssl,curl,jq,procps,postgresql-client,python3-psycopg2
-	touch "$state/have-node"
+	node_recipe >"$state/have-node"
 }
 
 # Two root file systems: "base" has what the image needs, and "builder" also what the build needs.
@@ -105,13 +116,17 @@ install_bases() {
 	mv "$new/builder" "$root/images/builder-$major.rootfs"
 	mv "$new/base" "$root/images/base-$major.rootfs"
 	rm -rf "$new"
+	bases_recipe >"$root/images/bases-$major.recipe"
 }
 
 prepare() {	# kind
 	mkdir -p "$state"
-	[ -e "$state/have-node" ] || install_node
+	if ! is_current "$state/have-node" "$(node_recipe)"; then
+		down
+		install_node
+	fi
 	mkdir -p "$root/images"
-	[ -e "$root/images/base-$major.rootfs" ] || install_bases
+	is_current "$root/images/bases-$major.recipe" "$(bases_recipe)" || install_bases
 	[ "${1:-kubernetes}" = kubernetes ] || return 0
 	[ -x "$root/opt/k8s/bin/kubelet" ] ||
 		micromamba create -q -y -p "$root/opt/k8s" -c conda-forge kubernetes-server kubernetes-node kubernetes-client kubernetes-helm etcd coredns
@@ -332,13 +347,15 @@ load() {	# name
 
 # Layers and ccache make a rebuild cheap.
 image() {	# name
-	local name=${1:-quantadb} path=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin
-	import "base-$major" "/images/base-$major.rootfs" / --env "PATH=$path"
-	import "builder-$major" "/images/builder-$major.rootfs" / --env "PATH=/usr/lib/ccache:$path" --env CCACHE_DIR=/ccache
+	local name=${1:-quantadb} path=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin tag
+	is_current "$root/images/bases-$major.recipe" "$(bases_recipe)" || die "the base images are out of date; run \"node.sh prepare\""
+	tag=$(bases_recipe | cut -d ' ' -f 1)
+	import "base-$major:$tag" "/images/base-$major.rootfs" / --env "PATH=$path"
+	import "builder-$major:$tag" "/images/builder-$major.rootfs" / --env "PATH=/usr/lib/ccache:$path" --env CCACHE_DIR=/ccache
 	mkdir -p "$root/ccache"
 	run buildah build --format docker --layers --pull=never --isolation chroot --network host \
 		--ulimit "nofile=$(ulimit -Hn)" --ulimit "nproc=$(ulimit -Hu)" --volume /ccache:/ccache \
-		--build-arg "PG_MAJOR=$major" --build-arg "BASE=localhost/base-$major" --build-arg "BUILD_BASE=localhost/builder-$major" \
+		--build-arg "PG_MAJOR=$major" --build-arg "BASE=localhost/base-$major:$tag" --build-arg "BUILD_BASE=localhost/builder-$major:$tag" \
 		--build-arg "COPT=${COPT:--O0 -g0}" -f packaging/container/Containerfile -t "localhost/$name" /src
 	save "$name"
 	load "$name"
