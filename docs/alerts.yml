@@ -53,6 +53,19 @@ groups:
           summary: Node {{ $labels.node }} of cluster {{ $labels.cluster }} is {{ $value | humanize1024 }}B behind the primary
           description: Check the node's disk and network, and whether it is resynchronizing.
           runbook: docs/runbook.md#quantadbreplicationlag
+      # Only the primary's view counts: a region that is cut off can still reach its own nodes.
+      # Set the threshold to your RPO.
+      - alert: QuantadbRegionBehind
+        expr: >
+          count by (cluster, region) ((quantadb_region_lag_seconds > 60 or quantadb_region_active_nodes == 0)
+          * on (job, instance) group_left (cluster) quantadb_info
+          and on (job, instance) quantadb_node_state{state="primary"} == 1)
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: Region {{ $labels.region }} of cluster {{ $labels.cluster }} is behind the primary or is not receiving WAL
+          description: The loss of the primary region would lose recent commits. Check the network between the regions and the nodes of this region.
+          runbook: docs/runbook.md#quantadbregionbehind
       # A joining server starts at epoch 0; that change is not a failover.
       - alert: QuantadbFailover
         expr: changes(max by (cluster) ((quantadb_epoch > 0) * on (job, instance) group_left (cluster) quantadb_info)[10m:15s]) > 0

@@ -29,6 +29,7 @@
 
 PG_FUNCTION_INFO_V1(qdb_sql_status);
 PG_FUNCTION_INFO_V1(qdb_sql_nodes);
+PG_FUNCTION_INFO_V1(qdb_sql_regions);
 PG_FUNCTION_INFO_V1(qdb_sql_replication);
 PG_FUNCTION_INFO_V1(qdb_sql_journal);
 PG_FUNCTION_INFO_V1(qdb_sql_settings);
@@ -101,6 +102,7 @@ timestamp_of_unix(int64 unix_us)
 	return unix_us - (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY;
 }
 
+/* Columns are only ever appended, so a function of an older release gets the first ones. */
 static void
 put_row(FunctionCallInfo fcinfo, Row *row)
 {
@@ -211,6 +213,37 @@ qdb_sql_nodes(PG_FUNCTION_ARGS)
 		add_known(&row, node->progress.total != 0 ? (int64) node->progress.total : -1);
 		add_known(&row, node->kept_bytes);
 		add_text(&row, node->upstream != NULL ? node->upstream->name : NULL);
+		add_text(&row, member->region);
+		put_row(fcinfo, &row);
+	}
+	return (Datum) 0;
+}
+
+Datum
+qdb_sql_regions(PG_FUNCTION_ARGS)
+{
+	QdbRegionStatus regions[QDB_MAX_MEMBERS];
+	TimestampTz now = GetCurrentTimestamp();
+	int			n;
+
+	if (!begin_set(fcinfo))
+		return (Datum) 0;
+	n = qdb_collect_regions(qdb_collect_status(), regions);
+	for (int i = 0; i < n; i++)
+	{
+		const QdbRegionStatus *region = &regions[i];
+		Row			row = {0};
+
+		add_text(&row, region->name);
+		add_text(&row, region->role);
+		add_int4(&row, region->nodes);
+		add_int4(&row, region->voters);
+		add_int4(&row, region->active_nodes);
+		add_int4(&row, region->streams);
+		add_text(&row, region->relay != NULL ? region->relay->name : NULL);
+		add_known(&row, region->lag_bytes);
+		add_known(&row, ms_of_us(region->lag_us));
+		add_datum(&row, TimestampTzGetDatum(now - region->seen_ago_us), region->seen_ago_us < 0);
 		put_row(fcinfo, &row);
 	}
 	return (Datum) 0;

@@ -23,9 +23,16 @@ is_fit(const QdbUpstreamView *view)
 }
 
 static bool
-brings_wal(const QdbUpstreamView *view)
+is_connected(const QdbUpstreamView *view)
 {
 	return view->receiver_epoch == view->epoch && view->receiver_member == view->named;
+}
+
+/* An upstream that lacks the WAL we need accepts each connection, and then closes it. */
+static bool
+brings_wal(const QdbUpstream *upstream, const QdbUpstreamView *view)
+{
+	return is_connected(view) && (view->own_end > upstream->end_before || view->own_end >= view->named_end);
 }
 
 /* It is not the target; may it become that now? */
@@ -70,12 +77,14 @@ qdb_upstream_choose(QdbUpstream *upstream, const QdbUpstreamView *view, const ch
 	}
 	if (named == 0)
 		return view->holder;
+	if (!is_connected(view))
+		upstream->end_before = view->own_end;
 	if (!upstream->chosen && may_choose(upstream, view))
 	{
 		upstream->chosen = true;
 		upstream->streamed_us = view->now_us;
 	}
-	else if (upstream->chosen && is_fit(view) && brings_wal(view))
+	else if (upstream->chosen && is_fit(view) && brings_wal(upstream, view))
 		upstream->streamed_us = view->now_us;
 	else if (upstream->chosen && view->now_us - upstream->streamed_us > QDB_UPSTREAM_PATIENCE_US)
 		*left = leave(upstream, view);

@@ -4,6 +4,7 @@
  *		From whom a replica without a vote streams, and who passes WAL on.
  *
  * The holder of the seat, or the member that quantadb.upstream names, to spare the holder.
+ * In a standby region, core/region_relay.c names one if the setting does not.
  * The upstream has to stream from the holder itself: a chain of one link has no loops, and
  * what it passes on is WAL of the epoch that both have promised.  Acks of a member without
  * a vote count nowhere, so nobody misses them; a voter's would be missed, so no relay
@@ -42,6 +43,7 @@ typedef struct QdbUpstreamView
 	 */
 	uint64_t	receiver_epoch;
 	uint64_t	receiver_member;
+	uint64_t	own_end;		/* of this node's WAL */
 
 	/* The member that is named; 0: none is, or this node may not use it. */
 	uint64_t	named;
@@ -50,6 +52,7 @@ typedef struct QdbUpstreamView
 	bool		wants_upstream; /* so it passes nothing on */
 	bool		streaming;		/* from the holder, as it says */
 	uint64_t	promised;
+	uint64_t	named_end;
 } QdbUpstreamView;
 
 /* Zeroed at first. */
@@ -62,6 +65,7 @@ typedef struct QdbUpstream
 	int64_t		streamed_us;	/* when a stream from it was seen, or it was
 								 * chosen */
 	int64_t		avoid_until_us;
+	uint64_t	end_before;		/* own_end before the current connection to it */
 } QdbUpstream;
 
 /*

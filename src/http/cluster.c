@@ -64,6 +64,35 @@ put_nodes(StringInfo body, const QdbStatus *status)
 		put_progress(body, &node->progress);
 		qdb_put_known(body, "wal_kept_bytes", node->kept_bytes);
 		qdb_put_text(body, "upstream", node->upstream != NULL ? node->upstream->name : NULL);
+		qdb_put_text(body, "region", member->region);
+		appendStringInfoChar(body, '}');
+	}
+	appendStringInfoChar(body, ']');
+}
+
+static void
+put_regions(StringInfo body, const QdbStatus *status)
+{
+	QdbRegionStatus regions[QDB_MAX_MEMBERS];
+	int			n = qdb_collect_regions(status, regions);
+
+	qdb_put_key(body, "regions");
+	appendStringInfoChar(body, '[');
+	for (int i = 0; i < n; i++)
+	{
+		const QdbRegionStatus *region = &regions[i];
+
+		appendStringInfoString(body, i == 0 ? "{" : ", {");
+		qdb_put_text(body, "region", region->name);
+		qdb_put_text(body, "role", region->role);
+		qdb_put_int(body, "nodes", region->nodes);
+		qdb_put_int(body, "voters", region->voters);
+		qdb_put_int(body, "active_nodes", region->active_nodes);
+		qdb_put_int(body, "streams", region->streams);
+		qdb_put_text(body, "relay", region->relay != NULL ? region->relay->name : NULL);
+		qdb_put_known(body, "lag_bytes", region->lag_bytes);
+		qdb_put_known(body, "lag_ms", region->lag_us < 0 ? -1 : region->lag_us / 1000);
+		qdb_put_known(body, "seen_ms_ago", region->seen_ago_us < 0 ? -1 : region->seen_ago_us / 1000);
 		appendStringInfoChar(body, '}');
 	}
 	appendStringInfoChar(body, ']');
@@ -131,6 +160,7 @@ qdb_get_status(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbSt
 	qdb_put_int(body, "http_port", qdb_http_port);
 	put_progress(body, &status->progress);
 	put_nodes(body, status);
+	put_regions(body, status);
 	appendStringInfoString(body, "}\n");
 }
 

@@ -233,6 +233,51 @@ put_nodes(StringInfo out, const QdbStatus *status)
 	}
 }
 
+static void
+put_regions(StringInfo out, const QdbStatus *status)
+{
+	QdbRegionStatus regions[QDB_MAX_MEMBERS];
+	int			n = qdb_collect_regions(status, regions);
+
+	put_family(out, "member_region", "gauge", "1 for the region of each member that has one.");
+	for (int i = 0; i < status->nnodes; i++)
+	{
+		const QdbMember *member = status->nodes[i].member;
+
+		if (member->region[0] == '\0')
+			continue;
+		appendStringInfoString(out, "quantadb_member_region{node=");
+		put_label(out, member->name);
+		appendStringInfoString(out, ",region=");
+		put_label(out, member->region);
+		appendStringInfoString(out, "} 1\n");
+	}
+	put_family(out, "region_primary", "gauge", "1 if the current or last primary is in the region.");
+	for (int i = 0; i < n; i++)
+		put_sample(out, "region_primary", "region", regions[i].name, strcmp(regions[i].role, "primary") == 0);
+	put_family(out, "region_active_nodes", "gauge", "Reachable data nodes of the region that are the primary or are streaming.");
+	for (int i = 0; i < n; i++)
+	{
+		if (regions[i].has_data)
+			put_sample(out, "region_active_nodes", "region", regions[i].name, regions[i].active_nodes);
+	}
+	put_family(out, "region_streams", "gauge", "WAL streams that enter the region.");
+	for (int i = 0; i < n; i++)
+		put_sample(out, "region_streams", "region", regions[i].name, regions[i].streams);
+	put_family(out, "region_lag_bytes", "gauge", "WAL that no data node of the region has flushed yet.");
+	for (int i = 0; i < n; i++)
+	{
+		if (regions[i].lag_bytes >= 0)
+			put_sample(out, "region_lag_bytes", "region", regions[i].name, regions[i].lag_bytes);
+	}
+	put_family(out, "region_lag_seconds", "gauge", "Age of the oldest WAL that no data node of the region has flushed yet.");
+	for (int i = 0; i < n; i++)
+	{
+		if (regions[i].lag_us >= 0)
+			put_sample(out, "region_lag_seconds", "region", regions[i].name, regions[i].lag_us / 1e6);
+	}
+}
+
 static const char *
 stream_name(const QdbStatus *status, const QdbStreamStatus *stream)
 {
@@ -397,6 +442,7 @@ qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 	put_raft(out, status);
 	put_failover(out, status);
 	put_nodes(out, status);
+	put_regions(out, status);
 	put_streams(out, status);
 	put_server(out, status);
 	put_disk(out);

@@ -32,12 +32,14 @@ sub new
 	return $self;
 }
 
-# A running cluster in which every member streams and knows the region of each member.
+# A running cluster in which every member streams and knows the region of each member.  With
+# running => N, only the first N nodes are created; raise $c->{n} to add the others.
 sub new_cluster
 {
 	my ($class, %args) = @_;
 	my $self = $class->new(%args);
 	my $first = $self->region_of(1);
+	$self->{n} = $args{running} if $args{running};
 	$self->create_first(1, initdb => $args{initdb});
 	$self->init(1);
 	$self->join_copy($_, 1, role => $self->region_of($_) eq $first ? 'voter' : 'replica') for 2 .. $self->{n};
@@ -105,7 +107,7 @@ sub slow_line
 	my $source = __FILE__ =~ s{lib/QuantaRegions\.pm$}{chaos/relay.c}r;
 	my %site;
 	QuantaCluster::run_ok('cc', '-O2', '-o', $relay, $source) unless -e $relay;
-	push @{ $site{ $self->region_of($_) } }, $_ for $self->all;
+	push @{ $site{ $self->region_of($_) } }, $_ for 1 .. $self->net->{n};
 	$self->fast_line;
 	$self->{end_relay} = $self->net->relay($relay, seed => 1, %args, delay => int($ms / 2), sites => [ values %site ]);
 	return;

@@ -145,6 +145,26 @@ moments_without_wal_do_not_add_up(void)
 }
 
 static void
+connections_that_bring_nothing_do_not_count(void)
+{
+	begin_at_upstream();
+	view.own_end = 100;
+	view.named_end = 900;
+	for (int i = 0; i < 11 && left == NULL; i++)
+	{
+		view.receiver_epoch = i % 2 == 0 ? 0 : 7;
+		(void) pass(200, false);
+	}
+	CHECK(left != NULL && strcmp(left, "no WAL is arriving from that node") == 0);
+
+	/* A replica that is catching up stays. */
+	begin_at_upstream();
+	view.own_end = 100;
+	view.named_end = 900;
+	CHECK(pass(10000, false) == NAMED);
+}
+
+static void
 one_that_failed_is_not_tried_for_a_while(void)
 {
 	begin();
@@ -253,6 +273,7 @@ static const Test tests[] = {
 	TEST(one_that_is_nobody_the_holder_or_self_is_none),
 	TEST(two_seconds_without_wal_and_it_is_left),
 	TEST(moments_without_wal_do_not_add_up),
+	TEST(connections_that_bring_nothing_do_not_count),
 	TEST(one_that_failed_is_not_tried_for_a_while),
 	TEST(one_that_went_away_is_taken_when_it_is_back),
 	TEST(another_name_begins_anew),

@@ -150,6 +150,23 @@ $c->becomes(sub { text('archive') }, qr/^On, 2 segments waiting/, 'a standby sho
 $c->becomes(sub { decode_json(($c->http($p, '/node'))[1])->{archive}{pending_segments} }, 2, 'and the primary agrees');
 unlink "$c->{dir}/archive_down" or die "could not remove archive_down: $!";
 
+# ---- regions ----
+is(text('regions_section'), '', 'no regions are shown if none is set');
+for my $i ($c->all)
+{
+	$c->sql($i, "ALTER SYSTEM SET quantadb.region = '" . ($i == $s ? '<b>us' : 'eu') . "'");
+	$c->sql($i, 'SELECT pg_reload_conf()');
+}
+$c->becomes(sub { text('regions') }, qr/^<b>us standby\n1 node, 1 voter\nLag \d.*\n1 WAL stream, relayed by n$s\neu primary\n2 nodes, 2 voters$/,
+	'each region is shown, with its name as text');
+like(text('nodes'), qr/voter in <b>us,/, 'and so is the region of each node');
+screenshot('regions', 1200);
+is(js(<<'JS'), 'Region a is not receiving WAL. quantadbregionbehind, Region b is 2 min behind the primary. quantadbregionbehind',
+const regions = [["a", 0, 0], ["b", 1, 120e3], ["c", 1, 900]].map(([region, active_nodes, lag_ms]) => ({ region, role: "standby", active_nodes, lag_ms }));
+return findProblems({ ...last, majority: true, healthy: true, can_lose: 1, nodes: [], regions }, null, []).map(p => p.slice(1).join(" ")).join(", ");
+JS
+	'a region that is behind is a problem');
+
 # ---- problems and the runbook ----
 $c->sql($s, "ALTER SYSTEM SET lock_timeout = '1h'");
 $c->sql($s, 'SELECT pg_reload_conf()');

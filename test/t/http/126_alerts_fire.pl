@@ -17,6 +17,8 @@ sub series
 	return map { my $labels = $_ eq 'quantadb_info' ? qq(,cluster="$cluster",node="$instance") :
 		  /_slot_active/ ? ',slot="peer_us"' : /_slot_/ ? ',slot="cdc"' :
 		  /_member_/ ? ',node="n2"' : '';
+	return map { my $labels = $_ eq 'quantadb_info' ? qq(,cluster="$cluster",node="$instance") : /_slot_/ ? ',slot="cdc"' :
+		  /_member_/ ? ',node="n2"' : /_region_/ ? ',region="us"' : /_node_state/ ? ',state="primary"' : '';
 		qq(      - series: '$_\{job="db",instance="$instance"$labels\}'\n        values: '$metrics{$_}'\n) } sort keys %metrics;
 }
 
@@ -27,6 +29,8 @@ sub fires
 	my %labels = (QuantadbNoPrimary => 'page', QuantadbFailover => 'ticket', QuantadbFlapping => 'page',
 		QuantadbSlotKeepsWal => 'ticket, slot: cdc', QuantadbSlotLost => 'ticket, slot: cdc', QuantadbMembersDiffer => 'ticket, node: n2');
 	$labels{QuantadbPeerDisconnected} = 'ticket, slot: peer_us';
+		QuantadbSlotKeepsWal => 'ticket, slot: cdc', QuantadbSlotLost => 'ticket, slot: cdc', QuantadbMembersDiffer => 'ticket, node: n2',
+		QuantadbRegionBehind => 'ticket, region: us');
 	$labels{$alert} //= 'ticket';
 	my $when = { QuantadbMembersDiffer => '20m', QuantadbBackupFailing => '20m', QuantadbBackupOverdue => '80m' }->{$alert} // '10m';
 	my $expected = join '', map { "          - exp_labels: {severity: $labels{$alert}" . ($_ ne '' ? ", cluster: $_" : '') . "}\n" } @$clusters;
@@ -70,6 +74,13 @@ fires('a member has differed for 20 minutes', 'QuantadbMembersDiffer', ['a'], @a
 	map { series($_, 'a', %up, quantadb_member_differences => '2x80') } 'a1', 'a2');
 fires('a rolling change has taken only 10 minutes so far', 'QuantadbMembersDiffer', [], @alike,
 	series('a1', 'a', %up, quantadb_member_differences => '0x40 2x40'));
+my %region = (%up, quantadb_node_state => '1x80', quantadb_region_active_nodes => '3x80');
+fires('a region lags, or is unreachable with an unknown lag', 'QuantadbRegionBehind', [ 'a', 'b' ],
+	series('a1', 'a', %region, quantadb_region_lag_seconds => '0+15x80'),
+	series('b1', 'b', %region, quantadb_region_active_nodes => '0x80'), series('b4', 'b', %region, quantadb_node_state => '0x80'),
+	series('c1', 'c', %region, quantadb_region_lag_seconds => '2x80'));
+fires('only a standby cannot reach a region', 'QuantadbRegionBehind', [], series('a1', 'a', %region),
+	series('a2', 'a', %region, quantadb_node_state => '0x80', quantadb_region_active_nodes => '0x80'));
 fires('backups fail', 'QuantadbBackupFailing', ['a'], series('a1', 'a', %up, quantadb_backup_failures => '3x80'),
 	series('b1', 'b', %up, quantadb_backup_failures => '0x80'));
 my %scheduled = (quantadb_info => '1x320', quantadb_backup_interval_seconds => '300x320');
