@@ -71,7 +71,7 @@ find_challenger(const QdbRelayChoice *choice, const QdbRelayView *view)
 	{
 		const QdbRelayNode *node = &view->nodes[i];
 
-		if (node->member != choice->relay && node->streaming && !node->manual &&
+		if (node->member != choice->relay && node->following && !node->manual &&
 			node->wal_end >= choice->older.relay_end && (challenger == 0 || node->member < challenger))
 			challenger = node->member;
 	}
@@ -108,8 +108,10 @@ qdb_relay_choose(QdbRelayChoice *choice, const QdbRelayView *view)
 	if (best != NULL ? best->member != choice->relay : !relay_is_listed)
 	{
 		choice->relay = best != NULL ? best->member : 0;
-		choice->trial_until_us = 0;
+		choice->trial_until_us = choice->next_trial_us = 0;
 	}
+	if (best != NULL && best->wal_end >= choice->older.primary_end)
+		choice->next_trial_us = 0;
 	if (pinned || choice->relay == view->self)
 		return 0;
 	if (best != NULL && best->wal_end < choice->older.primary_end && view->now_us >= choice->next_trial_us &&

@@ -18,14 +18,15 @@
 /* A node lags if it lacks WAL that another had one to two periods ago. */
 #define QDB_RELAY_PERIOD_US			INT64_C(3000000)
 #define QDB_RELAY_TRIAL_PERIODS		4
-#define QDB_RELAY_PAUSE_PERIODS		40	/* between trials */
+#define QDB_RELAY_PAUSE_PERIODS		40	/* between trials, while the lag lasts */
 
 /* A member of this node's region that stores tables, or this node itself. */
 typedef struct QdbRelayNode
 {
 	uint64_t	member;
-	bool		streaming;		/* reachable, and receiving WAL of this epoch */
-	bool		direct;			/* streaming, and from the primary */
+	bool		following;		/* reachable and in this epoch; it may be
+								 * between two connections */
+	bool		direct;			/* connected to the primary's stream */
 	bool		manual;			/* uses quantadb.upstream */
 	bool		pinned;			/* has to stream from the primary: a voter, a
 								 * learner, or another node's

@@ -86,13 +86,8 @@ sub wait_regions_known
 	my $expected = join(',', sort map { "n$_=" . $self->region_of($_) } $self->all);
 	for my $i ($self->all)
 	{
-		$self->wait_for(
-			sub {
-				my $status = $self->status($i) or return 0;
-				return join(',', sort map { "$_->{name}=" . ($_->{region} // '') } @{ $status->{nodes} }) eq $expected;
-			},
-			60,
-			"n$i knows the region of each member");
+		$self->wait_for(sub { join(',', sort split /\n/, $self->sql($i, "SELECT name || '=' || region FROM quantadb_nodes")) eq $expected },
+			60, "n$i knows the region of each member");
 	}
 	return;
 }

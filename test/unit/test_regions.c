@@ -64,7 +64,7 @@ describe(uint64_t i)
 {
 	return (QdbRelayNode)
 	{
-		.member = i,.streaming = is_streaming(i),.direct = is_streaming(i) && nodes[i].source == 0,
+		.member = i,.following = !nodes[i].down,.direct = is_streaming(i) && nodes[i].source == 0,
 			.manual = nodes[i].manual,.pinned = nodes[i].pinned,.claims = nodes[i].choice.relay == i,.wal_end = nodes[i].end
 	};
 }

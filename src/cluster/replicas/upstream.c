@@ -74,10 +74,12 @@ qdb_chosen_upstream(void)
 	return !qdb_wants_upstream() && region.epoch == qdb_co.state->epoch ? region.relay : 0;
 }
 
+/* Until a restarted peer has sent a heartbeat, its level is 0 and its other fields are stale. */
 static bool
 is_responsive(const QdbPeer *peer, const QdbUpstreamView *view)
 {
-	return qdb_peer_connected(peer) && view->now_us - peer->heard_us < QDB_UPSTREAM_SILENT_BEATS * view->beat_us;
+	return qdb_peer_connected(peer) && peer->level != 0 &&
+		view->now_us - peer->heard_us < QDB_UPSTREAM_SILENT_BEATS * view->beat_us;
 }
 
 static bool
@@ -104,15 +106,15 @@ describe_node(const QdbMember *member, const QdbUpstreamView *view)
 
 	if (member->id == view->self)
 	{
-		node.streaming = view->receiver_epoch == view->epoch;
-		node.direct = node.streaming && view->receiver_member == view->holder;
+		node.following = true;
+		node.direct = view->receiver_epoch == view->epoch && view->receiver_member == view->holder;
 		node.claims = qdb_chosen_upstream() == member->id;
 		node.wal_end = qdb_co.wal_end;
 	}
 	else if (is_responsive(peer, view))
 	{
-		node.streaming = peer->promised == view->epoch && peer->upstream != 0;
-		node.direct = node.streaming && peer->upstream == view->holder;
+		node.following = peer->promised == view->epoch;
+		node.direct = node.following && peer->upstream == view->holder;
 		node.manual = peer->wants_upstream;
 		node.claims = peer->chosen_upstream == member->id;
 		node.wal_end = peer->wal_end;

@@ -7,7 +7,8 @@ use QuantaRegions;
 use Test::More;
 use Time::HiRes qw(time);
 
-my $c = QuantaRegions->new_cluster(regions => [ eu => 1, us => 2, eu => 1, us => 1 ], running => 3, networks => 1);
+my $c = QuantaRegions->new_cluster(regions => [ eu => 1, us => 2, eu => 1, us => 1 ], running => 3, networks => 1,
+	conf => "quantadb.http_tls = off\n");
 $c->slow_line(80);
 $c->sql(1, 'CREATE TABLE t (x int)');
 
