@@ -64,7 +64,7 @@ $c->sql_becomes(1, clone_source(5), qr/^copying data from n[23]$/, 'and a replic
 $c->sql(5, q{ALTER SYSTEM SET quantadb.region = 'a\<b> é'});
 $c->sql(5, 'SELECT pg_reload_conf()');
 $c->sql_becomes(1, 'SELECT count(*), sum(streams) FROM quantadb_regions', '3|2', 'a third region gets its own stream');
-is(metric(1, 'region_streams{region="a\\\\<b> é"}'), 1, 'its name is escaped in metrics');
+$c->becomes(sub { metric(1, 'region_streams{region="a\\\\<b> é"}') }, 1, 'its name is escaped in metrics');
 $c->sql(5, "ALTER SYSTEM SET quantadb.region = ''");
 $c->sql(5, 'SELECT pg_reload_conf()');
 $c->sql_becomes(1, "SELECT (SELECT count(*) FROM quantadb_regions), region, upstream FROM quantadb_nodes WHERE name = 'n5'",
