@@ -37,7 +37,10 @@ update_marks(QdbRelayChoice *choice, const QdbRelayView *view)
 		return;
 	choice->marked_us = view->now_us;
 	choice->older = choice->newer;
-	choice->newer = (QdbRelayMark) {.primary_end = view->primary_end};
+	choice->newer = (QdbRelayMark)
+	{
+		.primary_end = view->primary_end
+	};
 	for (int i = 0; i < view->nnodes; i++)
 	{
 		if (can_relay(&view->nodes[i]) && view->nodes[i].wal_end > choice->newer.relay_end)
