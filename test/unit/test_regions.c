@@ -193,7 +193,9 @@ a_slow_network_rarely_gets_a_second_stream(void)
 	begin();
 	for (int i = 1; i <= N; i++)
 		nodes[i].speed = RATE / 2;
-	run(2);
+
+	/* While the lag is near the threshold, each crossing can start a trial. */
+	run(60);
 	run(1200);
 	CHECK(nodes[4].choice.relay == 1 && most_streams == 2);
 	CHECK(steps_with_extra_streams <= 1200);	/* a tenth */
