@@ -31,6 +31,43 @@ CREATE OR REPLACE VIEW quantadb_router AS SELECT * FROM quantadb_get_router_stat
 REVOKE ALL ON FUNCTION quantadb_get_router_statistics() FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_get_router_statistics() TO pg_monitor;
 
+-- The view quantadb_nodes gains a column in the same way.
+CREATE FUNCTION quantadb_get_members(
+	OUT name text, OUT role text, OUT state text, OUT host text, OUT sql_port int, OUT raft_port int,
+	OUT replication_port int, OUT http_port int, OUT connected bool, OUT last_seen timestamptz,
+	OUT wal_end pg_lsn, OUT lag_bytes bigint, OUT lag_ms bigint, OUT priority int,
+	OUT eligible bool, OUT why_not text, OUT resync text, OUT resync_done bigint,
+	OUT resync_total bigint, OUT wal_kept_bytes bigint, OUT upstream text, OUT region text) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_nodes' LANGUAGE C VOLATILE STRICT;
+CREATE OR REPLACE VIEW quantadb_nodes AS SELECT * FROM quantadb_get_members();
+REVOKE ALL ON FUNCTION quantadb_get_members() FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_get_members() TO pg_monitor;
+
+-- A role that was allowed to call the old function must still be able to read the view.
+DO $$
+DECLARE
+	acl record;
+BEGIN
+	FOR acl IN SELECT a.* FROM pg_catalog.pg_proc p, pg_catalog.aclexplode(p.proacl) a
+		WHERE p.oid OPERATOR(pg_catalog.=) 'quantadb_get_nodes()'::pg_catalog.regprocedure
+	LOOP
+		EXECUTE pg_catalog.format('GRANT EXECUTE ON FUNCTION quantadb_get_members() TO %s',
+			CASE WHEN acl.grantee OPERATOR(pg_catalog.=) 0::pg_catalog.oid THEN 'PUBLIC'
+				ELSE acl.grantee::pg_catalog.regrole::pg_catalog.text END);
+	END LOOP;
+END
+$$;
+
+-- Regions.
+CREATE FUNCTION quantadb_get_regions(OUT region text, OUT role text, OUT nodes int, OUT voters int,
+	OUT active_nodes int, OUT streams int, OUT relay text, OUT lag_bytes bigint, OUT lag_ms bigint,
+	OUT last_seen timestamptz) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_regions' LANGUAGE C VOLATILE STRICT;
+CREATE VIEW quantadb_regions AS SELECT * FROM quantadb_get_regions();
+REVOKE ALL ON FUNCTION quantadb_get_regions() FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_get_regions() TO pg_monitor;
+GRANT SELECT ON quantadb_regions TO pg_monitor;
+
 -- The result of quantadb_rehearse() cannot be extended without dropping the function and its grants.
 CREATE FUNCTION quantadb_sessions_ended(node text) RETURNS bigint
 AS 'MODULE_PATHNAME', 'qdb_sql_sessions_ended' LANGUAGE C VOLATILE;
@@ -91,7 +128,8 @@ COMMENT ON FUNCTION quantadb_page_transactions(regclass, bigint) IS
 COMMENT ON FUNCTION quantadb_check(regclass) IS
 	'check a table that uses the quantadb access method for corruption; returns one row per problem';
 
-COMMENT ON FUNCTION quantadb_get_nodes() IS 'rows of the view quantadb_nodes';
+COMMENT ON FUNCTION quantadb_get_nodes() IS 'rows of the view quantadb_nodes, without the column region';
+COMMENT ON FUNCTION quantadb_get_members() IS 'rows of the view quantadb_nodes';
 COMMENT ON VIEW quantadb_nodes IS 'one row per cluster member, as known to this node';
 COMMENT ON COLUMN quantadb_nodes.name IS 'node name';
 COMMENT ON COLUMN quantadb_nodes.role IS
@@ -122,6 +160,23 @@ COMMENT ON COLUMN quantadb_nodes.resync_total IS
 COMMENT ON COLUMN quantadb_nodes.wal_kept_bytes IS
 	'bytes of WAL that this node retains for the member; in this node''s own row, for all members';
 COMMENT ON COLUMN quantadb_nodes.upstream IS 'name of the member from which the member streams WAL';
+COMMENT ON COLUMN quantadb_nodes.region IS 'region of the member (quantadb.region); null if it has none';
+
+COMMENT ON FUNCTION quantadb_get_regions() IS 'rows of the view quantadb_regions';
+COMMENT ON VIEW quantadb_regions IS 'one row per region that has members, as known to this node';
+COMMENT ON COLUMN quantadb_regions.region IS 'region name (quantadb.region)';
+COMMENT ON COLUMN quantadb_regions.role IS
+	'primary (has the current or last primary), standby, or no_data (has only witnesses and routers)';
+COMMENT ON COLUMN quantadb_regions.nodes IS 'number of members';
+COMMENT ON COLUMN quantadb_regions.voters IS 'number of voters, including witnesses';
+COMMENT ON COLUMN quantadb_regions.active_nodes IS 'number of reachable data nodes that are the primary or are streaming';
+COMMENT ON COLUMN quantadb_regions.streams IS 'number of WAL streams that enter the region';
+COMMENT ON COLUMN quantadb_regions.relay IS 'name of the member that receives WAL for a standby region';
+COMMENT ON COLUMN quantadb_regions.lag_bytes IS
+	'bytes of WAL that no data node of the region has flushed yet; null if unknown';
+COMMENT ON COLUMN quantadb_regions.lag_ms IS 'age of the oldest such WAL in milliseconds; null if unknown';
+COMMENT ON COLUMN quantadb_regions.last_seen IS
+	'time of the last message from any member of the region; null if none has been received';
 
 COMMENT ON FUNCTION quantadb_get_replication() IS 'rows of the view quantadb_replication';
 COMMENT ON VIEW quantadb_replication IS 'one row per member to which this node streams, or has streamed, WAL';

@@ -68,6 +68,7 @@ typedef struct QdbPeerStatus
 	XLogRecPtr	needs;			/* oldest WAL it needs; 0 unknown */
 	XLogRecPtr	kept_from;		/* oldest WAL it retains; 0 unknown */
 	uint64		upstream;		/* member that it streams from; 0 none */
+	int64		flush_lag_us;	/* age of the oldest WAL it lacks; -1 unknown */
 	uint64		promised;
 	uint32		level;			/* core/level.h; 0 unknown */
 	QdbSlotsLost slots_lost;	/* if it became primary */
@@ -401,6 +402,7 @@ typedef struct QdbShared
 	LWLock	   *state_lock;
 	QdbState	state;			/* coordinator; under state_lock */
 	QdbPeerStatus peers[QDB_MAX_MEMBERS];	/* coordinator; under state_lock */
+	int64		flush_lag_us;	/* of this node; like peers */
 	QdbRequest	requests[QDB_MAX_REQUESTS]; /* under state_lock */
 	ConditionVariable request_done;
 

@@ -160,6 +160,7 @@ fill_node(QdbNodeStatus *node, const QdbStatus *status, const QdbMember *member,
 	node->seen_ago_us = -1;
 	node->lag_bytes = -1;
 	node->lag_us = -1;
+	node->flush_lag_us = peer != NULL ? peer->flush_lag_us : -1;
 	node->kept_bytes = -1;
 	if (node->self)
 	{
@@ -409,6 +410,7 @@ qdb_collect_status(void)
 	uint64		live[QDB_MAX_MEMBERS];
 	size_t		nlive = 0;
 	XLogRecPtr	kept_from;
+	int64		own_lag_us;
 
 	qdb_show_known(state);
 	status->state = state;
@@ -416,6 +418,7 @@ qdb_collect_status(void)
 	status->member = qdb_shared->member;
 	status->self = qdb_shared->member ? qdb_shared->identity.member : 0;
 	memcpy(peers, qdb_shared->peers, sizeof(qdb_shared->peers));
+	own_lag_us = qdb_shared->flush_lag_us;
 	LWLockRelease(qdb_shared->state_lock);
 	SpinLockAcquire(&qdb_shared->mutex);
 	copy_short_fields(status);
@@ -431,6 +434,8 @@ qdb_collect_status(void)
 		const QdbMember *member = &status->state->members[i];
 
 		fill_node(&status->nodes[i], status, member, find_peer(peers, member->id), status->why_not);
+		if (status->nodes[i].self)
+			status->nodes[i].flush_lag_us = own_lag_us;
 		if (status->nodes[i].connected)
 			live[nlive++] = member->id;
 	}
@@ -445,6 +450,37 @@ qdb_collect_status(void)
 	pfree(peers);
 	pfree(streams);
 	return status;
+}
+
+int
+qdb_collect_regions(const QdbStatus *status, QdbRegionStatus *regions)
+{
+	const QdbState *state = status->state;
+	QdbRegionNode nodes[QDB_MAX_MEMBERS];
+	bool		measured = false;
+
+	/*
+	 * The last position of an unreachable primary would make a lag look
+	 * small.
+	 */
+	for (int i = 0; i < status->nnodes; i++)
+		measured |= status->nodes[i].primary && status->nodes[i].connected;
+	for (int i = 0; i < status->nnodes; i++)
+	{
+		const QdbNodeStatus *node = &status->nodes[i];
+
+		nodes[i] = (QdbRegionNode)
+		{
+			.member = node->member,
+				.active = (node->primary && node->connected) || node->upstream != NULL,
+				.upstream = node->upstream,
+				.lag_bytes = measured ? node->lag_bytes : -1,
+				.lag_us = !measured || node->lag_bytes < 0 ? -1 : node->lag_bytes == 0 ? 0 : node->flush_lag_us,
+				.seen_ago_us = node->self ? 0 : node->seen_ago_us
+		};
+	}
+	return qdb_summarize_regions(nodes, status->nnodes,
+								 state->ngrants > 0 ? state->grants[state->ngrants - 1].holder : 0, regions);
 }
 
 bool

@@ -12,6 +12,7 @@
 #define QDB_BASE_STATUS_H
 
 #include "base/base.h"
+#include "core/region_status.h"
 #include "core/rehearse.h"
 
 #define QDB_WITNESS_WHY		"it is a witness: it has the WAL and no tables"
@@ -29,6 +30,7 @@ typedef struct QdbNodeStatus
 	XLogRecPtr	wal_end;		/* 0 unknown */
 	int64		lag_bytes;		/* -1 unknown */
 	int64		lag_us;			/* -1 unknown */
+	int64		flush_lag_us;	/* age of the oldest WAL it lacks; -1 unknown */
 	bool		eligible;
 	char		why_not[QDB_REASON_SIZE];
 	QdbProgress progress;
@@ -80,6 +82,9 @@ extern QdbStatus *qdb_collect_status(void);
  * the coordinator waits for.
  */
 extern void qdb_refresh_own_status(QdbStatus *status);
+
+/* Fills up to QDB_MAX_MEMBERS entries, which point into status, and returns their number. */
+extern int	qdb_collect_regions(const QdbStatus *status, QdbRegionStatus *regions);
 
 /* What a failover to that member would cost; false: no such member. */
 extern bool qdb_rehearse_now(const QdbStatus *status, const char *name, QdbRehearsal *rehearsal);

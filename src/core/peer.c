@@ -122,10 +122,12 @@ walk_heartbeat(QdbWalker *w, void *fields)
 		qdb_walk_text(w, beat->slots_lost.names, sizeof(beat->slots_lost.names));
 		qdb_walk_u64(w, &beat->kept_from);
 		qdb_walk_u64(w, &beat->quorum);
-		if (w->writing ? beat->features != 0 || beat->voters_digest != 0 : w->reader.pos < w->reader.size)
+		if (w->writing ? beat->features != 0 || beat->voters_digest != 0 || beat->chosen_upstream != 0 : w->reader.pos < w->reader.size)
 			qdb_walk_u8(w, &beat->features);
-		if (w->writing ? beat->voters_digest != 0 : w->reader.size - w->reader.pos >= sizeof(uint64_t))
+		if (w->writing ? beat->voters_digest != 0 || beat->chosen_upstream != 0 : w->reader.size - w->reader.pos >= sizeof(uint64_t))
 			qdb_walk_u64(w, &beat->voters_digest);
+		if (w->writing ? beat->chosen_upstream != 0 : w->reader.size - w->reader.pos >= sizeof(uint64_t))
+			qdb_walk_u64(w, &beat->chosen_upstream);
 		qdb_walk_rest(w, &unknown, &length);
 	}
 }

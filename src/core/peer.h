@@ -97,6 +97,8 @@ typedef struct QdbHeartbeat
 	uint64_t	quorum;			/* the quorum LSN of gate_epoch */
 	uint8_t		features;		/* QDB_FEATURE_...; 0.2.0 sends none */
 	uint64_t	voters_digest;	/* of the sender's quantadb.voters; 0: none */
+	uint64_t	chosen_upstream;	/* by quantadb.upstream, or the relay of
+									 * the sender's region; 0: none */
 } QdbHeartbeat;
 
 /* READ_REQUEST has no answer in it: ok and lsn are READ_ANSWER's. */

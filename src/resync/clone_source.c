@@ -6,7 +6,7 @@
  * Always the holder of the seat: it forgets this node's acks, names the flush position
  * that the new data has to reach, and says what a quorum has (I11).  The data comes from a
  * replica where one is fit, to spare the holder, and from the holder where none is, or
- * where a clone from it has failed.
+ * where a clone from it has failed.  A source in this node's region is preferred to either.
  *
  * Which replica is only a question of load: what may be taken from it, it says itself
  * (wal/store.c), and what was taken counts only when its WAL has reached that flush
@@ -41,10 +41,19 @@ is_fit(const QdbPeerStatus *peer, XLogRecPtr most)
 		peer->wal_end != InvalidXLogRecPtr && peer->wal_end + MAX_BEHIND >= most;
 }
 
+/* The setting decides, because the replicated state may not have this node's region yet. */
+static bool
+is_near(const QdbMember *member)
+{
+	return qdb_region[0] == '\0' || (member != NULL && strcmp(member->region, qdb_region) == 0);
+}
+
 /* Those without a vote first: no commit waits for them.  Then whom a failover would miss least. */
 static bool
 is_better(const QdbMember *a, const QdbMember *b)
 {
+	if (b != NULL && is_near(a) != is_near(b))
+		return is_near(a);
 	if (b == NULL || (a->role == QDB_ROLE_REPLICA) != (b->role == QDB_ROLE_REPLICA))
 		return b == NULL || a->role == QDB_ROLE_REPLICA;
 	return a->priority != b->priority ? a->priority < b->priority : a->id > b->id;
@@ -107,7 +116,9 @@ qdb_clone_find_source(QdbClone *clone)
 		clone->epoch = grant->epoch;
 		/* A replica serves no files before the primary is open. */
 		replica = grant->opened ? choose_replica(clone, state, holder->id, &unheard) : NULL;
-		if (replica == NULL && unheard && qdb_now_us() - clone->begun_us < LISTEN_US)
+		if (!is_near(replica) && is_near(holder))
+			replica = NULL;
+		if ((replica == NULL || !is_near(replica)) && unheard && qdb_now_us() - clone->begun_us < LISTEN_US)
 		{
 			pfree(state);
 			return false;

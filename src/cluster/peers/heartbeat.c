@@ -124,6 +124,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 	beat->done = progress.done;
 	beat->total = progress.total;
 	beat->upstream = own_upstream();
+	beat->chosen_upstream = qdb_chosen_upstream();
 	beat->redo = qdb_own_redo();
 	beat->promised = qdb_shared->promise.epoch;
 	beat->gate_epoch = qdb_shared->seat.open_epoch;
@@ -253,6 +254,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->progress.total = beat->total;
 	qdb_resync_note(&peer->rewound, qdb_co.state->epoch, peer->boot, beat->step, beat->done, qdb_co.now_us);
 	peer->upstream = beat->upstream;
+	peer->chosen_upstream = beat->chosen_upstream;
 	peer->slots_lost = beat->slots_lost;
 	peer->kept_from = beat->kept_from;
 	peer->redo = beat->redo;
@@ -313,9 +315,10 @@ void
 qdb_publish_peers(void)
 {
 	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
+	qdb_shared->flush_lag_us = qdb_measure_own_lag();
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
-		const QdbPeer *peer = qdb_mesh_slot(i);
+		QdbPeer    *peer = qdb_mesh_slot(i);
 		QdbPeerStatus *status = &qdb_shared->peers[i];
 
 		status->member = peer->member;
@@ -330,6 +333,7 @@ qdb_publish_peers(void)
 		status->level = peer->level;
 		status->kept_from = peer->kept_from;
 		status->upstream = peer->upstream;
+		status->flush_lag_us = qdb_measure_peer_lag(peer);
 		status->promised = peer->promised;
 		status->slots_lost = peer->slots_lost;
 	}

@@ -14,6 +14,7 @@
 #define QDB_CLUSTER_PEERS_MESH_H
 
 #include "base/base.h"
+#include "core/lag.h"
 #include "net/channel.h"
 
 /* Which version of this node's configuration went to which boot, over which connection. */
@@ -67,6 +68,7 @@ typedef struct QdbPeer
 	QdbProgress progress;
 	QdbResyncWatch rewound;
 	uint64		upstream;		/* member that it streams from; 0 none */
+	uint64		chosen_upstream;
 	QdbSlotsLost slots_lost;
 	XLogRecPtr	redo;			/* of its last checkpoint; 0 unknown */
 	XLogRecPtr	kept_from;		/* it keeps WAL from here on; 0 unknown */
@@ -86,6 +88,9 @@ typedef struct QdbPeer
 	QdbConfigSent config_sent;
 	uint32		differences;	/* digest of their names; 0 none */
 	int64		differences_due_us; /* for the journal; 0: it has them */
+
+	/* flush_lag.c */
+	QdbLagTracker flush_lag;
 
 	/* retention.c */
 	XLogRecPtr	needs;			/* WAL from here on; 0 unknown */

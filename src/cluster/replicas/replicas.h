@@ -19,6 +19,12 @@ extern void qdb_receive_read_answer(QdbPeer *peer, const QdbFrame *frame);
 extern bool qdb_wants_upstream(void);
 extern const QdbMember *qdb_stream_source(const QdbGrant *grant, const QdbMember *holder);
 extern void qdb_leave_other_source(void);
+extern uint64 qdb_chosen_upstream(void);
+
+/* ---- flush_lag.c ---- */
+extern XLogRecPtr qdb_primary_wal_end(void);
+extern int64 qdb_measure_peer_lag(QdbPeer *peer);
+extern int64 qdb_measure_own_lag(void);
 
 /* ---- retention.c ---- */
 extern void qdb_retention_turn(void);
