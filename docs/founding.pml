@@ -4,6 +4,8 @@
  *
  * Three names are listed.  Any server that is not a member may try to create the cluster at any
  * time, which covers every choice of a founder.  A request can be lost or delayed.
+ * A member that sees enough votes records in the replicated state that its cluster has formed.
+ * From then on every member may acknowledge writes, whatever it sees of the votes.
  *
  * Faults:
  *	TWIN			the first name leads to two servers, each with its own disk
@@ -35,11 +37,11 @@
 #endif
 
 #if defined(NO_FORMING)
-#define FORMED(c)	true
+#define COMPLETE(c)	true
 #elif defined(MAJORITY_VOTES)
-#define FORMED(c)	(votes[c] == 3 || votes[c] >= 5)
+#define COMPLETE(c)	(votes[c] == 3 || votes[c] >= 5)
 #else
-#define FORMED(c)	(votes[c] == 7)
+#define COMPLETE(c)	(votes[c] == 7)
 #endif
 
 #ifdef NO_MEMBER_VETO
@@ -58,6 +60,7 @@
 byte promised[SERVERS];
 byte member[SERVERS];
 byte votes[ROUNDS + 1];			/* one bit for each name */
+bool formed[ROUNDS + 1];
 byte rounds;
 byte created;
 byte writable;					/* the cluster that has acknowledged a write */
@@ -125,8 +128,9 @@ end:
 			fi;
 			other = 0
 		}
+	:: atomic { member[self] != 0 && COMPLETE(member[self]) -> formed[member[self]] = true }
 	:: atomic {
-			member[self] != 0 && FORMED(member[self]) ->
+			member[self] != 0 && formed[member[self]] ->
 			assert(writable == 0 || writable == member[self]);
 			writable = member[self]
 		}

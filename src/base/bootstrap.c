@@ -302,29 +302,25 @@ qdb_abandon_round(void)
 	LWLockRelease(bootstrap->lock);
 }
 
-void
+/* If the file cannot be written, the next start finds out from the state again. */
+bool
 qdb_check_forming(const QdbState *state)
 {
-	const QdbVoters *voters = qdb_listed_voters();
 	Stored		stored;
-	int			missing;
 
-	if (!bootstrap->stored.entered || state->nmembers == 0)
-		return;
+	if (!bootstrap->stored.entered)
+		return false;
 	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
 	stored = bootstrap->stored;
-	stored.entered = qdb_is_forming(&stored.promised, voters, state, &missing);
-	if (stored.entered)
+	stored.entered = qdb_is_forming(&stored.promised, state);
+	if (!stored.entered)
 	{
-		char		entry[QDB_ADDRESS_SIZE] = "all listed servers";
-
-		if (missing >= 0)
-			qdb_write_address(voters->entries[missing].address.host, voters->entries[missing].address.port, entry);
-		snprintf(bootstrap->why, sizeof(bootstrap->why), "waiting for %s to get a vote in the new cluster", entry);
-	}
-	else if (store(&stored))
+		(void) store(&stored);
+		bootstrap->stored.entered = false;
 		ereport(LOG, (errmsg("[cluster] the new cluster has formed and accepts writes")));
+	}
 	LWLockRelease(bootstrap->lock);
+	return stored.entered;
 }
 
 void

@@ -54,8 +54,11 @@ extern bool qdb_begin_founding(const QdbVoters *voters, const QdbDirectory *answ
 extern void qdb_begin_listed_join(const QdbRound *round);
 extern void qdb_abandon_round(void);
 
-/* The coordinator of a member ends the forming phase when all listed servers vote. */
-extern void qdb_check_forming(const QdbState *state);
+/*
+ * Called by the coordinator of a member.  Ends the forming phase if the state
+ * says so, and returns true while it lasts.
+ */
+extern bool qdb_check_forming(const QdbState *state);
 
 /* Store the host of this server's entry as the default of quantadb.advertise_host. */
 extern void qdb_store_listed_host(const char *host);

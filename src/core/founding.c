@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "core/rules.h"
+#include "core/state_internal.h"
 
 /* The input and the result of one decision. */
 typedef struct Survey
@@ -153,9 +154,13 @@ plan_join(const Survey *survey, int member)
 		return wait_because(survey, "waiting for %s to become a member", name_of(survey, member).text);
 	if (!may_be_replaced(survey, named))
 		return false;
+	if (through < 0 && survey->answers[named].promised.number != 0)
+		return wait_because(survey, "the new cluster of %s has no majority; " QDB_FORMING_REMEDY, name_of(survey, named).text);
 	if (through < 0)
 		return wait_because(survey, "the cluster of %s has no majority; if the other voters have lost their data, "
 							"run quantadb_recover() on the member with the most WAL", name_of(survey, named).text);
+
+	/* The cluster may have formed already.  The state that this server receives then says so. */
 	plan->round = survey->answers[through].promised;
 	if (plan->round.number != 0 && plan->own_entry < 0)
 		return wait_because(survey, "waiting for the servers in quantadb.voters to join the new cluster");
@@ -358,18 +363,35 @@ is_voter(const QdbState *state, const QdbAddress *address)
 }
 
 bool
-qdb_is_forming(const QdbRound *round, const QdbVoters *voters, const QdbState *state, int *missing)
+qdb_is_forming(const QdbRound *round, const QdbState *state)
+{
+	return QDB_KEEPS(QDB_RULE_FORMING, round->number != 0 && !state->formed);
+}
+
+bool
+qdb_may_end_forming(const QdbVoters *voters, const QdbState *state, int *missing)
 {
 	uint32_t	nmissing = 0;
 
 	*missing = -1;
-	if (!QDB_KEEPS(QDB_RULE_FORMING, round->number != 0))
-		return false;
 	for (uint32_t i = 0; i < voters->n; i++)
 	{
 		if (!is_voter(state, &voters->entries[i].address) && nmissing++ == 0)
 			*missing = (int) i;
 	}
-	return state->change_open ||
-		(nmissing > 0 && (QDB_KEEPS(QDB_RULE_EVERY_VOTER, true) || 2 * nmissing >= voters->n));
+	return !state->change_open &&
+		(nmissing == 0 || (!QDB_KEEPS(QDB_RULE_EVERY_VOTER, true) && 2 * nmissing < voters->n));
+}
+
+QdbResult
+qdb_apply_formed(QdbState *state, const QdbCommand *command)
+{
+	if (state->formed)
+		return QDB_UNCHANGED;
+	if (command->membership != state->membership)
+		return QDB_STALE;
+	if (state->change_open)
+		return QDB_CHANGE_OPEN;
+	state->formed = true;
+	return QDB_OK;
 }

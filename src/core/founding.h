@@ -13,7 +13,8 @@
  * - A server promises only if it is not a member, has the same list, has not
  *   promised a later round, and has no data that the founder would overwrite.
  * - The new cluster is "forming", and acknowledges no writes of clients, until
- *   every listed server is a voter in it.
+ *   every listed server is a voter in it.  A member that sees this records it
+ *   in the replicated state, because the list can change before the others do.
  *
  * The promises prevent a second creation unless a disk is lost or one name leads
  * to two servers.  The last rule covers those cases: a data directory belongs to
@@ -27,6 +28,11 @@
 #define QDB_CORE_FOUNDING_H
 
 #include "core/voters.h"
+
+/* Ends the reason for waiting if a cluster loses its majority while it is forming. */
+#define QDB_FORMING_REMEDY \
+	"if a voter has lost its data, run quantadb_recover() on the member with the most WAL " \
+	"and empty the other data directories"
 
 /* quantadb.found */
 typedef enum QdbFoundPolicy
@@ -70,7 +76,7 @@ typedef struct QdbDirectory
 	QdbAddress	address;
 	bool		address_configured; /* by quantadb.advertise_host */
 
-	/* The last promise.  A member has one only while its cluster is forming. */
+	/* The last promise.  A member has one until it sees QdbState.formed. */
 	QdbRound	promised;
 
 	/* For a copy or a removed member, its former cluster; for a member, its cluster. */
@@ -138,11 +144,13 @@ extern bool qdb_may_promise(const QdbDirectory *self, const QdbDirectory *founde
 extern bool qdb_may_found(const QdbVoters *voters, const QdbDirectory *self,
 						  const QdbDirectory *answers, const QdbRound *round);
 
+/* Must a member that has stored this round still refuse writes? */
+extern bool qdb_is_forming(const QdbRound *round, const QdbState *state);
+
 /*
- * Is the cluster of a member that has stored this round still forming?  Sets
- * *missing to an entry that is not a voter yet, or to -1.  Once the result is
- * false, the member deletes its round, so that later changes do not count.
+ * May a member with this list propose QDB_CMD_FORMED?  Sets *missing to an entry
+ * that is not a voter yet, or to -1.
  */
-extern bool qdb_is_forming(const QdbRound *round, const QdbVoters *voters, const QdbState *state, int *missing);
+extern bool qdb_may_end_forming(const QdbVoters *voters, const QdbState *state, int *missing);
 
 #endif							/* QDB_CORE_FOUNDING_H */

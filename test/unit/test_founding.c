@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "core/bootstrap_message.h"
+#include "core/level.h"
 #include "core/rules.h"
 #include "fixture.h"
 
@@ -52,6 +53,7 @@ static struct
 	bool		may_restore;
 	int			nclusters;
 	uint32_t	votes[MAX_CLUSTERS + 1];	/* one bit for each name */
+	bool		formed[MAX_CLUSTERS + 1];
 	int			writable;		/* the cluster that has acknowledged a write */
 	const char *violation;
 }			world;
@@ -176,8 +178,12 @@ try_write(Server *server)
 		member->role = QDB_ROLE_VOTER;
 		state.nmembers += (world.votes[server->cluster] >> name) & 1;
 	}
-	if (qdb_is_forming(&server->directory.promised, &world.voters, &state, &missing))
+	state.formed = world.formed[server->cluster];
+	if (qdb_is_forming(&server->directory.promised, &state))
+	{
+		world.formed[server->cluster] = qdb_may_end_forming(&world.voters, &state, &missing);
 		return;
+	}
 	server->directory.promised.number = 0;
 	if (world.writable != 0 && world.writable != server->cluster)
 		world.violation = "two clusters acknowledged writes";
@@ -292,6 +298,33 @@ each_removed_rule_is_detected(void)
 }
 
 static void
+the_end_of_forming_is_replicated(void)
+{
+	static QdbState copy;
+	static uint8_t buf[QDB_STATE_MAX_BYTES];
+	size_t		length = sizeof(buf);
+	QdbRound	round = {1, 2};
+
+	make_cluster(3);
+	c = (QdbCommand)
+	{
+		.type = QDB_CMD_FORMED,.membership = s.membership - 1
+	};
+	APPLY(QDB_OLD_MEMBERS);
+	s.level = QDB_LEVEL;
+	APPLY(QDB_STALE);
+	c.membership = s.membership;
+	s.change_open = true;
+	APPLY(QDB_CHANGE_OPEN);
+	s.change_open = false;
+	CHECK(qdb_is_forming(&round, &s));
+	APPLY(QDB_OK);
+	APPLY(QDB_UNCHANGED);
+	CHECK(qdb_state_encode(&s, buf, &length) && qdb_state_decode(buf, length, &copy));
+	CHECK(!qdb_is_forming(&round, &copy));
+}
+
+static void
 lists_are_read_as_typed(void)
 {
 	static const char *const invalid[] = {"a, A", "a:0", "a/witness", "a, b/witness", "a b", "1,2,3,4,5,6,7,8,9,a"};
@@ -342,6 +375,7 @@ damaged_messages_are_decoded_strictly(void)
 static const Test tests[] = {
 	TEST(no_schedule_violates_the_invariant),
 	TEST(each_removed_rule_is_detected),
+	TEST(the_end_of_forming_is_replicated),
 	TEST(lists_are_read_as_typed),
 	TEST(damaged_messages_are_decoded_strictly),
 };
