@@ -24,6 +24,9 @@
 #include "core/region_swap.h"
 #include "core/rules.h"
 
+#define SWITCHOVER_MIN_US	(10 * INT64_C(1000000))
+#define SWITCHOVER_MAX_US	(3600 * INT64_C(1000000))
+
 static int
 entry_of(const QdbVoters *list, const QdbMember *member)
 {
@@ -84,6 +87,27 @@ bool
 qdb_list_denies_vote(const QdbState *state, const QdbVoters *list, const QdbMember *learner)
 {
 	return !is_listed(list, learner) && (!learner->alone || is_complete(state, list));
+}
+
+bool
+qdb_keeps_ca_key(const QdbState *state, const QdbLeaderView *view, const QdbMember *changing)
+{
+	uint32_t	voters = 0;
+	uint32_t	holders = 0;
+	bool		available = false;
+
+	for (uint32_t i = 0; i < state->nmembers; i++)
+	{
+		const QdbMember *member = &state->members[i];
+		const QdbPeerView *peer = qdb_peer_in(view, member->id);
+		bool		has_key = peer != NULL && peer->connected && !peer->lacks_ca_key;
+		bool		votes = (member->role == QDB_ROLE_VOTER) != (member->id == changing->id);
+
+		available = available || has_key;
+		voters += votes;
+		holders += votes && has_key;
+	}
+	return !available || 2 * holders >= voters;
 }
 
 static bool
@@ -164,7 +188,8 @@ give_vote(const QdbState *state, const QdbLeaderView *view, const QdbVoters *lis
 		else if (nready++ == 0)
 			ready = member;
 	}
-	if (ready == NULL || (nready == 1 && another_is_due && qdb_count_voters(state) % 2 == 1))
+	if (ready == NULL || (nready == 1 && another_is_due && qdb_count_voters(state) % 2 == 1) ||
+		!qdb_keeps_ca_key(state, view, ready))
 		return false;
 	return propose_role(step, state, ready, QDB_ROLE_VOTER,
 						"role changed to voter because the node is in quantadb.voters and has caught up");
@@ -263,7 +288,7 @@ take_vote(const QdbState *state, const QdbLeaderView *view, const QdbVoters *lis
 			(leaving == NULL || cost_of_leaving(state, view, member->id) < cost_of_leaving(state, view, leaving->id)))
 			leaving = member;
 	}
-	if (leaving == NULL || !keeps_live_majority(state, view, leaving))
+	if (leaving == NULL || !keeps_live_majority(state, view, leaving) || !qdb_keeps_ca_key(state, view, leaving))
 		return false;
 	if (leaving->id == qdb_current_grant(state)->holder)
 		return move_primary(state, view, list, step);
@@ -286,6 +311,25 @@ qdb_follow_list(const QdbState *state, const QdbLeaderView *view, const QdbVoter
 		return false;
 	return adjust_nonvoter(state, view, list, step) || give_vote(state, view, list, step) ||
 		take_vote(state, view, list, step);
+}
+
+/*
+ * A switchover that fails pauses writes and adds to the journal, so each attempt
+ * doubles the interval.  A new epoch is no sign of success, because the old
+ * primary can win it.  After a success, that primary loses its vote.
+ */
+bool
+qdb_pace_switchover(QdbSwitchoverPace *pace, const QdbState *state, int64_t now_us)
+{
+	if (pace->interval_us == 0 || pace->membership != state->membership)
+		pace->interval_us = SWITCHOVER_MIN_US;
+	else if (now_us < pace->next_us)
+		return false;
+	else
+		pace->interval_us = pace->interval_us < SWITCHOVER_MAX_US / 2 ? 2 * pace->interval_us : SWITCHOVER_MAX_US;
+	pace->membership = state->membership;
+	pace->next_us = now_us + pace->interval_us;
+	return true;
 }
 
 const QdbMember *

@@ -24,6 +24,14 @@ typedef struct QdbListStep
 								 * member; 0: do not */
 } QdbListStep;
 
+/* The switchovers that a leader has started since the membership last changed. */
+typedef struct QdbSwitchoverPace
+{
+	uint64_t	membership;
+	int64_t		interval_us;	/* 0: none yet */
+	int64_t		next_us;
+} QdbSwitchoverPace;
+
 /*
  * A list is in force if a majority of the voters is connected and reports it,
  * at least one member is listed, and no region swap has suspended it.  The
@@ -34,9 +42,20 @@ extern bool qdb_list_in_force(const QdbState *state, const QdbLeaderView *view, 
 /* Must this learner not become a voter? */
 extern bool qdb_list_denies_vote(const QdbState *state, const QdbVoters *list, const QdbMember *learner);
 
+/*
+ * If this member gains or loses its vote, will every majority of the voters
+ * include one that has the key of the built-in CA?  A majority without the key
+ * could not admit members.  Also true if waiting would not help, because no
+ * reachable member has the key.  This applies to clusters without a list too.
+ */
+extern bool qdb_keeps_ca_key(const QdbState *state, const QdbLeaderView *view, const QdbMember *changing);
+
 /* The next step toward the listed voters.  Returns false if there is none now. */
 extern bool qdb_follow_list(const QdbState *state, const QdbLeaderView *view, const QdbVoters *list,
 							QdbListStep *step);
+
+/* May a step that is a switchover be taken now?  If so, it is counted in *pace. */
+extern bool qdb_pace_switchover(QdbSwitchoverPace *pace, const QdbState *state, int64_t now_us);
 
 /*
  * Of the unlisted replicas and router members that have been silent for at

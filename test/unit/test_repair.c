@@ -329,6 +329,46 @@ the_leader_and_the_primary_move_first(void)
 }
 
 static void
+failed_switchovers_are_repeated_ever_more_slowly(void)
+{
+	QdbSwitchoverPace pace = {0};
+	int64_t		now = NOW;
+
+	start(3, 0, "h2, h3");
+	for (int64_t seconds = 10; seconds < 10000; seconds *= 2)
+	{
+		CHECK(qdb_pace_switchover(&pace, &s, now));
+		s.epoch++;				/* the old primary is elected again */
+		now += (seconds < 3600 ? seconds : 3600) * 1000 * MS;
+		CHECK(!qdb_pace_switchover(&pace, &s, now - 1));
+	}
+	s.membership++;
+	CHECK(qdb_pace_switchover(&pace, &s, now - 1));
+}
+
+static void
+every_majority_keeps_the_ca_key(void)
+{
+	start(1, 2, "h1, h2, h3");
+	look(1);
+	peer(2)->lacks_ca_key = peer(3)->lacks_ca_key = true;
+	expect_role(2, QDB_ROLE_LEARNER);
+	expect_role(3, QDB_ROLE_LEARNER);
+	expect_role(2, QDB_ROLE_VOTER);
+	CHECK(!has_step());
+	peer(1)->lacks_ca_key = true;
+	CHECK(has_step());			/* there is no key to wait for */
+	peer(1)->lacks_ca_key = peer(2)->lacks_ca_key = false;
+	expect_role(3, QDB_ROLE_VOTER);
+
+	start(4, 0, "h1, h2, h3");
+	peer(2)->lacks_ca_key = peer(3)->lacks_ca_key = true;
+	CHECK(!has_step());
+	peer(3)->lacks_ca_key = false;
+	expect_role(4, QDB_ROLE_REPLICA);
+}
+
+static void
 an_unlisted_witness_is_removed(void)
 {
 	start(3, 0, "h1, h2");
@@ -392,6 +432,8 @@ static const Test tests[] = {
 	TEST(an_unusable_list_takes_no_vote),
 	TEST(the_live_majority_is_kept),
 	TEST(the_leader_and_the_primary_move_first),
+	TEST(failed_switchovers_are_repeated_ever_more_slowly),
+	TEST(every_majority_keeps_the_ca_key),
 	TEST(an_unlisted_witness_is_removed),
 	TEST(only_unlisted_nonvoters_are_forgotten),
 	TEST(roles_against_the_list_are_refused),

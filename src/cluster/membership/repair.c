@@ -22,12 +22,11 @@
 
 #define STEP_US				(50 * 1000)
 #define RETRY_US			(1000 * 1000)
-#define SWITCHOVER_MIN_US	(10 * INT64CONST(1000000))
-#define SWITCHOVER_MAX_US	(3600 * INT64CONST(1000000))
 
 static bool pending = false;
 static int64 next_step_us = 0;
 static int64 next_level_us = 0;
+static QdbSwitchoverPace pace;
 
 /* Until this time, a joining server is known to wait for a free member slot. */
 static int64 slot_wanted_us = 0;
@@ -48,10 +47,14 @@ build_view(QdbLeaderView *view)
 
 		seen->raft_voter = qdb_raft_votes(qdb_co.raft, seen->member);
 		if (seen->member == view->self)
+		{
 			seen->voters_digest = qdb_voters_digest(qdb_listed_voters());
+			seen->lacks_ca_key = qdb_co.lacks_ca_key;
+		}
 		else if (peer != NULL)
 		{
 			seen->voters_digest = peer->voters_digest;
+			seen->lacks_ca_key = peer->lacks_ca_key;
 			if (qdb_co.was_leader)
 				seen->silent_us = view->now_us - Max(Max(peer->heard_us, peer->known_us), view->leader_since_us);
 		}
@@ -105,7 +108,12 @@ qdb_vote_is_denied(uint64 id)
 	const QdbVoters *list = list_in_force(&view);
 	const QdbMember *member = qdb_member_by_id(qdb_co.state, id);
 
-	return list != NULL && member != NULL && qdb_list_denies_vote(qdb_co.state, list, member);
+	if (member == NULL)
+		return false;
+	if (list == NULL)
+		build_view(&view);
+	return !qdb_keeps_ca_key(qdb_co.state, &view, member) ||
+		(list != NULL && qdb_list_denies_vote(qdb_co.state, list, member));
 }
 
 bool
@@ -165,22 +173,6 @@ remove_absent(const QdbLeaderView *view, const QdbVoters *list)
 	return true;
 }
 
-/* A switchover that fails pauses writes and adds to the journal, so each attempt doubles the interval. */
-static bool
-may_switch_over(void)
-{
-	static uint64 epoch = 0;
-	static int64 next_us;
-	static int64 interval_us;
-
-	if (epoch == qdb_co.state->epoch && qdb_co.now_us < next_us)
-		return false;
-	interval_us = epoch == qdb_co.state->epoch ? Min(2 * interval_us, SWITCHOVER_MAX_US) : SWITCHOVER_MIN_US;
-	epoch = qdb_co.state->epoch;
-	next_us = qdb_co.now_us + interval_us;
-	return true;
-}
-
 /*
  * Raise the cluster version while all members are reachable.  When a
  * replacement needs it, several of them may be unable to report theirs.
@@ -217,6 +209,6 @@ qdb_repair_tick(void)
 		next_step_us = qdb_co.now_us + RETRY_US;
 		(void) qdb_raft_transfer(qdb_co.raft, step.leader);
 	}
-	else if (step.command.type != QDB_CMD_MOVE || may_switch_over())
+	else if (step.command.type != QDB_CMD_MOVE || qdb_pace_switchover(&pace, qdb_co.state, qdb_co.now_us))
 		propose(&step.command);
 }

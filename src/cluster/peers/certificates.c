@@ -5,7 +5,7 @@
  *
  *	init			makes the authority, signs for itself
  *	join			the token's hash names the authority; who takes the token in signs
- *	a new voter		asks another voter for the authority's key
+ *	a new voter		asks the other members for the authority's key
  *	renewal			a voter signs for itself, a replica asks a voter; the key stays
  *	rotation		a new key is announced in Raft, signed, taken into use, and
  *					the old one is then struck off
@@ -28,6 +28,7 @@
 
 #define LOOK_US				(1000 * 1000)
 #define ASK_US				(5 * 1000 * 1000)
+#define FIRST_KEY_ASK_US	(50 * 1000)
 
 static EVP_PKEY *new_key = NULL;	/* announced or about to be */
 static uint8 new_hash[QDB_KEY_HASH_SIZE];
@@ -35,6 +36,12 @@ static bool old_key_known = false;	/* the state still names our old one */
 static int64 next_look_us = 0;
 static int64 next_ask_us = 0;
 static uint8 company_files[QDB_KEY_HASH_SIZE];	/* as they were last looked at */
+
+static void
+note_authority_key(void)
+{
+	qdb_co.lacks_ca_key = access(QDB_CA_KEY, F_OK) != 0;
+}
 
 /* Who we are, as a certificate says it. */
 static void
@@ -89,6 +96,7 @@ qdb_make_certificates(uint8 *key_hash, char *why, size_t why_size)
 		snprintf(why, why_size, "could not create certificates: %s", qdb_keys_error());
 	else
 		qdb_keys_changed();
+	note_authority_key();
 	EVP_PKEY_free(ca_key);
 	EVP_PKEY_free(key);
 	X509_free(ca);
@@ -337,6 +345,7 @@ qdb_certificates_begin(void)
 	}
 	if (qdb_company_certificates() || qdb_plaintext())
 		return;
+	note_authority_key();
 	cert = qdb_load_certificate(QDB_NODE_PEM);
 	key = cert != NULL ? qdb_load_key(QDB_NODE_PEM) : NULL;
 	if (key == NULL)
@@ -368,6 +377,33 @@ qdb_certificates_begin(void)
 	EVP_PKEY_free(key);
 }
 
+/*
+ * Further votes wait for this (core/votes.c), so a new voter asks at once.  A
+ * member that has not yet applied the new vote does not answer, so the first
+ * repetitions are quick.  A former voter may be the only one that has the key.
+ */
+static void
+ask_for_authority_key(void)
+{
+	static int64 next_us = 0;
+	static int64 interval_us = FIRST_KEY_ASK_US;
+	bool		asked = false;
+
+	if (qdb_co.now_us < next_us)
+		return;
+	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
+	{
+		const QdbPeer *peer = qdb_mesh_peer(qdb_co.state->members[i].id);
+
+		if (qdb_peer_connected(peer) && !peer->lacks_ca_key)
+			asked |= qdb_mesh_send(peer->member, QDB_FRAME_CA_KEY_REQUEST, "", 0);
+	}
+	if (!asked)
+		return;
+	next_us = qdb_co.now_us + interval_us;
+	interval_us = Min(2 * interval_us, ASK_US);
+}
+
 void
 qdb_certificates_turn(void)
 {
@@ -376,11 +412,14 @@ qdb_certificates_turn(void)
 	EVP_PKEY   *key;
 	QdbCertName name;
 
-	if (self == NULL || qdb_co.now_us < next_look_us || qdb_company_certificates() || qdb_plaintext())
+	if (self == NULL || qdb_company_certificates() || qdb_plaintext())
+		return;
+	if (self->role == QDB_ROLE_VOTER && qdb_co.lacks_ca_key)
+		ask_for_authority_key();
+	if (qdb_co.now_us < next_look_us)
 		return;
 	next_look_us = qdb_co.now_us + LOOK_US;
-	if (self->role == QDB_ROLE_VOTER && access(QDB_CA_KEY, F_OK) != 0)
-		ask(QDB_FRAME_CA_KEY_REQUEST, "", 0);
+	note_authority_key();
 	cert = qdb_load_certificate(QDB_NODE_PEM);
 	key = cert != NULL ? qdb_load_key(QDB_NODE_PEM) : NULL;
 	if (key != NULL)
@@ -423,6 +462,7 @@ take_authority_key(const QdbFrame *frame)
 	if (access(QDB_CA_KEY, F_OK) != 0 && key != NULL && ca != NULL && X509_check_private_key(ca, key) == 1 &&
 		!qdb_store_key(QDB_CA_KEY, key))
 		ereport(LOG, (errmsg("[cluster] could not store the CA key: %s", qdb_keys_error())));
+	note_authority_key();
 	ERR_clear_error();
 	EVP_PKEY_free(key);
 	X509_free(ca);
