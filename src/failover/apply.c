@@ -165,13 +165,43 @@ put_copy(const Plan *plan, const char *staged, const char *path)
 	return ok;
 }
 
+/*
+ * Steps below the result may have moved their staged file away.  The number is
+ * the size of a file without contents, which needs no disk space.
+ */
+static uint32
+read_moved(void)
+{
+	struct stat st;
+
+	return stat(QDB_STAGE_MOVED, &st) == 0 ? (uint32) st.st_size : 0;
+}
+
+/* Only copies of this directory read the number, so it need not be durable. */
+static bool
+note_moved(uint32 steps)
+{
+	int			fd;
+	bool		ok;
+
+	if (read_moved() >= steps)
+		return true;
+	fd = open(QDB_STAGE_MOVED, O_WRONLY | O_CREAT | PG_BINARY | O_CLOEXEC, pg_file_create_mode);
+	ok = fd >= 0 && ftruncate(fd, (off_t) steps) == 0;
+	if (!ok)
+		(void) complain("write", QDB_STAGE_MOVED);
+	if (fd >= 0)
+		close(fd);
+	return ok;
+}
+
 static bool
 do_put(const Plan *plan)
 {
 	/* Moved away by an earlier try? */
 	if (!qdb_file_exists(step.other) && qdb_file_exists(step.path))
 		return true;
-	if (!make_parents(step.path))
+	if (!make_parents(step.path) || !note_moved(plan->now + 1))
 		return false;
 	if (rename(step.other, step.path) == 0)
 		return true;
@@ -548,6 +578,50 @@ is_void(Plan *plan)
 	return true;
 }
 
+/* Is the staged file of step n, which is in "step", there or already in its place? */
+static bool
+has_staged_file(const Plan *plan, uint32 n, uint32 moved)
+{
+	struct stat st;
+
+	switch (step.kind)
+	{
+		case QDB_STEP_PUT:
+			return qdb_file_exists(step.other) || (n < moved && qdb_file_exists(step.path));
+		case QDB_STEP_BLOCKS:
+			return stat(step.other, &st) == 0 && (uint64) st.st_size >= step.number * QDB_STAGED_BLOCK_SIZE;
+		case QDB_STEP_RENAME:
+			return !qdb_plan_is_staged(step.other) || lstat(step.other, &st) == 0 ||
+				(n == plan->done && lstat(step.path, &st) == 0);
+		default:
+			return true;
+	}
+}
+
+/*
+ * A copy can lack staged files.  A step would take a missing file for one that
+ * it has moved before, and leave old data in its place.
+ */
+static void
+require_staged_files(const Plan *plan)
+{
+	QdbReader	r = {.buf = plan->bytes + QDB_PLAN_HEADER_SIZE,.size = plan->header.length};
+	uint32		moved = read_moved();
+
+	for (uint32 n = 0; n < plan->header.nsteps; n++)
+	{
+		qdb_step_decode(&r, &step);
+		if (r.failed)
+			return;				/* do_steps reports it */
+		if (n >= plan->done && !has_staged_file(plan, n, moved))
+			ereport(FATAL,
+					(errcode(ERRCODE_DATA_CORRUPTED),
+					 errmsg("[failover] staged file \"%s\" is missing or incomplete", step.other),
+					 errdetail("This data directory was copied during a rewind or clone, which cannot be completed without the file."),
+					 errhint("Copy the directory again with all its files, or use the copy of another member.")));
+	}
+}
+
 /* Maps and checks the journal; NULL in plan->bytes: not valid, logged. */
 static void
 open_plan(Plan *plan)
@@ -622,18 +696,20 @@ qdb_apply_pending(void)
 	Plan		plan;
 	struct stat st;
 	bool		ok;
+	bool		is_copy;
 
 	if (!qdb_stage_pending())
 		return false;
 	open_plan(&plan);
 	ok = plan.bytes != NULL;
+	is_copy = ok && (stat(".", &st) != 0 || plan.header.inode != (uint64) st.st_ino);
 
 	/*
 	 * A base backup was taken before the plan was applied, and has only a part
 	 * of the staged files.  Any other copy can be in the middle of the plan,
 	 * and must complete it as the original would.
 	 */
-	if (ok && (stat(".", &st) != 0 || plan.header.inode != (uint64) st.st_ino) && qdb_has_foreign_label())
+	if (is_copy && qdb_has_foreign_label())
 	{
 		ereport(LOG, (errmsg("[failover] file \"%s\" belongs to a different data directory", QDB_STAGE_JOURNAL)));
 		munmap(unconstify(uint8 *, plan.bytes), plan.size);
@@ -644,6 +720,8 @@ qdb_apply_pending(void)
 		munmap(unconstify(uint8 *, plan.bytes), plan.size);
 		return false;
 	}
+	if (is_copy)
+		require_staged_files(&plan);
 	if (ok)
 	{
 		ereport(LOG, (errmsg("[failover] applying %u steps of a staged rewind or clone", plan.header.nsteps)));

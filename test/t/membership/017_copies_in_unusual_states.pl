@@ -19,6 +19,25 @@ ok(-e $c->node($old)->{data} . '/quantadb/stage/journal', 'the rewind is incompl
 save_copy($c, $old);
 use_copy($c, $old);
 $c->write_settings($old);
+
+# A missing file must not be taken for one that has been moved to its place.
+my $data = $c->node($old)->{data};
+for my $staged (map { (glob "$data/quantadb/stage/$_")[0] } '*/pg_control', '*/*/*.done')
+{
+	my $name = substr($staged, length "$data/");
+	rename $staged, "$staged.away" or die "$staged: $!";
+	ok(!$c->pg_ctl($old, '-w', '-l', $c->node($old)->{log}, 'start'), "a copy without $name does not start");
+	like(QuantaCluster::slurp($c->node($old)->{log}), qr/staged file "\Q$name\E" is missing/, 'and names the file');
+	rename "$staged.away", $staged or die "$staged: $!";
+}
+
+# Before its last step, the rewind has moved all other files.
+my $last_step = unpack('x12 V', QuantaCluster::slurp("$data/quantadb/stage/journal")) - 1;
+QuantaCluster::append_file("$data/node.conf", 'quantadb.debug_apply_stop = ' . 3 * $last_step . "\n");
+$c->pg_ctl($old, '-w', '-l', $c->node($old)->{log}, 'start');
+$c->wait_for(sub { !$c->postmaster($old) }, 60, 'the rewind is interrupted again');
+ok(-e "$data/quantadb/stage/rewind/pg_control" && !-e "$data/quantadb/stage/rewind/done", 'files have been moved');
+$c->write_settings($old);
 $c->start($old);
 is($c->sql($old, "SELECT string_agg(DISTINCT v, ',') FROM t"), 'a,kept', 'the copy completes it');
 like($c->sql($old, 'SELECT why_not FROM quantadb_status()'), qr/is a copy/, 'and is a copy');
