@@ -85,7 +85,10 @@ report_results(void)
 	QdbCommand *command = last_success.number > recorded ? &last_success : &last_failure;
 
 	if (command->number <= recorded)
+	{
+		report_refused = false;
 		return false;
+	}
 	if (!reporting && qdb_co.now_us >= next_report_us)
 	{
 		reporting = true;

@@ -68,7 +68,11 @@ is($c->sql(1, 'SELECT running FROM quantadb_backups'), 't', 'a backup is running
 ok($c->write_ok(1), 'and does not hold up the cluster');
 configure(1, q{SET quantadb.backup_timeout = '1s'});
 all_end('a timeout ends all its processes', @pids);
-configure(1, 'RESET quantadb.backup_timeout');
+
+# The timeout must be gone before the next command hangs.  Until then it can also stop a retry, which
+# continues the series of failures.
+configure(1, 'SET quantadb.backup_timeout = 0');
+$c->sql_becomes(1, 'SHOW quantadb.backup_timeout', '0', 'the timeout is off');
 $c->becomes(sub { events(1) }, 'backup backup_failed backup backup_failed backup', 'the backup is retried without a request');
 like($c->sql(1, q{SELECT reason FROM quantadb_journal WHERE event = 'backup_failed'}), qr/backup_timeout/, 'the journal names the timeout');
 is($c->sql(1, 'SELECT max(epoch) FROM quantadb_journal'), $epoch, 'no failure has caused an election');
