@@ -27,25 +27,11 @@ typedef struct Exchange
 {
 	uint8		request[QDB_BOOTSTRAP_MESSAGE_MAX + QDB_MAC_SIZE];
 	uint32		request_length; /* without the HMAC */
-	char		response[QDB_BOOTSTRAP_MESSAGE_MAX + QDB_MAC_SIZE + 1];
-	size_t		response_length;
+	char		buffer[QDB_BOOTSTRAP_MESSAGE_MAX + QDB_MAC_SIZE + 1];
+	QdbResponse response;
 	CURLcode	code;
 	long		status;
 } Exchange;
-
-/* Called by libcurl, so it must not throw an error. */
-static size_t
-receive_response(char *data, size_t size, size_t count, void *arg)
-{
-	Exchange   *exchange = arg;
-	size_t		length = size * count;
-
-	if (length >= sizeof(exchange->response) - exchange->response_length)
-		return 0;
-	memcpy(exchange->response + exchange->response_length, data, length);
-	exchange->response_length += length;
-	return length;
-}
 
 static void
 prepare_request(const QdbSurvey *survey, int entry, QdbBootstrapRequest *request, Exchange *exchange)
@@ -82,8 +68,7 @@ make_handle(const QdbAddress *address, long timeout_ms, Exchange *exchange)
 	curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, timeout_ms);
 	curl_easy_setopt(curl, CURLOPT_POSTFIELDS, exchange->request);
 	curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE, (long) (exchange->request_length + QDB_MAC_SIZE));
-	curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, receive_response);
-	curl_easy_setopt(curl, CURLOPT_WRITEDATA, exchange);
+	qdb_receive_into(curl, &exchange->response, exchange->buffer, sizeof(exchange->buffer));
 	return curl;
 }
 
@@ -131,9 +116,9 @@ describe_failure(const Exchange *exchange)
 		return curl_easy_strerror(exchange->code);
 	if (exchange->status == 200)
 		return NULL;
-	text = find_error_text(exchange->response, "detail");
+	text = find_error_text(exchange->response.data, "detail");
 	if (text == NULL)
-		text = find_error_text(exchange->response, "error");
+		text = find_error_text(exchange->response.data, "error");
 	return text != NULL ? text : psprintf("HTTP status %ld", exchange->status);
 }
 
@@ -141,13 +126,13 @@ describe_failure(const Exchange *exchange)
 static const char *
 read_answer(const uint8 *key, const Exchange *exchange, QdbBootstrapAnswer *answer)
 {
-	const uint8 *response = (const uint8 *) exchange->response;
+	const uint8 *response = (const uint8 *) exchange->response.data;
 	const char *failure = describe_failure(exchange);
 
 	if (failure != NULL)
 		return failure;
-	if (!qdb_verify_bootstrap_message(key, exchange->request + exchange->request_length, response, exchange->response_length) ||
-		!qdb_decode_bootstrap_answer(response, exchange->response_length - QDB_MAC_SIZE, answer))
+	if (!qdb_verify_bootstrap_message(key, exchange->request + exchange->request_length, response, exchange->response.length) ||
+		!qdb_decode_bootstrap_answer(response, exchange->response.length - QDB_MAC_SIZE, answer))
 		return "the answer is not signed with the secret";
 	if (strcmp(answer->cluster_name, qdb_cluster_name) != 0)
 		return psprintf("its quantadb.cluster_name is \"%s\", not \"%s\"", answer->cluster_name, qdb_cluster_name);
