@@ -11,6 +11,8 @@
  */
 #include <string.h>
 
+#include "core/bootstrap_message.h"
+#include "core/feed.h"
 #include "core/peer.h"
 #include "core/route.h"
 #include "core/state.h"
@@ -192,6 +194,39 @@ names(const uint8_t *data, size_t size)
 	REQUIRE(strlen(again) == size && memcmp(again, data, size) == 0);
 }
 
+#define qdb_bootstrap_request_encode	qdb_encode_bootstrap_request
+#define qdb_bootstrap_request_decode	qdb_decode_bootstrap_request
+#define qdb_bootstrap_answer_encode		qdb_encode_bootstrap_answer
+#define qdb_bootstrap_answer_decode		qdb_decode_bootstrap_answer
+
+void
+bootstrap(const uint8_t *data, size_t size)
+{
+	ROUND_TRIP(bootstrap_request, QdbBootstrapRequest);
+	ROUND_TRIP(bootstrap_answer, QdbBootstrapAnswer);
+}
+
+/* For decoders that skip the fields of later versions: the encoder writes what comes before them. */
+#define SAME_PREFIX(what, type) \
+	do { \
+		static type value; \
+		static uint8_t again[QDB_FEED_MAX_BYTES]; \
+		uint32_t	n = sizeof(again); \
+		if (qdb_##what##_decode(data, (uint32_t) size, &value)) \
+		{ \
+			REQUIRE(qdb_##what##_encode(&value, again, &n)); \
+			REQUIRE(n <= size && memcmp(again, data, n) == 0); \
+		} \
+	} while (0)
+
+void
+feeds(const uint8_t *data, size_t size)
+{
+	SAME_PREFIX(feed_request, QdbFeedRequest);
+	SAME_PREFIX(feed_position, QdbFeedPosition);
+	SAME_PREFIX(feed_view, QdbFeedView);
+}
+
 #ifdef REPLAY
 
 #define SEED(target, name, what, value) \
@@ -251,6 +286,34 @@ write_stream_seeds(const char *dir)
 }
 
 static void
+write_bootstrap_seeds(const char *dir)
+{
+	static uint8_t buf[QDB_BOOTSTRAP_MESSAGE_MAX];
+	QdbDirectory copy = {.kind = QDB_DIRECTORY_COPY,.policy = QDB_FOUND_COPY,.start = 7,.list = 99,
+		.address = {.host = "db1",.port = 8432},.promised = {2, 5},.timeline = 3,.end_lsn = 0x3000000,
+	.cluster_id = "11111111-2222-3333-4444-555555555555"};
+	QdbBootstrapRequest request = {.action = QDB_ASK_PROMISE,.nonce = 1,.cluster_name = "shop",.sender = copy,.round = {3, 6}};
+	QdbBootstrapAnswer answer = {.cluster_name = "shop",.directory = copy,.clock_us = 1234567};
+
+	SEED("bootstrap", "request", bootstrap_request, &request);
+	SEED("bootstrap", "answer", bootstrap_answer, &answer);
+}
+
+static void
+write_feed_seeds(const char *dir)
+{
+	static uint8_t buf[QDB_FEED_MAX_BYTES];
+	static QdbFeedView view;
+	QdbFeedRequest request = {.member = 2,.incarnation = 77,.name = "n2"};
+	QdbFeedPosition position = {.epoch = 4,.position = 0x3000000};
+
+	make_state(&view.state);
+	SEED("feeds", "request", feed_request, &request);
+	SEED("feeds", "position", feed_position, &position);
+	SEED("feeds", "view", feed_view, &view);
+}
+
+static void
 write_text_seeds(const char *dir)
 {
 	static const char *const texts[][2] = {
@@ -287,6 +350,8 @@ write_peer_seeds(const char *dir)
 	REQUIRE(qdb_command_encode(&command, command_bytes, &length));
 	write_mesh_seeds(dir, command_bytes, length);
 	write_stream_seeds(dir);
+	write_bootstrap_seeds(dir);
+	write_feed_seeds(dir);
 	write_text_seeds(dir);
 }
 #endif
