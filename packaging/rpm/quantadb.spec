@@ -29,6 +29,8 @@ BuildRequires:	pkgconfig(libmicrohttpd) >= 0.9.71
 BuildRequires:	pkgconfig(libzstd)
 BuildRequires:	pkgconfig(openssl) >= 3
 Requires:	postgresql%{pgmajorversion}-server
+Suggests:	jq
+Suggests:	pgbackrest
 Provides:	bundled(raft) = %{raftversion}
 
 %description
@@ -46,10 +48,14 @@ cp -p raft-%{raftversion}/LICENSE LICENSE.raft
 
 %install
 %make_install PG_CONFIG=%{pgconfig} pkglibdir=%{pginstdir}/lib datadir=%{pginstdir}/share
+install -D -m 755 packaging/container/backup.sh %{buildroot}%{pginstdir}/bin/%{sname}-backup
+install -D -m 755 packaging/container/wait-for-storage.sh %{buildroot}%{pginstdir}/bin/%{sname}-wait-for-storage
 
 %files
 %license LICENSE LICENSE.raft
 %doc README.md CHANGELOG.md docs
+%{pginstdir}/bin/%{sname}-backup
+%{pginstdir}/bin/%{sname}-wait-for-storage
 %{pginstdir}/lib/%{sname}.so
 %{pginstdir}/share/extension/%{sname}*.control
 %{pginstdir}/share/extension/%{sname}*--*.sql
