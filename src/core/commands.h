@@ -78,3 +78,5 @@ COMMAND(MEMBER_REGION, qdb_apply_member_region, 3)
 COMMAND(SWAP, qdb_apply_swap, 3)
 /* number = swap.number, epoch, membership */
 COMMAND(SWAP_END, qdb_apply_swap_end, 3)
+/* membership under which every listed server is a voter */
+COMMAND(FORMED, qdb_apply_formed, 3)

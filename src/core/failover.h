@@ -42,6 +42,7 @@ typedef struct QdbPeerView
 	int64_t		silent_us;		/* how long this leader has listened for it in
 								 * vain */
 	uint64_t	voters_digest;	/* of its quantadb.voters */
+	bool		lacks_ca_key;
 	bool		raft_voter;		/* it votes in Raft's configuration */
 } QdbPeerView;
 

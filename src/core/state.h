@@ -273,6 +273,7 @@ typedef struct QdbState
 
 	QdbBackups	backups;		/* from level 3 on */
 	QdbSwap		swap;			/* likewise */
+	bool		formed;			/* likewise; see core/founding.h */
 
 	QdbClusterSettings settings;
 	QdbToken	tokens[QDB_MAX_TOKENS];

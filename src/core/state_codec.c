@@ -380,6 +380,7 @@ walk_later(QdbWalker *w, QdbState *s)
 		walk_backups(w, &s->backups);
 		walk_regions(w, s);
 		walk_swap(w, s);
+		qdb_walk_bool(w, &s->formed);
 	}
 }
 

@@ -91,6 +91,9 @@ extern QdbResult qdb_apply_webhook_told(QdbState *state, const QdbCommand *comma
 /* backup.c */
 extern QdbResult qdb_apply_backup(QdbState *state, const QdbCommand *command);
 
+/* founding.c */
+extern QdbResult qdb_apply_formed(QdbState *state, const QdbCommand *command);
+
 /* level.c */
 extern QdbResult qdb_apply_level(QdbState *state, const QdbCommand *command);
 

@@ -154,6 +154,8 @@ qdb_stage_begin(bool keep)
 	stage->header.inode = (uint64) st.st_ino;
 	if (!qdb_remove_file(QDB_STAGE_PROGRESS))
 		report_error("remove file", QDB_STAGE_PROGRESS);
+	if (!qdb_remove_file(QDB_STAGE_MOVED))
+		report_error("remove file", QDB_STAGE_MOVED);
 	stage->file = AllocateFile(TEMP_JOURNAL, PG_BINARY_W);
 	if (stage->file == NULL)
 		report_error("create file", TEMP_JOURNAL);

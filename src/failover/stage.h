@@ -31,6 +31,7 @@
 
 #define QDB_STAGE_JOURNAL		QDB_STAGE_DIR "/journal"
 #define QDB_STAGE_PROGRESS		QDB_STAGE_DIR "/progress"
+#define QDB_STAGE_MOVED			QDB_STAGE_DIR "/moved"
 #define QDB_CLONE_STATE			QDB_STAGE_DIR "/clone.state"
 #define QDB_CLONE_DIR			QDB_STAGE_DIR "/new"
 

@@ -15,6 +15,32 @@
 
 #define POLL_MS		100
 
+/* Called by libcurl, so it must not throw an error. */
+static size_t
+receive(char *data, size_t size, size_t count, void *arg)
+{
+	QdbResponse *response = arg;
+	size_t		length = size * count;
+
+	if (length >= response->size - response->length)
+		return 0;
+	memcpy(response->data + response->length, data, length);
+	response->length += length;
+	response->data[response->length] = '\0';
+	return length;
+}
+
+void
+qdb_receive_into(CURL *curl, QdbResponse *response, char *buffer, size_t size)
+{
+	response->data = buffer;
+	response->length = 0;
+	response->size = size;
+	buffer[0] = '\0';
+	curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, receive);
+	curl_easy_setopt(curl, CURLOPT_WRITEDATA, response);
+}
+
 /*
  * libcurl starts threads to resolve names.  They must not receive this
  * process's signals, whose handlers assume a single thread.

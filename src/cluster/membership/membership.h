@@ -68,8 +68,10 @@ extern void qdb_repair_tick(void);
 /* On the Raft leader: QDB_OK, or why this command, if it adds a member, must not be appended now. */
 extern QdbResult qdb_screen_join(const QdbCommand *command);
 
-/* Does quantadb.voters forbid a vote for this learner, or this role for the member? */
+/* Must this learner not get a vote now, because of quantadb.voters or the CA's key? */
 extern bool qdb_vote_is_denied(uint64 id);
+
+/* Does quantadb.voters forbid this role for the member? */
 extern bool qdb_role_is_denied(const QdbMember *member, int role, char *why, char *hint);
 
 /* Is this node connected to a majority of the voters? */

@@ -111,7 +111,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 	SpinLockRelease(&qdb_shared->mutex);
 	qdb_read_archived(&archived, &archived_timeline);
 	beat->flags |= QDB_BEAT_LEVELS;
-	beat->features = QDB_FEATURE_CONFIG;
+	beat->features = QDB_FEATURE_CONFIG | (qdb_co.lacks_ca_key ? QDB_FEATURE_NO_CA_KEY : 0);
 	beat->voters_digest = qdb_voters_digest(qdb_listed_voters());
 	if (is_eligible())
 		beat->flags |= QDB_BEAT_ABLE;
@@ -190,6 +190,7 @@ qdb_heartbeat_turn(void)
 	static uint64 last_open_epoch = 0;
 	static bool asked_for_lease = false;
 	static bool was_eligible = false;
+	static bool lacked_ca_key = false;
 	uint64		lease_epoch = qdb_lease_request();
 	bool		lease = lease_epoch != 0 && qdb_lease_is_wanted();
 
@@ -208,6 +209,11 @@ qdb_heartbeat_turn(void)
 	if (is_eligible() != was_eligible)
 		next_beat_us = 0;
 	was_eligible = is_eligible();
+
+	/* The next vote can depend on this. */
+	if (qdb_co.lacks_ca_key != lacked_ca_key)
+		next_beat_us = 0;
+	lacked_ca_key = qdb_co.lacks_ca_key;
 
 	/*
 	 * A new seat asks at once: its gate waits for nothing else.  So does a
@@ -268,6 +274,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->able = (beat->flags & QDB_BEAT_ABLE) != 0;
 	peer->failing = (beat->flags & QDB_BEAT_FAILING) != 0;
 	peer->takes_config = (beat->features & QDB_FEATURE_CONFIG) != 0;
+	peer->lacks_ca_key = (beat->features & QDB_FEATURE_NO_CA_KEY) != 0;
 	peer->wants_upstream = (beat->flags & QDB_BEAT_WANTS_UPSTREAM) != 0;
 	peer->primary_heard_us = beat->primary_age_us < (uint64) qdb_co.now_us ?
 		qdb_co.now_us - (int64) beat->primary_age_us : 0;

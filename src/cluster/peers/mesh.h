@@ -85,6 +85,7 @@ typedef struct QdbPeer
 
 	/* config.c */
 	bool		takes_config;
+	bool		lacks_ca_key;
 	QdbConfigSent config_sent;
 	uint32		differences;	/* digest of their names; 0 none */
 	int64		differences_due_us; /* for the journal; 0: it has them */
