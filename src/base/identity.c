@@ -284,7 +284,7 @@ qdb_has_foreign_label(void)
 static void
 remove_keys(const char *folder)
 {
-	static const char *const names[] = {"ca.key", "node.pem"};
+	static const char *const names[] = {"ca.key", "node.pem", "former.key"};
 
 	for (int i = 0; i < lengthof(names); i++)
 	{
@@ -429,6 +429,34 @@ qdb_removed_load(const QdbIdentity *identity)
 	return read_checked(REMOVED_PATH, buf, sizeof(buf)) > 0 &&
 		sscanf(buf, "format=1\nmember=%lu\nincarnation=%lu\n", &member, &incarnation) == 2 &&
 		member == identity->member && incarnation == identity->incarnation;
+}
+
+bool
+qdb_superseded_store(const QdbIdentity *identity, const QdbSuperseded *superseded)
+{
+	char		text[MAX_FILE];
+
+	snprintf(text, sizeof(text), "format=1\nmember=" UINT64_FORMAT "\nincarnation=" UINT64_FORMAT "\nsuccessor=%s\noverlap=%d\n",
+			 identity->member, identity->incarnation, superseded->successor, superseded->overlap);
+	return write_checked(REMOVED_PATH, text);
+}
+
+bool
+qdb_superseded_load(const QdbIdentity *identity, QdbSuperseded *superseded)
+{
+	char		buf[MAX_FILE];
+	const char *line;
+	int			overlap;
+
+	if (qdb_removed_load(identity) && read_checked(REMOVED_PATH, buf, sizeof(buf)) > 0 &&
+		(line = strstr(buf, "\nsuccessor=")) != NULL &&
+		sscanf(line, "\nsuccessor=%36s\noverlap=%d\n", superseded->successor, &overlap) == 2)
+	{
+		superseded->overlap = overlap != 0;
+		return true;
+	}
+	memset(superseded, 0, sizeof(*superseded));
+	return false;
 }
 
 /*
@@ -595,6 +623,12 @@ qdb_promise_store(uint64 epoch)
 	}
 	snprintf(text, sizeof(text), "format=1\nepoch=" UINT64_FORMAT "\n", epoch);
 	return write_checked(PROMISE_PATH, text);
+}
+
+bool
+qdb_promise_reset(void)
+{
+	return write_checked(PROMISE_PATH, "format=1\nepoch=0\n");
 }
 
 uint32

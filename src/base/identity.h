@@ -66,6 +66,16 @@ extern bool qdb_removed_store(const QdbIdentity *identity); /* logs failures */
 extern void qdb_identity_store(const QdbIdentity *identity);	/* ereport(ERROR) on
 																 * failure */
 
+/* The same marker, for a node whose cluster was superseded (I18). */
+typedef struct QdbSuperseded
+{
+	char		successor[QDB_CLUSTER_ID_SIZE];
+	bool		overlap;		/* of timeline numbers: a rewind is unsafe */
+} QdbSuperseded;
+
+extern bool qdb_superseded_load(const QdbIdentity *identity, QdbSuperseded *superseded);
+extern bool qdb_superseded_store(const QdbIdentity *identity, const QdbSuperseded *superseded); /* logs failures */
+
 /*
  * Records that this server leaves its cluster.  At the next start it is no
  * longer a member, and runs as a primary or as a standby.  Logs a failure and
@@ -77,6 +87,9 @@ extern bool qdb_store_left_marker(bool as_primary);
 extern uint64 qdb_promise_load(void);
 extern void qdb_promise_require(void);	/* FATAL if it is missing */
 extern bool qdb_promise_store(uint64 epoch);	/* logs failures */
+
+/* Only for a node that moves to another cluster, in which it has no vote yet. */
+extern bool qdb_promise_reset(void);	/* logs failures */
 
 /*
  * Atomically and durably replaces a small file below $PGDATA/quantadb.  Logs a

@@ -16,10 +16,13 @@
  */
 #include "core/state_internal.h"
 
+#include <stdio.h>
 #include <string.h>
 
-QdbResult
-qdb_state_recover(QdbState *state, const QdbRecovery *recovery)
+#include "core/succession.h"
+
+static QdbResult
+recover_alone(QdbState *state, const QdbRecovery *recovery, const char *reason)
 {
 	int			i = qdb_member_index(state, recovery->member);
 	QdbCommand	command;
@@ -70,7 +73,49 @@ qdb_state_recover(QdbState *state, const QdbRecovery *recovery)
 
 	memset(&command, 0, sizeof(command));
 	command.time_us = recovery->time_us;
-	qdb_add_journal(state, &command, "recover", state->members[0].name,
-					"created a new cluster from this node alone, abandoning the other members of the old cluster");
+	qdb_add_journal(state, &command, "recover", state->members[0].name, reason);
 	return QDB_OK;
+}
+
+QdbResult
+qdb_state_recover(QdbState *state, const QdbRecovery *recovery)
+{
+	return recover_alone(state, recovery,
+						 "created a new cluster from this node alone, abandoning the other members of the old cluster");
+}
+
+/*
+ * The region's other members keep their IDs and keys.  They are learners until
+ * they have caught up (I11).  Those that answered the survey then vote even if
+ * that makes the number of voters even.
+ */
+QdbResult
+qdb_state_recover_region(QdbState *state, const QdbRecovery *recovery, const QdbSuccession *succession)
+{
+	QdbMember	others[QDB_MAX_MEMBERS];
+	uint32_t	n = 0;
+	char		reason[QDB_REASON_SIZE];
+	QdbResult	result;
+
+	if (succession->region[0] == '\0')
+		return QDB_BAD_VALUE;
+	for (uint32_t i = 0; i < state->nmembers; i++)
+	{
+		if (state->members[i].id != recovery->member && strcmp(state->members[i].region, succession->region) == 0)
+			others[n++] = state->members[i];
+	}
+	snprintf(reason, sizeof(reason), "created a new cluster from the nodes of region \"%s\", superseding cluster %s",
+			 succession->region, state->cluster_id);
+	result = recover_alone(state, recovery, reason);
+	for (uint32_t i = 0; i < n && result == QDB_OK; i++)
+	{
+		QdbMember  *member = &state->members[state->nmembers++];
+
+		*member = others[i];
+		member->role = member->router ? QDB_ROLE_REPLICA : QDB_ROLE_LEARNER;
+		member->alone = false;
+		for (uint32_t j = 0; j < succession->nanswered; j++)
+			member->alone |= succession->answered[j] == member->id;
+	}
+	return result;
 }

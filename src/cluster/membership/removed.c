@@ -9,6 +9,9 @@
  * to, with its old data, since its identity stays (I15).  A mark on disk makes that last over
  * restarts.  quantadb_join() with a new token makes it a member again, under a new id.
  *
+ * A member whose cluster was superseded (notice.c) ends in the same way, but
+ * without delay, and keeps its WAL for the rewind with which it joins the successor.
+ *
  * Process: coordinator.  Writes QdbShared.removed.
  *
  *-------------------------------------------------------------------------
@@ -26,6 +29,7 @@
 static bool learned = false;
 static int64 learned_us = 0;
 static int64 next_us = 0;
+static QdbSuperseded superseded;	/* successor is empty if it is not */
 
 void
 qdb_learn_removal(void)
@@ -33,6 +37,22 @@ qdb_learn_removal(void)
 	if (!learned)
 		learned_us = qdb_now_us();
 	learned = true;
+}
+
+bool
+qdb_learn_succession(const QdbSuperseded *notice, const char *issuer)
+{
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared->seat.open_epoch = 0;
+	qdb_shared->seat.fenced = true;
+	SpinLockRelease(&qdb_shared->mutex);
+	superseded = *notice;
+	learned = true;
+	ereport(LOG, (errmsg("[cluster] cluster %s has superseded this node's cluster, so this node permanently stops taking part in it",
+						 superseded.successor),
+				  errdetail("The notice came from node \"%s\", whose region was recovered with quantadb_recover().", issuer),
+				  errhint("Join the new cluster with quantadb_join() and discard_local_data => true.")));
+	return qdb_superseded_store(&qdb_co.self, &superseded);
 }
 
 bool
@@ -68,12 +88,9 @@ forget_cluster(void)
 	qdb_wake_streamer();
 }
 
-bool
-qdb_removal_turn(void)
+static bool
+store_removal(void)
 {
-	if (!learned || qdb_shared->joining || !qdb_shared->member)
-		return false;
-
 	/*
 	 * Who leads Raft hands that over first: the others need not wait for an
 	 * election.
@@ -87,6 +104,16 @@ qdb_removal_turn(void)
 		return false;
 	ereport(LOG, (errmsg("[cluster] this node was removed from the cluster and no longer takes part in it"),
 				  errhint("To make this node a member again, call quantadb_join() with a new token.")));
+	return true;
+}
+
+bool
+qdb_removal_turn(void)
+{
+	if (!learned || qdb_shared->joining || !qdb_shared->member)
+		return false;
+	if (superseded.successor[0] == '\0' && !store_removal())
+		return false;
 	qdb_end_wishes();
 	forget_cluster();
 	qdb_requests_begin();		/* nobody works on the others any more */
@@ -98,10 +125,18 @@ qdb_removal_turn(void)
 void
 qdb_removed_turn(void)
 {
+	static bool loaded = false;
 	bool		in_recovery = RecoveryInProgress();
 
-	strlcpy(qdb_co.why_not, "the node was removed from the cluster", sizeof(qdb_co.why_not));
+	if (!loaded && superseded.successor[0] == '\0')
+		(void) qdb_superseded_load(&qdb_shared->identity, &superseded);
+	loaded = true;
+	if (superseded.successor[0] != '\0')
+		snprintf(qdb_co.why_not, sizeof(qdb_co.why_not), "the node's cluster was superseded by cluster %s", superseded.successor);
+	else
+		strlcpy(qdb_co.why_not, "the node was removed from the cluster", sizeof(qdb_co.why_not));
 	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared->retention.mode = superseded.successor[0] != '\0' ? QDB_KEEP_ALL : QDB_KEEP_NOTHING;
 	qdb_shared->node_state = QDB_NODE_STANDBY;
 	qdb_shared->seat.open_epoch = 0;
 	qdb_shared->seat.fenced = !in_recovery;
@@ -111,5 +146,6 @@ qdb_removed_turn(void)
 	if (in_recovery || qdb_co.now_us < next_us)
 		return;
 	next_us = qdb_co.now_us + RETRY_US;
-	qdb_effects.demote("this node was removed from the cluster");	/* I15 */
+	qdb_effects.demote(superseded.successor[0] != '\0' ? "this node's cluster was superseded" :
+					   "this node was removed from the cluster");	/* I15 */
 }

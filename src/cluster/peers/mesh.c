@@ -524,6 +524,8 @@ drive_stranger(QdbStranger *stranger)
 			admit_peer(stranger, &frame);
 		else if (frame.type == QDB_FRAME_JOIN)
 			handlers->join(stranger, &frame);
+		else if (frame.type == QDB_FRAME_SUCCESSION)
+			handlers->notice(stranger, &frame);
 		else
 			close_channel(&stranger->channel);
 		if (stranger->channel == NULL)

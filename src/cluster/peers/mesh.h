@@ -115,7 +115,8 @@ typedef struct QdbStranger
 	uint64		serial;			/* tells users of the slot apart */
 	bool		joining;
 	bool		vouched;		/* showed a good token, and has no answer yet */
-	bool		dismissed;		/* a member that was removed, and told so */
+	bool		dismissed;		/* needs nothing more: was told that it was
+								 * removed, or has delivered a notice */
 	uint64		incarnation;	/* of the joiner */
 	bool		added;			/* committed, but not yet in our own state */
 	QdbCommand	command;		/* MEMBER_ADD or MEMBER_REPLACE */
@@ -134,8 +135,9 @@ typedef struct QdbStranger
  */
 typedef struct QdbMeshHandlers
 {
-	void		(*frames[QDB_FRAME_CONFIG + 1]) (QdbPeer *peer, const QdbFrame *frame);
+	void		(*frames[QDB_FRAME_SUCCESSION + 1]) (QdbPeer *peer, const QdbFrame *frame);
 	void		(*join) (QdbStranger *stranger, const QdbFrame *frame);
+	void		(*notice) (QdbStranger *stranger, const QdbFrame *frame);
 	void		(*joiner_tick) (QdbStranger *stranger);
 	void		(*removed) (void);	/* a peer was believed that this node is
 									 * no member any more */
