@@ -80,6 +80,13 @@ AS 'MODULE_PATHNAME', 'qdb_sql_join' LANGUAGE C;
 REVOKE ALL ON FUNCTION quantadb_join(text, text, bool, bool) FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_join(text, text, bool, bool) TO quantadb_admin;
 
+CREATE FUNCTION quantadb_recover(cluster_name text, region text, force bool DEFAULT false) RETURNS text
+AS 'MODULE_PATHNAME', 'qdb_sql_recover_region' LANGUAGE C;
+REVOKE ALL ON FUNCTION quantadb_recover(text, text, bool) FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_recover(text, text, bool) TO quantadb_admin;
+COMMENT ON FUNCTION quantadb_recover(text, text, bool) IS
+	'create a new cluster from the nodes of a surviving region, stop the former cluster, and return the new ID; can lose committed transactions';
+
 -- Descriptions of all objects.
 
 COMMENT ON FUNCTION quantadb_init(text) IS

@@ -29,7 +29,8 @@ typedef enum QdbRequestKind
 								 * answer's text is a warning or empty */
 	QDB_REQ_REMOVE,				/* text: node name; answered like QDB_REQ_ROLE */
 	QDB_REQ_RECOVER,			/* text: cluster name; the answer's text: the
-								 * new id, a space, what may be lost */
+								 * new id, a space, what may be lost; for a
+								 * region, command has QDB_SUCCESSION_FORWARD */
 	QDB_REQ_LEAVE				/* this server stops being a member */
 } QdbRequestKind;
 

@@ -27,6 +27,8 @@ qdb_frame_max_length(uint8_t type)
 			return KB(2);
 		case QDB_FRAME_CONFIG:
 			return QDB_CONFIG_MAX_BYTES;
+		case QDB_FRAME_SUCCESSION:
+			return KB(10);
 		case QDB_FRAME_RAFT:
 			return KB(1024);
 		case QDB_FRAME_PROPOSE:

@@ -47,6 +47,7 @@ typedef enum QdbFrameType
 	QDB_FRAME_REMOVED,			/* answer to a HELLO: member, incarnation */
 	QDB_FRAME_CONFIG,			/* text (core/config.h); only to members that
 								 * say QDB_FEATURE_CONFIG */
+	QDB_FRAME_SUCCESSION,		/* core/succession.h; also from a stranger */
 
 	/* 6432: streaming */
 	QDB_FRAME_STREAM_HELLO = 32,	/* receiver: who, history, epoch */

@@ -66,6 +66,16 @@ typedef enum QdbRule
 	QDB_RULE_FORMING,			/* I17: no writes while the cluster is forming */
 	QDB_RULE_EVERY_VOTER,		/* I17: it is forming until every listed
 								 * server votes, not just a majority */
+	QDB_RULE_EVERY_SURVIVOR,	/* I18: every data node of the region has
+								 * answered, not just a majority */
+	QDB_RULE_ONE_CANDIDATE,		/* I18: a candidate that answers gives up */
+	QDB_RULE_THIS_SURVEY,		/* I18: answers to earlier surveys are ignored */
+	QDB_RULE_MOST_WAL,			/* I18: the founder has the most WAL */
+	QDB_RULE_NOTICE_CLUSTER,	/* I18: a notice names the cluster it ends */
+	QDB_RULE_NOTICE_ISSUER,		/* I18: a removed member cannot issue one */
+	QDB_RULE_NOTICE_KEY,		/* I18: the sender has the issuer's key */
+	QDB_RULE_NOTICE_TIMELINES,	/* I1: a node whose timelines the successor
+								 * may reuse does not follow it */
 	QDB_NCORE_RULES
 } QdbRule;
 

@@ -16,6 +16,7 @@
 #include "core/peer.h"
 #include "core/route.h"
 #include "core/state.h"
+#include "core/succession.h"
 #include "core/transfer.h"
 #include "fuzz.h"
 #include "wal/messages.h"
@@ -38,6 +39,7 @@ peers(const uint8_t *data, size_t size)
 	ROUND_TRIP(peer_hello, QdbHello);
 	ROUND_TRIP(goodbye, QdbGoodbye);
 	ROUND_TRIP(removed, QdbRemoved);
+	ROUND_TRIP(succession_message, QdbSuccessionMessage);
 }
 
 void

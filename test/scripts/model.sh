@@ -51,6 +51,17 @@ run "a_swap_takes_a_vote_that_is_needed" violated "-DNO_LIVE_MAJORITY"
 run "a_swap_is_never_undone" violated "-DNO_UNDO"
 run "learners_vote_during_a_swap" violated "-DLEARNERS_VOTE"
 run "the_list_undoes_a_swap" violated "-DLISTED -DLIST_APPLIES"
+model=succession
+run "succession" holds ""
+run "a_majority_of_the_region_answers" violated "-DMAJORITY_ANSWERS"
+run "a_candidate_answers" violated "-DCANDIDATES_ANSWER"
+run "answers_to_an_earlier_survey" violated "-DOLD_ANSWERS"
+run "a_founder_with_less_wal" violated "-DANY_WAL"
+run "a_crash_undoes_a_recovery" violated "-DNO_RECORD"
+run "a_notice_for_another_cluster" violated "-DANY_CLUSTER"
+run "a_notice_of_a_removed_member" violated "-DANY_ISSUER"
+run "a_notice_without_the_key" violated "-DANY_KEY"
+run "a_volatile_notice" violated "-DVOLATILE_NOTICE"
 
 model=protocol
 resync="-DL=2 -DE=2 -DCRASHES=0 -DRESYNC"

@@ -141,6 +141,9 @@ run_rules(uint64 n, int part, int parts, const char *only)
 		/* test/unit/test_founding.c removes the rules of I17. */
 		if (i >= QDB_RULE_EVERY_PROMISE && i <= QDB_RULE_EVERY_VOTER)
 			continue;
+		/* test/unit/test_succession.c removes those of I18. */
+		if (i >= QDB_RULE_EVERY_SURVIVOR && i <= QDB_RULE_NOTICE_TIMELINES)
+			continue;
 		if (rules[i].name == NULL)
 		{
 			printf("not ok - sim without rule %d: no row in test/sim/main.c\n", i);

@@ -44,6 +44,7 @@ build_test() {
 		;;
 	founding) build founding -DQDB_RULE_SWITCHES src/core/founding.c ;;
 	row_version) build row_version -DQDB_RULE_SWITCHES src/core/row_version.c ;;
+	succession) build succession -DQDB_RULE_SWITCHES src/core/succession.c ;;
 	raft)
 		# shellcheck disable=SC2086
 		build raft ${RAFT_CFLAGS:-} src/raft/*.c -- ${RAFT_LIBS:--lraft}

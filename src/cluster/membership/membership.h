@@ -88,6 +88,9 @@ extern void qdb_learn_removal(void);
 extern void qdb_forget_removal(void);
 extern bool qdb_removal_learned(void);
 
+/* The same if the cluster was superseded.  Writes stop at once.  Returns false if that is not durable. */
+extern bool qdb_learn_succession(const QdbSuperseded *notice, const char *issuer);
+
 /* Returns true if this node has stopped taking part, and the rest of the tick must be skipped. */
 extern bool qdb_removal_turn(void);
 
@@ -99,5 +102,13 @@ extern void qdb_start_recover(int slot, const QdbRequest *request);
 extern bool qdb_recover_turn(void);
 extern void qdb_finish_recovery(void);
 extern void qdb_finish_exchange(void);
+
+/* ---- survey.c, notice.c, successor.c: recovery of a region; see succession.h ---- */
+extern void qdb_succession_tick(void);
+extern void qdb_receive_succession(QdbPeer *peer, const QdbFrame *frame);
+extern void qdb_receive_notice(QdbStranger *stranger, const QdbFrame *frame);
+
+/* At startup, before Raft is opened.  Does not return if this node has yet to follow its region. */
+extern void qdb_resume_succession(void);
 
 #endif							/* QDB_CLUSTER_MEMBERSHIP_H */
