@@ -112,6 +112,7 @@ qdb_state_recover_region(QdbState *state, const QdbRecovery *recovery, const Qdb
 		QdbMember  *member = &state->members[state->nmembers++];
 
 		*member = others[i];
+		member->swap_part = QDB_SWAP_NO_PART;
 		member->role = member->router ? QDB_ROLE_REPLICA : QDB_ROLE_LEARNER;
 		member->alone = false;
 		for (uint32_t j = 0; j < succession->nanswered; j++)

@@ -340,11 +340,13 @@ take_result(PGconn *conn, PGresult *result, QdbPeerRow row, void *arg, QdbPeerEr
 		else if (status == PGRES_SINGLE_TUPLE && row != NULL && PQnfields(result) > 0)
 			row(PQgetisnull(result, 0, 0) ? NULL : PQgetvalue(result, 0, 0), arg);
 	}
-	PG_FINALLY();
+	PG_CATCH();
 	{
 		PQclear(result);
+		PG_RE_THROW();
 	}
 	PG_END_TRY();
+	PQclear(result);
 	return ok;
 }
 

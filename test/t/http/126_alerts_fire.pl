@@ -16,8 +16,6 @@ sub series
 	my ($instance, $cluster, %metrics) = @_;
 	return map { my $labels = $_ eq 'quantadb_info' ? qq(,cluster="$cluster",node="$instance") :
 		  /_slot_active/ ? ',slot="peer_us"' : /_slot_/ ? ',slot="cdc"' :
-		  /_member_/ ? ',node="n2"' : '';
-	return map { my $labels = $_ eq 'quantadb_info' ? qq(,cluster="$cluster",node="$instance") : /_slot_/ ? ',slot="cdc"' :
 		  /_member_/ ? ',node="n2"' : /_region_/ ? ',region="us"' : /_node_state/ ? ',state="primary"' : '';
 		qq(      - series: '$_\{job="db",instance="$instance"$labels\}'\n        values: '$metrics{$_}'\n) } sort keys %metrics;
 }
@@ -27,10 +25,8 @@ sub fires
 {
 	my ($name, $alert, $clusters, @series) = @_;
 	my %labels = (QuantadbNoPrimary => 'page', QuantadbFailover => 'ticket', QuantadbFlapping => 'page',
-		QuantadbSlotKeepsWal => 'ticket, slot: cdc', QuantadbSlotLost => 'ticket, slot: cdc', QuantadbMembersDiffer => 'ticket, node: n2');
-	$labels{QuantadbPeerDisconnected} = 'ticket, slot: peer_us';
 		QuantadbSlotKeepsWal => 'ticket, slot: cdc', QuantadbSlotLost => 'ticket, slot: cdc', QuantadbMembersDiffer => 'ticket, node: n2',
-		QuantadbRegionBehind => 'ticket, region: us');
+		QuantadbPeerDisconnected => 'ticket, slot: peer_us', QuantadbRegionBehind => 'ticket, region: us');
 	$labels{$alert} //= 'ticket';
 	my $when = { QuantadbMembersDiffer => '20m', QuantadbBackupFailing => '20m', QuantadbBackupOverdue => '80m' }->{$alert} // '10m';
 	my $expected = join '', map { "          - exp_labels: {severity: $labels{$alert}" . ($_ ne '' ? ", cluster: $_" : '') . "}\n" } @$clusters;
