@@ -20,14 +20,18 @@
 #define RETRY_US			(50 * 1000)
 #define TRANSFER_US			(1000 * 1000)
 #define REPORT_US			(1000 * 1000)
+#define RECONNECT_US		(5 * 1000 * 1000)
 
 /* By the number of its request's slot. */
 typedef struct Waiter
 {
 	bool		used;
+	bool		accepted;		/* the request has passed qdb_judge_swap() */
 	bool		proposed;		/* its command has no known outcome yet */
 	uint64		number;			/* of the swap, when the request came */
 	uint64		own_epoch;		/* in which this node was the primary, or 0 */
+	int64		refuse_us;		/* when a node that is not ready causes a
+								 * refusal */
 	int64		deadline_us;
 	char		region[QDB_NAME_SIZE];
 } Waiter;
@@ -105,8 +109,9 @@ request_done(uint64 number, uint64 repeated, bool known, QdbResult result)
 			 "The state of the cluster is changing. Check quantadb_status() and try again.");
 }
 
-void
-qdb_start_swap(int slot, const QdbRequest *request)
+/* A node stops streaming for a moment when it changes to its region's relay, so that is awaited. */
+static void
+judge_request(int slot)
 {
 	Waiter	   *waiter = &waiters[slot];
 	char		why[QDB_REASON_SIZE];
@@ -114,17 +119,27 @@ qdb_start_swap(int slot, const QdbRequest *request)
 	QdbLeaderView view;
 	QdbResult	result;
 
-	*waiter = (Waiter)
-	{
-		.used = true,.number = qdb_co.state->swap.number,.deadline_us = qdb_co.now_us + QDB_SWAP_WAIT_MS * INT64CONST(1000)
-	};
-	strlcpy(waiter->region, request->text, sizeof(waiter->region));
 	qdb_build_view(&view);
 	result = qdb_judge_swap(qdb_co.state, &view, waiter->region, why, hint);
+	if (result == QDB_CHANGE_OPEN && qdb_co.now_us < waiter->refuse_us)
+		return;
+	waiter->accepted = true;
+	waiter->number = qdb_co.state->swap.number;
 	if (result == QDB_OK)
 		propose_request(slot, false);
 	else if (result != QDB_UNCHANGED)
 		fail(slot, sqlstate_of(result), why, hint);
+}
+
+void
+qdb_start_swap(int slot, const QdbRequest *request)
+{
+	waiters[slot] = (Waiter)
+	{
+		.used = true,.refuse_us = qdb_co.now_us + RECONNECT_US,.deadline_us = qdb_co.now_us + QDB_SWAP_WAIT_MS * INT64CONST(1000)
+	};
+	strlcpy(waiters[slot].region, request->text, sizeof(waiters[slot].region));
+	judge_request(slot);
 }
 
 /* The newest journal entry of this kind says why. */
@@ -250,8 +265,12 @@ qdb_swap_tick(void)
 	static uint64 number = 0;
 
 	for (int slot = 0; slot < QDB_MAX_REQUESTS; slot++)
-		if (waiters[slot].used)
+	{
+		if (waiters[slot].used && !waiters[slot].accepted)
+			judge_request(slot);
+		if (waiters[slot].used && waiters[slot].accepted)
 			answer_waiter(slot);
+	}
 	if (number != qdb_co.state->swap.number || !qdb_is_raft_leader())
 		blocked_since_us = 0;
 	number = qdb_co.state->swap.number;

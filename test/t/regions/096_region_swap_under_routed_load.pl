@@ -76,9 +76,6 @@ sub voters_on { my ($i) = @_; return $c->sql($i, q{SELECT string_agg(name, ',' O
 sub swap_ok
 {
 	my ($region, $call) = @_;
-	# A swap is refused until the previous primary has restarted as a standby.
-	$c->wait_for(sub { $c->sql($c->await_primary, q{SELECT count(*) FROM quantadb_nodes WHERE state = 'replica'}) == 5 },
-		120, 'all other nodes stream');
 	await_writers();
 	my $began = time;
 	is($call->(), join(',', map { "n$_" } $c->nodes_in($region)), "the call returns when $region has all votes");
