@@ -128,6 +128,14 @@ sub follow_readme
 	my $shell = QuantaManual->shell($c->{dir});
 	my $as_client = sub { $shell->run('PGPASSWORD=secret ' . ($connect =~ s/\n\z//r) . " -Atqc '$_[0]'") };
 	is($as_client->('CREATE TABLE t AS SELECT 1 AS i'), '', 'a client writes through the router');
+
+	# A node takes no part in an election for lease_duration after a restart.  With the raised timeouts,
+	# that is longer than the README's connect_timeout.
+	my $lease_expired = q{SELECT now() - backend_start > '4s' FROM pg_stat_activity WHERE backend_type = 'walreceiver'};
+	for my $i (2, 3)
+	{
+		$c->wait_for(sub { $as_superuser->($i, $lease_expired) eq 't' }, 60, "n$i has run for lease_duration");
+	}
 	$c->kill_all(1);
 	is($as_client->('INSERT INTO t VALUES (2); SELECT sum(i) FROM t'), "3\n", 'the same connection string works after the primary is killed');
 	$shell->finish;
