@@ -23,6 +23,31 @@ sub backup
 	return QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_basebackup", '-d', $c->conninfo($i), '-D', "$c->{dir}/$name", qw(-N -c fast), @options);
 }
 
+# PostgreSQL does not summarize the first bytes of a timeline that starts at a page boundary, and then refuses
+# incremental backups (docs/backup.md).  Where a timeline starts depends on background activity.
+sub timelines_are_summarized
+{
+	my ($i) = @_;
+	my @histories = map { QuantaCluster::slurp($_) } glob $c->node($i)->{data} . '/pg_wal/*.history';
+	return !grep { hex($_) % 8192 == 0 } map { m{^\d+\t\w+/(\w+)\t}mg } @histories;
+}
+
+# Returns the backups that are needed for a restore.
+sub incremental_backup
+{
+	my ($i, $name, $description) = @_;
+	if (!timelines_are_summarized($i))
+	{
+		SKIP: { skip 'a timeline starts at a page boundary', 1 }
+		backup($i, $name);
+		return $name;
+	}
+	backup($i, $name, '--incremental', "$c->{dir}/full/backup_manifest");
+	my $file = $c->sql($i, q{SELECT pg_relation_filepath('t')}) =~ s/(\d+)$/INCREMENTAL.$1/r;
+	ok(-s "$c->{dir}/$name/$file", $description);
+	return ('full', $name);
+}
+
 backup(1, 'full');
 $c->sql(1, q{UPDATE t SET pad = 'b' WHERE x % 500 = 0});
 $c->sql(1, 'CHECKPOINT; DELETE FROM t WHERE x > 6000');
@@ -31,20 +56,17 @@ $c->sql(1, 'CHECKPOINT; DELETE FROM t WHERE x > 6000');
 my $next = $c->diverge(1, q{DELETE FROM t WHERE x < 50; VACUUM t; CHECKPOINT; DO $$ BEGIN
 	WHILE (pg_get_wal_summarizer_state()).summarized_lsn < (pg_control_checkpoint()).redo_lsn LOOP PERFORM pg_sleep(0.1); END LOOP; END $$});
 $c->sql($next, 'DELETE FROM t WHERE x = 700');
-backup($next, 'next', '--incremental', "$c->{dir}/full/backup_manifest");
+incremental_backup($next, 'next', 'the next primary makes an incremental backup');
 $c->start(1);
 $c->wait_complete;
 
-# A backup ends with a segment switch.  PostgreSQL cannot summarize across a timeline that starts there.
+# A backup ends with a segment switch, so the next timeline would start at a page boundary.
 $c->sql($next, 'DELETE FROM t WHERE x = 701');
 my $p = 1;
 $c->sql($p, 'SELECT quantadb_promote()', timeout => 60);
 $c->wait_complete;
-backup($p, 'since', '--incremental', "$c->{dir}/full/backup_manifest");
-my $file = $c->sql($p, q{SELECT pg_relation_filepath('t')}) =~ s/(\d+)$/INCREMENTAL.$1/r;
-ok(-s "$c->{dir}/next/$file", 'the next primary makes an incremental backup');
-ok(-s "$c->{dir}/since/$file", 'and so does the one that was rewound');
-QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_combinebackup", '-N', '-o', $c->node(4)->{data}, map { "$c->{dir}/$_" } qw(full since));
+my @backups = incremental_backup($p, 'since', 'and so does the one that was rewound');
+QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_combinebackup", '-N', '-o', $c->node(4)->{data}, map { "$c->{dir}/$_" } @backups);
 $c->write_settings(4);
 $c->start(4);
 $c->sql(4, 'SELECT pg_promote(wait_seconds => 120)');
