@@ -16,6 +16,7 @@
 #ifndef QDB_MULTIREGION_ENGINE_H
 #define QDB_MULTIREGION_ENGINE_H
 
+#include "access/skey.h"
 #include "executor/spi.h"
 #include "utils/jsonb.h"
 #include "utils/rel.h"
@@ -76,6 +77,10 @@ typedef struct QdbSharedTable
 	Jsonb	   *added;			/* values for columns that a peer may lack */
 	Jsonb	   *dropped;		/* has a key for each column that was dropped */
 	QdbStatement statements[QDB_NROW_STATEMENTS];
+	Oid			key_index;
+	int			nkeys;
+	int			key_columns[INDEX_MAX_KEYS];
+	ScanKeyData *scan_keys;		/* for key_index, without arguments */
 	Oid			versions_table;
 	Oid			versions_index;
 	Oid			changes_table;
@@ -140,6 +145,7 @@ extern QdbRow *qdb_lock_row(QdbSharedTable *table, const QdbRow *key);
 extern uint32 qdb_settings_of_type(Oid type);
 extern void qdb_use_canonical_settings(const QdbSharedTable *table);
 extern QdbRow *qdb_new_row(const QdbSharedTable *table);
+extern QdbRow *qdb_copy_row(const QdbSharedTable *table, const QdbRow *row);
 extern QdbRow *qdb_row_from_slot(const QdbSharedTable *table, TupleTableSlot *slot);
 extern QdbRow *qdb_row_from_json(QdbSharedTable *table, Jsonb *data, bool key_only, const char *origin);
 extern Jsonb *qdb_row_to_json(QdbSharedTable *table, const QdbRow *row, bool key_only);

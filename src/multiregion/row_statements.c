@@ -10,11 +10,18 @@
  */
 #include "postgres.h"
 
+#include "access/genam.h"
 #include "access/stratnum.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "executor/executor.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
 
 #include "multiregion/engine.h"
+#include "server/table.h"
 
 static void
 append_item(StringInfo list, const char *item)
@@ -22,13 +29,19 @@ append_item(StringInfo list, const char *item)
 	appendStringInfo(list, "%s%s", list->len > 0 ? ", " : "", item);
 }
 
-/* Compare the key columns with the operators of the primary key's index. */
+/*
+ * Compare the key columns with the operators of the primary key's index.  Sets
+ * the table's scan keys, and returns the same condition as SQL.
+ */
 static char *
-key_condition(const QdbSharedTable *table, Relation index)
+build_key_condition(QdbSharedTable *table, Relation index)
 {
 	StringInfo	condition = makeStringInfo();
 
-	for (int k = 0; k < IndexRelationGetNumberOfKeyAttributes(index); k++)
+	table->key_index = RelationGetRelid(index);
+	table->nkeys = IndexRelationGetNumberOfKeyAttributes(index);
+	table->scan_keys = palloc(table->nkeys * sizeof(ScanKeyData));
+	for (int k = 0; k < table->nkeys; k++)
 	{
 		Oid			equals = get_opfamily_member(index->rd_opfamily[k], index->rd_opcintype[k], index->rd_opcintype[k],
 												 BTEqualStrategyNumber);
@@ -39,6 +52,9 @@ key_condition(const QdbSharedTable *table, Relation index)
 			i++;
 		if (i == table->ncolumns || !OidIsValid(equals))
 			elog(ERROR, "unsupported primary key of shared table \"%s\"", table->name);
+		table->key_columns[k] = i;
+		ScanKeyEntryInitialize(&table->scan_keys[k], 0, k + 1, BTEqualStrategyNumber, InvalidOid,
+							   index->rd_indcollation[k], get_opcode(equals), (Datum) 0);
 		type = table->columns[i].attribute->atttypid;
 		if (k > 0)
 			appendStringInfoString(condition, " AND ");
@@ -52,7 +68,7 @@ void
 qdb_build_row_statements(QdbSharedTable *table, Relation rel, Relation key_index)
 {
 	const char *name = quote_qualified_identifier(get_namespace_name(RelationGetNamespace(rel)), RelationGetRelationName(rel));
-	const char *condition = key_condition(table, key_index);
+	const char *condition = build_key_condition(table, key_index);
 	Oid		   *types = palloc(table->ncolumns * sizeof(Oid));
 	StringInfo	columns = makeStringInfo();
 	StringInfo	keys = makeStringInfo();
@@ -90,12 +106,61 @@ qdb_run_on_row(QdbSharedTable *table, QdbRowStatement which, const QdbRow *row)
 	return qdb_run_statement(&table->statements[which], row->values, row->nulls);
 }
 
+static bool
+find_row(QdbSharedTable *table, Relation rel, const QdbRow *key, Snapshot snapshot, TupleTableSlot *slot)
+{
+	Relation	index = index_open(table->key_index, AccessShareLock);
+	IndexScanDesc scan = qdb_begin_index_scan(rel, index, snapshot, table->nkeys);
+	bool		found;
+
+	for (int k = 0; k < table->nkeys; k++)
+		table->scan_keys[k].sk_argument = key->values[table->key_columns[k]];
+	index_rescan(scan, table->scan_keys, table->nkeys, NULL, 0);
+	found = index_getnext_slot(scan, ForwardScanDirection, slot);
+	index_endscan(scan);
+	index_close(index, NoLock);
+	return found;
+}
+
+/*
+ * The common cases of QDB_ROW_LOCK, without the cost of starting the executor.
+ * Returns false if another transaction has changed the row meanwhile.
+ */
+static bool
+lock_row_directly(QdbSharedTable *table, const QdbRow *key, QdbRow **row)
+{
+	Relation	rel = table_open(table->relid, RowShareLock);
+	TupleTableSlot *slot = table_slot_create(rel, NULL);
+	TM_Result	result = TM_Ok;
+	Snapshot	snapshot;
+
+	CommandCounterIncrement();
+	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	*row = NULL;
+	if (find_row(table, rel, key, snapshot, slot))
+	{
+		ItemPointerData tid = slot->tts_tid;
+		TM_FailureData failure;
+
+		result = table_tuple_lock(rel, &tid, snapshot, slot, GetCurrentCommandId(true), LockTupleNoKeyExclusive,
+								  LockWaitBlock, TUPLE_LOCK_FLAG_LOCK_UPDATE_IN_PROGRESS, &failure);
+		if (result == TM_Ok)
+			*row = qdb_copy_row(table, qdb_row_from_slot(table, slot));
+	}
+	ExecDropSingleTupleTableSlot(slot);
+	UnregisterSnapshot(snapshot);
+	table_close(rel, NoLock);
+	return result == TM_Ok;
+}
+
 /* Lock and return the current row with the same key; NULL if there is none. */
 QdbRow *
 qdb_lock_row(QdbSharedTable *table, const QdbRow *key)
 {
 	QdbRow	   *row;
 
+	if (lock_row_directly(table, key, &row))
+		return row;
 	if (qdb_run_on_row(table, QDB_ROW_LOCK, key) == 0)
 		return NULL;
 	row = qdb_new_row(table);

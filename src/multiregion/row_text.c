@@ -104,6 +104,22 @@ qdb_new_row(const QdbSharedTable *table)
 }
 
 QdbRow *
+qdb_copy_row(const QdbSharedTable *table, const QdbRow *row)
+{
+	QdbRow	   *copy = qdb_new_row(table);
+
+	for (int i = 0; i < table->ncolumns; i++)
+	{
+		Form_pg_attribute attribute = table->columns[i].attribute;
+
+		copy->nulls[i] = row->nulls[i];
+		if (!row->nulls[i])
+			copy->values[i] = datumCopy(row->values[i], attribute->attbyval, attribute->attlen);
+	}
+	return copy;
+}
+
+QdbRow *
 qdb_row_from_slot(const QdbSharedTable *table, TupleTableSlot *slot)
 {
 	QdbRow	   *row = qdb_new_row(table);

@@ -19,9 +19,13 @@
 #include "access/genam.h"
 #include "access/stratnum.h"
 #include "access/table.h"
+#include "access/tableam.h"
 #include "access/xact.h"
+#include "catalog/index.h"
 #include "catalog/indexing.h"
 #include "catalog/pg_type.h"
+#include "executor/executor.h"
+#include "storage/lmgr.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/snapmgr.h"
@@ -161,6 +165,38 @@ qdb_purged_clock(const QdbSharedTable *table)
 }
 
 /*
+ * The common case of insert_version, without the cost of starting the executor.
+ * Returns false, having inserted nothing, if another transaction may have
+ * inserted the key.  The statement then waits for its outcome.
+ */
+static bool
+insert_directly(const QdbSharedTable *table, Datum *values, bool *nulls)
+{
+	Relation	rel = table_open(table->versions_table, RowExclusiveLock);
+	bool		inserted = false;
+
+	if (list_length(RelationGetIndexList(rel)) == 1)
+	{
+		Relation	index = index_open(table->versions_index, RowExclusiveLock);
+		TupleTableSlot *slot = MakeSingleTupleTableSlot(RelationGetDescr(rel), &TTSOpsHeapTuple);
+		TransactionId xid = GetCurrentTransactionId();
+		uint32		token = SpeculativeInsertionLockAcquire(xid);
+
+		ExecStoreHeapTuple(heap_form_tuple(RelationGetDescr(rel), values, nulls), slot, true);
+		table_tuple_insert_speculative(rel, slot, GetCurrentCommandId(true), 0, NULL, token);
+
+		/* The key is the first two columns. */
+		inserted = index_insert(index, values, nulls, &slot->tts_tid, rel, UNIQUE_CHECK_PARTIAL, false, BuildIndexInfo(index));
+		table_tuple_complete_speculative(rel, slot, token, inserted);
+		SpeculativeInsertionLockRelease(xid);
+		ExecDropSingleTupleTableSlot(slot);
+		index_close(index, NoLock);
+	}
+	table_close(rel, NoLock);
+	return inserted;
+}
+
+/*
  * Replace a loaded version.  Returns false if another transaction has changed
  * it since.  row_locked says that the row was locked before the version was
  * loaded.
@@ -180,7 +216,7 @@ qdb_store_version(const QdbSharedTable *table, const QdbStoredVersion *stored, c
 	Relation	rel;
 
 	if (stored->tuple == NULL)
-		return qdb_run_internal(&insert_version, values, NULL) == 1;
+		return insert_directly(table, values, nulls) || qdb_run_internal(&insert_version, values, NULL) == 1;
 	if (!row_locked || !stored->live)
 		return qdb_run_internal(&replace_version, values, NULL) == 1;
 

@@ -87,14 +87,14 @@ qdb_has_ended(TransactionId xid, bool may_log)
 }
 
 static inline IndexScanDesc
-qdb_begin_index_scan(Relation rel, Relation index, Snapshot snapshot)
+qdb_begin_index_scan(Relation rel, Relation index, Snapshot snapshot, int nkeys)
 {
 #if PG_VERSION_NUM >= 190000
-	return index_beginscan(rel, index, snapshot, NULL, 0, 0, 0);
+	return index_beginscan(rel, index, snapshot, NULL, nkeys, 0, 0);
 #elif PG_VERSION_NUM >= 180000
-	return index_beginscan(rel, index, snapshot, NULL, 0, 0);
+	return index_beginscan(rel, index, snapshot, NULL, nkeys, 0);
 #else
-	return index_beginscan(rel, index, snapshot, 0, 0);
+	return index_beginscan(rel, index, snapshot, nkeys, 0);
 #endif
 }
 
