@@ -48,6 +48,7 @@ PG_FUNCTION_INFO_V1(qdb_sql_resume);
 PG_FUNCTION_INFO_V1(qdb_sql_set);
 PG_FUNCTION_INFO_V1(qdb_sql_last_commit_lsn);
 PG_FUNCTION_INFO_V1(qdb_sql_wait_for_lsn);
+PG_FUNCTION_INFO_V1(qdb_sql_raise_level);
 
 void
 qdb_require_loaded(void)
@@ -185,6 +186,17 @@ qdb_run_command(QdbCommand *command, const char *what)
 	request->length = (uint32) length;
 	qdb_run_request(request, PROPOSE_TIMEOUT_MS, what);
 	pfree(request);
+}
+
+/* quantadb_mm.raise_level(): multi-master replication depends on QdbState.forced_epoch. */
+Datum
+qdb_sql_raise_level(PG_FUNCTION_ARGS)
+{
+	QdbCommand	command = {.type = QDB_CMD_LEVEL,.number = 3};
+
+	if (qdb_shared != NULL && qdb_shared->member && qdb_shared->state.level < command.number)
+		qdb_run_command(&command, "raise the cluster version");
+	PG_RETURN_VOID();
 }
 
 static int

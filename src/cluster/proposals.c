@@ -141,6 +141,7 @@ try_send(Proposal *proposal)
 {
 	uint64		leader;
 	QdbCommand	command;
+	uint32		needed;
 	QdbLevelAnswer level;
 	QdbResult	screened;
 
@@ -158,7 +159,8 @@ try_send(Proposal *proposal)
 		qdb_proposal_finished(proposal->id, true, screened);
 		return;
 	}
-	level = qdb_ask_level_without(qdb_command_level(&command), command.type == QDB_CMD_MEMBER_REPLACE ? command.number : 0);
+	needed = command.type == QDB_CMD_LEVEL ? (uint32) command.number : qdb_command_level(&command);
+	level = qdb_ask_level_without(needed, command.type == QDB_CMD_MEMBER_REPLACE ? command.number : 0);
 	if (level == QDB_LEVEL_UNSUPPORTED)
 	{
 		finish(proposal, true, QDB_OLD_MEMBERS);

@@ -274,6 +274,8 @@ typedef struct QdbState
 	QdbBackups	backups;		/* from level 3 on */
 	QdbSwap		swap;			/* likewise */
 	bool		formed;			/* likewise; see core/founding.h */
+	uint64_t	forced_epoch;	/* likewise; the last one that may have
+								 * discarded acknowledged commits */
 
 	QdbClusterSettings settings;
 	QdbToken	tokens[QDB_MAX_TOKENS];

@@ -381,6 +381,7 @@ walk_later(QdbWalker *w, QdbState *s)
 		walk_regions(w, s);
 		walk_swap(w, s);
 		qdb_walk_bool(w, &s->formed);
+		qdb_walk_u64(w, &s->forced_epoch);
 	}
 }
 

@@ -303,6 +303,8 @@ qdb_apply_seat(QdbState *state, const QdbCommand *command)
 	if (result != QDB_OK)
 		return result;
 
+	if (state->level >= 3 && !qdb_is_maximum(state, qdb_report_of(state, grant.holder)))
+		state->forced_epoch = grant.epoch;
 	grant.opened = false;
 	add_grant(state, &grant);
 	state->epoch_open = false;

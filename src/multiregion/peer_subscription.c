@@ -7,8 +7,8 @@
  * apply worker that finds the tag does three things before it connects:
  *
  * 1. It finds the peer's primary, without waiting forever for a silent host (peer_client.c).
- * 2. It stops if either cluster ID has changed.  A cluster gets a new ID in quantadb_recover(),
- *    which can lose WAL.  The slot and the replication origin would then skip changes silently.
+ * 2. It stops if either cluster ID has changed, because that side can have lost commits (see
+ *    cluster_id()).  The slot and the replication origin would then skip changes silently.
  * 3. It ends the walsender that still holds the slot for a former primary of this region, which
  *    would otherwise stay until wal_sender_timeout.
  *
@@ -56,10 +56,23 @@ PG_FUNCTION_INFO_V1(qdb_sql_peer_conninfo);
 PG_FUNCTION_INFO_V1(qdb_sql_peer_execute);
 PG_FUNCTION_INFO_V1(qdb_sql_peer_mark_wal);
 
+/*
+ * Changes whenever acknowledged commits may have been lost.  quantadb_recover() gives the cluster a
+ * new ID, and a forced switchover that discards WAL appends its epoch.
+ */
 static const char *
 cluster_id(void)
 {
-	return qdb_shared != NULL && qdb_shared->member ? qdb_shared->identity.cluster_id : NO_CLUSTER;
+	uint64		forced_epoch;
+
+	if (qdb_shared == NULL || !qdb_shared->member)
+		return NO_CLUSTER;
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	forced_epoch = qdb_shared->state.forced_epoch;
+	LWLockRelease(qdb_shared->state_lock);
+	if (forced_epoch == 0)
+		return qdb_shared->identity.cluster_id;
+	return psprintf("%s/" UINT64_FORMAT, qdb_shared->identity.cluster_id, forced_epoch);
 }
 
 /* quantadb_mm.cluster(OUT id, OUT name, OUT async) */
@@ -197,14 +210,14 @@ attach(const char *conninfo, const char *local, const char *remote, const char *
 	PGconn	   *conn;
 	volatile bool attached = false;
 
-	if (strcmp(local, cluster_id()) != 0)
-	{
-		*err = pstrdup("this region was restored or recovered and can lack changes; call quantadb_resync_peer()");
-		return NULL;
-	}
 	if (!qdb_may_write())
 	{
 		*err = pstrdup("this node is not accepting writes");
+		return NULL;
+	}
+	if (strcmp(local, cluster_id()) != 0)
+	{
+		*err = pstrdup("this region can lack changes after a restore, recovery or forced switchover; call quantadb_resync_peer()");
 		return NULL;
 	}
 	conn = qdb_connect_to_peer(conninfo, QDB_NO_DEADLINE, &chosen, &error);

@@ -301,6 +301,27 @@ last_opened_grant_is_never_evicted(void)
 	CHECK(s.ngrants == QDB_MAX_GRANTS && s.grants[0].epoch > 1);
 }
 
+static void
+forced_epoch_marks_discarded_wal(void)
+{
+	make_cluster(3);
+	s.level = 3;
+	for (uint64_t target = 2; target <= 3; target++)
+	{
+		open_epoch();
+		report(2, 1, 0x6000);
+		APPLY(QDB_OK);
+		report(3, 1, 0x5000);
+		APPLY(QDB_OK);
+		s.move.force = true;
+		s.move.target = target;
+		seat(target);
+		APPLY(QDB_OK);
+		CHECK(s.forced_epoch == (target == 3 ? s.epoch : 0));
+		round_trip_state();
+	}
+}
+
 static const Test tests[] = {
 	TEST(apply_needs_init_once),
 	TEST(apply_rejects_stale_epoch),
@@ -312,6 +333,7 @@ static const Test tests[] = {
 	TEST(removed_voter_counts_until_the_change_closes),
 	TEST(only_the_elected_boot_opens_and_releases),
 	TEST(last_opened_grant_is_never_evicted),
+	TEST(forced_epoch_marks_discarded_wal),
 };
 
 int

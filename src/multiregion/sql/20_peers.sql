@@ -37,6 +37,10 @@ CREATE FUNCTION quantadb_mm.cluster(OUT id text, OUT name text, OUT async bool)
 AS 'MODULE_PATHNAME', 'qdb_sql_peer_cluster' LANGUAGE C;
 COMMENT ON FUNCTION quantadb_mm.cluster() IS 'ID, name and durability of this server''s cluster';
 
+CREATE FUNCTION quantadb_mm.raise_level() RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_raise_level' LANGUAGE C;
+COMMENT ON FUNCTION quantadb_mm.raise_level() IS 'raise the cluster version to one that records forced switchovers';
+
 CREATE FUNCTION quantadb_mm.conninfo(conninfo text, dbname text, tag text) RETURNS text
 AS 'MODULE_PATHNAME', 'qdb_sql_peer_conninfo' LANGUAGE C STRICT;
 COMMENT ON FUNCTION quantadb_mm.conninfo(text, text, text) IS 'complete a connection string for a peer';
@@ -135,6 +139,7 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 		'encoding', current_setting('server_encoding'),
 		'peers', (SELECT coalesce(jsonb_agg(name ORDER BY name), '[]') FROM quantadb_mm.peers),
 		'tables', (SELECT coalesce(jsonb_object_agg(name, quantadb_mm.definition(name)), '{}') FROM quantadb_mm.tables),
+		'added', (SELECT coalesce(jsonb_object_agg(name, added), '{}') FROM quantadb_mm.tables),
 		'slots', (SELECT coalesce(jsonb_object_agg(region, jsonb_build_object('name', slot_name, 'lost', lost,
 			'connected', connected, 'lag_bytes', greatest(pg_current_wal_flush_lsn() - confirmed_flush_lsn, 0))), '{}')
 			FROM quantadb_mm.slots))
@@ -206,7 +211,7 @@ LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
 	IF cluster <> (quantadb_mm.cluster()).id THEN
 		RAISE object_not_in_prerequisite_state USING
-			MESSAGE = 'the peer was restored or recovered and can lack changes; call quantadb_resync_peer()';
+			MESSAGE = 'the peer can lack changes after a restore, recovery or forced switchover; call quantadb_resync_peer()';
 	END IF;
 	IF NOT EXISTS (SELECT FROM quantadb_mm.slots WHERE slot_name = slot AND NOT lost) THEN
 		RAISE object_not_in_prerequisite_state USING
@@ -266,6 +271,13 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT min(t.key) FROM jsonb_each(theirs -> 'tables') t WHERE t.value <> quantadb_mm.definition(t.key)
 $$;
 COMMENT ON FUNCTION quantadb_mm.differing_table(jsonb) IS 'a table that a peer shares too, but with another definition';
+
+CREATE FUNCTION quantadb_mm.differing_default(theirs jsonb) RETURNS text
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	SELECT min(format('column "%s" of shared table %s', c.key, t.name))
+	FROM quantadb_mm.tables t, jsonb_each(t.added) c WHERE c.value <> theirs -> 'added' -> t.name -> c.key
+$$;
+COMMENT ON FUNCTION quantadb_mm.differing_default(jsonb) IS 'a column that a peer has added too, but with another default';
 
 CREATE FUNCTION quantadb_mm.check_peer(peer text, conninfo text) RETURNS jsonb
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -363,8 +375,8 @@ COMMENT ON FUNCTION quantadb_mm.resubscribe(text) IS 'replace the subscription t
 CREATE FUNCTION quantadb_mm.why_resync(peer quantadb_mm.peers, theirs jsonb) RETURNS text
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT CASE
-		WHEN peer.local_cluster <> (quantadb_mm.cluster()).id THEN 'this region was restored or recovered and can lack changes'
-		WHEN peer.peer_cluster <> theirs ->> 'cluster' THEN 'the peer was restored or recovered and can lack changes'
+		WHEN peer.local_cluster <> (quantadb_mm.cluster()).id THEN 'this region can lack changes after a restore, recovery or forced switchover'
+		WHEN peer.peer_cluster <> theirs ->> 'cluster' THEN 'the peer can lack changes after a restore, recovery or forced switchover'
 		WHEN theirs IS NOT NULL AND (slot ->> 'name' IS DISTINCT FROM peer.slot OR (slot ->> 'lost')::bool)
 			THEN 'the peer has given up the replication slot of this region'
 	END
@@ -403,6 +415,7 @@ BEGIN
 			HINT = 'Pass the name that quantadb_local_region() returns on the peer.';
 	END IF;
 	conninfo := quantadb_mm.conninfo(conninfo, current_database(), '');
+	PERFORM quantadb_mm.raise_level();
 	LOCK quantadb_mm.peers IN SHARE ROW EXCLUSIVE MODE;
 	theirs := quantadb_mm.check_peer(name, conninfo);
 	SELECT * INTO known FROM quantadb_mm.peers p WHERE p.name = quantadb_add_peer.name;
@@ -460,7 +473,7 @@ BEGIN
 	END IF;
 
 	-- A restored copy of a region must not take the slot from the original.
-	IF known.local_cluster = (quantadb_mm.cluster()).id THEN
+	IF split_part(known.local_cluster, '/', 1) = split_part((quantadb_mm.cluster()).id, '/', 1) THEN
 		BEGIN
 			PERFORM quantadb_mm.ask(name, format('SELECT quantadb_mm.drop_slots(%L, %L)', quantadb_mm.region_name(), known.slot), 20000);
 		EXCEPTION WHEN OTHERS THEN
@@ -615,11 +628,12 @@ BEGIN
 			THEN 'this region is not receiving changes; if that lasts, see the log of this node' END),
 		(10, 'disconnected', CASE WHEN NOT outgoing.connected THEN 'the peer is not receiving changes; if that lasts, see the log of its primary' END),
 		(11, 'streaming', 'shared table ' || quantadb_mm.differing_table(theirs) || ' has another definition on the peer'),
-		(12, 'streaming', (SELECT 'table ' || min(name) || ' is not shared on the peer' FROM quantadb_mm.tables WHERE NOT theirs -> 'tables' ? name)),
-		(13, 'streaming', (SELECT 'table ' || min(t) || ' is shared only on the peer' FROM jsonb_object_keys(theirs -> 'tables') t
+		(12, 'streaming', quantadb_mm.differing_default(theirs) || ' was added with another default on the peer, so rows can differ'),
+		(13, 'streaming', (SELECT 'table ' || min(name) || ' is not shared on the peer' FROM quantadb_mm.tables WHERE NOT theirs -> 'tables' ? name)),
+		(14, 'streaming', (SELECT 'table ' || min(t) || ' is shared only on the peer' FROM jsonb_object_keys(theirs -> 'tables') t
 			WHERE t NOT IN (SELECT name FROM quantadb_mm.tables))),
-		(14, 'streaming', CASE WHEN (quantadb_mm.cluster()).async THEN 'this region has durability "async", so a failover can lose acknowledged writes' END),
-		(15, 'streaming', CASE WHEN (theirs ->> 'async')::bool THEN 'the peer has durability "async", so a failover can lose acknowledged writes' END)
+		(15, 'streaming', CASE WHEN (quantadb_mm.cluster()).async THEN 'this region has durability "async", so a failover can lose acknowledged writes' END),
+		(16, 'streaming', CASE WHEN (theirs ->> 'async')::bool THEN 'the peer has durability "async", so a failover can lose acknowledged writes' END)
 	) reasons (rank, s, w) WHERE w IS NOT NULL ORDER BY rank LIMIT 1;
 	state := coalesce(state, 'streaming');
 END

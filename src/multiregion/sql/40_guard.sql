@@ -4,6 +4,33 @@ CREATE FUNCTION quantadb_mm.has_mutable_default(relation oid, attnum int2) RETUR
 AS 'MODULE_PATHNAME', 'qdb_sql_has_mutable_default' LANGUAGE C STRICT;
 COMMENT ON FUNCTION quantadb_mm.has_mutable_default(oid, int2) IS 'whether the default of a column could differ between regions';
 
+-- The table is locked, so a peer gets little time to answer.  quantadb_peers reports what this misses.
+CREATE FUNCTION quantadb_mm.check_default(t quantadb_mm.tables, column_name text) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	peer text;
+	theirs jsonb;
+BEGIN
+	FOR peer IN SELECT name FROM quantadb_mm.peers ORDER BY name LOOP
+		BEGIN
+			theirs := quantadb_mm.ask(peer, 'SELECT quantadb_mm.describe()', 3000)::jsonb -> 'added' -> t.name -> column_name;
+		EXCEPTION WHEN OTHERS THEN
+			RAISE WARNING 'could not compare the default of column "%" with region "%"', column_name, peer
+				USING DETAIL = SQLERRM, HINT = 'Use the same default in all regions, and check why_not in quantadb_peers.';
+			CONTINUE;
+		END;
+		IF theirs <> t.added -> column_name THEN
+			RAISE invalid_column_definition USING
+				MESSAGE = format('cannot add column "%s" to shared table %s: region "%s" has added it with another default',
+					column_name, t.relation, peer),
+				DETAIL = format('Existing rows got the value %s there, and would get %s here.', theirs, t.added -> column_name),
+				HINT = 'Add the column with the same default, and then use ALTER COLUMN SET DEFAULT.';
+		END IF;
+	END LOOP;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.check_default(quantadb_mm.tables, text) IS 'raise an error if a peer has added a column with another default';
+
 -- Rows from a peer that lacks a new column get the value that the existing rows got.
 -- The settings are those of multiregion/row_text.c.
 CREATE FUNCTION quantadb_mm.follow_columns(t quantadb_mm.tables) RETURNS void
@@ -35,6 +62,7 @@ BEGIN
 				HINT = 'Add the column with a constant default or none, and then use ALTER COLUMN SET DEFAULT.';
 		ELSIF c.old_type IS NULL THEN
 			t.added := t.added || jsonb_build_object(c.name, c.initial);
+			PERFORM quantadb_mm.check_default(t, c.name);
 		ELSIF NOT (c.old_type ~ '^(text|character varying(\(\d+\))?)$' AND c.new_type ~ '^(text|character varying(\(\d+\))?)$') THEN
 			RAISE feature_not_supported USING
 				MESSAGE = format('cannot change the type of column "%s" of shared table %s', c.name, t.relation),

@@ -1,5 +1,6 @@
 # With durability "async", a failover loses commits that no peer has seen, so the regions stay equal.
-# quantadb_recover() can lose commits that a peer has seen, so replication stops until it is resynchronized.
+# A forced switchover and quantadb_recover() can lose commits that a peer has seen, so replication stops
+# until it is resynchronized.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -10,6 +11,7 @@ QuantaPeers::skip_unless_supported();
 my $p = QuantaPeers->new_peers(members => { eu => 3 });
 my ($eu, $us) = map { $p->cluster($_) } qw(eu us);
 my $keys = "SELECT string_agg(k::text, ' ' ORDER BY k) FROM t";
+my $state = 'SELECT state, why_not FROM quantadb_peers';
 my $wait = "SELECT quantadb_wait_for_peers('2 min')";
 $p->sql_all("CREATE TABLE t (k int PRIMARY KEY); SELECT quantadb_share('t', 'latest')");
 $p->sql('eu', 'INSERT INTO t VALUES (1)');
@@ -32,10 +34,34 @@ $us->sql(1, $wait, timeout => 180);
 $p->all_are($keys, '1 3 4', 'the local commit is in no region, and the one of the peer is in both');
 $eu->sql($primary, "SELECT quantadb_set('durability', 'quorum')");
 
-# ---- quantadb_recover() on a replica that lags ----
+# ---- a forced switchover to a replica that lags ----
 
 $eu->start(1);
 $eu->wait_complete;
+my ($lagging) = grep { $_ != $primary } 2, 3;
+$eu->wait_replayed($lagging, $primary);
+$eu->sql($primary, 'SELECT quantadb_pause()');
+$eu->stop($lagging);
+$eu->sql($primary, 'INSERT INTO t VALUES (-1)');
+$us->sql(1, 'INSERT INTO t VALUES (-2)');
+$us->sql(1, $wait, timeout => 180);
+$eu->kill_all($primary);
+$eu->start($lagging);
+$eu->wait_for(sub { $eu->sql($lagging, 'SELECT raft_leader IS NOT NULL FROM quantadb_status()') eq 't' }, 60, 'Raft has a leader');
+$eu->sql($lagging, 'SELECT quantadb_promote(force => true)', timeout => 120);
+$eu->sql($lagging, 'SELECT quantadb_resume()');
+$eu->start($primary);
+$primary = $lagging;
+$eu->wait_complete;
+like($eu->sql($primary, $state), qr/^needs resync\|this region can lack changes/, 'a forced switchover that discards commits is noticed');
+like($us->sql(1, $state), qr/^needs resync\|the peer can lack changes/, 'also by the peer');
+$eu->sql($primary, "SELECT quantadb_resync_peer('us')");
+$us->sql(1, $wait, timeout => 180);
+$p->all_are($keys, '-2 -1 1 3 4', 'a resynchronization brings them back');
+$eu->sql($primary, 'DELETE FROM t WHERE k < 0');
+
+# ---- quantadb_recover() on a replica that lags ----
+
 $eu->wait_replayed(1, $primary);
 $eu->stop(1);
 $eu->sql($primary, 'INSERT INTO t VALUES (5)');
@@ -48,10 +74,9 @@ $eu->wait_for(sub { $eu->write_ok(1) }, 60, 'n1 accepts writes');
 $eu->sql(1, 'INSERT INTO t VALUES (7)');
 $us->sql(1, 'INSERT INTO t VALUES (8)');
 
-my $state = 'SELECT state, why_not FROM quantadb_peers';
-like($eu->sql(1, $state), qr/^needs resync\|this region was restored or recovered/, 'the recovered region says that it needs a resynchronization');
-like($us->sql(1, $state), qr/^needs resync\|the peer was restored or recovered/, 'so does its peer');
-$_->becomes(sub { QuantaCluster::slurp($_->node(1)->{log}) }, qr/restored or recovered and can lack changes/, 'an apply worker refuses to continue') for $eu, $us;
+like($eu->sql(1, $state), qr/^needs resync\|this region can lack changes/, 'the recovered region says that it needs a resynchronization');
+like($us->sql(1, $state), qr/^needs resync\|the peer can lack changes/, 'so does its peer');
+$_->becomes(sub { QuantaCluster::slurp($_->node(1)->{log}) }, qr/can lack changes after a restore, recovery/, 'an apply worker refuses to continue') for $eu, $us;
 is($eu->sql(1, $keys), '1 3 4 7', 'nothing is applied after the gap');
 $us->sql(1, "SELECT quantadb_resync_peer('eu')");
 $us->sql(1, $wait, timeout => 180);

@@ -46,11 +46,14 @@ for my $step ([ eu => "UPDATE t SET v = 'a' WHERE k = 1" ], [ us => "UPDATE t SE
 $p->all_are($rows, '1=c 2=eu 3=us 4=us 6=early', 'updates, deletes and changes of the key arrive');
 $p->all_are($conflicts, '', 'a write that has seen the previous one is no conflict');
 
+sub counted_conflicts { return (($p->cluster('eu')->http(1, '/metrics'))[1] =~ /^quantadb_conflicts_total\S* (\d+)$/m)[0] }
+my $counted = counted_conflicts();
 concurrently(
 	"UPDATE t SET v = 'e' WHERE k IN (1, 2); DELETE FROM t WHERE k IN (3, 4); INSERT INTO t VALUES (7, 'e')",
 	"UPDATE t SET v = 'u' WHERE k IN (1, 3); DELETE FROM t WHERE k IN (2, 4); INSERT INTO t VALUES (7, 'u')");
 $p->all_are($rows, '1=u 3=u 6=early 7=u', 'the later of two concurrent writes wins');
 $p->all_are($conflicts, '1: eu e < us u, 2: eu e < us delete, 3: eu delete < us u, 7: eu e < us u', 'each lost write is listed with both rows');
+is(counted_conflicts() - $counted, 4, 'and counted once');
 
 my $large = "(SELECT string_agg(md5(g::text), '') FROM generate_series(1, 10000) g)";
 $p->sql('eu', "UPDATE t SET big = $large WHERE k = 1");

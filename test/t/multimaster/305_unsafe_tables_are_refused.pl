@@ -101,9 +101,19 @@ $p->sql('eu', "ALTER TABLE t ADD tags text[] NOT NULL DEFAULT '{a,b}'; INSERT IN
 $p->sql('us', "INSERT INTO t VALUES (2, 'us')");
 $p->sql_becomes('eu', 'SELECT tags FROM t WHERE k = 2', '{a,b}', 'a row from a region without the new column gets its default');
 $p->sql_becomes('us', 'SELECT apply_errors > 0 FROM quantadb_peers', 't', 'that region waits for the column');
+refused("ALTER TABLE t ADD tags text[] DEFAULT '{z}'", 'region "eu" has added it with another default', 'us');
+refused('ALTER TABLE t ADD tags text[]', 'region "eu" has added it with another default', 'us');
 $p->sql('us', "ALTER TABLE t ADD tags text[] NOT NULL DEFAULT '{a,b}'");
 $p->converge;
 $p->all_are("SELECT string_agg(k || tags::text, ' ' ORDER BY k) FROM t", '1{c} 2{a,b} 101{a,b} 117{a,b}', 'and continues once it has it');
+
+$p->cut('eu', 'us');
+like(($p->sql_try('eu', 'ALTER TABLE t ADD w int DEFAULT 1'))[2], qr/WARNING.*could not compare the default/, 'an unreachable peer causes a warning');
+$p->sql('us', 'ALTER TABLE t ADD w int DEFAULT 2');
+$p->heal;
+$p->sql_becomes('eu', 'SELECT why_not FROM quantadb_peers', qr/^column "w" of shared table public.t was added with another default/,
+	'the different default is reported later');
+$p->sql_all('ALTER TABLE t DROP w');
 
 $p->sql('eu', 'ALTER TABLE t DROP v; INSERT INTO t VALUES (3)');
 $p->sql('us', "INSERT INTO t VALUES (4, 'us')");
