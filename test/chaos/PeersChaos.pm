@@ -109,10 +109,13 @@ sub partition_primary
 	return;
 }
 
+# A target whose replay stalls cancels all its queries, so the request goes to the primary.
 sub switchover
 {
 	my ($self, $region, $c, $primary) = @_;
-	$c->promote((shuffle($c->all_but($primary)))[0]);
+	my ($target) = shuffle($c->all_but($primary));
+	$c->sql($primary, "SELECT quantadb_promote('n$target')", timeout => 120);
+	$c->wait_for(sub { $c->state($target) eq 'primary' }, 60, "n$target is the primary of $region");
 	return;
 }
 
