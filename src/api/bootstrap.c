@@ -44,11 +44,13 @@
 #define PAUSE_MS			1000
 
 /* Each failed clone adds and removes a member, which would soon fill the journal. */
-#define CLONE_PAUSE_MS		30000
+#define CLONE_PAUSE_US		(30 * INT64CONST(1000000))
 
 extern PGDLLEXPORT void qdb_bootstrap_main(Datum arg);
 
-static int64 joined_us = 0;		/* when the last join was accepted */
+static int64 joined_us = 0;		/* when the last join was last seen in
+								 * progress */
+static bool reloaded = false;	/* since then */
 
 /* Objects other than tables that a user would not want to lose. */
 static const char other_objects_query[] =
@@ -185,16 +187,54 @@ create_cluster(QdbSurvey *survey, QdbBootstrapPlan *plan)
 }
 
 static void
+note_joining(void)
+{
+	joined_us = qdb_now_us();
+	reloaded = false;
+}
+
+/*
+ * Report a failed clone until it may be repeated.  A failure has a hint if only
+ * the administrator can remove its cause, such as a missing locale.
+ */
+static void
+check_last_clone(void)
+{
+	QdbCloneStatus clone;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	clone = qdb_shared->clone;
+	SpinLockRelease(&qdb_shared->mutex);
+	if (clone.phase != QDB_CLONE_FAILED || reloaded)
+		return;
+	if (clone.hint[0] != '\0')
+		ereport(ERROR,
+				(errmsg("not joining again until the configuration is reloaded"),
+				 errdetail("%s", clone.reason),
+				 errhint("%s", clone.hint)));
+	if (qdb_now_us() - joined_us < CLONE_PAUSE_US)
+		ereport(ERROR,
+				(errmsg("waiting to join again after a failed clone"),
+				 errdetail("%s", clone.reason)));
+}
+
+/* The checks come first, because even a token adds an entry to the journal. */
+static void
 join_cluster(const QdbSurvey *survey, const QdbBootstrapPlan *plan)
 {
+	const QdbAddress *address = &survey->voters.entries[plan->through].address;
 	QdbRole		role = plan->own_entry < 0 ? (QdbRole) qdb_join_as : (QdbRole) plan->role;
 	QdbJoinOptions options = {0};
-	QdbTokenText token;
+	QdbTokenText token = {0};
+	Jsonb	   *status;
 
+	check_last_clone();
+	memcpy(token.ca_hash, survey->answers[plan->through].ca_hash, sizeof(token.ca_hash));
+	status = qdb_check_join(address, &token, role == QDB_ROLE_WITNESS || role == QDB_ROLE_ROUTER);
 	qdb_ask_admission(survey, plan->through, role, &token);
 	qdb_begin_listed_join(&plan->round);
-	qdb_join_cluster(&survey->voters.entries[plan->through].address, &token, &options);
-	joined_us = qdb_now_us();
+	qdb_join_cluster(address, &token, status, &options);
+	note_joining();
 	report_waiting("joining the cluster");
 }
 
@@ -280,6 +320,7 @@ pause_for(long ms)
 	{
 		ConfigReloadPending = false;
 		ProcessConfigFile(PGC_SIGHUP);
+		reloaded = true;
 	}
 }
 
@@ -293,17 +334,6 @@ is_becoming_member(void)
 	if (qdb_shared->removed)
 		return joined_us != 0 && qdb_now_us() - joined_us < QUICK_PERIOD_US;
 	return qdb_shared->joining || qdb_pending_load(&identity) || access(QDB_DIR "/identity", F_OK) == 0;
-}
-
-static bool
-clone_has_failed(void)
-{
-	bool		failed;
-
-	SpinLockAcquire(&qdb_shared->mutex);
-	failed = qdb_shared->clone.phase == QDB_CLONE_FAILED;
-	SpinLockRelease(&qdb_shared->mutex);
-	return failed;
 }
 
 void
@@ -334,9 +364,12 @@ qdb_bootstrap_main(Datum arg)
 			quick &= attempt_in_transaction(context);
 		}
 		while (qdb_shared->joining)
+		{
 			pause_for(QUICK_PAUSE_MS);
+			note_joining();
+		}
 		if (qdb_awaits_cluster())
-			pause_for(clone_has_failed() ? CLONE_PAUSE_MS : quick ? QUICK_PAUSE_MS : PAUSE_MS);
+			pause_for(quick ? QUICK_PAUSE_MS : PAUSE_MS);
 	}
 	proc_exit(0);
 }

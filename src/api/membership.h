@@ -10,6 +10,8 @@
 #ifndef QDB_API_MEMBERSHIP_H
 #define QDB_API_MEMBERSHIP_H
 
+#include "utils/jsonb.h"
+
 #include "core/typed.h"
 
 typedef struct QdbJoinOptions
@@ -21,8 +23,16 @@ typedef struct QdbJoinOptions
 /* The work of quantadb_init().  Returns the cluster's ID. */
 extern char *qdb_create_cluster(const char *name);
 
-/* The work of quantadb_join().  A clone that has started continues after it returns. */
-extern void qdb_join_cluster(const QdbAddress *address, QdbTokenText *token, const QdbJoinOptions *options);
+/*
+ * Check that this server, or a witness or router member that it would host, can
+ * join the cluster of that member.  Only the token's ca_hash is used, and the
+ * cluster is not changed.  Returns the member's status for qdb_join_cluster().
+ */
+extern Jsonb *qdb_check_join(const QdbAddress *address, QdbTokenText *token, bool guest);
+
+/* Become a member.  If that takes a clone, it begins as the function returns. */
+extern void qdb_join_cluster(const QdbAddress *address, const QdbTokenText *token, Jsonb *status,
+							 const QdbJoinOptions *options);
 
 /* Does any database have a table, database or tablespace that initdb did not create? */
 extern bool qdb_has_user_tables(void);

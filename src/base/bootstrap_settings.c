@@ -7,6 +7,7 @@
  */
 #include "base/base.h"
 
+#include "access/xlog.h"
 #include "mb/pg_wchar.h"
 #include "server/settings.h"
 #include "utils/timestamp.h"
@@ -118,4 +119,10 @@ qdb_define_bootstrap_settings(void)
 	qdb_advertise_host_configured = qdb_advertise_host[0] != '\0';
 	if (lists_other_machines())
 		SetConfigOption("quantadb.listen_addresses", "*", PGC_POSTMASTER, PGC_S_DYNAMIC_DEFAULT);
+}
+
+bool
+qdb_adopts_limits(void)
+{
+	return qdb_listed_voters()->n > 0 && !RecoveryInProgress();
 }

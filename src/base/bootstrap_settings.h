@@ -21,6 +21,13 @@ extern int	qdb_forget_after_s; /* 0: never */
 /* The current value of quantadb.voters.  The result is valid until the next reload. */
 extern const QdbVoters *qdb_listed_voters(void);
 
+/*
+ * May this server join with lower limits than the cluster's (base/limits.c)?  It
+ * raises them in the restart that applies its clone, as any member would.  A
+ * standby may join without a clone, and its replay would then pause.
+ */
+extern bool qdb_adopts_limits(void);
+
 /* Was quantadb.advertise_host set by the user? */
 extern bool qdb_advertise_host_configured;
 

@@ -155,6 +155,8 @@ send_join(void)
 	join.member.http_port = (uint16) qdb_http_port;
 	join.member.priority = qdb_priority;
 	qdb_member_limits(join.limits);
+	for (int i = 0; qdb_adopts_limits() && i < QDB_NLIMITS; i++)
+		join.limits[i] = PG_INT32_MAX;
 	sent = qdb_join_encode(&join, buf, &length) && qdb_channel_send(channel, QDB_FRAME_JOIN, buf, length);
 }
 
@@ -471,8 +473,9 @@ claim_name(QdbStranger *stranger)
 	if (same == NULL)
 		return NULL;
 	if (!stranger->replace && !qdb_same_address(same, &command->member))
-		snprintf(why, sizeof(why), "a member named \"%s\" already exists at another address; if it is permanently lost, "
-				 "call quantadb_join() with discard_local_data and replace => true", same->name);
+		snprintf(why, sizeof(why), "a member named \"%s\" already exists at another address; if it is permanently lost, %s",
+				 same->name, qdb_listed_voters()->n > 0 ? "remove it with quantadb_remove(); otherwise set another quantadb.node_name" :
+				 "call quantadb_join() with discard_local_data and replace => true");
 	else if (same->id == qdb_co.self.member || (peer != NULL && peer->heard_us > stranger->asked_us))
 		snprintf(why, sizeof(why), "a member named \"%s\" already exists and is running; "
 				 "stop it, or set another quantadb.node_name", same->name);
@@ -488,10 +491,6 @@ judge_join(const QdbFrame *frame, QdbStranger *stranger)
 	QdbCommand *command = &stranger->command;
 	QdbJoin		join;
 	bool		whole = qdb_join_decode(frame->payload, frame->length, &join);
-	static char why[QDB_REASON_SIZE];
-	const char *taken;
-	int32		wanted[QDB_NLIMITS];
-	const QdbToken *token;
 
 	if (join.command_format != QDB_COMMAND_FORMAT || join.state_format != QDB_STATE_FORMAT)
 		return "the quantadb version of the joining server is not compatible with the cluster";
@@ -503,14 +502,19 @@ judge_join(const QdbFrame *frame, QdbStranger *stranger)
 		return "the joining server is a copy of the cluster's data that was started without standby.signal; "
 			"create that file and restart the server, or join a newly initialized server";
 	stranger->replace = join.replace;
-	taken = claim_name(stranger);
-	if (taken != NULL)
-		return taken;
-	token = qdb_find_token(qdb_co.state, &command->token, qdb_unix_us());
-	if (token != NULL && (token->role == QDB_ROLE_WITNESS || token->role == QDB_ROLE_ROUTER))
-		return NULL;
+	memcpy(stranger->limits, join.limits, sizeof(stranger->limits));
+	return claim_name(stranger);
+}
+
+/* A witness or router member replays no transactions.  Only the token shows that the joiner is one. */
+static bool
+limits_suffice(const QdbStranger *stranger, const QdbToken *token, char *why)
+{
+	int32		wanted[QDB_NLIMITS];
+
 	qdb_wanted_limits(wanted);
-	return qdb_limits_suffice(join.limits, wanted, why) ? NULL : why;
+	return token->role == QDB_ROLE_WITNESS || token->role == QDB_ROLE_ROUTER ||
+		qdb_limits_suffice(stranger->limits, wanted, why);
 }
 
 /* Commits the command, or waits until this member's log has come so far. */
@@ -518,6 +522,8 @@ static void
 try_join(QdbStranger *stranger)
 {
 	QdbCommand *command = &stranger->command;
+	const QdbToken *token = qdb_find_token(qdb_co.state, &command->token, qdb_unix_us());
+	char		too_low[QDB_REASON_SIZE];
 	const char *why = NULL;
 
 	stranger->retry_us = 0;
@@ -526,7 +532,7 @@ try_join(QdbStranger *stranger)
 	 * Before anything is written to the Raft log: strangers must not make it
 	 * grow.
 	 */
-	if (qdb_find_token(qdb_co.state, &command->token, qdb_unix_us()) == NULL)
+	if (token == NULL)
 	{
 		if (passes(stranger, QDB_BAD_TOKEN))
 			return;
@@ -536,6 +542,8 @@ try_join(QdbStranger *stranger)
 		why = "the contacted member is a router member; join through a voter";
 	else if (!qdb_can_sign())
 		why = "the contacted member cannot issue certificates; join through a voter";
+	else if (!limits_suffice(stranger, token, too_low))
+		why = too_low;
 	else
 		why = claim_name(stranger);
 	if (why != NULL)

@@ -21,6 +21,7 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 
+#include "base/bootstrap_settings.h"
 #include "cluster/membership/membership.h"
 
 #define TRANSFER_US		(2 * 1000 * 1000)	/* for another one to lead Raft */
@@ -103,6 +104,7 @@ store_removal(void)
 	if (!qdb_removed_store(&qdb_co.self))
 		return false;
 	ereport(LOG, (errmsg("[cluster] this node was removed from the cluster and no longer takes part in it"),
+				  qdb_listed_voters()->n > 0 ? errhint("This server joins again unless you stop it or remove its quantadb.voters.") :
 				  errhint("To make this node a member again, call quantadb_join() with a new token.")));
 	return true;
 }
