@@ -9,7 +9,8 @@
  *	   An unlisted witness without a vote is removed.
  *	2. A listed learner that has caught up becomes a voter.
  *	3. Once every entry is a voter, an unlisted voter becomes a replica.  If it
- *	   is the primary or the Raft leader, that role is moved first.
+ *	   is the primary or the Raft leader, that role is moved first.  An absent
+ *	   voter is removed if another voter now runs at its entry.
  *
  * The condition of step 3 means that an entry with a mistake in it, or a server
  * that never starts, cannot reduce the number of voters.
@@ -22,6 +23,7 @@
 #include <string.h>
 
 #include "core/region_swap.h"
+#include "core/replace.h"
 #include "core/rules.h"
 
 #define SWITCHOVER_MIN_US	(10 * INT64_C(1000000))
@@ -107,7 +109,7 @@ qdb_keeps_ca_key(const QdbState *state, const QdbLeaderView *view, const QdbMemb
 		voters += votes;
 		holders += votes && has_key;
 	}
-	return !available || 2 * holders >= voters;
+	return !QDB_KEEPS(QDB_RULE_CA_KEY, available && 2 * holders < voters);
 }
 
 static bool
@@ -125,8 +127,13 @@ propose(QdbListStep *step, uint8_t type, const QdbState *state, const QdbMember 
 }
 
 static bool
-propose_role(QdbListStep *step, const QdbState *state, const QdbMember *member, uint8_t role, const char *reason)
+propose_role(QdbListStep *step, const QdbState *state, const QdbMember *member, uint8_t role, const char *because)
 {
+	static const char *const of_node[] = {"role changed to replica", "role changed to learner", "role changed to voter"};
+	static const char *const of_witness[] = {"the witness no longer votes", "the witness will get a vote", "the witness got a vote"};
+	char		reason[QDB_REASON_SIZE];
+
+	snprintf(reason, sizeof(reason), "%s because the node %s", member->witness ? of_witness[role] : of_node[role], because);
 	propose(step, QDB_CMD_MEMBER_ROLE, state, member, reason);
 	step->command.member.role = role;
 	return true;
@@ -150,13 +157,11 @@ adjust_nonvoter(const QdbState *state, const QdbLeaderView *view, const QdbVoter
 		const QdbPeerView *peer = qdb_peer_in(view, member->id);
 
 		if (member->role == QDB_ROLE_LEARNER && qdb_list_denies_vote(state, list, member))
-			return propose_role(step, state, member, QDB_ROLE_REPLICA,
-								"role changed to replica because the node is not in quantadb.voters");
+			return propose_role(step, state, member, QDB_ROLE_REPLICA, "is not in quantadb.voters");
 		if (member->role != QDB_ROLE_REPLICA || member->router)
 			continue;
 		if (is_listed(list, member))
-			return propose_role(step, state, member, QDB_ROLE_LEARNER,
-								"role changed to learner because the node is in quantadb.voters");
+			return propose_role(step, state, member, QDB_ROLE_LEARNER, "is in quantadb.voters");
 
 		/* A removed member stops at once, so Raft must no longer need it. */
 		if (member->witness && peer != NULL && !peer->raft_voter)
@@ -191,8 +196,7 @@ give_vote(const QdbState *state, const QdbLeaderView *view, const QdbVoters *lis
 	if (ready == NULL || (nready == 1 && another_is_due && qdb_count_voters(state) % 2 == 1) ||
 		!qdb_keeps_ca_key(state, view, ready))
 		return false;
-	return propose_role(step, state, ready, QDB_ROLE_VOTER,
-						"role changed to voter because the node is in quantadb.voters and has caught up");
+	return propose_role(step, state, ready, QDB_ROLE_VOTER, "is in quantadb.voters and has caught up");
 }
 
 /*
@@ -273,6 +277,27 @@ move_leadership(const QdbState *state, const QdbLeaderView *view, const QdbVoter
 	return step->leader != 0;
 }
 
+/*
+ * A machine that is rebuilt with another host name joins under a new name, and
+ * so does not replace its former member.  Both then match the same entry.
+ */
+static bool
+is_displaced(const QdbState *state, const QdbLeaderView *view, const QdbVoters *list, const QdbMember *member)
+{
+	const QdbPeerView *peer = qdb_peer_in(view, member->id);
+
+	if (!is_listed(list, member) || peer == NULL || peer->connected || peer->silent_us < QDB_ABSENT_US)
+		return false;
+	for (uint32_t i = 0; i < state->nmembers; i++)
+	{
+		const QdbMember *other = &state->members[i];
+
+		if (other->role == QDB_ROLE_VOTER && entry_of(list, other) == entry_of(list, member) && is_live(state, view, other->id))
+			return true;
+	}
+	return false;
+}
+
 static bool
 take_vote(const QdbState *state, const QdbLeaderView *view, const QdbVoters *list, QdbListStep *step)
 {
@@ -284,20 +309,22 @@ take_vote(const QdbState *state, const QdbLeaderView *view, const QdbVoters *lis
 	{
 		const QdbMember *member = &state->members[i];
 
-		if (member->role == QDB_ROLE_VOTER && !is_listed(list, member) &&
+		if (member->role == QDB_ROLE_VOTER && (!is_listed(list, member) || is_displaced(state, view, list, member)) &&
 			(leaving == NULL || cost_of_leaving(state, view, member->id) < cost_of_leaving(state, view, leaving->id)))
 			leaving = member;
 	}
 	if (leaving == NULL || !keeps_live_majority(state, view, leaving) || !qdb_keeps_ca_key(state, view, leaving))
 		return false;
+	if (is_listed(list, leaving))
+		return propose(step, QDB_CMD_MEMBER_REMOVE, state, leaving,
+					   "removed because the node is unreachable, and another voter has its entry in quantadb.voters");
 	if (leaving->id == qdb_current_grant(state)->holder)
 		return move_primary(state, view, list, step);
 
 	/* If no successor has the list, Raft chooses one after the change. */
 	if (leaving->id == view->self && move_leadership(state, view, list, step))
 		return true;
-	return propose_role(step, state, leaving, QDB_ROLE_REPLICA,
-						"role changed to replica because the node is not in quantadb.voters");
+	return propose_role(step, state, leaving, QDB_ROLE_REPLICA, "is not in quantadb.voters");
 }
 
 bool

@@ -52,6 +52,8 @@ $c->create_with_data(3);
 $c->create_first($_) for 1, 2;
 $primary = $c->await_cluster(1, 2);
 is($c->sql($primary, "SELECT role FROM quantadb_nodes WHERE name = 'n3'"), 'witness', 'a listed witness joins as one');
+like($c->sql($primary, "SELECT string_agg(reason, ';') FROM quantadb_journal WHERE event = 'role' AND node = 'n3'"),
+	qr/^(the witness got a vote|n3 has caught up)[^;]*$/, 'and the journal does not call it a voter');
 is($c->sql(3, 'INSERT INTO own VALUES (0); SELECT count(*) FROM own'), 2, 'its host keeps its data and accepts writes');
 $c->teardown;
 
