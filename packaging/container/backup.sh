@@ -24,6 +24,12 @@ die() { say "$@"; exit 1; }
 
 read_environment() {
 	local file=${QUANTADB_BACKUP_ENV:-/etc/quantadb/backup.env} variable
+	# The image sets this variable.  "docker exec" does not inherit the name that the entrypoint exports.
+	if [ -s "${QUANTADB_BACKUP_NAME_FILE:-}" ]; then
+		QUANTADB_CLUSTER_NAME=$(<"$QUANTADB_BACKUP_NAME_FILE")
+	elif [ -n "${QUANTADB_BACKUP_NAME_FILE:-}" ]; then
+		QUANTADB_CLUSTER_NAME=${QUANTADB_CLUSTER_NAME:-quantadb}
+	fi
 	if [ -e "$file" ] || [ -n "${QUANTADB_BACKUP_ENV:-}" ]; then
 		set -a
 		# shellcheck source=/dev/null

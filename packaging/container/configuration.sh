@@ -83,6 +83,7 @@ write_configuration() {
 		# The repository's path depends on the name, which a file may have set.
 		name=$(setting quantadb.cluster_name)
 		export QUANTADB_CLUSTER_NAME=$name
+		echo "$name" >"$runtime/cluster_name"	# QUANTADB_BACKUP_NAME_FILE
 		backup_settings=$(quantadb-backup settings)
 		print_configuration "$backup_settings" >"$runtime/postgresql.conf"
 	fi

@@ -43,7 +43,7 @@ run_script() {	# file
 configuration_checksum() { cat "$PGDATA"/{postgresql.conf,postgresql.auto.conf,pg_hba.conf,pg_ident.conf} | cksum; }
 
 # The other nodes keep their own configuration files.  They would differ from this node after a
-# failover, or be unable to join it, for example with a lower max_connections.
+# failover.
 check_configuration() {	# script, checksum from before it ran
 	[[ $voters == *,* && $(configuration_checksum) != "$2" ]] || return 0
 	die "$1 changed the server's configuration, which the other nodes do not copy" \

@@ -132,6 +132,10 @@ archive_all($p);
 $c->kill_all($_) for 2, 3;
 my ($first) = script(['list']) =~ m{^0 (shop/\S+)\n.* full .*\n.* incr .*\n\z};
 ok($first, 'the store has a full and an incremental backup');
+QuantaCluster::append_file("$dir/name", "shop\n");
+chmod 0644, "$dir/name";
+like(script(['list'], QUANTADB_CLUSTER_NAME => '', QUANTADB_BACKUP_NAME_FILE => "$dir/name"), qr/^0 \Q$first\E\n/,
+	"in the image, the script finds the server's cluster name");
 my $readable = 0;
 find(sub { $readable++ if -f && QuantaCluster::slurp($_) =~ /a readable row/ }, "$dir/store");
 is($readable, 0, 'and no readable row');
