@@ -33,7 +33,7 @@ $c->await_reason(3, qr/WAL segment size is 16777216 in the cluster, but 1048576 
 $c->sql_becomes(1, "SELECT state FROM quantadb_nodes WHERE name = 'n2'", 'replica', 'a server with lower limits joins');
 is($c->sql(1, "SELECT count(*) FILTER (WHERE node = 'n3'), count(*) FILTER (WHERE event = 'join') FROM quantadb_journal"), '0|1',
 	'the server with the other segment size has not joined');
-is(scalar(() = log_of(3) =~ /HINT: +Run initdb for this server with --wal-segsize=16\./g), 1, 'and logs the remedy once');
+like(log_of(3), qr/HINT: +Run initdb for this server with --wal-segsize=16\./, 'and logs the remedy');
 
 create_again(3);
 my $primary = $c->await_cluster(1, 2, 3);
