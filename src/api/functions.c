@@ -29,6 +29,7 @@
 #include "api/copy.h"
 #include "api/hooks.h"
 #include "api/sql.h"
+#include "base/bootstrap.h"
 #include "base/cluster_setting.h"
 #include "core/typed.h"
 
@@ -125,11 +126,13 @@ adds_api_token(const QdbRequest *request)
 static const char *
 join_hint(const char *why)
 {
-	if (strstr(why, qdb_result_text(QDB_BAD_TOKEN)) != NULL || strstr(why, "token is") != NULL)
+	if (strstr(why, "required value") != NULL)
+		return "Increase the parameter on this server, and restart it.";
+	if (!qdb_am_bootstrap_worker && (strstr(why, qdb_result_text(QDB_BAD_TOKEN)) != NULL || strstr(why, "token is") != NULL))
 		return "A join token can be used only once, and only until it expires. Create a new one with quantadb_join_token().";
 	if (strstr(why, "certificate") != NULL || strstr(why, "unknown ca") != NULL)
 		return "Check that the clocks of both servers agree, and check the server log of the member that was contacted.";
-	return "Fix the problem, then call quantadb_join() again.";
+	return qdb_am_bootstrap_worker ? "This server keeps trying to join." : "Fix the problem, then call quantadb_join() again.";
 }
 
 static const char *

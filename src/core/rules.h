@@ -58,6 +58,8 @@ typedef enum QdbRule
 								 * a quorum that needs this voter */
 	QDB_RULE_CLONE_WAIT,		/* liveness: no new election while the voter
 								 * that is needed is being cloned */
+	QDB_RULE_CA_KEY,			/* liveness: every majority of the voters has
+								 * the CA's key */
 	QDB_RULE_EVERY_PROMISE,		/* I17: every listed server has promised, not
 								 * just a majority */
 	QDB_RULE_MEMBER_VETO,		/* I17: a member makes no promise */

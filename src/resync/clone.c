@@ -25,6 +25,7 @@
 #include "access/xlog.h"
 #include "catalog/catalog.h"
 #include "catalog/catversion.h"
+#include "base/bootstrap_settings.h"
 #include "base/status.h"
 #include "core/witness.h"
 #include "resync/clone.h"
@@ -183,6 +184,7 @@ check_fit(QdbClone *clone)
 		.segment_blocks = RELSEG_SIZE,.wal_block_size = XLOG_BLCKSZ,.wal_segment_size = wal_segment_size
 	};
 	int32		limits[QDB_NLIMITS];
+	bool		any_limits = clone->self.witness || (clone->joining && qdb_adopts_limits());
 	QdbMisfit	misfit;
 
 	/*
@@ -191,7 +193,7 @@ check_fit(QdbClone *clone)
 	 */
 	qdb_member_limits(limits);
 	for (int i = 0; i < QDB_NLIMITS; i++)
-		ours.limits[i] = clone->self.witness ? clone->welcome.limits[i] : (uint32) limits[i];
+		ours.limits[i] = any_limits ? clone->welcome.limits[i] : (uint32) limits[i];
 	if (!qdb_welcome_misfit(&clone->welcome, &ours, &misfit))
 		return true;
 	if (misfit.kind == QDB_MISFIT_LIMIT)

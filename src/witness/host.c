@@ -18,6 +18,8 @@
 #include "utils/wait_event.h"
 #include "server/wait_event.h"
 
+#include "base/bootstrap.h"
+
 #define JOIN_US			(90 * INT64CONST(1000000))
 
 static BackgroundWorker keeper = {
@@ -127,7 +129,7 @@ qdb_host_witness(const char *request, int segment_size)
 					(errcode(report.sqlstate != 0 ? report.sqlstate : ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 					 errmsg("could not join the cluster"),
 					 errdetail("%s", report.reason),
-					 errhint("%s", report.hint[0] != '\0' ? report.hint :
+					 errhint("%s", report.hint[0] != '\0' ? report.hint : qdb_am_bootstrap_worker ? "This server keeps trying to join." :
 							 "See the server log for details. Fix the problem and join again with a new token.")));
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 20,
 						 qdb_wait_event(QDB_WAIT_WITNESS_MAIN));

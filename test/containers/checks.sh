@@ -130,7 +130,7 @@ check_root() {
 start_member() {	# name, options of docker run
 	docker run --detach --name "$1" --hostname "$1" --network members --volume "$work/store:/store" --volume "$work/secret:/secret:ro" \
 		--env POSTGRES_PASSWORD=secret --env QUANTADB_SECRET_FILE=/secret --env QUANTADB_VOTERS=voter \
-		--env QUANTADB_BACKUP=on --env QUANTADB_BACKUP_PATH=/store --env QUANTADB_CLUSTER_NAME=shop "${@:2}" "$QUANTADB_IMAGE" >/dev/null
+		--env QUANTADB_BACKUP=on --env QUANTADB_BACKUP_PATH=/store "${@:2}" "$QUANTADB_IMAGE" >/dev/null
 }
 
 ask_member() { docker exec "$1" psql -XAtq -c "$2"; }

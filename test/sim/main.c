@@ -138,6 +138,9 @@ run_rules(uint64 n, int part, int parts, const char *only)
 	{
 		uint64		seed = 1;
 
+		/* The simulator has no certificates, so test/unit/test_repair.c removes this rule. */
+		if (i == QDB_RULE_CA_KEY)
+			continue;
 		/* test/unit/test_founding.c removes the rules of I17. */
 		if (i >= QDB_RULE_EVERY_PROMISE && i <= QDB_RULE_EVERY_VOTER)
 			continue;

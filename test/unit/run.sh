@@ -43,6 +43,7 @@ build_test() {
 		build body "$out/body.o" -- -L"$("$pg_config" --pkglibdir)" -lpgcommon -lpgport
 		;;
 	founding) build founding -DQDB_RULE_SWITCHES src/core/founding.c ;;
+	repair) build repair -DQDB_RULE_SWITCHES src/core/votes.c ;;
 	row_version) build row_version -DQDB_RULE_SWITCHES src/core/row_version.c ;;
 	succession) build succession -DQDB_RULE_SWITCHES src/core/succession.c ;;
 	raft)

@@ -11,8 +11,11 @@
 #include "core/level.h"
 #include "core/peer.h"
 #include "core/replace.h"
+#include "core/rules.h"
 #include "core/votes.h"
 #include "fixture.h"
+
+bool		qdb_rule_off[QDB_NCORE_RULES];
 
 static QdbLeaderView view;
 static QdbVoters list;
@@ -368,11 +371,120 @@ every_majority_keeps_the_ca_key(void)
 	expect_role(4, QDB_ROLE_REPLICA);
 }
 
+/* Would the voters that lack the CA's key be a majority, and so unable to admit a member? */
+static bool
+majority_lacks_ca_key(void)
+{
+	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
+	size_t		n = 0;
+
+	for (uint32_t i = 0; i < s.nmembers; i++)
+		if (peer(s.members[i].id)->lacks_ca_key)
+			ids[n++] = s.members[i].id;
+	return qdb_is_majority(&s, ids, n);
+}
+
+/*
+ * Take the leader's steps until the votes match the list.  Only the founder has
+ * the key at first, and a voter fetches it after a random delay.  Returns false
+ * if there was a majority without the key on the way.
+ */
+static bool
+follow_with_late_keys(uint32_t hosts, uint64_t nodes)
+{
+	char		listed[64] = "h1";
+
+	for (uint64_t id = 2; id <= nodes; id++)
+		if (hosts & (1U << id))
+			snprintf(listed + strlen(listed), sizeof(listed) - strlen(listed), ", h%d", (int) id);
+	CHECK(qdb_read_voters(listed, 8432, &list, why));
+	for (;;)
+	{
+		uint64_t	fetching = 0;
+
+		for (uint64_t id = 1; id <= nodes; id++)
+			if (member(id)->role == QDB_ROLE_VOTER && peer(id)->lacks_ca_key && (fetching == 0 || next_random() % 2 == 0))
+				fetching = id;
+		if (fetching != 0 && (!has_step() || next_random() % 4 == 0))
+			peer(fetching)->lacks_ca_key = false;
+		else if (!has_step())
+			break;
+		else
+		{
+			expect_role(step.command.member.id, step.command.member.role);
+			if (failed || majority_lacks_ca_key())
+				return false;
+		}
+	}
+	for (uint64_t id = 2; id <= nodes; id++)
+		CHECK((member(id)->role == QDB_ROLE_VOTER) == ((hosts & (1U << id)) != 0));
+	return true;
+}
+
+/* In each schedule a cluster grows from one voter to a random list, and then follows another. */
+static int
+count_schedules_that_lose_the_key(void)
+{
+	const uint64_t nodes = 7;
+	int			lost = 0;
+
+	for (int i = 0; i < 300; i++)
+	{
+		start(1, nodes - 1, "h1");
+		look(1);
+		for (uint64_t id = 2; id <= nodes; id++)
+			peer(id)->lacks_ca_key = true;
+		lost += !follow_with_late_keys(next_random(), nodes) || !follow_with_late_keys(next_random(), nodes);
+	}
+	return lost;
+}
+
+static void
+no_schedule_loses_the_ca_key(void)
+{
+	CHECK(count_schedules_that_lose_the_key() == 0);
+}
+
+static void
+without_its_rule_the_ca_key_is_lost(void)
+{
+	qdb_rule_off[QDB_RULE_CA_KEY] = true;
+	CHECK(count_schedules_that_lose_the_key() > 0);
+	qdb_rule_off[QDB_RULE_CA_KEY] = false;
+}
+
+static void
+a_voter_whose_entry_was_taken_is_removed(void)
+{
+	start(3, 1, "h1, h2, h3");
+	strcpy(member(4)->host, "h3");
+	lose(3, QDB_ABSENT_US);
+	expect_role(4, QDB_ROLE_LEARNER);
+	peer(4)->caught_up = false;
+	CHECK(!has_step());
+	peer(4)->caught_up = true;
+	expect_role(4, QDB_ROLE_VOTER);
+	lose(3, QDB_ABSENT_US - 1);
+	CHECK(!has_step());
+	lose(3, QDB_ABSENT_US);
+	CHECK(has_step() && step.command.type == QDB_CMD_MEMBER_REMOVE && step.command.member.id == 3);
+	c = step.command;
+	APPLY(QDB_OK);
+
+	/* If both are absent, either could be the one that returns. */
+	start(6, 0, "h1, h2, h3, h4, h5");
+	strcpy(member(6)->host, "h5");
+	lose(5, QDB_ABSENT_US);
+	lose(6, QDB_ABSENT_US);
+	CHECK(!has_step());
+}
+
 static void
 an_unlisted_witness_is_removed(void)
 {
 	start(3, 0, "h1, h2");
 	member(3)->witness = true;
+	CHECK(has_step() && strcmp(step.command.text, "the witness no longer votes because the node is not in quantadb.voters") == 0);
 	expect_role(3, QDB_ROLE_REPLICA);
 	peer(3)->raft_voter = true;
 	CHECK(!has_step());
@@ -434,6 +546,9 @@ static const Test tests[] = {
 	TEST(the_leader_and_the_primary_move_first),
 	TEST(failed_switchovers_are_repeated_ever_more_slowly),
 	TEST(every_majority_keeps_the_ca_key),
+	TEST(no_schedule_loses_the_ca_key),
+	TEST(without_its_rule_the_ca_key_is_lost),
+	TEST(a_voter_whose_entry_was_taken_is_removed),
 	TEST(an_unlisted_witness_is_removed),
 	TEST(only_unlisted_nonvoters_are_forgotten),
 	TEST(roles_against_the_list_are_refused),

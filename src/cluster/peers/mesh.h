@@ -121,6 +121,7 @@ typedef struct QdbStranger
 	bool		added;			/* committed, but not yet in our own state */
 	QdbCommand	command;		/* MEMBER_ADD or MEMBER_REPLACE */
 	bool		replace;		/* it asks to replace a member at any address */
+	int32		limits[QDB_NLIMITS];	/* of the joiner */
 	int64		asked_us;		/* when its JOIN arrived */
 	int64		retry_us;		/* when to propose it again; 0 not */
 } QdbStranger;
