@@ -23,6 +23,7 @@
 #include <string.h>
 
 #include "core/rules.h"
+#include "core/votes.h"
 
 #define MAX_SWITCHOVERS		3	/* each attempt can pause writes */
 #define SWITCHOVER_RETRY_US	INT64_C(500000)
@@ -151,6 +152,18 @@ others_keep_majority(const Scene *scene, uint32_t voters)
 	return !QDB_KEEPS(QDB_RULE_SWAP_OLD_MAJORITY, 2 * scene->live_others <= voters);
 }
 
+/*
+ * Blocks a change of this member's vote that would allow a majority without the
+ * CA key.  A new voter fetches the key at once.  An undo does not wait forever.
+ */
+static bool
+awaits_ca_key(const Scene *scene, const QdbMember *changing)
+{
+	if (qdb_keeps_ca_key(scene->state, scene->view, changing) || (scene->state->swap.undoing && scene->overdue))
+		return false;
+	return block(scene, "fewer than half of the voters would have the CA key");
+}
+
 /* A learner that is left in the other region would receive a vote later. */
 static bool
 rule_nonvoters(const Scene *scene)
@@ -269,7 +282,7 @@ rule_give_vote(const Scene *scene)
 			(best == NULL || priority_of(member) > priority_of(best)))
 			best = member;
 	}
-	return best != NULL && propose_role(scene, best, QDB_ROLE_VOTER);
+	return best != NULL && (awaits_ca_key(scene, best) || propose_role(scene, best, QDB_ROLE_VOTER));
 }
 
 static bool
@@ -344,6 +357,8 @@ rule_take_vote(const Scene *scene)
 		return block(scene, "node \"%s\" has not caught up", due->name);
 	if (!leaves_live_majority(scene, leaving))
 		return block(scene, "without node \"%s\", a majority of the voters would not acknowledge commits", leaving->name);
+	if (awaits_ca_key(scene, leaving))
+		return true;
 
 	/* If the transfer does not succeed, Raft chooses a leader after the change. */
 	if (leaving->id == scene->view->self && !scene->overdue)

@@ -33,7 +33,7 @@ extern QdbResult qdb_plan_swap(const QdbState *state, const char *region, uint8_
 /* Does this member belong to the side that the swap leads to? */
 extern bool qdb_is_at_swap_goal(const QdbState *state, const QdbMember *member);
 
-/* Did a swap or a recovery move the cluster to a region of which the list names no member? */
+/* Did a swap or a recovery move the cluster to a region of which the list names no data node? */
 extern bool qdb_swap_suspends_list(const QdbState *state, const QdbVoters *list);
 
 /* ---- region_swap.c ---- */

@@ -287,7 +287,7 @@ qdb_swap_suspends_list(const QdbState *state, const QdbVoters *list)
 		if (!is_in(member, state->swap.region))
 			continue;
 		has_voter = has_voter || member->role == QDB_ROLE_VOTER;
-		has_entry = has_entry || qdb_find_listed(list, member->host, member->http_port) >= 0;
+		has_entry = has_entry || (!member->witness && qdb_find_listed(list, member->host, member->http_port) >= 0);
 	}
 	return QDB_KEEPS(QDB_RULE_SWAP_OVER_LIST, state->swap.active || (has_voter && !has_entry));
 }

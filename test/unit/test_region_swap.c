@@ -17,6 +17,7 @@
 static QdbLeaderView view;
 static QdbSwapStep step;
 static uint32_t down;			/* one bit for each member id */
+static uint32_t keyless;		/* the same for members without the CA key */
 static char why[QDB_REASON_SIZE];
 static char hint[QDB_REASON_SIZE];
 
@@ -37,7 +38,8 @@ look(void)
 		bool		up = (down >> s.members[i].id & 1) == 0;
 
 		view.peers[view.npeers++] = (QdbPeerView) {.member = s.members[i].id,.connected = up,.able = true,
-			.caught_up = up,.streaming = up,.raft_voter = s.members[i].role == QDB_ROLE_VOTER};
+			.caught_up = up,.streaming = up,.raft_voter = s.members[i].role == QDB_ROLE_VOTER,
+			.lacks_ca_key = (keyless >> s.members[i].id & 1) != 0};
 	}
 }
 
@@ -56,7 +58,7 @@ start(uint64_t voters, const char *regions)
 	for (uint32_t i = 0; i < s.nmembers; i++)
 		s.members[i].region[0] = regions[i];
 	s.level = QDB_LEVEL;
-	down = 0;
+	down = keyless = 0;
 	look();
 }
 
@@ -195,6 +197,48 @@ a_swap_leaves_a_region_with_a_failed_voter(void)
 }
 
 static void
+a_swap_waits_for_the_ca_key(void)
+{
+	start(3, "aaabbb");
+	keyless = 1 << 4 | 1 << 5 | 1 << 6;
+	ask("b");
+	APPLY(QDB_OK);
+	CHECK(strcmp(run(0, SIZE_MAX), "+4+5>4+6") == 0 && strstr(step.obstacle, "CA key") != NULL);
+	keyless = 1 << 6;
+	CHECK(strcmp(run(0, SIZE_MAX), "-1-2-3") == 0 && !s.swap.active);
+
+	/* The key never arrives. */
+	start(3, "aaabbb");
+	keyless = 1 << 4 | 1 << 5 | 1 << 6;
+	ask("b");
+	APPLY(QDB_OK);
+	CHECK(strcmp(run(FOR_LONG, SIZE_MAX), "+4+5>4+6!>1-4-5-6") == 0 && !s.swap.active);
+
+	/* With an external CA, no member has it. */
+	start(3, "aaabbb");
+	keyless = UINT32_MAX;
+	CHECK(swaps("b", "+4+5>4+6-1-2-3"));
+}
+
+static void
+a_listed_witness_does_not_undo_a_swap(void)
+{
+	QdbVoters	list = {.n = 3};
+
+	start(3, "aabbb");
+	member(3)->witness = true;
+	for (uint32_t i = 0; i < s.nmembers; i++)
+		s.members[i].http_port = (uint16_t) (8001 + i);
+	for (uint32_t i = 0; i < list.n; i++)
+	{
+		strcpy(list.entries[i].address.host, s.members[i].host);
+		list.entries[i].address.port = s.members[i].http_port;
+	}
+	CHECK(swaps("b", "+4>4+5-1-2") && qdb_swap_suspends_list(&s, &list));
+	CHECK(swaps("a", "+1>1+2-4-5") && !qdb_swap_suspends_list(&s, &list));
+}
+
+static void
 steps_of_a_reversed_swap_are_stale(void)
 {
 	QdbCommand	old;
@@ -227,6 +271,8 @@ main(void)
 		TEST(a_swap_is_refused),
 		TEST(a_blocked_swap_is_undone),
 		TEST(a_swap_leaves_a_region_with_a_failed_voter),
+		TEST(a_swap_waits_for_the_ca_key),
+		TEST(a_listed_witness_does_not_undo_a_swap),
 		TEST(steps_of_a_reversed_swap_are_stale),
 	};
 

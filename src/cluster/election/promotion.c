@@ -29,8 +29,8 @@ typedef struct Waiter
 
 static Waiter waiters[QDB_MAX_REQUESTS];
 
-static int
-sqlstate_of(QdbResult result)
+int
+qdb_switchover_sqlstate(QdbResult result)
 {
 	switch (result)
 	{
@@ -102,8 +102,7 @@ move_done(uint64 number, uint64 unused, bool known, QdbResult result)
 		qdb_answer_request(slot, qdb_co.state->epoch, "");
 	}
 	else
-		fail(slot, sqlstate_of(result), qdb_result_text(result),
-			 "The state of the cluster is changing. Check quantadb_status() and try again.");
+		fail(slot, qdb_switchover_sqlstate(result), qdb_result_text(result), QDB_CHANGING_HINT);
 }
 
 /* NULL: the name is not known. */
@@ -129,7 +128,7 @@ qdb_start_promote(int slot, const QdbRequest *request)
 	if (result == QDB_UNCHANGED)
 		qdb_answer_request(slot, state->epoch, "");
 	else if (result != QDB_OK)
-		qdb_refuse_request(slot, sqlstate_of(result), why, hint);
+		qdb_refuse_request(slot, qdb_switchover_sqlstate(result), why, hint);
 	if (result != QDB_OK)
 		return;
 

@@ -15,6 +15,7 @@
 #include "postgres.h"
 
 #include "cluster/election/election.h"
+#include "cluster/membership/membership.h"
 #include "core/region_swap.h"
 
 #define RETRY_US			(50 * 1000)
@@ -60,23 +61,6 @@ succeed(int slot, const char *warning)
 	qdb_answer_request(slot, qdb_co.state->epoch, warning);
 }
 
-static int
-sqlstate_of(QdbResult result)
-{
-	switch (result)
-	{
-		case QDB_NO_MEMBER:
-			return ERRCODE_UNDEFINED_OBJECT;
-		case QDB_NO_MAJORITY:
-			return ERRCODE_CANNOT_CONNECT_NOW;
-		case QDB_MOVE_OPEN:
-		case QDB_STALE:
-			return ERRCODE_OBJECT_IN_USE;
-		default:
-			return ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE;
-	}
-}
-
 static void request_done(uint64 number, uint64 repeated, bool known, QdbResult result);
 
 static void
@@ -105,8 +89,7 @@ request_done(uint64 number, uint64 repeated, bool known, QdbResult result)
 		fail(slot, ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN, "timed out waiting for the Raft leader, the outcome is unknown",
 			 "A majority of voters must be reachable. Check quantadb_journal to see whether the swap was started.");
 	else if (result != QDB_OK && result != QDB_UNCHANGED && !(repeated && result == QDB_STALE))
-		fail(slot, sqlstate_of(result), qdb_result_text(result),
-			 "The state of the cluster is changing. Check quantadb_status() and try again.");
+		fail(slot, qdb_switchover_sqlstate(result), qdb_result_text(result), QDB_CHANGING_HINT);
 }
 
 /* A node stops streaming for a moment when it changes to its region's relay, so that is awaited. */
@@ -128,7 +111,7 @@ judge_request(int slot)
 	if (result == QDB_OK)
 		propose_request(slot, false);
 	else if (result != QDB_UNCHANGED)
-		fail(slot, sqlstate_of(result), why, hint);
+		fail(slot, qdb_switchover_sqlstate(result), why, hint);
 }
 
 void
@@ -231,9 +214,7 @@ take_step(void)
 	QdbLeaderView view;
 	QdbSwapStep step;
 
-	qdb_build_view(&view);
-	for (size_t i = 0; i < view.npeers; i++)
-		view.peers[i].raft_voter = qdb_raft_votes(qdb_co.raft, view.peers[i].member);
+	qdb_build_membership_view(&view);
 	qdb_next_swap_step(qdb_co.state, &view, blocked_since_us != 0 ? qdb_co.now_us - blocked_since_us : 0, &step);
 	if (step.obstacle[0] == '\0' || step.command.type != QDB_CMD_NONE)
 		blocked_since_us = 0;
