@@ -17,6 +17,7 @@
 #include "access/xlog.h"
 
 #include "cluster/membership/succession.h"
+#include "cluster/peers/peers.h"
 
 #define ASK_US			(200 * 1000)
 #define SURVEY_US		(5 * 1000 * 1000)
@@ -199,6 +200,30 @@ ask_missing(const QdbState *state)
 	}
 }
 
+/*
+ * A reachable data node outside the region, such as a surviving voter or a node
+ * with a mistyped quantadb.region, can have commits that the region lacks.
+ */
+static bool
+refuse_for_outsider(const QdbState *state)
+{
+	for (uint32 i = 0; i < state->nmembers && !arguments.force; i++)
+	{
+		const QdbMember *member = &state->members[i];
+		const QdbPeer *peer = qdb_mesh_peer(member->id);
+
+		if (member->witness || strcmp(member->region, arguments.region) == 0 ||
+			!qdb_peer_connected(peer) || peer->wal_end <= qdb_co.wal_end)
+			continue;
+		fail(psprintf("node \"%s\" is reachable and has %llu bytes more WAL than region \"%s\", but is %s", member->name,
+					  (unsigned long long) (peer->wal_end - qdb_co.wal_end), arguments.region,
+					  member->region[0] != '\0' ? psprintf("in region \"%s\"", member->region) : "in no region"),
+			 "To keep that WAL, call quantadb_recover() on that node instead, unless its timeline is older. To discard it, pass force => true.");
+		return true;
+	}
+	return false;
+}
+
 static void
 found(QdbState *state)
 {
@@ -214,6 +239,8 @@ found(QdbState *state)
 		if (survey.nodes[i].member == qdb_co.self.member)
 			qdb_co.wal_end = Max(qdb_co.wal_end, survey.nodes[i].end_lsn);
 	}
+	if (refuse_for_outsider(state))
+		return;
 	qdb_found_successor(state, succession, &outcome);
 	tell_caller(&caller, &outcome);
 	end_call();
