@@ -41,6 +41,7 @@ typedef struct Scene
 	uint32_t	live;			/* of these, who acknowledges commits */
 	uint32_t	others;			/* of these, who is not at the goal */
 	uint32_t	live_others;
+	uint32_t	candidates;		/* voters at the goal that can be the primary */
 	QdbSwapStep *step;
 } Scene;
 
@@ -86,6 +87,7 @@ count_voters(Scene *scene)
 		scene->live += is_live(scene, member);
 		scene->others += other;
 		scene->live_others += other && is_live(scene, member);
+		scene->candidates += !other && priority_of(member) > 0;
 	}
 }
 
@@ -266,14 +268,12 @@ rule_take_unused_vote(const Scene *scene)
 	return false;
 }
 
-/* A switchover needs one voter at the goal, even if the other region has only one itself. */
+/* A switchover needs a candidate at the goal, even if the other region then loses its majority. */
 static bool
 rule_give_vote(const Scene *scene)
 {
 	const QdbMember *best = NULL;
 
-	if (!scene->arrived && scene->others < scene->voters && !others_keep_majority(scene, scene->voters + 1))
-		return false;
 	for (uint32_t i = 0; i < scene->state->nmembers; i++)
 	{
 		const QdbMember *member = &scene->state->members[i];
@@ -282,7 +282,12 @@ rule_give_vote(const Scene *scene)
 			(best == NULL || priority_of(member) > priority_of(best)))
 			best = member;
 	}
-	return best != NULL && (awaits_ca_key(scene, best) || propose_role(scene, best, QDB_ROLE_VOTER));
+	if (best == NULL)
+		return false;
+	if (!scene->arrived && scene->others < scene->voters && !others_keep_majority(scene, scene->voters + 1) &&
+		(scene->candidates > 0 || priority_of(best) <= 0))
+		return false;
+	return awaits_ca_key(scene, best) || propose_role(scene, best, QDB_ROLE_VOTER);
 }
 
 static bool

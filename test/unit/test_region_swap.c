@@ -221,7 +221,7 @@ a_swap_waits_for_the_ca_key(void)
 }
 
 static void
-a_listed_witness_does_not_undo_a_swap(void)
+a_swap_moves_to_the_region_of_a_listed_witness(void)
 {
 	QdbVoters	list = {.n = 3};
 
@@ -235,7 +235,13 @@ a_listed_witness_does_not_undo_a_swap(void)
 		list.entries[i].address.port = s.members[i].http_port;
 	}
 	CHECK(swaps("b", "+4>4+5-1-2") && qdb_swap_suspends_list(&s, &list));
-	CHECK(swaps("a", "+1>1+2-4-5") && !qdb_swap_suspends_list(&s, &list));
+
+	/* The witness now counts as one of that region's votes. */
+	look();
+	CHECK(is_refused("a", "too small"));
+	list.entries[0].address.port = member(4)->http_port;
+	strcpy(list.entries[0].address.host, member(4)->host);
+	CHECK(!qdb_swap_suspends_list(&s, &list));
 }
 
 static void
@@ -272,7 +278,7 @@ main(void)
 		TEST(a_blocked_swap_is_undone),
 		TEST(a_swap_leaves_a_region_with_a_failed_voter),
 		TEST(a_swap_waits_for_the_ca_key),
-		TEST(a_listed_witness_does_not_undo_a_swap),
+		TEST(a_swap_moves_to_the_region_of_a_listed_witness),
 		TEST(steps_of_a_reversed_swap_are_stale),
 	};
 
