@@ -244,7 +244,15 @@ attempt(void)
 	QdbSurvey  *survey = MemoryContextAllocZero(TopTransactionContext, sizeof(QdbSurvey));
 	QdbBootstrapKeys keys;
 	QdbBootstrapPlan plan;
+	QdbSuperseded superseded;
 
+	/* This server can have commits that no cluster has, so only a user may discard them. */
+	if (qdb_shared->removed && qdb_superseded_load(&qdb_shared->identity, &superseded))
+	{
+		report_waiting(psprintf("the node's cluster was superseded by cluster %s; "
+								"to join that cluster, call quantadb_join() with discard_local_data => true", superseded.successor));
+		return;
+	}
 	survey->voters = *qdb_listed_voters();
 	if (qdb_cluster_name[0] == '\0')
 	{

@@ -21,6 +21,8 @@ typedef struct QdbLostWal
 	XLogRecPtr	end;
 	const QdbWalPath *path;
 	QdbLost    *lost;
+	bool		summary_only;	/* there is no disk space for the WAL */
+	const char *remark;			/* precedes the list of relations, or NULL */
 	char		folder[MAXPGPATH];	/* qdb_lost_save */
 } QdbLostWal;
 

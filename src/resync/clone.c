@@ -420,12 +420,12 @@ hold_still(QdbClone *clone)
 }
 
 static void
-put_in_place(QdbClone *clone)
+put_in_place(QdbClone *clone, const char *lost)
 {
 	QdbStage   *stage = qdb_clone_plan(clone);
 
 	(void) qdb_remove_file(QDB_STAGE_VOID);
-	qdb_stage_commit(stage, "");
+	qdb_stage_commit(stage, lost);
 	ereport(LOG, (errmsg("[failover] Clone is complete up to %X/%X, restarting the server to apply it",
 						 LSN_FORMAT_ARGS(clone->min_recovery))));
 	/* The crash cycle begins; the plan is applied in it. */
@@ -442,9 +442,12 @@ guarded_attempt(QdbClone *clone, char *why)
 
 	PG_TRY();
 	{
+		const char *lost;
+
 		ok = attempt(clone, why);
+		lost = ok ? qdb_clone_save_lost(clone) : "";
 		if (ok && hold_still(clone))
-			put_in_place(clone);
+			put_in_place(clone, lost);
 		else if (ok)
 			strlcpy(why, "this node started following a different primary during the clone", QDB_REASON_SIZE);
 		ok = false;

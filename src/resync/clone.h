@@ -122,6 +122,9 @@ extern bool qdb_clone_compare(QdbClone *clone, const QdbManifestEntry *entry);
 extern bool qdb_clone_compare_changed(QdbClone *clone, bool *changed);
 extern void qdb_clone_plan_patches(QdbClone *clone, QdbStage *stage);
 
+/* clone_lost.c: returns the directory with the saved WAL, which the caller makes durable, or "". */
+extern const char *qdb_clone_save_lost(const QdbClone *clone);
+
 /* clone_plan.c */
 extern bool qdb_clone_wal(QdbClone *clone);
 

@@ -34,9 +34,14 @@
 void
 qdb_rewind_need(QdbRewind *rewind, bool ok)
 {
-	if (!ok)
-		ereport(ERROR, (errcode(ERRCODE_CONNECTION_FAILURE),
-						errmsg("%s", qdb_fetch_error(rewind->fetch))));
+	if (ok)
+		return;
+
+	/* Connection failures are retried without limit, but this WAL will not come back. */
+	if (strstr(qdb_fetch_error(rewind->fetch), "has been removed; re-clone this node") != NULL)
+		qdb_rewind_impossible("%s", qdb_fetch_error(rewind->fetch));
+	ereport(ERROR, (errcode(ERRCODE_CONNECTION_FAILURE),
+					errmsg("%s", qdb_fetch_error(rewind->fetch))));
 }
 
 static void

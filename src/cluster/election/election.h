@@ -98,6 +98,10 @@ extern void qdb_start_promote(int slot, const QdbRequest *request);
 extern void qdb_promotion_turn(void);
 extern void qdb_promotion_given_up(const char *why);
 
+/* For the refusal of a switchover or a region swap. */
+#define QDB_CHANGING_HINT	"The state of the cluster is changing. Check quantadb_status() and try again."
+extern int	qdb_switchover_sqlstate(QdbResult result);
+
 /* ---- swap.c ---- */
 extern void qdb_start_swap(int slot, const QdbRequest *request);
 extern void qdb_swap_tick(void);

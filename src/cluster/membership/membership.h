@@ -65,6 +65,9 @@ extern void qdb_end_wishes(void);
 /* ---- repair.c ---- */
 extern void qdb_repair_tick(void);
 
+/* qdb_build_view(), and what decisions about votes need: Raft's voters, the lists and the CA key. */
+extern void qdb_build_membership_view(QdbLeaderView *view);
+
 /* On the Raft leader: QDB_OK, or why this command, if it adds a member, must not be appended now. */
 extern QdbResult qdb_screen_join(const QdbCommand *command);
 

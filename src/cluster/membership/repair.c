@@ -36,8 +36,8 @@ static int64 slot_wanted_us = 0;
  * have been the isolated one, and a member that is being cloned talks only to
  * the leader.
  */
-static void
-build_view(QdbLeaderView *view)
+void
+qdb_build_membership_view(QdbLeaderView *view)
 {
 	qdb_build_view(view);
 	for (size_t i = 0; i < view->npeers; i++)
@@ -69,7 +69,7 @@ list_in_force(QdbLeaderView *view)
 
 	if (list->n == 0)
 		return NULL;
-	build_view(view);
+	qdb_build_membership_view(view);
 	return qdb_list_in_force(qdb_co.state, view, list) ? list : NULL;
 }
 
@@ -89,7 +89,7 @@ qdb_screen_join(const QdbCommand *command)
 
 	if (command->type == QDB_CMD_MEMBER_REPLACE)
 	{
-		build_view(&view);
+		qdb_build_membership_view(&view);
 		return qdb_judge_replacement(qdb_co.state, &view, command);
 	}
 	if (command->type == QDB_CMD_MEMBER_ADD && qdb_co.state->nmembers == QDB_MAX_MEMBERS &&
@@ -111,7 +111,7 @@ qdb_vote_is_denied(uint64 id)
 	if (member == NULL)
 		return false;
 	if (list == NULL)
-		build_view(&view);
+		qdb_build_membership_view(&view);
 	return !qdb_keeps_ca_key(qdb_co.state, &view, member) ||
 		(list != NULL && qdb_list_denies_vote(qdb_co.state, list, member));
 }
