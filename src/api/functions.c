@@ -196,8 +196,14 @@ Datum
 qdb_sql_raise_level(PG_FUNCTION_ARGS)
 {
 	QdbCommand	command = {.type = QDB_CMD_LEVEL,.number = 3};
+	uint32		level;
 
-	if (qdb_shared != NULL && qdb_shared->member && qdb_shared->state.level < command.number)
+	if (qdb_shared == NULL || !qdb_shared->member)
+		PG_RETURN_VOID();
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	level = qdb_shared->state.level;
+	LWLockRelease(qdb_shared->state_lock);
+	if (level < command.number)
 		qdb_run_command(&command, "raise the cluster version");
 	PG_RETURN_VOID();
 }
