@@ -22,6 +22,48 @@ REVOKE ALL ON FUNCTION quantadb_get_backups() FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_get_backups() TO pg_monitor;
 GRANT SELECT ON quantadb_backups TO pg_monitor;
 
+-- Links between clusters.
+CREATE FUNCTION quantadb_link_token() RETURNS text
+AS 'MODULE_PATHNAME', 'qdb_sql_link_token' LANGUAGE C;
+CREATE FUNCTION quantadb_revoke_link_token(id text) RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_revoke_link_token' LANGUAGE C;
+CREATE FUNCTION quantadb_add_link(name text, address text, token text, port int DEFAULT NULL) RETURNS int
+AS 'MODULE_PATHNAME', 'qdb_sql_add_link' LANGUAGE C;
+CREATE FUNCTION quantadb_drop_link(name text) RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_drop_link' LANGUAGE C;
+CREATE FUNCTION quantadb_get_link_tokens(OUT id text, OUT created_by text, OUT created timestamptz) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_link_tokens' LANGUAGE C VOLATILE STRICT;
+CREATE FUNCTION quantadb_get_links(OUT name text, OUT port int, OUT cluster_name text, OUT primary_node text,
+	OUT epoch bigint, OUT can_lose int, OUT sessions int, OUT members text, OUT why_not text) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_links' LANGUAGE C VOLATILE STRICT;
+CREATE VIEW quantadb_link_tokens AS SELECT * FROM quantadb_get_link_tokens();
+CREATE VIEW quantadb_links AS SELECT * FROM quantadb_get_links();
+REVOKE ALL ON FUNCTION quantadb_link_token(), quantadb_revoke_link_token(text), quantadb_add_link(text, text, text, int),
+	quantadb_drop_link(text), quantadb_get_link_tokens(), quantadb_get_links() FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_get_link_tokens(), quantadb_get_links() TO pg_monitor;
+GRANT SELECT ON quantadb_link_tokens, quantadb_links TO pg_monitor;
+COMMENT ON FUNCTION quantadb_link_token() IS 'create a token with which other clusters can link to this one';
+COMMENT ON FUNCTION quantadb_revoke_link_token(text) IS 'revoke a link token and terminate the sessions that use it';
+COMMENT ON FUNCTION quantadb_add_link(text, text, text, int) IS
+	'open a loopback port on every member that leads to the primary of another cluster, and return its number';
+COMMENT ON FUNCTION quantadb_drop_link(text) IS 'remove a link and end its sessions';
+COMMENT ON FUNCTION quantadb_get_link_tokens() IS 'rows of the view quantadb_link_tokens';
+COMMENT ON FUNCTION quantadb_get_links() IS 'rows of the view quantadb_links';
+COMMENT ON VIEW quantadb_link_tokens IS 'tokens with which other clusters can link to this one';
+COMMENT ON COLUMN quantadb_link_tokens.id IS 'token ID, for quantadb_revoke_link_token()';
+COMMENT ON COLUMN quantadb_link_tokens.created_by IS 'role that created the token';
+COMMENT ON COLUMN quantadb_link_tokens.created IS 'time at which the token was created';
+COMMENT ON VIEW quantadb_links IS 'links to other clusters, as this node sees them';
+COMMENT ON COLUMN quantadb_links.name IS 'name of the link';
+COMMENT ON COLUMN quantadb_links.port IS 'loopback port of the link on every member';
+COMMENT ON COLUMN quantadb_links.cluster_name IS 'name of the other cluster; null if it has not been reached';
+COMMENT ON COLUMN quantadb_links.primary_node IS 'name of its primary; null if there is none or it is not reachable';
+COMMENT ON COLUMN quantadb_links.epoch IS 'its latest known epoch';
+COMMENT ON COLUMN quantadb_links.can_lose IS 'number of voter failures that it can tolerate';
+COMMENT ON COLUMN quantadb_links.sessions IS 'number of sessions that use the link on this node';
+COMMENT ON COLUMN quantadb_links.members IS 'stored addresses of its members';
+COMMENT ON COLUMN quantadb_links.why_not IS 'why this node cannot use the link; null if it can';
+
 -- The view quantadb_router gains columns.  A function's result cannot be extended, so the view gets a new one.
 CREATE FUNCTION quantadb_get_router_statistics(OUT pid int, OUT clients bigint, OUT waiting bigint, OUT connections bigint,
 	OUT moved bigint, OUT resent bigint, OUT recovered bigint, OUT ended bigint, OUT listens bool,

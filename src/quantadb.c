@@ -63,6 +63,7 @@ QdbEffects	qdb_effects = {
 	.send_off_carried = qdb_send_off_carried,
 	.expect_carried = qdb_expect_carried,
 	.carry_tick = qdb_carry_tick,
+	.end_revoked_sessions = qdb_end_revoked_sessions,
 	.count_unmovable_sessions = qdb_count_unmovable_sessions,
 	.remove_old_wal = qdb_remove_old_wal,
 	.host_witness = qdb_host_witness,

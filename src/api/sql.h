@@ -30,6 +30,12 @@ extern bool qdb_may_alter_system(void);
 /* value NULL: reset. */
 extern void qdb_alter_system(const char *name, const char *value);
 
+/* ---- tokens.c ---- */
+
+extern void qdb_set_token_creator(QdbApiToken *token);
+extern uint64 qdb_token_id_argument(const struct varlena *argument, const char *prefix, const char *view);
+extern Datum qdb_unix_timestamp(int64 unix_us);
+
 /* ---- views.c ---- */
 
 /* As quantadb_settings shows it; NULL if it has no value. */

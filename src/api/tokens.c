@@ -56,10 +56,18 @@ role_argument(const char *text)
 	return QDB_API_NONE;
 }
 
+void
+qdb_set_token_creator(QdbApiToken *token)
+{
+	char	   *creator = qdb_utf8(GetUserNameFromId(GetUserId(), false));
+
+	strlcpy(token->creator, creator,
+			pg_encoding_mbcliplen(PG_UTF8, creator, strlen(creator), sizeof(token->creator) - 1) + 1);
+}
+
 Datum
 qdb_sql_api_token(PG_FUNCTION_ARGS)
 {
-	char	   *creator;
 	QdbCommand	command = {.type = QDB_CMD_API_TOKEN_ADD};
 	QdbApiToken *stored = &command.api_token;
 	int64		ttl;
@@ -84,17 +92,15 @@ qdb_sql_api_token(PG_FUNCTION_ARGS)
 				 errhint("Try again.")));
 	stored->id = token.id;
 	stored->expires_us = qdb_unix_us() + ttl;
-	creator = qdb_utf8(GetUserNameFromId(GetUserId(), false));
-	strlcpy(stored->creator, creator,
-			pg_encoding_mbcliplen(PG_UTF8, creator, strlen(creator), sizeof(stored->creator) - 1) + 1);
+	qdb_set_token_creator(stored);
 	qdb_run_command(&command, "create an HTTP token");
 	qdb_token_format(&token, shown);
 	PG_RETURN_TEXT_P(cstring_to_text(shown));
 }
 
 /* The id of a token, or all of it: that may be pasted too. */
-static uint64
-id_argument(const struct varlena *argument, const char *prefix, const char *view)
+uint64
+qdb_token_id_argument(const struct varlena *argument, const char *prefix, const char *view)
 {
 	char		word[QDB_TOKEN_TEXT_SIZE];
 	char	   *id = word;
@@ -126,7 +132,7 @@ qdb_sql_revoke_api_token(PG_FUNCTION_ARGS)
 	qdb_refuse_in_block("quantadb_revoke_api_token()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();
-	command.api_token.id = id_argument(PG_GETARG_TEXT_PP(0), "qdbapi.", "quantadb_api_tokens");
+	command.api_token.id = qdb_token_id_argument(PG_GETARG_TEXT_PP(0), "qdbapi.", "quantadb_api_tokens");
 	qdb_run_command(&command, "revoke the HTTP token");
 	PG_RETURN_VOID();
 }
@@ -139,13 +145,13 @@ qdb_sql_revoke_join_token(PG_FUNCTION_ARGS)
 	qdb_refuse_in_block("quantadb_revoke_join_token()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();
-	command.token.id = id_argument(PG_GETARG_TEXT_PP(0), "qdbjoin.", "quantadb_join_tokens");
+	command.token.id = qdb_token_id_argument(PG_GETARG_TEXT_PP(0), "qdbjoin.", "quantadb_join_tokens");
 	qdb_run_command(&command, "revoke the join token");
 	PG_RETURN_VOID();
 }
 
-static Datum
-unix_timestamp(int64 unix_us)
+Datum
+qdb_unix_timestamp(int64 unix_us)
 {
 	return TimestampTzGetDatum(unix_us - (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY);
 }
@@ -171,8 +177,8 @@ qdb_sql_api_tokens(PG_FUNCTION_ARGS)
 		values[0] = CStringGetTextDatum(psprintf("%016llx", (unsigned long long) token->id));
 		values[1] = CStringGetTextDatum(role_text(token->role));
 		values[2] = qdb_text_datum(token->creator);
-		values[3] = unix_timestamp(token->created_us);
-		values[4] = unix_timestamp(token->expires_us);
+		values[3] = qdb_unix_timestamp(token->created_us);
+		values[4] = qdb_unix_timestamp(token->expires_us);
 		tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
 	}
 	return (Datum) 0;
@@ -197,7 +203,7 @@ qdb_sql_join_tokens(PG_FUNCTION_ARGS)
 			continue;
 		values[0] = CStringGetTextDatum(psprintf("%016llx", (unsigned long long) token->id));
 		values[1] = CStringGetTextDatum(qdb_role_text(token->role));
-		values[2] = unix_timestamp(token->expires_us);
+		values[2] = qdb_unix_timestamp(token->expires_us);
 		tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
 	}
 	return (Datum) 0;

@@ -153,6 +153,9 @@ typedef struct QdbEffects
 	void		(*expect_carried) (const QdbState *state);
 	void		(*carry_tick) (void);
 
+	/* Terminates the sessions of other clusters whose link token is gone. */
+	void		(*end_revoked_sessions) (const QdbState *state);
+
 	/* Counts the sessions that a switchover would end, except the caller's. */
 	int			(*count_unmovable_sessions) (void);
 

@@ -38,6 +38,7 @@ qdb_put_feed_view(StringInfo out, const QdbRouterState *state)
 	uint32		length = sizeof(body);
 
 	view->state = state->state;
+	view->can_lose = state->can_lose;
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
 		view->routes[i].reachable = state->routes[i].reachable;
@@ -58,6 +59,7 @@ qdb_get_feed_view(const uint8 *body, uint32 length, QdbRouterState *state)
 
 	memset(state, 0, sizeof(*state));
 	state->state = view->state;
+	state->can_lose = view->can_lose;
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
 		state->routes[i].reachable = view->routes[i].reachable;

@@ -12,17 +12,28 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-typedef struct RouterShmem
+#define READ_ATTEMPTS	100
+
+typedef struct RouterSlot
 {
 	pg_atomic_uint64 counts[QDB_ROUTER_NCOUNTS];
 	pg_atomic_uint64 epoch;		/* the epoch that position belongs to */
 	pg_atomic_uint64 position;
+	pg_atomic_uint32 change_count;	/* odd while status is being written */
+	QdbLinkStatus status;
+} RouterSlot;
+
+typedef struct RouterShmem
+{
+	RouterSlot	slots[1 + QDB_MAX_LINKS];
 	pg_atomic_uint32 change_count;	/* odd while state is being written */
 	pg_atomic_uint32 grace_ended;
 	QdbRouterState state;
 } RouterShmem;
 
 static RouterShmem *shmem;
+static RouterSlot *own;			/* that of the main router, except in the
+								 * router of a cluster link */
 static int	lock_fd;			/* used only for its fcntl lock, which is
 								 * released when the router exits */
 static int	wakeup_fd;
@@ -34,10 +45,15 @@ qdb_make_router_shmem(void)
 		(lock_fd = memfd_create("quantadb router", MFD_CLOEXEC)) < 0 ||
 		(wakeup_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) < 0)
 		ereport(FATAL, (errmsg("[router] could not create shared memory: %m")));
-	for (int i = 0; i < QDB_ROUTER_NCOUNTS; i++)
-		pg_atomic_init_u64(&shmem->counts[i], 0);
-	pg_atomic_init_u64(&shmem->epoch, 0);
-	pg_atomic_init_u64(&shmem->position, 0);
+	for (own = shmem->slots; own < shmem->slots + lengthof(shmem->slots); own++)
+	{
+		for (int i = 0; i < QDB_ROUTER_NCOUNTS; i++)
+			pg_atomic_init_u64(&own->counts[i], 0);
+		pg_atomic_init_u64(&own->epoch, 0);
+		pg_atomic_init_u64(&own->position, 0);
+		pg_atomic_init_u32(&own->change_count, 0);
+	}
+	own = &shmem->slots[QDB_MAIN_ROUTER];
 	pg_atomic_init_u32(&shmem->change_count, 1);
 	pg_atomic_init_u32(&shmem->grace_ended, 0);
 }
@@ -80,10 +96,10 @@ qdb_copy_router_state(QdbRouterState *state)
 void
 qdb_post_position(uint64 epoch, uint64 position)
 {
-	if (pg_atomic_read_u64(&shmem->epoch) != epoch)
-		pg_atomic_exchange_u64(&shmem->epoch, 0);
-	pg_atomic_exchange_u64(&shmem->position, position);
-	pg_atomic_write_u64(&shmem->epoch, epoch);
+	if (pg_atomic_read_u64(&own->epoch) != epoch)
+		pg_atomic_exchange_u64(&own->epoch, 0);
+	pg_atomic_exchange_u64(&own->position, position);
+	pg_atomic_write_u64(&own->epoch, epoch);
 }
 
 uint64
@@ -91,12 +107,12 @@ qdb_posted_position(uint64 epoch)
 {
 	uint64		position;
 
-	if (pg_atomic_read_u64(&shmem->epoch) != epoch)
+	if (pg_atomic_read_u64(&own->epoch) != epoch)
 		return 0;
 	pg_read_barrier();
-	position = pg_atomic_read_u64(&shmem->position);
+	position = pg_atomic_read_u64(&own->position);
 	pg_read_barrier();
-	return pg_atomic_read_u64(&shmem->epoch) == epoch ? position : 0;
+	return pg_atomic_read_u64(&own->epoch) == epoch ? position : 0;
 }
 
 int
@@ -106,25 +122,75 @@ qdb_router_shmem_fd(void)
 }
 
 bool
-qdb_claim_router_shmem(void)
+qdb_claim_router_shmem(int number)
 {
-	struct flock lock = {.l_type = F_WRLCK};
+	struct flock lock = {.l_type = F_WRLCK,.l_start = number,.l_len = 1};
 
-	return fcntl(lock_fd, F_SETLK, &lock) == 0;
+	if (fcntl(lock_fd, F_SETLK, &lock) != 0)
+		return false;
+	own = &shmem->slots[number];
+
+	/* The slot may have belonged to a link to a different cluster. */
+	if (number != QDB_MAIN_ROUTER)
+		qdb_post_position(0, 0);
+	return true;
+}
+
+static pid_t
+pid_of(int number)
+{
+	struct flock lock = {.l_type = F_WRLCK,.l_start = number,.l_len = 1};
+
+	return fcntl(lock_fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK ? lock.l_pid : 0;
 }
 
 pid_t
 qdb_router_pid(void)
 {
-	struct flock lock = {.l_type = F_WRLCK};
+	return pid_of(QDB_MAIN_ROUTER);
+}
 
-	return fcntl(lock_fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK ? lock.l_pid : 0;
+pid_t
+qdb_link_router_pid(int slot)
+{
+	return pid_of(slot + 1);
+}
+
+void
+qdb_publish_link_status(const QdbLinkStatus *status)
+{
+	pg_atomic_fetch_or_u32(&own->change_count, 1);
+	own->status = *status;
+	pg_atomic_fetch_add_u32(&own->change_count, 1);
+}
+
+void
+qdb_read_link_status(const QdbState *state, int slot, QdbLinkStatus *status)
+{
+	RouterSlot *router = &shmem->slots[slot + 1];
+	bool		runs = qdb_link_router_pid(slot) != 0;
+
+	for (int i = 0; runs && i < READ_ATTEMPTS; i++)
+	{
+		uint32		change_count = pg_atomic_read_u32(&router->change_count);
+
+		pg_read_barrier();
+		*status = router->status;
+		pg_read_barrier();
+		if (change_count % 2 != 0 || change_count != pg_atomic_read_u32(&router->change_count))
+			continue;
+		if (status->revision == state->links.links[slot].revision)
+			return;
+		break;
+	}
+	memset(status, 0, sizeof(*status));
+	strlcpy(status->why_not, runs ? "The link is starting." : "The router process of the link is not running.", sizeof(status->why_not));
 }
 
 pg_atomic_uint64 *
 qdb_router_count(QdbRouterCount count)
 {
-	return &shmem->counts[count];
+	return &own->counts[count];
 }
 
 void

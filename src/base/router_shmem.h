@@ -36,6 +36,7 @@ typedef struct QdbRouterState
 	char		name[QDB_NAME_SIZE];
 	uint32		key_generation;
 	TimestampTz reloaded;
+	int			can_lose;		/* maintained only while there are link tokens */
 	QdbMemberRoute routes[QDB_MAX_MEMBERS];
 	QdbState	state;
 } QdbRouterState;
@@ -55,6 +56,24 @@ typedef enum QdbRouterCount
 	QDB_ROUTER_NCOUNTS
 } QdbRouterCount;
 
+/* What the router of a cluster link last learned about the other cluster. */
+typedef struct QdbLinkStatus
+{
+	uint64		revision;		/* of the link's definition */
+	bool		connected;		/* a member sends its state */
+	bool		failed;			/* why_not will not go away by waiting */
+	bool		open;			/* its primary is reachable and accepts writes */
+	uint64		epoch;			/* 0 if unknown */
+	int			can_lose;
+	int			sessions;
+	char		cluster_name[QDB_NAME_SIZE];
+	char		primary[QDB_NAME_SIZE]; /* empty unless open */
+	char		addresses[QDB_VALUE_SIZE];
+	char		why_not[QDB_REASON_SIZE];	/* empty if the link is usable */
+} QdbLinkStatus;
+
+/* Routers are numbered.  That of state.links.links[i] has the number i + 1. */
+#define QDB_MAIN_ROUTER		0
 
 extern void qdb_make_router_shmem(void);
 
@@ -79,8 +98,14 @@ extern void qdb_end_shutdown_grace(void);
 extern bool qdb_shutdown_grace_ended(void);
 
 /* The router holds a claim until it exits.  Returns false if another router holds it. */
-extern bool qdb_claim_router_shmem(void);
+extern bool qdb_claim_router_shmem(int number);
 extern pid_t qdb_router_pid(void);	/* 0 if no router is running */
+extern pid_t qdb_link_router_pid(int slot);
+
+extern void qdb_publish_link_status(const QdbLinkStatus *status);
+
+/* Always fills *status, if need be with the reason that nothing is known. */
+extern void qdb_read_link_status(const QdbState *state, int slot, QdbLinkStatus *status);
 
 extern pg_atomic_uint64 *qdb_router_count(QdbRouterCount count);
 

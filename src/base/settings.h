@@ -21,6 +21,7 @@ extern int	qdb_replication_port;
 extern int	qdb_http_port;
 extern const char *qdb_host_addresses;	/* on a witness, the host server's
 										 * listen_addresses */
+extern char *qdb_link_address;
 extern int	qdb_router_port;	/* 0: no router */
 extern int	qdb_router_replica_port;	/* 0 if there is none */
 extern int	qdb_router_linger_ms;

@@ -20,15 +20,15 @@
 
 static QdbRouterState published;
 
-static void
-start_router(void)
+void
+qdb_start_router(int number)
 {
 	static bool complained = false;
 	BackgroundWorker worker = {
 		.bgw_name = "quantadb router",.bgw_type = "quantadb router",
 		.bgw_library_name = "quantadb",.bgw_function_name = "qdb_router_main",
 		.bgw_flags = BGWORKER_SHMEM_ACCESS,.bgw_start_time = BgWorkerStart_PostmasterStart,
-		.bgw_restart_time = BGW_NEVER_RESTART
+		.bgw_restart_time = BGW_NEVER_RESTART,.bgw_main_arg = Int32GetDatum(number)
 	};
 	bool		started = RegisterDynamicBackgroundWorker(&worker, NULL);
 
@@ -98,6 +98,7 @@ qdb_router_state_tick(void)
 	bool		changed = next_refresh_us == 0;
 	bool		refresh = qdb_co.now_us >= next_refresh_us;
 	bool		moved;
+	bool		relinked;
 
 	/* Without certificates, a backend could not authenticate a router. */
 	if (qdb_development_plaintext)
@@ -106,13 +107,20 @@ qdb_router_state_tick(void)
 	published.boot = qdb_co.self.boot;
 	strlcpy(published.name, qdb_co.self.name, sizeof(published.name));
 	moved = update(published.state.members, qdb_co.state->members, sizeof(published.state.members));
-	changed |= moved;
+	relinked = update(&published.state.links, &qdb_co.state->links, sizeof(published.state.links));
+	changed |= moved || relinked;
 	changed |= update(&published.state, qdb_co.state, sizeof(published.state));
 	changed |= update(&published.self, &self, sizeof(self));
 	changed |= update(&published.key_generation, &keys, sizeof(keys));
 	changed |= update(&published.reloaded, &PgReloadTime, sizeof(PgReloadTime));
 	for (uint32 i = 0; self != 0 && i < published.state.nmembers; i++)
 		changed |= update_route(&published.routes[i], &published.state.members[i], refresh || moved);
+	if (self != 0 && (refresh || changed))
+	{
+		int			can_lose = qdb_can_lose_for_links();
+
+		changed |= update(&published.can_lose, &can_lose, sizeof(can_lose));
+	}
 	if (changed)
 		qdb_publish_router_state(&published);
 	if (refresh)
@@ -120,8 +128,9 @@ qdb_router_state_tick(void)
 	if (self == 0)
 		return;
 	post_position();
+	qdb_cluster_links_tick(relinked, refresh);
 
 	/* A node without a router still serves the state to other nodes' routers. */
 	if (refresh && qdb_router_port != 0 && qdb_router_pid() == 0)
-		start_router();
+		qdb_start_router(QDB_MAIN_ROUTER);
 }

@@ -80,3 +80,13 @@ COMMAND(SWAP, qdb_apply_swap, 3)
 COMMAND(SWAP_END, qdb_apply_swap_end, 3)
 /* membership under which every listed server is a voter */
 COMMAND(FORMED, qdb_apply_formed, 3)
+/* api_token: id, secret_hash, creator; token.secret_hash = seal key, if there is none yet */
+COMMAND(LINK_TOKEN_ADD, qdb_apply_link_token_add, 3)
+/* api_token.id */
+COMMAND(LINK_TOKEN_REVOKE, qdb_apply_link_token_revoke, 3)
+/* see qdb_link_command */
+COMMAND(LINK_ADD, qdb_apply_link_add, 3)
+/* node = name, number = revision, value = addresses */
+COMMAND(LINK_ADDRESSES, qdb_apply_link_addresses, 3)
+/* node = name */
+COMMAND(LINK_DROP, qdb_apply_link_drop, 3)

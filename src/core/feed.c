@@ -105,6 +105,8 @@ walk_view(QdbWalker *w, void *fields)
 	nmembers = qdb_walk_short_count(w, &state->nmembers, QDB_MAX_MEMBERS);
 	for (uint32_t i = 0; i < nmembers; i++)
 		walk_member(w, &state->members[i], &view->routes[i]);
+	qdb_walk_text(w, state->cluster_name, sizeof(state->cluster_name));
+	qdb_walk_u8(w, &view->can_lose);
 	skip_later_fields(w);
 }
 

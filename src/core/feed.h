@@ -2,7 +2,7 @@
  *
  * feed.h
  *		The messages of the feed, which carries the cluster state to a router whose own server has
- *		exited.
+ *		exited, and to the routers of cluster links.
  *
  * The receiver may run an older library than the sender.  So a view contains only what routing needs,
  * in an encoding that does not depend on the cluster level.  A later version may append fields to a
@@ -51,6 +51,7 @@ typedef struct QdbFeedView
 {
 	QdbState	state;
 	QdbFeedRoute routes[QDB_MAX_MEMBERS];
+	uint8_t		can_lose;
 } QdbFeedView;
 
 /* As qdb_encode and qdb_decode.  The decoders also return false for a message of another format. */

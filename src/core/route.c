@@ -80,6 +80,11 @@ walk_hello(QdbWalker *w, QdbRouteHello *hello)
 	walk_sized(w, &hello->client_chain);
 	qdb_walk_u32(w, &hello->client_pid);
 	walk_commit(w, &hello->seen);
+	if (!has_tail(w, hello->caller.cluster_id[0] != '\0'))
+		return;
+	qdb_walk_text(w, hello->caller.cluster_id, sizeof(hello->caller.cluster_id));
+	qdb_walk_u64(w, &hello->caller.epoch);
+	w->bad |= hello->caller.cluster_id[0] == '\0';
 }
 
 static void

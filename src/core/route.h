@@ -22,6 +22,15 @@
 
 #define QDB_ROUTE_OPTION		"_pq_.quantadb_router_1"
 #define QDB_ROUTE_ALPN			"\021quantadb-router-2"
+
+/*
+ * The router of a cluster link sends QDB_TOKEN_OFFER, the token's ID and the ID of the expected cluster.
+ * After QDB_TOKEN_KNOWN, TLS follows with the hash of the token's secret as pre-shared key.
+ */
+#define QDB_TOKEN_OFFER			't'
+#define QDB_TOKEN_KNOWN			'y'
+#define QDB_TOKEN_UNKNOWN		'n'
+
 #define QDB_NOTE				'q'
 #define QDB_LINK_KEY_SIZE		16
 #define QDB_CREDENTIAL_SIZE		32
@@ -65,6 +74,13 @@ typedef struct QdbCommitEnd
 	uint64_t	lsn;
 } QdbCommitEnd;
 
+/* The cluster from which a session comes through a cluster link. */
+typedef struct QdbCaller
+{
+	char		cluster_id[QDB_CLUSTER_ID_SIZE];	/* empty for other sessions */
+	uint64_t	epoch;			/* qdb_caller_epoch when the client connected */
+} QdbCaller;
+
 typedef struct QdbRouteHello
 {
 	uint64_t	member;			/* the member that runs the router */
@@ -91,6 +107,7 @@ typedef struct QdbRouteHello
 								 * DER */
 	uint32_t	client_pid;		/* the process ID that the client knows */
 	QdbCommitEnd seen;			/* what a read-only session may have read */
+	QdbCaller	caller;
 } QdbRouteHello;
 
 /* The outcome of a request in doubt. */

@@ -22,6 +22,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "core/token_text.h"
+
 #define QDB_STATE_FORMAT		1	/* snapshots; a mismatch is refused */
 #define QDB_COMMAND_FORMAT		1	/* log entries; a mismatch is refused */
 
@@ -29,6 +31,8 @@
 #define QDB_MAX_GRANTS			64	/* newest kept */
 #define QDB_MAX_TOKENS			16
 #define QDB_MAX_API_TOKENS		32
+#define QDB_MAX_LINKS			64
+#define QDB_MAX_LINK_TOKENS		64
 #define QDB_MAX_JOURNAL			128 /* newest kept */
 #define QDB_NAME_SIZE			64	/* with the terminating zero */
 #define QDB_HOST_SIZE			128
@@ -219,6 +223,37 @@ typedef struct QdbSwap
 	char		origin[QDB_NAME_SIZE];	/* the other region, while active */
 } QdbSwap;
 
+/* A local port that leads to the primary of another cluster (core/cluster_link.h). */
+typedef struct QdbClusterLink
+{
+	uint16_t	port;			/* 0 if the entry is free */
+	char		name[QDB_NAME_SIZE];
+	char		cluster_id[QDB_CLUSTER_ID_SIZE];
+	uint64_t	revision;		/* journal number of its last definition */
+	uint64_t	token_id;
+	uint8_t		token_secret[QDB_SECRET_SIZE];
+	char		addresses[QDB_VALUE_SIZE];	/* of its members, as "host:port,
+											 * host:port" */
+} QdbClusterLink;
+
+/* Lets other clusters link to this one. */
+typedef struct QdbLinkToken
+{
+	uint64_t	id;				/* 0 if the entry is free */
+	uint8_t		secret_hash[QDB_SECRET_HASH_SIZE];
+	int64_t		created_us;		/* Unix time */
+	char		creator[QDB_NAME_SIZE]; /* SQL role */
+} QdbLinkToken;
+
+typedef struct QdbClusterLinks
+{
+	QdbClusterLink links[QDB_MAX_LINKS];
+	QdbLinkToken tokens[QDB_MAX_LINK_TOKENS];
+
+	/* Authenticates session state that other clusters' routers store. */
+	uint8_t		seal_key[QDB_SECRET_HASH_SIZE];
+} QdbClusterLinks;
+
 typedef struct QdbState
 {
 	char		cluster_id[QDB_CLUSTER_ID_SIZE];	/* empty: not initialized */
@@ -273,6 +308,7 @@ typedef struct QdbState
 
 	QdbBackups	backups;		/* from level 3 on */
 	QdbSwap		swap;			/* likewise */
+	QdbClusterLinks links;		/* likewise */
 	bool		formed;			/* likewise; see core/founding.h */
 	uint64_t	forced_epoch;	/* likewise; the last one that may have
 								 * discarded acknowledged commits */

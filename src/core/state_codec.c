@@ -11,6 +11,7 @@
  */
 #include <string.h>
 
+#include "core/cluster_link.h"
 #include "core/level.h"
 #include "core/walk.h"
 
@@ -380,6 +381,7 @@ walk_later(QdbWalker *w, QdbState *s)
 		walk_backups(w, &s->backups);
 		walk_regions(w, s);
 		walk_swap(w, s);
+		qdb_walk_links(w, &s->links);
 		qdb_walk_bool(w, &s->formed);
 		qdb_walk_u64(w, &s->forced_epoch);
 	}

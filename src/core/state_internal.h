@@ -62,6 +62,13 @@ extern QdbResult qdb_apply_token_revoke(QdbState *state, const QdbCommand *comma
 extern QdbResult qdb_apply_api_token_add(QdbState *state, const QdbCommand *command);
 extern QdbResult qdb_apply_api_token_revoke(QdbState *state, const QdbCommand *command);
 
+/* state_links.c */
+extern QdbResult qdb_apply_link_token_add(QdbState *state, const QdbCommand *command);
+extern QdbResult qdb_apply_link_token_revoke(QdbState *state, const QdbCommand *command);
+extern QdbResult qdb_apply_link_add(QdbState *state, const QdbCommand *command);
+extern QdbResult qdb_apply_link_addresses(QdbState *state, const QdbCommand *command);
+extern QdbResult qdb_apply_link_drop(QdbState *state, const QdbCommand *command);
+
 /* state_move.c */
 extern QdbResult qdb_apply_move(QdbState *state, const QdbCommand *command);
 extern QdbResult qdb_apply_donate(QdbState *state, const QdbCommand *command);

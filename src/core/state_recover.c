@@ -58,6 +58,9 @@ recover_alone(QdbState *state, const QdbRecovery *recovery, const char *reason)
 	memset(state->tokens, 0, sizeof(state->tokens));
 	memset(&state->backups, 0, sizeof(state->backups));
 
+	/* A restored copy must not act on the clusters that its original uses. */
+	memset(&state->links, 0, sizeof(state->links));
+
 	state->epoch = (state->epoch > recovery->promised ? state->epoch : recovery->promised) + 1;
 	state->epoch_open = true;
 	state->epoch_time_us = recovery->time_us;

@@ -7,6 +7,7 @@
  */
 #include "core/token_text.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static const char api_prefix[] = "qdbapi.";
@@ -99,6 +100,34 @@ qdb_token_parse(const char *text, QdbTokenText *token)
 		p = *p == '.' ? get_hex(p + 1, token->ca_hash, QDB_CA_HASH_SIZE) : NULL;
 	if (p == NULL || *p != '\0')
 		return false;
+	for (int i = 0; i < 8; i++)
+		token->id = token->id << 8 | id[i];
+	return token->id != 0;
+}
+
+void
+qdb_link_token_format(const QdbLinkTokenText *token, char *text)
+{
+	char		secret[2 * QDB_SECRET_SIZE + 1];
+
+	*put_hex(secret, token->secret, QDB_SECRET_SIZE) = '\0';
+	snprintf(text, QDB_TOKEN_TEXT_SIZE, QDB_LINK_TOKEN_PREFIX "%016llx.%s.%s", (unsigned long long) token->id, secret, token->cluster_id);
+}
+
+bool
+qdb_link_token_parse(const char *text, QdbLinkTokenText *token)
+{
+	size_t		prefix = strlen(QDB_LINK_TOKEN_PREFIX);
+	uint8_t		id[8];
+	const char *p = strncmp(text, QDB_LINK_TOKEN_PREFIX, prefix) == 0 ? get_hex(text + prefix, id, sizeof(id)) : NULL;
+
+	memset(token, 0, sizeof(*token));
+	if (p == NULL || *p++ != '.')
+		return false;
+	p = get_hex(p, token->secret, QDB_SECRET_SIZE);
+	if (p == NULL || *p++ != '.' || strlen(p) != QDB_UUID_LENGTH || strspn(p, "0123456789abcdef-") != QDB_UUID_LENGTH)
+		return false;
+	memcpy(token->cluster_id, p, QDB_UUID_LENGTH);
 	for (int i = 0; i < 8; i++)
 		token->id = token->id << 8 | id[i];
 	return token->id != 0;

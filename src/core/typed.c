@@ -299,24 +299,33 @@ qdb_write_address(const char *host, uint16_t port, char *text)
 	snprintf(text, QDB_ADDRESS_SIZE, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, (unsigned) port);
 }
 
+/* Copies text without white space into QDB_TOKEN_TEXT_SIZE zeroed bytes.  Returns its untruncated length. */
+static size_t
+remove_spaces(const char *text, char *word)
+{
+	size_t		length = 0;
+
+	for (const char *p = text; *p != '\0';)
+	{
+		size_t		n = space_at(p);
+
+		if (n == 0 && length < QDB_TOKEN_TEXT_SIZE - 1)
+			word[length] = *p;
+		length += n == 0;
+		p += n > 0 ? n : 1;
+	}
+	return length;
+}
+
 bool
 qdb_read_token(const char *text, bool join, QdbTokenText *token, char *why)
 {
 	const char *prefix = join ? "qdbjoin." : "qdbapi.";
 	const char *other = join ? "qdbapi." : "qdbjoin.";
 	char		word[QDB_TOKEN_TEXT_SIZE] = "";
-	size_t		length = 0;
+	size_t		length = remove_spaces(text, word);
 	size_t		wanted;
 
-	for (const char *p = text; *p != '\0';)
-	{
-		size_t		n = space_at(p);
-
-		if (n == 0 && length < sizeof(word) - 1)
-			word[length] = *p;
-		length += n == 0;
-		p += n > 0 ? n : 1;
-	}
 	if (qdb_token_parse(word, token) && token->join == join && length < sizeof(word))
 		return true;
 	memset(token, 0, sizeof(*token));
@@ -333,4 +342,19 @@ qdb_read_token(const char *text, bool join, QdbTokenText *token, char *why)
 	else
 		refuse(why, "The token contains an invalid character.");
 	return false;
+}
+
+bool
+qdb_read_link_token(const char *text, QdbLinkTokenText *token, char *why)
+{
+	char		word[QDB_TOKEN_TEXT_SIZE] = "";
+	size_t		length = remove_spaces(text, word);
+
+	if (qdb_link_token_parse(word, token))
+		return true;
+	if (length == 0)
+		return refuse(why, "The token is empty.");
+	if (strncmp(word, QDB_LINK_TOKEN_PREFIX, strlen(QDB_LINK_TOKEN_PREFIX)) != 0)
+		return refuse(why, "The token does not begin with \"" QDB_LINK_TOKEN_PREFIX "\".");
+	return refuse(why, "The token is incomplete or contains an invalid character.");
 }

@@ -58,5 +58,6 @@ extern void qdb_write_address(const char *host, uint16_t port, char *text);
 
 /* Parse a join token or an HTTP token.  Embedded white space, as from a wrapped line, is ignored. */
 extern bool qdb_read_token(const char *text, bool join, QdbTokenText *token, char *why);
+extern bool qdb_read_link_token(const char *text, QdbLinkTokenText *token, char *why);
 
 #endif							/* QDB_CORE_TYPED_H */

@@ -431,6 +431,35 @@ put_router(StringInfo out)
 	put_one(out, "router_ended_total", "counter", "Sessions that the router closed because they could not be moved to another backend.", routed(QDB_ROUTER_ENDED));
 }
 
+static void
+put_links(StringInfo out, const QdbState *state)
+{
+	QdbLinkStatus *links = palloc(QDB_MAX_LINKS * sizeof(QdbLinkStatus));
+	const char *names[QDB_MAX_LINKS];
+	int			n = 0;
+
+	for (int i = 0; i < QDB_MAX_LINKS; i++)
+	{
+		if (state->links.links[i].port == 0)
+			continue;
+		names[n] = state->links.links[i].name;
+		qdb_read_link_status(state, i, &links[n++]);
+	}
+	put_family(out, "link_up", "gauge", "1 if this node can use the link to another cluster.");
+	for (int i = 0; i < n; i++)
+		put_sample(out, "link_up", "link", names[i], links[i].why_not[0] == '\0');
+	put_family(out, "link_sessions", "gauge", "Sessions that use the link on this node.");
+	for (int i = 0; i < n; i++)
+		put_sample(out, "link_sessions", "link", names[i], links[i].sessions);
+	put_family(out, "link_can_lose_nodes", "gauge", "Number of additional voter failures that the linked cluster can tolerate.");
+	for (int i = 0; i < n; i++)
+	{
+		if (links[i].open)
+			put_sample(out, "link_can_lose_nodes", "link", names[i], links[i].can_lose);
+	}
+	pfree(links);
+}
+
 void
 qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status)
 {
@@ -448,6 +477,7 @@ qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 	put_disk(out);
 	put_slots(out);
 	put_router(out);
+	put_links(out, status->state);
 	put_webhooks(out, status);
 	put_backups(out, &status->state->backups);
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * feed.c
- *		Send the cluster state to a router whose own server has exited.
+ *		Send the cluster state to a router whose own server has exited, or to that of a cluster link.
  *
  * This runs in place of the startup packet's processing, so it needs no connection slot and works on
  * a standby that accepts no sessions.  It takes no locks.  authentication_timeout ends the process, and
@@ -19,6 +19,8 @@
 #include "storage/ipc.h"
 
 #include "base/router_feed.h"
+#include "core/cluster_link.h"
+#include "router/backend/caller.h"
 #include "router/backend/outlive.h"
 
 #define POLL_MS				10
@@ -47,9 +49,14 @@ has_coordinator(void)
 static void
 check_router(const QdbState *state, const QdbPeerCert *certificate, const QdbFeedRequest *request)
 {
-	const char *why = qdb_member_by_id(state, request->member) == NULL ? "its node is not a member of the cluster" :
-	qdb_judge_certificate(state, certificate, state->cluster_id, request->member, request->incarnation, request->name);
+	const char *why;
 
+	if (qdb_caller_token != 0)
+		why = qdb_link_token_by_id(&state->links, qdb_caller_token) == NULL ? "its link token has been revoked" : NULL;
+	else if (qdb_member_by_id(state, request->member) == NULL)
+		why = "its node is not a member of the cluster";
+	else
+		why = qdb_judge_certificate(state, certificate, state->cluster_id, request->member, request->incarnation, request->name);
 	if (why == NULL)
 		return;
 	ereport(COMMERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("[router] rejected connection from a router: %s", why)));

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * handshake.c
- *		Authenticate a router, by its certificate or by a pass.
+ *		Authenticate a router, by its certificate, by a pass, or by a link token.
  *
  * The handshake runs while the startup packet is being processed, so authentication_timeout bounds its
  * waits.  The process has no PGPROC yet and must not take locks.  Checks against the replicated state
@@ -16,11 +16,13 @@
 #include <time.h>
 
 #include "libpq/libpq.h"
+#include "port/pg_bswap.h"
 #include "server/client.h"
 #include "storage/ipc.h"
 
 #include "base/status.h"
 #include "net/pass.h"
+#include "router/backend/caller.h"
 #include "router/backend/outlive.h"
 
 /* The label of a pass.  Only the postmaster's own children read it, so its layout may change freely. */
@@ -184,6 +186,32 @@ accept_pass(Port *port)
 	explicit_bzero(&pass, sizeof(pass));
 }
 
+static void
+accept_token(Port *port)
+{
+	uint8		offer[1 + sizeof(uint64)];
+	char		cluster_id[QDB_CLUSTER_ID_SIZE] = "";
+	uint64		id;
+	uint8		key[QDB_MAC_SIZE];
+	char		reply;
+	SSL		   *ssl;
+
+	receive_exactly(port, offer, sizeof(offer), 0);
+	receive_exactly(port, cluster_id, sizeof(cluster_id) - 1, 0);
+	memcpy(&id, offer + 1, sizeof(id));
+	reply = qdb_accept_link_token(pg_ntoh64(id), cluster_id, key) ? QDB_TOKEN_KNOWN : QDB_TOKEN_UNKNOWN;
+	if (send(port->sock, &reply, 1, 0) != 1)
+		proc_exit(0);
+	if (reply == QDB_TOKEN_UNKNOWN)
+		qdb_reject_link("its link token is unknown or has been revoked");
+	if ((ssl = qdb_tls_with_pass(key, true)) == NULL)
+		qdb_reject_link("could not start a TLS session");
+	explicit_bzero(key, sizeof(key));
+	accept_tls(port, ssl);
+	if (!SSL_session_reused(ssl))
+		qdb_reject_link("the router does not know the secret of its link token");
+}
+
 void
 qdb_shake_hands(Port *port)
 {
@@ -202,12 +230,14 @@ qdb_shake_hands(Port *port)
 	receive_exactly(port, &first, 1, MSG_PEEK);
 	if (first == QDB_PASS_TLS || first == QDB_PASS_LOCAL)
 		accept_pass(port);
+	else if (first == QDB_TOKEN_OFFER)
+		accept_token(port);
 	else
 		accept_certificate(port);
 	if (port->ssl == NULL || !SSL_has_pending(port->ssl))
 		await_input(port);
 	port->ssl_in_use = port->ssl != NULL;
-	if (router_certificate.cert != NULL)
+	if (router_certificate.cert != NULL || qdb_caller_token != 0)
 		qdb_serve_feed_if_requested(&router_certificate);
 }
 
@@ -255,6 +285,11 @@ qdb_check_router(const QdbRouteHello *hello)
 	const QdbMember *member;
 	const char *why;
 
+	if (qdb_caller_token != 0)
+	{
+		qdb_check_link_token();
+		return;
+	}
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	if ((member = qdb_member_by_id(state, hello->member)) == NULL)
 		why = "its node is not a member of the cluster";

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * handshake.h
- *		Authenticate a router, by its certificate or by a pass.
+ *		Authenticate a router, by its certificate, by a pass, or by a link token.
  *
  *-------------------------------------------------------------------------
  */
@@ -16,7 +16,7 @@ pg_noreturn extern void qdb_reject_link(const char *why);
 /* Returns when HELLO can be read.  port->ssl is NULL if the link is not encrypted. */
 extern void qdb_shake_hands(Port *port);
 
-/* Raises FATAL unless the router is the member that HELLO names. */
+/* Raises FATAL unless the router is the member that HELLO names, or has a valid link token. */
 extern void qdb_check_router(const QdbRouteHello *hello);
 
 #endif							/* QDB_ROUTER_BACKEND_HANDSHAKE_H */

@@ -20,6 +20,7 @@
 #include "executor/spi.h"
 #include "libpq/auth.h"
 #include "miscadmin.h"
+#include "replication/walsender.h"
 #include "server/executor.h"
 #include "storage/ipc.h"
 #include "tcop/pquery.h"
@@ -273,6 +274,8 @@ authenticated(Port *port, int status)
 	if (qdb_route_hello == NULL || status != STATUS_OK)
 		return;
 	qdb_finish_login(port);
+	if (am_walsender)
+		return;
 
 	next_start = ExecutorStart_hook ? ExecutorStart_hook : standard_ExecutorStart;
 	next_run = ExecutorRun_hook ? ExecutorRun_hook : standard_ExecutorRun;

@@ -8,6 +8,9 @@
  * router for these because it has proved that it is a member.  This way PostgreSQL's own
  * authentication methods apply, and the router never sees a password verifier.
  *
+ * The router of a cluster link is not a member, so its own address is kept, and it cannot forward a
+ * client certificate.
+ *
  * qdb_accept_router runs while the startup packet is being processed.  The process has no PGPROC yet
  * and must not take locks, so checks against the replicated state are deferred to qdb_admit_router.
  *
@@ -32,6 +35,7 @@
 #include "base/status.h"
 #include "net/channel.h"
 #include "net/client_ca.h"
+#include "router/backend/caller.h"
 #include "router/backend/outlive.h"
 
 #define OPENING_US		INT64CONST(200000)
@@ -155,6 +159,11 @@ take_parameters(Port *port, QdbBytes parameters)
 			port->user_name = pstrdup(value);
 		else if (strcmp(name, "database") == 0)
 			port->database_name = pstrdup(value);
+		else if (strcmp(name, "replication") == 0 && qdb_caller_token != 0)
+		{
+			am_walsender = true;
+			am_db_walsender = strcmp(value, "database") == 0;
+		}
 		else if (strcmp(name, "options") == 0)
 			port->cmdline_options = pstrdup(value);
 		else
@@ -197,6 +206,13 @@ qdb_after_sasl_offer(Port *port)
 	override_ssl_in_use(port);
 }
 
+static bool
+is_valid_for_caller(const QdbRouteHello *hello)
+{
+	return hello->caller.cluster_id[0] != '\0' && hello->member == 0 && !hello->ends_tls &&
+		hello->client_certificate.length == 0 && !(hello->resumes && am_walsender);
+}
+
 void
 qdb_accept_router(Port *port)
 {
@@ -214,7 +230,10 @@ qdb_accept_router(Port *port)
 		port->ssl_in_use = false;
 	}
 	take_parameters(port, hello->parameters);
-	take_address(port, hello);
+	if (qdb_caller_token != 0 ? !is_valid_for_caller(hello) : hello->caller.cluster_id[0] != '\0')
+		qdb_reject_link("the router's greeting does not match its credentials");
+	if (qdb_caller_token == 0)
+		take_address(port, hello);
 	qdb_expect_client_certificates();
 	if (hello->client_certificate.length > 0 && qdb_has_client_cas())
 		take_client_certificate(port, hello);
@@ -227,7 +246,10 @@ qdb_accept_router(Port *port)
 		if (!SSL_use_certificate(port->ssl, read_certificate(hello->server_certificate)))
 			qdb_reject_link("could not use the SSL certificate that the router presents to clients, which may be too weak");
 	}
-	override_ssl_in_use(port);
+
+	/* A cluster link's client is on loopback, and the rest is encrypted. */
+	if (qdb_caller_token == 0)
+		override_ssl_in_use(port);
 }
 
 bool
@@ -285,6 +307,7 @@ hash_credential(const char *user, QdbTicket *ticket)
 
 	if (!EVP_Digest(text, strlen(text), ticket->credential, NULL, EVP_sha256(), NULL))
 		elog(ERROR, "could not compute the hash of the role's credentials");
+	qdb_seal_ticket(ticket);
 	return !by_password || verifier != NULL;
 }
 
@@ -332,7 +355,8 @@ qdb_finish_login(Port *port)
 		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
 						errmsg("ident authentication is not supported through the router"),
 						errhint("%s", qdb_primary_hint())));
-	qdb_install_shutdown_grace();
+	if (!am_walsender)
+		qdb_install_shutdown_grace();
 	if (qdb_route_hello->resumes)
 		check_ticket(port, &qdb_route_hello->ticket);
 	else

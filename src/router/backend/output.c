@@ -32,6 +32,7 @@
 #include "libpq/libpq.h"
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
+#include "replication/walsender.h"
 #include "server/client.h"
 #include "storage/ipc.h"
 #include "storage/pmsignal.h"
@@ -394,6 +395,15 @@ put_ready(const char *status)
 	return awaited ? server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, status, 1) : 0;
 }
 
+/* A replication connection cannot move, so after its login the router only forwards bytes. */
+static int
+start_replication_session(const char *status)
+{
+	send_welcome();
+	PqCommMethods = server_methods;
+	return server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, status, 1);
+}
+
 /* Handles the first message of a connection, which shows whether the peer is a router. */
 static int
 put_first(char type, const char *body, size_t length)
@@ -447,7 +457,7 @@ put_message(char type, const char *body, size_t length)
 	if (type == QDB_MSG_ERROR)
 		return put_error(body, length);
 	if (type == QDB_MSG_READY_FOR_QUERY)
-		return put_ready(body);
+		return am_walsender ? start_replication_session(body) : put_ready(body);
 	if (phase == PHASE_RESTORING)
 		return 0;
 	qdb_digest_answer(type, body, length);

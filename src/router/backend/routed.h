@@ -23,6 +23,7 @@ extern void qdb_cancel_carry(void);
 extern bool qdb_send_off_carried(uint32 *ncarried);
 extern void qdb_expect_carried(const QdbState *state);
 extern void qdb_carry_tick(void);
+extern void qdb_end_revoked_sessions(const QdbState *state);
 extern int	qdb_count_unmovable_sessions(void);
 
 #endif							/* QDB_ROUTER_BACKEND_ROUTED_H */

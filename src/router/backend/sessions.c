@@ -10,7 +10,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/caller.h"
 
 #include <signal.h>
 
@@ -30,6 +30,7 @@
 
 #include "base/router_shmem.h"
 #include "core/carry.h"
+#include "core/cluster_link.h"
 #include "core/drain.h"
 #include "server/process.h"
 #include "server/wait_event.h"
@@ -42,6 +43,7 @@ typedef struct Entry
 	pid_t		client_pid;		/* PID of its first backend, if it has moved */
 	uint64		link;
 	uint64		member;			/* the member that runs its router */
+	uint64		token;			/* or the link token of that router */
 	bool		tls;			/* between client and router */
 	bool		moved;
 	QdbActivity activity;
@@ -105,6 +107,7 @@ qdb_register_routed_session(void)
 	own->client_pid = (pid_t) qdb_route_hello->client_pid;
 	own->link = qdb_route_hello->link.id;
 	own->member = qdb_route_hello->member;
+	own->token = qdb_caller_token;
 	own->tls = qdb_route_hello->server_certificate.length > 0;
 	own->moved = qdb_route_hello->resumes;
 	own->activity = QDB_ACTIVITY_IDLE;
@@ -114,6 +117,25 @@ qdb_register_routed_session(void)
 	pg_write_barrier();
 	own->pid = MyProcPid;
 	on_shmem_exit(unregister_session, 0);
+
+	/* A revocation that preceded the registration has missed this session. */
+	if (qdb_caller_token != 0)
+		qdb_check_link_token();
+}
+
+void
+qdb_end_revoked_sessions(const QdbState *state)
+{
+	pg_memory_barrier();
+	for (int i = 0; i < MaxBackends; i++)
+	{
+		volatile Entry *entry = &sessions->entries[i];
+		pid_t		pid = entry->pid;
+
+		pg_read_barrier();
+		if (pid != 0 && entry->token != 0 && qdb_link_token_by_id(&state->links, entry->token) == NULL)
+			(void) kill(pid, SIGTERM);
+	}
 }
 
 /*

@@ -12,7 +12,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/caller.h"
 
 #include "catalog/pg_authid.h"
 #include "libpq/pqformat.h"
@@ -152,6 +152,7 @@ qdb_pack_settings(StringInfo packed)
 	}
 	for (int i = 0; i < lengthof(identities); i++)
 		pack_one(packed, qdb_find_setting(identities[i]));
+	qdb_seal_settings(packed);
 }
 
 static void
@@ -360,6 +361,7 @@ qdb_unpack_settings(QdbBytes packed)
 	List	   *defaults = NIL;
 	Entry	   *entry;
 
+	qdb_unseal_settings(&packed);
 	while ((entry = take_entry(&packed)) != NULL && entry->source != PGC_S_SESSION)
 		defaults = lappend(defaults, entry);
 	if (defaults != NIL)

@@ -7,9 +7,12 @@
  * Members send only committed states, so a member that lags or is isolated can delay nothing.  The
  * heartbeats on these connections tell the router which members it can reach.
  *
+ * The router of a cluster link follows the other cluster in the same way.  While no member that it knows
+ * answers, it also tries the addresses that are stored with the link, called seeds.
+ *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/process.h"
+#include "router/proxy/cluster_link.h"
 
 #include "libpq/pqcomm.h"
 
@@ -29,9 +32,17 @@ typedef struct FeedSource
 	int64		deadline_us;	/* in stage NONE, time of the next attempt */
 	int64		heard_us;		/* 0 if it has sent nothing yet */
 	bool		replica;
+	int			can_lose;
+	const char *failure;		/* why the last attempt failed, or NULL */
 } FeedSource;
 
-static FeedSource sources[QDB_MAX_MEMBERS];
+/* The entries after those for members are for seeds, and have no member ID. */
+static FeedSource sources[QDB_MAX_MEMBERS + QDB_MAX_LINK_ADDRESSES];
+static QdbAddress seeds[QDB_MAX_LINK_ADDRESSES];
+static int	nseeds = 0;
+static int64 following_since_us = 0;	/* 0 if no feed is wanted */
+
+static const char unreachable[] = "No member of the other cluster is reachable on its PostgreSQL port.";
 
 /* Returns NULL if there is no such member. */
 static QdbMemberRoute *
@@ -45,7 +56,7 @@ route_of(QdbRouterState *view, uint64 id)
 static FeedSource *
 find_source(uint64 member)
 {
-	for (int i = 0; i < lengthof(sources); i++)
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
 		if (sources[i].member == member)
 			return &sources[i];
@@ -54,8 +65,8 @@ find_source(uint64 member)
 }
 
 /*
- * sender is 0 for this member's new router.  Only its opinion of which members are reachable applies
- * to this machine.  Returns true if the view was adopted.
+ * sender is 0 for this member's new router and for a seed.  Only then is its opinion of which members
+ * are reachable adopted.  Returns true if the view was adopted.
  */
 bool
 qdb_adopt_view(QdbBytes body, uint64 sender)
@@ -67,7 +78,10 @@ qdb_adopt_view(QdbBytes body, uint64 sender)
 		strcmp(fresh.state.cluster_id, qdb_router_state.state.cluster_id) != 0)
 		return false;
 	if (sender != 0 && route_of(&fresh, sender) != NULL)
+	{
 		find_source(sender)->replica = route_of(&fresh, sender)->replica;
+		find_source(sender)->can_lose = fresh.can_lose;
+	}
 	for (uint32 i = 0; i < fresh.state.nmembers; i++)
 	{
 		const QdbMemberRoute *known = route_of(&qdb_router_state, fresh.state.members[i].id);
@@ -83,7 +97,7 @@ qdb_adopt_view(QdbBytes body, uint64 sender)
 	strlcpy(fresh.name, qdb_router_state.name, sizeof(fresh.name));
 	if (!qdb_adopt_state(&fresh))
 		return false;
-	if (self == NULL)
+	if (self == NULL && qdb_cluster_link == NULL)
 		qdb_stop_router();
 	return true;
 }
@@ -107,18 +121,20 @@ disconnect(FeedSource *source)
 
 	if (source->stage != QDB_LINK_NONE)
 		qdb_socket_close(&source->socket);
+	if (!worked && source->failure == NULL)
+		source->failure = unreachable;
 	source->attempts += !worked;
 	source->stage = QDB_LINK_NONE;
 	source->deadline_us = qdb_router_now_us + (worked ? 0 : RETRY_US);
 }
 
 static void
-connect_source(FeedSource *source, const QdbMember *member, const QdbAddresses *addresses)
+connect_source(FeedSource *source, uint16 port, const QdbAddresses *addresses)
 {
 	static const char options[] = QDB_ROUTE_OPTION "\0on\0";
 	struct sockaddr_storage address = addresses->list[source->attempts % addresses->n];
 
-	qdb_set_port(&address, member->sql_port);
+	qdb_set_port(&address, port);
 	source->socket.fd = -1;
 	source->stage = QDB_LINK_CONNECTING;
 	source->deadline_us = qdb_router_now_us + SILENCE_US;
@@ -140,26 +156,47 @@ start_handshake(FeedSource *source)
 	const char *why;
 
 	if (socket->in.length != 1 || socket->in.data[0] != QDB_NOTE)
+	{
+		source->failure = "The address is not the PostgreSQL port of a cluster member, or that server accepts no connections.";
 		return false;
+	}
 	qdb_buffer_clear(&socket->in);
-	qdb_socket_start_tls(socket, qdb_tls_connect(&why));
+	if (qdb_cluster_link != NULL)
+		qdb_offer_link_token(socket);
+	else
+		qdb_socket_start_tls(socket, qdb_tls_connect(&why));
 	source->stage = QDB_LINK_HANDSHAKE;
 	return true;
 }
 
 static bool
-request_feed(FeedSource *source)
+is_member(const FeedSource *source)
 {
 	const QdbState *state = &qdb_router_state.state;
 	const QdbMember *member = qdb_member_by_id(state, source->member);
-	QdbFeedRequest request = {qdb_router_state.self, qdb_router_state.incarnation};
 	QdbPeerCert peer;
-	StringInfoData body;
 	bool		trusted = qdb_tls_read_peer(source->socket.ssl, &peer) && member != NULL &&
 	qdb_judge_certificate(state, &peer, state->cluster_id, member->id, member->incarnation, member->name) == NULL;
 
 	X509_free(peer.cert);
-	if (!trusted)
+	return trusted;
+}
+
+/* Returns false if the handshake has failed. */
+static bool
+continue_handshake(FeedSource *source)
+{
+	QdbFeedRequest request = {qdb_router_state.self, qdb_router_state.incarnation};
+	StringInfoData body;
+	const char *why = NULL;
+
+	if (qdb_cluster_link != NULL ? !qdb_continue_token_handshake(&source->socket, &why) : !qdb_socket_handshake(&source->socket))
+	{
+		if (why != NULL)
+			source->failure = why;
+		return why == NULL;
+	}
+	if (qdb_cluster_link == NULL && !is_member(source))
 		return false;
 	strlcpy(request.name, qdb_router_state.name, sizeof(request.name));
 	initStringInfo(&body);
@@ -181,7 +218,7 @@ drive(FeedSource *source)
 		qdb_socket_read(socket);
 	if (source->stage == QDB_LINK_CONNECTING && socket->in.length > 0 && !start_handshake(source))
 		return false;
-	if (source->stage == QDB_LINK_HANDSHAKE && qdb_socket_handshake(socket) && !request_feed(source))
+	if (source->stage == QDB_LINK_HANDSHAKE && !continue_handshake(source))
 		return false;
 	while (source->stage >= QDB_LINK_LOGIN && qdb_peek_message(qdb_buffer_bytes(&socket->in), &message))
 	{
@@ -193,6 +230,7 @@ drive(FeedSource *source)
 			qdb_adopt_position(message.body);
 		qdb_buffer_drop(&socket->in, message.size);
 		source->stage = QDB_LINK_UP;
+		source->failure = NULL;
 		source->heard_us = qdb_router_now_us;
 		source->deadline_us = qdb_router_now_us + SILENCE_US;
 	}
@@ -228,12 +266,91 @@ follow_member(const QdbMember *member, QdbMemberRoute *route)
 	if (qdb_router_now_us >= source->deadline_us && source->stage != QDB_LINK_NONE)
 		disconnect(source);
 	if (qdb_router_now_us >= source->deadline_us && route->addresses.n > 0)
-		connect_source(source, member, &route->addresses);
+		connect_source(source, member->sql_port, &route->addresses);
 	if (source->heard_us == 0)
 		return;
 	route->timed_out = qdb_router_now_us - source->heard_us > SILENCE_US;
 	route->reachable = !route->timed_out;
 	route->replica = source->stage == QDB_LINK_UP && source->replica;
+}
+
+void
+qdb_set_feed_seeds(const char *addresses)
+{
+	char		why[QDB_REASON_SIZE];
+
+	nseeds = qdb_read_link_addresses(addresses, seeds, why);
+}
+
+static bool
+has_member_feed(void)
+{
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		if (sources[i].member != 0 && sources[i].stage == QDB_LINK_UP)
+			return true;
+	}
+	return false;
+}
+
+static void
+follow_seeds(bool follow)
+{
+	for (int i = 0; i < QDB_MAX_LINK_ADDRESSES; i++)
+	{
+		FeedSource *source = &sources[QDB_MAX_MEMBERS + i];
+		bool		wanted = follow && i < nseeds;
+		QdbAddresses found;
+		QdbLookup	lookup;
+		const char *why;
+
+		if (source->stage != QDB_LINK_NONE && (!wanted || qdb_router_now_us >= source->deadline_us))
+			disconnect(source);
+		if (!wanted)
+			memset(source, 0, sizeof(*source));
+		if (!wanted || qdb_router_now_us < source->deadline_us)
+			continue;
+		if ((lookup = qdb_find_host(seeds[i].host, 0, &found, &why)) == QDB_LOOKUP_KNOWN)
+			connect_source(source, seeds[i].port, &found);
+		else if (lookup == QDB_LOOKUP_FAILED)
+			source->failure = "The host name of the other cluster could not be resolved.";
+	}
+}
+
+bool
+qdb_feeds_are_starting(void)
+{
+	return qdb_router_now_us - following_since_us < SILENCE_US && qdb_feed_failure() != qdb_token_refused &&
+		(qdb_feed_failure() != NULL || qdb_router_now_us - following_since_us < RETRY_US);
+}
+
+/* A member that has just started may not know the token yet, so any feed that works takes precedence. */
+const char *
+qdb_feed_failure(void)
+{
+	const char *failure = unreachable;
+
+	for (int i = 0; i < lengthof(sources); i++)
+	{
+		if (i < QDB_MAX_MEMBERS && sources[i].member == 0)
+			continue;
+		if (sources[i].stage == QDB_LINK_UP || (sources[i].failure == NULL && sources[i].heard_us != 0 &&
+												qdb_router_now_us - sources[i].heard_us < SILENCE_US))
+			return NULL;
+		if (sources[i].failure != NULL && sources[i].failure != unreachable && failure != qdb_token_refused)
+			failure = sources[i].failure;
+	}
+	return failure;
+}
+
+/* The feed is briefly interrupted after each authentication_timeout. */
+int
+qdb_feed_can_lose(uint64 member)
+{
+	const FeedSource *source = find_source(member);
+
+	return source != NULL && source->failure == NULL && source->heard_us != 0 &&
+		qdb_router_now_us - source->heard_us < SILENCE_US ? source->can_lose : -1;
 }
 
 /* Called at each tick.  Keeps the members' addresses current, and if follow is set, their feeds open. */
@@ -246,7 +363,10 @@ qdb_follow_members(bool follow)
 
 	if (resolve)
 		next_resolve_us = qdb_router_now_us + RESOLVE_US;
-	for (int i = 0; i < lengthof(sources); i++)
+	if (!follow || following_since_us == 0)
+		following_since_us = follow ? qdb_router_now_us : 0;
+	follow_seeds(follow && !has_member_feed());
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
 		if (sources[i].member != 0 && (!follow || qdb_member_by_id(state, sources[i].member) == NULL))
 		{
@@ -261,7 +381,7 @@ qdb_follow_members(bool follow)
 		QdbAddresses found;
 		const char *why;
 
-		if (resolve && qdb_find_host(member->host, 0, &found, &why) == QDB_LOOKUP_KNOWN)
+		if ((resolve || route->addresses.n == 0) && qdb_find_host(member->host, 0, &found, &why) == QDB_LOOKUP_KNOWN)
 			route->addresses = found;
 		if (follow && member->id == qdb_router_state.self)
 			route->reachable = route->replica = false;

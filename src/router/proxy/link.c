@@ -16,6 +16,7 @@
 #include "postmaster/postmaster.h"
 
 #include "net/pass.h"
+#include "router/proxy/cluster_link.h"
 
 #define CONNECT_US		INT64CONST(3000000)
 #define PROBES			5		/* a crash restart also kills the processes
@@ -140,7 +141,7 @@ qdb_open_link(QdbSession *session)
 
 	if (slot < 0 && (grant == NULL || (slot = member_slot(grant->holder)) < 0))
 	{
-		set_last_failure(session, "The cluster has no primary.");
+		set_last_failure(session, qdb_cluster_link != NULL && qdb_feed_failure() != NULL ? qdb_feed_failure() : "The cluster has no primary.");
 		return;
 	}
 	addresses = &qdb_router_state.routes[slot].addresses;
@@ -268,7 +269,7 @@ send_hello(QdbSession *session)
 	hello->epoch = link->epoch;
 	hello->link = link->name;
 	hello->server_certificate = pack_certificate(tls != NULL ? SSL_get_certificate(tls) : NULL);
-	hello->client_certificate = pack_certificate(tls != NULL ? SSL_get0_peer_certificate(tls) : NULL);
+	hello->client_certificate = pack_certificate(tls != NULL && qdb_cluster_link == NULL ? SSL_get0_peer_certificate(tls) : NULL);
 	hello->parameters = qdb_buffer_bytes(&session->parameters);
 	hello->resumes = session->stage == QDB_CLIENT_SERVED;
 	hello->ends_tls = link->socket.ends_tls = link->socket.ssl != NULL && needs_no_tls(session);
@@ -282,6 +283,7 @@ send_hello(QdbSession *session)
 	hello->client_chain = qdb_buffer_bytes(&chain);
 	hello->client_pid = hello->resumes ? qdb_read_u32(session->cancel_key) : 0;
 	hello->seen = session->seen;
+	hello->caller = session->caller;
 	qdb_buffer_add_note(&link->socket.out, &note);
 	qdb_buffer_clear(&chain);
 	OPENSSL_free(unconstify(uint8 *, hello->server_certificate.data));
@@ -341,6 +343,26 @@ take_cancel_key(QdbSession *session, const uint8 *key)
 	qdb_buffer_add_message(&session->client.out, QDB_MSG_BACKEND_KEY_DATA, session->cancel_key, session->cancel_key_length);
 }
 
+/*
+ * The server counts a cluster link as encrypted, and so offers channel binding.  libpq rejects that offer
+ * on a connection without TLS.
+ */
+static void
+remove_channel_binding(QdbSession *session, QdbBytes mechanisms)
+{
+	QdbBuffer	body = {0};
+	const char *name;
+
+	qdb_buffer_add_u32(&body, AUTH_REQ_SASL);
+	while ((name = qdb_take_string(&mechanisms)) != NULL)
+	{
+		if (strstr(name, "-PLUS") == NULL)
+			qdb_buffer_add(&body, name, strlen(name) + 1);
+	}
+	qdb_buffer_add_message(&session->client.out, QDB_MSG_AUTHENTICATION, body.data, body.length);
+	qdb_buffer_clear(&body);
+}
+
 static void
 handle_login_message(QdbSession *session, QdbMessage *message)
 {
@@ -367,7 +389,11 @@ handle_login_message(QdbSession *session, QdbMessage *message)
 	if (session->stage != QDB_CLIENT_LOGIN)
 		return;
 	session->asked = true;
-	qdb_buffer_add_message(&session->client.out, message->type, message->body.data, message->body.length);
+	if (qdb_cluster_link != NULL && session->client.ssl == NULL && message->type == QDB_MSG_AUTHENTICATION &&
+		message->body.length >= 4 && qdb_read_u32(message->body.data) == AUTH_REQ_SASL)
+		remove_channel_binding(session, (QdbBytes) {message->body.data + 4, message->body.length - 4});
+	else
+		qdb_buffer_add_message(&session->client.out, message->type, message->body.data, message->body.length);
 }
 
 /* Relays the authentication exchange.  Any other messages from the client stay queued. */

@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "net/pass.h"
+#include "router/proxy/cluster_link.h"
 
 typedef struct KnownServer
 {
@@ -102,6 +103,11 @@ qdb_start_link_auth(QdbLink *link, bool local)
 	SSL		   *ssl;
 
 	link->stage = QDB_LINK_HANDSHAKE;
+	if (qdb_cluster_link != NULL)
+	{
+		qdb_offer_link_token(&link->socket);
+		return NULL;
+	}
 	link->own_keys = own_keys();
 	link->uses_pass = is_current(server, link) && server->has_pass && judge_server(link, &server->certificate) == NULL;
 	link->server_serial = link->uses_pass ? server->serial : 0;
@@ -171,6 +177,13 @@ qdb_continue_link_auth(QdbLink *link)
 	unsigned int length = 0;
 	const char *why;
 
+	if (qdb_cluster_link != NULL)
+	{
+		link->version2 = true;
+		if (qdb_continue_token_handshake(socket, &why))
+			link->stage = QDB_LINK_EARLY;
+		return why;
+	}
 	if (socket->ssl == NULL)
 	{
 		qdb_socket_read(socket);

@@ -8,9 +8,11 @@
  * (succession.c).  It exits with its last session.  If the server stays down for quantadb.router_linger,
  * the router ends each session between two transactions.
  *
+ * The router of a cluster link exits with its postmaster, whose backends are its clients.
+ *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/process.h"
+#include "router/proxy/cluster_link.h"
 
 #include <signal.h>
 #include <sys/epoll.h>
@@ -43,7 +45,7 @@ static void
 end_for_shutdown(QdbSession *session)
 {
 	qdb_refuse_session(session, "57P01", "terminating connection because the router is shutting down", NULL,
-					   "Reconnect through the router of another node.");
+					   qdb_cluster_link == NULL ? "Reconnect through the router of another node." : NULL);
 }
 
 static bool
@@ -79,6 +81,8 @@ qdb_advance_session(QdbSession *session)
 
 	if (session->link.stage != QDB_LINK_NONE && session->link.stage != QDB_LINK_UP)
 		qdb_drive_link(session);
+	if (session->replicates && session->link.stage == QDB_LINK_UP)
+		qdb_relay_replication(session);
 	qdb_relay_answers(session);
 	if (retiring && session->stage == QDB_CLIENT_SERVED && session->status == 'I' && !session->request.open)
 		end_for_shutdown(session);
@@ -130,6 +134,12 @@ void
 qdb_stop_router(void)
 {
 	stopping = true;
+}
+
+void
+qdb_tick_soon(void)
+{
+	next_tick_us = 0;
 }
 
 /* Orders the states of one epoch. */
@@ -225,13 +235,18 @@ linger(void)
 		stopping = true;
 }
 
-/* An isolated node rejects new clients early, so that they try the next host in their list. */
+/*
+ * An isolated node rejects new clients early, so that they try the next host in their list.  The clients of
+ * a cluster link have no other host, so they wait unless the token is refused.
+ */
 static bool
 has_waited_enough(const QdbSession *session)
 {
 	if (session->held_us == 0)
 		return false;
-	if (session->stage == QDB_CLIENT_LOGIN && session->link.stage <= QDB_LINK_CONNECTING &&
+	if (qdb_cluster_link != NULL && session->stage == QDB_CLIENT_LOGIN && qdb_feed_failure() == qdb_token_refused)
+		return true;
+	if (qdb_cluster_link == NULL && session->stage == QDB_CLIENT_LOGIN && session->link.stage <= QDB_LINK_CONNECTING &&
 		qdb_router_now_us - (session->read_only ? session->held_us : Min(primary_seen_us, session->held_us)) > LOGIN_HOLD_US)
 		return true;
 	return qdb_router_now_us - session->held_us > qdb_router_timeout_ms * INT64CONST(1000);
@@ -319,7 +334,8 @@ tick(void)
 	{
 		next_listen_us = qdb_router_now_us + LISTEN_US;
 		qdb_open_router_ports();
-		qdb_serve_predecessors(false);
+		if (qdb_cluster_link == NULL)
+			qdb_serve_predecessors(false);
 	}
 	dlist_foreach_modify(iter, &qdb_sessions)
 	{
@@ -335,6 +351,8 @@ tick(void)
 	}
 	if (detached && dlist_is_empty(&qdb_sessions))
 		stopping = true;
+	if (qdb_cluster_link != NULL && qdb_cluster_link_tick(clients))
+		next_tick_us = Min(next_tick_us, qdb_router_now_us + TICK_US);
 	if (reachable)
 		move_idle_sessions(IDLE_MOVES - moving);
 	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_CLIENTS), clients);
@@ -348,6 +366,8 @@ dispatch(QdbSocket *socket, uint32 events)
 		serve(socket, events);
 	else if (socket == &state_wakeup && !detached)
 		refresh_state();
+	else if (socket == &postmaster && qdb_cluster_link != NULL)
+		stopping = true;
 	else if (socket == &postmaster)
 		detach();
 	else
@@ -366,19 +386,22 @@ qdb_run_router(void)
 
 	state_wakeup.fd = qdb_router_shmem_fd();
 	postmaster.fd = postmaster_alive_fds[POSTMASTER_FD_WATCH];
-	qdb_socket_watch(&state_wakeup, true);
+	qdb_socket_watch(&state_wakeup, qdb_cluster_link == NULL);
 	qdb_socket_watch(&postmaster, true);
 	primary_seen_us = qdb_router_now_us = qdb_now_us();
-	refresh_state();
+	if (qdb_cluster_link == NULL)
+		refresh_state();
 	while (!stopping)
 	{
 		int			n;
 
+		if (qdb_cluster_link != NULL)
+			qdb_refresh_cluster_link();
 		if (qdb_router_now_us >= next_tick_us)
 			tick();
 		if (stopping)
 			break;
-		n = epoll_wait(qdb_router_epoll, events, lengthof(events), (next_tick_us - qdb_router_now_us) / 1000 + 1);
+		n = epoll_wait(qdb_router_epoll, events, lengthof(events), Max(next_tick_us - qdb_router_now_us, 0) / 1000 + 1);
 		qdb_router_now_us = qdb_now_us();
 		for (int i = 0; i < n; i++)
 			dispatch(events[i].data.ptr, events[i].events);

@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/session.h"
+#include "router/proxy/cluster_link.h"
 
 typedef struct Failure
 {
@@ -140,6 +140,11 @@ qdb_lose_link(QdbSession *session, QdbLoss loss)
 {
 	bool		in_doubt = session->doubt.link.id != 0;
 
+	if (session->replicates)
+	{
+		qdb_end_session(session);
+		return;
+	}
 	if (session->half_closed)
 	{
 		/* After the client's EOF, a backend normally exits without a message. */
@@ -264,6 +269,13 @@ qdb_give_up_waiting(QdbSession *session)
 	"Check the state of the cluster in the views quantadb_nodes and quantadb_journal."};
 	const QdbState *state = &qdb_router_state.state;
 	const char *detail = session->last_failure;
+
+	if (qdb_cluster_link != NULL && session->stage != QDB_CLIENT_SERVED)
+	{
+		qdb_refuse_session(session, unserved.sqlstate, "could not connect to the linked cluster",
+						   qdb_feed_failure() != NULL ? qdb_feed_failure() : detail, "Check the view quantadb_links.");
+		return;
+	}
 
 	/* Do not reveal the journal to unauthenticated clients. */
 	if (session->stage != QDB_CLIENT_SERVED)

@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/process.h"
+#include "router/proxy/cluster_link.h"
 
 #include "postmaster/postmaster.h"
 
@@ -109,29 +109,28 @@ accept_client(QdbSocket *listener, bool read_only)
 	session = qdb_new_session();
 	session->address = address;
 	session->read_only = read_only;
+	if (qdb_cluster_link != NULL)
+		session->caller = qdb_current_caller();
 	qdb_socket_open(&session->client, fd, session);
 	qdb_socket_watch(&session->client, true);
 	qdb_count_routed(QDB_ROUTER_ACCEPTED);
 }
 
-/*
- * Listens on the same addresses as PostgreSQL, so that the router exposes the server on no additional
- * network.
- */
 static void
-open_port(RouterPort *port)
+open_port(RouterPort *port, const char *addresses, int number)
 {
 	char		why[QDB_REASON_SIZE] = "";
 	int			had = port->n;
 
-	port->complete = port->complete || qdb_listen(qdb_host_addresses != NULL ? qdb_host_addresses : ListenAddresses,
-												  *port->number, port->fds, &port->n, MAX_LISTENERS, why);
+	port->complete = port->complete || qdb_listen(addresses, number, port->fds, &port->n, MAX_LISTENERS, why);
 	if (why[0] != '\0' && strcmp(why, port->logged) != 0)
 		ereport(LOG, (errmsg("[router] %s", why),
+					  qdb_cluster_link != NULL ?
+					  errhint("Check the port of link \"%s\" and quantadb.link_address. The router retries every second.", qdb_cluster_link->name) :
 					  errhint("Check %s and listen_addresses. The router retries every second.", port->setting)));
 	strlcpy(port->logged, why, sizeof(port->logged));
 	if (had == 0 && port->n > 0)
-		ereport(LOG, (errmsg("[router] Listening on port %d", *port->number)));
+		ereport(LOG, (errmsg("[router] Listening on port %d", number)));
 	for (int i = 0; i < port->n; i++)
 	{
 		/* Pools connect in bursts. */
@@ -142,13 +141,25 @@ open_port(RouterPort *port)
 	}
 }
 
+const char *
+qdb_link_port_failure(void)
+{
+	return ports[0].complete || ports[0].logged[0] == '\0' ? NULL : ports[0].logged;
+}
+
+/*
+ * The main router listens on the same addresses as PostgreSQL, so that it exposes the server on no
+ * additional network.
+ */
 void
 qdb_open_router_ports(void)
 {
-	for (int i = 0; i < lengthof(ports); i++)
+	if (qdb_cluster_link != NULL && qdb_cluster_link->port != 0)
+		open_port(&ports[0], qdb_link_address, qdb_cluster_link->port);
+	for (int i = 0; qdb_cluster_link == NULL && i < lengthof(ports); i++)
 	{
 		if (*ports[i].number != 0)
-			open_port(&ports[i]);
+			open_port(&ports[i], qdb_host_addresses != NULL ? qdb_host_addresses : ListenAddresses, *ports[i].number);
 	}
 	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_LISTENS), ports[0].n > 0);
 }

@@ -8,9 +8,11 @@
  * and exits.  The router detaches from PostgreSQL's shared memory.  A crash of the router does not
  * affect the database; the coordinator starts a new one.
  *
+ * Each cluster link has a router process of its own, which is started in the same way.
+ *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/process.h"
+#include "router/proxy/cluster_link.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -85,6 +87,12 @@ ask_to_stop(int signal_number)
 	qdb_stop_router();
 }
 
+/* Only interrupts epoll_wait. */
+static void
+wake_up(int signal_number)
+{
+}
+
 /* The worker's PGPROC and exit callbacks belong to the worker, and must not be used by the router. */
 static void
 detach_from_server(void)
@@ -140,6 +148,7 @@ shield_from_process_one(void)
 void
 qdb_router_main(Datum arg)
 {
+	int			number = DatumGetInt32(arg);
 	pid_t		pid = fork_process();
 
 	if (pid < 0)
@@ -149,10 +158,15 @@ qdb_router_main(Datum arg)
 	detach_from_server();
 	list_inherited_files();
 	shield_from_process_one();
-	if (!qdb_claim_router_shmem())
+	if (!qdb_claim_router_shmem(number))
 		_exit(0);
 	MemoryContextSwitchTo(TopMemoryContext);
-	set_ps_display(DataDir);
+	set_ps_display(number == QDB_MAIN_ROUTER ? DataDir : psprintf("%s link %d", DataDir, number));
+	if (number != QDB_MAIN_ROUTER)
+	{
+		qdb_become_link_router(number - 1);
+		signal(SIGUSR1, wake_up);
+	}
 	if ((qdb_router_epoll = epoll_create1(EPOLL_CLOEXEC)) < 0)
 		ereport(ERROR, (errmsg("[router] could not create epoll instance: %m")));
 	qdb_load_client_tls();

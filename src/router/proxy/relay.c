@@ -350,6 +350,25 @@ qdb_relay_answers(QdbSession *session)
 		qdb_lose_link(session, QDB_LOSS_EOF);
 }
 
+/* Forwards the bytes of an authenticated replication connection, which ends with its link. */
+void
+qdb_relay_replication(QdbSession *session)
+{
+	QdbSocket  *client = &session->client;
+	QdbSocket  *server = &session->link.socket;
+
+	session->stage = QDB_CLIENT_SERVED;
+	qdb_buffer_add(&client->out, server->in.data, server->in.length);
+	qdb_buffer_add(&server->out, client->in.data, client->in.length);
+	qdb_buffer_clear(&server->in);
+	qdb_buffer_clear(&client->in);
+
+	/* Messages are not tracked, so the router must never insert an error. */
+	server->rest = 1;
+	if (server->read_closed)
+		qdb_end_session(session);
+}
+
 /* Sends the client the part of a receipt's response that it has not received yet. */
 void
 qdb_replay_answer(QdbSession *session, QdbBytes answer)

@@ -117,6 +117,8 @@ typedef struct QdbSession
 	int			negotiations;	/* SSLRequest and GSSENCRequest */
 	QdbBuffer	parameters;
 	bool		read_only;		/* quantadb.route=replica */
+	bool		replicates;		/* a replication connection */
+	QdbCaller	caller;			/* set by the router of a cluster link */
 	bool		half_closed;	/* the client sent EOF during a request; see
 								 * relay.c */
 	bool		asked;			/* a server has started authenticating it */
@@ -178,6 +180,7 @@ extern SSL *qdb_accept_client_tls(void);	/* NULL if TLS is unavailable */
 /* ---- relay.c ---- */
 extern void qdb_relay_requests(QdbSession *session);
 extern void qdb_relay_answers(QdbSession *session);
+extern void qdb_relay_replication(QdbSession *session);
 extern void qdb_replay_answer(QdbSession *session, QdbBytes answer);
 extern void qdb_send_client_request(QdbSession *session);
 extern void qdb_close_client_request(QdbSession *session);

@@ -6,7 +6,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/process.h"
+#include "router/proxy/cluster_link.h"
 
 #include "libpq/libpq.h"
 #include "miscadmin.h"
@@ -67,7 +67,7 @@ qdb_cancel_by_key(QdbSession *canceler, QdbBytes key)
 	{
 		QdbSession *target = dlist_container(QdbSession, node, iter.cur);
 
-		if (target->stage != QDB_CLIENT_SERVED || !(target->request.open || target->half_closed) || target->abandoned ||
+		if (target->stage != QDB_CLIENT_SERVED || !(target->request.open || target->half_closed || target->replicates) || target->abandoned ||
 			key.length != target->cancel_key_length || !qdb_same_bytes(key.data, target->cancel_key, key.length))
 			continue;
 		target->request.cancelled = true;
@@ -157,7 +157,7 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 {
 	QdbBuffer	unknown = {0};
 	uint32		nunknown = 0;
-	bool		replicates = false;
+	const char *replication = "false";
 	bool		garbled = false;
 	bool		on_replica_port = session->read_only;
 	const char *name;
@@ -171,13 +171,20 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 			nunknown++;
 		}
 		else if (strcmp(name, "replication") == 0)
-			replicates = !parse_bool(value, &replicates) || replicates;
+			replication = value;
 		else
 			qdb_buffer_add(&session->parameters, name, strlen(name) + strlen(value) + 2);
 		if (strcmp(name, "options") == 0)
 			garbled = !read_options(session, value);
 		else if (pg_strcasecmp(name, "quantadb.route") == 0)
 			session->read_only = pg_strcasecmp(value, "replica") == 0;
+	}
+	if (!parse_bool(replication, &session->replicates))
+		session->replicates = true;
+	if (session->replicates)
+	{
+		qdb_buffer_add(&session->parameters, "replication", sizeof("replication"));
+		qdb_buffer_add(&session->parameters, replication, strlen(replication) + 1);
 	}
 	if (on_replica_port && session->read_only)
 		qdb_buffer_add(&session->parameters, "quantadb.route\0replica", sizeof("quantadb.route\0replica"));
@@ -186,7 +193,7 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 	else if (garbled)
 		qdb_refuse_session(session, "42601", "invalid character before \"quantadb.route\" in the connection options", NULL,
 						   "Use an ordinary space. Text copied from a web page can contain a no-break space.");
-	else if (replicates)
+	else if (session->replicates && qdb_cluster_link == NULL)
 		qdb_refuse_session(session, "0A000", "the router does not accept replication connections", NULL,
 						   "Connect directly to the PostgreSQL port, with target_session_attrs=primary.");
 	else if (is_full())

@@ -1,0 +1,276 @@
+/*-------------------------------------------------------------------------
+ *
+ * links.c
+ *		SQL functions for links between clusters and their tokens.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "funcapi.h"
+#include "miscadmin.h"
+#include "storage/latch.h"
+#include "utils/builtins.h"
+#include "utils/tuplestore.h"
+#include "utils/wait_event.h"
+
+#include "api/sql.h"
+#include "base/api_token.h"
+#include "base/router_shmem.h"
+#include "core/cluster_link.h"
+
+#define VERIFY_US	INT64CONST(10000000)
+#define POLL_MS		10
+
+PG_FUNCTION_INFO_V1(qdb_sql_link_token);
+PG_FUNCTION_INFO_V1(qdb_sql_revoke_link_token);
+PG_FUNCTION_INFO_V1(qdb_sql_link_tokens);
+PG_FUNCTION_INFO_V1(qdb_sql_add_link);
+PG_FUNCTION_INFO_V1(qdb_sql_drop_link);
+PG_FUNCTION_INFO_V1(qdb_sql_links);
+
+static void
+require_links(void)
+{
+	qdb_require_member();
+	if (qdb_development_plaintext)
+		ereport(ERROR, (errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+						errmsg("links are not available with quantadb.development_plaintext")));
+}
+
+Datum
+qdb_sql_link_token(PG_FUNCTION_ARGS)
+{
+	QdbCommand	command = {.type = QDB_CMD_LINK_TOKEN_ADD};
+	QdbLinkTokenText token;
+	char		text[QDB_TOKEN_TEXT_SIZE];
+
+	require_links();
+	if (!qdb_new_secret(&token.id, token.secret) || !qdb_hash_secret(token.secret, command.api_token.secret_hash) ||
+		!pg_strong_random(command.token.secret_hash, sizeof(command.token.secret_hash)))
+		ereport(ERROR, (errcode(ERRCODE_INTERNAL_ERROR), errmsg("could not generate a random token")));
+	command.api_token.id = token.id;
+	qdb_set_token_creator(&command.api_token);
+	qdb_run_command(&command, "create a link token");
+	strlcpy(token.cluster_id, qdb_copy_state()->cluster_id, sizeof(token.cluster_id));
+	qdb_link_token_format(&token, text);
+	PG_RETURN_TEXT_P(cstring_to_text(text));
+}
+
+Datum
+qdb_sql_revoke_link_token(PG_FUNCTION_ARGS)
+{
+	QdbCommand	command = {.type = QDB_CMD_LINK_TOKEN_REVOKE};
+
+	qdb_refuse_in_block("quantadb_revoke_link_token()");
+	qdb_require_arguments(fcinfo, 1);
+	qdb_require_member();
+	command.api_token.id = qdb_token_id_argument(PG_GETARG_TEXT_PP(0), QDB_LINK_TOKEN_PREFIX, "quantadb_link_tokens");
+	qdb_run_command(&command, "revoke the link token");
+	PG_RETURN_VOID();
+}
+
+Datum
+qdb_sql_link_tokens(PG_FUNCTION_ARGS)
+{
+	ReturnSetInfo *rows = (ReturnSetInfo *) fcinfo->resultinfo;
+	const QdbState *state;
+
+	qdb_require_loaded();
+	InitMaterializedSRF(fcinfo, 0);
+	state = qdb_copy_state();
+	for (int i = 0; i < QDB_MAX_LINK_TOKENS; i++)
+	{
+		const QdbLinkToken *token = &state->links.tokens[i];
+		Datum		values[3];
+		bool		nulls[3] = {false};
+
+		if (token->id == 0)
+			continue;
+		values[0] = CStringGetTextDatum(psprintf("%016llx", (unsigned long long) token->id));
+		values[1] = qdb_text_datum(token->creator);
+		values[2] = qdb_unix_timestamp(token->created_us);
+		tuplestore_putvalues(rows->setResult, rows->setDesc, values, nulls);
+	}
+	return (Datum) 0;
+}
+
+static void
+read_name(const text *argument, char *name)
+{
+	if (!qdb_read_word(qdb_utf8_argument(argument), name, QDB_NAME_SIZE) || name[0] == '\0')
+		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE), errmsg("invalid link name"),
+						errhint("A name has between 1 and %d bytes.", QDB_NAME_SIZE - 1)));
+}
+
+static void
+read_addresses(const text *argument, char *list)
+{
+	QdbAddress	addresses[QDB_MAX_LINK_ADDRESSES];
+	char		why[QDB_REASON_SIZE] = "The list is too long.";
+	int			n = qdb_read_link_addresses(text_to_cstring(argument), addresses, why);
+	bool		valid = n > 0;
+
+	for (int i = 0; valid && i < n; i++)
+		valid = qdb_add_link_address(list, addresses[i].host, addresses[i].port);
+	if (!valid)
+		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE), errmsg("invalid address of the other cluster"), errdetail("%s", why),
+						errhint("Specify the host and PostgreSQL port of a member, such as 'db1:5432', or a comma-separated list.")));
+}
+
+static void
+read_token(const text *argument, QdbClusterLink *link)
+{
+	QdbLinkTokenText token;
+	char		why[QDB_REASON_SIZE];
+
+	if (!qdb_read_link_token(text_to_cstring(argument), &token, why))
+		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE), errmsg("invalid link token"), errdetail("%s", why),
+						errhint("Call quantadb_link_token() in the other cluster.")));
+	link->token_id = token.id;
+	memcpy(link->token_secret, token.secret, sizeof(token.secret));
+	strlcpy(link->cluster_id, token.cluster_id, sizeof(link->cluster_id));
+}
+
+/* Gives the reasons for which LINK_ADD would be rejected. */
+static void
+check_link(const QdbState *state, const QdbClusterLink *link, const QdbClusterLink *existing)
+{
+	const QdbClusterLink *owner = qdb_link_by_port(state, link->port);
+	int			nlinks = 0;
+
+	if (existing != NULL && (existing->port != link->port || strcmp(existing->cluster_id, link->cluster_id) != 0))
+		ereport(ERROR, (errcode(ERRCODE_DUPLICATE_OBJECT),
+						existing->port != link->port ? errmsg("link \"%s\" already exists with port %d", link->name, existing->port) :
+						errmsg("link \"%s\" already exists and leads to a different cluster", link->name),
+						errhint("Choose another name, or call quantadb_drop_link() first.")));
+	if (owner != existing)
+		ereport(ERROR, (errcode(ERRCODE_DUPLICATE_OBJECT), errmsg("port %d is already used by link \"%s\"", link->port, owner->name)));
+	for (int i = 0; i < QDB_MAX_LINKS; i++)
+		nlinks += state->links.links[i].port != 0;
+	if (existing == NULL && nlinks == QDB_MAX_LINKS)
+		ereport(ERROR, (errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED), errmsg("a cluster can have at most %d links", QDB_MAX_LINKS)));
+}
+
+/* Waits until this node can use the link.  A pending cancel ends the wait, so that the caller can undo. */
+static bool
+verify_link(const char *name, QdbLinkStatus *status)
+{
+	int64		deadline_us = qdb_now_us() + VERIFY_US;
+
+	strlcpy(status->why_not, "The link was dropped concurrently.", sizeof(status->why_not));
+	while (!QueryCancelPending && !ProcDiePending && qdb_now_us() < deadline_us)
+	{
+		QdbState   *state = qdb_copy_state();
+		const QdbClusterLink *link = qdb_link_by_name(state, name);
+
+		if (link != NULL)
+			qdb_read_link_status(state, link - state->links.links, status);
+		pfree(state);
+		if (link != NULL && (status->failed || status->open))
+			return !status->failed;
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS, PG_WAIT_EXTENSION);
+		ResetLatch(MyLatch);
+	}
+	return false;
+}
+
+static void
+drop_link(const char *name)
+{
+	QdbCommand	command = {.type = QDB_CMD_LINK_DROP};
+
+	strlcpy(command.node, name, sizeof(command.node));
+	qdb_run_command(&command, "drop the link");
+}
+
+static void
+store_link(const QdbClusterLink *link)
+{
+	QdbCommand	command;
+
+	qdb_link_command(link, &command);
+	qdb_run_command(&command, "store the link");
+}
+
+/* Only the link's own router can test it, so the link is stored first, and removed again if it does not work. */
+Datum
+qdb_sql_add_link(PG_FUNCTION_ARGS)
+{
+	QdbClusterLink link = {0};
+	const QdbClusterLink *existing;
+	const QdbState *state;
+	QdbLinkStatus status;
+
+	qdb_refuse_in_block("quantadb_add_link()");
+	qdb_require_arguments(fcinfo, 3);
+	require_links();
+	read_name(PG_GETARG_TEXT_PP(0), link.name);
+	read_addresses(PG_GETARG_TEXT_PP(1), link.addresses);
+	read_token(PG_GETARG_TEXT_PP(2), &link);
+	if (!PG_ARGISNULL(3) && (PG_GETARG_INT32(3) < 1 || PG_GETARG_INT32(3) > PG_UINT16_MAX))
+		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE), errmsg("invalid port number: %d", PG_GETARG_INT32(3))));
+	state = qdb_copy_state();
+	existing = qdb_link_by_name(state, link.name);
+	link.port = !PG_ARGISNULL(3) ? PG_GETARG_INT32(3) : existing != NULL ? existing->port : qdb_free_link_port(state);
+	check_link(state, &link, existing);
+	store_link(&link);
+	if (verify_link(link.name, &status))
+		PG_RETURN_INT32(link.port);
+
+	HOLD_CANCEL_INTERRUPTS();
+	if (existing != NULL)
+		store_link(existing);
+	else
+		drop_link(link.name);
+	RESUME_CANCEL_INTERRUPTS();
+	qdb_note_done(NULL);
+	CHECK_FOR_INTERRUPTS();
+	ereport(ERROR, (errcode(ERRCODE_SQLCLIENT_UNABLE_TO_ESTABLISH_SQLCONNECTION),
+					errmsg("could not establish link \"%s\" to %s", link.name, link.addresses), errdetail("%s", status.why_not),
+					errhint("Check the address, the token and the local port. Nothing was changed.")));
+}
+
+Datum
+qdb_sql_drop_link(PG_FUNCTION_ARGS)
+{
+	char		name[QDB_NAME_SIZE];
+
+	qdb_refuse_in_block("quantadb_drop_link()");
+	qdb_require_arguments(fcinfo, 1);
+	qdb_require_member();
+	read_name(PG_GETARG_TEXT_PP(0), name);
+	if (qdb_link_by_name(qdb_copy_state(), name) == NULL)
+		ereport(ERROR, (errcode(ERRCODE_UNDEFINED_OBJECT), errmsg("link \"%s\" does not exist", name),
+						errhint("The links are listed in the view quantadb_links.")));
+	drop_link(name);
+	PG_RETURN_VOID();
+}
+
+Datum
+qdb_sql_links(PG_FUNCTION_ARGS)
+{
+	ReturnSetInfo *rows = (ReturnSetInfo *) fcinfo->resultinfo;
+	const QdbState *state;
+
+	qdb_require_loaded();
+	InitMaterializedSRF(fcinfo, 0);
+	state = qdb_copy_state();
+	for (int i = 0; i < QDB_MAX_LINKS; i++)
+	{
+		const QdbClusterLink *link = &state->links.links[i];
+		QdbLinkStatus status;
+
+		if (link->port == 0)
+			continue;
+		qdb_read_link_status(state, i, &status);
+		tuplestore_putvalues(rows->setResult, rows->setDesc, (Datum[]) {
+			qdb_text_datum(link->name), Int32GetDatum(link->port), qdb_text_datum(status.cluster_name),
+			qdb_text_datum(status.primary), Int64GetDatum(status.epoch), Int32GetDatum(status.can_lose),
+			Int32GetDatum(status.sessions), qdb_text_datum(link->addresses), qdb_text_datum(status.why_not)
+		}, (bool[]) {
+			false, false, status.epoch == 0, !status.open, status.epoch == 0, !status.open, false, false, status.why_not[0] == '\0'
+		});
+	}
+	return (Datum) 0;
+}
