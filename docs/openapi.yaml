@@ -277,9 +277,13 @@ components:
       type: object
       description: a row of quantadb_regions
       properties: {region: {type: string}, role: {type: string, enum: [primary, standby, no_data]}, nodes: {type: integer}, voters: {type: integer}, active_nodes: {type: integer}, streams: {type: integer}, relay: {type: string, nullable: true}, lag_bytes: {type: integer, nullable: true}, lag_ms: {type: integer, nullable: true}, seen_ms_ago: {type: integer, nullable: true}}
+    Link:
+      type: object
+      description: a link to another cluster, as in quantadb_links
+      properties: {name: {type: string}, port: {type: integer}, cluster: {type: string, nullable: true}, primary: {type: string, nullable: true}, epoch: {type: integer, nullable: true}, can_lose: {type: integer, nullable: true}, sessions: {type: integer}, why_not: {type: string, nullable: true}}
     Status:
       type: object
-      properties: {cluster: {type: string}, node: {type: string}, state: {type: string}, epoch: {type: integer}, primary: {type: string, nullable: true}, why_not: {type: string, nullable: true}, architecture: {type: string, example: x86_64}, wal_segment_size: {type: integer, description: bytes}, can_lose: {type: integer}, paused: {type: boolean}, healthy: {type: boolean}, majority: {type: boolean}, last_outage_ms: {type: integer, nullable: true}, no_primary_since: {type: string, nullable: true}, nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}, regions: {type: array, items: {$ref: "#/components/schemas/Region"}}}
+      properties: {cluster: {type: string}, node: {type: string}, state: {type: string}, epoch: {type: integer}, primary: {type: string, nullable: true}, why_not: {type: string, nullable: true}, architecture: {type: string, example: x86_64}, wal_segment_size: {type: integer, description: bytes}, can_lose: {type: integer}, paused: {type: boolean}, healthy: {type: boolean}, majority: {type: boolean}, last_outage_ms: {type: integer, nullable: true}, no_primary_since: {type: string, nullable: true}, nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}, regions: {type: array, items: {$ref: "#/components/schemas/Region"}}, links: {type: array, items: {$ref: "#/components/schemas/Link"}}}
     Entry:
       type: object
       properties: {number: {type: integer}, time: {type: string}, epoch: {type: integer}, event: {type: string}, node: {type: string, nullable: true}, reason: {type: string, nullable: true}}

@@ -247,6 +247,21 @@ qdb_sql_drop_link(PG_FUNCTION_ARGS)
 	PG_RETURN_VOID();
 }
 
+static void
+put_link(ReturnSetInfo *rows, const QdbClusterLink *link, const QdbLinkStatus *status)
+{
+	Datum		values[] = {
+		qdb_text_datum(link->name), Int32GetDatum(link->port), qdb_text_datum(status->cluster_name),
+		qdb_text_datum(status->primary), Int64GetDatum(status->epoch), Int32GetDatum(status->can_lose),
+		Int32GetDatum(status->sessions), qdb_text_datum(link->addresses), qdb_text_datum(status->why_not)
+	};
+	bool		nulls[] = {
+		false, false, status->epoch == 0, !status->open, status->epoch == 0, !status->open, false, false, status->why_not[0] == '\0'
+	};
+
+	tuplestore_putvalues(rows->setResult, rows->setDesc, values, nulls);
+}
+
 Datum
 qdb_sql_links(PG_FUNCTION_ARGS)
 {
@@ -264,13 +279,7 @@ qdb_sql_links(PG_FUNCTION_ARGS)
 		if (link->port == 0)
 			continue;
 		qdb_read_link_status(state, i, &status);
-		tuplestore_putvalues(rows->setResult, rows->setDesc, (Datum[]) {
-			qdb_text_datum(link->name), Int32GetDatum(link->port), qdb_text_datum(status.cluster_name),
-			qdb_text_datum(status.primary), Int64GetDatum(status.epoch), Int32GetDatum(status.can_lose),
-			Int32GetDatum(status.sessions), qdb_text_datum(link->addresses), qdb_text_datum(status.why_not)
-		}, (bool[]) {
-			false, false, status.epoch == 0, !status.open, status.epoch == 0, !status.open, false, false, status.why_not[0] == '\0'
-		});
+		put_link(rows, link, &status);
 	}
 	return (Datum) 0;
 }

@@ -77,7 +77,8 @@ typedef struct QdbCommitEnd
 /* The cluster from which a session comes through a cluster link. */
 typedef struct QdbCaller
 {
-	char		cluster_id[QDB_CLUSTER_ID_SIZE];	/* empty for other sessions */
+	char		cluster_id[QDB_CLUSTER_ID_SIZE];	/* empty for other
+													 * sessions */
 	uint64_t	epoch;			/* qdb_caller_epoch when the client connected */
 } QdbCaller;
 

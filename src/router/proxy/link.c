@@ -354,6 +354,8 @@ remove_channel_binding(QdbSession *session, QdbBytes mechanisms)
 	const char *name;
 
 	qdb_buffer_add_u32(&body, AUTH_REQ_SASL);
+	mechanisms.data += body.length;
+	mechanisms.length -= body.length;
 	while ((name = qdb_take_string(&mechanisms)) != NULL)
 	{
 		if (strstr(name, "-PLUS") == NULL)
@@ -391,7 +393,7 @@ handle_login_message(QdbSession *session, QdbMessage *message)
 	session->asked = true;
 	if (qdb_cluster_link != NULL && session->client.ssl == NULL && message->type == QDB_MSG_AUTHENTICATION &&
 		message->body.length >= 4 && qdb_read_u32(message->body.data) == AUTH_REQ_SASL)
-		remove_channel_binding(session, (QdbBytes) {message->body.data + 4, message->body.length - 4});
+		remove_channel_binding(session, message->body);
 	else
 		qdb_buffer_add_message(&session->client.out, message->type, message->body.data, message->body.length);
 }

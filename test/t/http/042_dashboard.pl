@@ -102,7 +102,8 @@ JS
 	return;
 }
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "archive_mode = on\narchive_command = 'test ! -e ../archive_down'\n");
+my $c = QuantaCluster->new_cluster(n => 3, conf_of => sub { "quantadb.link_address = '127.1.0.$_[0]'\n" },
+	conf => "archive_mode = on\narchive_command = 'test ! -e ../archive_down'\n");
 my $p = $c->primary;
 my ($r, $s) = grep { $_ != $p } $c->all;
 my $token = $c->sql($p, "SELECT quantadb_api_token('admin')");
@@ -149,6 +150,14 @@ finish_segment() for 1, 2;
 $c->becomes(sub { text('archive') }, qr/^On, 2 segments waiting/, 'a standby shows the backlog of a failing archive');
 $c->becomes(sub { decode_json(($c->http($p, '/node'))[1])->{archive}{pending_segments} }, 2, 'and the primary agrees');
 unlink "$c->{dir}/archive_down" or die "could not remove archive_down: $!";
+
+# ---- links ----
+is(text('links_section'), '', 'no links are shown if there are none');
+my $link_token = $c->sql($c->primary, 'SELECT quantadb_link_token()');
+my ($link_port) = QuantaCluster::free_ports(1);
+$c->sql($s, "SELECT quantadb_add_link('<b>self', '127.0.0.1:" . $c->node($s)->{sql} . "', '$link_token', $link_port)");
+$c->becomes(sub { text('links') }, qr/^<b>self up\nPort $link_port, 0 sessions\nPrimary n\d of test\nCan lose 1 node$/, 'a link is shown, with its name as text');
+$c->sql($s, q{SELECT quantadb_drop_link('<b>self')});
 
 # ---- regions ----
 is(text('regions_section'), '', 'no regions are shown if none is set');

@@ -15,7 +15,7 @@ sub series
 {
 	my ($instance, $cluster, %metrics) = @_;
 	return map { my $labels = $_ eq 'quantadb_info' ? qq(,cluster="$cluster",node="$instance") :
-		  /_slot_active/ ? ',slot="peer_us"' : /_slot_/ ? ',slot="cdc"' :
+		  /_link_/ ? ',link="w1"' : /_slot_active/ ? ',slot="peer_us"' : /_slot_/ ? ',slot="cdc"' :
 		  /_member_/ ? ',node="n2"' : /_region_/ ? ',region="us"' : /_node_state/ ? ',state="primary"' : '';
 		qq(      - series: '$_\{job="db",instance="$instance"$labels\}'\n        values: '$metrics{$_}'\n) } sort keys %metrics;
 }
@@ -26,7 +26,8 @@ sub fires
 	my ($name, $alert, $clusters, @series) = @_;
 	my %labels = (QuantadbNoPrimary => 'page', QuantadbFailover => 'ticket', QuantadbFlapping => 'page',
 		QuantadbSlotKeepsWal => 'ticket, slot: cdc', QuantadbSlotLost => 'ticket, slot: cdc', QuantadbMembersDiffer => 'ticket, node: n2',
-		QuantadbPeerDisconnected => 'ticket, slot: peer_us', QuantadbRegionBehind => 'ticket, region: us');
+		QuantadbPeerDisconnected => 'ticket, slot: peer_us', QuantadbRegionBehind => 'ticket, region: us',
+		QuantadbLinkDown => 'ticket, node: a2, link: w1');
 	$labels{$alert} //= 'ticket';
 	my $when = { QuantadbMembersDiffer => '20m', QuantadbBackupFailing => '20m', QuantadbBackupOverdue => '80m' }->{$alert} // '10m';
 	my $expected = join '', map { "          - exp_labels: {severity: $labels{$alert}" . ($_ ne '' ? ", cluster: $_" : '') . "}\n" } @$clusters;
@@ -63,6 +64,8 @@ my @in_use = series('b1', 'b', %up, quantadb_slot_kept_bytes => '50000000x80', q
 fires('a consumer has gone', 'QuantadbSlotKeepsWal', ['a'], @in_use, map { series($_, 'a', %up, quantadb_slot_kept_bytes => '3000000000x80') } 'a1', 'a2');
 fires('the apply worker of a peer keeps failing', 'QuantadbPeerDisconnected', ['a'], series('b1', 'b', %up, quantadb_slot_active => '1x20 0 1x60'),
 	series('a1', 'a', %up, quantadb_slot_active => '0 0 0 1 ' x 20));
+fires('one member cannot use a link', 'QuantadbLinkDown', ['a'], series('a1', 'a', %up, quantadb_link_up => '1x36 0x2 1x40'),
+	series('a2', 'a', %up, quantadb_link_up => '0x80'));
 fires('one member has lost its copy of a slot', 'QuantadbSlotLost', ['a'], @in_use,
 	series('a1', 'a', %up, quantadb_slot_lost => '0x80'), series('a2', 'a', %up, quantadb_slot_lost => '1x80'));
 my @alike = series('b1', 'b', %up, quantadb_member_differences => '0x80');

@@ -124,6 +124,14 @@ groups:
           summary: Another region is not receiving the changes of cluster {{ $labels.cluster }} through slot {{ $labels.slot }}
           description: Check why_not in quantadb_peers, in both regions.
           runbook: docs/runbook.md#quantadbpeerdisconnected
+      - alert: QuantadbLinkDown
+        expr: min by (cluster, node, link) (quantadb_link_up * on (job, instance) group_left (cluster, node) quantadb_info) == 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: Node {{ $labels.node }} of cluster {{ $labels.cluster }} cannot use link {{ $labels.link }}
+          description: Check why_not in quantadb_links on that node.
+          runbook: docs/runbook.md#quantadblinkdown
       - alert: QuantadbMembersDiffer
         expr: max by (cluster, node) (quantadb_member_differences * on (job, instance) group_left (cluster) quantadb_info) > 0
         for: 15m
