@@ -26,7 +26,7 @@ static const char expected_to_differ[] =
 "ssl_key_file ssl_passphrase_command syslog_ident transaction_deferrable transaction_isolation "
 "transaction_read_only unix_socket_* wal_buffers quantadb.advertise_host quantadb.http_port "
 "quantadb.ignore_differences quantadb.key_passphrase_command quantadb.listen_addresses quantadb.node_name "
-"quantadb.peers quantadb.priority quantadb.raft_port quantadb.replication_port quantadb.router_port "
+"quantadb.link_address quantadb.peers quantadb.priority quantadb.raft_port quantadb.replication_port quantadb.router_port "
 "quantadb.join_as quantadb.region quantadb.secret_file quantadb.stop_if_blank quantadb.tls_* quantadb.upstream";
 
 static bool
