@@ -34,12 +34,13 @@ replace_file(const void *data, size_t length)
 	return ok && rename(KNOWN_FILE ".tmp", KNOWN_FILE) == 0;
 }
 
-/* Removes the tokens and the webhook configuration. */
+/* Removes the tokens, the links and the webhook configuration. */
 static void
 drop_secrets(QdbState *state)
 {
 	memset(state->tokens, 0, sizeof(state->tokens));
 	memset(state->api_tokens, 0, sizeof(state->api_tokens));
+	memset(&state->links, 0, sizeof(state->links));
 	memset(state->settings.webhooks, 0, sizeof(state->settings.webhooks));
 	memset(state->settings.webhook_secret, 0, sizeof(state->settings.webhook_secret));
 	/* When this copy is shown, the primary is unknown. */
