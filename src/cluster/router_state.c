@@ -97,8 +97,8 @@ qdb_router_state_tick(void)
 	uint32		keys = pg_atomic_read_u32(&qdb_shared->key_generation);
 	bool		changed = next_refresh_us == 0;
 	bool		refresh = qdb_co.now_us >= next_refresh_us;
-	bool		moved;
-	bool		relinked;
+	bool		moved = false;
+	bool		relinked = false;
 
 	/* Without certificates, a backend could not authenticate a router. */
 	if (qdb_development_plaintext)
@@ -106,10 +106,14 @@ qdb_router_state_tick(void)
 	published.incarnation = qdb_co.self.incarnation;
 	published.boot = qdb_co.self.boot;
 	strlcpy(published.name, qdb_co.self.name, sizeof(published.name));
-	moved = update(published.state.members, qdb_co.state->members, sizeof(published.state.members));
-	relinked = update(&published.state.links, &qdb_co.state->links, sizeof(published.state.links));
-	changed |= moved || relinked;
-	changed |= update(&published.state, qdb_co.state, sizeof(published.state));
+
+	/* The state is large, and every change of it counts as activity. */
+	if (refresh || qdb_is_active())
+	{
+		moved = update(published.state.members, qdb_co.state->members, sizeof(published.state.members));
+		relinked = update(&published.state.links, &qdb_co.state->links, sizeof(published.state.links));
+		changed |= update(&published.state, qdb_co.state, sizeof(published.state)) || moved || relinked;
+	}
 	changed |= update(&published.self, &self, sizeof(self));
 	changed |= update(&published.key_generation, &keys, sizeof(keys));
 	changed |= update(&published.reloaded, &PgReloadTime, sizeof(PgReloadTime));

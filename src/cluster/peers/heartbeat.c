@@ -183,6 +183,18 @@ beat_interval_us(uint64 lease_epoch)
 	return Max(interval, 1000);
 }
 
+int64
+qdb_heartbeat_interval_us(void)
+{
+	return beat_interval_us(0);
+}
+
+int64
+qdb_next_heartbeat_us(void)
+{
+	return next_beat_us;
+}
+
 void
 qdb_heartbeat_turn(void)
 {

@@ -324,6 +324,8 @@ drive_in(QdbPeer *peer)
 	{
 		peer->longest_gap_us = qdb_longest_gap(peer->longest_gap_us, qdb_co.now_us - peer->heard_us);
 		peer->heard_us = qdb_co.now_us;
+		if (frame.type != QDB_FRAME_HEARTBEAT && frame.type != QDB_FRAME_RAFT)
+			qdb_note_activity();
 		dispatch(peer, &frame);
 	}
 	if (peer->in != NULL && qdb_channel_state(peer->in) == QDB_CHANNEL_FAILED)

@@ -12,6 +12,8 @@
 
 /* ---- heartbeat.c ---- */
 extern void qdb_heartbeat_turn(void);
+extern int64 qdb_heartbeat_interval_us(void);
+extern int64 qdb_next_heartbeat_us(void);
 extern void qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame);
 extern void qdb_publish_peers(void);
 extern void qdb_wanted_limits(int32 *wanted);
