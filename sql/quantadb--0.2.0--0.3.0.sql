@@ -10,6 +10,25 @@ REVOKE ALL ON FUNCTION quantadb_get_differences() FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_get_differences() TO pg_monitor;
 GRANT SELECT ON quantadb_differences TO pg_monitor;
 
+-- The epochs of clusters that use two-phase commit here through a link.
+CREATE FUNCTION quantadb_get_link_callers(OUT cluster_id text, OUT epoch bigint, OUT recorded timestamptz)
+RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_link_callers' LANGUAGE C VOLATILE STRICT;
+CREATE VIEW quantadb_link_callers AS SELECT * FROM quantadb_get_link_callers();
+REVOKE ALL ON FUNCTION quantadb_get_link_callers() FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_get_link_callers() TO pg_monitor;
+GRANT SELECT ON quantadb_link_callers TO pg_monitor;
+CREATE FUNCTION quantadb_forget_link_caller(cluster_id text) RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_forget_link_caller' LANGUAGE C VOLATILE;
+REVOKE ALL ON FUNCTION quantadb_forget_link_caller(text) FROM PUBLIC;
+COMMENT ON FUNCTION quantadb_get_link_callers() IS 'rows of the view quantadb_link_callers';
+COMMENT ON VIEW quantadb_link_callers IS 'one row per cluster that has used two-phase commit here through a link';
+COMMENT ON COLUMN quantadb_link_callers.cluster_id IS 'ID of the calling cluster';
+COMMENT ON COLUMN quantadb_link_callers.epoch IS 'its greatest known epoch; older ones cannot prepare or roll back';
+COMMENT ON COLUMN quantadb_link_callers.recorded IS 'time at which this epoch was recorded';
+COMMENT ON FUNCTION quantadb_forget_link_caller(text) IS
+	'remove the recorded epoch of a calling cluster that no longer exists';
+
 -- Scheduled backups.
 CREATE FUNCTION quantadb_backup() RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_backup' LANGUAGE C VOLATILE;

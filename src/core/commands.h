@@ -90,3 +90,7 @@ COMMAND(LINK_ADD, qdb_apply_link_add, 3)
 COMMAND(LINK_ADDRESSES, qdb_apply_link_addresses, 3)
 /* node = name */
 COMMAND(LINK_DROP, qdb_apply_link_drop, 3)
+/* value = ID of a calling cluster, number = its epoch */
+COMMAND(CALLER_EPOCH, qdb_apply_caller_epoch, 3)
+/* value = ID of a calling cluster */
+COMMAND(CALLER_FORGET, qdb_apply_caller_forget, 3)

@@ -250,3 +250,13 @@ qdb_opens_block(const char *text)
 	text = first_word(text);
 	return begins_with(text, "begin") || begins_with(text, "start");
 }
+
+bool
+qdb_may_commit_remotely(const char *text, char status)
+{
+	text = first_word(text);
+	if (status != 'I')
+		return begins_with(text, "commit") || begins_with(text, "end");
+	return begins_with(text, "insert") || begins_with(text, "update") || begins_with(text, "delete") ||
+		begins_with(text, "merge") || begins_with(text, "call");
+}

@@ -118,4 +118,10 @@ extern bool qdb_has_statement(const char *text);
 /* Is its first statement BEGIN or START TRANSACTION? */
 extern bool qdb_opens_block(const char *text);
 
+/*
+ * Does its first word show that it can make Citus commit on a worker?  status is the transaction status
+ * at the start of the request.
+ */
+extern bool qdb_may_commit_remotely(const char *text, char status);
+
 #endif							/* QDB_CORE_REQUEST_H */

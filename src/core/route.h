@@ -140,6 +140,9 @@ typedef enum QdbOutcome
 #define QDB_PIN_ORIGIN			0x0800
 #define QDB_PIN_BACKUP			0x1000
 
+/* Travels with the pins, but does not keep a session from moving; see backend/distributed.c. */
+#define QDB_PIN_DISTRIBUTED		0x2000
+
 /*
  * The signature of a prepared statement is its parameter types, as a Parse message lists them,
  * and a hash of its result type.

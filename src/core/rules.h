@@ -97,6 +97,16 @@ typedef enum QdbMergeRule
 	QDB_NMERGE_RULES
 } QdbMergeRule;
 
+/* The rules of core/callers.c (I19), which test/unit/test_callers.c removes. */
+typedef enum QdbCallerRule
+{
+	QDB_CALLER_RULE_PRIMARY,	/* only a primary prepares and rolls back */
+	QDB_CALLER_RULE_REFUSE_OLDER,	/* an older epoch does neither */
+	QDB_CALLER_RULE_RECORD_FIRST,	/* an epoch is recorded before it acts */
+	QDB_CALLER_RULE_NEVER_BACK, /* a late proposal does not lower it */
+	QDB_NCALLER_RULES
+} QdbCallerRule;
+
 #ifdef QDB_RULE_SWITCHES
 extern bool qdb_rule_off[];
 #define QDB_KEEPS(rule, condition)	(!qdb_rule_off[rule] && (condition))

@@ -22,6 +22,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "core/callers.h"
 #include "core/token_text.h"
 
 #define QDB_STATE_FORMAT		1	/* snapshots; a mismatch is refused */
@@ -309,6 +310,7 @@ typedef struct QdbState
 	QdbBackups	backups;		/* from level 3 on */
 	QdbSwap		swap;			/* likewise */
 	QdbClusterLinks links;		/* likewise */
+	QdbCallers	callers;		/* likewise */
 	bool		formed;			/* likewise; see core/founding.h */
 	uint64_t	forced_epoch;	/* likewise; the last one that may have
 								 * discarded acknowledged commits */

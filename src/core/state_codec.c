@@ -384,6 +384,7 @@ walk_later(QdbWalker *w, QdbState *s)
 		qdb_walk_links(w, &s->links);
 		qdb_walk_bool(w, &s->formed);
 		qdb_walk_u64(w, &s->forced_epoch);
+		qdb_walk_callers(w, &s->callers);
 	}
 }
 

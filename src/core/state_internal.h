@@ -98,6 +98,10 @@ extern QdbResult qdb_apply_webhook_told(QdbState *state, const QdbCommand *comma
 /* backup.c */
 extern QdbResult qdb_apply_backup(QdbState *state, const QdbCommand *command);
 
+/* callers.c */
+extern QdbResult qdb_apply_caller_epoch(QdbState *state, const QdbCommand *command);
+extern QdbResult qdb_apply_caller_forget(QdbState *state, const QdbCommand *command);
+
 /* founding.c */
 extern QdbResult qdb_apply_formed(QdbState *state, const QdbCommand *command);
 

@@ -24,6 +24,14 @@
 #endif
 
 #if PG_VERSION_NUM >= 190000
+#define QDB_PLANNER_PARAMS	Query *query, const char *text, int options, ParamListInfo params, struct ExplainState *explain
+#define QDB_PLANNER_ARGS	query, text, options, params, explain
+#else
+#define QDB_PLANNER_PARAMS	Query *query, const char *text, int options, ParamListInfo params
+#define QDB_PLANNER_ARGS	query, text, options, params
+#endif
+
+#if PG_VERSION_NUM >= 190000
 #define QDB_POST_ANALYZE_PARAMS	ParseState *pstate, Query *query, const JumbleState *jstate
 #else
 #define QDB_POST_ANALYZE_PARAMS	ParseState *pstate, Query *query, JumbleState *jstate

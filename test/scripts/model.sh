@@ -63,6 +63,18 @@ run "a_notice_of_a_removed_member" violated "-DANY_ISSUER"
 run "a_notice_without_the_key" violated "-DANY_KEY"
 run "a_volatile_notice" violated "-DVOLATILE_NOTICE"
 
+model=shards
+run "shards" holds ""
+run "a_deposed_caller_rolls_back" violated "-DOLD_ROLLBACKS"
+run "a_deposed_caller_prepares" violated "-DOLD_PREPARES"
+run "a_worker_forgets_the_epoch" violated "-DVOLATILE_EPOCH"
+run "no_wait_for_older_commands" violated "-DNO_WAIT"
+run "a_check_before_the_lock" violated "-DCHECK_BEFORE_LOCK"
+run "a_list_records_no_epoch" violated "-DSILENT_LIST"
+run "a_replica_lists" violated "-DREPLICA_LISTS"
+run "a_deposed_worker_lists" violated "-DDEPOSED_LISTS"
+run "a_commit_before_its_quorum" violated "-DEARLY_COMMIT"
+
 model=protocol
 resync="-DL=2 -DE=2 -DCRASHES=0 -DRESYNC"
 growing="-DL=2 -DE=2 -DCRASHES=0 -DGROWING"

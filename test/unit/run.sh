@@ -42,6 +42,7 @@ build_test() {
 			-I"$("$pg_config" --includedir-server)" -c src/http/body.c -o "$out/body.o"
 		build body "$out/body.o" -- -L"$("$pg_config" --pkglibdir)" -lpgcommon -lpgport
 		;;
+	callers) build callers -DQDB_RULE_SWITCHES src/core/callers.c ;;
 	founding) build founding -DQDB_RULE_SWITCHES src/core/founding.c ;;
 	repair) build repair -DQDB_RULE_SWITCHES src/core/votes.c ;;
 	row_version) build row_version -DQDB_RULE_SWITCHES src/core/row_version.c ;;

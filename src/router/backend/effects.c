@@ -81,8 +81,8 @@ qdb_wait_for_quorum(XLogRecPtr lsn, int64 timeout_us)
 	}
 }
 
-static void
-record_effect(void)
+void
+qdb_record_effect(void)
 {
 	if (recorded || !qdb_is_serving())
 		return;
@@ -135,12 +135,19 @@ builtin_has_effects(Oid function)
 		function == F_PG_REPLICATION_ORIGIN_ADVANCE || qdb_is_signal_function(function);
 }
 
+static const char *
+last_component(const char *path)
+{
+	const char *slash = strrchr(path, '/');
+
+	return slash != NULL ? slash + 1 : path;
+}
+
 static bool
 is_safe_library(const char *path)
 {
 	static const char separators[] = ", \t\"";
-	const char *slash = strrchr(path, '/');
-	const char *name = slash != NULL ? slash + 1 : path;
+	const char *name = last_component(path);
 	const char *item = qdb_router_safe_libraries;
 
 	while (*(item += strspn(item, separators)) != '\0')
@@ -152,6 +159,40 @@ is_safe_library(const char *path)
 		item += length;
 	}
 	return strcmp(name, "quantadb") == 0;
+}
+
+static bool
+is_citus_function(Oid function)
+{
+	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
+	bool		null;
+	Datum		path;
+	bool		found;
+
+	if (!HeapTupleIsValid(tuple))
+		return false;
+	path = SysCacheGetAttr(PROCOID, tuple, Anum_pg_proc_probin, &null);
+	found = !null && strcmp(last_component(TextDatumGetCString(path)), "citus") == 0;
+	ReleaseSysCache(tuple);
+	return found;
+}
+
+/* Citus calls these in ordinary queries.  They are volatile, but what they do ends with the transaction. */
+bool
+qdb_is_harmless_citus_function(Oid function)
+{
+	static const char *const names[] = {
+		"assign_distributed_transaction_id", "citus_extradata_container", "dump_local_wait_edges", "get_all_active_transactions",
+		"local_blocked_processes", "read_intermediate_result", "read_intermediate_results"
+	};
+	const char *name = is_citus_function(function) ? get_func_name(function) : NULL;
+
+	for (int i = 0; name != NULL && i < lengthof(names); i++)
+	{
+		if (strcmp(name, names[i]) == 0)
+			return true;
+	}
+	return false;
 }
 
 static bool
@@ -195,11 +236,12 @@ is_opaque_function(Oid function, bool triggers_only)
 	return opaque;
 }
 
+/* Citus reopens its connections as needed, so a session that has called it can still move. */
 static void
-record_opaque_call(void)
+record_opaque_call(Oid function)
 {
-	record_effect();
-	if (qdb_is_serving())
+	qdb_record_effect();
+	if (qdb_is_serving() && !is_citus_function(function))
 		qdb_set_pin(QDB_PIN_EXTENSION, true);
 }
 
@@ -208,9 +250,9 @@ void
 qdb_check_function_effects(Oid function)
 {
 	if (builtin_has_effects(function))
-		record_effect();
-	else if (is_opaque_function(function, false))
-		record_opaque_call();
+		qdb_record_effect();
+	else if (is_opaque_function(function, false) && !qdb_is_harmless_citus_function(function))
+		record_opaque_call(function);
 }
 
 /* The object access hook is not called for trigger functions. */
@@ -224,7 +266,7 @@ static void
 on_call(FmgrHookEventType event, FmgrInfo *function, Datum *private)
 {
 	if (event == FHET_START && is_opaque_function(function->fn_oid, true))
-		record_opaque_call();
+		record_opaque_call(function->fn_oid);
 	if (next_call)
 		next_call(event, function, private);
 }
@@ -309,7 +351,7 @@ qdb_check_query_effects(const PlannedStmt *plan)
 
 		if (entry->rtekind == RTE_RELATION &&
 			(written ? includes_foreign_table(entry->relid) : entry->relkind == RELKIND_FOREIGN_TABLE && runs_program(entry->relid)))
-			record_effect();
+			qdb_record_effect();
 	}
 }
 
@@ -362,9 +404,9 @@ void
 qdb_check_utility_effects(const Node *node)
 {
 	if (IsA(node, DoStmt) && is_untrusted_block((const DoStmt *) node))
-		record_opaque_call();
+		record_opaque_call(InvalidOid);
 	else if (command_has_effects(node))
-		record_effect();
+		qdb_record_effect();
 }
 
 void

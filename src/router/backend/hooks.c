@@ -22,6 +22,7 @@
 #include "miscadmin.h"
 #include "replication/walsender.h"
 #include "server/executor.h"
+#include "server/last_callback.h"
 #include "storage/ipc.h"
 #include "tcop/pquery.h"
 #include "tcop/utility.h"
@@ -49,6 +50,9 @@ static bool signals = false;
 /* The executor is initializing the expressions of a plan. */
 static bool starting = false;
 
+/* The commit in progress has its receipt. */
+static bool has_receipt = false;
+
 static struct sigaction next_quit;
 
 static void
@@ -69,6 +73,11 @@ executor_start(QueryDesc *query, int eflags)
 		starting = false;
 	}
 	PG_END_TRY();
+	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
+	{
+		qdb_check_distributed_query(query->plannedstmt);
+		qdb_check_caller_query(query->plannedstmt);
+	}
 	if (signals)
 		qdb_redirect_signals(query->planstate);
 	qdb_redirect_generators(query);
@@ -148,7 +157,10 @@ before_utility(const Node *node)
 	qdb_become_busy();
 	qdb_forbid_resend_now();
 	qdb_check_utility_effects(node);
+	qdb_check_distributed_utility(node);
 	qdb_report_seen();
+	if (kind == TRANS_STMT_ROLLBACK_PREPARED)
+		qdb_fence_caller("roll back a prepared transaction");
 	if (kind == TRANS_STMT_COMMIT_PREPARED || kind == TRANS_STMT_ROLLBACK_PREPARED)
 		write_receipt_for_prepared(command);
 }
@@ -217,6 +229,22 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	qdb_track_function(object_id);
 }
 
+/* Called before and after the callback of Citus, which assigns a transaction ID if it commits in two phases. */
+static void
+write_commit_receipt(XactEvent event, void *arg)
+{
+	TransactionId xid;
+
+	if ((event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE) || has_receipt || proc_exit_inprogress)
+		return;
+	xid = notifies && !RecoveryInProgress() ? GetTopTransactionId() : GetTopTransactionIdIfAny();
+	if (!TransactionIdIsValid(xid) || !qdb_is_serving())
+		return;
+	check_may_write();
+	qdb_write_receipt(xid, event == XACT_EVENT_PRE_COMMIT ? QDB_INTENT_COMMIT : QDB_INTENT_PREPARE, continues || depth > 0);
+	has_receipt = true;
+}
+
 static void
 on_transaction(XactEvent event, void *arg)
 {
@@ -228,22 +256,23 @@ on_transaction(XactEvent event, void *arg)
 		return;
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
 	{
-		TransactionId xid = notifies && !RecoveryInProgress() ? GetTopTransactionId() : GetTopTransactionIdIfAny();
-
 		qdb_check_lost_transaction();
 		qdb_forbid_replay();
+		if (event == XACT_EVENT_PRE_PREPARE)
+			qdb_fence_caller("prepare a transaction");
+		else
+			qdb_before_distributed_commit();
 		qdb_track_before_commit();
-		if (!TransactionIdIsValid(xid) || !qdb_is_serving())
-			return;
-		check_may_write();
-		qdb_write_receipt(xid, event == XACT_EVENT_PRE_COMMIT ? QDB_INTENT_COMMIT : QDB_INTENT_PREPARE, continues || depth > 0);
+		write_commit_receipt(event, NULL);
 	}
 	else
 	{
 		qdb_track_after_transaction(event != XACT_EVENT_ABORT);
 		qdb_reset_effects();
 		qdb_replay_after_transaction();
-		continues = notifies = signals = false;
+		qdb_after_distributed_transaction();
+		qdb_release_caller();
+		continues = notifies = signals = has_receipt = false;
 	}
 }
 
@@ -286,7 +315,9 @@ authenticated(Port *port, int status)
 	ProcessUtility_hook = process_utility;
 	object_access_hook = object_access;
 	RegisterXactCallback(on_transaction, NULL);
+	qdb_register_last_callback(write_commit_receipt);
 	qdb_watch_effects();
+	qdb_watch_distributed();
 	qdb_watch_seed();
 	if (qdb_route_hello->version2)
 		qdb_watch_signatures();

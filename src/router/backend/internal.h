@@ -89,12 +89,29 @@ extern void qdb_forbid_resend_now(void);
 
 /* ---- effects.c ---- */
 extern void qdb_watch_effects(void);
+extern void qdb_record_effect(void);
+extern bool qdb_is_harmless_citus_function(Oid function);
 extern void qdb_check_query_effects(const PlannedStmt *plan);
 extern void qdb_check_utility_effects(const Node *node);
 extern void qdb_check_function_effects(Oid function);
 extern void qdb_reset_effects(void);
 extern bool qdb_is_slot_function(Oid function);
 extern void qdb_wait_for_quorum(XLogRecPtr lsn, int64 timeout_us);
+
+/* ---- distributed.c ---- */
+extern void qdb_watch_distributed(void);
+extern void qdb_check_distributed_query(const PlannedStmt *plan);
+extern void qdb_check_distributed_utility(const Node *node);
+extern void qdb_before_distributed_commit(void);
+extern void qdb_after_distributed_transaction(void);
+extern void qdb_announce_distributed(char status);
+
+/* ---- caller_fence.c ---- */
+
+/* Raises "cannot <action>" if the session came through a link from a deposed primary. */
+extern void qdb_fence_caller(const char *action);
+extern void qdb_release_caller(void);
+extern void qdb_check_caller_query(const PlannedStmt *plan);
 
 /* ---- replay.c ---- */
 extern bool qdb_transaction_is_replayable(void);
@@ -138,6 +155,7 @@ extern void qdb_keep_answer(char type, const char *body, size_t length);
 extern bool qdb_kept_answer(QdbBytes *answer);
 extern void qdb_next_receipts(void);
 extern bool qdb_request_has_receipt(void);
+extern void qdb_keep_request_in_doubt(void);
 
 /* Records the tag of a completed statement, which PostgreSQL sends only after the commit. */
 extern void qdb_expect_tag(CommandTag tag, uint64 rows);

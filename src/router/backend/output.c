@@ -284,6 +284,7 @@ end_request(char status)
 		continue_move(status);
 		return false;
 	}
+	qdb_announce_distributed(status);
 	qdb_report_session_state(idle);
 	qdb_report_transcript(status);
 	if (phase == PHASE_SERVING)

@@ -135,6 +135,13 @@ qdb_request_has_receipt(void)
 	return written;
 }
 
+/* If the session has to leave now, the router must not conclude that nothing was committed. */
+void
+qdb_keep_request_in_doubt(void)
+{
+	written = true;
+}
+
 /* Encrypts and decrypts, in place. */
 static void
 apply_cipher(const QdbLinkName *link, uint64 nonce, char *bytes, int length)

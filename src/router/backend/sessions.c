@@ -324,7 +324,7 @@ void
 qdb_publish_pins(uint16 pins)
 {
 	if (own != NULL)
-		own->pins = pins;
+		own->pins = pins & ~QDB_PIN_DISTRIBUTED;
 }
 
 static bool

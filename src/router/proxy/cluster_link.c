@@ -25,6 +25,7 @@ const QdbClusterLink *qdb_cluster_link = NULL;
 static int	own_slot;
 static QdbClusterLink definition;
 static QdbCaller caller;
+static bool caller_is_open = false;
 static int64 follow_until_us = 0;
 static QdbLinkStatus status;
 
@@ -71,6 +72,7 @@ qdb_refresh_cluster_link(void)
 		qdb_stop_router();
 	strlcpy(caller.cluster_id, local.state.cluster_id, sizeof(caller.cluster_id));
 	caller.epoch = qdb_caller_epoch(&local.state, local.self, local.boot);
+	caller_is_open = caller.epoch != 0 && qdb_current_grant(&local.state)->opened;
 	if (local.reloaded > PgReloadTime)
 	{
 		ProcessConfigFile(PGC_SIGHUP);
@@ -93,6 +95,19 @@ qdb_current_caller(void)
 		qdb_tick_soon();
 	follow_until_us = qdb_router_now_us + IDLE_US;
 	return caller;
+}
+
+/*
+ * Called before a client logs in; returns false if it has to wait.  Until a new primary accepts writes,
+ * its decisions to commit may yet be discarded, so it must not resolve prepared transactions (I19).
+ */
+bool
+qdb_confirm_caller(QdbCaller *claimed)
+{
+	qdb_refresh_cluster_link();
+	if (claimed->epoch != caller.epoch)
+		claimed->epoch = 0;
+	return claimed->epoch == 0 || caller_is_open;
 }
 
 static void

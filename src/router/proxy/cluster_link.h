@@ -20,6 +20,7 @@ extern void qdb_become_link_router(int slot);
 /* Cheap if this cluster's state has not changed. */
 extern void qdb_refresh_cluster_link(void);
 extern QdbCaller qdb_current_caller(void);
+extern bool qdb_confirm_caller(QdbCaller *claimed);
 
 /* Returns true while the other cluster's state is being followed. */
 extern bool qdb_cluster_link_tick(int sessions);

@@ -139,6 +139,11 @@ qdb_open_link(QdbSession *session)
 	int			slot = session->read_only ? choose_replica(session) : -1;
 	const QdbAddresses *addresses;
 
+	if (qdb_cluster_link != NULL && session->stage == QDB_CLIENT_LOGIN && !qdb_confirm_caller(&session->caller))
+	{
+		set_last_failure(session, "This node has been promoted, but is not yet accepting writes.");
+		return;
+	}
 	if (slot < 0 && (grant == NULL || (slot = member_slot(grant->holder)) < 0))
 	{
 		set_last_failure(session, qdb_cluster_link != NULL && qdb_feed_failure() != NULL ? qdb_feed_failure() : "The cluster has no primary.");

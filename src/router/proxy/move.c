@@ -81,7 +81,7 @@ fail_request(QdbSession *session, const Failure *failure, const char *detail)
 static bool
 end_if_pinned(QdbSession *session)
 {
-	uint16		pins = session->pins & ~session->carry.pins;
+	uint16		pins = session->pins & ~(session->carry.pins | QDB_PIN_DISTRIBUTED);
 	char		message[160];
 
 	if (session->stage != QDB_CLIENT_SERVED)
@@ -215,6 +215,8 @@ qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 		 */
 		if (session->doubt_epoch != 0 && session->doubt_epoch == session->link.epoch)
 			session->request.crashed = false;
+		if (outcome == QDB_OUTCOME_NOTHING && qdb_may_have_committed_remotely(session))
+			outcome = QDB_OUTCOME_UNKNOWN;
 		if (outcome == QDB_OUTCOME_COMMITTED && !session->request.failed)
 			qdb_replay_answer(session, answer);
 		resolve_request(session, outcome, true);

@@ -204,6 +204,9 @@ extern void qdb_abandon_carry(QdbSession *session);
 extern void qdb_give_up_waiting(QdbSession *session);
 extern void qdb_refuse_move(QdbSession *session, QdbBytes error);
 
+/* ---- distributed.c ---- */
+extern bool qdb_may_have_committed_remotely(const QdbSession *session);
+
 /* ---- carry.c ---- */
 extern void qdb_take_carry_note(QdbSession *session, uint16 pins, QdbBytes body);
 extern void qdb_drop_carry(QdbSession *session);

@@ -1,0 +1,20 @@
+/*-------------------------------------------------------------------------
+ *
+ * citus.h
+ *		Recognize Citus by its catalogs and by the name of its connections.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_BASE_CITUS_H
+#define QDB_BASE_CITUS_H
+
+#include "nodes/plannodes.h"
+
+/* Did Citus open this session for its own use, from another node? */
+extern bool qdb_is_citus_session(void);
+
+/* These two must be called in a transaction. */
+extern bool qdb_database_has_citus(void);
+extern bool qdb_citus_lists_prepared(const PlannedStmt *plan);
+
+#endif							/* QDB_BASE_CITUS_H */

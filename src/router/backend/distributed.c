@@ -1,0 +1,185 @@
+/*-------------------------------------------------------------------------
+ *
+ * distributed.c
+ *		Keep the router from resending a write that Citus may have committed on a worker.
+ *
+ * If only one worker takes part, Citus commits there and writes nothing here: during the statement if
+ * there is no transaction block, and otherwise during COMMIT.  The absence of a receipt then proves
+ * nothing, and the router has to know that before the worker commits.
+ *
+ * Usually it can tell by itself.  With QDB_PIN_DISTRIBUTED, sent at the end of the previous request, it
+ * reports an unknown outcome for any request that satisfies qdb_may_commit_remotely() and has no
+ * receipt.  Any other write is treated as an external effect, at the cost of a wait for a quorum.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/internal.h"
+
+#include "access/transam.h"
+#include "access/xact.h"
+#include "catalog/pg_proc.h"
+#include "nodes/extensible.h"
+#include "nodes/nodeFuncs.h"
+#include "optimizer/planner.h"
+#include "tcop/tcopprot.h"
+#include "utils/lsyscache.h"
+#include "utils/syscache.h"
+
+#include "base/citus.h"
+#include "server/executor.h"
+
+/*
+ * A plan has no field for extensions.  A dependency on a function with this hash value marks one that
+ * runs a volatile function on a worker, and is copied and cached with it.
+ */
+#define REMOTE_CALL_HASH	0
+
+static planner_hook_type next_planner;
+
+static bool has_citus = false;	/* as of the last statement */
+static bool has_written = false;	/* in the current transaction */
+
+/* The status with which the router received QDB_PIN_DISTRIBUTED before this request, or 0. */
+static char announced_status = 0;
+
+/* The router will not take the absence of a receipt as proof for this request. */
+static bool router_knows = false;
+
+static bool
+runs_on_workers(const Plan *plan)
+{
+	if (plan == NULL)
+		return false;
+	if (IsA(plan, CustomScan) && strncmp(((const CustomScan *) plan)->methods->CustomName, "Citus", 5) == 0)
+		return true;
+	if (IsA(plan, SubqueryScan))
+		return runs_on_workers(((const SubqueryScan *) plan)->subplan);
+	return runs_on_workers(plan->lefttree) || runs_on_workers(plan->righttree);
+}
+
+static bool
+may_write(Oid function, void *context)
+{
+	return function >= FirstNormalObjectId && func_volatile(function) == PROVOLATILE_VOLATILE && !qdb_is_harmless_citus_function(function);
+}
+
+static bool
+calls_writing_function(Node *node, void *context)
+{
+	if (node == NULL)
+		return false;
+	if (IsA(node, Query))
+		return query_tree_walker((Query *) node, calls_writing_function, context, 0);
+	return check_functions_in_node(node, may_write, context) || expression_tree_walker(node, calls_writing_function, context);
+}
+
+/* Citus sends a SELECT of a distributed function to a worker, and no hook here sees the call. */
+static PlannedStmt *
+plan_query(QDB_PLANNER_PARAMS)
+{
+	bool		calls = query->commandType == CMD_SELECT && qdb_database_has_citus() && calls_writing_function((Node *) query, NULL);
+	PlannedStmt *plan = next_planner(QDB_PLANNER_ARGS);
+
+	if (calls && runs_on_workers(plan->planTree))
+	{
+		PlanInvalItem *mark = makeNode(PlanInvalItem);
+
+		mark->cacheId = PROCOID;
+		mark->hashValue = REMOTE_CALL_HASH;
+		plan->invalItems = lappend(plan->invalItems, mark);
+	}
+	return plan;
+}
+
+static bool
+has_remote_call(const PlannedStmt *plan)
+{
+	ListCell   *cell;
+
+	foreach(cell, plan->invalItems)
+	{
+		const PlanInvalItem *item = lfirst(cell);
+
+		if (item->cacheId == PROCOID && item->hashValue == REMOTE_CALL_HASH)
+			return true;
+	}
+	return false;
+}
+
+static void
+before_remote_commit(void)
+{
+	if (!router_knows)
+		router_knows = announced_status != 0 && debug_query_string != NULL && qdb_may_commit_remotely(debug_query_string, announced_status);
+	if (router_knows)
+		qdb_keep_request_in_doubt();
+	else
+		qdb_record_effect();
+}
+
+static void
+before_write(void)
+{
+	if (!qdb_is_serving())
+		return;
+	qdb_forbid_replay();
+	has_written = true;
+	if (!IsTransactionBlock())
+		before_remote_commit();
+}
+
+/*
+ * Called after the executor has started, and before it runs.  The router cannot tell a local table from
+ * a distributed one, so both count.  The statements that Citus sends to a worker are local as a rule.
+ */
+void
+qdb_check_distributed_query(const PlannedStmt *plan)
+{
+	bool		writes = plan->commandType != CMD_SELECT || plan->hasModifyingCTE;
+
+	has_citus = qdb_database_has_citus();
+	if (has_citus && (writes ? !qdb_is_citus_session() || runs_on_workers(plan->planTree) : has_remote_call(plan)))
+		before_write();
+}
+
+/* Called before a utility command.  Citus commits all others in two phases. */
+void
+qdb_check_distributed_utility(const Node *node)
+{
+	if ((IsA(node, CallStmt) || (IsA(node, CopyStmt) && ((const CopyStmt *) node)->is_from)) &&
+		!qdb_is_citus_session() && (has_citus = qdb_database_has_citus()))
+		before_write();
+}
+
+/* Runs before the callback of Citus. */
+void
+qdb_before_distributed_commit(void)
+{
+	if (has_written)
+		before_remote_commit();
+}
+
+/* Must not raise an error. */
+void
+qdb_after_distributed_transaction(void)
+{
+	has_written = false;
+}
+
+/* Called at the end of a request, before the pins are reported. */
+void
+qdb_announce_distributed(char status)
+{
+	bool		announces = qdb_route_hello->version2 && (status == 'I' ? has_citus && !qdb_is_citus_session() : has_written);
+
+	qdb_set_pin(QDB_PIN_DISTRIBUTED, announces);
+	announced_status = announces ? status : 0;
+	router_knows = false;
+}
+
+void
+qdb_watch_distributed(void)
+{
+	next_planner = planner_hook ? planner_hook : standard_planner;
+	planner_hook = plan_query;
+}
