@@ -87,11 +87,13 @@ qdb_relay_choose(QdbRelayChoice *choice, const QdbRelayView *view)
 	const QdbRelayNode *best = NULL;
 	bool		pinned = false;
 	bool		relay_is_listed = false;
+	bool		all_follow = true;
 
 	if (choice->epoch != view->epoch)
 	{
 		memset(choice, 0, sizeof(*choice));
 		choice->epoch = view->epoch;
+		choice->began_us = view->now_us;
 	}
 	update_marks(choice, view);
 	for (int i = 0; i < view->nnodes; i++)
@@ -100,9 +102,18 @@ qdb_relay_choose(QdbRelayChoice *choice, const QdbRelayView *view)
 
 		pinned |= node->member == view->self && node->pinned;
 		relay_is_listed |= node->member == choice->relay;
+		all_follow &= node->following;
 		if (can_relay(node) && (best == NULL || is_better(choice, node, best)))
 			best = node;
 	}
+
+	/*
+	 * A restarted node can be streaming before the relay's first heartbeat
+	 * arrives.  It must not claim the role then, or it might win the tie.
+	 */
+	if (best != NULL && best->member == view->self && choice->relay != view->self && !all_follow &&
+		view->now_us - choice->began_us < period_us(view))
+		best = NULL;
 
 	/*
 	 * A relay without a successor may only be reconnecting.

@@ -57,6 +57,7 @@ typedef struct QdbRelayChoice
 {
 	uint64_t	epoch;
 	uint64_t	relay;			/* may be this node; 0 if none */
+	int64_t		began_us;		/* first choice in this epoch */
 	int64_t		marked_us;
 	QdbRelayMark newer;
 	QdbRelayMark older;

@@ -171,6 +171,27 @@ a_failed_relay_is_replaced_for_good(void)
 }
 
 static void
+a_restarted_node_waits_for_heartbeats(void)
+{
+	QdbRelayChoice choice = {0};
+	QdbRelayView view = {.now_us = NOW,.beat_us = 100 * MS,.epoch = 7,.self = 1,.nnodes = 2};
+	QdbRelayView alone;
+
+	view.nodes[0] = (QdbRelayNode) {.member = 1,.following = true,.direct = true};
+	view.nodes[1] = (QdbRelayNode) {.member = 2};
+	alone = view;
+	CHECK(qdb_relay_choose(&choice, &view) == 0 && choice.relay == 0);
+	view.nodes[1] = (QdbRelayNode) {.member = 2,.following = true,.direct = true,.claims = true};
+	CHECK(qdb_relay_choose(&choice, &view) == 2);
+
+	/* But not for a node that is down. */
+	memset(&choice, 0, sizeof(choice));
+	(void) qdb_relay_choose(&choice, &alone);
+	alone.now_us += QDB_RELAY_PERIOD_US;
+	CHECK(qdb_relay_choose(&choice, &alone) == 0 && choice.relay == 1);
+}
+
+static void
 a_slow_relay_is_replaced(void)
 {
 	for (uint64_t speed = 0; speed < RATE; speed += RATE / 2)
@@ -329,6 +350,7 @@ regions_are_summarized(void)
 static const Test tests[] = {
 	TEST(a_region_chooses_one_relay_and_keeps_it),
 	TEST(a_failed_relay_is_replaced_for_good),
+	TEST(a_restarted_node_waits_for_heartbeats),
 	TEST(a_slow_relay_is_replaced),
 	TEST(a_slow_network_rarely_gets_a_second_stream),
 	TEST(a_node_that_streams_anyway_is_preferred),
