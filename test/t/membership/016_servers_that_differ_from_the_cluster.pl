@@ -60,11 +60,15 @@ $c->sql_becomes($primary, 'SELECT can_lose FROM quantadb_status()', 1, 'a server
 my $joins = "SELECT count(*) FROM quantadb_journal WHERE event = 'join' AND node = 'n4'";
 $c->sql($primary, 'CREATE DATABASE elsewhere');
 $c->sql($primary, "UPDATE pg_database SET datcollate = 'xx_YY.utf8', datctype = 'xx_YY.utf8' WHERE datname = 'elsewhere'");
+$c->wait_replayed($_, $primary, 60) for grep { $_ != $primary } 1 .. 3;
 $c->create_first(4);
 $c->await_reason(4, qr/^not joining again until the configuration is reloaded: .*locale "xx_YY.utf8"/, 'a refused clone is reported');
 is($c->sql($primary, $joins), 1, 'after one attempt');
 unlike(log_of(4), qr/rollback does not undo/, 'without a warning about a rollback');
 $c->sql($primary, 'DROP DATABASE elsewhere');
+
+# The clone may be taken from any member.
+$c->wait_replayed($_, $primary, 60) for grep { $_ != $primary } 1 .. 3;
 $c->pg_ctl(4, 'reload');
 $c->sql_becomes($primary, "SELECT state FROM quantadb_nodes WHERE name = 'n4'", 'replica', 'after a reload the server joins');
 is($c->sql($primary, $joins), 2, 'at its second attempt');
