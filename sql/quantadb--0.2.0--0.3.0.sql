@@ -29,6 +29,19 @@ COMMENT ON COLUMN quantadb_link_callers.recorded IS 'time at which this epoch wa
 COMMENT ON FUNCTION quantadb_forget_link_caller(text) IS
 	'remove the recorded epoch of a calling cluster that no longer exists';
 
+-- Parameters and pg_hba.conf for the whole cluster.
+CREATE FUNCTION quantadb_alter_system(name text, value text, OUT node text, OUT status text) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_alter_system' LANGUAGE C VOLATILE;
+CREATE FUNCTION quantadb_share_hba(rules text DEFAULT NULL, OUT node text, OUT status text) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_share_hba' LANGUAGE C VOLATILE;
+CREATE FUNCTION quantadb_unshare_hba(OUT node text, OUT status text) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_unshare_hba' LANGUAGE C VOLATILE;
+CREATE FUNCTION quantadb_get_configuration(OUT name text, OUT value text, OUT version bigint) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_configuration' LANGUAGE C VOLATILE STRICT;
+CREATE VIEW quantadb_configuration AS SELECT * FROM quantadb_get_configuration();
+REVOKE ALL ON FUNCTION quantadb_alter_system(text, text), quantadb_share_hba(text), quantadb_unshare_hba(),
+	quantadb_get_configuration() FROM PUBLIC;
+
 -- Scheduled backups.
 CREATE FUNCTION quantadb_backup() RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_backup' LANGUAGE C VOLATILE;
@@ -350,6 +363,15 @@ COMMENT ON COLUMN quantadb_routed_sessions.router IS
 COMMENT ON COLUMN quantadb_routed_sessions.ssl IS
 	'true if the connection between the client and the router uses TLS';
 COMMENT ON COLUMN quantadb_routed_sessions.moved IS 'true if the session was moved here from another backend';
+
+COMMENT ON FUNCTION quantadb_alter_system(text, text) IS 'set a parameter on every member and reload; a null value resets it';
+COMMENT ON FUNCTION quantadb_share_hba(text) IS 'replace the host rules in pg_hba.conf on every member with these, or with this node''s';
+COMMENT ON FUNCTION quantadb_unshare_hba() IS 'stop sharing pg_hba.conf; each member keeps its file';
+COMMENT ON FUNCTION quantadb_get_configuration() IS 'rows of the view quantadb_configuration';
+COMMENT ON VIEW quantadb_configuration IS 'parameters and pg_hba.conf rules that were set for the whole cluster';
+COMMENT ON COLUMN quantadb_configuration.name IS 'name of the parameter, or pg_hba.conf';
+COMMENT ON COLUMN quantadb_configuration.value IS 'value as it was given, or the shared rules';
+COMMENT ON COLUMN quantadb_configuration.version IS 'number of the change that set it';
 
 COMMENT ON FUNCTION quantadb_backup() IS 'make the primary run quantadb.backup_command now; does not wait for the backup';
 COMMENT ON FUNCTION quantadb_get_backups() IS 'rows of the view quantadb_backups';

@@ -267,7 +267,7 @@ check_alter_system(AlterSystemStmt *stmt)
 		if (qdb_shared->state.nmembers > 1)
 			ereport(NOTICE,
 					(errmsg("ALTER SYSTEM changes node \"%s\" only", qdb_shared->identity.name),
-					 errhint("Run the command on the other members too, so that the change still applies after a failover.")));
+					 errhint("Use quantadb_alter_system() to change all members, so that the change still applies after a failover.")));
 		return;
 	}
 	ereport(ERROR,

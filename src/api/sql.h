@@ -36,6 +36,11 @@ extern void qdb_set_token_creator(QdbApiToken *token);
 extern uint64 qdb_token_id_argument(const struct varlena *argument, const char *prefix, const char *view);
 extern Datum qdb_unix_timestamp(int64 unix_us);
 
+/* ---- lockout.c ---- */
+
+/* Error unless this session could certainly log in again under these shared rules. */
+extern void qdb_require_admission(const char *rules);
+
 /* ---- views.c ---- */
 
 /* As quantadb_settings shows it; NULL if it has no value. */

@@ -37,6 +37,9 @@ extern char *qdb_describe_own_config(void);
 
 /* ---- logins.c ---- */
 
+/* True in a routed session whose client does not use TLS, whatever the router's link uses. */
+extern bool qdb_client_lacks_tls;
+
 extern Size qdb_logins_size(void);
 extern void qdb_logins_startup(void);
 extern void qdb_note_login(const struct Port *port);

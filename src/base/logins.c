@@ -55,6 +55,8 @@ typedef enum Match
 	MATCH_YES
 } Match;
 
+bool		qdb_client_lacks_tls = false;
+
 static Login *logins = NULL;
 
 Size

@@ -31,6 +31,8 @@ typedef enum QdbRequestKind
 	QDB_REQ_RECOVER,			/* text: cluster name; the answer's text: the
 								 * new id, a space, what may be lost; for a
 								 * region, command has QDB_SUCCESSION_FORWARD */
+	QDB_REQ_CONFIG,				/* encoded QDB_CMD_CONFIG; see
+								 * cluster/config_change.c */
 	QDB_REQ_LEAVE				/* this server stops being a member */
 } QdbRequestKind;
 

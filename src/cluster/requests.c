@@ -13,6 +13,7 @@
 #include "base/bootstrap.h"
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
+#include "cluster/operations.h"
 
 /* What was taken before this node started, or was removed, nobody works on. */
 void
@@ -128,6 +129,9 @@ start(int slot, const QdbRequest *request)
 		case QDB_REQ_ROLE:
 		case QDB_REQ_REMOVE:
 			qdb_start_wish(slot, request);
+			break;
+		case QDB_REQ_CONFIG:
+			qdb_start_config_change(slot, request);
 			break;
 		case QDB_REQ_LEAVE:
 			qdb_start_leave(slot);

@@ -94,3 +94,5 @@ COMMAND(LINK_DROP, qdb_apply_link_drop, 3)
 COMMAND(CALLER_EPOCH, qdb_apply_caller_epoch, 3)
 /* value = ID of a calling cluster */
 COMMAND(CALLER_FORGET, qdb_apply_caller_forget, 3)
+/* number = version, token.secret_hash = digest; node, text */
+COMMAND(CONFIG, qdb_apply_config, 3)

@@ -10,7 +10,7 @@
  */
 #include "core/frame.h"
 
-#include "core/config.h"
+#include "core/cluster_config.h"
 
 #include <string.h>
 
@@ -27,6 +27,8 @@ qdb_frame_max_length(uint8_t type)
 			return KB(2);
 		case QDB_FRAME_CONFIG:
 			return QDB_CONFIG_MAX_BYTES;
+		case QDB_FRAME_CLUSTER_CONFIG:
+			return QDB_CONFIG_MESSAGE_BYTES;
 		case QDB_FRAME_SUCCESSION:
 			return KB(10);
 		case QDB_FRAME_RAFT:

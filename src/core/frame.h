@@ -48,6 +48,7 @@ typedef enum QdbFrameType
 	QDB_FRAME_CONFIG,			/* text (core/config.h); only to members that
 								 * say QDB_FEATURE_CONFIG */
 	QDB_FRAME_SUCCESSION,		/* core/succession.h; also from a stranger */
+	QDB_FRAME_CLUSTER_CONFIG,	/* core/cluster_config.h */
 
 	/* 6432: streaming */
 	QDB_FRAME_STREAM_HELLO = 32,	/* receiver: who, history, epoch */

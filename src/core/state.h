@@ -23,6 +23,7 @@
 #include <stdint.h>
 
 #include "core/callers.h"
+#include "core/operations.h"
 #include "core/token_text.h"
 
 #define QDB_STATE_FORMAT		1	/* snapshots; a mismatch is refused */
@@ -311,6 +312,7 @@ typedef struct QdbState
 	QdbSwap		swap;			/* likewise */
 	QdbClusterLinks links;		/* likewise */
 	QdbCallers	callers;		/* likewise */
+	QdbOperations operations;	/* likewise */
 	bool		formed;			/* likewise; see core/founding.h */
 	uint64_t	forced_epoch;	/* likewise; the last one that may have
 								 * discarded acknowledged commits */

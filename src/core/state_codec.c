@@ -382,6 +382,7 @@ walk_later(QdbWalker *w, QdbState *s)
 		walk_regions(w, s);
 		walk_swap(w, s);
 		qdb_walk_links(w, &s->links);
+		qdb_walk_operations(w, &s->operations);
 		qdb_walk_bool(w, &s->formed);
 		qdb_walk_u64(w, &s->forced_epoch);
 		qdb_walk_callers(w, &s->callers);

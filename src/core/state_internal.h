@@ -102,6 +102,9 @@ extern QdbResult qdb_apply_backup(QdbState *state, const QdbCommand *command);
 extern QdbResult qdb_apply_caller_epoch(QdbState *state, const QdbCommand *command);
 extern QdbResult qdb_apply_caller_forget(QdbState *state, const QdbCommand *command);
 
+/* cluster_config.c */
+extern QdbResult qdb_apply_config(QdbState *state, const QdbCommand *command);
+
 /* founding.c */
 extern QdbResult qdb_apply_formed(QdbState *state, const QdbCommand *command);
 

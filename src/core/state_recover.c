@@ -57,6 +57,7 @@ recover_alone(QdbState *state, const QdbRecovery *recovery, const char *reason)
 	memset(state->lost, 0, sizeof(state->lost));
 	memset(state->tokens, 0, sizeof(state->tokens));
 	memset(&state->backups, 0, sizeof(state->backups));
+	qdb_recover_operations(&state->operations);
 
 	/* A restored copy must not act on the clusters that its original uses. */
 	memset(&state->links, 0, sizeof(state->links));

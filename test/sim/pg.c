@@ -475,6 +475,7 @@ sim_clock_gettime(clockid_t id, struct timespec *ts)
 
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
+#include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
 
@@ -610,6 +611,33 @@ qdb_apply_listed_host(void)
 
 void
 qdb_copy_tick(void)
+{
+}
+
+/* The simulated servers have no configuration files. */
+void
+qdb_config_sync_tick(void)
+{
+}
+
+const char *
+qdb_config_lag(void)
+{
+	return "";
+}
+
+void
+qdb_receive_config_message(QdbPeer *peer, const QdbFrame *frame)
+{
+}
+
+void
+qdb_start_config_change(int slot, const QdbRequest *request)
+{
+}
+
+void
+qdb_config_change_tick(void)
 {
 }
 

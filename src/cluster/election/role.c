@@ -22,6 +22,7 @@
 #include "base/status.h"
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
+#include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
 
@@ -260,7 +261,7 @@ standing_reason(const QdbMember *self)
 		return QDB_WITNESS_WHY;
 	if (self->priority <= 0)
 		return "quantadb.priority is 0";
-	return "";
+	return qdb_config_lag();
 }
 
 static XLogRecPtr

@@ -20,6 +20,7 @@
 #include "postmaster/pgarch.h"
 
 #include "cluster/election/election.h"
+#include "cluster/operations.h"
 #include "core/level.h"
 
 #define PROMOTE_US			(500 * 1000)
@@ -226,7 +227,9 @@ qdb_seat_turn(QdbNodeStep step, const QdbGrant *grant)
 	switch (step)
 	{
 		case QDB_STEP_PROMOTE:
-			promote(grant);
+			/* The leader may have chosen this node by an older heartbeat. */
+			if (qdb_config_lag()[0] == '\0')
+				promote(grant);
 			break;
 		case QDB_STEP_TAKE_SEAT:
 			take_seat(grant);

@@ -136,7 +136,7 @@ typedef struct QdbStranger
  */
 typedef struct QdbMeshHandlers
 {
-	void		(*frames[QDB_FRAME_SUCCESSION + 1]) (QdbPeer *peer, const QdbFrame *frame);
+	void		(*frames[QDB_FRAME_STREAM_HELLO]) (QdbPeer *peer, const QdbFrame *frame);
 	void		(*join) (QdbStranger *stranger, const QdbFrame *frame);
 	void		(*notice) (QdbStranger *stranger, const QdbFrame *frame);
 	void		(*joiner_tick) (QdbStranger *stranger);

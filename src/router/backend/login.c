@@ -32,6 +32,7 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
+#include "base/configs.h"
 #include "base/status.h"
 #include "net/channel.h"
 #include "net/client_ca.h"
@@ -182,6 +183,7 @@ static void
 override_ssl_in_use(Port *port)
 {
 	port->ssl_in_use = qdb_route_hello->server_certificate.length > 0;
+	qdb_client_lacks_tls = !port->ssl_in_use;
 }
 
 void

@@ -1,0 +1,34 @@
+/*-------------------------------------------------------------------------
+ *
+ * operations.h
+ *		The coordinator's part in operations on all members.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_CLUSTER_OPERATIONS_H
+#define QDB_CLUSTER_OPERATIONS_H
+
+#include "cluster/internal.h"
+#include "core/cluster_config.h"
+
+/* ---- config_sync.c ---- */
+
+/* Call before qdb_role_turn(), so that a member that has the text stays eligible. */
+extern void qdb_config_sync_tick(void);
+
+/* Why this member has not installed the cluster's configuration, or "" if it has. */
+extern const char *qdb_config_lag(void);
+
+/* Has it installed this version or a later one, and reloaded? */
+extern bool qdb_config_is_in_effect(uint64 number);
+
+/* A message to this member itself is handled at once.  text may be NULL. */
+extern void qdb_send_config_message(uint64 member, QdbConfigMessageKind kind, const QdbConfigVersion *version, const char *text);
+extern void qdb_receive_config_message(QdbPeer *peer, const QdbFrame *frame);
+
+/* ---- config_change.c ---- */
+extern void qdb_start_config_change(int slot, const QdbRequest *request);
+extern void qdb_config_change_tick(void);
+extern void qdb_note_config_answer(uint64 member, QdbConfigMessageKind kind, const QdbConfigVersion *version, const char *text);
+
+#endif							/* QDB_CLUSTER_OPERATIONS_H */

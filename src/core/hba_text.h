@@ -1,0 +1,24 @@
+/*-------------------------------------------------------------------------
+ *
+ * hba_text.h
+ *		Split pg_hba.conf into the member's own part and the shared part.
+ *
+ * A "local" rule and a "host" rule never match the same connection, so the two
+ * kinds can be separated without changing what the file means.  Comments belong
+ * to the member before the marker line, and to the cluster after it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_CORE_HBA_TEXT_H
+#define QDB_CORE_HBA_TEXT_H
+
+#define QDB_HBA_MARKER	"# The rest of this file is shared by the cluster.  quantadb_share_hba() replaces it.\n"
+
+/*
+ * Each part needs room for the text and two more bytes.  Returns 0, or the
+ * number of the first line that is neither kind of rule, such as an include
+ * directive.
+ */
+extern int	qdb_split_hba(const char *text, char *own, char *shared);
+
+#endif							/* QDB_CORE_HBA_TEXT_H */
