@@ -4,7 +4,8 @@ MODULE_big   = quantadb
 DATA         = $(wildcard sql/quantadb--*.sql src/multiregion/sql/*.control)
 DATA_built   = $(if $(multimaster_sql),build/quantadb_multimaster--0.3.0.sql)
 multimaster_sql = $(sort $(wildcard src/multiregion/sql/*.sql))
-OBJS         = $(patsubst %.c,%.o,$(sort $(wildcard src/*.c src/*/*.c src/*/*/*.c)))
+OBJS         = $(patsubst %.c,%.o,$(sort $(filter-out src/bin/%,$(wildcard src/*.c src/*/*.c src/*/*/*.c))))
+extension_version = $(shell sed -n "s/^default_version = '\(.*\)'/\1/p" quantadb.control)
 
 # "su" keeps the PATH of a user, which has no runuser.
 export PATH := $(PATH):/usr/sbin:/sbin
@@ -29,7 +30,7 @@ SHLIB_LINK   = $(RAFT_LIBS) $(module_ldflags) -lmicrohttpd -lgnutls -lcurl -lssl
 
 REGRESS      = basic
 REGRESS_OPTS = --inputdir=test --temp-instance=tmp_regress --temp-config=test/quantadb.conf
-EXTRA_CLEAN  = $(OBJS:.o=.d) build/server build/fuzz build/unit build/sim build/model tmp_regress
+EXTRA_CLEAN  = $(OBJS:.o=.d) build/server build/bin build/fuzz build/unit build/sim build/model tmp_regress
 
 # What the user specified, saved before build/deps.mk sets two of these variables.
 raft_given  := $(strip $(RAFT_SOURCE) $(RAFT_CFLAGS) $(RAFT_LIBS))
@@ -69,7 +70,8 @@ build/quantadb_multimaster--0.3.0.sql: $(multimaster_sql)
 quantadb.so: src/exports.map $(raft_archive)
 src/http/dashboard.o: src/http/dashboard.html docs/runbook.md
 src/http/node.o src/http/patroni.o: quantadb.control
-src/http/node.o src/http/patroni.o: override CPPFLAGS += -DQDB_VERSION='"$(shell sed -n "s/^default_version = '\(.*\)'/\1/p" quantadb.control)"'
+src/http/node.o src/http/patroni.o: override CPPFLAGS += -DQDB_VERSION='"$(extension_version)"'
+-include src/bin/program.mk
 else
 all:
 endif

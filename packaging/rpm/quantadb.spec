@@ -47,18 +47,22 @@ cp -p raft-%{raftversion}/LICENSE LICENSE.raft
 %make_build PG_CONFIG=%{pgconfig} RAFT_SOURCE=raft-%{raftversion}
 
 %install
-%make_install PG_CONFIG=%{pgconfig} pkglibdir=%{pginstdir}/lib datadir=%{pginstdir}/share
+%make_install PG_CONFIG=%{pgconfig} pkglibdir=%{pginstdir}/lib datadir=%{pginstdir}/share \
+	bindir=%{pginstdir}/bin mandir=%{pginstdir}/share/man
 install -D -m 755 packaging/container/backup.sh %{buildroot}%{pginstdir}/bin/%{sname}-backup
 install -D -m 755 packaging/container/wait-for-storage.sh %{buildroot}%{pginstdir}/bin/%{sname}-wait-for-storage
 
 %files
 %license LICENSE LICENSE.raft
 %doc README.md CHANGELOG.md docs
+%{pginstdir}/bin/%{sname}
 %{pginstdir}/bin/%{sname}-backup
 %{pginstdir}/bin/%{sname}-wait-for-storage
 %{pginstdir}/lib/%{sname}.so
 %{pginstdir}/share/extension/%{sname}*.control
 %{pginstdir}/share/extension/%{sname}*--*.sql
+%{pginstdir}/share/man/man1/%{sname}.1*
+%{pginstdir}/share/%{sname}
 
 %changelog
 * Sun Dec 27 2026 QuantaDB contributors <contributors@quantadb.example> - 0.3.0-1

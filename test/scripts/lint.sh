@@ -33,7 +33,7 @@ chosen() {	# find's arguments
 }
 
 mapfile -t c < <(chosen -name '*.c')
-mapfile -t shell < <(chosen \( -name '*.sh' -o -path '.ci/*' \))
+mapfile -t shell < <(chosen \( -name '*.sh' -o -name '*.bash' -o -path '.ci/*' \))
 mapfile -t perl < <(chosen \( -name '*.pl' -o -name '*.pm' -o -name '*.t' \))
 mapfile -t python < <(chosen -name '*.py')
 mapfile -t ruby < <(chosen -name '*.rb')

@@ -1,0 +1,96 @@
+/*-------------------------------------------------------------------------
+ *
+ * cli.h
+ *		What the commands of the program quantadb share.
+ *
+ * The program is a client of the SQL functions.  It keeps no state, and it is
+ * not linked with the library or with the server's code.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_BIN_CLI_H
+#define QDB_BIN_CLI_H
+
+#include <libpq-fe.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The values are those that monitoring systems expect of a check. */
+typedef enum QdbExit
+{
+	QDB_EXIT_OK = 0,
+	QDB_EXIT_DEGRADED = 1,
+	QDB_EXIT_FAILED = 2,		/* refused, or the cluster has no primary */
+	QDB_EXIT_UNKNOWN = 3		/* bad arguments, or no answer */
+} QdbExit;
+
+typedef struct QdbCliOption
+{
+	const char *name;			/* without dashes; NULL ends a list */
+	char		letter;			/* 0 if it has no short form */
+	const char *argument;		/* for --help; NULL if it takes none */
+	const char *help;
+} QdbCliOption;
+
+typedef struct QdbCliCommand
+{
+	const char *name;
+	const char *arguments;		/* for --help; NULL if it takes none */
+	int			min_arguments;
+	int			max_arguments;
+	const char *help;
+	const QdbCliOption *options;	/* NULL if it has none of its own */
+	QdbExit		(*run) (int count, char **arguments);
+} QdbCliCommand;
+
+extern const QdbCliCommand qdb_cli_status;
+extern const QdbCliCommand qdb_cli_switchover;
+extern const QdbCliCommand qdb_cli_pause;
+extern const QdbCliCommand qdb_cli_resume;
+
+/* ---- main.c ---- */
+
+/* The option's value: NULL if it was not given, and "" if it takes none. */
+extern const char *qdb_cli_option(const char *name);
+
+/* The same for a number of seconds, in milliseconds.  Exits if it is invalid. */
+extern int64_t qdb_cli_duration(const char *name, int64_t default_ms);
+
+/* ---- connection.c ---- */
+
+/* Time for a query that the server answers from its own memory. */
+#define QDB_CLI_QUERY_MS	15000
+
+#define QDB_CLI_END			((const char *) NULL)
+
+/*
+ * Run one statement, connecting first if necessary.  The parameters are
+ * strings, followed by QDB_CLI_END.  The caller frees the result.  Returns NULL
+ * on failure; the next two functions then describe it.
+ */
+extern PGresult *qdb_cli_query(int64_t timeout_ms, const char *sql,...) __attribute__((sentinel));
+
+/* Was the statement sent, and might it have taken effect although it failed? */
+extern bool qdb_cli_outcome_unknown(void);
+
+/* Print the failure, and return the exit status for it. */
+extern QdbExit qdb_cli_report_failure(void);
+
+extern int64_t qdb_cli_now_ms(void);
+extern void qdb_cli_sleep(int64_t ms);
+
+/* ---- output.c ---- */
+
+extern void qdb_cli_error(const char *format,...) __attribute__((format(printf, 1, 2)));
+extern void qdb_cli_hint(const char *format,...) __attribute__((format(printf, 1, 2)));
+
+/* Print a line to standard output at once, without control characters. */
+extern void qdb_cli_say(const char *format,...) __attribute__((format(printf, 1, 2)));
+
+/* Print aligned columns.  A column that is NULL in all rows is left out. */
+extern void qdb_cli_print_table(const PGresult *result);
+
+/* Returns its argument, and exits if that is NULL. */
+extern void *qdb_cli_allocated(void *pointer);
+
+#endif							/* QDB_BIN_CLI_H */

@@ -1,0 +1,237 @@
+/*-------------------------------------------------------------------------
+ *
+ * connection.c
+ *		The connection to a member, and statements with a time limit.
+ *
+ * Servers restart during the operations that this program requests, so the
+ * connection is opened on demand, and closed after any failure.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include <errno.h>
+#include <poll.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "bin/cli.h"
+
+#define MAX_PARAMETERS	8
+
+static PGconn *connection = NULL;
+static char *password = NULL;
+
+static struct
+{
+	char	   *message;
+	const char *hint;
+	bool		refused;		/* the server rejected the statement */
+	bool		sent;
+}			failure;
+
+int64_t
+qdb_cli_now_ms(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	return (int64_t) now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+void
+qdb_cli_sleep(int64_t ms)
+{
+	(void) poll(NULL, 0, (int) ms);
+}
+
+static void
+fail(const char *message, const char *hint)
+{
+	size_t		length;
+
+	free(failure.message);
+	failure.message = qdb_cli_allocated(strdup(message));
+	length = strlen(failure.message);
+	if (length > 0 && failure.message[length - 1] == '\n')
+		failure.message[length - 1] = '\0';
+	failure.hint = hint;
+	failure.refused = false;
+	failure.sent = false;
+	PQfinish(connection);
+	connection = NULL;
+}
+
+bool
+qdb_cli_outcome_unknown(void)
+{
+	return failure.sent && !failure.refused;
+}
+
+QdbExit
+qdb_cli_report_failure(void)
+{
+	const char *message = failure.message;
+
+	if (strncmp(message, "ERROR:  ", 8) == 0)
+		message += 8;
+	qdb_cli_error("%s", message);
+	if (failure.hint != NULL)
+		qdb_cli_hint("%s", failure.hint);
+	return failure.refused ? QDB_EXIT_FAILED : QDB_EXIT_UNKNOWN;
+}
+
+/* A lost connection, a shutdown or a timeout says nothing about the request. */
+static bool
+is_refusal(const PGresult *result)
+{
+	const char *sqlstate = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+
+	return sqlstate != NULL && strncmp(sqlstate, "08", 2) != 0 && strncmp(sqlstate, "57", 2) != 0 &&
+		strncmp(sqlstate, "40", 2) != 0;
+}
+
+/* Returns false if the time ran out.  libpq reports a broken connection with the next result. */
+static bool
+await_result(int64_t deadline)
+{
+	while (PQisBusy(connection))
+	{
+		struct pollfd input = {.fd = PQsocket(connection),.events = POLLIN};
+		int64_t		left = deadline - qdb_cli_now_ms();
+
+		if (left <= 0 || (poll(&input, 1, (int) left) < 0 && errno != EINTR))
+			return false;
+		if (!PQconsumeInput(connection))
+			break;
+	}
+	return true;
+}
+
+static PGresult *
+execute(int64_t timeout_ms, const char *sql, int count, const char *const *parameters)
+{
+	int64_t		deadline = qdb_cli_now_ms() + timeout_ms;
+	PGresult   *result = NULL;
+	bool		refused;
+
+	if (!PQsendQueryParams(connection, sql, count, NULL, parameters, NULL, NULL, 0))
+	{
+		fail(PQerrorMessage(connection), NULL);
+		return NULL;
+	}
+	if (!await_result(deadline))
+	{
+		fail("timed out waiting for the server", NULL);
+		failure.sent = true;
+		return NULL;
+	}
+	result = PQgetResult(connection);
+	if (PQresultStatus(result) == PGRES_TUPLES_OK || PQresultStatus(result) == PGRES_COMMAND_OK)
+	{
+		/* The answer stands even if the server closes the connection after it. */
+		PGresult   *extra = NULL;
+
+		if (!await_result(deadline) || (extra = PQgetResult(connection)) != NULL)
+		{
+			PQfinish(connection);
+			connection = NULL;
+		}
+		PQclear(extra);
+		return result;
+	}
+	refused = is_refusal(result);
+	fail(PQerrorMessage(connection), NULL);
+	failure.sent = true;
+	failure.refused = refused;
+	PQclear(result);
+	return NULL;
+}
+
+static PGconn *
+try_connection(void)
+{
+	/* A connection string in dbname overrides the keywords before it. */
+	const char *keywords[] = {"host", "port", "user", "password", "fallback_application_name", "client_encoding",
+	"connect_timeout", "dbname", NULL};
+	const char *values[] = {qdb_cli_option("host"), qdb_cli_option("port"), qdb_cli_option("username"), password, "quantadb",
+		getenv("PGCLIENTENCODING") == NULL ? "auto" : NULL,
+	getenv("PGCONNECT_TIMEOUT") == NULL ? "10" : NULL, qdb_cli_option("dbname"), NULL};
+	bool		use_default = getenv("PGDATABASE") == NULL;
+	PGconn	   *opened;
+
+	/* As a keyword, the default would override a service file. */
+	if (use_default)
+		setenv("PGDATABASE", "postgres", 1);
+	opened = PQconnectdbParams(keywords, values, 1);
+	if (use_default)
+		unsetenv("PGDATABASE");
+	return qdb_cli_allocated(opened);
+}
+
+/* Find the extension's schema, and keep other users' objects out of our queries. */
+static bool
+prepare_session(void)
+{
+	PGresult   *result = execute(QDB_CLI_QUERY_MS,
+								 "SELECT extversion, pg_catalog.set_config('search_path',"
+								 " pg_catalog.format('pg_catalog, %s, pg_temp', extnamespace::pg_catalog.regnamespace), false)"
+								 " FROM pg_catalog.pg_extension WHERE extname OPERATOR(pg_catalog.=) 'quantadb'", 0, NULL);
+
+	if (result == NULL)
+		failure.sent = failure.refused = false;
+	else if (PQntuples(result) == 0)
+		fail("extension \"quantadb\" is not installed in this database",
+			 "Specify a database that has the extension with --dbname, or run CREATE EXTENSION quantadb.");
+	else if (strcmp(PQgetvalue(result, 0, 0), "0.1.0") == 0 || strcmp(PQgetvalue(result, 0, 0), "0.2.0") == 0)
+		fail("extension \"quantadb\" is older than version 0.3.0 in this database",
+			 "When all members are upgraded, run ALTER EXTENSION quantadb UPDATE.");
+	else if (connection == NULL)
+		fail("server closed the connection unexpectedly", NULL);
+	PQclear(result);
+	return connection != NULL;
+}
+
+static bool
+open_connection(void)
+{
+	connection = try_connection();
+	if (PQstatus(connection) != CONNECTION_OK && PQconnectionNeedsPassword(connection) && password == NULL &&
+		qdb_cli_option("no-password") == NULL && isatty(STDIN_FILENO))
+	{
+		const char *typed = getpass("Password: ");
+
+		password = qdb_cli_allocated(strdup(typed != NULL ? typed : ""));
+		PQfinish(connection);
+		connection = try_connection();
+	}
+	if (PQstatus(connection) != CONNECTION_OK)
+	{
+		fail(PQerrorMessage(connection), NULL);
+		return false;
+	}
+	return prepare_session();
+}
+
+PGresult *
+qdb_cli_query(int64_t timeout_ms, const char *sql,...)
+{
+	const char *parameters[MAX_PARAMETERS];
+	const char *parameter;
+	int			count = 0;
+	va_list		arguments;
+
+	va_start(arguments, sql);
+	while ((parameter = va_arg(arguments, const char *)) != NULL)
+	{
+		if (count == MAX_PARAMETERS)
+			abort();
+		parameters[count++] = parameter;
+	}
+	va_end(arguments);
+	if (connection == NULL && !open_connection())
+		return NULL;
+	return execute(timeout_ms, sql, count, parameters);
+}

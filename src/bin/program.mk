@@ -1,0 +1,23 @@
+# The program quantadb, its manual page and its shell completion.  Included by the top Makefile.
+# Everything is installed into the server's own directories, so that several versions do not conflict.
+program_sources = $(sort $(wildcard src/bin/*.c))
+
+all: build/bin/quantadb
+install: install-program
+uninstall: uninstall-program
+
+build/bin/quantadb: $(program_sources) $(wildcard src/bin/*.h) quantadb.control build/server
+	@mkdir -p $(@D)
+	$(CC) $(filter-out -MMD -MP,$(CFLAGS)) $(CPPFLAGS) -D_GNU_SOURCE -DQDB_VERSION='"$(extension_version)"' -o $@ $(program_sources) \
+		$(LDFLAGS) $(LDFLAGS_EX) $(libpq)
+
+.PHONY: install-program uninstall-program
+install-program: build/bin/quantadb
+	$(MKDIR_P) '$(DESTDIR)$(bindir)' '$(DESTDIR)$(mandir)/man1' '$(DESTDIR)$(datadir)/quantadb'
+	$(INSTALL_PROGRAM) build/bin/quantadb '$(DESTDIR)$(bindir)/quantadb'
+	$(INSTALL_DATA) src/bin/quantadb.1 '$(DESTDIR)$(mandir)/man1/'
+	$(INSTALL_DATA) src/bin/quantadb.bash src/bin/_quantadb '$(DESTDIR)$(datadir)/quantadb/'
+
+uninstall-program:
+	rm -f '$(DESTDIR)$(bindir)/quantadb' '$(DESTDIR)$(mandir)/man1/quantadb.1' \
+		'$(DESTDIR)$(datadir)/quantadb/quantadb.bash' '$(DESTDIR)$(datadir)/quantadb/_quantadb'
