@@ -113,6 +113,7 @@ check_may_write(void)
 static void
 write_receipt_for_prepared(const TransactionStmt *command)
 {
+	static SPIPlanPtr lookup = NULL;
 	bool		commits = command->kind == TRANS_STMT_COMMIT_PREPARED;
 	Oid			type = TEXTOID;
 	Datum		gid = CStringGetTextDatum(command->gid);
@@ -122,8 +123,15 @@ write_receipt_for_prepared(const TransactionStmt *command)
 	qdb_expect_tag(commits ? CMDTAG_COMMIT_PREPARED : CMDTAG_ROLLBACK_PREPARED, 0);
 	PushActiveSnapshot(GetTransactionSnapshot());
 	SPI_connect();
-	if (SPI_execute_with_args("SELECT transaction FROM pg_catalog.pg_prepared_xact() WHERE gid OPERATOR(pg_catalog.=) $1",
-							  1, &type, &gid, NULL, true, 1) != SPI_OK_SELECT)
+	if (lookup == NULL)
+	{
+		SPIPlanPtr	plan = SPI_prepare("SELECT transaction FROM pg_catalog.pg_prepared_xact() WHERE gid OPERATOR(pg_catalog.=) $1",
+									   1, &type);
+
+		if (SPI_keepplan(plan) == 0)
+			lookup = plan;
+	}
+	if (SPI_execute_plan(lookup, &gid, NULL, true, 1) != SPI_OK_SELECT)
 		elog(ERROR, "could not look up prepared transaction");
 	if (SPI_processed == 1)
 		qdb_write_receipt(DatumGetTransactionId(SPI_getbinval(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1, &null)),

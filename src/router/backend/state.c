@@ -122,7 +122,8 @@ void
 qdb_track_function(Oid function)
 {
 	qdb_pin_function(function);
-	may_have_changed = may_have_changed || function == F_SET_CONFIG || (function >= FirstNormalObjectId && is_written_in_c(function));
+	may_have_changed = may_have_changed || function == F_SET_CONFIG ||
+		(function >= FirstNormalObjectId && is_written_in_c(function) && !qdb_is_harmless_citus_function(function));
 }
 
 static void
