@@ -144,7 +144,7 @@ check_link(const QdbState *state, const QdbClusterLink *link, const QdbClusterLi
 						existing->port != link->port ? errmsg("link \"%s\" already exists with port %d", link->name, existing->port) :
 						errmsg("link \"%s\" already exists and leads to a different cluster", link->name),
 						errhint("Choose another name, or call quantadb_drop_link() first.")));
-	if (owner != existing)
+	if (link->port != 0 && owner != existing)
 		ereport(ERROR, (errcode(ERRCODE_DUPLICATE_OBJECT), errmsg("port %d is already used by link \"%s\"", link->port, owner->name)));
 	for (int i = 0; i < QDB_MAX_LINKS; i++)
 		nlinks += state->links.links[i].port != 0;
@@ -152,8 +152,11 @@ check_link(const QdbState *state, const QdbClusterLink *link, const QdbClusterLi
 		ereport(ERROR, (errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED), errmsg("a cluster can have at most %d links", QDB_MAX_LINKS)));
 }
 
-/* Waits until this node can use the link.  A pending cancel ends the wait, so that the caller can undo. */
-static bool
+/*
+ * Waits until this node can use the link, and returns its port, or 0 on failure.  A pending cancel ends
+ * the wait, so that the caller can undo.
+ */
+static int
 verify_link(const char *name, QdbLinkStatus *status)
 {
 	int64		deadline_us = qdb_now_us() + VERIFY_US;
@@ -163,16 +166,17 @@ verify_link(const char *name, QdbLinkStatus *status)
 	{
 		QdbState   *state = qdb_copy_state();
 		const QdbClusterLink *link = qdb_link_by_name(state, name);
+		int			port = link != NULL ? link->port : 0;
 
 		if (link != NULL)
 			qdb_read_link_status(state, link - state->links.links, status);
 		pfree(state);
-		if (link != NULL && (status->failed || status->open))
-			return !status->failed;
+		if (port != 0 && (status->failed || status->open))
+			return status->failed ? 0 : port;
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS, PG_WAIT_EXTENSION);
 		ResetLatch(MyLatch);
 	}
-	return false;
+	return 0;
 }
 
 static void
@@ -201,6 +205,7 @@ qdb_sql_add_link(PG_FUNCTION_ARGS)
 	const QdbClusterLink *existing;
 	const QdbState *state;
 	QdbLinkStatus status;
+	int			port;
 
 	qdb_refuse_in_block("quantadb_add_link()");
 	qdb_require_arguments(fcinfo, 3);
@@ -212,11 +217,11 @@ qdb_sql_add_link(PG_FUNCTION_ARGS)
 		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE), errmsg("invalid port number: %d", PG_GETARG_INT32(3))));
 	state = qdb_copy_state();
 	existing = qdb_link_by_name(state, link.name);
-	link.port = !PG_ARGISNULL(3) ? PG_GETARG_INT32(3) : existing != NULL ? existing->port : qdb_free_link_port(state);
+	link.port = !PG_ARGISNULL(3) ? PG_GETARG_INT32(3) : existing != NULL ? existing->port : 0;
 	check_link(state, &link, existing);
 	store_link(&link);
-	if (verify_link(link.name, &status))
-		PG_RETURN_INT32(link.port);
+	if ((port = verify_link(link.name, &status)) != 0)
+		PG_RETURN_INT32(port);
 
 	HOLD_CANCEL_INTERRUPTS();
 	if (existing != NULL)

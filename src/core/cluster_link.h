@@ -27,7 +27,10 @@ extern const QdbLinkToken *qdb_link_token_by_id(const QdbClusterLinks *links, ui
 /* The lowest port from QDB_FIRST_LINK_PORT on that no link uses. */
 extern uint16_t qdb_free_link_port(const QdbState *state);
 
-/* Builds the LINK_ADD command that creates the link, or replaces its token and addresses. */
+/*
+ * Builds the LINK_ADD command that creates the link, or replaces its token and addresses.  If the port is 0,
+ * it is chosen when the command is applied, so that concurrent calls get different ones.
+ */
 extern void qdb_link_command(const QdbClusterLink *link, QdbCommand *command);
 
 /* Writes the link's token into a buffer of QDB_TOKEN_TEXT_SIZE bytes. */

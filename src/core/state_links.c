@@ -82,7 +82,9 @@ qdb_apply_link_add(QdbState *state, const QdbCommand *command)
 	bool		exists = link != NULL;
 	char		text[QDB_REASON_SIZE];
 
-	if (port == 0 || command->token.id == 0 || !qdb_is_filled_text(command->node, QDB_NAME_SIZE) ||
+	if (port == 0)
+		port = exists ? link->port : qdb_free_link_port(state);
+	if (command->token.id == 0 || !qdb_is_filled_text(command->node, QDB_NAME_SIZE) ||
 		!qdb_is_filled_text(command->member.host, QDB_CLUSTER_ID_SIZE) || !is_address_list(command->value))
 		return QDB_BAD_VALUE;
 	if (qdb_link_by_port(state, port) != link || (exists && strcmp(link->cluster_id, command->member.host) != 0))

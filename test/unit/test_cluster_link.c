@@ -64,6 +64,12 @@ link_keeps_its_port_and_cluster(void)
 	APPLY(QDB_OK);
 	APPLY(QDB_UNCHANGED);
 	CHECK(qdb_link_by_name(&s, "a") == NULL && qdb_free_link_port(&s) == 9501);
+	define("a", 0, 1, OTHER_ID);
+	APPLY(QDB_OK);
+	define("b", 0, 1, OTHER_ID);
+	APPLY(QDB_OK);
+	APPLY(QDB_UNCHANGED);
+	CHECK(qdb_link_by_name(&s, "a")->port == 9501 && qdb_link_by_name(&s, "b")->port == 9502);
 }
 
 static void
