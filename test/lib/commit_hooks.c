@@ -4,7 +4,8 @@
  *		A library that is preloaded before QuantaDB, and acts in its transaction callback as Citus does.
  *
  * Before a commit it runs the SQL in commit_hooks.before, where Citus prepares or commits on its
- * workers.  After the commit it logs commit_hooks.after, where Citus sends COMMIT PREPARED.
+ * workers.  After the commit it logs commit_hooks.after, where Citus sends COMMIT PREPARED.  For the
+ * value "fail", it warns as Citus does if a worker does not answer.
  *
  *-------------------------------------------------------------------------
  */
@@ -35,7 +36,9 @@ on_transaction(XactEvent event, void *arg)
 		SPI_finish();
 		PopActiveSnapshot();
 	}
-	if (event == XACT_EVENT_COMMIT && after[0] != '\0')
+	if (event == XACT_EVENT_COMMIT && strcmp(after, "fail") == 0)
+		elog(WARNING, "failed to commit transaction on localhost:9501");
+	else if (event == XACT_EVENT_COMMIT && after[0] != '\0')
 		elog(LOG, "after the commit: %s", after);
 }
 

@@ -4,7 +4,7 @@ use strict;
 use warnings;
 use QuantaCluster;
 use QuantaCommitHooks qw(new_hooked_cluster);
-use QuantaSession qw(query);
+use QuantaSession qw(query parse execute sync);
 use Test::More;
 
 my $c = new_hooked_cluster();
@@ -28,6 +28,26 @@ is($session->answer, 'E:57014 Z:I', 'a COMMIT that waits in the library is cance
 $c->sql(1, 'SELECT pg_terminate_backend(' . commit_until('PgSleep', $slow) . ')');
 is($session->answer, 'FATAL:57P01 closed', 'or terminated');
 is($c->sql(1, 'SELECT count(*) FROM t'), 0, 'and rolled back');
+
+# Citus repeats the worker's error as a warning, adds one of its own, and may raise an error.
+my $shard_failed = q{RAISE 'could not commit transaction for shard 1 on at least one active node' USING ERRCODE = 'XX000';};
+$c->sql(1, $_) for 'ALTER SYSTEM SET log_min_messages = log', 'SELECT pg_reload_conf()';
+$c->sql_becomes(1, 'SHOW log_min_messages', 'log', 'warnings are not logged');
+$session = QuantaSession->new($c, 3);
+$session->sql('SET client_min_messages = error');
+for my $case ([ '40001', '', '08007' ], [ '40001', $shard_failed, '40001' ], [ '08006', $shard_failed, '08007' ])
+{
+	my ($answer, $error, $expected) = @$case;
+	$session->sql("BEGIN; INSERT INTO t VALUES ('failed'); SET LOCAL commit_hooks.before = \$a\$DO \$\$ BEGIN "
+		  . "RAISE WARNING USING ERRCODE = '$answer'; RAISE WARNING 'failed to commit transaction on localhost:9501'; $error END \$\$\$a\$");
+	is($session->ask('COMMIT'), "N N E:$expected Z:I", "a worker answers COMMIT with $answer, and the library " . ($error ? 'fails' : 'only warns'));
+}
+my $fail = q{SELECT set_config('commit_hooks.after', 'fail', true)};
+is($session->ask($fail), 'T D:fail N E:08007 Z:I', 'a warning after the local commit');
+is($session->put(parse('', $fail), execute(''), sync())->answer, '1 2 D:fail C:SELECT 1 N E:08007 Z:I', 'with the extended protocol');
+like(($c->sql_try(1, $fail))[2], qr/ERROR:  08007/, 'in a direct session');
+is($session->sql('SELECT count(*), current_setting($$client_min_messages$$) FROM t'), '0|error', 'nothing is left of these');
+$c->sql(1, $_) for 'ALTER SYSTEM RESET log_min_messages', 'SELECT pg_reload_conf()';
 
 sub decide { my ($x) = @_; return "SET LOCAL commit_hooks.before = \$\$INSERT INTO t VALUES ('$x')\$\$; SET LOCAL commit_hooks.after = '$x'" }
 sub told { return join(' ', QuantaCluster::slurp($c->node(1)->{log}) =~ /after the commit: (\w+)/g) }
