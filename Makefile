@@ -96,13 +96,16 @@ build/deps.mk: always
 endif
 endif
 
-.PHONY: always deps demo demo-stop deb rpm dist image help
+.PHONY: always deps demo demo-shards demo-stop deb rpm dist image help
 
 deps:
 	@$(run_deps)
 
 demo:
 	@$(with_make) bash scripts/demo.sh start
+
+demo-shards:
+	@$(with_make) bash scripts/demo.sh shards
 
 demo-stop:
 	@bash scripts/demo.sh stop
@@ -125,6 +128,7 @@ help::
 	@echo "make deps        check the dependencies; on Debian, install those that are missing"
 	@echo "make install     install into the server that PG_CONFIG names"
 	@echo "make demo        three nodes on this machine, the primary killed under load"
+	@echo "make demo-shards three groups of three nodes with Citus, which you must have installed"
 	@echo "make demo-stop   stop and remove them"
 	@echo "make deb         Debian packages for the PostgreSQL versions of this release, in build/deb"
 	@echo "make rpm         the RPM package for the server that PG_CONFIG names, in build/rpm"

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 #
-# demo.sh start|stop
+# demo.sh start|shards|stop
 #	Three nodes on loopback, the primary killed under load, and the proof that no
-#	acknowledged write is gone.
+#	acknowledged write is gone.  "shards" runs demo_shards.sh instead.
 #
 # Data is below ./demo/.  PostgreSQL does not run as root: then user postgres owns
 # it, and where that user cannot reach the checkout ./demo is a link to a folder
@@ -74,7 +74,17 @@ install_extension() {
 	fi
 }
 
-start_demo() {
+require_citus() {
+	local pg_config major
+	pg_config=$("$(dirname "$0")/pg_config.sh")
+	[ ! -f "$("$pg_config" --pkglibdir)/citus.so" ] || return 0
+	major=$("$pg_config" --version | sed -E 's/^[^0-9]*([0-9]+).*/\1/')
+	die "Citus was not found for PostgreSQL $major ($pg_config).
+Debian does not package it. Install a package from https://www.citusdata.com/download, or build it from
+https://github.com/citusdata/citus. Citus 14 needs PostgreSQL 16 to 18; PG_CONFIG=... selects the server."
+}
+
+start_demo() {	# run or run-shards
 	local dir
 	cd "$(dirname "$0")/.."
 	say "== Building and installing"
@@ -97,12 +107,12 @@ start_demo() {
 		fi
 	fi
 	chmod 700 "$dir"
-	install -m 644 scripts/demo.sh "$dir/"
+	install -m 644 scripts/demo.sh scripts/demo_shards.sh "$dir/"
 	ln -s "$("$PG_CONFIG" --bindir)" "$dir/bin"
 	(
 		close_inherited_files
 		as_owner env QUANTADB_DEMO_PORT="$base" QUANTADB_DEMO_SCALE="$scale" HOME="$dir" \
-			bash "$dir/demo.sh" run "$dir"
+			bash "$dir/demo.sh" "$1" "$dir"
 	) || die "the demo failed; see demo/*.log, then run 'make demo-stop' to clean up"
 }
 
@@ -172,9 +182,9 @@ new_server() {	# node
 }
 
 # Another demo, or somebody's own server.
-require_ports() {
+require_ports() {	# number of nodes
 	local i more port
-	for i in 1 2 3; do
+	for i in $(seq "$1"); do
 		for more in 0 1000 2000 3000 4000; do
 			port=$((base + more + i))
 			(: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null || continue
@@ -184,7 +194,7 @@ require_ports() {
 }
 
 create_nodes() {
-	require_ports
+	require_ports 3
 	local i token peer=127.0.0.1:$((base + 3001))
 	say "== Node n1: initdb, CREATE EXTENSION quantadb, SELECT quantadb_init('demo')"
 	new_server 1
@@ -334,8 +344,18 @@ rows() { sql "$1" "SELECT count(*) FROM demo_writes"; }
 same_everywhere() { [ "$(rows 1)" = "$(rows 2)" ] && [ "$(rows 2)" = "$(rows 3)" ]; }
 
 case ${1:-start} in
-start) start_demo ;;
+start) start_demo run ;;
+shards)
+	require_citus
+	base=${QUANTADB_DEMO_PORT:-5600}	# the default ports of links begin at 9501
+	start_demo run-shards
+	;;
 stop) stop_demo "$(cd "$(dirname "$0")/.." && pwd)" ;;
 run) run_demo "$2" ;;
-*) die "usage: demo.sh start|stop" ;;
+run-shards)
+	# shellcheck source=scripts/demo_shards.sh
+	. "$2/demo_shards.sh"
+	run_shards_demo "$2"
+	;;
+*) die "usage: demo.sh start|shards|stop" ;;
 esac

@@ -20,6 +20,7 @@
 #include "base/configs.h"
 #include "base/guard.h"
 #include "base/locked_storage.h"
+#include "base/shard_stats.h"
 #include "multiregion/peers.h"
 #include "net/keys.h"
 #include "net/pass.h"
@@ -28,6 +29,7 @@
 #include "failover/stage.h"
 #include "failover/wal_files.h"
 #include "router/backend/routed.h"
+#include "shards/shards.h"
 #include "slots/slots.h"
 #include "tableam/tableam.h"
 #include "wal/wal.h"
@@ -85,6 +87,7 @@ shmem_request(void)
 	if (prev_shmem_request_hook)
 		prev_shmem_request_hook();
 	qdb_shmem_request();
+	qdb_shard_stats_shmem_request();
 	qdb_routed_shmem_request();
 	qdb_configs_shmem_request();
 	qdb_bootstrap_shmem_request();
@@ -103,6 +106,7 @@ shmem_startup(void)
 	if (!IsUnderPostmaster)
 		qdb_check_shared_layout();
 	qdb_shmem_startup();
+	qdb_shard_stats_shmem_startup();
 	qdb_routed_shmem_startup();
 	qdb_configs_shmem_startup();
 	qdb_bootstrap_shmem_startup();
@@ -226,4 +230,5 @@ _PG_init(void)
 	qdb_make_router_shmem();
 	qdb_register_workers();
 	qdb_register_keeper();
+	qdb_register_shard_launcher();
 }

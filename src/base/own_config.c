@@ -11,6 +11,7 @@
 #include "base/configs.h"
 
 #include "common/hashfn.h"
+#include "core/shard_check.h"
 #include "lib/stringinfo.h"
 #include "mb/pg_wchar.h"
 #include "server/hba.h"
@@ -32,6 +33,9 @@ static const char expected_to_differ[] =
 static bool
 is_compared(const struct config_generic *setting)
 {
+	/* core/shard_check.c needs these of every member. */
+	if (strcmp(setting->name, QDB_CITUS_VERSION) == 0 || strcmp(setting->name, QDB_CITUS_CONNINFO) == 0)
+		return true;
 	if ((setting->flags & (GUC_NO_SHOW_ALL | GUC_CUSTOM_PLACEHOLDER)) != 0 || setting->context == PGC_INTERNAL ||
 		setting->group == FILE_LOCATIONS || strlen(setting->name) >= QDB_CONFIG_NAME_SIZE)
 		return false;

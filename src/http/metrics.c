@@ -16,6 +16,7 @@
 
 #include "base/backup_settings.h"
 #include "base/configs.h"
+#include "base/shard_stats.h"
 #include "base/router_shmem.h"
 
 static void
@@ -396,6 +397,23 @@ put_webhooks(StringInfo out, const QdbStatus *status)
 			pg_atomic_read_u64(&qdb_shared->counters.webhooks_lost));
 }
 
+/* Only the primary of a coordinator group knows the groups. */
+static void
+put_shards(StringInfo out)
+{
+	uint32		groups = pg_atomic_read_u32(&qdb_shard_stats->groups);
+
+	put_one(out, "shard_resolved_total", "counter", "Distributed transactions in doubt that this node committed or rolled back.",
+			pg_atomic_read_u64(&qdb_shard_stats->resolved));
+	if (groups == 0)
+		return;
+	put_one(out, "shard_groups", "gauge", "Groups of the sharded databases that this node coordinates.", groups);
+	put_one(out, "shard_unfit_groups", "gauge", "Groups that are unreachable or have unsafe settings.",
+			pg_atomic_read_u32(&qdb_shard_stats->unfit));
+	put_one(out, "shard_in_doubt_transactions", "gauge", "Transactions of Citus that have been prepared for more than 2 seconds, in all groups.",
+			pg_atomic_read_u32(&qdb_shard_stats->in_doubt));
+}
+
 static void
 put_backups(StringInfo out, const QdbBackups *backups)
 {
@@ -476,6 +494,7 @@ qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 	put_server(out, status);
 	put_disk(out);
 	put_slots(out);
+	put_shards(out);
 	put_router(out);
 	put_links(out, status->state);
 	put_webhooks(out, status);

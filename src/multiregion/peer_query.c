@@ -20,7 +20,7 @@
 #include "utils/tuplestore.h"
 
 #include "base/base.h"
-#include "multiregion/peer_client.h"
+#include "net/peer_client.h"
 
 #define UNDO_TIMEOUT_US		(15 * INT64CONST(1000000))
 

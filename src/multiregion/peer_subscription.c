@@ -30,8 +30,8 @@
 #include "utils/pg_lsn.h"
 
 #include "base/base.h"
-#include "multiregion/peer_client.h"
 #include "multiregion/peers.h"
+#include "net/peer_client.h"
 #include "server/receiver.h"
 
 /* libpqwalreceiver overrides this option, so its value reaches no server. */

@@ -66,6 +66,9 @@ fires('the apply worker of a peer keeps failing', 'QuantadbPeerDisconnected', ['
 	series('a1', 'a', %up, quantadb_slot_active => '0 0 0 1 ' x 20));
 fires('one member cannot use a link', 'QuantadbLinkDown', ['a'], series('a1', 'a', %up, quantadb_link_up => '1x36 0x2 1x40'),
 	series('a2', 'a', %up, quantadb_link_up => '0x80'));
+fires('transactions stay in doubt', 'QuantadbShardUnhealthy', ['a'],
+	series('a1', 'a', %up, quantadb_shard_unfit_groups => '0x80', quantadb_shard_in_doubt_transactions => '2x80'),
+	series('b1', 'b', %up, quantadb_shard_unfit_groups => '0x80', quantadb_shard_in_doubt_transactions => '0x36 1x2 0x40'));
 fires('one member has lost its copy of a slot', 'QuantadbSlotLost', ['a'], @in_use,
 	series('a1', 'a', %up, quantadb_slot_lost => '0x80'), series('a2', 'a', %up, quantadb_slot_lost => '1x80'));
 my @alike = series('b1', 'b', %up, quantadb_member_differences => '0x80');

@@ -132,6 +132,14 @@ groups:
           summary: Node {{ $labels.node }} of cluster {{ $labels.cluster }} cannot use link {{ $labels.link }}
           description: Check why_not in quantadb_links on that node.
           runbook: docs/runbook.md#quantadblinkdown
+      - alert: QuantadbShardUnhealthy
+        expr: max by (cluster) ((quantadb_shard_unfit_groups + quantadb_shard_in_doubt_transactions) * on (job, instance) group_left (cluster) quantadb_info) > 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: A shard group of coordinator {{ $labels.cluster }} is unfit or has transactions in doubt
+          description: Check why_not and in_doubt in quantadb_shards.
+          runbook: docs/runbook.md#quantadbshardunhealthy
       - alert: QuantadbMembersDiffer
         expr: max by (cluster, node) (quantadb_member_differences * on (job, instance) group_left (cluster) quantadb_info) > 0
         for: 15m

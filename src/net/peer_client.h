@@ -1,15 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * peer_client.h
- *		A libpq client for the primary of another region.
+ *		A libpq client for the primary of another cluster.
  *
  * A failure of the peer or of the network is returned, not raised, so these functions can be used
  * while a transaction aborts.  They do check for interrupts.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_MULTIREGION_PEER_CLIENT_H
-#define QDB_MULTIREGION_PEER_CLIENT_H
+#ifndef QDB_NET_PEER_CLIENT_H
+#define QDB_NET_PEER_CLIENT_H
 
 #include <libpq-fe.h>
 
@@ -42,4 +42,4 @@ extern void qdb_append_conninfo(StringInfo conninfo, const char *keyword, const 
 extern PGconn *qdb_connect_to_peer(const char *conninfo, int64 deadline, char **chosen, QdbPeerError *error);
 extern bool qdb_query_peer(PGconn *conn, const char *query, int64 deadline, QdbPeerRow row, void *arg, QdbPeerError *error);
 
-#endif							/* QDB_MULTIREGION_PEER_CLIENT_H */
+#endif							/* QDB_NET_PEER_CLIENT_H */

@@ -1,14 +1,14 @@
 /*-------------------------------------------------------------------------
  *
  * peer_client.c
- *		Find the primary of another region, and run queries on it.
+ *		Find the primary of another cluster, and run queries on it.
  *
  * libpq tries the hosts of a connection string one after another, and ignores connect_timeout when
  * it connects asynchronously, as a server process must.  One host that accepts a connection and
  * never answers would hide the new primary forever.  So each host gets a connection attempt of its
  * own, which starts when the previous one has failed or has taken a second.
  *
- * Process: backends and apply workers.
+ * Process: backends and background workers that may wait.
  *
  *-------------------------------------------------------------------------
  */
@@ -23,7 +23,7 @@
 #include "utils/wait_event.h"
 
 #include "base/base.h"
-#include "multiregion/peer_client.h"
+#include "net/peer_client.h"
 
 #define MAX_HOSTS			32
 #define HEAD_START_US		INT64CONST(1000000)
