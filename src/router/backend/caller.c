@@ -24,7 +24,14 @@ uint64		qdb_caller_token = 0;
 
 static uint8 seal_key[QDB_MAC_SIZE];
 
-/* If the coordinator has not published a state, we exit, and the router tries again. */
+/* After a restart, the coordinator replays old states, which may lack a valid token. */
+static bool
+has_caught_up(void)
+{
+	return qdb_shared->node_state == QDB_NODE_PRIMARY || qdb_shared->node_state == QDB_NODE_REPLICA;
+}
+
+/* If the coordinator has not published a state that decides, we exit, and the router tries again. */
 bool
 qdb_accept_link_token(uint64 id, const char *cluster_id, uint8 *key)
 {
@@ -39,6 +46,8 @@ qdb_accept_link_token(uint64 id, const char *cluster_id, uint8 *key)
 		pg_usleep(1000);
 	}
 	token = qdb_link_token_by_id(&view->state.links, id);
+	if (token == NULL && !has_caught_up())
+		proc_exit(0);
 	if (token != NULL && strcmp(view->state.cluster_id, cluster_id) == 0)
 	{
 		qdb_caller_token = id;

@@ -302,6 +302,10 @@ is_about_this_node(QdbBytes error)
 
 	if (MyProc == NULL || (strcmp(sqlstate, "25006") != 0 && strncmp(sqlstate, "57P", 3) != 0 && !lags))
 		return false;
+
+	/* An open transaction is not moved, or it would take its locks again. */
+	if (qdb_session_is_superseded() && strcmp(sqlstate, "57P01") == 0)
+		return !qdb_is_busy() || qdb_request_has_receipt();
 	return !qdb_serves_route() || !PostmasterIsAliveInternal() || qdb_server_is_stopping();
 }
 

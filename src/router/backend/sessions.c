@@ -15,6 +15,7 @@
 #include <signal.h>
 
 #include "access/xact.h"
+#include "common/hashfn.h"
 #include "funcapi.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
@@ -44,6 +45,9 @@ typedef struct Entry
 	uint64		link;
 	uint64		member;			/* the member that runs its router */
 	uint64		token;			/* or the link token of that router */
+	uint64		caller;			/* hash of the ID of that router's cluster */
+	uint64		caller_epoch;	/* 0 unless it runs on a primary */
+	bool		superseded;		/* that cluster has a newer primary */
 	bool		tls;			/* between client and router */
 	bool		moved;
 	QdbActivity activity;
@@ -59,6 +63,8 @@ typedef struct SessionList
 	pid_t		drainer;		/* PID of the coordinator, while it drains */
 	QdbDrainStage stage;
 	uint32		drain_number;	/* incremented by each drain */
+	uint64		known_callers[QDB_MAX_LINKS];	/* a hash table, which may
+												 * forget entries */
 	Entry		entries[FLEXIBLE_ARRAY_MEMBER]; /* indexed like PGPROCs */
 } SessionList;
 
@@ -100,14 +106,57 @@ unregister_session(int code, Datum arg)
 	own->pid = 0;
 }
 
+/*
+ * The former primary of a calling cluster may hang, and its sessions would keep their locks, replication
+ * slots and connections until TCP gives up.  So the first session of a newer primary ends their backends.
+ * If their router is alive, it moves those that have no open transaction.  Safety does not depend on
+ * this; see caller_fence.c.
+ */
+static void
+end_superseded_sessions(void)
+{
+	volatile uint64 *known = &sessions->known_callers[own->caller % QDB_MAX_LINKS];
+
+	if (own->caller_epoch == 0 || *known == own->caller + own->caller_epoch)
+		return;
+	for (int i = 0; i < MaxBackends; i++)
+	{
+		volatile Entry *entry = &sessions->entries[i];
+		pid_t		pid = entry->pid;
+
+		pg_read_barrier();
+		if (pid == 0 || entry->caller != own->caller || entry->caller_epoch == 0)
+			continue;
+		if (entry->caller_epoch > own->caller_epoch)
+			return;
+		if (entry->caller_epoch == own->caller_epoch)
+			continue;
+		ereport(LOG, (errmsg("[router] terminating process %d because the cluster that opened its session has a newer primary", (int) pid)));
+		entry->superseded = true;
+		(void) kill(pid, SIGTERM);
+	}
+	*known = own->caller + own->caller_epoch;
+}
+
+bool
+qdb_session_is_superseded(void)
+{
+	return own != NULL && own->superseded;
+}
+
 void
 qdb_register_routed_session(void)
 {
+	const QdbCaller *caller = &qdb_route_hello->caller;
+
 	own = &sessions->entries[MyProc - ProcGlobal->allProcs];
 	own->client_pid = (pid_t) qdb_route_hello->client_pid;
 	own->link = qdb_route_hello->link.id;
 	own->member = qdb_route_hello->member;
 	own->token = qdb_caller_token;
+	own->caller = hash_bytes_extended((const unsigned char *) caller->cluster_id, strlen(caller->cluster_id), 0);
+	own->caller_epoch = caller->epoch;
+	own->superseded = false;
 	own->tls = qdb_route_hello->server_certificate.length > 0;
 	own->moved = qdb_route_hello->resumes;
 	own->activity = QDB_ACTIVITY_IDLE;
@@ -121,6 +170,7 @@ qdb_register_routed_session(void)
 	/* A revocation that preceded the registration has missed this session. */
 	if (qdb_caller_token != 0)
 		qdb_check_link_token();
+	end_superseded_sessions();
 }
 
 void

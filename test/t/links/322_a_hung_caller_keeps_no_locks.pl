@@ -1,0 +1,33 @@
+# When the primary of the calling cluster hangs, its successor gets the rows and the replication slot that it held.
+use strict;
+use warnings;
+use QuantaCluster;
+use QuantaLinks qw(new_linked_cluster add_link link_conninfo link_session link_sql);
+use Test::More;
+
+my $app = new_linked_cluster(n => 3, conf => "max_worker_processes = 16\nwal_retrieve_retry_interval = 200ms");
+my $store = new_linked_cluster(n => 1, conf => "wal_level = logical\nwal_sender_timeout = 0");
+my $port = add_link($app, 'store', $store);
+$_->sql(1, 'CREATE TABLE t (i int PRIMARY KEY, v text)') for $app, $store;
+$store->sql(1, q{INSERT INTO t VALUES (1, 'first'); CREATE PUBLICATION p FOR TABLE t});
+$app->sql(1, "CREATE SUBSCRIPTION s CONNECTION 'host=localhost port=$port user=postgres dbname=postgres' PUBLICATION p");
+$app->sql_becomes(1, 'SELECT srsubstate FROM pg_subscription_rel', 'r', 'the subscription has copied the table');
+
+my ($writer, $idle, $of_replica) = map { link_session($app, $_, $port) } 1, 1, 3;
+my %pid = map { $_->[0] => $_->[1]->sql('SELECT pg_backend_pid()') } [ idle => $idle ], [ of_replica => $of_replica ];
+$writer->sql(q{BEGIN; UPDATE t SET v = 'lost'});
+
+$app->freeze(1);
+my $successor;
+$app->wait_for(sub { ($successor) = grep { $app->state($_) eq 'primary' } 2, 3 }, 120, 'another node is the primary');
+is((link_sql($app, $successor, $port, q{UPDATE t SET v = 'second' RETURNING v}))[1], 'second', 'the new primary can update the locked row');
+$app->sql_becomes($successor, 'SELECT v FROM t', 'second', 'and its subscription continues');
+$store->sql_becomes(1, "SELECT count(*) FROM pg_stat_activity WHERE pid = $pid{idle}", 0, 'an idle backend of the former primary has ended');
+is($store->sql(1, "SELECT count(*) FROM pg_stat_activity WHERE pid = $pid{of_replica}"), 1, 'that of a replica has not');
+
+# Only the server hangs, so the router of the link can tell its clients.
+is($writer->answer, 'FATAL:57P01 closed', 'the session with an open transaction has ended');
+is($idle->sql('SELECT v FROM t'), 'second', 'the idle one continues with another backend');
+
+$app->thaw(1);
+done_testing();
