@@ -21,6 +21,7 @@
 #include "base/guard.h"
 #include "base/locked_storage.h"
 #include "base/shard_stats.h"
+#include "base/standby_wait.h"
 #include "multiregion/peers.h"
 #include "net/keys.h"
 #include "net/pass.h"
@@ -59,6 +60,7 @@ QdbEffects	qdb_effects = {
 	.slots_logged = qdb_slots_logged,
 	.slots_need = qdb_slots_need,
 	.slots_keep = qdb_slots_keep,
+	.drop_slot_copies = qdb_drop_slot_copies,
 	.drain_routed = qdb_drain_routed,
 	.prepare_carry = qdb_prepare_carry,
 	.cancel_carry = qdb_cancel_carry,
@@ -125,6 +127,7 @@ shmem_startup(void)
 		 * now.
 		 */
 		qdb_own_settings();
+		qdb_standby_wait_load();
 		if (qdb_is_witness())
 		{
 			qdb_own_witness_settings();
@@ -181,6 +184,7 @@ _PG_init(void)
 
 	qdb_check_layout();
 	define_adoption();
+	qdb_define_standby_wait();
 
 	/*
 	 * pg_upgrade starts both servers, and writes to them as no member could
@@ -222,6 +226,7 @@ _PG_init(void)
 	qdb_install_slot_reports();
 	qdb_install_peer_subscriptions();
 	qdb_install_slot_quorum_wait();
+	qdb_install_standby_wait();
 	qdb_install_slot_copies();
 	qdb_install_slot_announcements();
 	qdb_install_hooks();

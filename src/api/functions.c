@@ -251,10 +251,21 @@ qdb_sql_check_loaded(PG_FUNCTION_ARGS)
 	PG_RETURN_VOID();
 }
 
+char *
+qdb_create_join_token(const char *role, int64 ttl_seconds)
+{
+	QdbRequest *request = palloc0(sizeof(QdbRequest));
+
+	request->kind = QDB_REQ_TOKEN;
+	request->number = ttl_seconds;
+	strlcpy(request->text, role, sizeof(request->text));
+	qdb_run_request(request, PROPOSE_TIMEOUT_MS, "create a join token");
+	return request->message;
+}
+
 Datum
 qdb_sql_join_token(PG_FUNCTION_ARGS)
 {
-	QdbRequest *request = palloc0(sizeof(QdbRequest));
 	const char *role;
 	int64		ttl;
 
@@ -268,11 +279,7 @@ qdb_sql_join_token(PG_FUNCTION_ARGS)
 				 errmsg("invalid token lifetime"),
 				 errdetail("The lifetime must be between 1 second and 30 days."),
 				 errhint("Specify an interval, for example '1 hour'.")));
-	request->kind = QDB_REQ_TOKEN;
-	request->number = ttl;
-	strlcpy(request->text, role, sizeof(request->text));
-	qdb_run_request(request, PROPOSE_TIMEOUT_MS, "create a join token");
-	PG_RETURN_TEXT_P(cstring_to_text(request->message));
+	PG_RETURN_TEXT_P(cstring_to_text(qdb_create_join_token(role, ttl)));
 }
 
 /* The name of a node, for a request; an error where it is none. */

@@ -19,6 +19,7 @@
 
 #include "api/sql.h"
 #include "base/bootstrap_settings.h"
+#include "base/standby_wait.h"
 
 #define LEAVE_TIMEOUT_MS		60000
 
@@ -43,6 +44,9 @@ typedef struct Leave
 	QdbRequest	request;
 	bool		stop_archiving;
 	bool		stop_subscriptions;
+	const char *standby_names;	/* new values, or NULL */
+	const char *primary_conninfo;
+	const char *primary_slot_name;
 	ConfigVariable *original;	/* postgresql.auto.conf before the call */
 	List	   *changed;		/* names of the settings changed since */
 } Leave;
@@ -162,6 +166,13 @@ request_leave(Leave *leave, bool may_leave)
 			change_setting(leave, "max_logical_replication_workers", "0");
 		if (may_leave && qdb_may_alter_system())
 			reset_adopted_settings(leave);
+		if (leave->standby_names != NULL)
+			change_setting(leave, "synchronous_standby_names", leave->standby_names);
+		if (leave->primary_conninfo != NULL)
+		{
+			change_setting(leave, "primary_conninfo", leave->primary_conninfo);
+			change_setting(leave, "primary_slot_name", leave->primary_slot_name);
+		}
 		qdb_run_request(&leave->request, LEAVE_TIMEOUT_MS, "leave the cluster");
 	}
 	PG_END_ENSURE_ERROR_CLEANUP(undo_changes, PointerGetDatum(leave));
@@ -189,13 +200,9 @@ report_discarded_settings(const QdbState *state)
 			 XLogArchivingActive() ? errhint("After pg_upgrade, use a new, empty WAL archive.") : 0));
 }
 
-Datum
-qdb_sql_leave(PG_FUNCTION_ARGS)
+void
+qdb_check_leave(void)
 {
-	Leave	   *leave = palloc0(sizeof(Leave));
-	QdbState   *state;
-
-	qdb_refuse_in_block("quantadb_leave()");
 	qdb_require_superuser("leave the cluster");
 	qdb_require_member();
 	if (qdb_listed_voters()->n > 0)
@@ -204,7 +211,59 @@ qdb_sql_leave(PG_FUNCTION_ARGS)
 				 errmsg("cannot leave the cluster while \"quantadb.voters\" is set"),
 				 errdetail("The server would refuse writes and try to join again."),
 				 errhint("Remove the parameter on this server and reload the configuration.")));
+}
+
+static void
+report_restart(void)
+{
+	ereport(NOTICE,
+			(errmsg("this server is leaving its cluster"),
+			 errdetail("The server will close all connections and restart its processes as an ordinary PostgreSQL server.")));
+}
+
+/*
+ * This server keeps following the same primary, so archiving and subscriptions
+ * stay on.  Nothing would advance its copies of the primary's slots.
+ */
+void
+qdb_leave_as_standby(const char *primary_conninfo, const char *primary_slot_name)
+{
+	Leave	   *leave = palloc0(sizeof(Leave));
+
+	leave->primary_conninfo = primary_conninfo;
+	leave->primary_slot_name = primary_slot_name;
+	qdb_effects.drop_slot_copies();
+	request_leave(leave, true);
+	report_restart();
+}
+
+/* After quantadb_dissolve(), PostgreSQL takes over the wait for the former members. */
+static const char *
+former_members(void)
+{
+	QdbStandbyWait *wait = qdb_copy_standby_wait();
+
+	if (!wait->dissolving || wait->names[0] == '\0')
+		return NULL;
+	if (!qdb_may_alter_system())
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("quantadb_leave() must set \"synchronous_standby_names\", but \"allow_alter_system\" is off"),
+				 errhint("Turn on \"allow_alter_system\" for this call and reload the configuration.")));
+	return psprintf("ANY 1 (%s)", wait->names);
+}
+
+Datum
+qdb_sql_leave(PG_FUNCTION_ARGS)
+{
+	Leave	   *leave = palloc0(sizeof(Leave));
+	QdbState   *state;
+
+	qdb_refuse_in_block("quantadb_leave()");
+	qdb_check_leave();
 	state = qdb_copy_state();
+	if (!qdb_shared->removed && state->nmembers == 1)
+		leave->standby_names = former_members();
 
 	/*
 	 * The cluster of a removed member keeps running.  If this copy is
@@ -224,8 +283,6 @@ qdb_sql_leave(PG_FUNCTION_ARGS)
 	warn_about_changes(leave);
 	if (!qdb_shared->removed)
 		report_discarded_settings(state);
-	ereport(NOTICE,
-			(errmsg("this server is leaving its cluster"),
-			 errdetail("The server will close all connections and restart its processes as an ordinary PostgreSQL server.")));
+	report_restart();
 	PG_RETURN_VOID();
 }

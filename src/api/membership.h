@@ -23,6 +23,10 @@ typedef struct QdbJoinOptions
 /* The work of quantadb_init().  Returns the cluster's ID. */
 extern char *qdb_create_cluster(const char *name);
 
+/* Its two halves.  awaited_standbys is a list as in QdbStandbyWait. */
+extern void qdb_check_creation(void);
+extern char *qdb_create_checked_cluster(const char *name, const char *awaited_standbys);
+
 /*
  * Check that this server, or a witness or router member that it would host, can
  * join the cluster of that member.  Only the token's ca_hash is used, and the

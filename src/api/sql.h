@@ -23,6 +23,16 @@ extern void qdb_run_command(QdbCommand *command, const char *what);
 
 extern void qdb_require_superuser(const char *what);
 
+extern char *qdb_create_join_token(const char *role, int64 ttl_seconds);
+
+/* ---- leave.c ---- */
+
+/* Error unless the caller may make this member leave. */
+extern void qdb_check_leave(void);
+
+/* Makes a removed member an ordinary standby with these settings. */
+extern void qdb_leave_as_standby(const char *primary_conninfo, const char *primary_slot_name);
+
 /* ---- alter_system.c ---- */
 
 extern bool qdb_may_alter_system(void);

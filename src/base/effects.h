@@ -135,6 +135,9 @@ typedef struct QdbEffects
 	 */
 	void		(*slots_keep) (const char *old_cluster_id);
 
+	/* In a backend: drops the copies of the primary's slots, and makes no more. */
+	void		(*drop_slot_copies) (void);
+
 	/*
 	 * Starts, advances or cancels the drain of routed sessions.  Returns true
 	 * once a switchover need not wait for them any longer.

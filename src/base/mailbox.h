@@ -17,9 +17,11 @@ typedef enum QdbRequestKind
 {
 	QDB_REQ_PROPOSE = 1,		/* encoded QdbCommand: commit it in Raft,
 								 * wherever the leader is */
-	QDB_REQ_INIT,				/* text: cluster name; sent before the node is
-								 * a member */
-	QDB_REQ_JOIN,				/* text: "host:port token"; number: replace */
+	QDB_REQ_INIT,				/* text: cluster name; command: standbys to
+								 * wait for; sent before the node is a member */
+	QDB_REQ_JOIN,				/* text: "host:port token"; number: replace;
+								 * command: QdbJoinSlot; the answer's text is
+								 * the slot that will be dropped */
 	QDB_REQ_PROMOTE,			/* text: node name or empty; flag: force */
 	QDB_REQ_SWAP,				/* text: region; the answer's text is a
 								 * warning or empty */

@@ -238,7 +238,35 @@ typedef struct QdbSharedSlots
 	int64		asked_us;		/* a switchover needs the slots as of this
 								 * time */
 	int64		logged_us;		/* the last asked_us that was answered */
+	bool		abandoned;		/* replay makes no more copies; under lock */
 } QdbSharedSlots;
+
+/* Standbys for one of which commits wait while there is a single voter (base/standby_wait.h). */
+typedef struct QdbStandbyWait
+{
+	char		names[QDB_COMMAND_MAX_BYTES];	/* quoted and separated by
+												 * commas; empty: no wait */
+	uint32		fewest_voters;	/* since the wait began */
+	bool		dissolving;		/* the standbys are former members */
+} QdbStandbyWait;
+
+typedef struct QdbSharedStandbyWait
+{
+	QdbStandbyWait wait;		/* under state_lock */
+	bool		active;			/* wait has names */
+	uint32		generation;		/* of wait */
+	XLogRecPtr	flush;			/* the most that one of them has reported */
+	XLogRecPtr	apply;
+} QdbSharedStandbyWait;
+
+/* The slot through which a new member streamed as a standby (base/former_slots.h). */
+typedef struct QdbFormerSlot
+{
+	uint64		member;			/* 0: unused */
+	NameData	name;
+	pid_t		sender;			/* the walsender that held it */
+	int64		until_us;
+} QdbFormerSlot;
 
 /* The epoch and member of the walreceiver's connection.  Epoch 0 means parked. */
 typedef struct QdbSharedReceiver
@@ -424,6 +452,8 @@ typedef struct QdbShared
 	QdbSharedService service;	/* coordinator */
 	QdbSharedReceiver receiver; /* walreceiver */
 	QdbSharedQuorum quorum;		/* streamer */
+	QdbSharedStandbyWait standby_wait;	/* walsenders write the positions */
+	QdbFormerSlot former_slots[QDB_MAX_MEMBERS];	/* coordinator and streamer */
 	QdbSharedReplay replay;		/* startup, coordinator, backends */
 	QdbSharedArchive archive;	/* archiver and coordinator */
 	QdbSharedBackup backup;		/* backends and coordinator */

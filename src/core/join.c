@@ -11,6 +11,29 @@
 
 #include "core/walk.h"
 
+#define OPTION_REPLACE	1
+#define OPTION_SLOT		2
+
+static void
+walk_options(QdbWalker *w, QdbJoin *join)
+{
+	uint8_t		options = 0;
+
+	if (w->writing)
+		options = (join->replace ? OPTION_REPLACE : 0) | (join->slot.name[0] != '\0' ? OPTION_SLOT : 0);
+	if (w->writing ? options == 0 : w->reader.pos >= w->reader.size)
+		return;
+	qdb_walk_u8(w, &options);
+	w->bad |= options == 0 || options > (OPTION_REPLACE | OPTION_SLOT);
+	if (!w->writing)
+		join->replace = (options & OPTION_REPLACE) != 0;
+	if ((options & OPTION_SLOT) == 0)
+		return;
+	qdb_walk_text(w, join->slot.name, sizeof(join->slot.name));
+	qdb_walk_u16(w, &join->slot.port);
+	w->bad |= join->slot.name[0] == '\0';
+}
+
 static void
 walk_join(QdbWalker *w, void *fields)
 {
@@ -33,11 +56,7 @@ walk_join(QdbWalker *w, void *fields)
 	qdb_walk_i32(w, &member->priority);
 	for (int i = 0; i < QDB_NLIMITS; i++)
 		qdb_walk_i32(w, &join->limits[i]);
-	if (w->writing ? join->replace : w->reader.pos < w->reader.size)
-	{
-		qdb_walk_bool(w, &join->replace);
-		w->bad |= !join->replace;
-	}
+	walk_options(w, join);
 }
 
 bool

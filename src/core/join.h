@@ -23,6 +23,13 @@
 #define QDB_PEM_MAX			4096	/* of a certificate, with the terminating
 									 * zero */
 
+/* The replication slot through which the joiner streams from the contacted member's host. */
+typedef struct QdbJoinSlot
+{
+	char		name[QDB_NAME_SIZE];	/* empty: none */
+	uint16_t	port;			/* of the server that has the slot */
+} QdbJoinSlot;
+
 typedef struct QdbJoin
 {
 	uint32_t	command_format;
@@ -35,12 +42,14 @@ typedef struct QdbJoin
 	int32_t		limits[QDB_NLIMITS];
 	bool		replace;		/* also a member with another address; sent
 								 * only if set, because 0.2.0 rejects it */
+	QdbJoinSlot slot;			/* likewise */
 } QdbJoin;
 
 typedef struct QdbJoinResult
 {
 	uint64_t	member;			/* 0: refused */
-	char		why[QDB_REASON_SIZE];
+	char		why[QDB_REASON_SIZE];	/* for a member: the slot that will be
+										 * dropped, if any */
 	char		cert[QDB_PEM_MAX];	/* of the new member; "": a company's are
 									 * used */
 	char		ca[QDB_PEM_MAX];

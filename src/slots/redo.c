@@ -303,8 +303,11 @@ replay_list(const char *data, Size length, XLogRecPtr list_lsn)
 	else if (list.cluster == qdb_cluster_hash(followed_cluster()))
 	{
 		LWLockAcquire(qdb_shared->slots.lock, LW_EXCLUSIVE);
-		apply_list(&list, list_lsn);
-		store_list(data, length, &list);
+		if (!qdb_shared->slots.abandoned)
+		{
+			apply_list(&list, list_lsn);
+			store_list(data, length, &list);
+		}
 		/* A failure has released all locks. */
 		if (LWLockHeldByMe(qdb_shared->slots.lock))
 			LWLockRelease(qdb_shared->slots.lock);

@@ -27,6 +27,7 @@ extern void qdb_slots_tick(int64 now);
 extern bool qdb_slots_logged(int64 since_us);
 extern XLogRecPtr qdb_slots_need(const char *path);
 extern void qdb_slots_keep(const char *old_cluster_id);
+extern void qdb_drop_slot_copies(void);
 
 /*
  * Raise settings that are too low to start with the copied slots.  The postmaster of a member

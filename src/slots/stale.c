@@ -18,7 +18,9 @@
  *
  * A primary drops no slots.  Its stale slots were dropped at the end of recovery.
  *
- * Process: streamer; startup.
+ * A member that leaves as an ordinary standby drops its copies, which would be stale too.
+ *
+ * Process: streamer; startup; the backend that leaves.
  *
  *-------------------------------------------------------------------------
  */
@@ -125,6 +127,25 @@ drop_stale(const QdbSlotList *published, XLogRecPtr least, bool first, bool wait
 				 errdetail("The slot existed only on this node, and another node has been the primary since it last advanced. Its consumer could miss changes.") :
 				 errdetail("The slot was inactive on this replica and retained more WAL than quantadb.wal_retention_limit allows."),
 				 errhint("If the slot is still needed, create it again on the node that its consumer connects to, and reinitialize the consumer.")));
+	}
+}
+
+void
+qdb_drop_slot_copies(void)
+{
+	QdbSlotList published;
+
+	LWLockAcquire(qdb_shared->slots.lock, LW_EXCLUSIVE);
+	qdb_shared->slots.abandoned = true;
+	(void) qdb_slot_list_load(QDB_SLOT_LIST, &published);
+	LWLockRelease(qdb_shared->slots.lock);
+	for (int i = 0; i < published.nslots; i++)
+	{
+		const char *name = NameStr(published.slots[i].name);
+		ReplicationSlot *slot = SearchNamedReplicationSlot(name, true);
+
+		if (slot != NULL && !qdb_slot_is_held(slot))
+			ReplicationSlotDrop(name, true);
 	}
 }
 

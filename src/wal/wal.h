@@ -8,6 +8,9 @@
  */
 extern void qdb_install_receiver(void);
 
+/* Makes walsenders publish the positions of standbys for which commits wait. */
+extern void qdb_install_standby_wait(void);
+
 /* Ends the walreceiver's connection; true once none is held (I2). */
 extern bool qdb_park_receiver(void);
 

@@ -52,6 +52,7 @@ SELECT quantadb_resume();
 SELECT quantadb_set('auto_failover', 'off');
 SELECT quantadb_api_token('admin');
 SELECT quantadb_revoke_api_token('1');
+SELECT quantadb_dissolve();
 SELECT quantadb_init('');
 SELECT quantadb_rotate_certificates();
 SELECT quantadb_join('nowhere', 'token');

@@ -53,6 +53,30 @@ a_request_to_replace_adds_one_byte(void)
 }
 
 static void
+a_slot_is_optional(void)
+{
+	QdbJoin		join = {0};
+	QdbJoin		got;
+	uint8_t		buf[QDB_JOIN_MAX];
+	uint32_t	plain = sizeof(buf);
+
+	CHECK(qdb_join_encode(&join, buf, &plain));
+	join.slot = (QdbJoinSlot) {"standby", 5432};
+	for (int replace = 0; replace <= 1; replace++)
+	{
+		uint32_t	length = sizeof(buf);
+
+		join.replace = replace;
+		CHECK(qdb_join_encode(&join, buf, &length) && qdb_join_decode(buf, length, &got));
+		CHECK(got.replace == replace && got.slot.port == 5432 && strcmp(got.slot.name, "standby") == 0);
+		for (uint32_t n = plain + 1; n < length; n++)
+			CHECK(!qdb_join_decode(buf, n, &got));
+		buf[plain] |= 4;
+		CHECK(!qdb_join_decode(buf, length, &got));
+	}
+}
+
+static void
 only_a_member_gets_the_state(void)
 {
 	static QdbJoinResult result = {.why = "no"};
@@ -79,6 +103,7 @@ only_a_member_gets_the_state(void)
 static const Test tests[] = {
 	TEST(a_join_comes_as_it_was_sent),
 	TEST(a_request_to_replace_adds_one_byte),
+	TEST(a_slot_is_optional),
 	TEST(only_a_member_gets_the_state),
 };
 

@@ -588,8 +588,8 @@ qdb_shut_down(void)
 	drain_for_shutdown();
 	grant = qdb_current_grant(qdb_co.state);
 	held = grant != NULL && qdb_grant_is_ours(grant) && qdb_shared->seat.epoch == grant->epoch;
-	/* Who is its own majority may write what it likes. */
-	held = held && !is_only_voter() && !may_end_cleanly();
+	/* Who is its own majority may write what it likes, unless commits wait for a standby. */
+	held = held && (!is_only_voter() || qdb_shared->standby_wait.active) && !may_end_cleanly();
 	if (held)
 		release_seat();
 	leave_leadership();

@@ -21,6 +21,7 @@
 #include "postmaster/postmaster.h"
 #include "utils/uuid.h"
 
+#include "base/standby_wait.h"
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
@@ -144,11 +145,26 @@ fill_init(QdbCommand *command, XLogRecPtr record, const char *cluster_name)
 	strlcpy(command->node, qdb_co.self.name, sizeof(command->node));
 }
 
+/* The wait must be on disk before the identity, and in effect before the first commit is released. */
 static bool
-begin_raft(char *why, size_t why_size)
+store_standby_wait(const QdbRequest *request)
+{
+	QdbStandbyWait wait = {.fewest_voters = 1};
+
+	memcpy(wait.names, request->command, Min(request->length, sizeof(wait.names) - 1));
+	return qdb_standby_wait_store(&wait);
+}
+
+static bool
+begin_raft(const QdbRequest *request, char *why, size_t why_size)
 {
 	if (!qdb_make_folder(why, why_size))
 		return false;
+	if (!store_standby_wait(request))
+	{
+		snprintf(why, why_size, "could not write the list of synchronous standbys to disk");
+		return false;
+	}
 	if (!qdb_promise_store(1))
 	{
 		snprintf(why, why_size, "could not write the initial election epoch to disk");
@@ -185,7 +201,7 @@ qdb_start_init(int slot, const QdbRequest *request)
 						   "the cluster name is too long, or a random cluster ID could not be generated", NULL);
 		return;
 	}
-	if (!begin_raft(why, sizeof(why)))
+	if (!begin_raft(request, why, sizeof(why)))
 	{
 		give_up(slot, why);
 		return;

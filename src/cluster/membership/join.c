@@ -28,6 +28,7 @@
 
 #include "base/api_token.h"
 #include "base/bootstrap_settings.h"
+#include "base/former_slots.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
@@ -56,6 +57,7 @@ static QdbTokenText token_shown;
 static EVP_PKEY *join_key = NULL;
 static uint64 incarnation;
 static bool replace;
+static QdbJoinSlot upstream_slot;
 
 bool
 qdb_join_pending(void)
@@ -124,6 +126,9 @@ qdb_start_join(int slot, const QdbRequest *request)
 	sent = false;
 	join_slot = slot;
 	replace = request->number != 0;
+	memset(&upstream_slot, 0, sizeof(upstream_slot));
+	if (request->length == sizeof(upstream_slot))
+		memcpy(&upstream_slot, request->command, sizeof(upstream_slot));
 	deadline_us = qdb_co.now_us + JOIN_US;
 	if (channel == NULL)
 		end_join(ERRCODE_CONNECTION_FAILURE, "could not open a connection to the peer", NULL);
@@ -140,6 +145,7 @@ send_join(void)
 	memcpy(join.secret, token_shown.secret, sizeof(join.secret));
 	join.in_recovery = RecoveryInProgress();
 	join.replace = replace;
+	join.slot = upstream_slot;
 
 	/*
 	 * Servers of one machine image all have the same: only a standby is a
@@ -267,7 +273,7 @@ store_membership(const QdbJoinResult *result, const QdbState *state)
 		join_as_router();
 	ereport(LOG, (errmsg("[cluster] joined cluster %s as member %llu", qdb_co.self.cluster_id,
 						 (unsigned long long) member)));
-	qdb_answer_request(join_slot, member, qdb_co.self.cluster_id);
+	qdb_answer_request(join_slot, member, result->why);
 	end_join(0, NULL, NULL);
 }
 
@@ -394,7 +400,8 @@ answer_added(QdbStranger *stranger)
 			continue;
 		stranger->added = false;
 		qdb_expect_joiner(qdb_co.state->members[i].id);
-		answer_joiner(stranger, qdb_co.state->members[i].id, "");
+		answer_joiner(stranger, qdb_co.state->members[i].id,
+					  qdb_note_former_slot(qdb_co.state->members[i].id, &stranger->slot) ? stranger->slot.name : "");
 		return true;
 	}
 	return false;
@@ -502,6 +509,7 @@ judge_join(const QdbFrame *frame, QdbStranger *stranger)
 		return "the joining server is a copy of the cluster's data that was started without standby.signal; "
 			"create that file and restart the server, or join a newly initialized server";
 	stranger->replace = join.replace;
+	stranger->slot = join.slot;
 	memcpy(stranger->limits, join.limits, sizeof(stranger->limits));
 	return claim_name(stranger);
 }

@@ -14,6 +14,7 @@
 #define QDB_CLUSTER_PEERS_MESH_H
 
 #include "base/base.h"
+#include "core/join.h"
 #include "core/lag.h"
 #include "net/channel.h"
 
@@ -122,6 +123,7 @@ typedef struct QdbStranger
 	QdbCommand	command;		/* MEMBER_ADD or MEMBER_REPLACE */
 	bool		replace;		/* it asks to replace a member at any address */
 	int32		limits[QDB_NLIMITS];	/* of the joiner */
+	QdbJoinSlot slot;
 	int64		asked_us;		/* when its JOIN arrived */
 	int64		retry_us;		/* when to propose it again; 0 not */
 } QdbStranger;

@@ -1,0 +1,135 @@
+/*-------------------------------------------------------------------------
+ *
+ * standby_wait.c
+ *		Store the standbys for which commits wait.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "base/standby_wait.h"
+
+#include <unistd.h>
+
+#include "storage/fd.h"
+#include "storage/proc.h"
+#include "utils/guc.h"
+#include "utils/varlena.h"
+
+#define WAIT_PATH	QDB_DIR "/standby_wait"
+#define HEADER		"format=1\nvoters=%u\ndissolving=%d\n"
+
+QdbStandbyWait *
+qdb_copy_standby_wait(void)
+{
+	QdbStandbyWait *wait = palloc(sizeof(QdbStandbyWait));
+
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	*wait = qdb_shared->standby_wait.wait;
+	LWLockRelease(qdb_shared->state_lock);
+	return wait;
+}
+
+static const char *
+show_names(void)
+{
+	if (qdb_shared == NULL || MyProc == NULL || !qdb_shared->member)
+		return "";
+	return qdb_copy_standby_wait()->names;
+}
+
+/* A setting, because a replication connection can show it. */
+void
+qdb_define_standby_wait(void)
+{
+	static char *unused = NULL;
+
+	DefineCustomStringVariable(QDB_AWAITED_STANDBYS, "Shows the standbys for which commits wait while the cluster has a single voter.",
+							   NULL, &unused, "", PGC_INTERNAL, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE | GUC_DISALLOW_IN_FILE,
+							   NULL, NULL, show_names);
+}
+
+void
+qdb_standby_wait_load(void)
+{
+	QdbStandbyWait *wait = &qdb_shared->standby_wait.wait;
+	FILE	   *file = AllocateFile(WAIT_PATH, "r");
+	int			dissolving;
+	size_t		length = 0;
+
+	if (file == NULL && errno == ENOENT)
+		return;
+	if (file == NULL)
+		ereport(FATAL,
+				(errcode_for_file_access(),
+				 errmsg("[cluster] could not read file \"%s\": %m", WAIT_PATH)));
+	if (fscanf(file, HEADER, &wait->fewest_voters, &dissolving) == 2)
+		length = fread(wait->names, 1, sizeof(wait->names) - 1, file);
+	FreeFile(file);
+	if (length == 0 || wait->names[length - 1] != '"')
+		ereport(FATAL,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("[cluster] file \"%s\" is damaged or has an unknown format", WAIT_PATH),
+				 errhint("If you remove the file, commits do not wait for a standby while the cluster has a single voter.")));
+	wait->dissolving = dissolving != 0;
+	qdb_shared->standby_wait.active = true;
+	qdb_shared->standby_wait.generation = 1;
+}
+
+bool
+qdb_standby_wait_store(const QdbStandbyWait *wait)
+{
+	QdbSharedStandbyWait *shared = &qdb_shared->standby_wait;
+	bool		ends = wait->names[0] == '\0';
+
+	if (!ends)
+	{
+		char	   *text = psprintf(HEADER "%s", wait->fewest_voters, (int) wait->dissolving, wait->names);
+
+		if (!qdb_write_file(WAIT_PATH, text, strlen(text)))
+			return false;
+	}
+	else if (access(WAIT_PATH, F_OK) == 0 && durable_unlink(WAIT_PATH, LOG) != 0)
+		return false;
+	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
+	shared->wait = *wait;
+	SpinLockAcquire(&qdb_shared->mutex);
+	shared->active = !ends;
+	shared->generation++;
+	shared->flush = shared->apply = InvalidXLogRecPtr;
+	SpinLockRelease(&qdb_shared->mutex);
+	LWLockRelease(qdb_shared->state_lock);
+	return true;
+}
+
+bool
+qdb_standby_is_listed(const char *names, const char *name)
+{
+	char	   *copy = pstrdup(names);
+	List	   *list;
+	ListCell   *cell;
+	bool		found = false;
+
+	(void) SplitGUCList(copy, ',', &list);
+	foreach(cell, list)
+		found |= strcmp(lfirst(cell), "*") == 0 || pg_strcasecmp(lfirst(cell), name) == 0;
+	list_free(list);
+	pfree(copy);
+	return found;
+}
+
+void
+qdb_list_standby(QdbStandbyWait *wait, const char *name)
+{
+	StringInfoData names;
+
+	if (qdb_standby_is_listed(wait->names, name))
+		return;
+	initStringInfo(&names);
+	appendStringInfo(&names, "%s%s\"", wait->names, wait->names[0] != '\0' ? ", " : "");
+	for (; *name != '\0'; name++)
+		appendBinaryStringInfo(&names, *name == '"' ? "\"\"" : name, *name == '"' ? 2 : 1);
+	appendStringInfoChar(&names, '"');
+	if (strlcpy(wait->names, names.data, sizeof(wait->names)) >= sizeof(wait->names))
+		ereport(ERROR,
+				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+				 errmsg("the list of synchronous standbys is longer than %zu bytes", sizeof(wait->names) - 1)));
+}
