@@ -422,7 +422,7 @@ COMMENT ON FUNCTION quantadb_promote_region(text) IS
 
 -- Sharding with Citus.
 CREATE FUNCTION quantadb_check_shard(citus_version text DEFAULT NULL) RETURNS text
-AS 'MODULE_PATHNAME', 'qdb_sql_check_shard' LANGUAGE C;
+AS 'MODULE_PATHNAME', 'qdb_sql_check_shard' LANGUAGE C SET search_path = pg_catalog, pg_temp;
 CREATE FUNCTION quantadb_add_shard(name text, address text, token text, port int DEFAULT NULL) RETURNS int
 AS 'MODULE_PATHNAME', 'qdb_sql_add_shard' LANGUAGE C SET search_path = pg_catalog, pg_temp;
 CREATE FUNCTION quantadb_remove_shard(name text) RETURNS void

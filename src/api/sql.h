@@ -2,6 +2,7 @@
 #ifndef QDB_SQL_H
 #define QDB_SQL_H
 
+#include "base/nontransactional.h"
 #include "base/status.h"
 #include "datatype/timestamp.h"
 #include "fmgr.h"
@@ -60,14 +61,6 @@ extern char *qdb_show_setting(const QdbClusterSettings *settings, const QdbSetti
 
 /* Where the call is the whole statement, its snapshot keeps no rows from now on. */
 extern void qdb_stop_holding_replay(FunctionCallInfo fcinfo);
-
-/* ---- nontransactional.c ---- */
-
-/* Error after BEGIN: what the function does cannot be rolled back. */
-extern void qdb_refuse_in_block(const char *function);
-
-/* The cluster has done it; what is a constant, as in "remove the node". */
-extern void qdb_note_done(const char *what);
 
 /* ---- text.c ---- */
 

@@ -354,7 +354,16 @@ take_result(PGconn *conn, PGresult *result, QdbPeerRow row, void *arg, QdbPeerEr
 bool
 qdb_query_peer(PGconn *conn, const char *query, int64 deadline, QdbPeerRow row, void *arg, QdbPeerError *error)
 {
-	if (!PQsendQuery(conn, query) || !PQsetSingleRowMode(conn))
+	return qdb_query_peer_with(conn, query, NULL, deadline, row, arg, error);
+}
+
+bool
+qdb_query_peer_with(PGconn *conn, const char *query, const char *parameter, int64 deadline, QdbPeerRow row, void *arg,
+					QdbPeerError *error)
+{
+	int			sent = parameter != NULL ? PQsendQueryParams(conn, query, 1, NULL, &parameter, NULL, NULL, 0) : PQsendQuery(conn, query);
+
+	if (!sent || !PQsetSingleRowMode(conn))
 		return lost_connection(conn, error);
 	while (await_result(conn, deadline, error))
 	{

@@ -42,4 +42,8 @@ extern void qdb_append_conninfo(StringInfo conninfo, const char *keyword, const 
 extern PGconn *qdb_connect_to_peer(const char *conninfo, int64 deadline, char **chosen, QdbPeerError *error);
 extern bool qdb_query_peer(PGconn *conn, const char *query, int64 deadline, QdbPeerRow row, void *arg, QdbPeerError *error);
 
+/* The same with a value for $1, unless parameter is NULL. */
+extern bool qdb_query_peer_with(PGconn *conn, const char *query, const char *parameter, int64 deadline, QdbPeerRow row, void *arg,
+								QdbPeerError *error);
+
 #endif							/* QDB_NET_PEER_CLIENT_H */

@@ -10,6 +10,8 @@
 #include "utils/builtins.h"
 #include "utils/guc.h"
 
+#include "base/nontransactional.h"
+
 #define COORDINATOR_LINK	"coordinator"
 
 PG_FUNCTION_INFO_V1(qdb_sql_add_shard);
@@ -20,14 +22,17 @@ refuse(const char *name, const char *group, const char *why)
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("cannot add group \"%s\"", name),
-			 errdetail("In %s, %s.", group, why)));
+			 errdetail("The check of %s failed: %s.", group, why),
+			 strstr(why, "password") != NULL ?
+			 errhint("Put the password for the host \"localhost\" into ~/.pgpass on every node, or into pg_dist_authinfo.") : 0));
 }
 
+/* $1 is the token. */
 static char *
-add_link_query(const char *schema, const char *name, const char *address, const char *token, int port)
+add_link_query(const char *schema, const char *name, const char *address, int port)
 {
-	return psprintf("SELECT %s.quantadb_add_link(%s::text, %s::text, %s::text, %s::int)", schema, quote_literal_cstr(name),
-					quote_literal_cstr(address), quote_literal_cstr(token), port != 0 ? psprintf("%d", port) : "NULL");
+	return psprintf("SELECT %s.quantadb_add_link(%s::text, %s::text, $1::text, %s::int)", schema, quote_literal_cstr(name),
+					quote_literal_cstr(address), port != 0 ? psprintf("%d", port) : "NULL");
 }
 
 static bool
@@ -64,9 +69,12 @@ group_by_link_name(const char *name)
 	return qdb_group_of_link(state, link);
 }
 
-/* Citus registers the coordinator by itself, with the server's port.  That entry is replaced. */
+/*
+ * Citus registers the coordinator by itself, with the server's port.  That entry is replaced.  A worker
+ * whose link was dropped gets it back if port is its own.
+ */
 static void
-check_existing_groups(const char *name)
+check_existing_groups(const char *name, int port)
 {
 	const char *why = qdb_check_own_group(GetConfigOption(QDB_CITUS_VERSION, true, false));
 	ListCell   *cell;
@@ -76,12 +84,14 @@ check_existing_groups(const char *name)
 	foreach(cell, qdb_list_groups(qdb_copy_state()))
 	{
 		const QdbGroup *group = lfirst(cell);
+		bool		local = strcmp(group->host, QDB_GROUP_HOST) == 0;
 
-		if (group->link == NULL && group->group_id != QDB_COORDINATOR_GROUP)
+		if (group->link == NULL && group->group_id != QDB_COORDINATOR_GROUP && !(local && group->port == port))
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 					 errmsg("cannot add group \"%s\"", name),
 					 errdetail("The address %s in pg_dist_node is not a link.", qdb_group_name(group)),
+					 local ? errhint("If its link was dropped, call quantadb_add_shard() for that group with port => %d.", group->port) :
 					 errhint("Call quantadb_add_link() for that node, and citus_update_node() with \"localhost\" and the link's port.")));
 	}
 }
@@ -101,7 +111,8 @@ prepare_candidate(QdbGroup *candidate)
 	if (known != NULL)
 	{
 		candidate->node_id = known->node_id;
-		return qdb_check_group(candidate);
+		candidate->group_id = known->group_id;
+		return (why = qdb_check_identity(candidate)) != NULL ? why : qdb_check_group(candidate);
 	}
 	if (!qdb_ask_group(candidate, "SELECT 1 FROM pg_extension WHERE extname = 'quantadb'", &value) ||
 		(value == NULL && !qdb_ask_group(candidate, "SET citus.enable_ddl_propagation = off; CREATE EXTENSION quantadb SCHEMA public; "
@@ -126,13 +137,16 @@ link_candidate(const char *schema, const char *name, const char *address, const 
 	QdbGroup   *candidate;
 	const char *why;
 
-	(void) qdb_query_here(add_link_query(schema, name, address, token, port));
+	qdb_run_here_with(add_link_query(schema, name, address, port), token);
 	candidate = group_by_link_name(name);
 	why = prepare_candidate(candidate);
 	if (why != NULL && !existed)
+	{
 		(void) qdb_query_here(psprintf("SELECT %s.quantadb_drop_link(%s::text)", schema, quote_literal_cstr(name)));
+		qdb_note_done(NULL);
+	}
 	if (why != NULL)
-		refuse(name, "that group", why);
+		refuse(name, "the new group", why);
 	return candidate;
 }
 
@@ -154,8 +168,8 @@ link_coordinator(const char *schema, const List *groups)
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 					 errmsg("no member of the coordinator group accepts connections at its advertised host"),
 					 errhint("Add that host to listen_addresses.")));
-		(void) qdb_query_here(add_link_query(schema, COORDINATOR_LINK, address,
-											 qdb_query_here(psprintf("SELECT %s.quantadb_link_token()", schema)), 0));
+		qdb_run_here_with(add_link_query(schema, COORDINATOR_LINK, address, 0),
+						  qdb_query_here(psprintf("SELECT %s.quantadb_link_token()", schema)));
 	}
 	group = group_by_link_name(COORDINATOR_LINK);
 	if (!is_own_cluster(group->link))
@@ -173,7 +187,7 @@ copy_link(QdbGroup *from, const QdbClusterLink *link)
 	char		token[QDB_TOKEN_TEXT_SIZE];
 
 	qdb_format_link_token(link, token);
-	(void) qdb_demand_of_group(from, add_link_query(qdb_schema_of_group(from), link->name, link->addresses, token, link->port));
+	qdb_run_on_group_with(from, add_link_query(qdb_schema_of_group(from), link->name, link->addresses, link->port), token);
 }
 
 static void
@@ -203,6 +217,7 @@ qdb_sql_add_shard(PG_FUNCTION_ARGS)
 	QdbGroup   *candidate;
 	QdbGroup   *coordinator;
 	List	   *groups;
+	int			port;
 	int			node_id;
 
 	if (PG_ARGISNULL(0) || PG_ARGISNULL(1) || PG_ARGISNULL(2))
@@ -219,9 +234,9 @@ qdb_sql_add_shard(PG_FUNCTION_ARGS)
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("port must be between 1 and %d", PG_UINT16_MAX)));
 	schema = qdb_begin_group_change(fcinfo, "quantadb_add_shard()");
-	check_existing_groups(name);
-	candidate = link_candidate(schema, name, text_to_cstring(PG_GETARG_TEXT_PP(1)), text_to_cstring(PG_GETARG_TEXT_PP(2)),
-							   PG_ARGISNULL(3) ? 0 : PG_GETARG_INT32(3));
+	port = PG_ARGISNULL(3) ? 0 : PG_GETARG_INT32(3);
+	check_existing_groups(name, port);
+	candidate = link_candidate(schema, name, text_to_cstring(PG_GETARG_TEXT_PP(1)), text_to_cstring(PG_GETARG_TEXT_PP(2)), port);
 	groups = qdb_list_groups(qdb_copy_state());
 	coordinator = link_coordinator(schema, groups);
 	link_all_groups(candidate, coordinator, groups);

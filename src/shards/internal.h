@@ -46,6 +46,9 @@ typedef struct QdbGroup
 /* Runs a query in this session.  Returns the first value, or NULL. */
 extern char *qdb_query_here(const char *query);
 
+/* A secret is passed as $1, so that it stays out of messages. */
+extern void qdb_run_here_with(const char *query, const char *secret);
+
 /* The nodes in pg_dist_node, as QdbGroup, with links that point into state. */
 extern List *qdb_list_groups(const QdbState *state);
 extern QdbGroup *qdb_group_of_link(const QdbState *state, const QdbClusterLink *link);
@@ -65,6 +68,7 @@ extern char *qdb_group_error(const QdbGroup *group);
 
 /* Like qdb_ask_group and qdb_find_extension, but they raise the error. */
 extern char *qdb_demand_of_group(QdbGroup *group, const char *query);
+extern void qdb_run_on_group_with(QdbGroup *group, const char *query, const char *secret);
 extern const char *qdb_schema_of_group(QdbGroup *group);
 
 /* ---- probe.c ---- */
@@ -75,11 +79,14 @@ typedef struct QdbGroupProbe
 	const char *why_not;		/* NULL: the group is fit */
 } QdbGroupProbe;
 
-/* Why this cluster is unfit to be a group, or NULL. */
+/* Why this cluster is unfit to be a group, or NULL.  The caller is connected to SPI. */
 extern char *qdb_check_own_group(const char *citus_version);
 
 /* The same for a connected group, which must have this server's version of Citus. */
 extern const char *qdb_check_group(QdbGroup *group);
+
+/* Why a connected cluster is not the worker with that group_id, or NULL. */
+extern const char *qdb_check_identity(QdbGroup *group);
 
 /* Takes a few seconds at most.  A group that fails is reported in why_not. */
 extern QdbGroupProbe qdb_probe_group(QdbGroup *group, const List *groups);

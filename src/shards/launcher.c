@@ -76,7 +76,8 @@ watch(void)
 		QdbLinkStatus status = {0};
 		uint64		epoch;
 
-		if (used)
+		/* Our own epoch would arrive a moment after can_write, and end the first visit. */
+		if (used && strcmp(state->links.links[i].cluster_id, qdb_shared->identity.cluster_id) != 0)
 			qdb_read_link_status(state, i, &status);
 		epoch = status.open ? status.epoch : 0;
 		series_due |= epoch != 0 && epoch != epochs[i];

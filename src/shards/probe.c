@@ -9,6 +9,7 @@
  */
 #include "shards/internal.h"
 
+#include "executor/spi.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
 
@@ -20,6 +21,11 @@
 #define COUNT_IN_DOUBT \
 	"SELECT count(*) FROM pg_prepared_xacts " \
 	"WHERE starts_with(gid, 'citus_') AND database = current_database() AND prepared < now() - interval '2 s'"
+
+/* Values are stored as they were written. */
+#define DATABASE_COMMITS_EARLY \
+	"SELECT 1 FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) s " \
+	"WHERE setrole = 0 AND coalesce(datname = current_database(), true) AND s ~* '^synchronous_commit=(off|false|no|0|local|remote_write)$'"
 
 PG_FUNCTION_INFO_V1(qdb_sql_check_shard);
 
@@ -40,17 +46,23 @@ qdb_check_own_group(const char *citus_version)
 		if (!member->witness && !qdb_member_fits_shard(qdb_copy_config(member->id), citus_version, why, sizeof(why)))
 			return psprintf("node \"%s\" %s", member->name, why);
 	}
+	if (qdb_query_here(DATABASE_COMMITS_EARLY) != NULL)
+		return pstrdup("the database could lose its part of a transaction; reset synchronous_commit with ALTER DATABASE or ALTER ROLE ALL");
 	return NULL;
 }
 
 Datum
 qdb_sql_check_shard(PG_FUNCTION_ARGS)
 {
+	MemoryContext context = CurrentMemoryContext;
 	const char *why;
 
 	qdb_require_preload();
+	SPI_connect();
 	why = qdb_check_own_group(PG_ARGISNULL(0) ? GetConfigOption(QDB_CITUS_VERSION, true, false) :
 							  text_to_cstring(PG_GETARG_TEXT_PP(0)));
+	why = why != NULL ? MemoryContextStrdup(context, why) : NULL;
+	SPI_finish();
 	if (why == NULL)
 		PG_RETURN_NULL();
 	PG_RETURN_TEXT_P(cstring_to_text(why));
@@ -67,6 +79,21 @@ qdb_check_group(QdbGroup *group)
 									   version != NULL ? quote_literal_cstr(version) : "NULL"), &why))
 		return qdb_group_error(group);
 	return why;
+}
+
+/* After a link was dropped, its port can be given to another cluster.  Citus does not notice that. */
+const char *
+qdb_check_identity(QdbGroup *group)
+{
+	char	   *id;
+
+	if (qdb_query_here(psprintf("SELECT 1 FROM pg_dist_node WHERE nodeid = %d AND hasmetadata", group->node_id)) == NULL)
+		return NULL;
+	if (!qdb_ask_group(group, "SELECT groupid FROM pg_dist_local_group", &id))
+		return qdb_group_error(group);
+	if (id == NULL || atoi(id) != group->group_id)
+		return psprintf("port %d belongs to group %d of Citus, but the link leads to another cluster", group->port, group->group_id);
+	return NULL;
 }
 
 /* Groups connect to each other to move shards and to run queries of their own clients. */
@@ -109,7 +136,9 @@ qdb_probe_group(QdbGroup *group, const List *groups)
 	else
 	{
 		probe.in_doubt = count != NULL ? atoi(count) : -1;
-		probe.why_not = qdb_check_group(group);
+		probe.why_not = qdb_check_identity(group);
+		if (probe.why_not == NULL)
+			probe.why_not = qdb_check_group(group);
 		if (probe.why_not == NULL)
 			probe.why_not = check_links(group, groups);
 	}

@@ -135,6 +135,14 @@ qdb_demand_of_group(QdbGroup *group, const char *query)
 	return value;
 }
 
+void
+qdb_run_on_group_with(QdbGroup *group, const char *query, const char *secret)
+{
+	if (!qdb_connect_group(group, NULL) ||
+		!qdb_query_peer_with(group->conn, query, secret, qdb_now_us() + group->timeout_us, NULL, NULL, &group->error))
+		raise_error(group);
+}
+
 const char *
 qdb_schema_of_group(QdbGroup *group)
 {

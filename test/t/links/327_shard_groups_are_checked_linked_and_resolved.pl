@@ -10,7 +10,8 @@ use Time::HiRes qw(time);
 
 my $stand_in = <<'SQL';
 SET allow_system_table_mods = on;
-CREATE TABLE pg_catalog.pg_dist_node (nodeid int, groupid int, nodename text, nodeport int, noderole text DEFAULT 'primary');
+CREATE TABLE pg_catalog.pg_dist_node (nodeid int, groupid int, nodename text, nodeport int, noderole text DEFAULT 'primary',
+	hasmetadata bool DEFAULT true);
 CREATE TABLE pg_catalog.pg_dist_transaction ();
 CREATE TABLE pg_catalog.pg_dist_local_group AS SELECT 0 AS groupid;
 CREATE TABLE pg_catalog.pg_dist_authinfo (nodeid int, rolename name, authinfo text);
@@ -60,9 +61,9 @@ sub call
 
 sub add
 {
-	my ($group, $name) = @_;
+	my ($group, $name, $port) = @_;
 	$name = ($name // $name_of{$group}) =~ s/'/''/gr;
-	return call("SELECT quantadb_add_shard('$name', '" . sql_address($group, 1) . "', '$token{$group}')");
+	return call("SELECT quantadb_add_shard('$name', '" . sql_address($group, 1) . "', '$token{$group}', " . ($port // 'NULL') . ')');
 }
 
 sub links_of { return run_script($_[0], q{SELECT string_agg(name || ':' || port, ' ' ORDER BY name) FROM quantadb_links}) }
@@ -110,6 +111,9 @@ configure($w1, 3, '', qr/^$/);
 configure($w2, 1, 'wal_level = replica', qr/wal_level/, 'restart');
 like(add($w2), qr/node "n1" cannot move shards; set wal_level = logical/, 'too low a wal_level');
 configure($w2, 1, '', qr/^$/, 'restart');
+run_script($w2, 'ALTER DATABASE postgres SET synchronous_commit = local');
+like(add($w2), qr/\A[^\n]*ERROR.*reset synchronous_commit with ALTER DATABASE/s, 'a database that does not wait for a quorum');
+run_script($w2, 'ALTER DATABASE postgres RESET synchronous_commit');
 run_script($w2, q{INSERT INTO pg_dist_node VALUES (1, 0, 'elsewhere', 5432)});
 like(add($w2), qr/belongs to another Citus cluster/, 'a node of another Citus cluster');
 run_script($w2, 'DELETE FROM pg_dist_node');
@@ -120,11 +124,21 @@ like(add($w1), qr/"fails"/, 'an error of Citus ends the call');
 run_script($c, 'ALTER TABLE calls DROP CONSTRAINT fails');
 is(add($w1), 2, 'the repeated call succeeds');
 is(calls(), 'set_coordinator add', 'Citus is told of the coordinator and of the worker');
+run_script($w1, 'UPDATE pg_dist_local_group SET groupid = 1');
 like(add($w1, 'again'), qr/leads to group "w1"/, 'a group cannot have two names');
 like(add($w2, 'w1'), qr/leads to a different cluster/, 'nor a name two groups');
+unlike(add($w2, 'w1'), qr/CONTEXT.*qdblink/s, 'the error does not repeat the token');
+
+run_script($c, 'UPDATE pg_dist_node SET nodeport = -nodeport');	# hides that the link is in use
+run_script($c, q{SELECT quantadb_drop_link('w1')});
+run_script($c, 'UPDATE pg_dist_node SET nodeport = -nodeport');
+like(add($w1), qr/with port => 9501/, 'a dropped link needs its former port');
+like(add($w2, 'w1', 9501), qr/port 9501 belongs to group 1/, 'which no other cluster gets');
+is(add($w1, 'w1', 9501), 2, 'and is restored with it');
 
 $name_of{$w2} = q{w'2};
 is(add($w2), 3, 'a second group, with a quote in its name');
+run_script($w2, 'UPDATE pg_dist_local_group SET groupid = 2');
 my $all = q{coordinator:9502 w'2:9503 w1:9501};
 is(links_of($_), $all, "$name_of{$_} has a link to every group, on the same ports") for $c, $w1, $w2;
 is((link_sql($w2, 1, 9501, 'SELECT inet_server_port()'))[1], $w1->node(1)->{sql}, 'one worker reaches the other');
@@ -146,7 +160,7 @@ like(call(q{SELECT quantadb_remove_shard('w''2')}), qr/while group "w1" has tran
 run_script($w1, q{ROLLBACK PREPARED 'citus_0_1_1_0'; ROLLBACK PREPARED 'not of citus'});
 
 # A worker group calls Citus only after an event, so the next call in w2 is due to the switchover.
-run_script($w2, q{UPDATE pg_dist_local_group SET groupid = 2; INSERT INTO pg_dist_node VALUES (2, 1, 'localhost', 9501);
+run_script($w2, q{INSERT INTO pg_dist_node VALUES (2, 1, 'localhost', 9501);
 	CREATE OR REPLACE FUNCTION pg_catalog.recover_prepared_transactions() RETURNS int LANGUAGE sql AS $$
 		INSERT INTO public.recoveries SELECT epoch FROM public.quantadb_links WHERE name = 'w1' RETURNING 0 $$});
 like(($w2->sql_try(1, q{SELECT quantadb_remove_shard('w1')}))[2], qr/cannot run in a worker group/, 'a worker changes no groups');

@@ -110,6 +110,7 @@ my $moved = on_primary($c, $moves);
 $c->wait_for(sub { on_primary($c, $moves) > $moved }, 120, 'shards can still be moved');
 stop_processes(@processes);
 note("$moved shard moves completed during the faults");
+note(sprintf('median time in doubt: %.2f s', (sort { $a <=> $b } @doubts)[ @doubts / 2 ])) if @doubts;
 timing_ok(max(0, @doubts), '<', 2, 'seconds in doubt after a new primary');
 audit(@groups);
 is(on_primary($c, 'SELECT count(*) FROM quantadb_shards WHERE why_not IS NULL AND in_doubt = 0'), 3, 'all groups are fit');

@@ -19,8 +19,7 @@
 #include "access/xact.h"
 #include "nodes/parsenodes.h"
 
-#include "api/hooks.h"
-#include "api/sql.h"
+#include "base/nontransactional.h"
 
 static bool begun = false;		/* this transaction ran BEGIN */
 static const char *done = NULL; /* last cluster change made in this
