@@ -42,6 +42,12 @@ CREATE VIEW quantadb_configuration AS SELECT * FROM quantadb_get_configuration()
 REVOKE ALL ON FUNCTION quantadb_alter_system(text, text), quantadb_share_hba(text), quantadb_unshare_hba(),
 	quantadb_get_configuration() FROM PUBLIC;
 
+CREATE FUNCTION quantadb_reclone(node text) RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_reclone' LANGUAGE C VOLATILE;
+REVOKE ALL ON FUNCTION quantadb_reclone(text) FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_reclone(text) TO quantadb_admin;
+COMMENT ON FUNCTION quantadb_reclone(text) IS 'start to replace the data of this replica with a new copy';
+
 -- Moving in from streaming replication, and back.  These functions are for superusers.
 CREATE FUNCTION quantadb_adopt(cluster_name text, dry_run bool DEFAULT false,
 	OUT step int, OUT standby text, OUT address text, OUT slot text, OUT statement text) RETURNS SETOF record

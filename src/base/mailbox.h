@@ -22,6 +22,7 @@ typedef enum QdbRequestKind
 	QDB_REQ_JOIN,				/* text: "host:port token"; number: replace;
 								 * command: QdbJoinSlot; the answer's text is
 								 * the slot that will be dropped */
+	QDB_REQ_RECLONE,			/* replace this node's data */
 	QDB_REQ_PROMOTE,			/* text: node name or empty; flag: force */
 	QDB_REQ_SWAP,				/* text: region; the answer's text is a
 								 * warning or empty */

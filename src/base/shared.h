@@ -129,6 +129,7 @@ typedef struct QdbCloneStatus
 	int			sqlstate;		/* of a failure */
 	char		reason[QDB_REASON_SIZE];	/* why the last attempt ended */
 	char		hint[QDB_REASON_SIZE];
+	bool		requested;		/* by a user: reuse no local page */
 } QdbCloneStatus;
 
 typedef enum QdbNodeState

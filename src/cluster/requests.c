@@ -14,6 +14,7 @@
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/operations.h"
+#include "cluster/replicas/replicas.h"
 
 /* What was taken before this node started, or was removed, nobody works on. */
 void
@@ -132,6 +133,9 @@ start(int slot, const QdbRequest *request)
 			break;
 		case QDB_REQ_CONFIG:
 			qdb_start_config_change(slot, request);
+			break;
+		case QDB_REQ_RECLONE:
+			qdb_start_reclone(slot);
 			break;
 		case QDB_REQ_LEAVE:
 			qdb_start_leave(slot);

@@ -504,7 +504,7 @@ qdb_clone_run(const QdbIdentity *self, bool joining, char *why)
 
 	clone->self = *self;
 	clone->joining = joining;
-	clone->whole = qdb_file_exists(QDB_STAGE_VOID);
+	clone->whole = qdb_shared->clone.requested || qdb_file_exists(QDB_STAGE_VOID);
 	clone->begun_us = qdb_now_us();
 	qdb_clone_set_phase(QDB_CLONE_CONNECTING, "", "", 0);
 	while (qdb_now_us() < deadline && !clone->fatal)

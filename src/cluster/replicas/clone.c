@@ -33,9 +33,12 @@
 #define STREAMS_US			(5 * 1000 * 1000)
 #define AGAIN_US			(60 * 1000 * 1000)
 
+#define REQUESTED_PROBLEM	"the node is being cloned on request"
+
 static BackgroundWorkerHandle *worker = NULL;
 static int64 next_start_us = 0;
 static bool wanted = false;		/* a member's clone */
+static uint64 requested_epoch = 0;	/* in which a user asked for it; 0: none */
 static int64 failed_us = 0;		/* when it had to give up; 0: never */
 static uint64 failed_epoch = 0;
 static int64 leave_us = 0;		/* joining was given up; when not to wait any
@@ -92,6 +95,7 @@ set_phase(QdbClonePhase phase)
 	SpinLockAcquire(&qdb_shared->mutex);
 	memset(&qdb_shared->clone, 0, offsetof(QdbCloneStatus, worker));
 	qdb_shared->clone.phase = phase;
+	qdb_shared->clone.requested = requested_epoch != 0;
 	qdb_shared->clone.reason[0] = qdb_shared->clone.hint[0] = '\0';
 	SpinLockRelease(&qdb_shared->mutex);
 }
@@ -411,12 +415,84 @@ cancel_if_streaming(void)
 	return true;
 }
 
+/* From here on, the node is like one whose stream was refused for want of WAL. */
+void
+qdb_start_reclone(int slot)
+{
+	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
+
+	if (wanted)
+	{
+		qdb_answer_request(slot, 0, "");
+		return;
+	}
+	if (grant == NULL || !qdb_clone_may_start(qdb_co.state, qdb_co.self.member) ||
+		qdb_shared->target.epoch != grant->epoch || qdb_shared->target.donor)
+	{
+		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "this node is not following a primary",
+						   "Try again when the cluster has a primary. A node that cannot follow it is rewound or cloned automatically.");
+		return;
+	}
+	requested_epoch = grant->epoch;
+	failed_us = 0;
+	qdb_clear_target();
+	qdb_set_problem(REQUESTED_PROBLEM);
+	qdb_want_clone("requested by a user");
+	qdb_answer_request(slot, 0, "");
+}
+
+/*
+ * A requested clone is not retried, because the old data can still follow the primary.  It ends at
+ * a failure, and at an election, which this node may win.  The plan cannot be committed once a new
+ * promise has begun (I11).  Returns true if the clone is ending.
+ */
+static bool
+end_requested_clone(void)
+{
+	QdbCloneStatus clone = read_clone();
+	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
+	const QdbMember *holder = grant != NULL ? qdb_member_by_id(qdb_co.state, grant->holder) : NULL;
+	bool		election = qdb_shared->promise.making > requested_epoch;
+	char		reason[QDB_REASON_SIZE];
+
+	if (!election && clone.phase != QDB_CLONE_FAILED)
+		return false;
+	if (qdb_resync_running())
+	{
+		if (election && clone.worker != 0)
+			(void) kill(clone.worker, SIGTERM);
+		return true;
+	}
+	snprintf(reason, sizeof(reason), "could not be cloned: %.200s", election ? "canceled by an election" : clone.reason);
+	qdb_note_event("clone_failed", qdb_co.self.name, reason);
+	if (strcmp(qdb_problem(), REQUESTED_PROBLEM) == 0)
+		qdb_set_problem("");
+	if (!election && holder != NULL && grant->epoch == requested_epoch)
+		qdb_set_target(holder, requested_epoch, false);
+	wanted = false;
+	requested_epoch = 0;
+	set_phase(QDB_CLONE_NONE);
+	qdb_set_progress("", 0, 0);
+	qdb_start_resync(QDB_RESYNC_CLEAN);
+	return true;
+}
+
 void
 qdb_clone_turn(void)
 {
 	QdbCloneStatus clone;
 
 	finish_clone();
+	if (requested_epoch != 0)
+	{
+		if (end_requested_clone())
+			return;
+
+		/* A coordinator that has restarted in this epoch sets the target once more. */
+		qdb_clear_target();
+		if (!qdb_effects.park_receiver())
+			return;
+	}
 	if (!wanted && is_due_again())
 		qdb_want_clone("retrying after a failed clone");
 
@@ -436,6 +512,8 @@ qdb_clone_turn(void)
 		return;
 	clone = read_clone();
 	note_source(&clone);
+	if (clone.phase == QDB_CLONE_FAILED && requested_epoch != 0)
+		return;					/* the next turn ends it */
 	if (clone.phase == QDB_CLONE_FAILED)
 	{
 		char		reason[QDB_REASON_SIZE];
