@@ -65,6 +65,19 @@ COMMENT ON FUNCTION quantadb_dissolve(text, bool) IS
 COMMENT ON FUNCTION quantadb_leave(text, text) IS
 	'leave the cluster and become an ordinary standby of its primary, with a new replication slot';
 
+-- Rolling restarts.
+CREATE FUNCTION quantadb_restart(pending_only bool DEFAULT false) RETURNS bigint
+AS 'MODULE_PATHNAME', 'qdb_sql_restart' LANGUAGE C VOLATILE;
+CREATE FUNCTION quantadb_cancel_restart() RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_cancel_restart' LANGUAGE C VOLATILE;
+CREATE FUNCTION quantadb_get_restarts(OUT number bigint, OUT state text, OUT node text, OUT remaining text[],
+	OUT reason text) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_restarts' LANGUAGE C VOLATILE STRICT;
+CREATE VIEW quantadb_restarts AS SELECT * FROM quantadb_get_restarts();
+REVOKE ALL ON FUNCTION quantadb_restart(bool), quantadb_cancel_restart(), quantadb_get_restarts() FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_get_restarts() TO pg_monitor;
+GRANT SELECT ON quantadb_restarts TO pg_monitor;
+
 -- Scheduled backups.
 CREATE FUNCTION quantadb_backup() RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_backup' LANGUAGE C VOLATILE;
@@ -395,6 +408,16 @@ COMMENT ON VIEW quantadb_configuration IS 'parameters and pg_hba.conf rules that
 COMMENT ON COLUMN quantadb_configuration.name IS 'name of the parameter, or pg_hba.conf';
 COMMENT ON COLUMN quantadb_configuration.value IS 'value as it was given, or the shared rules';
 COMMENT ON COLUMN quantadb_configuration.version IS 'number of the change that set it';
+
+COMMENT ON FUNCTION quantadb_restart(bool) IS 'begin to restart the data nodes one at a time, and return the number of the restart';
+COMMENT ON FUNCTION quantadb_cancel_restart() IS 'end the rolling restart, so that no further node restarts';
+COMMENT ON FUNCTION quantadb_get_restarts() IS 'rows of the view quantadb_restarts';
+COMMENT ON VIEW quantadb_restarts IS 'one row for the current or last rolling restart, if there was one';
+COMMENT ON COLUMN quantadb_restarts.number IS 'number of the restart, as quantadb_restart() returned it';
+COMMENT ON COLUMN quantadb_restarts.state IS 'running, completed or failed';
+COMMENT ON COLUMN quantadb_restarts.node IS 'node that is restarting; null if there is none';
+COMMENT ON COLUMN quantadb_restarts.remaining IS 'nodes that have not finished their restart';
+COMMENT ON COLUMN quantadb_restarts.reason IS 'what the restart is waiting for, or why it failed; otherwise null';
 
 COMMENT ON FUNCTION quantadb_backup() IS 'make the primary run quantadb.backup_command now; does not wait for the backup';
 COMMENT ON FUNCTION quantadb_get_backups() IS 'rows of the view quantadb_backups';

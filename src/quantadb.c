@@ -20,6 +20,7 @@
 #include "base/configs.h"
 #include "base/guard.h"
 #include "base/locked_storage.h"
+#include "base/self_restart.h"
 #include "base/shard_stats.h"
 #include "base/standby_wait.h"
 #include "multiregion/peers.h"
@@ -118,6 +119,7 @@ shmem_startup(void)
 		qdb_register_limits();
 		qdb_apply_register();
 		qdb_register_ending();
+		qdb_prepare_self_restart();
 		qdb_find_guest();
 	}
 	if (!IsUnderPostmaster && qdb_shared->member)

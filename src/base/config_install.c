@@ -178,7 +178,9 @@ qdb_has_pending_restart(void)
 
 	for (int i = 0; i < n; i++)
 	{
-		if ((settings[i]->status & GUC_PENDING_RESTART) != 0)
+		/* The flag stays set if a line is added and then removed. */
+		if ((settings[i]->status & GUC_PENDING_RESTART) != 0 &&
+			((settings[i]->status & GUC_IS_IN_FILE) != 0 || settings[i]->reset_source == PGC_S_FILE))
 			return true;
 	}
 	return false;

@@ -90,6 +90,10 @@ validate_libraries(const char *name, const char *value)
 					(errcode(ERRCODE_UNDEFINED_FILE),
 					 errmsg("library \"%s\" is not installed", library),
 					 errhint("Install it on every member first.")));
+		if (i > 0 && strcmp(name, "shared_preload_libraries") == 0 && qdb_config_lists("citus citus" DLSUFFIX, base))
+			ereport(ERROR,
+					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+					 errmsg("a server cannot start unless citus is first in \"shared_preload_libraries\"")));
 		has_ours |= strcmp(base, "quantadb") == 0 || strcmp(base, "quantadb" DLSUFFIX) == 0;
 	}
 	if (!has_ours && strcmp(name, "shared_preload_libraries") == 0)

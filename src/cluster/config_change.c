@@ -29,7 +29,7 @@ typedef enum Phase
 	INSTALLING
 } Phase;
 
-static struct
+typedef struct Change
 {
 	Phase		phase;
 	int			slot;
@@ -40,7 +40,9 @@ static struct
 	uint32		nanswers;
 	uint64		members[QDB_MAX_MEMBERS];
 	QdbConfigMessageKind answers[QDB_MAX_MEMBERS];
-}			current;
+} Change;
+
+static Change current;
 
 static void
 begin_phase(Phase phase)

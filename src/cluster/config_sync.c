@@ -17,6 +17,7 @@
 #include "utils/timestamp.h"
 
 #include "base/cluster_config.h"
+#include "base/limit_change.h"
 #include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 
@@ -187,7 +188,7 @@ handle_message(uint64 sender, QdbConfigMessageKind kind, const QdbConfigVersion 
 			if (!qdb_shared->member || qdb_same_config(version, &failed))
 				qdb_send_config_message(sender, QDB_CONFIG_ABSTAINED, version, NULL);
 			else if (qdb_config_is_in_effect(version->number))
-				qdb_send_config_message(sender, qdb_has_pending_restart() ? QDB_CONFIG_NEEDS_RESTART : QDB_CONFIG_APPLIED, version, NULL);
+				qdb_send_config_message(sender, qdb_needs_restart() ? QDB_CONFIG_NEEDS_RESTART : QDB_CONFIG_APPLIED, version, NULL);
 			break;
 		case QDB_CONFIG_FETCH:
 			if ((text = qdb_load_config(version)) != NULL)

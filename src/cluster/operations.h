@@ -31,4 +31,10 @@ extern void qdb_start_config_change(int slot, const QdbRequest *request);
 extern void qdb_config_change_tick(void);
 extern void qdb_note_config_answer(uint64 member, QdbConfigMessageKind kind, const QdbConfigVersion *version, const char *text);
 
+/* ---- restart.c ---- */
+extern void qdb_restart_tick(void);
+
+/* This member's limits, or on the primary the possibly lower ones that standbys need. */
+extern void qdb_advertised_limits(int32 *limits);
+
 #endif							/* QDB_CLUSTER_OPERATIONS_H */

@@ -96,3 +96,5 @@ COMMAND(CALLER_EPOCH, qdb_apply_caller_epoch, 3)
 COMMAND(CALLER_FORGET, qdb_apply_caller_forget, 3)
 /* number = version, token.secret_hash = digest; node, text */
 COMMAND(CONFIG, qdb_apply_config, 3)
+/* number, value = step of a rolling restart; see core/restart.h */
+COMMAND(RESTART, qdb_apply_restart, 3)

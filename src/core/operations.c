@@ -19,10 +19,30 @@ qdb_walk_config_version(QdbWalker *w, QdbConfigVersion *version)
 	qdb_walk_bytes(w, version->digest, sizeof(version->digest));
 }
 
+static void
+walk_restart(QdbWalker *w, QdbRestart *restart)
+{
+	_Static_assert(sizeof(restart->awaited) == QDB_MAX_MEMBERS * sizeof(uint64_t), "each member needs an entry");
+
+	qdb_walk_u64(w, &restart->number);
+	qdb_walk_bool(w, &restart->active);
+	qdb_walk_bool(w, &restart->pending_only);
+	qdb_walk_u8(w, &restart->passes);
+	qdb_walk_bool(w, &restart->progressed);
+	qdb_walk_u64(w, &restart->lowering_epoch);
+	qdb_walk_u64(w, &restart->replay_lsn);
+	qdb_walk_u64(w, &restart->member);
+	qdb_walk_i64(w, &restart->started_us);
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+		qdb_walk_u64(w, &restart->awaited[i]);
+	qdb_walk_text(w, restart->error, sizeof(restart->error));
+}
+
 void
 qdb_walk_operations(QdbWalker *w, QdbOperations *operations)
 {
 	qdb_walk_config_version(w, &operations->config);
+	walk_restart(w, &operations->restart);
 }
 
 /* The survivor may lack the newest text.  As primary, it publishes the one that it has. */
@@ -30,4 +50,5 @@ void
 qdb_recover_operations(QdbOperations *operations)
 {
 	memset(operations->config.digest, 0, sizeof(operations->config.digest));
+	memset(&operations->restart, 0, sizeof(operations->restart));
 }

@@ -25,9 +25,27 @@ typedef struct QdbConfigVersion
 	uint8_t		digest[QDB_CONFIG_DIGEST_SIZE];
 } QdbConfigVersion;
 
+/* The rolling restart in progress, or the result of the last one (core/restart.h). */
+typedef struct QdbRestart
+{
+	uint64_t	number;			/* 0: there was none */
+	bool		active;
+	bool		pending_only;	/* members without a pending change are
+								 * skipped */
+	uint8_t		passes;			/* begun; no member restarts before the first */
+	bool		progressed;		/* a member is done in this pass */
+	uint64_t	lowering_epoch; /* whose primary recorded lower limits, or 0 */
+	uint64_t	replay_lsn;		/* then a standby must replay up to here first */
+	uint64_t	member;			/* that has the turn, or 0 */
+	int64_t		started_us;		/* identifies its old postmaster */
+	uint64_t	awaited[32];	/* members yet to restart; 0 unused */
+	char		error[256];
+} QdbRestart;
+
 typedef struct QdbOperations
 {
 	QdbConfigVersion config;
+	QdbRestart	restart;
 } QdbOperations;
 
 struct QdbWalker;

@@ -107,6 +107,18 @@ typedef enum QdbCallerRule
 	QDB_NCALLER_RULES
 } QdbCallerRule;
 
+/* The rules of core/restart.c (I20), which test/unit/test_restart.c removes. */
+typedef enum QdbRestartRule
+{
+	QDB_RESTART_RULE_ONE_TURN,	/* one member has the turn at a time */
+	QDB_RESTART_RULE_ALL_WORKING,	/* no member stops while another is known
+									 * to be down */
+	QDB_RESTART_RULE_NEW_START, /* only a new postmaster finishes a turn */
+	QDB_RESTART_RULE_KEPT_TURN, /* a cancellation does not take the turn away */
+	QDB_RESTART_RULE_NO_PRIMARY,	/* the primary never has the turn */
+	QDB_NRESTART_RULES
+} QdbRestartRule;
+
 #ifdef QDB_RULE_SWITCHES
 extern bool qdb_rule_off[];
 #define QDB_KEEPS(rule, condition)	(!qdb_rule_off[rule] && (condition))

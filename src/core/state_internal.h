@@ -105,6 +105,9 @@ extern QdbResult qdb_apply_caller_forget(QdbState *state, const QdbCommand *comm
 /* cluster_config.c */
 extern QdbResult qdb_apply_config(QdbState *state, const QdbCommand *command);
 
+/* restart.c */
+extern QdbResult qdb_apply_restart(QdbState *state, const QdbCommand *command);
+
 /* founding.c */
 extern QdbResult qdb_apply_formed(QdbState *state, const QdbCommand *command);
 

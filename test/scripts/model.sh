@@ -63,6 +63,15 @@ run "a_notice_of_a_removed_member" violated "-DANY_ISSUER"
 run "a_notice_without_the_key" violated "-DANY_KEY"
 run "a_volatile_notice" violated "-DVOLATILE_NOTICE"
 
+model=operations
+run "configuration" holds ""
+run "a_promotion_before_the_configuration" violated "-DEARLY_PROMOTION"
+run "a_minority_stores_the_configuration" violated "-DMINORITY_STORES"
+run "rolling_restart" holds "-DRESTART"
+run "two_members_have_the_turn" violated "-DRESTART -DSHARED_TURN"
+run "a_turn_ends_before_the_restart" violated "-DRESTART -DEARLY_DONE"
+run "a_cancellation_frees_the_turn" violated "-DRESTART -DCANCEL_FREES_TURN"
+
 model=shards
 run "shards" holds ""
 run "a_deposed_caller_rolls_back" violated "-DOLD_ROLLBACKS"

@@ -642,6 +642,17 @@ qdb_config_change_tick(void)
 }
 
 void
+qdb_restart_tick(void)
+{
+}
+
+void
+qdb_advertised_limits(int32 *limits)
+{
+	qdb_own_limits(limits);
+}
+
+void
 qdb_backup_tick(void)
 {
 }

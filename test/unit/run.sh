@@ -45,6 +45,7 @@ build_test() {
 	callers) build callers -DQDB_RULE_SWITCHES src/core/callers.c ;;
 	founding) build founding -DQDB_RULE_SWITCHES src/core/founding.c ;;
 	repair) build repair -DQDB_RULE_SWITCHES src/core/votes.c ;;
+	restart) build restart -DQDB_RULE_SWITCHES src/core/restart.c ;;
 	row_version) build row_version -DQDB_RULE_SWITCHES src/core/row_version.c ;;
 	succession) build succession -DQDB_RULE_SWITCHES src/core/succession.c ;;
 	raft)

@@ -16,6 +16,7 @@
 #include "base/bootstrap_settings.h"
 #include "base/status.h"
 #include "cluster/election/election.h"
+#include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
 #include "core/level.h"
@@ -134,7 +135,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 		beat->quorum = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
 	beat->archived = archived;
 	beat->archived_timeline = archived_timeline;
-	qdb_own_limits(beat->limits);
+	qdb_advertised_limits(beat->limits);
 	beat->ncaught_up = collect_caught_up(beat->caught_up);
 }
 

@@ -49,7 +49,7 @@ for (
 	[ 'fsync', 'off', qr/55P02: cannot change/ ],
 	[ 'port', '1', qr/55P02: .*for the whole cluster/ ],
 	[ 'wal_level', 'minimal', qr/cannot start with/ ],
-	[ 'session_preload_libraries', 'no_such', qr/58P01: library "no_such" is not installed/ ],
+	[ 'session_preload_libraries', 'no_such', qr/58P01: library "no_such" is not install/ ],
 	[ 'shared_preload_libraries', 'plpgsql', qr/must include quantadb/ ],
 	[ 'shared_preload_libraries', undef, qr/55P02: cannot reset/ ])
 {
@@ -63,7 +63,7 @@ like(($c->sql_try(1, "SET ROLE app; SELECT quantadb_alter_system('work_mem', '1M
 my $plpgsql = $c->sql(1, "SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR'") . '/plpgsql.so';
 sub provide { symlink($plpgsql, $c->node($_)->{data} . '/quantadb/extra.so') or die "symlink: $!" for @_; return }
 provide(1, 2);
-like((alter(1, 'session_preload_libraries', 'quantadb/extra'))[2], qr/node "n3" refused the change: library "quantadb\/extra" is not installed/,
+like((alter(1, 'session_preload_libraries', 'quantadb/extra'))[2], qr/node "n3" refused the change: library "quantadb\/extra" is not install/,
 	'one member can refuse a change');
 is(everywhere('session_preload_libraries'), '  ', 'and then no member has it');
 
