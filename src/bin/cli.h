@@ -48,6 +48,8 @@ extern const QdbCliCommand qdb_cli_switchover;
 extern const QdbCliCommand qdb_cli_reclone;
 extern const QdbCliCommand qdb_cli_pause;
 extern const QdbCliCommand qdb_cli_resume;
+extern const QdbCliCommand qdb_cli_config;
+extern const QdbCliCommand qdb_cli_restart;
 
 /* ---- main.c ---- */
 

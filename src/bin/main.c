@@ -28,6 +28,8 @@ static const QdbCliCommand *const commands[] = {
 	&qdb_cli_reclone,
 	&qdb_cli_pause,
 	&qdb_cli_resume,
+	&qdb_cli_config,
+	&qdb_cli_restart,
 	NULL
 };
 

@@ -17,6 +17,11 @@ _quantadb() {
 		words=$(sed -nE 's/^  (-., |    )(--[a-z-]+).*/\2/p' <<<"$help")
 	elif [[ -z $command ]]; then
 		words=$commands
+	elif [[ $previous == "$command" ]]; then
+		# The lowercase words of the usage line are actions.
+		words=$(sed -n 's/^  quantadb .*OPTION]//p' <<<"$help" | grep -oE '[[:lower:]][[:lower:]-]+')
+	elif [[ $previous == share-hba ]]; then
+		compopt -o default 2>/dev/null
 	fi
 	mapfile -t COMPREPLY < <(compgen -W "${words:-}" -- "$current")
 }

@@ -60,6 +60,7 @@ subtest 'documentation and completion' => sub {
 	};
 	is($bash->(qw(-h db1 sw)), 'switchover', 'bash completes a command');
 	is($bash->(qw(status --j)), '--json', 'and its option');
+	is($bash->(qw(config s)), 'show set share-hba', 'and its actions');
 	is($bash->(qw(pause --j)), '', 'but not that of another command');
 	is($bash->(qw(-h sw)) . $bash->(qw(--host sw)), '', 'or the value of an option');
 
@@ -73,6 +74,7 @@ subtest 'documentation and completion' => sub {
 	};
 	like($zsh->('-h db1 sw'), qr/GOT\d+ -h db1 switchover END/, 'zsh completes a command');
 	like($zsh->('status --j'), qr/GOT\d+ status --json END/, 'and its option');
+	like($zsh->('config un'), qr/GOT\d+ config unshare-hba END/, 'and its action');
 };
 
 subtest 'status' => sub {

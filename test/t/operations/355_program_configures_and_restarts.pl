@@ -1,0 +1,60 @@
+# The commands config and restart of the program quantadb.
+use strict;
+use warnings;
+use QuantaCluster;
+use QuantaProgram qw(quantadb);
+use QuantaRestart qw(everywhere progress settle);
+use Test::More;
+
+my $c = QuantaCluster->new_cluster(n => 3);
+
+sub runs
+{
+	my ($i, $arguments, $status, $output, $name) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+	my ($code, $out, $err) = quantadb($c, $i, @$arguments);
+	return like("$code $out$err", qr/\A$status .*$output/s, $name);
+}
+
+runs(1, ['config'], 0, qr/Nothing is set/, 'an empty configuration');
+runs(1, [ 'config', @{ $_->[0] } ], 3, $_->[1], "bad arguments: @{ $_->[0] }") for (
+	[ ['edit'], qr/unrecognized action "edit"/ ],
+	[ ['set'], qr/missing parameter/ ],
+	[ [qw(set work_mem=1MB temp_buffers 9MB)], qr/missing "=" and value after "temp_buffers"/ ],
+	[ [qw(reset work_mem=1MB)], qr/unexpected value/ ],
+	[ [qw(show all)], qr/unexpected argument "all"/ ],
+	[ [ 'share-hba', "$c->{dir}/none" ], qr/could not read rules.*No such file/ ],
+	[ [qw(share-hba -)], qr/the file is empty/ ]);
+
+runs(2, [ qw(config set log_temp_files=-1), q{app.note=it's a=b} ], 0, qr/log_temp_files on n1: applied.*app.note on n3: applied\n\z/s, 'set');
+is(everywhere($c, 'app.note'), join(' ', (q{it's a=b}) x 3), 'the value stays text');
+runs(2, [qw(config set work_mem=lots temp_buffers=9MB)], 2, qr/invalid value for parameter "work_mem"/, 'a refusal is passed on');
+runs(2, [qw(config reset log_temp_files)], 0, qr/on n3: applied/, 'reset');
+QuantaCluster::append_file("$c->{dir}/rules", "host all postgres all trust\nhost all all all reject\n");
+runs(2, [ qw(config share-hba), "$c->{dir}/rules" ], 0, qr/pg_hba.conf on n3: applied/, 'share-hba');
+runs(3, [qw(config show)], 0, qr/NAME +VALUE\napp.note +it's a=b\npg_hba.conf +host all postgres all trust\npg_hba.conf +host all all all reject\n\z/,
+	'show lists only what has taken effect');
+runs(3, [qw(config unshare-hba)], 0, qr/pg_hba.conf on n1: applied/, 'unshare-hba');
+
+runs(1, [qw(restart --follow)], 2, qr/has had no rolling restart/, 'nothing to follow');
+runs(1, [qw(restart --pending --cancel)], 3, qr/only one of/, 'conflicting options');
+runs(1, [qw(config set shared_buffers=20MB)], 0, qr/on n3: restart required\nRun "quantadb restart --pending"/, 'a pending change is pointed out');
+settle($c);
+my $turn = qr/n\d: the node is restarting\nn\d: the node has restarted\n/;
+runs(1, [qw(restart --pending)], 0, qr/Began rolling restart 1\.\n.*$turn.*is now the primary\n.*Rolling restart 1 has completed/s,
+	'a restart shows its progress, although its own server restarts');
+is(everywhere($c, 'shared_buffers'), '20MB 20MB 20MB', 'and has applied the change');
+runs(1, [qw(restart --follow)], 0, qr/Rolling restart 1 has completed/, '--follow begins no other');
+
+# The first standby cannot start with this value.
+settle($c);
+my $p = $c->await_primary;
+runs($p, [qw(config set superuser_reserved_connections=60)], 0, qr/restart required/, 'a value that prevents a start');
+runs($p, [qw(restart --timeout 0.1)], 3, qr/Began rolling restart 2.*timed out.*--follow/s, 'the tool stops waiting');
+$c->wait_for(sub { progress($c, $p) =~ /^2\|running\|n(\d)\|.*is unreachable/ && !$c->postmaster($1) }, 60, 'a member fails to start');
+runs($p, [qw(restart --timeout 0.5)], 3, qr/Following rolling restart 2.*Waiting, because node "n\d" is unreachable/s, 'a second run follows the first');
+runs($p, [qw(restart --cancel)], 0, qr/No further member/, 'cancel');
+runs($p, [qw(restart --follow)], 2, qr/rolling restart 2 failed: .*canceled/, 'a failure has its own exit status');
+runs($p, ['restart'], 2, qr/cannot begin a rolling restart: node "n\d" is unreachable/, 'no restart begins while the member is down');
+
+done_testing();
