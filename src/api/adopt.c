@@ -22,6 +22,7 @@
 
 #include "api/membership.h"
 #include "api/sql.h"
+#include "base/former_slots.h"
 #include "base/standby_wait.h"
 
 #define TOKEN_SECONDS	3600
@@ -192,6 +193,7 @@ qdb_sql_adopt(PG_FUNCTION_ARGS)
 	{
 		(void) qdb_create_checked_cluster(name, wait->names);
 		qdb_note_done("create the cluster");
+		qdb_enable_former_slots();
 	}
 	report_durability(wait, list_length(standbys));
 	warn_about_senders();

@@ -26,6 +26,7 @@
 #include "utils/wait_event.h"
 
 #include "api/sql.h"
+#include "base/former_slots.h"
 #include "base/standby_wait.h"
 #include "server/wait_event.h"
 
@@ -212,6 +213,8 @@ qdb_sql_dissolve(PG_FUNCTION_ARGS)
 	wait = plan_wait(state);
 	put_steps((ReturnSetInfo *) fcinfo->resultinfo, state,
 			  complete_conninfo(text_to_cstring(PG_GETARG_TEXT_PP(0)), qdb_advertise_host)->data);
+	if (!dry_run)
+		qdb_enable_former_slots();
 	if (!dry_run && !qdb_standby_wait_store(wait))
 		ereport(ERROR,
 				(errcode(ERRCODE_IO_ERROR),

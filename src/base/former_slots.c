@@ -7,6 +7,8 @@
  */
 #include "base/former_slots.h"
 
+#include <unistd.h>
+
 #include "access/xlog.h"
 #include "postmaster/postmaster.h"
 #include "replication/slot.h"
@@ -15,6 +17,7 @@
 #include "base/hosts.h"
 #include "server/slots.h"
 
+#define MARKER_PATH		QDB_DIR "/drops_slots"
 #define LOOKUP_MS		2000
 
 /* After this time, a slot of that name may be another one. */
@@ -79,6 +82,15 @@ find_slot(const char *name, pid_t *holder)
 	return found;
 }
 
+void
+qdb_enable_former_slots(void)
+{
+	if (!qdb_write_file(MARKER_PATH, "", 0))
+		ereport(WARNING,
+				(errmsg("could not create file \"%s\"", MARKER_PATH),
+				 errhint("Drop the replication slot of each standby that joins.")));
+}
+
 bool
 qdb_note_former_slot(uint64 member, const QdbJoinSlot *slot)
 {
@@ -86,7 +98,7 @@ qdb_note_former_slot(uint64 member, const QdbJoinSlot *slot)
 	QdbFormerSlot former = {.member = member,.until_us = now + PATIENCE_US};
 	bool		noted = false;
 
-	if (slot->name[0] == '\0' || slot->port != PostPortNumber || RecoveryInProgress() ||
+	if (slot->name[0] == '\0' || slot->port != PostPortNumber || RecoveryInProgress() || access(MARKER_PATH, F_OK) != 0 ||
 		!find_slot(slot->name, &former.sender) || former.sender == 0)
 		return false;
 	strlcpy(NameStr(former.name), slot->name, NAMEDATALEN);

@@ -10,7 +10,9 @@
  * holder.  It is dropped when the joiner streams as a member, unless another
  * walsender has taken it by then.
  *
- * Nothing is stored on disk.  After a restart of the primary, the slot stays.
+ * Only a primary that has run quantadb_adopt() or quantadb_dissolve() does this,
+ * because a program written for an earlier release drops the slot itself.  If
+ * the primary restarts between the join and the drop, the slot stays.
  *
  *-------------------------------------------------------------------------
  */
@@ -22,6 +24,9 @@
 
 /* On the joiner.  The name is empty unless it streams through a slot from that host. */
 extern void qdb_find_upstream_slot(const char *host, QdbJoinSlot *slot);
+
+/* Makes this node drop former slots from now on.  A failure is only a warning. */
+extern void qdb_enable_former_slots(void);
 
 /* In the coordinator of the contacted member.  Returns true if the slot will be dropped. */
 extern bool qdb_note_former_slot(uint64 member, const QdbJoinSlot *slot);
