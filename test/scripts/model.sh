@@ -84,6 +84,16 @@ run "a_replica_lists" violated "-DREPLICA_LISTS"
 run "a_deposed_worker_lists" violated "-DDEPOSED_LISTS"
 run "a_commit_before_its_quorum" violated "-DEARLY_COMMIT"
 
+model=upgrade
+run "upgrade" holds ""
+run "an_election_during_the_freeze" violated "-DNO_FREEZE"
+run "staging_without_all_wal" violated "-DEARLY_STAGE"
+run "a_majority_decides_the_upgrade" violated "-DMAJORITY_DECIDES"
+run "an_abort_after_the_decision" violated "-DLATE_ABORT"
+run "a_switch_before_the_decision" violated "-DEARLY_SWITCH"
+run "a_flush_of_an_earlier_start" violated "-DSTALE_FLUSH"
+run "an_old_server_is_elected" violated "-DOLD_ELECTED"
+
 model=protocol
 resync="-DL=2 -DE=2 -DCRASHES=0 -DRESYNC"
 growing="-DL=2 -DE=2 -DCRASHES=0 -DGROWING"
