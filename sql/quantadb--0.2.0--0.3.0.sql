@@ -442,6 +442,46 @@ COMMENT ON COLUMN quantadb_differences.pending_restart IS
 COMMENT ON ACCESS METHOD quantadb IS
 	'table access method with dense row storage, whose WAL replay does not wait for readers';
 
+CREATE FUNCTION quantadb_get_upgrade(OUT node text, OUT phase text, OUT progress text, OUT target integer,
+	OUT reason text, OUT obstacle text, OUT attempt bigint, OUT is_local boolean, OUT is_source boolean,
+	OUT end_timeline bigint, OUT end_lsn pg_lsn, OUT next_timeline bigint, OUT checksum bigint, OUT is_witness boolean)
+RETURNS SETOF record AS 'MODULE_PATHNAME', 'qdb_sql_upgrade' LANGUAGE C;
+CREATE VIEW quantadb_upgrade AS SELECT node, phase, progress, target, reason FROM quantadb_get_upgrade();
+CREATE FUNCTION quantadb_upgrade_abort(reason text DEFAULT 'quantadb_upgrade_abort() was called') RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_upgrade_abort' LANGUAGE C;
+CREATE FUNCTION quantadb_upgrade_ready(attempt bigint, target integer, max_pause_ms integer) RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_upgrade_ready' LANGUAGE C STRICT;
+CREATE FUNCTION quantadb_upgrade_start(attempt bigint) RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_upgrade_start' LANGUAGE C STRICT;
+CREATE FUNCTION quantadb_upgrade_flush(attempt bigint) RETURNS boolean
+AS 'MODULE_PATHNAME', 'qdb_sql_upgrade_flush' LANGUAGE C STRICT;
+CREATE FUNCTION quantadb_upgrade_receipts() RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_upgrade_receipts' LANGUAGE C;
+CREATE FUNCTION quantadb_upgrade_fetch() RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_upgrade_fetch' LANGUAGE C;
+CREATE FUNCTION quantadb_upgrade_staged(attempt bigint, checksum bigint) RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_upgrade_staged' LANGUAGE C STRICT;
+REVOKE ALL ON FUNCTION quantadb_get_upgrade(), quantadb_upgrade_abort(text), quantadb_upgrade_ready(bigint, integer, integer),
+	quantadb_upgrade_start(bigint), quantadb_upgrade_flush(bigint), quantadb_upgrade_receipts(), quantadb_upgrade_fetch(),
+	quantadb_upgrade_staged(bigint, bigint) FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_get_upgrade() TO pg_monitor, quantadb_admin;
+GRANT SELECT ON quantadb_upgrade TO pg_monitor, quantadb_admin;
+GRANT EXECUTE ON FUNCTION quantadb_upgrade_abort(text) TO quantadb_admin;
+COMMENT ON FUNCTION quantadb_get_upgrade() IS 'rows of the view quantadb_upgrade, with details for "quantadb upgrade"';
+COMMENT ON VIEW quantadb_upgrade IS 'the latest major upgrade, with one row per member';
+COMMENT ON COLUMN quantadb_upgrade.node IS 'name of the member';
+COMMENT ON COLUMN quantadb_upgrade.phase IS 'none, preparing, draining, frozen, switching, done or aborted';
+COMMENT ON COLUMN quantadb_upgrade.progress IS 'awaited, ready or staged; null for a witness, and once the upgrade is decided or aborted';
+COMMENT ON COLUMN quantadb_upgrade.target IS 'the new major version of PostgreSQL';
+COMMENT ON COLUMN quantadb_upgrade.reason IS 'why the upgrade was aborted';
+COMMENT ON FUNCTION quantadb_upgrade_abort(text) IS 'abort a major upgrade that has not been decided, and continue with the old version';
+COMMENT ON FUNCTION quantadb_upgrade_ready(bigint, integer, integer) IS 'for "quantadb upgrade": this node has rehearsed the upgrade';
+COMMENT ON FUNCTION quantadb_upgrade_start(bigint) IS 'for "quantadb upgrade": pause writes';
+COMMENT ON FUNCTION quantadb_upgrade_flush(bigint) IS 'for "quantadb upgrade": write all changes of the frozen cluster to this node''s table files';
+COMMENT ON FUNCTION quantadb_upgrade_receipts() IS 'for "quantadb upgrade": save the outcomes of the last routed requests';
+COMMENT ON FUNCTION quantadb_upgrade_fetch() IS 'for "quantadb upgrade": fetch the new catalogs from the last primary';
+COMMENT ON FUNCTION quantadb_upgrade_staged(bigint, bigint) IS 'for "quantadb upgrade": this node can switch to the new version';
+
 CREATE FUNCTION quantadb_promote_region(region text) RETURNS bigint
 AS 'MODULE_PATHNAME', 'qdb_sql_promote_region' LANGUAGE C;
 REVOKE ALL ON FUNCTION quantadb_promote_region(text) FROM PUBLIC;

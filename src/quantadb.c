@@ -195,6 +195,7 @@ _PG_init(void)
 	if (IsBinaryUpgrade)
 	{
 		qdb_boot_for_upgrade();
+		qdb_guard_scratch_recovery();
 		qdb_define_settings();
 		qdb_register_rmgr(&table_records);
 		qdb_table_install_hooks();

@@ -50,6 +50,7 @@ extern const QdbCliCommand qdb_cli_pause;
 extern const QdbCliCommand qdb_cli_resume;
 extern const QdbCliCommand qdb_cli_config;
 extern const QdbCliCommand qdb_cli_restart;
+extern const QdbCliCommand qdb_cli_upgrade;
 
 /* ---- main.c ---- */
 
@@ -75,6 +76,15 @@ extern PGresult *qdb_cli_query(int64_t timeout_ms, const char *sql,...) __attrib
 
 /* Was the statement sent, and might it have taken effect although it failed? */
 extern bool qdb_cli_outcome_unknown(void);
+
+/* Did the server reject the statement? */
+extern bool qdb_cli_was_refused(void);
+
+/* Is the open connection to this port, and would the next one lead to the same server? */
+extern bool qdb_cli_is_connected_to(const char *port);
+
+/* A second connection like the open one.  The caller checks its status. */
+extern PGconn *qdb_cli_connect_to_database(const char *name);
 
 /* Print the failure, and return the exit status for it. */
 extern QdbExit qdb_cli_report_failure(void);

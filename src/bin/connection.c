@@ -20,6 +20,7 @@
 #include "bin/cli.h"
 
 #define MAX_PARAMETERS	8
+#define MAX_KEYWORDS	128
 
 static PGconn *connection = NULL;
 static char *password = NULL;
@@ -68,6 +69,43 @@ bool
 qdb_cli_outcome_unknown(void)
 {
 	return failure.sent && !failure.refused;
+}
+
+bool
+qdb_cli_was_refused(void)
+{
+	return failure.refused;
+}
+
+bool
+qdb_cli_is_connected_to(const char *port)
+{
+	PQconninfoOption *options = PQconninfo(connection);
+	bool		direct = options != NULL && strcmp(PQport(connection), port) == 0;
+
+	for (const PQconninfoOption *option = options; direct && option->keyword != NULL; option++)
+		direct = strncmp(option->keyword, "host", 4) != 0 || option->val == NULL || strchr(option->val, ',') == NULL;
+	PQconninfoFree(options);
+	return direct;
+}
+
+PGconn *
+qdb_cli_connect_to_database(const char *name)
+{
+	PQconninfoOption *options = PQconninfo(connection);
+	const char *keywords[MAX_KEYWORDS + 1] = {0};
+	const char *values[MAX_KEYWORDS + 1] = {0};
+	PGconn	   *opened = NULL;
+
+	for (int i = 0; options != NULL && options[i].keyword != NULL && i < MAX_KEYWORDS; i++)
+	{
+		keywords[i] = options[i].keyword;
+		values[i] = strcmp(keywords[i], "dbname") == 0 ? name : options[i].val;
+	}
+	if (options != NULL)
+		opened = PQconnectdbParams(keywords, values, 0);
+	PQconninfoFree(options);
+	return opened;
 }
 
 QdbExit

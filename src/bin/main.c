@@ -30,6 +30,7 @@ static const QdbCliCommand *const commands[] = {
 	&qdb_cli_resume,
 	&qdb_cli_config,
 	&qdb_cli_restart,
+	&qdb_cli_upgrade,
 	NULL
 };
 

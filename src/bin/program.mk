@@ -6,7 +6,7 @@ all: build/bin/quantadb
 install: install-program
 uninstall: uninstall-program
 
-build/bin/quantadb: $(program_sources) $(wildcard src/bin/*.h) quantadb.control build/server
+build/bin/quantadb: $(program_sources) $(wildcard src/bin/*.h) src/core/upgrade_files.h quantadb.control build/server
 	@mkdir -p $(@D)
 	$(CC) $(filter-out -MMD -MP,$(CFLAGS)) $(CPPFLAGS) -D_GNU_SOURCE -DQDB_VERSION='"$(extension_version)"' -o $@ $(program_sources) \
 		$(LDFLAGS) $(LDFLAGS_EX) $(libpq)

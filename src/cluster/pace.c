@@ -14,6 +14,7 @@
 #include "postgres.h"
 
 #include "cluster/peers/peers.h"
+#include "core/upgrade.h"
 
 #define ACTIVE_US	INT64CONST(1000000)
 
@@ -37,7 +38,8 @@ is_settled(const QdbState *state)
 	const QdbGrant *grant = qdb_current_grant(state);
 
 	return grant != NULL && grant->opened && !state->seat_released && !state->change_open && state->move.target == 0 &&
-		!state->swap.active && !qdb_co.handing_over && qdb_raft_leader(qdb_co.raft) != 0 &&
+		!state->swap.active && !qdb_upgrade_pauses(state) &&
+		!qdb_co.handing_over && qdb_raft_leader(qdb_co.raft) != 0 &&
 		(qdb_shared->node_state == QDB_NODE_PRIMARY || qdb_shared->node_state == QDB_NODE_REPLICA);
 }
 

@@ -98,3 +98,16 @@ COMMAND(CALLER_FORGET, qdb_apply_caller_forget, 3)
 COMMAND(CONFIG, qdb_apply_config, 3)
 /* number, value = step of a rolling restart; see core/restart.h */
 COMMAND(RESTART, qdb_apply_restart, 3)
+/*
+ * number of the attempt, member.id; in grant: parent_timeline = the member's major
+ * version, timeline = the new one, lease_ms = the longest pause
+ */
+COMMAND(UPGRADE_READY, qdb_apply_upgrade_ready, 3)
+/* number, member.id = the primary */
+COMMAND(UPGRADE_START, qdb_apply_upgrade_start, 3)
+/* as RELEASE; number, report.end_lsn = end of the primary's WAL */
+COMMAND(UPGRADE_FREEZE, qdb_apply_upgrade_freeze, 3)
+/* number, member.id, grant.lease_ms = checksum of the package */
+COMMAND(UPGRADE_STAGED, qdb_apply_upgrade_staged, 3)
+/* number, member.id or 0, text */
+COMMAND(UPGRADE_ABORT, qdb_apply_upgrade_abort, 3)

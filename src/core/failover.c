@@ -743,6 +743,8 @@ qdb_failover_decide(const QdbState *state, const QdbLeaderView *view)
 	QdbAction	action;
 
 	memset(&action, 0, sizeof(action));
+	if (state->upgrade.phase == QDB_UPGRADE_FROZEN && state->epoch_open)
+		return action;
 	if (state->ngrants > 0)
 		scene.holder = qdb_peer_in(view, state->grants[state->ngrants - 1].holder);
 	for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "core/level.h"
+#include "core/upgrade.h"
 
 void
 qdb_state_init(QdbState *state)
@@ -33,6 +34,8 @@ qdb_state_apply(QdbState *state, const QdbCommand *command)
 		return QDB_NOT_INITIALIZED;
 	if (qdb_command_level(command) > state->level)
 		return QDB_OLD_MEMBERS;
+	if (qdb_upgrade_forbids(state, command))
+		return QDB_UPGRADING;
 
 	switch (command->type)
 	{

@@ -25,6 +25,7 @@
 #include "core/callers.h"
 #include "core/operations.h"
 #include "core/token_text.h"
+#include "core/upgrade_state.h"
 
 #define QDB_STATE_FORMAT		1	/* snapshots; a mismatch is refused */
 #define QDB_COMMAND_FORMAT		1	/* log entries; a mismatch is refused */
@@ -310,6 +311,7 @@ typedef struct QdbState
 
 	QdbBackups	backups;		/* from level 3 on */
 	QdbSwap		swap;			/* likewise */
+	QdbUpgrade	upgrade;		/* likewise */
 	QdbClusterLinks links;		/* likewise */
 	QdbCallers	callers;		/* likewise */
 	QdbOperations operations;	/* likewise */
@@ -382,6 +384,7 @@ typedef enum QdbResult
 	QDB_BAD_VALUE,
 	QDB_MALFORMED,
 	QDB_OLD_MEMBERS,			/* needs a level that the cluster has not */
+	QDB_UPGRADING,				/* not during a major upgrade */
 	QDB_NRESULTS
 } QdbResult;
 

@@ -381,6 +381,7 @@ walk_later(QdbWalker *w, QdbState *s)
 		walk_backups(w, &s->backups);
 		walk_regions(w, s);
 		walk_swap(w, s);
+		qdb_walk_upgrade(w, &s->upgrade);
 		qdb_walk_links(w, &s->links);
 		qdb_walk_operations(w, &s->operations);
 		qdb_walk_bool(w, &s->formed);

@@ -341,6 +341,8 @@ qdb_apply_holder_step(QdbState *state, const QdbCommand *command)
 	{
 		current->opened = true; /* I8 */
 		qdb_end_outage(state, command);
+		if (state->upgrade.phase == QDB_UPGRADE_SWITCHING)
+			state->upgrade.phase = QDB_UPGRADE_IDLE;
 		snprintf(text, sizeof(text), "a majority of voters confirmed the promotion; writes were unavailable for %lld ms",
 				 (long long) (state->last_outage_us / 1000));
 	}

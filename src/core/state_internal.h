@@ -108,6 +108,13 @@ extern QdbResult qdb_apply_config(QdbState *state, const QdbCommand *command);
 /* restart.c */
 extern QdbResult qdb_apply_restart(QdbState *state, const QdbCommand *command);
 
+/* upgrade.c */
+extern QdbResult qdb_apply_upgrade_ready(QdbState *state, const QdbCommand *command);
+extern QdbResult qdb_apply_upgrade_start(QdbState *state, const QdbCommand *command);
+extern QdbResult qdb_apply_upgrade_freeze(QdbState *state, const QdbCommand *command);
+extern QdbResult qdb_apply_upgrade_staged(QdbState *state, const QdbCommand *command);
+extern QdbResult qdb_apply_upgrade_abort(QdbState *state, const QdbCommand *command);
+
 /* founding.c */
 extern QdbResult qdb_apply_formed(QdbState *state, const QdbCommand *command);
 

@@ -137,6 +137,7 @@ qdb_result_text(QdbResult result)
 		[QDB_PAUSED] = "the cluster is paused, so only the most recent primary can be promoted",
 		[QDB_MOVE_OPEN] = "the promotion of another node is in progress",
 		[QDB_BAD_VALUE] = "the value is not valid",
+		[QDB_UPGRADING] = "a major upgrade is in progress",
 		[QDB_MALFORMED] = "malformed command",
 		[QDB_OLD_MEMBERS] = "a member runs an older version of quantadb that does not support this "
 		"operation, or has not reported its version yet",

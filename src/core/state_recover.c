@@ -61,6 +61,8 @@ recover_alone(QdbState *state, const QdbRecovery *recovery, const char *reason)
 
 	/* A restored copy must not act on the clusters that its original uses. */
 	memset(&state->links, 0, sizeof(state->links));
+	if (state->upgrade.phase != QDB_UPGRADE_SWITCHING)
+		state->upgrade.phase = QDB_UPGRADE_IDLE;
 
 	state->epoch = (state->epoch > recovery->promised ? state->epoch : recovery->promised) + 1;
 	state->epoch_open = true;

@@ -42,7 +42,9 @@
 typedef enum QdbFilesPurpose
 {
 	QDB_FILES_CLONE = 1,
-	QDB_FILES_REWIND
+	QDB_FILES_REWIND,
+	QDB_FILES_UPGRADE			/* the epoch is the number of the attempt, and
+								 * the only FILE is its package */
 } QdbFilesPurpose;
 
 typedef struct QdbFilesHello

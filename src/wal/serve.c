@@ -56,6 +56,8 @@ check_hello(QdbStream *stream, const QdbFilesHello *hello)
 	const QdbMember *member;
 	bool		same_cluster;
 	bool		known;
+	bool		has_package;
+	bool		upgrade = hello->purpose == QDB_FILES_UPGRADE;
 	const char *why;
 
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
@@ -63,6 +65,7 @@ check_hello(QdbStream *stream, const QdbFilesHello *hello)
 	same_cluster = strcmp(hello->cluster_id, qdb_shared->state.cluster_id) == 0;
 	known = member != NULL && member->incarnation == hello->incarnation &&
 		hello->member != qdb_shared->identity.member;
+	has_package = qdb_shared->state.upgrade.phase == QDB_UPGRADE_FROZEN && qdb_shared->state.upgrade.number == hello->epoch;
 	why = qdb_judge_certificate(&qdb_shared->state, qdb_channel_peer(stream->channel),
 								qdb_shared->identity.cluster_id, hello->member, hello->incarnation,
 								member != NULL ? member->name : "");
@@ -73,9 +76,11 @@ check_hello(QdbStream *stream, const QdbFilesHello *hello)
 						  hello->version, QDB_TRANSFER_VERSION);
 	else if (!same_cluster)
 		qdb_stream_refuse(stream, false, "this node belongs to a different cluster");
-	else if (qdb_store.epoch == 0 || (qdb_store.replica && hello->purpose != QDB_FILES_CLONE))
+	else if (upgrade && !has_package)
+		qdb_stream_refuse(stream, true, "the cluster is not frozen for this upgrade");
+	else if (!upgrade && (qdb_store.epoch == 0 || (qdb_store.replica && hello->purpose != QDB_FILES_CLONE)))
 		qdb_stream_refuse(stream, true, "this node is not the primary");
-	else if (hello->epoch != qdb_store.epoch)
+	else if (!upgrade && hello->epoch != qdb_store.epoch)
 		qdb_stream_refuse(stream, true, "this node is in epoch " UINT64_FORMAT ", not " UINT64_FORMAT, qdb_store.epoch, hello->epoch);
 	else if (!known)
 		qdb_stream_refuse(stream, true, "member " UINT64_FORMAT " is unknown, or its data directory has been replaced",
@@ -151,6 +156,7 @@ qdb_serve_hello(QdbStream *stream, const QdbFrame *frame)
 		return;
 	}
 	serve->member = hello.member;
+	serve->upgrade = hello.purpose == QDB_FILES_UPGRADE;
 	serve->source = serve->manifest_fd = serve->names_fd = serve->fd = -1;
 	serve->heard_us = qdb_now_us();
 	qdb_channel_set_queue_limit(stream->channel, QUEUED_BYTES + 2 * QDB_ANSWER_SIZE);
@@ -360,7 +366,7 @@ qdb_serve_turn(QdbStream *stream, int64 now)
 	}
 	note_rate();
 	if (qdb_channel_queued(stream->channel) >= QUEUED_BYTES ||
-		(qdb_clone_rate_kb > 0 && now < throttled_until_us))
+		(qdb_clone_rate_kb > 0 && !serve->upgrade && now < throttled_until_us))
 		return false;
 	qdb_serve_answer(stream, &serve->queue[serve->tail % QDB_MAX_QUEUED]);
 	count_bytes(qdb_channel_bytes_sent(stream->channel) + qdb_channel_queued(stream->channel) - before, now);

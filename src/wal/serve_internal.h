@@ -10,6 +10,7 @@
 typedef struct QdbServe
 {
 	uint64		member;
+	bool		upgrade;		/* only the package is served */
 	QdbTransferRequest queue[QDB_MAX_QUEUED];
 	uint32		head;
 	uint32		tail;

@@ -88,6 +88,8 @@ sub prepare
 	$_->{command} = [ 'env', "PG_CONFIG=$pg_config", @{ $_->{command} } ] for grep { $_->{name} eq 'regress_am' } @tests;
 	run_or_die('test/scripts/release.sh', "$work/releases")
 	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_RELEASES/ } @tests;
+	$server_env{QUANTADB_NEW_BINDIR} ||= output_of(qw(test/scripts/other_postgres.sh 18))
+	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /use QuantaUpgrade/ } @tests;
 	if (any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_RULES_LIBRARY/ } @tests)
 	{
 		run_or_die($make, '-s', 'build/merge_rules/quantadb.so');

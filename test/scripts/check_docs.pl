@@ -165,9 +165,9 @@ sub result_columns
 	while ($sql =~ /^CREATE (?:OR REPLACE )?VIEW (\w+)([^;]*);/gm)
 	{
 		my ($view, $query) = ($1, $2);
-		my ($function) = $query =~ /^\s+AS SELECT \* FROM (\w+\(\))$/;
+		my ($list, $function) = $query =~ /^\s+AS SELECT (\*|[\w, ]+) FROM (\w+\(\))$/;
 		die "cannot determine the columns of view $view" unless defined $function && $columns{$function};
-		$columns{$view} = delete $columns{$function};
+		$columns{$view} = [ grep { $list eq '*' || (/^(\w+)/ && $list =~ /\b$1\b/) } @{ delete $columns{$function} } ];
 	}
 	return \%columns;
 }

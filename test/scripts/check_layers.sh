@@ -41,7 +41,7 @@ for dir in src/*/ src/router/*/; do
 	folder=${folder%/}
 	case $folder in
 	router) continue ;;
-	bin) allowed='bin' ;;
+	bin) allowed='bin|core' ;;
 	core) allowed='core' ;;
 	raft) allowed='core|raft' ;;
 	server) allowed='server|stock:.*' ;;

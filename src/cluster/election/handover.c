@@ -16,6 +16,8 @@
  * does not reach its disk it cannot freeze either, and goes from the fence to the
  * release at once; what it has not acknowledged is then thrown away.
  *
+ * A major upgrade takes the same steps, with every data node as the target.
+ *
  * The leader opens the next epoch and the reports decide as always, so a target
  * that does not have the most WAL cannot win (I6), except by force.
  *
@@ -78,6 +80,8 @@ static int64 released_us;
 static int64 opened_us;
 static char sickness[QDB_REASON_SIZE];	/* why, without a MOVE; "": with one */
 static int64 next_sick_us = 0;
+static uint64 upgrade = 0;		/* the attempt that this is for, or 0 */
+static uint64 last_upgrade = 0;
 
 static void
 go_to(Step next)
@@ -105,6 +109,29 @@ stream_flush(uint64 member, XLogRecPtr *apply)
 	return flush;
 }
 
+/* The same for the target, which in an upgrade is the slowest of the other data nodes. */
+static XLogRecPtr
+target_flush(const QdbMove *move, XLogRecPtr *apply)
+{
+	XLogRecPtr	flush = GetFlushRecPtr(NULL);
+
+	if (upgrade == 0)
+		return stream_flush(move->target, apply);
+	*apply = flush;
+	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
+	{
+		const QdbMember *member = &qdb_co.state->members[i];
+		XLogRecPtr	applied = 0;
+		XLogRecPtr	flushed = stream_flush(member->id, &applied);
+
+		if (member->witness || member->id == qdb_co.self.member)
+			continue;
+		flush = Min(flush, flushed);
+		*apply = Min(*apply, applied);
+	}
+	return flush;
+}
+
 static bool
 quorum_has(XLogRecPtr lsn)
 {
@@ -121,6 +148,7 @@ keep_seat(void)
 	(void) qdb_effects.drain_routed(false);
 	qdb_co.handing_over = false;
 	sickness[0] = '\0';
+	upgrade = 0;
 	next_sick_us = qdb_co.now_us + SICK_AGAIN_US;
 	go_to(STEP_NONE);
 }
@@ -131,6 +159,15 @@ give_up(const char *why)
 {
 	QdbCommand	command;
 
+	if (upgrade != 0)
+	{
+		char		reason[QDB_REASON_SIZE];
+
+		snprintf(reason, sizeof(reason), "not every node has the primary's WAL: %.200s", why);
+		keep_seat();
+		qdb_abort_upgrade(reason);
+		return;
+	}
 	ereport(LOG, (errmsg("[failover] switchover canceled: %s", why)));
 	if (sickness[0] != '\0')
 	{
@@ -164,7 +201,9 @@ propose_release(const QdbGrant *grant, const char *reason)
 		return;
 	next_release_us = qdb_now_us() + RELEASE_US;
 	memset(&command, 0, sizeof(command));
-	command.type = QDB_CMD_RELEASE;
+	command.type = upgrade != 0 ? QDB_CMD_UPGRADE_FREEZE : QDB_CMD_RELEASE;
+	command.number = upgrade;
+	command.report.end_lsn = upgrade != 0 ? goal : 0;
 	command.epoch = grant->epoch;
 	command.grant = *grant;
 	command.since_us = qdb_co.fenced_unix_us;
@@ -199,11 +238,11 @@ static void
 wait_until_near(const QdbMove *move)
 {
 	XLogRecPtr	applied = 0;
-	XLogRecPtr	flush = stream_flush(move->target, &applied);
+	XLogRecPtr	flush = target_flush(move, &applied);
 	XLogRecPtr	end = GetFlushRecPtr(NULL);
 	char		why[QDB_REASON_SIZE];
 
-	if (!move->force && qdb_switchover_is_unsafe(move->target, why))
+	if (!move->force && upgrade == 0 && qdb_switchover_is_unsafe(move->target, why))
 	{
 		if (is_late(HARM_US))
 			give_up(why);
@@ -259,9 +298,10 @@ static void
 catch_up(const QdbMove *move)
 {
 	bool		sick = sickness[0] != '\0';
+	XLogRecPtr	applied;
 
 	qdb_wake_streamer();
-	if (quorum_has(goal) && (sick || stream_flush(move->target, NULL) >= goal))
+	if (quorum_has(goal) && (sick || target_flush(move, &applied) >= goal))
 		go_to(STEP_RELEASE);
 	else if (is_late(CATCH_UP_US) && (sick ? !qdb_is_async(qdb_co.state) : move->force))
 		go_to(STEP_RELEASE);
@@ -293,13 +333,36 @@ qdb_give_seat_up(const char *why, bool stuck)
 		go_to(STEP_RELEASE);
 }
 
+static bool
+begin_upgrade(const QdbGrant *grant)
+{
+	const QdbUpgrade *wanted = &qdb_co.state->upgrade;
+
+	if (wanted->phase != QDB_UPGRADE_DRAINING || wanted->number == last_upgrade || wanted->epoch != grant->epoch ||
+		qdb_shared->seat.open_epoch != grant->epoch)
+		return false;
+	upgrade = last_upgrade = wanted->number;
+	epoch = grant->epoch;
+	ereport(LOG, (errmsg("[failover] pausing writes for the upgrade to PostgreSQL %u", wanted->target)));
+	go_to(STEP_NEAR);
+	return true;
+}
+
+static bool
+is_withdrawn(const QdbMove *move)
+{
+	if (upgrade != 0)
+		return qdb_co.state->upgrade.phase != QDB_UPGRADE_DRAINING || qdb_co.state->upgrade.number != upgrade;
+	return sickness[0] == '\0' && (move->target == 0 || move->time_us != move_time_us);
+}
+
 static void
 take_step(const QdbGrant *grant, const QdbMove *move)
 {
 	switch (step)
 	{
 		case STEP_NONE:
-			if (move->target == 0 || move->target == qdb_co.self.member ||
+			if (begin_upgrade(grant) || move->target == 0 || move->target == qdb_co.self.member ||
 				move->epoch != grant->epoch || move->time_us == move_time_us ||
 				!grant->opened || qdb_shared->seat.open_epoch != grant->epoch)
 				return;
@@ -321,7 +384,7 @@ take_step(const QdbGrant *grant, const QdbMove *move)
 			catch_up(move);
 			break;
 		case STEP_RELEASE:
-			propose_release(grant, sickness[0] != '\0' ? sickness : "switchover");
+			propose_release(grant, sickness[0] != '\0' ? sickness : upgrade != 0 ? "major upgrade" : "switchover");
 			break;
 	}
 }
@@ -342,8 +405,7 @@ qdb_handover_turn(void)
 		epoch = grant->epoch;
 		go_to(STEP_RELEASE);
 	}
-	if (step != STEP_NONE && step != STEP_RELEASE && sickness[0] == '\0' &&
-		(move->target == 0 || move->time_us != move_time_us))
+	if (step != STEP_NONE && step != STEP_RELEASE && is_withdrawn(move))
 		keep_seat();
 
 	/* A step that is done waits for no turn of the loop. */
@@ -388,6 +450,8 @@ qdb_handover_lingers(void)
 		released_us = qdb_co.now_us;
 		qdb_effects.dismiss_sessions();
 	}
+	if (upgrade != 0)
+		return false;
 	if (opened_us == 0 && grant != NULL && grant->opened && grant->epoch > epoch)
 		opened_us = qdb_co.now_us;
 	if (opened_us != 0)
@@ -472,6 +536,7 @@ release_seat(void)
 	const QdbGrant *grant;
 
 	epoch = qdb_shared->seat.epoch;
+	upgrade = 0;
 	if (!freeze_for_shutdown())
 		ereport(LOG, (errmsg("[failover] writes did not finish before shutdown, this node may restart with WAL that no other node has")));
 	go_to(STEP_CATCH_UP);

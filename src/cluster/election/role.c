@@ -25,6 +25,8 @@
 #include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
+#include "core/upgrade.h"
+#include "server/server.h"
 
 #define REPORT_US			(200 * 1000)
 #define DEMOTE_US			(1000 * 1000)
@@ -247,6 +249,16 @@ restart_for_limits(void)
 	qdb_effects.demote(why);
 }
 
+/* I22.  The state may also be one from before the upgrade, while the log is applied again. */
+static const char *
+version_reason(void)
+{
+	if (qdb_upgrade_admits(qdb_co.state, qdb_server_version() / 10000))
+		return "";
+	return qdb_is_witness() ? "the cluster was upgraded to another major version of PostgreSQL; replace this witness" :
+		"the cluster has another major version of PostgreSQL; run \"quantadb upgrade\" on this node";
+}
+
 /* Reasons that do not come from a step. */
 static const char *
 standing_reason(const QdbMember *self)
@@ -300,6 +312,8 @@ publish_role(bool in_recovery)
 	if (reason[0] != '\0' && node_state != QDB_NODE_REPLICA)
 		restart_for_limits();
 	if (reason[0] == '\0')
+		reason = version_reason();
+	if (reason[0] == '\0')
 		reason = qdb_problem();
 	if (reason[0] == '\0')
 		reason = qdb_sickness();
@@ -346,6 +360,8 @@ take_step(const QdbState *state, bool in_recovery)
 	};
 	QdbNodeStep step = qdb_node_step(state, &view);
 
+	if (version_reason()[0] != '\0' && step != QDB_STEP_STOP && step != QDB_STEP_LEAVE)
+		step = QDB_STEP_NONE;
 	if (step != QDB_STEP_ANSWER)
 		qdb_end_donation();
 

@@ -10,11 +10,39 @@
 
 #include "access/timeline.h"
 #include "access/xlog.h"
+#include "access/xlog_internal.h"
+#include "core/upgrade_files.h"
+#include "storage/fd.h"
 #include "access/xlogrecovery.h"
 
 #include "base/epoch_record.h"
 
 static QdbCommitEnd sent_seen;
+
+/* The history of an earlier major version is not part of the ancestry. */
+static bool
+precedes_upgrade(const QdbCommitEnd *position, TimeLineID current)
+{
+	char		line[MAXPGPATH];
+	FILE	   *file;
+	bool		found = false;
+
+	TLHistoryFilePath(line, current);
+	file = AllocateFile(line, "r");
+	if (file == NULL)
+		return false;
+	while (!found && fgets(line, sizeof(line), file) != NULL)
+	{
+		TimeLineID	timeline;
+		uint32		high;
+		uint32		low;
+
+		found = sscanf(line, QDB_OLD_TIMELINE "%u %X/%X", &timeline, &high, &low) == 3 &&
+			timeline == position->timeline && position->lsn <= ((uint64) high << 32 | low);
+	}
+	FreeFile(file);
+	return found;
+}
 
 static bool
 is_in_history(const QdbCommitEnd *position, TimeLineID current)
@@ -28,7 +56,7 @@ is_in_history(const QdbCommitEnd *position, TimeLineID current)
 		if (entry->tli == position->timeline)
 			return entry->end == InvalidXLogRecPtr || position->lsn <= entry->end;
 	}
-	return false;
+	return precedes_upgrade(position, current);
 }
 
 /* A replay asks this for each sequence value, so the last positive answer is cached. */

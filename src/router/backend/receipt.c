@@ -18,19 +18,23 @@
 #include "router/backend/internal.h"
 
 #include <openssl/evp.h>
+#include <unistd.h>
 
 #include "access/transam.h"
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xloginsert.h"
 #include "access/xlogutils.h"
+#include "core/upgrade_files.h"
 #include "miscadmin.h"
 #include "replication/message.h"
 #include "server/replay.h"
+#include "storage/fd.h"
 #include "tcop/dest.h"
 #include "utils/memutils.h"
 
 #define PREFIX			"qdb r1"	/* identifies the format */
+#define EXPORTED_WAL	(64 * 1024 * 1024)
 #define ANSWER_BYTES	8192
 #define NOTE_BYTES		(QDB_NOTE_MAX_BYTES / 4)	/* in addition to
 													 * ANSWER_BYTES */
@@ -54,6 +58,8 @@ typedef struct Receipt
 #define HEAD_BYTES		(SizeOfLogicalMessage + sizeof(PREFIX) + RECEIPT_BYTES)
 
 StaticAssertDecl(RECEIPT_BYTES == 30, "a receipt must not contain padding");
+
+PG_FUNCTION_INFO_V1(qdb_sql_upgrade_receipts);
 
 static uint64 request_number = 0;
 static uint64 serial = 0;
@@ -239,6 +245,124 @@ took_effect(const Receipt *receipt)
 	}
 }
 
+/* Returns the outcome that the receipt gives, or the previous one if it has no bearing on the request. */
+static QdbOutcome
+consider(const QdbDoubt *doubt, const Receipt *receipt, const char *bytes, size_t length, QdbOutcome previous, QdbBytes *answer)
+{
+	char	   *plain;
+
+	if (receipt->link != doubt->link.id || receipt->request_number < doubt->request_number || !took_effect(receipt))
+		return previous;
+	plain = memcpy(palloc(length), bytes, length);
+	apply_cipher(&doubt->link, receipt->serial, plain, length);
+	answer->data = (uint8 *) plain;
+	answer->length = length;
+	return receipt->request_number == doubt->request_number ? receipt->outcome : QDB_OUTCOME_PARTLY;
+}
+
+static XLogReaderState *
+open_wal(ReadLocalXLogPageNoWaitPrivate *progress)
+{
+	XLogReaderState *reader = XLogReaderAllocate(wal_segment_size, NULL,
+												 XL_ROUTINE(.page_read = read_local_xlog_page_no_wait,
+															.segment_open = wal_segment_open,
+															.segment_close = wal_segment_close),
+												 progress);
+
+	if (reader == NULL)
+		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
+	return reader;
+}
+
+/* The recent part of the last primary's WAL that is still here. */
+static XLogRecPtr
+export_start(const QdbState *state)
+{
+	XLogRecPtr	end = state->upgrade.end_lsn;
+	XLogRecPtr	start = Max(state->grants[state->ngrants - 1].fork, end - Min(end, EXPORTED_WAL));
+	char		path[MAXPGPATH];
+
+	for (; start < end; start += wal_segment_size - start % wal_segment_size)
+	{
+		XLogFilePath(path, state->upgrade.end_timeline, start / wal_segment_size, wal_segment_size);
+		if (access(path, F_OK) == 0)
+			break;
+	}
+	return Min(start, end);
+}
+
+/*
+ * The next major version cannot read this WAL, so an upgrade takes the last receipts along in a file.
+ * The file has the range of WAL that it covers, and then each receipt after the length of its response.
+ */
+Datum
+qdb_sql_upgrade_receipts(PG_FUNCTION_ARGS)
+{
+	ReadLocalXLogPageNoWaitPrivate progress = {false};
+	const QdbState *state = qdb_shared != NULL ? qdb_copy_state() : NULL;
+	XLogReaderState *reader = open_wal(&progress);
+	StringInfoData file;
+	XLogRecPtr	range[2];
+	Receipt		receipt;
+	char	   *error;
+	bool		readable;
+
+	if (!superuser() || state == NULL || state->upgrade.phase != QDB_UPGRADE_FROZEN)
+		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("only a superuser can export receipts, during an upgrade")));
+	range[0] = export_start(state);
+	range[1] = state->upgrade.end_lsn;
+	initStringInfo(&file);
+	appendBinaryStringInfo(&file, (char *) range, sizeof(range));
+	readable = range[0] < range[1] && qdb_find_next_record(reader, range[0]) != InvalidXLogRecPtr;
+	while (readable && reader->EndRecPtr < range[1] && (readable = XLogReadRecord(reader, &error) != NULL))
+	{
+		uint32		length = XLogRecGetDataLen(reader) - HEAD_BYTES;
+
+		if (!read_receipt(reader, &receipt))
+			continue;
+		appendBinaryStringInfo(&file, (char *) &length, sizeof(length));
+		appendBinaryStringInfo(&file, XLogRecGetData(reader) + HEAD_BYTES - RECEIPT_BYTES, RECEIPT_BYTES + length);
+	}
+	XLogReaderFree(reader);
+
+	/* What could not be read is not covered, so those outcomes are unknown. */
+	if (!readable)
+		memcpy(file.data, &range[1], sizeof(range[1]));
+	if (!qdb_write_file(QDB_UPGRADE_RECEIPTS, file.data, file.len))
+		ereport(ERROR, (errcode(ERRCODE_IO_ERROR), errmsg("could not write file \"%s\"", QDB_UPGRADE_RECEIPTS)));
+	PG_RETURN_VOID();
+}
+
+/* For a request that was sent to a primary of the previous major version. */
+static QdbOutcome
+find_old_receipt(const QdbDoubt *doubt, XLogRecPtr end, QdbBytes *answer)
+{
+	FILE	   *file = AllocateFile(QDB_OLD_RECEIPTS, PG_BINARY_R);
+	QdbOutcome	outcome = QDB_OUTCOME_UNKNOWN;
+	XLogRecPtr	range[2];
+	Receipt		receipt;
+	uint32		length;
+	bool		readable;
+
+	if (file == NULL)
+		return outcome;
+	readable = fread(range, sizeof(range), 1, file) == 1 && range[1] == end;
+	if (readable && doubt->since >= range[0])
+		outcome = QDB_OUTCOME_NOTHING;
+	while (readable && fread(&length, sizeof(length), 1, file) == 1)
+	{
+		char	   *bytes = palloc(length);
+
+		readable = fread(&receipt, RECEIPT_BYTES, 1, file) == 1 && fread(bytes, 1, length, file) == length;
+		if (readable)
+			outcome = consider(doubt, &receipt, bytes, length, outcome, answer);
+		pfree(bytes);
+	}
+	readable = readable && !ferror(file);
+	FreeFile(file);
+	return readable ? outcome : QDB_OUTCOME_UNKNOWN;
+}
+
 /*
  * Searches the WAL for the outcome of a request in doubt.  The backend of its link must have exited.
  * The last receipt that took effect determines the outcome.
@@ -247,11 +371,8 @@ QdbOutcome
 qdb_find_receipt(const QdbDoubt *doubt, QdbBytes *answer)
 {
 	ReadLocalXLogPageNoWaitPrivate progress = {false};
-	XLogReaderState *reader = XLogReaderAllocate(wal_segment_size, NULL,
-												 XL_ROUTINE(.page_read = read_local_xlog_page_no_wait,
-															.segment_open = wal_segment_open,
-															.segment_close = wal_segment_close),
-												 &progress);
+	XLogReaderState *reader;
+	XLogRecPtr	upgraded;
 	XLogRecPtr	oldest = (XLogGetLastRemovedSegno() + 1) * wal_segment_size;
 	XLogRecPtr	end = qdb_insert_end();
 	QdbOutcome	outcome = doubt->since < oldest ? QDB_OUTCOME_UNKNOWN : QDB_OUTCOME_NOTHING;
@@ -259,23 +380,19 @@ qdb_find_receipt(const QdbDoubt *doubt, QdbBytes *answer)
 	Receipt		receipt;
 	char	   *error;
 
-	if (reader == NULL)
-		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	upgraded = qdb_shared->state.upgrade.decided_lsn;
+	LWLockRelease(qdb_shared->state_lock);
+	if (upgraded != InvalidXLogRecPtr && doubt->since <= upgraded)
+		return find_old_receipt(doubt, upgraded, answer);
+	reader = open_wal(&progress);
 	XLogFlush(end);
 	readable = doubt->since < end && qdb_find_next_record(reader, Max(doubt->since, oldest)) != InvalidXLogRecPtr;
 	while (readable && reader->EndRecPtr < end && (readable = XLogReadRecord(reader, &error) != NULL))
 	{
-		char	   *bytes;
-
 		CHECK_FOR_INTERRUPTS();
-		if (!read_receipt(reader, &receipt) || receipt.link != doubt->link.id || receipt.request_number < doubt->request_number ||
-			!took_effect(&receipt))
-			continue;
-		outcome = receipt.request_number == doubt->request_number ? receipt.outcome : QDB_OUTCOME_PARTLY;
-		answer->length = XLogRecGetDataLen(reader) - HEAD_BYTES;
-		bytes = memcpy(palloc(answer->length), XLogRecGetData(reader) + HEAD_BYTES, answer->length);
-		apply_cipher(&doubt->link, receipt.serial, bytes, answer->length);
-		answer->data = (uint8 *) bytes;
+		if (read_receipt(reader, &receipt))
+			outcome = consider(doubt, &receipt, XLogRecGetData(reader) + HEAD_BYTES, XLogRecGetDataLen(reader) - HEAD_BYTES, outcome, answer);
 	}
 	XLogReaderFree(reader);
 	return readable || progress.end_of_wal || doubt->since >= end ? outcome : QDB_OUTCOME_UNKNOWN;

@@ -389,7 +389,8 @@ qdb_report_parameters(void)
 		const char *value = (all[i]->flags & GUC_REPORT) != 0 ? GetConfigOption(all[i]->name, false, false) : NULL;
 		StringInfoData message;
 
-		if (value == NULL || all[i]->context == PGC_INTERNAL)
+		if (value == NULL || (all[i]->context == PGC_INTERNAL &&
+							  (qdb_shared->state.upgrade.decided_epoch == 0 || strcmp(all[i]->name, "server_version") != 0)))
 			continue;
 		pq_beginmessage(&message, QDB_MSG_PARAMETER_STATUS);
 		pq_sendstring(&message, all[i]->name);

@@ -21,6 +21,7 @@
 #include "utils/guc.h"
 #include "utils/timestamp.h"
 
+#include "core/upgrade.h"
 #include "net/tls.h"
 
 #define LOGIN_INPUT_BYTES	(64 * 1024)
@@ -266,6 +267,22 @@ has_lost_server(const QdbSession *session)
 										   qdb_router_now_us - primary_seen_us > qdb_router_timeout_ms * INT64CONST(1000));
 }
 
+/*
+ * The timeouts rest during a major upgrade.  An upgrade that has been decided
+ * cannot be aborted, so clients wait for at most twice its longest pause.
+ */
+static bool
+waits_for_upgrade(void)
+{
+	static int64 since_us = 0;
+
+	if (!qdb_upgrade_pauses(&qdb_router_state.state))
+		since_us = 0;
+	else if (since_us == 0)
+		since_us = qdb_router_now_us;
+	return since_us != 0 && qdb_router_now_us - since_us < qdb_router_state.state.upgrade.max_pause_ms * INT64CONST(2000);
+}
+
 static void
 check_session(QdbSession *session)
 {
@@ -320,6 +337,7 @@ tick(void)
 	const QdbGrant *grant = qdb_current_grant(&qdb_router_state.state);
 	const QdbMember *holder = grant != NULL && grant->opened ? qdb_member_by_id(&qdb_router_state.state, grant->holder) : NULL;
 	bool		reachable = holder != NULL && qdb_router_state.routes[holder - qdb_router_state.state.members].reachable;
+	bool		upgrading = waits_for_upgrade();
 	dlist_mutable_iter iter;
 	int			clients = 0;
 	int			waiting = 0;
@@ -341,6 +359,8 @@ tick(void)
 	{
 		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
 
+		if (upgrading && session->held_us != 0)
+			session->held_us = qdb_router_now_us;
 		if (session->stage != QDB_CLIENT_CLOSED)
 			check_session(session);
 		clients += session->stage == QDB_CLIENT_SERVED;

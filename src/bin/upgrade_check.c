@@ -1,0 +1,200 @@
+/*-------------------------------------------------------------------------
+ *
+ * upgrade_check.c
+ *		Inspect the old server and the new installation, and refuse what an
+ *		upgrade would damage or lose.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "bin/upgrade.h"
+
+QdbLocalServer qdb_local;
+
+typedef struct Refusal
+{
+	const char *query;			/* returns the names of what is in the way */
+	const char *what;
+	const char *hint;
+} Refusal;
+
+static const Refusal cluster_refusals[] = {
+	{"SELECT subname FROM pg_subscription", "subscription",
+	"An upgrade does not keep the positions of subscriptions. Drop the subscription, and create it again afterward."},
+	{"SELECT roname FROM pg_replication_origin", "replication origin",
+	"An upgrade does not keep replication origins. Drop the origin, and create it again afterward."},
+	{"SELECT slot_name FROM pg_replication_slots WHERE NOT temporary AND slot_name NOT IN ('quantadb_members', 'quantadb_slots')", "replication slot",
+	"The new version cannot read the old WAL. Let the consumer catch up, drop the slot, and create it again afterward."},
+	{"SELECT gid FROM pg_prepared_xacts", "prepared transaction", "Commit the transaction or roll it back."},
+	{"SELECT datname FROM pg_database WHERE NOT datallowconn AND datname <> 'template0'", "the closed database",
+	"Allow connections to the database, or drop it."},
+};
+
+static const Refusal database_refusal = {
+	"SELECT extname FROM pg_catalog.pg_extension WHERE extname OPERATOR(pg_catalog.=) 'citus'", "extension",
+	"Citus needs steps of its own around pg_upgrade. Upgrade this cluster manually."
+};
+
+void
+qdb_find_data_directory(void)
+{
+	const char *path = qdb_cli_option("pgdata");
+	struct stat status;
+
+	if (path == NULL)
+	{
+		PGresult   *result = qdb_cli_query(QDB_CLI_QUERY_MS, "SHOW data_directory", QDB_CLI_END);
+
+		if (result == NULL)
+		{
+			QdbExit		code = qdb_cli_report_failure();
+
+			qdb_cli_hint("Connect as a superuser. To continue an upgrade while the server is down, specify --pgdata.");
+			exit(code);
+		}
+		path = PQgetvalue(result, 0, 0);
+	}
+	if (stat(path, &status) != 0)
+		qdb_fail_on_file("access data directory", path);
+	if (status.st_uid != geteuid())
+		qdb_upgrade_fail("Run this command as the operating system user of the server.", "data directory \"%s\" belongs to another user", path);
+	qdb_local.directory = realpath(path, NULL);
+	if (qdb_local.directory == NULL || chdir(path) != 0)
+		qdb_fail_on_file("access data directory", path);
+	if (!qdb_exists("quantadb/identity"))
+		qdb_upgrade_fail("Run this command on each data node. A witness is replaced after the upgrade.",
+						 "\"%s\" is not the data directory of a cluster member", path);
+	umask((status.st_mode & S_IRGRP) != 0 ? 0027 : 0077);
+}
+
+/* Called before the working directory changes. */
+void
+qdb_find_new_programs(void)
+{
+	const char *path = qdb_cli_option("new-bindir");
+
+	if (path == NULL)
+	{
+		path = qdb_format("/usr/pgsql-%d/bin", qdb_local.target);
+		if (access(path, X_OK) != 0)
+			path = qdb_format("/usr/lib/postgresql/%d/bin", qdb_local.target);
+	}
+	qdb_local.new_bindir = realpath(path, NULL);
+	if (qdb_local.new_bindir == NULL || access(qdb_format("%s/pg_upgrade", path), X_OK) != 0)
+		qdb_upgrade_fail("Install the new version, or specify the directory of its programs with --new-bindir.",
+						 "could not find pg_upgrade in \"%s\"", path);
+}
+
+static void
+check_new_programs(void)
+{
+	if (!qdb_run(".", "", qdb_format("%s/postgres", qdb_local.new_bindir), "--version", QDB_CLI_END) ||
+		strstr(qdb_last_output(), qdb_format("(PostgreSQL) %d.", qdb_local.target)) == NULL)
+		qdb_upgrade_fail(NULL, "\"%s\" does not contain PostgreSQL %d", qdb_local.new_bindir, qdb_local.target);
+	if (!qdb_run(".", "", qdb_format("%s/quantadb", qdb_local.new_bindir), "--version", QDB_CLI_END) ||
+		strstr(qdb_last_output(), " " QDB_VERSION "\n") == NULL)
+		qdb_upgrade_fail("Install the same version of QuantaDB for both versions of PostgreSQL.",
+						 "QuantaDB %s is not installed in \"%s\"", QDB_VERSION, qdb_local.new_bindir);
+}
+
+static const char *
+value(const PGresult *result, const char *column)
+{
+	return PQgetvalue(result, 0, PQfnumber(result, column));
+}
+
+void
+qdb_inspect_server(void)
+{
+	PGresult   *result = qdb_require_result(qdb_cli_query(QDB_CLI_QUERY_MS,
+														  "SELECT current_setting('server_version_num')::int / 10000 AS major, pg_read_file('postmaster.pid') AS lock,"
+														  " current_setting('port') AS port, (SELECT setting FROM pg_config WHERE name = 'BINDIR') AS bindir,"
+														  " (SELECT rolname FROM pg_roles WHERE oid = 10) AS superuser, system_identifier, catalog_version_no,"
+														  " bytes_per_wal_segment, data_page_checksum_version, current_setting('config_file') AS config,"
+														  " current_setting('hba_file') AS hba, current_setting('ident_file') AS ident,"
+														  " (SELECT string_agg(format(E'%s = ''%s''\\n', name, replace(replace(setting, E'\\\\', E'\\\\\\\\'), '''', '''''')), '')"
+														  "  FROM pg_settings WHERE name IN ('shared_preload_libraries', 'dynamic_library_path', 'max_connections',"
+														  "  'max_locks_per_transaction', 'max_prepared_transactions', 'max_worker_processes', 'max_wal_senders', 'wal_level')) AS settings"
+														  " FROM pg_control_system(), pg_control_init()", QDB_CLI_END));
+	const char *lock = qdb_read_whole_file("postmaster.pid", NULL);
+
+	if (lock == NULL || strcmp(lock, value(result, "lock")) != 0 || !qdb_cli_is_connected_to(value(result, "port")))
+		qdb_upgrade_fail("Connect to the PostgreSQL port of this node only, without a router, a pooler or a list of hosts.",
+						 "the connection does not lead directly to the server in \"%s\"", qdb_local.directory);
+	qdb_local.major = atoi(value(result, "major"));
+	qdb_local.old_bindir = value(result, "bindir");
+	qdb_local.superuser = value(result, "superuser");
+	qdb_local.system_identifier = value(result, "system_identifier");
+	qdb_local.segment_size = strtoull(value(result, "bytes_per_wal_segment"), NULL, 10);
+	qdb_local.checksums = atoi(value(result, "data_page_checksum_version")) != 0;
+	qdb_local.config_file = value(result, "config");
+	qdb_local.hba_file = value(result, "hba");
+	qdb_local.ident_file = value(result, "ident");
+	qdb_local.scratch_settings = value(result, "settings");
+	qdb_local.tablespace_version = qdb_format("PG_%d_%s", qdb_local.major, value(result, "catalog_version_no"));
+	if (qdb_local.major > qdb_local.target)
+		qdb_upgrade_fail(NULL, "this node already runs PostgreSQL %d", qdb_local.major);
+	if (qdb_local.major != 15 && qdb_local.major != qdb_local.target)
+		qdb_upgrade_fail("Upgrade this cluster manually.", "an upgrade from PostgreSQL %d is not supported", qdb_local.major);
+	check_new_programs();
+}
+
+static void
+refuse_if_found(const Refusal *refusal, PGresult *found)
+{
+	if (PQntuples(found) > 0)
+		qdb_upgrade_fail(refusal->hint, "cannot upgrade a cluster that has %s \"%s\"", refusal->what, PQgetvalue(found, 0, 0));
+	PQclear(found);
+}
+
+static PGresult *
+query_database(PGconn *connection, const char *database, const char *sql)
+{
+	PGresult   *result = PQstatus(connection) == CONNECTION_OK ? PQexec(connection, sql) : NULL;
+
+	if (PQresultStatus(result) != PGRES_TUPLES_OK)
+		qdb_upgrade_fail(NULL, "could not inspect database \"%s\": %.*s", database,
+						 (int) strcspn(PQerrorMessage(connection), "\n"), PQerrorMessage(connection));
+	return result;
+}
+
+/* Sequences are not listed, because pg_upgrade reads them.  The two numbers are pg_largeobject and its index. */
+static void
+list_tables(const char *database, QdbNames *tables)
+{
+	PGconn	   *connection = qdb_cli_connect_to_database(database);
+	PGresult   *result;
+
+	PQclear(query_database(connection, database, "SELECT pg_catalog.set_config('search_path', '', false)"));
+	refuse_if_found(&database_refusal, query_database(connection, database, database_refusal.query));
+	result = query_database(connection, database,
+							"SELECT pg_relation_filepath(oid) FROM pg_class WHERE relkind IN ('r', 'm', 't', 'i')"
+							" AND relpersistence = 'p' AND (oid >= 16384 OR oid IN (2613, 2683))");
+	for (int i = 0; i < PQntuples(result); i++)
+	{
+		if (!PQgetisnull(result, i, 0))
+			qdb_add_name(tables, PQgetvalue(result, i, 0));
+	}
+	PQclear(result);
+	PQfinish(connection);
+}
+
+QdbNames
+qdb_inspect_databases(void)
+{
+	QdbNames	tables = {0};
+	PGresult   *databases;
+
+	for (size_t i = 0; i < sizeof(cluster_refusals) / sizeof(cluster_refusals[0]); i++)
+		refuse_if_found(&cluster_refusals[i], qdb_require_result(qdb_cli_query(QDB_CLI_QUERY_MS, cluster_refusals[i].query, QDB_CLI_END)));
+	databases = qdb_require_result(qdb_cli_query(QDB_CLI_QUERY_MS, "SELECT datname FROM pg_database WHERE datallowconn", QDB_CLI_END));
+	for (int i = 0; i < PQntuples(databases); i++)
+		list_tables(PQgetvalue(databases, i, 0), &tables);
+	PQclear(databases);
+	qdb_sort_names(&tables);
+	return tables;
+}

@@ -1,0 +1,36 @@
+#!/usr/bin/env bash
+#
+# other_postgres.sh MAJOR
+#	Provides that version of PostgreSQL with the extension of this checkout, for the tests of
+#	major upgrades, and prints the directory of its programs.  Prints nothing if the server is
+#	not available; the tests are then skipped.
+#
+# The server is conda-forge's, because a Debian release has only one version.  It is installed
+# outside the checkout, which the servers' user may be unable to read, and kept for the next run.
+#
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+major=$1
+prefix=${QUANTADB_SERVERS:-/var/tmp/quantadb-servers-$(id -u)}/pg$major
+tree=build/pg$major
+umask 022
+
+if [ ! -x "$prefix/bin/pg_config" ]; then
+	command -v micromamba >/dev/null || exit 0
+	micromamba create -q -y -p "$prefix" -c conda-forge "postgresql=$major" >&2 || exit 0
+fi
+# The server was built with a newer compiler and an older C library than the system's.
+sed -i '/define HAVE_XLOCALE_H/d' "$("$prefix/bin/pg_config" --includedir-server)/pg_config.h"
+sed -i 's/ -Wmissing-variable-declarations//' "$(dirname "$("$prefix/bin/pg_config" --pgxs)")/../Makefile.global"
+mkdir -p "$tree/build" "$tree/test"
+find "$tree" -name '*.c' -printf '%P\n' | while read -r file; do [ -e "$file" ] || rm "$tree/$file"; done
+git ls-files -co --exclude-standard Makefile quantadb.control docs/runbook.md scripts sql src 2>/dev/null |
+	{ grep . || find Makefile quantadb.control docs/runbook.md scripts sql src -type f ! -name '*.[od]'; } |
+	xargs cp -pu --parents -t "$tree"
+cp -pu build/deps.mk "$tree/build/"
+[ ! -d build/deps ] || ln -sfn "$PWD/build/deps" "$tree/build/deps"
+
+# The server's own flags name conda's compiler.  Optimization would only lengthen the build.
+env -u MAKEFLAGS -u MFLAGS "${MAKE:-make}" -s -j"$(nproc)" -C "$tree" PG_CONFIG="$prefix/bin/pg_config" CC="${CC:-cc}" \
+	COPT='-O0 -g0 -U_FORTIFY_SOURCE' WERROR= install >&2
+echo "$prefix/bin"

@@ -1,0 +1,185 @@
+# Two data nodes and a witness.  What an upgrade would lose is refused.  A failure in the pause reopens the
+# old version.  After the decision, the program and the machines are killed at each step of the switch.
+use strict;
+use warnings;
+use QuantaCluster;
+use QuantaSession;
+use QuantaUpgrade qw(old_bindir new_bindir begin_upgrade output_of await_output end_upgrade upgrade kill_upgrade data_version start_node);
+use Test::More;
+
+my $new = new_bindir();
+my $old_programs = old_bindir();
+my $old = QuantaCluster::server_version();
+my $c = QuantaCluster->new(n => 4, conf => "max_prepared_transactions = 2\n");
+$c->create_first(1, initdb => ['--wal-segsize=1']);
+$c->init(1);
+$c->join_copy(2);
+$c->join_witness(3);
+$c->{n} = 2;
+$c->wait_for(sub { $c->sql(1, 'SELECT can_lose FROM quantadb_status()') eq 1 }, 60, 'three voters');
+mkdir "$c->{dir}/space" or die "could not create a directory: $!";
+$c->sql(1, "CREATE TABLESPACE space LOCATION '$c->{dir}/space'");
+$c->sql(1, 'CREATE TABLE t (x int PRIMARY KEY) TABLESPACE space; INSERT INTO t SELECT generate_series(1, 1000)');
+my $rows = 1000;
+$c->await_routers(1, 3);
+my $session = QuantaSession->new($c, 3);
+
+sub refused
+{
+	my ($i, $options, $pattern, $name) = @_;
+	my ($status, $said) = upgrade($c, $i, $options);
+	like("$status $said", qr/^[23] .*$pattern/s, $name);
+	return;
+}
+
+sub leftovers { return join ' ', glob("$c->{dir}/n[12]/quantadb/pgsql_tmp* $c->{dir}/n[12]/pg_wal/pgsql_tmp* $c->{dir}/n[12]/pg_tblspc/*/pgsql_tmp*") }
+
+# The session has been open all the time.
+sub works_with
+{
+	my ($version, $name) = @_;
+	$c->wait_for(sub { join(' ', sort map { $c->state($_) } 1, 2) eq 'primary replica' }, 60, 'a primary and a replica');
+	$session->sql('INSERT INTO t VALUES (' . ++$rows . ')');
+	my $p = $c->await_primary;
+	$c->wait_replayed(3 - $p, $p);
+	is(join(' ', map { $c->sql($_, q{SELECT current_setting('server_version_num')::int / 10000, count(*) FROM t}) } 1, 2),
+		"$version|$rows $version|$rows", $name);
+	return ($p, 3 - $p);
+}
+
+# Starts the program so that it stops after its next rename to this name, once armed.
+sub begin_stopping
+{
+	my ($i, $name, @options) = @_;
+	my $run = begin_upgrade($c, $i, \@options, $c->killer_env('rename', $name, stop => 1), "QDB_KILL_ARMED=$c->{dir}/armed$i");
+	return $run;
+}
+sub arm { my ($i) = @_; QuantaCluster::append_file("$c->{dir}/armed$i", ''); return }
+
+sub await_stop
+{
+	my ($run, $i) = @_;
+	$c->wait_for(sub { !-e "$c->{dir}/armed$i" || !QuantaCluster::alive($run->{pid}) }, 300, 'the program reaches its stop point');
+	die "the program has ended:\n" . output_of($run) if -e "$c->{dir}/armed$i";
+	return;
+}
+
+# ---- refusals ----
+refused(1, [ '--to', 19 ], qr/cannot upgrade to version "19"/, 'an unsupported version is refused');
+refused(1, [ '--new-bindir', $c->{dir} ], qr/could not find pg_upgrade/, 'so is a directory without the programs');
+refused(1, [ '--new-bindir', $old_programs ], qr/does not contain PostgreSQL 18/, 'or with those of another version');
+refused(1, [ '-p', $c->node(1)->{router} ], qr/does not lead directly/, 'a connection through the router');
+refused(1, [ '-D', $c->node(2)->{data} ], qr/does not lead directly/, 'the data directory of another node');
+refused(3, [], qr/not the data directory of a cluster member/, 'the host of a witness');
+for my $case (
+	[ q{SELECT pg_create_physical_replication_slot('s')}, q{SELECT pg_drop_replication_slot('s')}, 'replication slot' ],
+	[ q{CREATE SUBSCRIPTION s CONNECTION '' PUBLICATION p WITH (connect = false, slot_name = NONE)}, 'DROP SUBSCRIPTION s', 'subscription' ],
+	[ q{SELECT pg_replication_origin_create('s')}, q{SELECT pg_replication_origin_drop('s')}, 'replication origin' ],
+	[ q{BEGIN; PREPARE TRANSACTION 's'}, q{COMMIT PREPARED 's'}, 'prepared transaction' ],
+	[ 'SELECT quantadb_pause()', 'SELECT quantadb_resume()', 'failover is paused' ])
+{
+	$c->sql(1, $case->[0]);
+	refused(1, [], qr/cannot upgrade .*$case->[2]/, "refused: $case->[2]");
+	$c->sql(1, $case->[1]);
+}
+my $conf = $c->node(1)->{data} . '/node.conf';
+QuantaCluster::append_file($conf, $old < 17 ? "old_snapshot_threshold = -1\n" : "unknown_parameter = 1\n");
+refused(1, ['--check'], qr/unrecognized configuration parameter.*does not accept the configuration/s, '--check finds a parameter that was removed');
+$c->write_settings(1);
+is($c->sql(1, 'SELECT DISTINCT phase FROM quantadb_upgrade') . leftovers(), 'none', 'nothing has changed');
+
+# ---- pg_upgrade fails in the pause ----
+$c->wait_replayed(2, 1);
+my $first = begin_upgrade($c, 1);
+await_output($first, qr/Waiting for "quantadb upgrade" on n2/);
+refused(1, [], qr/already running/, 'the program runs once on a node');
+like(($c->sql_try(1, q{SELECT quantadb_remove('n2')}))[2], qr/a major upgrade is in progress/, 'members cannot change');
+my $second = begin_upgrade($c, 2);
+kill 'STOP', -$first->{pid};
+await_output($second, qr/rehearsal succeeded/);
+$c->sql(1, 'CREATE TABLE unsupported (x regproc)');
+kill 'CONT', -$first->{pid};
+like(join(' ', end_upgrade($first)), qr/^2 .*reg\* data types.*pg_upgrade failed.*continues with PostgreSQL $old/s, 'pg_upgrade fails in the pause');
+like(join(' ', end_upgrade($second)), qr/^2 .*aborted: n1: pg_upgrade failed/s, 'the other node learns why');
+my ($p, $r) = works_with($old, 'the old version continues, and so does a session');
+is(leftovers(), '', 'nothing is left');
+$c->sql($p, 'DROP TABLE unsupported');
+$c->wait_replayed($r, $p);
+
+# ---- the primary's machine dies in the pause ----
+sub join_by_hand
+{
+	my ($i, $attempt, $max_pause_ms) = @_;
+	$c->sql($i, "SELECT quantadb_upgrade_ready($attempt, 18, $max_pause_ms)");
+	return;
+}
+join_by_hand($_, 2, 15000) for $p, $r;
+$c->sql_try($p, 'SELECT quantadb_upgrade_start(2)');
+$c->sql_becomes($r, q{SELECT DISTINCT phase IN ('frozen', 'aborted') FROM quantadb_upgrade}, 't', 'the cluster is frozen');
+$c->kill_all($p);
+$c->sql_becomes($r, 'SELECT DISTINCT phase, reason FROM quantadb_upgrade', 'aborted|the pause exceeded --max-pause', 'it aborts without the primary or a program');
+$c->wait_for(sub { $c->write_ok($r) }, 60, 'the other node accepts writes');
+start_node($c, $p);
+($p, $r) = works_with($old, 'no row is lost');
+
+# ---- kills before and after the decision ----
+my %run = ($p => begin_stopping($p, 'progress'), $r => begin_stopping($r, 'progress'));
+arm($_) for $p, $r;
+await_stop($run{$p}, $p);
+kill_upgrade($run{$p});
+$c->kill_all($p);
+start_node($c, $p);
+is(join(' ', map { $c->write_ok($_) ? 'writable' : 'frozen' } 1, 2), 'frozen frozen', 'the primary has staged its files and restarted');
+refused($p, ['--check'], qr/earlier upgrade was interrupted/, '--check does not disturb that');
+$run{$p} = begin_upgrade($c, $p, [ '--stop-command', 'exit 1', '--start-command', 'exit 1' ]);
+await_stop($run{$r}, $r);
+kill_upgrade($run{$r});
+
+# The old server of the replica restarts at the worst moment.
+my $data = $c->node($r)->{data};
+my $control = "'$old_programs/pg_ctl' -D '$data' -l '$c->{dir}/n$r.log'";
+refused($r, [ '--stop-command', "$control restart && $control stop", '--start-command', 'exit 1' ],
+	qr/upgrade is decided.*was restarted after it had written its tables/s, 'a restart after the flush prevents the switch');
+like(join(' ', end_upgrade($run{$p})), qr/^2 .*upgrade is decided.*could not stop the old server/s, 'a failed stop is reported');
+like(($c->sql_try($p, 'SELECT quantadb_upgrade_abort()'))[2], qr/has been decided/, 'the decision cannot be undone');
+refused($r, [ '-D', $data ], qr/is not running/, 'the old server has to be started again');
+start_node($c, $r);
+$c->sql_becomes($_, 'SELECT why_not FROM quantadb_status()', qr/run "quantadb upgrade"/, "n$_ says what it needs") for 1, 2;
+is(join(' ', map { $c->write_ok($_) ? 'writable' : 'frozen' } 1, 2), 'frozen frozen', 'and no old server becomes the primary');
+
+for my $name (qw(global base pg_xact quantadb.receipts))
+{
+	arm($r);
+	my $run = begin_stopping($r, $name, '-D', $data);
+	await_stop($run, $r);
+	kill_upgrade($run);
+	ok(!grep({ $c->pg_ctl($r, '-w', '-l', "$c->{dir}/refused.log", '-p', "$_/postgres", 'start') } $old_programs, $new),
+		"killed after moving $name: neither version starts");
+}
+arm($r);
+$run{$r} = begin_stopping($r, 'global', '-D', $data);
+await_stop($run{$r}, $r);
+kill_upgrade($run{$r});
+is(data_version($c, $r) . ' ' . data_version($c, $p), "18 $old", 'killed after the last move');
+$run{$r} = begin_upgrade($c, $r, [ '-D', $data ]);
+$c->wait_for(sub { $c->state($r) ne '' }, 120, 'the new server runs');
+is(join(' ', map { $c->write_ok($_) ? 'writable' : 'frozen' } 1, 2), 'frozen frozen', 'one new server is not a majority');
+
+$data = $c->node($p)->{data};
+$run{$p} = begin_upgrade($c, $p, [ '--stop-command', "'$old_programs/pg_ctl' -D '$data' stop",
+		'--start-command', "'$new/pg_ctl' -D '$data' -l '$c->{dir}/n$p.log' start" ]);
+like(join(' ', end_upgrade($run{$_})), qr/^0 .*runs PostgreSQL 18.*Replace each witness now: n3/s, "the program finishes on n$_") for 1, 2;
+($p, $r) = works_with(18, 'the new version has every row, and the session continues');
+is(leftovers(), '', 'nothing is left');
+is($c->sql($p, 'SELECT can_lose FROM quantadb_status()'), 0, 'the old witness does not count');
+
+# ---- a new witness ----
+QuantaCluster::use_servers($new);
+$c->sql($p, q{SELECT quantadb_remove('n3')});
+$c->create_first(4, initdb => []);
+$c->join_witness(4, $p);
+$c->sql_becomes($p, 'SELECT can_lose FROM quantadb_status()', 1, 'a new one does');
+$c->kill_all($p);
+$c->wait_for(sub { $c->write_ok($r) }, 60, 'a failover');
+is($c->sql($r, 'SELECT count(*) FROM t'), $rows, 'and the cluster fails over with it');
+done_testing();
