@@ -165,6 +165,8 @@ apply_begin(QdbState *state, const QdbCommand *command)
 
 	if (command->number == restart->number && restart->active && restart->pending_only == command->flag)
 		return QDB_UNCHANGED;
+	if (state->upgrade.phase != QDB_UPGRADE_IDLE)
+		return QDB_UPGRADING;
 	if (command->number != restart->number + 1 || restart->active ||
 		QDB_KEEPS(QDB_RESTART_RULE_KEPT_TURN, qdb_restarting_member(state) != NULL))
 		return QDB_STALE;

@@ -76,6 +76,8 @@ qdb_upgrade_obstacle(const QdbState *state)
 		return "the cluster has no primary";
 	if (state->change_open || state->move.target != 0 || state->swap.active)
 		return "a membership change, a switchover or a region swap is in progress";
+	if (state->operations.restart.active)
+		return "a rolling restart is in progress";
 	if (!state->settings.auto_failover)
 		return "automatic failover is paused";
 	if (qdb_is_async(state))

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "core/level.h"
+#include "core/restart.h"
 #include "core/upgrade.h"
 #include "fixture.h"
 
@@ -37,6 +38,20 @@ prepare(void)
 		step(QDB_CMD_UPGRADE_READY, member, 1000 * (uint32_t) member);
 		APPLY(QDB_OK);
 	}
+}
+
+static void
+upgrade_and_rolling_restart_exclude_each_other(void)
+{
+	prepare();
+	command(QDB_CMD_RESTART);
+	c.number = 1;
+	strcpy(c.value, QDB_RESTART_BEGIN);
+	APPLY(QDB_UPGRADING);
+	s.upgrade.phase = QDB_UPGRADE_IDLE;
+	CHECK(qdb_upgrade_obstacle(&s) == NULL);
+	APPLY(QDB_OK);
+	CHECK(qdb_upgrade_obstacle(&s) != NULL);
 }
 
 static void
@@ -141,6 +156,7 @@ witnesses_must_not_be_needed(void)
 }
 
 static const Test tests[] = {
+	TEST(upgrade_and_rolling_restart_exclude_each_other),
 	TEST(a_frozen_cluster_elects_nobody),
 	TEST(an_abort_precedes_the_last_report),
 	TEST(the_last_report_decides),
