@@ -70,7 +70,9 @@ qdb_refresh_cluster_link(void)
 	known_version = version;
 	if (local.self == 0)
 		qdb_stop_router();
-	strlcpy(caller.cluster_id, local.state.cluster_id, sizeof(caller.cluster_id));
+	if (local.state.cluster_id[0] != '\0')	/* empty after the coordinator's
+											 * restart */
+		strlcpy(caller.cluster_id, local.state.cluster_id, sizeof(caller.cluster_id));
 	caller.epoch = qdb_caller_epoch(&local.state, local.self, local.boot);
 	caller_is_open = caller.epoch != 0 && qdb_current_grant(&local.state)->opened;
 	if (local.reloaded > PgReloadTime)
