@@ -78,8 +78,10 @@ static PlannedStmt *
 plan_query(QDB_PLANNER_PARAMS)
 {
 	bool		calls = query->commandType == CMD_SELECT && qdb_database_has_citus() && calls_writing_function((Node *) query, NULL);
-	PlannedStmt *plan = next_planner(QDB_PLANNER_ARGS);
+	PlannedStmt *plan;
 
+	qdb_check_shard_transfer(query);
+	plan = next_planner(QDB_PLANNER_ARGS);
 	if (calls && runs_on_workers(plan->planTree))
 	{
 		PlanInvalItem *mark = makeNode(PlanInvalItem);
@@ -146,9 +148,19 @@ qdb_check_distributed_query(const PlannedStmt *plan)
 void
 qdb_check_distributed_utility(const Node *node)
 {
+	if (IsA(node, VariableSetStmt) && ((const VariableSetStmt *) node)->kind == VAR_SET_MULTI &&
+		strcmp(((const VariableSetStmt *) node)->name, "TRANSACTION SNAPSHOT") == 0)
+		qdb_note_snapshot_import(true);
 	if ((IsA(node, CallStmt) || (IsA(node, CopyStmt) && ((const CopyStmt *) node)->is_from)) &&
 		!qdb_is_citus_session() && (has_citus = qdb_database_has_citus()))
 		before_write();
+}
+
+/* Uses no catalog, so it can be called while an error is reported. */
+bool
+qdb_session_uses_citus(void)
+{
+	return has_citus;
 }
 
 /* Runs before the callback of Citus. */
@@ -164,6 +176,7 @@ void
 qdb_after_distributed_transaction(void)
 {
 	has_written = false;
+	qdb_note_snapshot_import(false);
 }
 
 /* Called at the end of a request, before the pins are reported. */

@@ -102,9 +102,14 @@ extern void qdb_wait_for_quorum(XLogRecPtr lsn, int64 timeout_us);
 extern void qdb_watch_distributed(void);
 extern void qdb_check_distributed_query(const PlannedStmt *plan);
 extern void qdb_check_distributed_utility(const Node *node);
+extern bool qdb_session_uses_citus(void);
 extern void qdb_before_distributed_commit(void);
 extern void qdb_after_distributed_transaction(void);
 extern void qdb_announce_distributed(char status);
+
+/* ---- shard_transfer.c ---- */
+extern void qdb_note_snapshot_import(bool imported);
+extern void qdb_check_shard_transfer(const Query *query);
 
 /* ---- caller_fence.c ---- */
 

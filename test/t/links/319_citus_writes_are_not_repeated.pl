@@ -90,4 +90,16 @@ like($session{ $_->[0] }->answer, $_->[3], $_->[0]) for @cases;
 $c->sql_becomes($primary, q{SELECT string_agg(x, ' ' ORDER BY x) FROM t}, 'base commit extended function insert procedure with',
 	'each write took effect once');
 
+# Citus raises an internal error when only the postmaster dies, and the worker goes on.
+$c->start(1);
+$c->wait_complete;
+$primary = $c->await_primary;
+$c->await_routers;
+my $orphan = QuantaSession->new($c, ($c->all_but($primary))[0]);
+$orphan->sql('SELECT');
+$orphan->put(query(q{INSERT INTO t SELECT k, pg_sleep(600)::text FROM t WHERE k = 1}));
+$c->becomes(sub { waiting('PgSleep') }, 1, 'a write runs on a worker');
+$c->kill_postmaster($primary);
+like($orphan->answer, $unknown, 'its outcome is unknown after the death of the postmaster');
+
 done_testing();
