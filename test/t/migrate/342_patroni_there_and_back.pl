@@ -2,6 +2,7 @@
 # is killed after each step.
 use strict;
 use warnings;
+use MIME::Base64 ();
 use HTTP::Tiny;
 use JSON::PP;
 use POSIX ();
@@ -199,6 +200,11 @@ for my $step (@steps)
 }
 
 await_streams(2);
+
+# Patroni may never replace a record of synchronous standbys that names another leader.
+my $deleted = HTTP::Tiny->new(no_proxy => '127.0.0.1')->post("http://127.0.0.1:$client_port/v3/kv/deleterange",
+	{ content => encode_json({ key => MIME::Base64::encode_base64('/service/test/sync', '') }) });
+is(decode_json($deleted->{content})->{deleted}, 1, "Patroni's record of synchronous standbys is deleted");
 start_patroni($_) for $c->all;
 $c->becomes(sub { with_role('leader') }, 'n2', 'Patroni finds the primary');
 patronictl(qw(resume --wait));
