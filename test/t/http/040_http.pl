@@ -144,6 +144,8 @@ for my $file ('grafana.json', 'alerts.yml')
 }
 # The last one appears with the first failover.
 delete $used{$_} for qw(quantadb_links quantadb_nodes quantadb_peers quantadb_pause quantadb_failover_last_outage_seconds);
+# These need shard groups; t/327 has some.
+delete $used{$_} for qw(quantadb_shards quantadb_shard_in_doubt_transactions quantadb_shard_unfit_groups);
 # These need a backup command; t/007 has one.
 delete $used{$_} for qw(quantadb_backups quantadb_backup_interval_seconds quantadb_backup_last_success_timestamp_seconds);
 is(join(' ', grep { (my $f = $_) =~ s/_(bucket|sum|count)$//; !$families{$f} } sort keys %used), '',
