@@ -22,7 +22,7 @@ sub move
 
 move('127.0.2', '127.0.2.99:1');
 $c->sql_becomes(1, 'SELECT why_not FROM quantadb_status()', qr/could not reach member \d+ at 127\.0\.0\.1:\d+/, 'why_not names an old address');
-like(QuantaCluster::slurp($c->node(1)->{log}), qr/could not reach member \d+ at 127\.0\.0\.1:\d+.*\n.*HINT: .*quantadb\.peers/, 'the log too, and says what to do');
+$c->becomes(sub { QuantaCluster::slurp($c->node(1)->{log}) }, qr/could not reach member \d+ at 127\.0\.0\.1:\d+.*\n.*HINT: .*quantadb\.peers/, 'the log too, and says what to do');
 is($c->sql(1, "SELECT string_agg(name, ' ' ORDER BY name) FROM quantadb_nodes"), 'n1 n2 n3', 'the members are shown without a majority');
 like($c->sql(1, "SELECT string_agg(event, ' ') FROM quantadb_journal"), qr/^init/, 'so is the journal');
 is($c->sql(1, 'SELECT "primary" IS NULL FROM quantadb_status()'), 't', 'and no primary');
