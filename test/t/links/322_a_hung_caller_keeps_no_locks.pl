@@ -11,7 +11,9 @@ my $port = add_link($app, 'store', $store);
 $_->sql(1, 'CREATE TABLE t (i int PRIMARY KEY, v text)') for $app, $store;
 $store->sql(1, q{INSERT INTO t VALUES (1, 'first'); CREATE PUBLICATION p FOR TABLE t});
 $app->sql(1, "CREATE SUBSCRIPTION s CONNECTION 'host=localhost port=$port user=postgres dbname=postgres' PUBLICATION p");
-$app->sql_becomes(1, 'SELECT srsubstate FROM pg_subscription_rel', 'r', 'the subscription has copied the table');
+
+# The subscription's workers commit asynchronously, so a failover could undo the end of the copy.
+$app->sql_becomes($_, 'SELECT srsubstate FROM pg_subscription_rel', 'r', "n$_ knows that the table is copied") for $app->all;
 
 my ($writer, $idle, $of_replica) = map { link_session($app, $_, $port) } 1, 1, 3;
 my %pid = map { $_->[0] => $_->[1]->sql('SELECT pg_backend_pid()') } [ idle => $idle ], [ of_replica => $of_replica ];
