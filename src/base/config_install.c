@@ -78,7 +78,7 @@ put_parameter(StringInfo file, const char *name, const char *value)
 	appendStringInfoString(file, "'\n");
 }
 
-/* Is the parameter set anew, or removed? */
+/* Does the new configuration set or remove the parameter? */
 static bool
 is_replaced(const char *name, const char *text, const char *installed, const char *begun)
 {

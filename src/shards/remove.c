@@ -31,7 +31,7 @@ require_drained(const QdbGroup *group)
 				 errhint("Move them with SELECT citus_drain_node('%s', %d).", group->host, group->port)));
 }
 
-/* After the removal, nobody would finish a transaction that the group began or takes part in. */
+/* After the removal, no recovery would finish a transaction that the group began or takes part in. */
 static void
 require_no_doubt(const QdbGroup *leaving, const List *groups)
 {
