@@ -261,7 +261,7 @@ rehearse(void)
 	qdb_check_new_configuration();
 	qdb_cli_say("The rehearsal succeeded. Writes would pause for about %.0f s.", pause_ms / 1000.0);
 	if (view.witnesses[0] != '\0')
-		qdb_cli_say("After the upgrade, you have to replace each witness: %s.", view.witnesses);
+		qdb_cli_say("Also run this command on the host of each witness: %s.", view.witnesses);
 	return pause_ms;
 }
 
@@ -377,7 +377,7 @@ finish(void)
 	qdb_remove_upgrade_files();
 	qdb_cli_say("This node runs PostgreSQL %d, as %s.", qdb_local.target, strcmp(view.state, "primary") == 0 ? "the primary" : "a replica");
 	if (view.witnesses[0] != '\0')
-		qdb_cli_say("Replace each witness now: %s.", view.witnesses);
+		qdb_cli_say("Unless you already have, run this command on the host of each witness: %s.", view.witnesses);
 	qdb_cli_say("Take a new base backup, update your extensions, and run \"vacuumdb --all --analyze-only\" on the primary.");
 	return QDB_EXIT_OK;
 }
@@ -481,6 +481,8 @@ run_upgrade(int count, char **arguments)
 	set_up_process();
 	qdb_find_new_programs();
 	qdb_find_data_directory();
+	if (qdb_is_on_witness())
+		return qdb_upgrade_witness();
 	take_over_files();
 	if (progress.step > QDB_STAGED)
 		refuse_check();

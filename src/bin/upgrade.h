@@ -90,6 +90,7 @@ extern PGresult *qdb_require_result(PGresult *result);
 /* ---- upgrade_check.c ---- */
 extern void qdb_find_data_directory(void);
 extern void qdb_find_new_programs(void);
+extern void qdb_check_new_programs(void);
 extern void qdb_inspect_server(void);
 
 /* Refuse what an upgrade would lose.  Returns the sorted paths of the tables and indexes that keep their files. */
@@ -100,6 +101,7 @@ extern void qdb_prepare_new_cluster(void);
 
 /* Run pg_upgrade on a copy of the catalogs.  In a rehearsal, end is NULL. */
 extern void qdb_convert_catalogs(const QdbNames *tables, const QdbWalEnd *end, unsigned timeline);
+extern void qdb_begin_timeline(unsigned timeline, const char *history);
 extern void qdb_check_new_configuration(void);
 extern void qdb_stop_scratch_servers(void);
 
@@ -125,6 +127,13 @@ extern void qdb_check_server_control(void);
 extern void qdb_stop_old_server(void);
 extern void qdb_switch_files(QdbUpgradeProgress *progress);
 extern void qdb_start_new_server(void);
+
+/* ---- upgrade_witness.c ---- */
+
+/* On the host of a witness, make the witness's data directory the working directory. */
+extern void qdb_enter_witness(void);
+extern bool qdb_is_on_witness(void);
+extern QdbExit qdb_upgrade_witness(void);
 
 /* ---- upgrade_system.c ---- */
 extern char *qdb_format(const char *format,...) __attribute__((format(printf, 1, 2)));

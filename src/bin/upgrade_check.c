@@ -65,8 +65,9 @@ qdb_find_data_directory(void)
 	qdb_local.directory = realpath(path, NULL);
 	if (qdb_local.directory == NULL || chdir(path) != 0)
 		qdb_fail_on_file("access data directory", path);
+	qdb_enter_witness();
 	if (!qdb_exists("quantadb/identity"))
-		qdb_upgrade_fail("Run this command on each data node. A witness is replaced after the upgrade.",
+		qdb_upgrade_fail("Run this command on each data node, and on the host of each witness.",
 						 "\"%s\" is not the data directory of a cluster member", path);
 	umask((status.st_mode & S_IRGRP) != 0 ? 0027 : 0077);
 }
@@ -89,8 +90,8 @@ qdb_find_new_programs(void)
 						 "could not find pg_upgrade in \"%s\"", path);
 }
 
-static void
-check_new_programs(void)
+void
+qdb_check_new_programs(void)
 {
 	if (!qdb_run(".", "", qdb_format("%s/postgres", qdb_local.new_bindir), "--version", QDB_CLI_END) ||
 		strstr(qdb_last_output(), qdb_format("(PostgreSQL) %d.", qdb_local.target)) == NULL)
@@ -140,7 +141,7 @@ qdb_inspect_server(void)
 		qdb_upgrade_fail(NULL, "this node already runs PostgreSQL %d", qdb_local.major);
 	if (qdb_local.major != 15 && qdb_local.major != qdb_local.target)
 		qdb_upgrade_fail("Upgrade this cluster manually.", "an upgrade from PostgreSQL %d is not supported", qdb_local.major);
-	check_new_programs();
+	qdb_check_new_programs();
 }
 
 static void

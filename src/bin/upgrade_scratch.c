@@ -279,8 +279,8 @@ describe_old_history(const QdbWalEnd *end)
  * WAL continues after the old WAL, on a timeline without a parent.  Its history
  * file is not archived, because recovery of an older backup would try to follow it.
  */
-static void
-begin_timeline(unsigned timeline, const char *history)
+void
+qdb_begin_timeline(unsigned timeline, const char *history)
 {
 	keep_system_identifier();
 	if (!qdb_run(".", "", new_program("pg_resetwal"), "-l", qdb_format("%08X%016X", timeline, 1), absolute(QDB_SCRATCH_NEW), QDB_CLI_END))
@@ -320,7 +320,7 @@ qdb_convert_catalogs(const QdbNames *tables, const QdbWalEnd *end, unsigned time
 	copy_old_cluster(tables);
 	recover_old_cluster(end != NULL ? end->lsn : "");
 	run_pg_upgrade();
-	begin_timeline(timeline, end != NULL ? describe_old_history(end) : "");
+	qdb_begin_timeline(timeline, end != NULL ? describe_old_history(end) : "");
 }
 
 /* In single-user mode the server reads the member's configuration, but opens no port and starts no worker. */

@@ -24,6 +24,16 @@
  */
 #define QDB_UPGRADE_FLUSHED		QDB_UPGRADE_DIR "/flushed"
 
+/*
+ * The empty server that a witness continues with (witness/upgrade.c), before and after the cluster
+ * has decided on its version.  These paths are relative to the witness's own data directory.
+ */
+#define QDB_WITNESS_PREPARED	QDB_UPGRADE_DIR "/prepared"
+#define QDB_WITNESS_DECIDED		QDB_UPGRADE_DIR "/decided"
+
+/* Followed by a major version; contains the directory of that version's programs. */
+#define QDB_WITNESS_BINDIR		"quantadb/bindir."
+
 /* The router's receipts from the end of the old WAL, before and after the switch. */
 #define QDB_UPGRADE_RECEIPTS	QDB_UPGRADE_DIR "/receipts"
 #define QDB_OLD_RECEIPTS		"quantadb.receipts"

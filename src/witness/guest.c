@@ -134,6 +134,7 @@ qdb_guest_main(Datum arg)
 	while (!qdb_worker_shutdown_requested())
 	{
 		check_membership();
+		qdb_guest_follow_upgrade();
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS,
 						 qdb_wait_event(QDB_WAIT_WITNESS_MAIN));
 		ResetLatch(MyLatch);

@@ -107,8 +107,8 @@ close_from(int first)
 }
 
 /*
- * Start a program from the server's bin directory.  It receives SIGQUIT when
- * this process exits for any reason.
+ * Start a program, by default from the server's bin directory.  It receives
+ * SIGQUIT when this process exits for any reason.
  */
 static pid_t
 spawn(const char *argv[])
@@ -117,7 +117,8 @@ spawn(const char *argv[])
 	sigset_t	none;
 	int			passed[2];
 
-	argv[0] = psprintf("%.*s/%s", (int) (last_dir_separator(my_exec_path) - my_exec_path), my_exec_path, argv[0]);
+	if (!is_absolute_path(argv[0]))
+		argv[0] = psprintf("%.*s/%s", (int) (last_dir_separator(my_exec_path) - my_exec_path), my_exec_path, argv[0]);
 	fflush(NULL);
 	if ((pid = fork()) < 0)
 		ereport(ERROR, (errmsg("[witness] could not start \"%s\": %m", argv[0])));
@@ -225,7 +226,13 @@ run_guest(void)
 {
 	const char *argv[] = {"postgres", "-D", psprintf("%s/%s", DataDir, QDB_GUEST_DATA),
 	"-c", psprintf("config_file=%s/%s", DataDir, QDB_GUEST_CONFIG), NULL};
+	const char *bindir;
 	int			status;
+
+	qdb_switch_guest();
+	bindir = qdb_guest_bindir();
+	if (bindir != NULL)
+		argv[0] = psprintf("%s/postgres", bindir);
 
 	/*
 	 * We hold the lock, so no guest is running.  After a reboot, the PID in
@@ -295,6 +302,13 @@ qdb_keeper_main(Datum arg)
 		give_up("the witness data directory is missing or incomplete");
 	if (report.phase != QDB_GUEST_NONE)
 		run_guest();
+
+	/* Writes are paused, and the data nodes may need this vote. */
+	if (report.phase == QDB_GUEST_MEMBER && qdb_guest_switch_is_due() && !qdb_worker_shutdown_requested() && lock_directory())
+	{
+		report.phase = QDB_GUEST_STARTING;
+		run_guest();
+	}
 	if (wanted.request[0] != '\0' && report.phase == QDB_GUEST_STARTING)
 		give_up("the witness server did not start");
 	if (report.phase != QDB_GUEST_NONE)

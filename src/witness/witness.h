@@ -65,6 +65,18 @@ extern bool qdb_write_guest_config(void);
 extern void qdb_guest_begin(void);
 extern void qdb_guest_prepare(bool member);
 
+/* ---- upgrade.c ---- */
+
+/* In the guest: shut down if the cluster has decided on the version that is prepared. */
+extern void qdb_guest_follow_upgrade(void);
+
+/* In the keeper.  The switch needs the lock, and does nothing unless it is due. */
+extern bool qdb_guest_switch_is_due(void);
+extern void qdb_switch_guest(void);
+
+/* The directory of the programs for the guest's major version; NULL if they are the host's. */
+extern char *qdb_guest_bindir(void);
+
 extern PGDLLEXPORT void qdb_keeper_main(Datum arg);
 extern PGDLLEXPORT void qdb_guest_main(Datum arg);
 

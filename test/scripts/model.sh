@@ -93,6 +93,10 @@ run "an_abort_after_the_decision" violated "-DLATE_ABORT"
 run "a_switch_before_the_decision" violated "-DEARLY_SWITCH"
 run "a_flush_of_an_earlier_start" violated "-DSTALE_FLUSH"
 run "an_old_server_is_elected" violated "-DOLD_ELECTED"
+run "upgrade_with_a_witness" holds "-DWITNESS"
+run "a_witness_discards_wal_before_the_decision" violated "-DWITNESS -DEARLY_DISCARD"
+run "a_witness_hands_over_old_wal" violated "-DWITNESS -DNO_DISCARD"
+run "a_witness_discards_new_wal" violated "-DWITNESS -DSECOND_DISCARD"
 
 model=protocol
 resync="-DL=2 -DE=2 -DCRASHES=0 -DRESYNC"

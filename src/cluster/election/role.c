@@ -255,8 +255,7 @@ version_reason(void)
 {
 	if (qdb_upgrade_admits(qdb_co.state, qdb_server_version() / 10000))
 		return "";
-	return qdb_is_witness() ? "the cluster was upgraded to another major version of PostgreSQL; replace this witness" :
-		"the cluster has another major version of PostgreSQL; run \"quantadb upgrade\" on this node";
+	return "the cluster has another major version of PostgreSQL; run \"quantadb upgrade\" on this node";
 }
 
 /* Reasons that do not come from a step. */

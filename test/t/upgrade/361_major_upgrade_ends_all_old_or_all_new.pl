@@ -10,7 +10,7 @@ use Test::More;
 my $new = new_bindir();
 my $old_programs = old_bindir();
 my $old = QuantaCluster::server_version();
-my $c = QuantaCluster->new(n => 4, conf => "max_prepared_transactions = 2\n");
+my $c = QuantaCluster->new(n => 3, conf => "max_prepared_transactions = 2\n");
 $c->create_first(1, initdb => ['--wal-segsize=1']);
 $c->init(1);
 $c->join_copy(2);
@@ -70,7 +70,7 @@ refused(1, [ '--new-bindir', $c->{dir} ], qr/could not find pg_upgrade/, 'so is 
 refused(1, [ '--new-bindir', $old_programs ], qr/does not contain PostgreSQL 18/, 'or with those of another version');
 refused(1, [ '-p', $c->node(1)->{router} ], qr/does not lead directly/, 'a connection through the router');
 refused(1, [ '-D', $c->node(2)->{data} ], qr/does not lead directly/, 'the data directory of another node');
-refused(3, [], qr/not the data directory of a cluster member/, 'the host of a witness');
+refused(1, [ '-D', $c->{dir} ], qr/not the data directory of a cluster member/, 'a directory that is no member');
 for my $case (
 	[ q{SELECT pg_create_physical_replication_slot('s')}, q{SELECT pg_drop_replication_slot('s')}, 'replication slot' ],
 	[ q{CREATE SUBSCRIPTION s CONNECTION '' PUBLICATION p WITH (connect = false, slot_name = NONE)}, 'DROP SUBSCRIPTION s', 'subscription' ],
@@ -168,17 +168,21 @@ is(join(' ', map { $c->write_ok($_) ? 'writable' : 'frozen' } 1, 2), 'frozen fro
 $data = $c->node($p)->{data};
 $run{$p} = begin_upgrade($c, $p, [ '--stop-command', "'$old_programs/pg_ctl' -D '$data' stop",
 		'--start-command', "'$new/pg_ctl' -D '$data' -l '$c->{dir}/n$p.log' start" ]);
-like(join(' ', end_upgrade($run{$_})), qr/^0 .*runs PostgreSQL 18.*Replace each witness now: n3/s, "the program finishes on n$_") for 1, 2;
+like(join(' ', end_upgrade($run{$_})), qr/^0 .*runs PostgreSQL 18.*the host of each witness: n3/s, "the program finishes on n$_") for 1, 2;
 ($p, $r) = works_with(18, 'the new version has every row, and the session continues');
 is(leftovers(), '', 'nothing is left');
 is($c->sql($p, 'SELECT can_lose FROM quantadb_status()'), 0, 'the old witness does not count');
 
-# ---- a new witness ----
-QuantaCluster::use_servers($new);
-$c->sql($p, q{SELECT quantadb_remove('n3')});
-$c->create_first(4, initdb => []);
-$c->join_witness(4, $p);
-$c->sql_becomes($p, 'SELECT can_lose FROM quantadb_status()', 1, 'a new one does');
+# ---- the witness follows late, and its host is killed in the switch ----
+$c->sql_becomes($p, q{SELECT why_not FROM quantadb_nodes WHERE name = 'n3'}, qr/run "quantadb upgrade"/, 'it says what it needs');
+$c->stop(3);
+like(join(' ', upgrade($c, 3, [ '-D', $c->node(3)->{data} ])), qr/^0 .*witness switches to PostgreSQL 18/s, 'it is prepared while its host is down');
+$c->arm_killer;
+$c->start_with_killer(3, 'rename', 'global', stop => 1);
+$c->wait_for(sub { !-e "$c->{dir}/armed" }, 60, 'the witness has some files of each version');
+$c->kill_all(3);
+$c->start(3);
+$c->sql_becomes($p, 'SELECT can_lose FROM quantadb_status()', 1, 'after a restart it counts again');
 $c->kill_all($p);
 $c->wait_for(sub { $c->write_ok($r) }, 60, 'a failover');
 is($c->sql($r, 'SELECT count(*) FROM t'), $rows, 'and the cluster fails over with it');
