@@ -214,7 +214,7 @@ qdb_check_server_control(void)
 	if (pid <= 1)
 		qdb_upgrade_fail("Upgrade this cluster manually.", "cannot restart a server that is the main process of a container, or runs in another one");
 	if (qdb_cli_option("start-command") == NULL && is_managed(pid))
-		qdb_upgrade_fail("Specify --stop-command and --start-command.", "this server appears to be managed by systemd or pg_ctlcluster");
+		qdb_upgrade_fail("Specify --stop-command and --start-command, as described under \"Major upgrades\" in the manual.", "this server appears to be managed by systemd or pg_ctlcluster");
 	store_text(SERVER_OUTPUT, output != NULL && stat(output, &status) == 0 && S_ISREG(status.st_mode) && access(output, W_OK) == 0 ?
 			   output : qdb_format("%s/postmaster.log", qdb_local.directory));
 	free(output);
