@@ -27,6 +27,9 @@ fi
 cp -r test/lib test/bench test/chaos test/drivers "$work/"
 as_root chown -R postgres: "$work"
 clean_env=(env HOME="$work" TMPDIR="$work" LC_ALL=C PG_BINDIR="${PG_BINDIR:-$("$(scripts/pg_config.sh)" --bindir)}")
+if [ -z "$only" ] || [[ " $only " == *" upgrade "* ]]; then
+	clean_env+=(QUANTADB_NEW_BINDIR="${QUANTADB_NEW_BINDIR:-$(test/scripts/other_postgres.sh 18)}")
+fi
 for script in test/bench/*.pl; do
 	name=$(basename "$script" .pl)
 	if [ -n "$only" ] && [[ " $only " != *" $name "* ]]; then
