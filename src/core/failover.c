@@ -650,6 +650,9 @@ rule_close_change(Scene *scene, QdbAction *action)
 /*
  * No single loss should take the primary and the Raft leader.  A new primary leads on for a moment: an election
  * would sync beside its first commits, and could go to the last primary, which is about to restart.
+ *
+ * The target must have sent something just now.  A silent machine counts as connected for a while, and a
+ * transfer to it blocks all commands until Raft's election timeout.
  */
 static bool
 rule_lead_elsewhere(Scene *scene, QdbAction *action)
@@ -667,7 +670,7 @@ rule_lead_elsewhere(Scene *scene, QdbAction *action)
 		const QdbMember *m = &state->members[i];
 
 		if (m->role == QDB_ROLE_VOTER && m->id != view->self && is_connected(scene, m->id) &&
-			(target == 0 || m->id < target))
+			view->now_us - qdb_peer_in(view, m->id)->heard_us < TRANSFER_AFTER_US && (target == 0 || m->id < target))
 			target = m->id;
 	}
 	if (target == 0)

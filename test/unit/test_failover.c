@@ -288,6 +288,11 @@ table_of_members(void)
 	make_view(3);
 	v.self = 1;
 	CHECK(decide() == QDB_ACT_TRANSFER && qdb_failover_decide(&s, &v).member == 2);
+	v.peers[1].heard_us = NOW - 500 * MS;	/* silent, but still connected */
+	CHECK(decide() == QDB_ACT_TRANSFER && qdb_failover_decide(&s, &v).member == 3);
+	v.peers[2].heard_us = NOW - 500 * MS;
+	CHECK(decide() == QDB_ACT_NONE);
+	v.peers[2].heard_us = NOW - MS;
 	v.epoch_seen_us = NOW - 500 * MS;
 	CHECK(decide() == QDB_ACT_NONE);	/* its first commits come first */
 	v.epoch_seen_us = NOW - 501 * MS;
