@@ -132,6 +132,21 @@ qdb_channel_created_us(const QdbChannel *channel)
 	return channel->created_us;
 }
 
+/* A short read has emptied the socket, so there is no further one until the next drive. */
+ssize_t
+qdb_channel_recv(QdbChannel *channel, uint8_t *chunk)
+{
+	ssize_t		n;
+
+	do
+		n = recv(channel->fd, chunk, QDB_CHANNEL_READ_CHUNK, 0);
+	while (n < 0 && errno == EINTR);
+	if (n > 0)
+		channel->received += n;
+	channel->budget = n == QDB_CHANNEL_READ_CHUNK && channel->budget > (size_t) n ? channel->budget - n : 0;
+	return n;
+}
+
 /* Refills input when it is used up; false: nothing there now, or enough for this time. */
 static bool
 read_input(QdbChannel *channel)
@@ -146,15 +161,11 @@ read_input(QdbChannel *channel)
 		return qdb_channel_read_tls(channel);
 	if (channel->budget == 0)
 		return false;
-	do
-		n = recv(channel->fd, channel->input, QDB_CHANNEL_READ_CHUNK, 0);
-	while (n < 0 && errno == EINTR);
+	n = qdb_channel_recv(channel, channel->input);
 	if (n > 0)
 	{
 		channel->input_start = 0;
 		channel->input_end = n;
-		channel->received += n;
-		channel->budget -= (size_t) n < channel->budget ? (size_t) n : channel->budget;
 		return true;
 	}
 	if (n == 0)
@@ -185,6 +196,7 @@ write_some(QdbChannel *channel, const uint8_t *bytes, size_t length)
 		return 0;
 	error = n < 0 ? errno : EPIPE;
 	/* What the peer said last, a refusal perhaps, is still readable. */
+	channel->budget = QDB_CHANNEL_READ_BUDGET;
 	(void) read_input(channel);
 	qdb_channel_fail(channel, "could not send data", error);
 	return 0;

@@ -68,6 +68,9 @@ struct QdbChannel
 /* The channel is FAILED from now on; error is an errno or 0.  The first reason stays. */
 extern void qdb_channel_fail(QdbChannel *channel, const char *what, int error);
 
+/* Like recv() of QDB_CHANNEL_READ_CHUNK bytes; charges the read budget. */
+extern ssize_t qdb_channel_recv(QdbChannel *channel, uint8_t *chunk);
+
 /* ---- channel_connect.c ---- */
 /* Has TCP come up?  Then TLS goes on. */
 extern void qdb_channel_finish_connect(QdbChannel *channel);

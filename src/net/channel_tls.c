@@ -163,15 +163,11 @@ read_raw(QdbChannel *channel)
 		return true;
 	if (channel->budget == 0 || channel->raw_eof)
 		return false;
-	do
-		n = recv(channel->fd, channel->raw, QDB_CHANNEL_READ_CHUNK, 0);
-	while (n < 0 && errno == EINTR);
+	n = qdb_channel_recv(channel, channel->raw);
 	if (n > 0)
 	{
 		channel->raw_start = 0;
 		channel->raw_end = n;
-		channel->received += n;
-		channel->budget -= (size_t) n < channel->budget ? (size_t) n : channel->budget;
 		return true;
 	}
 	if (n == 0)

@@ -47,6 +47,7 @@ struct QdbListener
 	int			epoll_fd;
 	int			nlisteners;
 	int			listeners[MAX_LISTENERS];
+	int			nused;			/* all later entries of waiting are free */
 	Waiting		waiting[MAX_WAITING];
 };
 
@@ -173,7 +174,7 @@ find_place(QdbListener *door, const struct sockaddr_storage *address)
 
 		if (w->fd < 0)
 		{
-			spare = w;
+			spare = spare != NULL ? spare : w;
 			continue;
 		}
 		if (oldest == NULL || w->since_us < oldest->since_us)
@@ -189,6 +190,7 @@ find_place(QdbListener *door, const struct sockaddr_storage *address)
 	else if (spare == NULL)
 		spare = oldest;
 	turn_away(spare);
+	door->nused = Max(door->nused, spare - door->waiting + 1);
 	return spare;
 }
 
@@ -273,13 +275,15 @@ qdb_listener_tick(QdbListener *door)
 		else
 			drive(door, &door->waiting[place]);
 	}
-	for (int i = 0; i < MAX_WAITING; i++)
+	for (int i = 0; i < door->nused; i++)
 	{
 		Waiting    *w = &door->waiting[i];
 
 		if (w->fd >= 0 && now - w->since_us > DEADLINE_US)
 			turn_away(w);
 	}
+	while (door->nused > 0 && door->waiting[door->nused - 1].fd < 0)
+		door->nused--;
 }
 
 /* Out of the set: the socket now belongs to another one. */
@@ -294,7 +298,7 @@ leave(QdbListener *door, Waiting *waiting)
 QdbChannel *
 qdb_listener_take(QdbListener *door)
 {
-	for (int i = 0; i < MAX_WAITING; i++)
+	for (int i = 0; i < door->nused; i++)
 	{
 		Waiting    *w = &door->waiting[i];
 		QdbChannel *channel = w->channel;
@@ -311,7 +315,7 @@ qdb_listener_take(QdbListener *door)
 int
 qdb_listener_take_socket(QdbListener *door, struct sockaddr_storage *address, socklen_t *length)
 {
-	for (int i = 0; i < MAX_WAITING; i++)
+	for (int i = 0; i < door->nused; i++)
 	{
 		Waiting    *w = &door->waiting[i];
 		int			fd = w->fd;

@@ -21,6 +21,7 @@
 #include "postgres.h"
 
 #include <openssl/err.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cluster/peers/peers.h"
@@ -404,12 +405,32 @@ ask_for_authority_key(void)
 	interval_us = Min(2 * interval_us, ASK_US);
 }
 
+/* Parsing takes about a millisecond, so the result is kept until the file changes. */
+static bool
+load_own_certificate(X509 **cert, EVP_PKEY **key)
+{
+	static struct stat loaded;
+	struct stat now;
+
+	if (stat(QDB_NODE_PEM, &now) != 0)
+		return false;
+	if (*key != NULL && now.st_ino == loaded.st_ino && now.st_ctim.tv_sec == loaded.st_ctim.tv_sec &&
+		now.st_ctim.tv_nsec == loaded.st_ctim.tv_nsec)
+		return true;
+	X509_free(*cert);
+	EVP_PKEY_free(*key);
+	loaded = now;
+	*cert = qdb_load_certificate(QDB_NODE_PEM);
+	*key = *cert != NULL ? qdb_load_key(QDB_NODE_PEM) : NULL;
+	return *key != NULL;
+}
+
 void
 qdb_certificates_turn(void)
 {
+	static X509 *cert = NULL;
+	static EVP_PKEY *key = NULL;
 	const QdbMember *self = qdb_self_member();
-	X509	   *cert;
-	EVP_PKEY   *key;
 	QdbCertName name;
 
 	if (self == NULL || qdb_company_certificates() || qdb_plaintext())
@@ -420,17 +441,12 @@ qdb_certificates_turn(void)
 		return;
 	next_look_us = qdb_co.now_us + LOOK_US;
 	note_authority_key();
-	cert = qdb_load_certificate(QDB_NODE_PEM);
-	key = cert != NULL ? qdb_load_key(QDB_NODE_PEM) : NULL;
-	if (key != NULL)
-	{
-		(void) qdb_read_cert_name(cert, &name);
-		rotate(self, &name, key);
-		if (new_key == NULL && (needs_renewal(cert) || name.incarnation != qdb_co.self.incarnation))
-			get_certificate(key);
-	}
-	X509_free(cert);
-	EVP_PKEY_free(key);
+	if (!load_own_certificate(&cert, &key))
+		return;
+	(void) qdb_read_cert_name(cert, &name);
+	rotate(self, &name, key);
+	if (new_key == NULL && (needs_renewal(cert) || name.incarnation != qdb_co.self.incarnation))
+		get_certificate(key);
 }
 
 /* ---- what other members ask for and send ---- */

@@ -306,6 +306,24 @@ note_quorum(const QdbPeer *peer, const QdbHeartbeat *beat)
 	SpinLockRelease(&qdb_shared->mutex);
 }
 
+/*
+ * An idle replica has just answered the primary's heartbeat, and now sends its own to the other members.
+ * All heartbeats then travel at the same moment, which saves wakeups.  The replica's own timer is set a
+ * little late, so that it expires only if the primary's next heartbeat does not arrive.
+ */
+static void
+beat_with_primary(const QdbPeer *primary)
+{
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		QdbPeer    *peer = qdb_mesh_slot(i);
+
+		if (peer != primary && peer->member != 0 && peer->out_up)
+			send_heartbeat(peer, 0, 0, qdb_co.now_us);
+	}
+	next_beat_us = qdb_co.now_us + beat_interval_us(0) * 21 / 20;
+}
+
 void
 qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame)
 {
@@ -324,9 +342,12 @@ qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame)
 	{
 		bool		binding = (beat.flags & QDB_BEAT_LEASE_REQUEST) != 0;
 
-		if (qdb_lease_grant(peer, beat.lease_epoch, binding))
-			send_heartbeat(peer, binding ? QDB_BEAT_LEASE_GRANT : QDB_BEAT_FOLLOWS,
-						   beat.lease_epoch, (int64) beat.lease_sent);
+		if (!qdb_lease_grant(peer, beat.lease_epoch, binding))
+			return;
+		send_heartbeat(peer, binding ? QDB_BEAT_LEASE_GRANT : QDB_BEAT_FOLLOWS,
+					   beat.lease_epoch, (int64) beat.lease_sent);
+		if (!binding && !qdb_is_active())
+			beat_with_primary(peer);
 	}
 }
 
