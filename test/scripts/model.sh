@@ -72,6 +72,15 @@ run "two_members_have_the_turn" violated "-DRESTART -DSHARED_TURN"
 run "a_turn_ends_before_the_restart" violated "-DRESTART -DEARLY_DONE"
 run "a_cancellation_frees_the_turn" violated "-DRESTART -DCANCEL_FREES_TURN"
 
+model=migration
+run "migration" holds ""
+run "a_cluster_before_the_list_of_standbys" violated "-DLATE_LIST"
+run "a_volatile_list_of_standbys" violated "-DVOLATILE_LIST"
+run "a_witness_replaces_the_standby" violated "-DWITNESS_COUNTS"
+run "the_wait_ends_after_the_count" violated "-DSEPARATE_COUNT"
+run "a_standby_leaves_without_a_list" violated "-DUNCHECKED_LEAVE"
+run "the_primary_leaves_before_the_setting" violated "-DLATE_SETTING"
+
 model=shards
 run "shards" holds ""
 run "a_deposed_caller_rolls_back" violated "-DOLD_ROLLBACKS"
