@@ -93,6 +93,12 @@ run "a_replica_lists" violated "-DREPLICA_LISTS"
 run "a_deposed_worker_lists" violated "-DDEPOSED_LISTS"
 run "a_commit_before_its_quorum" violated "-DEARLY_COMMIT"
 
+model=shard_move
+run "shard_move" holds ""
+run "a_move_does_not_wait_on_the_source" violated "-DNO_SOURCE_WAIT"
+run "a_move_ignores_prepared_transactions" violated "-DPREPARED_IGNORED"
+run "a_move_copies_an_earlier_snapshot" violated "-DEARLY_SNAPSHOT"
+
 model=upgrade
 run "upgrade" holds ""
 run "an_election_during_the_freeze" violated "-DNO_FREEZE"
