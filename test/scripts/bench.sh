@@ -11,7 +11,11 @@ unset ONLY
 for name in $only; do
 	[ -f "test/bench/$name.pl" ] || { echo "bench: there is no \"$name\"; there are $(cd test/bench && echo *.pl)" >&2; exit 1; }
 done
-if [ "$only" = multimaster ]; then test/scripts/deps.sh cluster; else test/scripts/deps.sh test; fi
+case $only in
+multimaster | peers) test/scripts/deps.sh cluster ;;
+*) test/scripts/deps.sh test ;;
+esac
+if [[ " ${only:-peers} " == *" peers "* ]]; then test/scripts/deps.sh peers; fi
 as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
 as_postgres() { (cd "$work" && as_root runuser -u postgres -- "$@"); }
 
@@ -30,6 +34,8 @@ clean_env=(env HOME="$work" TMPDIR="$work" LC_ALL=C PG_BINDIR="${PG_BINDIR:-$("$
 if [ -z "$only" ] || [[ " $only " == *" upgrade "* ]]; then
 	clean_env+=(QUANTADB_NEW_BINDIR="${QUANTADB_NEW_BINDIR:-$(test/scripts/other_postgres.sh 18)}")
 fi
+# sudo would drop these.
+for name in "${!QUANTADB_BENCH_@}"; do clean_env+=("$name=${!name}"); done
 for script in test/bench/*.pl; do
 	name=$(basename "$script" .pl)
 	if [ -n "$only" ] && [[ " $only " != *" $name "* ]]; then

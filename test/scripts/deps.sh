@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 #
-# deps.sh cluster|test|long|deb|server|debootstrap
+# deps.sh cluster|test|long|peers|deb|server|debootstrap
 #	Installs the Debian packages that a group of tests needs, in addition to those of the build.
 #
 #	cluster	what every cluster test needs; enough for make test
 #	test	also the linters, the model checker, a browser, proxies and drivers
 #	long	also what make check-long needs
+#	peers	the systems that make bench ONLY=peers compares with QuantaDB
 #	deb		what builds and tests the Debian package
 #	server	what builds PostgreSQL itself (check_server.sh)
 #	debootstrap	what installs another release of Debian (in_debian.sh)
@@ -48,9 +49,15 @@ long)
 	mapfile -t plugins < <(apt-cache pkgnames postgresql- | grep -E -- '^postgresql-[0-9]+-wal2json$')
 	packages+=(valgrind barman "${plugins[@]}")
 	;;
+peers)
+	# The name of the monitor's package has the server's version, so the server comes first.
+	scripts/deps.sh
+	major=$("$(scripts/pg_config.sh)" --version | sed -E 's/^PostgreSQL ([0-9]+).*/\1/')
+	packages+=(patroni python3-etcd etcd-server pg-auto-failover-cli "postgresql-$major-auto-failover")
+	;;
 deb) packages+=(build-essential debhelper fakeroot postgresql-server-dev-all) ;;
 server) packages+=(zlib1g-dev tar) ;;
 debootstrap) packages+=(debootstrap) ;;
-*) echo "usage: deps.sh cluster|test|long|deb|server|debootstrap" >&2; exit 2 ;;
+*) echo "usage: deps.sh cluster|test|long|peers|deb|server|debootstrap" >&2; exit 2 ;;
 esac
 exec scripts/deps.sh "${packages[@]}"
