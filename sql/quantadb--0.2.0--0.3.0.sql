@@ -461,6 +461,13 @@ CREATE FUNCTION quantadb_upgrade_fetch() RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_upgrade_fetch' LANGUAGE C;
 CREATE FUNCTION quantadb_upgrade_staged(attempt bigint, checksum bigint) RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_upgrade_staged' LANGUAGE C STRICT;
+CREATE FUNCTION quantadb_upgrade_slots(scan boolean, OUT slot_name name, OUT unconfirmed_lsn pg_lsn) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_upgrade_slots' LANGUAGE C STRICT;
+CREATE FUNCTION quantadb_upgrade_keep_slots(cluster_id text) RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_upgrade_keep_slots' LANGUAGE C STRICT;
+REVOKE ALL ON FUNCTION quantadb_upgrade_slots(boolean), quantadb_upgrade_keep_slots(text) FROM PUBLIC;
+COMMENT ON FUNCTION quantadb_upgrade_slots(boolean) IS 'for "quantadb upgrade": the cluster''s replication slots and, with scan, the first change that each consumer has not confirmed';
+COMMENT ON FUNCTION quantadb_upgrade_keep_slots(text) IS 'for "quantadb upgrade": make the slots of the new catalogs those of the cluster';
 REVOKE ALL ON FUNCTION quantadb_get_upgrade(), quantadb_upgrade_abort(text), quantadb_upgrade_ready(bigint, integer, integer),
 	quantadb_upgrade_start(bigint), quantadb_upgrade_flush(bigint), quantadb_upgrade_receipts(), quantadb_upgrade_fetch(),
 	quantadb_upgrade_staged(bigint, bigint) FROM PUBLIC;

@@ -221,6 +221,7 @@ _PG_init(void)
 		qdb_raise_for_slots();
 		qdb_install_archive();
 	}
+	qdb_raise_for_origins();
 	qdb_install_tablespaces();
 	qdb_install_full_disk();
 	qdb_install_promotion();

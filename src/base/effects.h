@@ -117,8 +117,8 @@ typedef struct QdbEffects
 
 	/*
 	 * Called by the coordinator before it stops WAL for a switchover. Returns
-	 * true if WAL contains the state of the user slots as of since_us.  Does
-	 * not wait.
+	 * true if WAL contains the state of the user slots as of since_us.  In a
+	 * major upgrade, their consumers must also have finished.  Does not wait.
 	 */
 	bool		(*slots_logged) (int64 since_us);
 

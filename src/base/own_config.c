@@ -36,7 +36,9 @@ is_compared(const struct config_generic *setting)
 	/* core/shard_check.c needs these of every member. */
 	if (strcmp(setting->name, QDB_CITUS_VERSION) == 0 || strcmp(setting->name, QDB_CITUS_CONNINFO) == 0)
 		return true;
-	if ((setting->flags & (GUC_NO_SHOW_ALL | GUC_CUSTOM_PLACEHOLDER)) != 0 || setting->context == PGC_INTERNAL ||
+	/* A major upgrade needs data checksums on all nodes or on none. */
+	if ((setting->flags & (GUC_NO_SHOW_ALL | GUC_CUSTOM_PLACEHOLDER)) != 0 ||
+		(setting->context == PGC_INTERNAL && strcmp(setting->name, "data_checksums") != 0) ||
 		setting->group == FILE_LOCATIONS || strlen(setting->name) >= QDB_CONFIG_NAME_SIZE)
 		return false;
 	if (setting->group == RESOURCES_MEM && strcmp(setting->name, "max_prepared_transactions") != 0)

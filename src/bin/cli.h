@@ -103,6 +103,9 @@ extern void qdb_cli_say(const char *format,...) __attribute__((format(printf, 1,
 /* Print aligned columns.  A column that is NULL in all rows is left out. */
 extern void qdb_cli_print_table(const PGresult *result);
 
+/* Returns an allocated string. */
+extern char *qdb_format(const char *format,...) __attribute__((format(printf, 1, 2)));
+
 /* Returns its argument, and exits if that is NULL. */
 extern void *qdb_cli_allocated(void *pointer);
 

@@ -54,6 +54,27 @@ qdb_cli_allocated(void *pointer)
 	return pointer;
 }
 
+static char *
+__attribute__((format(printf, 1, 0)))
+format_text(const char *format, va_list arguments)
+{
+	char	   *text;
+
+	return qdb_cli_allocated(vasprintf(&text, format, arguments) >= 0 ? text : NULL);
+}
+
+char *
+qdb_format(const char *format,...)
+{
+	va_list		arguments;
+	char	   *text;
+
+	va_start(arguments, format);
+	text = format_text(format, arguments);
+	va_end(arguments);
+	return text;
+}
+
 /* Names and settings come from other machines, and must not control the terminal. */
 static void
 print_text(const char *text)
@@ -69,10 +90,9 @@ qdb_cli_say(const char *format,...)
 	char	   *line;
 
 	va_start(arguments, format);
-	if (vasprintf(&line, format, arguments) < 0)
-		line = NULL;
+	line = format_text(format, arguments);
 	va_end(arguments);
-	print_text(qdb_cli_allocated(line));
+	print_text(line);
 	putchar('\n');
 	fflush(stdout);
 	free(line);

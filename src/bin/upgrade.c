@@ -20,7 +20,8 @@
 
 #include "bin/upgrade.h"
 
-#define TARGET				18	/* the only one that is tested */
+#define FIRST_TARGET		17	/* others are not tested */
+#define LAST_TARGET			18
 #define DEFAULT_PAUSE_MS	60000
 #define POLL_MS				50
 #define REQUEST_MS			30000
@@ -119,6 +120,13 @@ note_interrupt(int number)
 	interrupted = true;
 }
 
+void
+qdb_check_interrupt(void)
+{
+	if (interrupted)
+		qdb_upgrade_fail(NULL, "interrupted");
+}
+
 static bool
 is_phase(const char *phase)
 {
@@ -172,8 +180,7 @@ look(void)
 										   " EXISTS (SELECT FROM u WHERE progress = 'staged') AS has_package"
 										   " FROM u WHERE is_local AND attempt >= $1", qdb_format("%lld", progress.attempt), QDB_CLI_END);
 
-		if (interrupted)
-			qdb_upgrade_fail(NULL, "interrupted");
+		qdb_check_interrupt();
 		if (PQntuples(result) == 1)
 		{
 			take_view(result);
@@ -236,7 +243,7 @@ checkpoint(void)
 
 /* Everything that the pause will do, on the live server.  Returns the pause to expect. */
 static int64_t
-rehearse(void)
+rehearse(int64_t max_pause_ms)
 {
 	QdbNames	tables;
 	int64_t		began;
@@ -246,7 +253,9 @@ rehearse(void)
 		qdb_upgrade_fail(NULL, "cannot upgrade the cluster because %s", view.obstacle);
 	if (strcmp(view.state, "primary") != 0 && strcmp(view.state, "replica") != 0)
 		qdb_upgrade_fail("See \"quantadb status\".", "this node is neither the primary nor a streaming replica");
+	qdb_inspect_cluster();
 	tables = qdb_inspect_databases();
+	qdb_await_consumers(max_pause_ms);
 	qdb_cli_say("Rehearsing the upgrade from PostgreSQL %d to %d on a copy of the catalogs.", qdb_local.major, qdb_local.target);
 	qdb_prepare_new_cluster();
 	checkpoint();
@@ -278,9 +287,9 @@ join_attempt(int64_t max_pause_ms)
 	attempt = progress.attempt = number;
 }
 
-/* The checkpoint shortens the two recoveries in the pause. */
+/* The checkpoint shortens the two recoveries in the pause.  The rehearsal may have been long ago. */
 static void
-await_freeze(void)
+await_freeze(int64_t max_pause_ms)
 {
 	char	   *announced = "";
 
@@ -292,6 +301,9 @@ await_freeze(void)
 		{
 			if (view.obstacle[0] != '\0')
 				qdb_upgrade_fail(NULL, "cannot upgrade the cluster because %s", view.obstacle);
+			qdb_inspect_cluster();
+			(void) qdb_inspect_databases();
+			qdb_await_consumers(max_pause_ms);
 			checkpoint();
 			(void) request(REQUEST_MS, qdb_format("SELECT quantadb_upgrade_start(%lld)", attempt));
 		}
@@ -387,10 +399,15 @@ parse_arguments(void)
 {
 	const char *target = qdb_cli_option("to");
 
-	if (target == NULL || strcmp(target, qdb_format("%d", TARGET)) != 0)
+	for (int major = FIRST_TARGET; major <= LAST_TARGET && target != NULL; major++)
+	{
+		if (strcmp(target, qdb_format("%d", major)) == 0)
+			qdb_local.target = major;
+	}
+	if (qdb_local.target == 0)
 	{
 		qdb_cli_error("%s", target == NULL ? "option --to is required" : qdb_format("cannot upgrade to version \"%s\"", target));
-		qdb_cli_hint("This version of QuantaDB supports --to %d.", TARGET);
+		qdb_cli_hint("This version of QuantaDB supports --to %d and --to %d. Other versions have not been tested.", FIRST_TARGET, LAST_TARGET);
 		exit(QDB_EXIT_UNKNOWN);
 	}
 	if ((qdb_cli_option("stop-command") == NULL) != (qdb_cli_option("start-command") == NULL))
@@ -398,7 +415,6 @@ parse_arguments(void)
 		qdb_cli_error("options --stop-command and --start-command must be used together");
 		exit(QDB_EXIT_UNKNOWN);
 	}
-	qdb_local.target = TARGET;
 }
 
 /* Queries must work without a primary, and take as long as they need. */
@@ -448,7 +464,7 @@ prepare(int64_t max_pause_ms)
 	qdb_check_server_control();
 	if (!paused)
 	{
-		int64_t		pause_ms = rehearse();
+		int64_t		pause_ms = rehearse(max_pause_ms);
 
 		if (check)
 		{
@@ -460,7 +476,7 @@ prepare(int64_t max_pause_ms)
 	}
 	qdb_prepare_new_cluster();
 	join_attempt(max_pause_ms);
-	await_freeze();
+	await_freeze(max_pause_ms);
 	stage();
 	return true;
 }

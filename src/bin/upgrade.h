@@ -44,6 +44,8 @@ typedef struct QdbLocalServer
 	const char *hba_file;
 	const char *ident_file;
 	const char *scratch_settings;	/* lines for postgresql.conf */
+	const char *wal_level;		/* these two may have been raised for slots */
+	int			max_slots;
 	const char *tablespace_version; /* name of its directory in a tablespace */
 } QdbLocalServer;
 
@@ -84,6 +86,9 @@ typedef struct QdbUpgradeProgress
 /* Print the error, abort the attempt if this node has joined one, and exit.  The hint may be NULL. */
 extern _Noreturn void qdb_upgrade_fail(const char *hint, const char *format,...) __attribute__((format(printf, 2, 3)));
 
+/* Fail if the user has interrupted the command. */
+extern void qdb_check_interrupt(void);
+
 /* The result of qdb_cli_query(), which must have succeeded. */
 extern PGresult *qdb_require_result(PGresult *result);
 
@@ -93,8 +98,24 @@ extern void qdb_find_new_programs(void);
 extern void qdb_check_new_programs(void);
 extern void qdb_inspect_server(void);
 
+/* A second connection, with an empty search path, and a query on it.  The parameter may be NULL. */
+extern PGconn *qdb_open_database(const char *name);
+extern PGresult *qdb_query_database(PGconn *connection, const char *sql, const char *parameter);
+
+/* Refuse what only a live cluster can show, before the pause. */
+extern void qdb_inspect_cluster(void);
+
 /* Refuse what an upgrade would lose.  Returns the sorted paths of the tables and indexes that keep their files. */
 extern QdbNames qdb_inspect_databases(void);
+
+/* ---- upgrade_replication.c ---- */
+
+/* On the primary, wait until all logical consumers have confirmed what is committed now. */
+extern void qdb_await_consumers(int64_t patience_ms);
+
+/* Note the slots, origins and subscriptions of the old server, and create them in the converted copy. */
+extern void qdb_describe_replication(bool frozen);
+extern void qdb_restore_replication(void);
 
 /* ---- upgrade_scratch.c ---- */
 extern void qdb_prepare_new_cluster(void);
@@ -102,6 +123,9 @@ extern void qdb_prepare_new_cluster(void);
 /* Run pg_upgrade on a copy of the catalogs.  In a rehearsal, end is NULL. */
 extern void qdb_convert_catalogs(const QdbNames *tables, const QdbWalEnd *end, unsigned timeline);
 extern void qdb_begin_timeline(unsigned timeline, const char *history);
+
+/* Run one statement for each line in the converted copy.  Returns whether all succeeded. */
+extern bool qdb_run_in_new_cluster(const char *database, const char *script);
 extern void qdb_check_new_configuration(void);
 extern void qdb_stop_scratch_servers(void);
 
@@ -136,7 +160,6 @@ extern bool qdb_is_on_witness(void);
 extern QdbExit qdb_upgrade_witness(void);
 
 /* ---- upgrade_system.c ---- */
-extern char *qdb_format(const char *format,...) __attribute__((format(printf, 1, 2)));
 extern _Noreturn void qdb_fail_on_file(const char *action, const char *path);
 extern void qdb_add_name(QdbNames *names, const char *name);
 extern void qdb_sort_names(QdbNames *names);

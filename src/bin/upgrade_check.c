@@ -13,7 +13,9 @@
 
 #include "bin/upgrade.h"
 
-QdbLocalServer qdb_local;
+#define LENGTH(array)	(sizeof(array) / sizeof((array)[0]))
+
+QdbLocalServer qdb_local = {.wal_level = "replica",.max_slots = 10};
 
 typedef struct Refusal
 {
@@ -22,21 +24,36 @@ typedef struct Refusal
 	const char *hint;
 } Refusal;
 
+/* Is this the last primary of a frozen cluster?  A mere copy of a slot may be unusable. */
+#define IS_SOURCE	"EXISTS (SELECT FROM quantadb_get_upgrade() WHERE is_local AND is_source AND phase = 'frozen')"
+
 static const Refusal cluster_refusals[] = {
-	{"SELECT subname FROM pg_subscription", "subscription",
-	"An upgrade does not keep the positions of subscriptions. Drop the subscription, and create it again afterward."},
-	{"SELECT roname FROM pg_replication_origin", "replication origin",
-	"An upgrade does not keep replication origins. Drop the origin, and create it again afterward."},
-	{"SELECT slot_name FROM pg_replication_slots WHERE NOT temporary AND slot_name NOT IN ('quantadb_members', 'quantadb_slots')", "replication slot",
-	"The new version cannot read the old WAL. Let the consumer catch up, drop the slot, and create it again afterward."},
+	{"SELECT slot_name FROM pg_replication_slots JOIN quantadb_upgrade_slots(false) USING (slot_name)"
+		" WHERE wal_status = 'lost' AND (NOT pg_is_in_recovery() OR " IS_SOURCE ")",
+	"the invalidated replication slot", "Drop the slot. Its consumer cannot continue anyway."},
+	{"SELECT slot_name FROM quantadb_upgrade_slots(false) WHERE slot_name NOT IN (SELECT slot_name FROM pg_replication_slots) AND " IS_SOURCE,
+	"the missing replication slot", "The last primary could not restore this slot. See its server log."},
 	{"SELECT gid FROM pg_prepared_xacts", "prepared transaction", "Commit the transaction or roll it back."},
 	{"SELECT datname FROM pg_database WHERE NOT datallowconn AND datname <> 'template0'", "the closed database",
 	"Allow connections to the database, or drop it."},
 };
 
-static const Refusal database_refusal = {
-	"SELECT extname FROM pg_catalog.pg_extension WHERE extname OPERATOR(pg_catalog.=) 'citus'", "extension",
-	"Citus needs steps of its own around pg_upgrade. Upgrade this cluster manually."
+static const Refusal database_refusals[] = {
+	{"SELECT extname FROM pg_extension WHERE extname = 'citus'", "extension",
+	"Citus needs steps of its own around pg_upgrade. Upgrade this cluster manually."},
+	{"SELECT extname FROM pg_extension WHERE extname = 'quantadb_multimaster'", "extension",
+	"An upgrade of one region of a multi-master setup has not been tested. Upgrade this cluster manually."},
+	{"SELECT srrelid::regclass FROM pg_subscription_rel WHERE srsubstate NOT IN ('i', 'r')", "an unfinished initial copy of table",
+	"Wait until the subscription has synchronized the table; see pg_subscription_rel."},
+};
+
+static const Refusal live_refusals[] = {
+	{"SELECT name FROM quantadb_slots WHERE name NOT IN (SELECT slot_name FROM quantadb_upgrade_slots(false))",
+		"a replication slot on this node only, named",
+	"Only the slots that the primary copies to all members are kept. Drop the slot, and create it again afterward."},
+	{"SELECT node FROM quantadb_differences WHERE setting = 'data_checksums' AND value = 'off'",
+		"data checksums on some nodes, but not on node",
+	"Stop one node at a time and run pg_checksums, until data checksums are enabled on all nodes or on none."},
 };
 
 void
@@ -119,7 +136,10 @@ qdb_inspect_server(void)
 														  " current_setting('hba_file') AS hba, current_setting('ident_file') AS ident,"
 														  " (SELECT string_agg(format(E'%s = ''%s''\\n', name, replace(replace(setting, E'\\\\', E'\\\\\\\\'), '''', '''''')), '')"
 														  "  FROM pg_settings WHERE name IN ('shared_preload_libraries', 'dynamic_library_path', 'max_connections',"
-														  "  'max_locks_per_transaction', 'max_prepared_transactions', 'max_worker_processes', 'max_wal_senders', 'wal_level')) AS settings"
+														  "  'max_locks_per_transaction', 'max_prepared_transactions', 'max_worker_processes', 'max_wal_senders')"
+														  "  OR (name = 'output_plugin_libraries' AND source <> 'default')) AS settings,"
+														  " current_setting('max_replication_slots') AS max_slots,"
+														  " coalesce((SELECT min(slot_type) FROM pg_replication_slots WHERE slot_type = 'logical'), current_setting('wal_level')) AS wal_level"
 														  " FROM pg_control_system(), pg_control_init()", QDB_CLI_END));
 	const char *lock = qdb_read_whole_file("postmaster.pid", NULL);
 
@@ -136,11 +156,11 @@ qdb_inspect_server(void)
 	qdb_local.hba_file = value(result, "hba");
 	qdb_local.ident_file = value(result, "ident");
 	qdb_local.scratch_settings = value(result, "settings");
+	qdb_local.wal_level = value(result, "wal_level");
+	qdb_local.max_slots = atoi(value(result, "max_slots"));
 	qdb_local.tablespace_version = qdb_format("PG_%d_%s", qdb_local.major, value(result, "catalog_version_no"));
 	if (qdb_local.major > qdb_local.target)
 		qdb_upgrade_fail(NULL, "this node already runs PostgreSQL %d", qdb_local.major);
-	if (qdb_local.major != 15 && qdb_local.major != qdb_local.target)
-		qdb_upgrade_fail("Upgrade this cluster manually.", "an upgrade from PostgreSQL %d is not supported", qdb_local.major);
 	qdb_check_new_programs();
 }
 
@@ -152,29 +172,52 @@ refuse_if_found(const Refusal *refusal, PGresult *found)
 	PQclear(found);
 }
 
-static PGresult *
-query_database(PGconn *connection, const char *database, const char *sql)
+static void
+refuse_any(const Refusal *refusals, size_t count)
 {
-	PGresult   *result = PQstatus(connection) == CONNECTION_OK ? PQexec(connection, sql) : NULL;
+	for (size_t i = 0; i < count; i++)
+		refuse_if_found(&refusals[i], qdb_require_result(qdb_cli_query(QDB_CLI_QUERY_MS, refusals[i].query, QDB_CLI_END)));
+}
+
+void
+qdb_inspect_cluster(void)
+{
+	refuse_any(live_refusals, LENGTH(live_refusals));
+}
+
+PGresult *
+qdb_query_database(PGconn *connection, const char *sql, const char *parameter)
+{
+	PGresult   *result = PQstatus(connection) == CONNECTION_OK ?
+	PQexecParams(connection, sql, parameter != NULL, NULL, &parameter, NULL, NULL, 0) : NULL;
 
 	if (PQresultStatus(result) != PGRES_TUPLES_OK)
-		qdb_upgrade_fail(NULL, "could not inspect database \"%s\": %.*s", database,
+		qdb_upgrade_fail(NULL, "could not inspect database \"%s\": %.*s", PQdb(connection),
 						 (int) strcspn(PQerrorMessage(connection), "\n"), PQerrorMessage(connection));
 	return result;
+}
+
+PGconn *
+qdb_open_database(const char *name)
+{
+	PGconn	   *connection = qdb_cli_allocated(qdb_cli_connect_to_database(name));
+
+	PQclear(qdb_query_database(connection, "SELECT pg_catalog.set_config('search_path', '', false)", NULL));
+	return connection;
 }
 
 /* Sequences are not listed, because pg_upgrade reads them.  The two numbers are pg_largeobject and its index. */
 static void
 list_tables(const char *database, QdbNames *tables)
 {
-	PGconn	   *connection = qdb_cli_connect_to_database(database);
+	PGconn	   *connection = qdb_open_database(database);
 	PGresult   *result;
 
-	PQclear(query_database(connection, database, "SELECT pg_catalog.set_config('search_path', '', false)"));
-	refuse_if_found(&database_refusal, query_database(connection, database, database_refusal.query));
-	result = query_database(connection, database,
-							"SELECT pg_relation_filepath(oid) FROM pg_class WHERE relkind IN ('r', 'm', 't', 'i')"
-							" AND relpersistence = 'p' AND (oid >= 16384 OR oid IN (2613, 2683))");
+	for (size_t i = 0; i < LENGTH(database_refusals); i++)
+		refuse_if_found(&database_refusals[i], qdb_query_database(connection, database_refusals[i].query, NULL));
+	result = qdb_query_database(connection,
+								"SELECT pg_relation_filepath(oid) FROM pg_class WHERE relkind IN ('r', 'm', 't', 'i')"
+								" AND relpersistence = 'p' AND (oid >= 16384 OR oid IN (2613, 2683))", NULL);
 	for (int i = 0; i < PQntuples(result); i++)
 	{
 		if (!PQgetisnull(result, i, 0))
@@ -190,8 +233,7 @@ qdb_inspect_databases(void)
 	QdbNames	tables = {0};
 	PGresult   *databases;
 
-	for (size_t i = 0; i < sizeof(cluster_refusals) / sizeof(cluster_refusals[0]); i++)
-		refuse_if_found(&cluster_refusals[i], qdb_require_result(qdb_cli_query(QDB_CLI_QUERY_MS, cluster_refusals[i].query, QDB_CLI_END)));
+	refuse_any(cluster_refusals, LENGTH(cluster_refusals));
 	databases = qdb_require_result(qdb_cli_query(QDB_CLI_QUERY_MS, "SELECT datname FROM pg_database WHERE datallowconn", QDB_CLI_END));
 	for (int i = 0; i < PQntuples(databases); i++)
 		list_tables(PQgetvalue(databases, i, 0), &tables);

@@ -47,11 +47,25 @@ write_text(const char *directory, const char *name, const char *text)
 	qdb_write_whole_file(qdb_format("%s/%s", directory, name), text, strlen(text));
 }
 
-/* The member's own configuration would give these servers its ports, its archive and its files. */
-static void
-configure(const char *directory)
+/* PostgreSQL 18 has a limit of its own for replication origins. */
+static char *
+origins_setting(int major)
 {
-	write_text(directory, "postgresql.conf", qdb_format("%sfsync = off\nhuge_pages = off\nlisten_addresses = ''\n", qdb_local.scratch_settings));
+	return qdb_format("%s=%d", major >= 18 ? "max_active_replication_origins" : "max_replication_slots", qdb_local.max_slots);
+}
+
+/*
+ * The member's own configuration would give these servers its ports, its archive
+ * and its files.  An apply worker would take changes from the real subscription,
+ * and before 17, pg_upgrade does not keep it from starting.
+ */
+static void
+configure(const char *directory, int major)
+{
+	write_text(directory, "postgresql.conf",
+			   qdb_format("wal_level = %s\nmax_replication_slots = %d\n%s\nmax_logical_replication_workers = 0\n"
+						  "%sfsync = off\nhuge_pages = off\nlisten_addresses = ''\n",
+						  qdb_local.wal_level, qdb_local.max_slots, origins_setting(major), qdb_local.scratch_settings));
 	write_text(directory, "pg_hba.conf", "local all all trust\n");
 	write_text(directory, "pg_ident.conf", "");
 }
@@ -172,7 +186,7 @@ copy_old_cluster(const QdbNames *tables)
 		copy_tree(copied[i], qdb_format(QDB_SCRATCH_OLD "/%s", copied[i]), tables);
 	copy_tablespaces(tables);
 	copy_wal(first);
-	configure(QDB_SCRATCH_OLD);
+	configure(QDB_SCRATCH_OLD, qdb_local.major);
 }
 
 static void
@@ -188,14 +202,15 @@ recover_old_cluster(const char *end_lsn)
 		qdb_fail_with_output(NULL, "could not recover the copy of the catalogs");
 }
 
-/* pg_upgrade only names the file that has the reason. */
-static void
-show_errors(const char *pattern)
+/* pg_upgrade only names the file that has the reason.  Returns whether an error contains the text. */
+static bool
+show_errors(const char *pattern, const char *text)
 {
 	glob_t		found;
+	bool		seen = false;
 
 	if (glob(pattern, 0, NULL, &found) != 0)
-		return;
+		return false;
 	for (size_t i = 0; i < found.gl_pathc; i++)
 	{
 		char	   *rest = qdb_read_whole_file(found.gl_pathv[i], NULL);
@@ -204,10 +219,14 @@ show_errors(const char *pattern)
 		while ((line = strsep(&rest, "\n")) != NULL)
 		{
 			if (strstr(line, "error: ") != NULL || strstr(line, "FATAL: ") != NULL || strstr(line, "could not load") != NULL)
+			{
 				fprintf(stderr, "%s\n", line);
+				seen |= text != NULL && strstr(line, text) != NULL;
+			}
 		}
 	}
 	globfree(&found);
+	return seen;
 }
 
 static void
@@ -216,6 +235,7 @@ run_pg_upgrade(void)
 	char		sockets[] = "/tmp/quantadb-upgrade-XXXXXX"; /* the path of a socket
 															 * must be short */
 	bool		succeeded;
+	const char *advice = "";
 
 	if (mkdtemp(sockets) == NULL)
 		qdb_fail_on_file("create directory", sockets);
@@ -230,9 +250,12 @@ run_pg_upgrade(void)
 		return;
 	if (rename(QDB_SCRATCH_NEW "/pg_upgrade_output.d", KEPT_OUTPUT) != 0)
 		qdb_fail_with_output(NULL, "pg_upgrade failed");
-	show_errors(KEPT_OUTPUT "/*/log/*.log");
-	show_errors(KEPT_OUTPUT "/*/*.txt");
-	qdb_fail_with_output(qdb_format("The files of pg_upgrade have been moved to \"%s\".", absolute(KEPT_OUTPUT)), "pg_upgrade failed");
+	if (show_errors(KEPT_OUTPUT "/*/log/*.log", "\"pg_attver\""))
+		advice = qdb_format("The column option pg_attver comes from a minor release of PostgreSQL %d that is more recent than this one of PostgreSQL %d."
+							" Install the latest minor release of PostgreSQL %d, and do not remove the option. ",
+							qdb_local.major, qdb_local.target, qdb_local.target);
+	(void) show_errors(KEPT_OUTPUT "/*/*.txt", NULL);
+	qdb_fail_with_output(qdb_format("%sThe files of pg_upgrade have been moved to \"%s\".", advice, absolute(KEPT_OUTPUT)), "pg_upgrade failed");
 }
 
 /* The identifier is the first field.  The checksum is the last, and its position depends on the version. */
@@ -275,6 +298,13 @@ describe_old_history(const QdbWalEnd *end)
 	return qdb_format("%s" QDB_OLD_TIMELINE "%u\t%s\n", text, end->timeline, end->lsn);
 }
 
+bool
+qdb_run_in_new_cluster(const char *database, const char *script)
+{
+	return qdb_run(".", script, new_program("postgres"), "--single", "-b", "-D", absolute(QDB_SCRATCH_NEW), "-c", "wal_log_hints=on",
+				   "-c", "exit_on_error=on", "-c", "search_path=", "--", database, QDB_CLI_END);
+}
+
 /*
  * WAL continues after the old WAL, on a timeline without a parent.  Its history
  * file is not archived, because recovery of an older backup would try to follow it.
@@ -287,9 +317,9 @@ qdb_begin_timeline(unsigned timeline, const char *history)
 		qdb_fail_with_output(NULL, "pg_resetwal failed");
 
 	/* pg_resetwal records wal_level = minimal, with which no standby starts. */
-	if (!qdb_run(".", "", new_program("postgres"), "--single", "-b", "-D", absolute(QDB_SCRATCH_NEW), "-c", "wal_log_hints=on",
-				 "template1", QDB_CLI_END))
+	if (!qdb_run_in_new_cluster("template1", ""))
 		qdb_fail_with_output(NULL, "could not start a server on the new catalogs");
+	qdb_restore_replication();
 	write_text(QDB_SCRATCH_NEW "/pg_wal", qdb_format("%08X.history", timeline), history);
 	write_text(QDB_SCRATCH_NEW "/pg_wal/archive_status", qdb_format("%08X.history.done", timeline), "");
 }
@@ -304,19 +334,20 @@ qdb_prepare_new_cluster(void)
 	if (!qdb_exists(TEMPLATE))
 	{
 		if (!qdb_run(".", "", new_program("initdb"), "--no-sync", "--auth=trust", "--locale=C", "--encoding=UTF8", "--username", qdb_local.superuser,
-					 qdb_local.checksums ? "--data-checksums" : "--no-data-checksums",
-					 qdb_format("--wal-segsize=%d", (int) (qdb_local.segment_size >> 20)), absolute(QDB_SCRATCH_NEW), QDB_CLI_END))
+					 qdb_format("--wal-segsize=%d", (int) (qdb_local.segment_size >> 20)), "-D", absolute(QDB_SCRATCH_NEW),
+					 qdb_local.checksums ? "--data-checksums" : qdb_local.target >= 18 ? "--no-data-checksums" : NULL, QDB_CLI_END))
 			qdb_fail_with_output(NULL, "initdb failed");
 		if (rename(QDB_SCRATCH_NEW, TEMPLATE) != 0)
 			qdb_fail_on_file("rename", QDB_SCRATCH_NEW);
 	}
 	copy_tree(TEMPLATE, QDB_SCRATCH_NEW, &no_tables);
-	configure(QDB_SCRATCH_NEW);
+	configure(QDB_SCRATCH_NEW, qdb_local.target);
 }
 
 void
 qdb_convert_catalogs(const QdbNames *tables, const QdbWalEnd *end, unsigned timeline)
 {
+	qdb_describe_replication(end != NULL);
 	copy_old_cluster(tables);
 	recover_old_cluster(end != NULL ? end->lsn : "");
 	run_pg_upgrade();
@@ -334,7 +365,8 @@ qdb_check_new_configuration(void)
 				 "-c", qdb_format("data_directory=%s", absolute(QDB_SCRATCH_NEW)), "-c", qdb_format("config_file=%s", qdb_local.config_file),
 				 "-c", qdb_format("hba_file=%s", qdb_local.hba_file), "-c", qdb_format("ident_file=%s", qdb_local.ident_file),
 				 "-c", "shared_buffers=16MB", "-c", "huge_pages=off", "-c", "archive_mode=off", "-c", "fsync=off", "-c", "exit_on_error=on",
-				 "-c", "log_destination=stderr", "template1", QDB_CLI_END))
+				 "-c", qdb_format("wal_level=%s", qdb_local.wal_level), "-c", qdb_format("max_replication_slots=%d", qdb_local.max_slots),
+				 "-c", origins_setting(qdb_local.target), "-c", "log_destination=stderr", "template1", QDB_CLI_END))
 		qdb_fail_with_output("Change the configuration so that both versions accept it.",
 							 qdb_format("PostgreSQL %d does not accept the configuration of this node", qdb_local.target));
 }

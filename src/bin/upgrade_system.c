@@ -27,19 +27,6 @@
 
 static off_t output_start = 0;
 
-char *
-qdb_format(const char *format,...)
-{
-	va_list		arguments;
-	char	   *text;
-
-	va_start(arguments, format);
-	if (vasprintf(&text, format, arguments) < 0)
-		text = NULL;
-	va_end(arguments);
-	return qdb_cli_allocated(text);
-}
-
 void
 qdb_fail_on_file(const char *action, const char *path)
 {

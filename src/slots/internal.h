@@ -23,6 +23,21 @@ extern bool qdb_slots_are_announced(void);
  */
 extern XLogRecPtr qdb_publish_slots(bool positions);
 
+/* log.c: write a slot list even if nothing has changed.  Can raise errors. */
+extern void qdb_publish_slots_now(void);
+
+/* log.c: store the slots of a server that is no member yet as the list of that cluster. */
+extern void qdb_store_first_slot_list(const char *cluster_id);
+
+/* upgrade.c: the longest pause of the major upgrade that is draining now, or 0. */
+extern int64 qdb_upgrade_drain_us(void);
+
+/*
+ * upgrade.c: false while a major upgrade has to wait for logical consumers.  Aborts the upgrade if
+ * that takes too long.  Can raise errors, and leaks memory.
+ */
+extern bool qdb_consumers_have_finished(int64 since_us);
+
 /* announce.c: wait until a quorum has the current set of slots.  Can raise errors. */
 extern void qdb_announce_slots(void);
 

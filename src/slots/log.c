@@ -46,6 +46,7 @@
 #include "server/wait_event.h"
 
 #define TICK_MS				200
+#define DRAIN_TICK_MS		50
 #define POSITIONS_US				INT64CONST(1000000) /* between lists that
 														 * only update positions */
 #define BYTES_PER_SECOND		(256 * 1024)	/* average limit on the WAL
@@ -457,6 +458,34 @@ qdb_publish_slots(bool positions)
 	return end;
 }
 
+void
+qdb_publish_slots_now(void)
+{
+	LWLockAcquire(qdb_shared->slots.lock, LW_EXCLUSIVE);
+	load_published();
+	while (!write_list(qdb_now_us(), true))
+		;
+	LWLockRelease(qdb_shared->slots.lock);
+}
+
+void
+qdb_store_first_slot_list(const char *cluster_id)
+{
+	QdbSlotList list = {.cluster = qdb_cluster_hash(cluster_id)};
+	StringInfoData bytes;
+	TransactionId oldest;
+
+	collect_slots(&list);
+	oldest = oldest_catalog_xmin(&list);
+	hold_catalogs(oldest);
+	if (!collect_files(&list))
+		elog(ERROR, "a replication slot advanced in single-user mode");
+	add_catalog_slot(&list, oldest);
+	initStringInfo(&bytes);
+	qdb_slot_list_encode(&list, &bytes);
+	qdb_slot_list_save(bytes.data, bytes.len, true);
+}
+
 /* Write a list if one is due.  An error is logged, and the next attempt is made after RETRY_US. */
 static void
 guarded_tick(int64 now)
@@ -508,7 +537,20 @@ final_tick(void)
 		guarded_tick(qdb_now_us());
 }
 
-static void
+static bool
+consumers_have_finished(int64 since_us)
+{
+	MemoryContext context = AllocSetContextCreate(TopMemoryContext, "quantadb slots drain", ALLOCSET_DEFAULT_SIZES);
+	MemoryContext old = MemoryContextSwitchTo(context);
+	bool		finished = qdb_consumers_have_finished(since_us);
+
+	MemoryContextSwitchTo(old);
+	MemoryContextDelete(context);
+	return finished;
+}
+
+/* Returns false if the answer is still due. */
+static bool
 serve_switchover(void)
 {
 	QdbSharedSlots slots;
@@ -517,13 +559,16 @@ serve_switchover(void)
 	slots = qdb_shared->slots;
 	SpinLockRelease(&qdb_shared->mutex);
 	if (slots.asked_us == slots.logged_us)
-		return;
+		return true;
+	if (!consumers_have_finished(slots.asked_us))
+		return false;
 	final_tick();
 	served_switchover = true;
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->slots.logged_us = slots.asked_us;
 	SpinLockRelease(&qdb_shared->mutex);
 	qdb_wake_coordinator();
+	return true;
 }
 
 static void
@@ -561,14 +606,16 @@ qdb_slots_main(Datum arg)
 
 	while (!ShutdownRequestPending && !RecoveryInProgress())
 	{
+		long		tick_ms;
+
 		CHECK_FOR_INTERRUPTS();
-		serve_switchover();
+		tick_ms = serve_switchover() ? TICK_MS : DRAIN_TICK_MS;
 		if (qdb_may_write())
 		{
 			served_switchover = false;
 			guarded_tick(qdb_now_us());
 		}
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, TICK_MS,
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, tick_ms,
 						 qdb_wait_event(QDB_WAIT_SLOTS_MAIN));
 		ResetLatch(MyLatch);
 	}

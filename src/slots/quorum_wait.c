@@ -239,6 +239,18 @@ decode(LogicalDecodingContext *ctx, XLogRecordBuffer *buf)
 		ReorderBufferProcessXid(ctx->reorder, XLogRecGetXid(buf->record), buf->origptr);
 }
 
+/* A major upgrade waits for the consumer's confirmation, which some send only every few seconds. */
+static bool
+wants_reply(XLogRecPtr position)
+{
+	static XLogRecPtr asked = InvalidXLogRecPtr;
+
+	if (position <= asked || !qdb_shared->seat.handing_over || qdb_upgrade_drain_us() == 0)
+		return false;
+	asked = position;
+	return true;
+}
+
 /*
  * Only replication messages are sent through this method; the rows of a COPY use putmessage.
  * Logical replication messages have already waited in decode().
@@ -258,6 +270,8 @@ put_message(char type, const char *s, size_t length)
 		{
 			memcpy(keepalive, s, length);
 			put_position(keepalive + 1, Min(get_position(s + 1), qdb_known_quorum()));
+			if (logical && wants_reply(get_position(keepalive + 1)))
+				keepalive[KEEPALIVE_BYTES - 1] = 1;
 			s = keepalive;
 		}
 	}
@@ -309,7 +323,9 @@ qdb_primary_is_isolated(void)
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	timeout_us = Max(qdb_shared->state.settings.failover_ms * INT64CONST(1000), ISOLATED_US);
 	LWLockRelease(qdb_shared->state_lock);
-	return now - since_us > timeout_us;
+
+	/* A major upgrade keeps the primary fenced while its consumers finish. */
+	return now - since_us > timeout_us + qdb_upgrade_drain_us();
 }
 
 /* Called in the streamer, which lists the members in some of the WalSnd entries under its own PID. */

@@ -13,6 +13,8 @@
  */
 #include "postgres.h"
 
+#include <sys/stat.h>
+
 #include "access/xlog.h"
 #include "miscadmin.h"
 #include "utils/guc.h"
@@ -22,6 +24,9 @@
 #include "slots/internal.h"
 
 #define SPARE_SLOTS		8		/* for internal and new slots */
+#define ORIGINS_SETTING	"max_active_replication_origins"
+#define ORIGINS_FILE	"pg_logical/replorigin_checkpoint"
+#define ORIGIN_BYTES	16		/* in that file; its header and checksum are less */
 
 XLogRecPtr
 qdb_slots_need(const char *path)
@@ -46,6 +51,25 @@ raise_setting(const char *name, const char *value)
 	ereport(LOG, (errmsg("[replication] raising %s to %s because the cluster's replication slots require it", name, value),
 				  errhint("Set %s in the configuration file of every node.", name)));
 	SetConfigOption(name, value, PGC_POSTMASTER, PGC_S_OVERRIDE);
+}
+
+/*
+ * Before PostgreSQL 18, max_replication_slots also limited the origins.  The new setting cannot be
+ * in the configuration before a major upgrade, and the server does not start if it is too low.
+ */
+void
+qdb_raise_for_origins(void)
+{
+	const char *limit = GetConfigOption(ORIGINS_SETTING, true, false);
+	struct stat status;
+	char		number[16];
+
+	if (limit == NULL || stat(ORIGINS_FILE, &status) != 0 || status.st_size / ORIGIN_BYTES <= atoi(limit))
+		return;
+	snprintf(number, sizeof(number), "%d", (int) (status.st_size / ORIGIN_BYTES) + SPARE_SLOTS);
+	ereport(LOG, (errmsg("[replication] raising %s to %s because this server's replication origins require it", ORIGINS_SETTING, number),
+				  errhint("Set %s in the configuration file of every node.", ORIGINS_SETTING)));
+	SetConfigOption(ORIGINS_SETTING, number, PGC_POSTMASTER, PGC_S_OVERRIDE);
 }
 
 void

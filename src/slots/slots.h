@@ -35,6 +35,9 @@ extern void qdb_drop_slot_copies(void);
  */
 extern void qdb_raise_for_slots(void);
 
+/* The same for replication origins, at the start of any server, because it may be a restored backup. */
+extern void qdb_raise_for_origins(void);
+
 /* The end of the WAL that a quorum is known to have, or 0 if unknown.  Cheap to call. */
 extern XLogRecPtr qdb_known_quorum(void);
 

@@ -7,12 +7,13 @@ package QuantaUpgrade;
 
 use strict;
 use warnings;
+use feature 'state';
 use Exporter qw(import);
 use POSIX ();
 use QuantaCluster;
 use Test::More;
 
-our @EXPORT_OK = qw(old_bindir new_bindir begin_upgrade output_of await_output end_upgrade upgrade kill_upgrade data_version start_node);
+our @EXPORT_OK = qw(old_bindir new_bindir new_version begin_upgrade output_of await_output end_upgrade upgrade kill_upgrade data_version start_node);
 
 my $old_bindir = $ENV{QUANTADB_OLD_BINDIR} || $ENV{PG_BINDIR};
 my $runs = 0;
@@ -24,9 +25,11 @@ sub new_bindir
 {
 	plan skip_all => 'needs micromamba to install PostgreSQL 18' if !$ENV{QUANTADB_NEW_BINDIR};
 	QuantaCluster::use_servers($old_bindir);
-	plan skip_all => 'needs PostgreSQL 15' if QuantaCluster::server_version() !~ /^15$/;
+	plan skip_all => 'needs an older version of PostgreSQL' if QuantaCluster::server_version() >= new_version();
 	return $ENV{QUANTADB_NEW_BINDIR};
 }
+
+sub new_version { return state $version = (QuantaCluster::run_ok("$ENV{QUANTADB_NEW_BINDIR}/postgres", '--version') =~ / (\d+)/)[0] }
 
 # Starts the program in a process group of its own, below a shell that test/lib/killer.c may kill.
 sub begin_upgrade
@@ -40,7 +43,7 @@ sub begin_upgrade
 	open(STDIN, '<', '/dev/null') or POSIX::_exit(127);
 	open(STDOUT, '>', $run->{file}) or POSIX::_exit(127);
 	open(STDERR, '>&', \*STDOUT) or POSIX::_exit(127);
-	exec('sh', '-c', '"$@"; exit $?', 'sh', 'env', @env, "$old_bindir/quantadb", 'upgrade', '--to', 18, '--new-bindir', $ENV{QUANTADB_NEW_BINDIR},
+	exec('sh', '-c', '"$@"; exit $?', 'sh', 'env', @env, "$old_bindir/quantadb", 'upgrade', '--to', new_version(), '--new-bindir', $ENV{QUANTADB_NEW_BINDIR},
 		'--max-pause', 900, '-h', $node->{host}, '-p', $node->{sql}, '-U', 'postgres', @{ $options // [] })
 	  or POSIX::_exit(127);
 }
@@ -81,7 +84,7 @@ sub data_version { my ($c, $i) = @_; return QuantaCluster::slurp($c->node($i)->{
 sub start_node
 {
 	my ($c, $i) = @_;
-	local $c->node($i)->{postgres} = (data_version($c, $i) == 18 ? $ENV{QUANTADB_NEW_BINDIR} : $old_bindir) . '/postgres';
+	local $c->node($i)->{postgres} = (data_version($c, $i) == new_version() ? $ENV{QUANTADB_NEW_BINDIR} : $old_bindir) . '/postgres';
 	$c->start($i);
 	return;
 }

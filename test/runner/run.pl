@@ -89,7 +89,9 @@ sub prepare
 	run_or_die('test/scripts/release.sh', "$work/releases")
 	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_RELEASES/ } @tests;
 	$server_env{QUANTADB_NEW_BINDIR} ||= output_of(qw(test/scripts/other_postgres.sh 18))
-	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /use QuantaUpgrade/ } @tests;
+	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /use QuantaUpgrade|QUANTADB_17_BINDIR/ } @tests;
+	$server_env{QUANTADB_17_BINDIR} ||= output_of(qw(test/scripts/other_postgres.sh 17))
+	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_17_BINDIR/ } @tests;
 	if (any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_RULES_LIBRARY/ } @tests)
 	{
 		run_or_die($make, '-s', 'build/merge_rules/quantadb.so');

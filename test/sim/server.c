@@ -335,7 +335,14 @@ carry_nothing(void)
 {
 }
 
+static bool
+slots_logged(int64 since_us)
+{
+	return true;
+}
+
 QdbEffects	qdb_effects = {
+	.slots_logged = slots_logged,
 	.drain_routed = drain_routed,
 	.prepare_carry = prepare_carry,
 	.cancel_carry = carry_nothing,

@@ -16,7 +16,8 @@
  * does not reach its disk it cannot freeze either, and goes from the fence to the
  * release at once; what it has not acknowledged is then thrown away.
  *
- * A major upgrade takes the same steps, with every data node as the target.
+ * A major upgrade takes the same steps, with every data node as the target.  Between
+ * the fence and the freeze, it lets logical consumers finish (slots/upgrade.c).
  *
  * The leader opens the next epoch and the reports decide as always, so a target
  * that does not have the most WAL cannot win (I6), except by force.
@@ -64,6 +65,7 @@ typedef enum Step
 	STEP_NONE,
 	STEP_NEAR,
 	STEP_DRAIN,
+	STEP_CONSUME,
 	STEP_FREEZE,
 	STEP_CATCH_UP,
 	STEP_RELEASE
@@ -223,7 +225,17 @@ begin_freeze(void)
 	qdb_fence_seat();
 	next_release_us = 0;
 	released_us = opened_us = 0;
-	go_to(STEP_FREEZE);
+	go_to(upgrade != 0 ? STEP_CONSUME : STEP_FREEZE);
+}
+
+/* This has no time limit of its own, because the upgrade is aborted if it takes too long. */
+static void
+await_consumers(void)
+{
+	if (qdb_effects.slots_logged(step_us))
+		go_to(STEP_FREEZE);
+	else if (is_late(GRACE_US))
+		qdb_end_writers();
 }
 
 /* Force does not wait: the leader takes the seat away from a holder that is slow then. */
@@ -376,6 +388,9 @@ take_step(const QdbGrant *grant, const QdbMove *move)
 			break;
 		case STEP_DRAIN:
 			drain(move->force);
+			break;
+		case STEP_CONSUME:
+			await_consumers();
 			break;
 		case STEP_FREEZE:
 			freeze(move->force || sickness[0] != '\0');

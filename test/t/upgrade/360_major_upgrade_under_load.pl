@@ -1,17 +1,25 @@
 # "quantadb upgrade" takes three nodes to PostgreSQL 18 while pgbench writes through their routers.  No
-# client notices more than a pause, no table is copied, and failover and the archive work afterward.
+# client notices more than a pause, no table is copied, and failover and the archive work afterward.  A
+# subscriber, pg_recvlogical and the cluster's own subscription get each change once.
 use strict;
 use warnings;
 use IPC::Run;
 use QuantaCluster;
-use QuantaUpgrade qw(old_bindir new_bindir begin_upgrade end_upgrade upgrade start_node);
+use QuantaConsumer;
+use QuantaUpgrade qw(old_bindir new_bindir new_version begin_upgrade end_upgrade upgrade start_node);
 use Test::More;
 
 my $new = new_bindir();
 my $old = old_bindir();
-my $c = QuantaCluster->new(n => 4);
+my $version = new_version();
+my $old_version = QuantaCluster::server_version();
+my $outside = 5;
+my $c = QuantaCluster->new(n => 5);
 my $dir = $c->{dir};
-$c->{conf} = "archive_mode = on\narchive_command = 'cp %p $dir/archive/%f.tmp && mv $dir/archive/%f.tmp $dir/archive/%f'\n";
+my $logical = "wal_level = logical\nmax_prepared_transactions = 2\nwal_retrieve_retry_interval = 500ms\nmax_replication_slots = 20\nautovacuum = off\n";
+$c->{conf} = $logical;
+$c->create_first($outside, initdb => []);
+$c->{conf} .= "archive_mode = on\narchive_command = 'cp %p $dir/archive/%f.tmp && mv $dir/archive/%f.tmp $dir/archive/%f'\n";
 mkdir "$dir/$_" or die "$_: $!" for qw(archive space);
 $c->{n} = 3;
 $c->create_first(1, initdb => ['--wal-segsize=1']);
@@ -61,6 +69,51 @@ sub inodes
 }
 my $inodes = inodes();
 
+# The server outside is both a publisher and a subscriber.  No table has a key that could hide a repeated row.
+sub in_other
+{
+	my ($i, $sql) = @_;
+	my ($status, $rows, $error) = QuantaCluster::psql($c->conninfo($i) . $other, $sql);
+	die $error if $status != 0;
+	return $rows;
+}
+$c->sql($outside, q{CREATE TABLE acked (client int, n int); CREATE TABLE acked_q (LIKE acked); CREATE TABLE inbound (x int);
+	CREATE TABLE t (x int); CREATE PUBLICATION p FOR TABLE inbound; CREATE PUBLICATION later FOR TABLE t; INSERT INTO t VALUES (0)});
+$c->sql(2, 'CREATE TABLE inbound (x int) USING quantadb; CREATE PUBLICATION p FOR TABLE acked, acked_q');
+$c->sql(2, "CREATE SUBSCRIPTION inbound CONNECTION '" . $c->conninfo($outside) . "' PUBLICATION p WITH (two_phase, disable_on_error)");
+in_other(2, qq{CREATE SUBSCRIPTION "it's\noff" CONNECTION '} . $c->conninfo($outside) . "' PUBLICATION later WITH (enabled = false, slot_name = later)");
+$c->sql($outside, "CREATE SUBSCRIPTION s CONNECTION '" . $c->conninfo_rw(2) . "' PUBLICATION p" . ($old_version >= 17 ? ' WITH (failover)' : ''));
+$c->sql(2, q{SELECT pg_create_logical_replication_slot('cdc', 'test_decoding', false, true),
+	pg_create_physical_replication_slot('reserved', true), pg_create_physical_replication_slot('unused');
+	SELECT pg_replication_origin_create(E'it''s\nnew');
+	SELECT pg_replication_origin_create('o' || g), pg_replication_origin_advance('o' || g, '1/0'::pg_lsn + g) FROM generate_series(1, 11) g});
+$c->sql_becomes($_, q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel}, 't', "n$_ has copied its tables") for 2, $outside;
+$c->sql_becomes(2, q{SELECT subtwophasestate FROM pg_subscription WHERE subname = 'inbound'}, 'e', 'two-phase apply is enabled');
+$c->sql_becomes(2, q{SELECT count(*) FROM pg_replication_slots WHERE slot_name LIKE 'pg\_%'}, 0, 'the slots for the copies are gone');
+
+# This slot has no consumer, so nothing may commit in its database.
+in_other(2, q{SELECT pg_create_logical_replication_slot('idle', 'test_decoding')});
+
+# Both directions are under load throughout.
+QuantaConsumer::repeat($c, 'cdc', "$old/pg_recvlogical", '-d', $c->conninfo_rw(2), qw(-S cdc --start -n -F 1 -s 1 -f), "$dir/cdc");
+QuantaCluster::append_file("$dir/inbound", "INSERT INTO inbound SELECT count(*) FROM inbound\n");
+QuantaConsumer::repeat($c, 'publisher', "$old/pgbench", qw(-n -R 30 -T 3000 -f), "$dir/inbound", $c->conninfo($outside));
+
+sub replication
+{
+	my ($i) = @_;
+	return join "\n", $c->sql($i, q{SELECT slot_name, plugin, database, two_phase, coalesce(to_jsonb(s) ->> 'failover', 'false'), restart_lsn IS NULL
+			FROM pg_replication_slots s WHERE slot_name NOT LIKE 'quantadb%' ORDER BY 1}),
+	  $c->sql($i, q{SELECT subname, subenabled, subtwophasestate, subdisableonerr, substream::text::bool, subslotname, subpublications FROM pg_subscription ORDER BY 1}),
+	  $c->sql($i, q{SELECT roname, remote_lsn FROM pg_replication_origin LEFT JOIN pg_replication_origin_status ON local_id = roident
+			WHERE roname NOT LIKE 'pg%' ORDER BY 1}),
+	  $c->sql($i, 'SELECT srrelid::regclass, srsubstate, srsublsn FROM pg_subscription_rel'),
+	  in_other($i, 'SELECT srrelid::regclass, srsubstate, srsublsn FROM pg_subscription_rel');
+}
+my $replication = replication(2);
+note($replication);
+$c->wait_replayed($_, 2) for 1, 3;
+
 # Each client numbers its transactions, and ends when it sees a row in the table "finished".
 $c->sql(2, 'CREATE TABLE finished (x int)');
 QuantaCluster::append_file("$dir/script", <<'END');
@@ -91,12 +144,13 @@ for my $i ($c->all)
 }
 $c->wait_complete;
 my $p = $c->await_primary;
-is($c->sql($_, 'SHOW server_version_num') =~ s/....$//r, 18, "n$_ runs PostgreSQL 18") for $c->all;
-is($c->sql($p, 'SELECT DISTINCT phase, target FROM quantadb_upgrade'), 'done|18', 'the view says so');
+is($c->sql($_, 'SHOW server_version_num') =~ s/....$//r, $version, "n$_ runs PostgreSQL $version") for $c->all;
+is($c->sql($p, 'SELECT DISTINCT phase, target FROM quantadb_upgrade'), "done|$version", 'the view says so');
 is($c->sql($p, $members), $identity, 'it is the same cluster');
 is(inodes(), $inodes, 'each node has kept the files of its tables');
-is(join(' ', glob("$dir/n?/quantadb/pgsql_tmp* $dir/n?/pg_wal/pgsql_tmp* $dir/n?/pg_tblspc/*/pgsql_tmp* $dir/n?/pg_tblspc/*/PG_1[5-7]*")),
+is(join(' ', glob("$dir/n?/quantadb/pgsql_tmp* $dir/n?/pg_wal/pgsql_tmp* $dir/n?/pg_tblspc/*/pgsql_tmp* $dir/n?/pg_tblspc/*/PG_$old_version*")),
 	'', 'nothing of the old version is left');
+is(replication($_), $replication, "n$_ has the slots, subscriptions and origins") for $c->all;
 my ($pause) = $c->sql($p, q{SELECT reason FROM quantadb_journal WHERE event = 'gate_open' ORDER BY time DESC LIMIT 1}) =~ /(\d+) ms/;
 
 $c->sql($p, 'INSERT INTO finished VALUES (1)');
@@ -120,7 +174,10 @@ for my $i ($c->all)
 	is($c->sql($i, q{SELECT count(*) FROM (SELECT bt_index_check('h_pkey', true), bt_index_check('q_pkey')) i, verify_heapam('h', check_toast => true)}),
 		0, "amcheck finds nothing on n$i");
 }
-like((upgrade($c, $p))[1], qr/already runs PostgreSQL 18/, 'the command can be repeated');
+my $received = sub { join ' ', sort map { s/\D+/:/gr } QuantaCluster::slurp("$dir/cdc") =~ /^table public.acked: INSERT: client\S+:(\d+ n\S+)$/mg };
+my $sent = join ' ', sort split /\n/, $c->sql($p, q{SELECT client || ':' || n FROM acked});
+$c->becomes($received, $sent, 'pg_recvlogical got each row once');
+like((upgrade($c, $p))[1], qr/already runs PostgreSQL $version/, 'the command can be repeated');
 
 my $restored = $c->node(4);
 QuantaCluster::run_long("$new/pg_basebackup", '-d', $c->conninfo($p), '-D', $restored->{data}, qw(-X none -c fast -N),
@@ -131,12 +188,25 @@ start_node($c, $p);
 $c->wait_complete;
 $p = $c->await_primary;
 $c->sql($p, q{INSERT INTO q (v) VALUES ('after the failover')});
+is(replication($p), $replication, 'the next primary has the slots, subscriptions and origins');
+$c->sql($p, 'INSERT INTO acked VALUES (0, 0); INSERT INTO acked_q VALUES (0, 0)');
+$c->sql_becomes($outside, "SELECT client, count(*), count(DISTINCT n), max(n) FROM $_ GROUP BY 1 ORDER BY 1", "0|1|1|0\n$counts",
+	"the subscriber has each row of $_ once") for qw(acked acked_q);
+QuantaConsumer::stop();
+$c->sql_becomes($outside, q{SELECT count(*) FROM pg_stat_activity WHERE application_name = 'pgbench'}, 0, 'the load on the publisher has ended');
+my $inbound = 'SELECT count(*), count(DISTINCT x), max(x) FROM inbound';
+$c->sql($outside, 'INSERT INTO inbound VALUES (-1)');
+$c->sql_becomes($p, $inbound, $c->sql($outside, $inbound), 'the cluster has each row of the publisher once');
+in_other($p, qq{ALTER SUBSCRIPTION "it's\noff" ENABLE});
+$c->becomes(sub { in_other($p, 'SELECT count(*) FROM t') }, 1001, 'the disabled subscription copies its table when it is enabled');
+like(in_other($p, q{SELECT data FROM pg_logical_slot_get_changes('idle', NULL, NULL, 'skip-empty-xacts', '1')}),
+	qr/\ABEGIN \d+\ntable public.t: INSERT: x\[integer\]:0\nCOMMIT \d+\z/, 'and the idle slot decodes only that');
 my $segment = $c->sql($p, 'SELECT pg_walfile_name(pg_switch_wal() - 1)');
 $c->wait_for(sub { -e "$dir/archive/$segment" }, 60, 'the segment is archived');
 is($c->sql($p, 'SELECT failed_count FROM pg_stat_archiver'), 0, 'the archive takes the WAL of the new version');
 is(join(' ', grep { QuantaCluster::slurp($_) !~ /^\d/m } glob("$dir/archive/*.history")), '', 'but no history that an old backup would follow');
 
-$c->{conf} = "restore_command = 'cp $dir/archive/%f %p'\n";
+$c->{conf} = $logical . "restore_command = 'cp $dir/archive/%f %p'\n";
 $c->write_settings(4);
 QuantaCluster::append_file("$restored->{data}/recovery.signal", '');
 start_node($c, 4);

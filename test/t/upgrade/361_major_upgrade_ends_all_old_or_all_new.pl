@@ -72,9 +72,6 @@ refused(1, [ '-p', $c->node(1)->{router} ], qr/does not lead directly/, 'a conne
 refused(1, [ '-D', $c->node(2)->{data} ], qr/does not lead directly/, 'the data directory of another node');
 refused(1, [ '-D', $c->{dir} ], qr/not the data directory of a cluster member/, 'a directory that is no member');
 for my $case (
-	[ q{SELECT pg_create_physical_replication_slot('s')}, q{SELECT pg_drop_replication_slot('s')}, 'replication slot' ],
-	[ q{CREATE SUBSCRIPTION s CONNECTION '' PUBLICATION p WITH (connect = false, slot_name = NONE)}, 'DROP SUBSCRIPTION s', 'subscription' ],
-	[ q{SELECT pg_replication_origin_create('s')}, q{SELECT pg_replication_origin_drop('s')}, 'replication origin' ],
 	[ q{BEGIN; PREPARE TRANSACTION 's'}, q{COMMIT PREPARED 's'}, 'prepared transaction' ],
 	[ 'SELECT quantadb_pause()', 'SELECT quantadb_resume()', 'failover is paused' ])
 {
