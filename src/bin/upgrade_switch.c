@@ -22,7 +22,6 @@
 
 #include "bin/upgrade.h"
 
-#define PROGRESS		QDB_UPGRADE_DIR "/progress"
 #define SERVER_OUTPUT	QDB_UPGRADE_DIR "/server_output"	/* its path */
 #define OLD_TABLESPACE	QDB_UPGRADE_DIR "/old_tablespace"	/* its name */
 #define WAIT_SECONDS	"600"
@@ -54,12 +53,12 @@ QdbUpgradeProgress
 qdb_read_progress(void)
 {
 	QdbUpgradeProgress progress = {QDB_NOT_STAGED};
-	const char *text = qdb_read_whole_file(PROGRESS, NULL);
+	const char *text = qdb_read_whole_file(QDB_UPGRADE_PROGRESS, NULL);
 	unsigned	step = QDB_NOT_STAGED;
 
 	if (text != NULL && (sscanf(text, "format=1\nstep=%u\nattempt=%lld\nchecksum=%u\n", &step, &progress.attempt, &progress.checksum) != 3 ||
 						 step > QDB_INSTALLED))
-		qdb_upgrade_fail(NULL, "file \"%s\" is damaged", PROGRESS);
+		qdb_upgrade_fail(NULL, "file \"%s\" is damaged", QDB_UPGRADE_PROGRESS);
 	progress.step = step;
 	return progress;
 }
@@ -67,7 +66,7 @@ qdb_read_progress(void)
 void
 qdb_store_progress(const QdbUpgradeProgress *progress)
 {
-	store_text(PROGRESS, qdb_format("format=1\nstep=%d\nattempt=%lld\nchecksum=%u\n", (int) progress->step, progress->attempt, progress->checksum));
+	store_text(QDB_UPGRADE_PROGRESS, qdb_format("format=1\nstep=%d\nattempt=%lld\nchecksum=%u\n", (int) progress->step, progress->attempt, progress->checksum));
 }
 
 /* The data directory comes first. */
@@ -181,10 +180,10 @@ qdb_sync_stage(void)
 void
 qdb_remove_upgrade_files(void)
 {
-	if (unlink(PROGRESS) == 0)
+	if (unlink(QDB_UPGRADE_PROGRESS) == 0)
 		qdb_sync_path(QDB_UPGRADE_DIR);
 	else if (errno != ENOENT)
-		qdb_fail_on_file("remove", PROGRESS);
+		qdb_fail_on_file("remove", QDB_UPGRADE_PROGRESS);
 	qdb_stop_scratch_servers();
 	qdb_remove_stage();
 	qdb_remove_tree(QDB_UPGRADE_DIR);

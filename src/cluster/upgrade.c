@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * upgrade.c
- *		Abort a major upgrade that takes too long.
+ *		Limit the pause of a major upgrade.
  *
  * Every member keeps the time, so writes resume even if the program that runs
  * the upgrade, or the primary's machine, is gone.
@@ -12,8 +12,12 @@
  */
 #include "postgres.h"
 
+#include <unistd.h>
+
 #include "cluster/internal.h"
+#include "cluster/peers/mesh.h"
 #include "core/upgrade.h"
+#include "core/upgrade_files.h"
 
 #define REPEAT_US	INT64CONST(500000)
 
@@ -26,6 +30,34 @@ qdb_abort_upgrade(const char *why)
 	(void) qdb_propose(&command, NULL, 0, 0);
 }
 
+/*
+ * All servers restart at the switch, so Raft has no leader, and its timers would add up to two
+ * seconds to the pause.  The replicated state may not be known yet, but the program's file is there.
+ */
+static void
+hasten_raft_election(void)
+{
+	static int	last_connected = 0;
+	int			connected = 0;
+	int			rank = 0;
+
+	if (qdb_raft_leader(qdb_co.raft) != 0)
+	{
+		last_connected = 0;
+		return;
+	}
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		const QdbPeer *peer = qdb_mesh_slot(i);
+
+		connected += qdb_peer_connected(peer);
+		rank += qdb_peer_connected(peer) && peer->member < qdb_co.self.member;
+	}
+	if (connected > last_connected && access(QDB_UPGRADE_PROGRESS, F_OK) == 0)
+		qdb_raft_leader_missing(qdb_co.raft, rank);
+	last_connected = connected;
+}
+
 void
 qdb_upgrade_tick(void)
 {
@@ -34,6 +66,8 @@ qdb_upgrade_tick(void)
 	static int64 next_us = 0;
 	const QdbState *state = qdb_co.state;
 	const char *why;
+
+	hasten_raft_election();
 
 	/* No server was the primary of that epoch, so none has a lease. */
 	qdb_co.released_epoch = Max(qdb_co.released_epoch, state->upgrade.decided_epoch);

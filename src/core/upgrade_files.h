@@ -15,6 +15,9 @@
 #define QDB_UPGRADE_NAME		"pgsql_tmp_upgrade"
 #define QDB_UPGRADE_DIR			"quantadb/" QDB_UPGRADE_NAME
 
+/* How far the program has come.  It exists from staging until the new version has a primary. */
+#define QDB_UPGRADE_PROGRESS	QDB_UPGRADE_DIR "/progress"
+
 /* The new catalogs, which the last primary builds and the others fetch. */
 #define QDB_UPGRADE_PACKAGE		QDB_UPGRADE_DIR "/package"
 

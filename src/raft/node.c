@@ -607,14 +607,28 @@ qdb_raft_transfer(QdbRaft *r, uint64_t member)
 	return rv == 0;
 }
 
+static void
+begin_fast_path(QdbRaft *r, uint64_t dead, int rank)
+{
+	r->dead = dead;
+	r->rank = rank < 0 ? 0 : rank;
+	r->jumps = 0;
+	r->next_jump = now_ms(r) + (raft_time) r->rank * RANK_STEP_MS;
+}
+
+/* If there is a leader after all, its followers refuse the pre-vote. */
+void
+qdb_raft_leader_missing(QdbRaft *r, int rank)
+{
+	if (!r->io.failed && r->depth == 0 && qdb_raft_leader(r) == 0)
+		begin_fast_path(r, UINT64_MAX, rank);
+}
+
 void
 qdb_raft_leader_dead(QdbRaft *r, uint64_t leader, int rank)
 {
 	if (r->io.failed || r->depth > 0 || leader == 0 || leader == r->dead ||
 		raft_state(&r->raft) != RAFT_FOLLOWER || qdb_raft_leader(r) != leader)
 		return;
-	r->dead = leader;
-	r->rank = rank < 0 ? 0 : rank;
-	r->jumps = 0;
-	r->next_jump = now_ms(r) + (raft_time) r->rank * RANK_STEP_MS;
+	begin_fast_path(r, leader, rank);
 }

@@ -113,4 +113,7 @@ extern bool qdb_raft_foresee(QdbRaft *raft, QdbState *state);
  */
 extern void qdb_raft_leader_dead(QdbRaft *raft, uint64_t leader, int rank);
 
+/* The same for a node that knows no leader, and has reason to believe that there is none. */
+extern void qdb_raft_leader_missing(QdbRaft *raft, int rank);
+
 #endif							/* QDB_RAFT_NODE_H */

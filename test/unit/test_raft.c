@@ -416,6 +416,16 @@ test_failover(void)
 	check(new != NULL && t < 400, "the fast path elects before any timer");
 	check(note(4), "and its leader commits");
 	check(node_open(old, why, sizeof(why)) && wait_equal(), "the old leader follows");
+
+	for (i = 1; i <= NODES; i++)
+		node_stop(&nodes[i]);
+	for (i = 1; i <= NODES; i++)
+		check(node_open(&nodes[i], why, sizeof(why)), "all nodes restart");
+	t = now_ms();
+	for (i = 1; i <= NODES; i++)
+		qdb_raft_leader_missing(nodes[i].raft, i - 1);
+	check(wait_leader() != NULL && now_ms() - t < ELECTION_MS, "the fast path also elects if no leader was known");
+	check(note(5) && wait_equal(), "and that leader commits");
 }
 
 static void
