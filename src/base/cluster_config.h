@@ -45,6 +45,11 @@ extern char *qdb_why_proposal_fails(const char *text);
 /* The same for a committed text, and the entries in which it differs from "installed". */
 extern char *qdb_why_config_fails(const char *text, const char *installed);
 
+/* ---- config_startup.c ---- */
+
+/* Raises an error if a proposal violates a condition that the server checks only at startup. */
+extern void qdb_validate_startup(const char *proposal, const char *installed);
+
 /* ---- config_hba.c ---- */
 
 /* The shared rules in a text, or NULL if it has none. */

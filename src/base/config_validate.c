@@ -171,7 +171,9 @@ why_entries_fail(const char *text, const char *installed)
 char *
 qdb_why_proposal_fails(const char *text)
 {
-	return why_entries_fail(text, NULL);
+	char	   *why = why_entries_fail(text, NULL);
+
+	return why != NULL ? why : qdb_catch_error(qdb_validate_startup, text, qdb_installed_config());
 }
 
 char *

@@ -49,6 +49,11 @@ for (
 	[ 'fsync', 'off', qr/55P02: cannot change/ ],
 	[ 'port', '1', qr/55P02: .*for the whole cluster/ ],
 	[ 'wal_level', 'minimal', qr/cannot start with/ ],
+	[ 'max_wal_size', '16MB', qr/could not start: "max_wal_size" would be 16 MB, but must be at least 32 MB/ ],
+	[ 'min_wal_size', '31', qr/could not start: "min_wal_size" would be 31 MB/ ],
+	[ 'max_connections', '3', qr/could not start: "max_connections" would be 3, .* 3 reserved/ ],
+	[ 'superuser_reserved_connections', '50', qr/could not start: "max_connections" would be 50, .* 50 reserved/ ],
+	[ 'max_worker_processes', '2', qr/could not start: "max_worker_processes" would be 2/ ],
 	[ 'session_preload_libraries', 'no_such', qr/58P01: library "no_such" is not install/ ],
 	[ 'shared_preload_libraries', 'plpgsql', qr/must include quantadb/ ],
 	[ 'shared_preload_libraries', undef, qr/55P02: cannot reset/ ])
@@ -98,5 +103,14 @@ QuantaCluster::run_ok('rm', '-r', $c->node(1)->{data});
 $c->join_fresh(1, 3);
 $c->sql_becomes(1, 'SHOW work_mem', '80MB', 'a new member gets the configuration');
 is(scalar(() = glob($c->node(2)->{data} . '/quantadb/config-*')), 1, 'old and refused versions are removed');
+
+# A member judges a change together with the rest of its own files.
+$c->wait_complete;
+is((alter(3, 'max_connections', '70'))[0], 0, 'a higher limit is pending');
+is((alter(3, 'superuser_reserved_connections', '60'))[0], 0, 'and allows more reserved connections');
+like((alter(3, 'max_connections', undef))[2], qr/could not start: "max_connections" would be 50/, 'a reset is checked too');
+$c->sql(2, "ALTER SYSTEM SET $_") for 'ssl = on', "min_wal_size = '2MB'";
+like((alter(3, 'ssl_ciphers', 'none_such'))[2], qr/node "n2" refused the change: .*selects no cipher/, 'a member with SSL checks the ciphers');
+is((alter(3, 'ssl_ciphers', 'HIGH:!aNULL'))[0], 0, "a mistake in a member's files blocks no other change");
 
 done_testing();

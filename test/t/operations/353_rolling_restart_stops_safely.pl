@@ -49,12 +49,12 @@ alter('max_prepared_transactions', "'0'");
 like(roll($c), qr/^failed.*cannot lower max_prepared_transactions to 0/, 'a limit below the current use is refused');
 $c->sql(1, "COMMIT PREPARED 'p'");
 alter('max_prepared_transactions', 'NULL');
-alter('max_connections', "'3'");
+$c->sql($_, 'ALTER SYSTEM SET max_connections = 3') for $c->all;
 like(roll($c), qr/^failed.*cannot lower max_connections to 3/, 'also for sessions');
 is_deeply([ start_times($c) ], \@before, 'no member has restarted');
 $c->becomes(sub { (QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_controldata", $c->node(2)->{data}) =~ /max_connections setting: +(\d+)/)[0] },
 	50, 'and the WAL has the real limit again');
-alter('max_connections', 'NULL');
+$c->sql($_, 'ALTER SYSTEM RESET max_connections') for $c->all;
 
 is(roll($c), 'completed||{}|', 'a restart completes with a relative data directory');
 $c->becomes(sub { scalar grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ /logger/ } QuantaCluster::children_of($c->postmaster(3)) },
@@ -68,21 +68,22 @@ SKIP:
 # Each value is valid, but the server cannot start with both.
 settle($c);
 my $p = $c->await_primary;
-alter('superuser_reserved_connections', "'60'");
+alter('shared_memory_type', "'sysv'");
+alter('huge_pages', "'on'");
 my $number = $c->sql($p, 'SELECT quantadb_restart()');
 $c->wait_for(sub { progress($c, $p) =~ /^$number\|running\|n(\d)\|.*is unreachable/ && !$c->postmaster($1) }, 60, 'a member fails to start');
 my ($down) = progress($c, $p) =~ /running\|n(\d)/;
 my ($other) = grep { $_ != $p } $c->all_but($down);
 like(refusal(), qr/55006: .*already in progress/, 'a second restart is refused');
-alter('superuser_reserved_connections', 'NULL');
+alter($_, 'NULL') for qw(huge_pages shared_memory_type);
 ok($c->write_ok($p), 'the cluster accepts writes');
-is($c->sql($other, 'SHOW superuser_reserved_connections'), 3, 'the other standby is running');
+is($c->sql($other, 'SHOW huge_pages'), 'try', 'the other standby is running');
 like(progress($c, $other), qr/running\|n$down\|\{n1,n2,n3\}/, 'the failed member keeps the turn');
 
-QuantaCluster::append_file($c->node($down)->{data} . '/postgresql.auto.conf', "superuser_reserved_connections = 3\n");
+QuantaCluster::append_file($c->node($down)->{data} . '/postgresql.auto.conf', "huge_pages = try\nshared_memory_type = mmap\n");
 $c->start($down);
 is(await_end($c, $number), 'completed||{}|', 'the restart continues when that member is repaired');
-is(everywhere($c, 'superuser_reserved_connections'), '3 3 3', 'with the corrected configuration');
+is(everywhere($c, 'huge_pages'), 'try try try', 'with the corrected configuration');
 
 # A stopped backend holds up the shutdown of whichever standby goes first.
 settle($c);

@@ -46,10 +46,10 @@ runs(1, [qw(restart --pending)], 0, qr/Began rolling restart 1\.\n.*$turn.*is no
 is(everywhere($c, 'shared_buffers'), '20MB 20MB 20MB', 'and has applied the change');
 runs(1, [qw(restart --follow)], 0, qr/Rolling restart 1 has completed/, '--follow begins no other');
 
-# The first standby cannot start with this value.
+# The first standby cannot start with these values.
 settle($c);
 my $p = $c->await_primary;
-runs($p, [qw(config set superuser_reserved_connections=60)], 0, qr/restart required/, 'a value that prevents a start');
+runs($p, [qw(config set shared_memory_type=sysv huge_pages=on)], 0, qr/restart required/, 'values that prevent a start');
 runs($p, [qw(restart --timeout 0.1)], 3, qr/Began rolling restart 2.*timed out.*--follow/s, 'the tool stops waiting');
 $c->wait_for(sub { progress($c, $p) =~ /^2\|running\|n(\d)\|.*is unreachable/ && !$c->postmaster($1) }, 60, 'a member fails to start');
 runs($p, [qw(restart --timeout 0.5)], 3, qr/Following rolling restart 2.*Waiting, because node "n\d" is unreachable/s, 'a second run follows the first');
