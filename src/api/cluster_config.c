@@ -159,11 +159,14 @@ rules_argument(const char *rules)
 	const char *text = psprintf(QDB_HBA_MARKER "%s", rules);
 	char	   *own = palloc(strlen(text) + 2);
 	char	   *shared = palloc(strlen(text) + 2);
+	int			line = qdb_split_hba(text, own, shared);
 
-	if (qdb_split_hba(text, own, shared) != 0 || own[0] != '\0')
+	if (line != 0 || own[0] != '\0')
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("shared rules must begin with \"host\", \"hostssl\" or another type of TCP connection"),
+				 line != 0 ? errdetail("Line %d does not.", line - 1) :
+				 errdetail("The rule \"%.*s\" does not.", (int) strcspn(own, "\r\n"), own),
 				 errhint("Each member keeps its own \"local\" rules. Include directives are not supported.")));
 	return shared;
 }
@@ -180,6 +183,12 @@ qdb_sql_share_hba(PG_FUNCTION_ARGS)
 	else
 		rules = rules_argument(qdb_utf8_argument(PG_GETARG_TEXT_PP(0)));
 	qdb_require_admission(rules);
+	if (!qdb_has_host_rule(rules))
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("there are no host rules to share"),
+				 errdetail("Every member would refuse all TCP connections."),
+				 errhint("If you want that, share the rule \"host all all all reject\".")));
 	change_config(fcinfo, QDB_HBA_ENTRY, rules, "replaced the shared rules of pg_hba.conf");
 	return (Datum) 0;
 }

@@ -7,7 +7,6 @@
  */
 #include "core/hba_text.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 /* As in PostgreSQL, a backslash at the end continues any line, even a comment. */
@@ -72,4 +71,15 @@ qdb_split_hba(const char *text, char *own, char *shared)
 		text += length;
 	}
 	return 0;
+}
+
+bool
+qdb_has_host_rule(const char *text)
+{
+	for (int number = 0; *text != '\0'; text += logical_line_length(text, &number))
+	{
+		if (strncmp(text + strspn(text, " \t\r\""), "host", 4) == 0)
+			return true;
+	}
+	return false;
 }

@@ -12,6 +12,8 @@
 #ifndef QDB_CORE_HBA_TEXT_H
 #define QDB_CORE_HBA_TEXT_H
 
+#include <stdbool.h>
+
 #define QDB_HBA_MARKER	"# The rest of this file is shared by the cluster.  quantadb_share_hba() replaces it.\n"
 
 /*
@@ -20,5 +22,8 @@
  * directive.
  */
 extern int	qdb_split_hba(const char *text, char *own, char *shared);
+
+/* False if the text has only comments, empty lines and local rules. */
+extern bool qdb_has_host_rule(const char *text);
 
 #endif							/* QDB_CORE_HBA_TEXT_H */

@@ -36,8 +36,8 @@ is(QuantaCluster::slurp(hba(2) . '.unshared'), $original, 'its former file is ke
 for (
 	[ "${admin}host all all 10.0.0.0/99 trust", qr/F0000: invalid rule .*invalid CIDR mask/, 'a syntax error' ],
 	[ "${admin}hostssl all all all trust", qr/F0000: invalid rule .*SSL is disabled/, 'a rule that cannot match' ],
-	[ "${admin}local all all reject", qr/22023: shared rules must begin/, 'a local rule' ],
-	[ "${admin}include other.conf", qr/22023: shared rules must begin/, 'an include directive' ],
+	[ "${admin}local all all reject", qr/22023: shared rules must begin.*The rule "local all all reject" does not/s, 'a local rule' ],
+	[ "${admin}include other.conf", qr/22023: shared rules must begin.*Line 2 does not/s, 'an include directive' ],
 	[ '', qr/28000: .*lock out user "postgres".*No rule matches/s, 'no rule' ],
 	[ 'host all postgres 10.0.0.0/8 trust', qr/28000: .*No rule matches/s, 'another address' ],
 	[ 'host template1,replication postgres all trust', qr/28000: .*No rule matches/s, 'another database' ],
@@ -46,6 +46,8 @@ for (
 {
 	like((share($c->conninfo(1), $_->[0]))[2], $_->[1], "$_->[2] is refused");
 }
+like((share(socket_of(1), $_))[2], qr/22023: there are no host rules/, 'a text without rules is refused on a socket too')
+  for "\n", "# continued \\\r\nhost all all all trust\r\n";
 $c->await_routers(2);
 like((share($c->conninfo_routed(2), 'host all app all trust'))[2], qr/28000/, 'a routed caller is protected too');
 
