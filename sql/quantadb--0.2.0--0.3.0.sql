@@ -10,6 +10,14 @@ REVOKE ALL ON FUNCTION quantadb_get_differences() FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_get_differences() TO pg_monitor;
 GRANT SELECT ON quantadb_differences TO pg_monitor;
 
+-- Members whose configuration files are not in effect.
+CREATE FUNCTION quantadb_get_pending(OUT node text, OUT needs text, OUT reason text) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_pending' LANGUAGE C VOLATILE STRICT;
+CREATE VIEW quantadb_pending AS SELECT * FROM quantadb_get_pending();
+REVOKE ALL ON FUNCTION quantadb_get_pending() FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_get_pending() TO pg_monitor;
+GRANT SELECT ON quantadb_pending TO pg_monitor;
+
 -- The epochs of clusters that use two-phase commit here through a link.
 CREATE FUNCTION quantadb_get_link_callers(OUT cluster_id text, OUT epoch bigint, OUT recorded timestamptz)
 RETURNS SETOF record
@@ -428,6 +436,12 @@ COMMENT ON COLUMN quantadb_backups.last_failure IS 'time at which the last faile
 COMMENT ON COLUMN quantadb_backups.failures IS 'number of backups that have failed since the last successful one';
 COMMENT ON COLUMN quantadb_backups.error IS 'why the last backup failed; null if it succeeded';
 COMMENT ON COLUMN quantadb_backups.running IS 'true if a backup is running or has been requested on this node';
+
+COMMENT ON FUNCTION quantadb_get_pending() IS 'rows of the view quantadb_pending';
+COMMENT ON VIEW quantadb_pending IS 'members whose configuration files are not in effect';
+COMMENT ON COLUMN quantadb_pending.node IS 'name of the member';
+COMMENT ON COLUMN quantadb_pending.needs IS 'restart, or reload if the last reload failed';
+COMMENT ON COLUMN quantadb_pending.reason IS 'parameters that wait for the restart, or why the reload failed';
 
 COMMENT ON FUNCTION quantadb_get_differences() IS 'rows of the view quantadb_differences';
 COMMENT ON VIEW quantadb_differences IS

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * differences.c
- *		The function behind the view quantadb_differences.
+ *		The functions behind the views quantadb_differences and quantadb_pending.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,6 +15,7 @@
 #include "base/configs.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_differences);
+PG_FUNCTION_INFO_V1(qdb_sql_pending);
 
 static void
 put_values(ReturnSetInfo *result, const QdbState *state, char **configs, const char *name)
@@ -60,6 +61,38 @@ qdb_sql_differences(PG_FUNCTION_ARGS)
 			differs = qdb_config_differs(&item, configs[i]);
 		if (differs)
 			put_values((ReturnSetInfo *) fcinfo->resultinfo, state, configs, item.name);
+	}
+	return (Datum) 0;
+}
+
+static void
+put_pending(ReturnSetInfo *result, const QdbMember *member, const char *name, const char *needs)
+{
+	QdbConfigItem item;
+
+	if (qdb_config_find(qdb_copy_config(member->id), name, &item))
+	{
+		Datum		values[] = {qdb_text_datum(member->name), qdb_text_datum(needs), qdb_text_datum(item.value)};
+		bool		nulls[] = {false, false, false};
+
+		tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
+	}
+}
+
+Datum
+qdb_sql_pending(PG_FUNCTION_ARGS)
+{
+	const QdbState *state;
+
+	qdb_require_loaded();
+	InitMaterializedSRF(fcinfo, 0);
+	if (!qdb_shared->member)
+		return (Datum) 0;
+	state = qdb_copy_state();
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		put_pending((ReturnSetInfo *) fcinfo->resultinfo, &state->members[i], QDB_CONFIG_RELOAD, "reload");
+		put_pending((ReturnSetInfo *) fcinfo->resultinfo, &state->members[i], QDB_CONFIG_RESTART, "restart");
 	}
 	return (Datum) 0;
 }

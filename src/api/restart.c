@@ -14,11 +14,28 @@
 #include "utils/tuplestore.h"
 
 #include "api/sql.h"
+#include "base/configs.h"
 #include "core/restart.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_restart);
 PG_FUNCTION_INFO_V1(qdb_sql_cancel_restart);
 PG_FUNCTION_INFO_V1(qdb_sql_restarts);
+
+/* Such a member would not start again, so it takes no step. */
+static bool
+has_broken_files(const QdbState *state, char *why)
+{
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		QdbConfigItem item;
+
+		if (!qdb_config_find(qdb_copy_config(state->members[i].id), QDB_CONFIG_RELOAD, &item))
+			continue;
+		strlcpy(why, psprintf("the configuration files of node \"%s\" contain errors", state->members[i].name), QDB_REASON_SIZE);
+		return true;
+	}
+	return false;
+}
 
 static bool
 must_wait(const QdbStatus *status, char *why)
@@ -33,7 +50,7 @@ must_wait(const QdbStatus *status, char *why)
 		if (node->connected && (strcmp(node->state, "replica") == 0 || strcmp(node->state, "primary") == 0))
 			working[n++] = node->member->id;
 	}
-	return qdb_restart_must_wait(status->state, working, n, why);
+	return qdb_restart_must_wait(status->state, working, n, why) || has_broken_files(status->state, why);
 }
 
 /* A standby that lacks a limit cannot take over now, but can after its restart. */

@@ -14,6 +14,7 @@
 #include "core/cluster_config.h"
 
 struct HbaLine;
+struct config_generic;
 
 /* ---- config_store.c ---- */
 
@@ -79,6 +80,7 @@ extern char *qdb_install_config(const char *text);
 extern char *qdb_catch_error(void (*function) (const char *a, const char *b), const char *a, const char *b);
 
 /* Does this process run with a value that only a restart can change to the configured one? */
+extern bool qdb_awaits_new_value(const struct config_generic *setting);
 extern bool qdb_has_pending_restart(void);
 
 #endif							/* QDB_BASE_CLUSTER_CONFIG_H */

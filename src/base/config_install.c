@@ -170,6 +170,13 @@ qdb_install_config(const char *text)
 	return why;
 }
 
+/* PostgreSQL's flag stays set if a line is added and then removed. */
+bool
+qdb_awaits_new_value(const struct config_generic *setting)
+{
+	return (setting->status & GUC_PENDING_RESTART) != 0 && ((setting->status & GUC_IS_IN_FILE) != 0 || setting->reset_source == PGC_S_FILE);
+}
+
 bool
 qdb_has_pending_restart(void)
 {
@@ -178,9 +185,7 @@ qdb_has_pending_restart(void)
 
 	for (int i = 0; i < n; i++)
 	{
-		/* The flag stays set if a line is added and then removed. */
-		if ((settings[i]->status & GUC_PENDING_RESTART) != 0 &&
-			((settings[i]->status & GUC_IS_IN_FILE) != 0 || settings[i]->reset_source == PGC_S_FILE))
+		if (qdb_awaits_new_value(settings[i]))
 			return true;
 	}
 	return false;

@@ -33,7 +33,7 @@ extern int	qdb_member_differences(uint64 member, char names[QDB_REASON_SIZE]);
 /* ---- own_config.c ---- */
 
 /* Returns a palloc'd description of this process's settings and the authentication files. */
-extern char *qdb_describe_own_config(void);
+extern char *qdb_describe_own_config(bool reload_failed);
 
 /* ---- logins.c ---- */
 

@@ -10,6 +10,7 @@
  */
 #include "base/configs.h"
 
+#include "base/cluster_config.h"
 #include "common/hashfn.h"
 #include "core/shard_check.h"
 #include "lib/stringinfo.h"
@@ -116,8 +117,26 @@ put_auth_file(StringInfo config, const char *name, const char *path)
 	return file;
 }
 
+/* Includes the parameters that are not compared, such as shared_buffers. */
+static void
+put_pending(StringInfo config, struct config_generic **settings, int n, bool reload_failed)
+{
+	StringInfoData names;
+
+	initStringInfo(&names);
+	for (int i = 0; i < n; i++)
+	{
+		if (qdb_awaits_new_value(settings[i]))
+			appendStringInfo(&names, "%s%s", names.len > 0 ? ", " : "", settings[i]->name);
+	}
+	if (reload_failed)
+		put_item(config, QDB_CONFIG_RELOAD, false, "the configuration files contain errors, see the server log");
+	if (names.len > 0)
+		put_item(config, QDB_CONFIG_RESTART, false, names.data);
+}
+
 char *
-qdb_describe_own_config(void)
+qdb_describe_own_config(bool reload_failed)
 {
 	StringInfoData config;
 	int			n;
@@ -125,6 +144,7 @@ qdb_describe_own_config(void)
 	AuthFile	hba;
 
 	initStringInfo(&config);
+	put_pending(&config, settings, n, reload_failed);
 	hba = put_auth_file(&config, "pg_hba.conf", HbaFileName);
 	(void) put_auth_file(&config, "pg_ident.conf", IdentFileName);
 	for (int i = 0; i < n && config.len < QDB_CONFIG_MAX_BYTES - (int) sizeof(QdbConfigItem) - 4; i++)
@@ -132,7 +152,7 @@ qdb_describe_own_config(void)
 		const char *value = is_compared(settings[i]) ? qdb_setting_text(settings[i], NULL) : NULL;
 
 		if (value != NULL)
-			put_item(&config, settings[i]->name, (settings[i]->status & GUC_PENDING_RESTART) != 0, value);
+			put_item(&config, settings[i]->name, qdb_awaits_new_value(settings[i]), value);
 	}
 	if (hba.complete && config.len + hba.rules.len <= QDB_CONFIG_MAX_BYTES)
 		appendStringInfoString(&config, hba.rules.data);

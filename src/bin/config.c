@@ -70,6 +70,13 @@ usage_error(const char *message, const char *argument)
 	return QDB_EXIT_UNKNOWN;
 }
 
+/* A value such as "'/a b/copy' '%p'" has quotes inside too, and is meant as it stands. */
+static bool
+is_quoted(const char *value)
+{
+	return value[0] == '\'' && strchr(value + 1, '\'') == value + strlen(value) - 1;
+}
+
 /* With NAME=VALUE, a negative value cannot be mistaken for an option. */
 static QdbExit
 alter(bool set, int count, char **arguments)
@@ -80,6 +87,12 @@ alter(bool set, int count, char **arguments)
 	{
 		if ((strchr(arguments[i], '=') != NULL) != set)
 			return usage_error(set ? "missing \"=\" and value after" : "unexpected value in", arguments[i]);
+		if (set && is_quoted(strchr(arguments[i], '=') + 1))
+		{
+			qdb_cli_error("the quotes in \"%s\" would become part of the value", arguments[i]);
+			qdb_cli_hint("Quote the value only for the shell. If the quotes belong to it, use quantadb_alter_system().");
+			return QDB_EXIT_UNKNOWN;
+		}
 	}
 	for (int i = 0; i < count && status == QDB_EXIT_OK; i++)
 	{

@@ -209,6 +209,20 @@ try_connection(void)
 	return qdb_cli_allocated(opened);
 }
 
+/* A standby refuses every query if the default isolation level is serializable. */
+static bool
+use_read_committed(void)
+{
+	PGresult   *result = execute(QDB_CLI_QUERY_MS, "SET default_transaction_isolation = 'read committed'", 0, NULL);
+
+	if (result == NULL)
+		failure.sent = failure.refused = false;
+	else if (connection == NULL)
+		fail("server closed the connection unexpectedly", NULL);
+	PQclear(result);
+	return connection != NULL;
+}
+
 /* Find the extension's schema, and keep other users' objects out of our queries. */
 static bool
 prepare_session(void)
@@ -250,7 +264,7 @@ open_connection(void)
 		fail(PQerrorMessage(connection), NULL);
 		return false;
 	}
-	return prepare_session();
+	return use_read_committed() && prepare_session();
 }
 
 PGresult *

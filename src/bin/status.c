@@ -21,12 +21,14 @@ static const char *const report_query =
 "WITH s AS MATERIALIZED (SELECT * FROM quantadb_status()),"
 " n AS MATERIALIZED (SELECT * FROM quantadb_nodes),"
 " d AS MATERIALIZED (SELECT * FROM quantadb_differences),"
+" w AS MATERIALIZED (SELECT * FROM quantadb_pending),"
 " p(rank, problem) AS ("
 "  SELECT 0, 'no primary accepts writes' WHERE NOT EXISTS (SELECT FROM n WHERE state = 'primary')"
 "  UNION ALL SELECT 1, format('node %s is %s', name, CASE state WHEN 'unknown' THEN 'unreachable'"
 "   WHEN 'follower' THEN 'not streaming' WHEN 'standby' THEN 'resynchronizing' ELSE state END)"
 "   FROM n WHERE state NOT IN ('primary', 'replica', 'router')"
 "  UNION ALL SELECT 2, format('node %s: %s', node, why_not) FROM s WHERE why_not IS NOT NULL"
+"  UNION ALL SELECT 2, format('node %s could not reload its configuration', node) FROM w WHERE needs = 'reload'"
 "  UNION ALL SELECT 3, 'automatic failover is paused' FROM s WHERE paused"
 "  UNION ALL SELECT 4, 'the loss of one more voter can stop writes' FROM s WHERE can_lose = 0 AND NOT paused"
 "  UNION ALL SELECT 5, 'members differ in ' || string_agg(DISTINCT setting, ', ') FROM d HAVING count(*) > 0),"
@@ -35,6 +37,7 @@ static const char *const report_query =
 "  ARRAY(SELECT problem FROM p ORDER BY rank, problem) AS problems, s.*,"
 "  ARRAY(SELECT n FROM n ORDER BY name) AS nodes,"
 "  ARRAY(SELECT d FROM d ORDER BY setting, node) AS differences,"
+"  ARRAY(SELECT w FROM w ORDER BY node, needs) AS pending,"
 "  ARRAY(SELECT slot FROM quantadb_slots slot ORDER BY name) AS slots FROM s)"
 " SELECT row_to_json(report), health, cluster, node, state, why_not FROM report";
 
@@ -56,6 +59,9 @@ static const char *const table_queries[] = {
 	"SELECT setting AS \"SETTING\", node AS \"NODE\", value AS \"VALUE\","
 	" CASE WHEN pending_restart THEN 'pending' END AS \"RESTART\""
 	" FROM json_populate_recordset(NULL::quantadb_differences, $1::json->'differences')",
+
+	"SELECT node AS \"NODE\", needs AS \"NEEDS\", reason AS \"REASON\""
+	" FROM json_populate_recordset(NULL::quantadb_pending, $1::json->'pending')",
 
 	"SELECT name AS \"SLOT\", kind AS \"KIND\", CASE WHEN active THEN 'yes' ELSE 'no' END AS \"ACTIVE\","
 	" pg_size_pretty(keeps_bytes) AS \"RETAINS\", after_failover AS \"AFTER FAILOVER\""

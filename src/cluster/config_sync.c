@@ -14,6 +14,7 @@
 #include <signal.h>
 
 #include "miscadmin.h"
+#include "utils/guc.h"
 #include "utils/timestamp.h"
 
 #include "base/cluster_config.h"
@@ -29,6 +30,7 @@ static QdbConfigVersion failed; /* the last attempt to install it */
 static char installed_cluster[QDB_CLUSTER_ID_SIZE];
 static bool installed_is_read = false;
 static TimestampTz signaled_at = 0;
+static TimestampTz reload_failed_at = 0;	/* 0 if the last reload succeeded */
 static char lag[QDB_REASON_SIZE];
 static int64 next_attempt_us = 0;
 
@@ -38,10 +40,27 @@ qdb_config_lag(void)
 	return lag;
 }
 
+/* After a syntax error or an unknown name, PostgreSQL applies nothing and leaves PgReloadTime alone. */
+void
+qdb_reload_config_files(void)
+{
+	TimestampTz before = PgReloadTime;
+
+	ProcessConfigFile(PGC_SIGHUP);
+	reload_failed_at = PgReloadTime == before ? GetCurrentTimestamp() : 0;
+}
+
+bool
+qdb_reload_has_failed(void)
+{
+	return reload_failed_at != 0;
+}
+
 bool
 qdb_config_is_in_effect(uint64 number)
 {
-	return installed_is_read && lag[0] == '\0' && qdb_co.state->operations.config.number >= number && PgReloadTime >= signaled_at;
+	return installed_is_read && lag[0] == '\0' && qdb_co.state->operations.config.number >= number &&
+		PgReloadTime >= signaled_at && !qdb_reload_has_failed();
 }
 
 static void
@@ -185,7 +204,8 @@ handle_message(uint64 sender, QdbConfigMessageKind kind, const QdbConfigVersion 
 			check_proposal(sender, version, text);
 			break;
 		case QDB_CONFIG_POLL:
-			if (!qdb_shared->member || qdb_same_config(version, &failed))
+			if (!qdb_shared->member || qdb_same_config(version, &failed) ||
+				(qdb_same_config(version, &installed) && reload_failed_at > signaled_at))
 				qdb_send_config_message(sender, QDB_CONFIG_ABSTAINED, version, NULL);
 			else if (qdb_config_is_in_effect(version->number))
 				qdb_send_config_message(sender, qdb_needs_restart() ? QDB_CONFIG_NEEDS_RESTART : QDB_CONFIG_APPLIED, version, NULL);

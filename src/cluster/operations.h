@@ -16,6 +16,10 @@
 /* Call before qdb_role_turn(), so that a member that has the text stays eligible. */
 extern void qdb_config_sync_tick(void);
 
+/* Handles SIGHUP, and remembers whether the files had errors. */
+extern void qdb_reload_config_files(void);
+extern bool qdb_reload_has_failed(void);
+
 /* Why this member has not installed the cluster's configuration, or "" if it has. */
 extern const char *qdb_config_lag(void);
 

@@ -68,7 +68,7 @@ qdb_config_differs(const QdbConfigItem *item, const char *other)
 {
 	QdbConfigItem theirs;
 
-	return strcmp(item->name, QDB_CONFIG_RULE) != 0 && qdb_config_find(other, item->name, &theirs) &&
+	return item->name[0] != '#' && qdb_config_find(other, item->name, &theirs) &&
 		(strcmp(item->value, theirs.value) != 0 || item->pending_restart != theirs.pending_restart);
 }
 

@@ -5,7 +5,9 @@
  *
  * Each line has a name, a tab, "R" if a restart is pending or else "-", a tab
  * and the value.  Lines named QDB_CONFIG_RULE are the rules of pg_hba.conf, in
- * order.
+ * order.  QDB_CONFIG_RELOAD says why the last reload failed, and
+ * QDB_CONFIG_RESTART lists the parameters that wait for a restart.  Names that
+ * begin with "#" are not compared.
  *
  */
 #ifndef QDB_CORE_CONFIG_H
@@ -18,6 +20,8 @@
 #define QDB_CONFIG_NAME_SIZE	128
 #define QDB_CONFIG_VALUE_SIZE	512
 #define QDB_CONFIG_RULE			"#"
+#define QDB_CONFIG_RELOAD		"#reload"
+#define QDB_CONFIG_RESTART		"#restart"
 
 typedef struct QdbConfigItem
 {

@@ -620,6 +620,11 @@ qdb_config_sync_tick(void)
 {
 }
 
+void
+qdb_reload_config_files(void)
+{
+}
+
 const char *
 qdb_config_lag(void)
 {

@@ -15,8 +15,8 @@
 static void
 only_common_settings_can_differ(void)
 {
-	const char *ours = "work\t-\t1\nwork_mem\t-\t4\nx.y\t-\t1\nport\t-\t1\n#\t-\thost a\n";
-	const char *theirs = "work_mem\t-\t5\nwork\t-\t1\nport\tR\t1\n#\t-\thost b\n";
+	const char *ours = "work\t-\t1\nwork_mem\t-\t4\nx.y\t-\t1\nport\t-\t1\n#restart\t-\ta\n#\t-\thost a\n";
+	const char *theirs = "work_mem\t-\t5\nwork\t-\t1\nport\tR\t1\n#restart\t-\tb\n#\t-\thost b\n";
 	char		names[64];
 
 	CHECK(qdb_config_differences(ours, theirs, names, sizeof(names)) == 2 && strcmp(names, "work_mem, port") == 0);

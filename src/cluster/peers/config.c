@@ -18,6 +18,7 @@
 #include "utils/timestamp.h"
 
 #include "base/configs.h"
+#include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 
 #define TICK_US			(100 * 1000)
@@ -30,12 +31,14 @@ static void
 refresh_own(void)
 {
 	static TimestampTz reloaded = 0;
+	static bool failed = false;
 	char	   *now;
 
-	if (own != NULL && reloaded == PgReloadTime)
+	if (own != NULL && reloaded == PgReloadTime && failed == qdb_reload_has_failed())
 		return;
 	reloaded = PgReloadTime;
-	now = qdb_describe_own_config();
+	failed = qdb_reload_has_failed();
+	now = qdb_describe_own_config(failed);
 	if (own != NULL)
 		pfree(own);
 	own = MemoryContextStrdup(TopMemoryContext, now);

@@ -36,6 +36,14 @@ is(alter('max_files_per_process', 'NULL'), 'applied, applied', 'until it is take
 is(roll($c, 1, 1, 2), 'completed||{}|', 'a restart without pending changes completes');
 is(both('SELECT pg_postmaster_start_time()'), $started, 'and restarts nothing');
 
+# PostgreSQL's own flag stays set on n1, and n2 has never had it.
+for my $case ([ 'SET max_pred_locks_per_transaction = 99', '1|2' ], [ 'RESET max_pred_locks_per_transaction', '0|0' ])
+{
+	$c->sql(1, $_) for "ALTER SYSTEM $case->[0]", 'SELECT pg_reload_conf()';
+	$c->sql_becomes(2, 'SELECT (SELECT count(*) FROM quantadb_pending), count(*) FROM quantadb_differences',
+		$case->[1], "pending members and differences after $case->[0]");
+}
+
 # The reset lowers the limit to the value in postgresql.conf.  A manual restart cannot apply that.
 alter('max_connections', 'NULL');
 my $standby = 3 - $c->await_primary;

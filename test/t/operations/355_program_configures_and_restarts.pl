@@ -22,6 +22,7 @@ runs(1, [ 'config', @{ $_->[0] } ], 3, $_->[1], "bad arguments: @{ $_->[0] }") f
 	[ ['set'], qr/missing parameter/ ],
 	[ [qw(set work_mem=1MB temp_buffers 9MB)], qr/missing "=" and value after "temp_buffers"/ ],
 	[ [qw(reset work_mem=1MB)], qr/unexpected value/ ],
+	[ [ 'set', q{search_path='a, b'} ], qr/quotes in .* would become part of the value/ ],
 	[ [qw(show all)], qr/unexpected argument "all"/ ],
 	[ [ 'share-hba', "$c->{dir}/none" ], qr/could not read rules.*No such file/ ],
 	[ [qw(share-hba -)], qr/the file is empty/ ]);
@@ -36,14 +37,34 @@ runs(3, [qw(config show)], 0, qr/NAME +VALUE\napp.note +it's a=b\npg_hba.conf +h
 	'show lists only what has taken effect');
 runs(3, [qw(config unshare-hba)], 0, qr/pg_hba.conf on n1: applied/, 'unshare-hba');
 
+runs(1, [qw(config set default_transaction_isolation=serializable)], 0, qr/on n2: applied/, 'a default that a standby cannot use');
+runs(2, [qw(config reset default_transaction_isolation)], 0, qr/on n2: applied/, 'does not keep the tool from using a standby');
+
+# A typo in one member's files keeps that member from reloading.
+sub pending { return $c->sql(1, 'SELECT node, needs, reason FROM quantadb_pending ORDER BY 1, 2') }
+my $file = $c->node(3)->{data} . '/node.conf';
+my $length = -s $file;
+QuantaCluster::append_file($file, "wrok_mem = 1MB\n");
+runs(1, [qw(config set work_mem=5MB)], 0, qr/on n2: applied\nwork_mem on n3: not yet applied/, 'a member cannot reload');
+$c->becomes(\&pending, 'n3|reload|the configuration files contain errors, see the server log', 'the other members know that');
+runs(1, ['status'], 1, qr/n3 +reload +the configuration files.*node n3 could not reload/s, 'status reports it');
+settle($c);
+runs(1, ['restart'], 2, qr/cannot begin a rolling restart: the configuration files of node "n3"/, 'no restart begins that n3 would not survive');
+truncate($file, $length) or die "could not truncate $file: $!";
+$c->sql(3, 'SELECT pg_reload_conf()');
+$c->becomes(\&pending, '', 'a reload of the corrected file ends that');
+
 runs(1, [qw(restart --follow)], 2, qr/has had no rolling restart/, 'nothing to follow');
 runs(1, [qw(restart --pending --cancel)], 3, qr/only one of/, 'conflicting options');
 runs(1, [qw(config set shared_buffers=20MB)], 0, qr/on n3: restart required\nRun "quantadb restart --pending"/, 'a pending change is pointed out');
+$c->becomes(\&pending, join("\n", map { "n$_|restart|shared_buffers" } $c->all), 'the view lists it for each member');
 settle($c);
+runs(1, ['status'], '[01]', qr/NODE +NEEDS +REASON\nn1 +restart +shared_buffers\n/, 'and so does status');
 my $turn = qr/n\d: the node is restarting\nn\d: the node has restarted\n/;
 runs(1, [qw(restart --pending)], 0, qr/Began rolling restart 1\.\n.*$turn.*is now the primary\n.*Rolling restart 1 has completed/s,
 	'a restart shows its progress, although its own server restarts');
 is(everywhere($c, 'shared_buffers'), '20MB 20MB 20MB', 'and has applied the change');
+$c->becomes(\&pending, '', 'nothing is pending');
 runs(1, [qw(restart --follow)], 0, qr/Rolling restart 1 has completed/, '--follow begins no other');
 
 # The first standby cannot start with these values.
