@@ -12,7 +12,9 @@
 #include <string.h>
 
 #include "core/bootstrap_message.h"
+#include "core/cluster_config.h"
 #include "core/feed.h"
+#include "core/hba_text.h"
 #include "core/peer.h"
 #include "core/route.h"
 #include "core/state.h"
@@ -62,6 +64,62 @@ notes(const uint8_t *data, size_t size)
 	if (size <= 64 * 1024)
 		ROUND_TRIP(note, QdbNote);
 	REQUIRE(strlen(qdb_error_field(error, 'C')) <= size);
+}
+
+/* An edit that changes only the header must keep every other entry. */
+static void
+check_config_text(const char *text)
+{
+	static QdbState state;
+	static char edited[QDB_CONFIG_MAX_BYTES];
+	const char *copy = edited;
+	QdbConfigEntry entry;
+	QdbConfigEntry again;
+
+	if (!qdb_edit_config(&state, text, NULL, NULL, edited))
+		return;
+	REQUIRE(qdb_next_entry(&copy, &again) && strcmp(again.name, QDB_HEADER_ENTRY) == 0);
+	while (qdb_next_entry(&text, &entry))
+	{
+		if (strcmp(entry.name, QDB_HEADER_ENTRY) == 0)
+			continue;
+		REQUIRE(qdb_next_entry(&copy, &again));
+		REQUIRE(strcmp(entry.name, again.name) == 0 && entry.version == again.version && strcmp(entry.value, again.value) == 0);
+		REQUIRE(!qdb_is_parameter_entry(&entry) || strpbrk(entry.name, " '=#\\\r") == NULL);
+	}
+	REQUIRE(*copy == '\0');
+}
+
+/* The buffers have the sizes that the callers allocate. */
+static void
+check_hba_text(const char *text)
+{
+	char	   *own = malloc(strlen(text) + 2);
+	char	   *shared = malloc(strlen(text) + 2);
+
+	REQUIRE(own != NULL && shared != NULL);
+	if (qdb_split_hba(text, own, shared) == 0)
+		REQUIRE(!qdb_has_host_rule(own) && qdb_has_host_rule(shared) == qdb_has_host_rule(text));
+	free(own);
+	free(shared);
+}
+
+void
+configs(const uint8_t *data, size_t size)
+{
+	QdbConfigMessage message;
+	char		names[QDB_REASON_SIZE];
+	char	   *text;
+
+	ROUND_TRIP(config_message, QdbConfigMessage);
+	if (!qdb_config_message_decode(data, (uint32_t) size, &message))
+		return;
+	text = strndup(message.length > 0 ? (const char *) message.text : "", message.length);
+	REQUIRE(text != NULL);
+	check_config_text(text);
+	check_hba_text(text);
+	(void) qdb_config_differences(text, "work_mem\t-\t1\n", names, sizeof(names));
+	free(text);
 }
 
 void
@@ -316,6 +374,25 @@ write_feed_seeds(const char *dir)
 }
 
 static void
+write_config_seeds(const char *dir)
+{
+	static uint8_t buf[QDB_CONFIG_MESSAGE_BYTES];
+	static const char *const texts[][2] = {
+		{"empty", ""},
+		{"proposal", "@\t3\t11111111-2222-3333-4444-555555555555\nwork_mem\t1\t32MB\napp.note\t2\tit's\n#\t3\thost all all all reject\n"},
+		{"rules", "local all all peer\r\n" QDB_HBA_MARKER "# note\nhost all all all \\\r\n md5"},
+		{"description", "#restart\t-\tshared_buffers\nwork_mem\tR\t4096\n"}};
+
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+	{
+		QdbConfigMessage message = {.kind = QDB_CONFIG_CHECK,.version = {.number = 3,.digest = {1}},
+		.text = (const uint8_t *) texts[i][1],.length = strlen(texts[i][1])};
+
+		SEED("configs", texts[i][0], config_message, &message);
+	}
+}
+
+static void
 write_text_seeds(const char *dir)
 {
 	static const char *const texts[][2] = {
@@ -354,6 +431,7 @@ write_peer_seeds(const char *dir)
 	write_stream_seeds(dir);
 	write_bootstrap_seeds(dir);
 	write_feed_seeds(dir);
+	write_config_seeds(dir);
 	write_text_seeds(dir);
 }
 #endif
