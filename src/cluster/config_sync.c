@@ -204,10 +204,11 @@ handle_message(uint64 sender, QdbConfigMessageKind kind, const QdbConfigVersion 
 			check_proposal(sender, version, text);
 			break;
 		case QDB_CONFIG_POLL:
+			/* A poll can arrive with the commit, before the next tick. */
 			if (!qdb_shared->member || qdb_same_config(version, &failed) ||
 				(qdb_same_config(version, &installed) && reload_failed_at > signaled_at))
 				qdb_send_config_message(sender, QDB_CONFIG_ABSTAINED, version, NULL);
-			else if (qdb_config_is_in_effect(version->number))
+			else if (installed.number >= version->number && qdb_config_is_in_effect(version->number))
 				qdb_send_config_message(sender, qdb_needs_restart() ? QDB_CONFIG_NEEDS_RESTART : QDB_CONFIG_APPLIED, version, NULL);
 			break;
 		case QDB_CONFIG_FETCH:
