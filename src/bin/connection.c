@@ -22,6 +22,9 @@
 #define MAX_PARAMETERS	8
 #define MAX_KEYWORDS	128
 
+/* A standby refuses every query if the default isolation level is serializable. */
+#define READ_COMMITTED	"SET default_transaction_isolation = 'read committed'"
+
 static PGconn *connection = NULL;
 static char *password = NULL;
 
@@ -89,14 +92,33 @@ qdb_cli_is_connected_to(const char *port)
 	return direct;
 }
 
+/* The server converts the names that it lists, but not the name in a connection request. */
+static unsigned char *
+stored_name(const char *name)
+{
+	PGresult   *result = qdb_cli_query(QDB_CLI_QUERY_MS, "SELECT convert_to($1, getdatabaseencoding()) || decode('00', 'hex')", name, QDB_CLI_END);
+	unsigned char *bytes;
+	size_t		length;
+
+	if (result == NULL)
+		return NULL;
+	bytes = qdb_cli_allocated(PQunescapeBytea((const unsigned char *) PQgetvalue(result, 0, 0), &length));
+	PQclear(result);
+	return bytes;
+}
+
 PGconn *
 qdb_cli_connect_to_database(const char *name)
 {
 	PQconninfoOption *options = PQconninfo(connection);
+	unsigned char *stored = stored_name(name);
 	const char *keywords[MAX_KEYWORDS + 1] = {0};
 	const char *values[MAX_KEYWORDS + 1] = {0};
 	PGconn	   *opened = NULL;
 
+	/* If the query has failed, the connection attempt shows why. */
+	if (stored != NULL)
+		name = (const char *) stored;
 	for (int i = 0; options != NULL && options[i].keyword != NULL && i < MAX_KEYWORDS; i++)
 	{
 		keywords[i] = options[i].keyword;
@@ -104,7 +126,11 @@ qdb_cli_connect_to_database(const char *name)
 	}
 	if (options != NULL)
 		opened = PQconnectdbParams(keywords, values, 0);
+	/* If this fails, so does the caller's first query. */
+	if (PQstatus(opened) == CONNECTION_OK)
+		PQclear(PQexec(opened, READ_COMMITTED));
 	PQconninfoFree(options);
+	PQfreemem(stored);
 	return opened;
 }
 
@@ -209,11 +235,10 @@ try_connection(void)
 	return qdb_cli_allocated(opened);
 }
 
-/* A standby refuses every query if the default isolation level is serializable. */
 static bool
 use_read_committed(void)
 {
-	PGresult   *result = execute(QDB_CLI_QUERY_MS, "SET default_transaction_isolation = 'read committed'", 0, NULL);
+	PGresult   *result = execute(QDB_CLI_QUERY_MS, READ_COMMITTED, 0, NULL);
 
 	if (result == NULL)
 		failure.sent = failure.refused = false;

@@ -38,6 +38,9 @@ $c->wait_complete;
 
 $c->sql(2, "CREATE TABLESPACE space LOCATION '$dir/space'");
 $c->sql(2, q{CREATE DATABASE "dbname=it's" TABLESPACE space});
+
+# The program's client encoding changes this name, and a standby cannot use this default.
+$c->sql(2, $_) for q{CREATE DATABASE U&"gr\00F6sse"}, q{ALTER DATABASE U&"gr\00F6sse" SET default_transaction_isolation = serializable};
 my $other = q{ dbname='dbname=it\'s'};
 is((QuantaCluster::psql($c->conninfo(2) . $other, 'CREATE TABLE t AS SELECT generate_series(1, 1000) x'))[0], 0, 'a second database');
 $c->sql(2, q{
@@ -135,7 +138,7 @@ my @load = map {
 } $c->all;
 $c->wait_for(sub { $c->sql(2, 'SELECT count(DISTINCT client) FROM acked') == 6 }, 60, 'all clients write');
 
-my @runs = map { begin_upgrade($c, $_) } $c->all;
+my @runs = map { begin_upgrade($c, $_, [], 'PGCLIENTENCODING=LATIN1') } $c->all;
 for my $i ($c->all)
 {
 	my ($status, $said) = end_upgrade($runs[ $i - 1 ]);
