@@ -1,13 +1,17 @@
 # quantadb tables against heap tables on the same server: space, WAL and speed, medians
 # of QUANTADB_BENCH_RUNS interleaved runs.  Ratios are quantadb's over heap's.
 #
-# Speed is that of the access method, not of the disk: synchronous_commit is off, and
-# the tables fit into shared_buffers.  For the rows called cold, neither the server nor the system has
-# them in memory.  QUANTADB_BENCH_SCALE is pgbench's scale.
+# QUANTADB_BENCH_PARTS selects among these parts; QUANTADB_BENCH_SCALE is pgbench's scale.
+#
+#	warm	The tables fit into shared_buffers.  With synchronous_commit off, speed is that of
+#		the access method, not of the disk.
+#	cold	Neither the server nor the system has the tables in memory.
+#	large	pgbench's heap tables and indexes are four times the size of shared_buffers.
 use strict;
 use warnings;
 use DBI;
-use List::Util qw(pairs pairkeys);
+use List::Util qw(pairs pairkeys sum);
+use QuantaBench qw(children_named median);
 use QuantaCluster;
 use Test::More;
 use Time::HiRes qw(time);
@@ -16,6 +20,8 @@ my $runs = $ENV{QUANTADB_BENCH_RUNS} || 3;
 my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 10;
 my $scale = $ENV{QUANTADB_BENCH_SCALE} || 10;
 my $subject = $ENV{QUANTADB_BENCH_SUBJECT} || 'quantadb';
+my %part = map { $_ => 1 } split ' ', $ENV{QUANTADB_BENCH_PARTS} || 'warm cold large';
+BAIL_OUT("there is no part \"$_\"; there are warm, cold and large") for grep { !/^(warm|cold|large)$/ } keys %part;
 my $bindir = $ENV{PG_BINDIR};
 my @sides = qw(base subject);
 my %am = (base => 'heap', subject => $subject);
@@ -54,16 +60,38 @@ sub log_in
 	$dbh{$_} = DBI->connect("dbi:Pg:dbname=$_;host=127.0.0.1;port=$port", 'postgres', '', { PrintWarn => 0, PrintError => 0 }) for @_;
 }
 
-sub empty_caches
+sub shut_down
 {
 	$_->disconnect for values %dbh;
 	$c->stop(1);
+}
+
+sub empty_caches
+{
+	shut_down();
 	for my $file (grep { (-s $_) > 1e6 } glob($c->node(1)->{data} . '/base/*/*'))
 	{
 		QuantaCluster::run_ok(qw(dd if=/dev/null oflag=nocache count=0), 'conv=notrunc,fdatasync', "of=$file");
 	}
 	$c->start(1);
 	log_in(@sides);
+}
+
+# Seconds of CPU that the server has used, in all its processes, once pgbench's have ended.
+sub server_cpu
+{
+	my $postmaster = $c->postmaster(1);
+	$c->wait_for(sub { !children_named($c, 1, qr/ postgres (base|subject) /) }, 60, 'no session is left');
+	my $ticks = sub { sum((split ' ', QuantaCluster::slurp("/proc/$_[0]/stat") =~ s/.*\) //sr)[ 11 .. 14 ], 0) };
+	return sum(map { $ticks->($_) } $postmaster, QuantaCluster::children_of($postmaster)) / 100;
+}
+
+# Microseconds of CPU that a session has used, and kB that it has read from the disk.
+sub usage
+{
+	my $pid = $dbh{$_[0]}{pg_pid};
+	my ($bytes) = QuantaCluster::slurp("/proc/$pid/io") =~ /^read_bytes: (\d+)/m;
+	return ((split ' ', QuantaCluster::slurp("/proc/$pid/schedstat"))[0] / 1000, $bytes / 1024);
 }
 
 for my $side (@sides)
@@ -96,7 +124,8 @@ sub lookups
 	return $n / $t;
 }
 
-for my $run (1 .. $runs)
+my $bulk_update = 'UPDATE copied SET abalance = abalance + 1 WHERE aid % 2 = 0';
+for my $run ($part{warm} ? 1 .. $runs : ())
 {
 	# WAL: the same transactions, with and without full page images
 	for my $fpi (qw(off on))
@@ -129,7 +158,7 @@ for my $run (1 .. $runs)
 	measure('aggregate, rows/s', $run, sub { $rows / seconds_of($_[0], 'SELECT bid, sum(abalance), max(aid), count(filler) FROM copied GROUP BY bid') });
 	measure('sort of whole rows, rows/s', $run, sub { $rows / seconds_of($_[0], 'SELECT * FROM copied ORDER BY abalance, aid DESC OFFSET 100000000') });
 	measure('index lookups/s', $run, sub { lookups($_[0], 200000) });
-	measure('bulk UPDATE, rows/s', $run, sub { $rows / 2 / seconds_of($_[0], 'UPDATE copied SET abalance = abalance + 1 WHERE aid % 2 = 0') });
+	measure('bulk UPDATE, rows/s', $run, sub { $rows / 2 / seconds_of($_[0], $bulk_update) });
 	measure('VACUUM after it, s', $run, sub { seconds_of($_[0], 'VACUUM copied') });
 	measure('VACUUM FREEZE after a checkpoint, WAL MB', $run, sub {
 		do_sql($_[0], 'CHECKPOINT');
@@ -138,19 +167,57 @@ for my $run (1 .. $runs)
 		return (wal_at() - $at) / 1048576;
 	});
 }
-$seen{'pages of pgbench_accounts after the runs'}{$_} = [ pages($_, 'pgbench_accounts') ] for @sides;
+$seen{'pages of pgbench_accounts after the runs'}{$_} = [ pages($_, 'pgbench_accounts') ] for $part{warm} ? @sides : ();
 
 my @cold = (
 	'cold sequential scan, rows/s' => sub { $rows / seconds_of($_[0], 'SELECT count(*) FROM copied') },
 	'cold index lookups/s' => sub { lookups($_[0], 10000) },
-	'cold bulk UPDATE, rows/s' => sub { $rows / 2 / seconds_of($_[0], 'UPDATE copied SET abalance = abalance + 1 WHERE aid % 2 = 0') },
+	'cold bulk UPDATE, rows/s' => sub { $rows / 2 / seconds_of($_[0], $bulk_update) },
 	'cold VACUUM after it, rows/s' => sub { $rows / seconds_of($_[0], 'VACUUM copied') });
-for my $run (1 .. $runs)
+if ($part{cold} && !$part{warm})
+{
+	do_sql($_, "COPY copied FROM '$c->{dir}/$_.copy'", 'VACUUM copied', $bulk_update, 'VACUUM FREEZE copied') for @sides;
+}
+for my $run ($part{cold} ? 1 .. $runs : ())
 {
 	for my $case (pairs @cold)
 	{
-		empty_caches();
-		measure($case->key, $run, $case->value);
+		my $what = $case->key =~ s{(, rows)?/s$}{}r;
+
+		# Each side is the first after a restart, so that neither profits from the other.
+		measure($case->key, $run, sub {
+			my ($side) = @_;
+			empty_caches();
+			my @before = usage($side);
+			my $speed = $case->value->($side);
+			my @after = usage($side);
+			push @{$seen{"$what, CPU ms"}{$side}}, ($after[0] - $before[0]) / 1000;
+			push @{$seen{"$what, MB read"}{$side}}, ($after[1] - $before[1]) / 1024;
+			return $speed;
+		});
+	}
+}
+
+if ($part{large})
+{
+	my $kb = value('base', "SELECT sum(pg_total_relation_size(oid))::int8 / 4096 FROM pg_class WHERE relname ~ '^pgbench_(accounts|branches|tellers)\$'");
+	do_sql('base', "ALTER SYSTEM SET shared_buffers = '${kb}kB'");
+	shut_down();
+	$c->start(1);
+	my @load = ('-n', '-c', 4, '-j', 2);
+	pgbench($_, @load, '-T', $seconds) for @sides;
+	for my $run (1 .. $runs)
+	{
+		measure('large read-write TPS', $run, sub {
+			my ($side) = @_;
+
+			# Neither side writes the other's pages, and both log their full-page images.
+			$c->sql(1, 'CHECKPOINT');
+			my $before = server_cpu();
+			my ($done, $tps) = pgbench($side, @load, '-T', $seconds) =~ /actually processed: (\d+).*tps = ([\d.]+)/s;
+			push @{$seen{'large read-write, CPU us per transaction'}{$side}}, (server_cpu() - $before) * 1e6 / $done;
+			return $tps;
+		});
 	}
 }
 
@@ -160,12 +227,12 @@ my @wanted = (
 	[ 'pages of pgbench_accounts after the runs', undef, 1 ],
 	[ 'WAL per TPC-B transaction, full pages off', 0.85, 1 ], [ 'WAL per TPC-B transaction, full pages on', 0.85, 1 ],
 	(map { [ $_, 1.0, 0 ] } 'read-write TPS', 'read-only TPS', 'COPY rows/s', 'sequential scan, rows/s', 'aggregate, rows/s', 'index lookups/s'),
-	(map { [ $_, 1.0, 0 ] } 'sort of whole rows, rows/s', 'bulk UPDATE, rows/s', pairkeys @cold),
+	(map { [ $_, 1.0, 0 ] } 'sort of whole rows, rows/s', 'bulk UPDATE, rows/s', pairkeys(@cold), 'large read-write TPS'),
+	(map { [ $_, undef, 1 ] } sort grep { /CPU|MB read/ } keys %seen),
 	(map { [ $_, undef, 1 ] } 'COPY WAL bytes/row', 'VACUUM after it, s', 'VACUUM FREEZE after a checkpoint, WAL MB'));
 
-sub median { my @s = sort { $a <=> $b } @_; return $s[$#s / 2] }
 printf "%-45s %12s %12s %7s %s\n", "scale $scale, medians of $runs runs", 'heap', $subject, 'ratio', 'target';
-for (@wanted)
+for (grep { $seen{$_->[0]} } @wanted)
 {
 	my ($name, $target, $less) = @$_;
 	my ($h, $s) = map { median(@{$seen{$name}{$_}}) } @sides;
