@@ -21,7 +21,9 @@ read_buffer(Relation rel, BlockNumber blk, ReadBufferMode mode, BulkInsertState 
 {
 	Buffer		buf;
 
-	if (bistate == NULL)
+	if (bistate == NULL && mode == RBM_NORMAL)
+		buf = qdb_pin_again(rel, blk);
+	else if (bistate == NULL)
 		buf = ReadBufferExtended(rel, MAIN_FORKNUM, blk, mode, NULL);
 	else
 	{
@@ -40,7 +42,7 @@ read_buffer(Relation rel, BlockNumber blk, ReadBufferMode mode, BulkInsertState 
 		bistate->current_buf = buf;
 	}
 	if (mode == RBM_NORMAL)
-		qdb_page_check(rel, buf);
+		qdb_data_page_check(rel, buf, blk);
 	return buf;
 }
 
@@ -144,7 +146,8 @@ try_page(Relation rel, BlockNumber blk, Size want, Buffer other, int options,
 		((options & HEAP_INSERT_FROZEN) && PageGetMaxOffsetNumber(page) == 0))
 		visibilitymap_pin(rel, blk, vm);
 	lock_pair(buf, other);
-	pin_vms_ordered(rel, buf, other, vm, vm_other);
+	if (other != InvalidBuffer || PageIsAllVisible(page))
+		pin_vms_ordered(rel, buf, other, vm, vm_other);
 
 	if (PageIsNew(page))
 	{
@@ -237,6 +240,31 @@ first_target(Relation rel, Size want, bool use_fsm, BulkInsertState bistate)
 			blk = n - 1;
 	}
 	return blk;
+}
+
+/*
+ * Shortcut of qdb_get_buffer for a single row: returns the locked page of the
+ * last insertion if it clearly has room and is not all-visible, or else
+ * InvalidBuffer.
+ */
+Buffer
+qdb_get_last_buffer(Relation rel, Size row_len)
+{
+	BlockNumber blk = RelationGetTargetBlock(rel);
+	Size		want = row_len + RelationGetTargetPageFreeSpace(rel, HEAP_DEFAULT_FILLFACTOR);
+	Buffer		buf;
+	Page		page;
+
+	if (blk == InvalidBlockNumber)
+		return InvalidBuffer;
+	buf = qdb_pin_again(rel, blk);
+	page = BufferGetPage(buf);
+	LockBuffer(buf, BUFFER_LOCK_EXCLUSIVE);
+	if (likely(QdbPageIsData(page) && QdbPageSpecial(page)->overflow != blk && !PageIsAllVisible(page) &&
+			   QdbPageClearlyHasRoom(page, want)))
+		return buf;
+	UnlockReleaseBuffer(buf);
+	return InvalidBuffer;
 }
 
 /*

@@ -131,15 +131,13 @@ write_message(Relation rel, QdbLogicalKind kind, HeapTuple new, HeapTuple old)
 }
 
 void
-qdb_report_change(Relation rel, QdbLogicalKind kind, const uint8 *new, Size new_len, const uint8 *old, Size old_len)
+qdb_log_change(Relation rel, QdbLogicalKind kind, const uint8 *new, Size new_len, const uint8 *old, Size old_len)
 {
 	MemoryContext context;
 	MemoryContext caller;
 	HeapTuple	new_tuple = NULL;
 	HeapTuple	old_tuple = NULL;
 
-	if (!RelationIsLogicallyLogged(rel))
-		return;
 	context = AllocSetContextCreate(CurrentMemoryContext, "quantadb logical change", ALLOCSET_SMALL_SIZES);
 	caller = MemoryContextSwitchTo(context);
 	if (new != NULL)

@@ -11,7 +11,9 @@
 #include "postgres.h"
 
 #include "access/htup_details.h"
-#include "utils/relcache.h"
+#include "access/xlog.h"
+#include "catalog/catalog.h"
+#include "utils/rel.h"
 
 #include "server/server.h"
 
@@ -42,12 +44,19 @@ typedef struct QdbLogicalChange
 	uint32		old_len;
 } QdbLogicalChange;
 
+extern void qdb_log_change(Relation rel, QdbLogicalKind kind, const uint8 *new, Size new_len,
+						   const uint8 *old, Size old_len);
+
 /*
  * Call this before writing the change's own WAL record.  The rows are in
  * on-page format, or NULL if absent.  Toasted values of the new row must
  * already be in the TOAST table.
  */
-extern void qdb_report_change(Relation rel, QdbLogicalKind kind, const uint8 *new, Size new_len,
-							  const uint8 *old, Size old_len);
+static inline void
+qdb_report_change(Relation rel, QdbLogicalKind kind, const uint8 *new, Size new_len, const uint8 *old, Size old_len)
+{
+	if (RelationIsLogicallyLogged(rel))
+		qdb_log_change(rel, kind, new, new_len, old, old_len);
+}
 
 #endif							/* QDB_TABLEAM_LOGICAL_H */

@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "tableam/internal.h"
+#include "tableam/minimal.h"
 
 #define MAX_PIECES		32
 
@@ -61,6 +61,27 @@ find_pieces(TupleDesc desc, const QdbCursor *c, Piece *pieces, uint16 *mask)
 	}
 	pieces[n] = at;
 	return at.from <= length ? n : 0;
+}
+
+void
+qdb_layout_init(QdbLayout *layout, TupleDesc desc)
+{
+	*layout = (QdbLayout)
+	{
+		.natts = desc->natts
+	};
+	for (int i = 0; i < desc->natts; i++)
+	{
+		Form_pg_attribute att = TupleDescAttr(desc, i);
+
+		if (att->attlen == -1)
+			layout->varlenas++;
+		else if (att->attlen > 0 && layout->varlenas == 0 &&
+				 att_align_nominal(layout->fixed_len, att->attalign) == layout->fixed_len)
+			layout->fixed_len += att->attlen;
+		else
+			layout->natts = -1;
+	}
 }
 
 /*

@@ -67,7 +67,7 @@ qdb_page_grow(Page page, int cap)
 		if (ItemIdIsNormal(lp))
 			lp->lp_off -= shift;
 	}
-	MemSet((char *) page + end - shift, 0, shift);
+	memset((char *) page + end - shift, 0, shift);
 	special->cap = cap;
 }
 
@@ -124,24 +124,6 @@ qdb_page_put_row(Page page, OffsetNumber off, const uint8 *row, Size len)
 }
 
 /*
- * The row before an offset, which is likely to be similar to the one that comes
- * there.  NULL: there is none.
- */
-const uint8 *
-qdb_page_row_before(Page page, OffsetNumber off, Size *len)
-{
-	ItemId		lp;
-
-	if (off <= FirstOffsetNumber || off - 1 > PageGetMaxOffsetNumber(page))
-		return NULL;
-	lp = PageGetItemId(page, off - 1);
-	*len = ItemIdGetLength(lp);
-	if (!ItemIdIsNormal(lp) || *len < QDB_ROW_HEADER || ItemIdGetOffset(lp) + *len > QDB_SPECIAL_OFFSET)
-		return NULL;
-	return QdbPageRow(page, off - 1);
-}
-
-/*
  * How many rows name each entry?  refs has an element for each number that a row
  * may have.
  */
@@ -153,7 +135,7 @@ qdb_page_refs(Page page, uint16 *refs)
 	memset(refs, 0, QDB_REFS * sizeof(uint16));
 	for (OffsetNumber off = FirstOffsetNumber; off <= max; off++)
 	{
-		const ItemIdData lp = *PageGetItemId(page, off);
+		const QdbItem lp = QdbPageItem(page, off);
 		const uint8 *row = (uint8 *) page + lp.lp_off;
 
 		if (lp.lp_flags != LP_NORMAL)
@@ -164,19 +146,13 @@ qdb_page_refs(Page page, uint16 *refs)
 	}
 }
 
-static inline bool
-entry_is_zero(const QdbXact *x)
-{
-	return x->xid == InvalidTransactionId && x->mask == 0;
-}
-
 static int
 count_zero_entries(Page page)
 {
 	int			n = 0;
 
 	for (int i = 1; i <= QdbPageSpecial(page)->cap; i++)
-		n += entry_is_zero(QdbPageXact(page, i));
+		n += QdbXactIsZero(QdbPageXact(page, i));
 	return n;
 }
 
@@ -202,9 +178,6 @@ qdb_page_is_crowded(Page page)
 	return QdbPageSpecial(page)->overflow != InvalidBlockNumber &&
 		QdbPageGap(page) < sizeof(QdbXact) && count_zero_entries(page) == 0;
 }
-
-/* What a row may not take: its line pointer, its inserter's entry, the reserve. */
-#define QDB_ROOM_KEPT	(sizeof(ItemIdData) + QDB_RESERVE + sizeof(QdbXact))
 
 /*
  * Length of the longest row that a new transaction may insert here, such that
@@ -239,18 +212,19 @@ qdb_page_room(Page page)
 bool
 qdb_page_has_room(Page page, Size want, Size *room)
 {
-	if (!PageIsNew(page) && !QdbPageIsOverflow(page) && QdbPageSpecial(page)->cap < QDB_MAX_CAP &&
-		PageGetMaxOffsetNumber(page) < QDB_MAX_OFFSETS)
+	if (!PageIsNew(page) && !QdbPageIsOverflow(page) && QdbPageClearlyHasRoom(page, want))
 	{
-		*room = Max(QdbPageGap(page), QDB_ROOM_KEPT) - QDB_ROOM_KEPT;
-		if (*room >= want)
-			return true;
+		*room = QdbPageGap(page) - QDB_ROOM_KEPT;
+		return true;
 	}
 	*room = qdb_page_room(page);
 	return *room >= want;
 }
 
 /* ---- choice of entries ---- */
+
+/* Entries that a table gets in advance.  If they stay unused, pruning drops them. */
+#define MAX_GROWTH		48
 
 void
 qdb_alloc_init(QdbAlloc *a, Page page, Size row_len)
@@ -309,10 +283,10 @@ find_free_entry(QdbAlloc *a, int first, bool sparse)
 {
 	/* The table grows by a few, which are at its end then. */
 	for (int i = Max(first, a->old_cap - 3); i <= a->old_cap; i++)
-		if (entry_is_zero(QdbPageXact(a->page, i)) && !is_taken(a, i))
+		if (QdbXactIsZero(QdbPageXact(a->page, i)) && !is_taken(a, i))
 			return i;
 	for (int i = first; i <= a->old_cap - 4; i++)
-		if (entry_is_zero(QdbPageXact(a->page, i)) && !is_taken(a, i))
+		if (QdbXactIsZero(QdbPageXact(a->page, i)) && !is_taken(a, i))
 			return i;
 	if (a->old_cap > 0 &&
 		!(sparse && a->cap < QDB_MAX_CAP && a->used + BLCKSZ / 4 <= a->avail))
@@ -392,6 +366,46 @@ qdb_alloc_entry(QdbAlloc *a, const QdbXact *want, QdbShare share, int mine, bool
 	return i;
 }
 
+/* Did each of the last rows take a new entry, up to the end of the table? */
+static bool
+fills_entry_by_entry(Page page)
+{
+	OffsetNumber max = PageGetMaxOffsetNumber(page);
+	int			cap = QdbPageSpecial(page)->cap;
+
+	if (max < QDB_FIRST_CAP || cap < QDB_FIRST_CAP)
+		return false;
+	for (int back = 0; back < QDB_FIRST_CAP; back++)
+		if (QdbPageOnlyInserter(page, max - back) != cap - back)
+			return false;
+	return true;
+}
+
+/*
+ * Growing the table moves all rows.  If single-row transactions are filling
+ * the page, it therefore grows at once for as many more of them as fit beside
+ * "keep" free bytes.  Returns the first new entry, which is fresh, or 0 if the
+ * page is not like that.  The plan must not have an entry yet.
+ */
+int
+qdb_alloc_entries_ahead(QdbAlloc *a, Size row_len, Size keep)
+{
+	const int	limit = QDB_MAX_CAP - QDB_FIRST_CAP;
+	Size		need = a->used + sizeof(QdbXact) + QDB_RESERVE + keep;
+	int			first = a->old_cap + 1;
+	int			more;
+
+	Assert(a->ntaken == 0);
+	if (need > a->avail || first > limit || !fills_entry_by_entry(a->page))
+		return 0;
+	more = (a->avail - need) / (row_len + sizeof(ItemIdData) + sizeof(QdbXact));
+	more = Min(more, Min(QDB_MAX_OFFSETS - PageGetMaxOffsetNumber(a->page), MAX_GROWTH));
+	a->cap = Min(first + more, limit);
+	a->used += (a->cap - a->old_cap) * sizeof(QdbXact);
+	a->taken[a->ntaken++] = first;
+	return first;
+}
+
 /*
  * True if all that was asked for fits, and leaves as many bytes or entries for
  * later changes, unless the row is the only one of its page.
@@ -420,21 +434,20 @@ qdb_alloc_fits(QdbAlloc *a, Size reserve)
 	if (left >= reserve || a->empty)
 		return true;
 	for (int i = 1; i <= a->old_cap; i++)
-		zero += entry_is_zero(QdbPageXact(a->page, i)) && !is_taken(a, i);
+		zero += QdbXactIsZero(QdbPageXact(a->page, i)) && !is_taken(a, i);
 	return left + zero * sizeof(QdbXact) >= reserve;
 }
 
-/* Makes the page as planned; in a critical section. */
-void
-qdb_alloc_apply(const QdbAlloc *a)
-{
-	if (a->empty)
-		qdb_page_init(a->page, a->cap);
-	else
-		qdb_page_grow(a->page, a->cap);
-}
-
 /* ---- prune ---- */
+
+/* Copies rows that lay together to their new place, which begins at "to". */
+static inline void
+move_rows(Page page, const char *copy, int lower, int to, int from, int len)
+{
+	if (unlikely(to < lower || from < lower || from + len > QDB_SPECIAL_OFFSET))
+		elog(ERROR, "rows on the page overlap");
+	qdb_copy_bytes((char *) page + to, copy + from, len);
+}
 
 /*
  * Packs the rows against a transaction table of cap entries, in the order of
@@ -445,12 +458,12 @@ static void
 compact(Page page, int cap)
 {
 	PageHeader	header = (PageHeader) page;
-	const unsigned lower = header->pd_lower;
-	unsigned	upper = QDB_SPECIAL_OFFSET - cap * sizeof(QdbXact);
+	const int	lower = header->pd_lower;
+	int			upper = QDB_SPECIAL_OFFSET - cap * sizeof(QdbXact);
 	ItemId		end = PageGetItemId(page, FirstOffsetNumber) + PageGetMaxOffsetNumber(page);
 	ItemId		lp;
-	unsigned	from = 0;
-	unsigned	len = 0;
+	int			from = QDB_SPECIAL_OFFSET;	/* the rows that move next */
+	int			until = QDB_SPECIAL_OFFSET;
 	PGAlignedBlock copy;
 
 	for (lp = PageGetItemId(page, FirstOffsetNumber); lp < end; lp++)
@@ -461,57 +474,60 @@ compact(Page page, int cap)
 			continue;
 		if (item.lp_off + item.lp_len != upper)
 			break;
-		upper -= item.lp_len;
+		upper = item.lp_off;
 	}
 	if (lp < end)
-		memcpy(copy.data + lower, (char *) page + lower, QDB_SPECIAL_OFFSET - lower);
-	for (; lp < end; lp++)
 	{
-		const ItemIdData item = *lp;
-
-		if (item.lp_flags != LP_NORMAL)
-			continue;
-		if (item.lp_off < lower || item.lp_off + item.lp_len > QDB_SPECIAL_OFFSET || lower + item.lp_len > upper)
-			elog(ERROR, "rows on the page overlap");
-		if (item.lp_off + item.lp_len != from)
+		qdb_copy_bytes(copy.data + lower, (char *) page + lower, QDB_SPECIAL_OFFSET - lower);
+		for (; lp < end; lp++)
 		{
-			memcpy((char *) page + upper, copy.data + from, len);
-			len = 0;
+			ItemIdData	item = *lp;
+
+			if (item.lp_flags != LP_NORMAL)
+				continue;
+			if (unlikely(item.lp_off + item.lp_len != from))
+			{
+				move_rows(page, copy.data, lower, upper, from, until - from);
+				until = item.lp_off + item.lp_len;
+			}
+			from = item.lp_off;
+			upper -= item.lp_len;
+			item.lp_off = upper;
+			*lp = item;
 		}
-		upper -= item.lp_len;
-		from = item.lp_off;
-		len += item.lp_len;
-		lp->lp_off = upper;
+		move_rows(page, copy.data, lower, upper, from, until - from);
 	}
-	memcpy((char *) page + upper, copy.data + from, len);
 	header->pd_upper = upper;
 	QdbPageSpecial(page)->cap = cap;
+}
+
+/* first_free: the first unused line pointer, or the one after the last. */
+static void
+trim_offsets(Page page, OffsetNumber first_free)
+{
+	OffsetNumber max = PageGetMaxOffsetNumber(page);
+
+	while (max > 0 && !ItemIdIsUsed(PageGetItemId(page, max)))
+		max--;
+	((PageHeader) page)->pd_lower = SizeOfPageHeaderData + max * sizeof(ItemIdData);
+	if (first_free <= max)
+		PageSetHasFreeLinePointers(page);
+	else
+		PageClearHasFreeLinePointers(page);
 }
 
 /* Drops unused line pointers at the end and notes whether others remain. */
 void
 qdb_page_trim_offsets(Page page)
 {
-	PageHeader	header = (PageHeader) page;
-	OffsetNumber max = PageGetMaxOffsetNumber(page);
-	bool		unused = false;
-
-	while (max > 0 && !ItemIdIsUsed(PageGetItemId(page, max)))
-		max--;
-	header->pd_lower = SizeOfPageHeaderData + max * sizeof(ItemIdData);
-	for (OffsetNumber off = FirstOffsetNumber; off <= max && !unused; off++)
-		unused = !ItemIdIsUsed(PageGetItemId(page, off));
-	if (unused)
-		PageSetHasFreeLinePointers(page);
-	else
-		PageClearHasFreeLinePointers(page);
+	trim_offsets(page, qdb_page_first_free_offset(page));
 }
 
 /*
  * Carries out what was planned, frees the entries that no row names then, and
- * packs the page.
+ * packs the page.  Returns what qdb_page_first_free_offset would.
  */
-void
+OffsetNumber
 qdb_page_prune(Page page, const QdbPruneList *list)
 {
 	QdbSpecial *special = QdbPageSpecial(page);
@@ -519,7 +535,9 @@ qdb_page_prune(Page page, const QdbPruneList *list)
 	bool		refs[256] = {0};
 	int			last = 0;
 	bool		overflow = false;
-	OffsetNumber max = PageGetMaxOffsetNumber(page);
+	ItemId		first = PageGetItemId(page, FirstOffsetNumber);
+	ItemId		end = first + PageGetMaxOffsetNumber(page);
+	ItemId		unused = end;
 
 	for (int i = 0; i < list->nredirect; i++)
 		ItemIdSetRedirect(PageGetItemId(page, list->redirect[2 * i]), list->redirect[2 * i + 1]);
@@ -531,12 +549,18 @@ qdb_page_prune(Page page, const QdbPruneList *list)
 		QdbRowSetXX(QdbPageRow(page, list->clear[i]), 0, false);
 	for (int i = 0; i < list->ncool; i++)
 		cool[list->cool[i]] = true;
-	for (OffsetNumber off = FirstOffsetNumber; off <= max; off++)
+	for (ItemId lp = first; lp < end; lp++)
 	{
-		const ItemIdData item = *PageGetItemId(page, off);
+		const ItemIdData item = *lp;
 		uint8	   *row = (uint8 *) page + item.lp_off;
 
-		if (item.lp_flags != LP_NORMAL)
+		if (unlikely(item.lp_flags != LP_NORMAL))
+		{
+			if (item.lp_flags == LP_UNUSED && lp < unused)
+				unused = lp;
+			continue;
+		}
+		if (likely(QdbRowEntries(row) == 0))
 			continue;
 		if (cool[row[QDB_ROW_XI]])
 			row[QDB_ROW_XI] = 0;
@@ -548,13 +572,14 @@ qdb_page_prune(Page page, const QdbPruneList *list)
 	}
 	if (!overflow)
 		special->overflow = InvalidBlockNumber;
-	for (int i = 1; i <= special->cap; i++)
+	for (int i = 1, cap = special->cap; i <= cap; i++)
 	{
 		if (refs[i])
 			last = i;
 		else
-			MemSet(QdbPageXact(page, i), 0, sizeof(QdbXact));
+			memset(QdbPageXact(page, i), 0, sizeof(QdbXact));
 	}
 	compact(page, Max(last, list->tight ? 1 : Min(special->cap, QDB_FIRST_CAP)));
-	qdb_page_trim_offsets(page);
+	trim_offsets(page, unused - first + 1);
+	return unused - first + 1;
 }

@@ -108,6 +108,9 @@ typedef struct QdbXact
 #define QDB_MAX_ROW \
 	((Size) (QDB_SPECIAL_OFFSET - sizeof(QdbXact) - SizeOfPageHeaderData - sizeof(ItemIdData)))
 
+/* What a row may not take: its line pointer, its inserter's entry, the reserve. */
+#define QDB_ROOM_KEPT	(sizeof(ItemIdData) + QDB_RESERVE + sizeof(QdbXact))
+
 /* Overflow page: all of it is special space, so that it has no line pointers. */
 typedef struct QdbOverflowEntry
 {
@@ -141,6 +144,13 @@ QdbPageXact(Page page, int i)
 	return (QdbXact *) ((char *) page + QDB_SPECIAL_OFFSET - sizeof(QdbXact) * i);
 }
 
+/* No row names such an entry. */
+static inline bool
+QdbXactIsZero(const QdbXact *x)
+{
+	return x->xid == InvalidTransactionId && x->mask == 0;
+}
+
 static inline QdbOverflowEntry *
 QdbPageOverflow(Page page, int i)
 {
@@ -151,6 +161,36 @@ static inline bool
 QdbPageIsOverflow(Page page)
 {
 	return !PageIsNew(page) && QdbPageSpecial(page)->kind == QDB_KIND_OVERFLOW;
+}
+
+/* A line pointer, unpacked. */
+typedef struct QdbItem
+{
+	unsigned	lp_off;
+	unsigned	lp_flags;
+	unsigned	lp_len;
+} QdbItem;
+
+/*
+ * Reads a line pointer with one load.  Compilers load each bit field of
+ * ItemIdData separately, which dominates loops over a page.
+ */
+static inline QdbItem
+QdbPageItem(Page page, Size off)
+{
+	const ItemIdData *lp = &((PageHeader) page)->pd_linp[off - 1];
+#ifdef WORDS_BIGENDIAN
+	QdbItem		item = {lp->lp_off, lp->lp_flags, lp->lp_len};
+#else
+	uint32		word;
+	QdbItem		item;
+
+	memcpy(&word, lp, sizeof(word));
+	item.lp_off = word & 0x7FFF;
+	item.lp_flags = (word >> 15) & 3;
+	item.lp_len = word >> 17;
+#endif
+	return item;
 }
 
 static inline uint8 *
@@ -165,10 +205,38 @@ QdbPageGap(Page page)
 	return ((PageHeader) page)->pd_upper - ((PageHeader) page)->pd_lower;
 }
 
+/* Does a data page have room for a new row of this length, whatever its entries are? */
+static inline bool
+QdbPageClearlyHasRoom(Page page, Size len)
+{
+	const PageHeaderData *header = (PageHeader) page;
+
+	return header->pd_lower + len + QDB_ROOM_KEPT <= header->pd_upper && QdbPageSpecial(page)->cap < QDB_MAX_CAP &&
+		header->pd_lower < SizeOfPageHeaderData + QDB_MAX_OFFSETS * sizeof(ItemIdData);
+}
+
 static inline int
 QdbRowXX(const uint8 *row)
 {
 	return row[QDB_ROW_XX] + ((row[QDB_ROW_FLAGS] & QDB_R_XX_HIGH) ? 256 : 0);
+}
+
+/*
+ * The bits of a row's header that name its entries, as one word.  It is 0 for
+ * a cold row, and equal for rows that name the same entries.
+ */
+static inline uint32
+QdbRowEntries(const uint8 *row)
+{
+	static const union
+	{
+		uint8		bytes[QDB_ROW_HEADER];
+		uint32		word;
+	}			mask = {{QDB_R_XX_HIGH | QDB_R_XX_OVERFLOW, 0, 0xFF, 0xFF}};
+	uint32		header;
+
+	memcpy(&header, row, sizeof(header));
+	return header & mask.word;
 }
 
 static inline void

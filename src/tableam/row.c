@@ -15,6 +15,17 @@
 #include "access/heaptoast.h"
 #include "utils/expandeddatum.h"
 
+/*
+ * memcpy, for callers in other files whose length is known to be at most a
+ * page.  GCC expands those to string instructions, which are slow for short or
+ * unaligned data such as rows.
+ */
+void
+qdb_copy_bytes(void *to, const void *from, Size len)
+{
+	memcpy(to, from, len);
+}
+
 /* Bytes of a stored varlena, which need not be aligned. */
 static inline Size
 stored_varlena_size(const uint8 *p)
@@ -42,18 +53,19 @@ gets_short_header(Form_pg_attribute att, const void *value)
 Size
 qdb_row_size(TupleDesc desc, const Datum *values, const bool *isnull, uint8 *flags, bool *expanded)
 {
+	const int	natts = desc->natts;
 	Size		size = QDB_ROW_HEADER;
+	uint8		found = natts > 255 ? QDB_R_NATTS16 : 0;
 
 	*expanded = false;
-	*flags = desc->natts > 255 ? QDB_R_NATTS16 : 0;
-	for (int i = 0; i < desc->natts; i++)
+	for (int i = 0; i < natts; i++)
 	{
 		Form_pg_attribute att = TupleDescAttr(desc, i);
 		void	   *p;
 
 		if (isnull[i])
 		{
-			*flags |= QDB_R_HASNULL;
+			found |= QDB_R_HASNULL;
 			continue;
 		}
 		if (att->attlen > 0)
@@ -69,17 +81,18 @@ qdb_row_size(TupleDesc desc, const Datum *values, const bool *isnull, uint8 *fla
 			if (VARATT_IS_EXTERNAL_EXPANDED(p))
 				*expanded = true;
 			size += VARSIZE_EXTERNAL(p);
-			*flags |= QDB_R_EXTERNAL;
+			found |= QDB_R_EXTERNAL;
 		}
 		else if (gets_short_header(att, p))
 			size += VARATT_CONVERTED_SHORT_SIZE(p);
 		else
 			size += VARSIZE_ANY(p);
 	}
-	if (*flags & QDB_R_NATTS16)
+	if (found & QDB_R_NATTS16)
 		size++;
-	if (*flags & QDB_R_HASNULL)
-		size += BITMAPLEN(desc->natts);
+	if (found & QDB_R_HASNULL)
+		size += BITMAPLEN(natts);
+	*flags = found;
 	return size;
 }
 
@@ -91,31 +104,29 @@ put_value(uint8 *out, Form_pg_attribute att, Datum value)
 
 	if (att->attbyval)
 	{
-		union
-		{
-			uint8		one;
-			uint16		two;
-			uint32		four;
-			uint64		eight;
-		}			v;
+		uint64		eight;
+		uint32		four;
+		uint16		two;
 
+		/* Constant lengths need no call. */
 		switch (att->attlen)
 		{
-			case 1:
-				v.one = DatumGetUInt8(value);
-				break;
-			case 2:
-				v.two = DatumGetUInt16(value);
-				break;
 			case 4:
-				v.four = DatumGetUInt32(value);
-				break;
+				four = DatumGetUInt32(value);
+				memcpy(out, &four, sizeof(four));
+				return out + sizeof(four);
+			case 8:
+				eight = DatumGetUInt64(value);
+				memcpy(out, &eight, sizeof(eight));
+				return out + sizeof(eight);
+			case 2:
+				two = DatumGetUInt16(value);
+				memcpy(out, &two, sizeof(two));
+				return out + sizeof(two);
 			default:
-				v.eight = DatumGetUInt64(value);
-				break;
+				*out = DatumGetUInt8(value);
+				return out + 1;
 		}
-		memcpy(out, &v, att->attlen);
-		return out + att->attlen;
 	}
 	p = DatumGetPointer(value);
 	if (att->attlen > 0)
@@ -142,7 +153,6 @@ void
 qdb_fill_row(TupleDesc desc, const Datum *values, const bool *isnull, uint8 flags, uint8 *row)
 {
 	uint8	   *out = row + QDB_ROW_HEADER;
-	uint8	   *bits = NULL;
 
 	row[QDB_ROW_FLAGS] = flags;
 	row[QDB_ROW_NATTS] = desc->natts & 0xFF;
@@ -151,18 +161,14 @@ qdb_fill_row(TupleDesc desc, const Datum *values, const bool *isnull, uint8 flag
 		*out++ = desc->natts >> 8;
 	if (flags & QDB_R_HASNULL)
 	{
-		bits = out;
-		memset(bits, 0, BITMAPLEN(desc->natts));
+		memset(out, 0, BITMAPLEN(desc->natts));
+		for (int i = 0; i < desc->natts; i++)
+			out[i >> 3] |= !isnull[i] << (i & 7);
 		out += BITMAPLEN(desc->natts);
 	}
-	for (int i = 0; i < desc->natts; i++)
-	{
-		if (isnull[i])
-			continue;
-		if (bits != NULL)
-			bits[i >> 3] |= 1 << (i & 7);
-		out = put_value(out, TupleDescAttr(desc, i), values[i]);
-	}
+	for (int i = 0, natts = desc->natts; i < natts; i++)
+		if (!isnull[i])
+			out = put_value(out, TupleDescAttr(desc, i), values[i]);
 }
 
 /* A copy of the values in which expanded objects are flat. */
@@ -215,23 +221,15 @@ qdb_form_values(TupleDesc desc, Datum *values, bool *isnull, QdbForm *form)
 	qdb_fill_row(desc, values, isnull, flags, form->data);
 }
 
-/*
- * The row that a slot's contents make.  A slot of this table has built it
- * already, or does so now, and it is used where it lies; so the slot must not
- * change while the form is in use.
- */
+/* The row of a slot that has none for this descriptor. */
 void
-qdb_form_row(Relation rel, TupleTableSlot *slot, QdbForm *form)
+qdb_form_slot_values(TupleDesc desc, QdbForm *form)
 {
-	TupleDesc	desc = RelationGetDescr(rel);
+	TupleTableSlot *slot = form->slot;
 	Datum	   *values;
 	uint8		flags;
 	bool		expanded;
 
-	memset(form, 0, sizeof(*form));
-	form->slot = slot;
-	if (qdb_slot_own_row(slot, desc, &form->data, &form->len))
-		return;
 	slot_getallattrs(slot);
 	values = slot->tts_values;
 	form->len = qdb_row_size(desc, values, slot->tts_isnull, &flags, &expanded);
@@ -275,11 +273,11 @@ qdb_form_free(QdbForm *form)
 }
 
 /*
- * Would heap call the toaster?  The same thresholds make tables alike; they are
- * about a heap tuple, whose size is computed only if it comes near.
+ * The rest of qdb_form_needs_toast, for a row that is long or has toasted
+ * values.
  */
 bool
-qdb_form_needs_toast(Relation rel, QdbForm *form)
+qdb_long_form_needs_toast(Relation rel, QdbForm *form)
 {
 	TupleDesc	desc = RelationGetDescr(rel);
 	Size		len;
@@ -288,8 +286,6 @@ qdb_form_needs_toast(Relation rel, QdbForm *form)
 		return false;
 	if (form->data[QDB_ROW_FLAGS] & QDB_R_EXTERNAL)
 		return true;
-	if (form->len + desc->natts * (MAXIMUM_ALIGNOF - 1) + 32 <= TOAST_TUPLE_THRESHOLD)
-		return false;
 	qdb_form_need_values(desc, form);
 	len = SizeofHeapTupleHeader;
 	if (form->data[QDB_ROW_FLAGS] & QDB_R_HASNULL)
@@ -309,16 +305,6 @@ damaged_row(QdbCursor *c)
 			(errcode(ERRCODE_DATA_CORRUPTED),
 			 errmsg("corrupt row in a table using access method quantadb"),
 			 errdetail("The column data does not match the row length.")));
-}
-
-/*
- * Where a cursor over a row's values starts.  The row has at least its header;
- * natts is clamped to what the descriptor has.
- */
-void
-qdb_cursor_init(QdbCursor *c, TupleDesc desc, const uint8 *row, Size len)
-{
-	qdb_cursor_init_soft(c, desc, row, len, false);
 }
 
 /* soft: a damaged row raises no error, but sets c->damaged and ends. */

@@ -155,7 +155,7 @@ qdb_log_update(QdbUpdate *u, bool vm_cleared, bool old_vm_cleared)
 	/* What the old version's entry is, unless it says otherwise. */
 	QdbXactInit(&def, u->c.xid, FirstCommandId,
 				QDB_X_UPDATED | (u->hot ? QDB_X_HOT : 0) | (u->old_xmax.mask & QDB_X_KEYS_UPDATED));
-	ItemPointerSet(&def.next, BufferGetBlockNumber(u->newbuf), u->a.off);
+	ItemPointerSet(&def.next, u->new_blk, u->a.off);
 
 	XLogBeginInsert();
 	if (u->prune != NULL)

@@ -9,18 +9,29 @@
 
 #include "pgstat.h"
 
-/* Where this session has found pages lately, by the low bits of their numbers; only guesses. */
-static struct
+/* Where this session has found pages lately; only guesses. */
+typedef struct RecentBuffer
 {
 	BlockNumber blk;
 	Buffer		buf;
-}			lately[16];
+} RecentBuffer;
+
+static inline RecentBuffer *
+recent_buffer(Relation rel, BlockNumber blk)
+{
+	static RecentBuffer recent[64];
+
+	return &recent[(RelationGetRelid(rel) * 5 + blk) % lengthof(recent)];
+}
 
 Buffer
-qdb_note_buffer(BlockNumber blk, Buffer buf)
+qdb_note_buffer(Relation rel, BlockNumber blk, Buffer buf)
 {
-	lately[blk % lengthof(lately)].blk = blk;
-	return lately[blk % lengthof(lately)].buf = buf;
+	*recent_buffer(rel, blk) = (RecentBuffer)
+	{
+		blk, buf
+	};
+	return buf;
 }
 
 /*
@@ -31,16 +42,13 @@ bool
 qdb_page_is_known(Page page)
 {
 	const QdbSpecial *special = QdbPageSpecial(page);
-	uint16		start = ((PageHeader) page)->pd_special;
 
 	if (PageIsNew(page))
 		return true;
-	if (special->version != QDB_PAGE_VERSION || PageGetMaxOffsetNumber(page) > QDB_MAX_OFFSETS)
-		return false;
-	if (special->kind == QDB_KIND_DATA)
-		return start == QDB_SPECIAL_OFFSET && special->cap >= 1 && special->cap <= QDB_MAX_CAP &&
-			((PageHeader) page)->pd_upper <= QDB_SPECIAL_OFFSET - special->cap * sizeof(QdbXact);
-	return special->kind == QDB_KIND_OVERFLOW && start == QDB_OVERFLOW_START;
+	if (special->kind != QDB_KIND_OVERFLOW)
+		return QdbPageIsData(page);
+	return special->version == QDB_PAGE_VERSION && PageGetMaxOffsetNumber(page) <= QDB_MAX_OFFSETS &&
+		((PageHeader) page)->pd_special == QDB_OVERFLOW_START;
 }
 
 /* A session would wait for its own lock on such a page, and no cancel ends that wait. */
@@ -50,22 +58,15 @@ overflows_to_itself(Page page, BlockNumber blk)
 	return !PageIsNew(page) && QdbPageSpecial(page)->overflow == blk;
 }
 
-/*
- * Refuses a page that is not ours, or of a version that this code does not
- * know.  The caller has it pinned, and must not have it locked, nor a page that
- * comes after it in the order of locks.
- */
-void
-qdb_page_check(Relation rel, Buffer buf)
+/* The page looked wrong without its lock. */
+static pg_noinline void
+check_locked(Relation rel, Buffer buf, BlockNumber blk)
 {
-	BlockNumber blk = BufferGetBlockNumber(buf);
 	PGAlignedBlock copy;
 
 	/* cppcheck-suppress uninitvar ; only its address is taken */
 	QdbSpecial *special = QdbPageSpecial((Page) copy.data);
 
-	if (likely(qdb_page_is_known(BufferGetPage(buf)) && !overflows_to_itself(BufferGetPage(buf), blk)))
-		return;
 	LockBuffer(buf, BUFFER_LOCK_SHARE);
 	memcpy(copy.data, BufferGetPage(buf), BLCKSZ);
 	LockBuffer(buf, BUFFER_LOCK_UNLOCK);
@@ -88,6 +89,21 @@ qdb_page_check(Relation rel, Buffer buf)
 }
 
 /*
+ * Refuses a page that is not ours, or of a version that this code does not
+ * know.  The caller has it pinned, and must not have it locked, nor a page that
+ * comes after it in the order of locks.
+ */
+void
+qdb_page_check(Relation rel, Buffer buf)
+{
+	BlockNumber blk = BufferGetBlockNumber(buf);
+	Page		page = BufferGetPage(buf);
+
+	if (unlikely(!qdb_page_is_known(page) || overflows_to_itself(page, blk)))
+		check_locked(rel, buf, blk);
+}
+
+/*
  * Reads a block and makes sure that it is of a known format.  That may take its
  * lock for a moment.
  */
@@ -97,18 +113,19 @@ qdb_read_buffer(Relation rel, BlockNumber blk, BufferAccessStrategy strategy)
 	Buffer		buf = ReadBufferExtended(rel, MAIN_FORKNUM, blk, RBM_NORMAL, strategy);
 
 	qdb_page_check(rel, buf);
-	return qdb_note_buffer(blk, buf);
+	return qdb_note_buffer(rel, blk, buf);
 }
 
 /* ReadBuffer; a page that was read a moment ago is not looked up once more. */
 Buffer
 qdb_pin_again(Relation rel, BlockNumber blk)
 {
-	Buffer		buf = lately[blk % lengthof(lately)].buf;
+	const RecentBuffer *recent = recent_buffer(rel, blk);
+	Buffer		buf = recent->buf;
 
-	if (lately[blk % lengthof(lately)].blk != blk || buf <= InvalidBuffer || RelationUsesLocalBuffers(rel) ||
+	if (recent->blk != blk || buf <= InvalidBuffer || RelationUsesLocalBuffers(rel) ||
 		!ReadRecentBuffer(rel->rd_locator, MAIN_FORKNUM, blk, buf))
-		return qdb_note_buffer(blk, ReadBuffer(rel, blk));
+		return qdb_note_buffer(rel, blk, ReadBuffer(rel, blk));
 	pgstat_count_buffer_read(rel);
 	pgstat_count_buffer_hit(rel);
 	return buf;
@@ -123,37 +140,6 @@ qdb_next_buffer(Relation rel, ReadStream *stream, void **page_data)
 	if (BufferIsValid(buf))
 		qdb_page_check(rel, buf);
 	return buf;
-}
-
-/* Caller holds at least the share lock. */
-void
-qdb_view_init(QdbView *view, Relation rel, Buffer buf)
-{
-	view->rel = rel;
-	view->buf = buf;
-	view->page = BufferGetPage(buf);
-	view->blk = BufferGetBlockNumber(buf);
-	view->overflow = NULL;
-	view->changing = false;
-}
-
-void
-qdb_view_init_copy(QdbView *view, Relation rel, Page page, BlockNumber blk)
-{
-	view->rel = rel;
-	view->buf = InvalidBuffer;
-	view->page = page;
-	view->blk = blk;
-	view->overflow = NULL;
-	view->changing = false;
-}
-
-void
-qdb_view_done(QdbView *view)
-{
-	if (view->overflow != NULL)
-		pfree(view->overflow);
-	view->overflow = NULL;
 }
 
 static pg_noinline pg_attribute_cold void
@@ -175,23 +161,29 @@ static pg_noinline void
 load_overflow(QdbView *view)
 {
 	BlockNumber blk = QdbPageSpecial(view->page)->overflow;
+	BlockNumber owner = view->blk;
+	QdbXact    *copy;
 	Buffer		buf;
 	Page		page;
+	bool		valid;
 
 	if (blk == InvalidBlockNumber || blk == view->blk)
 		corrupt(view, InvalidOffsetNumber, "The overflow page of the row is invalid.");
-	view->overflow = palloc0((QDB_OVERFLOW_ENTRIES + 1) * sizeof(QdbXact));
+	copy = palloc((QDB_OVERFLOW_ENTRIES + 1) * sizeof(QdbXact));
 	buf = qdb_read_buffer(view->rel, blk, NULL);
 	LockBuffer(buf, BUFFER_LOCK_SHARE);
 	page = BufferGetPage(buf);
-	if (QdbPageIsOverflow(page))
-		for (int i = 1; i <= QDB_OVERFLOW_ENTRIES; i++)
-		{
-			QdbOverflowEntry *entry = QdbPageOverflow(page, i);
+	valid = QdbPageIsOverflow(page);
+	for (int i = 1; i <= QDB_OVERFLOW_ENTRIES; i++)
+	{
+		const QdbOverflowEntry *entry = QdbPageOverflow(page, i);
 
-			if (entry->blk == view->blk)
-				view->overflow[i] = entry->x;
-		}
+		if (entry->blk == owner && valid)
+			copy[i] = entry->x;
+		else
+			copy[i].xid = InvalidTransactionId;
+	}
+	view->overflow = copy;
 	UnlockReleaseBuffer(buf);
 }
 

@@ -45,15 +45,6 @@ qdb_rec_read2(QdbRecReader *r)
 	return v;
 }
 
-/* An offset has one byte, and two more follow if that is 0. */
-void
-qdb_rec_write_offset(QdbRecWriter *w, OffsetNumber off)
-{
-	qdb_rec_write1(w, off > 255 ? 0 : off);
-	if (off > 255)
-		qdb_rec_write2(w, off);
-}
-
 OffsetNumber
 qdb_rec_read_offset(QdbRecReader *r)
 {
@@ -63,7 +54,7 @@ qdb_rec_read_offset(QdbRecReader *r)
 }
 
 /* Which fields of an entry differ from the record's defaults. */
-static uint8
+static inline uint8
 entry_op(const QdbEntry *e, const QdbXact *def)
 {
 	uint8		op = 0;
@@ -75,10 +66,8 @@ entry_op(const QdbEntry *e, const QdbXact *def)
 			op |= XLQ_ENTRY_MASK;
 		if (e->x.xid != def->xid)
 			op |= XLQ_ENTRY_XID;
-		/* Compared, for a link to nothing is no valid pointer. */
-		if (ItemPointerCompare(unconstify(ItemPointerData *, &e->x.next),
-							   unconstify(ItemPointerData *, &def->next)) != 0 &&
-			!(e->x.mask & QDB_X_SPECULATIVE))
+		/* Not ItemPointerEquals, for a link to nothing is no valid pointer. */
+		if (memcmp(&e->x.next, &def->next, sizeof(def->next)) != 0 && !(e->x.mask & QDB_X_SPECULATIVE))
 			op |= XLQ_ENTRY_NEXT;
 		if (e->x.mask & QDB_X_SPECULATIVE)
 			op |= XLQ_ENTRY_SPECULATIVE;
@@ -101,8 +90,10 @@ qdb_rec_entry_is_plain(const QdbEntry *e, const QdbXact *def)
 
 /* Only what differs from the record's defaults is written. */
 void
-qdb_rec_write_entry(QdbRecWriter *w, const QdbEntry *e, const QdbXact *def)
+qdb_rec_write_entry(QdbRecWriter *out, const QdbEntry *e, const QdbXact *def)
 {
+	QdbRecWriter local = *out;	/* can stay in registers */
+	QdbRecWriter *w = &local;
 	uint8		op = entry_op(e, def);
 
 	qdb_rec_write1(w, op);
@@ -115,6 +106,7 @@ qdb_rec_write_entry(QdbRecWriter *w, const QdbEntry *e, const QdbXact *def)
 		qdb_rec_write_bytes(w, &e->x.xid, sizeof(e->x.xid));
 	if (op & XLQ_ENTRY_NEXT)
 		qdb_rec_write_bytes(w, &e->x.next, sizeof(e->x.next));
+	out->p = w->p;
 }
 
 void
@@ -137,19 +129,6 @@ qdb_rec_read_entry(QdbRecReader *r, QdbEntry *e, const QdbXact *def)
 		e->x.mask |= QDB_X_SPECULATIVE;
 	if (e->idx > (e->overflow ? QDB_OVERFLOW_ENTRIES : QDB_MAX_CAP) || e->cap > QDB_MAX_CAP)
 		elog(PANIC, "quantadb WAL record references invalid transaction table entry %d", e->idx);
-}
-
-void
-qdb_apply_entry(Page page, const QdbEntry *e)
-{
-	if (e->cap > 0)
-		qdb_page_grow(page, e->cap);
-	if (e->fresh && !e->overflow && e->idx > 0)
-	{
-		if (e->idx > QdbPageSpecial(page)->cap)
-			elog(ERROR, "entry %d is not in the transaction table of the page", e->idx);
-		*QdbPageXact(page, e->idx) = e->x;
-	}
 }
 
 void
