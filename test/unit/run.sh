@@ -50,7 +50,7 @@ build_test() {
 	succession) build succession -DQDB_RULE_SWITCHES src/core/succession.c ;;
 	raft)
 		# shellcheck disable=SC2086
-		build raft ${RAFT_CFLAGS:-} src/raft/*.c -- ${RAFT_LIBS:--lraft}
+		build raft ${RAFT_CFLAGS:-} src/raft/*.c -Wl,--wrap=clock_gettime -- ${RAFT_LIBS:--lraft}
 		;;
 	storage)	# with the calls that write and sync wrapped
 		build storage src/raft/storage.c src/raft/storage_load.c src/raft/disk.c \

@@ -4,8 +4,8 @@
  *		Three Raft nodes in one process, over an in-memory network and real
  *		directories.
  *
- * Time is real, since the nodes read the clock; every wait polls for its
- * condition.
+ * The monotonic clock advances only with the steps of the test, so a slow
+ * disk changes no result.  Every wait polls for its condition.
  *
  *-------------------------------------------------------------------------
  */
@@ -56,6 +56,7 @@ static unsigned nunset;			/* bytes of those */
 static int	ntests;
 static int	nfailed;
 static bool verbose;
+static int64_t clock_us = INT64_C(1000000000);
 
 static void
 check(bool ok, const char *name)
@@ -65,13 +66,23 @@ check(bool ok, const char *name)
 	nfailed += !ok;
 }
 
+extern int	__real_clock_gettime(clockid_t id, struct timespec *t);
+extern int	__wrap_clock_gettime(clockid_t id, struct timespec *t);
+
+int
+__wrap_clock_gettime(clockid_t id, struct timespec *t)
+{
+	if (id != CLOCK_MONOTONIC)
+		return __real_clock_gettime(id, t);
+	t->tv_sec = clock_us / 1000000;
+	t->tv_nsec = clock_us % 1000000 * 1000;
+	return 0;
+}
+
 static double
 now_ms(void)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (double) t.tv_sec * 1000 + (double) t.tv_nsec / 1e6;
+	return (double) clock_us / 1000;
 }
 
 /* What the entries of barriers carry; libraft does not set it, and ASan fills what is new with 0xbe. */
@@ -184,8 +195,7 @@ step(void)
 			qdb_raft_turn(nodes[i].raft);
 			qdb_raft_reconcile(nodes[i].raft);
 		}
-	if (npackets == 0)
-		usleep(500);
+	clock_us += npackets == 0 ? 1000 : 100;
 }
 
 static Node *
@@ -434,7 +444,6 @@ test_snapshot(void)
 	Node	   *lag = leader() == &nodes[3] ? &nodes[2] : &nodes[3];
 	uint64_t	restored = lag->restored;
 	char		why[256];
-	double		t = now_ms();
 	bool		ok = true;
 	int			i;
 
@@ -442,7 +451,6 @@ test_snapshot(void)
 	for (i = 0; ok && i < 1300; i++)
 		ok = note(1000 + i);
 	check(ok, "1300 entries by two nodes");
-	printf("# %.2f ms per entry, fsyncs of two nodes in turn\n", (now_ms() - t) / 1300);
 	lag->cut = false;
 	check(wait_equal() && lag->restored > restored, "a lagging node gets a snapshot");
 	node_stop(lag);

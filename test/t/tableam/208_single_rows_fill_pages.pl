@@ -61,7 +61,7 @@ $q->do('INSERT INTO watched VALUES (0, 0, 0, 0)');
 one_by_one(watched => 51, 400, 'i, i, i, i');
 is(value(q{SELECT count(*) FROM watched WHERE xmin = '2'}), 50, 'only rows that all snapshots see are cooled');
 is(QuantaTable::value($q, 'SELECT count(*) FROM watched'), 51, 'an older snapshot sees no later row');
-is(value('SELECT count(*) FROM watched'), 400, 'nobody else sees the row of an open transaction');
+is(value('SELECT count(*) FROM watched'), 400, 'no other session sees the row of an open transaction');
 $q->do('ROLLBACK');
 
 # ---- a row is logged as its difference from the one before, whichever byte differs ----
