@@ -86,12 +86,14 @@ sub server_cpu
 	return sum(map { $ticks->($_) } $postmaster, QuantaCluster::children_of($postmaster)) / 100;
 }
 
-# Microseconds of CPU that a session has used, and kB that it has read from the disk.
+# Microseconds of CPU that a session has used, and kB that it has read from the disk.  Both include
+# the I/O workers, which read for the session on PostgreSQL 18 and later.
 sub usage
 {
-	my $pid = $dbh{$_[0]}{pg_pid};
-	my ($bytes) = QuantaCluster::slurp("/proc/$pid/io") =~ /^read_bytes: (\d+)/m;
-	return ((split ' ', QuantaCluster::slurp("/proc/$pid/schedstat"))[0] / 1000, $bytes / 1024);
+	my @pids = ($dbh{$_[0]}{pg_pid}, children_named($c, 1, qr/io worker/));
+	my $ns = sum(map { (split ' ', QuantaCluster::slurp("/proc/$_/schedstat"))[0] } @pids);
+	my $bytes = sum(map { QuantaCluster::slurp("/proc/$_/io") =~ /^read_bytes: (\d+)/m } @pids);
+	return ($ns / 1000, $bytes / 1024);
 }
 
 for my $side (@sides)
