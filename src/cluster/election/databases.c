@@ -33,6 +33,7 @@
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "storage/ipc.h"
+#include "tcop/tcopprot.h"
 #include "utils/builtins.h"
 #include "utils/memutils.h"
 #include "utils/pg_locale.h"
@@ -146,6 +147,7 @@ qdb_databases_main(Datum arg)
 	char		why[QDB_REASON_SIZE] = "";
 	char		missing_locale[QDB_REASON_SIZE];
 
+	pqsignal(SIGTERM, die);
 	BackgroundWorkerUnblockSignals();
 	BackgroundWorkerInitializeConnection(NULL, NULL, 0);
 	PG_TRY();
