@@ -324,9 +324,19 @@ rule_not_initialized(Scene *scene, QdbAction *action)
 	return scene->state->cluster_id[0] == '\0';
 }
 
+/* A heartbeat says either that the member can become primary, or why it cannot. */
+static bool
+eligibility_is_unknown(const Scene *scene, uint64_t member)
+{
+	const QdbPeerView *peer = qdb_peer_in(scene->view, member);
+
+	return peer != NULL && !peer->able && (peer->why_not == NULL || peer->why_not[0] == '\0');
+}
+
 /*
  * The member that was asked for gets a moment to report, if it may take the seat; so
- * short a moment that the epoch has time left for another one.
+ * short a moment that the epoch has time left for another one.  A leader that has just
+ * restarted, as the old primary of two voters does, also waits for its first heartbeat.
  */
 static bool
 waits_for_wanted(const Scene *scene)
@@ -335,7 +345,7 @@ waits_for_wanted(const Scene *scene)
 	uint32_t	half_ms = scene->state->settings.open_ms / 2;
 
 	return wanted != 0 && qdb_may_hold_seat(scene->state, wanted) && is_connected(scene, wanted) &&
-		qdb_report_of(scene->state, wanted) == NULL &&
+		(qdb_report_of(scene->state, wanted) == NULL || eligibility_is_unknown(scene, wanted)) &&
 		!has_passed(scene, scene->view->epoch_seen_us, half_ms < WAIT_FOR_WANTED_MS ? half_ms : WAIT_FOR_WANTED_MS);
 }
 

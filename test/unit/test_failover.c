@@ -246,6 +246,15 @@ table_while_epoch_open(void)
 	CHECK(a.kind == QDB_ACT_SEAT && a.grant.holder == 2 && strstr(a.reason, "n2 was chosen") != NULL);
 	s.move.target = 3;
 	CHECK(qdb_failover_decide(&s, &v).grant.holder == 3);
+	v.peers[2].able = false;	/* connected, but no heartbeat yet */
+	CHECK(decide() == QDB_ACT_NONE);
+	v.epoch_seen_us = NOW - 1000 * MS;
+	CHECK(qdb_failover_decide(&s, &v).grant.holder == 2);
+	v.epoch_seen_us = NOW - 200 * MS;
+	v.peers[2].why_not = "the disk is full";
+	CHECK(qdb_failover_decide(&s, &v).grant.holder == 2);
+	v.peers[2].why_not = NULL;
+	v.peers[2].able = true;
 	s.move.target = 0;
 	v.peers[1].boot = 2;		/* restarted after its report */
 	CHECK(qdb_failover_decide(&s, &v).grant.holder == 3);
