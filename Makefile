@@ -1,7 +1,7 @@
 # QuantaDB: see README.md.  "make help" lists the targets.
 EXTENSION    = quantadb
 MODULE_big   = quantadb
-DATA         = $(wildcard sql/quantadb--*.sql src/multiregion/sql/*.control)
+DATA         = $(wildcard sql/quantadb*--*.sql src/multiregion/sql/*.control)
 DATA_built   = $(if $(multimaster_sql),build/quantadb_multimaster--0.3.0.sql)
 multimaster_sql = $(sort $(wildcard src/multiregion/sql/*.sql))
 OBJS         = $(patsubst %.c,%.o,$(sort $(filter-out src/bin/%,$(wildcard src/*.c src/*/*.c src/*/*/*.c))))

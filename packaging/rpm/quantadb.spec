@@ -8,7 +8,7 @@
 %{!?pgconfig:%global pgconfig %{pginstdir}/bin/pg_config}
 
 Name:		%{sname}_%{pgmajorversion}
-Version:	0.3.0
+Version:	0.4.0
 Release:	1%{?dist}
 Summary:	High availability for PostgreSQL, as an extension
 Group:		Applications/Databases
@@ -65,5 +65,8 @@ install -D -m 755 packaging/container/wait-for-storage.sh %{buildroot}%{pginstdi
 %{pginstdir}/share/%{sname}
 
 %changelog
-* Sun Dec 27 2026 QuantaDB contributors <contributors@quantadb.example> - 0.3.0-1
+* Tue Dec 29 2026 QuantaDB contributors <contributors@quantadb.example> - 0.4.0-1
+- See CHANGELOG.md
+
+* Tue Dec 29 2026 QuantaDB contributors <contributors@quantadb.example> - 0.3.0-1
 - Initial RPM packaging

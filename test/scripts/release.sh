@@ -34,3 +34,4 @@ provide() {	# version, commit
 
 [ "$major" != 15 ] || provide 0.1.0 d0f6c30
 provide 0.2.0 429538c
+provide 0.3.0 9f8592a
