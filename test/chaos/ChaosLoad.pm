@@ -267,9 +267,9 @@ sub step_sequence
 	my $name = "$client->{id}/" . ($client->{sequence} + 1);
 	transaction($client, 'BEGIN',
 		sub {
-			my $x = query($client, "INSERT INTO drawn VALUES (nextval('s'), '$name') RETURNING x")->[0][0];
+			# Until its first write, a routed transaction can be replayed.
 			linger($client);
-			return $x;
+			return query($client, "INSERT INTO drawn VALUES (nextval('s'), '$name') RETURNING x")->[0][0];
 		}, $name);
 }
 

@@ -61,17 +61,16 @@ is_asynchronous(void)
 
 /*
  * Waits regardless of synchronous_commit.  Unlike a commit, this wait can be canceled, because nothing
- * has happened yet.  A timeout of 0 means none.
+ * has happened yet.
  */
-void
-qdb_wait_for_quorum(XLogRecPtr lsn, int64 timeout_us)
+static void
+wait_for_quorum(XLogRecPtr lsn)
 {
 	long		pause_us = FIRST_PAUSE_US;
-	int64		deadline_us = timeout_us > 0 ? qdb_now_us() + timeout_us : PG_INT64_MAX;
 
 	XLogFlush(lsn);
 	while ((pg_atomic_read_u64(&qdb_shared->quorum.epoch) != qdb_route_hello->epoch ||
-			pg_atomic_read_u64(&qdb_shared->quorum.lsn) < lsn) && !is_asynchronous() && qdb_now_us() < deadline_us)
+			pg_atomic_read_u64(&qdb_shared->quorum.lsn) < lsn) && !is_asynchronous())
 	{
 		if (!PostmasterIsAlive())
 			proc_exit(1);
@@ -90,7 +89,7 @@ qdb_record_effect(void)
 	qdb_forbid_replay();
 	qdb_become_busy();
 	if (qdb_route_hello->epoch != 0)
-		qdb_wait_for_quorum(qdb_write_receipt_for_effect(), 0);
+		wait_for_quorum(qdb_write_receipt_for_effect());
 	recorded = true;
 	qdb_set_pin(QDB_PIN_EXTERNAL_EFFECT, true);
 	qdb_forbid_resend_now();

@@ -59,20 +59,6 @@ is_in_history(const QdbCommitEnd *position, TimeLineID current)
 	return precedes_upgrade(position, current);
 }
 
-/* A replay asks this for each sequence value, so the last positive answer is cached. */
-bool
-qdb_primary_has_position(const QdbCommitEnd *position)
-{
-	static QdbCommitEnd known;
-
-	if (position->timeline == known.timeline && position->lsn <= known.lsn)
-		return true;
-	if (RecoveryInProgress() || !is_in_history(position, GetWALInsertionTimeLine()))
-		return false;
-	known = *position;
-	return true;
-}
-
 /*
  * A failover can discard commits that did not wait for a quorum, and changes that were visible on a
  * replica.

@@ -47,9 +47,6 @@ static bool notifies = false;
 /* This transaction calls pg_cancel_backend() or pg_terminate_backend(). */
 static bool signals = false;
 
-/* The executor is initializing the expressions of a plan. */
-static bool starting = false;
-
 /* The commit in progress has its receipt. */
 static bool has_receipt = false;
 
@@ -61,18 +58,10 @@ executor_start(QueryDesc *query, int eflags)
 	qdb_check_lost_transaction();
 	qdb_become_busy();
 	qdb_forbid_resend_now();
+	qdb_check_query_replay(query->plannedstmt);
 	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
 		qdb_check_query_effects(query->plannedstmt);
-	starting = true;
-	PG_TRY();
-	{
-		next_start(query, eflags);
-	}
-	PG_FINALLY();
-	{
-		starting = false;
-	}
-	PG_END_TRY();
+	next_start(query, eflags);
 	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
 	{
 		qdb_check_distributed_query(query->plannedstmt);
@@ -80,7 +69,6 @@ executor_start(QueryDesc *query, int eflags)
 	}
 	if (signals)
 		qdb_redirect_signals(query->planstate);
-	qdb_redirect_generators(query);
 	qdb_report_seen();
 }
 
@@ -141,12 +129,14 @@ write_receipt_for_prepared(const TransactionStmt *command)
 }
 
 static void
-before_utility(const Node *node)
+before_utility(const Node *node, bool top_level)
 {
 	const TransactionStmt *command = IsA(node, TransactionStmt) ? (const TransactionStmt *) node : NULL;
 	int			kind = command != NULL ? (int) command->kind : -1;
 
-	qdb_check_utility_replay(node);
+	if (kind == TRANS_STMT_BEGIN || kind == TRANS_STMT_START)
+		qdb_replay_begin_block();
+	qdb_check_utility_replay(node, top_level);
 
 	/*
 	 * COMMIT of a lost transaction fails in the pre-commit callback rather
@@ -196,7 +186,7 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 	NodeTag		kind = nodeTag(pstmt->utilityStmt);
 
 	notifies |= kind == T_NotifyStmt;
-	before_utility(pstmt->utilityStmt);
+	before_utility(pstmt->utilityStmt, top_level);
 	if (kind == T_PrepareStmt && !read_only_tree)
 		qdb_restore_parameter_types((PrepareStmt *) pstmt->utilityStmt);
 	depth++;
@@ -232,7 +222,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	qdb_check_lost_transaction();
 	notifies |= object_id == F_PG_NOTIFY;
 	signals |= qdb_is_signal_function(object_id);
-	qdb_check_function_replay(object_id, starting);
+	qdb_check_function_replay(object_id);
 	qdb_check_function_effects(object_id);
 	qdb_track_function(object_id);
 }

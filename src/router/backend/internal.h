@@ -44,7 +44,6 @@ extern bool qdb_rule_accepts(UserAuth method);
 extern void qdb_check_history(void);
 extern bool qdb_is_behind_session(void);
 extern void qdb_report_seen(void);
-extern bool qdb_primary_has_position(const QdbCommitEnd *position);
 
 /* ---- output.c ---- */
 extern void qdb_watch_output(void);
@@ -96,7 +95,6 @@ extern void qdb_check_utility_effects(const Node *node);
 extern void qdb_check_function_effects(Oid function);
 extern void qdb_reset_effects(void);
 extern bool qdb_is_slot_function(Oid function);
-extern void qdb_wait_for_quorum(XLogRecPtr lsn, int64 timeout_us);
 
 /* ---- distributed.c ---- */
 extern void qdb_watch_distributed(void);
@@ -121,22 +119,19 @@ extern void qdb_check_caller_query(const PlannedStmt *plan);
 /* ---- replay.c ---- */
 extern bool qdb_transaction_is_replayable(void);
 extern void qdb_forbid_replay(void);
-extern void qdb_check_utility_replay(const Node *node);
-extern void qdb_check_function_replay(Oid function, bool in_plan);
+extern void qdb_replay_begin_block(void);
 extern void qdb_replay_after_transaction(void);
 extern void qdb_digest_answer(char type, const char *body, size_t length);
 extern void qdb_report_transcript(char status);
 extern void qdb_start_replay(uint32 nrequests);
 extern bool qdb_continue_replay(char status);
 
-/* ---- values.c ---- */
-extern void qdb_redirect_generators(QueryDesc *query);
-extern void qdb_secure_sequence_values(void);
-extern QdbBytes qdb_recorded_values(void);
-extern void qdb_offer_values(QdbBytes values);
-extern void qdb_reset_values(void);
-extern bool qdb_has_reused_values(void);
-extern void qdb_forget_reused_values(void);
+/* ---- replayable.c ---- */
+extern void qdb_check_query_replay(const PlannedStmt *plan);
+extern void qdb_check_utility_replay(const Node *node, bool top_level);
+extern void qdb_check_function_replay(Oid function);
+extern bool qdb_transaction_has_hidden_state(void);
+extern bool qdb_has_open_cursor(void);
 
 /* ---- signature.c ---- */
 extern void qdb_watch_signatures(void);

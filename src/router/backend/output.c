@@ -312,16 +312,6 @@ is_about_this_node(QdbBytes error)
 	return !qdb_serves_route() || !PostmasterIsAliveInternal() || qdb_server_is_stopping();
 }
 
-/* Would currval() or lastval() have succeeded, had the transaction not been replayed? */
-static bool
-misses_reused_value(QdbBytes error)
-{
-	const char *routine = qdb_error_field(error, 'R');
-
-	return qdb_has_reused_values() && strcmp(qdb_error_field(error, 'C'), "55000") == 0 &&
-		(strcmp(routine, "currval_oid") == 0 || strcmp(routine, "lastval") == 0);
-}
-
 /*
  * Sends, replaces or discards an ErrorResponse.  We are called from within error reporting, so a replacement
  * is a prebuilt message body rather than another ereport().
@@ -330,7 +320,6 @@ static int
 put_error(const char *body, size_t length)
 {
 	static const char lost[] = "SERROR\0VERROR\0C40001\0M" LOST_MESSAGE "\0D" LOST_DETAIL "\0H" LOST_HINT "\0";
-	static const char no_value[] = "SERROR\0VERROR\0C40001\0Mcurrent value of the sequence was lost because the session moved to another server\0H" LOST_HINT "\0";
 	static const char elsewhere[] = "SFATAL\0VFATAL\0C57P03\0Mcould not run the login trigger because this node is not available for the session\0";
 	QdbBytes	error = {(const uint8 *) body, length};
 	QdbNote		leave = {.kind = QDB_NOTE_LEAVE,.leave = {qdb_is_busy(), qdb_request_has_receipt()}};
@@ -367,8 +356,6 @@ put_error(const char *body, size_t length)
 	qdb_digest_answer(QDB_MSG_ERROR, body, length);
 	if (phase == PHASE_REPLAYING)
 		return 0;
-	if (misses_reused_value(error))
-		return server_methods->putmessage(QDB_MSG_ERROR, no_value, sizeof(no_value));
 
 	/*
 	 * Any other error, such as a missing table, cursor or savepoint, is a
@@ -471,8 +458,6 @@ put_message(char type, const char *body, size_t length)
 	qdb_digest_answer(type, body, length);
 	if (phase == PHASE_REPLAYING && (type != QDB_NOTE || (body[0] != QDB_NOTE_REPLAYED && body[0] != QDB_NOTE_SEEN)))
 		return 0;
-	if (type == QDB_MSG_DATA_ROW)
-		qdb_secure_sequence_values();
 	if (type == QDB_MSG_CLOSE_COMPLETE) /* this may have closed a cursor WITH
 										 * HOLD */
 		qdb_recheck_pins();

@@ -5,18 +5,18 @@
  *
  * A transaction that was lost with its server has not committed and never will, so its replay is the
  * only execution that can take effect.  The client chose each request from the responses before it.  If
- * the new server gives the same responses, the client could have had this dialogue with the new server,
- * and the transaction may continue.
+ * the new server gives the same responses, and the transaction has no other state (replayable.c), then
+ * the client could have had this dialogue with the new server, and the transaction may continue.
  *
  * At the end of each request the backend sends the router a TRANSCRIPT note, with a summary of the
- * response and the generated values (values.c).  The summary of a short response is the response itself,
- * because entering OpenSSL costs more than sending it.  That of a longer one is its SHA-256 digest.  In a
- * replay, each request is preceded by its note.  At the first difference the backend exits, and the router
- * moves the session again without the transaction.
+ * response.  The summary of a short response is the response itself, because entering OpenSSL costs more
+ * than sending it.  That of a longer one is its SHA-256 digest.  In a replay, each request is preceded by
+ * its note.  At the first difference the backend exits, and the router moves the session again without
+ * the transaction.
  *
  * A replay can take another path than the original did, and reach a COMMIT or an external effect that
  * the original never reached.  So whatever makes a transaction unfit for replay also abandons a replay,
- * before it is done.
+ * before it is done.  That also stops the transcripts of release 0.3.0, which include writes.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,14 +25,10 @@
 #include <openssl/evp.h>
 
 #include "access/parallel.h"
-#include "access/transam.h"
 #include "access/xact.h"
-#include "catalog/pg_proc.h"
 #include "libpq/libpq.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
-#include "utils/fmgroids.h"
-#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/timeout.h"
 #include "utils/timestamp.h"
@@ -99,7 +95,7 @@ void
 qdb_forbid_replay(void)
 {
 	if (remaining > 0)
-		abandon_replay("The replay reached a command that the original transaction did not execute.");
+		abandon_replay("The transaction reached a command that cannot be replayed.");
 	if (!qdb_transaction_is_replayable())
 		return;
 	forbidden = true;
@@ -111,7 +107,6 @@ void
 qdb_replay_after_transaction(void)
 {
 	forbidden = in_block;
-	qdb_forget_reused_values();
 }
 
 /* ---- the summary of a response ---- */
@@ -184,12 +179,17 @@ qdb_digest_answer(char type, const char *body, size_t length)
 /*
  * Returns false if the transaction cannot be replayed.  The summary is valid until the next message.  A
  * digest starts with a zero byte, which is not a message type, so it never equals a short response.
+ *
+ * A cursor prevents a replay only if it is still open after the last request.  The summary shows whether
+ * one is open, so the replay can test that in place of the original.
  */
 static bool
 finish_summary(char status, QdbBytes *summary)
 {
-	if (!qdb_transaction_is_replayable())
+	if (!qdb_transaction_is_replayable() || qdb_transaction_has_hidden_state())
 		return false;
+	if (qdb_has_open_cursor())
+		add_to_summary(QDB_MSG_PORTAL_SUSPENDED, NULL, 0);
 	add_to_summary(QDB_MSG_READY_FOR_QUERY, &status, 1);
 	if (forbidden)
 		return false;
@@ -206,7 +206,7 @@ finish_summary(char status, QdbBytes *summary)
 
 /*
  * Adds the part of the response that precedes BEGIN.  If the request has executed other statements
- * first, it may have committed them.
+ * first, it may have committed them.  A portal that it has started was not checked.
  */
 static void
 summarize_start_of_request(void)
@@ -214,7 +214,7 @@ summarize_start_of_request(void)
 	StringInfoData answer = {0};
 	QdbBytes	kept;
 
-	forbidden = !qdb_kept_answer(&kept);
+	forbidden = !qdb_kept_answer(&kept) || qdb_has_open_cursor();
 	answer.data = (char *) unconstify(uint8 *, kept.data);
 	answer.len = kept.length;
 	while (!forbidden && answer.cursor < answer.len)
@@ -238,8 +238,9 @@ set_transaction_start(TimestampTz start)
 	ParallelWorkerNumber = -1;
 }
 
-static void
-begin_block(void)
+/* Called before BEGIN is executed. */
+void
+qdb_replay_begin_block(void)
 {
 	if (in_block || !qdb_route_hello->version2 || !qdb_is_serving())
 		return;
@@ -254,59 +255,6 @@ begin_block(void)
 		in_block = true;
 		summarize_start_of_request();
 	}
-}
-
-/* Called before a utility command is executed. */
-void
-qdb_check_utility_replay(const Node *node)
-{
-	TransactionStmtKind kind = IsA(node, TransactionStmt) ? ((const TransactionStmt *) node)->kind : TRANS_STMT_SAVEPOINT;
-
-	if (kind == TRANS_STMT_BEGIN || kind == TRANS_STMT_START)
-		begin_block();
-	else if (kind == TRANS_STMT_COMMIT || kind == TRANS_STMT_ROLLBACK || kind == TRANS_STMT_PREPARE ||
-			 IsA(node, LockStmt) || (IsA(node, CopyStmt) && ((const CopyStmt *) node)->is_from))
-		qdb_forbid_replay();
-	else if (IsA(node, DiscardStmt) && ((const DiscardStmt *) node)->target == DISCARD_SEQUENCES)
-		qdb_forget_reused_values();
-}
-
-/*
- * An advisory lock protects something outside the database, and another session may have held it in the
- * meantime without leaving a trace.  A second setval() would move a sequence back that others have used
- * since.  Functions of this extension act on the cluster.
- *
- * Every operator of a query is checked, so built-in functions that have passed are remembered.
- */
-static bool
-is_unrepeatable(Oid function)
-{
-	static const char *const prefixes[] = {"pg_advisory_", "pg_try_advisory_", "setval", "quantadb_"};
-	static Oid	repeatable[61];
-	const char *name;
-
-	if (repeatable[function % lengthof(repeatable)] == function)
-		return false;
-	name = func_volatile(function) == PROVOLATILE_VOLATILE ? get_func_name(function) : NULL;
-	for (int i = 0; name != NULL && i < lengthof(prefixes); i++)
-	{
-		if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
-			return true;
-	}
-	if (function < FirstGenbkiObjectId)
-		repeatable[function % lengthof(repeatable)] = function;
-	return false;
-}
-
-/*
- * Called before a function is executed.  values.c cannot redirect a currval() outside a plan, which would
- * fail in a replay, and PL/pgSQL might catch that error.
- */
-void
-qdb_check_function_replay(Oid function, bool in_plan)
-{
-	if (qdb_transaction_is_replayable() && (is_unrepeatable(function) || (!in_plan && (function == F_CURRVAL || function == F_LASTVAL))))
-		qdb_forbid_replay();
 }
 
 /* Called at the end of each request of the client.  Only the fields that the note uses are set. */
@@ -328,14 +276,12 @@ qdb_report_transcript(char status)
 	}
 	if (qdb_transaction_is_replayable())
 	{
-		qdb_secure_sequence_values();
 		note.kind = QDB_NOTE_TRANSCRIPT;
 		note.transcript.start = GetCurrentTransactionStartTimestamp();
-		note.transcript.values = qdb_recorded_values();
+		note.transcript.values.length = 0;
 		qdb_put_note(NULL, &note);
 		start_summary();
 	}
-	qdb_reset_values();
 }
 
 /* ---- replaying ---- */
@@ -354,7 +300,6 @@ expect_request(void)
 
 	MemoryContextReset(original_context);
 	qdb_receive_note(QDB_NOTE_TRANSCRIPT, &original);
-	qdb_offer_values(original.transcript.values);
 	MemoryContextSwitchTo(context);
 	enable_timeout_at(timeout, deadline);
 }
@@ -382,7 +327,8 @@ qdb_continue_replay(char status)
 	if (!finish_summary(status, &summary) || summary.length != original.transcript.summary.length ||
 		memcmp(summary.data, original.transcript.summary.data, summary.length) != 0)
 		abandon_replay("A response differed from the one that the client had received.");
-	qdb_reset_values();
+	if (remaining == 1 && qdb_has_open_cursor())
+		abandon_replay("The transaction has an open cursor, whose snapshot was lost.");
 	start_summary();
 	if (--remaining > 0)
 	{

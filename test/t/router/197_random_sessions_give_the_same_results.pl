@@ -24,16 +24,17 @@ my $observe = 'SELECT current_user, timestamptz $$2026-01-02 12:00$$, interval $
 sub pick { my @all = @_; return $all[ rand @all ] }
 sub assignment { my ($name) = pick(@names); return "$name = '" . pick(@{ $values{$name} }) . q{'} }
 
+# These sessions keep transactions open across the switchovers, so they only read, and their tables cannot be altered.
+sub uses_blocks { my ($n) = @_; return $n > $sessions / 2 }
+
 sub statement_text
 {
-	my ($table) = @_;
-	return pick("INSERT INTO $table VALUES (\$1)", "SELECT x FROM $table WHERE x <> \$1 ORDER BY 1", "SELECT count(*) FROM $table WHERE x = \$1");
+	my ($n) = @_;
+	return pick(uses_blocks($n) ? () : "INSERT INTO t$n VALUES (\$1)", "SELECT x FROM t$n WHERE x <> \$1 ORDER BY 1",
+		"SELECT count(*) FROM t$n WHERE x = \$1");
 }
 
 sub execute_int4 { my ($name) = @_; return message('B', "\0$name\0" . pack('n n n N N n', 1, 1, 1, 4, rand 9, 0)) . message('E', "\0\0\0\0\0") }
-
-# These sessions keep transactions open across the switchovers, so their tables cannot be altered.
-sub uses_blocks { my ($n) = @_; return $n > $sessions / 2 }
 
 # One step: a session and what it sends.  A column never returns to an earlier type.
 sub step
@@ -45,12 +46,12 @@ sub step
 		sub { query(pick('RESET ALL', map { "RESET $_" } @names)) },
 		sub { query('BEGIN; SET ' . assignment() . '; SET LOCAL ' . assignment() . '; ' . pick(qw(COMMIT ROLLBACK))) },
 		sub { query(pick('SET ROLE team', 'RESET ROLE', 'SET ROLE NONE')) },
-		sub { query("PREPARE $name AS " . statement_text("t$n")) },
-		sub { parse($name, statement_text("t$n")) . sync },
-		sub { query(pick(("DEALLOCATE $name") x 6, 'DEALLOCATE ALL', 'DISCARD ALL')) },
+		sub { query("PREPARE $name AS " . statement_text($n)) },
+		sub { parse($name, statement_text($n)) . sync },
+		sub { query(pick(("DEALLOCATE $name") x 6, 'DEALLOCATE ALL', uses_blocks($n) ? () : 'DISCARD ALL')) },
 		(sub { execute($name, int rand 9) . sync }, sub { execute_int4($name) . sync }, sub { query($observe) }) x 2);
 	my $chance = rand;
-	return [ session => query(pick(('BEGIN; SAVEPOINT s', 'ROLLBACK TO s') x 3, 'SAVEPOINT s', 'COMMIT', 'ROLLBACK')) ]
+	return [ session => query(pick(('BEGIN ISOLATION LEVEL READ COMMITTED; SAVEPOINT s', 'ROLLBACK TO s') x 3, 'SAVEPOINT s', 'COMMIT', 'ROLLBACK')) ]
 	  if uses_blocks($n) && $chance > 0.65;
 	return [ admin => query("ALTER TABLE t$n ALTER x TYPE " . shift(@$types)) ] if $chance < 0.03 && @$types && !uses_blocks($n);
 	return [ admin => query("ALTER ROLE u$n " . pick('SET ' . assignment(), 'SET role = team', 'RESET ALL')) ] if $chance < 0.12;
