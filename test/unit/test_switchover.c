@@ -13,65 +13,75 @@
 #include "fixture.h"
 
 static QdbDrain drain;
+static int64_t grace_ms;
 
-/* Returns the stage that a drain with one session and a grace of 2 s reaches. */
+static void
+begin_drain(int64_t grace, bool shutdown)
+{
+	grace_ms = grace;
+	qdb_drain_begin(&drain, 0, shutdown);
+}
+
+/* Returns the stage that the drain reaches at this time, with one session. */
 static QdbDrainStage
-stage_at(int64_t ms, QdbDrainSession session)
+stage_at(int64_t ms, QdbActivity activity, bool predates_drain)
 {
 	QdbDrainCensus census = {0};
 
-	if (ms == 0)
-		drain.stage = QDB_DRAIN_NONE;
-	qdb_drain_count(&census, &session);
-	while (qdb_drain_advance(&drain, &census, ms * MS, 2000 * MS))
+	qdb_drain_count(&census, activity, predates_drain);
+	while (qdb_drain_advance(&drain, &census, ms * MS, grace_ms * MS))
 		continue;
 	return drain.stage;
 }
 
 static void
-idle_and_empty_transactions_cost_no_time(void)
+idle_sessions_cost_no_time(void)
 {
-	CHECK(stage_at(0, (QdbDrainSession) {QDB_ACTIVITY_IDLE}) == QDB_DRAIN_DONE);
-	CHECK(stage_at(0, (QdbDrainSession) {QDB_ACTIVITY_PARKED, false, true}) == QDB_DRAIN_DONE);
+	begin_drain(2000, false);
+	CHECK(stage_at(0, QDB_ACTIVITY_IDLE, true) == QDB_DRAIN_DONE);
 }
 
 static void
-a_parked_session_blocks_others_only_briefly(void)
+an_open_repeatable_transaction_gets_the_grace_without_blocking(void)
 {
-	QdbDrainSession parked = {QDB_ACTIVITY_PARKED, true, true};
+	begin_drain(2000, false);
+	CHECK(stage_at(1999, QDB_ACTIVITY_REPEATABLE, true) == QDB_DRAIN_WATCH);
+	CHECK(stage_at(2000, QDB_ACTIVITY_REPEATABLE, true) == QDB_DRAIN_DONE);
 
-	CHECK(stage_at(0, parked) == QDB_DRAIN_WATCH && stage_at(1999, parked) == QDB_DRAIN_WATCH);
-	CHECK(stage_at(2000, parked) == QDB_DRAIN_BLOCK_NEW && stage_at(2099, parked) == QDB_DRAIN_BLOCK_NEW);
-	CHECK(stage_at(2100, parked) == QDB_DRAIN_DONE);
-	parked.predates_drain = false;
-	CHECK(stage_at(0, parked) == QDB_DRAIN_BLOCK_NEW);
+	begin_drain(5000, false);
+	CHECK(stage_at(2000, QDB_ACTIVITY_REPEATABLE, true) == QDB_DRAIN_BLOCK);
+	CHECK(stage_at(4999, QDB_ACTIVITY_REPEATABLE, true) == QDB_DRAIN_BLOCK);
+	CHECK(stage_at(5000, QDB_ACTIVITY_REPEATABLE, true) == QDB_DRAIN_DONE);
 }
 
 static void
-a_statement_is_awaited_unless_it_awaits_a_lock(void)
+a_later_transaction_gets_the_whole_grace_too(void)
 {
-	QdbDrainSession statement = {QDB_ACTIVITY_REPEATABLE};
-
-	CHECK(stage_at(0, statement) == QDB_DRAIN_BLOCK_NEW && stage_at(500, statement) == QDB_DRAIN_BLOCK_PARKED);
-	statement.awaits_lock = true;
-	CHECK(stage_at(501, statement) == QDB_DRAIN_DONE);
+	for (QdbActivity activity = QDB_ACTIVITY_REPEATABLE; activity <= QDB_ACTIVITY_UNREPEATABLE; activity++)
+	{
+		begin_drain(2000, false);
+		CHECK(stage_at(1500, QDB_ACTIVITY_REPEATABLE, true) == QDB_DRAIN_WATCH);
+		CHECK(stage_at(1600, activity, false) == QDB_DRAIN_BLOCK && stage_at(3599, activity, false) == QDB_DRAIN_BLOCK);
+		CHECK(stage_at(3600, activity, false) == QDB_DRAIN_DONE);
+	}
 }
 
 static void
-an_unrepeatable_transaction_gets_the_grace(void)
+an_unrepeatable_transaction_blocks_others_until_it_ends(void)
 {
-	QdbDrainSession open = {QDB_ACTIVITY_UNREPEATABLE, true, true, true};
-
-	CHECK(stage_at(0, open) == QDB_DRAIN_BLOCK_NEW && stage_at(1999, open) == QDB_DRAIN_BLOCK_NEW);
-	CHECK(stage_at(2000, open) == QDB_DRAIN_DONE);
+	begin_drain(2000, false);
+	CHECK(stage_at(0, QDB_ACTIVITY_UNREPEATABLE, true) == QDB_DRAIN_BLOCK);
+	CHECK(stage_at(1998, QDB_ACTIVITY_UNREPEATABLE, true) == QDB_DRAIN_BLOCK);
+	CHECK(stage_at(1999, QDB_ACTIVITY_IDLE, true) == QDB_DRAIN_DONE);
 }
 
 static void
-stages_block_in_order(void)
+a_shutdown_blocks_at_once(void)
 {
-	CHECK(!qdb_drain_blocks(QDB_DRAIN_WATCH, QDB_ACTIVITY_IDLE) && qdb_drain_blocks(QDB_DRAIN_BLOCK_NEW, QDB_ACTIVITY_IDLE));
-	CHECK(!qdb_drain_blocks(QDB_DRAIN_BLOCK_NEW, QDB_ACTIVITY_PARKED) && qdb_drain_blocks(QDB_DRAIN_BLOCK_PARKED, QDB_ACTIVITY_PARKED));
-	CHECK(!qdb_drain_blocks(QDB_DRAIN_DONE, QDB_ACTIVITY_REPEATABLE) && !qdb_drain_blocks(QDB_DRAIN_DONE, QDB_ACTIVITY_UNREPEATABLE));
+	begin_drain(2000, true);
+	CHECK(stage_at(0, QDB_ACTIVITY_REPEATABLE, true) == QDB_DRAIN_BLOCK);
+	CHECK(stage_at(1999, QDB_ACTIVITY_REPEATABLE, true) == QDB_DRAIN_BLOCK);
+	CHECK(stage_at(2000, QDB_ACTIVITY_UNREPEATABLE, true) == QDB_DRAIN_DONE);
 }
 
 static void
@@ -100,11 +110,11 @@ a_lock_holder_gives_up_before_a_rival_can_lock(void)
 }
 
 static const Test tests[] = {
-	TEST(idle_and_empty_transactions_cost_no_time),
-	TEST(a_parked_session_blocks_others_only_briefly),
-	TEST(a_statement_is_awaited_unless_it_awaits_a_lock),
-	TEST(an_unrepeatable_transaction_gets_the_grace),
-	TEST(stages_block_in_order),
+	TEST(idle_sessions_cost_no_time),
+	TEST(an_open_repeatable_transaction_gets_the_grace_without_blocking),
+	TEST(a_later_transaction_gets_the_whole_grace_too),
+	TEST(an_unrepeatable_transaction_blocks_others_until_it_ends),
+	TEST(a_shutdown_blocks_at_once),
 	TEST(only_the_next_epoch_expects_carried_sessions),
 	TEST(a_lock_holder_gives_up_before_a_rival_can_lock),
 };

@@ -5,7 +5,7 @@
  *		shuts down.
  *
  *	near		the target streams and is nearly there, its replay too; writes go on
- *	drain		transactions of routed sessions end, or can be replayed (core/drain.c)
+ *	drain		transactions of routed sessions get time to end (core/drain.c)
  *	freeze		fenced: no write is acknowledged any more; WAL ends for good
  *	catch up	a quorum and the target have all of it
  *	release		sessions with LISTEN or advisory locks depart;

@@ -181,7 +181,6 @@ extern int	qdb_find_moved_session(pid_t client_pid, pid_t *backend);
 extern void qdb_end_former_backend(uint64 link);
 extern void qdb_become_busy(void);
 extern bool qdb_is_busy(void);
-extern void qdb_become_parked(void);
 extern void qdb_become_idle(void);
 extern void qdb_wait_briefly(void);
 extern void qdb_publish_pins(uint16 pins);

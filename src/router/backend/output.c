@@ -382,8 +382,8 @@ put_ready(const char *status)
 	ExitOnAnyError = true;
 	HOLD_CANCEL_INTERRUPTS();
 	awaited = end_request(*status);
-	if (*status != 'I')
-		qdb_become_parked();
+	if (qdb_is_busy())			/* it may have stopped being repeatable */
+		qdb_become_busy();
 	RESUME_CANCEL_INTERRUPTS();
 	ExitOnAnyError = exits;
 	MemoryContextSwitchTo(context);

@@ -25,9 +25,7 @@
 #include "storage/procarray.h"
 #include "storage/shmem.h"
 #include "utils/builtins.h"
-#include "utils/snapmgr.h"
 #include "utils/tuplestore.h"
-#include "utils/wait_event.h"
 
 #include "base/router_shmem.h"
 #include "core/carry.h"
@@ -35,8 +33,6 @@
 #include "core/drain.h"
 #include "server/process.h"
 #include "server/wait_event.h"
-
-#define WAIT_CLASS_MASK		0xFF000000
 
 typedef struct Entry
 {
@@ -51,7 +47,6 @@ typedef struct Entry
 	bool		tls;			/* between client and router */
 	bool		moved;
 	QdbActivity activity;
-	bool		has_worked;		/* see QdbDrainSession */
 	uint32		drain_number;	/* when its transaction began */
 	uint16		pins;			/* as its router knows them */
 	bool		can_carry;		/* its router and its route allow it */
@@ -260,37 +255,31 @@ is_repeatable(void)
 		(qdb_transaction_is_replayable() || !IsTransactionBlock());
 }
 
-static void
-set_activity(QdbActivity activity)
-{
-	own->has_worked = FirstSnapshotSet && qdb_transaction_is_replayable();
-	own->activity = activity;
-}
-
 /*
- * Called before each statement, and when a transaction stops being replayable.  During a switchover, a
- * session that was idle or parked waits here until the switchover is canceled or the session is
+ * Called before each statement, and whenever a transaction may have stopped being repeatable.  During a
+ * switchover, a session that was idle waits here until the switchover is canceled or the session is
  * terminated.
  */
 void
 qdb_become_busy(void)
 {
-	QdbActivity before;
+	bool		was_idle;
 
 	if (own == NULL)
 		return;
-	before = own->activity;
+	was_idle = own->activity == QDB_ACTIVITY_IDLE;
 	for (;;)
 	{
-		if (before == QDB_ACTIVITY_IDLE)
+		if (was_idle)
 			own->drain_number = sessions->drain_number;
-		set_activity(is_repeatable() ? QDB_ACTIVITY_REPEATABLE : QDB_ACTIVITY_UNREPEATABLE);
-		pg_memory_barrier();
-		if (!qdb_drain_blocks(drain_stage(), before) || InterruptHoldoffCount > 0)
+		own->activity = is_repeatable() ? QDB_ACTIVITY_REPEATABLE : QDB_ACTIVITY_UNREPEATABLE;
+		if (!was_idle)
 			return;
-		own->activity = before;
-		qdb_wake_coordinator();
-		while (qdb_drain_blocks(drain_stage(), before))
+		pg_memory_barrier();
+		if (drain_stage() < QDB_DRAIN_BLOCK || InterruptHoldoffCount > 0)
+			return;
+		qdb_become_idle();
+		while (drain_stage() >= QDB_DRAIN_BLOCK)
 			qdb_wait_briefly();
 	}
 }
@@ -301,27 +290,14 @@ qdb_is_busy(void)
 	return own != NULL && own->activity != QDB_ACTIVITY_IDLE;
 }
 
-static void
-end_activity(QdbActivity activity)
-{
-	set_activity(activity);
-	if (drain_stage() != QDB_DRAIN_NONE)
-		qdb_wake_coordinator();
-}
-
-/* Called at each ReadyForQuery in a transaction block.  The session is parked only if the block is replayable. */
-void
-qdb_become_parked(void)
-{
-	if (qdb_is_busy())
-		end_activity(qdb_transaction_is_replayable() && is_repeatable() ? QDB_ACTIVITY_PARKED : QDB_ACTIVITY_UNREPEATABLE);
-}
-
 void
 qdb_become_idle(void)
 {
-	if (own != NULL)
-		end_activity(QDB_ACTIVITY_IDLE);
+	if (own == NULL)
+		return;
+	own->activity = QDB_ACTIVITY_IDLE;
+	if (drain_stage() != QDB_DRAIN_NONE)
+		qdb_wake_coordinator();
 }
 
 static QdbDrainCensus
@@ -332,14 +308,9 @@ take_census(void)
 	for (int i = 0; i < MaxBackends; i++)
 	{
 		Entry		entry = sessions->entries[i];
-		QdbDrainSession session = {
-			.activity = entry.activity,.has_worked = entry.has_worked,
-			.predates_drain = entry.drain_number != sessions->drain_number,
-			.awaits_lock = (ProcGlobal->allProcs[i].wait_event_info & WAIT_CLASS_MASK) == PG_WAIT_LOCK
-		};
 
 		if (entry.pid != 0 && entry.activity != QDB_ACTIVITY_IDLE && !qdb_awaits_promotion(entry.pid))
-			qdb_drain_count(&census, &session);
+			qdb_drain_count(&census, entry.activity, entry.drain_number != sessions->drain_number);
 	}
 	return census;
 }
@@ -357,7 +328,10 @@ qdb_drain_routed(bool drains)
 		return false;
 	}
 	if (drain.stage == QDB_DRAIN_NONE)
+	{
 		sessions->drain_number++;
+		qdb_drain_begin(&drain, now_us, qdb_server_is_stopping());
+	}
 	do
 	{
 		sessions->stage = drain.stage;
