@@ -20,6 +20,7 @@
 #include "catalog/pg_proc.h"
 #include "nodes/extensible.h"
 #include "nodes/nodeFuncs.h"
+#include "optimizer/optimizer.h"
 #include "optimizer/planner.h"
 #include "tcop/tcopprot.h"
 #include "utils/lsyscache.h"
@@ -29,10 +30,14 @@
 #include "server/executor.h"
 
 /*
- * A plan has no field for extensions.  A dependency on a function with this hash value marks one that
- * runs a volatile function on a worker, and is copied and cached with it.
+ * The plans of Citus do not show everything that a query does, and a plan has no field for extensions.  We
+ * mark it with a dependency on a function with one of these hash values, which is copied and cached with it.
  */
-#define REMOTE_CALL_HASH	0
+typedef enum PlanMark
+{
+	MARK_WRITES,				/* a SELECT that may write */
+	MARK_VOLATILE				/* it calls a volatile function on a worker */
+} PlanMark;
 
 static planner_hook_type next_planner;
 
@@ -73,28 +78,18 @@ calls_writing_function(Node *node, void *context)
 	return check_functions_in_node(node, may_write, context) || expression_tree_walker(node, calls_writing_function, context);
 }
 
-/* Citus sends a SELECT of a distributed function to a worker, and no hook here sees the call. */
-static PlannedStmt *
-plan_query(QDB_PLANNER_PARAMS)
+static void
+add_mark(PlannedStmt *plan, PlanMark mark)
 {
-	bool		calls = query->commandType == CMD_SELECT && qdb_database_has_citus() && calls_writing_function((Node *) query, NULL);
-	PlannedStmt *plan;
+	PlanInvalItem *item = makeNode(PlanInvalItem);
 
-	qdb_check_shard_transfer(query);
-	plan = next_planner(QDB_PLANNER_ARGS);
-	if (calls && runs_on_workers(plan->planTree))
-	{
-		PlanInvalItem *mark = makeNode(PlanInvalItem);
-
-		mark->cacheId = PROCOID;
-		mark->hashValue = REMOTE_CALL_HASH;
-		plan->invalItems = lappend(plan->invalItems, mark);
-	}
-	return plan;
+	item->cacheId = PROCOID;
+	item->hashValue = mark;
+	plan->invalItems = lappend(plan->invalItems, item);
 }
 
 static bool
-has_remote_call(const PlannedStmt *plan)
+has_mark(const PlannedStmt *plan, PlanMark mark)
 {
 	ListCell   *cell;
 
@@ -102,10 +97,32 @@ has_remote_call(const PlannedStmt *plan)
 	{
 		const PlanInvalItem *item = lfirst(cell);
 
-		if (item->cacheId == PROCOID && item->hashValue == REMOTE_CALL_HASH)
+		if (item->cacheId == PROCOID && item->hashValue == mark)
 			return true;
 	}
 	return false;
+}
+
+/*
+ * No hook here sees the functions that a query calls on a worker.  If Citus sends a whole query to one
+ * worker, its plan also lacks hasModifyingCTE.  The planner changes the query, so we examine it first.
+ */
+static PlannedStmt *
+plan_query(QDB_PLANNER_PARAMS)
+{
+	bool		selects = query->commandType == CMD_SELECT && qdb_database_has_citus();
+	bool		modifies = selects && query->hasModifyingCTE;
+	bool		is_volatile = selects && contain_volatile_functions((Node *) query);
+	bool		calls = is_volatile && calls_writing_function((Node *) query, NULL);
+	PlannedStmt *plan;
+
+	qdb_check_shard_transfer(query);
+	plan = next_planner(QDB_PLANNER_ARGS);
+	if (modifies || (calls && runs_on_workers(plan->planTree)))
+		add_mark(plan, MARK_WRITES);
+	else if (is_volatile && runs_on_workers(plan->planTree))
+		add_mark(plan, MARK_VOLATILE);
+	return plan;
 }
 
 static void
@@ -137,11 +154,13 @@ before_write(void)
 void
 qdb_check_distributed_query(const PlannedStmt *plan)
 {
-	bool		writes = plan->commandType != CMD_SELECT || plan->hasModifyingCTE;
-
 	has_citus = qdb_database_has_citus();
-	if (has_citus && (writes ? !qdb_is_citus_session() || runs_on_workers(plan->planTree) : has_remote_call(plan)))
+	if (!has_citus)
+		return;
+	if ((plan->commandType != CMD_SELECT || plan->hasModifyingCTE || has_mark(plan, MARK_WRITES)) && (!qdb_is_citus_session() || runs_on_workers(plan->planTree)))
 		before_write();
+	else if (has_mark(plan, MARK_VOLATILE))
+		qdb_forbid_replay();
 }
 
 /* Called before a utility command.  Citus commits all others in two phases. */

@@ -24,7 +24,7 @@ for my $i ($workers->all)
 $c->sql(1, $_) for (
 	'CREATE TABLE t (k int, x text)',
 	q{SELECT create_distributed_table('t', 'k')},
-	q{INSERT INTO t VALUES (1, 'base')},
+	q{INSERT INTO t VALUES (1, 'base'), (1, 'debit'), (1, 'doomed')},
 	'CREATE FUNCTION stall(int) RETURNS int LANGUAGE plpgsql STABLE AS $$ BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN 0; END $$',
 	'CREATE FUNCTION put(k int, x text) RETURNS int LANGUAGE plpgsql AS $$ BEGIN INSERT INTO t VALUES (k, x); RETURN 0; END $$',
 	'CREATE PROCEDURE call_put(k int, x text) LANGUAGE plpgsql AS $$ BEGIN INSERT INTO t VALUES (k, x); END $$',
@@ -32,7 +32,7 @@ $c->sql(1, $_) for (
 	q{SELECT create_distributed_function('call_put(int, text)', 'k', colocate_with => 't')},
 	'CREATE FUNCTION at_commit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN NULL; END $$',
 	q{SELECT run_command_on_placements('t',
-		'CREATE CONSTRAINT TRIGGER stall AFTER INSERT ON %s INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION public.at_commit()')});
+		'CREATE CONSTRAINT TRIGGER stall AFTER INSERT OR UPDATE OR DELETE ON %s INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION public.at_commit()')});
 $c->await_routers;
 
 # Citus alone reports an internal error for the first of these commits, and success for the second.
@@ -71,13 +71,23 @@ my $unknown = qr/FATAL:08007 closed$/;
 my @cases = (
 	[ 'INSERT', 'SELECT', query(q{INSERT INTO t VALUES (1, 'insert')}), $unknown ],
 	[ 'WITH', 'SELECT', query(q{WITH w AS (INSERT INTO t VALUES (1, 'with') RETURNING k) SELECT count(*) FROM w}), $unknown ],
+	[ 'UPDATE in WITH', 'SELECT', query(q{WITH w AS (UPDATE t SET x = x || '+' WHERE k = 1 AND x ~ '^debit' RETURNING k) TABLE w}), $unknown ],
+	[ 'DELETE in WITH', q{PREPARE d AS WITH w AS (DELETE FROM t WHERE k = 1 AND x = 'doomed' RETURNING k) TABLE w}, query('EXECUTE d'), $unknown ],
 	[ 'a distributed function', 'SELECT', query(q{SELECT put(1, 'function')}), $unknown ],
 	[ 'with the extended protocol', 'SELECT', parse('', 'SELECT put(1, $1)') . execute('', 'extended') . sync(), $unknown ],
 	[ 'a distributed procedure', 'SELECT', query(q{CALL call_put(1, 'procedure')}), $unknown ],
 	[ 'a commit in one phase', q{BEGIN; INSERT INTO t VALUES (1, 'commit')}, query('COMMIT'), $unknown ],
 	[ 'an open transaction', q{BEGIN; INSERT INTO t VALUES (1, 'open')}, query('SELECT stall(k) FROM t WHERE k = 1 LIMIT 1'), qr/E:40001 Z:E$/ ],
 	[ 'a read', 'SELECT', query(q{SELECT stall(k) FROM t WHERE k = 1 AND x = 'base'}), qr/D:0 C:SELECT 1 Z:I$/ ]);
-my %session = map { $_->[0] => QuantaSession->new($c, 3) } @cases;
+
+# Fields: name, request in a transaction block, response to COMMIT on the next primary.
+my @blocks = (
+	[ 'a block that has read', q{SELECT k FROM t WHERE k = 1 AND x = 'base'}, 'C:COMMIT Z:I' ],
+	[ 'a block with UPDATE in WITH', q{WITH w AS (UPDATE t SET x = '' WHERE k = 2 RETURNING k) TABLE w}, 'E:40001 Z:I' ],
+	[ 'a block with a row lock', q{SELECT k FROM t WHERE k = 2 FOR UPDATE}, 'E:40001 Z:I' ],
+	[ 'a block with an advisory lock on a worker', q{SELECT pg_advisory_xact_lock(k + 1) FROM t WHERE k = 1 AND x = 'base'}, 'E:40001 Z:I' ]);
+my %session = map { $_->[0] => QuantaSession->new($c, 3) } @cases, @blocks;
+$session{ $_->[0] }->sql("BEGIN; $_->[1]") for @blocks;
 $session{ $_->[0] }->sql($_->[1]) for @cases;
 $session{ $_->[0] }->put($_->[2]) for @cases;
 $c->becomes(sub { waiting('advisory') }, scalar @cases, 'the statements run on a worker');
@@ -87,7 +97,8 @@ $workers->sql($_, q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE
 $_->finish for @lockers;
 
 like($session{ $_->[0] }->answer, $_->[3], $_->[0]) for @cases;
-$c->sql_becomes($primary, q{SELECT string_agg(x, ' ' ORDER BY x) FROM t}, 'base commit extended function insert procedure with',
+is($session{ $_->[0] }->ask('COMMIT'), $_->[2], $_->[0]) for @blocks;
+$c->sql_becomes($primary, q{SELECT string_agg(x, ' ' ORDER BY x) FROM t}, 'base commit debit+ extended function insert procedure with',
 	'each write took effect once');
 
 # Citus raises an internal error when only the postmaster dies, and the worker goes on.
