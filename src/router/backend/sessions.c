@@ -328,10 +328,11 @@ qdb_drain_routed(bool drains)
 		return false;
 	}
 	if (drain.stage == QDB_DRAIN_NONE)
-	{
 		sessions->drain_number++;
+
+	/* A shutdown can also begin during a switchover. */
+	if (drain.stage == QDB_DRAIN_NONE || (drain.stage == QDB_DRAIN_WATCH && qdb_server_is_stopping()))
 		qdb_drain_begin(&drain, now_us, qdb_server_is_stopping());
-	}
 	do
 	{
 		sessions->stage = drain.stage;
