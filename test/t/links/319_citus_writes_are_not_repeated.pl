@@ -91,6 +91,9 @@ $session{ $_->[0] }->sql("BEGIN; $_->[1]") for @blocks;
 $session{ $_->[0] }->sql($_->[1]) for @cases;
 $session{ $_->[0] }->put($_->[2]) for @cases;
 $c->becomes(sub { waiting('advisory') }, scalar @cases, 'the statements run on a worker');
+
+# A backend that noticed the death of the postmaster before its own would cancel its statement on the worker.
+$c->signal('STOP', split(/\n/, $c->sql(1, 'SELECT pid FROM quantadb_routed_sessions')));
 $c->kill_all(1);
 my $primary = $c->await_primary;
 $workers->sql($_, q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'}) for $workers->all;
