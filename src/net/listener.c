@@ -24,6 +24,7 @@
 #define MAX_PER_ADDRESS		64
 #define MAX_RAW_PER_ADDRESS 128 /* as many as are served */
 #define ACCEPTS_PER_TURN	64
+#define TURN_US				INT64CONST(10000)
 #define DEADLINE_US			INT64CONST(5000000)
 #define LISTEN_AGAIN_US		INT64CONST(5000000)
 
@@ -211,10 +212,11 @@ wanted_events(const Waiting *waiting)
 		(waiting->channel != NULL && qdb_channel_wants_write(waiting->channel) ? EPOLLOUT : 0);
 }
 
+/* Accepts at least one pending connection, so that handshakes in progress cannot keep out new ones. */
 static void
-accept_some(QdbListener *door, int listener)
+accept_some(QdbListener *door, int listener, int64 until_us)
 {
-	for (int i = 0; i < ACCEPTS_PER_TURN; i++)
+	for (int i = 0; i < ACCEPTS_PER_TURN && (i == 0 || qdb_now_us() < until_us); i++)
 	{
 		struct sockaddr_storage address;
 		socklen_t	length = sizeof(address);
@@ -256,6 +258,11 @@ drive(QdbListener *door, Waiting *waiting)
 		watch(door, waiting, EPOLL_CTL_MOD, wanted_events(waiting));
 }
 
+/*
+ * A TLS handshake takes milliseconds of CPU time, and anyone can start one.  The work of a turn is limited by
+ * the clock, so that a process with a small share of the CPU still sends its heartbeats.  Sockets that are
+ * not served remain ready.
+ */
 void
 qdb_listener_tick(QdbListener *door)
 {
@@ -266,14 +273,15 @@ qdb_listener_tick(QdbListener *door)
 
 	if (!door->complete && now - door->listened_us > LISTEN_AGAIN_US)
 		listen_more(door, why);
+	for (int i = 0; i < n && (i == 0 || qdb_now_us() < now + TURN_US); i++)
+	{
+		if (events[i].data.u32 < MAX_WAITING)
+			drive(door, &door->waiting[events[i].data.u32]);
+	}
 	for (int i = 0; i < n; i++)
 	{
-		uint32		place = events[i].data.u32;
-
-		if (place >= MAX_WAITING)
-			accept_some(door, door->listeners[place - MAX_WAITING]);
-		else
-			drive(door, &door->waiting[place]);
+		if (events[i].data.u32 >= MAX_WAITING)
+			accept_some(door, door->listeners[events[i].data.u32 - MAX_WAITING], now + TURN_US);
 	}
 	for (int i = 0; i < door->nused; i++)
 	{
