@@ -267,9 +267,9 @@ sub step_sequence
 	my $name = "$client->{id}/" . ($client->{sequence} + 1);
 	transaction($client, 'BEGIN',
 		sub {
-			# Until its first write, a routed transaction can be replayed.
+			my $x = query($client, "INSERT INTO drawn VALUES (nextval('s'), '$name') RETURNING x")->[0][0];
 			linger($client);
-			return query($client, "INSERT INTO drawn VALUES (nextval('s'), '$name') RETURNING x")->[0][0];
+			return $x;
 		}, $name);
 }
 

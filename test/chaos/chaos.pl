@@ -105,7 +105,7 @@ sub prepare_load
 			seed => $option{seed}, isolation => $option{isolation}, pause => $option{pause},
 			session => \@session);
 	}
-	# These are nearly always in a transaction, which their router replays or fails when the primary is lost.
+	# These are nearly always in a transaction, which their router replays when the primary is lost.
 	for my $i ($c->all)
 	{
 		my %routed = (conninfo => uri_less($c->conninfo_routed($i) . ' connect_timeout=2'), seed => $option{seed});

@@ -99,6 +99,15 @@ run "a_move_does_not_wait_on_the_source" violated "-DNO_SOURCE_WAIT"
 run "a_move_ignores_prepared_transactions" violated "-DPREPARED_IGNORED"
 run "a_move_copies_an_earlier_snapshot" violated "-DEARLY_SNAPSHOT"
 
+model=replay
+run "replay" holds ""
+run "a_replay_after_a_rival" violated "-DLATE_REPLAY"
+run "a_replay_checks_the_gate_before_it_locks" violated "-DEARLY_CHECK"
+run "a_replay_skips_a_primary" violated "-DANY_EPOCH"
+run "a_replay_of_an_aborted_transaction" violated "-DABORT_IGNORED"
+run "a_replay_compares_only_responses" violated "-DNO_DIGEST"
+run "a_replay_reuses_a_lost_id" violated "-DNO_ADVANCE"
+
 model=upgrade
 run "upgrade" holds ""
 run "an_election_during_the_freeze" violated "-DNO_FREEZE"

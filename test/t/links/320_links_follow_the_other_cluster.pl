@@ -47,9 +47,10 @@ write_and_receive('at first');
 
 my $session = link_session($app, 2, $port);
 $session->sql(q{SET work_mem = '7MB'; PREPARE add (int) AS INSERT INTO u VALUES ($1)});
-$session->sql('BEGIN; TABLE u');
+$session->sql('BEGIN');
+$session->sql('EXECUTE add(1)');
 $store->promote(2);
-is($session->ask('EXECUTE add(1); COMMIT'), 'C:INSERT 0 1 C:COMMIT Z:I', 'a transaction that has only read survives a switchover');
+is($session->ask('COMMIT'), 'C:COMMIT Z:I', 'an open transaction survives a switchover');
 is($session->sql(q{SELECT current_setting('work_mem'), inet_server_port(), count(*) FROM u}), '7MB|' . $store->node(2)->{sql} . '|1',
 	'the session is on the new primary, with its settings');
 write_and_receive('after a switchover');

@@ -44,7 +44,8 @@ my @running = (
 	[ 'half a result', '', parse('', 'SELECT 1') . execute('') . message('H', '') . parse('', 'SELECT stall()') . execute('') . sync,
 		'1 2 D:1 C:SELECT 1 E:40001 Z:I' ],
 	[ 'in a transaction', $begin, query('INSERT INTO t SELECT -5 + stall()'), 'E:40001 Z:E', $rolled_back ],
-	[ 'COMMIT that did not', 'BEGIN; INSERT INTO slow VALUES (1)', query('COMMIT'), 'E:40001 Z:I', [ query('TABLE slow'), 'T C:SELECT 0 Z:I' ] ],
+	[ 'COMMIT that did not', "$begin; INSERT INTO slow VALUES (1)", query('COMMIT'), 'E:40001 Z:I' ],
+	[ 'COMMIT that is replayed', 'BEGIN; INSERT INTO slow VALUES (2)', query('COMMIT'), 'C:COMMIT Z:I', [ query('TABLE slow'), 'T D:2 C:SELECT 1 Z:I' ] ],
 	[ 'procedure', '', query(q{DO 'BEGIN INSERT INTO t VALUES (4); COMMIT; PERFORM stall(); END'}), 'FATAL:QD002 closed' ],
 	[ 'script', 'BEGIN', query('INSERT INTO t VALUES (5); COMMIT; SELECT stall()'), 'FATAL:QD002 closed' ]);
 my @committed = (
