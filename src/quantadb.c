@@ -233,6 +233,7 @@ _PG_init(void)
 	qdb_install_standby_wait();
 	qdb_install_slot_copies();
 	qdb_install_slot_announcements();
+	qdb_install_replay_window();	/* its hooks must run after the next ones */
 	qdb_install_hooks();
 	qdb_table_install_hooks();
 	qdb_install_routed();

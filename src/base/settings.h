@@ -29,6 +29,7 @@ extern int	qdb_router_max_connections;
 extern int	qdb_router_timeout_ms;
 extern bool qdb_router_resend;	/* per session */
 extern bool qdb_router_replay;	/* per session */
+extern int	qdb_router_replay_window_ms;
 extern char *qdb_router_safe_libraries;
 
 typedef enum QdbRoute

@@ -110,6 +110,8 @@ void
 qdb_request_add_message(QdbClientRequest *request, char type)
 {
 	request->open = true;
+	if (type == QDB_MSG_BIND || type == QDB_MSG_EXECUTE)
+		request->bound = type == QDB_MSG_BIND;
 	if (type == QDB_MSG_SYNC)
 		request->closed = !request->copying;
 	else if (type == QDB_MSG_QUERY || type == QDB_MSG_FUNCTION_CALL)
@@ -141,7 +143,9 @@ qdb_request_add_answer(QdbClientRequest *request, char type)
 	if (++request->seen <= request->forwarded)
 		return false;
 	request->forwarded++;
-	request->has_results |= !is_description(type);
+
+	/* A client that sees BindComplete before it sends Execute knows that the snapshot has been taken. */
+	request->has_results |= !is_description(type) || (type == QDB_MSG_BIND_COMPLETE && request->bound && !request->closed);
 	if (type == QDB_MSG_COPY_IN_RESPONSE)
 	{
 		request->copying = true;

@@ -57,6 +57,7 @@ typedef struct QdbClientRequest
 	bool		closed;			/* the client has sent all of it */
 	bool		simple;			/* it ended with Query or FunctionCall */
 	bool		copying;		/* COPY FROM STDIN; Sync is ignored */
+	bool		bound;			/* no Execute has followed the last Bind */
 	bool		failed;			/* the client has received an error */
 	bool		has_results;	/* the client has received more than
 								 * descriptions */

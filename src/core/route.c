@@ -104,6 +104,48 @@ walk_holds(QdbWalker *w, uint16_t *pins, bool *resend)
 		*pins = (uint16_t) (high << 8 | low);
 }
 
+/*
+ * Routers of release 0.3.0 reject additional fields, so the last three are part of the values.  Its backends
+ * ignore what follows the last whole value.
+ */
+static void
+walk_transcript(QdbWalker *w, QdbTranscriptNote *transcript)
+{
+	const uint32_t trailer = sizeof(transcript->kind) + sizeof(transcript->epoch) + sizeof(transcript->xid);
+	uint32_t	length = transcript->values.length + (transcript->kind != QDB_REPLAY_NONE ? trailer : 0);
+	uint32_t	rest;
+
+	walk_sized(w, &transcript->summary);
+	qdb_walk_u64(w, &transcript->start);
+	length = qdb_walk_count(w, &length, QDB_NOTE_MAX_BYTES);
+	rest = length % QDB_GENERATED_SIZE;
+	if (!w->writing)
+	{
+		transcript->values.length = length - rest;
+		transcript->values.data = qdb_get_bytes(&w->reader, length - rest);
+	}
+	else if (length > rest)
+		qdb_put_bytes(&w->writer, transcript->values.data, transcript->values.length);
+	w->bad |= transcript->values.length % QDB_GENERATED_SIZE != 0;
+	if (rest == 0)
+		return;
+	qdb_walk_u8(w, &transcript->kind);
+	qdb_walk_u64(w, &transcript->epoch);
+	qdb_walk_u32(w, &transcript->xid);
+	w->bad |= rest != trailer || transcript->kind == QDB_REPLAY_NONE || transcript->kind > QDB_REPLAY_WRITES;
+}
+
+static void
+walk_announcement(QdbWalker *w, QdbAnnouncement *announcement)
+{
+	qdb_walk_u64(w, &announcement->router);
+	qdb_walk_u64(w, &announcement->epoch);
+	qdb_walk_u32(w, &announcement->nreads);
+	qdb_walk_u32(w, &announcement->nwrites);
+	qdb_walk_u8(w, &announcement->own);
+	w->bad |= announcement->own > QDB_REPLAY_WRITES;
+}
+
 static bool
 is_signature(QdbBytes bytes)
 {
@@ -168,9 +210,10 @@ walk_note(QdbWalker *w, void *fields)
 			walk_commit(w, &note->seen);
 			break;
 		case QDB_NOTE_TRANSCRIPT:
-			walk_sized(w, &note->transcript.summary);
-			qdb_walk_u64(w, &note->transcript.start);
-			walk_sized(w, &note->transcript.values);
+			walk_transcript(w, &note->transcript);
+			break;
+		case QDB_NOTE_ANNOUNCE:
+			walk_announcement(w, &note->announcement);
 			break;
 		case QDB_NOTE_REPLAYED:
 			qdb_walk_bool(w, &note->replayed);

@@ -32,6 +32,7 @@
 #define QDB_TOKEN_UNKNOWN		'n'
 
 #define QDB_NOTE				'q'
+#define QDB_EARLY_NOTE			'e' /* the type of ANNOUNCE */
 #define QDB_LINK_KEY_SIZE		16
 #define QDB_CREDENTIAL_SIZE		32
 #define QDB_NOTE_MAX_BYTES		(512 * 1024)
@@ -149,6 +150,40 @@ typedef enum QdbOutcome
  */
 #define QDB_RESULT_HASH_SIZE	8
 
+/* What an open transaction holds.  Each kind includes the previous one. */
+typedef enum QdbReplayKind
+{
+	QDB_REPLAY_NONE,			/* no transaction, one on a replica, or one of
+								 * release 0.3.0 */
+	QDB_REPLAY_READS,			/* its start time, and the locks of plain reads */
+	QDB_REPLAY_WRITES			/* any other locks, changes or sequence values */
+} QdbReplayKind;
+
+/* The size of each value that a request has generated; see backend/values.c. */
+#define QDB_GENERATED_SIZE		40
+
+/* Describes one request of an open transaction, and the transaction after it. */
+typedef struct QdbTranscriptNote
+{
+	QdbBytes	summary;		/* of the response; see backend/replay.c */
+	uint64_t	start;			/* of the transaction, as now() returns it */
+	QdbBytes	values;
+	uint8_t		kind;			/* QdbReplayKind; if none, the rest is zero */
+	uint64_t	epoch;
+	uint32_t	xid;			/* its end would have released locks */
+} QdbTranscriptNote;
+
+/* The open transactions that a router is going to replay on the primary of an epoch. */
+typedef struct QdbAnnouncement
+{
+	uint64_t	router;			/* a random number */
+	uint64_t	epoch;
+	uint32_t	nreads;
+	uint32_t	nwrites;
+	uint8_t		own;			/* QdbReplayKind as which the session of this
+								 * link was counted */
+} QdbAnnouncement;
+
 typedef enum QdbNoteKind
 {
 	/* from the router */
@@ -174,9 +209,11 @@ typedef enum QdbNoteKind
 								 * that can be replayed; from the router:
 								 * before that request is replayed */
 	QDB_NOTE_REPLAYED,			/* from the backend: the result of a replay */
-	QDB_NOTE_CARRY = 20			/* from the backend: before LEAVE in a
+	QDB_NOTE_CARRY = 20,		/* from the backend: before LEAVE in a
 								 * switchover; from the router: the same note,
 								 * before RESTORE */
+	QDB_NOTE_ANNOUNCE			/* from the router: before HELLO; a backend of
+								 * release 0.3.0 exits without a message */
 } QdbNoteKind;
 
 typedef struct QdbNote
@@ -222,12 +259,8 @@ typedef struct QdbNote
 		}			signature;
 		QdbCommitEnd committed;
 		QdbCommitEnd seen;
-		struct
-		{
-			QdbBytes	summary;	/* of the response; see backend/replay.c */
-			uint64_t	start;	/* of the transaction, as now() returns it */
-			QdbBytes	values; /* empty, except from release 0.3.0; ignored */
-		}			transcript;
+		QdbTranscriptNote transcript;
+		QdbAnnouncement announcement;
 		bool		replayed;	/* if false, the backend exits */
 		struct
 		{

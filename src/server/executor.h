@@ -63,6 +63,20 @@ qdb_resolved_parameters(const ParseState *pstate, const Oid **types)
 #define qdb_is_strict_call(opcode)	((opcode) == EEOP_FUNCEXPR_STRICT)
 #endif
 
+/* The last step of an expression that returns a value. */
+#if PG_VERSION_NUM >= 180000
+#define QDB_EEOP_DONE	EEOP_DONE_RETURN
+#else
+#define QDB_EEOP_DONE	EEOP_DONE
+#endif
+
+/* The WHEN NOT MATCHED actions of MERGE for a result relation. */
+#if PG_VERSION_NUM >= 170000
+#define qdb_merge_insert_actions(relation)	((relation)->ri_MergeActions[MERGE_WHEN_NOT_MATCHED_BY_TARGET])
+#else
+#define qdb_merge_insert_actions(relation)	((relation)->ri_notMatchedMergeAction)
+#endif
+
 /* Does the plan modify this entry of its range table? */
 #if PG_VERSION_NUM >= 190000
 #define qdb_writes_relation(plan, index)	bms_is_member(index, (plan)->resultRelationRelids)

@@ -132,6 +132,8 @@ typedef uint32 QdbInsertOptions;
 #define QDB_INDEX_FETCH_PARAMS	Relation rel, uint32 flags
 #define QDB_DELETE_PARAMS	Relation rel, ItemPointer tid, CommandId cid, uint32 options, Snapshot snapshot, \
 	Snapshot crosscheck, bool wait, TM_FailureData *tmfd
+#define QDB_DELETE_ARGS		rel, tid, cid, options, snapshot, crosscheck, wait, tmfd
+#define QDB_UPDATE_ARGS		rel, otid, slot, cid, options, snapshot, crosscheck, wait, tmfd, lockmode, update_indexes
 #define QDB_DELETE_MOVES	((options & TABLE_DELETE_CHANGING_PARTITION) != 0)
 #define QDB_UPDATE_PARAMS	Relation rel, ItemPointer otid, TupleTableSlot *slot, CommandId cid, uint32 options, \
 	Snapshot snapshot, Snapshot crosscheck, bool wait, TM_FailureData *tmfd, LockTupleMode *lockmode, \
@@ -159,6 +161,8 @@ typedef int QdbInsertOptions;
 #define QDB_INDEX_FETCH_PARAMS	Relation rel
 #define QDB_DELETE_PARAMS	Relation rel, ItemPointer tid, CommandId cid, Snapshot snapshot, \
 	Snapshot crosscheck, bool wait, TM_FailureData *tmfd, bool changing_part
+#define QDB_DELETE_ARGS		rel, tid, cid, snapshot, crosscheck, wait, tmfd, changing_part
+#define QDB_UPDATE_ARGS		rel, otid, slot, cid, snapshot, crosscheck, wait, tmfd, lockmode, update_indexes
 #define QDB_DELETE_MOVES	changing_part
 #define QDB_UPDATE_PARAMS	Relation rel, ItemPointer otid, TupleTableSlot *slot, CommandId cid, \
 	Snapshot snapshot, Snapshot crosscheck, bool wait, TM_FailureData *tmfd, LockTupleMode *lockmode, \

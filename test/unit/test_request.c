@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/replay.h"
 #include "core/request.h"
 
 #include "fixture.h"
@@ -68,6 +69,8 @@ only_a_request_without_commit_or_results_is_resent(void)
 	CHECK(action_for("Q<TN", QDB_OUTCOME_NOTHING) == QDB_ACTION_RESEND);
 	CHECK(action_for("Q<TD", QDB_OUTCOME_NOTHING) == QDB_ACTION_ROLLED_BACK);
 	CHECK(action_for("Q<E", QDB_OUTCOME_NOTHING) == QDB_ACTION_FINISH);
+	CHECK(action_for("PBH<12>E", QDB_OUTCOME_NOTHING) == QDB_ACTION_ROLLED_BACK);
+	CHECK(action_for("PBEH<12", QDB_OUTCOME_NOTHING) == QDB_ACTION_RESEND);
 	for (int facts = 0; facts < 32; facts++)
 	{
 		QdbClientRequest request = play("Q");
@@ -165,6 +168,46 @@ a_replay_compares_what_the_client_or_the_router_relies_on(void)
 	CHECK(qdb_is_compared_error_field('C') && qdb_is_compared_error_field('D') && !qdb_is_compared_error_field('L'));
 }
 
+/* Release 0.3.0 reads a kind byte, a sized summary, the start time and the sized values, and nothing more. */
+static void
+a_transcript_note_keeps_the_layout_of_release_0_3_0(void)
+{
+	const uint8_t values[2 * QDB_GENERATED_SIZE] = {7};
+	QdbNote		note = {.kind = QDB_NOTE_TRANSCRIPT,.transcript = {.values = {values, sizeof(values)}}};
+	QdbNote		read;
+	uint8_t		bytes[256];
+	uint32_t	length = sizeof(bytes);
+
+	CHECK(qdb_note_encode(&note, bytes, &length) && length == 17 + sizeof(values));
+	CHECK(qdb_note_decode(bytes, length, &read) && read.transcript.kind == QDB_REPLAY_NONE);
+	note.transcript.kind = QDB_REPLAY_WRITES;
+	note.transcript.epoch = 5;
+	note.transcript.xid = 900;
+	length = sizeof(bytes);
+	CHECK(qdb_note_encode(&note, bytes, &length) && bytes[13] == length - 17 && bytes[13] / QDB_GENERATED_SIZE == 2);
+	CHECK(qdb_note_decode(bytes, length, &read) && read.transcript.kind == QDB_REPLAY_WRITES && read.transcript.epoch == 5);
+	CHECK(read.transcript.xid == 900 && read.transcript.values.length == sizeof(values) && read.transcript.values.data[0] == 7);
+	bytes[13]--;
+	CHECK(!qdb_note_decode(bytes, length - 1, &read));
+}
+
+static void
+a_replay_skips_only_primaries_that_never_accepted_writes(void)
+{
+	static QdbState state = {.ngrants = 4,.grants = {{.epoch = 2,.opened = true}, {.epoch = 3,.opened = true}, {.epoch = 5}, {.epoch = 6,.opened = true}}};
+
+	CHECK(qdb_epochs_adjoin(&state, 2, 3) && qdb_epochs_adjoin(&state, 3, 6) && qdb_epochs_adjoin(&state, 6, 6));
+	CHECK(!qdb_epochs_adjoin(&state, 2, 6) && !qdb_epochs_adjoin(&state, 1, 2) && !qdb_epochs_adjoin(&state, 6, 3));
+}
+
+static void
+a_writer_does_not_overtake_a_reader(void)
+{
+	CHECK(!qdb_overtakes(QDB_REPLAY_NONE, QDB_REPLAY_READS) && !qdb_overtakes(QDB_REPLAY_NONE, QDB_REPLAY_WRITES));
+	CHECK(!qdb_overtakes(QDB_REPLAY_WRITES, QDB_REPLAY_READS) && qdb_overtakes(QDB_REPLAY_WRITES, QDB_REPLAY_WRITES));
+	CHECK(qdb_overtakes(QDB_REPLAY_READS, QDB_REPLAY_READS) && qdb_overtakes(QDB_REPLAY_READS, QDB_REPLAY_WRITES));
+}
+
 static const Test tests[] = {
 	TEST(a_request_ends_where_the_server_sends_ready),
 	TEST(a_client_gets_no_message_twice),
@@ -175,6 +218,9 @@ static const Test tests[] = {
 	TEST(notes_of_version_2_extend_those_of_version_1),
 	TEST(restore_without_replay_has_the_format_of_version_1),
 	TEST(a_replay_compares_what_the_client_or_the_router_relies_on),
+	TEST(a_transcript_note_keeps_the_layout_of_release_0_3_0),
+	TEST(a_replay_skips_only_primaries_that_never_accepted_writes),
+	TEST(a_writer_does_not_overtake_a_reader),
 };
 
 int

@@ -13,7 +13,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/replay.h"
 
 #include <signal.h>
 
@@ -246,25 +246,6 @@ qdb_count_arrival(void)
 
 /* ---- all sessions, including direct ones ---- */
 
-static bool
-acquires_advisory_lock(Oid function)
-{
-	switch (function)
-	{
-		case F_PG_ADVISORY_XACT_LOCK_INT8:
-		case F_PG_ADVISORY_XACT_LOCK_INT4_INT4:
-		case F_PG_ADVISORY_XACT_LOCK_SHARED_INT8:
-		case F_PG_ADVISORY_XACT_LOCK_SHARED_INT4_INT4:
-		case F_PG_TRY_ADVISORY_XACT_LOCK_INT8:
-		case F_PG_TRY_ADVISORY_XACT_LOCK_INT4_INT4:
-		case F_PG_TRY_ADVISORY_XACT_LOCK_SHARED_INT8:
-		case F_PG_TRY_ADVISORY_XACT_LOCK_SHARED_INT4_INT4:
-			return true;
-		default:
-			return qdb_acquires_session_lock(function);
-	}
-}
-
 /*
  * A transaction that only calls pg_notify() passes the check at commit that refuses writes.  On the
  * old primary it would wait for the NOTIFY lock until the restart, so refuse it here.
@@ -276,7 +257,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		next_access(access, class_id, object_id, sub_id, arg);
 	if (access != OAT_FUNCTION_EXECUTE || barrier == NULL || barrier->stage == STAGE_NONE)
 		return;
-	while (barrier->stage == STAGE_EXPECTING && acquires_advisory_lock(object_id))
+	while (barrier->stage == STAGE_EXPECTING && (qdb_is_transaction_lock(object_id) || qdb_acquires_session_lock(object_id)))
 		qdb_wait_briefly();
 	if (object_id == F_PG_NOTIFY && (barrier->stage == STAGE_PREPARING || barrier->stage == STAGE_DEPARTING))
 		ereport(ERROR, (errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),

@@ -81,6 +81,13 @@ await_input(const Port *port)
 	}
 }
 
+void
+qdb_await_hello(const Port *port)
+{
+	if (!qdb_unread_input() && (port->ssl == NULL || !SSL_has_pending(port->ssl)))
+		await_input(port);
+}
+
 /* Bypasses PostgreSQL's input buffer, which would read past these bytes. */
 static void
 receive_exactly(const Port *port, void *bytes, size_t length, int flags)
@@ -234,8 +241,7 @@ qdb_shake_hands(Port *port)
 		accept_token(port);
 	else
 		accept_certificate(port);
-	if (port->ssl == NULL || !SSL_has_pending(port->ssl))
-		await_input(port);
+	qdb_await_hello(port);
 	port->ssl_in_use = port->ssl != NULL;
 	if (router_certificate.cert != NULL || qdb_caller_token != 0)
 		qdb_serve_feed_if_requested(&router_certificate);

@@ -15,6 +15,7 @@ pg_noreturn extern void qdb_reject_link(const char *why);
 
 /* Returns when HELLO can be read.  port->ssl is NULL if the link is not encrypted. */
 extern void qdb_shake_hands(Port *port);
+extern void qdb_await_hello(const Port *port);
 
 /* Raises FATAL unless the router is the member that HELLO names, or has a valid link token. */
 extern void qdb_check_router(const QdbRouteHello *hello);

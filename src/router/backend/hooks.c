@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/replay.h"
 
 #include <signal.h>
 
@@ -34,6 +34,7 @@
 static ClientAuthentication_hook_type next_authentication;
 static ExecutorStart_hook_type next_start;
 static ExecutorRun_hook_type next_run;
+static ExecutorFinish_hook_type next_finish;
 static ProcessUtility_hook_type next_utility;
 static object_access_hook_type next_access;
 
@@ -67,16 +68,65 @@ executor_start(QueryDesc *query, int eflags)
 		qdb_check_distributed_query(query->plannedstmt);
 		qdb_check_caller_query(query->plannedstmt);
 	}
+	qdb_check_started_query_replay(query);
 	if (signals)
 		qdb_redirect_signals(query->planstate);
 	qdb_report_seen();
+}
+
+static bool
+changes_rows(const QueryDesc *query)
+{
+	return (query->estate->es_opened_result_relations != NIL || query->estate->es_rowmarks != NULL) && qdb_transaction_is_replayable();
+}
+
+static void
+run_observed(QDB_EXECUTOR_RUN_PARAMS)
+{
+	int			outer = qdb_observe_changes(query->estate);
+
+	PG_TRY();
+	{
+		next_run(QDB_EXECUTOR_RUN_ARGS);
+	}
+	PG_FINALLY();
+	{
+		qdb_stop_observing(query->estate, outer);
+	}
+	PG_END_TRY();
+}
+
+/* Data-modifying WITH clauses are completed here. */
+static void
+executor_finish(QueryDesc *query)
+{
+	int			outer;
+
+	if (query->estate->es_auxmodifytables == NIL || !changes_rows(query))
+	{
+		next_finish(query);
+		return;
+	}
+	outer = qdb_observe_changes(query->estate);
+	PG_TRY();
+	{
+		next_finish(query);
+	}
+	PG_FINALLY();
+	{
+		qdb_stop_observing(query->estate, outer);
+	}
+	PG_END_TRY();
 }
 
 /* The portal of a Query message is the only unnamed portal that is hidden from pg_cursors. */
 static void
 executor_run(QDB_EXECUTOR_RUN_PARAMS)
 {
-	next_run(QDB_EXECUTOR_RUN_ARGS);
+	if (changes_rows(query))
+		run_observed(QDB_EXECUTOR_RUN_ARGS);
+	else
+		next_run(QDB_EXECUTOR_RUN_ARGS);
 	qdb_pin_query(query);
 	if (ActivePortal != NULL && !ActivePortal->visible && ActivePortal->name[0] == '\0' &&
 		list_member_ptr(ActivePortal->stmts, query->plannedstmt))
@@ -222,6 +272,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	qdb_check_lost_transaction();
 	notifies |= object_id == F_PG_NOTIFY;
 	signals |= qdb_is_signal_function(object_id);
+	qdb_check_current_value(object_id);
 	qdb_check_function_replay(object_id);
 	qdb_check_function_effects(object_id);
 	qdb_track_function(object_id);
@@ -306,14 +357,17 @@ authenticated(Port *port, int status)
 
 	next_start = ExecutorStart_hook ? ExecutorStart_hook : standard_ExecutorStart;
 	next_run = ExecutorRun_hook ? ExecutorRun_hook : standard_ExecutorRun;
+	next_finish = ExecutorFinish_hook ? ExecutorFinish_hook : standard_ExecutorFinish;
 	next_utility = ProcessUtility_hook ? ProcessUtility_hook : standard_ProcessUtility;
 	next_access = object_access_hook;
 	ExecutorStart_hook = executor_start;
 	ExecutorRun_hook = executor_run;
+	ExecutorFinish_hook = executor_finish;
 	ProcessUtility_hook = process_utility;
 	object_access_hook = object_access;
 	RegisterXactCallback(on_transaction, NULL);
 	qdb_register_last_callback(write_commit_receipt);
+	qdb_watch_changes();
 	qdb_watch_effects();
 	qdb_watch_distributed();
 	qdb_watch_seed();

@@ -11,6 +11,8 @@
 
 #include "base/base.h"
 
+#include "access/xlogreader.h"
+#include "access/xlogutils.h"
 #include "executor/execdesc.h"
 #include "lib/stringinfo.h"
 #include "libpq/libpq-be.h"
@@ -50,6 +52,7 @@ extern void qdb_watch_output(void);
 extern bool qdb_is_serving(void);	/* false during login and restore */
 extern void qdb_discard_output(void);
 extern void qdb_receive_note(QdbNoteKind kind, QdbNote *note);
+extern bool qdb_receive_announcement(QdbNote *note);
 
 /* Appends the note to a receipt's response, or sends it to the router if "into" is NULL. */
 extern void qdb_put_note(StringInfo into, const QdbNote *note);
@@ -126,13 +129,6 @@ extern void qdb_report_transcript(char status);
 extern void qdb_start_replay(uint32 nrequests);
 extern bool qdb_continue_replay(char status);
 
-/* ---- replayable.c ---- */
-extern void qdb_check_query_replay(const PlannedStmt *plan);
-extern void qdb_check_utility_replay(const Node *node, bool top_level);
-extern void qdb_check_function_replay(Oid function);
-extern bool qdb_transaction_has_hidden_state(void);
-extern bool qdb_has_open_cursor(void);
-
 /* ---- signature.c ---- */
 extern void qdb_watch_signatures(void);
 extern void qdb_receive_signatures(uint32 count);
@@ -172,6 +168,7 @@ typedef enum QdbIntent
 /* "continues" is true if the request has more work to do after this commit. */
 extern void qdb_write_receipt(TransactionId xid, QdbIntent intent, bool continues);
 extern XLogRecPtr qdb_write_receipt_for_effect(void);
+extern XLogReaderState *qdb_open_wal(ReadLocalXLogPageNoWaitPrivate *progress);
 extern QdbOutcome qdb_find_receipt(const QdbDoubt *doubt, QdbBytes *answer);
 
 /* ---- sessions.c ---- */

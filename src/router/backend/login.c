@@ -38,6 +38,7 @@
 #include "net/client_ca.h"
 #include "router/backend/caller.h"
 #include "router/backend/outlive.h"
+#include "router/backend/replay.h"
 
 #define OPENING_US		INT64CONST(200000)
 
@@ -222,6 +223,11 @@ qdb_accept_router(Port *port)
 	const QdbRouteHello *hello = &note.hello;
 
 	qdb_shake_hands(port);
+	if (qdb_receive_announcement(&note))
+	{
+		qdb_take_announcement(&note.announcement);
+		qdb_await_hello(port);
+	}
 	qdb_receive_note(QDB_NOTE_HELLO, &note);
 	if (hello->ends_tls || port->ssl == NULL)
 	{

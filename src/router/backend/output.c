@@ -25,7 +25,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/replay.h"
 
 #include "access/xact.h"
 #include "access/xlog.h"
@@ -65,6 +65,7 @@ static QdbNote carry_note;		/* kind is 0 if there is none */
 
 /* The open transaction block is a placeholder for one that was lost with the previous backend. */
 static bool transaction_lost = false;
+static const char lost_error[] = "SERROR\0VERROR\0C40001\0M" LOST_MESSAGE "\0D" LOST_DETAIL "\0H" LOST_HINT "\0";
 
 bool
 qdb_is_serving(void)
@@ -79,13 +80,13 @@ qdb_discard_output(void)
 }
 
 static void
-receive_either_note(QdbNoteKind kind, QdbNoteKind other, QdbNote *note)
+receive_either_note(char type, QdbNoteKind kind, QdbNoteKind other, QdbNote *note)
 {
 	StringInfoData body;
 
 	initStringInfo(&body);
 	pq_startmsgread();
-	if (pq_getbyte() != QDB_NOTE || pq_getmessage(&body, 2 * QDB_NOTE_MAX_BYTES) != 0)
+	if (pq_getbyte() != type || pq_getmessage(&body, 2 * QDB_NOTE_MAX_BYTES) != 0)
 		proc_exit(0);			/* the router has abandoned this link */
 	if (!qdb_note_decode((uint8 *) body.data, body.len, note) || (note->kind != kind && note->kind != other))
 		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
@@ -95,7 +96,21 @@ receive_either_note(QdbNoteKind kind, QdbNoteKind other, QdbNote *note)
 void
 qdb_receive_note(QdbNoteKind kind, QdbNote *note)
 {
-	receive_either_note(kind, kind, note);
+	receive_either_note(QDB_NOTE, kind, kind, note);
+}
+
+/* Returns false if the next message is not an ANNOUNCE note. */
+bool
+qdb_receive_announcement(QdbNote *note)
+{
+	bool		announces;
+
+	pq_startmsgread();
+	announces = pq_peekbyte() == QDB_EARLY_NOTE;
+	pq_endmsgread();
+	if (announces)
+		receive_either_note(QDB_EARLY_NOTE, QDB_NOTE_ANNOUNCE, QDB_NOTE_ANNOUNCE, note);
+	return announces;
 }
 
 /* A CARRY note may precede RESTORE.  It is used after the current transaction has ended. */
@@ -104,7 +119,7 @@ receive_restore_note(void)
 {
 	MemoryContext context = MemoryContextSwitchTo(MessageContext);
 
-	receive_either_note(QDB_NOTE_RESTORE, QDB_NOTE_CARRY, &restore_note);
+	receive_either_note(QDB_NOTE, QDB_NOTE_RESTORE, QDB_NOTE_CARRY, &restore_note);
 	if (restore_note.kind == QDB_NOTE_CARRY)
 	{
 		carry_note = restore_note;
@@ -242,6 +257,7 @@ finish_move(void)
 		qdb_report_parameters();
 	if (restore_note.restore.nreplayed == 0)
 		reopen_transaction(restore_note.restore.status);
+	qdb_leave_window();
 }
 
 /* One ReadyForQuery completes the login, and one more follows for each statement and each replayed request. */
@@ -319,7 +335,6 @@ is_about_this_node(QdbBytes error)
 static int
 put_error(const char *body, size_t length)
 {
-	static const char lost[] = "SERROR\0VERROR\0C40001\0M" LOST_MESSAGE "\0D" LOST_DETAIL "\0H" LOST_HINT "\0";
 	static const char elsewhere[] = "SFATAL\0VFATAL\0C57P03\0Mcould not run the login trigger because this node is not available for the session\0";
 	QdbBytes	error = {(const uint8 *) body, length};
 	QdbNote		leave = {.kind = QDB_NOTE_LEAVE,.leave = {qdb_is_busy(), qdb_request_has_receipt()}};
@@ -362,17 +377,27 @@ put_error(const char *body, size_t length)
 	 * consequence of the lost transaction.
 	 */
 	if (transaction_lost && strcmp(qdb_error_field(error, 'C'), "25P02") != 0)
-		return server_methods->putmessage(QDB_MSG_ERROR, lost, sizeof(lost));
+		return server_methods->putmessage(QDB_MSG_ERROR, lost_error, sizeof(lost_error));
 	return server_methods->putmessage(QDB_MSG_ERROR, body, length);
+}
+
+/* Some drivers check a connection with nothing but Sync.  Returns the transaction status after the error. */
+static char
+fail_lost_transaction(void)
+{
+	(void) server_methods->putmessage(QDB_MSG_ERROR, lost_error, sizeof(lost_error));
+	AbortCurrentTransaction();
+	return 'E';
 }
 
 /* Runs the end-of-request work, which may start transactions, and then sends ReadyForQuery if it is due. */
 static int
-put_ready(const char *status)
+put_ready(char status)
 {
 	MemoryContext context = CurrentMemoryContext;
 	bool		exits = ExitOnAnyError;
 	bool		awaited;
+	QdbBytes	answer;
 
 	/*
 	 * After an ERROR the session would continue half restored, or the client
@@ -381,13 +406,15 @@ put_ready(const char *status)
 	 */
 	ExitOnAnyError = true;
 	HOLD_CANCEL_INTERRUPTS();
-	awaited = end_request(*status);
+	if (transaction_lost && status == 'T' && qdb_kept_answer(&answer) && answer.length == 0)
+		status = fail_lost_transaction();
+	awaited = end_request(status);
 	if (qdb_is_busy())			/* it may have stopped being repeatable */
 		qdb_become_busy();
 	RESUME_CANCEL_INTERRUPTS();
 	ExitOnAnyError = exits;
 	MemoryContextSwitchTo(context);
-	return awaited ? server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, status, 1) : 0;
+	return awaited ? server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, &status, 1) : 0;
 }
 
 /* A replication connection cannot move, so after its login the router only forwards bytes. */
@@ -452,9 +479,11 @@ put_message(char type, const char *body, size_t length)
 	if (type == QDB_MSG_ERROR)
 		return put_error(body, length);
 	if (type == QDB_MSG_READY_FOR_QUERY)
-		return am_walsender ? start_replication_session(body) : put_ready(body);
+		return am_walsender ? start_replication_session(body) : put_ready(*body);
 	if (phase == PHASE_RESTORING)
 		return 0;
+	if (type == QDB_MSG_EMPTY_QUERY_RESPONSE)
+		qdb_check_lost_transaction();
 	qdb_digest_answer(type, body, length);
 	if (phase == PHASE_REPLAYING && (type != QDB_NOTE || (body[0] != QDB_NOTE_REPLAYED && body[0] != QDB_NOTE_SEEN)))
 		return 0;

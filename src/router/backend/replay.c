@@ -5,8 +5,8 @@
  *
  * A transaction that was lost with its server has not committed and never will, so its replay is the
  * only execution that can take effect.  The client chose each request from the responses before it.  If
- * the new server gives the same responses, and the transaction has no other state (replayable.c), then
- * the client could have had this dialogue with the new server, and the transaction may continue.
+ * the new server gives the same responses and makes the same changes (changes.c), the transaction has no other
+ * state (replayable.c), and no other session has noticed its absence (window.c), then it may continue.
  *
  * At the end of each request the backend sends the router a TRANSCRIPT note, with a summary of the
  * response.  The summary of a short response is the response itself, because entering OpenSSL costs more
@@ -16,11 +16,11 @@
  *
  * A replay can take another path than the original did, and reach a COMMIT or an external effect that
  * the original never reached.  So whatever makes a transaction unfit for replay also abandons a replay,
- * before it is done.  That also stops the transcripts of release 0.3.0, which include writes.
+ * before it is done.  So does a write that the original did not report, as in the transcripts of release 0.3.0.
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/replay.h"
 
 #include <openssl/evp.h>
 
@@ -29,9 +29,13 @@
 #include "libpq/libpq.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
+#include "utils/backend_status.h"
 #include "utils/memutils.h"
+#include "utils/snapmgr.h"
 #include "utils/timeout.h"
 #include "utils/timestamp.h"
+
+#include "core/replay.h"
 
 /* Limits for a transaction: the responses that are worth hashing, and the time that it has executed. */
 #define MAX_ANSWER_BYTES	(16 * 1024 * 1024)
@@ -39,6 +43,7 @@
 
 /* A replay can take longer than the original, because of cold caches or locks. */
 #define MAX_REPLAY_US		(2 * MAX_WORK_US)
+#define CHECK_MS			20
 
 #define HEADER_BYTES		5	/* type and length of a message */
 #define SHORT_BYTES			128
@@ -47,6 +52,7 @@
 /* The current transaction block. */
 static bool in_block = false;
 static bool forbidden = false;
+static bool writes = false;
 static uint64 answer_bytes = 0;
 static int64 work_us = 0;
 
@@ -68,6 +74,12 @@ bool
 qdb_transaction_is_replayable(void)
 {
 	return in_block && !forbidden;
+}
+
+bool
+qdb_is_replaying(void)
+{
+	return remaining > 0;
 }
 
 static void
@@ -99,7 +111,17 @@ qdb_forbid_replay(void)
 	if (!qdb_transaction_is_replayable())
 		return;
 	forbidden = true;
+	qdb_stop_observing(NULL, 0);
 	qdb_become_busy();
+}
+
+/* Only a primary can keep other sessions from overtaking a replay. */
+void
+qdb_replay_will_write(void)
+{
+	if (qdb_route_hello->epoch == 0 || (remaining > 0 && original.transcript.kind != QDB_REPLAY_WRITES))
+		qdb_forbid_replay();
+	writes = true;
 }
 
 /* Must not raise an error.  The block itself lasts until the session is idle, as after COMMIT AND CHAIN. */
@@ -107,6 +129,10 @@ void
 qdb_replay_after_transaction(void)
 {
 	forbidden = in_block;
+	writes = false;
+	qdb_reset_changes();
+	qdb_reset_replayable();
+	qdb_forget_reused_values();
 }
 
 /* ---- the summary of a response ---- */
@@ -181,13 +207,21 @@ qdb_digest_answer(char type, const char *body, size_t length)
  * digest starts with a zero byte, which is not a message type, so it never equals a short response.
  *
  * A cursor prevents a replay only if it is still open after the last request.  The summary shows whether
- * one is open, so the replay can test that in place of the original.
+ * one is open, so the replay can test that in place of the original.  Every later statement would use the
+ * snapshot of a transaction at REPEATABLE READ.
  */
 static bool
-finish_summary(char status, QdbBytes *summary)
+finish_summary(char status, QdbTranscriptNote *note)
 {
-	if (!qdb_transaction_is_replayable() || qdb_transaction_has_hidden_state())
+	QdbBytes   *summary = &note->summary;
+	uint64		changes;
+
+	if (!qdb_transaction_is_replayable() || (IsolationUsesXactSnapshot() && FirstSnapshotSet) ||
+		(!writes && TransactionIdIsValid(GetTopTransactionIdIfAny())) ||
+		!qdb_get_changes_digest(&changes) || !qdb_recorded_values(&note->values))
 		return false;
+	if (writes || changes != 0)
+		add_to_summary(QDB_NOTE, &changes, sizeof(changes));
 	if (qdb_has_open_cursor())
 		add_to_summary(QDB_MSG_PORTAL_SUSPENDED, NULL, 0);
 	add_to_summary(QDB_MSG_READY_FOR_QUERY, &status, 1);
@@ -236,6 +270,7 @@ set_transaction_start(TimestampTz start)
 	ParallelWorkerNumber = 0;
 	SetParallelStartTimestamps(start, GetCurrentStatementStartTimestamp());
 	ParallelWorkerNumber = -1;
+	pgstat_report_xact_timestamp(start);
 }
 
 /* Called before BEGIN is executed. */
@@ -252,9 +287,19 @@ qdb_replay_begin_block(void)
 	else if (qdb_router_replay && qdb_router_resend)
 	{
 		start_summary();
+		qdb_reset_values();
 		in_block = true;
 		summarize_start_of_request();
 	}
+}
+
+/* An error in the request that was interrupted aborts only the innermost subtransaction. */
+static TransactionId
+xid_with_locks(char status)
+{
+	TransactionId innermost = status == 'T' ? GetCurrentTransactionIdIfAny() : InvalidTransactionId;
+
+	return TransactionIdIsValid(innermost) ? innermost : GetTopTransactionIdIfAny();
 }
 
 /* Called at the end of each request of the client.  Only the fields that the note uses are set. */
@@ -270,26 +315,55 @@ qdb_report_transcript(char status)
 	}
 	if (qdb_transaction_is_replayable())
 	{
+		/* A replay that is bound to miss the window would delay other sessions for nothing. */
 		work_us += GetCurrentTimestamp() - GetCurrentStatementStartTimestamp();
-		if (work_us > MAX_WORK_US || !qdb_router_replay || !qdb_router_resend || !finish_summary(status, &note.transcript.summary))
+		if (work_us > MAX_WORK_US || (writes && work_us > qdb_router_replay_window_ms * INT64CONST(1000)) ||
+			!qdb_router_replay || !qdb_router_resend || !finish_summary(status, &note.transcript))
 			forbidden = true;
 	}
 	if (qdb_transaction_is_replayable())
 	{
 		note.kind = QDB_NOTE_TRANSCRIPT;
 		note.transcript.start = GetCurrentTransactionStartTimestamp();
-		note.transcript.values.length = 0;
+		note.transcript.kind = qdb_route_hello->epoch == 0 ? QDB_REPLAY_NONE : writes ? QDB_REPLAY_WRITES : QDB_REPLAY_READS;
+		note.transcript.epoch = qdb_route_hello->epoch;
+		note.transcript.xid = xid_with_locks(status);
 		qdb_put_note(NULL, &note);
 		start_summary();
+		qdb_reset_values();
 	}
 }
 
 /* ---- replaying ---- */
 
-static void
-cancel_replay(void)
+/* Why can the replay no longer succeed?  Safe in a signal handler. */
+static const char *
+obstacle(void)
 {
-	QueryCancelPending = InterruptPending = true;
+	if (GetCurrentTimestamp() >= deadline)
+		return "The replay took too long.";
+	if (qdb_route_hello->epoch != 0 && qdb_is_overtaken(Max(original.transcript.kind, QDB_REPLAY_READS)))
+		return "Other sessions have gone ahead without the transaction's locks.";
+	return NULL;
+}
+
+static void
+check_obstacle(void)
+{
+	const char *why = obstacle();
+
+	if (why != NULL)
+		abandon_replay(why);
+}
+
+static void
+cancel_if_hopeless(void)
+{
+	if (obstacle() != NULL)
+	{
+		QueryCancelPending = InterruptPending = true;
+		SetLatch(MyLatch);
+	}
 }
 
 /* An error disables all timeouts, so the timeout is set for each request. */
@@ -298,10 +372,14 @@ expect_request(void)
 {
 	MemoryContext context = MemoryContextSwitchTo(original_context);
 
+	start_summary();
+	qdb_reset_values();
 	MemoryContextReset(original_context);
 	qdb_receive_note(QDB_NOTE_TRANSCRIPT, &original);
+	qdb_offer_values(original.transcript.values);
 	MemoryContextSwitchTo(context);
-	enable_timeout_at(timeout, deadline);
+	check_obstacle();
+	enable_timeout_every(timeout, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), CHECK_MS), CHECK_MS);
 }
 
 void
@@ -309,32 +387,59 @@ qdb_start_replay(uint32 nrequests)
 {
 	total = remaining = nrequests;
 	original_context = AllocSetContextCreate(TopMemoryContext, "quantadb replay", ALLOCSET_SMALL_SIZES);
-	timeout = RegisterTimeout(USER_TIMEOUT, cancel_replay);
+	timeout = RegisterTimeout(USER_TIMEOUT, cancel_if_hopeless);
 	deadline = GetCurrentTimestamp() + MAX_REPLAY_US;
-	start_summary();
+	if (qdb_route_hello->epoch != 0)
+		(void) qdb_first_xid_of_epoch();
 	expect_request();
+}
+
+/* The gates of this primary say nothing about what happened before its promotion. */
+static void
+check_earlier_primaries(const QdbTranscriptNote *last)
+{
+	const QdbState *state = &qdb_shared->state;
+	XLogRecPtr	fork = InvalidXLogRecPtr;
+	bool		adjoins;
+
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	adjoins = qdb_epochs_adjoin(state, last->epoch, qdb_route_hello->epoch);
+	if (adjoins)
+		fork = state->grants[state->ngrants - 1].fork;
+	LWLockRelease(qdb_shared->state_lock);
+	if (!adjoins)
+		abandon_replay("Another primary has accepted writes since the transaction's last request.");
+	if (qdb_has_unlogged_lock() || !qdb_lasted_until_failover(last->xid, fork))
+		abandon_replay("The transaction may have released its locks before the primary changed.");
 }
 
 /* Called at the end of each replayed request.  Returns true if it was the last one. */
 bool
 qdb_continue_replay(char status)
 {
-	QdbBytes	summary;
+	QdbTranscriptNote replayed;
 
 	disable_timeout(timeout, false);
-	if (GetCurrentTimestamp() >= deadline)
-		abandon_replay("The replay took too long.");
-	if (!finish_summary(status, &summary) || summary.length != original.transcript.summary.length ||
-		memcmp(summary.data, original.transcript.summary.data, summary.length) != 0)
-		abandon_replay("A response differed from the one that the client had received.");
-	if (remaining == 1 && qdb_has_open_cursor())
-		abandon_replay("The transaction has an open cursor, whose snapshot was lost.");
-	start_summary();
-	if (--remaining > 0)
+	check_obstacle();
+	if (!finish_summary(status, &replayed) || replayed.summary.length != original.transcript.summary.length ||
+		memcmp(replayed.summary.data, original.transcript.summary.data, replayed.summary.length) != 0)
+		abandon_replay("The response, or the rows that were written or locked, differed from the original.");
+	if (remaining > 1)
 	{
+		remaining--;
 		expect_request();
 		return false;
 	}
+	if (qdb_has_open_cursor())
+		abandon_replay("The transaction has an open cursor, whose snapshot was lost.");
+	if (original.transcript.kind != QDB_REPLAY_NONE)
+		check_earlier_primaries(&original.transcript);
+	if (!qdb_publish_replayed_xid())
+		abandon_replay("Too many transactions have been replayed.");
+	check_obstacle();
+	remaining = 0;
+	start_summary();
+	qdb_reset_values();
 	MemoryContextDelete(original_context);
 	report_replay(true);
 	return true;

@@ -3,14 +3,16 @@
  * replayable.c
  *		Decide whether an open transaction can be replayed on another server.
  *
- * Equal responses prove that a replay is exact only if the transaction has no state that the responses do
- * not show.  Rows that it has written or locked are such state, and so is a snapshot that it keeps.  So we
- * allow only what is known to leave none: plain reads, each with its own snapshot, whose results the
- * client has received completely.  Anything that is not allowed here ends the replay's transcript.
+ * A replay is exact if it is known to have re-created all state of the transaction.  So we allow only what
+ * leaves no state, or state that a replay compares: responses (replay.c), rows and locks (changes.c), and
+ * generated values (values.c).  Anything that is not allowed here ends the transcript.
+ *
+ * A plain read, command or function takes no lock that is stronger than ACCESS SHARE and changes nothing
+ * outside its session, apart from the queries that it executes.  window.c does not delay these.
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/replay.h"
 
 #include "access/htup_details.h"
 #include "access/transam.h"
@@ -18,19 +20,23 @@
 #include "catalog/pg_class.h"
 #include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
+#include "catalog/pg_trigger.h"
+#include "commands/defrem.h"
+#include "nodes/nodeFuncs.h"
 #include "tcop/pquery.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
-#include "utils/snapmgr.h"
 #include "utils/syscache.h"
 
-/*
- * The lock mode also reveals FOR UPDATE and data-modifying WITH clauses, even in the plans of Citus.
- * postgres_fdw keeps a remote snapshot for the whole transaction, at every isolation level.
- */
-static bool
-is_plain_read(const PlannedStmt *plan)
+#include "base/citus.h"
+
+/* The transaction has an advisory lock or a lock from LOCK TABLE. */
+static bool has_explicit_lock = false;
+
+/* The lock mode also reveals FOR UPDATE and data-modifying WITH clauses, even in the plans of Citus. */
+bool
+qdb_is_plain_read(const PlannedStmt *plan)
 {
 	ListCell   *cell;
 
@@ -38,23 +44,14 @@ is_plain_read(const PlannedStmt *plan)
 	{
 		const RangeTblEntry *entry = lfirst(cell);
 
-		if (entry->rtekind == RTE_RELATION && (entry->rellockmode > AccessShareLock || entry->relkind == RELKIND_FOREIGN_TABLE))
+		if (entry->rtekind == RTE_RELATION && entry->rellockmode > AccessShareLock)
 			return false;
 	}
 	return plan->commandType == CMD_SELECT;
 }
 
-/* Called before the executor starts, at any nesting depth. */
-void
-qdb_check_query_replay(const PlannedStmt *plan)
-{
-	if (qdb_transaction_is_replayable() && !is_plain_read(plan))
-		qdb_forbid_replay();
-}
-
-/* The queries that these commands execute are checked separately. */
-static bool
-is_replayable_command(const Node *node)
+bool
+qdb_is_plain_command(const Node *node)
 {
 	switch (nodeTag(node))
 	{
@@ -62,79 +59,233 @@ is_replayable_command(const Node *node)
 			{
 				TransactionStmtKind kind = ((const TransactionStmt *) node)->kind;
 
-				return kind == TRANS_STMT_BEGIN || kind == TRANS_STMT_START || kind == TRANS_STMT_SAVEPOINT ||
-					kind == TRANS_STMT_RELEASE || kind == TRANS_STMT_ROLLBACK_TO;
+				return kind != TRANS_STMT_COMMIT_PREPARED && kind != TRANS_STMT_ROLLBACK_PREPARED;
 			}
 		case T_CopyStmt:
 			return !((const CopyStmt *) node)->is_from;
+		case T_CallStmt:
 		case T_ClosePortalStmt:
 		case T_ConstraintsSetStmt:
 		case T_DeallocateStmt:
 		case T_DeclareCursorStmt:
+		case T_DiscardStmt:
 		case T_ExecuteStmt:
 		case T_ExplainStmt:
 		case T_FetchStmt:
+		case T_ListenStmt:
 		case T_PrepareStmt:
+		case T_UnlistenStmt:
 		case T_VariableSetStmt:
 		case T_VariableShowStmt:
+			return true;
+		case T_DoStmt:
+			{
+				ListCell   *cell;
+
+				foreach(cell, ((const DoStmt *) node)->args)
+				{
+					DefElem    *option = lfirst(cell);
+
+					if (strcmp(option->defname, "language") == 0)
+						return strcmp(defGetString(option), "plpgsql") == 0;
+				}
+				return true;
+			}
+		default:
+			return false;
+	}
+}
+
+/* Everything that a function in SQL or PL/pgSQL does passes through our hooks. */
+static bool
+is_transparent_function(Oid function, bool must_be_interpreted)
+{
+	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
+	Form_pg_proc proc;
+	bool		transparent;
+
+	if (!HeapTupleIsValid(tuple))
+		return false;
+	proc = (Form_pg_proc) GETSTRUCT(tuple);
+	transparent = (proc->provolatile != PROVOLATILE_VOLATILE && !must_be_interpreted) || proc->prolang == SQLlanguageId ||
+		strcmp(get_language_name(proc->prolang, false), "plpgsql") == 0;
+	ReleaseSysCache(tuple);
+	return transparent;
+}
+
+/* This is asked for every operator of a query, so built-in functions that have passed are remembered. */
+bool
+qdb_is_plain_function(Oid function)
+{
+	static Oid	passed[61];
+	Oid		   *slot = &passed[function % lengthof(passed)];
+
+	if (*slot == function)
+		return true;
+	if (!is_transparent_function(function, false) && function != F_PG_SLEEP && !qdb_is_harmless_citus_function(function))
+		return false;
+	if (function < FirstGenbkiObjectId)
+		*slot = function;
+	return true;
+}
+
+bool
+qdb_is_transaction_lock(Oid function)
+{
+	switch (function)
+	{
+		case F_PG_ADVISORY_XACT_LOCK_INT8:
+		case F_PG_ADVISORY_XACT_LOCK_INT4_INT4:
+		case F_PG_ADVISORY_XACT_LOCK_SHARED_INT8:
+		case F_PG_ADVISORY_XACT_LOCK_SHARED_INT4_INT4:
+		case F_PG_TRY_ADVISORY_XACT_LOCK_INT8:
+		case F_PG_TRY_ADVISORY_XACT_LOCK_INT4_INT4:
+		case F_PG_TRY_ADVISORY_XACT_LOCK_SHARED_INT8:
+		case F_PG_TRY_ADVISORY_XACT_LOCK_SHARED_INT4_INT4:
 			return true;
 		default:
 			return false;
 	}
 }
 
+/* ---- queries ---- */
+
+/* Called before the executor starts, at any depth.  postgres_fdw keeps a remote snapshot at every isolation level. */
+void
+qdb_check_query_replay(const PlannedStmt *plan)
+{
+	ListCell   *cell;
+
+	if (!qdb_transaction_is_replayable())
+		return;
+	foreach(cell, plan->rtable)
+	{
+		const RangeTblEntry *entry = lfirst(cell);
+
+		if (entry->rtekind == RTE_RELATION && entry->relkind == RELKIND_FOREIGN_TABLE)
+			qdb_forbid_replay();
+	}
+	if (!qdb_is_plain_read(plan))
+		qdb_replay_will_write();
+	if (ActivePortal == NULL || !list_member_ptr(ActivePortal->stmts, plan))
+		qdb_digest_table_locks(plan);
+}
+
+/* The nodes of an extension can write and lock without the executor. */
+static bool
+has_custom_node(PlanState *plan, void *unused)
+{
+	return IsA(plan, CustomScanState) || planstate_tree_walker(plan, has_custom_node, NULL);
+}
+
 /*
- * Called before a utility command is executed.  A function can build a command such as SET from data that
- * the client has not seen, so only the client's own commands are allowed.
+ * The object access hook is not called for trigger functions.  The condition of a deferred trigger decides
+ * what will happen at commit, and leaves no trace before.
  */
+static bool
+has_opaque_trigger(const TriggerDesc *triggers)
+{
+	for (int i = 0; triggers != NULL && i < triggers->numtriggers; i++)
+	{
+		const Trigger *trigger = &triggers->triggers[i];
+
+		if ((trigger->tgdeferrable && trigger->tgqual != NULL) ||
+			(trigger->tgfoid >= FirstGenbkiObjectId && !is_transparent_function(trigger->tgfoid, true)))
+			return true;
+	}
+	return false;
+}
+
+/* Called after the executor has started. */
+void
+qdb_check_started_query_replay(QueryDesc *query)
+{
+	bool		writes;
+	ListCell   *cell;
+
+	if (!qdb_transaction_is_replayable())
+		return;
+	writes = !qdb_is_plain_read(query->plannedstmt);
+	if (writes && has_custom_node(query->planstate, NULL))
+		qdb_forbid_replay();
+	foreach(cell, query->estate->es_opened_result_relations)
+	{
+		if (has_opaque_trigger(((ResultRelInfo *) lfirst(cell))->ri_TrigDesc))
+			qdb_forbid_replay();
+	}
+	if (qdb_transaction_is_replayable())
+		qdb_redirect_calls(query, writes);
+}
+
+/* ---- commands and functions ---- */
+
+/* An error in a subtransaction would release the lock without a trace in the WAL; see history.c. */
+static void
+take_explicit_lock(void)
+{
+	qdb_replay_will_write();
+	has_explicit_lock = true;
+	if (IsSubTransaction())
+		qdb_forbid_replay();
+}
+
+/* Could the transaction have ended, and released a lock that its client relies on, without an abort record? */
+bool
+qdb_has_unlogged_lock(void)
+{
+	return has_explicit_lock && !TransactionIdIsValid(GetTopTransactionIdIfAny());
+}
+
+void
+qdb_reset_replayable(void)
+{
+	has_explicit_lock = false;
+}
+
+/*
+ * A function can build a command such as SET from data that the client has not seen, so it may only call
+ * further code.
+ */
+static bool
+is_replayable_command(const Node *node, bool top_level)
+{
+	if (IsA(node, TransactionStmt))
+	{
+		TransactionStmtKind kind = ((const TransactionStmt *) node)->kind;
+
+		return kind == TRANS_STMT_BEGIN || kind == TRANS_STMT_START || kind == TRANS_STMT_SAVEPOINT ||
+			kind == TRANS_STMT_RELEASE || kind == TRANS_STMT_ROLLBACK_TO;
+	}
+	if (IsA(node, DiscardStmt) || IsA(node, ListenStmt) || IsA(node, UnlistenStmt))
+		return false;
+	return (top_level || IsA(node, CallStmt) || IsA(node, DoStmt)) && qdb_is_plain_command(node);
+}
+
+/* Called before a utility command is executed.  Plain reads do not wait for a replay, so they would overtake ACCESS EXCLUSIVE. */
 void
 qdb_check_utility_replay(const Node *node, bool top_level)
 {
-	if (!top_level || !is_replayable_command(node))
+	if (!qdb_transaction_is_replayable() && !qdb_is_replaying())
+		return;
+	if (IsA(node, LockStmt) && top_level && ((const LockStmt *) node)->mode < AccessExclusiveLock && !qdb_database_has_citus())
+		take_explicit_lock();
+	else if (!is_replayable_command(node, top_level))
 		qdb_forbid_replay();
 }
 
-/* Everything that a function in SQL or PL/pgSQL does passes through the checks in this file. */
-static bool
-is_replayable_function(Oid function)
-{
-	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
-	Form_pg_proc proc;
-	bool		replayable;
-
-	if (!HeapTupleIsValid(tuple))
-		return false;
-	proc = (Form_pg_proc) GETSTRUCT(tuple);
-	replayable = proc->provolatile != PROVOLATILE_VOLATILE || proc->prolang == SQLlanguageId ||
-		strcmp(get_language_name(proc->prolang, false), "plpgsql") == 0;
-	ReleaseSysCache(tuple);
-	return replayable || function == F_PG_SLEEP || qdb_is_harmless_citus_function(function);
-}
-
-/*
- * Called before a function is executed.  That includes every operator of a query, so built-in functions
- * that have passed are remembered.
- */
+/* Called before a function is executed. */
 void
 qdb_check_function_replay(Oid function)
 {
-	static Oid	passed[61];
-	Oid		   *slot = &passed[function % lengthof(passed)];
-
-	if (!qdb_transaction_is_replayable() || *slot == function)
+	if (!qdb_transaction_is_replayable() || (function != F_STATEMENT_TIMESTAMP && qdb_is_plain_function(function)))
 		return;
-	if (!is_replayable_function(function))
+	if (qdb_is_transaction_lock(function))
+		take_explicit_lock();
+	if (!qdb_expect_call(function))
 		qdb_forbid_replay();
-	else if (function < FirstGenbkiObjectId)
-		*slot = function;
 }
 
-/* Does the transaction have an ID, or a snapshot that its later statements will use? */
-bool
-qdb_transaction_has_hidden_state(void)
-{
-	return TransactionIdIsValid(GetTopTransactionIdIfAny()) || (IsolationUsesXactSnapshot() && FirstSnapshotSet);
-}
+/* ---- cursors ---- */
 
 static bool
 belongs_to(MemoryContext context, Portal portal)

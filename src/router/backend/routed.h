@@ -13,6 +13,7 @@
 #include "core/state.h"
 
 extern void qdb_install_routed(void);
+extern void qdb_install_replay_window(void);
 extern void qdb_routed_shmem_request(void);
 extern void qdb_routed_shmem_startup(void);
 

@@ -31,6 +31,7 @@
 #include "core/carry.h"
 #include "core/cluster_link.h"
 #include "core/drain.h"
+#include "router/backend/replay.h"
 #include "server/process.h"
 #include "server/wait_event.h"
 
@@ -80,6 +81,7 @@ qdb_routed_shmem_request(void)
 {
 	RequestAddinShmemSpace(session_list_size());
 	qdb_carry_shmem_request();
+	qdb_window_shmem_request();
 }
 
 void
@@ -92,6 +94,7 @@ qdb_routed_shmem_startup(void)
 		memset(memory, 0, session_list_size());
 	sessions = memory;
 	qdb_carry_shmem_startup();
+	qdb_window_shmem_startup();
 }
 
 /* An on_shmem_exit callback, so it runs after the last transaction has ended. */

@@ -112,6 +112,10 @@ post_analyze(QDB_POST_ANALYZE_PARAMS)
 
 	if (next_analyze)
 		next_analyze(pstate, query, jstate);
+
+	/* A Parse message executes nothing, but must not succeed in a lost transaction either. */
+	if (query->utilityStmt == NULL || !IsA(query->utilityStmt, TransactionStmt))
+		qdb_check_lost_transaction();
 	if (ntypes < 0 || ntypes > PG_UINT16_MAX)
 		return;
 	if (expected != NIL)

@@ -327,6 +327,7 @@ handle_login_note(QdbSession *session, QdbBytes body)
 	else
 	{
 		link->stage = QDB_LINK_UP;
+		link->announced = false;
 		link->requests_done = 0;
 		link->position = note.welcome.position;
 		session->former = link->name.id;
@@ -439,8 +440,13 @@ qdb_drive_link(QdbSession *session)
 	}
 	if (link->stage == QDB_LINK_CONNECTING && link->socket.in.length > 0)
 		start_handshake(session);
-	if (link->stage == QDB_LINK_HANDSHAKE && (why = qdb_continue_link_auth(link)) != NULL)
-		fail_link(session, why);
+	if (link->stage == QDB_LINK_HANDSHAKE)
+	{
+		if ((why = qdb_continue_link_auth(link)) != NULL)
+			fail_link(session, why);
+		else if (link->stage == QDB_LINK_EARLY)
+			qdb_announce_transactions(session);
+	}
 	if (link->stage == QDB_LINK_EARLY && (session->read_only || (grant != NULL && grant->opened)))
 		send_hello(session);
 	if (link->stage == QDB_LINK_LOGIN)

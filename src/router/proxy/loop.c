@@ -98,6 +98,12 @@ qdb_advance_session(QdbSession *session)
 			qdb_open_link(session);
 		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
 	}
+	if (session->counted != QDB_REPLAY_NONE && session->stage == QDB_CLIENT_SERVED && session->link.stage == QDB_LINK_NONE)
+	{
+		if (may_try_link(session))
+			qdb_open_link(session);
+		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
+	}
 	if (qdb_drive_carry(session))
 		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
 	qdb_socket_flush(server);
@@ -373,6 +379,7 @@ tick(void)
 		stopping = true;
 	if (qdb_cluster_link != NULL && qdb_cluster_link_tick(clients))
 		next_tick_us = Min(next_tick_us, qdb_router_now_us + TICK_US);
+	qdb_count_open_transactions();
 	if (reachable)
 		move_idle_sessions(IDLE_MOVES - moving);
 	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_CLIENTS), clients);

@@ -200,7 +200,7 @@ handle_note(QdbSession *session, QdbBytes body)
 			session->seen = note.seen;
 			break;
 		case QDB_NOTE_TRANSCRIPT:
-			qdb_take_transcript_note(session, body);
+			qdb_take_transcript_note(session, note.transcript.kind, body);
 			break;
 		case QDB_NOTE_REPLAYED:
 			qdb_finish_replay(session, note.replayed);

@@ -64,6 +64,7 @@ typedef struct QdbLink
 	uint64		requests_done;	/* number of completed requests */
 	uint64		position;
 	bool		version2;		/* the backend supports version 2 notes */
+	bool		announced;		/* ANNOUNCE was sent, and WELCOME has not come */
 	bool		uses_pass;		/* instead of certificates; see link_auth.c */
 	uint64		server_serial;
 	uint64		own_keys;
@@ -96,6 +97,7 @@ typedef struct QdbTranscript
 	QdbBuffer	requests;		/* each preceded by its TRANSCRIPT note */
 	uint32		nrequests;
 	QdbBuffer	note;			/* of the request in progress */
+	QdbReplayKind kind;			/* according to the last note */
 	bool		replaying;
 } QdbTranscript;
 
@@ -148,6 +150,8 @@ typedef struct QdbSession
 	bool		dropping;		/* discard the rest of the current message */
 
 	QdbLink		link;
+	QdbReplayKind counted;		/* the next primary is waiting for it; see
+								 * announce.c */
 	int64		held_us;		/* when the client started waiting for a
 								 * server, or 0 */
 	uint32		tries;
@@ -228,8 +232,12 @@ extern void qdb_send_signatures(const List *statements, QdbBuffer *out);
 extern void qdb_prepare_statements(const List *statements, QdbBuffer *out);
 extern void qdb_free_statements(QdbStatements *all);
 
+/* ---- announce.c ---- */
+extern void qdb_count_open_transactions(void);
+extern void qdb_announce_transactions(QdbSession *session);
+
 /* ---- transcript.c ---- */
-extern void qdb_take_transcript_note(QdbSession *session, QdbBytes body);
+extern void qdb_take_transcript_note(QdbSession *session, QdbReplayKind kind, QdbBytes body);
 extern void qdb_extend_transcript(QdbSession *session);
 extern void qdb_interrupt_transcript(QdbSession *session, QdbLoss loss);
 extern void qdb_drop_transcript(QdbSession *session);

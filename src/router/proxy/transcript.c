@@ -4,7 +4,7 @@
  *		Store the requests of an open transaction, so that the session's next backend can replay it.
  *
  * The backend decides whether a transaction can be replayed: it sends a TRANSCRIPT note at the end of
- * each request for as long as that is so.  We store each note with its request, and do not interpret it.
+ * each request for as long as that is so.  We store each note with its request.
  * The next backend compares the responses; see backend/replay.c.
  *
  *-------------------------------------------------------------------------
@@ -27,13 +27,15 @@ qdb_drop_transcript(QdbSession *session)
 	qdb_buffer_clear(&transcript->requests);
 	qdb_buffer_clear(&transcript->note);
 	transcript->nrequests = 0;
+	transcript->kind = QDB_REPLAY_NONE;
 	transcript->replaying = false;
 	qdb_forget_statement_mark(&session->statements);
 }
 
 void
-qdb_take_transcript_note(QdbSession *session, QdbBytes body)
+qdb_take_transcript_note(QdbSession *session, QdbReplayKind kind, QdbBytes body)
 {
+	session->transcript.kind = kind;
 	qdb_buffer_clear(&session->transcript.note);
 	qdb_buffer_add_message(&session->transcript.note, QDB_NOTE, body.data, body.length);
 }

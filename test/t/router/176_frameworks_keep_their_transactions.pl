@@ -12,13 +12,13 @@ sub listed { return join("\n", map { "$_->{label}: $_->{outcome} $_->{detail}" }
 # Django discards an error of ROLLBACK TO SAVEPOINT, and refuses the next query itself.
 sub is_rollback { my ($error) = @_; return $error->{outcome} =~ /40001/ || $error->{detail} =~ /end of the 'atomic' block/ }
 
-my $c = QuantaFrameworks::new_cluster();
+my $c = QuantaFrameworks::new_cluster(conf => "quantadb.router_timeout = 2min\nquantadb.router_replay_window = 1min");
 my $load = QuantaFrameworks->start($c, workers => 2, replay => 'on');
 $load->kill_in_transactions;
 is(listed($load->errors), '', 'no worker sees an error when its open transaction loses the primary');
 is($load->counted('replayed'), 6, 'each transaction was replayed');
 
-# A kill in the middle of a response, or a stall that keeps a sequence value from a quorum, prevents a replay.
+# A kill in the middle of a response prevents a replay.
 $load->kill_at_random for 1 .. 2;
 $load->stop;
 is(listed(grep { !is_rollback($_) } $load->errors), '', 'a kill at any moment causes at most a serialization failure');

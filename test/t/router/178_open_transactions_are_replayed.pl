@@ -1,5 +1,5 @@
-# An open transaction continues on the next primary only if it has done nothing but read at READ COMMITTED, has no
-# open cursor, and gets the same responses again.  Any other fails with 40001, and stores nothing.
+# An open transaction continues on the next primary only if everything that it has done can be compared, and is the
+# same again.  Any other fails with 40001, and stores nothing.
 use strict;
 use warnings;
 use IPC::Run;
@@ -8,7 +8,8 @@ use QuantaSession qw(query parse execute sync message);
 use Test::More;
 
 my $c = QuantaCluster->new_cluster(n => 3,
-	conf => "quantadb.router_timeout = 2min\nquantadb.switchover_grace = 100ms\nmax_connections = 100\n");
+	conf => "quantadb.router_timeout = 2min\nquantadb.switchover_grace = 100ms\nmax_connections = 150\n" .
+	  "quantadb.router_replay_window = 1min");
 $c->await_routers;
 my $runs = $c->node(1)->{data} . '/../runs';
 $c->sql(1, q{CREATE TABLE t (name text); CREATE TABLE rival (x int); CREATE TABLE account AS SELECT 'none' AS note;
@@ -20,7 +21,20 @@ $c->sql(1, q{CREATE TABLE t (name text); CREATE TABLE rival (x int); CREATE TABL
 	CREATE FUNCTION run(command text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN EXECUTE command; END $$;
 	CREATE FUNCTION say(what text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE NOTICE '%', what; END $$;
 	CREATE FUNCTION draw() RETURNS void LANGUAGE plpgsql AS $$ DECLARE n bigint := nextval('s'); BEGIN END $$;
-	CREATE FUNCTION open_cursor() RETURNS void LANGUAGE plpgsql AS $$ DECLARE c refcursor := 'c'; BEGIN OPEN c FOR TABLE fixed; END $$});
+	CREATE FUNCTION open_cursor() RETURNS void LANGUAGE plpgsql AS $$ DECLARE c refcursor := 'c'; BEGIN OPEN c FOR TABLE fixed; END $$;
+	CREATE TABLE rows AS SELECT k, 0 AS v FROM generate_series(1, 30) k; ALTER TABLE rows ADD PRIMARY KEY (k);
+	CREATE TABLE dense (k int PRIMARY KEY, v text) USING quantadb; INSERT INTO dense VALUES (1, '');
+	CREATE TABLE child (k int REFERENCES rows); CREATE TABLE other (); CREATE TABLE exclusive (); CREATE TABLE sink (v text);
+	CREATE TABLE made (id int GENERATED ALWAYS AS IDENTITY, n serial, u uuid DEFAULT gen_random_uuid(),
+		at timestamptz DEFAULT clock_timestamp(), began timestamptz DEFAULT statement_timestamp());
+	CREATE TABLE parted (k int) PARTITION BY LIST (k); CREATE TABLE part PARTITION OF parted DEFAULT; INSERT INTO parted VALUES (1);
+	CREATE TABLE audited (v text); CREATE TABLE stamped (at timestamptz); CREATE TABLE deferred (); CREATE EXTENSION moddatetime;
+	CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN EXECUTE NEW.v; NEW.v := now(); RETURN NEW; END $$;
+	CREATE TRIGGER audit BEFORE INSERT ON audited FOR EACH ROW EXECUTE FUNCTION audit();
+	CREATE TRIGGER stamp BEFORE UPDATE ON stamped FOR EACH ROW EXECUTE FUNCTION moddatetime(at);
+	CREATE CONSTRAINT TRIGGER late AFTER INSERT ON deferred INITIALLY DEFERRED FOR EACH ROW WHEN (on_n1()) EXECUTE FUNCTION audit();
+	CREATE FUNCTION clock() RETURNS text LANGUAGE plpgsql AS $$ BEGIN RETURN clock_timestamp(); END $$;
+	CREATE PROCEDURE bump(int) LANGUAGE sql AS 'UPDATE rows SET v = v + 1 WHERE k = $1'});
 
 # A request is a text, or an array of messages of the extended query protocol.
 sub ask
@@ -46,21 +60,38 @@ my @replayed = (
 	[ 'an error after a savepoint', 'SAVEPOINT a', 'SELECT 1 / 0', 'ROLLBACK TO a', 'RELEASE a' ],
 	[ 'a cursor that was closed', $declare, 'FETCH 3 c', 'CLOSE c' ],
 	[ 'a portal that was replaced', [ bind_portal('', 'TABLE fixed'), fetch('', 1) ], 'SELECT' ],
-	[ 'responses of many lengths', (map { "SELECT repeat('x', $_)" } 50 .. 80, 950 .. 990, 5000), 'SELECT generate_series(1, 999)' ]);
+	[ 'responses of many lengths', (map { "SELECT repeat('x', $_)" } 50 .. 80, 950 .. 990, 5000), 'SELECT generate_series(1, 999)' ],
+	[ 'changes of its own rows', q{INSERT INTO sink VALUES ('a'), ('b'), (NULL)}, q{UPDATE sink SET v = v || '+'}, q{DELETE FROM sink WHERE v = 'a+'} ],
+	[ 'changes of existing rows', 'UPDATE rows SET v = v + 1 WHERE k = 1', 'DELETE FROM rows WHERE k = 2', 'UPDATE parted SET k = 2' ],
+	[ 'a table of the quantadb method', q{UPDATE dense SET v = 'x'}, q{INSERT INTO dense VALUES (2, '') ON CONFLICT DO NOTHING}, q{UPDATE dense SET v = v || k} ],
+	[ 'an upsert', 'INSERT INTO rows VALUES (3, 0), (31, 0) ON CONFLICT (k) DO UPDATE SET v = rows.v + 1' ],
+	[ 'MERGE', 'MERGE INTO rows USING (VALUES (4), (32)) n (k) ON n.k = rows.k WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (n.k, 0)' ],
+	[ 'a write in WITH', 'WITH u AS (UPDATE rows SET v = v + 1 WHERE k = 5) SELECT' ],
+	[ 'CALL and DO', 'CALL bump(6)', q{DO 'BEGIN CALL bump(6); END'} ],
+	[ 'a write that finds no row', 'DELETE FROM fixed WHERE x < 0' ],
+	[ 'a write that was rolled back', 'SAVEPOINT a', q{INSERT INTO t VALUES ('undone')}, 'ROLLBACK TO a' ],
+	[ 'a foreign key and a trigger', 'INSERT INTO child VALUES (7)', q{INSERT INTO audited VALUES ('CALL bump(7)')} ],
+	[ 'locks', 'SELECT FROM rows WHERE k = 8 FOR SHARE', 'LOCK other IN SHARE MODE', 'SELECT pg_advisory_xact_lock(3), pg_try_advisory_xact_lock(3, 4)' ],
+	[ 'generated values', 'INSERT INTO made DEFAULT VALUES RETURNING *', 'INSERT INTO made (n) VALUES (DEFAULT), (DEFAULT) RETURNING *',
+		[ bind_portal('', q{SELECT nextval('s'), statement_timestamp()}), fetch('', 0) ] ]);
+
+# The response of this function is the same on each node, but its query is not.
+sub unlike_on_n1 { my ($there, $elsewhere) = @_; return "SELECT run(CASE WHEN on_n1() THEN \$\$$there\$\$ ELSE \$\$$elsewhere\$\$ END)" }
+my $anything = q{INSERT INTO sink VALUES ('lost')};
 
 # These would get the same responses again.
 my @not_recorded = (
-	[ 'a write', q{INSERT INTO t VALUES ('written')} ],
-	[ 'a write that finds no row', 'DELETE FROM fixed WHERE x < 0' ],
-	[ 'a write in WITH', 'WITH d AS (DELETE FROM fixed WHERE x < 0) SELECT' ],
-	[ 'a write in a function', q{SELECT run('DELETE FROM fixed WHERE x < 0')} ],
-	[ 'a write that was rolled back', 'SAVEPOINT a', q{INSERT INTO t VALUES ('undone')}, 'ROLLBACK TO a' ],
 	[ 'COPY FROM', [ parse('', 'COPY locked FROM STDIN'), execute(''), message('c', '') ] ],
-	[ 'a row lock', 'SELECT FROM fixed WHERE x < 0 FOR KEY SHARE' ],
-	[ 'LOCK TABLE', 'LOCK locked IN ACCESS SHARE MODE' ],
-	[ 'an advisory lock', 'SELECT pg_advisory_xact_lock(1)' ],
+	[ 'DDL', 'CREATE TABLE created ()' ],
+	[ 'ACCESS EXCLUSIVE', $anything, 'LOCK exclusive' ],
+	[ 'an advisory lock in a subtransaction', $anything, 'SAVEPOINT a', 'SELECT pg_advisory_xact_lock(1)' ],
+	[ 'a row that is routed to a partition', 'INSERT INTO parted VALUES (3)' ],
+	[ 'a trigger in C', 'UPDATE stamped SET at = NULL' ],
+	[ 'a deferred trigger with a condition', 'INSERT INTO deferred SELECT WHERE false' ],
+	[ 'more than 10,000 rows', 'INSERT INTO sink SELECT generate_series(0, 10000)' ],
+	[ 'a catalog', 'DELETE FROM pg_description WHERE false' ],
 	[ 'a transaction ID', 'SELECT pg_current_xact_id() IS NULL' ],
-	[ 'a sequence value', q{SELECT nextval('s') IS NULL} ],
+	[ 'currval', q{SELECT nextval('s') = currval('s')} ],
 	[ 'a sequence value in PL/pgSQL', 'SELECT draw()' ],
 	[ 'NOTIFY', 'NOTIFY jobs' ],
 	[ 'pg_notify', q{SELECT pg_notify('jobs', '')} ],
@@ -76,7 +107,7 @@ my @replay_fails = (
 	[ 'an open cursor', $declare, 'FETCH 3 c' ],
 	[ 'a cursor that a function has opened', 'SELECT open_cursor()' ],
 	[ 'a cursor beside a completed portal', $declare, [ bind_portal('', 'TABLE fixed'), fetch('', 0) ] ],
-	[ 'a cursor that only the original has', q{SELECT run(CASE WHEN on_n1() THEN 'SELECT open_cursor()' ELSE 'SELECT' END)} ],
+	[ 'a cursor that only the original has', unlike_on_n1('SELECT open_cursor()', 'SELECT') ],
 	[ 'a suspended portal', [ bind_portal('p', 'TABLE fixed'), fetch('p', 3) ] ],
 	[ 'a suspended unnamed portal', [ bind_portal('', 'TABLE fixed'), fetch('', 3) ] ],
 	[ 'a suspended EXECUTE', 'PREPARE q AS TABLE fixed', [ bind_portal('', 'EXECUTE q'), fetch('', 3) ] ],
@@ -86,9 +117,23 @@ my @replay_fails = (
 	[ 'a difference in a long row', q{SELECT repeat('x', 5000), on_n1()} ],
 	[ 'a difference in the first of many rows', 'SELECT x = 1 AND on_n1() FROM generate_series(1, 999) x' ],
 	[ 'a row that a rival has added since', 'SELECT count(*) FROM rival' ],
+	[ 'a stored value that differs', 'INSERT INTO sink SELECT count(*) FROM rival' ],
+	[ 'a value that only a trigger has read', q{INSERT INTO audited VALUES ('INSERT INTO sink SELECT count(*) FROM rival')} ],
+	[ 'a value in WITH that differs', 'WITH i AS (INSERT INTO sink SELECT count(*) FROM rival) SELECT' ],
+	[ 'a time from PL/pgSQL', 'INSERT INTO sink VALUES (clock())' ],
+	[ 'another row that is updated to the same values', unlike_on_n1(map { "UPDATE rows SET k = 40 WHERE k = $_" } 10, 11) ],
+	[ 'another row that is deleted', unlike_on_n1(map { "DELETE FROM rows WHERE k = $_" } 12, 13) ],
+	[ 'another of its own rows that is deleted', q{INSERT INTO sink VALUES ('c'), ('d')}, unlike_on_n1(map { "DELETE FROM sink WHERE v = '$_'" } qw(c d)) ],
+	[ 'another row that is locked', unlike_on_n1(map { "SELECT FROM rows WHERE k = $_ FOR UPDATE" } 14, 15) ],
+	[ 'another mode of a row lock', unlike_on_n1(map { "SELECT FROM rows WHERE k = 16 FOR $_" } qw(UPDATE SHARE)) ],
+	[ 'another advisory lock', $anything, 'SELECT pg_advisory_xact_lock(10 + on_n1()::int)' ],
+	[ 'another table that a function reads', unlike_on_n1('TABLE locked', 'TABLE other') ],
+	[ 'a write that only the replay rolls back', qq{DO \$\$ BEGIN $anything; PERFORM 1 / on_n1()::int; EXCEPTION WHEN division_by_zero THEN END \$\$} ],
+	[ 'a sequence value that only the replay draws', $anything, unlike_on_n1('SELECT', q{SELECT nextval('s')}) ],
+	[ 'an advisory lock without a transaction ID', 'SELECT pg_advisory_xact_lock(5)' ],
 	[ 'an error that does not recur', 'SAVEPOINT a', $on_others, 'ROLLBACK TO a' ],
 	[ 'a COMMIT that only the replay reaches', 'SAVEPOINT a', "$on_others; COMMIT", 'ROLLBACK TO a' ],
-	[ 'a write that only the replay reaches', q{SELECT run(CASE WHEN on_n1() THEN 'SELECT' ELSE 'DELETE FROM fixed' END)} ],
+	[ 'a write that only the replay reaches', unlike_on_n1('SELECT', 'DELETE FROM fixed') ],
 	[ 'an effect that only the replay reaches', 'SAVEPOINT a', "$on_others; COPY fixed TO '$runs'", 'ROLLBACK TO a' ]);
 my %session;
 for my $case (@replayed, @not_recorded, @replay_fails)
@@ -100,7 +145,8 @@ for my $case (@replayed, @not_recorded, @replay_fails)
 }
 $c->sql(1, 'INSERT INTO rival VALUES (1)');
 
-my ($prepared, $chained, $early, $unchecked, $running, $failed, $holder, $waiter, $twice) = map { QuantaSession->new($c, 3) } 1 .. 9;
+my ($prepared, $chained, $early, $unchecked, $running, $failed, $holder, $waiter, $twice, $retried, $first) =
+  map { QuantaSession->new($c, 3) } 1 .. 11;
 ask($prepared, [ parse(old => 'SELECT 1'), parse(begin => 'BEGIN READ ONLY') ]);
 is(ask($prepared, [ execute('begin'), execute('old'), message('C', "Sold\0"), parse(old => 'SELECT 2') ]),
 	'2 C:BEGIN 2 D:1 C:SELECT 1 3 1 Z:T', 'a transaction replaces a prepared statement');
@@ -111,6 +157,11 @@ is(ask($unchecked, [ bind_portal('p', 'SELECT pg_advisory_xact_lock(2)'), parse(
 	'1 2 1 2 C:BEGIN D: C:SELECT 1 3 Z:T', 'a portal starts before its transaction block');
 $failed->ask($_) for 'BEGIN; SAVEPOINT a', 'SELECT 1 / 0';
 $twice->sql('BEGIN; TABLE fixed');
+$first->sql('BEGIN; CALL bump(20)');
+$retried->put(query('BEGIN; CALL bump(20)'));
+$c->sql_becomes(1, 'SELECT count(*) FROM pg_locks WHERE NOT granted', 1, 'an update waits');
+$first->sql('COMMIT');
+$retried->answer;
 $holder->sql(q{BEGIN; UPDATE account SET note = 'first'});
 $waiter->put(query(q{UPDATE account SET note = 'second'}));
 $c->sql_becomes(1, 'SELECT count(*) FROM pg_locks WHERE NOT granted', 1, 'an update waits for another');
@@ -150,7 +201,8 @@ is($prepared->sql('EXECUTE new') . $prepared->sql(q{SELECT current_setting('tran
 $prepared->sql('ROLLBACK');
 is($_->ask('COMMIT'), 'E:40001 Z:I', 'a transaction that began before BEGIN or after a commit is not replayed') for $chained, $early, $unchecked;
 is($failed->ask('SELECT 1') . ' ' . $failed->ask('ROLLBACK TO a; COMMIT'), 'E:25P02 Z:E C:ROLLBACK C:COMMIT Z:I', 'a failed subtransaction');
-is($waiter->answer . ' ' . $holder->ask('COMMIT'), 'C:UPDATE 1 Z:I E:40001 Z:I', 'an update that was overtaken fails');
+is($holder->ask('COMMIT') . ' ' . $waiter->answer, 'C:COMMIT Z:I C:UPDATE 1 Z:I', 'two updates of a row keep their order');
+is($retried->ask('COMMIT'), 'C:COMMIT Z:I', 'an update that had to wait for another is replayed');
 
 sub write_and_commit { my ($name) = @_; return $session{$name}->ask("INSERT INTO t VALUES ('$name'); COMMIT") }
 is(write_and_commit($_->[0]), 'C:INSERT 0 1 C:COMMIT Z:I', "replayed: $_->[0]") for @replayed;
@@ -170,4 +222,8 @@ is($c->sql(3, 'SELECT replayed FROM quantadb_router') - $before, 1, 'replays are
 is($twice->sql(q{SELECT string_agg(name, ', ' ORDER BY name COLLATE "C") FROM t}),
 	join(', ', sort qw(chained early running), map { $_->[0] } @replayed), 'exactly the acknowledged rows exist, once each');
 is($twice->sql('SELECT note, (SELECT count(*) FROM fixed) FROM account'), 'second|6', 'and no lost transaction has changed a row');
+is($twice->sql(q{SELECT string_agg(k || '=' || v, ' ' ORDER BY k) FILTER (WHERE v > 0 OR k > 30), count(*) FROM rows}),
+	'1=1 3=1 5=1 6=2 7=1 20=2 31=0 32=0|30', 'each replayed change is stored once');
+is($twice->sql(q{SELECT (SELECT string_agg(coalesce(v, '-'), ' ' ORDER BY v) FROM sink), (SELECT string_agg(v, ' ' ORDER BY k) FROM dense)}),
+	'b+ -|x1 2', 'also in rows that the transaction had created');
 done_testing();

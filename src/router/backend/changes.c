@@ -1,0 +1,366 @@
+/*-------------------------------------------------------------------------
+ *
+ * changes.c
+ *		Compute a digest of everything that a transaction has written and locked.
+ *
+ * Responses do not show what a trigger or INSERT ... SELECT has read or stored.  A replay with the same
+ * digest has stored the same bytes in the same order, and has updated, deleted and locked the same rows.
+ *
+ * PostgreSQL has no hook for these operations, but the executor performs all of them through the table's
+ * access method.  While a query runs, its tables use a copy of their method in which we observe the calls.  The
+ * original is restored after each run, because other code recognizes heap tables by its address.
+ *
+ * A row version that existed before has the same TID on the next primary.  One that the transaction has
+ * created does not, and is identified by its number instead.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/replay.h"
+
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "catalog/catalog.h"
+#include "commands/defrem.h"
+#include "common/hashfn.h"
+#include "server/table.h"
+#include "utils/memutils.h"
+
+#define MAX_ROWS		10000	/* written or locked in one transaction */
+#define MAX_TABLES		64		/* of the queries that are running */
+
+typedef enum Operation
+{
+	OP_INSERT,
+	OP_UPDATE,
+	OP_DELETE,
+	OP_ROLLBACK,				/* of a subtransaction */
+	OP_LOCK						/* plus the LockTupleMode */
+} Operation;
+
+typedef struct RowKey
+{
+	Oid			table;
+	BlockNumber block;
+	uint32		offset;
+} RowKey;
+
+typedef struct OwnRow
+{
+	RowKey		key;
+	uint32		number;
+	char		status;
+} OwnRow;
+
+#define SH_PREFIX				own_rows
+#define SH_ELEMENT_TYPE			OwnRow
+#define SH_KEY_TYPE				RowKey
+#define SH_KEY					key
+#define SH_HASH_KEY(tb, key)	hash_bytes((const unsigned char *) &(key), sizeof(RowKey))
+#define SH_EQUAL(tb, a, b)		(memcmp(&(a), &(b), sizeof(RowKey)) == 0)
+#define SH_SCOPE				static inline
+#define SH_DECLARE
+#define SH_DEFINE
+#include "lib/simplehash.h"
+
+typedef struct Observer
+{
+	TableAmRoutine routine;		/* must be first */
+	const TableAmRoutine *original;
+} Observer;
+
+static Observer observers[2];	/* for heap and quantadb */
+
+/* The tables of the running queries, innermost last. */
+static Relation observed[MAX_TABLES];
+static const Observer *observed_by[MAX_TABLES];
+static int	nobserved = 0;
+
+/* The current transaction. */
+static uint64 digest = 0;
+static uint32 nrows = 0;
+static bool incomplete = false;
+static own_rows_hash *own_rows = NULL;
+static List *tables_read = NIL;
+static uint64 tables_digest = 0;
+
+/*
+ * If an update or a delete finds that its row has been changed, the executor locks the new version and tries
+ * again.  A replay finds that version at once, so the lock counts only if the operation does not follow.
+ */
+static bool retrying = false;
+static RowKey retried_row;
+static uint64 digest_without_lock;
+static uint64 digest_with_lock;
+
+void
+qdb_digest_change(const void *bytes, size_t length)
+{
+	digest = hash_bytes_extended(bytes, length, digest);
+}
+
+static RowKey
+row_key(Relation rel, ItemPointer tid)
+{
+	RowKey		key = {RelationGetRelid(rel), ItemPointerGetBlockNumber(tid), ItemPointerGetOffsetNumber(tid)};
+
+	return key;
+}
+
+static void
+digest_operation(Operation operation, RowKey key)
+{
+	const OwnRow *own = own_rows != NULL ? own_rows_lookup(own_rows, key) : NULL;
+	const uint32 fields[] = {
+		operation, GetCurrentSubTransactionId(), key.table, own != NULL ? own->number : key.block, own != NULL ? 0 : key.offset
+	};
+
+	if ((operation == OP_UPDATE || operation == OP_DELETE) && digest == digest_with_lock && memcmp(&key, &retried_row, sizeof(key)) == 0)
+		digest = digest_without_lock;
+	retrying = false;
+	incomplete |= ++nrows > MAX_ROWS;
+	qdb_digest_change(fields, sizeof(fields));
+}
+
+/* The tuple's header contains transaction IDs, so only its null bitmap and data count. */
+static void
+digest_new_row(Relation rel, TupleTableSlot *slot)
+{
+	bool		copied;
+	bool		found;
+	HeapTuple	tuple;
+
+	if (incomplete)
+		return;
+	tuple = ExecFetchSlotHeapTuple(slot, false, &copied);
+	qdb_digest_change(tuple->t_data->t_bits, tuple->t_len - SizeofHeapTupleHeader);
+	if (copied)
+		heap_freetuple(tuple);
+	if (own_rows == NULL)
+		own_rows = own_rows_create(TopTransactionContext, 8, NULL);
+	own_rows_insert(own_rows, row_key(rel, &slot->tts_tid), &found)->number = nrows;
+}
+
+static void
+digest_insert(Relation rel, TupleTableSlot *slot)
+{
+	RowKey		table = {RelationGetRelid(rel)};
+
+	digest_operation(OP_INSERT, table);
+	digest_new_row(rel, slot);
+}
+
+/* ---- the observing access method ---- */
+
+static const TableAmRoutine *
+original(Relation rel)
+{
+	return ((const Observer *) rel->rd_tableam)->original;
+}
+
+static void
+observe_insert(Relation rel, TupleTableSlot *slot, CommandId cid, QdbInsertOptions options, struct BulkInsertStateData *bistate)
+{
+	original(rel)->tuple_insert(rel, slot, cid, options, bistate);
+	digest_insert(rel, slot);
+}
+
+static void
+observe_speculative_insert(Relation rel, TupleTableSlot *slot, uint32 token, bool succeeded)
+{
+	original(rel)->tuple_complete_speculative(rel, slot, token, succeeded);
+	if (succeeded)
+		digest_insert(rel, slot);
+}
+
+static void
+observe_multi_insert(Relation rel, TupleTableSlot **slots, int nslots, CommandId cid, QdbInsertOptions options,
+					 struct BulkInsertStateData *bistate)
+{
+	original(rel)->multi_insert(rel, slots, nslots, cid, options, bistate);
+	for (int i = 0; i < nslots; i++)
+		digest_insert(rel, slots[i]);
+}
+
+static TM_Result
+observe_update(QDB_UPDATE_PARAMS)
+{
+	RowKey		old = row_key(rel, otid);
+	TM_Result	result = original(rel)->tuple_update(QDB_UPDATE_ARGS);
+
+	retrying = result == TM_Updated;
+	if (result == TM_Ok)
+	{
+		digest_operation(OP_UPDATE, old);
+		digest_new_row(rel, slot);
+	}
+	return result;
+}
+
+static TM_Result
+observe_delete(QDB_DELETE_PARAMS)
+{
+	TM_Result	result = original(rel)->tuple_delete(QDB_DELETE_ARGS);
+
+	retrying = result == TM_Updated;
+	if (result == TM_Ok)
+		digest_operation(OP_DELETE, row_key(rel, tid));
+	return result;
+}
+
+static TM_Result
+observe_lock(Relation rel, ItemPointer tid, Snapshot snapshot, TupleTableSlot *slot, CommandId cid,
+			 LockTupleMode mode, LockWaitPolicy wait_policy, uint8 flags, TM_FailureData *tmfd)
+{
+	TM_Result	result = original(rel)->tuple_lock(rel, tid, snapshot, slot, cid, mode, wait_policy, flags, tmfd);
+	bool		is_retry = retrying;
+	uint64		before = digest;
+
+	retrying = false;
+	if (result != TM_Ok)
+		return result;
+	digest_operation(OP_LOCK + mode, row_key(rel, &slot->tts_tid));
+	if (is_retry)
+	{
+		retried_row = row_key(rel, &slot->tts_tid);
+		digest_without_lock = before;
+		digest_with_lock = digest;
+	}
+	return result;
+}
+
+/* Returns NULL for an access method that may keep state outside the table's pages. */
+static const Observer *
+observer_for(Relation rel)
+{
+	bool		is_heap = rel->rd_tableam == GetHeapamTableAmRoutine();
+	Observer   *observer = &observers[is_heap];
+
+	if (observer->original == rel->rd_tableam)
+		return observer;
+	if (!is_heap && (observer->original != NULL || strcmp(get_am_name(rel->rd_rel->relam), "quantadb") != 0))
+		return NULL;
+	observer->original = rel->rd_tableam;
+	observer->routine = *rel->rd_tableam;
+	observer->routine.tuple_insert = observe_insert;
+	observer->routine.tuple_complete_speculative = observe_speculative_insert;
+	observer->routine.multi_insert = observe_multi_insert;
+	observer->routine.tuple_update = observe_update;
+	observer->routine.tuple_delete = observe_delete;
+	observer->routine.tuple_lock = observe_lock;
+	return observer;
+}
+
+/* Views and partitioned tables have no rows of their own, and an outer query may already observe a table. */
+static void
+observe(Relation rel)
+{
+	const Observer *observer;
+
+	if (rel == NULL || rel->rd_tableam == NULL || rel->rd_tableam->tuple_insert == observe_insert)
+		return;
+	if (nobserved == MAX_TABLES || IsCatalogRelation(rel) || (observer = observer_for(rel)) == NULL)
+	{
+		incomplete = true;
+		return;
+	}
+	observed[nobserved] = rel;
+	observed_by[nobserved++] = observer;
+	rel->rd_tableam = &observer->routine;
+}
+
+/* Called before the executor runs or finishes.  Returns the argument for qdb_stop_observing. */
+int
+qdb_observe_changes(const EState *estate)
+{
+	int			outer = nobserved;
+	ListCell   *cell;
+
+	foreach(cell, estate->es_opened_result_relations)
+	{
+		observe(((ResultRelInfo *) lfirst(cell))->ri_RelationDesc);
+	}
+	for (Index i = 0; estate->es_rowmarks != NULL && i < estate->es_range_table_size; i++)
+	{
+		if (estate->es_rowmarks[i] != NULL && RowMarkRequiresRowShareLock(estate->es_rowmarks[i]->markType))
+			observe(estate->es_rowmarks[i]->relation);
+	}
+	return outer;
+}
+
+/*
+ * Must not raise an error.  An invalidation may have reset a table's access method during the run, and
+ * partitions that rows were routed to were opened too late to be observed.
+ */
+void
+qdb_stop_observing(const EState *estate, int outer)
+{
+	while (nobserved > outer)
+	{
+		const Observer *observer = observed_by[--nobserved];
+
+		if (observed[nobserved]->rd_tableam == &observer->routine)
+			observed[nobserved]->rd_tableam = observer->original;
+		else
+			incomplete = true;
+	}
+	incomplete |= estate != NULL && estate->es_tuple_routing_result_relations != NIL;
+}
+
+/* ---- the transaction ---- */
+
+/*
+ * Called for the queries of functions and triggers, which decide for themselves which tables they lock.  The
+ * order and the number of such queries depend on cached plans, so only the set of locks counts.
+ */
+void
+qdb_digest_table_locks(const PlannedStmt *plan)
+{
+	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+	ListCell   *cell;
+
+	foreach(cell, plan->rtable)
+	{
+		const RangeTblEntry *entry = lfirst(cell);
+		uint32		lock = hash_combine(hash_bytes_uint32(entry->relid), entry->rellockmode);
+
+		if (entry->rtekind == RTE_RELATION && !list_member_int(tables_read, lock))
+		{
+			tables_read = lappend_int(tables_read, lock);
+			tables_digest += hash_bytes_uint32_extended(lock, 0);
+		}
+	}
+	MemoryContextSwitchTo(context);
+}
+
+/* Returns false if some changes are missing from the digest. */
+bool
+qdb_get_changes_digest(uint64 *result)
+{
+	*result = digest + tables_digest;
+	return !incomplete;
+}
+
+/* Must not raise an error. */
+void
+qdb_reset_changes(void)
+{
+	digest = tables_digest = digest_with_lock = nrows = 0;
+	incomplete = retrying = false;
+	own_rows = NULL;
+	tables_read = NIL;
+}
+
+static void
+on_subtransaction(SubXactEvent event, SubTransactionId id, SubTransactionId parent, void *arg)
+{
+	const uint32 fields[] = {OP_ROLLBACK, id};
+
+	if (event == SUBXACT_EVENT_ABORT_SUB && digest != 0)
+		qdb_digest_change(fields, sizeof(fields));
+}
+
+void
+qdb_watch_changes(void)
+{
+	RegisterSubXactCallback(on_subtransaction, NULL);
+}

@@ -1,0 +1,64 @@
+/*-------------------------------------------------------------------------
+ *
+ * replay.h
+ *		Declarations for the replay of open transactions.  docs/protocol.md explains why a replay is
+ *		exact.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_ROUTER_BACKEND_REPLAY_H
+#define QDB_ROUTER_BACKEND_REPLAY_H
+
+#include "router/backend/internal.h"
+
+/* ---- replay.c ---- */
+extern bool qdb_is_replaying(void);
+
+/* Called before the transaction writes, locks or draws a sequence value. */
+extern void qdb_replay_will_write(void);
+
+/* ---- replayable.c ---- */
+extern bool qdb_is_plain_read(const PlannedStmt *plan);
+extern bool qdb_is_plain_command(const Node *node);
+extern bool qdb_is_plain_function(Oid function);
+extern void qdb_check_query_replay(const PlannedStmt *plan);
+extern void qdb_check_started_query_replay(QueryDesc *query);
+extern void qdb_check_utility_replay(const Node *node, bool top_level);
+extern void qdb_check_function_replay(Oid function);
+extern bool qdb_is_transaction_lock(Oid function);
+extern bool qdb_has_unlogged_lock(void);
+extern void qdb_reset_replayable(void);
+extern bool qdb_has_open_cursor(void);
+
+/* ---- changes.c ---- */
+extern void qdb_watch_changes(void);
+extern int	qdb_observe_changes(const EState *estate);
+extern void qdb_stop_observing(const EState *estate, int outer);
+extern void qdb_digest_change(const void *bytes, size_t length);
+extern void qdb_digest_table_locks(const PlannedStmt *plan);
+extern bool qdb_get_changes_digest(uint64 *result);
+extern void qdb_reset_changes(void);
+
+/* ---- values.c ---- */
+extern bool qdb_expect_call(Oid function);
+extern void qdb_redirect_calls(QueryDesc *query, bool writes);
+extern void qdb_check_current_value(Oid function);
+extern bool qdb_recorded_values(QdbBytes *values);
+extern void qdb_offer_values(QdbBytes values);
+extern void qdb_reset_values(void);
+extern void qdb_forget_reused_values(void);
+
+/* ---- window.c ---- */
+extern void qdb_window_shmem_request(void);
+extern void qdb_window_shmem_startup(void);
+extern void qdb_take_announcement(const QdbAnnouncement *announcement);
+extern bool qdb_is_overtaken(QdbReplayKind kind);
+extern TransactionId qdb_first_xid_of_epoch(void);
+extern bool qdb_publish_replayed_xid(void);
+extern void qdb_leave_window(void);
+
+/* ---- history.c ---- */
+extern bool qdb_primary_has_position(const QdbCommitEnd *position);
+extern bool qdb_lasted_until_failover(TransactionId xid, XLogRecPtr fork);
+
+#endif							/* QDB_ROUTER_BACKEND_REPLAY_H */

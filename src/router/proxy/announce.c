@@ -1,0 +1,70 @@
+/*-------------------------------------------------------------------------
+ *
+ * announce.c
+ *		Tell a new primary how many open transactions this router is going to replay.
+ *
+ * The primary delays other sessions for them (backend/window.c).  It has to know before it accepts writes,
+ * so these sessions connect as soon as it is elected, even if they are idle.  Every link repeats the
+ * numbers before its HELLO, and so no session of this router can arrive ahead of them.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/process.h"
+
+/* After this time, only the links of the counted sessions repeat the numbers. */
+#define REPEAT_US	INT64CONST(1000000)
+
+static QdbAnnouncement census;
+static int64 census_us;
+
+/* Called at each tick, after the sessions of a previous primary have lost their links. */
+void
+qdb_count_open_transactions(void)
+{
+	const QdbState *state = &qdb_router_state.state;
+	const QdbGrant *grant = state->seat_released ? NULL : qdb_current_grant(state);
+	dlist_iter	iter;
+
+	if (grant == NULL || grant->epoch == census.epoch)
+		return;
+	if (!pg_strong_random(&census.router, sizeof(census.router)))
+		elog(ERROR, "could not generate a random number");
+	census.epoch = grant->epoch;
+	census.nreads = census.nwrites = 0;
+	census_us = qdb_router_now_us;
+	dlist_foreach(iter, &qdb_sessions)
+	{
+		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
+		bool		moves = session->stage == QDB_CLIENT_SERVED && session->link.stage < QDB_LINK_EARLY;
+
+		session->counted = moves ? session->transcript.kind : QDB_REPLAY_NONE;
+		census.nreads += session->counted == QDB_REPLAY_READS;
+		census.nwrites += session->counted == QDB_REPLAY_WRITES;
+		if (session->counted != QDB_REPLAY_NONE)
+			qdb_advance_session(session);
+	}
+}
+
+/* Called when a link has been authenticated.  A session is awaited only on the first link that gets so far. */
+void
+qdb_announce_transactions(QdbSession *session)
+{
+	QdbLink    *link = &session->link;
+	QdbNote		note = {.kind = QDB_NOTE_ANNOUNCE,.announcement = census};
+	QdbBuffer  *out = &link->socket.out;
+	uint32		start = out->length;
+	bool		was_refused = link->announced;
+
+	link->announced = false;
+	if (link->epoch != census.epoch || census.nreads + census.nwrites == 0)
+		return;
+	note.announcement.own = session->counted;
+	session->counted = QDB_REPLAY_NONE;
+
+	/* A server of release 0.3.0 closes the link, so try the next one without. */
+	if (note.announcement.own == QDB_REPLAY_NONE && (was_refused || qdb_router_now_us > census_us + REPEAT_US))
+		return;
+	qdb_buffer_add_note(out, &note);
+	out->data[start] = QDB_EARLY_NOTE;
+	link->announced = true;
+}
