@@ -108,10 +108,10 @@ qdb_forbid_replay(void)
 {
 	if (remaining > 0)
 		abandon_replay("The transaction reached a command that cannot be replayed.");
+	qdb_stop_observing(NULL, 0);
 	if (!qdb_transaction_is_replayable())
 		return;
 	forbidden = true;
-	qdb_stop_observing(NULL, 0);
 	qdb_become_busy();
 }
 

@@ -41,9 +41,9 @@ is($writer->ask("$node; UPDATE t SET x = x + 1; COMMIT"), 'T D:n2 C:SELECT 1 C:U
 like($admin->answer, qr/^T D:\d+ C:SELECT 1 Z:I$/, 'and then the switchover completes');
 $c->wait_complete;
 
-$writer->sql('BEGIN; UPDATE t SET x = x + 100');
+$writer->sql('BEGIN ISOLATION LEVEL REPEATABLE READ; UPDATE t SET x = x + 100');
 start_switchover(1, 2);
-is($writer->ask('SELECT FROM pg_sleep(0.3)'), 'T D: C:SELECT 1 Z:T', 'a transaction that has written gets the grace period');
+is($writer->ask('SELECT FROM pg_sleep(0.3)'), 'T D: C:SELECT 1 Z:T', 'a transaction that cannot be replayed gets the grace period');
 $other->put(query("$node, x FROM t"));
 is($writer->ask('COMMIT'), 'C:COMMIT Z:I', 'it commits');
 is($other->answer, 'T D:n2|101 C:SELECT 1 Z:I', 'a new statement has waited for the next primary');

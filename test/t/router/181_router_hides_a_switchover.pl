@@ -33,7 +33,7 @@ $c->wait_complete;
 is($s->sql($node), 'n2', 'the connection has outlived the demotion of its member');
 
 $admin->sql($_) for q{ALTER SYSTEM SET quantadb.switchover_grace = '50ms'}, 'SELECT pg_reload_conf()';
-$s->sql('BEGIN; SELECT pg_advisory_xact_lock(1); INSERT INTO t VALUES (3)');
+$s->sql('BEGIN ISOLATION LEVEL REPEATABLE READ; INSERT INTO t VALUES (3)');
 $admin->sql(q{SELECT quantadb_promote('n3')});
 is($s->ask('COMMIT'), 'E:40001 Z:I', 'a transaction that takes too long and cannot be replayed is rolled back');
 $c->wait_complete;
