@@ -4,13 +4,14 @@
  *
  * A client's transaction locks a row, draws an ID, and stores it with a value that a trigger has read.  Its
  * response shows none of this.  Rivals take the same lock and draw IDs, and another session changes the
- * value.  The transaction's backend can exit without the router learning of it, and the primary can fail
- * twice, losing the WAL after its last commit.  If the transaction commits, one server that only paused must
+ * value.  The transaction's backend can exit without the router learning of it, and the primary can step
+ * down or fail twice, losing the WAL after its last commit.  If the transaction commits, one server that only paused must
  * have been able to do the same.  Rules that can be removed:
  *	LATE_REPLAY		a replay is accepted after a rival has passed the gate
  *	EARLY_CHECK		the gate is checked only before the replay takes its locks
  *	ANY_EPOCH		a transaction that has missed a primary is replayed
- *	ABORT_IGNORED	a transaction that ended on the old primary before another commit is replayed
+ *	ABORT_IGNORED	a transaction that was aborted on the old primary is replayed
+ *	EARLY_UNLOCK	a primary that steps down aborts the transaction while it still answers others
  *	NO_DIGEST		only the responses are compared
  *	NO_ADVANCE		an ID is reused although the sequence has lost it
  */
@@ -25,8 +26,9 @@ mtype		lock = none;
 bool		value;
 byte		sequence;
 byte		durable_sequence;	/* as of the last commit */
+bool		fenced;				/* it commits nothing more, but still answers */
 bool		abort_logged;
-bool		commit_after_abort;
+bool		abort_is_durable;
 
 /* The transaction, as its transcript describes it. */
 mtype		state = none;
@@ -43,8 +45,8 @@ bool		id_given_twice;
 
 inline commit()
 {
-	durable_sequence = sequence;
-	commit_after_abort = commit_after_abort || abort_logged
+	durable_sequence = (fenced -> durable_sequence : sequence);
+	abort_is_durable = abort_is_durable || (abort_logged && !fenced)
 }
 
 #ifdef LATE_REPLAY
@@ -68,7 +70,7 @@ inline commit()
 #ifdef ABORT_IGNORED
 #define LASTED			true
 #else
-#define LASTED			(!commit_after_abort)
+#define LASTED			(!abort_is_durable)
 #endif
 
 #ifdef NO_DIGEST
@@ -81,10 +83,15 @@ active proctype transaction()
 {
 end:
 	do
-	:: atomic { state == none && lock == none ->
+	:: atomic { state == none && lock == none && !fenced ->
 		passed = true; lock = client; sequence++; id = sequence; stored = value; stored_again = value; its_epoch = epoch; state = open }
-	:: atomic { state == open -> lock = none; abort_logged = true; state = lost }
-	:: atomic { state == lost && GATE_AT_START -> state = replaying }
+	:: atomic { state == open && !fenced -> lock = none; abort_logged = true; state = lost }
+	:: atomic { state == open && fenced ->
+#ifdef EARLY_UNLOCK
+		lock = none;
+#endif
+		state = lost }
+	:: atomic { state == lost && !fenced && GATE_AT_START -> state = replaying }
 	:: atomic { state == replaying && lock == none ->
 		lock = client; stored_again = value; state = replayed;
 #ifndef NO_ADVANCE
@@ -96,22 +103,25 @@ end:
 		:: GATE_AT_END && ADJOINS && LASTED && SAME_ROWS -> its_epoch = epoch; abort_logged = false; state = open
 		:: else -> lock = none; state = failed
 		fi }
-	:: atomic { state == open ->
+	:: atomic { state == open && !fenced ->
 		passed = true; commit(); lock = none; state = committed;
 		assert(!overtaken && stored_again == stored && !id_given_twice && sequence >= id) }
 	od
 }
 
-/* The gate delays a rival only for a limited time, so the model lets it pass at any moment. */
+/*
+ * The gate delays a rival only for a limited time, so the model lets it pass at any moment.  It leaves out a rival
+ * that commits nothing after an unnoticed abort, which protocol.md states as a limit.
+ */
 active proctype rivals()
 {
 	byte		turns = 2;
 
 end:
 	do
-	:: atomic { turns > 0 && lock == none -> turns--; passed = true; overtaken = overtaken || HOLDS_LOCK; commit() }
-	:: atomic { turns > 0 -> turns--; passed = true; sequence++; id_given_twice = id_given_twice || sequence == id; commit() }
-	:: atomic { turns > 0 -> turns--; passed = true; value = !value; commit() }
+	:: atomic { turns > 0 && lock == none && !(fenced && abort_logged) -> turns--; passed = true; overtaken = overtaken || HOLDS_LOCK; commit() }
+	:: atomic { turns > 0 && !fenced -> turns--; passed = true; sequence++; id_given_twice = id_given_twice || sequence == id; commit() }
+	:: atomic { turns > 0 && !fenced -> turns--; passed = true; value = !value; commit() }
 	od
 }
 
@@ -119,8 +129,9 @@ active proctype failover()
 {
 end:
 	do
+	:: atomic { epoch < EPOCHS && state != replaying && state != replayed -> fenced = true }
 	:: atomic { epoch < EPOCHS ->
-		epoch++; passed = false; lock = none; sequence = durable_sequence; abort_logged = false;
+		epoch++; fenced = false; passed = false; lock = none; sequence = durable_sequence; abort_logged = false;
 		state = (HOLDS_LOCK -> lost : state) }
 	od
 }

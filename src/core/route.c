@@ -105,13 +105,13 @@ walk_holds(QdbWalker *w, uint16_t *pins, bool *resend)
 }
 
 /*
- * Routers of release 0.3.0 reject additional fields, so the last three are part of the values.  Its backends
+ * Routers of release 0.3.0 reject additional fields, so the last four are part of the values.  Its backends
  * ignore what follows the last whole value.
  */
 static void
 walk_transcript(QdbWalker *w, QdbTranscriptNote *transcript)
 {
-	const uint32_t trailer = sizeof(transcript->kind) + sizeof(transcript->epoch) + sizeof(transcript->xid);
+	const uint32_t trailer = 1 + sizeof(transcript->epoch) + sizeof(transcript->xid) + 1;
 	uint32_t	length = transcript->values.length + (transcript->kind != QDB_REPLAY_NONE ? trailer : 0);
 	uint32_t	rest;
 
@@ -132,6 +132,7 @@ walk_transcript(QdbWalker *w, QdbTranscriptNote *transcript)
 	qdb_walk_u8(w, &transcript->kind);
 	qdb_walk_u64(w, &transcript->epoch);
 	qdb_walk_u32(w, &transcript->xid);
+	qdb_walk_bool(w, &transcript->error_unlocks);
 	w->bad |= rest != trailer || transcript->kind == QDB_REPLAY_NONE || transcript->kind > QDB_REPLAY_WRITES;
 }
 

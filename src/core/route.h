@@ -171,6 +171,7 @@ typedef struct QdbTranscriptNote
 	uint8_t		kind;			/* QdbReplayKind; if none, the rest is zero */
 	uint64_t	epoch;
 	uint32_t	xid;			/* its end would have released locks */
+	bool		error_unlocks;	/* so would an error in the next request */
 } QdbTranscriptNote;
 
 /* The open transactions that a router is going to replay on the primary of an epoch. */

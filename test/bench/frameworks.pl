@@ -27,10 +27,15 @@ sub measure
 	my ($c, $replay, $count) = @_;
 	my $load = QuantaFrameworks->start($c, workers => $workers, replay => $replay);
 	my $began = time;
+	my $reasons = sub { map { QuantaCluster::slurp($c->node($_)->{log}) =~ /DETAIL: +(.*) It was request/g } 1, 2 };
+	my %failed;
+	$failed{$_}-- for $reasons->();
 	$load->kill_at_random for 1 .. $count;
 	$load->stop;
 	printf "replay %s, %d kills in %d s: %d transactions replayed, %d replays failed\n",
 	  $replay, $count, time - $began, map { $load->counted($_) } qw(replayed replay_failed);
+	$failed{$_}++ for $reasons->();
+	print "  $failed{$_}: $_\n" for grep { $failed{$_} } sort keys %failed;
 	my @transactions = $load->transactions;
 	for my $framework (QuantaFrameworks::frameworks())
 	{

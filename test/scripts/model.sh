@@ -105,6 +105,7 @@ run "a_replay_after_a_rival" violated "-DLATE_REPLAY"
 run "a_replay_checks_the_gate_before_it_locks" violated "-DEARLY_CHECK"
 run "a_replay_skips_a_primary" violated "-DANY_EPOCH"
 run "a_replay_of_an_aborted_transaction" violated "-DABORT_IGNORED"
+run "a_primary_unlocks_as_it_steps_down" violated "-DEARLY_UNLOCK"
 run "a_replay_compares_only_responses" violated "-DNO_DIGEST"
 run "a_replay_reuses_a_lost_id" violated "-DNO_ADVANCE"
 

@@ -184,8 +184,8 @@ qdb_switchover_may_carry(void)
 	return barrier->stage == STAGE_PREPARING || barrier->stage == STAGE_DEPARTING || qdb_server_is_stopping();
 }
 
-static bool
-coordinator_is_alive(void)
+bool
+qdb_coordinator_is_alive(void)
 {
 	pid_t		pid = qdb_shared->workers.coordinator_pid;
 
@@ -200,7 +200,7 @@ qdb_await_departure(void)
 
 	while (barrier->stage != STAGE_DEPARTING)
 	{
-		if (!coordinator_is_alive() || !PostmasterIsAliveInternal() ||
+		if (!qdb_coordinator_is_alive() || !PostmasterIsAliveInternal() ||
 			(barrier->stage != STAGE_PREPARING && barrier->stage != STAGE_DEPARTING &&
 			 (!qdb_server_is_stopping() || qdb_now_us() > until_us)))
 			return barrier->stage == STAGE_DEPARTING;
@@ -223,7 +223,7 @@ qdb_notifications_are_sealed(void)
 void
 qdb_await_demotion(void)
 {
-	while (PostmasterIsAliveInternal() && (coordinator_is_alive() || !qdb_server_is_stopping()))
+	while (PostmasterIsAliveInternal() && (qdb_coordinator_is_alive() || !qdb_server_is_stopping()))
 		pg_usleep(50 * 1000);
 }
 

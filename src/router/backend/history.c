@@ -9,7 +9,6 @@
 #include "router/backend/replay.h"
 
 #include "access/timeline.h"
-#include "access/xact.h"
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "core/upgrade_files.h"
@@ -17,9 +16,6 @@
 #include "access/xlogrecovery.h"
 
 #include "base/epoch_record.h"
-#include "server/replay.h"
-
-#define ABORT_SEARCH_BYTES	(1024 * 1024)
 
 static QdbCommitEnd sent_seen;
 
@@ -75,40 +71,6 @@ qdb_primary_has_position(const QdbCommitEnd *position)
 		return false;
 	known = *position;
 	return true;
-}
-
-/*
- * A transaction may have ended on the previous primary without its router learning of it, for example as
- * the victim of a deadlock.  Others could then take its locks.  If one of them has committed, this server has
- * the abort record too.  A primary that steps down also aborts its transactions, but commits nothing afterward.
- */
-bool
-qdb_lasted_until_failover(TransactionId xid, XLogRecPtr fork)
-{
-	ReadLocalXLogPageNoWaitPrivate progress = {false};
-	XLogRecPtr	start = fork - Min((fork - 1) % wal_segment_size + 1, ABORT_SEARCH_BYTES);
-	XLogReaderState *reader;
-	bool		readable;
-	bool		is_last = false;
-	char	   *error;
-
-	if (!TransactionIdIsValid(xid) || !TransactionIdPrecedes(xid, qdb_first_xid_of_epoch()) || !TransactionIdDidAbort(xid))
-		return true;
-	reader = qdb_open_wal(&progress);
-	readable = qdb_find_next_record(reader, start) != InvalidXLogRecPtr;
-	while (readable && reader->EndRecPtr < fork && (readable = XLogReadRecord(reader, &error) != NULL))
-	{
-		uint8		operation = XLogRecGetInfo(reader) & XLOG_XACT_OPMASK;
-
-		if (XLogRecGetRmid(reader) != RM_XACT_ID)
-			continue;
-		if (operation == XLOG_XACT_ABORT && XLogRecGetXid(reader) == xid)
-			is_last = true;
-		else if (operation == XLOG_XACT_COMMIT || operation == XLOG_XACT_PREPARE)
-			is_last = false;
-	}
-	XLogReaderFree(reader);
-	return readable && is_last;
 }
 
 /*

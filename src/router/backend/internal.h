@@ -11,8 +11,6 @@
 
 #include "base/base.h"
 
-#include "access/xlogreader.h"
-#include "access/xlogutils.h"
 #include "executor/execdesc.h"
 #include "lib/stringinfo.h"
 #include "libpq/libpq-be.h"
@@ -168,7 +166,6 @@ typedef enum QdbIntent
 /* "continues" is true if the request has more work to do after this commit. */
 extern void qdb_write_receipt(TransactionId xid, QdbIntent intent, bool continues);
 extern XLogRecPtr qdb_write_receipt_for_effect(void);
-extern XLogReaderState *qdb_open_wal(ReadLocalXLogPageNoWaitPrivate *progress);
 extern QdbOutcome qdb_find_receipt(const QdbDoubt *doubt, QdbBytes *answer);
 
 /* ---- sessions.c ---- */
@@ -196,6 +193,7 @@ extern void qdb_carry_shmem_request(void);
 extern void qdb_carry_shmem_startup(void);
 extern void qdb_install_carry_barrier(void);
 extern bool qdb_switchover_may_carry(void);
+extern bool qdb_coordinator_is_alive(void);
 extern bool qdb_await_departure(void);
 extern bool qdb_notifications_are_sealed(void);
 extern void qdb_await_demotion(void);

@@ -346,10 +346,12 @@ put_error(const char *body, size_t length)
 	if (phase >= PHASE_RESTORING && is_about_this_node(error))
 	{
 		phase = PHASE_LEAVING;
-		if (qdb_defer_leave(&leave))
+		if (!qdb_must_linger() && qdb_defer_leave(&leave))
 			return 0;
 		qdb_put_note(NULL, &leave);
 		phase = PHASE_LEFT;
+		(void) pq_flush();
+		qdb_linger();
 		return 0;
 	}
 

@@ -260,8 +260,8 @@ consider(const QdbDoubt *doubt, const Receipt *receipt, const char *bytes, size_
 	return receipt->request_number == doubt->request_number ? receipt->outcome : QDB_OUTCOME_PARTLY;
 }
 
-XLogReaderState *
-qdb_open_wal(ReadLocalXLogPageNoWaitPrivate *progress)
+static XLogReaderState *
+open_wal(ReadLocalXLogPageNoWaitPrivate *progress)
 {
 	XLogReaderState *reader = XLogReaderAllocate(wal_segment_size, NULL,
 												 XL_ROUTINE(.page_read = read_local_xlog_page_no_wait,
@@ -300,7 +300,7 @@ qdb_sql_upgrade_receipts(PG_FUNCTION_ARGS)
 {
 	ReadLocalXLogPageNoWaitPrivate progress = {false};
 	const QdbState *state = qdb_shared != NULL ? qdb_copy_state() : NULL;
-	XLogReaderState *reader = qdb_open_wal(&progress);
+	XLogReaderState *reader = open_wal(&progress);
 	StringInfoData file;
 	XLogRecPtr	range[2];
 	Receipt		receipt;
@@ -385,7 +385,7 @@ qdb_find_receipt(const QdbDoubt *doubt, QdbBytes *answer)
 	LWLockRelease(qdb_shared->state_lock);
 	if (upgraded != InvalidXLogRecPtr && doubt->since <= upgraded)
 		return find_old_receipt(doubt, upgraded, answer);
-	reader = qdb_open_wal(&progress);
+	reader = open_wal(&progress);
 	XLogFlush(end);
 	readable = doubt->since < end && qdb_find_next_record(reader, Max(doubt->since, oldest)) != InvalidXLogRecPtr;
 	while (readable && reader->EndRecPtr < end && (readable = XLogReadRecord(reader, &error) != NULL))

@@ -25,6 +25,7 @@
 #include <openssl/evp.h>
 
 #include "access/parallel.h"
+#include "access/transam.h"
 #include "access/xact.h"
 #include "libpq/libpq.h"
 #include "libpq/pqformat.h"
@@ -130,6 +131,7 @@ qdb_replay_after_transaction(void)
 {
 	forbidden = in_block;
 	writes = false;
+	qdb_set_linger(false);
 	qdb_reset_changes();
 	qdb_reset_replayable();
 	qdb_forget_reused_values();
@@ -302,6 +304,16 @@ xid_with_locks(char status)
 	return TransactionIdIsValid(innermost) ? innermost : GetTopTransactionIdIfAny();
 }
 
+/*
+ * A replay that is bound to miss the window would delay other sessions for nothing.  A session that is carried has
+ * to abort its transaction before it leaves (carry.c).
+ */
+static bool
+can_replay_writes(void)
+{
+	return work_us <= qdb_router_replay_window_ms * INT64CONST(1000) && !qdb_session_is_carried();
+}
+
 /* Called at the end of each request of the client.  Only the fields that the note uses are set. */
 void
 qdb_report_transcript(char status)
@@ -315,12 +327,12 @@ qdb_report_transcript(char status)
 	}
 	if (qdb_transaction_is_replayable())
 	{
-		/* A replay that is bound to miss the window would delay other sessions for nothing. */
 		work_us += GetCurrentTimestamp() - GetCurrentStatementStartTimestamp();
-		if (work_us > MAX_WORK_US || (writes && work_us > qdb_router_replay_window_ms * INT64CONST(1000)) ||
+		if (work_us > MAX_WORK_US || (writes && !can_replay_writes()) ||
 			!qdb_router_replay || !qdb_router_resend || !finish_summary(status, &note.transcript))
 			forbidden = true;
 	}
+	qdb_set_linger(writes && qdb_transaction_is_replayable());
 	if (qdb_transaction_is_replayable())
 	{
 		note.kind = QDB_NOTE_TRANSCRIPT;
@@ -328,6 +340,7 @@ qdb_report_transcript(char status)
 		note.transcript.kind = qdb_route_hello->epoch == 0 ? QDB_REPLAY_NONE : writes ? QDB_REPLAY_WRITES : QDB_REPLAY_READS;
 		note.transcript.epoch = qdb_route_hello->epoch;
 		note.transcript.xid = xid_with_locks(status);
+		note.transcript.error_unlocks = writes && status == 'T' && (!IsSubTransaction() || TransactionIdIsValid(GetCurrentTransactionIdIfAny()));
 		qdb_put_note(NULL, &note);
 		start_summary();
 		qdb_reset_values();
@@ -394,22 +407,23 @@ qdb_start_replay(uint32 nrequests)
 	expect_request();
 }
 
-/* The gates of this primary say nothing about what happened before its promotion. */
+/*
+ * The gates of this primary say nothing about what happened before its promotion.  A transaction can end without
+ * its router learning of it.  If another one then took its locks and committed, we have the abort record too.
+ */
 static void
 check_earlier_primaries(const QdbTranscriptNote *last)
 {
 	const QdbState *state = &qdb_shared->state;
-	XLogRecPtr	fork = InvalidXLogRecPtr;
 	bool		adjoins;
 
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	adjoins = qdb_epochs_adjoin(state, last->epoch, qdb_route_hello->epoch);
-	if (adjoins)
-		fork = state->grants[state->ngrants - 1].fork;
 	LWLockRelease(qdb_shared->state_lock);
 	if (!adjoins)
 		abandon_replay("Another primary has accepted writes since the transaction's last request.");
-	if (qdb_has_unlogged_lock() || !qdb_lasted_until_failover(last->xid, fork))
+	if (qdb_has_unlogged_lock() ||
+		(TransactionIdIsValid(last->xid) && TransactionIdPrecedes(last->xid, qdb_first_xid_of_epoch()) && TransactionIdDidAbort(last->xid)))
 		abandon_replay("The transaction may have released its locks before the primary changed.");
 }
 
@@ -438,6 +452,7 @@ qdb_continue_replay(char status)
 		abandon_replay("Too many transactions have been replayed.");
 	check_obstacle();
 	remaining = 0;
+	qdb_set_linger(writes);
 	start_summary();
 	qdb_reset_values();
 	MemoryContextDelete(original_context);

@@ -57,8 +57,12 @@ extern TransactionId qdb_first_xid_of_epoch(void);
 extern bool qdb_publish_replayed_xid(void);
 extern void qdb_leave_window(void);
 
+/* ---- linger.c ---- */
+extern void qdb_set_linger(bool replayable);
+extern bool qdb_must_linger(void);
+extern void qdb_linger(void);
+
 /* ---- history.c ---- */
 extern bool qdb_primary_has_position(const QdbCommitEnd *position);
-extern bool qdb_lasted_until_failover(TransactionId xid, XLogRecPtr fork);
 
 #endif							/* QDB_ROUTER_BACKEND_REPLAY_H */

@@ -219,7 +219,7 @@ qdb_check_started_query_replay(QueryDesc *query)
 
 /* ---- commands and functions ---- */
 
-/* An error in a subtransaction would release the lock without a trace in the WAL; see history.c. */
+/* An error in a subtransaction would release the lock without a trace in the WAL; see replay.c. */
 static void
 take_explicit_lock(void)
 {

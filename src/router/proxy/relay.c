@@ -200,7 +200,7 @@ handle_note(QdbSession *session, QdbBytes body)
 			session->seen = note.seen;
 			break;
 		case QDB_NOTE_TRANSCRIPT:
-			qdb_take_transcript_note(session, note.transcript.kind, body);
+			qdb_take_transcript_note(session, &note.transcript, body);
 			break;
 		case QDB_NOTE_REPLAYED:
 			qdb_finish_replay(session, note.replayed);
@@ -311,14 +311,15 @@ contains_ready(QdbBytes bytes)
 /*
  * PostgreSQL sends an error at once, and ReadyForQuery only after it has cleaned up.  If the server failed
  * in between, the client would have seen a response that is not in the transcript.  So the error waits for
- * ReadyForQuery, if that is certain to come without further input, and is discarded if the link ends.
+ * ReadyForQuery, if that is certain to come without further input, and is discarded if the link ends.  But
+ * an error that releases locks must end the transcript, because other sessions may have taken them.
  */
 static bool
 is_premature_error(const QdbSession *session, const QdbMessage *message)
 {
 	const QdbClientRequest *request = &session->request;
 
-	return message->type == QDB_MSG_ERROR && session->transcript.nrequests > 0 && request->closed &&
+	return message->type == QDB_MSG_ERROR && session->transcript.nrequests > 0 && !session->transcript.error_unlocks && request->closed &&
 		!(request->simple && request->messages > 0) && !session->half_closed && message->whole &&
 		!qdb_error_is_fatal(message->body) && !contains_ready(qdb_buffer_bytes(&session->link.socket.in));
 }

@@ -98,6 +98,7 @@ typedef struct QdbTranscript
 	uint32		nrequests;
 	QdbBuffer	note;			/* of the request in progress */
 	QdbReplayKind kind;			/* according to the last note */
+	bool		error_unlocks;	/* likewise */
 	bool		replaying;
 } QdbTranscript;
 
@@ -237,7 +238,7 @@ extern void qdb_count_open_transactions(void);
 extern void qdb_announce_transactions(QdbSession *session);
 
 /* ---- transcript.c ---- */
-extern void qdb_take_transcript_note(QdbSession *session, QdbReplayKind kind, QdbBytes body);
+extern void qdb_take_transcript_note(QdbSession *session, const QdbTranscriptNote *note, QdbBytes body);
 extern void qdb_extend_transcript(QdbSession *session);
 extern void qdb_interrupt_transcript(QdbSession *session, QdbLoss loss);
 extern void qdb_drop_transcript(QdbSession *session);

@@ -33,9 +33,10 @@ qdb_drop_transcript(QdbSession *session)
 }
 
 void
-qdb_take_transcript_note(QdbSession *session, QdbReplayKind kind, QdbBytes body)
+qdb_take_transcript_note(QdbSession *session, const QdbTranscriptNote *note, QdbBytes body)
 {
-	session->transcript.kind = kind;
+	session->transcript.kind = note->kind;
+	session->transcript.error_unlocks = note->error_unlocks;
 	qdb_buffer_clear(&session->transcript.note);
 	qdb_buffer_add_message(&session->transcript.note, QDB_NOTE, body.data, body.length);
 }

@@ -91,10 +91,17 @@ like($pinged{$_}->put($pings{$_})->answer, qr/E:40001 Z:E$/, "a lost transaction
 is(join(' ', map { $lost->ask($_) } '', '', 'ROLLBACK', ''), 'E:40001 Z:E E:40001 Z:E C:ROLLBACK Z:I I Z:I', 'until it is rolled back');
 is($bound->put(message('E', "\0\0\0\0\0"), sync())->answer, 'E:40001 Z:I', 'a statement that is known to have its snapshot is not resent');
 
-# ---- a router that is late ----
+# ---- a switchover ----
 $c->start(1);
 $c->wait_complete;
-$c->promote(1);
+
+# A session that waits for the switchover is ended last, so it would get a lock that a holder had released.
+$holder = begin(3, post('leaver') . '; SELECT pg_advisory_xact_lock(8)');
+my $caller = start_direct($p, q{SELECT quantadb_promote('n1'), 1 / pg_try_advisory_xact_lock(8)::int});
+isnt($caller->(), 'ok', 'a primary that steps down does not release the locks of a transaction that moves');
+is($holder->ask('COMMIT'), 'C:COMMIT Z:I', 'which continues on the next primary');
+
+# ---- a router that is late ----
 $holder = begin(3, lock_row(1));
 without_router(2, sub { }, sub { });
 is($holder->ask('COMMIT'), 'C:COMMIT Z:I', 'a late replay succeeds if nothing has been written');
