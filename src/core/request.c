@@ -143,6 +143,7 @@ qdb_request_add_answer(QdbClientRequest *request, char type)
 	if (++request->seen <= request->forwarded)
 		return false;
 	request->forwarded++;
+	request->answered += completes_response(type);
 
 	/* A client that sees BindComplete before it sends Execute knows that the snapshot has been taken. */
 	request->has_results |= !is_description(type) || (type == QDB_MSG_BIND_COMPLETE && request->bound && !request->closed);
@@ -152,6 +153,12 @@ qdb_request_add_answer(QdbClientRequest *request, char type)
 		request->closed = false;
 	}
 	return true;
+}
+
+bool
+qdb_request_awaits_nothing(const QdbClientRequest *request)
+{
+	return request->open && !request->closed && !request->copying && request->messages > 0 && request->answered >= request->messages;
 }
 
 void

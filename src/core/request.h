@@ -65,6 +65,7 @@ typedef struct QdbClientRequest
 								 * and Close messages */
 	uint64_t	replies;		/* number of completed responses to messages */
 	uint64_t	seen;			/* messages in the current server's response */
+	uint64_t	answered;		/* messages whose response the client has */
 	uint64_t	forwarded;		/* messages forwarded to the client, from any
 								 * server */
 
@@ -111,6 +112,12 @@ extern QdbRequestAction qdb_request_action(const QdbClientRequest *request, QdbO
 /* Must a replay produce this server message, and this field of an error or notice, exactly as the original did? */
 extern bool qdb_is_compared_in_replay(char type, QdbBytes body);
 extern bool qdb_is_compared_error_field(char code);
+
+/*
+ * Has a client that has not sent Sync received every response?  PostgreSQL sends no error then, and libpq would
+ * take one for a notice.
+ */
+extern bool qdb_request_awaits_nothing(const QdbClientRequest *request);
 
 /* Does the SQL text contain anything but white space, semicolons and comments? */
 extern bool qdb_has_statement(const char *text);

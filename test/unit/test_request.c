@@ -44,11 +44,21 @@ action_for(const char *script, QdbOutcome outcome)
 	return qdb_request_action(&request, outcome, 'I', true);
 }
 
+static bool
+awaits_nothing(const char *script)
+{
+	QdbClientRequest request = play(script);
+
+	return qdb_request_awaits_nothing(&request);
+}
+
 static void
 a_request_ends_where_the_server_sends_ready(void)
 {
 	CHECK(play("Q").closed && play("F").closed && play("PBDES").closed && play("S").closed);
 	CHECK(!play("PBEH").closed);
+	CHECK(awaits_nothing("PBEH<12DC") && awaits_nothing("PH<1!") && awaits_nothing("PDH<1tn!<1"));
+	CHECK(!awaits_nothing("PBEH<12D") && !awaits_nothing("PBEH<12C>S") && !awaits_nothing("PBEH<12G") && !awaits_nothing("PH<1!<1>B"));
 	CHECK(!play("Q<G>dd").closed && play("Q<G>dc").closed && play("Q<G>d<E").closed);
 	CHECK(!play("PBES<12G>dSc").closed && play("PBES<12G>dcS").closed && play("PBES<12G>d<E>S").closed);
 	CHECK(!play("PQ<E").closed && !play("P<E>Q").closed && play("PQ<E>S").closed && play("PQ<1E").closed);

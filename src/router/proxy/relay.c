@@ -93,6 +93,11 @@ handle_client_message(QdbSession *session, const QdbMessage *message)
 	session->dropping = true;
 	if (!request->open && !qdb_begins_client_request(message->type))
 		return true;
+	if (session->held_error.length > 0 && qdb_begins_client_request(message->type))
+	{
+		qdb_buffer_add(&session->client.out, session->held_error.data, session->held_error.length);
+		qdb_buffer_clear(&session->held_error);
+	}
 	if (session->abandoned)
 	{
 		qdb_request_add_message(request, message->type);
@@ -272,6 +277,14 @@ handle_server_message(QdbSession *session, const QdbMessage *message)
 			{
 				qdb_buffer_add_message(&session->client.out, QDB_MSG_ERROR, message->body.data, message->body.length);
 				qdb_end_session(session);
+				return false;
+			}
+
+			/* A message that was answered before can fail when it is resent. */
+			if (message->type == QDB_MSG_ERROR && message->whole && qdb_error_output(session) == &session->held_error)
+			{
+				qdb_buffer_add_message(&session->held_error, QDB_MSG_ERROR, message->body.data, message->body.length);
+				(void) qdb_request_add_answer(&session->request, QDB_MSG_ERROR);
 				return false;
 			}
 			break;

@@ -31,6 +31,13 @@ add_field(QdbBuffer *body, char code, const char *text)
 	while (*text++ != '\0');
 }
 
+/* Where an error that does not end the session must be put. */
+QdbBuffer *
+qdb_error_output(QdbSession *session)
+{
+	return qdb_request_awaits_nothing(&session->request) && !session->half_closed ? &session->held_error : &session->client.out;
+}
+
 void
 qdb_report_error(QdbSession *session, const char *severity, const char *sqlstate,
 				 const char *message, const char *detail, const char *hint)
@@ -44,7 +51,7 @@ qdb_report_error(QdbSession *session, const char *severity, const char *sqlstate
 	add_field(&body, 'D', detail);
 	add_field(&body, 'H', hint);
 	qdb_buffer_add(&body, "", 1);
-	qdb_buffer_add_message(&session->client.out, QDB_MSG_ERROR, body.data, body.length);
+	qdb_buffer_add_message(strcmp(severity, "ERROR") == 0 ? qdb_error_output(session) : &session->client.out, QDB_MSG_ERROR, body.data, body.length);
 	qdb_buffer_clear(&body);
 }
 
@@ -101,6 +108,7 @@ qdb_free_session(QdbSession *session)
 	qdb_buffer_clear(&session->parameters);
 	qdb_buffer_clear(&session->settings);
 	qdb_buffer_clear(&session->text);
+	qdb_buffer_clear(&session->held_error);
 	qdb_drop_carry(session);
 	qdb_drop_transcript(session);
 	qdb_free_statements(&session->statements);

@@ -144,6 +144,7 @@ typedef struct QdbSession
 	/* The request in progress. */
 	QdbClientRequest request;
 	QdbBuffer	text;			/* its messages, for resending */
+	QdbBuffer	held_error;		/* sent when the client expects a response again */
 	QdbDoubt	doubt;			/* link.id is 0 if no server has the request */
 	uint64		doubt_epoch;
 	bool		in_block;		/* according to the command tags sent */
@@ -170,6 +171,7 @@ extern void qdb_count_routed(QdbRouterCount count);
 /* detail and hint may be NULL. */
 extern void qdb_report_error(QdbSession *session, const char *severity, const char *sqlstate,
 							 const char *message, const char *detail, const char *hint);
+extern QdbBuffer *qdb_error_output(QdbSession *session);
 extern void qdb_end_session(QdbSession *session);
 extern void qdb_refuse_session(QdbSession *session, const char *sqlstate,
 							   const char *message, const char *detail, const char *hint);

@@ -35,7 +35,7 @@ $s->put(query('SELECT FROM pg_sleep(600)'));
 $c->sql_becomes($p, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'}, 1, 'a statement runs');
 $s->cancel;
 is($s->answer, 'T E:57014 Z:I', 'a cancel request reaches the earlier router');
-$c->sql($c->await_primary, q{SELECT quantadb_promote('n1')});
+$c->promote(1);
 $c->wait_complete;
 is($s->sql('SHOW quantadb.node_name'), 'n1', 'which also follows a switchover');
 $s->put("X\0\0\0\4");
@@ -46,7 +46,7 @@ my $route = q{SELECT current_setting('quantadb.route'), pg_is_in_recovery()};
 $c->becomes(sub { (QuantaCluster::psql($replica_port, $route))[1] }, 'replica|t', 'the second port leads to a replica');
 is((QuantaCluster::psql("$replica_port options='-c quantadb.route=primary'", $route))[1], 'primary|f', 'unless the client chooses');
 
-$c->sql($c->await_primary, q{SELECT quantadb_promote('n2')});
+$c->promote(2);
 $c->wait_complete;
 my ($idle, $busy) = map { QuantaSession->new($c, 1) } 1, 2;
 $busy->sql('BEGIN; INSERT INTO t VALUES (2)');

@@ -215,7 +215,7 @@ $twice->sql('SELECT count(*) FROM fixed');
 my $before = $c->sql(3, 'SELECT replayed FROM quantadb_router');
 $c->start(1);
 $c->wait_replayed(1, $primary);
-$c->sql($primary, "SELECT quantadb_promote('n" . (5 - $primary) . "')");
+$c->promote(5 - $primary);
 is($twice->ask('COMMIT'), 'C:COMMIT Z:I', 'a transaction is replayed a second time');
 is($c->sql(3, 'SELECT replayed FROM quantadb_router') - $before, 1, 'replays are counted');
 

@@ -5,6 +5,7 @@ use warnings;
 use IPC::Run;
 use QuantaCluster;
 use QuantaSession qw(query parse execute sync message);
+use Socket qw(MSG_DONTWAIT MSG_PEEK);
 use Test::More;
 
 my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.router_timeout = 2min\nquantadb.switchover_grace = 0\n" .
@@ -26,6 +27,12 @@ sub begin
 	$session->sql("BEGIN; $sql");
 	return $session;
 }
+sub unread_errors
+{
+	my ($session) = @_;
+	recv($session->{socket}, my $bytes, 65536, MSG_PEEK | MSG_DONTWAIT);
+	return join('', ($bytes // '') =~ /SERROR/g);
+}
 sub lock_row { my ($k) = @_; return "SELECT FROM mutex WHERE k = $k FOR UPDATE" }
 sub post { my ($name) = @_; return "INSERT INTO outbox (name) VALUES ('$name')" }
 
@@ -34,7 +41,7 @@ sub start_direct
 {
 	my ($i, $sql) = @_;
 	my $run = IPC::Run::start([ 'psql', '-XAtq', '-v', 'VERBOSITY=sqlstate', '-c', $sql, $c->conninfo($i) ], '>', \my $out, '2>', \my $err);
-	return sub { $run->finish; return ($err // '') =~ /ERROR: +(\w+)/ ? $1 : 'ok' };
+	return sub { return $run->finish ? 'ok' : $err =~ /ERROR: +(\w+)/ ? $1 : $err };
 }
 
 # Makes n$target the primary while the router of n3 is stopped, and runs a function before the router continues.
@@ -62,7 +69,10 @@ my %pings = (
 	'an empty query' => query(''), 'Sync' => sync(), 'Parse' => parse('', 'SELECT') . sync(),
 	'an empty statement' => parse('', '') . execute('') . sync());
 my %pinged = map { $_ => begin(3, 'SET LOCAL quantadb.router_replay = off') } keys %pings;
-my $bound = QuantaSession->new($c, 3);
+my ($bound, $flushed) = map { QuantaSession->new($c, 3) } 1, 2;
+my $parsed = begin(3, 'SET LOCAL quantadb.router_replay = off');
+$flushed->put(parse('', 'SELECT'), execute(''), message('H', ''))->answer('C');
+$parsed->put(parse('', 'SELECT'), message('H', ''))->answer('1');
 $bound->put(parse('', 'TABLE outbox'), message('B', "\0\0\0\0\0\0\0\0"), message('H', ''))->answer('2');
 $c->sql_becomes(1, 'SELECT count(*) FROM pg_locks WHERE NOT granted', 2, 'two statements wait');
 my $began = $holder->sql('SELECT now()');
@@ -89,6 +99,11 @@ is($c->sql($p, q{SELECT string_agg(name, ' ' ORDER BY id) FROM outbox}), 'holder
 is(start_direct($p, 'SELECT pg_current_snapshot()')->(), 'ok', 'snapshots are shown again');
 like($pinged{$_}->put($pings{$_})->answer, qr/E:40001 Z:E$/, "a lost transaction fails $_") for sort keys %pings;
 is(join(' ', map { $lost->ask($_) } '', '', 'ROLLBACK', ''), 'E:40001 Z:E E:40001 Z:E C:ROLLBACK Z:I I Z:I', 'until it is rolled back');
+
+# libpq takes an error that it does not expect for a notice, and the Sync for a commit.
+$c->sql_becomes(3, 'SELECT waiting FROM quantadb_router', 0, 'every request has been resolved');
+is(join('', map { unread_errors($_) } $flushed, $parsed), '', 'an error is not sent to a client that has all its responses');
+is($flushed->put(sync())->answer . ' ' . $parsed->put(sync())->answer, 'E:40001 Z:I E:40001 Z:E', 'but with the next response');
 is($bound->put(message('E', "\0\0\0\0\0"), sync())->answer, 'E:40001 Z:I', 'a statement that is known to have its snapshot is not resent');
 
 # ---- a switchover ----
