@@ -17,15 +17,20 @@
  */
 #include "router/backend/replay.h"
 
+#include "access/detoast.h"
+#include "access/heaptoast.h"
+#include "access/sysattr.h"
 #include "access/tableam.h"
 #include "access/xact.h"
 #include "catalog/catalog.h"
 #include "commands/defrem.h"
 #include "common/hashfn.h"
 #include "server/table.h"
+#include "utils/datum.h"
 #include "utils/memutils.h"
 
 #define MAX_ROWS		10000	/* written or locked in one transaction */
+#define MAX_FETCHED		(1024 * 1024)	/* bytes of external values in a row */
 #define MAX_TABLES		64		/* of the queries that are running */
 
 typedef enum Operation
@@ -121,18 +126,45 @@ digest_operation(Operation operation, RowKey key)
 	qdb_digest_change(fields, sizeof(fields));
 }
 
-/* The tuple's header contains transaction IDs, so only its null bitmap and data count. */
+static bool
+is_own_row(RowKey key)
+{
+	return own_rows != NULL && own_rows_lookup(own_rows, key) != NULL;
+}
+
+static Size
+external_bytes(TupleTableSlot *slot)
+{
+	Size		bytes = 0;
+
+	slot_getallattrs(slot);
+	for (int i = 0; i < slot->tts_nvalid; i++)
+	{
+		if (!slot->tts_isnull[i] && TupleDescAttr(slot->tts_tupleDescriptor, i)->attlen == -1 && VARATT_IS_EXTERNAL(DatumGetPointer(slot->tts_values[i])))
+			bytes += toast_datum_size(slot->tts_values[i]);
+	}
+	return bytes;
+}
+
+/*
+ * The tuple's header contains transaction IDs, so only its null bitmap and data count.  If the row replaces one of
+ * our own, it may point to external values that have other OIDs in a replay, and we fetch these.
+ */
 static void
-digest_new_row(Relation rel, TupleTableSlot *slot)
+digest_new_row(Relation rel, TupleTableSlot *slot, bool replaces_own)
 {
 	bool		copied;
 	bool		found;
 	HeapTuple	tuple;
+	HeapTuple	flat;
 
 	if (incomplete)
 		return;
 	tuple = ExecFetchSlotHeapTuple(slot, false, &copied);
-	qdb_digest_change(tuple->t_data->t_bits, tuple->t_len - SizeofHeapTupleHeader);
+	flat = replaces_own && HeapTupleHasExternal(tuple) && external_bytes(slot) <= MAX_FETCHED ? toast_flatten_tuple(tuple, RelationGetDescr(rel)) : tuple;
+	qdb_digest_change(flat->t_data->t_bits, flat->t_len - SizeofHeapTupleHeader);
+	if (flat != tuple)
+		heap_freetuple(flat);
 	if (copied)
 		heap_freetuple(tuple);
 	if (own_rows == NULL)
@@ -146,7 +178,32 @@ digest_insert(Relation rel, TupleTableSlot *slot)
 	RowKey		table = {RelationGetRelid(rel)};
 
 	digest_operation(OP_INSERT, table);
-	digest_new_row(rel, slot);
+	digest_new_row(rel, slot, false);
+}
+
+/*
+ * Other sessions can update a row that a foreign key has locked, which gives it a new TID.  They cannot change its
+ * unique keys.  Returns false if those do not identify the row.
+ */
+static bool
+digest_unique_keys(Relation rel, TupleTableSlot *slot)
+{
+	Bitmapset  *columns = RelationGetIndexAttrBitmap(rel, INDEX_ATTR_BITMAP_KEY);
+	bool		null = columns == NULL;
+
+	for (int member = -1; !null && (member = bms_next_member(columns, member)) >= 0;)
+	{
+		AttrNumber	number = member + FirstLowInvalidHeapAttributeNumber;
+		Form_pg_attribute column = TupleDescAttr(RelationGetDescr(rel), number - 1);
+		Datum		value = slot_getattr(slot, number, &null);
+
+		if (!null && column->attbyval)
+			qdb_digest_change(&value, sizeof(value));
+		else if (!null)
+			qdb_digest_change(DatumGetPointer(value), datumGetSize(value, false, column->attlen));
+	}
+	bms_free(columns);
+	return !null;
 }
 
 /* ---- the observing access method ---- */
@@ -191,7 +248,7 @@ observe_update(QDB_UPDATE_PARAMS)
 	if (result == TM_Ok)
 	{
 		digest_operation(OP_UPDATE, old);
-		digest_new_row(rel, slot);
+		digest_new_row(rel, slot, is_own_row(old));
 	}
 	return result;
 }
@@ -214,14 +271,18 @@ observe_lock(Relation rel, ItemPointer tid, Snapshot snapshot, TupleTableSlot *s
 	TM_Result	result = original(rel)->tuple_lock(rel, tid, snapshot, slot, cid, mode, wait_policy, flags, tmfd);
 	bool		is_retry = retrying;
 	uint64		before = digest;
+	RowKey		key;
 
 	retrying = false;
 	if (result != TM_Ok)
 		return result;
-	digest_operation(OP_LOCK + mode, row_key(rel, &slot->tts_tid));
+	key = row_key(rel, &slot->tts_tid);
+	if (mode == LockTupleKeyShare && digest_unique_keys(rel, slot))
+		key.block = key.offset = 0;
+	digest_operation(OP_LOCK + mode, key);
 	if (is_retry)
 	{
-		retried_row = row_key(rel, &slot->tts_tid);
+		retried_row = key;
 		digest_without_lock = before;
 		digest_with_lock = digest;
 	}

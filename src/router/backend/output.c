@@ -65,6 +65,7 @@ static QdbNote carry_note;		/* kind is 0 if there is none */
 
 /* The open transaction block is a placeholder for one that was lost with the previous backend. */
 static bool transaction_lost = false;
+static bool pinged = false;		/* an empty query has just aborted it */
 static const char lost_error[] = "SERROR\0VERROR\0C40001\0M" LOST_MESSAGE "\0D" LOST_DETAIL "\0H" LOST_HINT "\0";
 
 bool
@@ -383,13 +384,28 @@ put_error(const char *body, size_t length)
 	return server_methods->putmessage(QDB_MSG_ERROR, body, length);
 }
 
-/* Some drivers check a connection with nothing but Sync.  Returns the transaction status after the error. */
+/*
+ * Drivers check a connection with an empty query or a lone Sync, and discard the error.  The client is told that
+ * its transaction has failed, but the placeholder stays intact, so that the next statement or COMMIT gets 40001 too.
+ * Returns the status for the client.
+ */
 static char
-fail_lost_transaction(void)
+fail_ping(char status)
 {
-	(void) server_methods->putmessage(QDB_MSG_ERROR, lost_error, sizeof(lost_error));
-	AbortCurrentTransaction();
-	return 'E';
+	QdbBytes	answer;
+
+	if (pinged && status == 'E')
+	{
+		AbortOutOfAnyTransaction();
+		reopen_transaction('T');
+	}
+	else if (status == 'T' && qdb_kept_answer(&answer) && answer.length == 0)
+	{
+		(void) server_methods->putmessage(QDB_MSG_ERROR, lost_error, sizeof(lost_error));
+		status = 'E';
+	}
+	pinged = false;
+	return status;
 }
 
 /* Runs the end-of-request work, which may start transactions, and then sends ReadyForQuery if it is due. */
@@ -399,7 +415,6 @@ put_ready(char status)
 	MemoryContext context = CurrentMemoryContext;
 	bool		exits = ExitOnAnyError;
 	bool		awaited;
-	QdbBytes	answer;
 
 	/*
 	 * After an ERROR the session would continue half restored, or the client
@@ -408,8 +423,8 @@ put_ready(char status)
 	 */
 	ExitOnAnyError = true;
 	HOLD_CANCEL_INTERRUPTS();
-	if (transaction_lost && status == 'T' && qdb_kept_answer(&answer) && answer.length == 0)
-		status = fail_lost_transaction();
+	if (transaction_lost)
+		status = fail_ping(status);
 	awaited = end_request(status);
 	if (qdb_is_busy())			/* it may have stopped being repeatable */
 		qdb_become_busy();
@@ -484,8 +499,11 @@ put_message(char type, const char *body, size_t length)
 		return am_walsender ? start_replication_session(body) : put_ready(*body);
 	if (phase == PHASE_RESTORING)
 		return 0;
-	if (type == QDB_MSG_EMPTY_QUERY_RESPONSE)
+	if (type == QDB_MSG_EMPTY_QUERY_RESPONSE && transaction_lost)
+	{
+		pinged = !IsAbortedTransactionBlockState();
 		qdb_check_lost_transaction();
+	}
 	qdb_digest_answer(type, body, length);
 	if (phase == PHASE_REPLAYING && (type != QDB_NOTE || (body[0] != QDB_NOTE_REPLAYED && body[0] != QDB_NOTE_SEEN)))
 		return 0;

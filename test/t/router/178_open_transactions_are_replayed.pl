@@ -24,7 +24,7 @@ $c->sql(1, q{CREATE TABLE t (name text); CREATE TABLE rival (x int); CREATE TABL
 	CREATE FUNCTION open_cursor() RETURNS void LANGUAGE plpgsql AS $$ DECLARE c refcursor := 'c'; BEGIN OPEN c FOR TABLE fixed; END $$;
 	CREATE TABLE rows AS SELECT k, 0 AS v FROM generate_series(1, 30) k; ALTER TABLE rows ADD PRIMARY KEY (k);
 	CREATE TABLE dense (k int PRIMARY KEY, v text) USING quantadb; INSERT INTO dense VALUES (1, '');
-	CREATE TABLE child (k int REFERENCES rows); CREATE TABLE other (); CREATE TABLE exclusive (); CREATE TABLE sink (v text);
+	CREATE TABLE child (k int REFERENCES rows); CREATE TABLE other (); CREATE TABLE exclusive (); CREATE TABLE sink (v text); CREATE TABLE large (k int, v text);
 	CREATE TABLE made (id int GENERATED ALWAYS AS IDENTITY, n serial, u uuid DEFAULT gen_random_uuid(),
 		at timestamptz DEFAULT clock_timestamp(), began timestamptz DEFAULT statement_timestamp());
 	CREATE TABLE parted (k int) PARTITION BY LIST (k); CREATE TABLE part PARTITION OF parted DEFAULT; INSERT INTO parted VALUES (1);
@@ -64,6 +64,8 @@ my @replayed = (
 	[ 'changes of its own rows', q{INSERT INTO sink VALUES ('a'), ('b'), (NULL)}, q{UPDATE sink SET v = v || '+'}, q{DELETE FROM sink WHERE v = 'a+'} ],
 	[ 'changes of existing rows', 'UPDATE rows SET v = v + 1 WHERE k = 1', 'DELETE FROM rows WHERE k = 2', 'UPDATE parted SET k = 2' ],
 	[ 'a table of the quantadb method', q{UPDATE dense SET v = 'x'}, q{INSERT INTO dense VALUES (2, '') ON CONFLICT DO NOTHING}, q{UPDATE dense SET v = v || k} ],
+	[ 'a large value in its own row', q{INSERT INTO large SELECT 1, string_agg(md5(i::text), '') FROM generate_series(1, 200) i}, 'UPDATE large SET k = 2' ],
+	[ 'a foreign key to a row that is updated later', 'INSERT INTO child VALUES (21)' ],
 	[ 'an upsert', 'INSERT INTO rows VALUES (3, 0), (31, 0) ON CONFLICT (k) DO UPDATE SET v = rows.v + 1' ],
 	[ 'MERGE', 'MERGE INTO rows USING (VALUES (4), (32)) n (k) ON n.k = rows.k WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (n.k, 0)' ],
 	[ 'a write in WITH', 'WITH u AS (UPDATE rows SET v = v + 1 WHERE k = 5) SELECT' ],
@@ -125,6 +127,7 @@ my @replay_fails = (
 	[ 'another row that is deleted', unlike_on_n1(map { "DELETE FROM rows WHERE k = $_" } 12, 13) ],
 	[ 'another of its own rows that is deleted', q{INSERT INTO sink VALUES ('c'), ('d')}, unlike_on_n1(map { "DELETE FROM sink WHERE v = '$_'" } qw(c d)) ],
 	[ 'another row that is locked', unlike_on_n1(map { "SELECT FROM rows WHERE k = $_ FOR UPDATE" } 14, 15) ],
+	[ 'another key that is locked', unlike_on_n1(map { "SELECT FROM rows WHERE k = $_ FOR KEY SHARE" } 17, 18) ],
 	[ 'another mode of a row lock', unlike_on_n1(map { "SELECT FROM rows WHERE k = 16 FOR $_" } qw(UPDATE SHARE)) ],
 	[ 'another advisory lock', $anything, 'SELECT pg_advisory_xact_lock(10 + on_n1()::int)' ],
 	[ 'another table that a function reads', unlike_on_n1('TABLE locked', 'TABLE other') ],
@@ -143,7 +146,7 @@ for my $case (@replayed, @not_recorded, @replay_fails)
 	my @answers = map { ask($session{$name}, $_) } 'BEGIN', @requests;
 	die "$name: @answers" if $answers[-1] !~ /Z:T$/;
 }
-$c->sql(1, 'INSERT INTO rival VALUES (1)');
+$c->sql(1, 'INSERT INTO rival VALUES (1); UPDATE rows SET v = 0 WHERE k = 21');
 
 my ($prepared, $chained, $early, $unchecked, $running, $failed, $holder, $waiter, $twice, $retried, $first) =
   map { QuantaSession->new($c, 3) } 1 .. 11;

@@ -98,7 +98,9 @@ is($waiter->answer, 'T D: C:SELECT 1 C:INSERT 0 1 Z:I', 'and then its waiter');
 is($c->sql($p, q{SELECT string_agg(name, ' ' ORDER BY id) FROM outbox}), 'holder waiter', 'their IDs are in the order of their commits');
 is(start_direct($p, 'SELECT pg_current_snapshot()')->(), 'ok', 'snapshots are shown again');
 like($pinged{$_}->put($pings{$_})->answer, qr/E:40001 Z:E$/, "a lost transaction fails $_") for sort keys %pings;
-is(join(' ', map { $lost->ask($_) } '', '', 'ROLLBACK', ''), 'E:40001 Z:E E:40001 Z:E C:ROLLBACK Z:I I Z:I', 'until it is rolled back');
+is($pinged{$_}->ask('COMMIT'), 'E:40001 Z:I', "and COMMIT after $_") for 'an empty query', 'an empty statement', 'Sync';
+is(join(' ', map { $lost->ask($_) } '', 'SELECT', '', 'SELECT', 'ROLLBACK', ''),
+	'E:40001 Z:E E:40001 Z:E E:40001 Z:E E:25P02 Z:E C:ROLLBACK Z:I I Z:I', 'and the first statement, until it is rolled back');
 
 # libpq takes an error that it does not expect for a notice, and the Sync for a commit.
 $c->sql_becomes(3, 'SELECT waiting FROM quantadb_router', 0, 'every request has been resolved');
