@@ -1,5 +1,5 @@
 # The targets that test, lint and measure; see test/README.md.  Included by the top Makefile.
-.PHONY: unit layers lint test test-all test-rest test-timing test-stress test-versions test-kubernetes \
+.PHONY: unit layers lint test test-all test-rest test-timing test-stress test-versions test-kubernetes test-replay \
 	 check-long check-assert check-sanitize chaos bench bench-versions indent model sim fuzz
 
 unit:
@@ -31,6 +31,10 @@ test-versions:
 
 test-kubernetes:
 	@bash test/kubernetes/run.sh
+
+test-replay:
+	@$(with_make) QUANTADB_PERMUTATIONS=$(or $(PERMUTATIONS),1) QUANTADB_ROUNDS=$(or $(ROUNDS),10) QUANTADB_SEED=$(or $(SEED),1) \
+		ONLY="$(or $(ONLY),370 371)" bash test/scripts/run_tests.sh rest
 
 check-long:
 	@status=0; [ -n "$(ONLY)" ] || SCENARIO=all bash test/scripts/chaos.sh || status=1; \
@@ -74,6 +78,7 @@ help::
 	@echo "make test-stress make test under CPU load, with nodes paused at random"
 	@echo "make test-versions  some tests on PostgreSQL 17 and 18, in Debian root file systems under build (as root)"
 	@echo "make test-kubernetes  the Helm chart under writes, on a confined node (as root) or with CONTEXT=... IMAGE=..."
+	@echo "make test-replay the isolation specs with a change of primary after each step, and random transactions (SEED=n)"
 	@echo "make check-long  chaos with random seeds, large sizes, sanitizers"
 	@echo "make check-assert, check-sanitize  suites on a server with assertions, also with ASan and UBSan"
 	@echo "make chaos       SCENARIO=mix MINUTES=1: inject faults under load and check the results"

@@ -97,6 +97,11 @@ sub prepare
 		run_or_die($make, '-s', 'build/merge_rules/quantadb.so');
 		run_or_die('cp', 'build/merge_rules/quantadb.so', $server_env{QUANTADB_RULES_LIBRARY} = "$work/merge_rules.so");
 	}
+	if (any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_SPECS/ } @tests)
+	{
+		my $specs = $ENV{QUANTADB_SPECS} || output_of(qw(bash test/scripts/source.sh)) . '/src/test/isolation/specs';
+		run_or_die(qw(cp -r), $specs, $server_env{QUANTADB_SPECS} = "$work/specs");
+	}
 
 	run_or_die(qw(cp -r test sql docs packaging README.md quantadb.control), $work);
 	run_or_die(qw(cp -r expected), "$work/test");

@@ -35,6 +35,7 @@ apt_with_sources() {	# folder
 fetch() {
 	local version older
 	version=$(dpkg-query -W -f '${source:Version}' "postgresql-$major" 2>/dev/null)
+	command -v dpkg-source >/dev/null || scripts/deps.sh dpkg-dev
 	rm -rf "$place"
 	mkdir -p "$place"
 	apt_with_sources "$place/apt"
