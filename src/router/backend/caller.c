@@ -24,9 +24,8 @@ uint64		qdb_caller_token = 0;
 
 static uint8 seal_key[QDB_MAC_SIZE];
 
-/* After a restart, the coordinator replays old states, which may lack a valid token. */
-static bool
-has_caught_up(void)
+bool
+qdb_knows_link_tokens(void)
 {
 	return qdb_shared->node_state == QDB_NODE_PRIMARY || qdb_shared->node_state == QDB_NODE_REPLICA;
 }
@@ -46,7 +45,7 @@ qdb_accept_link_token(uint64 id, const char *cluster_id, uint8 *key)
 		pg_usleep(1000);
 	}
 	token = qdb_link_token_by_id(&view->state.links, id);
-	if (token == NULL && !has_caught_up())
+	if (token == NULL && !qdb_knows_link_tokens())
 		proc_exit(0);
 	if (token != NULL && strcmp(view->state.cluster_id, cluster_id) == 0)
 	{
@@ -66,6 +65,8 @@ qdb_check_link_token(void)
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	valid = qdb_link_token_by_id(&qdb_shared->state.links, qdb_caller_token) != NULL;
 	LWLockRelease(qdb_shared->state_lock);
+	if (!valid && !qdb_knows_link_tokens())
+		ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("cannot verify the link token because this node is starting up")));
 	if (!valid)
 		ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("the link token has been revoked")));
 }

@@ -13,6 +13,9 @@
 /* The ID of the token that this connection's router presented; 0 if it is a member's router. */
 extern uint64 qdb_caller_token;
 
+/* After a restart, the coordinator replays old states, which may lack a valid token. */
+extern bool qdb_knows_link_tokens(void);
+
 /* Looks up an offered token without taking locks, and copies its key of QDB_MAC_SIZE bytes. */
 extern bool qdb_accept_link_token(uint64 id, const char *cluster_id, uint8 *key);
 

@@ -59,7 +59,8 @@ check_router(const QdbState *state, const QdbPeerCert *certificate, const QdbFee
 		why = qdb_judge_certificate(state, certificate, state->cluster_id, request->member, request->incarnation, request->name);
 	if (why == NULL)
 		return;
-	ereport(COMMERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("[router] rejected connection from a router: %s", why)));
+	if (qdb_caller_token == 0 || qdb_knows_link_tokens())
+		ereport(COMMERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("[router] rejected connection from a router: %s", why)));
 	proc_exit(0);
 }
 
