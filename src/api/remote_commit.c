@@ -20,6 +20,7 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
+#include "api/citus_hooks.h"
 #include "api/hooks.h"
 
 #define COMMIT_FAILED	"failed to commit transaction on "
@@ -62,7 +63,7 @@ read_message(void *arg)
 	context = MemoryContextSwitchTo(TopTransactionContext);
 	message = CopyErrorData();
 	MemoryContextSwitchTo(context);
-	if (message->elevel == WARNING)
+	if (message->elevel == WARNING && watching)
 	{
 		if (starts_with(message->message, COMMIT_FAILED) && proves_rollback(last_warning))
 			refusal = last_warning;
@@ -81,6 +82,8 @@ read_message(void *arg)
 			errhint(CHECK_HINT);
 		}
 	}
+	else if (message->elevel == ERROR)
+		qdb_correct_citus_sqlstate(message);
 	FreeErrorData(message);
 }
 
@@ -88,17 +91,15 @@ read_message(void *arg)
 void
 qdb_watch_remote_commit(void)
 {
-	if (XactReadOnly)
-		return;
 	last_warning = refusal = 0;
 	unanswered = false;
-	watching = true;
+	watching = !XactReadOnly;
 	watcher.callback = read_message;
 	watcher.previous = error_context_stack;
 	error_context_stack = &watcher;
 
 	/* PostgreSQL does not build a message that has no recipient. */
-	if (!message_level_is_interesting(WARNING))
+	if (watching && !message_level_is_interesting(WARNING))
 	{
 		client_level = client_min_messages;
 		client_min_messages = WARNING;

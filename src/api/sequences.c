@@ -36,6 +36,7 @@
 
 #include "api/hooks.h"
 #include "base/epoch_record.h"
+#include "base/quorum.h"
 
 /* The special space of a sequence's page begins with this number. */
 #define SEQUENCE_MAGIC	0x1717
@@ -80,6 +81,14 @@ qdb_wait_for_sequences(void)
 	HOLD_INTERRUPTS();
 	SyncRepWaitForLSN(end, false);
 	RESUME_INTERRUPTS();
+}
+
+/* Called before another server commits values of this transaction.  That is not undone if our own commit is lost. */
+void
+qdb_replicate_sequences(void)
+{
+	if (used_nextval && !RecoveryInProgress())
+		qdb_flush_to_quorum(qdb_shared->seat.epoch, qdb_insert_end());
 }
 
 /* Returns NULL if the page does not belong to a sequence. */

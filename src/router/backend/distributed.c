@@ -15,29 +15,14 @@
  */
 #include "router/backend/internal.h"
 
-#include "access/transam.h"
 #include "access/xact.h"
-#include "catalog/pg_proc.h"
-#include "nodes/extensible.h"
-#include "nodes/nodeFuncs.h"
-#include "optimizer/optimizer.h"
 #include "optimizer/planner.h"
 #include "tcop/tcopprot.h"
-#include "utils/lsyscache.h"
-#include "utils/syscache.h"
 
 #include "base/citus.h"
+#include "base/citus_plan.h"
+#include "router/backend/shard_split.h"
 #include "server/executor.h"
-
-/*
- * The plans of Citus do not show everything that a query does, and a plan has no field for extensions.  We
- * mark it with a dependency on a function with one of these hash values, which is copied and cached with it.
- */
-typedef enum PlanMark
-{
-	MARK_WRITES,				/* a SELECT that may write */
-	MARK_VOLATILE				/* it calls a volatile function on a worker */
-} PlanMark;
 
 static planner_hook_type next_planner;
 
@@ -50,79 +35,11 @@ static char announced_status = 0;
 /* The router will not take the absence of a receipt as proof for this request. */
 static bool router_knows = false;
 
-static bool
-runs_on_workers(const Plan *plan)
-{
-	if (plan == NULL)
-		return false;
-	if (IsA(plan, CustomScan) && strncmp(((const CustomScan *) plan)->methods->CustomName, "Citus", 5) == 0)
-		return true;
-	if (IsA(plan, SubqueryScan))
-		return runs_on_workers(((const SubqueryScan *) plan)->subplan);
-	return runs_on_workers(plan->lefttree) || runs_on_workers(plan->righttree);
-}
-
-static bool
-may_write(Oid function, void *context)
-{
-	return function >= FirstNormalObjectId && func_volatile(function) == PROVOLATILE_VOLATILE && !qdb_is_harmless_citus_function(function);
-}
-
-static bool
-calls_writing_function(Node *node, void *context)
-{
-	if (node == NULL)
-		return false;
-	if (IsA(node, Query))
-		return query_tree_walker((Query *) node, calls_writing_function, context, 0);
-	return check_functions_in_node(node, may_write, context) || expression_tree_walker(node, calls_writing_function, context);
-}
-
-static void
-add_mark(PlannedStmt *plan, PlanMark mark)
-{
-	PlanInvalItem *item = makeNode(PlanInvalItem);
-
-	item->cacheId = PROCOID;
-	item->hashValue = mark;
-	plan->invalItems = lappend(plan->invalItems, item);
-}
-
-static bool
-has_mark(const PlannedStmt *plan, PlanMark mark)
-{
-	ListCell   *cell;
-
-	foreach(cell, plan->invalItems)
-	{
-		const PlanInvalItem *item = lfirst(cell);
-
-		if (item->cacheId == PROCOID && item->hashValue == mark)
-			return true;
-	}
-	return false;
-}
-
-/*
- * No hook here sees the functions that a query calls on a worker.  If Citus sends a whole query to one
- * worker, its plan also lacks hasModifyingCTE.  The planner changes the query, so we examine it first.
- */
 static PlannedStmt *
 plan_query(QDB_PLANNER_PARAMS)
 {
-	bool		selects = query->commandType == CMD_SELECT && qdb_database_has_citus();
-	bool		modifies = selects && query->hasModifyingCTE;
-	bool		is_volatile = selects && contain_volatile_functions((Node *) query);
-	bool		calls = is_volatile && calls_writing_function((Node *) query, NULL);
-	PlannedStmt *plan;
-
 	qdb_check_shard_transfer(query);
-	plan = next_planner(QDB_PLANNER_ARGS);
-	if (modifies || (calls && runs_on_workers(plan->planTree)))
-		add_mark(plan, MARK_WRITES);
-	else if (is_volatile && runs_on_workers(plan->planTree))
-		add_mark(plan, MARK_VOLATILE);
-	return plan;
+	return next_planner(QDB_PLANNER_ARGS);
 }
 
 static void
@@ -147,6 +64,14 @@ before_write(void)
 		before_remote_commit();
 }
 
+/* No hook here sees what a function does on a worker.  The worker refuses writes, but not external effects. */
+static bool
+only_reads(const PlannedStmt *plan)
+{
+	return plan->commandType == CMD_SELECT && !plan->hasModifyingCTE && !qdb_plan_has_mark(plan, QDB_MARK_MODIFIES) &&
+		!qdb_plan_has_mark(plan, QDB_MARK_DELEGATES) && !qdb_plan_has_mark(plan, QDB_MARK_EFFECTS);
+}
+
 /*
  * Called after the executor has started, and before it runs.  The router cannot tell a local table from
  * a distributed one, so both count.  The statements that Citus sends to a worker are local as a rule.
@@ -157,21 +82,55 @@ qdb_check_distributed_query(const PlannedStmt *plan)
 	has_citus = qdb_database_has_citus();
 	if (!has_citus)
 		return;
-	if ((plan->commandType != CMD_SELECT || plan->hasModifyingCTE || has_mark(plan, MARK_WRITES)) && (!qdb_is_citus_session() || runs_on_workers(plan->planTree)))
+	if (!only_reads(plan) && (!qdb_is_citus_session() || qdb_citus_scan_name(plan) != NULL))
 		before_write();
-	else if (has_mark(plan, MARK_VOLATILE))
+	else if (qdb_plan_has_mark(plan, QDB_MARK_VOLATILE))
 		qdb_forbid_replay();
 }
 
-/* Called before a utility command.  Citus commits all others in two phases. */
+/* These change nothing on a worker.  The statements that they execute are checked separately. */
+static bool
+is_local_command(const Node *node)
+{
+	switch (nodeTag(node))
+	{
+		case T_CopyStmt:
+			return !((const CopyStmt *) node)->is_from;
+		case T_CheckPointStmt:
+		case T_ClosePortalStmt:
+		case T_ConstraintsSetStmt:
+		case T_DeallocateStmt:
+		case T_DeclareCursorStmt:
+		case T_DiscardStmt:
+		case T_DoStmt:
+		case T_ExecuteStmt:
+		case T_ExplainStmt:
+		case T_FetchStmt:
+		case T_ListenStmt:
+		case T_LoadStmt:
+		case T_LockStmt:
+		case T_NotifyStmt:
+		case T_PrepareStmt:
+		case T_TransactionStmt:
+		case T_UnlistenStmt:
+		case T_VariableSetStmt:
+		case T_VariableShowStmt:
+			return true;
+		default:
+			return qdb_is_wait(node);
+	}
+}
+
+/* Called before a utility command. */
 void
 qdb_check_distributed_utility(const Node *node)
 {
 	if (IsA(node, VariableSetStmt) && ((const VariableSetStmt *) node)->kind == VAR_SET_MULTI &&
 		strcmp(((const VariableSetStmt *) node)->name, "TRANSACTION SNAPSHOT") == 0)
 		qdb_note_snapshot_import(true);
-	if ((IsA(node, CallStmt) || (IsA(node, CopyStmt) && ((const CopyStmt *) node)->is_from)) &&
-		!qdb_is_citus_session() && (has_citus = qdb_database_has_citus()))
+	if (IsA(node, CreatePublicationStmt))
+		qdb_note_publication();
+	if (!is_local_command(node) && !qdb_is_citus_session() && (has_citus = qdb_database_has_citus()))
 		before_write();
 }
 

@@ -14,7 +14,6 @@
 #include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
-#include "access/xlog.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_foreign_table.h"
@@ -26,18 +25,15 @@
 #include "fmgr.h"
 #include "foreign/foreign.h"
 #include "miscadmin.h"
-#include "storage/ipc.h"
-#include "storage/pmsignal.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 
+#include "base/citus.h"
+#include "base/quorum.h"
 #include "server/executor.h"
-
-#define FIRST_PAUSE_US	100
-#define MAX_PAUSE_US	10000
 
 static needs_fmgr_hook_type next_needs_call;
 static fmgr_hook_type next_call;
@@ -48,38 +44,6 @@ static bool recorded = false;	/* in the current transaction */
 static bool foreign_tables_known = false;
 static bool foreign_tables = false;
 
-static bool
-is_asynchronous(void)
-{
-	bool		async;
-
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	async = qdb_is_async(&qdb_shared->state);
-	LWLockRelease(qdb_shared->state_lock);
-	return async;
-}
-
-/*
- * Waits regardless of synchronous_commit.  Unlike a commit, this wait can be canceled, because nothing
- * has happened yet.
- */
-static void
-wait_for_quorum(XLogRecPtr lsn)
-{
-	long		pause_us = FIRST_PAUSE_US;
-
-	XLogFlush(lsn);
-	while ((pg_atomic_read_u64(&qdb_shared->quorum.epoch) != qdb_route_hello->epoch ||
-			pg_atomic_read_u64(&qdb_shared->quorum.lsn) < lsn) && !is_asynchronous())
-	{
-		if (!PostmasterIsAlive())
-			proc_exit(1);
-		CHECK_FOR_INTERRUPTS();
-		pg_usleep(pause_us);
-		pause_us = Min(pause_us + pause_us / 2, MAX_PAUSE_US);
-	}
-}
-
 void
 qdb_record_effect(void)
 {
@@ -89,7 +53,7 @@ qdb_record_effect(void)
 	qdb_forbid_replay();
 	qdb_become_busy();
 	if (qdb_route_hello->epoch != 0)
-		wait_for_quorum(qdb_write_receipt_for_effect());
+		qdb_flush_to_quorum(qdb_route_hello->epoch, qdb_write_receipt_for_effect());
 	recorded = true;
 	qdb_set_pin(QDB_PIN_EXTERNAL_EFFECT, true);
 	qdb_forbid_resend_now();
@@ -160,38 +124,11 @@ is_safe_library(const char *path)
 	return strcmp(name, "quantadb") == 0;
 }
 
-static bool
-is_citus_function(Oid function)
-{
-	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
-	bool		null;
-	Datum		path;
-	bool		found;
-
-	if (!HeapTupleIsValid(tuple))
-		return false;
-	path = SysCacheGetAttr(PROCOID, tuple, Anum_pg_proc_probin, &null);
-	found = !null && strcmp(last_component(TextDatumGetCString(path)), "citus") == 0;
-	ReleaseSysCache(tuple);
-	return found;
-}
-
-/* Citus calls these in ordinary queries.  They are volatile, but what they do ends with the transaction. */
+/* A worker's intermediate results are files that another session has written, and the next primary lacks them. */
 bool
 qdb_is_harmless_citus_function(Oid function)
 {
-	static const char *const names[] = {
-		"assign_distributed_transaction_id", "citus_extradata_container", "dump_local_wait_edges", "get_all_active_transactions",
-		"local_blocked_processes", "read_intermediate_result", "read_intermediate_results"
-	};
-	const char *name = is_citus_function(function) ? get_func_name(function) : NULL;
-
-	for (int i = 0; name != NULL && i < lengthof(names); i++)
-	{
-		if (strcmp(name, names[i]) == 0)
-			return true;
-	}
-	return false;
+	return qdb_is_citus_query_function(function) && !(qdb_is_citus_session() && qdb_reads_intermediate_result(function));
 }
 
 static bool
@@ -240,7 +177,7 @@ static void
 record_opaque_call(Oid function)
 {
 	qdb_record_effect();
-	if (qdb_is_serving() && !is_citus_function(function))
+	if (qdb_is_serving() && !qdb_is_citus_function(function))
 		qdb_set_pin(QDB_PIN_EXTENSION, true);
 }
 
@@ -250,7 +187,7 @@ qdb_check_function_effects(Oid function)
 {
 	if (builtin_has_effects(function))
 		qdb_record_effect();
-	else if (is_opaque_function(function, false) && !qdb_is_harmless_citus_function(function))
+	else if (is_opaque_function(function, false) && !qdb_is_citus_query_function(function))
 		record_opaque_call(function);
 }
 

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * shard_transfer.c
- *		Make a shard move of Citus wait for the transactions that have written to the shard.
+ *		Make a shard move or split of Citus wait for the transactions that have written to the shard.
  *
  * Citus blocks writes to a moving shard with locks on the nodes that coordinate transactions.  A failover
  * of such a node releases the locks of its transactions, although their parts on the shard's node may be
@@ -20,17 +20,22 @@
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
+#include "optimizer/optimizer.h"
 #include "storage/lock.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 
 #include "base/citus.h"
+#include "router/backend/shard_split.h"
 
 /* No deadlock detector sees this wait. */
 #define TIMEOUT_S		300
 
 #define MOVING_SHARDS	"SELECT prrelid FROM pg_catalog.pg_publication_rel JOIN pg_catalog.pg_publication p " \
 	"ON p.oid OPERATOR(pg_catalog.=) prpubid WHERE pubname OPERATOR(pg_catalog.~) '^citus_shard_(move|split)_publication_'"
+
+#define SHARD_WITH_ID	"SELECT pg_catalog.shard_name(logicalrelid, shardid)::pg_catalog.regclass FROM pg_catalog.pg_dist_shard " \
+	"WHERE shardid OPERATOR(pg_catalog.=) $1"
 
 static bool has_imported_snapshot = false;	/* in the current transaction */
 
@@ -88,17 +93,37 @@ wait_for_moving_shards(void)
 	SPI_finish();
 }
 
-/* Returns the shard if this is a call of worker_copy_table_to_node(). */
+static Oid
+shard_with_id(Datum id)
+{
+	Oid			type = INT8OID;
+	Oid			shard = InvalidOid;
+	bool		null;
+
+	SPI_connect();
+	if (SPI_execute_with_args(SHARD_WITH_ID, 1, &type, &id, NULL, true, 1) != SPI_OK_SELECT)
+		elog(ERROR, "could not look up shard " INT64_FORMAT, DatumGetInt64(id));
+	if (SPI_processed == 1)
+		shard = DatumGetObjectId(SPI_getbinval(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1, &null));
+	SPI_finish();
+	return shard;
+}
+
+/* Returns the shard if this call copies one, for a move or for a split. */
 static Oid
 copied_shard(const FuncExpr *call)
 {
-	const Const *table = call->args != NIL ? linitial(call->args) : NULL;
-	const char *name;
+	const char *name = call->args != NIL ? get_func_name(call->funcid) : NULL;
+	const Const *shard;
 
-	if (table == NULL || !IsA(table, Const) || table->consttype != REGCLASSOID || table->constisnull)
+	if (name == NULL || (strcmp(name, "worker_copy_table_to_node") != 0 && strcmp(name, "worker_split_copy") != 0))
 		return InvalidOid;
-	name = get_func_name(call->funcid);
-	return name != NULL && strcmp(name, "worker_copy_table_to_node") == 0 ? DatumGetObjectId(table->constvalue) : InvalidOid;
+	shard = (const Const *) eval_const_expressions(NULL, linitial(call->args));
+	if (!IsA(shard, Const) || shard->constisnull)
+		return InvalidOid;
+	if (shard->consttype == REGCLASSOID)
+		return DatumGetObjectId(shard->constvalue);
+	return shard->consttype == INT8OID ? shard_with_id(shard->constvalue) : InvalidOid;
 }
 
 /*
@@ -127,13 +152,20 @@ qdb_check_shard_transfer(const Query *query)
 	const FuncExpr *call;
 	Oid			shard;
 
-	if (query->rtable != NIL || list_length(query->targetList) != 1 || !qdb_is_citus_session() || RecoveryInProgress())
+	if (list_length(query->targetList) != 1 || !qdb_is_citus_session() || RecoveryInProgress())
+		return;
+	if (query->hasAggs)
+		qdb_check_split_target();
+	if (query->rtable != NIL)
 		return;
 	call = (const FuncExpr *) linitial_node(TargetEntry, query->targetList)->expr;
 	if (!IsA(call, FuncExpr))
 		return;
 	if (call->funcid == F_PG_CURRENT_WAL_LSN)
+	{
+		qdb_check_split_source();
 		wait_for_moving_shards();
+	}
 	else if (OidIsValid(shard = copied_shard(call)))
 		before_copy(shard);
 }

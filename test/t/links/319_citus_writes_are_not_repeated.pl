@@ -28,6 +28,9 @@ $c->sql(1, $_) for (
 	'CREATE FUNCTION stall(int) RETURNS int LANGUAGE plpgsql STABLE AS $$ BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN 0; END $$',
 	'CREATE FUNCTION put(k int, x text) RETURNS int LANGUAGE plpgsql AS $$ BEGIN INSERT INTO t VALUES (k, x); RETURN 0; END $$',
 	'CREATE PROCEDURE call_put(k int, x text) LANGUAGE plpgsql AS $$ BEGIN INSERT INTO t VALUES (k, x); END $$',
+	'CREATE FUNCTION stable_put(k int, x text) RETURNS int LANGUAGE plpgsql STABLE AS $$ BEGIN RETURN put(k, x); END $$',
+	q{SELECT create_distributed_function('stable_put(int, text)', 'k', colocate_with => 't')},
+	q{CREATE VIEW putting AS SELECT stable_put(1, 'view')},
 	q{SELECT create_distributed_function('put(int, text)', 'k', colocate_with => 't')},
 	q{SELECT create_distributed_function('call_put(int, text)', 'k', colocate_with => 't')},
 	'CREATE FUNCTION at_commit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN NULL; END $$',
@@ -44,7 +47,7 @@ $c->sql(1, $_) for (
 		'CREATE CONSTRAINT TRIGGER refuse AFTER INSERT ON %s INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION public.refuse()')});
 my $writer = QuantaSession->new($c, 3);
 like($writer->ask(q{BEGIN; INSERT INTO refusing VALUES (1, 'x'); COMMIT}), qr/N E:40001 Z:I$/, 'a worker refuses a commit in one phase');
-like($writer->ask('INSERT INTO refusing SELECT k, random() FROM t WHERE k = 1'), qr/N E:08007 Z:I$/, 'or one that Citus has not prepared');
+like($writer->ask('INSERT INTO refusing SELECT k, random() FROM t WHERE k = 1'), qr/^E:40001 Z:I$/, 'or in two');
 
 my @lockers = map { IPC::Run::start([ "$ENV{PG_BINDIR}/psql", '-X', '-q', '-d', $workers->conninfo($_), '-c', 'SELECT pg_advisory_lock(1), pg_sleep(600)' ],
 		'>', '/dev/null', '2>', '/dev/null') } $workers->all;
@@ -74,6 +77,10 @@ my @cases = (
 	[ 'UPDATE in WITH', 'SELECT', query(q{WITH w AS (UPDATE t SET x = x || '+' WHERE k = 1 AND x ~ '^debit' RETURNING k) TABLE w}), $unknown ],
 	[ 'DELETE in WITH', q{PREPARE d AS WITH w AS (DELETE FROM t WHERE k = 1 AND x = 'doomed' RETURNING k) TABLE w}, query('EXECUTE d'), $unknown ],
 	[ 'a distributed function', 'SELECT', query(q{SELECT put(1, 'function')}), $unknown ],
+	[ 'one that is declared stable', 'SELECT', query(q{SELECT * FROM stable_put(1, 'stable')}), $unknown ],
+	[ 'behind a view', 'SELECT', query('TABLE putting'), $unknown ],
+	[ 'EXPLAIN ANALYZE', 'SELECT', query(q{EXPLAIN ANALYZE INSERT INTO t VALUES (1, 'explain')}), $unknown ],
+	[ 'COPY of a query', 'SELECT', query(q{COPY (INSERT INTO t VALUES (1, 'copy') RETURNING k) TO STDOUT}), $unknown ],
 	[ 'with the extended protocol', 'SELECT', parse('', 'SELECT put(1, $1)') . execute('', 'extended') . sync(), $unknown ],
 	[ 'a distributed procedure', 'SELECT', query(q{CALL call_put(1, 'procedure')}), $unknown ],
 	[ 'a commit in one phase', q{BEGIN; INSERT INTO t VALUES (1, 'commit')}, query('COMMIT'), $unknown ],
@@ -101,7 +108,7 @@ $_->finish for @lockers;
 
 like($session{ $_->[0] }->answer, $_->[3], $_->[0]) for @cases;
 is($session{ $_->[0] }->ask('COMMIT'), $_->[2], $_->[0]) for @blocks;
-$c->sql_becomes($primary, q{SELECT string_agg(x, ' ' ORDER BY x) FROM t}, 'base commit debit+ extended function insert procedure with',
+$c->sql_becomes($primary, q{SELECT string_agg(x, ' ' ORDER BY x) FROM t}, 'base commit copy debit+ explain extended function insert procedure stable view with',
 	'each write took effect once');
 
 # Citus raises an internal error when only the postmaster dies, and the worker goes on.
@@ -112,8 +119,12 @@ $c->await_routers;
 my $orphan = QuantaSession->new($c, ($c->all_but($primary))[0]);
 $orphan->sql('SELECT');
 $orphan->put(query(q{INSERT INTO t SELECT k, pg_sleep(600)::text FROM t WHERE k = 1}));
-$c->becomes(sub { waiting('PgSleep') }, 1, 'a write runs on a worker');
+my $direct = IPC::Run::start([ "$ENV{PG_BINDIR}/psql", '-X', '-v', 'VERBOSITY=sqlstate', '-d', $c->conninfo($primary), '-c',
+		q{INSERT INTO t SELECT k, pg_sleep(600)::text FROM t WHERE k = 1} ], '>', '/dev/null', '2>', \my $direct_error);
+$c->becomes(sub { waiting('PgSleep') }, 2, 'writes run on a worker');
 $c->kill_postmaster($primary);
 like($orphan->answer, $unknown, 'its outcome is unknown after the death of the postmaster');
+$direct->finish;
+like($direct_error, qr/ERROR:  08007/, 'also in a direct session');
 
 done_testing();

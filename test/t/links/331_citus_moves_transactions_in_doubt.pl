@@ -1,4 +1,4 @@
-# What test 330 shows with a stand-in, with the real Citus: a moved shard includes a transaction that was
+# What test 330 shows with a stand-in, with the real Citus: a moved or split shard includes a transaction that was
 # prepared on its source and whose coordinator holds no lock any more.
 use strict;
 use warnings;
@@ -16,7 +16,8 @@ on_primary($c, "SELECT citus_set_node_property('localhost', $own_port, 'shouldha
 $c->{port} = $own_port;
 
 my $row = 0;
-for my $case ([ force_logical => $w, $c, 'pg_current_wal_lsn' ], [ block_writes => $c, $w, 'worker_copy_table_to_node' ])
+for my $case ([ force_logical => $w, $c, 'pg_current_wal_lsn' ], [ block_writes => $c, $w, 'worker_copy_table_to_node' ],
+	[ block_writes => $w, $w, 'worker_split_copy' ])
 {
 	my ($mode, $from, $to, $statement) = @$case;
 	my $sessions = 'SELECT count(*) FROM pg_stat_activity WHERE';
@@ -24,8 +25,9 @@ for my $case ([ force_logical => $w, $c, 'pg_current_wal_lsn' ], [ block_writes 
 	# This lock stops the move where it begins to block writes.
 	my $holder = start_process(sub { $c->sql_try($c->await_primary, "SELECT lock_shard_metadata(5, '{$shard}'), pg_sleep(600)", timeout => 600) });
 	$c->becomes(sub { on_primary($c, "$sessions wait_event = 'PgSleep'") }, 1, "$mode: a transaction holds the shard's lock");
-	my $mover = start_process(
-		sub { on_primary($c, "SELECT citus_move_shard_placement($shard, 'localhost', $from->{port}, 'localhost', $to->{port}, '$mode')") });
+	my $transfer = $from == $to ? "isolate_tenant_to_new_shard('t', 1, shard_transfer_mode => '$mode')"
+	  : "citus_move_shard_placement($shard, 'localhost', $from->{port}, 'localhost', $to->{port}, '$mode')";
+	my $mover = start_process(sub { on_primary($c, "SELECT $transfer") });
 	$c->becomes(sub { on_primary($c, "$sessions wait_event = 'advisory'") }, 1, 'the move waits for it');
 	$row++;
 	on_primary($from, "BEGIN; SET LOCAL citus.enable_manual_changes_to_shards = on; INSERT INTO t_$shard VALUES ($row); PREPARE TRANSACTION 'p'");
@@ -34,7 +36,7 @@ for my $case ([ force_logical => $w, $c, 'pg_current_wal_lsn' ], [ block_writes 
 		1, 'and then for the prepared transaction');
 	on_primary($from, q{COMMIT PREPARED 'p'});
 	stop_processes($holder, $mover);
-	is(on_primary($c, "SELECT count(*), (SELECT nodeport FROM pg_dist_shard_placement) FROM t"), "$row|$to->{port}", 'the moved shard has its row');
+	is(on_primary($c, "SELECT count(*), (SELECT DISTINCT nodeport FROM pg_dist_shard_placement) FROM t"), "$row|$to->{port}", 'the moved shard has its row');
 }
 
 done_testing();
