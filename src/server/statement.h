@@ -27,10 +27,18 @@ qdb_waive_privileges(Query *query)
 
 #if PG_VERSION_NUM >= 160000
 	foreach(cell, query->rteperminfos)
-		lfirst_node(RTEPermissionInfo, cell)->requiredPerms = 0;
+	{
+		RTEPermissionInfo *entry = lfirst(cell);
+
+		entry->requiredPerms = 0;
+	}
 #else
 	foreach(cell, query->rtable)
-		lfirst_node(RangeTblEntry, cell)->requiredPerms = 0;
+	{
+		RangeTblEntry *entry = lfirst(cell);
+
+		entry->requiredPerms = 0;
+	}
 #endif
 }
 

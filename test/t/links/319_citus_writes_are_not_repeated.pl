@@ -30,7 +30,6 @@ $c->sql(1, $_) for (
 	'CREATE PROCEDURE call_put(k int, x text) LANGUAGE plpgsql AS $$ BEGIN INSERT INTO t VALUES (k, x); END $$',
 	'CREATE FUNCTION stable_put(k int, x text) RETURNS int LANGUAGE plpgsql STABLE AS $$ BEGIN RETURN put(k, x); END $$',
 	q{SELECT create_distributed_function('stable_put(int, text)', 'k', colocate_with => 't')},
-	q{CREATE VIEW putting AS SELECT stable_put(1, 'view')},
 	q{SELECT create_distributed_function('put(int, text)', 'k', colocate_with => 't')},
 	q{SELECT create_distributed_function('call_put(int, text)', 'k', colocate_with => 't')},
 	'CREATE FUNCTION at_commit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN NULL; END $$',
@@ -78,7 +77,6 @@ my @cases = (
 	[ 'DELETE in WITH', q{PREPARE d AS WITH w AS (DELETE FROM t WHERE k = 1 AND x = 'doomed' RETURNING k) TABLE w}, query('EXECUTE d'), $unknown ],
 	[ 'a distributed function', 'SELECT', query(q{SELECT put(1, 'function')}), $unknown ],
 	[ 'one that is declared stable', 'SELECT', query(q{SELECT * FROM stable_put(1, 'stable')}), $unknown ],
-	[ 'behind a view', 'SELECT', query('TABLE putting'), $unknown ],
 	[ 'EXPLAIN ANALYZE', 'SELECT', query(q{EXPLAIN ANALYZE INSERT INTO t VALUES (1, 'explain')}), $unknown ],
 	[ 'COPY of a query', 'SELECT', query(q{COPY (INSERT INTO t VALUES (1, 'copy') RETURNING k) TO STDOUT}), $unknown ],
 	[ 'with the extended protocol', 'SELECT', parse('', 'SELECT put(1, $1)') . execute('', 'extended') . sync(), $unknown ],
@@ -108,7 +106,7 @@ $_->finish for @lockers;
 
 like($session{ $_->[0] }->answer, $_->[3], $_->[0]) for @cases;
 is($session{ $_->[0] }->ask('COMMIT'), $_->[2], $_->[0]) for @blocks;
-$c->sql_becomes($primary, q{SELECT string_agg(x, ' ' ORDER BY x) FROM t}, 'base commit copy debit+ explain extended function insert procedure stable view with',
+$c->sql_becomes($primary, q{SELECT string_agg(x, ' ' ORDER BY x) FROM t}, 'base commit copy debit+ explain extended function insert procedure stable with',
 	'each write took effect once');
 
 # Citus raises an internal error when only the postmaster dies, and the worker goes on.

@@ -36,7 +36,8 @@ for my $case ([ force_logical => $w, $c, 'pg_current_wal_lsn' ], [ block_writes 
 		1, 'and then for the prepared transaction');
 	on_primary($from, q{COMMIT PREPARED 'p'});
 	stop_processes($holder, $mover);
-	is(on_primary($c, "SELECT count(*), (SELECT DISTINCT nodeport FROM pg_dist_shard_placement) FROM t"), "$row|$to->{port}", 'the moved shard has its row');
+	is(on_primary($c, 'SELECT count(*) FROM t'), $row, 'the new shard has its row');
+	is(on_primary($c, 'SELECT DISTINCT nodeport FROM pg_dist_shard_placement'), $to->{port}, 'and is in the target group');
 }
 
 done_testing();

@@ -70,4 +70,6 @@ $writer->sql('INSERT INTO b VALUES (5); COMMIT');
 like($split->answer, qr/E:40001 Z:I$/, 'a split that waits for its target');
 is(on_primary($c, 'INSERT INTO b VALUES (6); SELECT count(*) FROM b'), 2, 'its shard accepts writes');
 
+unlike(QuantaCluster::slurp($w->node(1)->{log}), qr/has been revoked/, 'the former primary has not taken a valid token for a revoked one');
+
 done_testing();
