@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "core/citus_error.h"
+#include "core/state.h"
 #include "fixture.h"
 
 static bool
