@@ -7,7 +7,7 @@ use QuantaLinks qw(new_linked_cluster add_link link_session link_sql sql_address
 use QuantaSession qw(query);
 use Test::More;
 
-my $conf = "wal_level = logical\nwal_retrieve_retry_interval = 200ms\nquantadb.router_timeout = 2min";
+my $conf = "quantadb.router_replay_window = 1min\nwal_level = logical\nwal_retrieve_retry_interval = 200ms\nquantadb.router_timeout = 2min";
 my $app = new_linked_cluster(n => 3, conf => $conf);
 my $store = new_linked_cluster(n => 3, conf => $conf);
 my $port = add_link($app, 'store', $store);

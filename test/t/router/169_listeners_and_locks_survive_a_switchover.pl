@@ -8,7 +8,7 @@ use QuantaCluster;
 use QuantaSession qw(query);
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.switchover_grace = 5s\nquantadb.router_timeout = 2min");
+my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.switchover_grace = 5s\nquantadb.router_timeout = 2min\nquantadb.router_replay_window = 1min");
 $c->await_routers;
 my ($admin, $listener, $holder, $rival, $pinned) = map { QuantaSession->new($c, 3) } 1 .. 5;
 $admin->sql('CREATE TABLE sent (n serial)');

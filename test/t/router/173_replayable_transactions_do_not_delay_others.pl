@@ -7,7 +7,7 @@ use QuantaSession qw(query);
 use Test::More;
 use Time::HiRes qw(sleep);
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.switchover_grace = 5s\nquantadb.router_timeout = 2min");
+my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.switchover_grace = 5s\nquantadb.router_timeout = 2min\nquantadb.router_replay_window = 1min");
 $c->await_routers;
 my ($admin, $begun, $reader, $writer, $other) = map { QuantaSession->new($c, 3) } 1 .. 5;
 my $node = q{SELECT current_setting('quantadb.node_name')};

@@ -6,7 +6,7 @@ use QuantaCluster;
 use QuantaSession qw(message query parse execute sync);
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "max_prepared_transactions = 5\nquantadb.router_timeout = 2min");
+my $c = QuantaCluster->new_cluster(n => 3, conf => "max_prepared_transactions = 5\nquantadb.router_timeout = 2min\nquantadb.router_replay_window = 1min");
 $c->await_routers;
 $c->sql(1, q{CREATE TABLE t (x int); CREATE ROLE clerk; CREATE TABLE slow (x int); CREATE TABLE wide (x int);
 	CREATE FUNCTION stall() RETURNS int LANGUAGE sql

@@ -159,4 +159,12 @@ QuantaCluster::append_file($hold, '0');
 $c->promote($target);
 is(start_direct($target, lock_row(1))->(), 'ok', 'other sessions go ahead when the window ends');
 is($slow->ask('COMMIT'), 'E:40001 Z:I', 'and the replay is abandoned');
+
+# ---- a fast shutdown ----
+$c->wait_complete;
+$c->sql($target, $_) for 'ALTER SYSTEM RESET quantadb.router_replay_window', 'SELECT pg_reload_conf()';
+$c->sql_becomes($target, 'SHOW quantadb.router_replay_window', '1min', 'the window is long again');
+$holder = begin(3, post('stopped'));
+$c->stop($target);
+is($holder->ask('COMMIT'), 'C:COMMIT Z:I', 'a transaction survives the shutdown of its primary');
 done_testing();
