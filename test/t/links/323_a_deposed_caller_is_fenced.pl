@@ -66,6 +66,8 @@ sub old_epoch_is_refused
 }
 old_epoch_is_refused('after a switchover');
 $store->kill_all(1);
+# The first session of the newer epoch to arrive terminates those of the older one, which must be idle then.
+$new_citus->sql('SELECT 1');
 old_epoch_is_refused('after the failover of the other cluster');
 
 is($old->ask(q{COMMIT PREPARED 'decided'}), 'C:COMMIT PREPARED Z:I', 'it can commit');
