@@ -144,6 +144,8 @@ walk_announcement(QdbWalker *w, QdbAnnouncement *announcement)
 	qdb_walk_u32(w, &announcement->nreads);
 	qdb_walk_u32(w, &announcement->nwrites);
 	qdb_walk_u8(w, &announcement->own);
+	qdb_walk_u32(w, &announcement->ninterrupted);
+	qdb_walk_u64(w, &announcement->own_sent);
 	w->bad |= announcement->own > QDB_REPLAY_WRITES;
 }
 
@@ -170,11 +172,15 @@ walk_note(QdbWalker *w, void *fields)
 			qdb_walk_bool(w, &note->restore.report);
 			qdb_walk_u32(w, &note->restore.nstatements);
 			walk_sized(w, &note->restore.settings);
-			if (has_tail(w, note->restore.nreplayed > 0))
+			if (!has_tail(w, note->restore.nreplayed > 0 || note->restore.resends))
+				break;
+			qdb_walk_u32(w, &note->restore.nreplayed);
+			if (has_tail(w, note->restore.resends))
 			{
-				qdb_walk_u32(w, &note->restore.nreplayed);
-				w->bad |= note->restore.nreplayed == 0;
+				qdb_walk_bool(w, &note->restore.resends);
+				w->bad |= !note->restore.resends;
 			}
+			w->bad |= note->restore.nreplayed == 0 && !note->restore.resends;
 			break;
 		case QDB_NOTE_TICKET:
 			walk_ticket(w, &note->ticket);

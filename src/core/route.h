@@ -174,7 +174,7 @@ typedef struct QdbTranscriptNote
 	bool		error_unlocks;	/* so would an error in the next request */
 } QdbTranscriptNote;
 
-/* The open transactions that a router is going to replay on the primary of an epoch. */
+/* The open transactions and interrupted requests that a router is going to bring to the primary of an epoch. */
 typedef struct QdbAnnouncement
 {
 	uint64_t	router;			/* a random number */
@@ -183,6 +183,9 @@ typedef struct QdbAnnouncement
 	uint32_t	nwrites;
 	uint8_t		own;			/* QdbReplayKind as which the session of this
 								 * link was counted */
+	uint32_t	ninterrupted;
+	uint64_t	own_sent;		/* when this session's request was sent, if it
+								 * is one of those, or 0 */
 } QdbAnnouncement;
 
 typedef enum QdbNoteKind
@@ -234,6 +237,8 @@ typedef struct QdbNote
 			QdbBytes	settings;
 			uint32_t	nreplayed;	/* version 2: number of requests after
 									 * those that replay the open transaction */
+			bool		resends;	/* the request that ANNOUNCE has placed in
+									 * the queue comes next */
 		}			restore;
 		QdbTicket	ticket;
 		struct

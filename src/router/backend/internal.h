@@ -176,6 +176,7 @@ extern void qdb_end_former_backend(uint64 link);
 extern void qdb_become_busy(void);
 extern bool qdb_is_busy(void);
 extern void qdb_become_idle(void);
+extern void qdb_wait_at_most(long ms);
 extern void qdb_wait_briefly(void);
 extern void qdb_publish_pins(uint16 pins);
 extern bool qdb_session_is_carried(void);

@@ -258,7 +258,7 @@ finish_move(void)
 		qdb_report_parameters();
 	if (restore_note.restore.nreplayed == 0)
 		reopen_transaction(restore_note.restore.status);
-	qdb_leave_window();
+	qdb_leave_window(restore_note.restore.resends);
 }
 
 /* One ReadyForQuery completes the login, and one more follows for each statement and each replayed request. */
@@ -305,7 +305,10 @@ end_request(char status)
 	qdb_report_session_state(idle);
 	qdb_report_transcript(status);
 	if (phase == PHASE_SERVING)
+	{
 		qdb_next_receipts();
+		qdb_leave_queue();
+	}
 	phase = PHASE_SERVING;
 	return true;
 }

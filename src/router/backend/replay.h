@@ -55,7 +55,15 @@ extern void qdb_take_announcement(const QdbAnnouncement *announcement);
 extern bool qdb_is_overtaken(QdbReplayKind kind);
 extern TransactionId qdb_first_xid_of_epoch(void);
 extern bool qdb_publish_replayed_xid(void);
-extern void qdb_leave_window(void);
+extern bool qdb_expects_interrupted_requests(void);
+extern void qdb_leave_window(bool resends);
+
+/* ---- queue.c ---- */
+extern void qdb_queue_shmem_request(void);
+extern void qdb_queue_shmem_startup(void);
+extern void qdb_join_queue(uint64 sent);
+extern void qdb_await_turn(void);
+extern void qdb_leave_queue(void);
 
 /* ---- linger.c ---- */
 extern void qdb_set_linger(bool replayable);

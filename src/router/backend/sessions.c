@@ -82,6 +82,7 @@ qdb_routed_shmem_request(void)
 	RequestAddinShmemSpace(session_list_size());
 	qdb_carry_shmem_request();
 	qdb_window_shmem_request();
+	qdb_queue_shmem_request();
 }
 
 void
@@ -95,6 +96,7 @@ qdb_routed_shmem_startup(void)
 	sessions = memory;
 	qdb_carry_shmem_startup();
 	qdb_window_shmem_startup();
+	qdb_queue_shmem_startup();
 }
 
 /* An on_shmem_exit callback, so it runs after the last transaction has ended. */
@@ -210,11 +212,17 @@ qdb_find_moved_session(pid_t client_pid, pid_t *backend)
 }
 
 void
-qdb_wait_briefly(void)
+qdb_wait_at_most(long ms)
 {
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 5, qdb_wait_event(QDB_WAIT_ROUTER));
+	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, ms, qdb_wait_event(QDB_WAIT_ROUTER));
 	ResetLatch(MyLatch);
 	CHECK_FOR_INTERRUPTS();
+}
+
+void
+qdb_wait_briefly(void)
+{
+	qdb_wait_at_most(5);
 }
 
 /*

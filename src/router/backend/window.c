@@ -38,6 +38,8 @@ typedef struct Router
 	pg_atomic_uint64 key;		/* 0 if the entry is free */
 	pg_atomic_uint32 announced[QDB_REPLAY_WRITES + 1];
 	pg_atomic_uint32 finished[QDB_REPLAY_WRITES + 1];
+	pg_atomic_uint32 interrupted;	/* requests; see queue.c */
+	pg_atomic_uint32 queued;
 } Router;
 
 typedef struct Window
@@ -85,6 +87,8 @@ qdb_window_shmem_startup(void)
 	for (Router *router = window->routers; router < window->routers + MAX_ROUTERS; router++)
 	{
 		pg_atomic_init_u64(&router->key, 0);
+		pg_atomic_init_u32(&router->interrupted, 0);
+		pg_atomic_init_u32(&router->queued, 0);
 		for (int kind = 0; kind <= QDB_REPLAY_WRITES; kind++)
 		{
 			pg_atomic_init_u32(&router->announced[kind], 0);
@@ -119,11 +123,47 @@ qdb_take_announcement(const QdbAnnouncement *announcement)
 			continue;
 		pg_atomic_write_u32(&router->announced[QDB_REPLAY_READS], announcement->nreads);
 		pg_atomic_write_u32(&router->announced[QDB_REPLAY_WRITES], announcement->nwrites);
+		pg_atomic_write_u32(&router->interrupted, announcement->ninterrupted);
+		if (announcement->own_sent != 0)
+		{
+			qdb_join_queue(announcement->own_sent);
+			pg_atomic_fetch_add_u32(&router->queued, 1);
+		}
 		pg_memory_barrier();
 		own_counter = &router->finished[announcement->own];
 		on_proc_exit(count_own_session, 0);
 		return;
 	}
+}
+
+static bool
+is_of_this_epoch(Router *router)
+{
+	return (pg_atomic_read_u64(&router->key) & EPOCH_MASK) == (qdb_shared->seat.open_epoch & EPOCH_MASK);
+}
+
+static bool
+has_replays(void)
+{
+	for (Router *router = window->routers; router < window->routers + MAX_ROUTERS; router++)
+	{
+		if (is_of_this_epoch(router) &&
+			pg_atomic_read_u32(&router->announced[QDB_REPLAY_READS]) + pg_atomic_read_u32(&router->announced[QDB_REPLAY_WRITES]) > 0)
+			return true;
+	}
+	return false;
+}
+
+bool
+qdb_expects_interrupted_requests(void)
+{
+	for (Router *router = window->routers; router < window->routers + MAX_ROUTERS; router++)
+	{
+		if (is_of_this_epoch(router) && pg_atomic_read_u32(&router->queued) < pg_atomic_read_u32(&router->interrupted))
+			return true;
+	}
+	pg_read_barrier();
+	return false;
 }
 
 /* Would a statement that passes this gate overtake a transaction that is still to be replayed? */
@@ -132,7 +172,7 @@ expects_replays(QdbReplayKind gate)
 {
 	for (Router *router = window->routers; router < window->routers + MAX_ROUTERS; router++)
 	{
-		if ((pg_atomic_read_u64(&router->key) & EPOCH_MASK) != (qdb_shared->seat.open_epoch & EPOCH_MASK))
+		if (!is_of_this_epoch(router))
 			continue;
 		for (QdbReplayKind kind = gate; kind <= QDB_REPLAY_WRITES; kind++)
 		{
@@ -198,11 +238,16 @@ qdb_publish_replayed_xid(void)
  * rather than at the gate, because parsing already takes table locks that a replay may need.
  */
 void
-qdb_leave_window(void)
+qdb_leave_window(bool resends)
 {
 	count_own_session(0, 0);
-	if (qdb_route_hello->epoch != 0)
-		await_replays(QDB_REPLAY_WRITES);
+	if (!resends)
+		qdb_leave_queue();
+	if (qdb_route_hello->epoch == 0)
+		return;
+	await_replays(QDB_REPLAY_WRITES);
+	if (has_replays())
+		qdb_await_turn();
 }
 
 /* ---- all sessions, including direct ones and background workers ---- */

@@ -1,9 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * announce.c
- *		Tell a new primary how many open transactions this router is going to replay.
+ *		Tell a new primary how many open transactions this router is going to replay, and which requests
+ *		the change of primary has interrupted.
  *
- * The primary delays other sessions for them (backend/window.c).  It has to know before it accepts writes,
+ * The primary delays other sessions for them (backend/window.c and queue.c).  It has to know before it accepts writes,
  * so these sessions connect as soon as it is elected, even if they are idle.  Every link repeats the
  * numbers before its HELLO, and so no session of this router can arrive ahead of them.
  *
@@ -11,11 +12,14 @@
  */
 #include "router/proxy/process.h"
 
+#include "utils/timestamp.h"
+
 /* After this time, only the links of the counted sessions repeat the numbers. */
 #define REPEAT_US	INT64CONST(1000000)
 
 static QdbAnnouncement census;
 static int64 census_us;
+static TimestampTz census_time; /* comparable with that of other routers */
 
 /* Called at each tick, after the sessions of a previous primary have lost their links. */
 void
@@ -30,8 +34,9 @@ qdb_count_open_transactions(void)
 	if (!pg_strong_random(&census.router, sizeof(census.router)))
 		elog(ERROR, "could not generate a random number");
 	census.epoch = grant->epoch;
-	census.nreads = census.nwrites = 0;
+	census.nreads = census.nwrites = census.ninterrupted = 0;
 	census_us = qdb_router_now_us;
+	census_time = GetCurrentTimestamp() - (qdb_now_us() - census_us);
 	dlist_foreach(iter, &qdb_sessions)
 	{
 		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
@@ -40,7 +45,9 @@ qdb_count_open_transactions(void)
 		session->counted = moves ? session->transcript.kind : QDB_REPLAY_NONE;
 		census.nreads += session->counted == QDB_REPLAY_READS;
 		census.nwrites += session->counted == QDB_REPLAY_WRITES;
-		if (session->counted != QDB_REPLAY_NONE)
+		session->request_counted = moves && session->interrupted && !session->read_only;
+		census.ninterrupted += session->request_counted;
+		if (session->counted != QDB_REPLAY_NONE || session->request_counted)
 			qdb_advance_session(session);
 	}
 }
@@ -55,14 +62,18 @@ qdb_announce_transactions(QdbSession *session)
 	uint32		start = out->length;
 	bool		was_refused = link->announced;
 
-	link->announced = false;
-	if (link->epoch != census.epoch || census.nreads + census.nwrites == 0)
+	link->announced = link->queued = false;
+	if (link->epoch != census.epoch || census.nreads + census.nwrites + census.ninterrupted == 0)
 		return;
 	note.announcement.own = session->counted;
+	if (session->request_counted)
+		note.announcement.own_sent = census_time - (session->interrupted ? census_us - session->sent_us : 0);
+	link->queued = session->request_counted;
 	session->counted = QDB_REPLAY_NONE;
+	session->request_counted = false;
 
 	/* A server of release 0.3.0 closes the link, so try the next one without. */
-	if (note.announcement.own == QDB_REPLAY_NONE && (was_refused || qdb_router_now_us > census_us + REPEAT_US))
+	if (note.announcement.own == QDB_REPLAY_NONE && !link->queued && (was_refused || qdb_router_now_us > census_us + REPEAT_US))
 		return;
 	qdb_buffer_add_note(out, &note);
 	out->data[start] = QDB_EARLY_NOTE;

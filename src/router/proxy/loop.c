@@ -98,7 +98,8 @@ qdb_advance_session(QdbSession *session)
 			qdb_open_link(session);
 		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
 	}
-	if (session->counted != QDB_REPLAY_NONE && session->stage == QDB_CLIENT_SERVED && session->link.stage == QDB_LINK_NONE)
+	if ((session->counted != QDB_REPLAY_NONE || session->request_counted) && session->stage == QDB_CLIENT_SERVED &&
+		session->link.stage == QDB_LINK_NONE)
 	{
 		if (may_try_link(session))
 			qdb_open_link(session);

@@ -10,6 +10,9 @@
  */
 #include "router/proxy/cluster_link.h"
 
+/* A request that has run for a shorter time does not keep its place in a lock's queue; see backend/queue.c. */
+#define LOCK_WAIT_US	INT64CONST(10000)
+
 typedef struct Failure
 {
 	bool		ends;			/* the session state is unknown */
@@ -167,6 +170,7 @@ qdb_lose_link(QdbSession *session, QdbLoss loss)
 		(void) end_if_pinned(session);
 		return;
 	}
+	session->interrupted |= loss != QDB_LOSS_EARLY && session->request.closed && qdb_router_now_us - session->sent_us >= LOCK_WAIT_US;
 	session->request.server_failures += loss >= QDB_LOSS_DEATH;
 	if (loss <= QDB_LOSS_CLEAN)
 		resolve_request(session, QDB_OUTCOME_NOTHING, loss != QDB_LOSS_EARLY);
@@ -190,6 +194,7 @@ send_session_state(QdbSession *session, bool report)
 	note.restore.settings = qdb_buffer_bytes(&session->settings);
 	note.restore.nstatements = list_length(statements);
 	note.restore.nreplayed = session->transcript.nrequests;
+	note.restore.resends = session->link.queued && session->interrupted && !session->abandoned;
 	qdb_send_carry(session);
 	qdb_buffer_add_note(out, &note);
 	if (session->link.version2)

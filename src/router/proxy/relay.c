@@ -18,6 +18,8 @@ mark_in_doubt(QdbSession *session)
 		link->name, link->requests_done, Max(link->position, qdb_posted_position(link->epoch))
 	};
 	session->doubt_epoch = link->epoch;
+	if (session->sent_us == 0)
+		session->sent_us = qdb_router_now_us;
 }
 
 /* Sends the part of the request received so far over a newly established link. */
@@ -37,6 +39,8 @@ qdb_close_client_request(QdbSession *session)
 	qdb_buffer_clear(&session->text);
 	memset(&session->request, 0, sizeof(session->request));
 	session->doubt.link.id = 0;
+	session->sent_us = 0;
+	session->interrupted = false;
 	session->abandoned = false;
 	session->in_block = session->status != 'I';
 }

@@ -65,6 +65,8 @@ typedef struct QdbLink
 	uint64		position;
 	bool		version2;		/* the backend supports version 2 notes */
 	bool		announced;		/* ANNOUNCE was sent, and WELCOME has not come */
+	bool		queued;			/* ANNOUNCE has placed the request in the
+								 * queue */
 	bool		uses_pass;		/* instead of certificates; see link_auth.c */
 	uint64		server_serial;
 	uint64		own_keys;
@@ -147,6 +149,8 @@ typedef struct QdbSession
 	QdbBuffer	held_error;		/* sent when the client expects a response again */
 	QdbDoubt	doubt;			/* link.id is 0 if no server has the request */
 	uint64		doubt_epoch;
+	int64		sent_us;		/* when a server first got it, or 0 */
+	bool		interrupted;	/* it may have been waiting for a lock */
 	bool		in_block;		/* according to the command tags sent */
 	bool		abandoned;		/* the router answers it and discards the rest */
 	bool		dropping;		/* discard the rest of the current message */
@@ -154,6 +158,7 @@ typedef struct QdbSession
 	QdbLink		link;
 	QdbReplayKind counted;		/* the next primary is waiting for it; see
 								 * announce.c */
+	bool		request_counted;	/* likewise for its request */
 	int64		held_us;		/* when the client started waiting for a
 								 * server, or 0 */
 	uint32		tries;

@@ -15,7 +15,7 @@ $c->await_routers;
 # A replay of pause() waits for as long as the file exists.  A volatile function would prevent the replay.
 my $hold = "$c->{dir}/hold";
 $c->sql(1, qq{CREATE TABLE mutex AS SELECT generate_series(1, 3) k; CREATE TABLE outbox (id serial, name text);
-	CREATE TABLE report (x int); CREATE SEQUENCE down INCREMENT -1;
+	CREATE TABLE line AS SELECT '' names; CREATE TABLE report (x int); CREATE SEQUENCE down INCREMENT -1;
 	ALTER FUNCTION pg_read_file(text, bigint, bigint, bool) STABLE;
 	CREATE FUNCTION pause() RETURNS void LANGUAGE plpgsql AS
 		\$\$ BEGIN WHILE pg_read_file('$hold', 0, 1, true) IS NOT NULL LOOP PERFORM pg_sleep(0.02); END LOOP; END \$\$});
@@ -64,6 +64,7 @@ my $slow = begin(2, 'SELECT pause(); ' . lock_row(2) . '; SELECT pg_advisory_xac
 my $reader = begin(3, 'SELECT pause(); TABLE report');
 my $waiter = QuantaSession->new($c, 2)->put(query(lock_row(1) . '; ' . post('waiter')));
 my $dropper = QuantaSession->new($c, 3)->put(query('DROP TABLE report'));
+my $first_in_line = begin(2, 'UPDATE line SET names = 0');
 my $lost = begin(3, 'SET LOCAL quantadb.router_replay = off');
 my %pings = (
 	'an empty query' => query(''), 'Sync' => sync(), 'Parse' => parse('', 'SELECT') . sync(),
@@ -74,7 +75,17 @@ my $parsed = begin(3, 'SET LOCAL quantadb.router_replay = off');
 $flushed->put(parse('', 'SELECT'), execute(''), message('H', ''))->answer('C');
 $parsed->put(parse('', 'SELECT'), message('H', ''))->answer('1');
 $bound->put(parse('', 'TABLE outbox'), message('B', "\0\0\0\0\0\0\0\0"), message('H', ''))->answer('2');
-$c->sql_becomes(1, 'SELECT count(*) FROM pg_locks WHERE NOT granted', 2, 'two statements wait');
+my $nwaiting = 'SELECT count(*) FROM pg_locks WHERE NOT granted';
+$c->sql_becomes(1, $nwaiting, 2, 'two statements wait');
+
+# The routers move their sessions in the order in which they connected, so these wait in the opposite order.
+my @line = reverse map { QuantaSession->new($c, 2 + $_ % 2) } 1 .. 6;
+for my $k (1 .. @line)
+{
+	$line[ $k - 1 ]->put(query("BEGIN; LOCK line IN EXCLUSIVE MODE; UPDATE line SET names = names || $k; COMMIT"));
+	$c->wait_for(sub { $c->sql(1, $nwaiting) == 2 + $k }, 60, "statement $k of a lock's queue");
+}
+$c->sql(1, 'SELECT pg_sleep(0.05)');
 my $began = $holder->sql('SELECT now()');
 my $drawn = $holder->sql(q{SELECT nextval('down') FROM generate_series(1, 100)});
 QuantaCluster::append_file($hold, '0');
@@ -96,6 +107,9 @@ is($holder->ask('SAVEPOINT a; SELECT lastval()'), 'C:SAVEPOINT E:40001 Z:E', 'th
 is($holder->ask('ROLLBACK TO a; COMMIT'), 'C:ROLLBACK C:COMMIT Z:I', 'the holder of a row lock commits');
 is($waiter->answer, 'T D: C:SELECT 1 C:INSERT 0 1 Z:I', 'and then its waiter');
 is($c->sql($p, q{SELECT string_agg(name, ' ' ORDER BY id) FROM outbox}), 'holder waiter', 'their IDs are in the order of their commits');
+$first_in_line->sql('COMMIT');
+$_->answer for @line;
+is($c->sql($p, 'TABLE line'), '0123456', 'statements get a lock in the order in which they waited for it');
 is(start_direct($p, 'SELECT pg_current_snapshot()')->(), 'ok', 'snapshots are shown again');
 like($pinged{$_}->put($pings{$_})->answer, qr/E:40001 Z:E$/, "a lost transaction fails $_") for sort keys %pings;
 is($pinged{$_}->ask('COMMIT'), 'E:40001 Z:I', "and COMMIT after $_") for 'an empty query', 'an empty statement', 'Sync';

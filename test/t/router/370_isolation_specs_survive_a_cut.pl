@@ -7,7 +7,7 @@
 #	QUANTADB_SPEC			use only the specs whose names match this pattern
 use strict;
 use warnings;
-use List::Util qw(all any);
+use List::Util qw(all);
 use QuantaCase;
 use QuantaRandom;
 use QuantaSite;
@@ -94,25 +94,18 @@ sub take_batch
 	return @batch;
 }
 
-sub orders
-{
-	my (@items) = @_;
-	return [] unless @items;
-	return map { my $first = $_; map { [ $first, @$_ ] } orders(grep { $_ != $first } @items) } @items;
-}
-
 sub same { my ($got, $expected, @parts) = @_; return all { $got->{$_} eq $expected->{$_} } @parts }
 
 # A statement that was blocked at the cut is sent again.  Its client cannot tell that from a slow network, so
-# the run may also equal one in which the blocked statements arrive at the time of the cut, in any order.
+# the run may also equal one in which the blocked statements arrive at the time of the cut, in their order.
 sub equals_late_arrival
 {
 	my ($trial, $outcome) = @_;
 	my %blocked = map { $_ => 1 } @{ $trial->{blocked} } or return 0;
 	my @before = grep { !$blocked{$_} } 0 .. $trial->{last};
 	my @after = $trial->{last} + 1 .. $#{ $trial->{script} };
-	return any { same($outcome, uncut(@$trial{qw(spec script)}, [ @before, @$_ ], \@after), qw(blocked answers rows)) }
-	  orders(@{ $trial->{blocked} });
+	my @late = sort { $a <=> $b } keys %blocked;
+	return same($outcome, uncut(@$trial{qw(spec script)}, [ @before, @late ], \@after), qw(blocked answers rows));
 }
 
 sub verdict
