@@ -7,6 +7,8 @@
 #	command		of a step that runs in the checkout as the calling user
 #	server		the command of a test that starts servers
 #	tiers		{quick}, {rest}, {timing} and {long}
+#	large		it is in test/t/long, or needs the packages of "deps.sh long"
+#	on_18		it runs on PostgreSQL 18 instead of the server under test
 #	seconds		how long it usually takes
 #	root		it needs root
 #	disk		its data must be on a real file system
@@ -45,8 +47,9 @@ sub steps
 		{ name => 'chart', command => [qw(bash test/kubernetes/chart.sh)], tools => 1 },
 		{ name => 'image', command => [qw(bash test/containers/run.sh)], root => 1 },
 		(map { { name => $_, command => [ qw(bash test/scripts/test_versions.sh), $_ ], root => 1 } } qw(trixie forky)),
-		{ name => 'model_full', command => [qw(sh test/scripts/model.sh full)], tiers => { long => 1 } },
-		{ name => 'regress_am', command => [qw(env STANDBY=1 bash test/scripts/regress_am.sh)], tiers => { long => 1 } });
+		{ name => 'model_full', command => [qw(sh test/scripts/model.sh full)], tools => 1 },
+		{ name => 'sim_full', command => [qw(bash test/sim/run.sh full)] },
+		{ name => 'regress_am', command => [qw(env STANDBY=1 bash test/scripts/regress_am.sh)], large => 1 });
 }
 
 sub cluster_test
@@ -60,6 +63,7 @@ sub cluster_test
 		subject => $subject,
 		server => [ qw(perl -Itest/lib), $file ],
 		tiers => { $subject eq 'long' ? (long => 1) : (rest => 1), $source =~ /^use QuantaTiming\b/m ? (timing => 1) : () },
+		large => $subject eq 'long',
 		disk => $subject eq 'long',
 		root => scalar($source =~ /^use QuantaNet\b/m),
 		tools => scalar($source =~ /is not installed/) };
@@ -80,27 +84,29 @@ sub all_tests
 	}
 	for my $line (grep { /\S/ } map { s/#.*//r } split /\n/, $schedule)
 	{
-		my ($key, $seconds, $flags) = $line =~ /^(\w+)\s+(\d+)((?:\s+(?:quick|disk))*)\s*$/
+		my ($key, $seconds, $flags) = $line =~ /^(\w+)\s+(\d+)((?:\s+(?:quick|long|disk|18))*)\s*$/
 		  or die "invalid line in test/schedule: $line\n";
 		my $test = $by_key{$key} or die "test/schedule names \"$key\", which is not a test\n";
 		$test->{seconds} = $seconds;
 		$test->{disk} = 1 if $flags =~ /disk/;
 		$test->{tiers}{quick} = delete $test->{tiers}{rest} if $flags =~ /quick/;
+		$test->{tiers}{long} = delete $test->{tiers}{rest} if $flags =~ /long/;
+		push @tests, { %$test, name => "$test->{name}_on_18", subject => 'on_18', on_18 => 1, tiers => { rest => 1 } } if $flags =~ /18/;
 	}
 	return @tests;
 }
 
 # A word is the name of a step, a subject, or a regular expression for the names of cluster
-# tests.  It selects a long test only if it matches no other test.
+# tests.  It selects a large test only if it matches no other test.
 sub named
 {
 	my ($word, @tests) = @_;
 	my @found = grep { $_->{name} eq $word || ($_->{subject} // '') eq $word } @tests;
 	return @found if @found;
 	my $pattern = eval { qr/$word/ } or die "\"$word\" is not a valid regular expression\n";
-	@found = grep { $_->{file} && $_->{name} =~ $pattern } @tests;
+	@found = grep { $_->{file} && !$_->{on_18} && $_->{name} =~ $pattern } @tests;
 	die "no test is called \"$word\": see test/t and test/schedule\n" if !@found;
-	my @short = grep { !$_->{tiers}{long} } @found;
+	my @short = grep { !$_->{large} } @found;
 	return @short ? @short : @found;
 }
 

@@ -55,7 +55,7 @@ sub output_of
 
 sub build
 {
-	if (any { $_->{tiers}{long} } @tests) { run_or_die(qw(test/scripts/deps.sh long)) }
+	if (any { $_->{large} } @tests) { run_or_die(qw(test/scripts/deps.sh long)) }
 	elsif (any { $_->{tools} } @tests) { run_or_die(qw(test/scripts/deps.sh test)) }
 	run_or_die($make, '-s', "-j$cores", 'WERROR=' . ($ENV{WERROR} // 1), 'all');
 	return;
@@ -89,7 +89,7 @@ sub prepare
 	run_or_die('test/scripts/release.sh', "$work/releases")
 	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_RELEASES/ } @tests;
 	$server_env{QUANTADB_NEW_BINDIR} ||= output_of(qw(test/scripts/other_postgres.sh 18))
-	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /use QuantaUpgrade|QUANTADB_17_BINDIR/ } @tests;
+	  if any { $_->{on_18} || $_->{file} && Schedule::read_file($_->{file}) =~ /use QuantaUpgrade|QUANTADB_17_BINDIR/ } @tests;
 	$server_env{QUANTADB_17_BINDIR} ||= output_of(qw(test/scripts/other_postgres.sh 17))
 	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_17_BINDIR/ } @tests;
 	if (any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_RULES_LIBRARY/ } @tests)
@@ -111,6 +111,7 @@ sub prepare
 	{
 		$test->{log} = "$work/log/$test->{name}.log";
 		$test->{data} = "$work/data/" . $test->{name} =~ s/^\d+\K_.*//r;	# paths of sockets must be short
+		$test->{data} .= 'n' if $test->{on_18};
 		mkdir $test->{data} or die "could not create \"$test->{data}\": $!\n" if $test->{server};
 	}
 	run_or_die(qw(chmod -R a+rX), $work);
@@ -130,10 +131,12 @@ sub command_of
 	my ($test, $slot) = @_;
 	my @timeout = ('timeout', '-k', 30, $test->{tiers}{long} ? 7200 : max(1200, 5 * $test->{seconds}));
 	return ('echo', '1..0 # SKIP needs root and namespaces') if $test->{root} && !($isolated && ($test->{server} || $> == 0));
+	return ('echo', '1..0 # SKIP PostgreSQL 18 is not available') if $test->{on_18} && !$server_env{QUANTADB_NEW_BINDIR};
 	# The kernel may share the processors among sessions, and every server process has its own.
 	return ('setsid', @timeout, @{ $test->{command} }) if !$test->{server};
 
 	my %env = (%server_env, HOME => $test->{data}, TMPDIR => $test->{data}, QUANTADB_SLOT => $slot);
+	$env{PG_BINDIR} = $server_env{QUANTADB_NEW_BINDIR} if $test->{on_18};
 	my @command = (qw(env -C), $work, (map { "$_=$env{$_}" } sort keys %env), @{ $test->{server} });
 	unshift @command, qw(runuser -u postgres --) if !$test->{root} && ($isolated || $> == 0);
 	return (@timeout, @command) if !$isolated;

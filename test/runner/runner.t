@@ -6,7 +6,7 @@ use Pool;
 use Schedule;
 use Test::More;
 
-my @tests = Schedule::all_tests("020 30 quick\nunit 50 quick  # a comment\n033 99 disk\n");
+my @tests = Schedule::all_tests("020 30 quick\nunit 50 quick  # a comment\n033 99 disk\n034 5 long\n080 7 18\n");
 
 sub selected
 {
@@ -20,6 +20,10 @@ like(selected('all', ''), qr/^033 unit 020 (?!.*\b200\b)/, 'all is quick and res
 is(selected('quick', '033 200 lint 033'), '033 200 lint', 'ONLY selects from every tier, and each test once');
 is(selected('quick', 'witness'), '170 171 172', 'a subject selects its directory');
 unlike(selected('quick', 'rewind'), qr/203/, 'a word that matches short tests selects no long one');
+like(selected('long', ''), qr/\b034\b/, 'the schedule can move a test to the long tier');
+unlike(selected('all', ''), qr/\b034\b/, 'and it is then in no other');
+is(join(' ', selected('rest', '') =~ /\b080\b/g), '080 080', 'a test can also run on PostgreSQL 18');
+is(selected('quick', '080') . ' ' . selected('quick', 'on_18'), '080 080', 'which its number does not select');
 for my $case (
 	[ sub { selected('quick', '020 nothing_here') }, qr/no test is called "nothing_here"/ ],
 	[ sub { selected('quick', '(') }, qr/not a valid regular expression/ ],

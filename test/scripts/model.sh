@@ -1,7 +1,7 @@
 #!/bin/sh
 # Checks the models in docs with spin: the protocol itself must have no
 # violation, each mutation must have one.  Usage: model.sh [quick|full]
-# quick leaves out the runs that take minutes.
+# quick leaves out the exhaustive runs.
 set -u
 top=$(cd "$(dirname "$0")/../.." && pwd)
 work=$(mktemp -d) || exit 1
@@ -10,13 +10,16 @@ trap 'exit 1' INT TERM
 mode=${1:-full}
 failed=0
 
+# Most searches take less time than the optimization of their program would.
+optimize=-O0
+
 # run NAME EXPECTED FLAGS: EXPECTED is "holds" or "violated"
 run()
 {
 	cd "$work" || exit 1
 	# shellcheck disable=SC2086
 	spin -a $3 "$top/docs/$model.pml" >spin.out 2>&1 &&
-		gcc -w -O2 -DSAFETY -DCOLLAPSE -DMEMLIM=8000 -DVECTORSZ=2048 -o pan pan.c ||
+		gcc -w $optimize -DSAFETY -DCOLLAPSE -DMEMLIM=8000 -DVECTORSZ=2048 -o pan pan.c ||
 		{ cat spin.out; echo "not ok - model $1: cannot be built"; failed=1; return; }
 	./pan -m300000 >pan.out 2>&1
 	got=unknown
@@ -31,10 +34,23 @@ run()
 	fi
 }
 
+# A run of a million states or more.
+large()
+{
+	optimize=-O2
+	run "$@"
+	optimize=-O0
+}
+
+exhaustive()
+{
+	[ "$mode" != full ] || large "$@"
+}
+
 model=founding
 run "founding" holds ""
 run "founding_from_data" holds "-DDATA"
-run "founding_with_a_twin_and_a_lost_disk" holds "-DTWIN -DLOST"
+exhaustive "founding_with_a_twin_and_a_lost_disk" holds "-DTWIN -DLOST"
 run "a_majority_of_promises" violated "-DMAJORITY_PROMISES"
 run "a_member_promises" violated "-DNO_MEMBER_VETO"
 run "data_is_overwritten" violated "-DDATA -DNO_DATA_VETO"
@@ -44,12 +60,12 @@ run "writes_once_a_majority_votes" violated "-DTWIN -DLOST -DMAJORITY_VOTES"
 
 model=region_swap
 run "region_swap" holds "-DLISTED"
-run "region_swap_with_a_commit" holds "-DCOMMIT -DSTOPS=1"
+exhaustive "region_swap_with_a_commit" holds "-DCOMMIT -DSTOPS=1"
 run "a_swap_does_not_wait_for_raft" violated "-DNO_RAFT_WAIT"
 run "the_old_region_loses_its_majority_early" violated "-DNO_OLD_MAJORITY"
 run "a_swap_takes_a_vote_that_is_needed" violated "-DNO_LIVE_MAJORITY"
 run "a_swap_is_never_undone" violated "-DNO_UNDO"
-run "learners_vote_during_a_swap" violated "-DLEARNERS_VOTE"
+large "learners_vote_during_a_swap" violated "-DLEARNERS_VOTE"
 run "the_list_undoes_a_swap" violated "-DLISTED -DLIST_APPLIES"
 model=succession
 run "succession" holds ""
@@ -64,7 +80,7 @@ run "a_notice_without_the_key" violated "-DANY_KEY"
 run "a_volatile_notice" violated "-DVOLATILE_NOTICE"
 
 model=operations
-run "configuration" holds ""
+large "configuration" holds ""
 run "a_promotion_before_the_configuration" violated "-DEARLY_PROMOTION"
 run "a_minority_stores_the_configuration" violated "-DMINORITY_STORES"
 run "rolling_restart" holds "-DRESTART"
@@ -82,8 +98,8 @@ run "a_standby_leaves_without_a_list" violated "-DUNCHECKED_LEAVE"
 run "the_primary_leaves_before_the_setting" violated "-DLATE_SETTING"
 
 model=shards
-run "shards" holds ""
-run "a_deposed_caller_rolls_back" violated "-DOLD_ROLLBACKS"
+large "shards" holds ""
+large "a_deposed_caller_rolls_back" violated "-DOLD_ROLLBACKS"
 run "a_deposed_caller_prepares" violated "-DOLD_PREPARES"
 run "a_worker_forgets_the_epoch" violated "-DVOLATILE_EPOCH"
 run "no_wait_for_older_commands" violated "-DNO_WAIT"
@@ -129,7 +145,7 @@ growing="-DL=2 -DE=2 -DCRASHES=0 -DGROWING"
 leases="-DL=2 -DE=2 -DCRASHES=0 -DLEASES"
 run "one_voter_grows_to_three" holds "-DL=2 -DJOINING -DCRASHES=0"
 run "without_closing_a_change" violated "-DL=3 -DJOINING -DNO_CLOSE -DCRASHES=0"
-run "three_voters_grow_to_five" holds "$growing"
+exhaustive "three_voters_grow_to_five" holds "$growing"
 run "five_without_closing_a_change" violated "$growing -DNO_CLOSE"
 run "counting_by_a_later_epochs_number" violated "$growing -DLATE_NUMBER"
 run "data_is_replaced" holds "$resync"
@@ -146,14 +162,12 @@ run "a_voter_beyond_the_retention_limit" holds "-DL=3 -DE=2 -DCRASHES=0 -DWITNES
 run "a_witness_that_begins_anew_too_early" violated "-DL=3 -DE=2 -DCRASHES=0 -DWITNESS -DEARLY_WITNESS"
 run "leases" holds "$leases"
 run "with_short_leases" violated "$leases -DSHORT_LEASES"
-run "without_log_matching" violated "-DL=3 -DNO_MATCH"
+large "without_log_matching" violated "-DL=3 -DNO_MATCH"
 run "with_old_acks" violated "-DL=3 -DOLD_ACKS"
 run "with_a_volatile_promise" violated "-DL=2 -DE=2 -DVOLATILE_PROMISE"
 run "matching_only_flushed_wal" violated "-DL=2 -DE=2 -DMATCH_FLUSHED"
 run "quorum_past_the_primarys_flush" violated "$resync -DUNCAPPED"
-if [ "$mode" = full ]; then
-	run "reports_by_lsn_alone" violated "-DL=4 -DCRASHES=0 -DLSN_ONLY"
-	run "one_voter_grows_to_three_more_entries" holds "-DL=3 -DJOINING -DCRASHES=0"
-	run "protocol" holds "-DL=3"
-fi
+exhaustive "reports_by_lsn_alone" violated "-DL=4 -DCRASHES=0 -DLSN_ONLY"
+exhaustive "one_voter_grows_to_three_more_entries" holds "-DL=3 -DJOINING -DCRASHES=0"
+exhaustive "protocol" holds "-DL=3"
 exit $failed

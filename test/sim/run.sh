@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 #
-# run.sh [quick|rest]
+# run.sh [quick|rest|full]
 #	Builds the simulator and runs SEEDS schedules from seed FIRST on, or the one
 #	of SEED with its trace (RULE=n: with that rule taken out); RULES=n: each rule
 #	taken out alone, for at most n schedules.  ONLY=name: schedules of that scenario, or with
 #	RULES that rule.
-#	quick: the seeds of make test.  rest: what make test-all adds; more seeds, some of them under
-#	the sanitizers, and each rule taken out.
+#	quick: the seeds of make test.  rest: what make test-all adds; more seeds, and each rule
+#	taken out.  full: what make check-long adds; many more seeds, some of them under the sanitizers.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -17,7 +17,7 @@ make=${MAKE:-make}
 unset MAKEFLAGS MFLAGS MAKELEVEL
 status=0
 
-# quick and rest may run at the same time.
+# Two tiers may run at the same time.
 build() { flock build/sim.lock "$make" -s -j2 -f test/sim/Makefile OUT="$1" FLAGS="$2"; }
 
 # A schedule uses one core: two processes share the seeds.
@@ -48,12 +48,18 @@ elif [ "${1:-}" = quick ]; then
 	both build/sim 1 40 only=listed
 	both build/sim 1 40 only=regions
 elif [ "${1:-}" = rest ]; then
-	both build/sim 2001 18000
-	both build/sim 41 360 only=router_member
-	both build/sim 11 90 only=replaced
-	both build/sim 41 360 only=listed
-	both build/sim 41 960 only=regions
+	both build/sim 2001 2000
+	both build/sim 41 60 only=router_member
+	both build/sim 11 30 only=replaced
+	both build/sim 41 60 only=listed
+	both build/sim 41 160 only=regions
 	rules 20000
+elif [ "${1:-}" = full ]; then
+	both build/sim 4001 16000
+	both build/sim 101 300 only=router_member
+	both build/sim 41 60 only=replaced
+	both build/sim 101 300 only=listed
+	both build/sim 201 800 only=regions
 	build build/sim/asan "-O1 -fsanitize=address,undefined -fno-sanitize-recover=all"
 	ASAN_OPTIONS=detect_leaks=0:detect_stack_use_after_return=0 both build/sim/asan 1000001 200
 elif [ -n "${RULES:-}" ]; then
