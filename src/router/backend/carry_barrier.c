@@ -237,6 +237,12 @@ qdb_expects_carried(uint64 former_epoch)
 	return barrier->stage == STAGE_EXPECTING && barrier->epoch == former_epoch + 1;
 }
 
+bool
+qdb_has_carried_sessions(void)
+{
+	return barrier->stage == STAGE_EXPECTING || pg_atomic_read_u32(&barrier->arrived) > 0;
+}
+
 void
 qdb_count_arrival(void)
 {

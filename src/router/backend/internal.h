@@ -199,6 +199,7 @@ extern bool qdb_await_departure(void);
 extern bool qdb_notifications_are_sealed(void);
 extern void qdb_await_demotion(void);
 extern bool qdb_expects_carried(uint64 former_epoch);
+extern bool qdb_has_carried_sessions(void);
 extern void qdb_count_arrival(void);
 
 #endif							/* QDB_ROUTER_BACKEND_INTERNAL_H */

@@ -3,7 +3,7 @@
  * queue.c
  *		Start interrupted requests on a new primary in the order in which they were first sent.
  *
- * They may have been waiting for the locks of the transactions that are replayed, and should get those locks in the
+ * They may have been waiting for the locks of sessions that move, and should get those locks in the
  * same order.  So each has a turn, which ends when it waits for a lock or has its response.  A request that is
  * merely slow loses its turn after a short time.  The other sessions that have moved come last.
  *

@@ -246,7 +246,7 @@ qdb_leave_window(bool resends)
 	if (qdb_route_hello->epoch == 0)
 		return;
 	await_replays(QDB_REPLAY_WRITES);
-	if (has_replays())
+	if (has_replays() || qdb_has_carried_sessions())
 		qdb_await_turn();
 }
 
