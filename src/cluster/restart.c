@@ -86,24 +86,12 @@ end_restart(const char *error)
 	propose(&command, proposal_done);
 }
 
-static bool
-is_working(const QdbMember *member)
-{
-	const QdbPeer *peer = qdb_mesh_peer(member->id);
-
-	if (member->id == qdb_co.self.member)
-		return qdb_shared->node_state == QDB_NODE_REPLICA || (qdb_shared->node_state == QDB_NODE_PRIMARY && !qdb_co.handing_over);
-	return qdb_peer_connected(peer) && peer->goodbye_boot != peer->boot &&
-		qdb_co.now_us - peer->heard_us < qdb_co.state->settings.failover_ms * INT64CONST(1000) &&
-		(strcmp(peer->state, "replica") == 0 || strcmp(peer->state, "primary") == 0);
-}
-
 static void
 list_working(QdbRestartView *view)
 {
 	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
 	{
-		if (is_working(&qdb_co.state->members[i]))
+		if (qdb_member_is_working(&qdb_co.state->members[i]))
 			view->working[view->nworking++] = qdb_co.state->members[i].id;
 	}
 }

@@ -163,11 +163,11 @@ plan_removal(const QdbState *state, const QdbMember *member, bool connected, Qdb
 
 /* Such a change would stop writes, and no majority would be left to undo it. */
 static bool
-loses_majority(const QdbState *state, const QdbMember *member, const QdbMemberWish *wish)
+loses_majority(const QdbState *state, const QdbMember *member, uint32_t missing)
 {
 	uint32_t	remaining = count_role(state, QDB_ROLE_VOTER) - 1;
 
-	return member->role == QDB_ROLE_VOTER && 2 * wish->unreachable >= remaining;
+	return member->role == QDB_ROLE_VOTER && 2 * missing >= remaining;
 }
 
 QdbResult
@@ -189,9 +189,13 @@ qdb_plan_wish(const QdbState *state, const QdbMemberWish *wish, QdbCommand *comm
 	result = wish->remove ?
 		plan_removal(state, member, wish->connected, command, why, hint, warning) :
 		plan_role(state, member, wish->role, command, why, hint, warning);
-	if (result == QDB_OK && loses_majority(state, member, wish))
+	if (result == QDB_OK && loses_majority(state, member, wish->unreachable))
 		return refuse(QDB_NO_MAJORITY, why, hint, "without this voter, a majority of the remaining voters would not be reachable",
 					  "First start or remove the voters that quantadb_nodes shows as not connected.");
+	if (result == QDB_OK && !state->settings.async && state->upgrade.phase != QDB_UPGRADE_FROZEN &&
+		loses_majority(state, member, wish->unreachable + wish->not_streaming))
+		return refuse(QDB_CHANGE_OPEN, why, hint, "without this voter, a majority of the remaining voters would not be streaming",
+					  "Wait until quantadb_nodes shows the other voters as replicas. A clone, a rewind or a failover may be in progress.");
 	return result;
 }
 

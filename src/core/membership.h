@@ -26,6 +26,8 @@ typedef struct QdbMemberWish
 								 * it goes */
 	uint32_t	unreachable;	/* number of other voters that are not
 								 * connected */
+	uint32_t	not_streaming;	/* number of other voters that are connected,
+								 * but acknowledge no commits */
 } QdbMemberWish;
 
 extern QdbResult qdb_plan_wish(const QdbState *state, const QdbMemberWish *wish, QdbCommand *command,

@@ -210,7 +210,23 @@ no_change_takes_the_majority_away(void)
 	}
 }
 
+static void
+a_voter_that_does_not_stream_is_missing(void)
+{
+	QdbMemberWish w = {.member = 2,.remove = true,.connected = true,.not_streaming = 1};
+
+	make_cluster(3);
+	CHECK(qdb_plan_wish(&s, &w, &c, why, hint, warning) == QDB_CHANGE_OPEN && hint[0] != '\0');
+	make_cluster(5);
+	CHECK(qdb_plan_wish(&s, &w, &c, why, hint, warning) == QDB_OK);
+	w.unreachable = 1;
+	CHECK(qdb_plan_wish(&s, &w, &c, why, hint, warning) == QDB_CHANGE_OPEN);
+	s.settings.async = true;
+	CHECK(qdb_plan_wish(&s, &w, &c, why, hint, warning) == QDB_OK);
+}
+
 static const Test tests[] = {
+	TEST(a_voter_that_does_not_stream_is_missing),
 	TEST(no_change_takes_the_majority_away),
 	TEST(replica_votes_only_after_it_was_a_learner),
 	TEST(waiting_learner_is_only_sent_alone),

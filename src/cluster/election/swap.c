@@ -104,6 +104,17 @@ judge_request(int slot)
 
 	qdb_build_view(&view);
 	result = qdb_judge_swap(qdb_co.state, &view, waiter->region, why, hint);
+
+	/*
+	 * After a restart, only a leader can tell this node how much of its log
+	 * is committed.
+	 */
+	if (result == QDB_NO_MEMBER && (qdb_co.raft == NULL || qdb_raft_leader(qdb_co.raft) == 0))
+	{
+		result = QDB_CHANGE_OPEN;
+		strlcpy(why, "this node cannot reach a majority of the voters", sizeof(why));
+		strlcpy(hint, "A swap needs both regions. If the primary's region is lost, use quantadb_recover().", sizeof(hint));
+	}
 	if (result == QDB_CHANGE_OPEN && qdb_co.now_us < waiter->refuse_us)
 		return;
 	waiter->accepted = true;

@@ -20,6 +20,7 @@
 
 #define WISH_US				(20 * 1000 * 1000)
 #define RETRY_US			(50 * 1000)
+#define STREAM_US			(10 * 1000 * 1000)
 #define CATCH_UP_US			(5 * 1000 * 1000)
 
 /* By the number of its request's slot. */
@@ -98,18 +99,21 @@ is_reachable(uint64 member)
 	return member == qdb_co.self.member || qdb_peer_connected(qdb_mesh_peer(member));
 }
 
-static uint32
-count_unreachable_voters(uint64 except)
+static void
+count_missing_voters(QdbMemberWish *wish)
 {
-	uint32		n = 0;
-
+	wish->unreachable = wish->not_streaming = 0;
 	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
 	{
 		const QdbMember *member = &qdb_co.state->members[i];
 
-		n += member->role == QDB_ROLE_VOTER && member->id != except && !is_reachable(member->id);
+		if (member->role != QDB_ROLE_VOTER || member->id == wish->member)
+			continue;
+		if (!is_reachable(member->id))
+			wish->unreachable++;
+		else if (!qdb_member_is_working(member))
+			wish->not_streaming++;
 	}
-	return n;
 }
 
 static void
@@ -134,9 +138,11 @@ propose(int slot)
 		return;
 	}
 	waiter->wish.connected = is_reachable(waiter->wish.member);
-	waiter->wish.unreachable = count_unreachable_voters(waiter->wish.member);
+	count_missing_voters(&waiter->wish);
 	result = qdb_plan_wish(qdb_co.state, &waiter->wish, &command, why, hint, warning);
-	if (result == QDB_UNCHANGED)
+
+	/* A voter may be about to stream again, as after a failover. */
+	if (result == QDB_UNCHANGED || (result == QDB_CHANGE_OPEN && qdb_co.now_us < waiter->deadline_us - WISH_US + STREAM_US))
 		return;
 	if (result != QDB_OK)
 	{

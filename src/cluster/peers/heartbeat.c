@@ -380,3 +380,16 @@ qdb_publish_peers(void)
 	}
 	LWLockRelease(qdb_shared->state_lock);
 }
+
+/* Is it the primary, or does it stream and acknowledge commits? */
+bool
+qdb_member_is_working(const QdbMember *member)
+{
+	const QdbPeer *peer = qdb_mesh_peer(member->id);
+
+	if (member->id == qdb_co.self.member)
+		return qdb_shared->node_state == QDB_NODE_REPLICA || (qdb_shared->node_state == QDB_NODE_PRIMARY && !qdb_co.handing_over);
+	return qdb_peer_connected(peer) && peer->goodbye_boot != peer->boot &&
+		qdb_co.now_us - peer->heard_us < qdb_co.state->settings.failover_ms * INT64CONST(1000) &&
+		(strcmp(peer->state, "replica") == 0 || strcmp(peer->state, "primary") == 0);
+}

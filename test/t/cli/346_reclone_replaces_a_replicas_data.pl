@@ -69,6 +69,9 @@ for my $path (@holds)
 $c->sql(3, q{SELECT quantadb_reclone('n3')});
 $c->sql_becomes(3, 'SELECT state FROM quantadb_status()', 'standby', 'a node that is being cloned does not stream');
 is(($c->sql_try(3, q{SELECT quantadb_reclone('n3')}))[0], 0, 'the request can be repeated');
+$c->sql_becomes(1, q{SELECT state FROM quantadb_nodes WHERE name = 'n3'}, 'standby', 'the primary knows that');
+like(($c->sql_try(1, q{SELECT quantadb_remove('n2')}))[2], qr/55006.*remaining voters would not be streaming/s,
+	'the other replica cannot be removed');
 ok($c->write_ok(1), 'writes continue');
 $c->promote(2);
 $c->becomes(sub { $c->sql(3, $failures) }, qr/canceled by an election/, 'an election cancels the clone');

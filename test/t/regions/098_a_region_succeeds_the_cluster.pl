@@ -44,6 +44,7 @@ $c->sql($old, "INSERT INTO k VALUES ('lost $_')") for 1 .. 3;
 $c->promote(2);
 $c->wait_for(sub { $c->write_ok(2) }, 60, 'the former cluster has a new primary');
 $c->sql_becomes($_, q{SELECT count(*) FROM quantadb_nodes WHERE role = 'voter' AND connected}, '0', "n$_ reaches no voter") for @us;
+like(($c->sql_try(4, q{SELECT quantadb_promote_region('us')}))[2], qr/HINT.*quantadb_recover/, 'a swap is refused, also after a restart');
 
 my (undef, $id, $err) = $c->sql_try(4, q{SELECT quantadb_recover('shop', region => 'us')});
 like($id, qr/^[0-9a-f-]{36}$/, 'the call returns the new ID') or diag($err);
