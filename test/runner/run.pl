@@ -136,7 +136,7 @@ sub command_of
 	return ('setsid', @timeout, @{ $test->{command} }) if !$test->{server};
 
 	my %env = (%server_env, HOME => $test->{data}, TMPDIR => $test->{data}, QUANTADB_SLOT => $slot);
-	$env{PG_BINDIR} = $server_env{QUANTADB_NEW_BINDIR} if $test->{on_18};
+	@env{qw(PG_BINDIR PATH)} = ($env{QUANTADB_NEW_BINDIR}, "$env{QUANTADB_NEW_BINDIR}:$env{PATH}") if $test->{on_18};
 	my @command = (qw(env -C), $work, (map { "$_=$env{$_}" } sort keys %env), @{ $test->{server} });
 	unshift @command, qw(runuser -u postgres --) if !$test->{root} && ($isolated || $> == 0);
 	return (@timeout, @command) if !$isolated;
