@@ -16,6 +16,7 @@
 #include "base/self_restart.h"
 #include "cluster/election/election.h"
 #include "cluster/operations.h"
+#include "cluster/peers/peers.h"
 #include "core/restart.h"
 
 #define TICK_US				(100 * 1000)

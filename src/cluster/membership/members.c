@@ -16,6 +16,7 @@
 
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
+#include "cluster/peers/peers.h"
 #include "core/typed.h"
 
 #define WISH_US				(20 * 1000 * 1000)

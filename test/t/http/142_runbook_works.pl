@@ -46,7 +46,7 @@ queries_work(2, 'a standby');
 triage(1, 'n1|primary|n1|f|3|2', 'a healthy cluster');
 like(run(1, 'FROM pg_replication_slots, quantadb_nodes'), qr/^cdc\|f\|\d+ \w+$/m, 'WAL retained by a slot is listed');
 run(1, $_) for 'pg_drop_replication_slot', "'webhooks', ''";
-run(1, "quantadb_promote('n2')");
+run(2, "quantadb_promote('n2')");
 is($c->await_primary, 2, 'a switchover');
 $c->wait_complete;
 $c->promote(1);

@@ -81,10 +81,10 @@ $c->start(2);
 $c->wait_complete;
 
 # The rival is now the holder, and its router stalls.
-my $p = $c->await_primary;
+$c->await_primary;
 my $router = $c->sql(3, 'SELECT pid FROM quantadb_router');
 kill 'STOP', $router;
-$c->sql($p, q{SELECT quantadb_promote('n2')});
+$c->promote(2);
 is($c->sql(2, 'SELECT pg_try_advisory_lock(-1)'), 't', 'a direct client gets the lock of a late session');
 like(QuantaCluster::slurp($c->node(2)->{log}), qr/ 0 of 3 sessions with LISTEN/, 'but only after the time limit');
 kill 'CONT', $router;
