@@ -20,7 +20,8 @@ if [ ! -x "$prefix/bin/pg_config" ]; then
 	micromamba create -q -y -p "$prefix" -c conda-forge "postgresql=$major" >&2 || exit 0
 fi
 # The server was built with a newer compiler and an older C library than the system's.
-sed -i '/define HAVE_XLOCALE_H/d' "$("$prefix/bin/pg_config" --includedir-server)/pg_config.h"
+header=$("$prefix/bin/pg_config" --includedir-server)/pg_config.h
+! grep -q 'define HAVE_XLOCALE_H' "$header" || sed -i '/define HAVE_XLOCALE_H/d' "$header"
 sed -i 's/ -Wmissing-variable-declarations//' "$(dirname "$("$prefix/bin/pg_config" --pgxs)")/../Makefile.global"
 mkdir -p "$tree/build" "$tree/test"
 find "$tree" -name '*.c' -printf '%P\n' | while read -r file; do [ -e "$file" ] || rm "$tree/$file"; done
