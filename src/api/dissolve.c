@@ -14,10 +14,13 @@
 #include "postgres.h"
 
 #include <libpq-fe.h>
+#include <locale.h>
+#include <wctype.h>
 
 #include "access/xlog.h"
 #include "fmgr.h"
 #include "funcapi.h"
+#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "storage/latch.h"
@@ -32,6 +35,7 @@
 
 #define ANSWER_US			(30 * INT64CONST(1000000))
 #define REMOVE_TIMEOUT_MS	30000
+#define SLOT_CHARACTERS		"abcdefghijklmnopqrstuvwxyz0123456789_"
 
 PG_FUNCTION_INFO_V1(qdb_sql_dissolve);
 PG_FUNCTION_INFO_V1(qdb_sql_leave_as_standby);
@@ -50,18 +54,29 @@ standby_name(const char *node)
 	return name;
 }
 
+/* Patroni drops a member's slot unless it has the name that Patroni derives from the member's. */
 static char *
 slot_name(const char *node)
 {
-	char	   *name = pstrdup(node);
+	locale_t	unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t) 0);
+	char		name[NAMEDATALEN] = "";
 
-	for (char *c = name; *c != '\0'; c++)
+	for (const unsigned char *p = (const unsigned char *) node; *p != '\0'; p += pg_utf_mblen(p))
 	{
-		*c = pg_ascii_tolower(*c);
-		if (!(*c >= 'a' && *c <= 'z') && !(*c >= '0' && *c <= '9'))
-			*c = '_';
+		unsigned int c = utf8_to_unicode(p);
+		size_t		length = strlen(name);
+
+		if (c < 128)
+			c = pg_ascii_tolower(c);
+		else if (unicode != (locale_t) 0)
+			c = towlower_l(c, unicode);
+		if (c == '-' || c == '.')
+			c = '_';
+		snprintf(name + length, sizeof(name) - length, c < 128 && strchr(SLOT_CHARACTERS, c) != NULL ? "%c" : "u%04u", c);
 	}
-	return name;
+	if (unicode != (locale_t) 0)
+		freelocale(unicode);
+	return pstrdup(name);
 }
 
 static void
@@ -386,7 +401,7 @@ qdb_sql_leave_as_standby(PG_FUNCTION_ARGS)
 				 errmsg("the primary cannot leave the cluster as a standby"),
 				 errhint("Call quantadb_dissolve() here, and follow the steps that it returns.")));
 	slot = text_to_cstring(PG_GETARG_TEXT_PP(1));
-	if (slot[0] == '\0' || strlen(slot) >= NAMEDATALEN || strcmp(slot, slot_name(slot)) != 0)
+	if (slot[0] == '\0' || strlen(slot) >= NAMEDATALEN || slot[strspn(slot, SLOT_CHARACTERS)] != '\0')
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_NAME),
 				 errmsg("invalid replication slot name: \"%s\"", slot),
