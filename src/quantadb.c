@@ -23,6 +23,7 @@
 #include "base/self_restart.h"
 #include "base/shard_stats.h"
 #include "base/standby_wait.h"
+#include "base/trial.h"
 #include "multiregion/peers.h"
 #include "net/keys.h"
 #include "net/pass.h"
@@ -44,6 +45,12 @@ extern PGDLLEXPORT void _PG_init(void);
 static shmem_request_hook_type prev_shmem_request_hook = NULL;
 static shmem_startup_hook_type prev_shmem_startup_hook = NULL;
 
+static bool
+limits_demanded(char *why)
+{
+	return qdb_limits_demanded(why) && qdb_slots_fit(why);
+}
+
 QdbEffects	qdb_effects = {
 	.end_of_wal = qdb_end_of_wal,
 	.park_receiver = qdb_park_receiver,
@@ -56,7 +63,7 @@ QdbEffects	qdb_effects = {
 	.dismiss_sessions = qdb_dismiss_sessions,
 	.sessions_left = qdb_sessions_left,
 	.end_blocking_queries = qdb_end_blocking_queries,
-	.limits_demanded = qdb_limits_demanded,
+	.limits_demanded = limits_demanded,
 	.slots_tick = qdb_slots_tick,
 	.slots_logged = qdb_slots_logged,
 	.slots_need = qdb_slots_need,
@@ -117,6 +124,7 @@ shmem_startup(void)
 	{
 		qdb_prepare_passes();
 		qdb_register_limits();
+		qdb_register_slot_limit();
 		qdb_apply_register();
 		qdb_register_ending();
 		qdb_prepare_self_restart();
@@ -172,6 +180,18 @@ define_adoption(void)
 							   NULL, assign_adopted, NULL);
 }
 
+/* What a member's start does to the configuration, without anything that it does to the files. */
+static void
+init_trial(void)
+{
+	qdb_prepare_trial();
+	qdb_own_settings();
+	qdb_raise_to_demand();
+	qdb_register_rmgr(&table_records);
+	prev_shmem_request_hook = shmem_request_hook;
+	shmem_request_hook = shmem_request;
+}
+
 void
 _PG_init(void)
 {
@@ -203,6 +223,11 @@ _PG_init(void)
 	}
 
 	qdb_define_settings();
+	if (qdb_is_trial())
+	{
+		init_trial();
+		return;
+	}
 	qdb_guard_settings();
 	qdb_guest_begin();
 	qdb_read_passphrase();

@@ -138,8 +138,11 @@ qdb_sql_alter_system(PG_FUNCTION_ARGS)
 	if (!qdb_is_parameter_name(name))
 		ereport(ERROR, (errcode(ERRCODE_INVALID_NAME), errmsg("invalid configuration parameter name \"%s\"", name)));
 	qdb_require_shareable(name);
-	if (value != NULL && strchr(value, '\n') != NULL)
-		ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE), errmsg("the value of a parameter must not contain a newline")));
+	if (value != NULL && strpbrk(value, "\r\n") != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("the value of a parameter must not contain a newline or a carriage return"),
+				 errhint("If the value comes from a file, check that file's line endings.")));
 	if (value != NULL)
 		qdb_validate_parameter(name, value);
 	else if (strcmp(name, "shared_preload_libraries") == 0)
@@ -156,18 +159,21 @@ qdb_sql_alter_system(PG_FUNCTION_ARGS)
 static char *
 rules_argument(const char *rules)
 {
-	const char *text = psprintf(QDB_HBA_MARKER "%s", rules);
+	const char *text = psprintf(QDB_HBA_MARKER "%s", qdb_skip_byte_order_mark(rules));
 	char	   *own = palloc(strlen(text) + 2);
 	char	   *shared = palloc(strlen(text) + 2);
 	int			line = qdb_split_hba(text, own, shared);
 
-	if (line != 0 || own[0] != '\0')
+	if (line != 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("shared rules must begin with \"host\", \"hostssl\" or another type of TCP connection"),
-				 line != 0 ? errdetail("Line %d does not.", line - 1) :
-				 errdetail("The rule \"%.*s\" does not.", (int) strcspn(own, "\r\n"), own),
-				 errhint("Each member keeps its own \"local\" rules. Include directives are not supported.")));
+				 errdetail("Line %d does not.", line - 1),
+				 errhint("Include directives are not supported.")));
+	if (own[0] != '\0')
+		ereport(NOTICE,
+				(errmsg("skipping the \"local\" rules"),
+				 errdetail("Each member keeps its own rules for the Unix-domain socket.")));
 	return shared;
 }
 

@@ -46,11 +46,6 @@ extern char *qdb_why_proposal_fails(const char *text);
 /* The same for a committed text, and the entries in which it differs from "installed". */
 extern char *qdb_why_config_fails(const char *text, const char *installed);
 
-/* ---- config_startup.c ---- */
-
-/* Raises an error if a proposal violates a condition that the server checks only at startup. */
-extern void qdb_validate_startup(const char *proposal, const char *installed);
-
 /* ---- config_hba.c ---- */
 
 /* The shared rules in a text, or NULL if it has none. */
@@ -76,11 +71,24 @@ extern char *qdb_installed_config(void);
 /* Writes a text to the server's configuration files.  Returns NULL, or why that failed. */
 extern char *qdb_install_config(const char *text);
 
+/*
+ * What postgresql.auto.conf would contain with this text, or NULL if it would not
+ * change.  Returns false if the file has a syntax error.
+ */
+extern bool qdb_preview_auto_file(const char *text, char **contents);
+
 /* Calls a function outside a transaction.  Returns NULL, or the message of its error. */
 extern char *qdb_catch_error(void (*function) (const char *a, const char *b), const char *a, const char *b);
 
+/* ---- config_pending.c ---- */
+
 /* Does this process run with a value that only a restart can change to the configured one? */
 extern bool qdb_awaits_new_value(const struct config_generic *setting);
-extern bool qdb_has_pending_restart(void);
+
+/* A list of the parameters that are not in effect as configured, or an empty string.  Reads the files. */
+extern char *qdb_pending_parameters(void);
+
+/* Would a restart of this member alone change one of them? */
+extern bool qdb_needs_restart(void);
 
 #endif							/* QDB_BASE_CLUSTER_CONFIG_H */

@@ -89,9 +89,9 @@ is_replaced(const char *name, const char *text, const char *installed, const cha
 	return qdb_find_entry(installed, name, &entry) || qdb_find_entry(begun, name, &entry);
 }
 
-/* The caller holds AutoFileLock.  Logs a failure and returns false. */
+/* Sets *contents to NULL if nothing changes.  Logs a failure and returns false. */
 static bool
-rewrite_auto_file(const char *text, const char *installed, const char *begun)
+build_auto_file(const char *text, const char *installed, const char *begun, char **contents)
 {
 	ConfigVariable *head = NULL;
 	ConfigVariable *tail = NULL;
@@ -121,8 +121,26 @@ rewrite_auto_file(const char *text, const char *installed, const char *begun)
 		put_parameter(&file, entry.name, entry.value);
 		changed = true;
 	}
-	return !changed || (qdb_write_file(AUTO_TEMP_FILE, file.data, file.len) &&
-						durable_rename(AUTO_TEMP_FILE, PG_AUTOCONF_FILENAME, LOG) == 0);
+	*contents = changed ? file.data : NULL;
+	return true;
+}
+
+bool
+qdb_preview_auto_file(const char *text, char **contents)
+{
+	return build_auto_file(text, qdb_installed_config(), read_or_empty(BEGUN_FILE), contents);
+}
+
+/* The caller holds AutoFileLock.  Logs a failure and returns false. */
+static bool
+rewrite_auto_file(const char *text, const char *installed, const char *begun)
+{
+	char	   *contents;
+
+	if (!build_auto_file(text, installed, begun, &contents))
+		return false;
+	return contents == NULL || (qdb_write_file(AUTO_TEMP_FILE, contents, strlen(contents)) &&
+								durable_rename(AUTO_TEMP_FILE, PG_AUTOCONF_FILENAME, LOG) == 0);
 }
 
 static void
@@ -168,25 +186,4 @@ qdb_install_config(const char *text)
 	if (why == NULL && !(qdb_write_file(BEGUN_FILE, text, strlen(text)) && durable_rename(BEGUN_FILE, INSTALLED_FILE, LOG) == 0))
 		why = pstrdup("could not write file \"" INSTALLED_FILE "\"");
 	return why;
-}
-
-/* PostgreSQL's flag stays set if a line is added and then removed. */
-bool
-qdb_awaits_new_value(const struct config_generic *setting)
-{
-	return (setting->status & GUC_PENDING_RESTART) != 0 && ((setting->status & GUC_IS_IN_FILE) != 0 || setting->reset_source == PGC_S_FILE);
-}
-
-bool
-qdb_has_pending_restart(void)
-{
-	int			n;
-	struct config_generic **settings = qdb_list_settings(&n);
-
-	for (int i = 0; i < n; i++)
-	{
-		if (qdb_awaits_new_value(settings[i]))
-			return true;
-	}
-	return false;
 }

@@ -117,6 +117,25 @@ validate_value(const char *name, const char *value)
 				 errmsg("a cluster member cannot start with \"%s\" set to \"%s\"", name, value)));
 }
 
+/* SET takes a list of quoted strings, but in a file the quotes would become part of the names. */
+static void
+refuse_quoted_elements(const char *name, const char *value)
+{
+	List	   *elements;
+	bool		quoted = value[strspn(value, " \t")] == '\'';
+
+	if (strchr(value, '"') == NULL && SplitDirectoriesString(pstrdup(value), ',', &elements))
+	{
+		for (int i = 0; i < list_length(elements); i++)
+			quoted |= *(const char *) list_nth(elements, i) == '\'';
+	}
+	if (quoted)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("the single quotes would become part of the elements of \"%s\"", name),
+				 errhint("Separate the elements by commas, and use double quotes for those that need quoting.")));
+}
+
 void
 qdb_validate_parameter(const char *name, const char *value)
 {
@@ -139,6 +158,8 @@ qdb_validate_parameter(const char *name, const char *value)
 				 errhint("The command line overrides the configuration files. Remove the parameter from it first.")));
 	if (allowed != NULL && strcmp(allowed, "off") == 0)
 		ereport(ERROR, (errcode(ERRCODE_FEATURE_NOT_SUPPORTED), errmsg("\"allow_alter_system\" is off")));
+	if (setting != NULL && (setting->flags & GUC_LIST_INPUT) != 0)
+		refuse_quoted_elements(name, value);
 	validate_value(name, value);
 }
 
@@ -171,9 +192,7 @@ why_entries_fail(const char *text, const char *installed)
 char *
 qdb_why_proposal_fails(const char *text)
 {
-	char	   *why = why_entries_fail(text, NULL);
-
-	return why != NULL ? why : qdb_catch_error(qdb_validate_startup, text, qdb_installed_config());
+	return why_entries_fail(text, NULL);
 }
 
 char *

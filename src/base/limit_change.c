@@ -25,8 +25,6 @@
 #include "storage/procarray.h"
 #include "storage/shmem.h"
 
-#include "base/cluster_config.h"
-
 /* Citus replaces the default of max_prepared_transactions when it is loaded. */
 static const char *
 default_limit(struct config_generic *setting, int32 connections)
@@ -64,8 +62,8 @@ qdb_configured_limits(int32 *limits)
 }
 
 /* Single fields are read without ControlFileLock, whose holder may be waiting for the disk. */
-static ControlFileData *
-control_file(void)
+ControlFileData *
+qdb_control_file(void)
 {
 	static ControlFileData *control = NULL;
 	bool		found = true;
@@ -80,7 +78,7 @@ control_file(void)
 void
 qdb_recorded_limits(int32 *limits)
 {
-	const volatile ControlFileData *control = control_file();
+	const volatile ControlFileData *control = qdb_control_file();
 
 	limits[0] = control->MaxConnections;
 	limits[1] = control->max_worker_processes;
@@ -92,13 +90,13 @@ qdb_recorded_limits(int32 *limits)
 XLogRecPtr
 qdb_completed_redo(void)
 {
-	return ((const volatile ControlFileData *) control_file())->checkPointCopy.redo;
+	return ((const volatile ControlFileData *) qdb_control_file())->checkPointCopy.redo;
 }
 
 void
 qdb_record_limits(const int32 *limits)
 {
-	ControlFileData *control = control_file();
+	ControlFileData *control = qdb_control_file();
 	xl_parameter_change record;
 
 	memset(&record, 0, sizeof(record));
@@ -161,24 +159,4 @@ qdb_usage_fits_limits(const int32 *limits, char *why)
 		snprintf(why, QDB_REASON_SIZE, "cannot lower max_prepared_transactions to %d: the number of prepared transactions is %d",
 				 limits[3], prepared);
 	return why[0] == '\0';
-}
-
-/* PostgreSQL's flag misses a limit that was raised at startup (guard.c). */
-bool
-qdb_needs_restart(void)
-{
-	int32		own[QDB_NLIMITS];
-	int32		configured[QDB_NLIMITS];
-	int32		recorded[QDB_NLIMITS] = {0};
-
-	qdb_member_limits(own);
-	qdb_configured_limits(configured);
-	if (RecoveryInProgress())
-		qdb_recorded_limits(recorded);
-	for (int i = 0; i < QDB_NLIMITS; i++)
-	{
-		if (own[i] != Max(configured[i], recorded[i]))
-			return true;
-	}
-	return qdb_has_pending_restart();
 }

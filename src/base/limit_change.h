@@ -12,6 +12,9 @@
 
 #include "base/base.h"
 
+/* The control file in shared memory. */
+extern struct ControlFileData *qdb_control_file(void);
+
 /* The values that the files would give this member if its WAL required nothing.  Reads the files. */
 extern void qdb_configured_limits(int32 *limits);
 
@@ -26,8 +29,5 @@ extern XLogRecPtr qdb_completed_redo(void);
 
 /* After a checkpoint: would the current sessions and prepared transactions fit?  why has QDB_REASON_SIZE bytes. */
 extern bool qdb_usage_fits_limits(const int32 *limits, char *why);
-
-/* Would a restart change a parameter of this member? */
-extern bool qdb_needs_restart(void);
 
 #endif							/* QDB_BASE_LIMIT_CHANGE_H */

@@ -119,20 +119,14 @@ put_auth_file(StringInfo config, const char *name, const char *path)
 
 /* Includes the parameters that are not compared, such as shared_buffers. */
 static void
-put_pending(StringInfo config, struct config_generic **settings, int n, bool reload_failed)
+put_pending(StringInfo config, bool reload_failed)
 {
-	StringInfoData names;
+	const char *names = qdb_pending_parameters();
 
-	initStringInfo(&names);
-	for (int i = 0; i < n; i++)
-	{
-		if (qdb_awaits_new_value(settings[i]))
-			appendStringInfo(&names, "%s%s", names.len > 0 ? ", " : "", settings[i]->name);
-	}
 	if (reload_failed)
 		put_item(config, QDB_CONFIG_RELOAD, false, "the configuration files contain errors, see the server log");
-	if (names.len > 0)
-		put_item(config, QDB_CONFIG_RESTART, false, names.data);
+	if (names[0] != '\0')
+		put_item(config, QDB_CONFIG_RESTART, false, names);
 }
 
 char *
@@ -144,7 +138,7 @@ qdb_describe_own_config(bool reload_failed)
 	AuthFile	hba;
 
 	initStringInfo(&config);
-	put_pending(&config, settings, n, reload_failed);
+	put_pending(&config, reload_failed);
 	hba = put_auth_file(&config, "pg_hba.conf", HbaFileName);
 	(void) put_auth_file(&config, "pg_ident.conf", IdentFileName);
 	for (int i = 0; i < n && config.len < QDB_CONFIG_MAX_BYTES - (int) sizeof(QdbConfigItem) - 4; i++)

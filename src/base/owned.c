@@ -25,7 +25,7 @@
  */
 #define RECOVERY_RETRY_MS	100
 
-#define KEEP_WAL			"1GB"
+#define KEEP_WAL_MB			1024
 
 /* A setting with a NULL value is refused in ALTER SYSTEM but not overridden. */
 static const QdbServerSetting owned_settings[] = {
@@ -110,6 +110,17 @@ shorten_recovery_retry(void)
 	wal_retrieve_retry_interval = Min(configured_retry_ms, RECOVERY_RETRY_MS);
 }
 
+/* A reload resets a parameter to its built-in default, so that has to change too. */
+static void
+set_default_keep_size(int megabytes)
+{
+	struct config_generic *setting = qdb_find_setting("wal_keep_size");
+
+	qdb_set_int_default(setting, megabytes);
+	if (setting->source <= PGC_S_DYNAMIC_DEFAULT)
+		SetConfigOption(setting->name, psprintf("%d", megabytes), PGC_POSTMASTER, PGC_S_DYNAMIC_DEFAULT);
+}
+
 void
 qdb_own_reloadable_settings(void)
 {
@@ -124,8 +135,7 @@ qdb_own_reloadable_settings(void)
 	 * Retain WAL for nodes that have not joined yet, unless the user has
 	 * configured it.
 	 */
-	if (wal_keep_size_mb == 0)
-		SetConfigOption("wal_keep_size", KEEP_WAL, PGC_POSTMASTER, PGC_S_DYNAMIC_DEFAULT);
+	set_default_keep_size(KEEP_WAL_MB);
 }
 
 void
@@ -176,8 +186,7 @@ qdb_restore_settings(void)
 	}
 	if (!found)
 		return false;
-	if (qdb_find_setting("wal_keep_size")->source == PGC_S_DYNAMIC_DEFAULT)
-		SetConfigOption("wal_keep_size", "0", PGC_POSTMASTER, PGC_S_DYNAMIC_DEFAULT);
+	set_default_keep_size(0);
 	if (configured_retry_ms != 0)
 		wal_retrieve_retry_interval = configured_retry_ms;
 	return true;

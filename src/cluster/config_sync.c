@@ -18,7 +18,6 @@
 #include "utils/timestamp.h"
 
 #include "base/cluster_config.h"
-#include "base/limit_change.h"
 #include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 
@@ -48,19 +47,27 @@ qdb_reload_config_files(void)
 
 	ProcessConfigFile(PGC_SIGHUP);
 	reload_failed_at = PgReloadTime == before ? GetCurrentTimestamp() : 0;
+	qdb_try_own_files();
 }
 
 bool
 qdb_reload_has_failed(void)
 {
-	return reload_failed_at != 0;
+	return reload_failed_at != 0 || qdb_own_files_fail();
+}
+
+/* Has it tried to reload what it has installed, and is the outcome known? */
+static bool
+has_reloaded(void)
+{
+	return Max(PgReloadTime, reload_failed_at) >= signaled_at && !qdb_is_trying_own_files();
 }
 
 bool
 qdb_config_is_in_effect(uint64 number)
 {
 	return installed_is_read && lag[0] == '\0' && qdb_co.state->operations.config.number >= number &&
-		PgReloadTime >= signaled_at && !qdb_reload_has_failed();
+		has_reloaded() && !qdb_reload_has_failed();
 }
 
 static void
@@ -145,6 +152,7 @@ qdb_config_sync_tick(void)
 	const QdbConfigVersion *wanted = &qdb_co.state->operations.config;
 	const char *text;
 
+	qdb_config_trial_tick();
 	if (!installed_is_read)
 		note_installed(qdb_installed_config());
 	if (!qdb_same_config(wanted, &attempted))
@@ -172,6 +180,16 @@ qdb_config_sync_tick(void)
 		fetch(wanted);
 }
 
+void
+qdb_answer_proposal(uint64 sender, const char *text, const char *why)
+{
+	QdbConfigVersion version = qdb_version_of_config(text);
+
+	if (why == NULL && !qdb_save_config(text))
+		why = "could not store the configuration in the data directory";
+	qdb_send_config_message(sender, why == NULL ? QDB_CONFIG_ACCEPTED : QDB_CONFIG_REFUSED, &version, why);
+}
+
 static void
 check_proposal(uint64 sender, const QdbConfigVersion *version, const char *text)
 {
@@ -183,9 +201,25 @@ check_proposal(uint64 sender, const QdbConfigVersion *version, const char *text)
 		return;
 	}
 	why = qdb_is_witness() ? NULL : qdb_why_proposal_fails(text);
-	if (why == NULL && !qdb_save_config(text))
-		why = "could not store the configuration in the data directory";
-	qdb_send_config_message(sender, why == NULL ? QDB_CONFIG_ACCEPTED : QDB_CONFIG_REFUSED, version, why);
+	if (why != NULL || qdb_is_witness())
+		qdb_answer_proposal(sender, text, why);
+	else
+		qdb_try_proposal(sender, text);
+}
+
+/* A value that the member has overridden at its start counts only for the change that sets it. */
+static bool
+is_pending(uint64 number)
+{
+	const char *text = qdb_installed_config();
+	QdbConfigEntry entry;
+
+	while (qdb_next_entry(&text, &entry))
+	{
+		if (entry.version == number && qdb_is_parameter_entry(&entry) && qdb_config_lists(qdb_pending_parameters(), entry.name))
+			return true;
+	}
+	return qdb_needs_restart();
 }
 
 static void
@@ -206,10 +240,10 @@ handle_message(uint64 sender, QdbConfigMessageKind kind, const QdbConfigVersion 
 		case QDB_CONFIG_POLL:
 			/* A poll can arrive with the commit, before the next tick. */
 			if (!qdb_shared->member || qdb_same_config(version, &failed) ||
-				(qdb_same_config(version, &installed) && reload_failed_at > signaled_at))
+				(qdb_same_config(version, &installed) && has_reloaded() && qdb_reload_has_failed()))
 				qdb_send_config_message(sender, QDB_CONFIG_ABSTAINED, version, NULL);
 			else if (installed.number >= version->number && qdb_config_is_in_effect(version->number))
-				qdb_send_config_message(sender, qdb_needs_restart() ? QDB_CONFIG_NEEDS_RESTART : QDB_CONFIG_APPLIED, version, NULL);
+				qdb_send_config_message(sender, is_pending(version->number) ? QDB_CONFIG_NEEDS_RESTART : QDB_CONFIG_APPLIED, version, NULL);
 			break;
 		case QDB_CONFIG_FETCH:
 			if ((text = qdb_load_config(version)) != NULL)

@@ -30,6 +30,20 @@ extern bool qdb_config_is_in_effect(uint64 number);
 extern void qdb_send_config_message(uint64 member, QdbConfigMessageKind kind, const QdbConfigVersion *version, const char *text);
 extern void qdb_receive_config_message(QdbPeer *peer, const QdbFrame *frame);
 
+/* Stores a proposal and accepts it, unless there is a reason to refuse it. */
+extern void qdb_answer_proposal(uint64 sender, const char *text, const char *why);
+
+/* ---- config_trial.c ---- */
+extern void qdb_config_trial_tick(void);
+
+/* Ends with a call of qdb_answer_proposal(), unless a later proposal displaces this one. */
+extern void qdb_try_proposal(uint64 sender, const char *text);
+
+/* Requests a trial of the files as they are.  The last result stays valid until it has ended. */
+extern void qdb_try_own_files(void);
+extern bool qdb_is_trying_own_files(void);
+extern bool qdb_own_files_fail(void);
+
 /* ---- config_change.c ---- */
 extern void qdb_start_config_change(int slot, const QdbRequest *request);
 extern void qdb_config_change_tick(void);

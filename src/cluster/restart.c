@@ -12,6 +12,7 @@
 #include "postmaster/bgwriter.h"
 #include "utils/timestamp.h"
 
+#include "base/cluster_config.h"
 #include "base/limit_change.h"
 #include "base/self_restart.h"
 #include "cluster/election/election.h"
@@ -27,13 +28,14 @@
 static bool proposing = false;
 static bool stopping = false;
 
-/* What this node has done as the primary of one epoch, in one pass. */
+/* What this node has done in one epoch and one pass. */
 typedef struct Attempt
 {
 	uint64		number;
 	uint64		epoch;
 	uint8		passes;
 	XLogRecPtr	recorded_at;	/* lower limits; a checkpoint was requested */
+	bool		tried_files;
 	int			switchovers;
 	int			searches;
 	int64		next_switchover_us;
@@ -230,6 +232,17 @@ switch_over(void)
 	}
 }
 
+/* A file can have changed since the last reload.  No step follows until the trial has succeeded. */
+static void
+take_turn(void)
+{
+	if (attempt.tried_files)
+		propose_step(QDB_RESTART_TAKE, 0, turn_taken);
+	else
+		qdb_try_own_files();
+	attempt.tried_files = true;
+}
+
 static void
 take_step(QdbRestartStep step)
 {
@@ -244,7 +257,7 @@ take_step(QdbRestartStep step)
 			begin_lowering();
 			break;
 		case QDB_RESTART_STEP_TAKE:
-			propose_step(QDB_RESTART_TAKE, 0, turn_taken);
+			take_turn();
 			break;
 		case QDB_RESTART_STEP_DONE:
 			propose_step(QDB_RESTART_DONE, 0, proposal_done);

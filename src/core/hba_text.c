@@ -73,6 +73,12 @@ qdb_split_hba(const char *text, char *own, char *shared)
 	return 0;
 }
 
+const char *
+qdb_skip_byte_order_mark(const char *text)
+{
+	return strncmp(text, "\xEF\xBB\xBF", 3) == 0 ? text + 3 : text;
+}
+
 bool
 qdb_has_host_rule(const char *text)
 {

@@ -26,4 +26,7 @@ extern int	qdb_split_hba(const char *text, char *own, char *shared);
 /* False if the text has only comments, empty lines and local rules. */
 extern bool qdb_has_host_rule(const char *text);
 
+/* Some editors begin a UTF-8 file with one, and PostgreSQL takes it for part of the first word. */
+extern const char *qdb_skip_byte_order_mark(const char *text);
+
 #endif							/* QDB_CORE_HBA_TEXT_H */

@@ -187,6 +187,12 @@ _PG_archive_module_init(ArchiveModuleCallbacks *cb)
 
 #endif
 
+const char *
+qdb_wrapped_archive_library(void)
+{
+	return next_library;
+}
+
 void
 qdb_install_archiver(const QdbArchiver *archiver)
 {

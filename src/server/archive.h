@@ -23,4 +23,7 @@ extern void qdb_install_archiver(const QdbArchiver *archiver);
 /* Archive a file with the user's archive_library, or else archive_command. */
 extern bool qdb_next_archive(const char *name, const char *path);
 
+/* The value that archive_library had when the archiver was installed. */
+extern const char *qdb_wrapped_archive_library(void);
+
 #endif							/* QDB_SERVER_ARCHIVE_H */

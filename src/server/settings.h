@@ -137,6 +137,17 @@ qdb_move_int_setting(struct config_generic *setting, int *variable)
 #endif
 }
 
+/* Change the value that an integer parameter gets when its line is removed from the files. */
+static inline void
+qdb_set_int_default(struct config_generic *setting, int value)
+{
+#if PG_VERSION_NUM >= 190000
+	setting->_int.boot_val = value;
+#else
+	((struct config_int *) setting)->boot_val = value;
+#endif
+}
+
 /* Reset a placeholder parameter to its state before any value was assigned. */
 static inline void
 qdb_clear_placeholder(struct config_generic *setting)

@@ -5,9 +5,10 @@
  *
  * PostgreSQL refuses to start with a logical slot and a wal_level below logical, or with
  * more slots than max_replication_slots.  A copied slot must not keep a member from
- * starting, so both settings are raised as needed.
+ * starting, so both settings are raised as needed.  A standby without room for all copies
+ * is treated like one that lacks any other limit (failover/limits.c).
  *
- * Process: postmaster, and quantadb resync (qdb_slots_need).
+ * Process: postmaster; quantadb resync (qdb_slots_need); coordinator (qdb_slots_fit).
  *
  *-------------------------------------------------------------------------
  */
@@ -17,6 +18,8 @@
 
 #include "access/xlog.h"
 #include "miscadmin.h"
+#include "storage/fd.h"
+#include "storage/ipc.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
@@ -72,21 +75,83 @@ qdb_raise_for_origins(void)
 	SetConfigOption(ORIGINS_SETTING, number, PGC_POSTMASTER, PGC_S_OVERRIDE);
 }
 
+/* The slots in the list, and those that only this node has. */
+static int
+count_slots(const QdbSlotList *list)
+{
+	DIR		   *dir = AllocateDir("pg_replslot");
+	const struct dirent *entry;
+	int			n = list->nslots;
+
+	/* An interrupted clone can have renamed the directory. */
+	if (dir == NULL && errno == ENOENT)
+		return n;
+	while ((entry = ReadDirExtended(dir, "pg_replslot", LOG)) != NULL)
+		n += strchr(entry->d_name, '.') == NULL && qdb_slot_in_list(list, entry->d_name) == NULL;
+	FreeDir(dir);
+	return n;
+}
+
+bool
+qdb_slots_fit(char *why)
+{
+	QdbSlotList list;
+	int			needed;
+
+	if (qdb_is_witness() || !qdb_slot_list_load(QDB_SLOT_LIST, &list))
+		return true;
+	needed = count_slots(&list);
+	if (needed > max_replication_slots)
+		snprintf(why, QDB_REASON_SIZE, "its max_replication_slots is below the cluster's required value of %d", needed);
+	return needed <= max_replication_slots;
+}
+
+static void
+make_room(const QdbSlotList *list)
+{
+	int			wanted = Max(list->nslots + SPARE_SLOTS, count_slots(list) + 1);
+
+	if (max_replication_slots < wanted)
+		raise_setting("max_replication_slots", psprintf("%d", wanted));
+}
+
+/* The postmaster sizes shared memory next.  A clone has been applied, and has brought its list. */
+static void
+raise_in_cycle(int code, Datum arg)
+{
+	MemoryContext context;
+	MemoryContext old;
+	QdbSlotList list;
+
+	if (proc_exit_inprogress || !(qdb_shared->member || qdb_shared->joining) || qdb_is_witness())
+		return;
+	context = AllocSetContextCreate(TopMemoryContext, "quantadb slots", ALLOCSET_DEFAULT_SIZES);
+	old = MemoryContextSwitchTo(context);
+	if (qdb_slot_list_load_any(QDB_SLOT_LIST, &list))
+		make_room(&list);
+	MemoryContextSwitchTo(old);
+	MemoryContextDelete(context);
+}
+
+void
+qdb_register_slot_limit(void)
+{
+	on_shmem_exit(raise_in_cycle, (Datum) 0);
+}
+
 void
 qdb_raise_for_slots(void)
 {
 	MemoryContext context = AllocSetContextCreate(TopMemoryContext, "quantadb slots", ALLOCSET_DEFAULT_SIZES);
 	MemoryContext old = MemoryContextSwitchTo(context);
 	QdbSlotList list;
-	char		number[16];
 
 	(void) qdb_slot_list_load(QDB_SLOT_LIST, &list);
 	if (wal_level < QDB_LEAST_DECODED_LEVEL && qdb_slot_list_has_logical(&list))
 		raise_setting("wal_level", "logical");
-	snprintf(number, sizeof(number), "%d", list.nslots + SPARE_SLOTS);
-	/* A crash restart cannot find more slots than the server had allocated. */
-	if (process_shared_preload_libraries_in_progress && max_replication_slots < list.nslots + SPARE_SLOTS)
-		raise_setting("max_replication_slots", number);
+	/* In a crash restart, shared memory has been sized by now. */
+	if (process_shared_preload_libraries_in_progress)
+		make_room(&list);
 	MemoryContextSwitchTo(old);
 	MemoryContextDelete(context);
 }

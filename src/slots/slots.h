@@ -35,7 +35,13 @@ extern void qdb_drop_slot_copies(void);
  */
 extern void qdb_raise_for_slots(void);
 
-/* The same for replication origins, at the start of any server, because it may be a restored backup. */
+/* Raise max_replication_slots in a crash restart too.  Call before qdb_apply_register. */
+extern void qdb_register_slot_limit(void);
+
+/* Has this standby room for a copy of each slot?  If not, why gets QDB_REASON_SIZE bytes. */
+extern bool qdb_slots_fit(char *why);
+
+/* Raise the limit of replication origins, at the start of any server, because it may be a restored backup. */
 extern void qdb_raise_for_origins(void);
 
 /* The end of the WAL that a quorum is known to have, or 0 if unknown.  Cheap to call. */

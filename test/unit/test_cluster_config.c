@@ -10,6 +10,7 @@
 
 #include "core/cluster_config.h"
 #include "core/hba_text.h"
+#include "core/trial_output.h"
 #include "fixture.h"
 
 static char first[QDB_CONFIG_MAX_BYTES];
@@ -105,12 +106,45 @@ local_rules_stay(void)
 	CHECK(qdb_split_hba("host \\\n1\n\ninclude x\n", first, second) == 4);
 }
 
+static void
+byte_order_mark_is_skipped(void)
+{
+	CHECK(strcmp(qdb_skip_byte_order_mark("\xEF\xBB\xBFhost"), "host") == 0);
+	CHECK(strcmp(qdb_skip_byte_order_mark("\xEF\xBB"), "\xEF\xBB") == 0);
+}
+
+static bool
+explains(const char *output, const char *why)
+{
+	return qdb_find_trial_error(output, first, sizeof(first)) && strcmp(first, why) == 0;
+}
+
+static void
+first_error_explains_a_trial(void)
+{
+	CHECK(explains("WARNING:  a\n\tb\nHINT:  c\nLOG:  d\nFATAL:  e\n", "d"));
+	CHECK(explains("FATAL:  a\nDETAIL:  b\nHINT:  c\n", "a (b)"));
+	CHECK(explains("\npostgres: a", "postgres: a"));
+	CHECK(!qdb_find_trial_error("", first, sizeof(first)) && !qdb_find_trial_error("WARNING:  a\n", first, sizeof(first)));
+}
+
+static void
+old_mistakes_block_no_change(void)
+{
+	CHECK(qdb_blames_proposal("a", NULL, false) && qdb_blames_proposal("a", NULL, true));
+	CHECK(!qdb_blames_proposal("a", "a", false));
+	CHECK(qdb_blames_proposal("a", "b", false) && !qdb_blames_proposal("a", "b", true));
+}
+
 static const Test tests[] = {
 	TEST(edits_replace_one_name),
 	TEST(names_fit_a_file),
 	TEST(one_of_two_changes_wins),
 	TEST(messages_are_checked),
 	TEST(local_rules_stay),
+	TEST(byte_order_mark_is_skipped),
+	TEST(first_error_explains_a_trial),
+	TEST(old_mistakes_block_no_change),
 };
 
 int

@@ -27,15 +27,32 @@
 static char *own = NULL;
 static uint64 own_version = 0;
 
+/* Replay can come to need a higher limit without a reload.  That shows in why_not first. */
+static bool
+lacks_limits(void)
+{
+	static char seen[QDB_REASON_SIZE];
+	static bool lacks = false;
+	char		why[QDB_REASON_SIZE];
+
+	if (strcmp(seen, qdb_co.why_not) != 0)
+		lacks = RecoveryInProgress() && !qdb_effects.limits_demanded(why);
+	strlcpy(seen, qdb_co.why_not, sizeof(seen));
+	return lacks;
+}
+
 static void
 refresh_own(void)
 {
 	static TimestampTz reloaded = 0;
 	static bool failed = false;
+	static bool lacked = false;
+	bool		lacks = lacks_limits();
 	char	   *now;
 
-	if (own != NULL && reloaded == PgReloadTime && failed == qdb_reload_has_failed())
+	if (own != NULL && reloaded == PgReloadTime && failed == qdb_reload_has_failed() && lacked == lacks)
 		return;
+	lacked = lacks;
 	reloaded = PgReloadTime;
 	failed = qdb_reload_has_failed();
 	now = qdb_describe_own_config(failed);

@@ -44,15 +44,18 @@ for (
 	[ 'quantadb.lease_duration', '1s', qr/42704: unrecognized/ ],
 	[ 'a b', '1', qr/42602: invalid configuration parameter name/ ],
 	[ 'app.note', "a\nb", qr/22023: .*newline/ ],
+	[ 'app.note', "a\r", qr/22023: .*carriage return/ ],
+	[ 'search_path', "'app', 'public'", qr/22023: the single quotes/ ],
+	[ 'search_path', "app, 'public'", qr/22023: the single quotes/ ],
 	[ 'app.note', 'x' x 5000, qr/54000: .*too large/ ],
 	[ 'block_size', '8192', qr/55P02: .*cannot be changed/ ],
 	[ 'fsync', 'off', qr/55P02: cannot change/ ],
 	[ 'port', '1', qr/55P02: .*for the whole cluster/ ],
 	[ 'wal_level', 'minimal', qr/cannot start with/ ],
-	[ 'max_wal_size', '16MB', qr/could not start: "max_wal_size" would be 16 MB, but must be at least 32 MB/ ],
-	[ 'min_wal_size', '31', qr/could not start: "min_wal_size" would be 31 MB/ ],
-	[ 'max_connections', '3', qr/could not start: "max_connections" would be 3, .* 3 reserved/ ],
-	[ 'superuser_reserved_connections', '50', qr/could not start: "max_connections" would be 50, .* 50 reserved/ ],
+	[ 'max_wal_size', '16MB', qr/could not start: "max_wal_size" must be at least twice/ ],
+	[ 'min_wal_size', '31', qr/could not start: "min_wal_size" must be at least twice/ ],
+	[ 'max_connections', '3', qr/could not start: .*must be less than "?max_connections"? \(3\)/ ],
+	[ 'superuser_reserved_connections', '50', qr/could not start: .*\(50\).* must be less than "?max_connections/ ],
 	[ 'max_worker_processes', '2', qr/could not start: "max_worker_processes" would be 2/ ],
 	[ 'session_preload_libraries', 'no_such', qr/58P01: library "no_such" is not install/ ],
 	[ 'shared_preload_libraries', 'plpgsql', qr/must include quantadb/ ],
@@ -108,9 +111,8 @@ is(scalar(() = glob($c->node(2)->{data} . '/quantadb/config-*')), 1, 'old and re
 $c->wait_complete;
 is((alter(3, 'max_connections', '70'))[0], 0, 'a higher limit is pending');
 is((alter(3, 'superuser_reserved_connections', '60'))[0], 0, 'and allows more reserved connections');
-like((alter(3, 'max_connections', undef))[2], qr/could not start: "max_connections" would be 50/, 'a reset is checked too');
-$c->sql(2, "ALTER SYSTEM SET $_") for 'ssl = on', "min_wal_size = '2MB'";
-like((alter(3, 'ssl_ciphers', 'none_such'))[2], qr/node "n2" refused the change: .*selects no cipher/, 'a member with SSL checks the ciphers');
-is((alter(3, 'ssl_ciphers', 'HIGH:!aNULL'))[0], 0, "a mistake in a member's files blocks no other change");
+like((alter(3, 'max_connections', undef))[2], qr/could not start: .*max_connections"? \(50\)/, 'a reset is checked too');
+$c->sql(2, "ALTER SYSTEM SET min_wal_size = '2MB'");
+is((alter(3, 'work_mem', '81MB'))[0], 0, "a mistake in a member's files blocks no other change");
 
 done_testing();

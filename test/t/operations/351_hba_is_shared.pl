@@ -32,11 +32,13 @@ is((share($c->conninfo(1), "# two rules\n${admin}host all app all \\\n scram-sha
 is(admits('app'), 'no no', 'and are in effect when the call returns');
 like(QuantaCluster::slurp(hba(2)), qr/^local all own_rule reject # mine\n.*^# two rules\n/ms, "a member's local rules stay");
 is(QuantaCluster::slurp(hba(2) . '.unshared'), $original, 'its former file is kept');
+like((share($c->conninfo(1), "\xEF\xBB\xBFlocal all all reject\n${admin}host all app all scram-sha-256"))[2], qr/\A(?!.*ERROR).*NOTICE: .*skipping the "local" rules/s,
+	'a whole file can be shared, even with a byte order mark');
+unlike(QuantaCluster::slurp(hba(2)), qr/local all all reject/, 'but its local rules are not');
 
 for (
 	[ "${admin}host all all 10.0.0.0/99 trust", qr/F0000: invalid rule .*invalid CIDR mask/, 'a syntax error' ],
 	[ "${admin}hostssl all all all trust", qr/F0000: invalid rule .*SSL is disabled/, 'a rule that cannot match' ],
-	[ "${admin}local all all reject", qr/22023: shared rules must begin.*The rule "local all all reject" does not/s, 'a local rule' ],
 	[ "${admin}include other.conf", qr/22023: shared rules must begin.*Line 2 does not/s, 'an include directive' ],
 	[ '', qr/28000: .*lock out user "postgres".*No rule matches/s, 'no rule' ],
 	[ 'host all postgres 10.0.0.0/8 trust', qr/28000: .*No rule matches/s, 'another address' ],

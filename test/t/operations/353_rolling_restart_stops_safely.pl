@@ -65,25 +65,39 @@ SKIP:
 	is(notifications(), 'READY=1', 'the service manager is not told that the server stops');
 }
 
-# Each value is valid, but the server cannot start with both.
+# A member tries its files before it restarts, even if it has not reloaded them.
 settle($c);
 my $p = $c->await_primary;
-alter('shared_memory_type', "'sysv'");
-alter('huge_pages', "'on'");
+my @started = start_times($c);
+$c->sql($_, "ALTER SYSTEM SET min_wal_size = '2MB'") for $c->all;
+$c->sql($p, 'SELECT quantadb_restart()');
+$c->sql_becomes($p, "SELECT count(*) FROM quantadb_pending WHERE needs = 'reload'", '2', 'files that prevent a start are noticed');
+like(progress($c, $p), qr/running\|\|.*configuration files of node/, 'and hold up the restart');
+$c->sql($p, 'SELECT quantadb_cancel_restart()');
+for my $i ($c->all)
+{
+	$c->sql_becomes($i, 'SELECT state FROM quantadb_restarts', 'failed', "n$i knows that it is canceled");
+	$c->sql($i, $_) for 'ALTER SYSTEM RESET min_wal_size', 'SELECT pg_reload_conf()';
+}
+$c->sql_becomes($p, "SELECT count(*) FROM quantadb_pending WHERE needs = 'reload'", '0', 'the files are corrected');
+is_deeply([ start_times($c) ], \@started, 'no member has stopped');
+
+# A trial opens no socket, so it cannot foresee this failure.
+settle($c);
+$c->sql($_, "ALTER SYSTEM SET unix_socket_directories = '/nonexistent'") for $c->all;
 my $number = $c->sql($p, 'SELECT quantadb_restart()');
 $c->wait_for(sub { progress($c, $p) =~ /^$number\|running\|n(\d)\|.*is unreachable/ && !$c->postmaster($1) }, 60, 'a member fails to start');
 my ($down) = progress($c, $p) =~ /running\|n(\d)/;
 my ($other) = grep { $_ != $p } $c->all_but($down);
 like(refusal(), qr/55006: .*already in progress/, 'a second restart is refused');
-alter($_, 'NULL') for qw(huge_pages shared_memory_type);
+$c->sql($_, 'ALTER SYSTEM RESET unix_socket_directories') for $p, $other;
 ok($c->write_ok($p), 'the cluster accepts writes');
-is($c->sql($other, 'SHOW huge_pages'), 'try', 'the other standby is running');
+is($c->sql($other, 'SHOW unix_socket_directories'), $c->{dir}, 'the other standby is running');
 like(progress($c, $other), qr/running\|n$down\|\{n1,n2,n3\}/, 'the failed member keeps the turn');
 
-QuantaCluster::append_file($c->node($down)->{data} . '/postgresql.auto.conf', "huge_pages = try\nshared_memory_type = mmap\n");
+QuantaCluster::append_file($c->node($down)->{data} . '/postgresql.auto.conf', "unix_socket_directories = '$c->{dir}'\n");
 $c->start($down);
 is(await_end($c, $number), 'completed||{}|', 'the restart continues when that member is repaired');
-is(everywhere($c, 'huge_pages'), 'try try try', 'with the corrected configuration');
 
 # A stopped backend holds up the shutdown of whichever standby goes first.
 settle($c);

@@ -51,9 +51,12 @@ $c->stop($standby);
 $c->start($standby);
 settle($c, 1, 2);
 is(both('SHOW max_connections'), '80 80', 'a standby that is restarted by hand keeps the higher limit');
+$c->sql_becomes(3 - $standby, q{SELECT string_agg(node || ' ' || reason, ', ' ORDER BY node) FROM quantadb_pending},
+	'n1 max_connections, n2 max_connections', 'and still shows the change as pending');
 is(roll($c, 1, 1, 2), 'completed||{}|', 'a rolling restart completes');
 is(both('SHOW max_connections'), '50 50', 'and lowers it');
 is(alter('work_mem', 'NULL'), 'applied, applied', 'after which nothing is pending');
+$c->sql_becomes(1, 'SELECT count(*) FROM quantadb_pending', '0', 'according to the view');
 is(both('SELECT count(*) FROM pg_settings WHERE pending_restart'), '0 0', 'also according to PostgreSQL');
 
 done_testing();
