@@ -41,7 +41,7 @@ static const QdbCliOption common_options[] = {
 	{"dbname", 'd', "DBNAME", "database that has the extension, or a connection string"},
 	{"no-password", 'w', NULL, "never prompt for a password"},
 	{"version", 'V', NULL, "show the version"},
-	{"help", 0, NULL, "show this help"},
+	{"help", '?', NULL, "show this help"},
 	{NULL}
 };
 
@@ -126,7 +126,8 @@ parse_options(int argc, char **argv, bool stop_at_argument)
 	optind = 0;
 	while ((found = getopt_long(argc, argv, letters, longs, NULL)) != -1)
 	{
-		if (found == '?')
+		/* It returns the same character for an error. */
+		if (found == '?' && strcmp(argv[optind - 1], "-?") != 0)
 			exit_with_usage_hint();
 		for (int i = 0; i < nknown; i++)
 		{
@@ -197,10 +198,18 @@ main(int argc, char **argv)
 	const QdbCliCommand *command = NULL;
 	QdbExit		status = QDB_EXIT_OK;
 	int			first;
+	bool		help;
 
 	setlocale(LC_CTYPE, "");
 	add_options(common_options);
 	first = parse_options(argc, argv, true);
+	help = first < argc && strcmp(argv[first], "help") == 0;
+	if (help)
+	{
+		argc -= first;
+		argv += first;
+		first = parse_options(argc, argv, true);
+	}
 	if (first < argc)
 	{
 		command = find_command(argv[first]);
@@ -209,7 +218,7 @@ main(int argc, char **argv)
 		argv += first;
 		first = parse_options(argc, argv, false);
 	}
-	if (qdb_cli_option("help") != NULL)
+	if (help || qdb_cli_option("help") != NULL)
 		print_help(command);
 	else if (qdb_cli_option("version") != NULL)
 		printf("quantadb (QuantaDB) %s\n", QDB_VERSION);

@@ -29,6 +29,9 @@ sub status_becomes
 subtest 'arguments' => sub {
 	runs(0, ['--version'], 0, qr/\(QuantaDB\) \d+\.\d+\.\d+$/, 'version');
 	runs(1, [], 3, qr/no command specified.*--help/s, 'no command');
+	runs(0, [$_], 0, qr/Commands:/, $_) for 'help', '-?';
+	runs(0, $_, 0, qr/quantadb status: .*--watch/s, "@$_") for [qw(help status)], [qw(status -?)];
+	runs(0, [qw(status -x)], 3, qr/invalid option/, 'unknown option');
 	runs(1, ['stats'], 3, qr/unrecognized command "stats"/, 'unknown command');
 	runs(1, [qw(pause --json)], 3, qr/unrecognized option.*--json/, 'option of another command');
 	runs(1, [qw(pause now)], 3, qr/too many arguments/, 'extra argument');

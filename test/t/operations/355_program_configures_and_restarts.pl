@@ -23,6 +23,7 @@ runs(1, [ 'config', @{ $_->[0] } ], 3, $_->[1], "bad arguments: @{ $_->[0] }") f
 	[ [qw(set work_mem=1MB temp_buffers 9MB)], qr/missing "=" and value after "temp_buffers"/ ],
 	[ [qw(reset work_mem=1MB)], qr/unexpected value/ ],
 	[ [ 'set', q{search_path='a, b'} ], qr/quotes in .* would become part of the value/ ],
+	[ [ 'set', q{app.note = 'it''s'} ], qr/quotes in .* would become part of the value/ ],
 	[ [qw(show all)], qr/unexpected argument "all"/ ],
 	[ [ 'share-hba', "$c->{dir}/none" ], qr/could not read rules.*No such file/ ],
 	[ [qw(share-hba -)], qr/the file is empty/ ]);
@@ -31,7 +32,12 @@ runs(2, [ qw(config set log_temp_files=-1), q{app.note=it's a=b} ], 0, qr/log_te
 is(everywhere($c, 'app.note'), join(' ', (q{it's a=b}) x 3), 'the value stays text');
 runs(2, [qw(config set work_mem=lots temp_buffers=9MB)], 2, qr/invalid value for parameter "work_mem"/, 'a refusal is passed on');
 runs(2, [qw(config reset log_temp_files)], 0, qr/on n3: applied/, 'reset');
-QuantaCluster::append_file("$c->{dir}/rules", "host all postgres all trust\nhost all all all reject\n");
+runs(1, [ qw(config set), 'work_mem = 6MB', "log_line_prefix=%m [%p] %b \r", 'log_error_verbosity=default' ], 0, qr/on n3: applied/, 'spaces and line ends');
+runs(1, [qw(config show --json)], 0, qr/\[\{"name":"app.note",.*"value":"default".*"value":"%m \[%p\] %b ".*\{"name":"work_mem","value":"6MB","version":\d+\}\]\n\z/,
+	'are not stored, unless they can be meant');
+runs(1, [qw(config set work_mem=DEFAULT --json)], 0, qr/\{"name":"work_mem","nodes":\[\{"node":"n1","status":"applied"\},.*\]\}\n\z/, 'DEFAULT resets');
+runs(1, [qw(config reset log_line_prefix log_error_verbosity work_mem)], 0, qr/"work_mem" is not set/, 'so nothing is left to reset');
+QuantaCluster::append_file("$c->{dir}/rules", "\xEF\xBB\xBFlocal all all peer\nhost all postgres all trust\nhost all all all reject\n");
 runs(2, [ qw(config share-hba), "$c->{dir}/rules" ], 0, qr/pg_hba.conf on n3: applied/, 'share-hba');
 runs(3, [qw(config show)], 0, qr/NAME +VALUE\napp.note +it's a=b\npg_hba.conf +host all postgres all trust\npg_hba.conf +host all all all reject\n\z/,
 	'show lists only what has taken effect');
@@ -67,10 +73,10 @@ is(everywhere($c, 'shared_buffers'), '20MB 20MB 20MB', 'and has applied the chan
 $c->becomes(\&pending, '', 'nothing is pending');
 runs(1, [qw(restart --follow)], 0, qr/Rolling restart 1 has completed/, '--follow begins no other');
 
-# The first standby cannot start with these values.
+# The first standby cannot start with this value.
 settle($c);
 my $p = $c->await_primary;
-runs($p, [qw(config set shared_memory_type=sysv huge_pages=on)], 0, qr/restart required/, 'values that prevent a start');
+$c->sql($_, "ALTER SYSTEM SET unix_socket_directories = '/nonexistent'") for $c->all;
 runs($p, [qw(restart --timeout 0.1)], 3, qr/Began rolling restart 2.*timed out.*--follow/s, 'the tool stops waiting');
 $c->wait_for(sub { progress($c, $p) =~ /^2\|running\|n(\d)\|.*is unreachable/ && !$c->postmaster($1) }, 60, 'a member fails to start');
 runs($p, [qw(restart --timeout 0.5)], 3, qr/Following rolling restart 2.*Waiting, because node "n\d" is unreachable/s, 'a second run follows the first');
