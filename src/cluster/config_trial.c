@@ -126,7 +126,9 @@ note_own_files(QdbTrialResult result, const char *why)
 				 errhint("Correct the files and reload them before you restart this server.")));
 	else if (result == QDB_TRIAL_UNKNOWN)
 		ereport(LOG, (errmsg("[cluster] could not run a trial start with the configuration files: %s", why)));
-	files_fail = result == QDB_TRIAL_FAILS;
+
+	/* Only a trial that succeeds ends a known failure. */
+	files_fail = result == QDB_TRIAL_FAILS || (result == QDB_TRIAL_UNKNOWN && access(FAILED_FILE, F_OK) == 0);
 	if (files_fail)
 		(void) qdb_write_file(FAILED_FILE, "", 0);	/* logs a failure */
 	else if (unlink(FAILED_FILE) != 0 && errno != ENOENT)
