@@ -34,7 +34,7 @@ test-kubernetes:
 
 test-replay:
 	@$(with_make) QUANTADB_PERMUTATIONS=$(or $(PERMUTATIONS),1) QUANTADB_ROUNDS=$(or $(ROUNDS),10) QUANTADB_SEED=$(or $(SEED),1) \
-		ONLY="$(or $(ONLY),370 371)" bash test/scripts/run_tests.sh rest
+		ONLY="$(or $(ONLY),370 371)" bash test/scripts/run_tests.sh long
 
 check-long:
 	@status=0; [ -n "$(ONLY)" ] || SCENARIO=all bash test/scripts/chaos.sh || status=1; \

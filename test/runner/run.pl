@@ -129,7 +129,7 @@ sub memory_suffices
 sub command_of
 {
 	my ($test, $slot) = @_;
-	my @timeout = ('timeout', '-k', 30, $test->{tiers}{long} ? 7200 : max(1200, 5 * $test->{seconds}));
+	my @timeout = ('timeout', '-k', 30, $tier eq 'long' || $test->{tiers}{long} ? 7200 : max(1200, 5 * $test->{seconds}));
 	return ('echo', '1..0 # SKIP needs root and namespaces') if $test->{root} && !($isolated && ($test->{server} || $> == 0));
 	return ('echo', '1..0 # SKIP PostgreSQL 18 is not available') if $test->{on_18} && !$server_env{QUANTADB_NEW_BINDIR};
 	# The kernel may share the processors among sessions, and every server process has its own.
