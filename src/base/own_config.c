@@ -11,6 +11,7 @@
 #include "base/configs.h"
 
 #include "base/cluster_config.h"
+#include "base/inner_tablespaces.h"
 #include "common/hashfn.h"
 #include "core/shard_check.h"
 #include "lib/stringinfo.h"
@@ -141,6 +142,8 @@ qdb_describe_own_config(bool reload_failed)
 	put_pending(&config, reload_failed);
 	hba = put_auth_file(&config, "pg_hba.conf", HbaFileName);
 	(void) put_auth_file(&config, "pg_ident.conf", IdentFileName);
+	if (!qdb_config_lists(qdb_ignore_differences, QDB_INNER_TABLESPACES))
+		put_item(&config, QDB_INNER_TABLESPACES, false, qdb_inner_tablespaces());
 	for (int i = 0; i < n && config.len < QDB_CONFIG_MAX_BYTES - (int) sizeof(QdbConfigItem) - 4; i++)
 	{
 		const char *value = is_compared(settings[i]) ? qdb_setting_text(settings[i], NULL) : NULL;

@@ -18,6 +18,7 @@
 #include "utils/timestamp.h"
 
 #include "base/configs.h"
+#include "base/inner_tablespaces.h"
 #include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 
@@ -50,7 +51,8 @@ refresh_own(void)
 	bool		lacks = lacks_limits();
 	char	   *now;
 
-	if (own != NULL && reloaded == PgReloadTime && failed == qdb_reload_has_failed() && lacked == lacks)
+	if (!qdb_find_inner_tablespaces() && own != NULL && reloaded == PgReloadTime && failed == qdb_reload_has_failed() &&
+		lacked == lacks)
 		return;
 	lacked = lacks;
 	reloaded = PgReloadTime;

@@ -26,6 +26,9 @@ $c->wait_complete;
 $c->wait_replayed($away, $p);
 is($c->sql($away, 'SELECT sum(x) FROM far'), 500500, 'one that was away and cannot write there has it too');
 like(QuantaCluster::slurp($c->node($away)->{log}), qr/placing tablespace \d+ in the data directory.*Permission denied/, 'and says where');
+my $differences = q{SELECT string_agg(node, ' ') FROM quantadb_differences WHERE setting = 'tablespaces_in_data_directory' AND value <> 'none'};
+$c->sql_becomes($p, $differences, "n$away", 'the primary knows that pgBackRest could not back it up');
+like(($c->sql_try($p, "SELECT quantadb_rehearse('n$away')"))[2], qr/tablespaces_in_data_directory/, 'and a rehearsal says so');
 
 # The tablespace is replayed again after a crash, and then dropped.
 $c->kill_all($away);
@@ -36,4 +39,5 @@ $c->sql($p, 'DROP TABLE far');
 $c->sql($p, 'DROP TABLESPACE space');
 $c->wait_replayed($_, $p) for $near, $away;
 is($c->sql($_, "SELECT count(*) FROM pg_tablespace WHERE spcname = 'space'"), 0, "dropped on n$_") for $near, $away;
+$c->sql_becomes($p, $differences, '', 'and no longer reported');
 done_testing();
