@@ -11,11 +11,14 @@
  */
 #include "postgres.h"
 
+#include "access/xlog.h"
+#include "access/xlog_internal.h"
 #include "datatype/timestamp.h"
 
 #include "base/backup_settings.h"
 #include "base/bootstrap.h"
 #include "base/job.h"
+#include "cluster/backup_verify.h"
 #include "cluster/internal.h"
 #include "core/backup.h"
 
@@ -153,6 +156,33 @@ take_request(void)
 	return requested;
 }
 
+static bool
+is_requested(void)
+{
+	bool		requested;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	requested = qdb_shared->backup.requested;
+	SpinLockRelease(&qdb_shared->mutex);
+	return requested;
+}
+
+/*
+ * pgBackRest fails while the control file names the timeline from before the
+ * promotion.  qdb_promotion_checkpoint_tick requests the checkpoint.
+ */
+static bool
+has_own_checkpoint(void)
+{
+	XLogRecPtr	redo;
+	TimeLineID	timeline;
+
+	if (RecoveryInProgress())
+		return false;
+	GetOldestRestartPoint(&redo, &timeline);
+	return timeline == GetWALInsertionTimeLine();
+}
+
 void
 qdb_backup_tick(void)
 {
@@ -168,10 +198,15 @@ qdb_backup_tick(void)
 	{
 		QdbBackups	backups = known_backups();
 
-		if (take_request() || qdb_backup_is_due(&backups, qdb_backup_interval_s * USECS_PER_SEC, qdb_unix_us()))
+		if ((is_requested() || qdb_backup_is_due(&backups, qdb_backup_interval_s * USECS_PER_SEC, qdb_unix_us())) &&
+			has_own_checkpoint())
+		{
+			(void) take_request();
 			start_backup();
+		}
 	}
 	unreported = report_results();
+	qdb_verify_tick(primary, qdb_may_write() && qdb_is_followed() && job.supervisor == 0);
 
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->backup.running = job.supervisor != 0 || (unreported && !report_refused);

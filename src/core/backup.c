@@ -43,6 +43,18 @@ qdb_backup_is_due(const QdbBackups *backups, int64_t interval_us, int64_t now_us
 	return backups->success_us == 0 || has_passed(backups->success_us, interval_us, now_us);
 }
 
+/* After a failure, a new backup is verified at once. */
+bool
+qdb_verification_is_due(const QdbVerified *verified, const QdbBackups *backups, int64_t interval_us, int64_t now_us)
+{
+	if (interval_us == 0 || backups->success_us == 0)
+		return false;
+	if (verified->failure_us != 0)
+		return (backups->success_us > verified->failure_us && backups->success_us <= now_us) ||
+			has_passed(verified->failure_us, interval_us < QDB_VERIFY_RETRY_US ? interval_us : QDB_VERIFY_RETRY_US, now_us);
+	return verified->success_us == 0 || has_passed(verified->success_us, interval_us, now_us);
+}
+
 /* Runs that the numbering skips have failed: the primary reports only the latest failure. */
 bool
 qdb_add_backup_result(QdbBackups *backups, const QdbCommand *command)

@@ -18,6 +18,7 @@
 #include "base/configs.h"
 #include "base/shard_stats.h"
 #include "base/router_shmem.h"
+#include "base/verified.h"
 
 static void
 put_family(StringInfo out, const char *name, const char *type, const char *help)
@@ -426,6 +427,20 @@ put_backups(StringInfo out, const QdbBackups *backups)
 	put_one(out, "backup_failures", "gauge", "Backups that have failed since the last successful one.", backups->failures);
 }
 
+static void
+put_verified(StringInfo out)
+{
+	bool		scheduled = qdb_verify_command[0] != '\0' && qdb_verify_interval_s > 0;
+	QdbVerified verified = scheduled ? qdb_load_verified() : (QdbVerified) {0};
+
+	put_one(out, "backup_verify_interval_seconds", "gauge", "Time between verifications of the newest backup, as configured on this node, or 0.",
+			scheduled ? qdb_verify_interval_s : 0);
+	put_one(out, "backup_verify_last_success_timestamp_seconds", "gauge",
+			"Unix time at which this node last verified a backup, or 0.", verified.success_us / 1e6);
+	put_one(out, "backup_verify_last_failure_timestamp_seconds", "gauge",
+			"Unix time at which this node's last verification failed, or 0 if it succeeded.", verified.failure_us / 1e6);
+}
+
 static double
 routed(QdbRouterCount count)
 {
@@ -499,4 +514,5 @@ qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 	put_links(out, status->state);
 	put_webhooks(out, status);
 	put_backups(out, &status->state->backups);
+	put_verified(out);
 }

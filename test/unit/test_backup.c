@@ -111,11 +111,39 @@ recovered_cluster_has_no_backup(void)
 	CHECK(qdb_backup_is_due(&s.backups, HOUR, TODAY + 1));
 }
 
+static void
+verification_follows_its_results(void)
+{
+	QdbBackups	backups = {0};
+	QdbVerified verified = {0};
+
+	CHECK(!qdb_verification_is_due(&verified, &backups, 24 * HOUR, TODAY));
+	backups.success_us = TODAY - 1;
+	CHECK(qdb_verification_is_due(&verified, &backups, 24 * HOUR, TODAY));
+	CHECK(!qdb_verification_is_due(&verified, &backups, 0, TODAY));
+
+	verified.success_us = TODAY;
+	CHECK(!qdb_verification_is_due(&verified, &backups, 24 * HOUR, TODAY + 24 * HOUR - 1));
+	CHECK(qdb_verification_is_due(&verified, &backups, 24 * HOUR, TODAY + 24 * HOUR));
+
+	verified.failure_us = TODAY;
+	CHECK(!qdb_verification_is_due(&verified, &backups, 24 * HOUR, TODAY + HOUR - 1));
+	CHECK(qdb_verification_is_due(&verified, &backups, 24 * HOUR, TODAY + HOUR));
+	CHECK(qdb_verification_is_due(&verified, &backups, 10, TODAY + 10));
+	backups.success_us = TODAY + 1;
+	CHECK(qdb_verification_is_due(&verified, &backups, 24 * HOUR, TODAY + 2));
+
+	/* A backup from a clock that is ahead must not cause one verification after the other. */
+	backups.success_us = TODAY + HOUR;
+	CHECK(!qdb_verification_is_due(&verified, &backups, 24 * HOUR, TODAY + 2));
+}
+
 static const Test tests[] = {
 	TEST(schedule_follows_the_last_success),
 	TEST(retries_back_off),
 	TEST(results_are_recorded_once),
 	TEST(recovered_cluster_has_no_backup),
+	TEST(verification_follows_its_results),
 };
 
 int

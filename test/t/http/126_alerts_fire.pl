@@ -29,10 +29,12 @@ sub fires
 		QuantadbPeerDisconnected => 'ticket, slot: peer_us', QuantadbRegionBehind => 'ticket, region: us',
 		QuantadbLinkDown => 'ticket, node: a2, link: w1');
 	$labels{$alert} //= 'ticket';
-	my $when = { QuantadbMembersDiffer => '20m', QuantadbBackupFailing => '20m', QuantadbBackupOverdue => '80m' }->{$alert} // '10m';
+	my $when = { QuantadbMembersDiffer => '20m', QuantadbBackupFailing => '20m', QuantadbBackupOverdue => '80m',
+		QuantadbBackupUnverified => '80m' }->{$alert} // '10m';
+	my $step = $when eq '80m' ? '1m' : '5s';
 	my $expected = join '', map { "          - exp_labels: {severity: $labels{$alert}" . ($_ ne '' ? ", cluster: $_" : '') . "}\n" } @$clusters;
 	open(my $file, '>', "$dir/test.yml") or die $!;
-	print $file "rule_files: [$dir/alerts.yml]\nevaluation_interval: 5s\ntests:\n  - interval: 15s\n    input_series:\n", @series,
+	print $file "rule_files: [$dir/alerts.yml]\nevaluation_interval: $step\ntests:\n  - interval: 15s\n    input_series:\n", @series,
 	  "    alert_rule_test:\n      - eval_time: $when\n        alertname: $alert\n        exp_alerts:", $expected ne '' ? "\n$expected" : " []\n";
 	close $file or die $!;
 	my $said = '';
@@ -89,4 +91,14 @@ my %scheduled = (quantadb_info => '1x320', quantadb_backup_interval_seconds => '
 fires('the last backup is old, or there is none', 'QuantadbBackupOverdue', [ 'a', 'b' ],
 	series('a1', 'a', %scheduled, quantadb_backup_last_success_timestamp_seconds => '1x320'), series('b1', 'b', %scheduled),
 	series('c1', 'c', %scheduled, quantadb_backup_last_success_timestamp_seconds => '0+15x320'), series('d1', 'd', quantadb_info => '1x320'));
+
+sub verified
+{
+	my ($instance, $interval, $success, $failure) = @_;
+	return series($instance, substr($instance, 0, 1), quantadb_info => '1x320', quantadb_backup_verify_interval_seconds => "${interval}x320",
+		quantadb_backup_verify_last_success_timestamp_seconds => "${success}x320", quantadb_backup_verify_last_failure_timestamp_seconds => "${failure}x320");
+}
+my @verified = (verified('a1', 300, 1, 2), verified('b1', 300, 0, 2), verified('b2', 300, '3+15', 0), verified('c1', 300, 0, 0), verified('d1', 0, 0, 0));
+fires('the newest verification has failed', 'QuantadbBackupNotRestorable', ['a'], @verified);
+fires('the last verification is old, or there is none', 'QuantadbBackupUnverified', [ 'a', 'c' ], @verified);
 done_testing();

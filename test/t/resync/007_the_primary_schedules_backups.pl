@@ -7,7 +7,8 @@ use Test::More;
 
 my $c = QuantaCluster->new(n => 3);
 my $dir = $c->{dir};
-$c->{conf} = "quantadb.backup_command = 'echo \$PWD >>$dir/runs; . $dir/command'\nquantadb.backup_interval = 1d\n";
+$c->{conf} = "quantadb.backup_command = 'echo \$PWD >>$dir/runs; . $dir/command'\nquantadb.backup_interval = 1d\n"
+  . "quantadb.backup_verify_command = 'echo \$PWD >>$dir/verifications; test ! -e $dir/damaged'\n";
 
 # One process ignores SIGTERM, and another leaves the process group.
 my $hang = "(trap '' TERM; exec sleep 1000) & a=\$!; setsid sleep 1000 & echo \$\$ \$a \$! >$dir/pids; wait";
@@ -50,6 +51,16 @@ my $time = $c->sql(1, 'SELECT floor(extract(epoch FROM last_success)) FROM quant
 like(($c->http($_, '/metrics'))[1], qr/^quantadb_backup_last_success_timestamp_seconds $time\b/m, "n$_ has the metric") for $c->all;
 like(($c->sql_try(2, 'SELECT quantadb_backup()'))[2], qr/25006/, 'a standby refuses a request');
 
+sub verification { my ($i) = @_; return join ' ', map { $_ > 0 ? 1 : 0 } ($c->http($i, '/metrics'))[1] =~ /^quantadb_backup_verify_last_\w+ (\S+)/mg }
+$c->becomes(sub { verification(1) }, '1 0', 'the first backup is verified');
+is(QuantaCluster::slurp("$dir/verifications") =~ s{.*/}{}gr, "n1\n", 'once, by the primary');
+QuantaCluster::append_file("$dir/damaged", '');
+configure(1, q{SET quantadb.backup_verify_interval = '1s'});
+$c->becomes(sub { verification(1) }, '1 1', 'a failed verification is reported');
+unlink "$dir/damaged" or die "could not remove the mark: $!";
+$c->becomes(sub { verification(1) }, '1 0', 'until one succeeds');
+configure(1, 'RESET quantadb.backup_verify_interval');
+
 my $epoch = $c->sql(1, 'SELECT max(epoch) FROM quantadb_journal');
 for my $case ([ 'exit 7', qr/exit code 7/ ], [ 'kill -KILL $$', qr/signal 9/ ], [ 'kill -QUIT 0', qr/signal 3/ ], [ '/no/such/program', qr/not found/ ])
 {
@@ -81,10 +92,13 @@ is($c->sql(1, 'SELECT max(epoch) FROM quantadb_journal'), $epoch, 'no failure ha
 configure($_, q{SET quantadb.backup_interval = '1s'}) for 2, 3;
 @pids = start_hanging(1);
 unlike(runs(), qr/n[23]/, 'standbys take no backups');
+set_command("LC_ALL=C $ENV{PG_BINDIR}/pg_controldata . >>$dir/control");
 $c->kill_all(1);
 all_end('the processes of a backup end with a killed primary', @pids);
 my $p = $c->await_primary;
 $c->becomes(\&runs, qr/n$p n$p n$p$/, 'the new primary takes backups at its interval');
+is((QuantaCluster::slurp("$dir/control") =~ /checkpoint's TimeLineID: *(\d+)/)[0], $c->sql($p, 'SELECT timeline_id FROM pg_control_checkpoint()'),
+	'and none before the control file has its timeline');
 for my $i (2, 3)
 {
 	configure($i, 'RESET quantadb.backup_interval');

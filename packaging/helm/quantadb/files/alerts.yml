@@ -177,3 +177,24 @@ groups:
           summary: Backups of cluster {{ $labels.cluster }} are failing
           description: The last {{ $value }} runs of quantadb.backup_command failed. The primary's log has the command's output.
           runbook: docs/runbook.md#quantadbbackupfailing
+      # Each node reports its own verifications, so the newest result of the cluster counts.
+      - alert: QuantadbBackupNotRestorable
+        expr: >
+          max by (cluster) (quantadb_backup_verify_last_failure_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
+          > max by (cluster) (quantadb_backup_verify_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: The newest backup of cluster {{ $labels.cluster }} could not be verified
+          description: The last run of quantadb.backup_verify_command failed. The primary's log has the command's output.
+          runbook: docs/runbook.md#quantadbbackupnotrestorable
+      - alert: QuantadbBackupUnverified
+        expr: >
+          time() - max by (cluster) (quantadb_backup_verify_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
+          > 1.5 * max by (cluster) ((quantadb_backup_verify_interval_seconds > 0) * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: No backup of cluster {{ $labels.cluster }} has been verified recently
+          description: No verification has succeeded within 1.5 times quantadb.backup_verify_interval. Check the primary's log.
+          runbook: docs/runbook.md#quantadbbackupunverified

@@ -1,0 +1,14 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_verify.h
+ *		Run quantadb.backup_verify_command on the primary.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_CLUSTER_BACKUP_VERIFY_H
+#define QDB_CLUSTER_BACKUP_VERIFY_H
+
+/* A running verification is stopped unless "primary" is set.  None begins unless "may_start" is. */
+extern void qdb_verify_tick(bool primary, bool may_start);
+
+#endif							/* QDB_CLUSTER_BACKUP_VERIFY_H */
