@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 #
-# quantadb-backup settings | restore DIR | list | pgbackrest ARGUMENT...
+# quantadb-backup settings | restore DIR | verify [NAME] | list [NAME] | pgbackrest ARGUMENT...
 #	Backs up and restores a QuantaDB cluster with pgBackRest; see docs/backup.md.
 #
 # Each cluster has a repository of its own, PREFIX/CLUSTER_NAME/CLUSTER_ID.  A restored cluster gets
@@ -14,6 +14,7 @@ umask 077
 
 readonly stanza=db
 readonly no_backup=3
+readonly original_file=cloned_from	# in a clone: the place of the backups that it came from
 readonly id_pattern='[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}'
 readonly name_pattern='[A-Za-z0-9_][A-Za-z0-9_.-]*'
 
@@ -87,6 +88,10 @@ use_member() {	# data directory
 	[ ! -e "$1/quantadb/identity" ] || id=$(sed -n 's/^cluster=//p' "$1/quantadb/identity")
 	[[ $id =~ ^$id_pattern$ ]] || die "the server in \"$1\" is not a cluster member, so it has no archive yet"
 	require_prefix
+	if [ -e "$1/$original_file" ] && [ "$(<"$1/$original_file")" = "$prefix/$QUANTADB_CLUSTER_NAME" ]; then
+		say "this server is a clone of \"$QUANTADB_CLUSTER_NAME\", and must not store backups or WAL under that name"
+		die "change QUANTADB_CLUSTER_NAME; if the clone replaces the original, remove \"$1/$original_file\" instead"
+	fi
 	repository=$prefix/$QUANTADB_CLUSTER_NAME/$id
 	if [ -z "${POSTGRES_USER:-}" ] && [ -n "${POSTGRES_USER_FILE:-}" ]; then POSTGRES_USER=$(<"$POSTGRES_USER_FILE"); fi
 	PGBACKREST_PG1_PATH=$(cd "$1" && pwd -P)
@@ -101,8 +106,8 @@ use_member() {	# data directory
 }
 
 # The archiver and the first backup both try this, and pgBackRest would fail one of them.
-create_stanza() {
-	flock "$PGBACKREST_LOCK_PATH/stanza" pgbackrest --no-config --repo1-path="$repository" --stanza=$stanza stanza-create
+change_stanza() {	# stanza-create or stanza-upgrade
+	flock "$PGBACKREST_LOCK_PATH/stanza" pgbackrest --no-config --repo1-path="$repository" --stanza=$stanza "$1"
 }
 
 # The host of a witness or router member has a database of its own, which is not the cluster's.  It
@@ -113,36 +118,53 @@ archive() {	# path of the file
 	local output status=0
 	output=$(backrest archive-push "$1" 2>&1) || status=$?
 	if [ $status != 0 ] && [[ $output == *FileMissingError*archive.info* ]]; then
-		create_stanza
-		backrest archive-push "$1"
-		return
+		change_stanza stanza-create
+	elif [ $status != 0 ] && [[ $output == *ArchiveMismatchError*"do not match"*stanza* ]]; then
+		# The repository belongs to this cluster alone, so the cause is a major upgrade.
+		change_stanza stanza-upgrade
+	else
+		[ -z "$output" ] || echo "$output" >&2
+		return $status
 	fi
-	[ -z "$output" ] || echo "$output" >&2
-	return $status
+	backrest archive-push "$1"
 }
 
 backup() {
-	local last_full type=incr path exclude=()
-	last_full=$(backrest --output=json info | jq '[.[].backup[] | select(.type == "full") | .timestamp.start] | max // 0')
-	[ "$last_full" != 0 ] || create_stanza
+	local info last_full libraries type=incr path exclude=()
+	info=$(backrest --output=json info)
+	last_full=$(jq '[.[].backup[] | select(.type == "full") | .timestamp.start] | max // 0' <<<"$info")
+	if jq -e --arg major "$(<PG_VERSION)" '[.[].db[]?] | max_by(.id) | . != null and .version != $major' <<<"$info" >/dev/null; then
+		change_stanza stanza-upgrade
+		last_full=0
+	elif [ "$last_full" = 0 ]; then
+		change_stanza stanza-create
+	fi
 	[ $(($(date +%s) - last_full)) -lt $((full_days * 86400)) ] || type=full
 	# These hold the member's identity and private keys, which a restored server must not have.
 	for path in quantadb quantadb.* quantadb_*; do
-		[ ! -e "$path" ] || exclude+=("--exclude=$path")
+		[[ ! -e $path || $path == *.conf || $path == *.d || $path == quantadb_tablespaces ]] || exclude+=("--exclude=$path")
 	done
-	backrest --type=$type "${exclude[@]}" backup
+	# Recovery can need these libraries, and the file that lists them can be outside the data directory.
+	libraries=$(psql -XAtw --host="${PGBACKREST_PG1_SOCKET_PATH:-}" --port="${PGBACKREST_PG1_PORT:-}" --username="$PGBACKREST_PG1_USER" \
+		--dbname="${PGBACKREST_PG1_DATABASE:-postgres}" --command='SHOW shared_preload_libraries')
+	backrest --type=$type --annotation="shared_preload_libraries=$libraries" "${exclude[@]}" backup
 }
 
 print_settings() {
 	local interval=${QUANTADB_BACKUP_INTERVAL:-1d} timeout=${QUANTADB_ARCHIVE_TIMEOUT:-60s} time='^[0-9]+ ?(s|min|h|d)?$'
 	[[ $interval =~ $time ]] || die "QUANTADB_BACKUP_INTERVAL must be a time such as 30min, 6h or 1d"
 	[[ $timeout =~ $time ]] || die "QUANTADB_ARCHIVE_TIMEOUT must be a time such as 60s or 5min"
+	[[ ${QUANTADB_VERIFY_INTERVAL:-0} =~ $time ]] || die "QUANTADB_VERIFY_INTERVAL must be a time such as 12h or 7d"
 	cat <<-END
 		archive_mode = on
 		archive_command = '$self pgbackrest-archive %p'
 		archive_timeout = '$timeout'
 		quantadb.backup_command = '$self backup'
 		quantadb.backup_interval = '$interval'
+	END
+	[ -z "${QUANTADB_VERIFY_INTERVAL:-}" ] || cat <<-END
+		quantadb.backup_verify_command = '$self verify'
+		quantadb.backup_verify_interval = '$QUANTADB_VERIFY_INTERVAL'
 	END
 }
 
@@ -180,7 +202,7 @@ ask_store() {
 		if is_outage $status || mentions_outage "$work/errors" "$work/output"; then
 			pause_for_store
 			# A restore starts again in an empty directory.
-			[ -z "$directory" ] || find "$directory" -mindepth 1 -delete
+			[ -z "$directory" ] || discard_restored_files
 		else
 			return $status
 		fi
@@ -212,14 +234,16 @@ describe_cluster() {	# name, ID
 		fi
 		written=$(jq '[to_entries[] | select(.key | test("^archive/.*/[0-9A-F]{24}-")) | .value.time] | max // 0' "$work/output")
 	fi
-	jq -c --arg path "$1/$2" --argjson written "$written" '.[0] | {$path, $written,
-		last_wal: ([.archive[].max] | max), backups: [.backup[] | {name: .label, type, stop: .timestamp.stop}]}' \
+	jq -c --arg path "$1/$2" --argjson written "$written" '.[0] | .db as $versions | {$path, $written,
+		last_wal: (.archive | map(select(.max != null)) | max_by(.database.id).max),
+		backups: [.backup[] | .database.id as $id | {name: .label, type, stop: .timestamp.stop,
+			size: .info.size, major: ($versions[] | select(.id == $id).version)}]}' \
 		"$work/info" >>"$work/clusters"
 }
 
 describe_clusters() {
-	local source=${QUANTADB_RESTORE_FROM:-$QUANTADB_CLUSTER_NAME} ids id
-	[[ $source =~ ^$name_pattern(/$id_pattern)?$ ]] || die "QUANTADB_RESTORE_FROM must be NAME or NAME/CLUSTER_ID"
+	local ids id
+	[[ $source =~ ^$name_pattern(/$id_pattern)?$ ]] || die "cluster \"$source\" must have the form NAME or NAME/CLUSTER_ID"
 	require_prefix
 	: >"$work/clusters"
 	if [[ $source == */* ]]; then
@@ -239,15 +263,15 @@ list_backups() {
 
 # ---- restore ----
 
-# Sets repository, backup_name and last_wal: the backup that ended last, or last before the target time.
+# Sets repository, backup_name, backup_size and last_wal: the backup that ended last, or last before the target time.
 choose_backup() {
-	local limit=null chosen newer
+	local limit=null chosen newer needed
 	[ -z "$target" ] || limit=$(date -d "$target" +%s)
 	describe_clusters
 	chosen=$(jq -cs --argjson limit "$limit" \
 		'[.[] | . + .backups[] | select($limit == null or .stop < $limit)] | max_by(.stop) // empty' "$work/clusters")
 	if [ -z "$chosen" ]; then
-		say "found no backup of \"${QUANTADB_RESTORE_FROM:-$QUANTADB_CLUSTER_NAME}\" in \"${prefix:-/}\"${target:+ that ended before $target}"
+		say "found no backup of \"$source\" in \"${prefix:-/}\"${target:+ that ended before $target}"
 		jq -r 'select(.written > 0) | "quantadb-backup: \(.path) has archived WAL, which cannot be restored without a backup"' "$work/clusters" >&2
 		[ -z "${QUANTADB_RESTORE_FROM:-}$target" ] || exit 1
 		outcome=$no_backup
@@ -260,7 +284,10 @@ choose_backup() {
 	fi
 	repository=$prefix/$(jq -r .path <<<"$chosen")
 	backup_name=$(jq -r .name <<<"$chosen")
+	backup_size=$(jq -r .size <<<"$chosen")
 	last_wal=$(jq -r .last_wal <<<"$chosen")
+	needed=$(jq -r .major <<<"$chosen")
+	[ "$needed" = "$major" ] || die "backup $backup_name needs PostgreSQL $needed, but $(command -v postgres) is version $major"
 }
 
 # PostgreSQL takes an exit code up to 125 for the end of the archive, and would silently end recovery early.
@@ -278,90 +305,238 @@ fetch() {	# repository, file name, destination
 
 control_value() { LC_ALL=C pg_controldata "$directory" | sed -n "s/^$1: *//p"; }
 
-# The backup's postgresql.conf may name files and addresses that exist only on the original server.
-# Recovery needs a slot for each prepared transaction, and the limit may have been raised after the backup.
+# pgBackRest and the server link a tablespace only to a place that has no files of this version, so
+# the files behind the links are those of this restore.
+discard_restored_files() {
+	rm -rf "$directory"/pg_tblspc/*/PG_"$major"_* && find "$directory" -mindepth 1 -delete
+}
+
+# Recovery uses none of the source's configuration files.  They can name files, addresses and amounts
+# of memory that exist only on the original server.
 write_recovery_configuration() {
-	local libraries prepared
-	prepared=$(control_value 'max_prepared_xacts setting')
-	libraries=$(postgres -D "$directory" -C shared_preload_libraries 2>/dev/null) || libraries=
+	local segment_mb=$(($(control_value 'Bytes per WAL segment') / 1048576))
 	echo "local all all reject" >"$work/pg_hba.conf"
 	: >"$work/pg_ident.conf"
+	# If track_commit_timestamp is off at the end of recovery, the server deletes the timestamps.
 	cat >"$work/postgresql.conf" <<-END
-		shared_preload_libraries = '${libraries:-quantadb}'
 		wal_level = $(control_value 'wal_level setting')
 		wal_log_hints = $(control_value 'wal_log_hints setting')
-		track_commit_timestamp = $(control_value 'track_commit_timestamp setting')
-		max_prepared_transactions = $((prepared + 1000))
-		max_locks_per_transaction = $(control_value 'max_locks_per_xact setting')
+		track_commit_timestamp = on
+		min_wal_size = $((2 * segment_mb))MB
+		max_wal_size = $((1024 + 4 * segment_mb))MB
+		max_connections = $(($(control_value 'max_connections setting') + 100))
+		max_prepared_transactions = $max_prepared
+		max_locks_per_transaction = $max_locks
 	END
 }
 
-# Arguments override postgresql.auto.conf, and leave nothing behind in the directory.  The server
-# must only recover: it accepts no client, and starts no subscription or other worker.
-recover() {
-	local setting arguments=() lock=()
-	write_recovery_configuration
+# Returns true if the control file has a higher limit than recovery has used so far.
+raise_limits() {
+	local prepared locks status=1
+	prepared=$(control_value 'max_prepared_xacts setting')
+	locks=$(control_value 'max_locks_per_xact setting')
+	[ "$prepared" -le "$max_prepared" ] || { max_prepared=$prepared status=0; }
+	[ "$locks" -le "$max_locks" ] || { max_locks=$locks status=0; }
+	return $status
+}
+
+# The server must only recover: it accepts no client, and starts no subscription or other worker.
+set_server_arguments() {
+	local setting
+	arguments=(-D "$directory")
 	for setting in "config_file=$work/postgresql.conf" "data_directory=$directory" "hba_file=$work/pg_hba.conf" \
-		"ident_file=$work/pg_ident.conf" listen_addresses= "unix_socket_directories=$work" ssl=off logging_collector=off \
-		hot_standby=off archive_mode=off autovacuum=off max_worker_processes=0 max_logical_replication_workers=0 \
-		restart_after_crash=off quantadb.voters= quantadb.router_port=0 \
-		"restore_command=$self fetch $(printf %q "$work") $(printf %q "$repository") %f \"%p\"" \
-		recovery_end_command= archive_cleanup_command= recovery_target_timeline=latest recovery_target_action=promote \
-		${target:+"recovery_target_time=$target"}; do
+		"ident_file=$work/pg_ident.conf" listen_addresses= "unix_socket_directories=$work" hot_standby=off autovacuum=off \
+		max_worker_processes=0 max_logical_replication_workers=0 restart_after_crash=off "fsync=$fsync"; do
 		arguments+=(-c "$setting")
 	done
-	: >"$work/fetched"
-	touch "$directory/recovery.signal"
-	postgres -D "$directory" "${arguments[@]}" >&2 &
+}
+
+# Backups of earlier releases have no annotation.
+source_libraries() {
+	jq -er --arg name "$backup_name" '.[].backup[] | select(.label == $name).annotation.shared_preload_libraries // empty' "$work/backup" ||
+		postgres -D "$directory" -C shared_preload_libraries 2>/dev/null || echo quantadb
+}
+
+# To compute this parameter, the server loads the libraries.
+can_load() {	# list of libraries
+	postgres -C shared_memory_size "${arguments[@]}" -c "shared_preload_libraries=$1" \
+		-c "quantadb.restore_tablespaces=$tablespaces" >"$work/loaded" 2>&1
+}
+
+# Keeps the libraries that load here.  If the WAL needs another one, recovery fails and says so.
+choose_libraries() {	# the source's list
+	local names name
+	can_load quantadb || { cat "$work/loaded" >&2; die "could not load QuantaDB into $(command -v postgres)"; }
+	# An older library would replay CREATE TABLESPACE into the directory of the original.
+	! grep -qF restore_tablespaces "$work/loaded" || die "the QuantaDB library of $(command -v postgres) is older than this script"
+	libraries=
+	IFS=, read -ra names <<<"$1"
+	for name in "${names[@]}"; do
+		if [ "${name# }" = quantadb ] || can_load "$libraries$name,quantadb"; then
+			libraries+=$name,
+		else
+			say "recovering without library ${name# }, which does not load: $(grep -m 1 FATAL "$work/loaded" || tail -n 1 "$work/loaded")"
+		fi
+	done
+	libraries+=quantadb
+}
+
+# Returns false if the server has exited before the end of recovery.
+run_recovery() {
+	local lock=()
+	postgres "${arguments[@]}" -c "shared_preload_libraries=$libraries" -c quantadb.router_port=0 \
+		-c "quantadb.restore_tablespaces=$tablespaces" -c recovery_target_action=promote ${target:+-c "recovery_target_time=$target"} \
+		-c "restore_command=$self fetch $(printf %q "$work") $(printf %q "$repository") %f \"%p\"" >&2 &
 	server=$!
-	until [[ ${lock[7]:-} == ready* ]] && [ ! -e "$directory/recovery.signal" ]; do
-		kill -0 $server 2>/dev/null ||
-			die "recovery failed${target:+; the archive must contain a commit after QUANTADB_RESTORE_TIME}"
+	until [[ ${lock[0]:-} == "$server" && ${lock[7]:-} == ready* ]] && [ ! -e "$directory/recovery.signal" ]; do
+		kill -0 $server 2>/dev/null || { server=; return 1; }
 		interruptibly sleep 0.2
 		mapfile -t lock 2>/dev/null <"$directory/postmaster.pid" || lock=()
 	done
-	kill -INT $server
-	wait $server || die "the restored server did not shut down cleanly"
+}
+
+# Nothing shows whether the original still runs.  With its slot, an enabled subscription would take the
+# original's rows, and DROP SUBSCRIPTION would drop that slot.  No worker runs in single-user mode.
+detach_subscriptions() {
+	local output=$work/subscriptions catalog=$directory/global/6100
+	# This is the file of pg_subscription, unless that was rewritten.
+	[[ ! -e $catalog || -s $catalog ]] || return 0
+	postgres --single -j "${arguments[@]}" -c exit_on_error=on -c lock_timeout=10s template0 >/dev/null <<-END ||
+		COPY (SELECT format('in database %I: ALTER SUBSCRIPTION %I SET (slot_name = %L);', datname, subname, subslotname) ||
+			CASE WHEN subenabled THEN format(' ALTER SUBSCRIPTION %I ENABLE;', subname) ELSE '' END
+			FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE subslotname IS NOT NULL) TO '${output//\'/\'\'}';
+		UPDATE pg_subscription SET subenabled = false, subslotname = NULL WHERE subslotname IS NOT NULL;
+	END
+		die "could not disable the subscriptions of the restored server"
+}
+
+recover() {
+	local max_prepared=0 max_locks=0 arguments libraries
+	libraries=$(source_libraries)
+	[ ! -e "$directory/postgresql.auto.conf" ] || mv "$directory"/postgresql.auto.{conf,kept}
+	raise_limits || die "could not read the control file of backup $backup_name"
+	write_recovery_configuration
+	set_server_arguments
+	choose_libraries "$libraries"
+	: >"$work/fetched"
+	touch "$directory/recovery.signal"
+	until run_recovery; do
+		raise_limits || die "recovery failed${target:+; the archive must contain a commit after QUANTADB_RESTORE_TIME}"
+		say "the source raised its limits after the backup, so recovery continues with the new ones"
+		write_recovery_configuration
+		touch "$directory/recovery.signal"
+	done
+	kill -INT "$server"
+	wait "$server" || die "the restored server did not shut down cleanly"
 	server=
-	[ "$(control_value 'Database cluster state')" = 'shut down' ] || die "the restored server did not shut down cleanly"
 	if [ -z "$target" ] && ! grep -qxF "$last_wal" "$work/fetched"; then
 		die "the archive has a gap: recovery ended before segment $last_wal; set QUANTADB_RESTORE_TIME to a time before the gap"
 	fi
+	[ "$subscriptions" = keep ] || detach_subscriptions
+	[ "$(control_value 'Database cluster state')" = 'shut down' ] || die "the restored server did not shut down cleanly"
+	[ ! -e "$directory/postgresql.auto.kept" ] || mv "$directory"/postgresql.auto.{kept,conf}
 	rm -f "$directory/postmaster.opts" "$directory/backup_label.old" "$directory/tablespace_map.old"
 }
 
-restore() {	# directory
+find_server() {
+	hash postgres pg_controldata
+	[[ $(postgres --version) =~ \ ([0-9]+) ]] || die "could not determine the version of $(command -v postgres)"
+	major=${BASH_REMATCH[1]}
+}
+
+use_directory() {	# directory
 	local contents
-	target=
+	mkdir -p "$1"
+	contents=$(ls -A "$1")
+	[ -z "$contents" ] || die "directory \"$1\" is not empty"
+	directory=$(realpath "$1")
+	chmod 700 "$directory"
+}
+
+restore_chosen_backup() {
+	local status=0 tablespaces=${PGBACKREST_TABLESPACE_MAP_ALL:-original}
+	say "restoring backup $backup_name of \"$repository\" to ${target:-the end of its archive}"
+	ask_store --stanza=$stanza --set="$backup_name" --output=json info || die "could not read repository \"$repository\""
+	mv "$work/output" "$work/backup"
+	export PGBACKREST_LOCK_PATH=$work
+	# These options would overwrite the files in a tablespace's location.
+	unset PGBACKREST_DELTA PGBACKREST_FORCE
+	ask_store --stanza=$stanza --pg1-path="$directory" --set="$backup_name" --type=none restore || status=$?
+	# This is pgBackRest's exit code for a directory that is not empty.
+	[ $status != 40 ] || say "if the original uses that directory, set PGBACKREST_TABLESPACE_MAP_ALL to another one; otherwise empty it"
+	[ $status = 0 ] || die "could not restore backup $backup_name"
+	recover
+}
+
+restore() {	# directory
+	local source=${QUANTADB_RESTORE_FROM:-$QUANTADB_CLUSTER_NAME} subscriptions=${QUANTADB_RESTORE_SUBSCRIPTIONS:-disable} target='' fsync=on
 	if [ -n "${QUANTADB_RESTORE_TIME:-}" ]; then
 		if ! [[ $QUANTADB_RESTORE_TIME =~ ^[0-9]{4}-[0-9]{2}-[0-9]{2}[T\ ][0-9] ]] ||
 			! target=$(date -u -d "$QUANTADB_RESTORE_TIME" '+%F %T.%6N+00'); then
 			die "QUANTADB_RESTORE_TIME must be a time such as \"2026-03-01 12:00:00+00\""
 		fi
 	fi
-	hash postgres pg_controldata
-	mkdir -p "$1"
-	contents=$(ls -A "$1")
-	[ -z "$contents" ] || die "directory \"$1\" is not empty"
-	directory=$(realpath "$1")
-	chmod 700 "$directory"
+	[[ $subscriptions =~ ^(disable|keep)$ ]] || die "QUANTADB_RESTORE_SUBSCRIPTIONS must be \"disable\" or \"keep\""
+	[[ ${PGBACKREST_TABLESPACE_MAP_ALL:-/} == /* ]] || die "PGBACKREST_TABLESPACE_MAP_ALL must be an absolute path"
+	find_server
+	use_directory "$1"
 	choose_backup
-	say "restoring backup $backup_name of \"$repository\" to ${target:-the end of its archive}"
-	export PGBACKREST_LOCK_PATH=$work
-	ask_store --stanza=$stanza --pg1-path="$directory" --set="$backup_name" --type=none restore ||
-		die "could not restore backup $backup_name"
-	recover
+	restore_chosen_backup
+	if [ "${source%/*}" != "$QUANTADB_CLUSTER_NAME" ]; then
+		echo "$prefix/${source%/*}" >"$directory/$original_file"
+		sync "$directory/$original_file"
+	fi
+	sync "$directory"
+	if [ -s "$work/subscriptions" ]; then
+		say "the subscriptions were disabled; if the original no longer runs, resume them as follows"
+		sed 's/^/quantadb-backup:   /' "$work/subscriptions" >&2
+	fi
 	say "restore complete"
 }
 
-# Only restore itself may report success or the absence of backups, not a program that failed.
+# ---- verify ----
+
+# The name is fixed, so that the next run removes what a killed one has left.  The server inherits the lock.
+claim_verify_directory() {
+	local parent=${QUANTADB_VERIFY_PATH:-$scratch} path lock
+	[[ $parent == /* && -d $parent ]] || die "QUANTADB_VERIFY_PATH must be the absolute path of a directory"
+	path=$parent/quantadb-verify-$EUID-${source%/*}
+	mkdir -p "$path"
+	if [ ! -O "$path" ] || [ -L "$path" ]; then die "\"$path\" is not a directory of this user"; fi
+	exec {lock}<"$path"
+	flock --nonblock "$lock" || die "another verification is using \"$path\""
+	find "$path" -mindepth 1 -delete
+	verify_directory=$path
+}
+
+# Restores as restore does, but writes nothing outside its own directory.
+verify() {
+	local subscriptions=disable target='' fsync=off available
+	unset QUANTADB_RESTORE_FROM PGBACKREST_TABLESPACE_MAP PGBACKREST_LINK_ALL PGBACKREST_LINK_MAP PGBACKREST_DB_INCLUDE PGBACKREST_DB_EXCLUDE
+	find_server
+	choose_backup
+	claim_verify_directory
+	available=$(df --block-size=1 --output=avail "$verify_directory" | tail -n 1)
+	[ "$available" -gt $((backup_size + backup_size / 10)) ] ||
+		die "backup $backup_name has $((backup_size >> 20)) MB, but \"$verify_directory\" has only $((available >> 20)) MB free; set QUANTADB_VERIFY_PATH"
+	use_directory "$verify_directory/data"
+	export PGBACKREST_TABLESPACE_MAP_ALL=$verify_directory/tablespaces
+	restore_chosen_backup
+	if [ "$(control_value 'Data page checksum version')" != 0 ]; then
+		interruptibly pg_checksums --check --pgdata="$directory" >&2 || die "backup $backup_name contains damaged pages"
+	fi
+	echo "verified backup $backup_name of ${repository#"$prefix"/}, and its WAL up to segment $last_wal"
+}
+
+# Only the command itself may report success or the absence of backups, not a program that failed.
 clean_up() {
 	local status=$?
 	trap '' TERM INT
 	[ -z "$child" ] || kill "$child" 2>/dev/null || true
 	[ -z "$server" ] || kill -QUIT "$server" 2>/dev/null || true
 	wait
-	if [ -n "$directory" ] && [ "$outcome" != 0 ]; then find "$directory" -mindepth 1 -delete || outcome=1; fi
+	if [ -n "$directory" ] && [ "$outcome" != 0 ]; then discard_restored_files || outcome=1; fi
+	[ -z "$verify_directory" ] || find "$verify_directory" -mindepth 1 -delete || outcome=1
 	rm -rf "$work"
 	[ $status != 143 ] || exit 143
 	exit "$outcome"
@@ -374,20 +549,23 @@ begin_work() {
 	trap 'exit 143' TERM INT
 }
 
-child='' server='' directory=''
+child='' server='' directory='' verify_directory=''
 [ "${1:-}" != fetch ] || trap 'exit $(($? == 0 ? 0 : 255))' EXIT
 self=$(realpath -s "$0")
 [[ $self =~ ^[A-Za-z0-9_./+-]+$ ]] || die "the path of this script must not contain spaces or special characters"
+# The packages install this script beside the server's programs, which are often not on PATH.
+[ ! -x "${self%/*}/postgres" ] || PATH=$PATH:${self%/*}
 case ${1:-}:$# in
-settings:1 | restore:2 | list:1 | pgbackrest:* | backup:1 | pgbackrest-archive:2 | fetch:5) ;;
-*) echo "usage: quantadb-backup settings | restore DIR | list | pgbackrest ARGUMENT..." >&2; exit 2 ;;
+settings:1 | restore:2 | verify:[12] | list:[12] | pgbackrest:* | backup:1 | pgbackrest-archive:2 | fetch:5) ;;
+*) echo "usage: quantadb-backup settings | restore DIR | verify [NAME] | list [NAME] | pgbackrest ARGUMENT..." >&2; exit 2 ;;
 esac
 read_environment
 [ "$1" = settings ] || prepare_pgbackrest
 case $1 in
 settings) print_settings ;;
 restore) begin_work; restore "$2"; outcome=0 ;;
-list) begin_work; list_backups; outcome=0 ;;
+verify) source=${2:-$QUANTADB_CLUSTER_NAME}; begin_work; verify; outcome=0 ;;
+list) source=${2:-$QUANTADB_CLUSTER_NAME}; begin_work; list_backups; outcome=0 ;;
 pgbackrest) use_member "${PGDATA:-.}"; backrest "${@:2}" ;;
 backup) use_member "$PWD"; backup ;;
 pgbackrest-archive)

@@ -8,7 +8,8 @@
  * replicas, and with them the quorum.  A member therefore creates the
  * directory, or places the tablespace elsewhere and logs that.  Members that
  * share a machine each get their own directory, because PostgreSQL would let
- * them write to the same files.
+ * them write to the same files.  The same holds for a backup that is restored
+ * beside its original.
  *
  * Process: startup (redo), resync (when planning a rewind).
  *
@@ -27,6 +28,7 @@
 #include "common/relpath.h"
 #include "miscadmin.h"
 
+#include "base/backup_settings.h"
 #include "failover/failover.h"
 
 /*
@@ -94,11 +96,17 @@ qdb_place_tablespace(Oid oid, const char *location, char *chosen)
 			return;
 		}
 	}
+	/* A restored directory may be moved, which would break a link into it. */
+	if (qdb_restore_tablespaces[0] != '\0')
+		ereport(ERROR,
+				(errcode_for_file_access(),
+				 errmsg("could not use directory \"%s\" for tablespace %u: %m", chosen, oid),
+				 errhint("Create the directory, or set PGBACKREST_TABLESPACE_MAP_ALL to a directory for all tablespaces.")));
 	snprintf(chosen, MAXPGPATH, "%s/%s/%u", DataDir, FALLBACK_DIR, oid);
 	ereport(WARNING,
 			(errcode_for_file_access(),
 			 errmsg("[failover] placing tablespace %u in the data directory: could not use directory \"%s\": %m", oid, location),
-			 errdetail("This node stores the files of the tablespace in \"%s\" instead.", chosen),
+			 errdetail("This node stores the files of the tablespace in \"%s\" instead. pgBackRest cannot back up such a node.", chosen),
 			 errhint("Create the directory and make the PostgreSQL system user its owner. Then stop this server, move the files there, and point the symbolic link \"pg_tblspc/%u\" to the directory.", oid)));
 	if (!is_usable(chosen))
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not create directory \"%s\": %m", chosen)));
@@ -123,7 +131,10 @@ create_tablespace(Oid oid, const char *location)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not remove symbolic link \"%s\": %m", link)));
 	if (lstat(link, &st) != 0)
 	{
-		qdb_place_tablespace(oid, location, chosen);
+		char		mapped[MAXPGPATH];
+
+		snprintf(mapped, sizeof(mapped), "%s/%u", qdb_restore_tablespaces, oid);
+		qdb_place_tablespace(oid, is_absolute_path(qdb_restore_tablespaces) ? mapped : location, chosen);
 		if (symlink(chosen, link) != 0)
 			ereport(ERROR, (errcode_for_file_access(), errmsg("could not create symbolic link \"%s\": %m", link)));
 	}
@@ -140,8 +151,8 @@ redo_tablespace(XLogReaderState *record)
 	 * An empty location means an in-place tablespace
 	 * (allow_in_place_tablespaces).
 	 */
-	if (qdb_shared->member && (XLogRecGetInfo(record) & ~XLR_INFO_MASK) == XLOG_TBLSPC_CREATE &&
-		create->ts_path[0] != '\0')
+	if ((qdb_shared->member || qdb_restore_tablespaces[0] != '\0') &&
+		(XLogRecGetInfo(record) & ~XLR_INFO_MASK) == XLOG_TBLSPC_CREATE && create->ts_path[0] != '\0')
 		create_tablespace(create->ts_id, create->ts_path);
 	else
 		server_redo(record);
