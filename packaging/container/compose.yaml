@@ -16,7 +16,7 @@ x-node: &node
   depends_on:
     secrets: {condition: service_completed_successfully}
   environment:
-    PGDATA: /var/lib/postgresql/data/pgdata
+    PGDATA: /var/lib/postgresql/pgdata
     POSTGRES_PASSWORD_FILE: /etc/quantadb/secrets/password
     QUANTADB_SECRET_FILE: /etc/quantadb/secrets/cluster
     QUANTADB_VOTERS: db1, db2, db3
@@ -39,16 +39,16 @@ services:
     <<: *node
     hostname: db1
     ports: ["127.0.0.1:9431:9432"]
-    volumes: ["db1:/var/lib/postgresql/data", "secrets:/etc/quantadb/secrets:ro"]
+    volumes: ["db1:/var/lib/postgresql", "secrets:/etc/quantadb/secrets:ro"]
   db2:
     <<: *node
     hostname: db2
     ports: ["127.0.0.1:9432:9432"]
-    volumes: ["db2:/var/lib/postgresql/data", "secrets:/etc/quantadb/secrets:ro"]
+    volumes: ["db2:/var/lib/postgresql", "secrets:/etc/quantadb/secrets:ro"]
   db3:
     <<: *node
     hostname: db3
     ports: ["127.0.0.1:9433:9432"]
-    volumes: ["db3:/var/lib/postgresql/data", "secrets:/etc/quantadb/secrets:ro"]
+    volumes: ["db3:/var/lib/postgresql", "secrets:/etc/quantadb/secrets:ro"]
 
 volumes: {db1: {}, db2: {}, db3: {}, secrets: {}}

@@ -46,7 +46,10 @@ remove_empty_lock_files() {
 # Kubernetes' fsGroup makes the directory writable for the group, which the server does not accept.
 set_mode() { [ "$(stat -L -c %a "$PGDATA")" = 750 ] || chmod 00700 "$PGDATA"; }
 
+# A link in pg_tblspc is made only to a place that has no files of this version yet.
 discard_contents() {
+	[[ $(postgres --version) =~ \ ([0-9]+) ]]
+	rm -rf {"$PGDATA","$staged"}/pg_tblspc/*/PG_"${BASH_REMATCH[1]}"_*
 	if [ -d "$incomplete/wal" ]; then
 		find "$incomplete/wal/" -mindepth 1 -delete
 	fi
@@ -78,6 +81,33 @@ check_first_start() {
 	done
 }
 
+# Print the usual mount point that has a volume of the user, if PGDATA is not on such a volume.  The
+# image's own volumes are anonymous: the engine names them with 64 digits, and the next container gets
+# new ones.
+find_unused_volume() {	# file in the format of /proc/self/mountinfo
+	local root point rest data holder='' unused=''
+	local -A lasting=()
+	data=$(realpath -m "$PGDATA")
+	while read -r _ _ _ root point rest; do
+		printf -v point %b "${point//\\/\\0}"
+		lasting[$point]=true
+		[[ $point != / && ! $root =~ /[0-9a-f]{64}(/_data)?$ ]] || lasting[$point]=false
+		[[ $data/ != "${point%/}"/* || ${#point} -lt ${#holder} ]] || holder=$point
+		[[ ! $point =~ ^/var/lib/postgresql(/data)?$ || $rest == *' - tmpfs '* ]] || ! ${lasting[$point]} || unused=$point
+	done <"$1"
+	${lasting[${holder:-/}]:-false} || echo "$unused"
+}
+
+# A server that already has its data there must still start, so that the data can be moved.
+check_volumes() {
+	local unused problem
+	unused=$(find_unused_volume /proc/self/mountinfo)
+	[ -n "$unused" ] || return 0
+	problem="the volume on \"$unused\" does not hold \"$PGDATA\", so the database would be lost with this container"
+	[ -e "$PGDATA/PG_VERSION" ] || die "$problem" "Set PGDATA to \"$unused/pgdata\", or mount the volume where it contains PGDATA."
+	say "warning: $problem"
+}
+
 open_data_directory() {
 	mkdir -p "$PGDATA" || die "could not create directory \"$PGDATA\"" \
 		"Mount a volume that user $(id -u) can write to.  If the volume is encrypted, unlock it."
@@ -88,6 +118,7 @@ open_data_directory() {
 	remove_empty_lock_files
 	[ ! -e "$incomplete" ] || discard_incomplete_directory
 	[ -e "$PGDATA/PG_VERSION" ] || check_first_start
+	check_volumes
 	[ ! -e "$PGDATA/quantadb/identity" ] || rm -f "$unfilled"
 }
 

@@ -1,0 +1,49 @@
+# The entrypoint of the image notices a volume that would stay unused, and discards the tablespaces of an
+# interrupted initialization.  These parts need no container engine.
+use strict;
+use warnings;
+use File::Path qw(make_path);
+use File::Temp qw(tempdir);
+use FindBin;
+use QuantaCluster;
+use Test::More;
+
+my $dir = tempdir(CLEANUP => 1);
+my $home = '/var/lib/postgresql';
+my $anonymous = '/var/lib/docker/volumes/' . 'a1' x 32 . '/_data';
+my $named = '/var/lib/docker/volumes/db/_data';
+
+sub call
+{
+	my ($data, @command) = @_;
+	return QuantaCluster::run_ok('env', "PGDATA=$data", "PATH=$ENV{PG_BINDIR}:$ENV{PATH}", qw(bash -euo pipefail -c), '. "$0"; "$@"',
+		"$FindBin::RealBin/../../../packaging/container/data_directory.sh", @command) =~ s/\n\z//r;
+}
+
+for my $case (
+	[ '18 with the mount of 17', "$home/data", "$home/18/docker", $home => $anonymous, "$home/data" => $named ],
+	[ '17 with the mount of 18', $home, "$home/data", $home => $named, "$home/data" => $anonymous ],
+	[ 'a whole disk, and PGDATA elsewhere', "$home/data", '/pgdata', "$home/data" => '/' ],
+	[ '18 with its mount', '', "$home/18/docker", $home => $named ],
+	[ '17 with its mount', '', "$home/data", "$home/data" => $named ],
+	[ '17 with the layout of 18', '', "$home/17/docker", $home => $named, "$home/data" => $anonymous ],
+	[ '18 with PGDATA in the mount of 17', '', "$home/data/pgdata", $home => $anonymous, "$home/data" => $named ],
+	[ 'another volume holds PGDATA', '', '/my data/db', "$home/data" => $named, '/my\040data' => '/srv/db' ],
+	[ 'no volume', '', "$home/data", "$home/data" => $anonymous ])
+{
+	my ($name, $unused, $data, %mounts) = @$case;
+	unlink "$dir/mountinfo";
+	QuantaCluster::append_file("$dir/mountinfo", join '', "1 0 0:1 / / rw - overlay overlay rw\n",
+		map { "2 1 8:1 $mounts{$_} $_ rw,relatime - ext4 /dev/sda1 rw\n" } sort keys %mounts);
+	is(call($data, 'find_unused_volume', "$dir/mountinfo"), $unused, "$name: " . ($unused ? 'the volume is unused' : 'accepted'));
+}
+
+my $major = QuantaCluster::server_version();
+for my $contents ("$dir/data", "$dir/data/quantadb.incomplete/data")
+{
+	make_path("$dir/data/quantadb.incomplete", "$contents/pg_tblspc", "$dir/space/PG_${major}_1/5", "$dir/space/PG_9_1");
+	symlink("$dir/space", "$contents/pg_tblspc/16384") or die "could not create a link: $!";
+	call("$dir/data", 'discard_contents');
+	is(join(' ', glob "$dir/space/*"), "$dir/space/PG_9_1", 'only the tablespace of the discarded directory is removed');
+}
+done_testing();
