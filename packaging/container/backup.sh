@@ -358,17 +358,18 @@ source_libraries() {
 }
 
 # To compute this parameter, the server loads the libraries.
-can_load() {	# list of libraries
-	postgres -C shared_memory_size "${arguments[@]}" -c "shared_preload_libraries=$1" \
-		-c "quantadb.restore_tablespaces=$tablespaces" >"$work/loaded" 2>&1
+can_load() {	# list of libraries, more arguments
+	postgres -C shared_memory_size "${arguments[@]}" -c "shared_preload_libraries=$1" "${@:2}" >"$work/loaded" 2>&1
 }
 
 # Keeps the libraries that load here.  If the WAL needs another one, recovery fails and says so.
 choose_libraries() {	# the source's list
 	local names name
 	can_load quantadb || { cat "$work/loaded" >&2; die "could not load QuantaDB into $(command -v postgres)"; }
-	# An older library would replay CREATE TABLESPACE into the directory of the original.
-	! grep -qF restore_tablespaces "$work/loaded" || die "the QuantaDB library of $(command -v postgres) is older than this script"
+	# An older library would replay CREATE TABLESPACE into the directory of the original.  It does not
+	# know this parameter, so it accepts any value.
+	! can_load quantadb -c quantadb.backup_verify_interval=invalid ||
+		die "the QuantaDB library of $(command -v postgres) is older than this script"
 	libraries=
 	IFS=, read -ra names <<<"$1"
 	for name in "${names[@]}"; do
