@@ -117,7 +117,7 @@ check_reservation(const QdbLeaderView *view, const QdbGrant *grant, const QdbMem
 
 	if (peer == NULL || !qdb_has_reservation(peer) || (holder != NULL && qdb_has_reservation(holder)))
 		return QDB_OK;
-	snprintf(why, QDB_REASON_SIZE, "node \"%s\" could not serve all databases: %s", target->name, peer->why_not);
+	snprintf(why, QDB_REASON_SIZE, "node \"%s\" could not serve all clients: %s", target->name, peer->why_not);
 	snprintf(hint, QDB_REASON_SIZE, "%s", "Correct the problem on that node, or promote it with force.");
 	return QDB_BAD_VALUE;
 }

@@ -60,6 +60,8 @@ typedef struct QdbRemoved
 #define QDB_BEAT_FOLLOWS		0x40
 #define QDB_BEAT_FAILING		0x80	/* clients cannot work on the sender */
 #define QDB_FEATURE_CONFIG		0x01	/* takes QDB_FRAME_CONFIG */
+#define QDB_FEATURE_PORT_MASK	0x60	/* the receiver's QdbPortReport */
+#define QDB_FEATURE_PORT_SHIFT	5
 #define QDB_FEATURE_NO_CA_KEY	0x80	/* lacks the key of the built-in CA */
 #define QDB_BEAT_NEVER			UINT64_MAX
 

@@ -232,7 +232,7 @@ qdb_databases_tick(void)
 }
 
 const char *
-qdb_reservation(void)
+qdb_unusable_database(void)
 {
 	static char text[QDB_REASON_SIZE] = "";
 	char		now[QDB_REASON_SIZE];

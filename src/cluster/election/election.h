@@ -119,6 +119,9 @@ extern void qdb_health_turn(void);
 /* Why this node is too unhealthy to be primary, or "" if it is healthy. */
 extern const char *qdb_sickness(void);
 
+/* Why this node should be primary only if no other node can be, or "". */
+extern const char *qdb_reservation(void);
+
 /* True if the postmaster is not responding, so that a crash restart would hang. */
 extern bool qdb_postmaster_hangs(void);
 
@@ -131,7 +134,16 @@ extern void qdb_service_tick(const char *sickness);
 extern void qdb_databases_tick(void);
 
 /* Which database clients could not use on this node and why, or "" if all are usable. */
-extern const char *qdb_reservation(void);
+extern const char *qdb_unusable_database(void);
+
+/* ---- sql_port.c ---- */
+extern void qdb_sql_port_tick(void);
+
+/* Why clients may be unable to connect to this node, or "". */
+extern const char *qdb_sql_port_doubt(void);
+
+/* The same, if the evidence is strong enough to fail health checks. */
+extern const char *qdb_sql_port_failure(void);
 
 /* ---- handover.c ---- */
 extern void qdb_handover_turn(void);

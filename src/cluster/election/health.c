@@ -32,6 +32,7 @@
 
 #include "base/disk_space.h"
 #include "cluster/election/election.h"
+#include "cluster/peers/peers.h"
 #include "core/health.h"
 
 #define LOOK_US				(100 * 1000)
@@ -213,6 +214,12 @@ qdb_sickness(void)
 	return sickness_text;
 }
 
+const char *
+qdb_reservation(void)
+{
+	return qdb_sql_port_doubt()[0] != '\0' ? qdb_sql_port_doubt() : qdb_unusable_database();
+}
+
 void
 qdb_health_turn(void)
 {
@@ -220,14 +227,16 @@ qdb_health_turn(void)
 	QdbSickness before = health.sickness;
 	QdbLeaderView view;
 
+	qdb_probe_tick();
 	if (qdb_co.now_us < next_us)
 		return;
 	next_us = qdb_co.now_us + LOOK_US;
 	qdb_databases_tick();
+	qdb_sql_port_tick();
 	look();
 	(void) qdb_health_look(&health, &signs, &limits);
 	qdb_health_text(&health, &signs, &limits, sickness_text, sizeof(sickness_text));
-	qdb_service_tick(qdb_health_fails_clients(&health, &signs, &limits) ? sickness_text : "");
+	qdb_service_tick(qdb_health_fails_clients(&health, &signs, &limits) ? sickness_text : qdb_sql_port_failure());
 	if (health.sickness != before)
 	{
 		if (health.sickness == QDB_WELL)

@@ -147,6 +147,7 @@ send_heartbeat(QdbPeer *peer, uint8 flags, uint64 lease_epoch, int64 lease_sent)
 	uint32		length = sizeof(buf);
 
 	fill_heartbeat(&beat);
+	beat.features |= peer->its_port << QDB_FEATURE_PORT_SHIFT;
 	if (peer->level > QDB_LEVEL_FIRST || qdb_co.state->level > QDB_LEVEL_DEFAULT)
 		beat.level = QDB_LEVEL;
 	if (qdb_heartbeat_encode(&beat, buf, &length))
@@ -288,6 +289,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->failing = (beat->flags & QDB_BEAT_FAILING) != 0;
 	peer->takes_config = (beat->features & QDB_FEATURE_CONFIG) != 0;
 	peer->lacks_ca_key = (beat->features & QDB_FEATURE_NO_CA_KEY) != 0;
+	peer->our_port = (beat->features & QDB_FEATURE_PORT_MASK) >> QDB_FEATURE_PORT_SHIFT;
 	peer->wants_upstream = (beat->flags & QDB_BEAT_WANTS_UPSTREAM) != 0;
 	peer->primary_heard_us = beat->primary_age_us < (uint64) qdb_co.now_us ?
 		qdb_co.now_us - (int64) beat->primary_age_us : 0;

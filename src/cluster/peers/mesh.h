@@ -16,6 +16,7 @@
 #include "base/base.h"
 #include "core/join.h"
 #include "core/lag.h"
+#include "core/sql_port.h"
 #include "net/channel.h"
 
 /* Which version of this node's configuration went to which boot, over which connection. */
@@ -90,6 +91,10 @@ typedef struct QdbPeer
 	QdbConfigSent config_sent;
 	uint32		differences;	/* digest of their names; 0 none */
 	int64		differences_due_us; /* for the journal; 0: it has them */
+
+	/* Probes of the PostgreSQL ports. */
+	QdbPortReport its_port;		/* our result */
+	QdbPortReport our_port;		/* its result, from its last heartbeat */
 
 	/* flush_lag.c */
 	QdbLagTracker flush_lag;

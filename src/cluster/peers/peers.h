@@ -61,6 +61,23 @@ extern int	qdb_sign_joiner(const QdbMember *member, EVP_PKEY *public_key, char *
 /* ---- address.c ---- */
 extern void qdb_address_tick(void);
 
+/* ---- own_port.c ---- */
+typedef struct QdbOwnPort
+{
+	bool		closed;			/* nothing listens at the advertised address */
+	char		unused_entry[QDB_HOST_SIZE];	/* of listen_addresses, which
+												 * a restart would open */
+} QdbOwnPort;
+
+/* The state of this server's PostgreSQL port, at most a few seconds old. */
+extern const QdbOwnPort *qdb_own_port(void);
+
+/* ---- probe.c ---- */
+extern void qdb_probe_tick(void);
+
+/* Is that member connected, and was its PostgreSQL port reached in the last few seconds? */
+extern bool qdb_reaches_port(uint64 member);
+
 /* ---- seek.c ---- */
 extern void qdb_seek_tick(void);
 
