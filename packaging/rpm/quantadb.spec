@@ -6,6 +6,7 @@
 %{!?pgmajorversion:%global pgmajorversion 18}
 %{!?pginstdir:%global pginstdir /usr/pgsql-%{pgmajorversion}}
 %{!?pgconfig:%global pgconfig %{pginstdir}/bin/pg_config}
+%global dropindir /usr/lib/systemd/system/postgresql-%{pgmajorversion}.service.d
 
 Name:		%{sname}_%{pgmajorversion}
 Version:	0.4.0
@@ -51,6 +52,7 @@ cp -p raft-%{raftversion}/LICENSE LICENSE.raft
 	bindir=%{pginstdir}/bin mandir=%{pginstdir}/share/man
 install -D -m 755 packaging/container/backup.sh %{buildroot}%{pginstdir}/bin/%{sname}-backup
 install -D -m 755 packaging/container/wait-for-storage.sh %{buildroot}%{pginstdir}/bin/%{sname}-wait-for-storage
+install -D -m 644 docs/systemd/quantadb.conf %{buildroot}%{dropindir}/10-%{sname}.conf
 
 %files
 %license LICENSE LICENSE.raft
@@ -63,6 +65,8 @@ install -D -m 755 packaging/container/wait-for-storage.sh %{buildroot}%{pginstdi
 %{pginstdir}/share/extension/%{sname}*--*.sql
 %{pginstdir}/share/man/man1/%{sname}.1*
 %{pginstdir}/share/%{sname}
+%dir %{dropindir}
+%{dropindir}/10-%{sname}.conf
 
 %changelog
 * Tue Dec 29 2026 QuantaDB contributors <contributors@quantadb.example> - 0.4.0-1
