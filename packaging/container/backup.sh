@@ -315,6 +315,8 @@ discard_restored_files() {
 # of memory that exist only on the original server.
 write_recovery_configuration() {
 	local segment_mb=$(($(control_value 'Bytes per WAL segment') / 1048576))
+	# The control file does not record how many replication origins the source allowed.
+	local max_origins=10000
 	echo "local all all reject" >"$work/pg_hba.conf"
 	: >"$work/pg_ident.conf"
 	# If track_commit_timestamp is off at the end of recovery, the server deletes the timestamps.
@@ -327,7 +329,9 @@ write_recovery_configuration() {
 		max_connections = $(($(control_value 'max_connections setting') + 100))
 		max_prepared_transactions = $max_prepared
 		max_locks_per_transaction = $max_locks
+		max_replication_slots = $max_origins
 	END
+	[ "$major" -lt 18 ] || echo "max_active_replication_origins = $max_origins" >>"$work/postgresql.conf"
 }
 
 # Returns true if the control file has a higher limit than recovery has used so far.
@@ -550,6 +554,15 @@ begin_work() {
 	trap 'exit 143' TERM INT
 }
 
+# The cluster runs a scheduled command in its data directory.  After a major upgrade, the command's path
+# and PATH may still lead to the old version.
+use_running_version() {
+	local program
+	[ -r postmaster.opts ] || return 0
+	program=$(sed -n '1s/ ".*//; 1p' postmaster.opts)
+	[[ $program != /* || ! -x $program ]] || PATH=${program%/*}:$PATH
+}
+
 child='' server='' directory='' verify_directory=''
 [ "${1:-}" != fetch ] || trap 'exit $(($? == 0 ? 0 : 255))' EXIT
 self=$(realpath -s "$0")
@@ -565,7 +578,7 @@ read_environment
 case $1 in
 settings) print_settings ;;
 restore) begin_work; restore "$2"; outcome=0 ;;
-verify) source=${2:-$QUANTADB_CLUSTER_NAME}; begin_work; verify; outcome=0 ;;
+verify) use_running_version; source=${2:-$QUANTADB_CLUSTER_NAME}; begin_work; verify; outcome=0 ;;
 list) source=${2:-$QUANTADB_CLUSTER_NAME}; begin_work; list_backups; outcome=0 ;;
 pgbackrest) use_member "${PGDATA:-.}"; backrest "${@:2}" ;;
 backup) use_member "$PWD"; backup ;;

@@ -57,6 +57,7 @@ $c->await_primary;
 unlink "$dir/local.so" or die "could not remove the library: $!";
 $c->sql(1, $_) for "CREATE TABLESPACE late LOCATION '$dir/late'", 'CREATE TABLE b TABLESPACE late AS SELECT 2 AS n',
   q{BEGIN; INSERT INTO a VALUES (3); PREPARE TRANSACTION 'p'};
+$c->sql(1, q{SELECT pg_replication_origin_create('o' || g), pg_replication_origin_advance('o' || g, '0/1') FROM generate_series(1, 12) g});
 my $committed = $c->sql(1, 'SELECT pg_xact_commit_timestamp(xmin) FROM b');
 my $last = $c->sql(1, 'SELECT pg_walfile_name(pg_switch_wal() - 1)');
 $c->wait_for(sub { -e "$original/pg_wal/archive_status/$last.done" }, 300, 'the WAL is archived');
