@@ -12,12 +12,13 @@
 #include "postgres.h"
 
 #include "access/xlog.h"
-#include "access/xlog_internal.h"
+#include "catalog/pg_control.h"
 #include "datatype/timestamp.h"
 
 #include "base/backup_settings.h"
 #include "base/bootstrap.h"
 #include "base/job.h"
+#include "base/limit_change.h"
 #include "cluster/backup_verify.h"
 #include "cluster/internal.h"
 #include "core/backup.h"
@@ -174,13 +175,9 @@ is_requested(void)
 static bool
 has_own_checkpoint(void)
 {
-	XLogRecPtr	redo;
-	TimeLineID	timeline;
-
-	if (RecoveryInProgress())
-		return false;
-	GetOldestRestartPoint(&redo, &timeline);
-	return timeline == GetWALInsertionTimeLine();
+	/* Without ControlFileLock, whose holder may be waiting for the disk. */
+	return !RecoveryInProgress() &&
+		((const volatile ControlFileData *) qdb_control_file())->checkPointCopy.ThisTimeLineID == GetWALInsertionTimeLine();
 }
 
 void

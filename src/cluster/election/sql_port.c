@@ -113,7 +113,8 @@ repair(const QdbOwnPort *own, const QdbLeaderView *view)
 {
 	static int64 since_us = 0;
 
-	if (own->unused_entry[0] == '\0')
+	/* The wait keeps members from restarting together, so it begins only when a restart is allowed. */
+	if (own->unused_entry[0] == '\0' || !qdb_port_needs_restart(qdb_co.state, view, watch.verdict, PG_INT64_MAX))
 		since_us = 0;
 	else if (since_us == 0)
 		since_us = qdb_co.now_us;
