@@ -131,7 +131,11 @@ Datum
 qdb_sql_upgrade_ready(PG_FUNCTION_ARGS)
 {
 	QdbCommand	command = step_command(fcinfo, QDB_CMD_UPGRADE_READY);
+	const char *conflict = qdb_upgrade_conflict(qdb_copy_state());
 
+	if (conflict != NULL)
+		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("cannot upgrade the cluster because %s", conflict),
+						errhint("Run \"quantadb upgrade\" again when that operation has ended.")));
 	command.grant.parent_timeline = qdb_server_version() / 10000;
 	command.grant.timeline = Max(PG_GETARG_INT32(1), 0);
 	command.grant.lease_ms = Max(PG_GETARG_INT32(2), 0);

@@ -20,6 +20,7 @@ qdb_switchover_is_unsafe(uint64 target, char why[QDB_REASON_SIZE])
 	QdbPeerStatus peer = {0};
 	QdbSlotsLost lost_here;
 	XLogRecPtr	archived;
+	XLogRecPtr	upgraded;
 	TimeLineID	timeline;
 	char		who[QDB_REASON_SIZE];
 
@@ -29,11 +30,16 @@ qdb_switchover_is_unsafe(uint64 target, char why[QDB_REASON_SIZE])
 		if (qdb_shared->peers[i].member == target)
 			peer = qdb_shared->peers[i];
 	}
+	upgraded = qdb_shared->state.upgrade.decided_lsn;
 	LWLockRelease(qdb_shared->state_lock);
 	SpinLockAcquire(&qdb_shared->mutex);
 	lost_here = qdb_shared->slots_lost;
 	SpinLockRelease(&qdb_shared->mutex);
 	qdb_read_archived(&archived, &timeline);
+
+	/* No node has the WAL of an earlier major version. */
+	if (archived <= upgraded)
+		archived = InvalidXLogRecPtr;
 
 	why[0] = '\0';
 	if (qdb_find_refused_login(theirs, who, sizeof(who)))

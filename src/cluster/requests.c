@@ -105,6 +105,14 @@ start(int slot, const QdbRequest *request)
 						   "Create a cluster with quantadb_init(), or join one with quantadb_join().");
 		return;
 	}
+
+	/* The old servers cannot tell whether the new version accepts the change. */
+	if (request->kind == QDB_REQ_CONFIG && qdb_co.state->upgrade.phase != QDB_UPGRADE_IDLE)
+	{
+		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, qdb_result_text(QDB_UPGRADING),
+						   "Wait until the upgrade has ended, or abort it with quantadb_upgrade_abort().");
+		return;
+	}
 	if (for_strangers)
 		qdb_apply_listed_host();
 	switch (request->kind)

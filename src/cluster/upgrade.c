@@ -62,7 +62,7 @@ void
 qdb_upgrade_tick(void)
 {
 	static uint64 number = 0;
-	static int64 paused_us;
+	static int64 paused_us = 0;
 	static int64 next_us = 0;
 	const QdbState *state = qdb_co.state;
 	const char *why;
@@ -71,9 +71,7 @@ qdb_upgrade_tick(void)
 
 	/* No server was the primary of that epoch, so none has a lease. */
 	qdb_co.released_epoch = Max(qdb_co.released_epoch, state->upgrade.decided_epoch);
-	if (!qdb_upgrade_pauses(state))
-		return;
-	if (number != state->upgrade.number)
+	if (qdb_upgrade_pauses(state) && number != state->upgrade.number)
 	{
 		number = state->upgrade.number;
 		paused_us = qdb_co.now_us;

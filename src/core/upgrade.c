@@ -65,6 +65,14 @@ qdb_upgrade_began_timeline(const QdbState *state, uint32_t timeline)
 }
 
 const char *
+qdb_upgrade_conflict(const QdbState *state)
+{
+	if (state->swap.active)
+		return "a region swap is in progress";
+	return state->operations.restart.active ? "a rolling restart is in progress" : NULL;
+}
+
+const char *
 qdb_upgrade_obstacle(const QdbState *state)
 {
 	const QdbGrant *grant = qdb_current_grant(state);
@@ -74,10 +82,10 @@ qdb_upgrade_obstacle(const QdbState *state)
 		voters += state->members[i].role == QDB_ROLE_VOTER && !state->members[i].witness;
 	if (grant == NULL || !grant->opened || state->seat_released)
 		return "the cluster has no primary";
-	if (state->change_open || state->move.target != 0 || state->swap.active)
-		return "a membership change, a switchover or a region swap is in progress";
-	if (state->operations.restart.active)
-		return "a rolling restart is in progress";
+	if (qdb_upgrade_conflict(state) != NULL)
+		return qdb_upgrade_conflict(state);
+	if (state->change_open || state->move.target != 0)
+		return "a membership change or a switchover is in progress";
 	if (!state->settings.auto_failover)
 		return "automatic failover is paused";
 	if (qdb_is_async(state))
@@ -114,6 +122,8 @@ qdb_upgrade_overdue(const QdbState *state, int64_t paused_ms)
 {
 	const QdbUpgrade *upgrade = &state->upgrade;
 
+	if (upgrade->phase == QDB_UPGRADE_PREPARING)
+		return qdb_upgrade_conflict(state);
 	if (upgrade->phase != QDB_UPGRADE_DRAINING && upgrade->phase != QDB_UPGRADE_FROZEN)
 		return NULL;
 	if (upgrade->phase == QDB_UPGRADE_DRAINING && (state->epoch != upgrade->epoch || state->seat_released))
@@ -195,6 +205,17 @@ qdb_apply_upgrade_freeze(QdbState *state, const QdbCommand *command)
 }
 
 /*
+ * No recovery crosses an upgrade, so a backup is due at once.  Members of 0.3.0
+ * keep these fields, on which the result of no command depends.
+ */
+static void
+forget_backups(QdbBackups *backups)
+{
+	backups->success_us = backups->failure_us = 0;
+	memset(backups->node, 0, sizeof(backups->node));
+}
+
+/*
  * The staged data counts as written in the open epoch, on a timeline without a
  * parent, like that of a new cluster.  Earlier grants are forgotten, so old WAL
  * belongs to no epoch and cannot win an election.
@@ -224,6 +245,7 @@ decide(QdbState *state, const QdbCommand *command)
 	upgrade->major = upgrade->target;
 	upgrade->decided_epoch = grant.epoch;
 	upgrade->decided_lsn = upgrade->end_lsn;
+	forget_backups(&state->backups);
 	qdb_add_journal(state, command, "upgraded", "", text);
 }
 

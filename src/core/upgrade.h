@@ -18,6 +18,12 @@
 
 #include "core/state.h"
 
+/*
+ * The operation whose steps an attempt would forbid, as a reason, or NULL.  Members
+ * of 0.3.0 apply UPGRADE_READY regardless, so such an attempt is aborted afterward.
+ */
+extern const char *qdb_upgrade_conflict(const QdbState *state);
+
 /* Why the cluster cannot begin or continue an upgrade now, or NULL. */
 extern const char *qdb_upgrade_obstacle(const QdbState *state);
 

@@ -43,6 +43,7 @@ struct QdbFetch
 	uint64		bytes;
 	QdbFetchReport report;		/* NULL: nobody asks */
 	void	   *report_arg;
+	bool		urgent;			/* writes wait for it, so it has no rate limit */
 	int64		free_us;		/* throttled until then */
 	char		why[QDB_REASON_SIZE];
 };
@@ -193,6 +194,7 @@ qdb_fetch_open(uint64 source, const char *host, int port, const QdbFilesHello *h
 	char		address[QDB_ADDRESS_SIZE];
 
 	*retry = true;
+	fetch->urgent = hello->purpose == QDB_FILES_UPGRADE;
 	qdb_write_address(host, (uint16) port, address);
 	fetch->channel = qdb_channel_connect(host, port);
 	if (fetch->channel == NULL)
@@ -225,7 +227,7 @@ throttle(QdbFetch *fetch, uint32 bytes)
 	int64		now = qdb_now_us();
 
 	take_settings(fetch);
-	if (qdb_clone_rate_kb <= 0)
+	if (qdb_clone_rate_kb <= 0 || fetch->urgent)
 		return;
 	fetch->free_us = Max(fetch->free_us, now - 100000) + bytes * INT64CONST(1000000) / (qdb_clone_rate_kb * INT64CONST(1024));
 	while ((now = qdb_now_us()) < fetch->free_us)

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/backup.h"
 #include "core/level.h"
 #include "core/restart.h"
 #include "core/upgrade.h"
@@ -52,6 +53,18 @@ upgrade_and_rolling_restart_exclude_each_other(void)
 	CHECK(qdb_upgrade_obstacle(&s) == NULL);
 	APPLY(QDB_OK);
 	CHECK(qdb_upgrade_obstacle(&s) != NULL);
+}
+
+static void
+an_attempt_gives_way_to_an_earlier_swap(void)
+{
+	prepare();
+	CHECK(qdb_upgrade_conflict(&s) == NULL && qdb_upgrade_overdue(&s, 9000) == NULL);
+	s.swap.active = true;
+	CHECK(qdb_upgrade_conflict(&s) != NULL && qdb_upgrade_obstacle(&s) != NULL && qdb_upgrade_overdue(&s, 0) != NULL);
+	step(QDB_CMD_UPGRADE_ABORT, 1, 0);
+	APPLY(QDB_OK);
+	CHECK(qdb_upgrade_overdue(&s, 9000) == NULL);
 }
 
 static void
@@ -133,6 +146,24 @@ the_last_report_decides(void)
 }
 
 static void
+a_backup_is_due_after_the_decision(void)
+{
+	const int64_t now = INT64_C(1800000000000000);
+
+	for (uint64_t failures = 0; failures <= 1; failures++)
+	{
+		stage_two();
+		s.backups.runs = 1 + failures;
+		s.backups.failures = failures;
+		s.backups.success_us = s.backups.failure_us = now;
+		CHECK(!qdb_backup_is_due(&s.backups, 1000, now));
+		step(QDB_CMD_UPGRADE_STAGED, 3, 7);
+		APPLY(QDB_OK);
+		CHECK(qdb_backup_is_due(&s.backups, 1000, now) && s.backups.success_us == 0 && round_trip_state() > 0);
+	}
+}
+
+static void
 a_late_freeze_is_only_a_release(void)
 {
 	prepare();
@@ -157,9 +188,11 @@ witnesses_must_not_be_needed(void)
 
 static const Test tests[] = {
 	TEST(upgrade_and_rolling_restart_exclude_each_other),
+	TEST(an_attempt_gives_way_to_an_earlier_swap),
 	TEST(a_frozen_cluster_elects_nobody),
 	TEST(an_abort_precedes_the_last_report),
 	TEST(the_last_report_decides),
+	TEST(a_backup_is_due_after_the_decision),
 	TEST(a_late_freeze_is_only_a_release),
 	TEST(witnesses_must_not_be_needed),
 };

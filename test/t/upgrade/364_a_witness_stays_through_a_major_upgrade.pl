@@ -9,7 +9,7 @@ use Test::More;
 
 my $new = new_bindir();
 my $old = old_bindir();
-my $c = QuantaWitness->new_cluster(n => 3, witnesses => 1);
+my $c = QuantaWitness->new_cluster(n => 3, witnesses => 1, conf => "archive_mode = on\narchive_command = 'true'\n");
 my $dir = $c->{dir};
 my $host = $c->node(3)->{data};
 my $host_version = $c->sql(3, 'SHOW server_version');
@@ -56,6 +56,10 @@ my @load = map {
 } $c->all;
 $c->wait_for(sub { $c->sql($p, 'SELECT count(DISTINCT client) FROM acked') == 3 }, 60, 'all clients write');
 
+# The archive then ends in WAL that no node keeps.
+my $segment = $c->sql($p, 'SELECT pg_walfile_name(pg_switch_wal() - 1)');
+$c->sql_becomes($p, "SELECT last_archived_wal >= '$segment' FROM pg_stat_archiver", 't', 'the old version archives');
+
 my @runs = map { begin_upgrade($c, $_) } 1, 2;
 for my $i (1, 2)
 {
@@ -78,6 +82,12 @@ for my $client (@load)
 }
 my $counts = join "\n", sort map { my ($node, $n) = split; "$node|$n|$n|$n" } split /\n/, QuantaCluster::slurp("$dir/counts");
 is($counts =~ tr/\n//, 2, 'all three clients kept their connections');
+
+$c->wait_replayed($r, $p);
+$c->promote($r);
+$c->wait_complete;
+is($c->await_primary, $r, 'a switchover works before the new version has archived anything');
+($p, $r) = ($r, $p);
 
 # Only the primary and the witness have this commit, and the witness restarts before it is needed.
 $c->stop($r);
