@@ -83,6 +83,9 @@ extern bool qdb_cli_was_refused(void);
 /* Is the open connection to this port, and would the next one lead to the same server? */
 extern bool qdb_cli_is_connected_to(const char *port);
 
+/* The next statement connects again, with the environment of that time. */
+extern void qdb_cli_disconnect(void);
+
 /* A second connection like the open one.  The caller checks its status. */
 extern PGconn *qdb_cli_connect_to_database(const char *name);
 

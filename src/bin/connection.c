@@ -92,6 +92,13 @@ qdb_cli_is_connected_to(const char *port)
 	return direct;
 }
 
+void
+qdb_cli_disconnect(void)
+{
+	PQfinish(connection);
+	connection = NULL;
+}
+
 /* The server converts the names that it lists, but not the name in a connection request. */
 static unsigned char *
 stored_name(const char *name)

@@ -31,6 +31,9 @@
 /* The two restarts and the election, which a rehearsal does not include. */
 #define RESTART_MS			3000
 
+/* Nor does it send the package to the other nodes.  This is 1 Gbit/s. */
+#define BYTES_PER_MS		125000
+
 /* The cluster's upgrade, as this node's server knows it. */
 typedef struct View
 {
@@ -53,6 +56,7 @@ static View view;
 static QdbUpgradeProgress progress;
 static long long attempt = 0;	/* that a failure here has to abort */
 static bool owns_files = false;
+static bool switching = false;
 static volatile sig_atomic_t interrupted = false;
 
 static const QdbCliOption options[] = {
@@ -62,7 +66,7 @@ static const QdbCliOption options[] = {
 	{"new-bindir", 0, "DIR", "directory of the new version's programs"},
 	{"pgdata", 'D', "DIR", "data directory; needed only if the server is down"},
 	{"stop-command", 0, "COMMAND", "stops the old server (default: pg_ctl)"},
-	{"start-command", 0, "COMMAND", "starts the new server (default: pg_ctl)"},
+	{"start-command", 0, "COMMAND", "starts the server of version %v (default: pg_ctl)"},
 	{NULL}
 };
 
@@ -97,6 +101,10 @@ qdb_upgrade_fail(const char *hint, const char *format,...)
 		failing = true;
 		if (attempt != 0)
 			abort_attempt(message);
+		if (switching)
+			qdb_cli_hint("The upgrade is decided. The cluster accepts no writes until a majority of the voters runs PostgreSQL %d."
+						 " Remove the cause, and run this command again.", qdb_local.target);
+		(void) qdb_warn_if_unmanaged();
 
 		/* I22: the report of staged files may still decide the upgrade. */
 		if (owns_files && progress.step == QDB_NOT_STAGED)
@@ -241,6 +249,12 @@ checkpoint(void)
 	PQclear(qdb_require_result(qdb_cli_query(WORK_MS, "CHECKPOINT", QDB_CLI_END)));
 }
 
+static bool
+has_commands(void)
+{
+	return qdb_cli_option("stop-command") != NULL;
+}
+
 /* Everything that the pause will do, on the live server.  Returns the pause to expect. */
 static int64_t
 rehearse(int64_t max_pause_ms)
@@ -265,9 +279,10 @@ rehearse(int64_t max_pause_ms)
 	qdb_stage_package();
 	qdb_link_tables(true);
 	qdb_sync_stage();
-	pause_ms = qdb_cli_now_ms() - began + RESTART_MS;
-	qdb_remove_stage();
 	qdb_check_new_configuration();
+	pause_ms = qdb_cli_now_ms() - began + qdb_package_bytes() / BYTES_PER_MS + (has_commands() ? 2 : 1) * RESTART_MS;
+	qdb_remove_stage();
+	qdb_show_findings();
 	qdb_cli_say("The rehearsal succeeded. Writes would pause for about %.0f s.", pause_ms / 1000.0);
 	if (view.witnesses[0] != '\0')
 		qdb_cli_say("Also run this command on the host of each witness: %s.", view.witnesses);
@@ -338,6 +353,23 @@ obtain_package(void)
 		qdb_upgrade_fail(NULL, "incorrect checksum in file \"%s\"", QDB_UPGRADE_PACKAGE);
 }
 
+/*
+ * A frozen cluster has no primary to lose, and the upgrade can still be aborted.
+ * The other nodes fetch the package only after its source has reported.
+ */
+static void
+try_commands(void)
+{
+	const char *failure;
+
+	qdb_cli_say("Trying the commands with PostgreSQL %d.", qdb_local.major);
+	failure = qdb_try_server_control();
+	look();
+	if (failure != NULL)
+		qdb_upgrade_fail("Correct --stop-command and --start-command. They run as this user, without a terminal.", "%s", failure);
+	flush_tables();
+}
+
 static void
 stage(void)
 {
@@ -347,9 +379,14 @@ stage(void)
 		follow(POLL_MS);
 	obtain_package();
 	follow(0);
+	if (has_commands())
+		try_commands();
 	qdb_stage_package();
 	qdb_link_tables(false);
 	qdb_sync_stage();
+
+	/* The files may have been edited since the rehearsal. */
+	qdb_check_new_configuration();
 	progress.step = QDB_STAGED;
 	qdb_store_progress(&progress);
 }
@@ -374,6 +411,7 @@ finish(void)
 	bool		announced = false;
 	int64_t		began = qdb_cli_now_ms();
 
+	switching = true;
 	qdb_switch_files(&progress);
 	qdb_cli_say("Starting PostgreSQL %d.", qdb_local.target);
 	qdb_start_new_server();
@@ -386,12 +424,13 @@ finish(void)
 		}
 		qdb_cli_sleep(POLL_MS);
 	}
+	switching = false;
 	qdb_remove_upgrade_files();
 	qdb_cli_say("This node runs PostgreSQL %d, as %s.", qdb_local.target, strcmp(view.state, "primary") == 0 ? "the primary" : "a replica");
 	if (view.witnesses[0] != '\0')
 		qdb_cli_say("Unless you already have, run this command on the host of each witness: %s.", view.witnesses);
 	qdb_cli_say("Take a new base backup, update your extensions, and run \"vacuumdb --all --analyze-only\" on the primary.");
-	return QDB_EXIT_OK;
+	return qdb_warn_if_unmanaged() ? QDB_EXIT_DEGRADED : QDB_EXIT_OK;
 }
 
 static void
@@ -488,11 +527,27 @@ refuse_check(void)
 		qdb_upgrade_fail("Run this command without --check.", "an earlier upgrade was interrupted on this node");
 }
 
+/* An earlier run has staged the files, and the configuration may have changed since. */
+static void
+resume(void)
+{
+	refuse_check();
+	qdb_check_server_control();
+	if (is_decided())
+		return;
+	attempt = progress.attempt;
+	if (has_commands())
+		try_commands();
+	qdb_prepare_new_cluster();
+	qdb_check_new_configuration();
+}
+
 static QdbExit
 run_upgrade(int count, char **arguments)
 {
 	int64_t		max_pause_ms = qdb_cli_duration("max-pause", DEFAULT_PAUSE_MS);
 
+	qdb_local.max_pause_ms = max_pause_ms;
 	parse_arguments();
 	set_up_process();
 	qdb_find_new_programs();
@@ -518,14 +573,12 @@ run_upgrade(int count, char **arguments)
 	if (progress.step == QDB_NOT_STAGED && is_decided() && atoi(column("target")) > qdb_local.major)
 		qdb_upgrade_fail("Replace this member with a new server.", "the cluster was upgraded, but this node no longer has the staged files");
 	if (progress.step != QDB_NOT_STAGED && !is_aborted())
-	{
-		refuse_check();
-		qdb_check_server_control();
-	}
+		resume();
 	else if (!prepare(max_pause_ms))
 		return QDB_EXIT_OK;
 	attempt = progress.attempt;
 	await_decision();
+	switching = true;
 	qdb_cli_say("The upgrade is decided. Stopping PostgreSQL %d.", qdb_local.major);
 	flush_tables();
 	qdb_stop_old_server();

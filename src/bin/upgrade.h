@@ -24,6 +24,7 @@
 #include "bin/cli.h"
 
 #define QDB_UPGRADE_LOG		"quantadb/upgrade.log"
+#define QDB_KEPT_OUTPUT		"quantadb/pg_upgrade_output.d"
 #define QDB_SCRATCH			QDB_UPGRADE_DIR "/scratch"
 #define QDB_SCRATCH_OLD		QDB_SCRATCH "/old"
 #define QDB_SCRATCH_NEW		QDB_SCRATCH "/new"
@@ -44,8 +45,10 @@ typedef struct QdbLocalServer
 	const char *hba_file;
 	const char *ident_file;
 	const char *scratch_settings;	/* lines for postgresql.conf */
+	const char *tls_options;	/* the TLS files, with absolute paths */
 	const char *wal_level;		/* these two may have been raised for slots */
 	int			max_slots;
+	int64_t		max_pause_ms;
 	const char *tablespace_version; /* name of its directory in a tablespace */
 } QdbLocalServer;
 
@@ -81,6 +84,13 @@ typedef struct QdbUpgradeProgress
 	unsigned	checksum;		/* of the package */
 } QdbUpgradeProgress;
 
+/*
+ * An SQL expression that gives the text of an expression with the same value.
+ * In single-user mode a newline ends a statement, so names are not literals.
+ */
+#define QDB_ENCODED(name) \
+	"format('convert_from(decode(%L, ''hex''), getdatabaseencoding())', encode(convert_to(" name ", getdatabaseencoding()), 'hex'))"
+
 /* ---- upgrade.c ---- */
 
 /* Print the error, abort the attempt if this node has joined one, and exit.  The hint may be NULL. */
@@ -108,6 +118,46 @@ extern void qdb_inspect_cluster(void);
 /* Refuse what an upgrade would lose.  Returns the sorted paths of the tables and indexes that keep their files. */
 extern QdbNames qdb_inspect_databases(void);
 
+/* ---- upgrade_control.c ---- */
+
+/* Note how the running server was started, and refuse commands that visibly cannot run. */
+extern void qdb_check_server_control(void);
+
+/* The old server's command line without its -D, in the quoting that pg_ctl expects. */
+extern const char *qdb_server_options(void);
+
+/* Run the user's commands on the old server, which then runs again.  Returns why they failed, or NULL. */
+extern const char *qdb_try_server_control(void);
+
+/* If one of the user's commands fails, these two use pg_ctl. */
+extern void qdb_stop_old_server(void);
+extern void qdb_start_new_server(void);
+
+/* Warn if pg_ctl has started the server instead of the user's command.  Returns whether it has. */
+extern bool qdb_warn_if_unmanaged(void);
+
+/* ---- upgrade_environment.c ---- */
+typedef enum QdbProgramKind
+{
+	QDB_SCRATCH_PROGRAM,		/* works on the temporary servers */
+	QDB_SERVER_PROGRAM,			/* needs exactly the old server's environment */
+	QDB_USER_COMMAND			/* also keeps this program's variables */
+} QdbProgramKind;
+
+extern void qdb_save_environment(pid_t server);
+
+/* Called in a child process, before it changes its directory. */
+extern void qdb_enter_environment(QdbProgramKind kind, const QdbNames *server);
+extern QdbNames qdb_load_environment(void);
+
+/* ---- upgrade_findings.c ---- */
+
+/* Take the warnings and reports of a successful pg_upgrade, before another program runs. */
+extern void qdb_keep_findings(void);
+
+/* Show those, and the collations that have another version in the converted copy. */
+extern void qdb_show_findings(void);
+
 /* ---- upgrade_replication.c ---- */
 
 /* On the primary, wait until all logical consumers have confirmed what is committed now. */
@@ -132,6 +182,7 @@ extern void qdb_stop_scratch_servers(void);
 /* ---- upgrade_package.c ---- */
 extern void qdb_write_package(const QdbNames *tables);
 extern uint32_t qdb_package_checksum(void);
+extern int64_t qdb_package_bytes(void);
 extern void qdb_stage_package(void);
 
 /* Link this node's tables into the staged directories.  In a rehearsal, tables may be dropped meanwhile. */
@@ -147,10 +198,7 @@ extern void qdb_create_stage(void);
 extern void qdb_sync_stage(void);
 extern void qdb_remove_stage(void);
 extern void qdb_remove_upgrade_files(void);
-extern void qdb_check_server_control(void);
-extern void qdb_stop_old_server(void);
 extern void qdb_switch_files(QdbUpgradeProgress *progress);
-extern void qdb_start_new_server(void);
 
 /* ---- upgrade_witness.c ---- */
 
@@ -181,9 +229,15 @@ extern void qdb_sync_path(const char *path);
 extern char *qdb_read_whole_file(const char *path, size_t *length);
 extern void qdb_write_whole_file(const char *path, const void *data, size_t length);
 
+/* A durable file in QDB_UPGRADE_DIR, which appears complete.  It must exist to be loaded. */
+extern void qdb_store_text(const char *path, const char *text);
+extern const char *qdb_load_text(const char *path);
+
 /* Does nothing if the source does not exist. */
 extern void qdb_copy_file(const char *from, const char *to);
 extern uint32_t qdb_add_crc(uint32_t crc, const void *data, size_t length);
+
+/* ---- upgrade_process.c ---- */
 
 /* The process that runs a server in this directory, or 0. */
 extern pid_t qdb_server_process(const char *directory);
@@ -192,10 +246,21 @@ extern pid_t qdb_server_process(const char *directory);
  * Run a program with the given text as its input and its output in the log.
  * The arguments end with QDB_CLI_END.  Returns whether it succeeded.
  */
-extern bool qdb_run(const char *directory, const char *input, const char *program,...) __attribute__((sentinel));
+extern bool qdb_run(const char *directory, const char *input, const char *name,...) __attribute__((sentinel));
+
+/* The same for a shell command, which has no terminal and is killed after the time limit. */
+extern bool qdb_run_shell(const char *command, int64_t limit_ms);
+
+/* Run "pg_ctl start" with the old server's environment. */
+extern bool qdb_start_postgres(const char *bindir, const char *directory, const char *log, const char *options);
+extern bool qdb_stop_postgres(const char *bindir, const char *directory);
+
+/* One word for the shell. */
+extern char *qdb_quote_for_shell(const char *text);
 
 /* The output of the last program. */
 extern char *qdb_last_output(void);
+extern void qdb_show_output(void);
 extern _Noreturn void qdb_fail_with_output(const char *hint, const char *what);
 
 #endif							/* QDB_BIN_UPGRADE_H */

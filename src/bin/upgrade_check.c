@@ -125,6 +125,21 @@ value(const PGresult *result, const char *column)
 	return PQgetvalue(result, 0, PQfnumber(result, column));
 }
 
+/* The temporary servers have another working directory. */
+static const char *
+describe_tls_files(void)
+{
+	PGresult   *files = qdb_require_result(qdb_cli_query(QDB_CLI_QUERY_MS, "SELECT name, setting FROM pg_settings"
+														 " WHERE name ~ '^ssl_.*_(file|dir)$' AND setting ~ '^[^/]'", QDB_CLI_END));
+	const char *options = "";
+
+	for (int i = 0; i < PQntuples(files); i++)
+		options = qdb_format("%s -c %s=%s", options, PQgetvalue(files, i, 0),
+							 qdb_quote_for_shell(qdb_format("%s/%s", qdb_local.directory, PQgetvalue(files, i, 1))));
+	PQclear(files);
+	return options;
+}
+
 void
 qdb_inspect_server(void)
 {
@@ -156,12 +171,20 @@ qdb_inspect_server(void)
 	qdb_local.hba_file = value(result, "hba");
 	qdb_local.ident_file = value(result, "ident");
 	qdb_local.scratch_settings = value(result, "settings");
+	qdb_local.tls_options = describe_tls_files();
 	qdb_local.wal_level = value(result, "wal_level");
 	qdb_local.max_slots = atoi(value(result, "max_slots"));
 	qdb_local.tablespace_version = qdb_format("PG_%d_%s", qdb_local.major, value(result, "catalog_version_no"));
 	if (qdb_local.major > qdb_local.target)
 		qdb_upgrade_fail(NULL, "this node already runs PostgreSQL %d", qdb_local.major);
 	qdb_check_new_programs();
+
+	/* A login trigger that writes would refuse connections in recovery. */
+	if (qdb_local.major >= 17)
+	{
+		setenv("PGOPTIONS", qdb_format("%s -c event_triggers=off", getenv("PGOPTIONS")), 1);
+		qdb_cli_disconnect();
+	}
 }
 
 static void

@@ -187,6 +187,12 @@ qdb_package_checksum(void)
 	return crc;
 }
 
+int64_t
+qdb_package_bytes(void)
+{
+	return status_of(".", QDB_UPGRADE_PACKAGE).st_size;
+}
+
 static char *
 get_bytes(size_t length)
 {

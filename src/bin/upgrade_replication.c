@@ -23,21 +23,14 @@
 #define POLL_MS			200
 #define RECONNECT_MS	10000	/* twice a subscriber's default interval */
 
-/*
- * An SQL expression that gives the text of an expression with the same value.
- * In single-user mode a newline ends a statement, so names are not literals.
- */
-#define ENCODED(name) \
-	"format('convert_from(decode(%L, ''hex''), getdatabaseencoding())', encode(convert_to(" name ", getdatabaseencoding()), 'hex'))"
-
 #define SUBSCRIPTIONS \
 	"(SELECT *, format('(SELECT oid FROM pg_subscription WHERE subname = %s" \
-	" AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database()))', " ENCODED("subname") ") AS new_oid" \
+	" AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database()))', " QDB_ENCODED("subname") ") AS new_oid" \
 	" FROM pg_subscription WHERE subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())) AS s"
 
 /* Column "failover" exists since 17. */
 #define LOGICAL_SLOTS \
-	"SELECT format('SELECT pg_create_logical_replication_slot(%L, %s, false, %L, %L)', slot_name, " ENCODED("plugin") ", two_phase," \
+	"SELECT format('SELECT pg_create_logical_replication_slot(%L, %s, false, %L, %L)', slot_name, " QDB_ENCODED("plugin") ", two_phase," \
 	" coalesce(to_jsonb(s) ->> 'failover', 'false')) FROM pg_replication_slots AS s WHERE database = current_database() AND slot_name = ANY ($1)"
 
 /*
@@ -58,8 +51,8 @@ static const char *const subscription_queries[] = {
 
 /* Only subscriptions can have origins whose names begin with "pg_". */
 static const char origins_query[] =
-"SELECT format('SELECT pg_replication_origin_create(%1$s) WHERE pg_replication_origin_oid(%1$s) IS NULL', " ENCODED("roname") ")"
-" || CASE WHEN remote_lsn IS NULL THEN '' ELSE format(E'\\nSELECT pg_replication_origin_advance(%s, %L)', " ENCODED("roname") ", remote_lsn) END"
+"SELECT format('SELECT pg_replication_origin_create(%1$s) WHERE pg_replication_origin_oid(%1$s) IS NULL', " QDB_ENCODED("roname") ")"
+" || CASE WHEN remote_lsn IS NULL THEN '' ELSE format(E'\\nSELECT pg_replication_origin_advance(%s, %L)', " QDB_ENCODED("roname") ", remote_lsn) END"
 " FROM pg_replication_origin LEFT JOIN pg_replication_origin_status ON local_id = roident WHERE left(roname, 3) <> 'pg_' ORDER BY roident";
 
 static const char physical_slots_query[] =
@@ -125,11 +118,12 @@ describe_database(const char *name, const char *slots, const char *keeper)
 	script = add_statements(script, connection, LOGICAL_SLOTS, slots);
 	if (keeper != NULL && strcmp(slots, "{}") != 0)
 		script = qdb_format("%sSELECT %s(%s)\n", script, keeper, PQescapeLiteral(connection, cluster_id(), strlen(cluster_id())));
+	if (script[0] != '\0')
+	{
+		qdb_add_name(&databases, PQdb(connection));
+		qdb_add_name(&scripts, script);
+	}
 	PQfinish(connection);
-	if (script[0] == '\0')
-		return;
-	qdb_add_name(&databases, name);
-	qdb_add_name(&scripts, script);
 }
 
 /* The WAL is frozen, so this answer is final. */

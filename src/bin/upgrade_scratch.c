@@ -24,7 +24,9 @@
 #include "bin/upgrade.h"
 
 #define TEMPLATE		QDB_UPGRADE_DIR "/template"
-#define KEPT_OUTPUT		"quantadb/pg_upgrade_output.d"
+#define TRIAL_LOG		QDB_SCRATCH "/server.log"
+#define SOCKETS			"/tmp/quantadb-upgrade-XXXXXX"	/* the path of a socket
+														 * must be short */
 #define STOP_MS			30000
 
 static const QdbNames no_tables = {0};
@@ -57,15 +59,17 @@ origins_setting(int major)
 /*
  * The member's own configuration would give these servers its ports, its archive
  * and its files.  An apply worker would take changes from the real subscription,
- * and before 17, pg_upgrade does not keep it from starting.
+ * and before 17, pg_upgrade does not keep it from starting.  A login trigger would
+ * find only the stand-ins of its tables.
  */
 static void
 configure(const char *directory, int major)
 {
 	write_text(directory, "postgresql.conf",
 			   qdb_format("wal_level = %s\nmax_replication_slots = %d\n%s\nmax_logical_replication_workers = 0\n"
-						  "%sfsync = off\nhuge_pages = off\nlisten_addresses = ''\n",
-						  qdb_local.wal_level, qdb_local.max_slots, origins_setting(major), qdb_local.scratch_settings));
+						  "%s%sfsync = off\nhuge_pages = off\nlisten_addresses = ''\n",
+						  qdb_local.wal_level, qdb_local.max_slots, origins_setting(major), qdb_local.scratch_settings,
+						  major >= 17 ? "event_triggers = off\n" : ""));
 	write_text(directory, "pg_hba.conf", "local all all trust\n");
 	write_text(directory, "pg_ident.conf", "");
 }
@@ -232,30 +236,32 @@ show_errors(const char *pattern, const char *text)
 static void
 run_pg_upgrade(void)
 {
-	char		sockets[] = "/tmp/quantadb-upgrade-XXXXXX"; /* the path of a socket
-															 * must be short */
+	char		sockets[] = SOCKETS;
 	bool		succeeded;
 	const char *advice = "";
 
 	if (mkdtemp(sockets) == NULL)
 		qdb_fail_on_file("create directory", sockets);
-	succeeded = qdb_run(QDB_SCRATCH, "", new_program("pg_upgrade"), "--link", "--no-sync", "--socketdir", sockets,
+	succeeded = qdb_run(QDB_SCRATCH, "", new_program("pg_upgrade"), "--link", "--no-sync", "--retain", "--socketdir", sockets,
 						"--jobs", qdb_format("%ld", sysconf(_SC_NPROCESSORS_ONLN) > 1 ? 2L : 1L), "--username", qdb_local.superuser,
 						"--old-bindir", qdb_local.old_bindir, "--new-bindir", qdb_local.new_bindir,
 						"--old-datadir", absolute(QDB_SCRATCH_OLD), "--new-datadir", absolute(QDB_SCRATCH_NEW), QDB_CLI_END);
 	qdb_stop_scratch_servers();
 	qdb_remove_tree(sockets);
-	qdb_remove_tree(KEPT_OUTPUT);
+	qdb_remove_tree(QDB_KEPT_OUTPUT);
 	if (succeeded)
+	{
+		qdb_keep_findings();
 		return;
-	if (rename(QDB_SCRATCH_NEW "/pg_upgrade_output.d", KEPT_OUTPUT) != 0)
+	}
+	if (rename(QDB_SCRATCH_NEW "/pg_upgrade_output.d", QDB_KEPT_OUTPUT) != 0)
 		qdb_fail_with_output(NULL, "pg_upgrade failed");
-	if (show_errors(KEPT_OUTPUT "/*/log/*.log", "\"pg_attver\""))
+	if (show_errors(QDB_KEPT_OUTPUT "/*/log/*.log", "\"pg_attver\""))
 		advice = qdb_format("The column option pg_attver comes from a minor release of PostgreSQL %d that is more recent than this one of PostgreSQL %d."
 							" Install the latest minor release of PostgreSQL %d, and do not remove the option. ",
 							qdb_local.major, qdb_local.target, qdb_local.target);
-	(void) show_errors(KEPT_OUTPUT "/*/*.txt", NULL);
-	qdb_fail_with_output(qdb_format("%sThe files of pg_upgrade have been moved to \"%s\".", advice, absolute(KEPT_OUTPUT)), "pg_upgrade failed");
+	(void) show_errors(QDB_KEPT_OUTPUT "/*/*.txt", NULL);
+	qdb_fail_with_output(qdb_format("%sThe files of pg_upgrade have been moved to \"%s\".", advice, absolute(QDB_KEPT_OUTPUT)), "pg_upgrade failed");
 }
 
 /* The identifier is the first field.  The checksum is the last, and its position depends on the version. */
@@ -354,12 +360,44 @@ qdb_convert_catalogs(const QdbNames *tables, const QdbWalEnd *end, unsigned time
 	qdb_begin_timeline(timeline, end != NULL ? describe_old_history(end) : "");
 }
 
-/* In single-user mode the server reads the member's configuration, but opens no port and starts no worker. */
+/*
+ * Only a postmaster loads the TLS files and the authentication rules.  This one
+ * has the member's command line, environment and configuration, but nothing that
+ * leads outside: no port, no worker, no archive.
+ */
+static bool
+start_with_configuration(void)
+{
+	char		sockets[] = SOCKETS;
+	const char *options = qdb_format("%s -b -c data_directory=%s -c config_file=%s -c hba_file=%s -c ident_file=%s -c external_pid_file=%s%s",
+									 qdb_server_options(), qdb_quote_for_shell(absolute(QDB_SCRATCH_NEW)), qdb_quote_for_shell(qdb_local.config_file),
+									 qdb_quote_for_shell(qdb_local.hba_file), qdb_quote_for_shell(qdb_local.ident_file),
+									 qdb_quote_for_shell(absolute(QDB_SCRATCH "/pid")), qdb_local.tls_options);
+	bool		started;
+
+	if (mkdtemp(sockets) == NULL)
+		qdb_fail_on_file("create directory", sockets);
+	qdb_remove_tree(TRIAL_LOG);
+	started = qdb_start_postgres(qdb_local.new_bindir, absolute(QDB_SCRATCH_NEW), absolute(TRIAL_LOG),
+								 qdb_format("%s -c unix_socket_directories=%s -c listen_addresses= -c max_worker_processes=0 -c archive_mode=off"
+											" -c shared_buffers=16MB -c huge_pages=off -c fsync=off -c logging_collector=off -c log_destination=stderr"
+											" -c wal_level=%s -c max_replication_slots=%d -c %s",
+											options, sockets, qdb_local.wal_level, qdb_local.max_slots, origins_setting(qdb_local.target)));
+	if (started && !qdb_stop_postgres(qdb_local.new_bindir, absolute(QDB_SCRATCH_NEW)))
+		qdb_fail_with_output(NULL, "could not stop the temporary server");
+	qdb_remove_tree(sockets);
+	if (!started && qdb_exists(TRIAL_LOG))
+		fputs(qdb_load_text(TRIAL_LOG), stderr);
+	return started;
+}
+
+/* A session loads more libraries than a postmaster.  The host of a witness writes its configuration. */
 void
 qdb_check_new_configuration(void)
 {
 	qdb_copy_file("postgresql.auto.conf", QDB_SCRATCH_NEW "/postgresql.auto.conf");
-	if (!qdb_run(".", "SELECT ('line ' || line_number || ' of pg_hba.conf: ' || error)::int FROM pg_catalog.pg_hba_file_rules"
+	if ((!qdb_is_on_witness() && !start_with_configuration()) ||
+		!qdb_run(".", "SELECT ('line ' || line_number || ' of pg_hba.conf: ' || error)::int FROM pg_catalog.pg_hba_file_rules"
 				 " WHERE error IS NOT NULL AND type IS NULL\n",
 				 new_program("postgres"), "--single", "-b", "-D", absolute(QDB_SCRATCH_NEW),
 				 "-c", qdb_format("data_directory=%s", absolute(QDB_SCRATCH_NEW)), "-c", qdb_format("config_file=%s", qdb_local.config_file),

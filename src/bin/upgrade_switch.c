@@ -22,32 +22,7 @@
 
 #include "bin/upgrade.h"
 
-#define SERVER_OUTPUT	QDB_UPGRADE_DIR "/server_output"	/* its path */
 #define OLD_TABLESPACE	QDB_UPGRADE_DIR "/old_tablespace"	/* its name */
-#define WAIT_SECONDS	"600"
-
-/* Makes the file durable before it has its name. */
-static void
-store_text(const char *path, const char *text)
-{
-	char	   *temporary = qdb_format("%s.tmp", path);
-
-	qdb_write_whole_file(temporary, text, strlen(text));
-	qdb_sync_path(temporary);
-	if (rename(temporary, path) != 0)
-		qdb_fail_on_file("rename", temporary);
-	qdb_sync_path(QDB_UPGRADE_DIR);
-}
-
-static const char *
-load_text(const char *path)
-{
-	const char *text = qdb_read_whole_file(path, NULL);
-
-	if (text == NULL)
-		qdb_fail_on_file("open file", path);
-	return text;
-}
 
 QdbUpgradeProgress
 qdb_read_progress(void)
@@ -66,7 +41,7 @@ qdb_read_progress(void)
 void
 qdb_store_progress(const QdbUpgradeProgress *progress)
 {
-	store_text(QDB_UPGRADE_PROGRESS, qdb_format("format=1\nstep=%d\nattempt=%lld\nchecksum=%u\n", (int) progress->step, progress->attempt, progress->checksum));
+	qdb_store_text(QDB_UPGRADE_PROGRESS, qdb_format("format=1\nstep=%d\nattempt=%lld\nchecksum=%u\n", (int) progress->step, progress->attempt, progress->checksum));
 }
 
 /* The data directory comes first. */
@@ -125,7 +100,43 @@ qdb_create_stage(void)
 		qdb_make_directory(work_path(areas.items[i], "/staged"));
 		qdb_make_directory(work_path(areas.items[i], "/retired"));
 	}
-	store_text(OLD_TABLESPACE, qdb_local.tablespace_version);
+	qdb_store_text(OLD_TABLESPACE, qdb_local.tablespace_version);
+}
+
+/*
+ * Neither attempt moves anything.  A directory cannot replace one that is not
+ * empty, and the kernel looks at that last: after mount points, permissions and
+ * the layers of an overlay.  Device numbers differ within one overlay mount.
+ */
+static void
+try_rename(const char *area, const char *name)
+{
+	const char *path = qdb_format("%s/%s", area, name);
+	const char *probe = work_path(area, "/probe");
+	struct stat status;
+	bool		movable;
+
+	if (lstat(path, &status) != 0)
+	{
+		if (errno != ENOENT)
+			qdb_fail_on_file("stat", path);
+		return;
+	}
+	if (S_ISLNK(status.st_mode))
+		qdb_upgrade_fail("Only pg_wal and tablespaces can be on other file systems.", "\"%s\" is a symbolic link", path);
+	qdb_remove_tree(probe);
+	if (S_ISDIR(status.st_mode))
+	{
+		qdb_make_directory(probe);
+		qdb_make_directory(work_path(area, "/probe/entry"));
+		movable = rename(path, probe) != 0 && (errno == ENOTEMPTY || errno == EEXIST);
+	}
+	else
+		movable = link(path, probe) == 0 || errno == ENOENT;
+	if (!movable)
+		qdb_upgrade_fail("It must not be a mount point, or come from a lower layer of an overlay file system. Only pg_wal and tablespaces can be on other file systems.",
+						 "cannot move \"%s\": %s", path, strerror(errno));
+	qdb_remove_tree(probe);
 }
 
 /* What would make a rename fail must be found before the decision. */
@@ -133,22 +144,18 @@ static void
 check_renames(const char *area)
 {
 	QdbNames	names = qdb_list_directory(work_path(area, "/staged"));
-	struct stat work;
-	struct stat status;
+	bool		tablespace = strncmp(area, "pg_tblspc", 9) == 0;
 
-	if (stat(work_path(area, ""), &work) != 0)
-		qdb_fail_on_file("stat", work_path(area, ""));
 	for (size_t i = 0; i < names.count; i++)
 	{
 		const char *path = qdb_format("%s/%s", area, names.items[i]);
 
-		if (lstat(path, &status) != 0)
-			continue;
-		if (strncmp(area, "pg_tblspc", 9) == 0)
+		if (tablespace && qdb_exists(path))
 			qdb_upgrade_fail("Another cluster may be using that location.", "directory \"%s\" already exists", path);
-		if (status.st_dev != work.st_dev || S_ISLNK(status.st_mode))
-			qdb_upgrade_fail("Only pg_wal and tablespaces can be on other file systems.", "\"%s\" is a mount point or a symbolic link", path);
+		try_rename(area, names.items[i]);
 	}
+	if (tablespace)
+		try_rename(area, qdb_local.tablespace_version);
 }
 
 static void
@@ -189,46 +196,6 @@ qdb_remove_upgrade_files(void)
 	qdb_remove_tree(QDB_UPGRADE_DIR);
 }
 
-static bool
-is_managed(pid_t pid)
-{
-	const char *groups = qdb_read_whole_file(qdb_format("/proc/%d/cgroup", pid), NULL);
-	const char *unit = groups != NULL ? strstr(groups, "postgres") : NULL;
-	char	   *configuration = realpath(qdb_format("%.*s", (int) (strrchr(qdb_local.config_file, '/') - qdb_local.config_file),
-													qdb_local.config_file), NULL);
-	bool		inside = configuration != NULL && strcmp(configuration, qdb_local.directory) == 0;
-
-	free(configuration);
-	return !inside || (unit != NULL && strstr(unit, ".service") != NULL);
-}
-
-/* Also notes where the server's output goes, for pg_ctl. */
-void
-qdb_check_server_control(void)
-{
-	pid_t		pid = qdb_server_process(".");
-	char	   *output = realpath(qdb_format("/proc/%d/fd/2", pid), NULL);
-	struct stat status;
-
-	if (pid <= 1)
-		qdb_upgrade_fail("Upgrade this cluster manually.", "cannot restart a server that is the main process of a container, or runs in another one");
-	if (qdb_cli_option("start-command") == NULL && is_managed(pid))
-		qdb_upgrade_fail("Specify --stop-command and --start-command, as described under \"Major upgrades\" in the manual.", "this server appears to be managed by systemd or pg_ctlcluster");
-	store_text(SERVER_OUTPUT, output != NULL && stat(output, &status) == 0 && S_ISREG(status.st_mode) && access(output, W_OK) == 0 ?
-			   output : qdb_format("%s/postmaster.log", qdb_local.directory));
-	free(output);
-}
-
-void
-qdb_stop_old_server(void)
-{
-	const char *command = qdb_cli_option("stop-command");
-
-	if (command != NULL ? !qdb_run("/", "", "/bin/sh", "-c", command, QDB_CLI_END) :
-		!qdb_run("/", "", qdb_format("%s/pg_ctl", qdb_local.old_bindir), "stop", "-D", qdb_local.directory, "-m", "fast", "-t", WAIT_SECONDS, QDB_CLI_END))
-		qdb_fail_with_output(NULL, "could not stop the old server");
-}
-
 /* PostgreSQL does not start while this file names a running process. */
 static void
 lock_data_directory(void)
@@ -256,7 +223,7 @@ static bool
 are_tables_flushed(long long attempt)
 {
 	const char *flushed = qdb_read_whole_file(QDB_UPGRADE_FLUSHED, NULL);
-	const char *boot = strstr(load_text("quantadb/identity"), "\nboot=");
+	const char *boot = strstr(qdb_load_text("quantadb/identity"), "\nboot=");
 
 	return flushed != NULL && boot != NULL && strcmp(flushed, qdb_format("%lld %llu\n", attempt, strtoull(boot + 6, NULL, 10))) == 0;
 }
@@ -291,7 +258,7 @@ retire_old_files(void)
 			retire("pg_wal", wal.items[i]);
 	}
 	for (size_t i = 2; i < areas.count; i++)
-		retire(areas.items[i], load_text(OLD_TABLESPACE));
+		retire(areas.items[i], qdb_load_text(OLD_TABLESPACE));
 	sync_areas();
 }
 
@@ -354,33 +321,4 @@ qdb_switch_files(QdbUpgradeProgress *progress)
 	install_new_files();
 	advance(progress, QDB_INSTALLED);
 	unlock_data_directory();
-}
-
-/* The old server's command line, in the quoting that pg_ctl expects.  Its -D may be a relative path. */
-static const char *
-old_options(void)
-{
-	const char *line = load_text("postmaster.opts");
-	const char *first = strstr(line, " \"");
-	char	   *options = qdb_format("%.*s", first != NULL ? (int) strcspn(first, "\n") : 0, first != NULL ? first : "");
-	char	   *start = strstr(options, " \"-D\" \"");
-	const char *end = start != NULL ? strchr(start + 7, '"') : NULL;
-
-	if (end != NULL)
-		memmove(start, end + 1, strlen(end));
-	return options;
-}
-
-void
-qdb_start_new_server(void)
-{
-	const char *command = qdb_cli_option("start-command");
-
-	if (qdb_server_process(".") != 0)
-		return;
-	if (command != NULL ? !qdb_run("/", "", "/bin/sh", "-c", command, QDB_CLI_END) :
-		!qdb_run("/", "", qdb_format("%s/pg_ctl", qdb_local.new_bindir), "start", "-D", qdb_local.directory, "-t", WAIT_SECONDS,
-				 "-l", load_text(SERVER_OUTPUT), "-o", old_options(), QDB_CLI_END))
-		qdb_fail_with_output("The data directory has been upgraded. See the server log, and run this command again with --pgdata.",
-							 "could not start the new server");
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * upgrade_system.c
- *		Files and child processes for "quantadb upgrade".
+ *		Files and lists of names for "quantadb upgrade".
  *
  *-------------------------------------------------------------------------
  */
@@ -9,23 +9,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
-#include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "bin/upgrade.h"
-
-#define MAX_ARGUMENTS	40
-#define SHOWN_BYTES		2000
-
-static off_t output_start = 0;
 
 void
 qdb_fail_on_file(const char *action, const char *path)
@@ -207,6 +197,28 @@ qdb_write_whole_file(const char *path, const void *data, size_t length)
 }
 
 void
+qdb_store_text(const char *path, const char *text)
+{
+	char	   *temporary = qdb_format("%s.tmp", path);
+
+	qdb_write_whole_file(temporary, text, strlen(text));
+	qdb_sync_path(temporary);
+	if (rename(temporary, path) != 0)
+		qdb_fail_on_file("rename", temporary);
+	qdb_sync_path(QDB_UPGRADE_DIR);
+}
+
+const char *
+qdb_load_text(const char *path)
+{
+	const char *text = qdb_read_whole_file(path, NULL);
+
+	if (text == NULL)
+		qdb_fail_on_file("open file", path);
+	return text;
+}
+
+void
 qdb_copy_file(const char *from, const char *to)
 {
 	static char buffer[256 * 1024];
@@ -247,99 +259,4 @@ qdb_add_crc(uint32_t crc, const void *data, size_t length)
 	for (size_t i = 0; i < length; i++)
 		crc = table[(crc ^ bytes[i]) & 0xFF] ^ (crc >> 8);
 	return ~crc;
-}
-
-/* The number in a stale file may belong to another process by now, so its working directory must match. */
-pid_t
-qdb_server_process(const char *directory)
-{
-	const char *text = qdb_read_whole_file(qdb_format("%s/postmaster.pid", directory), NULL);
-	pid_t		pid = text != NULL ? abs(atoi(text)) : 0;
-	struct stat expected;
-	struct stat actual;
-
-	if (pid == 0 || pid == getpid() || stat(directory, &expected) != 0 || stat(qdb_format("/proc/%d/cwd", pid), &actual) != 0)
-		return 0;
-	return expected.st_dev == actual.st_dev && expected.st_ino == actual.st_ino ? pid : 0;
-}
-
-/* The variables that lead this program to its server must not lead pg_upgrade there. */
-static void
-drop_connection_variables(void)
-{
-	for (int i = 0; environ[i] != NULL;)
-	{
-		if (strncmp(environ[i], "PG", 2) == 0 && strchr(environ[i], '=') != NULL)
-			unsetenv(qdb_format("%.*s", (int) strcspn(environ[i], "="), environ[i]));
-		else
-			i++;
-	}
-}
-
-static _Noreturn void
-become_program(const char *directory, int input, int log, char **arguments)
-{
-	drop_connection_variables();
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && dup2(input, STDIN_FILENO) >= 0 && dup2(log, STDOUT_FILENO) >= 0 &&
-		dup2(log, STDERR_FILENO) >= 0 && chdir(directory) == 0)
-		execv(arguments[0], arguments);
-	fprintf(stderr, "could not execute \"%s\": %s\n", arguments[0], strerror(errno));
-	_exit(127);
-}
-
-bool
-qdb_run(const char *directory, const char *input, const char *program,...)
-{
-	char	   *arguments[MAX_ARGUMENTS] = {(char *) program};
-	int			log = open(QDB_UPGRADE_LOG, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
-	int			text = memfd_create("input", MFD_CLOEXEC);
-	va_list		list;
-	pid_t		child;
-	int			status;
-
-	if (log < 0)
-		qdb_fail_on_file("open file", QDB_UPGRADE_LOG);
-	if (text < 0 || pwrite(text, input, strlen(input), 0) != (ssize_t) strlen(input))
-		qdb_fail_on_file("prepare the input of", program);
-	va_start(list, program);
-	for (int i = 1; (arguments[i] = va_arg(list, char *)) != NULL; i++)
-	{
-		if (i == MAX_ARGUMENTS - 1)
-			abort();
-	}
-	va_end(list);
-	dprintf(log, "\n-- %s\n", program);
-	output_start = lseek(log, 0, SEEK_END);
-	fflush(NULL);
-	child = fork();
-	if (child == 0)
-		become_program(directory, text, log, arguments);
-	if (child < 0 || waitpid(child, &status, 0) != child)
-		qdb_fail_on_file("run", program);
-	close(log);
-	close(text);
-	return WIFEXITED(status) && WEXITSTATUS(status) == 0;
-}
-
-char *
-qdb_last_output(void)
-{
-	size_t		length;
-	char	   *log = qdb_read_whole_file(QDB_UPGRADE_LOG, &length);
-
-	return log != NULL && (size_t) output_start <= length ? log + output_start : "";
-}
-
-void
-qdb_fail_with_output(const char *hint, const char *what)
-{
-	const char *output = qdb_last_output();
-
-	if (strlen(output) > SHOWN_BYTES)
-	{
-		output += strlen(output) - SHOWN_BYTES;
-		output += strcspn(output, "\n");
-	}
-	fprintf(stderr, "%s\n", output);
-	qdb_upgrade_fail(hint != NULL ? hint : qdb_format("The output is in \"%s/%s\".", qdb_local.directory, QDB_UPGRADE_LOG), "%s", what);
 }

@@ -41,6 +41,15 @@ $c->sql(2, q{CREATE DATABASE "dbname=it's" TABLESPACE space});
 
 # The program's client encoding changes this name, and a standby cannot use this default.
 $c->sql(2, $_) for q{CREATE DATABASE U&"gr\00F6sse"}, q{ALTER DATABASE U&"gr\00F6sse" SET default_transaction_isolation = serializable};
+
+# This trigger fails in recovery, and on the stand-in of its index.
+if ($old_version >= 17)
+{
+	$c->sql(2, 'CREATE DATABASE audited');
+	is((QuantaCluster::psql($c->conninfo(2) . ' dbname=audited', q{CREATE TABLE logins (id serial PRIMARY KEY); INSERT INTO logins DEFAULT VALUES;
+		CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO public.logins DEFAULT VALUES; END';
+		CREATE EVENT TRIGGER audit ON login EXECUTE FUNCTION audit()}))[0], 0, 'a database has a login trigger');
+}
 my $other = q{ dbname='dbname=it\'s'};
 is((QuantaCluster::psql($c->conninfo(2) . $other, 'CREATE TABLE t AS SELECT generate_series(1, 1000) x'))[0], 0, 'a second database');
 $c->sql(2, q{
@@ -138,6 +147,9 @@ my @load = map {
 } $c->all;
 $c->wait_for(sub { $c->sql(2, 'SELECT count(DISTINCT client) FROM acked') == 6 }, 60, 'all clients write');
 
+# At this rate, the new catalogs would take hours.
+$c->sql(2, q{SELECT quantadb_alter_system('quantadb.clone_rate', '1')});
+
 my @runs = map { begin_upgrade($c, $_, [], 'PGCLIENTENCODING=LATIN1') } $c->all;
 for my $i ($c->all)
 {
@@ -154,6 +166,9 @@ is(inodes(), $inodes, 'each node has kept the files of its tables');
 is(join(' ', glob("$dir/n?/quantadb/pgsql_tmp* $dir/n?/pg_wal/pgsql_tmp* $dir/n?/pg_tblspc/*/pgsql_tmp* $dir/n?/pg_tblspc/*/PG_$old_version*")),
 	'', 'nothing of the old version is left');
 is(replication($_), $replication, "n$_ has the slots, subscriptions and origins") for $c->all;
+$c->sql($p, q{SELECT quantadb_alter_system('quantadb.clone_rate', NULL)});
+is((QuantaCluster::psql($c->conninfo($p) . ' dbname=audited', 'SELECT count(*) FROM logins'))[1], 2, 'the login trigger fires for clients only')
+  if $old_version >= 17;
 my ($pause) = $c->sql($p, q{SELECT reason FROM quantadb_journal WHERE event = 'gate_open' ORDER BY time DESC LIMIT 1}) =~ /(\d+) ms/;
 
 $c->sql($p, 'INSERT INTO finished VALUES (1)');

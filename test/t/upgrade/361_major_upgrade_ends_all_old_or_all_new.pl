@@ -91,6 +91,7 @@ my $first = begin_upgrade($c, 1);
 await_output($first, qr/Waiting for "quantadb upgrade" on n2/);
 refused(1, [], qr/already running/, 'the program runs once on a node');
 like(($c->sql_try(1, q{SELECT quantadb_remove('n2')}))[2], qr/a major upgrade is in progress/, 'members cannot change');
+like(($c->sql_try(1, q{SELECT quantadb_alter_system('work_mem', '5MB')}))[2], qr/a major upgrade is in progress/, 'nor can the configuration');
 my $second = begin_upgrade($c, 2);
 kill 'STOP', -$first->{pid};
 await_output($second, qr/rehearsal succeeded/);
@@ -128,20 +129,19 @@ $c->kill_all($p);
 start_node($c, $p);
 is(join(' ', map { $c->write_ok($_) ? 'writable' : 'frozen' } 1, 2), 'frozen frozen', 'the primary has staged its files and restarted');
 refused($p, ['--check'], qr/earlier upgrade was interrupted/, '--check does not disturb that');
-$run{$p} = begin_upgrade($c, $p, [ '--stop-command', 'exit 1', '--start-command', 'exit 1' ]);
+$run{$p} = begin_upgrade($c, $p);
 await_stop($run{$r}, $r);
-kill_upgrade($run{$r});
+kill_upgrade($run{$_}) for $p, $r;
 
 # The old server of the replica restarts at the worst moment.
 my $data = $c->node($r)->{data};
 my $control = "'$old_programs/pg_ctl' -D '$data' -l '$c->{dir}/n$r.log'";
 refused($r, [ '--stop-command', "$control restart && $control stop", '--start-command', 'exit 1' ],
-	qr/upgrade is decided.*was restarted after it had written its tables/s, 'a restart after the flush prevents the switch');
-like(join(' ', end_upgrade($run{$p})), qr/^2 .*upgrade is decided.*could not stop the old server/s, 'a failed stop is reported');
-like(($c->sql_try($p, 'SELECT quantadb_upgrade_abort()'))[2], qr/has been decided/, 'the decision cannot be undone');
+	qr/upgrade is decided.*was restarted after it had written its tables.*accepts no writes/s, 'a restart after the flush prevents the switch');
 refused($r, [ '-D', $data ], qr/is not running/, 'the old server has to be started again');
 start_node($c, $r);
 $c->sql_becomes($_, 'SELECT why_not FROM quantadb_status()', qr/run "quantadb upgrade"/, "n$_ says what it needs") for 1, 2;
+like(($c->sql_try($p, 'SELECT quantadb_upgrade_abort()'))[2], qr/has been decided/, 'the decision cannot be undone');
 is(join(' ', map { $c->write_ok($_) ? 'writable' : 'frozen' } 1, 2), 'frozen frozen', 'and no old server becomes the primary');
 
 for my $name (qw(global base pg_xact quantadb.receipts))

@@ -23,7 +23,8 @@ my $ctl = 'pg_ctlcluster --skip-systemctl-redirect';
 my $script = "$c->{dir}/start-18";
 my ($text) = QuantaCluster::slurp('docs/upgrade.md') =~ /^```sh\n(#!.*?)^```/ms or die 'the manual has no script';
 QuantaCluster::append_file($script, $text =~ s/^pg_ctlcluster/$ctl/mr);
-chmod 0755, $script;
+QuantaCluster::append_file("$script.broken", $text =~ s/^pg_ctlcluster/false/mr);
+chmod 0755, $script, "$script.broken";
 
 # Runs the commands concurrently, and returns the status and the output of each.  A server would keep a pipe open.
 sub as_postgres
@@ -57,8 +58,12 @@ $c->wait_replayed(2, 1);
 
 like((as_postgres(upgrade_command(1)))[0], qr/^2 .*managed by systemd or pg_ctlcluster.*--stop-command/s, 'without the two commands, the upgrade is refused');
 like((as_postgres(upgrade_command(3)))[0], qr/^0 This witness switches/, 'a witness needs none');
-like($_, qr/^0 .*This node runs PostgreSQL 18/s, 'a data node is upgraded')
-  for as_postgres(map { upgrade_command($_) . " --stop-command '$ctl $old n$_ stop' --start-command '$script n$_'" } 1, 2);
+
+# The start command of n2 cannot be tried, and fails after it has moved the configuration.
+my @start = ("$script n1 %v", "$script.broken n2");
+my @said = as_postgres(map { upgrade_command($_) . " --stop-command '$ctl $old n$_ stop' --start-command '$start[$_ - 1]'" } 1, 2);
+like($said[0], qr/^0 .*Trying the commands.*This node runs PostgreSQL 18/s, 'a data node is upgraded');
+like($said[1], qr/^1 .*cannot be tried.*This node runs PostgreSQL 18.*started with pg_ctl/s, 'so is one whose start command fails');
 $c->wait_complete;
 is($session->sql(q{SELECT current_setting('server_version_num')::int / 10000, x FROM t}), '18|1', 'a session continues with the new version');
 is(join(', ', (as_postgres('pg_lsclusters -h'))[0] =~ /(\d+ n\d) +\d+ online/g), "$old n3, 18 n1, 18 n2", 'Debian knows which version each server has');
