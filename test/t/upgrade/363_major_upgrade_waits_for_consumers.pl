@@ -108,15 +108,8 @@ $c->sql_becomes(2, 'SELECT DISTINCT phase FROM quantadb_upgrade', 'frozen', 'and
 QuantaConsumer::stop();
 $c->wait_for(sub { $c->state(1) eq 'follower' }, 60, 'the last primary has restarted');
 
-sub begin_until_start
-{
-	my ($i) = @_;
-	my $run = begin_upgrade($c, $i, [ '--stop-command', "'$old/pg_ctl' -D '" . $c->node($i)->{data} . "' stop",
-			'--start-command', "kill -s KILL -- -\$(cat '$c->{dir}/group$i')" ]);
-	QuantaCluster::append_file("$c->{dir}/group$i", $run->{pid});
-	return $run;
-}
-is((end_upgrade($_))[0], -1, 'the command is killed before the new server runs') for map { begin_until_start($_) } 1, 2;
+my @runs = map { begin_upgrade($c, $_, [ '--stop-command', "'$old/pg_ctl' -D '" . $c->node($_)->{data} . "' stop", '--start-command', 'kill -KILL $PPID' ]) } 1, 2;
+like(join(' ', end_upgrade($_)), qr/^137 .*Starting PostgreSQL/s, 'the command ends before the new server runs') for @runs;
 my $slot = q{SELECT plugin, wal_status FROM pg_replication_slots WHERE slot_name = 'cdc'};
 start_node($c, 1);
 is($c->sql(1, $slot), 'test_decoding|reserved', 'the slot exists before there is a primary');
