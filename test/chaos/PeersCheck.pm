@@ -13,7 +13,7 @@ use PeersLoad;
 my @tables = qw(items pages orders);
 
 # A transaction that fails with one of these has not committed.
-my $rolled_back = qr/^(?:23505|40P01|25006)$/;
+my $rolled_back = qr/^(?:23505|40001|40P01|25006)$/;
 my $undecided = qr/^(?:unknown|40003|57P0[123])$/;
 
 sub fetch
