@@ -57,22 +57,24 @@ raise_setting(const char *name, const char *value)
 }
 
 /*
- * Before PostgreSQL 18, max_replication_slots also limited the origins.  The new setting cannot be
- * in the configuration before a major upgrade, and the server does not start if it is too low.
+ * The server does not start if it has more origins than its limit allows.  Before PostgreSQL 18 that
+ * is max_replication_slots, which a member raises but its restored backup does not.  The new setting
+ * cannot be in the configuration before a major upgrade.
  */
 void
 qdb_raise_for_origins(void)
 {
-	const char *limit = GetConfigOption(ORIGINS_SETTING, true, false);
+	const char *name = GetConfigOption(ORIGINS_SETTING, true, false) != NULL ? ORIGINS_SETTING : "max_replication_slots";
+	int			limit = atoi(GetConfigOption(name, false, false));
 	struct stat status;
 	char		number[16];
 
-	if (limit == NULL || stat(ORIGINS_FILE, &status) != 0 || status.st_size / ORIGIN_BYTES <= atoi(limit))
+	if (limit == 0 || stat(ORIGINS_FILE, &status) != 0 || status.st_size / ORIGIN_BYTES <= limit)
 		return;
 	snprintf(number, sizeof(number), "%d", (int) (status.st_size / ORIGIN_BYTES) + SPARE_SLOTS);
-	ereport(LOG, (errmsg("[replication] raising %s to %s because this server's replication origins require it", ORIGINS_SETTING, number),
-				  errhint("Set %s in the configuration file of every node.", ORIGINS_SETTING)));
-	SetConfigOption(ORIGINS_SETTING, number, PGC_POSTMASTER, PGC_S_OVERRIDE);
+	ereport(LOG, (errmsg("[replication] raising %s to %s because this server's replication origins require it", name, number),
+				  errhint("Set %s in the configuration file of every node.", name)));
+	SetConfigOption(name, number, PGC_POSTMASTER, PGC_S_OVERRIDE);
 }
 
 /* The slots in the list, and those that only this node has. */
