@@ -31,7 +31,7 @@ add_test_tools() {
 	packages+=(haproxy prometheus strace chromium chromium-driver pgbouncer spin cppcheck shellcheck libperl-critic-perl
 		pyflakes3 python3-psycopg python3-psycopg-pool default-jre-headless libpostgresql-jdbc-java
 		python3-django python3-sqlalchemy python3-psycopg2 ruby-activerecord ruby-pg
-		fscrypt e2fsprogs libyaml-libyaml-perl mmdebstrap zsh groff-base
+		fscrypt e2fsprogs libyaml-libyaml-perl zsh groff-base
 		patroni python3-etcd etcd-server)
 	# These have the version in their name, or come with the server from 17 on.
 	clang=$(apt-cache depends clang | sed -nE 's/^ *Depends: clang-([0-9]+)$/\1/p')
@@ -47,7 +47,7 @@ long)
 	add_test_tools
 	# Debian has output plugins only for the release's own server.
 	mapfile -t plugins < <(apt-cache pkgnames postgresql- | grep -E -- '^postgresql-[0-9]+-wal2json$')
-	packages+=(valgrind barman "${plugins[@]}")
+	packages+=(valgrind barman mmdebstrap "${plugins[@]}")
 	;;
 peers)
 	# The name of the monitor's package has the server's version, so the server comes first.
