@@ -113,6 +113,25 @@ is_transparent_function(Oid function, bool must_be_interpreted)
 	return transparent;
 }
 
+/* These only copy shared memory.  Monitoring calls them during a failover, and should neither wait for a replay nor prevent it. */
+static bool
+reports_cluster_state(Oid function)
+{
+	static const char *const symbols[] = {"qdb_sql_status", "qdb_sql_nodes", "qdb_sql_regions", "qdb_sql_replication", "qdb_sql_router"};
+	char	   *library;
+	char	   *symbol;
+
+	if (function < FirstNormalObjectId)
+		return false;
+	fmgr_symbol(function, &library, &symbol);
+	for (int i = 0; library != NULL && i < lengthof(symbols); i++)
+	{
+		if (strcmp(symbol, symbols[i]) == 0)
+			return true;
+	}
+	return false;
+}
+
 /* This is asked for every operator of a query, so built-in functions that have passed are remembered. */
 bool
 qdb_is_plain_function(Oid function)
@@ -122,7 +141,8 @@ qdb_is_plain_function(Oid function)
 
 	if (*slot == function)
 		return true;
-	if (!is_transparent_function(function, false) && function != F_PG_SLEEP && !qdb_is_harmless_citus_function(function))
+	if (!is_transparent_function(function, false) && function != F_PG_SLEEP && !qdb_is_harmless_citus_function(function) &&
+		!reports_cluster_state(function))
 		return false;
 	if (function < FirstGenbkiObjectId)
 		*slot = function;

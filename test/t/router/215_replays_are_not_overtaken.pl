@@ -95,6 +95,7 @@ my $p;
 $c->wait_for(sub { ($p) = grep { ($c->http($_, '/primary'))[0] == 200 } 2, 3; $p }, 60, 'a new primary');
 my @rivals = map { start_direct($p, $_) } lock_row(2) . ' NOWAIT', 'SELECT 1 / pg_try_advisory_xact_lock(7)::int';
 is($c->sql($p, 'SELECT count(*) FROM outbox'), 0, 'a plain read does not wait for the replays');
+is($c->sql($p, 'SELECT s.state, count(*) FROM quantadb_status() s, quantadb_nodes GROUP BY 1'), 'primary|3', 'nor does monitoring');
 unlink $hold;
 is(join(' ', map { $_->() } @rivals), '55P03 22012', 'direct sessions find the locks taken');
 is($slow->ask('COMMIT'), 'C:COMMIT Z:I', 'the slow transaction continues');
@@ -134,7 +135,7 @@ is($holder->ask('COMMIT'), 'C:COMMIT Z:I', 'which continues on the next primary'
 
 # ---- a router that is late ----
 $holder = begin(3, lock_row(1));
-without_router(2, sub { }, sub { });
+without_router(2, sub { }, sub { $c->sql(2, 'SELECT FROM quantadb_status(), quantadb_nodes, quantadb_replication, quantadb_router') });
 is($holder->ask('COMMIT'), 'C:COMMIT Z:I', 'a late replay succeeds if nothing has been written');
 
 ($holder, $reader) = map { begin(3, $_) } lock_row(1), 'TABLE mutex';
