@@ -108,13 +108,28 @@ primary_step(const QdbState *state, const QdbRestartView *view)
 	return step_unless_waiting(state, view, QDB_RESTART_STEP_SWITCH_OVER);
 }
 
+static bool
+is_paused(const QdbRestartView *view)
+{
+	return view->replayed == UINT64_MAX;
+}
+
+/* A failover to a member with the old limits can pause all standbys.  A restart ends the pause. */
+static bool
+can_take_over(const QdbState *state, const QdbRestartView *view)
+{
+	const QdbMember *self = qdb_member_by_id(state, view->self);
+
+	return view->eligible || (is_paused(view) && qdb_is_data_voter(self) && self->priority > 0);
+}
+
 static QdbRestartStep
 standby_step(const QdbState *state, const QdbRestartView *view)
 {
 	const QdbRestart *restart = &state->operations.restart;
 
 	if (restart->passes == 0 || !qdb_awaits_restart(state, view->self) || view->replayed < restart->replay_lsn ||
-		(qdb_is_lowering_limits(state) && (restart->progressed || !view->eligible)))
+		(qdb_is_lowering_limits(state) && (restart->progressed || !can_take_over(state, view))))
 		return QDB_RESTART_STEP_NONE;
 	if (restart->pending_only && !view->pending)
 		return QDB_RESTART_STEP_DONE;
@@ -136,7 +151,9 @@ qdb_restart_step(const QdbState *state, const QdbRestartView *view)
 		return QDB_RESTART_STEP_NONE;
 	if (restart->started_us == view->started_us)
 		return view->primary ? QDB_RESTART_STEP_YIELD : step_unless_waiting(state, view, QDB_RESTART_STEP_TAKE);
-	return view->caught_up || view->primary ? QDB_RESTART_STEP_DONE : QDB_RESTART_STEP_NONE;
+
+	/* A paused member cannot catch up.  It gets another turn in the next pass. */
+	return view->caught_up || view->primary || is_paused(view) ? QDB_RESTART_STEP_DONE : QDB_RESTART_STEP_NONE;
 }
 
 void

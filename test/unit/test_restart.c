@@ -268,6 +268,37 @@ one_standby_restarts_with_lower_limits(void)
 }
 
 static void
+paused_standbys_do_not_stop_a_lowering(void)
+{
+	QdbRestartView view;
+
+	start_cluster();
+	CHECK(apply_step(QDB_RESTART_BEGIN, 1) == QDB_OK);
+	qdb_make_restart_command(&s, QDB_RESTART_PASS, &c);
+	c.report.end_lsn = 100;
+	APPLY(QDB_OK);
+	CHECK(apply_step(QDB_RESTART_TAKE, 3) == QDB_OK);
+	nodes[3].started_us++;
+	make_primary(2);
+
+	view = view_of(3);
+	view.eligible = view.caught_up = false;
+	view.pending = true;
+	view.replayed = 100;
+	CHECK(qdb_restart_step(&s, &view) == QDB_RESTART_STEP_NONE);
+	view.replayed = UINT64_MAX;
+	CHECK(qdb_restart_step(&s, &view) == QDB_RESTART_STEP_DONE);
+	CHECK(apply_step(QDB_RESTART_DONE, 3) == QDB_OK);
+
+	qdb_make_restart_command(&s, QDB_RESTART_PASS, &c);
+	c.report.end_lsn = 200;
+	APPLY(QDB_OK);
+	CHECK(qdb_restart_step(&s, &view) == QDB_RESTART_STEP_TAKE);
+	s.members[2].priority = 0;
+	CHECK(qdb_restart_step(&s, &view) == QDB_RESTART_STEP_NONE);
+}
+
+static void
 two_voters_cannot_restart(void)
 {
 	uint64_t	working[] = {1, 2};
@@ -283,6 +314,7 @@ static const Test tests[] = {
 	TEST(no_schedule_stops_two_members),
 	TEST(each_removed_restart_rule_is_detected),
 	TEST(one_standby_restarts_with_lower_limits),
+	TEST(paused_standbys_do_not_stop_a_lowering),
 	TEST(two_voters_cannot_restart),
 };
 
