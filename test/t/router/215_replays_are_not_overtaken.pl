@@ -93,6 +93,12 @@ $c->kill_all(1);
 
 my $p;
 $c->wait_for(sub { ($p) = grep { ($c->http($_, '/primary'))[0] == 200 } 2, 3; $p }, 60, 'a new primary');
+
+# A rival that arrived before a router's announcement would not wait for it.  A replay follows the announcement.
+for my $i (2, 3)
+{
+	$c->wait_for(sub { ($c->http($i, '/metrics'))[1] =~ /^quantadb_router_replayed_total [1-9]/m }, 60, "the router of n$i has replayed a transaction");
+}
 my @rivals = map { start_direct($p, $_) } lock_row(2) . ' NOWAIT', 'SELECT 1 / pg_try_advisory_xact_lock(7)::int';
 is($c->sql($p, 'SELECT count(*) FROM outbox'), 0, 'a plain read does not wait for the replays');
 is($c->sql($p, 'SELECT s.state, count(*) FROM quantadb_status() s, quantadb_nodes GROUP BY 1'), 'primary|3', 'nor does monitoring');
