@@ -220,6 +220,7 @@ $c->start(1);
 $c->wait_replayed(1, $primary);
 $c->promote(5 - $primary);
 is($twice->ask('COMMIT'), 'C:COMMIT Z:I', 'a transaction is replayed a second time');
+$c->wait_complete;
 is($c->sql(3, 'SELECT replayed FROM quantadb_router') - $before, 1, 'replays are counted');
 
 is($twice->sql(q{SELECT string_agg(name, ', ' ORDER BY name COLLATE "C") FROM t}),
