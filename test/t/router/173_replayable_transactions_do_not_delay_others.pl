@@ -16,8 +16,10 @@ $admin->sql('CREATE TABLE t (x int); INSERT INTO t VALUES (0)');
 sub start_switchover
 {
 	my ($from, $to) = @_;
+	my $log = $c->node($from)->{log};
+	my $offset = length QuantaCluster::slurp($log);
 	$admin->put(query("SELECT quantadb_promote('n$to')"));
-	$c->wait_for(sub { QuantaCluster::slurp($c->node($from)->{log}) =~ /starting switchover to/ }, 30, 'the switchover begins');
+	$c->wait_for(sub { substr(QuantaCluster::slurp($log), $offset) =~ /starting switchover to/ }, 30, 'the switchover begins');
 }
 
 $begun->sql('BEGIN');
