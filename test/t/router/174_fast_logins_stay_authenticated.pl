@@ -10,10 +10,14 @@ use QuantaSession qw(message query);
 use Test::More;
 use Time::HiRes qw(time);
 
-my $c = QuantaCluster->new_cluster(n => 3, quick => 1);
+my $c = QuantaCluster->new(n => 3, quick => 1);
 my $server = $c->node(1);
-$c->await_routers;
+$c->create_first(1);
+$c->init(1);
 $c->be_patient(1);
+$c->join_copy($_) for 2, 3;
+$c->wait_complete;
+$c->await_routers;
 
 # A link that uses a pass has no peer certificate, so its cipher is the only visible difference.
 my $PASS_CIPHER = 'TLS_AES_128_GCM_SHA256';
