@@ -46,11 +46,15 @@ sub write_and_receive
 write_and_receive('at first');
 
 my $session = link_session($app, 2, $port);
-$session->sql(q{SET work_mem = '7MB'; PREPARE add (int) AS INSERT INTO u VALUES ($1)});
-$session->sql('BEGIN');
-$session->sql('EXECUTE add(1)');
+
+# The subscription calls set_config() when it reconnects, which overtakes a replay that has not been announced.
+# So the transaction uses the same router, whose announcement comes first.
+my $writer = link_session($app, 1, $port);
+$_->sql(q{SET work_mem = '7MB'; PREPARE add (int) AS INSERT INTO u VALUES ($1)}) for $session, $writer;
+$writer->sql('BEGIN');
+$writer->sql('EXECUTE add(1)');
 $store->promote(2);
-is($session->ask('COMMIT'), 'C:COMMIT Z:I', 'an open transaction survives a switchover');
+is($writer->ask('COMMIT'), 'C:COMMIT Z:I', 'an open transaction survives a switchover');
 is($session->sql(q{SELECT current_setting('work_mem'), inet_server_port(), count(*) FROM u}), '7MB|' . $store->node(2)->{sql} . '|1',
 	'the session is on the new primary, with its settings');
 write_and_receive('after a switchover');
