@@ -70,7 +70,7 @@ $session{'a prepared statement'}->put(parse('add', 'INSERT INTO far VALUES ($1)'
 $session{'a portal that was bound earlier'}->put(parse('', 'COMMIT'), message('B', "p\0\0\0\0\0\0\0\0"), sync())->answer;
 my $idle = connect_with(one_phase('idle'));
 my $between = connect_with('INSERT INTO far VALUES (NULL)');
-is($c->sql(1, q{SELECT quantadb_sessions_ended('n2')}), 0, 'none of this ties a session to its server');
+$c->sql_becomes(1, q{SELECT quantadb_sessions_ended('n2')}, 0, 'none of this ties a session to its server');
 
 # As with two-phase commit in Citus, the transaction ID is assigned only in the callback.
 my $two_phase = connect_with(q{BEGIN; INSERT INTO far VALUES (NULL); SET LOCAL commit_hooks.before = $$INSERT INTO pg_dist_transaction VALUES ('g')$$});
