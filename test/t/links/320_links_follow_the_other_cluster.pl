@@ -78,13 +78,13 @@ $store->thaw($silent);
 write_and_receive('after a silent primary was replaced');
 is($session->sql('SELECT count(*) FROM u'), 4, 'each statement took effect once');
 
+$store->wait_complete;
 $session->put(query('SELECT pg_sleep(600)'));
 $store->sql_becomes($store->await_primary, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'}, 1, 'a statement runs');
 $session->cancel;
 is($session->answer, 'T E:57014 Z:I', 'and is canceled through the link');
 
 # The calling cluster fails over, and restarts while the other one lacks the member that was named.
-$store->wait_complete;
 $store->promote(2) if $store->primary == 1;
 $store->stop(1);
 $app->kill_all(1);
