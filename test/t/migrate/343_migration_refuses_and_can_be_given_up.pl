@@ -2,6 +2,7 @@
 # leaves alone, and how an operator ends a wait for standbys that are gone.
 use strict;
 use warnings;
+use IPC::Run;
 use QuantaCluster;
 use QuantaMigration qw(commits_wait plain_servers run_step slots_of steps_of);
 use Test::More;
@@ -40,8 +41,14 @@ refused(1, $adopt, qr/already a member/, 'adoption cannot be repeated');
 
 $c->stop(2);
 ok(commits_wait($c, 1), 'an asynchronous standby that has not joined does not count');
-$c->sql_becomes(1, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'}, 1, 'a commit is waiting');
+
+# commits_wait() can give up before its statement is sent.
+my $said = '';
+my $waiting = IPC::Run::start([ "$ENV{PG_BINDIR}/psql", '-X', '-d', $c->conninfo(1) . ' application_name=waiting', '-c', 'INSERT INTO w VALUES (1)' ],
+	'<', \undef, '>&', \$said);
+$c->sql_becomes(1, q{SELECT count(*) FROM pg_stat_activity WHERE application_name = 'waiting' AND wait_event = 'SyncRep'}, 1, 'a commit is waiting');
 ok($c->stop(1), 'which does not block a fast shutdown');
+$waiting->finish;
 $c->start($_) for 1, 2;
 $c->await_primary;
 
