@@ -85,15 +85,17 @@ is_deeply([ start_times($c) ], \@started, 'no member has stopped');
 # A trial opens no socket, so it cannot foresee this failure.
 settle($c);
 $c->sql($_, "ALTER SYSTEM SET unix_socket_directories = '/nonexistent'") for $c->all;
+my %postmasters = map { $_ => $c->postmaster($_) } $c->all;
 my $number = $c->sql($p, 'SELECT quantadb_restart()');
-$c->wait_for(sub { progress($c, $p) =~ /^$number\|running\|n(\d)\|.*is unreachable/ && !$c->postmaster($1) }, 60, 'a member fails to start');
+$c->wait_for(sub { progress($c, $p) =~ /^$number\|running\|n(\d)\|.*is unreachable/ && !QuantaCluster::alive($postmasters{$1}) },
+	60, 'a member fails to start');
 my ($down) = progress($c, $p) =~ /running\|n(\d)/;
 my ($other) = grep { $_ != $p } $c->all_but($down);
 like(refusal(), qr/55006: .*already in progress/, 'a second restart is refused');
 $c->sql($_, 'ALTER SYSTEM RESET unix_socket_directories') for $p, $other;
 ok($c->write_ok($p), 'the cluster accepts writes');
 is($c->sql($other, 'SHOW unix_socket_directories'), $c->{dir}, 'the other standby is running');
-like(progress($c, $other), qr/running\|n$down\|\{n1,n2,n3\}/, 'the failed member keeps the turn');
+$c->becomes(sub { progress($c, $other) }, qr/running\|n$down\|\{n1,n2,n3\}/, 'the failed member keeps the turn');
 
 QuantaCluster::append_file($c->node($down)->{data} . '/postgresql.auto.conf', "unix_socket_directories = '$c->{dir}'\n");
 $c->start($down);
