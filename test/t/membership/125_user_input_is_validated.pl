@@ -44,7 +44,8 @@ $c->sql(1, q{DO $$ BEGIN PERFORM quantadb_set('open_timeout', '6s'); END $$});
 is(setting('open_timeout'), '6000ms', 'a function may call it');
 
 # ---- values as in postgresql.conf ----
-for my $case ([ 'failover_timeout', '0.7s', '700ms' ], [ 'failover_timeout', ' 800ms ', '800ms' ], [ 'FAILOVER_TIMEOUT', '900000us', '900ms' ],
+# They take effect, so the timeouts must allow for a stall of n1.
+for my $case ([ 'failover_timeout', '6.5s', '6500ms' ], [ 'failover_timeout', ' 6800ms ', '6800ms' ], [ 'FAILOVER_TIMEOUT', '6900000us', '6900ms' ],
 	[ 'quantadb.failover_timeout', '5000.0', '5000ms' ], [ 'max_lag_on_failover', '0.5GB', '536870912B' ],
 	[ 'max_lag_on_failover', '5.5GB', '5905580032B' ], [ 'auto_failover', 'F', 'off' ], [ 'auto_failover', 'True', 'on' ],
 	[ 'durability', ' ASYNC', 'async' ], [ 'durability', 'Quorum', 'quorum' ])
