@@ -33,7 +33,7 @@ if (QuantaCluster::server_version() >= 17)
 }
 $restart->(1, "max_worker_processes = 8\nquantadb.listen_addresses = '127.0.0.1, localhost, 192.0.2.1'\n");
 $c->sql(1, "SELECT quantadb_init('test')");
-is($c->sql(1, 'SELECT state FROM quantadb_status()'), 'primary', 'one of three addresses that is there is enough');
+$c->sql_becomes(1, 'SELECT state FROM quantadb_status()', 'primary', 'one of three addresses that is there is enough');
 
 $c->create_first(2);
 $c->sql(2, 'CREATE EXTENSION quantadb');

@@ -27,5 +27,5 @@ $c->start(1);
 $c->wait_for($ordinary, 60, 'also after a restart');
 ok(!-e $c->node(1)->{data} . '/standby.signal', 'it starts as no standby');
 $c->sql(1, "SELECT quantadb_init('again')");
-is($c->sql(1, 'SELECT state FROM quantadb_status()'), 'primary', 'and begins a new cluster');
+$c->sql_becomes(1, 'SELECT state FROM quantadb_status()', 'primary', 'and begins a new cluster');
 done_testing();
