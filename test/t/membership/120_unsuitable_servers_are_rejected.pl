@@ -52,7 +52,9 @@ SKIP:
 	like(($c->ask_join(2, 1, token => $token))[2], qr/ERROR.*(?:i686|armv).*architecture/s, 'another processor architecture is refused');
 }
 $restart->(2, "quantadb.advertise_host = '127.0.0.1'\n");
-$c->sql(2, "SELECT quantadb_join(' https://$peer/', E' " . substr($token, 0, 80) . '\n' . substr($token, 80) . "\\r\\n', discard_local_data => true)");
+# The restart after a small clone can end the session before it has answered.
+($code, undef, $err) = $c->sql_try(2, "SELECT quantadb_join(' https://$peer/', E' " . substr($token, 0, 80) . '\n' . substr($token, 80) . "\\r\\n', discard_local_data => true)");
+die "quantadb_join on n2: $err" if $err =~ /ERROR/;
 $c->wait_for(sub { $c->state(2) eq 'replica' }, 60, 'n2 streams');
 pass('the same token is good for a server that is in order, as people paste it');
 

@@ -122,7 +122,12 @@ sub follow_readme
 	my (undef, @tokens) = split /\n/, $as_superuser->(1, $init);
 	is(scalar @tokens, 2, 'the first server creates the cluster and two tokens');
 	$as_superuser->(1, $long_timeouts);
-	$as_superuser->($_, $join =~ s/TOKEN/$tokens[$_ - 2]/r) for 2, 3;
+	for my $i (2, 3)
+	{
+		# The restart after a small clone can end the session before it has answered.
+		my (undef, undef, $err) = QuantaCluster::psql("user=postgres host=$c->{dir}/socket$i", $join =~ s/TOKEN/$tokens[$i - 2]/r);
+		die "n$i: $join: $err" if $err =~ /ERROR/;
+	}
 	$c->becomes(sub { $as_superuser->(1, $check) }, 1, 'the cluster tolerates the failure of one node');
 
 	my $shell = QuantaManual->shell($c->{dir});
