@@ -69,7 +69,7 @@ is($c->sql($p, 'SELECT string_agg(name, \',\' ORDER BY name) FROM quantadb_nodes
 	'it is gone when the call returns');
 $c->wait_for(sub { $c->sql($o, 'SELECT why_not FROM quantadb_status()') eq 'the node was removed from the cluster' }, 30, "n$o says so");
 $c->becomes(sub { $c->state($o) }, 'standby', 'the removed node is a standby');
-like(QuantaCluster::slurp($c->node($o)->{log}), qr/this node was removed from the cluster and no longer/, 'and its log says why');
+$c->becomes(sub { QuantaCluster::slurp($c->node($o)->{log}) }, qr/this node was removed from the cluster and no longer/, 'and its log says why');
 $c->becomes(sub { ($c->http($o, '/replica'))[0] }, 503, 'no health check takes it for a replica');
 is(($c->http($o, '/primary'))[0], 503, 'nor for a primary');
 ok(!$c->write_ok($o), 'nobody writes to it');

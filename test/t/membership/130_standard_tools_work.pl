@@ -98,7 +98,7 @@ for ([ idle => $idle ], [ busy => $busy ])
 $c->wait_complete;
 is($c->primary, $r, "n$r is primary");
 $c->sql_becomes($r, 'SELECT c.timeline_id = s.timeline FROM pg_control_checkpoint() c, quantadb_status() s', 't', 'a checkpoint on the new timeline');
-like(QuantaCluster::slurp($c->node($r)->{log}), qr/checkpoint starting: (immediate|fast) force$/m, 'was not spread over minutes');
+$c->becomes(sub { QuantaCluster::slurp($c->node($r)->{log}) }, qr/checkpoint starting: (immediate|fast) force$/m, 'was not spread over minutes');
 
 # ---- all nodes are shut down cleanly ----
 
