@@ -40,6 +40,7 @@ ok($c->write_ok($p), 'and take writes');
 $c->sql_becomes($p, "SELECT string_agg(host, ' ' ORDER BY host) FROM quantadb_nodes", '127.0.2.11 127.0.2.12 127.0.2.13', 'the cluster knows the new addresses');
 $c->sql_becomes($p, 'SELECT count(sql_port) FROM quantadb_nodes', '0', 'and that PostgreSQL does not listen there');
 my ($r) = grep { $_ != $p } $c->all;
+$c->sql_becomes($r, "SELECT host, sql_port FROM quantadb_nodes WHERE name = 'n$p'", "127.0.2.1$p|", 'a standby knows it too');
 my ($code, undef, $err) = $c->sql_try($r, 'CREATE TABLE u (x int)');
 like($err, qr/does not accept client connections at 127\.0\.2\.1$p\. Check its listen_addresses/, 'so nobody is sent there');
 ($code, undef, $err) = $c->sql_try($p, "ALTER SYSTEM SET quantadb.peers = 'n2:http'");
