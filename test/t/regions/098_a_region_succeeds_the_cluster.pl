@@ -75,6 +75,7 @@ for my $i (@us)
 }
 $c->becomes(sub { why_not($_) }, qr/superseded by cluster $id/, "n$_ stops by itself") for 1, 2;
 $c->sql_becomes(2, 'SELECT pg_is_in_recovery()', 't', 'the former primary becomes a standby');
+$c->wait_for(sub { ($c->http(2, '/primary'))[0] != 0 }, 30, 'n2 answers HTTP requests');
 is(($c->http(2, '/primary'))[0], 503, '/primary says so');
 isnt((routed($_, q{INSERT INTO k VALUES ('never')}))[0], 0, "the router of n$_ accepts no writes") for 1, 2;
 $c->heal_line;
