@@ -56,6 +56,9 @@ for my $time (1, 2)
 QuantaClient::stop(splice @writers);
 
 my $p = $c->await_primary;
+# The last commit of a stopped writer may still be waiting for its quorum.
+$c->wait_for(sub { $c->sql($p, q{SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'INSERT INTO t VALUES%'}) eq '0' },
+	60, 'the sessions of the writers have ended');
 is(join(' ', $c->missing_numbers($p, 't')), '', 'the cluster has all acknowledged rows');
 my $all = 'SELECT count(*), sum(x) FROM t';
 $c->sql_becomes($outside, $all, $c->sql($p, $all), 'the subscriber has the rows of the cluster, and no others');
