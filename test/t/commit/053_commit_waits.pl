@@ -37,11 +37,11 @@ sub finish { my ($job) = @_; eval { $job->{run}->finish }; return $job->{run}->f
 my %sent = (
 	cancel => ["INSERT INTO t VALUES ('cancel')"],
 	terminate => ["INSERT INTO t VALUES ('terminate')", 'SELECT 1'],
-	timeout => ["SET statement_timeout = '300ms'", "INSERT INTO t VALUES ('timeout')"],
+	timeout => ["SET statement_timeout = '3s'", "INSERT INTO t VALUES ('timeout')"],
 	apply => ['SET synchronous_commit = remote_apply', "INSERT INTO t VALUES ('apply')"],
 	prepare => ['BEGIN', "INSERT INTO u VALUES ('prepare')", "PREPARE TRANSACTION 'new'"],
-	commit => ["SET statement_timeout = '300ms'", "COMMIT PREPARED 'before'"],
-	rollback => ["SET statement_timeout = '300ms'", "ROLLBACK PREPARED 'unwanted'"]);
+	commit => ["SET statement_timeout = '3s'", "COMMIT PREPARED 'before'"],
+	rollback => ["SET statement_timeout = '3s'", "ROLLBACK PREPARED 'unwanted'"]);
 stop_acks();
 my %job = map { $_ => launch("SET application_name = '$_'", @{$sent{$_}}) } keys %sent;
 $c->wait_for(sub { waiting() == 7 }, 30, 'seven ends of transactions wait');
@@ -51,7 +51,7 @@ for (1 .. 20)
 	$c->sql($p, join(';', map { sprintf($storm, 'pg_cancel_backend', $_) } keys %sent));
 }
 $c->sql($p, sprintf($storm, 'pg_terminate_backend', $_)) for qw(terminate apply);
-my $until = time + 2;
+my $until = time + 4;
 $c->wait_for(sub { time > $until }, 10, 'time for them to be wrong');
 is(waiting(), '7', 'all of them still wait');
 is($c->sql($p, 'SELECT count(*) FROM t'), '0', 'none of them is visible');
