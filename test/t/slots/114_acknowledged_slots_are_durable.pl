@@ -54,7 +54,7 @@ kill 'CONT', $worker;
 is($c->sql($p, "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'copy1'"), '1', 'the primary keeps a new copy of an old slot');
 
 $c->signal_children('STOP', $other, 'walreceiver');
-like(($c->sql_try($p, "SET statement_timeout = '1s';\nSELECT pg_create_physical_replication_slot('unconfirmed');"))[2], qr/57014.*already taken effect on this node/s,
+like(($c->sql_try($p, "SET statement_timeout = '3s';\nSELECT pg_create_physical_replication_slot('unconfirmed');"))[2], qr/57014.*already taken effect on this node/s,
 	'without a quorum a creation is not acknowledged, and the error says that the slot exists');
 $c->signal_children('CONT', $other, 'walreceiver');
 
