@@ -47,6 +47,8 @@ $c->start_writers(2, 'w');
 $c->wait_for(sub { scalar($c->acknowledged) >= 30 }, 60, '30 acknowledged rows');
 for my $from ('target', 'primary', 'other')
 {
+	# The node that is asked must have heard from the last primary since its restart.
+	$c->wait_complete;
 	$p = $c->await_primary;
 	($t, $o) = grep { $_ != $p } $c->all;
 	my $epoch = $c->sql($p, 'SELECT epoch FROM quantadb_status()');
@@ -157,6 +159,8 @@ $c->wait_for(sub { my $n = $c->primary; $n && !grep { $_ != $n && $c->state($_) 
 $p = $c->await_primary;
 ($t, $o) = grep { $_ != $p } $c->all;
 $c->sql($p, "SELECT quantadb_set('failover_timeout', '60s')");
+# The target may have only just reconnected, and loses the election if it has less WAL.
+$c->wait_replayed($t, $p);
 my $pid = $c->postmaster($p);
 my @all = ($pid, QuantaCluster::children_of($pid));
 kill 'STOP', @all;
