@@ -82,6 +82,8 @@ $c->sql_becomes(1, "SELECT quantadb_slots_lost('n3'), quantadb_slots_lost('n2')"
 
 like(($c->sql_try(1, "SELECT quantadb_promote('n3')"))[2], qr/ERROR.*slots.*backup/s, 'a switchover to n3 is refused, with the name of the slot');
 is($c->state_now(1), 'primary', 'n1 is still the primary');
+# If n3 learned of the cancellation later, it would take that for the answer to the next request.
+$c->wait_for(sub { $c->sql(3, "SELECT count(*) FROM quantadb_journal WHERE event = 'switchover_failed'") > 0 }, 30, 'n3 knows of the refusal');
 $c->sql(3, "SELECT quantadb_promote('n3', force => true)");
 $c->becomes(sub { $c->primary }, 3, 'a forced switchover succeeds');
 done_testing();
