@@ -17,6 +17,8 @@ $c->sql($_, 'CREATE TABLE t (x bigint PRIMARY KEY)') for 1, $outside;
 $c->sql($outside, 'CREATE PUBLICATION p FOR TABLE t; INSERT INTO t VALUES (1)');
 $c->sql(1, "CREATE SUBSCRIPTION s CONNECTION '" . $c->conninfo($outside, 2) . "' PUBLICATION p");
 $c->sql_becomes(1, 'SELECT count(*) FROM t', '1', 'the first row is copied');
+# The end of the table synchronization needs a quorum, and the apply worker waits for it.
+$c->wait_for(sub { $c->sql(1, "SELECT srsubstate IN ('s', 'r') FROM pg_subscription_rel") eq 't' }, 30, 'the table is synchronized');
 $c->sql($outside, 'INSERT INTO t VALUES (2)');
 my $behind = q{SELECT pg_current_wal_lsn() > confirmed_flush_lsn FROM pg_replication_slots WHERE slot_name = 's'};
 $c->sql_becomes($outside, $behind, 'f', 'the publisher is told soon what a quorum has');
