@@ -44,6 +44,7 @@ alter_system(q{SET quantadb.min_free_space = '256MB'});
 $c->sql_becomes($_, $slots, 'cdc_old false, cdc_young false', "with enough disk space n$_ keeps both") for 1, 2;
 
 alter_system(q{SET max_slot_wal_keep_size = '1TB'});
+$c->wait_for(sub { $c->sql(1, 'SHOW max_slot_wal_keep_size') eq '1TB' }, 30, 'the reload is done');
 QuantaNet::run('mount', '-o', 'remount,size=1g', $disk);
 alter_system('RESET quantadb.min_free_space');
 is($c->sql(1, $slots), 'cdc_old false, cdc_young false', "max_slot_wal_keep_size takes precedence");
