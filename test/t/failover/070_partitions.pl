@@ -62,7 +62,7 @@ $c->wait_for(sub { grep { $c->state($_) eq 'primary' } $c->all }, 60, 'a primary
 $c->wait_for(sub { $c->state($p) =~ /^(replica|standby)$/ }, 60, "n$p is no primary any more");
 $c->stop_writers;
 $c->wait_complete;
-is(scalar(grep { $c->state($_) eq 'primary' } $c->all), 1, 'there is one primary');
+is(scalar(grep { $c->state_now($_) eq 'primary' } $c->all), 1, 'there is one primary');
 $new = $c->await_primary;
 is(scalar($c->missing_numbers($new, 'w')), 0, 'nothing acknowledged is lost');
 is($c->sql($new, 'SELECT count(*) FROM w WHERE x IN (-1, -3)'), '0', 'nothing refused is there');

@@ -23,7 +23,7 @@ for my $r (@others)
 	$net->refuse($r, $p, $c->node($p)->{raft}, $c->node($p)->{replication});
 	my $from = time;
 	$c->wait_for(sub { time > $from + 7 }, 60, 'more than failover_timeout');
-	is($c->state($p), 'primary', "n$p stays primary while it refuses n$r");
+	is($c->state_now($p), 'primary', "n$p stays primary while it refuses n$r");
 	$net->heal;
 	$c->wait_complete(60);
 }
