@@ -70,7 +70,7 @@ $c->start(1);
 run(2, $_) for 'quantadb.priority = 100', 'pg_reload_conf';
 $c->wait_complete;
 $c->sql_becomes(3, 'SELECT count(*) FROM quantadb_nodes WHERE eligible', '3', 'all nodes are eligible again');
-run(3, 'force => true');
+run(2, 'force => true');
 is($c->await_primary, 2, 'a forced promotion');
 $c->wait_complete;
 
