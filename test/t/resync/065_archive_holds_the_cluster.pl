@@ -66,6 +66,8 @@ for my $n (1 .. 3)
 	$c->wait_for(sub { ($c->sql_try($p, "INSERT INTO gone VALUES ('kept $n')"))[0] == 0 }, 20, 'a write');
 	push @held, $c->sql($p, 'SELECT pg_walfile_name(pg_switch_wal())');
 }
+# A switch does not wait for a quorum, but a later commit does.
+$c->sql($p, 'INSERT INTO t VALUES (0)');
 ok(!has_archived($held[2]), 'nothing of it is archived');
 
 $c->kill_all($p);
