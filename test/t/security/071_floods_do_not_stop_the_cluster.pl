@@ -12,7 +12,8 @@ srand 71;
 my $c = QuantaCluster->new_cluster(n => 3);
 my $p = $c->primary;
 $c->sql($p, 'CREATE TABLE t (x bigint PRIMARY KEY)');
-my $started = sub { my ($i) = @_; return join(',', sort map { my ($s) = QuantaCluster::slurp("/proc/$_/cmdline") =~ /quantadb (\w+)/; $s ? "$s $_" : () }
+# The workers "databases" and "notify" come and go.
+my $started = sub { my ($i) = @_; return join(',', sort map { my ($s) = QuantaCluster::slurp("/proc/$_/cmdline") =~ /quantadb (?!databases|notify)(\w+)/; $s ? "$s $_" : () }
 	QuantaCluster::children_of($c->postmaster($i))) };
 my $before = $started->($p);
 like($before, qr/coordinator.*http.*streamer/, 'three workers run');
