@@ -72,7 +72,7 @@ $c->wait_for(sub { $c->state(4) eq 'replica' }, 120, 'n4 streams');
 $c->wait_replayed(4, $new);
 is($c->sql(4, "SELECT sum(x) FROM $_"), '500500', "$_ is there") for qw(kept also);
 is($c->fingerprint(4), $c->fingerprint($new), 'with the primary\'s tables');
-is(way_back($new), 'rewind_done', 'by a rewind');
+$c->becomes(sub { way_back($new) }, 'rewind_done', 'by a rewind');
 
 # ---- the failover comes in the middle of a record ----
 $c->start(1);
@@ -104,6 +104,6 @@ my $next = fail_over($new);
 eval { $_->finish } for $idle, $drop;
 ok(-e version_file($next), 'the next primary has its files');
 $c->wait_for(sub { $c->state(4) eq 'replica' }, 120, 'n4 streams');
+$c->becomes(sub { way_back($next) }, 'rewind_done rewind_done', 'by a rewind');
 ok(-e version_file(4), 'n4 has them too');
-is(way_back($next), 'rewind_done rewind_done', 'by a rewind');
 done_testing();
