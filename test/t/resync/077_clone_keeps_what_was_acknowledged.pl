@@ -26,7 +26,7 @@ $c->start($cloned);
 my $log = $c->node($cloned)->{log};
 $c->wait_for(sub { QuantaCluster::slurp($log) =~ /Clone is (waiting for node "n$behind" to receive WAL up to|complete)/ }, 120,
 	"all files have come from n$behind");
-like($c->sql($p, "SELECT string_agg(event, ' ' ORDER BY number) FROM quantadb_journal WHERE node = 'n$cloned' AND event LIKE 'clone%'"),
+$c->sql_becomes($p, "SELECT string_agg(event, ' ' ORDER BY number) FROM quantadb_journal WHERE node = 'n$cloned' AND event LIKE 'clone%'",
 	qr/^clone_due clone\b/, 'the journal says that a clone is due and where its data come from');
 my $waits = QuantaCluster::slurp($log) =~ /Clone is waiting for node "n$behind"/;
 
