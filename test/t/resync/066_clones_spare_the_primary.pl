@@ -74,6 +74,7 @@ $c->kill_all($first);
 my $second = source_now(0, $first);
 is($second, 5 - $first, 'then the other one');
 $c->kill_all($second);
+source_now(-1, $second);
 $c->sql(4, q{ALTER SYSTEM RESET quantadb.clone_rate; SELECT pg_reload_conf()});
 $c->wait_for(sub { $c->state(4) eq 'replica' }, 120, 'n4 streams');
 $c->stop_writers;
