@@ -32,7 +32,7 @@ $c->sql(1, q{CREATE DATABASE india LOCALE 'en_IN' TEMPLATE template0}) if $has_a
 $c->sql(1, "CREATE DATABASE shop LOCALE '$locale' TEMPLATE template0");
 my $made = $c->node(2)->{data} . '/quantadb/locales/ready';
 $c->wait_for(sub { -e $made }, 60, 'n2 has made it');
-like(QuantaCluster::slurp($c->node(2)->{log}), qr/Made the locale "\Q$locale\E"/, 'and says so');
+$c->becomes(sub { QuantaCluster::slurp($c->node(2)->{log}) }, qr/Made the locale "\Q$locale\E"/, 'and says so');
 $c->sql_becomes(1, "SELECT why_not IS NULL FROM quantadb_nodes WHERE name = 'n2'", 't', 'n2 has no reservation');
 $c->becomes(sub { $c->sql(2, "SELECT quantadb_promote('n2') > 0") }, 't', 'n2 is primary');
 my $in_shop = sub { my ($sql) = @_; return QuantaCluster::run_ok("$ENV{PG_BINDIR}/psql", '-XAtq', '-h', $c->{dir}, '-p', $c->node(2)->{sql}, '-U', 'postgres', '-d', 'shop', '-c', $sql) };
