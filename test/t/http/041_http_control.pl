@@ -137,8 +137,8 @@ $c->wait_for(sub { $in = "SELECT 1;\n"; $listener->pump_nb; $heard =~ /notificat
 pass('the session is notified');
 $in = "\\q\n";
 $listener->finish;
-is((call($r, 'PATCH', '/cluster/settings', $admin, '{"failover_timeout": 900}'))[0], 200, 'PATCH a setting');
-$c->wait_for(sub { $c->sql($p, "SELECT value FROM quantadb_settings WHERE name = 'failover_timeout'") eq '900ms' }, 30, 'is set');
+is((call($r, 'PATCH', '/cluster/settings', $admin, '{"failover_timeout": 5900}'))[0], 200, 'PATCH a setting');
+$c->wait_for(sub { $c->sql($p, "SELECT value FROM quantadb_settings WHERE name = 'failover_timeout'") eq '5900ms' }, 30, 'is set');
 my ($code, $join) = call($r, 'POST', '/cluster/join', $admin, '{"role": "replica", "ttl_seconds": 60}');
 ok($code == 200 && $join->{token} =~ /^qdbjoin/, 'a join token');
 is((call($r, 'POST', "/cluster/nodes/n$s/role", $admin, '{"role": "replica"}'))[0], 200, 'a voter becomes a replica');
