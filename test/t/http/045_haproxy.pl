@@ -20,6 +20,7 @@ QuantaCluster::append_file("$c->{dir}/haproxy.cfg", "
 defaults
     mode tcp
     timeout connect 2s
+    timeout check 10s
     timeout client 30s
     timeout server 30s
     default-server inter 500ms fastinter 200ms fall 2 rise 1 on-marked-down shutdown-sessions
@@ -62,6 +63,7 @@ my $outage = time - $at;
 diag(sprintf('writes through HAProxy again after %.0f ms', 1000 * $outage));
 pass('clients that only know HAProxy write again');
 timing_ok($outage, '<', 5, 'seconds without writes');
+$c->wait_for(sub { QuantaCluster::slurp("$c->{dir}/haproxy.log") =~ m{Server write/n$p is DOWN} }, 30, 'HAProxy has noticed the loss');
 is((through($write, 'SELECT count(DISTINCT x) FROM t'))[1], '2', 'and nothing is missing');
 
 done_testing();
