@@ -25,8 +25,6 @@
 #include "base/former_slots.h"
 #include "base/standby_wait.h"
 
-#define TOKEN_SECONDS	3600
-
 PG_FUNCTION_INFO_V1(qdb_sql_adopt);
 
 typedef struct Standby
@@ -199,6 +197,8 @@ qdb_sql_adopt(PG_FUNCTION_ARGS)
 	warn_about_senders();
 	for (int i = 0; i < list_length(standbys); i++)
 		put_step((ReturnSetInfo *) fcinfo->resultinfo, i + 1, list_nth(standbys, i),
-				 dry_run ? "TOKEN" : qdb_create_join_token("voter", TOKEN_SECONDS));
+				 dry_run ? "TOKEN" : qdb_create_join_token("voter", QDB_MANUAL_STEPS_SECONDS));
+	if (!dry_run)
+		qdb_record_operation(QDB_OP_ADOPTION, "record the adoption");
 	return (Datum) 0;
 }

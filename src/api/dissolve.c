@@ -229,7 +229,10 @@ qdb_sql_dissolve(PG_FUNCTION_ARGS)
 	put_steps((ReturnSetInfo *) fcinfo->resultinfo, state,
 			  complete_conninfo(text_to_cstring(PG_GETARG_TEXT_PP(0)), qdb_advertise_host)->data);
 	if (!dry_run)
+	{
+		qdb_record_operation(QDB_OP_DISSOLUTION, "dissolve the cluster");
 		qdb_enable_former_slots();
+	}
 	if (!dry_run && !qdb_standby_wait_store(wait))
 		ereport(ERROR,
 				(errcode(ERRCODE_IO_ERROR),

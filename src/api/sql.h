@@ -5,6 +5,7 @@
 #include "base/nontransactional.h"
 #include "base/status.h"
 #include "datatype/timestamp.h"
+#include "core/overlap.h"
 #include "fmgr.h"
 
 /* Error unless the library was preloaded. */
@@ -21,6 +22,9 @@ extern void qdb_run_request(QdbRequest *request, int timeout_ms, const char *wha
 
 /* Commits a command in Raft; error unless it was done. */
 extern void qdb_run_command(QdbCommand *command, const char *what);
+
+/* Records an adoption or a dissolution, or raises an error if another operation excludes it. */
+extern void qdb_record_operation(QdbOperation operation, const char *what);
 
 extern void qdb_require_superuser(const char *what);
 

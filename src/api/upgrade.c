@@ -61,6 +61,15 @@ member_progress(const QdbState *state, const QdbMember *member)
 	return qdb_upgrade_has(state, state->upgrade.ready, member->id) ? "ready" : "awaited";
 }
 
+static const char *
+find_obstacle(const QdbState *state)
+{
+	QdbResult	conflict = qdb_operation_conflict(state, QDB_OP_UPGRADE, 0, qdb_unix_us());
+	const char *obstacle = qdb_upgrade_obstacle(state);
+
+	return obstacle == NULL && conflict != QDB_OK ? qdb_result_text(conflict) : obstacle;
+}
+
 Datum
 qdb_sql_upgrade(PG_FUNCTION_ARGS)
 {
@@ -76,7 +85,7 @@ qdb_sql_upgrade(PG_FUNCTION_ARGS)
 	{
 		const QdbMember *member = &state->members[i];
 		const char *progress = member_progress(state, member);
-		const char *obstacle = upgrade->phase <= QDB_UPGRADE_PREPARING ? qdb_upgrade_obstacle(state) : NULL;
+		const char *obstacle = upgrade->phase <= QDB_UPGRADE_PREPARING ? find_obstacle(state) : NULL;
 		Datum		values[] = {
 			qdb_text_datum(member->name), CStringGetTextDatum(phase_name(upgrade)),
 			CStringGetTextDatum(progress != NULL ? progress : ""), Int32GetDatum(upgrade->target),

@@ -22,7 +22,9 @@ typedef enum QdbRequestKind
 	QDB_REQ_JOIN,				/* text: "host:port token"; number: replace;
 								 * command: QdbJoinSlot; the answer's text is
 								 * the slot that will be dropped */
-	QDB_REQ_RECLONE,			/* replace this node's data */
+	QDB_REQ_RECLONE,			/* replace this node's data; number: the
+								 * membership under which that is safe */
+	QDB_REQ_OPERATION,			/* number: the QdbOperation to record */
 	QDB_REQ_PROMOTE,			/* text: node name or empty; flag: force */
 	QDB_REQ_SWAP,				/* text: region; the answer's text is a
 								 * warning or empty */

@@ -13,12 +13,14 @@
 #include "postgres.h"
 
 #include "cluster/membership/membership.h"
+#include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 #include "core/level.h"
 
 #define MAX_PROPOSALS		64
 #define PROPOSAL_US			(3 * 1000 * 1000)
 #define RESEND_US			(20 * 1000)
+#define CONFLICT_US			(1500 * 1000)
 
 /* Status in PROPOSE_RESULT. */
 #define RESULT_KNOWN		0
@@ -135,6 +137,21 @@ send_to(uint64 member, const Proposal *proposal)
 	return qdb_proposal_encode(&sent, buf, &length) && qdb_mesh_send(member, QDB_FRAME_PROPOSE, buf, length);
 }
 
+/* A conflict is awaited briefly, because a caller can see the end of an operation before the state shows it. */
+static bool
+is_admitted(Proposal *proposal, const QdbCommand *command)
+{
+	QdbResult	result = qdb_admit_proposal(command);
+	const QdbPeer *origin = qdb_mesh_peer(proposal->origin);
+
+	if (result == QDB_OK || result == QDB_STALE || qdb_now_us() < proposal->created_us + CONFLICT_US)
+		return result == QDB_OK;
+	if (result > QDB_UPGRADING && origin != NULL && origin->level < 4)
+		result = QDB_CHANGE_OPEN;
+	qdb_proposal_finished(proposal->id, true, result);
+	return false;
+}
+
 /* Hands a waiting proposal to whoever can decide on it. */
 static void
 try_send(Proposal *proposal)
@@ -169,7 +186,7 @@ try_send(Proposal *proposal)
 	if (qdb_is_raft_leader())
 	{
 		proposal->held = level != QDB_LEVEL_READY;
-		if (proposal->held)
+		if (proposal->held || !is_admitted(proposal, &command))
 			return;
 		/* Set before: Raft's answer must find it sent. */
 		proposal->sent = true;

@@ -52,19 +52,25 @@ sqlstate_of(QdbResult result)
 	}
 }
 
-static void
-propose_done(uint64 slot, uint64 unused, bool known, QdbResult result)
+void
+qdb_answer_proposal_request(int slot, bool known, QdbResult result)
 {
 	/* The caller will look at the state next: it must show the change. */
 	qdb_publish_state();
 	if (!known)
-		qdb_refuse_request((int) slot, ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN,
+		qdb_refuse_request(slot, ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN,
 						   "timed out waiting for the Raft leader, the outcome is unknown",
 						   "Check quantadb_status(), and repeat the command if it did not take effect.");
 	else if (result == QDB_OK || result == QDB_UNCHANGED)
-		qdb_finish_request((int) slot, true, result, 0, qdb_co.state->epoch, "", NULL);
+		qdb_finish_request(slot, true, result, 0, qdb_co.state->epoch, "", NULL);
 	else
-		qdb_finish_request((int) slot, false, result, sqlstate_of(result), 0, qdb_result_text(result), NULL);
+		qdb_finish_request(slot, false, result, sqlstate_of(result), 0, qdb_result_text(result), NULL);
+}
+
+static void
+propose_done(uint64 slot, uint64 unused, bool known, QdbResult result)
+{
+	qdb_answer_proposal_request((int) slot, known, result);
 }
 
 static void
@@ -105,14 +111,6 @@ start(int slot, const QdbRequest *request)
 						   "Create a cluster with quantadb_init(), or join one with quantadb_join().");
 		return;
 	}
-
-	/* The old servers cannot tell whether the new version accepts the change. */
-	if (request->kind == QDB_REQ_CONFIG && qdb_co.state->upgrade.phase != QDB_UPGRADE_IDLE)
-	{
-		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, qdb_result_text(QDB_UPGRADING),
-						   "Wait until the upgrade has ended, or abort it with quantadb_upgrade_abort().");
-		return;
-	}
 	if (for_strangers)
 		qdb_apply_listed_host();
 	switch (request->kind)
@@ -140,10 +138,14 @@ start(int slot, const QdbRequest *request)
 			qdb_start_wish(slot, request);
 			break;
 		case QDB_REQ_CONFIG:
-			qdb_start_config_change(slot, request);
+			if (!qdb_refuse_overlap(slot, QDB_OP_CONFIG))
+				qdb_start_config_change(slot, request);
 			break;
 		case QDB_REQ_RECLONE:
-			qdb_start_reclone(slot);
+			qdb_begin_operation(slot, QDB_OP_RECLONE, request->number);
+			break;
+		case QDB_REQ_OPERATION:
+			qdb_begin_operation(slot, (QdbOperation) request->number, 0);
 			break;
 		case QDB_REQ_LEAVE:
 			qdb_start_leave(slot);

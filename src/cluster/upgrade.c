@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * upgrade.c
- *		Limit the pause of a major upgrade.
+ *		Limit the pause of a major upgrade, and the wait for its rehearsals.
  *
  * Every member keeps the time, so writes resume even if the program that runs
  * the upgrade, or the primary's machine, is gone.
@@ -58,6 +58,21 @@ hasten_raft_election(void)
 	last_connected = connected;
 }
 
+static const char *
+why_abandoned(const QdbState *state)
+{
+	static uint64 number = 0;
+	static int64 began_us;
+	static int64 complete_us;
+
+	if (number != state->upgrade.number || !qdb_upgrade_lacks_node(state))
+		complete_us = qdb_co.now_us;
+	if (number != state->upgrade.number)
+		began_us = qdb_co.now_us;
+	number = state->upgrade.number;
+	return qdb_upgrade_abandoned(state, (qdb_co.now_us - began_us) / 1000, (qdb_co.now_us - complete_us) / 1000);
+}
+
 void
 qdb_upgrade_tick(void)
 {
@@ -77,6 +92,8 @@ qdb_upgrade_tick(void)
 		paused_us = qdb_co.now_us;
 	}
 	why = qdb_upgrade_overdue(state, (qdb_co.now_us - paused_us) / 1000);
+	if (why == NULL)
+		why = why_abandoned(state);
 	if (why == NULL || qdb_co.now_us < next_us)
 		return;
 	next_us = qdb_co.now_us + REPEAT_US;

@@ -172,23 +172,12 @@ watch_member(const QdbMember *member)
 		log_illness(w, member);
 }
 
-static bool
-is_lost(uint64 member)
-{
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
-	{
-		if (qdb_co.state->lost[i] == member)
-			return true;
-	}
-	return false;
-}
-
 /* The leader: what has lasted goes into the journal. */
 static void
 propose_presence(const QdbMember *member)
 {
 	const Watched *w = find_watched(member->id);
-	bool		lost = is_lost(member->id);
+	bool		lost = qdb_is_lost(qdb_co.state, member->id);
 	QdbCommand	command;
 
 	if (member->id == qdb_co.self.member ? !lost :

@@ -111,3 +111,8 @@ COMMAND(UPGRADE_FREEZE, qdb_apply_upgrade_freeze, 3)
 COMMAND(UPGRADE_STAGED, qdb_apply_upgrade_staged, 3)
 /* number, member.id or 0, text */
 COMMAND(UPGRADE_ABORT, qdb_apply_upgrade_abort, 3)
+/*
+ * number = QdbOperation; member.id and membership make its record.  With flag, the
+ * record of since_us is cleared, and text goes into the journal.
+ */
+COMMAND(OPERATION, qdb_apply_operation, 4)

@@ -25,7 +25,7 @@
 
 #define QDB_LEVEL_FIRST			1	/* 0.1.0, which does not report a level */
 #define QDB_LEVEL_DEFAULT		2	/* 0.2.0; reached without being needed */
-#define QDB_LEVEL				3	/* 0.3.0: router members, replacements */
+#define QDB_LEVEL				4	/* 0.4.0: records of operations */
 
 /* The lowest cluster level at which this command is applied. */
 extern uint32_t qdb_command_level(const QdbCommand *command);

@@ -45,10 +45,23 @@ qdb_walk_operations(QdbWalker *w, QdbOperations *operations)
 	walk_restart(w, &operations->restart);
 }
 
+void
+qdb_walk_operation_records(QdbWalker *w, QdbOperations *operations)
+{
+	for (QdbOperationRecord *record = operations->records; record < operations->records + QDB_NRECORDS; record++)
+	{
+		qdb_walk_u64(w, &record->member);
+		qdb_walk_i64(w, &record->since_us);
+		qdb_walk_u64(w, &record->epoch);
+		qdb_walk_u64(w, &record->next_member_id);
+	}
+}
+
 /* The survivor may lack the newest text.  As primary, it publishes the one that it has. */
 void
 qdb_recover_operations(QdbOperations *operations)
 {
 	memset(operations->config.digest, 0, sizeof(operations->config.digest));
 	memset(&operations->restart, 0, sizeof(operations->restart));
+	memset(operations->records, 0, sizeof(operations->records));
 }

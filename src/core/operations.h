@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * operations.h
- *		The replicated state of cluster-wide configuration and restarts.
+ *		The replicated state of cluster-wide configuration, restarts and other operations.
  *
  * QdbState contains these structs, so this file cannot include state.h.
  *
@@ -42,16 +42,29 @@ typedef struct QdbRestart
 	char		error[256];
 } QdbRestart;
 
+/* The last reclone, adoption or dissolution.  core/overlap.h tells whether it is still in progress. */
+typedef struct QdbOperationRecord
+{
+	uint64_t	member;			/* that runs it; 0 if there is no record */
+	int64_t		since_us;		/* Unix time; also identifies the record */
+	uint64_t	epoch;			/* of the state at that time */
+	uint64_t	next_member_id; /* likewise */
+} QdbOperationRecord;
+
+#define QDB_NRECORDS	3
+
 typedef struct QdbOperations
 {
 	QdbConfigVersion config;
 	QdbRestart	restart;
+	QdbOperationRecord records[QDB_NRECORDS];	/* from level 4 on */
 } QdbOperations;
 
 struct QdbWalker;
 
 extern void qdb_walk_config_version(struct QdbWalker *w, QdbConfigVersion *version);
 extern void qdb_walk_operations(struct QdbWalker *w, QdbOperations *operations);
+extern void qdb_walk_operation_records(struct QdbWalker *w, QdbOperations *operations);
 
 /* For a new cluster that is created from a survivor of the old one. */
 extern void qdb_recover_operations(QdbOperations *operations);

@@ -119,6 +119,14 @@ typedef enum QdbRestartRule
 	QDB_NRESTART_RULES
 } QdbRestartRule;
 
+/* The rules of core/overlap.c (I24), which test/unit/test_overlap.c removes. */
+typedef enum QdbOverlapRule
+{
+	QDB_OVERLAP_RULE_EXCLUDE,	/* only the listed pairs overlap */
+	QDB_OVERLAP_RULE_SETTLED,	/* the leader has applied its whole log */
+	QDB_NOVERLAP_RULES
+} QdbOverlapRule;
+
 #ifdef QDB_RULE_SWITCHES
 extern bool qdb_rule_off[];
 #define QDB_KEEPS(rule, condition)	(!qdb_rule_off[rule] && (condition))

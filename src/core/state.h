@@ -385,6 +385,12 @@ typedef enum QdbResult
 	QDB_MALFORMED,
 	QDB_OLD_MEMBERS,			/* needs a level that the cluster has not */
 	QDB_UPGRADING,				/* not during a major upgrade */
+	QDB_RESTARTING,				/* these name an operation too; they are never
+								 * sent to a member below level 4 */
+	QDB_SWAPPING,
+	QDB_RECLONING,
+	QDB_ADOPTING,
+	QDB_DISSOLVING,
 	QDB_NRESULTS
 } QdbResult;
 
@@ -465,6 +471,7 @@ extern bool qdb_check_setting(const char *name, const char *value, char *why, si
 /* Look-ups; NULL when there is none. */
 extern const QdbMember *qdb_member_by_id(const QdbState *state, uint64_t id);
 extern uint32_t qdb_count_voters(const QdbState *state);
+extern bool qdb_is_lost(const QdbState *state, uint64_t member);
 extern const QdbMember *qdb_member_by_name(const QdbState *state, const char *name);
 extern const QdbGrant *qdb_grant_of_epoch(const QdbState *state, uint64_t epoch);
 extern const QdbGrant *qdb_grant_of_timeline(const QdbState *state, uint32_t timeline);

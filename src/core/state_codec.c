@@ -388,6 +388,8 @@ walk_later(QdbWalker *w, QdbState *s)
 		qdb_walk_u64(w, &s->forced_epoch);
 		qdb_walk_callers(w, &s->callers);
 	}
+	if (level >= 4)
+		qdb_walk_operation_records(w, &s->operations);
 }
 
 static void

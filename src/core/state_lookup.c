@@ -115,6 +115,17 @@ qdb_name_of(const QdbState *state, uint64_t id)
 	return member == NULL ? "" : member->name;
 }
 
+bool
+qdb_is_lost(const QdbState *state, uint64_t member)
+{
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		if (state->lost[i] == member)
+			return true;
+	}
+	return false;
+}
+
 const char *
 qdb_result_text(QdbResult result)
 {
@@ -138,6 +149,11 @@ qdb_result_text(QdbResult result)
 		[QDB_MOVE_OPEN] = "the promotion of another node is in progress",
 		[QDB_BAD_VALUE] = "the value is not valid",
 		[QDB_UPGRADING] = "a major upgrade is in progress",
+		[QDB_RESTARTING] = "a rolling restart is in progress",
+		[QDB_SWAPPING] = "a region swap is in progress",
+		[QDB_RECLONING] = "a reclone is in progress",
+		[QDB_ADOPTING] = "an adoption is in progress",
+		[QDB_DISSOLVING] = "a dissolution is in progress",
 		[QDB_MALFORMED] = "malformed command",
 		[QDB_OLD_MEMBERS] = "a member runs an older version of quantadb that does not support this "
 		"operation, or has not reported its version yet",

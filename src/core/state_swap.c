@@ -32,21 +32,12 @@ is_owed_a_vote(const QdbMember *member)
 	return member->role == QDB_ROLE_VOTER || (member->role == QDB_ROLE_LEARNER && member->alone);
 }
 
-static bool
-is_lost(const QdbState *state, const QdbMember *member)
-{
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
-		if (state->lost[i] == member->id)
-			return true;
-	return false;
-}
-
 /* Among equals, the member that joined first is chosen. */
 static bool
 is_preferred(const QdbState *state, const QdbMember *a, const QdbMember *b)
 {
-	if (is_lost(state, a) != is_lost(state, b))
-		return is_lost(state, b);
+	if (qdb_is_lost(state, a->id) != qdb_is_lost(state, b->id))
+		return qdb_is_lost(state, b->id);
 	if (a->witness != b->witness)
 		return b->witness;
 	return a->priority > b->priority;

@@ -12,6 +12,9 @@
 
 #include "core/state_internal.h"
 
+#define MAX_LACKING_MS		(5 * 60 * 1000)
+#define MAX_PREPARING_MS	(24 * 3600 * 1000)
+
 _Static_assert(QDB_MAX_MEMBERS <= 32, "a set of members must fit into QdbUpgrade.ready");
 
 static uint32_t
@@ -129,6 +132,26 @@ qdb_upgrade_overdue(const QdbState *state, int64_t paused_ms)
 	if (upgrade->phase == QDB_UPGRADE_DRAINING && (state->epoch != upgrade->epoch || state->seat_released))
 		return "the primary changed";
 	return paused_ms > upgrade->max_pause_ms ? "the pause exceeded --max-pause" : NULL;
+}
+
+bool
+qdb_upgrade_lacks_node(const QdbState *state)
+{
+	for (uint32_t i = 0; state->upgrade.phase == QDB_UPGRADE_PREPARING && i < state->nmembers; i++)
+	{
+		if (!state->members[i].witness && qdb_is_lost(state, state->members[i].id))
+			return true;
+	}
+	return false;
+}
+
+/* The attempt forbids the replacement of a member, and its programs may have been killed. */
+const char *
+qdb_upgrade_abandoned(const QdbState *state, int64_t preparing_ms, int64_t lacking_ms)
+{
+	if (qdb_upgrade_lacks_node(state) && lacking_ms > MAX_LACKING_MS)
+		return "a data node was unreachable for five minutes";
+	return state->upgrade.phase == QDB_UPGRADE_PREPARING && preparing_ms > MAX_PREPARING_MS ? "the rehearsals did not end within a day" : NULL;
 }
 
 QdbResult

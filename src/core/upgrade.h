@@ -39,6 +39,12 @@ extern bool qdb_upgrade_pauses(const QdbState *state);
 /* Why an attempt has to be aborted, or NULL.  paused_ms counts from the start of draining. */
 extern const char *qdb_upgrade_overdue(const QdbState *state, int64_t paused_ms);
 
+/* Does an attempt wait for rehearsals while a node that it needs is lost? */
+extern bool qdb_upgrade_lacks_node(const QdbState *state);
+
+/* Why an attempt that waits for rehearsals has to be aborted, or NULL.  lacking_ms is the duration of the above. */
+extern const char *qdb_upgrade_abandoned(const QdbState *state, int64_t preparing_ms, int64_t lacking_ms);
+
 /* Is this the first timeline after the last upgrade? */
 extern bool qdb_upgrade_began_timeline(const QdbState *state, uint32_t timeline);
 

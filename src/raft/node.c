@@ -578,6 +578,12 @@ qdb_raft_applied_index(QdbRaft *r)
 }
 
 bool
+qdb_raft_is_settled(QdbRaft *r)
+{
+	return r->first == NULL && raft_last_applied(&r->raft) == raft_last_index(&r->raft);
+}
+
+bool
 qdb_raft_failed(QdbRaft *r)
 {
 	return r->io.failed;

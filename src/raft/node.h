@@ -86,6 +86,9 @@ extern uint64_t qdb_raft_leader(QdbRaft *raft); /* member id, 0 unknown */
 extern uint64_t qdb_raft_last_index(QdbRaft *raft);
 extern uint64_t qdb_raft_applied_index(QdbRaft *raft);
 
+/* Has every command that this node has or has proposed been applied? */
+extern bool qdb_raft_is_settled(QdbRaft *raft);
+
 /* Broken for good (disk full, EIO): end the worker with exit code 1. */
 extern bool qdb_raft_failed(QdbRaft *raft);
 

@@ -26,6 +26,9 @@ CFLAGS = -std=gnu11 -g -D_GNU_SOURCE -U_FORTIFY_SOURCE $(FLAGS) -Wall -Wextra -W
 
 all: $(OUT)/sim $(OUT)/image.so
 
+# Its rules are numbered apart from the simulator's.
+$(OUT)/src/core/overlap.o: CFLAGS += -UQDB_RULE_SWITCHES
+
 $(OUT)/image.so: $(CLUSTER:%.c=$(OUT)/image/%.o) $(CORE:%.c=$(OUT)/%.o) $(OUT)/test/sim/image.o
 	$(CC) $(CFLAGS) -shared -Wl,-Bsymbolic -Wl,-z,now -o $@ $^ $(RAFT_LIBS)
 

@@ -44,6 +44,7 @@ build_test() {
 		;;
 	callers) build callers -DQDB_RULE_SWITCHES src/core/callers.c ;;
 	founding) build founding -DQDB_RULE_SWITCHES src/core/founding.c ;;
+	overlap) build overlap -DQDB_RULE_SWITCHES src/core/overlap.c ;;
 	repair) build repair -DQDB_RULE_SWITCHES src/core/votes.c ;;
 	restart) build restart -DQDB_RULE_SWITCHES src/core/restart.c ;;
 	row_version) build row_version -DQDB_RULE_SWITCHES src/core/row_version.c ;;

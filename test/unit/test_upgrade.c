@@ -56,6 +56,20 @@ upgrade_and_rolling_restart_exclude_each_other(void)
 }
 
 static void
+an_abandoned_attempt_is_aborted(void)
+{
+	const int64_t minute = 60 * 1000;
+
+	prepare();
+	CHECK(!qdb_upgrade_lacks_node(&s) && qdb_upgrade_abandoned(&s, 23 * 60 * minute, 0) == NULL);
+	CHECK(qdb_upgrade_abandoned(&s, 25 * 60 * minute, 0) != NULL);
+	s.lost[0] = 3;
+	CHECK(qdb_upgrade_abandoned(&s, 60 * minute, 4 * minute) == NULL && qdb_upgrade_abandoned(&s, 60 * minute, 6 * minute) != NULL);
+	s.upgrade.phase = QDB_UPGRADE_SWITCHING;
+	CHECK(qdb_upgrade_abandoned(&s, 25 * 60 * minute, 6 * minute) == NULL);
+}
+
+static void
 an_attempt_gives_way_to_an_earlier_swap(void)
 {
 	prepare();
@@ -188,6 +202,7 @@ witnesses_must_not_be_needed(void)
 
 static const Test tests[] = {
 	TEST(upgrade_and_rolling_restart_exclude_each_other),
+	TEST(an_abandoned_attempt_is_aborted),
 	TEST(an_attempt_gives_way_to_an_earlier_swap),
 	TEST(a_frozen_cluster_elects_nobody),
 	TEST(an_abort_precedes_the_last_report),

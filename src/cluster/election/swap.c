@@ -16,6 +16,7 @@
 
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
+#include "core/overlap.h"
 #include "core/region_swap.h"
 
 #define RETRY_US			(50 * 1000)
@@ -89,7 +90,8 @@ request_done(uint64 number, uint64 repeated, bool known, QdbResult result)
 		fail(slot, ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN, "timed out waiting for the Raft leader, the outcome is unknown",
 			 "A majority of voters must be reachable. Check quantadb_journal to see whether the swap was started.");
 	else if (result != QDB_OK && result != QDB_UNCHANGED && !(repeated && result == QDB_STALE))
-		fail(slot, qdb_switchover_sqlstate(result), qdb_result_text(result), QDB_CHANGING_HINT);
+		fail(slot, qdb_switchover_sqlstate(result), qdb_result_text(result),
+			 qdb_is_operation_conflict(result) ? QDB_CONFLICT_HINT : QDB_CHANGING_HINT);
 }
 
 /* A node stops streaming for a moment when it changes to its region's relay, so that is awaited. */

@@ -17,6 +17,7 @@
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
+#include "core/overlap.h"
 #include "core/typed.h"
 
 #define WISH_US				(20 * 1000 * 1000)
@@ -89,6 +90,8 @@ command_done(uint64 number, uint64 unused, bool known, QdbResult result)
 		return;					/* made again, from what the state is then */
 	if (result == QDB_OK || result == QDB_UNCHANGED)
 		waiter->changed = true;
+	else if (qdb_is_operation_conflict(result))
+		fail(slot, sqlstate_of(result), qdb_result_text(result), QDB_CONFLICT_HINT);
 	else if (result != QDB_STALE && result != QDB_CHANGE_OPEN)
 		fail(slot, sqlstate_of(result), qdb_result_text(result),
 			 "See quantadb_journal for recent changes in the cluster.");

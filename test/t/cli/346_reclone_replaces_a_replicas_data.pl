@@ -73,11 +73,13 @@ $c->sql_becomes(1, q{SELECT state FROM quantadb_nodes WHERE name = 'n3'}, 'stand
 like(($c->sql_try(1, q{SELECT quantadb_remove('n2')}))[2], qr/55006.*remaining voters would not be streaming/s,
 	'the other replica cannot be removed');
 ok($c->write_ok(1), 'writes continue');
+is($c->sql(1, 'SELECT operation, node FROM quantadb_operations'), 'reclone|n3', 'the cluster has a record of the reclone');
 $c->promote(2);
 $c->becomes(sub { $c->sql(3, $failures) }, qr/canceled by an election/, 'an election cancels the clone');
 unlink @holds;
 $c->wait_complete;
 $c->sql(2, 'INSERT INTO t VALUES (0)');
 $c->sql_becomes(3, 'SELECT count(*) FROM t', 100_001, 'and the node streams again');
+$c->sql_becomes(2, 'SELECT count(*) FROM quantadb_operations', 0, 'which clears the record');
 
 done_testing();

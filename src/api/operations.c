@@ -1,0 +1,96 @@
+/*-------------------------------------------------------------------------
+ *
+ * operations.c
+ *		The view quantadb_operations, and quantadb_forget_operation().
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "funcapi.h"
+#include "utils/builtins.h"
+#include "utils/timestamp.h"
+#include "utils/tuplestore.h"
+
+#include "api/sql.h"
+
+#define RECORD_TIMEOUT_MS	10000
+
+PG_FUNCTION_INFO_V1(qdb_sql_operations);
+PG_FUNCTION_INFO_V1(qdb_sql_forget_operation);
+
+void
+qdb_record_operation(QdbOperation operation, const char *what)
+{
+	QdbRequest *request = palloc0(sizeof(QdbRequest));
+
+	request->kind = QDB_REQ_OPERATION;
+	request->number = operation;
+	qdb_run_request(request, RECORD_TIMEOUT_MS, what);
+}
+
+static void
+put_operation(const ReturnSetInfo *rsinfo, const QdbState *state, QdbOperation operation)
+{
+	const QdbMember *member = qdb_operation_member(state, operation);
+	int64		since_us = operation < QDB_NRECORDS ? state->operations.records[operation].since_us : 0;
+	Datum		values[] = {
+		CStringGetTextDatum(qdb_operation_name(operation)), qdb_text_datum(member != NULL ? member->name : ""),
+		TimestampTzGetDatum(time_t_to_timestamptz(since_us / USECS_PER_SEC) + since_us % USECS_PER_SEC)
+	};
+	bool		nulls[] = {false, member == NULL, since_us == 0};
+
+	tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
+}
+
+Datum
+qdb_sql_operations(PG_FUNCTION_ARGS)
+{
+	const QdbState *state;
+
+	qdb_require_loaded();
+	InitMaterializedSRF(fcinfo, 0);
+	state = qdb_copy_state();
+	for (QdbOperation operation = 0; operation < QDB_OP_NONE; operation++)
+	{
+		if (qdb_shared->member && qdb_operation_is_running(state, operation, qdb_unix_us()))
+			put_operation((ReturnSetInfo *) fcinfo->resultinfo, state, operation);
+	}
+	return (Datum) 0;
+}
+
+static QdbOperation
+manual_operation(const char *name)
+{
+	if (pg_strcasecmp(name, qdb_operation_name(QDB_OP_ADOPTION)) == 0)
+		return QDB_OP_ADOPTION;
+	if (pg_strcasecmp(name, qdb_operation_name(QDB_OP_DISSOLUTION)) != 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("cannot forget operation \"%.100s\"", name),
+				 errhint("Valid values are \"adoption\" and \"dissolution\". To end other operations, use quantadb_cancel_restart(), quantadb_upgrade_abort() or quantadb_remove().")));
+	return QDB_OP_DISSOLUTION;
+}
+
+Datum
+qdb_sql_forget_operation(PG_FUNCTION_ARGS)
+{
+	const QdbState *state;
+	QdbOperation operation;
+	QdbCommand	command;
+
+	qdb_refuse_in_block("quantadb_forget_operation()");
+	qdb_require_arguments(fcinfo, 1);
+	qdb_require_member();
+	operation = manual_operation(text_to_cstring(PG_GETARG_TEXT_PP(0)));
+	state = qdb_copy_state();
+	if (!qdb_operation_is_running(state, operation, qdb_unix_us()))
+	{
+		ereport(NOTICE, (errmsg("no %s is in progress, skipping", qdb_operation_name(operation))));
+		PG_RETURN_VOID();
+	}
+	command = qdb_forget_command(state, operation);
+	snprintf(command.text, sizeof(command.text), "the %s no longer excludes other operations", qdb_operation_name(operation));
+	qdb_run_command(&command, "forget the operation");
+	PG_RETURN_VOID();
+}

@@ -1,0 +1,85 @@
+/*-------------------------------------------------------------------------
+ *
+ * admission.c
+ *		Keep operations from overlapping, and record this member's (core/overlap.h).
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "cluster/operations.h"
+#include "cluster/peers/peers.h"
+#include "cluster/replicas/replicas.h"
+
+#define FORGET_AGAIN_US		(500 * 1000)
+
+/* Records that have been proposed, but whose operation has not begun. */
+static int	nbeginning = 0;
+
+QdbResult
+qdb_admit_proposal(const QdbCommand *command)
+{
+	const QdbMember *member = qdb_member_by_id(qdb_co.state, command->member.id);
+	QdbAdmissionView view = {
+		.now_us = qdb_unix_us(),.settled = qdb_raft_is_settled(qdb_co.raft),.member_works = member != NULL && qdb_member_is_working(member)
+	};
+
+	return qdb_admit_command(qdb_co.state, command, &view);
+}
+
+bool
+qdb_refuse_overlap(int slot, QdbOperation operation)
+{
+	QdbResult	conflict = qdb_operation_conflict(qdb_co.state, operation, qdb_co.self.member, qdb_unix_us());
+
+	if (conflict != QDB_OK)
+		qdb_answer_proposal_request(slot, true, conflict);
+	return conflict != QDB_OK;
+}
+
+/* While a member runs an older release there is no record, and only this member's own state can be checked. */
+static void
+record_done(uint64 number, uint64 operation, bool known, QdbResult result)
+{
+	int			slot = (int) number;
+
+	nbeginning--;
+	if (known && result == QDB_OLD_MEMBERS)
+	{
+		if (qdb_refuse_overlap(slot, (QdbOperation) operation))
+			return;
+		result = QDB_OK;
+	}
+	if (known && result == QDB_OK && operation == QDB_OP_RECLONE)
+		qdb_start_reclone(slot);
+	else
+		qdb_answer_proposal_request(slot, known, result);
+}
+
+void
+qdb_begin_operation(int slot, QdbOperation operation, uint64 membership)
+{
+	QdbCommand	command = qdb_record_command(operation, qdb_co.self.member, membership);
+
+	nbeginning++;
+	if (qdb_propose(&command, record_done, slot, operation))
+		return;
+	nbeginning--;
+	qdb_refuse_request(slot, ERRCODE_CONFIGURATION_LIMIT_EXCEEDED, "too many cluster commands are in progress", "Try again later.");
+}
+
+/* However a reclone has ended, even by a crash, it is over when this member works again. */
+void
+qdb_admission_tick(void)
+{
+	static int64 next_us = 0;
+	const QdbMember *self = qdb_self_member();
+	QdbCommand	command;
+
+	if (self == NULL || qdb_operation_member(qdb_co.state, QDB_OP_RECLONE) != self || nbeginning > 0 || qdb_clone_wanted() ||
+		!qdb_member_is_working(self) || qdb_co.now_us < next_us)
+		return;
+	next_us = qdb_co.now_us + FORGET_AGAIN_US;
+	command = qdb_forget_command(qdb_co.state, QDB_OP_RECLONE);
+	(void) qdb_propose(&command, NULL, 0, 0);
+}
