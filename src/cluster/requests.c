@@ -148,7 +148,7 @@ start(int slot, const QdbRequest *request)
 			qdb_begin_operation(slot, (QdbOperation) request->number, 0);
 			break;
 		case QDB_REQ_LEAVE:
-			qdb_start_leave(slot);
+			qdb_start_leave(slot, request);
 			break;
 		case QDB_REQ_RECOVER:
 			qdb_start_recover(slot, request);

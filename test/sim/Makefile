@@ -10,7 +10,7 @@ CC     = gcc
 # joins over the network, the streamer of a witness, other addresses, the router, recovery from the loss of a majority, the freeze of a real
 # server's WAL, and Raft's files.
 LEFT_OUT = address backup bootstrap call certificates cluster_links config copy databases directory health retention freeze init join recover router_state seek service token witness
-LEFT_OUT += backup_verify config_change config_sync config_trial notice offer restart successor survey
+LEFT_OUT += backup_verify caller config_change config_sync config_trial notice offer restart successor survey
 RAFT     = $(filter-out src/raft/storage%.c src/raft/disk.c,$(wildcard src/raft/*.c))
 
 # The simulated servers have no PostgreSQL port.

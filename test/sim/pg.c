@@ -545,6 +545,12 @@ qdb_join_channel(void)
 }
 
 bool
+qdb_caller_has_answer(int pid, int64 answered_us)
+{
+	return true;
+}
+
+bool
 qdb_join_pending(void)
 {
 	return false;

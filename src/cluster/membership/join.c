@@ -38,7 +38,6 @@
 #include "core/replace.h"
 
 #define JOIN_US				(15 * 1000 * 1000)
-#define ANSWER_US			(200 * 1000)
 #define FOLLOW_US			(3 * 1000 * 1000)	/* for this member's own log
 												 * to come to what the joiner
 												 * knows */
@@ -52,7 +51,8 @@ static QdbChannel *channel = NULL;
 static bool sent = false;
 static int	join_slot = -1;
 static int64 deadline_us;
-static int64 cycle_us = 0;		/* joined; the crash cycle begins then */
+static int	join_caller;		/* its process ID */
+static int64 joined_us = 0;		/* a crash cycle follows */
 static QdbTokenText token_shown;
 static EVP_PKEY *join_key = NULL;
 static uint64 incarnation;
@@ -62,7 +62,7 @@ static QdbJoinSlot upstream_slot;
 bool
 qdb_join_pending(void)
 {
-	return channel != NULL || cycle_us != 0;
+	return channel != NULL || joined_us != 0;
 }
 
 QdbChannel *
@@ -105,7 +105,7 @@ qdb_start_join(int slot, const QdbRequest *request)
 						   "Specify the peer as host:port, and the token as returned by quantadb_join_token().");
 		return;
 	}
-	if (channel != NULL || cycle_us != 0 || qdb_shared->joining)
+	if (channel != NULL || joined_us != 0 || qdb_shared->joining)
 	{
 		qdb_refuse_request(slot, ERRCODE_OBJECT_IN_USE, "quantadb_join() is already in progress", NULL);
 		return;
@@ -125,6 +125,7 @@ qdb_start_join(int slot, const QdbRequest *request)
 	SpinLockRelease(&qdb_shared->mutex);
 	sent = false;
 	join_slot = slot;
+	join_caller = request->pid;
 	replace = request->number != 0;
 	memset(&upstream_slot, 0, sizeof(upstream_slot));
 	if (request->length == sizeof(upstream_slot))
@@ -222,7 +223,7 @@ static void
 join_as_copy(void)
 {
 	qdb_identity_store(&qdb_co.self);
-	cycle_us = qdb_now_us() + ANSWER_US;
+	joined_us = qdb_now_us();
 }
 
 /*
@@ -303,7 +304,7 @@ qdb_join_turn(void)
 {
 	QdbFrame	frame;
 
-	if (cycle_us != 0 && qdb_co.now_us >= cycle_us)
+	if (joined_us != 0 && qdb_caller_has_answer(join_caller, joined_us))
 	{
 		qdb_become_member();
 		qdb_effects.demote("joined");

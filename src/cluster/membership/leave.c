@@ -18,13 +18,13 @@
 
 #include "cluster/membership/membership.h"
 
-#define ANSWER_US		(200 * 1000)
 #define RETRY_US		(1000 * 1000)
 
-static int64 restart_us = 0;
+static int	caller;				/* its process ID */
+static int64 answered_us = 0;
 
 void
-qdb_start_leave(int slot)
+qdb_start_leave(int slot, const QdbRequest *request)
 {
 	bool		last = qdb_co.state->nmembers == 1 && qdb_self_member() != NULL;
 
@@ -41,7 +41,8 @@ qdb_start_leave(int slot)
 	else
 	{
 		ereport(LOG, (errmsg("[cluster] this server is permanently leaving cluster %s", qdb_co.self.cluster_id)));
-		restart_us = qdb_now_us() + ANSWER_US;
+		caller = request->pid;
+		answered_us = qdb_now_us();
 		qdb_answer_request(slot, 0, "");
 	}
 }
@@ -49,14 +50,16 @@ qdb_start_leave(int slot)
 void
 qdb_leave_tick(void)
 {
-	if (restart_us == 0 || qdb_co.now_us < restart_us)
+	static int64 next_us = 0;
+
+	if (answered_us == 0 || qdb_co.now_us < next_us || !qdb_caller_has_answer(caller, answered_us))
 		return;
 
 	/*
 	 * If the crash restart is not possible, the next start completes the
 	 * work.
 	 */
-	restart_us = qdb_co.now_us + RETRY_US;
+	next_us = qdb_co.now_us + RETRY_US;
 	qdb_effects.slots_keep(NULL);
 	qdb_effects.demote("this server has left its cluster");
 }

@@ -19,7 +19,7 @@ extern bool qdb_bootstrap_tick(void);
 extern void qdb_copy_tick(void);
 
 /* ---- leave.c ---- */
-extern void qdb_start_leave(int slot);
+extern void qdb_start_leave(int slot, const QdbRequest *request);
 extern void qdb_leave_tick(void);
 
 /* ---- init.c ---- */
@@ -32,6 +32,11 @@ extern bool qdb_make_cluster_id(char *cluster_id);
 /* Create an empty Raft directory for a new member.  On failure, returns false and sets why. */
 extern bool qdb_make_folder(char *why, size_t why_size);
 extern void qdb_drop_folder(const char *path);
+
+/* ---- caller.c ---- */
+
+/* May the server restart, after this process got the answer to its request at that time? */
+extern bool qdb_caller_has_answer(int pid, int64 answered_us);
 
 /* ---- join.c ---- */
 extern void qdb_start_join(int slot, const QdbRequest *request);

@@ -13,9 +13,7 @@ $c->join_fresh(2, 1);
 my ($code, undef, $err) = $c->sql_try(1, 'SELECT quantadb_leave()');
 like($err, qr/other members.*quantadb_remove/s, 'a member with others stays');
 $c->sql(1, "SELECT quantadb_remove('n2')");
-# The restart that follows can end the session before it has answered.
-($code, undef, $err) = $c->sql_try(1, 'SELECT quantadb_leave()');
-die "quantadb_leave on n1: $err" if $err =~ /ERROR/;
+is($c->sql(1, q{SELECT quantadb_leave(), pg_sleep(0.5), 'answered'}), '||answered', 'the restart waits for a slow caller');
 my $ordinary = sub { my ($ok, $out) = $c->sql_try(1, 'INSERT INTO t VALUES (2) RETURNING (SELECT state FROM quantadb_status())');
 	return $ok == 0 && $out =~ /inert/ };
 $c->wait_for($ordinary, 60, 'it takes writes, and waits for no quorum');

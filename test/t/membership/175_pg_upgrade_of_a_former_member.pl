@@ -62,9 +62,7 @@ like($log, qr/HINT: .*pg_promote\(\)/, 'so it is with a copy of the folder');
 QuantaCluster::use_servers($old);
 $c->start(1);
 $c->wait_for(sub { $c->write_ok(1) }, 60, 'n1 is the primary again');
-# The restart that follows can end the session before it has answered.
-my (undef, undef, $err) = $c->sql_try(1, 'SELECT quantadb_leave()');
-die "quantadb_leave on n1: $err" if $err =~ /ERROR/;
+$c->sql(1, 'SELECT quantadb_leave()');
 $c->wait_for(sub { $c->state(1) eq 'inert' && $c->write_ok(1) }, 60, 'n1 is an ordinary server');
 ok($c->stop(1), 'it stops');
 
