@@ -332,6 +332,9 @@ object_access(ObjectAccessType access, Oid class_id, Oid function, int sub_id, v
 				pass(QDB_REPLAY_WRITES);
 			refuse_while_replayed_run();
 			break;
+		case F_SET_CONFIG:
+			/* Like SET.  Subscriptions and pg_dump call it when they connect. */
+			break;
 		default:
 			if (must_pass(QDB_REPLAY_WRITES) && !qdb_is_plain_function(function))
 				pass(QDB_REPLAY_WRITES);

@@ -47,7 +47,7 @@ write_and_receive('at first');
 
 my $session = link_session($app, 2, $port);
 
-# The subscription calls set_config() when it reconnects, which overtakes a replay that has not been announced.
+# The subscription reconnects at once, and can overtake a replay that has not been announced.
 # So the transaction uses the same router, whose announcement comes first.
 my $writer = link_session($app, 1, $port);
 $_->sql(q{SET work_mem = '7MB'; PREPARE add (int) AS INSERT INTO u VALUES ($1)}) for $session, $writer;

@@ -141,7 +141,7 @@ is($holder->ask('COMMIT'), 'C:COMMIT Z:I', 'which continues on the next primary'
 
 # ---- a router that is late ----
 $holder = begin(3, lock_row(1));
-without_router(2, sub { }, sub { $c->sql(2, 'SELECT FROM quantadb_status(), quantadb_nodes, quantadb_replication, quantadb_router') });
+without_router(2, sub { }, sub { $c->sql(2, q{SELECT set_config('work_mem', '5MB', false) FROM quantadb_status(), quantadb_nodes, quantadb_replication, quantadb_router}) });
 is($holder->ask('COMMIT'), 'C:COMMIT Z:I', 'a late replay succeeds if nothing has been written');
 
 ($holder, $reader) = map { begin(3, $_) } lock_row(1), 'TABLE mutex';
