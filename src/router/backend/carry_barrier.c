@@ -171,9 +171,9 @@ qdb_carry_tick(void)
 
 	if (barrier->stage != STAGE_EXPECTING || (arrived < nexpected && qdb_now_us() < deadline_us))
 		return;
-	qdb_cancel_carry();
 	ereport(LOG, (errmsg("[router] %u of %u sessions with LISTEN or advisory locks arrived from the previous primary",
 						 arrived, nexpected)));
+	qdb_cancel_carry();
 }
 
 /* ---- backends of the old primary ---- */
