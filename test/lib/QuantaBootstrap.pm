@@ -98,13 +98,15 @@ sub await_cluster
 	{
 		$self->wait_for(sub { ($self->http($i, '/readiness'))[0] == 200 }, 60, "n$i is ready");
 	}
-	$self->wait_for(
-		sub {
-			($primary) = grep { $self->state($_) eq 'primary' } @nodes;
-			return $primary && $self->write_ok($primary) && (@nodes == 1 || $self->status($primary)->{can_lose} > 0);
-		},
-		60, 'the cluster accepts writes');
+	my $accepts_writes = sub {
+		($primary) = grep { $self->state($_) eq 'primary' } @nodes;
+		return $primary && $self->write_ok($primary) && (@nodes == 1 || $self->status($primary)->{can_lose} > 0);
+	};
+	$self->wait_for($accepts_writes, 60, 'the cluster accepts writes');
 	$self->be_patient($primary);
+
+	# Until now, a short stall could cause a failover.
+	$self->wait_for($accepts_writes, 60, 'the cluster accepts writes with the longer timeouts');
 	return $primary;
 }
 
