@@ -74,11 +74,13 @@ my %everything = (
 	initdb => { scripts => { 'a.sql' => "SELECT '{{ 1 }}';" }, existingConfigMap => 'more' },
 	parameters => { work_mem => '8MB', 'quantadb.router_timeout' => '5s' },
 	backup => {
-		enabled => $true, existingSecret => 'keys', caConfigMap => 'ca',
+		enabled => $true, existingSecret => 'keys', caConfigMap => 'ca', verifyInterval => '7d',
 		repository => { type => 's3', 's3-bucket' => 'b', 'storage-port' => 8333, 'storage-verify-tls' => $false } },
 	restore => { from => 'old', time => '2026-03-01 12:00:00+00' },
 	networkPolicy => { enabled => $true, monitoring => [ { namespaceSelector => {} } ] },
 	monitoring => { podMonitor => $true, alerts => $true, labels => { release => 'prometheus' } },
+	service => { sessionAffinity => 'None' },
+	enabled => $true,
 	podAntiAffinity => 'required',
 	podLabels => { team => 'a' },
 	extraEnv => [ { name => 'TZ', value => 'UTC' } ]);
@@ -137,6 +139,7 @@ is_deeply([ @{ parameters($full, 'witness') }{qw(work_mem quantadb.router_timeou
 is($full->{'StatefulSet/db-witness'}{spec}{updateStrategy}{type}, 'OnDelete', 'an update does not stop the witness along with another voter');
 is(selected($full, $full->{'PodDisruptionBudget/db'}{spec}{selector}), 'server witness', 'one disruption budget covers all voters');
 is(behind($full, $_), 'router', "$_ leads to the router pods") for qw(db db-ro);
+is($full->{'Service/db'}{spec}{sessionAffinity}, 'None', 'clients need not be pinned to a pod');
 is(behind(render(%witness), 'db'), 'server', 'without router pods, db leads to the pods with data');
 ok(!grep({ $_->{port} == 5432 } @{ $full->{'Service/db-witness-0'}{spec}{ports} }), "the witness's Service omits the port of its host");
 is_deeply([ @{ environment(pod($full, 'Deployment/db-router')) }{qw(QUANTADB_JOIN_AS QUANTADB_ADVERTISE_HOST QUANTADB_BACKUP)} ],
@@ -144,6 +147,7 @@ is_deeply([ @{ environment(pod($full, 'Deployment/db-router')) }{qw(QUANTADB_JOI
 is_deeply(
 	[ @{ environment(pod($full)) }{ (map { "QUANTADB_$_" } qw(BACKUP BACKUP_PATH RESTORE_FROM)), (map { "PGBACKREST_REPO1_$_" } qw(S3_BUCKET STORAGE_PORT STORAGE_VERIFY_TLS)), 'TZ' } ],
 	[qw(on /shop old b 8333 n UTC)], 'the values for backups become variables');
+is_deeply([ @{ environment(pod($full)) }{qw(QUANTADB_VERIFY_INTERVAL QUANTADB_RESTORE_SUBSCRIPTIONS)} ], [ '7d', undef ], 'so does the interval for verification');
 is($full->{'ConfigMap/db-initdb'}{data}{'a.sql'}, "SELECT '{{ 1 }}';", 'scripts are not treated as templates');
 is(selected($full, $full->{'PodMonitor/db'}{spec}{selector}), 'router server witness', 'all members are scraped');
 is($full->{'PrometheusRule/db'}{metadata}{labels}{release}, 'prometheus', 'the rules have the labels for Prometheus');
@@ -177,6 +181,11 @@ my @names = map { keys %$_ } @long;
 is(scalar(uniq @names), scalar(@names), 'long release names that differ only at the end do not collide');
 is_deeply([ grep { my ($kind, $name) = split m{/}; length $name > ($kind eq 'StatefulSet' ? 52 : 63) } @names ], [], 'and no name is too long');
 
+my %restore = (from => 'db/0a1b2c3d-0000-4000-8000-0123456789ab', time => '2026-03-01T12:00:00Z', subscriptions => 'keep');
+my $unusual = render(voters => 1, replicas => 3, backup => \%store, restore => \%restore, parameters => { TimeZone => 'UTC' });
+is_deeply([ @{ environment(pod($unusual)) }{ map { "QUANTADB_RESTORE_$_" } qw(FROM TIME SUBSCRIPTIONS) }, parameters($unusual, 'server')->{TimeZone} ],
+	[ @restore{qw(from time subscriptions)}, 'UTC' ], 'a cluster ID, an ISO time and a name with capitals are accepted');
+
 # ---- invalid values ----
 
 for my $case (
@@ -194,6 +203,8 @@ for my $case (
 	[ qr/clusterName/, clusterName => '../other' ],
 	[ qr/size/, storage => { size => '10GB' } ],
 	[ qr/quantadb.voters/, parameters => { 'quantadb.voters' => 'a' } ],
+	[ qr/Port cannot be set/, parameters => { Port => 1 } ],
+	[ qr/set twice/, parameters => { TimeZone => 'UTC', timezone => 'CET' } ],
 	[ qr/work_mem/, parameters => { work_mem => "1MB\nport = 1" } ],
 	[ qr/archive_command cannot be set/, backup => \%store, parameters => { archive_command => 'true' } ],
 	[ qr/requires backup.repository.type/, backup => { enabled => $true } ],

@@ -18,7 +18,7 @@ clusterDomain: cluster.local
 # The first pods vote and can become the primary.  Their number must be odd, or even with a witness.
 voters: 3
 # The number of pods with data.  Those beyond the voters are read replicas, and 0 stops everything.
-# The default is the number of voters.
+# The default is the number of voters.  Always set it if the chart is rendered without a connection.
 replicas: null
 # quantadb.found: auto, copy or never.  With "never", voters that have all lost their volumes wait
 # instead of creating an empty cluster.
@@ -60,6 +60,9 @@ resources:
 service:
   type: ClusterIP
   port: 5432
+  # With ClientIP, cancel requests reach the router that has the session, but the clients of a pod on a
+  # dead node cannot connect until Kubernetes has noticed the failure.  With None, it is the reverse.
+  sessionAffinity: ClientIP
   annotations: {}
 
 # A voter without tables, for a cluster of two or four pods with data.
@@ -96,12 +99,16 @@ backup:
   caConfigMap: ""
   path: ""                    # the prefix in the bucket; the default is /NAMESPACE
   interval: 24h
+  # How often the primary restores the newest backup as a test, such as "7d".  It does so in /tmp, which
+  # is on the node's disk.
+  verifyInterval: ""
 
 # Used only while all volumes are empty.  The restored cluster has the password of its backup, so set
 # auth.existingSecret or auth.password to that one.
 restore:
-  from: ""                    # the name of another cluster under backup.path
+  from: ""                    # NAME or NAME/CLUSTER_ID of a cluster under backup.path
   time: ""                    # such as "2026-03-01 12:00:00+00"; the default is the end of the archive
+  subscriptions: disable      # "keep" only if the original can no longer run
 
 networkPolicy:
   enabled: false

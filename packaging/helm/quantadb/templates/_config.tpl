@@ -13,7 +13,7 @@ component.  A witness or router has no tables, so it gets only QuantaDB's, TLS a
   {{- $all = merge $all (dict "ssl" "on" "ssl_cert_file" "/etc/quantadb/tls/tls.crt" "ssl_key_file" "/etc/quantadb/tls/tls.key") -}}
 {{- end -}}
 {{- range $name, $value := $.Values.parameters -}}
-  {{- if and (not (kindIs "invalid" $value)) (or $server (regexMatch "^(quantadb[.]|ssl|log_)" $name)) -}}
+  {{- if and (not (kindIs "invalid" $value)) (or $server (regexMatch "^(quantadb[.]|ssl|log_)" (lower $name))) -}}
     {{- $_ := set $all $name $value -}}
   {{- end -}}
 {{- end -}}

@@ -158,6 +158,8 @@ spec:
       "QUANTADB_BACKUP" "on"
       "QUANTADB_BACKUP_PATH" ($.Values.backup.path | default (print "/" $.Release.Namespace))
       "QUANTADB_BACKUP_INTERVAL" $.Values.backup.interval
+      "QUANTADB_VERIFY_INTERVAL" $.Values.backup.verifyInterval
+      "QUANTADB_RESTORE_SUBSCRIPTIONS" (eq (toString $.Values.restore.subscriptions) "keep" | ternary "keep" "")
       "QUANTADB_RESTORE_FROM" $.Values.restore.from
       "QUANTADB_RESTORE_TIME" $.Values.restore.time) -}}
     {{- if $.Values.backup.caConfigMap -}}

@@ -25,6 +25,20 @@
   {{- fail (printf "the cluster has %d voters: lower voters first with replicas=%d, and lower replicas when the votes have moved" $installed $installed) }}
 {{- end }}
 
+{{- /* PostgreSQL ignores the case of a name. */}}
+{{- $parameters := dict }}
+{{- range $parameter, $value := .Values.parameters }}
+  {{- if regexMatch "^(include|include_dir|include_if_exists|port|listen_addresses|data_directory|hba_file|config_file|unix_socket_directories|quantadb[.](voters|cluster_name|secret_file|found|join_as|stop_if_blank|node_name|advertise_host|listen_addresses|[a-z_]+_port))$" (lower $parameter) }}
+    {{- fail (printf "parameter %s cannot be set, because the chart controls it" $parameter) }}
+  {{- end }}
+  {{- if not (kindIs "invalid" $value) }}
+    {{- if hasKey $parameters (lower $parameter) }}
+      {{- fail (printf "parameter %s is set twice" $parameter) }}
+    {{- end }}
+    {{- $_ := set $parameters (lower $parameter) $value }}
+  {{- end }}
+{{- end }}
+
 {{- if gt (add $replicas .Values.router.replicas (ternary 1 0 .Values.witness.enabled)) 32 }}
   {{- fail "a cluster can have at most 32 members, including the witness and the routers" }}
 {{- end }}
@@ -38,7 +52,7 @@
     {{- fail "backup.enabled requires backup.repository.type" }}
   {{- end }}
   {{- range list "archive_mode" "archive_command" "archive_library" "quantadb.backup_command" "quantadb.backup_interval" }}
-    {{- if hasKey $.Values.parameters . }}
+    {{- if hasKey $parameters . }}
       {{- fail (printf "parameter %s cannot be set together with backup.enabled" .) }}
     {{- end }}
   {{- end }}

@@ -11,8 +11,7 @@ metadata:
   {{- end }}
 spec:
   type: {{ $.Values.service.type }}
-  # A cancel request must reach the router that has the session.
-  sessionAffinity: ClientIP
+  sessionAffinity: {{ $.Values.service.sessionAffinity | default "ClientIP" }}
   selector:
     {{- include "quantadb.selector" $ | nindent 4 }}
     app.kubernetes.io/component: {{ empty $.Values.router.replicas | ternary "server" "router" }}
