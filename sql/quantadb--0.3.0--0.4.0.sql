@@ -12,7 +12,7 @@ GRANT EXECUTE ON FUNCTION quantadb_get_operations() TO pg_monitor;
 GRANT SELECT ON quantadb_operations TO pg_monitor;
 GRANT EXECUTE ON FUNCTION quantadb_forget_operation(text) TO quantadb_admin;
 
-COMMENT ON FUNCTION quantadb_forget_operation(text) IS 'stop an unfinished adoption or dissolution from excluding other operations';
+COMMENT ON FUNCTION quantadb_forget_operation(text) IS 'stop an unfinished reclone, adoption or dissolution from excluding other operations';
 COMMENT ON FUNCTION quantadb_get_operations() IS 'rows of the view quantadb_operations';
 COMMENT ON VIEW quantadb_operations IS 'one row per long operation that is in progress in the cluster';
 COMMENT ON COLUMN quantadb_operations.operation IS 'reclone, adoption, dissolution, upgrade, restart, swap or membership';

@@ -60,16 +60,18 @@ qdb_sql_operations(PG_FUNCTION_ARGS)
 }
 
 static QdbOperation
-manual_operation(const char *name)
+recorded_operation(const char *name)
 {
-	if (pg_strcasecmp(name, qdb_operation_name(QDB_OP_ADOPTION)) == 0)
-		return QDB_OP_ADOPTION;
-	if (pg_strcasecmp(name, qdb_operation_name(QDB_OP_DISSOLUTION)) != 0)
+	QdbOperation operation = 0;
+
+	while (operation < QDB_NRECORDS && pg_strcasecmp(name, qdb_operation_name(operation)) != 0)
+		operation++;
+	if (operation == QDB_NRECORDS)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("cannot forget operation \"%.100s\"", name),
-				 errhint("Valid values are \"adoption\" and \"dissolution\". To end other operations, use quantadb_cancel_restart(), quantadb_upgrade_abort() or quantadb_remove().")));
-	return QDB_OP_DISSOLUTION;
+				 errmsg("cannot forget operation \"%s\"", name),
+				 errhint("Valid values are \"reclone\", \"adoption\" and \"dissolution\". To end another operation, use quantadb_cancel_restart() or quantadb_upgrade_abort().")));
+	return operation;
 }
 
 Datum
@@ -82,7 +84,7 @@ qdb_sql_forget_operation(PG_FUNCTION_ARGS)
 	qdb_refuse_in_block("quantadb_forget_operation()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();
-	operation = manual_operation(text_to_cstring(PG_GETARG_TEXT_PP(0)));
+	operation = recorded_operation(text_to_cstring(PG_GETARG_TEXT_PP(0)));
 	state = qdb_copy_state();
 	if (!qdb_operation_is_running(state, operation, qdb_unix_us()))
 	{

@@ -68,18 +68,33 @@ qdb_begin_operation(int slot, QdbOperation operation, uint64 membership)
 	qdb_refuse_request(slot, ERRCODE_CONFIGURATION_LIMIT_EXCEEDED, "too many cluster commands are in progress", "Try again later.");
 }
 
-/* However a reclone has ended, even by a crash, it is over when this member works again. */
+/*
+ * However a reclone has ended, even by a crash, it is over when this member works
+ * again.  An adoption must not seem to resume when someone creates a join token.
+ */
+static bool
+has_ended(QdbOperation operation)
+{
+	if (operation == QDB_OP_RECLONE)
+		return !qdb_clone_wanted() && qdb_member_is_working(qdb_self_member());
+	return operation == QDB_OP_ADOPTION && !qdb_operation_is_running(qdb_co.state, operation, qdb_unix_us());
+}
+
 void
 qdb_admission_tick(void)
 {
 	static int64 next_us = 0;
-	const QdbMember *self = qdb_self_member();
-	QdbCommand	command;
 
-	if (self == NULL || qdb_operation_member(qdb_co.state, QDB_OP_RECLONE) != self || nbeginning > 0 || qdb_clone_wanted() ||
-		!qdb_member_is_working(self) || qdb_co.now_us < next_us)
+	if (qdb_self_member() == NULL || nbeginning > 0 || qdb_co.now_us < next_us)
 		return;
-	next_us = qdb_co.now_us + FORGET_AGAIN_US;
-	command = qdb_forget_command(qdb_co.state, QDB_OP_RECLONE);
-	(void) qdb_propose(&command, NULL, 0, 0);
+	for (QdbOperation operation = 0; operation < QDB_NRECORDS; operation++)
+	{
+		if (qdb_co.state->operations.records[operation].member == qdb_co.self.member && has_ended(operation))
+		{
+			QdbCommand	command = qdb_forget_command(qdb_co.state, operation);
+
+			next_us = qdb_co.now_us + FORGET_AGAIN_US;
+			(void) qdb_propose(&command, NULL, 0, 0);
+		}
+	}
 }

@@ -21,6 +21,8 @@
 #define PROPOSAL_US			(3 * 1000 * 1000)
 #define RESEND_US			(20 * 1000)
 #define CONFLICT_US			(1500 * 1000)
+#define FORWARDED_LEVEL_US	(2500 * 1000)	/* the origin must still be
+											 * waiting for the answer */
 
 /* Status in PROPOSE_RESULT. */
 #define RESULT_KNOWN		0
@@ -178,7 +180,8 @@ try_send(Proposal *proposal)
 	}
 	needed = command.type == QDB_CMD_LEVEL ? (uint32) command.number : qdb_command_level(&command);
 	level = qdb_ask_level_without(needed, command.type == QDB_CMD_MEMBER_REPLACE ? command.number : 0);
-	if (level == QDB_LEVEL_UNSUPPORTED)
+	if (level == QDB_LEVEL_UNSUPPORTED ||
+		(level == QDB_LEVEL_PENDING && proposal->origin != 0 && qdb_now_us() > proposal->created_us + FORWARDED_LEVEL_US))
 	{
 		finish(proposal, true, QDB_OLD_MEMBERS);
 		return;
@@ -195,7 +198,13 @@ try_send(Proposal *proposal)
 		return;
 	}
 	leader = qdb_raft_leader(qdb_co.raft);
-	if (proposal->origin == 0 && leader != 0 && leader != qdb_co.self.member)
+	if (proposal->origin != 0)
+	{
+		/* This node stepped down before it appended the command. */
+		send_result(proposal->origin, proposal->origin_id, RESULT_NOT_LEADER, QDB_OK);
+		proposal->id = 0;
+	}
+	else if (leader != 0 && leader != qdb_co.self.member)
 		proposal->sent = send_to(leader, proposal);
 }
 

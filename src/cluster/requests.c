@@ -142,7 +142,8 @@ start(int slot, const QdbRequest *request)
 				qdb_start_config_change(slot, request);
 			break;
 		case QDB_REQ_RECLONE:
-			qdb_begin_operation(slot, QDB_OP_RECLONE, request->number);
+			if (!qdb_dismiss_reclone(slot))
+				qdb_begin_operation(slot, QDB_OP_RECLONE, request->number);
 			break;
 		case QDB_REQ_OPERATION:
 			qdb_begin_operation(slot, (QdbOperation) request->number, 0);

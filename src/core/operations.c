@@ -52,7 +52,6 @@ qdb_walk_operation_records(QdbWalker *w, QdbOperations *operations)
 	{
 		qdb_walk_u64(w, &record->member);
 		qdb_walk_i64(w, &record->since_us);
-		qdb_walk_u64(w, &record->epoch);
 		qdb_walk_u64(w, &record->next_member_id);
 	}
 }

@@ -47,8 +47,7 @@ typedef struct QdbOperationRecord
 {
 	uint64_t	member;			/* that runs it; 0 if there is no record */
 	int64_t		since_us;		/* Unix time; also identifies the record */
-	uint64_t	epoch;			/* of the state at that time */
-	uint64_t	next_member_id; /* likewise */
+	uint64_t	next_member_id; /* of the state at that time */
 } QdbOperationRecord;
 
 #define QDB_NRECORDS	3

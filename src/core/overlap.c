@@ -97,8 +97,10 @@ static bool
 is_dissolving(const QdbState *state, int64_t now_us)
 {
 	const QdbOperationRecord *record = &state->operations.records[QDB_OP_DISSOLUTION];
+	const QdbGrant *grant = qdb_current_grant(state);
 
-	return record->epoch == state->epoch && record->next_member_id == state->next_member_id && now_us < record->since_us + MANUAL_STEPS_US;
+	return (grant == NULL || grant->holder == record->member) && record->next_member_id == state->next_member_id &&
+		now_us < record->since_us + MANUAL_STEPS_US;
 }
 
 bool
@@ -134,6 +136,10 @@ may_overlap(const QdbState *state, QdbOperation running, QdbOperation operation,
 {
 	if (running == operation)
 		return operation >= QDB_NRECORDS || state->operations.records[operation].member == member;
+
+	/* A member that cannot stream keeps the turn of a canceled restart until it is repaired. */
+	if (running == QDB_OP_RESTART && operation == QDB_OP_RECLONE)
+		return !state->operations.restart.active && state->operations.restart.member == member;
 	for (size_t i = 0; i < sizeof(overlaps) / sizeof(overlaps[0]); i++)
 	{
 		if ((overlaps[i][0] == running && overlaps[i][1] == operation) || (overlaps[i][0] == operation && overlaps[i][1] == running))
@@ -251,7 +257,6 @@ qdb_apply_operation(QdbState *state, const QdbCommand *command)
 		return QDB_STALE;
 	record->member = command->member.id;
 	record->since_us = command->time_us;
-	record->epoch = state->epoch;
 	record->next_member_id = state->next_member_id;
 	return QDB_OK;
 }

@@ -94,6 +94,8 @@ static void
 begin(QdbOperation operation)
 {
 	start_cluster();
+	if (operation == QDB_OP_DISSOLUTION)
+		s.grants[0].holder = 2;
 	make_beginning(operation, 2);
 	CHECK(admit(false, true) == QDB_STALE && admit(true, true) == QDB_OK);
 	APPLY(QDB_OK);
@@ -135,6 +137,10 @@ no_operation_blocks_a_repair(void)
 		command(QDB_CMD_MEMBER_REPLACE);
 		CHECK(admit(false, true) == QDB_OK);
 	}
+
+	start_cluster();
+	s.operations.restart.member = 3;
+	CHECK(qdb_operation_conflict(&s, QDB_OP_RECLONE, 2, NOW) == QDB_RESTARTING && qdb_operation_conflict(&s, QDB_OP_RECLONE, 3, NOW) == QDB_OK);
 }
 
 static void
@@ -174,8 +180,10 @@ manual_operations_end_with_their_steps(void)
 	CHECK(!qdb_operation_is_running(&s, QDB_OP_DISSOLUTION, NOW));
 
 	begin(QDB_OP_DISSOLUTION);
-	open_epoch();
+	s.grants[0].holder = 1;
 	CHECK(!qdb_operation_is_running(&s, QDB_OP_DISSOLUTION, NOW));
+	open_epoch();
+	CHECK(qdb_operation_is_running(&s, QDB_OP_DISSOLUTION, NOW));
 }
 
 static void
@@ -225,7 +233,9 @@ finds_violation(void)
 		start_cluster();
 		for (int step = 0; step < 20; step++)
 		{
-			make_beginning(next_random() % QDB_OP_NONE, 2 + next_random() % 2);
+			QdbOperation operation = next_random() % QDB_OP_NONE;
+
+			make_beginning(operation, operation == QDB_OP_DISSOLUTION ? 1 : 2 + next_random() % 2);
 			if (next_random() % 2 == 0 && applied < appended)
 				(void) qdb_state_apply(&s, &log[applied++]);
 			else if (appended < LOG_SIZE && admit(applied == appended, true) == QDB_OK)

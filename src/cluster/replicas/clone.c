@@ -415,25 +415,29 @@ cancel_if_streaming(void)
 	return true;
 }
 
-/* From here on, the node is like one whose stream was refused for want of WAL. */
-void
-qdb_start_reclone(int slot)
+bool
+qdb_dismiss_reclone(int slot)
 {
 	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
 
 	if (wanted)
-	{
 		qdb_answer_request(slot, 0, "");
-		return;
-	}
-	if (grant == NULL || !qdb_clone_may_start(qdb_co.state, qdb_co.self.member) ||
-		qdb_shared->target.epoch != grant->epoch || qdb_shared->target.donor)
-	{
+	else if (grant == NULL || !qdb_clone_may_start(qdb_co.state, qdb_co.self.member) ||
+			 qdb_shared->target.epoch != grant->epoch || qdb_shared->target.donor)
 		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "this node is not following a primary",
 						   "Try again when the cluster has a primary. A node that cannot follow it is rewound or cloned automatically.");
+	else
+		return false;
+	return true;
+}
+
+/* From here on, the node is like one whose stream was refused for want of WAL. */
+void
+qdb_start_reclone(int slot)
+{
+	if (qdb_dismiss_reclone(slot))
 		return;
-	}
-	requested_epoch = grant->epoch;
+	requested_epoch = qdb_co.state->epoch;
 	failed_us = 0;
 	qdb_clear_target();
 	qdb_set_problem(REQUESTED_PROBLEM);

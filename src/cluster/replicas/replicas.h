@@ -46,6 +46,9 @@ extern void qdb_clone_turn(void);
 /* Stop streaming and replace the data, as a user has requested. */
 extern void qdb_start_reclone(int slot);
 
+/* Answers the request, and returns true, if a clone is running or cannot begin. */
+extern bool qdb_dismiss_reclone(int slot);
+
 /* The resync worker.  Only one runs at a time, and it performs a single task. */
 extern void qdb_start_resync(QdbResyncTask task);
 extern bool qdb_resync_running(void);
