@@ -87,6 +87,15 @@ sub sessions_move
 	return;
 }
 
+# There can be no record of the operation yet.  That a member can still go back shows that the level was not raised.
+sub reclone_among_older
+{
+	my ($c) = @_;
+	$c->sql(2, q{SELECT quantadb_reclone('n2')});
+	$c->sql_becomes(1, q{SELECT count(*) > 0 FROM quantadb_journal WHERE event = 'clone_done'}, 't', 'a member is recloned among older ones');
+	return $c->wait_complete;
+}
+
 for my $order ('the primary last', 'the primary first')
 {
 	my $c = QuantaCluster->new(n => 3);
@@ -113,6 +122,7 @@ for my $order ('the primary last', 'the primary first')
 		restart_with($c, $i, undef);
 		last if $i == $members[-1];
 		sessions_move($c, $order) if $i == $members[0] && $release ne '0.1.0';
+		reclone_among_older($c) if $i == $members[0] && $i == 2 && $release eq '0.3.0';
 
 		# The majority runs the old release at first and the new one later.  Elections must work in both cases.
 		my $killed = $c->primary;
