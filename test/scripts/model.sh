@@ -34,17 +34,13 @@ run()
 	fi
 }
 
-# A run of a million states or more.
-large()
+# A run of about a million states or more.
+exhaustive()
 {
+	[ "$mode" = full ] || return 0
 	optimize=-O2
 	run "$@"
 	optimize=-O0
-}
-
-exhaustive()
-{
-	[ "$mode" != full ] || large "$@"
 }
 
 model=founding
@@ -65,7 +61,7 @@ run "a_swap_does_not_wait_for_raft" violated "-DNO_RAFT_WAIT"
 run "the_old_region_loses_its_majority_early" violated "-DNO_OLD_MAJORITY"
 run "a_swap_takes_a_vote_that_is_needed" violated "-DNO_LIVE_MAJORITY"
 run "a_swap_is_never_undone" violated "-DNO_UNDO"
-large "learners_vote_during_a_swap" violated "-DLEARNERS_VOTE"
+exhaustive "learners_vote_during_a_swap" violated "-DLEARNERS_VOTE"
 run "the_list_undoes_a_swap" violated "-DLISTED -DLIST_APPLIES"
 model=succession
 run "succession" holds ""
@@ -80,7 +76,7 @@ run "a_notice_without_the_key" violated "-DANY_KEY"
 run "a_volatile_notice" violated "-DVOLATILE_NOTICE"
 
 model=operations
-large "configuration" holds ""
+exhaustive "configuration" holds ""
 run "a_promotion_before_the_configuration" violated "-DEARLY_PROMOTION"
 run "a_minority_stores_the_configuration" violated "-DMINORITY_STORES"
 run "rolling_restart" holds "-DRESTART"
@@ -98,8 +94,8 @@ run "a_standby_leaves_without_a_list" violated "-DUNCHECKED_LEAVE"
 run "the_primary_leaves_before_the_setting" violated "-DLATE_SETTING"
 
 model=shards
-large "shards" holds ""
-large "a_deposed_caller_rolls_back" violated "-DOLD_ROLLBACKS"
+exhaustive "shards" holds ""
+exhaustive "a_deposed_caller_rolls_back" violated "-DOLD_ROLLBACKS"
 run "a_deposed_caller_prepares" violated "-DOLD_PREPARES"
 run "a_worker_forgets_the_epoch" violated "-DVOLATILE_EPOCH"
 run "no_wait_for_older_commands" violated "-DNO_WAIT"
@@ -162,7 +158,7 @@ run "a_voter_beyond_the_retention_limit" holds "-DL=3 -DE=2 -DCRASHES=0 -DWITNES
 run "a_witness_that_begins_anew_too_early" violated "-DL=3 -DE=2 -DCRASHES=0 -DWITNESS -DEARLY_WITNESS"
 run "leases" holds "$leases"
 run "with_short_leases" violated "$leases -DSHORT_LEASES"
-large "without_log_matching" violated "-DL=3 -DNO_MATCH"
+exhaustive "without_log_matching" violated "-DL=3 -DNO_MATCH"
 run "with_old_acks" violated "-DL=3 -DOLD_ACKS"
 run "with_a_volatile_promise" violated "-DL=2 -DE=2 -DVOLATILE_PROMISE"
 run "matching_only_flushed_wal" violated "-DL=2 -DE=2 -DMATCH_FLUSHED"
