@@ -124,6 +124,30 @@ groups:
           summary: Another region is not receiving the changes of cluster {{ $labels.cluster }} through slot {{ $labels.slot }}
           description: Check why_not in quantadb_peers, in both regions.
           runbook: docs/runbook.md#quantadbpeerdisconnected
+      - alert: QuantadbChangesHeld
+        expr: max by (cluster) (quantadb_held_tables * on (job, instance) group_left (cluster) quantadb_info) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: Cluster {{ $labels.cluster }} cannot apply the changes of another region to a shared table
+          description: Check held_error and held_row in quantadb_peers.
+          runbook: docs/runbook.md#quantadbchangesheld
+      - alert: QuantadbRegionsDiffer
+        expr: max by (cluster) (quantadb_differing_rows * on (job, instance) group_left (cluster) quantadb_info) > 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: Shared tables of cluster {{ $labels.cluster }} differ from those of another region
+          description: Check why_not in quantadb_peers, and call quantadb_resync_peer().
+          runbook: docs/runbook.md#quantadbregionsdiffer
+      - alert: QuantadbSharedTablesReadOnly
+        expr: max by (cluster) (quantadb_read_only_shared_tables * on (job, instance) group_left (cluster) quantadb_info) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: Shared tables of cluster {{ $labels.cluster }} refuse writes until it has caught up with the other regions
+          description: Check why_not in quantadb_peers, and call quantadb_resync_peer().
+          runbook: docs/runbook.md#quantadbsharedtablesreadonly
       - alert: QuantadbLinkDown
         expr: min by (cluster, node, link) (quantadb_link_up * on (job, instance) group_left (cluster, node) quantadb_info) == 0
         for: 2m

@@ -20,6 +20,7 @@
 #include "base/configs.h"
 #include "base/guard.h"
 #include "base/locked_storage.h"
+#include "base/peer_stats.h"
 #include "base/self_restart.h"
 #include "base/shard_stats.h"
 #include "base/standby_wait.h"
@@ -98,6 +99,7 @@ shmem_request(void)
 		prev_shmem_request_hook();
 	qdb_shmem_request();
 	qdb_shard_stats_shmem_request();
+	qdb_peer_stats_shmem_request();
 	qdb_routed_shmem_request();
 	qdb_configs_shmem_request();
 	qdb_bootstrap_shmem_request();
@@ -117,6 +119,7 @@ shmem_startup(void)
 		qdb_check_shared_layout();
 	qdb_shmem_startup();
 	qdb_shard_stats_shmem_startup();
+	qdb_peer_stats_shmem_startup();
 	qdb_routed_shmem_startup();
 	qdb_configs_shmem_startup();
 	qdb_bootstrap_shmem_startup();

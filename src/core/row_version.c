@@ -121,6 +121,47 @@ qdb_version_initial(QdbRowVersion *version, const char *region, int64_t clock,
 	}
 }
 
+void
+qdb_version_forget_writes(QdbRowVersion *version)
+{
+	version->live = false;
+	for (uint32_t i = 0; i < version->nentries; i++)
+		version->entries[i].clock = 0;
+}
+
+void
+qdb_version_forget_totals(QdbRowVersion *version, uint32_t ncounters)
+{
+	version->ncounters = ncounters;
+	for (uint32_t i = 0; i < version->nentries; i++)
+		version->entries[i].added = version->entries[i].canceled = no_entry.added;
+}
+
+/* A name that leaves no room for the suffix is cut, by up to three more bytes if it ends within a character. */
+bool
+qdb_writer_is_of(const char *writer, const char *region)
+{
+	size_t		length = strlen(writer);
+	size_t		stem = length - QDB_WRITER_SUFFIX_LENGTH;
+
+	if (length <= QDB_WRITER_SUFFIX_LENGTH || writer[stem] != '#' || strcmp(writer, region) == 0)
+		return strcmp(writer, region) == 0;
+	return strncmp(writer, region, stem) == 0 && (region[stem] == '\0' || length + 4 >= QDB_NAME_SIZE);
+}
+
+bool
+qdb_version_restart(QdbRowVersion *version, const char *region, int64_t clock, int64_t now, const int64_t *counters)
+{
+	QdbRegionEntry *own;
+
+	qdb_version_forget_writes(version);
+	if ((own = make_entry(version, region)) == NULL)
+		return false;
+	own->clock = clock;
+	version->live = true;
+	return qdb_version_count(version, region, now, counters);
+}
+
 bool
 qdb_version_write(QdbRowVersion *version, const char *region, int64_t now, bool live)
 {
@@ -207,6 +248,9 @@ judge(const QdbRowVersion *local, const QdbRowVersion *incoming, QdbMergeResult 
 	memset(result, 0, sizeof(*result));
 	result->incoming_wins = wins;
 	result->concurrent = !known && (QDB_KEEPS(QDB_MERGE_VECTOR, true) ? !has_seen(incoming, &ours) : !wins);
+	result->same_write = ours.clock == theirs.clock && strcmp(ours.region, theirs.region) == 0;
+	result->initial_differs = memcmp(find_entry(local, "")->added.sums, find_entry(incoming, "")->added.sums,
+									 local->ncounters * sizeof(uint64_t)) != 0;
 	result->winner = wins ? theirs : ours;
 	if (result->concurrent)
 		result->loser = wins ? ours : theirs;

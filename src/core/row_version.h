@@ -13,6 +13,11 @@
  * it added, and the value of the column is the sum.  Inserting a deleted key
  * again cancels the totals that the inserting region has seen.
  *
+ * An entry claims to include all earlier writes under its name.  A region that
+ * may have forgotten some of its writes therefore continues under another name.
+ * The "region" of an entry is such a writer: the region's name, optionally
+ * followed by "#" and eight hexadecimal digits.
+ *
  *-------------------------------------------------------------------------
  */
 #ifndef QDB_CORE_ROW_VERSION_H
@@ -24,6 +29,7 @@
 #define QDB_MAX_ROW_REGIONS			32
 #define QDB_MAX_COUNTERS			8
 #define QDB_ROW_VERSION_MAX_BYTES	8192
+#define QDB_WRITER_SUFFIX_LENGTH	9
 
 /*
  * Clocks are microseconds since 2000.  Values below this one are for rows that
@@ -69,6 +75,8 @@ typedef struct QdbMergeResult
 	bool		changed;		/* the version must be stored */
 	bool		incoming_wins;	/* the row takes the incoming values */
 	bool		concurrent;		/* neither write had seen the other */
+	bool		same_write;		/* both have the values of one write */
+	bool		initial_differs;	/* in the counters from before the sharing */
 	QdbWriteStamp winner;
 	QdbWriteStamp loser;		/* set if concurrent */
 	QdbWriteStamp lost_increment;	/* one that the winning delete had not
@@ -82,7 +90,25 @@ extern void qdb_version_empty(QdbRowVersion *version, uint32_t ncounters);
 extern void qdb_version_initial(QdbRowVersion *version, const char *region, int64_t clock,
 								uint32_t ncounters, const int64_t *counters);
 
-/* The next three return false if the row would have too many regions. */
+/*
+ * Keep only the totals, for a key whose row is no longer the one that the
+ * version describes.  Any write then wins against it.
+ */
+extern void qdb_version_forget_writes(QdbRowVersion *version);
+
+/* Drop the totals, for a table that now has other counters. */
+extern void qdb_version_forget_totals(QdbRowVersion *version, uint32_t ncounters);
+
+/* Is this one of the names under which the region writes? */
+extern bool qdb_writer_is_of(const char *writer, const char *region);
+
+/* The next four return false if the row would have too many regions. */
+
+/*
+ * Like qdb_version_initial(), for a table that is shared again.  The totals
+ * remain, and the change of the counters since counts as this writer's.
+ */
+extern bool qdb_version_restart(QdbRowVersion *version, const char *region, int64_t clock, int64_t now, const int64_t *counters);
 
 /* Record a local insert or update, or a delete if live is false. */
 extern bool qdb_version_write(QdbRowVersion *version, const char *region, int64_t now, bool live);

@@ -16,6 +16,7 @@
 
 #include "base/backup_settings.h"
 #include "base/configs.h"
+#include "base/peer_stats.h"
 #include "base/shard_stats.h"
 #include "base/router_shmem.h"
 #include "base/verified.h"
@@ -386,6 +387,19 @@ put_slots(StringInfo out)
 			pg_atomic_read_u64(&qdb_shared->counters.conflicts));
 }
 
+/* Only a primary that has peers knows these. */
+static void
+put_shared_tables(StringInfo out)
+{
+	QdbPeerGauges sum;
+
+	if (!qdb_sum_peer_gauges(&sum))
+		return;
+	put_one(out, "held_tables", "gauge", "Shared tables whose changes from a peer are held after an error.", sum.held_tables);
+	put_one(out, "differing_rows", "gauge", "Rows of shared tables that were found to differ from a peer's.", sum.differing_rows);
+	put_one(out, "read_only_shared_tables", "gauge", "Shared tables that refuse writes until this region has caught up.", sum.read_only_tables);
+}
+
 static void
 put_webhooks(StringInfo out, const QdbStatus *status)
 {
@@ -509,6 +523,7 @@ qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 	put_server(out, status);
 	put_disk(out);
 	put_slots(out);
+	put_shared_tables(out);
 	put_shards(out);
 	put_router(out);
 	put_links(out, status->state);

@@ -16,6 +16,7 @@
 #include "access/xact.h"
 #include "commands/trigger.h"
 #include "executor/executor.h"
+#include "miscadmin.h"
 #include "utils/builtins.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
@@ -23,24 +24,16 @@
 #include "multiregion/engine.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_capture_change);
+PG_FUNCTION_INFO_V1(qdb_sql_send_change);
 
 /* True while a peer's change is being written, which must not be sent again. */
 bool		qdb_applying_change = false;
 
 /* Only the WAL record of the insert is needed, so the tuple is deleted at once. */
 static void
-send_change(const QdbSharedTable *table, const QdbRowVersion *version, Jsonb *data)
+send_change(Oid changes_table, Datum *values, bool *nulls)
 {
-	Relation	rel = table_open(table->changes_table, RowExclusiveLock);
-	Datum		values[QDB_NCHANGE_COLUMNS] = {
-		[QDB_CHANGE_ORIGIN] = CStringGetTextDatum(table->region),
-		[QDB_CHANGE_KIND] = CharGetDatum(QDB_CHANGE_KIND_ROW),
-		[QDB_CHANGE_TABLE] = CStringGetTextDatum(table->name),
-		[QDB_CHANGE_SHARING] = CStringGetTextDatum(table->sharing),
-		[QDB_CHANGE_VERSION] = PointerGetDatum(qdb_version_to_bytea(version)),
-		[QDB_CHANGE_DATA] = JsonbPGetDatum(data)
-	};
-	bool		nulls[QDB_NCHANGE_COLUMNS] = {[QDB_CHANGE_TARGET] = true};
+	Relation	rel = table_open(changes_table, RowExclusiveLock);
 	HeapTuple	tuple;
 
 	if (RelationGetDescr(rel)->natts != QDB_NCHANGE_COLUMNS)
@@ -50,6 +43,62 @@ send_change(const QdbSharedTable *table, const QdbRowVersion *version, Jsonb *da
 	CommandCounterIncrement();
 	simple_heap_delete(rel, &tuple->t_self);
 	table_close(rel, NoLock);
+}
+
+/* Send a key's new version to all peers.  For a delete, any row with the key will do. */
+void
+qdb_send_row(QdbSharedTable *table, const QdbRowVersion *version, const QdbRow *row)
+{
+	Datum		values[QDB_NCHANGE_COLUMNS] = {
+		[QDB_CHANGE_ORIGIN] = CStringGetTextDatum(table->region),
+		[QDB_CHANGE_KIND] = CharGetDatum(QDB_CHANGE_KIND_ROW),
+		[QDB_CHANGE_TABLE] = CStringGetTextDatum(table->name),
+		[QDB_CHANGE_SHARING] = CStringGetTextDatum(table->sharing),
+		[QDB_CHANGE_VERSION] = PointerGetDatum(qdb_version_to_bytea(version)),
+		[QDB_CHANGE_DATA] = JsonbPGetDatum(qdb_row_to_json(table, row, !version->live))
+	};
+	bool		nulls[QDB_NCHANGE_COLUMNS] = {[QDB_CHANGE_TARGET] = true};
+
+	send_change(table->changes_table, values, nulls);
+}
+
+/*
+ * quantadb_mm.send(), whose arguments are the columns of quantadb_mm.changes.
+ * DELETE would fail if a publication of all tables includes that table.
+ */
+Datum
+qdb_sql_send_change(PG_FUNCTION_ARGS)
+{
+	Datum		values[QDB_NCHANGE_COLUMNS];
+	bool		nulls[QDB_NCHANGE_COLUMNS];
+
+	PreventCommandIfReadOnly("quantadb_mm.send()");
+	for (int i = 0; i < QDB_NCHANGE_COLUMNS; i++)
+	{
+		values[i] = PG_GETARG_DATUM(i);
+		nulls[i] = PG_ARGISNULL(i);
+	}
+	send_change(qdb_internal_relation("changes"), values, nulls);
+	PG_RETURN_VOID();
+}
+
+/*
+ * The row that a key without a version had at first.  If events are out of
+ * order, "old" already has changes of this transaction, and their increments
+ * must not pass for initial values.
+ */
+static const QdbRow *
+initial_row(QdbSharedTable *table, const QdbRow *written, const QdbRow *old)
+{
+	QdbRow	   *committed;
+
+	if (table->ncounters == 0)
+		return old;
+	PushCopiedSnapshot(GetLatestSnapshot());
+	GetActiveSnapshot()->curcid = FirstCommandId;
+	committed = qdb_read_row(table, written, GetActiveSnapshot());
+	PopActiveSnapshot();
+	return committed != NULL ? committed : old;
 }
 
 /*
@@ -63,11 +112,11 @@ advance_version(const QdbSharedTable *table, QdbRowVersion *version, int64 now, 
 	bool		counters_only;
 
 	if (current == NULL)
-		return qdb_version_write(version, table->region, now, false);
+		return qdb_version_write(version, table->writer, now, false);
 	counters_only = table->ncounters > 0 && version->live && old != NULL && qdb_same_values(table, old, current, false);
 	qdb_row_counters(table, current, counters);
-	return (counters_only || qdb_version_write(version, table->region, now, true)) &&
-		qdb_version_count(version, table->region, now, counters);
+	return (counters_only || qdb_version_write(version, table->writer, now, true)) &&
+		qdb_version_count(version, table->writer, now, counters);
 }
 
 /*
@@ -89,10 +138,11 @@ capture_key(QdbSharedTable *table, text *key, const QdbRow *written, const QdbRo
 	do
 	{
 		int64		now = GetCurrentTimestamp();
+		const QdbRow *initial;
 
 		qdb_load_version(table, key, &stored, &version);
-		if (stored.tuple == NULL && old != NULL)
-			qdb_initial_version(table, old, &version);
+		if (stored.tuple == NULL && (initial = initial_row(table, written, old)) != NULL)
+			qdb_initial_version(table, initial, &version);
 		else if (stored.tuple == NULL)
 		{
 			/* A peer may still have the version with which the key was deleted. */
@@ -105,7 +155,7 @@ capture_key(QdbSharedTable *table, text *key, const QdbRow *written, const QdbRo
 		if (!advance_version(table, &version, now, old, current))
 			qdb_too_many_regions(table);
 	} while (!qdb_store_version(table, &stored, &version, true));
-	send_change(table, &version, qdb_row_to_json(table, current != NULL ? current : written, current == NULL));
+	qdb_send_row(table, &version, current != NULL ? current : written);
 }
 
 /* Has this transaction not changed the event's new row again? */
@@ -160,6 +210,12 @@ qdb_sql_capture_change(PG_FUNCTION_ARGS)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("table \"%s\" has the trigger of a shared table, but is not shared", RelationGetRelationName(event->tg_relation)),
 				 errhint("Drop the triggers quantadb_capture and quantadb_no_truncate.")));
+	if (table->awaited_peer != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot write to shared table \"%s\" until this region has caught up with peer \"%s\"", table->name, table->awaited_peer),
+				 errdetail("This region has been restored, recovered or set up again, and can lack its own earlier writes."),
+				 errhint("See why_not in quantadb_peers. If the peer is gone, or this is only a copy of the database, call quantadb_remove_peer().")));
 	qdb_become_user(table->owner, &saved);
 	qdb_use_canonical_settings(table);
 	capture_event(table, event);

@@ -15,23 +15,15 @@
 
 #include "multiregion/engine.h"
 
-/* A change of a peer.  The row of a delete has only the key. */
-typedef struct Change
-{
-	QdbRowVersion version;
-	QdbRow	   *row;
-	text	   *key;
-} Change;
-
 static QdbStatement conflict_call = {
 	"SELECT quantadb_mm.record_conflict($1, $2, $3, $4, $5, $6, $7, $8)",
 	8, (const Oid[]) {TEXTOID, TEXTOID, TEXTOID, TIMESTAMPTZOID, JSONBOID, TEXTOID, TIMESTAMPTZOID, JSONBOID}
 };
 
 /* A NULL row is a delete. */
-static void
-record_conflict(QdbSharedTable *table, text *key, const QdbWriteStamp *loser, const QdbRow *lost,
-				const QdbWriteStamp *winner, const QdbRow *won)
+void
+qdb_record_conflict(QdbSharedTable *table, text *key, const QdbWriteStamp *loser, const QdbRow *lost,
+					const QdbWriteStamp *winner, const QdbRow *won)
 {
 	Datum		values[] = {
 		CStringGetTextDatum(table->name), PointerGetDatum(key),
@@ -48,7 +40,8 @@ record_conflict(QdbSharedTable *table, text *key, const QdbWriteStamp *loser, co
 /*
  * Concurrent writes with equal values can still be a conflict: two regions may
  * both have run "SET n = n + 1".  They are not if one of the rows predates the
- * sharing, or if the table keeps such values in counters.
+ * sharing, or if the table keeps such values in counters.  A counter's initial
+ * value may already include the other region's increments.
  */
 static bool
 loses_something(const QdbSharedTable *table, const QdbMergeResult *result, const QdbRow *lost, const QdbRow *won)
@@ -57,57 +50,47 @@ loses_something(const QdbSharedTable *table, const QdbMergeResult *result, const
 
 	if (lost == NULL || won == NULL)
 		return lost != won;
-	if (!initial && table->ncounters == 0)
+	if (initial ? result->initial_differs : table->ncounters == 0)
 		return true;
 	return !qdb_same_values(table, lost, won, result->winner.clock < QDB_FIRST_WRITE_CLOCK);
 }
 
 static void
-record_conflicts(QdbSharedTable *table, const Change *change, const QdbRow *local, const QdbMergeResult *result)
+record_conflicts(QdbSharedTable *table, const QdbChange *change, const QdbRow *local, const QdbMergeResult *result)
 {
 	const QdbRow *incoming = change->version.live ? change->row : NULL;
 	const QdbRow *won = result->incoming_wins ? incoming : local;
 	const QdbRow *lost = result->incoming_wins ? local : incoming;
 
 	if (result->concurrent && loses_something(table, result, lost, won))
-		record_conflict(table, change->key, &result->loser, lost, &result->winner, won);
+		qdb_record_conflict(table, change->key, &result->loser, lost, &result->winner, won);
 	if (result->lost_increment.clock != 0)
-		record_conflict(table, change->key, &result->lost_increment, lost, &result->winner, NULL);
+		qdb_record_conflict(table, change->key, &result->lost_increment, lost, &result->winner, NULL);
 }
 
-static QdbRow *
-with_counters(const QdbSharedTable *table, const QdbRow *row, const QdbRowVersion *version)
+/* The second step for a row: the first has merged the versions. */
+static void
+fill(QdbSharedTable *table, const QdbChange *change)
 {
-	QdbRow	   *result = qdb_new_row(table);
-
-	memcpy(result->values, row->values, table->ncolumns * sizeof(Datum));
-	memcpy(result->nulls, row->nulls, table->ncolumns * sizeof(bool));
-	for (int i = 0; i < table->ncounters; i++)
-		result->values[table->counters[i]] = Int64GetDatum(qdb_version_counter(version, i));
-	return result;
-}
-
-/*
- * Returns false if a concurrent transaction has changed the key; nothing is
- * written then.  "local" is the locked row, or NULL if there was none.
- */
-static bool
-try_merge(QdbSharedTable *table, const Change *change, const QdbRow *local,
-		  const QdbStoredVersion *stored, QdbRowVersion *version)
-{
+	QdbStoredVersion stored;
+	QdbRowVersion version;
 	QdbMergeResult result;
-	const QdbRow *merged;
-	bool		inserts;
 
-	if (stored->tuple == NULL && local != NULL)
-		qdb_initial_version(table, local, version);
-	if (!qdb_version_merge(version, &change->version, &result))
-		qdb_too_many_regions(table);
-	if (!result.changed)
-		return true;
-	merged = !version->live ? NULL : with_counters(table, result.incoming_wins ? change->row : local, version);
+	qdb_load_version(table, change->key, &stored, &version);
+	if (stored.live && qdb_version_merge(&version, &change->version, &result) && result.same_write)
+		qdb_run_on_row(table, QDB_ROW_INSERT, change->row);
+}
 
-	inserts = merged != NULL && local == NULL;
+/* Store a merged version and its row.  Returns false like try_merge(). */
+static bool
+write_merged(QdbSharedTable *table, const QdbChange *change, const QdbRow *local, const QdbStoredVersion *stored,
+			 const QdbRowVersion *version, const QdbMergeResult *result)
+{
+	bool		vacates = change->step == QDB_MERGE_VACATE && (result->incoming_wins || local == NULL);
+	const QdbRow *merged = !version->live || vacates ? NULL :
+		qdb_with_counters(table, result->incoming_wins ? change->row : local, version);
+	bool		inserts = merged != NULL && local == NULL;
+
 	if (inserts && qdb_run_on_row(table, QDB_ROW_INSERT, merged) == 0)
 		return false;
 	if (!qdb_store_version(table, stored, version, local != NULL))
@@ -116,11 +99,44 @@ try_merge(QdbSharedTable *table, const Change *change, const QdbRow *local,
 			qdb_run_on_row(table, QDB_ROW_DELETE, merged);
 		return false;
 	}
-	record_conflicts(table, change, local, &result);
-	if (local != NULL && merged == NULL)
-		qdb_run_on_row(table, QDB_ROW_DELETE, local);
-	else if (local != NULL && !qdb_same_values(table, merged, local, true))
-		qdb_run_on_row(table, QDB_ROW_UPDATE, merged);
+	record_conflicts(table, change, local, result);
+	if (inserts && stored->live)
+		qdb_report_restored_row(table, change, merged);
+	if (local != NULL && (merged == NULL || !qdb_same_values(table, merged, local, true)))
+		qdb_change_row(table, local, merged);
+	return true;
+}
+
+/*
+ * Returns false if a concurrent transaction has changed the key; nothing is
+ * written then.  "local" is the locked row, or NULL if there was none.
+ */
+static bool
+try_merge(QdbSharedTable *table, const QdbChange *change, QdbRow *local, const QdbStoredVersion *stored, QdbRowVersion *version)
+{
+	QdbWriteStamp incoming = qdb_version_winner(&change->version);
+	bool		missing = local == NULL && stored->live;
+	QdbMergeResult result;
+
+	if (local != NULL && stored->tuple != NULL)
+		local = qdb_repair_row(table, change->key, local, version);
+	else if (local != NULL)
+		qdb_initial_version(table, local, version);
+	else if (missing && change->step != QDB_MERGE_VACATE)
+		qdb_version_forget_writes(version);
+	else if (stored->tuple == NULL && change->version.live && change->maybe_purged && qdb_missed_purge(table, change->origin, &incoming))
+		return qdb_delete_again(table, change, stored);
+
+	if (!qdb_version_merge(version, &change->version, &result))
+		qdb_too_many_regions(table);
+	if (missing && result.concurrent)
+		ereport(ERROR,
+				(errcode(ERRCODE_UNIQUE_VIOLATION),
+				 errmsg("row %s of shared table \"%s\" has concurrent writes that collide in a unique index", text_to_cstring(change->key), table->name)));
+	if (result.changed && !write_merged(table, change, local, stored, version, &result))
+		return false;
+	if (result.same_write && change->copy && local != NULL)
+		qdb_repair_values(table, change, local);
 	return true;
 }
 
@@ -131,37 +147,32 @@ is_same_version(const QdbStoredVersion *a, const QdbStoredVersion *b)
 		DatumGetBool(DirectFunctionCall2(byteaeq, a->encoded, b->encoded));
 }
 
-/* The caller has become the table's owner. */
+/* The caller has become the table's owner, and has set all but the change's row and key. */
 void
-qdb_merge_change(QdbSharedTable *table, const char *origin, Datum encoded, Jsonb *data)
+qdb_merge_change(QdbSharedTable *table, QdbChange *change)
 {
-	Change		change;
 	QdbStoredVersion previous = {0};
 
-	qdb_version_from_datum(table, encoded, &change.version);
-	change.row = qdb_row_from_json(table, data, !change.version.live, origin);
-	change.key = qdb_row_key(table, change.row);
+	change->row = qdb_row_from_json(table, change->data, !change->version.live, change->origin);
+	change->key = qdb_row_key(table, change->row);
+	if (change->step == QDB_MERGE_FILL)
+	{
+		fill(table, change);
+		return;
+	}
 	for (;;)
 	{
-		QdbRow	   *local = qdb_lock_row(table, change.row);
+		QdbRow	   *local = qdb_lock_row(table, change->row);
 		QdbStoredVersion stored;
 		QdbRowVersion version;
 
 		CHECK_FOR_INTERRUPTS();
-		qdb_load_version(table, change.key, &stored, &version);
+		qdb_load_version(table, change->key, &stored, &version);
 
 		/* An insert has committed between the two reads, unless this repeats. */
-		if (local == NULL && stored.live)
-		{
-			if (is_same_version(&stored, &previous))
-				ereport(ERROR,
-						(errcode(ERRCODE_DATA_CORRUPTED),
-						 errmsg("row %s of shared table \"%s\" is missing", text_to_cstring(change.key), table->name),
-						 errdetail("The row was deleted while the table's triggers were not in effect."),
-						 errhint("Insert the row again. Replication then continues.")));
+		if (local == NULL && stored.live && !is_same_version(&stored, &previous))
 			previous = stored;
-		}
-		else if (try_merge(table, &change, local, &stored, &version))
+		else if (try_merge(table, change, local, &stored, &version))
 			return;
 	}
 }

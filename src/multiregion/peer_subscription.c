@@ -3,12 +3,14 @@
  * peer_subscription.c
  *		The subscription to a peer: its connection string, and how its apply worker connects.
  *
- * The connection string carries a tag with the cluster IDs of both sides and the slot's name.  An
- * apply worker that finds the tag does three things before it connects:
+ * The connection string carries a tag with the cluster IDs of both sides, the slot's name and, since
+ * release 0.4.0, the OID of the subscriber's database.  An apply worker that finds the tag keeps the
+ * database's peer worker running (peer_worker.c), and does three things before it connects:
  *
  * 1. It finds the peer's primary, without waiting forever for a silent host (peer_client.c).
  * 2. It stops if either cluster ID has changed, because that side can have lost commits (see
- *    cluster_id()).  The slot and the replication origin would then skip changes silently.
+ *    qdb_cluster_history()).  The slot and the replication origin would then skip changes silently.
+ *    It also stops in a copy of the database, which would take the original's changes.
  * 3. It ends the walsender that still holds the slot for a former primary of this region, which
  *    would otherwise stay until wal_sender_timeout.
  *
@@ -25,6 +27,7 @@
 #include "funcapi.h"
 #include "nodes/parsenodes.h"
 #include "parser/parser.h"
+#include "replication/logicalworker.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
 #include "utils/pg_lsn.h"
@@ -36,7 +39,7 @@
 
 /* libpqwalreceiver overrides this option, so its value reaches no server. */
 #define TAG_KEYWORD			"fallback_application_name"
-#define TAG_FORMAT			"quantadb_peer %63s %63s %63s"
+#define TAG_FORMAT			"quantadb_peer %63s %63s %63s %u"
 #define TAG_PART_SIZE		64
 #define NO_CLUSTER			"none"
 #define ATTACH_TIMEOUT_US	(30 * INT64CONST(1000000))
@@ -48,6 +51,15 @@ static const char *const defaults[][2] = {
 	{"tcp_user_timeout", "5000"},
 };
 
+typedef struct Tag
+{
+	char		local[TAG_PART_SIZE];
+	char		remote[TAG_PART_SIZE];
+	char		slot[TAG_PART_SIZE];
+	Oid			database;
+} Tag;
+
+static bool applies_peer = false;
 static WalReceiverFunctionsType *next_functions = NULL;
 static WalReceiverFunctionsType functions;
 
@@ -60,8 +72,8 @@ PG_FUNCTION_INFO_V1(qdb_sql_peer_mark_wal);
  * Changes whenever acknowledged commits may have been lost.  quantadb_recover() gives the cluster a
  * new ID, and a forced switchover that discards WAL appends its epoch.
  */
-static const char *
-cluster_id(void)
+const char *
+qdb_cluster_history(void)
 {
 	uint64		forced_epoch;
 
@@ -94,7 +106,7 @@ qdb_sql_peer_cluster(PG_FUNCTION_ARGS)
 		async = qdb_is_async(&qdb_shared->state);
 		LWLockRelease(qdb_shared->state_lock);
 	}
-	values[0] = CStringGetTextDatum(cluster_id());
+	values[0] = CStringGetTextDatum(qdb_cluster_history());
 	values[1] = CStringGetTextDatum(name);
 	values[2] = BoolGetDatum(async);
 	nulls[1] = name[0] == '\0';
@@ -140,7 +152,7 @@ qdb_sql_peer_conninfo(PG_FUNCTION_ARGS)
 				 errhint("List all nodes of the peer, as in \"host=10.1.0.1,10.1.0.2,10.1.0.3 user=peer\".")));
 	qdb_append_conninfo(&result, "target_session_attrs", "read-write");
 	if (tag[0] != '\0')
-		qdb_append_conninfo(&result, TAG_KEYWORD, psprintf("quantadb_peer %s", tag));
+		qdb_append_conninfo(&result, TAG_KEYWORD, psprintf("quantadb_peer %s %u", tag, MyDatabaseId));
 	PG_RETURN_TEXT_P(cstring_to_text(result.data));
 }
 
@@ -190,21 +202,23 @@ qdb_sql_peer_mark_wal(PG_FUNCTION_ARGS)
 }
 
 static bool
-read_tag(const char *conninfo, char *local, char *remote, char *slot)
+read_tag(const char *conninfo, Tag *tag)
 {
 	PQconninfoOption *options = qdb_parse_conninfo(conninfo);
-	const char *tag = options != NULL ? qdb_conninfo_value(options, TAG_KEYWORD) : NULL;
-	bool		found = tag != NULL && sscanf(tag, TAG_FORMAT, local, remote, slot) == 3;
+	const char *text = options != NULL ? qdb_conninfo_value(options, TAG_KEYWORD) : NULL;
+	bool		found;
 
+	tag->database = MyDatabaseId;
+	found = text != NULL && sscanf(text, TAG_FORMAT, tag->local, tag->remote, tag->slot, &tag->database) >= 3;
 	PQconninfoFree(options);
 	return found;
 }
 
 /* Returns the connection string of the peer's primary, or NULL with a message in *err. */
 static char *
-attach(const char *conninfo, const char *local, const char *remote, const char *slot, char **err)
+attach(const char *conninfo, const Tag *tag, char **err)
 {
-	char	   *query = psprintf("SELECT quantadb_mm.attach(%s, %s)", quote_literal_cstr(slot), quote_literal_cstr(remote));
+	char	   *query = psprintf("SELECT quantadb_mm.attach(%s, %s)", quote_literal_cstr(tag->slot), quote_literal_cstr(tag->remote));
 	char	   *chosen = NULL;
 	QdbPeerError error;
 	PGconn	   *conn;
@@ -215,7 +229,7 @@ attach(const char *conninfo, const char *local, const char *remote, const char *
 		*err = pstrdup("this node is not accepting writes");
 		return NULL;
 	}
-	if (strcmp(local, cluster_id()) != 0)
+	if (strcmp(tag->local, qdb_cluster_history()) != 0 || tag->database != MyDatabaseId)
 	{
 		*err = pstrdup("this region can lack changes after a restore, recovery or forced switchover; call quantadb_resync_peer()");
 		return NULL;
@@ -239,17 +253,32 @@ attach(const char *conninfo, const char *local, const char *remote, const char *
 static WalReceiverConn *
 connect_to_publisher(QDB_WALRCV_CONNECT_PARAMS)
 {
-	char		local[TAG_PART_SIZE];
-	char		remote[TAG_PART_SIZE];
-	char		slot[TAG_PART_SIZE];
+	Tag			tag;
 
-	if (!QDB_WALRCV_IS_PHYSICAL && read_tag(conninfo, local, remote, slot))
+	if (!QDB_WALRCV_IS_PHYSICAL && read_tag(conninfo, &tag))
 	{
-		conninfo = attach(conninfo, local, remote, slot, err);
+		applies_peer = IsLogicalWorker();
+		if (applies_peer)
+		{
+			qdb_use_worker_settings();
+			qdb_keep_peer_worker();
+		}
+		conninfo = attach(conninfo, &tag, err);
 		if (conninfo == NULL)
 			return NULL;
 	}
 	return (next_functions->walrcv_connect) (QDB_WALRCV_CONNECT_ARGS);
+}
+
+/* An apply worker comes here at least once a second. */
+static int
+receive_from_publisher(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
+{
+	int			length = (next_functions->walrcv_receive) (conn, buffer, wait_fd);
+
+	if (applies_peer && length == 0)
+		qdb_keep_peer_worker();
+	return length;
 }
 
 void
@@ -258,5 +287,6 @@ qdb_install_peer_subscriptions(void)
 	next_functions = WalReceiverFunctions;
 	functions = *next_functions;
 	functions.walrcv_connect = connect_to_publisher;
+	functions.walrcv_receive = receive_from_publisher;
 	WalReceiverFunctions = &functions;
 }

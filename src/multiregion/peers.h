@@ -11,4 +11,13 @@
 /* In _PG_init of the postmaster, after libpqwalreceiver has been loaded. */
 extern void qdb_install_peer_subscriptions(void);
 
+/* Changes whenever acknowledged commits may have been lost. */
+extern const char *qdb_cluster_history(void);
+
+/* For apply workers and the peer worker: override what the database's owner may have set. */
+extern void qdb_use_worker_settings(void);
+
+/* In an apply worker: start the peer worker of this database unless it runs. */
+extern void qdb_keep_peer_worker(void);
+
 #endif							/* QDB_MULTIREGION_PEERS_H */

@@ -15,6 +15,7 @@
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
+#include "commands/trigger.h"
 #include "executor/executor.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
@@ -106,6 +107,50 @@ qdb_run_on_row(QdbSharedTable *table, QdbRowStatement which, const QdbRow *row)
 	return qdb_run_statement(&table->statements[which], row->values, row->nulls);
 }
 
+/*
+ * Foreign keys are not enforced for a peer's changes, because the peer has done
+ * that.  It does not know our local tables, though.  PostgreSQL's own check
+ * raises an error if one of them still references the old row.
+ */
+static void
+check_local_references(const QdbSharedTable *table, const QdbRow *old)
+{
+	Relation	rel = table_open(table->relid, NoLock);
+	TupleTableSlot *slot = MakeSingleTupleTableSlot(RelationGetDescr(rel), &TTSOpsVirtual);
+
+	ExecStoreAllNullTuple(slot);
+	for (int i = 0; i < table->ncolumns; i++)
+	{
+		slot->tts_values[table->columns[i].attnum - 1] = old->values[i];
+		slot->tts_isnull[table->columns[i].attnum - 1] = old->nulls[i];
+	}
+	for (int i = 0; i < rel->trigdesc->numtriggers; i++)
+	{
+		TriggerData event = {.type = T_TriggerData,.tg_event = TRIGGER_EVENT_DELETE | TRIGGER_EVENT_ROW | TRIGGER_EVENT_AFTER,
+		.tg_relation = rel,.tg_trigslot = slot};
+		Trigger		trigger = rel->trigdesc->triggers[i];
+
+		LOCAL_FCINFO(call, 0);
+		if (!list_member_oid(table->local_references, trigger.tgoid))
+			continue;
+		event.tg_trigger = &trigger;
+		InitFunctionCallInfoData(*call, NULL, 0, InvalidOid, (Node *) &event, NULL);
+		(void) RI_FKey_noaction_del(call);
+	}
+	ExecDropSingleTupleTableSlot(slot);
+	table_close(rel, NoLock);
+}
+
+/* Update a locked row, or delete it if "new" is NULL. */
+void
+qdb_change_row(QdbSharedTable *table, const QdbRow *locked, const QdbRow *new)
+{
+	if (qdb_run_on_row(table, new != NULL ? QDB_ROW_UPDATE : QDB_ROW_DELETE, new != NULL ? new : locked) != 1)
+		elog(ERROR, "could not change a locked row of shared table \"%s\"", table->name);
+	if (table->local_references != NIL)
+		check_local_references(table, locked);
+}
+
 static bool
 find_row(QdbSharedTable *table, Relation rel, const QdbRow *key, Snapshot snapshot, TupleTableSlot *slot)
 {
@@ -165,5 +210,18 @@ qdb_lock_row(QdbSharedTable *table, const QdbRow *key)
 		return NULL;
 	row = qdb_new_row(table);
 	heap_deform_tuple(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, row->values, row->nulls);
+	return row;
+}
+
+/* The row with the same key that the snapshot sees; NULL if there is none. */
+QdbRow *
+qdb_read_row(QdbSharedTable *table, const QdbRow *key, Snapshot snapshot)
+{
+	Relation	rel = table_open(table->relid, AccessShareLock);
+	TupleTableSlot *slot = table_slot_create(rel, NULL);
+	QdbRow	   *row = find_row(table, rel, key, snapshot, slot) ? qdb_copy_row(table, qdb_row_from_slot(table, slot)) : NULL;
+
+	ExecDropSingleTupleTableSlot(slot);
+	table_close(rel, NoLock);
 	return row;
 }

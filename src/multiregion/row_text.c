@@ -158,6 +158,15 @@ qdb_row_to_json(QdbSharedTable *table, const QdbRow *row, bool key_only)
 	return JsonbValueToJsonb(&object);
 }
 
+/* Values that differ in their bytes can still have the same text. */
+char *
+qdb_row_to_text(QdbSharedTable *table, const QdbRow *row)
+{
+	Jsonb	   *data = qdb_row_to_json(table, row, false);
+
+	return JsonbToCString(NULL, &data->root, VARSIZE(data));
+}
+
 /* The key under which a row's version is stored, such as {"id":"1"}. */
 text *
 qdb_row_key(QdbSharedTable *table, const QdbRow *row)

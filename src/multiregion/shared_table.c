@@ -4,8 +4,10 @@
  *		Cache of the definitions of shared tables.
  *
  * Sharing a table, ending that, and changing its columns all invalidate its
- * relation cache entry.  An invalidation only marks our entry, which may be in
- * use; the next lookup rebuilds it.
+ * relation cache entry.  Everything else that an entry depends on invalidates all
+ * entries: a schema, quantadb_mm.tables, and the cluster's history.  An
+ * invalidation only marks our entry, which may be in use; the next lookup
+ * rebuilds it.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,26 +15,41 @@
 
 #include "access/genam.h"
 #include "access/table.h"
+#include "access/xact.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_type.h"
 #include "storage/lmgr.h"
+#include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/hsearch.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
+#include "utils/syscache.h"
 
 #include "multiregion/engine.h"
+#include "multiregion/peers.h"
+#include "server/executor.h"
+
+PG_FUNCTION_INFO_V1(qdb_sql_reload_shared_tables);
 
 /* The result columns of definition_query. */
 enum
 {
-	DEF_ID = 1, DEF_NAME, DEF_SHARING, DEF_REGION, DEF_REGION_COLUMN, DEF_COUNTERS, DEF_ADDED, DEF_DROPPED
+	DEF_ID = 1, DEF_NAME, DEF_SHARING, DEF_REGION, DEF_REGION_COLUMN, DEF_COUNTERS, DEF_ADDED, DEF_DROPPED,
+	DEF_WRITER, DEF_FIRST_WRITER, DEF_AWAITED_PEER, DEF_LOCAL_REFERENCES
 };
 
+#define DEFINITION_QUERY(more) \
+	"SELECT t.id, t.name, t.sharing, l.region, t.region_column, pg_catalog.jsonb_object(t.counters, t.counters), t.added, t.dropped, " \
+	more " FROM quantadb_mm.tables t, quantadb_mm.local l WHERE t.relation::pg_catalog.oid OPERATOR(pg_catalog.=) $1"
+
 static QdbStatement definition_query = {
-	"SELECT t.id, t.name, t.sharing, l.region, t.region_column, pg_catalog.jsonb_object(t.counters, t.counters), t.added, t.dropped "
-	"FROM quantadb_mm.tables t, quantadb_mm.local l WHERE t.relation::pg_catalog.oid OPERATOR(pg_catalog.=) $1",
+	DEFINITION_QUERY("quantadb_mm.writer(t), coalesce(t.writer, l.region), quantadb_mm.awaited_peer(t), quantadb_mm.local_references(t)"),
+	1, (const Oid[]) {OIDOID}
+};
+static QdbStatement old_definition_query = {
+	DEFINITION_QUERY("l.region, l.region, NULL::pg_catalog.text, '{}'::pg_catalog.oid[]"),
 	1, (const Oid[]) {OIDOID}
 };
 static QdbStatement name_query = {
@@ -41,6 +58,8 @@ static QdbStatement name_query = {
 };
 
 static HTAB *tables = NULL;
+static Oid	definitions_table = InvalidOid;
+static uint64 invalidations = 0;	/* of all entries */
 
 Oid
 qdb_internal_relation(const char *name)
@@ -52,21 +71,64 @@ qdb_internal_relation(const char *name)
 	return relid;
 }
 
+/* The library also serves version 0.3.0 of the extension, until ALTER EXTENSION UPDATE. */
+bool
+qdb_extension_is_updated(void)
+{
+	Oid			schema = get_namespace_oid(QDB_MM_SCHEMA, true);
+
+	return OidIsValid(schema) && OidIsValid(get_relname_relid("holds", schema));
+}
+
 static void
 invalidate(Datum unused, Oid relid)
 {
 	HASH_SEQ_STATUS scan;
 	QdbSharedTable *table;
 
-	if (OidIsValid(relid))
+	if (OidIsValid(relid) && relid != definitions_table)
 	{
 		if ((table = hash_search(tables, &relid, HASH_FIND, NULL)) != NULL)
 			table->valid = false;
 		return;
 	}
+	invalidations++;
 	hash_seq_init(&scan, tables);
 	while ((table = hash_seq_search(&scan)) != NULL)
 		table->valid = false;
+}
+
+/* Our statements name the table's schema. */
+static void
+invalidate_schema(Datum unused, QdbCacheId cache, uint32 hash)
+{
+	invalidate(unused, InvalidOid);
+}
+
+/* The history changes only while this node accepts no writes, so once per transaction is enough. */
+static void
+follow_history(void)
+{
+	static TimestampTz checked = 0;
+	static char known[2 * QDB_NAME_SIZE] = "";
+	const char *history;
+
+	if (checked == GetCurrentTransactionStartTimestamp())
+		return;
+	checked = GetCurrentTransactionStartTimestamp();
+	history = qdb_cluster_history();
+	if (strcmp(history, known) != 0)
+		invalidate((Datum) 0, InvalidOid);
+	strlcpy(known, history, sizeof(known));
+}
+
+/* quantadb_mm.reload(): all processes read the definitions again after this transaction. */
+Datum
+qdb_sql_reload_shared_tables(PG_FUNCTION_ARGS)
+{
+	CacheInvalidateRelcacheByRelid(qdb_internal_relation("tables"));
+	CommandCounterIncrement();
+	PG_RETURN_VOID();
 }
 
 static void
@@ -76,6 +138,7 @@ create_cache(void)
 
 	tables = hash_create("quantadb shared tables", 16, &options, HASH_ELEM | HASH_BLOBS);
 	CacheRegisterRelcacheCallback(invalidate, (Datum) 0);
+	CacheRegisterSyscacheCallback(NAMESPACEOID, invalidate_schema, (Datum) 0);
 }
 
 static void
@@ -159,6 +222,16 @@ read_columns(QdbSharedTable *table, Relation rel, Relation key_index, const char
 	}
 }
 
+static List *
+oid_list(ArrayType *array)
+{
+	List	   *list = NIL;
+
+	for (int i = 0; i < ArrayGetNItems(ARR_NDIM(array), ARR_DIMS(array)); i++)
+		list = lappend_oid(list, ((Oid *) ARR_DATA_PTR(array))[i]);
+	return list;
+}
+
 /* Fill the entry from the result of definition_query. */
 static void
 read_definition(QdbSharedTable *table, Relation rel)
@@ -182,7 +255,11 @@ read_definition(QdbSharedTable *table, Relation rel)
 	table->region = result_text(DEF_REGION);
 	table->added = DatumGetJsonbPCopy(result_datum(DEF_ADDED));
 	table->dropped = DatumGetJsonbPCopy(result_datum(DEF_DROPPED));
-	if (table->region[0] == '\0' || strlen(table->region) >= QDB_NAME_SIZE)
+	table->writer = result_text(DEF_WRITER);
+	table->first_writer = result_text(DEF_FIRST_WRITER);
+	table->awaited_peer = result_text(DEF_AWAITED_PEER);
+	table->local_references = oid_list(DatumGetArrayTypeP(result_datum(DEF_LOCAL_REFERENCES)));
+	if (table->region[0] == '\0' || Max(strlen(table->region), Max(strlen(table->writer), strlen(table->first_writer))) >= QDB_NAME_SIZE)
 		elog(ERROR, "invalid name of the local region: \"%s\"", table->region);
 	read_columns(table, rel, key_index, result_text(DEF_REGION_COLUMN), DatumGetJsonbP(result_datum(DEF_COUNTERS)));
 	qdb_build_row_statements(table, rel, key_index);
@@ -190,7 +267,6 @@ read_definition(QdbSharedTable *table, Relation rel)
 	index_close(key_index, AccessShareLock);
 
 	table->versions_table = qdb_internal_relation("versions");
-	table->versions_index = qdb_internal_relation("versions_pkey");
 	table->changes_table = qdb_internal_relation("changes");
 }
 
@@ -201,21 +277,31 @@ qdb_shared_table(Oid relid)
 	Datum		argument = ObjectIdGetDatum(relid);
 	QdbSharedTable *table;
 	bool		found;
+	uint64		before;
 	Relation	rel;
 
 	if (tables == NULL)
 		create_cache();
+	follow_history();
 	table = hash_search(tables, &relid, HASH_ENTER, &found);
 	if (!found)
 		*table = (QdbSharedTable) {.relid = relid};
 	if (table->valid)
 		return table;
-	clear_entry(table);
-	if (qdb_run_internal(&definition_query, &argument, NULL) == 0)
-		return NULL;
-	rel = table_open(relid, NoLock);
-	read_definition(table, rel);
-	table_close(rel, NoLock);
+	definitions_table = qdb_internal_relation("tables");
+	LockRelationOid(definitions_table, AccessShareLock);	/* waits for an update of the extension */
+
+	/* An invalidation that arrives meanwhile may be newer than what the query has seen. */
+	do
+	{
+		clear_entry(table);
+		before = invalidations;
+		if (qdb_run_internal(qdb_extension_is_updated() ? &definition_query : &old_definition_query, &argument, NULL) == 0)
+			return NULL;
+		rel = table_open(relid, NoLock);
+		read_definition(table, rel);
+		table_close(rel, NoLock);
+	} while (invalidations != before);
 	table->valid = true;
 	return table;
 }
@@ -274,4 +360,27 @@ qdb_shared_table_named(const char *name)
 			return NULL;
 		relid = DatumGetObjectId(result_datum(1));
 	}
+}
+
+/* For SQL functions: connect to SPI, find the table, and become its owner. */
+QdbSharedTable *
+qdb_open_shared_table(text *name, QdbSavedUser *saved)
+{
+	QdbSharedTable *table;
+
+	qdb_connect_spi();
+	if ((table = qdb_shared_table_named(text_to_cstring(name))) == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_TABLE),
+				 errmsg("table \"%s\" is not shared", text_to_cstring(name))));
+	qdb_become_user(table->owner, saved);
+	qdb_use_canonical_settings(table);
+	return table;
+}
+
+void
+qdb_close_shared_table(const QdbSavedUser *saved)
+{
+	qdb_restore_user(saved);
+	SPI_finish();
 }

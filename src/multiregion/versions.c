@@ -12,6 +12,9 @@
  * A row that has not been written since its table was shared has no stored
  * version; see qdb_initial_version().
  *
+ * A key that could be too long for the index is stored under its digest.  Release
+ * 0.3.0 stored it as it is if it fitted, so a lookup tries both.
+ *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -32,20 +35,25 @@
 
 #include "multiregion/engine.h"
 
-/* The columns of quantadb_mm.versions. */
+#define MAX_PLAIN_KEY_BYTES		2000
+
+/* The columns of quantadb_mm.versions.  Version 0.3.0 of the extension lacks the last one. */
 enum
 {
-	VERSION_TABLE, VERSION_KEY, VERSION_LIVE, VERSION_CLOCK, VERSION_ENCODED, NVERSION_COLUMNS
+	VERSION_TABLE, VERSION_KEY, VERSION_LIVE, VERSION_CLOCK, VERSION_ENCODED, VERSION_LONG_KEY, NVERSION_COLUMNS
 };
 
+static const Oid version_types[] = {INT4OID, TEXTOID, BOOLOID, INT8OID, BYTEAOID, TEXTOID, BYTEAOID};
 static QdbStatement insert_version = {
-	"INSERT INTO quantadb_mm.versions VALUES ($1, $2, $3, $4, $5) ON CONFLICT DO NOTHING",
-	NVERSION_COLUMNS, (const Oid[]) {INT4OID, TEXTOID, BOOLOID, INT8OID, BYTEAOID}
+	"INSERT INTO quantadb_mm.versions VALUES ($1, $2, $3, $4, $5) ON CONFLICT DO NOTHING", NVERSION_COLUMNS, version_types
+};
+static QdbStatement insert_long_version = {
+	"INSERT INTO quantadb_mm.versions VALUES ($1, $2, $3, $4, $5, $6) ON CONFLICT DO NOTHING", NVERSION_COLUMNS, version_types
 };
 static QdbStatement replace_version = {
 	"UPDATE quantadb_mm.versions SET live = $3, clock = $4, version = $5 "
-	"WHERE table_id OPERATOR(pg_catalog.=) $1 AND key OPERATOR(pg_catalog.=) $2 AND version OPERATOR(pg_catalog.=) $6",
-	NVERSION_COLUMNS + 1, (const Oid[]) {INT4OID, TEXTOID, BOOLOID, INT8OID, BYTEAOID, BYTEAOID}
+	"WHERE table_id OPERATOR(pg_catalog.=) $1 AND key OPERATOR(pg_catalog.=) $2 AND version OPERATOR(pg_catalog.=) $7",
+	NVERSION_COLUMNS + 1, version_types
 };
 
 /* Does the row of an owned table belong to the local region? */
@@ -64,19 +72,33 @@ qdb_row_counters(const QdbSharedTable *table, const QdbRow *row, int64_t *counte
 		counters[i] = DatumGetInt64(row->values[table->counters[i]]);
 }
 
-/*
- * The version of a row that existed when the table was shared.  Table IDs only
- * grow, so sharing a table again gives new versions.  If several regions had a
- * row of an owned table, its owner's copy wins.
- */
+QdbRow *
+qdb_with_counters(const QdbSharedTable *table, const QdbRow *row, const QdbRowVersion *version)
+{
+	QdbRow	   *result = qdb_new_row(table);
+
+	memcpy(result->values, row->values, table->ncolumns * sizeof(Datum));
+	memcpy(result->nulls, row->nulls, table->ncolumns * sizeof(bool));
+	for (int i = 0; i < table->ncounters; i++)
+		result->values[table->counters[i]] = Int64GetDatum(qdb_version_counter(version, i));
+	return result;
+}
+
+/* If several regions had a row of an owned table, its owner's copy wins. */
+int64
+qdb_initial_clock(QdbSharedTable *table, const QdbRow *row)
+{
+	return table->id + (table->region_column >= 0 && qdb_is_own_row(table, row) ? QDB_FIRST_WRITE_CLOCK / 2 : 0);
+}
+
+/* The version of a row that existed when the table was shared. */
 void
 qdb_initial_version(QdbSharedTable *table, const QdbRow *row, QdbRowVersion *version)
 {
 	int64_t		counters[QDB_MAX_COUNTERS];
-	bool		own = table->region_column >= 0 && qdb_is_own_row(table, row);
 
 	qdb_row_counters(table, row, counters);
-	qdb_version_initial(version, table->region, table->id + (own ? QDB_FIRST_WRITE_CLOCK / 2 : 0), table->ncounters, counters);
+	qdb_version_initial(version, table->first_writer, qdb_initial_clock(table, row), table->ncounters, counters);
 }
 
 bytea *
@@ -91,12 +113,21 @@ qdb_version_to_bytea(const QdbRowVersion *version)
 }
 
 void
-qdb_version_from_datum(const QdbSharedTable *table, Datum encoded, QdbRowVersion *version)
+qdb_decode_version(Datum encoded, QdbRowVersion *version)
 {
 	bytea	   *bytes = DatumGetByteaPP(encoded);
 
-	if (!qdb_version_decode((const uint8_t *) VARDATA_ANY(bytes), VARSIZE_ANY_EXHDR(bytes), version) ||
-		version->ncounters != table->ncounters)
+	if (!qdb_version_decode((const uint8_t *) VARDATA_ANY(bytes), VARSIZE_ANY_EXHDR(bytes), version))
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("invalid row version")));
+}
+
+void
+qdb_version_from_datum(const QdbSharedTable *table, Datum encoded, QdbRowVersion *version)
+{
+	qdb_decode_version(encoded, version);
+	if (version->ncounters != table->ncounters)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("invalid row version for shared table \"%s\"", table->name)));
@@ -108,34 +139,76 @@ qdb_too_many_regions(const QdbSharedTable *table)
 	ereport(ERROR,
 			(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
 			 errmsg("a row of shared table \"%s\" has been written by too many regions", table->name),
-			 errhint("Stop sharing the table in all regions, and share it again.")));
+			 errhint("Call quantadb_unshare() with forget => true in all regions, and share the table again.")));
 }
 
-/* Return a copy of the latest tuple with this key, and its values; NULL if there is none. */
-static HeapTuple
-fetch_tuple(const QdbSharedTable *table, text *key, Datum *values)
+/* REINDEX CONCURRENTLY replaces the index, so its OID cannot be kept. */
+static Oid
+primary_key(Relation rel)
 {
-	Relation	rel = table_open(table->versions_table, RowExclusiveLock);
-	bool		nulls[NVERSION_COLUMNS];
+	list_free(RelationGetIndexList(rel));	/* sets rd_pkindex */
+	if (RelationGetDescr(rel)->natts < VERSION_LONG_KEY || RelationGetDescr(rel)->natts > NVERSION_COLUMNS || !OidIsValid(rel->rd_pkindex))
+		elog(ERROR, "table quantadb_mm.versions has an unexpected definition");
+	return rel->rd_pkindex;
+}
+
+/* What a new version of this key is stored under; the same as quantadb_mm.index_key(). */
+static text *
+index_key(Relation rel, text *key)
+{
+	if (VARSIZE_ANY_EXHDR(key) <= MAX_PLAIN_KEY_BYTES || RelationGetDescr(rel)->natts < NVERSION_COLUMNS)
+		return key;
+	return DatumGetTextP(DirectFunctionCall2(binary_encode, DirectFunctionCall1(sha256_bytea, PointerGetDatum(key)),
+											 CStringGetTextDatum("hex")));
+}
+
+static HeapTuple
+find_tuple(const QdbSharedTable *table, Relation rel, text *key, Snapshot snapshot)
+{
 	ScanKeyData keys[2];
-	Snapshot	snapshot;
 	SysScanDesc scan;
 	HeapTuple	tuple;
 
-	if (RelationGetDescr(rel)->natts != NVERSION_COLUMNS)
-		elog(ERROR, "table quantadb_mm.versions has unexpected columns");
-	CommandCounterIncrement();
-	snapshot = RegisterSnapshot(GetLatestSnapshot());
 	ScanKeyInit(&keys[0], VERSION_TABLE + 1, BTEqualStrategyNumber, F_INT4EQ, Int32GetDatum(table->id));
 	ScanKeyInit(&keys[1], VERSION_KEY + 1, BTEqualStrategyNumber, F_TEXTEQ, PointerGetDatum(key));
-	scan = systable_beginscan(rel, table->versions_index, true, snapshot, lengthof(keys), keys);
+	scan = systable_beginscan(rel, primary_key(rel), true, snapshot, lengthof(keys), keys);
 	tuple = heap_copytuple(systable_getnext(scan));
+	systable_endscan(scan);
+	return tuple;
+}
+
+/*
+ * Return a copy of the tuple with this key, and its values; NULL if there is
+ * none.  Without a snapshot, it is the latest one.
+ */
+static HeapTuple
+fetch_tuple(const QdbSharedTable *table, text *key, Snapshot snapshot, Datum *values)
+{
+	Relation	rel = table_open(table->versions_table, RowExclusiveLock);
+	text	   *digest = index_key(rel, key);
+	bool		nulls[NVERSION_COLUMNS];
+	HeapTuple	tuple;
+
+	if (snapshot == InvalidSnapshot)
+		CommandCounterIncrement();
+	snapshot = RegisterSnapshot(snapshot != InvalidSnapshot ? snapshot : GetLatestSnapshot());
+	tuple = find_tuple(table, rel, digest, snapshot);
+	if (tuple == NULL && digest != key)
+		tuple = find_tuple(table, rel, key, snapshot);
 	if (tuple != NULL)
 		heap_deform_tuple(tuple, RelationGetDescr(rel), values, nulls);
-	systable_endscan(scan);
 	UnregisterSnapshot(snapshot);
 	table_close(rel, NoLock);
 	return tuple;
+}
+
+/* The encoded version that the snapshot sees; NULL if none is stored. */
+bytea *
+qdb_read_version(const QdbSharedTable *table, text *key, Snapshot snapshot)
+{
+	Datum		values[NVERSION_COLUMNS];
+
+	return fetch_tuple(table, key, snapshot, values) != NULL ? DatumGetByteaP(values[VERSION_ENCODED]) : NULL;
 }
 
 /* If the key has no stored version, the result is the empty version. */
@@ -144,12 +217,13 @@ qdb_load_version(const QdbSharedTable *table, text *key, QdbStoredVersion *store
 {
 	Datum		values[NVERSION_COLUMNS];
 
-	*stored = (QdbStoredVersion) {.key = key,.tuple = fetch_tuple(table, key, values)};
+	*stored = (QdbStoredVersion) {.key = key,.tuple = fetch_tuple(table, key, InvalidSnapshot, values)};
 	if (stored->tuple == NULL)
 	{
 		qdb_version_empty(version, table->ncounters);
 		return;
 	}
+	stored->index_key = DatumGetTextPP(values[VERSION_KEY]);
 	stored->encoded = values[VERSION_ENCODED];
 	qdb_version_from_datum(table, stored->encoded, version);
 	stored->live = version->live;
@@ -161,7 +235,7 @@ qdb_purged_clock(const QdbSharedTable *table)
 {
 	Datum		values[NVERSION_COLUMNS];
 
-	return fetch_tuple(table, cstring_to_text(""), values) != NULL ? DatumGetInt64(values[VERSION_CLOCK]) : 0;
+	return fetch_tuple(table, cstring_to_text(""), InvalidSnapshot, values) != NULL ? DatumGetInt64(values[VERSION_CLOCK]) : 0;
 }
 
 /*
@@ -170,14 +244,13 @@ qdb_purged_clock(const QdbSharedTable *table)
  * inserted the key.  The statement then waits for its outcome.
  */
 static bool
-insert_directly(const QdbSharedTable *table, Datum *values, bool *nulls)
+insert_directly(Relation rel, Datum *values, bool *nulls)
 {
-	Relation	rel = table_open(table->versions_table, RowExclusiveLock);
 	bool		inserted = false;
 
 	if (list_length(RelationGetIndexList(rel)) == 1)
 	{
-		Relation	index = index_open(table->versions_index, RowExclusiveLock);
+		Relation	index = index_open(primary_key(rel), RowExclusiveLock);
 		TupleTableSlot *slot = MakeSingleTupleTableSlot(RelationGetDescr(rel), &TTSOpsHeapTuple);
 		TransactionId xid = GetCurrentTransactionId();
 		uint32		token = SpeculativeInsertionLockAcquire(xid);
@@ -192,7 +265,6 @@ insert_directly(const QdbSharedTable *table, Datum *values, bool *nulls)
 		ExecDropSingleTupleTableSlot(slot);
 		index_close(index, NoLock);
 	}
-	table_close(rel, NoLock);
 	return inserted;
 }
 
@@ -204,25 +276,28 @@ insert_directly(const QdbSharedTable *table, Datum *values, bool *nulls)
 bool
 qdb_store_version(const QdbSharedTable *table, const QdbStoredVersion *stored, const QdbRowVersion *version, bool row_locked)
 {
+	Relation	rel = table_open(table->versions_table, RowExclusiveLock);
+	text	   *key = stored->tuple != NULL ? stored->index_key : index_key(rel, stored->key);
+	bool		is_long = VARSIZE_ANY_EXHDR(key) != VARSIZE_ANY_EXHDR(stored->key);
 	Datum		values[NVERSION_COLUMNS + 1] = {
 		[VERSION_TABLE] = Int32GetDatum(table->id),
-		[VERSION_KEY] = PointerGetDatum(stored->key),
+		[VERSION_KEY] = PointerGetDatum(key),
 		[VERSION_LIVE] = BoolGetDatum(version->live),
 		[VERSION_CLOCK] = Int64GetDatum(qdb_version_winner(version).clock),
 		[VERSION_ENCODED] = PointerGetDatum(qdb_version_to_bytea(version)),
+		[VERSION_LONG_KEY] = PointerGetDatum(stored->key),
 		[NVERSION_COLUMNS] = stored->encoded
 	};
-	bool		nulls[NVERSION_COLUMNS] = {0};
-	Relation	rel;
+	bool		nulls[NVERSION_COLUMNS + 1] = {[VERSION_LONG_KEY] = !is_long};
+	bool		done = true;
 
 	if (stored->tuple == NULL)
-		return insert_directly(table, values, nulls) || qdb_run_internal(&insert_version, values, NULL) == 1;
-	if (!row_locked || !stored->live)
-		return qdb_run_internal(&replace_version, values, NULL) == 1;
-
-	/* The common case has no competitor, and can do without the executor. */
-	rel = table_open(table->versions_table, RowExclusiveLock);
-	CatalogTupleUpdate(rel, &stored->tuple->t_self, heap_form_tuple(RelationGetDescr(rel), values, nulls));
+		done = insert_directly(rel, values, nulls) ||
+			qdb_run_internal(is_long ? &insert_long_version : &insert_version, values, nulls) == 1;
+	else if (!row_locked || !stored->live)
+		done = qdb_run_internal(&replace_version, values, nulls) == 1;
+	else						/* the common case has no competitor */
+		CatalogTupleUpdate(rel, &stored->tuple->t_self, heap_form_tuple(RelationGetDescr(rel), values, nulls));
 	table_close(rel, NoLock);
-	return true;
+	return done;
 }

@@ -58,6 +58,13 @@ qdb_applies_remote_changes(void)
 #endif
 }
 
+/* The position that the replication origin advances to when this transaction, or a subtransaction, ends. */
+#if PG_VERSION_NUM >= 190000
+#define qdb_origin_lsn			replorigin_xact_state.origin_lsn
+#else
+#define qdb_origin_lsn			replorigin_session_origin_lsn
+#endif
+
 /* Flush the slots to disk, as a checkpoint does. */
 static inline void
 qdb_save_slots(void)

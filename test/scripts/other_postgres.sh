@@ -24,7 +24,7 @@ header=$("$prefix/bin/pg_config" --includedir-server)/pg_config.h
 ! grep -q 'define HAVE_XLOCALE_H' "$header" || sed -i '/define HAVE_XLOCALE_H/d' "$header"
 sed -i 's/ -Wmissing-variable-declarations//' "$(dirname "$("$prefix/bin/pg_config" --pgxs)")/../Makefile.global"
 mkdir -p "$tree/build" "$tree/test"
-find "$tree" -name '*.c' -printf '%P\n' | while read -r file; do [ -e "$file" ] || rm "$tree/$file"; done
+find "$tree" \( -name '*.c' -o -name '*.sql' ! -path "$tree/build/*" \) -printf '%P\n' | while read -r file; do [ -e "$file" ] || rm "$tree/$file"; done
 git ls-files -co --exclude-standard Makefile quantadb.control docs/runbook.md scripts sql src 2>/dev/null |
 	{ grep . || find Makefile quantadb.control docs/runbook.md scripts sql src -type f ! -name '*.[od]'; } |
 	xargs cp -pu --parents -t "$tree"

@@ -6,7 +6,8 @@
  * Each seed gives one schedule of writes, deletes, increments and copies, with
  * skewed clocks, and with messages delivered in any order and repeatedly.  The
  * test keeps its own record of which write has seen which.  It also removes
- * each rule in turn, and then expects a violation.
+ * each rule in turn, and then expects a violation.  Regions are also restored
+ * from an earlier state, and continue as new writers.
  *
  *-------------------------------------------------------------------------
  */
@@ -33,12 +34,14 @@ typedef struct Copy
 } Copy;
 
 static const char *const names[REGIONS] = {"ap", "eu", "us"};
+static bool restored_keeps_name = false;
 static uint64_t random_state;
 static struct
 {
 	Copy		regions[REGIONS];
 	Copy		messages[STEPS];
 	int			nmessages;
+	char		writers[REGIONS][QDB_NAME_SIZE];
 	int			nwrites;
 	uint64_t	seen_by[STEPS + 1]; /* what each write had seen */
 	uint64_t	replaced;		/* writes that a client has overwritten */
@@ -87,11 +90,20 @@ write_row(int region, int64_t now, bool live)
 {
 	Copy	   *copy = &world.regions[region];
 
-	CHECK(qdb_version_write(&copy->version, names[region], now, live));
+	CHECK(qdb_version_write(&copy->version, world.writers[region], now, live));
 	world.replaced |= BIT(copy->write);
 	copy->write = ++world.nwrites;
 	world.seen_by[copy->write] = copy->seen;
 	copy->seen |= BIT(copy->write);
+}
+
+/* The messages that the region has sent remain, so all of its writes survive in the others. */
+static void
+restore(int region, int64_t time)
+{
+	world.regions[region] = world.messages[draw((uint32_t) world.nmessages)];
+	if (!restored_keeps_name)
+		snprintf(world.writers[region], QDB_NAME_SIZE, "%s#%08x", names[region], (unsigned) time);
 }
 
 static void
@@ -102,6 +114,8 @@ step(int64_t time, bool deletes)
 	int64_t		now = QDB_FIRST_WRITE_CLOCK + time / 4 + draw(4) * (region + 1);
 	uint32_t	action = draw(8);
 
+	if (world.nmessages > 0 && draw(20) == 0)
+		restore(region, time);
 	if (action < 4 && world.nmessages > 0)
 	{
 		deliver(&world.messages[draw((uint32_t) world.nmessages)], copy);
@@ -115,7 +129,7 @@ step(int64_t time, bool deletes)
 	{
 		int64_t		value = qdb_version_counter(&copy->version, 0) + 1;
 
-		CHECK(qdb_version_count(&copy->version, names[region], now, &value));
+		CHECK(qdb_version_count(&copy->version, world.writers[region], now, &value));
 		world.increments++;
 	}
 	world.messages[world.nmessages++] = *copy;
@@ -130,7 +144,10 @@ simulate(uint64_t seed)
 	memset(&world, 0, sizeof(world));
 	random_state = seed;
 	for (int i = 0; i < REGIONS; i++)
+	{
 		qdb_version_empty(&world.regions[i].version, 1);
+		strcpy(world.writers[i], names[i]);
+	}
 	for (int time = 0; time < STEPS; time++)
 		step(time, deletes);
 	for (int i = 0; i < REGIONS; i++)
@@ -226,9 +243,64 @@ damaged_versions_are_decoded_strictly(void)
 	}
 }
 
+static void
+a_restored_region_must_be_a_new_writer(void)
+{
+	const char *violation = NULL;
+
+	restored_keeps_name = true;
+	for (uint64_t seed = 1; seed <= SEEDS && violation == NULL; seed++)
+		violation = simulate(seed);
+	restored_keeps_name = false;
+	CHECK(violation != NULL);
+}
+
+static void
+writers_belong_to_their_region(void)
+{
+	char		region[QDB_NAME_SIZE] = "";
+	char		writer[QDB_NAME_SIZE];
+
+	CHECK(qdb_writer_is_of("eu", "eu") && qdb_writer_is_of("eu#0123abcd", "eu") && qdb_writer_is_of("a#0123abcd", "a#0123abcd"));
+	CHECK(!qdb_writer_is_of("eu#0123abcd", "eu2") && !qdb_writer_is_of("eu2#0123abcd", "eu") && !qdb_writer_is_of("", "eu"));
+	memset(region, 'r', sizeof(region) - 1);
+	snprintf(writer, sizeof(writer), "%.54s#0123abcd", region);
+	CHECK(qdb_writer_is_of(writer, region));
+}
+
+static void
+sharing_again_counts_each_increment_once(void)
+{
+	QdbRowVersion peer;
+	QdbRowVersion local;
+	QdbMergeResult result;
+
+	qdb_version_initial(&peer, "us", 1, 1, (int64_t[]) {10});
+	CHECK(qdb_version_write(&peer, "us", 0, true) && qdb_version_count(&peer, "us", 0, (int64_t[]) {110}));
+	local = peer;
+	CHECK(qdb_version_restart(&local, "eu#00000001", 1, 0, (int64_t[]) {115}));
+	CHECK(qdb_version_count(&peer, "us", 0, (int64_t[]) {111}));
+	CHECK(qdb_version_merge(&local, &peer, &result));
+	CHECK(result.concurrent && result.incoming_wins && !result.initial_differs && qdb_version_counter(&local, 0) == 116);
+	CHECK(qdb_version_merge(&local, &peer, &result) && result.same_write && !result.changed);
+
+	/* A region that was loaded with the sum has another initial value. */
+	qdb_version_initial(&local, "ap", 1, 1, (int64_t[]) {111});
+	CHECK(qdb_version_merge(&local, &peer, &result) && result.concurrent && result.initial_differs);
+
+	/* A row that is missing comes back with any write. */
+	qdb_version_forget_writes(&local);
+	CHECK(qdb_version_merge(&local, &peer, &result) && result.incoming_wins && !result.concurrent && local.live);
+	qdb_version_forget_totals(&local, 2);
+	CHECK(local.ncounters == 2 && qdb_version_counter(&local, 0) == 0 && qdb_version_winner(&local).clock == result.winner.clock);
+}
+
 static const Test tests[] = {
 	TEST(regions_converge_and_report_every_lost_write),
 	TEST(each_removed_merge_rule_is_detected),
+	TEST(a_restored_region_must_be_a_new_writer),
+	TEST(writers_belong_to_their_region),
+	TEST(sharing_again_counts_each_increment_once),
 	TEST(the_largest_version_fits_and_no_more),
 	TEST(damaged_versions_are_decoded_strictly),
 };

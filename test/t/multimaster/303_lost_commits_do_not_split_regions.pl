@@ -1,6 +1,6 @@
 # With durability "async", a failover loses commits that no peer has seen, so the regions stay equal.
 # A forced switchover and quantadb_recover() can lose commits that a peer has seen, so replication stops
-# until it is resynchronized.
+# until it is resynchronized, and so do the region's writes.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -55,6 +55,7 @@ $primary = $lagging;
 $eu->wait_complete;
 like($eu->sql($primary, $state), qr/^needs resync\|this region can lack changes/, 'a forced switchover that discards commits is noticed');
 like($us->sql(1, $state), qr/^needs resync\|the peer can lack changes/, 'also by the peer');
+like(($eu->sql_try($primary, 'INSERT INTO t VALUES (-1)'))[2], qr/55000: .* caught up with peer "us"/, 'and shared tables refuse writes');
 $eu->sql($primary, "SELECT quantadb_resync_peer('us')");
 $us->sql(1, $wait, timeout => 180);
 $p->all_are($keys, '-2 -1 1 3 4', 'a resynchronization brings them back');
@@ -71,14 +72,16 @@ $eu->kill_all($_) for 2, 3;
 $eu->start(1);
 $eu->wait_for(sub { ($eu->sql_try(1, "SELECT quantadb_recover('eu2')"))[0] == 0 }, 60, 'n1 sees that no majority is left');
 $eu->wait_for(sub { $eu->write_ok(1) }, 60, 'n1 accepts writes');
-$eu->sql(1, 'INSERT INTO t VALUES (7)');
+like(($eu->sql_try(1, 'INSERT INTO t VALUES (7)'))[2], qr/55000: .* caught up with peer "us"/, 'the recovered region refuses writes to shared tables');
 $us->sql(1, 'INSERT INTO t VALUES (8)');
 
 like($eu->sql(1, $state), qr/^needs resync\|this region can lack changes/, 'the recovered region says that it needs a resynchronization');
 like($us->sql(1, $state), qr/^needs resync\|the peer can lack changes/, 'so does its peer');
 $_->becomes(sub { QuantaCluster::slurp($_->node(1)->{log}) }, qr/can lack changes after a restore, recovery/, 'an apply worker refuses to continue') for $eu, $us;
-is($eu->sql(1, $keys), '1 3 4 7', 'nothing is applied after the gap');
+is($eu->sql(1, $keys), '1 3 4', 'nothing is applied after the gap');
 $us->sql(1, "SELECT quantadb_resync_peer('eu')");
 $us->sql(1, $wait, timeout => 180);
-$p->all_are($keys, '1 3 4 5 6 7 8', 'one call brings back what the recovery lost');
+$eu->sql(1, 'INSERT INTO t VALUES (7)');
+$us->sql(1, $wait, timeout => 180);
+$p->all_are($keys, '1 3 4 5 6 7 8', 'one call brings back what the recovery lost, and the writes');
 done_testing();

@@ -1,0 +1,30 @@
+/*-------------------------------------------------------------------------
+ *
+ * peer_stats.h
+ *		The peer worker of each database, and what it reports to /metrics.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_BASE_PEER_STATS_H
+#define QDB_BASE_PEER_STATS_H
+
+typedef struct QdbPeerGauges
+{
+	int64		held_tables;
+	int64		differing_rows;
+	int64		read_only_tables;
+} QdbPeerGauges;
+
+extern void qdb_peer_stats_shmem_request(void);
+extern void qdb_peer_stats_shmem_startup(void);
+
+extern bool qdb_has_peer_worker(Oid database);
+
+/* Lasts until this process exits.  Returns false if the database has a worker already. */
+extern bool qdb_become_peer_worker(Oid database);
+extern void qdb_publish_peer_gauges(const QdbPeerGauges *gauges);
+
+/* Returns false if no database has a worker. */
+extern bool qdb_sum_peer_gauges(QdbPeerGauges *sum);
+
+#endif							/* QDB_BASE_PEER_STATS_H */

@@ -1,0 +1,51 @@
+-- Existing tables and peers.  Their versions stay as they are, and so does the name of the writer.
+
+-- A restored dump has no subscribers, and its subscriptions are disabled.
+UPDATE quantadb_mm.peers p SET place = quantadb_mm.place()
+WHERE local_cluster = (quantadb_mm.cluster()).id AND (name IN (SELECT name FROM quantadb_mm.subscribers) OR EXISTS (
+	SELECT FROM pg_catalog.pg_subscription s JOIN pg_catalog.pg_database d ON d.oid = s.subdbid
+	WHERE subname = p.subscription AND datname = pg_catalog.current_database() AND subenabled));
+UPDATE quantadb_mm.tables SET writer = (SELECT region FROM quantadb_mm.local),
+	place = CASE WHEN NOT EXISTS (SELECT FROM quantadb_mm.peers WHERE place IS NULL) THEN quantadb_mm.place() END;
+INSERT INTO quantadb_mm.writers SELECT id, writer, writer FROM quantadb_mm.tables;
+
+-- Version 0.3.0 kept one clock for all writers.
+INSERT INTO quantadb_mm.purged
+SELECT table_id, region, clock FROM quantadb_mm.versions, (SELECT region FROM quantadb_mm.local UNION SELECT name FROM quantadb_mm.peers) regions
+WHERE table_id IN (SELECT id FROM quantadb_mm.tables) AND key = '';
+
+INSERT INTO quantadb_mm.descriptions SELECT id, quantadb_mm.facts(t) FROM quantadb_mm.tables t UNION ALL SELECT 0, quantadb_mm.internal_facts();
+SELECT quantadb_mm.send_description(t, true) FROM quantadb_mm.tables t;
+
+-- This adds the database to each tag, and restarts the apply workers.
+SELECT quantadb_mm.execute_with(pg_catalog.format('ALTER SUBSCRIPTION %I CONNECTION ''''', subname),
+	quantadb_mm.conninfo(subconninfo, datname::text, pg_catalog.concat_ws(' ', local_cluster, peer_cluster, slot)))
+FROM quantadb_mm.peers p JOIN pg_catalog.pg_subscription s ON s.subname = p.subscription JOIN pg_catalog.pg_database d ON d.oid = s.subdbid
+WHERE datname = pg_catalog.current_database() AND place IS NOT NULL;
+
+REVOKE ALL ON ALL FUNCTIONS IN SCHEMA quantadb_mm FROM PUBLIC;
+REVOKE ALL ON FUNCTION quantadb_unshare(regclass, bool), quantadb_retry_changes, quantadb_discard_change FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_mm.unfinished, quantadb_mm.other_states TO quantadb_peer;
+
+-- Whoever can read quantadb_peers needs both of its functions.
+DO $$
+DECLARE
+	reader text;
+BEGIN
+	FOR reader IN
+		SELECT grantee::pg_catalog.regrole::text FROM pg_catalog.pg_proc, pg_catalog.aclexplode(proacl)
+		WHERE oid = 'quantadb_mm.get_peers'::pg_catalog.regproc AND grantee NOT IN (0, proowner)
+	LOOP
+		EXECUTE pg_catalog.format('GRANT EXECUTE ON FUNCTION quantadb_mm.get_peer_tables TO %s', reader);
+	END LOOP;
+END
+$$;
+
+CREATE EVENT TRIGGER quantadb_check_index ON ddl_command_start WHEN TAG IN ('CREATE INDEX') EXECUTE FUNCTION quantadb_mm.check_concurrent_index();
+CREATE EVENT TRIGGER quantadb_check_ddl ON ddl_command_end EXECUTE FUNCTION quantadb_mm.check_ddl();
+CREATE EVENT TRIGGER quantadb_check_drop ON sql_drop EXECUTE FUNCTION quantadb_mm.check_drop();
+CREATE EVENT TRIGGER quantadb_check_rewrite ON table_rewrite EXECUTE FUNCTION quantadb_mm.check_rewrite();
+ALTER EVENT TRIGGER quantadb_check_index ENABLE ALWAYS;
+ALTER EVENT TRIGGER quantadb_check_ddl ENABLE ALWAYS;
+ALTER EVENT TRIGGER quantadb_check_drop ENABLE ALWAYS;
+ALTER EVENT TRIGGER quantadb_check_rewrite ENABLE ALWAYS;
