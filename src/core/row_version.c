@@ -149,11 +149,20 @@ qdb_writer_is_of(const char *writer, const char *region)
 	return strncmp(writer, region, stem) == 0 && (region[stem] == '\0' || length + 4 >= QDB_NAME_SIZE);
 }
 
+static void
+cancel_totals(QdbRowVersion *version)
+{
+	for (uint32_t i = 0; i < version->nentries; i++)
+		version->entries[i].canceled = version->entries[i].added;
+}
+
 bool
 qdb_version_restart(QdbRowVersion *version, const char *region, int64_t clock, int64_t now, const int64_t *counters)
 {
 	QdbRegionEntry *own;
 
+	if (!version->live)
+		cancel_totals(version);
 	qdb_version_forget_writes(version);
 	if ((own = make_entry(version, region)) == NULL)
 		return false;
@@ -172,8 +181,7 @@ qdb_version_write(QdbRowVersion *version, const char *region, int64_t now, bool 
 		return false;
 	own->clock = clock_after(QDB_KEEPS(QDB_MERGE_CLOCK_ABOVE, true) ? greatest : own->clock, now);
 	if (live && !version->live)
-		for (uint32_t i = 0; i < version->nentries; i++)
-			version->entries[i].canceled = version->entries[i].added;
+		cancel_totals(version);
 	version->live = live;
 	return true;
 }

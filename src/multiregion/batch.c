@@ -95,7 +95,7 @@ has_current_table(const QdbBatch *batch, const List *names)
 	return false;
 }
 
-/* The messages that keep a copy going overtake held changes, which may need the rest of that copy. */
+/* The messages that start and stop a copy, and keep it going, overtake held changes, which may need the rest of that copy. */
 bool
 qdb_is_unordered(const QdbBatch *batch)
 {
@@ -186,7 +186,7 @@ run_pass(QdbBatch *batch, Pass pass)
 	while (qdb_next_message(batch))
 	{
 		bool		in_steps = message_kind(batch) == QDB_CHANGE_KIND_ROW && has_current_table(batch, batch->in_steps);
-		bool		early = message_kind(batch) == QDB_CHANGE_KIND_ROW || message_kind(batch) == QDB_CHANGE_KIND_DESCRIPTION;
+		bool		early = strchr(QDB_CHANGE_KINDS_EARLY, message_kind(batch)) != NULL;
 
 		if (qdb_is_left_out(batch) || !(pass == ROWS ? early : pass == FINAL_ROWS ? in_steps : !early))
 			continue;

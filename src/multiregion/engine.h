@@ -122,8 +122,8 @@ typedef enum QdbChangeColumn
 
 /* The kinds of message are described in sql/0.4.0/20_messages.sql. */
 #define QDB_CHANGE_KIND_ROW			'w'
-#define QDB_CHANGE_KIND_DESCRIPTION	'd'
-#define QDB_CHANGE_KINDS_UNORDERED	"onm"
+#define QDB_CHANGE_KINDS_EARLY		"wdu"
+#define QDB_CHANGE_KINDS_UNORDERED	"uonm"
 
 /*
  * Rows that exchange the values of a unique index can collide in any order.  So
@@ -177,6 +177,7 @@ extern void qdb_close_shared_table(const QdbSavedUser *saved);
 extern void qdb_build_row_statements(QdbSharedTable *table, Relation rel, Relation key_index);
 extern uint64 qdb_run_on_row(QdbSharedTable *table, QdbRowStatement which, const QdbRow *row);
 extern void qdb_change_row(QdbSharedTable *table, const QdbRow *locked, const QdbRow *new);
+extern void qdb_check_local_references(const QdbSharedTable *table, const QdbRow *old, const QdbRow *new);
 extern QdbRow *qdb_lock_row(QdbSharedTable *table, const QdbRow *key);
 extern QdbRow *qdb_read_row(QdbSharedTable *table, const QdbRow *key, Snapshot snapshot);
 

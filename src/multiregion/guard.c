@@ -11,6 +11,7 @@
 #include "catalog/namespace.h"
 #include "catalog/pg_type.h"
 #include "commands/event_trigger.h"
+#include "commands/tablecmds.h"
 #include "optimizer/optimizer.h"
 #include "rewrite/rewriteHandler.h"
 #include "utils/array.h"
@@ -70,8 +71,9 @@ qdb_sql_check_concurrent_index(PG_FUNCTION_ARGS)
 	statement = (IndexStmt *) ((EventTriggerData *) fcinfo->context)->parsetree;
 	if (IsA(statement, IndexStmt) && statement->concurrent)
 	{
-		Datum		values[] = {ObjectIdGetDatum(RangeVarGetRelid(statement->relation, NoLock, true)),
-		BoolGetDatum(statement->unique), plain_columns(statement)};
+		/* The command takes this lock next.  It waits for quantadb_share(). */
+		Oid			relid = RangeVarGetRelidExtended(statement->relation, ShareUpdateExclusiveLock, 0, RangeVarCallbackOwnsRelation, NULL);
+		Datum		values[] = {ObjectIdGetDatum(relid), BoolGetDatum(statement->unique), plain_columns(statement)};
 
 		qdb_connect_spi();
 		qdb_run_internal(&index_call, values, NULL);

@@ -104,6 +104,10 @@ write_merged(QdbSharedTable *table, const QdbChange *change, const QdbRow *local
 		qdb_report_restored_row(table, change, merged);
 	if (local != NULL && (merged == NULL || !qdb_same_values(table, merged, local, true)))
 		qdb_change_row(table, local, merged);
+
+	/* A row that an earlier change has vacated had the same key. */
+	if (result->incoming_wins && (local != NULL || stored->live))
+		qdb_check_local_references(table, local != NULL ? local : change->row, version->live ? change->row : NULL);
 	return true;
 }
 

@@ -52,6 +52,7 @@ qdb_repair_row(QdbSharedTable *table, text *key, QdbRow *locked, const QdbRowVer
 	loser = found_now(table->region);
 	qdb_record_conflict(table, key, &loser, locked, &winner, right);
 	qdb_change_row(table, locked, right);
+	qdb_check_local_references(table, locked, right);
 	return right;
 }
 
@@ -120,7 +121,7 @@ qdb_repair_values(QdbSharedTable *table, const QdbChange *change, const QdbRow *
 	qdb_record_conflict(table, change->key, &loser, change->row, &write, ours);
 }
 
-/* Could a delete of this write, or of any if it is NULL, have been purged here without the origin's knowledge? */
+/* If "write" is NULL, has the origin missed a purge?  Otherwise, can a purge have included a delete of that write? */
 bool
 qdb_missed_purge(const QdbSharedTable *table, const char *origin, const QdbWriteStamp *write)
 {

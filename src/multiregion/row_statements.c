@@ -107,37 +107,54 @@ qdb_run_on_row(QdbSharedTable *table, QdbRowStatement which, const QdbRow *row)
 	return qdb_run_statement(&table->statements[which], row->values, row->nulls);
 }
 
+static TupleTableSlot *
+slot_of_row(const QdbSharedTable *table, Relation rel, const QdbRow *row)
+{
+	TupleTableSlot *slot = ExecStoreAllNullTuple(MakeSingleTupleTableSlot(RelationGetDescr(rel), &TTSOpsVirtual));
+
+	for (int i = 0; row != NULL && i < table->ncolumns; i++)
+	{
+		slot->tts_values[table->columns[i].attnum - 1] = row->values[i];
+		slot->tts_isnull[table->columns[i].attnum - 1] = row->nulls[i];
+	}
+	return slot;
+}
+
 /*
  * Foreign keys are not enforced for a peer's changes, because the peer has done
  * that.  It does not know our local tables, though.  PostgreSQL's own check
- * raises an error if one of them still references the old row.
+ * raises an error if one of them references values that the change has removed.
+ * "new" is NULL for a delete.
  */
-static void
-check_local_references(const QdbSharedTable *table, const QdbRow *old)
+void
+qdb_check_local_references(const QdbSharedTable *table, const QdbRow *old, const QdbRow *new)
 {
-	Relation	rel = table_open(table->relid, NoLock);
-	TupleTableSlot *slot = MakeSingleTupleTableSlot(RelationGetDescr(rel), &TTSOpsVirtual);
+	Relation	rel;
+	TupleTableSlot *old_slot;
+	TupleTableSlot *new_slot;
 
-	ExecStoreAllNullTuple(slot);
-	for (int i = 0; i < table->ncolumns; i++)
-	{
-		slot->tts_values[table->columns[i].attnum - 1] = old->values[i];
-		slot->tts_isnull[table->columns[i].attnum - 1] = old->nulls[i];
-	}
+	if (table->local_references == NIL)
+		return;
+	rel = table_open(table->relid, NoLock);
+	old_slot = slot_of_row(table, rel, old);
+	new_slot = slot_of_row(table, rel, new);
 	for (int i = 0; i < rel->trigdesc->numtriggers; i++)
 	{
-		TriggerData event = {.type = T_TriggerData,.tg_event = TRIGGER_EVENT_DELETE | TRIGGER_EVENT_ROW | TRIGGER_EVENT_AFTER,
-		.tg_relation = rel,.tg_trigslot = slot};
 		Trigger		trigger = rel->trigdesc->triggers[i];
+		TriggerData event = {
+			.type = T_TriggerData,.tg_event = TRIGGER_EVENT_DELETE | TRIGGER_EVENT_ROW | TRIGGER_EVENT_AFTER,
+			.tg_relation = rel,.tg_trigger = &trigger,.tg_trigslot = old_slot
+		};
 
 		LOCAL_FCINFO(call, 0);
-		if (!list_member_oid(table->local_references, trigger.tgoid))
+		if (!list_member_oid(table->local_references, trigger.tgoid) ||
+			!RI_FKey_pk_upd_check_required(&trigger, rel, old_slot, new != NULL ? new_slot : NULL))
 			continue;
-		event.tg_trigger = &trigger;
 		InitFunctionCallInfoData(*call, NULL, 0, InvalidOid, (Node *) &event, NULL);
 		(void) RI_FKey_noaction_del(call);
 	}
-	ExecDropSingleTupleTableSlot(slot);
+	ExecDropSingleTupleTableSlot(old_slot);
+	ExecDropSingleTupleTableSlot(new_slot);
 	table_close(rel, NoLock);
 }
 
@@ -147,8 +164,6 @@ qdb_change_row(QdbSharedTable *table, const QdbRow *locked, const QdbRow *new)
 {
 	if (qdb_run_on_row(table, new != NULL ? QDB_ROW_UPDATE : QDB_ROW_DELETE, new != NULL ? new : locked) != 1)
 		elog(ERROR, "could not change a locked row of shared table \"%s\"", table->name);
-	if (table->local_references != NIL)
-		check_local_references(table, locked);
 }
 
 static bool

@@ -115,7 +115,9 @@ qdb_sql_carry_version(PG_FUNCTION_ARGS)
 		int64_t		counters[QDB_MAX_COUNTERS];
 
 		qdb_row_counters(table, row, counters);
-		if (!qdb_version_restart(&version, table->writer, qdb_initial_clock(table, row), GetCurrentTimestamp(), counters))
+		if (!PG_GETARG_BOOL(3))
+			qdb_initial_version(table, row, &version);
+		else if (!qdb_version_restart(&version, table->writer, qdb_initial_clock(table, row), GetCurrentTimestamp(), counters))
 			qdb_too_many_regions(table);
 	}
 	qdb_close_shared_table(&saved);

@@ -64,14 +64,21 @@ sub new
 	return $self;
 }
 
+sub init_cluster
+{
+	my ($c, $name) = @_;
+	$c->sql(1, "SELECT quantadb_init('$name')");
+	$c->wait_for(sub { $c->state(1) eq 'primary' && $c->write_ok(1) }, 30, "$name accepts writes");
+	$c->be_patient(1) if !$c->{quick};
+	return;
+}
+
 sub form_cluster
 {
 	my ($c, $name) = @_;
 	$c->create_first(1);
 	$c->sql(1, 'CREATE EXTENSION quantadb');
-	$c->sql(1, "SELECT quantadb_init('$name')");
-	$c->wait_for(sub { $c->state(1) eq 'primary' && $c->write_ok(1) }, 30, "$name accepts writes");
-	$c->be_patient(1) if !$c->{quick};
+	init_cluster($c, $name);
 	$c->join_copy($_, 1) for $c->all_but(1);
 	$c->wait_complete if $c->{n} > 1;
 	return;

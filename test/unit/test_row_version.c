@@ -273,6 +273,7 @@ sharing_again_counts_each_increment_once(void)
 {
 	QdbRowVersion peer;
 	QdbRowVersion local;
+	QdbRowVersion again;
 	QdbMergeResult result;
 
 	qdb_version_initial(&peer, "us", 1, 1, (int64_t[]) {10});
@@ -287,6 +288,13 @@ sharing_again_counts_each_increment_once(void)
 	/* A region that was loaded with the sum has another initial value. */
 	qdb_version_initial(&local, "ap", 1, 1, (int64_t[]) {111});
 	CHECK(qdb_version_merge(&local, &peer, &result) && result.concurrent && result.initial_differs);
+
+	/* Two regions insert a deleted key again while the table is not shared. */
+	CHECK(qdb_version_write(&peer, "us", 0, false));
+	local = again = peer;
+	CHECK(qdb_version_restart(&local, "eu#00000002", 1, 0, (int64_t[]) {1}) && qdb_version_restart(&again, "us#00000002", 1, 0, (int64_t[]) {2}));
+	CHECK(qdb_version_merge(&local, &again, &result) && qdb_version_counter(&local, 0) == 3);
+	CHECK(qdb_version_write(&peer, "us", 0, true));
 
 	/* A row that is missing comes back with any write. */
 	qdb_version_forget_writes(&local);

@@ -1,6 +1,7 @@
 # Owned tables, what cannot be shared, and DDL on shared tables.
 use strict;
 use warnings;
+use IPC::Run;
 use QuantaPeers;
 use Test::More;
 
@@ -93,6 +94,62 @@ refused(@$_) for (
 	[ 'ALTER TABLE t ADD c timestamptz DEFAULT now()', 'not a constant' ],
 	[ 'SET session_replication_role = replica; ALTER TABLE t ADD CHECK (n < 5)', 'limits a counter' ]);
 
+$p->sql_all(<<'SQL');
+CREATE SCHEMA app;
+CREATE TYPE mood AS ENUM ('good', 'bad');
+CREATE TABLE point2 (x int, y int);
+CREATE DOMAIN points AS point2[];
+CREATE TABLE app.typed (k int PRIMARY KEY, m mood[], p points, twice int GENERATED ALWAYS AS (2 * k) STORED);
+SELECT quantadb_share('app.typed', 'latest');
+SQL
+refused(@$_) for (
+	[ 'ALTER SCHEMA app RENAME TO old', 'cannot change name' ],
+	[ "ALTER TYPE mood RENAME VALUE 'bad' TO 'worse'", 'cannot change enum public.mood' ],
+	[ 'ALTER TYPE mood RENAME TO temper', 'cannot change the type' ],
+	[ 'ALTER TABLE point2 DROP y', 'cannot change type public.point2' ],
+	[ 'ALTER TABLE app.typed ALTER twice DROP EXPRESSION', 'cannot change column twice' ],
+	[ 'ALTER TABLE t ADD x int DEFAULT 5, SET ACCESS METHOD quantadb', 'rewrites the table' ],
+	[ 'CREATE OR REPLACE TRIGGER quantadb_capture BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()', 'replaced' ],
+	[ 'CREATE TRIGGER log BEFORE UPDATE ON quantadb_mm.versions FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()', 'quantadb_mm.versions' ],
+	[ 'ALTER TABLE quantadb_mm.changes DISABLE TRIGGER ALL', 'quantadb_mm.changes' ],
+	[ "ALTER PUBLICATION quantadb_changes SET (publish = '')", 'while peers read it' ],
+	[ 'ALTER SUBSCRIPTION ' . $p->sql('eu', 'SELECT subscription FROM quantadb_peers') . ' SET (origin = none)', 'subscription to a peer' ]);
+like(($p->sql_try('eu', 'CREATE UNIQUE INDEX CONCURRENTLY late ON t (v)'))[2], qr/could violate/, 'a concurrent index is refused');
+is($p->sql('eu', "SELECT to_regclass('late')"), '', 'before it exists');
+
+my $eu = $p->cluster('eu');
+my @psql = ("$ENV{PG_BINDIR}/psql", '-X', '-q', '-d', $eu->conninfo(1));
+my $elsewhere = "\\! '$psql[0]' -Xq -d '$psql[-1]' -c";
+my $script = <<"SQL";
+INSERT INTO app.typed VALUES (1);
+$elsewhere 'REINDEX SCHEMA CONCURRENTLY quantadb_mm' -c 'VACUUM FULL' -c 'CREATE TABLE later (k int PRIMARY KEY, v int)'
+INSERT INTO app.typed VALUES (2);
+BEGIN ISOLATION LEVEL REPEATABLE READ;
+SELECT;
+$elsewhere "SELECT quantadb_share('later', 'latest')"
+CREATE UNIQUE INDEX ON later (v);
+SQL
+IPC::Run::run(\@psql, '<', \$script, '>', \my $output, '2>', \my $errors);
+like($errors, qr/\A(?:(?!ERROR).)*ERROR: +could not serialize/s, 'a session survives maintenance, and DDL under an old snapshot is refused');
+
+$p->sql('eu', "SET quote_all_identifiers = on; ALTER TYPE mood ADD VALUE 'new'; ALTER TABLE app.typed SET SCHEMA public; ALTER TABLE quantadb_mm.versions SET (fillfactor = 80)");
+$p->sql('eu', "INSERT INTO typed VALUES (3, '{new}'); DROP TABLE later");
+$p->sql_becomes('us', 'SELECT held_error FROM quantadb_peers', qr/invalid input value for enum/, 'a new enum value is held');
+$p->sql('us', "ALTER TYPE mood ADD VALUE 'new'");
+$p->converge;
+is($p->sql('us', 'SELECT count(*) FROM app.typed'), '3', 'until the peer has it');
+
+$p->cut('eu', 'us');
+$p->sql('eu', 'ALTER TABLE typed ADD price numeric(10, 2); UPDATE typed SET price = 1.25');
+$p->sql('us', 'ALTER TABLE app.typed ADD price numeric(10, 0)');
+$p->heal;
+$p->sql_becomes('us', 'SELECT held_error FROM quantadb_peers', qr/column price is numeric\(10,2\) there, and numeric\(10,0\) here/,
+	'values are not applied to a column of another type');
+$p->sql('eu', 'ALTER TABLE typed DROP price');
+$p->sql('us', 'ALTER TABLE app.typed DROP price');
+$p->converge;
+$p->sql_all('DROP TABLE IF EXISTS typed, app.typed');
+
 # ---- adding and dropping a column, while both regions write ----
 
 $p->sql_all("INSERT INTO t SELECT ascii(quantadb_local_region()), 'old'");
@@ -134,7 +191,7 @@ $p->sql('eu', 'CREATE DATABASE restored');
 is(system("pg_dump $login --no-subscriptions postgres >$c->{dir}/dump.sql && psql -X -q -v ON_ERROR_STOP=1 $login -f $c->{dir}/dump.sql restored >/dev/null"),
 	0, 'a database with shared tables can be dumped and restored');
 
-$p->sql_all("SELECT quantadb_unshare('renamed'); TRUNCATE renamed; DROP TABLE items, orders; DROP TABLE IF EXISTS other");
+$p->sql_all("SELECT quantadb_unshare('renamed'); TRUNCATE renamed; SELECT quantadb_unshare('renamed', forget => true); DROP TABLE items, orders; DROP TABLE IF EXISTS other");
 $p->all_are('SELECT (SELECT count(*) FROM quantadb_shared_tables), (SELECT count(*) FROM quantadb_mm.versions)', '0|0',
 	'quantadb_unshare() and DROP TABLE leave nothing behind');
 

@@ -9,6 +9,7 @@ DROP EVENT TRIGGER quantadb_check_drop;
 DROP EVENT TRIGGER quantadb_check_rewrite;
 
 SET LOCAL default_table_access_method = heap;
+SET LOCAL quote_all_identifiers = off;
 
 -- A dump of 0.3.0 leaves the new columns null.  Every table in which rows are updated or deleted has a
 -- replica identity, because a publication of all tables includes it.
@@ -68,6 +69,7 @@ CREATE TABLE quantadb_mm.exchanges (
 	receiving bool NOT NULL DEFAULT true,
 	sending bool NOT NULL DEFAULT true,
 	blocks_writes bool NOT NULL DEFAULT false,
+	lacks_held bool NOT NULL DEFAULT false,	-- our copy lacks held changes of the peer, which it may have forgotten
 	PRIMARY KEY (table_id, peer));
 COMMENT ON TABLE quantadb_mm.exchanges IS 'exchanges of copies that have not ended';
 

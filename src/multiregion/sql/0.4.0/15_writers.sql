@@ -46,6 +46,14 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.note_writers IS 'add to the known writers of a table';
 
+CREATE FUNCTION quantadb_mm.has_forgotten(t quantadb_mm.tables, writers jsonb) RETURNS bool
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT EXISTS (SELECT FROM jsonb_each_text(writers)
+		WHERE value = (SELECT region FROM quantadb_mm.local) AND key <> quantadb_mm.writer(t) AND NOT quantadb_mm.writers_of(t.id) ? key)
+$$;
+COMMENT ON FUNCTION quantadb_mm.has_forgotten IS 'whether a peer''s writers of a table include one of this region that it does not know';
+
+-- Our own writer becomes known at the end of an exchange.
 CREATE FUNCTION quantadb_mm.lacks_own_writes(t quantadb_mm.tables, theirs jsonb) RETURNS bool
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT EXISTS (SELECT FROM jsonb_each_text(theirs -> 'writers' -> t.name)
@@ -103,7 +111,8 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.advance_sequences IS 'make the sequences of a table continue beyond the values that this region has used';
 
 -- Purged deletes.  Every region hears of a purge, after it has applied the deletes.  So only a region that
--- has not heard of it can still have the rows.
+-- has not heard of it can still have the rows.  A purge need not raise any writer's clock, so the entry
+-- "purge by WRITER" counts the purges of each region.
 
 CREATE FUNCTION quantadb_mm.note_purge(table_id int, clocks jsonb) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
@@ -112,11 +121,11 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.note_purge IS 'record the greatest clocks of purged versions';
 
+-- A peer of version 0.3.0 makes no such offer, and its rows are taken as they come.
 CREATE FUNCTION quantadb_mm.missed_purge(table_id int, peer text, writer text, clock bigint) RETURNS bool
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT EXISTS (
-		SELECT FROM quantadb_mm.purged p LEFT JOIN quantadb_mm.exchanges e ON e.table_id = p.table_id AND e.peer = $2
-		WHERE p.table_id = $1 AND p.writer = coalesce($3, p.writer)
-			AND coalesce($4, p.clock) BETWEEN coalesce((e.offer -> 'purged' ->> p.writer)::bigint, 0) + 1 AND p.clock)
+	SELECT CASE WHEN $3 IS NOT NULL THEN EXISTS (SELECT FROM quantadb_mm.purged p WHERE p.table_id = $1 AND p.writer = $3 AND p.clock >= $4)
+		ELSE EXISTS (SELECT FROM quantadb_mm.purged p JOIN quantadb_mm.exchanges e ON e.table_id = p.table_id AND e.peer = $2
+			WHERE p.table_id = $1 AND e.offer IS NOT NULL AND p.clock > coalesce((e.offer -> 'purged' ->> p.writer)::bigint, 0)) END
 $$;
-COMMENT ON FUNCTION quantadb_mm.missed_purge IS 'whether a purge that a peer has not heard of can include this write, or any write if that is null';
+COMMENT ON FUNCTION quantadb_mm.missed_purge IS 'without a writer, whether a peer has missed a purge; with one, whether a purge can have included this write';

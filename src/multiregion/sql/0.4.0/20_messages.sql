@@ -73,8 +73,8 @@ CREATE OR REPLACE FUNCTION quantadb_mm.receive_message(origin text, kind "char",
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	t quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE s.name = $3);
-	current bool := kind IN ('m', 'e') AND EXISTS (
-		SELECT FROM quantadb_mm.exchanges WHERE table_id = t.id AND peer = origin AND token = (data ->> 'token')::uuid);
+	exchange quantadb_mm.exchanges := (
+		SELECT e FROM quantadb_mm.exchanges e WHERE table_id = t.id AND peer = origin AND token::text = data ->> 'token');
 BEGIN
 	CASE kind
 	WHEN 'c' THEN
@@ -90,9 +90,13 @@ BEGIN
 	WHEN 'n' THEN
 		PERFORM quantadb_mm.answer_request(t, origin, data);
 	WHEN 'm' THEN
-		PERFORM quantadb_mm.request_batch(t, origin, data) WHERE current;
+		PERFORM quantadb_mm.request_batch(t, origin, data) WHERE exchange.token IS NOT NULL;
 	WHEN 'e' THEN
-		PERFORM quantadb_mm.send_message(origin, 'f', name), quantadb_mm.advance_exchange(t, origin, true, false) WHERE current;
+		IF exchange.lacks_held THEN
+			PERFORM quantadb_mm.send_offer(t, origin, false);
+		ELSIF exchange.token IS NOT NULL THEN
+			PERFORM quantadb_mm.send_message(origin, 'f', name), quantadb_mm.advance_exchange(t, origin, true, false);
+		END IF;
 	WHEN 'f' THEN
 		PERFORM quantadb_mm.advance_exchange(t, origin, false, true);
 	WHEN 'r' THEN

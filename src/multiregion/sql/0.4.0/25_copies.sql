@@ -32,8 +32,11 @@ BEGIN
 		PERFORM quantadb_mm.send_copy(origin, t.name), quantadb_mm.send_offer(t, origin, false);
 		RETURN;
 	END IF;
-	INSERT INTO quantadb_mm.exchanges (table_id, peer, token, offer) SELECT t.id, name, series, data FROM quantadb_mm.peers WHERE name = origin
-	ON CONFLICT (table_id, peer) DO UPDATE SET token = series, offer = data, receiving = true, sending = true;
+	PERFORM quantadb_mm.block_writes(t, name) FROM quantadb_mm.peers WHERE name = origin AND quantadb_mm.has_forgotten(t, data -> 'writers');
+	INSERT INTO quantadb_mm.exchanges (table_id, peer, token, offer, lacks_held)
+	SELECT t.id, name, series, data, EXISTS (SELECT FROM quantadb_mm.holds WHERE peer = origin AND table_name = t.name)
+	FROM quantadb_mm.peers WHERE name = origin
+	ON CONFLICT (table_id, peer) DO UPDATE SET token = series, offer = data, receiving = true, sending = true, lacks_held = excluded.lacks_held;
 	IF NOT (data -> 'answers')::bool THEN
 		PERFORM quantadb_mm.send_offer(t, origin, true);
 	END IF;
@@ -158,6 +161,11 @@ BEGIN
 		quantadb_mm.note_writers(t.id, jsonb_build_object(quantadb_mm.writer(t), quantadb_mm.region_name()) || coalesce(exchange.offer -> 'writers', '{}'));
 	UPDATE quantadb_mm.pairs p SET position = NULL, found = 0, differing = 0, resting_since = now() WHERE table_id = t.id AND p.peer = $2;
 	PERFORM quantadb_mm.end_exchange(t, peer);
+
+	-- Our forgotten writes may have reached only some peers, and come back after the others had our copy.
+	IF exchange.blocks_writes AND quantadb_mm.awaited_peer(t) IS NULL AND (SELECT count(*) FROM quantadb_mm.peers) > 1 THEN
+		PERFORM quantadb_mm.send_offer(t, NULL, false);
+	END IF;
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.advance_exchange IS 'record that one direction of an exchange has ended';

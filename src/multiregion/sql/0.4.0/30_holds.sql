@@ -89,7 +89,8 @@ BEGIN
 		IF failure.id IS NOT NULL THEN
 			failed_id := failure.id;
 			UPDATE quantadb_mm.holds h
-			SET retry_at = clock_timestamp() + greatest(least((began - since) / 10, '10 s'), CASE applied WHEN 0 THEN 10 * (clock_timestamp() - began) END)
+			SET retry_at = clock_timestamp() + greatest(least((began - since) / 10, '10 s'),
+				CASE applied WHEN 0 THEN least(10 * (clock_timestamp() - began), '5 min') END)
 			WHERE (h.peer, h.family) = ($1, $2);
 			RETURN;
 		END IF;

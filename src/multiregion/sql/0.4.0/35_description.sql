@@ -75,10 +75,11 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT format('it has rule "%s"', rulename), 'Replace the rule with a trigger.' FROM pg_rewrite WHERE ev_class = t.relation
 $$;
 
-CREATE FUNCTION quantadb_mm.type_facts(relation oid) RETURNS TABLE (fact text, value jsonb)
+CREATE FUNCTION quantadb_mm.type_facts(relation oid, columns text[] DEFAULT NULL) RETURNS TABLE (fact text, value jsonb)
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 	WITH RECURSIVE used (oid) AS (
 		SELECT atttypid FROM pg_attribute WHERE attrelid = relation AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
+			AND (columns IS NULL OR attname = ANY (columns))
 		UNION
 		SELECT part.oid FROM used, LATERAL (SELECT * FROM pg_type WHERE oid = used.oid OFFSET 0) y, LATERAL (
 			SELECT y.typbasetype UNION ALL SELECT y.typelem
@@ -93,22 +94,29 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 		ELSE (SELECT to_jsonb('ranges of ' || format_type(rngsubtype, NULL)) FROM pg_range WHERE y.oid IN (rngtypid, rngmultitypid)) END
 	FROM used, LATERAL (SELECT * FROM pg_type WHERE oid = used.oid OFFSET 0) y WHERE typtype IN ('e', 'd', 'c', 'r', 'm')
 $$;
-COMMENT ON FUNCTION quantadb_mm.type_facts IS 'the structure of every type that occurs in the values of a table';
+COMMENT ON FUNCTION quantadb_mm.type_facts IS 'the structure of every type that occurs in the values of a table, or of some of its columns';
+
+-- Any command can change these, so reading them must not lock the table.
+CREATE FUNCTION quantadb_mm.value_facts(relation regclass) RETURNS jsonb
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT jsonb_object_agg(fact, value) FROM (
+		SELECT 'name', to_jsonb(relation::text)
+		UNION ALL
+		SELECT 'column ' || attname, to_jsonb(CASE attgenerated WHEN '' THEN format_type(atttypid, atttypmod) ELSE 'generated' END)
+		FROM pg_attribute WHERE attrelid = relation AND attnum > 0 AND NOT attisdropped
+		UNION ALL
+		SELECT * FROM quantadb_mm.type_facts(relation)
+	) facts (fact, value)
+$$;
+COMMENT ON FUNCTION quantadb_mm.value_facts IS 'the part of a description that says where values go, and what they mean';
 
 CREATE FUNCTION quantadb_mm.facts(t quantadb_mm.tables) RETURNS jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT jsonb_object_agg(fact, value) FROM (
-		SELECT 'name', to_jsonb(t.relation::text)
-		UNION ALL
-		SELECT 'column ' || attname, to_jsonb(CASE attgenerated WHEN '' THEN format_type(atttypid, atttypmod) ELSE 'generated' END)
-		FROM pg_attribute WHERE attrelid = t.relation AND attnum > 0 AND NOT attisdropped
-		UNION ALL
-		SELECT 'expression ' || attname, to_jsonb(pg_get_expr(adbin, adrelid))
+	SELECT quantadb_mm.value_facts(t.relation) || coalesce(jsonb_object_agg(fact, value), '{}') FROM (
+		SELECT 'expression ' || attname, pg_get_expr(adbin, adrelid)
 		FROM pg_attribute JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum) WHERE attrelid = t.relation AND attgenerated <> ''
 		UNION ALL
-		SELECT * FROM quantadb_mm.type_facts(t.relation)
-		UNION ALL
-		SELECT 'obstacle ' || reason, to_jsonb(hint) FROM (
+		SELECT 'obstacle ' || reason, hint FROM (
 			SELECT * FROM quantadb_mm.table_obstacles(t) UNION ALL SELECT * FROM quantadb_mm.key_obstacles(t) UNION ALL
 			SELECT * FROM quantadb_mm.counter_obstacles(t) UNION ALL SELECT * FROM quantadb_mm.constraint_obstacles(t)) o
 	) facts (fact, value)

@@ -39,20 +39,36 @@ LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.is_safe IS 'whether regions can make this change of a fact one after another';
 
-CREATE FUNCTION quantadb_mm.review(t quantadb_mm.tables, command text) RETURNS void
+-- One snapshot must see both.
+CREATE FUNCTION quantadb_mm.before_and_after(table_id int, named bool, OUT before jsonb, OUT after jsonb)
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+	SELECT d.facts, CASE WHEN named OR d.facts IS NULL THEN quantadb_mm.facts(t) ELSE quantadb_mm.value_facts(t.relation) ||
+		(SELECT coalesce(jsonb_object_agg(key, value), '{}') FROM jsonb_each(d.facts) WHERE key ~ '^(obstacle|expression) ') END
+	INTO before, after FROM quantadb_mm.tables t LEFT JOIN quantadb_mm.descriptions d ON d.table_id = t.id WHERE t.id = $1;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.before_and_after IS 'the recorded and the current description of a table, which the command names or not';
+
+CREATE FUNCTION quantadb_mm.review(id int, named bool, command text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
+	t quantadb_mm.tables;
 	before jsonb;
 	after jsonb;
 	c record;
 BEGIN
-	-- One snapshot must see both, and a table that another session has just dropped is gone from both.
-	SELECT d.facts, quantadb_mm.facts(s) INTO before, after
-	FROM quantadb_mm.tables s LEFT JOIN quantadb_mm.descriptions d ON d.table_id = s.id WHERE s.id = t.id;
+	SELECT * INTO before, after FROM quantadb_mm.before_and_after(id, named);
+	IF before <> after THEN
+		-- Another command may be changing the description too.
+		PERFORM FROM quantadb_mm.descriptions WHERE table_id = id FOR UPDATE;
+		SELECT * INTO before, after FROM quantadb_mm.before_and_after(id, named);
+	END IF;
 	-- pg_restore completes a table piece by piece, and restores no description.
-	IF NOT FOUND OR before = after OR (before IS NULL AND quantadb_mm.first_obstacle(after) IS NOT NULL) THEN
+	IF before IS NOT DISTINCT FROM after OR (before IS NULL AND quantadb_mm.first_obstacle(after) IS NOT NULL) THEN
 		RETURN;
 	END IF;
+	t := (SELECT s FROM quantadb_mm.tables s WHERE s.id = $1);
 	FOR c IN
 		SELECT key, b.value #>> '{}' AS old, a.value #>> '{}' AS new FROM jsonb_each(after) a FULL JOIN jsonb_each(before) b USING (key)
 		WHERE before IS NOT NULL AND a.value IS DISTINCT FROM b.value AND NOT quantadb_mm.is_safe(key, b.value, a.value, command)
@@ -98,7 +114,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.review_internals IS 'refuse a command that has changed the tables of this schema';
 
-CREATE FUNCTION quantadb_mm.review_transport() RETURNS void
+CREATE FUNCTION quantadb_mm.review_publication() RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
 	IF EXISTS (SELECT FROM quantadb_mm.slots) AND NOT EXISTS (
@@ -107,60 +123,69 @@ BEGIN
 				AND prrelid = 'quantadb_mm.changes'::regclass AND prqual IS NULL AND prattrs IS NULL
 				AND NOT EXISTS (SELECT FROM pg_publication_tables o WHERE o.pubname = p.pubname AND (schemaname, tablename) <> ('quantadb_mm', 'changes'))) THEN
 		RAISE feature_not_supported USING MESSAGE = 'cannot change publication "quantadb_changes" while peers read it',
+			DETAIL = 'It must publish the inserts into quantadb_mm.changes, and nothing else.',
 			HINT = 'Create a publication of your own, or remove all peers first.';
-	ELSIF EXISTS (
-			SELECT FROM quantadb_mm.peers p JOIN pg_subscription s ON s.subname = p.subscription JOIN pg_database d ON d.oid = s.subdbid
-			WHERE datname = current_database()
-				AND (subpublications <> '{quantadb_changes}' OR substream <> 'f' OR suborigin <> 'any' OR subslotname <> p.slot)) THEN
+	END IF;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.review_publication IS 'refuse a command after which the peers would miss changes';
+
+CREATE FUNCTION quantadb_mm.review_subscription(subscription oid) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+	IF EXISTS (SELECT FROM quantadb_mm.peers p JOIN pg_subscription s ON s.subname = p.subscription WHERE s.oid = $1 AND subenabled
+			AND (subpublications <> '{quantadb_changes}' OR substream <> 'f' OR suborigin <> 'any' OR subslotname <> p.slot)) THEN
 		RAISE feature_not_supported USING MESSAGE = 'cannot change what the subscription to a peer receives',
 			HINT = 'Use quantadb_add_peer(), quantadb_resync_peer() and quantadb_remove_peer().';
 	END IF;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.review_transport IS 'refuse a command after which a peer''s changes would be skipped';
+COMMENT ON FUNCTION quantadb_mm.review_subscription IS 'refuse a command after which a peer''s changes would be skipped';
 
 -- A command on a table can affect its descendants and parents, the tables that it references, and those
 -- that store its rows.  Only the commands of the first list are known to affect nothing.
 CREATE OR REPLACE FUNCTION quantadb_mm.check_ddl() RETURNS event_trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 DECLARE
+	on_relation bool := tg_tag ~ '^(CREATE|ALTER) (TABLE|INDEX|TRIGGER|RULE|SEQUENCE|VIEW)$';
 	affected oid[];
-	t quantadb_mm.tables;
+	t record;
 BEGIN
 	IF tg_tag IN ('COMMENT', 'GRANT', 'REVOKE', 'SECURITY LABEL', 'REINDEX', 'REFRESH MATERIALIZED VIEW', 'SELECT INTO', 'CREATE TABLE AS')
 		OR tg_tag ~ '^CREATE (TYPE|DOMAIN|MATERIALIZED VIEW|PUBLICATION|SUBSCRIPTION)$'
 		OR tg_tag ~ '^(CREATE|ALTER) (FUNCTION|PROCEDURE|POLICY|STATISTICS)$' THEN
 		RETURN;
-	ELSIF tg_tag IN ('ALTER PUBLICATION', 'DROP PUBLICATION', 'DROP OWNED', 'ALTER SUBSCRIPTION') THEN
-		PERFORM quantadb_mm.review_transport();
+	ELSIF tg_tag IN ('ALTER PUBLICATION', 'DROP PUBLICATION', 'DROP OWNED') THEN
+		PERFORM quantadb_mm.review_publication();
+		RETURN;
+	ELSIF tg_tag = 'ALTER SUBSCRIPTION' THEN
+		PERFORM quantadb_mm.review_subscription(objid) FROM pg_event_trigger_ddl_commands();
 		RETURN;
 	ELSIF tg_tag ~ '^DROP ' THEN
 		RETURN;						-- see check_drop()
 	END IF;
 	PERFORM quantadb_mm.check_snapshot();
-	IF tg_tag ~ '^(CREATE|ALTER) (TABLE|INDEX|TRIGGER|RULE|SEQUENCE|VIEW)$' THEN
-		affected := ARRAY(
-			WITH RECURSIVE changed (relation) AS (
-				SELECT CASE classid
-					WHEN 'pg_class'::regclass THEN coalesce((SELECT indrelid FROM pg_index WHERE indexrelid = objid), objid)
-					WHEN 'pg_constraint'::regclass THEN (SELECT conrelid FROM pg_constraint WHERE oid = objid)
-					WHEN 'pg_rewrite'::regclass THEN (SELECT ev_class FROM pg_rewrite WHERE oid = objid)
-					WHEN 'pg_trigger'::regclass THEN (SELECT tgrelid FROM pg_trigger WHERE oid = objid) END
-				FROM pg_event_trigger_ddl_commands()
-				UNION
-				SELECT inhrelid FROM pg_inherits JOIN changed ON inhparent = relation)
-			SELECT relation FROM changed
-			UNION SELECT inhparent FROM pg_inherits JOIN changed ON inhrelid = relation
-			UNION SELECT confrelid FROM pg_constraint JOIN changed ON conrelid = relation);
-	END IF;
-	PERFORM quantadb_mm.review_internals() WHERE affected IS NULL OR EXISTS (
+	affected := ARRAY(
+		WITH RECURSIVE changed (relation) AS (
+			SELECT CASE classid
+				WHEN 'pg_class'::regclass THEN coalesce((SELECT indrelid FROM pg_index WHERE indexrelid = objid), objid)
+				WHEN 'pg_constraint'::regclass THEN (SELECT conrelid FROM pg_constraint WHERE oid = objid)
+				WHEN 'pg_rewrite'::regclass THEN (SELECT ev_class FROM pg_rewrite WHERE oid = objid)
+				WHEN 'pg_trigger'::regclass THEN (SELECT tgrelid FROM pg_trigger WHERE oid = objid) END
+			FROM pg_event_trigger_ddl_commands()
+			UNION
+			SELECT inhrelid FROM pg_inherits JOIN changed ON inhparent = relation)
+		SELECT relation FROM changed
+		UNION SELECT inhparent FROM pg_inherits JOIN changed ON inhrelid = relation
+		UNION SELECT confrelid FROM pg_constraint JOIN changed ON conrelid = relation);
+	PERFORM quantadb_mm.review_internals() WHERE NOT on_relation OR EXISTS (
 		SELECT FROM pg_depend d JOIN pg_extension e ON e.oid = d.refobjid
 		WHERE classid = 'pg_class'::regclass AND objid = ANY (affected) AND deptype = 'e' AND extname = 'quantadb_multimaster');
 	FOR t IN
-		SELECT s.* FROM quantadb_mm.tables s LEFT JOIN quantadb_mm.descriptions d ON d.table_id = s.id
-		WHERE affected IS NULL OR s.relation = ANY (affected) OR (tg_tag <> 'CREATE TABLE' AND quantadb_mm.has_composite(d.facts)) ORDER BY s.id
+		SELECT s.id, (s.relation = ANY (affected)) IS TRUE AS named FROM quantadb_mm.tables s LEFT JOIN quantadb_mm.descriptions d ON d.table_id = s.id
+		WHERE NOT on_relation OR s.relation = ANY (affected) OR (tg_tag ~ '^ALTER ' AND quantadb_mm.has_composite(d.facts)) ORDER BY s.id
 	LOOP
-		PERFORM quantadb_mm.review(t, tg_tag);
+		PERFORM quantadb_mm.review(t.id, t.named, tg_tag);
 	END LOOP;
 END
 $$;
@@ -170,7 +195,6 @@ LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit 
 DECLARE
 	o record;
 	affected int[] := '{}';
-	shared quantadb_mm.tables;
 BEGIN
 	IF NOT EXISTS (SELECT FROM pg_event_trigger_dropped_objects() WHERE NOT is_temporary) THEN
 		RETURN;
@@ -200,11 +224,11 @@ BEGIN
 
 	IF tg_tag ~ '^DROP ' THEN
 		PERFORM quantadb_mm.review_internals() WHERE EXISTS (SELECT FROM pg_event_trigger_dropped_objects() WHERE schema_name = 'quantadb_mm');
-		FOR shared IN
-			SELECT s.* FROM quantadb_mm.tables s JOIN quantadb_mm.descriptions d ON d.table_id = s.id
-			WHERE s.id = ANY (affected) OR quantadb_mm.has_composite(d.facts) OR quantadb_mm.first_obstacle(d.facts) IS NOT NULL ORDER BY s.id
+		FOR o IN
+			SELECT table_id, table_id = ANY (affected) OR quantadb_mm.first_obstacle(facts) IS NOT NULL AS named FROM quantadb_mm.descriptions
+			WHERE table_id = ANY (affected) OR quantadb_mm.has_composite(facts) OR quantadb_mm.first_obstacle(facts) IS NOT NULL ORDER BY 1
 		LOOP
-			PERFORM quantadb_mm.review(shared, tg_tag);
+			PERFORM quantadb_mm.review(o.table_id, o.named, tg_tag);
 		END LOOP;
 	END IF;
 END

@@ -45,8 +45,9 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.check_peers_agree IS 'raise an error if a peer shares a different table under this name';
 
 CREATE FUNCTION quantadb_mm.key_definition(t quantadb_mm.tables) RETURNS text
-LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT jsonb_object_agg(k, t.columns -> k)::text FROM unnest(t.key) k
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT jsonb_object_agg(fact, value)::text
+	FROM (SELECT * FROM quantadb_mm.type_facts(t.relation, t.key) UNION ALL SELECT 'column ' || k, t.columns -> k FROM unnest(t.key) k) facts
 $$;
 COMMENT ON FUNCTION quantadb_mm.key_definition IS 'what the keys in quantadb_mm.versions depend on';
 
@@ -61,7 +62,7 @@ BEGIN
 	IF NOT FOUND OR former.key = quantadb_mm.key_definition(t) THEN
 		RETURN former;
 	END IF;
-	FOR peer IN SELECT key FROM jsonb_each(peers) WHERE (value -> 'former' -> t.relation::text)::numeric <> former.keys_digest LOOP
+	FOR peer IN SELECT key FROM jsonb_each(peers) WHERE (value -> 'former' -> t.relation::text -> 'keys')::numeric <> former.keys_digest LOOP
 		RAISE object_not_in_prerequisite_state USING
 			MESSAGE = format('cannot share table %s with another key: region "%s" had other rows when the sharing ended', t.relation, peer),
 			DETAIL = 'Rows that were deleted in one region would come back.',
@@ -81,20 +82,25 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off SET enable_nest
 $$;
 COMMENT ON FUNCTION quantadb_mm.carry_versions IS 'make the rows of a table that is shared again count as rows from before the sharing';
 
-CREATE FUNCTION quantadb_mm.await_own_writes(t quantadb_mm.tables, peer text, has_totals bool) RETURNS void
+-- A counter's value would be added to the increments that it already includes, if one region has kept the
+-- totals and another has not.  Version 0.3.0 does not say whether it has.
+CREATE FUNCTION quantadb_mm.check_totals(t quantadb_mm.tables, has_totals bool, peers jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	peer text := (SELECT min(key) FROM jsonb_each(peers) WHERE t.counters <> '{}' AND CASE WHEN has_totals THEN NOT value ? 'writers'
+		ELSE quantadb_mm.has_forgotten(t, coalesce(value -> 'writers' -> t.name, value -> 'former' -> t.relation::text -> 'writers')) END);
 BEGIN
-	IF t.counters <> '{}' AND NOT has_totals AND quantadb_mm.query_as_owner(t.name, format('SELECT EXISTS (SELECT FROM ONLY %s WHERE %s)',
+	IF peer IS NOT NULL AND quantadb_mm.query_as_owner(t.name, format('SELECT EXISTS (SELECT FROM ONLY %s WHERE %s)',
 			t.relation, (SELECT string_agg(format('%I <> 0', c), ' OR ') FROM unnest(t.counters) c)))::bool THEN
 		RAISE object_not_in_prerequisite_state USING
 			MESSAGE = format('cannot share table %s: its counters could include increments that region "%s" has counted already', t.relation, peer),
-			DETAIL = 'This region has shared the table before, and no longer has its versions.',
-			HINT = 'Share the table while it is empty. Its rows then come from the peers.';
+			DETAIL = 'This region has shared the table before.',
+			HINT = CASE WHEN has_totals THEN 'Update extension quantadb_multimaster in that region first.'
+				ELSE 'Share the table while it is empty, or call quantadb_unshare() with forget => true in all regions first.' END;
 	END IF;
-	PERFORM quantadb_mm.block_writes(t, peer);
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.await_own_writes IS 'make a newly shared table wait for what this region wrote to an earlier one';
+COMMENT ON FUNCTION quantadb_mm.check_totals IS 'raise an error if sharing a table again could count increments twice';
 
 CREATE OR REPLACE FUNCTION quantadb_share(relation regclass, kind text, by text DEFAULT NULL, counters text[] DEFAULT '{}') RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -137,7 +143,8 @@ BEGIN
 	INSERT INTO quantadb_mm.descriptions VALUES (t.id, quantadb_mm.facts(t));
 	PERFORM quantadb_mm.note_writers(t.id, jsonb_build_object(t.writer, quantadb_mm.region_name())), quantadb_mm.reload();
 	PERFORM quantadb_mm.carry_versions(t, former.counters = t.counters) WHERE former.table_id IS NOT NULL;
-	PERFORM quantadb_mm.await_own_writes(t, p.key, former.table_id IS NOT NULL) FROM jsonb_each(peers) p WHERE quantadb_mm.lacks_own_writes(t, p.value);
+	PERFORM quantadb_mm.check_totals(t, former.table_id IS NOT NULL, peers);
+	PERFORM quantadb_mm.block_writes(t, p.key) FROM jsonb_each(peers) p WHERE quantadb_mm.lacks_own_writes(t, p.value);
 	PERFORM quantadb_mm.send_offer(t, NULL, false);
 END
 $$;
@@ -263,7 +270,10 @@ BEGIN
 	INSERT INTO quantadb_mm.versions AS v
 	SELECT t.id, '', false, max(w.value::bigint), '' FROM quantadb_mm.tables t, jsonb_each(clocks -> t.name) w GROUP BY t.id
 	ON CONFLICT (table_id, key) DO UPDATE SET clock = greatest(v.clock, excluded.clock);
-	PERFORM quantadb_mm.note_purge(id, clocks -> name), quantadb_mm.send_message('', 'p', name, clocks -> name) FROM quantadb_mm.tables WHERE clocks ? name;
+	PERFORM quantadb_mm.note_purge(t.id, news), quantadb_mm.send_message('', 'p', t.name, news)
+	FROM quantadb_mm.tables t LEFT JOIN quantadb_mm.purged p ON p.table_id = t.id AND p.writer = 'purge by ' || quantadb_mm.writer(t),
+		jsonb_set(clocks -> t.name, ARRAY['purge by ' || quantadb_mm.writer(t)], to_jsonb(coalesce(p.clock, 0) + 1)) news
+	WHERE clocks ? t.name;
 	RETURN purged;
 END
 $$;

@@ -12,7 +12,8 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 		'added', (SELECT coalesce(jsonb_object_agg(name, added), '{}') FROM quantadb_mm.tables),
 		'facts', (SELECT coalesce(jsonb_object_agg(name, facts), '{}') FROM quantadb_mm.tables JOIN quantadb_mm.descriptions ON table_id = id),
 		'writers', (SELECT coalesce(jsonb_object_agg(name, quantadb_mm.writers_of(id)), '{}') FROM quantadb_mm.tables),
-		'former', (SELECT coalesce(jsonb_object_agg(relation::text, keys_digest), '{}') FROM quantadb_mm.former),
+		'former', (SELECT coalesce(jsonb_object_agg(relation::text, jsonb_build_object('keys', keys_digest, 'writers', quantadb_mm.writers_of(table_id))), '{}')
+			FROM quantadb_mm.former),
 		'slots', (SELECT coalesce(jsonb_object_agg(region, jsonb_build_object('name', slot_name, 'lost', lost,
 			'connected', connected, 'lag_bytes', greatest(pg_current_wal_flush_lsn() - confirmed_flush_lsn, 0))), '{}')
 			FROM quantadb_mm.slots))
@@ -74,7 +75,7 @@ BEGIN
 	PERFORM @extschema@.quantadb_local_region();
 	PERFORM quantadb_mm.unsubscribe(peer);
 	INSERT INTO quantadb_mm.peers VALUES (peer, subscription, slot, cluster, theirs ->> 'cluster', quantadb_mm.place());
-	PERFORM quantadb_mm.review(t, NULL) FROM quantadb_mm.tables t WHERE id NOT IN (SELECT table_id FROM quantadb_mm.descriptions);
+	PERFORM quantadb_mm.review(id, true, NULL) FROM quantadb_mm.tables WHERE id NOT IN (SELECT table_id FROM quantadb_mm.descriptions);
 	PERFORM quantadb_mm.forget_pair(t, peer) FROM quantadb_mm.tables t WHERE NOT theirs -> 'tables' ? name;
 	PERFORM quantadb_mm.block_writes(t, peer) FROM quantadb_mm.tables t
 	WHERE theirs -> 'tables' ? name AND (restored OR quantadb_mm.lacks_own_writes(t, theirs));

@@ -9,16 +9,18 @@ SELECT table_name, key::jsonb AS key,
 	CASE WHEN won_at > '2000-01-02 00:00+00' THEN won_at END AS won_at, won_row, detected_at
 FROM quantadb_mm.conflicts;
 
-CREATE FUNCTION quantadb_mm.table_problem(peer text) RETURNS text
-LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
-	SELECT problem FROM quantadb_mm.tables t
+-- These two are views, so that a reader of quantadb_peers needs no further privilege.
+SET LOCAL search_path = pg_catalog, pg_temp;
+
+CREATE VIEW quantadb_mm.table_problems AS
+	SELECT r.name AS peer, t.name AS table_name, rank, problem FROM quantadb_mm.peers r CROSS JOIN quantadb_mm.tables t
 		JOIN quantadb_mm.descriptions d ON d.table_id = t.id
-		LEFT JOIN quantadb_mm.pairs p ON p.table_id = t.id AND p.peer = $1
-		LEFT JOIN quantadb_mm.exchanges e ON e.table_id = t.id AND e.peer = $1,
+		LEFT JOIN quantadb_mm.pairs p ON p.table_id = t.id AND p.peer = r.name
+		LEFT JOIN quantadb_mm.exchanges e ON e.table_id = t.id AND e.peer = r.name,
 	LATERAL (VALUES
 		(1, CASE WHEN e.blocks_writes THEN format('table %s refuses writes until the peer''s copy has arrived', t.name) END),
 		(2, CASE WHEN p.found > 0 OR p.differing > 0 THEN format('rows of shared table %s differ on the peer; call quantadb_resync_peer()', t.name) END),
-		(3, format('shared table %s is unsafe: ', t.name) || quantadb_mm.first_obstacle(d.facts)),
+		(3, (SELECT format('shared table %s is unsafe: %s', t.name, substr(k, 10)) FROM jsonb_object_keys(d.facts) k WHERE k ~ '^obstacle ' LIMIT 1)),
 		(4, (SELECT format('shared table %s references table %s, which is not shared, so the peer''s rows can be orphans', t.name, k.confrelid::regclass)
 			FROM pg_constraint k JOIN pg_class c ON c.oid = k.confrelid
 			WHERE k.conrelid = t.relation AND c.relkind = 'r' AND c.oid NOT IN (SELECT relation FROM quantadb_mm.tables) LIMIT 1)),
@@ -26,36 +28,35 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 			FROM jsonb_each_text(d.facts) WHERE key ~ '^(name$|expression )' AND value <> p.facts ->> key LIMIT 1)),
 		(6, format('shared table %s could not be compared: ', t.name) || p.failure),
 		(7, CASE WHEN e.peer IS NOT NULL THEN format('copies of table %s are being exchanged', t.name) END)
-	) problems (rank, problem) WHERE problem IS NOT NULL ORDER BY rank, t.name LIMIT 1
-$$;
-COMMENT ON FUNCTION quantadb_mm.table_problem IS 'the most urgent problem of a table that is shared with a peer, apart from held changes';
+	) problems (rank, problem) WHERE problem IS NOT NULL;
+COMMENT ON VIEW quantadb_mm.table_problems IS 'problems of the tables that are shared with each peer, apart from held changes';
 
-CREATE FUNCTION quantadb_mm.get_peer_tables() RETURNS TABLE (name text, problem text, failures bigint, held_changes bigint, held_table text,
-	held_error text, differing_rows bigint, compared_at timestamptz)
-LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+CREATE VIEW quantadb_mm.peer_tables AS
 	SELECT r.name,
-		CASE WHEN h.peer IS NULL THEN quantadb_mm.table_problem(r.name) ELSE format('changes of table %s are held after an error. %s', h.table_name,
-			coalesce(h.hint, 'Remove the cause, or call quantadb_discard_change().')) END,
-		(SELECT coalesce(sum(failures), 0)::bigint FROM quantadb_mm.holds WHERE peer = r.name),
-		(SELECT count(*) FROM quantadb_mm.held WHERE peer = r.name AND kind = 'w'), h.table_name, h.error, p.*
+		CASE WHEN h.peer IS NULL THEN (SELECT problem FROM quantadb_mm.table_problems WHERE peer = r.name ORDER BY rank, table_name LIMIT 1)
+			ELSE format('changes of table %s are held after an error. %s', h.table_name, coalesce(h.hint, 'Remove the cause, or call quantadb_discard_change().'))
+		END AS problem,
+		(SELECT coalesce(sum(failures), 0)::bigint FROM quantadb_mm.holds WHERE peer = r.name) AS failures,
+		(SELECT count(*) FROM quantadb_mm.held WHERE peer = r.name AND kind = 'w') AS held_changes,
+		h.table_name AS held_table, h.error AS held_error,
+		(SELECT h.data FROM quantadb_mm.tables
+			WHERE name = h.table_name AND has_table_privilege(relation, 'SELECT') AND NOT row_security_active(relation)) AS held_row,
+		p.differing_rows, p.compared_at
 	FROM (SELECT name FROM quantadb_mm.peers UNION SELECT peer FROM quantadb_mm.holds) r
 		LEFT JOIN LATERAL (SELECT * FROM quantadb_mm.holds WHERE peer = r.name ORDER BY error IS NULL, since LIMIT 1) h ON true,
 		LATERAL (SELECT sum(greatest(found, differing))::bigint, CASE WHEN every(compared_at IS NOT NULL) THEN min(compared_at) END
-			FROM quantadb_mm.pairs WHERE peer = r.name) p
-$$;
-COMMENT ON FUNCTION quantadb_mm.get_peer_tables IS 'the columns of quantadb_peers that concern tables';
+			FROM quantadb_mm.pairs WHERE peer = r.name) p (differing_rows, compared_at);
+COMMENT ON VIEW quantadb_mm.peer_tables IS 'the columns of quantadb_peers that concern tables';
+
+SET LOCAL search_path = @extschema@, pg_temp;
 
 -- A peer that has been removed stays in the view while changes of it are held.
-CREATE OR REPLACE VIEW quantadb_peers WITH (security_barrier) AS
+CREATE OR REPLACE VIEW quantadb_peers AS
 SELECT name, CASE WHEN t.held_table IS NOT NULL AND coalesce(p.state, 'streaming') = 'streaming' THEN 'holding' ELSE p.state END AS state,
 	send_lag_bytes, receive_lag_bytes, lag_ms, last_received, wal_kept_bytes, apply_errors + t.failures AS apply_errors, slot, subscription,
 	CASE WHEN p.state <> 'streaming' THEN p.why_not WHEN t.held_table IS NOT NULL THEN t.problem ELSE coalesce(p.why_not, t.problem) END AS why_not,
-	coalesce(t.held_changes, 0) AS held_changes, t.held_table, t.held_error,
-	(SELECT h.data FROM quantadb_mm.holds h JOIN quantadb_mm.tables s ON s.name = h.table_name
-		WHERE h.peer = t.name AND h.table_name = t.held_table
-			AND pg_catalog.has_table_privilege(s.relation, 'SELECT') AND NOT pg_catalog.row_security_active(s.relation)) AS held_row,
-	t.differing_rows, t.compared_at
-FROM quantadb_mm.get_peers() p FULL JOIN quantadb_mm.get_peer_tables() t USING (name) ORDER BY name;
+	coalesce(t.held_changes, 0) AS held_changes, t.held_table, t.held_error, t.held_row, t.differing_rows, t.compared_at
+FROM quantadb_mm.get_peers() p FULL JOIN quantadb_mm.peer_tables t USING (name) ORDER BY name;
 COMMENT ON COLUMN quantadb_peers.state IS 'streaming, holding, disconnected, unreachable, disabled, incomplete, needs resync or standby';
 COMMENT ON COLUMN quantadb_peers.apply_errors IS 'errors of the apply worker on this node, and failed attempts to apply changes that are held';
 COMMENT ON COLUMN quantadb_peers.held_changes IS 'changes of the peer that are held';

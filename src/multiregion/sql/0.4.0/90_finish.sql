@@ -1,13 +1,14 @@
 -- Existing tables and peers.  Their versions stay as they are, and so does the name of the writer.
 
--- A restored dump has no subscribers, and its subscriptions are disabled.
+-- A restored dump has no subscribers, and its subscriptions are disabled.  A copy of a template has no subscriptions.
 UPDATE quantadb_mm.peers p SET place = quantadb_mm.place()
-WHERE local_cluster = (quantadb_mm.cluster()).id AND (name IN (SELECT name FROM quantadb_mm.subscribers) OR EXISTS (
+WHERE local_cluster = (quantadb_mm.cluster()).id AND EXISTS (
 	SELECT FROM pg_catalog.pg_subscription s JOIN pg_catalog.pg_database d ON d.oid = s.subdbid
-	WHERE subname = p.subscription AND datname = pg_catalog.current_database() AND subenabled));
+	WHERE subname = p.subscription AND datname = pg_catalog.current_database() AND (subenabled OR p.name IN (SELECT name FROM quantadb_mm.subscribers)));
 UPDATE quantadb_mm.tables SET writer = (SELECT region FROM quantadb_mm.local),
 	place = CASE WHEN NOT EXISTS (SELECT FROM quantadb_mm.peers WHERE place IS NULL) THEN quantadb_mm.place() END;
-INSERT INTO quantadb_mm.writers SELECT id, writer, writer FROM quantadb_mm.tables;
+INSERT INTO quantadb_mm.writers
+SELECT id, region, region FROM quantadb_mm.tables, (SELECT region FROM quantadb_mm.local UNION SELECT name FROM quantadb_mm.peers) regions;
 
 -- Version 0.3.0 kept one clock for all writers.
 INSERT INTO quantadb_mm.purged
@@ -23,23 +24,30 @@ SELECT quantadb_mm.execute_with(pg_catalog.format('ALTER SUBSCRIPTION %I CONNECT
 FROM quantadb_mm.peers p JOIN pg_catalog.pg_subscription s ON s.subname = p.subscription JOIN pg_catalog.pg_database d ON d.oid = s.subdbid
 WHERE datname = pg_catalog.current_database() AND place IS NOT NULL;
 
-REVOKE ALL ON ALL FUNCTIONS IN SCHEMA quantadb_mm FROM PUBLIC;
-REVOKE ALL ON FUNCTION quantadb_unshare(regclass, bool), quantadb_retry_changes, quantadb_discard_change FROM PUBLIC;
-GRANT EXECUTE ON FUNCTION quantadb_mm.unfinished, quantadb_mm.other_states TO quantadb_peer;
-
--- Whoever can read quantadb_peers needs both of its functions.
+-- Privileges that a script touches count as the extension's own, and are no longer dumped.  So only the new functions are named.
 DO $$
 DECLARE
-	reader text;
+	new_function pg_catalog.regprocedure;
 BEGIN
-	FOR reader IN
-		SELECT grantee::pg_catalog.regrole::text FROM pg_catalog.pg_proc, pg_catalog.aclexplode(proacl)
-		WHERE oid = 'quantadb_mm.get_peers'::pg_catalog.regproc AND grantee NOT IN (0, proowner)
+	FOR new_function IN SELECT oid FROM pg_catalog.pg_proc WHERE pronamespace = 'quantadb_mm'::pg_catalog.regnamespace
+		AND pg_catalog.has_function_privilege('public', oid, 'EXECUTE') AND proname <> 'get_peers'
 	LOOP
-		EXECUTE pg_catalog.format('GRANT EXECUTE ON FUNCTION quantadb_mm.get_peer_tables TO %s', reader);
+		EXECUTE pg_catalog.format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', new_function);
 	END LOOP;
 END
 $$;
+REVOKE ALL ON FUNCTION quantadb_unshare(regclass, bool), quantadb_retry_changes, quantadb_discard_change FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_mm.unfinished, quantadb_mm.other_states TO quantadb_peer;
+
+-- Names and types are recorded as text.
+ALTER FUNCTION quantadb_mm.check_ddl SET quote_all_identifiers = off;
+ALTER FUNCTION quantadb_mm.check_drop SET quote_all_identifiers = off;
+ALTER FUNCTION quantadb_mm.check_rewrite SET quote_all_identifiers = off;
+ALTER FUNCTION quantadb_mm.describe SET quote_all_identifiers = off;
+ALTER FUNCTION quantadb_mm.check_subscriber SET quote_all_identifiers = off;
+ALTER FUNCTION quantadb_mm.subscribe SET quote_all_identifiers = off;
+ALTER FUNCTION quantadb_share SET quote_all_identifiers = off;
+ALTER FUNCTION quantadb_unshare(regclass, bool) SET quote_all_identifiers = off;
 
 CREATE EVENT TRIGGER quantadb_check_index ON ddl_command_start WHEN TAG IN ('CREATE INDEX') EXECUTE FUNCTION quantadb_mm.check_concurrent_index();
 CREATE EVENT TRIGGER quantadb_check_ddl ON ddl_command_end EXECUTE FUNCTION quantadb_mm.check_ddl();
