@@ -11,7 +11,7 @@ use Time::HiRes qw(sleep);
 
 QuantaPeers::skip_unless_supported();
 my $large = $ENV{QUANTADB_ROWS} || 10_000_000;
-my $p = QuantaPeers->new_peers(conf => "quantadb.compare_rate = 0\nmax_wal_size = 2GB\nshared_buffers = 128MB\n");
+my $p = QuantaPeers->new_peers(conf => "quantadb.compare_rate = 0\nmax_wal_size = 2GB\nlogical_decoding_work_mem = 8MB\nshared_buffers = 128MB\n");
 
 sub proc { my ($pid, $file) = @_; open(my $in, '<', "/proc/$pid/$file") or return ''; local $/ = undef; return <$in> // '' }
 sub processes { return map { ($_, QuantaCluster::children_of($_)) } map { $p->cluster($_)->postmaster(1) } $p->regions }
@@ -28,10 +28,10 @@ sub measure
 	my ($name, $call) = @_;
 	my ($before, $memory, $ticks) = (cpu_seconds(), 0, 0);
 	$p->sql('us', $call, timeout => 600);
-	until (++$ticks % 10 == 0 && !grep { $_ } $p->sql_all('SELECT count(*) FROM quantadb_mm.exchanges'))
+	until (++$ticks % 4 == 0 && !grep { $_ } $p->sql_all('SELECT count(*) FROM quantadb_mm.exchanges'))
 	{
 		$memory = max($memory, memory_kb());
-		sleep 0.2;
+		sleep 0.5;
 	}
 	$p->converge(3600);
 	my $cpu = cpu_seconds() - $before;
