@@ -12,27 +12,34 @@
 #include "storage/shmem.h"
 #include "storage/spin.h"
 
+#include "base/base.h"
 #include "base/peer_stats.h"
 
-typedef struct Worker
-{
-	Oid			database;		/* InvalidOid: unused */
-	QdbPeerGauges gauges;
-} Worker;
+#define EXPIRY_US		INT64CONST(30000000)
 
+typedef struct Database
+{
+	Oid			oid;
+	bool		running;
+	int64		due_us;
+	int64		reported_us;	/* 0: never */
+	QdbPeerGauges gauges;
+} Database;
+
+/* Each database that is visited has an apply worker, so max_worker_processes entries suffice. */
 typedef struct PeerStats
 {
 	slock_t		mutex;
-	Worker		workers[FLEXIBLE_ARRAY_MEMBER]; /* max_worker_processes */
+	Database	databases[FLEXIBLE_ARRAY_MEMBER];
 } PeerStats;
 
 static PeerStats *stats = NULL;
-static Worker *own = NULL;
+static Database *own = NULL;
 
 static Size
 stats_size(void)
 {
-	return offsetof(PeerStats, workers) + max_worker_processes * sizeof(Worker);
+	return offsetof(PeerStats, databases) + max_worker_processes * sizeof(Database);
 }
 
 void
@@ -53,40 +60,72 @@ qdb_peer_stats_shmem_startup(void)
 	SpinLockInit(&stats->mutex);
 }
 
-static Worker *
-find_worker(Oid database)
+/* The caller holds the mutex.  A new database replaces the one that has been idle longest. */
+static Database *
+find_database(Oid oid)
 {
+	Database   *oldest = NULL;
+
 	for (int i = 0; i < max_worker_processes; i++)
-		if (stats->workers[i].database == database)
-			return &stats->workers[i];
-	return NULL;
+	{
+		Database   *database = &stats->databases[i];
+
+		if (database->oid == oid)
+			return database;
+		if (!database->running && (oldest == NULL || database->due_us < oldest->due_us))
+			oldest = database;
+	}
+
+	/* The caller is a background worker too, so not all can be running. */
+	*oldest = (Database) {.oid = oid};
+	return oldest;
 }
 
 bool
-qdb_has_peer_worker(Oid database)
+qdb_claim_peer_visit(Oid oid, int64 interval_us)
 {
-	bool		found;
+	int64		now = qdb_now_us();
+	Database   *database;
+	bool		due;
 
 	SpinLockAcquire(&stats->mutex);
-	found = find_worker(database) != NULL;
+	database = find_database(oid);
+	due = !database->running && now >= database->due_us;
+	if (due)
+		database->due_us = now + interval_us;
 	SpinLockRelease(&stats->mutex);
-	return found;
+	return due;
+}
+
+void
+qdb_hasten_peer_visit(Oid oid, int64 within_us)
+{
+	int64		latest = qdb_now_us() + within_us;
+	Database   *database;
+
+	SpinLockAcquire(&stats->mutex);
+	database = find_database(oid);
+	database->due_us = Min(database->due_us, latest);
+	SpinLockRelease(&stats->mutex);
 }
 
 static void
 withdraw(int code, Datum arg)
 {
 	SpinLockAcquire(&stats->mutex);
-	*own = (Worker) {0};
+	own->running = false;
 	SpinLockRelease(&stats->mutex);
 }
 
 bool
-qdb_become_peer_worker(Oid database)
+qdb_become_peer_worker(Oid oid)
 {
+	Database   *database;
+
 	SpinLockAcquire(&stats->mutex);
-	if (find_worker(database) == NULL && (own = find_worker(InvalidOid)) != NULL)
-		own->database = database;
+	database = find_database(oid);
+	own = database->running ? NULL : database;
+	database->running = true;
 	SpinLockRelease(&stats->mutex);
 	if (own != NULL)
 		before_shmem_exit(withdraw, (Datum) 0);
@@ -96,26 +135,32 @@ qdb_become_peer_worker(Oid database)
 void
 qdb_publish_peer_gauges(const QdbPeerGauges *gauges)
 {
+	int64		now = qdb_now_us();
+
 	SpinLockAcquire(&stats->mutex);
 	own->gauges = *gauges;
+	own->reported_us = now;
 	SpinLockRelease(&stats->mutex);
 }
 
 bool
 qdb_sum_peer_gauges(QdbPeerGauges *sum)
 {
+	int64		now = qdb_now_us();
 	bool		any = false;
 
 	*sum = (QdbPeerGauges) {0};
 	SpinLockAcquire(&stats->mutex);
 	for (int i = 0; i < max_worker_processes; i++)
 	{
-		const Worker *worker = &stats->workers[i];
+		const Database *database = &stats->databases[i];
 
-		any |= OidIsValid(worker->database);
-		sum->held_tables += worker->gauges.held_tables;
-		sum->differing_rows += worker->gauges.differing_rows;
-		sum->read_only_tables += worker->gauges.read_only_tables;
+		if (database->reported_us == 0 || (!database->running && now - database->due_us > EXPIRY_US))
+			continue;
+		any = true;
+		sum->held_tables += database->gauges.held_tables;
+		sum->differing_rows += database->gauges.differing_rows;
+		sum->read_only_tables += database->gauges.read_only_tables;
 	}
 	SpinLockRelease(&stats->mutex);
 	return any;

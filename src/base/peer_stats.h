@@ -18,13 +18,15 @@ typedef struct QdbPeerGauges
 extern void qdb_peer_stats_shmem_request(void);
 extern void qdb_peer_stats_shmem_startup(void);
 
-extern bool qdb_has_peer_worker(Oid database);
+/* If the database's worker is due, returns true and makes the next one due after interval_us. */
+extern bool qdb_claim_peer_visit(Oid database, int64 interval_us);
+extern void qdb_hasten_peer_visit(Oid database, int64 within_us);
 
 /* Lasts until this process exits.  Returns false if the database has a worker already. */
 extern bool qdb_become_peer_worker(Oid database);
 extern void qdb_publish_peer_gauges(const QdbPeerGauges *gauges);
 
-/* Returns false if no database has a worker. */
+/* Returns false if no worker has reported recently. */
 extern bool qdb_sum_peer_gauges(QdbPeerGauges *sum);
 
 #endif							/* QDB_BASE_PEER_STATS_H */

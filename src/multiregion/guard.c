@@ -7,6 +7,7 @@
  */
 #include "postgres.h"
 
+#include "access/htup_details.h"
 #include "access/table.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_type.h"
@@ -16,6 +17,7 @@
 #include "rewrite/rewriteHandler.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
+#include "utils/datum.h"
 
 #include "multiregion/engine.h"
 
@@ -28,17 +30,37 @@ static QdbStatement index_call = {
 };
 static QdbStatement definitions_query = {"SELECT quantadb_mm.visible_definitions()"};
 
-/* Could the default of this column differ between regions, or over time? */
+/* A command that adds a column can replace its default, after the existing rows have got the first one. */
+static bool
+rows_have_default(Relation rel, int16 attnum, Node *expression)
+{
+	Form_pg_attribute attribute = TupleDescAttr(RelationGetDescr(rel), attnum - 1);
+	bool		isnull;
+	Datum		existing = getmissingattr(RelationGetDescr(rel), attnum, &isnull);
+	QdbSavedUser saved;
+	Const	   *value;
+
+	if (isnull || expression == NULL)
+		return isnull;
+	qdb_become_user(rel->rd_rel->relowner, &saved);
+	value = (Const *) evaluate_expr(expression_planner((Expr *) expression), attribute->atttypid, attribute->atttypmod, attribute->attcollation);
+	qdb_restore_user(&saved);
+	return !value->constisnull && datum_image_eq(value->constvalue, existing, attribute->attbyval, attribute->attlen);
+}
+
+/* Could the value that the existing rows have got for a new column differ between regions? */
 Datum
 qdb_sql_has_mutable_default(PG_FUNCTION_ARGS)
 {
 	Relation	rel = table_open(PG_GETARG_OID(0), AccessShareLock);
 	int16		attnum = PG_GETARG_INT16(1);
+	Node	   *expression;
 	bool		mutable;
 
 	if (attnum < 1 || attnum > RelationGetNumberOfAttributes(rel))
 		elog(ERROR, "invalid column number %d", attnum);
-	mutable = contain_mutable_functions(build_column_default(rel, attnum));
+	expression = build_column_default(rel, attnum);
+	mutable = contain_mutable_functions(expression) || !rows_have_default(rel, attnum, expression);
 	table_close(rel, AccessShareLock);
 	PG_RETURN_BOOL(mutable);
 }

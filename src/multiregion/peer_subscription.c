@@ -4,8 +4,8 @@
  *		The subscription to a peer: its connection string, and how its apply worker connects.
  *
  * The connection string carries a tag with the cluster IDs of both sides, the slot's name and, since
- * release 0.4.0, the OID of the subscriber's database.  An apply worker that finds the tag keeps the
- * database's peer worker running (peer_worker.c), and does three things before it connects:
+ * release 0.4.0, the OID of the subscriber's database.  An apply worker that finds the tag starts the
+ * database's peer worker when it is due (peer_worker.c), and does three things before it connects:
  *
  * 1. It finds the peer's primary, without waiting forever for a silent host (peer_client.c).
  * 2. It stops if either cluster ID has changed, because that side can have lost commits (see

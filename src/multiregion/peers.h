@@ -17,7 +17,8 @@ extern const char *qdb_cluster_history(void);
 /* For apply workers and the peer worker: override what the database's owner may have set. */
 extern void qdb_use_worker_settings(void);
 
-/* In an apply worker: start the peer worker of this database unless it runs. */
+/* In an apply worker: start the peer worker of this database if it is due. */
 extern void qdb_keep_peer_worker(void);
+extern void qdb_retry_held_soon(void);
 
 #endif							/* QDB_MULTIREGION_PEERS_H */

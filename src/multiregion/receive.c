@@ -23,6 +23,7 @@
 #include "utils/snapmgr.h"
 
 #include "multiregion/batch.h"
+#include "multiregion/peers.h"
 #include "server/slots.h"
 
 #define ROWS_PER_FETCH		100
@@ -120,7 +121,10 @@ apply_received(QdbBatch *batch)
 		begin_hold(batch, error);
 	}
 	if (batch->held != NIL)
+	{
 		store_held(batch);
+		qdb_retry_held_soon();
+	}
 	PopActiveSnapshot();
 	tuplestore_end(batch->messages);
 	qdb_origin_lsn = position;

@@ -92,6 +92,7 @@ refused(@$_) for (
 	[ 'ALTER TABLE t ALTER v TYPE varchar(10) USING upper(v)', 'new values' ],
 	[ 'ALTER TABLE t ADD r float8 DEFAULT random()', 'new values' ],
 	[ 'ALTER TABLE t ADD c timestamptz DEFAULT now()', 'not a constant' ],
+	[ "ALTER TABLE t ADD c timestamptz DEFAULT now(), ALTER c SET DEFAULT 'epoch'", 'not a constant' ],
 	[ 'SET session_replication_role = replica; ALTER TABLE t ADD CHECK (n < 5)', 'limits a counter' ]);
 
 $p->sql_all(<<'SQL');

@@ -120,16 +120,11 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.compare_due IS 'one step of the comparison; returns the number of rows compared';
 
 CREATE FUNCTION quantadb_mm.gauges() RETURNS TABLE (held_tables bigint, differing_rows bigint, read_only_tables bigint)
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-	RETURN QUERY SELECT (SELECT count(DISTINCT table_name) FROM quantadb_mm.holds),
-		(SELECT coalesce(sum(greatest(p.found, p.differing)), 0)::bigint FROM quantadb_mm.pairs p),
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT (SELECT count(DISTINCT table_name) FROM quantadb_mm.holds),
+		(SELECT coalesce(sum(greatest(found, differing)), 0)::bigint FROM quantadb_mm.pairs),
 		(SELECT count(*) FROM quantadb_mm.tables
 			WHERE EXISTS (SELECT FROM quantadb_mm.peers WHERE place IS DISTINCT FROM quantadb_mm.place())
 				OR id IN (SELECT table_id FROM quantadb_mm.exchanges WHERE blocks_writes))
-	WHERE EXISTS (SELECT FROM quantadb_mm.holds) OR EXISTS (
-		SELECT FROM quantadb_mm.peers p JOIN pg_subscription s ON s.subname = p.subscription JOIN pg_database d ON d.oid = s.subdbid
-		WHERE datname = current_database() AND subenabled);
-END
 $$;
-COMMENT ON FUNCTION quantadb_mm.gauges IS 'the metrics of this database; no row if the peer worker has nothing to do';
+COMMENT ON FUNCTION quantadb_mm.gauges IS 'the metrics of this database';
