@@ -336,6 +336,14 @@ typedef struct QdbSharedArchive
 	TimeLineID	timeline;
 	XLogRecPtr	gap_from;		/* range permanently missing from the */
 	XLogRecPtr	gap_to;			/* archive, until journaled; else 0 */
+	XLogRecPtr	wanted_end;		/* streamer: voters that are shutting down
+								 * wait for WAL up to here; else 0 */
+	pid_t		archiver_pid;	/* archiver: of the latest one, which may have
+								 * exited */
+	bool		running;		/* archiver: the user's command or module */
+	uint32		failures;		/* archiver: of that command or module */
+	bool		receiver_stays; /* walreceiver: a shutdown does not end it at
+								 * once (wal/stay.c) */
 } QdbSharedArchive;
 
 /* Backups on this node (cluster/backup.c). */

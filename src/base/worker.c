@@ -10,6 +10,9 @@
  */
 #include "base/base.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
@@ -100,6 +103,21 @@ qdb_server_is_stopping(void)
 	}
 	fclose(file);
 	return stopping;
+}
+
+bool
+qdb_stop_has_begun(void)
+{
+	char		text[4 * MAXPGPATH];
+	int			fd = open("postmaster.pid", O_RDONLY | O_CLOEXEC);
+	ssize_t		length;
+
+	if (fd < 0)
+		return false;
+	length = read(fd, text, sizeof(text) - 1);
+	close(fd);
+	text[Max(length, 0)] = '\0';
+	return strstr(text, "\n" PM_STATUS_STOPPING "\n") != NULL;
 }
 
 /*

@@ -33,6 +33,9 @@ extern bool qdb_worker_shutdown_requested(void);
 
 /* Is the whole server shutting down, as opposed to only this worker? */
 extern bool qdb_server_is_stopping(void);
+
+/* Unlike qdb_server_is_stopping, this is safe in a signal handler. */
+extern bool qdb_stop_has_begun(void);
 pg_noreturn extern void qdb_worker_end(void);
 
 /* Entry points, each defined in its subsystem's directory. */

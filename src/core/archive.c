@@ -66,13 +66,46 @@ qdb_archive_asks_history(const QdbState *state, const QdbArchiveFile *file)
 	return state->ngrants == QDB_MAX_GRANTS && file->timeline < state->grants[0].timeline;
 }
 
+/* Only a forced promotion can fork before the quorum LSN. */
+bool
+qdb_archive_has_successor(const QdbState *state, uint64_t epoch, uint64_t quorum_lsn)
+{
+	for (uint32_t i = 0; i < state->ngrants; i++)
+	{
+		const QdbGrant *grant = &state->grants[i];
+
+		if (grant->epoch > epoch && (grant->opened || grant->fork < quorum_lsn))
+			return true;
+	}
+	return false;
+}
+
+const QdbGrant *
+qdb_archiving_grant(const QdbState *state, const QdbArchiveView *view)
+{
+	const QdbGrant *grant = qdb_current_grant(state);
+
+	if (view->stopping && !qdb_archive_has_successor(state, view->open_epoch, view->quorum_lsn))
+		grant = qdb_grant_of_epoch(state, view->open_epoch);
+	return view->open_epoch != 0 && grant != NULL && grant->epoch == view->open_epoch ? grant : NULL;
+}
+
+uint64_t
+qdb_last_quorum_lsn(const QdbState *state, const uint64_t *ids, size_t nstaying, size_t n,
+					uint64_t quorum_lsn, uint64_t segment_size)
+{
+	if (qdb_is_majority(state, ids, nstaying) || !qdb_is_majority(state, ids, n))
+		return 0;
+	return (quorum_lsn + segment_size - 1) / segment_size * segment_size;
+}
+
 QdbArchiveVerdict
 qdb_judge_archive(const QdbState *state, const QdbArchiveView *view, const QdbArchiveFile *file)
 {
-	const QdbGrant *grant = qdb_current_grant(state);
+	const QdbGrant *grant = qdb_archiving_grant(state, view);
 	uint64_t	limit;
 
-	if (view->open_epoch == 0 || grant == NULL || grant->epoch != view->open_epoch)
+	if (grant == NULL)
 		return QDB_ARCHIVE_WAIT;
 	if (qdb_archive_asks_history(state, file))
 		limit = file->history_end;

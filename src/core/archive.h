@@ -8,6 +8,9 @@
  * in the history of every later primary, and two primaries write the same bytes under
  * the same name.
  *
+ * A primary that is shutting down needs no lease, and may have released its seat: the others
+ * may be shutting down too.  It still archives only what a quorum had in its epoch.
+ *
  *-------------------------------------------------------------------------
  */
 #ifndef QDB_CORE_ARCHIVE_H
@@ -41,6 +44,7 @@ typedef struct QdbArchiveView
 	uint64_t	quorum_epoch;
 	uint64_t	quorum_lsn;
 	uint64_t	archived;		/* all segments that end up to here are there */
+	bool		stopping;		/* then open_epoch needs no lease */
 } QdbArchiveView;
 
 typedef enum QdbArchiveVerdict
@@ -59,6 +63,20 @@ extern bool qdb_archive_file_parse(const char *name, uint64_t segment_size, QdbA
  * how far it counts, or that it leads nowhere.
  */
 extern bool qdb_archive_asks_history(const QdbState *state, const QdbArchiveFile *file);
+
+/* Is the archive now the business of a primary after that epoch? */
+extern bool qdb_archive_has_successor(const QdbState *state, uint64_t epoch, uint64_t quorum_lsn);
+
+/* The grant under which this node may archive, or NULL. */
+extern const QdbGrant *qdb_archiving_grant(const QdbState *state, const QdbArchiveView *view);
+
+/*
+ * ids are the primary and the members that stream from it; those after the first nstaying are
+ * shutting down.  If that ends the quorum, returns the end of the last segment that it has
+ * confirmed any part of.  Otherwise returns 0.
+ */
+extern uint64_t qdb_last_quorum_lsn(const QdbState *state, const uint64_t *ids, size_t nstaying, size_t n,
+									uint64_t quorum_lsn, uint64_t segment_size);
 
 extern QdbArchiveVerdict qdb_judge_archive(const QdbState *state, const QdbArchiveView *view,
 										   const QdbArchiveFile *file);

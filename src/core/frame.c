@@ -64,6 +64,7 @@ qdb_frame_max_length(uint8_t type)
 		case QDB_FRAME_WAL:
 			return KB(256);
 		case QDB_FRAME_END_OF_TIMELINE:
+		case QDB_FRAME_LEAVING:
 			return 64;
 		case QDB_FRAME_REPLY:
 			return 256;

@@ -63,6 +63,8 @@ typedef enum QdbFrameType
 	QDB_FRAME_END_OF_TIMELINE,	/* next timeline, its start */
 	QDB_FRAME_REPLY,			/* standby reply or feedback, with the ack's
 								 * names */
+	QDB_FRAME_LEAVING,			/* empty: the receiver's server is shutting
+								 * down; only after QDB_KEEPALIVE_STAY */
 
 	/* 6432: files, blocks and WAL for a node that resynchronises; transfer.h */
 	QDB_FRAME_FILES_HELLO = 48, /* who, for what, epoch */

@@ -193,6 +193,12 @@ qdb_wrapped_archive_library(void)
 	return next_library;
 }
 
+bool
+qdb_archive_is_configured(void)
+{
+	return XLogArchivingActive() && (*next_library != '\0' || *GetConfigOption("archive_command", false, false) != '\0');
+}
+
 void
 qdb_install_archiver(const QdbArchiver *archiver)
 {

@@ -20,6 +20,9 @@ typedef struct QdbArchiver
 /* Install the module if archiving is enabled.  Repeated calls have no effect. */
 extern void qdb_install_archiver(const QdbArchiver *archiver);
 
+/* Is archiving on, with a command or a library? */
+extern bool qdb_archive_is_configured(void);
+
 /* Archive a file with the user's archive_library, or else archive_command. */
 extern bool qdb_next_archive(const char *name, const char *path);
 

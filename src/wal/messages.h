@@ -31,6 +31,10 @@
  * they are, and the messages, compressed or not.
  */
 #define QDB_WAL_APPLY_WANTED	0x01	/* say at once what was applied */
+
+/* In the last byte of a keepalive.  For 0.3.0, any bit only asks for a reply. */
+#define QDB_KEEPALIVE_REPLY		0x01
+#define QDB_KEEPALIVE_STAY		0x02	/* the primary archives; see stay.c */
 #define QDB_WAL_PREFIX_BYTES	6
 #define QDB_WAL_CHUNK_BYTES		(128 * 1024)	/* of WAL in a frame, at most */
 #define QDB_WAL_RAW_MAX			(QDB_WAL_CHUNK_BYTES + 64)	/* with its header */

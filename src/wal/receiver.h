@@ -36,4 +36,14 @@ extern void qdb_link_wait(QdbChannel *channel, int timeout_ms);
 /* Shows why the last attempt failed; empty: it did not. */
 extern void qdb_note_refusal(uint64 member, const char *text);
 
+/* ---- stay.c ---- */
+/* From now on, a shutdown waits for the primary to close the stream. */
+extern void qdb_arm_stay(void);
+
+/* The stream has ended.  Exits if a shutdown was waiting for that. */
+extern void qdb_end_stay(void);
+
+/* Returns true once, when a shutdown has begun to wait. */
+extern bool qdb_must_announce_leaving(void);
+
 #endif							/* QDB_WAL_RECEIVER_H */

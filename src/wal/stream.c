@@ -359,6 +359,16 @@ end_timeline(QdbStream *stream)
 		stream->streaming = false;
 }
 
+/* No frame may be under way. */
+static void
+send_keepalive(QdbStream *stream, uint8 flags)
+{
+	uint8		buf[64];
+	uint32		length = qdb_put_keepalive(buf, sizeof(buf), stream->sent, flags);
+
+	qdb_channel_send(stream->channel, QDB_FRAME_WAL, buf, length);
+}
+
 static void
 handle_start(QdbStream *stream, const QdbFrame *frame)
 {
@@ -388,6 +398,13 @@ handle_start(QdbStream *stream, const QdbFrame *frame)
 	ereport(LOG,
 			(errmsg("[replication] Streaming to %s from %X/%X on timeline %u",
 					qdb_member_label(stream->member), LSN_FORMAT_ARGS(lsn), timeline)));
+	if (XLogArchivingActive() && qdb_seat.taker == 0 && !qdb_seat.relay && !stream->historic && stream->frame == NULL)
+	{
+		send_keepalive(stream, QDB_KEEPALIVE_STAY);
+
+		/* This shows the stream at once, which a shutdown relies on. */
+		qdb_wait_set_stale = true;
+	}
 
 	/*
 	 * It has replayed all of that timeline; the next one's first segment
@@ -478,6 +495,8 @@ qdb_stream_read(QdbStream *stream)
 			handle_start(stream, &frame);
 		else if (frame.type == QDB_FRAME_REPLY)
 			handle_reply(stream, &frame);
+		else if (frame.type == QDB_FRAME_LEAVING)
+			stream->leaving = true;
 		else
 			qdb_stream_refuse(stream, false, "unexpected message of type %d", frame.type);
 	}
@@ -568,8 +587,6 @@ keepalive_interval_us(void)
 void
 qdb_stream_tick(QdbStream *stream, int64 now)
 {
-	uint8		buf[64];
-
 	if (stream->closing)
 	{
 		if (qdb_channel_queued(stream->channel) == 0 || now - stream->closing_us > CLOSING_TIMEOUT_US)
@@ -600,9 +617,7 @@ qdb_stream_tick(QdbStream *stream, int64 now)
 	if (now - stream->keepalive_us >= keepalive_interval_us() && stream->frame == NULL &&
 		qdb_channel_queued(stream->channel) == 0)
 	{
-		uint32		length = qdb_put_keepalive(buf, sizeof(buf), stream->sent, true);
-
-		qdb_channel_send(stream->channel, QDB_FRAME_WAL, buf, length);
+		send_keepalive(stream, QDB_KEEPALIVE_REPLY);
 		stream->keepalive_us = now;
 	}
 }

@@ -69,7 +69,7 @@ put_prefix(uint8 *p, QdbCodec codec, uint32 raw_length)
 }
 
 uint32
-qdb_put_keepalive(uint8 *buf, size_t size, XLogRecPtr end, bool reply)
+qdb_put_keepalive(uint8 *buf, size_t size, XLogRecPtr end, uint8 flags)
 {
 	uint8	   *p = put_prefix(buf, QDB_CODEC_NONE, LENGTH_BYTES + KEEPALIVE_BYTES);
 
@@ -78,7 +78,7 @@ qdb_put_keepalive(uint8 *buf, size_t size, XLogRecPtr end, bool reply)
 	*p++ = 'k';
 	p = put_int64(p, end);
 	p = put_int64(p, GetCurrentTimestamp());
-	*p++ = reply ? 1 : 0;
+	*p++ = flags;
 	return p - buf;
 }
 

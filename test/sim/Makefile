@@ -13,8 +13,8 @@ LEFT_OUT = address backup bootstrap call certificates cluster_links config copy 
 LEFT_OUT += backup_verify caller config_change config_sync config_trial notice offer restart successor survey
 RAFT     = $(filter-out src/raft/storage%.c src/raft/disk.c,$(wildcard src/raft/*.c))
 
-# The simulated servers have no PostgreSQL port.
-LEFT_OUT += own_port probe sql_port
+# The simulated servers have no PostgreSQL port and no archive.
+LEFT_OUT += last_segment own_port probe sql_port
 CLUSTER  = $(filter-out $(foreach name,$(LEFT_OUT),%/$(name).c),$(wildcard src/cluster/*.c src/cluster/*/*.c)) $(RAFT) src/base/shmem.c
 CORE     = $(wildcard src/core/*.c)
 SIM      = $(filter-out test/sim/image.c,$(wildcard test/sim/*.c))

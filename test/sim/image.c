@@ -134,6 +134,42 @@ qdb_switchover_is_unsafe(uint64 target, char why[QDB_REASON_SIZE])
 	return false;
 }
 
+/* ---- in place of last_segment.c and the rest of freeze.c ---- */
+
+void
+qdb_last_segment_tick(void)
+{
+}
+
+bool
+qdb_shutdown_switches_segment(void)
+{
+	return false;
+}
+
+void
+qdb_switch_segment(void)
+{
+}
+
+bool
+qdb_writers_may_remain(void)
+{
+	return false;
+}
+
+/* Every other node stays for a while after its release, as if it waited for an archiver. */
+bool
+qdb_awaits_archiver(void)
+{
+	return qdb_co.self.member % 2 == 1 && qdb_now_us() % 500000 > 10000;
+}
+
+void
+qdb_check_last_segment(bool switch_follows)
+{
+}
+
 /* ---- in place of health.c ---- */
 
 extern bool sim_is_sick(void);

@@ -55,6 +55,45 @@ archive_takes_what_a_quorum_has(void)
 }
 
 static void
+a_stopping_primary_still_needs_the_quorum(void)
+{
+	QdbArchiveView view = set_up();
+
+	s.epoch = 6;				/* it has released its seat */
+	s.epoch_open = true;
+	CHECK(judge(&view, "000000060000000000000004") == QDB_ARCHIVE_WAIT);
+	view.stopping = true;
+	CHECK(judge(&view, "000000060000000000000004") == QDB_ARCHIVE_NOW);
+	CHECK(judge(&view, "000000060000000000000005") == QDB_ARCHIVE_WAIT);
+	CHECK(judge(&view, "000000050000000000000002") == QDB_ARCHIVE_NEVER);
+
+	s.epoch_open = false;
+	s.grants[s.ngrants++] = (QdbGrant) {.epoch = 6,.timeline = 7,.parent_timeline = 6,.fork = 5 * SEG};
+	CHECK(judge(&view, "000000060000000000000004") == QDB_ARCHIVE_NOW);
+	s.grants[4].fork--;			/* by force */
+	CHECK(judge(&view, "000000060000000000000004") == QDB_ARCHIVE_WAIT);
+	s.grants[4].fork++;
+	s.grants[4].opened = true;
+	CHECK(judge(&view, "000000060000000000000004") == QDB_ARCHIVE_WAIT);
+}
+
+static void
+the_quorum_ends_with_a_segment(void)
+{
+	const uint64_t ids[] = {1, 2, 3};
+
+	(void) set_up();
+	s.nmembers = 3;
+	for (int i = 0; i < 3; i++)
+		s.members[i] = (QdbMember) {.id = ids[i],.role = QDB_ROLE_VOTER};
+	CHECK(qdb_last_quorum_lsn(&s, ids, 2, 3, SEG + 1, SEG) == 0);
+	CHECK(qdb_last_quorum_lsn(&s, ids, 1, 3, SEG + 1, SEG) == 2 * SEG);
+	CHECK(qdb_last_quorum_lsn(&s, ids, 1, 2, 2 * SEG, SEG) == 2 * SEG);
+	s.members[1].role = QDB_ROLE_LEARNER;
+	CHECK(qdb_last_quorum_lsn(&s, ids, 1, 2, SEG + 1, SEG) == 0);
+}
+
+static void
 archive_never_takes_discarded_wal(void)
 {
 	QdbArchiveView view = set_up();
@@ -131,6 +170,8 @@ archive_parses_file_names(void)
 
 static const Test tests[] = {
 	TEST(archive_takes_what_a_quorum_has),
+	TEST(a_stopping_primary_still_needs_the_quorum),
+	TEST(the_quorum_ends_with_a_segment),
 	TEST(archive_never_takes_discarded_wal),
 	TEST(archive_remembers_more_than_the_grants),
 	TEST(archive_fills_gaps_only),

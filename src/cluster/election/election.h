@@ -111,7 +111,21 @@ extern void qdb_end_swap_requests(void);
 /* Stop WAL from becoming durable beyond *end.  Returns false if the caller must try again. */
 extern bool qdb_freeze_wal(XLogRecPtr *end);
 extern void qdb_thaw_wal(void);
+extern void qdb_switch_segment(void);
 extern void qdb_end_writers(void);
+extern bool qdb_writers_may_remain(void);
+
+/* ---- last_segment.c ---- */
+extern void qdb_last_segment_tick(void);
+
+/* Should a primary that is shutting down complete its segment before it releases the seat? */
+extern bool qdb_shutdown_switches_segment(void);
+
+/* Called repeatedly by a primary that is shutting down.  Returns false when waiting is over. */
+extern bool qdb_awaits_archiver(void);
+
+/* Warns if commits stay unarchived.  switch_follows: the only voter is about to write a shutdown checkpoint. */
+extern void qdb_check_last_segment(bool switch_follows);
 
 /* ---- health.c ---- */
 extern void qdb_health_turn(void);
@@ -128,6 +142,7 @@ extern bool qdb_postmaster_hangs(void);
 /* ---- service.c ---- */
 
 /* sickness is the reason why clients cannot work on this node, or "". */
+extern bool qdb_majority_streams(void);
 extern void qdb_service_tick(const char *sickness);
 
 /* ---- databases.c ---- */

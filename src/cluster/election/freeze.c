@@ -73,6 +73,17 @@ qdb_thaw_wal(void)
 	begun_us = 0;
 }
 
+/* A freeze must be repeated afterwards, but does not wait for the slots again. */
+void
+qdb_switch_segment(void)
+{
+	if (frozen)
+		LWLockRelease(WALWriteLock);
+	frozen = false;
+	(void) RequestXLogSwitch(false);
+	qdb_wake_streamer();
+}
+
 /*
  * Ends who may insert WAL at length: transactions with an xid, and VACUUM.  One that
  * commits now holds the signal back until its commit has been answered.
@@ -94,4 +105,19 @@ qdb_end_writers(void)
 			(void) kill(proc->pid, SIGTERM);
 	}
 	LWLockRelease(ProcArrayLock);
+}
+
+/* Is any process connected to a database?  A background worker can commit, too. */
+bool
+qdb_writers_may_remain(void)
+{
+	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
+	{
+		PGPROC	   *proc = &ProcGlobal->allProcs[i];
+
+		/* A PGPROC retains the PID of a process that has exited. */
+		if (proc->pid != 0 && proc->databaseId != InvalidOid && BackendPidGetProc(proc->pid) == proc)
+			return true;
+	}
+	return false;
 }

@@ -25,6 +25,7 @@
  * Shutdown: background workers end before PostgreSQL writes its shutdown
  * checkpoint, which would be WAL that nobody else has (postgres.md 32).  So the holder
  * freezes, releases its seat, and ends the server without that checkpoint.
+ * last_segment.c gets its last commits into the archive.
  *
  *-------------------------------------------------------------------------
  */
@@ -53,6 +54,9 @@
 #define GRACE_US			(50 * 1000) /* for transactions to end by
 										 * themselves */
 #define CATCH_UP_US			(2 * 1000 * 1000)
+#define SWITCH_CATCH_UP_US	(5 * 1000 * 1000)	/* with the rest of a segment */
+#define MAX_SWITCHES		3
+#define STAY_US				(8 * 1000 * 1000)
 #define RELEASE_US			(200 * 1000)
 #define ALONE_US			(300 * 1000)
 #define LINGER_US			(1000 * 1000)
@@ -491,6 +495,7 @@ short_turn(void)
 	qdb_publish_state();
 	qdb_heartbeat_turn();
 	qdb_leader_turn();
+	qdb_last_segment_tick();
 	pg_usleep(1000);
 }
 
@@ -509,6 +514,7 @@ drain_for_shutdown(void)
 static bool
 freeze_for_shutdown(void)
 {
+	qdb_co.now_us = qdb_now_us();
 	begin_freeze();
 	while (!is_late(FREEZE_US))
 	{
@@ -520,6 +526,25 @@ freeze_for_shutdown(void)
 	}
 	goal = GetFlushRecPtr(NULL);
 	return false;
+}
+
+/* Another process can insert a record between the switch and the freeze. */
+static bool
+freeze_at_segment_end(void)
+{
+	bool		frozen = freeze_for_shutdown();
+
+	for (int i = 0; frozen && i < MAX_SWITCHES && goal % wal_segment_size != 0; i++)
+	{
+		qdb_switch_segment();
+		frozen = freeze_for_shutdown();
+	}
+	if (!frozen)
+	{
+		qdb_switch_segment();
+		goal = GetFlushRecPtr(NULL);
+	}
+	return frozen;
 }
 
 /* Without a majority nobody takes over: there is nothing to wait for. */
@@ -546,16 +571,16 @@ is_alone(void)
 }
 
 static void
-release_seat(void)
+release_seat(bool switches)
 {
 	const QdbGrant *grant;
 
 	epoch = qdb_shared->seat.epoch;
 	upgrade = 0;
-	if (!freeze_for_shutdown())
+	if (!(switches ? freeze_at_segment_end() : freeze_for_shutdown()))
 		ereport(LOG, (errmsg("[failover] writes did not finish before shutdown, this node may restart with WAL that no other node has")));
 	go_to(STEP_CATCH_UP);
-	while (!quorum_has(goal) && !is_late(CATCH_UP_US) && !is_alone())
+	while (!quorum_has(goal) && !is_late(switches ? SWITCH_CATCH_UP_US : CATCH_UP_US) && !is_alone())
 	{
 		qdb_wake_streamer();
 		short_turn();
@@ -567,6 +592,38 @@ release_seat(void)
 		if (grant == NULL || !qdb_grant_is_ours(grant))
 			break;
 		propose_release(grant, "shutdown");
+		short_turn();
+	}
+}
+
+/*
+ * As after a switchover, this node's router follows the election meanwhile.  If the seat
+ * could not be released, the others may be waiting for this node to go.
+ */
+static void
+await_archiver(void)
+{
+	while ((qdb_co.released_epoch == epoch || !others_decide()) && qdb_awaits_archiver())
+	{
+		short_turn();
+		qdb_router_state_tick();
+	}
+	qdb_check_last_segment(false);
+}
+
+/* A standby's goodbye must follow its last acknowledgment, or the primary would not wait for that. */
+static void
+await_receiver(void)
+{
+	int64		deadline = qdb_now_us() + STAY_US;
+
+	while (qdb_shared->archive.receiver_stays)
+	{
+		if (qdb_shared->receiver.epoch != qdb_co.state->epoch || qdb_now_us() > deadline)
+		{
+			(void) qdb_effects.park_receiver();
+			return;
+		}
 		short_turn();
 	}
 }
@@ -651,6 +708,22 @@ is_only_voter(void)
 	return qdb_is_majority(qdb_co.state, &self, 1);
 }
 
+/*
+ * Returns true if the other voters have shut down meanwhile without electing anyone, so that this
+ * node can end as the last one does.  No new process can start, so none will wait for a quorum.
+ */
+static bool
+step_down(void)
+{
+	/* A switchover or an upgrade may rely on the end of WAL, and a sick disk may hang. */
+	bool		may_write = qdb_shared->seat.releasing_epoch != qdb_shared->seat.epoch && sickness[0] == '\0';
+
+	release_seat(may_write && qdb_shutdown_switches_segment());
+	await_archiver();
+	return may_write && is_last_voter() && qdb_co.state->grants[qdb_co.state->ngrants - 1].epoch == epoch &&
+		!qdb_writers_may_remain() && !qdb_effects.sessions_left();
+}
+
 void
 qdb_shut_down(void)
 {
@@ -671,7 +744,12 @@ qdb_shut_down(void)
 	/* Who is its own majority may write what it likes, unless commits wait for a standby. */
 	held = held && (!is_only_voter() || qdb_shared->standby_wait.active) && !may_end_cleanly();
 	if (held)
-		release_seat();
+		held = !step_down();
+	else if (is_only_voter())
+		qdb_check_last_segment(true);
+	else
+		await_archiver();
+	await_receiver();
 	leave_leadership();
 	qdb_mesh_goodbye(QDB_GOODBYE_SHUTDOWN);
 	qdb_close_raft();

@@ -27,8 +27,8 @@
 
 #define CAUGHT_UP_BYTES		(16 * 1024 * 1024)
 
-static bool
-majority_streams(void)
+bool
+qdb_majority_streams(void)
 {
 	uint64		ids[QDB_MAX_MEMBERS + 1] = {qdb_co.self.member};
 	size_t		n = 1;
@@ -50,7 +50,7 @@ why_commits_stall(void)
 	QdbCommitSigns signs = {
 		.now_us = qdb_co.now_us,
 		.waits = !RecoveryInProgress() && qdb_may_write() && !qdb_is_async(qdb_co.state),
-		.majority_streams = majority_streams(),
+		.majority_streams = qdb_majority_streams(),
 		.flush = qdb_co.wal_end,
 		.quorum = pg_atomic_read_u64(&qdb_shared->quorum.lsn)
 	};

@@ -11,12 +11,8 @@
  */
 #include "router/backend/internal.h"
 
-#include <fcntl.h>
 #include <signal.h>
 #include <time.h>
-#include <unistd.h>
-
-#include "utils/pidfile.h"
 
 #include "base/router_shmem.h"
 #include "router/backend/outlive.h"
@@ -28,22 +24,6 @@
 static struct sigaction next_terminate;
 static timer_t timer;
 
-/* Unlike qdb_server_is_stopping, this is safe in a signal handler. */
-static bool
-is_stopping(void)
-{
-	char		text[4 * MAXPGPATH];
-	int			fd = open("postmaster.pid", O_RDONLY | O_CLOEXEC);
-	ssize_t		length;
-
-	if (fd < 0)
-		return false;
-	length = read(fd, text, sizeof(text) - 1);
-	close(fd);
-	text[Max(length, 0)] = '\0';
-	return strstr(text, "\n" PM_STATUS_STOPPING "\n") != NULL;
-}
-
 static bool
 postpone(void)
 {
@@ -52,7 +32,7 @@ postpone(void)
 
 	if (qdb_shutdown_grace_ended() || qdb_shared->workers.coordinator_pid == 0)
 		return false;
-	if (deadline_us == 0 && is_stopping())
+	if (deadline_us == 0 && qdb_stop_has_begun())
 		deadline_us = qdb_now_us() + qdb_switchover_grace_ms * INT64CONST(1000) + MARGIN_US;
 	return qdb_now_us() < deadline_us && timer_settime(timer, 0, &soon, NULL) == 0;
 }
