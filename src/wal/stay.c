@@ -36,9 +36,11 @@ terminate(int signal_number, siginfo_t * info, void *context)
 {
 	static const struct itimerspec limit = {.it_value.tv_sec = STAY_SECONDS};
 	int			saved_errno = errno;
-	bool		postpone = armed && !postponed && qdb_stop_has_begun() && timer_settime(timer, 0, &limit, NULL) == 0;
 
-	if (postpone)
+	/* The postmaster signals the process, and then its process group. */
+	if (armed && postponed && info->si_code == SI_USER && info->si_pid == PostmasterPid)
+		return;
+	if (armed && !postponed && qdb_stop_has_begun() && timer_settime(timer, 0, &limit, NULL) == 0)
 	{
 		postponed = true;
 		SetLatch(MyLatch);

@@ -42,7 +42,10 @@ read_page(XLogReaderState *reader, XLogRecPtr page, int wanted, XLogRecPtr targe
 	return XLOG_BLCKSZ;
 }
 
-/* Returns the offset after the switch record, or the size of the segment if it has none. */
+/*
+ * Returns the offset after the switch record, or the size of the segment if it has none.  A
+ * record that begins in the previous segment cannot be verified here, and counts as none.
+ */
 static uint32
 find_unused(Segment *segment)
 {
