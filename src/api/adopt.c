@@ -199,6 +199,6 @@ qdb_sql_adopt(PG_FUNCTION_ARGS)
 		put_step((ReturnSetInfo *) fcinfo->resultinfo, i + 1, list_nth(standbys, i),
 				 dry_run ? "TOKEN" : qdb_create_join_token("voter", QDB_MANUAL_STEPS_SECONDS));
 	if (!dry_run)
-		qdb_record_operation(QDB_OP_ADOPTION, "record the adoption");
+		qdb_record_adoption();
 	return (Datum) 0;
 }

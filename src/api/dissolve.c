@@ -230,7 +230,7 @@ qdb_sql_dissolve(PG_FUNCTION_ARGS)
 			  complete_conninfo(text_to_cstring(PG_GETARG_TEXT_PP(0)), qdb_advertise_host)->data);
 	if (!dry_run)
 	{
-		qdb_record_operation(QDB_OP_DISSOLUTION, "dissolve the cluster");
+		qdb_record_dissolution();
 		qdb_enable_former_slots();
 	}
 	if (!dry_run && !qdb_standby_wait_store(wait))

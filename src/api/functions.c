@@ -145,7 +145,7 @@ refusal_hint(const QdbRequest *request)
 						QDB_MAX_API_TOKENS);
 	if (request->kind == QDB_REQ_JOIN)
 		return join_hint(request->message);
-	return qdb_is_operation_conflict(request->result) ? QDB_CONFLICT_HINT : result_hint(request->result);
+	return qdb_is_operation_conflict(request->result) ? qdb_conflict_hint(request->result) : result_hint(request->result);
 }
 
 /* Raises the error of a refused request; who refuses says which it is, and why. */

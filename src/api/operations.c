@@ -19,14 +19,33 @@
 PG_FUNCTION_INFO_V1(qdb_sql_operations);
 PG_FUNCTION_INFO_V1(qdb_sql_forget_operation);
 
-void
-qdb_record_operation(QdbOperation operation, const char *what)
+static QdbRequest *
+make_record_request(QdbOperation operation)
 {
 	QdbRequest *request = palloc0(sizeof(QdbRequest));
 
 	request->kind = QDB_REQ_OPERATION;
 	request->number = operation;
-	qdb_run_request(request, RECORD_TIMEOUT_MS, what);
+	return request;
+}
+
+void
+qdb_record_dissolution(void)
+{
+	qdb_run_request(make_record_request(QDB_OP_DISSOLUTION), RECORD_TIMEOUT_MS, "dissolve the cluster");
+}
+
+void
+qdb_record_adoption(void)
+{
+	QdbRequest *request = make_record_request(QDB_OP_ADOPTION);
+	bool		answered = qdb_request(request, RECORD_TIMEOUT_MS);
+
+	if (!answered || !request->ok)
+		ereport(WARNING,
+				(errmsg("could not record the adoption: %s", answered ? request->message : "timed out waiting for the cluster"),
+				 errdetail("The cluster was created, and the join tokens are valid."),
+				 errhint("Begin no other operation until the standbys have joined.")));
 }
 
 static void

@@ -23,8 +23,11 @@ extern void qdb_run_request(QdbRequest *request, int timeout_ms, const char *wha
 /* Commits a command in Raft; error unless it was done. */
 extern void qdb_run_command(QdbCommand *command, const char *what);
 
-/* Records an adoption or a dissolution, or raises an error if another operation excludes it. */
-extern void qdb_record_operation(QdbOperation operation, const char *what);
+/* Raises an error if another operation excludes it. */
+extern void qdb_record_dissolution(void);
+
+/* Only warns of a failure, because the cluster exists by then and the caller needs its tokens. */
+extern void qdb_record_adoption(void);
 
 extern void qdb_require_superuser(const char *what);
 

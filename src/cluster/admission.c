@@ -56,13 +56,28 @@ record_done(uint64 number, uint64 operation, bool known, QdbResult result)
 		qdb_answer_proposal_request(slot, known, result);
 }
 
+static bool
+needs_repair(void)
+{
+	return qdb_self_member() != NULL && !qdb_member_is_working(qdb_self_member());
+}
+
+/* The leader awaits a conflict for a while, so a member that was only reconnecting streams again by now. */
+static void
+repair_done(uint64 number, uint64 operation, bool known, QdbResult result)
+{
+	bool		proceeds = known && needs_repair() && qdb_repair_may_proceed(qdb_co.state, result);
+
+	record_done(number, operation, known, proceeds ? QDB_OK : result);
+}
+
 void
 qdb_begin_operation(int slot, QdbOperation operation, uint64 membership)
 {
 	QdbCommand	command = qdb_record_command(operation, qdb_co.self.member, membership);
 
 	nbeginning++;
-	if (qdb_propose(&command, record_done, slot, operation))
+	if (qdb_propose(&command, operation == QDB_OP_RECLONE && needs_repair() ? repair_done : record_done, slot, operation))
 		return;
 	nbeginning--;
 	qdb_refuse_request(slot, ERRCODE_CONFIGURATION_LIMIT_EXCEEDED, "too many cluster commands are in progress", "Try again later.");

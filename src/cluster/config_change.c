@@ -141,7 +141,8 @@ commit_done(uint64 repeated, uint64 unused, bool known, QdbResult result)
 	else if (known && !repeated && result == QDB_STALE)
 		fail_as_concurrent();
 	else if (known && !repeated)
-		fail(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, qdb_result_text(result), NULL);
+		fail(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, qdb_result_text(result),
+			 qdb_is_operation_conflict(result) ? qdb_conflict_hint(result) : NULL);
 	else if (known || qdb_co.now_us > current.deadline_us || !qdb_propose(&current.command, commit_done, true, 0))
 		fail(ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN, "timed out waiting for the Raft leader, the outcome is unknown",
 			 "Check the view quantadb_configuration, and repeat the call if it did not take effect.");

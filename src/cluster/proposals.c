@@ -179,6 +179,11 @@ try_send(Proposal *proposal)
 		return;
 	}
 	needed = command.type == QDB_CMD_LEVEL ? (uint32) command.number : qdb_command_level(&command);
+	proposal->held = qdb_is_raft_leader() && needed > qdb_co.state->level;
+
+	/* Asking raises the level for good, which a refused operation must not do. */
+	if (qdb_is_raft_leader() && !is_admitted(proposal, &command))
+		return;
 	level = qdb_ask_level_without(needed, command.type == QDB_CMD_MEMBER_REPLACE ? command.number : 0);
 	if (level == QDB_LEVEL_UNSUPPORTED ||
 		(level == QDB_LEVEL_PENDING && proposal->origin != 0 && qdb_now_us() > proposal->created_us + FORWARDED_LEVEL_US))
@@ -188,8 +193,7 @@ try_send(Proposal *proposal)
 	}
 	if (qdb_is_raft_leader())
 	{
-		proposal->held = level != QDB_LEVEL_READY;
-		if (proposal->held || !is_admitted(proposal, &command))
+		if (proposal->held)
 			return;
 		/* Set before: Raft's answer must find it sent. */
 		proposal->sent = true;

@@ -61,6 +61,13 @@ qdb_is_operation_conflict(QdbResult result)
 	return result >= QDB_UPGRADING && result <= QDB_DISSOLVING;
 }
 
+const char *
+qdb_conflict_hint(QdbResult result)
+{
+	return result == QDB_UPGRADING ? "Wait until the upgrade has ended, or abort it with quantadb_upgrade_abort()." :
+		"The view quantadb_operations shows the operations in progress. Try again when they have ended.";
+}
+
 /* ---- what is running ---- */
 
 const QdbMember *
@@ -207,6 +214,15 @@ qdb_admit_command(const QdbState *state, const QdbCommand *command, const QdbAdm
 	if (QDB_KEEPS(QDB_OVERLAP_RULE_SETTLED, !view->settled))
 		return QDB_STALE;
 	return qdb_operation_conflict(state, operation, command->member.id, view->now_us);
+}
+
+/* An upgrade has rehearsed with the member's present data. */
+bool
+qdb_repair_may_proceed(const QdbState *state, QdbResult result)
+{
+	if (state->upgrade.phase != QDB_UPGRADE_IDLE || result == QDB_UPGRADING)
+		return false;
+	return qdb_is_operation_conflict(result) || result == QDB_CHANGE_OPEN || result == QDB_OLD_MEMBERS;
 }
 
 /* ---- records ---- */

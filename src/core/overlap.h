@@ -22,8 +22,6 @@
 /* A person runs the steps of an adoption or a dissolution, and has this long for them. */
 #define QDB_MANUAL_STEPS_SECONDS	3600
 
-#define QDB_CONFLICT_HINT	"The view quantadb_operations shows the operations in progress. Try again when they have ended."
-
 /* The numbers are stored in the log, and those of recorded operations index QdbOperations.records. */
 typedef enum QdbOperation
 {
@@ -60,6 +58,13 @@ extern QdbResult qdb_operation_conflict(const QdbState *state, QdbOperation oper
 
 /* Is this the refusal of an operation because of another? */
 extern bool qdb_is_operation_conflict(QdbResult result);
+extern const char *qdb_conflict_hint(QdbResult result);
+
+/*
+ * May a member that does not stream be recloned although its record was refused
+ * with this result?  Like an automatic clone, that takes nothing from the quorum.
+ */
+extern bool qdb_repair_may_proceed(const QdbState *state, QdbResult result);
 
 /*
  * Returns QDB_OK if the leader may append the command now, QDB_STALE if it cannot

@@ -136,6 +136,10 @@ no_operation_blocks_a_repair(void)
 		CHECK(admit(false, true) == QDB_OK);
 		command(QDB_CMD_MEMBER_REPLACE);
 		CHECK(admit(false, true) == QDB_OK);
+		make_beginning(QDB_OP_RECLONE, 3);
+		CHECK(qdb_repair_may_proceed(&s, admit(true, false)) == (running != QDB_OP_UPGRADE));
+		CHECK(qdb_repair_may_proceed(&s, QDB_OLD_MEMBERS) == (running != QDB_OP_UPGRADE) && !qdb_repair_may_proceed(&s, QDB_STALE));
+		CHECK((strstr(qdb_conflict_hint(admit(true, false)), "quantadb_upgrade_abort()") != NULL) == (running == QDB_OP_UPGRADE));
 	}
 
 	start_cluster();

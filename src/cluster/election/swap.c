@@ -91,7 +91,7 @@ request_done(uint64 number, uint64 repeated, bool known, QdbResult result)
 			 "A majority of voters must be reachable. Check quantadb_journal to see whether the swap was started.");
 	else if (result != QDB_OK && result != QDB_UNCHANGED && !(repeated && result == QDB_STALE))
 		fail(slot, qdb_switchover_sqlstate(result), qdb_result_text(result),
-			 qdb_is_operation_conflict(result) ? QDB_CONFLICT_HINT : QDB_CHANGING_HINT);
+			 qdb_is_operation_conflict(result) ? qdb_conflict_hint(result) : QDB_CHANGING_HINT);
 }
 
 /* A node stops streaming for a moment when it changes to its region's relay, so that is awaited. */

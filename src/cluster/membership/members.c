@@ -91,7 +91,7 @@ command_done(uint64 number, uint64 unused, bool known, QdbResult result)
 	if (result == QDB_OK || result == QDB_UNCHANGED)
 		waiter->changed = true;
 	else if (qdb_is_operation_conflict(result))
-		fail(slot, sqlstate_of(result), qdb_result_text(result), QDB_CONFLICT_HINT);
+		fail(slot, sqlstate_of(result), qdb_result_text(result), qdb_conflict_hint(result));
 	else if (result != QDB_STALE && result != QDB_CHANGE_OPEN)
 		fail(slot, sqlstate_of(result), qdb_result_text(result),
 			 "See quantadb_journal for recent changes in the cluster.");

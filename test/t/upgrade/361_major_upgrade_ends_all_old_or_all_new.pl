@@ -91,7 +91,8 @@ my $first = begin_upgrade($c, 1);
 await_output($first, qr/Waiting for "quantadb upgrade" on n2/);
 refused(1, [], qr/already running/, 'the program runs once on a node');
 like(($c->sql_try(1, q{SELECT quantadb_remove('n2')}))[2], qr/a major upgrade is in progress/, 'members cannot change');
-like(($c->sql_try(1, q{SELECT quantadb_alter_system('work_mem', '5MB')}))[2], qr/a major upgrade is in progress/, 'nor can the configuration');
+like(($c->sql_try(1, q{SELECT quantadb_alter_system('work_mem', '5MB')}))[2],
+	qr/a major upgrade is in progress.*quantadb_upgrade_abort/s, 'nor can the configuration');
 my $second = begin_upgrade($c, 2);
 kill 'STOP', -$first->{pid};
 await_output($second, qr/rehearsal succeeded/);
