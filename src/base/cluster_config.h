@@ -71,6 +71,9 @@ extern char *qdb_installed_config(void);
 /* Writes a text to the server's configuration files.  Returns NULL, or why that failed. */
 extern char *qdb_install_config(const char *text);
 
+/* Then makes it the text that qdb_installed_config() returns.  Returns NULL, or why that failed. */
+extern char *qdb_mark_config_installed(const char *text);
+
 /*
  * What postgresql.auto.conf would contain with this text, or NULL if it would not
  * change.  Returns false if the file has a syntax error.

@@ -181,9 +181,13 @@ write_server_files(const char *text)
 char *
 qdb_install_config(const char *text)
 {
-	char	   *why = qdb_is_witness() ? NULL : write_server_files(text);
+	return qdb_is_witness() ? NULL : write_server_files(text);
+}
 
-	if (why == NULL && !(qdb_write_file(BEGUN_FILE, text, strlen(text)) && durable_rename(BEGUN_FILE, INSTALLED_FILE, LOG) == 0))
-		why = pstrdup("could not write file \"" INSTALLED_FILE "\"");
-	return why;
+char *
+qdb_mark_config_installed(const char *text)
+{
+	if (qdb_write_file(BEGUN_FILE, text, strlen(text)) && durable_rename(BEGUN_FILE, INSTALLED_FILE, LOG) == 0)
+		return NULL;
+	return pstrdup("could not write file \"" INSTALLED_FILE "\"");
 }

@@ -28,8 +28,8 @@ static QdbConfigVersion installed;
 static QdbConfigVersion failed; /* the last attempt to install it */
 static char installed_cluster[QDB_CLUSTER_ID_SIZE];
 static bool installed_is_read = false;
-static TimestampTz signaled_at = 0;
-static TimestampTz reload_failed_at = 0;	/* 0 if the last reload succeeded */
+static bool awaits_reload = false;
+static bool reload_failed = false;
 static char lag[QDB_REASON_SIZE];
 static int64 next_attempt_us = 0;
 
@@ -46,21 +46,22 @@ qdb_reload_config_files(void)
 	TimestampTz before = PgReloadTime;
 
 	ProcessConfigFile(PGC_SIGHUP);
-	reload_failed_at = PgReloadTime == before ? GetCurrentTimestamp() : 0;
+	reload_failed = PgReloadTime == before;
+	awaits_reload = false;
 	qdb_try_own_files();
 }
 
 bool
 qdb_reload_has_failed(void)
 {
-	return reload_failed_at != 0 || qdb_own_files_fail();
+	return reload_failed || qdb_own_files_fail();
 }
 
 /* Has it tried to reload what it has installed, and is the outcome known? */
 static bool
 has_reloaded(void)
 {
-	return Max(PgReloadTime, reload_failed_at) >= signaled_at && !qdb_is_trying_own_files();
+	return !awaits_reload && !qdb_is_trying_own_files();
 }
 
 bool
@@ -85,7 +86,7 @@ request_reload(void)
 {
 	if (qdb_is_witness())
 		return;
-	signaled_at = GetCurrentTimestamp();
+	awaits_reload = true;
 	if (kill(PostmasterPid, SIGHUP) != 0)
 		ereport(LOG, (errmsg("[cluster] could not signal the server to reload its configuration: %m")));
 }
@@ -96,12 +97,17 @@ install(const char *text)
 	const char *why = qdb_install_config(text);
 	char		reason[QDB_REASON_SIZE];
 
+	/* A crash restart reads no files, so the signal must precede the mark. */
+	if (why == NULL)
+	{
+		request_reload();
+		why = qdb_mark_config_installed(text);
+	}
 	failed = qdb_version_of_config(why != NULL ? text : "");
 	if (why == NULL)
 	{
 		note_installed(text);
 		ereport(LOG, (errmsg("[cluster] installed version %llu of the cluster's configuration", (unsigned long long) installed.number)));
-		request_reload();
 		qdb_prune_configs(&installed);
 		lag[0] = '\0';
 		return;
