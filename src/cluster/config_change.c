@@ -16,6 +16,7 @@
 #include "base/cluster_config.h"
 #include "cluster/operations.h"
 #include "cluster/peers/peers.h"
+#include "core/rules.h"
 
 #define CHECK_AGAIN_US		(1000 * 1000)
 #define POLL_AGAIN_US		(20 * 1000)
@@ -160,7 +161,7 @@ commit(void)
 			stored[n++] = current.members[i];
 	}
 	begin_phase(COMMITTING);
-	if (!qdb_is_majority(qdb_co.state, stored, n))
+	if (QDB_KEEPS(QDB_RULE_CONFIG_MAJORITY, !qdb_is_majority(qdb_co.state, stored, n)))
 		fail(ERRCODE_CANNOT_CONNECT_NOW, "a majority of the voters is not reachable", "Nothing was changed on any member.");
 	else if (!qdb_propose(&current.command, commit_done, false, 0))
 		fail(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED, "too many cluster commands are in progress", "Try again later.");

@@ -20,6 +20,7 @@
 #include "base/cluster_config.h"
 #include "cluster/operations.h"
 #include "cluster/peers/peers.h"
+#include "core/rules.h"
 
 #define FETCH_US		(200 * 1000)
 #define RETRY_US		(1000 * 1000)
@@ -36,7 +37,7 @@ static int64 next_attempt_us = 0;
 const char *
 qdb_config_lag(void)
 {
-	return lag;
+	return QDB_KEEPS(QDB_RULE_CONFIG_INSTALLED, true) ? lag : "";
 }
 
 /* After a syntax error or an unknown name, PostgreSQL applies nothing and leaves PgReloadTime alone. */

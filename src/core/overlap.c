@@ -160,7 +160,7 @@ qdb_operation_conflict(const QdbState *state, QdbOperation operation, uint64_t m
 {
 	for (QdbOperation running = 0; running < QDB_OP_NONE; running++)
 	{
-		if (QDB_KEEPS(QDB_OVERLAP_RULE_EXCLUDE, qdb_operation_is_running(state, running, now_us) && !may_overlap(state, running, operation, member)))
+		if (QDB_KEEPS(QDB_RULE_EXCLUSION, qdb_operation_is_running(state, running, now_us) && !may_overlap(state, running, operation, member)))
 			return operations[running].refusal;
 	}
 	return QDB_OK;
@@ -211,7 +211,7 @@ qdb_admit_command(const QdbState *state, const QdbCommand *command, const QdbAdm
 
 	if (operation == QDB_OP_NONE)
 		return QDB_OK;
-	if (QDB_KEEPS(QDB_OVERLAP_RULE_SETTLED, !view->settled))
+	if (QDB_KEEPS(QDB_RULE_SETTLED, !view->settled))
 		return QDB_STALE;
 	return qdb_operation_conflict(state, operation, command->member.id, view->now_us);
 }

@@ -62,7 +62,7 @@ qdb_restart_must_wait(const QdbState *state, const uint64_t *working, size_t n, 
 
 	for (uint32_t i = 0; i < state->nmembers; i++)
 	{
-		if (state->members[i].router || is_listed(working, n, state->members[i].id))
+		if (state->members[i].router || !QDB_KEEPS(QDB_RULE_ALL_WORKING, !is_listed(working, n, state->members[i].id)))
 			continue;
 		snprintf(why, QDB_REASON_SIZE, "node \"%s\" is unreachable or not streaming", state->members[i].name);
 		return true;
@@ -73,7 +73,7 @@ qdb_restart_must_wait(const QdbState *state, const uint64_t *working, size_t n, 
 		reason = "the membership is changing";
 	else if (!state->settings.auto_failover)
 		reason = "automatic failover is paused";
-	else if (qdb_can_lose(state, working, n) < 1)
+	else if (QDB_KEEPS(QDB_RULE_ALL_WORKING, qdb_can_lose(state, working, n) < 1))
 		reason = "the cluster cannot accept writes while a voter is down";
 	snprintf(why, QDB_REASON_SIZE, "%s", reason != NULL ? reason : "");
 	return reason != NULL;
@@ -84,8 +84,7 @@ step_unless_waiting(const QdbState *state, const QdbRestartView *view, QdbRestar
 {
 	char		why[QDB_REASON_SIZE];
 
-	return QDB_KEEPS(QDB_RESTART_RULE_ALL_WORKING, qdb_restart_must_wait(state, view->working, view->nworking, why)) ?
-		QDB_RESTART_STEP_NONE : step;
+	return qdb_restart_must_wait(state, view->working, view->nworking, why) ? QDB_RESTART_STEP_NONE : step;
 }
 
 static QdbRestartStep
@@ -185,7 +184,7 @@ apply_begin(QdbState *state, const QdbCommand *command)
 	if (state->upgrade.phase != QDB_UPGRADE_IDLE)
 		return QDB_UPGRADING;
 	if (command->number != restart->number + 1 || restart->active ||
-		QDB_KEEPS(QDB_RESTART_RULE_KEPT_TURN, qdb_restarting_member(state) != NULL))
+		QDB_KEEPS(QDB_RULE_KEPT_TURN, qdb_restarting_member(state) != NULL))
 		return QDB_STALE;
 	*restart = (QdbRestart)
 	{
@@ -228,11 +227,11 @@ apply_take(QdbState *state, const QdbCommand *command)
 	QdbRestart *restart = &state->operations.restart;
 
 	if (qdb_current_grant(state) == NULL || state->move.target != 0 ||
-		QDB_KEEPS(QDB_RESTART_RULE_NO_PRIMARY, command->epoch != state->epoch || is_primary(state, command->member.id)))
+		QDB_KEEPS(QDB_RULE_PRIMARY_NO_TURN, command->epoch != state->epoch || is_primary(state, command->member.id)))
 		return QDB_STALE;
 	if (restart->member == command->member.id && restart->started_us == command->since_us)
 		return QDB_UNCHANGED;
-	if (QDB_KEEPS(QDB_RESTART_RULE_ONE_TURN, qdb_restarting_member(state) != NULL) || command->membership != restart->passes ||
+	if (QDB_KEEPS(QDB_RULE_ONE_TURN, qdb_restarting_member(state) != NULL) || command->membership != restart->passes ||
 		(qdb_is_lowering_limits(state) && restart->progressed))
 		return QDB_STALE;
 	restart->member = command->member.id;
@@ -248,7 +247,7 @@ apply_done(QdbState *state, const QdbCommand *command)
 
 	/* A member that meant to skip its restart may have taken the turn since. */
 	if (command->membership != restart->passes ||
-		QDB_KEEPS(QDB_RESTART_RULE_NEW_START, restart->member == command->member.id && restart->started_us == command->since_us))
+		QDB_KEEPS(QDB_RULE_NEW_START, restart->member == command->member.id && restart->started_us == command->since_us))
 		return QDB_STALE;
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{

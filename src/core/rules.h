@@ -78,6 +78,18 @@ typedef enum QdbRule
 	QDB_RULE_NOTICE_KEY,		/* I18: the sender has the issuer's key */
 	QDB_RULE_NOTICE_TIMELINES,	/* I1: a node whose timelines the successor
 								 * may reuse does not follow it */
+	QDB_RULE_CONFIG_MAJORITY,	/* I20: a majority has stored a configuration
+								 * before it is committed */
+	QDB_RULE_CONFIG_INSTALLED,	/* I20: no promotion before it is installed */
+	QDB_RULE_ONE_TURN,			/* I20: one member has the turn at a time */
+	QDB_RULE_ALL_WORKING,		/* I20: no member stops while another is known
+								 * to be down */
+	QDB_RULE_NEW_START,			/* I20: only a new postmaster finishes a turn */
+	QDB_RULE_KEPT_TURN,			/* I20: a cancellation does not take the turn
+								 * away */
+	QDB_RULE_PRIMARY_NO_TURN,	/* I20: the primary never has the turn */
+	QDB_RULE_EXCLUSION,			/* I24: only the listed pairs overlap */
+	QDB_RULE_SETTLED,			/* I24: the leader has applied its whole log */
 	QDB_NCORE_RULES
 } QdbRule;
 
@@ -106,26 +118,6 @@ typedef enum QdbCallerRule
 	QDB_CALLER_RULE_NEVER_BACK, /* a late proposal does not lower it */
 	QDB_NCALLER_RULES
 } QdbCallerRule;
-
-/* The rules of core/restart.c (I20), which test/unit/test_restart.c removes. */
-typedef enum QdbRestartRule
-{
-	QDB_RESTART_RULE_ONE_TURN,	/* one member has the turn at a time */
-	QDB_RESTART_RULE_ALL_WORKING,	/* no member stops while another is known
-									 * to be down */
-	QDB_RESTART_RULE_NEW_START, /* only a new postmaster finishes a turn */
-	QDB_RESTART_RULE_KEPT_TURN, /* a cancellation does not take the turn away */
-	QDB_RESTART_RULE_NO_PRIMARY,	/* the primary never has the turn */
-	QDB_NRESTART_RULES
-} QdbRestartRule;
-
-/* The rules of core/overlap.c (I24), which test/unit/test_overlap.c removes. */
-typedef enum QdbOverlapRule
-{
-	QDB_OVERLAP_RULE_EXCLUDE,	/* only the listed pairs overlap */
-	QDB_OVERLAP_RULE_SETTLED,	/* the leader has applied its whole log */
-	QDB_NOVERLAP_RULES
-} QdbOverlapRule;
 
 #ifdef QDB_RULE_SWITCHES
 extern bool qdb_rule_off[];

@@ -7,10 +7,10 @@ FLAGS ?= -O2
 CC     = gcc
 
 # The coordinator, but for what has no place in a simulator: certificates,
-# joins over the network, the streamer of a witness, other addresses, the router, recovery from the loss of a majority, the freeze of a real
+# joins over the network, the streamer of a witness, other addresses, the router, backups, the freeze of a real
 # server's WAL, and Raft's files.
-LEFT_OUT = address backup bootstrap call certificates cluster_links config copy databases directory health retention freeze init join recover router_state seek service token witness
-LEFT_OUT += backup_verify caller config_change config_sync config_trial notice offer restart successor survey
+LEFT_OUT = address backup bootstrap call certificates cluster_links config copy databases health retention freeze init join router_state seek token witness
+LEFT_OUT += backup_verify caller
 RAFT     = $(filter-out src/raft/storage%.c src/raft/disk.c,$(wildcard src/raft/*.c))
 
 # The simulated servers have no PostgreSQL port and no archive.
@@ -25,9 +25,6 @@ CFLAGS = -std=gnu11 -g -D_GNU_SOURCE -U_FORTIFY_SOURCE $(FLAGS) -Wall -Wextra -W
 	-DQDB_RULE_SWITCHES -I$(shell $(PG_CONFIG) --includedir-server) -Isrc -Itest/sim $(RAFT_CFLAGS)
 
 all: $(OUT)/sim $(OUT)/image.so
-
-# Its rules are numbered apart from the simulator's.
-$(OUT)/src/core/overlap.o: CFLAGS += -UQDB_RULE_SWITCHES
 
 $(OUT)/image.so: $(CLUSTER:%.c=$(OUT)/image/%.o) $(CORE:%.c=$(OUT)/%.o) $(OUT)/test/sim/image.o
 	$(CC) $(CFLAGS) -shared -Wl,-Bsymbolic -Wl,-z,now -o $@ $^ $(RAFT_LIBS)

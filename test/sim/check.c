@@ -38,7 +38,7 @@ check_membership(const QdbCommand *command, const QdbState *state)
 {
 	SimGhost   *ghost = &sim.ghost;
 
-	if (command->type == QDB_CMD_INIT && ghost->membership == 0)
+	if ((command->type == QDB_CMD_INIT || ghost->recoveries > 0) && ghost->membership == 0)
 		ghost->membership = state->membership;
 	else if (state->membership == ghost->membership + 1)
 	{
@@ -80,7 +80,7 @@ check_leases(const QdbGrant *grant)
 		SimNode    *node = sim.nodes[i];
 
 		if (node->server_up && node->shared->seat.open_epoch != 0 && node->shared->seat.open_epoch < grant->epoch &&
-			sim_lease_alive(node) && !sim.ghost.was_wiped)
+			sim_lease_alive(node) && !sim.ghost.was_wiped && !sim_is_former(node))
 			sim_violation("I9", "epoch %" PRIu64 " has a seat while the lease of %s in epoch %" PRIu64 " lives",
 						  grant->epoch, node->host, node->shared->seat.open_epoch);
 	}
@@ -99,10 +99,13 @@ sim_check_applied(SimNode * node, const QdbCommand *command, QdbResult result, c
 	if (sim.trace && command->type != QDB_CMD_NOTE)
 		sim_trace(node, "applies command %d, epoch %" PRIu64 ", membership %" PRIu64 "%s", command->type,
 				  state->epoch, state->membership, state->change_open ? " open" : "");
+	if (sim_is_former(node))
+		return;
 	check_membership(command, state);
 	check_routers(state);
 	sim_check_repair(command, state);
 	sim_check_swap(command, state);
+	sim_check_operation(command, state);
 	sim_step_made(node, command->type, command->type == QDB_CMD_REPORT ? command->report.member :
 				  command->type == QDB_CMD_SEAT || command->type == QDB_CMD_GATE_OPEN ? command->grant.holder :
 				  command->type == QDB_CMD_MEMBER_ROLE ? command->member.id : 0);
@@ -161,7 +164,7 @@ sim_check_kept(SimNode * node)
 {
 	uint64		epoch = node->shared->seat.epoch;
 
-	if (epoch < SIM_MAX_EPOCHS && sim.ghost.released[epoch])
+	if (epoch < SIM_MAX_EPOCHS && sim.ghost.released[epoch] && !sim_is_former(node))
 		sim_violation("I9", "%s goes on with the seat of epoch %" PRIu64 ", which it has released", node->host, epoch);
 }
 
@@ -239,7 +242,7 @@ sim_check_commit(SimNode * node, uint32 index, uint32 id, uint64 epoch, bool asy
 	int			voters;
 	int			have;
 
-	if (!node->server_up)
+	if (!node->server_up || sim_is_former(node))
 		return;
 	if (async)
 	{
@@ -266,7 +269,7 @@ sim_check_read(SimNode * node, uint32 n, uint32 acked, const char *how)
 	const		SimLog *log = &node->disk.log;
 	bool		sane = true;
 
-	if (loss_allowed())
+	if (loss_allowed() || sim_is_former(node))
 		return;
 	for (int i = 0; i < sim.nnodes; i++)
 		sane = sane && sim.nodes[i]->clock_sane;
@@ -304,7 +307,7 @@ sim_check_cut(SimNode * node, uint32 n, const char *why)
 {
 	const		SimLog *log = &node->disk.log;
 
-	if (loss_allowed())
+	if (loss_allowed() || sim_is_former(node))
 		return;
 	for (uint32 i = n; i < log->n && i < sim.ghost.ncommitted; i++)
 		if (sim.ghost.committed[i] != 0 && log->rec[i].id == sim.ghost.committed[i])
@@ -329,6 +332,7 @@ check_opening(SimNode * node, uint64 epoch)
 
 	sim.ghost.opened++;
 	sim_trace(node, "opens epoch %" PRIu64 ", %u records", epoch, log->n);
+	sim_check_config_of_primary(node, epoch);
 	for (uint32 i = 0; i < sim.ghost.ncommitted && !loss_allowed(); i++)
 		if (sim.ghost.committed[i] != 0 && sim.ghost.committed_epoch[i] < epoch &&
 			(i >= log->n || log->rec[i].id != sim.ghost.committed[i]))
@@ -360,8 +364,9 @@ sim_check_node(SimNode * node)
 	const QdbShared *shared = node->shared;
 	const QdbGrant *grant;
 
-	if (!node->server_up || !node->coordinator.alive)
+	if (!node->server_up || !node->coordinator.alive || sim_is_former(node))
 		return;
+	sim_note_restarted(node);
 	if (shared->promise.epoch > node->disk.promised && SIM_KEEPS(SIM_RULE_DURABLE_PROMISE))
 		sim_violation("I2", "%s acts on a promise that is not durable", node->host);
 	if (shared->identity.router && shared->target.epoch != 0)
@@ -393,7 +398,7 @@ sim_check_healed(char *why, size_t size)
 	{
 		SimNode    *node = sim.nodes[i];
 
-		if (node->server_up && !node->in_recovery && node->shared->seat.open_epoch != 0 &&
+		if (node->server_up && !node->in_recovery && !sim_is_former(node) && node->shared->seat.open_epoch != 0 &&
 			node->shared->seat.open_epoch == node->shared->state.epoch && !node->shared->seat.fenced &&
 			(primary == NULL || node->shared->seat.open_epoch > primary->shared->seat.open_epoch))
 			primary = node;
@@ -429,5 +434,6 @@ sim_check_healed(char *why, size_t size)
 		snprintf(why, size, "a membership change is open");
 		return false;
 	}
-	return sim_is_repaired(&primary->shared->state, why, size) && sim_is_swapped(&primary->shared->state, why, size);
+	return sim_is_repaired(&primary->shared->state, why, size) && sim_is_swapped(&primary->shared->state, why, size) &&
+		sim_is_recovered(&primary->shared->state, why, size) && sim_operations_have_ended(&primary->shared->state, why, size);
 }

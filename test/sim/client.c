@@ -56,6 +56,7 @@ write_something(SimNode * unused, uint64 a, uint64 b)
 		{
 			.used = true,.node = i,.life = node->life,.epoch = node->shared->seat.epoch
 		};
+		sim_check_former_write(node);
 		sim_insert(node, SIM_DATA, &write->index);
 		write->id = node->disk.log.rec[write->index].id;
 		if (sim_chance(80))
@@ -234,15 +235,43 @@ free_slot(SimNode * node)
 	return NULL;
 }
 
+const QdbRequest *
+sim_find_request(const SimNode * node, QdbRequestKind kind, bool answered)
+{
+	for (int i = 0; i < QDB_MAX_REQUESTS; i++)
+	{
+		const QdbRequest *request = &node->shared->requests[i];
+
+		if (request->kind == kind && request->state != QDB_REQUEST_FREE && (request->state == QDB_REQUEST_DONE) == answered)
+			return request;
+	}
+	return NULL;
+}
+
 bool
 sim_request(SimNode * node, const QdbCommand *command)
 {
-	QdbRequest *request = node->server_up ? free_slot(node) : NULL;
-	size_t		length = sizeof(request->command);
+	return sim_request_command(node, QDB_REQ_PROPOSE, command);
+}
 
-	if (request == NULL || !qdb_command_encode(command, request->command, &length))
+bool
+sim_request_command(SimNode * node, QdbRequestKind kind, const QdbCommand *command)
+{
+	uint8		bytes[QDB_COMMAND_MAX_BYTES];
+	size_t		length = sizeof(bytes);
+
+	return qdb_command_encode(command, bytes, &length) && sim_request_bytes(node, kind, bytes, length);
+}
+
+bool
+sim_request_bytes(SimNode * node, QdbRequestKind kind, const uint8 *bytes, size_t length)
+{
+	QdbRequest *request = node->server_up ? free_slot(node) : NULL;
+
+	if (request == NULL || length > sizeof(request->command))
 		return false;
-	request->kind = QDB_REQ_PROPOSE;
+	memcpy(request->command, bytes, length);
+	request->kind = kind;
 	request->length = (uint32) length;
 	request->state = QDB_REQUEST_FILLED;
 	sim_process_wake(node, 50);

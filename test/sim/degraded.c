@@ -20,7 +20,7 @@ is_chosen(void)
 {
 	const		SimProfile *p = &sim.profile;
 
-	if (p->voters < 3 || p->members || p->wipes || p->async || p->force || p->spares > 0 ||
+	if (p->voters < 3 || p->members || p->wipes || p->async || p->force || p->spares > 0 || p->operations ||
 		p->family == SIM_LOST_DISK || p->family == SIM_REPLACED)
 		return false;
 	return sim_chance(SHARE) || !SIM_KEEPS(QDB_RULE_CLONE_UNOPENED) || !SIM_KEEPS(QDB_RULE_CLONE_NEEDED) ||

@@ -47,6 +47,8 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_REPLACED] = "replaced",
 	[SIM_LISTED] = "listed",
 	[SIM_REGIONS] = "regions",
+	[SIM_OPERATIONS] = "operations",
+	[SIM_RECOVERY_OF_REGION] = "recovery",
 };
 
 int
@@ -83,6 +85,15 @@ sim_family_of_rule(int rule)
 		[QDB_RULE_SWAP_LIVE_MAJORITY] = SIM_REGIONS,
 		[QDB_RULE_SWAP_GIVES_VOTES] = SIM_REGIONS,
 		[QDB_RULE_SWAP_OVER_LIST] = SIM_REGIONS,
+		[QDB_RULE_CONFIG_MAJORITY] = SIM_OPERATIONS,
+		[QDB_RULE_CONFIG_INSTALLED] = SIM_OPERATIONS,
+		[QDB_RULE_ONE_TURN] = SIM_OPERATIONS,
+		[QDB_RULE_ALL_WORKING] = SIM_OPERATIONS,
+		[QDB_RULE_EXCLUSION] = SIM_OPERATIONS,
+		[QDB_RULE_SETTLED] = SIM_OPERATIONS,
+		[QDB_RULE_EVERY_SURVIVOR] = SIM_RECOVERY_OF_REGION,
+		[QDB_RULE_ONE_CANDIDATE] = SIM_RECOVERY_OF_REGION,
+		[QDB_RULE_MOST_WAL] = SIM_RECOVERY_OF_REGION,
 		[QDB_RULE_DURABLE_CHANGE] = SIM_LAST_VOTER,
 		[QDB_RULE_LAST_EPOCH] = SIM_LONGER_OLD_WAL,
 		[QDB_RULE_LEASE_RESTART] = SIM_FORGOTTEN_LEASE,
@@ -105,14 +116,15 @@ sim_directed_profile(SimProfile * p)
 {
 	if (p->family == SIM_REGIONS)
 		sim_regions_profile(p);
-	if (p->family == SIM_UNDIRECTED || p->family == SIM_REGIONS)
+	else if (p->family == SIM_OPERATIONS)
+		sim_operations_profile(p);
+	else if (p->family == SIM_RECOVERY_OF_REGION)
+		sim_recovery_profile(p);
+	p->operations = p->family == SIM_OPERATIONS || (p->family >= SIM_REGIONS && sim.seed % 3 == 0);
+	if (p->family == SIM_UNDIRECTED || p->family >= SIM_REGIONS)
 		return;
 	if (sim_chance(80))
-	{
-		p->crashes = p->power_loss = p->partitions = p->bad_network = p->pauses = p->disks = p->held_replay = false;
-		p->moves = p->clones = false;
-		p->steps = 0;
-	}
+		sim_omit_faults(p);
 	p->voters = p->family == SIM_OLD_ACKS ? 5 : p->family == SIM_LAST_VOTER ? 2 : 3;
 	p->members = p->force = p->async = p->wipes = p->wild_clocks = false;
 	p->spares = p->family == SIM_OWN_NUMBERS || p->family == SIM_BOTH_NUMBERS ? 2 :

@@ -47,7 +47,16 @@ sim_plan_profile(void)
 			lean_towards(p, rule);
 	sim_directed_profile(p);
 	/* Drawn from the seed alone: all else stays as it is without one. */
-	p->witness = p->voters == 3 && (p->family == SIM_WITNESS || (p->family == SIM_UNDIRECTED && sim.seed % 8 == 3));
+	p->witness = p->voters == 3 && (p->family == SIM_WITNESS ||
+									((p->family == SIM_UNDIRECTED || p->family == SIM_OPERATIONS) && sim.seed % 8 == 3));
+}
+
+void
+sim_omit_faults(SimProfile * p)
+{
+	p->crashes = p->power_loss = p->partitions = p->bad_network = p->pauses = p->disks = p->held_replay = false;
+	p->moves = p->clones = false;
+	p->steps = 0;
 }
 
 /* What brings the violation of a rule that was taken out within reach sooner. */
@@ -335,6 +344,9 @@ sim_step_made(SimNode * node, uint8 command, uint64 member)
 		case QDB_CMD_MEMBER_ROLE:
 		case QDB_CMD_MEMBERSHIP_CLOSE:
 		case QDB_CMD_SWAP:
+		case QDB_CMD_CONFIG:
+		case QDB_CMD_RESTART:
+		case QDB_CMD_OPERATION:
 			break;
 		default:
 			return;
@@ -343,6 +355,19 @@ sim_step_made(SimNode * node, uint8 command, uint64 member)
 	/* About the member that the step is about, or the one that hears of it. */
 	sim_at(sim_below(sim_chance(70) ? 5 * SIM_MS : 60 * SIM_MS), fault,
 		   member != 0 && sim_chance(60) ? node_of(member) : node, 0, 0);
+}
+
+static void
+cycle_later(SimNode * node, uint64 unused, uint64 unused2)
+{
+	sim_server_cycle(node);
+}
+
+void
+sim_file_step(SimNode * node)
+{
+	if (!sim.healed && sim_chance(sim.profile.steps / 2))
+		sim_later(0, sim_chance(50) ? crash_later : cycle_later, node, 0, 0);
 }
 
 /* ---- the stream of faults ---- */

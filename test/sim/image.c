@@ -191,6 +191,9 @@ qdb_health_turn(void)
 {
 	QdbLeaderView view;
 
+	/* Only a rolling restart looks at what that publishes. */
+	if (qdb_co.state->operations.restart.number > 0)
+		qdb_service_tick("");
 	if (!sim_is_sick() || qdb_shared->seat.open_epoch == 0 || RecoveryInProgress())
 		return;
 	qdb_build_view(&view);

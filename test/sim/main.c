@@ -86,6 +86,15 @@ static const struct
 	[QDB_RULE_CLONE_UNOPENED] = {"clone_from_a_closed_primary",.liveness = true},
 	[QDB_RULE_CLONE_NEEDED] = {"clone_without_a_quorum",.liveness = true},
 	[QDB_RULE_CLONE_WAIT] = {"time_for_a_clone",.liveness = true},
+	[QDB_RULE_EVERY_SURVIVOR] = {"every_survivor_answers"},
+	[QDB_RULE_ONE_CANDIDATE] = {"one_candidate"},
+	[QDB_RULE_MOST_WAL] = {"founder_has_most_wal"},
+	[QDB_RULE_CONFIG_MAJORITY] = {"configuration_on_a_majority"},
+	[QDB_RULE_CONFIG_INSTALLED] = {"configuration_before_promotion"},
+	[QDB_RULE_ONE_TURN] = {"one_restart_at_a_time"},
+	[QDB_RULE_ALL_WORKING] = {"no_restart_during_an_outage"},
+	[QDB_RULE_EXCLUSION] = {"operations_exclude_each_other"},
+	[QDB_RULE_SETTLED] = {"admission_by_a_settled_leader"},
 };
 
 /* False, and a list of names, where no rule has this one. */
@@ -144,8 +153,11 @@ run_rules(uint64 n, int part, int parts, const char *only)
 		/* test/unit/test_founding.c removes the rules of I17. */
 		if (i >= QDB_RULE_EVERY_PROMISE && i <= QDB_RULE_EVERY_VOTER)
 			continue;
-		/* test/unit/test_succession.c removes those of I18. */
-		if (i >= QDB_RULE_EVERY_SURVIVOR && i <= QDB_RULE_NOTICE_TIMELINES)
+		/* test/unit/test_succession.c removes those of I18 that need stale or forged messages. */
+		if (i == QDB_RULE_THIS_SURVEY || (i >= QDB_RULE_NOTICE_CLUSTER && i <= QDB_RULE_NOTICE_TIMELINES))
+			continue;
+		/* test/unit/test_restart.c removes those of I20 that need long delays in Raft. */
+		if (i >= QDB_RULE_NEW_START && i <= QDB_RULE_PRIMARY_NO_TURN)
 			continue;
 		if (rules[i].name == NULL)
 		{
@@ -197,6 +209,8 @@ run_seeds(const Options * options)
 	uint64		acks = 0;
 	uint64		reads = 0;
 	uint64		opened = 0;
+	uint64		restarts = 0;
+	uint64		recoveries = 0;
 	double		begun = seconds();
 	double		deadline = options->seconds > 0 ? wall_seconds() + options->seconds : 0;
 
@@ -214,11 +228,15 @@ run_seeds(const Options * options)
 		acks += sim.ghost.acks;
 		reads += sim.ghost.reads;
 		opened += sim.ghost.opened;
+		restarts += sim.ghost.restarts;
+		recoveries += sim.ghost.recoveries;
 	}
 	if (bad == 0)
-		printf("ok - %llu schedules: %llu commits, %llu strict reads, %llu seats opened, %llu events, %.1f s of CPU\n",
+		printf("ok - %llu schedules: %llu commits, %llu strict reads, %llu seats opened, %llu rolling restarts, "
+			   "%llu recoveries, %llu events, %.1f s of CPU\n",
 			   (unsigned long long) done, (unsigned long long) acks, (unsigned long long) reads,
-			   (unsigned long long) opened, (unsigned long long) sim.steps, seconds() - begun);
+			   (unsigned long long) opened, (unsigned long long) restarts, (unsigned long long) recoveries,
+			   (unsigned long long) sim.steps, seconds() - begun);
 	return bad == 0;
 }
 

@@ -68,7 +68,7 @@ static QdbListener doors[SIM_MAX_NODES];
 bool
 sim_is_cut(SimNet net, int from, int to)
 {
-	return sim.cut[net][from][to] > sim.now_us;
+	return sim.cut[net][from][to] > sim.now_us || (sim.split && (from < sim.profile.voters) != (to < sim.profile.voters));
 }
 
 void
@@ -303,6 +303,12 @@ qdb_channel_connect(const char *host, int port)
 	return c;
 }
 
+QdbChannel *
+qdb_channel_join(const char *host, int port, EVP_PKEY *key, const uint8 *ca_hash)
+{
+	return qdb_channel_connect(host, port);
+}
+
 static void
 arrive(SimNode * node, uint64 i, uint64 serial)
 {
@@ -402,12 +408,6 @@ size_t
 qdb_channel_queued(const QdbChannel *c)
 {
 	return 0;
-}
-
-bool
-qdb_plaintext(void)
-{
-	return false;
 }
 
 const QdbPeerCert *

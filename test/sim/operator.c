@@ -138,21 +138,6 @@ find_incarnation(const QdbState *state, uint64 incarnation)
 	return NULL;
 }
 
-/* Who asked for a removal waits for its answer before he asks again. */
-static bool
-removal_waits(const SimNode * node)
-{
-	for (int i = 0; i < QDB_MAX_REQUESTS; i++)
-	{
-		const QdbRequest *request = &node->shared->requests[i];
-
-		if (request->kind == QDB_REQ_REMOVE && request->state != QDB_REQUEST_FREE &&
-			request->state != QDB_REQUEST_DONE)
-			return true;
-	}
-	return false;
-}
-
 /* What cluster/membership/join.c proposes for a server with the name of a member. */
 static void
 ask_replacement(SimNode * node, SimNode * other)
@@ -201,12 +186,12 @@ join_step(SimNode * node, uint64 unused, uint64 unused2)
 	}
 	if (node->lost.member != 0 && qdb_member_by_id(state, node->lost.member) != NULL)
 	{
-		if (!removal_waits(other))
+		if (sim_find_request(other, QDB_REQ_REMOVE, false) == NULL)
 			(void) sim_request_named(other, QDB_REQ_REMOVE, qdb_member_by_id(state, node->lost.member)->name, 0);
 		return;
 	}
 	/* With faults, a token for each attempt can use up all slots, and a listed node has to join. */
-	command.token.id = sim.profile.family == SIM_LISTED || sim.profile.family == SIM_REGIONS ? node->joining : sim_random() | 1;
+	command.token.id = sim.profile.family >= SIM_LISTED ? node->joining : sim_random() | 1;
 	command.token.role = node->join_role >= 0 ? node->join_role :
 		sim_chance(80) ? QDB_ROLE_VOTER : QDB_ROLE_REPLICA;
 	command.token.expires_us = SIM_UNIX * 2;

@@ -12,17 +12,20 @@
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
+#include "lib/stringinfo.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/bgwriter.h"
 #include "postmaster/interrupt.h"
 #include "postmaster/pgarch.h"
 #include "replication/walreceiver.h"
+#include "storage/fd.h"
 #include "storage/ipc.h"
 #include "storage/shmem.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/resowner.h"
+#include "utils/timestamp.h"
 #include "utils/wait_event.h"
 
 #include "server/process.h"
@@ -36,6 +39,8 @@
 #undef snprintf
 #undef vsnprintf
 
+#define TEXT_SIZE	1024		/* longer texts are cut */
+
 /* ---- settings and variables ---- */
 
 char	   *qdb_advertise_host;
@@ -45,13 +50,17 @@ int			qdb_replication_port;
 int			qdb_http_port;
 int			qdb_heartbeat_ms;
 int			qdb_switchover_grace_ms;
+int			qdb_stall_timeout_ms;
 int			qdb_priority;
 char	   *qdb_upstream;
+const char *const qdb_limit_names[QDB_NLIMITS];
 int64		qdb_max_lag_bytes = -1;
 int64		qdb_max_lag_us = -1;
 int			PostPortNumber;
 int			MyProcPid = 1;
 pid_t		PostmasterPid = 1;
+TimestampTz PgStartTime;
+TimestampTz PgReloadTime;
 struct Latch *MyLatch;
 MemoryContext CurrentMemoryContext;
 MemoryContext TopMemoryContext;
@@ -195,6 +204,12 @@ errcode(int code)
 	return 0;
 }
 
+int
+errcode_for_file_access(void)
+{
+	return 0;
+}
+
 void
 errfinish(const char *filename, int lineno, const char *funcname)
 {
@@ -212,6 +227,59 @@ void *
 palloc(Size size)
 {
 	return sim_malloc(size);
+}
+
+void *
+palloc0(Size size)
+{
+	return memset(palloc(size), 0, size);
+}
+
+char *
+pnstrdup(const char *text, Size length)
+{
+	return memcpy(palloc0(length + 1), text, strnlen(text, length));
+}
+
+char *
+pstrdup(const char *text)
+{
+	return pnstrdup(text, strlen(text));
+}
+
+char *
+MemoryContextStrdup(MemoryContext context, const char *text)
+{
+	return pstrdup(text);
+}
+
+char *
+psprintf(const char *fmt,...)
+{
+	char		text[TEXT_SIZE];
+	va_list		args;
+
+	va_start(args, fmt);
+	vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	return pstrdup(text);
+}
+
+void
+initStringInfo(StringInfo text)
+{
+	*text = (StringInfoData) {.data = palloc0(TEXT_SIZE),.maxlen = TEXT_SIZE};
+}
+
+void
+appendStringInfo(StringInfo text, const char *fmt,...)
+{
+	va_list		args;
+
+	va_start(args, fmt);
+	vsnprintf(text->data + text->len, text->maxlen - text->len, fmt, args);
+	va_end(args);
+	text->len = strlen(text->data);
 }
 
 void
@@ -368,6 +436,22 @@ ProcessInterrupts(void)
 void
 ProcessConfigFile(GucContext context)
 {
+	sim.current->config.reload_pending = false;
+	PgReloadTime = sim.current->config.reloaded_unix_us = GetCurrentTimestamp();
+}
+
+TimestampTz
+GetCurrentTimestamp(void)
+{
+	return sim_node_unix(sim.current);
+}
+
+bool
+pg_strong_random(void *buf, size_t len)
+{
+	for (size_t i = 0; i < len; i++)
+		((uint8 *) buf)[i] = (uint8) sim_random();
+	return true;
 }
 
 bool
@@ -566,27 +650,6 @@ qdb_receive_join(QdbStranger *stranger, const QdbFrame *frame)
 {
 }
 
-void
-qdb_start_recover(int slot, const QdbRequest *request)
-{
-}
-
-bool
-qdb_recover_turn(void)
-{
-	return false;
-}
-
-void
-qdb_finish_recovery(void)
-{
-}
-
-void
-qdb_finish_exchange(void)
-{
-}
-
 /* There are no names to look up: net.c finds a member by its number. */
 void
 qdb_hosts_load(void)
@@ -618,49 +681,6 @@ qdb_apply_listed_host(void)
 void
 qdb_copy_tick(void)
 {
-}
-
-/* The simulated servers have no configuration files. */
-void
-qdb_config_sync_tick(void)
-{
-}
-
-void
-qdb_reload_config_files(void)
-{
-}
-
-const char *
-qdb_config_lag(void)
-{
-	return "";
-}
-
-void
-qdb_receive_config_message(QdbPeer *peer, const QdbFrame *frame)
-{
-}
-
-void
-qdb_start_config_change(int slot, const QdbRequest *request)
-{
-}
-
-void
-qdb_config_change_tick(void)
-{
-}
-
-void
-qdb_restart_tick(void)
-{
-}
-
-void
-qdb_advertised_limits(int32 *limits)
-{
-	qdb_own_limits(limits);
 }
 
 void
@@ -736,7 +756,7 @@ qdb_init_counters(QdbCounters *counters)
 const char *
 qdb_node_state_text(int node_state)
 {
-	return node_state == QDB_NODE_REPLICA ? "replica" : "";
+	return node_state == QDB_NODE_REPLICA ? "replica" : node_state == QDB_NODE_PRIMARY ? "primary" : "";
 }
 
 uint64
@@ -774,11 +794,6 @@ qdb_set_progress(const char *step, uint64 done, uint64 total)
 }
 
 void
-qdb_service_tick(const char *sickness)
-{
-}
-
-void
 qdb_witness_tick(void)
 {
 }
@@ -813,6 +828,11 @@ qdb_identity_load(QdbIdentity *identity)
 void
 qdb_identity_store(const QdbIdentity *identity)
 {
+	if (strcmp(identity->cluster_id, sim.current->disk.identity.cluster_id) != 0)
+	{
+		fsync_fname(QDB_DIR, true);
+		sim_check_new_cluster(sim.current, identity->cluster_id);
+	}
 	sim.current->disk.identity = *identity;
 }
 

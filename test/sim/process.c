@@ -18,6 +18,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "postmaster/interrupt.h"
+#include "utils/timestamp.h"
+
 #if defined(__SANITIZE_ADDRESS__)
 #include <sanitizer/asan_interface.h>
 #include <sanitizer/common_interface_defs.h>
@@ -275,6 +278,9 @@ sim_enter(SimNode * node)
 	qdb_raft_port = 7000 + node->index;
 	qdb_replication_port = 6000 + node->index;
 	qdb_http_port = 8000 + node->index;
+	PgStartTime = node->started_unix_us;
+	PgReloadTime = node->config.reloaded_unix_us;
+	ConfigReloadPending = node->config.reload_pending;
 }
 
 static void

@@ -9,10 +9,15 @@
 #ifndef QDB_SIM_REDIRECT_H
 #define QDB_SIM_REDIRECT_H
 
+#include <fcntl.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "files.h"
 
 extern void *sim_malloc(size_t size);
 extern void *sim_calloc(size_t n, size_t size);
@@ -29,6 +34,16 @@ extern void sim_exit(int code) __attribute__((noreturn));
 #define clock_gettime	sim_clock_gettime
 #define kill			sim_kill
 #define _exit			sim_exit
+
+#define access(path, mode)		sim_access(path)
+#define stat(path, st)			((void) (st), sim_access(path))
+#define open(path, flags)		sim_open(path)
+#define read(fd, buf, size)		sim_read(buf, size)
+#define close(fd)				sim_close(fd)
+#define unlink(path)			sim_unlink(path)
+#define mkdir(path, mode)		sim_mkdir(path)
+#define rename(from, to)		sim_rename(from, to, false)
+#define renameat2(from_fd, from, to_fd, to, flags)	sim_rename(from, to, true)
 
 #define qdb_state_apply	sim_image_apply
 

@@ -27,7 +27,7 @@ typedef enum Plot
 	NPLOTS
 }			Plot;
 
-static const char *const regions[] = {"eu", "us"};
+static const char *const regions[] = {"eu", SIM_SECOND_REGION};
 
 static Plot plot;
 static int	wanted;				/* the region that the operator asks for */
@@ -73,28 +73,11 @@ sim_regions_profile(SimProfile * p)
 
 	/* A third failure could leave no majority, whatever the swap does. */
 	if (plot == PLOT_TWO_NODES_FAIL || sim_chance(30))
-	{
-		p->crashes = p->power_loss = p->partitions = p->bad_network = p->pauses = p->disks = p->held_replay = p->moves = false;
-		p->steps = 0;
-	}
+		sim_omit_faults(p);
 }
 
-static bool
-is_asked(const SimNode * node)
-{
-	for (int i = 0; i < QDB_MAX_REQUESTS; i++)
-	{
-		const QdbRequest *request = &node->shared->requests[i];
-
-		if (request->kind == QDB_REQ_SWAP && request->state != QDB_REQUEST_FREE && request->state != QDB_REQUEST_DONE)
-			return true;
-	}
-	return false;
-}
-
-/* Stands in for cluster/peers/address.c.  Returns true once every node is a member with a region. */
-static bool
-name_regions(SimNode * node)
+bool
+sim_name_regions(SimNode * node)
 {
 	const QdbState *state = &node->shared->state;
 
@@ -119,7 +102,8 @@ operate(SimNode * unused, uint64 a, uint64 b)
 	const QdbState *state = &node->shared->state;
 
 	sim_at(OPERATOR_US, operate, NULL, 0, 0);
-	if (!node->server_up || node->stopped || state->epoch == 0 || !name_regions(node) || is_asked(node))
+	if (!node->server_up || node->stopped || state->epoch == 0 || !sim_name_regions(node) ||
+		sim_find_request(node, QDB_REQ_SWAP, false) != NULL)
 		return;
 	if (state->swap.active ? wanted == 0 && !state->swap.undoing : region_of_primary(state) != wanted)
 	{

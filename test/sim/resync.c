@@ -22,6 +22,7 @@ static void
 end_worker(SimNode * node)
 {
 	node->resync.running = false;
+	node->shared->clone.worker = 0;
 	node->shared->progress.step[0] = '\0';
 	if (node->shared->clone.phase == QDB_CLONE_STAGED)
 		node->shared->clone.phase = QDB_CLONE_CONNECTING;
@@ -225,6 +226,11 @@ step(SimNode * node, uint64 number, uint64 unused)
 
 	if (!node->resync.running)
 		return;
+	if (node->resync.terminated && number != 2)
+	{
+		fail(node, false, "the worker was terminated");
+		return;
+	}
 	if (number == 0)
 	{
 		if (!find_source(node))
@@ -292,7 +298,14 @@ sim_resync_start(SimNode * node, int task)
 	memset(&node->resync, 0, sizeof(node->resync));
 	node->resync.running = true;
 	node->resync.task = task;
+	node->shared->clone.worker = task == QDB_RESYNC_CLONE ? SIM_CLONE_PID : 0;
 	sim_later(2 * SIM_MS + sim_below(20 * SIM_MS), step, node, 0, 0);
+}
+
+void
+sim_resync_terminate(SimNode * node)
+{
+	node->resync.terminated = true;
 }
 
 /*

@@ -40,19 +40,23 @@ rules() {	# schedules, more arguments
 
 build build/sim -O2
 if [ -n "${SEED:-}" ]; then
-	exec build/sim/sim build/sim/image.so "seed=$SEED" ${RULE:+"rule=$RULE"}
+	exec build/sim/sim build/sim/image.so "seed=$SEED" ${ONLY:+"only=$ONLY"} ${RULE:+"rule=$RULE"}
 elif [ "${1:-}" = quick ]; then
 	both build/sim 1 2000
 	both build/sim 1 40 only=router_member
 	both build/sim 1 10 only=replaced
 	both build/sim 1 40 only=listed
 	both build/sim 1 40 only=regions
+	both build/sim 1 60 only=operations
+	both build/sim 1 20 only=recovery
 elif [ "${1:-}" = rest ]; then
 	both build/sim 2001 2000
 	both build/sim 41 60 only=router_member
 	both build/sim 11 30 only=replaced
 	both build/sim 41 60 only=listed
 	both build/sim 41 160 only=regions
+	both build/sim 61 60 only=operations
+	both build/sim 21 40 only=recovery
 	rules 20000
 elif [ "${1:-}" = full ]; then
 	both build/sim 4001 16000
@@ -60,6 +64,8 @@ elif [ "${1:-}" = full ]; then
 	both build/sim 41 60 only=replaced
 	both build/sim 101 300 only=listed
 	both build/sim 201 800 only=regions
+	both build/sim 121 1080 only=operations
+	both build/sim 61 540 only=recovery
 	build build/sim/asan "-O1 -fsanitize=address,undefined -fno-sanitize-recover=all"
 	ASAN_OPTIONS=detect_leaks=0:detect_stack_use_after_return=0 both build/sim/asan 1000001 200
 elif [ -n "${RULES:-}" ]; then

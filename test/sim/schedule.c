@@ -142,7 +142,7 @@ set_up_node(SimNode * node, bool voter)
 	QdbShared  *shared = node->shared;
 	int			index = node->index;
 
-	sim_raft_disk_clear(&disk->raft);
+	sim_disk_clear(node);
 	process.alive = process.started = process.runnable = false;
 	sim_process_kill(node);
 	sim_process_free(node);
@@ -191,12 +191,19 @@ set_up(void)
 	sim.latency_us = 500;
 	sim.loss = 0;
 	sim.rest_us = 0;
-	sim.reorder = sim.healed = false;
+	sim.reorder = sim.healed = sim.split = false;
 	sim.next_serial = 0;
 	sim.violation = NULL;
 	sim.current = NULL;
 	sim_plan_profile();
 	qdb_priority = 100;
+
+	/*
+	 * Only a primary serves WAL here, so a replica that tries its region's
+	 * relay stops streaming for seconds.  A name that no member has keeps it
+	 * with the primary.
+	 */
+	qdb_upstream = sim.profile.operations || sim.profile.family == SIM_RECOVERY_OF_REGION ? "nobody" : NULL;
 	qdb_heartbeat_ms = 20 + 10 * (int) sim_below(3);
 	sim.nnodes = sim.profile.voters + sim.profile.spares;
 	for (int i = 0; i < SIM_MAX_NODES; i++)
@@ -217,6 +224,8 @@ set_up(void)
 	sim_operators_begin();
 	sim_repair_begin();
 	sim_regions_begin();
+	sim_recovery_begin();
+	sim_operations_begin();
 }
 
 bool
@@ -239,6 +248,7 @@ sim_run(uint64 seed, bool trace)
 		sim.healed = true;
 		sim_run_degraded();
 		sim_run_swap_outage();
+		sim_run_recovery();
 		until = Max(until, sim.now_us) + HEAL_US;
 		do
 		{

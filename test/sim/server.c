@@ -7,6 +7,8 @@
  */
 #include "sim.h"
 
+#include <signal.h>
+
 #include "cluster/election/election.h"
 
 /* ---- replay ---- */
@@ -74,7 +76,11 @@ sim_server_start(SimNode * node)
 		return;
 	node->life++;
 	node->machine_up = node->server_up = true;
-	node->shutdown = node->wal_removed = false;
+	if (node->in_cycle)
+		sim_check_reloaded(node);
+	else
+		sim_start_postmaster(node);
+	node->shutdown = node->wal_removed = node->in_cycle = false;
 	sim_apply_plan(node);
 	/* What PostgreSQL does before it reads any WAL after a crash. */
 	disk->log.written = disk->log.flushed = disk->log.n;
@@ -158,6 +164,7 @@ void
 sim_server_cycle(SimNode * node)
 {
 	sim_trace(node, "crash cycle");
+	node->in_cycle = node->server_up ? !node->shutdown : node->in_cycle;
 	sim_server_kill(node, false);
 	sim_at(10 * SIM_MS + sim_below(100 * SIM_MS), restart, node, 0, 0);
 }
@@ -169,7 +176,7 @@ sim_node_wipe(SimNode * node)
 	sim_server_kill(node, true);
 	sim_trace(node, "disk lost");
 	node->lost = node->disk.identity;
-	sim_raft_disk_clear(&node->disk.raft);
+	sim_disk_clear(node);
 	memset(&node->disk, 0, sizeof(node->disk));
 	memset(node->data, 0, sizeof(node->data));
 	node->disk.wiped = true;
@@ -341,7 +348,13 @@ slots_logged(int64 since_us)
 	return true;
 }
 
+static void
+slots_keep(const char *old_cluster_id)
+{
+}
+
 QdbEffects	qdb_effects = {
+	.slots_keep = slots_keep,
 	.slots_logged = slots_logged,
 	.drain_routed = drain_routed,
 	.prepare_carry = prepare_carry,
@@ -431,14 +444,19 @@ qdb_end_writers(void)
 {
 }
 
-/* SIGQUIT to the postmaster: the end without a checkpoint. */
+/* Any other signal is SIGQUIT to the postmaster: the end without a checkpoint. */
 extern int	sim_kill(pid_t pid, int signo);
 pg_noreturn extern void sim_exit(int code);
 
 int
 sim_kill(pid_t pid, int signo)
 {
-	sim_process_exit(true);
+	if (pid == SIM_CLONE_PID)
+		sim_resync_terminate(sim.current);
+	else if (signo == SIGHUP)
+		sim_signal_reload(sim.current);
+	else
+		sim_process_exit(true);
 	return 0;
 }
 

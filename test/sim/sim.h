@@ -27,6 +27,7 @@
 #include "base/base.h"
 #include "core/rules.h"
 #include "core/steps.h"
+#include "files.h"
 
 #define SIM_MAX_NODES		6
 #define SIM_MAX_RECORDS		400
@@ -37,6 +38,9 @@
 #define SIM_SECOND			INT64CONST(1000000)
 #define SIM_UNIX			INT64CONST(1700000000000000)
 #define SIM_TRUE_START		(100 * SIM_SECOND)
+#define SIM_CLONE_PID		2
+#define SIM_PATH_SIZE		64
+#define SIM_SECOND_REGION	"us"
 
 /* Rules that the model of the server keeps; core's are in core/rules.h. */
 typedef enum SimRule
@@ -180,6 +184,7 @@ typedef struct SimReceiver
 typedef struct SimResync
 {
 	bool		running;
+	bool		terminated;		/* SIGTERM was sent */
 	int			task;			/* QdbResyncTask */
 	int			source;			/* node */
 	uint64		source_boot;
@@ -200,6 +205,27 @@ typedef struct SimPlan
 	SimRecord	rec[SIM_MAX_RECORDS];
 }			SimPlan;
 
+typedef struct SimFile
+{
+	struct SimFile *next;
+	char		path[SIM_PATH_SIZE];
+	size_t		length;
+	char		data[FLEXIBLE_ARRAY_MEMBER];	/* terminated */
+}			SimFile;
+
+/* What a postmaster has of the cluster's configuration. */
+typedef struct SimConfig
+{
+	uint64		loaded;			/* version */
+	uint64		started_with;	/* that set the parameter which needs a restart */
+	int64		reloaded_unix_us;
+	int			signals;		/* SIGHUPs that it has not handled yet */
+	bool		reload_pending; /* in the coordinator */
+	int64		locked_until_us;	/* its files cannot be rewritten */
+	bool		trial_fails;
+	int64		trial_ends_us;
+}			SimConfig;
+
 /* What survives a crash. */
 typedef struct SimDisk
 {
@@ -210,7 +236,11 @@ typedef struct SimDisk
 	uint64		promised;
 	uint64		rewinds_epoch;
 	uint32		rewinds;
+	QdbSuperseded superseded;
+	SimFile    *files;
 	SimRaftDisk raft;
+	SimRaftDisk raft_new;		/* these two during a recovery */
+	SimRaftDisk raft_old;
 	SimLog		log;
 	uint32		redo;			/* replay starts here */
 	uint32		min_recovery;	/* consistent past it */
@@ -243,6 +273,12 @@ struct SimNode
 	bool		wal_removed;	/* refuses streams for want of WAL */
 	bool		needs_clone;	/* the same on every primary, until a clone */
 	bool		held_down;		/* does not start */
+	uint32		postmaster;		/* counts them */
+	bool		in_cycle;		/* the next start keeps the postmaster */
+	int64		started_unix_us;	/* of the postmaster */
+	bool		restarting;		/* has stopped for a rolling restart, and has
+								 * not worked since */
+	SimConfig	config;
 
 	SimDisk		disk;
 	QdbIdentity lost;			/* of a disk that was lost */
@@ -319,6 +355,9 @@ typedef struct SimGhost
 	uint32		acks;
 	uint32		reads;
 	uint32		opened;			/* seats that opened */
+	uint32		restarts;		/* rolling ones that were completed */
+	uint32		recoveries;
+	char		cluster_id[QDB_CLUSTER_ID_SIZE];	/* of a successor; else empty */
 	uint64		membership;
 	bool		change_open;
 	int			wiped;			/* disks lost */
@@ -359,6 +398,9 @@ typedef enum SimFamily
 	SIM_REPLACED,				/* voters return with empty disks (repair.c) */
 	SIM_LISTED,					/* votes follow quantadb.voters (repair.c) */
 	SIM_REGIONS,				/* a swap to another region (regions.c) */
+	SIM_OPERATIONS,				/* restarts, reclones, changes of the
+								 * configuration (operations.c) */
+	SIM_RECOVERY_OF_REGION,		/* succession.c */
 	SIM_NFAMILIES
 }			SimFamily;
 
@@ -387,6 +429,7 @@ typedef struct SimProfile
 	bool		held_replay;
 	bool		long_leases;
 	bool		no_reads;		/* strict ones: nobody asks for a lease */
+	bool		operations;		/* those of operations.c are requested */
 	int			family;			/* SimFamily */
 	bool		witness;		/* the third voter has no tables */
 }			SimProfile;
@@ -411,6 +454,8 @@ typedef struct SimWorld
 	SimNode    *current;		/* whose process runs */
 	jmp_buf		scheduler;
 	int64		cut[SIM_NNETS][SIM_MAX_NODES][SIM_MAX_NODES];	/* until then; directed */
+	bool		split;			/* all is cut between the first voters and
+								 * the others */
 	int64		rest_us;		/* until then no client writes */
 	int64		latency_us;
 	int			loss;			/* percent */
@@ -489,6 +534,47 @@ extern void sim_raft_disk_clear(SimRaftDisk * disk);
 extern void sim_raft_disk_begin(SimRaftDisk * disk, uint64 id);
 extern void sim_raft_disk_add(SimRaftDisk * disk, uint64 term, uint8 type, const void *data, uint32 len);
 
+/* ---- files.c ---- */
+extern const char *sim_file_text(SimNode * node, const char *path); /* empty if it is missing */
+extern void sim_file_put(SimNode * node, const char *path, const void *data, size_t length);
+extern bool sim_file_remove(SimNode * node, const char *path);
+extern void sim_disk_clear(SimNode * node); /* frees its files and Raft logs */
+extern SimRaftDisk * sim_raft_disk_at(const char *path);	/* NULL: no Raft directory */
+
+/* ---- configuration.c ---- */
+extern void sim_start_postmaster(SimNode * node);
+extern void sim_check_reloaded(SimNode * node);
+extern void sim_signal_reload(SimNode * node);
+extern void sim_change_config(SimNode * node);
+extern void sim_forget_configs(void);
+
+/* The newest committed version that needs a restart. */
+extern uint64 sim_config_for_restart(void);
+extern void sim_check_config(const QdbCommand *command, const QdbState *state);
+extern void sim_check_config_of_primary(SimNode * node, uint64 epoch);
+extern bool sim_has_config(SimNode * node, const QdbState *state, char *why, size_t size);
+
+/* ---- operations.c ---- */
+extern void sim_operations_profile(SimProfile * p);
+extern void sim_operations_begin(void);
+extern void sim_forget_operations(void);
+extern void sim_note_restarted(SimNode * node);
+extern void sim_check_operation(const QdbCommand *command, const QdbState *state);
+extern bool sim_operations_have_ended(const QdbState *state, char *why, size_t size);
+
+/* ---- succession.c ---- */
+extern void sim_recovery_profile(SimProfile * p);
+extern void sim_recovery_begin(void);
+
+/* After the faults: the second region has to be recovered, and then the first returns. */
+extern void sim_run_recovery(void);
+
+/* Does the node belong to a cluster that has a successor? */
+extern bool sim_is_former(const SimNode * node);
+extern void sim_check_new_cluster(SimNode * node, const char *cluster_id);
+extern void sim_check_former_write(const SimNode * node);
+extern bool sim_is_recovered(const QdbState *state, char *why, size_t size);
+
 /* ---- server.c ---- */
 extern void sim_server_start(SimNode * node);	/* boots */
 
@@ -526,6 +612,7 @@ extern void sim_streams_begin(void);
 
 /* ---- resync.c ---- */
 extern void sim_resync_start(SimNode * node, int task);
+extern void sim_resync_terminate(SimNode * node);
 extern void sim_apply_plan(SimNode * node);
 
 /* ---- repair.c ---- */
@@ -539,6 +626,9 @@ extern void sim_list_first(int n);
 /* ---- regions.c ---- */
 extern void sim_regions_profile(SimProfile * p);
 extern void sim_regions_begin(void);
+
+/* Stands in for cluster/peers/address.c.  Returns true once every node is a member with a region. */
+extern bool sim_name_regions(SimNode * node);
 extern void sim_check_swap(const QdbCommand *command, const QdbState *state);
 
 /* After the faults: nodes that failed during the swap stay down, and the others have to end it. */
@@ -562,7 +652,12 @@ extern void sim_released(SimNode * node);
 
 /* Through the mailbox of a node, as a backend does; false: no room. */
 extern bool sim_request(SimNode * node, const QdbCommand *command);
+extern bool sim_request_command(SimNode * node, QdbRequestKind kind, const QdbCommand *command);
+extern bool sim_request_bytes(SimNode * node, QdbRequestKind kind, const uint8 *bytes, size_t length);
 extern bool sim_request_named(SimNode * node, QdbRequestKind kind, const char *name, int64 value);
+
+/* A request that has been answered, or one that has not; else NULL. */
+extern const QdbRequest *sim_find_request(const SimNode * node, QdbRequestKind kind, bool answered);
 
 /* ---- operator.c ---- */
 
@@ -583,7 +678,11 @@ extern bool sim_check_healed(char *why, size_t size);
 /* ---- fault.c ---- */
 extern void sim_plan_profile(void);
 extern void sim_set_member(QdbMember *member, int index, uint64 id, uint64 incarnation);
+extern void sim_omit_faults(SimProfile * p);
 extern void sim_faults_begin(void);
+
+/* The coordinator is about to wait for a change of its files. */
+extern void sim_file_step(SimNode * node);
 
 /* A step of the protocol was made, about this member (0: about none). */
 extern void sim_step_made(SimNode * node, uint8 command, uint64 member);

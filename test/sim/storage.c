@@ -64,12 +64,6 @@ cut_disk(SimRaftDisk * disk, size_t n)
 		free(disk->entries[--disk->n].data);
 }
 
-static SimRaftDisk *
-disk_of(void)
-{
-	return &sim.current->disk.raft;
-}
-
 /* ---- raft/storage.h ---- */
 
 static bool
@@ -85,9 +79,9 @@ bool
 qdb_storage_create(const char *dir, uint64_t id, uint8_t type, const uint8_t *entry, uint32_t len,
 				   char *why, size_t why_size)
 {
-	sim_raft_disk_begin(disk_of(), id);
+	sim_raft_disk_begin(sim_raft_disk_at(dir), id);
 	if (entry != NULL)
-		sim_raft_disk_add(disk_of(), 1, type, entry, len);
+		sim_raft_disk_add(sim_raft_disk_at(dir), 1, type, entry, len);
 	return true;
 }
 
@@ -108,7 +102,7 @@ put_entry(QdbRaftStorage *s, uint64_t term, uint8_t type, uint32_t len)
 QdbRaftStorage *
 qdb_storage_open(const char *dir, uint64_t id, char *why, size_t why_size)
 {
-	SimRaftDisk *disk = disk_of();
+	SimRaftDisk *disk = sim_raft_disk_at(dir);
 	QdbRaftStorage *s;
 
 	if (disk->id != id)
@@ -117,6 +111,7 @@ qdb_storage_open(const char *dir, uint64_t id, char *why, size_t why_size)
 		return NULL;
 	}
 	s = sim_calloc(1, sizeof(*s));
+	strlcpy(s->dir, dir, sizeof(s->dir));
 	s->id = id;
 	s->term = disk->term;
 	s->vote = disk->vote;
@@ -191,8 +186,8 @@ qdb_storage_sync_meta(QdbRaftStorage *s)
 		return !s->failed;
 	if (!sync_disk(s))
 		return false;
-	disk_of()->term = s->term;
-	disk_of()->vote = s->vote;
+	sim_raft_disk_at(s->dir)->term = s->term;
+	sim_raft_disk_at(s->dir)->vote = s->vote;
 	s->meta_dirty = false;
 	return true;
 }
@@ -207,7 +202,7 @@ qdb_storage_sync(QdbRaftStorage *s)
 	if (!sync_disk(s))
 		return false;
 	for (size_t i = s->n - s->npending; i < s->n; i++)
-		sim_raft_disk_add(disk_of(), s->entries[i].term, s->entries[i].type,
+		sim_raft_disk_add(sim_raft_disk_at(s->dir), s->entries[i].term, s->entries[i].type,
 						  s->batch + s->entries[i].offset, s->entries[i].len);
 	s->npending = 0;
 	s->batch_used = 0;
@@ -222,7 +217,7 @@ qdb_storage_truncate(QdbRaftStorage *s, uint64_t index)
 	if (index < s->first + s->n)
 	{
 		s->n = index > s->first ? index - s->first : 0;
-		cut_disk(disk_of(), s->n);
+		cut_disk(sim_raft_disk_at(s->dir), s->n);
 	}
 	return true;
 }
@@ -230,7 +225,7 @@ qdb_storage_truncate(QdbRaftStorage *s, uint64_t index)
 bool
 qdb_storage_put_snapshot(QdbRaftStorage *s, const QdbRaftSnapshot *snap, unsigned trailing)
 {
-	SimRaftDisk *disk = disk_of();
+	SimRaftDisk *disk = sim_raft_disk_at(s->dir);
 	size_t		keep = 0;
 	size_t		drop;
 
@@ -288,7 +283,7 @@ qdb_storage_term_of(const QdbRaftStorage *s, uint64_t index)
 bool
 qdb_storage_read(QdbRaftStorage *s, uint64_t index, void *buf)
 {
-	const SimRaftDisk *disk = disk_of();
+	const SimRaftDisk *disk = sim_raft_disk_at(s->dir);
 	size_t		i = index - disk->first;
 
 	if (index < disk->first || i >= disk->n)
@@ -300,7 +295,7 @@ qdb_storage_read(QdbRaftStorage *s, uint64_t index, void *buf)
 bool
 qdb_storage_get_snapshot(QdbRaftStorage *s, QdbRaftSnapshot *snap)
 {
-	const SimRaftDisk *disk = disk_of();
+	const SimRaftDisk *disk = sim_raft_disk_at(s->dir);
 
 	memset(snap, 0, sizeof(*snap));
 	if (disk->snap_index == 0)

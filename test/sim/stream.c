@@ -229,6 +229,7 @@ take_hello(SimNode * node, Connection * c, const Message * hello)
 	if (node->seat_epoch == 0 || hello->name.epoch != node->seat_epoch ||
 		(node->seat_taker != 0 && node->seat_taker != hello->member) ||
 		member == NULL || member->incarnation != hello->name.incarnation ||
+		sim_is_former(node) != sim_is_former(sim.nodes[c->receiver]) ||
 		!history_fits(node, hello->timeline, hello->from))
 	{
 		sim_trace(node, "refuses a stream to h%d: epoch %llu, WAL up to %u of timeline %u", c->receiver,

@@ -20,7 +20,7 @@
 #define HOUR		(INT64_C(3600) * 1000 * MS)
 #define LOG_SIZE	3
 
-bool		qdb_rule_off[QDB_NOVERLAP_RULES];
+bool		qdb_rule_off[QDB_NCORE_RULES];
 
 /* The table of docs/operate.md.  The row is in progress, and "y" admits the column. */
 static const char *const documented[] = {
@@ -255,7 +255,7 @@ static void
 only_the_removal_of_a_rule_lets_operations_overlap(void)
 {
 	CHECK(!finds_violation());
-	for (int rule = 0; rule < QDB_NOVERLAP_RULES; rule++)
+	for (int rule = QDB_RULE_EXCLUSION; rule <= QDB_RULE_SETTLED; rule++)
 	{
 		qdb_rule_off[rule] = true;
 		CHECK(finds_violation());

@@ -21,7 +21,7 @@
 #define STEPS		2000
 #define SEEDS		150
 
-bool		qdb_rule_off[QDB_NRESTART_RULES];
+bool		qdb_rule_off[QDB_NCORE_RULES];
 
 typedef struct Node
 {
@@ -211,7 +211,7 @@ no_schedule_stops_two_members(void)
 static void
 each_removed_restart_rule_is_detected(void)
 {
-	for (int rule = 0; rule < QDB_NRESTART_RULES; rule++)
+	for (int rule = QDB_RULE_ONE_TURN; rule <= QDB_RULE_PRIMARY_NO_TURN; rule++)
 	{
 		qdb_rule_off[rule] = true;
 		if (!finds_violation())

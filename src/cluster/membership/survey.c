@@ -342,7 +342,7 @@ answer_survey(const QdbPeer *peer, uint64 number)
 
 	if (state == NULL || !qdb_yield_to_survey(&survey, peer->member))
 		return;
-	if (was_candidate)
+	if (was_candidate && survey.number == 0)
 		fail(psprintf("quantadb_recover() is already in progress on node \"%s\"", name_of(state, peer->member)), CHECK_HINT);
 	if (find_position(state, &answer.survivor))
 		(void) send_to(peer->member, &answer);
