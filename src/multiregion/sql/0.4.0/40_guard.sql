@@ -106,6 +106,16 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.refuse_internal_change IS 'raise the error for DDL on a table of this schema';
 
+CREATE FUNCTION quantadb_mm.refuse_internal_truncate() RETURNS trigger
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+	RAISE feature_not_supported USING MESSAGE = format('cannot truncate table quantadb_mm.%I', TG_TABLE_NAME),
+		DETAIL = 'The shared tables cannot be merged without its rows.',
+		HINT = 'To free space, use quantadb_purge_deleted(), or quantadb_unshare() with forget => true.';
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.refuse_internal_truncate IS 'refuse TRUNCATE of a table of this schema';
+
 CREATE FUNCTION quantadb_mm.review_internals() RETURNS void
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT quantadb_mm.refuse_internal_change(b.key)

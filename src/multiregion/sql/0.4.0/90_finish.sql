@@ -15,6 +15,20 @@ INSERT INTO quantadb_mm.purged
 SELECT table_id, region, clock FROM quantadb_mm.versions, (SELECT region FROM quantadb_mm.local UNION SELECT name FROM quantadb_mm.peers) regions
 WHERE table_id IN (SELECT id FROM quantadb_mm.tables) AND key = '';
 
+-- TRUNCATE fires no event trigger.  Conflicts are the user's to delete.
+DO $$
+DECLARE
+	name text;
+BEGIN
+	FOR name IN SELECT relname FROM pg_catalog.pg_class
+		WHERE relnamespace = 'quantadb_mm'::pg_catalog.regnamespace AND relkind = 'r' AND relname NOT IN ('changes', 'conflicts')
+	LOOP
+		EXECUTE pg_catalog.format('CREATE TRIGGER no_truncate BEFORE TRUNCATE ON quantadb_mm.%I EXECUTE FUNCTION quantadb_mm.refuse_internal_truncate()', name);
+		EXECUTE pg_catalog.format('ALTER TABLE quantadb_mm.%I ENABLE ALWAYS TRIGGER no_truncate', name);
+	END LOOP;
+END
+$$;
+
 INSERT INTO quantadb_mm.descriptions SELECT id, quantadb_mm.facts(t) FROM quantadb_mm.tables t UNION ALL SELECT 0, quantadb_mm.internal_facts();
 SELECT quantadb_mm.send_description(t, true) FROM quantadb_mm.tables t;
 
