@@ -76,6 +76,21 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.awaited_peer IS 'a peer whose copy must arrive before a table accepts writes; null if there is none';
 
+-- A foreign key is checked against local rows only, so the tables that it connects wait for each other.
+CREATE FUNCTION quantadb_mm.blocking_peer(t quantadb_mm.tables) RETURNS text
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+	WITH RECURSIVE family (relation) AS (
+		SELECT t.relation::oid
+		UNION
+		SELECT c.oid FROM family f JOIN pg_constraint k ON k.contype = 'f' AND f.relation IN (k.conrelid, k.confrelid)
+			JOIN pg_class c ON c.oid IN (k.conrelid, k.confrelid)
+		WHERE c.relkind = 'p' OR c.oid IN (SELECT relation::oid FROM quantadb_mm.tables))
+	SELECT coalesce(quantadb_mm.awaited_peer(t), (
+		SELECT min(e.peer) FROM quantadb_mm.exchanges e JOIN quantadb_mm.tables s ON s.id = e.table_id
+		WHERE e.blocks_writes AND s.relation::oid IN (SELECT relation FROM family)))
+$$;
+COMMENT ON FUNCTION quantadb_mm.blocking_peer IS 'awaited_peer() of a table, or of one that foreign keys connect with it';
+
 -- A sequence keeps its step, which the user may have chosen to keep the regions apart.
 CREATE FUNCTION quantadb_mm.advance_sequences(t quantadb_mm.tables) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
