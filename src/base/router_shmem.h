@@ -26,6 +26,8 @@ typedef struct QdbMemberRoute
 	bool		reachable;		/* recently reachable */
 	bool		timed_out;		/* was reachable, but has timed out */
 	bool		replica;		/* a streaming replica, not a witness */
+	uint16		router_port;	/* for forwarded cancel requests; 0 for this
+								 * node, or if it takes none */
 } QdbMemberRoute;
 
 typedef struct QdbRouterState

@@ -71,6 +71,7 @@ update_route(QdbMemberRoute *known, const QdbMember *member, bool resolve)
 	{
 		route.timed_out = qdb_co.now_us - peer->heard_us > timeout_us;
 		route.reachable = !route.timed_out && qdb_peer_connected(peer);
+		route.router_port = peer->router_port;
 		state = peer->state;
 	}
 	route.replica = route.reachable && !member->witness && strcmp(state, "replica") == 0;

@@ -116,18 +116,22 @@ walk_heartbeat(QdbWalker *w, void *fields)
 	{
 		const uint8_t *unknown = NULL;
 		uint32_t	length = 0;
+		bool		has_upstream = beat->chosen_upstream != 0 || beat->router_port != 0;
+		bool		has_digest = beat->voters_digest != 0 || has_upstream;
 
 		qdb_walk_u32(w, &beat->level);
 		qdb_walk_bool(w, &beat->slots_lost.known);
 		qdb_walk_text(w, beat->slots_lost.names, sizeof(beat->slots_lost.names));
 		qdb_walk_u64(w, &beat->kept_from);
 		qdb_walk_u64(w, &beat->quorum);
-		if (w->writing ? beat->features != 0 || beat->voters_digest != 0 || beat->chosen_upstream != 0 : w->reader.pos < w->reader.size)
+		if (w->writing ? beat->features != 0 || has_digest : w->reader.pos < w->reader.size)
 			qdb_walk_u8(w, &beat->features);
-		if (w->writing ? beat->voters_digest != 0 || beat->chosen_upstream != 0 : w->reader.size - w->reader.pos >= sizeof(uint64_t))
+		if (w->writing ? has_digest : w->reader.size - w->reader.pos >= sizeof(uint64_t))
 			qdb_walk_u64(w, &beat->voters_digest);
-		if (w->writing ? beat->chosen_upstream != 0 : w->reader.size - w->reader.pos >= sizeof(uint64_t))
+		if (w->writing ? has_upstream : w->reader.size - w->reader.pos >= sizeof(uint64_t))
 			qdb_walk_u64(w, &beat->chosen_upstream);
+		if (w->writing ? beat->router_port != 0 : w->reader.size - w->reader.pos >= sizeof(uint16_t))
+			qdb_walk_u16(w, &beat->router_port);
 		qdb_walk_rest(w, &unknown, &length);
 	}
 }

@@ -102,6 +102,7 @@ typedef struct QdbHeartbeat
 	uint64_t	voters_digest;	/* of the sender's quantadb.voters; 0: none */
 	uint64_t	chosen_upstream;	/* by quantadb.upstream, or the relay of
 									 * the sender's region; 0: none */
+	uint16_t	router_port;	/* 0: no router, or one of 0.3.0 or earlier */
 } QdbHeartbeat;
 
 /* READ_REQUEST has no answer in it: ok and lsn are READ_ANSWER's. */

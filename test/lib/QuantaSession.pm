@@ -93,10 +93,35 @@ sub sql
 	return $answer =~ /^.* D:(.*?) C:/s ? $1 : '';
 }
 
+# Uses the router of node $i, or else that of the session.
 sub cancel
 {
-	my ($self) = @_;
-	return ref($self)->dial(@{ $self->{through} })->put(message('', pack('n n', 1234, 5678) . $self->{key}))->answer;
+	my ($self, $i) = @_;
+	my ($c, $own) = @{ $self->{through} };
+	return ref($self)->cancel_key($c, $i // $own, $self->{key});
+}
+
+sub cancel_key
+{
+	my ($class, $c, $i, $key) = @_;
+	return $class->dial($c, $i)->put(message('', pack('n n', 1234, 5678) . $key))->answer;
+}
+
+# The number of connections that the router of node $i has accepted.
+sub connections
+{
+	my ($class, $c, $i) = @_;
+	my $n;
+	$c->wait_for(sub { ($n) = ($c->http($i, '/metrics'))[1] =~ /^quantadb_router_connections_total (\d+)$/m; defined $n }, 60, "n$i has metrics");
+	return $n;
+}
+
+# Waits until the router of node $i has learned the port of node $j's router from a heartbeat.
+sub await_forwarding
+{
+	my ($class, $c, $i, $j) = @_;
+	my $before = $class->connections($c, $j);
+	return $c->wait_for(sub { $class->cancel_key($c, $i, 'no match'); $class->connections($c, $j) > $before }, 60, "n$i forwards cancel requests to n$j");
 }
 
 1;

@@ -41,6 +41,20 @@ the_longest_heartbeat_fits(void)
 	CHECK(shorter == 1);
 }
 
+/* The heartbeat of 0.3.0 ends before the port. */
+static void
+a_heartbeat_carries_the_port_of_the_router(void)
+{
+	static QdbHeartbeat beat = {.level = 3,.router_port = 9432};
+	static QdbHeartbeat got;
+	uint8_t		buf[QDB_PEER_MAX_BYTES];
+	uint32_t	length = sizeof(buf);
+
+	CHECK(qdb_heartbeat_encode(&beat, buf, &length));
+	CHECK(qdb_heartbeat_decode(buf, length, &got) && got.router_port == 9432 && got.chosen_upstream == 0 && got.voters_digest == 0);
+	CHECK(qdb_heartbeat_decode(buf, length - 2, &got) && got.router_port == 0);
+}
+
 /* The count is the byte before the ids. */
 static void
 a_heartbeat_with_too_many_learners_is_refused(void)
@@ -133,6 +147,7 @@ logs_show_the_host_of_a_webhook_and_no_secret(void)
 
 static const Test tests[] = {
 	TEST(the_longest_heartbeat_fits),
+	TEST(a_heartbeat_carries_the_port_of_the_router),
 	TEST(a_heartbeat_with_too_many_learners_is_refused),
 	TEST(a_proposal_is_never_empty_and_never_longer_than_a_command),
 	TEST(an_answer_to_a_read_is_yes_or_no),

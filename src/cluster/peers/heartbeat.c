@@ -126,6 +126,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 	beat->total = progress.total;
 	beat->upstream = own_upstream();
 	beat->chosen_upstream = qdb_chosen_upstream();
+	beat->router_port = (uint16) qdb_router_port;
 	beat->redo = qdb_own_redo();
 	beat->promised = qdb_shared->promise.epoch;
 	beat->gate_epoch = qdb_shared->seat.open_epoch;
@@ -275,6 +276,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	qdb_resync_note(&peer->rewound, qdb_co.state->epoch, peer->boot, beat->step, beat->done, qdb_co.now_us);
 	peer->upstream = beat->upstream;
 	peer->chosen_upstream = beat->chosen_upstream;
+	peer->router_port = beat->router_port;
 	peer->slots_lost = beat->slots_lost;
 	peer->kept_from = beat->kept_from;
 	peer->redo = beat->redo;

@@ -71,6 +71,7 @@ typedef struct QdbPeer
 	QdbResyncWatch rewound;
 	uint64		upstream;		/* member that it streams from; 0 none */
 	uint64		chosen_upstream;
+	uint16		router_port;
 	QdbSlotsLost slots_lost;
 	XLogRecPtr	redo;			/* of its last checkpoint; 0 unknown */
 	XLogRecPtr	kept_from;		/* it keeps WAL from here on; 0 unknown */

@@ -107,6 +107,8 @@ qdb_advance_session(QdbSession *session)
 	}
 	if (qdb_drive_carry(session))
 		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
+	if (session->stage == QDB_CLIENT_CANCELING && session->forwarded != NULL)
+		qdb_drive_forwarded_cancel(session);
 	qdb_socket_flush(server);
 	qdb_socket_flush(client);
 	if (has_hung_up(session))

@@ -25,7 +25,14 @@ extern QdbSession *qdb_new_session(void);
 extern void qdb_drop_client(QdbSession *session);
 
 /* ---- startup.c ---- */
-extern void qdb_cancel_by_key(QdbSession *canceler, QdbBytes key);
+extern void qdb_cancel_by_key(QdbSession *canceler, QdbBytes key, bool may_forward);
+
+/* ---- cancel.c ---- */
+#define QDB_FORWARDED_CANCEL_CODE	PG_PROTOCOL(1234, 0x5143)
+
+extern void qdb_forward_cancel_to_members(QdbSession *canceler, QdbBytes key);
+extern void qdb_drive_forwarded_cancel(QdbSession *canceler);
+extern void qdb_close_forwarded_cancel(QdbForwardedCancel *forwarded);
 
 /* The event functions below ignore sockets that are not their own. */
 

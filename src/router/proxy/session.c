@@ -63,6 +63,8 @@ qdb_end_session(QdbSession *session)
 		return;
 	qdb_socket_flush(&session->link.socket);
 	qdb_close_link(session);
+	if (session->forwarded != NULL)
+		qdb_close_forwarded_cancel(session->forwarded);
 	session->stage = QDB_CLIENT_CLOSING;
 	session->stage_us = qdb_router_now_us;
 	session->held_us = 0;
@@ -114,6 +116,8 @@ qdb_free_session(QdbSession *session)
 	qdb_free_statements(&session->statements);
 	if (session->last_failure != NULL)
 		pfree(session->last_failure);
+	if (session->forwarded != NULL)
+		pfree(session->forwarded);
 	explicit_bzero(session, sizeof(*session));
 	pfree(session);
 }

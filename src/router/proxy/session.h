@@ -112,6 +112,8 @@ typedef struct QdbCarry
 	QdbBuffer	note;
 } QdbCarry;
 
+typedef struct QdbForwardedCancel QdbForwardedCancel;
+
 typedef struct QdbSession
 {
 	dlist_node	node;
@@ -129,6 +131,7 @@ typedef struct QdbSession
 	bool		asked;			/* a server has started authenticating it */
 	uint8		cancel_key[36]; /* as the client knows it */
 	uint8		cancel_key_length;
+	QdbForwardedCancel *forwarded;	/* see cancel.c; usually NULL */
 
 	/* State for the next backend. */
 	QdbTicket	ticket;

@@ -58,8 +58,9 @@ pass_cancel(QdbSession *canceler, const QdbSession *target)
 	canceler->stage = QDB_CLIENT_CANCELING;
 }
 
+/* may_forward allows the routers of other members to be asked. */
 void
-qdb_cancel_by_key(QdbSession *canceler, QdbBytes key)
+qdb_cancel_by_key(QdbSession *canceler, QdbBytes key, bool may_forward)
 {
 	dlist_iter	iter;
 
@@ -67,8 +68,11 @@ qdb_cancel_by_key(QdbSession *canceler, QdbBytes key)
 	{
 		QdbSession *target = dlist_container(QdbSession, node, iter.cur);
 
-		if (target->stage != QDB_CLIENT_SERVED || !(target->request.open || target->half_closed || target->replicates) || target->abandoned ||
-			key.length != target->cancel_key_length || !qdb_same_bytes(key.data, target->cancel_key, key.length))
+		if (target->stage != QDB_CLIENT_SERVED || key.length != target->cancel_key_length ||
+			!qdb_same_bytes(key.data, target->cancel_key, key.length))
+			continue;
+		may_forward = false;
+		if (!(target->request.open || target->half_closed || target->replicates) || target->abandoned)
 			continue;
 		target->request.cancelled = true;
 		if (target->link.stage == QDB_LINK_UP)
@@ -81,7 +85,10 @@ qdb_cancel_by_key(QdbSession *canceler, QdbBytes key)
 	if (canceler->stage == QDB_CLIENT_CANCELING)
 		return;
 	qdb_forward_cancel(key);
-	qdb_end_session(canceler);
+	if (may_forward && (key.length == sizeof(canceler->cancel_key) || key.length == sizeof(canceler->link.cancel_key)))
+		qdb_forward_cancel_to_members(canceler, key);
+	else
+		qdb_end_session(canceler);
 }
 
 /*
@@ -228,8 +235,8 @@ take_packet(QdbSession *session)
 	};
 	if (code == NEGOTIATE_SSL_CODE || code == NEGOTIATE_GSS_CODE)
 		negotiate(session, code == NEGOTIATE_SSL_CODE && offers_tls(session));
-	else if (code == CANCEL_REQUEST_CODE)
-		qdb_cancel_by_key(session, rest);
+	else if (code == CANCEL_REQUEST_CODE || code == QDB_FORWARDED_CANCEL_CODE)
+		qdb_cancel_by_key(session, rest, code == CANCEL_REQUEST_CODE && qdb_cluster_link == NULL);
 	else if (PG_PROTOCOL_MAJOR(code) == 3)
 		start_up(session, code, rest);
 	else

@@ -233,7 +233,7 @@ handle_successor_message(const QdbMessage *message)
 	{
 		QdbSession *canceler = qdb_new_session();
 
-		qdb_cancel_by_key(canceler, message->body);
+		qdb_cancel_by_key(canceler, message->body, false);
 		qdb_advance_session(canceler);
 	}
 }

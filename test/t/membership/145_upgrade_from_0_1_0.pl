@@ -5,7 +5,7 @@
 use strict;
 use warnings;
 use QuantaCluster;
-use QuantaSession qw(parse execute sync);
+use QuantaSession qw(query parse execute sync);
 use JSON::PP;
 use Test::More;
 
@@ -87,6 +87,22 @@ sub sessions_move
 	return;
 }
 
+# Nodes 2 and 3 are upgraded.
+sub cancel_beside_older
+{
+	my ($c) = @_;
+	$c->await_routers;
+	my $connections = QuantaSession->connections($c, 1);
+	QuantaSession->await_forwarding($c, 2, 3);
+	my $s = QuantaSession->new($c, 3)->put(query('SELECT FROM pg_sleep(600)'));
+	$c->sql_becomes($c->primary, q{SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT FROM pg_sleep(600)' AND wait_event = 'PgSleep'},
+		1, 'a statement runs');
+	$s->cancel(2);
+	is($s->answer, 'T E:57014 Z:I', 'the upgraded routers forward cancel requests to each other');
+	is(QuantaSession->connections($c, 1), $connections, 'but not to the older one');
+	return;
+}
+
 # There can be no record of the operation yet.  That a member can still go back shows that the level was not raised.
 sub reclone_among_older
 {
@@ -123,6 +139,7 @@ for my $order ('the primary last', 'the primary first')
 		last if $i == $members[-1];
 		sessions_move($c, $order) if $i == $members[0] && $release ne '0.1.0';
 		reclone_among_older($c) if $i == $members[0] && $i == 2 && $release eq '0.3.0';
+		cancel_beside_older($c) if $i == $members[1] && $i == 3 && $release eq '0.3.0';
 
 		# The majority runs the old release at first and the new one later.  Elections must work in both cases.
 		my $killed = $c->primary;

@@ -1,9 +1,10 @@
 # A router member has no vote, no WAL and no data.  Its clients keep their sessions while each database
-# node in turn is killed, and the cluster does not depend on it.
+# node in turn is killed, and the cluster does not depend on it.  A cancel request reaches its
+# session through any router.
 use strict;
 use warnings;
 use QuantaCluster;
-use QuantaSession;
+use QuantaSession qw(query);
 use Test::More;
 
 my $r = 4;
@@ -63,6 +64,50 @@ for my $i (1 .. 3)
 is($session->sql(q{SELECT string_agg(x::text, ',' ORDER BY x) FROM t}), '1,2,3', 'each row was written once');
 
 my $p = $c->primary;
+
+sub start_sleeping
+{
+	my ($s) = @_;
+	$s->put(query('SELECT FROM pg_sleep(600)'));
+	return $c->wait_for(sub { $c->sql($p, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'}) }, 60, 'a statement runs');
+}
+
+sub connections { return map { QuantaSession->connections($c, $_) } 1 .. $r }
+
+# Waits until the routers have accepted at least these numbers of new connections, and expects no more.
+sub causes_connections
+{
+	my ($action, $expected, $name) = @_;
+	my @before = connections();
+	my @new;
+	$action->();
+	$c->wait_for(sub { my @now = connections(); @new = map { $now[$_] - $before[$_] } 0 .. $#now; !grep { $new[$_] < $expected->[$_] } 0 .. $#now }, 60, $name);
+	return is("@new", "@$expected", $name);
+}
+
+$c->await_routers;
+QuantaSession->await_forwarding($c, @$_) for [ 1, 2 ], [ 1, 3 ], [ 1, $r ], [ $r, 1 ];
+start_sleeping($session);
+causes_connections(sub { is(QuantaSession->cancel_key($c, 1, 'no match'), 'closed', 'an unknown cancel key gets no answer') },
+	[ 1, 1, 1, 1 ], 'and is forwarded once to each other router');
+causes_connections(sub { QuantaSession->cancel_key($c, 1, 'short') }, [ 1, 0, 0, 0 ], 'unless no session can have it');
+$session->cancel(1);
+is($session->answer, 'T E:57014 Z:I', 'a session that has moved is canceled through another router');
+causes_connections(sub { $session->cancel }, [ 0, 0, 0, 1 ], "the key of a router's own idle session is not forwarded");
+$session->cancel(1);
+is($session->ask('SELECT FROM pg_sleep(0.1)'), 'T D: C:SELECT 1 Z:I', 'a forwarded request does not cancel the next statement');
+
+my $long = QuantaSession->dial($c, 1);
+$long->put(QuantaSession::message('', pack('n n', 3, 2) . "user\0postgres\0\0"))->answer;
+is(length $long->{key}, 36, 'a session of protocol 3.2 has a long key');
+start_sleeping($long);
+my $stopped = $c->sql(2, 'SELECT pid FROM quantadb_router');
+kill 'STOP', $stopped;
+is($long->cancel($r), 'closed', 'a router that does not answer is not awaited forever');
+is($long->answer, 'T E:57014 Z:I', 'and the long key is forwarded by the router member');
+kill 'CONT', $stopped;
+undef $long;
+
 my $guest = $c->node($r)->{data} . '/quantadb_witness/pg_replslot';
 ok(-d "$guest/base" && !(() = glob "$guest/base/*"), 'it has no databases');
 my @segments = glob "$guest/pg_wal/" . '[0-9A-F]' x 24;
