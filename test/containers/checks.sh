@@ -1,19 +1,19 @@
 #!/usr/bin/env bash
 #
 # checks.sh
-#	Runs on the confined Docker engine.  Tests the image's conventions and the compose file.
+#	Runs on the confined Docker engine.  Tests the image's conventions and the compose file, for
+#	PostgreSQL 17 and 18.
 #
 # shellcheck disable=SC2317 # functions that await calls
 set -uo pipefail
-export QUANTADB_IMAGE=localhost/quantadb
-work=$(mktemp -d)
+export QUANTADB_IMAGE
 status=0
 
 is() {	# name, found, expected
 	if [ "$2" = "$3" ]; then
-		echo "ok - image: $1"
+		echo "ok - image $major: $1"
 	else
-		printf 'not ok - image: %s\n#   found: %s\n#   expected: %s\n' "$1" "$2" "$3"
+		printf 'not ok - image %s: %s\n#   found: %s\n#   expected: %s\n' "$major" "$1" "$2" "$3"
 		status=1
 	fi
 }
@@ -125,6 +125,32 @@ check_root() {
 	docker rm root >/dev/null
 }
 
+# ---- the mount points of the official image ----
+
+start_mounted() {	# options of docker run
+	docker rm --force --volumes mounted >/dev/null 2>&1
+	docker run --detach --name mounted --env POSTGRES_PASSWORD=secret "$@" "$QUANTADB_IMAGE" >/dev/null
+}
+
+keeps_data() {	# name, options of docker run
+	start_mounted "${@:2}"
+	await docker exec mounted quantadb-health
+	docker exec mounted psql -Xqc 'CREATE TABLE t AS SELECT 1 AS n'
+	start_mounted "${@:2}"
+	await docker exec mounted quantadb-health
+	is "$1" "$(docker exec mounted psql -XAtc 'TABLE t')" 1
+}
+
+check_mounts() {
+	local usual=/var/lib/postgresql other=/var/lib/postgresql/data
+	[ "$major" -ge 18 ] || usual=/var/lib/postgresql/data other=/var/lib/postgresql
+	keeps_data "a volume on $usual outlives its container" --volume "usual:$usual"
+	start_mounted --volume "other:$other"
+	is_refused "a volume on $other, which would stay unused, is refused" mounted "the volume on \"$other\" does not hold"
+	keeps_data 'and is used with the PGDATA of the hint' --volume "other:$other" --env "PGDATA=$other/pgdata"
+	docker rm --force --volumes mounted >/dev/null
+}
+
 # ---- backups ----
 
 start_member() {	# name, options of docker run
@@ -211,10 +237,18 @@ check_compose() {
 		"$primary {1,2,3}"
 }
 
-check_single
-check_root
-check_backups
-check_configuring_script
-check_compose
-[ $status = 0 ] || show_logs
+for major in 17 18; do
+	QUANTADB_IMAGE=localhost/quantadb:$major
+	work=$(mktemp -d)
+	check_single
+	check_mounts
+	check_root
+	check_backups
+	check_configuring_script
+	check_compose
+	[ $status = 0 ] || { show_logs; break; }
+	compose down
+	docker network rm members >/dev/null
+	docker volume prune --all --force >/dev/null
+done
 exit $status

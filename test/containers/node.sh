@@ -7,7 +7,7 @@
 #				step that uses the network
 #	up			prepares if necessary, and starts the node without any containers or volumes
 #	image		builds this tree's Containerfile, and loads it into the node as localhost/NAME
-#				(default: localhost/quantadb)
+#				(default: localhost/quantadb); Docker builds on an imitation of the official image
 #	run			runs kubectl, helm, docker, psql or another command on the node, in /src, which
 #				is this tree, read-only
 #	down		stops the node
@@ -32,6 +32,8 @@ suite=${SUITE:-trixie}
 major=${PG_MAJOR:-17}
 dns_ttl=${DNS_TTL:-30}
 address=10.77.0.1
+compilers='gcc libc6-dev make pkg-config ccache libraft-dev libmicrohttpd-dev libgnutls28-dev libcurl4-openssl-dev
+	libssl-dev liblz4-dev libzstd-dev libicu-dev libkrb5-dev libpq-dev'
 cgroup=quantadb-node-$(cksum <<<"$state" | cut -d ' ' -f 1)
 node_env=(PATH=/opt/k8s/bin:/usr/sbin:/usr/bin HOME=/root LANG=C.UTF-8 KUBECONFIG=/etc/k8s/kubeconfig)
 
@@ -79,7 +81,8 @@ recipe() {	# function, its inputs...
 }
 
 node_recipe() { recipe install_node; }
-bases_recipe() { recipe install_bases "$suite" "$(cat "$tree/packaging/container/packages")"; }
+bases_recipe() { recipe install_bases "$suite" "$compilers" "$(cat "$tree/packaging/container/packages")"; }
+official_recipe() { recipe install_official "$suite" "$compilers" "$(cat "$tree"/{packaging/container/packages,test/containers/official.sh})"; }
 
 is_current() { [ -e "$1" ] && [ "$(cat "$1")" = "$2" ]; }	# stamp file, recipe
 
@@ -93,10 +96,8 @@ install_node() {
 # Two root file systems: "base" has what the image needs, and "builder" also what the build needs.
 # To save time, both lack JIT, and the server's headers are unpacked without their dependency, LLVM.
 install_bases() {
-	local new=$state/bases.part runtime compilers
+	local new=$state/bases.part runtime
 	runtime=$(xargs <"$tree/packaging/container/packages")
-	compilers='gcc libc6-dev make pkg-config ccache libraft-dev libmicrohttpd-dev libgnutls28-dev libcurl4-openssl-dev
-		libssl-dev liblz4-dev libzstd-dev libicu-dev libkrb5-dev libpq-dev'
 	rm -rf "$new"
 	mkdir "$new"
 	# shellcheck disable=SC2016 # $1 is expanded by the hooks
@@ -119,6 +120,23 @@ install_bases() {
 	bases_recipe >"$root/images/bases-$major.recipe"
 }
 
+# A root file system like that of the official image, which has neither compilers nor pgBackRest.  The node
+# has no network, so apt finds what the Containerfile installs in an archive inside it.
+install_official() {
+	local new=$state/official.part
+	command -v dpkg-scanpackages >/dev/null || "$tree/scripts/deps.sh" dpkg-dev
+	rm -rf "$new"
+	mkdir "$new"
+	# shellcheck disable=SC2016 # $1 is expanded by the hooks
+	HOOK=$tree/test/containers/official.sh PG_MAJOR=$major TMPDIR=$new \
+		ARCHIVE="$compilers postgresql-server-dev-$major $(cat "$tree/packaging/container/packages")" \
+		bootstrap "$suite" "$new/rootfs" --format=tar --include="passwd postgresql-$major locales libnss-wrapper xz-utils zstd" \
+		--essential-hook='"$HOOK" essential "$1"' --customize-hook='"$HOOK" customize "$1"'
+	mv "$new/rootfs" "$root/images/official-$major.rootfs"
+	rm -rf "$new"
+	official_recipe >"$root/images/official-$major.recipe"
+}
+
 prepare() {	# kind
 	mkdir -p "$state"
 	if ! is_current "$state/have-node" "$(node_recipe)"; then
@@ -126,8 +144,11 @@ prepare() {	# kind
 		install_node
 	fi
 	mkdir -p "$root/images"
+	if [ "${1:-kubernetes}" = docker ]; then
+		is_current "$root/images/official-$major.recipe" "$(official_recipe)" || install_official
+		return
+	fi
 	is_current "$root/images/bases-$major.recipe" "$(bases_recipe)" || install_bases
-	[ "${1:-kubernetes}" = kubernetes ] || return 0
 	[ -x "$root/opt/k8s/bin/kubelet" ] ||
 		micromamba create -q -y -p "$root/opt/k8s" -c conda-forge kubernetes-server kubernetes-node kubernetes-client kubernetes-helm etcd coredns
 	[ -x "$root/opt/s3/bin/weed" ] || micromamba create -q -y -p "$root/opt/s3" -c conda-forge seaweedfs
@@ -337,17 +358,28 @@ save() {	# name
 	mv "$root/images/$1.part" "$root/images/$1.tar"
 }
 
-load() {	# name
-	if [ "$(cat "$state/kind")" = docker ]; then
-		run docker load -q -i "/images/$1.tar"
-	else
-		run ctr -n k8s.io images import "/images/$1.tar"
-	fi
-} >/dev/null
+load() { run ctr -n k8s.io images import "/images/$1.tar" >/dev/null; }	# name
+
+# The classic builder is the stricter one: it discards what a step writes into a volume of the base.
+build_with_docker() {	# name
+	local data=/var/lib/postgresql/data volume=/var/lib/postgresql/data
+	is_current "$root/images/official-$major.recipe" "$(official_recipe)" || die "the base image is out of date; run \"node.sh prepare docker\""
+	[ "$major" -lt 18 ] || data=/var/lib/postgresql/$major/docker volume=/var/lib/postgresql
+	run docker image inspect "localhost/postgres:$major" >/dev/null 2>&1 || run docker import \
+		--change "ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/usr/lib/postgresql/$major/bin" \
+		--change "ENV LANG=en_US.utf8 PG_MAJOR=$major PGDATA=$data" --change "VOLUME $volume" --change 'ENTRYPOINT ["docker-entrypoint.sh"]' \
+		--change 'CMD ["postgres"]' --change 'STOPSIGNAL SIGINT' --change 'EXPOSE 5432' "/images/official-$major.rootfs" "localhost/postgres:$major"
+	run env DOCKER_BUILDKIT=0 docker build --network none --build-arg "PG_MAJOR=$major" --build-arg "BASE=localhost/postgres:$major" \
+		--build-arg "COPT=${COPT:--O0 -g0}" -f packaging/container/Containerfile -t "localhost/$1" /src
+}
+
+image() {	# name
+	if [ "$(cat "$state/kind")" = docker ]; then build_with_docker "${1:-quantadb}"; else build_with_buildah "${1:-quantadb}"; fi
+}
 
 # Layers and ccache make a rebuild cheap.
-image() {	# name
-	local name=${1:-quantadb} path=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin tag
+build_with_buildah() {	# name
+	local name=$1 path=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin tag
 	is_current "$root/images/bases-$major.recipe" "$(bases_recipe)" || die "the base images are out of date; run \"node.sh prepare\""
 	tag=$(bases_recipe | cut -d ' ' -f 1)
 	import "base-$major:$tag" "/images/base-$major.rootfs" / --env "PATH=$path"
@@ -380,10 +412,8 @@ up() {	# kind
 		volumes | run kubectl create -f - >/dev/null
 		await 300 run kubectl wait --for=condition=Ready node/node --timeout=1s
 		await 120 run kubectl get serviceaccount default
+		for file in "$root"/images/*.tar; do load "$(basename "$file" .tar)"; done
 	fi
-	for file in "$root"/images/*.tar; do
-		[ ! -e "$file" ] || load "$(basename "$file" .tar)"
-	done
 	echo "the node is up after $SECONDS s"
 }
 
