@@ -37,6 +37,10 @@ sub all
 		{ name => 'two_volumes', run => \&delete_two_volumes },
 		{ name => 'scale', run => \&scale },
 		{ name => 'voters', run => \&change_voters },
+		{ name => 'cancel', run => \&cancel },
+		{ name => 'password', run => \&change_password },
+		{ name => 'corrected', run => \&correct_values, values => { voters => 2, witness => { enabled => $true } } },
+		{ name => 'rendered', run => \&lower_rendered_voters, values => { voters => 5 } },
 		{ name => 'settings', run => \&change_settings, values => {} },
 		{ name => 'witness', run => \&witness, values => { voters => 2, witness => { enabled => $true } } },
 		{ name => 'routers', run => \&routers, values => { router => { replicas => 2 } } },
@@ -62,6 +66,7 @@ sub install
 	$db->under_writes(sub {
 		is($db->remote_sql('host=db', 'SELECT pg_is_in_recovery()'), 'f', 'db leads to the primary');
 		is($db->remote_sql('host=db-ro', 'SELECT pg_is_in_recovery()'), 't', 'db-ro leads to a replica');
+		is($db->remote_sql('port=9432', 'SELECT pg_is_in_recovery()'), 'f', "psql -p 9432 in a pod reaches that pod's router");
 		eval { $db->remote_sql('host=db password=wrong', 'SELECT 1') };
 		like($@, qr/password authentication failed/, 'a wrong password is rejected');
 	});
@@ -281,6 +286,87 @@ sub change_voters
 		$db->upgrade(replicas => undef);
 	});
 	is_deeply(pod_ids($db), $before, 'no pod was restarted');
+	return;
+}
+
+# The Service chooses a pod for each connection, so most of the requests reach another router.
+sub cancel
+{
+	my ($db) = @_;
+	my $script = <<'END';
+export PGPASSWORD=$(cat /etc/quantadb/secrets/password)
+for n in $(seq 12); do
+	psql -XAtq host=db -c "SELECT $n, pg_sleep(120)" 2>&1 &
+	until psql -XAt host=db -c "SELECT query FROM pg_stat_activity WHERE wait_event = 'PgSleep'" | grep -q "SELECT $n,"; do sleep 0.1; done
+	kill -INT $!
+	wait
+done
+END
+	my $output = $db->ctl(qw(exec db-0 -- bash -c), $script);
+	is(scalar(() = $output =~ /canceling statement due to user request/g), 12, 'every statement is canceled through the Service');
+	return;
+}
+
+sub change_password
+{
+	my ($db) = @_;
+	my $password = password($db);
+	eval { $db->upgrade(auth => { password => 'new' }) };
+	like($@, qr/would not change the password in the database/, 'the chart refuses a password that would not work');
+	is(password($db), $password, 'and keeps the Secret');
+	$db->sql($db->primary, q{ALTER ROLE postgres PASSWORD 'new'});
+	$db->ctl(qw(patch secret db --patch), '{"stringData": {"password": "new"}}');
+	$db->upgrade(auth => { password => 'new' });
+	is($db->remote_sql('host=db password=new', 'SELECT 1'), '1', 'it accepts the password once the database and the Secret have it');
+	$db->upgrade(auth => {});
+
+	# The next case needs the new password in this file.
+	wait_for('the pod to have the Secret', sub { $db->remote_sql('host=db', 'SELECT 1') });
+	return;
+}
+
+sub correct_values
+{
+	my ($db) = @_;
+	my $right = $db->{values}{image};
+	my $wrong = { %$right, tag => 'mistyped', pullPolicy => 'Never' };
+	my $await_wrong_pods = sub { wait_for('three pods', sub { 3 == grep { $_->{spec}{containers}[0]{image} =~ /mistyped/ } $db->pods }) };
+	helm($db->{namespace}, { %{ $db->{values} }, image => $wrong }, qw(install db packaging/helm/quantadb));
+	$await_wrong_pods->();
+	$db->upgrade;
+	$db->settle;
+	pass('an upgrade corrects a failed installation');
+
+	$db->sql($db->primary, 'CREATE TABLE written (client int, n int)');
+	$db->under_writes(sub {
+		$db->upgrade(replicas => 0);
+		wait_for('all pods to stop', sub { !$db->pods });
+		$db->upgrade(replicas => undef, image => $wrong);
+		$await_wrong_pods->();
+		$db->upgrade(image => $right);
+	});
+	return;
+}
+
+# As Argo CD does it, with pruning.
+sub lower_rendered_voters
+{
+	my ($db) = @_;
+	$db->set(auth => { password => 'rendered', clusterSecret => join '', map { int rand 10 } 1 .. 40 });
+	my $apply = sub {
+		my $objects = helm($db->{namespace}, $db->{values}, qw(template db packaging/helm/quantadb));
+		attempt(kubectl_command($db->{namespace}, qw(apply --filename=- --prune --prune-allowlist=core/v1/Service --selector=app.kubernetes.io/instance=db)),
+			$objects) // die $@;
+	};
+	$apply->();
+	$db->settle;
+	$db->sql($db->primary, 'CREATE TABLE written (client int, n int)');
+	$db->under_writes(sub {
+		$db->set(voters => 1);
+		$apply->();
+		$db->set(replicas => 3);
+	});
+	$db->under_writes(sub { $db->set(replicas => 1); $apply->() });
 	return;
 }
 

@@ -79,7 +79,7 @@ my %everything = (
 	restore => { from => 'old', time => '2026-03-01 12:00:00+00' },
 	networkPolicy => { enabled => $true, monitoring => [ { namespaceSelector => {} } ] },
 	monitoring => { podMonitor => $true, alerts => $true, labels => { release => 'prometheus' } },
-	service => { sessionAffinity => 'None' },
+	service => { sessionAffinity => 'ClientIP' },
 	enabled => $true,
 	podAntiAffinity => 'required',
 	podLabels => { team => 'a' },
@@ -108,7 +108,7 @@ for ([ db => 'router' ], [ 'db-ro' => 'router-ro' ])
 {
 	my $spec = $plain->{"Service/$_->[0]"}{spec};
 	is_deeply([ $spec->{ports}[0]{targetPort}, $spec->{sessionAffinity}, $spec->{publishNotReadyAddresses} ],
-		[ $_->[1], 'ClientIP', undef ], "$_->[0] leads a client to port $_->[1] of one ready pod");
+		[ $_->[1], 'None', undef ], "$_->[0] leads each connection to port $_->[1] of any ready pod");
 }
 
 is_deeply([ @{ environment(pod(render(auth => { existingSecret => 'mine', username => 'owner' }))) }{qw(PGUSER PGDATABASE)} ],
@@ -139,7 +139,7 @@ is_deeply([ @{ parameters($full, 'witness') }{qw(work_mem quantadb.router_timeou
 is($full->{'StatefulSet/db-witness'}{spec}{updateStrategy}{type}, 'OnDelete', 'an update does not stop the witness along with another voter');
 is(selected($full, $full->{'PodDisruptionBudget/db'}{spec}{selector}), 'server witness', 'one disruption budget covers all voters');
 is(behind($full, $_), 'router', "$_ leads to the router pods") for qw(db db-ro);
-is($full->{'Service/db'}{spec}{sessionAffinity}, 'None', 'clients need not be pinned to a pod');
+is($full->{'Service/db'}{spec}{sessionAffinity}, 'ClientIP', 'clients can be pinned to a pod');
 is(behind(render(%witness), 'db'), 'server', 'without router pods, db leads to the pods with data');
 ok(!grep({ $_->{port} == 5432 } @{ $full->{'Service/db-witness-0'}{spec}{ports} }), "the witness's Service omits the port of its host");
 is_deeply([ @{ environment(pod($full, 'Deployment/db-router')) }{qw(QUANTADB_JOIN_AS QUANTADB_ADVERTISE_HOST QUANTADB_BACKUP)} ],
@@ -163,6 +163,12 @@ is_deeply($stopped->{'ConfigMap/db'}, $full->{'ConfigMap/db'}, 'and changes no v
 
 # ---- changes ----
 
+for ([ 3, voters => 1 ], [ 1, voters => 1, replicas => 1 ], [ 2, %witness ])
+{
+	my ($pods, %values) = @$_;
+	is(render(%values)->{'StatefulSet/db'}{spec}{replicas}, $pods,
+		'without a connection, the default keeps three votes running: ' . JSON::PP->new->canonical->encode(\%values));
+}
 is_deeply(pod(render(voters => 5, replicas => 7, found => 'never', parameters => { work_mem => '1MB' })), pod($plain),
 	'scaling, other voters and reloadable parameters restart no pod');
 isnt(pod(render(parameters => { shared_buffers => '1GB' }))->{metadata}{annotations}{'checksum/restart-parameters'},

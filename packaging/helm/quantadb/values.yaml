@@ -18,7 +18,8 @@ clusterDomain: cluster.local
 # The first pods vote and can become the primary.  Their number must be odd, or even with a witness.
 voters: 3
 # The number of pods with data.  Those beyond the voters are read replicas, and 0 stops everything.
-# The default is the number of voters.  Always set it if the chart is rendered without a connection.
+# The default is the number of voters.  If the chart is rendered without a connection, as by Argo CD,
+# the default for one voter is 3, so that lowering "voters" leaves a majority of up to five.
 replicas: null
 # quantadb.found: auto, copy or never.  With "never", voters that have all lost their volumes wait
 # instead of creating an empty cluster.
@@ -28,7 +29,7 @@ auth:
   # A Secret with the keys "password" and "cluster-secret".  Without it, the chart creates a Secret
   # from the next two values, and generates those that are empty.
   existingSecret: ""
-  password: ""                # of the superuser; applied only when the cluster is created
+  password: ""                # of the superuser; docs/kubernetes.md says how to change it
   clusterSecret: ""           # lets pods join; at least 22 random characters
   username: postgres          # the superuser
   database: postgres          # created with the cluster
@@ -60,9 +61,9 @@ resources:
 service:
   type: ClusterIP
   port: 5432
-  # With ClientIP, cancel requests reach the router that has the session, but the clients of a pod on a
-  # dead node cannot connect until Kubernetes has noticed the failure.  With None, it is the reverse.
-  sessionAffinity: ClientIP
+  # With ClientIP, the clients of a pod on a dead node cannot connect until Kubernetes has noticed the
+  # failure.  Only an image of 0.3.0 needs it, for cancel requests.
+  sessionAffinity: None
   annotations: {}
 
 # A voter without tables, for a cluster of two or four pods with data.

@@ -141,9 +141,11 @@ spec:
 {{- $ := first . -}}
 {{- $component := last . -}}
 {{- /* PGDATA is the same for every major version, so the wrong image fails instead of finding no data. */ -}}
+{{- /* The router has no Unix-domain socket, so "psql -p 9432" needs the second entry of PGHOST. */ -}}
 {{- $env := dict
   "PGDATA" "/var/lib/postgresql/data/pgdata"
   "POSTGRES_USER" $.Values.auth.username
+  "PGHOST" "/tmp,localhost"
   "PGUSER" $.Values.auth.username
   "PGDATABASE" "postgres"
   "POSTGRES_PASSWORD_FILE" "/etc/quantadb/secrets/password"

@@ -3,12 +3,17 @@
 {{- $data := dict }}
 {{- range $key, $given := dict "password" .Values.auth.password "cluster-secret" .Values.auth.clusterSecret }}
   {{- $value := $given | b64enc | default (get $kept $key) }}
+  {{- if and (eq $key "password") (get $kept $key) (ne $value (get $kept $key)) }}
+    {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-0" (include "quantadb.name" $)) }}
+      {{- fail "auth.password differs from the Secret, and would not change the password in the database: change it there and in the Secret first, as docs/kubernetes.md describes" }}
+    {{- end }}
+  {{- end }}
   {{- if not $value }}
     {{- if and (eq $key "password") (or $.Values.restore.from $.Values.restore.time) }}
       {{- fail "a restored cluster has the password of its backup, so a generated one would not work: set auth.password or auth.existingSecret" }}
     {{- end }}
-    {{- /* Without a connection even a list is empty, and each rendering would generate another value. */}}
-    {{- if not (lookup "v1" "Secret" $.Release.Namespace "") }}
+    {{- /* Without a connection, each rendering would generate another value. */}}
+    {{- if not (include "quantadb.connected" $) }}
       {{- fail "cannot generate secrets without a connection to Kubernetes: set auth.existingSecret, or auth.password and auth.clusterSecret" }}
     {{- end }}
     {{- $value = randAlphaNum 32 | b64enc }}

@@ -11,7 +11,7 @@ metadata:
   {{- end }}
 spec:
   type: {{ $.Values.service.type }}
-  sessionAffinity: {{ $.Values.service.sessionAffinity | default "ClientIP" }}
+  sessionAffinity: {{ $.Values.service.sessionAffinity | default "None" }}
   selector:
     {{- include "quantadb.selector" $ | nindent 4 }}
     app.kubernetes.io/component: {{ empty $.Values.router.replicas | ternary "server" "router" }}

@@ -1,16 +1,33 @@
 {{- range $component := ternary (list "server" "witness") (list "server") .Values.witness.enabled }}
 {{- $server := eq $component "server" }}
 {{- $storage := ternary $.Values.storage $.Values.witness.storage $server }}
+{{- $suffix := ternary "" "-witness" $server }}
+{{- $pod := include "quantadb.pod" (list $ $component) }}
+{{- $stuck := include "quantadb.stuck" (list $ (print (include "quantadb.name" $) $suffix) (sha256sum $pod)) }}
+{{- /*
+The hook is a copy without pods.  To make room for it, Helm deletes the installed StatefulSet with its pods,
+but not their volumes.  The upgrade then creates the StatefulSet again.
+*/}}
+{{- range $hook := ternary (list false) (list true false) (empty $stuck) }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  {{- include "quantadb.metadata" (list $ (ternary "" "-witness" $server)) | nindent 2 }}
+  {{- include "quantadb.metadata" (list $ $suffix) | nindent 2 }}
+  annotations:
+    {{- if $hook }}
+    helm.sh/hook: pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    {{- else }}
+    checksum/pod: {{ sha256sum $pod | quote }}
+    {{- end }}
 spec:
   serviceName: {{ include "quantadb.name" $ }}-pods
   # No pod becomes ready without a majority, so none may wait for another.
   podManagementPolicy: Parallel
-  {{- if $server }}
+  {{- if $hook }}
+  replicas: 0
+  {{- else if $server }}
   replicas: {{ include "quantadb.replicas" $ }}
   updateStrategy: {type: RollingUpdate}
   {{- else }}
@@ -23,7 +40,7 @@ spec:
       {{- include "quantadb.selector" $ | nindent 6 }}
       app.kubernetes.io/component: {{ $component }}
   template:
-    {{- include "quantadb.pod" (list $ $component) | nindent 4 }}
+    {{- $pod | nindent 4 }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
@@ -36,4 +53,5 @@ spec:
         {{- end }}
         resources:
           requests: {storage: {{ quote $storage.size }}}
+{{- end }}
 {{- end }}
