@@ -45,7 +45,7 @@ enum
 	more " FROM quantadb_mm.tables t, quantadb_mm.local l WHERE t.relation::pg_catalog.oid OPERATOR(pg_catalog.=) $1"
 
 static QdbStatement definition_query = {
-	DEFINITION_QUERY("quantadb_mm.writer(t), coalesce(t.writer, l.region), quantadb_mm.blocking_peer(t), quantadb_mm.local_references(t)"),
+	DEFINITION_QUERY("quantadb_mm.writer(t), coalesce(t.writer, l.region), quantadb_mm.awaited_peer(t), quantadb_mm.local_references(t)"),
 	1, (const Oid[]) {OIDOID}
 };
 static QdbStatement old_definition_query = {

@@ -121,7 +121,11 @@ $p->sql_all('DROP TABLE likes');
 
 # ---- a new region under an old name ----
 
-$p->sql_all('ALTER TABLE people RENAME TO persons');
+my $lines = 'CREATE TABLE lines (region text, id bigint, PRIMARY KEY (region, id), FOREIGN KEY (region, id) REFERENCES orders);';
+my $share_lines = "SELECT quantadb_share('lines', 'owned', by => 'region')";
+$p->sql_all("ALTER TABLE people RENAME TO persons; $lines $share_lines");
+$p->sql('us', "INSERT INTO lines VALUES ('us', 11)");
+$p->converge;
 $us->stop(1);
 $p->sql('eu', "SELECT quantadb_remove_peer('us')");
 remove_tree($node->{data});
@@ -138,5 +142,8 @@ $p->converge;
 is($p->sql('us', 'SELECT count(*) FROM persons'), '2', 'a renamed table arrives under its new name');
 $p->all_are('SELECT n FROM pages', '1113', 'an early increment is added to the old ones');
 $p->all_are("SELECT lost_region, lost_row ->> 'total', won_region, won_row ->> 'total' FROM quantadb_conflicts", 'us|1|us|7', 'an early write is a conflict');
+like(error_of('us', 'DELETE FROM orders WHERE id = 11'), $refusal, 'a table waits for one that references it on the peer');
+$p->sql('us', "$lines $share_lines");
+$p->converge;
 is($p->sql('us', 'INSERT INTO orders (total) VALUES (8) RETURNING id'), '41', 'the sequence continues');
 done_testing();

@@ -11,11 +11,12 @@ DROP EVENT TRIGGER quantadb_check_rewrite;
 SET LOCAL default_table_access_method = heap;
 SET LOCAL quote_all_identifiers = off;
 
--- A dump of 0.3.0 leaves the new columns null.  Every table in which rows are updated or deleted has a
+-- A dump of 0.3.0 lacks the new columns.  Every table in which rows are updated or deleted has a
 -- replica identity, because a publication of all tables includes it.
 ALTER TABLE quantadb_mm.tables
 	ADD writer text,				-- chosen at the time of sharing; null means the region's name
-	ADD place text;					-- quantadb_mm.place() at that time
+	ADD place text,					-- quantadb_mm.place() at that time
+	ADD awaits jsonb NOT NULL DEFAULT '{}';		-- no writes until these tables are shared; each with the peer that has it
 ALTER TABLE quantadb_mm.versions
 	ADD long_key text COLLATE "C";	-- the key, if column "key" has its digest
 ALTER TABLE quantadb_mm.peers

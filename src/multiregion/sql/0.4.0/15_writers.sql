@@ -61,6 +61,19 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.lacks_own_writes IS 'whether a peer has received a table from an earlier database of this region';
 
+-- A partitioned table carries the foreign keys of its partitions.
+CREATE FUNCTION quantadb_mm.family(name text) RETURNS SETOF text
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+	WITH RECURSIVE family (relation) AS (
+		SELECT relation::oid FROM quantadb_mm.tables WHERE name = $1
+		UNION
+		SELECT c.oid FROM family f JOIN pg_constraint k ON k.contype = 'f' AND f.relation IN (k.conrelid, k.confrelid)
+			JOIN pg_class c ON c.oid IN (k.conrelid, k.confrelid)
+		WHERE c.relkind = 'p' OR c.oid IN (SELECT relation::oid FROM quantadb_mm.tables))
+	SELECT name FROM quantadb_mm.tables t JOIN family f ON f.relation = t.relation
+$$;
+COMMENT ON FUNCTION quantadb_mm.family IS 'a shared table, and those that foreign keys connect with it';
+
 CREATE FUNCTION quantadb_mm.block_writes(t quantadb_mm.tables, peer text) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	INSERT INTO quantadb_mm.exchanges (table_id, peer, blocks_writes) VALUES (t.id, $2, true)
@@ -69,27 +82,26 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.block_writes IS 'refuse writes to a table until the next exchange of copies with a peer has ended';
 
+-- A foreign key is checked against local rows only, so the tables that it connects wait for each other,
+-- also for those that this region has yet to share.
+CREATE FUNCTION quantadb_mm.await_family(t quantadb_mm.tables, peer text, theirs jsonb) RETURNS void
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	UPDATE quantadb_mm.tables SET awaits = awaits || (
+		SELECT coalesce(jsonb_object_agg(member, $2), '{}') FROM jsonb_array_elements_text(theirs -> 'families' -> t.name) member
+		WHERE member NOT IN (SELECT name FROM quantadb_mm.tables))
+	WHERE id = t.id;
+	SELECT quantadb_mm.block_writes(t, peer);
+$$;
+COMMENT ON FUNCTION quantadb_mm.await_family IS 'block_writes(), and wait for the tables that foreign keys connect with this one on the peer';
+
 CREATE FUNCTION quantadb_mm.awaited_peer(t quantadb_mm.tables) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT coalesce((SELECT min(name) FROM quantadb_mm.peers WHERE place IS DISTINCT FROM quantadb_mm.place()),
-		(SELECT min(peer) FROM quantadb_mm.exchanges WHERE table_id = t.id AND blocks_writes))
+		(SELECT min(value) FROM jsonb_each_text(t.awaits)),
+		(SELECT min(peer) FROM quantadb_mm.exchanges JOIN quantadb_mm.tables ON id = table_id
+			WHERE blocks_writes AND name IN (SELECT quantadb_mm.family(t.name))))
 $$;
 COMMENT ON FUNCTION quantadb_mm.awaited_peer IS 'a peer whose copy must arrive before a table accepts writes; null if there is none';
-
--- A foreign key is checked against local rows only, so the tables that it connects wait for each other.
-CREATE FUNCTION quantadb_mm.blocking_peer(t quantadb_mm.tables) RETURNS text
-LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
-	WITH RECURSIVE family (relation) AS (
-		SELECT t.relation::oid
-		UNION
-		SELECT c.oid FROM family f JOIN pg_constraint k ON k.contype = 'f' AND f.relation IN (k.conrelid, k.confrelid)
-			JOIN pg_class c ON c.oid IN (k.conrelid, k.confrelid)
-		WHERE c.relkind = 'p' OR c.oid IN (SELECT relation::oid FROM quantadb_mm.tables))
-	SELECT coalesce(quantadb_mm.awaited_peer(t), (
-		SELECT min(e.peer) FROM quantadb_mm.exchanges e JOIN quantadb_mm.tables s ON s.id = e.table_id
-		WHERE e.blocks_writes AND s.relation::oid IN (SELECT relation FROM family)))
-$$;
-COMMENT ON FUNCTION quantadb_mm.blocking_peer IS 'awaited_peer() of a table, or of one that foreign keys connect with it';
 
 -- A sequence keeps its step, which the user may have chosen to keep the regions apart.
 CREATE FUNCTION quantadb_mm.advance_sequences(t quantadb_mm.tables) RETURNS void

@@ -163,7 +163,8 @@ BEGIN
 	PERFORM quantadb_mm.end_exchange(t, peer);
 
 	-- Our forgotten writes may have reached only some peers, and come back after the others had our copy.
-	IF exchange.blocks_writes AND quantadb_mm.awaited_peer(t) IS NULL AND (SELECT count(*) FROM quantadb_mm.peers) > 1 THEN
+	IF exchange.blocks_writes AND (SELECT count(*) > 1 AND every(place IS NOT DISTINCT FROM quantadb_mm.place()) FROM quantadb_mm.peers)
+		AND NOT EXISTS (SELECT FROM quantadb_mm.exchanges WHERE table_id = t.id AND blocks_writes) THEN
 		PERFORM quantadb_mm.send_offer(t, NULL, false);
 	END IF;
 END
@@ -181,6 +182,7 @@ COMMENT ON FUNCTION quantadb_mm.end_exchange IS 'stop waiting for a peer''s copy
 CREATE FUNCTION quantadb_mm.forget_pair(t quantadb_mm.tables, peer text) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	DELETE FROM quantadb_mm.pairs p WHERE table_id = t.id AND p.peer = $2;
+	UPDATE quantadb_mm.tables SET awaits = awaits - ARRAY(SELECT key FROM jsonb_each_text(awaits) WHERE value = $2) WHERE id = t.id AND awaits <> '{}';
 	SELECT quantadb_mm.end_exchange(t, peer);
 $$;
 COMMENT ON FUNCTION quantadb_mm.forget_pair IS 'record that a peer no longer shares a table';

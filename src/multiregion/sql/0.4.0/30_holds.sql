@@ -1,19 +1,12 @@
 -- Changes that could not be applied.  multiregion/receive.c begins a hold, and adds to it.
 
--- A partitioned table carries the foreign keys of its partitions.
 CREATE FUNCTION quantadb_mm.hold(peer text, name text, error text, hint text, data jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-	WITH RECURSIVE family (relation) AS (
-		SELECT relation::oid FROM quantadb_mm.tables t WHERE t.name = $2
-		UNION
-		SELECT c.oid FROM family f JOIN pg_constraint k ON k.contype = 'f' AND f.relation IN (k.conrelid, k.confrelid)
-			JOIN pg_class c ON c.oid IN (k.conrelid, k.confrelid)
-		WHERE c.relkind = 'p' OR c.oid IN (SELECT relation::oid FROM quantadb_mm.tables))
 	INSERT INTO quantadb_mm.holds (peer, table_name, family, failures, error, hint, data)
 	SELECT $1, $2, $2, 1, $3, $4, $5
 	UNION ALL
-	SELECT $1, t.name, $2, 0, NULL, NULL, NULL FROM quantadb_mm.tables t JOIN family f ON f.relation = t.relation WHERE t.name <> $2
+	SELECT $1, member, $2, 0, NULL, NULL, NULL FROM quantadb_mm.family($2) member WHERE member <> $2
 	ON CONFLICT DO NOTHING;
 	RAISE WARNING 'holding the changes of shared table % from peer "%"', name, peer
 		USING DETAIL = error, HINT = coalesce(hint, 'See quantadb_peers. Remove the cause, or call quantadb_discard_change().');

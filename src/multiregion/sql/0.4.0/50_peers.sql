@@ -12,6 +12,8 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 		'added', (SELECT coalesce(jsonb_object_agg(name, added), '{}') FROM quantadb_mm.tables),
 		'facts', (SELECT coalesce(jsonb_object_agg(name, facts), '{}') FROM quantadb_mm.tables JOIN quantadb_mm.descriptions ON table_id = id),
 		'writers', (SELECT coalesce(jsonb_object_agg(name, quantadb_mm.writers_of(id)), '{}') FROM quantadb_mm.tables),
+		'families', (SELECT coalesce(jsonb_object_agg(name, ARRAY(SELECT quantadb_mm.family(name))), '{}') FROM quantadb_mm.tables
+			WHERE relation IN (SELECT unnest(ARRAY[conrelid, confrelid]) FROM pg_constraint WHERE contype = 'f')),
 		'former', (SELECT coalesce(jsonb_object_agg(relation::text, jsonb_build_object('keys', keys_digest, 'writers', quantadb_mm.writers_of(table_id))), '{}')
 			FROM quantadb_mm.former),
 		'slots', (SELECT coalesce(jsonb_object_agg(region, jsonb_build_object('name', slot_name, 'lost', lost,
@@ -77,7 +79,7 @@ BEGIN
 	INSERT INTO quantadb_mm.peers VALUES (peer, subscription, slot, cluster, theirs ->> 'cluster', quantadb_mm.place());
 	PERFORM quantadb_mm.review(id, true, NULL) FROM quantadb_mm.tables WHERE id NOT IN (SELECT table_id FROM quantadb_mm.descriptions);
 	PERFORM quantadb_mm.forget_pair(t, peer) FROM quantadb_mm.tables t WHERE NOT theirs -> 'tables' ? name;
-	PERFORM quantadb_mm.block_writes(t, peer) FROM quantadb_mm.tables t
+	PERFORM quantadb_mm.await_family(t, peer, theirs) FROM quantadb_mm.tables t
 	WHERE theirs -> 'tables' ? name AND (restored OR quantadb_mm.lacks_own_writes(t, theirs));
 	PERFORM quantadb_mm.reload();
 	PERFORM quantadb_mm.execute_with(

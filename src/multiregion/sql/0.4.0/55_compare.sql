@@ -125,6 +125,6 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 		(SELECT coalesce(sum(greatest(found, differing)), 0)::bigint FROM quantadb_mm.pairs),
 		(SELECT count(*) FROM quantadb_mm.tables
 			WHERE EXISTS (SELECT FROM quantadb_mm.peers WHERE place IS DISTINCT FROM quantadb_mm.place())
-				OR id IN (SELECT table_id FROM quantadb_mm.exchanges WHERE blocks_writes))
+				OR awaits <> '{}' OR id IN (SELECT table_id FROM quantadb_mm.exchanges WHERE blocks_writes))
 $$;
 COMMENT ON FUNCTION quantadb_mm.gauges IS 'the metrics of this database';

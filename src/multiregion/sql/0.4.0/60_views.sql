@@ -19,6 +19,7 @@ CREATE VIEW quantadb_mm.table_problems AS
 		LEFT JOIN quantadb_mm.exchanges e ON e.table_id = t.id AND e.peer = r.name,
 	LATERAL (VALUES
 		(1, CASE WHEN e.blocks_writes THEN format('table %s refuses writes until the peer''s copy has arrived', t.name) END),
+		(1, (SELECT format('table %s refuses writes until table %s is shared here too', t.name, min(key)) FROM jsonb_each_text(t.awaits) HAVING count(*) > 0)),
 		(2, CASE WHEN p.found > 0 OR p.differing > 0 THEN format('rows of shared table %s differ on the peer; call quantadb_resync_peer()', t.name) END),
 		(3, (SELECT format('shared table %s is unsafe: %s', t.name, substr(k, 10)) FROM jsonb_object_keys(d.facts) k WHERE k ~ '^obstacle ' LIMIT 1)),
 		(4, (SELECT format('shared table %s references table %s, which is not shared, so the peer''s rows can be orphans', t.name, k.confrelid::regclass)
