@@ -140,6 +140,14 @@ groups:
           summary: Shared tables of cluster {{ $labels.cluster }} differ from those of another region
           description: Check why_not in quantadb_peers, and call quantadb_resync_peer().
           runbook: docs/runbook.md#quantadbregionsdiffer
+      - alert: QuantadbTableNoLongerShared
+        expr: max by (cluster) (quantadb_one_sided_tables * on (job, instance) group_left (cluster) quantadb_info) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: Another region has dropped or stopped sharing a table that cluster {{ $labels.cluster }} still shares
+          description: Check why_not in quantadb_peers.
+          runbook: docs/runbook.md#quantadbtablenolongershared
       - alert: QuantadbSharedTablesReadOnly
         expr: max by (cluster) (quantadb_read_only_shared_tables * on (job, instance) group_left (cluster) quantadb_info) > 0
         for: 1m

@@ -161,6 +161,7 @@ qdb_sum_peer_gauges(QdbPeerGauges *sum)
 		sum->held_tables += database->gauges.held_tables;
 		sum->differing_rows += database->gauges.differing_rows;
 		sum->read_only_tables += database->gauges.read_only_tables;
+		sum->one_sided_tables += database->gauges.one_sided_tables;
 	}
 	SpinLockRelease(&stats->mutex);
 	return any;

@@ -13,6 +13,7 @@ typedef struct QdbPeerGauges
 	int64		held_tables;
 	int64		differing_rows;
 	int64		read_only_tables;
+	int64		one_sided_tables;
 } QdbPeerGauges;
 
 extern void qdb_peer_stats_shmem_request(void);

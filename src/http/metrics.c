@@ -398,6 +398,7 @@ put_shared_tables(StringInfo out)
 	put_one(out, "held_tables", "gauge", "Shared tables whose changes from a peer are held after an error.", sum.held_tables);
 	put_one(out, "differing_rows", "gauge", "Rows of shared tables that were found to differ from a peer's.", sum.differing_rows);
 	put_one(out, "read_only_shared_tables", "gauge", "Shared tables that refuse writes until this region has caught up.", sum.read_only_tables);
+	put_one(out, "one_sided_tables", "gauge", "Shared tables that a peer has dropped or stopped sharing.", sum.one_sided_tables);
 }
 
 static void

@@ -110,10 +110,10 @@ run(const char *query, int64 *results)
 static bool
 report(void)
 {
-	int64		gauges[3];
+	int64		gauges[4];
 
 	run("SELECT * FROM quantadb_mm.gauges()", gauges);
-	qdb_publish_peer_gauges(&(QdbPeerGauges) {.held_tables = gauges[0],.differing_rows = gauges[1],.read_only_tables = gauges[2]});
+	qdb_publish_peer_gauges(&(QdbPeerGauges) {gauges[0], gauges[1], gauges[2], gauges[3]});
 	return gauges[0] > 0;
 }
 

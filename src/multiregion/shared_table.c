@@ -352,9 +352,11 @@ qdb_shared_table_named(const char *name)
 
 		/*
 		 * A peer can answer quantadb_share() before its commit is visible
-		 * here.  The lock waits for that.
+		 * here.  The lock waits for that.  Keeping it would deadlock with a
+		 * transaction that alters one table and then shares another.
 		 */
 		LockRelationOid(qdb_internal_relation("tables"), RowShareLock);
+		UnlockRelationOid(qdb_internal_relation("tables"), RowShareLock);
 		argument = CStringGetTextDatum(name);
 		if (qdb_run_internal(&name_query, &argument, NULL) == 0)
 			return NULL;

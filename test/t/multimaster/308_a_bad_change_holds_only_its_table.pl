@@ -92,7 +92,7 @@ $p->sql('eu', 'DELETE FROM items');
 my $swap = 'UPDATE orders SET code = -code WHERE id IN (1, 5999); UPDATE orders SET code = 6000 + code WHERE id IN (1, 5999)';
 $p->sql('eu', $_) for $swap, 'DELETE FROM orders WHERE id = 2; UPDATE orders SET id = id - 1 WHERE id BETWEEN 3 AND 9';
 copies_are_equal('orders', 'keys can be renumbered, also if a local table references one of them');
-is($p->sql('us', $held), 'streaming|0|', 'without a hold');
+$p->sql_becomes('us', $held, 'streaming|0|', 'nothing stays held');
 
 # The two rows are in different batches of the copy.
 $p->sql('us', "SELECT quantadb_remove_peer('eu')");
@@ -148,7 +148,7 @@ SQL
 $p->sql_all($_) for 'ALTER SYSTEM SET quantadb.compare_rate = 100000', 'SELECT pg_reload_conf()';
 $us->wait_for(sub { !grep { $_ ne 't' } $p->sql_all('SELECT compared_at IS NOT NULL FROM quantadb_peers') }, 180, 'all tables have been compared');
 metric_becomes('differing_rows', 4, 'the background comparison finds changed and surplus rows');
-like($p->sql('eu', 'SELECT differing_rows, why_not FROM quantadb_peers'), qr/^3\|rows of shared table public.a differ/, 'the peer finds the missing one');
+$p->sql_becomes('eu', 'SELECT differing_rows, why_not FROM quantadb_peers', qr/^3\|rows of shared table public.a differ/, 'the peer finds the missing one');
 $p->sql('us', "SELECT quantadb_resync_peer('eu')");
 $p->converge;
 $p->all_are(rows_of('a'), '(1,10) (2,3) (3,30) (4,4) (5,5) (6,6) (8,8)', 'a resynchronization repairs them');
@@ -157,5 +157,5 @@ $p->all_are(q{SELECT string_agg(concat_ws(':', key ->> 'k', lost_region, lost_ro
 	'1:us:2:99 5:us:99 6:us 7:us:99', 'what it replaced is reported');
 my $repaired = $p->sql('us', 'SELECT now()');
 $us->wait_for(sub { $p->sql('us', "SELECT compared_at > '$repaired' FROM quantadb_peers") eq 't' }, 180, 'all tables have been compared again');
-is($p->sql('us', 'SELECT differing_rows, why_not FROM quantadb_peers'), '0|', 'the next comparison finds nothing');
+$p->sql_becomes('us', 'SELECT differing_rows, why_not FROM quantadb_peers', '0|', 'the next comparison finds nothing');
 done_testing();

@@ -8,7 +8,7 @@ use QuantaPeers;
 use Test::More;
 
 QuantaPeers::skip_unless_supported();
-my $p = QuantaPeers->new_peers(regions => [qw(eu us)]);
+my $p = QuantaPeers->new_peers(regions => [qw(eu us)], conf => "quantadb.compare_rate = 0\nquantadb.compare_interval = 2s\n");
 my $us = $p->cluster('us');
 my $node = $us->node(1);
 my $tables = <<'SQL';
@@ -117,14 +117,16 @@ $p->converge;
 $p->sql_all("SELECT quantadb_share('likes', 'latest', counters => '{n}')");
 $p->converge;
 $p->all_are('SELECT n FROM likes', '5', 'a column can become a counter');
-$p->sql_all('DROP TABLE likes');
+like(error_of('eu', 'DROP TABLE likes'), qr/WARNING.*region "us" still shares/, 'dropping a table in one region causes a warning');
+$us->becomes(sub { ($us->http(1, '/metrics'))[1] }, qr/^quantadb_one_sided_tables\S* 1$/m, 'and a metric in the other');
+$p->sql('us', 'DROP TABLE likes');
 
 # ---- a new region under an old name ----
 
 my $lines = 'CREATE TABLE lines (region text, id bigint, PRIMARY KEY (region, id), FOREIGN KEY (region, id) REFERENCES orders);';
 my $share_lines = "SELECT quantadb_share('lines', 'owned', by => 'region')";
 $p->sql_all("ALTER TABLE people RENAME TO persons; $lines $share_lines");
-$p->sql('us', "INSERT INTO lines VALUES ('us', 11)");
+$p->sql('us', "INSERT INTO lines VALUES ('us', 11); DELETE FROM orders WHERE id = 31");
 $p->converge;
 $us->stop(1);
 $p->sql('eu', "SELECT quantadb_remove_peer('us')");
@@ -145,5 +147,5 @@ $p->all_are("SELECT lost_region, lost_row ->> 'total', won_region, won_row ->> '
 like(error_of('us', 'DELETE FROM orders WHERE id = 11'), $refusal, 'a table waits for one that references it on the peer');
 $p->sql('us', "$lines $share_lines");
 $p->converge;
-is($p->sql('us', 'INSERT INTO orders (total) VALUES (8) RETURNING id'), '41', 'the sequence continues');
+is($p->sql('us', 'INSERT INTO orders (total) VALUES (8) RETURNING id'), '41', 'the sequence continues beyond a deleted key');
 done_testing();

@@ -75,7 +75,7 @@ for my $region ($p->regions)
 	$p->all_are("SELECT sum(k) FROM from_$region", '3', "a table can be shared in $region first");
 }
 
-# A new cluster ID stands for a restore.
+# Another place stands for a restore.
 $p->sql('eu', "UPDATE quantadb_mm.peers SET place = 'earlier'; SELECT quantadb_mm.reload()");
 $p->sql('us', 'DELETE FROM t WHERE k = 3');
 like(($p->sql_try('eu', 'DELETE FROM t'))[2], qr/55000/, 'a restored region refuses writes');
@@ -93,5 +93,5 @@ upgrade('us');
 write_apart('e');
 $p->all_are($state, '1eus 4a|108', 'both regions have the new version');
 $p->cluster($_)->wait_for(sub { $p->sql($_, 'SELECT compared_at IS NOT NULL FROM quantadb_peers') eq 't' }, 180, 'the tables have been compared') for $p->regions;
-$p->all_are('SELECT state, why_not, differing_rows FROM quantadb_peers', 'streaming||0', 'and find their copies equal');
+$p->sql_becomes($_, 'SELECT state, why_not, differing_rows FROM quantadb_peers', 'streaming||0', "$_ finds the copies equal") for $p->regions;
 done_testing();

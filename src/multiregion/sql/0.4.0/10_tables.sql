@@ -52,7 +52,7 @@ COMMENT ON TABLE quantadb_mm.descriptions IS 'each shared table after the last D
 CREATE TABLE quantadb_mm.pairs (
 	table_id int,
 	peer text,
-	facts jsonb NOT NULL,			-- the peer's description
+	facts jsonb NOT NULL,			-- the peer's description; empty if it has stopped sharing the table
 	position jsonb,					-- the last key of the current comparison
 	found bigint NOT NULL DEFAULT 0,		-- differing rows in the current comparison
 	differing bigint NOT NULL DEFAULT 0,	-- and in the last complete one
@@ -60,7 +60,7 @@ CREATE TABLE quantadb_mm.pairs (
 	resting_since timestamptz DEFAULT pg_catalog.now(),
 	failure text,
 	PRIMARY KEY (table_id, peer));
-COMMENT ON TABLE quantadb_mm.pairs IS 'shared tables that a peer shares too, and the state of their comparison';
+COMMENT ON TABLE quantadb_mm.pairs IS 'shared tables that a peer shares or has shared too, and the state of their comparison';
 
 CREATE TABLE quantadb_mm.exchanges (
 	table_id int,

@@ -103,12 +103,14 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.awaited_peer IS 'a peer whose copy must arrive before a table accepts writes; null if there is none';
 
--- A sequence keeps its step, which the user may have chosen to keep the regions apart.
+-- A sequence keeps its step, which the user may have chosen to keep the regions apart.  Deleted keys count as used.
 CREATE FUNCTION quantadb_mm.advance_sequences(t quantadb_mm.tables) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
+	here text := quantadb_mm.region_name();
 	s record;
 	drawn numeric;
+	present numeric;
 	steps numeric;
 BEGIN
 	FOR s IN
@@ -125,10 +127,15 @@ BEGIN
 	LOOP
 		EXECUTE format('SELECT last_value::numeric - CASE WHEN is_called THEN 0 ELSE $1 END FROM %s', s.seqrelid::regclass)
 			INTO drawn USING s.seqincrement;
-		steps := ceil((quantadb_mm.query_as_owner(t.name, format('SELECT %1$s(%2$I) FROM ONLY %3$s WHERE %2$I BETWEEN %4$s AND %5$s AND %6$s',
+		present := quantadb_mm.query_as_owner(t.name, format('SELECT %1$s(%2$I) FROM ONLY %3$s WHERE %2$I BETWEEN %4$s AND %5$s AND %6$s',
 			CASE WHEN s.seqincrement > 0 THEN 'max' ELSE 'min' END, s.attname, t.relation, s.seqmin, s.seqmax,
-			CASE t.kind WHEN 'owned' THEN format('%I::text = %L', t.region_column, quantadb_mm.region_name()) ELSE 'true' END))::numeric
-			- drawn) / s.seqincrement);
+			CASE t.kind WHEN 'owned' THEN format('%I::text = %L', t.region_column, here) ELSE 'true' END));
+		steps := (SELECT ceil(max((used - drawn) / s.seqincrement)) FROM (
+			SELECT present
+			UNION ALL
+			SELECT (k ->> s.attname)::numeric FROM quantadb_mm.versions, CAST(nullif(coalesce(long_key, key), '') AS jsonb) k
+			WHERE table_id = t.id AND NOT live AND s.attname = ANY (t.key) AND k ->> t.region_column = here) u (used)
+			WHERE used BETWEEN s.seqmin AND s.seqmax);
 		IF steps > 0 THEN
 			PERFORM setval(s.seqrelid, least(greatest(drawn + steps * s.seqincrement, s.seqmin), s.seqmax)::bigint);
 		END IF;

@@ -181,7 +181,7 @@ COMMENT ON FUNCTION quantadb_mm.end_exchange IS 'stop waiting for a peer''s copy
 
 CREATE FUNCTION quantadb_mm.forget_pair(t quantadb_mm.tables, peer text) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	DELETE FROM quantadb_mm.pairs p WHERE table_id = t.id AND p.peer = $2;
+	UPDATE quantadb_mm.pairs p SET facts = '{}', position = NULL, found = 0, differing = 0, failure = NULL WHERE table_id = t.id AND p.peer = $2;
 	UPDATE quantadb_mm.tables SET awaits = awaits - ARRAY(SELECT key FROM jsonb_each_text(awaits) WHERE value = $2) WHERE id = t.id AND awaits <> '{}';
 	SELECT quantadb_mm.end_exchange(t, peer);
 $$;

@@ -83,7 +83,7 @@ BEGIN
 			failed_id := failure.id;
 			UPDATE quantadb_mm.holds h
 			SET retry_at = clock_timestamp() + greatest(least((began - since) / 10, '10 s'),
-				CASE applied WHEN 0 THEN least(10 * (clock_timestamp() - began), '5 min') END)
+				CASE applied WHEN 0 THEN least(10 * (clock_timestamp() - began), '1 min') END)
 			WHERE (h.peer, h.family) = ($1, $2);
 			RETURN;
 		END IF;
@@ -97,7 +97,7 @@ COMMENT ON FUNCTION quantadb_mm.retry IS 'apply held transactions in order until
 CREATE FUNCTION quantadb_mm.retry_due() RETURNS bigint
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT coalesce(sum(r.applied), 0)
-	FROM (SELECT peer, family FROM quantadb_mm.holds WHERE retry_at NOT BETWEEN clock_timestamp() AND clock_timestamp() + '10 min'
+	FROM (SELECT peer, family FROM quantadb_mm.holds WHERE retry_at NOT BETWEEN clock_timestamp() AND clock_timestamp() + '2 min'
 		GROUP BY 1, 2 ORDER BY 1, 2) due, quantadb_mm.retry(peer, family, 50) r
 $$;
 COMMENT ON FUNCTION quantadb_mm.retry_due IS 'one step of the automatic retries; returns the number of transactions applied';

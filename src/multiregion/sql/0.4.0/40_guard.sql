@@ -210,6 +210,14 @@ BEGIN
 		RETURN;
 	END IF;
 	PERFORM quantadb_mm.check_snapshot();
+	FOR o IN
+		SELECT t.name, min(p.peer) AS peer FROM pg_event_trigger_dropped_objects() d JOIN quantadb_mm.tables t ON t.relation = d.objid
+			JOIN quantadb_mm.pairs p ON p.table_id = t.id AND p.facts <> '{}'
+		WHERE d.object_type = 'table' GROUP BY t.name
+	LOOP
+		RAISE WARNING 'dropping table %, which region "%" still shares', o.name, o.peer
+			USING HINT = 'Drop it in all regions. A new table of that name is local until you call quantadb_share().';
+	END LOOP;
 	PERFORM quantadb_mm.forget(objid) FROM pg_event_trigger_dropped_objects()
 	WHERE object_type = 'table' AND objid IN (SELECT relation FROM quantadb_mm.tables UNION SELECT relation FROM quantadb_mm.former);
 

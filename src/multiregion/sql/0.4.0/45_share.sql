@@ -131,8 +131,9 @@ BEGIN
 	END IF;
 	PERFORM quantadb_mm.check_table(t, 'share'), quantadb_mm.check_peers_agree(t, peers);
 
-	EXECUTE format('CREATE TRIGGER quantadb_capture AFTER INSERT OR UPDATE OR DELETE ON %s FOR EACH ROW EXECUTE FUNCTION quantadb_mm.capture_change()', t.relation);
-	EXECUTE format('CREATE TRIGGER quantadb_no_truncate BEFORE TRUNCATE ON %s EXECUTE FUNCTION quantadb_mm.refuse_truncate()', t.relation);
+	-- A schema that was dumped in another region has the triggers already.
+	EXECUTE format('CREATE OR REPLACE TRIGGER quantadb_capture AFTER INSERT OR UPDATE OR DELETE ON %s FOR EACH ROW EXECUTE FUNCTION quantadb_mm.capture_change()', t.relation);
+	EXECUTE format('CREATE OR REPLACE TRIGGER quantadb_no_truncate BEFORE TRUNCATE ON %s EXECUTE FUNCTION quantadb_mm.refuse_truncate()', t.relation);
 	EXECUTE format('ALTER TABLE %s ENABLE ALWAYS TRIGGER quantadb_capture, ENABLE ALWAYS TRIGGER quantadb_no_truncate', t.relation);
 	LOCK quantadb_mm.tables IN EXCLUSIVE MODE;
 	former := quantadb_mm.resume(t, peers);

@@ -138,6 +138,7 @@ BEGIN
 	PERFORM quantadb_mm.drop_slots(name);
 	DELETE FROM quantadb_mm.subscribers s WHERE s.name = quantadb_remove_peer.name;
 	PERFORM quantadb_mm.forget_pair(t, $1) FROM quantadb_mm.tables t;
+	DELETE FROM quantadb_mm.pairs WHERE peer = $1;
 END
 $$;
 

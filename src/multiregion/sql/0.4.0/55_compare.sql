@@ -89,7 +89,7 @@ DECLARE
 BEGIN
 	FOR due IN
 		SELECT p AS pair, t.name FROM quantadb_mm.pairs p JOIN quantadb_mm.tables t ON t.id = p.table_id
-		WHERE (p.resting_since BETWEEN now() - make_interval(secs => rest_seconds) AND now()) IS NOT TRUE
+		WHERE p.facts <> '{}' AND (p.resting_since BETWEEN now() - make_interval(secs => rest_seconds) AND now()) IS NOT TRUE
 			AND p.peer IN (SELECT region FROM quantadb_mm.slots WHERE connected) AND quantadb_mm.unfinished() IS NULL
 		ORDER BY p.resting_since NULLS LAST, random()
 	LOOP
@@ -119,12 +119,13 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.compare_due IS 'one step of the comparison; returns the number of rows compared';
 
-CREATE FUNCTION quantadb_mm.gauges() RETURNS TABLE (held_tables bigint, differing_rows bigint, read_only_tables bigint)
+CREATE FUNCTION quantadb_mm.gauges() RETURNS TABLE (held_tables bigint, differing_rows bigint, read_only_tables bigint, one_sided_tables bigint)
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT (SELECT count(DISTINCT table_name) FROM quantadb_mm.holds),
 		(SELECT coalesce(sum(greatest(found, differing)), 0)::bigint FROM quantadb_mm.pairs),
 		(SELECT count(*) FROM quantadb_mm.tables
 			WHERE EXISTS (SELECT FROM quantadb_mm.peers WHERE place IS DISTINCT FROM quantadb_mm.place())
-				OR awaits <> '{}' OR id IN (SELECT table_id FROM quantadb_mm.exchanges WHERE blocks_writes))
+				OR awaits <> '{}' OR id IN (SELECT table_id FROM quantadb_mm.exchanges WHERE blocks_writes)),
+		(SELECT count(DISTINCT table_id) FROM quantadb_mm.pairs WHERE facts = '{}')
 $$;
 COMMENT ON FUNCTION quantadb_mm.gauges IS 'the metrics of this database';

@@ -46,7 +46,7 @@ CREATE VIEW quantadb_mm.peer_tables AS
 	FROM (SELECT name FROM quantadb_mm.peers UNION SELECT peer FROM quantadb_mm.holds) r
 		LEFT JOIN LATERAL (SELECT * FROM quantadb_mm.holds WHERE peer = r.name ORDER BY error IS NULL, since LIMIT 1) h ON true,
 		LATERAL (SELECT sum(greatest(found, differing))::bigint, CASE WHEN every(compared_at IS NOT NULL) THEN min(compared_at) END
-			FROM quantadb_mm.pairs WHERE peer = r.name) p (differing_rows, compared_at);
+			FROM quantadb_mm.pairs WHERE peer = r.name AND facts <> '{}') p (differing_rows, compared_at);
 COMMENT ON VIEW quantadb_mm.peer_tables IS 'the columns of quantadb_peers that concern tables';
 
 SET LOCAL search_path = @extschema@, pg_temp;
