@@ -74,4 +74,6 @@ if [ -n "$voters" ] && $ask_the_others && is_unfilled; then
 fi
 
 publish_probe
+# With several default hosts, libpq would refuse the connection strings of subscriptions that have only hostaddr.
+[[ ${PGHOST:-} != /tmp,localhost ]] || PGHOST=/tmp
 exec env -u POSTGRES_PASSWORD postgres "${server_options[@]}"
