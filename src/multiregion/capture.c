@@ -79,6 +79,9 @@ qdb_sql_send_change(PG_FUNCTION_ARGS)
 		nulls[i] = PG_ARGISNULL(i);
 	}
 	send_change(qdb_internal_relation("changes"), values, nulls);
+
+	/* An apply worker commits asynchronously, which would delay each step of a copy by wal_writer_delay. */
+	ForceSyncCommit();
 	PG_RETURN_VOID();
 }
 
