@@ -64,7 +64,7 @@ qdb_peer_stats_shmem_startup(void)
 static Database *
 find_database(Oid oid)
 {
-	Database   *oldest = NULL;
+	Database   *oldest = &stats->databases[0];
 
 	for (int i = 0; i < max_worker_processes; i++)
 	{
@@ -72,7 +72,7 @@ find_database(Oid oid)
 
 		if (database->oid == oid)
 			return database;
-		if (!database->running && (oldest == NULL || database->due_us < oldest->due_us))
+		if (oldest->running || (!database->running && database->due_us < oldest->due_us))
 			oldest = database;
 	}
 

@@ -5,7 +5,7 @@
  *
  * The archive takes only whole segments that a quorum has, so the segment must be switched
  * while there still is a quorum.  Whichever node ends the quorum causes that switch: a
- * standby that is shutting down (wal/leaving.c), or the primary before it releases its seat.
+ * standby that is shutting down (wal/leaving.c), or the primary before it steps down.
  * The primary cannot leave the segment to a successor, because the other nodes may be about
  * to stop too.  It waits for its archiver after the release, which delays no election.
  *
