@@ -155,6 +155,7 @@ sub transaction
 
 # One transaction for each table in every region at once.  Only a region that is recovering may refuse it.
 # A duplicate key is noticed first, if the row has arrived and the sequence has not yet been advanced.
+# So is a missing parent, if the copy has just removed it.
 sub write_to
 {
 	my ($self, @tables) = @_;
@@ -166,7 +167,7 @@ sub write_to
 		for my $region (@regions)
 		{
 			my (undef, $error) = $self->read_answer($region);
-			my $refused = $self->{recovering}{$region} && $error =~ /^ERROR:  (?:55000|23505)/;
+			my $refused = $self->{recovering}{$region} && $error =~ /^ERROR:  (?:55000|23505|23503)/;
 			die "$region: $query{$region}: $error" if $error && !$refused && $error !~ /^ERROR:  40P01/;
 			$self->{counts}{ $refused ? 'refused writes' : $error ? 'deadlocks' : 'commits' }++;
 		}

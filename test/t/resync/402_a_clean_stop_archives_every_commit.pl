@@ -56,7 +56,7 @@ sub insert
 {
 	my ($x) = @_;
 	$c->wait_complete(120);
-	my $p = $c->primary;
+	my $p = $c->await_primary;
 	$c->sql($p, 'SELECT pg_switch_wal()');
 	$c->sql($p, "INSERT INTO t VALUES ($x)");
 	$c->wait_replayed($_, $p) for $c->all_but($p);
@@ -99,7 +99,11 @@ for my $i ($c->all_but($p))
 $c->await_primary;
 $c->start($p);
 ($p) = insert(3);
-$c->stop($_) for $p, $c->all_but($p);
+$c->stop($p);
+my $next = $c->await_primary;
+$c->wait_for(sub { $c->sql($next, "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'archiver'") && $c->write_ok($next) }, 60, 'the election is over');
+$c->wait_replayed($_, $next) for grep { $_ != $p } $c->all_but($next);
+$c->stop($_) for $c->all_but($p);
 is(restored(), '1 2 3', 'another primary continues the archive, and stops first');
 is(warnings(), $early_warnings, 'no primary has warned');
 
