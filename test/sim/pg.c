@@ -48,6 +48,7 @@ char	   *qdb_listen_addresses;
 int			qdb_raft_port;
 int			qdb_replication_port;
 int			qdb_http_port;
+int			qdb_router_port;
 int			qdb_heartbeat_ms;
 int			qdb_switchover_grace_ms;
 int			qdb_stall_timeout_ms;
