@@ -146,6 +146,8 @@ for my $file ('grafana.json', 'alerts.yml')
 delete $used{$_} for qw(quantadb_links quantadb_nodes quantadb_peers quantadb_pause quantadb_failover_last_outage_seconds);
 # These need shard groups; t/327 has some.
 delete $used{$_} for qw(quantadb_shards quantadb_shard_in_doubt_transactions quantadb_shard_unfit_groups);
+# These need peers; t/308 and t/309 have some.
+delete $used{$_} for qw(quantadb_resync_peer quantadb_held_tables quantadb_differing_rows quantadb_read_only_shared_tables quantadb_one_sided_tables);
 # These need a backup command; t/007 has one.
 delete $used{$_} for qw(quantadb_backups quantadb_backup_interval_seconds quantadb_backup_last_success_timestamp_seconds);
 is(join(' ', grep { (my $f = $_) =~ s/_(bucket|sum|count)$//; !$families{$f} } sort keys %used), '',
