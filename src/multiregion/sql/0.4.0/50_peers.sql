@@ -22,6 +22,23 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 	FROM quantadb_mm.cluster() c
 $$;
 
+-- A session that is dropping the slot holds it too, and must not be terminated.
+CREATE OR REPLACE FUNCTION quantadb_mm.attach(slot name, cluster text) RETURNS void
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+	IF cluster <> (quantadb_mm.cluster()).id THEN
+		RAISE object_not_in_prerequisite_state USING
+			MESSAGE = 'the peer can lack changes after a restore, recovery or forced switchover; call quantadb_resync_peer()';
+	END IF;
+	IF NOT EXISTS (SELECT FROM quantadb_mm.slots WHERE slot_name = slot AND NOT lost) THEN
+		RAISE object_not_in_prerequisite_state USING
+			MESSAGE = format('the peer has given up replication slot "%s"; call quantadb_resync_peer() or quantadb_remove_peer()', slot);
+	END IF;
+	PERFORM pg_terminate_backend(active_pid, 5000) FROM quantadb_mm.slots
+	WHERE slot_name = slot AND active_pid IN (SELECT pid FROM pg_stat_activity WHERE backend_type = 'walsender');
+END
+$$;
+
 CREATE OR REPLACE FUNCTION quantadb_mm.why_resync(peer quantadb_mm.peers, theirs jsonb) RETURNS text
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT CASE
