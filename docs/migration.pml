@@ -80,7 +80,7 @@ end:
 	:: atomic { member -> has_quorum = (voters == 1 || on_standby) }
 	:: atomic { !member && (!setting || on_standby) -> acknowledge() }
 
-	/* The streamer: core/standby_wait.c, then the release. */
+	/* The streamer: core/wal/standby_wait.c, then the release. */
 	:: atomic {
 			member ->
 			change_open = false;

@@ -4,7 +4,7 @@
  *		quantadb_adopt(): create a cluster from a primary that has standbys.
  *
  * This is quantadb_init(), except that commits keep waiting for a synchronous
- * standby (core/standby_wait.h), and that the caller is told how each standby
+ * standby (core/wal/standby_wait.h), and that the caller is told how each standby
  * joins.
  *
  *-------------------------------------------------------------------------

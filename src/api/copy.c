@@ -14,7 +14,7 @@
 #include "api/membership.h"
 #include "api/ready.h"
 #include "api/sql.h"
-#include "base/aside.h"
+#include "base/datadir/former_identity.h"
 #include "base/base.h"
 
 bool

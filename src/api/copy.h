@@ -10,7 +10,7 @@
 
 #include "fmgr.h"
 
-#include "core/founding.h"
+#include "core/bootstrap/founding.h"
 
 /*
  * Is this server a copy of a member, and has it accepted no writes since?  A

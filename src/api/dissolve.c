@@ -4,7 +4,7 @@
  *		Turn a cluster into a primary with ordinary standbys.
  *
  * quantadb_dissolve() makes the primary's commits wait for a former member
- * when no other voter is left (core/standby_wait.h).  Each standby then calls
+ * when no other voter is left (core/wal/standby_wait.h).  Each standby then calls
  * quantadb_leave() with a connection string, which it tries before it gives up
  * its vote.  The primary leaves last.  Every step is an ordinary membership
  * change, so a failure between two of them leaves a working cluster.

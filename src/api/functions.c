@@ -27,11 +27,11 @@
 #include "utils/timestamp.h"
 
 #include "api/copy.h"
-#include "api/hooks.h"
+#include "session/hooks.h"
 #include "api/sql.h"
 #include "base/bootstrap.h"
-#include "base/cluster_setting.h"
-#include "core/typed.h"
+#include "base/settings/cluster_setting.h"
+#include "core/state/input.h"
 
 #define PROPOSE_TIMEOUT_MS		15000
 #define PROMOTE_TIMEOUT_MS		60000

@@ -17,7 +17,7 @@
 #include "api/sql.h"
 #include "base/api_token.h"
 #include "base/router_shmem.h"
-#include "core/cluster_link.h"
+#include "core/link/cluster_link.h"
 
 #define VERIFY_US	INT64CONST(10000000)
 #define POLL_MS		10

@@ -9,7 +9,7 @@
 #include "utils/tuplestore.h"
 
 #include "api/sql.h"
-#include "base/lost.h"
+#include "base/datadir/lost.h"
 
 #define NCOLUMNS	12
 

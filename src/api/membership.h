@@ -12,7 +12,7 @@
 
 #include "utils/jsonb.h"
 
-#include "core/typed.h"
+#include "core/state/input.h"
 
 typedef struct QdbJoinOptions
 {

@@ -12,8 +12,8 @@
 
 #include "api/sql.h"
 #include "base/status.h"
-#include "core/quorum.h"
-#include "core/steps.h"
+#include "core/election/quorum.h"
+#include "core/election/steps.h"
 
 #define REQUEST_TIMEOUT_MS	10000
 

@@ -14,8 +14,8 @@
 #include "utils/builtins.h"
 
 #include "api/sql.h"
-#include "base/configs.h"
-#include "core/typed.h"
+#include "config/differences_shmem.h"
+#include "core/state/input.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_rehearse);
 PG_FUNCTION_INFO_V1(qdb_sql_slots_lost);

@@ -5,7 +5,7 @@
 #include "base/nontransactional.h"
 #include "base/status.h"
 #include "datatype/timestamp.h"
-#include "core/overlap.h"
+#include "core/state/overlap.h"
 #include "fmgr.h"
 
 /* Error unless the library was preloaded. */

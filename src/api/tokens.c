@@ -21,7 +21,7 @@
 #include "api/sql.h"
 #include "base/api_token.h"
 #include "net/tls.h"
-#include "core/typed.h"
+#include "core/state/input.h"
 
 #define MAX_TTL_US		(3660 * USECS_PER_DAY)
 

@@ -23,7 +23,7 @@
 #include "api/copy.h"
 #include "api/sql.h"
 #include "base/bootstrap.h"
-#include "base/known.h"
+#include "base/datadir/last_known_state.h"
 
 #define MAX_COLUMNS		24
 

@@ -12,7 +12,7 @@
 
 #include <openssl/evp.h>
 
-#include "core/typed.h"
+#include "core/state/input.h"
 
 bool
 qdb_new_secret(uint64 *id, uint8 *secret)

@@ -15,7 +15,7 @@
 #include "storage/shmem.h"
 #include "utils/guc.h"
 
-#include "core/walk.h"
+#include "core/wire/walk.h"
 
 #define TRANCHE			"quantadb bootstrap"
 #define STATE_FILE		QDB_DIR "/bootstrap"

@@ -3,8 +3,8 @@
  * bootstrap.h
  *		This server's state in the declarative bootstrap.
  *
- * The bootstrap worker (api/bootstrap.c) acts for this server, and the HTTP
- * worker (http/bootstrap.c) answers the workers of other servers.  The functions
+ * The bootstrap worker (bootstrap/worker.c) acts for this server, and the HTTP
+ * worker (bootstrap/http.c) answers the workers of other servers.  The functions
  * here serialize the two, so that a server never promises a round while it is
  * becoming a member (I17).  The promise and the server's entry in the list are
  * stored in the file quantadb/bootstrap.

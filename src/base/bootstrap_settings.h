@@ -8,8 +8,8 @@
 #ifndef QDB_BASE_BOOTSTRAP_SETTINGS_H
 #define QDB_BASE_BOOTSTRAP_SETTINGS_H
 
-#include "core/founding.h"
-#include "core/voters.h"
+#include "core/bootstrap/founding.h"
+#include "core/election/voter_list.h"
 
 extern char *qdb_cluster_name;
 extern char *qdb_secret_file;
@@ -22,7 +22,7 @@ extern int	qdb_forget_after_s; /* 0: never */
 extern const QdbVoters *qdb_listed_voters(void);
 
 /*
- * May this server join with lower limits than the cluster's (base/limits.c)?  It
+ * May this server join with lower limits than the cluster's (base/settings/limits.c)?  It
  * raises them in the restart that applies its clone, as any member would.  A
  * standby may join without a clone, and its replay would then pause.
  */

@@ -8,7 +8,7 @@
 #ifndef QDB_BASE_DIGEST_H
 #define QDB_BASE_DIGEST_H
 
-#include "core/transfer.h"
+#include "core/wire/transfer.h"
 
 /*
  * Reads the range named by a DIGESTS request from fd, and writes

@@ -20,7 +20,7 @@
 #define QDB_BASE_FORMER_SLOTS_H
 
 #include "base/base.h"
-#include "core/join.h"
+#include "core/wire/join.h"
 
 /* On the joiner.  The name is empty unless it streams through a slot from that host. */
 extern void qdb_find_upstream_slot(const char *host, QdbJoinSlot *slot);

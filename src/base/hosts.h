@@ -15,7 +15,7 @@
 
 #include <sys/socket.h>
 
-#include "core/state.h"
+#include "core/state/state.h"
 
 #define QDB_HOST_ADDRESSES		8
 

@@ -10,7 +10,7 @@
 
 #include "postgres.h"
 
-#include "core/state.h"
+#include "core/state/state.h"
 
 /* Kinds of requests. */
 typedef enum QdbRequestKind
@@ -37,7 +37,7 @@ typedef enum QdbRequestKind
 								 * new id, a space, what may be lost; for a
 								 * region, command has QDB_SUCCESSION_FORWARD */
 	QDB_REQ_CONFIG,				/* encoded QDB_CMD_CONFIG; see
-								 * cluster/config_change.c */
+								 * config/change.c */
 	QDB_REQ_LEAVE				/* this server stops being a member */
 } QdbRequestKind;
 

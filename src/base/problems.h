@@ -11,7 +11,7 @@
 #ifndef QDB_BASE_PROBLEMS_H
 #define QDB_BASE_PROBLEMS_H
 
-#include "core/state.h"
+#include "core/state/state.h"
 
 typedef enum QdbPart
 {

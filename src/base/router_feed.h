@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * router_feed.h
- *		Convert between a router's state and the messages of the feed (core/feed.h).
+ *		Convert between a router's state and the messages of the feed (core/router/feed.h).
  *
  *-------------------------------------------------------------------------
  */
@@ -12,7 +12,7 @@
 
 #include "lib/stringinfo.h"
 
-#include "core/feed.h"
+#include "core/router/feed.h"
 
 #define QDB_FEED_BEAT_US	INT64CONST(100000)
 

@@ -20,14 +20,14 @@
 #include "storage/lwlock.h"
 #include "storage/spin.h"
 
-#include "core/state.h"
-#include "core/transfer.h"
+#include "core/state/state.h"
+#include "core/wire/transfer.h"
 #include "base/hosts.h"
-#include "base/identity.h"
+#include "base/datadir/identity.h"
 #include "base/mailbox.h"
 #include "base/problems.h"
 #include "base/stats.h"
-#include "core/slots.h"
+#include "core/wal/slots.h"
 
 /* Status of one WAL stream, maintained by the streamer. */
 typedef struct QdbStreamStatus
@@ -48,7 +48,7 @@ typedef struct QdbStreamStatus
 /* Progress of a clone, rewind or other resynchronization. */
 typedef struct QdbProgress
 {
-	char		step[16];		/* "clone", a rewind step (core/resync.h), or
+	char		step[16];		/* "clone", a rewind step (core/wal/resync.h), or
 								 * empty */
 	uint64		done;			/* bytes */
 	uint64		total;			/* bytes; 0 unknown */
@@ -70,7 +70,7 @@ typedef struct QdbPeerStatus
 	uint64		upstream;		/* member that it streams from; 0 none */
 	int64		flush_lag_us;	/* age of the oldest WAL it lacks; -1 unknown */
 	uint64		promised;
-	uint32		level;			/* core/level.h; 0 unknown */
+	uint32		level;			/* core/state/level.h; 0 unknown */
 	QdbSlotsLost slots_lost;	/* if it became primary */
 } QdbPeerStatus;
 
@@ -346,7 +346,7 @@ typedef struct QdbSharedArchive
 								 * once (wal/stay.c) */
 } QdbSharedArchive;
 
-/* Backups on this node (cluster/backup.c). */
+/* Backups on this node (backup/coordinator.c). */
 typedef struct QdbSharedBackup
 {
 	bool		requested;		/* by quantadb_backup(), and not yet started */

@@ -3,7 +3,7 @@
  * standby_wait.h
  *		The standbys for which commits wait while a cluster has a single voter.
  *
- * core/standby_wait.h says when the wait applies, and wal/standby_wait.c
+ * core/wal/standby_wait.h says when the wait applies, and wal/standby_wait.c
  * carries it out.  The list is local to the primary, and survives a restart.
  *
  *-------------------------------------------------------------------------

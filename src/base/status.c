@@ -15,11 +15,11 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 
-#include "base/configs.h"
-#include "base/known.h"
+#include "config/differences_shmem.h"
+#include "base/datadir/last_known_state.h"
 #include "base/status.h"
-#include "core/witness.h"
-#include "core/typed.h"
+#include "core/election/witness.h"
+#include "core/state/input.h"
 
 const char *
 qdb_architecture(void)

@@ -12,8 +12,8 @@
 #define QDB_BASE_STATUS_H
 
 #include "base/base.h"
-#include "core/region_status.h"
-#include "core/rehearse.h"
+#include "core/region/region_status.h"
+#include "core/election/rehearse.h"
 
 #define QDB_WITNESS_WHY		"it is a witness: it has the WAL and no tables"
 

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * admission.c
- *		Keep operations from overlapping, and record this member's (core/overlap.h).
+ *		Keep operations from overlapping, and record this member's (core/state/overlap.h).
  *
  *-------------------------------------------------------------------------
  */

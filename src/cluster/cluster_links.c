@@ -13,7 +13,7 @@
 
 #include "utils/memutils.h"
 
-#include "base/effects.h"
+#include "base/callbacks.h"
 #include "base/router_shmem.h"
 #include "base/status.h"
 #include "cluster/internal.h"

@@ -9,8 +9,8 @@
 #define QDB_CLUSTER_OPERATIONS_H
 
 #include "cluster/internal.h"
-#include "core/cluster_config.h"
-#include "core/overlap.h"
+#include "core/config/cluster_config.h"
+#include "core/state/overlap.h"
 
 /* ---- admission.c ---- */
 
@@ -27,7 +27,7 @@ extern void qdb_admission_tick(void);
 /* ---- requests.c ---- */
 extern void qdb_answer_proposal_request(int slot, bool known, QdbResult result);
 
-/* ---- config_sync.c ---- */
+/* ---- config/sync.c ---- */
 
 /* Call before qdb_role_turn(), so that a member that has the text stays eligible. */
 extern void qdb_config_sync_tick(void);
@@ -49,7 +49,7 @@ extern void qdb_receive_config_message(QdbPeer *peer, const QdbFrame *frame);
 /* Stores a proposal and accepts it, unless there is a reason to refuse it. */
 extern void qdb_answer_proposal(uint64 sender, const char *text, const char *why);
 
-/* ---- config_trial.c ---- */
+/* ---- config/trial_coordinator.c ---- */
 extern void qdb_config_trial_tick(void);
 
 /* Ends with a call of qdb_answer_proposal(), unless a later proposal displaces this one. */
@@ -60,7 +60,7 @@ extern void qdb_try_own_files(void);
 extern bool qdb_is_trying_own_files(void);
 extern bool qdb_own_files_fail(void);
 
-/* ---- config_change.c ---- */
+/* ---- config/change.c ---- */
 extern void qdb_start_config_change(int slot, const QdbRequest *request);
 extern void qdb_config_change_tick(void);
 extern void qdb_note_config_answer(uint64 member, QdbConfigMessageKind kind, const QdbConfigVersion *version, const char *text);

@@ -15,7 +15,7 @@
 #include "cluster/membership/membership.h"
 #include "cluster/operations.h"
 #include "cluster/peers/peers.h"
-#include "core/level.h"
+#include "core/state/level.h"
 
 #define MAX_PROPOSALS		64
 #define PROPOSAL_US			(3 * 1000 * 1000)
@@ -33,7 +33,7 @@ typedef struct Proposal
 {
 	uint64		id;				/* 0: slot unused */
 	bool		sent;
-	bool		held;			/* until all members know it (core/level.h) */
+	bool		held;			/* until all members know it (core/state/level.h) */
 	bool		finished;		/* Raft has answered: known, result */
 	uint64		seen_at;		/* our own log shows it from this index on */
 	bool		known;

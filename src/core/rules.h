@@ -93,7 +93,7 @@ typedef enum QdbRule
 	QDB_NCORE_RULES
 } QdbRule;
 
-/* The rules of core/row_version.c, which test/unit/test_row_version.c removes. */
+/* The rules of core/multimaster/row_version.c, which test/unit/test_row_version.c removes. */
 typedef enum QdbMergeRule
 {
 	QDB_MERGE_CLOCK_ABOVE,		/* a write's clock exceeds all that it has
@@ -109,7 +109,7 @@ typedef enum QdbMergeRule
 	QDB_NMERGE_RULES
 } QdbMergeRule;
 
-/* The rules of core/callers.c (I19), which test/unit/test_callers.c removes. */
+/* The rules of core/link/callers.c (I19), which test/unit/test_callers.c removes. */
 typedef enum QdbCallerRule
 {
 	QDB_CALLER_RULE_PRIMARY,	/* only a primary prepares and rolls back */

@@ -24,7 +24,7 @@
 #include "utils/snapmgr.h"
 #include "utils/wait_event.h"
 
-#include "base/aside.h"
+#include "base/datadir/former_identity.h"
 #include "base/bootstrap_settings.h"
 #include "failover/failover.h"
 #include "failover/own_wal.h"
@@ -40,7 +40,7 @@
 #define POLL_MS				10
 
 /*
- * A member overrides these settings (base/owned.c), so its files can contain
+ * A member overrides these settings (base/settings/owned.c), so its files can contain
  * values that were left by a restore or by pg_basebackup long ago.  They would
  * stop replay early, or add WAL from another server.
  */

@@ -38,8 +38,8 @@
 #include "storage/pmsignal.h"
 #include "storage/proc.h"
 
-#include "base/disk_space.h"
-#include "core/retain.h"
+#include "base/datadir/disk_space.h"
+#include "core/wal/retain.h"
 #include "failover/failover.h"
 #include "failover/wal_files.h"
 

@@ -13,7 +13,7 @@
 #include "postgres.h"
 
 #include "access/xlogreader.h"
-#include "core/rewind.h"
+#include "core/wal/rewind.h"
 #include "failover/wal_files.h"
 
 typedef struct QdbWalPath

@@ -26,7 +26,7 @@
 
 #include "postgres.h"
 
-#include "core/plan.h"
+#include "core/wal/plan.h"
 #include "storage/block.h"
 
 #define QDB_STAGE_JOURNAL		QDB_STAGE_DIR "/journal"

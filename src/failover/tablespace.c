@@ -28,7 +28,7 @@
 #include "common/relpath.h"
 #include "miscadmin.h"
 
-#include "base/backup_settings.h"
+#include "backup/settings.h"
 #include "failover/failover.h"
 
 /*

@@ -16,7 +16,7 @@
 
 #include "access/xlogdefs.h"
 #include "base/base.h"
-#include "core/state.h"
+#include "core/state/state.h"
 
 /* A parsed history file: entries ascending, the tip itself has none. */
 typedef struct QdbHistoryLine
@@ -90,10 +90,10 @@ extern bool qdb_sweep_placeholders(void);
  */
 extern bool qdb_drop_torn_segments(void);
 
-/* written_again.c: what can be read of the last segment is on the disk then; false: logged. */
+/* rewrite_segment.c: what can be read of the last segment is on the disk then; false: logged. */
 extern bool qdb_write_wal_again(void);
 
-/* outdated.c: before each recovery. */
+/* derived_files.c: before each recovery. */
 extern void qdb_drop_outdated_files(void);
 
 /* Creates an empty file, if it is not there. */

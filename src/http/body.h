@@ -11,7 +11,7 @@
 #ifndef QDB_HTTP_BODY_H
 #define QDB_HTTP_BODY_H
 
-#include "core/state.h"
+#include "core/state/state.h"
 
 #define QDB_BODY_MAX_FIELDS		8
 

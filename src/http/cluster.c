@@ -14,8 +14,8 @@
 #include "postmaster/postmaster.h"
 #include "utils/json.h"
 
-#include "base/configs.h"
-#include "core/typed.h"
+#include "config/differences_shmem.h"
+#include "core/state/input.h"
 
 static void
 put_progress(StringInfo body, const QdbProgress *progress)

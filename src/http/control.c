@@ -15,8 +15,8 @@
 
 #include "base/api_token.h"
 #include "base/bootstrap.h"
-#include "base/cluster_setting.h"
-#include "core/typed.h"
+#include "base/settings/cluster_setting.h"
+#include "core/state/input.h"
 #include "http/body.h"
 
 #define PROPOSE_TIMEOUT_US	(15 * INT64CONST(1000000))

@@ -14,12 +14,12 @@
 
 #include "access/xlog.h"
 
-#include "base/backup_settings.h"
-#include "base/configs.h"
-#include "base/peer_stats.h"
-#include "base/shard_stats.h"
+#include "backup/settings.h"
+#include "config/differences_shmem.h"
+#include "multimaster/peer_stats.h"
+#include "shards/stats.h"
 #include "base/router_shmem.h"
-#include "base/verified.h"
+#include "backup/verified.h"
 
 static void
 put_family(StringInfo out, const char *name, const char *type, const char *help)

@@ -17,7 +17,7 @@
 #include <sys/socket.h>
 
 #include "net/tls.h"
-#include "core/frame.h"
+#include "core/wire/frame.h"
 
 typedef struct QdbChannel QdbChannel;
 

@@ -24,8 +24,8 @@
 #include <openssl/x509.h>
 
 #include "base/base.h"
-#include "core/join.h"
-#include "core/peer.h"
+#include "core/wire/join.h"
+#include "core/wire/peer.h"
 
 #define QDB_KEYS_DIR		QDB_DIR "/keys"
 #define QDB_CA_CERT			QDB_KEYS_DIR "/ca.crt"

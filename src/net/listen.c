@@ -18,7 +18,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "core/typed.h"
+#include "core/state/input.h"
 
 #define BACKLOG			128
 #define LOOKUP_WAIT_MS		100 /* for names from /etc/hosts, such as

@@ -11,7 +11,7 @@
 #define QDB_RAFT_DISK_H
 
 #include "raft/storage.h"
-#include "core/frame.h"
+#include "core/wire/frame.h"
 
 
 #define LOG_NAME		"raft.log"

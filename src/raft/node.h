@@ -14,7 +14,7 @@
 #ifndef QDB_RAFT_NODE_H
 #define QDB_RAFT_NODE_H
 
-#include "core/state.h"
+#include "core/state/state.h"
 
 typedef struct QdbRaft QdbRaft;
 

@@ -17,8 +17,8 @@
 
 #include "raft/storage.h"
 #include "raft/wire.h"
-#include "core/frame.h"
-#include "core/state.h"
+#include "core/wire/frame.h"
+#include "core/state/state.h"
 
 #define FIXED_SIZE		128		/* more than the fixed fields of any type */
 #define ENTRY_SIZE		13

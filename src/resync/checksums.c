@@ -11,7 +11,7 @@
 #include "postgres.h"
 
 #include "resync/checksums.h"
-#include "core/transfer.h"
+#include "core/wire/transfer.h"
 #include "storage/bufpage.h"
 #include "storage/checksum.h"
 

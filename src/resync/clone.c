@@ -27,7 +27,7 @@
 #include "catalog/catversion.h"
 #include "base/bootstrap_settings.h"
 #include "base/status.h"
-#include "core/witness.h"
+#include "core/election/witness.h"
 #include "resync/clone.h"
 #include "failover/failover.h"
 #include "failover/wal_files.h"
@@ -296,7 +296,7 @@ qdb_clone_await(QdbClone *clone, bool quorum, XLogRecPtr lsn)
 	}
 }
 
-/* A member that lacks WAL from before this clone's; 0 none (core/witness.h). */
+/* A member that lacks WAL from before this clone's; 0 none (core/election/witness.h). */
 static uint64
 find_lacking(const QdbClone *clone)
 {

@@ -37,8 +37,8 @@
 #include "storage/fd.h"
 
 #include "base/digest.h"
-#include "base/disk_space.h"
-#include "core/level.h"
+#include "base/datadir/disk_space.h"
+#include "core/state/level.h"
 #include "resync/checksums.h"
 #include "resync/clone.h"
 #include "server/files.h"

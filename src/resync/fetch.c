@@ -11,7 +11,7 @@
  */
 #include "postgres.h"
 
-#include "core/typed.h"
+#include "core/state/input.h"
 #include "net/channel.h"
 #include "resync/fetch.h"
 #include "miscadmin.h"

@@ -18,7 +18,7 @@
 
 #include "base/base.h"
 #include "catalog/pg_control.h"
-#include "core/transfer.h"
+#include "core/wire/transfer.h"
 
 typedef struct QdbFetch QdbFetch;
 

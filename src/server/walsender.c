@@ -51,7 +51,7 @@ qdb_walsnd_free(int slot)
 }
 
 /*
- * Our entries have our PID, a stream's pseudo-PID (wal/shown.c), or
+ * Our entries have our PID, a stream's pseudo-PID (wal/stat_replication.c), or
  * QDB_NO_PID.
  */
 static bool

@@ -18,7 +18,7 @@
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 
-#include "base/shard_stats.h"
+#include "shards/stats.h"
 
 void
 qdb_require_preload(void)

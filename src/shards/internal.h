@@ -17,9 +17,9 @@
 #include "nodes/pg_list.h"
 
 #include "base/base.h"
-#include "base/citus.h"
-#include "core/cluster_link.h"
-#include "core/shard_check.h"
+#include "shards/citus.h"
+#include "core/link/cluster_link.h"
+#include "core/shards/shard_check.h"
 #include "net/peer_client.h"
 
 /* The host of every group in pg_dist_node. */

@@ -30,7 +30,7 @@
 #include "utils/wait_event.h"
 
 #include "base/router_shmem.h"
-#include "base/shard_stats.h"
+#include "shards/stats.h"
 #include "shards/shards.h"
 
 #define POLL_MS				100

@@ -13,7 +13,7 @@
 #include "utils/builtins.h"
 #include "utils/guc.h"
 
-#include "base/configs.h"
+#include "config/differences_shmem.h"
 
 #define PROBE_TIMEOUT_US	INT64CONST(3000000)
 

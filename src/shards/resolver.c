@@ -21,7 +21,7 @@
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
 
-#include "base/shard_stats.h"
+#include "shards/stats.h"
 
 static void
 override(const char *name, const char *value)

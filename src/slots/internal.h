@@ -2,7 +2,7 @@
 #ifndef QDB_SLOTS_INTERNAL_H
 #define QDB_SLOTS_INTERNAL_H
 
-#include "core/slots.h"
+#include "core/wal/slots.h"
 #include "slots/list.h"
 #include "slots/slots.h"
 

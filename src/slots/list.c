@@ -19,7 +19,7 @@
 #include "storage/fd.h"
 
 #include "base/base.h"
-#include "core/retain.h"
+#include "core/wal/retain.h"
 #include "server/slots.h"
 #include "slots/list.h"
 

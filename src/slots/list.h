@@ -13,7 +13,7 @@
 #include "lib/stringinfo.h"
 #include "replication/slot.h"
 
-#include "base/effects.h"
+#include "base/callbacks.h"
 
 #define QDB_SLOT_FILE_NAME	80
 

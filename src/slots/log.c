@@ -41,7 +41,7 @@
 #include "utils/memutils.h"
 #include "utils/wait_event.h"
 
-#include "core/slots.h"
+#include "core/wal/slots.h"
 #include "slots/internal.h"
 #include "server/wait_event.h"
 

@@ -33,8 +33,8 @@
 #include "storage/lwlock.h"
 #include "utils/memutils.h"
 
-#include "base/aside.h"
-#include "base/wal_range.h"
+#include "base/datadir/former_identity.h"
+#include "base/datadir/wal_range.h"
 #include "slots/internal.h"
 
 static void (*server_redo) (XLogReaderState *record) = NULL;

@@ -6,7 +6,7 @@
  * Apply workers commit asynchronously and report to the publisher what this node has
  * flushed.  The publisher then discards those changes, although a failover in this cluster
  * could still lose them.  So the position in each status message is held back until a
- * quorum has the WAL that the worker had written (core/slots.h).  No commit waits for that.
+ * quorum has the WAL that the worker had written (core/wal/slots.h).  No commit waits for that.
  *
  * A worker sleeps for up to a second between messages.  That would delay a publisher that
  * uses this subscription as a synchronous standby, so a worker with a pending report polls
@@ -33,7 +33,7 @@
 #include "utils/guc.h"
 #include "utils/wait_event.h"
 
-#include "core/slots.h"
+#include "core/wal/slots.h"
 #include "slots/internal.h"
 #include "server/wait_event.h"
 

@@ -22,7 +22,7 @@ extern void qdb_install_slot_copies(void);
 /* Creating or dropping a slot waits for a quorum. */
 extern void qdb_install_slot_announcements(void);
 
-/* Callbacks, described in base/effects.h. */
+/* Callbacks, described in base/callbacks.h. */
 extern void qdb_slots_tick(int64 now);
 extern bool qdb_slots_logged(int64 since_us);
 extern XLogRecPtr qdb_slots_need(const char *path);

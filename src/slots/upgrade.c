@@ -4,7 +4,7 @@
  *		Let logical consumers finish before a major upgrade ends the old WAL.
  *
  * The new version cannot decode the old WAL, so "quantadb upgrade" creates each
- * slot again at the start of the new WAL (bin/upgrade_replication.c).  That is
+ * slot again at the start of the new WAL (bin/upgrade/replication.c).  That is
  * correct only if the consumer has confirmed every change in the old WAL.  The
  * fenced primary therefore waits for its consumers.  This wait only makes
  * success likely.  What is safe is decided after the freeze, when the program

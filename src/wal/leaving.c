@@ -20,7 +20,7 @@
 
 #include "access/xlog.h"
 
-#include "core/archive.h"
+#include "core/wal/archive.h"
 #include "wal/streamer.h"
 
 static XLogRecPtr

@@ -3,13 +3,13 @@
  * messages.c
  *		Encode and decode the payloads of the replication port.
  *
- * Plain C over the bounded writer and reader of core/frame.h.
+ * Plain C over the bounded writer and reader of core/wire/frame.h.
  *
  *-------------------------------------------------------------------------
  */
 #include "wal/messages.h"
 
-#include "core/walk.h"
+#include "core/wire/walk.h"
 #include "wal/compress.h"
 
 static void

@@ -16,9 +16,9 @@
 #ifndef QDB_WAL_MESSAGES_H
 #define QDB_WAL_MESSAGES_H
 
-#include "core/frame.h"
-#include "core/state.h"
-#include "core/transfer.h"
+#include "core/wire/frame.h"
+#include "core/state/state.h"
+#include "core/wire/transfer.h"
 
 #define QDB_STREAM_VERSION		1	/* another one is refused in the handshake */
 #define QDB_HELLO_MAX_BYTES		1024

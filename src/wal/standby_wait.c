@@ -21,7 +21,7 @@
 #include "utils/guc.h"
 
 #include "base/standby_wait.h"
-#include "core/standby_wait.h"
+#include "core/wal/standby_wait.h"
 #include "wal/streamer.h"
 #include "wal/wal.h"
 

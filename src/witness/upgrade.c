@@ -27,8 +27,8 @@
 #include "miscadmin.h"
 #include "storage/fd.h"
 
-#include "core/plan.h"
-#include "core/upgrade_files.h"
+#include "core/wal/plan.h"
+#include "core/upgrade/upgrade_files.h"
 #include "server/server.h"
 
 #define DECIDED		QDB_GUEST_DATA "/" QDB_WITNESS_DECIDED

@@ -15,12 +15,12 @@
 #include <string.h>
 
 #include "raft/wire.h"
-#include "core/frame.h"
-#include "core/join.h"
-#include "core/plan.h"
-#include "core/state.h"
-#include "core/transfer.h"
-#include "core/typed.h"
+#include "core/wire/frame.h"
+#include "core/wire/join.h"
+#include "core/wal/plan.h"
+#include "core/state/state.h"
+#include "core/wire/transfer.h"
+#include "core/state/input.h"
 #include "http/body.h"
 #include "wal/compress.h"
 #include "wal/messages.h"

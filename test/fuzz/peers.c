@@ -11,15 +11,15 @@
  */
 #include <string.h>
 
-#include "core/bootstrap_message.h"
-#include "core/cluster_config.h"
-#include "core/feed.h"
-#include "core/hba_text.h"
-#include "core/peer.h"
-#include "core/route.h"
-#include "core/state.h"
-#include "core/succession.h"
-#include "core/transfer.h"
+#include "core/bootstrap/bootstrap_message.h"
+#include "core/config/cluster_config.h"
+#include "core/router/feed.h"
+#include "core/config/hba_text.h"
+#include "core/wire/peer.h"
+#include "core/router/route.h"
+#include "core/state/state.h"
+#include "core/region/succession.h"
+#include "core/wire/transfer.h"
 #include "fuzz.h"
 #include "wal/messages.h"
 

@@ -31,7 +31,7 @@ replay() {
 	body "${CC:-gcc}"
 	# shellcheck disable=SC2086
 	${CC:-gcc} $flags -DREPLAY -Wall -Wextra -Wno-unused-parameter -Wno-sign-compare -Wno-missing-field-initializers \
-		-fsanitize=address,undefined -fno-sanitize-recover=all $sources src/core/*.c \
+		-fsanitize=address,undefined -fno-sanitize-recover=all $sources src/core/*/*.c \
 		$libraries -o build/fuzz/replay
 }
 
@@ -53,7 +53,7 @@ fuzz)
 		mkdir -p "build/fuzz/$t"
 		body "$clang" -fsanitize=fuzzer-no-link -Wno-ignored-attributes
 		# shellcheck disable=SC2086
-		"$clang" $flags -DTARGET="$t" -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all $sources src/core/*.c \
+		"$clang" $flags -DTARGET="$t" -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all $sources src/core/*/*.c \
 			$libraries -o "build/fuzz/fuzz_$t"
 		longest=65536
 		[ "$t" = settings ] && longest=1025	# two values; what is longer is cut off, and only costs time

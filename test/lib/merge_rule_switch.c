@@ -2,7 +2,7 @@
  * merge_rule_switch.c
  *		Removes the merge rule that QDB_RULE_OFF names, in the test build build/merge_rules/quantadb.so.
  *
- * Only src/core/row_version.c is compiled with switches there.  t/multimaster/311 reads the names
+ * Only src/core/multimaster/row_version.c is compiled with switches there.  t/multimaster/311 reads the names
  * from this file.
  */
 #include <stdio.h>

@@ -59,14 +59,14 @@ result "only src/server asks for the version of PostgreSQL" \
 		grep -vE '^src/server/' || true)"
 
 result "core uses standard headers only" \
-	"$(grep -nE '#[[:space:]]*include[[:space:]]*<' src/core/*.[ch] 2>/dev/null |
+	"$(grep -nE '#[[:space:]]*include[[:space:]]*<' src/core/*.h src/core/*/*.[ch] 2>/dev/null |
 		grep -vE '<(assert|inttypes|limits|stdarg|stdbool|stddef|stdint|stdio|string)\.h>' || true)"
 
 impure='malloc|calloc|realloc|free|palloc|pfree|time|clock|clock_gettime|gettimeofday|random|rand'
 impure="$impure|open|fopen|read|write|printf|fprintf|puts|socket|send|recv|errstart|elog_start|getenv|sleep|usleep|nanosleep"
-if ls src/core/*.o >/dev/null 2>&1; then
+if ls src/core/*/*.o >/dev/null 2>&1; then
 	result "core calls no allocator, clock or I/O" \
-		"$(nm -u -A src/core/*.o | grep -E " U ($impure)(@.*)?\$" || true)"
+		"$(nm -u -A src/core/*/*.o | grep -E " U ($impure)(@.*)?\$" || true)"
 fi
 
 names='qdb_[A-Za-z0-9_]+|_PG_init|_PG_archive_module_init|Pg_magic_func|pg_finfo_[A-Za-z0-9_]+|quantadb_[A-Za-z0-9_]+'

@@ -6,17 +6,22 @@ OUT   ?= build/sim
 FLAGS ?= -O2
 CC     = gcc
 
-# The coordinator, but for what has no place in a simulator: certificates,
-# joins over the network, the streamer of a witness, other addresses, the router, backups, the freeze of a real
-# server's WAL, and Raft's files.
-LEFT_OUT = address backup bootstrap call certificates cluster_links config copy databases health retention freeze init join router_state seek token witness
-LEFT_OUT += backup_verify caller
+# The coordinator, but for what has no place in a simulator: certificates, joins over the network, the streamer of a
+# witness, other addresses, the router, the freeze of a real server's WAL, and Raft's files.
+LEFT_OUT = address caller certificates cluster_links copy databases discovery freeze health init join multicast
+LEFT_OUT += retention router_state token witness
 RAFT     = $(filter-out src/raft/storage%.c src/raft/disk.c,$(wildcard src/raft/*.c))
 
 # The simulated servers have no PostgreSQL port and no archive.
 LEFT_OUT += last_segment own_port probe sql_port
-CLUSTER  = $(filter-out $(foreach name,$(LEFT_OUT),%/$(name).c),$(wildcard src/cluster/*.c src/cluster/*/*.c)) $(RAFT) src/base/shmem.c
-CORE     = $(wildcard src/core/*.c)
+
+# What the features do in the coordinator.  Backups, the bootstrap and the comparison of members are not simulated.
+FEATURES = config/change config/restart config/sync config/trial_coordinator upgrade/coordinator
+FEATURES += region/notice region/offer region/successor region/survey region/swap
+
+CLUSTER  = $(filter-out $(foreach name,$(LEFT_OUT),%/$(name).c),$(wildcard src/cluster/*.c src/cluster/*/*.c)) \
+	$(FEATURES:%=src/%.c) $(RAFT) src/base/shmem.c
+CORE     = $(wildcard src/core/*/*.c)
 SIM      = $(filter-out test/sim/image.c,$(wildcard test/sim/*.c))
 HEADERS  = $(wildcard src/*/*.h src/*/*/*.h test/sim/*.h) test/sim/Makefile
 

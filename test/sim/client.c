@@ -120,7 +120,7 @@ followed_epoch(const SimNode * node)
 		shared->target.epoch : 0;
 }
 
-/* On a replica, as src/api/strict.c does it. */
+/* On a replica, as src/session/strict.c does it. */
 static void
 poll_read(SimNode * node, uint64 k, uint64 serial)
 {

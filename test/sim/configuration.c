@@ -13,9 +13,9 @@
 
 #include <inttypes.h>
 
-#include "base/cluster_config.h"
-#include "base/trial.h"
-#include "core/quorum.h"
+#include "config/cluster_config.h"
+#include "config/trial.h"
+#include "core/election/quorum.h"
 
 #define AUTO_FILE		"postgresql.auto.conf"
 #define INSTALLED_FILE	"config.installed"

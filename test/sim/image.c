@@ -15,10 +15,10 @@
 
 #include "access/xlog.h"
 
-#include "base/configs.h"
+#include "config/differences_shmem.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
-#include "core/health.h"
+#include "core/election/health.h"
 
 extern PGDLLEXPORT void sim_image_bind(void);
 extern PGDLLEXPORT const QdbState *sim_image_state(void);
@@ -116,7 +116,7 @@ sim_image_configuration(const uint64_t *ids, int n, uint8_t *buf, size_t size)
 	return len;
 }
 
-/* ---- in place of config.c and base/harm.c: all nodes are configured alike ---- */
+/* ---- in place of config.c and config/switchover_check.c: all nodes are configured alike ---- */
 
 void
 qdb_config_tick(void)

@@ -14,11 +14,11 @@
 
 #include <inttypes.h>
 
-#include "base/limit_change.h"
-#include "base/self_restart.h"
-#include "core/overlap.h"
-#include "core/quorum.h"
-#include "core/restart.h"
+#include "config/limit_change.h"
+#include "config/self_restart.h"
+#include "core/state/overlap.h"
+#include "core/election/quorum.h"
+#include "core/config/restart.h"
 
 #define WATCH_US		(10 * SIM_MS)
 #define NOTICED_US		(100 * SIM_MS)	/* that a server was killed */

@@ -15,7 +15,7 @@
 #include "sim.h"
 
 #include "base/bootstrap_settings.h"
-#include "core/replace.h"
+#include "core/election/replace.h"
 
 #define MISSING_HOST	5
 

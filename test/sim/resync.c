@@ -13,8 +13,8 @@
  */
 #include "sim.h"
 
-#include "core/rewind.h"
-#include "core/witness.h"
+#include "core/wal/rewind.h"
+#include "core/election/witness.h"
 
 static void step(SimNode * node, uint64 number, uint64 unused);
 

@@ -10,7 +10,7 @@
 
 #include <raft.h>
 
-#include "core/level.h"
+#include "core/state/level.h"
 
 #define HEAL_US		(40 * SIM_SECOND)
 

@@ -26,7 +26,7 @@
 
 #include "base/base.h"
 #include "core/rules.h"
-#include "core/steps.h"
+#include "core/election/steps.h"
 #include "files.h"
 
 #define SIM_MAX_NODES		6

@@ -16,7 +16,7 @@
 
 #include <inttypes.h>
 
-#include "cluster/membership/succession.h"
+#include "region/succession.h"
 
 #define OPERATOR_US		(40 * SIM_MS)
 #define RECOVER_US		(120 * SIM_SECOND)

@@ -21,7 +21,7 @@ ran=0
 build_core() {
 	rm -rf "$out"
 	mkdir -p "$out/core"
-	(cd "$out/core" && ${CC:-cc} -std=c11 "${flags[@]}" -c ../../../src/core/*.c && ar rcs ../core.a ./*.o)
+	(cd "$out/core" && ${CC:-cc} -std=c11 "${flags[@]}" -c ../../../src/core/*/*.c && ar rcs ../core.a ./*.o)
 }
 
 build() {	# name, more sources and flags, --, libraries
@@ -42,13 +42,13 @@ build_test() {
 			-I"$("$pg_config" --includedir-server)" -c src/http/body.c -o "$out/body.o"
 		build body "$out/body.o" -- -L"$("$pg_config" --pkglibdir)" -lpgcommon -lpgport
 		;;
-	callers) build callers -DQDB_RULE_SWITCHES src/core/callers.c ;;
-	founding) build founding -DQDB_RULE_SWITCHES src/core/founding.c ;;
-	overlap) build overlap -DQDB_RULE_SWITCHES src/core/overlap.c ;;
-	repair) build repair -DQDB_RULE_SWITCHES src/core/votes.c ;;
-	restart) build restart -DQDB_RULE_SWITCHES src/core/restart.c ;;
-	row_version) build row_version -DQDB_RULE_SWITCHES src/core/row_version.c ;;
-	succession) build succession -DQDB_RULE_SWITCHES src/core/succession.c ;;
+	callers) build callers -DQDB_RULE_SWITCHES src/core/link/callers.c ;;
+	founding) build founding -DQDB_RULE_SWITCHES src/core/bootstrap/founding.c ;;
+	overlap) build overlap -DQDB_RULE_SWITCHES src/core/state/overlap.c ;;
+	repair) build repair -DQDB_RULE_SWITCHES src/core/election/voter_plan.c ;;
+	restart) build restart -DQDB_RULE_SWITCHES src/core/config/restart.c ;;
+	row_version) build row_version -DQDB_RULE_SWITCHES src/core/multimaster/row_version.c ;;
+	succession) build succession -DQDB_RULE_SWITCHES src/core/region/succession.c ;;
 	raft)
 		# shellcheck disable=SC2086
 		build raft ${RAFT_CFLAGS:-} src/raft/*.c -Wl,--wrap=clock_gettime -- ${RAFT_LIBS:--lraft}

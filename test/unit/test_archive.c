@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/archive.h"
+#include "core/wal/archive.h"
 #include "fixture.h"
 
 #define SEG			UINT64_C(0x1000000)

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/backup.h"
+#include "core/backup/backup.h"
 #include "fixture.h"
 
 #define SECOND		INT64_C(1000000)

@@ -12,9 +12,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/callers.h"
-#include "core/level.h"
-#include "core/request.h"
+#include "core/link/callers.h"
+#include "core/state/level.h"
+#include "core/router/request.h"
 #include "core/rules.h"
 #include "fixture.h"
 

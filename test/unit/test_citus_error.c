@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/citus_error.h"
-#include "core/state.h"
+#include "core/shards/citus_error.h"
+#include "core/state/state.h"
 #include "fixture.h"
 
 static bool

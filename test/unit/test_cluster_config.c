@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/cluster_config.h"
-#include "core/hba_text.h"
-#include "core/trial_output.h"
+#include "core/config/cluster_config.h"
+#include "core/config/hba_text.h"
+#include "core/config/trial_output.h"
 #include "fixture.h"
 
 static char first[QDB_CONFIG_MAX_BYTES];

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/cluster_link.h"
-#include "core/route.h"
+#include "core/link/cluster_link.h"
+#include "core/router/route.h"
 #include "fixture.h"
 
 #define OTHER_ID	"99999999-2222-3333-4444-555555555555"

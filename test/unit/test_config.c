@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/config.h"
-#include "core/state.h"
+#include "core/config/differences.h"
+#include "core/state/state.h"
 #include "fixture.h"
 
 static void

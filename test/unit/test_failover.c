@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/failover.h"
-#include "core/resync.h"
+#include "core/election/failover.h"
+#include "core/wal/resync.h"
 #include "fixture.h"
 
 #define UNIX		(INT64_C(1700000000) * 1000 * MS)

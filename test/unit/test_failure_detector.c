@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/failure_detector.h"
-#include "core/state.h"
+#include "core/election/failure_detector.h"
+#include "core/state/state.h"
 
 #include "fixture.h"
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/feed.h"
+#include "core/router/feed.h"
 
 #include "fixture.h"
 

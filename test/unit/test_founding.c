@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_founding.c
- *		Simulate the servers of a list with the decisions of core/founding.c (I17).
+ *		Simulate the servers of a list with the decisions of core/bootstrap/founding.c (I17).
  *
  * Each seed gives one schedule of requests, crashes, lost disks and restored
  * data, in some of which a name leads to two servers.  The test also removes each
@@ -12,8 +12,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/bootstrap_message.h"
-#include "core/level.h"
+#include "core/bootstrap/bootstrap_message.h"
+#include "core/state/level.h"
 #include "core/rules.h"
 #include "fixture.h"
 

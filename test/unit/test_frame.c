@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/frame.h"
-#include "core/state.h"
+#include "core/wire/frame.h"
+#include "core/state/state.h"
 #include "fixture.h"
 
 static void

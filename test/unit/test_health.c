@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/health.h"
+#include "core/election/health.h"
 #include "fixture.h"
 
 static QdbHealth health;

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/includes.h"
-#include "core/state.h"
+#include "core/config/includes.h"
+#include "core/state/state.h"
 #include "fixture.h"
 
 typedef void (*Finder) (char *text, QdbIncludeVisitor visit, void *arg);

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/join.h"
+#include "core/wire/join.h"
 #include "fixture.h"
 
 static void

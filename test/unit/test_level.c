@@ -6,7 +6,7 @@
  * The first test checks this version against 0.1.0.  It applies random commands and
  * compares a checksum of all results and states with the one that src/core of 0.1.0
  * produces (build this file there with -DFIRST=1 to print the checksums).  It fails if the
- * behavior of an existing command changes without a new level (core/level.h).  Journal
+ * behavior of an existing command changes without a new level (core/state/level.h).  Journal
  * reasons may differ, because no decision depends on them.
  *
  *-------------------------------------------------------------------------
@@ -14,8 +14,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/frame.h"
-#include "core/state.h"
+#include "core/wire/frame.h"
+#include "core/state/state.h"
 #include "fixture.h"
 
 #define LAST_OF_FIRST	QDB_CMD_DONATE
@@ -174,8 +174,8 @@ old_commands_do_what_the_first_version_did(void)
 }
 
 #ifndef FIRST
-#include "core/level.h"
-#include "core/peer.h"
+#include "core/state/level.h"
+#include "core/wire/peer.h"
 
 static void
 raise_level(uint64_t level)

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/membership.h"
-#include "core/quorum.h"
+#include "core/election/membership.h"
+#include "core/election/quorum.h"
 #include "fixture.h"
 
 static char why[QDB_REASON_SIZE];

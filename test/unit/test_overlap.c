@@ -11,9 +11,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/level.h"
-#include "core/overlap.h"
-#include "core/restart.h"
+#include "core/state/level.h"
+#include "core/state/overlap.h"
+#include "core/config/restart.h"
 #include "core/rules.h"
 #include "fixture.h"
 

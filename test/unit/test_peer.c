@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/peer.h"
+#include "core/wire/peer.h"
 #include "fixture.h"
 
 static void

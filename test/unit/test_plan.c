@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/plan.h"
-#include "core/state.h"
+#include "core/wal/plan.h"
+#include "core/state/state.h"
 #include "fixture.h"
 
 static void

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/quorum.h"
+#include "core/election/quorum.h"
 #include "fixture.h"
 
 static void

@@ -17,8 +17,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/failover.h"
-#include "core/state.h"
+#include "core/election/failover.h"
+#include "core/state/state.h"
 
 #define ROUNDS		40
 #define COMMANDS	400

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/level.h"
-#include "core/region_swap.h"
+#include "core/state/level.h"
+#include "core/region/region_swap.h"
 #include "fixture.h"
 
 #define FOR_LONG	(INT64_C(3600) * 1000 * MS)

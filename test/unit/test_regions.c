@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/peer.h"
-#include "core/region_relay.h"
-#include "core/region_status.h"
+#include "core/wire/peer.h"
+#include "core/wal/region_relay.h"
+#include "core/region/region_status.h"
 #include "fixture.h"
 
 #define N			4			/* members 1 to N; 0 stands for the primary */

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/rehearse.h"
+#include "core/election/rehearse.h"
 #include "fixture.h"
 
 static QdbRehearsalNode nodes[3];

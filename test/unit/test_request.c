@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/replay.h"
-#include "core/request.h"
+#include "core/router/replay.h"
+#include "core/router/request.h"
 
 #include "fixture.h"
 

@@ -12,8 +12,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/level.h"
-#include "core/restart.h"
+#include "core/state/level.h"
+#include "core/config/restart.h"
 #include "core/rules.h"
 #include "fixture.h"
 

@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/rewind.h"
-#include "core/retain.h"
-#include "core/state.h"
+#include "core/wal/rewind.h"
+#include "core/wal/retain.h"
+#include "core/state/state.h"
 #include "fixture.h"
 
 static void

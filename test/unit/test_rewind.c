@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/rewind.h"
-#include "core/state.h"
+#include "core/wal/rewind.h"
+#include "core/state/state.h"
 #include "fixture.h"
 
 static void

@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/level.h"
-#include "core/membership.h"
-#include "core/quorum.h"
+#include "core/state/level.h"
+#include "core/election/membership.h"
+#include "core/election/quorum.h"
 #include "fixture.h"
 
 static void

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_row_version.c
- *		Simulate regions that write one row with the rules of core/row_version.c.
+ *		Simulate regions that write one row with the rules of core/multimaster/row_version.c.
  *
  * Each seed gives one schedule of writes, deletes, increments and copies, with
  * skewed clocks, and with messages delivered in any order and repeatedly.  The
@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/row_version.h"
+#include "core/multimaster/row_version.h"
 #include "core/rules.h"
 #include "fixture.h"
 

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/shard_check.h"
-#include "core/state.h"
+#include "core/shards/shard_check.h"
+#include "core/state/state.h"
 #include "fixture.h"
 
 #define CITUS	"citus.version\t-\t14.0.1\n"

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/slots.h"
-#include "core/state.h"
+#include "core/wal/slots.h"
+#include "core/state/state.h"
 #include "fixture.h"
 
 static void

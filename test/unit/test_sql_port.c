@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/sql_port.h"
+#include "core/election/sql_port.h"
 #include "fixture.h"
 
 #define SECOND	(1000 * MS)

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/standby_wait.h"
+#include "core/wal/standby_wait.h"
 #include "fixture.h"
 
 static QdbState state;

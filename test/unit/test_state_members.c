@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/quorum.h"
+#include "core/election/quorum.h"
 #include "fixture.h"
 
 /* A removed member stops, but with two voters both are needed to close the change. */

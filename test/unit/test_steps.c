@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/quorum.h"
-#include "core/steps.h"
+#include "core/election/quorum.h"
+#include "core/election/steps.h"
 #include "fixture.h"
 
 static QdbNodeView v;

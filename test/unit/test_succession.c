@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_succession.c
- *		Simulate the loss of a region with the decisions of core/succession.c (I18).
+ *		Simulate the loss of a region with the decisions of core/region/succession.c (I18).
  *
  * Each seed gives one schedule of calls, crashes, forged notices, and messages
  * that are lost, delayed and repeated.  The test also removes each rule in
@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "core/rules.h"
-#include "core/succession.h"
+#include "core/region/succession.h"
 #include "fixture.h"
 
 #define LOST_NODES		3		/* in the region "eu"; the others are in "us" */

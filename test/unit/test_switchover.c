@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/carry.h"
-#include "core/drain.h"
+#include "core/router/carry.h"
+#include "core/router/drain.h"
 #include "fixture.h"
 
 static QdbDrain drain;

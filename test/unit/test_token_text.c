@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/state.h"
-#include "core/token_text.h"
+#include "core/state/state.h"
+#include "core/state/token_text.h"
 #include "fixture.h"
 
 static void

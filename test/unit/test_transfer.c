@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/transfer.h"
+#include "core/wire/transfer.h"
 
 #include "fixture.h"
 

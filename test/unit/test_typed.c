@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/typed.h"
+#include "core/state/input.h"
 #include "fixture.h"
 
 static char why[QDB_REASON_SIZE];

@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/backup.h"
-#include "core/level.h"
-#include "core/restart.h"
-#include "core/upgrade.h"
+#include "core/backup/backup.h"
+#include "core/state/level.h"
+#include "core/config/restart.h"
+#include "core/upgrade/upgrade.h"
 #include "fixture.h"
 
 #define END		0x5000

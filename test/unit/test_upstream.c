@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/upstream.h"
+#include "core/wal/upstream.h"
 #include "fixture.h"
 
 #define HOLDER		1

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "wal/compress.h"
-#include "core/lag.h"
+#include "core/wal/lag.h"
 #include "wal/messages.h"
 
 static int	failures = 0;

@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/level.h"
-#include "core/membership.h"
-#include "core/quorum.h"
-#include "core/witness.h"
+#include "core/state/level.h"
+#include "core/election/membership.h"
+#include "core/election/quorum.h"
+#include "core/election/witness.h"
 #include "fixture.h"
 
 /* Voters 1 and 2 are data nodes.  Member 3 is a witness that starts as a learner. */

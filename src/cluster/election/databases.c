@@ -10,9 +10,9 @@
  * failover would.  A short-lived worker therefore scans pg_database once a
  * minute, and whenever a database is created or dropped.
  *
- * A missing locale is generated if the host has its source (base/locales.c).
+ * A missing locale is generated if the host has its source (base/datadir/locales.c).
  * Any other finding is a "reservation": the node shows it in why_not and is
- * elected only if no other node can be (core/failover.c), because one unusable
+ * elected only if no other node can be (core/election/failover.c), because one unusable
  * database is better than no primary.
  *
  * Process: coordinator, and quantadb databases.
@@ -40,7 +40,7 @@
 #include "utils/snapmgr.h"
 #include "utils/varlena.h"
 
-#include "base/locales.h"
+#include "base/datadir/locales.h"
 #include "cluster/election/election.h"
 
 #define CHECK_US		(500 * 1000)

@@ -5,7 +5,7 @@
  *		shuts down.
  *
  *	near		the target streams and is nearly there, its replay too; writes go on
- *	drain		transactions of routed sessions get time to end (core/drain.c)
+ *	drain		transactions of routed sessions get time to end (core/router/drain.c)
  *	freeze		fenced: no write is acknowledged any more; WAL ends for good
  *	catch up	a quorum and the target have all of it
  *	release		sessions with LISTEN or advisory locks depart;
@@ -39,11 +39,11 @@
 #include "miscadmin.h"
 #include "storage/ipc.h"
 
-#include "base/configs.h"
+#include "config/differences_shmem.h"
 #include "base/router_shmem.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
-#include "core/carry.h"
+#include "core/router/carry.h"
 
 #define NEAR_BYTES			(4 * 1024 * 1024)
 #define REPLAY_BYTES		(64 * 1024 * 1024)	/* replayed in no time, while

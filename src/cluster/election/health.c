@@ -8,7 +8,7 @@
  * is closed at once must be closed by it, too, which takes an accept and a fork
  * and leaves no trace but a line with log_connections.
  *
- * What the signs mean is decided in core/health.c.  A sick voter says so in why_not,
+ * What the signs mean is decided in core/election/health.c.  A sick voter says so in why_not,
  * and no seat goes there; a sick holder gives its seat up (handover.c).  Nothing
  * here waits: this process must go on where the disk or the postmaster does not.
  *
@@ -30,10 +30,10 @@
 #include "storage/proc.h"
 #include "utils/wait_event.h"
 
-#include "base/disk_space.h"
+#include "base/datadir/disk_space.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
-#include "core/health.h"
+#include "core/election/health.h"
 
 #define LOOK_US				(100 * 1000)
 #define DISK_US				(1000 * 1000)

@@ -24,7 +24,7 @@
 #include "storage/pmsignal.h"
 
 #include "cluster/election/election.h"
-#include "core/archive.h"
+#include "core/wal/archive.h"
 #include "server/archive.h"
 
 /* Writing and sending the rest of a larger segment would delay the next primary by seconds. */

@@ -12,7 +12,7 @@
 #include "postgres.h"
 
 #include "cluster/election/election.h"
-#include "core/typed.h"
+#include "core/state/input.h"
 
 #define PROMOTE_US			(30 * 1000 * 1000)
 

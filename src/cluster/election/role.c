@@ -3,7 +3,7 @@
  * role.c
  *		This node's own steps, by what the replicated state says.
  *
- * Which step it is decides qdb_node_step (core/steps.c); here it is carried out:
+ * Which step it is decides qdb_node_step (core/election/steps.c); here it is carried out:
  *
  *	stop		fence, demote
  *	answer		a voter: park, wait for leases, promise, scan, report; others: park, promise
@@ -25,7 +25,7 @@
 #include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
-#include "core/upgrade.h"
+#include "core/upgrade/upgrade.h"
 #include "server/server.h"
 
 #define REPORT_US			(200 * 1000)

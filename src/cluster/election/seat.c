@@ -21,7 +21,7 @@
 
 #include "cluster/election/election.h"
 #include "cluster/operations.h"
-#include "core/level.h"
+#include "core/state/level.h"
 
 #define PROMOTE_US			(500 * 1000)
 #define GATE_US				(100 * 1000)

@@ -23,7 +23,7 @@
 
 #include "base/router_shmem.h"
 #include "cluster/election/election.h"
-#include "core/health.h"
+#include "core/election/health.h"
 
 #define CAUGHT_UP_BYTES		(16 * 1024 * 1024)
 

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * sql_port.c
- *		Act if clients cannot connect to this node (core/sql_port.h).
+ *		Act if clients cannot connect to this node (core/election/sql_port.h).
  *
  * Only a new postmaster can open a socket that was missing at startup, so the
  * repair is a restart.  A file records it until the port is open.  If the
@@ -20,7 +20,7 @@
 #include "access/xlog.h"
 #include "postmaster/postmaster.h"
 
-#include "base/self_restart.h"
+#include "config/self_restart.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
 

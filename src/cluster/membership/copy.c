@@ -16,7 +16,7 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 
-#include "base/aside.h"
+#include "base/datadir/former_identity.h"
 #include "base/bootstrap.h"
 #include "cluster/membership/membership.h"
 

@@ -15,7 +15,7 @@
 
 /* Check first, because rmtree() logs a warning for a missing directory. */
 void
-qdb_drop_folder(const char *path)
+qdb_remove_directory(const char *path)
 {
 	struct stat st;
 
@@ -24,7 +24,7 @@ qdb_drop_folder(const char *path)
 }
 
 bool
-qdb_make_folder(char *why, size_t why_size)
+qdb_make_raft_directory(char *why, size_t why_size)
 {
 	struct stat st;
 
@@ -43,7 +43,7 @@ qdb_make_folder(char *why, size_t why_size)
 	 * Any existing files are left from a failed attempt or from a removed
 	 * member. In both cases the promised epoch is no longer binding.
 	 */
-	qdb_drop_folder(QDB_RAFT_DIR);
+	qdb_remove_directory(QDB_RAFT_DIR);
 	(void) unlink(QDB_DIR "/promise");
 	if (mkdir(QDB_RAFT_DIR, pg_dir_create_mode) != 0 && errno != EEXIST)
 	{

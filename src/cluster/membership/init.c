@@ -25,7 +25,7 @@
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
-#include "core/level.h"
+#include "core/state/level.h"
 
 static XLogRecPtr record_end;
 static TimeLineID record_timeline;
@@ -158,7 +158,7 @@ store_standby_wait(const QdbRequest *request)
 static bool
 begin_raft(const QdbRequest *request, char *why, size_t why_size)
 {
-	if (!qdb_make_folder(why, why_size))
+	if (!qdb_make_raft_directory(why, why_size))
 		return false;
 	if (!store_standby_wait(request))
 	{

@@ -9,7 +9,7 @@
  * goes through a crash cycle: what a member owns must hold in every process.
  *
  * If a member has the joiner's name, MEMBER_REPLACE is committed instead
- * (core/replace.h).  The joiner is kept waiting while an obstacle to that is
+ * (core/election/replace.h).  The joiner is kept waiting while an obstacle to that is
  * likely to end, so that one call is usually enough.
  *
  * The peer is "host:port" of its raft_port; the SQL side finds that out.
@@ -32,10 +32,10 @@
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
-#include "core/typed.h"
-#include "core/join.h"
-#include "core/level.h"
-#include "core/replace.h"
+#include "core/state/input.h"
+#include "core/wire/join.h"
+#include "core/state/level.h"
+#include "core/election/replace.h"
 
 #define JOIN_US				(15 * 1000 * 1000)
 #define FOLLOW_US			(3 * 1000 * 1000)	/* for this member's own log
@@ -257,7 +257,7 @@ store_membership(const QdbJoinResult *result, const QdbState *state)
 		return;
 	}
 	make_identity(member, state);
-	if (!qdb_make_folder(why, sizeof(why)) ||
+	if (!qdb_make_raft_directory(why, sizeof(why)) ||
 		!store_certificates(result, why, sizeof(why)) ||
 		!qdb_raft_prepare(QDB_RAFT_DIR, member, why, sizeof(why)) ||
 		!qdb_promise_store(state->epoch_open ? 0 : state->epoch) ||

@@ -7,7 +7,7 @@
  * continues as an ordinary primary, and a member that was removed continues as
  * an ordinary standby.  A marker file is written first.  The crash restart
  * that follows, or the next start, then moves the extension's directory aside
- * (base/identity.c).
+ * (base/datadir/identity.c).
  *
  * Process: coordinator.
  *

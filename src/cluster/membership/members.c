@@ -4,7 +4,7 @@
  *		quantadb_set_role() and quantadb_remove(): asked of any member, answered there.
  *
  * What is asked for may take several commands, one closed change after the other
- * (core/membership.c).  Each is made from this node's own state and repeated where it
+ * (core/election/membership.c).  Each is made from this node's own state and repeated where it
  * met another change; the caller gets his answer when the last change is closed, or
  * when it will come by itself.
  *
@@ -12,13 +12,13 @@
  */
 #include "postgres.h"
 
-#include "core/membership.h"
+#include "core/election/membership.h"
 
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
-#include "core/overlap.h"
-#include "core/typed.h"
+#include "core/state/overlap.h"
+#include "core/state/input.h"
 
 #define WISH_US				(20 * 1000 * 1000)
 #define RETRY_US			(50 * 1000)

@@ -30,8 +30,8 @@ extern bool qdb_make_cluster_id(char *cluster_id);
 
 /* ---- directory.c ---- */
 /* Create an empty Raft directory for a new member.  On failure, returns false and sets why. */
-extern bool qdb_make_folder(char *why, size_t why_size);
-extern void qdb_drop_folder(const char *path);
+extern bool qdb_make_raft_directory(char *why, size_t why_size);
+extern void qdb_remove_directory(const char *path);
 
 /* ---- caller.c ---- */
 

@@ -30,7 +30,7 @@
 #include "storage/fd.h"
 #include "storage/ipc.h"
 
-#include "cluster/membership/succession.h"
+#include "region/succession.h"
 #include "cluster/peers/peers.h"
 
 #define NEW_DIR			QDB_DIR "/raft.new"
@@ -146,7 +146,7 @@ exchange_folders(void)
 		return true;
 	if (errno != EINVAL && errno != ENOSYS && errno != EOPNOTSUPP)
 		return false;
-	qdb_drop_folder(OLD_DIR);
+	qdb_remove_directory(OLD_DIR);
 	if (rename(QDB_RAFT_DIR, OLD_DIR) != 0)
 		return false;
 	fsync_fname(QDB_DIR, true);
@@ -178,13 +178,13 @@ qdb_finish_exchange(void)
 		fsync_fname(QDB_DIR, true);
 	}
 	if (stat(QDB_RAFT_DIR, &st) == 0)
-		qdb_drop_folder(OLD_DIR);
+		qdb_remove_directory(OLD_DIR);
 }
 
 static bool
 store_folder(const QdbState *state, char *why, size_t why_size)
 {
-	qdb_drop_folder(NEW_DIR);
+	qdb_remove_directory(NEW_DIR);
 	if (mkdir(NEW_DIR, pg_dir_create_mode) != 0)
 	{
 		snprintf(why, why_size, "could not create directory \"%s\": %m", NEW_DIR);
@@ -200,8 +200,8 @@ store_folder(const QdbState *state, char *why, size_t why_size)
 		return false;
 	}
 	fsync_fname(QDB_DIR, true);
-	qdb_drop_folder(NEW_DIR);
-	qdb_drop_folder(OLD_DIR);
+	qdb_remove_directory(NEW_DIR);
+	qdb_remove_directory(OLD_DIR);
 	return true;
 }
 

@@ -4,7 +4,7 @@
  *		The Raft leader's part in self-repair: admit replacements, make the
  *		votes follow quantadb.voters, and remove absent members.
  *
- * The decisions are made in core/replace.c and core/votes.c.
+ * The decisions are made in core/election/replace.c and core/election/voter_plan.c.
  *
  * Process: coordinator.
  *
@@ -16,9 +16,9 @@
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
-#include "core/level.h"
-#include "core/replace.h"
-#include "core/votes.h"
+#include "core/state/level.h"
+#include "core/election/replace.h"
+#include "core/election/voter_plan.h"
 
 #define STEP_US				(50 * 1000)
 #define RETRY_US			(1000 * 1000)

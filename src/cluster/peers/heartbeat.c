@@ -19,7 +19,7 @@
 #include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
-#include "core/level.h"
+#include "core/state/level.h"
 
 #define CAUGHT_UP_BYTES		(1024 * 1024)
 

@@ -10,7 +10,7 @@
 #define QDB_CLUSTER_PEERS_HELLO_H
 
 #include "cluster/peers/mesh.h"
-#include "core/peer.h"
+#include "core/wire/peer.h"
 
 /* mesh.c: a member has said where it is, on a connection that is not the mesh's. */
 extern void qdb_mesh_note_hello(const QdbHello *hello);

@@ -2,7 +2,7 @@
  *
  * level.c
  *		Track the cluster version ("level") that each member supports
- *		(core/level.h).
+ *		(core/state/level.h).
  *
  * Heartbeats carry the level in a form that 0.1.0 ignores.  The cluster's
  * level is raised only when a feature needs it, so that an upgrade can be
@@ -12,7 +12,7 @@
 #include "postgres.h"
 
 #include "cluster/peers/peers.h"
-#include "core/level.h"
+#include "core/state/level.h"
 
 #define ROLLBACK_WINDOW_US	(INT64CONST(24) * 3600 * 1000 * 1000)
 #define RETRY_US			(10 * 1000 * 1000)

@@ -14,9 +14,9 @@
 #define QDB_CLUSTER_PEERS_MESH_H
 
 #include "base/base.h"
-#include "core/join.h"
-#include "core/lag.h"
-#include "core/sql_port.h"
+#include "core/wire/join.h"
+#include "core/wal/lag.h"
+#include "core/election/sql_port.h"
 #include "net/channel.h"
 
 /* Which version of this node's configuration went to which boot, over which connection. */
@@ -58,7 +58,7 @@ typedef struct QdbPeer
 	uint8		goodbye_reason; /* QDB_GOODBYE_... */
 	int64		known_us;		/* when this process learned of the member */
 	int64		heard_us;		/* monotonic, last frame; 0 never */
-	int64		longest_gap_us; /* of this boot (core/failure_detector.h) */
+	int64		longest_gap_us; /* of this boot (core/election/failure_detector.h) */
 
 	uint32		level;			/* that this boot knows; 0: not heard yet */
 

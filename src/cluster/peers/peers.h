@@ -78,7 +78,7 @@ extern void qdb_probe_tick(void);
 /* Is that member connected, and was its PostgreSQL port reached in the last few seconds? */
 extern bool qdb_reaches_port(uint64 member);
 
-/* ---- seek.c ---- */
+/* ---- discovery.c ---- */
 extern void qdb_seek_tick(void);
 
 /* Explain why this node is not in the replicated state, naming an unreachable member if any. */

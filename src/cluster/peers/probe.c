@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * probe.c
- *		Connect to the PostgreSQL port of the other members (core/sql_port.h).
+ *		Connect to the PostgreSQL port of the other members (core/election/sql_port.h).
  *
  * A probe succeeds when the TCP connection is established.  The other host's
  * kernel does that, so the result does not depend on how busy the server is.

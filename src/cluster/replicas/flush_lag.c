@@ -13,7 +13,7 @@
 #include "postgres.h"
 
 #include "cluster/replicas/replicas.h"
-#include "core/lag.h"
+#include "core/wal/lag.h"
 
 /* Returns 0 if unknown. */
 XLogRecPtr

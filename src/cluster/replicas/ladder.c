@@ -4,7 +4,7 @@
  *		How a node whose WAL has left the primary's history comes back.
  *
  * Follow and trim are role.c's; here is what comes after them: rewind, with bounded
- * retries, then clone.  Which of them decides qdb_ladder_rung (core/rewind.c).  The work is the
+ * retries, then clone.  Which of them decides qdb_ladder_rung (core/wal/rewind.c).  The work is the
  * resync worker's: this process never waits.
  *
  * A node whose recovery does not reach consistency is on none of these rungs: it is cloned.
@@ -22,7 +22,7 @@
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
-#include "core/rewind.h"
+#include "core/wal/rewind.h"
 
 #include "cluster/election/election.h"
 #include "cluster/replicas/replicas.h"

@@ -19,7 +19,7 @@
 #include "access/xlogrecovery.h"
 
 #include "cluster/replicas/replicas.h"
-#include "core/lag.h"
+#include "core/wal/lag.h"
 
 #define ASK_AGAIN_US		(50 * 1000)
 

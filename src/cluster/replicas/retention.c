@@ -5,7 +5,7 @@
  *
  * Every node does, not only the primary: after a failover the new one must have what
  * a slow member lacks.  Peers say in their heartbeats where their last checkpoint
- * begins; the arithmetic is core/retain.c's.  The streamer holds the WAL by a slot
+ * begins; the arithmetic is core/wal/retain.c's.  The streamer holds the WAL by a slot
  * (wal/retain.c).
  *
  * The archive counts as one more member: the next primary archives what this one has not.
@@ -21,8 +21,8 @@
 #include "access/xlog.h"
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
-#include "core/retain.h"
-#include "core/witness.h"
+#include "core/wal/retain.h"
+#include "core/election/witness.h"
 #include "miscadmin.h"
 #include "postmaster/bgwriter.h"
 

@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * upstream.c
- *		What the choice of the member to stream from is made of (core/upstream.c):
- *		quantadb.upstream or the relay of this node's region (core/region_relay.c),
+ *		What the choice of the member to stream from is made of (core/wal/upstream.c):
+ *		quantadb.upstream or the relay of this node's region (core/wal/region_relay.c),
  *		the heartbeats of that member, our receiver.
  *
  *-------------------------------------------------------------------------
@@ -10,9 +10,9 @@
 #include "postgres.h"
 
 #include "cluster/replicas/replicas.h"
-#include "core/region_relay.h"
-#include "core/typed.h"
-#include "core/upstream.h"
+#include "core/wal/region_relay.h"
+#include "core/state/input.h"
+#include "core/wal/upstream.h"
 
 static QdbUpstream upstream;
 static QdbRelayChoice region;

@@ -14,7 +14,7 @@
 #include "miscadmin.h"
 
 #include "base/router_shmem.h"
-#include "core/cluster_link.h"
+#include "core/link/cluster_link.h"
 #include "net/pass.h"
 #include "storage/ipc.h"
 

@@ -19,7 +19,7 @@
 #include "miscadmin.h"
 #include "storage/lock.h"
 
-#include "base/citus.h"
+#include "shards/citus.h"
 
 #define RECORD_TIMEOUT_MS	15000
 

@@ -23,7 +23,7 @@
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 
-#include "core/carry.h"
+#include "core/router/carry.h"
 
 static QdbNote leave_note;
 

@@ -26,7 +26,7 @@
 #include "storage/shmem.h"
 #include "utils/fmgroids.h"
 
-#include "core/carry.h"
+#include "core/router/carry.h"
 
 #define SEAL_US			(1000 * 1000)	/* for NOTIFY commits in progress */
 #define DEPART_US		(1000 * 1000)	/* for the backends to send CARRY */

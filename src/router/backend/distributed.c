@@ -19,8 +19,8 @@
 #include "optimizer/planner.h"
 #include "tcop/tcopprot.h"
 
-#include "base/citus.h"
-#include "base/citus_plan.h"
+#include "shards/citus.h"
+#include "shards/citus_plan.h"
 #include "router/backend/shard_split.h"
 #include "server/executor.h"
 

@@ -31,7 +31,7 @@
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 
-#include "base/citus.h"
+#include "shards/citus.h"
 #include "base/quorum.h"
 #include "server/executor.h"
 

@@ -19,7 +19,7 @@
 #include "storage/ipc.h"
 
 #include "base/router_feed.h"
-#include "core/cluster_link.h"
+#include "core/link/cluster_link.h"
 #include "router/backend/caller.h"
 #include "router/backend/outlive.h"
 

@@ -11,7 +11,7 @@
 #include "access/timeline.h"
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
-#include "core/upgrade_files.h"
+#include "core/upgrade/upgrade_files.h"
 #include "storage/fd.h"
 #include "access/xlogrecovery.h"
 

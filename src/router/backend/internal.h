@@ -18,7 +18,7 @@
 #include "nodes/plannodes.h"
 #include "tcop/cmdtag.h"
 
-#include "core/request.h"
+#include "core/router/request.h"
 #include "router/backend/routed.h"
 
 /* ---- login.c ---- */

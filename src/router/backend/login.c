@@ -32,7 +32,7 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
-#include "base/configs.h"
+#include "config/differences_shmem.h"
 #include "base/status.h"
 #include "net/channel.h"
 #include "net/client_ca.h"

@@ -32,7 +32,7 @@
 #include "utils/syscache.h"
 #include "utils/tuplestore.h"
 
-#include "core/carry.h"
+#include "core/router/carry.h"
 
 /*
  * Pins whose state cannot be inspected.  A connection pool clears them with DISCARD ALL before it

@@ -25,7 +25,7 @@
 #include "access/xlog_internal.h"
 #include "access/xloginsert.h"
 #include "access/xlogutils.h"
-#include "core/upgrade_files.h"
+#include "core/upgrade/upgrade_files.h"
 #include "miscadmin.h"
 #include "replication/message.h"
 #include "server/replay.h"

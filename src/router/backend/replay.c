@@ -36,7 +36,7 @@
 #include "utils/timeout.h"
 #include "utils/timestamp.h"
 
-#include "core/replay.h"
+#include "core/router/replay.h"
 
 /* Limits for a transaction: the responses that are worth hashing, and the time that it has executed. */
 #define MAX_ANSWER_BYTES	(16 * 1024 * 1024)

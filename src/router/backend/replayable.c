@@ -29,7 +29,7 @@
 #include "utils/memutils.h"
 #include "utils/syscache.h"
 
-#include "base/citus.h"
+#include "shards/citus.h"
 
 /* The transaction has an advisory lock or a lock from LOCK TABLE. */
 static bool has_explicit_lock = false;

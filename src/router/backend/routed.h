@@ -10,7 +10,7 @@
 
 #include "postgres.h"
 
-#include "core/state.h"
+#include "core/state/state.h"
 
 extern void qdb_install_routed(void);
 extern void qdb_install_replay_window(void);

@@ -28,9 +28,9 @@
 #include "utils/tuplestore.h"
 
 #include "base/router_shmem.h"
-#include "core/carry.h"
-#include "core/cluster_link.h"
-#include "core/drain.h"
+#include "core/router/carry.h"
+#include "core/link/cluster_link.h"
+#include "core/router/drain.h"
 #include "router/backend/replay.h"
 #include "server/process.h"
 #include "server/wait_event.h"
@@ -227,7 +227,7 @@ qdb_wait_briefly(void)
 
 /*
  * If only the link was broken, its backend may still be about to commit.  Terminate it and wait.  It
- * exits only once a quorum has its commits (api/commit.c).
+ * exits only once a quorum has its commits (session/commit.c).
  */
 void
 qdb_end_former_backend(uint64 link)

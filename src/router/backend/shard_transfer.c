@@ -25,7 +25,7 @@
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 
-#include "base/citus.h"
+#include "shards/citus.h"
 #include "router/backend/shard_split.h"
 
 /* No deadlock detector sees this wait. */

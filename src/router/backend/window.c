@@ -26,7 +26,7 @@
 #include "tcop/utility.h"
 #include "utils/snapmgr.h"
 
-#include "core/replay.h"
+#include "core/router/replay.h"
 
 #define MAX_ROUTERS		64
 #define EPOCH_BITS		24		/* the low bits of a router's key */
@@ -252,7 +252,7 @@ qdb_leave_window(bool resends)
 
 /* ---- all sessions, including direct ones and background workers ---- */
 
-/* A server that does not accept writes yet refuses them in api/hooks.c, which runs first. */
+/* A server that does not accept writes yet refuses them in session/hooks.c, which runs first. */
 static inline bool
 must_pass(QdbReplayKind gate)
 {

@@ -10,7 +10,7 @@
  */
 #include "router/proxy/session.h"
 
-#include "core/carry.h"
+#include "core/router/carry.h"
 
 void
 qdb_take_carry_note(QdbSession *session, uint16 pins, QdbBytes body)

@@ -10,7 +10,7 @@
 
 #include "router/proxy/process.h"
 
-#include "core/cluster_link.h"
+#include "core/link/cluster_link.h"
 
 /* ---- cluster_link.c ---- */
 extern const QdbClusterLink *qdb_cluster_link;	/* NULL in the main router */

@@ -21,7 +21,7 @@
 #include "utils/guc.h"
 #include "utils/timestamp.h"
 
-#include "core/upgrade.h"
+#include "core/upgrade/upgrade.h"
 #include "net/tls.h"
 
 #define LOGIN_INPUT_BYTES	(64 * 1024)

@@ -3,7 +3,7 @@
  * move.c
  *		Move a session to another server after it has lost its own.
  *
- * core/request.c decides what happens to the request in progress.  This file carries out the decision
+ * core/router/request.c decides what happens to the request in progress.  This file carries out the decision
  * and informs the client.
  *
  *-------------------------------------------------------------------------

@@ -14,7 +14,7 @@
 #include "nodes/pg_list.h"
 
 #include "base/router_shmem.h"
-#include "core/request.h"
+#include "core/router/request.h"
 #include "router/proxy/socket.h"
 
 typedef enum QdbClientStage

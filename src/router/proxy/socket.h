@@ -15,7 +15,7 @@
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 
-#include "core/route.h"
+#include "core/router/route.h"
 
 #define QDB_HEADER_BYTES	5
 #define QDB_WHOLE_BYTES		(1024 * 1024)	/* longer messages are streamed */

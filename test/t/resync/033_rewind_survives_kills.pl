@@ -9,7 +9,7 @@ use ChaosDisk;
 use QuantaCluster;
 use Test::More;
 
-my ($blocks, $rename, $unchanged) = (2, 7, 10);	# kinds of steps, as in core/plan.h
+my ($blocks, $rename, $unchanged) = (2, 7, 10);	# kinds of steps, as in core/wal/plan.h
 my $c = QuantaCluster->new_cluster(n => 3, env => sub { ChaosDisk::environment(@_, "$FindBin::Bin/../../chaos") });
 my $first = $c->primary;
 $c->sql($first, 'CREATE EXTENSION amcheck');

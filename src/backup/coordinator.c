@@ -1,0 +1,211 @@
+/*-------------------------------------------------------------------------
+ *
+ * coordinator.c
+ *		Run quantadb.backup_command on the primary, and report the results.
+ *
+ * A result cannot always be committed at once: the cluster version is raised
+ * only when every member has confirmed that it supports it.  The schedule
+ * therefore also counts the results that are still to be reported.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/xlog.h"
+#include "catalog/pg_control.h"
+#include "datatype/timestamp.h"
+
+#include "backup/settings.h"
+#include "base/bootstrap.h"
+#include "base/job.h"
+#include "config/limit_change.h"
+#include "backup/verify.h"
+#include "cluster/internal.h"
+#include "core/backup/backup.h"
+
+#define REPORT_AGAIN_US		(1000 * 1000)
+
+typedef enum StopReason
+{
+	NOT_STOPPED,
+	STOPPED_BY_TIMEOUT,
+	STOPPED_NOT_PRIMARY
+} StopReason;
+
+static QdbJob job;
+static int64 started_us;
+static StopReason stopped;
+
+/* The latest success, and the latest failure after it. */
+static QdbCommand last_success;
+static QdbCommand last_failure;
+
+static bool reporting = false;
+static bool report_refused = false;
+static int64 next_report_us = 0;
+
+static QdbBackups
+known_backups(void)
+{
+	QdbBackups	backups = qdb_co.state->backups;
+
+	(void) qdb_add_backup_result(&backups, &last_success);
+	(void) qdb_add_backup_result(&backups, &last_failure);
+	return backups;
+}
+
+static void
+note_result(bool success, const char *text)
+{
+	QdbCommand	command = {.type = QDB_CMD_BACKUP,.flag = success};
+
+	command.number = known_backups().runs + 1;
+	command.time_us = qdb_unix_us();
+	strlcpy(command.node, qdb_co.self.name, sizeof(command.node));
+	strlcpy(command.text, text, sizeof(command.text));
+	*(success ? &last_success : &last_failure) = command;
+	ereport(success ? LOG : WARNING, (errmsg("[cluster] %s", text)));
+}
+
+static void
+report_done(uint64 a, uint64 b, bool known, QdbResult result)
+{
+	bool		refused = known && result != QDB_OK && result != QDB_UNCHANGED;
+
+	if (refused && !report_refused)
+		ereport(LOG,
+				(errmsg("[cluster] could not record the result of a backup: %s", qdb_result_text(result)),
+				 errdetail("The result is recorded once every member is reachable and runs QuantaDB 0.3.0 or later.")));
+	reporting = false;
+	report_refused = refused;
+	next_report_us = known && !refused ? 0 : qdb_co.now_us + REPORT_AGAIN_US;
+}
+
+/* Returns true if a result is not yet in the replicated state. */
+static bool
+report_results(void)
+{
+	uint64		recorded = qdb_co.state->backups.runs;
+	QdbCommand *command = last_success.number > recorded ? &last_success : &last_failure;
+
+	if (command->number <= recorded)
+	{
+		report_refused = false;
+		return false;
+	}
+	if (!reporting && qdb_co.now_us >= next_report_us)
+	{
+		reporting = true;
+		if (!qdb_propose(command, report_done, 0, 0))
+			reporting = false;
+	}
+	return true;
+}
+
+static void
+start_backup(void)
+{
+	ereport(LOG, (errmsg("[cluster] starting a backup")));
+	started_us = qdb_co.now_us;
+	stopped = NOT_STOPPED;
+	if (!qdb_start_job(&job, "quantadb backup", qdb_backup_command))
+		note_result(false, psprintf("could not start the backup command: %m"));
+}
+
+/* A command that is stopped may exit with 0 although its backup is incomplete. */
+static void
+finish_backup(int status)
+{
+	double		seconds = (qdb_co.now_us - started_us) / 1e6;
+
+	if (stopped == STOPPED_BY_TIMEOUT)
+		note_result(false, psprintf("backup command was stopped after %.0f s by quantadb.backup_timeout", seconds));
+	else if (stopped == NOT_STOPPED && status == 0)
+		note_result(true, psprintf("backup completed in %.1f s", seconds));
+	else if (stopped == NOT_STOPPED && qdb_may_write())
+		note_result(false, psprintf("backup command failed: %s", wait_result_to_str(status)));
+	else
+		ereport(LOG, (errmsg("[cluster] backup was canceled because this node stopped accepting writes")));
+}
+
+static void
+watch_backup(bool primary)
+{
+	int			status;
+
+	if (qdb_job_has_ended(&job, &status))
+		finish_backup(status);
+	else if (stopped == NOT_STOPPED &&
+			 (!primary || (qdb_backup_timeout_s > 0 && qdb_co.now_us - started_us > qdb_backup_timeout_s * USECS_PER_SEC)))
+	{
+		stopped = primary ? STOPPED_BY_TIMEOUT : STOPPED_NOT_PRIMARY;
+		qdb_stop_job(&job);
+	}
+}
+
+/* Takes the request and sets "running" in one step, so that a waiting client sees no gap. */
+static bool
+take_request(void)
+{
+	bool		requested;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	requested = qdb_shared->backup.requested;
+	qdb_shared->backup.requested = false;
+	qdb_shared->backup.running |= requested;
+	SpinLockRelease(&qdb_shared->mutex);
+	return requested;
+}
+
+static bool
+is_requested(void)
+{
+	bool		requested;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	requested = qdb_shared->backup.requested;
+	SpinLockRelease(&qdb_shared->mutex);
+	return requested;
+}
+
+/*
+ * pgBackRest fails while the control file names the timeline from before the
+ * promotion.  qdb_promotion_checkpoint_tick requests the checkpoint.
+ */
+static bool
+has_own_checkpoint(void)
+{
+	/* Without ControlFileLock, whose holder may be waiting for the disk. */
+	return !RecoveryInProgress() &&
+		((const volatile ControlFileData *) qdb_control_file())->checkPointCopy.ThisTimeLineID == GetWALInsertionTimeLine();
+}
+
+void
+qdb_backup_tick(void)
+{
+	/* A switchover may still be canceled.  If it completes, this process exits. */
+	bool		primary = qdb_may_write() || qdb_co.handing_over;
+	bool		unreported;
+
+	if (job.supervisor != 0)
+		watch_backup(primary);
+	else if (!primary || qdb_backup_command[0] == '\0')
+		(void) take_request();
+	else if (qdb_is_followed() && !qdb_is_bootstrapping())
+	{
+		QdbBackups	backups = known_backups();
+
+		if ((is_requested() || qdb_backup_is_due(&backups, qdb_backup_interval_s * USECS_PER_SEC, qdb_unix_us())) &&
+			has_own_checkpoint())
+		{
+			(void) take_request();
+			start_backup();
+		}
+	}
+	unreported = report_results();
+	qdb_verify_tick(primary, qdb_may_write() && qdb_is_followed() && job.supervisor == 0);
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared->backup.running = job.supervisor != 0 || (unreported && !report_refused);
+	SpinLockRelease(&qdb_shared->mutex);
+}

@@ -1,0 +1,92 @@
+/*-------------------------------------------------------------------------
+ *
+ * disk_space.c
+ *		Free disk space, and a small reserve for when the disk is full.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "base/datadir/disk_space.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "access/xlog_internal.h"
+#include "common/file_perm.h"
+
+#define SPARE			QDB_DIR "/spare"
+#define SPARE_BYTES		(1024 * 1024)
+
+uint64
+qdb_free_space(const char *path)
+{
+	struct statvfs fs;
+
+	if (statvfs(path, &fs) != 0)
+		return UINT64_MAX;
+	return (uint64) fs.f_bavail * fs.f_frsize;
+}
+
+uint64
+qdb_least_free_space(void)
+{
+	return Min(qdb_free_space("."), qdb_free_space(XLOGDIR));
+}
+
+/* Failure to create the file is harmless; the next call tries again. */
+void
+qdb_keep_spare(uint64 free_bytes)
+{
+	int			fd;
+
+	if (free_bytes < SPARE_BYTES)
+		(void) qdb_use_spare();
+	if (free_bytes == UINT64_MAX || free_bytes < QDB_MIN_FREE_SPACE || access(SPARE, F_OK) == 0)
+		return;
+	fd = open(SPARE, O_WRONLY | O_CREAT | O_EXCL | PG_BINARY | O_CLOEXEC, pg_file_create_mode);
+	if (fd < 0)
+		return;
+	if (posix_fallocate(fd, 0, SPARE_BYTES) != 0)
+		(void) unlink(SPARE);
+	close(fd);
+}
+
+bool
+qdb_use_spare(void)
+{
+	return unlink(SPARE) == 0;
+}
+
+/* Is a shutdown signal pending?  Its handler cannot run until we return. */
+static bool
+shutdown_pending(void)
+{
+	sigset_t	pending;
+
+	return sigpending(&pending) == 0 &&
+		(sigismember(&pending, SIGTERM) || sigismember(&pending, SIGINT) || sigismember(&pending, SIGQUIT));
+}
+
+bool
+qdb_await_disk_space(void)
+{
+	sigset_t	all;
+	sigset_t	before;
+	bool		has_space = qdb_least_free_space() >= QDB_MIN_FREE_SPACE;
+
+	if (has_space)
+		return false;
+	ereport(LOG,
+			(errmsg("[failover] disk is full, waiting for free space"),
+			 errhint("Free some disk space. The server will then continue automatically.")));
+	sigfillset(&all);
+	sigprocmask(SIG_BLOCK, &all, &before);
+	while (!has_space && !shutdown_pending())
+	{
+		pg_usleep(200 * 1000);
+		has_space = qdb_least_free_space() >= QDB_MIN_FREE_SPACE;
+	}
+	sigprocmask(SIG_SETMASK, &before, NULL);
+	return has_space;
+}

@@ -1,0 +1,144 @@
+/*-------------------------------------------------------------------------
+ *
+ * former_identity.c
+ *		The identities that were set aside in this data directory.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "base/datadir/former_identity.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "catalog/pg_control.h"
+#include "common/controldata_utils.h"
+#include "storage/fd.h"
+
+#include "base/datadir/identity.h"
+
+#define PREFIX			QDB_DIR ".stranger."
+#define MARK_SIZE		32
+
+int
+qdb_newest_aside(void)
+{
+	DIR		   *dir = AllocateDir(".");
+	const struct dirent *entry;
+	int			newest = 0;
+
+	while ((entry = ReadDir(dir, ".")) != NULL)
+	{
+		int			number;
+		char		rest;
+
+		if (sscanf(entry->d_name, PREFIX "%9d%c", &number, &rest) == 1)
+			newest = Max(newest, number);
+	}
+	FreeDir(dir);
+	return newest;
+}
+
+void
+qdb_aside_path(char *path, int number, const char *file)
+{
+	snprintf(path, MAXPGPATH, PREFIX "%d%s%s", number, file != NULL ? "/" : "", file != NULL ? file : "");
+}
+
+bool
+qdb_aside_has(const char *file)
+{
+	char		path[MAXPGPATH];
+
+	qdb_aside_path(path, qdb_newest_aside(), file);
+	return access(path, F_OK) == 0;
+}
+
+bool
+qdb_aside_create(const char *file, int elevel)
+{
+	char		path[MAXPGPATH];
+	int			number = qdb_newest_aside();
+	int			fd;
+
+	qdb_aside_path(path, number, file);
+	fd = BasicOpenFile(path, O_WRONLY | O_CREAT | PG_BINARY);
+	if (fd < 0)
+	{
+		ereport(elevel,
+				(errcode_for_file_access(),
+				 errmsg("[cluster] could not create file \"%s\": %m", path)));
+		return false;
+	}
+	close(fd);
+	if (fsync_fname_ext(path, false, false, elevel) != 0)
+		return false;
+	qdb_aside_path(path, number, NULL);
+	return fsync_fname_ext(path, true, false, elevel) == 0;
+}
+
+/* Fills mark (MARK_SIZE bytes) from the control file, and returns that file's state. */
+static DBState
+make_mark(char *mark)
+{
+	bool		crc_ok;
+	ControlFileData *control = get_controlfile(".", &crc_ok);
+	DBState		state = control->state;
+
+	snprintf(mark, MARK_SIZE, "format=1\ncontrol=%08x\n", (unsigned int) control->crc);
+	pfree(control);
+	return state;
+}
+
+void
+qdb_mark_copy(void)
+{
+	char		mark[MARK_SIZE];
+
+	(void) make_mark(mark);
+	if (!qdb_has_foreign_label() || qdb_write_file(QDB_DIR "/" QDB_ASIDE_BACKUP, "", 0))
+		(void) qdb_write_file(QDB_DIR "/" QDB_ASIDE_COPY, mark, strlen(mark));
+}
+
+bool
+qdb_is_marked_copy(void)
+{
+	return qdb_aside_has(QDB_ASIDE_COPY) && !qdb_aside_has(QDB_ASIDE_RETIRED);
+}
+
+bool
+qdb_is_volume_copy(void)
+{
+	return qdb_is_marked_copy() && !qdb_aside_has(QDB_ASIDE_BACKUP);
+}
+
+/*
+ * The copy of a primary has that primary's control file until recovery starts,
+ * so the state alone does not tell.
+ */
+bool
+qdb_copy_has_run_as_primary(void)
+{
+	char		path[MAXPGPATH];
+	char		mark[MARK_SIZE];
+	char		stored[MARK_SIZE] = "";
+	DBState		state = make_mark(mark);
+	int			fd;
+
+	if (state != DB_IN_PRODUCTION && state != DB_SHUTDOWNING && state != DB_SHUTDOWNED)
+		return false;
+	qdb_aside_path(path, qdb_newest_aside(), QDB_ASIDE_COPY);
+	fd = BasicOpenFile(path, O_RDONLY | PG_BINARY);
+	if (fd < 0 || read(fd, stored, sizeof(stored) - 1) < 0)
+		ereport(FATAL,
+				(errcode_for_file_access(),
+				 errmsg("[cluster] could not read file \"%s\": %m", path)));
+	close(fd);
+	return strcmp(mark, stored) != 0;
+}
+
+void
+qdb_retire_copy(int elevel)
+{
+	if (qdb_is_marked_copy())
+		(void) qdb_aside_create(QDB_ASIDE_RETIRED, elevel);
+}

@@ -1,0 +1,75 @@
+/*-------------------------------------------------------------------------
+ *
+ * inner_tablespaces.c
+ *		Find the tablespaces that are inside this member's data directory.
+ *
+ * The links are read but not followed, because a tablespace's file system may
+ * hang.
+ *
+ * Process: coordinator.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <unistd.h>
+
+#include "miscadmin.h"
+#include "nodes/pg_list.h"
+#include "storage/fd.h"
+
+#include "base/datadir/inner_tablespaces.h"
+
+static char found[256] = "none";
+
+static bool
+leads_inside(const char *name)
+{
+	char		link[MAXPGPATH];
+	char		target[MAXPGPATH];
+	char		resolved[MAXPGPATH];
+	ssize_t		length;
+
+	snprintf(link, sizeof(link), "pg_tblspc/%s", name);
+	length = readlink(link, target, sizeof(target) - 1);
+	if (length < 0)
+		return false;
+	target[length] = '\0';
+	return path_is_prefix_of_path(DataDir, target) ||
+		(getcwd(resolved, sizeof(resolved)) != NULL && path_is_prefix_of_path(resolved, target));
+}
+
+bool
+qdb_find_inner_tablespaces(void)
+{
+	DIR		   *dir = AllocateDir("pg_tblspc");
+	const struct dirent *entry;
+	List	   *oids = NIL;
+	char		text[sizeof(found)] = "";
+
+	/* A clone replaces the directory.  The last list then stays. */
+	if (dir == NULL)
+		return false;
+	while ((entry = ReadDirExtended(dir, "pg_tblspc", LOG)) != NULL)
+	{
+		if (leads_inside(entry->d_name))
+			oids = lappend_oid(oids, atooid(entry->d_name));
+	}
+	FreeDir(dir);
+	list_sort(oids, list_oid_cmp);
+	for (int i = 0; i < list_length(oids); i++)
+		snprintf(text + strlen(text), sizeof(text) - strlen(text), "%s%u", i > 0 ? ", " : "", list_nth_oid(oids, i));
+	if (oids == NIL)
+		strlcpy(text, "none", sizeof(text));
+	list_free(oids);
+	if (strcmp(text, found) == 0)
+		return false;
+	strlcpy(found, text, sizeof(found));
+	return true;
+}
+
+const char *
+qdb_inner_tablespaces(void)
+{
+	return found;
+}

@@ -1,0 +1,104 @@
+/*-------------------------------------------------------------------------
+ *
+ * last_known_state.c
+ *		The last known cluster state, shown while no current one is available.
+ *
+ * The coordinator writes it, and any process that reports the cluster status
+ * reads it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "base/datadir/last_known_state.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "base/base.h"
+#include "common/file_perm.h"
+
+#define KNOWN_FILE		QDB_DIR "/known"
+#define STORE_US		INT64CONST(5000000)
+
+/*
+ * The file is not fsynced, because it is for display only and the coordinator
+ * must not wait for the disk.
+ */
+static bool
+replace_file(const void *data, size_t length)
+{
+	int			fd = open(KNOWN_FILE ".tmp", O_WRONLY | O_CREAT | O_TRUNC | PG_BINARY | O_CLOEXEC, pg_file_create_mode);
+	bool		ok = fd >= 0 && write(fd, data, length) == (ssize_t) length;
+
+	if (fd >= 0)
+		close(fd);
+	return ok && rename(KNOWN_FILE ".tmp", KNOWN_FILE) == 0;
+}
+
+/* Removes the tokens, the links and the webhook configuration. */
+static void
+drop_secrets(QdbState *state)
+{
+	memset(state->tokens, 0, sizeof(state->tokens));
+	memset(state->api_tokens, 0, sizeof(state->api_tokens));
+	memset(&state->links, 0, sizeof(state->links));
+	memset(state->settings.webhooks, 0, sizeof(state->settings.webhooks));
+	memset(state->settings.webhook_secret, 0, sizeof(state->settings.webhook_secret));
+	/* When this copy is shown, the primary is unknown. */
+	state->seat_released = true;
+}
+
+void
+qdb_store_known(const QdbState *state)
+{
+	static int64 next_us = 0;
+	static uint64 stored = 0;	/* journal number */
+	static uint64 membership = 0;
+	int64		now = qdb_now_us();
+	QdbState   *known;
+	uint8	   *buf;
+	size_t		length = QDB_STATE_MAX_BYTES;
+
+	if (state->nmembers == 0 || state->journal_next == stored)
+		return;
+
+	/*
+	 * Store a membership change immediately, since the cluster may be shut
+	 * down next.
+	 */
+	if (now < next_us && state->membership == membership)
+		return;
+	next_us = now + STORE_US;
+	membership = state->membership;
+	known = palloc(sizeof(QdbState));
+	buf = palloc(length);
+	*known = *state;
+	drop_secrets(known);
+	if (qdb_state_encode(known, buf, &length) && replace_file(buf, length))
+		stored = state->journal_next;
+	pfree(buf);
+	pfree(known);
+}
+
+void
+qdb_show_known(QdbState *state)
+{
+	uint8	   *buf;
+	QdbState   *known;
+	ssize_t		length;
+	int			fd;
+
+	if (!qdb_shared->member || qdb_shared->removed || state->nmembers != 0)
+		return;
+	fd = open(KNOWN_FILE, O_RDONLY | PG_BINARY | O_CLOEXEC);
+	if (fd < 0)
+		return;
+	buf = palloc(QDB_STATE_MAX_BYTES);
+	known = palloc(sizeof(QdbState));
+	length = read(fd, buf, QDB_STATE_MAX_BYTES);
+	close(fd);
+	if (length > 0 && qdb_state_decode(buf, length, known) &&
+		strcmp(known->cluster_id, qdb_shared->identity.cluster_id) == 0)
+		*state = *known;
+	pfree(known);
+	pfree(buf);
+}

@@ -1,0 +1,129 @@
+/*-------------------------------------------------------------------------
+ *
+ * settings.h
+ *		Parameters of a node, and the PostgreSQL settings that a member
+ *		overrides.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_BASE_SETTINGS_SETTINGS_H
+#define QDB_BASE_SETTINGS_SETTINGS_H
+
+#include "postgres.h"
+
+#include "core/state/state.h"
+
+extern char *qdb_node_name;
+extern char *qdb_listen_addresses;
+extern char *qdb_advertise_host;	/* never NULL or empty after startup */
+extern int	qdb_raft_port;
+extern int	qdb_replication_port;
+extern int	qdb_http_port;
+extern const char *qdb_host_addresses;	/* on a witness, the host server's
+										 * listen_addresses */
+extern char *qdb_link_address;
+extern int	qdb_router_port;	/* 0: no router */
+extern int	qdb_router_replica_port;	/* 0 if there is none */
+extern int	qdb_router_linger_ms;
+extern int	qdb_router_max_connections;
+extern int	qdb_router_timeout_ms;
+extern bool qdb_router_resend;	/* per session */
+extern bool qdb_router_replay;	/* per session */
+extern int	qdb_router_replay_window_ms;
+extern char *qdb_router_safe_libraries;
+
+typedef enum QdbRoute
+{
+	QDB_ROUTE_PRIMARY,
+	QDB_ROUTE_REPLICA
+} QdbRoute;
+
+extern int	qdb_route;			/* QdbRoute, per session */
+
+/*
+ * True if default_transaction_read_only is on because the session started on a
+ * node that was not accepting writes, and not because the session set it.
+ */
+extern bool qdb_forced_read_only;
+
+extern int	qdb_switchover_grace_ms;
+extern int	qdb_heartbeat_ms;
+extern int	qdb_replication_buffer_kb;
+extern int	qdb_replication_compression;	/* QdbCodec of wal/compress.h */
+extern bool qdb_send_unflushed;
+extern int	qdb_priority;
+extern char *qdb_tls_cert_file; /* empty: the cluster's own certificates */
+extern char *qdb_tls_key_file;
+extern char *qdb_tls_ca_file;
+extern char *qdb_key_passphrase_command;
+extern int	qdb_certificate_lifetime_s;
+extern bool qdb_http_tls;
+extern bool qdb_development_plaintext;
+extern int	qdb_read_consistency;	/* QdbReadConsistency, per session */
+extern char *qdb_min_lsn;
+extern int	qdb_read_timeout_ms;	/* 0: none */
+extern int64 qdb_max_lag_bytes; /* of quantadb.max_replica_lag; -1 off */
+extern int64 qdb_max_lag_us;
+extern char *qdb_peers;			/* additional member addresses, or "" */
+extern char *qdb_ignore_differences;
+extern char *qdb_region;		/* "" if none is set */
+extern char *qdb_upstream;		/* member to stream from; "" for the primary */
+extern int	qdb_clone_rate_kb;	/* per second; 0: unlimited */
+extern int	qdb_compare_rate;	/* rows per second; 0: no comparison */
+extern int	qdb_compare_interval_s;
+extern int	qdb_lost_wal_limit_mb;	/* of WAL kept below quantadb/lost */
+extern int	qdb_wal_retention_limit_mb; /* of WAL kept for members */
+extern int	qdb_stall_timeout_ms;	/* 0 disables the timeout */
+extern int	qdb_min_free_space_mb;	/* 0 disables the check */
+extern int	qdb_debug_apply_stop;	/* crash point while applying staged
+									 * files, or -1 */
+
+typedef enum QdbReadConsistency
+{
+	QDB_READ_EVENTUAL,
+	QDB_READ_SESSION,
+	QDB_READ_STRICT
+} QdbReadConsistency;
+
+extern void qdb_define_settings(void);
+
+/* ---- owned.c ---- */
+
+/*
+ * Called in a member's postmaster (postgres.md 30).  FATAL if a setting rules
+ * out membership.
+ */
+extern void qdb_own_settings(void);
+
+/* Called in each process of a running server that quantadb_init() adopts. */
+extern void qdb_own_reloadable_settings(void);
+
+/* Restores the settings that need no restart.  Returns false if none was overridden. */
+extern bool qdb_restore_settings(void);
+
+/* No ordinary walsender can satisfy this, so commits wait until this library releases them. */
+#define QDB_SYNC_STANDBY_NAMES	"ANY 1000 (quantadb)"
+extern bool qdb_is_owned_setting(const char *name);
+
+/* ---- limits.c ---- */
+#define QDB_NLIMITS			5
+
+extern const char *const qdb_limit_names[QDB_NLIMITS];
+extern void qdb_own_limits(int32 *limits);
+
+/*
+ * Minimum number of walsenders and slots on a member, so that each member can
+ * replay the WAL of any other.
+ */
+#define QDB_MEMBER_SENDERS	32
+
+/* The limits that this server will have as a member. */
+extern void qdb_member_limits(int32 *limits);
+
+/*
+ * Returns false if a limit is too low, and names the first such in why
+ * (QDB_REASON_SIZE bytes).
+ */
+extern bool qdb_limits_suffice(const int32 *limits, const int32 *wanted, char *why);
+
+#endif							/* QDB_BASE_SETTINGS_SETTINGS_H */

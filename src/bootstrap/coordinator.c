@@ -1,0 +1,131 @@
+/*-------------------------------------------------------------------------
+ *
+ * coordinator.c
+ *		Start the bootstrap worker, and end the forming phase of a new cluster.
+ *
+ * Process: coordinator.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+#include "postmaster/bgworker.h"
+#include "utils/memutils.h"
+
+#include "base/bootstrap.h"
+#include "cluster/membership/membership.h"
+#include "cluster/peers/peers.h"
+
+#define RESTART_US		(1000 * 1000)
+#define PROPOSE_US		(100 * 1000)
+
+static BackgroundWorkerHandle *handle = NULL;
+
+static bool proposing = false;
+static int64 next_proposal_us = 0;
+
+static bool
+worker_is_running(void)
+{
+	pid_t		pid;
+
+	if (handle != NULL && GetBackgroundWorkerPid(handle, &pid) == BGWH_STOPPED)
+	{
+		pfree(handle);
+		handle = NULL;
+	}
+	return handle != NULL;
+}
+
+static void
+start_worker(void)
+{
+	BackgroundWorker worker = {
+		.bgw_name = "quantadb bootstrap",
+		.bgw_type = "quantadb bootstrap",
+		.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION,
+		.bgw_start_time = BgWorkerStart_ConsistentState,
+		.bgw_restart_time = BGW_NEVER_RESTART,
+		.bgw_library_name = "quantadb",
+		.bgw_function_name = "qdb_bootstrap_main",
+	};
+	const char *no_slot = "no background worker slot is free; increase max_worker_processes";
+	MemoryContext old_context = MemoryContextSwitchTo(TopMemoryContext);
+
+	if (!RegisterDynamicBackgroundWorker(&worker, &handle) && qdb_set_bootstrap_reason(no_slot))
+		ereport(LOG, (errmsg("[cluster] bootstrap: %s", no_slot)));
+	MemoryContextSwitchTo(old_context);
+}
+
+static void
+proposal_done(uint64 unused, uint64 unused2, bool known, QdbResult result)
+{
+	proposing = false;
+	next_proposal_us = qdb_co.now_us + PROPOSE_US;
+}
+
+/* A shorter list on one standby must not make the primary accept writes. */
+static bool
+primary_has_list(const QdbVoters *voters)
+{
+	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
+	const QdbPeer *peer;
+
+	if (grant == NULL)
+		return false;
+	if (grant->holder == qdb_co.self.member)
+		return true;
+	peer = qdb_mesh_peer(grant->holder);
+	return qdb_peer_connected(peer) && peer->level != 0 && peer->voters_digest == qdb_voters_digest(voters);
+}
+
+static void
+continue_forming(void)
+{
+	const QdbVoters *voters = qdb_listed_voters();
+	int			missing;
+	bool		complete = qdb_may_end_forming(voters, qdb_co.state, &missing);
+
+	if (!qdb_majority_is_reachable())
+		(void) qdb_set_bootstrap_reason("the new cluster has no majority; start the missing voters; " QDB_FORMING_REMEDY);
+	else if (missing >= 0)
+	{
+		char		entry[QDB_ADDRESS_SIZE];
+		char		why[QDB_REASON_SIZE];
+
+		qdb_write_address(voters->entries[missing].address.host, voters->entries[missing].address.port, entry);
+		snprintf(why, sizeof(why), "waiting for %s to get a vote in the new cluster", entry);
+		(void) qdb_set_bootstrap_reason(why);
+	}
+	else
+		(void) qdb_set_bootstrap_reason("waiting for the primary to confirm that all servers in its quantadb.voters have a vote");
+
+	if (complete && !proposing && qdb_co.now_us >= next_proposal_us && primary_has_list(voters))
+	{
+		QdbCommand	command = {.type = QDB_CMD_FORMED,.membership = qdb_co.state->membership};
+
+		proposing = true;
+		if (!qdb_propose(&command, proposal_done, 0, 0))
+			proposing = false;
+	}
+}
+
+bool
+qdb_bootstrap_tick(void)
+{
+	static int64 next_start_us = 0;
+
+	if (!qdb_awaits_cluster())
+	{
+		if (qdb_shared->member && qdb_co.raft != NULL && qdb_co.state->nmembers > 0 && qdb_check_forming(qdb_co.state))
+			continue_forming();
+		return false;
+	}
+	if (qdb_co.now_us >= next_start_us && !worker_is_running() && !qdb_bootstrap_worker_exists())
+	{
+		next_start_us = qdb_co.now_us + RESTART_US;
+		start_worker();
+	}
+	return true;
+}

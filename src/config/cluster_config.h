@@ -1,0 +1,97 @@
+/*-------------------------------------------------------------------------
+ *
+ * cluster_config.h
+ *		Store, validate and install the cluster's configuration on this member.
+ *
+ * core/config/cluster_config.h describes the text.  All returned strings are palloc'd.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_CONFIG_CLUSTER_CONFIG_H
+#define QDB_CONFIG_CLUSTER_CONFIG_H
+
+#include "base/base.h"
+#include "core/config/cluster_config.h"
+
+struct HbaLine;
+struct config_generic;
+
+/* ---- store.c ---- */
+
+/* Returns NULL with errno set if the file cannot be read. */
+extern char *qdb_read_text_file(const char *path);
+
+extern QdbConfigVersion qdb_version_of_config(const char *text);
+
+/* Durably stores a text under its version.  Logs a failure and returns false. */
+extern bool qdb_save_config(const char *text);
+
+/* Returns NULL if this member does not have that version. */
+extern char *qdb_load_config(const QdbConfigVersion *version);
+
+/* Removes the texts that can no longer become the cluster's. */
+extern void qdb_prune_configs(const QdbConfigVersion *current);
+
+/* ---- validate.c ---- */
+
+/* Raises an error if the parameter must not be set or reset for the whole cluster. */
+extern void qdb_require_shareable(const char *name);
+
+/* Raises an error if this server could not use the value, or would ignore it. */
+extern void qdb_validate_parameter(const char *name, const char *value);
+
+/* Checks the entries that a proposal changes.  Returns NULL, or why this member refuses it. */
+extern char *qdb_why_proposal_fails(const char *text);
+
+/* The same for a committed text, and the entries in which it differs from "installed". */
+extern char *qdb_why_config_fails(const char *text, const char *installed);
+
+/* ---- hba.c ---- */
+
+/* The shared rules in a text, or NULL if it has none. */
+extern char *qdb_rules_of_config(const char *text);
+
+/* Splits this server's pg_hba.conf (core/config/hba_text.h).  Raises errors. */
+extern void qdb_read_own_hba(char **own, char **shared);
+
+/*
+ * Raises an error if pg_hba.conf would be invalid with these shared rules.
+ * "visit" may be NULL; it sees each rule of that file in order.
+ */
+extern void qdb_validate_rules(const char *rules, void (*visit) (const struct HbaLine *line, void *arg), void *arg);
+
+/* Replaces the shared rules in pg_hba.conf.  Raises errors. */
+extern void qdb_install_rules(const char *rules);
+
+/* ---- install.c ---- */
+
+/* The text that was last installed completely, or an empty string. */
+extern char *qdb_installed_config(void);
+
+/* Writes a text to the server's configuration files.  Returns NULL, or why that failed. */
+extern char *qdb_install_config(const char *text);
+
+/* Then makes it the text that qdb_installed_config() returns.  Returns NULL, or why that failed. */
+extern char *qdb_mark_config_installed(const char *text);
+
+/*
+ * What postgresql.auto.conf would contain with this text, or NULL if it would not
+ * change.  Returns false if the file has a syntax error.
+ */
+extern bool qdb_preview_auto_file(const char *text, char **contents);
+
+/* Calls a function outside a transaction.  Returns NULL, or the message of its error. */
+extern char *qdb_catch_error(void (*function) (const char *a, const char *b), const char *a, const char *b);
+
+/* ---- pending.c ---- */
+
+/* Does this process run with a value that only a restart can change to the configured one? */
+extern bool qdb_awaits_new_value(const struct config_generic *setting);
+
+/* A list of the parameters that are not in effect as configured, or an empty string.  Reads the files. */
+extern char *qdb_pending_parameters(void);
+
+/* Would a restart of this member alone change one of them? */
+extern bool qdb_needs_restart(void);
+
+#endif							/* QDB_CONFIG_CLUSTER_CONFIG_H */

@@ -1,0 +1,61 @@
+/*-------------------------------------------------------------------------
+ *
+ * differences_shmem.h
+ *		The members' configurations, and the clients logged in to this server.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_CONFIG_DIFFERENCES_SHMEM_H
+#define QDB_CONFIG_DIFFERENCES_SHMEM_H
+
+#include "base/base.h"
+#include "core/config/differences.h"
+
+struct Port;
+
+/* ---- differences_shmem.c ---- */
+
+extern void qdb_configs_shmem_request(void);
+extern void qdb_configs_shmem_startup(void);
+
+/* Called by the coordinator. */
+extern void qdb_store_config(uint64 member, const char *config, Size length);
+
+/* Returns a palloc'd copy of what the member last sent, or an empty string. */
+extern char *qdb_copy_config(uint64 member);
+
+/*
+ * Counts and names the settings in which a member differs from the primary, or
+ * from this node if there is no primary.
+ */
+extern int	qdb_member_differences(uint64 member, char names[QDB_REASON_SIZE]);
+
+/* ---- describe.c ---- */
+
+/* Returns a palloc'd description of this process's settings and the authentication files. */
+extern char *qdb_describe_own_config(bool reload_failed);
+
+/* ---- logins.c ---- */
+
+/* True in a routed session whose client does not use TLS, whatever the router's link uses. */
+extern bool qdb_client_lacks_tls;
+
+extern Size qdb_logins_size(void);
+extern void qdb_logins_startup(void);
+extern void qdb_note_login(const struct Port *port);
+
+/*
+ * Returns true if the pg_hba.conf rules in config would certainly refuse a
+ * client that is logged in here, and describes that client in who.
+ */
+extern bool qdb_find_refused_login(const char *config, char *who, size_t size);
+
+/* ---- switchover_check.c ---- */
+
+/*
+ * On the primary, returns true if a switchover to this member would cause
+ * damage that waiting or a repair can avoid.
+ */
+extern bool qdb_switchover_is_unsafe(uint64 target, char why[QDB_REASON_SIZE]);
+
+#endif							/* QDB_CONFIG_DIFFERENCES_SHMEM_H */

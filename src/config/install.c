@@ -1,0 +1,193 @@
+/*-------------------------------------------------------------------------
+ *
+ * install.c
+ *		Write the cluster's configuration to postgresql.auto.conf and pg_hba.conf.
+ *
+ * The server then needs nothing else: the values apply at startup, are part of
+ * backups, and stay when the member leaves.  Only the entries that have changed
+ * since the last installation are written, so an operator can repair a member
+ * by editing its files.
+ *
+ * Process: coordinator.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "config/cluster_config.h"
+
+#include "lib/stringinfo.h"
+#include "miscadmin.h"
+#include "server/settings.h"
+#include "storage/fd.h"
+
+#define INSTALLED_FILE	QDB_DIR "/config.installed"
+
+/* The texts whose installation has begun since then.  Some of their parameters may be in the file. */
+#define BEGUN_FILE		QDB_DIR "/config.begun"
+#define AUTO_TEMP_FILE	QDB_DIR "/config.auto"
+
+/* The coordinator may hold a lock during a switchover, so the holdoff count has to survive. */
+char *
+qdb_catch_error(void (*function) (const char *a, const char *b), const char *a, const char *b)
+{
+	MemoryContext context = CurrentMemoryContext;
+	uint32		holdoff = InterruptHoldoffCount;
+	char	   *volatile message = NULL;
+
+	PG_TRY();
+	{
+		function(a, b);
+	}
+	PG_CATCH();
+	{
+		const ErrorData *error;
+
+		InterruptHoldoffCount = holdoff;
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+		message = error->detail != NULL ? psprintf("%s (%s)", error->message, error->detail) : error->message;
+	}
+	PG_END_TRY();
+	return message;
+}
+
+static char *
+read_or_empty(const char *path)
+{
+	char	   *text = qdb_read_text_file(path);
+
+	return text != NULL ? text : pstrdup("");
+}
+
+char *
+qdb_installed_config(void)
+{
+	return read_or_empty(INSTALLED_FILE);
+}
+
+static void
+put_parameter(StringInfo file, const char *name, const char *value)
+{
+	appendStringInfo(file, "%s = '", name);
+	for (const char *p = value; *p != '\0'; p++)
+	{
+		if (*p == '\'' || *p == '\\' || *p == '\n')
+			appendStringInfoChar(file, *p == '\'' ? '\'' : '\\');
+		appendStringInfoChar(file, *p == '\n' ? 'n' : *p);
+	}
+	appendStringInfoString(file, "'\n");
+}
+
+/* Does the new configuration set or remove the parameter? */
+static bool
+is_replaced(const char *name, const char *text, const char *installed, const char *begun)
+{
+	QdbConfigEntry entry;
+
+	if (qdb_find_entry(text, name, &entry))
+		return !qdb_has_entry(installed, &entry);
+	return qdb_find_entry(installed, name, &entry) || qdb_find_entry(begun, name, &entry);
+}
+
+/* Sets *contents to NULL if nothing changes.  Logs a failure and returns false. */
+static bool
+build_auto_file(const char *text, const char *installed, const char *begun, char **contents)
+{
+	ConfigVariable *head = NULL;
+	ConfigVariable *tail = NULL;
+	QdbConfigEntry entry;
+	StringInfoData file;
+	bool		changed = false;
+
+	if (!ParseConfigFile(PG_AUTOCONF_FILENAME, false, NULL, 0, 0, LOG, &head, &tail))
+		return false;
+	initStringInfo(&file);
+	appendStringInfoString(&file, "# ALTER SYSTEM and quantadb_alter_system() overwrite this file.\n");
+	for (const ConfigVariable *item = head; item != NULL; item = item->next)
+	{
+		char	   *name = pstrdup(item->name);
+
+		for (char *p = name; *p != '\0'; p++)
+			*p = pg_ascii_tolower(*p);
+		if (is_replaced(name, text, installed, begun))
+			changed = true;
+		else
+			put_parameter(&file, item->name, item->value);
+	}
+	while (qdb_next_entry(&text, &entry))
+	{
+		if (!qdb_is_parameter_entry(&entry) || qdb_has_entry(installed, &entry))
+			continue;
+		put_parameter(&file, entry.name, entry.value);
+		changed = true;
+	}
+	*contents = changed ? file.data : NULL;
+	return true;
+}
+
+bool
+qdb_preview_auto_file(const char *text, char **contents)
+{
+	return build_auto_file(text, qdb_installed_config(), read_or_empty(BEGUN_FILE), contents);
+}
+
+/* The caller holds AutoFileLock.  Logs a failure and returns false. */
+static bool
+rewrite_auto_file(const char *text, const char *installed, const char *begun)
+{
+	char	   *contents;
+
+	if (!build_auto_file(text, installed, begun, &contents))
+		return false;
+	return contents == NULL || (qdb_write_file(AUTO_TEMP_FILE, contents, strlen(contents)) &&
+								durable_rename(AUTO_TEMP_FILE, PG_AUTOCONF_FILENAME, LOG) == 0);
+}
+
+static void
+install_rules(const char *text, const char *installed)
+{
+	QdbConfigEntry entry;
+
+	if (qdb_find_entry(text, QDB_HBA_ENTRY, &entry) && !qdb_has_entry(installed, &entry))
+		qdb_install_rules(qdb_rules_of_config(text));
+}
+
+static char *
+write_server_files(const char *text)
+{
+	const char *installed = qdb_installed_config();
+	char	   *begun = read_or_empty(BEGUN_FILE);
+	char	   *why = qdb_why_config_fails(text, installed);
+	bool		written;
+
+	if (why != NULL)
+		return why;
+	if (strstr(begun, text) == NULL)
+	{
+		begun = psprintf("%s%s", begun, text);
+		if (!qdb_write_file(BEGUN_FILE, begun, strlen(begun)))
+			return pstrdup("could not write file \"" BEGUN_FILE "\"");
+	}
+	if (!LWLockConditionalAcquire(AutoFileLock, LW_EXCLUSIVE))
+		return pstrdup("ALTER SYSTEM is running");
+	written = rewrite_auto_file(text, installed, begun);
+	LWLockRelease(AutoFileLock);
+	if (!written)
+		return pstrdup("could not rewrite file \"" PG_AUTOCONF_FILENAME "\"");
+	return qdb_catch_error(install_rules, text, installed);
+}
+
+/* A witness only keeps the text for the other members. */
+char *
+qdb_install_config(const char *text)
+{
+	return qdb_is_witness() ? NULL : write_server_files(text);
+}
+
+char *
+qdb_mark_config_installed(const char *text)
+{
+	if (qdb_write_file(BEGUN_FILE, text, strlen(text)) && durable_rename(BEGUN_FILE, INSTALLED_FILE, LOG) == 0)
+		return NULL;
+	return pstrdup("could not write file \"" INSTALLED_FILE "\"");
+}

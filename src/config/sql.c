@@ -1,0 +1,239 @@
+/*-------------------------------------------------------------------------
+ *
+ * sql.c
+ *		SQL functions that change and show the configuration of all members.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "funcapi.h"
+#include "utils/builtins.h"
+#include "utils/formatting.h"
+#include "utils/tuplestore.h"
+
+#include "api/sql.h"
+#include "config/cluster_config.h"
+#include "core/config/hba_text.h"
+
+/* Longer than the three phases of config/change.c. */
+#define CHANGE_TIMEOUT_MS	60000
+
+PG_FUNCTION_INFO_V1(qdb_sql_alter_system);
+PG_FUNCTION_INFO_V1(qdb_sql_share_hba);
+PG_FUNCTION_INFO_V1(qdb_sql_unshare_hba);
+PG_FUNCTION_INFO_V1(qdb_sql_configuration);
+
+static void
+begin_call(FunctionCallInfo fcinfo, const char *function)
+{
+	qdb_require_superuser("change the configuration of the cluster");
+	qdb_require_member();
+	qdb_refuse_in_block(function);
+	InitMaterializedSRF(fcinfo, 0);
+}
+
+static const char *
+current_config(const QdbState *state)
+{
+	const QdbConfigVersion *version = &state->operations.config;
+	const char *text;
+
+	if (!qdb_config_is_known(version))
+		return version->number == 0 ? "" : qdb_installed_config();
+	text = qdb_load_config(version);
+	if (text == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg("this node has not yet received the cluster's configuration"),
+				 errhint("Try again, or use another member.")));
+	return text;
+}
+
+static const char *
+status_of(const char *answers, uint64 member)
+{
+	unsigned long long id;
+	int			kind;
+	int			length;
+
+	for (; sscanf(answers, "%llu:%d %n", &id, &kind, &length) == 2; answers += length)
+	{
+		if (id == member && kind != QDB_CONFIG_ABSTAINED)
+			return kind == QDB_CONFIG_APPLIED ? "applied" : "restart required";
+	}
+	return "not yet applied";
+}
+
+static void
+put_statuses(FunctionCallInfo fcinfo, const char *answers)
+{
+	const ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
+	const QdbState *state = qdb_copy_state();
+
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		const QdbMember *member = &state->members[i];
+		Datum		values[] = {qdb_text_datum(member->name), CStringGetTextDatum(status_of(answers, member->id))};
+		bool		nulls[] = {false, false};
+
+		if (!member->witness)
+			tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
+	}
+}
+
+/* The journal gets no value, because a value can contain a password. */
+static void
+change_config(FunctionCallInfo fcinfo, const char *name, const char *value, const char *summary)
+{
+	const QdbState *state = qdb_copy_state();
+	const char *base = current_config(state);
+	char	   *text = palloc(QDB_CONFIG_MAX_BYTES);
+	QdbRequest *request = palloc0(sizeof(QdbRequest));
+	size_t		length = sizeof(request->command);
+	QdbConfigVersion version;
+	QdbConfigEntry entry;
+	QdbCommand	command = {.type = QDB_CMD_LEVEL,.number = 3};
+
+	if (value == NULL && !qdb_find_entry(base, name, &entry))
+	{
+		ereport(NOTICE, (errmsg("\"%s\" is not set for the whole cluster, skipping", strcmp(name, QDB_HBA_ENTRY) == 0 ? "pg_hba.conf" : name)));
+		return;
+	}
+	if (!qdb_edit_config(state, base, name, value, text))
+		ereport(ERROR,
+				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+				 errmsg("the cluster's configuration would be too large"),
+				 errdetail("A value or a line can have %d bytes, and all of them together %d kB.",
+						   QDB_ENTRY_VALUE_SIZE - 1, QDB_CONFIG_MAX_BYTES / 1024)));
+	if (state->level < command.number)
+		qdb_run_command(&command, "raise the cluster version");
+	version = qdb_version_of_config(text);
+	qdb_make_config_command(&version, &command);
+	strlcpy(command.node, qdb_shared->identity.name, sizeof(command.node));
+	strlcpy(command.text, summary, sizeof(command.text));
+	if ((qdb_load_config(&version) == NULL && !qdb_save_config(text)) || !qdb_command_encode(&command, request->command, &length))
+		ereport(ERROR,
+				(errcode(ERRCODE_IO_ERROR),
+				 errmsg("could not store the new configuration"),
+				 errhint("The server log names the file.")));
+	request->kind = QDB_REQ_CONFIG;
+	request->length = (uint32) length;
+	qdb_run_request(request, CHANGE_TIMEOUT_MS, "change the configuration");
+	put_statuses(fcinfo, request->message);
+}
+
+Datum
+qdb_sql_alter_system(PG_FUNCTION_ARGS)
+{
+	char	   *name;
+	const char *value;
+
+	begin_call(fcinfo, "quantadb_alter_system()");
+	qdb_require_arguments(fcinfo, 1);
+	name = text_to_cstring(PG_GETARG_TEXT_PP(0));
+	name = asc_tolower(name, strlen(name));
+	value = PG_ARGISNULL(1) ? NULL : qdb_utf8_argument(PG_GETARG_TEXT_PP(1));
+
+	if (!qdb_is_parameter_name(name))
+		ereport(ERROR, (errcode(ERRCODE_INVALID_NAME), errmsg("invalid configuration parameter name \"%s\"", name)));
+	qdb_require_shareable(name);
+	if (value != NULL && strpbrk(value, "\r\n") != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("the value of a parameter must not contain a newline or a carriage return"),
+				 errhint("If the value comes from a file, check that file's line endings.")));
+	if (value != NULL)
+		qdb_validate_parameter(name, value);
+	else if (strcmp(name, "shared_preload_libraries") == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_CANT_CHANGE_RUNTIME_PARAM),
+				 errmsg("cannot reset \"shared_preload_libraries\" for the whole cluster"),
+				 errdetail("A member could then start without QuantaDB."),
+				 errhint("Set it to the libraries that remain.")));
+	change_config(fcinfo, name, value, psprintf("%s %s", value != NULL ? "set" : "reset", name));
+	return (Datum) 0;
+}
+
+/* After the marker, comments count as shared, so only local rules end up in "own". */
+static char *
+rules_argument(const char *rules)
+{
+	const char *text = psprintf(QDB_HBA_MARKER "%s", qdb_skip_byte_order_mark(rules));
+	char	   *own = palloc(strlen(text) + 2);
+	char	   *shared = palloc(strlen(text) + 2);
+	int			line = qdb_split_hba(text, own, shared);
+
+	if (line != 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("shared rules must begin with \"host\", \"hostssl\" or another type of TCP connection"),
+				 errdetail("Line %d does not.", line - 1),
+				 errhint("Include directives are not supported.")));
+	if (own[0] != '\0')
+		ereport(NOTICE,
+				(errmsg("skipping the \"local\" rules"),
+				 errdetail("Each member keeps its own rules for the Unix-domain socket.")));
+	return shared;
+}
+
+Datum
+qdb_sql_share_hba(PG_FUNCTION_ARGS)
+{
+	char	   *own;
+	char	   *rules;
+
+	begin_call(fcinfo, "quantadb_share_hba()");
+	if (PG_ARGISNULL(0))
+		qdb_read_own_hba(&own, &rules);
+	else
+		rules = rules_argument(qdb_utf8_argument(PG_GETARG_TEXT_PP(0)));
+	qdb_require_admission(rules);
+	if (!qdb_has_host_rule(rules))
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("there are no host rules to share"),
+				 errdetail("Every member would refuse all TCP connections."),
+				 errhint("If you want that, share the rule \"host all all all reject\".")));
+	change_config(fcinfo, QDB_HBA_ENTRY, rules, "replaced the shared rules of pg_hba.conf");
+	return (Datum) 0;
+}
+
+Datum
+qdb_sql_unshare_hba(PG_FUNCTION_ARGS)
+{
+	begin_call(fcinfo, "quantadb_unshare_hba()");
+	change_config(fcinfo, QDB_HBA_ENTRY, NULL, "stopped sharing pg_hba.conf");
+	return (Datum) 0;
+}
+
+static void
+put_entry(FunctionCallInfo fcinfo, const char *name, const char *value, uint64 version)
+{
+	const ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
+	Datum		values[] = {CStringGetTextDatum(name), qdb_text_datum(value), Int64GetDatum(version)};
+	bool		nulls[] = {false, false, false};
+
+	tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
+}
+
+Datum
+qdb_sql_configuration(PG_FUNCTION_ARGS)
+{
+	const char *text;
+	QdbConfigEntry entry;
+
+	qdb_require_loaded();
+	InitMaterializedSRF(fcinfo, 0);
+	if (!qdb_shared->member)
+		return (Datum) 0;
+	text = current_config(qdb_copy_state());
+	for (const char *cursor = text; qdb_next_entry(&cursor, &entry);)
+	{
+		if (qdb_is_parameter_entry(&entry))
+			put_entry(fcinfo, entry.name, entry.value, entry.version);
+	}
+	if (qdb_find_entry(text, QDB_HBA_ENTRY, &entry))
+		put_entry(fcinfo, "pg_hba.conf", qdb_rules_of_config(text), entry.version);
+	return (Datum) 0;
+}

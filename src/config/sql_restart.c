@@ -1,0 +1,172 @@
+/*-------------------------------------------------------------------------
+ *
+ * sql_restart.c
+ *		quantadb_restart(), quantadb_cancel_restart() and the view quantadb_restarts.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "catalog/pg_type.h"
+#include "funcapi.h"
+#include "utils/array.h"
+#include "utils/builtins.h"
+#include "utils/tuplestore.h"
+
+#include "api/sql.h"
+#include "config/differences_shmem.h"
+#include "core/config/restart.h"
+
+PG_FUNCTION_INFO_V1(qdb_sql_restart);
+PG_FUNCTION_INFO_V1(qdb_sql_cancel_restart);
+PG_FUNCTION_INFO_V1(qdb_sql_restarts);
+
+/* Such a member would not start again, so it takes no step. */
+static bool
+has_broken_files(const QdbState *state, char *why)
+{
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		QdbConfigItem item;
+
+		if (!qdb_config_find(qdb_copy_config(state->members[i].id), QDB_CONFIG_RELOAD, &item))
+			continue;
+		strlcpy(why, psprintf("the configuration files of node \"%s\" contain errors", state->members[i].name), QDB_REASON_SIZE);
+		return true;
+	}
+	return false;
+}
+
+static bool
+must_wait(const QdbStatus *status, char *why)
+{
+	uint64		working[QDB_MAX_MEMBERS] = {0};
+	size_t		n = 0;
+
+	for (int i = 0; i < status->nnodes; i++)
+	{
+		const QdbNodeStatus *node = &status->nodes[i];
+
+		if (node->connected && (strcmp(node->state, "replica") == 0 || strcmp(node->state, "primary") == 0))
+			working[n++] = node->member->id;
+	}
+	return qdb_restart_must_wait(status->state, working, n, why) || has_broken_files(status->state, why);
+}
+
+/* A standby that lacks a limit cannot take over now, but can after its restart. */
+static bool
+has_successor(const QdbStatus *status)
+{
+	for (int i = 0; i < status->nnodes; i++)
+	{
+		const QdbMember *member = status->nodes[i].member;
+
+		if (!status->nodes[i].primary && qdb_is_data_voter(member) && member->priority > 0)
+			return true;
+	}
+	return false;
+}
+
+static void
+run_step(const QdbState *state, const char *step, bool flag, const char *text, const char *what)
+{
+	QdbCommand	command;
+
+	qdb_make_restart_command(state, step, &command);
+	command.flag = flag;
+	strlcpy(command.node, qdb_shared->identity.name, sizeof(command.node));
+	strlcpy(command.text, text, sizeof(command.text));
+	qdb_run_command(&command, what);
+}
+
+/* It cannot wait for the result, because the caller's own server restarts. */
+Datum
+qdb_sql_restart(PG_FUNCTION_ARGS)
+{
+	const QdbStatus *status;
+	char		why[QDB_REASON_SIZE];
+
+	qdb_require_superuser("restart the cluster");
+	qdb_require_member();
+	qdb_refuse_in_block("quantadb_restart()");
+	qdb_require_arguments(fcinfo, 1);
+	status = qdb_collect_status();
+	if (status->state->operations.restart.active)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("a rolling restart is already in progress"),
+				 errhint("See the view quantadb_restarts, or call quantadb_cancel_restart().")));
+	if (must_wait(status, why) || !has_successor(status))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot begin a rolling restart: %s", why[0] != '\0' ? why : "no other node can become primary"),
+				 errhint("A rolling restart needs at least three voters, and all members must be working.")));
+	if (qdb_restarting_member(status->state) != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("node \"%s\" has not finished its part of the previous rolling restart", qdb_restarting_member(status->state)->name),
+				 errhint("Try again when the view quantadb_restarts no longer names the node.")));
+	run_step(status->state, QDB_RESTART_BEGIN, PG_GETARG_BOOL(0), "", "begin a rolling restart");
+	PG_RETURN_INT64(status->state->operations.restart.number + 1);
+}
+
+Datum
+qdb_sql_cancel_restart(PG_FUNCTION_ARGS)
+{
+	const QdbState *state;
+
+	qdb_require_superuser("cancel a restart of the cluster");
+	qdb_require_member();
+	qdb_refuse_in_block("quantadb_cancel_restart()");
+	state = qdb_copy_state();
+	if (state->operations.restart.active)
+		run_step(state, QDB_RESTART_END, false, "the rolling restart was canceled", "cancel the rolling restart");
+	else
+		ereport(NOTICE, (errmsg("no rolling restart is in progress, skipping")));
+	PG_RETURN_VOID();
+}
+
+static Datum
+remaining_nodes(const QdbState *state)
+{
+	Datum		names[QDB_MAX_MEMBERS];
+	int			n = 0;
+
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		if (qdb_awaits_restart(state, state->members[i].id))
+			names[n++] = qdb_text_datum(state->members[i].name);
+	}
+	return PointerGetDatum(construct_array(names, n, TEXTOID, -1, false, TYPALIGN_INT));
+}
+
+static void
+put_progress(const ReturnSetInfo *rsinfo, const QdbStatus *status)
+{
+	const QdbRestart *restart = &status->state->operations.restart;
+	const QdbMember *member = qdb_restarting_member(status->state);
+	char		why[QDB_REASON_SIZE] = "";
+	bool		waits = restart->active && must_wait(status, why);
+	Datum		values[] = {
+		Int64GetDatum(restart->number),
+		CStringGetTextDatum(restart->active ? "running" : restart->error[0] != '\0' ? "failed" : "completed"),
+		qdb_text_datum(member != NULL ? member->name : ""), remaining_nodes(status->state),
+		qdb_text_datum(waits ? why : restart->error)
+	};
+	bool		nulls[] = {false, false, member == NULL, false, !waits && restart->error[0] == '\0'};
+
+	tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
+}
+
+Datum
+qdb_sql_restarts(PG_FUNCTION_ARGS)
+{
+	const QdbStatus *status;
+
+	qdb_require_loaded();
+	InitMaterializedSRF(fcinfo, 0);
+	status = qdb_collect_status();
+	if (status->member && status->state->operations.restart.number > 0)
+		put_progress((ReturnSetInfo *) fcinfo->resultinfo, status);
+	return (Datum) 0;
+}

@@ -1,0 +1,100 @@
+/*-------------------------------------------------------------------------
+ *
+ * store.c
+ *		Keep versions of the cluster's configuration in files.
+ *
+ * A file is named after its version and digest, so that two concurrent proposals
+ * do not overwrite each other.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "config/cluster_config.h"
+
+#include <openssl/evp.h>
+#include <unistd.h>
+
+#include "lib/stringinfo.h"
+#include "storage/fd.h"
+#include "utils/builtins.h"
+
+#define PREFIX		"config-"
+
+char *
+qdb_read_text_file(const char *path)
+{
+	FILE	   *file = AllocateFile(path, "r");
+	StringInfoData text;
+	char		block[4096];
+	size_t		n;
+	int			error;
+
+	if (file == NULL)
+		return NULL;
+	initStringInfo(&text);
+	while ((n = fread(block, 1, sizeof(block), file)) > 0)
+		appendBinaryStringInfo(&text, block, (int) n);
+	error = ferror(file) ? errno : 0;
+	FreeFile(file);
+	errno = error;
+	return error == 0 ? text.data : NULL;
+}
+
+QdbConfigVersion
+qdb_version_of_config(const char *text)
+{
+	QdbConfigVersion version = {0};
+	QdbConfigEntry header;
+
+	if (!qdb_find_entry(text, QDB_HEADER_ENTRY, &header))
+		return version;
+	version.number = header.version;
+	if (EVP_Digest(text, strlen(text), version.digest, NULL, EVP_sha256(), NULL) != 1)
+		elog(ERROR, "could not compute a SHA-256 digest");
+	return version;
+}
+
+static char *
+path_of(const QdbConfigVersion *version)
+{
+	char		hex[2 * QDB_CONFIG_DIGEST_SIZE + 1] = "";
+
+	(void) hex_encode((const void *) version->digest, sizeof(version->digest), hex);
+	return psprintf(QDB_DIR "/" PREFIX "%llu-%s", (unsigned long long) version->number, hex);
+}
+
+bool
+qdb_save_config(const char *text)
+{
+	QdbConfigVersion version = qdb_version_of_config(text);
+
+	return qdb_write_file(path_of(&version), text, strlen(text));
+}
+
+char *
+qdb_load_config(const QdbConfigVersion *version)
+{
+	char	   *text = qdb_read_text_file(path_of(version));
+	QdbConfigVersion found = qdb_version_of_config(text != NULL ? text : "");
+
+	return qdb_same_config(&found, version) ? text : NULL;
+}
+
+void
+qdb_prune_configs(const QdbConfigVersion *current)
+{
+	DIR		   *dir = AllocateDir(QDB_DIR);
+	const char *kept = path_of(current);
+	const struct dirent *entry;
+
+	while ((entry = ReadDirExtended(dir, QDB_DIR, LOG)) != NULL)
+	{
+		const char *path = psprintf(QDB_DIR "/%s", entry->d_name);
+
+		if (strncmp(entry->d_name, PREFIX, strlen(PREFIX)) != 0 || strcmp(path, kept) == 0 ||
+			strtoull(entry->d_name + strlen(PREFIX), NULL, 10) > current->number)
+			continue;
+		if (unlink(path) != 0)
+			ereport(LOG, (errcode_for_file_access(), errmsg("[cluster] could not remove file \"%s\": %m", path)));
+	}
+	FreeDir(dir);
+}

@@ -1,0 +1,101 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup.c
+ *		Decide when a backup is due, and record its result.
+ *
+ * The results are replicated, so a new primary continues the schedule of the
+ * previous one.  Their times come from the clock of the node that ran the
+ * command.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "core/backup/backup.h"
+
+#include <string.h>
+
+#include "core/state/state_internal.h"
+
+static bool
+has_passed(int64_t since_us, int64_t wait_us, int64_t now_us)
+{
+	return since_us <= now_us - wait_us || since_us > now_us + QDB_BACKUP_CLOCK_SKEW_US;
+}
+
+static int64_t
+retry_delay(uint64_t failures, int64_t interval_us)
+{
+	int64_t		limit = interval_us > 0 && interval_us < QDB_BACKUP_LAST_RETRY_US ? interval_us : QDB_BACKUP_LAST_RETRY_US;
+	int64_t		delay = QDB_BACKUP_FIRST_RETRY_US;
+
+	while (--failures > 0 && delay < limit)
+		delay *= 2;
+	return delay < limit ? delay : limit;
+}
+
+/* A requested backup that failed is retried too, even without a schedule. */
+bool
+qdb_backup_is_due(const QdbBackups *backups, int64_t interval_us, int64_t now_us)
+{
+	if (backups->failures > 0)
+		return has_passed(backups->failure_us, retry_delay(backups->failures, interval_us), now_us);
+	if (interval_us == 0)
+		return false;
+	return backups->success_us == 0 || has_passed(backups->success_us, interval_us, now_us);
+}
+
+/* After a failure, a new backup is verified at once. */
+bool
+qdb_verification_is_due(const QdbVerified *verified, const QdbBackups *backups, int64_t interval_us, int64_t now_us)
+{
+	if (interval_us == 0 || backups->success_us == 0)
+		return false;
+	if (verified->failure_us != 0)
+		return (backups->success_us > verified->failure_us && backups->success_us <= now_us) ||
+			has_passed(verified->failure_us, interval_us < QDB_VERIFY_RETRY_US ? interval_us : QDB_VERIFY_RETRY_US, now_us);
+	return verified->success_us == 0 || has_passed(verified->success_us, interval_us, now_us);
+}
+
+/* Runs that the numbering skips have failed: the primary reports only the latest failure. */
+bool
+qdb_add_backup_result(QdbBackups *backups, const QdbCommand *command)
+{
+	if (command->number <= backups->runs)
+		return false;
+	if (command->flag)
+	{
+		backups->success_us = command->time_us;
+		qdb_copy_text(backups->node, sizeof(backups->node), command->node, sizeof(command->node));
+		backups->failures = 0;
+		memset(backups->error, 0, sizeof(backups->error));
+	}
+	else
+	{
+		backups->failure_us = command->time_us;
+		backups->failures += command->number - backups->runs;
+		qdb_copy_text(backups->error, sizeof(backups->error), command->text, sizeof(command->text));
+	}
+	backups->runs = command->number;
+	return true;
+}
+
+static bool
+journal_ends_with(const QdbState *state, const char *event)
+{
+	return state->njournal > 0 && strcmp(state->journal[(state->journal_next - 2) % QDB_MAX_JOURNAL].event, event) == 0;
+}
+
+/* A series of equal results gets one entry, so that backups do not push other events out of the journal. */
+QdbResult
+qdb_apply_backup(QdbState *state, const QdbCommand *command)
+{
+	bool		was_failing = state->backups.failures > 0;
+
+	if (command->time_us <= 0 || !qdb_is_filled_text(command->node, sizeof(command->node)) ||
+		!qdb_is_filled_text(command->text, sizeof(command->text)))
+		return QDB_BAD_VALUE;
+	if (!qdb_add_backup_result(&state->backups, command))
+		return QDB_UNCHANGED;
+	if (command->flag ? !journal_ends_with(state, "backup") : !was_failing)
+		qdb_add_journal(state, command, command->flag ? "backup" : "backup_failed", command->node, "");
+	return QDB_OK;
+}

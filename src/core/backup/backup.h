@@ -1,0 +1,38 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup.h
+ *		The schedule of backups, and their record in the replicated state.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_CORE_BACKUP_BACKUP_H
+#define QDB_CORE_BACKUP_BACKUP_H
+
+#include "core/state/state.h"
+
+#define QDB_BACKUP_FIRST_RETRY_US	(INT64_C(2) * 1000 * 1000)
+#define QDB_BACKUP_LAST_RETRY_US	(INT64_C(15) * 60 * 1000 * 1000)
+
+/* A recorded time that is further in the future than this came from a wrong clock. */
+#define QDB_BACKUP_CLOCK_SKEW_US	(INT64_C(5) * 60 * 1000 * 1000)
+
+/* Should the primary start a backup at Unix time now_us?  An interval of 0 disables the schedule. */
+extern bool qdb_backup_is_due(const QdbBackups *backups, int64_t interval_us, int64_t now_us);
+
+/* The results of quantadb.backup_verify_command on one node.  They are not replicated. */
+typedef struct QdbVerified
+{
+	int64_t		success_us;		/* end of the last successful run, or 0 */
+	int64_t		failure_us;		/* end of the last run if that failed, or 0 */
+} QdbVerified;
+
+/* A verification restores a whole backup, so it is retried less often than a backup. */
+#define QDB_VERIFY_RETRY_US			(INT64_C(60) * 60 * 1000 * 1000)
+
+/* Should the primary verify the newest backup?  An interval of 0 disables the schedule. */
+extern bool qdb_verification_is_due(const QdbVerified *verified, const QdbBackups *backups, int64_t interval_us, int64_t now_us);
+
+/* Adds the result in a BACKUP command.  Returns false if it has been added or superseded. */
+extern bool qdb_add_backup_result(QdbBackups *backups, const QdbCommand *command);
+
+#endif							/* QDB_CORE_BACKUP_BACKUP_H */

@@ -1,0 +1,85 @@
+/*-------------------------------------------------------------------------
+ *
+ * candidate.c
+ *		Recognize an election that no voter can win, and explain it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "core/election/failover.h"
+
+#include <stdio.h>
+#include <string.h>
+
+const QdbReport *
+qdb_greatest_report(const QdbState *state)
+{
+	const QdbReport *greatest = NULL;
+
+	for (uint32_t i = 0; i < state->nreports; i++)
+		if (greatest == NULL || qdb_report_compare(&state->reports[i], greatest) > 0)
+			greatest = &state->reports[i];
+	return greatest;
+}
+
+/* Why a voter cannot catch up from a witness that has the most WAL; NULL if it can, or need not. */
+static const char *
+why_witness_cannot_help(const QdbState *state, const QdbLeaderView *view, const QdbReport *own)
+{
+	const QdbReport *greatest = qdb_greatest_report(state);
+	const QdbMember *ahead = qdb_member_by_id(state, greatest->member);
+	const QdbPeerView *witness = ahead != NULL && ahead->witness ? qdb_peer_in(view, ahead->id) : NULL;
+
+	if (witness == NULL || qdb_report_compare(own, greatest) >= 0)
+		return NULL;
+	if (own->end_lsn < witness->kept_from)
+		return "it lacks WAL that the witness no longer keeps";
+	if (!qdb_report_is_prefix(state, own, greatest))
+		return "its WAL has diverged, and a witness cannot be the source of a rewind";
+	return NULL;
+}
+
+/* Why this voter cannot win the open election or a later one; NULL if it might. */
+static const char *
+why_no_candidate(const QdbState *state, const QdbLeaderView *view, const QdbMember *member)
+{
+	const QdbPeerView *peer = qdb_peer_in(view, member->id);
+	const QdbReport *own = qdb_report_of(state, member->id);
+
+	if (peer == NULL || !qdb_is_connected_in(view, member->id))
+		return "it is not connected";
+	if (member->priority <= 0)
+		return "quantadb.priority is 0";
+	if (!peer->able)
+		return peer->why_not != NULL && peer->why_not[0] != '\0' ? peer->why_not : "it is not ready";
+	return own != NULL ? why_witness_cannot_help(state, view, own) : NULL;
+}
+
+bool
+qdb_has_no_candidate(const QdbState *state, const QdbLeaderView *view)
+{
+	if (state->move.target != 0)
+		return false;
+	for (uint32_t i = 0; i < state->nmembers; i++)
+	{
+		const QdbMember *member = &state->members[i];
+
+		if (qdb_is_data_voter(member) && why_no_candidate(state, view, member) == NULL)
+			return false;
+	}
+	return true;
+}
+
+void
+qdb_explain_no_candidate(const QdbState *state, const QdbLeaderView *view, char *text, size_t size)
+{
+	snprintf(text, size, "no node can become the primary");
+	for (uint32_t i = 0; i < state->nmembers; i++)
+	{
+		const QdbMember *member = &state->members[i];
+		const char *why = qdb_is_data_voter(member) ? why_no_candidate(state, view, member) : NULL;
+		size_t		used = strlen(text);
+
+		if (why != NULL)
+			snprintf(text + used, size - used, "; %s: %s", member->name, why);
+	}
+}

@@ -1,0 +1,148 @@
+/*-------------------------------------------------------------------------
+ *
+ * failover.h
+ *		What the Raft leader does next: one table from what it sees to one
+ *		action.  Every action may be repeated until it has taken effect.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_CORE_FAILOVER_H
+#define QDB_CORE_FAILOVER_H
+
+#include "core/election/quorum.h"
+
+/* What a peer's last heartbeat said, and when; times monotonic us. */
+typedef struct QdbPeerView
+{
+	uint64_t	member;
+	bool		connected;		/* a channel is up, or it is this node */
+	bool		gone;			/* its port refuses: the process is dead */
+	int64_t		heard_us;		/* last frame from it; 0 never */
+	int64_t		primary_heard_us;	/* when *it* last heard the primary, in
+									 * our clock; 0 never */
+	bool		able;			/* may hold a seat; with a why_not: only where
+								 * no other can */
+	const char *why_not;		/* may be NULL */
+	uint64_t	boot;
+	uint64_t	quorum_epoch;	/* epoch whose gate it says is open */
+	uint64_t	closed_membership;	/* holder only: number it has switched to,
+									 * quorum LSN not behind */
+	bool		caught_up;		/* learner: has reached the primary's flush
+								 * position */
+	uint64_t	wal_end;		/* as its last heartbeat said, of the last
+								 * holder the most that it said; 0 unknown */
+	int64_t		rewound_us;		/* last progress of its rewind or clone in
+								 * this epoch (resync.h); 0 never */
+	uint64_t	kept_from;		/* start of the oldest WAL segment that it
+								 * keeps; 0 unknown */
+
+	bool		streaming;		/* it receives WAL of the current primary */
+
+	/* Only for replace.h, voter_plan.h and region_swap.h. */
+	int64_t		silent_us;		/* how long this leader has listened for it in
+								 * vain */
+	uint64_t	voters_digest;	/* of its quantadb.voters */
+	bool		lacks_ca_key;
+	bool		raft_voter;		/* it votes in Raft's configuration */
+} QdbPeerView;
+
+typedef struct QdbLeaderView
+{
+	int64_t		now_us;			/* monotonic */
+	int64_t		leader_since_us;	/* when this node became Raft leader */
+	uint64_t	self;
+	int64_t		epoch_seen_us;	/* when the current epoch was opened or
+								 * seated, in our clock */
+	int64_t		move_seen_us;	/* when the MOVE was applied, in our clock:
+								 * its own time is of another one */
+	int64_t		unix_us;		/* now, to compare with times in the state */
+	uint32_t	patience_ms;	/* silence of the holder that means its loss */
+	size_t		npeers;			/* one entry per member, self included */
+	QdbPeerView peers[QDB_MAX_MEMBERS];
+	int64_t		reports_seen_us;	/* when this node first saw reports of a
+									 * majority for the open epoch; 0 unknown:
+									 * then nobody waits for further reports */
+} QdbLeaderView;
+
+typedef enum QdbActionKind
+{
+	QDB_ACT_NONE = 0,
+	QDB_ACT_OPEN_EPOCH,			/* propose OPEN_EPOCH, reason */
+	QDB_ACT_SEAT,				/* propose SEAT, grant, reason */
+	QDB_ACT_TRANSFER,			/* move Raft leadership to member */
+	QDB_ACT_PROMOTE_LEARNER,	/* propose MEMBER_ROLE voter for member */
+	QDB_ACT_CLOSE_CHANGE,		/* propose MEMBERSHIP_CLOSE */
+	QDB_ACT_DONATE,				/* propose DONATE from donor to member */
+	QDB_ACT_GIVE_UP_MOVE		/* propose MOVE to nobody, reason */
+} QdbActionKind;
+
+typedef struct QdbAction
+{
+	QdbActionKind kind;
+	uint64_t	member;
+	uint64_t	donor;
+	uint64_t	epoch;
+	bool		suspicion;		/* OPEN_EPOCH: silence is all there is */
+	uint64_t	held_back;		/* async: a failover would lose so many bytes,
+								 * too many; 0 no */
+	bool		no_candidate;	/* an election is open, and no running voter
+								 * can become the primary */
+	QdbGrant	grant;
+	char		reason[QDB_REASON_SIZE];
+} QdbAction;
+
+/* NULL if the view has no such member. */
+static inline const QdbPeerView *
+qdb_peer_in(const QdbLeaderView *view, uint64_t member)
+{
+	for (size_t i = 0; i < view->npeers && i < QDB_MAX_MEMBERS; i++)
+		if (view->peers[i].member == member)
+			return &view->peers[i];
+	return NULL;
+}
+
+static inline bool
+qdb_is_connected_in(const QdbLeaderView *view, uint64_t member)
+{
+	const QdbPeerView *peer = qdb_peer_in(view, member);
+
+	return member == view->self || (peer != NULL && peer->connected);
+}
+
+/* It could be primary, but not serve all databases as they are served now. */
+static inline bool
+qdb_has_reservation(const QdbPeerView *peer)
+{
+	return peer->able && peer->why_not != NULL && peer->why_not[0] != '\0';
+}
+
+extern QdbAction qdb_failover_decide(const QdbState *state, const QdbLeaderView *view);
+
+/* ---- candidate.c ---- */
+
+/* The report with the most WAL in the open election; NULL if there is none. */
+extern const QdbReport *qdb_greatest_report(const QdbState *state);
+
+/*
+ * True if no voter can win the open election.  Once all running voters have reported, another
+ * election would end the same way and only push the cause out of the journal.
+ */
+extern bool qdb_has_no_candidate(const QdbState *state, const QdbLeaderView *view);
+
+/* Why no voter can become the primary, node by node. */
+extern void qdb_explain_no_candidate(const QdbState *state, const QdbLeaderView *view, char *text, size_t size);
+
+/* ---- move.c: a promotion that somebody asks for ---- */
+
+/*
+ * May it be tried now?  QDB_OK, or a refusal with why and a hint (both
+ * QDB_REASON_SIZE bytes; "" where the result says it all).  Any node's view will do:
+ * what only the state can refuse is refused again when the MOVE is applied.
+ */
+extern QdbResult qdb_judge_move(const QdbState *state, const QdbLeaderView *view, uint64_t target,
+								bool force, char *why, char *hint);
+
+/* What the forced seat of the current epoch gave up; "" nothing. */
+extern void qdb_tell_loss(const QdbState *state, const QdbGrant *grant, char *text, size_t size);
+
+#endif							/* QDB_CORE_FAILOVER_H */

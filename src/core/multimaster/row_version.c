@@ -1,0 +1,359 @@
+/*-------------------------------------------------------------------------
+ *
+ * row_version.c
+ *		Versions of rows that are written in several regions, and their merge.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "core/multimaster/row_version.h"
+
+#include <string.h>
+
+#include "core/rules.h"
+#include "core/wire/walk.h"
+
+static const QdbRegionEntry no_entry;
+
+static const QdbRegionEntry *
+find_entry(const QdbRowVersion *version, const char *region)
+{
+	for (uint32_t i = 0; i < version->nentries; i++)
+		if (strcmp(version->entries[i].region, region) == 0)
+			return &version->entries[i];
+	return &no_entry;
+}
+
+/* Find or insert the entry of a region; NULL if there is no room. */
+static QdbRegionEntry *
+make_entry(QdbRowVersion *version, const char *region)
+{
+	uint32_t	i = 0;
+	QdbRegionEntry *entry;
+
+	while (i < version->nentries && strcmp(version->entries[i].region, region) < 0)
+		i++;
+	entry = &version->entries[i];
+	if (i < version->nentries && strcmp(entry->region, region) == 0)
+		return entry;
+	if (version->nentries == QDB_MAX_ROW_REGIONS || strlen(region) >= QDB_NAME_SIZE)
+		return NULL;
+	memmove(entry + 1, entry, (version->nentries - i) * sizeof(*entry));
+	version->nentries++;
+	*entry = no_entry;
+	strcpy(entry->region, region);
+	return entry;
+}
+
+static QdbWriteStamp
+make_stamp(const char *region, int64_t clock)
+{
+	QdbWriteStamp stamp = {.clock = clock};
+
+	strcpy(stamp.region, region);
+	return stamp;
+}
+
+static bool
+is_greater(const QdbWriteStamp *a, const QdbWriteStamp *b)
+{
+	return a->clock > b->clock ||
+		QDB_KEEPS(QDB_MERGE_REGION_BREAKS_TIE, a->clock == b->clock && strcmp(a->region, b->region) > 0);
+}
+
+static bool
+has_seen(const QdbRowVersion *version, const QdbWriteStamp *write)
+{
+	return find_entry(version, write->region)->clock >= write->clock;
+}
+
+static int64_t
+clock_after(int64_t previous, int64_t now)
+{
+	if (now < QDB_FIRST_WRITE_CLOCK)
+		now = QDB_FIRST_WRITE_CLOCK;
+	return now > previous ? now : previous + 1;
+}
+
+QdbWriteStamp
+qdb_version_winner(const QdbRowVersion *version)
+{
+	const QdbRegionEntry *best = &no_entry;
+
+	/* The entries are sorted, so the greater region wins a tie. */
+	for (uint32_t i = 0; i < version->nentries; i++)
+		if (version->entries[i].clock > 0 && version->entries[i].clock >= best->clock)
+			best = &version->entries[i];
+	return make_stamp(best->region, best->clock);
+}
+
+int64_t
+qdb_version_counter(const QdbRowVersion *version, uint32_t counter)
+{
+	uint64_t	sum = 0;
+
+	for (uint32_t i = 0; i < version->nentries; i++)
+		sum += version->entries[i].added.sums[counter] - version->entries[i].canceled.sums[counter];
+	return (int64_t) sum;
+}
+
+void
+qdb_version_empty(QdbRowVersion *version, uint32_t ncounters)
+{
+	version->live = false;
+	version->ncounters = ncounters;
+	version->nentries = 0;
+}
+
+void
+qdb_version_initial(QdbRowVersion *version, const char *region, int64_t clock,
+					uint32_t ncounters, const int64_t *counters)
+{
+	qdb_version_empty(version, ncounters);
+	version->live = true;
+	make_entry(version, region)->clock = clock;
+	if (ncounters > 0)
+	{
+		QdbTotals  *totals = &make_entry(version, "")->added;
+
+		totals->clock = 1;
+		for (uint32_t i = 0; i < ncounters; i++)
+			totals->sums[i] = (uint64_t) counters[i];
+	}
+}
+
+void
+qdb_version_forget_writes(QdbRowVersion *version)
+{
+	version->live = false;
+	for (uint32_t i = 0; i < version->nentries; i++)
+		version->entries[i].clock = 0;
+}
+
+void
+qdb_version_forget_totals(QdbRowVersion *version, uint32_t ncounters)
+{
+	version->ncounters = ncounters;
+	for (uint32_t i = 0; i < version->nentries; i++)
+		version->entries[i].added = version->entries[i].canceled = no_entry.added;
+}
+
+/* A name that leaves no room for the suffix is cut, by up to three more bytes if it ends within a character. */
+bool
+qdb_writer_is_of(const char *writer, const char *region)
+{
+	size_t		length = strlen(writer);
+	size_t		stem = length - QDB_WRITER_SUFFIX_LENGTH;
+
+	if (length <= QDB_WRITER_SUFFIX_LENGTH || writer[stem] != '#' || strcmp(writer, region) == 0)
+		return strcmp(writer, region) == 0;
+	return strncmp(writer, region, stem) == 0 && (region[stem] == '\0' || length + 4 >= QDB_NAME_SIZE);
+}
+
+static void
+cancel_totals(QdbRowVersion *version)
+{
+	for (uint32_t i = 0; i < version->nentries; i++)
+		version->entries[i].canceled = version->entries[i].added;
+}
+
+bool
+qdb_version_restart(QdbRowVersion *version, const char *region, int64_t clock, int64_t now, const int64_t *counters)
+{
+	QdbRegionEntry *own;
+
+	if (!version->live)
+		cancel_totals(version);
+	qdb_version_forget_writes(version);
+	if ((own = make_entry(version, region)) == NULL)
+		return false;
+	own->clock = clock;
+	version->live = true;
+	return qdb_version_count(version, region, now, counters);
+}
+
+bool
+qdb_version_write(QdbRowVersion *version, const char *region, int64_t now, bool live)
+{
+	int64_t		greatest = qdb_version_winner(version).clock;
+	QdbRegionEntry *own = make_entry(version, region);
+
+	if (own == NULL)
+		return false;
+	own->clock = clock_after(QDB_KEEPS(QDB_MERGE_CLOCK_ABOVE, true) ? greatest : own->clock, now);
+	if (live && !version->live)
+		cancel_totals(version);
+	version->live = live;
+	return true;
+}
+
+bool
+qdb_version_count(QdbRowVersion *version, const char *region, int64_t now, const int64_t *counters)
+{
+	QdbRegionEntry *own = NULL;
+
+	for (uint32_t i = 0; i < version->ncounters; i++)
+	{
+		uint64_t	difference = (uint64_t) counters[i] - (uint64_t) qdb_version_counter(version, i);
+
+		if (difference == 0)
+			continue;
+		if (own == NULL && (own = make_entry(version, region)) == NULL)
+			return false;
+		own->added.sums[i] += difference;
+	}
+	if (own != NULL)
+		own->added.clock = clock_after(own->added.clock, now);
+	return true;
+}
+
+/* Keep the later totals.  Only initial values can differ under one clock. */
+static bool
+merge_totals(QdbTotals *local, const QdbTotals *incoming, uint32_t ncounters)
+{
+	uint32_t	i = 0;
+
+	if (incoming->clock < local->clock)
+		return false;
+	if (incoming->clock == local->clock)
+	{
+		while (i < ncounters && incoming->sums[i] == local->sums[i])
+			i++;
+		if (i == ncounters || (int64_t) incoming->sums[i] < (int64_t) local->sums[i])
+			return false;
+	}
+	*local = *incoming;
+	return true;
+}
+
+/* The latest increment of the live version that the deleted one lacks. */
+static QdbWriteStamp
+unseen_increment(const QdbRowVersion *live, const QdbRowVersion *deleted)
+{
+	const QdbRegionEntry *latest = &no_entry;
+
+	for (uint32_t i = 0; i < live->nentries; i++)
+	{
+		const QdbRegionEntry *entry = &live->entries[i];
+
+		if (entry->region[0] != '\0' && entry->added.clock > latest->added.clock &&
+			entry->added.clock > find_entry(deleted, entry->region)->added.clock)
+			latest = entry;
+	}
+	return make_stamp(latest->region, latest->added.clock);
+}
+
+/* Decide between the two versions, before they are merged. */
+static void
+judge(const QdbRowVersion *local, const QdbRowVersion *incoming, QdbMergeResult *result)
+{
+	QdbWriteStamp ours = qdb_version_winner(local);
+	QdbWriteStamp theirs = qdb_version_winner(incoming);
+	bool		known = has_seen(local, &theirs);
+	bool		wins = !known && (!QDB_KEEPS(QDB_MERGE_GREATEST_WINS, true) || is_greater(&theirs, &ours));
+
+	if (!QDB_KEEPS(QDB_MERGE_KEEP_DELETED, true) && !local->live)
+		wins = true;
+	memset(result, 0, sizeof(*result));
+	result->incoming_wins = wins;
+	result->concurrent = !known && (QDB_KEEPS(QDB_MERGE_VECTOR, true) ? !has_seen(incoming, &ours) : !wins);
+	result->same_write = ours.clock == theirs.clock && strcmp(ours.region, theirs.region) == 0;
+	result->initial_differs = memcmp(find_entry(local, "")->added.sums, find_entry(incoming, "")->added.sums,
+									 local->ncounters * sizeof(uint64_t)) != 0;
+	result->winner = wins ? theirs : ours;
+	if (result->concurrent)
+		result->loser = wins ? ours : theirs;
+	if (wins && local->live && !incoming->live)
+		result->lost_increment = unseen_increment(local, incoming);
+	else if (!wins && !local->live && incoming->live)
+		result->lost_increment = unseen_increment(incoming, local);
+}
+
+bool
+qdb_version_merge(QdbRowVersion *local, const QdbRowVersion *incoming, QdbMergeResult *result)
+{
+	judge(local, incoming, result);
+	for (uint32_t i = 0; i < incoming->nentries; i++)
+	{
+		const QdbRegionEntry *theirs = &incoming->entries[i];
+		QdbRegionEntry *ours = make_entry(local, theirs->region);
+
+		if (ours == NULL)
+			return false;
+		if (theirs->clock > ours->clock)
+		{
+			ours->clock = theirs->clock;
+			result->changed = true;
+		}
+		if (QDB_KEEPS(QDB_MERGE_REGION_TOTALS, true) || result->incoming_wins)
+		{
+			result->changed |= merge_totals(&ours->added, &theirs->added, local->ncounters);
+			result->changed |= merge_totals(&ours->canceled, &theirs->canceled, local->ncounters);
+		}
+	}
+	if (result->incoming_wins)
+	{
+		local->live = incoming->live;
+		result->changed = true;
+	}
+	return true;
+}
+
+/* The limit leaves room for every later write. */
+static void
+walk_clock(QdbWalker *w, int64_t *clock)
+{
+	qdb_walk_i64(w, clock);
+	w->bad |= *clock < 0 || *clock > INT64_MAX / 2;
+}
+
+static void
+walk_totals(QdbWalker *w, QdbTotals *totals, uint32_t ncounters)
+{
+	if (ncounters == 0)
+		return;
+	walk_clock(w, &totals->clock);
+	for (uint32_t i = 0; i < ncounters && totals->clock != 0; i++)
+		qdb_walk_u64(w, &totals->sums[i]);
+}
+
+static void
+walk_version(QdbWalker *w, void *fields)
+{
+	QdbRowVersion *version = fields;
+	uint8_t		format = QDB_ROW_VERSION_FORMAT;
+	uint32_t	ncounters;
+	uint32_t	nentries;
+	bool		written = false;
+
+	qdb_walk_u8(w, &format);
+	qdb_walk_bool(w, &version->live);
+	ncounters = qdb_walk_short_count(w, &version->ncounters, QDB_MAX_COUNTERS);
+	nentries = qdb_walk_short_count(w, &version->nentries, QDB_MAX_ROW_REGIONS);
+	for (uint32_t i = 0; i < nentries; i++)
+	{
+		QdbRegionEntry *entry = &version->entries[i];
+
+		if (!w->writing)
+			*entry = no_entry;
+		qdb_walk_text(w, entry->region, sizeof(entry->region));
+		walk_clock(w, &entry->clock);
+		walk_totals(w, &entry->added, ncounters);
+		walk_totals(w, &entry->canceled, ncounters);
+		w->bad |= i > 0 && strcmp(entry[-1].region, entry->region) >= 0;
+		written |= entry->clock > 0;
+	}
+	w->bad |= format != QDB_ROW_VERSION_FORMAT || !written;
+}
+
+bool
+qdb_version_encode(const QdbRowVersion *version, uint8_t *buf, uint32_t *len)
+{
+	return qdb_encode(walk_version, version, buf, len);
+}
+
+/* Unused entries are not cleared; this runs for every row. */
+bool
+qdb_version_decode(const uint8_t *buf, uint32_t len, QdbRowVersion *version)
+{
+	return qdb_decode(walk_version, buf, len, version, offsetof(QdbRowVersion, entries));
+}

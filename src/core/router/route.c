@@ -1,0 +1,306 @@
+/*-------------------------------------------------------------------------
+ *
+ * route.c
+ *		Encode and decode the control messages (notes) between a router and a backend.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "core/router/route.h"
+
+#include <string.h>
+
+#include "core/wire/walk.h"
+
+static void
+walk_sized(QdbWalker *w, QdbBytes *bytes)
+{
+	uint32_t	length = qdb_walk_count(w, &bytes->length, QDB_NOTE_MAX_BYTES);
+
+	if (!w->writing)
+		bytes->data = qdb_get_bytes(&w->reader, length);
+	else if (length > 0)
+		qdb_put_bytes(&w->writer, bytes->data, length);
+}
+
+static void
+walk_link(QdbWalker *w, QdbLinkName *link)
+{
+	qdb_walk_u64(w, &link->id);
+	qdb_walk_bytes(w, link->key, sizeof(link->key));
+}
+
+static void
+walk_ticket(QdbWalker *w, QdbTicket *ticket)
+{
+	qdb_walk_u8(w, &ticket->method);
+	qdb_walk_u8(w, &ticket->certified);
+	qdb_walk_bytes(w, ticket->credential, sizeof(ticket->credential));
+	qdb_walk_text(w, ticket->identity, sizeof(ticket->identity));
+}
+
+static void
+walk_commit(QdbWalker *w, QdbCommitEnd *end)
+{
+	qdb_walk_u32(w, &end->timeline);
+	qdb_walk_u64(w, &end->lsn);
+}
+
+/* Does the note have version 2 fields?  "present" is used only when writing. */
+static bool
+has_tail(const QdbWalker *w, bool present)
+{
+	return w->writing ? present : w->reader.pos < w->reader.size;
+}
+
+static void
+walk_hello(QdbWalker *w, QdbRouteHello *hello)
+{
+	qdb_walk_u64(w, &hello->member);
+	qdb_walk_u64(w, &hello->incarnation);
+	qdb_walk_text(w, hello->name, sizeof(hello->name));
+	qdb_walk_u64(w, &hello->epoch);
+	walk_link(w, &hello->link);
+	qdb_walk_text(w, hello->host, sizeof(hello->host));
+	qdb_walk_text(w, hello->port, sizeof(hello->port));
+	walk_sized(w, &hello->server_certificate);
+	walk_sized(w, &hello->client_certificate);
+	walk_sized(w, &hello->parameters);
+	qdb_walk_bool(w, &hello->resumes);
+	qdb_walk_bool(w, &hello->ends_tls);
+	walk_ticket(w, &hello->ticket);
+	qdb_walk_u64(w, &hello->former);
+	walk_link(w, &hello->doubt.link);
+	qdb_walk_u64(w, &hello->doubt.request_number);
+	qdb_walk_u64(w, &hello->doubt.since);
+	walk_commit(w, &hello->committed);
+	if (!has_tail(w, hello->version2))
+		return;
+	qdb_walk_bool(w, &hello->version2);
+	w->bad |= !hello->version2;
+	walk_sized(w, &hello->client_chain);
+	qdb_walk_u32(w, &hello->client_pid);
+	walk_commit(w, &hello->seen);
+	if (!has_tail(w, hello->caller.cluster_id[0] != '\0'))
+		return;
+	qdb_walk_text(w, hello->caller.cluster_id, sizeof(hello->caller.cluster_id));
+	qdb_walk_u64(w, &hello->caller.epoch);
+	w->bad |= hello->caller.cluster_id[0] == '\0';
+}
+
+static void
+walk_holds(QdbWalker *w, uint16_t *pins, bool *resend)
+{
+	uint8_t		low = (uint8_t) *pins;
+	uint8_t		high = (uint8_t) (*pins >> 8);
+
+	qdb_walk_u8(w, &low);
+	qdb_walk_bool(w, resend);
+	if (has_tail(w, high != 0))
+	{
+		qdb_walk_u8(w, &high);
+		w->bad |= high == 0;
+	}
+	if (!w->writing)
+		*pins = (uint16_t) (high << 8 | low);
+}
+
+/*
+ * Routers of release 0.3.0 reject additional fields, so the last four are part of the values.  Its backends
+ * ignore what follows the last whole value.
+ */
+static void
+walk_transcript(QdbWalker *w, QdbTranscriptNote *transcript)
+{
+	const uint32_t trailer = 1 + sizeof(transcript->epoch) + sizeof(transcript->xid) + 1;
+	uint32_t	length = transcript->values.length + (transcript->kind != QDB_REPLAY_NONE ? trailer : 0);
+	uint32_t	rest;
+
+	walk_sized(w, &transcript->summary);
+	qdb_walk_u64(w, &transcript->start);
+	length = qdb_walk_count(w, &length, QDB_NOTE_MAX_BYTES);
+	rest = length % QDB_GENERATED_SIZE;
+	if (!w->writing)
+	{
+		transcript->values.length = length - rest;
+		transcript->values.data = qdb_get_bytes(&w->reader, length - rest);
+	}
+	else if (length > rest)
+		qdb_put_bytes(&w->writer, transcript->values.data, transcript->values.length);
+	w->bad |= transcript->values.length % QDB_GENERATED_SIZE != 0;
+	if (rest == 0)
+		return;
+	qdb_walk_u8(w, &transcript->kind);
+	qdb_walk_u64(w, &transcript->epoch);
+	qdb_walk_u32(w, &transcript->xid);
+	qdb_walk_bool(w, &transcript->error_unlocks);
+	w->bad |= rest != trailer || transcript->kind == QDB_REPLAY_NONE || transcript->kind > QDB_REPLAY_WRITES;
+}
+
+static void
+walk_announcement(QdbWalker *w, QdbAnnouncement *announcement)
+{
+	qdb_walk_u64(w, &announcement->router);
+	qdb_walk_u64(w, &announcement->epoch);
+	qdb_walk_u32(w, &announcement->nreads);
+	qdb_walk_u32(w, &announcement->nwrites);
+	qdb_walk_u8(w, &announcement->own);
+	qdb_walk_u32(w, &announcement->ninterrupted);
+	qdb_walk_u64(w, &announcement->own_sent);
+	w->bad |= announcement->own > QDB_REPLAY_WRITES;
+}
+
+static bool
+is_signature(QdbBytes bytes)
+{
+	return bytes.data != NULL && bytes.length >= 2 &&
+		bytes.length == 2 + 4 * (uint32_t) (bytes.data[0] << 8 | bytes.data[1]) + QDB_RESULT_HASH_SIZE;
+}
+
+static void
+walk_note(QdbWalker *w, void *fields)
+{
+	QdbNote    *note = fields;
+
+	qdb_walk_u8(w, &note->kind);
+	switch (note->kind)
+	{
+		case QDB_NOTE_HELLO:
+			walk_hello(w, &note->hello);
+			break;
+		case QDB_NOTE_RESTORE:
+			qdb_walk_u8(w, &note->restore.status);
+			qdb_walk_bool(w, &note->restore.report);
+			qdb_walk_u32(w, &note->restore.nstatements);
+			walk_sized(w, &note->restore.settings);
+			if (!has_tail(w, note->restore.nreplayed > 0 || note->restore.resends))
+				break;
+			qdb_walk_u32(w, &note->restore.nreplayed);
+			if (has_tail(w, note->restore.resends))
+			{
+				qdb_walk_bool(w, &note->restore.resends);
+				w->bad |= !note->restore.resends;
+			}
+			w->bad |= note->restore.nreplayed == 0 && !note->restore.resends;
+			break;
+		case QDB_NOTE_TICKET:
+			walk_ticket(w, &note->ticket);
+			break;
+		case QDB_NOTE_WELCOME:
+			qdb_walk_u64(w, &note->welcome.position);
+			qdb_walk_u8(w, &note->welcome.outcome);
+			walk_sized(w, &note->welcome.answer);
+			w->bad |= note->welcome.outcome > QDB_OUTCOME_UNKNOWN;
+			break;
+		case QDB_NOTE_SETTINGS:
+			walk_sized(w, &note->settings);
+			break;
+		case QDB_NOTE_HOLDS:
+			walk_holds(w, &note->holds.pins, &note->holds.resend);
+			break;
+		case QDB_NOTE_STATEMENT:
+			qdb_walk_text(w, note->statement.name, sizeof(note->statement.name));
+			walk_sized(w, &note->statement.text);
+			break;
+		case QDB_NOTE_COMMITTED:
+			walk_commit(w, &note->committed);
+			break;
+		case QDB_NOTE_LEAVE:
+			qdb_walk_bool(w, &note->leave.began);
+			qdb_walk_bool(w, &note->leave.has_receipt);
+			break;
+		case QDB_NOTE_SIGNATURE:
+			qdb_walk_text(w, note->signature.name, sizeof(note->signature.name));
+			walk_sized(w, &note->signature.bytes);
+			w->bad |= note->signature.bytes.length > 0 && !is_signature(note->signature.bytes);
+			break;
+		case QDB_NOTE_SEEN:
+			walk_commit(w, &note->seen);
+			break;
+		case QDB_NOTE_TRANSCRIPT:
+			walk_transcript(w, &note->transcript);
+			break;
+		case QDB_NOTE_ANNOUNCE:
+			walk_announcement(w, &note->announcement);
+			break;
+		case QDB_NOTE_REPLAYED:
+			qdb_walk_bool(w, &note->replayed);
+			break;
+		case QDB_NOTE_CARRY:
+			qdb_walk_u64(w, &note->carry.epoch);
+			qdb_walk_u8(w, &note->carry.pins);
+			walk_sized(w, &note->carry.channels);
+			walk_sized(w, &note->carry.locks);
+			break;
+		default:
+			w->bad = true;
+	}
+}
+
+bool
+qdb_note_encode(const QdbNote *note, uint8_t *buf, uint32_t *len)
+{
+	return qdb_encode(walk_note, note, buf, len);
+}
+
+bool
+qdb_note_decode(const uint8_t *buf, uint32_t len, QdbNote *note)
+{
+	return qdb_decode(walk_note, buf, len, note, sizeof(*note));
+}
+
+const char *
+qdb_take_string(QdbBytes *bytes)
+{
+	const uint8_t *start = bytes->data;
+	const uint8_t *zero = bytes->length > 0 ? memchr(start, '\0', bytes->length) : NULL;
+
+	if (zero == NULL)
+		return NULL;
+	bytes->data = zero + 1;
+	bytes->length -= (uint32_t) (zero + 1 - start);
+	return (const char *) start;
+}
+
+const char *
+qdb_error_field(QdbBytes body, char code)
+{
+	const char *field;
+
+	while ((field = qdb_take_string(&body)) != NULL && field[0] != '\0')
+	{
+		if (field[0] == code)
+			return field + 1;
+	}
+	return "";
+}
+
+bool
+qdb_error_is_fatal(QdbBytes body)
+{
+	const char *severity = qdb_error_field(body, 'V');
+
+	return strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0;
+}
+
+const char *
+qdb_pin_text(uint16_t pins)
+{
+	return (pins & QDB_PIN_LOCK) ? "an advisory lock" :
+		(pins & QDB_PIN_TEMPORARY) ? "temporary objects" :
+		(pins & QDB_PIN_CURSOR) ? "a cursor WITH HOLD" :
+		(pins & QDB_PIN_LISTEN) ? "an active LISTEN" :
+		(pins & QDB_PIN_LIBRARY) ? "loaded a library with LOAD" :
+		(pins & QDB_PIN_UNLOGGED) ? "used an unlogged table or sequence" :
+		(pins & QDB_PIN_SEED) ? "set a random seed" :
+		(pins & QDB_PIN_EXTENSION) ? "called a function that can keep state in the server's memory" :
+		(pins & QDB_PIN_SLOT) ? "a temporary replication slot" :
+		(pins & QDB_PIN_ORIGIN) ? "a replication origin" :
+		(pins & QDB_PIN_BACKUP) ? "a backup in progress" :
+		"more prepared statements or settings than the router can store";
+}
+
+uint16_t
+qdb_pins_for_version1(uint16_t pins)
+{
+	return pins > UINT8_MAX ? (pins & UINT8_MAX) | QDB_PIN_SIZE : pins;
+}

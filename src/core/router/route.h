@@ -1,0 +1,303 @@
+/*-------------------------------------------------------------------------
+ *
+ * route.h
+ *		The protocol between a router and the backend of a session.
+ *
+ * A link is the router's connection to a member's PostgreSQL port.  The router requests
+ * QDB_ROUTE_OPTION in its startup packet, the backend replies with the byte QDB_NOTE, and both present
+ * their member certificates in a TLS handshake.  After that the link carries PostgreSQL's protocol
+ * plus notes: control messages of type QDB_NOTE, whose first byte is their kind.  Clients can neither
+ * see nor send notes.
+ *
+ * Members are upgraded one at a time, so either end may support only version 1 of the notes.  Version
+ * 2 is negotiated with ALPN during the TLS handshake.  It adds new kinds of notes, and appends fields
+ * to existing ones.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_CORE_ROUTER_ROUTE_H
+#define QDB_CORE_ROUTER_ROUTE_H
+
+#include "core/state/state.h"
+
+#define QDB_ROUTE_OPTION		"_pq_.quantadb_router_1"
+#define QDB_ROUTE_ALPN			"\021quantadb-router-2"
+
+/*
+ * The router of a cluster link sends QDB_TOKEN_OFFER, the token's ID and the ID of the expected cluster.
+ * After QDB_TOKEN_KNOWN, TLS follows with the hash of the token's secret as pre-shared key.
+ */
+#define QDB_TOKEN_OFFER			't'
+#define QDB_TOKEN_KNOWN			'y'
+#define QDB_TOKEN_UNKNOWN		'n'
+
+#define QDB_NOTE				'q'
+#define QDB_EARLY_NOTE			'e' /* the type of ANNOUNCE */
+#define QDB_LINK_KEY_SIZE		16
+#define QDB_CREDENTIAL_SIZE		32
+#define QDB_NOTE_MAX_BYTES		(512 * 1024)
+
+typedef struct QdbBytes
+{
+	const uint8_t *data;
+	uint32_t	length;
+} QdbBytes;
+
+/* The backend tags its receipts with id, and encrypts the responses in them with key. */
+typedef struct QdbLinkName
+{
+	uint64_t	id;
+	uint8_t		key[QDB_LINK_KEY_SIZE];
+} QdbLinkName;
+
+/* Records how a client authenticated, so that its session can move without the password. */
+typedef struct QdbTicket
+{
+	uint8_t		method;			/* UserAuth */
+	uint8_t		certified;		/* ClientCertMode */
+	uint8_t		credential[QDB_CREDENTIAL_SIZE];	/* hash of role and
+													 * verifier */
+	char		identity[QDB_REASON_SIZE];	/* for SYSTEM_USER; may be empty */
+} QdbTicket;
+
+/* A request in doubt: it was sent, but its response is incomplete. */
+typedef struct QdbDoubt
+{
+	QdbLinkName link;			/* id is 0 if no request is in doubt */
+	uint64_t	request_number; /* number of earlier requests on that link */
+	uint64_t	since;			/* its receipts are at or after this LSN */
+} QdbDoubt;
+
+/* A position in the history of the WAL. */
+typedef struct QdbCommitEnd
+{
+	uint32_t	timeline;		/* 0 if not set */
+	uint64_t	lsn;
+} QdbCommitEnd;
+
+/* The cluster from which a session comes through a cluster link. */
+typedef struct QdbCaller
+{
+	char		cluster_id[QDB_CLUSTER_ID_SIZE];	/* empty for other
+													 * sessions */
+	uint64_t	epoch;			/* qdb_caller_epoch when the client connected */
+} QdbCaller;
+
+typedef struct QdbRouteHello
+{
+	uint64_t	member;			/* the member that runs the router */
+	uint64_t	incarnation;
+	char		name[QDB_NAME_SIZE];
+	uint64_t	epoch;			/* epoch of the expected primary; 0 for a
+								 * read-only session */
+	QdbLinkName link;
+	char		host[QDB_HOST_SIZE];	/* the client's address, numeric */
+	char		port[8];
+	QdbBytes	server_certificate; /* DER; empty if the client does not use
+									 * TLS */
+	QdbBytes	client_certificate; /* DER; may be empty */
+	QdbBytes	parameters;		/* of the client's startup packet */
+	bool		resumes;		/* the session is moving, not logging in */
+	bool		ends_tls;		/* the link is unencrypted after this note */
+	QdbTicket	ticket;
+	uint64_t	former;			/* ID of the session's previous link */
+	QdbDoubt	doubt;
+	QdbCommitEnd committed;		/* last commit reported to the client */
+
+	bool		version2;		/* if false, the following fields are zero */
+	QdbBytes	client_chain;	/* intermediate certificates, as concatenated
+								 * DER */
+	uint32_t	client_pid;		/* the process ID that the client knows */
+	QdbCommitEnd seen;			/* what a read-only session may have read */
+	QdbCaller	caller;
+} QdbRouteHello;
+
+/* The outcome of a request in doubt. */
+typedef enum QdbOutcome
+{
+	QDB_OUTCOME_NOTHING,		/* nothing was committed, or ever will be */
+	QDB_OUTCOME_COMMITTED,		/* committed; the response is known up to the
+								 * commit */
+	QDB_OUTCOME_UNANSWERED,		/* committed; the response was too long to
+								 * store */
+	QDB_OUTCOME_PARTLY,			/* committed, and then continued executing */
+	QDB_OUTCOME_UNKNOWN			/* may have had external effects, or the WAL
+								 * was removed */
+} QdbOutcome;
+
+/* Pins: session state that cannot be re-created in another backend. */
+#define QDB_PIN_TEMPORARY		0x01
+#define QDB_PIN_CURSOR			0x02
+#define QDB_PIN_LISTEN			0x04
+#define QDB_PIN_LOCK			0x08
+#define QDB_PIN_LIBRARY			0x10
+#define QDB_PIN_SIZE			0x20
+#define QDB_PIN_UNLOGGED		0x40
+#define QDB_PIN_EXTERNAL_EFFECT			0x80	/* the open transaction has
+												 * external effects */
+#define QDB_PIN_SEED			0x0100
+#define QDB_PIN_EXTENSION		0x0200
+#define QDB_PIN_SLOT			0x0400
+#define QDB_PIN_ORIGIN			0x0800
+#define QDB_PIN_BACKUP			0x1000
+
+/* Travels with the pins, but does not keep a session from moving; see backend/distributed.c. */
+#define QDB_PIN_DISTRIBUTED		0x2000
+
+/*
+ * The signature of a prepared statement is its parameter types, as a Parse message lists them,
+ * and a hash of its result type.
+ */
+#define QDB_RESULT_HASH_SIZE	8
+
+/* What an open transaction holds.  Each kind includes the previous one. */
+typedef enum QdbReplayKind
+{
+	QDB_REPLAY_NONE,			/* no transaction, one on a replica, or one of
+								 * release 0.3.0 */
+	QDB_REPLAY_READS,			/* its start time, and the locks of plain reads */
+	QDB_REPLAY_WRITES			/* any other locks, changes or sequence values */
+} QdbReplayKind;
+
+/* The size of each value that a request has generated; see backend/values.c. */
+#define QDB_GENERATED_SIZE		40
+
+/* Describes one request of an open transaction, and the transaction after it. */
+typedef struct QdbTranscriptNote
+{
+	QdbBytes	summary;		/* of the response; see backend/replay.c */
+	uint64_t	start;			/* of the transaction, as now() returns it */
+	QdbBytes	values;
+	uint8_t		kind;			/* QdbReplayKind; if none, the rest is zero */
+	uint64_t	epoch;
+	uint32_t	xid;			/* its end would have released locks */
+	bool		error_unlocks;	/* so would an error in the next request */
+} QdbTranscriptNote;
+
+/* The open transactions and interrupted requests that a router is going to bring to the primary of an epoch. */
+typedef struct QdbAnnouncement
+{
+	uint64_t	router;			/* a random number */
+	uint64_t	epoch;
+	uint32_t	nreads;
+	uint32_t	nwrites;
+	uint8_t		own;			/* QdbReplayKind as which the session of this
+								 * link was counted */
+	uint32_t	ninterrupted;
+	uint64_t	own_sent;		/* when this session's request was sent, if it
+								 * is one of those, or 0 */
+} QdbAnnouncement;
+
+typedef enum QdbNoteKind
+{
+	/* from the router */
+	QDB_NOTE_HELLO = 1,
+	QDB_NOTE_RESTORE,			/* reply to WELCOME if the session is moving */
+
+	/* from the backend */
+	QDB_NOTE_TICKET,
+	QDB_NOTE_WELCOME,
+	QDB_NOTE_SETTINGS,			/* all settings of the session */
+	QDB_NOTE_HOLDS,
+	QDB_NOTE_STATEMENT,			/* PREPARE or DEALLOCATE */
+	QDB_NOTE_COMMITTED,
+	QDB_NOTE_LEAVE,				/* replaces an error that another node would
+								 * not raise */
+
+	/* version 2 */
+	QDB_NOTE_SIGNATURE,			/* from the backend: for the statement being
+								 * prepared; from the router: one per request
+								 * of RESTORE */
+	QDB_NOTE_SEEN,				/* from the backend of a read-only session */
+	QDB_NOTE_TRANSCRIPT,		/* from the backend: at the end of a request
+								 * that can be replayed; from the router:
+								 * before that request is replayed */
+	QDB_NOTE_REPLAYED,			/* from the backend: the result of a replay */
+	QDB_NOTE_CARRY = 20,		/* from the backend: before LEAVE in a
+								 * switchover; from the router: the same note,
+								 * before RESTORE */
+	QDB_NOTE_ANNOUNCE			/* from the router: before HELLO; a backend of
+								 * release 0.3.0 exits without a message */
+} QdbNoteKind;
+
+typedef struct QdbNote
+{
+	uint8_t		kind;			/* QdbNoteKind */
+	union
+	{
+		QdbRouteHello hello;
+		struct
+		{
+			uint8_t		status; /* the client's last transaction status: I, T
+								 * or E */
+			bool		report; /* send all ParameterStatus messages again */
+			uint32_t	nstatements;	/* number of following requests that
+										 * prepare statements; they get no
+										 * response */
+			QdbBytes	settings;
+			uint32_t	nreplayed;	/* version 2: number of requests after
+									 * those that replay the open transaction */
+			bool		resends;	/* the request that ANNOUNCE has placed in
+									 * the queue comes next */
+		}			restore;
+		QdbTicket	ticket;
+		struct
+		{
+			uint64_t	position;	/* this link's receipts are at or after it */
+			uint8_t		outcome;	/* QdbOutcome */
+			QdbBytes	answer; /* messages and notes, without ReadyForQuery */
+		}			welcome;
+		QdbBytes	settings;
+		struct
+		{
+			uint16_t	pins;	/* in version 1, only the low byte */
+			bool		resend; /* quantadb.router_resend */
+		}			holds;
+		struct
+		{
+			char		name[QDB_NAME_SIZE];	/* empty for all statements */
+			QdbBytes	text;	/* empty if deallocated */
+		}			statement;
+		struct
+		{
+			char		name[QDB_NAME_SIZE];	/* only from the router */
+			QdbBytes	bytes;	/* empty if unknown */
+		}			signature;
+		QdbCommitEnd committed;
+		QdbCommitEnd seen;
+		QdbTranscriptNote transcript;
+		QdbAnnouncement announcement;
+		bool		replayed;	/* if false, the backend exits */
+		struct
+		{
+			bool		began;	/* the request started executing */
+			bool		has_receipt;	/* the request may have committed */
+		}			leave;
+		struct
+		{
+			uint64_t	epoch;	/* of the primary that stepped down */
+			uint8_t		pins;	/* those that the note covers */
+			QdbBytes	channels;	/* both are packed by backend/carry.c */
+			QdbBytes	locks;
+		}			carry;
+	};
+} QdbNote;
+
+/* QdbBytes of a decoded note point into buf. */
+extern bool qdb_note_encode(const QdbNote *note, uint8_t *buf, uint32_t *len);
+extern bool qdb_note_decode(const uint8_t *buf, uint32_t len, QdbNote *note);
+
+/* Consumes a null-terminated string from the front of bytes.  Returns NULL if there is none. */
+extern const char *qdb_take_string(QdbBytes *bytes);
+
+/* Returns a field of an ErrorResponse or NoticeResponse, or "" if it is absent. */
+extern const char *qdb_error_field(QdbBytes body, char code);
+extern bool qdb_error_is_fatal(QdbBytes body);
+
+/* Describes one of the pins, to follow "because it has" in a message. */
+extern const char *qdb_pin_text(uint16_t pins);
+
+/* Converts pins for a version 1 router, which ends the session if any bit is set. */
+extern uint16_t qdb_pins_for_version1(uint16_t pins);
+
+#endif							/* QDB_CORE_ROUTER_ROUTE_H */

@@ -1,0 +1,68 @@
+/*-------------------------------------------------------------------------
+ *
+ * level.c
+ *		The cluster level that each command needs, and the command that raises
+ *		the level.
+ *
+ */
+#include "core/state/level.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "core/state/state_internal.h"
+
+uint32_t
+qdb_command_level(const QdbCommand *command)
+{
+	static const uint8_t levels[] = {
+		0,
+#define COMMAND(name, apply, level)	level,
+#include "core/state/commands.h"
+#undef COMMAND
+	};
+	const QdbSettingInfo *setting = command->type == QDB_CMD_SETTING ? qdb_find_cluster_setting(command->node) : NULL;
+
+	if (setting != NULL)
+		return setting->level;
+	if (command->type == QDB_CMD_TOKEN_ADD && command->token.role == QDB_ROLE_WITNESS)
+		return 2;
+	if (command->type == QDB_CMD_TOKEN_ADD && command->token.role == QDB_ROLE_ROUTER)
+		return 3;
+	/* An unknown command is rejected by all versions alike. */
+	return command->type < QDB_CMD_END ? levels[command->type] : QDB_LEVEL_FIRST;
+}
+
+/*
+ * The leader has checked the level of every member it knew.  If next_member_id
+ * has changed, a member has joined since then whose level was not checked.
+ */
+QdbResult
+qdb_apply_level(QdbState *state, const QdbCommand *command)
+{
+	char		text[QDB_REASON_SIZE];
+
+	if (command->number <= state->level)
+		return QDB_UNCHANGED;
+	if (command->number > QDB_LEVEL)
+		return QDB_OLD_MEMBERS;
+	if (command->member.id != state->next_member_id)
+		return QDB_STALE;
+	state->level = (uint32_t) command->number;
+	snprintf(text, sizeof(text), "cluster version raised to %u; nodes with an older quantadb version can no longer take part",
+			 state->level);
+	qdb_add_journal(state, command, "level", "", text);
+	return QDB_OK;
+}
+
+uint64_t
+qdb_joining_incarnation(uint64_t random)
+{
+	return ((random & INT64_MAX) | 2) & ~UINT64_C(1);
+}
+
+bool
+qdb_joins_from_first(uint64_t incarnation)
+{
+	return incarnation % 2 != 0;
+}

@@ -1,0 +1,228 @@
+/*-------------------------------------------------------------------------
+ *
+ * capture.c
+ *		The trigger that versions local writes to a shared table and sends them to the peers.
+ *
+ * Other triggers can change a row again before this one fires, and the events of
+ * those changes then come first.  The trigger therefore takes only the key from
+ * an event, and sends the row as it is now.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/heapam.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "commands/trigger.h"
+#include "executor/executor.h"
+#include "miscadmin.h"
+#include "utils/builtins.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+
+#include "multimaster/engine.h"
+
+PG_FUNCTION_INFO_V1(qdb_sql_capture_change);
+PG_FUNCTION_INFO_V1(qdb_sql_send_change);
+
+/* True while a peer's change is being written, which must not be sent again. */
+bool		qdb_applying_change = false;
+
+/* Only the WAL record of the insert is needed, so the tuple is deleted at once. */
+static void
+send_change(Oid changes_table, Datum *values, bool *nulls)
+{
+	Relation	rel = table_open(changes_table, RowExclusiveLock);
+	HeapTuple	tuple;
+
+	if (RelationGetDescr(rel)->natts != QDB_NCHANGE_COLUMNS)
+		elog(ERROR, "table quantadb_mm.changes has unexpected columns");
+	tuple = heap_form_tuple(RelationGetDescr(rel), values, nulls);
+	simple_heap_insert(rel, tuple);
+	CommandCounterIncrement();
+	simple_heap_delete(rel, &tuple->t_self);
+	table_close(rel, NoLock);
+}
+
+/* Send a key's new version to all peers.  For a delete, any row with the key will do. */
+void
+qdb_send_row(QdbSharedTable *table, const QdbRowVersion *version, const QdbRow *row)
+{
+	Datum		values[QDB_NCHANGE_COLUMNS] = {
+		[QDB_CHANGE_ORIGIN] = CStringGetTextDatum(table->region),
+		[QDB_CHANGE_KIND] = CharGetDatum(QDB_CHANGE_KIND_ROW),
+		[QDB_CHANGE_TABLE] = CStringGetTextDatum(table->name),
+		[QDB_CHANGE_SHARING] = CStringGetTextDatum(table->sharing),
+		[QDB_CHANGE_VERSION] = PointerGetDatum(qdb_version_to_bytea(version)),
+		[QDB_CHANGE_DATA] = JsonbPGetDatum(qdb_row_to_json(table, row, !version->live))
+	};
+	bool		nulls[QDB_NCHANGE_COLUMNS] = {[QDB_CHANGE_TARGET] = true};
+
+	send_change(table->changes_table, values, nulls);
+}
+
+/*
+ * quantadb_mm.send(), whose arguments are the columns of quantadb_mm.changes.
+ * DELETE would fail if a publication of all tables includes that table.
+ */
+Datum
+qdb_sql_send_change(PG_FUNCTION_ARGS)
+{
+	Datum		values[QDB_NCHANGE_COLUMNS];
+	bool		nulls[QDB_NCHANGE_COLUMNS];
+
+	PreventCommandIfReadOnly("quantadb_mm.send()");
+	for (int i = 0; i < QDB_NCHANGE_COLUMNS; i++)
+	{
+		values[i] = PG_GETARG_DATUM(i);
+		nulls[i] = PG_ARGISNULL(i);
+	}
+	send_change(qdb_internal_relation("changes"), values, nulls);
+
+	/* An apply worker commits asynchronously, which would delay each step of a copy by wal_writer_delay. */
+	ForceSyncCommit();
+	PG_RETURN_VOID();
+}
+
+/*
+ * The row that a key without a version had at first.  If events are out of
+ * order, "old" already has changes of this transaction, and their increments
+ * must not pass for initial values.
+ */
+static const QdbRow *
+initial_row(QdbSharedTable *table, const QdbRow *written, const QdbRow *old)
+{
+	QdbRow	   *committed;
+
+	if (table->ncounters == 0)
+		return old;
+	PushCopiedSnapshot(GetLatestSnapshot());
+	GetActiveSnapshot()->curcid = FirstCommandId;
+	committed = qdb_read_row(table, written, GetActiveSnapshot());
+	PopActiveSnapshot();
+	return committed != NULL ? committed : old;
+}
+
+/*
+ * Advance a version to the row's current state.  An update that changes only
+ * counters is not a write of the row, so it conflicts with nothing.
+ */
+static bool
+advance_version(const QdbSharedTable *table, QdbRowVersion *version, int64 now, const QdbRow *old, const QdbRow *current)
+{
+	int64_t		counters[QDB_MAX_COUNTERS];
+	bool		counters_only;
+
+	if (current == NULL)
+		return qdb_version_write(version, table->writer, now, false);
+	counters_only = table->ncounters > 0 && version->live && old != NULL && qdb_same_values(table, old, current, false);
+	qdb_row_counters(table, current, counters);
+	return (counters_only || qdb_version_write(version, table->writer, now, true)) &&
+		qdb_version_count(version, table->writer, now, counters);
+}
+
+/*
+ * Capture a change of one key.  "old" is NULL for an insert, and "current" is
+ * NULL if the key has no row now.  "written" is any row with the key.
+ */
+static void
+capture_key(QdbSharedTable *table, text *key, const QdbRow *written, const QdbRow *old, const QdbRow *current)
+{
+	QdbStoredVersion stored;
+	QdbRowVersion version;
+
+	if (table->region_column >= 0 && !qdb_is_own_row(table, written))
+		ereport(ERROR,
+				(errcode(ERRCODE_CHECK_VIOLATION),
+				 errmsg("cannot write a row of table \"%s\" that belongs to another region", table->name),
+				 errdetail("This is region \"%s\".", table->region),
+				 errhint("Write the row in the region that its column \"%s\" names.", table->columns[table->region_column].name)));
+	do
+	{
+		int64		now = GetCurrentTimestamp();
+		const QdbRow *initial;
+
+		qdb_load_version(table, key, &stored, &version);
+		if (stored.tuple == NULL && (initial = initial_row(table, written, old)) != NULL)
+			qdb_initial_version(table, initial, &version);
+		else if (stored.tuple == NULL)
+		{
+			/* A peer may still have the version with which the key was deleted. */
+			int64		purged = qdb_purged_clock(table);
+
+			now = Max(now, purged + 1);
+		}
+		else if (!stored.live && current == NULL)
+			return;
+		if (!advance_version(table, &version, now, old, current))
+			qdb_too_many_regions(table);
+	} while (!qdb_store_version(table, &stored, &version, true));
+	qdb_send_row(table, &version, current != NULL ? current : written);
+}
+
+/* Has this transaction not changed the event's new row again? */
+static bool
+is_current(Relation rel, TupleTableSlot *slot)
+{
+	TupleTableSlot *scratch = table_slot_create(rel, NULL);
+	bool		current = table_tuple_fetch_row_version(rel, &slot->tts_tid, SnapshotSelf, scratch);
+
+	ExecDropSingleTupleTableSlot(scratch);
+	return current;
+}
+
+static void
+capture_event(QdbSharedTable *table, const TriggerData *event)
+{
+	TupleTableSlot *new_slot = TRIGGER_FIRED_BY_INSERT(event->tg_event) ? event->tg_trigslot :
+		TRIGGER_FIRED_BY_UPDATE(event->tg_event) ? event->tg_newslot : NULL;
+	QdbRow	   *old = TRIGGER_FIRED_BY_INSERT(event->tg_event) ? NULL : qdb_row_from_slot(table, event->tg_trigslot);
+	QdbRow	   *new = new_slot != NULL ? qdb_row_from_slot(table, new_slot) : NULL;
+	text	   *old_key = old != NULL ? qdb_row_key(table, old) : NULL;
+	text	   *new_key = new != NULL ? qdb_row_key(table, new) : NULL;
+
+	/* An update of the key deletes one row and inserts another. */
+	if (old != NULL && (new == NULL || VARSIZE(old_key) != VARSIZE(new_key) || memcmp(old_key, new_key, VARSIZE(old_key)) != 0))
+	{
+		capture_key(table, old_key, old, old, qdb_lock_row(table, old));
+		old = NULL;
+	}
+	if (new != NULL)
+		capture_key(table, new_key, new, old, is_current(event->tg_relation, new_slot) ? new : qdb_lock_row(table, new));
+}
+
+Datum
+qdb_sql_capture_change(PG_FUNCTION_ARGS)
+{
+	const TriggerData *event = (TriggerData *) fcinfo->context;
+	QdbSharedTable *table;
+	QdbSavedUser saved;
+
+	if (!CALLED_AS_TRIGGER(fcinfo) || !TRIGGER_FIRED_AFTER(event->tg_event) || !TRIGGER_FIRED_FOR_ROW(event->tg_event))
+		ereport(ERROR,
+				(errcode(ERRCODE_E_R_I_E_TRIGGER_PROTOCOL_VIOLATED),
+				 errmsg("function \"%s\" must be fired AFTER ROW", "capture_change")));
+	if (qdb_applying_change)
+		return PointerGetDatum(NULL);
+
+	qdb_connect_spi();
+	table = qdb_shared_table(RelationGetRelid(event->tg_relation));
+	if (table == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("table \"%s\" has the trigger of a shared table, but is not shared", RelationGetRelationName(event->tg_relation)),
+				 errhint("Drop the triggers quantadb_capture and quantadb_no_truncate.")));
+	if (table->awaited_peer != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot write to shared table \"%s\" until this region has caught up with peer \"%s\"", table->name, table->awaited_peer),
+				 errdetail("This region has been restored, recovered or set up again, and can lack its own earlier writes."),
+				 errhint("See why_not in quantadb_peers. If the peer is gone, or this is only a copy of the database, call quantadb_remove_peer().")));
+	qdb_become_user(table->owner, &saved);
+	qdb_use_canonical_settings(table);
+	capture_event(table, event);
+	qdb_restore_user(&saved);
+	SPI_finish();
+	return PointerGetDatum(NULL);
+}

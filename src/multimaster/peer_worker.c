@@ -1,0 +1,162 @@
+/*-------------------------------------------------------------------------
+ *
+ * peer_worker.c
+ *		Retry held changes, compare the copies of shared tables, and report to /metrics.
+ *
+ * The work is done by SQL functions, each in a transaction of its own.  The apply
+ * workers of a database start this worker every few seconds.  It exits when it is
+ * done, because it may have taken the last slot, which a rewind or the router needs.
+ *
+ * Process: quantadb peer worker, and apply workers.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/xact.h"
+#include "miscadmin.h"
+#include "pgstat.h"
+#include "postmaster/bgworker.h"
+#include "storage/ipc.h"
+#include "tcop/tcopprot.h"
+#include "utils/guc.h"
+#include "utils/snapmgr.h"
+
+#include "base/base.h"
+#include "multimaster/peer_stats.h"
+#include "multimaster/engine.h"
+#include "multimaster/peers.h"
+
+#define WORKER_NAME			"quantadb peer worker"
+#define SECOND_US			INT64CONST(1000000)
+#define MAX_INTERVAL_S		10
+#define RETRY_INTERVAL_US	(2 * SECOND_US)
+#define MAX_ROWS_PER_STEP	10000
+
+PGDLLEXPORT void qdb_peer_worker_main(Datum arg);
+
+void
+qdb_use_worker_settings(void)
+{
+	SetConfigOption("default_transaction_isolation", "read committed", PGC_SUSET, PGC_S_OVERRIDE);
+	SetConfigOption("default_transaction_read_only", "off", PGC_SUSET, PGC_S_OVERRIDE);
+}
+
+static int
+interval_seconds(void)
+{
+	return Min(qdb_compare_interval_s, MAX_INTERVAL_S);
+}
+
+void
+qdb_retry_held_soon(void)
+{
+	qdb_hasten_peer_visit(MyDatabaseId, RETRY_INTERVAL_US);
+}
+
+void
+qdb_keep_peer_worker(void)
+{
+	static bool complained = false;
+	BackgroundWorker worker;
+	bool		started;
+
+	if (!qdb_claim_peer_visit(MyDatabaseId, interval_seconds() * SECOND_US))
+		return;
+	memset(&worker, 0, sizeof(worker));
+	worker.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION;
+	worker.bgw_start_time = BgWorkerStart_RecoveryFinished;
+	worker.bgw_restart_time = BGW_NEVER_RESTART;
+	worker.bgw_main_arg = ObjectIdGetDatum(MyDatabaseId);
+	strlcpy(worker.bgw_name, WORKER_NAME, BGW_MAXLEN);
+	strlcpy(worker.bgw_type, WORKER_NAME, BGW_MAXLEN);
+	strlcpy(worker.bgw_library_name, "quantadb", BGW_MAXLEN);
+	strlcpy(worker.bgw_function_name, "qdb_peer_worker_main", BGW_MAXLEN);
+	started = RegisterDynamicBackgroundWorker(&worker, NULL);
+	if (!started && !complained)
+		ereport(WARNING,
+				(errmsg("no background worker is free to retry held changes and to compare shared tables"),
+				 errhint("Increase max_worker_processes.")));
+	complained = !started;
+}
+
+/* Run a query that returns one row of bigint values.  The worker ends if it has no place here. */
+static void
+run(const char *query, int64 *results)
+{
+	SetCurrentStatementStartTimestamp();
+	StartTransactionCommand();
+	if (!qdb_may_write() || !qdb_extension_is_updated())
+		proc_exit(0);
+	qdb_connect_spi();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	pgstat_report_activity(STATE_RUNNING, query);
+	if (SPI_execute(query, false, 0) != SPI_OK_SELECT || SPI_processed != 1)
+		elog(ERROR, "could not execute \"%s\"", query);
+	for (int i = 0; i < SPI_tuptable->tupdesc->natts; i++)
+	{
+		bool		isnull;
+
+		results[i] = DatumGetInt64(SPI_getbinval(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, i + 1, &isnull));
+	}
+	PopActiveSnapshot();
+	SPI_finish();
+	CommitTransactionCommand();
+	pgstat_report_activity(STATE_IDLE, NULL);
+	pgstat_report_stat(false);
+}
+
+/* Returns whether changes are held. */
+static bool
+report(void)
+{
+	int64		gauges[4];
+
+	run("SELECT * FROM quantadb_mm.gauges()", gauges);
+	qdb_publish_peer_gauges(&(QdbPeerGauges) {gauges[0], gauges[1], gauges[2], gauges[3]});
+	return gauges[0] > 0;
+}
+
+/* Returns whether any transaction was applied. */
+static bool
+retry(void)
+{
+	int64		applied;
+
+	run("SELECT quantadb_mm.retry_due()", &applied);
+	return applied > 0;
+}
+
+/* Returns whether any row was compared. */
+static bool
+compare(void)
+{
+	int64		allowed = (int64) qdb_compare_rate * interval_seconds();
+	int64		total = 0;
+	int64		compared = 1;
+
+	for (; total < allowed && compared > 0; total += compared)
+		run(psprintf("SELECT quantadb_mm.compare_due(%d, %d)", (int) Min(allowed - total, MAX_ROWS_PER_STEP), qdb_compare_interval_s), &compared);
+	return total > 0;
+}
+
+void
+qdb_peer_worker_main(Datum arg)
+{
+	pqsignal(SIGTERM, die);
+	BackgroundWorkerUnblockSignals();
+	if (!qdb_become_peer_worker(DatumGetObjectId(arg)))
+		return;
+	BackgroundWorkerInitializeConnectionByOid(DatumGetObjectId(arg), InvalidOid, 0);
+	qdb_use_worker_settings();
+	SetConfigOption("search_path", "pg_catalog, pg_temp", PGC_SUSET, PGC_S_OVERRIDE);
+	SetConfigOption("session_replication_role", "replica", PGC_SUSET, PGC_S_OVERRIDE);
+	if (report())
+	{
+		qdb_retry_held_soon();
+		while (retry())
+			(void) report();
+	}
+	else if (compare())
+		(void) report();
+}

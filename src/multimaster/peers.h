@@ -1,0 +1,24 @@
+/*-------------------------------------------------------------------------
+ *
+ * peers.h
+ *		Connections to the other regions of a multi-master setup.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_MULTIMASTER_PEERS_H
+#define QDB_MULTIMASTER_PEERS_H
+
+/* In _PG_init of the postmaster, after libpqwalreceiver has been loaded. */
+extern void qdb_install_peer_subscriptions(void);
+
+/* Changes whenever acknowledged commits may have been lost. */
+extern const char *qdb_cluster_history(void);
+
+/* For apply workers and the peer worker: override what the database's owner may have set. */
+extern void qdb_use_worker_settings(void);
+
+/* In an apply worker: start the peer worker of this database if it is due. */
+extern void qdb_keep_peer_worker(void);
+extern void qdb_retry_held_soon(void);
+
+#endif							/* QDB_MULTIMASTER_PEERS_H */

@@ -1,0 +1,242 @@
+/*-------------------------------------------------------------------------
+ *
+ * row_statements.c
+ *		The statements that read and write single rows of a shared table.
+ *
+ * Parameter n of every statement is column n of the row, whether the statement
+ * uses it or not.  The caller must have become the table's owner.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/genam.h"
+#include "access/stratnum.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "commands/trigger.h"
+#include "executor/executor.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
+
+#include "multimaster/engine.h"
+#include "server/table.h"
+
+static void
+append_item(StringInfo list, const char *item)
+{
+	appendStringInfo(list, "%s%s", list->len > 0 ? ", " : "", item);
+}
+
+/*
+ * Compare the key columns with the operators of the primary key's index.  Sets
+ * the table's scan keys, and returns the same condition as SQL.
+ */
+static char *
+build_key_condition(QdbSharedTable *table, Relation index)
+{
+	StringInfo	condition = makeStringInfo();
+
+	table->key_index = RelationGetRelid(index);
+	table->nkeys = IndexRelationGetNumberOfKeyAttributes(index);
+	table->scan_keys = palloc(table->nkeys * sizeof(ScanKeyData));
+	for (int k = 0; k < table->nkeys; k++)
+	{
+		Oid			equals = get_opfamily_member(index->rd_opfamily[k], index->rd_opcintype[k], index->rd_opcintype[k],
+												 BTEqualStrategyNumber);
+		int			i = 0;
+		Oid			type;
+
+		while (i < table->ncolumns && table->columns[i].attnum != index->rd_index->indkey.values[k])
+			i++;
+		if (i == table->ncolumns || !OidIsValid(equals))
+			elog(ERROR, "unsupported primary key of shared table \"%s\"", table->name);
+		table->key_columns[k] = i;
+		ScanKeyEntryInitialize(&table->scan_keys[k], 0, k + 1, BTEqualStrategyNumber, InvalidOid,
+							   index->rd_indcollation[k], get_opcode(equals), (Datum) 0);
+		type = table->columns[i].attribute->atttypid;
+		if (k > 0)
+			appendStringInfoString(condition, " AND ");
+		generate_operator_clause(condition, quote_identifier(table->columns[i].name), type, equals,
+								 psprintf("$%d", i + 1), type);
+	}
+	return condition->data;
+}
+
+void
+qdb_build_row_statements(QdbSharedTable *table, Relation rel, Relation key_index)
+{
+	const char *name = quote_qualified_identifier(get_namespace_name(RelationGetNamespace(rel)), RelationGetRelationName(rel));
+	const char *condition = build_key_condition(table, key_index);
+	Oid		   *types = palloc(table->ncolumns * sizeof(Oid));
+	StringInfo	columns = makeStringInfo();
+	StringInfo	keys = makeStringInfo();
+	StringInfo	parameters = makeStringInfo();
+	StringInfo	assignments = makeStringInfo();
+	const char *sql[QDB_NROW_STATEMENTS];
+
+	for (int i = 0; i < table->ncolumns; i++)
+	{
+		const char *column = quote_identifier(table->columns[i].name);
+
+		types[i] = table->columns[i].attribute->atttypid;
+		append_item(columns, column);
+		append_item(parameters, psprintf("$%d", i + 1));
+		if (table->columns[i].key)
+			append_item(keys, column);
+		else
+			append_item(assignments, psprintf("%s = $%d", column, i + 1));
+	}
+	sql[QDB_ROW_SCAN] = psprintf("SELECT %s FROM ONLY %s", columns->data, name);
+	sql[QDB_ROW_LOCK] = psprintf("%s WHERE %s FOR NO KEY UPDATE", sql[QDB_ROW_SCAN], condition);
+	sql[QDB_ROW_INSERT] = psprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE VALUES (%s) ON CONFLICT (%s) DO NOTHING",
+								   name, columns->data, parameters->data, keys->data);
+	sql[QDB_ROW_UPDATE] = assignments->len == 0 ? sql[QDB_ROW_LOCK] :
+		psprintf("UPDATE ONLY %s SET %s WHERE %s", name, assignments->data, condition);
+	sql[QDB_ROW_DELETE] = psprintf("DELETE FROM ONLY %s WHERE %s", name, condition);
+	for (int i = 0; i < QDB_NROW_STATEMENTS; i++)
+		table->statements[i] = (QdbStatement) {sql[i], i == QDB_ROW_SCAN ? 0 : table->ncolumns, types};
+}
+
+/* Returns the number of rows affected. */
+uint64
+qdb_run_on_row(QdbSharedTable *table, QdbRowStatement which, const QdbRow *row)
+{
+	return qdb_run_statement(&table->statements[which], row->values, row->nulls);
+}
+
+static TupleTableSlot *
+slot_of_row(const QdbSharedTable *table, Relation rel, const QdbRow *row)
+{
+	TupleTableSlot *slot = ExecStoreAllNullTuple(MakeSingleTupleTableSlot(RelationGetDescr(rel), &TTSOpsVirtual));
+
+	for (int i = 0; row != NULL && i < table->ncolumns; i++)
+	{
+		slot->tts_values[table->columns[i].attnum - 1] = row->values[i];
+		slot->tts_isnull[table->columns[i].attnum - 1] = row->nulls[i];
+	}
+	return slot;
+}
+
+/*
+ * Foreign keys are not enforced for a peer's changes, because the peer has done
+ * that.  It does not know our local tables, though.  PostgreSQL's own check
+ * raises an error if one of them references values that the change has removed.
+ * "new" is NULL for a delete.
+ */
+void
+qdb_check_local_references(const QdbSharedTable *table, const QdbRow *old, const QdbRow *new)
+{
+	Relation	rel;
+	TupleTableSlot *old_slot;
+	TupleTableSlot *new_slot;
+
+	if (table->local_references == NIL)
+		return;
+	rel = table_open(table->relid, NoLock);
+	old_slot = slot_of_row(table, rel, old);
+	new_slot = slot_of_row(table, rel, new);
+	for (int i = 0; i < rel->trigdesc->numtriggers; i++)
+	{
+		Trigger		trigger = rel->trigdesc->triggers[i];
+		TriggerData event = {
+			.type = T_TriggerData,.tg_event = TRIGGER_EVENT_DELETE | TRIGGER_EVENT_ROW | TRIGGER_EVENT_AFTER,
+			.tg_relation = rel,.tg_trigger = &trigger,.tg_trigslot = old_slot
+		};
+
+		LOCAL_FCINFO(call, 0);
+		if (!list_member_oid(table->local_references, trigger.tgoid) ||
+			!RI_FKey_pk_upd_check_required(&trigger, rel, old_slot, new != NULL ? new_slot : NULL))
+			continue;
+		InitFunctionCallInfoData(*call, NULL, 0, InvalidOid, (Node *) &event, NULL);
+		(void) RI_FKey_noaction_del(call);
+	}
+	ExecDropSingleTupleTableSlot(old_slot);
+	ExecDropSingleTupleTableSlot(new_slot);
+	table_close(rel, NoLock);
+}
+
+/* Update a locked row, or delete it if "new" is NULL. */
+void
+qdb_change_row(QdbSharedTable *table, const QdbRow *locked, const QdbRow *new)
+{
+	if (qdb_run_on_row(table, new != NULL ? QDB_ROW_UPDATE : QDB_ROW_DELETE, new != NULL ? new : locked) != 1)
+		elog(ERROR, "could not change a locked row of shared table \"%s\"", table->name);
+}
+
+static bool
+find_row(QdbSharedTable *table, Relation rel, const QdbRow *key, Snapshot snapshot, TupleTableSlot *slot)
+{
+	Relation	index = index_open(table->key_index, AccessShareLock);
+	IndexScanDesc scan = qdb_begin_index_scan(rel, index, snapshot, table->nkeys);
+	bool		found;
+
+	for (int k = 0; k < table->nkeys; k++)
+		table->scan_keys[k].sk_argument = key->values[table->key_columns[k]];
+	index_rescan(scan, table->scan_keys, table->nkeys, NULL, 0);
+	found = index_getnext_slot(scan, ForwardScanDirection, slot);
+	index_endscan(scan);
+	index_close(index, NoLock);
+	return found;
+}
+
+/*
+ * The common cases of QDB_ROW_LOCK, without the cost of starting the executor.
+ * Returns false if another transaction has changed the row meanwhile.
+ */
+static bool
+lock_row_directly(QdbSharedTable *table, const QdbRow *key, QdbRow **row)
+{
+	Relation	rel = table_open(table->relid, RowShareLock);
+	TupleTableSlot *slot = table_slot_create(rel, NULL);
+	TM_Result	result = TM_Ok;
+	Snapshot	snapshot;
+
+	CommandCounterIncrement();
+	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	*row = NULL;
+	if (find_row(table, rel, key, snapshot, slot))
+	{
+		ItemPointerData tid = slot->tts_tid;
+		TM_FailureData failure;
+
+		result = table_tuple_lock(rel, &tid, snapshot, slot, GetCurrentCommandId(true), LockTupleNoKeyExclusive,
+								  LockWaitBlock, TUPLE_LOCK_FLAG_LOCK_UPDATE_IN_PROGRESS, &failure);
+		if (result == TM_Ok)
+			*row = qdb_copy_row(table, qdb_row_from_slot(table, slot));
+	}
+	ExecDropSingleTupleTableSlot(slot);
+	UnregisterSnapshot(snapshot);
+	table_close(rel, NoLock);
+	return result == TM_Ok;
+}
+
+/* Lock and return the current row with the same key; NULL if there is none. */
+QdbRow *
+qdb_lock_row(QdbSharedTable *table, const QdbRow *key)
+{
+	QdbRow	   *row;
+
+	if (lock_row_directly(table, key, &row))
+		return row;
+	if (qdb_run_on_row(table, QDB_ROW_LOCK, key) == 0)
+		return NULL;
+	row = qdb_new_row(table);
+	heap_deform_tuple(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, row->values, row->nulls);
+	return row;
+}
+
+/* The row with the same key that the snapshot sees; NULL if there is none. */
+QdbRow *
+qdb_read_row(QdbSharedTable *table, const QdbRow *key, Snapshot snapshot)
+{
+	Relation	rel = table_open(table->relid, AccessShareLock);
+	TupleTableSlot *slot = table_slot_create(rel, NULL);
+	QdbRow	   *row = find_row(table, rel, key, snapshot, slot) ? qdb_copy_row(table, qdb_row_from_slot(table, slot)) : NULL;
+
+	ExecDropSingleTupleTableSlot(slot);
+	table_close(rel, NoLock);
+	return row;
+}

@@ -1,0 +1,91 @@
+/*-------------------------------------------------------------------------
+ *
+ * statement.c
+ *		Run SQL statements for shared tables, as the appropriate user.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "catalog/pg_authid.h"
+#include "miscadmin.h"
+#include "utils/guc.h"
+#include "utils/snapmgr.h"
+
+#include "multimaster/engine.h"
+
+void
+qdb_connect_spi(void)
+{
+	if (SPI_connect() != SPI_OK_CONNECT)
+		elog(ERROR, "SPI_connect failed");
+}
+
+/*
+ * Constraints, indexes and domains run code that a table's owner has chosen,
+ * so that code gets only the owner's privileges, and cannot change settings
+ * permanently.  A transaction abort undoes the switch.
+ */
+void
+qdb_become_user(Oid user, QdbSavedUser *saved)
+{
+	GetUserIdAndSecContext(&saved->user, &saved->context);
+	SetUserIdAndSecContext(user, saved->context | SECURITY_LOCAL_USERID_CHANGE |
+						   SECURITY_RESTRICTED_OPERATION | SECURITY_NOFORCE_RLS);
+	saved->guc_level = NewGUCNestLevel();
+}
+
+void
+qdb_restore_user(const QdbSavedUser *saved)
+{
+	AtEOXact_GUC(false, saved->guc_level);
+	SetUserIdAndSecContext(saved->user, saved->context);
+}
+
+SPIPlanPtr
+qdb_statement_plan(QdbStatement *statement)
+{
+	SPIPlanPtr	plan;
+
+	if (statement->plan != NULL)
+		return statement->plan;
+	plan = SPI_prepare_cursor(statement->sql, statement->nargs, unconstify(Oid *, statement->types), CURSOR_OPT_GENERIC_PLAN);
+	if (plan == NULL || SPI_keepplan(plan) != 0)
+		elog(ERROR, "could not prepare \"%s\": %s", statement->sql, SPI_result_code_string(SPI_result));
+	return statement->plan = plan;
+}
+
+/*
+ * Returns the number of rows processed.  The statement sees all committed
+ * changes, whatever the isolation level.
+ */
+uint64
+qdb_run_statement(QdbStatement *statement, Datum *values, const bool *nulls)
+{
+	SPIPlanPtr	plan = qdb_statement_plan(statement);
+	char	   *flags = palloc(statement->nargs + 1);
+	int			result;
+
+	for (int i = 0; i < statement->nargs; i++)
+		flags[i] = nulls != NULL && nulls[i] ? 'n' : ' ';
+	result = SPI_execute_snapshot(plan, values, flags, GetLatestSnapshot(), InvalidSnapshot, false, true, 0);
+	if (result < 0)
+		elog(ERROR, "could not execute \"%s\": %s", statement->sql, SPI_result_code_string(result));
+	return SPI_processed;
+}
+
+/*
+ * Run a statement on the extension's own tables.  The user's search_path is in
+ * effect, so the statement must qualify every name, including operators.
+ */
+uint64
+qdb_run_internal(QdbStatement *statement, Datum *values, const bool *nulls)
+{
+	QdbSavedUser saved;
+	uint64		processed;
+
+	qdb_become_user(BOOTSTRAP_SUPERUSERID, &saved);
+	processed = qdb_run_statement(statement, values, nulls);
+	qdb_restore_user(&saved);
+	return processed;
+}

@@ -1,0 +1,154 @@
+/*-------------------------------------------------------------------------
+ *
+ * table_functions.c
+ *		C functions that the SQL code of quantadb_multimaster uses.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "funcapi.h"
+#include "miscadmin.h"
+#include "utils/builtins.h"
+#include "utils/memutils.h"
+#include "utils/timestamp.h"
+
+#include "multimaster/conflict_count.h"
+#include "multimaster/engine.h"
+
+#define ROWS_PER_FETCH		100
+
+PG_FUNCTION_INFO_V1(qdb_sql_shared_rows);
+PG_FUNCTION_INFO_V1(qdb_sql_version_writes);
+PG_FUNCTION_INFO_V1(qdb_sql_carry_version);
+PG_FUNCTION_INFO_V1(qdb_sql_query_as_owner);
+PG_FUNCTION_INFO_V1(qdb_sql_count_conflict);
+
+static void
+put_row(QdbSharedTable *table, HeapTuple tuple, TupleDesc desc, ReturnSetInfo *result)
+{
+	QdbRow	   *row = qdb_new_row(table);
+	QdbRowVersion initial;
+	Datum		values[3];
+	bool		nulls[3] = {0};
+
+	heap_deform_tuple(tuple, desc, row->values, row->nulls);
+	qdb_initial_version(table, row, &initial);
+	values[0] = PointerGetDatum(qdb_row_key(table, row));
+	values[1] = JsonbPGetDatum(qdb_row_to_json(table, row, false));
+	values[2] = PointerGetDatum(qdb_version_to_bytea(&initial));
+	tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
+}
+
+/*
+ * The rows of a shared table as of the calling query's snapshot: key, data,
+ * and the version that applies if none is stored.
+ */
+Datum
+qdb_sql_shared_rows(PG_FUNCTION_ARGS)
+{
+	QdbSharedTable *table;
+	QdbSavedUser saved;
+	MemoryContext row_context;
+	Portal		cursor;
+
+	InitMaterializedSRF(fcinfo, 0);
+	table = qdb_open_shared_table(PG_GETARG_TEXT_PP(0), &saved);
+	row_context = AllocSetContextCreate(CurrentMemoryContext, "quantadb shared row", ALLOCSET_DEFAULT_SIZES);
+	cursor = SPI_cursor_open(NULL, qdb_statement_plan(&table->statements[QDB_ROW_SCAN]), NULL, NULL, true);
+	for (SPI_cursor_fetch(cursor, true, ROWS_PER_FETCH); SPI_processed > 0; SPI_cursor_fetch(cursor, true, ROWS_PER_FETCH))
+	{
+		SPITupleTable *rows = SPI_tuptable;
+		MemoryContext caller = MemoryContextSwitchTo(row_context);
+
+		for (uint64 i = 0; i < rows->numvals; i++)
+		{
+			put_row(table, rows->vals[i], rows->tupdesc, (ReturnSetInfo *) fcinfo->resultinfo);
+			MemoryContextReset(row_context);
+		}
+		MemoryContextSwitchTo(caller);
+		SPI_freetuptable(rows);
+	}
+	SPI_cursor_close(cursor);
+	qdb_close_shared_table(&saved);
+	return (Datum) 0;
+}
+
+/* quantadb_mm.writes(version): the entries of a version that have a write. */
+Datum
+qdb_sql_version_writes(PG_FUNCTION_ARGS)
+{
+	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
+	QdbRowVersion version;
+
+	InitMaterializedSRF(fcinfo, 0);
+	qdb_decode_version(PG_GETARG_DATUM(0), &version);
+	for (uint32 i = 0; i < version.nentries; i++)
+	{
+		const QdbRegionEntry *entry = &version.entries[i];
+
+		if (entry->clock > 0)
+			tuplestore_putvalues(result->setResult, result->setDesc,
+								 (Datum[]) {CStringGetTextDatum(entry->region), Int64GetDatum(entry->clock), BoolGetDatum(version.live)},
+								 (bool[]) {false, false, false});
+	}
+	return (Datum) 0;
+}
+
+/*
+ * quantadb_mm.carry_version(name, version, data, same_counters): what becomes of a
+ * version when its table is shared again.  "data" is the key's row, or NULL.
+ */
+Datum
+qdb_sql_carry_version(PG_FUNCTION_ARGS)
+{
+	QdbSavedUser saved;
+	QdbSharedTable *table = qdb_open_shared_table(PG_GETARG_TEXT_PP(0), &saved);
+	QdbRowVersion version;
+
+	qdb_decode_version(PG_GETARG_DATUM(1), &version);
+	if (!PG_GETARG_BOOL(3))
+		qdb_version_forget_totals(&version, table->ncounters);
+	if (!PG_ARGISNULL(2))
+	{
+		QdbRow	   *row = qdb_row_from_json(table, PG_GETARG_JSONB_P(2), false, table->region);
+		int64_t		counters[QDB_MAX_COUNTERS];
+
+		qdb_row_counters(table, row, counters);
+		if (!PG_GETARG_BOOL(3))
+			qdb_initial_version(table, row, &version);
+		else if (!qdb_version_restart(&version, table->writer, qdb_initial_clock(table, row), GetCurrentTimestamp(), counters))
+			qdb_too_many_regions(table);
+	}
+	qdb_close_shared_table(&saved);
+	PG_RETURN_BYTEA_P(qdb_version_to_bytea(&version));
+}
+
+/*
+ * quantadb_mm.query_as_owner(name, query): one value.  Planning a query on a table
+ * can run the functions in its indexes.
+ */
+Datum
+qdb_sql_query_as_owner(PG_FUNCTION_ARGS)
+{
+	MemoryContext caller = CurrentMemoryContext;
+	QdbSavedUser saved;
+	char	   *value;
+
+	(void) qdb_open_shared_table(PG_GETARG_TEXT_PP(0), &saved);
+	if (SPI_execute(text_to_cstring(PG_GETARG_TEXT_PP(1)), false, 0) != SPI_OK_SELECT || SPI_processed != 1)
+		elog(ERROR, "expected a query that returns one row");
+	if ((value = SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1)) != NULL)
+		value = MemoryContextStrdup(caller, value);
+	qdb_close_shared_table(&saved);
+	if (value == NULL)
+		PG_RETURN_NULL();
+	PG_RETURN_TEXT_P(cstring_to_text(value));
+}
+
+Datum
+qdb_sql_count_conflict(PG_FUNCTION_ARGS)
+{
+	qdb_count_conflict();
+	PG_RETURN_VOID();
+}

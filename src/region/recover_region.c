@@ -1,0 +1,58 @@
+/*-------------------------------------------------------------------------
+ *
+ * recover_region.c
+ *		quantadb_recover() for a region.
+ *
+ * The work is done by the coordinator (region/survey.c).
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "utils/builtins.h"
+
+#include "api/sql.h"
+#include "core/region/succession.h"
+#include "core/state/input.h"
+
+#define RECOVER_TIMEOUT_MS		60000
+
+PG_FUNCTION_INFO_V1(qdb_sql_recover_region);
+
+Datum
+qdb_sql_recover_region(PG_FUNCTION_ARGS)
+{
+	QdbSuccessionMessage *arguments = palloc0(sizeof(QdbSuccessionMessage));
+	QdbRequest *request = palloc0(sizeof(QdbRequest));
+	char	   *description;
+
+	qdb_refuse_in_block("quantadb_recover()");
+	qdb_require_arguments(fcinfo, 3);
+	qdb_require_member();
+	arguments->kind = QDB_SUCCESSION_FORWARD;
+	strlcpy(arguments->cluster_name, qdb_cluster_name_argument(PG_GETARG_TEXT_PP(0)), sizeof(arguments->cluster_name));
+	if (!qdb_read_word(qdb_utf8_argument(PG_GETARG_TEXT_PP(1)), arguments->region, sizeof(arguments->region)) ||
+		arguments->region[0] == '\0')
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("invalid region name"),
+				 errdetail("A region name must be 1 to %d bytes long.", QDB_NAME_SIZE - 1),
+				 errhint("Specify the quantadb.region of the surviving nodes.")));
+	arguments->force = PG_GETARG_BOOL(2);
+
+	request->kind = QDB_REQ_RECOVER;
+	request->length = sizeof(request->command);
+	if (!qdb_succession_message_encode(arguments, request->command, &request->length))
+		elog(ERROR, "could not encode the request");
+	qdb_run_request(request, RECOVER_TIMEOUT_MS, "recover the cluster");
+	description = strchr(request->message, ' ');
+	if (description == NULL)
+		elog(ERROR, "malformed response from the coordinator");
+	*description++ = '\0';
+	ereport(NOTICE,
+			(errmsg("creating a new cluster from the nodes of the region"),
+			 errdetail("%s", description),
+			 errhint("The region's other nodes close their connections and restart as members of the new cluster. "
+					 "The former cluster can accept writes until the new one reaches it.")));
+	PG_RETURN_TEXT_P(cstring_to_text(request->message));
+}

@@ -1,0 +1,277 @@
+/*-------------------------------------------------------------------------
+ *
+ * predecessor.c
+ *		The connection between the router of a running server and the routers of its earlier runs.
+ *
+ * Each postmaster starts its own router, which owns the ports.  An earlier router, its predecessor,
+ * keeps the sessions that it has, whichever library it runs.  The successor sends it the feed and cancel
+ * requests, and writes its log messages.
+ *
+ * They meet at a Unix socket in the abstract namespace, so there is no file that a backup could copy or
+ * a clone could remove.  Such a socket has no permissions, so both ends check the peer's user ID.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/process.h"
+
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "common/hashfn.h"
+#include "miscadmin.h"
+#include "utils/memutils.h"
+
+#include "base/router_feed.h"
+#include "net/tls.h"
+
+#define MAX_PREDECESSORS	64
+#define MAX_UNSENT_BYTES	(1024 * 1024)
+
+static QdbSocket listener = {.fd = -1};
+static QdbSocket predecessors[MAX_PREDECESSORS];
+static int	npredecessors = 0;	/* including closed ones */
+static QdbSocket successor = {.fd = -1};
+static bool successor_is_current = false;	/* its last view was adopted */
+static QdbBuffer unsent_log;
+
+/* Returns a new socket that is bound or connected to this member's address, or -1. */
+static int
+open_socket(bool listens)
+{
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
+	int			fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	int			saved_errno;
+
+	if (fd < 0)
+		return -1;
+	snprintf(address.sun_path + 1, sizeof(address.sun_path) - 1, "quantadb.%s." UINT64_FORMAT "." UINT64_FORMAT,
+			 qdb_router_state.state.cluster_id, qdb_router_state.self,
+			 hash_bytes_extended((const unsigned char *) DataDir, strlen(DataDir), 0));
+	if (listens ? bind(fd, (struct sockaddr *) &address, sizeof(address)) == 0 && listen(fd, MAX_PREDECESSORS) == 0 :
+		connect(fd, (struct sockaddr *) &address, sizeof(address)) == 0)
+		return fd;
+	saved_errno = errno;
+	close(fd);
+	errno = saved_errno;
+	return -1;
+}
+
+/* Takes ownership of fd. */
+static bool
+open_if_same_user(QdbSocket *socket, int fd)
+{
+	struct ucred peer;
+	socklen_t	length = sizeof(peer);
+
+	if (fd < 0)
+		return false;
+	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &length) != 0 || peer.uid != geteuid())
+	{
+		close(fd);
+		return false;
+	}
+	qdb_socket_open(socket, fd, NULL);
+	return true;
+}
+
+static void
+flush(QdbSocket *socket)
+{
+	qdb_socket_flush(socket);
+	if (socket->read_closed || socket->write_closed || socket->out.length > 2 * MAX_UNSENT_BYTES)
+		qdb_socket_close(socket);
+	qdb_socket_watch(socket, true);
+}
+
+static void
+broadcast(char type, const void *body, size_t length)
+{
+	for (int i = 0; i < npredecessors; i++)
+	{
+		if (predecessors[i].fd < 0)
+			continue;
+		qdb_buffer_add_message(&predecessors[i].out, type, body, length);
+		flush(&predecessors[i]);
+	}
+}
+
+static void
+listen_for_predecessors(void)
+{
+	static bool complained = false;
+
+	if (listener.fd < 0 && (listener.fd = open_socket(true)) < 0 && !complained)
+	{
+		ereport(LOG, (errmsg("[router] could not listen for routers of earlier server processes: %m"),
+					  errdetail("Their sessions will end after quantadb.router_linger.")));
+		complained = true;
+	}
+	qdb_socket_watch(&listener, true);
+}
+
+/* Called every second, and when the state has changed. */
+void
+qdb_serve_predecessors(bool state_changed)
+{
+	StringInfoData body;
+
+	if (qdb_router_state.state.cluster_id[0] != '\0')
+		listen_for_predecessors();
+	if (npredecessors == 0)
+		return;
+	initStringInfo(&body);
+	if (state_changed)
+	{
+		qdb_put_feed_view(&body, &qdb_router_state);
+		broadcast(QDB_FEED_VIEW, body.data, body.len);
+		resetStringInfo(&body);
+	}
+	qdb_put_feed_position(&body, qdb_router_state.state.epoch);
+	broadcast(QDB_FEED_POSITION, body.data, body.len);
+	pfree(body.data);
+}
+
+void
+qdb_forward_cancel(QdbBytes key)
+{
+	broadcast(QDB_FEED_CANCEL, key.data, key.length);
+}
+
+/* At the limit, a predecessor waits in the backlog and follows the other members. */
+static void
+accept_predecessor(void)
+{
+	int			i = 0;
+
+	while (i < npredecessors && predecessors[i].fd >= 0)
+		i++;
+	if (i < MAX_PREDECESSORS && open_if_same_user(&predecessors[i], accept4(listener.fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)))
+	{
+		npredecessors = Max(npredecessors, i + 1);
+		qdb_serve_predecessors(true);
+	}
+	else if (i == MAX_PREDECESSORS || errno == EMFILE || errno == ENFILE)
+		qdb_socket_watch(&listener, false); /* until the next second */
+}
+
+/* The server's log is no longer ours to write.  Messages wait, up to a limit, for a successor. */
+static void
+queue_log_message(ErrorData *error)
+{
+	char		text[1024];
+
+	error->output_to_server = false;
+	snprintf(text, sizeof(text), "%s%s%s", error->message != NULL ? error->message : "",
+			 error->detail != NULL ? ": " : "", error->detail != NULL ? error->detail : "");
+	if (unsent_log.length < MAX_UNSENT_BYTES)
+	{
+		MemoryContext previous = MemoryContextSwitchTo(TopMemoryContext);
+
+		qdb_buffer_add_message(&unsent_log, QDB_FEED_LOG, text, strlen(text));
+		MemoryContextSwitchTo(previous);
+	}
+}
+
+void
+qdb_become_predecessor(void)
+{
+	qdb_socket_close(&listener);
+	while (npredecessors > 0)
+		qdb_socket_close(&predecessors[--npredecessors]);
+	emit_log_hook = queue_log_message;
+}
+
+/* Called at each tick. */
+bool
+qdb_follow_successor(void)
+{
+	if (successor.fd < 0)
+	{
+		successor_is_current = false;
+		if (open_if_same_user(&successor, open_socket(false)))
+			ereport(LOG, (errmsg("[router] router of an earlier server process (PID %d) continues to serve its sessions", MyProcPid)));
+	}
+	if (successor.fd >= 0)
+	{
+		qdb_buffer_add(&successor.out, unsent_log.data, unsent_log.length);
+		qdb_buffer_clear(&unsent_log);
+		flush(&successor);
+	}
+	qdb_follow_members(!successor_is_current);
+	return successor.fd >= 0;
+}
+
+/* The successor sends a view whenever the key files have changed. */
+static void
+reload_keys(void)
+{
+	const char *why;
+
+	if (chdir(DataDir) != 0)
+	{
+		ereport(LOG, (errmsg("[router] could not change directory to \"%s\": %m", DataDir)));
+		return;
+	}
+	qdb_keys_changed();
+	SSL_free(qdb_tls_connect(&why));
+	if (chdir("/") != 0)
+		ereport(LOG, (errmsg("[router] could not change directory to \"%s\": %m", "/")));
+}
+
+static void
+handle_successor_message(const QdbMessage *message)
+{
+	if (message->type == QDB_FEED_VIEW)
+	{
+		successor_is_current = qdb_adopt_view(message->body, 0);
+		if (successor_is_current)
+			reload_keys();
+	}
+	else if (message->type == QDB_FEED_POSITION)
+		qdb_adopt_position(message->body);
+	else if (message->type == QDB_FEED_CANCEL)
+	{
+		QdbSession *canceler = qdb_new_session();
+
+		qdb_cancel_by_key(canceler, message->body, false);
+		qdb_advance_session(canceler);
+	}
+}
+
+static void
+receive(QdbSocket *socket)
+{
+	QdbMessage	message;
+
+	qdb_socket_read(socket);
+	while (qdb_peek_message(qdb_buffer_bytes(&socket->in), &message))
+	{
+		if (!message.whole)
+		{
+			qdb_socket_close(socket);
+			return;
+		}
+		if (socket == &successor)
+			handle_successor_message(&message);
+		else if (message.type == QDB_FEED_LOG)
+			ereport(LOG, (errmsg_internal("%.*s", (int) message.body.length, (const char *) message.body.data)));
+		qdb_buffer_drop(&socket->in, message.size);
+	}
+	flush(socket);
+}
+
+void
+qdb_succession_event(QdbSocket *socket)
+{
+	if (socket->fd < 0)
+		return;
+	if (socket == &listener)
+		accept_predecessor();
+	else if (socket == &successor)
+		receive(socket);
+	for (int i = 0; i < npredecessors; i++)
+	{
+		if (socket == &predecessors[i])
+			receive(socket);
+	}
+}

@@ -1,0 +1,304 @@
+/*-------------------------------------------------------------------------
+ *
+ * fence.c
+ *		Writes are default-deny on members (I15).
+ *
+ * The rule is qdb_check_commit: no transaction with an xid commits or prepares
+ * while this node may not write.  The other checks refuse earlier and say
+ * more: queries by what their plan does, utility commands by a list of those
+ * that change nothing.  Even a commit that slips in between check and record
+ * is not acknowledged, because it cannot reach a quorum (I5).
+ *
+ * On a standby PostgreSQL itself refuses; here it only gets the hint that
+ * names the primary.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "miscadmin.h"
+#include "nodes/parsenodes.h"
+#include "storage/latch.h"
+#include "tcop/tcopprot.h"
+#include "utils/guc.h"
+#include "utils/snapmgr.h"
+#include "utils/wait_event.h"
+
+#include "session/hooks.h"
+#include "base/bootstrap.h"
+#include "base/settings/sync_guard.h"
+#include "base/status.h"
+#include "server/executor.h"
+#include "server/wait_event.h"
+
+QdbGate
+qdb_check_gate(void)
+{
+	uint64		open_epoch;
+
+	if (qdb_shared == NULL || !qdb_shared->member)
+		return QDB_GATE_INERT;
+	if (RecoveryInProgress())
+		return QDB_GATE_STANDBY;
+	if (qdb_may_write())
+		return QDB_GATE_OPEN;
+	SpinLockAcquire(&qdb_shared->mutex);
+	open_epoch = qdb_shared->seat.open_epoch;
+	SpinLockRelease(&qdb_shared->mutex);
+	return open_epoch == 0 ? QDB_GATE_CLOSED : QDB_GATE_FENCED;
+}
+
+void
+qdb_refuse_write(void)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+			 errmsg("cannot write: this node is not the primary"),
+			 errhint("%s", qdb_primary_hint())));
+}
+
+void
+qdb_refuse_closed(void)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+			 errmsg("the new primary is not yet accepting queries"),
+			 errdetail("A majority of voters has not yet confirmed its promotion."),
+			 errhint("%s", qdb_primary_hint())));
+}
+
+void
+qdb_refuse_bootstrapping(int elevel)
+{
+	ereport(elevel,
+			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+			 errmsg("this server is not yet part of a working cluster"),
+			 errdetail("Current state: %s.", qdb_why_bootstrapping()),
+			 errhint("Wait until GET /readiness returns status 200.")));
+}
+
+/*
+ * A machine that stands still for a moment finds its lease over and is followed again at once: a
+ * write waits for that as long as nobody else can have the seat.  One that is handed over is not
+ * waited for, since the handover waits for writers.
+ */
+static bool
+outwait_fence(int64 since_us)
+{
+	int64		deadline = since_us;
+
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	deadline += qdb_shared->state.settings.failover_ms * INT64CONST(1000);
+	LWLockRelease(qdb_shared->state_lock);
+	while (!qdb_may_write())
+	{
+		if (qdb_now_us() > deadline || qdb_shared->seat.handing_over)
+			return qdb_may_write();
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 10,
+						 qdb_wait_event(QDB_WAIT_PRIMARY));
+		ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+	}
+	return true;
+}
+
+static bool
+may_write_again(void)
+{
+	return qdb_may_write() || outwait_fence(qdb_now_us());
+}
+
+/* For who may only want to read: a fence that has lasted costs him no time. */
+void
+qdb_wait_out_recent_fence(void)
+{
+	(void) outwait_fence((int64) pg_atomic_read_u64(&qdb_shared->seat.followed_until));
+}
+
+/* A new session waits while the seat may come to this node (cluster/election/seat.c), without a snapshot for replay to wait for. */
+void
+qdb_wait_for_election(void)
+{
+	int64		left_us;
+
+	while ((left_us = (int64) pg_atomic_read_u64(&qdb_shared->seat.awaited_until) - qdb_now_us()) > 0)
+	{
+		InvalidateCatalogSnapshot();
+		(void) ConditionVariableTimedSleep(&qdb_shared->seat.decided, left_us / 1000 + 1,
+										   qdb_wait_event(QDB_WAIT_PRIMARY));
+	}
+	ConditionVariableCancelSleep();
+}
+
+/* In PRE_COMMIT and PRE_PREPARE (I17). */
+void
+qdb_check_commit_while_bootstrapping(void)
+{
+	if (qdb_is_bootstrapping() && TransactionIdIsValid(GetTopTransactionIdIfAny()) && MyBackendType != B_AUTOVAC_WORKER)
+		qdb_refuse_bootstrapping(ERROR);
+}
+
+/* In PRE_COMMIT and PRE_PREPARE on a server that is no member. */
+void
+qdb_check_commit_while_joining(void)
+{
+	if ((qdb_shared->joining || qdb_shared->join_calls > 0) && TransactionIdIsValid(GetTopTransactionIdIfAny()) &&
+		MyBackendType != B_AUTOVAC_WORKER)
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot write: this server is joining a cluster"),
+				 errdetail("This server's data is being replaced with a copy of the cluster's data."),
+				 errhint("Connect to the cluster's primary.")));
+}
+
+/* In PRE_COMMIT and PRE_PREPARE; standbys have no xids. */
+void
+qdb_check_commit(void)
+{
+	const char *why;
+
+	if (!TransactionIdIsValid(GetTopTransactionIdIfAny()))
+		return;
+	if (!may_write_again())
+		qdb_refuse_write();
+	why = qdb_why_commits_do_not_wait();
+	if (why != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot write: commits would not wait for a quorum"),
+				 errdetail("On this server, %s.", why),
+				 errhint("Restart the server. A member applies the required settings at startup.")));
+}
+
+/*
+ * A query, before it starts.  A closed node answers only what reads no table:
+ * status functions work, data stays unseen (I8).
+ */
+void
+qdb_check_query(QdbGate gate, const PlannedStmt *plan)
+{
+	bool		writes = plan->commandType != CMD_SELECT || plan->hasModifyingCTE || plan->rowMarks != NIL;
+
+	if (writes && qdb_is_bootstrapping())
+		qdb_refuse_bootstrapping(ERROR);
+	if (gate == QDB_GATE_INERT || gate == QDB_GATE_OPEN)
+		return;
+	if (gate == QDB_GATE_CLOSED && (writes || plan->relationOids != NIL))
+		qdb_refuse_closed();
+	if (writes && (gate != QDB_GATE_FENCED || !may_write_again()))
+		qdb_refuse_write();
+}
+
+/*
+ * Utility commands that write nothing, or whose queries come through
+ * qdb_check_query themselves.
+ */
+static bool
+is_harmless(Node *parsetree)
+{
+	switch (nodeTag(parsetree))
+	{
+		case T_TransactionStmt:
+			switch (((TransactionStmt *) parsetree)->kind)
+			{
+				case TRANS_STMT_PREPARE:
+				case TRANS_STMT_COMMIT_PREPARED:
+				case TRANS_STMT_ROLLBACK_PREPARED:
+					return false;
+				default:
+					return true;
+			}
+		case T_CopyStmt:
+			return !((CopyStmt *) parsetree)->is_from;
+		case T_AlterSystemStmt:
+		case T_CallStmt:
+		case T_CheckPointStmt:
+		case T_ClosePortalStmt:
+		case T_ConstraintsSetStmt:
+		case T_DeallocateStmt:
+		case T_DeclareCursorStmt:
+		case T_DiscardStmt:
+		case T_DoStmt:
+		case T_ExecuteStmt:
+		case T_ExplainStmt:
+		case T_FetchStmt:
+		case T_ListenStmt:
+		case T_LoadStmt:
+		case T_LockStmt:
+		case T_PrepareStmt:
+		case T_UnlistenStmt:
+		case T_VariableSetStmt:
+		case T_VariableShowStmt:
+			return true;
+		default:
+			return qdb_is_wait(parsetree);
+	}
+}
+
+/* A login trigger, which runs in no statement of the client, may still write. */
+static bool
+route_forbids_writes(void)
+{
+	return qdb_route == QDB_ROUTE_REPLICA && (debug_query_string != NULL || error_context_stack == NULL) &&
+		!RecoveryInProgress();
+}
+
+/*
+ * A session that asked for a replica is read-only on the primary too.  Refusing its commits would
+ * not be enough: a rollback does not undo setval() or DROP DATABASE.
+ */
+void
+qdb_enforce_route(void)
+{
+	if (route_forbids_writes() || qdb_is_bootstrapping())
+		XactReadOnly = true;
+}
+
+/* RESET ALL is refused too: it would take ours with it. */
+static void
+check_alter_system(AlterSystemStmt *stmt)
+{
+	VariableSetStmt *set = stmt->setstmt;
+
+	if (set->kind != VAR_RESET_ALL && !qdb_is_owned_setting(set->name))
+	{
+		if (qdb_shared->state.nmembers > 1)
+			ereport(NOTICE,
+					(errmsg("ALTER SYSTEM changes node \"%s\" only", qdb_shared->identity.name),
+					 errhint("Use quantadb_alter_system() to change all members, so that the change still applies after a failover.")));
+		return;
+	}
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 set->kind == VAR_RESET_ALL ?
+			 errmsg("cannot reset all settings of a cluster member") :
+			 errmsg("cannot change \"%s\" on a cluster member", set->name),
+			 errdetail("QuantaDB manages the parameters that replication and failover depend on."),
+			 errhint("You can set or reset other parameters by name. Use quantadb_set() to change cluster settings.")));
+}
+
+void
+qdb_check_utility(QdbGate gate, Node *parsetree)
+{
+	/*
+	 * A read-only transaction still allows VACUUM, REINDEX and COMMIT
+	 * PREPARED.
+	 */
+	if (route_forbids_writes() && !is_harmless(parsetree))
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot write: this session was opened with quantadb.route=replica"),
+				 errhint("Connect without quantadb.route=replica.")));
+	if (qdb_is_bootstrapping() && !is_harmless(parsetree))
+		qdb_refuse_bootstrapping(ERROR);
+	if (gate == QDB_GATE_INERT)
+		return;
+	if (IsA(parsetree, AlterSystemStmt))
+		check_alter_system((AlterSystemStmt *) parsetree);
+	if (gate == QDB_GATE_CLOSED && (!is_harmless(parsetree) || IsA(parsetree, CopyStmt)))
+		qdb_refuse_closed();
+	if (gate == QDB_GATE_FENCED && !is_harmless(parsetree) && !may_write_again())
+		qdb_refuse_write();
+}

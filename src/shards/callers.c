@@ -1,0 +1,61 @@
+/*-------------------------------------------------------------------------
+ *
+ * callers.c
+ *		SQL functions for the recorded epochs of calling clusters (core/link/callers.h).
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "funcapi.h"
+#include "utils/builtins.h"
+#include "utils/timestamp.h"
+#include "utils/tuplestore.h"
+
+#include "api/sql.h"
+
+PG_FUNCTION_INFO_V1(qdb_sql_link_callers);
+PG_FUNCTION_INFO_V1(qdb_sql_forget_link_caller);
+
+Datum
+qdb_sql_link_callers(PG_FUNCTION_ARGS)
+{
+	ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
+	const QdbCallers *callers;
+
+	qdb_require_loaded();
+	InitMaterializedSRF(fcinfo, 0);
+	callers = &qdb_copy_state()->callers;
+	for (uint32 i = 0; i < callers->count; i++)
+	{
+		const QdbCallerEpoch *entry = &callers->entries[i];
+		Datum		values[3];
+		bool		nulls[3] = {false};
+
+		values[0] = qdb_text_datum(entry->cluster_id);
+		values[1] = Int64GetDatum((int64) entry->epoch);
+		values[2] = TimestampTzGetDatum(entry->recorded_us - (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY);
+		tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
+	}
+	return (Datum) 0;
+}
+
+Datum
+qdb_sql_forget_link_caller(PG_FUNCTION_ARGS)
+{
+	QdbCommand	command = {.type = QDB_CMD_CALLER_FORGET};
+	const char *cluster_id;
+
+	qdb_refuse_in_block("quantadb_forget_link_caller()");
+	qdb_require_arguments(fcinfo, 1);
+	qdb_require_member();
+	cluster_id = text_to_cstring(PG_GETARG_TEXT_PP(0));
+	if (qdb_recorded_caller_epoch(&qdb_copy_state()->callers, cluster_id) == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_OBJECT),
+				 errmsg("no epoch is recorded for cluster \"%s\"", cluster_id),
+				 errhint("The cluster IDs are listed in the view quantadb_link_callers.")));
+	strlcpy(command.value, cluster_id, sizeof(command.value));
+	qdb_run_command(&command, "forget the calling cluster");
+	PG_RETURN_VOID();
+}

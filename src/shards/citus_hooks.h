@@ -1,0 +1,47 @@
+/*-------------------------------------------------------------------------
+ *
+ * citus_hooks.h
+ *		Declarations shared by the hooks that exist only if Citus is loaded.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_SHARDS_CITUS_HOOKS_H
+#define QDB_SHARDS_CITUS_HOOKS_H
+
+#include "nodes/parsenodes.h"
+#include "nodes/plannodes.h"
+
+/* ---- citus_hooks.c ---- */
+extern void qdb_install_citus_hooks(void);
+
+/* Called while this error is being raised or handled. */
+extern void qdb_correct_citus_sqlstate(const ErrorData *error);
+
+/* ---- citus_planner.c ---- */
+extern void qdb_install_citus_planner(void);
+
+/* ---- citus_commit.c ---- */
+extern void qdb_before_citus_plan(const PlannedStmt *plan);
+extern void qdb_before_citus_run(const PlannedStmt *plan);
+extern void qdb_before_citus_copy(const CopyStmt *copy);
+extern void qdb_before_citus_commit(void);
+extern void qdb_after_citus_transaction(void);
+
+/* Returns the query to plan instead, if this is a shard's part of an empty DELETE.  Otherwise returns it unchanged. */
+extern Query *qdb_skip_empty_delete(Query *query);
+
+/* ---- citus_task.c ---- */
+typedef struct QdbCitusTask
+{
+	bool		nests;
+	bool		restricted;
+	bool		was_read_only;
+	int			client_level;
+	ErrorContextCallback context;
+} QdbCitusTask;
+
+/* These enclose each run of the executor and each utility command, for which "plan" is NULL. */
+extern void qdb_enter_citus_task(QdbCitusTask *task, const PlannedStmt *plan);
+extern void qdb_leave_citus_task(const QdbCitusTask *task);
+
+#endif							/* QDB_SHARDS_CITUS_HOOKS_H */

@@ -1,0 +1,34 @@
+/*-------------------------------------------------------------------------
+ *
+ * citus_plan.h
+ *		What a plan does on the workers of Citus.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_SHARDS_CITUS_PLAN_H
+#define QDB_SHARDS_CITUS_PLAN_H
+
+#include "nodes/plannodes.h"
+
+/* What the plans of Citus do not show.  shards/citus_planner.c sets these. */
+typedef enum QdbPlanMark
+{
+	QDB_MARK_MODIFIES,			/* has a data-modifying WITH clause */
+	QDB_MARK_DELEGATES,			/* is a function call that runs on a worker */
+	QDB_MARK_EFFECTS,			/* calls a volatile function that is not built
+								 * in */
+	QDB_MARK_VOLATILE,			/* calls any volatile function */
+	QDB_MARK_IDENTITY,			/* generates values for an identity column */
+	QDB_MARK_COPIES				/* may send its rows to the workers with COPY */
+} QdbPlanMark;
+
+extern void qdb_mark_plan(PlannedStmt *plan, QdbPlanMark mark);
+extern bool qdb_plan_has_mark(const PlannedStmt *plan, QdbPlanMark mark);
+
+/* Returns the name of the plan's Citus scan, or NULL if the plan is local. */
+extern const char *qdb_citus_scan_name(const PlannedStmt *plan);
+
+/* Can the plan change a table on a worker?  A worker refuses writes in any other (shards/citus_task.c). */
+extern bool qdb_plan_writes_remotely(const PlannedStmt *plan);
+
+#endif							/* QDB_SHARDS_CITUS_PLAN_H */

@@ -1,0 +1,245 @@
+/*-------------------------------------------------------------------------
+ *
+ * sql.c
+ *		SQL functions for a major upgrade (core/upgrade/upgrade.h).
+ *
+ * Apart from the view and the abort, only the program quantadb calls them.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "access/heapam.h"
+#include "access/tableam.h"
+#include "access/xlog.h"
+#include "access/xlogrecovery.h"
+#include "catalog/pg_database.h"
+#include "funcapi.h"
+#include "mb/pg_wchar.h"
+#include "miscadmin.h"
+#include "storage/bufmgr.h"
+#include "storage/fd.h"
+#include "utils/builtins.h"
+#include "utils/pg_lsn.h"
+#include "utils/tuplestore.h"
+
+#include "api/sql.h"
+#include "core/upgrade/upgrade_files.h"
+#include "core/upgrade/upgrade.h"
+#include "server/server.h"
+
+PG_FUNCTION_INFO_V1(qdb_sql_upgrade);
+PG_FUNCTION_INFO_V1(qdb_sql_upgrade_abort);
+PG_FUNCTION_INFO_V1(qdb_sql_upgrade_ready);
+PG_FUNCTION_INFO_V1(qdb_sql_upgrade_start);
+PG_FUNCTION_INFO_V1(qdb_sql_upgrade_flush);
+PG_FUNCTION_INFO_V1(qdb_sql_upgrade_staged);
+
+static const char *
+phase_name(const QdbUpgrade *upgrade)
+{
+	static const char *const names[] = {
+		[QDB_UPGRADE_PREPARING] = "preparing",[QDB_UPGRADE_DRAINING] = "draining",
+		[QDB_UPGRADE_FROZEN] = "frozen",[QDB_UPGRADE_SWITCHING] = "switching"
+	};
+
+	if (upgrade->phase != QDB_UPGRADE_IDLE)
+		return names[upgrade->phase];
+	return upgrade->number == 0 ? "none" : upgrade->major == upgrade->target ? "done" : "aborted";
+}
+
+static const char *
+member_progress(const QdbState *state, const QdbMember *member)
+{
+	if (state->upgrade.phase == QDB_UPGRADE_IDLE || state->upgrade.phase == QDB_UPGRADE_SWITCHING || member->witness)
+		return NULL;
+	if (qdb_upgrade_has(state, state->upgrade.staged, member->id))
+		return "staged";
+	return qdb_upgrade_has(state, state->upgrade.ready, member->id) ? "ready" : "awaited";
+}
+
+static const char *
+find_obstacle(const QdbState *state)
+{
+	QdbResult	conflict = qdb_operation_conflict(state, QDB_OP_UPGRADE, 0, qdb_unix_us());
+	const char *obstacle = qdb_upgrade_obstacle(state);
+
+	return obstacle == NULL && conflict != QDB_OK ? qdb_result_text(conflict) : obstacle;
+}
+
+Datum
+qdb_sql_upgrade(PG_FUNCTION_ARGS)
+{
+	ReturnSetInfo *rows = (ReturnSetInfo *) fcinfo->resultinfo;
+	const QdbState *state;
+	const QdbUpgrade *upgrade;
+
+	qdb_require_loaded();
+	InitMaterializedSRF(fcinfo, 0);
+	state = qdb_copy_state();
+	upgrade = &state->upgrade;
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		const QdbMember *member = &state->members[i];
+		const char *progress = member_progress(state, member);
+		const char *obstacle = upgrade->phase <= QDB_UPGRADE_PREPARING ? find_obstacle(state) : NULL;
+		Datum		values[] = {
+			qdb_text_datum(member->name), CStringGetTextDatum(phase_name(upgrade)),
+			CStringGetTextDatum(progress != NULL ? progress : ""), Int32GetDatum(upgrade->target),
+			qdb_text_datum(upgrade->reason), CStringGetTextDatum(obstacle != NULL ? obstacle : ""),
+			Int64GetDatum(upgrade->number), BoolGetDatum(member->id == qdb_shared->identity.member),
+			BoolGetDatum(member->id == upgrade->source), Int64GetDatum(upgrade->end_timeline), LSNGetDatum(upgrade->end_lsn),
+			Int64GetDatum((int64) state->greatest_timeline + 1), Int64GetDatum(upgrade->checksum), BoolGetDatum(member->witness && !member->router)
+		};
+		bool		nulls[lengthof(values)] = {false, false, progress == NULL, upgrade->number == 0, upgrade->reason[0] == '\0', obstacle == NULL};
+
+		tuplestore_putvalues(rows->setResult, rows->setDesc, values, nulls);
+	}
+	return (Datum) 0;
+}
+
+Datum
+qdb_sql_upgrade_abort(PG_FUNCTION_ARGS)
+{
+	QdbCommand	command = {.type = QDB_CMD_UPGRADE_ABORT};
+	const QdbUpgrade *upgrade;
+	const char *reason;
+
+	qdb_refuse_in_block("quantadb_upgrade_abort()");
+	qdb_require_arguments(fcinfo, 1);
+	qdb_require_member();
+	upgrade = &qdb_copy_state()->upgrade;
+	if (upgrade->phase == QDB_UPGRADE_IDLE)
+		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("no upgrade is in progress")));
+	if (upgrade->phase == QDB_UPGRADE_SWITCHING)
+		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("cannot abort an upgrade that has been decided"),
+						errhint("Run \"quantadb upgrade --to %u\" on each node that still has the old version.", upgrade->target)));
+	reason = qdb_utf8_argument(PG_GETARG_TEXT_PP(0));
+	memcpy(command.text, reason, pg_encoding_mbcliplen(PG_UTF8, reason, strlen(reason), sizeof(command.text) - 1));
+	command.number = upgrade->number;
+	command.member.id = qdb_shared->identity.member;
+	qdb_run_command(&command, "abort the upgrade");
+	PG_RETURN_VOID();
+}
+
+static QdbCommand
+step_command(FunctionCallInfo fcinfo, QdbCommandType type)
+{
+	qdb_require_superuser("upgrade the cluster");
+	qdb_require_member();
+	return (QdbCommand)
+	{
+		.type = type,.number = PG_GETARG_INT64(0),.member.id = qdb_shared->identity.member
+	};
+}
+
+Datum
+qdb_sql_upgrade_ready(PG_FUNCTION_ARGS)
+{
+	QdbCommand	command = step_command(fcinfo, QDB_CMD_UPGRADE_READY);
+	const char *conflict = qdb_upgrade_conflict(qdb_copy_state());
+
+	if (conflict != NULL)
+		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("cannot upgrade the cluster because %s", conflict),
+						errhint("Run \"quantadb upgrade\" again when that operation has ended.")));
+	command.grant.parent_timeline = qdb_server_version() / 10000;
+	command.grant.timeline = Max(PG_GETARG_INT32(1), 0);
+	command.grant.lease_ms = Max(PG_GETARG_INT32(2), 0);
+	qdb_run_command(&command, "join the upgrade");
+	PG_RETURN_VOID();
+}
+
+Datum
+qdb_sql_upgrade_start(PG_FUNCTION_ARGS)
+{
+	QdbCommand	command = step_command(fcinfo, QDB_CMD_UPGRADE_START);
+
+	qdb_run_command(&command, "start the upgrade");
+	PG_RETURN_VOID();
+}
+
+/* Has this server replayed all of the old WAL, and can it receive no more? */
+static bool
+is_at_end(const QdbState *state)
+{
+	const QdbUpgrade *upgrade = &state->upgrade;
+	TimeLineID	timeline;
+	uint64		promised;
+
+	if (upgrade->phase != QDB_UPGRADE_FROZEN && qdb_upgrade_admits(state, qdb_server_version() / 10000))
+		return false;
+	SpinLockAcquire(&qdb_shared->mutex);
+	promised = qdb_shared->promise.epoch;
+	SpinLockRelease(&qdb_shared->mutex);
+	return RecoveryInProgress() && promised > upgrade->epoch &&
+		GetXLogReplayRecPtr(&timeline) == upgrade->end_lsn && timeline == upgrade->end_timeline;
+}
+
+static void
+sync_file_system(const char *path)
+{
+	int			fd = OpenTransientFile(path, O_RDONLY);
+
+	if (fd < 0 || syncfs(fd) != 0)
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not synchronize file system for file \"%s\": %m", path)));
+	CloseTransientFile(fd);
+}
+
+/* A standby writes its buffers only at a restartpoint, and that needs a new checkpoint in the WAL. */
+static void
+flush_tables(void)
+{
+	Relation	databases = table_open(DatabaseRelationId, AccessShareLock);
+	TableScanDesc scan = table_beginscan_catalog(databases, 0, NULL);
+	HeapTuple	tuple;
+	DIR		   *tablespaces;
+	const struct dirent *entry;
+
+	while ((tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)
+		FlushDatabaseBuffers(((Form_pg_database) GETSTRUCT(tuple))->oid);
+	table_endscan(scan);
+	table_close(databases, AccessShareLock);
+
+	sync_file_system("base");
+	tablespaces = AllocateDir("pg_tblspc");
+	while ((entry = ReadDir(tablespaces, "pg_tblspc")) != NULL)
+	{
+		if (entry->d_name[0] != '.')
+			sync_file_system(psprintf("pg_tblspc/%s", entry->d_name));
+	}
+	FreeDir(tablespaces);
+}
+
+/* Returns false if it is too early. */
+Datum
+qdb_sql_upgrade_flush(PG_FUNCTION_ARGS)
+{
+	const QdbState *state;
+	char	   *text;
+
+	qdb_require_superuser("upgrade the cluster");
+	qdb_require_member();
+	state = qdb_copy_state();
+	if (state->upgrade.number != PG_GETARG_INT64(0) || !is_at_end(state))
+		PG_RETURN_BOOL(false);
+	flush_tables();
+	text = psprintf(UINT64_FORMAT " " UINT64_FORMAT "\n", state->upgrade.number, qdb_shared->identity.boot);
+	if (!qdb_write_file(QDB_UPGRADE_FLUSHED, text, strlen(text)))
+		ereport(ERROR, (errcode(ERRCODE_IO_ERROR), errmsg("could not write file \"%s\"", QDB_UPGRADE_FLUSHED)));
+	PG_RETURN_BOOL(true);
+}
+
+Datum
+qdb_sql_upgrade_staged(PG_FUNCTION_ARGS)
+{
+	QdbCommand	command = step_command(fcinfo, QDB_CMD_UPGRADE_STAGED);
+
+	if (!is_at_end(qdb_copy_state()))	/* I22 */
+		ereport(ERROR, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("this node is not at the end of the frozen WAL")));
+	command.grant.lease_ms = (uint32) PG_GETARG_INT64(1);
+	qdb_run_command(&command, "report the staged catalogs");
+	PG_RETURN_VOID();
+}
