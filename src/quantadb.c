@@ -21,7 +21,7 @@
 #include "base/settings/sync_guard.h"
 #include "base/datadir/locked_storage.h"
 #include "multimaster/peer_stats.h"
-#include "config/self_restart.h"
+#include "base/self_restart.h"
 #include "shards/stats.h"
 #include "base/standby_wait.h"
 #include "config/trial.h"

@@ -18,7 +18,7 @@
 #include "backup/settings.h"
 #include "base/bootstrap.h"
 #include "base/job.h"
-#include "config/limit_change.h"
+#include "base/settings/limit_change.h"
 #include "backup/verify.h"
 #include "cluster/internal.h"
 #include "core/backup/backup.h"

@@ -15,7 +15,7 @@
 #define QDB_BASE_BOOTSTRAP_H
 
 #include "base/base.h"
-#include "base/bootstrap_settings.h"
+#include "base/settings/bootstrap_settings.h"
 
 extern void qdb_bootstrap_shmem_request(void);
 extern void qdb_bootstrap_shmem_startup(void);	/* after the identity is

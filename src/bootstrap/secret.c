@@ -14,7 +14,7 @@
 #include "lib/stringinfo.h"
 #include "port/pg_bswap.h"
 
-#include "base/bootstrap_settings.h"
+#include "base/settings/bootstrap_settings.h"
 #include "bootstrap/secret.h"
 
 #define MIN_SECRET_LENGTH	22	/* 128 bits in base64 */

@@ -17,7 +17,7 @@
 #include "server/archive.h"
 #include "server/settings.h"
 
-#include "config/limit_change.h"
+#include "base/settings/limit_change.h"
 
 /* PostgreSQL's flag stays set if a line is added and then removed. */
 bool

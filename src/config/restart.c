@@ -13,8 +13,8 @@
 #include "utils/timestamp.h"
 
 #include "config/cluster_config.h"
-#include "config/limit_change.h"
-#include "config/self_restart.h"
+#include "base/settings/limit_change.h"
+#include "base/self_restart.h"
 #include "cluster/election/election.h"
 #include "cluster/operations.h"
 #include "cluster/peers/peers.h"

@@ -23,7 +23,7 @@
 
 #include "config/cluster_config.h"
 #include "base/job.h"
-#include "config/limit_change.h"
+#include "base/settings/limit_change.h"
 #include "config/trial.h"
 #include "core/config/trial_output.h"
 

@@ -25,7 +25,7 @@
 #include "utils/wait_event.h"
 
 #include "base/datadir/former_identity.h"
-#include "base/bootstrap_settings.h"
+#include "base/settings/bootstrap_settings.h"
 #include "failover/failover.h"
 #include "failover/own_wal.h"
 #include "server/wait_event.h"

@@ -14,8 +14,8 @@
 
 #include <inttypes.h>
 
-#include "config/limit_change.h"
-#include "config/self_restart.h"
+#include "base/settings/limit_change.h"
+#include "base/self_restart.h"
 #include "core/state/overlap.h"
 #include "core/election/quorum.h"
 #include "core/config/restart.h"

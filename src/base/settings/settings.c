@@ -20,7 +20,7 @@
 #include "utils/timestamp.h"
 
 #include "backup/settings.h"
-#include "base/bootstrap_settings.h"
+#include "base/settings/bootstrap_settings.h"
 #include "base/settings/startup_check.h"
 #include "config/file_watch.h"
 #include "core/state/input.h"

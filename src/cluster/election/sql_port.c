@@ -20,7 +20,7 @@
 #include "access/xlog.h"
 #include "postmaster/postmaster.h"
 
-#include "config/self_restart.h"
+#include "base/self_restart.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
 

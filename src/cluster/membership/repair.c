@@ -12,7 +12,7 @@
  */
 #include "postgres.h"
 
-#include "base/bootstrap_settings.h"
+#include "base/settings/bootstrap_settings.h"
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"

@@ -15,7 +15,7 @@
  */
 #include "postgres.h"
 
-#include "base/bootstrap_settings.h"
+#include "base/settings/bootstrap_settings.h"
 #include "cluster/peers/multicast.h"
 #include "cluster/peers/hello.h"
 #include "cluster/peers/peers.h"

@@ -13,7 +13,7 @@
 
 #include "access/xlog.h"
 
-#include "base/bootstrap_settings.h"
+#include "base/settings/bootstrap_settings.h"
 #include "base/status.h"
 #include "cluster/election/election.h"
 #include "cluster/operations.h"

@@ -27,7 +27,7 @@
 #include "postmaster/syslogger.h"
 #include "utils/guc.h"
 
-#include "config/self_restart.h"
+#include "base/self_restart.h"
 
 #define RESTART_VALUE	0x51444252
 

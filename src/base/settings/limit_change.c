@@ -11,7 +11,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "config/limit_change.h"
+#include "base/settings/limit_change.h"
 
 #include "access/commit_ts.h"
 #include "access/xlog.h"

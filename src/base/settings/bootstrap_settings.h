@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_BASE_BOOTSTRAP_SETTINGS_H
-#define QDB_BASE_BOOTSTRAP_SETTINGS_H
+#ifndef QDB_BASE_SETTINGS_BOOTSTRAP_SETTINGS_H
+#define QDB_BASE_SETTINGS_BOOTSTRAP_SETTINGS_H
 
 #include "core/bootstrap/founding.h"
 #include "core/election/voter_list.h"
@@ -34,4 +34,4 @@ extern bool qdb_advertise_host_configured;
 /* Must be called after the addresses and ports are defined, and before their defaults are computed. */
 extern void qdb_define_bootstrap_settings(void);
 
-#endif							/* QDB_BASE_BOOTSTRAP_SETTINGS_H */
+#endif							/* QDB_BASE_SETTINGS_BOOTSTRAP_SETTINGS_H */

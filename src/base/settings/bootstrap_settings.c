@@ -12,7 +12,7 @@
 #include "server/settings.h"
 #include "utils/timestamp.h"
 
-#include "base/bootstrap_settings.h"
+#include "base/settings/bootstrap_settings.h"
 
 char	   *qdb_cluster_name = NULL;
 char	   *qdb_secret_file = NULL;

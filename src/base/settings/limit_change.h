@@ -7,8 +7,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_CONFIG_LIMIT_CHANGE_H
-#define QDB_CONFIG_LIMIT_CHANGE_H
+#ifndef QDB_BASE_SETTINGS_LIMIT_CHANGE_H
+#define QDB_BASE_SETTINGS_LIMIT_CHANGE_H
 
 #include "base/base.h"
 
@@ -30,4 +30,4 @@ extern XLogRecPtr qdb_completed_redo(void);
 /* After a checkpoint: would the current sessions and prepared transactions fit?  why has QDB_REASON_SIZE bytes. */
 extern bool qdb_usage_fits_limits(const int32 *limits, char *why);
 
-#endif							/* QDB_CONFIG_LIMIT_CHANGE_H */
+#endif							/* QDB_BASE_SETTINGS_LIMIT_CHANGE_H */

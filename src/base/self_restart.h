@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_CONFIG_SELF_RESTART_H
-#define QDB_CONFIG_SELF_RESTART_H
+#ifndef QDB_BASE_SELF_RESTART_H
+#define QDB_BASE_SELF_RESTART_H
 
 /* Called by the postmaster before it starts any child, and after qdb_register_ending(). */
 extern void qdb_prepare_self_restart(void);
@@ -14,4 +14,4 @@ extern void qdb_prepare_self_restart(void);
 /* Begins a fast shutdown, after which the server starts again.  False with errno set. */
 extern bool qdb_restart_server(void);
 
-#endif							/* QDB_CONFIG_SELF_RESTART_H */
+#endif							/* QDB_BASE_SELF_RESTART_H */
