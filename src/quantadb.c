@@ -16,16 +16,13 @@
 #include "session/api.h"
 #include "base/base.h"
 #include "base/bootstrap.h"
+#include "base/feature.h"
 #include "base/router_shmem.h"
-#include "config/differences_shmem.h"
 #include "base/settings/sync_guard.h"
 #include "base/datadir/locked_storage.h"
-#include "multimaster/peer_stats.h"
 #include "base/self_restart.h"
-#include "shards/stats.h"
 #include "base/standby_wait.h"
 #include "config/trial.h"
-#include "multimaster/peers.h"
 #include "net/keys.h"
 #include "net/pass.h"
 #include "server/layout.h"
@@ -33,7 +30,6 @@
 #include "failover/stage.h"
 #include "failover/wal_files.h"
 #include "router/backend/routed.h"
-#include "shards/shards.h"
 #include "slots/slots.h"
 #include "tableam/tableam.h"
 #include "wal/wal.h"
@@ -98,11 +94,9 @@ shmem_request(void)
 	if (prev_shmem_request_hook)
 		prev_shmem_request_hook();
 	qdb_shmem_request();
-	qdb_shard_stats_shmem_request();
-	qdb_peer_stats_shmem_request();
 	qdb_routed_shmem_request();
-	qdb_configs_shmem_request();
 	qdb_bootstrap_shmem_request();
+	qdb_call_features(shmem_request);
 }
 
 /*
@@ -118,11 +112,9 @@ shmem_startup(void)
 	if (!IsUnderPostmaster)
 		qdb_check_shared_layout();
 	qdb_shmem_startup();
-	qdb_shard_stats_shmem_startup();
-	qdb_peer_stats_shmem_startup();
 	qdb_routed_shmem_startup();
-	qdb_configs_shmem_startup();
 	qdb_bootstrap_shmem_startup();
+	qdb_call_features(shmem_startup);
 	if (!IsUnderPostmaster)
 	{
 		qdb_prepare_passes();
@@ -218,10 +210,9 @@ _PG_init(void)
 	if (IsBinaryUpgrade)
 	{
 		qdb_boot_for_upgrade();
-		qdb_guard_scratch_recovery();
 		qdb_define_settings();
 		qdb_register_rmgr(&table_records);
-		qdb_table_install_hooks();
+		qdb_call_features(install_for_pg_upgrade);
 		return;
 	}
 
@@ -256,17 +247,15 @@ _PG_init(void)
 	qdb_install_prepared();
 	qdb_install_receiver();
 	qdb_install_slot_reports();
-	qdb_install_peer_subscriptions();
 	qdb_install_slot_quorum_wait();
 	qdb_install_standby_wait();
 	qdb_install_slot_copies();
 	qdb_install_slot_announcements();
 	qdb_install_replay_window();	/* its hooks must run after the next ones */
 	qdb_install_hooks();
-	qdb_table_install_hooks();
 	qdb_install_routed();
 	qdb_make_router_shmem();
 	qdb_register_workers();
 	qdb_register_keeper();
-	qdb_register_shard_launcher();
+	qdb_call_features(install);
 }

@@ -14,7 +14,7 @@
 #include "utils/builtins.h"
 
 #include "api/sql.h"
-#include "config/differences_shmem.h"
+#include "base/feature.h"
 #include "core/state/input.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_rehearse);

@@ -15,13 +15,11 @@
 #include "catalog/pg_control.h"
 #include "datatype/timestamp.h"
 
-#include "backup/settings.h"
+#include "backup/backup.h"
 #include "base/bootstrap.h"
 #include "base/job.h"
 #include "base/settings/limit_change.h"
-#include "backup/verify.h"
 #include "cluster/internal.h"
-#include "core/backup/backup.h"
 
 #define REPORT_AGAIN_US		(1000 * 1000)
 
@@ -150,9 +148,9 @@ take_request(void)
 	bool		requested;
 
 	SpinLockAcquire(&qdb_shared->mutex);
-	requested = qdb_shared->backup.requested;
-	qdb_shared->backup.requested = false;
-	qdb_shared->backup.running |= requested;
+	requested = qdb_shared_backup->requested;
+	qdb_shared_backup->requested = false;
+	qdb_shared_backup->running |= requested;
 	SpinLockRelease(&qdb_shared->mutex);
 	return requested;
 }
@@ -163,7 +161,7 @@ is_requested(void)
 	bool		requested;
 
 	SpinLockAcquire(&qdb_shared->mutex);
-	requested = qdb_shared->backup.requested;
+	requested = qdb_shared_backup->requested;
 	SpinLockRelease(&qdb_shared->mutex);
 	return requested;
 }
@@ -206,6 +204,6 @@ qdb_backup_tick(void)
 	qdb_verify_tick(primary, qdb_may_write() && qdb_is_followed() && job.supervisor == 0);
 
 	SpinLockAcquire(&qdb_shared->mutex);
-	qdb_shared->backup.running = job.supervisor != 0 || (unreported && !report_refused);
+	qdb_shared_backup->running = job.supervisor != 0 || (unreported && !report_refused);
 	SpinLockRelease(&qdb_shared->mutex);
 }

@@ -12,7 +12,7 @@
 #include "utils/tuplestore.h"
 
 #include "api/sql.h"
-#include "backup/settings.h"
+#include "backup/backup.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_backup);
 PG_FUNCTION_INFO_V1(qdb_sql_backups);
@@ -31,7 +31,7 @@ qdb_sql_backup(PG_FUNCTION_ARGS)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("cannot request a backup because \"quantadb.backup_command\" is not set")));
 	SpinLockAcquire(&qdb_shared->mutex);
-	qdb_shared->backup.requested = true;
+	qdb_shared_backup->requested = true;
 	SpinLockRelease(&qdb_shared->mutex);
 	qdb_wake_coordinator();
 	PG_RETURN_VOID();
@@ -70,7 +70,7 @@ qdb_sql_backups(PG_FUNCTION_ARGS)
 
 	/* Read the flag first: once it is false, the state has the result. */
 	SpinLockAcquire(&qdb_shared->mutex);
-	running = qdb_shared->backup.running || qdb_shared->backup.requested;
+	running = qdb_shared_backup->running || qdb_shared_backup->requested;
 	SpinLockRelease(&qdb_shared->mutex);
 	put_row((ReturnSetInfo *) fcinfo->resultinfo, &qdb_copy_state()->backups, running);
 	return (Datum) 0;

@@ -13,7 +13,7 @@
 #include "storage/fd.h"
 
 #include "base/base.h"
-#include "backup/verified.h"
+#include "backup/backup.h"
 
 #define VERIFIED_PATH	QDB_DIR "/verified"
 #define TIMES			"format=1\nsuccess=%lld\nfailure=%lld\n"

@@ -12,10 +12,8 @@
 
 #include "datatype/timestamp.h"
 
-#include "backup/settings.h"
+#include "backup/backup.h"
 #include "base/job.h"
-#include "backup/verified.h"
-#include "backup/verify.h"
 #include "cluster/internal.h"
 
 #define STORE_AGAIN_US		(60 * USECS_PER_SEC)

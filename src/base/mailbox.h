@@ -34,11 +34,13 @@ typedef enum QdbRequestKind
 								 * answer's text is a warning or empty */
 	QDB_REQ_REMOVE,				/* text: node name; answered like QDB_REQ_ROLE */
 	QDB_REQ_RECOVER,			/* text: cluster name; the answer's text: the
-								 * new id, a space, what may be lost; for a
-								 * region, command has QDB_SUCCESSION_FORWARD */
+								 * new id, a space, what may be lost */
+	QDB_REQ_RECOVER_REGION,		/* command: QDB_SUCCESSION_FORWARD; answered
+								 * like QDB_REQ_RECOVER */
 	QDB_REQ_CONFIG,				/* encoded QDB_CMD_CONFIG; see
 								 * config/change.c */
-	QDB_REQ_LEAVE				/* this server stops being a member */
+	QDB_REQ_LEAVE,				/* this server stops being a member */
+	QDB_NREQUEST_KINDS
 } QdbRequestKind;
 
 typedef enum QdbRequestState

@@ -346,13 +346,6 @@ typedef struct QdbSharedArchive
 								 * once (wal/stay.c) */
 } QdbSharedArchive;
 
-/* Backups on this node (backup/coordinator.c). */
-typedef struct QdbSharedBackup
-{
-	bool		requested;		/* by quantadb_backup(), and not yet started */
-	bool		running;		/* or its result is being recorded */
-} QdbSharedBackup;
-
 /* The slot that retains WAL for members. */
 typedef struct QdbSharedRetention
 {
@@ -465,7 +458,6 @@ typedef struct QdbShared
 	QdbFormerSlot former_slots[QDB_MAX_MEMBERS];	/* coordinator and streamer */
 	QdbSharedReplay replay;		/* startup, coordinator, backends */
 	QdbSharedArchive archive;	/* archiver and coordinator */
-	QdbSharedBackup backup;		/* backends and coordinator */
 	QdbSharedGuest guest;		/* keeper, and the backend that starts it */
 	QdbSharedWorkers workers;	/* each worker writes its own fields */
 

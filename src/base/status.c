@@ -15,8 +15,8 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 
-#include "config/differences_shmem.h"
 #include "base/datadir/last_known_state.h"
+#include "base/feature.h"
 #include "base/status.h"
 #include "core/election/witness.h"
 #include "core/state/input.h"

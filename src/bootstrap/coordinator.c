@@ -9,14 +9,18 @@
  */
 #include "postgres.h"
 
+#include <limits.h>
+
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "utils/memutils.h"
 
 #include "base/bootstrap.h"
 #include "cluster/membership/membership.h"
+#include "cluster/part.h"
 #include "cluster/peers/peers.h"
 
+#define WAITING_MS		500
 #define RESTART_US		(1000 * 1000)
 #define PROPOSE_US		(100 * 1000)
 
@@ -111,8 +115,8 @@ continue_forming(void)
 	}
 }
 
-bool
-qdb_bootstrap_tick(void)
+static int
+poll_bootstrap(void)
 {
 	static int64 next_start_us = 0;
 
@@ -120,12 +124,14 @@ qdb_bootstrap_tick(void)
 	{
 		if (qdb_shared->member && qdb_co.raft != NULL && qdb_co.state->nmembers > 0 && qdb_check_forming(qdb_co.state))
 			continue_forming();
-		return false;
+		return INT_MAX;
 	}
 	if (qdb_co.now_us >= next_start_us && !worker_is_running() && !qdb_bootstrap_worker_exists())
 	{
 		next_start_us = qdb_co.now_us + RESTART_US;
 		start_worker();
 	}
-	return true;
+	return WAITING_MS;
 }
+
+const QdbCoordinatorPart qdb_bootstrap_part = {.poll = poll_bootstrap};

@@ -120,8 +120,8 @@ is_meant_for_this_server(const QdbBootstrapRequest *message)
 		message->receiver_clock_us <= now && message->receiver_clock_us > now - FRESH_US;
 }
 
-bool
-qdb_post_bootstrap(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbControl *control)
+static bool
+post_bootstrap(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbControl *control)
 {
 	const uint8 *key = authenticate(request, answer);
 	QdbBootstrapRequest message;
@@ -145,3 +145,9 @@ qdb_post_bootstrap(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbCont
 	put_description(key, request, answer);
 	return false;
 }
+
+/* The messages authenticate themselves, and their senders have no certificates yet. */
+const QdbHttpRoute qdb_bootstrap_routes[] = {
+	{QDB_CHANGING_ROUTE("/bootstrap", POST),.unauthenticated = post_bootstrap},
+	{NULL}
+};

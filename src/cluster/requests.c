@@ -14,6 +14,7 @@
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/operations.h"
+#include "cluster/part.h"
 #include "cluster/replicas/replicas.h"
 
 /* What was taken before this node started, or was removed, nobody works on. */
@@ -127,19 +128,12 @@ start(int slot, const QdbRequest *request)
 		case QDB_REQ_PROMOTE:
 			qdb_start_promote(slot, request);
 			break;
-		case QDB_REQ_SWAP:
-			qdb_start_swap(slot, request);
-			break;
 		case QDB_REQ_TOKEN:
 			qdb_start_token(slot, request);
 			break;
 		case QDB_REQ_ROLE:
 		case QDB_REQ_REMOVE:
 			qdb_start_wish(slot, request);
-			break;
-		case QDB_REQ_CONFIG:
-			if (!qdb_refuse_overlap(slot, QDB_OP_CONFIG))
-				qdb_start_config_change(slot, request);
 			break;
 		case QDB_REQ_RECLONE:
 			if (!qdb_dismiss_reclone(slot))
@@ -155,6 +149,11 @@ start(int slot, const QdbRequest *request)
 			qdb_start_recover(slot, request);
 			break;
 		default:
+			qdb_foreach_part(part, requests[request->kind])
+			{
+				part->requests[request->kind] (slot, request);
+				return;
+			}
 			qdb_refuse_request(slot, ERRCODE_FEATURE_NOT_SUPPORTED, "unrecognized request type", NULL);
 			break;
 	}

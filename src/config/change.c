@@ -14,8 +14,8 @@
 #include "lib/stringinfo.h"
 
 #include "config/cluster_config.h"
-#include "cluster/operations.h"
 #include "cluster/peers/peers.h"
+#include "config/steps.h"
 #include "core/rules.h"
 
 #define CHECK_AGAIN_US		(1000 * 1000)

@@ -92,7 +92,7 @@ qdb_copy_config(uint64 member)
 }
 
 int
-qdb_member_differences(uint64 member, char names[QDB_REASON_SIZE])
+qdb_count_differences(uint64 member, char names[QDB_REASON_SIZE])
 {
 	static struct
 	{

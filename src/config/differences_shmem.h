@@ -24,13 +24,12 @@ extern void qdb_store_config(uint64 member, const char *config, Size length);
 /* Returns a palloc'd copy of what the member last sent, or an empty string. */
 extern char *qdb_copy_config(uint64 member);
 
-/*
- * Counts and names the settings in which a member differs from the primary, or
- * from this node if there is no primary.
- */
-extern int	qdb_member_differences(uint64 member, char names[QDB_REASON_SIZE]);
+/* Implements qdb_member_differences(). */
+extern int	qdb_count_differences(uint64 member, char names[QDB_REASON_SIZE]);
 
 /* ---- describe.c ---- */
+
+extern char *qdb_ignore_differences;
 
 /* Returns a palloc'd description of this process's settings and the authentication files. */
 extern char *qdb_describe_own_config(bool reload_failed);
@@ -52,10 +51,7 @@ extern bool qdb_find_refused_login(const char *config, char *who, size_t size);
 
 /* ---- switchover_check.c ---- */
 
-/*
- * On the primary, returns true if a switchover to this member would cause
- * damage that waiting or a repair can avoid.
- */
-extern bool qdb_switchover_is_unsafe(uint64 target, char why[QDB_REASON_SIZE]);
+/* Implements qdb_switchover_is_unsafe(). */
+extern bool qdb_find_switchover_harm(uint64 target, char why[QDB_REASON_SIZE]);
 
 #endif							/* QDB_CONFIG_DIFFERENCES_SHMEM_H */

@@ -19,8 +19,8 @@
 
 #include "config/differences_shmem.h"
 #include "base/datadir/inner_tablespaces.h"
-#include "cluster/operations.h"
 #include "cluster/peers/peers.h"
+#include "config/steps.h"
 
 #define TICK_US			(100 * 1000)
 #define SETTLE_US		(2 * 1000 * 1000)	/* time to reload several members */
@@ -78,7 +78,7 @@ static void
 note_differences(QdbPeer *peer, const QdbMember *member)
 {
 	char		names[QDB_REASON_SIZE];
-	uint32		digest = qdb_member_differences(member->id, names) == 0 ? 0 : hash_bytes((unsigned char *) names, strlen(names));
+	uint32		digest = qdb_count_differences(member->id, names) == 0 ? 0 : hash_bytes((unsigned char *) names, strlen(names));
 
 	if (digest != peer->differences)
 		peer->differences_due_us = qdb_co.now_us + SETTLE_US;

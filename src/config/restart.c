@@ -16,8 +16,8 @@
 #include "base/settings/limit_change.h"
 #include "base/self_restart.h"
 #include "cluster/election/election.h"
-#include "cluster/operations.h"
 #include "cluster/peers/peers.h"
+#include "config/steps.h"
 #include "core/config/restart.h"
 
 #define TICK_US				(100 * 1000)
@@ -42,15 +42,6 @@ typedef struct Attempt
 } Attempt;
 
 static Attempt attempt;
-
-void
-qdb_advertised_limits(int32 *limits)
-{
-	if (qdb_co.state->operations.restart.number > 0 && !RecoveryInProgress())
-		qdb_recorded_limits(limits);
-	else
-		qdb_own_limits(limits);
-}
 
 static void
 proposal_done(uint64 a, uint64 b, bool known, QdbResult result)

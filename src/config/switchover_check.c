@@ -13,7 +13,7 @@
 #include "access/xlog.h"
 
 bool
-qdb_switchover_is_unsafe(uint64 target, char why[QDB_REASON_SIZE])
+qdb_find_switchover_harm(uint64 target, char why[QDB_REASON_SIZE])
 {
 	char	   *ours = qdb_copy_config(qdb_shared->identity.member);
 	char	   *theirs = qdb_copy_config(target);

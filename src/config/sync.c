@@ -15,11 +15,10 @@
 
 #include "miscadmin.h"
 #include "utils/guc.h"
-#include "utils/timestamp.h"
 
 #include "config/cluster_config.h"
-#include "cluster/operations.h"
 #include "cluster/peers/peers.h"
+#include "config/steps.h"
 #include "core/rules.h"
 
 #define FETCH_US		(200 * 1000)
@@ -42,12 +41,9 @@ qdb_config_lag(void)
 
 /* After a syntax error or an unknown name, PostgreSQL applies nothing and leaves PgReloadTime alone. */
 void
-qdb_reload_config_files(void)
+qdb_note_reload(bool files_are_valid)
 {
-	TimestampTz before = PgReloadTime;
-
-	ProcessConfigFile(PGC_SIGHUP);
-	reload_failed = PgReloadTime == before;
+	reload_failed = !files_are_valid;
 	awaits_reload = false;
 	qdb_try_own_files();
 }

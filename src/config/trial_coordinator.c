@@ -17,8 +17,8 @@
 #include "utils/memutils.h"
 
 #include "config/cluster_config.h"
+#include "config/steps.h"
 #include "config/trial.h"
-#include "cluster/operations.h"
 #include "core/config/trial_output.h"
 
 /* Our three workers, the logical replication launcher, and one to start the router or a rewind. */

@@ -39,9 +39,6 @@ extern bool qdb_limits_demanded(char *why);
 /* In _PG_init of a server that pg_upgrade starts: FATAL on a member. */
 extern void qdb_boot_for_upgrade(void);
 
-/* Likewise: guards the recovery of the copy that "quantadb upgrade" makes. */
-extern void qdb_guard_scratch_recovery(void);
-
 /* In _PG_init of a member: raises what is below what the control file demands. */
 extern void qdb_raise_to_demand(void);
 

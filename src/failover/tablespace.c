@@ -28,7 +28,6 @@
 #include "common/relpath.h"
 #include "miscadmin.h"
 
-#include "backup/settings.h"
 #include "failover/failover.h"
 
 /*

@@ -14,7 +14,7 @@
 #include "postmaster/postmaster.h"
 #include "utils/json.h"
 
-#include "config/differences_shmem.h"
+#include "base/feature.h"
 #include "core/state/input.h"
 
 static void

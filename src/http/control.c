@@ -120,6 +120,14 @@ text_field(const QdbBody *body, const char *name, char *field, size_t size, QdbH
 	return false;
 }
 
+bool
+qdb_read_only_key(const QdbBody *body, const char *name, char *field, size_t size, QdbHttpAnswer *answer)
+{
+	const char *const names[] = {name, NULL};
+
+	return check_fields(body, names, answer) && text_field(body, name, field, size, answer);
+}
+
 static bool
 bool_field(const QdbBody *body, const char *name, bool *field, QdbHttpAnswer *answer)
 {
@@ -207,31 +215,10 @@ prepare_promote(const QdbBody *body, QdbControl *control, char *note, QdbHttpAns
 }
 
 static bool
-prepare_promote_region(const QdbBody *body, QdbControl *control, char *note, QdbHttpAnswer *answer)
-{
-	static const char *const names[] = {"region", NULL};
-	QdbRequest *request = &control->request;
-	char		typed[QDB_NAME_SIZE] = "";
-
-	request->kind = QDB_REQ_SWAP;
-	control->what = "promote the region";
-	if (!check_fields(body, names, answer) || !text_field(body, "region", typed, sizeof(typed), answer))
-		return false;
-	if (!qdb_read_word(typed, request->text, QDB_NAME_SIZE) || request->text[0] == '\0')
-	{
-		qdb_answer_error(answer, 400, "invalid \"region\"", "The value is missing, null or empty.",
-						 "Send, for example, {\"region\": \"us\"}.");
-		return false;
-	}
-	control->deadline_us = qdb_now_us() + QDB_SWAP_REQUEST_MS * INT64CONST(1000);
-	snprintf(note, QDB_REASON_SIZE, "promote region %.*s", QDB_NAME_SIZE, request->text);
-	return true;
-}
-
-static bool
-prepare_pause(const QdbBody *body, QdbControl *control, bool pause, char *note, QdbHttpAnswer *answer)
+prepare_pause(const QdbBody *body, QdbControl *control, char *note, QdbHttpAnswer *answer)
 {
 	static const char *const names[] = {NULL};
+	bool		pause = strcmp(control->path, "/cluster/pause") == 0;
 
 	strlcpy(note, pause ? "pause automatic failover" : "resume automatic failover", QDB_REASON_SIZE);
 	return check_fields(body, names, answer) &&
@@ -314,7 +301,7 @@ prepare_wish(const char *path, QdbControl *control, QdbHttpAnswer *answer)
 }
 
 static bool
-prepare_role(const char *path, const QdbBody *body, QdbControl *control, char *note, QdbHttpAnswer *answer)
+prepare_role(const QdbBody *body, QdbControl *control, char *note, QdbHttpAnswer *answer)
 {
 	static const char *const names[] = {"role", NULL};
 	char		text[QDB_NAME_SIZE] = "";
@@ -323,7 +310,7 @@ prepare_role(const char *path, const QdbBody *body, QdbControl *control, char *n
 	control->what = "change the role";
 	control->request.kind = QDB_REQ_ROLE;
 	if (!check_fields(body, names, answer) || !text_field(body, "role", text, sizeof(text), answer) ||
-		!prepare_wish(path, control, answer))
+		!prepare_wish(control->path, control, answer))
 		return false;
 	if (!qdb_parse_role(text, &role))
 	{
@@ -337,42 +324,30 @@ prepare_role(const char *path, const QdbBody *body, QdbControl *control, char *n
 }
 
 static bool
-prepare_remove(const char *path, const QdbBody *body, QdbControl *control, char *note, QdbHttpAnswer *answer)
+prepare_remove(const QdbBody *body, QdbControl *control, char *note, QdbHttpAnswer *answer)
 {
 	static const char *const names[] = {NULL};
 
 	control->what = "remove the node";
 	control->request.kind = QDB_REQ_REMOVE;
-	if (!check_fields(body, names, answer) || !prepare_wish(path, control, answer))
+	if (!check_fields(body, names, answer) || !prepare_wish(control->path, control, answer))
 		return false;
 	snprintf(note, QDB_REASON_SIZE, "remove %s", control->request.text);
 	return true;
 }
 
-static bool
-prepare(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbControl *control, char *note)
-{
-	const char *path = request->path;
-	QdbBody    *body = parse_body(request, answer);
+const QdbHttpRoute qdb_control_routes[] = {
+	{QDB_CHANGING_ROUTE("/cluster/promote", POST),.prepare = prepare_promote},
+	{QDB_CHANGING_ROUTE("/cluster/pause", POST),.prepare = prepare_pause},
+	{QDB_CHANGING_ROUTE("/cluster/resume", POST),.prepare = prepare_pause},
+	{QDB_CHANGING_ROUTE("/cluster/join", POST),.prepare = prepare_join},
+	{QDB_CHANGING_ROUTE("/cluster/settings", PATCH),.prepare = prepare_settings},
+	{NULL}
+};
 
-	if (body == NULL)
-		return false;
-	if (strcmp(path, "/cluster/promote") == 0)
-		return prepare_promote(body, control, note, answer);
-	if (strcmp(path, "/cluster/promote_region") == 0)
-		return prepare_promote_region(body, control, note, answer);
-	if (strcmp(path, "/cluster/pause") == 0)
-		return prepare_pause(body, control, true, note, answer);
-	if (strcmp(path, "/cluster/resume") == 0)
-		return prepare_pause(body, control, false, note, answer);
-	if (strcmp(path, "/cluster/settings") == 0)
-		return prepare_settings(body, control, note, answer);
-	if (strcmp(path, "/cluster/join") == 0)
-		return prepare_join(body, control, note, answer);
-	if (request->method == QDB_METHOD_DELETE)
-		return prepare_remove(path, body, control, note, answer);
-	return prepare_role(path, body, control, note, answer);
-}
+/* routes.c matches the name. */
+const QdbHttpRoute qdb_node_route = {QDB_CHANGING_ROUTE("/cluster/nodes/{name}", DELETE),.prepare = prepare_remove};
+const QdbHttpRoute qdb_role_route = {QDB_CHANGING_ROUTE("/cluster/nodes/{name}/role", POST),.prepare = prepare_role};
 
 /* False: the mailbox is full, answer is filled. */
 static bool
@@ -405,12 +380,14 @@ post_note(QdbControl *control, const char *who, const char *note, QdbHttpAnswer 
 }
 
 bool
-qdb_start_control(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbControl *control)
+qdb_start_control(const QdbHttpRoute *route, const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbControl *control)
 {
 	char		who[QDB_REASON_SIZE] = "";
 	char		note[QDB_REASON_SIZE] = "";
+	const QdbBody *body;
 
 	memset(control, 0, sizeof(*control));
+	control->path = request->path;
 	control->slot = -1;
 	control->deadline_us = qdb_now_us() + PROPOSE_TIMEOUT_US;
 	if (!qdb_shared->member)
@@ -420,7 +397,8 @@ qdb_start_control(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbContr
 		return false;
 	}
 	if (!qdb_authorize(request, answer, who, sizeof(who)) ||
-		!prepare(request, answer, control, note) ||
+		(body = parse_body(request, answer)) == NULL ||
+		!route->prepare(body, control, note, answer) ||
 		!post_note(control, who, note, answer))
 		return false;
 	ereport(LOG, (errmsg("[http] %s asked to %s", who, note)));
@@ -486,7 +464,7 @@ join_address(void)
 }
 
 static void
-answer_done(QdbHttpAnswer *answer, const QdbRequest *request)
+answer_done(QdbHttpAnswer *answer, const QdbControl *control, const QdbRequest *request)
 {
 	StringInfo	body = &answer->body;
 
@@ -495,11 +473,8 @@ answer_done(QdbHttpAnswer *answer, const QdbRequest *request)
 	qdb_put_flag(body, "ok", true);
 	if (request->kind == QDB_REQ_PROMOTE)
 		qdb_put_int(body, "epoch", request->answer);
-	else if (request->kind == QDB_REQ_SWAP)
-	{
-		qdb_put_int(body, "epoch", request->answer);
-		qdb_put_flag(body, "finished", request->message[0] == '\0');
-	}
+	else if (control->put_result != NULL)
+		control->put_result(body, request);
 	else if (request->kind == QDB_REQ_TOKEN)
 	{
 		qdb_put_text(body, "token", request->message);
@@ -540,7 +515,7 @@ qdb_control_poll(QdbControl *control, QdbHttpAnswer *answer)
 	if (!done->ok)
 		answer_refused(answer, control, done);
 	else if (control->noted)
-		answer_done(answer, done);
+		answer_done(answer, control, done);
 	else
 	{
 		control->noted = true;

@@ -1,4 +1,4 @@
-/* http.h - what the files of the HTTP worker share; inside of this folder only */
+/* http.h - what the files of the HTTP worker share, also with the features */
 #ifndef QDB_HTTP_H
 #define QDB_HTTP_H
 
@@ -7,6 +7,7 @@
 #include "lib/stringinfo.h"
 
 #include "base/status.h"
+#include "http/body.h"
 
 #define QDB_HTTP_MAX_BODY	8192
 #define QDB_HTTP_MAX_ARGUMENTS	16
@@ -66,7 +67,33 @@ typedef struct QdbControl
 	int64		deadline_us;	/* monotonic */
 	const char *what;			/* "promote the node" */
 	QdbRequest	request;		/* what follows the note */
+	const char *path;			/* valid only while the call is prepared */
+	/* Adds keys to the answer if the request succeeds; can be NULL. */
+	void		(*put_result) (StringInfo body, const QdbRequest *request);
 } QdbControl;
+
+typedef void (*QdbRouteHandler) (const QdbHttpRequest *request, QdbHttpAnswer *answer,
+								 const QdbStatus *status);
+
+/* Each route has exactly one of the three functions. */
+typedef struct QdbHttpRoute
+{
+	const char *path;
+	int			methods;
+	const char *allow;
+	QdbRouteHandler handler;
+	const char *arguments;		/* that it knows, see request.c */
+	bool		often;			/* load balancers ask many times a second */
+
+	/* A control call: fills in the request and the note for the journal, or the answer if it returns false. */
+	bool		(*prepare) (const QdbBody *body, QdbControl *control, char *note, QdbHttpAnswer *answer);
+
+	/* A call that needs neither TLS nor a token.  The result is that of qdb_route_request(). */
+	bool		(*unauthenticated) (const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbControl *control);
+} QdbHttpRoute;
+
+/* Begins the row of a route that changes something. */
+#define QDB_CHANGING_ROUTE(path, method)	path, QDB_METHOD_##method, #method ", OPTIONS", NULL, ""
 
 /* ---- json.c ---- */
 
@@ -109,9 +136,6 @@ extern void qdb_take_argument(QdbHttpRequest *request, const char *name, const c
 extern bool qdb_refuse_arguments(const QdbHttpRequest *request, const char *known, bool control, QdbHttpAnswer *answer);
 
 /* ---- health.c, cluster.c, patroni.c, metrics.c ---- */
-typedef void (*QdbRouteHandler) (const QdbHttpRequest *request, QdbHttpAnswer *answer,
-								 const QdbStatus *status);
-
 extern void qdb_get_root(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 extern void qdb_get_primary(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 extern void qdb_get_replica(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
@@ -132,6 +156,9 @@ extern void qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer
 
 extern void qdb_get_patroni(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 extern void qdb_get_cluster(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
+
+/* Adds a metric without labels.  Its name gets the prefix "quantadb_". */
+extern void qdb_put_metric(StringInfo out, const char *name, const char *type, const char *help, double number);
 
 extern bool qdb_counts_in_quorum(const QdbStatus *status, const QdbMember *member);
 extern bool qdb_is_open_primary(const QdbStatus *status);
@@ -194,7 +221,15 @@ extern void qdb_read_server_stats(QdbServerStats *stats);
 extern int	qdb_count_waiting_commits(void);
 
 /* ---- control.c ---- */
-extern bool qdb_start_control(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbControl *control);
+extern const QdbHttpRoute qdb_control_routes[];
+extern const QdbHttpRoute qdb_node_route;
+extern const QdbHttpRoute qdb_role_route;
+
+extern bool qdb_start_control(const QdbHttpRoute *route, const QdbHttpRequest *request, QdbHttpAnswer *answer,
+							  QdbControl *control);
+
+/* Reads a body whose only key is "name", into a field that keeps its value if the key is absent. */
+extern bool qdb_read_only_key(const QdbBody *body, const char *name, char *field, size_t size, QdbHttpAnswer *answer);
 
 /* Like qdb_start_control(), for a command that the caller has authorized. */
 extern bool qdb_start_command(QdbCommand *command, const char *what, int64 timeout_us,
@@ -206,11 +241,6 @@ extern void qdb_control_abandon(QdbControl *control);
 
 /* False: answer says why (401, 403). */
 extern bool qdb_authorize(const QdbHttpRequest *request, QdbHttpAnswer *answer, char *who, size_t who_size);
-
-/* ---- bootstrap.c ---- */
-
-/* Returns true if the answer has to wait for control, like qdb_route_request(). */
-extern bool qdb_post_bootstrap(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbControl *control);
 
 /* ---- dashboard.c ---- */
 extern void qdb_prepare_dashboard(void);

@@ -14,12 +14,8 @@
 
 #include "access/xlog.h"
 
-#include "backup/settings.h"
-#include "config/differences_shmem.h"
-#include "multimaster/peer_stats.h"
-#include "shards/stats.h"
+#include "base/feature.h"
 #include "base/router_shmem.h"
-#include "backup/verified.h"
 
 static void
 put_family(StringInfo out, const char *name, const char *type, const char *help)
@@ -65,6 +61,12 @@ put_one(StringInfo out, const char *name, const char *type, const char *help, do
 {
 	put_family(out, name, type, help);
 	put_sample(out, name, NULL, NULL, number);
+}
+
+void
+qdb_put_metric(StringInfo out, const char *name, const char *type, const char *help, double number)
+{
+	put_one(out, name, type, help, number);
 }
 
 /* One sample a state, 1 for the current one. */
@@ -383,22 +385,6 @@ put_slots(StringInfo out)
 	put_family(out, "slot_active", "gauge", "1 if a consumer is using the replication slot. Only on the primary.");
 	for (int i = 0; i < n && !RecoveryInProgress(); i++)
 		put_sample(out, "slot_active", "slot", NameStr(slots[i].name), slots[i].active);
-	put_one(out, "conflicts_total", "counter", "Writes to shared tables that lost a conflict, as detected by this node.",
-			pg_atomic_read_u64(&qdb_shared->counters.conflicts));
-}
-
-/* Only a primary that has peers knows these. */
-static void
-put_shared_tables(StringInfo out)
-{
-	QdbPeerGauges sum;
-
-	if (!qdb_sum_peer_gauges(&sum))
-		return;
-	put_one(out, "held_tables", "gauge", "Shared tables whose changes from a peer are held after an error.", sum.held_tables);
-	put_one(out, "differing_rows", "gauge", "Rows of shared tables that were found to differ from a peer's.", sum.differing_rows);
-	put_one(out, "read_only_shared_tables", "gauge", "Shared tables that refuse writes until this region has caught up.", sum.read_only_tables);
-	put_one(out, "one_sided_tables", "gauge", "Shared tables that a peer has dropped or stopped sharing.", sum.one_sided_tables);
 }
 
 static void
@@ -411,49 +397,6 @@ put_webhooks(StringInfo out, const QdbStatus *status)
 	put_sample(out, "webhook_calls_total", "result", "failed", pg_atomic_read_u64(&qdb_shared->counters.webhooks_failed));
 	put_one(out, "webhook_events_lost_total", "counter", "Events dropped without being delivered to a webhook.",
 			pg_atomic_read_u64(&qdb_shared->counters.webhooks_lost));
-}
-
-/* Only the primary of a coordinator group knows the groups. */
-static void
-put_shards(StringInfo out)
-{
-	uint32		groups = pg_atomic_read_u32(&qdb_shard_stats->groups);
-
-	put_one(out, "shard_resolved_total", "counter", "Distributed transactions in doubt that this node committed or rolled back.",
-			pg_atomic_read_u64(&qdb_shard_stats->resolved));
-	if (groups == 0)
-		return;
-	put_one(out, "shard_groups", "gauge", "Groups of the sharded databases that this node coordinates.", groups);
-	put_one(out, "shard_unfit_groups", "gauge", "Groups that are unreachable or have unsafe settings.",
-			pg_atomic_read_u32(&qdb_shard_stats->unfit));
-	put_one(out, "shard_in_doubt_transactions", "gauge", "Transactions of Citus that have been prepared for more than 2 seconds, in all groups.",
-			pg_atomic_read_u32(&qdb_shard_stats->in_doubt));
-}
-
-static void
-put_backups(StringInfo out, const QdbBackups *backups)
-{
-	if (qdb_backup_command[0] != '\0' && qdb_backup_interval_s > 0)
-		put_one(out, "backup_interval_seconds", "gauge", "Time between scheduled backups, as configured on this node.",
-				qdb_backup_interval_s);
-	if (backups->success_us != 0)
-		put_one(out, "backup_last_success_timestamp_seconds", "gauge",
-				"Unix time at which the cluster's last successful backup ended.", backups->success_us / 1e6);
-	put_one(out, "backup_failures", "gauge", "Backups that have failed since the last successful one.", backups->failures);
-}
-
-static void
-put_verified(StringInfo out)
-{
-	bool		scheduled = qdb_verify_command[0] != '\0' && qdb_verify_interval_s > 0;
-	QdbVerified verified = scheduled ? qdb_load_verified() : (QdbVerified) {0};
-
-	put_one(out, "backup_verify_interval_seconds", "gauge", "Time between verifications of the newest backup, as configured on this node, or 0.",
-			scheduled ? qdb_verify_interval_s : 0);
-	put_one(out, "backup_verify_last_success_timestamp_seconds", "gauge",
-			"Unix time at which this node last verified a backup, or 0.", verified.success_us / 1e6);
-	put_one(out, "backup_verify_last_failure_timestamp_seconds", "gauge",
-			"Unix time at which this node's last verification failed, or 0 if it succeeded.", verified.failure_us / 1e6);
 }
 
 static double
@@ -524,11 +467,8 @@ qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 	put_server(out, status);
 	put_disk(out);
 	put_slots(out);
-	put_shared_tables(out);
-	put_shards(out);
 	put_router(out);
 	put_links(out, status->state);
 	put_webhooks(out, status);
-	put_backups(out, &status->state->backups);
-	put_verified(out);
+	qdb_call_features(put_metrics, out, status);
 }

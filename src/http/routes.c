@@ -9,6 +9,8 @@
 
 #include "utils/memutils.h"
 
+#include "base/feature.h"
+
 #define READ		"GET, HEAD, OPTIONS"
 #define NODES		"/cluster/nodes/"
 #define RECENT_US	(10 * INT64CONST(1000))
@@ -17,15 +19,7 @@
 #define TAGS		"tag_"
 #define REPLICA		"lag, min_lsn, replication_state, tag_"
 
-typedef struct Route
-{
-	const char *path;
-	int			methods;
-	const char *allow;
-	QdbRouteHandler handler;	/* NULL: control.c */
-	const char *arguments;		/* that it knows, see request.c */
-	bool		often;			/* load balancers ask many times a second */
-} Route;
+typedef QdbHttpRoute Route;
 
 static const Route routes[] = {
 	{"/", QDB_METHOD_GET, READ, qdb_get_root, TAGS, true},
@@ -58,19 +52,19 @@ static const Route routes[] = {
 	{"/cluster/nodes", QDB_METHOD_GET, READ, qdb_get_nodes, ""},
 	{"/cluster/journal", QDB_METHOD_GET, READ, qdb_get_journal, ""},
 	{"/cluster/rehearse", QDB_METHOD_GET, READ, qdb_get_rehearse, "node"},
-	{"/cluster/promote", QDB_METHOD_POST, "POST, OPTIONS", NULL, ""},
-	{"/cluster/promote_region", QDB_METHOD_POST, "POST, OPTIONS", NULL, ""},
-	{"/cluster/pause", QDB_METHOD_POST, "POST, OPTIONS", NULL, ""},
-	{"/cluster/resume", QDB_METHOD_POST, "POST, OPTIONS", NULL, ""},
-	{"/cluster/join", QDB_METHOD_POST, "POST, OPTIONS", NULL, ""},
-	{"/cluster/settings", QDB_METHOD_PATCH, "PATCH, OPTIONS", NULL, ""},
+	{NULL}
 };
 
-/* Its messages authenticate themselves, and their senders have no certificates yet. */
-static const Route bootstrap_route = {"/bootstrap", QDB_METHOD_POST, "POST, OPTIONS", NULL, ""};
-
-static const Route node_route = {NODES, QDB_METHOD_DELETE, "DELETE, OPTIONS", NULL, ""};
-static const Route role_route = {NODES, QDB_METHOD_POST, "POST, OPTIONS", NULL, ""};
+static const Route *
+find_in(const Route *table, const char *path)
+{
+	for (const Route *route = table; route != NULL && route->path != NULL; route++)
+	{
+		if (strcmp(route->path, path) == 0)
+			return route;
+	}
+	return NULL;
+}
 
 /* A name without a slash follows /cluster/nodes/, and nothing or /role. */
 static const Route *
@@ -86,8 +80,8 @@ find_node_route(const char *path)
 	if (name[0] == '\0' || slash == name)
 		return NULL;
 	if (slash == NULL)
-		return &node_route;
-	return strcmp(slash, "/role") == 0 ? &role_route : NULL;
+		return &qdb_node_route;
+	return strcmp(slash, "/role") == 0 ? &qdb_role_route : NULL;
 }
 
 /*
@@ -105,18 +99,21 @@ minds_arguments(const Route *route)
 static const Route *
 find_route(const QdbHttpRequest *request, QdbHttpAnswer *answer)
 {
-	const Route *route = NULL;
+	const Route *route = find_in(routes, request->path);
 
-	for (int i = 0; i < lengthof(routes) && route == NULL; i++)
+	if (route == NULL)
+		route = find_in(qdb_control_routes, request->path);
+	qdb_foreach_feature(feature)
 	{
-		if (strcmp(routes[i].path, request->path) == 0)
-			route = &routes[i];
+		if (route == NULL)
+			route = find_in(feature->routes, request->path);
 	}
 	if (route == NULL)
-		route = strcmp(request->path, bootstrap_route.path) == 0 ? &bootstrap_route : find_node_route(request->path);
+		route = find_node_route(request->path);
 	answer->closes |= request->probe_only;
-	if (request->probe_only && route != &bootstrap_route &&
-		(route == NULL || (route->handler != qdb_get_liveness && route->handler != qdb_get_readiness)))
+	if (request->probe_only &&
+		(route == NULL ||
+		 (route->unauthenticated == NULL && route->handler != qdb_get_liveness && route->handler != qdb_get_readiness)))
 	{
 		qdb_answer_error(answer, 403, "unencrypted HTTP is allowed only from loopback addresses", NULL,
 						 "Use HTTPS, or set quantadb.http_tls to off.");
@@ -180,8 +177,8 @@ qdb_route_takes_body(const QdbHttpRequest *request, QdbHttpAnswer *answer)
 	const Route *route = find_route(request, answer);
 	char		who[QDB_REASON_SIZE];
 
-	return route == &bootstrap_route ||
-		(route != NULL && route->handler == NULL && qdb_authorize(request, answer, who, sizeof(who)));
+	return route != NULL &&
+		(route->unauthenticated != NULL || (route->prepare != NULL && qdb_authorize(request, answer, who, sizeof(who))));
 }
 
 bool
@@ -193,10 +190,10 @@ qdb_route_request(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbContr
 
 	if (route == NULL)
 		return false;
-	if (route == &bootstrap_route)
-		return qdb_post_bootstrap(request, answer, control);
-	if (route->handler == NULL)
-		return qdb_start_control(request, answer, control);
+	if (route->unauthenticated != NULL)
+		return route->unauthenticated(request, answer, control);
+	if (route->prepare != NULL)
+		return qdb_start_control(route, request, answer, control);
 	old_context = CurrentMemoryContext;
 	status = route->often ? recent_status() : qdb_collect_status();
 	MemoryContextSwitchTo(old_context);

@@ -8,6 +8,9 @@
 #ifndef QDB_MULTIMASTER_PEERS_H
 #define QDB_MULTIMASTER_PEERS_H
 
+extern int	qdb_compare_rate;	/* rows per second; 0: no comparison */
+extern int	qdb_compare_interval_s;
+
 /* In _PG_init of the postmaster, after libpqwalreceiver has been loaded. */
 extern void qdb_install_peer_subscriptions(void);
 

@@ -15,7 +15,7 @@
  */
 #include "postgres.h"
 
-#include "region/succession.h"
+#include "region/steps.h"
 
 #define LOG_US		(60 * INT64CONST(1000000))
 

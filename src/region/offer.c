@@ -13,7 +13,7 @@
  */
 #include "postgres.h"
 
-#include "region/succession.h"
+#include "region/steps.h"
 #include "cluster/peers/peers.h"
 
 #define RETRY_US		(500 * 1000)

@@ -40,7 +40,7 @@ qdb_sql_recover_region(PG_FUNCTION_ARGS)
 				 errhint("Specify the quantadb.region of the surviving nodes.")));
 	arguments->force = PG_GETARG_BOOL(2);
 
-	request->kind = QDB_REQ_RECOVER;
+	request->kind = QDB_REQ_RECOVER_REGION;
 	request->length = sizeof(request->command);
 	if (!qdb_succession_message_encode(arguments, request->command, &request->length))
 		elog(ERROR, "could not encode the request");

@@ -28,7 +28,7 @@
 #include "storage/ipc.h"
 
 #include "cluster/election/election.h"
-#include "region/succession.h"
+#include "region/steps.h"
 
 #define SUCCESSION_FILE		QDB_DIR "/succession"
 

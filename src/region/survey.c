@@ -16,7 +16,7 @@
 
 #include "access/xlog.h"
 
-#include "region/succession.h"
+#include "region/steps.h"
 #include "cluster/peers/peers.h"
 
 #define ASK_US			(200 * 1000)

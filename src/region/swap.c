@@ -18,6 +18,7 @@
 #include "cluster/membership/membership.h"
 #include "core/state/overlap.h"
 #include "core/region/region_swap.h"
+#include "region/steps.h"
 
 #define RETRY_US			(50 * 1000)
 #define TRANSFER_US			(1000 * 1000)

@@ -14,21 +14,13 @@
 
 #include <unistd.h>
 
-#include "cluster/internal.h"
+#include "cluster/election/election.h"
+#include "cluster/part.h"
 #include "cluster/peers/mesh.h"
 #include "core/upgrade/upgrade.h"
 #include "core/upgrade/upgrade_files.h"
 
 #define REPEAT_US	INT64CONST(500000)
-
-void
-qdb_abort_upgrade(const char *why)
-{
-	QdbCommand	command = {.type = QDB_CMD_UPGRADE_ABORT,.number = qdb_co.state->upgrade.number};
-
-	strlcpy(command.text, why, sizeof(command.text));
-	(void) qdb_propose(&command, NULL, 0, 0);
-}
 
 /*
  * All servers restart at the switch, so Raft has no leader, and its timers would add up to two
@@ -73,8 +65,8 @@ why_abandoned(const QdbState *state)
 	return qdb_upgrade_abandoned(state, (qdb_co.now_us - began_us) / 1000, (qdb_co.now_us - complete_us) / 1000);
 }
 
-void
-qdb_upgrade_tick(void)
+static void
+upgrade_tick(void)
 {
 	static uint64 number = 0;
 	static int64 paused_us = 0;
@@ -99,3 +91,5 @@ qdb_upgrade_tick(void)
 	next_us = qdb_co.now_us + REPEAT_US;
 	qdb_abort_upgrade(why);
 }
+
+const QdbCoordinatorPart qdb_upgrade_part = {.before_election = upgrade_tick};

@@ -18,8 +18,9 @@
 #include "commands/tablespace.h"
 #include "common/file_perm.h"
 #include "common/relpath.h"
-#include "failover/failover.h"
 #include "miscadmin.h"
+
+#include "upgrade/scratch.h"
 
 static void (*server_redo) (XLogReaderState *record) = NULL;
 

@@ -5,8 +5,9 @@
 #	links and citations lead somewhere (check_docs.pl).
 #
 # core includes core; raft: core and itself; server: itself; base: core, server and base;
-# net: core, server, base and itself; every other folder these, cluster raft too, and resync
-# failover too.  The two halves of the router do not include each other.
+# net: core, server, base and itself; every other folder of the engine these, cluster raft too,
+# resync failover too, and api session too.  The two halves of the router do not include each other.
+# A feature includes the engine, and the engine neither includes nor calls a feature.
 # quantadb.c wires them and includes anything.  core and raft include no header of
 # PostgreSQL, and core is plain C without allocator, clock or I/O.  Only the folder server
 # asks for PostgreSQL's version.  Prints TAP-like lines; run after make.
@@ -36,23 +37,45 @@ includes=$(awk -F'"' '
 		print FILENAME, place
 	}' src/*/*.[ch] src/*/*/*.[ch])
 
+features=$(sed -nE 's/^\tF\((\w+)\).*/\1/p' src/features.c | paste -sd '|')
+engine='server|net|raft|api|session|failover|resync|slots|wal|witness|http|router/backend|(core|base|cluster)(/.*)?'
+common='core(/.*)?|server|base(/.*)?|stock:.*'
+
 for dir in src/*/ src/router/*/; do
 	folder=${dir#src/}
 	folder=${folder%/}
 	case $folder in
 	router) continue ;;
-	bin) allowed='bin|core' ;;
-	core) allowed='core' ;;
-	raft) allowed='core|raft' ;;
+	bin) allowed='(bin|core)(/.*)?|stock:(postgres_fe.h|common/.*|port/.*|lib/.*)' ;;
+	core) allowed='core(/.*)?' ;;
+	raft) allowed='core(/.*)?|raft' ;;
 	server) allowed='server|stock:.*' ;;
-	base) allowed='core|server|base|stock:.*' ;;
-	cluster) allowed='core|server|base|net|raft|cluster(/.*)?|stock:.*' ;;
-	resync) allowed='core|server|base|net|failover|resync|stock:.*' ;;
-	*) allowed="core|server|base|net|$folder|stock:.*" ;;
+	base) allowed=$common ;;
+	cluster) allowed="$common|net|raft|cluster(/.*)?" ;;
+	resync) allowed="$common|net|failover|resync" ;;
+	api) allowed="$common|net|session|api" ;;
+	shards) allowed="$common|$engine|config|shards" ;;	# it compares the settings of members
+	*)
+		allowed="$common|net|$folder"
+		[[ ! $folder =~ ^($features)$ ]] || allowed="$allowed|$engine"
+		;;
 	esac
 	result "$folder includes only what it may" \
 		"$(printf '%s\n' "$includes" | grep "^src/$folder/" | grep -vE " ($allowed)\$" || true)"
 done
+
+# A declaration in a header of the engine would hide a call from the check above.
+result "the engine calls no feature" \
+	"$(nm -g -A src/*/*.o src/*/*/*.o | awk -v features="^src/($features)/" '
+		$(NF - 1) == "U" && $1 !~ features {users[$NF] = $1}
+		$(NF - 1) != "U" && $1 ~ features {offered[$NF] = 1; n++}
+		END {
+			if (n == 0) print "no object files of features: run make first"
+			for (name in users) if (name in offered) print users[name], name
+		}')"
+
+result "no directory but tableam has more than 50 files" \
+	"$(find src -name '*.[ch]' ! -path 'src/tableam/*' -printf '%h\n' | sort | uniq -c | awk '$1 > 50')"
 
 result "only src/server asks for the version of PostgreSQL" \
 	"$(grep -nE 'PG_VERSION_NUM|PG_MAJORVERSION' src/*.[ch] src/*/*.[ch] src/*/*/*.[ch] |
@@ -81,12 +104,10 @@ if [ -f quantadb.so ]; then
 		"$(nm -D -g --defined-only quantadb.so | grep -vE " [A-Za-z] ($names|_init|_fini)\$" || true)"
 fi
 
-# Method and path, as the handlers know them and as they are described; /cluster/nodes/ is followed by a name.
-routes=$({
-	sed -nE 's|^\t\{"(/[^"]*)", QDB_METHOD_([A-Z]+),.*|\2 \1|p' src/http/routes.c
-	sed -nE 's|^static const Route node_route = \{NODES, QDB_METHOD_([A-Z]+),.*|\1 /cluster/nodes/{name}|p
-		s|^static const Route role_route = \{NODES, QDB_METHOD_([A-Z]+),.*|\1 /cluster/nodes/{name}/role|p' src/http/routes.c
-} | sort)
+# Method and path, as the tables of routes have them and as they are described.
+routes=$(sed -nE 's|^\t\{"(/[^"]*)", QDB_METHOD_([A-Z]+),.*|\2 \1|p
+		s|.*\{QDB_CHANGING_ROUTE\("(/[^"]*)", ([A-Z]+)\).*|\2 \1|p' src/*/*.c |
+	grep -v ' /bootstrap$' | sort)
 described=$(awk '/^[a-z]/ {in_paths = $1 == "paths:"} in_paths && /^  \// {path = $1; sub(/:$/, "", path)}
 	in_paths && /^    (get|post|patch|delete|put):/ {method = toupper($1); sub(/:$/, "", method); print method, path}' docs/openapi.yaml | sort)
 result "docs/openapi.yaml describes every route and no other" \

@@ -16,8 +16,8 @@ RAFT     = $(filter-out src/raft/storage%.c src/raft/disk.c,$(wildcard src/raft/
 LEFT_OUT += last_segment own_port probe sql_port
 
 # What the features do in the coordinator.  Backups, the bootstrap and the comparison of members are not simulated.
-FEATURES = config/change config/restart config/sync config/trial_coordinator upgrade/coordinator
-FEATURES += region/notice region/offer region/successor region/survey region/swap
+FEATURES = config/change config/coordinator config/restart config/sync config/trial_coordinator upgrade/coordinator
+FEATURES += region/coordinator region/founder region/notice region/offer region/successor region/survey region/swap
 
 CLUSTER  = $(filter-out $(foreach name,$(LEFT_OUT),%/$(name).c),$(wildcard src/cluster/*.c src/cluster/*/*.c)) \
 	$(FEATURES:%=src/%.c) $(RAFT) src/base/shmem.c

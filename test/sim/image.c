@@ -15,9 +15,10 @@
 
 #include "access/xlog.h"
 
-#include "config/differences_shmem.h"
 #include "cluster/election/election.h"
+#include "cluster/part.h"
 #include "cluster/peers/peers.h"
+#include "config/steps.h"
 #include "core/election/health.h"
 
 extern PGDLLEXPORT void sim_image_bind(void);
@@ -116,7 +117,20 @@ sim_image_configuration(const uint64_t *ids, int n, uint8_t *buf, size_t size)
 	return len;
 }
 
-/* ---- in place of config.c and config/switchover_check.c: all nodes are configured alike ---- */
+/* ---- in place of src/features.c ---- */
+
+extern const QdbCoordinatorPart qdb_config_part;
+extern const QdbCoordinatorPart qdb_region_part;
+extern const QdbCoordinatorPart qdb_upgrade_part;
+
+const QdbFeature *const qdb_features[] = {
+	&(const QdbFeature) {.coordinator = &qdb_config_part},
+	&(const QdbFeature) {.coordinator = &qdb_region_part},
+	&(const QdbFeature) {.coordinator = &qdb_upgrade_part},
+	NULL
+};
+
+/* ---- in place of config/exchange.c: all nodes are configured alike ---- */
 
 void
 qdb_config_tick(void)
@@ -126,12 +140,6 @@ qdb_config_tick(void)
 void
 qdb_receive_config(QdbPeer *peer, const QdbFrame *frame)
 {
-}
-
-bool
-qdb_switchover_is_unsafe(uint64 target, char why[QDB_REASON_SIZE])
-{
-	return false;
 }
 
 /* ---- in place of last_segment.c and the rest of freeze.c ---- */

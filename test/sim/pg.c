@@ -668,12 +668,6 @@ qdb_router_state_tick(void)
 }
 
 /* The declarative bootstrap has its own simulator, test/founding. */
-bool
-qdb_bootstrap_tick(void)
-{
-	return false;
-}
-
 void
 qdb_apply_listed_host(void)
 {
@@ -681,11 +675,6 @@ qdb_apply_listed_host(void)
 
 void
 qdb_copy_tick(void)
-{
-}
-
-void
-qdb_backup_tick(void)
 {
 }
 

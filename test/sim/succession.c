@@ -16,7 +16,7 @@
 
 #include <inttypes.h>
 
-#include "region/succession.h"
+#include "region/steps.h"
 
 #define OPERATOR_US		(40 * SIM_MS)
 #define RECOVER_US		(120 * SIM_SECOND)
@@ -130,7 +130,7 @@ call_recover(SimNode * node)
 	if (!qdb_succession_message_encode(&message, bytes, &length))
 		abort();
 	sim_trace(node, "is asked to recover its region");
-	(void) sim_request_bytes(node, QDB_REQ_RECOVER, bytes, length);
+	(void) sim_request_bytes(node, QDB_REQ_RECOVER_REGION, bytes, length);
 }
 
 static void
@@ -141,7 +141,7 @@ operate(SimNode * unused, uint64 a, uint64 b)
 		strike();
 	for (int i = 0; i < sim.nnodes; i++)
 	{
-		if (sim.nodes[i]->server_up && sim_find_request(sim.nodes[i], QDB_REQ_RECOVER, false) != NULL)
+		if (sim.nodes[i]->server_up && sim_find_request(sim.nodes[i], QDB_REQ_RECOVER_REGION, false) != NULL)
 			return;
 	}
 	for (int n = sim.split && sim_chance(30) ? 1 + (int) sim_below(3) : 0; n > 0; n--)

@@ -19,10 +19,9 @@
 #include "server/settings.h"
 #include "utils/timestamp.h"
 
-#include "backup/settings.h"
+#include "base/feature.h"
 #include "base/settings/bootstrap_settings.h"
 #include "base/settings/startup_check.h"
-#include "config/file_watch.h"
 #include "core/state/input.h"
 
 char	   *qdb_node_name = NULL;
@@ -66,10 +65,8 @@ int64		qdb_max_lag_us = -1;
 char	   *qdb_peers = NULL;
 char	   *qdb_region = NULL;
 char	   *qdb_upstream = NULL;
-char	   *qdb_ignore_differences = NULL;
+char	   *qdb_restore_tablespaces = NULL;
 int			qdb_clone_rate_kb = 0;
-int			qdb_compare_rate = 1000;
-int			qdb_compare_interval_s = 60;
 int			qdb_lost_wal_limit_mb = 1024;
 int			qdb_wal_retention_limit_mb = 4096;
 int			qdb_stall_timeout_ms = 10000;
@@ -435,18 +432,9 @@ qdb_define_settings(void)
 	DefineCustomStringVariable("quantadb.upstream", "Sets the member that this node streams WAL from if it is a non-voting replica.",
 							   "An empty string means the primary.", &qdb_upstream, "", PGC_SIGHUP, 0,
 							   NULL, NULL, NULL);
-	DefineCustomStringVariable("quantadb.ignore_differences", "Lists settings and authentication files that are allowed to differ from those of other members.",
-							   NULL, &qdb_ignore_differences, "", PGC_SIGHUP, GUC_LIST_INPUT,
-							   NULL, NULL, NULL);
 	DefineCustomIntVariable("quantadb.clone_rate", "Sets the maximum amount of data per second that this node sends or receives for a clone or rewind.",
 							"0 means no limit.", &qdb_clone_rate_kb, 0, 0, MAX_KILOBYTES,
 							PGC_SIGHUP, GUC_UNIT_KB, NULL, NULL, NULL);
-	DefineCustomIntVariable("quantadb.compare_rate", "Sets how many rows of shared tables are compared with peers per second.",
-							"0 turns the comparison off.", &qdb_compare_rate, 1000, 0, 1000000,
-							PGC_SIGHUP, 0, NULL, NULL, NULL);
-	DefineCustomIntVariable("quantadb.compare_interval", "Sets the pause between two comparisons of a shared table with a peer.",
-							NULL, &qdb_compare_interval_s, 60, 1, INT_MAX,
-							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
 	DefineCustomIntVariable("quantadb.priority", "Sets this node's failover priority.",
 							"Among nodes with equal WAL, the highest priority wins. A node with priority 0 never becomes the primary.",
 							&qdb_priority, 100, 0, 1000000,
@@ -476,9 +464,11 @@ qdb_define_settings(void)
 							GUC_NOT_IN_SAMPLE | GUC_NO_SHOW_ALL, NULL, NULL, NULL);
 	define_security_settings();
 	define_router_settings();
-	qdb_define_backup_settings();
+	DefineCustomStringVariable("quantadb.restore_tablespaces", "Sets where a restore by quantadb-backup places new tablespaces.",
+							   NULL, &qdb_restore_tablespaces, "", PGC_POSTMASTER,
+							   GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE | GUC_DISALLOW_IN_FILE, NULL, NULL, NULL);
 	qdb_define_bootstrap_settings();
-	qdb_define_file_watch_setting();
+	qdb_call_features(define_settings);
 	DefineCustomIntVariable("quantadb.read_timeout", "Sets the maximum time that a read waits for \"session\" or \"strict\" consistency.",
 							"0 disables the timeout.", &qdb_read_timeout_ms, 10000, 0, INT_MAX,
 							PGC_USERSET, GUC_UNIT_MS, NULL, NULL, NULL);

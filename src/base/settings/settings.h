@@ -64,13 +64,17 @@ extern char *qdb_min_lsn;
 extern int	qdb_read_timeout_ms;	/* 0: none */
 extern int64 qdb_max_lag_bytes; /* of quantadb.max_replica_lag; -1 off */
 extern int64 qdb_max_lag_us;
+
+/*
+ * Set only in the server that quantadb-backup recovers: "original", or the
+ * directory for all tablespaces.
+ */
+extern char *qdb_restore_tablespaces;
+
 extern char *qdb_peers;			/* additional member addresses, or "" */
-extern char *qdb_ignore_differences;
 extern char *qdb_region;		/* "" if none is set */
 extern char *qdb_upstream;		/* member to stream from; "" for the primary */
 extern int	qdb_clone_rate_kb;	/* per second; 0: unlimited */
-extern int	qdb_compare_rate;	/* rows per second; 0: no comparison */
-extern int	qdb_compare_interval_s;
 extern int	qdb_lost_wal_limit_mb;	/* of WAL kept below quantadb/lost */
 extern int	qdb_wal_retention_limit_mb; /* of WAL kept for members */
 extern int	qdb_stall_timeout_ms;	/* 0 disables the timeout */

@@ -102,11 +102,6 @@ extern void qdb_promotion_given_up(const char *why);
 #define QDB_CHANGING_HINT	"The state of the cluster is changing. Check quantadb_status() and try again."
 extern int	qdb_switchover_sqlstate(QdbResult result);
 
-/* ---- swap.c ---- */
-extern void qdb_start_swap(int slot, const QdbRequest *request);
-extern void qdb_swap_tick(void);
-extern void qdb_end_swap_requests(void);
-
 /* ---- freeze.c ---- */
 /* Stop WAL from becoming durable beyond *end.  Returns false if the caller must try again. */
 extern bool qdb_freeze_wal(XLogRecPtr *end);
@@ -162,6 +157,7 @@ extern const char *qdb_sql_port_failure(void);
 
 /* ---- handover.c ---- */
 extern void qdb_handover_turn(void);
+extern void qdb_abort_upgrade(const char *why);
 extern void qdb_give_seat_up(const char *why, bool stuck);
 
 /* True while this node has stepped down but delays its demotion. */

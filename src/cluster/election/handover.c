@@ -39,7 +39,7 @@
 #include "miscadmin.h"
 #include "storage/ipc.h"
 
-#include "config/differences_shmem.h"
+#include "base/feature.h"
 #include "base/router_shmem.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
@@ -157,6 +157,15 @@ keep_seat(void)
 	upgrade = 0;
 	next_sick_us = qdb_co.now_us + SICK_AGAIN_US;
 	go_to(STEP_NONE);
+}
+
+void
+qdb_abort_upgrade(const char *why)
+{
+	QdbCommand	command = {.type = QDB_CMD_UPGRADE_ABORT,.number = qdb_co.state->upgrade.number};
+
+	strlcpy(command.text, why, sizeof(command.text));
+	(void) qdb_propose(&command, NULL, 0, 0);
 }
 
 /* Tells the cluster why the MOVE came to nothing. */

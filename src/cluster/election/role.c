@@ -22,7 +22,7 @@
 #include "base/status.h"
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
-#include "cluster/operations.h"
+#include "cluster/part.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
 #include "core/upgrade/upgrade.h"
@@ -272,7 +272,7 @@ standing_reason(const QdbMember *self)
 		return QDB_WITNESS_WHY;
 	if (self->priority <= 0)
 		return "quantadb.priority is 0";
-	return qdb_config_lag();
+	return qdb_why_features_object();
 }
 
 static XLogRecPtr

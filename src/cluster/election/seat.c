@@ -20,7 +20,7 @@
 #include "postmaster/pgarch.h"
 
 #include "cluster/election/election.h"
-#include "cluster/operations.h"
+#include "cluster/part.h"
 #include "core/state/level.h"
 
 #define PROMOTE_US			(500 * 1000)
@@ -228,7 +228,7 @@ qdb_seat_turn(QdbNodeStep step, const QdbGrant *grant)
 	{
 		case QDB_STEP_PROMOTE:
 			/* The leader may have chosen this node by an older heartbeat. */
-			if (qdb_config_lag()[0] == '\0')
+			if (qdb_why_features_object()[0] == '\0')
 				promote(grant);
 			break;
 		case QDB_STEP_TAKE_SEAT:

@@ -16,6 +16,7 @@
 
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
+#include "cluster/part.h"
 #include "cluster/peers/peers.h"
 #include "core/state/overlap.h"
 #include "core/state/input.h"
@@ -246,7 +247,7 @@ qdb_wishes_turn(void)
 void
 qdb_end_wishes(void)
 {
-	qdb_end_swap_requests();
+	qdb_call_parts(end_requests);
 	for (int slot = 0; slot < QDB_MAX_REQUESTS; slot++)
 	{
 		if (!waiters[slot].used)

@@ -10,11 +10,6 @@
 
 #include "cluster/internal.h"
 
-/* ---- bootstrap.c ---- */
-
-/* Returns true while this server waits for the cluster that quantadb.voters describes. */
-extern bool qdb_bootstrap_tick(void);
-
 /* ---- copy.c ---- */
 extern void qdb_copy_tick(void);
 
@@ -111,12 +106,19 @@ extern bool qdb_recover_turn(void);
 extern void qdb_finish_recovery(void);
 extern void qdb_finish_exchange(void);
 
-/* ---- survey.c, notice.c, successor.c: recovery of a region; see succession.h ---- */
-extern void qdb_succession_tick(void);
-extern void qdb_receive_succession(QdbPeer *peer, const QdbFrame *frame);
-extern void qdb_receive_notice(QdbStranger *stranger, const QdbFrame *frame);
+#define QDB_MAX_SKIPPED_TIMELINES	64
 
-/* At startup, before Raft is opened.  Does not return if this node has yet to follow its region. */
-extern void qdb_resume_succession(void);
+/* NULL if no other member has reported its WAL. */
+extern const QdbPeer *qdb_most_advanced_peer(void);
+
+/* The state with all of this node's Raft log applied, or NULL if that does not list this node. */
+extern QdbState *qdb_foreseen_state(void);
+extern bool qdb_reaches_majority(const QdbState *state);
+
+/* succession is NULL unless a region recovers.  If Raft is closed afterwards, call qdb_restart_recovered(). */
+struct QdbSuccession;
+extern bool qdb_become_cluster(QdbState *state, QdbRecovery *recovery, const struct QdbSuccession *succession,
+							   char *why, size_t why_size);
+extern void qdb_restart_recovered(void);
 
 #endif							/* QDB_CLUSTER_MEMBERSHIP_H */

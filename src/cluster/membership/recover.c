@@ -13,8 +13,7 @@
  * state when it starts (qdb_finish_recovery).  Before it, nothing but its keys has changed, and the call is
  * repeated.  Then this process starts again, and the rest is a failover among one voter.
  *
- * For a region, survey.c chooses the node and successor.c records the decision first.  An
- * interrupted recovery is then completed at the next start, without another call.
+ * For a region, see region/founder.c.
  *
  *-------------------------------------------------------------------------
  */
@@ -30,19 +29,18 @@
 #include "storage/fd.h"
 #include "storage/ipc.h"
 
-#include "region/succession.h"
+#include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
+#include "core/region/succession.h"
 
 #define NEW_DIR			QDB_DIR "/raft.new"
 #define OLD_DIR			QDB_DIR "/raft.old"
-#define SKIP_MAX		64		/* timelines that are left out, at most */
-#define REGION_SKIP_MIN	32		/* the former cluster may fail over meanwhile */
 #define ANSWER_US		(200 * 1000)
 
 static int64 restart_us = 0;	/* recovered; this process starts again then */
 
-static const QdbPeer *
-most_advanced_peer(void)
+const QdbPeer *
+qdb_most_advanced_peer(void)
 {
 	const QdbPeer *most = NULL;
 
@@ -60,7 +58,7 @@ most_advanced_peer(void)
 static void
 tell_loss(const QdbState *state, char *text, size_t size)
 {
-	const QdbPeer *most = most_advanced_peer();
+	const QdbPeer *most = qdb_most_advanced_peer();
 	const QdbMember *member = most == NULL ? NULL : qdb_member_by_id(state, most->member);
 
 	if (member == NULL)
@@ -79,20 +77,6 @@ tell_loss(const QdbState *state, char *text, size_t size)
 				 "committed without this node since then are lost.",
 				 LSN_FORMAT_ARGS(qdb_co.wal_end), member->name,
 				 (long long) ((qdb_co.now_us - most->heard_us) / 1000000));
-}
-
-static char *
-describe_succession(const QdbState *state)
-{
-	const QdbPeer *most = most_advanced_peer();
-	const QdbMember *member = most == NULL ? NULL : qdb_member_by_id(state, most->member);
-	char	   *text = psprintf("Node \"%s\" becomes the primary. Its WAL ends at %X/%X, and any transactions committed after that point are lost.",
-								qdb_co.self.name, LSN_FORMAT_ARGS(qdb_co.wal_end));
-
-	if (member == NULL || most->wal_end <= qdb_co.wal_end)
-		return text;
-	return psprintf("%s Node \"%s\", last reached %lld s ago, had %llu bytes more.", text, member->name,
-					(long long) ((qdb_co.now_us - most->heard_us) / 1000000), (unsigned long long) (most->wal_end - qdb_co.wal_end));
 }
 
 /* Without a majority, a changed quantadb.priority does not reach the replicated state. */
@@ -206,8 +190,8 @@ store_folder(const QdbState *state, char *why, size_t why_size)
 }
 
 /* In the order of the header.  False with why. */
-static bool
-become_cluster(QdbState *state, QdbRecovery *recovery, const QdbSuccession *succession, char *why, size_t why_size)
+bool
+qdb_become_cluster(QdbState *state, QdbRecovery *recovery, const QdbSuccession *succession, char *why, size_t why_size)
 {
 	QdbIdentity old = qdb_co.self;
 	QdbResult	result;
@@ -242,7 +226,7 @@ fill_recovery(QdbRecovery *recovery, const char *name)
 	strlcpy(recovery->cluster_name, name, sizeof(recovery->cluster_name));
 	if (!pg_strong_random(&skip, sizeof(skip)) || !qdb_make_cluster_id(recovery->cluster_id))
 		return false;
-	recovery->skip_timelines = 1 + skip % SKIP_MAX;
+	recovery->skip_timelines = 1 + skip % QDB_MAX_SKIPPED_TIMELINES;
 	return true;
 }
 
@@ -275,11 +259,6 @@ qdb_start_recover(int slot, const QdbRequest *request)
 	const char *hint = "Copy the data with pg_basebackup, and create a new cluster from the copy with quantadb_init().";
 	QdbRecovery recovery;
 
-	if (request->length != 0)
-	{
-		qdb_start_region_recovery(slot, request);
-		return;
-	}
 	if (restart_us != 0)
 	{
 		refusal = "quantadb_recover() is already in progress on this node";
@@ -300,7 +279,7 @@ qdb_start_recover(int slot, const QdbRequest *request)
 		return;
 	}
 	tell_loss(state, loss, sizeof(loss));
-	if (!become_cluster(state, &recovery, NULL, why, sizeof(why)))
+	if (!qdb_become_cluster(state, &recovery, NULL, why, sizeof(why)))
 	{
 		qdb_refuse_request(slot, ERRCODE_IO_ERROR, why, "Correct the problem and call quantadb_recover() again.");
 		if (qdb_co.raft == NULL)
@@ -315,74 +294,11 @@ qdb_start_recover(int slot, const QdbRequest *request)
 	qdb_answer_request(slot, 0, answer);
 }
 
-/* The succession is on disk, so the node must not go on in the former cluster if this fails. */
-static bool
-become_successor(QdbState *state, const QdbSuccession *succession, char *why)
-{
-	QdbRecovery recovery = {.member = qdb_co.self.member,.promised = qdb_shared->promise.making,.time_us = qdb_unix_us()};
-	bool		ok;
-
-	strlcpy(recovery.cluster_id, succession->notice.cluster_id, sizeof(recovery.cluster_id));
-	strlcpy(recovery.cluster_name, succession->cluster_name, sizeof(recovery.cluster_name));
-	recovery.skip_timelines = succession->notice.last_skipped - Min(state->greatest_timeline, succession->notice.last_skipped);
-	ok = become_cluster(state, &recovery, succession, why, QDB_REASON_SIZE);
-	qdb_close_raft();
-	return ok;
-}
-
-void
-qdb_found_successor(QdbState *state, QdbSuccession *succession, QdbSuccessionMessage *outcome)
-{
-	QdbNotice  *notice = &succession->notice;
-	const char *description = describe_succession(state);
-	uint8		skip;
-
-	strlcpy(outcome->hint, "Correct the problem and call quantadb_recover() again.", sizeof(outcome->hint));
-	if (!pg_strong_random(&skip, sizeof(skip)) || !qdb_make_cluster_id(notice->cluster_id))
-	{
-		strlcpy(outcome->text, "could not generate a random cluster ID", sizeof(outcome->text));
-		return;
-	}
-	succession->founder = true;
-	strlcpy(notice->former_id, qdb_co.self.cluster_id, sizeof(notice->former_id));
-	notice->last_skipped = state->greatest_timeline + REGION_SKIP_MIN + skip % (SKIP_MAX - REGION_SKIP_MIN + 1);
-	if (!qdb_begin_succession(succession, state, outcome->text))
-		return;
-	ereport(LOG, (errmsg("[cluster] creating new cluster %s from the nodes of region \"%s\"", notice->cluster_id, succession->region),
-				  errdetail("%s", description)));
-	outcome->ok = become_successor(state, succession, outcome->text);
-	if (outcome->ok)
-		snprintf(outcome->text, sizeof(outcome->text), "%s %s", notice->cluster_id, description);
-	else
-		snprintf(outcome->hint, sizeof(outcome->hint), "Correct the problem on node \"%s\". The recovery then continues automatically.",
-				 qdb_co.self.name);
-}
-
 void
 qdb_restart_recovered(void)
 {
 	restart_us = qdb_now_us() + ANSWER_US;
 	qdb_mesh_stop();
-}
-
-/* At startup: the succession was recorded, but the Raft log is still the former cluster's. */
-static void
-finish_succession(void)
-{
-	const QdbSuccession *succession = qdb_own_succession();
-	QdbState   *state;
-	char		why[QDB_REASON_SIZE] = "could not read the cluster state from the Raft log";
-
-	if (succession == NULL || strcmp(succession->notice.former_id, qdb_co.self.cluster_id) != 0)
-		return;
-	ereport(LOG, (errmsg("[cluster] completing the interrupted creation of cluster %s", succession->notice.cluster_id)));
-	state = qdb_foreseen_state();
-	if (state == NULL || !become_successor(state, succession, why))
-		ereport(ERROR,
-				(errcode(ERRCODE_IO_ERROR),
-				 errmsg("[cluster] could not create the new cluster %s: %s", succession->notice.cluster_id, why),
-				 errhint("Correct the problem. The node keeps trying.")));
-	qdb_restart_recovered();
 }
 
 /*
@@ -422,10 +338,7 @@ qdb_finish_recovery(void)
 	QdbIdentity old = qdb_co.self;
 
 	if (self == NULL || strcmp(qdb_co.state->cluster_id, qdb_co.self.cluster_id) == 0)
-	{
-		finish_succession();
 		return;
-	}
 	ereport(LOG, (errmsg("[cluster] this node belongs to the new cluster %s", qdb_co.state->cluster_id)));
 	strlcpy(qdb_co.self.cluster_id, qdb_co.state->cluster_id, sizeof(qdb_co.self.cluster_id));
 	qdb_identity_store(&qdb_co.self);

@@ -14,9 +14,9 @@
 #include "access/xlog.h"
 
 #include "base/settings/bootstrap_settings.h"
+#include "base/settings/limit_change.h"
 #include "base/status.h"
 #include "cluster/election/election.h"
-#include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
 #include "core/state/level.h"
@@ -136,7 +136,11 @@ fill_heartbeat(QdbHeartbeat *beat)
 		beat->quorum = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
 	beat->archived = archived;
 	beat->archived_timeline = archived_timeline;
-	qdb_advertised_limits(beat->limits);
+	/* In a rolling restart, standbys may need less than the primary has. */
+	if (qdb_co.state->operations.restart.number > 0 && !RecoveryInProgress())
+		qdb_recorded_limits(beat->limits);
+	else
+		qdb_own_limits(beat->limits);
 	beat->ncaught_up = collect_caught_up(beat->caught_up);
 }
 

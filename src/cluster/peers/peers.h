@@ -84,9 +84,4 @@ extern void qdb_seek_tick(void);
 /* Explain why this node is not in the replicated state, naming an unreachable member if any. */
 extern const char *qdb_why_not_in_state(void);
 
-/* ---- config.c ---- */
-
-extern void qdb_config_tick(void);
-extern void qdb_receive_config(QdbPeer *peer, const QdbFrame *frame);
-
 #endif							/* QDB_CLUSTER_PEERS_H */

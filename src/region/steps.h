@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
- * succession.h
- *		What the files share that recover a region (core/region/succession.h).
+ * steps.h
+ *		What the files share that swap and recover regions in the coordinator.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_REGION_SUCCESSION_H
-#define QDB_REGION_SUCCESSION_H
+#ifndef QDB_REGION_STEPS_H
+#define QDB_REGION_STEPS_H
 
 #include "cluster/membership/membership.h"
 #include "core/region/succession.h"
@@ -15,20 +15,18 @@
 
 /* ---- survey.c ---- */
 extern void qdb_start_region_recovery(int slot, const QdbRequest *request);
+extern void qdb_succession_tick(void);
+extern void qdb_receive_succession(QdbPeer *peer, const QdbFrame *frame);
 extern bool qdb_send_succession(QdbChannel *channel, const QdbSuccessionMessage *message);
 
-/* ---- recover.c ---- */
-
-/* The state with all of this node's Raft log applied, or NULL if that does not list this node. */
-extern QdbState *qdb_foreseen_state(void);
-extern bool qdb_reaches_majority(const QdbState *state);
+/* ---- founder.c ---- */
 
 /*
  * Create the successor, and fill in the outcome of the call.  If Raft is closed
  * afterwards, the caller must send the outcome and call qdb_restart_recovered().
  */
 extern void qdb_found_successor(QdbState *state, QdbSuccession *succession, QdbSuccessionMessage *outcome);
-extern void qdb_restart_recovered(void);
+extern void qdb_finish_succession(void);
 
 /* ---- successor.c ---- */
 
@@ -44,6 +42,9 @@ extern bool qdb_store_succession(void); /* logs failures */
 extern void qdb_end_succession(void);
 extern bool qdb_take_successor_certificates(const QdbNotice *notice, bool install);
 
+/* At startup, before Raft is opened.  Does not return if this node has yet to follow its region. */
+extern void qdb_resume_succession(void);
+
 /* Does not return. */
 extern void qdb_move_to_successor(void);
 
@@ -52,9 +53,15 @@ extern void qdb_move_to_successor(void);
 /* If so, this node is about to leave its cluster, and must not answer a survey. */
 extern bool qdb_has_taken_notice(void);
 extern void qdb_notice_tick(void);
+extern void qdb_receive_notice(QdbStranger *stranger, const QdbFrame *frame);
 extern void qdb_take_relayed_notice(const QdbPeer *peer, const QdbSuccessionMessage *message);
 
 /* ---- offer.c ---- */
 extern void qdb_offer_tick(void);
 
-#endif							/* QDB_REGION_SUCCESSION_H */
+/* ---- swap.c ---- */
+extern void qdb_start_swap(int slot, const QdbRequest *request);
+extern void qdb_swap_tick(void);
+extern void qdb_end_swap_requests(void);
+
+#endif							/* QDB_REGION_STEPS_H */

@@ -1,0 +1,44 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup.h
+ *		What the files of scheduled backups share.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_BACKUP_BACKUP_H
+#define QDB_BACKUP_BACKUP_H
+
+#include "core/backup/backup.h"
+
+extern char *qdb_backup_command;	/* empty: no backups */
+extern int	qdb_backup_interval_s;	/* 0: only on request */
+extern int	qdb_backup_timeout_s;	/* 0: none */
+extern char *qdb_verify_command;	/* empty: backups are not verified */
+extern int	qdb_verify_interval_s;	/* 0: never */
+
+/* Protected by qdb_shared->mutex. */
+typedef struct QdbSharedBackup
+{
+	bool		requested;		/* by quantadb_backup(), and not yet started */
+	bool		running;		/* or its result is being recorded */
+} QdbSharedBackup;
+
+extern QdbSharedBackup *qdb_shared_backup;
+
+/* ---- coordinator.c ---- */
+extern void qdb_backup_tick(void);
+
+/* ---- verify.c ---- */
+
+/* A running verification is stopped unless "primary" is set.  None begins unless "may_start" is. */
+extern void qdb_verify_tick(bool primary, bool may_start);
+
+/* ---- verified.c ---- */
+
+/* Without a readable file, nothing counts as verified. */
+extern QdbVerified qdb_load_verified(void);
+
+/* On failure, logs the error and returns false. */
+extern bool qdb_store_verified(const QdbVerified *verified);
+
+#endif							/* QDB_BACKUP_BACKUP_H */

@@ -1,0 +1,93 @@
+/*-------------------------------------------------------------------------
+ *
+ * feature.c
+ *		Scheduled backups: their settings, shared memory and metrics.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <limits.h>
+
+#include "datatype/timestamp.h"
+#include "storage/ipc.h"
+#include "storage/shmem.h"
+#include "utils/guc.h"
+
+#include "backup/backup.h"
+#include "cluster/part.h"
+#include "http/http.h"
+
+char	   *qdb_backup_command = NULL;
+int			qdb_backup_interval_s = SECS_PER_DAY;
+int			qdb_backup_timeout_s = SECS_PER_DAY;
+char	   *qdb_verify_command = NULL;
+int			qdb_verify_interval_s = 7 * SECS_PER_DAY;
+QdbSharedBackup *qdb_shared_backup = NULL;
+
+static void
+define_settings(void)
+{
+	DefineCustomStringVariable("quantadb.backup_command", "Sets the shell command with which the primary takes a backup.",
+							   NULL, &qdb_backup_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.backup_interval", "Sets the time between the end of a successful backup and the start of the next.",
+							"0 takes backups only on request.", &qdb_backup_interval_s, SECS_PER_DAY, 0, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.backup_timeout", "Sets the time after which a running backup is stopped and counts as failed.",
+							"0 disables the timeout.", &qdb_backup_timeout_s, SECS_PER_DAY, 0, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
+	DefineCustomStringVariable("quantadb.backup_verify_command", "Sets the shell command with which the primary verifies the newest backup.",
+							   NULL, &qdb_verify_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.backup_verify_interval", "Sets the time between the end of a successful verification and the start of the next.",
+							"0 disables verification.", &qdb_verify_interval_s, 7 * SECS_PER_DAY, 0, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
+}
+
+static void
+shmem_request(void)
+{
+	RequestAddinShmemSpace(sizeof(QdbSharedBackup));
+}
+
+static void
+shmem_startup(void)
+{
+	bool		found;
+
+	qdb_shared_backup = ShmemInitStruct("quantadb backup", sizeof(QdbSharedBackup), &found);
+	if (!found)
+		memset(qdb_shared_backup, 0, sizeof(QdbSharedBackup));
+}
+
+static void
+put_metrics(StringInfo out, const QdbStatus *status)
+{
+	const QdbBackups *backups = &status->state->backups;
+	bool		scheduled = qdb_verify_command[0] != '\0' && qdb_verify_interval_s > 0;
+	QdbVerified verified = scheduled ? qdb_load_verified() : (QdbVerified) {0};
+
+	if (qdb_backup_command[0] != '\0' && qdb_backup_interval_s > 0)
+		qdb_put_metric(out, "backup_interval_seconds", "gauge",
+					   "Time between scheduled backups, as configured on this node.", qdb_backup_interval_s);
+	if (backups->success_us != 0)
+		qdb_put_metric(out, "backup_last_success_timestamp_seconds", "gauge",
+					   "Unix time at which the cluster's last successful backup ended.", backups->success_us / 1e6);
+	qdb_put_metric(out, "backup_failures", "gauge",
+				   "Backups that have failed since the last successful one.", backups->failures);
+	qdb_put_metric(out, "backup_verify_interval_seconds", "gauge",
+				   "Time between verifications of the newest backup, as configured on this node, or 0.",
+				   scheduled ? qdb_verify_interval_s : 0);
+	qdb_put_metric(out, "backup_verify_last_success_timestamp_seconds", "gauge",
+				   "Unix time at which this node last verified a backup, or 0.", verified.success_us / 1e6);
+	qdb_put_metric(out, "backup_verify_last_failure_timestamp_seconds", "gauge",
+				   "Unix time at which this node's last verification failed, or 0 if it succeeded.",
+				   verified.failure_us / 1e6);
+}
+
+const QdbFeature qdb_backup_feature = {
+	.define_settings = define_settings,
+	.shmem_request = shmem_request,
+	.shmem_startup = shmem_startup,
+	.coordinator = &(const QdbCoordinatorPart) {.tick = qdb_backup_tick},
+	.put_metrics = put_metrics,
+};

@@ -1,0 +1,84 @@
+/*-------------------------------------------------------------------------
+ *
+ * feature.h
+ *		The interface through which the engine calls the features.
+ *
+ * The engine includes no header of a feature.  A feature defines one QdbFeature,
+ * in its file feature.c, and has one line in src/features.c.  Its SQL functions
+ * need no entry, because the server finds them by name.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_BASE_FEATURE_H
+#define QDB_BASE_FEATURE_H
+
+#include "lib/stringinfo.h"
+
+#include "core/state/state.h"
+
+struct QdbStatus;
+
+/* Each member can be NULL. */
+typedef struct QdbFeature
+{
+	/* In the postmaster, in this order. */
+	void		(*define_settings) (void);
+	void		(*install) (void);	/* hooks and background workers */
+	void		(*shmem_request) (void);
+	void		(*shmem_startup) (void);	/* also in a crash restart */
+
+	/* Replaces the last three in a server that pg_upgrade has started. */
+	void		(*install_for_pg_upgrade) (void);
+
+	/* In the coordinator (cluster/part.h). */
+	const struct QdbCoordinatorPart *coordinator;
+
+	/* In the HTTP worker (http/http.h).  The last route has no path. */
+	const struct QdbHttpRoute *routes;
+	void		(*put_metrics) (StringInfo out, const struct QdbStatus *status);
+
+	/* In any process; see the functions below. */
+	bool		(*switchover_is_unsafe) (uint64 target, char why[QDB_REASON_SIZE]);
+	int			(*member_differences) (uint64 member, char names[QDB_REASON_SIZE]);
+} QdbFeature;
+
+/* Defined in features.c.  The last element is NULL. */
+extern const QdbFeature *const qdb_features[];
+
+#define qdb_foreach_feature(feature) \
+	for (const QdbFeature *const *feature##_at = qdb_features, *feature; (feature = *feature##_at) != NULL; feature##_at++)
+
+/* Calls that member of each feature that has it. */
+#define qdb_call_features(member, ...) \
+	do { \
+		qdb_foreach_feature(feature) \
+			if (feature->member != NULL) \
+				feature->member(__VA_ARGS__); \
+	} while (0)
+
+/* On the primary: would an unforced switchover to this member cause damage that waiting or a repair can avoid? */
+static inline bool
+qdb_switchover_is_unsafe(uint64 target, char why[QDB_REASON_SIZE])
+{
+	qdb_foreach_feature(feature)
+	{
+		if (feature->switchover_is_unsafe != NULL && feature->switchover_is_unsafe(target, why))
+			return true;
+	}
+	return false;
+}
+
+/* Counts and names the settings in which a member differs from the primary, or without one from this node. */
+static inline int
+qdb_member_differences(uint64 member, char names[QDB_REASON_SIZE])
+{
+	names[0] = '\0';
+	qdb_foreach_feature(feature)
+	{
+		if (feature->member_differences != NULL)
+			return feature->member_differences(member, names);
+	}
+	return 0;
+}
+
+#endif							/* QDB_BASE_FEATURE_H */

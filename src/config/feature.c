@@ -1,0 +1,37 @@
+/*-------------------------------------------------------------------------
+ *
+ * feature.c
+ *		Shared configuration, the comparison of members, and rolling restarts.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "utils/guc.h"
+
+#include "cluster/part.h"
+#include "config/differences_shmem.h"
+#include "config/file_watch.h"
+
+extern const QdbCoordinatorPart qdb_config_part;
+
+char	   *qdb_ignore_differences = NULL;
+
+static void
+define_settings(void)
+{
+	DefineCustomStringVariable("quantadb.ignore_differences",
+							   "Lists settings and authentication files that are allowed to differ from those of other members.",
+							   NULL, &qdb_ignore_differences, "", PGC_SIGHUP, GUC_LIST_INPUT,
+							   NULL, NULL, NULL);
+	qdb_define_file_watch_setting();
+}
+
+const QdbFeature qdb_config_feature = {
+	.define_settings = define_settings,
+	.shmem_request = qdb_configs_shmem_request,
+	.shmem_startup = qdb_configs_shmem_startup,
+	.coordinator = &qdb_config_part,
+	.switchover_is_unsafe = qdb_find_switchover_harm,
+	.member_differences = qdb_count_differences,
+};

@@ -1,0 +1,63 @@
+/*-------------------------------------------------------------------------
+ *
+ * feature.c
+ *		Tables that are written in several regions.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <limits.h>
+
+#include "utils/guc.h"
+
+#include "base/feature.h"
+#include "http/http.h"
+#include "multimaster/peer_stats.h"
+#include "multimaster/peers.h"
+
+int			qdb_compare_rate = 1000;
+int			qdb_compare_interval_s = 60;
+
+static void
+define_settings(void)
+{
+	DefineCustomIntVariable("quantadb.compare_rate",
+							"Sets how many rows of shared tables are compared with peers per second.",
+							"0 turns the comparison off.", &qdb_compare_rate, 1000, 0, 1000000,
+							PGC_SIGHUP, 0, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.compare_interval",
+							"Sets the pause between two comparisons of a shared table with a peer.",
+							NULL, &qdb_compare_interval_s, 60, 1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
+}
+
+static void
+put_metrics(StringInfo out, const QdbStatus *status)
+{
+	QdbPeerGauges sum;
+
+	qdb_put_metric(out, "conflicts_total", "counter",
+				   "Writes to shared tables that lost a conflict, as detected by this node.",
+				   pg_atomic_read_u64(&qdb_shared->counters.conflicts));
+
+	/* Only a primary that has peers knows the rest. */
+	if (!qdb_sum_peer_gauges(&sum))
+		return;
+	qdb_put_metric(out, "held_tables", "gauge",
+				   "Shared tables whose changes from a peer are held after an error.", sum.held_tables);
+	qdb_put_metric(out, "differing_rows", "gauge",
+				   "Rows of shared tables that were found to differ from a peer's.", sum.differing_rows);
+	qdb_put_metric(out, "read_only_shared_tables", "gauge",
+				   "Shared tables that refuse writes until this region has caught up.", sum.read_only_tables);
+	qdb_put_metric(out, "one_sided_tables", "gauge",
+				   "Shared tables that a peer has dropped or stopped sharing.", sum.one_sided_tables);
+}
+
+const QdbFeature qdb_multimaster_feature = {
+	.define_settings = define_settings,
+	.install = qdb_install_peer_subscriptions,
+	.shmem_request = qdb_peer_stats_shmem_request,
+	.shmem_startup = qdb_peer_stats_shmem_startup,
+	.put_metrics = put_metrics,
+};

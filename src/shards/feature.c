@@ -1,0 +1,40 @@
+/*-------------------------------------------------------------------------
+ *
+ * feature.c
+ *		Clusters as the nodes of Citus.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "base/feature.h"
+#include "http/http.h"
+#include "shards/shards.h"
+#include "shards/stats.h"
+
+/* Only the primary of a coordinator group knows the groups. */
+static void
+put_metrics(StringInfo out, const QdbStatus *status)
+{
+	uint32		groups = pg_atomic_read_u32(&qdb_shard_stats->groups);
+
+	qdb_put_metric(out, "shard_resolved_total", "counter",
+				   "Distributed transactions in doubt that this node committed or rolled back.",
+				   pg_atomic_read_u64(&qdb_shard_stats->resolved));
+	if (groups == 0)
+		return;
+	qdb_put_metric(out, "shard_groups", "gauge",
+				   "Groups of the sharded databases that this node coordinates.", groups);
+	qdb_put_metric(out, "shard_unfit_groups", "gauge", "Groups that are unreachable or have unsafe settings.",
+				   pg_atomic_read_u32(&qdb_shard_stats->unfit));
+	qdb_put_metric(out, "shard_in_doubt_transactions", "gauge",
+				   "Transactions of Citus that have been prepared for more than 2 seconds, in all groups.",
+				   pg_atomic_read_u32(&qdb_shard_stats->in_doubt));
+}
+
+const QdbFeature qdb_shards_feature = {
+	.install = qdb_register_shard_launcher,
+	.shmem_request = qdb_shard_stats_shmem_request,
+	.shmem_startup = qdb_shard_stats_shmem_startup,
+	.put_metrics = put_metrics,
+};
