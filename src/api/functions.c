@@ -31,6 +31,7 @@
 #include "api/sql.h"
 #include "base/bootstrap.h"
 #include "base/settings/cluster_setting.h"
+#include "core/state/cluster_commands.h"
 #include "core/state/input.h"
 
 #define PROPOSE_TIMEOUT_MS		15000
@@ -195,7 +196,8 @@ qdb_run_command(QdbCommand *command, const char *what)
 Datum
 qdb_sql_raise_level(PG_FUNCTION_ARGS)
 {
-	QdbCommand	command = {.type = QDB_CMD_LEVEL,.number = 3};
+	QdbCmdLevel needed = {.level = 3};
+	QdbCommand	command = qdb_pack_level(&needed);
 	uint32		level;
 
 	if (qdb_shared == NULL || !qdb_shared->member)
@@ -203,7 +205,7 @@ qdb_sql_raise_level(PG_FUNCTION_ARGS)
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	level = qdb_shared->state.level;
 	LWLockRelease(qdb_shared->state_lock);
-	if (level < command.number)
+	if (level < needed.level)
 		qdb_run_command(&command, "raise the cluster version");
 	PG_RETURN_VOID();
 }

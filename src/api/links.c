@@ -18,6 +18,7 @@
 #include "base/api_token.h"
 #include "base/router_shmem.h"
 #include "core/link/cluster_link.h"
+#include "core/link/link_commands.h"
 
 #define VERIFY_US	INT64CONST(10000000)
 #define POLL_MS		10
@@ -41,16 +42,18 @@ require_links(void)
 Datum
 qdb_sql_link_token(PG_FUNCTION_ARGS)
 {
-	QdbCommand	command = {.type = QDB_CMD_LINK_TOKEN_ADD};
+	QdbCmdLinkTokenAdd args = {0};
+	QdbCommand	command;
 	QdbLinkTokenText token;
 	char		text[QDB_TOKEN_TEXT_SIZE];
 
 	require_links();
-	if (!qdb_new_secret(&token.id, token.secret) || !qdb_hash_secret(token.secret, command.api_token.secret_hash) ||
-		!pg_strong_random(command.token.secret_hash, sizeof(command.token.secret_hash)))
+	if (!qdb_new_secret(&token.id, token.secret) || !qdb_hash_secret(token.secret, args.secret_hash) ||
+		!pg_strong_random(args.seal_key, sizeof(args.seal_key)))
 		ereport(ERROR, (errcode(ERRCODE_INTERNAL_ERROR), errmsg("could not generate a random token")));
-	command.api_token.id = token.id;
-	qdb_set_token_creator(&command.api_token);
+	args.id = token.id;
+	qdb_set_token_creator(args.creator);
+	command = qdb_pack_link_token_add(&args);
 	qdb_run_command(&command, "create a link token");
 	strlcpy(token.cluster_id, qdb_copy_state()->cluster_id, sizeof(token.cluster_id));
 	qdb_link_token_format(&token, text);
@@ -60,12 +63,14 @@ qdb_sql_link_token(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_revoke_link_token(PG_FUNCTION_ARGS)
 {
-	QdbCommand	command = {.type = QDB_CMD_LINK_TOKEN_REVOKE};
+	QdbCmdLinkTokenRevoke args;
+	QdbCommand	command;
 
 	qdb_refuse_in_block("quantadb_revoke_link_token()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();
-	command.api_token.id = qdb_token_id_argument(PG_GETARG_TEXT_PP(0), QDB_LINK_TOKEN_PREFIX, "quantadb_link_tokens");
+	args.id = qdb_token_id_argument(PG_GETARG_TEXT_PP(0), QDB_LINK_TOKEN_PREFIX, "quantadb_link_tokens");
+	command = qdb_pack_link_token_revoke(&args);
 	qdb_run_command(&command, "revoke the link token");
 	PG_RETURN_VOID();
 }
@@ -182,9 +187,11 @@ verify_link(const char *name, QdbLinkStatus *status)
 static void
 drop_link(const char *name)
 {
-	QdbCommand	command = {.type = QDB_CMD_LINK_DROP};
+	QdbCmdLinkDrop args = {0};
+	QdbCommand	command;
 
-	strlcpy(command.node, name, sizeof(command.node));
+	strlcpy(args.name, name, sizeof(args.name));
+	command = qdb_pack_link_drop(&args);
 	qdb_run_command(&command, "drop the link");
 }
 

@@ -50,7 +50,7 @@ extern void qdb_alter_system(const char *name, const char *value);
 
 /* ---- tokens.c ---- */
 
-extern void qdb_set_token_creator(QdbApiToken *token);
+extern void qdb_set_token_creator(char *name);	/* of QDB_NAME_SIZE bytes */
 extern uint64 qdb_token_id_argument(const struct varlena *argument, const char *prefix, const char *view);
 extern Datum qdb_unix_timestamp(int64 unix_us);
 

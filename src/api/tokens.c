@@ -57,12 +57,11 @@ role_argument(const char *text)
 }
 
 void
-qdb_set_token_creator(QdbApiToken *token)
+qdb_set_token_creator(char *name)
 {
 	char	   *creator = qdb_utf8(GetUserNameFromId(GetUserId(), false));
 
-	strlcpy(token->creator, creator,
-			pg_encoding_mbcliplen(PG_UTF8, creator, strlen(creator), sizeof(token->creator) - 1) + 1);
+	strlcpy(name, creator, pg_encoding_mbcliplen(PG_UTF8, creator, strlen(creator), QDB_NAME_SIZE - 1) + 1);
 }
 
 Datum
@@ -92,7 +91,7 @@ qdb_sql_api_token(PG_FUNCTION_ARGS)
 				 errhint("Try again.")));
 	stored->id = token.id;
 	stored->expires_us = qdb_unix_us() + ttl;
-	qdb_set_token_creator(stored);
+	qdb_set_token_creator(stored->creator);
 	qdb_run_command(&command, "create an HTTP token");
 	qdb_token_format(&token, shown);
 	PG_RETURN_TEXT_P(cstring_to_text(shown));

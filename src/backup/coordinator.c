@@ -35,8 +35,8 @@ static int64 started_us;
 static StopReason stopped;
 
 /* The latest success, and the latest failure after it. */
-static QdbCommand last_success;
-static QdbCommand last_failure;
+static QdbCmdBackup last_success;
+static QdbCmdBackup last_failure;
 
 static bool reporting = false;
 static bool report_refused = false;
@@ -55,13 +55,11 @@ known_backups(void)
 static void
 note_result(bool success, const char *text)
 {
-	QdbCommand	command = {.type = QDB_CMD_BACKUP,.flag = success};
+	QdbCmdBackup result = {.run = known_backups().runs + 1,.succeeded = success,.ended_us = qdb_unix_us()};
 
-	command.number = known_backups().runs + 1;
-	command.time_us = qdb_unix_us();
-	strlcpy(command.node, qdb_co.self.name, sizeof(command.node));
-	strlcpy(command.text, text, sizeof(command.text));
-	*(success ? &last_success : &last_failure) = command;
+	strlcpy(result.node, qdb_co.self.name, sizeof(result.node));
+	strlcpy(result.message, text, sizeof(result.message));
+	*(success ? &last_success : &last_failure) = result;
 	ereport(success ? LOG : WARNING, (errmsg("[cluster] %s", text)));
 }
 
@@ -84,17 +82,19 @@ static bool
 report_results(void)
 {
 	uint64		recorded = qdb_co.state->backups.runs;
-	QdbCommand *command = last_success.number > recorded ? &last_success : &last_failure;
+	const QdbCmdBackup *result = last_success.run > recorded ? &last_success : &last_failure;
 
-	if (command->number <= recorded)
+	if (result->run <= recorded)
 	{
 		report_refused = false;
 		return false;
 	}
 	if (!reporting && qdb_co.now_us >= next_report_us)
 	{
+		QdbCommand	command = qdb_pack_backup(result);
+
 		reporting = true;
-		if (!qdb_propose(command, report_done, 0, 0))
+		if (!qdb_propose(&command, report_done, 0, 0))
 			reporting = false;
 	}
 	return true;

@@ -17,6 +17,7 @@
 #include "base/router_shmem.h"
 #include "base/status.h"
 #include "cluster/internal.h"
+#include "core/link/link_commands.h"
 
 /* Each start briefly needs a background worker slot, so starts are spread out. */
 #define START_INTERVAL_US	INT64CONST(50000)
@@ -88,10 +89,12 @@ record_addresses(void)
 		qdb_read_link_status(qdb_co.state, i, &status);
 		if (status.open && strcmp(status.addresses, link->addresses) != 0)
 		{
-			QdbCommand	command = {.type = QDB_CMD_LINK_ADDRESSES,.number = link->revision};
+			QdbCmdLinkAddresses args = {.revision = link->revision};
+			QdbCommand	command;
 
-			strlcpy(command.node, link->name, sizeof(command.node));
-			strlcpy(command.value, status.addresses, sizeof(command.value));
+			strlcpy(args.name, link->name, sizeof(args.name));
+			strlcpy(args.addresses, status.addresses, sizeof(args.addresses));
+			command = qdb_pack_link_addresses(&args);
 			(void) qdb_propose(&command, NULL, 0, 0);
 			return;
 		}

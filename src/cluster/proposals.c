@@ -15,6 +15,7 @@
 #include "cluster/membership/membership.h"
 #include "cluster/operations.h"
 #include "cluster/peers/peers.h"
+#include "core/state/cluster_commands.h"
 #include "core/state/level.h"
 
 #define MAX_PROPOSALS		64
@@ -178,13 +179,13 @@ try_send(Proposal *proposal)
 		qdb_proposal_finished(proposal->id, true, screened);
 		return;
 	}
-	needed = command.type == QDB_CMD_LEVEL ? (uint32) command.number : qdb_command_level(&command);
+	needed = command.type == QDB_CMD_LEVEL ? (uint32) qdb_unpack_level(&command).level : qdb_command_level(&command);
 	proposal->held = qdb_is_raft_leader() && needed > qdb_co.state->level;
 
 	/* Asking raises the level for good, which a refused operation must not do. */
 	if (qdb_is_raft_leader() && !is_admitted(proposal, &command))
 		return;
-	level = qdb_ask_level_without(needed, command.type == QDB_CMD_MEMBER_REPLACE ? command.number : 0);
+	level = qdb_ask_level_without(needed, qdb_replaced_member(&command));
 	if (level == QDB_LEVEL_UNSUPPORTED ||
 		(level == QDB_LEVEL_PENDING && proposal->origin != 0 && qdb_now_us() > proposal->created_us + FORWARDED_LEVEL_US))
 	{

@@ -50,34 +50,34 @@ proposal_done(uint64 a, uint64 b, bool known, QdbResult result)
 }
 
 static void
-propose(QdbCommand *command, QdbProposalDone done)
+propose(const QdbCmdRestart *args, QdbProposalDone done)
 {
-	strlcpy(command->node, qdb_co.self.name, sizeof(command->node));
+	QdbCommand	command = qdb_pack_restart(args);
+
+	strlcpy(command.node, qdb_co.self.name, sizeof(command.node));
 	proposing = true;
-	if (!qdb_propose(command, done, 0, 0))
+	if (!qdb_propose(&command, done, 0, 0))
 		proposing = false;
 }
 
 static void
 propose_step(const char *step, XLogRecPtr replay_lsn, QdbProposalDone done)
 {
-	QdbCommand	command;
+	QdbCmdRestart args = qdb_restart_step_args(qdb_co.state, step);
 
-	qdb_make_restart_command(qdb_co.state, step, &command);
-	command.member.id = qdb_co.self.member;
-	command.since_us = PgStartTime;
-	command.report.end_lsn = replay_lsn;
-	propose(&command, done);
+	args.member = qdb_co.self.member;
+	args.started_us = PgStartTime;
+	args.replay_lsn = replay_lsn;
+	propose(&args, done);
 }
 
 static void
 end_restart(const char *error)
 {
-	QdbCommand	command;
+	QdbCmdRestart args = qdb_restart_step_args(qdb_co.state, QDB_RESTART_END);
 
-	qdb_make_restart_command(qdb_co.state, QDB_RESTART_END, &command);
-	strlcpy(command.text, error, sizeof(command.text));
-	propose(&command, proposal_done);
+	strlcpy(args.error, error, sizeof(args.error));
+	propose(&args, proposal_done);
 }
 
 static void

@@ -15,6 +15,7 @@
 #include "api/sql.h"
 #include "config/cluster_config.h"
 #include "core/config/hba_text.h"
+#include "core/state/cluster_commands.h"
 
 /* Longer than the three phases of config/change.c. */
 #define CHANGE_TIMEOUT_MS	60000
@@ -93,7 +94,8 @@ change_config(FunctionCallInfo fcinfo, const char *name, const char *value, cons
 	size_t		length = sizeof(request->command);
 	QdbConfigVersion version;
 	QdbConfigEntry entry;
-	QdbCommand	command = {.type = QDB_CMD_LEVEL,.number = 3};
+	QdbCmdLevel needed = {.level = 3};
+	QdbCommand	command = qdb_pack_level(&needed);
 
 	if (value == NULL && !qdb_find_entry(base, name, &entry))
 	{
@@ -106,7 +108,7 @@ change_config(FunctionCallInfo fcinfo, const char *name, const char *value, cons
 				 errmsg("the cluster's configuration would be too large"),
 				 errdetail("A value or a line can have %d bytes, and all of them together %d kB.",
 						   QDB_ENTRY_VALUE_SIZE - 1, QDB_CONFIG_MAX_BYTES / 1024)));
-	if (state->level < command.number)
+	if (state->level < needed.level)
 		qdb_run_command(&command, "raise the cluster version");
 	version = qdb_version_of_config(text);
 	qdb_make_config_command(&version, &command);

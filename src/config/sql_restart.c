@@ -68,14 +68,9 @@ has_successor(const QdbStatus *status)
 }
 
 static void
-run_step(const QdbState *state, const char *step, bool flag, const char *text, const char *what)
+run_step(QdbCommand command, const char *what)
 {
-	QdbCommand	command;
-
-	qdb_make_restart_command(state, step, &command);
-	command.flag = flag;
 	strlcpy(command.node, qdb_shared->identity.name, sizeof(command.node));
-	strlcpy(command.text, text, sizeof(command.text));
 	qdb_run_command(&command, what);
 }
 
@@ -106,7 +101,7 @@ qdb_sql_restart(PG_FUNCTION_ARGS)
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("node \"%s\" has not finished its part of the previous rolling restart", qdb_restarting_member(status->state)->name),
 				 errhint("Try again when the view quantadb_restarts no longer names the node.")));
-	run_step(status->state, QDB_RESTART_BEGIN, PG_GETARG_BOOL(0), "", "begin a rolling restart");
+	run_step(qdb_begin_restart_command(status->state, PG_GETARG_BOOL(0)), "begin a rolling restart");
 	PG_RETURN_INT64(status->state->operations.restart.number + 1);
 }
 
@@ -120,7 +115,12 @@ qdb_sql_cancel_restart(PG_FUNCTION_ARGS)
 	qdb_refuse_in_block("quantadb_cancel_restart()");
 	state = qdb_copy_state();
 	if (state->operations.restart.active)
-		run_step(state, QDB_RESTART_END, false, "the rolling restart was canceled", "cancel the rolling restart");
+	{
+		QdbCmdRestart args = qdb_restart_step_args(state, QDB_RESTART_END);
+
+		strlcpy(args.error, "the rolling restart was canceled", sizeof(args.error));
+		run_step(qdb_pack_restart(&args), "cancel the rolling restart");
+	}
 	else
 		ereport(NOTICE, (errmsg("no rolling restart is in progress, skipping")));
 	PG_RETURN_VOID();

@@ -16,6 +16,7 @@
 
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
+#include "core/region/swap_command.h"
 #include "core/state/overlap.h"
 #include "core/region/region_swap.h"
 #include "region/steps.h"
@@ -68,9 +69,11 @@ static void request_done(uint64 number, uint64 repeated, bool known, QdbResult r
 static void
 propose_request(int slot, bool repeated)
 {
-	QdbCommand	command = {.type = QDB_CMD_SWAP,.number = waiters[slot].number};
+	QdbCmdSwap	args = {.swap_number = waiters[slot].number};
+	QdbCommand	command;
 
-	strlcpy(command.value, waiters[slot].region, sizeof(command.value));
+	strlcpy(args.region, waiters[slot].region, sizeof(args.region));
+	command = qdb_pack_swap(&args);
 	waiters[slot].proposed = true;
 	if (!qdb_propose(&command, request_done, slot, repeated))
 		fail(slot, ERRCODE_CONFIGURATION_LIMIT_EXCEEDED, "too many cluster commands are in progress", "Try again later.");

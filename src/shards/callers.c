@@ -13,6 +13,7 @@
 #include "utils/tuplestore.h"
 
 #include "api/sql.h"
+#include "core/link/link_commands.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_link_callers);
 PG_FUNCTION_INFO_V1(qdb_sql_forget_link_caller);
@@ -43,7 +44,8 @@ qdb_sql_link_callers(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_forget_link_caller(PG_FUNCTION_ARGS)
 {
-	QdbCommand	command = {.type = QDB_CMD_CALLER_FORGET};
+	QdbCmdCallerForget args = {0};
+	QdbCommand	command;
 	const char *cluster_id;
 
 	qdb_refuse_in_block("quantadb_forget_link_caller()");
@@ -55,7 +57,8 @@ qdb_sql_forget_link_caller(PG_FUNCTION_ARGS)
 				(errcode(ERRCODE_UNDEFINED_OBJECT),
 				 errmsg("no epoch is recorded for cluster \"%s\"", cluster_id),
 				 errhint("The cluster IDs are listed in the view quantadb_link_callers.")));
-	strlcpy(command.value, cluster_id, sizeof(command.value));
+	strlcpy(args.cluster_id, cluster_id, sizeof(args.cluster_id));
+	command = qdb_pack_caller_forget(&args);
 	qdb_run_command(&command, "forget the calling cluster");
 	PG_RETURN_VOID();
 }

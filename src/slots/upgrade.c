@@ -32,6 +32,7 @@
 #include "utils/pg_lsn.h"
 #include "utils/tuplestore.h"
 
+#include "core/upgrade/upgrade_commands.h"
 #include "slots/internal.h"
 
 #define PROPOSE_MS	5000
@@ -147,18 +148,21 @@ has_writers(void)
 static void
 abort_upgrade(uint64 attempt, const char *slot)
 {
-	QdbCommand	command = {.type = QDB_CMD_UPGRADE_ABORT,.number = attempt,.time_us = qdb_unix_us()};
+	QdbCmdUpgradeAbort args = {.attempt = attempt,.member = qdb_shared->identity.member};
+	QdbCommand	command;
 	QdbRequest *request = palloc0(sizeof(QdbRequest));
 	size_t		length = sizeof(request->command);
 
-	command.member.id = qdb_shared->identity.member;
-	snprintf(command.text, sizeof(command.text), "the consumer of replication slot \"%s\" did not confirm all changes in time", slot);
+	snprintf(args.reason, sizeof(args.reason),
+			 "the consumer of replication slot \"%s\" did not confirm all changes in time", slot);
+	command = qdb_pack_upgrade_abort(&args);
+	command.time_us = qdb_unix_us();
 	if (!qdb_command_encode(&command, request->command, &length))
 		elog(ERROR, "could not encode the command that aborts the upgrade");
 	request->kind = QDB_REQ_PROPOSE;
 	request->length = (uint32) length;
 	if (!qdb_request(request, PROPOSE_MS))
-		ereport(LOG, (errmsg("[replication] could not abort the upgrade, although %s", command.text)));
+		ereport(LOG, (errmsg("[replication] could not abort the upgrade, although %s", args.reason)));
 }
 
 bool

@@ -27,6 +27,7 @@
 #include "utils/tuplestore.h"
 
 #include "api/sql.h"
+#include "core/upgrade/upgrade_commands.h"
 #include "core/upgrade/upgrade_files.h"
 #include "core/upgrade/upgrade.h"
 #include "server/server.h"
@@ -104,7 +105,8 @@ qdb_sql_upgrade(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_upgrade_abort(PG_FUNCTION_ARGS)
 {
-	QdbCommand	command = {.type = QDB_CMD_UPGRADE_ABORT};
+	QdbCmdUpgradeAbort args = {0};
+	QdbCommand	command;
 	const QdbUpgrade *upgrade;
 	const char *reason;
 
@@ -118,36 +120,37 @@ qdb_sql_upgrade_abort(PG_FUNCTION_ARGS)
 		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("cannot abort an upgrade that has been decided"),
 						errhint("Run \"quantadb upgrade --to %u\" on each node that still has the old version.", upgrade->target)));
 	reason = qdb_utf8_argument(PG_GETARG_TEXT_PP(0));
-	memcpy(command.text, reason, pg_encoding_mbcliplen(PG_UTF8, reason, strlen(reason), sizeof(command.text) - 1));
-	command.number = upgrade->number;
-	command.member.id = qdb_shared->identity.member;
+	memcpy(args.reason, reason, pg_encoding_mbcliplen(PG_UTF8, reason, strlen(reason), sizeof(args.reason) - 1));
+	args.attempt = upgrade->number;
+	args.member = qdb_shared->identity.member;
+	command = qdb_pack_upgrade_abort(&args);
 	qdb_run_command(&command, "abort the upgrade");
 	PG_RETURN_VOID();
 }
 
-static QdbCommand
-step_command(FunctionCallInfo fcinfo, QdbCommandType type)
+/* Checks that the caller may take a step of the upgrade, and returns this member's ID. */
+static uint64
+acting_member(void)
 {
 	qdb_require_superuser("upgrade the cluster");
 	qdb_require_member();
-	return (QdbCommand)
-	{
-		.type = type,.number = PG_GETARG_INT64(0),.member.id = qdb_shared->identity.member
-	};
+	return qdb_shared->identity.member;
 }
 
 Datum
 qdb_sql_upgrade_ready(PG_FUNCTION_ARGS)
 {
-	QdbCommand	command = step_command(fcinfo, QDB_CMD_UPGRADE_READY);
+	QdbCmdUpgradeReady args = {.attempt = PG_GETARG_INT64(0),.member = acting_member()};
+	QdbCommand	command;
 	const char *conflict = qdb_upgrade_conflict(qdb_copy_state());
 
 	if (conflict != NULL)
 		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("cannot upgrade the cluster because %s", conflict),
 						errhint("Run \"quantadb upgrade\" again when that operation has ended.")));
-	command.grant.parent_timeline = qdb_server_version() / 10000;
-	command.grant.timeline = Max(PG_GETARG_INT32(1), 0);
-	command.grant.lease_ms = Max(PG_GETARG_INT32(2), 0);
+	args.old_major = qdb_server_version() / 10000;
+	args.new_major = Max(PG_GETARG_INT32(1), 0);
+	args.max_pause_ms = Max(PG_GETARG_INT32(2), 0);
+	command = qdb_pack_upgrade_ready(&args);
 	qdb_run_command(&command, "join the upgrade");
 	PG_RETURN_VOID();
 }
@@ -155,7 +158,8 @@ qdb_sql_upgrade_ready(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_upgrade_start(PG_FUNCTION_ARGS)
 {
-	QdbCommand	command = step_command(fcinfo, QDB_CMD_UPGRADE_START);
+	QdbCmdUpgradeStart args = {.attempt = PG_GETARG_INT64(0),.primary = acting_member()};
+	QdbCommand	command = qdb_pack_upgrade_start(&args);
 
 	qdb_run_command(&command, "start the upgrade");
 	PG_RETURN_VOID();
@@ -235,11 +239,13 @@ qdb_sql_upgrade_flush(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_upgrade_staged(PG_FUNCTION_ARGS)
 {
-	QdbCommand	command = step_command(fcinfo, QDB_CMD_UPGRADE_STAGED);
+	QdbCmdUpgradeStaged args = {.attempt = PG_GETARG_INT64(0),.member = acting_member()};
+	QdbCommand	command;
 
 	if (!is_at_end(qdb_copy_state()))	/* I22 */
 		ereport(ERROR, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("this node is not at the end of the frozen WAL")));
-	command.grant.lease_ms = (uint32) PG_GETARG_INT64(1);
+	args.checksum = (uint32) PG_GETARG_INT64(1);
+	command = qdb_pack_upgrade_staged(&args);
 	qdb_run_command(&command, "report the staged catalogs");
 	PG_RETURN_VOID();
 }

@@ -17,6 +17,7 @@ trap 'rm -rf "$work"' EXIT
 	grep -rhE '^typedef [^(){]*;' src "$headers" --include='*.[ch]' | sed -nE 's/.*[ *]([A-Za-z_][A-Za-z0-9_]*);.*/\1/p'
 	grep -rhoE '^typedef .*\(\*? *[A-Za-z_][A-Za-z0-9_]*\) *\(' src "$headers" --include='*.[ch]' |
 		sed -nE 's/.*\(\*? *([A-Za-z_][A-Za-z0-9_]*)\) *\($/\1/p'
+	grep -rhoE '^QDB_TYPED_COMMAND\([A-Za-z]+' src --include='*.h' | cut -d'(' -f2
 	printf '%s\n' bool FILE va_list size_t ssize_t pid_t time_t socklen_t sigset_t \
 		int8_t int16_t int32_t int64_t uint8_t uint16_t uint32_t uint64_t \
 		ASN1_STRING BIGNUM BIO BIO_METHOD EVP_PKEY GENERAL_NAME GENERAL_NAMES SSL SSL_CTX SSL_METHOD \

@@ -126,13 +126,14 @@ qdb_recorded_limits(int32 *limits)
 static void
 ask_restart(SimNode * node, const char *step)
 {
+	QdbCmdRestart args = qdb_restart_step_args(&node->shared->state, step);
 	QdbCommand	command;
 
-	qdb_make_restart_command(&node->shared->state, step, &command);
+	strlcpy(args.error, "canceled", sizeof(args.error));
 	if (strcmp(step, QDB_RESTART_BEGIN) == 0)
-		command.flag = sim_chance(30);
+		command = qdb_begin_restart_command(&node->shared->state, sim_chance(30));
 	else
-		strlcpy(command.text, "canceled", sizeof(command.text));
+		command = qdb_pack_restart(&args);
 	sim_trace(node, "is asked to %s a rolling restart", step);
 	(void) sim_request(node, &command);
 }

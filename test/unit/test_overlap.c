@@ -65,7 +65,7 @@ make_beginning(QdbOperation operation, uint64_t member)
 			c.grant = (QdbGrant) {.parent_timeline = 15,.timeline = 18,.lease_ms = 1000};
 			break;
 		case QDB_OP_RESTART:
-			qdb_make_restart_command(&s, QDB_RESTART_BEGIN, &c);
+			c = qdb_begin_restart_command(&s, false);
 			break;
 		case QDB_OP_SWAP:
 			c = (QdbCommand) {.type = QDB_CMD_SWAP,.number = s.swap.number,.value = "us"};

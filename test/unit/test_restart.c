@@ -86,12 +86,20 @@ view_of(uint64_t id)
 	return view;
 }
 
+static QdbCommand
+step_command(const char *step, uint64_t id)
+{
+	QdbCmdRestart args = qdb_restart_step_args(&s, step);
+
+	args.member = id;
+	args.started_us = nodes[id].started_us;
+	return qdb_pack_restart(&args);
+}
+
 static QdbResult
 apply_step(const char *step, uint64_t id)
 {
-	qdb_make_restart_command(&s, step, &c);
-	c.member.id = id;
-	c.since_us = nodes[id].started_us;
+	c = strcmp(step, QDB_RESTART_BEGIN) == 0 ? qdb_begin_restart_command(&s, false) : step_command(step, id);
 	return qdb_state_apply(&s, &c);
 }
 
@@ -108,9 +116,7 @@ propose(uint64_t id, const char *step)
 {
 	Node	   *node = &nodes[id];
 
-	qdb_make_restart_command(&s, step, &node->proposal);
-	node->proposal.member.id = id;
-	node->proposal.since_us = node->started_us;
+	node->proposal = step_command(step, id);
 	node->proposing = true;
 }
 
@@ -170,8 +176,7 @@ step(void)
 		make_primary(id);
 	else if (choice < 15)
 	{
-		qdb_make_restart_command(&s, QDB_RESTART_BEGIN, &c);
-		c.flag = other != 1;
+		c = qdb_begin_restart_command(&s, other != 1);
 		(void) qdb_state_apply(&s, &c);
 	}
 	else if (choice < 40)
@@ -248,7 +253,7 @@ one_standby_restarts_with_lower_limits(void)
 	start_cluster();
 	CHECK(apply_step(QDB_RESTART_BEGIN, 1) == QDB_OK);
 	CHECK(step_of(2, true, 0) == QDB_RESTART_STEP_NONE && step_of(1, true, 0) == QDB_RESTART_STEP_LOWER);
-	qdb_make_restart_command(&s, QDB_RESTART_PASS, &c);
+	c = step_command(QDB_RESTART_PASS, 0);
 	c.report.end_lsn = 100;
 	APPLY(QDB_OK);
 	CHECK(step_of(2, true, 99) == QDB_RESTART_STEP_NONE && step_of(2, true, 100) == QDB_RESTART_STEP_TAKE);
@@ -274,7 +279,7 @@ paused_standbys_do_not_stop_a_lowering(void)
 
 	start_cluster();
 	CHECK(apply_step(QDB_RESTART_BEGIN, 1) == QDB_OK);
-	qdb_make_restart_command(&s, QDB_RESTART_PASS, &c);
+	c = step_command(QDB_RESTART_PASS, 0);
 	c.report.end_lsn = 100;
 	APPLY(QDB_OK);
 	CHECK(apply_step(QDB_RESTART_TAKE, 3) == QDB_OK);
@@ -290,7 +295,7 @@ paused_standbys_do_not_stop_a_lowering(void)
 	CHECK(qdb_restart_step(&s, &view) == QDB_RESTART_STEP_DONE);
 	CHECK(apply_step(QDB_RESTART_DONE, 3) == QDB_OK);
 
-	qdb_make_restart_command(&s, QDB_RESTART_PASS, &c);
+	c = step_command(QDB_RESTART_PASS, 0);
 	c.report.end_lsn = 200;
 	APPLY(QDB_OK);
 	CHECK(qdb_restart_step(&s, &view) == QDB_RESTART_STEP_TAKE);

@@ -44,6 +44,7 @@
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
 #include "core/router/carry.h"
+#include "core/upgrade/upgrade_commands.h"
 
 #define NEAR_BYTES			(4 * 1024 * 1024)
 #define REPLAY_BYTES		(64 * 1024 * 1024)	/* replayed in no time, while
@@ -162,9 +163,11 @@ keep_seat(void)
 void
 qdb_abort_upgrade(const char *why)
 {
-	QdbCommand	command = {.type = QDB_CMD_UPGRADE_ABORT,.number = qdb_co.state->upgrade.number};
+	QdbCmdUpgradeAbort args = {.attempt = qdb_co.state->upgrade.number};
+	QdbCommand	command;
 
-	strlcpy(command.text, why, sizeof(command.text));
+	strlcpy(args.reason, why, sizeof(args.reason));
+	command = qdb_pack_upgrade_abort(&args);
 	(void) qdb_propose(&command, NULL, 0, 0);
 }
 
@@ -204,7 +207,8 @@ give_up(const char *why)
 static void
 propose_release(const QdbGrant *grant, const char *reason)
 {
-	QdbCommand	command;
+	QdbCmdUpgradeFreeze freeze = {.attempt = upgrade,.end_lsn = goal};
+	QdbCommand	command = {.type = QDB_CMD_RELEASE};
 	uint32		ncarried;
 
 	if (qdb_now_us() < next_release_us)
@@ -215,10 +219,8 @@ propose_release(const QdbGrant *grant, const char *reason)
 	if (!qdb_effects.send_off_carried(&ncarried))
 		return;
 	next_release_us = qdb_now_us() + RELEASE_US;
-	memset(&command, 0, sizeof(command));
-	command.type = upgrade != 0 ? QDB_CMD_UPGRADE_FREEZE : QDB_CMD_RELEASE;
-	command.number = upgrade;
-	command.report.end_lsn = upgrade != 0 ? goal : 0;
+	if (upgrade != 0)
+		command = qdb_pack_upgrade_freeze(&freeze);
 	command.epoch = grant->epoch;
 	command.grant = *grant;
 	command.since_us = qdb_co.fenced_unix_us;

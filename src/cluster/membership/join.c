@@ -32,6 +32,7 @@
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
+#include "core/state/cluster_commands.h"
 #include "core/state/input.h"
 #include "core/wire/join.h"
 #include "core/state/level.h"
@@ -437,7 +438,7 @@ passes(QdbStranger *stranger, QdbResult result)
 static void
 refuse_joiner(QdbStranger *stranger, QdbResult result)
 {
-	const QdbMember *old = qdb_member_by_id(qdb_co.state, stranger->command.number);
+	const QdbMember *old = qdb_member_by_id(qdb_co.state, qdb_replaced_member(&stranger->command));
 	char		why[QDB_REASON_SIZE];
 
 	if (old != NULL && result != QDB_BAD_TOKEN)
@@ -476,8 +477,7 @@ claim_name(QdbStranger *stranger)
 	const QdbMember *same = qdb_member_typed(qdb_co.state, command->member.name);
 	const QdbPeer *peer = same != NULL ? qdb_mesh_peer(same->id) : NULL;
 
-	command->type = same != NULL ? QDB_CMD_MEMBER_REPLACE : QDB_CMD_MEMBER_ADD;
-	command->number = same != NULL ? same->id : 0;
+	qdb_set_replaced_member(command, same != NULL ? same->id : 0);
 	if (same == NULL)
 		return NULL;
 	if (!stranger->replace && !qdb_same_address(same, &command->member))

@@ -16,15 +16,18 @@
 #include "postmaster/postmaster.h"
 
 #include "cluster/peers/peers.h"
+#include "core/state/cluster_commands.h"
 
 #define UPDATE_US			(1000 * 1000)
 
 static void
 propose_region(const QdbMember *member)
 {
-	QdbCommand	command = {.type = QDB_CMD_MEMBER_REGION,.member = *member};
+	QdbCmdMemberRegion args = {.member = *member};
+	QdbCommand	command;
 
-	strlcpy(command.value, qdb_region, sizeof(command.value));
+	strlcpy(args.region, qdb_region, sizeof(args.region));
+	command = qdb_pack_member_region(&args);
 	(void) qdb_propose(&command, NULL, 0, 0);
 }
 

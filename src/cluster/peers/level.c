@@ -12,6 +12,7 @@
 #include "postgres.h"
 
 #include "cluster/peers/peers.h"
+#include "core/state/cluster_commands.h"
 #include "core/state/level.h"
 
 #define ROLLBACK_WINDOW_US	(INT64CONST(24) * 3600 * 1000 * 1000)
@@ -29,7 +30,6 @@ qdb_ask_level_without(uint32 level, uint64 member)
 {
 	const QdbState *state = qdb_co.state;
 	bool		silent = false;
-	QdbCommand	command = {.type = QDB_CMD_LEVEL,.number = level};
 
 	if (level <= state->level)
 		return QDB_LEVEL_READY;
@@ -46,7 +46,9 @@ qdb_ask_level_without(uint32 level, uint64 member)
 	}
 	if (!silent && qdb_is_raft_leader())
 	{
-		command.member.id = state->next_member_id;
+		QdbCmdLevel args = {.level = level,.next_member_id = state->next_member_id};
+		QdbCommand	command = qdb_pack_level(&args);
+
 		command.time_us = qdb_unix_us();
 		(void) qdb_raft_propose(qdb_co.raft, &command, 0);
 	}

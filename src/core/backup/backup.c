@@ -57,24 +57,24 @@ qdb_verification_is_due(const QdbVerified *verified, const QdbBackups *backups, 
 
 /* Runs that the numbering skips have failed: the primary reports only the latest failure. */
 bool
-qdb_add_backup_result(QdbBackups *backups, const QdbCommand *command)
+qdb_add_backup_result(QdbBackups *backups, const QdbCmdBackup *result)
 {
-	if (command->number <= backups->runs)
+	if (result->run <= backups->runs)
 		return false;
-	if (command->flag)
+	if (result->succeeded)
 	{
-		backups->success_us = command->time_us;
-		qdb_copy_text(backups->node, sizeof(backups->node), command->node, sizeof(command->node));
+		backups->success_us = result->ended_us;
+		qdb_copy_text(backups->node, sizeof(backups->node), result->node, sizeof(result->node));
 		backups->failures = 0;
 		memset(backups->error, 0, sizeof(backups->error));
 	}
 	else
 	{
-		backups->failure_us = command->time_us;
-		backups->failures += command->number - backups->runs;
-		qdb_copy_text(backups->error, sizeof(backups->error), command->text, sizeof(command->text));
+		backups->failure_us = result->ended_us;
+		backups->failures += result->run - backups->runs;
+		qdb_copy_text(backups->error, sizeof(backups->error), result->message, sizeof(result->message));
 	}
-	backups->runs = command->number;
+	backups->runs = result->run;
 	return true;
 }
 
@@ -88,14 +88,15 @@ journal_ends_with(const QdbState *state, const char *event)
 QdbResult
 qdb_apply_backup(QdbState *state, const QdbCommand *command)
 {
+	QdbCmdBackup result = qdb_unpack_backup(command);
 	bool		was_failing = state->backups.failures > 0;
 
-	if (command->time_us <= 0 || !qdb_is_filled_text(command->node, sizeof(command->node)) ||
-		!qdb_is_filled_text(command->text, sizeof(command->text)))
+	if (result.ended_us <= 0 || !qdb_is_filled_text(result.node, sizeof(result.node)) ||
+		!qdb_is_filled_text(result.message, sizeof(result.message)))
 		return QDB_BAD_VALUE;
-	if (!qdb_add_backup_result(&state->backups, command))
+	if (!qdb_add_backup_result(&state->backups, &result))
 		return QDB_UNCHANGED;
-	if (command->flag ? !journal_ends_with(state, "backup") : !was_failing)
-		qdb_add_journal(state, command, command->flag ? "backup" : "backup_failed", command->node, "");
+	if (result.succeeded ? !journal_ends_with(state, "backup") : !was_failing)
+		qdb_add_journal(state, command, result.succeeded ? "backup" : "backup_failed", result.node, "");
 	return QDB_OK;
 }

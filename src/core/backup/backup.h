@@ -8,7 +8,7 @@
 #ifndef QDB_CORE_BACKUP_BACKUP_H
 #define QDB_CORE_BACKUP_BACKUP_H
 
-#include "core/state/state.h"
+#include "core/backup/backup_command.h"
 
 #define QDB_BACKUP_FIRST_RETRY_US	(INT64_C(2) * 1000 * 1000)
 #define QDB_BACKUP_LAST_RETRY_US	(INT64_C(15) * 60 * 1000 * 1000)
@@ -32,7 +32,7 @@ typedef struct QdbVerified
 /* Should the primary verify the newest backup?  An interval of 0 disables the schedule. */
 extern bool qdb_verification_is_due(const QdbVerified *verified, const QdbBackups *backups, int64_t interval_us, int64_t now_us);
 
-/* Adds the result in a BACKUP command.  Returns false if it has been added or superseded. */
-extern bool qdb_add_backup_result(QdbBackups *backups, const QdbCommand *command);
+/* Returns false if the result has been added or superseded. */
+extern bool qdb_add_backup_result(QdbBackups *backups, const QdbCmdBackup *result);
 
 #endif							/* QDB_CORE_BACKUP_BACKUP_H */

@@ -155,16 +155,26 @@ qdb_restart_step(const QdbState *state, const QdbRestartView *view)
 	return view->caught_up || view->primary || is_paused(view) ? QDB_RESTART_STEP_DONE : QDB_RESTART_STEP_NONE;
 }
 
-void
-qdb_make_restart_command(const QdbState *state, const char *step, QdbCommand *command)
+QdbCommand
+qdb_begin_restart_command(const QdbState *state, bool pending_only)
 {
-	memset(command, 0, sizeof(*command));
-	command->type = QDB_CMD_RESTART;
-	command->number = state->operations.restart.number + (strcmp(step, QDB_RESTART_BEGIN) == 0);
-	command->epoch = state->epoch;
-	command->flag = strcmp(step, QDB_RESTART_YIELD) == 0 && !state->operations.restart.active;
-	command->membership = state->operations.restart.passes + (strcmp(step, QDB_RESTART_PASS) == 0);
-	snprintf(command->value, sizeof(command->value), "%s", step);
+	QdbCmdRestartBegin args = {
+		.number = state->operations.restart.number + 1,.step = QDB_RESTART_BEGIN,.epoch = state->epoch,
+		.pass = state->operations.restart.passes,.pending_only = pending_only
+	};
+
+	return qdb_pack_restart_begin(&args);
+}
+
+QdbCmdRestart
+qdb_restart_step_args(const QdbState *state, const char *step)
+{
+	QdbCmdRestart args = {.number = state->operations.restart.number,.epoch = state->epoch};
+
+	args.has_ended = strcmp(step, QDB_RESTART_YIELD) == 0 && !state->operations.restart.active;
+	args.pass = state->operations.restart.passes + (strcmp(step, QDB_RESTART_PASS) == 0);
+	snprintf(args.step, sizeof(args.step), "%s", step);
+	return args;
 }
 
 static void
@@ -177,18 +187,19 @@ await_data_nodes(QdbState *state)
 static QdbResult
 apply_begin(QdbState *state, const QdbCommand *command)
 {
+	QdbCmdRestartBegin args = qdb_unpack_restart_begin(command);
 	QdbRestart *restart = &state->operations.restart;
 
-	if (command->number == restart->number && restart->active && restart->pending_only == command->flag)
+	if (args.number == restart->number && restart->active && restart->pending_only == args.pending_only)
 		return QDB_UNCHANGED;
 	if (state->upgrade.phase != QDB_UPGRADE_IDLE)
 		return QDB_UPGRADING;
-	if (command->number != restart->number + 1 || restart->active ||
+	if (args.number != restart->number + 1 || restart->active ||
 		QDB_KEEPS(QDB_RULE_KEPT_TURN, qdb_restarting_member(state) != NULL))
 		return QDB_STALE;
 	*restart = (QdbRestart)
 	{
-		.number = command->number,.active = true,.pending_only = command->flag
+		.number = args.number,.active = true,.pending_only = args.pending_only
 	};
 	await_data_nodes(state);
 	qdb_add_journal(state, command, "restart", command->node, "began a rolling restart");
@@ -196,16 +207,16 @@ apply_begin(QdbState *state, const QdbCommand *command)
 }
 
 static QdbResult
-apply_pass(QdbState *state, const QdbCommand *command)
+apply_pass(QdbState *state, const QdbCommand *command, const QdbCmdRestart *args)
 {
 	QdbRestart *restart = &state->operations.restart;
 
-	if (command->membership != restart->passes + 1u || restart->passes == QDB_MAX_RESTART_PASSES ||
-		command->epoch != state->epoch || qdb_restarting_member(state) != NULL)
+	if (args->pass != restart->passes + 1u || restart->passes == QDB_MAX_RESTART_PASSES ||
+		args->epoch != state->epoch || qdb_restarting_member(state) != NULL)
 		return QDB_STALE;
 	restart->passes++;
 	restart->progressed = false;
-	restart->replay_lsn = command->report.end_lsn;
+	restart->replay_lsn = args->replay_lsn;
 	restart->lowering_epoch = restart->replay_lsn != 0 ? state->epoch : 0;
 	await_data_nodes(state);
 	if (restart->lowering_epoch != 0)
@@ -222,55 +233,55 @@ is_primary(const QdbState *state, uint64_t member)
 }
 
 static QdbResult
-apply_take(QdbState *state, const QdbCommand *command)
+apply_take(QdbState *state, const QdbCommand *command, const QdbCmdRestart *args)
 {
 	QdbRestart *restart = &state->operations.restart;
 
 	if (qdb_current_grant(state) == NULL || state->move.target != 0 ||
-		QDB_KEEPS(QDB_RULE_PRIMARY_NO_TURN, command->epoch != state->epoch || is_primary(state, command->member.id)))
+		QDB_KEEPS(QDB_RULE_PRIMARY_NO_TURN, args->epoch != state->epoch || is_primary(state, args->member)))
 		return QDB_STALE;
-	if (restart->member == command->member.id && restart->started_us == command->since_us)
+	if (restart->member == args->member && restart->started_us == args->started_us)
 		return QDB_UNCHANGED;
-	if (QDB_KEEPS(QDB_RULE_ONE_TURN, qdb_restarting_member(state) != NULL) || command->membership != restart->passes ||
+	if (QDB_KEEPS(QDB_RULE_ONE_TURN, qdb_restarting_member(state) != NULL) || args->pass != restart->passes ||
 		(qdb_is_lowering_limits(state) && restart->progressed))
 		return QDB_STALE;
-	restart->member = command->member.id;
-	restart->started_us = command->since_us;
+	restart->member = args->member;
+	restart->started_us = args->started_us;
 	qdb_add_journal(state, command, "restart", qdb_name_of(state, restart->member), "the node is restarting");
 	return QDB_OK;
 }
 
 static QdbResult
-apply_done(QdbState *state, const QdbCommand *command)
+apply_done(QdbState *state, const QdbCommand *command, const QdbCmdRestart *args)
 {
 	QdbRestart *restart = &state->operations.restart;
 
 	/* A member that meant to skip its restart may have taken the turn since. */
-	if (command->membership != restart->passes ||
-		QDB_KEEPS(QDB_RULE_NEW_START, restart->member == command->member.id && restart->started_us == command->since_us))
+	if (args->pass != restart->passes ||
+		QDB_KEEPS(QDB_RULE_NEW_START, restart->member == args->member && restart->started_us == args->started_us))
 		return QDB_STALE;
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
-		if (restart->awaited[i] == command->member.id)
+		if (restart->awaited[i] == args->member)
 			restart->awaited[i] = 0;
 	}
 	restart->progressed = true;
-	if (restart->member != command->member.id)
+	if (restart->member != args->member)
 		return QDB_OK;
 	restart->member = 0;
 	restart->started_us = 0;
-	qdb_add_journal(state, command, "restart", qdb_name_of(state, command->member.id), "the node has restarted");
+	qdb_add_journal(state, command, "restart", qdb_name_of(state, args->member), "the node has restarted");
 	return QDB_OK;
 }
 
 /* In both cases, the member cannot take the turn again before this command is stale. */
 static QdbResult
-apply_yield(QdbState *state, const QdbCommand *command)
+apply_yield(QdbState *state, const QdbCmdRestart *args)
 {
 	QdbRestart *restart = &state->operations.restart;
 
-	if (restart->member != command->member.id ||
-		(restart->active ? command->epoch != state->epoch || !is_primary(state, command->member.id) : !command->flag))
+	if (restart->member != args->member ||
+		(restart->active ? args->epoch != state->epoch || !is_primary(state, args->member) : !args->has_ended))
 		return QDB_STALE;
 	restart->member = 0;
 	restart->started_us = 0;
@@ -278,42 +289,52 @@ apply_yield(QdbState *state, const QdbCommand *command)
 }
 
 static QdbResult
-apply_end(QdbState *state, const QdbCommand *command)
+apply_end(QdbState *state, const QdbCommand *command, const QdbCmdRestart *args)
 {
 	QdbRestart *restart = &state->operations.restart;
 
 	restart->active = false;
-	qdb_copy_text(restart->error, sizeof(restart->error), command->text, sizeof(command->text));
-	qdb_add_journal(state, command, command->text[0] != '\0' ? "restart_failed" : "restart", command->node, "completed the rolling restart");
+	qdb_copy_text(restart->error, sizeof(restart->error), args->error, sizeof(args->error));
+	qdb_add_journal(state, command, args->error[0] != '\0' ? "restart_failed" : "restart", command->node,
+					"completed the rolling restart");
 	return QDB_OK;
 }
 
 static bool
-is_step(const QdbCommand *command, const char *step)
+is_step(const QdbCmdRestart *args, const char *step)
 {
-	return strncmp(command->value, step, sizeof(command->value)) == 0;
+	return strncmp(args->step, step, sizeof(args->step)) == 0;
+}
+
+bool
+qdb_begins_new_restart(const QdbState *state, const QdbCommand *command)
+{
+	QdbCmdRestart args = qdb_unpack_restart(command);
+
+	return is_step(&args, QDB_RESTART_BEGIN) && args.number > state->operations.restart.number;
 }
 
 QdbResult
 qdb_apply_restart(QdbState *state, const QdbCommand *command)
 {
+	QdbCmdRestart args = qdb_unpack_restart(command);
 	const QdbRestart *restart = &state->operations.restart;
 
-	if (is_step(command, QDB_RESTART_BEGIN))
+	if (is_step(&args, QDB_RESTART_BEGIN))
 		return apply_begin(state, command);
-	if (command->number != restart->number)
+	if (args.number != restart->number)
 		return QDB_STALE;
-	if (is_step(command, QDB_RESTART_END))
-		return restart->active ? apply_end(state, command) : QDB_UNCHANGED;
-	if (is_step(command, QDB_RESTART_YIELD))
-		return apply_yield(state, command);
+	if (is_step(&args, QDB_RESTART_END))
+		return restart->active ? apply_end(state, command, &args) : QDB_UNCHANGED;
+	if (is_step(&args, QDB_RESTART_YIELD))
+		return apply_yield(state, &args);
 	if (!restart->active)
 		return QDB_STALE;
-	if (is_step(command, QDB_RESTART_PASS))
-		return apply_pass(state, command);
-	if (restart->passes == 0 || !qdb_awaits_restart(state, command->member.id))
+	if (is_step(&args, QDB_RESTART_PASS))
+		return apply_pass(state, command, &args);
+	if (restart->passes == 0 || !qdb_awaits_restart(state, args.member))
 		return QDB_STALE;
-	if (is_step(command, QDB_RESTART_TAKE))
-		return apply_take(state, command);
-	return is_step(command, QDB_RESTART_DONE) ? apply_done(state, command) : QDB_BAD_VALUE;
+	if (is_step(&args, QDB_RESTART_TAKE))
+		return apply_take(state, command, &args);
+	return is_step(&args, QDB_RESTART_DONE) ? apply_done(state, command, &args) : QDB_BAD_VALUE;
 }

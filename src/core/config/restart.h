@@ -19,19 +19,19 @@
 #ifndef QDB_CORE_CONFIG_RESTART_H
 #define QDB_CORE_CONFIG_RESTART_H
 
-#include "core/state/state.h"
+#include "core/config/restart_commands.h"
 
 /* Each failover during a lowering costs a pass. */
 #define QDB_MAX_RESTART_PASSES	4
 
-/* The values of QDB_CMD_RESTART, and the fields that each uses besides number. */
-#define QDB_RESTART_BEGIN	"begin" /* flag: pending_only */
-#define QDB_RESTART_PASS	"pass"	/* epoch, membership = number of the pass;
-									 * report.end_lsn if it lowers limits */
-#define QDB_RESTART_TAKE	"take"	/* member.id, epoch, since_us = started_us */
-#define QDB_RESTART_DONE	"done"	/* member.id, membership = pass, since_us */
-#define QDB_RESTART_YIELD	"yield" /* member.id, epoch; flag: has ended */
-#define QDB_RESTART_END		"end"	/* text: the error, or empty */
+/* The steps of QDB_CMD_RESTART, and the fields that each uses besides number. */
+#define QDB_RESTART_BEGIN	"begin" /* pending_only */
+#define QDB_RESTART_PASS	"pass"	/* epoch, pass; replay_lsn if it lowers
+									 * limits */
+#define QDB_RESTART_TAKE	"take"	/* member, epoch, pass, started_us */
+#define QDB_RESTART_DONE	"done"	/* member, pass, started_us */
+#define QDB_RESTART_YIELD	"yield" /* member, epoch, has_ended */
+#define QDB_RESTART_END		"end"	/* error, or empty */
 
 /* What a member knows about itself and the others. */
 typedef struct QdbRestartView
@@ -75,7 +75,12 @@ extern bool qdb_is_lowering_limits(const QdbState *state);
 /* Returns true if no member may stop now, with the reason in why (QDB_REASON_SIZE bytes). */
 extern bool qdb_restart_must_wait(const QdbState *state, const uint64_t *working, size_t n, char *why);
 
-/* step is QDB_RESTART_BEGIN etc.  The fields that depend on the sender are left to the caller. */
-extern void qdb_make_restart_command(const QdbState *state, const char *step, QdbCommand *command);
+extern QdbCommand qdb_begin_restart_command(const QdbState *state, bool pending_only);
+
+/* For the other steps.  The fields that depend on the sender are left to the caller. */
+extern QdbCmdRestart qdb_restart_step_args(const QdbState *state, const char *step);
+
+/* Is this RESTART command the beginning of a restart that the state does not know yet? */
+extern bool qdb_begins_new_restart(const QdbState *state, const QdbCommand *command);
 
 #endif							/* QDB_CORE_CONFIG_RESTART_H */

@@ -13,6 +13,7 @@
 
 #include <stdio.h>
 
+#include "core/state/cluster_commands.h"
 #include "core/state/state_internal.h"
 #include "core/state/input.h"
 
@@ -38,8 +39,8 @@ qdb_has_majority_without(const QdbState *state, const QdbLeaderView *view, uint6
 QdbResult
 qdb_judge_replacement(const QdbState *state, const QdbLeaderView *view, const QdbCommand *command)
 {
-	const QdbMember *old = qdb_member_by_id(state, command->number);
-	const QdbPeerView *peer = qdb_peer_in(view, command->number);
+	const QdbMember *old = qdb_member_by_id(state, qdb_replaced_member(command));
+	const QdbPeerView *peer = qdb_peer_in(view, qdb_replaced_member(command));
 	const QdbToken *token = qdb_find_token(state, &command->token, command->time_us);
 
 	if (old == NULL || peer == NULL)

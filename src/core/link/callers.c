@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "core/link/link_commands.h"
 #include "core/rules.h"
 #include "core/state/state_internal.h"
 #include "core/wire/walk.h"
@@ -47,20 +48,21 @@ qdb_judge_caller(uint64_t recorded, uint64_t epoch)
 QdbResult
 qdb_apply_caller_epoch(QdbState *state, const QdbCommand *command)
 {
+	QdbCmdCallerEpoch args = qdb_unpack_caller_epoch(command);
 	QdbCallers *callers = &state->callers;
-	uint32_t	i = caller_index(callers, command->value);
+	uint32_t	i = caller_index(callers, args.cluster_id);
 	QdbCallerEpoch *entry;
 
-	if (!qdb_is_filled_text(command->value, QDB_CALLER_ID_SIZE) || command->number == 0)
+	if (!qdb_is_filled_text(args.cluster_id, QDB_CALLER_ID_SIZE) || args.epoch == 0)
 		return QDB_BAD_VALUE;
 	if (i == QDB_MAX_CALLERS)
 		return QDB_TOO_MANY;
 	entry = &callers->entries[i];
-	if (i < callers->count && QDB_KEEPS(QDB_CALLER_RULE_NEVER_BACK, command->number <= entry->epoch))
+	if (i < callers->count && QDB_KEEPS(QDB_CALLER_RULE_NEVER_BACK, args.epoch <= entry->epoch))
 		return QDB_UNCHANGED;
 	callers->count += i == callers->count;
-	qdb_copy_text(entry->cluster_id, sizeof(entry->cluster_id), command->value, sizeof(command->value));
-	entry->epoch = command->number;
+	qdb_copy_text(entry->cluster_id, sizeof(entry->cluster_id), args.cluster_id, sizeof(args.cluster_id));
+	entry->epoch = args.epoch;
 	entry->recorded_us = command->time_us;
 	return QDB_OK;
 }
@@ -68,8 +70,9 @@ qdb_apply_caller_epoch(QdbState *state, const QdbCommand *command)
 QdbResult
 qdb_apply_caller_forget(QdbState *state, const QdbCommand *command)
 {
+	QdbCmdCallerForget args = qdb_unpack_caller_forget(command);
 	QdbCallers *callers = &state->callers;
-	uint32_t	i = caller_index(callers, command->value);
+	uint32_t	i = caller_index(callers, args.cluster_id);
 
 	if (i == callers->count)
 		return QDB_UNCHANGED;

@@ -10,6 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/link/link_commands.h"
+
 const QdbClusterLink *
 qdb_link_by_name(const QdbState *state, const char *name)
 {
@@ -56,14 +58,13 @@ qdb_free_link_port(const QdbState *state)
 void
 qdb_link_command(const QdbClusterLink *link, QdbCommand *command)
 {
-	memset(command, 0, sizeof(*command));
-	command->type = QDB_CMD_LINK_ADD;
-	command->member.sql_port = link->port;
-	command->token.id = link->token_id;
-	memcpy(command->token.secret_hash, link->token_secret, sizeof(link->token_secret));
-	memcpy(command->node, link->name, sizeof(link->name));
-	memcpy(command->member.host, link->cluster_id, sizeof(link->cluster_id));
-	memcpy(command->value, link->addresses, sizeof(link->addresses));
+	QdbCmdLinkAdd args = {.port = link->port,.token_id = link->token_id};
+
+	memcpy(args.token_secret, link->token_secret, sizeof(link->token_secret));
+	memcpy(args.name, link->name, sizeof(link->name));
+	memcpy(args.cluster_id, link->cluster_id, sizeof(link->cluster_id));
+	memcpy(args.addresses, link->addresses, sizeof(link->addresses));
+	*command = qdb_pack_link_add(&args);
 }
 
 void

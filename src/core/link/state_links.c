@@ -11,32 +11,34 @@
 #include <string.h>
 
 #include "core/link/cluster_link.h"
+#include "core/link/link_commands.h"
 
 QdbResult
 qdb_apply_link_token_add(QdbState *state, const QdbCommand *command)
 {
 	static const uint8_t no_key[QDB_SECRET_HASH_SIZE];
-	const QdbApiToken *given = &command->api_token;
-	const QdbLinkToken *known = qdb_link_token_by_id(&state->links, given->id);
+	QdbCmdLinkTokenAdd given = qdb_unpack_link_token_add(command);
+	const QdbLinkToken *known = qdb_link_token_by_id(&state->links, given.id);
 	QdbLinkToken *token = state->links.tokens;
 	char		text[QDB_REASON_SIZE];
 
-	if (given->id == 0 || !qdb_is_filled_text(given->creator, QDB_NAME_SIZE) ||
-		qdb_same_bytes(command->token.secret_hash, no_key, sizeof(no_key)))
+	if (given.id == 0 || !qdb_is_filled_text(given.creator, QDB_NAME_SIZE) ||
+		qdb_same_bytes(given.seal_key, no_key, sizeof(no_key)))
 		return QDB_BAD_VALUE;
 	if (known != NULL)
-		return qdb_same_bytes(known->secret_hash, given->secret_hash, QDB_SECRET_HASH_SIZE) ? QDB_UNCHANGED : QDB_BAD_TOKEN;
+		return qdb_same_bytes(known->secret_hash, given.secret_hash, QDB_SECRET_HASH_SIZE) ?
+			QDB_UNCHANGED : QDB_BAD_TOKEN;
 	while (token->id != 0)
 	{
 		if (++token == state->links.tokens + QDB_MAX_LINK_TOKENS)
 			return QDB_TOO_MANY;
 	}
-	token->id = given->id;
+	token->id = given.id;
 	token->created_us = command->time_us;
-	memcpy(token->secret_hash, given->secret_hash, QDB_SECRET_HASH_SIZE);
-	qdb_copy_text(token->creator, sizeof(token->creator), given->creator, sizeof(given->creator));
+	memcpy(token->secret_hash, given.secret_hash, QDB_SECRET_HASH_SIZE);
+	qdb_copy_text(token->creator, sizeof(token->creator), given.creator, sizeof(given.creator));
 	if (qdb_same_bytes(state->links.seal_key, no_key, sizeof(no_key)))
-		memcpy(state->links.seal_key, command->token.secret_hash, sizeof(no_key));
+		memcpy(state->links.seal_key, given.seal_key, sizeof(no_key));
 	snprintf(text, sizeof(text), "link token %016llx created by %s", (unsigned long long) token->id, token->creator);
 	qdb_add_journal(state, command, "link", "", text);
 	return QDB_OK;
@@ -45,13 +47,14 @@ qdb_apply_link_token_add(QdbState *state, const QdbCommand *command)
 QdbResult
 qdb_apply_link_token_revoke(QdbState *state, const QdbCommand *command)
 {
-	const QdbLinkToken *token = qdb_link_token_by_id(&state->links, command->api_token.id);
+	uint64_t	id = qdb_unpack_link_token_revoke(command).id;
+	const QdbLinkToken *token = qdb_link_token_by_id(&state->links, id);
 	char		text[QDB_REASON_SIZE];
 
 	if (token == NULL)
 		return QDB_BAD_TOKEN;
 	memset(&state->links.tokens[token - state->links.tokens], 0, sizeof(*token));
-	snprintf(text, sizeof(text), "link token %016llx revoked", (unsigned long long) command->api_token.id);
+	snprintf(text, sizeof(text), "link token %016llx revoked", (unsigned long long) id);
 	qdb_add_journal(state, command, "link", "", text);
 	return QDB_OK;
 }
@@ -77,20 +80,21 @@ is_address_list(const char *value)
 QdbResult
 qdb_apply_link_add(QdbState *state, const QdbCommand *command)
 {
-	uint16_t	port = command->member.sql_port;
-	QdbClusterLink *link = find_link(state, command->node);
+	QdbCmdLinkAdd args = qdb_unpack_link_add(command);
+	uint16_t	port = args.port;
+	QdbClusterLink *link = find_link(state, args.name);
 	bool		exists = link != NULL;
 	char		text[QDB_REASON_SIZE];
 
 	if (port == 0)
 		port = exists ? link->port : qdb_free_link_port(state);
-	if (command->token.id == 0 || !qdb_is_filled_text(command->node, QDB_NAME_SIZE) ||
-		!qdb_is_filled_text(command->member.host, QDB_CLUSTER_ID_SIZE) || !is_address_list(command->value))
+	if (args.token_id == 0 || !qdb_is_filled_text(args.name, QDB_NAME_SIZE) ||
+		!qdb_is_filled_text(args.cluster_id, QDB_CLUSTER_ID_SIZE) || !is_address_list(args.addresses))
 		return QDB_BAD_VALUE;
-	if (qdb_link_by_port(state, port) != link || (exists && strcmp(link->cluster_id, command->member.host) != 0))
+	if (qdb_link_by_port(state, port) != link || (exists && strcmp(link->cluster_id, args.cluster_id) != 0))
 		return QDB_BAD_VALUE;
-	if (exists && link->token_id == command->token.id && strcmp(link->addresses, command->value) == 0 &&
-		qdb_same_bytes(link->token_secret, command->token.secret_hash, QDB_SECRET_SIZE))
+	if (exists && link->token_id == args.token_id && strcmp(link->addresses, args.addresses) == 0 &&
+		qdb_same_bytes(link->token_secret, args.token_secret, QDB_SECRET_SIZE))
 		return QDB_UNCHANGED;
 	for (int i = 0; link == NULL && i < QDB_MAX_LINKS; i++)
 	{
@@ -101,11 +105,11 @@ qdb_apply_link_add(QdbState *state, const QdbCommand *command)
 		return QDB_TOO_MANY;
 	link->port = port;
 	link->revision = state->journal_next;
-	link->token_id = command->token.id;
-	memcpy(link->token_secret, command->token.secret_hash, QDB_SECRET_SIZE);
-	qdb_copy_text(link->name, sizeof(link->name), command->node, sizeof(command->node));
-	qdb_copy_text(link->cluster_id, sizeof(link->cluster_id), command->member.host, QDB_CLUSTER_ID_SIZE);
-	qdb_copy_text(link->addresses, sizeof(link->addresses), command->value, sizeof(command->value));
+	link->token_id = args.token_id;
+	memcpy(link->token_secret, args.token_secret, QDB_SECRET_SIZE);
+	qdb_copy_text(link->name, sizeof(link->name), args.name, sizeof(args.name));
+	qdb_copy_text(link->cluster_id, sizeof(link->cluster_id), args.cluster_id, QDB_CLUSTER_ID_SIZE);
+	qdb_copy_text(link->addresses, sizeof(link->addresses), args.addresses, sizeof(args.addresses));
 	snprintf(text, sizeof(text), "link \"%s\" on port %u %s", link->name, port, exists ? "changed" : "added");
 	qdb_add_journal(state, command, "link", "", text);
 	return QDB_OK;
@@ -114,22 +118,24 @@ qdb_apply_link_add(QdbState *state, const QdbCommand *command)
 QdbResult
 qdb_apply_link_addresses(QdbState *state, const QdbCommand *command)
 {
-	QdbClusterLink *link = find_link(state, command->node);
+	QdbCmdLinkAddresses args = qdb_unpack_link_addresses(command);
+	QdbClusterLink *link = find_link(state, args.name);
 
-	if (link == NULL || link->revision != command->number)
+	if (link == NULL || link->revision != args.revision)
 		return QDB_STALE;
-	if (!is_address_list(command->value))
+	if (!is_address_list(args.addresses))
 		return QDB_BAD_VALUE;
-	if (strcmp(link->addresses, command->value) == 0)
+	if (strcmp(link->addresses, args.addresses) == 0)
 		return QDB_UNCHANGED;
-	qdb_copy_text(link->addresses, sizeof(link->addresses), command->value, sizeof(command->value));
+	qdb_copy_text(link->addresses, sizeof(link->addresses), args.addresses, sizeof(args.addresses));
 	return QDB_OK;
 }
 
 QdbResult
 qdb_apply_link_drop(QdbState *state, const QdbCommand *command)
 {
-	QdbClusterLink *link = find_link(state, command->node);
+	QdbCmdLinkDrop args = qdb_unpack_link_drop(command);
+	QdbClusterLink *link = find_link(state, args.name);
 	char		text[QDB_REASON_SIZE];
 
 	if (link == NULL)

@@ -22,6 +22,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/region/swap_command.h"
 #include "core/rules.h"
 #include "core/election/voter_plan.h"
 
@@ -129,6 +130,7 @@ block(const Scene *scene, const char *format,...)
 {
 	const QdbSwap *swap = &scene->state->swap;
 	QdbSwapStep *step = scene->step;
+	QdbCmdSwap	back = {.swap_number = swap->number};
 	va_list		args;
 
 	va_start(args, format);
@@ -136,7 +138,8 @@ block(const Scene *scene, const char *format,...)
 	va_end(args);
 	if (!scene->overdue || swap->undoing)
 		return true;
-	snprintf(step->command.value, sizeof(step->command.value), "%s", swap->origin);
+	snprintf(back.region, sizeof(back.region), "%s", swap->origin);
+	step->command = qdb_pack_swap(&back);
 	snprintf(step->command.text, sizeof(step->command.text), "returning to region %s: %.160s", swap->origin, step->obstacle);
 	return propose(scene, QDB_CMD_SWAP, NULL, NULL);
 }

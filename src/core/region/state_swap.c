@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/region/swap_command.h"
 #include "core/rules.h"
 #include "core/state/state_internal.h"
 
@@ -158,19 +159,19 @@ qdb_is_at_swap_goal(const QdbState *state, const QdbMember *member)
 }
 
 static QdbResult
-begin_swap(QdbState *state, const QdbCommand *command)
+begin_swap(QdbState *state, const QdbCommand *command, const char *region)
 {
 	QdbSwap    *swap = &state->swap;
 	uint8_t		parts[QDB_MAX_MEMBERS];
 	char		text[QDB_REASON_SIZE];
 	char		hint[QDB_REASON_SIZE];
-	QdbResult	result = qdb_plan_swap(state, command->value, parts, text, hint);
+	QdbResult	result = qdb_plan_swap(state, region, parts, text, hint);
 	const QdbMember *primary;
 
 	if (result != QDB_OK)
 		return result;
 	primary = qdb_member_by_id(state, qdb_current_grant(state)->holder);
-	qdb_copy_text(swap->region, sizeof(swap->region), command->value, sizeof(command->value));
+	qdb_copy_text(swap->region, sizeof(swap->region), region, QDB_VALUE_SIZE);
 	qdb_copy_text(swap->origin, sizeof(swap->origin), primary->region, sizeof(primary->region));
 	swap->number++;
 	swap->active = true;
@@ -190,7 +191,7 @@ begin_swap(QdbState *state, const QdbCommand *command)
 }
 
 static QdbResult
-reverse_swap(QdbState *state, const QdbCommand *command)
+reverse_swap(QdbState *state, const QdbCommand *command, const char *region)
 {
 	QdbSwap    *swap = &state->swap;
 	const QdbMember *target = qdb_member_by_id(state, state->move.target);
@@ -200,7 +201,7 @@ reverse_swap(QdbState *state, const QdbCommand *command)
 	if (target != NULL && !state->move.force && qdb_is_at_swap_goal(state, target))
 		qdb_clear_move(state);
 	memcpy(swap->origin, swap->region, sizeof(swap->origin));
-	qdb_copy_text(swap->region, sizeof(swap->region), command->value, sizeof(command->value));
+	qdb_copy_text(swap->region, sizeof(swap->region), region, QDB_VALUE_SIZE);
 	swap->number++;
 	swap->undoing = !swap->undoing;
 	swap->switchovers = 0;
@@ -219,17 +220,18 @@ reverse_swap(QdbState *state, const QdbCommand *command)
 QdbResult
 qdb_apply_swap(QdbState *state, const QdbCommand *command)
 {
+	QdbCmdSwap	args = qdb_unpack_swap(command);
 	const QdbSwap *swap = &state->swap;
 
-	if (!qdb_is_filled_text(command->value, sizeof(swap->region)))
+	if (!qdb_is_filled_text(args.region, sizeof(swap->region)))
 		return QDB_BAD_VALUE;
-	if (swap->active && strcmp(swap->region, command->value) == 0)
+	if (swap->active && strcmp(swap->region, args.region) == 0)
 		return QDB_UNCHANGED;
-	if (command->number != swap->number)
+	if (args.swap_number != swap->number)
 		return QDB_STALE;
 	if (!swap->active)
-		return begin_swap(state, command);
-	return strcmp(swap->origin, command->value) == 0 ? reverse_swap(state, command) : QDB_MOVE_OPEN;
+		return begin_swap(state, command, args.region);
+	return strcmp(swap->origin, args.region) == 0 ? reverse_swap(state, command, args.region) : QDB_MOVE_OPEN;
 }
 
 void

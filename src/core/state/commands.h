@@ -4,10 +4,11 @@
  *		The commands that Raft replicates.
  *
  * Each entry is COMMAND(name, apply function, required cluster level),
- * preceded by the fields of QdbCommand that it uses.  The file is included
- * with different definitions of COMMAND: state.h builds the enum, state.c the
- * dispatch, and level.c the table of levels.  The order is part of the on-disk
- * format, so add a new command at the end, with the QDB_LEVEL of its release.
+ * preceded by the fields of QdbCommand that it uses, or by the header that has
+ * its type (typed_command.h).  The file is included with different definitions
+ * of COMMAND: state.h builds the enum, state.c the dispatch, and level.c the
+ * table of levels.  The order is part of the on-disk format, so add a new
+ * command at the end, with the QDB_LEVEL of its release.
  *
  */
 
@@ -61,58 +62,39 @@ COMMAND(MOVE, qdb_apply_move, 1)
 /* epoch, member.id = receiver of the WAL, grant.holder = sender */
 COMMAND(DONATE, qdb_apply_donate, 1)
 
-/* number, member.id = next_member_id; the apply function checks the level */
+/* cluster_commands.h; the apply function checks the level */
 COMMAND(LEVEL, qdb_apply_level, 1)
 /* token.id */
 COMMAND(TOKEN_REVOKE, qdb_apply_token_revoke, 2)
-/* as MEMBER_ADD; number = ID of the member that it replaces, membership */
+/* as MEMBER_ADD; membership, and qdb_replaced_member() of cluster_commands.h */
 COMMAND(MEMBER_REPLACE, qdb_apply_member_replace, 3)
-/* number of the run, flag: it succeeded, node, text */
+/* core/backup/backup_command.h */
 COMMAND(BACKUP, qdb_apply_backup, 3)
-/* member: id, incarnation; value = region, or empty */
+/* cluster_commands.h */
 COMMAND(MEMBER_REGION, qdb_apply_member_region, 3)
-/*
- * Begin a region swap, or reverse it: value = region, number = swap.number.
- * Its steps are MEMBER_ROLE and MOVE commands with that number and the epoch.
- */
+/* core/region/swap_command.h; its steps are MEMBER_ROLE and MOVE with number = swap.number, and epoch */
 COMMAND(SWAP, qdb_apply_swap, 3)
 /* number = swap.number, epoch, membership */
 COMMAND(SWAP_END, qdb_apply_swap_end, 3)
 /* membership under which every listed server is a voter */
 COMMAND(FORMED, qdb_apply_formed, 3)
-/* api_token: id, secret_hash, creator; token.secret_hash = seal key, if there is none yet */
+/* these seven: core/link/link_commands.h */
 COMMAND(LINK_TOKEN_ADD, qdb_apply_link_token_add, 3)
-/* api_token.id */
 COMMAND(LINK_TOKEN_REVOKE, qdb_apply_link_token_revoke, 3)
-/* see qdb_link_command */
 COMMAND(LINK_ADD, qdb_apply_link_add, 3)
-/* node = name, number = revision, value = addresses */
 COMMAND(LINK_ADDRESSES, qdb_apply_link_addresses, 3)
-/* node = name */
 COMMAND(LINK_DROP, qdb_apply_link_drop, 3)
-/* value = ID of a calling cluster, number = its epoch */
 COMMAND(CALLER_EPOCH, qdb_apply_caller_epoch, 3)
-/* value = ID of a calling cluster */
 COMMAND(CALLER_FORGET, qdb_apply_caller_forget, 3)
-/* number = version, token.secret_hash = digest; node, text */
+/* a QdbConfigVersion; see qdb_make_config_command() and qdb_config_of_command() */
 COMMAND(CONFIG, qdb_apply_config, 3)
-/* number, value = step of a rolling restart; see core/config/restart.h */
+/* core/config/restart_commands.h */
 COMMAND(RESTART, qdb_apply_restart, 3)
-/*
- * number of the attempt, member.id; in grant: parent_timeline = the member's major
- * version, timeline = the new one, lease_ms = the longest pause
- */
+/* these five: core/upgrade/upgrade_commands.h */
 COMMAND(UPGRADE_READY, qdb_apply_upgrade_ready, 3)
-/* number, member.id = the primary */
 COMMAND(UPGRADE_START, qdb_apply_upgrade_start, 3)
-/* as RELEASE; number, report.end_lsn = end of the primary's WAL */
 COMMAND(UPGRADE_FREEZE, qdb_apply_upgrade_freeze, 3)
-/* number, member.id, grant.lease_ms = checksum of the package */
 COMMAND(UPGRADE_STAGED, qdb_apply_upgrade_staged, 3)
-/* number, member.id or 0, text */
 COMMAND(UPGRADE_ABORT, qdb_apply_upgrade_abort, 3)
-/*
- * number = QdbOperation; member.id and membership make its record.  With flag, the
- * record of since_us is cleared, and text goes into the journal.
- */
+/* cluster_commands.h */
 COMMAND(OPERATION, qdb_apply_operation, 4)

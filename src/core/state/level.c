@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/state/cluster_commands.h"
 #include "core/state/state_internal.h"
 
 uint32_t
@@ -40,15 +41,16 @@ qdb_command_level(const QdbCommand *command)
 QdbResult
 qdb_apply_level(QdbState *state, const QdbCommand *command)
 {
+	QdbCmdLevel args = qdb_unpack_level(command);
 	char		text[QDB_REASON_SIZE];
 
-	if (command->number <= state->level)
+	if (args.level <= state->level)
 		return QDB_UNCHANGED;
-	if (command->number > QDB_LEVEL)
+	if (args.level > QDB_LEVEL)
 		return QDB_OLD_MEMBERS;
-	if (command->member.id != state->next_member_id)
+	if (args.next_member_id != state->next_member_id)
 		return QDB_STALE;
-	state->level = (uint32_t) command->number;
+	state->level = (uint32_t) args.level;
 	snprintf(text, sizeof(text), "cluster version raised to %u; nodes with an older quantadb version can no longer take part",
 			 state->level);
 	qdb_add_journal(state, command, "level", "", text);

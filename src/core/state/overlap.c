@@ -9,9 +9,13 @@
 
 #include <string.h>
 
+#include "core/config/cluster_config.h"
 #include "core/config/restart.h"
+#include "core/region/swap_command.h"
 #include "core/rules.h"
+#include "core/state/cluster_commands.h"
 #include "core/state/state_internal.h"
+#include "core/upgrade/upgrade_commands.h"
 
 #define MANUAL_STEPS_US	(QDB_MANUAL_STEPS_SECONDS * INT64_C(1000000))
 
@@ -184,21 +188,25 @@ takes_working_vote(const QdbState *state, const QdbCommand *command, const QdbAd
 static QdbOperation
 operation_begun_by(const QdbState *state, const QdbCommand *command, const QdbAdmissionView *view)
 {
+	QdbCmdOperation record;
+
 	switch (command->type)
 	{
 		case QDB_CMD_OPERATION:
-			return !command->flag && command->number < QDB_NRECORDS ? (QdbOperation) command->number : QDB_OP_NONE;
+			record = qdb_unpack_operation(command);
+			return !record.forget && record.operation < QDB_NRECORDS ? (QdbOperation) record.operation : QDB_OP_NONE;
 		case QDB_CMD_UPGRADE_READY:
-			return command->number > state->upgrade.number ? QDB_OP_UPGRADE : QDB_OP_NONE;
+			return qdb_unpack_upgrade_ready(command).attempt > state->upgrade.number ? QDB_OP_UPGRADE : QDB_OP_NONE;
 		case QDB_CMD_RESTART:
-			return strcmp(command->value, QDB_RESTART_BEGIN) == 0 && command->number > state->operations.restart.number ? QDB_OP_RESTART : QDB_OP_NONE;
+			return qdb_begins_new_restart(state, command) ? QDB_OP_RESTART : QDB_OP_NONE;
 		case QDB_CMD_SWAP:
-			return state->swap.active && command->number <= state->swap.number ? QDB_OP_NONE : QDB_OP_SWAP;
+			return state->swap.active && qdb_unpack_swap(command).swap_number <= state->swap.number ?
+				QDB_OP_NONE : QDB_OP_SWAP;
 		case QDB_CMD_MEMBER_ROLE:
 		case QDB_CMD_MEMBER_REMOVE:
 			return command->number == 0 && takes_working_vote(state, command, view) ? QDB_OP_MEMBERS : QDB_OP_NONE;
 		case QDB_CMD_CONFIG:
-			return command->number > state->operations.config.number ? QDB_OP_CONFIG : QDB_OP_NONE;
+			return qdb_config_of_command(command).number > state->operations.config.number ? QDB_OP_CONFIG : QDB_OP_NONE;
 		default:
 			return QDB_OP_NONE;
 	}
@@ -230,17 +238,18 @@ qdb_repair_may_proceed(const QdbState *state, QdbResult result)
 QdbCommand
 qdb_record_command(QdbOperation operation, uint64_t member, uint64_t membership)
 {
-	QdbCommand	command = {.type = QDB_CMD_OPERATION,.number = operation,.member.id = member,.membership = membership};
+	QdbCmdOperation args = {.operation = operation,.member = member,.membership = membership};
 
-	return command;
+	return qdb_pack_operation(&args);
 }
 
 QdbCommand
 qdb_forget_command(const QdbState *state, QdbOperation operation)
 {
-	QdbCommand	command = {.type = QDB_CMD_OPERATION,.number = operation,.flag = true,.since_us = state->operations.records[operation].since_us};
+	QdbCmdOperation args = {.operation = operation,.forget = true};
 
-	return command;
+	args.since_us = state->operations.records[operation].since_us;
+	return qdb_pack_operation(&args);
 }
 
 static QdbResult
@@ -248,7 +257,7 @@ forget_record(QdbState *state, const QdbCommand *command, QdbOperationRecord *re
 {
 	if (record->member == 0)
 		return QDB_UNCHANGED;
-	if (record->since_us != command->since_us)
+	if (record->since_us != qdb_unpack_operation(command).since_us)
 		return QDB_STALE;
 	if (command->text[0] != '\0')
 		qdb_add_journal(state, command, "operation", qdb_name_of(state, record->member), "");
@@ -260,18 +269,19 @@ forget_record(QdbState *state, const QdbCommand *command, QdbOperationRecord *re
 QdbResult
 qdb_apply_operation(QdbState *state, const QdbCommand *command)
 {
+	QdbCmdOperation args = qdb_unpack_operation(command);
 	QdbOperationRecord *record;
 
-	if (command->number >= QDB_NRECORDS)
+	if (args.operation >= QDB_NRECORDS)
 		return QDB_BAD_VALUE;
-	record = &state->operations.records[command->number];
-	if (command->flag)
+	record = &state->operations.records[args.operation];
+	if (args.forget)
 		return forget_record(state, command, record);
-	if (qdb_member_by_id(state, command->member.id) == NULL)
+	if (qdb_member_by_id(state, args.member) == NULL)
 		return QDB_NO_MEMBER;
-	if (command->number == QDB_OP_RECLONE && command->membership != state->membership)
+	if (args.operation == QDB_OP_RECLONE && args.membership != state->membership)
 		return QDB_STALE;
-	record->member = command->member.id;
+	record->member = args.member;
 	record->since_us = command->time_us;
 	record->next_member_id = state->next_member_id;
 	return QDB_OK;

@@ -15,6 +15,7 @@
 
 #include <string.h>
 
+#include "core/state/cluster_commands.h"
 #include "core/state/level.h"
 #include "core/election/replace.h"
 #include "core/rules.h"
@@ -115,19 +116,20 @@ qdb_apply_member_update(QdbState *state, const QdbCommand *command)
 QdbResult
 qdb_apply_member_region(QdbState *state, const QdbCommand *command)
 {
-	int			i = qdb_member_index(state, command->member.id);
+	QdbCmdMemberRegion args = qdb_unpack_member_region(command);
+	int			i = qdb_member_index(state, args.member.id);
 	QdbMember  *member;
 
 	if (i < 0)
 		return QDB_NO_MEMBER;
 	member = &state->members[i];
-	if (command->member.incarnation != member->incarnation)
+	if (args.member.incarnation != member->incarnation)
 		return QDB_STALE;
-	if (memchr(command->value, '\0', sizeof(member->region)) == NULL)
+	if (memchr(args.region, '\0', sizeof(member->region)) == NULL)
 		return QDB_BAD_VALUE;
-	if (strcmp(member->region, command->value) == 0)
+	if (strcmp(member->region, args.region) == 0)
 		return QDB_UNCHANGED;
-	qdb_copy_text(member->region, sizeof(member->region), command->value, sizeof(command->value));
+	qdb_copy_text(member->region, sizeof(member->region), args.region, sizeof(args.region));
 	qdb_add_journal(state, command, "update", member->name, "region changed");
 	return QDB_OK;
 }
@@ -320,7 +322,7 @@ qdb_check_replaceable(const QdbState *state, const QdbMember *old, uint8_t token
 QdbResult
 qdb_apply_member_replace(QdbState *state, const QdbCommand *command)
 {
-	const QdbMember *old = qdb_member_by_id(state, command->number);
+	const QdbMember *old = qdb_member_by_id(state, qdb_replaced_member(command));
 	QdbResult	result = check_joiner(state, command, old);
 	QdbMember	removed;
 	QdbMember  *added;

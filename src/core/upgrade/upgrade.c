@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "core/state/state_internal.h"
+#include "core/upgrade/upgrade_commands.h"
 
 #define MAX_LACKING_MS		(5 * 60 * 1000)
 #define MAX_PREPARING_MS	(24 * 3600 * 1000)
@@ -157,51 +158,54 @@ qdb_upgrade_abandoned(const QdbState *state, int64_t preparing_ms, int64_t lacki
 QdbResult
 qdb_apply_upgrade_ready(QdbState *state, const QdbCommand *command)
 {
+	QdbCmdUpgradeReady args = qdb_unpack_upgrade_ready(command);
 	QdbUpgrade *upgrade = &state->upgrade;
-	uint32_t	bit = bit_of(state, command->member.id);
-	uint32_t	from = command->grant.parent_timeline;
-	uint32_t	to = command->grant.timeline;
+	uint32_t	bit = bit_of(state, args.member);
+	uint32_t	from = args.old_major;
+	uint32_t	to = args.new_major;
 	char		text[QDB_REASON_SIZE];
 
 	if (bit == 0)
 		return QDB_NO_MEMBER;
-	if (from == 0 || to <= from || !qdb_upgrade_admits(state, from) || command->grant.lease_ms == 0)
+	if (from == 0 || to <= from || !qdb_upgrade_admits(state, from) || args.max_pause_ms == 0)
 		return QDB_BAD_VALUE;
-	if (upgrade->phase == QDB_UPGRADE_IDLE && command->number == upgrade->number + 1)
+	if (upgrade->phase == QDB_UPGRADE_IDLE && args.attempt == upgrade->number + 1)
 	{
 		*upgrade = (QdbUpgrade)
 		{
-			.number = command->number,.phase = QDB_UPGRADE_PREPARING,.major = from,.target = to,.max_pause_ms = UINT32_MAX,
+			.number = args.attempt,.phase = QDB_UPGRADE_PREPARING,.major = from,.target = to,.max_pause_ms = UINT32_MAX,
 				.decided_epoch = upgrade->decided_epoch,.decided_lsn = upgrade->decided_lsn
 		};
 	}
-	else if (upgrade->phase != QDB_UPGRADE_PREPARING || command->number != upgrade->number)
+	else if (upgrade->phase != QDB_UPGRADE_PREPARING || args.attempt != upgrade->number)
 		return QDB_STALE;
 	else if (to != upgrade->target)
 		return QDB_BAD_VALUE;
 	else if ((upgrade->ready & bit) != 0)
 		return QDB_UNCHANGED;
 	upgrade->ready |= bit;
-	if (command->grant.lease_ms < upgrade->max_pause_ms)
-		upgrade->max_pause_ms = command->grant.lease_ms;
+	if (args.max_pause_ms < upgrade->max_pause_ms)
+		upgrade->max_pause_ms = args.max_pause_ms;
 	snprintf(text, sizeof(text), "the node has rehearsed the upgrade from PostgreSQL %u to %u", from, to);
-	qdb_add_journal(state, command, "upgrade_ready", qdb_name_of(state, command->member.id), text);
+	qdb_add_journal(state, command, "upgrade_ready", qdb_name_of(state, args.member), text);
 	return QDB_OK;
 }
 
 QdbResult
 qdb_apply_upgrade_start(QdbState *state, const QdbCommand *command)
 {
+	QdbCmdUpgradeStart args = qdb_unpack_upgrade_start(command);
 	QdbUpgrade *upgrade = &state->upgrade;
 
-	if (command->number != upgrade->number || upgrade->phase != QDB_UPGRADE_PREPARING || upgrade->ready != data_nodes(state))
+	if (args.attempt != upgrade->number || upgrade->phase != QDB_UPGRADE_PREPARING ||
+		upgrade->ready != data_nodes(state))
 		return QDB_STALE;
 	if (qdb_upgrade_obstacle(state) != NULL)
 		return QDB_CHANGE_OPEN;
-	if (qdb_current_grant(state)->holder != command->member.id)
+	if (qdb_current_grant(state)->holder != args.primary)
 		return QDB_STALE;
 	upgrade->phase = QDB_UPGRADE_DRAINING;
-	upgrade->source = command->member.id;
+	upgrade->source = args.primary;
 	upgrade->epoch = state->epoch;
 	qdb_add_journal(state, command, "upgrade_start", qdb_name_of(state, upgrade->source), "all nodes are ready, pausing writes");
 	return QDB_OK;
@@ -211,18 +215,19 @@ qdb_apply_upgrade_start(QdbState *state, const QdbCommand *command)
 QdbResult
 qdb_apply_upgrade_freeze(QdbState *state, const QdbCommand *command)
 {
+	QdbCmdUpgradeFreeze args = qdb_unpack_upgrade_freeze(command);
 	QdbUpgrade *upgrade = &state->upgrade;
 	QdbCommand	release = *command;
 	QdbResult	result;
 
 	release.type = QDB_CMD_RELEASE;
 	result = qdb_apply_holder_step(state, &release);
-	if (result == QDB_OK && command->number == upgrade->number && upgrade->phase == QDB_UPGRADE_DRAINING &&
+	if (result == QDB_OK && args.attempt == upgrade->number && upgrade->phase == QDB_UPGRADE_DRAINING &&
 		state->epoch == upgrade->epoch)
 	{
 		upgrade->phase = QDB_UPGRADE_FROZEN;
 		upgrade->end_timeline = qdb_current_grant(state)->timeline;
-		upgrade->end_lsn = command->report.end_lsn;
+		upgrade->end_lsn = args.end_lsn;
 	}
 	return result;
 }
@@ -275,22 +280,23 @@ decide(QdbState *state, const QdbCommand *command)
 QdbResult
 qdb_apply_upgrade_staged(QdbState *state, const QdbCommand *command)
 {
+	QdbCmdUpgradeStaged args = qdb_unpack_upgrade_staged(command);
 	QdbUpgrade *upgrade = &state->upgrade;
-	uint32_t	bit = bit_of(state, command->member.id);
+	uint32_t	bit = bit_of(state, args.member);
 	bool		first = upgrade->staged == 0;
 
 	if (bit == 0)
 		return QDB_NO_MEMBER;
-	if (command->number != upgrade->number || upgrade->phase != QDB_UPGRADE_FROZEN || !state->epoch_open)
+	if (args.attempt != upgrade->number || upgrade->phase != QDB_UPGRADE_FROZEN || !state->epoch_open)
 		return QDB_STALE;
 	if (state->greatest_timeline == UINT32_MAX ||
-		(first ? command->member.id != upgrade->source : command->grant.lease_ms != upgrade->checksum))
+		(first ? args.member != upgrade->source : args.checksum != upgrade->checksum))
 		return QDB_BAD_VALUE;
 	if ((upgrade->staged & bit) != 0)
 		return QDB_UNCHANGED;
 	upgrade->staged |= bit;
-	upgrade->checksum = command->grant.lease_ms;
-	qdb_add_journal(state, command, "upgrade_staged", qdb_name_of(state, command->member.id), "the node has the new catalogs");
+	upgrade->checksum = args.checksum;
+	qdb_add_journal(state, command, "upgrade_staged", qdb_name_of(state, args.member), "the node has the new catalogs");
 	if (upgrade->staged == data_nodes(state))	/* I22 */
 		decide(state, command);
 	return QDB_OK;
@@ -299,14 +305,15 @@ qdb_apply_upgrade_staged(QdbState *state, const QdbCommand *command)
 QdbResult
 qdb_apply_upgrade_abort(QdbState *state, const QdbCommand *command)
 {
+	QdbCmdUpgradeAbort args = qdb_unpack_upgrade_abort(command);
 	QdbUpgrade *upgrade = &state->upgrade;
 
-	if (command->number != upgrade->number || upgrade->major == upgrade->target)
+	if (args.attempt != upgrade->number || upgrade->major == upgrade->target)
 		return QDB_STALE;		/* I22 */
 	if (upgrade->phase == QDB_UPGRADE_IDLE)
 		return QDB_UNCHANGED;
 	upgrade->phase = QDB_UPGRADE_IDLE;
-	qdb_copy_text(upgrade->reason, sizeof(upgrade->reason), command->text, sizeof(command->text));
-	qdb_add_journal(state, command, "upgrade_aborted", qdb_name_of(state, command->member.id), "the upgrade was aborted");
+	qdb_copy_text(upgrade->reason, sizeof(upgrade->reason), args.reason, sizeof(args.reason));
+	qdb_add_journal(state, command, "upgrade_aborted", qdb_name_of(state, args.member), "the upgrade was aborted");
 	return QDB_OK;
 }

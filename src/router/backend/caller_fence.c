@@ -19,6 +19,7 @@
 #include "miscadmin.h"
 #include "storage/lock.h"
 
+#include "core/link/link_commands.h"
 #include "shards/citus.h"
 
 #define RECORD_TIMEOUT_MS	15000
@@ -60,7 +61,8 @@ recorded_epoch(void)
 static void
 propose_epoch(int64 deadline_us)
 {
-	QdbCommand	command = {.type = QDB_CMD_CALLER_EPOCH,.number = qdb_route_hello->caller.epoch};
+	QdbCmdCallerEpoch args = {.epoch = qdb_route_hello->caller.epoch};
+	QdbCommand	command;
 	QdbRequest	request = {.kind = QDB_REQ_PROPOSE};
 	size_t		length = sizeof(request.command);
 	int64		left_ms = (deadline_us - qdb_now_us()) / 1000;
@@ -71,7 +73,8 @@ propose_epoch(int64 deadline_us)
 						errmsg("could not record the epoch of the calling cluster"),
 						errdetail("This node is not the primary, or could not reach the Raft leader."),
 						errhint("Retry the transaction.")));
-	strlcpy(command.value, qdb_route_hello->caller.cluster_id, sizeof(command.value));
+	strlcpy(args.cluster_id, qdb_route_hello->caller.cluster_id, sizeof(args.cluster_id));
+	command = qdb_pack_caller_epoch(&args);
 	if (!qdb_command_encode(&command, request.command, &length))
 		elog(ERROR, "could not encode the epoch of the calling cluster");
 	request.length = (uint32) length;
