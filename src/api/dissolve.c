@@ -372,7 +372,7 @@ remove_self(void)
 	int64		deadline;
 
 	request->kind = QDB_REQ_REMOVE;
-	strlcpy(request->text, qdb_shared->identity.name, sizeof(request->text));
+	strlcpy(request->args.member.node, qdb_shared->identity.name, sizeof(request->args.member.node));
 	qdb_run_request(request, REMOVE_TIMEOUT_MS, "remove the node");
 	deadline = qdb_now_us() + ANSWER_US;
 	while (!qdb_shared->removed)

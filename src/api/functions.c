@@ -119,7 +119,7 @@ adds_api_token(const QdbRequest *request)
 	QdbCommand	command;
 
 	return request->kind == QDB_REQ_PROPOSE &&
-		qdb_command_decode(request->command, request->length, &command) && command.type == QDB_CMD_API_TOKEN_ADD;
+		qdb_get_request_command(request, &command) && command.type == QDB_CMD_API_TOKEN_ADD;
 }
 
 /* What helps after a refusal that says nothing of it itself. */
@@ -179,15 +179,12 @@ void
 qdb_run_command(QdbCommand *command, const char *what)
 {
 	QdbRequest *request = palloc0(sizeof(QdbRequest));
-	size_t		length = sizeof(request->command);
 
 	command->time_us = qdb_unix_us();
-	request->kind = QDB_REQ_PROPOSE;
-	if (!qdb_command_encode(command, request->command, &length))
+	if (!qdb_set_request_command(request, QDB_REQ_PROPOSE, command))
 		ereport(ERROR,
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
 				 errmsg("could not %s: the command is too long", what)));
-	request->length = (uint32) length;
 	qdb_run_request(request, PROPOSE_TIMEOUT_MS, what);
 	pfree(request);
 }
@@ -259,8 +256,8 @@ qdb_create_join_token(const char *role, int64 ttl_seconds)
 	QdbRequest *request = palloc0(sizeof(QdbRequest));
 
 	request->kind = QDB_REQ_TOKEN;
-	request->number = ttl_seconds;
-	strlcpy(request->text, role, sizeof(request->text));
+	request->args.token.ttl_seconds = ttl_seconds;
+	strlcpy(request->args.token.role, role, sizeof(request->args.token.role));
 	qdb_run_request(request, PROPOSE_TIMEOUT_MS, "create a join token");
 	return request->message;
 }
@@ -286,11 +283,11 @@ qdb_sql_join_token(PG_FUNCTION_ARGS)
 
 /* The name of a node, for a request; an error where it is none. */
 static void
-node_argument(QdbRequest *request, const struct varlena *name)
+node_argument(char *node, const struct varlena *name)
 {
 	char	   *typed = qdb_utf8_argument(name);
 
-	if (qdb_read_word(typed, request->text, QDB_NAME_SIZE) && request->text[0] != '\0')
+	if (qdb_read_word(typed, node, QDB_NAME_SIZE) && node[0] != '\0')
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_UNDEFINED_OBJECT),
@@ -304,7 +301,7 @@ static int64
 promote(QdbRequest *request, bool force)
 {
 	request->kind = QDB_REQ_PROMOTE;
-	request->flag = force;
+	request->args.promote.force = force;
 	qdb_run_request(request, PROMOTE_TIMEOUT_MS, "promote the node");
 	if (request->message[0] != '\0')
 		ereport(NOTICE,
@@ -326,7 +323,7 @@ qdb_sql_promote(PG_FUNCTION_ARGS)
 	qdb_refuse_in_block("quantadb_promote()");
 	qdb_require_member();
 	if (!PG_ARGISNULL(0))
-		node_argument(request, PG_GETARG_TEXT_PP(0));
+		node_argument(request->args.promote.node, PG_GETARG_TEXT_PP(0));
 	qdb_stop_holding_replay(fcinfo);
 	PG_RETURN_INT64(promote(request, !PG_ARGISNULL(1) && PG_GETARG_BOOL(1)));
 }
@@ -343,7 +340,7 @@ qdb_sql_promote_node(PG_FUNCTION_ARGS)
 	qdb_require_arguments(fcinfo, 1);
 	own = TextDatumGetCString(qdb_text_datum(qdb_shared->identity.name));
 	if (strcmp(own, text_to_cstring(PG_GETARG_TEXT_PP(0))) != 0)
-		node_argument(request, PG_GETARG_TEXT_PP(0));
+		node_argument(request->args.promote.node, PG_GETARG_TEXT_PP(0));
 	qdb_stop_holding_replay(fcinfo);
 	PG_RETURN_INT64(promote(request, !PG_ARGISNULL(1) && PG_GETARG_BOOL(1)));
 }
@@ -355,8 +352,8 @@ run_wish(QdbRequestKind kind, const struct varlena *name, int role, const char *
 	QdbRequest *request = palloc0(sizeof(QdbRequest));
 
 	request->kind = kind;
-	request->number = role;
-	node_argument(request, name);
+	request->args.member.role = role;
+	node_argument(request->args.member.node, name);
 	qdb_run_request(request, WISH_TIMEOUT_MS, what);
 	if (request->message[0] != '\0')
 		ereport(WARNING,
@@ -404,7 +401,7 @@ qdb_sql_recover(PG_FUNCTION_ARGS)
 	qdb_require_member();
 	name = qdb_cluster_name_argument(PG_GETARG_TEXT_PP(0));
 	request->kind = QDB_REQ_RECOVER;
-	strlcpy(request->text, name, sizeof(request->text));
+	strlcpy(request->args.recover.cluster_name, name, sizeof(request->args.recover.cluster_name));
 	qdb_run_request(request, PROPOSE_TIMEOUT_MS, "recover the cluster");
 	loss = strchr(request->message, ' ');
 	if (loss == NULL)

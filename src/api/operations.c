@@ -25,7 +25,7 @@ make_record_request(QdbOperation operation)
 	QdbRequest *request = palloc0(sizeof(QdbRequest));
 
 	request->kind = QDB_REQ_OPERATION;
-	request->number = operation;
+	request->args.operation.which = operation;
 	return request;
 }
 

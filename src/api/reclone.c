@@ -70,7 +70,7 @@ qdb_sql_reclone(PG_FUNCTION_ARGS)
 				 errmsg("cannot clone node \"%s\": commits need it for their majority", own),
 				 errhint("Wait until the other voters are streaming, or take this node's vote with quantadb_set_role().")));
 	request->kind = QDB_REQ_RECLONE;
-	request->number = status->state->membership;
+	request->args.reclone.membership = status->state->membership;
 	qdb_run_request(request, REQUEST_TIMEOUT_MS, "clone the node");
 	PG_RETURN_VOID();
 }

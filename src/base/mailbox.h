@@ -11,34 +11,27 @@
 #include "postgres.h"
 
 #include "core/state/state.h"
+#include "core/wire/join.h"
 
-/* Kinds of requests. */
+/* Kinds of requests.  QdbRequestArgs has their arguments. */
 typedef enum QdbRequestKind
 {
-	QDB_REQ_PROPOSE = 1,		/* encoded QdbCommand: commit it in Raft,
-								 * wherever the leader is */
-	QDB_REQ_INIT,				/* text: cluster name; command: standbys to
-								 * wait for; sent before the node is a member */
-	QDB_REQ_JOIN,				/* text: "host:port token"; number: replace;
-								 * command: QdbJoinSlot; the answer's text is
-								 * the slot that will be dropped */
-	QDB_REQ_RECLONE,			/* replace this node's data; number: the
-								 * membership under which that is safe */
-	QDB_REQ_OPERATION,			/* number: the QdbOperation to record */
-	QDB_REQ_PROMOTE,			/* text: node name or empty; flag: force */
-	QDB_REQ_SWAP,				/* text: region; the answer's text is a
-								 * warning or empty */
-	QDB_REQ_TOKEN,				/* text: role; number: ttl seconds; the
-								 * answer's text is the token */
-	QDB_REQ_ROLE,				/* text: node name; number: QdbRole; the
-								 * answer's text is a warning or empty */
-	QDB_REQ_REMOVE,				/* text: node name; answered like QDB_REQ_ROLE */
-	QDB_REQ_RECOVER,			/* text: cluster name; the answer's text: the
-								 * new id, a space, what may be lost */
-	QDB_REQ_RECOVER_REGION,		/* command: QDB_SUCCESSION_FORWARD; answered
-								 * like QDB_REQ_RECOVER */
-	QDB_REQ_CONFIG,				/* encoded QDB_CMD_CONFIG; see
-								 * config/change.c */
+	QDB_REQ_PROPOSE = 1,		/* commit a command in Raft, wherever the
+								 * leader is */
+	QDB_REQ_INIT,				/* sent before the node is a member */
+	QDB_REQ_JOIN,				/* the answer's text is the slot that will be
+								 * dropped */
+	QDB_REQ_RECLONE,			/* replace this node's data */
+	QDB_REQ_OPERATION,			/* record an operation */
+	QDB_REQ_PROMOTE,
+	QDB_REQ_SWAP,				/* the answer's text is a warning or empty */
+	QDB_REQ_TOKEN,				/* the answer's text is the token */
+	QDB_REQ_ROLE,				/* the answer's text is a warning or empty */
+	QDB_REQ_REMOVE,				/* answered like QDB_REQ_ROLE */
+	QDB_REQ_RECOVER,			/* the answer's text: the new id, a space,
+								 * what may be lost */
+	QDB_REQ_RECOVER_REGION,		/* answered like QDB_REQ_RECOVER */
+	QDB_REQ_CONFIG,				/* a QDB_CMD_CONFIG; see config/change.c */
 	QDB_REQ_LEAVE,				/* this server stops being a member */
 	QDB_NREQUEST_KINDS
 } QdbRequestKind;
@@ -60,19 +53,69 @@ typedef enum QdbRequestState
 #define QDB_SWAP_WAIT_MS		120000
 #define QDB_SWAP_REQUEST_MS		(QDB_SWAP_WAIT_MS + 15000)
 
-/* A guest receives only the text of QDB_REQ_JOIN, so this suffix stands for its number. */
+/* A guest receives only join.peer_and_token, so this suffix stands for join.replace. */
 #define QDB_JOIN_REPLACE	" replace"
+
+/* Each kind uses the member of its name, unless a comment names the kinds. */
+typedef union QdbRequestArgs
+{
+	struct
+	{
+		size_t		length;
+		uint8		bytes[QDB_COMMAND_MAX_BYTES];
+	}			command;		/* PROPOSE, CONFIG */
+	struct
+	{
+		char		cluster_name[QDB_REQUEST_TEXT]; /* not yet validated */
+		char		awaited_standbys[QDB_COMMAND_MAX_BYTES];
+	}			init;
+	struct
+	{
+		char		peer_and_token[QDB_REQUEST_TEXT];	/* "host:port token" */
+		bool		replace;
+		QdbJoinSlot upstream_slot;
+	}			join;
+	struct
+	{
+		uint64		membership; /* under which the reclone is safe */
+	}			reclone;
+	struct
+	{
+		int			which;		/* QdbOperation */
+	}			operation;
+	struct
+	{
+		char		node[QDB_NAME_SIZE];	/* empty: this one */
+		bool		force;
+	}			promote;
+	struct
+	{
+		char		region[QDB_NAME_SIZE];
+	}			swap;
+	struct
+	{
+		char		role[QDB_NAME_SIZE];
+		int64		ttl_seconds;
+	}			token;
+	struct
+	{
+		char		node[QDB_NAME_SIZE];
+		int			role;		/* QdbRole; 0 for REMOVE */
+	}			member;			/* ROLE, REMOVE */
+	struct
+	{
+		char		cluster_name[QDB_NAME_SIZE];
+		char		region[QDB_NAME_SIZE];	/* empty: this node alone */
+		bool		force;		/* only with a region */
+	}			recover;
+} QdbRequestArgs;
 
 typedef struct QdbRequest
 {
 	QdbRequestState state;
 	int			pid;			/* of the caller */
 	QdbRequestKind kind;
-	bool		flag;
-	int64		number;
-	uint32		length;
-	uint8		command[QDB_COMMAND_MAX_BYTES];
-	char		text[QDB_REQUEST_TEXT];
+	QdbRequestArgs args;
 	/* the answer */
 	bool		ok;
 	QdbResult	result;
@@ -82,6 +125,23 @@ typedef struct QdbRequest
 											 * text */
 	char		hint[QDB_REASON_SIZE];
 } QdbRequest;
+
+/* Makes a QDB_REQ_PROPOSE or QDB_REQ_CONFIG.  Returns false if the command cannot be encoded. */
+static inline bool
+qdb_set_request_command(QdbRequest *request, QdbRequestKind kind, const QdbCommand *command)
+{
+	request->kind = kind;
+	request->args.command.length = sizeof(request->args.command.bytes);
+	return qdb_command_encode(command, request->args.command.bytes, &request->args.command.length);
+}
+
+/* Returns false if the command is malformed. */
+static inline bool
+qdb_get_request_command(const QdbRequest *request, QdbCommand *command)
+{
+	return request->args.command.length <= sizeof(request->args.command.bytes) &&
+		qdb_command_decode(request->args.command.bytes, request->args.command.length, command);
+}
 
 /*
  * Puts a request into the mailbox and waits (interruptibly, at most timeout_ms)

@@ -79,8 +79,7 @@ start_propose(int slot, const QdbRequest *request)
 {
 	QdbCommand	command;
 
-	if (request->length > sizeof(request->command) ||
-		!qdb_command_decode(request->command, request->length, &command))
+	if (!qdb_get_request_command(request, &command))
 		qdb_refuse_request(slot, ERRCODE_INVALID_PARAMETER_VALUE, "malformed command", NULL);
 	else if (!qdb_propose(&command, propose_done, slot, 0))
 		qdb_refuse_request(slot, ERRCODE_CONFIGURATION_LIMIT_EXCEEDED,
@@ -137,10 +136,10 @@ start(int slot, const QdbRequest *request)
 			break;
 		case QDB_REQ_RECLONE:
 			if (!qdb_dismiss_reclone(slot))
-				qdb_begin_operation(slot, QDB_OP_RECLONE, request->number);
+				qdb_begin_operation(slot, QDB_OP_RECLONE, request->args.reclone.membership);
 			break;
 		case QDB_REQ_OPERATION:
-			qdb_begin_operation(slot, (QdbOperation) request->number, 0);
+			qdb_begin_operation(slot, (QdbOperation) request->args.operation.which, 0);
 			break;
 		case QDB_REQ_LEAVE:
 			qdb_start_leave(slot, request);
@@ -177,7 +176,6 @@ qdb_requests_turn(void)
 		LWLockRelease(qdb_shared->state_lock);
 		if (!taken)
 			continue;
-		copy.text[sizeof(copy.text) - 1] = '\0';
 		start(slot, &copy);
 	}
 }

@@ -208,7 +208,7 @@ qdb_start_config_change(int slot, const QdbRequest *request)
 {
 	if (current.phase != IDLE)
 		qdb_refuse_request(slot, ERRCODE_OBJECT_IN_USE, "another change of the configuration is in progress", "Repeat the call.");
-	else if (request->length > sizeof(request->command) || !qdb_command_decode(request->command, request->length, &current.command))
+	else if (!qdb_get_request_command(request, &current.command))
 		qdb_refuse_request(slot, ERRCODE_INVALID_PARAMETER_VALUE, "malformed command", NULL);
 	else
 	{

@@ -91,7 +91,6 @@ change_config(FunctionCallInfo fcinfo, const char *name, const char *value, cons
 	const char *base = current_config(state);
 	char	   *text = palloc(QDB_CONFIG_MAX_BYTES);
 	QdbRequest *request = palloc0(sizeof(QdbRequest));
-	size_t		length = sizeof(request->command);
 	QdbConfigVersion version;
 	QdbConfigEntry entry;
 	QdbCmdLevel needed = {.level = 3};
@@ -114,13 +113,12 @@ change_config(FunctionCallInfo fcinfo, const char *name, const char *value, cons
 	qdb_make_config_command(&version, &command);
 	strlcpy(command.node, qdb_shared->identity.name, sizeof(command.node));
 	strlcpy(command.text, summary, sizeof(command.text));
-	if ((qdb_load_config(&version) == NULL && !qdb_save_config(text)) || !qdb_command_encode(&command, request->command, &length))
+	if ((qdb_load_config(&version) == NULL && !qdb_save_config(text)) ||
+		!qdb_set_request_command(request, QDB_REQ_CONFIG, &command))
 		ereport(ERROR,
 				(errcode(ERRCODE_IO_ERROR),
 				 errmsg("could not store the new configuration"),
 				 errhint("The server log names the file.")));
-	request->kind = QDB_REQ_CONFIG;
-	request->length = (uint32) length;
 	qdb_run_request(request, CHANGE_TIMEOUT_MS, "change the configuration");
 	put_statuses(fcinfo, request->message);
 }

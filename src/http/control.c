@@ -148,16 +148,12 @@ bool_field(const QdbBody *body, const char *name, bool *field, QdbHttpAnswer *an
 static bool
 put_command(QdbControl *control, QdbCommand *command, QdbHttpAnswer *answer)
 {
-	size_t		length = sizeof(control->request.command);
-
 	command->time_us = qdb_unix_us();
-	control->request.kind = QDB_REQ_PROPOSE;
-	if (!qdb_command_encode(command, control->request.command, &length))
+	if (!qdb_set_request_command(&control->request, QDB_REQ_PROPOSE, command))
 	{
 		qdb_answer_error(answer, 400, "request is too large", NULL, NULL);
 		return false;
 	}
-	control->request.length = (uint32) length;
 	return true;
 }
 
@@ -198,10 +194,10 @@ prepare_promote(const QdbBody *body, QdbControl *control, char *note, QdbHttpAns
 	request->kind = QDB_REQ_PROMOTE;
 	control->what = "promote the node";
 	if (!check_fields(body, names, answer) ||
-		!text_field(body, "node", request->text, QDB_NAME_SIZE, answer) ||
-		!bool_field(body, "force", &request->flag, answer))
+		!text_field(body, "node", request->args.promote.node, QDB_NAME_SIZE, answer) ||
+		!bool_field(body, "force", &request->args.promote.force, answer))
 		return false;
-	if (names_nobody(body, request->text))
+	if (names_nobody(body, request->args.promote.node))
 	{
 		qdb_answer_error(answer, 400, "invalid \"node\"", "The value is null or empty.",
 						 "Specify a member, or omit the key to promote this node.");
@@ -209,8 +205,8 @@ prepare_promote(const QdbBody *body, QdbControl *control, char *note, QdbHttpAns
 	}
 	control->deadline_us = qdb_now_us() + PROMOTE_TIMEOUT_US;
 	snprintf(note, QDB_REASON_SIZE, "promote %s%s",
-			 request->text[0] != '\0' ? request->text : qdb_shared->identity.name,
-			 request->flag ? " by force" : "");
+			 request->args.promote.node[0] != '\0' ? request->args.promote.node : qdb_shared->identity.name,
+			 request->args.promote.force ? " by force" : "");
 	return true;
 }
 
@@ -254,27 +250,28 @@ prepare_join(const QdbBody *body, QdbControl *control, char *note, QdbHttpAnswer
 	static const char *const names[] = {"role", "ttl_seconds", NULL};
 	const QdbBodyField *ttl = qdb_body_field(body, "ttl_seconds");
 	QdbRequest *request = &control->request;
+	int64	   *seconds = &request->args.token.ttl_seconds;
 	int			role;
 
 	request->kind = QDB_REQ_TOKEN;
-	request->number = 3600;
-	strlcpy(request->text, "voter", sizeof(request->text));
+	*seconds = 3600;
+	strlcpy(request->args.token.role, "voter", sizeof(request->args.token.role));
 	control->what = "create a join token";
 	if (!check_fields(body, names, answer) ||
-		!text_field(body, "role", request->text, QDB_NAME_SIZE, answer))
+		!text_field(body, "role", request->args.token.role, QDB_NAME_SIZE, answer))
 		return false;
-	if (!qdb_parse_role(request->text, &role))
+	if (!qdb_parse_role(request->args.token.role, &role))
 	{
 		qdb_answer_error(answer, 400, "invalid role", NULL, "Valid roles are \"voter\", \"witness\", \"replica\", and \"router\".");
 		return false;
 	}
-	if (ttl != NULL && (!qdb_body_integer(ttl, &request->number) || request->number < 1 || request->number > MAX_TTL_SECONDS))
+	if (ttl != NULL && (!qdb_body_integer(ttl, seconds) || *seconds < 1 || *seconds > MAX_TTL_SECONDS))
 	{
 		qdb_answer_error(answer, 400, "invalid \"ttl_seconds\"",
 						 "The value must be an integer between 1 and 2592000 (30 days).", NULL);
 		return false;
 	}
-	snprintf(note, QDB_REASON_SIZE, "create a join token for a %s", request->text);
+	snprintf(note, QDB_REASON_SIZE, "create a join token for a %s", request->args.token.role);
 	return true;
 }
 
@@ -295,7 +292,7 @@ prepare_wish(const char *path, QdbControl *control, QdbHttpAnswer *answer)
 						 "GET /cluster/nodes lists the members.");
 		return false;
 	}
-	strlcpy(control->request.text, member->name, sizeof(control->request.text));
+	strlcpy(control->request.args.member.node, member->name, sizeof(control->request.args.member.node));
 	control->deadline_us = qdb_now_us() + WISH_TIMEOUT_US;
 	return true;
 }
@@ -318,8 +315,8 @@ prepare_role(const QdbBody *body, QdbControl *control, char *note, QdbHttpAnswer
 						 "Send {\"role\": \"voter\"} or {\"role\": \"replica\"}.");
 		return false;
 	}
-	control->request.number = role;
-	snprintf(note, QDB_REASON_SIZE, "make %s a %s", control->request.text, text);
+	control->request.args.member.role = role;
+	snprintf(note, QDB_REASON_SIZE, "make %s a %s", control->request.args.member.node, text);
 	return true;
 }
 
@@ -332,7 +329,7 @@ prepare_remove(const QdbBody *body, QdbControl *control, char *note, QdbHttpAnsw
 	control->request.kind = QDB_REQ_REMOVE;
 	if (!check_fields(body, names, answer) || !prepare_wish(control->path, control, answer))
 		return false;
-	snprintf(note, QDB_REASON_SIZE, "remove %s", control->request.text);
+	snprintf(note, QDB_REASON_SIZE, "remove %s", control->request.args.member.node);
 	return true;
 }
 
@@ -366,16 +363,13 @@ post_note(QdbControl *control, const char *who, const char *note, QdbHttpAnswer 
 {
 	QdbCommand	command = {.type = QDB_CMD_NOTE};
 	QdbRequest *request = palloc0(sizeof(QdbRequest));
-	size_t		length = sizeof(request->command);
 
 	command.time_us = qdb_unix_us();
 	strlcpy(command.value, "control", sizeof(command.value));
 	strlcpy(command.node, qdb_shared->identity.name, sizeof(command.node));
 	snprintf(command.text, sizeof(command.text), "%.100s asked to %.140s", who, note);
-	request->kind = QDB_REQ_PROPOSE;
-	if (!qdb_command_encode(&command, request->command, &length))
+	if (!qdb_set_request_command(request, QDB_REQ_PROPOSE, &command))
 		elog(ERROR, "journal entry is too long");
-	request->length = (uint32) length;
 	return post(control, request, answer);
 }
 

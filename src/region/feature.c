@@ -31,14 +31,14 @@ prepare_promote_region(const QdbBody *body, QdbControl *control, char *note, Qdb
 	control->put_result = put_result;
 	if (!qdb_read_only_key(body, "region", typed, sizeof(typed), answer))
 		return false;
-	if (!qdb_read_word(typed, request->text, QDB_NAME_SIZE) || request->text[0] == '\0')
+	if (!qdb_read_word(typed, request->args.swap.region, QDB_NAME_SIZE) || request->args.swap.region[0] == '\0')
 	{
 		qdb_answer_error(answer, 400, "invalid \"region\"", "The value is missing, null or empty.",
 						 "Send, for example, {\"region\": \"us\"}.");
 		return false;
 	}
 	control->deadline_us = qdb_now_us() + QDB_SWAP_REQUEST_MS * INT64CONST(1000);
-	snprintf(note, QDB_REASON_SIZE, "promote region %.*s", QDB_NAME_SIZE, request->text);
+	snprintf(note, QDB_REASON_SIZE, "promote region %.*s", QDB_NAME_SIZE, request->args.swap.region);
 	return true;
 }
 

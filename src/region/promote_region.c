@@ -22,7 +22,8 @@ qdb_sql_promote_region(PG_FUNCTION_ARGS)
 	qdb_refuse_in_block("quantadb_promote_region()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();
-	if (!qdb_read_word(qdb_utf8_argument(PG_GETARG_TEXT_PP(0)), request->text, QDB_NAME_SIZE) || request->text[0] == '\0')
+	if (!qdb_read_word(qdb_utf8_argument(PG_GETARG_TEXT_PP(0)), request->args.swap.region, QDB_NAME_SIZE) ||
+		request->args.swap.region[0] == '\0')
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("invalid region name"),

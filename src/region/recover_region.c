@@ -12,7 +12,6 @@
 #include "utils/builtins.h"
 
 #include "api/sql.h"
-#include "core/region/succession.h"
 #include "core/state/input.h"
 
 #define RECOVER_TIMEOUT_MS		60000
@@ -22,28 +21,24 @@ PG_FUNCTION_INFO_V1(qdb_sql_recover_region);
 Datum
 qdb_sql_recover_region(PG_FUNCTION_ARGS)
 {
-	QdbSuccessionMessage *arguments = palloc0(sizeof(QdbSuccessionMessage));
 	QdbRequest *request = palloc0(sizeof(QdbRequest));
+	QdbRequestArgs *args = &request->args;
 	char	   *description;
 
 	qdb_refuse_in_block("quantadb_recover()");
 	qdb_require_arguments(fcinfo, 3);
 	qdb_require_member();
-	arguments->kind = QDB_SUCCESSION_FORWARD;
-	strlcpy(arguments->cluster_name, qdb_cluster_name_argument(PG_GETARG_TEXT_PP(0)), sizeof(arguments->cluster_name));
-	if (!qdb_read_word(qdb_utf8_argument(PG_GETARG_TEXT_PP(1)), arguments->region, sizeof(arguments->region)) ||
-		arguments->region[0] == '\0')
+	strlcpy(args->recover.cluster_name, qdb_cluster_name_argument(PG_GETARG_TEXT_PP(0)), QDB_NAME_SIZE);
+	if (!qdb_read_word(qdb_utf8_argument(PG_GETARG_TEXT_PP(1)), args->recover.region, QDB_NAME_SIZE) ||
+		args->recover.region[0] == '\0')
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("invalid region name"),
 				 errdetail("A region name must be 1 to %d bytes long.", QDB_NAME_SIZE - 1),
 				 errhint("Specify the quantadb.region of the surviving nodes.")));
-	arguments->force = PG_GETARG_BOOL(2);
+	args->recover.force = PG_GETARG_BOOL(2);
 
 	request->kind = QDB_REQ_RECOVER_REGION;
-	request->length = sizeof(request->command);
-	if (!qdb_succession_message_encode(arguments, request->command, &request->length))
-		elog(ERROR, "could not encode the request");
 	qdb_run_request(request, RECOVER_TIMEOUT_MS, "recover the cluster");
 	description = strchr(request->message, ' ');
 	if (description == NULL)

@@ -175,12 +175,11 @@ void
 qdb_start_region_recovery(int slot, const QdbRequest *request)
 {
 	Caller		local = {.slot = slot};
-	QdbSuccessionMessage message;
+	QdbSuccessionMessage message = {.kind = QDB_SUCCESSION_FORWARD,.force = request->args.recover.force};
 
-	if (request->length > sizeof(request->command) || !qdb_succession_message_decode(request->command, request->length, &message))
-		qdb_refuse_request(slot, ERRCODE_INVALID_PARAMETER_VALUE, "malformed command", NULL);
-	else
-		begin_call(&local, &message);
+	strlcpy(message.cluster_name, request->args.recover.cluster_name, sizeof(message.cluster_name));
+	strlcpy(message.region, request->args.recover.region, sizeof(message.region));
+	begin_call(&local, &message);
 }
 
 static void

@@ -138,7 +138,7 @@ qdb_start_swap(int slot, const QdbRequest *request)
 	{
 		.used = true,.refuse_us = qdb_co.now_us + RECONNECT_US,.deadline_us = qdb_co.now_us + QDB_SWAP_WAIT_MS * INT64CONST(1000)
 	};
-	strlcpy(waiters[slot].region, request->text, sizeof(waiters[slot].region));
+	strlcpy(waiters[slot].region, request->args.swap.region, sizeof(waiters[slot].region));
 	judge_request(slot);
 }
 

@@ -151,16 +151,13 @@ abort_upgrade(uint64 attempt, const char *slot)
 	QdbCmdUpgradeAbort args = {.attempt = attempt,.member = qdb_shared->identity.member};
 	QdbCommand	command;
 	QdbRequest *request = palloc0(sizeof(QdbRequest));
-	size_t		length = sizeof(request->command);
 
 	snprintf(args.reason, sizeof(args.reason),
 			 "the consumer of replication slot \"%s\" did not confirm all changes in time", slot);
 	command = qdb_pack_upgrade_abort(&args);
 	command.time_us = qdb_unix_us();
-	if (!qdb_command_encode(&command, request->command, &length))
+	if (!qdb_set_request_command(request, QDB_REQ_PROPOSE, &command))
 		elog(ERROR, "could not encode the command that aborts the upgrade");
-	request->kind = QDB_REQ_PROPOSE;
-	request->length = (uint32) length;
 	if (!qdb_request(request, PROPOSE_MS))
 		ereport(LOG, (errmsg("[replication] could not abort the upgrade, although %s", args.reason)));
 }

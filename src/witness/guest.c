@@ -93,13 +93,15 @@ static void
 join(void)
 {
 	QdbRequest *request = palloc0(sizeof(QdbRequest));
+	char	   *received = request->args.join.peer_and_token;
 
 	request->kind = QDB_REQ_JOIN;
-	if (recv(QDB_GUEST_SOCKET, request->text, sizeof(request->text), MSG_DONTWAIT) <= 0)
+	if (recv(QDB_GUEST_SOCKET, received, QDB_REQUEST_TEXT, MSG_DONTWAIT) <= 0)
 		return;
-	request->number = pg_str_endswith(request->text, QDB_JOIN_REPLACE);
-	if (request->number != 0)
-		request->text[strlen(request->text) - strlen(QDB_JOIN_REPLACE)] = '\0';
+	received[QDB_REQUEST_TEXT - 1] = '\0';
+	request->args.join.replace = pg_str_endswith(received, QDB_JOIN_REPLACE);
+	if (request->args.join.replace)
+		received[strlen(received) - strlen(QDB_JOIN_REPLACE)] = '\0';
 	if (!qdb_request(request, JOIN_MS))
 		send_report(QDB_GUEST_NONE, ERRCODE_CANNOT_CONNECT_NOW, "timed out waiting for a response from the cluster",
 					"If quantadb_nodes lists this node, call quantadb_remove(). Then join again with a new token.");

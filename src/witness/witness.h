@@ -49,7 +49,7 @@ extern void qdb_find_guest(void);	/* shmem_startup */
 
 /*
  * Called in a backend; waits for the guest to become a member.  "request" is
- * the text of QDB_REQ_JOIN.
+ * join.peer_and_token of QDB_REQ_JOIN, possibly with QDB_JOIN_REPLACE.
  */
 extern void qdb_host_witness(const char *request, int segment_size);
 

@@ -257,22 +257,20 @@ sim_request(SimNode * node, const QdbCommand *command)
 bool
 sim_request_command(SimNode * node, QdbRequestKind kind, const QdbCommand *command)
 {
-	uint8		bytes[QDB_COMMAND_MAX_BYTES];
-	size_t		length = sizeof(bytes);
+	QdbRequest	request;
 
-	return qdb_command_encode(command, bytes, &length) && sim_request_bytes(node, kind, bytes, length);
+	return qdb_set_request_command(&request, kind, command) && sim_request_args(node, kind, &request.args);
 }
 
 bool
-sim_request_bytes(SimNode * node, QdbRequestKind kind, const uint8 *bytes, size_t length)
+sim_request_args(SimNode * node, QdbRequestKind kind, const QdbRequestArgs *args)
 {
 	QdbRequest *request = node->server_up ? free_slot(node) : NULL;
 
-	if (request == NULL || length > sizeof(request->command))
+	if (request == NULL)
 		return false;
-	memcpy(request->command, bytes, length);
 	request->kind = kind;
-	request->length = (uint32) length;
+	request->args = *args;
 	request->state = QDB_REQUEST_FILLED;
 	sim_process_wake(node, 50);
 	return true;
@@ -282,15 +280,22 @@ sim_request_bytes(SimNode * node, QdbRequestKind kind, const uint8 *bytes, size_
 bool
 sim_request_named(SimNode * node, QdbRequestKind kind, const char *name, int64 value)
 {
-	QdbRequest *request = node->server_up ? free_slot(node) : NULL;
+	QdbRequestArgs args;
 
-	if (request == NULL)
-		return false;
-	request->kind = kind;
-	request->flag = value != 0;
-	request->number = value;
-	strlcpy(request->text, name, sizeof(request->text));
-	request->state = QDB_REQUEST_FILLED;
-	sim_process_wake(node, 50);
-	return true;
+	memset(&args, 0, sizeof(args));
+	if (kind == QDB_REQ_PROMOTE)
+	{
+		strlcpy(args.promote.node, name, sizeof(args.promote.node));
+		args.promote.force = value != 0;
+	}
+	else if (kind == QDB_REQ_SWAP)
+		strlcpy(args.swap.region, name, sizeof(args.swap.region));
+	else if (kind == QDB_REQ_RECLONE)
+		args.reclone.membership = value;
+	else
+	{
+		strlcpy(args.member.node, name, sizeof(args.member.node));
+		args.member.role = (int) value;
+	}
+	return sim_request_args(node, kind, &args);
 }

@@ -653,7 +653,7 @@ extern void sim_released(SimNode * node);
 /* Through the mailbox of a node, as a backend does; false: no room. */
 extern bool sim_request(SimNode * node, const QdbCommand *command);
 extern bool sim_request_command(SimNode * node, QdbRequestKind kind, const QdbCommand *command);
-extern bool sim_request_bytes(SimNode * node, QdbRequestKind kind, const uint8 *bytes, size_t length);
+extern bool sim_request_args(SimNode * node, QdbRequestKind kind, const QdbRequestArgs *args);
 extern bool sim_request_named(SimNode * node, QdbRequestKind kind, const char *name, int64 value);
 
 /* A request that has been answered, or one that has not; else NULL. */

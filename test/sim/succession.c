@@ -121,16 +121,12 @@ all_know_the_regions(void)
 static void
 call_recover(SimNode * node)
 {
-	QdbSuccessionMessage message = {.kind = QDB_SUCCESSION_FORWARD,.cluster_name = "successor",.region = SIM_SECOND_REGION};
-	uint8		bytes[QDB_COMMAND_MAX_BYTES];
-	uint32		length = sizeof(bytes);
+	QdbRequestArgs args = {.recover = {.cluster_name = "successor",.region = SIM_SECOND_REGION}};
 
 	if (!node->server_up || (founded && !sim_is_former(node)))
 		return;
-	if (!qdb_succession_message_encode(&message, bytes, &length))
-		abort();
 	sim_trace(node, "is asked to recover its region");
-	(void) sim_request_bytes(node, QDB_REQ_RECOVER_REGION, bytes, length);
+	(void) sim_request_args(node, QDB_REQ_RECOVER_REGION, &args);
 }
 
 static void

@@ -109,8 +109,8 @@ move_done(uint64 number, uint64 unused, bool known, QdbResult result)
 static const QdbMember *
 find_target(const QdbRequest *request)
 {
-	return request->text[0] != '\0' ?
-		qdb_member_typed(qdb_co.state, request->text) : qdb_self_member();
+	return request->args.promote.node[0] != '\0' ?
+		qdb_member_typed(qdb_co.state, request->args.promote.node) : qdb_self_member();
 }
 
 void
@@ -124,7 +124,7 @@ qdb_start_promote(int slot, const QdbRequest *request)
 	QdbResult	result;
 
 	qdb_build_view(&view);
-	result = qdb_judge_move(state, &view, member == NULL ? 0 : member->id, request->flag, why, hint);
+	result = qdb_judge_move(state, &view, member == NULL ? 0 : member->id, request->args.promote.force, why, hint);
 	if (result == QDB_UNCHANGED)
 		qdb_answer_request(slot, state->epoch, "");
 	else if (result != QDB_OK)
@@ -134,7 +134,7 @@ qdb_start_promote(int slot, const QdbRequest *request)
 
 	waiters[slot] = (Waiter)
 	{
-		.used = true,.force = request->flag,.target = member->id,.after_epoch = state->epoch,
+		.used = true,.force = request->args.promote.force,.target = member->id,.after_epoch = state->epoch,
 			.deadline_us = qdb_co.now_us + PROMOTE_US
 	};
 	if (!propose_move(slot))

@@ -151,7 +151,7 @@ store_standby_wait(const QdbRequest *request)
 {
 	QdbStandbyWait wait = {.fewest_voters = 1};
 
-	memcpy(wait.names, request->command, Min(request->length, sizeof(wait.names) - 1));
+	strlcpy(wait.names, request->args.init.awaited_standbys, sizeof(wait.names));
 	return qdb_standby_wait_store(&wait);
 }
 
@@ -195,7 +195,7 @@ qdb_start_init(int slot, const QdbRequest *request)
 						   "Run quantadb_init() on the primary, and quantadb_join() on its standbys.");
 		return;
 	}
-	if (strlen(request->text) >= QDB_NAME_SIZE || !make_identity(&qdb_co.self))
+	if (strlen(request->args.init.cluster_name) >= QDB_NAME_SIZE || !make_identity(&qdb_co.self))
 	{
 		qdb_refuse_request(slot, ERRCODE_INVALID_PARAMETER_VALUE,
 						   "the cluster name is too long, or a random cluster ID could not be generated", NULL);
@@ -215,7 +215,7 @@ qdb_start_init(int slot, const QdbRequest *request)
 	record.cluster_hash = qdb_cluster_hash(qdb_co.self.cluster_id);
 	/* Nobody looks for the first one: the grant says where it begins. */
 	start = qdb_write_epoch_record(&record, false, &record_end);
-	fill_init(&command, start, request->text);
+	fill_init(&command, start, request->args.init.cluster_name);
 	if (!qdb_propose(&command, init_done, slot, 0))
 		give_up(slot, "too many cluster commands are in progress");
 }

@@ -92,7 +92,7 @@ qdb_start_join(int slot, const QdbRequest *request)
 	char	   *token;
 	char	   *port;
 
-	strlcpy(peer, request->text, sizeof(peer));
+	strlcpy(peer, request->args.join.peer_and_token, sizeof(peer));
 	token = strchr(peer, ' ');
 	if (token != NULL)
 		*token++ = '\0';
@@ -127,10 +127,8 @@ qdb_start_join(int slot, const QdbRequest *request)
 	sent = false;
 	join_slot = slot;
 	join_caller = request->pid;
-	replace = request->number != 0;
-	memset(&upstream_slot, 0, sizeof(upstream_slot));
-	if (request->length == sizeof(upstream_slot))
-		memcpy(&upstream_slot, request->command, sizeof(upstream_slot));
+	replace = request->args.join.replace;
+	upstream_slot = request->args.join.upstream_slot;
 	deadline_us = qdb_co.now_us + JOIN_US;
 	if (channel == NULL)
 		end_join(ERRCODE_CONNECTION_FAILURE, "could not open a connection to the peer", NULL);

@@ -200,14 +200,14 @@ turn(int slot)
 void
 qdb_start_wish(int slot, const QdbRequest *request)
 {
-	const QdbMember *member = qdb_member_typed(qdb_co.state, request->text);
+	const QdbMember *member = qdb_member_typed(qdb_co.state, request->args.member.node);
 	Waiter	   *waiter = &waiters[slot];
 	char		why[QDB_REASON_SIZE];
 	char		hint[QDB_REASON_SIZE];
 
 	if (member == NULL)
 	{
-		snprintf(why, sizeof(why), "node \"%.100s\" does not exist", request->text);
+		snprintf(why, sizeof(why), "node \"%.100s\" does not exist", request->args.member.node);
 		qdb_refuse_request(slot, ERRCODE_UNDEFINED_OBJECT, why,
 						   "The members are listed in the view quantadb_nodes.");
 		return;
@@ -221,7 +221,7 @@ qdb_start_wish(int slot, const QdbRequest *request)
 						   "Wait for the event swap_end in quantadb_journal. Until then, only unreachable members can be removed.");
 		return;
 	}
-	if (request->kind == QDB_REQ_ROLE && qdb_role_is_denied(member, (int) request->number, why, hint))
+	if (request->kind == QDB_REQ_ROLE && qdb_role_is_denied(member, request->args.member.role, why, hint))
 	{
 		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, why, hint);
 		return;
@@ -229,7 +229,7 @@ qdb_start_wish(int slot, const QdbRequest *request)
 	*waiter = (Waiter)
 	{
 		.used = true,.wish.member = member->id,.wish.remove = request->kind == QDB_REQ_REMOVE,
-			.wish.role = (int) request->number,.deadline_us = qdb_co.now_us + WISH_US
+			.wish.role = request->args.member.role,.deadline_us = qdb_co.now_us + WISH_US
 	};
 	waiter->catch_up_us = qdb_co.now_us + CATCH_UP_US;
 	turn(slot);

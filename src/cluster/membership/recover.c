@@ -271,7 +271,7 @@ qdb_start_recover(int slot, const QdbRequest *request)
 		use_current_priority(state);
 		refusal = refuse_recovery(state, &hint);
 	}
-	if (refusal == NULL && !fill_recovery(&recovery, request->text))
+	if (refusal == NULL && !fill_recovery(&recovery, request->args.recover.cluster_name))
 		refusal = "could not generate a random cluster ID";
 	if (refusal != NULL)
 	{

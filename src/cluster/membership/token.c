@@ -52,7 +52,7 @@ qdb_start_token(int slot, const QdbRequest *request)
 	int			role = QDB_ROLE_VOTER;
 
 	memset(&command, 0, sizeof(command));
-	if (request->text[0] != '\0' && !qdb_parse_role(request->text, &role))
+	if (request->args.token.role[0] != '\0' && !qdb_parse_role(request->args.token.role, &role))
 	{
 		qdb_refuse_request(slot, ERRCODE_INVALID_PARAMETER_VALUE, "unrecognized member role",
 						   "Valid roles are \"voter\", \"witness\", \"replica\", and \"router\".");
@@ -70,7 +70,7 @@ qdb_start_token(int slot, const QdbRequest *request)
 	command.token.id = token.id;
 	command.token.role = (uint8) role;
 	command.token.expires_us = qdb_unix_us() +
-		(request->number > 0 ? request->number : 3600) * INT64CONST(1000000);
+		(request->args.token.ttl_seconds > 0 ? request->args.token.ttl_seconds : 3600) * INT64CONST(1000000);
 	if (!qdb_plaintext() && !qdb_authority_hash(token.ca_hash))
 	{
 		qdb_refuse_request(slot, ERRCODE_CONFIG_FILE_ERROR, qdb_keys_error(), NULL);

@@ -63,8 +63,7 @@ propose_epoch(int64 deadline_us)
 {
 	QdbCmdCallerEpoch args = {.epoch = qdb_route_hello->caller.epoch};
 	QdbCommand	command;
-	QdbRequest	request = {.kind = QDB_REQ_PROPOSE};
-	size_t		length = sizeof(request.command);
+	QdbRequest	request = {0};
 	int64		left_ms = (deadline_us - qdb_now_us()) / 1000;
 
 	/* On 25006 from such a node, the link moves the session. */
@@ -75,9 +74,8 @@ propose_epoch(int64 deadline_us)
 						errhint("Retry the transaction.")));
 	strlcpy(args.cluster_id, qdb_route_hello->caller.cluster_id, sizeof(args.cluster_id));
 	command = qdb_pack_caller_epoch(&args);
-	if (!qdb_command_encode(&command, request.command, &length))
+	if (!qdb_set_request_command(&request, QDB_REQ_PROPOSE, &command))
 		elog(ERROR, "could not encode the epoch of the calling cluster");
-	request.length = (uint32) length;
 	if (!qdb_request(&request, (int) left_ms) || request.ok)
 		return;
 	if (request.result == QDB_TOO_MANY)
