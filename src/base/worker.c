@@ -19,12 +19,13 @@
 #include "storage/ipc.h"
 #include "utils/pidfile.h"
 #include "utils/guc.h"
+#include "utils/memutils.h"
 
 static Latch **published_latch = NULL;
 static pid_t *published_pid = NULL;
 
-void
-qdb_register_worker(const char *name, const char *function, BgWorkerStartTime start, int flags)
+static BackgroundWorker
+make_worker(const char *name, const char *function, BgWorkerStartTime start, int flags)
 {
 	BackgroundWorker worker;
 
@@ -36,7 +37,47 @@ qdb_register_worker(const char *name, const char *function, BgWorkerStartTime st
 	snprintf(worker.bgw_type, BGW_MAXLEN, "%s", name);
 	snprintf(worker.bgw_library_name, BGW_MAXLEN, "quantadb");
 	snprintf(worker.bgw_function_name, BGW_MAXLEN, "%s", function);
+	return worker;
+}
+
+void
+qdb_register_worker(const char *name, const char *function, BgWorkerStartTime start, int flags)
+{
+	BackgroundWorker worker = make_worker(name, function, start, flags);
+
 	RegisterBackgroundWorker(&worker);
+}
+
+bool
+qdb_start_worker(const QdbWorker *worker, BackgroundWorkerHandle **handle)
+{
+	int			flags = BGWORKER_SHMEM_ACCESS | (worker->connects ? BGWORKER_BACKEND_DATABASE_CONNECTION : 0);
+	BackgroundWorker entry = make_worker(worker->name, worker->function, worker->start, flags);
+	MemoryContext caller = MemoryContextSwitchTo(TopMemoryContext);
+	bool		started;
+
+	if (!worker->restarts)
+		entry.bgw_restart_time = BGW_NEVER_RESTART;
+	entry.bgw_notify_pid = worker->notifies ? MyProcPid : 0;
+	entry.bgw_main_arg = worker->arg;
+	if (worker->extra != NULL)
+		memcpy(entry.bgw_extra, worker->extra, worker->extra_size);
+	started = RegisterDynamicBackgroundWorker(&entry, handle);
+	MemoryContextSwitchTo(caller);
+	return started;
+}
+
+bool
+qdb_worker_is_running(BackgroundWorkerHandle **handle)
+{
+	pid_t		pid;
+
+	if (*handle != NULL && GetBackgroundWorkerPid(*handle, &pid) == BGWH_STOPPED)
+	{
+		pfree(*handle);
+		*handle = NULL;
+	}
+	return *handle != NULL;
 }
 
 void

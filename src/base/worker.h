@@ -21,6 +21,25 @@
  */
 extern void qdb_register_ending(void);
 
+typedef struct QdbWorker
+{
+	const char *name;
+	const char *function;
+	BgWorkerStartTime start;
+	bool		connects;		/* may connect to a database */
+	bool		restarts;		/* after a second, unless it exits with 0 */
+	bool		notifies;		/* its start and exit set the caller's latch */
+	Datum		arg;
+	const void *extra;			/* copied to bgw_extra */
+	size_t		extra_size;
+} QdbWorker;
+
+/* Returns false if no slot is free.  handle can be NULL; *handle is allocated in TopMemoryContext. */
+extern bool qdb_start_worker(const QdbWorker *worker, BackgroundWorkerHandle **handle);
+
+/* Also true while the worker is starting.  Once it has exited, frees *handle and sets it to NULL. */
+extern bool qdb_worker_is_running(BackgroundWorkerHandle **handle);
+
 extern void qdb_register_worker(const char *name, const char *function, BgWorkerStartTime start, int flags);
 extern void qdb_register_workers(void);
 

@@ -12,8 +12,6 @@
 #include <limits.h>
 
 #include "miscadmin.h"
-#include "postmaster/bgworker.h"
-#include "utils/memutils.h"
 
 #include "base/bootstrap.h"
 #include "cluster/membership/membership.h"
@@ -29,37 +27,14 @@ static BackgroundWorkerHandle *handle = NULL;
 static bool proposing = false;
 static int64 next_proposal_us = 0;
 
-static bool
-worker_is_running(void)
-{
-	pid_t		pid;
-
-	if (handle != NULL && GetBackgroundWorkerPid(handle, &pid) == BGWH_STOPPED)
-	{
-		pfree(handle);
-		handle = NULL;
-	}
-	return handle != NULL;
-}
-
 static void
 start_worker(void)
 {
-	BackgroundWorker worker = {
-		.bgw_name = "quantadb bootstrap",
-		.bgw_type = "quantadb bootstrap",
-		.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION,
-		.bgw_start_time = BgWorkerStart_ConsistentState,
-		.bgw_restart_time = BGW_NEVER_RESTART,
-		.bgw_library_name = "quantadb",
-		.bgw_function_name = "qdb_bootstrap_main",
-	};
+	QdbWorker	worker = {"quantadb bootstrap", "qdb_bootstrap_main", BgWorkerStart_ConsistentState,.connects = true};
 	const char *no_slot = "no background worker slot is free; increase max_worker_processes";
-	MemoryContext old_context = MemoryContextSwitchTo(TopMemoryContext);
 
-	if (!RegisterDynamicBackgroundWorker(&worker, &handle) && qdb_set_bootstrap_reason(no_slot))
+	if (!qdb_start_worker(&worker, &handle) && qdb_set_bootstrap_reason(no_slot))
 		ereport(LOG, (errmsg("[cluster] bootstrap: %s", no_slot)));
-	MemoryContextSwitchTo(old_context);
 }
 
 static void
@@ -126,7 +101,7 @@ poll_bootstrap(void)
 			continue_forming();
 		return INT_MAX;
 	}
-	if (qdb_co.now_us >= next_start_us && !worker_is_running() && !qdb_bootstrap_worker_exists())
+	if (qdb_co.now_us >= next_start_us && !qdb_worker_is_running(&handle) && !qdb_bootstrap_worker_exists())
 	{
 		next_start_us = qdb_co.now_us + RESTART_US;
 		start_worker();

@@ -9,7 +9,6 @@
  */
 #include "postgres.h"
 
-#include "postmaster/bgworker.h"
 #include "utils/timestamp.h"
 
 #include "base/router_shmem.h"
@@ -24,13 +23,10 @@ void
 qdb_start_router(int number)
 {
 	static bool complained = false;
-	BackgroundWorker worker = {
-		.bgw_name = "quantadb router",.bgw_type = "quantadb router",
-		.bgw_library_name = "quantadb",.bgw_function_name = "qdb_router_main",
-		.bgw_flags = BGWORKER_SHMEM_ACCESS,.bgw_start_time = BgWorkerStart_PostmasterStart,
-		.bgw_restart_time = BGW_NEVER_RESTART,.bgw_main_arg = Int32GetDatum(number)
+	QdbWorker	worker = {
+		"quantadb router", "qdb_router_main", BgWorkerStart_PostmasterStart,.arg = Int32GetDatum(number)
 	};
-	bool		started = RegisterDynamicBackgroundWorker(&worker, NULL);
+	bool		started = qdb_start_worker(&worker, NULL);
 
 	if (!started && !complained)
 		ereport(LOG, (errmsg("[router] could not start the router: no background worker slot is available"),

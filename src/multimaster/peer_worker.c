@@ -58,21 +58,15 @@ void
 qdb_keep_peer_worker(void)
 {
 	static bool complained = false;
-	BackgroundWorker worker;
+	QdbWorker	worker = {
+		WORKER_NAME, "qdb_peer_worker_main", BgWorkerStart_RecoveryFinished,
+		.connects = true,.arg = ObjectIdGetDatum(MyDatabaseId)
+	};
 	bool		started;
 
 	if (!qdb_claim_peer_visit(MyDatabaseId, interval_seconds() * SECOND_US))
 		return;
-	memset(&worker, 0, sizeof(worker));
-	worker.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION;
-	worker.bgw_start_time = BgWorkerStart_RecoveryFinished;
-	worker.bgw_restart_time = BGW_NEVER_RESTART;
-	worker.bgw_main_arg = ObjectIdGetDatum(MyDatabaseId);
-	strlcpy(worker.bgw_name, WORKER_NAME, BGW_MAXLEN);
-	strlcpy(worker.bgw_type, WORKER_NAME, BGW_MAXLEN);
-	strlcpy(worker.bgw_library_name, "quantadb", BGW_MAXLEN);
-	strlcpy(worker.bgw_function_name, "qdb_peer_worker_main", BGW_MAXLEN);
-	started = RegisterDynamicBackgroundWorker(&worker, NULL);
+	started = qdb_start_worker(&worker, NULL);
 	if (!started && !complained)
 		ereport(WARNING,
 				(errmsg("no background worker is free to retry held changes and to compare shared tables"),

@@ -146,30 +146,18 @@ static BackgroundWorkerHandle *
 start_resolver(Oid database, bool probe)
 {
 	static bool complained = false;
-	BackgroundWorker worker = {0};
-	BackgroundWorkerHandle *handle;
+	QdbWorker	worker = {
+		"quantadb shard resolver", "qdb_shard_resolver_main", BgWorkerStart_RecoveryFinished,
+		.connects = true,.notifies = true,.arg = ObjectIdGetDatum(database),.extra = &probe,.extra_size = sizeof(probe)
+	};
+	BackgroundWorkerHandle *handle = NULL;
 
-	worker.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION;
-	worker.bgw_start_time = BgWorkerStart_RecoveryFinished;
-	worker.bgw_restart_time = BGW_NEVER_RESTART;
-	worker.bgw_main_arg = ObjectIdGetDatum(database);
-	worker.bgw_extra[0] = probe;
-	worker.bgw_notify_pid = MyProcPid;
-	strlcpy(worker.bgw_name, "quantadb shard resolver", BGW_MAXLEN);
-	strlcpy(worker.bgw_type, "quantadb shard resolver", BGW_MAXLEN);
-	strlcpy(worker.bgw_library_name, "quantadb", BGW_MAXLEN);
-	strlcpy(worker.bgw_function_name, "qdb_shard_resolver_main", BGW_MAXLEN);
-	if (RegisterDynamicBackgroundWorker(&worker, &handle))
-	{
-		complained = false;
-		return handle;
-	}
-	if (!complained)
+	if (!qdb_start_worker(&worker, &handle) && !complained)
 		ereport(LOG,
 				(errmsg("[cluster] no background worker is free to resolve distributed transactions"),
 				 errhint("Increase max_worker_processes.")));
-	complained = true;
-	return NULL;
+	complained = handle == NULL;
+	return handle;
 }
 
 static void
@@ -178,20 +166,18 @@ visit(Database *database, bool probe)
 	const QdbShardVisit *result = &qdb_shard_stats->visit;
 	BackgroundWorkerHandle *handle;
 	int64		began = qdb_now_us();
-	pid_t		pid;
 
 	memset(&qdb_shard_stats->visit, 0, sizeof(QdbShardVisit));
 	qdb_shard_stats->visit_complete = false;
 	handle = start_resolver(database->oid, probe);
 	if (handle == NULL)
 		return;
-	while (GetBackgroundWorkerPid(handle, &pid) != BGWH_STOPPED)
+	while (qdb_worker_is_running(&handle))
 	{
 		if (qdb_now_us() - began > (series_due ? YIELD_US : VISIT_LIMIT_US))
 			TerminateBackgroundWorker(handle);
 		nap();
 	}
-	pfree(handle);
 	if (result->probed || (qdb_shard_stats->visit_complete && (probe || !result->has_citus)))
 		database->last = *result;
 	database->last.has_citus |= result->has_citus;

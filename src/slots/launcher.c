@@ -10,7 +10,6 @@
 #include "postgres.h"
 
 #include "access/xlog.h"
-#include "postmaster/bgworker.h"
 #include "server/slots.h"
 #include "storage/fd.h"
 #include "storage/lwlock.h"
@@ -60,28 +59,9 @@ static bool
 start_worker(void)
 {
 	static BackgroundWorkerHandle *last = NULL;
-	BackgroundWorker worker;
-	MemoryContext old;
-	pid_t		pid;
-	bool		started;
+	QdbWorker	worker = {"quantadb slots", "qdb_slots_main", BgWorkerStart_RecoveryFinished,.connects = true};
 
-	if (qdb_shared->slots.latch != NULL || (last != NULL && GetBackgroundWorkerPid(last, &pid) != BGWH_STOPPED))
-		return true;
-	if (last != NULL)
-		pfree(last);
-	last = NULL;
-	memset(&worker, 0, sizeof(worker));
-	worker.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION;
-	worker.bgw_start_time = BgWorkerStart_RecoveryFinished;
-	worker.bgw_restart_time = BGW_NEVER_RESTART;
-	strlcpy(worker.bgw_name, "quantadb slots", BGW_MAXLEN);
-	strlcpy(worker.bgw_type, "quantadb slots", BGW_MAXLEN);
-	strlcpy(worker.bgw_library_name, "quantadb", BGW_MAXLEN);
-	strlcpy(worker.bgw_function_name, "qdb_slots_main", BGW_MAXLEN);
-	old = MemoryContextSwitchTo(TopMemoryContext);
-	started = RegisterDynamicBackgroundWorker(&worker, &last);
-	MemoryContextSwitchTo(old);
-	return started;
+	return qdb_shared->slots.latch != NULL || qdb_worker_is_running(&last) || qdb_start_worker(&worker, &last);
 }
 
 /* Commits are delayed while the streamer writes a list, so it does that less often than the worker. */

@@ -190,45 +190,29 @@ qdb_serve_request(QdbStream *stream, const QdbFrame *frame)
 static void
 free_unstarted(void)
 {
-	pid_t		pid;
-
 	for (int i = 0; i < QDB_MAX_SOURCES; i++)
 	{
-		if (helpers[i] == NULL || GetBackgroundWorkerPid(helpers[i], &pid) != BGWH_STOPPED)
+		if (helpers[i] == NULL || qdb_worker_is_running(&helpers[i]))
 			continue;
 		SpinLockAcquire(&qdb_shared->mutex);
 		if (qdb_shared->sources[i].state == QDB_SOURCE_WANTED)
 			qdb_shared->sources[i].state = QDB_SOURCE_FREE;
 		SpinLockRelease(&qdb_shared->mutex);
-		pfree(helpers[i]);
-		helpers[i] = NULL;
 	}
 }
 
 static bool
 start_helper(int slot)
 {
-	BackgroundWorker worker;
-	MemoryContext old;
-	bool		started;
+	QdbWorker	worker = {
+		"quantadb source", "qdb_source_main", BgWorkerStart_ConsistentState,
+		.connects = true,.notifies = true,.arg = Int32GetDatum(slot)
+	};
 
-	memset(&worker, 0, sizeof(worker));
-	worker.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION;
-	worker.bgw_start_time = BgWorkerStart_ConsistentState;
-	worker.bgw_restart_time = BGW_NEVER_RESTART;
-	snprintf(worker.bgw_name, BGW_MAXLEN, "quantadb source");
-	snprintf(worker.bgw_type, BGW_MAXLEN, "quantadb source");
-	snprintf(worker.bgw_library_name, BGW_MAXLEN, "quantadb");
-	snprintf(worker.bgw_function_name, BGW_MAXLEN, "qdb_source_main");
-	worker.bgw_main_arg = Int32GetDatum(slot);
-	worker.bgw_notify_pid = MyProcPid;
 	if (helpers[slot] != NULL)
 		pfree(helpers[slot]);
 	helpers[slot] = NULL;
-	old = MemoryContextSwitchTo(TopMemoryContext);
-	started = RegisterDynamicBackgroundWorker(&worker, &helpers[slot]);
-	MemoryContextSwitchTo(old);
-	return started;
+	return qdb_start_worker(&worker, &helpers[slot]);
 }
 
 /*

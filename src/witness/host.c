@@ -13,7 +13,6 @@
 
 #include "access/xlog.h"
 #include "miscadmin.h"
-#include "postmaster/bgworker.h"
 #include "storage/fd.h"
 #include "utils/wait_event.h"
 #include "server/wait_event.h"
@@ -22,15 +21,7 @@
 
 #define JOIN_US			(90 * INT64CONST(1000000))
 
-static BackgroundWorker keeper = {
-	.bgw_name = "quantadb witness",
-	.bgw_type = "quantadb witness",
-	.bgw_flags = BGWORKER_SHMEM_ACCESS,
-	.bgw_start_time = BgWorkerStart_PostmasterStart,
-	.bgw_restart_time = 1,
-	.bgw_library_name = "quantadb",
-	.bgw_function_name = "qdb_keeper_main",
-};
+static const QdbWorker keeper = {"quantadb witness", "qdb_keeper_main", BgWorkerStart_PostmasterStart,.restarts = true};
 
 static bool
 has_guest(void)
@@ -65,7 +56,7 @@ qdb_register_keeper(void)
 		return;
 	if (access(RECOVERY_SIGNAL_FILE, F_OK) == 0 || access(BACKUP_LABEL_FILE, F_OK) == 0)
 		mark_as_restored();
-	RegisterBackgroundWorker(&keeper);
+	qdb_register_worker(keeper.name, keeper.function, keeper.start, BGWORKER_SHMEM_ACCESS);
 }
 
 void
@@ -97,7 +88,7 @@ start_keeper(const char *request, int segment_size)
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("could not join the cluster: another join is in progress"),
 				 errhint("Check its progress with quantadb_status().")));
-	if (RegisterDynamicBackgroundWorker(&keeper, NULL))
+	if (qdb_start_worker(&keeper, NULL))
 		return;
 	SpinLockAcquire(&qdb_shared->mutex);
 	memset(&qdb_shared->guest, 0, sizeof(guest));

@@ -480,17 +480,21 @@ struct BackgroundWorkerHandle
 };
 
 bool
-RegisterDynamicBackgroundWorker(BackgroundWorker *worker, BackgroundWorkerHandle **handle)
+qdb_start_worker(const QdbWorker *worker, BackgroundWorkerHandle **handle)
 {
-	*handle = palloc(sizeof(BackgroundWorkerHandle));
-	sim_resync_start(sim.current, DatumGetInt32(worker->bgw_main_arg));
+	static BackgroundWorkerHandle started;
+
+	*handle = &started;
+	sim_resync_start(sim.current, DatumGetInt32(worker->arg));
 	return true;
 }
 
-BgwHandleStatus
-GetBackgroundWorkerPid(BackgroundWorkerHandle *handle, pid_t *pid)
+bool
+qdb_worker_is_running(BackgroundWorkerHandle **handle)
 {
-	return sim.current->resync.running ? BGWH_STARTED : BGWH_STOPPED;
+	if (!sim.current->resync.running)
+		*handle = NULL;
+	return *handle != NULL;
 }
 
 /* ---- WAL positions ---- */

@@ -35,7 +35,6 @@
 #include "storage/ipc.h"
 #include "tcop/tcopprot.h"
 #include "utils/builtins.h"
-#include "utils/memutils.h"
 #include "utils/pg_locale.h"
 #include "utils/snapmgr.h"
 #include "utils/varlena.h"
@@ -186,28 +185,9 @@ static bool
 start_worker(void)
 {
 	static BackgroundWorkerHandle *last = NULL;
-	MemoryContext old;
-	BackgroundWorker worker;
-	pid_t		pid;
-	bool		ok;
+	QdbWorker	worker = {"quantadb databases", "qdb_databases_main", BgWorkerStart_ConsistentState,.connects = true};
 
-	if (last != NULL && GetBackgroundWorkerPid(last, &pid) != BGWH_STOPPED)
-		return false;
-	if (last != NULL)
-		pfree(last);
-	last = NULL;
-	memset(&worker, 0, sizeof(worker));
-	worker.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION;
-	worker.bgw_start_time = BgWorkerStart_ConsistentState;
-	worker.bgw_restart_time = BGW_NEVER_RESTART;
-	strlcpy(worker.bgw_name, "quantadb databases", BGW_MAXLEN);
-	strlcpy(worker.bgw_type, "quantadb databases", BGW_MAXLEN);
-	strlcpy(worker.bgw_library_name, "quantadb", BGW_MAXLEN);
-	strlcpy(worker.bgw_function_name, "qdb_databases_main", BGW_MAXLEN);
-	old = MemoryContextSwitchTo(TopMemoryContext);
-	ok = RegisterDynamicBackgroundWorker(&worker, &last);
-	MemoryContextSwitchTo(old);
-	return ok;
+	return !qdb_worker_is_running(&last) && qdb_start_worker(&worker, &last);
 }
 
 void

@@ -20,8 +20,6 @@
 #include <unistd.h>
 
 #include "miscadmin.h"
-#include "postmaster/bgworker.h"
-#include "utils/memutils.h"
 
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
@@ -49,13 +47,8 @@ static bool leave_sent = false;
 bool
 qdb_resync_running(void)
 {
-	pid_t		pid;
-
-	if (worker != NULL && GetBackgroundWorkerPid(worker, &pid) != BGWH_STOPPED)
+	if (qdb_worker_is_running(&worker))
 		return true;
-	if (worker != NULL)
-		pfree(worker);
-	worker = NULL;
 	/* One that an earlier process of the coordinator started. */
 	return qdb_shared->clone.worker != 0;
 }
@@ -69,24 +62,15 @@ qdb_resync_may_start(void)
 void
 qdb_start_resync(QdbResyncTask task)
 {
-	BackgroundWorker bgw;
-	MemoryContext old = MemoryContextSwitchTo(TopMemoryContext);
+	QdbWorker	resync = {
+		"quantadb resync", "qdb_resync_main", BgWorkerStart_PostmasterStart,
+		.notifies = true,.arg = Int32GetDatum((int32) task)
+	};
 
 	next_start_us = qdb_co.now_us + START_US;
-	memset(&bgw, 0, sizeof(bgw));
-	bgw.bgw_flags = BGWORKER_SHMEM_ACCESS;
-	bgw.bgw_start_time = BgWorkerStart_PostmasterStart;
-	bgw.bgw_restart_time = BGW_NEVER_RESTART;
-	snprintf(bgw.bgw_name, BGW_MAXLEN, "quantadb resync");
-	snprintf(bgw.bgw_type, BGW_MAXLEN, "quantadb resync");
-	snprintf(bgw.bgw_library_name, BGW_MAXLEN, "quantadb");
-	snprintf(bgw.bgw_function_name, BGW_MAXLEN, "qdb_resync_main");
-	bgw.bgw_main_arg = Int32GetDatum((int32) task);
-	bgw.bgw_notify_pid = MyProcPid;
-	if (!RegisterDynamicBackgroundWorker(&bgw, &worker))
+	if (!qdb_start_worker(&resync, &worker))
 		ereport(LOG, (errmsg("[cluster] could not start resynchronization: no background worker slot is free"),
 					  errhint("Increase max_worker_processes.")));
-	MemoryContextSwitchTo(old);
 }
 
 static void
