@@ -10,10 +10,9 @@
  */
 #include "postgres.h"
 
-#include "storage/fd.h"
-
 #include "base/base.h"
 #include "backup/backup.h"
+#include "base/datadir/file.h"
 
 #define VERIFIED_PATH	QDB_DIR "/verified"
 #define TIMES			"format=1\nsuccess=%lld\nfailure=%lld\n"
@@ -22,17 +21,15 @@ QdbVerified
 qdb_load_verified(void)
 {
 	QdbVerified verified = {0};
-	FILE	   *file = AllocateFile(VERIFIED_PATH, "r");
+	char		text[256] = "";
 	long long	success;
 	long long	failure;
 	char		cluster[64];
 
-	if (file == NULL)
-		return verified;
-	if (fscanf(file, TIMES "cluster=%63s", &success, &failure, cluster) == 3 &&
+	if (qdb_read_file(VERIFIED_PATH, text, sizeof(text) - 1) > 0 &&
+		sscanf(text, TIMES "cluster=%63s", &success, &failure, cluster) == 3 &&
 		strcmp(cluster, qdb_shared->identity.cluster_id) == 0)
 		verified = (QdbVerified) {success, failure};
-	FreeFile(file);
 	return verified;
 }
 

@@ -7,14 +7,12 @@
  */
 #include "base/bootstrap.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include "miscadmin.h"
 #include "storage/ipc.h"
 #include "storage/shmem.h"
 #include "utils/guc.h"
 
+#include "base/datadir/file.h"
 #include "core/wire/walk.h"
 
 #define TRANCHE			"quantadb bootstrap"
@@ -92,18 +90,15 @@ static void
 load(Stored *stored)
 {
 	uint8		buf[STATE_MAX_BYTES];
-	int			fd = open(STATE_FILE, O_RDONLY | PG_BINARY);
-	ssize_t		length;
+	ssize_t		length = qdb_read_file(STATE_FILE, buf, sizeof(buf));
 	uint32		crc = 0;
 
-	if (fd < 0 && errno == ENOENT)
+	if (length < 0 && errno == ENOENT)
 		return;
-	length = fd < 0 ? -1 : read(fd, buf, sizeof(buf));
 	if (length < 0)
 		ereport(FATAL,
 				(errcode_for_file_access(),
 				 errmsg("[cluster] could not read file \"%s\": %m", STATE_FILE)));
-	close(fd);
 	length -= sizeof(crc);
 	if (length > 0)
 		memcpy(&crc, buf + length, sizeof(crc));

@@ -7,13 +7,12 @@
  */
 #include "postgres.h"
 
-#include <fcntl.h>
 #include <openssl/evp.h>
-#include <unistd.h>
 
 #include "lib/stringinfo.h"
 #include "port/pg_bswap.h"
 
+#include "base/datadir/file.h"
 #include "base/settings/bootstrap_settings.h"
 #include "bootstrap/secret.h"
 
@@ -24,15 +23,13 @@
 static bool
 read_secret_file(char *text, char *why)
 {
-	int			fd = open(qdb_secret_file, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	ssize_t		length = fd < 0 ? -1 : read(fd, text, MAX_FILE_SIZE + 1);
+	ssize_t		length = qdb_read_file(qdb_secret_file, text, MAX_FILE_SIZE + 1);
 
 	if (length < 0)
+	{
 		snprintf(why, QDB_REASON_SIZE, "could not read secret file \"%s\": %m", qdb_secret_file);
-	if (fd >= 0)
-		close(fd);
-	if (length < 0)
 		return false;
+	}
 	if (length > MAX_FILE_SIZE || memchr(text, '\0', length) != NULL)
 	{
 		snprintf(why, QDB_REASON_SIZE, "secret file \"%s\" must be text of at most %d bytes; " SECRET_HINT,

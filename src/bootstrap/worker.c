@@ -35,6 +35,7 @@
 #include "api/membership.h"
 #include "api/ready.h"
 #include "base/bootstrap.h"
+#include "base/datadir/file.h"
 #include "server/wait_event.h"
 
 #define ALL_BLANK_FILE		"quantadb.all_blank"
@@ -126,9 +127,7 @@ explain_waiting(const QdbSurvey *survey, const QdbBootstrapPlan *plan)
 static void
 stop_for_initial_data(void)
 {
-	FILE	   *file = fopen(ALL_BLANK_FILE, "w");
-
-	if (file == NULL || fclose(file) != 0)
+	if (!qdb_create_file(ALL_BLANK_FILE))
 		ereport(ERROR,
 				(errcode_for_file_access(),
 				 errmsg("could not create file \"%s\": %m", ALL_BLANK_FILE)));

@@ -18,9 +18,6 @@ struct config_generic;
 
 /* ---- store.c ---- */
 
-/* Returns NULL with errno set if the file cannot be read. */
-extern char *qdb_read_text_file(const char *path);
-
 extern QdbConfigVersion qdb_version_of_config(const char *text);
 
 /* Durably stores a text under its version.  Logs a failure and returns false. */

@@ -10,10 +10,10 @@
  */
 #include "config/cluster_config.h"
 
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/datadir/file.h"
 #include "core/config/hba_text.h"
 #include "lib/stringinfo.h"
 #include "miscadmin.h"
@@ -47,7 +47,7 @@ qdb_rules_of_config(const char *text)
 static char *
 read_hba(void)
 {
-	char	   *text = qdb_read_text_file(HbaFileName);
+	char	   *text = qdb_read_whole_file(HbaFileName, NULL);
 
 	if (text == NULL)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not read file \"%s\": %m", HbaFileName)));
@@ -86,21 +86,9 @@ static void
 write_beside(const char *path, const char *text)
 {
 	struct stat st;
-	int			fd = stat(HbaFileName, &st) == 0 ? OpenTransientFile(path, O_WRONLY | O_CREAT | O_TRUNC) : -1;
-	bool		written;
-	int			error;
 
-	if (fd >= 0)
-		errno = ENOSPC;			/* for a short write */
-	written = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t) strlen(text) && fchmod(fd, st.st_mode & 0777) == 0 && pg_fsync(fd) == 0;
-	error = errno;
-	if (fd >= 0)
-		(void) CloseTransientFile(fd);
-	if (written)
-		return;
-	(void) unlink(path);
-	errno = error;
-	ereport(ERROR, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", path)));
+	if (stat(HbaFileName, &st) != 0 || !qdb_put_file(path, text, strlen(text), true, st.st_mode & 0777))
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", path)));
 }
 
 static char *

@@ -14,6 +14,7 @@
  */
 #include "config/cluster_config.h"
 
+#include "base/datadir/file.h"
 #include "lib/stringinfo.h"
 #include "miscadmin.h"
 #include "server/settings.h"
@@ -54,7 +55,7 @@ qdb_catch_error(void (*function) (const char *a, const char *b), const char *a, 
 static char *
 read_or_empty(const char *path)
 {
-	char	   *text = qdb_read_text_file(path);
+	char	   *text = qdb_read_whole_file(path, NULL);
 
 	return text != NULL ? text : pstrdup("");
 }

@@ -11,33 +11,12 @@
 #include "config/cluster_config.h"
 
 #include <openssl/evp.h>
-#include <unistd.h>
 
-#include "lib/stringinfo.h"
+#include "base/datadir/file.h"
 #include "storage/fd.h"
 #include "utils/builtins.h"
 
 #define PREFIX		"config-"
-
-char *
-qdb_read_text_file(const char *path)
-{
-	FILE	   *file = AllocateFile(path, "r");
-	StringInfoData text;
-	char		block[4096];
-	size_t		n;
-	int			error;
-
-	if (file == NULL)
-		return NULL;
-	initStringInfo(&text);
-	while ((n = fread(block, 1, sizeof(block), file)) > 0)
-		appendBinaryStringInfo(&text, block, (int) n);
-	error = ferror(file) ? errno : 0;
-	FreeFile(file);
-	errno = error;
-	return error == 0 ? text.data : NULL;
-}
 
 QdbConfigVersion
 qdb_version_of_config(const char *text)
@@ -73,7 +52,7 @@ qdb_save_config(const char *text)
 char *
 qdb_load_config(const QdbConfigVersion *version)
 {
-	char	   *text = qdb_read_text_file(path_of(version));
+	char	   *text = qdb_read_whole_file(path_of(version), NULL);
 	QdbConfigVersion found = qdb_version_of_config(text != NULL ? text : "");
 
 	return qdb_same_config(&found, version) ? text : NULL;
@@ -93,8 +72,7 @@ qdb_prune_configs(const QdbConfigVersion *current)
 		if (strncmp(entry->d_name, PREFIX, strlen(PREFIX)) != 0 || strcmp(path, kept) == 0 ||
 			strtoull(entry->d_name + strlen(PREFIX), NULL, 10) > current->number)
 			continue;
-		if (unlink(path) != 0)
-			ereport(LOG, (errcode_for_file_access(), errmsg("[cluster] could not remove file \"%s\": %m", path)));
+		qdb_discard_file(path);
 	}
 	FreeDir(dir);
 }

@@ -16,6 +16,7 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
+#include "base/datadir/file.h"
 #include "config/cluster_config.h"
 #include "config/steps.h"
 #include "config/trial.h"
@@ -131,8 +132,8 @@ note_own_files(QdbTrialResult result, const char *why)
 	files_fail = result == QDB_TRIAL_FAILS || (result == QDB_TRIAL_UNKNOWN && access(FAILED_FILE, F_OK) == 0);
 	if (files_fail)
 		(void) qdb_write_file(FAILED_FILE, "", 0);	/* logs a failure */
-	else if (unlink(FAILED_FILE) != 0 && errno != ENOENT)
-		ereport(LOG, (errcode_for_file_access(), errmsg("[cluster] could not remove file \"%s\": %m", FAILED_FILE)));
+	else
+		qdb_discard_file(FAILED_FILE);
 }
 
 /* A change that sets something gives that entry the version of the text. */

@@ -21,6 +21,7 @@
 #include "server/settings.h"
 #include "storage/fd.h"
 
+#include "base/datadir/file.h"
 #include "config/cluster_config.h"
 #include "base/job.h"
 #include "base/settings/limit_change.h"
@@ -54,10 +55,7 @@ make_directory(const char *name)
 static void
 write_file(const char *path, const void *data, size_t length)
 {
-	FILE	   *file = AllocateFile(path, "w");
-	bool		written = file != NULL && fwrite(data, 1, length, file) == length;
-
-	if (file == NULL || FreeFile(file) != 0 || !written)
+	if (!qdb_put_file(path, data, length, false, -1))
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", path)));
 }
 
@@ -94,7 +92,7 @@ make_scratch(const char *automatic)
 {
 	const char *version = psprintf("%d\n", qdb_server_version() / 10000);
 
-	if (automatic == NULL && (automatic = qdb_read_text_file(PG_AUTOCONF_FILENAME)) == NULL && errno != ENOENT)
+	if (automatic == NULL && (automatic = qdb_read_whole_file(PG_AUTOCONF_FILENAME, NULL)) == NULL && errno != ENOENT)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not read file \"%s\": %m", PG_AUTOCONF_FILENAME)));
 	choose_scratch();
 	make_directory("base");		/* Citus creates a directory in it */
@@ -125,7 +123,7 @@ put_quoted(StringInfo command, const char *prefix, const char *text)
 static void
 put_own_memory(StringInfo command)
 {
-	char	   *maps = qdb_read_text_file("/proc/self/maps");
+	char	   *maps = qdb_read_whole_file("/proc/self/maps", NULL);
 	char	   *save = NULL;
 
 	if (maps == NULL)

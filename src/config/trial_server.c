@@ -25,6 +25,7 @@
 #include "storage/ipc.h"
 #include "storage/pg_shmem.h"
 
+#include "base/datadir/file.h"
 #include "config/cluster_config.h"
 #include "config/trial.h"
 #include "core/config/trial_output.h"
@@ -59,7 +60,7 @@ enter_directory(const char *path)
 static bool
 key_is_locked(void)
 {
-	const char *key = qdb_read_text_file(ssl_key_file);
+	const char *key = qdb_read_whole_file(ssl_key_file, NULL);
 
 	return key != NULL && strstr(key, "ENCRYPTED") != NULL && !ssl_passphrase_command_supports_reload;
 }
@@ -107,7 +108,7 @@ check_log_file(void)
 static uint64
 memory_to_be_released(void)
 {
-	const char *overcommit = qdb_read_text_file("/proc/sys/vm/overcommit_memory");
+	const char *overcommit = qdb_read_whole_file("/proc/sys/vm/overcommit_memory", NULL);
 
 	if (huge_pages == HUGE_PAGES_ON)
 		return shared_memory_type == SHMEM_TYPE_MMAP ? number_from_member(QDB_TRIAL_HUGE_MEMORY) : 0;

@@ -19,7 +19,6 @@
  */
 #include "postgres.h"
 
-#include <fcntl.h>
 #include <openssl/err.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -27,6 +26,7 @@
 #include "common/file_perm.h"
 #include "storage/ipc.h"
 
+#include "base/datadir/file.h"
 #include "cluster/election/election.h"
 #include "region/steps.h"
 
@@ -56,19 +56,12 @@ qdb_store_succession(void)
 	return qdb_succession_encode(&stored, buf, &length) && qdb_write_file(SUCCESSION_FILE, buf, length);
 }
 
-static void
-remove_file(const char *path)
-{
-	if (unlink(path) != 0 && errno != ENOENT)
-		ereport(LOG, (errcode_for_file_access(), errmsg("[cluster] could not remove file \"%s\": %m", path)));
-}
-
 void
 qdb_end_succession(void)
 {
 	is_stored = false;
-	remove_file(SUCCESSION_FILE);
-	remove_file(QDB_FORMER_KEY);
+	qdb_discard_file(SUCCESSION_FILE);
+	qdb_discard_file(QDB_FORMER_KEY);
 }
 
 static bool
@@ -103,15 +96,12 @@ static void
 load_succession(void)
 {
 	uint8	   *buf = palloc(QDB_SUCCESSION_MAX_BYTES);
-	int			fd = open(SUCCESSION_FILE, O_RDONLY | PG_BINARY | O_CLOEXEC);
-	ssize_t		length;
+	ssize_t		length = qdb_read_file(SUCCESSION_FILE, buf, QDB_SUCCESSION_MAX_BYTES);
 
-	if (fd < 0 && errno == ENOENT)
+	if (length < 0 && errno == ENOENT)
 		return;
-	length = fd < 0 ? -1 : read(fd, buf, QDB_SUCCESSION_MAX_BYTES);
 	if (length < 0)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("[cluster] could not read file \"%s\": %m", SUCCESSION_FILE)));
-	close(fd);
 	if (!qdb_succession_decode(buf, (uint32) length, &stored))
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),

@@ -14,11 +14,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/file_perm.h"
 #include "port/pg_crc32c.h"
 #include "storage/fd.h"
 
 #include "base/base.h"
+#include "base/datadir/file.h"
 #include "core/wal/retain.h"
 #include "server/slots.h"
 #include "slots/list.h"
@@ -186,24 +186,10 @@ qdb_slot_list_decode(const char *data, Size length, QdbSlotList *list)
 /* ---- files ---- */
 
 static void
-write_file(const char *path, const char *head, Size head_length, const char *data, Size length, bool sync_name)
+write_file(const char *path, const char *data, Size length, bool sync_name)
 {
-	int			fd = OpenTransientFile(TEMPORARY, O_WRONLY | O_CREAT | O_TRUNC | PG_BINARY);
-
-	if (fd >= 0)
-		errno = 0;
-	if (fd < 0 || write(fd, head, head_length) != (ssize_t) head_length ||
-		write(fd, data, length) != (ssize_t) length || pg_fsync(fd) != 0)
-	{
-		int			save_errno = errno != 0 ? errno : ENOSPC;
-
-		if (fd >= 0)
-			CloseTransientFile(fd);
-		(void) unlink(TEMPORARY);
-		errno = save_errno;
+	if (!qdb_put_file(TEMPORARY, data, length, true, -1))
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not write file \"%s\": %m", TEMPORARY)));
-	}
-	CloseTransientFile(fd);
 	if (sync_name)
 		(void) durable_rename(TEMPORARY, path, ERROR);
 	else if (rename(TEMPORARY, path) != 0)
@@ -219,18 +205,22 @@ qdb_slot_file_write(const QdbSlotFile *file)
 	snprintf(path, sizeof(path), "pg_logical/%s", file->name);
 	if (stat(path, &st) == 0 && st.st_size >= file->length)
 		return;
-	write_file(path, "", 0, file->data, file->length, true);
+	write_file(path, file->data, file->length, true);
 }
 
 void
 qdb_slot_list_save(const char *data, Size length, bool sync_name)
 {
 	FileHeader	header = {.length = (uint32) length};
+	char	   *contents = palloc(sizeof(header) + length);
 
 	INIT_CRC32C(header.crc);
 	COMP_CRC32C(header.crc, data, length);
 	FIN_CRC32C(header.crc);
-	write_file(QDB_SLOT_LIST, (const char *) &header, sizeof(header), data, length, sync_name);
+	memcpy(contents, &header, sizeof(header));
+	memcpy(contents + sizeof(header), data, length);
+	write_file(QDB_SLOT_LIST, contents, sizeof(header) + length, sync_name);
+	pfree(contents);
 }
 
 /* A joining server is not a member yet, and accepts the list of the member that it was copied from. */

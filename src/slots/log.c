@@ -41,6 +41,7 @@
 #include "utils/memutils.h"
 #include "utils/wait_event.h"
 
+#include "base/datadir/file.h"
 #include "core/wal/slots.h"
 #include "slots/internal.h"
 #include "server/wait_event.h"
@@ -104,22 +105,17 @@ read_file(QdbSlotList *list, const char *name)
 {
 	QdbSlotFile *file = &list->files[list->nfiles];
 	char		path[MAXPGPATH];
-	struct stat st;
-	FILE	   *stream;
+	size_t		length;
 
 	snprintf(path, sizeof(path), "pg_logical/%s", name);
-	stream = AllocateFile(path, PG_BINARY_R);
-	if (stream == NULL && errno == ENOENT)
+	file->data = qdb_read_whole_file(path, &length);
+	if (file->data == NULL && errno == ENOENT)
 		return;
-	if (stream == NULL || fstat(fileno(stream), &st) != 0)
+	if (file->data == NULL)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not read file \"%s\": %m", path)));
 	memset(file->name, 0, sizeof(file->name));
 	strlcpy(file->name, name, sizeof(file->name));
-	file->length = (uint32) st.st_size;
-	file->data = palloc(file->length + 1);
-	if (fread(file->data, 1, file->length, stream) != file->length)
-		ereport(ERROR, (errcode_for_file_access(), errmsg("could not read file \"%s\": %m", path)));
-	FreeFile(stream);
+	file->length = (uint32) length;
 	list->nfiles++;
 }
 

@@ -9,15 +9,13 @@
  */
 #include "witness/witness.h"
 
-#include <unistd.h>
-
 #include "common/string.h"
 #include "lib/stringinfo.h"
 #include "miscadmin.h"
 #include "server/settings.h"
-#include "storage/fd.h"
 
 #include "base/bootstrap.h"
+#include "base/datadir/file.h"
 
 /*
  * Prefixes of inherited parameters.  The router needs the client-related ones.
@@ -104,18 +102,9 @@ put_logging(StringInfo text)
 static bool
 replace_file(const char *path, const char *content)
 {
-	char	   *fresh = psprintf("%s.tmp", path);
-	FILE	   *file = AllocateFile(fresh, "w");
-
-	if (file != NULL)
-	{
-		bool		written = fputs(content, file) >= 0;
-
-		if (FreeFile(file) == 0 && written && rename(fresh, path) == 0)
-			return true;
-	}
+	if (qdb_replace_file(path, content, strlen(content)))
+		return true;
 	ereport(LOG, (errcode_for_file_access(), errmsg("[witness] could not write file \"%s\": %m", path)));
-	(void) unlink(fresh);
 	return false;
 }
 

@@ -8,7 +8,6 @@
  */
 #include "witness/witness.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include "access/xlog.h"
@@ -18,6 +17,7 @@
 #include "server/wait_event.h"
 
 #include "base/bootstrap.h"
+#include "base/datadir/file.h"
 
 #define JOIN_US			(90 * INT64CONST(1000000))
 
@@ -36,17 +36,13 @@ has_guest(void)
 static void
 mark_as_restored(void)
 {
-	int			fd = BasicOpenFile(QDB_GUEST_DATA "/" RECOVERY_SIGNAL_FILE, O_WRONLY | O_CREAT);
-
-	if (fd < 0 && errno == ENOENT)
-		return;
-	if (fd < 0)
+	if (qdb_create_file(QDB_GUEST_DATA "/" RECOVERY_SIGNAL_FILE))
+		fsync_fname(QDB_GUEST_DATA, true);
+	else if (errno != ENOENT)
 		ereport(FATAL,
 				(errcode_for_file_access(),
 				 errmsg("[witness] could not mark the witness as restored from a backup: %m"),
 				 errhint("Move \"%s\" out of the data directory.", QDB_GUEST_DIR)));
-	close(fd);
-	fsync_fname(QDB_GUEST_DATA, true);
 }
 
 void

@@ -16,6 +16,7 @@
 #include "common/file_perm.h"
 #include "storage/fd.h"
 
+#include "base/datadir/file.h"
 #include "cluster/internal.h"
 
 #define THE_FD		3
@@ -155,6 +156,18 @@ int
 sim_unlink(const char *path)
 {
 	return found(sim_file_remove(sim.current, path));
+}
+
+ssize_t
+qdb_read_file(const char *path, void *buf, size_t size)
+{
+	return sim_open(path) < 0 ? -1 : sim_read(buf, size);
+}
+
+void
+qdb_discard_file(const char *path)
+{
+	(void) sim_unlink(path);
 }
 
 /* A Raft directory exists once it has a log. */

@@ -7,13 +7,13 @@
  */
 #include "base/datadir/former_identity.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
 #include "storage/fd.h"
 
+#include "base/datadir/file.h"
 #include "base/datadir/identity.h"
 
 #define PREFIX			QDB_DIR ".stranger."
@@ -58,18 +58,15 @@ qdb_aside_create(const char *file, int elevel)
 {
 	char		path[MAXPGPATH];
 	int			number = qdb_newest_aside();
-	int			fd;
 
 	qdb_aside_path(path, number, file);
-	fd = BasicOpenFile(path, O_WRONLY | O_CREAT | PG_BINARY);
-	if (fd < 0)
+	if (!qdb_create_file(path))
 	{
 		ereport(elevel,
 				(errcode_for_file_access(),
 				 errmsg("[cluster] could not create file \"%s\": %m", path)));
 		return false;
 	}
-	close(fd);
 	if (fsync_fname_ext(path, false, false, elevel) != 0)
 		return false;
 	qdb_aside_path(path, number, NULL);
@@ -122,17 +119,14 @@ qdb_copy_has_run_as_primary(void)
 	char		mark[MARK_SIZE];
 	char		stored[MARK_SIZE] = "";
 	DBState		state = make_mark(mark);
-	int			fd;
 
 	if (state != DB_IN_PRODUCTION && state != DB_SHUTDOWNING && state != DB_SHUTDOWNED)
 		return false;
 	qdb_aside_path(path, qdb_newest_aside(), QDB_ASIDE_COPY);
-	fd = BasicOpenFile(path, O_RDONLY | PG_BINARY);
-	if (fd < 0 || read(fd, stored, sizeof(stored) - 1) < 0)
+	if (qdb_read_file(path, stored, sizeof(stored) - 1) < 0)
 		ereport(FATAL,
 				(errcode_for_file_access(),
 				 errmsg("[cluster] could not read file \"%s\": %m", path)));
-	close(fd);
 	return strcmp(mark, stored) != 0;
 }
 

@@ -10,29 +10,11 @@
  */
 #include "base/datadir/last_known_state.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include "base/base.h"
-#include "common/file_perm.h"
+#include "base/datadir/file.h"
 
 #define KNOWN_FILE		QDB_DIR "/known"
 #define STORE_US		INT64CONST(5000000)
-
-/*
- * The file is not fsynced, because it is for display only and the coordinator
- * must not wait for the disk.
- */
-static bool
-replace_file(const void *data, size_t length)
-{
-	int			fd = open(KNOWN_FILE ".tmp", O_WRONLY | O_CREAT | O_TRUNC | PG_BINARY | O_CLOEXEC, pg_file_create_mode);
-	bool		ok = fd >= 0 && write(fd, data, length) == (ssize_t) length;
-
-	if (fd >= 0)
-		close(fd);
-	return ok && rename(KNOWN_FILE ".tmp", KNOWN_FILE) == 0;
-}
 
 /* Removes the tokens, the links and the webhook configuration. */
 static void
@@ -73,7 +55,8 @@ qdb_store_known(const QdbState *state)
 	buf = palloc(length);
 	*known = *state;
 	drop_secrets(known);
-	if (qdb_state_encode(known, buf, &length) && replace_file(buf, length))
+	/* No fsync: the file is for display, and the coordinator must not wait. */
+	if (qdb_state_encode(known, buf, &length) && qdb_replace_file(KNOWN_FILE, buf, length))
 		stored = state->journal_next;
 	pfree(buf);
 	pfree(known);
@@ -85,17 +68,12 @@ qdb_show_known(QdbState *state)
 	uint8	   *buf;
 	QdbState   *known;
 	ssize_t		length;
-	int			fd;
 
 	if (!qdb_shared->member || qdb_shared->removed || state->nmembers != 0)
 		return;
-	fd = open(KNOWN_FILE, O_RDONLY | PG_BINARY | O_CLOEXEC);
-	if (fd < 0)
-		return;
 	buf = palloc(QDB_STATE_MAX_BYTES);
 	known = palloc(sizeof(QdbState));
-	length = read(fd, buf, QDB_STATE_MAX_BYTES);
-	close(fd);
+	length = qdb_read_file(KNOWN_FILE, buf, QDB_STATE_MAX_BYTES);
 	if (length > 0 && qdb_state_decode(buf, length, known) &&
 		strcmp(known->cluster_id, qdb_shared->identity.cluster_id) == 0)
 		*state = *known;

@@ -31,6 +31,7 @@
 #include <unistd.h>
 
 #include "base/base.h"
+#include "base/datadir/file.h"
 #include "common/file_perm.h"
 #include "miscadmin.h"
 #include "storage/fd.h"
@@ -206,16 +207,6 @@ copy_archive(void)
 	return ok;
 }
 
-static bool
-touch(const char *path)
-{
-	int			fd = open(path, O_WRONLY | O_CREAT | PG_BINARY | O_CLOEXEC, pg_file_create_mode);
-
-	if (fd >= 0)
-		close(fd);
-	return fd >= 0;
-}
-
 bool
 qdb_make_locale(const char *name)
 {
@@ -223,7 +214,7 @@ qdb_make_locale(const char *name)
 
 	if (mkdir(LOCALE_DIR, pg_dir_create_mode) != 0 && errno != EEXIST)
 		return false;
-	ok = touch(BUILDING_FILE) && make_locale(name, NULL) && copy_archive() && touch(READY_FILE);
+	ok = qdb_create_file(BUILDING_FILE) && make_locale(name, NULL) && copy_archive() && qdb_create_file(READY_FILE);
 	(void) unlink(BUILDING_FILE);
 	if (ok)
 		ereport(LOG,

@@ -15,11 +15,11 @@
 
 #include <sys/stat.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "access/xlog.h"
 #include "postmaster/postmaster.h"
 
+#include "base/datadir/file.h"
 #include "base/self_restart.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
@@ -92,13 +92,6 @@ restarted_recently(void)
 }
 
 static void
-forget_restart(void)
-{
-	if (unlink(RESTARTED_PATH) != 0 && errno != ENOENT)
-		ereport(LOG, (errcode_for_file_access(), errmsg("[cluster] could not remove file \"%s\": %m", RESTARTED_PATH)));
-}
-
-static void
 restart(const char *entry)
 {
 	if (restarted_recently() || qdb_server_is_stopping() || !qdb_write_file(RESTARTED_PATH, entry, strlen(entry)))
@@ -140,7 +133,7 @@ qdb_sql_port_tick(void)
 	explain(own);
 	if (!forgotten && !signs.restart_opens && watch.verdict == QDB_PORT_FINE && qdb_co.now_us - qdb_co.started_us > SETTLED_US)
 	{
-		forget_restart();
+		qdb_discard_file(RESTARTED_PATH);
 		forgotten = true;
 	}
 	qdb_build_view(&view);

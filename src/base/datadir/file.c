@@ -1,0 +1,107 @@
+/*-------------------------------------------------------------------------
+ *
+ * file.c
+ *		Reading and writing of small files.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "base/datadir/file.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "lib/stringinfo.h"
+#include "storage/fd.h"
+
+/* Keeps the errno of an earlier failure. */
+static bool
+close_file(int fd, bool ok)
+{
+	int			error = errno;
+
+	if (ok)
+		return close(fd) == 0;
+	(void) close(fd);
+	errno = error;
+	return false;
+}
+
+ssize_t
+qdb_read_file(const char *path, void *buf, size_t size)
+{
+	int			fd = BasicOpenFile(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC | PG_BINARY);
+	ssize_t		length = fd < 0 ? -1 : read(fd, buf, size);
+
+	return fd >= 0 && close_file(fd, length >= 0) ? length : -1;
+}
+
+char *
+qdb_read_whole_file(const char *path, size_t *length)
+{
+	FILE	   *file = AllocateFile(path, PG_BINARY_R);
+	StringInfoData text;
+	char		block[4096];
+	size_t		n;
+	int			error;
+
+	if (file == NULL)
+		return NULL;
+	initStringInfo(&text);
+	while ((n = fread(block, 1, sizeof(block), file)) > 0)
+		appendBinaryStringInfo(&text, block, (int) n);
+	error = ferror(file) ? errno : 0;
+	FreeFile(file);
+	if (length != NULL)
+		*length = text.len;
+	errno = error;
+	return error == 0 ? text.data : NULL;
+}
+
+bool
+qdb_create_file(const char *path)
+{
+	int			fd = BasicOpenFile(path, O_WRONLY | O_CREAT | O_CLOEXEC | PG_BINARY);
+
+	return fd >= 0 && close_file(fd, true);
+}
+
+static bool
+remove_after_failure(const char *path)
+{
+	int			error = errno;
+
+	(void) unlink(path);
+	errno = error;
+	return false;
+}
+
+bool
+qdb_put_file(const char *path, const void *data, size_t length, bool sync, int mode)
+{
+	int			fd = BasicOpenFile(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | PG_BINARY);
+	bool		ok;
+
+	if (fd < 0)
+		return remove_after_failure(path);
+	errno = ENOSPC;				/* for a short write */
+	ok = write(fd, data, length) == (ssize_t) length && (mode < 0 || fchmod(fd, mode) == 0) &&
+		(!sync || pg_fsync(fd) == 0);
+	return close_file(fd, ok) || remove_after_failure(path);
+}
+
+bool
+qdb_replace_file(const char *path, const void *data, size_t length)
+{
+	char		temp[MAXPGPATH];
+
+	snprintf(temp, sizeof(temp), "%s.tmp", path);
+	return qdb_put_file(temp, data, length, false, -1) && (rename(temp, path) == 0 || remove_after_failure(temp));
+}
+
+void
+qdb_discard_file(const char *path)
+{
+	if (unlink(path) != 0 && errno != ENOENT)
+		ereport(LOG, (errcode_for_file_access(), errmsg("[cluster] could not remove file \"%s\": %m", path)));
+}

@@ -1,0 +1,37 @@
+/*-------------------------------------------------------------------------
+ *
+ * file.h
+ *		Reading and writing of small files.
+ *
+ * Unless noted otherwise, a function that fails sets errno and reports nothing.
+ * To replace a file under QDB_DIR durably, use qdb_write_file().
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_BASE_FILE_H
+#define QDB_BASE_FILE_H
+
+#include "postgres.h"
+
+/* Reads up to size bytes, without waiting for a pipe.  Returns their number, or -1. */
+extern ssize_t qdb_read_file(const char *path, void *buf, size_t size);
+
+/* Returns the palloc'd contents followed by a zero byte, or NULL.  length can be NULL. */
+extern char *qdb_read_whole_file(const char *path, size_t *length);
+
+/* Creates an empty file unless one exists.  Not durable. */
+extern bool qdb_create_file(const char *path);
+
+/*
+ * Writes a file in place, and removes it if that fails.  sync makes the contents
+ * durable, but not the name.  A mode of -1 stands for that of the data directory's files.
+ */
+extern bool qdb_put_file(const char *path, const void *data, size_t length, bool sync, int mode);
+
+/* Replaces a file atomically, by way of "path.tmp".  Not durable. */
+extern bool qdb_replace_file(const char *path, const void *data, size_t length);
+
+/* Removes a file if it exists, and logs a failure.  Not durable. */
+extern void qdb_discard_file(const char *path);
+
+#endif							/* QDB_BASE_FILE_H */
