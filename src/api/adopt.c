@@ -12,13 +12,9 @@
 #include "postgres.h"
 
 #include "executor/spi.h"
-#include "fmgr.h"
-#include "funcapi.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
-#include "utils/builtins.h"
 #include "utils/guc.h"
-#include "utils/tuplestore.h"
 
 #include "api/membership.h"
 #include "api/sql.h"
@@ -153,19 +149,15 @@ warn_about_senders(void)
 }
 
 static void
-put_step(ReturnSetInfo *result, int step, const Standby *standby, const char *token)
+put_step(FunctionCallInfo fcinfo, int step, const Standby *standby, const char *token)
 {
 	char		peer[QDB_ADDRESS_SIZE];
-	Datum		values[5];
-	bool		nulls[5] = {false, false, standby->address == NULL, standby->slot == NULL, false};
 
 	qdb_write_address(qdb_advertise_host, qdb_http_port, peer);
-	values[0] = Int32GetDatum(step);
-	values[1] = CStringGetTextDatum(standby->name);
-	values[2] = nulls[2] ? (Datum) 0 : CStringGetTextDatum(standby->address);
-	values[3] = nulls[3] ? (Datum) 0 : CStringGetTextDatum(standby->slot);
-	values[4] = CStringGetTextDatum(psprintf("SELECT quantadb_join(%s, %s);", quote_literal_cstr(peer), quote_literal_cstr(token)));
-	tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
+	QDB_PUT_ROW(fcinfo, QDB_INT4(step), QDB_LOCAL(standby->name), QDB_LOCAL(standby->address),
+				QDB_LOCAL(standby->slot),
+				QDB_LOCAL(psprintf("SELECT quantadb_join(%s, %s);", quote_literal_cstr(peer),
+								   quote_literal_cstr(token))));
 }
 
 Datum
@@ -196,7 +188,7 @@ qdb_sql_adopt(PG_FUNCTION_ARGS)
 	report_durability(wait, list_length(standbys));
 	warn_about_senders();
 	for (int i = 0; i < list_length(standbys); i++)
-		put_step((ReturnSetInfo *) fcinfo->resultinfo, i + 1, list_nth(standbys, i),
+		put_step(fcinfo, i + 1, list_nth(standbys, i),
 				 dry_run ? "TOKEN" : qdb_create_join_token("voter", QDB_MANUAL_STEPS_SECONDS));
 	if (!dry_run)
 		qdb_record_adoption();

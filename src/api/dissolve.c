@@ -18,13 +18,10 @@
 #include <wctype.h>
 
 #include "access/xlog.h"
-#include "fmgr.h"
-#include "funcapi.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "storage/latch.h"
-#include "utils/builtins.h"
 #include "utils/tuplestore.h"
 #include "utils/wait_event.h"
 
@@ -160,19 +157,15 @@ plan_wait(const QdbState *state)
 }
 
 static void
-put_step(ReturnSetInfo *result, const char *node, const char *statement)
+put_step(FunctionCallInfo fcinfo, const char *node, const char *statement)
 {
-	Datum		values[3];
-	bool		nulls[3] = {false};
+	int64		earlier = tuplestore_tuple_count(((ReturnSetInfo *) fcinfo->resultinfo)->setResult);
 
-	values[0] = Int32GetDatum((int32) tuplestore_tuple_count(result->setResult) + 1);
-	values[1] = qdb_text_datum(node);
-	values[2] = CStringGetTextDatum(statement);
-	tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
+	QDB_PUT_ROW(fcinfo, QDB_INT4(earlier + 1), QDB_STRING(node), QDB_LOCAL(statement));
 }
 
 static void
-put_steps(ReturnSetInfo *result, const QdbState *state, const char *conninfo)
+put_steps(FunctionCallInfo fcinfo, const QdbState *state, const char *conninfo)
 {
 	const char *self = qdb_shared->identity.name;
 
@@ -181,7 +174,7 @@ put_steps(ReturnSetInfo *result, const QdbState *state, const char *conninfo)
 		const QdbMember *member = &state->members[i];
 
 		if (member->witness || member->router)
-			put_step(result, self, psprintf("SELECT quantadb_remove(%s);",
+			put_step(fcinfo, self, psprintf("SELECT quantadb_remove(%s);",
 											quote_literal_cstr(TextDatumGetCString(qdb_text_datum(member->name)))));
 	}
 	for (uint32 i = 0; i < state->nmembers; i++)
@@ -189,10 +182,10 @@ put_steps(ReturnSetInfo *result, const QdbState *state, const char *conninfo)
 		const QdbMember *member = &state->members[i];
 
 		if (is_data_standby(member))
-			put_step(result, member->name, psprintf("SELECT quantadb_leave(%s, %s);", quote_literal_cstr(conninfo),
+			put_step(fcinfo, member->name, psprintf("SELECT quantadb_leave(%s, %s);", quote_literal_cstr(conninfo),
 													quote_literal_cstr(slot_name(member->name))));
 	}
-	put_step(result, self, "SELECT quantadb_leave();");
+	put_step(fcinfo, self, "SELECT quantadb_leave();");
 }
 
 static void
@@ -226,7 +219,7 @@ qdb_sql_dissolve(PG_FUNCTION_ARGS)
 	InitMaterializedSRF(fcinfo, 0);
 	state = qdb_copy_state();
 	wait = plan_wait(state);
-	put_steps((ReturnSetInfo *) fcinfo->resultinfo, state,
+	put_steps(fcinfo, state,
 			  complete_conninfo(text_to_cstring(PG_GETARG_TEXT_PP(0)), qdb_advertise_host)->data);
 	if (!dry_run)
 	{

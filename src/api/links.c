@@ -7,11 +7,8 @@
  */
 #include "postgres.h"
 
-#include "funcapi.h"
 #include "miscadmin.h"
 #include "storage/latch.h"
-#include "utils/builtins.h"
-#include "utils/tuplestore.h"
 #include "utils/wait_event.h"
 
 #include "api/sql.h"
@@ -78,24 +75,17 @@ qdb_sql_revoke_link_token(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_link_tokens(PG_FUNCTION_ARGS)
 {
-	ReturnSetInfo *rows = (ReturnSetInfo *) fcinfo->resultinfo;
 	const QdbState *state;
 
-	qdb_require_loaded();
-	InitMaterializedSRF(fcinfo, 0);
+	(void) qdb_begin_set(fcinfo);
 	state = qdb_copy_state();
 	for (int i = 0; i < QDB_MAX_LINK_TOKENS; i++)
 	{
 		const QdbLinkToken *token = &state->links.tokens[i];
-		Datum		values[3];
-		bool		nulls[3] = {false};
 
-		if (token->id == 0)
-			continue;
-		values[0] = CStringGetTextDatum(psprintf("%016llx", (unsigned long long) token->id));
-		values[1] = qdb_text_datum(token->creator);
-		values[2] = qdb_unix_timestamp(token->created_us);
-		tuplestore_putvalues(rows->setResult, rows->setDesc, values, nulls);
+		if (token->id != 0)
+			QDB_PUT_ROW(fcinfo, QDB_LOCAL(psprintf("%016llx", (unsigned long long) token->id)),
+						QDB_STRING(token->creator), QDB_TIME(token->created_us));
 	}
 	return (Datum) 0;
 }
@@ -259,29 +249,12 @@ qdb_sql_drop_link(PG_FUNCTION_ARGS)
 	PG_RETURN_VOID();
 }
 
-static void
-put_link(ReturnSetInfo *rows, const QdbClusterLink *link, const QdbLinkStatus *status)
-{
-	Datum		values[] = {
-		qdb_text_datum(link->name), Int32GetDatum(link->port), qdb_text_datum(status->cluster_name),
-		qdb_text_datum(status->primary), Int64GetDatum(status->epoch), Int32GetDatum(status->can_lose),
-		Int32GetDatum(status->sessions), qdb_text_datum(link->addresses), qdb_text_datum(status->why_not)
-	};
-	bool		nulls[] = {
-		false, false, status->epoch == 0, !status->open, status->epoch == 0, !status->open, false, false, status->why_not[0] == '\0'
-	};
-
-	tuplestore_putvalues(rows->setResult, rows->setDesc, values, nulls);
-}
-
 Datum
 qdb_sql_links(PG_FUNCTION_ARGS)
 {
-	ReturnSetInfo *rows = (ReturnSetInfo *) fcinfo->resultinfo;
 	const QdbState *state;
 
-	qdb_require_loaded();
-	InitMaterializedSRF(fcinfo, 0);
+	(void) qdb_begin_set(fcinfo);
 	state = qdb_copy_state();
 	for (int i = 0; i < QDB_MAX_LINKS; i++)
 	{
@@ -291,7 +264,12 @@ qdb_sql_links(PG_FUNCTION_ARGS)
 		if (link->port == 0)
 			continue;
 		qdb_read_link_status(state, i, &status);
-		put_link(rows, link, &status);
+		QDB_PUT_ROW(fcinfo, QDB_STRING(link->name), QDB_INT4(link->port),
+					QDB_NULL_IF(status.epoch == 0, QDB_STRING(status.cluster_name)),
+					QDB_NULL_IF(!status.open, QDB_STRING(status.primary)),
+					QDB_NULL_IF(status.epoch == 0, QDB_INT8(status.epoch)),
+					QDB_NULL_IF(!status.open, QDB_INT4(status.can_lose)), QDB_INT4(status.sessions),
+					QDB_STRING(link->addresses), QDB_TEXT(status.why_not));
 	}
 	return (Datum) 0;
 }

@@ -7,11 +7,6 @@
  */
 #include "postgres.h"
 
-#include "funcapi.h"
-#include "utils/builtins.h"
-#include "utils/timestamp.h"
-#include "utils/tuplestore.h"
-
 #include "api/sql.h"
 
 #define RECORD_TIMEOUT_MS	10000
@@ -49,17 +44,13 @@ qdb_record_adoption(void)
 }
 
 static void
-put_operation(const ReturnSetInfo *rsinfo, const QdbState *state, QdbOperation operation)
+put_operation(FunctionCallInfo fcinfo, const QdbState *state, QdbOperation operation)
 {
 	const QdbMember *member = qdb_operation_member(state, operation);
 	int64		since_us = operation < QDB_NRECORDS ? state->operations.records[operation].since_us : 0;
-	Datum		values[] = {
-		CStringGetTextDatum(qdb_operation_name(operation)), qdb_text_datum(member != NULL ? member->name : ""),
-		TimestampTzGetDatum(time_t_to_timestamptz(since_us / USECS_PER_SEC) + since_us % USECS_PER_SEC)
-	};
-	bool		nulls[] = {false, member == NULL, since_us == 0};
 
-	tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
+	QDB_PUT_ROW(fcinfo, QDB_LOCAL(qdb_operation_name(operation)), QDB_NAME(member),
+				QDB_NULL_IF(since_us == 0, QDB_TIME(since_us)));
 }
 
 Datum
@@ -67,13 +58,13 @@ qdb_sql_operations(PG_FUNCTION_ARGS)
 {
 	const QdbState *state;
 
-	qdb_require_loaded();
-	InitMaterializedSRF(fcinfo, 0);
+	if (!qdb_begin_set(fcinfo))
+		return (Datum) 0;
 	state = qdb_copy_state();
 	for (QdbOperation operation = 0; operation < QDB_OP_NONE; operation++)
 	{
-		if (qdb_shared->member && qdb_operation_is_running(state, operation, qdb_unix_us()))
-			put_operation((ReturnSetInfo *) fcinfo->resultinfo, state, operation);
+		if (qdb_operation_is_running(state, operation, qdb_unix_us()))
+			put_operation(fcinfo, state, operation);
 	}
 	return (Datum) 0;
 }

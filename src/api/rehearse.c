@@ -8,36 +8,14 @@
  */
 #include "postgres.h"
 
-#include "access/htup_details.h"
-#include "fmgr.h"
-#include "funcapi.h"
-#include "utils/builtins.h"
-
 #include "api/sql.h"
 #include "base/feature.h"
+#include "base/views.h"
 #include "core/state/input.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_rehearse);
 PG_FUNCTION_INFO_V1(qdb_sql_slots_lost);
 PG_FUNCTION_INFO_V1(qdb_sql_sessions_ended);
-
-#define NCOLUMNS	9
-
-static void
-put_known(Datum *values, bool *nulls, int i, int64 value)
-{
-	values[i] = Int64GetDatum(value);
-	nulls[i] = value < 0;
-}
-
-static void
-put_text(Datum *values, bool *nulls, int i, const char *text)
-{
-	nulls[i] = text == NULL || text[0] == '\0';
-
-	if (!nulls[i])
-		values[i] = qdb_text_datum(text);
-}
 
 static const char *
 rehearse(FunctionCallInfo fcinfo, QdbStatus **status, QdbRehearsal *rehearsal)
@@ -86,18 +64,12 @@ Datum
 qdb_sql_rehearse(PG_FUNCTION_ARGS)
 {
 	const char *name;
-	Datum		values[NCOLUMNS] = {0};
-	bool		nulls[NCOLUMNS] = {0};
-	TupleDesc	desc;
 	QdbStatus  *status;
 	QdbRehearsal rehearsal;
-	const QdbMember *chosen;
+	QdbViewRow	row;
 	char		differences[QDB_REASON_SIZE];
 
-	if (get_call_result_type(fcinfo, NULL, &desc) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
 	name = rehearse(fcinfo, &status, &rehearsal);
-	chosen = qdb_member_by_id(status->state, rehearsal.chosen);
 	if (qdb_member_differences(qdb_member_typed(status->state, name)->id, differences) > 0)
 		ereport(NOTICE,
 				(errmsg("the configuration of the target node differs from the primary in %s", differences),
@@ -106,14 +78,6 @@ qdb_sql_rehearse(PG_FUNCTION_ARGS)
 		ereport(NOTICE,
 				(errmsg("a switchover would end %lld of the other sessions", (long long) rehearsal.sessions_ended),
 				 errdetail("They are connected directly, or have state that the router cannot move.")));
-	put_text(values, nulls, 0, name);
-	put_text(values, nulls, 1, chosen != NULL ? chosen->name : NULL);
-	put_text(values, nulls, 2, rehearsal.why_not);
-	put_known(values, nulls, 3, rehearsal.bytes_behind);
-	put_known(values, nulls, 4, rehearsal.replay_lag_us < 0 ? -1 : rehearsal.replay_lag_us / 1000);
-	put_known(values, nulls, 5, rehearsal.failover_us < 0 ? -1 : rehearsal.failover_us / 1000);
-	put_known(values, nulls, 6, rehearsal.switchover_us < 0 ? -1 : rehearsal.switchover_us / 1000);
-	put_known(values, nulls, 7, status->state->last_outage_us > 0 ? status->state->last_outage_us / 1000 : -1);
-	put_known(values, nulls, 8, rehearsal.loss_bytes);
-	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(desc), values, nulls)));
+	row = qdb_describe_rehearsal(status->state, name, &rehearsal);
+	return qdb_form_row(fcinfo, row.values, row.n);
 }

@@ -3,10 +3,9 @@
 #define QDB_SQL_H
 
 #include "base/nontransactional.h"
+#include "base/rows.h"
 #include "base/status.h"
-#include "datatype/timestamp.h"
 #include "core/state/overlap.h"
-#include "fmgr.h"
 
 /* Error unless the library was preloaded. */
 extern void qdb_require_loaded(void);
@@ -52,7 +51,6 @@ extern void qdb_alter_system(const char *name, const char *value);
 
 extern void qdb_set_token_creator(char *name);	/* of QDB_NAME_SIZE bytes */
 extern uint64 qdb_token_id_argument(const struct varlena *argument, const char *prefix, const char *view);
-extern Datum qdb_unix_timestamp(int64 unix_us);
 
 /* ---- lockout.c ---- */
 
@@ -60,6 +58,9 @@ extern Datum qdb_unix_timestamp(int64 unix_us);
 extern void qdb_require_admission(const char *rules);
 
 /* ---- views.c ---- */
+
+/* Begins a set for QDB_PUT_ROW, and returns whether this server is a member. */
+extern bool qdb_begin_set(FunctionCallInfo fcinfo);
 
 /* As quantadb_settings shows it; NULL if it has no value. */
 extern char *qdb_show_setting(const QdbClusterSettings *settings, const QdbSettingInfo *info);
@@ -77,9 +78,6 @@ extern char *qdb_utf8_argument(const struct varlena *value);
 
 /* Error where one of the first n arguments is NULL; it says which. */
 extern void qdb_require_arguments(FunctionCallInfo fcinfo, int n);
-
-/* A text of the state as a value of this database; never an error. */
-extern Datum qdb_text_datum(const char *utf8);
 
 /* An error where it is none. */
 extern char *qdb_cluster_name_argument(const struct varlena *value);

@@ -11,17 +11,13 @@
  */
 #include "postgres.h"
 
-#include "catalog/namespace.h"
 #include "funcapi.h"
-#include "lib/stringinfo.h"
 #include "mb/pg_wchar.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 
 #include "api/sql.h"
-
-#define LONGEST_CHARACTER	16
 
 char *
 qdb_utf8(const char *text)
@@ -71,50 +67,4 @@ qdb_require_arguments(FunctionCallInfo fcinfo, int n)
 					 errdetail("No changes were made."),
 					 errhint("If the argument comes from a subquery, check that the subquery returns a row.")));
 	}
-}
-
-/* One character that is not ASCII; "?" where the database's encoding lacks it. */
-static void
-add_character(StringInfo out, const char *character, int length, Oid conversion)
-{
-	unsigned char converted[LONGEST_CHARACTER + 1] = "";
-
-	if (GetDatabaseEncoding() == PG_UTF8 || GetDatabaseEncoding() == PG_SQL_ASCII)
-		appendBinaryStringInfo(out, character, length);
-	else if (OidIsValid(conversion) &&
-			 pg_do_encoding_conversion_buf(conversion, PG_UTF8, GetDatabaseEncoding(),
-										   (unsigned char *) unconstify(char *, character), length,
-										   converted, sizeof(converted), true) == length)
-		appendStringInfoString(out, (char *) converted);
-	else
-		appendStringInfoChar(out, '?');
-}
-
-Datum
-qdb_text_datum(const char *utf8)
-{
-	int			left = strlen(utf8);
-	Oid			conversion = InvalidOid;
-	StringInfoData out;
-
-	if (GetDatabaseEncoding() != PG_UTF8 && GetDatabaseEncoding() != PG_SQL_ASCII)
-		conversion = FindDefaultConversionProc(PG_UTF8, GetDatabaseEncoding());
-	initStringInfo(&out);
-	while (left > 0)
-	{
-		int			length = pg_encoding_verifymbchar(PG_UTF8, utf8, left);
-
-		if (length <= 0)		/* written before texts were converted */
-		{
-			appendStringInfoChar(&out, '?');
-			length = 1;
-		}
-		else if (length == 1)
-			appendStringInfoChar(&out, *utf8);
-		else
-			add_character(&out, utf8, length, conversion);
-		utf8 += length;
-		left -= length;
-	}
-	return CStringGetTextDatum(out.data);
 }

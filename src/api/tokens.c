@@ -10,13 +10,8 @@
  */
 #include "postgres.h"
 
-#include "fmgr.h"
-#include "funcapi.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
-#include "utils/builtins.h"
-#include "utils/timestamp.h"
-#include "utils/tuplestore.h"
 
 #include "api/sql.h"
 #include "base/api_token.h"
@@ -149,36 +144,22 @@ qdb_sql_revoke_join_token(PG_FUNCTION_ARGS)
 	PG_RETURN_VOID();
 }
 
-Datum
-qdb_unix_timestamp(int64 unix_us)
-{
-	return TimestampTzGetDatum(unix_us - (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY);
-}
-
 /* Expired ones are not shown: they are good for nothing. */
 Datum
 qdb_sql_api_tokens(PG_FUNCTION_ARGS)
 {
-	ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
 	QdbState   *state;
 
-	qdb_require_loaded();
-	InitMaterializedSRF(fcinfo, 0);
+	(void) qdb_begin_set(fcinfo);
 	state = qdb_copy_state();
 	for (int i = 0; i < QDB_MAX_API_TOKENS; i++)
 	{
 		const QdbApiToken *token = &state->api_tokens[i];
-		Datum		values[5];
-		bool		nulls[5] = {false};
 
-		if (token->id == 0 || token->expires_us <= qdb_unix_us())
-			continue;
-		values[0] = CStringGetTextDatum(psprintf("%016llx", (unsigned long long) token->id));
-		values[1] = CStringGetTextDatum(role_text(token->role));
-		values[2] = qdb_text_datum(token->creator);
-		values[3] = qdb_unix_timestamp(token->created_us);
-		values[4] = qdb_unix_timestamp(token->expires_us);
-		tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
+		if (token->id != 0 && token->expires_us > qdb_unix_us())
+			QDB_PUT_ROW(fcinfo, QDB_LOCAL(psprintf("%016llx", (unsigned long long) token->id)),
+						QDB_LOCAL(role_text(token->role)), QDB_STRING(token->creator), QDB_TIME(token->created_us),
+						QDB_TIME(token->expires_us));
 	}
 	return (Datum) 0;
 }
@@ -186,24 +167,17 @@ qdb_sql_api_tokens(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_join_tokens(PG_FUNCTION_ARGS)
 {
-	ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
 	QdbState   *state;
 
-	qdb_require_loaded();
-	InitMaterializedSRF(fcinfo, 0);
+	(void) qdb_begin_set(fcinfo);
 	state = qdb_copy_state();
 	for (int i = 0; i < QDB_MAX_TOKENS; i++)
 	{
 		const QdbToken *token = &state->tokens[i];
-		Datum		values[3];
-		bool		nulls[3] = {false};
 
-		if (token->id == 0 || token->expires_us <= qdb_unix_us())
-			continue;
-		values[0] = CStringGetTextDatum(psprintf("%016llx", (unsigned long long) token->id));
-		values[1] = CStringGetTextDatum(qdb_role_text(token->role));
-		values[2] = qdb_unix_timestamp(token->expires_us);
-		tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
+		if (token->id != 0 && token->expires_us > qdb_unix_us())
+			QDB_PUT_ROW(fcinfo, QDB_LOCAL(psprintf("%016llx", (unsigned long long) token->id)),
+						QDB_LOCAL(qdb_role_text(token->role)), QDB_TIME(token->expires_us));
 	}
 	return (Datum) 0;
 }

@@ -10,22 +10,11 @@
  */
 #include "postgres.h"
 
-#include "access/htup_details.h"
-#include "fmgr.h"
-#include "funcapi.h"
-#include "lib/stringinfo.h"
-#include "miscadmin.h"
-#include "utils/builtins.h"
-#include "utils/pg_lsn.h"
-#include "utils/timestamp.h"
-#include "utils/tuplestore.h"
-
 #include "api/copy.h"
 #include "api/sql.h"
 #include "base/bootstrap.h"
 #include "base/datadir/last_known_state.h"
-
-#define MAX_COLUMNS		24
+#include "base/views.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_status);
 PG_FUNCTION_INFO_V1(qdb_sql_nodes);
@@ -34,144 +23,52 @@ PG_FUNCTION_INFO_V1(qdb_sql_replication);
 PG_FUNCTION_INFO_V1(qdb_sql_journal);
 PG_FUNCTION_INFO_V1(qdb_sql_settings);
 
-/* A row under construction: columns are added in order. */
-typedef struct Row
-{
-	int			n;
-	Datum		values[MAX_COLUMNS];
-	bool		nulls[MAX_COLUMNS];
-} Row;
-
-static void
-add_datum(Row *row, Datum value, bool null)
-{
-	Assert(row->n < MAX_COLUMNS);
-	row->values[row->n] = value;
-	row->nulls[row->n] = null;
-	row->n++;
-}
-
-static void
-add_text(Row *row, const char *value)
-{
-	bool		null = (value == NULL || value[0] == '\0');
-
-	add_datum(row, null ? (Datum) 0 : qdb_text_datum(value), null);
-}
-
-static void
-add_int8(Row *row, int64 value)
-{
-	add_datum(row, Int64GetDatum(value), false);
-}
-
-static void
-add_int4(Row *row, int32 value)
-{
-	add_datum(row, Int32GetDatum(value), false);
-}
-
-static void
-add_bool(Row *row, bool value)
-{
-	add_datum(row, BoolGetDatum(value), false);
-}
-
-static void
-add_lsn(Row *row, XLogRecPtr value)
-{
-	add_datum(row, LSNGetDatum(value), value == InvalidXLogRecPtr);
-}
-
-/* Negative: unknown. */
-static void
-add_known(Row *row, int64 value)
-{
-	add_datum(row, Int64GetDatum(value), value < 0);
-}
-
-static int64
-ms_of_us(int64 us)
-{
-	return us < 0 ? -1 : us / 1000;
-}
-
-static TimestampTz
-timestamp_of_unix(int64 unix_us)
-{
-	return unix_us - (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY;
-}
-
-/* Columns are only ever appended, so a function of an older release gets the first ones. */
-static void
-put_row(FunctionCallInfo fcinfo, Row *row)
-{
-	ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
-
-	tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, row->values, row->nulls);
-}
-
-/* Starts a set; false: no member, the set stays empty. */
-static bool
-begin_set(FunctionCallInfo fcinfo)
+bool
+qdb_begin_set(FunctionCallInfo fcinfo)
 {
 	qdb_require_loaded();
 	InitMaterializedSRF(fcinfo, 0);
 	return qdb_shared->member;
 }
 
-static const char *
-member_name(const QdbState *state, uint64 id)
-{
-	const QdbMember *member = qdb_member_by_id(state, id);
-
-	return member ? member->name : NULL;
-}
-
-static void
-add_raft(Row *row, const QdbStatus *status)
-{
-	add_text(row, status->member ? qdb_raft_state_text(status->raft_state) : NULL);
-	add_datum(row, Int64GetDatum(status->raft_term), !status->member);
-	add_text(row, member_name(status->state, status->raft_leader));
-	add_datum(row, Int64GetDatum(status->raft_last_index), !status->member);
-}
-
 Datum
 qdb_sql_status(PG_FUNCTION_ARGS)
 {
-	Row			row = {0};
-	TupleDesc	desc;
 	QdbStatus  *status;
+	const char *state;
+	const char *why_not;
 	bool		outside;
 
 	qdb_require_loaded();
-	if (get_call_result_type(fcinfo, NULL, &desc) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
-	desc = BlessTupleDesc(desc);
 	status = qdb_collect_status();
 	outside = !status->member;
-
-	add_text(&row, status->state->cluster_name);
-	add_text(&row, outside ? qdb_node_name : qdb_shared->identity.name);
-	add_text(&row, qdb_hosts_witness() ? (qdb_shared->guest.report.router ? "router" : "witness") :
-			 qdb_node_state_text(outside ? QDB_NODE_INERT : status->node_state));
-	add_datum(&row, Int64GetDatum(status->state->epoch), outside);
-	add_int4(&row, status->timeline);
-	add_text(&row, status->primary ? status->primary->name : NULL);
-	add_raft(&row, status);
-	add_lsn(&row, outside ? InvalidXLogRecPtr : status->quorum_lsn);
-	add_datum(&row, Int64GetDatum(status->lease_left_us / 1000), outside);
-	add_datum(&row, Int32GetDatum(status->can_lose), outside);
-	add_datum(&row, BoolGetDatum(!status->state->settings.auto_failover), outside);
+	state = qdb_hosts_witness() ? (qdb_shared->guest.report.router ? "router" : "witness") :
+		qdb_node_state_text(outside ? QDB_NODE_INERT : status->node_state);
 	if (qdb_hosts_witness() && qdb_shared->guest.report.phase != QDB_GUEST_MEMBER)
-		add_text(&row, qdb_shared->guest.report.router ? "the router member is not running; see the server log" :
-				 "the witness is not running or is still joining; see the server log");
+		why_not = qdb_shared->guest.report.router ? "the router member is not running; see the server log" :
+			"the witness is not running or is still joining; see the server log";
 	else if (qdb_awaits_cluster() || qdb_is_bootstrapping())
-		add_text(&row, qdb_why_bootstrapping());
+		why_not = qdb_why_bootstrapping();
 	else
-		add_text(&row, outside ? qdb_explain_copy() : status->why_not);
-	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(desc, row.values, row.nulls)));
+		why_not = outside ? qdb_explain_copy() : status->why_not;
+	return QDB_FORM_ROW(fcinfo, QDB_TEXT(status->state->cluster_name),
+						QDB_TEXT(outside ? qdb_node_name : qdb_shared->identity.name), QDB_TEXT(state),
+						QDB_NULL_IF(outside, QDB_INT8(status->state->epoch)), QDB_INT4(status->timeline),
+						QDB_NAME(status->primary),
+						QDB_NULL_IF(outside, QDB_TEXT(qdb_raft_state_text(status->raft_state))),
+						QDB_NULL_IF(outside, QDB_INT8(status->raft_term)),
+						QDB_NAME(qdb_member_by_id(status->state, status->raft_leader)),
+						QDB_NULL_IF(outside, QDB_INT8(status->raft_last_index)),
+						QDB_NULL_IF(outside, QDB_LSN(status->quorum_lsn)),
+						QDB_NULL_IF(outside, QDB_INT8(status->lease_left_us / 1000)),
+						QDB_NULL_IF(outside, QDB_INT4(status->can_lose)),
+						QDB_NULL_IF(outside, QDB_BOOL(!status->state->settings.auto_failover)), QDB_TEXT(why_not));
+}
+
+static void
+put_row(FunctionCallInfo fcinfo, QdbViewRow row)
+{
+	qdb_put_row(fcinfo, row.values, row.n);
 }
 
 Datum
@@ -180,42 +77,11 @@ qdb_sql_nodes(PG_FUNCTION_ARGS)
 	QdbStatus  *status;
 	TimestampTz now = GetCurrentTimestamp();
 
-	if (!begin_set(fcinfo))
+	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	status = qdb_collect_status();
 	for (int i = 0; i < status->nnodes; i++)
-	{
-		const QdbNodeStatus *node = &status->nodes[i];
-		const QdbMember *member = node->member;
-		Row			row = {0};
-
-		add_text(&row, member->name);
-		add_text(&row, node->role);
-		add_text(&row, node->state);
-		add_text(&row, member->host);
-		add_datum(&row, Int32GetDatum(member->sql_port), member->sql_port == 0);
-		add_int4(&row, member->raft_port);
-		add_int4(&row, member->replication_port);
-		add_int4(&row, member->http_port);
-		add_bool(&row, node->connected);
-		if (node->self)
-			add_datum(&row, TimestampTzGetDatum(now), false);
-		else
-			add_datum(&row, TimestampTzGetDatum(now - node->seen_ago_us), node->seen_ago_us < 0);
-		add_lsn(&row, node->wal_end);
-		add_known(&row, node->lag_bytes);
-		add_known(&row, ms_of_us(node->lag_us));
-		add_int4(&row, member->priority);
-		add_bool(&row, node->eligible);
-		add_text(&row, node->why_not);
-		add_text(&row, node->progress.step);
-		add_known(&row, node->progress.step[0] != '\0' ? (int64) node->progress.done : -1);
-		add_known(&row, node->progress.total != 0 ? (int64) node->progress.total : -1);
-		add_known(&row, node->kept_bytes);
-		add_text(&row, node->upstream != NULL ? node->upstream->name : NULL);
-		add_text(&row, member->region);
-		put_row(fcinfo, &row);
-	}
+		put_row(fcinfo, qdb_describe_node(&status->nodes[i], now));
 	return (Datum) 0;
 }
 
@@ -226,26 +92,11 @@ qdb_sql_regions(PG_FUNCTION_ARGS)
 	TimestampTz now = GetCurrentTimestamp();
 	int			n;
 
-	if (!begin_set(fcinfo))
+	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	n = qdb_collect_regions(qdb_collect_status(), regions);
 	for (int i = 0; i < n; i++)
-	{
-		const QdbRegionStatus *region = &regions[i];
-		Row			row = {0};
-
-		add_text(&row, region->name);
-		add_text(&row, region->role);
-		add_int4(&row, region->nodes);
-		add_int4(&row, region->voters);
-		add_int4(&row, region->active_nodes);
-		add_int4(&row, region->streams);
-		add_text(&row, region->relay != NULL ? region->relay->name : NULL);
-		add_known(&row, region->lag_bytes);
-		add_known(&row, ms_of_us(region->lag_us));
-		add_datum(&row, TimestampTzGetDatum(now - region->seen_ago_us), region->seen_ago_us < 0);
-		put_row(fcinfo, &row);
-	}
+		put_row(fcinfo, qdb_describe_region(&regions[i], now));
 	return (Datum) 0;
 }
 
@@ -256,7 +107,7 @@ qdb_sql_replication(PG_FUNCTION_ARGS)
 	QdbStreamStatus streams[QDB_MAX_MEMBERS];
 	QdbStatus  *status;
 
-	if (!begin_set(fcinfo))
+	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	status = qdb_collect_status();
 	SpinLockAcquire(&qdb_shared->mutex);
@@ -265,23 +116,15 @@ qdb_sql_replication(PG_FUNCTION_ARGS)
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
 		const QdbStreamStatus *stream = &streams[i];
-		Row			row = {0};
+		int64		lag = status->wal_end - Min(stream->apply, status->wal_end);
 
 		if (stream->member == 0)
 			continue;
-		add_text(&row, member_name(status->state, stream->member));
-		add_text(&row, stream->streaming ? "streaming" : "connecting");
-		add_lsn(&row, stream->sent);
-		add_lsn(&row, stream->write);
-		add_lsn(&row, stream->flush);
-		add_lsn(&row, stream->apply);
-		add_known(&row, stream->apply == InvalidXLogRecPtr ? -1 :
-				  (int64) (status->wal_end - Min(stream->apply, status->wal_end)));
-		add_known(&row, ms_of_us(stream->apply_lag_us));
-		add_int8(&row, stream->bytes_raw);
-		add_int8(&row, stream->bytes_wire);
-		add_int8(&row, stream->reconnects);
-		put_row(fcinfo, &row);
+		QDB_PUT_ROW(fcinfo, QDB_NAME(qdb_member_by_id(status->state, stream->member)),
+					QDB_TEXT(stream->streaming ? "streaming" : "connecting"), QDB_LSN(stream->sent),
+					QDB_LSN(stream->write), QDB_LSN(stream->flush), QDB_LSN(stream->apply),
+					QDB_NULL_IF(stream->apply == InvalidXLogRecPtr, QDB_KNOWN(lag)), QDB_MS(stream->apply_lag_us),
+					QDB_INT8(stream->bytes_raw), QDB_INT8(stream->bytes_wire), QDB_INT8(stream->reconnects));
 	}
 	return (Datum) 0;
 }
@@ -290,38 +133,14 @@ Datum
 qdb_sql_journal(PG_FUNCTION_ARGS)
 {
 	QdbState   *state;
-	uint64		first;
 
-	if (!begin_set(fcinfo))
+	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	state = qdb_copy_state();
 	qdb_show_known(state);
-	first = state->journal_next - Min(Min(state->njournal, QDB_MAX_JOURNAL), state->journal_next);
-	for (uint64 number = Max(first, 1); number < state->journal_next; number++)
-	{
-		const QdbJournalEntry *entry = &state->journal[(number - 1) % QDB_MAX_JOURNAL];
-		Row			row = {0};
-
-		add_int8(&row, entry->number);
-		add_datum(&row, TimestampTzGetDatum(timestamp_of_unix(entry->time_us)), false);
-		add_int8(&row, entry->epoch);
-		add_text(&row, entry->event);
-		add_text(&row, entry->node);
-		add_text(&row, entry->reason);
-		put_row(fcinfo, &row);
-	}
+	for (uint64 number = qdb_oldest_event(state); number < state->journal_next; number++)
+		put_row(fcinfo, qdb_describe_event(state, number));
 	return (Datum) 0;
-}
-
-static void
-put_setting(FunctionCallInfo fcinfo, const char *name, const char *value, const char *description)
-{
-	Row			row = {0};
-
-	add_text(&row, name);
-	add_text(&row, value);
-	add_text(&row, description);
-	put_row(fcinfo, &row);
 }
 
 /* "https://host:port/... http://other/..." */
@@ -381,7 +200,7 @@ qdb_sql_settings(PG_FUNCTION_ARGS)
 	QdbClusterSettings settings;
 	QdbState   *state;
 
-	if (!begin_set(fcinfo))
+	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	state = qdb_copy_state();
 	settings = state->settings;
@@ -389,7 +208,7 @@ qdb_sql_settings(PG_FUNCTION_ARGS)
 	{
 		const QdbSettingInfo *info = &qdb_cluster_settings[i];
 
-		put_setting(fcinfo, info->name, qdb_show_setting(&settings, info), info->help);
+		QDB_PUT_ROW(fcinfo, QDB_TEXT(info->name), QDB_TEXT(qdb_show_setting(&settings, info)), QDB_TEXT(info->help));
 	}
 	return (Datum) 0;
 }

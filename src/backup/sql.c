@@ -7,10 +7,6 @@
  */
 #include "postgres.h"
 
-#include "funcapi.h"
-#include "utils/timestamp.h"
-#include "utils/tuplestore.h"
-
 #include "api/sql.h"
 #include "backup/backup.h"
 
@@ -37,41 +33,23 @@ qdb_sql_backup(PG_FUNCTION_ARGS)
 	PG_RETURN_VOID();
 }
 
-static Datum
-time_datum(int64 unix_us)
-{
-	return TimestampTzGetDatum(unix_us - (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY);
-}
-
-static void
-put_row(const ReturnSetInfo *rsinfo, const QdbBackups *backups, bool running)
-{
-	Datum		values[] = {
-		time_datum(backups->success_us), qdb_text_datum(backups->node), time_datum(backups->failure_us),
-		Int64GetDatum(backups->failures), qdb_text_datum(backups->error), BoolGetDatum(running)
-	};
-	bool		nulls[] = {
-		backups->success_us == 0, backups->success_us == 0, backups->failure_us == 0,
-		false, backups->failures == 0, false
-	};
-
-	tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
-}
-
 Datum
 qdb_sql_backups(PG_FUNCTION_ARGS)
 {
+	const QdbBackups *backups;
 	bool		running;
 
-	qdb_require_loaded();
-	InitMaterializedSRF(fcinfo, 0);
-	if (!qdb_shared->member)
+	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 
 	/* Read the flag first: once it is false, the state has the result. */
 	SpinLockAcquire(&qdb_shared->mutex);
 	running = qdb_shared_backup->running || qdb_shared_backup->requested;
 	SpinLockRelease(&qdb_shared->mutex);
-	put_row((ReturnSetInfo *) fcinfo->resultinfo, &qdb_copy_state()->backups, running);
+	backups = &qdb_copy_state()->backups;
+	QDB_PUT_ROW(fcinfo, QDB_NULL_IF(backups->success_us == 0, QDB_TIME(backups->success_us)),
+				QDB_NULL_IF(backups->success_us == 0, QDB_STRING(backups->node)),
+				QDB_NULL_IF(backups->failure_us == 0, QDB_TIME(backups->failure_us)), QDB_INT8(backups->failures),
+				QDB_NULL_IF(backups->failures == 0, QDB_STRING(backups->error)), QDB_BOOL(running));
 	return (Datum) 0;
 }

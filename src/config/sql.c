@@ -7,10 +7,7 @@
  */
 #include "postgres.h"
 
-#include "funcapi.h"
-#include "utils/builtins.h"
 #include "utils/formatting.h"
-#include "utils/tuplestore.h"
 
 #include "api/sql.h"
 #include "config/cluster_config.h"
@@ -69,17 +66,14 @@ status_of(const char *answers, uint64 member)
 static void
 put_statuses(FunctionCallInfo fcinfo, const char *answers)
 {
-	const ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
 	const QdbState *state = qdb_copy_state();
 
 	for (uint32 i = 0; i < state->nmembers; i++)
 	{
 		const QdbMember *member = &state->members[i];
-		Datum		values[] = {qdb_text_datum(member->name), CStringGetTextDatum(status_of(answers, member->id))};
-		bool		nulls[] = {false, false};
 
 		if (!member->witness)
-			tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
+			QDB_PUT_ROW(fcinfo, QDB_STRING(member->name), QDB_LOCAL(status_of(answers, member->id)));
 	}
 }
 
@@ -207,33 +201,21 @@ qdb_sql_unshare_hba(PG_FUNCTION_ARGS)
 	return (Datum) 0;
 }
 
-static void
-put_entry(FunctionCallInfo fcinfo, const char *name, const char *value, uint64 version)
-{
-	const ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
-	Datum		values[] = {CStringGetTextDatum(name), qdb_text_datum(value), Int64GetDatum(version)};
-	bool		nulls[] = {false, false, false};
-
-	tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
-}
-
 Datum
 qdb_sql_configuration(PG_FUNCTION_ARGS)
 {
 	const char *text;
 	QdbConfigEntry entry;
 
-	qdb_require_loaded();
-	InitMaterializedSRF(fcinfo, 0);
-	if (!qdb_shared->member)
+	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	text = current_config(qdb_copy_state());
 	for (const char *cursor = text; qdb_next_entry(&cursor, &entry);)
 	{
 		if (qdb_is_parameter_entry(&entry))
-			put_entry(fcinfo, entry.name, entry.value, entry.version);
+			QDB_PUT_ROW(fcinfo, QDB_LOCAL(entry.name), QDB_STRING(entry.value), QDB_INT8(entry.version));
 	}
 	if (qdb_find_entry(text, QDB_HBA_ENTRY, &entry))
-		put_entry(fcinfo, "pg_hba.conf", qdb_rules_of_config(text), entry.version);
+		QDB_PUT_ROW(fcinfo, QDB_LOCAL("pg_hba.conf"), QDB_STRING(qdb_rules_of_config(text)), QDB_INT8(entry.version));
 	return (Datum) 0;
 }

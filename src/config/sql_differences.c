@@ -7,10 +7,6 @@
  */
 #include "postgres.h"
 
-#include "fmgr.h"
-#include "funcapi.h"
-#include "utils/tuplestore.h"
-
 #include "api/sql.h"
 #include "config/differences_shmem.h"
 
@@ -18,21 +14,15 @@ PG_FUNCTION_INFO_V1(qdb_sql_differences);
 PG_FUNCTION_INFO_V1(qdb_sql_pending);
 
 static void
-put_values(ReturnSetInfo *result, const QdbState *state, char **configs, const char *name)
+put_values(FunctionCallInfo fcinfo, const QdbState *state, char **configs, const char *name)
 {
 	for (uint32 i = 0; i < state->nmembers; i++)
 	{
 		QdbConfigItem item;
-		Datum		values[4];
-		bool		nulls[4] = {false};
 
-		if (!qdb_config_find(configs[i], name, &item))
-			continue;
-		values[0] = qdb_text_datum(name);
-		values[1] = qdb_text_datum(state->members[i].name);
-		values[2] = qdb_text_datum(item.value);
-		values[3] = BoolGetDatum(item.pending_restart);
-		tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
+		if (qdb_config_find(configs[i], name, &item))
+			QDB_PUT_ROW(fcinfo, QDB_STRING(name), QDB_STRING(state->members[i].name), QDB_STRING(item.value),
+						QDB_BOOL(item.pending_restart));
 	}
 }
 
@@ -45,9 +35,7 @@ qdb_sql_differences(PG_FUNCTION_ARGS)
 	QdbState   *state;
 	QdbConfigItem item;
 
-	qdb_require_loaded();
-	InitMaterializedSRF(fcinfo, 0);
-	if (!qdb_shared->member)
+	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	state = qdb_copy_state();
 	for (uint32 i = 0; i < state->nmembers; i++)
@@ -60,23 +48,18 @@ qdb_sql_differences(PG_FUNCTION_ARGS)
 		for (uint32 i = 0; i < state->nmembers && !differs; i++)
 			differs = qdb_config_differs(&item, configs[i]);
 		if (differs)
-			put_values((ReturnSetInfo *) fcinfo->resultinfo, state, configs, item.name);
+			put_values(fcinfo, state, configs, item.name);
 	}
 	return (Datum) 0;
 }
 
 static void
-put_pending(ReturnSetInfo *result, const QdbMember *member, const char *name, const char *needs)
+put_pending(FunctionCallInfo fcinfo, const QdbMember *member, const char *name, const char *needs)
 {
 	QdbConfigItem item;
 
 	if (qdb_config_find(qdb_copy_config(member->id), name, &item))
-	{
-		Datum		values[] = {qdb_text_datum(member->name), qdb_text_datum(needs), qdb_text_datum(item.value)};
-		bool		nulls[] = {false, false, false};
-
-		tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
-	}
+		QDB_PUT_ROW(fcinfo, QDB_STRING(member->name), QDB_STRING(needs), QDB_STRING(item.value));
 }
 
 Datum
@@ -84,15 +67,13 @@ qdb_sql_pending(PG_FUNCTION_ARGS)
 {
 	const QdbState *state;
 
-	qdb_require_loaded();
-	InitMaterializedSRF(fcinfo, 0);
-	if (!qdb_shared->member)
+	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	state = qdb_copy_state();
 	for (uint32 i = 0; i < state->nmembers; i++)
 	{
-		put_pending((ReturnSetInfo *) fcinfo->resultinfo, &state->members[i], QDB_CONFIG_RELOAD, "reload");
-		put_pending((ReturnSetInfo *) fcinfo->resultinfo, &state->members[i], QDB_CONFIG_RESTART, "restart");
+		put_pending(fcinfo, &state->members[i], QDB_CONFIG_RELOAD, "reload");
+		put_pending(fcinfo, &state->members[i], QDB_CONFIG_RESTART, "restart");
 	}
 	return (Datum) 0;
 }

@@ -8,10 +8,7 @@
 #include "postgres.h"
 
 #include "catalog/pg_type.h"
-#include "funcapi.h"
 #include "utils/array.h"
-#include "utils/builtins.h"
-#include "utils/tuplestore.h"
 
 #include "api/sql.h"
 #include "config/differences_shmem.h"
@@ -141,21 +138,17 @@ remaining_nodes(const QdbState *state)
 }
 
 static void
-put_progress(const ReturnSetInfo *rsinfo, const QdbStatus *status)
+put_progress(FunctionCallInfo fcinfo, const QdbStatus *status)
 {
 	const QdbRestart *restart = &status->state->operations.restart;
 	const QdbMember *member = qdb_restarting_member(status->state);
 	char		why[QDB_REASON_SIZE] = "";
 	bool		waits = restart->active && must_wait(status, why);
-	Datum		values[] = {
-		Int64GetDatum(restart->number),
-		CStringGetTextDatum(restart->active ? "running" : restart->error[0] != '\0' ? "failed" : "completed"),
-		qdb_text_datum(member != NULL ? member->name : ""), remaining_nodes(status->state),
-		qdb_text_datum(waits ? why : restart->error)
-	};
-	bool		nulls[] = {false, false, member == NULL, false, !waits && restart->error[0] == '\0'};
 
-	tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
+	QDB_PUT_ROW(fcinfo, QDB_INT8(restart->number),
+				QDB_LOCAL(restart->active ? "running" : restart->error[0] != '\0' ? "failed" : "completed"),
+				QDB_NAME(member), QDB_DATUM(remaining_nodes(status->state)),
+				waits ? QDB_STRING(why) : QDB_TEXT(restart->error));
 }
 
 Datum
@@ -163,10 +156,9 @@ qdb_sql_restarts(PG_FUNCTION_ARGS)
 {
 	const QdbStatus *status;
 
-	qdb_require_loaded();
-	InitMaterializedSRF(fcinfo, 0);
+	(void) qdb_begin_set(fcinfo);
 	status = qdb_collect_status();
 	if (status->member && status->state->operations.restart.number > 0)
-		put_progress((ReturnSetInfo *) fcinfo->resultinfo, status);
+		put_progress(fcinfo, status);
 	return (Datum) 0;
 }

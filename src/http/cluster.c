@@ -9,6 +9,7 @@
 
 #include "base/router_shmem.h"
 #include "base/bootstrap.h"
+#include "base/views.h"
 
 #include "access/xlog.h"
 #include "postmaster/postmaster.h"
@@ -18,11 +19,29 @@
 #include "core/state/input.h"
 
 static void
-put_progress(StringInfo body, const QdbProgress *progress)
+put_value(StringInfo body, const QdbValue *value)
 {
-	qdb_put_text(body, "resync", progress->step);
-	qdb_put_known(body, "resync_done", progress->step[0] != '\0' ? (int64) progress->done : -1);
-	qdb_put_known(body, "resync_total", progress->total != 0 ? (int64) progress->total : -1);
+	if (value->isnull || value->type == QDB_VALUE_TEXT)
+		qdb_put_text(body, value->key, value->text);
+	else if (value->type == QDB_VALUE_KNOWN)
+		qdb_put_known(body, value->key, value->number);
+	else if (value->type == QDB_VALUE_BOOL)
+		qdb_put_flag(body, value->key, value->number != 0);
+	else if (value->type == QDB_VALUE_LSN)
+		qdb_put_lsn(body, value->key, value->number);
+	else if (value->type == QDB_VALUE_TIME)
+		qdb_put_time(body, value->key, value->number);
+	else
+		qdb_put_int(body, value->key, value->number);
+}
+
+/* Begins an object, which can be an element of an array. */
+static void
+begin_object(StringInfo body, QdbViewRow row)
+{
+	appendStringInfoString(body, body->len > 0 && body->data[body->len - 1] == '}' ? ", {" : "{");
+	for (int i = 0; i < row.n; i++)
+		put_value(body, &row.values[i]);
 }
 
 /* Only the names: values can be secret. */
@@ -42,31 +61,16 @@ put_nodes(StringInfo body, const QdbStatus *status)
 	appendStringInfoChar(body, '[');
 	for (int i = 0; i < status->nnodes; i++)
 	{
-		const QdbNodeStatus *node = &status->nodes[i];
-		const QdbMember *member = node->member;
+		const QdbMember *member = status->nodes[i].member;
+		QdbViewRow	row = qdb_describe_node(&status->nodes[i], 0);
 
 		appendStringInfoString(body, i == 0 ? "{" : ", {");
-		qdb_put_text(body, "name", member->name);
-		qdb_put_text(body, "role", node->role);
-		qdb_put_text(body, "state", node->state);
-		qdb_put_text(body, "host", member->host);
-		qdb_put_known(body, "sql_port", member->sql_port != 0 ? member->sql_port : -1);
-		qdb_put_int(body, "raft_port", member->raft_port);
-		qdb_put_int(body, "replication_port", member->replication_port);
-		qdb_put_int(body, "http_port", member->http_port);
-		qdb_put_flag(body, "connected", node->connected);
-		qdb_put_known(body, "seen_ms_ago", node->self ? 0 : node->seen_ago_us < 0 ? -1 : node->seen_ago_us / 1000);
-		qdb_put_lsn(body, "wal_end", node->wal_end);
-		qdb_put_known(body, "lag_bytes", node->lag_bytes);
-		qdb_put_known(body, "lag_ms", node->lag_us < 0 ? -1 : node->lag_us / 1000);
-		qdb_put_int(body, "priority", member->priority);
-		qdb_put_flag(body, "eligible", node->eligible);
-		qdb_put_text(body, "why_not", node->why_not);
-		put_differences(body, member);
-		put_progress(body, &node->progress);
-		qdb_put_known(body, "wal_kept_bytes", node->kept_bytes);
-		qdb_put_text(body, "upstream", node->upstream != NULL ? node->upstream->name : NULL);
-		qdb_put_text(body, "region", member->region);
+		for (int column = 0; column < row.n; column++)
+		{
+			put_value(body, &row.values[column]);
+			if (strcmp(row.values[column].key, "why_not") == 0)
+				put_differences(body, member);
+		}
 		appendStringInfoChar(body, '}');
 	}
 	appendStringInfoChar(body, ']');
@@ -82,19 +86,7 @@ put_regions(StringInfo body, const QdbStatus *status)
 	appendStringInfoChar(body, '[');
 	for (int i = 0; i < n; i++)
 	{
-		const QdbRegionStatus *region = &regions[i];
-
-		appendStringInfoString(body, i == 0 ? "{" : ", {");
-		qdb_put_text(body, "region", region->name);
-		qdb_put_text(body, "role", region->role);
-		qdb_put_int(body, "nodes", region->nodes);
-		qdb_put_int(body, "voters", region->voters);
-		qdb_put_int(body, "active_nodes", region->active_nodes);
-		qdb_put_int(body, "streams", region->streams);
-		qdb_put_text(body, "relay", region->relay != NULL ? region->relay->name : NULL);
-		qdb_put_known(body, "lag_bytes", region->lag_bytes);
-		qdb_put_known(body, "lag_ms", region->lag_us < 0 ? -1 : region->lag_us / 1000);
-		qdb_put_known(body, "seen_ms_ago", region->seen_ago_us < 0 ? -1 : region->seen_ago_us / 1000);
+		begin_object(body, qdb_describe_region(&regions[i], 0));
 		appendStringInfoChar(body, '}');
 	}
 	appendStringInfoChar(body, ']');
@@ -190,7 +182,9 @@ qdb_get_status(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbSt
 	qdb_put_int(body, "wal_segment_size", wal_segment_size);
 	qdb_put_int(body, "replication_port", qdb_replication_port);
 	qdb_put_int(body, "http_port", qdb_http_port);
-	put_progress(body, &status->progress);
+	qdb_put_text(body, "resync", status->progress.step);
+	qdb_put_known(body, "resync_done", status->progress.step[0] != '\0' ? (int64) status->progress.done : -1);
+	qdb_put_known(body, "resync_total", status->progress.total != 0 ? (int64) status->progress.total : -1);
 	put_nodes(body, status);
 	put_regions(body, status);
 	put_links(body, status->state);
@@ -202,25 +196,14 @@ qdb_get_journal(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 {
 	StringInfo	body = &answer->body;
 	const QdbState *state = status->state;
-	uint64		kept = Min(Min(state->njournal, QDB_MAX_JOURNAL), state->journal_next);
-	bool		first = true;
 
 	answer->status = 200;
 	appendStringInfoChar(body, '{');
 	qdb_put_key(body, "journal");
 	appendStringInfoChar(body, '[');
-	for (uint64 number = Max(state->journal_next - kept, 1); number < state->journal_next; number++)
+	for (uint64 number = qdb_oldest_event(state); number < state->journal_next; number++)
 	{
-		const QdbJournalEntry *entry = &state->journal[(number - 1) % QDB_MAX_JOURNAL];
-
-		appendStringInfoString(body, first ? "{" : ", {");
-		first = false;
-		qdb_put_int(body, "number", entry->number);
-		qdb_put_time(body, "time", entry->time_us);
-		qdb_put_int(body, "epoch", entry->epoch);
-		qdb_put_text(body, "event", entry->event);
-		qdb_put_text(body, "node", entry->node);
-		qdb_put_text(body, "reason", entry->reason);
+		begin_object(body, qdb_describe_event(state, number));
 		appendStringInfoChar(body, '}');
 	}
 	appendStringInfoString(body, "]}\n");
@@ -231,7 +214,6 @@ qdb_get_rehearse(const QdbHttpRequest *request, QdbHttpAnswer *answer, const Qdb
 {
 	StringInfo	body = &answer->body;
 	QdbRehearsal rehearsal;
-	const QdbMember *chosen;
 
 	if (request->method == QDB_METHOD_OPTIONS)
 	{
@@ -245,18 +227,8 @@ qdb_get_rehearse(const QdbHttpRequest *request, QdbHttpAnswer *answer, const Qdb
 						 "Specify a member, as in /cluster/rehearse?node=n2. GET /cluster/nodes lists the members.");
 		return;
 	}
-	chosen = qdb_member_by_id(status->state, rehearsal.chosen);
 	answer->status = 200;
-	appendStringInfoChar(body, '{');
-	qdb_put_text(body, "name", request->node);
-	qdb_put_text(body, "chosen", chosen != NULL ? chosen->name : NULL);
-	qdb_put_text(body, "why_not", rehearsal.why_not);
-	qdb_put_known(body, "bytes_behind", rehearsal.bytes_behind);
-	qdb_put_known(body, "replay_lag_ms", rehearsal.replay_lag_us < 0 ? -1 : rehearsal.replay_lag_us / 1000);
-	qdb_put_known(body, "failover_wait_ms", rehearsal.failover_us < 0 ? -1 : rehearsal.failover_us / 1000);
-	qdb_put_known(body, "switchover_wait_ms", rehearsal.switchover_us < 0 ? -1 : rehearsal.switchover_us / 1000);
-	qdb_put_known(body, "last_outage_ms", status->state->last_outage_us > 0 ? status->state->last_outage_us / 1000 : -1);
-	qdb_put_known(body, "loss_bytes", rehearsal.loss_bytes);
+	begin_object(body, qdb_describe_rehearsal(status->state, request->node, &rehearsal));
 	qdb_put_known(body, "sessions_ended", rehearsal.sessions_ended);
 	put_differences(body, qdb_member_typed(status->state, request->node));
 	qdb_put_key(body, "slots_lost");

@@ -11,7 +11,8 @@
 #include "mb/pg_wchar.h"
 #include "utils/datetime.h"
 #include "utils/json.h"
-#include "utils/timestamp.h"
+
+#include "base/rows.h"
 
 const char *
 qdb_valid_utf8(const char *text)
@@ -94,7 +95,7 @@ qdb_put_lsn(StringInfo body, const char *key, XLogRecPtr lsn)
 void
 qdb_put_time(StringInfo body, const char *key, int64 unix_us)
 {
-	TimestampTz time = unix_us - (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY;
+	TimestampTz time = qdb_timestamp_of_unix(unix_us);
 	char		buf[MAXDATELEN + 1];
 
 	if (unix_us == 0)

@@ -17,8 +17,8 @@
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "utils/guc.h"
-#include "utils/timestamp.h"
 
+#include "base/rows.h"
 #include "net/tls.h"
 
 /* Patroni separates date and time with a space instead of "T". */
@@ -32,7 +32,7 @@ put_time(StringInfo body, const char *key, TimestampTz time)
 		qdb_put_text(body, key, NULL);
 		return;
 	}
-	qdb_put_time(body, key, time + (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY);
+	qdb_put_time(body, key, time - qdb_timestamp_of_unix(0));
 	t = strrchr(body->data, 'T');
 	if (t != NULL)
 		*t = ' ';

@@ -24,15 +24,14 @@
 #include "access/xlog.h"
 #include "access/xloginsert.h"
 #include "catalog/pg_control.h"
-#include "funcapi.h"
 #include "nodes/parsenodes.h"
 #include "parser/parser.h"
 #include "replication/logicalworker.h"
 #include "tcop/utility.h"
-#include "utils/builtins.h"
 #include "utils/pg_lsn.h"
 
 #include "base/base.h"
+#include "base/rows.h"
 #include "multimaster/peers.h"
 #include "net/peer_client.h"
 #include "server/receiver.h"
@@ -93,12 +92,7 @@ qdb_sql_peer_cluster(PG_FUNCTION_ARGS)
 {
 	char		name[QDB_NAME_SIZE] = "";
 	bool		async = false;
-	Datum		values[3];
-	bool		nulls[3] = {false};
-	TupleDesc	descriptor;
 
-	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
 	if (qdb_shared != NULL && qdb_shared->member)
 	{
 		LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
@@ -106,11 +100,8 @@ qdb_sql_peer_cluster(PG_FUNCTION_ARGS)
 		async = qdb_is_async(&qdb_shared->state);
 		LWLockRelease(qdb_shared->state_lock);
 	}
-	values[0] = CStringGetTextDatum(qdb_cluster_history());
-	values[1] = CStringGetTextDatum(name);
-	values[2] = BoolGetDatum(async);
-	nulls[1] = name[0] == '\0';
-	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(descriptor, values, nulls)));
+	return QDB_FORM_ROW(fcinfo, QDB_LOCAL(qdb_cluster_history()), QDB_LOCAL(name[0] != '\0' ? name : NULL),
+						QDB_BOOL(async));
 }
 
 /* quantadb_mm.conninfo(conninfo, dbname, tag): the user's string or URI as keywords, with our defaults. */

@@ -7,12 +7,10 @@
  */
 #include "postgres.h"
 
-#include "funcapi.h"
 #include "miscadmin.h"
-#include "utils/builtins.h"
 #include "utils/memutils.h"
-#include "utils/timestamp.h"
 
+#include "base/rows.h"
 #include "multimaster/conflict_count.h"
 #include "multimaster/engine.h"
 
@@ -25,19 +23,16 @@ PG_FUNCTION_INFO_V1(qdb_sql_query_as_owner);
 PG_FUNCTION_INFO_V1(qdb_sql_count_conflict);
 
 static void
-put_row(QdbSharedTable *table, HeapTuple tuple, TupleDesc desc, ReturnSetInfo *result)
+put_row(QdbSharedTable *table, HeapTuple tuple, TupleDesc desc, FunctionCallInfo fcinfo)
 {
 	QdbRow	   *row = qdb_new_row(table);
 	QdbRowVersion initial;
-	Datum		values[3];
-	bool		nulls[3] = {0};
 
 	heap_deform_tuple(tuple, desc, row->values, row->nulls);
 	qdb_initial_version(table, row, &initial);
-	values[0] = PointerGetDatum(qdb_row_key(table, row));
-	values[1] = JsonbPGetDatum(qdb_row_to_json(table, row, false));
-	values[2] = PointerGetDatum(qdb_version_to_bytea(&initial));
-	tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
+	QDB_PUT_ROW(fcinfo, QDB_DATUM(PointerGetDatum(qdb_row_key(table, row))),
+				QDB_DATUM(JsonbPGetDatum(qdb_row_to_json(table, row, false))),
+				QDB_DATUM(PointerGetDatum(qdb_version_to_bytea(&initial))));
 }
 
 /*
@@ -63,7 +58,7 @@ qdb_sql_shared_rows(PG_FUNCTION_ARGS)
 
 		for (uint64 i = 0; i < rows->numvals; i++)
 		{
-			put_row(table, rows->vals[i], rows->tupdesc, (ReturnSetInfo *) fcinfo->resultinfo);
+			put_row(table, rows->vals[i], rows->tupdesc, fcinfo);
 			MemoryContextReset(row_context);
 		}
 		MemoryContextSwitchTo(caller);
@@ -78,7 +73,6 @@ qdb_sql_shared_rows(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_version_writes(PG_FUNCTION_ARGS)
 {
-	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
 	QdbRowVersion version;
 
 	InitMaterializedSRF(fcinfo, 0);
@@ -88,9 +82,7 @@ qdb_sql_version_writes(PG_FUNCTION_ARGS)
 		const QdbRegionEntry *entry = &version.entries[i];
 
 		if (entry->clock > 0)
-			tuplestore_putvalues(result->setResult, result->setDesc,
-								 (Datum[]) {CStringGetTextDatum(entry->region), Int64GetDatum(entry->clock), BoolGetDatum(version.live)},
-								 (bool[]) {false, false, false});
+			QDB_PUT_ROW(fcinfo, QDB_LOCAL(entry->region), QDB_INT8(entry->clock), QDB_BOOL(version.live));
 	}
 	return (Datum) 0;
 }

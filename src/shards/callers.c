@@ -7,11 +7,6 @@
  */
 #include "postgres.h"
 
-#include "funcapi.h"
-#include "utils/builtins.h"
-#include "utils/timestamp.h"
-#include "utils/tuplestore.h"
-
 #include "api/sql.h"
 #include "core/link/link_commands.h"
 
@@ -21,22 +16,15 @@ PG_FUNCTION_INFO_V1(qdb_sql_forget_link_caller);
 Datum
 qdb_sql_link_callers(PG_FUNCTION_ARGS)
 {
-	ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
 	const QdbCallers *callers;
 
-	qdb_require_loaded();
-	InitMaterializedSRF(fcinfo, 0);
+	(void) qdb_begin_set(fcinfo);
 	callers = &qdb_copy_state()->callers;
 	for (uint32 i = 0; i < callers->count; i++)
 	{
 		const QdbCallerEpoch *entry = &callers->entries[i];
-		Datum		values[3];
-		bool		nulls[3] = {false};
 
-		values[0] = qdb_text_datum(entry->cluster_id);
-		values[1] = Int64GetDatum((int64) entry->epoch);
-		values[2] = TimestampTzGetDatum(entry->recorded_us - (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY);
-		tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
+		QDB_PUT_ROW(fcinfo, QDB_STRING(entry->cluster_id), QDB_INT8(entry->epoch), QDB_TIME(entry->recorded_us));
 	}
 	return (Datum) 0;
 }

@@ -8,16 +8,14 @@
 #include "shards/internal.h"
 
 #include "executor/spi.h"
-#include "funcapi.h"
-#include "utils/builtins.h"
-#include "utils/tuplestore.h"
 
 #include "base/router_shmem.h"
+#include "base/rows.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_shards);
 
 static void
-put_group(ReturnSetInfo *result, const QdbState *state, QdbGroup *group, const List *groups)
+put_group(FunctionCallInfo fcinfo, const QdbState *state, QdbGroup *group, const List *groups)
 {
 	QdbGroupProbe probe = qdb_probe_group(group, groups);
 	int			shards = atoi(qdb_query_here(psprintf("SELECT count(*) FROM pg_dist_placement WHERE groupid = %d", group->group_id)));
@@ -25,15 +23,10 @@ put_group(ReturnSetInfo *result, const QdbState *state, QdbGroup *group, const L
 
 	if (group->link != NULL)
 		qdb_read_link_status(state, group->link - state->links.links, &link);
-
-	Datum		values[] = {
-		CStringGetTextDatum(qdb_group_name(group)), Int32GetDatum(group->group_id), Int32GetDatum(group->port),
-		CStringGetTextDatum(link.primary), Int64GetDatum(link.epoch), Int32GetDatum(link.can_lose), Int64GetDatum(shards),
-		Int64GetDatum(probe.in_doubt), CStringGetTextDatum(probe.why_not != NULL ? probe.why_not : "")
-	};
-	bool		nulls[] = {false, false, false, !link.open, link.epoch == 0, !link.open, false, probe.in_doubt < 0, probe.why_not == NULL};
-
-	tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
+	QDB_PUT_ROW(fcinfo, QDB_LOCAL(qdb_group_name(group)), QDB_INT4(group->group_id), QDB_INT4(group->port),
+				QDB_NULL_IF(!link.open, QDB_LOCAL(link.primary)), QDB_NULL_IF(link.epoch == 0, QDB_INT8(link.epoch)),
+				QDB_NULL_IF(!link.open, QDB_INT4(link.can_lose)), QDB_INT8(shards), QDB_KNOWN(probe.in_doubt),
+				QDB_LOCAL(probe.why_not));
 }
 
 /* Runs as the extension's owner, who can log in to the other groups. */
@@ -51,7 +44,7 @@ qdb_sql_shards(PG_FUNCTION_ARGS)
 	state = qdb_copy_state();
 	groups = qdb_list_groups(state);
 	for (int i = 0; i < list_length(groups); i++)
-		put_group((ReturnSetInfo *) fcinfo->resultinfo, state, list_nth(groups, i), groups);
+		put_group(fcinfo, state, list_nth(groups, i), groups);
 	SPI_finish();
 	return (Datum) 0;
 }

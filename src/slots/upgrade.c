@@ -22,16 +22,13 @@
 #include "access/xlogreader.h"
 #include "access/xlogrecovery.h"
 #include "access/xlogutils.h"
-#include "funcapi.h"
 #include "miscadmin.h"
 #include "replication/message.h"
 #include "server/replay.h"
 #include "server/slots.h"
 #include "storage/procarray.h"
-#include "utils/builtins.h"
-#include "utils/pg_lsn.h"
-#include "utils/tuplestore.h"
 
+#include "base/rows.h"
 #include "core/upgrade/upgrade_commands.h"
 #include "slots/internal.h"
 
@@ -207,7 +204,6 @@ qdb_consumers_have_finished(int64 since_us)
 Datum
 qdb_sql_upgrade_slots(PG_FUNCTION_ARGS)
 {
-	ReturnSetInfo *rows = (ReturnSetInfo *) fcinfo->resultinfo;
 	bool		scan = PG_GETARG_BOOL(0);
 	QdbSlotList list;
 
@@ -219,9 +215,6 @@ qdb_sql_upgrade_slots(PG_FUNCTION_ARGS)
 	{
 		ReplicationSlotPersistentData data = list.slots[i];
 		ReplicationSlot *slot;
-		Datum		values[2];
-		bool		nulls[2] = {false};
-		XLogRecPtr	change;
 
 		if (qdb_is_own_slot(NameStr(data.name)))
 			continue;
@@ -234,11 +227,8 @@ qdb_sql_upgrade_slots(PG_FUNCTION_ARGS)
 			SpinLockRelease(&slot->mutex);
 		}
 		LWLockRelease(ReplicationSlotControlLock);
-		change = scan ? first_unconfirmed(&data) : InvalidXLogRecPtr;
-		values[0] = NameGetDatum(&data.name);
-		values[1] = LSNGetDatum(change);
-		nulls[1] = change == InvalidXLogRecPtr;
-		tuplestore_putvalues(rows->setResult, rows->setDesc, values, nulls);
+		QDB_PUT_ROW(fcinfo, QDB_DATUM(NameGetDatum(&data.name)),
+					QDB_LSN(scan ? first_unconfirmed(&data) : InvalidXLogRecPtr));
 	}
 	return (Datum) 0;
 }

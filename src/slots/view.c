@@ -13,20 +13,16 @@
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
-#include "fmgr.h"
-#include "funcapi.h"
 #include "server/slots.h"
 #include "storage/lwlock.h"
-#include "utils/builtins.h"
 
+#include "base/rows.h"
 #include "slots/internal.h"
-
-#define NCOLUMNS	6
 
 PG_FUNCTION_INFO_V1(qdb_sql_slots);
 
 static void
-put_row(ReturnSetInfo *rsinfo, const ReplicationSlotPersistentData *data, bool held, const QdbSlotList *published)
+put_row(FunctionCallInfo fcinfo, const ReplicationSlotPersistentData *data, bool held, const QdbSlotList *published)
 {
 	const ReplicationSlotPersistentData *known = qdb_slot_in_list(published, NameStr(data->name));
 	bool		replica = RecoveryInProgress();
@@ -36,24 +32,18 @@ put_row(ReturnSetInfo *rsinfo, const ReplicationSlotPersistentData *data, bool h
 		.replica = replica,.published = known != NULL,.lost = qdb_data_is_lost(data),
 		.undecodable = logical && wal_level < QDB_LEAST_DECODED_LEVEL
 	};
-	Datum		values[NCOLUMNS];
-	bool		nulls[NCOLUMNS] = {false};
+	int64		behind = known != NULL ? data->confirmed_flush - Min(data->confirmed_flush, known->confirmed_flush) : 0;
 
-	values[0] = NameGetDatum(&data->name);
-	values[1] = CStringGetTextDatum(logical ? "logical" : "physical");
-	values[2] = BoolGetDatum(held);
-	values[3] = Int64GetDatum(end - Min(end, data->restart_lsn));
-	nulls[3] = data->restart_lsn == InvalidXLogRecPtr;
-	values[4] = CStringGetTextDatum(qdb_slot_outlook(&outlook));
-	values[5] = Int64GetDatum(known != NULL ? data->confirmed_flush - Min(data->confirmed_flush, known->confirmed_flush) : 0);
-	nulls[5] = !logical || known == NULL || replica;
-	tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
+	QDB_PUT_ROW(fcinfo, QDB_DATUM(NameGetDatum(&data->name)), QDB_LOCAL(logical ? "logical" : "physical"),
+				QDB_BOOL(held),
+				QDB_NULL_IF(data->restart_lsn == InvalidXLogRecPtr, QDB_INT8(end - Min(end, data->restart_lsn))),
+				QDB_LOCAL(qdb_slot_outlook(&outlook)),
+				QDB_NULL_IF(!logical || known == NULL || replica, QDB_INT8(behind)));
 }
 
 Datum
 qdb_sql_slots(PG_FUNCTION_ARGS)
 {
-	ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
 	ReplicationSlotPersistentData *data = palloc((max_replication_slots + 1) * sizeof(*data));
 	bool	   *held = palloc((max_replication_slots + 1) * sizeof(bool));
 	QdbSlotList published;
@@ -79,6 +69,6 @@ qdb_sql_slots(PG_FUNCTION_ARGS)
 	}
 	LWLockRelease(ReplicationSlotControlLock);
 	for (int i = 0; i < n; i++)
-		put_row(rsinfo, &data[i], held[i], &published);
+		put_row(fcinfo, &data[i], held[i], &published);
 	return (Datum) 0;
 }

@@ -17,14 +17,11 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 #include "catalog/pg_database.h"
-#include "funcapi.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "storage/bufmgr.h"
 #include "storage/fd.h"
-#include "utils/builtins.h"
 #include "utils/pg_lsn.h"
-#include "utils/tuplestore.h"
 
 #include "api/sql.h"
 #include "core/upgrade/upgrade_commands.h"
@@ -74,12 +71,10 @@ find_obstacle(const QdbState *state)
 Datum
 qdb_sql_upgrade(PG_FUNCTION_ARGS)
 {
-	ReturnSetInfo *rows = (ReturnSetInfo *) fcinfo->resultinfo;
 	const QdbState *state;
 	const QdbUpgrade *upgrade;
 
-	qdb_require_loaded();
-	InitMaterializedSRF(fcinfo, 0);
+	(void) qdb_begin_set(fcinfo);
 	state = qdb_copy_state();
 	upgrade = &state->upgrade;
 	for (uint32 i = 0; i < state->nmembers; i++)
@@ -87,17 +82,14 @@ qdb_sql_upgrade(PG_FUNCTION_ARGS)
 		const QdbMember *member = &state->members[i];
 		const char *progress = member_progress(state, member);
 		const char *obstacle = upgrade->phase <= QDB_UPGRADE_PREPARING ? find_obstacle(state) : NULL;
-		Datum		values[] = {
-			qdb_text_datum(member->name), CStringGetTextDatum(phase_name(upgrade)),
-			CStringGetTextDatum(progress != NULL ? progress : ""), Int32GetDatum(upgrade->target),
-			qdb_text_datum(upgrade->reason), CStringGetTextDatum(obstacle != NULL ? obstacle : ""),
-			Int64GetDatum(upgrade->number), BoolGetDatum(member->id == qdb_shared->identity.member),
-			BoolGetDatum(member->id == upgrade->source), Int64GetDatum(upgrade->end_timeline), LSNGetDatum(upgrade->end_lsn),
-			Int64GetDatum((int64) state->greatest_timeline + 1), Int64GetDatum(upgrade->checksum), BoolGetDatum(member->witness && !member->router)
-		};
-		bool		nulls[lengthof(values)] = {false, false, progress == NULL, upgrade->number == 0, upgrade->reason[0] == '\0', obstacle == NULL};
 
-		tuplestore_putvalues(rows->setResult, rows->setDesc, values, nulls);
+		QDB_PUT_ROW(fcinfo, QDB_STRING(member->name), QDB_LOCAL(phase_name(upgrade)), QDB_LOCAL(progress),
+					QDB_NULL_IF(upgrade->number == 0, QDB_INT4(upgrade->target)), QDB_TEXT(upgrade->reason),
+					QDB_LOCAL(obstacle), QDB_INT8(upgrade->number),
+					QDB_BOOL(member->id == qdb_shared->identity.member), QDB_BOOL(member->id == upgrade->source),
+					QDB_INT8(upgrade->end_timeline), QDB_DATUM(LSNGetDatum(upgrade->end_lsn)),
+					QDB_INT8((int64) state->greatest_timeline + 1), QDB_INT8(upgrade->checksum),
+					QDB_BOOL(member->witness && !member->router));
 	}
 	return (Datum) 0;
 }

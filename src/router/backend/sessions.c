@@ -16,7 +16,6 @@
 
 #include "access/xact.h"
 #include "common/hashfn.h"
-#include "funcapi.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "storage/ipc.h"
@@ -24,10 +23,10 @@
 #include "storage/proc.h"
 #include "storage/procarray.h"
 #include "storage/shmem.h"
-#include "utils/builtins.h"
 #include "utils/tuplestore.h"
 
 #include "base/router_shmem.h"
+#include "base/rows.h"
 #include "core/router/carry.h"
 #include "core/link/cluster_link.h"
 #include "core/router/drain.h"
@@ -450,7 +449,6 @@ qdb_count_unmovable_sessions(void)
 Datum
 qdb_sql_routed_sessions(PG_FUNCTION_ARGS)
 {
-	ReturnSetInfo *rows = (ReturnSetInfo *) fcinfo->resultinfo;
 	const QdbState *state = sessions != NULL ? qdb_copy_state() : NULL;
 
 	InitMaterializedSRF(fcinfo, 0);
@@ -458,14 +456,11 @@ qdb_sql_routed_sessions(PG_FUNCTION_ARGS)
 	{
 		Entry		entry = sessions->entries[i];
 		const QdbMember *member = qdb_member_by_id(state, entry.member);
-		Datum		values[] = {Int32GetDatum(entry.pid), 0, BoolGetDatum(entry.tls), BoolGetDatum(entry.moved)};
-		bool		nulls[] = {false, member == NULL, false, false};
 
-		if (entry.pid == 0)
-			continue;
-		if (member != NULL)
-			values[1] = CStringGetTextDatum(pg_any_to_server(member->name, strlen(member->name), PG_UTF8));
-		tuplestore_putvalues(rows->setResult, rows->setDesc, values, nulls);
+		if (entry.pid != 0)
+			QDB_PUT_ROW(fcinfo, QDB_INT4(entry.pid),
+						QDB_LOCAL(member ? pg_any_to_server(member->name, strlen(member->name), PG_UTF8) : NULL),
+						QDB_BOOL(entry.tls), QDB_BOOL(entry.moved));
 	}
 	return (Datum) 0;
 }

@@ -1,0 +1,29 @@
+/*-------------------------------------------------------------------------
+ *
+ * views.h
+ *		The rows that both SQL and HTTP show.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_BASE_VIEWS_H
+#define QDB_BASE_VIEWS_H
+
+#include "base/rows.h"
+#include "base/status.h"
+
+/* The texts point into what was described. */
+typedef struct QdbViewRow
+{
+	int			n;
+	QdbValue	values[QDB_MAX_COLUMNS];
+} QdbViewRow;
+
+extern QdbViewRow qdb_describe_node(const QdbNodeStatus *node, TimestampTz now);
+extern QdbViewRow qdb_describe_region(const QdbRegionStatus *region, TimestampTz now);
+extern QdbViewRow qdb_describe_event(const QdbState *state, uint64 number);
+extern QdbViewRow qdb_describe_rehearsal(const QdbState *state, const char *name, const QdbRehearsal *rehearsal);
+
+/* The number of the oldest entry of the journal. */
+extern uint64 qdb_oldest_event(const QdbState *state);
+
+#endif							/* QDB_BASE_VIEWS_H */
