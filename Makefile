@@ -70,6 +70,7 @@ build/quantadb_multimaster--0.3.0--0.4.0.sql: $(sort $(wildcard sql/multimaster/
 $(DATA_built):
 	@mkdir -p build && awk 'FNR == 1 && NR > 1 {print ""} 1' $^ >$@
 quantadb.so: src/exports.map $(raft_archive)
+src/core/wire/frame.o: override CPPFLAGS += -DQDB_SERVER_CRC32C
 src/http/dashboard.o: src/http/dashboard.html docs/runbook.md
 src/http/node.o src/http/patroni.o: quantadb.control
 src/http/node.o src/http/patroni.o: override CPPFLAGS += -DQDB_VERSION='"$(extension_version)"'

@@ -66,9 +66,7 @@ write_control_file(void)
 	ControlFileData control;
 
 	memcpy(&control, qdb_control_file(), sizeof(control));
-	INIT_CRC32C(control.crc);
-	COMP_CRC32C(control.crc, &control, offsetof(ControlFileData, crc));
-	FIN_CRC32C(control.crc);
+	control.crc = qdb_crc32c(0, &control, offsetof(ControlFileData, crc));
 	write_file(in_scratch("global/pg_control"), &control, sizeof(control));
 }
 

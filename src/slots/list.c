@@ -14,7 +14,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "port/pg_crc32c.h"
 #include "storage/fd.h"
 
 #include "base/base.h"
@@ -33,7 +32,7 @@
 typedef struct FileHeader
 {
 	uint32		length;
-	pg_crc32c	crc;			/* of the data after the header */
+	uint32		crc;			/* of the data after the header */
 } FileHeader;
 
 bool
@@ -211,12 +210,9 @@ qdb_slot_file_write(const QdbSlotFile *file)
 void
 qdb_slot_list_save(const char *data, Size length, bool sync_name)
 {
-	FileHeader	header = {.length = (uint32) length};
+	FileHeader	header = {.length = (uint32) length,.crc = qdb_crc32c(0, data, length)};
 	char	   *contents = palloc(sizeof(header) + length);
 
-	INIT_CRC32C(header.crc);
-	COMP_CRC32C(header.crc, data, length);
-	FIN_CRC32C(header.crc);
 	memcpy(contents, &header, sizeof(header));
 	memcpy(contents + sizeof(header), data, length);
 	write_file(QDB_SLOT_LIST, contents, sizeof(header) + length, sync_name);
@@ -237,7 +233,6 @@ qdb_slot_list_load_any(const char *path, QdbSlotList *list)
 	FileHeader	header;
 	int			fd = OpenTransientFile(path, O_RDONLY | PG_BINARY);
 	char	   *data;
-	pg_crc32c	crc;
 	bool		ok;
 
 	memset(list, 0, sizeof(*list));
@@ -249,10 +244,7 @@ qdb_slot_list_load_any(const char *path, QdbSlotList *list)
 	CloseTransientFile(fd);
 	if (!ok)
 		return false;
-	INIT_CRC32C(crc);
-	COMP_CRC32C(crc, data, header.length);
-	FIN_CRC32C(crc);
-	if (EQ_CRC32C(crc, header.crc) && qdb_slot_list_decode(data, header.length, list))
+	if (qdb_crc32c(0, data, header.length) == header.crc && qdb_slot_list_decode(data, header.length, list))
 		return true;
 	memset(list, 0, sizeof(*list));
 	return false;

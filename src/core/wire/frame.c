@@ -80,6 +80,7 @@ qdb_frame_max_length(uint8_t type)
 	}
 }
 
+#ifndef QDB_SERVER_CRC32C
 /* CRC-32C (Castagnoli) of each byte value, reflected polynomial 0x82F63B78. */
 static const uint32_t crc_table[256] = {
 	0x00000000, 0xF26B8303, 0xE13B70F7, 0x1350F3F4, 0xC79A971F, 0x35F1141C, 0x26A1E7E8, 0xD4CA64EB,
@@ -123,6 +124,7 @@ crc32c_portable(uint32_t crc, const uint8_t *p, size_t len)
 		crc = crc_table[(crc ^ p[i]) & 0xFF] ^ (crc >> 8);
 	return crc;
 }
+#endif
 
 #if defined(__x86_64__) && defined(__GNUC__)
 /* The processor's own instruction: some twenty times faster. */
@@ -154,7 +156,11 @@ qdb_crc32c(uint32_t crc, const void *data, size_t len)
 	if (__builtin_cpu_supports("sse4.2"))
 		return ~crc32c_sse42(~crc, data, len);
 #endif
+#ifdef QDB_SERVER_CRC32C
+	return qdb_server_crc32c(crc, data, len);
+#else
 	return ~crc32c_portable(~crc, data, len);
+#endif
 }
 
 static uint32_t

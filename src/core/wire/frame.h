@@ -84,6 +84,7 @@ typedef struct QdbFrameHeader
 /* Cap on the payload of a type, in bytes; 0 for an unknown type. */
 extern uint32_t qdb_frame_max_length(uint8_t type);
 extern uint32_t qdb_crc32c(uint32_t crc, const void *data, size_t len);
+extern uint32_t qdb_server_crc32c(uint32_t crc, const void *data, size_t len);	/* base/crc32c.c */
 
 /* Writes QDB_FRAME_HEADER_SIZE bytes for the given payload. */
 extern void qdb_frame_encode_header(uint8_t *buf, uint8_t type, const void *payload, uint32_t length);
