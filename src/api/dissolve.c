@@ -375,9 +375,7 @@ remove_self(void)
 					(errcode(ERRCODE_CANNOT_CONNECT_NOW),
 					 errmsg("timed out waiting for this node to apply its removal"),
 					 errhint("Repeat the call.")));
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 10, qdb_wait_event(QDB_WAIT_MEMBERSHIP));
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
+		qdb_nap(10, qdb_wait_event(QDB_WAIT_MEMBERSHIP));
 	}
 }
 

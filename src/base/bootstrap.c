@@ -49,10 +49,8 @@ static void
 walk_stored(QdbWalker *w, void *fields)
 {
 	Stored	   *stored = fields;
-	uint8		format = STATE_FORMAT;
 
-	qdb_walk_u8(w, &format);
-	w->bad |= format != STATE_FORMAT;
+	qdb_walk_format(w, STATE_FORMAT);
 	qdb_walk_text(w, stored->host, sizeof(stored->host));
 	qdb_walk_u64(w, &stored->promised.number);
 	qdb_walk_u64(w, &stored->promised.founder);

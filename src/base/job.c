@@ -23,13 +23,13 @@
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "storage/pg_shmem.h"
 #include "utils/ps_status.h"
 
+#include "base/datadir/file.h"
 #include "base/job.h"
 
 #define SOCKET_FD		3		/* in the supervisor */
@@ -42,16 +42,9 @@
 static void
 close_inherited_files(int keep)
 {
-	long		limit = sysconf(_SC_OPEN_MAX);
-
 	(void) dup2(keep, SOCKET_FD);
 	(void) fcntl(SOCKET_FD, F_SETFD, FD_CLOEXEC);
-#ifdef SYS_close_range
-	if (syscall(SYS_close_range, SOCKET_FD + 1, ~0U, 0) == 0)
-		return;
-#endif
-	for (int fd = SOCKET_FD + 1; fd < limit; fd++)
-		(void) close(fd);
+	qdb_close_from(SOCKET_FD + 1);
 }
 
 static void

@@ -18,7 +18,6 @@
 
 #include <fcntl.h>
 #include <signal.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "lib/stringinfo.h"
@@ -27,6 +26,7 @@
 #include "postmaster/syslogger.h"
 #include "utils/guc.h"
 
+#include "base/datadir/file.h"
 #include "base/self_restart.h"
 
 #define RESTART_VALUE	0x51444252
@@ -132,19 +132,12 @@ to_array(const List *strings)
 static void
 close_files(void)
 {
-	long		limit = sysconf(_SC_OPEN_MAX);
-
 	for (int i = 0; i < lengthof(original_output); i++)
 	{
 		if (original_output[i] >= 0)
 			(void) dup2(original_output[i], STDOUT_FILENO + i);
 	}
-#ifdef SYS_close_range
-	if (syscall(SYS_close_range, STDERR_FILENO + 1, ~0U, 0) == 0)
-		return;
-#endif
-	for (int fd = STDERR_FILENO + 1; fd < limit; fd++)
-		(void) close(fd);
+	qdb_close_from(STDERR_FILENO + 1);
 }
 
 /* A shutdown signal that arrives from here on stays pending for the new server. */

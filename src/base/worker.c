@@ -128,6 +128,14 @@ qdb_worker_shutdown_requested(void)
 	return ShutdownRequestPending;
 }
 
+void
+qdb_nap(long ms, uint32 wait_event)
+{
+	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, ms, wait_event);
+	ResetLatch(MyLatch);
+	CHECK_FOR_INTERRUPTS();
+}
+
 bool
 qdb_server_is_stopping(void)
 {

@@ -50,6 +50,9 @@ extern void qdb_register_workers(void);
 extern void qdb_worker_begin(Latch **latch_slot, pid_t *pid_slot);
 extern bool qdb_worker_shutdown_requested(void);
 
+/* Sleeps until the latch is set or the time has passed, then checks for interrupts. */
+extern void qdb_nap(long ms, uint32 wait_event);
+
 /* Is the whole server shutting down, as opposed to only this worker? */
 extern bool qdb_server_is_stopping(void);
 

@@ -24,7 +24,6 @@
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
 #include "storage/ipc.h"
-#include "storage/latch.h"
 #include "tcop/tcopprot.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
@@ -320,9 +319,7 @@ attempt_in_transaction(MemoryContext context)
 static void
 pause_for(long ms)
 {
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, ms, qdb_wait_event(QDB_WAIT_MEMBERSHIP));
-	ResetLatch(MyLatch);
-	CHECK_FOR_INTERRUPTS();
+	qdb_nap(ms, qdb_wait_event(QDB_WAIT_MEMBERSHIP));
 	if (ConfigReloadPending)
 	{
 		ConfigReloadPending = false;

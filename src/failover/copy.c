@@ -19,7 +19,6 @@
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
 #include "miscadmin.h"
-#include "storage/latch.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
 #include "utils/wait_event.h"
@@ -253,10 +252,7 @@ static void
 nap(void)
 {
 	InvalidateCatalogSnapshot();
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS,
-					 qdb_wait_event(QDB_WAIT_MEMBERSHIP));
-	ResetLatch(MyLatch);
-	CHECK_FOR_INTERRUPTS();
+	qdb_nap(POLL_MS, qdb_wait_event(QDB_WAIT_MEMBERSHIP));
 }
 
 /* Returns the timeline that recovery follows. */

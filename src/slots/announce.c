@@ -24,7 +24,6 @@
 #include "executor/executor.h"
 #include "miscadmin.h"
 #include "server/executor.h"
-#include "storage/latch.h"
 #include "utils/builtins.h"
 #include "utils/fmgrtab.h"
 #include "utils/wait_event.h"
@@ -93,10 +92,7 @@ refuse_if_fenced(void)
 					 errmsg("cannot create or drop a replication slot during a switchover") :
 					 errmsg("cannot create or drop a replication slot because this primary cannot reach a majority of voters"),
 					 errhint("Repeat the command on the primary when it accepts writes.")));
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, FENCE_POLL_MS,
-						 qdb_wait_event(QDB_WAIT_QUORUM));
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
+		qdb_nap(FENCE_POLL_MS, qdb_wait_event(QDB_WAIT_QUORUM));
 	}
 }
 

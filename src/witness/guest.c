@@ -137,10 +137,7 @@ qdb_guest_main(Datum arg)
 	{
 		check_membership();
 		qdb_guest_follow_upgrade();
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS,
-						 qdb_wait_event(QDB_WAIT_WITNESS_MAIN));
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
+		qdb_nap(POLL_MS, qdb_wait_event(QDB_WAIT_WITNESS_MAIN));
 	}
 	qdb_worker_end();
 }

@@ -118,10 +118,7 @@ qdb_host_witness(const char *request, int segment_size)
 					 errdetail("%s", report.reason),
 					 errhint("%s", report.hint[0] != '\0' ? report.hint : qdb_am_bootstrap_worker ? "This server keeps trying to join." :
 							 "See the server log for details. Fix the problem and join again with a new token.")));
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 20,
-						 qdb_wait_event(QDB_WAIT_WITNESS_MAIN));
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
+		qdb_nap(20, qdb_wait_event(QDB_WAIT_WITNESS_MAIN));
 	}
 	ereport(NOTICE,
 			(errmsg("the witness is still joining"),

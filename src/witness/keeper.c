@@ -18,10 +18,10 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/datadir/file.h"
 #include "common/file_perm.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
@@ -41,15 +41,6 @@
 static int	lock = -1;
 static int	sockets[2];			/* the keeper's end and the guest's end */
 static QdbGuestReport report = {.phase = QDB_GUEST_STARTING};
-
-static void
-nap(void)
-{
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, POLL_MS,
-					 qdb_wait_event(QDB_WAIT_WITNESS_MAIN));
-	ResetLatch(MyLatch);
-	CHECK_FOR_INTERRUPTS();
-}
 
 static void
 publish(void)
@@ -84,26 +75,9 @@ lock_directory(void)
 			ereport(ERROR, (errcode_for_file_access(), errmsg("[witness] could not lock directory \"%s\": %m", QDB_GUEST_DIR)));
 		if (qdb_worker_shutdown_requested())
 			qdb_worker_end();
-		nap();
+		qdb_nap(POLL_MS, qdb_wait_event(QDB_WAIT_WITNESS_MAIN));
 	}
 	return true;
-}
-
-/*
- * Close all descriptors from "first" upward.  closefrom() needs glibc 2.34,
- * and the system call needs Linux 5.9.
- */
-static void
-close_from(int first)
-{
-	long		limit = sysconf(_SC_OPEN_MAX);
-
-#ifdef SYS_close_range
-	if (syscall(SYS_close_range, first, ~0U, 0) == 0)
-		return;
-#endif
-	for (int fd = first; fd < limit; fd++)
-		close(fd);
 }
 
 /*
@@ -136,7 +110,7 @@ spawn(const char *argv[])
 		dup2(open(DEVNULL, O_WRONLY), STDOUT_FILENO) >= 0 &&
 		dup2(passed[0], QDB_GUEST_SOCKET) >= 0 && dup2(passed[1], QDB_GUEST_LOCK) >= 0)
 	{
-		close_from(QDB_GUEST_LOCK + 1);
+		qdb_close_from(QDB_GUEST_LOCK + 1);
 		execv(argv[0], (char **) argv);
 	}
 	write_stderr("[witness] could not start \"%s\": %s\n", argv[0], strerror(errno));
@@ -192,7 +166,7 @@ supervise(const char *argv[])
 		/* SIGHUP could kill the guest before it has sent its first report. */
 		else if (ConfigReloadPending && report.phase > QDB_GUEST_STARTING)
 			reload(pid);
-		nap();
+		qdb_nap(POLL_MS, qdb_wait_event(QDB_WAIT_WITNESS_MAIN));
 	}
 	read_reports();
 	return status;

@@ -9,6 +9,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "lib/stringinfo.h"
@@ -104,4 +105,18 @@ qdb_discard_file(const char *path)
 {
 	if (unlink(path) != 0 && errno != ENOENT)
 		ereport(LOG, (errcode_for_file_access(), errmsg("[cluster] could not remove file \"%s\": %m", path)));
+}
+
+/* closefrom() needs glibc 2.34, and the system call needs Linux 5.9. */
+void
+qdb_close_from(int first)
+{
+	long		limit = sysconf(_SC_OPEN_MAX);
+
+#ifdef SYS_close_range
+	if (syscall(SYS_close_range, first, ~0U, 0) == 0)
+		return;
+#endif
+	for (int fd = first; fd < limit; fd++)
+		(void) close(fd);
 }

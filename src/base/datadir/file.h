@@ -34,4 +34,7 @@ extern bool qdb_replace_file(const char *path, const void *data, size_t length);
 /* Removes a file if it exists, and logs a failure.  Not durable. */
 extern void qdb_discard_file(const char *path);
 
+/* Closes all descriptors from "first" upward. */
+extern void qdb_close_from(int first);
+
 #endif							/* QDB_BASE_FILE_H */

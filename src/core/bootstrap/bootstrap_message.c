@@ -10,15 +10,6 @@
 #include "core/wire/walk.h"
 
 static void
-walk_format(QdbWalker *w)
-{
-	uint8_t		format = QDB_BOOTSTRAP_FORMAT;
-
-	qdb_walk_u8(w, &format);
-	w->bad |= format != QDB_BOOTSTRAP_FORMAT;
-}
-
-static void
 walk_round(QdbWalker *w, QdbRound *round)
 {
 	qdb_walk_u64(w, &round->number);
@@ -50,7 +41,7 @@ walk_request(QdbWalker *w, void *fields)
 {
 	QdbBootstrapRequest *request = fields;
 
-	walk_format(w);
+	qdb_walk_format(w, QDB_BOOTSTRAP_FORMAT);
 	qdb_walk_u8(w, &request->action);
 	qdb_walk_u64(w, &request->nonce);
 	qdb_walk_text(w, request->cluster_name, sizeof(request->cluster_name));
@@ -69,7 +60,7 @@ walk_answer(QdbWalker *w, void *fields)
 {
 	QdbBootstrapAnswer *answer = fields;
 
-	walk_format(w);
+	qdb_walk_format(w, QDB_BOOTSTRAP_FORMAT);
 	qdb_walk_text(w, answer->cluster_name, sizeof(answer->cluster_name));
 	walk_directory(w, &answer->directory);
 	qdb_walk_i64(w, &answer->clock_us);

@@ -96,8 +96,8 @@ qdb_config_differences(const char *config, const char *other, char *names, size_
 	return count;
 }
 
-static bool
-has_value(const char *config, const char *name, const char *value)
+bool
+qdb_config_is(const char *config, const char *name, const char *value)
 {
 	QdbConfigItem item;
 
@@ -109,9 +109,9 @@ qdb_config_stops_archiving(const char *primary, const char *target)
 {
 	QdbConfigItem command;
 
-	if (!has_value(primary, "archive_mode", "on"))
+	if (!qdb_config_is(primary, "archive_mode", "on"))
 		return false;
-	return has_value(target, "archive_mode", "off") ||
-		(has_value(target, "archive_command", "") && qdb_config_find(primary, "archive_command", &command) &&
+	return qdb_config_is(target, "archive_mode", "off") ||
+		(qdb_config_is(target, "archive_command", "") && qdb_config_find(primary, "archive_command", &command) &&
 		 command.value[0] != '\0');
 }

@@ -33,6 +33,7 @@ typedef struct QdbConfigItem
 /* Reads a line and advances the cursor.  False at the end, or at a malformed line. */
 extern bool qdb_config_next(const char **cursor, QdbConfigItem *item);
 extern bool qdb_config_find(const char *config, const char *name, QdbConfigItem *item);
+extern bool qdb_config_is(const char *config, const char *name, const char *value);
 
 /* Is the name in a list that is separated by commas or spaces?  An entry may end in "*". */
 extern bool qdb_config_lists(const char *list, const char *name);

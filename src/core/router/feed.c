@@ -10,15 +10,6 @@
 #include "core/wire/walk.h"
 
 static void
-walk_format(QdbWalker *w)
-{
-	uint8_t		format = QDB_FEED_FORMAT;
-
-	qdb_walk_u8(w, &format);
-	w->bad |= format != QDB_FEED_FORMAT;
-}
-
-static void
 skip_later_fields(QdbWalker *w)
 {
 	const uint8_t *rest = NULL;
@@ -32,7 +23,7 @@ walk_request(QdbWalker *w, void *fields)
 {
 	QdbFeedRequest *request = fields;
 
-	walk_format(w);
+	qdb_walk_format(w, QDB_FEED_FORMAT);
 	qdb_walk_u64(w, &request->member);
 	qdb_walk_u64(w, &request->incarnation);
 	qdb_walk_text(w, request->name, sizeof(request->name));
@@ -44,7 +35,7 @@ walk_position(QdbWalker *w, void *fields)
 {
 	QdbFeedPosition *position = fields;
 
-	walk_format(w);
+	qdb_walk_format(w, QDB_FEED_FORMAT);
 	qdb_walk_u64(w, &position->epoch);
 	qdb_walk_u64(w, &position->position);
 	skip_later_fields(w);
@@ -93,7 +84,7 @@ walk_view(QdbWalker *w, void *fields)
 	QdbState   *state = &view->state;
 	uint32_t	nmembers;
 
-	walk_format(w);
+	qdb_walk_format(w, QDB_FEED_FORMAT);
 	qdb_walk_text(w, state->cluster_id, sizeof(state->cluster_id));
 	qdb_walk_u64(w, &state->journal_next);
 	qdb_walk_u64(w, &state->next_member_id);

@@ -34,14 +34,6 @@ demands_tls(const char *conninfo)
 	return demands;
 }
 
-static bool
-is(const char *config, const char *name, const char *value)
-{
-	QdbConfigItem item;
-
-	return qdb_config_find(config, name, &item) && strcmp(item.value, value) == 0;
-}
-
 bool
 qdb_member_fits_shard(const char *config, const char *citus_version, char *why, size_t size)
 {
@@ -53,14 +45,16 @@ qdb_member_fits_shard(const char *config, const char *citus_version, char *why, 
 		snprintf(why, size, "has not loaded Citus; set shared_preload_libraries = 'citus, quantadb'");
 	else if (citus_version != NULL && strcmp(item.value, citus_version) != 0)
 		snprintf(why, size, "has Citus %.32s instead of %.32s", item.value, citus_version);
-	else if (is(config, "wal_level", "replica"))
+	else if (qdb_config_is(config, "wal_level", "replica"))
 		snprintf(why, size, "cannot move shards; set wal_level = logical");
-	else if (is(config, "max_prepared_transactions", "0"))
+	else if (qdb_config_is(config, "max_prepared_transactions", "0"))
 		snprintf(why, size, "cannot commit across groups; increase max_prepared_transactions");
-	else if (is(config, "synchronous_commit", "off") || is(config, "synchronous_commit", "local") ||
-			 is(config, "synchronous_commit", "remote_write"))
+	else if (qdb_config_is(config, "synchronous_commit", "off") ||
+			 qdb_config_is(config, "synchronous_commit", "local") ||
+			 qdb_config_is(config, "synchronous_commit", "remote_write"))
 		snprintf(why, size, "could lose its part of a transaction; set synchronous_commit = on");
-	else if (is(config, "ssl", "off") && qdb_config_find(config, QDB_CITUS_CONNINFO, &item) && demands_tls(item.value))
+	else if (qdb_config_is(config, "ssl", "off") &&
+			 qdb_config_find(config, QDB_CITUS_CONNINFO, &item) && demands_tls(item.value))
 		snprintf(why, size, "has ssl = off, but Citus requires TLS; set citus.node_conninfo = 'sslmode=disable' (links encrypt by themselves)");
 	else
 		return true;

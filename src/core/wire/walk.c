@@ -158,3 +158,12 @@ qdb_walk_rest(QdbWalker *w, const uint8_t **bytes, uint32_t *length)
 		*bytes = qdb_get_bytes(&w->reader, *length);
 	}
 }
+
+void
+qdb_walk_format(QdbWalker *w, uint8_t format)
+{
+	uint8_t		found = format;
+
+	qdb_walk_u8(w, &found);
+	w->bad |= found != format;
+}

@@ -42,6 +42,7 @@ extern void qdb_walk_u64(QdbWalker *w, uint64_t *v);
 extern void qdb_walk_i32(QdbWalker *w, int32_t *v);
 extern void qdb_walk_i64(QdbWalker *w, int64_t *v);
 extern void qdb_walk_bool(QdbWalker *w, bool *v);	/* 0 or 1 */
+extern void qdb_walk_format(QdbWalker *w, uint8_t format);	/* no other is valid */
 
 /* A count in one byte or in four; what it returns is at most max, and 0 when *n was more. */
 extern uint32_t qdb_walk_short_count(QdbWalker *w, uint32_t *n, uint32_t max);
