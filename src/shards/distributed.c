@@ -21,7 +21,7 @@
 
 #include "shards/citus.h"
 #include "shards/citus_plan.h"
-#include "router/backend/shard_split.h"
+#include "shards/shard_split.h"
 #include "server/executor.h"
 
 static planner_hook_type next_planner;

@@ -18,7 +18,7 @@
 #include "tcop/tcopprot.h"
 #include "utils/builtins.h"
 
-#include "router/backend/shard_split.h"
+#include "shards/shard_split.h"
 
 /* A subscription that has lost its connection tries again after wal_retrieve_retry_interval. */
 #define SILENCE_MS		10000

@@ -26,7 +26,7 @@
 #include "utils/lsyscache.h"
 
 #include "shards/citus.h"
-#include "router/backend/shard_split.h"
+#include "shards/shard_split.h"
 
 /* No deadlock detector sees this wait. */
 #define TIMEOUT_S		300
