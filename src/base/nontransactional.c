@@ -20,6 +20,7 @@
 #include "nodes/parsenodes.h"
 
 #include "base/nontransactional.h"
+#include "server/hooks.h"
 
 static bool begun = false;		/* this transaction ran BEGIN */
 static const char *done = NULL; /* last cluster change made in this
@@ -83,5 +84,5 @@ on_end(XactEvent event, void *arg)
 void
 qdb_watch_nontransactional(void)
 {
-	RegisterXactCallback(on_end, NULL);
+	qdb_add_transaction_callback(QDB_LAYER_NONTRANSACTIONAL, on_end);
 }

@@ -42,6 +42,7 @@
 #include "core/wal/retain.h"
 #include "failover/failover.h"
 #include "failover/wal_files.h"
+#include "server/hooks.h"
 
 #define POLL_US			(200 * 1000)
 #define RECEIVER_POLLS	15
@@ -217,6 +218,5 @@ emit_log(ErrorData *error)
 void
 qdb_install_full_disk(void)
 {
-	prev_emit_log = emit_log_hook;
-	emit_log_hook = emit_log;
+	qdb_wrap_log(QDB_LAYER_FULL_DISK, emit_log, &prev_emit_log);
 }

@@ -40,13 +40,14 @@
 #include "storage/lwlock.h"
 
 #include "failover/failover.h"
+#include "server/hooks.h"
 
 #define STATE_DIR			"pg_twophase"
 #define FULL_XID_DIGITS		16
 
 /* The callbacks that the hooks wrap. */
-static RmgrData server_xlog;
-static RmgrData server_xact;
+static const RmgrData *server_xlog;
+static const RmgrData *server_xact;
 
 /*
  * The next transaction ID of the latest checkpoint that recovery has seen.  A transaction with this ID or
@@ -108,8 +109,8 @@ begin_redo(void)
 
 	remove_future_files(next_xid);
 	checkpoint_next_xid = XidFromFullTransactionId(next_xid);
-	if (server_xact.rm_startup != NULL)
-		server_xact.rm_startup();
+	if (server_xact->rm_startup != NULL)
+		server_xact->rm_startup();
 }
 
 /* A witness replays checkpoints, but has no state files. */
@@ -127,7 +128,7 @@ redo_xlog(XLogReaderState *record)
 		checkpoint_next_xid = XidFromFullTransactionId(checkpoint.nextXid);
 		XLogFlush(record->EndRecPtr);
 	}
-	server_xlog.rm_redo(record);
+	server_xlog->rm_redo(record);
 }
 
 /* Only a transaction that spans a checkpoint costs a write of pg_control. */
@@ -173,15 +174,13 @@ redo_xact(XLogReaderState *record)
 		default:
 			break;
 	}
-	server_xact.rm_redo(record);
+	server_xact->rm_redo(record);
 }
 
 void
 qdb_install_prepared(void)
 {
-	server_xlog = RmgrTable[RM_XLOG_ID];
-	server_xact = RmgrTable[RM_XACT_ID];
-	RmgrTable[RM_XLOG_ID].rm_redo = redo_xlog;
-	RmgrTable[RM_XACT_ID].rm_redo = redo_xact;
-	RmgrTable[RM_XACT_ID].rm_startup = begin_redo;
+	server_xlog = qdb_wrap_rmgr(QDB_LAYER_RECOVERY, RM_XLOG_ID, &(RmgrData) {.rm_redo = redo_xlog});
+	server_xact = qdb_wrap_rmgr(QDB_LAYER_RECOVERY, RM_XACT_ID,
+								&(RmgrData) {.rm_redo = redo_xact,.rm_startup = begin_redo});
 }

@@ -29,6 +29,7 @@
 #include "failover/hold.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"
+#include "server/hooks.h"
 
 /* What drop_uncounted works with. */
 typedef struct DropContext
@@ -241,5 +242,5 @@ void
 qdb_install_promotion(void)
 {
 	if (RmgrTable[RM_XLOG_ID].rm_cleanup == NULL)
-		RmgrTable[RM_XLOG_ID].rm_cleanup = spare_zeroes;
+		(void) qdb_wrap_rmgr(QDB_LAYER_RECOVERY, RM_XLOG_ID, &(RmgrData) {.rm_cleanup = spare_zeroes});
 }

@@ -21,7 +21,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "access/xlog_internal.h"
 #include "catalog/catalog.h"
 #include "commands/tablespace.h"
 #include "common/file_perm.h"
@@ -29,6 +28,7 @@
 #include "miscadmin.h"
 
 #include "failover/failover.h"
+#include "server/hooks.h"
 
 /*
  * Fallback location, inside the data directory.  It cannot be in pg_tblspc,
@@ -37,7 +37,7 @@
  */
 #define FALLBACK_DIR			"quantadb_tablespaces"
 
-static void (*server_redo) (XLogReaderState *record) = NULL;
+static const RmgrData *next_rmgr;
 
 /* Create the directory if necessary, and check that it is writable. */
 static bool
@@ -154,12 +154,11 @@ redo_tablespace(XLogReaderState *record)
 		(XLogRecGetInfo(record) & ~XLR_INFO_MASK) == XLOG_TBLSPC_CREATE && create->ts_path[0] != '\0')
 		create_tablespace(create->ts_id, create->ts_path);
 	else
-		server_redo(record);
+		next_rmgr->rm_redo(record);
 }
 
 void
 qdb_install_tablespaces(void)
 {
-	server_redo = RmgrTable[RM_TBLSPC_ID].rm_redo;
-	RmgrTable[RM_TBLSPC_ID].rm_redo = redo_tablespace;
+	next_rmgr = qdb_wrap_rmgr(QDB_LAYER_RECOVERY, RM_TBLSPC_ID, &(RmgrData) {.rm_redo = redo_tablespace});
 }

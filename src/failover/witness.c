@@ -17,13 +17,12 @@
  */
 #include "postgres.h"
 
-#include "access/rmgr.h"
 #include "access/xlog.h"
-#include "access/xlog_internal.h"
 #include "access/xlogreader.h"
 #include "catalog/pg_control.h"
 #include "failover/failover.h"
 #include "postmaster/bgwriter.h"
+#include "server/hooks.h"
 #include "utils/guc.h"
 
 static void (*redo_xlog) (XLogReaderState *record) = NULL;
@@ -33,17 +32,6 @@ static void
 redo_nothing(XLogReaderState *record)
 {
 	record->record->header.xl_info &= ~XLR_CHECK_CONSISTENCY;
-}
-
-static const char *
-identify_nothing(uint8 info)
-{
-	return NULL;
-}
-
-static void
-describe_nothing(StringInfo text, XLogReaderState *record)
-{
 }
 
 /* Full-page image records belong to the same resource manager; skip them. */
@@ -87,19 +75,7 @@ qdb_replay_nothing(void)
 	if (redo_xlog != NULL)
 		return;
 	redo_xlog = RmgrTable[RM_XLOG_ID].rm_redo;
-	for (int i = 0; i <= RM_MAX_ID; i++)
-	{
-		/*
-		 * The primary may use custom resource managers from libraries that a
-		 * witness does not load.
-		 */
-		if (RmgrTable[i].rm_name == NULL)
-		{
-			RmgrTable[i].rm_name = "unknown";
-			RmgrTable[i].rm_identify = identify_nothing;
-			RmgrTable[i].rm_desc = describe_nothing;
-		}
-		RmgrTable[i].rm_startup = RmgrTable[i].rm_cleanup = NULL;
-		RmgrTable[i].rm_redo = i == RM_XLOG_ID ? redo_without_pages : redo_nothing;
-	}
+
+	/* The primary may use resource managers that a witness does not load. */
+	qdb_replace_redo(redo_without_pages, redo_nothing);
 }

@@ -34,6 +34,7 @@
 #include "base/rows.h"
 #include "multimaster/peers.h"
 #include "net/peer_client.h"
+#include "server/hooks.h"
 #include "server/receiver.h"
 
 /* libpqwalreceiver overrides this option, so its value reaches no server. */
@@ -59,7 +60,7 @@ typedef struct Tag
 } Tag;
 
 static bool applies_peer = false;
-static WalReceiverFunctionsType *next_functions = NULL;
+static const WalReceiverFunctionsType *next_functions = NULL;
 static WalReceiverFunctionsType functions;
 
 PG_FUNCTION_INFO_V1(qdb_sql_peer_cluster);
@@ -275,9 +276,7 @@ receive_from_publisher(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 void
 qdb_install_peer_subscriptions(void)
 {
-	next_functions = WalReceiverFunctions;
-	functions = *next_functions;
 	functions.walrcv_connect = connect_to_publisher;
 	functions.walrcv_receive = receive_from_publisher;
-	WalReceiverFunctions = &functions;
+	next_functions = qdb_wrap_receiver(QDB_LAYER_PEER_SUBSCRIPTIONS, &functions);
 }

@@ -16,14 +16,11 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/pg_authid.h"
-#include "executor/executor.h"
-#include "libpq/auth.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "replication/walsender.h"
 #include "storage/proc.h"
 #include "tcop/pquery.h"
-#include "tcop/utility.h"
 #include "utils/guc.h"
 #include "utils/portal.h"
 #include "utils/snapmgr.h"
@@ -38,6 +35,7 @@
 #include "base/nontransactional.h"
 #include "base/status.h"
 #include "server/executor.h"
+#include "server/hooks.h"
 #include "server/last_callback.h"
 
 static ExecutorStart_hook_type prev_executor_start = NULL;
@@ -324,10 +322,7 @@ executor_start(QueryDesc *query, int eflags)
 	}
 	lift_read_only();
 	qdb_enforce_route();
-	if (prev_executor_start)
-		prev_executor_start(query, eflags);
-	else
-		standard_ExecutorStart(query, eflags);
+	prev_executor_start(query, eflags);
 }
 
 /*
@@ -372,10 +367,7 @@ executor_run(QDB_EXECUTOR_RUN_PARAMS)
 	depth++;
 	PG_TRY();
 	{
-		if (prev_executor_run)
-			prev_executor_run(QDB_EXECUTOR_RUN_ARGS);
-		else
-			standard_ExecutorRun(QDB_EXECUTOR_RUN_ARGS);
+		prev_executor_run(QDB_EXECUTOR_RUN_ARGS);
 	}
 	PG_CATCH();
 	{
@@ -385,17 +377,6 @@ executor_run(QDB_EXECUTOR_RUN_PARAMS)
 	}
 	PG_END_TRY();
 	depth--;
-}
-
-static void
-run_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
-			ProcessUtilityContext context, ParamListInfo params,
-			QueryEnvironment *queryEnv, DestReceiver *dest, QueryCompletion *qc)
-{
-	if (prev_process_utility)
-		prev_process_utility(pstmt, queryString, readOnlyTree, context, params, queryEnv, dest, qc);
-	else
-		standard_ProcessUtility(pstmt, queryString, readOnlyTree, context, params, queryEnv, dest, qc);
 }
 
 /* Both wait for a quorum inside of the command, which is a transaction of its own. */
@@ -500,7 +481,7 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 			CHECK_FOR_INTERRUPTS();
 			qdb_hold_signals();
 		}
-		run_utility(pstmt, queryString, readOnlyTree, context, params, queryEnv, dest, qc);
+		prev_process_utility(pstmt, queryString, readOnlyTree, context, params, queryEnv, dest, qc);
 	}
 	PG_CATCH();
 	{
@@ -580,17 +561,13 @@ void
 qdb_install_hooks(void)
 {
 	qdb_install_citus_hooks();
-	prev_executor_start = ExecutorStart_hook;
-	ExecutorStart_hook = executor_start;
-	prev_executor_run = ExecutorRun_hook;
-	ExecutorRun_hook = executor_run;
-	prev_process_utility = ProcessUtility_hook;
-	ProcessUtility_hook = process_utility;
-	prev_client_authentication = ClientAuthentication_hook;
-	ClientAuthentication_hook = client_authentication;
+	qdb_wrap_executor_start(QDB_LAYER_SESSION, executor_start, &prev_executor_start);
+	qdb_wrap_executor_run(QDB_LAYER_SESSION, executor_run, &prev_executor_run);
+	qdb_wrap_utility(QDB_LAYER_SESSION, process_utility, &prev_process_utility);
+	qdb_wrap_login(QDB_LAYER_SESSION, client_authentication, &prev_client_authentication);
 	qdb_install_locales();
 	qdb_watch_objects();
 	qdb_watch_nontransactional();
-	RegisterXactCallback(on_transaction, NULL);
+	qdb_add_transaction_callback(QDB_LAYER_SESSION, on_transaction);
 	qdb_register_last_callback(before_commit_record);
 }

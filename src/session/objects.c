@@ -14,10 +14,10 @@
 #include "postgres.h"
 
 #include "access/parallel.h"
-#include "catalog/objectaccess.h"
 #include "catalog/pg_proc.h"
 #include "utils/fmgroids.h"
 
+#include "server/hooks.h"
 #include "session/hooks.h"
 
 static object_access_hook_type prev_object_access = NULL;
@@ -55,6 +55,5 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 void
 qdb_watch_objects(void)
 {
-	prev_object_access = object_access_hook;
-	object_access_hook = object_access;
+	qdb_wrap_object_access(QDB_LAYER_SESSION, object_access, &prev_object_access);
 }

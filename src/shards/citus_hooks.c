@@ -3,14 +3,13 @@
  * citus_hooks.c
  *		Executor, utility and transaction hooks of a server that has loaded Citus.
  *
- * They run in direct and in routed sessions, after those of hooks.c and before those of Citus.
+ * They run in direct and in routed sessions, after those of session/hooks.c and before those of Citus.
  *
  *-------------------------------------------------------------------------
  */
 #include "base/base.h"
 
 #include "access/xact.h"
-#include "tcop/utility.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
@@ -20,6 +19,7 @@
 #include "core/shards/citus_error.h"
 #include "core/shards/shard_check.h"
 #include "server/executor.h"
+#include "server/hooks.h"
 
 static ExecutorStart_hook_type next_start;
 static ExecutorRun_hook_type next_run;
@@ -156,14 +156,11 @@ qdb_install_citus_hooks(void)
 {
 	if (GetConfigOption(QDB_CITUS_VERSION, true, false) == NULL)
 		return;
-	next_start = ExecutorStart_hook ? ExecutorStart_hook : standard_ExecutorStart;
-	next_run = ExecutorRun_hook ? ExecutorRun_hook : standard_ExecutorRun;
+	qdb_wrap_executor_start(QDB_LAYER_CITUS, executor_start, &next_start);
+	qdb_wrap_executor_run(QDB_LAYER_CITUS, executor_run, &next_run);
+	qdb_wrap_utility(QDB_LAYER_CITUS, process_utility, &next_utility);
+	qdb_add_transaction_callback(QDB_LAYER_CITUS, on_transaction);
 	next_end = ExecutorEnd_hook ? ExecutorEnd_hook : standard_ExecutorEnd;
-	next_utility = ProcessUtility_hook ? ProcessUtility_hook : standard_ProcessUtility;
-	ExecutorStart_hook = executor_start;
-	ExecutorRun_hook = executor_run;
 	ExecutorEnd_hook = executor_end;
-	ProcessUtility_hook = process_utility;
-	RegisterXactCallback(on_transaction, NULL);
 	qdb_install_citus_planner();
 }

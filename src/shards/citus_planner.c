@@ -14,7 +14,6 @@
 #include "nodes/makefuncs.h"
 #include "nodes/nodeFuncs.h"
 #include "optimizer/optimizer.h"
-#include "optimizer/planner.h"
 #include "parser/parsetree.h"
 #include "utils/lsyscache.h"
 
@@ -23,6 +22,7 @@
 #include "shards/citus.h"
 #include "shards/citus_plan.h"
 #include "server/executor.h"
+#include "server/hooks.h"
 
 typedef struct Calls
 {
@@ -165,6 +165,5 @@ plan_query(QDB_PLANNER_PARAMS)
 void
 qdb_install_citus_planner(void)
 {
-	next_planner = planner_hook ? planner_hook : standard_planner;
-	planner_hook = plan_query;
+	qdb_wrap_planner(QDB_LAYER_CITUS, plan_query, &next_planner);
 }

@@ -16,13 +16,13 @@
 #include "router/backend/internal.h"
 
 #include "access/xact.h"
-#include "optimizer/planner.h"
 #include "tcop/tcopprot.h"
 
 #include "shards/citus.h"
 #include "shards/citus_plan.h"
 #include "shards/shard_split.h"
 #include "server/executor.h"
+#include "server/hooks.h"
 
 static planner_hook_type next_planner;
 
@@ -171,6 +171,5 @@ qdb_announce_distributed(char status)
 void
 qdb_watch_distributed(void)
 {
-	next_planner = planner_hook ? planner_hook : standard_planner;
-	planner_hook = plan_query;
+	qdb_wrap_planner(QDB_LAYER_ROUTED_SESSION, plan_query, &next_planner);
 }

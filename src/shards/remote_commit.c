@@ -14,14 +14,12 @@
  */
 #include "postgres.h"
 
-#include "access/xact.h"
-#include "libpq/libpq.h"
 #include "tcop/tcopprot.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
+#include "server/hooks.h"
 #include "shards/citus_hooks.h"
-#include "session/hooks.h"
 
 #define COMMIT_FAILED	"failed to commit transaction on "
 #define SHARD_FAILED	"could not commit transaction for shard "
@@ -37,7 +35,6 @@ static int	refusal;			/* SQLSTATE with which a worker rolled back, or 0 */
 static bool unanswered;			/* a failed COMMIT may have taken effect */
 
 static const PQcommMethods *next_methods;
-static PQcommMethods failing_methods;
 
 static bool
 starts_with(const char *text, const char *prefix)
@@ -133,7 +130,7 @@ fail_at_completion(char type, const char *body, size_t length)
 {
 	if (type == 'C' || type == 'Z')
 	{
-		PqCommMethods = next_methods;
+		qdb_unwrap_output(QDB_OUTPUT_REMOTE_COMMIT);
 		raise_unknown_outcome();
 	}
 	return next_methods->putmessage(type, body, length);
@@ -148,11 +145,6 @@ qdb_check_remote_commit(XactEvent event)
 	qdb_forget_remote_commit();
 	if (failed && event != XACT_EVENT_COMMIT)
 		raise_unknown_outcome();
-	if (failed && whereToSendOutput == DestRemote && PqCommMethods != &failing_methods)
-	{
-		next_methods = PqCommMethods;
-		failing_methods = *next_methods;
-		failing_methods.putmessage = fail_at_completion;
-		PqCommMethods = &failing_methods;
-	}
+	if (failed && whereToSendOutput == DestRemote && !qdb_output_is_outermost(QDB_OUTPUT_REMOTE_COMMIT))
+		qdb_wrap_output(QDB_OUTPUT_REMOTE_COMMIT, &next_methods)->putmessage = fail_at_completion;
 }

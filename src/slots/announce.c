@@ -19,15 +19,14 @@
 
 #include "access/xact.h"
 #include "access/xlog.h"
-#include "catalog/objectaccess.h"
 #include "catalog/pg_proc.h"
-#include "executor/executor.h"
 #include "miscadmin.h"
 #include "server/executor.h"
 #include "utils/builtins.h"
 #include "utils/fmgrtab.h"
 #include "utils/wait_event.h"
 
+#include "server/hooks.h"
 #include "slots/internal.h"
 #include "server/wait_event.h"
 
@@ -122,10 +121,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 static void
 executor_run(QDB_EXECUTOR_RUN_PARAMS)
 {
-	if (next_executor_run != NULL)
-		next_executor_run(QDB_EXECUTOR_RUN_ARGS);
-	else
-		standard_ExecutorRun(QDB_EXECUTOR_RUN_ARGS);
+	next_executor_run(QDB_EXECUTOR_RUN_ARGS);
 	if (changes_slots && MyReplicationSlot == NULL)
 		qdb_announce_slots();
 }
@@ -143,9 +139,7 @@ on_transaction(XactEvent event, void *arg)
 void
 qdb_install_slot_announcements(void)
 {
-	next_object_access = object_access_hook;
-	object_access_hook = object_access;
-	next_executor_run = ExecutorRun_hook;
-	ExecutorRun_hook = executor_run;
-	RegisterXactCallback(on_transaction, NULL);
+	qdb_wrap_object_access(QDB_LAYER_SLOT_ANNOUNCEMENTS, object_access, &next_object_access);
+	qdb_wrap_executor_run(QDB_LAYER_SLOT_ANNOUNCEMENTS, executor_run, &next_executor_run);
+	qdb_add_transaction_callback(QDB_LAYER_SLOT_ANNOUNCEMENTS, on_transaction);
 }

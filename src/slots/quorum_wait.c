@@ -27,11 +27,8 @@
 #include "postgres.h"
 
 #include "access/xlog.h"
-#include "access/xlog_internal.h"
 #include "access/xlogreader.h"
 #include "catalog/pg_authid.h"
-#include "libpq/auth.h"
-#include "libpq/libpq.h"
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
 #include "replication/decode.h"
@@ -48,6 +45,7 @@
 #include "utils/timestamp.h"
 #include "utils/wait_event.h"
 
+#include "server/hooks.h"
 #include "slots/internal.h"
 #include "server/wait_event.h"
 
@@ -58,12 +56,9 @@
 #define WAL_HEADER_BYTES	25	/* 'w', first and last position, time */
 #define KEEPALIVE_BYTES		18	/* 'k', position, time, reply wanted */
 
-typedef void (*DecodeFunction) (LogicalDecodingContext *ctx, XLogRecordBuffer *buf);
-
-static DecodeFunction server_decode[RM_MAX_ID + 1];
+static const RmgrData *next_rmgrs[RM_MAX_ID + 1];
 static ClientAuthentication_hook_type next_authentication = NULL;
 static const PQcommMethods *server_methods = NULL;
-static PQcommMethods held_methods;
 
 /* Can be cached, because every later primary has the WAL that a quorum once had (I7). */
 static XLogRecPtr known = InvalidXLogRecPtr;
@@ -233,8 +228,8 @@ decode(LogicalDecodingContext *ctx, XLogRecordBuffer *buf)
 			refuse_copy(ctx->slot);
 		qdb_await_quorum(buf->endptr);
 	}
-	if (server_decode[rmid] != NULL)
-		server_decode[rmid] (ctx, buf);
+	if (next_rmgrs[rmid]->rm_decode != NULL)
+		next_rmgrs[rmid]->rm_decode(ctx, buf);
 	else
 		ReorderBufferProcessXid(ctx->reorder, XLogRecGetXid(buf->record), buf->origptr);
 }
@@ -350,15 +345,15 @@ qdb_disconnect_consumers(void)
 static void
 hold_messages(Port *port, int status)
 {
+	PQcommMethods *methods;
+
 	if (next_authentication)
 		next_authentication(port, status);
 	if (status != STATUS_OK || !am_walsender || server_methods != NULL)
 		return;
-	server_methods = PqCommMethods;
-	held_methods = *server_methods;
-	held_methods.putmessage_noblock = put_message;
-	held_methods.putmessage = put_completion;
-	PqCommMethods = &held_methods;
+	methods = qdb_wrap_output(QDB_OUTPUT_SLOT_QUORUM_WAIT, &server_methods);
+	methods->putmessage_noblock = put_message;
+	methods->putmessage = put_completion;
 
 	/* Make target_session_attrs=read-write skip this node. */
 	if (qdb_shared != NULL && !RecoveryInProgress() && !qdb_may_write())
@@ -374,11 +369,8 @@ qdb_install_slot_quorum_wait(void)
 {
 	for (int i = 0; i <= RM_MAX_ID; i++)
 	{
-		if (RmgrTable[i].rm_name == NULL)
-			continue;
-		server_decode[i] = RmgrTable[i].rm_decode;
-		RmgrTable[i].rm_decode = decode;
+		if (RmgrTable[i].rm_name != NULL)
+			next_rmgrs[i] = qdb_wrap_rmgr(QDB_LAYER_SLOT_QUORUM_WAIT, i, &(RmgrData) {.rm_decode = decode});
 	}
-	next_authentication = ClientAuthentication_hook;
-	ClientAuthentication_hook = hold_messages;
+	qdb_wrap_login(QDB_LAYER_SLOT_QUORUM_WAIT, hold_messages, &next_authentication);
 }

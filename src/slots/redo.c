@@ -35,11 +35,10 @@
 
 #include "base/datadir/former_identity.h"
 #include "base/datadir/wal_range.h"
+#include "server/hooks.h"
 #include "slots/internal.h"
 
-static void (*server_redo) (XLogReaderState *record) = NULL;
-static void (*server_startup) (void) = NULL;
-static void (*server_cleanup) (void) = NULL;
+static const RmgrData *next_rmgr;
 
 /* Does pg_wal have every segment from lsn to the replay position, on any timeline? */
 static bool
@@ -325,7 +324,7 @@ redo_message(XLogReaderState *record)
 		message->prefix_size == sizeof(QDB_SLOTS_PREFIX) &&
 		memcmp(message->message, QDB_SLOTS_PREFIX, sizeof(QDB_SLOTS_PREFIX)) == 0)
 		replay_list(message->message + message->prefix_size, message->message_size, record->ReadRecPtr);
-	server_redo(record);
+	next_rmgr->rm_redo(record);
 }
 
 static void
@@ -339,8 +338,8 @@ begin_recovery(void)
 		apply_list(&list, InvalidXLogRecPtr);
 	MemoryContextSwitchTo(old);
 	MemoryContextDelete(context);
-	if (server_startup != NULL)
-		server_startup();
+	if (next_rmgr->rm_startup != NULL)
+		next_rmgr->rm_startup();
 }
 
 /* This is the last moment at which a slot that is not in the list can only be local to this node. */
@@ -377,17 +376,14 @@ end_recovery(void)
 	}
 	MemoryContextSwitchTo(old);
 	MemoryContextDelete(context);
-	if (server_cleanup != NULL)
-		server_cleanup();
+	if (next_rmgr->rm_cleanup != NULL)
+		next_rmgr->rm_cleanup();
 }
 
 void
 qdb_install_slot_copies(void)
 {
-	server_redo = RmgrTable[RM_LOGICALMSG_ID].rm_redo;
-	RmgrTable[RM_LOGICALMSG_ID].rm_redo = redo_message;
-	server_startup = RmgrTable[RM_LOGICALMSG_ID].rm_startup;
-	RmgrTable[RM_LOGICALMSG_ID].rm_startup = begin_recovery;
-	server_cleanup = RmgrTable[RM_LOGICALMSG_ID].rm_cleanup;
-	RmgrTable[RM_LOGICALMSG_ID].rm_cleanup = end_recovery;
+	static const RmgrData own = {.rm_redo = redo_message,.rm_startup = begin_recovery,.rm_cleanup = end_recovery};
+
+	next_rmgr = qdb_wrap_rmgr(QDB_LAYER_RECOVERY, RM_LOGICALMSG_ID, &own);
 }

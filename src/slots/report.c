@@ -27,13 +27,13 @@
 #include "port/pg_bswap.h"
 #include "postmaster/bgworker.h"
 #include "replication/logicalworker.h"
-#include "replication/walreceiver.h"
 #include "server/slots.h"
 #include "storage/latch.h"
 #include "utils/guc.h"
 #include "utils/wait_event.h"
 
 #include "core/wal/slots.h"
+#include "server/hooks.h"
 #include "slots/internal.h"
 #include "server/wait_event.h"
 
@@ -43,7 +43,7 @@
 #define PAUSE_MS			2
 #define SOON_US				INT64CONST(1000000)
 
-static WalReceiverFunctionsType *next_functions = NULL;
+static const WalReceiverFunctionsType *next_functions = NULL;
 static WalReceiverFunctionsType functions;
 
 static QdbReports reports;
@@ -180,13 +180,11 @@ on_transaction(XactEvent event, void *arg)
 void
 qdb_install_slot_reports(void)
 {
-	RegisterXactCallback(on_transaction, NULL);
-	next_functions = WalReceiverFunctions;
-	functions = *next_functions;
+	qdb_add_transaction_callback(QDB_LAYER_SLOT_REPORTS, on_transaction);
 	functions.walrcv_startstreaming = report_start;
 	functions.walrcv_send = report_send;
 	functions.walrcv_receive = report_receive;
 	functions.walrcv_exec = report_exec;
 	functions.walrcv_disconnect = report_disconnect;
-	WalReceiverFunctions = &functions;
+	next_functions = qdb_wrap_receiver(QDB_LAYER_SLOT_REPORTS, &functions);
 }

@@ -24,14 +24,13 @@
 #include "catalog/pg_am.h"
 #include "catalog/pg_class.h"
 #include "commands/defrem.h"
-#include "executor/executor.h"
 #include "storage/bufmgr.h"
-#include "tcop/utility.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/memutils.h"
 #include "utils/syscache.h"
 
+#include "server/hooks.h"
 #include "tableam/inspect.h"
 
 static ExecutorStart_hook_type prev_executor_start = NULL;
@@ -140,10 +139,7 @@ executor_start(QueryDesc *query, int eflags)
 {
 	if (changed != NIL)
 		check_changes();
-	if (prev_executor_start)
-		prev_executor_start(query, eflags);
-	else
-		standard_ExecutorStart(query, eflags);
+	prev_executor_start(query, eflags);
 }
 
 /* Is quantadb the default table access method? */
@@ -174,10 +170,7 @@ process_utility(PlannedStmt *pstmt, const char *query, bool read_only, ProcessUt
 		(void) set_config_option("default_table_access_method", "heap", PGC_USERSET, PGC_S_SESSION,
 								 GUC_ACTION_SAVE, true, 0, false);
 	}
-	if (prev_process_utility)
-		prev_process_utility(pstmt, query, read_only, context, params, env, dest, qc);
-	else
-		standard_ProcessUtility(pstmt, query, read_only, context, params, env, dest, qc);
+	prev_process_utility(pstmt, query, read_only, context, params, env, dest, qc);
 	if (level != 0)
 		AtEOXact_GUC(true, level);
 }
@@ -185,10 +178,8 @@ process_utility(PlannedStmt *pstmt, const char *query, bool read_only, ProcessUt
 void
 qdb_watch_files(void)
 {
-	prev_executor_start = ExecutorStart_hook;
-	ExecutorStart_hook = executor_start;
-	prev_process_utility = ProcessUtility_hook;
-	ProcessUtility_hook = process_utility;
+	qdb_wrap_executor_start(QDB_LAYER_TABLEAM, executor_start, &prev_executor_start);
+	qdb_wrap_utility(QDB_LAYER_TABLEAM, process_utility, &prev_process_utility);
 	CacheRegisterRelcacheCallback(note_change, (Datum) 0);
-	RegisterXactCallback(on_transaction, NULL);
+	qdb_add_transaction_callback(QDB_LAYER_TABLEAM, on_transaction);
 }

@@ -12,17 +12,17 @@
 
 #include <unistd.h>
 
-#include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
 #include "core/upgrade/upgrade_files.h"
 #include "commands/tablespace.h"
 #include "common/file_perm.h"
 #include "common/relpath.h"
 #include "miscadmin.h"
+#include "server/hooks.h"
 
 #include "upgrade/scratch.h"
 
-static void (*server_redo) (XLogReaderState *record) = NULL;
+static const RmgrData *next_rmgr;
 
 /*
  * A CREATE record has the location of the real tablespace, in which the copy
@@ -37,7 +37,7 @@ redo_tablespace(XLogReaderState *record)
 
 	if ((XLogRecGetInfo(record) & ~XLR_INFO_MASK) != XLOG_TBLSPC_CREATE)
 	{
-		server_redo(record);
+		next_rmgr->rm_redo(record);
 		return;
 	}
 	location = psprintf("%s/../%u", DataDir, create->ts_id);
@@ -66,7 +66,6 @@ qdb_guard_scratch_recovery(void)
 {
 	if (getenv(QDB_UPGRADE_END_VARIABLE) == NULL)
 		return;
-	server_redo = RmgrTable[RM_TBLSPC_ID].rm_redo;
-	RmgrTable[RM_TBLSPC_ID].rm_redo = redo_tablespace;
-	RmgrTable[RM_XLOG_ID].rm_cleanup = check_end;
+	next_rmgr = qdb_wrap_rmgr(QDB_LAYER_RECOVERY, RM_TBLSPC_ID, &(RmgrData) {.rm_redo = redo_tablespace});
+	(void) qdb_wrap_rmgr(QDB_LAYER_RECOVERY, RM_XLOG_ID, &(RmgrData) {.rm_cleanup = check_end});
 }

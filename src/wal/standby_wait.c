@@ -14,20 +14,18 @@
  */
 #include "postgres.h"
 
-#include "libpq/auth.h"
-#include "libpq/libpq.h"
 #include "replication/walsender.h"
 #include "replication/walsender_private.h"
 #include "utils/guc.h"
 
 #include "base/standby_wait.h"
 #include "core/wal/standby_wait.h"
+#include "server/hooks.h"
 #include "wal/streamer.h"
 #include "wal/wal.h"
 
 static ClientAuthentication_hook_type next_authentication = NULL;
 static const PQcommMethods *next_methods = NULL;
-static PQcommMethods reporting_methods;
 
 static void
 publish_position(void)
@@ -78,17 +76,13 @@ watch_walsender(Port *port, int status)
 		next_authentication(port, status);
 	if (status != STATUS_OK || !am_walsender || next_methods != NULL)
 		return;
-	next_methods = PqCommMethods;
-	reporting_methods = *next_methods;
-	reporting_methods.flush_if_writable = flush_and_publish;
-	PqCommMethods = &reporting_methods;
+	qdb_wrap_output(QDB_OUTPUT_STANDBY_WAIT, &next_methods)->flush_if_writable = flush_and_publish;
 }
 
 void
 qdb_install_standby_wait(void)
 {
-	next_authentication = ClientAuthentication_hook;
-	ClientAuthentication_hook = watch_walsender;
+	qdb_wrap_login(QDB_LAYER_STANDBY_WAIT, watch_walsender, &next_authentication);
 }
 
 /* A witness is left out, because its WAL need not connect to that of any standby.  Needs state_lock. */

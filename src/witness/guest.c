@@ -18,6 +18,7 @@
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
+#include "server/hooks.h"
 #include "server/process.h"
 #include "storage/ipc.h"
 #include "utils/memutils.h"
@@ -70,8 +71,7 @@ qdb_guest_begin(void)
 	if (qdb_host_addresses != NULL && getenv(QDB_GUEST_COLLECTED) != NULL)
 	{
 		redirection_done = true;
-		next_log = emit_log_hook;
-		emit_log_hook = mark_message;
+		qdb_wrap_log(QDB_LAYER_GUEST, mark_message, &next_log);
 	}
 }
 

@@ -17,7 +17,6 @@
 
 #include <signal.h>
 
-#include "catalog/objectaccess.h"
 #include "catalog/pg_database.h"
 #include "miscadmin.h"
 #include "storage/ipc.h"
@@ -27,6 +26,7 @@
 #include "utils/fmgroids.h"
 
 #include "core/router/carry.h"
+#include "server/hooks.h"
 
 #define SEAL_US			(1000 * 1000)	/* for NOTIFY commits in progress */
 #define DEPART_US		(1000 * 1000)	/* for the backends to send CARRY */
@@ -274,6 +274,5 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 void
 qdb_install_carry_barrier(void)
 {
-	next_access = object_access_hook;
-	object_access_hook = object_access;
+	qdb_wrap_object_access(QDB_LAYER_ROUTER, object_access, &next_access);
 }

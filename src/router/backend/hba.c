@@ -17,6 +17,7 @@
 #include "router/backend/internal.h"
 
 #include "access/xact.h"
+#include "server/hooks.h"
 #include "server/settings.h"
 #include "utils/memutils.h"
 
@@ -52,7 +53,7 @@ on_message(ErrorData *message)
 		next_log(message);
 	if (!IsTransactionState())
 		return;
-	emit_log_hook = next_log;
+	qdb_replace_log_hook(next_log);
 	qdb_log_level = configured_level;
 	waive_exchange(MyProcPort);
 }
@@ -61,8 +62,7 @@ on_message(ErrorData *message)
 void
 qdb_skip_password(void)
 {
-	next_log = emit_log_hook;
-	emit_log_hook = on_message;
+	qdb_wrap_log(QDB_LAYER_ROUTED_SESSION, on_message, &next_log);
 	configured_level = qdb_log_level;
 	qdb_log_level = DEBUG5;
 }

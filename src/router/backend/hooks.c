@@ -14,18 +14,16 @@
 
 #include "access/xact.h"
 #include "access/xlog.h"
-#include "catalog/objectaccess.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
-#include "libpq/auth.h"
 #include "miscadmin.h"
 #include "replication/walsender.h"
 #include "server/executor.h"
+#include "server/hooks.h"
 #include "server/last_callback.h"
 #include "storage/ipc.h"
 #include "tcop/pquery.h"
-#include "tcop/utility.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
@@ -355,16 +353,12 @@ authenticated(Port *port, int status)
 	if (am_walsender)
 		return;
 
-	next_start = ExecutorStart_hook ? ExecutorStart_hook : standard_ExecutorStart;
-	next_run = ExecutorRun_hook ? ExecutorRun_hook : standard_ExecutorRun;
+	qdb_wrap_executor_start(QDB_LAYER_ROUTED_SESSION, executor_start, &next_start);
+	qdb_wrap_executor_run(QDB_LAYER_ROUTED_SESSION, executor_run, &next_run);
+	qdb_wrap_utility(QDB_LAYER_ROUTED_SESSION, process_utility, &next_utility);
+	qdb_wrap_object_access(QDB_LAYER_ROUTED_SESSION, object_access, &next_access);
 	next_finish = ExecutorFinish_hook ? ExecutorFinish_hook : standard_ExecutorFinish;
-	next_utility = ProcessUtility_hook ? ProcessUtility_hook : standard_ProcessUtility;
-	next_access = object_access_hook;
-	ExecutorStart_hook = executor_start;
-	ExecutorRun_hook = executor_run;
 	ExecutorFinish_hook = executor_finish;
-	ProcessUtility_hook = process_utility;
-	object_access_hook = object_access;
 	RegisterXactCallback(on_transaction, NULL);
 	qdb_register_last_callback(write_commit_receipt);
 	qdb_watch_changes();
@@ -382,8 +376,7 @@ authenticated(Port *port, int status)
 void
 qdb_install_routed(void)
 {
-	next_authentication = ClientAuthentication_hook;
-	ClientAuthentication_hook = authenticated;
+	qdb_wrap_login(QDB_LAYER_ROUTER, authenticated, &next_authentication);
 	qdb_watch_output();
 	qdb_install_carry_barrier();
 }

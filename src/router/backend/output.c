@@ -29,11 +29,11 @@
 
 #include "access/xact.h"
 #include "access/xlog.h"
-#include "libpq/libpq.h"
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
 #include "replication/walsender.h"
 #include "server/client.h"
+#include "server/hooks.h"
 #include "storage/ipc.h"
 #include "storage/pmsignal.h"
 #include "storage/proc.h"
@@ -58,7 +58,6 @@ typedef enum Phase
 } Phase;
 
 static const PQcommMethods *server_methods;
-static PQcommMethods methods;
 static Phase phase = PHASE_STARTUP;
 static QdbNote restore_note;	/* the RESTORE note */
 static QdbNote carry_note;		/* kind is 0 if there is none */
@@ -443,7 +442,7 @@ static int
 start_replication_session(const char *status)
 {
 	send_welcome();
-	PqCommMethods = server_methods;
+	qdb_unwrap_output(QDB_OUTPUT_ROUTER);
 	return server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, status, 1);
 }
 
@@ -461,8 +460,8 @@ put_first(char type, const char *body, size_t length)
 		qdb_accept_router(MyProcPort);
 		return 0;
 	}
-	if (PqCommMethods == &methods)
-		PqCommMethods = server_methods;
+	if (qdb_output_is_outermost(QDB_OUTPUT_ROUTER))
+		qdb_unwrap_output(QDB_OUTPUT_ROUTER);
 	return server_methods->putmessage(type, body, length);
 }
 
@@ -529,8 +528,5 @@ put_message(char type, const char *body, size_t length)
 void
 qdb_watch_output(void)
 {
-	server_methods = PqCommMethods;
-	methods = *server_methods;
-	methods.putmessage = put_message;
-	PqCommMethods = &methods;
+	qdb_wrap_output(QDB_OUTPUT_ROUTER, &server_methods)->putmessage = put_message;
 }

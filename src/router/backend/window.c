@@ -18,15 +18,14 @@
 
 #include "access/parallel.h"
 #include "access/xact.h"
-#include "catalog/objectaccess.h"
 #include "miscadmin.h"
 #include "server/executor.h"
 #include "storage/ipc.h"
 #include "storage/shmem.h"
-#include "tcop/utility.h"
 #include "utils/snapmgr.h"
 
 #include "core/router/replay.h"
+#include "server/hooks.h"
 
 #define MAX_ROUTERS		64
 #define EPOCH_BITS		24		/* the low bits of a router's key */
@@ -353,11 +352,8 @@ on_transaction(XactEvent event, void *arg)
 void
 qdb_install_replay_window(void)
 {
-	next_start = ExecutorStart_hook ? ExecutorStart_hook : standard_ExecutorStart;
-	next_utility = ProcessUtility_hook ? ProcessUtility_hook : standard_ProcessUtility;
-	next_access = object_access_hook;
-	ExecutorStart_hook = executor_start;
-	ProcessUtility_hook = process_utility;
-	object_access_hook = object_access;
-	RegisterXactCallback(on_transaction, NULL);
+	qdb_wrap_executor_start(QDB_LAYER_REPLAY_WINDOW, executor_start, &next_start);
+	qdb_wrap_utility(QDB_LAYER_REPLAY_WINDOW, process_utility, &next_utility);
+	qdb_wrap_object_access(QDB_LAYER_REPLAY_WINDOW, object_access, &next_access);
+	qdb_add_transaction_callback(QDB_LAYER_REPLAY_WINDOW, on_transaction);
 }

@@ -23,6 +23,7 @@
 
 #include "base/router_feed.h"
 #include "net/tls.h"
+#include "server/hooks.h"
 
 #define MAX_PREDECESSORS	64
 #define MAX_UNSENT_BYTES	(1024 * 1024)
@@ -178,7 +179,7 @@ qdb_become_predecessor(void)
 	qdb_socket_close(&listener);
 	while (npredecessors > 0)
 		qdb_socket_close(&predecessors[--npredecessors]);
-	emit_log_hook = queue_log_message;
+	qdb_replace_log_hook(queue_log_message);
 }
 
 /* Called at each tick. */

@@ -34,6 +34,7 @@
 #include "utils/wait_event.h"
 
 #include "net/tls.h"
+#include "server/hooks.h"
 
 #define MAX_INHERITED_FD	1024
 
@@ -105,7 +106,7 @@ detach_from_server(void)
 	on_exit_reset();
 	pgstat_reset_wait_event_storage();
 	PG_exception_stack = NULL;
-	emit_log_hook = NULL;		/* another library's hook may use shared
+	qdb_replace_log_hook(NULL); /* another library's hook may use shared
 								 * memory */
 	MyProc = NULL;
 	MyLatch = &unused;

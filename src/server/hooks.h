@@ -1,0 +1,116 @@
+/*-------------------------------------------------------------------------
+ *
+ * hooks.h
+ *		The server's hooks that have several subscribers, and the order of those.
+ *
+ * Only hooks.c assigns these hooks.  A subscriber names its layer, and receives the function to call next.
+ * The server calls the outermost layer.  The order in which subscribers register has no effect.
+ *
+ * A hook with one subscriber is assigned by that subscriber.  docs/postgres.md lists all owners.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_SERVER_HOOKS_H
+#define QDB_SERVER_HOOKS_H
+
+#include "access/xact.h"
+#include "access/xlog_internal.h"
+#include "catalog/objectaccess.h"
+#include "executor/executor.h"
+#include "libpq/auth.h"
+#include "libpq/libpq.h"
+#include "optimizer/planner.h"
+#include "replication/walreceiver.h"
+#include "tcop/utility.h"
+
+/*
+ * Outermost first.  Executor and utility hooks and transaction callbacks begin their work in this order.  Most
+ * other subscribers call the next one first, and so do their work in the reverse order.
+ */
+typedef enum QdbLayer
+{
+	/* Registers during a login, and so encloses all preloaded libraries. */
+	QDB_LAYER_ROUTED_SESSION,
+
+	/* Libraries that are preloaded after QuantaDB come here. */
+
+	/* Checks the router before a login can wait for an election. */
+	QDB_LAYER_ROUTER,
+
+	/* Decodes a change only after the quorum wait has returned. */
+	QDB_LAYER_TABLEAM,
+
+	/* The fence.  What it refuses must reach neither Citus nor the window. */
+	QDB_LAYER_SESSION,
+	QDB_LAYER_NONTRANSACTIONAL,
+	QDB_LAYER_CITUS,
+
+	/* Holds a statement back before Citus can send it to a worker. */
+	QDB_LAYER_REPLAY_WINDOW,
+	QDB_LAYER_SLOT_ANNOUNCEMENTS,
+	QDB_LAYER_STANDBY_WAIT,
+	QDB_LAYER_SLOT_QUORUM_WAIT,
+	QDB_LAYER_PEER_SUBSCRIPTIONS,
+	QDB_LAYER_SLOT_REPORTS,
+
+	/* Passes nothing on for a member's stream, so it has to be the last. */
+	QDB_LAYER_RECEIVER,
+
+	/* All wrappers of redo.  No two of them wrap the same callback. */
+	QDB_LAYER_RECOVERY,
+
+	/* The order of these two log hooks does not matter. */
+	QDB_LAYER_FULL_DISK,
+	QDB_LAYER_GUEST,
+
+	/* Then come the libraries that are preloaded earlier, such as Citus. */
+	QDB_NUM_LAYERS
+} QdbLayer;
+
+/* These set *next to the server's standard function if there is no other subscriber. */
+extern void qdb_wrap_executor_start(QdbLayer layer, ExecutorStart_hook_type own, ExecutorStart_hook_type *next);
+extern void qdb_wrap_executor_run(QdbLayer layer, ExecutorRun_hook_type own, ExecutorRun_hook_type *next);
+extern void qdb_wrap_utility(QdbLayer layer, ProcessUtility_hook_type own, ProcessUtility_hook_type *next);
+extern void qdb_wrap_planner(QdbLayer layer, planner_hook_type own, planner_hook_type *next);
+
+/* These can set *next to NULL. */
+extern void qdb_wrap_object_access(QdbLayer layer, object_access_hook_type own, object_access_hook_type *next);
+extern void qdb_wrap_login(QdbLayer layer, ClientAuthentication_hook_type own, ClientAuthentication_hook_type *next);
+extern void qdb_wrap_log(QdbLayer layer, emit_log_hook_type own, emit_log_hook_type *next);
+
+/* Makes this function, or none, the outermost.  The process must not call qdb_wrap_log() afterward. */
+extern void qdb_replace_log_hook(emit_log_hook_type hook);
+
+/* Only while the library is loaded.  A session calls RegisterXactCallback(), and so precedes all libraries. */
+extern void qdb_add_transaction_callback(QdbLayer layer, XactCallback callback);
+
+/* These wrap the members that are set in "own".  The same members of the result are the next functions. */
+extern const WalReceiverFunctionsType *qdb_wrap_receiver(QdbLayer layer, const WalReceiverFunctionsType *own);
+extern const RmgrData *qdb_wrap_rmgr(QdbLayer layer, RmgrId id, const RmgrData *own);
+
+/* Replaces redo, whoever has subscribed to it, even of resource managers that are not loaded. */
+extern void qdb_replace_redo(void (*xlog) (XLogReaderState *record), void (*others) (XLogReaderState *record));
+
+/* The wrappers of PqCommMethods, outermost first.  They come and go, and each is added outside all present ones. */
+typedef enum QdbOutputLayer
+{
+	/* At a commit.  The router must see the error, not the replaced message. */
+	QDB_OUTPUT_REMOTE_COMMIT,
+
+	/* At the login of a walsender, as ordered by QdbLayer. */
+	QDB_OUTPUT_STANDBY_WAIT,
+	QDB_OUTPUT_SLOT_QUORUM_WAIT,
+
+	/* In the postmaster, because it must see a connection's first message. */
+	QDB_OUTPUT_ROUTER,
+	QDB_NUM_OUTPUT_LAYERS
+} QdbOutputLayer;
+
+/* Installs and returns a copy of *next, in which the caller replaces methods. */
+extern PQcommMethods *qdb_wrap_output(QdbOutputLayer layer, const PQcommMethods **next);
+extern bool qdb_output_is_outermost(QdbOutputLayer layer);
+
+/* Also removes the wrappers outside this one. */
+extern void qdb_unwrap_output(QdbOutputLayer layer);
+
+#endif							/* QDB_SERVER_HOOKS_H */
