@@ -36,18 +36,19 @@ extern char *qdb_describe_own_config(bool reload_failed);
 
 /* ---- logins.c ---- */
 
-/* True in a routed session whose client does not use TLS, whatever the router's link uses. */
-extern bool qdb_client_lacks_tls;
-
 extern Size qdb_logins_size(void);
 extern void qdb_logins_startup(void);
-extern void qdb_note_login(const struct Port *port);
+extern void qdb_install_config_hooks(void);
 
 /*
  * Returns true if the pg_hba.conf rules in config would certainly refuse a
  * client that is logged in here, and describes that client in who.
  */
 extern bool qdb_find_refused_login(const char *config, char *who, size_t size);
+
+/* ---- lockout.c ---- */
+
+extern void qdb_remember_login_rule(const struct Port *port);
 
 /* ---- switchover_check.c ---- */
 

@@ -20,10 +20,10 @@
 #include "utils/acl.h"
 #include "utils/memutils.h"
 
-#include "session/hooks.h"
 #include "api/sql.h"
 #include "config/cluster_config.h"
 #include "config/differences_shmem.h"
+#include "router/backend/routed.h"
 
 typedef enum Match
 {

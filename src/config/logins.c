@@ -30,6 +30,8 @@
 #include "utils/catcache.h"
 #include "utils/syscache.h"
 
+#include "session/hooks.h"
+
 #define MAX_ROLES		16
 
 /*
@@ -54,8 +56,6 @@ typedef enum Match
 	MATCH_MAYBE,
 	MATCH_YES
 } Match;
-
-bool		qdb_client_lacks_tls = false;
 
 static Login *logins = NULL;
 
@@ -103,8 +103,8 @@ note_roles(Login *login)
 }
 
 /* Unix-socket clients are ignored, since they cannot follow the primary to another machine. */
-void
-qdb_note_login(const Port *port)
+static void
+note_login(const Port *port)
 {
 	int			number = (int) (MyProc - ProcGlobal->allProcs);
 	Login		login = {.pid = MyProcPid,.family = port->raddr.addr.ss_family};
@@ -130,6 +130,19 @@ qdb_note_login(const Port *port)
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	logins[number] = login;
 	LWLockRelease(qdb_shared->state_lock);
+}
+
+static void
+after_login(const Port *port)
+{
+	note_login(port);
+	qdb_remember_login_rule(port);
+}
+
+void
+qdb_install_config_hooks(void)
+{
+	qdb_after_login = after_login;
 }
 
 static Match

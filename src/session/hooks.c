@@ -27,16 +27,17 @@
 #include "utils/syscache.h"
 
 #include "session/api.h"
-#include "shards/citus_hooks.h"
 #include "session/hooks.h"
 #include "base/bootstrap.h"
-#include "config/differences_shmem.h"
 #include "base/datadir/locales.h"
 #include "base/nontransactional.h"
 #include "base/status.h"
 #include "server/executor.h"
 #include "server/hooks.h"
 #include "server/last_callback.h"
+
+const QdbSessionCallbacks *qdb_session_callbacks = NULL;
+void		(*qdb_after_login) (const Port *port) = NULL;
 
 static ExecutorStart_hook_type prev_executor_start = NULL;
 static ExecutorRun_hook_type prev_executor_run = NULL;
@@ -143,19 +144,18 @@ on_transaction(XactEvent event, void *arg)
 			commit_began_us = TransactionIdIsValid(GetTopTransactionIdIfAny()) ? qdb_now_us() : 0;
 			CHECK_FOR_INTERRUPTS();
 			qdb_check_commit();
-			qdb_finish_prepared_list();
-			qdb_watch_remote_commit();
+			qdb_session_callbacks->before_commit();
 			break;
 		case XACT_EVENT_COMMIT:
 			qdb_release_signals();
 			if (commit_began_us != 0)
 				qdb_observe(&qdb_shared->counters.commits, qdb_now_us() - commit_began_us);
 			end_transaction(true);
-			qdb_watch_remote_commit();
+			qdb_session_callbacks->after_commit();
 			break;
 		case XACT_EVENT_PREPARE:
 		case XACT_EVENT_ABORT:
-			qdb_forget_remote_commit();
+			qdb_session_callbacks->after_prepare_or_abort();
 			qdb_release_signals();
 			end_transaction(event == XACT_EVENT_PREPARE);
 			break;
@@ -171,7 +171,7 @@ on_transaction(XactEvent event, void *arg)
 static void
 before_commit_record(XactEvent event, void *arg)
 {
-	qdb_check_remote_commit(event);
+	qdb_session_callbacks->after_callbacks(event);
 	if ((event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE) || qdb_shared == NULL || !qdb_shared->member)
 		return;
 	if (commit_began_us == 0 && TransactionIdIsValid(GetTopTransactionIdIfAny()))
@@ -289,7 +289,7 @@ check_read(QdbGate gate, QueryDesc *query)
 	XLogRecPtr	wanted = qdb_session_lsn(gate);
 	XLogRecPtr	quorum = InvalidXLogRecPtr;
 
-	qdb_check_prepared_list(gate, query->plannedstmt);
+	qdb_session_callbacks->before_read(gate, query->plannedstmt);
 	qdb_check_lag(gate, query->plannedstmt);
 	if (asks || wanted != InvalidXLogRecPtr)
 	{
@@ -536,8 +536,8 @@ client_authentication(Port *port, int status)
 				 errhint("%s", qdb_primary_hint())));
 	if (status != STATUS_OK)
 		return;
-	qdb_note_login(port);
-	qdb_remember_login_rule(port);
+	if (qdb_after_login != NULL)
+		qdb_after_login(port);
 	if (am_walsender)
 		return;
 	if (qdb_is_bootstrapping() && !is_superuser_name(port->user_name))
@@ -560,7 +560,6 @@ client_authentication(Port *port, int status)
 void
 qdb_install_hooks(void)
 {
-	qdb_install_citus_hooks();
 	qdb_wrap_executor_start(QDB_LAYER_SESSION, executor_start, &prev_executor_start);
 	qdb_wrap_executor_run(QDB_LAYER_SESSION, executor_run, &prev_executor_run);
 	qdb_wrap_utility(QDB_LAYER_SESSION, process_utility, &prev_process_utility);

@@ -1,4 +1,4 @@
-/* hooks.h - the parts behind hooks.c; inside of this folder only */
+/* hooks.h - the parts behind hooks.c */
 #ifndef QDB_HOOKS_H
 #define QDB_HOOKS_H
 
@@ -38,10 +38,6 @@ pg_noreturn extern void qdb_refuse_closed(void);
 /* objects.c */
 extern void qdb_watch_objects(void);
 
-/* prepared_list.c */
-extern void qdb_check_prepared_list(QdbGate gate, const PlannedStmt *plan);
-extern void qdb_finish_prepared_list(void);
-
 /* reads.c */
 extern bool qdb_wait_for_lease(void);
 extern XLogRecPtr qdb_session_lsn(QdbGate gate);
@@ -58,11 +54,6 @@ extern void qdb_note_replay(XLogRecPtr lsn);
 
 /* The transaction has ended. */
 extern void qdb_end_reads(void);
-
-/* remote_commit.c */
-extern void qdb_watch_remote_commit(void);
-extern void qdb_check_remote_commit(XactEvent event);
-extern void qdb_forget_remote_commit(void);
 
 /*
  * replay.c: xmin is that of the snapshot which the transaction has given back to wait, or
@@ -82,8 +73,28 @@ extern void qdb_reset_copied_sequences(const Node *parsetree);
 extern XLogRecPtr qdb_begin_strict_read(TransactionId xmin);
 extern void qdb_finish_strict_read(XLogRecPtr known);
 
-/* lockout.c: called after a successful authentication. */
+/* hooks.c: calls to features that must come between two steps of a hook, so that a layer would not do. */
+typedef struct QdbSessionCallbacks
+{
+	/* On a member, before a query waits for anything that it has to see. */
+	void		(*before_read) (QdbGate gate, const PlannedStmt *plan);
+
+	/* On a member, when the fence has let a commit or a PREPARE pass. */
+	void		(*before_commit) (void);
+
+	/* These two precede the transaction callback of Citus. */
+	void		(*after_commit) (void);
+	void		(*after_prepare_or_abort) (void);
+
+	/* Follows the callbacks of all libraries, while a cancel still works. */
+	void		(*after_callbacks) (XactEvent event);
+} QdbSessionCallbacks;
+
+/* Must be set while the library is loaded. */
+extern const QdbSessionCallbacks *qdb_session_callbacks;
+
+/* If set, called when a client has logged in, including a replication client. */
 struct Port;
-extern void qdb_remember_login_rule(const struct Port *port);
+extern void (*qdb_after_login) (const struct Port *port);
 
 #endif							/* QDB_HOOKS_H */

@@ -92,3 +92,10 @@ qdb_is_citus_query_function(Oid function)
 
 	return is_citus_function_in(function, names) || qdb_reads_intermediate_result(function);
 }
+
+/* A worker's intermediate results are files that another session has written, and the next primary lacks them. */
+bool
+qdb_is_harmless_citus_function(Oid function)
+{
+	return qdb_is_citus_query_function(function) && !(qdb_is_citus_session() && qdb_reads_intermediate_result(function));
+}

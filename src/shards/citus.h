@@ -21,5 +21,6 @@ extern bool qdb_reads_intermediate_result(Oid function);
 
 /* Citus calls these in ordinary queries.  They are volatile, but what they do ends with the transaction. */
 extern bool qdb_is_citus_query_function(Oid function);
+extern bool qdb_is_harmless_citus_function(Oid function);
 
 #endif							/* QDB_SHARDS_CITUS_H */

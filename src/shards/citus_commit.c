@@ -41,7 +41,6 @@
 #include "utils/snapmgr.h"
 
 #include "shards/citus_hooks.h"
-#include "session/hooks.h"
 #include "shards/citus.h"
 #include "shards/citus_plan.h"
 #include "core/router/request.h"

@@ -14,10 +14,11 @@
 #include "utils/memutils.h"
 
 #include "shards/citus_hooks.h"
-#include "session/hooks.h"
+#include "shards/shards.h"
 #include "shards/citus_plan.h"
 #include "core/shards/citus_error.h"
 #include "core/shards/shard_check.h"
+#include "router/backend/distributed.h"
 #include "server/executor.h"
 #include "server/hooks.h"
 
@@ -150,10 +151,27 @@ on_transaction(XactEvent event, void *arg)
 		qdb_after_citus_transaction();
 }
 
-/* Citus is always the first library to be loaded. */
-void
-qdb_install_citus_hooks(void)
+static void
+before_commit(void)
 {
+	qdb_finish_prepared_list();
+	qdb_watch_remote_commit();
+}
+
+static const QdbSessionCallbacks session_callbacks = {
+	.before_read = qdb_check_prepared_list,
+	.before_commit = before_commit,
+	.after_commit = qdb_watch_remote_commit,
+	.after_prepare_or_abort = qdb_forget_remote_commit,
+	.after_callbacks = qdb_check_remote_commit,
+};
+
+/* The callbacks are set on every server.  Citus is always the first library to be loaded. */
+void
+qdb_install_shard_hooks(void)
+{
+	qdb_session_callbacks = &session_callbacks;
+	qdb_distributed = &qdb_routed_citus;
 	if (GetConfigOption(QDB_CITUS_VERSION, true, false) == NULL)
 		return;
 	qdb_wrap_executor_start(QDB_LAYER_CITUS, executor_start, &next_start);

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * citus_hooks.h
- *		Declarations shared by the hooks that exist only if Citus is loaded.
+ *		Declarations shared by the code that runs in the sessions of a node of Citus.
  *
  *-------------------------------------------------------------------------
  */
@@ -9,10 +9,10 @@
 #define QDB_SHARDS_CITUS_HOOKS_H
 
 #include "nodes/parsenodes.h"
-#include "nodes/plannodes.h"
+
+#include "session/hooks.h"
 
 /* ---- citus_hooks.c ---- */
-extern void qdb_install_citus_hooks(void);
 
 /* Called while this error is being raised or handled. */
 extern void qdb_correct_citus_sqlstate(const ErrorData *error);
@@ -43,5 +43,28 @@ typedef struct QdbCitusTask
 /* These enclose each run of the executor and each utility command, for which "plan" is NULL. */
 extern void qdb_enter_citus_task(QdbCitusTask *task, const PlannedStmt *plan);
 extern void qdb_leave_citus_task(const QdbCitusTask *task);
+
+/* ---- prepared_list.c ---- */
+extern void qdb_check_prepared_list(QdbGate gate, const PlannedStmt *plan);
+extern void qdb_finish_prepared_list(void);
+
+/* ---- remote_commit.c ---- */
+extern void qdb_watch_remote_commit(void);
+extern void qdb_check_remote_commit(XactEvent event);
+extern void qdb_forget_remote_commit(void);
+
+/* ---- distributed.c ---- */
+extern const struct QdbDistributed qdb_routed_citus;
+
+/* ---- shard_transfer.c ---- */
+extern void qdb_note_snapshot_import(bool imported);
+extern void qdb_check_shard_transfer(const Query *query);
+
+/* ---- shard_split.c ---- */
+extern void qdb_note_publication(void);
+
+/* Called when Citus asks for the WAL position, and for its queries with an aggregate. */
+extern void qdb_check_split_source(void);
+extern void qdb_check_split_target(void);
 
 #endif							/* QDB_SHARDS_CITUS_HOOKS_H */

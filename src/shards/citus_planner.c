@@ -18,7 +18,6 @@
 #include "utils/lsyscache.h"
 
 #include "shards/citus_hooks.h"
-#include "session/hooks.h"
 #include "shards/citus.h"
 #include "shards/citus_plan.h"
 #include "server/executor.h"

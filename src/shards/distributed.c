@@ -13,14 +13,14 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/distributed.h"
 
 #include "access/xact.h"
 #include "tcop/tcopprot.h"
 
 #include "shards/citus.h"
 #include "shards/citus_plan.h"
-#include "shards/shard_split.h"
+#include "shards/citus_hooks.h"
 #include "server/executor.h"
 #include "server/hooks.h"
 
@@ -76,8 +76,8 @@ only_reads(const PlannedStmt *plan)
  * Called after the executor has started, and before it runs.  The router cannot tell a local table from
  * a distributed one, so both count.  The statements that Citus sends to a worker are local as a rule.
  */
-void
-qdb_check_distributed_query(const PlannedStmt *plan)
+static void
+check_query(const PlannedStmt *plan)
 {
 	has_citus = qdb_database_has_citus();
 	if (!has_citus)
@@ -86,6 +86,15 @@ qdb_check_distributed_query(const PlannedStmt *plan)
 		before_write();
 	else if (qdb_plan_has_mark(plan, QDB_MARK_VOLATILE))
 		qdb_forbid_replay();
+}
+
+/* No older epoch can add a transaction after this list, so one round of recovery resolves them all. */
+static void
+after_executor_start(const PlannedStmt *plan)
+{
+	check_query(plan);
+	if (qdb_citus_lists_prepared(plan))
+		qdb_check_caller("list prepared transactions");
 }
 
 /* These change nothing on a worker.  The statements that they execute are checked separately. */
@@ -121,9 +130,8 @@ is_local_command(const Node *node)
 	}
 }
 
-/* Called before a utility command. */
-void
-qdb_check_distributed_utility(const Node *node)
+static void
+before_utility(const Node *node)
 {
 	if (IsA(node, VariableSetStmt) && ((const VariableSetStmt *) node)->kind == VAR_SET_MULTI &&
 		strcmp(((const VariableSetStmt *) node)->name, "TRANSACTION SNAPSHOT") == 0)
@@ -135,31 +143,31 @@ qdb_check_distributed_utility(const Node *node)
 }
 
 /* Uses no catalog, so it can be called while an error is reported. */
-bool
-qdb_session_uses_citus(void)
+static bool
+session_uses_citus(void)
 {
 	return has_citus;
 }
 
 /* Runs before the callback of Citus. */
-void
-qdb_before_distributed_commit(void)
+static void
+before_commit(void)
 {
 	if (has_written)
 		before_remote_commit();
 }
 
 /* Must not raise an error. */
-void
-qdb_after_distributed_transaction(void)
+static void
+after_transaction(void)
 {
 	has_written = false;
 	qdb_note_snapshot_import(false);
 }
 
 /* Called at the end of a request, before the pins are reported. */
-void
-qdb_announce_distributed(char status)
+static void
+announce(char status)
 {
 	bool		announces = qdb_route_hello->version2 && (status == 'I' ? has_citus && !qdb_is_citus_session() : has_written);
 
@@ -168,8 +176,22 @@ qdb_announce_distributed(char status)
 	router_knows = false;
 }
 
-void
-qdb_watch_distributed(void)
+static void
+after_login(void)
 {
 	qdb_wrap_planner(QDB_LAYER_ROUTED_SESSION, plan_query, &next_planner);
 }
+
+const QdbDistributed qdb_routed_citus = {
+	.after_login = after_login,
+	.after_executor_start = after_executor_start,
+	.before_utility = before_utility,
+	.before_commit = before_commit,
+	.after_transaction = after_transaction,
+	.after_request = announce,
+	.is_in_database = qdb_database_has_citus,
+	.was_in_database = session_uses_citus,
+	.is_own_function = qdb_is_citus_function,
+	.is_query_function = qdb_is_citus_query_function,
+	.is_harmless_function = qdb_is_harmless_citus_function,
+};

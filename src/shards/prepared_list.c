@@ -11,7 +11,7 @@
  */
 #include "postgres.h"
 
-#include "session/hooks.h"
+#include "shards/citus_hooks.h"
 #include "shards/citus.h"
 #include "base/status.h"
 

@@ -10,7 +10,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/distributed.h"
 
 #include "access/xlog.h"
 #include "catalog/pg_type.h"
@@ -18,7 +18,7 @@
 #include "tcop/tcopprot.h"
 #include "utils/builtins.h"
 
-#include "shards/shard_split.h"
+#include "shards/citus_hooks.h"
 
 /* A subscription that has lost its connection tries again after wal_retrieve_retry_interval. */
 #define SILENCE_MS		10000

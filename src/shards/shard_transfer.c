@@ -13,7 +13,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/distributed.h"
 
 #include "access/xact.h"
 #include "access/xlog.h"
@@ -26,7 +26,7 @@
 #include "utils/lsyscache.h"
 
 #include "shards/citus.h"
-#include "shards/shard_split.h"
+#include "shards/citus_hooks.h"
 
 /* No deadlock detector sees this wait. */
 #define TIMEOUT_S		300

@@ -141,7 +141,7 @@ typedef enum QdbOutcome
 #define QDB_PIN_ORIGIN			0x0800
 #define QDB_PIN_BACKUP			0x1000
 
-/* Travels with the pins, but does not keep a session from moving; see backend/distributed.c. */
+/* Travels with the pins, but does not keep a session from moving; see shards/distributed.c. */
 #define QDB_PIN_DISTRIBUTED		0x2000
 
 /*

@@ -20,7 +20,6 @@
 #include "storage/lock.h"
 
 #include "core/link/link_commands.h"
-#include "shards/citus.h"
 
 #define RECORD_TIMEOUT_MS	15000
 
@@ -164,10 +163,9 @@ qdb_release_caller(void)
 	(void) LockRelease(&tag, ShareLock, true);
 }
 
-/* No older epoch can add a transaction after this list, so one round of recovery resolves them all. */
 void
-qdb_check_caller_query(const PlannedStmt *plan)
+qdb_check_caller(const char *action)
 {
-	if (has_caller() && qdb_citus_lists_prepared(plan))
-		admit_caller("list prepared transactions");
+	if (has_caller())
+		admit_caller(action);
 }

@@ -31,7 +31,6 @@
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 
-#include "shards/citus.h"
 #include "base/quorum.h"
 #include "server/executor.h"
 
@@ -124,13 +123,6 @@ is_safe_library(const char *path)
 	return strcmp(name, "quantadb") == 0;
 }
 
-/* A worker's intermediate results are files that another session has written, and the next primary lacks them. */
-bool
-qdb_is_harmless_citus_function(Oid function)
-{
-	return qdb_is_citus_query_function(function) && !(qdb_is_citus_session() && qdb_reads_intermediate_result(function));
-}
-
 static bool
 is_untrusted_language(QdbCacheId cache, Datum key)
 {
@@ -177,7 +169,7 @@ static void
 record_opaque_call(Oid function)
 {
 	qdb_record_effect();
-	if (qdb_is_serving() && !qdb_is_citus_function(function))
+	if (qdb_is_serving() && !qdb_distributed->is_own_function(function))
 		qdb_set_pin(QDB_PIN_EXTENSION, true);
 }
 
@@ -187,7 +179,7 @@ qdb_check_function_effects(Oid function)
 {
 	if (builtin_has_effects(function))
 		qdb_record_effect();
-	else if (is_opaque_function(function, false) && !qdb_is_citus_query_function(function))
+	else if (is_opaque_function(function, false) && !qdb_distributed->is_query_function(function))
 		record_opaque_call(function);
 }
 

@@ -29,6 +29,8 @@
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
 
+const QdbDistributed *qdb_distributed = NULL;
+
 static ClientAuthentication_hook_type next_authentication;
 static ExecutorStart_hook_type next_start;
 static ExecutorRun_hook_type next_run;
@@ -62,10 +64,7 @@ executor_start(QueryDesc *query, int eflags)
 		qdb_check_query_effects(query->plannedstmt);
 	next_start(query, eflags);
 	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
-	{
-		qdb_check_distributed_query(query->plannedstmt);
-		qdb_check_caller_query(query->plannedstmt);
-	}
+		qdb_distributed->after_executor_start(query->plannedstmt);
 	qdb_check_started_query_replay(query);
 	if (signals)
 		qdb_redirect_signals(query->planstate);
@@ -203,7 +202,7 @@ before_utility(const Node *node, bool top_level)
 	qdb_become_busy();
 	qdb_forbid_resend_now();
 	qdb_check_utility_effects(node);
-	qdb_check_distributed_utility(node);
+	qdb_distributed->before_utility(node);
 	qdb_report_seen();
 	if (kind == TRANS_STMT_ROLLBACK_PREPARED)
 		qdb_fence_caller("roll back a prepared transaction");
@@ -308,7 +307,7 @@ on_transaction(XactEvent event, void *arg)
 		if (event == XACT_EVENT_PRE_PREPARE)
 			qdb_fence_caller("prepare a transaction");
 		else
-			qdb_before_distributed_commit();
+			qdb_distributed->before_commit();
 		qdb_track_before_commit();
 		write_commit_receipt(event, NULL);
 	}
@@ -317,7 +316,7 @@ on_transaction(XactEvent event, void *arg)
 		qdb_track_after_transaction(event != XACT_EVENT_ABORT);
 		qdb_reset_effects();
 		qdb_replay_after_transaction();
-		qdb_after_distributed_transaction();
+		qdb_distributed->after_transaction();
 		qdb_release_caller();
 		continues = notifies = signals = has_receipt = false;
 	}
@@ -363,7 +362,7 @@ authenticated(Port *port, int status)
 	qdb_register_last_callback(write_commit_receipt);
 	qdb_watch_changes();
 	qdb_watch_effects();
-	qdb_watch_distributed();
+	qdb_distributed->after_login();
 	qdb_watch_seed();
 	if (qdb_route_hello->version2)
 		qdb_watch_signatures();

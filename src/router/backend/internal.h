@@ -18,13 +18,10 @@
 #include "nodes/plannodes.h"
 #include "tcop/cmdtag.h"
 
-#include "core/router/request.h"
+#include "router/backend/distributed.h"
 #include "router/backend/routed.h"
 
 /* ---- login.c ---- */
-extern const QdbRouteHello *qdb_route_hello;	/* NULL for a direct
-												 * connection */
-
 extern void qdb_accept_router(Port *port);
 extern void qdb_admit_router(Port *port);
 extern void qdb_restore_ssl_in_use(Port *port);
@@ -47,7 +44,6 @@ extern void qdb_report_seen(void);
 
 /* ---- output.c ---- */
 extern void qdb_watch_output(void);
-extern bool qdb_is_serving(void);	/* false during login and restore */
 extern void qdb_discard_output(void);
 extern void qdb_receive_note(QdbNoteKind kind, QdbNote *note);
 extern bool qdb_receive_announcement(QdbNote *note);
@@ -73,7 +69,6 @@ extern void qdb_report_session_state(bool idle);
 /* ---- pins.c ---- */
 extern void qdb_watch_seed(void);
 extern void qdb_pin_before_commit(void);
-extern void qdb_set_pin(uint16 pin, bool holds);
 extern void qdb_pin_query(const QueryDesc *query);
 extern void qdb_pin_new_relation(Oid oid);
 extern void qdb_pin_utility(NodeTag kind, const PlannedStmt *pstmt);
@@ -89,37 +84,20 @@ extern void qdb_forbid_resend_now(void);
 
 /* ---- effects.c ---- */
 extern void qdb_watch_effects(void);
-extern void qdb_record_effect(void);
-extern bool qdb_is_harmless_citus_function(Oid function);
 extern void qdb_check_query_effects(const PlannedStmt *plan);
 extern void qdb_check_utility_effects(const Node *node);
 extern void qdb_check_function_effects(Oid function);
 extern void qdb_reset_effects(void);
 extern bool qdb_is_slot_function(Oid function);
 
-/* ---- distributed.c ---- */
-extern void qdb_watch_distributed(void);
-extern void qdb_check_distributed_query(const PlannedStmt *plan);
-extern void qdb_check_distributed_utility(const Node *node);
-extern bool qdb_session_uses_citus(void);
-extern void qdb_before_distributed_commit(void);
-extern void qdb_after_distributed_transaction(void);
-extern void qdb_announce_distributed(char status);
-
-/* ---- shard_transfer.c ---- */
-extern void qdb_note_snapshot_import(bool imported);
-extern void qdb_check_shard_transfer(const Query *query);
-
 /* ---- caller_fence.c ---- */
 
 /* Raises "cannot <action>" if the session came through a link from a deposed primary. */
 extern void qdb_fence_caller(const char *action);
 extern void qdb_release_caller(void);
-extern void qdb_check_caller_query(const PlannedStmt *plan);
 
 /* ---- replay.c ---- */
 extern bool qdb_transaction_is_replayable(void);
-extern void qdb_forbid_replay(void);
 extern void qdb_replay_begin_block(void);
 extern void qdb_replay_after_transaction(void);
 extern void qdb_digest_answer(char type, const char *body, size_t length);
@@ -149,7 +127,6 @@ extern void qdb_keep_answer(char type, const char *body, size_t length);
 extern bool qdb_kept_answer(QdbBytes *answer);
 extern void qdb_next_receipts(void);
 extern bool qdb_request_has_receipt(void);
-extern void qdb_keep_request_in_doubt(void);
 
 /* Records the tag of a completed statement, which PostgreSQL sends only after the commit. */
 extern void qdb_expect_tag(CommandTag tag, uint64 rows);
@@ -177,7 +154,6 @@ extern void qdb_become_busy(void);
 extern bool qdb_is_busy(void);
 extern void qdb_become_idle(void);
 extern void qdb_wait_at_most(long ms);
-extern void qdb_wait_briefly(void);
 extern void qdb_publish_pins(uint16 pins);
 extern bool qdb_session_is_carried(void);
 extern void qdb_mark_departed(void);

@@ -32,7 +32,6 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
-#include "config/differences_shmem.h"
 #include "base/status.h"
 #include "net/channel.h"
 #include "net/client_ca.h"
@@ -43,6 +42,7 @@
 #define OPENING_US		INT64CONST(200000)
 
 const QdbRouteHello *qdb_route_hello = NULL;
+bool		qdb_client_lacks_tls = false;
 
 /*
  * pg_hba.conf often trusts loopback addresses, meaning the users of this machine.  A client that is

@@ -300,7 +300,7 @@ end_request(char status)
 		continue_move(status);
 		return false;
 	}
-	qdb_announce_distributed(status);
+	qdb_distributed->after_request(status);
 	qdb_report_session_state(idle);
 	qdb_report_transcript(status);
 	if (phase == PHASE_SERVING)
@@ -320,8 +320,8 @@ is_about_this_node(QdbBytes error)
 	bool		lags = qdb_route_hello->epoch == 0 && strcmp(sqlstate, "55000") == 0;
 
 	/* Citus raises an error if the postmaster dies while it waits for a worker (core/shards/citus_error.c). */
-	if (MyProc != NULL && (strcmp(sqlstate, "08007") == 0 || strcmp(sqlstate, "XX000") == 0) && qdb_session_uses_citus() &&
-		!PostmasterIsAliveInternal())
+	if (MyProc != NULL && (strcmp(sqlstate, "08007") == 0 || strcmp(sqlstate, "XX000") == 0) &&
+		qdb_distributed->was_in_database() && !PostmasterIsAliveInternal())
 		return true;
 	if (MyProc == NULL || (strcmp(sqlstate, "25006") != 0 && strncmp(sqlstate, "57P", 3) != 0 && !lags))
 		return false;

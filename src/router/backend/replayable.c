@@ -29,7 +29,6 @@
 #include "utils/memutils.h"
 #include "utils/syscache.h"
 
-#include "shards/citus.h"
 
 /* The transaction has an advisory lock or a lock from LOCK TABLE. */
 static bool has_explicit_lock = false;
@@ -141,8 +140,8 @@ qdb_is_plain_function(Oid function)
 
 	if (*slot == function)
 		return true;
-	if (!is_transparent_function(function, false) && function != F_PG_SLEEP && !qdb_is_harmless_citus_function(function) &&
-		!reports_cluster_state(function))
+	if (!is_transparent_function(function, false) && function != F_PG_SLEEP &&
+		!qdb_distributed->is_harmless_function(function) && !reports_cluster_state(function))
 		return false;
 	if (function < FirstGenbkiObjectId)
 		*slot = function;
@@ -287,7 +286,8 @@ qdb_check_utility_replay(const Node *node, bool top_level)
 {
 	if (!qdb_transaction_is_replayable() && !qdb_is_replaying())
 		return;
-	if (IsA(node, LockStmt) && top_level && ((const LockStmt *) node)->mode < AccessExclusiveLock && !qdb_database_has_citus())
+	if (IsA(node, LockStmt) && top_level && ((const LockStmt *) node)->mode < AccessExclusiveLock &&
+		!qdb_distributed->is_in_database())
 		take_explicit_lock();
 	else if (!is_replayable_command(node, top_level))
 		qdb_forbid_replay();

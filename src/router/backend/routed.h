@@ -12,6 +12,9 @@
 
 #include "core/state/state.h"
 
+/* True in a routed session whose client does not use TLS, whatever the router's link uses. */
+extern bool qdb_client_lacks_tls;
+
 extern void qdb_install_routed(void);
 extern void qdb_install_replay_window(void);
 extern void qdb_routed_shmem_request(void);

@@ -123,7 +123,8 @@ qdb_track_function(Oid function)
 {
 	qdb_pin_function(function);
 	may_have_changed = may_have_changed || function == F_SET_CONFIG ||
-		(function >= FirstNormalObjectId && is_written_in_c(function) && !qdb_is_harmless_citus_function(function));
+		(function >= FirstNormalObjectId && is_written_in_c(function) &&
+		 !qdb_distributed->is_harmless_function(function));
 }
 
 static void

@@ -4,7 +4,7 @@
  *		Recognize a request that Citus may have committed on a worker without a receipt.
  *
  * The backend relies on this for each statement that satisfies qdb_may_commit_remotely()
- * (backend/distributed.c).  A statement whose text is unknown here therefore counts as one.
+ * (shards/distributed.c).  A statement whose text is unknown here therefore counts as one.
  *
  *-------------------------------------------------------------------------
  */
