@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "bin/upgrade/upgrade.h"
+#include "bin/upgrade/internal.h"
 
 #define LENGTH(array)	(sizeof(array) / sizeof((array)[0]))
 

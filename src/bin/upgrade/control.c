@@ -18,7 +18,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "bin/upgrade/upgrade.h"
+#include "bin/upgrade/internal.h"
 
 #define SERVER_OUTPUT	QDB_UPGRADE_DIR "/server_output"	/* its path */
 #define CONFIG_FILE		QDB_UPGRADE_DIR "/config_file"	/* its path */

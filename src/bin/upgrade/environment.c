@@ -15,7 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "bin/upgrade/upgrade.h"
+#include "bin/upgrade/internal.h"
 
 #define ENVIRONMENT		QDB_UPGRADE_DIR "/environment"
 #define TEMPORARY		ENVIRONMENT ".tmp"

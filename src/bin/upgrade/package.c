@@ -22,7 +22,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "bin/upgrade/upgrade.h"
+#include "bin/upgrade/internal.h"
 
 #define MAX_PATH_BYTES	1024
 #define TABLE_LIST		QDB_UPGRADE_DIR "/tables"

@@ -17,7 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "bin/upgrade/upgrade.h"
+#include "bin/upgrade/internal.h"
 
 #define SCAN_MS			600000
 #define POLL_MS			200

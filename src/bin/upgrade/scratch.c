@@ -21,7 +21,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "bin/upgrade/upgrade.h"
+#include "bin/upgrade/internal.h"
 
 #define TEMPLATE		QDB_UPGRADE_DIR "/template"
 #define TRIAL_LOG		QDB_SCRATCH "/server.log"

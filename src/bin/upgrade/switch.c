@@ -20,7 +20,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "bin/upgrade/upgrade.h"
+#include "bin/upgrade/internal.h"
 
 #define OLD_TABLESPACE	QDB_UPGRADE_DIR "/old_tablespace"	/* its name */
 

@@ -15,7 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "bin/upgrade/upgrade.h"
+#include "bin/upgrade/internal.h"
 
 void
 qdb_fail_on_file(const char *action, const char *path)

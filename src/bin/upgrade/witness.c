@@ -19,7 +19,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "bin/upgrade/upgrade.h"
+#include "bin/upgrade/internal.h"
 
 #define WITNESS_DIR		"quantadb_witness"
 #define WITNESS_DATA	WITNESS_DIR "/pg_replslot"

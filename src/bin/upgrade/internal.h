@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * upgrade.h
+ * internal.h
  *		What the parts of "quantadb upgrade" share.
  *
  * pg_upgrade never sees the member's data directory.  It converts a scratch
@@ -14,8 +14,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_BIN_UPGRADE_UPGRADE_H
-#define QDB_BIN_UPGRADE_UPGRADE_H
+#ifndef QDB_BIN_UPGRADE_INTERNAL_H
+#define QDB_BIN_UPGRADE_INTERNAL_H
 
 #include <stddef.h>
 #include <sys/types.h>
@@ -263,4 +263,4 @@ extern char *qdb_last_output(void);
 extern void qdb_show_output(void);
 extern _Noreturn void qdb_fail_with_output(const char *hint, const char *what);
 
-#endif							/* QDB_BIN_UPGRADE_UPGRADE_H */
+#endif							/* QDB_BIN_UPGRADE_INTERNAL_H */
