@@ -52,7 +52,13 @@ extern const QdbCliCommand qdb_cli_config;
 extern const QdbCliCommand qdb_cli_restart;
 extern const QdbCliCommand qdb_cli_upgrade;
 
-/* ---- main.c ---- */
+/* ---- options.c ---- */
+extern void qdb_cli_add_options(const QdbCliOption *options);
+extern void qdb_cli_print_options(void);
+extern _Noreturn void qdb_cli_fail_usage(void);
+
+/* Returns the index of the first argument that is not an option. */
+extern int	qdb_cli_parse_options(int argc, char **argv, bool stop_at_argument);
 
 /* The option's value: NULL if it was not given, and "" if it takes none. */
 extern const char *qdb_cli_option(const char *name);

@@ -13,9 +13,8 @@
 
 #include "bin/upgrade/internal.h"
 
+#define WITNESS_DATA	QDB_WITNESS_HOME "/pg_replslot"
 #define LENGTH(array)	(sizeof(array) / sizeof((array)[0]))
-
-QdbLocalServer qdb_local = {.wal_level = "replica",.max_slots = 10};
 
 typedef struct Refusal
 {
@@ -56,6 +55,18 @@ static const Refusal live_refusals[] = {
 	"Stop one node at a time and run pg_checksums, until data checksums are enabled on all nodes or on none."},
 };
 
+/* On the host of a witness, make the witness's data directory the working directory. */
+static void
+enter_witness(void)
+{
+	if (!qdb_exists(WITNESS_DATA "/quantadb/identity"))
+		return;
+	if (chdir(WITNESS_DATA) != 0)
+		qdb_fail_on_file("access directory", WITNESS_DATA);
+	qdb_local.witness_host = qdb_local.directory;
+	qdb_local.directory = qdb_format("%s/" WITNESS_DATA, qdb_local.witness_host);
+}
+
 void
 qdb_find_data_directory(void)
 {
@@ -82,7 +93,7 @@ qdb_find_data_directory(void)
 	qdb_local.directory = realpath(path, NULL);
 	if (qdb_local.directory == NULL || chdir(path) != 0)
 		qdb_fail_on_file("access data directory", path);
-	qdb_enter_witness();
+	enter_witness();
 	if (!qdb_exists("quantadb/identity"))
 		qdb_upgrade_fail("Run this command on each data node, and on the host of each witness.",
 						 "\"%s\" is not the data directory of a cluster member", path);

@@ -17,6 +17,7 @@
 #ifndef QDB_BIN_UPGRADE_INTERNAL_H
 #define QDB_BIN_UPGRADE_INTERNAL_H
 
+#include <signal.h>
 #include <stddef.h>
 #include <sys/types.h>
 
@@ -25,6 +26,8 @@
 
 #define QDB_UPGRADE_LOG		"quantadb/upgrade.log"
 #define QDB_KEPT_OUTPUT		"quantadb/pg_upgrade_output.d"
+#define QDB_WITNESS_HOME	"quantadb_witness"
+#define QDB_TABLE_LIST		QDB_UPGRADE_DIR "/tables"
 #define QDB_SCRATCH			QDB_UPGRADE_DIR "/scratch"
 #define QDB_SCRATCH_OLD		QDB_SCRATCH "/old"
 #define QDB_SCRATCH_NEW		QDB_SCRATCH "/new"
@@ -33,6 +36,7 @@
 typedef struct QdbLocalServer
 {
 	const char *directory;
+	const char *witness_host;	/* the host's directory; NULL on a data node */
 	const char *old_bindir;
 	const char *new_bindir;
 	int			major;
@@ -51,8 +55,6 @@ typedef struct QdbLocalServer
 	int64_t		max_pause_ms;
 	const char *tablespace_version; /* name of its directory in a tablespace */
 } QdbLocalServer;
-
-extern QdbLocalServer qdb_local;
 
 typedef struct QdbNames
 {
@@ -91,10 +93,16 @@ typedef struct QdbUpgradeProgress
 #define QDB_ENCODED(name) \
 	"format('convert_from(decode(%L, ''hex''), getdatabaseencoding())', encode(convert_to(" name ", getdatabaseencoding()), 'hex'))"
 
-/* ---- upgrade.c ---- */
+typedef void (*QdbCleanup) (const char *message);
 
-/* Print the error, abort the attempt if this node has joined one, and exit.  The hint may be NULL. */
+/* ---- common.c ---- */
+extern QdbLocalServer qdb_local;
+extern QdbCleanup qdb_failure_cleanup;
+extern volatile sig_atomic_t qdb_interrupted;
+
+/* Print the error, run the cleanup, which aborts this node's attempt, and exit.  The hint may be NULL. */
 extern _Noreturn void qdb_upgrade_fail(const char *hint, const char *format,...) __attribute__((format(printf, 2, 3)));
+extern _Noreturn void qdb_fail_on_file(const char *action, const char *path);
 
 /* Fail if the user has interrupted the command. */
 extern void qdb_check_interrupt(void);
@@ -173,20 +181,14 @@ extern void qdb_prepare_new_cluster(void);
 /* Run pg_upgrade on a copy of the catalogs.  In a rehearsal, end is NULL. */
 extern void qdb_convert_catalogs(const QdbNames *tables, const QdbWalEnd *end, unsigned timeline);
 extern void qdb_begin_timeline(unsigned timeline, const char *history);
-
-/* Run one statement for each line in the converted copy.  Returns whether all succeeded. */
-extern bool qdb_run_in_new_cluster(const char *database, const char *script);
 extern void qdb_check_new_configuration(void);
 extern void qdb_stop_scratch_servers(void);
 
-/* ---- upgrade_package.c ---- */
+/* ---- package.c ---- */
 extern void qdb_write_package(const QdbNames *tables);
 extern uint32_t qdb_package_checksum(void);
 extern int64_t qdb_package_bytes(void);
 extern void qdb_stage_package(void);
-
-/* Link this node's tables into the staged directories.  In a rehearsal, tables may be dropped meanwhile. */
-extern void qdb_link_tables(bool rehearsal);
 
 /* ---- switch.c ---- */
 extern QdbUpgradeProgress qdb_read_progress(void);
@@ -200,15 +202,13 @@ extern void qdb_remove_stage(void);
 extern void qdb_remove_upgrade_files(void);
 extern void qdb_switch_files(QdbUpgradeProgress *progress);
 
-/* ---- witness.c ---- */
+/* Link this node's tables into the staged directories.  In a rehearsal, tables may be dropped meanwhile. */
+extern void qdb_link_tables(bool rehearsal);
 
-/* On the host of a witness, make the witness's data directory the working directory. */
-extern void qdb_enter_witness(void);
-extern bool qdb_is_on_witness(void);
+/* ---- witness.c ---- */
 extern QdbExit qdb_upgrade_witness(void);
 
 /* ---- system.c ---- */
-extern _Noreturn void qdb_fail_on_file(const char *action, const char *path);
 extern void qdb_add_name(QdbNames *names, const char *name);
 extern void qdb_sort_names(QdbNames *names);
 
@@ -254,6 +254,9 @@ extern bool qdb_run_shell(const char *command, int64_t limit_ms);
 /* Run "pg_ctl start" with the old server's environment. */
 extern bool qdb_start_postgres(const char *bindir, const char *directory, const char *log, const char *options);
 extern bool qdb_stop_postgres(const char *bindir, const char *directory);
+
+/* Run one statement for each line in the converted copy.  Returns whether all succeeded. */
+extern bool qdb_run_in_new_cluster(const char *database, const char *script);
 
 /* One word for the shell. */
 extern char *qdb_quote_for_shell(const char *text);

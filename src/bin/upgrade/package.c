@@ -25,7 +25,6 @@
 #include "bin/upgrade/internal.h"
 
 #define MAX_PATH_BYTES	1024
-#define TABLE_LIST		QDB_UPGRADE_DIR "/tables"
 
 typedef enum EntryKind
 {
@@ -242,11 +241,11 @@ stage_entry(const Entry *entry, const char *path, const char *data, FILE *tables
 void
 qdb_stage_package(void)
 {
-	FILE	   *tables = fopen(TABLE_LIST, "we");
+	FILE	   *tables = fopen(QDB_TABLE_LIST, "we");
 	Entry		entry;
 
 	if (tables == NULL)
-		qdb_fail_on_file("create file", TABLE_LIST);
+		qdb_fail_on_file("create file", QDB_TABLE_LIST);
 	qdb_create_stage();
 	open_package("re");
 	do
@@ -264,60 +263,5 @@ qdb_stage_package(void)
 	} while (entry.kind != ENTRY_END);
 	fclose(package);
 	if (ferror(tables) || fclose(tables) != 0)
-		qdb_fail_on_file("write file", TABLE_LIST);
-}
-
-/* Returns false if the old file does not exist.  Replay after a restart may have replaced one that is linked. */
-static bool
-link_file(const char *from, const char *to)
-{
-	struct stat source;
-	struct stat target;
-	bool		found = stat(from, &source) == 0;
-
-	if (!found && errno != ENOENT)
-		qdb_fail_on_file("stat", from);
-	if (lstat(to, &target) == 0)
-	{
-		if (found && source.st_ino == target.st_ino)
-			return true;
-		if (unlink(to) != 0)
-			qdb_fail_on_file("remove", to);
-	}
-	if (found && link(from, to) != 0 && (errno != ENOENT || qdb_exists(from)))
-		qdb_fail_on_file("create a hard link to", from);
-	return found;
-}
-
-static bool
-link_fork(const char *from, const char *to, const char *fork)
-{
-	for (int segment = 0;; segment++)
-	{
-		char	   *suffix = segment == 0 ? qdb_format("%s", fork) : qdb_format("%s.%d", fork, segment);
-
-		if (!link_file(qdb_format("%s%s", from, suffix), qdb_format("%s%s", to, suffix)))
-			return segment > 0;
-	}
-}
-
-void
-qdb_link_tables(bool rehearsal)
-{
-	char	   *rest = qdb_read_whole_file(TABLE_LIST, NULL);
-
-	if (rest == NULL)
-		qdb_fail_on_file("open file", TABLE_LIST);
-	while (rest != NULL && *rest != '\0')
-	{
-		const char *from = strsep(&rest, "\t");
-		const char *to = rest != NULL ? qdb_staged_path(strsep(&rest, "\n")) : NULL;
-
-		if (to == NULL)
-			qdb_upgrade_fail(NULL, "file \"%s\" is incomplete", TABLE_LIST);
-		if (!link_fork(from, to, "") && !rehearsal)
-			qdb_upgrade_fail("Replace the data of this node.", "file \"%s\" of the primary does not exist on this node", from);
-		(void) link_fork(from, to, "_fsm");
-		(void) link_fork(from, to, "_vm");
-	}
+		qdb_fail_on_file("write file", QDB_TABLE_LIST);
 }

@@ -154,6 +154,14 @@ qdb_stop_postgres(const char *bindir, const char *directory)
 	return qdb_run("/", "", qdb_format("%s/pg_ctl", bindir), "stop", "-D", directory, "-m", "fast", "-t", WAIT_SECONDS, QDB_CLI_END);
 }
 
+bool
+qdb_run_in_new_cluster(const char *database, const char *script)
+{
+	return qdb_run(".", script, qdb_format("%s/postgres", qdb_local.new_bindir), "--single", "-b",
+				   "-D", qdb_format("%s/" QDB_SCRATCH_NEW, qdb_local.directory), "-c", "wal_log_hints=on",
+				   "-c", "exit_on_error=on", "-c", "search_path=", "--", database, QDB_CLI_END);
+}
+
 char *
 qdb_quote_for_shell(const char *text)
 {

@@ -304,13 +304,6 @@ describe_old_history(const QdbWalEnd *end)
 	return qdb_format("%s" QDB_OLD_TIMELINE "%u\t%s\n", text, end->timeline, end->lsn);
 }
 
-bool
-qdb_run_in_new_cluster(const char *database, const char *script)
-{
-	return qdb_run(".", script, new_program("postgres"), "--single", "-b", "-D", absolute(QDB_SCRATCH_NEW), "-c", "wal_log_hints=on",
-				   "-c", "exit_on_error=on", "-c", "search_path=", "--", database, QDB_CLI_END);
-}
-
 /*
  * WAL continues after the old WAL, on a timeline without a parent.  Its history
  * file is not archived, because recovery of an older backup would try to follow it.
@@ -396,7 +389,7 @@ void
 qdb_check_new_configuration(void)
 {
 	qdb_copy_file("postgresql.auto.conf", QDB_SCRATCH_NEW "/postgresql.auto.conf");
-	if ((!qdb_is_on_witness() && !start_with_configuration()) ||
+	if ((qdb_local.witness_host == NULL && !start_with_configuration()) ||
 		!qdb_run(".", "SELECT ('line ' || line_number || ' of pg_hba.conf: ' || error)::int FROM pg_catalog.pg_hba_file_rules"
 				 " WHERE error IS NOT NULL AND type IS NULL\n",
 				 new_program("postgres"), "--single", "-b", "-D", absolute(QDB_SCRATCH_NEW),

@@ -103,6 +103,61 @@ qdb_create_stage(void)
 	qdb_store_text(OLD_TABLESPACE, qdb_local.tablespace_version);
 }
 
+/* Returns false if the old file does not exist.  Replay after a restart may have replaced one that is linked. */
+static bool
+link_file(const char *from, const char *to)
+{
+	struct stat source;
+	struct stat target;
+	bool		found = stat(from, &source) == 0;
+
+	if (!found && errno != ENOENT)
+		qdb_fail_on_file("stat", from);
+	if (lstat(to, &target) == 0)
+	{
+		if (found && source.st_ino == target.st_ino)
+			return true;
+		if (unlink(to) != 0)
+			qdb_fail_on_file("remove", to);
+	}
+	if (found && link(from, to) != 0 && (errno != ENOENT || qdb_exists(from)))
+		qdb_fail_on_file("create a hard link to", from);
+	return found;
+}
+
+static bool
+link_fork(const char *from, const char *to, const char *fork)
+{
+	for (int segment = 0;; segment++)
+	{
+		char	   *suffix = segment == 0 ? qdb_format("%s", fork) : qdb_format("%s.%d", fork, segment);
+
+		if (!link_file(qdb_format("%s%s", from, suffix), qdb_format("%s%s", to, suffix)))
+			return segment > 0;
+	}
+}
+
+void
+qdb_link_tables(bool rehearsal)
+{
+	char	   *rest = qdb_read_whole_file(QDB_TABLE_LIST, NULL);
+
+	if (rest == NULL)
+		qdb_fail_on_file("open file", QDB_TABLE_LIST);
+	while (rest != NULL && *rest != '\0')
+	{
+		const char *from = strsep(&rest, "\t");
+		const char *to = rest != NULL ? qdb_staged_path(strsep(&rest, "\n")) : NULL;
+
+		if (to == NULL)
+			qdb_upgrade_fail(NULL, "file \"%s\" is incomplete", QDB_TABLE_LIST);
+		if (!link_fork(from, to, "") && !rehearsal)
+			qdb_upgrade_fail("Replace the data of this node.", "file \"%s\" of the primary does not exist on this node", from);
+		(void) link_fork(from, to, "_fsm");
+		(void) link_fork(from, to, "_vm");
+	}
+}
+
 /*
  * Neither attempt moves anything.  A directory cannot replace one that is not
  * empty, and the kernel looks at that last: after mount points, permissions and

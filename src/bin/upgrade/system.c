@@ -18,12 +18,6 @@
 #include "bin/upgrade/internal.h"
 
 void
-qdb_fail_on_file(const char *action, const char *path)
-{
-	qdb_upgrade_fail(NULL, "could not %s \"%s\": %s", action, path, strerror(errno));
-}
-
-void
 qdb_add_name(QdbNames *names, const char *name)
 {
 	/* The capacity doubles at each power of two. */

@@ -57,7 +57,6 @@ static QdbUpgradeProgress progress;
 static long long attempt = 0;	/* that a failure here has to abort */
 static bool owns_files = false;
 static bool switching = false;
-static volatile sig_atomic_t interrupted = false;
 
 static const QdbCliOption options[] = {
 	{"to", 0, "VERSION", "the new major version of PostgreSQL"},
@@ -83,56 +82,25 @@ abort_attempt(const char *reason)
 	}
 }
 
-void
-qdb_upgrade_fail(const char *hint, const char *format,...)
+static void
+clean_up_after_failure(const char *message)
 {
-	static bool failing = false;
-	char		message[1024];
-	va_list		arguments;
+	if (attempt != 0)
+		abort_attempt(message);
+	if (switching)
+		qdb_cli_hint("The upgrade is decided. The cluster accepts no writes until a majority of the voters"
+					 " runs PostgreSQL %d. Remove the cause, and run this command again.", qdb_local.target);
+	(void) qdb_warn_if_unmanaged();
 
-	va_start(arguments, format);
-	vsnprintf(message, sizeof(message), format, arguments);
-	va_end(arguments);
-	qdb_cli_error("%s", message);
-	if (hint != NULL)
-		qdb_cli_hint("%s", hint);
-	if (!failing)
-	{
-		failing = true;
-		if (attempt != 0)
-			abort_attempt(message);
-		if (switching)
-			qdb_cli_hint("The upgrade is decided. The cluster accepts no writes until a majority of the voters runs PostgreSQL %d."
-						 " Remove the cause, and run this command again.", qdb_local.target);
-		(void) qdb_warn_if_unmanaged();
-
-		/* I22: the report of staged files may still decide the upgrade. */
-		if (owns_files && progress.step == QDB_NOT_STAGED)
-			qdb_remove_upgrade_files();
-	}
-	exit(QDB_EXIT_FAILED);
-}
-
-PGresult *
-qdb_require_result(PGresult *result)
-{
-	if (result != NULL)
-		return result;
-	(void) qdb_cli_report_failure();
-	qdb_upgrade_fail(NULL, "a request to this node's server failed");
+	/* I22: the report of staged files may still decide the upgrade. */
+	if (owns_files && progress.step == QDB_NOT_STAGED)
+		qdb_remove_upgrade_files();
 }
 
 static void
 note_interrupt(int number)
 {
-	interrupted = true;
-}
-
-void
-qdb_check_interrupt(void)
-{
-	if (interrupted)
-		qdb_upgrade_fail(NULL, "interrupted");
+	qdb_interrupted = true;
 }
 
 static bool
@@ -547,12 +515,13 @@ run_upgrade(int count, char **arguments)
 {
 	int64_t		max_pause_ms = qdb_cli_duration("max-pause", DEFAULT_PAUSE_MS);
 
+	qdb_failure_cleanup = clean_up_after_failure;
 	qdb_local.max_pause_ms = max_pause_ms;
 	parse_arguments();
 	set_up_process();
 	qdb_find_new_programs();
 	qdb_find_data_directory();
-	if (qdb_is_on_witness())
+	if (qdb_local.witness_host != NULL)
 		return qdb_upgrade_witness();
 	take_over_files();
 	if (progress.step > QDB_STAGED)

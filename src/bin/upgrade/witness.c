@@ -21,30 +21,9 @@
 
 #include "bin/upgrade/internal.h"
 
-#define WITNESS_DIR		"quantadb_witness"
-#define WITNESS_DATA	WITNESS_DIR "/pg_replslot"
 #define ROUTER_IDENTITY	"format=4\n"
 #define LOCK			"quantadb/upgrade.lock"
 #define OBSOLETE		QDB_SCRATCH "/obsolete"
-
-static const char *host_directory = NULL;
-
-void
-qdb_enter_witness(void)
-{
-	if (!qdb_exists(WITNESS_DATA "/quantadb/identity"))
-		return;
-	if (chdir(WITNESS_DATA) != 0)
-		qdb_fail_on_file("access directory", WITNESS_DATA);
-	host_directory = qdb_local.directory;
-	qdb_local.directory = qdb_format("%s/" WITNESS_DATA, host_directory);
-}
-
-bool
-qdb_is_on_witness(void)
-{
-	return host_directory != NULL;
-}
 
 static char *
 read_text(const char *path)
@@ -85,8 +64,8 @@ inspect_witness(const char *identity)
 	qdb_local.segment_size = find_segment_size();
 	qdb_local.superuser = "postgres";
 	qdb_local.scratch_settings = "";
-	qdb_local.config_file = qdb_format("%s/" WITNESS_DIR "/postgresql.conf", host_directory);
-	qdb_local.hba_file = qdb_format("%s/" WITNESS_DIR "/pg_hba.conf", host_directory);
+	qdb_local.config_file = qdb_format("%s/" QDB_WITNESS_HOME "/postgresql.conf", qdb_local.witness_host);
+	qdb_local.hba_file = qdb_format("%s/" QDB_WITNESS_HOME "/pg_hba.conf", qdb_local.witness_host);
 	qdb_local.ident_file = "/dev/null";
 }
 
