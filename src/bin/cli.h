@@ -4,7 +4,7 @@
  *		What the commands of the program quantadb share.
  *
  * The program is a client of the SQL functions.  It keeps no state, and it is
- * not linked with the library or with the server's code.
+ * not linked with the extension's library.
  *
  *-------------------------------------------------------------------------
  */

@@ -2,6 +2,9 @@
 # Everything is installed into the server's own directories, so that several versions do not conflict.
 program_sources = $(sort $(wildcard src/bin/*.c src/bin/*/*.c))
 
+# These must match the server's headers.  Debian keeps them in pkglibdir, because all versions share libdir.
+program_libdir  = $(if $(wildcard $(pkglibdir)/libpgport.a),$(pkglibdir),$(libdir))
+
 all: build/bin/quantadb
 install: install-program
 uninstall: uninstall-program
@@ -9,7 +12,7 @@ uninstall: uninstall-program
 build/bin/quantadb: $(program_sources) $(wildcard src/bin/*.h src/bin/*/*.h) src/core/upgrade/upgrade_files.h quantadb.control build/server
 	@mkdir -p $(@D)
 	$(CC) $(filter-out -MMD -MP,$(CFLAGS)) $(CPPFLAGS) -D_GNU_SOURCE -DQDB_VERSION='"$(extension_version)"' -o $@ $(program_sources) \
-		$(LDFLAGS) $(LDFLAGS_EX) $(libpq)
+		$(LDFLAGS) $(LDFLAGS_EX) $(program_libdir)/libpgcommon.a $(program_libdir)/libpgport.a $(libpq)
 
 .PHONY: install-program uninstall-program
 install-program: build/bin/quantadb

@@ -6,15 +6,14 @@
  *
  *-------------------------------------------------------------------------
  */
-#include <stdlib.h>
-#include <string.h>
+#include "postgres_fe.h"
+
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "bin/upgrade/internal.h"
 
 #define WITNESS_DATA	QDB_WITNESS_HOME "/pg_replslot"
-#define LENGTH(array)	(sizeof(array) / sizeof((array)[0]))
 
 typedef struct Refusal
 {
@@ -216,7 +215,7 @@ refuse_any(const Refusal *refusals, size_t count)
 void
 qdb_inspect_cluster(void)
 {
-	refuse_any(live_refusals, LENGTH(live_refusals));
+	refuse_any(live_refusals, lengthof(live_refusals));
 }
 
 PGresult *
@@ -247,7 +246,7 @@ list_tables(const char *database, QdbNames *tables)
 	PGconn	   *connection = qdb_open_database(database);
 	PGresult   *result;
 
-	for (size_t i = 0; i < LENGTH(database_refusals); i++)
+	for (size_t i = 0; i < lengthof(database_refusals); i++)
 		refuse_if_found(&database_refusals[i], qdb_query_database(connection, database_refusals[i].query, NULL));
 	result = qdb_query_database(connection,
 								"SELECT pg_relation_filepath(oid) FROM pg_class WHERE relkind IN ('r', 'm', 't', 'i')"
@@ -267,7 +266,7 @@ qdb_inspect_databases(void)
 	QdbNames	tables = {0};
 	PGresult   *databases;
 
-	refuse_any(cluster_refusals, LENGTH(cluster_refusals));
+	refuse_any(cluster_refusals, lengthof(cluster_refusals));
 	databases = qdb_require_result(qdb_cli_query(QDB_CLI_QUERY_MS, "SELECT datname FROM pg_database WHERE datallowconn", QDB_CLI_END));
 	for (int i = 0; i < PQntuples(databases); i++)
 		list_tables(PQgetvalue(databases, i, 0), &tables);

@@ -5,11 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include <errno.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "postgres_fe.h"
 
 #include "bin/upgrade/internal.h"
 

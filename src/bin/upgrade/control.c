@@ -11,10 +11,9 @@
  *
  *-------------------------------------------------------------------------
  */
+#include "postgres_fe.h"
+
 #include <fcntl.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -58,7 +57,7 @@ starts_any_version(void)
 static bool
 run_command(const char *command)
 {
-	bool		succeeded = qdb_run_shell(command, qdb_local.max_pause_ms > MIN_LIMIT_MS ? qdb_local.max_pause_ms : MIN_LIMIT_MS);
+	bool		succeeded = qdb_run_shell(command, Max(qdb_local.max_pause_ms, MIN_LIMIT_MS));
 
 	if (!succeeded)
 		qdb_show_output();

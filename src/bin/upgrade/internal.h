@@ -12,14 +12,16 @@
  * The working directory is the data directory.  Functions do not return on
  * failure, and strings are not freed, because the program is short-lived.
  *
+ * libpgcommon's functions for files and memory are not used.  They skip some
+ * errors, or exit without aborting the upgrade, and with status 1, which here
+ * means that the upgrade has succeeded with a warning.
+ *
  *-------------------------------------------------------------------------
  */
 #ifndef QDB_BIN_UPGRADE_INTERNAL_H
 #define QDB_BIN_UPGRADE_INTERNAL_H
 
 #include <signal.h>
-#include <stddef.h>
-#include <sys/types.h>
 
 #include "core/upgrade/upgrade_files.h"
 #include "bin/cli.h"
@@ -231,11 +233,10 @@ extern void qdb_write_whole_file(const char *path, const void *data, size_t leng
 
 /* A durable file in QDB_UPGRADE_DIR, which appears complete.  It must exist to be loaded. */
 extern void qdb_store_text(const char *path, const char *text);
-extern const char *qdb_load_text(const char *path);
+extern char *qdb_load_text(const char *path);
 
 /* Does nothing if the source does not exist. */
 extern void qdb_copy_file(const char *from, const char *to);
-extern uint32_t qdb_add_crc(uint32_t crc, const void *data, size_t length);
 
 /* ---- process.c ---- */
 

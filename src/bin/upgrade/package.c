@@ -14,13 +14,13 @@
  *
  *-------------------------------------------------------------------------
  */
-#include <errno.h>
+#include "postgres_fe.h"
+
 #include <fcntl.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "port/pg_crc32c.h"
 
 #include "bin/upgrade/internal.h"
 
@@ -174,12 +174,14 @@ uint32_t
 qdb_package_checksum(void)
 {
 	static char buffer[64 * 1024];
-	uint32_t	crc = 0;
+	pg_crc32c	crc;
 	size_t		got;
 
 	open_package("re");
+	INIT_CRC32C(crc);
 	while ((got = fread(buffer, 1, sizeof(buffer), package)) > 0)
-		crc = qdb_add_crc(crc, buffer, got);
+		COMP_CRC32C(crc, buffer, got);
+	FIN_CRC32C(crc);
 	if (ferror(package))
 		qdb_fail_on_file("read file", QDB_UPGRADE_PACKAGE);
 	fclose(package);

@@ -13,9 +13,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "postgres_fe.h"
 
 #include "bin/upgrade/internal.h"
 
@@ -108,7 +106,7 @@ describe_database(const char *name, const char *slots, const char *keeper)
 	PGconn	   *connection = qdb_open_database(name);
 	char	   *script = qdb_format("%s", "");
 
-	for (size_t i = 0; i < sizeof(subscription_queries) / sizeof(subscription_queries[0]); i++)
+	for (size_t i = 0; i < lengthof(subscription_queries); i++)
 		script = add_statements(script, connection, subscription_queries[i], NULL);
 	if (keeper != NULL)
 	{

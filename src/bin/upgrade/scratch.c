@@ -11,15 +11,16 @@
  *
  *-------------------------------------------------------------------------
  */
+#include "postgres_fe.h"
+
 #include <ctype.h>
-#include <errno.h>
 #include <glob.h>
 #include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "access/xlog_internal.h"
+#include "port/pg_crc32c.h"
 
 #include "bin/upgrade/internal.h"
 
@@ -144,12 +145,6 @@ query_segment(const char *lsn)
 	return strtoull(PQgetvalue(result, 0, 0), NULL, 10) / qdb_local.segment_size;
 }
 
-static bool
-is_segment_name(const char *name)
-{
-	return strlen(name) == 24 && strspn(name, "0123456789ABCDEF") == 24;
-}
-
 /* Later segments are recycled files, of which there can be gigabytes. */
 static void
 copy_wal(uint64_t first)
@@ -162,11 +157,12 @@ copy_wal(uint64_t first)
 		const char *name = names.items[i];
 		bool		needed = strstr(name, ".history") != NULL;
 
-		if (is_segment_name(name))
+		if (IsXLogFileName(name))
 		{
-			uint64_t	position = strtoull(name + 8, NULL, 16);
-			uint64_t	number = (position >> 32) * (UINT64_C(0x100000000) / qdb_local.segment_size) + (uint32_t) position;
+			TimeLineID	timeline;
+			XLogSegNo	number;
 
+			XLogFromFileName(name, &timeline, &number, qdb_local.segment_size);
 			needed = number >= first && number <= last;
 		}
 		if (needed)
@@ -182,11 +178,11 @@ copy_old_cluster(const QdbNames *tables)
 	static const char *const copied[] = {"global", "base", "pg_xact", "pg_multixact", "pg_subtrans", "pg_commit_ts", "pg_twophase"};
 	uint64_t	first = query_segment("(SELECT redo_lsn FROM pg_control_checkpoint())");
 
-	for (size_t i = 0; i < sizeof(empty) / sizeof(empty[0]); i++)
+	for (size_t i = 0; i < lengthof(empty); i++)
 		qdb_make_directory(qdb_format(QDB_SCRATCH_OLD "/%s", empty[i]));
 	qdb_copy_file("global/pg_control", QDB_SCRATCH_OLD "/global/pg_control");
 	qdb_copy_file("PG_VERSION", QDB_SCRATCH_OLD "/PG_VERSION");
-	for (size_t i = 0; i < sizeof(copied) / sizeof(copied[0]); i++)
+	for (size_t i = 0; i < lengthof(copied); i++)
 		copy_tree(copied[i], qdb_format(QDB_SCRATCH_OLD "/%s", copied[i]), tables);
 	copy_tablespaces(tables);
 	copy_wal(first);
@@ -264,6 +260,17 @@ run_pg_upgrade(void)
 	qdb_fail_with_output(qdb_format("%sThe files of pg_upgrade have been moved to \"%s\".", advice, absolute(QDB_KEPT_OUTPUT)), "pg_upgrade failed");
 }
 
+static pg_crc32c
+crc_of(const char *data, size_t length)
+{
+	pg_crc32c	crc;
+
+	INIT_CRC32C(crc);
+	COMP_CRC32C(crc, data, length);
+	FIN_CRC32C(crc);
+	return crc;
+}
+
 /* The identifier is the first field.  The checksum is the last, and its position depends on the version. */
 static void
 keep_system_identifier(void)
@@ -275,12 +282,12 @@ keep_system_identifier(void)
 
 	for (size_t offset = sizeof(identifier); offset + sizeof(uint32_t) <= length; offset += sizeof(uint32_t))
 	{
-		uint32_t	crc = qdb_add_crc(0, control, offset);
+		pg_crc32c	crc = crc_of(control, offset);
 
 		if (memcmp(control + offset, &crc, sizeof(crc)) != 0)
 			continue;
 		memcpy(control, &identifier, sizeof(identifier));
-		crc = qdb_add_crc(0, control, offset);
+		crc = crc_of(control, offset);
 		memcpy(control + offset, &crc, sizeof(crc));
 		qdb_write_whole_file(path, control, length);
 		return;
@@ -409,7 +416,7 @@ qdb_stop_scratch_servers(void)
 	static const char *const directories[] = {QDB_SCRATCH_OLD, QDB_SCRATCH_NEW};
 	int64_t		deadline = qdb_cli_now_ms() + STOP_MS;
 
-	for (size_t i = 0; i < sizeof(directories) / sizeof(directories[0]); i++)
+	for (size_t i = 0; i < lengthof(directories); i++)
 	{
 		pid_t		pid;
 

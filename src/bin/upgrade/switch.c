@@ -12,11 +12,9 @@
  *
  *-------------------------------------------------------------------------
  */
-#include <errno.h>
+#include "postgres_fe.h"
+
 #include <fcntl.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -140,10 +138,8 @@ link_fork(const char *from, const char *to, const char *fork)
 void
 qdb_link_tables(bool rehearsal)
 {
-	char	   *rest = qdb_read_whole_file(QDB_TABLE_LIST, NULL);
+	char	   *rest = qdb_load_text(QDB_TABLE_LIST);
 
-	if (rest == NULL)
-		qdb_fail_on_file("open file", QDB_TABLE_LIST);
 	while (rest != NULL && *rest != '\0')
 	{
 		const char *from = strsep(&rest, "\t");

@@ -5,13 +5,11 @@
  *
  *-------------------------------------------------------------------------
  */
+#include "postgres_fe.h"
+
 #include <dirent.h>
-#include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -26,17 +24,11 @@ qdb_add_name(QdbNames *names, const char *name)
 	names->items[names->count++] = qdb_format("%s", name);
 }
 
-static int
-compare_names(const void *a, const void *b)
-{
-	return strcmp(*(char *const *) a, *(char *const *) b);
-}
-
 void
 qdb_sort_names(QdbNames *names)
 {
 	if (names->count > 0)
-		qsort(names->items, names->count, sizeof(char *), compare_names);
+		qsort(names->items, names->count, sizeof(char *), pg_qsort_strcmp);
 }
 
 char *
@@ -52,7 +44,8 @@ ssize_t
 qdb_find_relation(const QdbNames *tables, const char *path)
 {
 	char	   *relation = qdb_relation_of(path);
-	char	  **found = tables->count > 0 ? bsearch(&relation, tables->items, tables->count, sizeof(char *), compare_names) : NULL;
+	char	  **found = tables->count > 0 ?
+		bsearch(&relation, tables->items, tables->count, sizeof(char *), pg_qsort_strcmp) : NULL;
 
 	free(relation);
 	return found != NULL ? found - tables->items : -1;
@@ -202,10 +195,10 @@ qdb_store_text(const char *path, const char *text)
 	qdb_sync_path(QDB_UPGRADE_DIR);
 }
 
-const char *
+char *
 qdb_load_text(const char *path)
 {
-	const char *text = qdb_read_whole_file(path, NULL);
+	char	   *text = qdb_read_whole_file(path, NULL);
 
 	if (text == NULL)
 		qdb_fail_on_file("open file", path);
@@ -232,25 +225,4 @@ qdb_copy_file(const char *from, const char *to)
 	close(in);
 	if (close(out) != 0)
 		qdb_fail_on_file("write file", to);
-}
-
-/* CRC-32C, as in pg_control.  Start with 0. */
-uint32_t
-qdb_add_crc(uint32_t crc, const void *data, size_t length)
-{
-	static uint32_t table[256];
-	const unsigned char *bytes = data;
-
-	for (uint32_t i = 1; table[255] == 0; i++)
-	{
-		uint32_t	value = i;
-
-		for (int bit = 0; bit < 8; bit++)
-			value = (value >> 1) ^ ((value & 1) != 0 ? 0x82F63B78 : 0);
-		table[i] = value;
-	}
-	crc = ~crc;
-	for (size_t i = 0; i < length; i++)
-		crc = table[(crc ^ bytes[i]) & 0xFF] ^ (crc >> 8);
-	return ~crc;
 }

@@ -9,12 +9,10 @@
  *
  *-------------------------------------------------------------------------
  */
+#include "postgres_fe.h"
+
 #include <fcntl.h>
 #include <signal.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
 
@@ -441,7 +439,7 @@ set_up_process(void)
 }
 
 static void
-take_over_files(void)
+take_lock(void)
 {
 	int			fd = open("quantadb/upgrade.lock", O_RDWR | O_CREAT | O_CLOEXEC, 0640);
 
@@ -449,8 +447,6 @@ take_over_files(void)
 		qdb_fail_on_file("create file", "quantadb/upgrade.lock");
 	if (flock(fd, LOCK_EX | LOCK_NB) != 0)
 		qdb_upgrade_fail(NULL, "\"quantadb upgrade\" is already running on this node");
-	progress = qdb_read_progress();
-	owns_files = true;
 }
 
 /* From the rehearsal to the staged files.  Returns false for --check. */
@@ -521,9 +517,11 @@ run_upgrade(int count, char **arguments)
 	set_up_process();
 	qdb_find_new_programs();
 	qdb_find_data_directory();
+	take_lock();
 	if (qdb_local.witness_host != NULL)
 		return qdb_upgrade_witness();
-	take_over_files();
+	progress = qdb_read_progress();
+	owns_files = true;
 	if (progress.step > QDB_STAGED)
 		refuse_check();
 	if (progress.step > QDB_RETIRING || (progress.step == QDB_RETIRING && qdb_server_process(".") == 0))

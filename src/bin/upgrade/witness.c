@@ -10,30 +10,18 @@
  *
  *-------------------------------------------------------------------------
  */
-#include <errno.h>
+#include "postgres_fe.h"
+
 #include <fcntl.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "access/xlog_internal.h"
 
 #include "bin/upgrade/internal.h"
 
 #define ROUTER_IDENTITY	"format=4\n"
-#define LOCK			"quantadb/upgrade.lock"
 #define OBSOLETE		QDB_SCRATCH "/obsolete"
-
-static char *
-read_text(const char *path)
-{
-	char	   *text = qdb_read_whole_file(path, NULL);
-
-	if (text == NULL)
-		qdb_fail_on_file("open file", path);
-	return text;
-}
 
 /* The running witness may remove a segment at any time. */
 static uint64_t
@@ -46,7 +34,7 @@ find_segment_size(void)
 	{
 		const char *name = names.items[i];
 
-		if (strlen(name) == 24 && strspn(name, "0123456789ABCDEF") == 24 && stat(qdb_format("pg_wal/%s", name), &status) == 0)
+		if (IsXLogFileName(name) && stat(qdb_format("pg_wal/%s", name), &status) == 0)
 			return status.st_size;
 	}
 	qdb_upgrade_fail("Run this command again when the witness is streaming.", "the witness has no WAL");
@@ -130,14 +118,9 @@ remove_work_files(void)
 QdbExit
 qdb_upgrade_witness(void)
 {
-	const char *identity = read_text("quantadb/identity");
-	int			lock = open(LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0640);
+	const char *identity = qdb_load_text("quantadb/identity");
 	bool		check = qdb_cli_option("check") != NULL;
 
-	if (lock < 0)
-		qdb_fail_on_file("create file", LOCK);
-	if (flock(lock, LOCK_EX | LOCK_NB) != 0)
-		qdb_upgrade_fail(NULL, "\"quantadb upgrade\" is already running on this node");
 	if (strncmp(identity, ROUTER_IDENTITY, strlen(ROUTER_IDENTITY)) == 0)
 	{
 		qdb_cli_say("This node is a router member, which works with any version of PostgreSQL.");
@@ -148,7 +131,7 @@ qdb_upgrade_witness(void)
 		qdb_cli_say("The upgrade is decided. This witness switches to PostgreSQL %d as soon as its host runs.", qdb_local.target);
 		return QDB_EXIT_OK;
 	}
-	qdb_local.major = atoi(read_text("PG_VERSION"));
+	qdb_local.major = atoi(qdb_load_text("PG_VERSION"));
 	if (qdb_local.major >= qdb_local.target)
 	{
 		qdb_cli_say("This witness already runs PostgreSQL %d.", qdb_local.major);
