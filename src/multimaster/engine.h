@@ -214,11 +214,11 @@ extern bool qdb_applying_change;
 extern void qdb_send_row(QdbSharedTable *table, const QdbRowVersion *version, const QdbRow *row);
 
 /* merge.c */
-extern void qdb_record_conflict(QdbSharedTable *table, text *key, const QdbWriteStamp *loser, const QdbRow *lost,
-								const QdbWriteStamp *winner, const QdbRow *won);
 extern void qdb_merge_change(QdbSharedTable *table, QdbChange *change);
 
 /* repair.c */
+extern void qdb_record_conflict(QdbSharedTable *table, text *key, const QdbWriteStamp *loser, const QdbRow *lost,
+								const QdbWriteStamp *winner, const QdbRow *won);
 extern QdbRow *qdb_repair_row(QdbSharedTable *table, text *key, QdbRow *locked, const QdbRowVersion *version);
 extern void qdb_report_restored_row(QdbSharedTable *table, const QdbChange *change, const QdbRow *restored);
 extern void qdb_repair_values(QdbSharedTable *table, const QdbChange *change, const QdbRow *locked);

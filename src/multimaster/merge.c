@@ -9,33 +9,10 @@
  */
 #include "postgres.h"
 
-#include "catalog/pg_type.h"
 #include "miscadmin.h"
 #include "utils/builtins.h"
 
 #include "multimaster/engine.h"
-
-static QdbStatement conflict_call = {
-	"SELECT quantadb_mm.record_conflict($1, $2, $3, $4, $5, $6, $7, $8)",
-	8, (const Oid[]) {TEXTOID, TEXTOID, TEXTOID, TIMESTAMPTZOID, JSONBOID, TEXTOID, TIMESTAMPTZOID, JSONBOID}
-};
-
-/* A NULL row is a delete. */
-void
-qdb_record_conflict(QdbSharedTable *table, text *key, const QdbWriteStamp *loser, const QdbRow *lost,
-					const QdbWriteStamp *winner, const QdbRow *won)
-{
-	Datum		values[] = {
-		CStringGetTextDatum(table->name), PointerGetDatum(key),
-		CStringGetTextDatum(loser->region), Int64GetDatum(loser->clock),
-		PointerGetDatum(lost != NULL ? qdb_row_to_json(table, lost, false) : NULL),
-		CStringGetTextDatum(winner->region), Int64GetDatum(winner->clock),
-		PointerGetDatum(won != NULL ? qdb_row_to_json(table, won, false) : NULL)
-	};
-	bool		nulls[] = {false, false, false, false, lost == NULL, false, false, won == NULL};
-
-	qdb_run_internal(&conflict_call, values, nulls);
-}
 
 /*
  * Concurrent writes with equal values can still be a conflict: two regions may

@@ -41,7 +41,6 @@
 #define TAG_KEYWORD			"fallback_application_name"
 #define TAG_FORMAT			"quantadb_peer %63s %63s %63s %u"
 #define TAG_PART_SIZE		64
-#define NO_CLUSTER			"none"
 #define ATTACH_TIMEOUT_US	(30 * INT64CONST(1000000))
 
 /* With these, a machine that has disappeared is noticed after five seconds. */
@@ -67,25 +66,6 @@ PG_FUNCTION_INFO_V1(qdb_sql_peer_cluster);
 PG_FUNCTION_INFO_V1(qdb_sql_peer_conninfo);
 PG_FUNCTION_INFO_V1(qdb_sql_peer_execute);
 PG_FUNCTION_INFO_V1(qdb_sql_peer_mark_wal);
-
-/*
- * Changes whenever acknowledged commits may have been lost.  quantadb_recover() gives the cluster a
- * new ID, and a forced switchover that discards WAL appends its epoch.
- */
-const char *
-qdb_cluster_history(void)
-{
-	uint64		forced_epoch;
-
-	if (qdb_shared == NULL || !qdb_shared->member)
-		return NO_CLUSTER;
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	forced_epoch = qdb_shared->state.forced_epoch;
-	LWLockRelease(qdb_shared->state_lock);
-	if (forced_epoch == 0)
-		return qdb_shared->identity.cluster_id;
-	return psprintf("%s/" UINT64_FORMAT, qdb_shared->identity.cluster_id, forced_epoch);
-}
 
 /* quantadb_mm.cluster(OUT id, OUT name, OUT async) */
 Datum

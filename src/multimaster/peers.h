@@ -14,7 +14,7 @@ extern int	qdb_compare_interval_s;
 /* In _PG_init of the postmaster, after libpqwalreceiver has been loaded. */
 extern void qdb_install_peer_subscriptions(void);
 
-/* Changes whenever acknowledged commits may have been lost. */
+/* shared_table.c: changes whenever acknowledged commits may have been lost. */
 extern const char *qdb_cluster_history(void);
 
 /* For apply workers and the peer worker: override what the database's owner may have set. */

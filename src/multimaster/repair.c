@@ -1,9 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * repair.c
- *		What a merge does if a row is not what its version says.
+ *		What a merge does if a row is not what its version says, and how it records conflicts.
  *
- * That happens if a row was changed while the triggers were not in effect, if the
+ * A row can differ if it was changed while the triggers were not in effect, if the
  * table was not shared for a time, or if a region has missed a purge of deletes.
  * The version is then taken to be right, and the other state is reported as a
  * conflict.  The caller has become the table's owner.
@@ -20,10 +20,32 @@
 
 PG_FUNCTION_INFO_V1(qdb_sql_repair_row);
 
+static QdbStatement conflict_call = {
+	"SELECT quantadb_mm.record_conflict($1, $2, $3, $4, $5, $6, $7, $8)",
+	8, (const Oid[]) {TEXTOID, TEXTOID, TEXTOID, TIMESTAMPTZOID, JSONBOID, TEXTOID, TIMESTAMPTZOID, JSONBOID}
+};
+
 static QdbStatement purge_query = {
 	"SELECT WHERE quantadb_mm.missed_purge($1, $2, $3, $4)",
 	4, (const Oid[]) {INT4OID, TEXTOID, TEXTOID, INT8OID}
 };
+
+/* A NULL row is a delete. */
+void
+qdb_record_conflict(QdbSharedTable *table, text *key, const QdbWriteStamp *loser, const QdbRow *lost,
+					const QdbWriteStamp *winner, const QdbRow *won)
+{
+	Datum		values[] = {
+		CStringGetTextDatum(table->name), PointerGetDatum(key),
+		CStringGetTextDatum(loser->region), Int64GetDatum(loser->clock),
+		PointerGetDatum(lost != NULL ? qdb_row_to_json(table, lost, false) : NULL),
+		CStringGetTextDatum(winner->region), Int64GetDatum(winner->clock),
+		PointerGetDatum(won != NULL ? qdb_row_to_json(table, won, false) : NULL)
+	};
+	bool		nulls[] = {false, false, false, false, lost == NULL, false, false, won == NULL};
+
+	qdb_run_internal(&conflict_call, values, nulls);
+}
 
 /* For a state of a row that no write has produced. */
 static QdbWriteStamp

@@ -27,9 +27,12 @@
 #include "utils/memutils.h"
 #include "utils/syscache.h"
 
+#include "base/base.h"
 #include "multimaster/engine.h"
 #include "multimaster/peers.h"
 #include "server/executor.h"
+
+#define NO_CLUSTER	"none"
 
 PG_FUNCTION_INFO_V1(qdb_sql_reload_shared_tables);
 
@@ -78,6 +81,25 @@ qdb_extension_is_updated(void)
 	Oid			schema = get_namespace_oid(QDB_MM_SCHEMA, true);
 
 	return OidIsValid(schema) && OidIsValid(get_relname_relid("holds", schema));
+}
+
+/*
+ * Changes whenever acknowledged commits may have been lost.  quantadb_recover() gives the cluster a
+ * new ID, and a forced switchover that discards WAL appends its epoch.
+ */
+const char *
+qdb_cluster_history(void)
+{
+	uint64		forced_epoch;
+
+	if (qdb_shared == NULL || !qdb_shared->member)
+		return NO_CLUSTER;
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	forced_epoch = qdb_shared->state.forced_epoch;
+	LWLockRelease(qdb_shared->state_lock);
+	if (forced_epoch == 0)
+		return qdb_shared->identity.cluster_id;
+	return psprintf("%s/" UINT64_FORMAT, qdb_shared->identity.cluster_id, forced_epoch);
 }
 
 static void
