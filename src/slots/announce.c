@@ -38,41 +38,6 @@ static ExecutorRun_hook_type next_executor_run = NULL;
 /* This transaction calls a function that creates or drops slots. */
 static bool changes_slots = false;
 
-static bool
-must_announce(void)
-{
-	return qdb_shared != NULL && !RecoveryInProgress() && qdb_slots_are_announced();
-}
-
-/* A query cancel or a termination does not undo the change, so the client has to learn of it. */
-static void
-announce_error_callback(void *arg)
-{
-	errcontext("waiting for a quorum to confirm a replication slot change that has already taken effect on this node");
-}
-
-void
-qdb_announce_slots(void)
-{
-	ErrorContextCallback context;
-	bool		confirmed;
-
-	if (!must_announce())
-		return;
-	context.callback = announce_error_callback;
-	context.arg = NULL;
-	context.previous = error_context_stack;
-	error_context_stack = &context;
-	confirmed = qdb_await_quorum_unless_isolated(qdb_publish_slots(false));
-	error_context_stack = context.previous;
-	if (!confirmed)
-		ereport(ERROR,
-				(errcode(ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN),
-				 errmsg("could not confirm replication slot change because this primary cannot reach a majority of voters"),
-				 errdetail("The change has already taken effect on this node, but a failover can undo it."),
-				 errhint("Check pg_replication_slots on the primary before you repeat the command.")));
-}
-
 /*
  * Refuse to change slots on a fenced primary.  Like a write, the change waits for a fence that has
  * only just begun, unless the reason is a switchover.
@@ -80,7 +45,7 @@ qdb_announce_slots(void)
 static void
 refuse_if_fenced(void)
 {
-	while (must_announce() && qdb_shared->seat.open_epoch != 0 && !qdb_may_write())
+	while (qdb_must_announce_slots() && qdb_shared->seat.open_epoch != 0 && !qdb_may_write())
 	{
 		bool		switchover = qdb_shared->seat.handing_over;
 

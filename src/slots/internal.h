@@ -23,6 +23,9 @@ extern bool qdb_slots_are_announced(void);
  */
 extern XLogRecPtr qdb_publish_slots(bool positions);
 
+/* log.c: when this process should next publish positions that have advanced. */
+extern int64 qdb_positions_due_us;
+
 /* log.c: write a slot list even if nothing has changed.  Can raise errors. */
 extern void qdb_publish_slots_now(void);
 
@@ -38,7 +41,8 @@ extern int64 qdb_upgrade_drain_us(void);
  */
 extern bool qdb_consumers_have_finished(int64 since_us);
 
-/* announce.c: wait until a quorum has the current set of slots.  Can raise errors. */
+/* quorum_wait.c: wait until a quorum has the current set of slots, if it must.  Can raise errors. */
+extern bool qdb_must_announce_slots(void);
 extern void qdb_announce_slots(void);
 
 /*
@@ -46,7 +50,6 @@ extern void qdb_announce_slots(void);
  * replaced.
  */
 extern bool qdb_primary_is_isolated(void);
-extern bool qdb_await_quorum_unless_isolated(XLogRecPtr lsn);	/* false if isolated */
 extern void qdb_disconnect_consumers(void);
 
 /* stale.c: these can raise errors. */

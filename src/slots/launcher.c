@@ -36,17 +36,6 @@ has_user_slots(void)
 	return found;
 }
 
-bool
-qdb_slots_are_announced(void)
-{
-	uint32		level;
-
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	level = qdb_shared->state.level;
-	LWLockRelease(qdb_shared->state_lock);
-	return qdb_shared->member && level >= QDB_SLOTS_LEVEL;
-}
-
 static bool
 worker_is_needed(const QdbSlotList *published)
 {

@@ -191,9 +191,38 @@ qdb_await_quorum(XLogRecPtr lsn)
 }
 
 bool
-qdb_await_quorum_unless_isolated(XLogRecPtr lsn)
+qdb_must_announce_slots(void)
 {
-	return await_quorum(lsn, true);
+	return qdb_shared != NULL && !RecoveryInProgress() && qdb_slots_are_announced();
+}
+
+/* A query cancel or a termination does not undo the change, so the client has to learn of it. */
+static void
+announce_error_callback(void *arg)
+{
+	errcontext("waiting for a quorum to confirm a replication slot change that has already taken effect on this node");
+}
+
+void
+qdb_announce_slots(void)
+{
+	ErrorContextCallback context;
+	bool		confirmed;
+
+	if (!qdb_must_announce_slots())
+		return;
+	context.callback = announce_error_callback;
+	context.arg = NULL;
+	context.previous = error_context_stack;
+	error_context_stack = &context;
+	confirmed = await_quorum(qdb_publish_slots(false), true);
+	error_context_stack = context.previous;
+	if (!confirmed)
+		ereport(ERROR,
+				(errcode(ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN),
+				 errmsg("could not confirm replication slot change because this primary cannot reach a majority of voters"),
+				 errdetail("The change has already taken effect on this node, but a failover can undo it."),
+				 errhint("Check pg_replication_slots on the primary before you repeat the command.")));
 }
 
 /*
