@@ -22,7 +22,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/region/region_swap.h"
+#include "core/region/state_swap.h"
 #include "core/election/replace.h"
 #include "core/rules.h"
 

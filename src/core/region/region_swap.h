@@ -14,29 +14,13 @@
 #define QDB_CORE_REGION_REGION_SWAP_H
 
 #include "core/election/failover.h"
-#include "core/election/voter_list.h"
+#include "core/region/state_swap.h"
 
 /* A node that lacks more WAL than this prevents the start of a swap. */
 #define QDB_SWAP_MAX_LAG		(UINT64_C(64) * 1024 * 1024)
 
 /* A swap that is blocked for so many times open_timeout is undone. */
 #define QDB_SWAP_PATIENCE		4
-
-/* ---- state_swap.c ---- */
-
-/*
- * Plan a swap from the state alone: parts[i] becomes the QdbSwapPart of member i.  Returns
- * QDB_UNCHANGED if the primary is in the region.  why and hint have QDB_REASON_SIZE bytes.
- */
-extern QdbResult qdb_plan_swap(const QdbState *state, const char *region, uint8_t *parts, char *why, char *hint);
-
-/* Does this member belong to the side that the swap leads to? */
-extern bool qdb_is_at_swap_goal(const QdbState *state, const QdbMember *member);
-
-/* Did a swap or a recovery move the cluster to a region of which the list names no data node? */
-extern bool qdb_swap_suspends_list(const QdbState *state, const QdbVoters *list);
-
-/* ---- region_swap.c ---- */
 
 /*
  * May a swap to this region begin, or the current one be reversed?  Any node's view will do.

@@ -11,11 +11,12 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "core/region/region_swap.h"
+#include "core/region/state_swap.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "core/election/quorum.h"
 #include "core/region/swap_command.h"
 #include "core/rules.h"
 #include "core/state/state_internal.h"
