@@ -45,7 +45,7 @@ static shmem_startup_hook_type prev_shmem_startup_hook = NULL;
 static bool
 limits_demanded(char *why)
 {
-	return qdb_limits_demanded(why) && qdb_slots_fit(why);
+	return qdb_limits_demanded(why) && qdb_origins_fit(why) && qdb_slots_fit(why);
 }
 
 QdbEffects	qdb_effects = {
@@ -240,7 +240,7 @@ _PG_init(void)
 		qdb_raise_for_slots();
 		qdb_install_archive();
 	}
-	qdb_raise_for_origins();
+	qdb_raise_for_origins(member);
 	qdb_install_tablespaces();
 	qdb_install_full_disk();
 	qdb_install_promotion();
@@ -250,6 +250,7 @@ _PG_init(void)
 	qdb_install_slot_quorum_wait();
 	qdb_install_standby_wait();
 	qdb_install_slot_copies();
+	qdb_install_origin_wait();
 	qdb_install_slot_announcements();
 	qdb_install_replay_window();
 	qdb_install_hooks();

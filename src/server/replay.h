@@ -11,6 +11,7 @@
 #include "server/server.h"
 
 #include "access/xlogreader.h"
+#include "postmaster/startup.h"
 #include "storage/lock.h"
 #include "storage/procarray.h"
 #include "storage/procsignal.h"
@@ -25,6 +26,16 @@ qdb_find_next_record(XLogReaderState *reader, XLogRecPtr from)
 	return XLogFindNextRecord(reader, from, &error);
 #else
 	return XLogFindNextRecord(reader, from);
+#endif
+}
+
+static inline void
+qdb_process_startup_interrupts(void)
+{
+#if PG_VERSION_NUM >= 180000
+	ProcessStartupProcInterrupts();
+#else
+	HandleStartupProcInterrupts();
 #endif
 }
 

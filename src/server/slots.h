@@ -65,6 +65,15 @@ qdb_applies_remote_changes(void)
 #define qdb_origin_lsn			replorigin_session_origin_lsn
 #endif
 
+/* The parameter that limits the number of replication origins with a position. */
+#if PG_VERSION_NUM >= 180000
+#define QDB_ORIGINS_SETTING		"max_active_replication_origins"
+#define qdb_max_origins			max_active_replication_origins
+#else
+#define QDB_ORIGINS_SETTING		"max_replication_slots"
+#define qdb_max_origins			max_replication_slots
+#endif
+
 /* Flush the slots to disk, as a checkpoint does. */
 static inline void
 qdb_save_slots(void)

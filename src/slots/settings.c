@@ -14,8 +14,6 @@
  */
 #include "postgres.h"
 
-#include <sys/stat.h>
-
 #include "access/xlog.h"
 #include "miscadmin.h"
 #include "storage/fd.h"
@@ -27,9 +25,6 @@
 #include "slots/internal.h"
 
 #define SPARE_SLOTS		8		/* for internal and new slots */
-#define ORIGINS_SETTING	"max_active_replication_origins"
-#define ORIGINS_FILE	"pg_logical/replorigin_checkpoint"
-#define ORIGIN_BYTES	16		/* in that file; its header and checksum are less */
 
 XLogRecPtr
 qdb_slots_need(const char *path)
@@ -54,27 +49,6 @@ raise_setting(const char *name, const char *value)
 	ereport(LOG, (errmsg("[replication] raising %s to %s because the cluster's replication slots require it", name, value),
 				  errhint("Set %s in the configuration file of every node.", name)));
 	SetConfigOption(name, value, PGC_POSTMASTER, PGC_S_OVERRIDE);
-}
-
-/*
- * The server does not start if it has more origins than its limit allows.  Before PostgreSQL 18 that
- * is max_replication_slots, which a member raises but its restored backup does not.  The new setting
- * cannot be in the configuration before a major upgrade.
- */
-void
-qdb_raise_for_origins(void)
-{
-	const char *name = GetConfigOption(ORIGINS_SETTING, true, false) != NULL ? ORIGINS_SETTING : "max_replication_slots";
-	int			limit = atoi(GetConfigOption(name, false, false));
-	struct stat status;
-	char		number[16];
-
-	if (limit == 0 || stat(ORIGINS_FILE, &status) != 0 || status.st_size / ORIGIN_BYTES <= limit)
-		return;
-	snprintf(number, sizeof(number), "%d", (int) (status.st_size / ORIGIN_BYTES) + SPARE_SLOTS);
-	ereport(LOG, (errmsg("[replication] raising %s to %s because this server's replication origins require it", name, number),
-				  errhint("Set %s in the configuration file of every node.", name)));
-	SetConfigOption(name, number, PGC_POSTMASTER, PGC_S_OVERRIDE);
 }
 
 /* The slots in the list, and those that only this node has. */
@@ -117,7 +91,7 @@ make_room(const QdbSlotList *list)
 		raise_setting("max_replication_slots", psprintf("%d", wanted));
 }
 
-/* The postmaster sizes shared memory next.  A clone has been applied, and has brought its list. */
+/* The postmaster sizes shared memory next.  A clone has been applied, and has brought its list and its origins. */
 static void
 raise_in_cycle(int code, Datum arg)
 {
@@ -131,6 +105,7 @@ raise_in_cycle(int code, Datum arg)
 	old = MemoryContextSwitchTo(context);
 	if (qdb_slot_list_load_any(QDB_SLOT_LIST, &list))
 		make_room(&list);
+	qdb_raise_for_origins(true);
 	MemoryContextSwitchTo(old);
 	MemoryContextDelete(context);
 }

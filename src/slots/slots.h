@@ -35,14 +35,20 @@ extern void qdb_drop_slot_copies(void);
  */
 extern void qdb_raise_for_slots(void);
 
-/* Raise max_replication_slots in a crash restart too.  Call before qdb_apply_register. */
+/* Raise the limits of slots and origins in a crash restart too.  Call before qdb_apply_register. */
 extern void qdb_register_slot_limit(void);
 
 /* Has this standby room for a copy of each slot?  If not, why gets QDB_REASON_SIZE bytes. */
 extern bool qdb_slots_fit(char *why);
 
 /* Raise the limit of replication origins, at the start of any server, because it may be a restored backup. */
-extern void qdb_raise_for_origins(void);
+extern void qdb_raise_for_origins(bool member);
+
+/* Make a member's replay wait if it has no room for an origin. */
+extern void qdb_install_origin_wait(void);
+
+/* False while replay waits so.  Then why gets QDB_REASON_SIZE bytes. */
+extern bool qdb_origins_fit(char *why);
 
 /* The end of the WAL that a quorum is known to have, or 0 if unknown.  Cheap to call. */
 extern XLogRecPtr qdb_known_quorum(void);

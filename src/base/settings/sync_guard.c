@@ -31,6 +31,7 @@
 #include "base/base.h"
 #include "base/settings/sync_guard.h"
 #include "server/settings.h"
+#include "server/slots.h"
 
 static GucStringCheckHook check_standby_names = NULL;
 
@@ -101,6 +102,7 @@ is_overridden(const char *name, GucSource source)
 
 KEEP_RAISED(max_wal_senders, max_wal_senders);
 KEEP_RAISED(max_replication_slots, max_replication_slots);
+KEEP_RAISED(max_active_replication_origins, qdb_max_origins);
 KEEP_RAISED(max_connections, MaxConnections);
 KEEP_RAISED(max_worker_processes, max_worker_processes);
 KEEP_RAISED(max_prepared_transactions, max_prepared_xacts);
@@ -161,6 +163,8 @@ qdb_guard_settings(void)
 	qdb_check_hook(qdb_find_setting("archive_mode"), enum) = keep_archive_mode;
 	INSTALL(max_wal_senders, int);
 	INSTALL(max_replication_slots, int);
+	if (GetConfigOption("max_active_replication_origins", true, false) != NULL)
+		INSTALL(max_active_replication_origins, int);
 	INSTALL(max_connections, int);
 	INSTALL(max_worker_processes, int);
 	INSTALL(max_prepared_transactions, int);
