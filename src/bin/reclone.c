@@ -19,10 +19,14 @@
 /* The journal can report the end a moment after the node streams again. */
 #define JOURNAL_MS		30000
 
-/* Returns no row if a list of hosts has led to another member. */
+/*
+ * Returns no row if a list of hosts has led to another member.  The last column changes as long as
+ * the node copies data or replays the WAL of its new data.
+ */
 static const char *const progress_query =
 "SELECT n.state, j.event, j.reason,"
-" 'Copied ' || pg_size_pretty(n.resync_done) || ' of ' || pg_size_pretty(n.resync_total) || '.'"
+" 'Copied ' || pg_size_pretty(n.resync_done) || ' of ' || pg_size_pretty(n.resync_total) || '.',"
+" concat_ws(' ', n.state, n.resync_done, CASE WHEN j.event IS NOT NULL THEN pg_last_wal_replay_lsn() END)"
 " FROM quantadb_status() s JOIN quantadb_nodes n ON n.name = s.node LEFT JOIN"
 " (SELECT * FROM quantadb_journal WHERE node = $1::text AND number > $2::bigint"
 "  AND event IN ('clone_done', 'clone_failed') ORDER BY number DESC LIMIT 1) j ON true"
@@ -30,7 +34,8 @@ static const char *const progress_query =
 
 typedef struct Progress
 {
-	int64_t		answered_ms;	/* when the node last answered */
+	char		position[128];	/* the last column of the query */
+	int64_t		advanced_ms;	/* when that last changed */
 	int64_t		cloning_ms;		/* when it was last seen not streaming */
 	int64_t		shown_ms;
 } Progress;
@@ -43,7 +48,9 @@ has_ended(const char *node, const PGresult *result, Progress *progress, QdbExit 
 	const char *event = PQgetvalue(result, 0, 1);
 	int64_t		now = qdb_cli_now_ms();
 
-	progress->answered_ms = now;
+	if (strcmp(progress->position, PQgetvalue(result, 0, 4)) != 0)
+		progress->advanced_ms = now;
+	snprintf(progress->position, sizeof(progress->position), "%s", PQgetvalue(result, 0, 4));
 	if (!streams && strcmp(PQgetvalue(result, 0, 0), "primary") != 0)
 		progress->cloning_ms = now;
 	*status = QDB_EXIT_FAILED;
@@ -75,7 +82,7 @@ has_ended(const char *node, const PGresult *result, Progress *progress, QdbExit 
 static QdbExit
 await_clone(const char *node, const char *last_event, int64_t timeout_ms)
 {
-	Progress	progress = {qdb_cli_now_ms(), qdb_cli_now_ms(), 0};
+	Progress	progress = {.advanced_ms = qdb_cli_now_ms(),.cloning_ms = qdb_cli_now_ms()};
 
 	for (;;)
 	{
@@ -88,10 +95,10 @@ await_clone(const char *node, const char *last_event, int64_t timeout_ms)
 		PQclear(result);
 		if (ended)
 			return status;
-		if (qdb_cli_now_ms() - progress.answered_ms > timeout_ms)
+		if (qdb_cli_now_ms() - progress.advanced_ms > timeout_ms)
 		{
-			qdb_cli_error("timed out waiting for node \"%s\" to answer, the outcome is unknown", node);
-			qdb_cli_hint("Run \"quantadb status\" on another member.");
+			qdb_cli_error("timed out waiting for the clone of node \"%s\" to advance, the outcome is unknown", node);
+			qdb_cli_hint("Run \"quantadb status\" on another member. A restart cancels a clone.");
 			return QDB_EXIT_UNKNOWN;
 		}
 		qdb_cli_sleep(POLL_MS);
@@ -112,13 +119,16 @@ run_reclone(int count, char **arguments)
 	result = qdb_cli_query(QDB_CLI_QUERY_MS, "SELECT quantadb_reclone($1::text)", arguments[0], QDB_CLI_END);
 	if (result == NULL && !qdb_cli_outcome_unknown())
 		return qdb_cli_report_failure();
+	if (result == NULL)
+		qdb_cli_say("The request was not answered. Waiting to see whether %s is being cloned.", arguments[0]);
+	else
+		qdb_cli_say("Cloning %s.", arguments[0]);
 	PQclear(result);
-	qdb_cli_say("Cloning %s.", arguments[0]);
 	return await_clone(arguments[0], last_event, timeout_ms);
 }
 
 static const QdbCliOption options[] = {
-	{"timeout", 0, "SECONDS", "time to wait while the node does not answer (default: 600)"},
+	{"timeout", 0, "SECONDS", "time to wait while the clone makes no progress (default: 600)"},
 	{NULL}
 };
 

@@ -13,6 +13,7 @@
 #include "api/sql.h"
 #include "config/differences_shmem.h"
 #include "core/config/restart.h"
+#include "core/overlap.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_restart);
 PG_FUNCTION_INFO_V1(qdb_sql_cancel_restart);
@@ -48,6 +49,19 @@ must_wait(const QdbStatus *status, char *why)
 			working[n++] = node->member->id;
 	}
 	return qdb_restart_must_wait(status->state, working, n, why) || has_broken_files(status->state, why);
+}
+
+/* A node that is being cloned does not stream, but the operation is the better explanation. */
+static void
+refuse_conflict(const QdbState *state)
+{
+	QdbResult	conflict = qdb_operation_conflict(state, QDB_OP_RESTART, 0, qdb_unix_us());
+
+	if (qdb_is_operation_conflict(conflict))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot begin a rolling restart: %s", qdb_result_text(conflict)),
+				 errhint("%s", qdb_conflict_hint(conflict))));
 }
 
 /* A standby that lacks a limit cannot take over now, but can after its restart. */
@@ -89,10 +103,13 @@ qdb_sql_restart(PG_FUNCTION_ARGS)
 				 errmsg("a rolling restart is already in progress"),
 				 errhint("See the view quantadb_restarts, or call quantadb_cancel_restart().")));
 	if (must_wait(status, why) || !has_successor(status))
+	{
+		refuse_conflict(status->state);
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("cannot begin a rolling restart: %s", why[0] != '\0' ? why : "no other node can become primary"),
 				 errhint("A rolling restart needs at least three voters, and all members must be working.")));
+	}
 	if (qdb_restarting_member(status->state) != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),

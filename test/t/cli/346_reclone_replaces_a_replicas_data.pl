@@ -74,6 +74,9 @@ like(($c->sql_try(1, q{SELECT quantadb_remove('n2')}))[2], qr/55006.*remaining v
 	'the other replica cannot be removed');
 ok($c->write_ok(1), 'writes continue');
 is($c->sql(1, 'SELECT operation, node FROM quantadb_operations'), 'reclone|n3', 'the cluster has a record of the reclone');
+like(($c->sql_try(1, 'SELECT quantadb_restart()'))[2], qr/a reclone is in progress/, 'which a rolling restart names');
+like(join(' ', quantadb($c, 3, qw(reclone n3 --timeout=0.1))), qr/^3 .*timed out waiting for the clone/s,
+	'the tool gives up on a node that answers but makes no progress');
 $c->promote(2);
 $c->becomes(sub { $c->sql(3, $failures) }, qr/canceled by an election/, 'an election cancels the clone');
 unlink @holds;
