@@ -19,6 +19,17 @@ tick(void)
 	qdb_restart_tick();
 }
 
+static int
+watch_files(void)
+{
+	bool		tls_changed = false;
+	int			wait_ms = qdb_file_watch_tick(&tls_changed);
+
+	if (tls_changed)
+		qdb_try_own_files();
+	return wait_ms;
+}
+
 static void
 start_change(int slot, const QdbRequest *request)
 {
@@ -30,7 +41,7 @@ const QdbCoordinatorPart qdb_config_part = {
 	/* A member that has the text installs it first, and so stays eligible. */
 	.before_election = qdb_config_sync_tick,
 	.tick = tick,
-	.poll = qdb_file_watch_tick,
+	.poll = watch_files,
 	.reloaded = qdb_note_reload,
 	.why_not_primary = qdb_config_lag,
 	.requests = {[QDB_REQ_CONFIG] = start_change},

@@ -15,6 +15,9 @@
  * reload that someone else requested.  Rather than miss a change, we reload
  * once when watching begins, and disregard other reloads.
  *
+ * With the setting off, only the server's TLS files are scanned, because other
+ * programs replace them.  A change is then reported to the caller.
+ *
  * Process: coordinator.
  *
  *-------------------------------------------------------------------------
@@ -58,6 +61,7 @@ static const struct
 };
 
 static bool enabled = false;
+static bool reloads = false;	/* "enabled" as of the scans */
 
 /* These point into scans[], or are NULL.  "previous" can equal "loaded". */
 static QdbFileScan scans[3];
@@ -87,12 +91,13 @@ static void
 list_files(QdbFileScan *scan)
 {
 	qdb_clear_scan(scan);
-	qdb_add_to_scan(scan, PG_AUTOCONF_FILENAME, QDB_FILE_CONFIG, false);
+	if (reloads)
+		qdb_add_to_scan(scan, PG_AUTOCONF_FILENAME, QDB_FILE_CONFIG, false);
 	for (int i = 0; i < lengthof(watched); i++)
 	{
 		const char *path = GetConfigOption(watched[i].parameter, false, false);
 
-		if (path != NULL && path[0] != '\0' && (EnableSSL || strncmp(watched[i].parameter, "ssl_", 4) != 0))
+		if (path != NULL && path[0] != '\0' && (strncmp(watched[i].parameter, "ssl_", 4) == 0 ? EnableSSL : reloads))
 			qdb_add_to_scan(scan, path, watched[i].kind, watched[i].directory);
 	}
 }
@@ -143,7 +148,7 @@ reload_if_changed(QdbFileScan *scan)
 }
 
 static void
-collect_scan(void)
+collect_scan(bool *tls_changed)
 {
 	if (pthread_tryjoin_np(thread, NULL) != 0)
 	{
@@ -155,8 +160,16 @@ collect_scan(void)
 		}
 		return;
 	}
-	if (enabled && previous != NULL && qdb_compare_scans(previous, running) == NULL)
-		reload_if_changed(running);
+	if (previous != NULL && qdb_compare_scans(previous, running) == NULL)
+	{
+		if (reloads && enabled)
+			reload_if_changed(running);
+		else if (!reloads)
+		{
+			*tls_changed = loaded == NULL || qdb_compare_scans(loaded, running) != NULL;
+			loaded = running;
+		}
+	}
 	previous = running;
 	running = NULL;
 	reported_slow = false;
@@ -164,21 +177,24 @@ collect_scan(void)
 }
 
 int
-qdb_file_watch_tick(void)
+qdb_file_watch_tick(bool *tls_changed)
 {
 	int64		remaining_ms;
 
 	if (running != NULL)
-		collect_scan();
+		collect_scan(tls_changed);
 
 	/* A guest's files are watched by its host, which passes each reload on. */
-	if (!enabled || qdb_host_addresses != NULL)
+	if ((!enabled && !EnableSSL) || qdb_host_addresses != NULL)
 	{
 		previous = loaded = NULL;
 		return INT_MAX;
 	}
 	if (running != NULL)
 		return COLLECT_MS;
+	if (reloads != enabled)
+		previous = loaded = NULL;
+	reloads = enabled;
 	remaining_ms = INTERVAL_MS - (qdb_now_us() - since_us) / 1000;
 	if (remaining_ms > 0)
 		return (int) remaining_ms;

@@ -683,7 +683,7 @@ qdb_copy_tick(void)
 }
 
 int
-qdb_file_watch_tick(void)
+qdb_file_watch_tick(bool *tls_changed)
 {
 	return INT_MAX;
 }

@@ -78,6 +78,11 @@ for (
 like(QuantaCluster::slurp($c->node(1)->{log}), qr/failed a trial start: invalid value for parameter "work_mem"/, 'the log has the reason');
 
 rename("$data/server.key", "$data/away.key") or die "could not rename the key: $!";
+$c->becomes(\&pending, $broken, 'a missing TLS key is reported without a reload');
+rename("$data/away.key", "$data/server.key") or die "could not rename the key: $!";
+$c->becomes(\&pending, '', 'and so is its return');
+
+rename("$data/server.key", "$data/away.key") or die "could not rename the key: $!";
 is(alter('work_mem', '5MB'), 'not yet applied', 'a mistake in the files blocks no other change, but is reported');
 like(alter('max_wal_size', '16MB'), qr/could not start: .*max_wal_size/, 'and does not excuse another one');
 kill 'KILL', $c->sql(1, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'});
