@@ -9,7 +9,7 @@ layers: all
 	bash test/scripts/check_layers.sh
 
 # For test 311: the library with switches for the merge rules.  It is never installed.
-build/merge_rules/quantadb.so: src/core/multimaster/row_version.c test/lib/merge_rule_switch.c quantadb.so
+build/merge_rules/quantadb.so: src/core/multimaster/row_version.c test/lib/c/merge_rule_switch.c quantadb.so
 	@mkdir -p $(@D)
 	$(CC) $(filter-out -MMD -MP,$(CFLAGS)) $(CPPFLAGS) -DQDB_RULE_SWITCHES -shared -o $@ $(filter %.c,$^) \
 		$(filter-out src/core/multimaster/row_version.o,$(OBJS)) $(LDFLAGS) $(LDFLAGS_SL) $(SHLIB_LINK)

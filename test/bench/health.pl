@@ -23,7 +23,7 @@ my $rate = $ENV{QUANTADB_BENCH_RATE} || 1000;
 my $c = QuantaCluster->new_cluster(n => 3, quick => 1);
 my $p = $c->primary;
 my ($r) = grep { $_ != $p } $c->all;
-(my $source = $INC{'QuantaCluster.pm'}) =~ s/QuantaCluster\.pm$/health_load.c/;
+(my $source = $INC{'QuantaCluster.pm'}) =~ s{QuantaCluster\.pm$}{c/health_load.c};
 my $load = "$c->{dir}/health_load";
 QuantaCluster::run_ok('gcc', '-O2', '-o', $load, $source, '-lssl', '-lcrypto', '-lpthread');
 my $epoch = $c->sql($p, 'SELECT epoch FROM quantadb_status()');

@@ -22,7 +22,7 @@ my $p = $c->primary;
 pgbench($c, $p, '-i', '-q', '-s', 10);
 
 my $flood = "$c->{dir}/join_flood";
-QuantaCluster::run_ok('gcc', '-O1', '-o', $flood, "$FindBin::Bin/../lib/join_flood.c", '-lssl', '-lcrypto', '-lpthread');
+QuantaCluster::run_ok('gcc', '-O1', '-o', $flood, "$FindBin::Bin/../lib/c/join_flood.c", '-lssl', '-lcrypto', '-lpthread');
 QuantaCluster::append_file("$c->{dir}/garbage", join('', map { chr(int rand 256) } 1 .. 1000));
 
 # Each starts its strangers and returns their processes.

@@ -32,7 +32,7 @@ sub load { return (split ' ', QuantaCluster::slurp('/proc/loadavg'))[0] }
 for my $delay (@delays)
 {
 	my $library = QuantaCluster->new(n => 1)->{dir} . '/slow_sync.so';
-	QuantaCluster::run_ok('cc', '-O2', '-shared', '-fPIC', '-o', $library, "$FindBin::Bin/../lib/slow_sync.c", '-ldl');
+	QuantaCluster::run_ok('cc', '-O2', '-shared', '-fPIC', '-o', $library, "$FindBin::Bin/../lib/c/slow_sync.c", '-ldl');
 	# Preload the library even for a delay of 0, so that its overhead is the same in all runs.
 	local @ENV{qw(LD_PRELOAD QDB_SYNC_US)} = ($library, 1000 * $delay);
 

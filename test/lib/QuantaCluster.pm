@@ -364,12 +364,12 @@ sub starts
 	return $self->postmaster($i) != 0;
 }
 
-# Compiles test/lib/$name.c for LD_PRELOAD, and returns the library's path.
+# Compiles test/lib/c/$name.c for LD_PRELOAD, and returns the library's path.
 sub preload_library
 {
 	my ($self, $name, @flags) = @_;
 	my $library = "$self->{dir}/$name.so";
-	my $source = __FILE__ =~ s/QuantaCluster\.pm$/$name.c/r;
+	my $source = __FILE__ =~ s{QuantaCluster\.pm$}{c/$name.c}r;
 	run_ok('cc', '-shared', '-fPIC', '-O1', '-fno-builtin', @flags, '-o', $library, $source, '-ldl') unless -e $library;
 	return $library;
 }

@@ -31,7 +31,7 @@ sub new_bindir
 
 sub new_version { return state $version = (QuantaCluster::run_ok("$ENV{QUANTADB_NEW_BINDIR}/postgres", '--version') =~ / (\d+)/)[0] }
 
-# Starts the program in a process group of its own, below a shell that test/lib/killer.c may kill.
+# Starts the program in a process group of its own, below a shell that test/lib/c/killer.c may kill.
 sub begin_upgrade
 {
 	my ($c, $i, $options, @env) = @_;

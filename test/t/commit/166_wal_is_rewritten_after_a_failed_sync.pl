@@ -9,7 +9,7 @@ use Test::More;
 my $c = QuantaCluster->new(n => 1);
 my $dir = "$c->{dir}/sync";
 mkdir $dir or die $!;
-QuantaCluster::run_ok('cc', '-shared', '-fPIC', '-O1', '-Wall', '-o', "$c->{dir}/bad_sync.so", "$FindBin::RealBin/../../lib/bad_sync.c", '-ldl');
+QuantaCluster::run_ok('cc', '-shared', '-fPIC', '-O1', '-Wall', '-o', "$c->{dir}/bad_sync.so", "$FindBin::RealBin/../../lib/c/bad_sync.c", '-ldl');
 {
 	local @ENV{qw(LD_PRELOAD QDB_SYNC_DIR)} = ("$c->{dir}/bad_sync.so", $dir);
 	$c->create_first(1);

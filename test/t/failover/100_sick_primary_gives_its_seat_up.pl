@@ -10,7 +10,7 @@ use Test::More;
 use Time::HiRes qw(time);
 
 my $c = QuantaCluster->new(n => 3, conf => "quantadb.stall_timeout = 4000\n");
-QuantaCluster::run_ok('cc', '-shared', '-fPIC', '-o', "$c->{dir}/slow_disk.so", "$FindBin::Bin/../../lib/slow_disk.c", '-ldl');
+QuantaCluster::run_ok('cc', '-shared', '-fPIC', '-o', "$c->{dir}/slow_disk.so", "$FindBin::Bin/../../lib/c/slow_disk.c", '-ldl');
 chmod 0755, "$c->{dir}/slow_disk.so";
 {
 	local $ENV{LD_PRELOAD} = "$c->{dir}/slow_disk.so";

@@ -16,7 +16,7 @@ sub names
 {
 	my ($c) = @_;
 	$library = "$c->{dir}/silent_names.so";
-	QuantaCluster::run_ok('cc', '-shared', '-fPIC', '-O1', '-o', $library, 'test/lib/silent_names.c', '-ldl') unless -e $library;
+	QuantaCluster::run_ok('cc', '-shared', '-fPIC', '-O1', '-o', $library, 'test/lib/c/silent_names.c', '-ldl') unless -e $library;
 	chmod 0755, $library;
 	return ("LD_PRELOAD=$library", "QDB_NAMES_SILENT=$c->{dir}/silent");
 }

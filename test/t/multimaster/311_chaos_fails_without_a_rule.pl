@@ -25,7 +25,7 @@ my %noticed_by = (
 	keep_deleted => qr/copies are identical/,
 	vector => qr/every lost write/,
 	region_totals => qr/each counter/);
-my @rules = QuantaCluster::slurp("$FindBin::Bin/../../lib/merge_rule_switch.c") =~ /\] = "(\w+)"/g;
+my @rules = QuantaCluster::slurp("$FindBin::Bin/../../lib/c/merge_rule_switch.c") =~ /\] = "(\w+)"/g;
 is_deeply([ sort @rules ], [ sort keys %noticed_by ], 'all merge rules are covered');
 
 sub new_run

@@ -64,7 +64,7 @@ $c->node($_)->{data} = "$disk/n$_/data" for 1, 2;
 $c->node(3)->{data} = "$disk/n3";
 my $data = $c->node(1)->{data};
 
-run('cc', '-Wall', '-o', "$c->{dir}/write_audit", "$FindBin::RealBin/../../lib/write_audit.c");
+run('cc', '-Wall', '-o', "$c->{dir}/write_audit", "$FindBin::RealBin/../../lib/c/write_audit.c");
 $audit = IPC::Run::start([ "$c->{dir}/write_audit", scalar getpwnam('postgres') ], '>', "$c->{dir}/written");
 $c->wait_for(sub { slurp("$c->{dir}/written") =~ /\n/ }, 30, 'the audit starts');
 

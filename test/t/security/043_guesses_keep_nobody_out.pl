@@ -43,7 +43,7 @@ sub join_frame
 	return $file;
 }
 my $flood = "$c->{dir}/join_flood";
-QuantaCluster::run_ok('gcc', '-O1', '-o', $flood, "$FindBin::Bin/../../lib/join_flood.c", '-lssl', '-lcrypto', '-lpthread');
+QuantaCluster::run_ok('gcc', '-O1', '-o', $flood, "$FindBin::Bin/../../lib/c/join_flood.c", '-lssl', '-lcrypto', '-lpthread');
 
 # What node $i answers.
 sub answer

@@ -7,7 +7,7 @@ use Test::More;
 
 my $c = QuantaCluster->new(n => 3);
 my $library = "$c->{dir}/wrong_clock.so";
-QuantaCluster::run_ok('cc', '-shared', '-fPIC', '-O1', '-o', $library, 'test/lib/wrong_clock.c');
+QuantaCluster::run_ok('cc', '-shared', '-fPIC', '-O1', '-o', $library, 'test/lib/c/wrong_clock.c');
 chmod 0755, $library;
 
 # After its next start, the node's clock is this many days ahead.

@@ -12,7 +12,7 @@ my $p = $t->connect_to(1);
 sub value { return QuantaTable::value($p, @_) }
 
 # ---- rows as composite values ----
-(my $source = $INC{'QuantaTable.pm'}) =~ s/QuantaTable\.pm$/row_values.c/;
+(my $source = $INC{'QuantaTable.pm'}) =~ s{QuantaTable\.pm$}{c/row_values.c};
 my $library = "$c->{dir}/row_values.so";
 chomp(my $include = QuantaCluster::run_ok(($ENV{PG_BINDIR}) . '/pg_config', '--includedir-server'));
 QuantaCluster::run_ok('cc', '-shared', '-fPIC', '-O1', '-Wall', '-Werror', "-I$include", '-o', $library, $source);

@@ -1,5 +1,5 @@
 # Two data nodes and a witness.  On one node, something is killed after each step of "quantadb upgrade"
-# (test/lib/upgrade_steps.c), and the operator then does what the manual says.  Clients try to write to
+# (test/lib/c/upgrade_steps.c), and the operator then does what the manual says.  Clients try to write to
 # both nodes all the time.  The cluster must end on one version, with every acknowledged row.
 #
 # A case is the node's role and what is killed:
