@@ -9,6 +9,7 @@ use warnings;
 use IPC::Run;
 use List::Util qw(max);
 use POSIX ();
+use QuantaClient;
 use QuantaBench qw(median private_kb);
 use QuantaCluster;
 use QuantaSession;

@@ -13,6 +13,7 @@ use PeersChaos;
 use PeersLedger;
 use QuantaCluster;
 use QuantaPeers;
+use QuantaProtocol qw(open_socket);
 use QuantaQuery;
 use Test::More;
 use Time::HiRes qw(time);
@@ -94,7 +95,7 @@ sub session
 	my ($self, $region) = @_;
 	return $self->{sessions}{$region} ||= do {
 		my $node = $self->{p}->cluster($region)->node($self->{p}->primary($region));
-		my $socket = IO::Socket::INET->new(PeerAddr => $node->{host}, PeerPort => $node->{sql}) or die "could not connect to $region: $!";
+		my $socket = open_socket($node->{host}, $node->{sql}) or die "could not connect to $region: $!";
 		my $session = { socket => $socket, buffer => '', until => time + 120 };
 		QuantaQuery::log_in($session) or die "could not log in to $region";
 		$session;

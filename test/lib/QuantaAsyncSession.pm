@@ -9,11 +9,7 @@ package QuantaAsyncSession;
 use strict;
 use warnings;
 use parent 'QuantaSession';
-use IO::Select;
-use IO::Socket::INET;
-use Socket qw(IPPROTO_TCP TCP_NODELAY);
-
-use constant NULL_LENGTH => -1;
+use QuantaProtocol qw(open_socket readable take_message columns);
 
 # The serialization failures that PostgreSQL raises without a change of primary.
 my $ordinary_conflict = qr/^(?:could not serialize access due to (?:concurrent|read)|tuple to be )/;
@@ -21,31 +17,14 @@ my $ordinary_conflict = qr/^(?:could not serialize access due to (?:concurrent|r
 sub new
 {
 	my ($class, $host, $port, %parameters) = @_;
-	my $socket = IO::Socket::INET->new(PeerAddr => $host, PeerPort => $port) or die "could not connect to port $port: $!";
-	setsockopt($socket, IPPROTO_TCP, TCP_NODELAY, 1);
-	my $self = bless { socket => $socket, select => IO::Select->new($socket), input => '', words => [] }, $class;
-	my $packet = pack('n n', 3, 0) . join("\0", user => 'postgres', %parameters, '', '');
-	my $answer = $self->put(QuantaSession::message('', $packet))->answer;
-	die "could not log in on port $port: $answer " . ($self->{error} // '') unless $answer eq 'R K Z:I';
-	return $self;
-}
-
-sub columns
-{
-	my ($row) = @_;
-	my @columns;
-	for (1 .. unpack('n', substr($row, 0, 2, '')))
-	{
-		my $length = unpack('l>', substr($row, 0, 4, ''));
-		push @columns, $length == NULL_LENGTH ? '\N' : substr($row, 0, $length, '');
-	}
-	return @columns;
+	my $socket = open_socket($host, $port) or die "could not connect to port $port: $!";
+	return bless({ socket => $socket, input => '', words => [] }, $class)->log_in("on port $port", %parameters);
 }
 
 sub word
 {
 	my ($self, $type, $body) = @_;
-	return 'D:' . join('|', columns($body)) if $type eq 'D';
+	return 'D:' . join('|', map { $_ // '\N' } columns($body)) if $type eq 'D';
 	return 'N:' . ($body =~ /\0M([^\0]*)/)[0] if $type eq 'N';
 	$self->{status} = $body if $type eq 'Z';
 	my $word = $self->SUPER::word($type, $body);
@@ -60,14 +39,12 @@ sub poll
 	my $words = $self->{words};
 	until (@$words && $words->[-1] =~ /^(?:Z:|closed$)/)
 	{
-		my ($type, $length) = unpack('a N', $self->{input});
-		if (defined $length && length($self->{input}) > $length)
+		if (my ($type, $body) = take_message(\$self->{input}))
 		{
-			my $body = substr(substr($self->{input}, 0, 1 + $length, ''), 5);
 			push @$words, $self->word($type, $body) if $type ne 'S';
 			next;
 		}
-		return unless $self->{select}->can_read($seconds);
+		return unless readable($self->{socket}, $seconds);
 		next if sysread($self->{socket}, $self->{input}, 65536, length($self->{input}));
 		$self->{lost} = 1;
 		push @$words, 'closed';

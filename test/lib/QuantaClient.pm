@@ -6,27 +6,12 @@ package QuantaClient;
 
 use strict;
 use warnings;
-use IO::Select;
-use IO::Socket::INET;
 use POSIX ();
 use QuantaCluster;
-use Socket qw(IPPROTO_TCP TCP_NODELAY);
+use QuantaProtocol qw(open_socket message startup read_message);
 use Time::HiRes qw(time sleep);
 
 my $limit = 10;					# seconds that a client waits for an answer
-
-sub read_bytes
-{
-	my ($socket, $want, $until) = @_;
-	my $bytes = '';
-	while (length($bytes) < $want)
-	{
-		return undef unless IO::Select->new($socket)->can_read($until - time);
-		my $n = sysread($socket, $bytes, $want - length($bytes), length($bytes));
-		return undef unless $n;
-	}
-	return $bytes;
-}
 
 # Reads up to ReadyForQuery; the SQLSTATE of an error, '' none, undef: the connection is gone.
 sub read_answer
@@ -36,11 +21,7 @@ sub read_answer
 	my $until = time + $limit;
 	while (1)
 	{
-		my $head = read_bytes($socket, 5, $until);
-		return undef unless defined $head;
-		my ($type, $length) = unpack('a N', $head);
-		my $body = read_bytes($socket, $length - 4, $until);
-		return undef unless defined $body;
+		my ($type, $body) = read_message($socket, $until) or return undef;
 		return $state if $type eq 'Z';
 		$state = $1 if $type eq 'E' && $body =~ /C([0-9A-Z]{5})\0/;
 	}
@@ -49,10 +30,8 @@ sub read_answer
 sub connect_to
 {
 	my ($host, $port) = @_;
-	my $socket = IO::Socket::INET->new(PeerAddr => $host, PeerPort => $port, Proto => 'tcp', Timeout => 1) or return undef;
-	setsockopt($socket, IPPROTO_TCP, TCP_NODELAY, 1);
-	my $startup = pack('n n', 3, 0) . join("\0", user => 'postgres', database => 'postgres', '', '');
-	syswrite($socket, pack('N', 4 + length($startup)) . $startup);
+	my $socket = open_socket($host, $port, Timeout => 1) or return undef;
+	syswrite($socket, startup(database => 'postgres'));
 	my $state = read_answer($socket);
 	return defined $state && $state eq '' ? $socket : undef;
 }
@@ -60,7 +39,7 @@ sub connect_to
 sub query
 {
 	my ($socket, $sql) = @_;
-	return undef unless syswrite($socket, 'Q' . pack('N', 5 + length($sql)) . "$sql\0");
+	return undef unless syswrite($socket, message('Q', "$sql\0"));
 	return read_answer($socket);
 }
 

@@ -7,8 +7,7 @@ package QuantaQuery;
 
 use strict;
 use warnings;
-use IO::Select;
-use IO::Socket::INET;
+use QuantaProtocol qw(open_socket message startup readable take_message fields columns);
 use Time::HiRes qw(time);
 
 # Whether psql would send the text unchanged, as one statement, with default session settings.
@@ -23,26 +22,27 @@ sub receive
 {
 	my ($session) = @_;
 	my $buffer = \$session->{buffer};
-	until (length($$buffer) >= 5 && length($$buffer) > unpack('x N', $$buffer))
+	my @message;
+	until (@message = take_message($buffer))
 	{
 		die "timed out\n" if time >= $session->{until};
-		next if !IO::Select->new($session->{socket})->can_read($session->{until} - time);
+		next if !readable($session->{socket}, $session->{until} - time);
 		sysread($session->{socket}, $$buffer, 65536, length $$buffer) or die "server closed the connection unexpectedly\n";
 	}
-	return unpack('a x4 a*', substr($$buffer, 0, 1 + unpack('x N', $$buffer), ''));
+	return @message;
 }
 
 sub send_message
 {
 	my ($session, $type, $body) = @_;
-	print { $session->{socket} } $type, pack('N', 4 + length $body), $body or die "could not send: $!\n";
+	print { $session->{socket} } message($type, $body) or die "could not send: $!\n";
 	return;
 }
 
 sub error_text
 {
 	my ($body) = @_;
-	my %field = $body =~ /\G([^\0])([^\0]*)\0/g;
+	my %field = fields($body);
 	return "$field{S}:  $field{C}: $field{M}\n" . (defined $field{D} ? "DETAIL:  $field{D}\n" : '')
 	  . (defined $field{H} ? "HINT:  $field{H}\n" : '');
 }
@@ -51,7 +51,8 @@ sub error_text
 sub log_in
 {
 	my ($session) = @_;
-	send_message($session, '', pack('n n (Z*)*', 3, 0, user => 'postgres', database => 'postgres', application_name => 'psql', ''));
+	print { $session->{socket} } startup(database => 'postgres', application_name => 'psql')
+	  or die "could not send: $!\n";
 	my ($type, $body) = ('');
 	while ($type ne 'Z')
 	{
@@ -62,17 +63,7 @@ sub log_in
 	return 1;
 }
 
-sub row_text
-{
-	my ($body) = @_;
-	my @values;
-	for (1 .. unpack('n', substr($body, 0, 2, '')))
-	{
-		my $length = unpack('l>', substr($body, 0, 4, ''));
-		push @values, $length < 0 ? '' : substr($body, 0, $length, '');
-	}
-	return join '|', @values;
-}
+sub row_text { my ($body) = @_; return join '|', map { $_ // '' } columns($body) }
 
 sub execute
 {
@@ -99,7 +90,7 @@ sub query
 	my $output;
 	local $@ = '';
 	my $done = eval {
-		$session->{socket} = IO::Socket::INET->new(PeerAddr => $host, PeerPort => $port, Timeout => $limit{connect} || 60)
+		$session->{socket} = open_socket($host, $port, Timeout => $limit{connect} || 60)
 		  or die "could not connect: $!\n";
 		if (log_in($session))
 		{
@@ -111,7 +102,7 @@ sub query
 	return (1, '', $@) if !$done;
 	return if !defined $output;
 	# The statement has succeeded even if the server has gone since.
-	syswrite($session->{socket}, 'X' . pack('N', 4));
+	syswrite($session->{socket}, message('X', ''));
 	return (0, $output, '');
 }
 

@@ -8,14 +8,11 @@ package QuantaSession;
 use strict;
 use warnings;
 use Exporter qw(import);
-use IO::Socket::INET;
-use QuantaClient;
-use Socket qw(IPPROTO_TCP TCP_NODELAY);
+use QuantaProtocol qw(open_socket message startup read_message fields);
 use Time::HiRes qw(time);
 
 our @EXPORT_OK = qw(message query parse execute sync);
 
-sub message { my ($type, $body) = @_; return $type . pack('N', 4 + length($body)) . $body }
 sub query { my ($sql) = @_; return message('Q', "$sql\0") }
 sub parse { my ($name, $sql) = @_; return message('P', "$name\0$sql\0\0\0") }
 sub sync { return message('S', '') }
@@ -30,19 +27,22 @@ sub execute
 sub dial
 {
 	my ($class, $c, $i, %options) = @_;
-	my $socket = IO::Socket::INET->new(PeerAddr => $c->node($i)->{host}, PeerPort => $c->node($i)->{router}, %options)
+	my $socket = open_socket(@{ $c->node($i) }{qw(host router)}, %options)
 	  or die "could not connect to the router of n$i: $!";
-	setsockopt($socket, IPPROTO_TCP, TCP_NODELAY, 1);
 	return bless { socket => $socket, through => [ $c, $i ] }, $class;
 }
 
 sub new
 {
 	my ($class, $c, $i, %parameters) = @_;
-	my $self = $class->dial($c, $i);
-	my $packet = pack('n n', 3, 0) . join("\0", user => 'postgres', database => 'postgres', %parameters, '', '');
-	my $answer = $self->put(message('', $packet))->answer;
-	die "could not log in through n$i: $answer $self->{error}" unless $answer eq 'R K Z:I';
+	return $class->dial($c, $i)->log_in("through n$i", database => 'postgres', %parameters);
+}
+
+sub log_in
+{
+	my ($self, $where, @parameters) = @_;
+	my $answer = $self->put(startup(@parameters))->answer;
+	die "could not log in $where: $answer " . ($self->{error} // '') unless $answer eq 'R K Z:I';
 	return $self;
 }
 
@@ -61,7 +61,7 @@ sub word
 	return 'D:' . join('|', unpack('n/(N/a*)', $body)) if $type eq 'D';
 	push @{ $self->{notifications} }, (unpack('N Z* Z*', $body))[2] if $type eq 'A';
 	return $type if $type ne 'E';
-	my %field = map { unpack('a a*', $_) } split(/\0/, $body);
+	my %field = fields($body);
 	$self->{error} = "$field{M} " . ($field{D} // '');
 	return ($field{V} eq 'ERROR' ? 'E' : $field{V}) . ":$field{C}";
 }
@@ -72,10 +72,8 @@ sub answer
 	my ($self, $last) = @_;
 	my $until = time + 90;
 	my @words;
-	while (defined(my $head = QuantaClient::read_bytes($self->{socket}, 5, $until)))
+	while (my ($type, $body) = read_message($self->{socket}, $until))
 	{
-		my ($type, $length) = unpack('a N', $head);
-		my $body = QuantaClient::read_bytes($self->{socket}, $length - 4, $until) // last;
 		push @words, $self->word($type, $body) if $type ne 'S';
 		return "@words" if $type eq ($last // 'Z');
 	}

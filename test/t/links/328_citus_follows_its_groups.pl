@@ -2,6 +2,7 @@
 # links.  QUANTADB_ROUNDS and QUANTADB_SECONDS make the measurements longer.
 use strict;
 use warnings;
+use QuantaClient;
 use QuantaNet;
 use QuantaCitus qw(require_citus new_groups add_shard on_primary open_bank start_process stop_processes start_tellers transfers audit);
 use List::Util qw(max sum0);

@@ -4,8 +4,8 @@ use strict;
 use warnings;
 use IO::Socket::INET;
 use IPC::Run;
-use QuantaClient;
 use QuantaCluster;
+use QuantaProtocol qw(read_bytes);
 use QuantaSession qw(message query);
 use Test::More;
 use Time::HiRes qw(time);
@@ -29,7 +29,7 @@ is(cipher(1) . ' ' . cipher(1), 'none none', "links of the primary's own router 
 
 # ---- An eavesdropper, who knows the labels of passes but not their secrets ----
 
-sub take { my ($socket, $n) = @_; return QuantaClient::read_bytes($socket, $n, time + 60) }
+sub take { my ($socket, $n) = @_; return read_bytes($socket, $n, time + 60) }
 
 sub greeted
 {

@@ -6,8 +6,8 @@ use QuantaNet;
 use DBI;
 use Digest::MD5 qw(md5_hex);
 use IPC::Run;
-use QuantaClient;
 use QuantaCluster;
+use QuantaProtocol qw(read_bytes);
 use QuantaSession qw(message query);
 use Test::More;
 
@@ -105,7 +105,7 @@ is(login('user=dave password=d sslmode=disable'), "dave|$me", 'SCRAM without TLS
 my $expiry = $c->sql(1, q{SELECT now() + '5 s'});
 $c->sql(1, "ALTER USER grace VALID UNTIL '$expiry'");
 my $grace = QuantaSession->dial($c, 3)->put(message('', pack('n n', 3, 0) . "user\0grace\0database\0postgres\0\0"));
-my $salt = substr(QuantaClient::read_bytes($grace->{socket}, 13, time + 60), 9);
+my $salt = substr(read_bytes($grace->{socket}, 13, time + 60), 9);
 
 my $startup = pack('n n', 3, 0) . "user\0postgres\0\0";
 my %bad = (
