@@ -129,6 +129,8 @@ sub slurp
 	return defined $text ? $text : '';
 }
 
+sub log_of { my ($self, $i) = @_; return slurp($self->node($i)->{log}) }
+
 # The settings that differ from node to node, in a file of their own.
 sub write_settings
 {

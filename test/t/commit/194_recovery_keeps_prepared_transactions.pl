@@ -38,8 +38,6 @@ sub crash_in_checkpoint
 	return;
 }
 
-sub log_of { my ($cluster, $i) = @_; return QuantaCluster::slurp($cluster->node($i)->{log}) }
-
 # Node $i, as the primary, has exactly these prepared transactions and can commit them.
 sub commits_as_primary
 {
@@ -91,7 +89,7 @@ for my $i (1, 2)
 }
 $c->signal_children('CONT', 3, 'quantadb resync');
 promote(3);
-like(log_of($c, 3), qr/Resuming the clone at.*$future/s, 'clone: recovery has found a newer state file');
+like($c->log_of(3), qr/Resuming the clone at.*$future/s, 'clone: recovery has found a newer state file');
 ok(!-e $c->node(3)->{data} . '/pg_twophase/earlier_attempt', 'clone: no state file of an earlier attempt remains');
 commits_as_primary($c, 3, 'clone', qw(before during));
 
@@ -101,10 +99,10 @@ checkpoint($c, 3, 1, 2);
 my $primary = $c->diverge(3, "INSERT INTO t VALUES ('lost')");
 prepare($c, $primary, 'after');
 checkpoint($c, $primary);
-my $offset = length log_of($c, 3);
+my $offset = length $c->log_of(3);
 $c->start(3);
 promote(3);
-like(substr(log_of($c, 3), $offset), qr/Rewind is staged.*$future/s, 'rewind: recovery has found a newer state file');
+like(substr($c->log_of(3), $offset), qr/Rewind is staged.*$future/s, 'rewind: recovery has found a newer state file');
 commits_as_primary($c, 3, 'rewind', qw(after before));
 
 # ---- a replica crashes in a restartpoint; the transaction began before the previous one ----
@@ -115,10 +113,10 @@ is(QuantaClient::query($session, "PREPARE TRANSACTION 'long'"), '', 'restartpoin
 checkpoint($c, 3);
 $c->wait_replayed(1, 3);
 crash_in_checkpoint($c, 1);
-$offset = length log_of($c, 1);
+$offset = length $c->log_of(1);
 $c->start(1);
 promote(1);
-like(substr(log_of($c, 1), $offset), qr/WARNING: +could not recover two-phase state file/, 'restartpoint: recovery has found it twice');
+like(substr($c->log_of(1), $offset), qr/WARNING: +could not recover two-phase state file/, 'restartpoint: recovery has found it twice');
 commits_as_primary($c, 1, 'restartpoint', 'long');
 
 # ---- a server that is not a member crashes in a checkpoint ----
@@ -128,6 +126,6 @@ $single->sql(1, 'CREATE TABLE t (x text); CHECKPOINT');
 prepare($single, 1, 'single');
 crash_in_checkpoint($single, 1);
 $single->start(1);
-like(log_of($single, 1), $future, 'checkpoint: recovery has found a newer state file');
+like($single->log_of(1), $future, 'checkpoint: recovery has found a newer state file');
 commits_as_primary($single, 1, 'checkpoint', 'single');
 done_testing();

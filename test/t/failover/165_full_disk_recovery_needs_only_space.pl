@@ -18,7 +18,6 @@ END
 mkdir $disk;
 QuantaNet::run('mount', '-t', 'tmpfs', '-o', 'size=320m,mode=0700', 'tmpfs', $disk);
 QuantaNet::run('chown', 'postgres:', $disk);
-sub log_of { return QuantaCluster::slurp($c->node($_[0])->{log}) }
 
 $c->create_first;
 $c->init(1);
@@ -49,7 +48,7 @@ $c->sql(1, "SET synchronous_commit = local; INSERT INTO t SELECT repeat('x', 100
 leave_mb(3);
 $c->wait_for(sub {
 	$c->sql_try(1, $load[1], timeout => 60);
-	log_of(1) =~ /pausing WAL replay until disk space is available/;
+	$c->log_of(1) =~ /pausing WAL replay until disk space is available/;
 }, 60, 'n1 has died of its full disk');
 $c->signal_receivers('TERM', 1);
 $c->signal_receivers('CONT', 1);
@@ -61,11 +60,11 @@ $c->wait_complete(90);
 $c->becomes(sub { $c->sql(2, "SELECT quantadb_promote('n2') > 0") }, 't', 'n2 is primary') if $c->primary != 2;
 $c->wait_complete(60);
 my $full = qr/walreceiver (?:FATAL|PANIC): .*No space left on device|pausing WAL replay until disk space is available/;
-my $before = length log_of(1);
+my $before = length $c->log_of(1);
 $c->wait_for(sub {
 	leave_mb(3);
 	$c->sql_try(2, $load[1], timeout => 20);
-	substr(log_of(1), $before) =~ $full;
+	substr($c->log_of(1), $before) =~ $full;
 }, 60, 'n1 has no room');
 unlink glob "$disk/ballast.*";
 $c->wait_complete(60);

@@ -16,8 +16,6 @@ sub why_not_becomes
 	return $c->sql_becomes($asked, "SELECT why_not FROM quantadb_nodes WHERE name = 'n$i'", $want, $name);
 }
 
-sub log_of { my ($i) = @_; return QuantaCluster::slurp($c->node($i)->{log}) }
-
 # The test itself still reaches the port.
 sub block
 {
@@ -47,7 +45,7 @@ like($c->sql(1, "SELECT why_not FROM quantadb_rehearse('n2')"), qr/clients canno
 $c->sql(1, 'SELECT quantadb_resume()');
 $c->wait_complete;
 why_not_becomes(1, 2, '', 'it opens the port by itself');
-is(scalar(() = log_of(2) =~ /restarting this node to listen/g), 1, 'with one restart');
+is(scalar(() = $c->log_of(2) =~ /restarting this node to listen/g), 1, 'with one restart');
 
 # A port that the others have just reached counts as lost when it is blocked.
 $c->wait_complete;
@@ -78,7 +76,7 @@ is($c->sql($other, 'SELECT epoch FROM quantadb_status()'), $epoch, 'without a fa
 is(($c->http($other, '/primary'))[0], 200, 'the primary passes its health check');
 $c->kill_all($other);
 ok($c->write_ok($c->await_primary), 'and a failed primary is still replaced');
-unlike(join('', map { log_of($_) } $c->all), qr/(?:incomplete|invalid length of) startup packet/, 'the probes are not logged');
+unlike(join('', map { $c->log_of($_) } $c->all), qr/(?:incomplete|invalid length of) startup packet/, 'the probes are not logged');
 
 # After a power failure, every machine can start before its address.
 $c->kill_all($_) for $c->all_but($other);

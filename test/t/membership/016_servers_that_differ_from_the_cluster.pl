@@ -11,8 +11,6 @@ my %limits = (max_connections => 120, max_worker_processes => 20, max_wal_sender
 	max_locks_per_transaction => 200);
 my @names = sort keys %limits;
 
-sub log_of { my ($i) = @_; return QuantaCluster::slurp($c->node($i)->{log}) }
-
 sub create_again
 {
 	my ($i) = @_;
@@ -33,13 +31,13 @@ $c->await_reason(3, qr/WAL segment size is 16777216 in the cluster, but 1048576 
 $c->sql_becomes(1, "SELECT state FROM quantadb_nodes WHERE name = 'n2'", 'replica', 'a server with lower limits joins');
 is($c->sql(1, "SELECT count(*) FILTER (WHERE node = 'n3'), count(*) FILTER (WHERE event = 'join') FROM quantadb_journal"), '0|1',
 	'the server with the other segment size has not joined');
-like(log_of(3), qr/HINT: +Run initdb for this server with --wal-segsize=16\./, 'and logs the remedy');
+like($c->log_of(3), qr/HINT: +Run initdb for this server with --wal-segsize=16\./, 'and logs the remedy');
 
 create_again(3);
 my $primary = $c->await_cluster(1, 2, 3);
 is($c->sql($_, 'SELECT ' . join(', ', map { "current_setting('$_')" } @names)), join('|', @limits{@names}), "n$_ has the cluster's limits")
   for 2, 3;
-like(log_of(2), qr/raising max_connections from 50 to 120/, 'and logs that it raised them');
+like($c->log_of(2), qr/raising max_connections from 50 to 120/, 'and logs that it raised them');
 
 # ---- the primary is rebuilt under another name ----
 my $rebuilt = $primary;
@@ -64,7 +62,7 @@ $c->wait_replayed($_, $primary, 60) for grep { $_ != $primary } 1 .. 3;
 $c->create_first(4);
 $c->await_reason(4, qr/^not joining again until the configuration is reloaded: .*locale "xx_YY.utf8"/, 'a refused clone is reported');
 is($c->sql($primary, $joins), 1, 'after one attempt');
-unlike(log_of(4), qr/rollback does not undo/, 'without a warning about a rollback');
+unlike($c->log_of(4), qr/rollback does not undo/, 'without a warning about a rollback');
 $c->sql($primary, 'DROP DATABASE elsewhere');
 
 # The clone may be taken from any member.
@@ -77,7 +75,7 @@ is($c->sql($primary, $joins), 2, 'at its second attempt');
 $c->node(5)->{name} = 'n4';
 $c->create_first(5);
 $c->await_reason(5, qr/"n4" already exists at another address.*quantadb\.node_name/, 'a name that is in use is reported');
-$c->becomes(sub { log_of(5) }, qr/HINT: +This server keeps trying to join/, 'the hint asks for no call');
-unlike(log_of(5), qr/quantadb_join/, 'and neither does the reason');
+$c->becomes(sub { $c->log_of(5) }, qr/HINT: +This server keeps trying to join/, 'the hint asks for no call');
+unlike($c->log_of(5), qr/quantadb_join/, 'and neither does the reason');
 
 done_testing();

@@ -22,7 +22,6 @@ sub peer_is
 
 sub wait_error { my ($region, $timeout) = @_; return ($p->sql_try($region, "SELECT quantadb_wait_for_peers('$timeout')"))[2] }
 sub wait_once { return $p->sql('eu', "SELECT quantadb_wait_for_peers('2 min')", timeout => 180) }
-sub log_of { my ($region) = @_; return QuantaCluster::slurp($p->cluster($region)->node(1)->{log}) }
 
 # ---- the mesh ----
 
@@ -79,7 +78,7 @@ for my $region (qw(eu us))
 }
 is($p->sql('eu', 'SELECT state, wal_kept_bytes FROM quantadb_peers'), 'needs resync|0', 'a peer that stays away retains no WAL');
 $p->heal;
-$p->cluster('us')->becomes(sub { log_of('us') }, qr/has given up replication slot "peer_us_\w+"; call quantadb_resync_peer/, 'its apply worker says what to do');
+$p->cluster('us')->becomes(sub { $p->cluster('us')->log_of(1) }, qr/has given up replication slot "peer_us_\w+"; call quantadb_resync_peer/, 'its apply worker says what to do');
 like(wait_error('us', '1 min'), qr/55000.*quantadb_resync_peer/s, 'so does waiting');
 is($p->sql('eu', "SELECT count(*) FROM quantadb_compare('t')"), '4', 'the regions differ');
 like(($p->sql_try('eu', "BEGIN; INSERT INTO private VALUES (2); SELECT quantadb_resync_peer('us')"))[2], qr/25001/, 'a repair that would wait for itself is refused');

@@ -13,7 +13,6 @@ $c->sql_becomes($_, q{SELECT count(DISTINCT node) FROM quantadb_journal WHERE re
 $c->sql(1, 'CREATE TABLE k AS SELECT 1 AS x');
 
 sub recover { return $c->sql_try($_[0], "SELECT quantadb_recover('shop', region => 'us'" . ($_[1] // '') . ')') }
-sub log_of { return QuantaCluster::slurp($c->node($_[0])->{log}) }
 sub voters { return $c->sql(2, q{SELECT string_agg(name, ',' ORDER BY name) FROM quantadb_nodes WHERE role = 'voter'}) }
 
 # ---- n1 is lost, and n4 is down ----
@@ -43,7 +42,7 @@ $c->arm_killer;
 $c->start(2);
 $c->await_killer(3, $pid);
 $c->wait_for(sub { $c->write_ok(2) }, 60, 'n2 accepts writes');
-like(log_of(2), qr/completing the interrupted creation of cluster/, 'the founder completes the recovery by itself');
+like($c->log_of(2), qr/completing the interrupted creation of cluster/, 'the founder completes the recovery by itself');
 $c->start($_) for 3, 4;
 $c->becomes(\&voters, 'n2,n3,n4', 'the interrupted node and the absent one become voters');
 $c->sql_becomes($_, 'SELECT count(*) FROM k', '2', "n$_ has all rows") for 3, 4;
@@ -54,7 +53,7 @@ $c->start(1);
 $c->wait_for(sub { $c->write_ok(1) }, 60, 'n1 accepts writes');
 $c->sql(1, "SELECT quantadb_remove('n$_')") for 2, 3;
 $c->start($_) for 2, 3;
-$c->becomes(sub { log_of($_) }, qr/WARNING:.*node "n1" of the former cluster rejected the notice of succession: the sender was removed/,
+$c->becomes(sub { $c->log_of($_) }, qr/WARNING:.*node "n1" of the former cluster rejected the notice of succession: the sender was removed/,
 	"the notice of n$_, which was removed, is rejected") for 2, 3;
 ok($c->write_ok(1), 'n1 still accepts writes');
 
@@ -63,7 +62,7 @@ my $key = $c->node(4)->{data} . '/quantadb/keys/former.key';
 rename($key, "$key.saved") or die "$key: $!";
 link($c->node(3)->{data} . '/quantadb/keys/former.key', $key) or die "$key: $!";
 $c->start(4);
-$c->becomes(sub { log_of(1) }, qr/rejected a notice .*: the sender does not have the key/, 'a notice under another member\'s name is rejected');
+$c->becomes(sub { $c->log_of(1) }, qr/rejected a notice .*: the sender does not have the key/, 'a notice under another member\'s name is rejected');
 ok($c->write_ok(1), 'n1 still accepts writes');
 
 $c->stop(4, 'immediate');

@@ -32,8 +32,6 @@ sub comes_back
 	return;
 }
 
-sub log_of_n3 { return QuantaCluster::slurp($c->node(3)->{log}) }
-
 for my $move (qw(switchover failover))
 {
 	my $old = $c->primary;
@@ -66,10 +64,10 @@ for (
 	my $reader = reader($read);
 	$c->sql($old, $write);
 	$c->sql_becomes(3, "SELECT $waits FROM pg_stat_activity WHERE backend_type = 'startup'", 't', "replay waits for a $what");
-	my $logged = length log_of_n3();
+	my $logged = length $c->log_of(3);
 	$c->kill_all($old);
 	$c->sql($c->await_primary, 'INSERT INTO t VALUES (12)');
-	like(substr(log_of_n3(), $logged), qr/conflict with recovery/, "a failover does not wait for that $what");
+	like(substr($c->log_of(3), $logged), qr/conflict with recovery/, "a failover does not wait for that $what");
 	comes_back($old);
 }
 done_testing();

@@ -12,7 +12,6 @@ my $folder = $c->node($w)->{data} . '/quantadb_witness';
 my $state = 'SELECT state FROM quantadb_status()';
 
 sub processes { my ($title) = @_; return grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ $title } QuantaCluster::children_of($c->postmaster($w)) }
-sub log_of { my ($i) = @_; return QuantaCluster::slurp($c->node($i)->{log}) }
 
 # While n2 is down, no commit completes without the witness.
 sub acknowledges
@@ -47,7 +46,7 @@ is("@{[ processes(qr/^postgres: checkpointer/) ]}", "@before", 'without a restar
 is($c->sql($w, 'INSERT INTO own VALUES (2); SELECT sum(x) FROM own'), 3, 'it keeps its table and takes writes');
 like(($c->sql_try($w, "SELECT $_"))[2], qr/is the witness of a cluster/, 'refused there: ' . s/\(.*//r)
   for q{quantadb_init('other')}, 'quantadb_promote()', "quantadb_join('127.0.0.1:" . $c->node(1)->{http} . "', '$token')";
-like(log_of($w), qr/\(witness\) LOG: +\[cluster\] joined cluster/, 'its log tells the lines of the witness apart');
+like($c->log_of($w), qr/\(witness\) LOG: +\[cluster\] joined cluster/, 'its log tells the lines of the witness apart');
 like(QuantaCluster::slurp("$folder/pg_replslot/quantadb/keys/node.pem"), qr/ENCRYPTED/, 'a command of the server works for the witness');
 $c->sql_becomes(1, 'SELECT can_lose FROM quantadb_status()', 1, 'it votes');
 $c->await_routers($w);
@@ -73,7 +72,7 @@ my @aside = glob $other->node(2)->{data} . '/quantadb_witness/stranger.*/pg_wal'
 is(scalar @aside, 1, 'its WAL is set aside');
 $other->teardown;
 
-unlike(log_of(1), qr/has reached its WAL retention limit/, 'below its limit a witness costs no checkpoint');
+unlike($c->log_of(1), qr/has reached its WAL retention limit/, 'below its limit a witness costs no checkpoint');
 
 # ---- a reload reaches the witness: the limit applies although no checkpoint is due ----
 $c->sql($w, q{ALTER SYSTEM SET quantadb.wal_retention_limit = '64MB'; SELECT pg_reload_conf()});
@@ -93,7 +92,7 @@ my $secret = $c->node($w)->{data} . "/it's secret";
 rename($secret, "$secret.away") or die "rename: $!";
 kill 'KILL', processes(qr/postgres\0-D.*quantadb_witness/);
 $c->sql_becomes($w, 'SELECT why_not FROM quantadb_status()', qr/the witness is not running/, 'the server says that its witness cannot start');
-$c->wait_for(sub { log_of($w) =~ /could not get a passphrase/ }, 30, 'the log says why');
+$c->wait_for(sub { $c->log_of($w) =~ /could not get a passphrase/ }, 30, 'the log says why');
 rename("$secret.away", $secret) or die "rename: $!";
 acknowledges('it comes back when the cause is gone');
 
@@ -118,7 +117,7 @@ acknowledges('and it still acknowledges');
 # ---- a backup of the server does not become a second witness ----
 $c->copy_node(4, $w);
 $c->sql_becomes(4, $state, 'inert', 'a copy of the server is no witness');
-like(log_of(4), qr/is not running a witness: the witness data directory is missing/, "the cluster's WAL and keys are not in the backup");
+like($c->log_of(4), qr/is not running a witness: the witness data directory is missing/, "the cluster's WAL and keys are not in the backup");
 is($c->sql(4, 'SELECT sum(x) FROM own'), 3, 'it has the table');
 $c->stop(4);
 
