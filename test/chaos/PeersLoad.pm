@@ -4,6 +4,9 @@
 # Most writes go to a small window of keys that moves with time.  A key that the window has left is
 # not written again, so later writes cannot cover up what a fault did to it.  Keys with an even
 # number are never inserted again, which lets PeersCheck.pm follow their deletes.
+#
+# The clients stop a fixed number of commits after those that the test has waited for.  On a slow
+# machine they would otherwise write faster than the peers apply, for as long as the test waits.
 package PeersLoad;
 
 use strict;
@@ -18,6 +21,7 @@ my $clients_per_region = 2;
 my $keys_per_second = 6;
 my $window = 8;
 my $hot_keys = 4;
+my $lead = 2;					# how far clients may run ahead, as a multiple of the commits waited for
 my $ack_format = "%15d\n";
 
 # Each action as often as it is listed.
@@ -69,6 +73,25 @@ sub private_transaction
 	return "SELECT work($id, 'upsert', -1, 1), work($id + 1, 'count', -1, 5), work($id + 2, 'order', -1, 1)";
 }
 
+# Lets the clients of every region commit $count more transactions.
+sub allow_commits
+{
+	my ($self, $count) = @_;
+	for my $region ($self->{p}->regions)
+	{
+		my $file = "$self->{dir}/allowed.$region";
+		QuantaCluster::append_file("$file.new", $self->commits($region) + $count);
+		rename("$file.new", $file) or die "could not rename \"$file.new\": $!";
+	}
+	return;
+}
+
+sub may_commit
+{
+	my ($self, $region) = @_;
+	return $self->commits($region) < (QuantaCluster::slurp("$self->{dir}/allowed.$region") || 0);
+}
+
 sub run_client
 {
 	my ($self, $region, $transaction) = @_;
@@ -79,6 +102,8 @@ sub run_client
 	srand($self->{seed} + $self->{clients});
 	while (!$stopping)
 	{
+		sleep 0.05 until $stopping || $self->may_commit($region);
+		last if $stopping;
 		sleep rand 0.04;
 		$socket ||= QuantaClient::connect_to($nodes[0]{host}, $nodes[0]{sql});
 		if ($socket)
@@ -143,16 +168,19 @@ sub commits
 	return sum0(map { -s "$self->{dir}/committed.$_" || 0 } @regions) / length sprintf($ack_format, 0);
 }
 
-# Waits until every region has acknowledged $count more transactions.
+# Waits until every region has acknowledged $count more transactions.  The clients then go on for a
+# while, so that the next fault meets them at work.
 sub await_commits
 {
 	my ($self, $count) = @_;
 	my $p = $self->{p};
 	my %goal = map { $_ => $self->commits($_) + $count } $p->regions;
+	$self->allow_commits((1 + $lead) * $count);
 	for my $region ($p->regions)
 	{
 		$p->cluster($region)->wait_for(sub { $self->commits($region) >= $goal{$region} }, 60 + $count / 5, "$region accepts writes");
 	}
+	$self->allow_commits($lead * $count);
 	return;
 }
 
