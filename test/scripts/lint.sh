@@ -2,7 +2,7 @@
 #
 # lint.sh
 #	Runs the linters on new files: cppcheck for C, shellcheck for shell, perlcritic for Perl,
-#	pyflakes for Python, and the compiler's warnings for Java and Ruby.
+#	pyflakes for Python, and the compiler's warnings for Java and Ruby.  Also limits the width of C source.
 #
 #	ONLY='src/wal/stream.c'	these files, whether they are exempt or not
 #
@@ -33,6 +33,7 @@ chosen() {	# find's arguments
 }
 
 mapfile -t c < <(chosen -name '*.c')
+mapfile -t headers < <(chosen -name '*.h')
 mapfile -t shell < <(chosen \( -name '*.sh' -o -name '*.bash' -o -path '.ci/*' \))
 mapfile -t perl < <(chosen \( -name '*.pl' -o -name '*.pm' -o -name '*.t' \))
 mapfile -t python < <(chosen -name '*.py')
@@ -49,6 +50,8 @@ macros=(-DPG_VERSION_NUM=150018 '-DUINT64_FORMAT="%lu"' '-DINT64_FORMAT="%ld"'
 		--suppress=nullPointerRedundantCheck --suppress=normalCheckLevelMaxBranches \
 		--suppress='nullPointerOutOfMemory:test/*' --std=c11 -Isrc \
 		--template='{file}:{line}: {message} [{id}]' "${macros[@]}" "${c[@]}" 2>&1)"
+[ $((${#c[@]} + ${#headers[@]})) = 0 ] || result "width of C source" \
+	"$(perl test/scripts/long_lines.pl "${c[@]}" "${headers[@]}" 2>&1)"
 [ ${#shell[@]} = 0 ] || result "shellcheck of ${#shell[@]} files" "$(shellcheck -f gcc "${shell[@]}" 2>&1)"
 [ ${#perl[@]} = 0 ] || result "perlcritic of ${#perl[@]} files" \
 	"$(perlcritic --gentle --quiet --verbose '%f:%l: %m\n' "${perl[@]}" 2>&1)"
