@@ -32,6 +32,11 @@ my $owner = $$;
 my @clusters;
 my %given;						# ports that somebody here has or had
 
+# A session or a program for each poll takes the processors from the tests that run beside this one,
+# so wait_for repeats such polls less often.
+my $costly_poll_factor = $ENV{QUANTADB_SLOT} && !$ENV{QUANTADB_TIMING} ? 2.5 : 1;
+my $requests = 0;
+
 # ---- construction ----
 
 # new(n => 3): folders and ports only; nothing runs yet.  env: a sub that is given the
@@ -551,6 +556,7 @@ sub psql
 {
 	my ($conninfo, $query, %args) = @_;
 	my ($out, $err) = ('', '');
+	$requests++;
 	# Not a pipe: a psql that cannot log in exits before it reads, and the failed write would hide its message.
 	open(my $input, '+>', undef) or die "could not create a temporary file: $!";
 	print {$input} $query;
@@ -615,6 +621,7 @@ sub sql_try
 sub ask
 {
 	my ($self, $i, $query, %args) = @_;
+	$requests++;
 	my @result = QuantaQuery::query(@{ $self->node($i) }{qw(host sql)}, $query, %args);
 	return @result ? @result : $self->sql_try($i, $query, %args);
 }
@@ -702,6 +709,7 @@ sub http
 {
 	my ($self, $i, $path, @args) = @_;
 	my ($out, $err) = ('', '');
+	$requests++;
 	IPC::Run::run([ 'curl', '-s', '--noproxy', '*', '-m', '30', '-w', '\n%{http_code}', @args,
 			'http://' . $self->node($i)->{host} . ':' . $self->node($i)->{http} . $path ],
 		'<', \undef, '>', \$out, '2>', \$err);
@@ -736,11 +744,12 @@ sub wait_for
 	my $error;
 	while (1)
 	{
+		my $requests_before = $requests;
 		my $holds = eval { $condition->() };
 		$error = $@;
 		return 1 if $holds;
 		last if time > $until;
-		sleep min(0.2, 0.02 + (time - $began) / 10);
+		sleep min(0.2, 0.02 + (time - $began) / 10) * ($requests > $requests_before ? $costly_poll_factor : 1);
 	}
 	my $states = join(', ', map { "n$_ " . ($self->state($_) || "silent") } $self->all);
 	die 'timed out waiting: ' . ($what || 'condition') . " ($states)" . ($error ? ": $error" : '');

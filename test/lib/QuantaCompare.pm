@@ -13,20 +13,25 @@ use Time::HiRes qw(time sleep);
 
 my $bindir = $ENV{PG_BINDIR};
 my @writers;
+my $writes_per_session = 10;	# a login costs far more than an insert
 
 # ---- a load that knows what was acknowledged ----
 
-# Whether the statement was acknowledged within ten seconds, in a new session on whichever node
-# libpq finds writable.
+# Whether the statement was acknowledged within ten seconds, on whichever node libpq finds
+# writable.  The session is kept for a few more statements unless this one fails.
 sub write_once
 {
 	my ($self, $sql) = @_;
-	my $dbh = DBI->connect('dbi:Pg:' . $self->conninfo_rw(2), '', '', { PrintError => 0, PrintWarn => 0 }) or return 0;
+	my $dbh = delete($self->{writer_session})
+	  || DBI->connect('dbi:Pg:' . $self->conninfo_rw(2), '', '', { PrintError => 0, PrintWarn => 0 })
+	  or return 0;
 	my $until = time + 10;
 	my $sent = $dbh->do($sql, { pg_async => DBD::Pg::PG_ASYNC() });
 	my $socket = IO::Select->new($dbh->{pg_socket});
 	$socket->can_read(0.1) while $sent && !$dbh->pg_ready && !$dbh->err && time < $until;
-	return $sent && $dbh->pg_ready && !$dbh->err && $dbh->pg_result;
+	return 0 unless $sent && $dbh->pg_ready && !$dbh->err && $dbh->pg_result;
+	$self->{writer_session} = $dbh if ++$self->{writes} % $writes_per_session;
+	return 1;
 }
 
 # Each writer inserts numbers of its own, never one twice, through whoever takes

@@ -24,7 +24,7 @@ my $p = $c->primary;
 # A change of the Raft leader syncs files.  If the stall began then, the coordinator would hang before it could step down.
 $c->wait_for(sub { $c->sql($p, "SELECT raft_leader <> 'n$p' FROM quantadb_status()") eq 't' }, 60, 'another node leads Raft');
 $c->sql($p, 'CREATE TABLE w (x bigint PRIMARY KEY)');
-my @load = QuantaClient::start($c, 2, 'w');
+my @load = QuantaClient::start($c, 2, 'w', 0.01);
 END { my $code = $?; QuantaClient::stop(@load) if @load; $? = $code }
 $c->wait_for(sub { scalar($c->acknowledged) >= 30 }, 60, '30 acknowledged rows');
 

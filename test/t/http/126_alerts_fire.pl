@@ -20,6 +20,20 @@ sub series
 		qq(      - series: '$_\{job="db",instance="$instance"$labels\}'\n        values: '$metrics{$_}'\n) } sort keys %metrics;
 }
 
+open(my $rules, '<', "$FindBin::Bin/../../../docs/alerts.yml") or die $!;
+my ($heading, @rules) = split /^(?=      - alert: )/m, do { local $/ = undef; <$rules> };
+
+# promtool would evaluate all rules at every step.  This test does not check the text of the alerts.
+sub write_rule
+{
+	my ($alert) = @_;
+	my ($rule) = grep { /^ *- alert: $alert$/m } @rules or die "there is no alert $alert";
+	open(my $bare, '>', "$dir/alerts.yml") or die $!;
+	print $bare $heading, $rule =~ s/^        annotations:\n(?:^          .*\n)+//mr;
+	close $bare or die $!;
+	return;
+}
+
 # Is the alert firing for these clusters after 10 minutes, or after 20 if it needs more than 10?
 sub fires
 {
@@ -33,6 +47,7 @@ sub fires
 		QuantadbBackupUnverified => '80m' }->{$alert} // '10m';
 	my $step = $when eq '80m' ? '1m' : '5s';
 	my $expected = join '', map { "          - exp_labels: {severity: $labels{$alert}" . ($_ ne '' ? ", cluster: $_" : '') . "}\n" } @$clusters;
+	write_rule($alert);
 	open(my $file, '>', "$dir/test.yml") or die $!;
 	print $file "rule_files: [$dir/alerts.yml]\nevaluation_interval: $step\ntests:\n  - interval: 15s\n    input_series:\n", @series,
 	  "    alert_rule_test:\n      - eval_time: $when\n        alertname: $alert\n        exp_alerts:", $expected ne '' ? "\n$expected" : " []\n";
@@ -42,14 +57,6 @@ sub fires
 	ok(IPC::Run::run([ $promtool, 'test', 'rules', "$dir/test.yml" ], '>', \$said, '2>&1'), $name) or diag($said);
 	return;
 }
-
-# This test does not check the text of the alerts.
-open(my $rules, '<', "$FindBin::Bin/../../../docs/alerts.yml") or die $!;
-open(my $bare, '>', "$dir/alerts.yml") or die $!;
-my $text = do { local $/ = undef; <$rules> };
-$text =~ s/^        annotations:\n(?:^          .*\n)+//mg;
-print $bare $text;
-close $bare or die $!;
 
 my %up = (quantadb_info => '1x80', quantadb_healthy => '1x80');
 my %gone = (quantadb_info => '1x10 _x70', quantadb_healthy => '1x10 _x70');

@@ -126,7 +126,7 @@ $c->wait_complete;
 $c->sql(1, 'CREATE TABLE t (x bigint PRIMARY KEY)');
 my $epoch = $c->sql(1, 'SELECT epoch FROM quantadb_status()');
 my @started = map { $c->postmaster($_) } $c->all;
-@clients = QuantaClient::start($c, 2, 't');
+@clients = QuantaClient::start($c, 2, 't', 0.01);
 
 # A certificate without its key is named, and harms no process that runs.
 put("$dir/n3.cert", "$dir/n3.new.crt");

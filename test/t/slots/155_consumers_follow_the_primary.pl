@@ -21,7 +21,7 @@ $c->sql(1, 'CREATE PUBLICATION p FOR TABLE t');
 $c->sql(1, q{SELECT pg_create_logical_replication_slot('cdc', 'test_decoding')});
 QuantaConsumer::consume($c, 'cdc', 'skip-empty-xacts=1');
 QuantaConsumer::subscribe($c, $outside);
-my @writers = QuantaClient::start($c, 2, 't');
+my @writers = QuantaClient::start($c, 2, 't', 0.01);
 END { my $code = $?; QuantaClient::stop(@writers) if @writers; $? = $code }
 
 sub consumers_go_on

@@ -109,7 +109,7 @@ in_other(2, q{SELECT pg_create_logical_replication_slot('idle', 'test_decoding')
 # Both directions are under load throughout.
 QuantaConsumer::repeat($c, 'cdc', "$old/pg_recvlogical", '-d', $c->conninfo_rw(2), qw(-S cdc --start -n -F 1 -s 1 -f), "$dir/cdc");
 QuantaCluster::append_file("$dir/inbound", "INSERT INTO inbound SELECT count(*) FROM inbound\n");
-QuantaConsumer::repeat($c, 'publisher', "$old/pgbench", qw(-n -R 30 -T 3000 -f), "$dir/inbound", $c->conninfo($outside));
+QuantaConsumer::repeat($c, 'publisher', "$old/pgbench", qw(-n -R 10 -T 3000 -f), "$dir/inbound", $c->conninfo($outside));
 
 sub replication
 {
@@ -135,7 +135,7 @@ SELECT count(*) AS finished FROM finished \gset
 \if :finished > 0
 \shell echo :base :client_id :n >> $QUANTADB_ACKED; exit 1
 \endif
-\sleep 20 ms
+\sleep 100 ms
 END
 $c->await_routers;
 my @load = map {
