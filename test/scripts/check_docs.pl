@@ -2,23 +2,27 @@
 # check_docs.pl
 #	Check that links, file names and citations resolve, and that the reference is complete.
 #
-# The docs are README.md, CHANGELOG.md, docs/*.md and every README under src and test.  In the docs:
+# The docs are the Markdown files at the top and under docs, and every README under src and test.  In the docs:
 #	[text](target#part)		the file must exist and have a heading with that anchor
 #	`wal/stream.c`			the file must exist relative to the top directory, src, test, docs or
 #							the page; `t/020` is the test with that number
 # In the code and the tests:
-#	I7						must be a row in the table of invariants in docs/protocol.md
-#	postgres.md 8			must be a numbered fact in docs/postgres.md
+#	I7						must be a row in the table of invariants in docs/internals/protocol.md
+#	postgres.md 8			must be a numbered fact in docs/internals/postgres.md
+#	router.md				must be a page in any directory of docs; with "docs/" in front, the whole path must be right
 #	wal/stream.c			must be a file under src
 #
-# docs/reference.md must list every setting, SQL function, metric and journal event.  Each view and
+# docs/reference must list every setting, SQL function, metric and journal event.  Each view and
 # each function with OUT parameters must have a section there that lists exactly its columns, in
 # order and with their types.
+#
+# docs/README.md must list every page.  Only the pages on internals cite tests by number, and a page
+# that describes a task has at most 2,500 words.
 #
 # Prints TAP-like lines.  Part of "make layers".
 use strict;
 use warnings;
-use File::Basename qw(dirname);
+use File::Basename qw(basename dirname);
 use File::Find qw(find);
 
 chdir(dirname($0) . '/../..') or die "cannot enter the checkout: $!";
@@ -97,7 +101,7 @@ sub bad_names
 {
 	my ($page, $markdown) = @_;
 	my @bad;
-	my @places = ('.', 'src', 'test', 'test/t', 'test/unit', 'docs', dirname($page));
+	my @places = ('.', 'src', 'test', 'test/t', 'test/unit', 'test/model', 'docs', dirname($page));
 	$markdown =~ s/^```.*?^```//gms;
 	while ($markdown =~ /`([\w.*\/-]+)`/g)
 	{
@@ -111,8 +115,10 @@ sub bad_names
 	return @bad;
 }
 
-my %invariant = map { $_ => 1 } slurp('docs/protocol.md') =~ /^\| (I\d+) \|/gm;
-my %fact = map { $_ => 1 } slurp('docs/postgres.md') =~ /^\*\*(\d+)[.] /gm;
+my %invariant = map { $_ => 1 } slurp('docs/internals/protocol.md') =~ /^\| (I\d+) \|/gm;
+my %fact = map { $_ => 1 } slurp('docs/internals/postgres.md') =~ /^\*\*(\d+)[.] /gm;
+my @manual = files_below(qr/[.]md$/, 'docs');
+my %page_name = map { basename($_) => 1 } @manual;
 my $ours = join '|', map { s{^src/|/$}{}gr } glob('src/*/');
 
 sub bad_citations
@@ -122,20 +128,36 @@ sub bad_citations
 	while ($code =~ /\b(I\d+)\b|\bpostgres[.]md\s+(\d+)|\b(hazards? \d+)|\b((?:$ours)(?:\/\w+)+[.][ch])\b|(?<![\w-])([a-z]\w*[.]md)\b/g)
 	{
 		my ($rule, $number, $old, $name, $page) = ($1, $2, $3, $4, $5);
-		push @bad, "$file: $rule is no row of docs/protocol.md" if defined $rule && !$invariant{$rule};
-		push @bad, "$file: docs/postgres.md has no fact $number" if defined $number && !$fact{$number};
-		push @bad, "$file: \"$old\" is defined nowhere: cite docs/postgres.md" if defined $old;
+		push @bad, "$file: $rule is no row of protocol.md" if defined $rule && !$invariant{$rule};
+		push @bad, "$file: postgres.md has no fact $number" if defined $number && !$fact{$number};
+		push @bad, "$file: \"$old\" is defined nowhere: cite postgres.md" if defined $old;
 		push @bad, "$file: no file src/$name" if defined $name && !-f "src/$name";
-		push @bad, "$file: no page docs/$page" if defined $page && !-f "docs/$page" && !-f dirname($file) . "/$page";
+		push @bad, "$file: no page $page" if defined $page && !$page_name{$page} && !-f dirname($file) . "/$page";
 	}
+	return @bad, bad_paths($file, $code);
+}
+
+sub bad_paths
+{
+	my ($file, $code) = @_;
+	return map { "$file: no file $_" } grep { !-e } $code =~ m{(?<![\w/\$-])(docs/[\w/-]+[.](?:md|pml))\b}g;
+}
+
+sub bad_style
+{
+	my ($page, $markdown) = @_;
+	my @bad;
+	return if $page =~ m{^docs/internals/};
+	push @bad, "$page: cites the test \"$1\"" while $markdown =~ m{(\bt/[\w/]*\d{3}|ONLY='?\d{3}|\btests? \d{3}\b)}g;
+	my $words = split ' ', $markdown;
+	push @bad, "$page: has $words words" if $words > 2500 && $page !~ m{^docs/(?:reference/|runbook)};
 	return @bad;
 }
 
 # The names that the code defines but the reference omits.
 sub missing
 {
-	my ($what, $least, @names) = @_;
-	my $reference = slurp('docs/reference.md');
+	my ($what, $least, $reference, @names) = @_;
 	my %names = map { $_ => 1 } @names;
 	return "the check finds only " . keys(%names) . " ${what}s in the code" if keys %names < $least;
 	return map { "no $what $_" } grep { $reference !~ /`\Q$_\E\b/ } sort keys %names;
@@ -175,14 +197,14 @@ sub result_columns
 sub bad_columns
 {
 	my ($columns, $least, $reference) = @_;
-	my %section = $reference =~ /^### (\S+)\n(.*?)(?=^#|\z)/gms;
+	my %section = $reference =~ /^###? (\S+)\n(.*?)(?=^#|\z)/gms;
 	my @bad;
 	return 'the check finds only ' . keys(%$columns) . ' views and row-returning functions' if keys %$columns < $least;
 	for my $object (sort keys %$columns)
 	{
 		if (!defined $section{$object})
 		{
-			push @bad, "no section \"### $object\"";
+			push @bad, "no section \"$object\"";
 			next;
 		}
 		my @defined = @{ $columns->{$object} };
@@ -198,19 +220,26 @@ sub bad_columns
 	return @bad;
 }
 
+my $c_code = join "\n", map { slurp($_) } files_below(qr/[.]c$/, 'src');
+my $sql_code = all_of('sql/*.sql');
+my $sql_reference = all_of('docs/reference/{functions,views}.md');
 my @undocumented = (
-	missing('setting', 25, all_of('src/base/*.c') =~ /"(quantadb[.]\w+)"\s*,/g),
-	missing('function', 25, grep { !/_(?:get_\w+|handler|check_loaded)$/ } all_of('sql/*.sql') =~ /^CREATE (?:OR REPLACE )?(?:FUNCTION|VIEW) (\w+)/gm),
-	missing('metric', 40, all_of('src/http/metrics.c') =~ /\bput_(?:one|family|states|histogram|stream)\(out,[^"()]*"(?!gauge|counter|histogram)(\w+)"/g),
-	missing('event', 30, grep { defined }
-		  all_of('src/*/*.c src/*/*/*.c') =~ /\bqdb_(?:note_event|add_journal)\([^"()]*"(\w+)"(?: : "(\w+)")?/g));
+	missing('setting', 25, slurp('docs/reference/settings.md'),
+		grep { $_ ne 'quantadb.adopted' } $c_code =~ /"(quantadb[.]\w+)"\s*,/g),	# that one is internal
+	missing('function', 25, $sql_reference,
+		grep { !/_(?:get_\w+|handler|check_loaded)$/ } $sql_code =~ /^CREATE (?:OR REPLACE )?(?:FUNCTION|VIEW) (\w+)/gm),
+	missing('metric', 40, slurp('docs/reference/metrics.md'),
+		$c_code =~ /\b(?:qdb_)?put_(?:one|family|states|histogram|stream)\(out,[^"()]*"(?!gauge|counter|histogram)(\w+)"/g),
+	missing('event', 30, slurp('docs/reference/events.md'),
+		grep { defined } $c_code =~ /\bqdb_(?:note_event|add_journal)\([^"()]*"(\w+)"(?: : "(\w+)")?/g));
 
 # Test the checks themselves: one that detects nothing would always pass.
 my @planted = (
-	bad_links('README.md', 'see [that](docs/nowhere.md) and [this](docs/protocol.md#nowhere)'),
+	bad_links('README.md', 'see [that](docs/nowhere.md) and [this](docs/runbook.md#nowhere)'),
 	bad_names('README.md', 'see `core/nowhere.c`, `t/999` and `docs/nowhere.md`'),
-	bad_citations('src/core/x.c', '/* I99, postgres.md 999, hazards 8, core/nowhere.c, nowhere.md */'));
-result('what leads nowhere is noticed', @planted == 10 ? () : @planted);
+	bad_citations('src/core/x.c', '/* I99, postgres.md 999, hazards 8, core/nowhere.c, nowhere.md, docs/router.md */'),
+	bad_style('docs/start/x.md', 'see `t/020` ' . 'word ' x 2500));
+result('what leads nowhere is noticed', @planted == 13 ? () : @planted);
 
 # Column b is documented only in the wrong section, c has the wrong type, and h() has no section.
 my $planted_sql = <<'SQL';
@@ -233,11 +262,16 @@ REFERENCE
 my @planted_columns = bad_columns(result_columns($planted_sql), 3, $planted_reference);
 result('undocumented columns are detected', @planted_columns == 5 ? () : ('expected 5 complaints', @planted_columns));
 
-my @pages = ('README.md', 'CHANGELOG.md', glob('docs/*.md'), files_below(qr{/README(?:[.]md)?$}, 'src', 'test'));
-result('every link leads somewhere', map { bad_links($_, slurp($_)) } @pages);
+my @pages = (qw(README.md CHANGELOG.md SECURITY.md), @manual, files_below(qr{/README(?:[.]md)?$}, 'src', 'test'));
+result('every link leads somewhere', map { bad_links($_, slurp($_)) } @pages, 'CONTRIBUTING.md');
 result('every file that is named is there', map { bad_names($_, slurp($_)) } @pages);
 result('every citation in the code leads somewhere',
 	map { bad_citations($_, slurp($_)) } grep { !m{/check_docs[.]pl$} } files_below(qr{(?:[.](?:[ch]|pl|pm|sh|pml)|README(?:[.]md)?)$}, 'src', 'test', 'scripts', 'docs'));
+result('every page that the packaging names is there',
+	map { bad_paths($_, slurp($_)) } files_below(qr/./, 'packaging'), files_below(qr/[.]1$/, 'src'));
+result('the table of contents lists every page',
+	grep { $_ ne 'README.md' && index(slurp('docs/README.md'), "]($_)") < 0 } map { s{^docs/}{}r } @manual);
+result('pages are short and cite no test', map { bad_style($_, slurp($_)) } 'README.md', @manual);
 result('the reference is complete', @undocumented);
-result('the reference lists every result column', bad_columns(result_columns(all_of('sql/*.sql')), 16, slurp('docs/reference.md')));
+result('the reference lists every result column', bad_columns(result_columns($sql_code), 16, $sql_reference));
 exit $failed;

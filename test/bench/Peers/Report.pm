@@ -122,8 +122,8 @@ sub update_docs
 {
 	my (@systems) = @_;
 	store('docs/images/peers.svg', plot(@systems));
-	replace_table($_, summary(@systems)) for 'README.md', 'docs/comparison.md';
-	replace_table('docs/performance.md', details(@systems));
+	replace_table($_, summary(@systems)) for 'README.md', 'docs/reference/performance.md';
+	replace_table('docs/internals/benchmarks.md', details(@systems));
 	return;
 }
 

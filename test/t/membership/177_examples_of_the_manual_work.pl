@@ -23,11 +23,12 @@ sub blocks_to_run
 	} QuantaManual::blocks($page);
 }
 
-# Output without trailing white space, the random ID of the cluster, and notices, which depend on the progress
-# of an earlier join.  Warnings and errors remain.
+# Output without trailing white space, the random ID of the cluster, the lag of replicas, and notices, which depend
+# on the progress of an earlier join.  Warnings and errors remain.
 sub normalized
 {
 	my ($output) = @_;
+	$output =~ s/^(NODE .* PORT|n\d .* 5432) .*/$1/gm;
 	return $output =~ s/^NOTICE: .*\n(?:(?:DETAIL|HINT): .*\n)*//gmr =~ s/ +$//gmr =~ s/\n+\z//r =~ s/^ [0-9a-f-]{36}$/ ID/mr;
 }
 
@@ -60,7 +61,7 @@ sub follow_tutorial
 		my $shown = normalized($block->{output} // '');
 		$shown = with_n3_as_primary($shown) if $n3_won;
 		# The tutorial tells the reader to repeat a query if the status has not caught up.
-		my $passed = $output ne $shown && $code =~ /^psql "\$cluster" -c .SELECT/m
+		my $passed = $output ne $shown && $code =~ /^(?:psql "\$cluster" -c .SELECT|quantadb status)/m
 		  ? $c->becomes(sub { normalized($shell->run($code)) }, $shown, $where)
 		  : is($output, $shown, $where);
 		die "the rest of the tutorial depends on $where\n" if !$passed;
@@ -117,7 +118,7 @@ sub follow_readme
 		die "n$i: $sql: $err" if $status != 0;
 		return $out;
 	};
-	$as_superuser->(1, "CREATE USER app PASSWORD 'secret'; CREATE DATABASE shop OWNER app");
+	$as_superuser->(1, "CREATE USER myuser PASSWORD 'secret'; CREATE DATABASE mydb OWNER myuser");
 
 	my (undef, @tokens) = split /\n/, $as_superuser->(1, $init);
 	is(scalar @tokens, 2, 'the first server creates the cluster and two tokens');
