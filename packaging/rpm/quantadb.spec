@@ -43,6 +43,8 @@ external configuration store.
 %prep
 %setup -q -n %{sname}-%{version} -a 1
 cp -p raft-%{raftversion}/LICENSE LICENSE.raft
+# The links in docs lead out of that directory, so they are replaced with their files.
+cp -RLp docs docs.files && rm -r docs && mv docs.files docs
 
 %build
 %make_build PG_CONFIG=%{pgconfig} RAFT_SOURCE=raft-%{raftversion}
@@ -52,11 +54,11 @@ cp -p raft-%{raftversion}/LICENSE LICENSE.raft
 	bindir=%{pginstdir}/bin mandir=%{pginstdir}/share/man
 install -D -m 755 packaging/container/backup.sh %{buildroot}%{pginstdir}/bin/%{sname}-backup
 install -D -m 755 packaging/container/wait-for-storage.sh %{buildroot}%{pginstdir}/bin/%{sname}-wait-for-storage
-install -D -m 644 docs/systemd/quantadb.conf %{buildroot}%{dropindir}/10-%{sname}.conf
+install -D -m 644 packaging/systemd/quantadb.conf %{buildroot}%{dropindir}/10-%{sname}.conf
 
 %files
 %license LICENSE LICENSE.raft
-%doc README.md CHANGELOG.md docs
+%doc README.md CHANGELOG.md SECURITY.md docs
 %{pginstdir}/bin/%{sname}
 %{pginstdir}/bin/%{sname}-backup
 %{pginstdir}/bin/%{sname}-wait-for-storage

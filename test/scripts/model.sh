@@ -1,5 +1,5 @@
 #!/bin/sh
-# Checks the models in docs with spin: the protocol itself must have no
+# Checks the models in test/model with spin: the protocol itself must have no
 # violation, each mutation must have one.  Usage: model.sh [quick|full]
 # quick leaves out the exhaustive runs.
 set -u
@@ -18,7 +18,7 @@ run()
 {
 	cd "$work" || exit 1
 	# shellcheck disable=SC2086
-	spin -a $3 "$top/docs/$model.pml" >spin.out 2>&1 &&
+	spin -a $3 "$top/test/model/$model.pml" >spin.out 2>&1 &&
 		gcc -w $optimize -DSAFETY -DCOLLAPSE -DMEMLIM=8000 -DVECTORSZ=2048 -o pan pan.c ||
 		{ cat spin.out; echo "not ok - model $1: cannot be built"; failed=1; return; }
 	./pan -m300000 >pan.out 2>&1
