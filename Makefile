@@ -44,7 +44,7 @@ with_make    = $(if $(dry_run),,+)MAKE="$(MAKE)"
 
 # build/deps.mk records that the dependencies were found, and where libraft is.  Goals that
 # need no compiler, or that check the dependencies themselves, do not read it.
-no_deps = clean distclean maintainer-clean uninstall help lint check-assert check-sanitize demo-stop deps deb rpm dist image indent model bench bench-versions chaos test-versions test-kubernetes \
+no_deps = clean distclean maintainer-clean uninstall help lint check-assert check-sanitize demo-stop deps deb rpm dist image docs indent model bench bench-versions chaos test-versions test-kubernetes \
 	test test-all test-rest test-timing test-stress check-long
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
 include $(if $(dry_run),$(wildcard build/deps.mk),build/deps.mk)
@@ -100,7 +100,7 @@ build/deps.mk: always
 endif
 endif
 
-.PHONY: always deps demo demo-shards demo-stop deb rpm dist image help
+.PHONY: always deps demo demo-shards demo-stop deb rpm dist image docs help
 
 deps:
 	@$(run_deps)
@@ -126,6 +126,9 @@ dist:
 image:
 	@bash scripts/image.sh
 
+docs:
+	@bash scripts/docs.sh
+
 help::
 	@echo "make             build; on Debian, install missing packages first (WERROR=1: fail on warnings)"
 	@echo "                 libraft: RAFT_SOURCE=directory, or RAFT_CFLAGS=... RAFT_LIBS=..."
@@ -138,5 +141,6 @@ help::
 	@echo "make rpm         the RPM package for the server that PG_CONFIG names, in build/rpm"
 	@echo "make image       the container image; PG_MAJOR=18 IMAGE=quantadb:18 BASE=... ENGINE=docker"
 	@echo "make dist        the archive for PGXN, in build"
+	@echo "make docs        the manual as a searchable site, in build/site"
 
 -include test/targets.mk
