@@ -178,7 +178,7 @@ report_missing() {
 		say "could not find $name"
 		printf '      Debian, Ubuntu: %s\n      RHEL:           %s\n' "$debian" "$rhel"
 	done <<<"$rows" >&2
-	die "install these packages, or set PG_CONFIG and PKG_CONFIG_PATH; see docs/install.md"
+	die "install these packages, or set PG_CONFIG and PKG_CONFIG_PATH; see docs/deploy/install.md"
 }
 
 report_missing_raft() {
@@ -188,7 +188,7 @@ report_missing_raft() {
 		      Ubuntu:              libraft-dev, if its version is $raft_version or later
 		      RHEL:                no package; use RAFT_SOURCE
 	END
-	die "run make with RAFT_SOURCE=DIRECTORY, or with RAFT_CFLAGS and RAFT_LIBS; see docs/install.md"
+	die "run make with RAFT_SOURCE=DIRECTORY, or with RAFT_CFLAGS and RAFT_LIBS; see docs/deploy/install.md"
 }
 
 choose_raft() {

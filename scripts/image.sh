@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 #
 # image.sh
-#	Builds the container image: make image.  See docs/containers.md for the variables.
+#	Builds the container image: make image.  See docs/deploy/containers.md for the variables.
 #
 set -euo pipefail
 cd "$(dirname "$0")/.."

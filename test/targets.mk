@@ -89,6 +89,6 @@ help::
 	@echo "make bench       failovers, streams, TLS, rewinds, clones, memory and the access method"
 	@echo "make bench-versions  failovers and commits compared with those on PostgreSQL 17 and 18 (as root)"
 	@echo "make sim SEEDS=n   n schedules of the deterministic simulator (SEED=k: one, with its trace)"
-	@echo "make model       check docs/protocol.pml and its mutations"
+	@echo "make model       check test/model/protocol.pml and its mutations"
 	@echo "make fuzz SECONDS=60  run each decoder under libFuzzer for that time (RUNS=n: for n executions; ONLY='raft join')"
 	@echo "make indent      format src/ as PostgreSQL does"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 #
 # quantadb-backup settings | restore DIR | verify [NAME] | list [NAME] | pgbackrest ARGUMENT...
-#	Backs up and restores a QuantaDB cluster with pgBackRest; see docs/backup.md.
+#	Backs up and restores a QuantaDB cluster with pgBackRest; see docs/operate/backup.md.
 #
 # Each cluster has a repository of its own, PREFIX/CLUSTER_NAME/CLUSTER_ID.  A restored cluster gets
 # a new ID, so it never writes into the archive that it came from.

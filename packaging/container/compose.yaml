@@ -1,4 +1,4 @@
-# Three nodes on one machine: "docker compose up --wait".  See docs/containers.md.
+# Three nodes on one machine: "docker compose up --wait".  See docs/deploy/containers.md.
 name: quantadb
 
 x-image: &image

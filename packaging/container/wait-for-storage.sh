@@ -5,7 +5,7 @@
 #
 # A directory that is locked with fscrypt, or whose volume is not mounted, looks like one that was
 # never initialized.  Run this before anything that would create a new server there.  A DIRECTORY
-# need not exist.  QUANTADB_REQUIRE_STORAGE is the default for --require.  See docs/security.md.
+# need not exist.  QUANTADB_REQUIRE_STORAGE is the default for --require.  See docs/operate/encryption.md.
 #
 # Exit status: 0 when the storage is available, 1 if interrupted, 2 for invalid arguments.
 #

@@ -4,7 +4,7 @@
  *		The program quantadb: its commands and help.
  *
  * To add a command, define a QdbCliCommand, list it below, and describe it in
- * quantadb.1 and docs/cli.md.  Shell completion reads the output of --help.
+ * quantadb.1 and docs/reference/cli.md.  Shell completion reads the output of --help.
  *
  *-------------------------------------------------------------------------
  */

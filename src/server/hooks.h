@@ -6,7 +6,7 @@
  * Only hooks.c assigns these hooks.  A subscriber names its layer, and receives the function to call next.
  * The server calls the outermost layer.  The order in which subscribers register has no effect.
  *
- * A hook with one subscriber is assigned by that subscriber.  docs/postgres.md lists all owners.
+ * A hook with one subscriber is assigned by that subscriber.  docs/internals/postgres.md lists all owners.
  *
  *-------------------------------------------------------------------------
  */

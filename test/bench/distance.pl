@@ -1,7 +1,7 @@
 # Sites with a bad line between them: 80 ms there and back and 1 % loss each way, by a relay
 # between network namespaces (test/chaos/relay.c), so it needs root.  Three voters: two sites of two and
 # one nodes, the primary in the greater one; and three sites of one each.  Each with default settings
-# and with those that docs/operate.md recommends.  For each: latency of commits of one
+# and with those that docs/scale/sites.md recommends.  For each: latency of commits of one
 # client beside the primary; how far the other nodes are behind; failovers and fences that
 # nothing but the line caused, in some minutes; no writes after kill -9 of all processes of the
 # primary; commits afterwards, with two nodes left; no writes at a switchover.

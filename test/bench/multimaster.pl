@@ -174,7 +174,7 @@ sub measure_rate
 	}
 	my %ratio = map { $_ => $median{latest}{$_} / $median{plain}{$_} } @columns;
 	printf "| latest / plain | %.2f | %.2f | %.2f | %.2f | %.2f | |\n", @ratio{@columns};
-	local $TODO = 'not met; see docs/performance.md';
+	local $TODO = 'not met; see docs/internals/benchmarks.md';
 	cmp_ok($ratio{rate}, '>=', $target, "$workload: a latest table reaches $target of the rate under plain logical replication");
 	return;
 }

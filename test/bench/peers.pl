@@ -1,6 +1,6 @@
 # Compares QuantaDB with Patroni and pg_auto_failover: the write outage after a crash, after the
 # primary's machine becomes unreachable and in a switchover, the clients' errors, lost rows, commits per
-# second and memory.  "Peers" in docs/performance.md describes the method.  Needs root.
+# second and memory.  "Peers" in docs/internals/benchmarks.md describes the method.  Needs root.
 #
 #	QUANTADB_BENCH_SYSTEMS	the keys of @systems below, separated by spaces; all by default
 #	QUANTADB_BENCH_RUNS		runs of each event (default 3)

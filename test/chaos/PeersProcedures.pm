@@ -1,5 +1,5 @@
 # PeersProcedures.pm
-#	The procedures of docs/multimaster.md for a run of PeersCommands.pm, with writes after each step.
+#	The procedures of docs/scale/multimaster-operations.md for a run of PeersCommands.pm, with writes after each step.
 #
 # Each is given the run and a region.  A region is lost only when its commits have reached its peers,
 # so the ledger expects every one of them to survive.

@@ -30,7 +30,7 @@ sub new
 sub install_drop_in
 {
 	my ($self, $unit, $name) = @_;
-	QuantaCluster::run_ok(qw(install -D -m 644 docs/systemd/quantadb.conf), "$self->{dir}/units/$unit.service.d/$name.conf");
+	QuantaCluster::run_ok(qw(install -D -m 644 packaging/systemd/quantadb.conf), "$self->{dir}/units/$unit.service.d/$name.conf");
 	return;
 }
 

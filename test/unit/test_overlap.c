@@ -22,7 +22,7 @@
 
 bool		qdb_rule_off[QDB_NCORE_RULES];
 
-/* The table of docs/operate.md.  The row is in progress, and "y" admits the column. */
+/* The table of docs/operate/members.md.  The row is in progress, and "y" admits the column. */
 static const char *const documented[] = {
 	[QDB_OP_RECLONE] = "-------y",
 	[QDB_OP_ADOPTION] = "--y---yy",

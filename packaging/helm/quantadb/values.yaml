@@ -1,4 +1,4 @@
-# docs/kubernetes.md describes the tasks that these values serve.
+# docs/deploy/kubernetes.md describes the tasks that these values serve.
 
 # Required.  Build the image with "make image" and push it to your registry.
 image:
@@ -29,7 +29,7 @@ auth:
   # A Secret with the keys "password" and "cluster-secret".  Without it, the chart creates a Secret
   # from the next two values, and generates those that are empty.
   existingSecret: ""
-  password: ""                # of the superuser; docs/kubernetes.md says how to change it
+  password: ""                # of the superuser; docs/deploy/kubernetes.md says how to change it
   clusterSecret: ""           # lets pods join; at least 22 random characters
   username: postgres          # the superuser
   database: postgres          # created with the cluster

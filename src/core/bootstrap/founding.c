@@ -3,7 +3,7 @@
  * founding.c
  *		Decide which server creates the cluster, and which servers join it.
  *
- * See founding.h for the rules, and docs/founding.pml for their model.
+ * See founding.h for the rules, and test/model/founding.pml for their model.
  *
  *-------------------------------------------------------------------------
  */

@@ -8,7 +8,7 @@
  * then offers a notice to every member of the former cluster.  Members of the
  * region follow it into the successor, and all others stop for good.
  *
- * docs/succession.pml is the model, and test/unit/test_succession.c the simulator.
+ * test/model/succession.pml is the model, and test/unit/test_succession.c the simulator.
  *
  *-------------------------------------------------------------------------
  */

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * upgrade.h
- *		The rules of a major upgrade (I22, docs/upgrade.pml).
+ *		The rules of a major upgrade (I22, test/model/upgrade.pml).
  *
  * An upgrade is a two-phase commit in the Raft log, and the old servers run
  * until it is decided.  The primary ends its WAL and the cluster is frozen.

@@ -7,7 +7,7 @@
  * same order.  So each has a turn, which ends when it waits for a lock or has its response.  A request that is
  * merely slow loses its turn after a short time.  The other sessions that have moved come last.
  *
- * The order only keeps the lock queues fair.  No rule of docs/protocol.md depends on it, or on the routers' clocks.
+ * The order only keeps the lock queues fair.  No rule of protocol.md depends on it, or on the routers' clocks.
  *
  *-------------------------------------------------------------------------
  */

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * replay.h
- *		Declarations for the replay of open transactions.  docs/protocol.md explains why a replay is
+ *		Declarations for the replay of open transactions.  docs/internals/protocol.md explains why a replay is
  *		exact.
  *
  *-------------------------------------------------------------------------

@@ -10,7 +10,7 @@ my $c = QuantaCluster->new(n => 3);
 my ($archive, $base, $broken, $clash) = map { "$c->{dir}/$_" } qw(archive base broken clash);
 sub as_owner { return QuantaCluster::run_ok(@{$c->node(1)->{enter}}, @_) }
 as_owner('mkdir', $archive);
-# As docs/backup.md has it, and able to fail.
+# As docs/operate/backup.md has it, and able to fail.
 my $script = "$c->{dir}/archive.sh";
 QuantaCluster::append_file($script, <<"SH");
 path=\$1 name=\$2

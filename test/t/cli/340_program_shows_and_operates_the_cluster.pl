@@ -45,7 +45,7 @@ subtest 'arguments' => sub {
 subtest 'documentation and completion' => sub {
 	my ($share, $man) = split /\n/, QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_config", qw(--sharedir --mandir));
 	my $page = QuantaCluster::slurp("$man/man1/quantadb.1") =~ s/\\-/-/gr;
-	my $manual = QuantaCluster::slurp("$FindBin::RealBin/../../../docs/cli.md");
+	my $manual = QuantaCluster::slurp("$FindBin::RealBin/../../../docs/reference/cli.md");
 	my @commands = (quantadb($c, 0, '--help'))[1] =~ /^  ([a-z]+)  /mg;
 	cmp_ok(scalar @commands, '>=', 4, '--help lists the commands');
 	for my $command (@commands)

@@ -20,7 +20,7 @@ sub series
 		qq(      - series: '$_\{job="db",instance="$instance"$labels\}'\n        values: '$metrics{$_}'\n) } sort keys %metrics;
 }
 
-open(my $rules, '<', "$FindBin::Bin/../../../docs/alerts.yml") or die $!;
+open(my $rules, '<', "$FindBin::Bin/../../../packaging/monitoring/alerts.yml") or die $!;
 my ($heading, @rules) = split /^(?=      - alert: )/m, do { local $/ = undef; <$rules> };
 
 # promtool would evaluate all rules at every step.  This test does not check the text of the alerts.

@@ -1,4 +1,4 @@
-# Two procedures of docs/sharding.md with the real Citus: a cluster that has direct addresses is converted to
+# Two procedures of docs/scale/sharding.md with the real Citus: a cluster that has direct addresses is converted to
 # links, and then every group is restarted under load, as for a minor upgrade.
 use strict;
 use warnings;

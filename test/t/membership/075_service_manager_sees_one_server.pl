@@ -59,7 +59,7 @@ SKIP:
 {
 	my $unit = '/lib/systemd/system/postgresql@.service';
 	skip 'no systemd-analyze here', 2 unless -x '/usr/bin/systemd-analyze' && -e $unit;
-	my $shipped = QuantaCluster::slurp("$FindBin::RealBin/../../../docs/systemd/quantadb.conf");
+	my $shipped = QuantaCluster::slurp("$FindBin::RealBin/../../../packaging/systemd/quantadb.conf");
 	my $verify = sub {
 		my ($name, $more) = @_;
 		my $dir = "$c->{dir}/$name";

@@ -24,7 +24,7 @@ sub backup
 }
 
 # PostgreSQL does not summarize the first bytes of a timeline that starts at a page boundary, and then refuses
-# incremental backups (docs/backup.md).  Where a timeline starts depends on background activity.
+# incremental backups (docs/operate/backup.md).  Where a timeline starts depends on background activity.
 sub timelines_are_summarized
 {
 	my ($i) = @_;

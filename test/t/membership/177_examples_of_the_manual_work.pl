@@ -1,4 +1,4 @@
-# The code blocks of docs/tutorial.md and README.md work as they are written, and print what the
+# The code blocks of docs/start/tutorial.md and README.md work as they are written, and print what the
 # pages show.  Every block is run, except for the make commands that are listed below.
 use strict;
 use warnings;
@@ -46,10 +46,10 @@ sub follow_tutorial
 	my $directory = "$c->{dir}/quantadb-tutorial";
 	@{ $c->node($_) }{qw(data log)} = ("$directory/n$_", "$directory/n$_.log") for $c->all;
 	my $shell = QuantaManual->shell($c->{dir});
-	my ($dashboard) = QuantaCluster::slurp('docs/tutorial.md') =~ m{<(http://127[.].*?)>};
+	my ($dashboard) = QuantaCluster::slurp('docs/start/tutorial.md') =~ m{<(http://127[.].*?)>};
 	my $n3_won;
 
-	for my $block (blocks_to_run('docs/tutorial.md'))
+	for my $block (blocks_to_run('docs/start/tutorial.md'))
 	{
 		my ($where, $code) = @$block{qw(where code)};
 		die "$where: only shell blocks can be pasted into the tutorial's session\n" if $block->{language} ne 'sh';

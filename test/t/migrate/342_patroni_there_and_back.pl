@@ -1,4 +1,4 @@
-# The steps of docs/migrate.md with Patroni in synchronous mode and etcd, under load.  The primary
+# The steps of docs/deploy/migrate.md with Patroni in synchronous mode and etcd, under load.  The primary
 # is killed after each step.
 use strict;
 use warnings;

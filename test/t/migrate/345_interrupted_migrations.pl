@@ -1,4 +1,4 @@
-# The ways out that docs/migrate.md describes: the primary is lost for good during an adoption, and
+# The ways out that docs/deploy/migrate.md describes: the primary is lost for good during an adoption, and
 # the operator gives up a dissolution.
 use strict;
 use warnings;

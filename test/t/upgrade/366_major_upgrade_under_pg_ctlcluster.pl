@@ -21,7 +21,7 @@ my $c = QuantaWitness->new(n => 3, witnesses => 1);
 local $ENV{PGCTLTIMEOUT} = 180;
 my $ctl = 'pg_ctlcluster --skip-systemctl-redirect';
 my $script = "$c->{dir}/start-18";
-my ($text) = QuantaCluster::slurp('docs/upgrade.md') =~ /^```sh\n(#!.*?)^```/ms or die 'the manual has no script';
+my ($text) = QuantaCluster::slurp('docs/upgrade/major.md') =~ /^```sh\n(#!.*?)^```/ms or die 'the manual has no script';
 QuantaCluster::append_file($script, $text =~ s/^pg_ctlcluster/$ctl/mr);
 QuantaCluster::append_file("$script.broken", $text =~ s/^pg_ctlcluster/false/mr);
 chmod 0755, $script, "$script.broken";

@@ -1,4 +1,4 @@
-# Prometheus alerting rules.  Validate them with "promtool check rules docs/alerts.yml".
+# Prometheus alerting rules.  Validate them with "promtool check rules packaging/monitoring/alerts.yml".
 #
 # Each alert has a section in docs/runbook.md, named in its "runbook" annotation.  The dashboard of any
 # member shows the same section, for example at https://HOST:8432/#quantadbnoprimary.

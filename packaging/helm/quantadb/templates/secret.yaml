@@ -5,7 +5,7 @@
   {{- $value := $given | b64enc | default (get $kept $key) }}
   {{- if and (eq $key "password") (get $kept $key) (ne $value (get $kept $key)) }}
     {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-0" (include "quantadb.name" $)) }}
-      {{- fail "auth.password differs from the Secret, and would not change the password in the database: change it there and in the Secret first, as docs/kubernetes.md describes" }}
+      {{- fail "auth.password differs from the Secret, and would not change the password in the database: change it there and in the Secret first, as docs/deploy/kubernetes.md describes" }}
     {{- end }}
   {{- end }}
   {{- if not $value }}
