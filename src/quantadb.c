@@ -255,10 +255,6 @@ _PG_init(void)
 	qdb_install_replay_window();
 	qdb_install_hooks();
 	qdb_install_routed();
-	qdb_install_config_hooks();
-	qdb_install_peer_subscriptions();
-	qdb_install_shard_hooks();
-	qdb_table_install_hooks();
 	qdb_make_router_shmem();
 	qdb_register_workers();
 	qdb_register_keeper();

@@ -105,9 +105,9 @@ typedef union QdbRequestArgs
 	struct
 	{
 		char		cluster_name[QDB_NAME_SIZE];
-		char		region[QDB_NAME_SIZE];	/* empty: this node alone */
-		bool		force;		/* only with a region */
-	}			recover;
+		char		region[QDB_NAME_SIZE];	/* RECOVER_REGION only */
+		bool		force;		/* likewise */
+	}			recover;		/* RECOVER, RECOVER_REGION */
 } QdbRequestArgs;
 
 typedef struct QdbRequest

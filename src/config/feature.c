@@ -29,6 +29,7 @@ define_settings(void)
 
 const QdbFeature qdb_config_feature = {
 	.define_settings = define_settings,
+	.install = qdb_install_config_hooks,
 	.shmem_request = qdb_configs_shmem_request,
 	.shmem_startup = qdb_configs_shmem_startup,
 	.coordinator = &qdb_config_part,

@@ -13,7 +13,7 @@
 #include "api/sql.h"
 #include "config/differences_shmem.h"
 #include "core/config/restart.h"
-#include "core/overlap.h"
+#include "core/state/overlap.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_restart);
 PG_FUNCTION_INFO_V1(qdb_sql_cancel_restart);

@@ -12,6 +12,13 @@
 #include "shards/shards.h"
 #include "shards/stats.h"
 
+static void
+install(void)
+{
+	qdb_install_shard_hooks();
+	qdb_register_shard_launcher();
+}
+
 /* Only the primary of a coordinator group knows the groups. */
 static void
 put_metrics(StringInfo out, const QdbStatus *status)
@@ -33,7 +40,7 @@ put_metrics(StringInfo out, const QdbStatus *status)
 }
 
 const QdbFeature qdb_shards_feature = {
-	.install = qdb_register_shard_launcher,
+	.install = install,
 	.shmem_request = qdb_shard_stats_shmem_request,
 	.shmem_startup = qdb_shard_stats_shmem_startup,
 	.put_metrics = put_metrics,

@@ -16,7 +16,7 @@ use File::Find qw(find);
 
 chdir(dirname($0) . '/../..') or die "cannot enter the checkout: $!";
 
-my ($PAGE) = grep { -f } qw(docs/internals/postgres.md docs/internals/postgres.md) or die 'cannot find postgres.md';
+my $PAGE = 'docs/internals/postgres.md';
 my $HEADING = '### Owners of hooks';
 
 # A background worker that installs one of the server's standard handlers replaces nothing.
