@@ -52,7 +52,7 @@ cp -RLp docs docs.files && rm -r docs && mv docs.files docs
 %install
 %make_install PG_CONFIG=%{pgconfig} pkglibdir=%{pginstdir}/lib datadir=%{pginstdir}/share \
 	bindir=%{pginstdir}/bin mandir=%{pginstdir}/share/man
-install -D -m 755 packaging/container/backup.sh %{buildroot}%{pginstdir}/bin/%{sname}-backup
+install -D -m 755 src/backup/quantadb-backup.sh %{buildroot}%{pginstdir}/bin/%{sname}-backup
 install -D -m 755 packaging/container/wait-for-storage.sh %{buildroot}%{pginstdir}/bin/%{sname}-wait-for-storage
 install -D -m 644 packaging/systemd/quantadb.conf %{buildroot}%{dropindir}/10-%{sname}.conf
 

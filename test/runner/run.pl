@@ -106,7 +106,7 @@ sub prepare
 	run_or_die(qw(cp -r test sql docs packaging README.md quantadb.control), $work);
 	run_or_die(qw(cp -r expected), "$work/test");
 	run_or_die(qw(cp -r src/server), "$work/src");
-	run_or_die(qw(cp packaging/container/backup.sh), "$work/quantadb-backup");
+	run_or_die(qw(cp src/backup/quantadb-backup.sh), "$work/quantadb-backup");
 	for my $test (@tests)
 	{
 		$test->{log} = "$work/log/$test->{name}.log";

@@ -1,4 +1,4 @@
-# packaging/container/backup.sh takes encrypted backups across a failover, restores the right one, and
+# src/backup/quantadb-backup.sh takes encrypted backups across a failover, restores the right one, and
 # never takes a problem with the store for the absence of backups.
 #
 # The store is SeaweedFS, which can reach only this test's loopback network.  If it is not
