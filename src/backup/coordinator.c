@@ -21,6 +21,10 @@
 #include "base/settings/limit_change.h"
 #include "cluster/internal.h"
 
+char	   *qdb_backup_command = NULL;
+int			qdb_backup_interval_s = SECS_PER_DAY;
+QdbSharedBackup *qdb_shared_backup = NULL;
+
 #define REPORT_AGAIN_US		(1000 * 1000)
 
 typedef enum StopReason

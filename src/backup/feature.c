@@ -18,13 +18,6 @@
 #include "cluster/part.h"
 #include "http/http.h"
 
-char	   *qdb_backup_command = NULL;
-int			qdb_backup_interval_s = SECS_PER_DAY;
-int			qdb_backup_timeout_s = SECS_PER_DAY;
-char	   *qdb_verify_command = NULL;
-int			qdb_verify_interval_s = 7 * SECS_PER_DAY;
-QdbSharedBackup *qdb_shared_backup = NULL;
-
 static void
 define_settings(void)
 {

@@ -16,6 +16,10 @@
 #include "base/job.h"
 #include "cluster/internal.h"
 
+int			qdb_backup_timeout_s = SECS_PER_DAY;
+char	   *qdb_verify_command = NULL;
+int			qdb_verify_interval_s = 7 * SECS_PER_DAY;
+
 #define STORE_AGAIN_US		(60 * USECS_PER_SEC)
 
 static QdbJob job;

@@ -23,6 +23,21 @@
 #define START_INTERVAL_US	INT64CONST(50000)
 #define RESTART_US			INT64CONST(1000000)
 
+void
+qdb_start_router(int number)
+{
+	static bool complained = false;
+	QdbWorker	worker = {
+		"quantadb router", "qdb_router_main", BgWorkerStart_PostmasterStart,.arg = Int32GetDatum(number)
+	};
+	bool		started = qdb_start_worker(&worker, NULL);
+
+	if (!started && !complained)
+		ereport(LOG, (errmsg("[router] could not start the router: no background worker slot is available"),
+					  errhint("Increase max_worker_processes. The router needs a slot only while it starts.")));
+	complained = !started;
+}
+
 /* Only other clusters read this value, so it is not computed unless they can connect. */
 int
 qdb_can_lose_for_links(void)

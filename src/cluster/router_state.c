@@ -19,21 +19,6 @@
 
 static QdbRouterState published;
 
-void
-qdb_start_router(int number)
-{
-	static bool complained = false;
-	QdbWorker	worker = {
-		"quantadb router", "qdb_router_main", BgWorkerStart_PostmasterStart,.arg = Int32GetDatum(number)
-	};
-	bool		started = qdb_start_worker(&worker, NULL);
-
-	if (!started && !complained)
-		ereport(LOG, (errmsg("[router] could not start the router: no background worker slot is available"),
-					  errhint("Increase max_worker_processes. The router needs a slot only while it starts.")));
-	complained = !started;
-}
-
 /* Copies fresh to known.  Returns true if they differed. */
 static bool
 update(void *known, const void *fresh, size_t size)

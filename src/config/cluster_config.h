@@ -43,6 +43,9 @@ extern char *qdb_why_proposal_fails(const char *text);
 /* The same for a committed text, and the entries in which it differs from "installed". */
 extern char *qdb_why_config_fails(const char *text, const char *installed);
 
+/* Calls a function outside a transaction.  Returns NULL, or the message of its error. */
+extern char *qdb_catch_error(void (*function) (const char *a, const char *b), const char *a, const char *b);
+
 /* ---- hba.c ---- */
 
 /* The shared rules in a text, or NULL if it has none. */
@@ -76,9 +79,6 @@ extern char *qdb_mark_config_installed(const char *text);
  * change.  Returns false if the file has a syntax error.
  */
 extern bool qdb_preview_auto_file(const char *text, char **contents);
-
-/* Calls a function outside a transaction.  Returns NULL, or the message of its error. */
-extern char *qdb_catch_error(void (*function) (const char *a, const char *b), const char *a, const char *b);
 
 /* ---- pending.c ---- */
 

@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "config/differences_shmem.h"
+#include "config/members.h"
 
 #include "config/cluster_config.h"
 #include "base/datadir/inner_tablespaces.h"
@@ -18,6 +18,8 @@
 #include "mb/pg_wchar.h"
 #include "server/hba.h"
 #include "server/settings.h"
+
+char	   *qdb_ignore_differences = NULL;
 
 /* Fields kept of a rule: type, databases, users, address, optional mask, and method. */
 #define RULE_FIELDS		6

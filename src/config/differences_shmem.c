@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "config/differences_shmem.h"
+#include "config/members.h"
 
 #include "storage/ipc.h"
 #include "storage/shmem.h"

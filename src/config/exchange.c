@@ -17,7 +17,7 @@
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
-#include "config/differences_shmem.h"
+#include "config/members.h"
 #include "base/datadir/inner_tablespaces.h"
 #include "cluster/peers/peers.h"
 #include "config/steps.h"

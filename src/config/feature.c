@@ -10,12 +10,10 @@
 #include "utils/guc.h"
 
 #include "cluster/part.h"
-#include "config/differences_shmem.h"
+#include "config/members.h"
 #include "config/file_watch.h"
 
 extern const QdbCoordinatorPart qdb_config_part;
-
-char	   *qdb_ignore_differences = NULL;
 
 static void
 define_settings(void)

@@ -26,32 +26,6 @@
 #define BEGUN_FILE		QDB_DIR "/config.begun"
 #define AUTO_TEMP_FILE	QDB_DIR "/config.auto"
 
-/* The coordinator may hold a lock during a switchover, so the holdoff count has to survive. */
-char *
-qdb_catch_error(void (*function) (const char *a, const char *b), const char *a, const char *b)
-{
-	MemoryContext context = CurrentMemoryContext;
-	uint32		holdoff = InterruptHoldoffCount;
-	char	   *volatile message = NULL;
-
-	PG_TRY();
-	{
-		function(a, b);
-	}
-	PG_CATCH();
-	{
-		const ErrorData *error;
-
-		InterruptHoldoffCount = holdoff;
-		MemoryContextSwitchTo(context);
-		error = CopyErrorData();
-		FlushErrorState();
-		message = error->detail != NULL ? psprintf("%s (%s)", error->message, error->detail) : error->message;
-	}
-	PG_END_TRY();
-	return message;
-}
-
 static char *
 read_or_empty(const char *path)
 {

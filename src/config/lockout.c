@@ -22,7 +22,7 @@
 
 #include "api/sql.h"
 #include "config/cluster_config.h"
-#include "config/differences_shmem.h"
+#include "config/members.h"
 #include "router/backend/routed.h"
 
 typedef enum Match

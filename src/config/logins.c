@@ -11,7 +11,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "config/differences_shmem.h"
+#include "config/members.h"
 
 #include <arpa/inet.h>
 

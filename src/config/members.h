@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
- * differences_shmem.h
+ * members.h
  *		The members' configurations, and the clients logged in to this server.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_CONFIG_DIFFERENCES_SHMEM_H
-#define QDB_CONFIG_DIFFERENCES_SHMEM_H
+#ifndef QDB_CONFIG_MEMBERS_H
+#define QDB_CONFIG_MEMBERS_H
 
 #include "base/base.h"
 #include "core/config/differences.h"
@@ -55,4 +55,4 @@ extern void qdb_remember_login_rule(const struct Port *port);
 /* Implements qdb_switchover_is_unsafe(). */
 extern bool qdb_find_switchover_harm(uint64 target, char why[QDB_REASON_SIZE]);
 
-#endif							/* QDB_CONFIG_DIFFERENCES_SHMEM_H */
+#endif							/* QDB_CONFIG_MEMBERS_H */

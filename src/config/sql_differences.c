@@ -8,7 +8,7 @@
 #include "postgres.h"
 
 #include "api/sql.h"
-#include "config/differences_shmem.h"
+#include "config/members.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_differences);
 PG_FUNCTION_INFO_V1(qdb_sql_pending);

@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "config/differences_shmem.h"
+#include "config/members.h"
 
 #include "access/xlog.h"
 

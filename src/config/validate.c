@@ -27,6 +27,32 @@ static const char per_member[] =
 "quantadb.raft_port quantadb.region quantadb.replication_port quantadb.router_port quantadb.secret_file "
 "quantadb.stop_if_blank quantadb.tls_* quantadb.upstream quantadb.voters";
 
+/* The coordinator may hold a lock during a switchover, so the holdoff count has to survive. */
+char *
+qdb_catch_error(void (*function) (const char *a, const char *b), const char *a, const char *b)
+{
+	MemoryContext context = CurrentMemoryContext;
+	uint32		holdoff = InterruptHoldoffCount;
+	char	   *volatile message = NULL;
+
+	PG_TRY();
+	{
+		function(a, b);
+	}
+	PG_CATCH();
+	{
+		const ErrorData *error;
+
+		InterruptHoldoffCount = holdoff;
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+		message = error->detail != NULL ? psprintf("%s (%s)", error->message, error->detail) : error->message;
+	}
+	PG_END_TRY();
+	return message;
+}
+
 void
 qdb_require_shareable(const char *name)
 {

@@ -16,9 +16,6 @@
 #include "multimaster/peer_stats.h"
 #include "multimaster/peers.h"
 
-int			qdb_compare_rate = 1000;
-int			qdb_compare_interval_s = 60;
-
 static void
 define_settings(void)
 {

@@ -27,6 +27,9 @@
 #include "multimaster/engine.h"
 #include "multimaster/peers.h"
 
+int			qdb_compare_rate = 1000;
+int			qdb_compare_interval_s = 60;
+
 #define WORKER_NAME			"quantadb peer worker"
 #define SECOND_US			INT64CONST(1000000)
 #define MAX_INTERVAL_S		10

@@ -22,6 +22,16 @@
 static bool follows = false;
 
 bool
+qdb_send_succession(QdbChannel *channel, const QdbSuccessionMessage *message)
+{
+	static uint8 buf[QDB_SUCCESSION_MAX_BYTES];
+	uint32		length = sizeof(buf);
+
+	return qdb_succession_message_encode(message, buf, &length) &&
+		qdb_channel_send(channel, QDB_FRAME_SUCCESSION, buf, length);
+}
+
+bool
 qdb_has_taken_notice(void)
 {
 	return follows || qdb_removal_learned();

@@ -17,7 +17,6 @@
 extern void qdb_start_region_recovery(int slot, const QdbRequest *request);
 extern void qdb_succession_tick(void);
 extern void qdb_receive_succession(QdbPeer *peer, const QdbFrame *frame);
-extern bool qdb_send_succession(QdbChannel *channel, const QdbSuccessionMessage *message);
 
 /* ---- founder.c ---- */
 
@@ -52,6 +51,7 @@ extern void qdb_move_to_successor(void);
 
 /* If so, this node is about to leave its cluster, and must not answer a survey. */
 extern bool qdb_has_taken_notice(void);
+extern bool qdb_send_succession(QdbChannel *channel, const QdbSuccessionMessage *message);
 extern void qdb_notice_tick(void);
 extern void qdb_receive_notice(QdbStranger *stranger, const QdbFrame *frame);
 extern void qdb_take_relayed_notice(const QdbPeer *peer, const QdbSuccessionMessage *message);

@@ -41,16 +41,6 @@ static uint64 forwarded_to = 0;
 static int64 deadline_us;
 static int64 next_ask_us;
 
-bool
-qdb_send_succession(QdbChannel *channel, const QdbSuccessionMessage *message)
-{
-	static uint8 buf[QDB_SUCCESSION_MAX_BYTES];
-	uint32		length = sizeof(buf);
-
-	return qdb_succession_message_encode(message, buf, &length) &&
-		qdb_channel_send(channel, QDB_FRAME_SUCCESSION, buf, length);
-}
-
 static bool
 send_to(uint64 member, const QdbSuccessionMessage *message)
 {

@@ -1,21 +1,16 @@
 /*-------------------------------------------------------------------------
  *
- * citus_hooks.h
+ * backend.h
  *		Declarations shared by the code that runs in the sessions of a node of Citus.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_SHARDS_CITUS_HOOKS_H
-#define QDB_SHARDS_CITUS_HOOKS_H
+#ifndef QDB_SHARDS_BACKEND_H
+#define QDB_SHARDS_BACKEND_H
 
 #include "nodes/parsenodes.h"
 
 #include "session/hooks.h"
-
-/* ---- citus_hooks.c ---- */
-
-/* Called while this error is being raised or handled. */
-extern void qdb_correct_citus_sqlstate(const ErrorData *error);
 
 /* ---- citus_planner.c ---- */
 extern void qdb_install_citus_planner(void);
@@ -67,4 +62,4 @@ extern void qdb_note_publication(void);
 extern void qdb_check_split_source(void);
 extern void qdb_check_split_target(void);
 
-#endif							/* QDB_SHARDS_CITUS_HOOKS_H */
+#endif							/* QDB_SHARDS_BACKEND_H */

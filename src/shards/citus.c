@@ -14,6 +14,7 @@
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 
+#include "core/shards/citus_error.h"
 #include "shards/citus.h"
 
 #define SESSION_PREFIX	"citus_internal"
@@ -98,4 +99,13 @@ bool
 qdb_is_harmless_citus_function(Oid function)
 {
 	return qdb_is_citus_query_function(function) && !(qdb_is_citus_session() && qdb_reads_intermediate_result(function));
+}
+
+void
+qdb_correct_citus_sqlstate(const ErrorData *error)
+{
+	const char *code = error->message != NULL ? qdb_citus_sqlstate(unpack_sql_state(error->sqlerrcode), error->message) : NULL;
+
+	if (code != NULL)
+		errcode(MAKE_SQLSTATE(code[0], code[1], code[2], code[3], code[4]));
 }

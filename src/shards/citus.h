@@ -23,4 +23,7 @@ extern bool qdb_reads_intermediate_result(Oid function);
 extern bool qdb_is_citus_query_function(Oid function);
 extern bool qdb_is_harmless_citus_function(Oid function);
 
+/* Called while this error is being raised or handled. */
+extern void qdb_correct_citus_sqlstate(const ErrorData *error);
+
 #endif							/* QDB_SHARDS_CITUS_H */

@@ -40,7 +40,7 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
-#include "shards/citus_hooks.h"
+#include "shards/backend.h"
 #include "shards/citus.h"
 #include "shards/citus_plan.h"
 #include "core/router/request.h"

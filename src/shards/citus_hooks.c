@@ -13,10 +13,10 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
-#include "shards/citus_hooks.h"
+#include "shards/backend.h"
+#include "shards/citus.h"
 #include "shards/shards.h"
 #include "shards/citus_plan.h"
-#include "core/shards/citus_error.h"
 #include "core/shards/shard_check.h"
 #include "router/backend/distributed.h"
 #include "server/executor.h"
@@ -26,15 +26,6 @@ static ExecutorStart_hook_type next_start;
 static ExecutorRun_hook_type next_run;
 static ExecutorEnd_hook_type next_end;
 static ProcessUtility_hook_type next_utility;
-
-void
-qdb_correct_citus_sqlstate(const ErrorData *error)
-{
-	const char *code = error->message != NULL ? qdb_citus_sqlstate(unpack_sql_state(error->sqlerrcode), error->message) : NULL;
-
-	if (code != NULL)
-		errcode(MAKE_SQLSTATE(code[0], code[1], code[2], code[3], code[4]));
-}
 
 static void
 correct_caught_error(void)

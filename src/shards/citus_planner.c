@@ -17,7 +17,7 @@
 #include "parser/parsetree.h"
 #include "utils/lsyscache.h"
 
-#include "shards/citus_hooks.h"
+#include "shards/backend.h"
 #include "shards/citus.h"
 #include "shards/citus_plan.h"
 #include "server/executor.h"

@@ -17,7 +17,7 @@
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 
-#include "shards/citus_hooks.h"
+#include "shards/backend.h"
 #include "shards/citus.h"
 
 /* The number of running statements, without those in which Citus wraps a query. */

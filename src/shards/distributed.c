@@ -20,7 +20,7 @@
 
 #include "shards/citus.h"
 #include "shards/citus_plan.h"
-#include "shards/citus_hooks.h"
+#include "shards/backend.h"
 #include "server/executor.h"
 #include "server/hooks.h"
 

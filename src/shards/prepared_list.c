@@ -11,7 +11,7 @@
  */
 #include "postgres.h"
 
-#include "shards/citus_hooks.h"
+#include "shards/backend.h"
 #include "shards/citus.h"
 #include "base/status.h"
 

@@ -13,7 +13,7 @@
 #include "utils/builtins.h"
 #include "utils/guc.h"
 
-#include "config/differences_shmem.h"
+#include "config/members.h"
 
 #define PROBE_TIMEOUT_US	INT64CONST(3000000)
 

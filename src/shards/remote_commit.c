@@ -19,7 +19,8 @@
 #include "utils/memutils.h"
 
 #include "server/hooks.h"
-#include "shards/citus_hooks.h"
+#include "shards/backend.h"
+#include "shards/citus.h"
 
 #define COMMIT_FAILED	"failed to commit transaction on "
 #define SHARD_FAILED	"could not commit transaction for shard "

@@ -18,7 +18,7 @@
 #include "tcop/tcopprot.h"
 #include "utils/builtins.h"
 
-#include "shards/citus_hooks.h"
+#include "shards/backend.h"
 
 /* A subscription that has lost its connection tries again after wal_retrieve_retry_interval. */
 #define SILENCE_MS		10000

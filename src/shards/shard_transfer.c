@@ -26,7 +26,7 @@
 #include "utils/lsyscache.h"
 
 #include "shards/citus.h"
-#include "shards/citus_hooks.h"
+#include "shards/backend.h"
 
 /* No deadlock detector sees this wait. */
 #define TIMEOUT_S		300

@@ -1,11 +1,14 @@
 #!/usr/bin/perl
 #
-# check_cycles.pl [DIRECTORY...]
+# check_cycles.pl
 #	Check that the files in src do not depend on each other in a circle.
 #
 # A file depends on the headers that it includes, and on the files that define
 # the functions and variables that it names.  A header counts as part of the
-# C file of the same name.  The files in the given directories of src are exempt.
+# C file of the same name.  Only includes count for src/router, where the states
+# of a session are spread over files that call each other, and for config/sync.c,
+# which delivers a member's messages to itself by calls.
+#
 # Prints TAP-like lines, and needs no build.
 #
 use strict;
@@ -65,9 +68,8 @@ sub reachable
 }
 
 find({ no_chdir => 1, wanted => sub { read_source($_) if /\.[ch]$/ } }, '.');
-for my $unit (keys %code)
+for my $unit (grep { !m{^router/|^config/sync$} } keys %code)
 {
-	$exempt{$unit} = 1 if grep { index($unit, "$_/") == 0 } @ARGV;
 	$uses{$unit}{ $defined_in{$_} }{$_} = 1 for grep { $defined_in{$_} } $code{$unit} =~ /\bqdb_\w+/g;
 }
 

@@ -8,7 +8,7 @@
 #ifndef QDB_ROUTER_PROXY_CLUSTER_LINK_H
 #define QDB_ROUTER_PROXY_CLUSTER_LINK_H
 
-#include "router/proxy/process.h"
+#include "router/proxy/internal.h"
 
 #include "core/link/cluster_link.h"
 

@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/session.h"
+#include "router/proxy/internal.h"
 
 bool
 qdb_may_have_committed_remotely(const QdbSession *session)

@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
- * session.h
+ * internal.h
  *		A client session of the router, and the functions shared in this directory.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_ROUTER_PROXY_SESSION_H
-#define QDB_ROUTER_PROXY_SESSION_H
+#ifndef QDB_ROUTER_PROXY_INTERNAL_H
+#define QDB_ROUTER_PROXY_INTERNAL_H
 
 #include "base/base.h"
 
@@ -170,6 +170,8 @@ typedef struct QdbSession
 } QdbSession;
 
 /* ---- session.c ---- */
+extern QdbSession *qdb_new_session(void);
+extern void qdb_drop_client(QdbSession *session);
 extern dlist_head qdb_sessions;
 extern QdbRouterState qdb_router_state;
 extern int64 qdb_router_now_us;
@@ -186,6 +188,7 @@ extern void qdb_refuse_session(QdbSession *session, const char *sqlstate,
 extern void qdb_free_session(QdbSession *session);
 
 /* ---- startup.c ---- */
+extern void qdb_cancel_by_key(QdbSession *canceler, QdbBytes key, bool may_forward);
 extern void qdb_process_startup(QdbSession *session);
 
 /* ---- client_tls.c ---- */
@@ -255,4 +258,51 @@ extern void qdb_drop_transcript(QdbSession *session);
 extern void qdb_send_transcript(QdbSession *session);
 extern void qdb_finish_replay(QdbSession *session, bool succeeded);
 
-#endif							/* QDB_ROUTER_PROXY_SESSION_H */
+/* ---- process.c ---- */
+extern void qdb_release_server_resources(void);
+
+/* ---- loop.c ---- */
+extern void qdb_run_router(void);
+extern void qdb_stop_router(void);	/* safe in a signal handler */
+extern void qdb_tick_soon(void);
+extern void qdb_advance_session(QdbSession *session);
+extern bool qdb_adopt_state(const QdbRouterState *fresh);	/* false if it is older */
+
+/* ---- cancel.c ---- */
+#define QDB_FORWARDED_CANCEL_CODE	PG_PROTOCOL(1234, 0x5143)
+
+extern void qdb_forward_cancel_to_members(QdbSession *canceler, QdbBytes key);
+extern void qdb_drive_forwarded_cancel(QdbSession *canceler);
+extern void qdb_close_forwarded_cancel(QdbForwardedCancel *forwarded);
+
+/* The event functions below ignore sockets that are not their own. */
+
+/* ---- ports.c ---- */
+extern void qdb_open_router_ports(void);
+extern void qdb_close_router_ports(void);
+extern void qdb_router_port_event(QdbSocket *socket);
+extern const char *qdb_link_port_failure(void); /* NULL if it listens */
+
+/* ---- follow.c ---- */
+extern void qdb_follow_members(bool follow);
+extern void qdb_follow_event(QdbSocket *socket);
+extern bool qdb_adopt_view(QdbBytes body, uint64 sender);
+extern void qdb_adopt_position(QdbBytes body);
+
+/* ---- follow.c: in the router of a cluster link ---- */
+extern void qdb_set_feed_seeds(const char *addresses);
+extern bool qdb_feeds_are_starting(void);
+extern const char *qdb_feed_failure(void);	/* NULL if a feed works */
+extern int	qdb_feed_can_lose(uint64 member);	/* -1 if its feed does not
+												 * work */
+
+/* ---- predecessor.c: in the router of the running server ---- */
+extern void qdb_serve_predecessors(bool state_changed);
+extern void qdb_forward_cancel(QdbBytes key);
+
+/* ---- predecessor.c: in a router whose server has exited ---- */
+extern void qdb_become_predecessor(void);
+extern bool qdb_follow_successor(void); /* false if there is none */
+extern void qdb_succession_event(QdbSocket *socket);
+
+#endif							/* QDB_ROUTER_PROXY_INTERNAL_H */

@@ -10,7 +10,7 @@
 #ifndef QDB_ROUTER_PROXY_LINK_AUTH_H
 #define QDB_ROUTER_PROXY_LINK_AUTH_H
 
-#include "router/proxy/session.h"
+#include "router/proxy/internal.h"
 
 /* Called at the backend's greeting.  If "local" is set, the link needs no encryption. */
 extern const char *qdb_start_link_auth(QdbLink *link, bool local);

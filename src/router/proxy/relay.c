@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/session.h"
+#include "router/proxy/internal.h"
 
 /* The request is in doubt from now until its response is complete. */
 static void

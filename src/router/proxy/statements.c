@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/session.h"
+#include "router/proxy/internal.h"
 
 #define KEPT_BYTES		(8 * 1024 * 1024)
 

@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/session.h"
+#include "router/proxy/internal.h"
 
 #define SESSION_BYTES	(1024 * 1024)
 #define ROUTER_BYTES	(64 * 1024 * 1024)
