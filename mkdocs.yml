@@ -8,6 +8,11 @@ hooks:
 theme:
   name: material
   font: false                 # The default fonts are loaded from another site.
+extra_css:
+  - site.css
+plugins:
+  - search:
+      separator: '[\s\-.,()=]+'   # so that "priority" finds quantadb.priority
 markdown_extensions:
   - sane_lists
   - pymdownx.superfences      # code blocks inside lists

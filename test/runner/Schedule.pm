@@ -43,7 +43,7 @@ sub steps
 		{ name => 'chaos_check', command => [qw(perl -Itest/chaos test/chaos/check.t)] },
 		{ name => 'chaos_shim', command => [qw(perl test/chaos/shim.t)] },
 		{ name => 'lint', command => [qw(bash test/scripts/lint.sh)], tools => 1 },
-		{ name => 'docs', command => [qw(bash scripts/docs.sh)], tools => 1 },
+		{ name => 'docs', command => [ qw(sh -c), 'bash scripts/docs.sh && echo "ok - the site builds"' ], tools => 1 },
 		{ name => 'model', command => [qw(sh test/scripts/model.sh quick)], tools => 1 },
 		{ name => 'chart', command => [qw(bash test/kubernetes/chart.sh)], tools => 1 },
 		{ name => 'image', command => [qw(bash test/containers/run.sh)], root => 1 },
