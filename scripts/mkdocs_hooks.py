@@ -32,7 +32,7 @@ def on_files(files, config):
 
 
 def indent_lists(markdown):
-    """Python-Markdown needs four spaces before the rest of a list item, and a blank line between a block and an item."""
+    """Python-Markdown needs four spaces before the rest of a list item, and a blank line after a nested block."""
     lines = []
     item_indent = 0
     in_code = in_block = False
@@ -60,7 +60,8 @@ def on_page_markdown(markdown, page, config, files):
         image, text, path, anchor = link.groups('')
         source = Path(page.file.abs_src_path).parent.joinpath(path).resolve()
         if source in in_site:
-            return f'{image}[{text}]({os.path.relpath(in_site[source], os.path.dirname(page.file.src_path) or ".")}{anchor})'
+            relative = os.path.relpath(in_site[source], os.path.dirname(page.file.src_path) or '.')
+            return f'{image}[{text}]({relative}{anchor})'
         if not source.exists():
             log.warning('%s: no file %s', page.file.src_path, path)
         name = os.path.relpath(source, top)

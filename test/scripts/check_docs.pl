@@ -229,7 +229,7 @@ my @undocumented = (
 	missing('function', 25, $sql_reference,
 		grep { !/_(?:get_\w+|handler|check_loaded)$/ } $sql_code =~ /^CREATE (?:OR REPLACE )?(?:FUNCTION|VIEW) (\w+)/gm),
 	missing('metric', 40, slurp('docs/reference/metrics.md'),
-		$c_code =~ /\b(?:qdb_)?put_(?:metric|one|family|states|histogram|stream)\(out,[^"()]*"(?!gauge|counter|histogram)(\w+)"/g),
+		$c_code =~ /put_(?:metric|one|family|states|histogram|stream)\(out,[^"()]*"(?!gauge|counter|histogram)(\w+)"/g),
 	missing('event', 30, slurp('docs/reference/events.md'),
 		grep { defined } $c_code =~ /\bqdb_(?:note_event|add_journal)\([^"()]*"(\w+)"(?: : "(\w+)")?/g));
 
