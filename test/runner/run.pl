@@ -10,7 +10,7 @@ use strict;
 use warnings;
 use Cwd qw(abs_path);
 use File::Temp qw(tempdir);
-use List::Util qw(any max sum0);
+use List::Util qw(any max sum0 uniq);
 use Pool;
 use Schedule;
 
@@ -86,8 +86,10 @@ sub prepare
 	# sudo passes nothing on by itself.
 	$server_env{$_} = $ENV{$_} for grep { /^(?:QUANTADB_\w+|ASAN_OPTIONS|UBSAN_OPTIONS|PATH)$/ } keys %ENV;
 	$_->{command} = [ 'env', "PG_CONFIG=$pg_config", @{ $_->{command} } ] for grep { $_->{name} eq 'regress_am' } @tests;
-	run_or_die('test/scripts/release.sh', "$work/releases")
-	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_RELEASES/ } @tests;
+	# Only the releases that these tests mention are built.
+	my @releases = uniq map { /\b(\d+[.]\d+[.]\d+)\b/g } grep { /QUANTADB_RELEASES/ }
+	  map { Schedule::read_file($_->{file}) } grep { $_->{file} } @tests;
+	run_or_die('test/scripts/release.sh', "$work/releases", @releases) if @releases;
 	$server_env{QUANTADB_NEW_BINDIR} ||= output_of(qw(test/scripts/other_postgres.sh 18))
 	  if any { $_->{on_18} || $_->{file} && Schedule::read_file($_->{file}) =~ /use QuantaUpgrade|QUANTADB_17_BINDIR/ } @tests;
 	$server_env{QUANTADB_17_BINDIR} ||= output_of(qw(test/scripts/other_postgres.sh 17))

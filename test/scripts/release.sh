@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
 #
-# release.sh DIRECTORY
-#	Builds the earlier releases from the repository's history, and installs each into its own
+# release.sh DIRECTORY VERSION...
+#	Builds these earlier releases from the repository's history, and installs each into its own
 #	copy of PostgreSQL.  The upgrade tests start members with DIRECTORY/VERSION/bin/postgres.
 #
-# A release is left out if it does not support this version of PostgreSQL, or if the history is
-# not available.  Its test then reports that it was skipped.
+# A version is left out if it is not an earlier release, if it does not support this version of
+# PostgreSQL, or if the history is not available.  Its test then reports that it was skipped.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 directory=$1
+shift
 pg_config=$(scripts/pg_config.sh)
 major=$("$pg_config" --version | sed -E 's/^[^0-9]*([0-9]+).*/\1/')
 
@@ -32,6 +33,10 @@ provide() {	# version, commit
 	ln -s "${staged%/*}" "$directory/$1/bin"
 }
 
-[ "$major" != 15 ] || provide 0.1.0 d0f6c30
-provide 0.2.0 429538c
-provide 0.3.0 9f8592a
+for version in "$@"; do
+	case $version in
+	0.1.0) [ "$major" != 15 ] || provide "$version" d0f6c30 ;;
+	0.2.0) provide "$version" 429538c ;;
+	0.3.0) provide "$version" 9f8592a ;;
+	esac
+done
