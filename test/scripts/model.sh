@@ -1,7 +1,7 @@
 #!/bin/sh
 # Checks the models in test/model with spin: the protocol itself must have no
 # violation, each mutation must have one.  Usage: model.sh [quick|full]
-# quick leaves out the exhaustive runs.
+# quick leaves out the exhaustive runs, and tries only the first mutation of each model.
 set -u
 top=$(cd "$(dirname "$0")/../.." && pwd)
 work=$(mktemp -d) || exit 1
@@ -16,6 +16,10 @@ optimize=-O0
 # run NAME EXPECTED FLAGS: EXPECTED is "holds" or "violated"
 run()
 {
+	if [ "$mode" = quick ] && [ "$2" = violated ]; then
+		[ "${mutated:-}" != "$model" ] || return 0
+		mutated=$model
+	fi
 	cd "$work" || exit 1
 	# shellcheck disable=SC2086
 	spin -a $3 "$top/test/model/$model.pml" >spin.out 2>&1 &&

@@ -7,6 +7,7 @@
  *	sim IMAGE seed=K [rule=R]				one seed, with its trace
  *	sim IMAGE N only=NAME ...				all of one scenario (sim_family_names)
  *	sim IMAGE rules N [only=NAME]			each rule taken out, or that one, until it is seen
+ *	sim IMAGE rules N common				the same without the rare ones
  *
  *-------------------------------------------------------------------------
  */
@@ -45,32 +46,33 @@ static const struct
 	int			also;			/* a second rule that covers it, taken out too;
 								 * 0: none */
 	bool		liveness;		/* the rule keeps a cluster alive */
+	bool		rare;			/* few schedules show its absence */
 }			rules[SIM_NRULES] =
 
 {
 	[SIM_RULE_MATCH] = {"log_matching"},
 	[SIM_RULE_DURABLE_PROMISE] = {"durable_promise"},
 	[QDB_RULE_LAST_EPOCH] = {"epoch_of_the_last_byte"},
-	[QDB_RULE_MAXIMUM] = {"maximum_of_the_reports"},
+	[QDB_RULE_MAXIMUM] = {"maximum_of_the_reports",.rare = true},
 	[QDB_RULE_REPORT_MAJORITY] = {"majority_of_reports"},
-	[SIM_RULE_TRUE_REPORT] = {"true_reports"},
+	[SIM_RULE_TRUE_REPORT] = {"true_reports",.rare = true},
 	[QDB_RULE_GATE] = {"gate"},
 	[QDB_RULE_OWN_FLUSH] = {"own_flush"},
-	[QDB_RULE_TAKE_WAL] = {"wal_under_the_promise"},
+	[QDB_RULE_TAKE_WAL] = {"wal_under_the_promise",.rare = true},
 	[QDB_RULE_ACK_NAMES] = {"refusal_of_old_acks"},
-	[QDB_RULE_NEVER_BACK] = {"quorum_never_back"},
-	[QDB_RULE_NAMED_BOOT] = {"named_boot"},
-	[QDB_RULE_PROMOTING] = {"superseded_promotion"},
-	[QDB_RULE_OWN_START] = {"own_start",.liveness = true},
-	[SIM_RULE_FORGET_ACKS] = {"forgotten_acks_before_a_clone"},
+	[QDB_RULE_NEVER_BACK] = {"quorum_never_back",.rare = true},
+	[QDB_RULE_NAMED_BOOT] = {"named_boot",.rare = true},
+	[QDB_RULE_PROMOTING] = {"superseded_promotion",.rare = true},
+	[QDB_RULE_OWN_START] = {"own_start",.liveness = true,.rare = true},
+	[SIM_RULE_FORGET_ACKS] = {"forgotten_acks_before_a_clone",.rare = true},
 	[SIM_RULE_WIPED_VOTER] = {"lost_disk_does_not_vote"},
-	[SIM_RULE_MIN_RECOVERY] = {"minimum_recovery_point"},
+	[SIM_RULE_MIN_RECOVERY] = {"minimum_recovery_point",.rare = true},
 	/* With either of the two alone majorities still meet. */
-	[QDB_RULE_BOTH_NUMBERS] = {"both_numbers_of_a_change and one_change_at_a_time", QDB_RULE_ONE_CHANGE},
+	[QDB_RULE_BOTH_NUMBERS] = {"both_numbers_of_a_change and one_change_at_a_time", QDB_RULE_ONE_CHANGE,.rare = true},
 	[QDB_RULE_ONE_CHANGE] = {"one_change_at_a_time"},
 	[QDB_RULE_LEASE_WAIT] = {"lease_wait"},
 	[QDB_RULE_LEASE_RESTART] = {"lease_over_a_restart"},
-	[QDB_RULE_LEASE_DRIFT] = {"lease_drift"},
+	[QDB_RULE_LEASE_DRIFT] = {"lease_drift",.rare = true},
 	[QDB_RULE_OWN_NUMBERS] = {"own_numbers"},
 	[QDB_RULE_WITNESS_NO_PRIMARY] = {"seats_for_who_has_tables"},
 	[QDB_RULE_WITNESS_BEGIN] = {"begin_of_a_witness"},
@@ -85,7 +87,7 @@ static const struct
 	[QDB_RULE_DURABLE_CHANGE] = {"durable_configuration",.liveness = true},
 	[QDB_RULE_CLONE_UNOPENED] = {"clone_from_a_closed_primary",.liveness = true},
 	[QDB_RULE_CLONE_NEEDED] = {"clone_without_a_quorum",.liveness = true},
-	[QDB_RULE_CLONE_WAIT] = {"time_for_a_clone",.liveness = true},
+	[QDB_RULE_CLONE_WAIT] = {"time_for_a_clone",.liveness = true,.rare = true},
 	[QDB_RULE_EVERY_SURVIVOR] = {"every_survivor_answers"},
 	[QDB_RULE_ONE_CANDIDATE] = {"one_candidate"},
 	[QDB_RULE_MOST_WAL] = {"founder_has_most_wal"},
@@ -139,7 +141,7 @@ wall_seconds(void)
 
 /* Each rule alone, every other part-th one beginning with this; true: all were missed. */
 static bool
-run_rules(uint64 n, int part, int parts, const char *only)
+run_rules(uint64 n, int part, int parts, const char *only, bool common)
 {
 	bool		all = true;
 
@@ -166,6 +168,8 @@ run_rules(uint64 n, int part, int parts, const char *only)
 			continue;
 		}
 		if (only != NULL && strcmp(only, rules[i].name) != 0)
+			continue;
+		if (common && rules[i].rare)
 			continue;
 		qdb_rule_off[i] = true;
 		if (rules[i].also != 0)
@@ -196,6 +200,7 @@ typedef struct Options
 	double		seconds;
 	bool		all;
 	bool		rules;
+	bool		common;
 	const char *only;			/* a scenario, or a rule; NULL: all */
 	int			part;
 	int			parts;
@@ -266,6 +271,8 @@ main(int argc, char **argv)
 			options.parts = Max(atoi(argv[i] + 6), 1);
 		else if (strcmp(argv[i], "rules") == 0)
 			options.rules = true;
+		else if (strcmp(argv[i], "common") == 0)
+			options.common = true;
 		else if (strcmp(argv[i], "all") == 0)
 			options.all = true;
 		else
@@ -284,7 +291,7 @@ main(int argc, char **argv)
 			   ok ? "nothing violated" : sim.violation);
 	}
 	else if (options.rules)
-		ok = run_rules(options.n, options.part, options.parts, options.only);
+		ok = run_rules(options.n, options.part, options.parts, options.only, options.common);
 	else
 		ok = run_seeds(&options);
 	return ok ? 0 : 1;

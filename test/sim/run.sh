@@ -5,8 +5,9 @@
 #	of SEED with its trace (RULE=n: with that rule taken out); RULES=n: each rule
 #	taken out alone, for at most n schedules.  ONLY=name: schedules of that scenario, or with
 #	RULES that rule.
-#	quick: the seeds of make test.  rest: what make test-all adds; more seeds, and each rule
-#	taken out.  full: what make check-long adds; many more seeds, some of them under the sanitizers.
+#	quick: the seeds of make test.  rest: what make test-all adds; more seeds of the named scenarios,
+#	and each rule taken out that is not rare.  full: what make check-long adds; many more seeds, some
+#	of them under the sanitizers, and every rule.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -50,22 +51,22 @@ elif [ "${1:-}" = quick ]; then
 	both build/sim 1 60 only=operations
 	both build/sim 1 20 only=recovery
 elif [ "${1:-}" = rest ]; then
-	both build/sim 2001 2000
 	both build/sim 41 60 only=router_member
 	both build/sim 11 30 only=replaced
 	both build/sim 41 60 only=listed
 	both build/sim 41 160 only=regions
 	both build/sim 61 60 only=operations
 	both build/sim 21 40 only=recovery
-	rules 20000
+	rules 20000 common
 elif [ "${1:-}" = full ]; then
-	both build/sim 4001 16000
+	both build/sim 2001 18000
 	both build/sim 101 300 only=router_member
 	both build/sim 41 60 only=replaced
 	both build/sim 101 300 only=listed
 	both build/sim 201 800 only=regions
 	both build/sim 121 1080 only=operations
 	both build/sim 61 540 only=recovery
+	rules 20000
 	build build/sim/asan "-O1 -fsanitize=address,undefined -fno-sanitize-recover=all"
 	ASAN_OPTIONS=detect_leaks=0:detect_stack_use_after_return=0 both build/sim/asan 1000001 200
 elif [ -n "${RULES:-}" ]; then

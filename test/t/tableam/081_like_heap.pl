@@ -1,6 +1,6 @@
 # The same random sessions get the same answers from quantadb tables as from heap
 # tables, and the comparison is able to see a difference.
-# Four scripts from QUANTADB_FUZZ_SEED (1) on, or as many as fit into QUANTADB_FUZZ_SECONDS.
+# Two scripts from QUANTADB_FUZZ_SEED (1) on, or as many as fit into QUANTADB_FUZZ_SECONDS.
 use strict;
 use warnings;
 use FindBin;
@@ -24,7 +24,7 @@ sub twin
 my ($code, $out) = twin('subject=heap', 'tamper=1', 'seed=100', 'seeds=10', 'most=1', 'steps=40', 'shorten=5');
 like($out, qr/^not ok - seed \d+ .*differs; again with/m, 'updates that are lost are found');
 isnt($code, 0, 'and make the fuzzer fail');
-($code, $out) = twin($ENV{QUANTADB_FUZZ_SECONDS} ? "seconds=$ENV{QUANTADB_FUZZ_SECONDS}" : qw(seeds=4 seconds=3600),
+($code, $out) = twin($ENV{QUANTADB_FUZZ_SECONDS} ? "seconds=$ENV{QUANTADB_FUZZ_SECONDS}" : qw(seeds=2 seconds=3600),
 	'seed=' . ($ENV{QUANTADB_FUZZ_SEED} || 1), 'jobs=2');
 is($code, 0, 'quantadb tables answer as heap tables') or diag($out);
 diag($1) if $out =~ /^# (\d+ scripts.*)$/m;

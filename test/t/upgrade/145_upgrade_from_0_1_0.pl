@@ -112,6 +112,16 @@ sub reclone_among_older
 	return $c->wait_complete;
 }
 
+# Only node 1 is upgraded.
+sub router_member_is_refused
+{
+	my ($c) = @_;
+	$c->promote(1);
+	$c->wait_complete;
+	return like(($c->sql_try(1, q{SELECT quantadb_join_token('router')}, timeout => 60))[2],
+		qr/older version of quantadb/, 'a new feature is refused while members run 0.1.0');
+}
+
 for my $order ('the primary last', 'the primary first')
 {
 	my $c = QuantaCluster->new(n => 3);
@@ -148,6 +158,7 @@ for my $order ('the primary last', 'the primary first')
 		$c->start($killed);
 		$c->wait_complete;
 		pass("$order: with n$i upgraded the cluster replaces a dead primary, and takes it back");
+		router_member_is_refused($c) if $i == 1 && $release eq '0.1.0';
 		next if $i == $members[0];
 
 		restart_with($c, $i, "$old/bin/postgres");
