@@ -56,7 +56,10 @@ typedef enum QdbLayer
 	/* Passes nothing on for a member's stream, so it has to be the last. */
 	QDB_LAYER_RECEIVER,
 
-	/* All wrappers of redo.  No two of them wrap the same callback. */
+	/* Waits before any part of the record is replayed. */
+	QDB_LAYER_ORIGIN_WAIT,
+
+	/* The other wrappers of redo.  No two of them wrap the same callback. */
 	QDB_LAYER_RECOVERY,
 
 	/* The order of these two log hooks does not matter. */

@@ -18,8 +18,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "access/xlog_internal.h"
 #include "miscadmin.h"
+#include "server/hooks.h"
 #include "server/replay.h"
 #include "server/slots.h"
 #include "storage/lwlock.h"
@@ -38,8 +38,8 @@
 #define WAIT_US			(100 * 1000)
 #define WRITE_AGAIN		50		/* waits */
 
-static void (*server_redo_xact) (XLogReaderState *record) = NULL;
-static void (*server_redo_origin) (XLogReaderState *record) = NULL;
+static const RmgrData *next_xact;
+static const RmgrData *next_origin;
 
 /* Returns -1 if no limit was outgrown.  If the file is unreadable, replay writes it again. */
 static int
@@ -138,7 +138,7 @@ redo_xact(XLogReaderState *record)
 {
 	if (XLogRecGetOrigin(record) != 0)
 		require_place(XLogRecGetOrigin(record));
-	server_redo_xact(record);
+	next_xact->rm_redo(record);
 }
 
 static void
@@ -146,14 +146,12 @@ redo_origin(XLogReaderState *record)
 {
 	if ((XLogRecGetInfo(record) & ~XLR_INFO_MASK) == XLOG_REPLORIGIN_SET)
 		require_place(((const xl_replorigin_set *) XLogRecGetData(record))->node_id);
-	server_redo_origin(record);
+	next_origin->rm_redo(record);
 }
 
 void
 qdb_install_origin_wait(void)
 {
-	server_redo_xact = RmgrTable[RM_XACT_ID].rm_redo;
-	RmgrTable[RM_XACT_ID].rm_redo = redo_xact;
-	server_redo_origin = RmgrTable[RM_REPLORIGIN_ID].rm_redo;
-	RmgrTable[RM_REPLORIGIN_ID].rm_redo = redo_origin;
+	next_xact = qdb_wrap_rmgr(QDB_LAYER_ORIGIN_WAIT, RM_XACT_ID, &(RmgrData) {.rm_redo = redo_xact});
+	next_origin = qdb_wrap_rmgr(QDB_LAYER_ORIGIN_WAIT, RM_REPLORIGIN_ID, &(RmgrData) {.rm_redo = redo_origin});
 }

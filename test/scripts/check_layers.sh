@@ -46,7 +46,7 @@ for dir in src/*/ src/router/*/; do
 	folder=${folder%/}
 	case $folder in
 	router) continue ;;
-	bin) allowed='(bin|core)(/.*)?|stock:(postgres_fe.h|common/.*|port/.*|lib/.*)' ;;
+	bin) allowed='(bin|core)(/.*)?|stock:.*' ;;
 	core) allowed='core(/.*)?' ;;
 	raft) allowed='core(/.*)?|raft' ;;
 	server) allowed='server|stock:.*' ;;

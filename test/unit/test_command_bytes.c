@@ -25,7 +25,7 @@
 #include "fixture.h"
 
 #define U64(n)		(UINT64_MAX - (n))
-#define I64(n)		(INT64_MIN + (n))
+#define SIGNED64(n)		(INT64_MIN + (n))
 #define U32(n)		(UINT32_MAX - (n))
 #define HASH(n)		{n, [31] = n}
 
@@ -68,14 +68,14 @@ cluster_commands_keep_their_bytes(void)
 	QdbCmdLevel level = {.level = U64(1),.next_member_id = U64(2)};
 	QdbCmdMemberRegion region = {.member = {.id = U64(1),.incarnation = U64(2),.name = NAME},.region = VALUE};
 	QdbCmdOperation operation = {
-		.operation = U64(1),.member = U64(2),.membership = U64(3),.forget = true,.since_us = I64(4)
+		.operation = U64(1),.member = U64(2),.membership = U64(3),.forget = true,.since_us = SIGNED64(4)
 	};
 
 	EXPECT_TYPE(level, level,.type = 24,.number = U64(1),.member.id = U64(2));
 	EXPECT_TYPE(member_region, region,.type = 28,.member.id = U64(1),.member.incarnation = U64(2),
 				.member.name = NAME,.value = VALUE);
 	EXPECT_TYPE(operation, operation,.type = 46,.number = U64(1),.member.id = U64(2),.membership = U64(3),
-				.flag = true,.since_us = I64(4));
+				.flag = true,.since_us = SIGNED64(4));
 
 	qdb_state_init(&s);
 	s.operations.records[QDB_OP_DISSOLUTION].since_us = 9;
@@ -95,10 +95,10 @@ cluster_commands_keep_their_bytes(void)
 static void
 backups_and_swaps_keep_their_bytes(void)
 {
-	QdbCmdBackup backup = {.run = U64(1),.succeeded = true,.ended_us = I64(2),.node = NAME,.message = TEXT};
+	QdbCmdBackup backup = {.run = U64(1),.succeeded = true,.ended_us = SIGNED64(2),.node = NAME,.message = TEXT};
 	QdbCmdSwap	swap = {.region = VALUE,.swap_number = U64(1)};
 
-	EXPECT_TYPE(backup, backup,.type = 27,.number = U64(1),.flag = true,.time_us = I64(2),.node = NAME,.text = TEXT);
+	EXPECT_TYPE(backup, backup,.type = 27,.number = U64(1),.flag = true,.time_us = SIGNED64(2),.node = NAME,.text = TEXT);
 	EXPECT_TYPE(swap, swap,.type = 29,.value = VALUE,.number = U64(1));
 }
 
@@ -148,7 +148,7 @@ configuration_commands_keep_their_bytes(void)
 	QdbConfigVersion version = {.number = U64(1),.digest = HASH(2)};
 	QdbCmdRestartBegin begin = {.number = U64(1),.step = VALUE,.epoch = U64(2),.pass = U64(3),.pending_only = true};
 	QdbCmdRestart step = {
-		.number = U64(1),.step = VALUE,.epoch = U64(2),.pass = U64(3),.member = U64(4),.started_us = I64(5),
+		.number = U64(1),.step = VALUE,.epoch = U64(2),.pass = U64(3),.member = U64(4),.started_us = SIGNED64(5),
 		.replay_lsn = U64(6),.has_ended = true,.error = TEXT
 	};
 
@@ -157,7 +157,7 @@ configuration_commands_keep_their_bytes(void)
 	EXPECT_TYPE(restart_begin, begin,.type = 40,.number = U64(1),.value = VALUE,.epoch = U64(2),
 				.membership = U64(3),.flag = true);
 	EXPECT_TYPE(restart, step,.type = 40,.number = U64(1),.value = VALUE,.epoch = U64(2),.membership = U64(3),
-				.member.id = U64(4),.since_us = I64(5),.report.end_lsn = U64(6),.flag = true,.text = TEXT);
+				.member.id = U64(4),.since_us = SIGNED64(5),.report.end_lsn = U64(6),.flag = true,.text = TEXT);
 
 	qdb_state_init(&s);
 	s.epoch = 9;
