@@ -10,6 +10,8 @@
  */
 #include "postgres.h"
 
+#include "lib/stringinfo.h"
+
 #include "api/copy.h"
 #include "api/sql.h"
 #include "base/bootstrap.h"
