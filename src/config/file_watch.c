@@ -166,6 +166,7 @@ collect_scan(bool *tls_changed)
 			reload_if_changed(running);
 		else if (!reloads)
 		{
+			/* The files may have changed before the first scan. */
 			*tls_changed = loaded == NULL || qdb_compare_scans(loaded, running) != NULL;
 			loaded = running;
 		}

@@ -91,8 +91,10 @@ static bool
 reserve_place(uint16 origin)
 {
 	MemoryContext context = CurrentMemoryContext;
+	bool		exit_on_error = ExitOnAnyError;
 	volatile bool reserved = true;
 
+	ExitOnAnyError = false;
 	PG_TRY();
 	{
 		replorigin_advance(origin, InvalidXLogRecPtr, InvalidXLogRecPtr, false, false);
@@ -107,6 +109,7 @@ reserve_place(uint16 origin)
 		reserved = false;
 	}
 	PG_END_TRY();
+	ExitOnAnyError = exit_on_error;
 	return reserved;
 }
 
