@@ -71,6 +71,9 @@ extern int64_t qdb_cli_duration(const char *name, int64_t default_ms);
 /* Time for a query that the server answers from its own memory. */
 #define QDB_CLI_QUERY_MS	15000
 
+/* Longer than the server waits for the Raft leader. */
+#define QDB_CLI_REQUEST_MS	30000
+
 #define QDB_CLI_END			((const char *) NULL)
 
 /*
@@ -79,6 +82,9 @@ extern int64_t qdb_cli_duration(const char *name, int64_t default_ms);
  * on failure; the next two functions then describe it.
  */
 extern PGresult *qdb_cli_query(int64_t timeout_ms, const char *sql,...) __attribute__((sentinel));
+
+/* Run a statement without parameters, and print "done" or the failure. */
+extern QdbExit qdb_cli_request(const char *sql, const char *done);
 
 /* Was the statement sent, and might it have taken effect although it failed? */
 extern bool qdb_cli_outcome_unknown(void);

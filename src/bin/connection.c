@@ -64,8 +64,7 @@ fail(const char *message, const char *hint)
 	failure.hint = hint;
 	failure.refused = false;
 	failure.sent = false;
-	PQfinish(connection);
-	connection = NULL;
+	qdb_cli_disconnect();
 }
 
 bool
@@ -206,10 +205,7 @@ execute(int64_t timeout_ms, const char *sql, int count, const char *const *param
 		PGresult   *extra = NULL;
 
 		if (!await_result(deadline) || (extra = PQgetResult(connection)) != NULL)
-		{
-			PQfinish(connection);
-			connection = NULL;
-		}
+			qdb_cli_disconnect();
 		PQclear(extra);
 		return result;
 	}
@@ -318,4 +314,16 @@ qdb_cli_query(int64_t timeout_ms, const char *sql,...)
 	if (connection == NULL && !open_connection())
 		return NULL;
 	return execute(timeout_ms, sql, count, parameters);
+}
+
+QdbExit
+qdb_cli_request(const char *sql, const char *done)
+{
+	PGresult   *result = qdb_cli_query(QDB_CLI_REQUEST_MS, sql, QDB_CLI_END);
+
+	if (result == NULL)
+		return qdb_cli_report_failure();
+	PQclear(result);
+	qdb_cli_say("%s", done);
+	return QDB_EXIT_OK;
 }

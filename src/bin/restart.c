@@ -14,8 +14,6 @@
 
 #include "bin/cli.h"
 
-/* Longer than the server waits for the Raft leader. */
-#define REQUEST_MS		30000
 #define POLL_MS			200
 
 /* A shorter wait is normal, and its reason is not shown. */
@@ -125,7 +123,7 @@ follow(Progress *progress, int64_t timeout_ms)
 static QdbExit
 begin(Progress *progress)
 {
-	PGresult   *result = qdb_cli_query(REQUEST_MS, "SELECT quantadb_restart($1::boolean)",
+	PGresult   *result = qdb_cli_query(QDB_CLI_REQUEST_MS, "SELECT quantadb_restart($1::boolean)",
 									   qdb_cli_option("pending") != NULL ? "true" : "false", QDB_CLI_END);
 
 	if (result == NULL)
@@ -139,18 +137,6 @@ begin(Progress *progress)
 	snprintf(progress->number, sizeof(progress->number), "%s", PQgetvalue(result, 0, 0));
 	PQclear(result);
 	qdb_cli_say("Began rolling restart %s.", progress->number);
-	return QDB_EXIT_OK;
-}
-
-static QdbExit
-cancel(void)
-{
-	PGresult   *result = qdb_cli_query(REQUEST_MS, "SELECT quantadb_cancel_restart()", QDB_CLI_END);
-
-	if (result == NULL)
-		return qdb_cli_report_failure();
-	PQclear(result);
-	qdb_cli_say("No further member will begin to restart.");
 	return QDB_EXIT_OK;
 }
 
@@ -170,7 +156,7 @@ run_restart(int count, char **arguments)
 		return QDB_EXIT_UNKNOWN;
 	}
 	if (qdb_cli_option("cancel") != NULL)
-		return cancel();
+		return qdb_cli_request("SELECT quantadb_cancel_restart()", "No further member will begin to restart.");
 	before = qdb_cli_query(QDB_CLI_QUERY_MS, before_query, QDB_CLI_END);
 	if (before == NULL)
 		return qdb_cli_report_failure();
