@@ -13,7 +13,6 @@
 
 #include "base/feature.h"
 #include "http/http.h"
-#include "multimaster/peer_stats.h"
 #include "multimaster/peers.h"
 
 static void

@@ -13,7 +13,7 @@
 #include "storage/spin.h"
 
 #include "base/base.h"
-#include "multimaster/peer_stats.h"
+#include "multimaster/peers.h"
 
 #define EXPIRY_US		INT64CONST(30000000)
 

@@ -23,7 +23,6 @@
 #include "utils/snapmgr.h"
 
 #include "base/base.h"
-#include "multimaster/peer_stats.h"
 #include "multimaster/engine.h"
 #include "multimaster/peers.h"
 

@@ -14,7 +14,6 @@
 #include "access/xact.h"
 #include "catalog/pg_type.h"
 #include "commands/trigger.h"
-#include "funcapi.h"
 #include "replication/logicalworker.h"
 #include "replication/origin.h"
 #include "utils/builtins.h"
@@ -22,6 +21,7 @@
 #include "utils/resowner.h"
 #include "utils/snapmgr.h"
 
+#include "base/rows.h"
 #include "multimaster/batch.h"
 #include "multimaster/peers.h"
 #include "server/slots.h"
@@ -224,11 +224,8 @@ qdb_sql_apply_held(PG_FUNCTION_ARGS)
 {
 	QdbBatch   *batch = qdb_new_batch();
 	ErrorData  *error;
-	TupleDesc	descriptor;
 	Datum		id;
 
-	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
 	if (SessionReplicationRole != SESSION_REPLICATION_ROLE_REPLICA)
 		elog(ERROR, "held changes must be applied with session_replication_role = replica");
 	fill_batch(batch, text_to_cstring(PG_GETARG_TEXT_PP(0)));
@@ -237,8 +234,6 @@ qdb_sql_apply_held(PG_FUNCTION_ARGS)
 	tuplestore_end(batch->messages);
 	if (error == NULL)
 		PG_RETURN_NULL();
-	return HeapTupleGetDatum(heap_form_tuple(descriptor,
-											 (Datum[]) {id, CStringGetTextDatum(unpack_sql_state(error->sqlerrcode)),
-		CStringGetTextDatum(error->message), CStringGetTextDatum(error->hint != NULL ? error->hint : "")},
-											 (bool[]) {false, false, false, error->hint == NULL}));
+	return QDB_FORM_ROW(fcinfo, QDB_DATUM(id), QDB_LOCAL(unpack_sql_state(error->sqlerrcode)),
+						QDB_LOCAL(error->message), QDB_LOCAL(error->hint));
 }

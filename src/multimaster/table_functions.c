@@ -11,7 +11,7 @@
 #include "utils/memutils.h"
 
 #include "base/rows.h"
-#include "multimaster/conflict_count.h"
+#include "base/shared.h"
 #include "multimaster/engine.h"
 
 #define ROWS_PER_FETCH		100
@@ -141,6 +141,7 @@ qdb_sql_query_as_owner(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_count_conflict(PG_FUNCTION_ARGS)
 {
-	qdb_count_conflict();
+	if (qdb_shared != NULL)
+		qdb_count(&qdb_shared->counters.conflicts);
 	PG_RETURN_VOID();
 }
