@@ -23,8 +23,6 @@
  */
 #include "postgres.h"
 
-#include <sys/stat.h>
-
 #include "access/xlog.h"
 #include "access/xloginsert.h"
 #include "access/rewriteheap.h"

@@ -14,9 +14,7 @@
  */
 #include "postgres.h"
 
-#include <fcntl.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "miscadmin.h"
 #include "server/hooks.h"
@@ -25,6 +23,7 @@
 #include "storage/lwlock.h"
 #include "utils/guc.h"
 
+#include "base/datadir/file.h"
 #include "slots/internal.h"
 
 #define STORED_FILE		"pg_logical/replorigin_checkpoint"
@@ -46,12 +45,8 @@ static int
 outgrown_limit(void)
 {
 	char		text[8] = "";
-	int			fd = open(OUTGROWN_FILE, O_RDONLY | O_CLOEXEC);
-	bool		known = fd >= 0 && read(fd, text, sizeof(text) - 1) > 0;
 
-	if (fd >= 0)
-		close(fd);
-	return known ? atoi(text) : -1;
+	return qdb_read_file(OUTGROWN_FILE, text, sizeof(text) - 1) > 0 ? atoi(text) : -1;
 }
 
 bool

@@ -206,14 +206,11 @@ announce_error_callback(void *arg)
 void
 qdb_announce_slots(void)
 {
-	ErrorContextCallback context;
+	ErrorContextCallback context = {.previous = error_context_stack,.callback = announce_error_callback};
 	bool		confirmed;
 
 	if (!qdb_must_announce_slots())
 		return;
-	context.callback = announce_error_callback;
-	context.arg = NULL;
-	context.previous = error_context_stack;
 	error_context_stack = &context;
 	confirmed = await_quorum(qdb_publish_slots(false), true);
 	error_context_stack = context.previous;
