@@ -12,6 +12,9 @@
 
 #include "session/hooks.h"
 
+/* ---- citus_hooks.c ---- */
+extern void qdb_install_shard_hooks(void);
+
 /* ---- citus_planner.c ---- */
 extern void qdb_install_citus_planner(void);
 

@@ -75,8 +75,8 @@ is_citus_function_in(Oid function, const char *const *names)
 	return false;
 }
 
-bool
-qdb_reads_intermediate_result(Oid function)
+static bool
+reads_intermediate_result(Oid function)
 {
 	static const char *const names[] = {"read_intermediate_result", "read_intermediate_results", NULL};
 
@@ -91,14 +91,14 @@ qdb_is_citus_query_function(Oid function)
 		"local_blocked_processes", NULL
 	};
 
-	return is_citus_function_in(function, names) || qdb_reads_intermediate_result(function);
+	return is_citus_function_in(function, names) || reads_intermediate_result(function);
 }
 
 /* A worker's intermediate results are files that another session has written, and the next primary lacks them. */
 bool
 qdb_is_harmless_citus_function(Oid function)
 {
-	return qdb_is_citus_query_function(function) && !(qdb_is_citus_session() && qdb_reads_intermediate_result(function));
+	return qdb_is_citus_query_function(function) && !(qdb_is_citus_session() && reads_intermediate_result(function));
 }
 
 void

@@ -42,7 +42,6 @@
 
 #include "shards/backend.h"
 #include "shards/citus.h"
-#include "shards/citus_plan.h"
 #include "core/router/request.h"
 #include "server/client.h"
 #include "server/executor.h"

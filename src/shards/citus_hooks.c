@@ -15,8 +15,6 @@
 
 #include "shards/backend.h"
 #include "shards/citus.h"
-#include "shards/shards.h"
-#include "shards/citus_plan.h"
 #include "core/shards/shard_check.h"
 #include "router/backend/distributed.h"
 #include "server/executor.h"

@@ -13,7 +13,7 @@
 #include "nodes/extensible.h"
 #include "utils/syscache.h"
 
-#include "shards/citus_plan.h"
+#include "shards/citus.h"
 
 void
 qdb_mark_plan(PlannedStmt *plan, QdbPlanMark mark)

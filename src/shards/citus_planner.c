@@ -19,7 +19,6 @@
 
 #include "shards/backend.h"
 #include "shards/citus.h"
-#include "shards/citus_plan.h"
 #include "server/executor.h"
 #include "server/hooks.h"
 

@@ -19,7 +19,6 @@
 #include "tcop/tcopprot.h"
 
 #include "shards/citus.h"
-#include "shards/citus_plan.h"
 #include "shards/backend.h"
 #include "server/executor.h"
 #include "server/hooks.h"

@@ -9,7 +9,8 @@
 
 #include "base/feature.h"
 #include "http/http.h"
-#include "shards/shards.h"
+#include "shards/backend.h"
+#include "shards/internal.h"
 #include "shards/stats.h"
 
 static void

@@ -13,13 +13,13 @@
 
 #define DEFAULT_TIMEOUT_US	INT64CONST(60000000)
 
-static void
-execute(const char *query, const char *parameter)
+void
+qdb_run_here_with(const char *query, const char *secret)
 {
 	MemoryContext context = CurrentMemoryContext;
 	Oid			type = TEXTOID;
-	Datum		value = parameter != NULL ? CStringGetTextDatum(parameter) : (Datum) 0;
-	int			result = SPI_execute_with_args(query, parameter != NULL ? 1 : 0, &type, &value, NULL, false, 0);
+	Datum		value = secret != NULL ? CStringGetTextDatum(secret) : (Datum) 0;
+	int			result = SPI_execute_with_args(query, secret != NULL ? 1 : 0, &type, &value, NULL, false, 0);
 
 	if (result < 0)
 		elog(ERROR, "SPI_execute failed: %s", SPI_result_code_string(result));
@@ -35,14 +35,8 @@ value_at(uint64 row, int column)
 char *
 qdb_query_here(const char *query)
 {
-	execute(query, NULL);
+	qdb_run_here_with(query, NULL);
 	return SPI_tuptable != NULL && SPI_processed > 0 ? value_at(0, 1) : NULL;
-}
-
-void
-qdb_run_here_with(const char *query, const char *secret)
-{
-	execute(query, secret);
 }
 
 static QdbGroup *
@@ -70,7 +64,8 @@ qdb_list_groups(const QdbState *state)
 {
 	List	   *groups = NIL;
 
-	execute("SELECT nodeid, groupid, nodename, nodeport FROM pg_dist_node WHERE noderole = 'primary' ORDER BY groupid", NULL);
+	qdb_run_here_with("SELECT nodeid, groupid, nodename, nodeport FROM pg_dist_node "
+					  "WHERE noderole = 'primary' ORDER BY groupid", NULL);
 	for (uint64 row = 0; row < SPI_processed; row++)
 	{
 		QdbGroup   *group = make_group(state, value_at(row, 3), atoi(value_at(row, 4)));

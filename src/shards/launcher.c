@@ -24,6 +24,8 @@
 #include "catalog/pg_database.h"
 #include "miscadmin.h"
 #include "postmaster/interrupt.h"
+#include "storage/ipc.h"
+#include "storage/shmem.h"
 #include "tcop/tcopprot.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
@@ -31,7 +33,6 @@
 
 #include "base/router_shmem.h"
 #include "shards/stats.h"
-#include "shards/shards.h"
 
 #define POLL_MS				100
 #define IDLE_POLL_MS		500
@@ -51,9 +52,33 @@ typedef struct Database
 	QdbShardVisit last;
 } Database;
 
+QdbShardStats *qdb_shard_stats = NULL;
+
 static List *databases = NIL;	/* those with Citus first */
 static bool has_links = false;
 static bool series_due = false;
+
+void
+qdb_shard_stats_shmem_request(void)
+{
+	RequestAddinShmemSpace(sizeof(QdbShardStats));
+}
+
+void
+qdb_shard_stats_shmem_startup(void)
+{
+	bool		found;
+
+	qdb_shard_stats = ShmemInitStruct("quantadb shards", sizeof(QdbShardStats), &found);
+	if (found)
+		return;
+	memset(qdb_shard_stats, 0, sizeof(QdbShardStats));
+	pg_atomic_init_u32(&qdb_shard_stats->groups, 0);
+	pg_atomic_init_u32(&qdb_shard_stats->unfit, 0);
+	pg_atomic_init_u32(&qdb_shard_stats->in_doubt, 0);
+	pg_atomic_init_u64(&qdb_shard_stats->resolved, 0);
+	pg_atomic_init_u32(&qdb_shard_stats->changes, 0);
+}
 
 /* Sets series_due if something has happened that can leave transactions in doubt. */
 static void
@@ -90,10 +115,7 @@ watch(void)
 static void
 nap(void)
 {
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, has_links ? POLL_MS : IDLE_POLL_MS,
-					 PG_WAIT_EXTENSION);
-	ResetLatch(MyLatch);
-	CHECK_FOR_INTERRUPTS();
+	qdb_nap(has_links ? POLL_MS : IDLE_POLL_MS, PG_WAIT_EXTENSION);
 	if (ShutdownRequestPending)
 		qdb_worker_end();
 	if (ConfigReloadPending)
