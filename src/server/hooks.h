@@ -87,6 +87,9 @@ extern void qdb_replace_log_hook(emit_log_hook_type hook);
 /* Only while the library is loaded.  A session calls RegisterXactCallback(), and so precedes all libraries. */
 extern void qdb_add_transaction_callback(QdbLayer layer, XactCallback callback);
 
+/* last_callback.c: runs after all others.  Must not be called from a transaction callback. */
+extern void qdb_register_last_callback(XactCallback callback);
+
 /* These wrap the members that are set in "own".  The same members of the result are the next functions. */
 extern const WalReceiverFunctionsType *qdb_wrap_receiver(QdbLayer layer, const WalReceiverFunctionsType *own);
 extern const RmgrData *qdb_wrap_rmgr(QdbLayer layer, RmgrId id, const RmgrData *own);

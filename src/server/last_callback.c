@@ -13,7 +13,7 @@
 
 #include "utils/memutils.h"
 
-#include "server/last_callback.h"
+#include "server/hooks.h"
 
 /* XactCallbackItem */
 typedef struct CallbackItem

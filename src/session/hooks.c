@@ -34,7 +34,6 @@
 #include "base/status.h"
 #include "server/executor.h"
 #include "server/hooks.h"
-#include "server/last_callback.h"
 
 const QdbSessionCallbacks *qdb_session_callbacks = NULL;
 void		(*qdb_after_login) (const Port *port) = NULL;

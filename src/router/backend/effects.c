@@ -97,19 +97,12 @@ builtin_has_effects(Oid function)
 		function == F_PG_REPLICATION_ORIGIN_ADVANCE || qdb_is_signal_function(function);
 }
 
-static const char *
-last_component(const char *path)
-{
-	const char *slash = strrchr(path, '/');
-
-	return slash != NULL ? slash + 1 : path;
-}
-
 static bool
 is_safe_library(const char *path)
 {
 	static const char separators[] = ", \t\"";
-	const char *name = last_component(path);
+	const char *slash = last_dir_separator(path);
+	const char *name = slash != NULL ? slash + 1 : path;
 	const char *item = qdb_router_safe_libraries;
 
 	while (*(item += strspn(item, separators)) != '\0')

@@ -9,10 +9,9 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/handshake.h"
 
 #include <poll.h>
-#include <signal.h>
 
 #include "libpq/libpq.h"
 #include "miscadmin.h"
@@ -21,7 +20,6 @@
 #include "base/router_feed.h"
 #include "core/link/cluster_link.h"
 #include "router/backend/caller.h"
-#include "router/backend/outlive.h"
 
 #define POLL_MS				10
 #define MAX_REQUEST_BYTES	4096
@@ -32,18 +30,6 @@ send_message(char type, StringInfo body)
 	if (pq_putmessage(type, body->data, body->len) != 0 || pq_flush() != 0)
 		proc_exit(0);
 	resetStringInfo(body);
-}
-
-/*
- * Without a coordinator the state is stale.  Also, a shutdown or crash restart may be waiting for this
- * process without having signaled it.
- */
-static bool
-has_coordinator(void)
-{
-	pid_t		pid = qdb_shared->workers.coordinator_pid;
-
-	return pid != 0 && kill(pid, 0) == 0;
 }
 
 static void
@@ -60,7 +46,7 @@ check_router(const QdbState *state, const QdbPeerCert *certificate, const QdbFee
 	if (why == NULL)
 		return;
 	if (qdb_caller_token == 0 || qdb_knows_link_tokens())
-		ereport(COMMERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("[router] rejected connection from a router: %s", why)));
+		qdb_reject_link(why);
 	proc_exit(0);
 }
 
@@ -86,7 +72,12 @@ qdb_serve_feed_if_requested(const QdbPeerCert *certificate)
 		proc_exit(0);
 	resetStringInfo(&body);
 	view = palloc(sizeof(*view));
-	while (has_coordinator())
+
+	/*
+	 * Without a coordinator the state is stale.  Also, a shutdown or crash
+	 * restart may be waiting for this process without having signaled it.
+	 */
+	while (qdb_coordinator_is_alive())
 	{
 		uint32		version = qdb_router_state_version();
 

@@ -15,7 +15,6 @@
 #include <time.h>
 
 #include "base/router_shmem.h"
-#include "router/backend/outlive.h"
 
 #define REPEAT_NS	(10 * 1000 * 1000)
 #define MARGIN_US	INT64CONST(500000)	/* the coordinator's deadline should

@@ -23,7 +23,6 @@
 #include "base/status.h"
 #include "net/pass.h"
 #include "router/backend/caller.h"
-#include "router/backend/outlive.h"
 
 /* The label of a pass.  Only the postmaster's own children read it, so its layout may change freely. */
 typedef struct Label

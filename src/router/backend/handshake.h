@@ -10,6 +10,8 @@
 
 #include "router/backend/internal.h"
 
+#include "net/tls.h"
+
 /* Exits without sending an ErrorResponse, which the peer would not understand during a handshake. */
 pg_noreturn extern void qdb_reject_link(const char *why);
 
@@ -19,5 +21,8 @@ extern void qdb_await_hello(const Port *port);
 
 /* Raises FATAL unless the router is the member that HELLO names, or has a valid link token. */
 extern void qdb_check_router(const QdbRouteHello *hello);
+
+/* feed.c: called after the TLS handshake.  Does not return if the router asks for the feed. */
+extern void qdb_serve_feed_if_requested(const QdbPeerCert *certificate);
 
 #endif							/* QDB_ROUTER_BACKEND_HANDSHAKE_H */

@@ -21,7 +21,6 @@
 #include "replication/walsender.h"
 #include "server/executor.h"
 #include "server/hooks.h"
-#include "server/last_callback.h"
 #include "storage/ipc.h"
 #include "tcop/pquery.h"
 #include "utils/builtins.h"

@@ -37,6 +37,9 @@ extern void qdb_skip_password(void);
 /* Does a login by this method satisfy the rule that matches the session on this server? */
 extern bool qdb_rule_accepts(UserAuth method);
 
+/* ---- grace.c: called once a routed session has logged in ---- */
+extern void qdb_install_shutdown_grace(void);
+
 /* ---- history.c ---- */
 extern void qdb_check_history(void);
 extern bool qdb_is_behind_session(void);

@@ -19,7 +19,6 @@
 #include "router/backend/handshake.h"
 
 #include <netdb.h>
-#include <unistd.h>
 
 #include "access/xlog.h"
 #include "libpq/crypt.h"
@@ -36,7 +35,6 @@
 #include "net/channel.h"
 #include "net/client_ca.h"
 #include "router/backend/caller.h"
-#include "router/backend/outlive.h"
 #include "router/backend/replay.h"
 
 #define OPENING_US		INT64CONST(200000)

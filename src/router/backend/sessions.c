@@ -213,9 +213,7 @@ qdb_find_moved_session(pid_t client_pid, pid_t *backend)
 void
 qdb_wait_at_most(long ms)
 {
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, ms, qdb_wait_event(QDB_WAIT_ROUTER));
-	ResetLatch(MyLatch);
-	CHECK_FOR_INTERRUPTS();
+	qdb_nap(ms, qdb_wait_event(QDB_WAIT_ROUTER));
 }
 
 void

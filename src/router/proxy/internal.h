@@ -214,6 +214,19 @@ extern void qdb_close_link(QdbSession *session);
 extern bool qdb_link_is_stale(const QdbSession *session);
 extern bool qdb_link_timed_out(const QdbSession *session);
 
+/* ---- link_auth.c: a returned string is the reason why the link must be closed ---- */
+
+/* Called at the backend's greeting.  If "local" is set, the link needs no encryption. */
+extern const char *qdb_start_link_auth(QdbLink *link, bool local);
+
+/* Advances the link to QDB_LINK_EARLY once the server is authenticated. */
+extern const char *qdb_continue_link_auth(QdbLink *link);
+
+extern void qdb_keep_pass(const QdbLink *link, QdbBytes message);
+
+/* Called when a link fails.  If it used a pass, the next link uses certificates. */
+extern void qdb_distrust_pass(const QdbLink *link);
+
 /* ---- move.c ---- */
 extern void qdb_lose_link(QdbSession *session, QdbLoss loss);
 extern void qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer);

@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/link_auth.h"
+#include "router/proxy/internal.h"
 
 #include <time.h>
 
