@@ -61,6 +61,7 @@ static const PQcommMethods *server_methods;
 static Phase phase = PHASE_STARTUP;
 static QdbNote restore_note;	/* the RESTORE note */
 static QdbNote carry_note;		/* kind is 0 if there is none */
+static bool replicating = false;	/* a walsender has completed its login */
 
 /* The open transaction block is a placeholder for one that was lost with the previous backend. */
 static bool transaction_lost = false;
@@ -437,12 +438,15 @@ put_ready(char status)
 	return awaited ? server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, &status, 1) : 0;
 }
 
-/* A replication connection cannot move, so after its login the router only forwards bytes. */
+/*
+ * A replication connection cannot move, so after its login the router only forwards bytes.  Our wrapper has to stay,
+ * because removing it would also remove those that make a walsender wait for the quorum.
+ */
 static int
 start_replication_session(const char *status)
 {
 	send_welcome();
-	qdb_unwrap_output(QDB_OUTPUT_ROUTER);
+	replicating = true;
 	return server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, status, 1);
 }
 
@@ -471,6 +475,8 @@ put_message(char type, const char *body, size_t length)
 {
 	if (qdb_route_hello == NULL)
 		return put_first(type, body, length);
+	if (replicating)
+		return server_methods->putmessage(type, body, length);
 
 	/*
 	 * I/O must use the TLS state of the link, not that of the client; see

@@ -1,9 +1,10 @@
 # A link leads to the primary of another cluster from every member, through failovers of both clusters,
-# for ordinary sessions, postgres_fdw and a subscription.
+# for ordinary sessions, postgres_fdw and a subscription.  Replication through a link waits for the quorum.
 use strict;
 use warnings;
+use IPC::Run;
 use QuantaCluster;
-use QuantaLinks qw(new_linked_cluster add_link link_session link_sql sql_address);
+use QuantaLinks qw(new_linked_cluster add_link link_conninfo link_session link_sql sql_address);
 use QuantaSession qw(query);
 use Test::More;
 
@@ -44,6 +45,38 @@ sub write_and_receive
 	return;
 }
 write_and_receive('at first');
+
+{
+	my $wal = "$store->{dir}/received";
+	my $conninfo = link_conninfo($app, 1, $port);
+	my $has_wal = sub { scalar grep { QuantaCluster::slurp($_) =~ /beyond the quorum/ } glob("$wal/*") };
+	my $waits = sub {
+		$store->sql(1, "SELECT wait_event_type FROM pg_stat_activity WHERE application_name = '$_[0]'") eq 'Extension';
+	};
+	mkdir $wal or die "could not create $wal: $!";
+	my $receiver = IPC::Run::start([ "$ENV{PG_BINDIR}/pg_receivewal", '-d', $conninfo, '-D', $wal, '-n' ]);
+	$store->sql_becomes(1, q{SELECT state FROM pg_stat_replication WHERE application_name = 'pg_receivewal'},
+		'streaming', 'physical replication works through the link');
+
+	$store->signal_receivers('STOP', 1);
+
+	# A page header can split the text of one row, but not of both.
+	$store->sql(1, q{SET synchronous_commit = local;
+		CREATE TABLE marker AS SELECT 'beyond the quorum' AS x FROM generate_series(1, 2)});
+	$store->wait_for(sub { $has_wal->() || $waits->('pg_receivewal') }, 60, 'the walsender sends or waits');
+	ok(!$has_wal->(), 'WAL that no quorum has is held back');
+	my $create = IPC::Run::start(
+		[ "$ENV{PG_BINDIR}/pg_receivewal", '-d', "$conninfo application_name=creator", '-S', 'far', '--create-slot' ]);
+	my $has_ended = sub { $create->pump_nb if $create->pumpable; !$create->pumpable };
+	$store->wait_for(sub { $has_ended->() || $waits->('creator') }, 60, 'a slot command ends or waits');
+	ok(!$has_ended->(), 'a slot command waits for the quorum');
+
+	$store->signal_receivers('CONT', 1);
+	ok($create->finish, 'the command completes when the quorum is back');
+	$store->becomes($has_wal, 1, 'and the WAL arrives');
+	$receiver->kill_kill;
+	$store->sql(1, q{SELECT pg_drop_replication_slot('far')});
+}
 
 my $session = link_session($app, 2, $port);
 
