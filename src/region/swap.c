@@ -16,7 +16,6 @@
 
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
-#include "core/region/swap_command.h"
 #include "core/state/overlap.h"
 #include "core/region/region_swap.h"
 #include "region/steps.h"

@@ -29,7 +29,7 @@
 #include "storage/procarray.h"
 
 #include "base/rows.h"
-#include "core/upgrade/upgrade_commands.h"
+#include "core/upgrade/upgrade.h"
 #include "slots/internal.h"
 
 #define PROPOSE_MS	5000

@@ -24,7 +24,6 @@
 #include "utils/pg_lsn.h"
 
 #include "api/sql.h"
-#include "core/upgrade/upgrade_commands.h"
 #include "core/upgrade/upgrade_files.h"
 #include "core/upgrade/upgrade.h"
 #include "server/server.h"

@@ -13,15 +13,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/backup/backup_command.h"
+#include "core/backup/backup.h"
 #include "core/config/cluster_config.h"
 #include "core/config/restart.h"
 #include "core/link/cluster_link.h"
 #include "core/link/link_commands.h"
-#include "core/region/swap_command.h"
+#include "core/region/state_swap.h"
 #include "core/state/cluster_commands.h"
 #include "core/state/overlap.h"
-#include "core/upgrade/upgrade_commands.h"
+#include "core/upgrade/upgrade.h"
 #include "fixture.h"
 
 #define U64(n)		(UINT64_MAX - (n))

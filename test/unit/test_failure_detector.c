@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/election/failure_detector.h"
+#include "core/election/failover.h"
 #include "core/state/state.h"
 
 #include "fixture.h"

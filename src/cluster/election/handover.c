@@ -44,7 +44,7 @@
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
 #include "core/router/carry.h"
-#include "core/upgrade/upgrade_commands.h"
+#include "core/upgrade/upgrade.h"
 
 #define NEAR_BYTES			(4 * 1024 * 1024)
 #define REPLAY_BYTES		(64 * 1024 * 1024)	/* replayed in no time, while

@@ -14,7 +14,6 @@
 
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
-#include "core/election/failure_detector.h"
 #include "core/rules.h"
 
 #define TRANSFER_US			(1000 * 1000)

@@ -23,7 +23,6 @@
 #include "net/listener.h"
 #include "cluster/peers/hello.h"
 #include "cluster/internal.h"
-#include "core/election/failure_detector.h"
 
 #define CONNECT_DEADLINE_US		(2 * 1000 * 1000)
 #define SILENCE_US				(3 * 1000 * 1000)

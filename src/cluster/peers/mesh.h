@@ -58,7 +58,7 @@ typedef struct QdbPeer
 	uint8		goodbye_reason; /* QDB_GOODBYE_... */
 	int64		known_us;		/* when this process learned of the member */
 	int64		heard_us;		/* monotonic, last frame; 0 never */
-	int64		longest_gap_us; /* of this boot (core/election/failure_detector.h) */
+	int64		longest_gap_us; /* of this boot (core/election/failure_detector.c) */
 
 	uint32		level;			/* that this boot knows; 0: not heard yet */
 

@@ -8,7 +8,7 @@
 #ifndef QDB_CORE_BACKUP_BACKUP_H
 #define QDB_CORE_BACKUP_BACKUP_H
 
-#include "core/backup/backup_command.h"
+#include "core/state/typed_command.h"
 
 #define QDB_BACKUP_FIRST_RETRY_US	(INT64_C(2) * 1000 * 1000)
 #define QDB_BACKUP_LAST_RETRY_US	(INT64_C(15) * 60 * 1000 * 1000)
@@ -31,6 +31,14 @@ typedef struct QdbVerified
 
 /* Should the primary verify the newest backup?  An interval of 0 disables the schedule. */
 extern bool qdb_verification_is_due(const QdbVerified *verified, const QdbBackups *backups, int64_t interval_us, int64_t now_us);
+
+#define QDB_BACKUP_FIELDS(FIELD) \
+	FIELD(run, number) \
+	FIELD(succeeded, flag) \
+	FIELD(ended_us, time_us) \
+	FIELD(node, node) \
+	FIELD(message, text)
+QDB_TYPED_COMMAND(QdbCmdBackup, QDB_CMD_BACKUP, QDB_BACKUP_FIELDS, qdb_pack_backup, qdb_unpack_backup);
 
 /* Returns false if the result has been added or superseded. */
 extern bool qdb_add_backup_result(QdbBackups *backups, const QdbCmdBackup *result);

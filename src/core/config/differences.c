@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * config/sql_differences.c
+ * differences.c
  *		Parse and compare the text form of members' configurations.
  *
  */

@@ -19,7 +19,7 @@
 #ifndef QDB_CORE_CONFIG_RESTART_H
 #define QDB_CORE_CONFIG_RESTART_H
 
-#include "core/config/restart_commands.h"
+#include "core/state/typed_command.h"
 
 /* Each failover during a lowering costs a pass. */
 #define QDB_MAX_RESTART_PASSES	4
@@ -32,6 +32,29 @@
 #define QDB_RESTART_DONE	"done"	/* member, pass, started_us */
 #define QDB_RESTART_YIELD	"yield" /* member, epoch, has_ended */
 #define QDB_RESTART_END		"end"	/* error, or empty */
+
+/* The step QDB_RESTART_BEGIN, in which the flag has another meaning. */
+#define QDB_RESTART_BEGIN_FIELDS(FIELD) \
+	FIELD(number, number) \
+	FIELD(step, value) \
+	FIELD(epoch, epoch) \
+	FIELD(pass, membership) \
+	FIELD(pending_only, flag)
+QDB_TYPED_COMMAND(QdbCmdRestartBegin, QDB_CMD_RESTART, QDB_RESTART_BEGIN_FIELDS,
+				  qdb_pack_restart_begin, qdb_unpack_restart_begin);
+
+/* The other steps. */
+#define QDB_RESTART_FIELDS(FIELD) \
+	FIELD(number, number) \
+	FIELD(step, value) \
+	FIELD(epoch, epoch) \
+	FIELD(pass, membership) \
+	FIELD(member, member.id) \
+	FIELD(started_us, since_us) /* of the member's postmaster */ \
+	FIELD(replay_lsn, report.end_lsn) \
+	FIELD(has_ended, flag) \
+	FIELD(error, text)
+QDB_TYPED_COMMAND(QdbCmdRestart, QDB_CMD_RESTART, QDB_RESTART_FIELDS, qdb_pack_restart, qdb_unpack_restart);
 
 /* What a member knows about itself and the others. */
 typedef struct QdbRestartView

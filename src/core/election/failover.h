@@ -132,6 +132,17 @@ extern bool qdb_has_no_candidate(const QdbState *state, const QdbLeaderView *vie
 /* Why no voter can become the primary, node by node. */
 extern void qdb_explain_no_candidate(const QdbState *state, const QdbLeaderView *view, char *text, size_t size);
 
+/* ---- failure_detector.c ---- */
+
+/*
+ * Update the longest recent gap when a frame arrives after silence_us.  Older
+ * gaps decay over a few minutes.  longest_us is 0 for the first frame.
+ */
+extern int64_t qdb_longest_gap(int64_t longest_us, int64_t silence_us);
+
+/* The gap that counts as a failure: between three fifths of failover_timeout and all of it. */
+extern uint32_t qdb_failure_timeout_ms(int64_t longest_us, uint32_t failover_ms);
+
 /* ---- move.c: a promotion that somebody asks for ---- */
 
 /*

@@ -4,8 +4,11 @@
  *		Adaptive failure detector: derive a peer's timeout from its longest
  *		recent heartbeat gap.
  *
+ * If frames arrive regularly, a gap is stronger evidence of a failure than if
+ * network or CPU load often delays them.
+ *
  */
-#include "core/election/failure_detector.h"
+#include "core/election/failover.h"
 
 #define FORGET_US	INT64_C(60000000)
 #define UNKNOWN_US	INT64_C(170000) /* gap assumed for a new peer */

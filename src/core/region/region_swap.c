@@ -22,7 +22,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/region/swap_command.h"
 #include "core/rules.h"
 #include "core/election/voter_plan.h"
 

@@ -17,7 +17,6 @@
 #include <string.h>
 
 #include "core/election/quorum.h"
-#include "core/region/swap_command.h"
 #include "core/rules.h"
 #include "core/state/state_internal.h"
 

@@ -9,6 +9,13 @@
 #define QDB_CORE_REGION_STATE_SWAP_H
 
 #include "core/election/voter_list.h"
+#include "core/state/typed_command.h"
+
+/* Begins or reverses a swap. */
+#define QDB_SWAP_FIELDS(FIELD) \
+	FIELD(region, value) \
+	FIELD(swap_number, number) /* QdbSwap.number before this command */
+QDB_TYPED_COMMAND(QdbCmdSwap, QDB_CMD_SWAP, QDB_SWAP_FIELDS, qdb_pack_swap, qdb_unpack_swap);
 
 /*
  * Plan a swap from the state alone: parts[i] becomes the QdbSwapPart of member i.  Returns

@@ -68,11 +68,11 @@ COMMAND(LEVEL, qdb_apply_level, 1)
 COMMAND(TOKEN_REVOKE, qdb_apply_token_revoke, 2)
 /* as MEMBER_ADD; membership, and qdb_replaced_member() of cluster_commands.h */
 COMMAND(MEMBER_REPLACE, qdb_apply_member_replace, 3)
-/* core/backup/backup_command.h */
+/* core/backup/backup.h */
 COMMAND(BACKUP, qdb_apply_backup, 3)
 /* cluster_commands.h */
 COMMAND(MEMBER_REGION, qdb_apply_member_region, 3)
-/* core/region/swap_command.h; its steps are MEMBER_ROLE and MOVE with number = swap.number, and epoch */
+/* core/region/state_swap.h; its steps are MEMBER_ROLE and MOVE with number = swap.number, and epoch */
 COMMAND(SWAP, qdb_apply_swap, 3)
 /* number = swap.number, epoch, membership */
 COMMAND(SWAP_END, qdb_apply_swap_end, 3)
@@ -88,9 +88,9 @@ COMMAND(CALLER_EPOCH, qdb_apply_caller_epoch, 3)
 COMMAND(CALLER_FORGET, qdb_apply_caller_forget, 3)
 /* a QdbConfigVersion; see qdb_make_config_command() and qdb_config_of_command() */
 COMMAND(CONFIG, qdb_apply_config, 3)
-/* core/config/restart_commands.h */
+/* core/config/restart.h */
 COMMAND(RESTART, qdb_apply_restart, 3)
-/* these five: core/upgrade/upgrade_commands.h */
+/* these five: core/upgrade/upgrade.h */
 COMMAND(UPGRADE_READY, qdb_apply_upgrade_ready, 3)
 COMMAND(UPGRADE_START, qdb_apply_upgrade_start, 3)
 COMMAND(UPGRADE_FREEZE, qdb_apply_upgrade_freeze, 3)

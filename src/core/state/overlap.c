@@ -11,11 +11,11 @@
 
 #include "core/config/cluster_config.h"
 #include "core/config/restart.h"
-#include "core/region/swap_command.h"
+#include "core/region/state_swap.h"
 #include "core/rules.h"
 #include "core/state/cluster_commands.h"
 #include "core/state/state_internal.h"
-#include "core/upgrade/upgrade_commands.h"
+#include "core/upgrade/upgrade.h"
 
 #define MANUAL_STEPS_US	(QDB_MANUAL_STEPS_SECONDS * INT64_C(1000000))
 

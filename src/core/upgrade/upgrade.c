@@ -11,7 +11,6 @@
 #include <string.h>
 
 #include "core/state/state_internal.h"
-#include "core/upgrade/upgrade_commands.h"
 
 #define MAX_LACKING_MS		(5 * 60 * 1000)
 #define MAX_PREPARING_MS	(24 * 3600 * 1000)
