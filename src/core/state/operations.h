@@ -61,11 +61,7 @@ typedef struct QdbOperations
 
 struct QdbWalker;
 
+/* In state_codec.c. */
 extern void qdb_walk_config_version(struct QdbWalker *w, QdbConfigVersion *version);
-extern void qdb_walk_operations(struct QdbWalker *w, QdbOperations *operations);
-extern void qdb_walk_operation_records(struct QdbWalker *w, QdbOperations *operations);
-
-/* For a new cluster that is created from a survivor of the old one. */
-extern void qdb_recover_operations(QdbOperations *operations);
 
 #endif							/* QDB_CORE_STATE_OPERATIONS_H */

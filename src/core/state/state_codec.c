@@ -360,6 +360,73 @@ walk_swap(QdbWalker *w, QdbState *s)
 	}
 }
 
+static void
+walk_upgrade(QdbWalker *w, QdbUpgrade *upgrade)
+{
+	qdb_walk_u64(w, &upgrade->number);
+	if (upgrade->number == 0)
+		return;
+	qdb_walk_u8(w, &upgrade->phase);
+	qdb_walk_u32(w, &upgrade->major);
+	qdb_walk_u32(w, &upgrade->target);
+	qdb_walk_u32(w, &upgrade->max_pause_ms);
+	qdb_walk_u32(w, &upgrade->ready);
+	qdb_walk_u32(w, &upgrade->staged);
+	qdb_walk_u64(w, &upgrade->source);
+	qdb_walk_u64(w, &upgrade->epoch);
+	qdb_walk_u32(w, &upgrade->end_timeline);
+	qdb_walk_u64(w, &upgrade->end_lsn);
+	qdb_walk_u32(w, &upgrade->checksum);
+	qdb_walk_text(w, upgrade->reason, sizeof(upgrade->reason));
+	qdb_walk_u64(w, &upgrade->decided_epoch);
+	qdb_walk_u64(w, &upgrade->decided_lsn);
+	w->bad |= upgrade->phase > QDB_UPGRADE_SWITCHING || upgrade->major == 0 || upgrade->target < upgrade->major;
+}
+
+void
+qdb_walk_config_version(QdbWalker *w, QdbConfigVersion *version)
+{
+	qdb_walk_u64(w, &version->number);
+	qdb_walk_bytes(w, version->digest, sizeof(version->digest));
+}
+
+static void
+walk_restart(QdbWalker *w, QdbRestart *restart)
+{
+	_Static_assert(sizeof(restart->awaited) == QDB_MAX_MEMBERS * sizeof(uint64_t), "each member needs an entry");
+
+	qdb_walk_u64(w, &restart->number);
+	qdb_walk_bool(w, &restart->active);
+	qdb_walk_bool(w, &restart->pending_only);
+	qdb_walk_u8(w, &restart->passes);
+	qdb_walk_bool(w, &restart->progressed);
+	qdb_walk_u64(w, &restart->lowering_epoch);
+	qdb_walk_u64(w, &restart->replay_lsn);
+	qdb_walk_u64(w, &restart->member);
+	qdb_walk_i64(w, &restart->started_us);
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+		qdb_walk_u64(w, &restart->awaited[i]);
+	qdb_walk_text(w, restart->error, sizeof(restart->error));
+}
+
+static void
+walk_operations(QdbWalker *w, QdbOperations *operations)
+{
+	qdb_walk_config_version(w, &operations->config);
+	walk_restart(w, &operations->restart);
+}
+
+static void
+walk_operation_records(QdbWalker *w, QdbOperations *operations)
+{
+	for (QdbOperationRecord *record = operations->records; record < operations->records + QDB_NRECORDS; record++)
+	{
+		qdb_walk_u64(w, &record->member);
+		qdb_walk_i64(w, &record->since_us);
+		qdb_walk_u64(w, &record->next_member_id);
+	}
+}
+
 /*
  * What 0.1.0 does not know stands behind all that it reads, and only once the cluster has no
  * such member any more.  The filling at the end is shorter than the level.
@@ -381,15 +448,15 @@ walk_later(QdbWalker *w, QdbState *s)
 		walk_backups(w, &s->backups);
 		walk_regions(w, s);
 		walk_swap(w, s);
-		qdb_walk_upgrade(w, &s->upgrade);
+		walk_upgrade(w, &s->upgrade);
 		qdb_walk_links(w, &s->links);
-		qdb_walk_operations(w, &s->operations);
+		walk_operations(w, &s->operations);
 		qdb_walk_bool(w, &s->formed);
 		qdb_walk_u64(w, &s->forced_epoch);
 		qdb_walk_callers(w, &s->callers);
 	}
 	if (level >= 4)
-		qdb_walk_operation_records(w, &s->operations);
+		walk_operation_records(w, &s->operations);
 }
 
 static void

@@ -21,6 +21,15 @@
 
 #include "core/region/succession.h"
 
+/* The survivor may lack the newest text.  As primary, it publishes the one that it has. */
+static void
+recover_operations(QdbOperations *operations)
+{
+	memset(operations->config.digest, 0, sizeof(operations->config.digest));
+	memset(&operations->restart, 0, sizeof(operations->restart));
+	memset(operations->records, 0, sizeof(operations->records));
+}
+
 static QdbResult
 recover_alone(QdbState *state, const QdbRecovery *recovery, const char *reason)
 {
@@ -57,7 +66,7 @@ recover_alone(QdbState *state, const QdbRecovery *recovery, const char *reason)
 	memset(state->lost, 0, sizeof(state->lost));
 	memset(state->tokens, 0, sizeof(state->tokens));
 	memset(&state->backups, 0, sizeof(state->backups));
-	qdb_recover_operations(&state->operations);
+	recover_operations(&state->operations);
 
 	/* A restored copy must not act on the clusters that its original uses. */
 	memset(&state->links, 0, sizeof(state->links));

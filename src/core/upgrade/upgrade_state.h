@@ -49,8 +49,4 @@ typedef struct QdbUpgrade
 	uint64_t	decided_lsn;	/* WAL before it has the old format */
 } QdbUpgrade;
 
-struct QdbWalker;
-
-extern void qdb_walk_upgrade(struct QdbWalker *w, QdbUpgrade *upgrade);
-
 #endif							/* QDB_CORE_UPGRADE_UPGRADE_STATE_H */
