@@ -18,7 +18,6 @@
 #include "base/bootstrap.h"
 #include "base/feature.h"
 #include "base/router_shmem.h"
-#include "base/settings/sync_guard.h"
 #include "base/datadir/locked_storage.h"
 #include "base/self_restart.h"
 #include "base/standby_wait.h"

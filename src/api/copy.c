@@ -10,9 +10,7 @@
 #include "access/xlog.h"
 #include "utils/builtins.h"
 
-#include "api/copy.h"
 #include "api/membership.h"
-#include "api/ready.h"
 #include "api/sql.h"
 #include "base/datadir/former_identity.h"
 #include "base/base.h"

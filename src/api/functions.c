@@ -26,11 +26,10 @@
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
-#include "api/copy.h"
+#include "api/membership.h"
 #include "session/hooks.h"
 #include "api/sql.h"
 #include "base/bootstrap.h"
-#include "base/settings/cluster_setting.h"
 #include "core/state/cluster_commands.h"
 #include "core/state/input.h"
 

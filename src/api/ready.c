@@ -22,7 +22,6 @@
 #include "storage/latch.h"
 #include "utils/wait_event.h"
 
-#include "api/ready.h"
 #include "api/sql.h"
 #include "base/hosts.h"
 #include "base/problems.h"

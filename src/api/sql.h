@@ -32,6 +32,17 @@ extern void qdb_require_superuser(const char *what);
 
 extern char *qdb_create_join_token(const char *role, int64 ttl_seconds);
 
+/* ---- ready.c ---- */
+
+/* Throws an error if a setting, worker, port or certificate is unsuitable. */
+extern void qdb_require_ready(void);
+
+/* The subset needed to host a witness: workers, ports and certificates. */
+extern void qdb_require_reachable(void);
+
+/* Throws an error if a joining server advertises a loopback address to a remote peer. */
+extern void qdb_require_common_address(const char *peer);
+
 /* ---- leave.c ---- */
 
 /* Error unless the caller may make this member leave. */

@@ -12,7 +12,7 @@
 
 #include "lib/stringinfo.h"
 
-#include "api/copy.h"
+#include "api/membership.h"
 #include "api/sql.h"
 #include "base/bootstrap.h"
 #include "base/datadir/last_known_state.h"

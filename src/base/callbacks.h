@@ -176,7 +176,7 @@ typedef struct QdbEffects
 
 	/*
 	 * On a copy of a member: find the end of its WAL, and promote it.  See
-	 * api/copy.h.  Both can throw errors.
+	 * api/membership.h.  Both can throw errors.
 	 */
 	void		(*end_of_copy) (TimeLineID *timeline, XLogRecPtr *end);
 	void		(*end_recovery_of_copy) (void);

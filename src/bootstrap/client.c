@@ -13,7 +13,6 @@
 
 #include "bootstrap/client.h"
 #include "base/bootstrap.h"
-#include "net/curl_options.h"
 #include "net/transfers.h"
 
 #define CONNECT_TIMEOUT_MS		2000L

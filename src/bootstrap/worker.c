@@ -30,9 +30,8 @@
 #include "utils/snapmgr.h"
 
 #include "bootstrap/client.h"
-#include "api/copy.h"
 #include "api/membership.h"
-#include "api/ready.h"
+#include "api/sql.h"
 #include "base/bootstrap.h"
 #include "base/datadir/file.h"
 #include "server/wait_event.h"

@@ -7,7 +7,6 @@
  */
 #include "postgres.h"
 
-#include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
 

@@ -13,7 +13,6 @@
 #include "postgres.h"
 
 #include "cluster/membership/membership.h"
-#include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 #include "core/state/cluster_commands.h"
 #include "core/state/level.h"

@@ -13,7 +13,6 @@
 #include "base/bootstrap.h"
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
-#include "cluster/operations.h"
 #include "cluster/part.h"
 #include "cluster/replicas/replicas.h"
 

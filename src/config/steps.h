@@ -8,7 +8,7 @@
 #ifndef QDB_CONFIG_STEPS_H
 #define QDB_CONFIG_STEPS_H
 
-#include "cluster/operations.h"
+#include "cluster/internal.h"
 #include "core/config/cluster_config.h"
 
 /* ---- sync.c ---- */

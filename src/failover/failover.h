@@ -75,6 +75,20 @@ extern void qdb_install_full_disk(void);
  */
 extern void qdb_remove_old_wal(XLogRecPtr needed, bool for_members);
 
+/* ---- hold.c ---- */
+
+/*
+ * Pause replay for the currently promised epoch.  Returns false if the startup
+ * process has not paused yet; call again later.  After a true result, the
+ * replay position does not change until qdb_release_replay() or a crash
+ * restart.
+ */
+extern bool qdb_hold_replay(void);
+extern void qdb_release_replay(void);
+
+/* True if our pause is in effect or pending.  It must not be lifted then. */
+extern bool qdb_holds_replay(void);
+
 /* ---- witness.c ---- */
 
 /* After qdb_own_settings, on a witness. */

@@ -20,7 +20,7 @@
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
-#include "failover/hold.h"
+#include "failover/failover.h"
 
 #define MAX_POLLS			10
 #define POLL_US			500

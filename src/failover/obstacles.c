@@ -16,7 +16,6 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 #include "failover/failover.h"
-#include "failover/hold.h"
 #include "miscadmin.h"
 #include "replication/walreceiver.h"
 #include "server/process.h"

@@ -26,7 +26,6 @@
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
 #include "failover/failover.h"
-#include "failover/hold.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"
 #include "server/hooks.h"

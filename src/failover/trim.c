@@ -25,7 +25,6 @@
 #include "common/controldata_utils.h"
 #include "common/file_perm.h"
 #include "failover/failover.h"
-#include "failover/hold.h"
 #include "failover/lost.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"

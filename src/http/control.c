@@ -15,7 +15,6 @@
 
 #include "base/api_token.h"
 #include "base/bootstrap.h"
-#include "base/settings/cluster_setting.h"
 #include "core/state/input.h"
 #include "http/body.h"
 

@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "net/client_ca.h"
+#include "net/tls.h"
 
 #include <openssl/err.h>
 

@@ -83,4 +83,18 @@ extern bool qdb_check_external_ca_files(const char *node, char *why);
 /* New files are in place: every process uses them from its next connection on. */
 extern void qdb_keys_changed(void);
 
+/* ---- client_ca.c ---- */
+
+/*
+ * Is ssl_ca_file set?  If not, PostgreSQL does not request client
+ * certificates.
+ */
+extern bool qdb_has_client_cas(void);
+
+/* Adds ssl_ca_file, ssl_crl_file and ssl_crl_dir. */
+extern bool qdb_load_client_cas(X509_STORE *store);
+
+/* Returns why a TLS handshake with this server would fail, or NULL. */
+extern const char *qdb_verify_client_certificate(X509 *certificate, STACK_OF(X509) * chain);
+
 #endif							/* QDB_NET_TLS_H */

@@ -28,7 +28,6 @@
 
 #include "session/hooks.h"
 #include "base/bootstrap.h"
-#include "base/settings/sync_guard.h"
 #include "base/status.h"
 #include "server/executor.h"
 #include "server/wait_event.h"

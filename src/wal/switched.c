@@ -24,7 +24,7 @@
 #include "storage/fd.h"
 
 #include "server/replay.h"
-#include "wal/switched.h"
+#include "wal/wal.h"
 
 typedef struct Segment
 {

@@ -2,6 +2,8 @@
 #ifndef QDB_WAL_H
 #define QDB_WAL_H
 
+#include "access/xlogdefs.h"
+
 /*
  * Loads libpqwalreceiver and puts our table in front of its own; connections
  * that are not for a member's stream (logical ones) go on to libpq's.
@@ -19,5 +21,10 @@ extern bool qdb_park_receiver(void);
  * has configured.  What archive_library names in the configuration is read once, here.
  */
 extern void qdb_install_archive(void);
+
+/* ---- switched.c ---- */
+
+/* begin is the position of the segment's first byte.  Returns false after logging a failure. */
+extern bool qdb_clear_after_switch(const char *path, XLogRecPtr begin);
 
 #endif							/* QDB_WAL_H */

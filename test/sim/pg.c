@@ -564,7 +564,6 @@ sim_clock_gettime(clockid_t id, struct timespec *ts)
 
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
-#include "cluster/operations.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
 

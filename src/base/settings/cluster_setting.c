@@ -17,7 +17,7 @@
 #include "utils/builtins.h"
 #include "utils/guc.h"
 
-#include "base/settings/cluster_setting.h"
+#include "base/settings/settings.h"
 #include "core/state/input.h"
 
 static char *

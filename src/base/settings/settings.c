@@ -21,7 +21,6 @@
 
 #include "base/feature.h"
 #include "base/settings/bootstrap_settings.h"
-#include "base/settings/startup_check.h"
 #include "core/state/input.h"
 
 char	   *qdb_node_name = NULL;

@@ -91,6 +91,12 @@ typedef enum QdbReadConsistency
 
 extern void qdb_define_settings(void);
 
+/* ---- startup_check.c ---- */
+
+/* Call the first before defining the parameters, and the second afterward. */
+extern void qdb_keep_typed_settings(void);
+extern void qdb_check_typed_settings(void);
+
 /* ---- owned.c ---- */
 
 /*
@@ -108,6 +114,17 @@ extern bool qdb_restore_settings(void);
 /* No ordinary walsender can satisfy this, so commits wait until this library releases them. */
 #define QDB_SYNC_STANDBY_NAMES	"ANY 1000 (quantadb)"
 extern bool qdb_is_owned_setting(const char *name);
+
+/* ---- sync_guard.c ---- */
+
+/* Called in the postmaster, before it forks. */
+extern void qdb_guard_settings(void);
+
+/* Returns NULL if commits are acknowledged only after a quorum has them. */
+extern const char *qdb_why_commits_do_not_wait(void);
+
+/* Is the setting given on the command line, which overrides all files? */
+extern bool qdb_is_on_command_line(const char *name);
 
 /* ---- limits.c ---- */
 #define QDB_NLIMITS			5
@@ -129,5 +146,18 @@ extern void qdb_member_limits(int32 *limits);
  * (QDB_REASON_SIZE bytes).
  */
 extern bool qdb_limits_suffice(const int32 *limits, const int32 *wanted, char *why);
+
+/* ---- cluster_setting.c ---- */
+
+#define QDB_SETTINGS_HINT	"The view quantadb_settings lists the cluster settings and their values."
+
+/*
+ * Builds the command that sets name to value.  Both are parsed as in
+ * postgresql.conf: names and keywords in any case, surrounding white space,
+ * fractions and all units.  On failure, returns false with the reason in why
+ * (size bytes) and a hint in *hint.
+ */
+extern bool qdb_read_cluster_setting(const char *name, const char *value, QdbCommand *command,
+									 char *why, size_t size, const char **hint);
 
 #endif							/* QDB_BASE_SETTINGS_SETTINGS_H */

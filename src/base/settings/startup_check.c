@@ -22,7 +22,6 @@
 #include "utils/guc_tables.h"
 #include "utils/memutils.h"
 
-#include "base/settings/startup_check.h"
 #include "server/settings.h"
 
 #define PREFIX	"quantadb."

@@ -29,7 +29,6 @@
 #include "storage/lock.h"
 
 #include "base/base.h"
-#include "base/settings/sync_guard.h"
 #include "server/settings.h"
 #include "server/slots.h"
 

@@ -16,7 +16,6 @@
 #include "postgres.h"
 
 #include "base/settings/bootstrap_settings.h"
-#include "cluster/peers/multicast.h"
 #include "cluster/peers/hello.h"
 #include "cluster/peers/peers.h"
 #include "core/state/input.h"

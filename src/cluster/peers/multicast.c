@@ -25,8 +25,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "cluster/peers/multicast.h"
-#include "cluster/internal.h"
+#include "cluster/peers/peers.h"
 
 #define GROUP				"239.255.74.32"
 #define PORT				7432	/* fixed, independent of

@@ -9,6 +9,7 @@
 #define QDB_CLUSTER_PEERS_H
 
 #include "cluster/internal.h"
+#include "core/state/input.h"
 
 /* ---- heartbeat.c ---- */
 extern void qdb_heartbeat_turn(void);
@@ -83,5 +84,14 @@ extern void qdb_seek_tick(void);
 
 /* Explain why this node is not in the replicated state, naming an unreachable member if any. */
 extern const char *qdb_why_not_in_state(void);
+
+/* ---- multicast.c ---- */
+
+/* Called periodically while a majority is unreachable. */
+extern void qdb_call_tick(void);
+extern void qdb_call_end(void);
+
+/* Get the address and Raft port announced by a missing member.  Returns false if there is none. */
+extern bool qdb_call_get_address(QdbAddress *address);
 
 #endif							/* QDB_CLUSTER_PEERS_H */

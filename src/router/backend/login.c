@@ -33,7 +33,6 @@
 
 #include "base/status.h"
 #include "net/channel.h"
-#include "net/client_ca.h"
 #include "router/backend/caller.h"
 #include "router/backend/replay.h"
 

@@ -16,7 +16,7 @@
 #include "postmaster/postmaster.h"
 #include "utils/guc.h"
 
-#include "net/client_ca.h"
+#include "net/tls.h"
 
 static SSL_CTX *current = NULL;
 
