@@ -63,11 +63,6 @@ extern void qdb_alter_system(const char *name, const char *value);
 extern void qdb_set_token_creator(char *name);	/* of QDB_NAME_SIZE bytes */
 extern uint64 qdb_token_id_argument(const struct varlena *argument, const char *prefix, const char *view);
 
-/* ---- lockout.c ---- */
-
-/* Error unless this session could certainly log in again under these shared rules. */
-extern void qdb_require_admission(const char *rules);
-
 /* ---- views.c ---- */
 
 /* Begins a set for QDB_PUT_ROW, and returns whether this server is a member. */

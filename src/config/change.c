@@ -206,6 +206,8 @@ qdb_config_change_tick(void)
 void
 qdb_start_config_change(int slot, const QdbRequest *request)
 {
+	if (qdb_refuse_overlap(slot, QDB_OP_CONFIG))
+		return;
 	if (current.phase != IDLE)
 		qdb_refuse_request(slot, ERRCODE_OBJECT_IN_USE, "another change of the configuration is in progress", "Repeat the call.");
 	else if (!qdb_get_request_command(request, &current.command))

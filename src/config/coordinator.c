@@ -8,7 +8,6 @@
 #include "postgres.h"
 
 #include "cluster/part.h"
-#include "config/file_watch.h"
 #include "config/steps.h"
 
 static void
@@ -19,31 +18,13 @@ tick(void)
 	qdb_restart_tick();
 }
 
-static int
-watch_files(void)
-{
-	bool		tls_changed = false;
-	int			wait_ms = qdb_file_watch_tick(&tls_changed);
-
-	if (tls_changed)
-		qdb_try_own_files();
-	return wait_ms;
-}
-
-static void
-start_change(int slot, const QdbRequest *request)
-{
-	if (!qdb_refuse_overlap(slot, QDB_OP_CONFIG))
-		qdb_start_config_change(slot, request);
-}
-
 const QdbCoordinatorPart qdb_config_part = {
 	/* A member that has the text installs it first, and so stays eligible. */
 	.before_election = qdb_config_sync_tick,
 	.tick = tick,
-	.poll = watch_files,
+	.poll = qdb_file_watch_tick,
 	.reloaded = qdb_note_reload,
 	.why_not_primary = qdb_config_lag,
-	.requests = {[QDB_REQ_CONFIG] = start_change},
+	.requests = {[QDB_REQ_CONFIG] = qdb_start_config_change},
 	.frames = {[QDB_FRAME_CONFIG] = qdb_receive_config,[QDB_FRAME_CLUSTER_CONFIG] = qdb_receive_config_message},
 };

@@ -11,7 +11,6 @@
 #include "config/members.h"
 
 #include "config/cluster_config.h"
-#include "base/datadir/inner_tablespaces.h"
 #include "common/hashfn.h"
 #include "core/shards/shard_check.h"
 #include "lib/stringinfo.h"

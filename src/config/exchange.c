@@ -18,7 +18,6 @@
 #include "utils/timestamp.h"
 
 #include "config/members.h"
-#include "base/datadir/inner_tablespaces.h"
 #include "cluster/peers/peers.h"
 #include "config/steps.h"
 

@@ -11,7 +11,7 @@
 
 #include "cluster/part.h"
 #include "config/members.h"
-#include "config/file_watch.h"
+#include "config/steps.h"
 
 extern const QdbCoordinatorPart qdb_config_part;
 
@@ -22,7 +22,9 @@ define_settings(void)
 							   "Lists settings and authentication files that are allowed to differ from those of other members.",
 							   NULL, &qdb_ignore_differences, "", PGC_SIGHUP, GUC_LIST_INPUT,
 							   NULL, NULL, NULL);
-	qdb_define_file_watch_setting();
+	DefineCustomBoolVariable("quantadb.watch_files",
+							 "Reloads the configuration when a configuration file or certificate changes.",
+							 NULL, &qdb_watch_files, false, PGC_SIGHUP, 0, NULL, NULL, NULL);
 }
 
 const QdbFeature qdb_config_feature = {

@@ -16,7 +16,7 @@
  * once when watching begins, and disregard other reloads.
  *
  * With the setting off, only the server's TLS files are scanned, because other
- * programs replace them.  A change is then reported to the caller.
+ * programs replace them.  A change then causes only a trial start (trial.h).
  *
  * Process: coordinator.
  *
@@ -33,7 +33,7 @@
 #include "utils/guc.h"
 
 #include "config/file_scan.h"
-#include "config/file_watch.h"
+#include "config/steps.h"
 
 #define INTERVAL_MS		1000	/* from the end of a scan to the next one */
 #define COLLECT_MS		50
@@ -60,8 +60,8 @@ static const struct
 	{"quantadb.secret_file", QDB_FILE_OPAQUE, false},
 };
 
-static bool enabled = false;
-static bool reloads = false;	/* "enabled" as of the scans */
+bool		qdb_watch_files = false;
+static bool reloads = false;	/* that setting as of the scans */
 
 /* These point into scans[], or are NULL.  "previous" can equal "loaded". */
 static QdbFileScan scans[3];
@@ -72,13 +72,6 @@ static QdbFileScan *loaded = NULL;
 static pthread_t thread;
 static int64 since_us = 0;		/* when the last scan began or ended */
 static bool reported_slow = false;
-
-void
-qdb_define_file_watch_setting(void)
-{
-	DefineCustomBoolVariable("quantadb.watch_files", "Reloads the configuration when a configuration file or certificate changes.",
-							 NULL, &enabled, false, PGC_SIGHUP, 0, NULL, NULL, NULL);
-}
 
 static void *
 scan_thread(void *scan)
@@ -148,7 +141,7 @@ reload_if_changed(QdbFileScan *scan)
 }
 
 static void
-collect_scan(bool *tls_changed)
+collect_scan(void)
 {
 	if (pthread_tryjoin_np(thread, NULL) != 0)
 	{
@@ -162,12 +155,13 @@ collect_scan(bool *tls_changed)
 	}
 	if (previous != NULL && qdb_compare_scans(previous, running) == NULL)
 	{
-		if (reloads && enabled)
+		if (reloads && qdb_watch_files)
 			reload_if_changed(running);
 		else if (!reloads)
 		{
 			/* The files may have changed before the first scan. */
-			*tls_changed = loaded == NULL || qdb_compare_scans(loaded, running) != NULL;
+			if (loaded == NULL || qdb_compare_scans(loaded, running) != NULL)
+				qdb_try_own_files();
 			loaded = running;
 		}
 	}
@@ -178,24 +172,24 @@ collect_scan(bool *tls_changed)
 }
 
 int
-qdb_file_watch_tick(bool *tls_changed)
+qdb_file_watch_tick(void)
 {
 	int64		remaining_ms;
 
 	if (running != NULL)
-		collect_scan(tls_changed);
+		collect_scan();
 
 	/* A guest's files are watched by its host, which passes each reload on. */
-	if ((!enabled && !EnableSSL) || qdb_host_addresses != NULL)
+	if ((!qdb_watch_files && !EnableSSL) || qdb_host_addresses != NULL)
 	{
 		previous = loaded = NULL;
 		return INT_MAX;
 	}
 	if (running != NULL)
 		return COLLECT_MS;
-	if (reloads != enabled)
+	if (reloads != qdb_watch_files)
 		previous = loaded = NULL;
-	reloads = enabled;
+	reloads = qdb_watch_files;
 	remaining_ms = INTERVAL_MS - (qdb_now_us() - since_us) / 1000;
 	if (remaining_ms > 0)
 		return (int) remaining_ms;

@@ -20,7 +20,6 @@
 #include "utils/acl.h"
 #include "utils/memutils.h"
 
-#include "api/sql.h"
 #include "config/cluster_config.h"
 #include "config/members.h"
 #include "router/backend/routed.h"

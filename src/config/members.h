@@ -34,6 +34,16 @@ extern char *qdb_ignore_differences;
 /* Returns a palloc'd description of this process's settings and the authentication files. */
 extern char *qdb_describe_own_config(bool reload_failed);
 
+/* ---- inner_tablespaces.c ---- */
+
+#define QDB_INNER_TABLESPACES	"tablespaces_in_data_directory"
+
+/* Reads pg_tblspc again.  Returns true if the list has changed. */
+extern bool qdb_find_inner_tablespaces(void);
+
+/* The OIDs that were found last, or "none". */
+extern const char *qdb_inner_tablespaces(void);
+
 /* ---- logins.c ---- */
 
 extern Size qdb_logins_size(void);
@@ -49,6 +59,9 @@ extern bool qdb_find_refused_login(const char *config, char *who, size_t size);
 /* ---- lockout.c ---- */
 
 extern void qdb_remember_login_rule(const struct Port *port);
+
+/* Error unless this session could certainly log in again under these shared rules. */
+extern void qdb_require_admission(const char *rules);
 
 /* ---- switchover_check.c ---- */
 

@@ -11,6 +11,7 @@
 
 #include "api/sql.h"
 #include "config/cluster_config.h"
+#include "config/members.h"
 #include "core/config/hba_text.h"
 #include "core/state/cluster_commands.h"
 
@@ -21,6 +22,8 @@ PG_FUNCTION_INFO_V1(qdb_sql_alter_system);
 PG_FUNCTION_INFO_V1(qdb_sql_share_hba);
 PG_FUNCTION_INFO_V1(qdb_sql_unshare_hba);
 PG_FUNCTION_INFO_V1(qdb_sql_configuration);
+PG_FUNCTION_INFO_V1(qdb_sql_differences);
+PG_FUNCTION_INFO_V1(qdb_sql_pending);
 
 static void
 begin_call(FunctionCallInfo fcinfo, const char *function)
@@ -217,5 +220,70 @@ qdb_sql_configuration(PG_FUNCTION_ARGS)
 	}
 	if (qdb_find_entry(text, QDB_HBA_ENTRY, &entry))
 		QDB_PUT_ROW(fcinfo, QDB_LOCAL("pg_hba.conf"), QDB_STRING(qdb_rules_of_config(text)), QDB_INT8(entry.version));
+	return (Datum) 0;
+}
+
+static void
+put_values(FunctionCallInfo fcinfo, const QdbState *state, char **configs, const char *name)
+{
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		QdbConfigItem item;
+
+		if (qdb_config_find(configs[i], name, &item))
+			QDB_PUT_ROW(fcinfo, QDB_STRING(name), QDB_STRING(state->members[i].name), QDB_STRING(item.value),
+						QDB_BOOL(item.pending_restart));
+	}
+}
+
+/* Returns every member's value of each setting in which some member differs from this one. */
+Datum
+qdb_sql_differences(PG_FUNCTION_ARGS)
+{
+	char	   *configs[QDB_MAX_MEMBERS];
+	const char *own;
+	QdbState   *state;
+	QdbConfigItem item;
+
+	if (!qdb_begin_set(fcinfo))
+		return (Datum) 0;
+	state = qdb_copy_state();
+	for (uint32 i = 0; i < state->nmembers; i++)
+		configs[i] = qdb_copy_config(state->members[i].id);
+	own = qdb_copy_config(qdb_shared->identity.member);
+	while (qdb_config_next(&own, &item))
+	{
+		bool		differs = false;
+
+		for (uint32 i = 0; i < state->nmembers && !differs; i++)
+			differs = qdb_config_differs(&item, configs[i]);
+		if (differs)
+			put_values(fcinfo, state, configs, item.name);
+	}
+	return (Datum) 0;
+}
+
+static void
+put_pending(FunctionCallInfo fcinfo, const QdbMember *member, const char *name, const char *needs)
+{
+	QdbConfigItem item;
+
+	if (qdb_config_find(qdb_copy_config(member->id), name, &item))
+		QDB_PUT_ROW(fcinfo, QDB_STRING(member->name), QDB_STRING(needs), QDB_STRING(item.value));
+}
+
+Datum
+qdb_sql_pending(PG_FUNCTION_ARGS)
+{
+	const QdbState *state;
+
+	if (!qdb_begin_set(fcinfo))
+		return (Datum) 0;
+	state = qdb_copy_state();
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		put_pending(fcinfo, &state->members[i], QDB_CONFIG_RELOAD, "reload");
+		put_pending(fcinfo, &state->members[i], QDB_CONFIG_RESTART, "restart");
+	}
 	return (Datum) 0;
 }

@@ -52,4 +52,13 @@ extern void qdb_restart_tick(void);
 extern void qdb_config_tick(void);
 extern void qdb_receive_config(QdbPeer *peer, const QdbFrame *frame);
 
+/* ---- file_watch.c ---- */
+extern bool qdb_watch_files;
+
+/*
+ * Called in each iteration of the coordinator's loop; never blocks.  Returns
+ * the maximum number of milliseconds until the next call.
+ */
+extern int	qdb_file_watch_tick(void);
+
 #endif							/* QDB_CONFIG_STEPS_H */

@@ -196,8 +196,8 @@ validate_shared_rules(const char *text, const char *unused)
 }
 
 /* With "installed" NULL, checks a proposal. */
-static char *
-why_entries_fail(const char *text, const char *installed)
+char *
+qdb_why_config_fails(const char *text, const char *installed)
 {
 	uint64		version = qdb_version_of_config(text).number;
 	const char *cursor = text;
@@ -218,11 +218,5 @@ why_entries_fail(const char *text, const char *installed)
 char *
 qdb_why_proposal_fails(const char *text)
 {
-	return why_entries_fail(text, NULL);
-}
-
-char *
-qdb_why_config_fails(const char *text, const char *installed)
-{
-	return why_entries_fail(text, installed);
+	return qdb_why_config_fails(text, NULL);
 }

@@ -682,7 +682,7 @@ qdb_copy_tick(void)
 }
 
 int
-qdb_file_watch_tick(bool *tls_changed)
+qdb_file_watch_tick(void)
 {
 	return INT_MAX;
 }

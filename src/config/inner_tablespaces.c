@@ -3,6 +3,10 @@
  * inner_tablespaces.c
  *		Find the tablespaces that are inside this member's data directory.
  *
+ * pgBackRest refuses to back up such a server.  The list is compared between
+ * members like a parameter, so that the cluster reports the problem before the
+ * member becomes the primary.
+ *
  * The links are read but not followed, because a tablespace's file system may
  * hang.
  *
@@ -18,7 +22,7 @@
 #include "nodes/pg_list.h"
 #include "storage/fd.h"
 
-#include "base/datadir/inner_tablespaces.h"
+#include "config/members.h"
 
 static char found[256] = "none";
 
