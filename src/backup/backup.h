@@ -33,12 +33,7 @@ extern void qdb_backup_tick(void);
 /* A running verification is stopped unless "primary" is set.  None begins unless "may_start" is. */
 extern void qdb_verify_tick(bool primary, bool may_start);
 
-/* ---- verified.c ---- */
-
 /* Without a readable file, nothing counts as verified. */
 extern QdbVerified qdb_load_verified(void);
-
-/* On failure, logs the error and returns false. */
-extern bool qdb_store_verified(const QdbVerified *verified);
 
 #endif							/* QDB_BACKUP_BACKUP_H */

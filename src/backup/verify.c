@@ -6,6 +6,9 @@
  * Each node keeps its own results, so a new primary proves that it can read
  * the store too.  A verification never delays a backup.
  *
+ * The coordinator writes the results to a file, and the HTTP worker reads it for
+ * metrics.  It names the cluster, because a recovered cluster has a new repository.
+ *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -13,6 +16,7 @@
 #include "datatype/timestamp.h"
 
 #include "backup/backup.h"
+#include "base/datadir/file.h"
 #include "base/job.h"
 #include "cluster/internal.h"
 
@@ -21,6 +25,8 @@ char	   *qdb_verify_command = NULL;
 int			qdb_verify_interval_s = 7 * SECS_PER_DAY;
 
 #define STORE_AGAIN_US		(60 * USECS_PER_SEC)
+#define VERIFIED_PATH		QDB_DIR "/verified"
+#define TIMES				"format=1\nsuccess=%lld\nfailure=%lld\n"
 
 static QdbJob job;
 static int64 started_us;
@@ -29,6 +35,32 @@ static bool canceled;
 
 static QdbVerified verified;
 static int64 store_at_us = 0;	/* 0: the file is current */
+
+QdbVerified
+qdb_load_verified(void)
+{
+	QdbVerified stored = {0};
+	char		text[256] = "";
+	long long	success;
+	long long	failure;
+	char		cluster[64];
+
+	if (qdb_read_file(VERIFIED_PATH, text, sizeof(text) - 1) > 0 &&
+		sscanf(text, TIMES "cluster=%63s", &success, &failure, cluster) == 3 &&
+		strcmp(cluster, qdb_shared->identity.cluster_id) == 0)
+		stored = (QdbVerified) {success, failure};
+	return stored;
+}
+
+/* On failure, logs the error and returns false. */
+static bool
+store_verified(void)
+{
+	const char *text = psprintf(TIMES "cluster=%s\n", (long long) verified.success_us, (long long) verified.failure_us,
+								qdb_shared->identity.cluster_id);
+
+	return qdb_write_file(VERIFIED_PATH, text, strlen(text));
+}
 
 static void
 note_result(bool success, const char *text)
@@ -97,5 +129,5 @@ qdb_verify_tick(bool primary, bool may_start)
 			start_verification();
 	}
 	if (store_at_us != 0 && qdb_co.now_us >= store_at_us)
-		store_at_us = qdb_store_verified(&verified) ? 0 : qdb_co.now_us + STORE_AGAIN_US;
+		store_at_us = store_verified() ? 0 : qdb_co.now_us + STORE_AGAIN_US;
 }

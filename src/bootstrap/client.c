@@ -11,7 +11,7 @@
 
 #include "common/hashfn.h"
 
-#include "bootstrap/client.h"
+#include "bootstrap/internal.h"
 #include "base/bootstrap.h"
 #include "net/transfers.h"
 

@@ -16,7 +16,7 @@
 
 #include "base/api_token.h"
 #include "base/bootstrap.h"
-#include "bootstrap/secret.h"
+#include "bootstrap/internal.h"
 #include "net/keys.h"
 #include "net/tls.h"
 

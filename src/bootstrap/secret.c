@@ -3,6 +3,10 @@
  * secret.c
  *		Read quantadb.secret_file, and derive HMACs and join tokens from it.
  *
+ * The secret is never sent.  A request carries an HMAC of its contents, and an
+ * answer carries an HMAC of the request's HMAC and its own contents.  A join
+ * token is not sent either: both sides derive it from the secret.
+ *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -14,7 +18,7 @@
 
 #include "base/datadir/file.h"
 #include "base/settings/bootstrap_settings.h"
-#include "bootstrap/secret.h"
+#include "bootstrap/internal.h"
 
 #define MIN_SECRET_LENGTH	22	/* 128 bits in base64 */
 #define MAX_FILE_SIZE		1024

@@ -29,7 +29,7 @@
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
 
-#include "bootstrap/client.h"
+#include "bootstrap/internal.h"
 #include "api/membership.h"
 #include "api/sql.h"
 #include "base/bootstrap.h"

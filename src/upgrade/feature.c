@@ -3,16 +3,76 @@
  * feature.c
  *		Major upgrades: the part of the server.  The program is in bin/upgrade.
  *
+ * "quantadb upgrade" gives pg_upgrade a copy of the catalogs, which it first
+ * recovers in binary upgrade mode.  The hooks here guard that recovery.
+ *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
+#include <unistd.h>
+
+#include "access/xlogrecovery.h"
+#include "core/upgrade/upgrade_files.h"
+#include "commands/tablespace.h"
+#include "common/file_perm.h"
+#include "common/relpath.h"
+#include "miscadmin.h"
+#include "server/hooks.h"
+
 #include "cluster/part.h"
-#include "upgrade/scratch.h"
 
 extern const QdbCoordinatorPart qdb_upgrade_part;
 
+static const RmgrData *next_rmgr;
+
+/*
+ * A CREATE record has the location of the real tablespace, in which the copy
+ * must not write.  Its own tablespaces are next to its data directory.
+ */
+static void
+redo_tablespace(XLogReaderState *record)
+{
+	const xl_tblspc_create_rec *create = (const xl_tblspc_create_rec *) XLogRecGetData(record);
+	char	   *location;
+	char	   *name;
+
+	if ((XLogRecGetInfo(record) & ~XLR_INFO_MASK) != XLOG_TBLSPC_CREATE)
+	{
+		next_rmgr->rm_redo(record);
+		return;
+	}
+	location = psprintf("%s/../%u", DataDir, create->ts_id);
+	canonicalize_path(location);
+	name = psprintf("pg_tblspc/%u", create->ts_id);
+	if ((pg_mkdir_p(psprintf("%s/%s", location, TABLESPACE_VERSION_DIRECTORY), pg_dir_create_mode) != 0 ||
+		 symlink(location, name) != 0) && errno != EEXIST)
+		ereport(FATAL, (errcode_for_file_access(), errmsg("could not create directory \"%s\": %m", location)));
+}
+
+/* Recovery takes a damaged or missing record for the end of WAL. */
+static void
+check_end(void)
+{
+	const char *expected = getenv(QDB_UPGRADE_END_VARIABLE);
+	const char *reached = psprintf("%X/%X", LSN_FORMAT_ARGS(GetXLogReplayRecPtr(NULL)));
+
+	if (expected != NULL && expected[0] != '\0' && strcmp(expected, reached) != 0)
+		ereport(FATAL,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("recovery ended at %s, but the cluster's WAL ends at %s", reached, expected)));
+}
+
+static void
+guard_scratch_recovery(void)
+{
+	if (getenv(QDB_UPGRADE_END_VARIABLE) == NULL)
+		return;
+	next_rmgr = qdb_wrap_rmgr(QDB_LAYER_RECOVERY, RM_TBLSPC_ID, &(RmgrData) {.rm_redo = redo_tablespace});
+	(void) qdb_wrap_rmgr(QDB_LAYER_RECOVERY, RM_XLOG_ID, &(RmgrData) {.rm_cleanup = check_end});
+}
+
 const QdbFeature qdb_upgrade_feature = {
-	.install_for_pg_upgrade = qdb_guard_scratch_recovery,
+	.install_for_pg_upgrade = guard_scratch_recovery,
 	.coordinator = &qdb_upgrade_part,
 };

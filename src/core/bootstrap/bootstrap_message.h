@@ -5,7 +5,7 @@
  *
  * A server that is not a member has no certificate, so the messages are sent
  * without TLS.  They contain nothing secret.  Each is followed by an HMAC under
- * the cluster's secret, see bootstrap/secret.h.
+ * the cluster's secret, see bootstrap/secret.c.
  *
  *-------------------------------------------------------------------------
  */

@@ -1,19 +1,17 @@
 /*-------------------------------------------------------------------------
  *
- * secret.h
- *		Authenticate bootstrap messages with the secret in quantadb.secret_file.
- *
- * The secret is never sent.  A request carries an HMAC of its contents, and an
- * answer carries an HMAC of the request's HMAC and its own contents.  A join
- * token is not sent either: both sides derive it from the secret.
+ * internal.h
+ *		What the files of the bootstrap share.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_BOOTSTRAP_SECRET_H
-#define QDB_BOOTSTRAP_SECRET_H
+#ifndef QDB_BOOTSTRAP_INTERNAL_H
+#define QDB_BOOTSTRAP_INTERNAL_H
 
 #include "core/bootstrap/bootstrap_message.h"
 #include "net/pass.h"
+
+/* ---- secret.c ---- */
 
 #define QDB_MAX_SECRETS		2
 
@@ -39,4 +37,28 @@ extern bool qdb_verify_bootstrap_message(const uint8 *key, const uint8 *request_
 /* Derive the token that an ADMIT request stands for, except for its ca_hash. */
 extern void qdb_derive_join_token(const uint8 *key, const QdbBootstrapRequest *request, QdbTokenText *token);
 
-#endif							/* QDB_BOOTSTRAP_SECRET_H */
+/* ---- client.c, whose functions must be called in a transaction ---- */
+
+/* The last answers of the listed servers, by position in the list. */
+typedef struct QdbSurvey
+{
+	QdbVoters	voters;
+	uint8		key[QDB_MAC_SIZE];
+	QdbDirectory self;
+
+	/* The kind is QDB_DIRECTORY_UNKNOWN if there was no valid answer. */
+	QdbDirectory directories[QDB_MAX_LISTED];
+	QdbBootstrapAnswer answers[QDB_MAX_LISTED];
+	const char *failures[QDB_MAX_LISTED];	/* why there was none, or NULL */
+} QdbSurvey;
+
+/* Ask all servers to describe themselves.  voters, key and self must be set. */
+extern void qdb_ask_descriptions(QdbSurvey *survey);
+
+/* After that, ask them to promise the round.  This replaces the answers. */
+extern void qdb_ask_promises(QdbSurvey *survey, const QdbRound *round);
+
+/* After that, obtain a join token from one of them, or throw an error. */
+extern void qdb_ask_admission(const QdbSurvey *survey, int entry, QdbRole role, QdbTokenText *token);
+
+#endif							/* QDB_BOOTSTRAP_INTERNAL_H */
