@@ -42,14 +42,6 @@ static const char *const standbys_query =
 " LEFT JOIN pg_replication_slots s ON s.active_pid = r.pid AND NOT s.temporary"
 " WHERE r.state IN ('catchup', 'streaming') ORDER BY 5, 1, 2, 3";
 
-static char *
-column_text(uint64 row, int column, MemoryContext context)
-{
-	char	   *value = SPI_getvalue(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, column);
-
-	return value != NULL ? MemoryContextStrdup(context, value) : NULL;
-}
-
 static List *
 find_standbys(void)
 {
@@ -64,14 +56,15 @@ find_standbys(void)
 	for (uint64 row = 0; row < SPI_processed; row++)
 	{
 		MemoryContext old = MemoryContextSwitchTo(context);
+		HeapTuple	tuple = SPI_tuptable->vals[row];
 		Standby    *standby = palloc(sizeof(Standby));
 
-		standby->name = column_text(row, 1, context);
-		standby->address = column_text(row, 2, context);
-		standby->slot = column_text(row, 3, context);
-		if (column_text(row, 4, context)[0] == 't')
+		standby->name = SPI_getvalue(tuple, SPI_tuptable->tupdesc, 1);
+		standby->address = SPI_getvalue(tuple, SPI_tuptable->tupdesc, 2);
+		standby->slot = SPI_getvalue(tuple, SPI_tuptable->tupdesc, 3);
+		if (SPI_getvalue(tuple, SPI_tuptable->tupdesc, 4)[0] == 't')
 			standbys = lappend(standbys, standby);
-		else if (column_text(row, 5, context)[0] == 't')
+		else if (SPI_getvalue(tuple, SPI_tuptable->tupdesc, 5)[0] == 't')
 			ereport(WARNING,
 					(errmsg("synchronous replication client \"%s\" is not a standby server and cannot join", standby->name),
 					 errdetail("Commits stop waiting for it when a standby has joined.")));

@@ -13,7 +13,6 @@
 #include "api/membership.h"
 #include "api/sql.h"
 #include "base/datadir/former_identity.h"
-#include "base/base.h"
 
 bool
 qdb_is_copy(void)

@@ -76,10 +76,7 @@ require_workers(void)
 					 errmsg("background worker \"%s\" is not running", missing),
 					 errdetail("A member needs three QuantaDB background workers, and max_worker_processes is %d.", max_worker_processes),
 					 errhint("Increase max_worker_processes by 8 and restart the server.")));
-		CHECK_FOR_INTERRUPTS();
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 50,
-						 qdb_wait_event(QDB_WAIT_MEMBERSHIP));
-		ResetLatch(MyLatch);
+		qdb_nap(50, qdb_wait_event(QDB_WAIT_MEMBERSHIP));
 	}
 }
 

@@ -21,7 +21,6 @@
 #include <netinet/in.h>
 #include <pthread.h>
 #include <signal.h>
-#include <unistd.h>
 
 #include "lib/stringinfo.h"
 

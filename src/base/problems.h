@@ -19,7 +19,6 @@ typedef enum QdbPart
 	QDB_PART_REPLICATION_PORT,	/* streamer */
 	QDB_PART_HTTP_PORT,			/* http */
 	QDB_PART_KEYS,				/* coordinator */
-	QDB_PART_SQL_PORT,			/* coordinator */
 	QDB_PART_SLOTS,				/* streamer */
 	QDB_NPARTS
 } QdbPart;

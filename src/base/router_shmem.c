@@ -10,7 +10,6 @@
 #include <fcntl.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
-#include <unistd.h>
 
 #define READ_ATTEMPTS	100
 

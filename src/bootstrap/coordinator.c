@@ -16,7 +16,6 @@
 #include "base/bootstrap.h"
 #include "cluster/membership/membership.h"
 #include "cluster/part.h"
-#include "cluster/peers/peers.h"
 
 #define WAITING_MS		500
 #define RESTART_US		(1000 * 1000)

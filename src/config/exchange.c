@@ -18,7 +18,6 @@
 #include "utils/timestamp.h"
 
 #include "config/members.h"
-#include "cluster/peers/peers.h"
 #include "config/steps.h"
 
 #define TICK_US			(100 * 1000)

@@ -19,6 +19,7 @@
 #include "miscadmin.h"
 #include "server/settings.h"
 #include "storage/fd.h"
+#include "utils/formatting.h"
 
 #define INSTALLED_FILE	QDB_DIR "/config.installed"
 
@@ -80,11 +81,7 @@ build_auto_file(const char *text, const char *installed, const char *begun, char
 	appendStringInfoString(&file, "# ALTER SYSTEM and quantadb_alter_system() overwrite this file.\n");
 	for (const ConfigVariable *item = head; item != NULL; item = item->next)
 	{
-		char	   *name = pstrdup(item->name);
-
-		for (char *p = name; *p != '\0'; p++)
-			*p = pg_ascii_tolower(*p);
-		if (is_replaced(name, text, installed, begun))
+		if (is_replaced(asc_tolower(item->name, strlen(item->name)), text, installed, begun))
 			changed = true;
 		else
 			put_parameter(&file, item->name, item->value);

@@ -17,7 +17,6 @@
 #include "utils/guc.h"
 
 #include "config/cluster_config.h"
-#include "cluster/peers/peers.h"
 #include "config/steps.h"
 #include "core/rules.h"
 

@@ -10,8 +10,6 @@
 #include "base/base.h"
 
 #include <fcntl.h>
-#include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "catalog/pg_control.h"

@@ -26,7 +26,6 @@
 #include "storage/pg_shmem.h"
 
 #include "base/datadir/file.h"
-#include "config/cluster_config.h"
 #include "config/trial.h"
 #include "core/config/trial_output.h"
 

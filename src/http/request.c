@@ -11,8 +11,6 @@
  */
 #include "http/http.h"
 
-#include "core/state/input.h"
-
 /* Longer than any valid path, including one that contains a node name. */
 #define MAX_PATH	256
 

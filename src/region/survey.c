@@ -17,7 +17,6 @@
 #include "access/xlog.h"
 
 #include "region/steps.h"
-#include "cluster/peers/peers.h"
 
 #define ASK_US			(200 * 1000)
 #define SURVEY_US		(5 * 1000 * 1000)

@@ -53,14 +53,6 @@ read_xid(const uint8 *raw)
 	return TransactionIdIsNormal(xid) && is_recent(xid, get_int32(raw + 4)) ? xid : InvalidTransactionId;
 }
 
-static TransactionId
-older(TransactionId a, TransactionId b)
-{
-	if (a == InvalidTransactionId || b == InvalidTransactionId)
-		return a == InvalidTransactionId ? b : a;
-	return TransactionIdPrecedes(a, b) ? a : b;
-}
-
 /*
  * Ignore a catalog_xmin that our catalog slot already covers.  It comes from
  * the replica's copies of user slots, and including it in this process's xmin
@@ -82,7 +74,7 @@ qdb_take_feedback(QdbStream *stream, const uint8 *raw, uint32 length)
 {
 	if (length != FEEDBACK_BYTES)
 		return false;
-	stream->xmin = older(read_xid(raw + 9), beyond_slots(read_xid(raw + 17)));
+	stream->xmin = TransactionIdOlder(read_xid(raw + 9), beyond_slots(read_xid(raw + 17)));
 	return true;
 }
 

@@ -113,15 +113,6 @@ next_piece(XLogRecPtr *at, uint32 rest, uint32 *length)
 	return known.bytes + (*at - known.base);
 }
 
-static bool
-is_zero(const char *bytes, uint32 length)
-{
-	for (uint32 i = 0; i < length; i++)
-		if (bytes[i] != 0)
-			return false;
-	return true;
-}
-
 /*
  * Advance over the next record.  Returns false if it is incomplete, or must
  * not be sent before it is flushed.  The latter applies to a segment switch,
@@ -171,9 +162,10 @@ next_record(XLogRecPtr flush)
 		return false;
 	if (at > flush)
 	{
+		static const char zeros[TAIL_BYTES];
 		uint32		tail = Min(length, TAIL_BYTES);
 
-		if (known.last == InvalidXLogRecPtr || is_zero(piece + length - tail, tail) ||
+		if (known.last == InvalidXLogRecPtr || memcmp(piece + length - tail, zeros, tail) == 0 ||
 			(header.xl_rmid == RM_XLOG_ID && (header.xl_info & ~XLR_INFO_MASK) == XLOG_SWITCH))
 			return false;
 	}

@@ -24,7 +24,6 @@
 #include <langinfo.h>
 #include <locale.h>
 #include <pthread.h>
-#include <signal.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>

@@ -15,20 +15,11 @@
 #include <math.h>
 
 #include "utils/builtins.h"
+#include "utils/formatting.h"
 #include "utils/guc.h"
 
 #include "base/settings/settings.h"
 #include "core/state/input.h"
-
-static char *
-lower_case(const char *text)
-{
-	char	   *lower = pstrdup(text);
-
-	for (char *p = lower; *p != '\0'; p++)
-		*p = pg_ascii_tolower((unsigned char) *p);
-	return lower;
-}
 
 /*
  * Formats a size as digits and a unit.  The replicated state accepts at most
@@ -74,7 +65,7 @@ normalize_value(QdbSettingKind kind, const char *typed, char *text)
 	else if (kind == QDB_SETTING_SWITCH && parse_bool(typed, &flag))
 		strlcpy(text, flag ? "on" : "off", QDB_VALUE_SIZE);
 	else if (kind == QDB_SETTING_DURABILITY)
-		strlcpy(text, lower_case(typed), QDB_VALUE_SIZE);
+		strlcpy(text, asc_tolower(typed, strlen(typed)), QDB_VALUE_SIZE);
 	else
 		return false;
 	return true;
@@ -85,7 +76,8 @@ static char *
 read_name(const char *typed)
 {
 	char		word[QDB_VALUE_SIZE];
-	char	   *name = lower_case(qdb_read_word(typed, word, sizeof(word)) ? word : typed);
+	const char *trimmed = qdb_read_word(typed, word, sizeof(word)) ? word : typed;
+	char	   *name = asc_tolower(trimmed, strlen(trimmed));
 
 	return strncmp(name, "quantadb.", 9) == 0 ? name + 9 : name;
 }

@@ -6,7 +6,6 @@
  *-------------------------------------------------------------------------
  */
 #include "base/base.h"
-#include "core/state/input.h"
 
 #include <arpa/inet.h>
 #include <unistd.h>

@@ -15,7 +15,6 @@
  */
 #include "postgres.h"
 
-#include <netinet/in.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>

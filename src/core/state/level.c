@@ -8,7 +8,6 @@
 #include "core/state/level.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "core/state/cluster_commands.h"
 #include "core/state/state_internal.h"
