@@ -30,7 +30,7 @@
 #include "session/hooks.h"
 #include "api/sql.h"
 #include "base/bootstrap.h"
-#include "core/state/cluster_commands.h"
+#include "core/state/level.h"
 #include "core/state/input.h"
 
 #define PROPOSE_TIMEOUT_MS		15000

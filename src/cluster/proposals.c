@@ -14,7 +14,7 @@
 
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
-#include "core/state/cluster_commands.h"
+#include "core/election/membership.h"
 #include "core/state/level.h"
 
 #define MAX_PROPOSALS		64

@@ -13,7 +13,7 @@
 #include "config/cluster_config.h"
 #include "config/members.h"
 #include "core/config/hba_text.h"
-#include "core/state/cluster_commands.h"
+#include "core/state/level.h"
 
 /* Longer than the three phases of config/change.c. */
 #define CHANGE_TIMEOUT_MS	60000

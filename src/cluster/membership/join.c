@@ -32,7 +32,7 @@
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
-#include "core/state/cluster_commands.h"
+#include "core/election/membership.h"
 #include "core/state/input.h"
 #include "core/wire/join.h"
 #include "core/state/level.h"

@@ -16,7 +16,7 @@
 #include "postmaster/postmaster.h"
 
 #include "cluster/peers/peers.h"
-#include "core/state/cluster_commands.h"
+#include "core/election/membership.h"
 
 #define UPDATE_US			(1000 * 1000)
 

@@ -12,7 +12,6 @@
 #include "postgres.h"
 
 #include "cluster/peers/peers.h"
-#include "core/state/cluster_commands.h"
 #include "core/state/level.h"
 
 #define ROLLBACK_WINDOW_US	(INT64CONST(24) * 3600 * 1000 * 1000)

@@ -13,7 +13,7 @@
 
 #include <stdio.h>
 
-#include "core/state/cluster_commands.h"
+#include "core/election/membership.h"
 #include "core/state/state_internal.h"
 #include "core/state/input.h"
 

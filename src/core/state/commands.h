@@ -62,15 +62,15 @@ COMMAND(MOVE, qdb_apply_move, 1)
 /* epoch, member.id = receiver of the WAL, grant.holder = sender */
 COMMAND(DONATE, qdb_apply_donate, 1)
 
-/* cluster_commands.h; the apply function checks the level */
+/* level.h; the apply function checks the level */
 COMMAND(LEVEL, qdb_apply_level, 1)
 /* token.id */
 COMMAND(TOKEN_REVOKE, qdb_apply_token_revoke, 2)
-/* as MEMBER_ADD; membership, and qdb_replaced_member() of cluster_commands.h */
+/* as MEMBER_ADD; membership, and qdb_replaced_member() of core/election/membership.h */
 COMMAND(MEMBER_REPLACE, qdb_apply_member_replace, 3)
 /* core/backup/backup.h */
 COMMAND(BACKUP, qdb_apply_backup, 3)
-/* cluster_commands.h */
+/* core/election/membership.h */
 COMMAND(MEMBER_REGION, qdb_apply_member_region, 3)
 /* core/region/state_swap.h; its steps are MEMBER_ROLE and MOVE with number = swap.number, and epoch */
 COMMAND(SWAP, qdb_apply_swap, 3)
@@ -96,5 +96,5 @@ COMMAND(UPGRADE_START, qdb_apply_upgrade_start, 3)
 COMMAND(UPGRADE_FREEZE, qdb_apply_upgrade_freeze, 3)
 COMMAND(UPGRADE_STAGED, qdb_apply_upgrade_staged, 3)
 COMMAND(UPGRADE_ABORT, qdb_apply_upgrade_abort, 3)
-/* cluster_commands.h */
+/* overlap.h */
 COMMAND(OPERATION, qdb_apply_operation, 4)

@@ -9,7 +9,6 @@
 
 #include <stdio.h>
 
-#include "core/state/cluster_commands.h"
 #include "core/state/state_internal.h"
 
 uint32_t

@@ -21,11 +21,16 @@
 #ifndef QDB_CORE_STATE_LEVEL_H
 #define QDB_CORE_STATE_LEVEL_H
 
-#include "core/state/state.h"
+#include "core/state/typed_command.h"
 
 #define QDB_LEVEL_FIRST			1	/* 0.1.0, which does not report a level */
 #define QDB_LEVEL_DEFAULT		2	/* 0.2.0; reached without being needed */
 #define QDB_LEVEL				4	/* 0.4.0: records of operations */
+
+#define QDB_LEVEL_FIELDS(FIELD) \
+	FIELD(level, number) \
+	FIELD(next_member_id, member.id) /* when the leader checked the members */
+QDB_TYPED_COMMAND(QdbCmdLevel, QDB_CMD_LEVEL, QDB_LEVEL_FIELDS, qdb_pack_level, qdb_unpack_level);
 
 /* The lowest cluster level at which this command is applied. */
 extern uint32_t qdb_command_level(const QdbCommand *command);

@@ -13,7 +13,6 @@
 #include "core/config/restart.h"
 #include "core/region/state_swap.h"
 #include "core/rules.h"
-#include "core/state/cluster_commands.h"
 #include "core/state/state_internal.h"
 #include "core/upgrade/upgrade.h"
 

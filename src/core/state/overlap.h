@@ -17,7 +17,7 @@
 #ifndef QDB_CORE_STATE_OVERLAP_H
 #define QDB_CORE_STATE_OVERLAP_H
 
-#include "core/state/state.h"
+#include "core/state/typed_command.h"
 
 /* A person runs the steps of an adoption or a dissolution, and has this long for them. */
 #define QDB_MANUAL_STEPS_SECONDS	3600
@@ -71,6 +71,15 @@ extern bool qdb_repair_may_proceed(const QdbState *state, QdbResult result);
  * tell yet, and otherwise the conflict.
  */
 extern QdbResult qdb_admit_command(const QdbState *state, const QdbCommand *command, const QdbAdmissionView *view);
+
+/* Makes or clears a record.  If a cleared record gets a text, that goes into the journal. */
+#define QDB_OPERATION_FIELDS(FIELD) \
+	FIELD(operation, number) /* QdbOperation */ \
+	FIELD(member, member.id) \
+	FIELD(membership, membership) \
+	FIELD(forget, flag) \
+	FIELD(since_us, since_us) /* of the record to clear */
+QDB_TYPED_COMMAND(QdbCmdOperation, QDB_CMD_OPERATION, QDB_OPERATION_FIELDS, qdb_pack_operation, qdb_unpack_operation);
 
 /* The commands that make and clear a record. */
 extern QdbCommand qdb_record_command(QdbOperation operation, uint64_t member, uint64_t membership);

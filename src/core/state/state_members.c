@@ -15,7 +15,7 @@
 
 #include <string.h>
 
-#include "core/state/cluster_commands.h"
+#include "core/election/membership.h"
 #include "core/state/level.h"
 #include "core/election/replace.h"
 #include "core/rules.h"
