@@ -18,7 +18,7 @@
 #include "base/bootstrap.h"
 #include "base/feature.h"
 #include "base/router_shmem.h"
-#include "base/datadir/locked_storage.h"
+#include "base/datadir/datadir.h"
 #include "base/self_restart.h"
 #include "base/standby_wait.h"
 #include "config/trial.h"

@@ -15,7 +15,7 @@
 #include "api/membership.h"
 #include "api/sql.h"
 #include "base/bootstrap.h"
-#include "base/datadir/last_known_state.h"
+#include "base/datadir/datadir.h"
 #include "base/views.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_status);

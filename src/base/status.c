@@ -15,7 +15,7 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 
-#include "base/datadir/last_known_state.h"
+#include "base/datadir/datadir.h"
 #include "base/feature.h"
 #include "base/status.h"
 #include "core/election/witness.h"

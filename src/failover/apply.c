@@ -29,7 +29,7 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "base/base.h"
-#include "base/datadir/disk_space.h"
+#include "base/datadir/datadir.h"
 #include "catalog/pg_control.h"
 #include "common/file_perm.h"
 #include "failover/stage.h"

@@ -23,7 +23,7 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "base/datadir/former_identity.h"
-#include "base/datadir/disk_space.h"
+#include "base/datadir/datadir.h"
 #include "failover/failover.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"

@@ -38,7 +38,7 @@
 #include "storage/pmsignal.h"
 #include "storage/proc.h"
 
-#include "base/datadir/disk_space.h"
+#include "base/datadir/datadir.h"
 #include "core/wal/retain.h"
 #include "failover/failover.h"
 #include "failover/wal_files.h"

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "base/base.h"
-#include "base/datadir/disk_space.h"
+#include "base/datadir/datadir.h"
 #include "common/file_perm.h"
 #include "common/file_utils.h"
 #include "common/relpath.h"

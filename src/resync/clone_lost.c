@@ -16,7 +16,7 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
-#include "base/datadir/disk_space.h"
+#include "base/datadir/datadir.h"
 #include "failover/lost.h"
 #include "miscadmin.h"
 #include "resync/clone.h"

@@ -37,7 +37,7 @@
 #include "storage/fd.h"
 
 #include "base/digest.h"
-#include "base/datadir/disk_space.h"
+#include "base/datadir/datadir.h"
 #include "core/state/level.h"
 #include "resync/checksums.h"
 #include "resync/clone.h"

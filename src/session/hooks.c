@@ -29,7 +29,7 @@
 #include "session/api.h"
 #include "session/hooks.h"
 #include "base/bootstrap.h"
-#include "base/datadir/locales.h"
+#include "base/datadir/datadir.h"
 #include "base/nontransactional.h"
 #include "base/status.h"
 #include "server/executor.h"

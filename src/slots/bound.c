@@ -22,7 +22,7 @@
 #include "server/slots.h"
 #include "storage/lwlock.h"
 
-#include "base/datadir/disk_space.h"
+#include "base/datadir/datadir.h"
 #include "slots/internal.h"
 
 #define MB				INT64CONST(1048576)

@@ -34,7 +34,7 @@
 #include "utils/memutils.h"
 
 #include "base/datadir/former_identity.h"
-#include "base/datadir/wal_range.h"
+#include "base/datadir/datadir.h"
 #include "server/hooks.h"
 #include "slots/internal.h"
 

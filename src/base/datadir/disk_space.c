@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "base/datadir/disk_space.h"
+#include "base/datadir/datadir.h"
 
 #include <fcntl.h>
 #include <signal.h>

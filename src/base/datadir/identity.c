@@ -31,7 +31,7 @@
 #include "storage/fd.h"
 
 #include "base/datadir/former_identity.h"
-#include "base/datadir/disk_space.h"
+#include "base/datadir/datadir.h"
 
 #define IDENTITY_PATH	QDB_DIR "/identity"
 #define PENDING_PATH	QDB_DIR "/joining"

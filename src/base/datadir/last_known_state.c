@@ -8,9 +8,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "base/datadir/last_known_state.h"
+#include "base/datadir/datadir.h"
 
-#include "base/base.h"
 #include "base/datadir/file.h"
 
 #define KNOWN_FILE		QDB_DIR "/known"

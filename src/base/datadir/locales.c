@@ -18,7 +18,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "base/datadir/locales.h"
+#include "base/datadir/datadir.h"
 
 #include <fcntl.h>
 #include <langinfo.h>
@@ -29,7 +29,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/base.h"
 #include "base/datadir/file.h"
 #include "common/file_perm.h"
 #include "miscadmin.h"

@@ -13,7 +13,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "base/base.h"
+#include "base/datadir/datadir.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -23,8 +23,6 @@
 #include "miscadmin.h"
 #include "storage/fd.h"
 #include "storage/ipc.h"
-
-#include "base/datadir/locked_storage.h"
 
 #define MAX_STEPS	100			/* bounds a cycle of links */
 

@@ -11,7 +11,7 @@
 #include "access/xlog_internal.h"
 #include "storage/fd.h"
 
-#include "base/datadir/wal_range.h"
+#include "base/datadir/datadir.h"
 
 static int
 compare_descending(const void *a, const void *b)

@@ -39,7 +39,7 @@
 #include "utils/snapmgr.h"
 #include "utils/varlena.h"
 
-#include "base/datadir/locales.h"
+#include "base/datadir/datadir.h"
 #include "cluster/election/election.h"
 
 #define CHECK_US		(500 * 1000)

@@ -30,7 +30,7 @@
 #include "storage/proc.h"
 #include "utils/wait_event.h"
 
-#include "base/datadir/disk_space.h"
+#include "base/datadir/datadir.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
 #include "core/election/health.h"
