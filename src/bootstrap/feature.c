@@ -1,19 +1,120 @@
 /*-------------------------------------------------------------------------
  *
  * feature.c
- *		Form the cluster that quantadb.voters describes.
+ *		Start the bootstrap worker, and end the forming phase of a new cluster.
  *
- * The list and this server's stored promise belong to the engine (base/bootstrap.h),
+ * The list of voters and this server's stored promise belong to the engine (base/bootstrap.h),
  * because its rules for votes, joins and writes depend on them.
+ *
+ * Process: coordinator.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
+#include <limits.h>
+
+#include "miscadmin.h"
+
+#include "base/bootstrap.h"
+#include "cluster/membership/membership.h"
 #include "cluster/part.h"
 #include "http/http.h"
 
-extern const QdbCoordinatorPart qdb_bootstrap_part;
+#define WAITING_MS		500
+#define RESTART_US		(1000 * 1000)
+#define PROPOSE_US		(100 * 1000)
+
 extern const QdbHttpRoute qdb_bootstrap_routes[];
 
-const QdbFeature qdb_bootstrap_feature = {.coordinator = &qdb_bootstrap_part,.routes = qdb_bootstrap_routes};
+static BackgroundWorkerHandle *handle = NULL;
+
+static bool proposing = false;
+static int64 next_proposal_us = 0;
+
+static void
+start_worker(void)
+{
+	QdbWorker	worker = {"quantadb bootstrap", "qdb_bootstrap_main", BgWorkerStart_ConsistentState,.connects = true};
+	const char *no_slot = "no background worker slot is free; increase max_worker_processes";
+
+	if (!qdb_start_worker(&worker, &handle) && qdb_set_bootstrap_reason(no_slot))
+		ereport(LOG, (errmsg("[cluster] bootstrap: %s", no_slot)));
+}
+
+static void
+proposal_done(uint64 unused, uint64 unused2, bool known, QdbResult result)
+{
+	proposing = false;
+	next_proposal_us = qdb_co.now_us + PROPOSE_US;
+}
+
+/* A shorter list on one standby must not make the primary accept writes. */
+static bool
+primary_has_list(const QdbVoters *voters)
+{
+	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
+	const QdbPeer *peer;
+
+	if (grant == NULL)
+		return false;
+	if (grant->holder == qdb_co.self.member)
+		return true;
+	peer = qdb_mesh_peer(grant->holder);
+	return qdb_peer_connected(peer) && peer->level != 0 && peer->voters_digest == qdb_voters_digest(voters);
+}
+
+static void
+continue_forming(void)
+{
+	const QdbVoters *voters = qdb_listed_voters();
+	int			missing;
+	bool		complete = qdb_may_end_forming(voters, qdb_co.state, &missing);
+
+	if (!qdb_majority_is_reachable())
+		(void) qdb_set_bootstrap_reason("the new cluster has no majority; start the missing voters; " QDB_FORMING_REMEDY);
+	else if (missing >= 0)
+	{
+		char		entry[QDB_ADDRESS_SIZE];
+		char		why[QDB_REASON_SIZE];
+
+		qdb_write_address(voters->entries[missing].address.host, voters->entries[missing].address.port, entry);
+		snprintf(why, sizeof(why), "waiting for %s to get a vote in the new cluster", entry);
+		(void) qdb_set_bootstrap_reason(why);
+	}
+	else
+		(void) qdb_set_bootstrap_reason("waiting for the primary to confirm that all servers in its quantadb.voters have a vote");
+
+	if (complete && !proposing && qdb_co.now_us >= next_proposal_us && primary_has_list(voters))
+	{
+		QdbCommand	command = {.type = QDB_CMD_FORMED,.membership = qdb_co.state->membership};
+
+		proposing = true;
+		if (!qdb_propose(&command, proposal_done, 0, 0))
+			proposing = false;
+	}
+}
+
+static int
+poll_bootstrap(void)
+{
+	static int64 next_start_us = 0;
+
+	if (!qdb_awaits_cluster())
+	{
+		if (qdb_shared->member && qdb_co.raft != NULL && qdb_co.state->nmembers > 0 && qdb_check_forming(qdb_co.state))
+			continue_forming();
+		return INT_MAX;
+	}
+	if (qdb_co.now_us >= next_start_us && !qdb_worker_is_running(&handle) && !qdb_bootstrap_worker_exists())
+	{
+		next_start_us = qdb_co.now_us + RESTART_US;
+		start_worker();
+	}
+	return WAITING_MS;
+}
+
+const QdbFeature qdb_bootstrap_feature = {
+	.coordinator = &(const QdbCoordinatorPart) {.poll = poll_bootstrap},
+	.routes = qdb_bootstrap_routes,
+};

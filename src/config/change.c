@@ -13,7 +13,7 @@
 
 #include "lib/stringinfo.h"
 
-#include "config/cluster_config.h"
+#include "config/config.h"
 #include "cluster/peers/peers.h"
 #include "config/steps.h"
 #include "core/rules.h"

@@ -8,9 +8,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "config/members.h"
+#include "config/config.h"
 
-#include "config/cluster_config.h"
 #include "common/hashfn.h"
 #include "core/shards/shard_check.h"
 #include "lib/stringinfo.h"

@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "config/members.h"
+#include "config/config.h"
 
 #include "storage/ipc.h"
 #include "storage/shmem.h"

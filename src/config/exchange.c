@@ -17,7 +17,7 @@
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
-#include "config/members.h"
+#include "config/config.h"
 #include "config/steps.h"
 
 #define TICK_US			(100 * 1000)

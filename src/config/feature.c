@@ -10,7 +10,7 @@
 #include "utils/guc.h"
 
 #include "cluster/part.h"
-#include "config/members.h"
+#include "config/config.h"
 #include "config/steps.h"
 
 extern const QdbCoordinatorPart qdb_config_part;

@@ -7,6 +7,11 @@
  * system cannot delay a heartbeat.  Polling works on network file systems and
  * behind any chain of symbolic links, which inotify does not.
  *
+ * Each scan opens the files by name, so it follows symbolic links to their
+ * current targets.  Time stamps are ignored, because some tools preserve them
+ * and others rewrite unchanged files periodically.  Owner and mode count,
+ * because they decide whether PostgreSQL accepts a private key.
+ *
  * The postmaster is signaled when two consecutive scans agree with each other
  * and differ from the scan that preceded the last signal.  So a file that is
  * being written is left alone, and an invalid file is tried only once.
@@ -24,20 +29,59 @@
  */
 #include "base/base.h"
 
+#include <dirent.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <pthread.h>
 #include <signal.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
+#include "common/hashfn.h"
+#include "common/string.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "utils/guc.h"
 
-#include "config/file_scan.h"
 #include "config/steps.h"
+#include "core/config/includes.h"
 
 #define INTERVAL_MS		1000	/* from the end of a scan to the next one */
 #define COLLECT_MS		50
 #define SLOW_SECONDS	5
+#define MAX_FILES		1000
+
+/* A larger opaque file, such as a long revocation list, is judged by its time stamp. */
+#define MAX_OPAQUE_BYTES	(256 * 1024)
+
+typedef enum QdbFileKind
+{
+	QDB_FILE_CONFIG,			/* has the syntax of postgresql.conf */
+	QDB_FILE_AUTH,				/* has the syntax of pg_hba.conf */
+	QDB_FILE_OPAQUE				/* includes nothing */
+} QdbFileKind;
+
+typedef struct QdbScannedFile
+{
+	char	   *path;
+	QdbFileKind kind;
+	bool		directory;		/* "kind" then describes the files in it */
+	uint64		digest;			/* of contents and permissions, or of the
+								 * error */
+} QdbScannedFile;
+
+typedef struct QdbFileScan
+{
+	int			nfiles;
+	bool		incomplete;		/* too many files, or out of memory */
+	QdbScannedFile files[MAX_FILES];
+} QdbFileScan;
+
+typedef struct Includer
+{
+	QdbFileScan *scan;
+	const QdbScannedFile *file;
+} Includer;
 
 static const struct
 {
@@ -73,25 +117,192 @@ static pthread_t thread;
 static int64 since_us = 0;		/* when the last scan began or ended */
 static bool reported_slow = false;
 
-static void *
-scan_thread(void *scan)
+/* ---- scans: these use no memory context and report no errors, so they can run in the thread ---- */
+
+static const QdbScannedFile *
+find_file(const QdbFileScan *scan, const QdbScannedFile *wanted)
 {
-	qdb_run_scan(scan);
+	for (int i = 0; i < scan->nfiles; i++)
+	{
+		const QdbScannedFile *file = &scan->files[i];
+
+		if (file->kind == wanted->kind && file->directory == wanted->directory && strcmp(file->path, wanted->path) == 0)
+			return file;
+	}
+	return NULL;
+}
+
+/* Does not access the file system.  No path is listed twice, so a file that includes itself is read once. */
+static void
+add_to_scan(QdbFileScan *scan, const char *path, QdbFileKind kind, bool directory)
+{
+	QdbScannedFile file = {.path = (char *) path,.kind = kind,.directory = directory};
+
+	if (find_file(scan, &file) != NULL)
+		return;
+	if (scan->nfiles < MAX_FILES && (file.path = strdup(path)) != NULL)
+		scan->files[scan->nfiles++] = file;
+	else
+		scan->incomplete = true;
+}
+
+/* As in PostgreSQL, a name is relative to the including file's path, not to the target of a link. */
+static void
+add_included(const char *name, bool directory, void *arg)
+{
+	const Includer *includer = arg;
+	char		path[MAXPGPATH];
+
+	if (is_absolute_path(name))
+		strlcpy(path, name, sizeof(path));
+	else
+	{
+		strlcpy(path, includer->file->path, sizeof(path));
+		get_parent_directory(path);
+		join_path_components(path, path, name);
+		canonicalize_path(path);
+	}
+	add_to_scan(includer->scan, path, includer->file->kind, directory);
+}
+
+static uint64
+scan_directory(QdbFileScan *scan, const QdbScannedFile *directory)
+{
+	DIR		   *listing = opendir(directory->path);
+	const struct dirent *entry;
+	int			error;
+
+	if (listing == NULL)
+		return errno;
+	while (errno = 0, (entry = readdir(listing)) != NULL)
+	{
+		char		path[MAXPGPATH];
+
+		if (entry->d_name[0] == '.' || (directory->kind != QDB_FILE_OPAQUE && !pg_str_endswith(entry->d_name, ".conf")))
+			continue;
+		join_path_components(path, directory->path, entry->d_name);
+		add_to_scan(scan, path, directory->kind, false);
+	}
+	error = errno;
+	closedir(listing);
+	return error;
+}
+
+static uint64
+scan_contents(QdbFileScan *scan, const QdbScannedFile *file, int fd, size_t size)
+{
+	Includer	includer = {scan, file};
+	char	   *text = size < INT_MAX ? malloc(size + 1) : NULL;
+	size_t		length = 0;
+	ssize_t		n = 0;
+	uint64		digest;
+
+	if (text == NULL)
+	{
+		scan->incomplete = true;
+		return ENOMEM;
+	}
+	while (length < size && (n = read(fd, text + length, size - length)) > 0)
+		length += n;
+	text[length] = '\0';
+	digest = hash_bytes_extended((const unsigned char *) text, (int) length, n < 0 ? errno : 0);
+	if (file->kind == QDB_FILE_CONFIG)
+		qdb_find_config_includes(text, add_included, &includer);
+	else if (file->kind == QDB_FILE_AUTH)
+		qdb_find_auth_includes(text, add_included, &includer);
+	explicit_bzero(text, length);	/* it can be a private key */
+	free(text);
+	return digest;
+}
+
+static uint64
+scan_file(QdbFileScan *scan, const QdbScannedFile *file)
+{
+	int			fd = open(file->path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+	struct stat status;
+	uint64		facts[7] = {0};
+
+	if (fd < 0)
+		return errno;
+	if (fstat(fd, &status) != 0)
+		facts[0] = errno;
+	else if (S_ISREG(status.st_mode))
+	{
+		facts[0] = status.st_mode;
+		facts[1] = status.st_uid;
+		facts[2] = status.st_gid;
+		facts[3] = status.st_size;
+		if (file->kind != QDB_FILE_OPAQUE || status.st_size <= MAX_OPAQUE_BYTES)
+			facts[4] = scan_contents(scan, file, fd, status.st_size);
+		else
+		{
+			facts[4] = status.st_ino;
+			facts[5] = status.st_mtim.tv_sec;
+			facts[6] = status.st_mtim.tv_nsec;
+		}
+	}
+	close(fd);
+	return hash_bytes_extended((const unsigned char *) facts, sizeof(facts), 0);
+}
+
+/* Reads the listed files, and adds and reads those that they include.  Can block indefinitely. */
+static void *
+run_scan(void *arg)
+{
+	QdbFileScan *scan = arg;
+
+	/* The list grows during the loop. */
+	for (int i = 0; i < scan->nfiles; i++)
+	{
+		QdbScannedFile *file = &scan->files[i];
+
+		file->digest = file->directory ? scan_directory(scan, file) : scan_file(scan, file);
+	}
+	return NULL;
+}
+
+/* Returns the path of a file that was changed, added or removed, or NULL if there is none. */
+static const char *
+compare_scans(const QdbFileScan *before, const QdbFileScan *after)
+{
+	for (int i = 0; i < after->nfiles; i++)
+	{
+		const QdbScannedFile *earlier = find_file(before, &after->files[i]);
+
+		if (earlier == NULL || earlier->digest != after->files[i].digest)
+			return after->files[i].path;
+	}
+	for (int i = 0; i < before->nfiles; i++)
+	{
+		if (find_file(after, &before->files[i]) == NULL)
+			return before->files[i].path;
+	}
 	return NULL;
 }
 
 static void
+clear_scan(QdbFileScan *scan)
+{
+	for (int i = 0; i < scan->nfiles; i++)
+		free(scan->files[i].path);
+	scan->nfiles = 0;
+	scan->incomplete = false;
+}
+
+/* ---- the coordinator ---- */
+
+static void
 list_files(QdbFileScan *scan)
 {
-	qdb_clear_scan(scan);
+	clear_scan(scan);
 	if (reloads)
-		qdb_add_to_scan(scan, PG_AUTOCONF_FILENAME, QDB_FILE_CONFIG, false);
+		add_to_scan(scan, PG_AUTOCONF_FILENAME, QDB_FILE_CONFIG, false);
 	for (int i = 0; i < lengthof(watched); i++)
 	{
 		const char *path = GetConfigOption(watched[i].parameter, false, false);
 
 		if (path != NULL && path[0] != '\0' && (strncmp(watched[i].parameter, "ssl_", 4) == 0 ? EnableSSL : reloads))
-			qdb_add_to_scan(scan, path, watched[i].kind, watched[i].directory);
+			add_to_scan(scan, path, watched[i].kind, watched[i].directory);
 	}
 }
 
@@ -111,7 +322,7 @@ start_scan(void)
 	/* The thread inherits the mask, and must not run the server's handlers. */
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
-	error = pthread_create(&thread, NULL, scan_thread, scan);
+	error = pthread_create(&thread, NULL, run_scan, scan);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	if (error == 0)
 		running = scan;
@@ -124,7 +335,7 @@ start_scan(void)
 static void
 reload_if_changed(QdbFileScan *scan)
 {
-	const char *changed = loaded != NULL ? qdb_compare_scans(loaded, scan) : NULL;
+	const char *changed = loaded != NULL ? compare_scans(loaded, scan) : NULL;
 
 	if (loaded == NULL)
 		ereport(LOG, (errmsg("[cluster] started watching the configuration files, reloading them once")));
@@ -134,7 +345,7 @@ reload_if_changed(QdbFileScan *scan)
 		return;
 	if (scan->incomplete)
 		ereport(LOG, (errmsg("[cluster] could not watch all configuration files"),
-					  errdetail("There are more than %d files, or a file does not fit into memory.", QDB_SCAN_MAX_FILES)));
+					  errdetail("There are more than %d files, or a file does not fit into memory.", MAX_FILES)));
 	if (kill(PostmasterPid, SIGHUP) != 0)
 		ereport(LOG, (errmsg("[cluster] could not signal the server to reload its configuration: %m")));
 	loaded = scan;
@@ -153,14 +364,14 @@ collect_scan(void)
 		}
 		return;
 	}
-	if (previous != NULL && qdb_compare_scans(previous, running) == NULL)
+	if (previous != NULL && compare_scans(previous, running) == NULL)
 	{
 		if (reloads && qdb_watch_files)
 			reload_if_changed(running);
 		else if (!reloads)
 		{
 			/* The files may have changed before the first scan. */
-			if (loaded == NULL || qdb_compare_scans(loaded, running) != NULL)
+			if (loaded == NULL || compare_scans(loaded, running) != NULL)
 				qdb_try_own_files();
 			loaded = running;
 		}

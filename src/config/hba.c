@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "config/cluster_config.h"
+#include "config/config.h"
 
 #include <sys/stat.h>
 #include <unistd.h>

@@ -22,7 +22,7 @@
 #include "nodes/pg_list.h"
 #include "storage/fd.h"
 
-#include "config/members.h"
+#include "config/config.h"
 
 static char found[256] = "none";
 

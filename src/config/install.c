@@ -12,7 +12,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "config/cluster_config.h"
+#include "config/config.h"
 
 #include "base/datadir/file.h"
 #include "lib/stringinfo.h"

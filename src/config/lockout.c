@@ -20,8 +20,7 @@
 #include "utils/acl.h"
 #include "utils/memutils.h"
 
-#include "config/cluster_config.h"
-#include "config/members.h"
+#include "config/config.h"
 #include "router/backend/routed.h"
 
 typedef enum Match

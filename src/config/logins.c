@@ -11,7 +11,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "config/members.h"
+#include "config/config.h"
 
 #include <arpa/inet.h>
 

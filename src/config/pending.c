@@ -10,7 +10,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "config/cluster_config.h"
+#include "config/config.h"
 
 #include "access/xlog.h"
 #include "lib/stringinfo.h"

@@ -12,7 +12,7 @@
 #include "postmaster/bgwriter.h"
 #include "utils/timestamp.h"
 
-#include "config/cluster_config.h"
+#include "config/config.h"
 #include "base/settings/limit_change.h"
 #include "base/self_restart.h"
 #include "cluster/election/election.h"

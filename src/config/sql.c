@@ -10,8 +10,7 @@
 #include "utils/formatting.h"
 
 #include "api/sql.h"
-#include "config/cluster_config.h"
-#include "config/members.h"
+#include "config/config.h"
 #include "core/config/hba_text.h"
 #include "core/state/level.h"
 

@@ -11,7 +11,7 @@
 #include "utils/array.h"
 
 #include "api/sql.h"
-#include "config/members.h"
+#include "config/config.h"
 #include "core/config/restart.h"
 #include "core/state/overlap.h"
 

@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "config/members.h"
+#include "config/config.h"
 
 #include "access/xlog.h"
 

@@ -16,7 +16,7 @@
 #include "miscadmin.h"
 #include "utils/guc.h"
 
-#include "config/cluster_config.h"
+#include "config/config.h"
 #include "config/steps.h"
 #include "core/rules.h"
 

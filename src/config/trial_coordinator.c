@@ -17,7 +17,7 @@
 #include "utils/memutils.h"
 
 #include "base/datadir/file.h"
-#include "config/cluster_config.h"
+#include "config/config.h"
 #include "config/steps.h"
 #include "config/trial.h"
 #include "core/config/trial_output.h"

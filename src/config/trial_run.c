@@ -20,7 +20,7 @@
 #include "storage/fd.h"
 
 #include "base/datadir/file.h"
-#include "config/cluster_config.h"
+#include "config/config.h"
 #include "base/job.h"
 #include "base/settings/limit_change.h"
 #include "config/trial.h"

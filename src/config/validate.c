@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "config/cluster_config.h"
+#include "config/config.h"
 
 #include <unistd.h>
 

@@ -13,7 +13,7 @@
 #include "utils/builtins.h"
 #include "utils/guc.h"
 
-#include "config/members.h"
+#include "config/config.h"
 
 #define PROBE_TIMEOUT_US	INT64CONST(3000000)
 

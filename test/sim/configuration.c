@@ -13,7 +13,7 @@
 
 #include <inttypes.h>
 
-#include "config/cluster_config.h"
+#include "config/config.h"
 #include "config/trial.h"
 #include "core/election/quorum.h"
 
