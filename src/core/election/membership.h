@@ -2,6 +2,7 @@
  *
  * membership.h
  *		What somebody who asks for another role, or for a removal, gets.
+ *		Also the commands that replace a member or record its region.
  *
  *-------------------------------------------------------------------------
  */
