@@ -46,7 +46,8 @@ typedef struct QdbFeature
 extern const QdbFeature *const qdb_features[];
 
 #define qdb_foreach_feature(feature) \
-	for (const QdbFeature *const *feature##_at = qdb_features, *feature; (feature = *feature##_at) != NULL; feature##_at++)
+	for (const QdbFeature *const *feature##_at = qdb_features, *feature; \
+		 (feature = *feature##_at) != NULL; feature##_at++)
 
 /* Calls that member of each feature that has it. */
 #define qdb_call_features(member, ...) \

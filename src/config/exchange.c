@@ -76,7 +76,8 @@ static void
 note_differences(QdbPeer *peer, const QdbMember *member)
 {
 	char		names[QDB_REASON_SIZE];
-	uint32		digest = qdb_count_differences(member->id, names) == 0 ? 0 : hash_bytes((unsigned char *) names, strlen(names));
+	uint32		digest = qdb_count_differences(member->id, names) == 0 ? 0 :
+		hash_bytes((unsigned char *) names, strlen(names));
 
 	if (digest != peer->differences)
 		peer->differences_due_us = qdb_co.now_us + SETTLE_US;

@@ -178,7 +178,8 @@ qdb_route_takes_body(const QdbHttpRequest *request, QdbHttpAnswer *answer)
 	char		who[QDB_REASON_SIZE];
 
 	return route != NULL &&
-		(route->unauthenticated != NULL || (route->prepare != NULL && qdb_authorize(request, answer, who, sizeof(who))));
+		(route->unauthenticated != NULL ||
+		 (route->prepare != NULL && qdb_authorize(request, answer, who, sizeof(who))));
 }
 
 bool

@@ -305,7 +305,10 @@ sim_operations_begin(void)
 
 /* ---- checks of commands ---- */
 
-/* The pairs of members.md that occur here.  A reclone may repair the member that keeps the turn of a canceled restart. */
+/*
+ * The pairs of members.md that occur here.  A reclone may repair the member
+ * that keeps the turn of a canceled restart.
+ */
 static void
 check_alone(const QdbState *state, QdbOperation begun)
 {

@@ -99,7 +99,8 @@ backups_and_swaps_keep_their_bytes(void)
 	QdbCmdBackup backup = {.run = U64(1),.succeeded = true,.ended_us = SIGNED64(2),.node = NAME,.message = TEXT};
 	QdbCmdSwap	swap = {.region = VALUE,.swap_number = U64(1)};
 
-	EXPECT_TYPE(backup, backup,.type = 27,.number = U64(1),.flag = true,.time_us = SIGNED64(2),.node = NAME,.text = TEXT);
+	EXPECT_TYPE(backup, backup,.type = 27,.number = U64(1),.flag = true,.time_us = SIGNED64(2),
+				.node = NAME,.text = TEXT);
 	EXPECT_TYPE(swap, swap,.type = 29,.value = VALUE,.number = U64(1));
 }
 

@@ -205,7 +205,8 @@ operation_begun_by(const QdbState *state, const QdbCommand *command, const QdbAd
 		case QDB_CMD_MEMBER_REMOVE:
 			return command->number == 0 && takes_working_vote(state, command, view) ? QDB_OP_MEMBERS : QDB_OP_NONE;
 		case QDB_CMD_CONFIG:
-			return qdb_config_of_command(command).number > state->operations.config.number ? QDB_OP_CONFIG : QDB_OP_NONE;
+			return qdb_config_of_command(command).number > state->operations.config.number ?
+				QDB_OP_CONFIG : QDB_OP_NONE;
 		default:
 			return QDB_OP_NONE;
 	}
