@@ -24,7 +24,7 @@ define_settings(void)
 							   NULL, NULL, NULL);
 	DefineCustomBoolVariable("quantadb.watch_files",
 							 "Reloads the configuration when a configuration file or certificate changes.",
-							 NULL, &qdb_watch_files, false, PGC_SIGHUP, 0, NULL, NULL, NULL);
+							 NULL, &qdb_reloads_changed_files, false, PGC_SIGHUP, 0, NULL, NULL, NULL);
 }
 
 const QdbFeature qdb_config_feature = {

@@ -104,7 +104,7 @@ static const struct
 	{"quantadb.secret_file", QDB_FILE_OPAQUE, false},
 };
 
-bool		qdb_watch_files = false;
+bool		qdb_reloads_changed_files = false;
 static bool reloads = false;	/* that setting as of the scans */
 
 /* These point into scans[], or are NULL.  "previous" can equal "loaded". */
@@ -366,7 +366,7 @@ collect_scan(void)
 	}
 	if (previous != NULL && compare_scans(previous, running) == NULL)
 	{
-		if (reloads && qdb_watch_files)
+		if (reloads && qdb_reloads_changed_files)
 			reload_if_changed(running);
 		else if (!reloads)
 		{
@@ -391,16 +391,16 @@ qdb_file_watch_tick(void)
 		collect_scan();
 
 	/* A guest's files are watched by its host, which passes each reload on. */
-	if ((!qdb_watch_files && !EnableSSL) || qdb_host_addresses != NULL)
+	if ((!qdb_reloads_changed_files && !EnableSSL) || qdb_host_addresses != NULL)
 	{
 		previous = loaded = NULL;
 		return INT_MAX;
 	}
 	if (running != NULL)
 		return COLLECT_MS;
-	if (reloads != qdb_watch_files)
+	if (reloads != qdb_reloads_changed_files)
 		previous = loaded = NULL;
-	reloads = qdb_watch_files;
+	reloads = qdb_reloads_changed_files;
 	remaining_ms = INTERVAL_MS - (qdb_now_us() - since_us) / 1000;
 	if (remaining_ms > 0)
 		return (int) remaining_ms;

@@ -53,7 +53,7 @@ extern void qdb_config_tick(void);
 extern void qdb_receive_config(QdbPeer *peer, const QdbFrame *frame);
 
 /* ---- file_watch.c ---- */
-extern bool qdb_watch_files;
+extern bool qdb_reloads_changed_files;
 
 /*
  * Called in each iteration of the coordinator's loop; never blocks.  Returns
