@@ -120,7 +120,7 @@ typedef enum QdbChangeColumn
 	QDB_NCHANGE_COLUMNS
 } QdbChangeColumn;
 
-/* The kinds of message are described in sql/0.4.0/20_messages.sql. */
+/* The kinds of message are described in sql/multimaster/0.4.0/20_messages.sql. */
 #define QDB_CHANGE_KIND_ROW			'w'
 #define QDB_CHANGE_KINDS_EARLY		"wdu"
 #define QDB_CHANGE_KINDS_UNORDERED	"uonm"

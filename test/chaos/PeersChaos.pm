@@ -144,8 +144,8 @@ sub round
 		$self->tell_of($lines eq 'cut' ? "cut $one from $other" : "isolate $one");
 		$lines eq 'cut' ? $p->cut($one, $other) : $p->isolate($one);
 		$self->{faults}{$lines}++;
-		$self->let_write;
 	}
+	$self->let_write;
 	if ($fault)
 	{
 		my $primary = $p->primary($region);
@@ -170,7 +170,7 @@ sub random_round
 	return;
 }
 
-# Every region receives what the others have committed, while the clients go on.
+# Every region receives what the others have committed.  The clients go on until their allowance is used up.
 sub catch_up
 {
 	my ($self) = @_;

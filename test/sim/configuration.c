@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * configuration.c
- *		A server's configuration in place of src/base/config_*.c, and the checks
+ *		A server's configuration in place of the files of src/config, and the checks
  *		of the cluster's configuration (I20).
  *
  * There are two parameters, and one of them needs a restart.  The postmaster
