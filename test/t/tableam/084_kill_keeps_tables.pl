@@ -1,7 +1,7 @@
 # kill -9 of the whole server under load, again and again: after each recovery
 # quantadb_check and amcheck find nothing, and quantadb tables hold the same as the
 # heap tables that the same transactions changed.
-# QUANTADB_KILLS rounds (2).
+# QUANTADB_KILLS rounds (4).
 use strict;
 use warnings;
 use QuantaTable;
@@ -10,7 +10,7 @@ use Test::More;
 my $t = QuantaTable->server(conf => "full_page_writes = on\nmax_connections = 30\ncheckpoint_timeout = 30s\nfsync = off\n");
 my $c = $t->{c};
 my $bindir = $ENV{PG_BINDIR};
-my $rounds = $ENV{QUANTADB_KILLS} || 2;
+my $rounds = $ENV{QUANTADB_KILLS} || 4;
 
 my $dbh = $t->connect_to;
 $dbh->do('CREATE TABLE q (id int PRIMARY KEY, k int, v text); CREATE INDEX q_k ON q (k); CREATE TABLE q_wide (id int, v text)');
