@@ -13,8 +13,11 @@ use Time::HiRes qw(time sleep);
 
 require_citus();
 my $rounds = $ENV{QUANTADB_ROUNDS} // 1;
-my $seconds = $ENV{QUANTADB_SECONDS} // 1;
-BAIL_OUT('QUANTADB_ROUNDS and QUANTADB_SECONDS must be positive') if "$rounds $seconds" !~ /^[1-9]\d* [1-9]\d*$/;
+my $seconds = $ENV{QUANTADB_SECONDS};
+BAIL_OUT('QUANTADB_ROUNDS and QUANTADB_SECONDS must be positive') if grep { !/^[1-9]\d*$/ } $rounds, $seconds // ();
+
+# On a busy machine, the logins alone can take a second, so a short run counts transactions.
+my @length = $seconds ? ('-T', $seconds) : ('-t', 50);
 
 my $net = QuantaNet->new(9);
 my ($c, $w1, $w2) = new_groups($net, qw(coordinator w1 w2));
@@ -157,7 +160,7 @@ for my $way ((@ways) x $rounds)
 	for my $load (sort keys %scripts)
 	{
 		my @before = processor_time();
-		my $out = QuantaCluster::run_ok("$ENV{PG_BINDIR}/pgbench", qw(-n -c 8 -M prepared -T), $seconds, '-f', "$c->{dir}/$load.sql",
+		my $out = QuantaCluster::run_ok("$ENV{PG_BINDIR}/pgbench", qw(-n -c 8 -M prepared), @length, '-f', "$c->{dir}/$load.sql",
 			$c->conninfo($c->await_primary) . ' sslmode=disable');
 		my @after = processor_time();
 		my ($count, $tps) = $out =~ /actually processed: (\d+).*^tps = ([\d.]+)/ms or die "pgbench: $out";
