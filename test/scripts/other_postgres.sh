@@ -27,7 +27,7 @@ mkdir -p "$tree/build" "$tree/test"
 find "$tree" \( -name '*.c' -o -name '*.sql' ! -path "$tree/build/*" \) -printf '%P\n' | while read -r file; do [ -e "$file" ] || rm "$tree/$file"; done
 git ls-files -co --exclude-standard Makefile quantadb.control docs/runbook.md scripts sql src 2>/dev/null |
 	{ grep . || find Makefile quantadb.control docs/runbook.md scripts sql src -type f ! -name '*.[od]'; } |
-	xargs cp -pu --parents -t "$tree"
+	sort | xargs cp -pu --parents -t "$tree"
 cp -pu build/deps.mk "$tree/build/"
 [ ! -d build/deps ] || ln -sfn "$PWD/build/deps" "$tree/build/deps"
 
