@@ -86,10 +86,8 @@ static bool
 reserve_place(uint16 origin)
 {
 	MemoryContext context = CurrentMemoryContext;
-	bool		exit_on_error = ExitOnAnyError;
 	volatile bool reserved = true;
 
-	ExitOnAnyError = false;
 	PG_TRY();
 	{
 		replorigin_advance(origin, InvalidXLogRecPtr, InvalidXLogRecPtr, false, false);
@@ -104,7 +102,6 @@ reserve_place(uint16 origin)
 		reserved = false;
 	}
 	PG_END_TRY();
-	ExitOnAnyError = exit_on_error;
 	return reserved;
 }
 

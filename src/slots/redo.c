@@ -31,6 +31,7 @@
 #include "storage/condition_variable.h"
 #include "storage/fd.h"
 #include "storage/lwlock.h"
+#include "utils/guc.h"
 #include "utils/memutils.h"
 
 #include "base/datadir/former_identity.h"
@@ -334,6 +335,8 @@ begin_recovery(void)
 	MemoryContext old = MemoryContextSwitchTo(context);
 	QdbSlotList list;
 
+	/* Here and in origins.c, replay catches the error for an exhausted limit.  Any other is fatal anyway. */
+	SetConfigOption("exit_on_error", "off", PGC_USERSET, PGC_S_OVERRIDE);
 	if (followed_cluster()[0] != '\0' && qdb_slot_list_load(QDB_SLOT_LIST, &list))
 		apply_list(&list, InvalidXLogRecPtr);
 	MemoryContextSwitchTo(old);

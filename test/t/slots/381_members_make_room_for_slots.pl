@@ -8,7 +8,8 @@ use Test::More;
 
 my $origin_limit = QuantaCluster::server_version() >= 18 ? 'max_active_replication_origins' : 'max_replication_slots';
 my $limits = "max_replication_slots = 100\n$origin_limit = 100\n";
-my $c = QuantaCluster->new(n => 3, conf_of => sub { "wal_level = logical\n" . ($_[0] == 1 ? $limits : '') });
+my @own = ($limits, '', "exit_on_error = on\n");
+my $c = QuantaCluster->new(n => 3, conf_of => sub { "wal_level = logical\n$own[ $_[0] - 1 ]" });
 $c->create_first(1);
 $c->init(1);
 
