@@ -306,6 +306,12 @@ table_of_members(void)
 	CHECK(decide() == QDB_ACT_NONE);	/* its first commits come first */
 	v.epoch_seen_us = NOW - 501 * MS;
 	CHECK(decide() == QDB_ACT_TRANSFER);
+	s.grants[s.ngrants++] = s.grants[0];
+	s.grants[0].holder = 2;		/* the last primary, which lingers */
+	v.peers[1].heard_us = NOW - MS;
+	CHECK(decide() == QDB_ACT_TRANSFER && qdb_failover_decide(&s, &v).member == 3);
+	v.peers[1].boot++;
+	CHECK(decide() == QDB_ACT_TRANSFER && qdb_failover_decide(&s, &v).member == 2);
 	v.leader_since_us = NOW - 500 * MS;
 	CHECK(decide() == QDB_ACT_NONE);
 	make_cluster(1);

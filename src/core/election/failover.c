@@ -657,12 +657,23 @@ rule_close_change(Scene *scene, QdbAction *action)
 	return true;
 }
 
+/* A former primary becomes a standby only by restarting. */
+static bool
+is_about_to_restart(const QdbState *state, const QdbPeerView *peer)
+{
+	for (uint32_t i = 0; i < state->ngrants; i++)
+		if (state->grants[i].holder == peer->member && state->grants[i].boot == peer->boot)
+			return true;
+	return false;
+}
+
 /*
  * No single loss should take the primary and the Raft leader.  A new primary leads on for a moment: an election
- * would sync beside its first commits, and could go to the last primary, which is about to restart.
+ * would sync beside its first commits.
  *
- * The target must have sent something just now.  A silent machine counts as connected for a while, and a
- * transfer to it blocks all commands until Raft's election timeout.
+ * A transfer to a member that cannot complete its election blocks all commands until Raft's election timeout.  So the
+ * target must not be about to restart, and must have sent something just now.  A silent machine counts as connected
+ * for a while.
  */
 static bool
 rule_lead_elsewhere(Scene *scene, QdbAction *action)
@@ -680,6 +691,7 @@ rule_lead_elsewhere(Scene *scene, QdbAction *action)
 		const QdbMember *m = &state->members[i];
 
 		if (m->role == QDB_ROLE_VOTER && m->id != view->self && is_connected(scene, m->id) &&
+			!is_about_to_restart(state, qdb_peer_in(view, m->id)) &&
 			view->now_us - qdb_peer_in(view, m->id)->heard_us < TRANSFER_AFTER_US && (target == 0 || m->id < target))
 			target = m->id;
 	}
