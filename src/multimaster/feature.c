@@ -15,6 +15,8 @@
 #include "http/http.h"
 #include "multimaster/peers.h"
 
+bool		qdb_replicate_ddl = true;
+
 static void
 define_settings(void)
 {
@@ -26,6 +28,9 @@ define_settings(void)
 							"Sets the pause between two comparisons of a shared table with a peer.",
 							NULL, &qdb_compare_interval_s, 60, 1, INT_MAX,
 							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
+	DefineCustomBoolVariable("quantadb.replicate_ddl",
+							 "Sends DDL on shared schemas to the other regions.",
+							 NULL, &qdb_replicate_ddl, true, PGC_SUSET, 0, NULL, NULL, NULL);
 }
 
 static void

@@ -10,6 +10,7 @@
 
 extern int	qdb_compare_rate;	/* rows per second; 0: no comparison */
 extern int	qdb_compare_interval_s;
+extern bool qdb_replicate_ddl;
 
 /* In _PG_init of the postmaster, after libpqwalreceiver has been loaded. */
 extern void qdb_install_peer_subscriptions(void);
