@@ -156,6 +156,14 @@ groups:
           summary: Shared tables of cluster {{ $labels.cluster }} refuse writes until it has caught up with the other regions
           description: Check why_not in quantadb_peers, and call quantadb_resync_peer().
           runbook: docs/runbook.md#quantadbsharedtablesreadonly
+      - alert: QuantadbSequenceRunsOut
+        expr: max by (cluster) (quantadb_low_sequences * on (job, instance) group_left (cluster) quantadb_info) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: A sequence of a shared table is running out of values in cluster {{ $labels.cluster }}
+          description: Check quantadb_sequences.
+          runbook: docs/runbook.md#quantadbsequencerunsout
       - alert: QuantadbLinkDown
         expr: min by (cluster, node, link) (quantadb_link_up * on (job, instance) group_left (cluster, node) quantadb_info) == 0
         for: 2m

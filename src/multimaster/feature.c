@@ -53,6 +53,8 @@ put_metrics(StringInfo out, const QdbStatus *status)
 				   "Shared tables that refuse writes until this region has caught up.", sum.read_only_tables);
 	qdb_put_metric(out, "one_sided_tables", "gauge",
 				   "Shared tables that a peer has dropped or stopped sharing.", sum.one_sided_tables);
+	qdb_put_metric(out, "low_sequences", "gauge",
+				   "Sequences of shared tables that are running out of values in this region.", sum.low_sequences);
 }
 
 const QdbFeature qdb_multimaster_feature = {

@@ -162,6 +162,7 @@ qdb_sum_peer_gauges(QdbPeerGauges *sum)
 		sum->differing_rows += database->gauges.differing_rows;
 		sum->read_only_tables += database->gauges.read_only_tables;
 		sum->one_sided_tables += database->gauges.one_sided_tables;
+		sum->low_sequences += database->gauges.low_sequences;
 	}
 	SpinLockRelease(&stats->mutex);
 	return any;

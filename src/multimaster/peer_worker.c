@@ -106,11 +106,21 @@ run(const char *query, int64 *results)
 static bool
 report(void)
 {
-	int64		gauges[4];
+	int64		gauges[5];
 
-	run("SELECT * FROM quantadb_mm.gauges()", gauges);
-	qdb_publish_peer_gauges(&(QdbPeerGauges) {gauges[0], gauges[1], gauges[2], gauges[3]});
+	run("SELECT * FROM quantadb_mm.gauges(), quantadb_mm.low_sequences()", gauges);
+	qdb_publish_peer_gauges(&(QdbPeerGauges) {gauges[0], gauges[1], gauges[2], gauges[3], gauges[4]});
 	return gauges[0] > 0;
+}
+
+/* Returns whether any sequence got a new range. */
+static bool
+renew_ranges(void)
+{
+	int64		moved;
+
+	run("SELECT quantadb_mm.renew_ranges()", &moved);
+	return moved > 0;
 }
 
 /* Returns whether any transaction was applied. */
@@ -147,6 +157,8 @@ qdb_peer_worker_main(Datum arg)
 	qdb_use_worker_settings();
 	SetConfigOption("search_path", "pg_catalog, pg_temp", PGC_SUSET, PGC_S_OVERRIDE);
 	SetConfigOption("session_replication_role", "replica", PGC_SUSET, PGC_S_OVERRIDE);
+	while (renew_ranges())
+		CHECK_FOR_INTERRUPTS();
 	if (report())
 	{
 		qdb_retry_held_soon();

@@ -33,6 +33,7 @@ typedef struct QdbPeerGauges
 	int64		differing_rows;
 	int64		read_only_tables;
 	int64		one_sided_tables;
+	int64		low_sequences;
 } QdbPeerGauges;
 
 extern void qdb_peer_stats_shmem_request(void);

@@ -174,7 +174,7 @@ COMMENT ON FUNCTION quantadb_mm.advance_exchange IS 'record that one direction o
 CREATE FUNCTION quantadb_mm.end_exchange(t quantadb_mm.tables, peer text) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	WITH ended AS (DELETE FROM quantadb_mm.exchanges e WHERE table_id = t.id AND e.peer = $2 RETURNING blocks_writes)
-	SELECT quantadb_mm.advance_sequences(t) FROM ended WHERE blocks_writes;
+	SELECT quantadb_mm.advance_sequences(t), quantadb_mm.continue_sequences(t) FROM ended WHERE blocks_writes;
 	SELECT quantadb_mm.reload();
 $$;
 COMMENT ON FUNCTION quantadb_mm.end_exchange IS 'stop waiting for a peer''s copy of a table';

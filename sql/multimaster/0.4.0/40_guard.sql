@@ -197,6 +197,7 @@ BEGIN
 	LOOP
 		PERFORM quantadb_mm.review(t.id, t.named, tg_tag);
 	END LOOP;
+	PERFORM quantadb_mm.follow_sequences(affected);
 END
 $$;
 
@@ -210,6 +211,7 @@ BEGIN
 		RETURN;
 	END IF;
 	PERFORM quantadb_mm.check_snapshot();
+	PERFORM quantadb_mm.forget_sequences();
 	FOR o IN
 		SELECT t.name, min(p.peer) AS peer FROM pg_event_trigger_dropped_objects() d JOIN quantadb_mm.tables t ON t.relation = d.objid
 			JOIN quantadb_mm.pairs p ON p.table_id = t.id AND p.facts <> '{}'

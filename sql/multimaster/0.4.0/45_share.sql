@@ -145,6 +145,7 @@ BEGIN
 	PERFORM quantadb_mm.note_writers(t.id, jsonb_build_object(t.writer, quantadb_mm.region_name())), quantadb_mm.reload();
 	PERFORM quantadb_mm.carry_versions(t, former.counters = t.counters) WHERE former.table_id IS NOT NULL;
 	PERFORM quantadb_mm.check_totals(t, former.table_id IS NOT NULL, peers);
+	PERFORM quantadb_mm.arrange_sequences(t, peers);
 	UPDATE quantadb_mm.tables SET awaits = awaits - t.name WHERE awaits ? t.name;
 	PERFORM quantadb_mm.await_family(t, p.key, p.value) FROM jsonb_each(peers) p WHERE quantadb_mm.lacks_own_writes(t, p.value);
 	PERFORM quantadb_mm.send_offer(t, NULL, false);

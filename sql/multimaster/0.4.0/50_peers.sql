@@ -90,6 +90,7 @@ BEGIN
 	PERFORM quantadb_mm.query_on_abort(peer, conninfo, format('SELECT quantadb_mm.drop_slots(%L, %L)', here, slot));
 	PERFORM quantadb_mm.query(peer, conninfo, format('SELECT pg_create_logical_replication_slot(%L, ''pgoutput'')', slot));
 	PERFORM quantadb_mm.query(peer, conninfo, format('SELECT quantadb_mm.offer_to(%L)', here));
+	PERFORM quantadb_mm.agree_on_number(peer, conninfo);
 
 	PERFORM @extschema@.quantadb_local_region();
 	PERFORM quantadb_mm.unsubscribe(peer);

@@ -74,7 +74,7 @@ fires('a consumer has gone', 'QuantadbSlotKeepsWal', ['a'], @in_use, map { serie
 fires('the apply worker of a peer keeps failing', 'QuantadbPeerDisconnected', ['a'], series('b1', 'b', %up, quantadb_slot_active => '1x20 0 1x60'),
 	series('a1', 'a', %up, quantadb_slot_active => '0 0 0 1 ' x 20));
 my %gauge_of = (QuantadbChangesHeld => 'held_tables', QuantadbRegionsDiffer => 'differing_rows', QuantadbSharedTablesReadOnly => 'read_only_shared_tables',
-	QuantadbTableNoLongerShared => 'one_sided_tables');
+	QuantadbTableNoLongerShared => 'one_sided_tables', QuantadbSequenceRunsOut => 'low_sequences');
 fires("$gauge_of{$_} stays above zero", $_, ['a'], series('a1', 'a', %up, "quantadb_$gauge_of{$_}" => '0x10 2x70'),
 	series('b1', 'b', %up, "quantadb_$gauge_of{$_}" => '0x38 1x2 0x40')) for sort keys %gauge_of;
 fires('one member cannot use a link', 'QuantadbLinkDown', ['a'], series('a1', 'a', %up, quantadb_link_up => '1x36 0x2 1x40'),

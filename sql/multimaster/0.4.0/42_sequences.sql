@@ -1,0 +1,197 @@
+-- Sequences of shared tables: which values belong to which region, and which sequences get a range.
+--
+-- All values are divided into ranges, which belong to the region numbers 0 to 15 in turn.  The division is the
+-- same for every sequence and every type, so regions with different numbers cannot draw the same value, whatever
+-- they know about each other.  MINVALUE and MAXVALUE confine a sequence to one range, and PostgreSQL itself refuses
+-- a nextval(), setval() or RESTART beyond them.
+--
+-- A "position" is a value of an ascending sequence, or the negated value of a descending one.
+
+-- This table is not dumped.  A restored sequence is recognized by its bounds.
+CREATE TABLE quantadb_mm.sequences (
+	relation oid PRIMARY KEY,
+	type oid NOT NULL,
+	earlier numeric NOT NULL,		-- the position that it had reached without a range
+	moving bool NOT NULL);			-- seen only by the transaction that is altering it
+COMMENT ON TABLE quantadb_mm.sequences IS 'sequences that have been given a range';
+
+CREATE TABLE quantadb_mm.ranged_tables (table_id int PRIMARY KEY);
+COMMENT ON TABLE quantadb_mm.ranged_tables IS 'shared tables whose sequences get a range even outside the key';
+SELECT pg_catalog.pg_extension_config_dump('quantadb_mm.ranged_tables', '');
+
+CREATE TYPE quantadb_mm.value_range AS (low numeric, high numeric, number int);
+COMMENT ON TYPE quantadb_mm.value_range IS 'consecutive positions, and the number of the region that may draw them';
+
+-- Changing this function would let regions of two versions draw the same value.
+CREATE FUNCTION quantadb_mm.range_at(p numeric) RETURNS quantadb_mm.value_range
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT greatest(k * size + 1, low), least((k + 1) * size, high), (k % 16)::int
+	FROM (VALUES (1, 32767, 250), (32768, 2147483647, 10000000), (2147483648, 9223372036854775807, 1000000000000))
+		tiers (low, high, size), div(p - 1, size) k
+	WHERE p BETWEEN low AND high
+$$;
+COMMENT ON FUNCTION quantadb_mm.range_at IS 'the range that contains a position; null if there is none';
+
+CREATE FUNCTION quantadb_mm.nearest_range(p numeric, number int, upward bool) RETURNS quantadb_mm.value_range
+LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	r quantadb_mm.value_range := quantadb_mm.range_at(p);
+BEGIN
+	WHILE r.number <> number LOOP
+		r := quantadb_mm.range_at(CASE WHEN upward THEN r.high + 1 ELSE r.low - 1 END);
+	END LOOP;
+	RETURN r;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.nearest_range IS 'the first range of a region from a position on; null if none';
+
+-- "number" is null unless the bounds are exactly those of a range.
+CREATE FUNCTION quantadb_mm.bounds(sequence oid, OUT sign int, OUT step numeric, OUT low numeric, OUT high numeric,
+	OUT number int, OUT type oid, OUT cycles bool, OUT logged bool)
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT s::int, s * seqincrement, b.low, b.high, CASE WHEN (r.low, r.high) = (b.low, b.high) THEN r.number END,
+		seqtypid, seqcycle, relpersistence = 'p'
+	FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid, sign(seqincrement::numeric) s,
+		LATERAL (SELECT least(s * seqmin, s * seqmax), greatest(s * seqmin, s * seqmax)) b (low, high),
+		quantadb_mm.range_at(b.low) r
+	WHERE seqrelid = $1
+$$;
+COMMENT ON FUNCTION quantadb_mm.bounds IS 'the parameters of a sequence, as positions';
+
+CREATE FUNCTION quantadb_mm.drawn(sequence oid) RETURNS numeric
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	b record := quantadb_mm.bounds(sequence);
+	result numeric;
+BEGIN
+	EXECUTE format('SELECT $1 * last_value::numeric - CASE WHEN is_called THEN 0 ELSE $2 END FROM %s', $1::regclass)
+		INTO result USING b.sign, b.step;
+	RETURN result;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.drawn IS 'the position one step before the next one of a sequence';
+
+CREATE FUNCTION quantadb_mm.direct_users(sequence oid) RETURNS TABLE (relation oid, attnum int)
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT refobjid, refobjsubid FROM pg_depend
+	WHERE classid = 'pg_class'::regclass AND objid = $1 AND refclassid = classid AND deptype = 'i'
+	UNION
+	SELECT adrelid, adnum FROM pg_depend d JOIN pg_attrdef f ON f.oid = d.objid
+	WHERE classid = 'pg_attrdef'::regclass AND refclassid = 'pg_class'::regclass AND refobjid = $1
+$$;
+COMMENT ON FUNCTION quantadb_mm.direct_users IS 'the columns whose identity or default names a sequence';
+
+CREATE FUNCTION quantadb_mm.shared_users(sequence oid) RETURNS SETOF quantadb_mm.tables
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT * FROM quantadb_mm.tables WHERE relation::oid IN (
+		SELECT relation FROM quantadb_mm.direct_users($1)
+		UNION
+		SELECT p.relid::oid FROM quantadb_mm.direct_users($1) u, pg_partition_tree(u.relation) p)
+$$;
+COMMENT ON FUNCTION quantadb_mm.shared_users IS 'the shared tables that can get values of a sequence';
+
+-- A column that references the values has to hold them too.  A domain has the length of its base type.
+CREATE FUNCTION quantadb_mm.last_position(sequence oid) RETURNS numeric
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	WITH columns (relation, attnum) AS (
+		SELECT * FROM quantadb_mm.direct_users($1)
+		UNION
+		SELECT conrelid, conkey[array_position(confkey, attnum::int2)]
+		FROM quantadb_mm.direct_users($1) JOIN pg_constraint ON confrelid = relation AND contype = 'f')
+	SELECT min(CASE WHEN typlen = 2 OR digits < 10 THEN 32767 WHEN typlen = 4 OR digits < 19 THEN 2147483647
+		ELSE 9223372036854775807 END)
+	FROM (SELECT seqtypid, -1 FROM pg_sequence WHERE seqrelid = $1
+		UNION ALL
+		SELECT atttypid, atttypmod FROM columns c JOIN pg_attribute a ON (attrelid, a.attnum) = (relation, c.attnum)
+	) used (type, typmod) JOIN pg_type y ON y.oid = type AND typcategory = 'N',
+		LATERAL (SELECT nullif(greatest(typmod, typtypmod), -1) - 4) m (modifier),
+		LATERAL (SELECT (modifier >> 16) - (modifier & 1023)) d (digits)
+$$;
+COMMENT ON FUNCTION quantadb_mm.last_position IS 'the limit of the narrowest integer type that a sequence must fit';
+
+CREATE FUNCTION quantadb_mm.skipped_positions(sequence oid) RETURNS numeric
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT CASE quantadb_mm.last_position($1) WHEN 32767 THEN 0 WHEN 2147483647 THEN 32767 ELSE 2147483647 END
+$$;
+COMMENT ON FUNCTION quantadb_mm.skipped_positions IS 'the end of the small ranges, which are for narrower types';
+
+-- Different values must stay different, so a default may only cast them or add a prefix.
+CREATE FUNCTION quantadb_mm.sequences_of(relation regclass)
+RETURNS TABLE (column_name text, sequence oid, is_number bool, problem text, hint text)
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off SET quote_all_identifiers = off AS $$
+	SELECT DISTINCT a.attname::text, u.sequence, y.typcategory = 'N', p.problem, p.hint
+	FROM pg_attribute a JOIN pg_type y ON y.oid = a.atttypid, LATERAL (
+		SELECT objid, true FROM pg_depend JOIN pg_sequence ON seqrelid = objid
+		WHERE classid = 'pg_class'::regclass AND refclassid = classid AND deptype = 'i'
+			AND (refobjid, refobjsubid) = (a.attrelid, a.attnum)
+		UNION ALL
+		SELECT q.seqrelid, regexp_replace(e, '''([^'']|'''')*''', '?', 'g') ~
+			'^\(*(\?::text \|\| )?\(*nextval\(\?::regclass\)(\)|::[\w.]+)*$'
+		FROM pg_attrdef f CROSS JOIN pg_get_expr(f.adbin, f.adrelid) e
+			LEFT JOIN (pg_depend d JOIN pg_sequence q ON q.seqrelid = d.refobjid)
+				ON d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid AND d.refclassid = 'pg_class'::regclass
+		WHERE (f.adrelid, f.adnum) = (a.attrelid, a.attnum) AND e ~ '\mnextval\(') u (sequence, plain)
+		LEFT JOIN LATERAL (
+			SELECT problem, hint FROM quantadb_mm.bounds(u.sequence) b, LATERAL (VALUES
+				(1, NOT u.plain, 'computes its values from a sequence', 'Use nextval() itself as the default.'),
+				(2, b.cycles, 'has a sequence that cycles', 'Use ALTER SEQUENCE ... NO CYCLE.'),
+				(3, NOT b.logged, 'has an unlogged sequence', 'Use ALTER SEQUENCE ... SET LOGGED.'),
+				(4, b.number IS NULL AND b.high < quantadb_mm.last_position(u.sequence),
+					'has a sequence with a limit of its own', 'Use ALTER SEQUENCE ... NO MINVALUE NO MAXVALUE.')
+			) v (rank, applies, problem, hint) WHERE applies ORDER BY rank LIMIT 1) p ON true
+	WHERE a.attrelid = ANY (ARRAY(SELECT $1 UNION SELECT pg_partition_ancestors($1))::oid[])
+		AND a.attnum > 0 AND NOT a.attisdropped AND (a.atthasdef OR a.attidentity <> '')
+$$;
+COMMENT ON FUNCTION quantadb_mm.sequences_of IS 'the sequences that fill a table, and why one cannot get a range';
+
+-- The key of an owned table includes the region.  Version 0.3.0 allowed no sequence in the key of another table.
+CREATE FUNCTION quantadb_mm.ranged_columns(t quantadb_mm.tables)
+RETURNS TABLE (column_name text, sequence oid, is_number bool)
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT column_name, sequence, is_number FROM quantadb_mm.sequences_of(t.relation)
+	WHERE t.kind <> 'owned' AND problem IS NULL AND (column_name = ANY (t.key)
+		OR t.id IN (SELECT table_id FROM quantadb_mm.ranged_tables))
+$$;
+COMMENT ON FUNCTION quantadb_mm.ranged_columns IS 'the columns of a shared table whose sequences need a range';
+
+CREATE FUNCTION quantadb_mm.sequence_obstacles(t quantadb_mm.tables) RETURNS TABLE (reason text, hint text)
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT format('key column "%s" %s, so two regions could get the same key', column_name, problem), hint
+	FROM quantadb_mm.sequences_of(t.relation) WHERE t.kind = 'latest' AND column_name = ANY (t.key) AND problem <> ''
+$$;
+COMMENT ON FUNCTION quantadb_mm.sequence_obstacles IS 'why the sequences of a key cannot be kept apart';
+
+-- Versions are found by the text of the key, so equal keys must have equal text.  B-tree
+-- support function 4 exists for the types whose equal values are identical.
+CREATE OR REPLACE FUNCTION quantadb_mm.key_obstacles(t quantadb_mm.tables) RETURNS TABLE (reason text, hint text)
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT 'it has no primary key', 'Add a primary key.' WHERE t.key IS NULL
+	UNION ALL
+	SELECT 'its primary key would change', 'Call quantadb_unshare() in all regions first.'
+	WHERE quantadb_mm.key_of(t.relation) IS DISTINCT FROM t.key
+	UNION ALL
+	SELECT o.*
+	FROM pg_index i, unnest(i.indkey::int2[], i.indclass::oid[], i.indcollation::oid[]) k (attnum, opclass, coll)
+		JOIN pg_opclass c ON c.oid = k.opclass
+		JOIN pg_attribute a ON a.attrelid = t.relation AND a.attnum = k.attnum,
+	LATERAL (
+		SELECT format('equal values of key column "%s" can be written in different ways', a.attname),
+			'Use a type such as bigint, uuid or numeric(p, s), or text with a deterministic collation.'
+		WHERE EXISTS (SELECT FROM pg_collation WHERE oid = k.coll AND NOT collisdeterministic)
+			OR CASE WHEN c.opcintype IN ('numeric'::regtype, 'bpchar'::regtype) THEN a.atttypmod < 0
+				ELSE NOT EXISTS (SELECT FROM pg_amproc WHERE amprocfamily = c.opcfamily AND amproclefttype = c.opcintype AND amprocnum = 4) END
+		UNION ALL
+		SELECT format('key column "%s" is a generated column', a.attname), 'Use ordinary columns in the primary key.'
+		WHERE a.attgenerated <> ''
+	) o
+	WHERE i.indrelid = t.relation AND i.indisprimary
+	UNION ALL
+	SELECT * FROM quantadb_mm.sequence_obstacles(t)
+	UNION ALL
+	SELECT format('column "%s" is not in its primary key', t.region_column), 'The column that names the owning region must be part of the primary key.'
+	WHERE t.region_column <> ALL (t.key)
+	UNION ALL
+	SELECT format('column "%s" cannot hold the name of a region', a.attname), 'Use type text or varchar, or an enum.'
+	FROM pg_attribute a JOIN pg_type y ON y.oid = a.atttypid
+	WHERE a.attrelid = t.relation AND a.attname = t.region_column AND (y.typcategory NOT IN ('S', 'E') OR y.oid = 'bpchar'::regtype)
+$$;
