@@ -5,7 +5,8 @@
 -- they know about each other.  MINVALUE and MAXVALUE confine a sequence to one range, and PostgreSQL itself refuses
 -- a nextval(), setval() or RESTART beyond them.
 --
--- A "position" is a value of an ascending sequence, or the negated value of a descending one.
+-- A "position" is a value of an ascending sequence, or the negated value of a descending one.  The functions
+-- that run for every sequence every few seconds are in PL/pgSQL, which keeps their plans.
 
 -- This table is not dumped.  A restored sequence is recognized by its bounds.
 CREATE TABLE quantadb_mm.sequences (
@@ -24,11 +25,18 @@ COMMENT ON TYPE quantadb_mm.value_range IS 'consecutive positions, and the numbe
 
 -- Changing this function would let regions of two versions draw the same value.
 CREATE FUNCTION quantadb_mm.range_at(p numeric) RETURNS quantadb_mm.value_range
-LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT greatest(k * size + 1, low), least((k + 1) * size, high), (k % 16)::int
-	FROM (VALUES (1, 32767, 250), (32768, 2147483647, 10000000), (2147483648, 9223372036854775807, 1000000000000))
-		tiers (low, high, size), div(p - 1, size) k
-	WHERE p BETWEEN low AND high
+LANGUAGE plpgsql IMMUTABLE STRICT SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	ends numeric[] := '{0, 32767, 2147483647, 9223372036854775807}';
+	tier int := width_bucket(p - 1, ends);
+	size numeric := ('{250, 10000000, 1000000000000}'::numeric[])[tier];
+	k numeric := div(p - 1, size);
+BEGIN
+	IF size IS NULL THEN
+		RETURN NULL;
+	END IF;
+	RETURN (greatest(k * size, ends[tier]) + 1, least((k + 1) * size, ends[tier + 1]), (k % 16)::int);
+END
 $$;
 COMMENT ON FUNCTION quantadb_mm.range_at IS 'the range that contains a position; null if there is none';
 
@@ -48,16 +56,22 @@ COMMENT ON FUNCTION quantadb_mm.nearest_range IS 'the first range of a region fr
 -- "number" is null unless the bounds are exactly those of a range.
 CREATE FUNCTION quantadb_mm.bounds(sequence oid, OUT sign int, OUT step numeric, OUT low numeric, OUT high numeric,
 	OUT number int, OUT type oid, OUT cycles bool, OUT logged bool)
-LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp
+	SET plan_cache_mode = force_generic_plan AS $$
+#variable_conflict use_column
+BEGIN
 	SELECT s::int, s * seqincrement, b.low, b.high, CASE WHEN (r.low, r.high) = (b.low, b.high) THEN r.number END,
 		seqtypid, seqcycle, relpersistence = 'p'
 	FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid, sign(seqincrement::numeric) s,
 		LATERAL (SELECT least(s * seqmin, s * seqmax), greatest(s * seqmin, s * seqmax)) b (low, high),
 		quantadb_mm.range_at(b.low) r
 	WHERE seqrelid = $1
+	INTO sign, step, low, high, number, type, cycles, logged;
+END
 $$;
 COMMENT ON FUNCTION quantadb_mm.bounds IS 'the parameters of a sequence, as positions';
 
+-- pg_sequence_last_value() would keep a lock that stops a peer from moving the sequence while we wait for that peer.
 CREATE FUNCTION quantadb_mm.drawn(sequence oid) RETURNS numeric
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
@@ -65,34 +79,47 @@ DECLARE
 	result numeric;
 BEGIN
 	EXECUTE format('SELECT $1 * last_value::numeric - CASE WHEN is_called THEN 0 ELSE $2 END FROM %s', $1::regclass)
-		INTO result USING b.sign, b.step;
+		INTO STRICT result USING b.sign, b.step;
 	RETURN result;
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.drawn IS 'the position one step before the next one of a sequence';
 
 CREATE FUNCTION quantadb_mm.direct_users(sequence oid) RETURNS TABLE (relation oid, attnum int)
-LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+LANGUAGE plpgsql STABLE ROWS 2 SET search_path = pg_catalog, pg_temp
+	SET plan_cache_mode = force_generic_plan AS $$
+#variable_conflict use_column
+BEGIN
+	RETURN QUERY
 	SELECT refobjid, refobjsubid FROM pg_depend
 	WHERE classid = 'pg_class'::regclass AND objid = $1 AND refclassid = classid AND deptype = 'i'
 	UNION
 	SELECT adrelid, adnum FROM pg_depend d JOIN pg_attrdef f ON f.oid = d.objid
-	WHERE classid = 'pg_attrdef'::regclass AND refclassid = 'pg_class'::regclass AND refobjid = $1
+	WHERE classid = 'pg_attrdef'::regclass AND refclassid = 'pg_class'::regclass AND refobjid = $1;
+END
 $$;
 COMMENT ON FUNCTION quantadb_mm.direct_users IS 'the columns whose identity or default names a sequence';
 
 CREATE FUNCTION quantadb_mm.shared_users(sequence oid) RETURNS SETOF quantadb_mm.tables
-LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+LANGUAGE plpgsql STABLE ROWS 2 SET search_path = pg_catalog, pg_temp
+	SET plan_cache_mode = force_generic_plan AS $$
+#variable_conflict use_column
+BEGIN
+	RETURN QUERY
 	SELECT * FROM quantadb_mm.tables WHERE relation::oid IN (
 		SELECT relation FROM quantadb_mm.direct_users($1)
 		UNION
-		SELECT p.relid::oid FROM quantadb_mm.direct_users($1) u, pg_partition_tree(u.relation) p)
+		SELECT p.relid::oid FROM quantadb_mm.direct_users($1) u, pg_partition_tree(u.relation) p);
+END
 $$;
 COMMENT ON FUNCTION quantadb_mm.shared_users IS 'the shared tables that can get values of a sequence';
 
 -- A column that references the values has to hold them too.  A domain has the length of its base type.
 CREATE FUNCTION quantadb_mm.last_position(sequence oid) RETURNS numeric
-LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp
+	SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+	RETURN (
 	WITH columns (relation, attnum) AS (
 		SELECT * FROM quantadb_mm.direct_users($1)
 		UNION
@@ -105,7 +132,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 		SELECT atttypid, atttypmod FROM columns c JOIN pg_attribute a ON (attrelid, a.attnum) = (relation, c.attnum)
 	) used (type, typmod) JOIN pg_type y ON y.oid = type AND typcategory = 'N',
 		LATERAL (SELECT nullif(greatest(typmod, typtypmod), -1) - 4) m (modifier),
-		LATERAL (SELECT (modifier >> 16) - (modifier & 1023)) d (digits)
+		LATERAL (SELECT (modifier >> 16) - (modifier & 1023)) d (digits));
+END
 $$;
 COMMENT ON FUNCTION quantadb_mm.last_position IS 'the limit of the narrowest integer type that a sequence must fit';
 
@@ -118,7 +146,11 @@ COMMENT ON FUNCTION quantadb_mm.skipped_positions IS 'the end of the small range
 -- Different values must stay different, so a default may only cast them or add a prefix.
 CREATE FUNCTION quantadb_mm.sequences_of(relation regclass)
 RETURNS TABLE (column_name text, sequence oid, is_number bool, problem text, hint text)
-LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off SET quote_all_identifiers = off AS $$
+LANGUAGE plpgsql STABLE ROWS 2 SET search_path = pg_catalog, pg_temp SET jit = off SET quote_all_identifiers = off
+	SET plan_cache_mode = force_generic_plan AS $$
+#variable_conflict use_column
+BEGIN
+	RETURN QUERY
 	SELECT DISTINCT a.attname::text, u.sequence, y.typcategory = 'N', p.problem, p.hint
 	FROM pg_attribute a JOIN pg_type y ON y.oid = a.atttypid, LATERAL (
 		SELECT objid, true FROM pg_depend JOIN pg_sequence ON seqrelid = objid
@@ -140,14 +172,15 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off SET quot
 					'has a sequence with a limit of its own', 'Use ALTER SEQUENCE ... NO MINVALUE NO MAXVALUE.')
 			) v (rank, applies, problem, hint) WHERE applies ORDER BY rank LIMIT 1) p ON true
 	WHERE a.attrelid = ANY (ARRAY(SELECT $1 UNION SELECT pg_partition_ancestors($1))::oid[])
-		AND a.attnum > 0 AND NOT a.attisdropped AND (a.atthasdef OR a.attidentity <> '')
+		AND a.attnum > 0 AND NOT a.attisdropped AND (a.atthasdef OR a.attidentity <> '');
+END
 $$;
 COMMENT ON FUNCTION quantadb_mm.sequences_of IS 'the sequences that fill a table, and why one cannot get a range';
 
 -- The key of an owned table includes the region.  Version 0.3.0 allowed no sequence in the key of another table.
 CREATE FUNCTION quantadb_mm.ranged_columns(t quantadb_mm.tables)
 RETURNS TABLE (column_name text, sequence oid, is_number bool)
-LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+LANGUAGE sql STABLE ROWS 2 SET search_path = pg_catalog, pg_temp AS $$
 	SELECT column_name, sequence, is_number FROM quantadb_mm.sequences_of(t.relation)
 	WHERE t.kind <> 'owned' AND problem IS NULL AND (column_name = ANY (t.key)
 		OR t.id IN (SELECT table_id FROM quantadb_mm.ranged_tables))
@@ -179,7 +212,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 			'Use a type such as bigint, uuid or numeric(p, s), or text with a deterministic collation.'
 		WHERE EXISTS (SELECT FROM pg_collation WHERE oid = k.coll AND NOT collisdeterministic)
 			OR CASE WHEN c.opcintype IN ('numeric'::regtype, 'bpchar'::regtype) THEN a.atttypmod < 0
-				ELSE NOT EXISTS (SELECT FROM pg_amproc WHERE amprocfamily = c.opcfamily AND amproclefttype = c.opcintype AND amprocnum = 4) END
+				ELSE NOT EXISTS (SELECT FROM pg_amproc
+					WHERE amprocfamily = c.opcfamily AND amproclefttype = c.opcintype AND amprocnum = 4) END
 		UNION ALL
 		SELECT format('key column "%s" is a generated column', a.attname), 'Use ordinary columns in the primary key.'
 		WHERE a.attgenerated <> ''
@@ -188,10 +222,12 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	UNION ALL
 	SELECT * FROM quantadb_mm.sequence_obstacles(t)
 	UNION ALL
-	SELECT format('column "%s" is not in its primary key', t.region_column), 'The column that names the owning region must be part of the primary key.'
+	SELECT format('column "%s" is not in its primary key', t.region_column),
+		'The column that names the owning region must be part of the primary key.'
 	WHERE t.region_column <> ALL (t.key)
 	UNION ALL
 	SELECT format('column "%s" cannot hold the name of a region', a.attname), 'Use type text or varchar, or an enum.'
 	FROM pg_attribute a JOIN pg_type y ON y.oid = a.atttypid
-	WHERE a.attrelid = t.relation AND a.attname = t.region_column AND (y.typcategory NOT IN ('S', 'E') OR y.oid = 'bpchar'::regtype)
+	WHERE a.attrelid = t.relation AND a.attname = t.region_column
+		AND (y.typcategory NOT IN ('S', 'E') OR y.oid = 'bpchar'::regtype)
 $$;

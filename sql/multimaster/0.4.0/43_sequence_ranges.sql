@@ -38,9 +38,10 @@ COMMENT ON FUNCTION quantadb_mm.used_position IS 'the position beyond which a re
 -- A rest of less than a quarter is taken only if nothing else is left.
 CREATE FUNCTION quantadb_mm.choose_range(sequence oid, used numeric, number int) RETURNS quantadb_mm.value_range
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT r.* FROM quantadb_mm.bounds($1) b, quantadb_mm.nearest_range(used + 1, $3, true) first,
+	SELECT r.* FROM quantadb_mm.bounds($1) b, quantadb_mm.last_position($1) last,
+		quantadb_mm.nearest_range(used + 1, $3, true) first,
 		unnest(ARRAY[first, quantadb_mm.nearest_range(first.high + 1, $3, true)]) r
-	WHERE r.high <= quantadb_mm.last_position($1) AND greatest(used, r.low - 1) + b.step <= r.high
+	WHERE r.high <= last AND greatest(used, r.low - 1) + b.step <= r.high
 	ORDER BY r.high - used < (r.high - r.low) / 4, r.low LIMIT 1
 $$;
 COMMENT ON FUNCTION quantadb_mm.choose_range IS 'the range in which a sequence continues; null if none is left';
@@ -159,7 +160,8 @@ CREATE FUNCTION quantadb_mm.get_sequences() RETURNS TABLE (sequence regclass, re
 	last_value bigint, values_left bigint, percent_left numeric, has_next_range bool)
 LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 	SELECT relation::regclass, b.number, (b.sign * b.low)::bigint, (b.sign * b.high)::bigint, div(rest, b.step)::bigint,
-		round(100 * rest / (b.high - b.low + 1), 1), (quantadb_mm.choose_range(relation, b.high, b.number)).low > 0 IS TRUE
+		round(100 * rest / (b.high - b.low + 1), 1),
+		(quantadb_mm.choose_range(relation, b.high, b.number)).low IS NOT NULL
 	FROM (SELECT relation FROM quantadb_mm.sequences s
 		WHERE EXISTS (SELECT FROM quantadb_mm.shared_users(s.relation) WHERE kind <> 'owned') OFFSET 0) s,
 		quantadb_mm.bounds(relation) b, LATERAL (SELECT b.high - quantadb_mm.drawn(relation) OFFSET 0) d (rest)

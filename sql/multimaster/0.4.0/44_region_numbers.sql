@@ -22,8 +22,10 @@ COMMENT ON FUNCTION quantadb_mm.known_numbers IS 'the region of each number that
 
 CREATE FUNCTION quantadb_mm.free_number(taken jsonb, preferred int, at_random bool) RETURNS int
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	SELECT n FROM generate_series(0, 15) n, quantadb_mm.region_name() here WHERE coalesce(taken ->> n::text, here) = here
-	ORDER BY n IS DISTINCT FROM preferred, CASE WHEN at_random THEN gen_random_uuid() END, NOT taken ? n::text, n LIMIT 1
+	SELECT n FROM generate_series(0, 15) n, quantadb_mm.region_name() here
+	WHERE coalesce(taken ->> n::text, here) = here
+	ORDER BY n IS DISTINCT FROM preferred, CASE WHEN at_random THEN gen_random_uuid() END, NOT taken ? n::text, n
+	LIMIT 1
 $$;
 COMMENT ON FUNCTION quantadb_mm.free_number IS 'a number that no other region has; null if there is none';
 
@@ -81,9 +83,11 @@ DECLARE
 BEGIN
 	IF wanted IS NOT NULL THEN
 		LOCK quantadb_mm.numbers IN SHARE ROW EXCLUSIVE MODE;
-		IF NOT EXISTS (SELECT FROM quantadb_mm.peers UNION ALL SELECT FROM quantadb_mm.numbers WHERE region <> here) THEN
+		IF NOT EXISTS (SELECT FROM quantadb_mm.peers)
+			AND NOT EXISTS (SELECT FROM quantadb_mm.numbers WHERE region <> here) THEN
 			PERFORM quantadb_mm.take_number(n) FROM quantadb_mm.free_number(
-				taken || jsonb_build_object(wanted, claimant), quantadb_mm.current_number(), false) n WHERE n IS NOT NULL;
+				taken || jsonb_build_object(wanted, claimant), quantadb_mm.current_number(), false) n
+			WHERE n IS NOT NULL;
 		END IF;
 		DELETE FROM quantadb_mm.numbers WHERE region = claimant AND number <> wanted AND number <> in_use;
 		INSERT INTO quantadb_mm.numbers VALUES (wanted, claimant) ON CONFLICT DO NOTHING;
@@ -112,7 +116,8 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = of
 		CASE WHEN is_number THEN quantadb_mm.stored_position(relation, mark ->> 'column', b.sign, $2) END,
 		CASE WHEN b.number IS NULL THEN greatest(quantadb_mm.drawn(sequence), 0) +
 			CASE quantadb_mm.last_position(sequence) WHEN 32767 THEN 100 ELSE 1000000 END
-		WHEN b.number = $2 AND (pg_sequence_last_value(sequence) IS NOT NULL
+		WHEN b.number = $2 AND (
+			quantadb_mm.drawn(sequence) >= (SELECT b.sign * seqstart FROM pg_sequence WHERE seqrelid = sequence)
 			OR sequence IN (SELECT s.relation FROM quantadb_mm.sequences s)) THEN b.high END))), '[]')
 	FROM quantadb_mm.marked_sequences(marks), quantadb_mm.bounds(sequence) b
 $$;

@@ -6,7 +6,7 @@ use QuantaPeers;
 use Test::More;
 
 QuantaPeers::skip_unless_supported();
-my $p = QuantaPeers->new(regions => [qw(eu us ap)], conf => "quantadb.compare_interval = 1s\nquantadb.compare_rate = 0\n");
+my $p = QuantaPeers->new(regions => [qw(eu us ap)], conf => "quantadb.compare_interval = 5s\nquantadb.compare_rate = 0\n");
 $p->sql_all('CREATE EXTENSION quantadb_multimaster');
 
 sub login { return $p->cluster($_[0])->conninfo(1) }
