@@ -209,7 +209,8 @@ end:
 }
 
 #define REACHED(q, r)	((q) % 3 == r || position[3 * (q) + r] >= marks[q])
-#define APPLIED_IN(r)	(REACHED(0, r) && REACHED(1, r) && REACHED(2, r) && REACHED(3, r) && REACHED(4, r) && REACHED(5, r))
+#define APPLIED_IN(r)	(REACHED(0, r) && REACHED(1, r) && REACHED(2, r) && \
+						 REACHED(3, r) && REACHED(4, r) && REACHED(5, r))
 #if defined(NO_WAIT)
 #define APPLIED		true
 #elif defined(HOME_WAIT)
@@ -292,7 +293,12 @@ init
 			r = 0;
 			n = 0
 		}
-	:: d_step { inserts > 0 && AT_HOME && !parent[home] -> inserts--; parent[home] = true; send(3 + home, insert, latest) }
+	:: d_step {
+			inserts > 0 && AT_HOME && !parent[home];
+			inserts--;
+			parent[home] = true;
+			send(3 + home, insert, latest)
+		}
 	:: d_step {
 			deletes > 0 && AT_HOME && parent[home];
 			deletes--;

@@ -173,7 +173,10 @@ end:
 				:: else
 				fi
 #endif
-			:: (KIND == barrier || KIND == announce) && TERM > term[to] -> value = TERM; who = WHAT; adopt(to, value, who)
+			:: (KIND == barrier || KIND == announce) && TERM > term[to] ->
+				value = TERM;
+				who = WHAT;
+				adopt(to, value, who)
 			:: else
 			fi;
 			NEXT++
