@@ -109,6 +109,18 @@ typedef enum QdbMergeRule
 	QDB_NMERGE_RULES
 } QdbMergeRule;
 
+/* Its further rules for a table in which deletes win. */
+typedef enum QdbDeleteRule
+{
+	QDB_DELETE_WINS = QDB_NMERGE_RULES, /* a row loses against a delete that
+										 * it has not seen */
+	QDB_DELETE_ALL_KEPT,		/* a merge keeps the deletes of the loser too */
+	QDB_DELETE_BOTH_LOSE,		/* two rows lose if each has missed a delete */
+	QDB_DELETE_BOTH_REPORTED,	/* both are reported then */
+	QDB_DELETE_NAMED_WINNER,	/* the greatest entry need not be the winner */
+	QDB_NROW_VERSION_RULES
+} QdbDeleteRule;
+
 /* The rules of core/link/callers.c (I19), which test/unit/test_callers.c removes. */
 typedef enum QdbCallerRule
 {

@@ -77,6 +77,7 @@ typedef struct QdbSharedTable
 	int			ncolumns;		/* without generated columns */
 	QdbSharedColumn *columns;	/* in the order of a jsonb object's keys */
 	int			region_column;	/* of an owned table, otherwise -1 */
+	bool		delete_wins;
 	int			ncounters;
 	int			counters[QDB_MAX_COUNTERS];
 	uint32		settings;		/* that the columns' text depends on */

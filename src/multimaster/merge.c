@@ -36,11 +36,13 @@ static void
 record_conflicts(QdbSharedTable *table, const QdbChange *change, const QdbRow *local, const QdbMergeResult *result)
 {
 	const QdbRow *incoming = change->version.live ? change->row : NULL;
-	const QdbRow *won = result->incoming_wins ? incoming : local;
+	const QdbRow *won = result->both_lose ? NULL : result->incoming_wins ? incoming : local;
 	const QdbRow *lost = result->incoming_wins ? local : incoming;
 
 	if (result->concurrent && loses_something(table, result, lost, won))
 		qdb_record_conflict(table, change->key, &result->loser, lost, &result->winner, won);
+	if (result->second_loser.clock != 0)
+		qdb_record_conflict(table, change->key, &result->second_loser, incoming, &result->second_winner, NULL);
 	if (result->lost_increment.clock != 0)
 		qdb_record_conflict(table, change->key, &result->lost_increment, lost, &result->winner, NULL);
 }

@@ -40,7 +40,7 @@ PG_FUNCTION_INFO_V1(qdb_sql_reload_shared_tables);
 enum
 {
 	DEF_ID = 1, DEF_NAME, DEF_SHARING, DEF_REGION, DEF_REGION_COLUMN, DEF_COUNTERS, DEF_ADDED, DEF_DROPPED,
-	DEF_WRITER, DEF_FIRST_WRITER, DEF_AWAITED_PEER, DEF_LOCAL_REFERENCES
+	DEF_WRITER, DEF_FIRST_WRITER, DEF_AWAITED_PEER, DEF_LOCAL_REFERENCES, DEF_DELETE_WINS
 };
 
 #define DEFINITION_QUERY(more) \
@@ -48,11 +48,12 @@ enum
 	more " FROM quantadb_mm.tables t, quantadb_mm.local l WHERE t.relation::pg_catalog.oid OPERATOR(pg_catalog.=) $1"
 
 static QdbStatement definition_query = {
-	DEFINITION_QUERY("quantadb_mm.writer(t), coalesce(t.writer, l.region), quantadb_mm.awaited_peer(t), quantadb_mm.local_references(t)"),
+	DEFINITION_QUERY("quantadb_mm.writer(t), coalesce(t.writer, l.region), quantadb_mm.awaited_peer(t), quantadb_mm.local_references(t)"
+					 ", t.delete_wins"),
 	1, (const Oid[]) {OIDOID}
 };
 static QdbStatement old_definition_query = {
-	DEFINITION_QUERY("l.region, l.region, NULL::pg_catalog.text, '{}'::pg_catalog.oid[]"),
+	DEFINITION_QUERY("l.region, l.region, NULL::pg_catalog.text, '{}'::pg_catalog.oid[], false"),
 	1, (const Oid[]) {OIDOID}
 };
 static QdbStatement name_query = {
@@ -274,6 +275,7 @@ read_definition(QdbSharedTable *table, Relation rel)
 	table->id = DatumGetInt32(result_datum(DEF_ID));
 	table->name = result_text(DEF_NAME);
 	table->sharing = result_text(DEF_SHARING);
+	table->delete_wins = DatumGetBool(result_datum(DEF_DELETE_WINS));
 	table->region = result_text(DEF_REGION);
 	table->added = DatumGetJsonbPCopy(result_datum(DEF_ADDED));
 	table->dropped = DatumGetJsonbPCopy(result_datum(DEF_DROPPED));

@@ -99,6 +99,7 @@ qdb_sql_carry_version(PG_FUNCTION_ARGS)
 	QdbRowVersion version;
 
 	qdb_decode_version(PG_GETARG_DATUM(1), &version);
+	qdb_version_set_delete_wins(&version, table->delete_wins);
 	if (!PG_GETARG_BOOL(3))
 		qdb_version_forget_totals(&version, table->ncounters);
 	if (!PG_ARGISNULL(2))

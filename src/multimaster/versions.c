@@ -99,6 +99,7 @@ qdb_initial_version(QdbSharedTable *table, const QdbRow *row, QdbRowVersion *ver
 
 	qdb_row_counters(table, row, counters);
 	qdb_version_initial(version, table->first_writer, qdb_initial_clock(table, row), table->ncounters, counters);
+	qdb_version_set_delete_wins(version, table->delete_wins);
 }
 
 bytea *
@@ -127,7 +128,7 @@ void
 qdb_version_from_datum(const QdbSharedTable *table, Datum encoded, QdbRowVersion *version)
 {
 	qdb_decode_version(encoded, version);
-	if (version->ncounters != table->ncounters)
+	if (version->ncounters != table->ncounters || version->delete_wins != table->delete_wins)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("invalid row version for shared table \"%s\"", table->name)));
@@ -221,6 +222,7 @@ qdb_load_version(const QdbSharedTable *table, text *key, QdbStoredVersion *store
 	if (stored->tuple == NULL)
 	{
 		qdb_version_empty(version, table->ncounters);
+		qdb_version_set_delete_wins(version, table->delete_wins);
 		return;
 	}
 	stored->index_key = DatumGetTextPP(values[VERSION_KEY]);

@@ -7,7 +7,8 @@
  * skewed clocks, and with messages delivered in any order and repeatedly.  The
  * test keeps its own record of which write has seen which.  It also removes
  * each rule in turn, and then expects a violation.  Regions are also restored
- * from an earlier state, and continue as new writers.
+ * from an earlier state, and continue as new writers.  Each schedule also runs
+ * for a table in which deletes win.
  *
  *-------------------------------------------------------------------------
  */
@@ -23,7 +24,7 @@
 #define SEEDS		2000
 #define BIT(n)		(UINT64_C(1) << (n))
 
-bool		qdb_rule_off[QDB_NMERGE_RULES];
+bool		qdb_rule_off[QDB_NROW_VERSION_RULES];
 
 /* A region's copy of the row.  A message is a snapshot of one. */
 typedef struct Copy
@@ -35,6 +36,7 @@ typedef struct Copy
 
 static const char *const names[REGIONS] = {"ap", "eu", "us"};
 static bool restored_keeps_name = false;
+static bool delete_wins = false;
 static uint64_t random_state;
 static struct
 {
@@ -44,6 +46,8 @@ static struct
 	char		writers[REGIONS][QDB_NAME_SIZE];
 	int			nwrites;
 	uint64_t	seen_by[STEPS + 1]; /* what each write had seen */
+	QdbWriteStamp stamps[STEPS + 1];
+	uint64_t	deletes;		/* if they win; no row has their values then */
 	uint64_t	replaced;		/* writes that a client has overwritten */
 	uint64_t	reported;		/* writes that were reported as lost */
 	int64_t		increments;
@@ -64,6 +68,43 @@ require(bool condition, const char *violation)
 		world.violation = violation;
 }
 
+static int
+write_of(const QdbWriteStamp *stamp)
+{
+	for (int w = 1; w <= world.nwrites; w++)
+		if (world.stamps[w].clock == stamp->clock && strcmp(world.stamps[w].region, stamp->region) == 0)
+			return w;
+	return 0;
+}
+
+static void
+note_conflict(int lost, const QdbWriteStamp *loser, const QdbWriteStamp *winner)
+{
+	int			won = write_of(winner);
+
+	require(lost != 0 && lost == write_of(loser) && won != 0, "a conflict names the wrong write");
+	require(!(world.seen_by[lost] & BIT(won)) && !(world.seen_by[won] & BIT(lost)),
+			"a later write was reported as a conflict");
+	world.reported |= BIT(lost);
+}
+
+/* If deletes win, the row is the greatest write that has seen all of them; 0 if there is none. */
+static int
+survivor(uint64_t seen)
+{
+	int			best = 0;
+
+	for (int w = 1; w <= world.nwrites; w++)
+	{
+		int64_t		ahead = world.stamps[w].clock - world.stamps[best].clock;
+
+		if ((seen & ~world.deletes & BIT(w)) && (seen & world.deletes & ~world.seen_by[w]) == 0 &&
+			(ahead > 0 || (ahead == 0 && strcmp(world.stamps[w].region, world.stamps[best].region) > 0)))
+			best = w;
+	}
+	return best;
+}
+
 static void
 deliver(const Copy *message, Copy *copy)
 {
@@ -75,14 +116,15 @@ deliver(const Copy *message, Copy *copy)
 	CHECK(qdb_version_encode(&message->version, bytes, &length) && qdb_version_decode(bytes, length, &incoming));
 	CHECK(qdb_version_merge(&copy->version, &incoming, &result));
 	if (result.concurrent)
-	{
-		require(!(world.seen_by[message->write] & BIT(copy->write)) && !(world.seen_by[copy->write] & BIT(message->write)),
-				"a later write was reported as a conflict");
-		world.reported |= BIT(result.incoming_wins ? copy->write : message->write);
-	}
+		note_conflict(result.incoming_wins ? copy->write : message->write, &result.loser, &result.winner);
+	if (result.second_loser.clock != 0)
+		note_conflict(message->write, &result.second_loser, &result.second_winner);
 	if (result.incoming_wins)
 		copy->write = message->write;
 	copy->seen |= message->seen;
+	if (delete_wins && !copy->version.live)
+		copy->write = 0;
+	require(!delete_wins || copy->write == survivor(copy->seen), "the row is not the one that the deletes leave");
 }
 
 static void
@@ -95,6 +137,15 @@ write_row(int region, int64_t now, bool live)
 	copy->write = ++world.nwrites;
 	world.seen_by[copy->write] = copy->seen;
 	copy->seen |= BIT(copy->write);
+	for (uint32_t i = 0; i < copy->version.nentries; i++)
+		if (strcmp(copy->version.entries[i].region, world.writers[region]) == 0)
+			world.stamps[copy->write].clock = copy->version.entries[i].clock;
+	strcpy(world.stamps[copy->write].region, world.writers[region]);
+	if (delete_wins && !live)
+	{
+		world.deletes |= BIT(copy->write);
+		copy->write = 0;
+	}
 }
 
 /* The messages that the region has sent remain, so all of its writes survive in the others. */
@@ -135,6 +186,16 @@ step(int64_t time, bool deletes)
 	world.messages[world.nmessages++] = *copy;
 }
 
+static bool
+same_bytes(const QdbRowVersion *a, const QdbRowVersion *b)
+{
+	uint8_t		bytes[2][QDB_ROW_VERSION_MAX_BYTES];
+	uint32_t	lengths[2] = {sizeof(bytes[0]), sizeof(bytes[1])};
+
+	return qdb_version_encode(a, bytes[0], &lengths[0]) && qdb_version_encode(b, bytes[1], &lengths[1]) &&
+		lengths[0] == lengths[1] && memcmp(bytes[0], bytes[1], lengths[0]) == 0;
+}
+
 static const char *
 simulate(uint64_t seed)
 {
@@ -146,6 +207,7 @@ simulate(uint64_t seed)
 	for (int i = 0; i < REGIONS; i++)
 	{
 		qdb_version_empty(&world.regions[i].version, 1);
+		qdb_version_set_delete_wins(&world.regions[i].version, delete_wins);
 		strcpy(world.writers[i], names[i]);
 	}
 	for (int time = 0; time < STEPS; time++)
@@ -159,12 +221,14 @@ simulate(uint64_t seed)
 			deliver(&world.messages[(start + m) % world.nmessages], &world.regions[i]);
 		require(copy->write == first->write && copy->version.live == first->version.live, "the rows differ");
 		require(qdb_version_counter(&copy->version, 0) == qdb_version_counter(&first->version, 0), "the counters differ");
+		require(same_bytes(&copy->version, &first->version), "the versions differ");
 	}
 	require(deletes || qdb_version_counter(&first->version, 0) == world.increments, "an increment was lost");
 	for (int w = 1; w <= world.nwrites; w++)
 	{
 		require(!(world.seen_by[w] & BIT(first->write)), "a write lost against one that it had seen");
-		require(w == first->write || ((world.replaced | world.reported) & BIT(w)), "a write was lost silently");
+		require(w == first->write || ((world.replaced | world.reported | world.deletes) & BIT(w)),
+				"a write was lost silently");
 	}
 	return world.violation;
 }
@@ -183,17 +247,26 @@ regions_converge_and_report_every_lost_write(void)
 }
 
 static void
+a_delete_wins_against_every_concurrent_write(void)
+{
+	delete_wins = true;
+	regions_converge_and_report_every_lost_write();
+	delete_wins = false;
+}
+
+static void
 each_removed_merge_rule_is_detected(void)
 {
-	for (int rule = 0; rule < QDB_NMERGE_RULES; rule++)
+	for (int rule = 0; rule < QDB_NROW_VERSION_RULES; rule++)
 	{
 		const char *violation = NULL;
 		int			seed = 0;
 
+		delete_wins = rule >= QDB_NMERGE_RULES;
 		qdb_rule_off[rule] = true;
 		while (violation == NULL && seed < SEEDS)
 			violation = simulate((uint64_t) ++seed);
-		qdb_rule_off[rule] = false;
+		qdb_rule_off[rule] = delete_wins = false;
 		printf("# without rule %d, seed %d: %s\n", rule, seed, violation != NULL ? violation : "no violation");
 		CHECK(violation != NULL);
 	}
@@ -209,6 +282,7 @@ the_largest_version_fits_and_no_more(void)
 	QdbRowVersion version;
 
 	qdb_version_empty(&version, QDB_MAX_COUNTERS);
+	qdb_version_set_delete_wins(&version, true);
 	for (int i = 0; i < QDB_MAX_ROW_REGIONS; i++)
 	{
 		snprintf(region, sizeof(region), "%063d", i);
@@ -233,7 +307,9 @@ damaged_versions_are_decoded_strictly(void)
 		uint32_t	again_length = sizeof(again);
 		QdbRowVersion decoded;
 
+		delete_wins = seed % 40 >= 20;
 		simulate(seed % 20);
+		delete_wins = false;
 		random_state = seed;
 		CHECK(qdb_version_encode(&world.regions[0].version, bytes, &length));
 		CHECK(!qdb_version_decode(bytes, draw(length), &decoded));
@@ -303,12 +379,60 @@ sharing_again_counts_each_increment_once(void)
 	CHECK(local.ncounters == 2 && qdb_version_counter(&local, 0) == 0 && qdb_version_winner(&local).clock == result.winner.clock);
 }
 
+static void
+sharing_again_keeps_the_deletes(void)
+{
+	QdbRowVersion deleted;
+	QdbRowVersion updated;
+	QdbRowVersion local;
+	QdbMergeResult result;
+
+	/* The option is turned on after a delete. */
+	qdb_version_initial(&deleted, "eu", 1, 0, NULL);
+	updated = deleted;
+	CHECK(qdb_version_write(&deleted, "eu", 0, false) && qdb_version_write(&updated, "us", INT64_C(1) << 40, true));
+	qdb_version_set_delete_wins(&deleted, true);
+	qdb_version_set_delete_wins(&updated, true);
+	CHECK(qdb_version_merge(&deleted, &updated, &result) && result.concurrent && !deleted.live);
+
+	/* A row that was inserted while the table was not shared has seen that delete. */
+	local = deleted;
+	CHECK(qdb_version_restart(&local, "eu#00000001", 1, 0, NULL));
+	CHECK(qdb_version_merge(&local, &deleted, &result) && !result.concurrent && local.live);
+	CHECK(qdb_version_merge(&local, &updated, &result) && !result.incoming_wins);
+
+	/* A row that is missing comes back with any write. */
+	qdb_version_forget_writes(&local);
+	CHECK(qdb_version_merge(&local, &updated, &result) && result.incoming_wins && local.live);
+
+	/* Without the option, the key stays deleted. */
+	qdb_version_set_delete_wins(&deleted, false);
+	qdb_version_initial(&local, "us#00000001", 1, 0, NULL);
+	CHECK(qdb_version_merge(&local, &deleted, &result) && !local.live);
+}
+
+static void
+versions_without_the_option_keep_their_bytes(void)
+{
+	static const uint8_t expected[] = {1, 0, 0, 1, 2, 0, 101, 117, 0, 0, 0, 0, 1, 0, 0, 0};
+	uint8_t		bytes[QDB_ROW_VERSION_MAX_BYTES];
+	uint32_t	length = sizeof(bytes);
+	QdbRowVersion version;
+
+	qdb_version_initial(&version, "eu", 1, 0, NULL);
+	CHECK(qdb_version_write(&version, "eu", 0, false) && qdb_version_encode(&version, bytes, &length));
+	CHECK(length == sizeof(expected) && memcmp(bytes, expected, length) == 0);
+}
+
 static const Test tests[] = {
 	TEST(regions_converge_and_report_every_lost_write),
+	TEST(a_delete_wins_against_every_concurrent_write),
 	TEST(each_removed_merge_rule_is_detected),
 	TEST(a_restored_region_must_be_a_new_writer),
 	TEST(writers_belong_to_their_region),
 	TEST(sharing_again_counts_each_increment_once),
+	TEST(sharing_again_keeps_the_deletes),
+	TEST(versions_without_the_option_keep_their_bytes),
 	TEST(the_largest_version_fits_and_no_more),
 	TEST(damaged_versions_are_decoded_strictly),
 };

@@ -14,6 +14,7 @@ SET LOCAL quote_all_identifiers = off;
 -- A dump of 0.3.0 lacks the new columns.  Every table in which rows are updated or deleted has a
 -- replica identity, because a publication of all tables includes it.
 ALTER TABLE quantadb_mm.tables
+	ADD delete_wins bool NOT NULL DEFAULT false,	-- also part of "sharing"
 	ADD writer text,				-- chosen at the time of sharing; null means the region's name
 	ADD place text,					-- quantadb_mm.place() at that time
 	ADD awaits jsonb NOT NULL DEFAULT '{}';		-- no writes until these tables are shared; each with the peer that has it

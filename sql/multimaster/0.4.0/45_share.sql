@@ -78,7 +78,8 @@ CREATE FUNCTION quantadb_mm.carry_versions(t quantadb_mm.tables, same_counters b
 LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off SET enable_nestloop = off AS $$
 	UPDATE quantadb_mm.versions v SET version = quantadb_mm.carry_version(t.name, v.version, r.data, same_counters), live = v.live OR r.key IS NOT NULL
 	FROM quantadb_mm.versions o LEFT JOIN quantadb_mm.rows(t.name) r ON r.key = coalesce(o.long_key, o.key)
-	WHERE v.table_id = t.id AND o.table_id = t.id AND v.key = o.key AND o.key <> '' AND (r.key IS NOT NULL OR NOT same_counters)
+	WHERE v.table_id = t.id AND o.table_id = t.id AND v.key = o.key AND o.key <> '' AND (r.key IS NOT NULL OR NOT same_counters
+		OR (get_byte(v.version, 0) = 2) <> t.delete_wins)	-- see QDB_DELETE_WINS_FORMAT
 $$;
 COMMENT ON FUNCTION quantadb_mm.carry_versions IS 'make the rows of a table that is shared again count as rows from before the sharing';
 
@@ -102,10 +103,30 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.check_totals IS 'raise an error if sharing a table again could count increments twice';
 
-CREATE OR REPLACE FUNCTION quantadb_share(relation regclass, kind text, by text DEFAULT NULL, counters text[] DEFAULT '{}') RETURNS void
+CREATE FUNCTION quantadb_mm.with_delete_wins(t quantadb_mm.tables, delete_wins bool) RETURNS quantadb_mm.tables
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+	IF delete_wins IS NULL THEN
+		RAISE null_value_not_allowed USING
+			MESSAGE = 'argument "delete_wins" must not be null', HINT = 'Pass true or false.';
+	ELSIF delete_wins AND t.kind <> 'latest' THEN
+		RAISE invalid_parameter_value USING
+			MESSAGE = 'argument "delete_wins" is allowed only for a table of kind "latest"',
+			HINT = 'Each row of this table has one writer, so no write is concurrent with a delete.';
+	END IF;
+	t.delete_wins := delete_wins;
+	t.sharing := t.sharing || CASE WHEN delete_wins THEN ' delete wins' ELSE '' END;
+	RETURN t;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.with_delete_wins IS 'validate that argument of quantadb_share(), and add it to a table';
+
+-- Argument delete_wins has no default, so a call without it finds only the function with four arguments.
+CREATE FUNCTION quantadb_share(relation regclass, kind text, delete_wins bool,
+	by text DEFAULT NULL, counters text[] DEFAULT '{}') RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-	t quantadb_mm.tables := quantadb_mm.describe_table($1, $2, $3, $4);
+	t quantadb_mm.tables := quantadb_mm.with_delete_wins(quantadb_mm.describe_table($1, $2, $4, $5), $3);
 	existing quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE s.relation = $1);
 	peers jsonb;
 	former quantadb_mm.former;
@@ -120,7 +141,7 @@ BEGIN
 		-- The peers are asked before any lock is taken, since they may be slow.
 		peers := quantadb_mm.describe_peers();
 		EXECUTE format('LOCK %s IN SHARE ROW EXCLUSIVE MODE', t.relation);
-		t := quantadb_mm.describe_table($1, $2, $3, $4);
+		t := quantadb_mm.with_delete_wins(quantadb_mm.describe_table($1, $2, $4, $5), $3);
 		t.name := coalesce((SELECT min(quantadb_mm.name_on_peer(t.relation, value)) FROM jsonb_each(peers)), t.name);
 		existing := (SELECT s FROM quantadb_mm.tables s WHERE s.relation = t.relation OR s.name = t.name LIMIT 1);
 	END IF;
@@ -137,9 +158,10 @@ BEGIN
 	EXECUTE format('ALTER TABLE %s ENABLE ALWAYS TRIGGER quantadb_capture, ENABLE ALWAYS TRIGGER quantadb_no_truncate', t.relation);
 	LOCK quantadb_mm.tables IN EXCLUSIVE MODE;
 	former := quantadb_mm.resume(t, peers);
-	INSERT INTO quantadb_mm.tables (id, name, relation, kind, key, region_column, counters, sharing, columns, writer, place)
+	INSERT INTO quantadb_mm.tables (id, name, relation, kind, key, region_column, counters, sharing, columns, writer, place,
+		delete_wins)
 	VALUES (coalesce(former.table_id, nextval('quantadb_mm.tables_id_seq')), t.name, t.relation, t.kind, t.key, t.region_column, t.counters,
-		t.sharing, t.columns, quantadb_mm.writer_name(gen_random_uuid()::text), quantadb_mm.place())
+		t.sharing, t.columns, quantadb_mm.writer_name(gen_random_uuid()::text), quantadb_mm.place(), t.delete_wins)
 	RETURNING * INTO t;
 	INSERT INTO quantadb_mm.descriptions VALUES (t.id, quantadb_mm.facts(t));
 	PERFORM quantadb_mm.note_writers(t.id, jsonb_build_object(t.writer, quantadb_mm.region_name())), quantadb_mm.reload();
@@ -150,6 +172,14 @@ BEGIN
 	PERFORM quantadb_mm.await_family(t, p.key, p.value) FROM jsonb_each(peers) p WHERE quantadb_mm.lacks_own_writes(t, p.value);
 	PERFORM quantadb_mm.send_offer(t, NULL, false);
 END
+$$;
+COMMENT ON FUNCTION quantadb_share(regclass, text, bool, text, text[]) IS
+	'replicate a table, and choose whether a delete wins against every concurrent write';
+
+CREATE OR REPLACE FUNCTION quantadb_share(relation regclass, kind text,
+	by text DEFAULT NULL, counters text[] DEFAULT '{}') RETURNS void
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	SELECT @extschema@.quantadb_share($1, $2, false, $3, $4)
 $$;
 
 CREATE FUNCTION quantadb_mm.forget_versions(table_id int) RETURNS void
@@ -238,12 +268,13 @@ $$;
 
 -- After the first wait, every region that shares the table has the deletes.  After the second, every write
 -- that a region made before it had them has arrived here.  A key with counters must keep its totals.
+-- If deletes win, an insert must name the deletes that it has seen, or it would lose in a region that still has them.
 CREATE OR REPLACE FUNCTION quantadb_purge_deleted(timeout interval DEFAULT '1 min') RETURNS bigint
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	deleted CURSOR FOR
 		SELECT t.id, t.name, v.key, v.version FROM quantadb_mm.versions v JOIN quantadb_mm.tables t ON t.id = v.table_id
-		WHERE NOT v.live AND v.key <> '' AND t.counters = '{}';
+		WHERE NOT v.live AND v.key <> '' AND t.counters = '{}' AND NOT t.delete_wins;
 	candidate record;
 	lacking text[];
 	clocks jsonb := '{}';			-- by table and writer

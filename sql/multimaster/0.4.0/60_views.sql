@@ -66,3 +66,6 @@ COMMENT ON COLUMN quantadb_peers.held_error IS 'error of that change';
 COMMENT ON COLUMN quantadb_peers.held_row IS 'row of that change, if the current user can read the table';
 COMMENT ON COLUMN quantadb_peers.differing_rows IS 'rows of this region that the peer was found to lack, or to have with other values';
 COMMENT ON COLUMN quantadb_peers.compared_at IS 'every shared table has been compared with the peer at this time or later';
+
+CREATE OR REPLACE VIEW quantadb_shared_tables AS
+SELECT name AS table_name, relation, kind, key, region_column, counters, delete_wins FROM quantadb_mm.tables;

@@ -51,6 +51,7 @@ BEGIN
 END
 $$;
 REVOKE ALL ON FUNCTION quantadb_unshare(regclass, bool), quantadb_retry_changes, quantadb_discard_change FROM PUBLIC;
+REVOKE ALL ON FUNCTION quantadb_share(regclass, text, bool, text, text[]) FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_mm.unfinished, quantadb_mm.other_states TO quantadb_peer;
 
 -- Names and types are recorded as text.
@@ -60,7 +61,7 @@ ALTER FUNCTION quantadb_mm.check_rewrite SET quote_all_identifiers = off;
 ALTER FUNCTION quantadb_mm.describe SET quote_all_identifiers = off;
 ALTER FUNCTION quantadb_mm.check_subscriber SET quote_all_identifiers = off;
 ALTER FUNCTION quantadb_mm.subscribe SET quote_all_identifiers = off;
-ALTER FUNCTION quantadb_share SET quote_all_identifiers = off;
+ALTER FUNCTION quantadb_share(regclass, text, bool, text, text[]) SET quote_all_identifiers = off;
 ALTER FUNCTION quantadb_unshare(regclass, bool) SET quote_all_identifiers = off;
 
 CREATE EVENT TRIGGER quantadb_check_index ON ddl_command_start WHEN TAG IN ('CREATE INDEX') EXECUTE FUNCTION quantadb_mm.check_concurrent_index();

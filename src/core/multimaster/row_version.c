@@ -74,8 +74,8 @@ clock_after(int64_t previous, int64_t now)
 	return now > previous ? now : previous + 1;
 }
 
-QdbWriteStamp
-qdb_version_winner(const QdbRowVersion *version)
+static QdbWriteStamp
+greatest_write(const QdbRowVersion *version)
 {
 	const QdbRegionEntry *best = &no_entry;
 
@@ -84,6 +84,33 @@ qdb_version_winner(const QdbRowVersion *version)
 		if (version->entries[i].clock > 0 && version->entries[i].clock >= best->clock)
 			best = &version->entries[i];
 	return make_stamp(best->region, best->clock);
+}
+
+/* The greatest delete of a version that the other one, if any, lacks. */
+static QdbWriteStamp
+greatest_delete(const QdbRowVersion *version, const QdbRowVersion *other)
+{
+	const QdbRegionEntry *best = &no_entry;
+
+	for (uint32_t i = 0; i < version->nentries; i++)
+	{
+		const QdbRegionEntry *entry = &version->entries[i];
+		int64_t		known = other != NULL ? find_entry(other, entry->region)->deleted : 0;
+
+		if (entry->deleted > known && entry->deleted >= best->deleted)
+			best = entry;
+	}
+	return make_stamp(best->region, best->deleted);
+}
+
+QdbWriteStamp
+qdb_version_winner(const QdbRowVersion *version)
+{
+	if (!QDB_KEEPS(QDB_DELETE_NAMED_WINNER, version->delete_wins))
+		return greatest_write(version);
+	if (!version->live)
+		return greatest_delete(version, NULL);
+	return make_stamp(version->source, find_entry(version, version->source)->clock);
 }
 
 int64_t
@@ -100,6 +127,8 @@ void
 qdb_version_empty(QdbRowVersion *version, uint32_t ncounters)
 {
 	version->live = false;
+	version->delete_wins = false;
+	version->source[0] = '\0';
 	version->ncounters = ncounters;
 	version->nentries = 0;
 }
@@ -126,7 +155,25 @@ qdb_version_forget_writes(QdbRowVersion *version)
 {
 	version->live = false;
 	for (uint32_t i = 0; i < version->nentries; i++)
-		version->entries[i].clock = 0;
+		version->entries[i].clock = version->entries[i].deleted = 0;
+}
+
+void
+qdb_version_set_delete_wins(QdbRowVersion *version, bool delete_wins)
+{
+	QdbWriteStamp winner;
+
+	if (version->delete_wins == delete_wins)
+		return;
+	winner = qdb_version_winner(version);
+	version->delete_wins = delete_wins;
+	strcpy(version->source, winner.region);
+	for (uint32_t i = 0; i < version->nentries; i++)
+	{
+		QdbRegionEntry *entry = &version->entries[i];
+
+		entry->deleted = delete_wins && !version->live && strcmp(entry->region, winner.region) == 0 ? winner.clock : 0;
+	}
 }
 
 void
@@ -163,10 +210,12 @@ qdb_version_restart(QdbRowVersion *version, const char *region, int64_t clock, i
 
 	if (!version->live)
 		cancel_totals(version);
-	qdb_version_forget_writes(version);
+	for (uint32_t i = 0; i < version->nentries; i++)
+		version->entries[i].clock = version->entries[i].deleted;
 	if ((own = make_entry(version, region)) == NULL)
 		return false;
 	own->clock = clock;
+	strcpy(version->source, region);
 	version->live = true;
 	return qdb_version_count(version, region, now, counters);
 }
@@ -174,7 +223,7 @@ qdb_version_restart(QdbRowVersion *version, const char *region, int64_t clock, i
 bool
 qdb_version_write(QdbRowVersion *version, const char *region, int64_t now, bool live)
 {
-	int64_t		greatest = qdb_version_winner(version).clock;
+	int64_t		greatest = greatest_write(version).clock;
 	QdbRegionEntry *own = make_entry(version, region);
 
 	if (own == NULL)
@@ -183,6 +232,9 @@ qdb_version_write(QdbRowVersion *version, const char *region, int64_t now, bool 
 	if (live && !version->live)
 		cancel_totals(version);
 	version->live = live;
+	strcpy(version->source, region);
+	if (version->delete_wins && !live)
+		own->deleted = own->clock;
 	return true;
 }
 
@@ -242,6 +294,41 @@ unseen_increment(const QdbRowVersion *live, const QdbRowVersion *deleted)
 	return make_stamp(latest->region, latest->added.clock);
 }
 
+/*
+ * If deletes win, the clocks decide only between two rows that have seen the same
+ * deletes.  Correct the result for all other cases.
+ */
+static void
+judge_deletes(const QdbRowVersion *local, const QdbRowVersion *incoming, QdbMergeResult *result)
+{
+	QdbWriteStamp ours = qdb_version_winner(local);
+	QdbWriteStamp theirs = qdb_version_winner(incoming);
+	QdbWriteStamp we_missed = greatest_delete(incoming, local);
+	QdbWriteStamp they_missed = greatest_delete(local, incoming);
+	bool		ours_stays = local->live && we_missed.clock == 0;
+	bool		theirs_stays = incoming->live && they_missed.clock == 0;
+	bool		wins = theirs_stays || (local->live && !ours_stays);
+
+	if (ours_stays && theirs_stays)
+		return;
+	result->incoming_wins = wins;
+	result->same_write = false;
+	result->concurrent = wins ? local->live && !has_seen(incoming, &ours) : incoming->live && !has_seen(local, &theirs);
+	result->loser = !result->concurrent ? make_stamp("", 0) : wins ? ours : theirs;
+	if (ours_stays || theirs_stays)
+	{
+		result->winner = wins ? theirs : ours;
+		return;
+	}
+	result->winner = wins ? we_missed : incoming->live ? they_missed : ours;
+	result->both_lose = QDB_KEEPS(QDB_DELETE_BOTH_LOSE, local->live && incoming->live);
+	if (QDB_KEEPS(QDB_DELETE_BOTH_REPORTED, result->both_lose))
+	{
+		result->second_loser = theirs;
+		result->second_winner = they_missed;
+	}
+}
+
 /* Decide between the two versions, before they are merged. */
 static void
 judge(const QdbRowVersion *local, const QdbRowVersion *incoming, QdbMergeResult *result)
@@ -262,9 +349,11 @@ judge(const QdbRowVersion *local, const QdbRowVersion *incoming, QdbMergeResult 
 	result->winner = wins ? theirs : ours;
 	if (result->concurrent)
 		result->loser = wins ? ours : theirs;
-	if (wins && local->live && !incoming->live)
+	if (QDB_KEEPS(QDB_DELETE_WINS, local->delete_wins))
+		judge_deletes(local, incoming, result);
+	if (result->incoming_wins && local->live && !incoming->live)
 		result->lost_increment = unseen_increment(local, incoming);
-	else if (!wins && !local->live && incoming->live)
+	else if (!result->incoming_wins && !local->live && incoming->live)
 		result->lost_increment = unseen_increment(incoming, local);
 }
 
@@ -284,6 +373,11 @@ qdb_version_merge(QdbRowVersion *local, const QdbRowVersion *incoming, QdbMergeR
 			ours->clock = theirs->clock;
 			result->changed = true;
 		}
+		if (theirs->deleted > ours->deleted && (QDB_KEEPS(QDB_DELETE_ALL_KEPT, true) || result->incoming_wins))
+		{
+			ours->deleted = theirs->deleted;
+			result->changed = true;
+		}
 		if (QDB_KEEPS(QDB_MERGE_REGION_TOTALS, true) || result->incoming_wins)
 		{
 			result->changed |= merge_totals(&ours->added, &theirs->added, local->ncounters);
@@ -292,7 +386,8 @@ qdb_version_merge(QdbRowVersion *local, const QdbRowVersion *incoming, QdbMergeR
 	}
 	if (result->incoming_wins)
 	{
-		local->live = incoming->live;
+		local->live = incoming->live && !result->both_lose;
+		strcpy(local->source, incoming->source);
 		result->changed = true;
 	}
 	return true;
@@ -320,13 +415,17 @@ static void
 walk_version(QdbWalker *w, void *fields)
 {
 	QdbRowVersion *version = fields;
-	uint8_t		format = QDB_ROW_VERSION_FORMAT;
+	uint8_t		format = version->delete_wins ? QDB_DELETE_WINS_FORMAT : QDB_ROW_VERSION_FORMAT;
 	uint32_t	ncounters;
 	uint32_t	nentries;
 	bool		written = false;
 
 	qdb_walk_u8(w, &format);
+	if (!w->writing)
+		version->delete_wins = format == QDB_DELETE_WINS_FORMAT;
 	qdb_walk_bool(w, &version->live);
+	if (version->delete_wins && version->live)
+		qdb_walk_text(w, version->source, sizeof(version->source));
 	ncounters = qdb_walk_short_count(w, &version->ncounters, QDB_MAX_COUNTERS);
 	nentries = qdb_walk_short_count(w, &version->nentries, QDB_MAX_ROW_REGIONS);
 	for (uint32_t i = 0; i < nentries; i++)
@@ -337,12 +436,16 @@ walk_version(QdbWalker *w, void *fields)
 			*entry = no_entry;
 		qdb_walk_text(w, entry->region, sizeof(entry->region));
 		walk_clock(w, &entry->clock);
+		if (version->delete_wins)
+			walk_clock(w, &entry->deleted);
+		w->bad |= entry->deleted > entry->clock;
 		walk_totals(w, &entry->added, ncounters);
 		walk_totals(w, &entry->canceled, ncounters);
 		w->bad |= i > 0 && strcmp(entry[-1].region, entry->region) >= 0;
 		written |= entry->clock > 0;
 	}
-	w->bad |= format != QDB_ROW_VERSION_FORMAT || !written;
+	w->bad |= (format != QDB_ROW_VERSION_FORMAT && format != QDB_DELETE_WINS_FORMAT) || !written;
+	w->bad = w->bad || (version->delete_wins && qdb_version_winner(version).clock == 0);
 }
 
 bool

@@ -13,6 +13,12 @@
  * it added, and the value of the column is the sum.  Inserting a deleted key
  * again cancels the totals that the inserting region has seen.
  *
+ * If deletes win in the table, the vector also has each region's last delete.  A
+ * row exists only if its write had seen all of them, and the greatest such write
+ * provides it.  A greater entry may have lost against a delete, so the version
+ * names the winner.  Versions are thus ordered by their sets of deletes first, and
+ * two whose sets do not include each other merge into a deleted row.
+ *
  * An entry claims to include all earlier writes under its name.  A region that
  * may have forgotten some of its writes therefore continues under another name.
  * The "region" of an entry is such a writer: the region's name, optionally
@@ -26,6 +32,7 @@
 #include "core/state/state.h"
 
 #define QDB_ROW_VERSION_FORMAT		1
+#define QDB_DELETE_WINS_FORMAT		2
 #define QDB_MAX_ROW_REGIONS			32
 #define QDB_MAX_COUNTERS			8
 #define QDB_ROW_VERSION_MAX_BYTES	8192
@@ -52,13 +59,16 @@ typedef struct QdbRegionEntry
 {
 	char		region[QDB_NAME_SIZE];
 	int64_t		clock;			/* of the region's last write; 0: none */
+	int64_t		deleted;		/* of its last delete, if deletes win */
 	QdbTotals	added;
 	QdbTotals	canceled;		/* by a later insert of the same key */
 } QdbRegionEntry;
 
 typedef struct QdbRowVersion
 {
-	bool		live;			/* the greatest write was not a delete */
+	bool		live;			/* the winning write was not a delete */
+	bool		delete_wins;
+	char		source[QDB_NAME_SIZE];	/* of a live row, if deletes win */
 	uint32_t	ncounters;
 	uint32_t	nentries;
 	QdbRegionEntry entries[QDB_MAX_ROW_REGIONS];	/* sorted by region */
@@ -81,6 +91,10 @@ typedef struct QdbMergeResult
 	QdbWriteStamp loser;		/* set if concurrent */
 	QdbWriteStamp lost_increment;	/* one that the winning delete had not
 									 * seen */
+	bool		both_lose;		/* two rows have each missed a delete, so the
+								 * incoming version wins without its row */
+	QdbWriteStamp second_loser; /* the incoming write then */
+	QdbWriteStamp second_winner;	/* and a delete that it had missed */
 } QdbMergeResult;
 
 /* The version of a key that has never existed. */
@@ -99,6 +113,9 @@ extern void qdb_version_forget_writes(QdbRowVersion *version);
 /* Drop the totals, for a table that now has other counters. */
 extern void qdb_version_forget_totals(QdbRowVersion *version, uint32_t ncounters);
 
+/* Make deletes win in a new version or one of an earlier sharing, or end that. */
+extern void qdb_version_set_delete_wins(QdbRowVersion *version, bool delete_wins);
+
 /* Is this one of the names under which the region writes? */
 extern bool qdb_writer_is_of(const char *writer, const char *region);
 
@@ -106,7 +123,8 @@ extern bool qdb_writer_is_of(const char *writer, const char *region);
 
 /*
  * Like qdb_version_initial(), for a table that is shared again.  The totals
- * remain, and the change of the counters since counts as this writer's.
+ * remain, and the change of the counters since counts as this writer's.  If
+ * deletes win, the row has seen those of the version.
  */
 extern bool qdb_version_restart(QdbRowVersion *version, const char *region, int64_t clock, int64_t now, const int64_t *counters);
 
@@ -116,7 +134,7 @@ extern bool qdb_version_write(QdbRowVersion *version, const char *region, int64_
 /* Record that this region has changed the counters to these values. */
 extern bool qdb_version_count(QdbRowVersion *version, const char *region, int64_t now, const int64_t *counters);
 
-/* Merge a peer's version, which has the same number of counters, into the local one. */
+/* Merge a peer's version, which has the same counters and option, into the local one. */
 extern bool qdb_version_merge(QdbRowVersion *local, const QdbRowVersion *incoming, QdbMergeResult *result);
 
 extern QdbWriteStamp qdb_version_winner(const QdbRowVersion *version);

@@ -11,7 +11,7 @@
 
 #include "core/rules.h"
 
-bool		qdb_rule_off[QDB_NMERGE_RULES];
+bool		qdb_rule_off[QDB_NROW_VERSION_RULES];
 
 static const char *const names[] = {
 	[QDB_MERGE_CLOCK_ABOVE] = "clock_above",
