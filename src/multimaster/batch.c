@@ -19,15 +19,22 @@
 
 #define MAX_DEADLOCKS		10
 
-/* Other messages come last, because they can act on the rows of their transaction. */
+/*
+ * The passes over the messages about tables with several writers.  Other messages
+ * come last, because they can act on the rows of their transaction.
+ */
 typedef enum Pass
 {
-	ROWS, FINAL_ROWS, OTHER_MESSAGES
+	ROWS, FINAL_ROWS, PARENTS, OTHER_MESSAGES
 } Pass;
 
 static QdbStatement message_call = {
 	"SELECT quantadb_mm.receive_message($1, $2, $3, $4)",
 	4, (const Oid[]) {TEXTOID, CHAROID, TEXTOID, JSONBOID}
+};
+static QdbStatement home_message_call = {
+	"SELECT quantadb_mm.receive_home_message($1, $2, $3, $4, $5)",
+	5, (const Oid[]) {TEXTOID, CHAROID, TEXTOID, TEXTOID, JSONBOID}
 };
 
 /* The batch belongs to the current memory context and resource owner, and spills to disk. */
@@ -42,8 +49,16 @@ qdb_new_batch(void)
 		columns = lappend(columns, makeNullConst(types[i], -1, InvalidOid));
 	batch->messages = tuplestore_begin_heap(false, false, work_mem);
 	batch->slot = MakeSingleTupleTableSlot(ExecTypeFromExprList(columns), &TTSOpsMinimalTuple);
-	batch->only_rows = true;
 	return batch;
+}
+
+static bool
+is_home_sharing(Datum sharing)
+{
+	char		start[sizeof("home")];
+
+	text_to_cstring_buffer(DatumGetTextPP(sharing), start, sizeof(start));
+	return qdb_is_home_sharing(start);
 }
 
 void
@@ -51,11 +66,22 @@ qdb_add_message(QdbBatch *batch, Datum *values, bool *nulls)
 {
 	if (nulls[QDB_CHANGE_ORIGIN] || nulls[QDB_CHANGE_KIND] || nulls[QDB_CHANGE_TABLE] || nulls[QDB_CHANGE_SHARING])
 		elog(ERROR, "incomplete message in quantadb_mm.changes");
-	batch->only_rows &= DatumGetChar(values[QDB_CHANGE_KIND]) == QDB_CHANGE_KIND_ROW;
+	if (is_home_sharing(values[QDB_CHANGE_SHARING]))
+		batch->has_home_messages = true;
+	else if (DatumGetChar(values[QDB_CHANGE_KIND]) == QDB_CHANGE_KIND_ROW)
+		batch->has_rows = true;
+	else
+		batch->has_other_messages = true;
 	tuplestore_putvalues(batch->messages, batch->slot->tts_tupleDescriptor, values, nulls);
 }
 
-/* Call tuplestore_rescan() to start over. */
+void
+qdb_rewind_batch(QdbBatch *batch)
+{
+	tuplestore_rescan(batch->messages);
+	batch->position = 0;
+}
+
 bool
 qdb_next_message(QdbBatch *batch)
 {
@@ -66,6 +92,7 @@ qdb_next_message(QdbBatch *batch)
 	CHECK_FOR_INTERRUPTS();
 	if (found)
 		slot_getallattrs(batch->slot);
+	batch->position = found ? batch->position + 1 : 0;
 	return found;
 }
 
@@ -82,17 +109,30 @@ message_kind(const QdbBatch *batch)
 }
 
 static bool
-has_current_table(const QdbBatch *batch, const List *names)
+has_name(const List *names, const char *name, size_t length)
 {
-	const text *name = DatumGetTextPP(batch->slot->tts_values[QDB_CHANGE_TABLE]);
 	ListCell   *cell;
 
 	foreach(cell, names)
 	{
-		if (strlen(lfirst(cell)) == VARSIZE_ANY_EXHDR(name) && memcmp(lfirst(cell), VARDATA_ANY(name), VARSIZE_ANY_EXHDR(name)) == 0)
+		if (strlen(lfirst(cell)) == length && memcmp(lfirst(cell), name, length) == 0)
 			return true;
 	}
 	return false;
+}
+
+static bool
+has_current_table(const QdbBatch *batch, const List *names)
+{
+	const text *name = DatumGetTextPP(batch->slot->tts_values[QDB_CHANGE_TABLE]);
+
+	return has_name(names, VARDATA_ANY(name), VARSIZE_ANY_EXHDR(name));
+}
+
+bool
+qdb_is_home_message(const QdbBatch *batch)
+{
+	return is_home_sharing(batch->slot->tts_values[QDB_CHANGE_SHARING]);
 }
 
 /* The messages that start and stop a copy, and keep it going, overtake held changes, which may need the rest of that copy. */
@@ -105,6 +145,8 @@ qdb_is_unordered(const QdbBatch *batch)
 bool
 qdb_is_left_out(const QdbBatch *batch)
 {
+	if (qdb_is_home_message(batch))
+		return has_name(batch->held, QDB_HOME_QUEUE, strlen(QDB_HOME_QUEUE));
 	return has_current_table(batch, qdb_is_unordered(batch) ? batch->stuck : batch->held);
 }
 
@@ -153,48 +195,168 @@ is_for_us(const QdbSharedTable *table, const char *origin, const char *target)
 	return target == NULL || (target[0] == '\0' ? qdb_extension_is_updated() : strcmp(target, table->region) == 0);
 }
 
-static void
-apply_message(QdbBatch *batch, QdbMergeStep step)
+static const char *
+since_of(const char *sharing)
 {
-	const Datum *values = batch->slot->tts_values;
-	const char *origin = qdb_message_text(batch, QDB_CHANGE_ORIGIN);
-	const char *sharing = qdb_message_text(batch, QDB_CHANGE_SHARING);
+	const char *since = strstr(sharing, " since ");
+
+	return since != NULL ? since : "";
+}
+
+/*
+ * The table that the current message is about; NULL if we ignore the message.
+ *
+ * That includes a message from before or after replicated DDL has created the table
+ * again or changed its kind.  Both request a copy, and so does sharing a table.
+ */
+static QdbSharedTable *
+addressed_table(const QdbBatch *batch)
+{
 	QdbSharedTable *table = qdb_shared_table_named(qdb_message_text(batch, QDB_CHANGE_TABLE));
 
-	/* Sharing the table later requests a copy, which includes this change. */
-	if (table == NULL || !is_for_us(table, origin, qdb_message_text(batch, QDB_CHANGE_TARGET)))
-		return;
+	if (table == NULL ||
+		!is_for_us(table, qdb_message_text(batch, QDB_CHANGE_ORIGIN), qdb_message_text(batch, QDB_CHANGE_TARGET)) ||
+		strcmp(since_of(qdb_message_text(batch, QDB_CHANGE_SHARING)), since_of(table->sharing)) != 0)
+		return NULL;
+	return table;
+}
+
+void
+qdb_check_sharing(const QdbBatch *batch, const QdbSharedTable *table)
+{
+	const char *sharing = qdb_message_text(batch, QDB_CHANGE_SHARING);
+
 	if (strcmp(sharing, table->sharing) != 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("table \"%s\" is shared differently in region \"%s\"", table->name, origin),
+				 errmsg("table \"%s\" is shared differently in region \"%s\"",
+						table->name, qdb_message_text(batch, QDB_CHANGE_ORIGIN)),
 				 errdetail("It is \"%s\" there, and \"%s\" here.", sharing, table->sharing),
 				 errhint("Call quantadb_unshare() in both regions, wait for the peers, and share the table in the same way.")));
+}
+
+static void
+check_parents(const QdbBatch *batch, QdbSharedTable *table)
+{
+	Jsonb	   *data = DatumGetJsonbP(batch->slot->tts_values[QDB_CHANGE_DATA]);
+	QdbSavedUser saved;
+
+	qdb_become_user(table->owner, &saved);
+	qdb_use_canonical_settings(table);
+	qdb_check_parents(table, qdb_row_from_json(table, data, true, qdb_message_text(batch, QDB_CHANGE_ORIGIN)));
+	qdb_restore_user(&saved);
+}
+
+static void
+apply_message(QdbBatch *batch, Pass pass, QdbMergeStep step)
+{
+	const Datum *values = batch->slot->tts_values;
+	QdbSharedTable *table = addressed_table(batch);
+
+	if (table == NULL)
+		return;
+	qdb_check_sharing(batch, table);
 	batch->owned = table->region_column >= 0;
-	if (message_kind(batch) == QDB_CHANGE_KIND_ROW)
-		apply_row(batch, table, origin, step);
-	else
+	if (message_kind(batch) != QDB_CHANGE_KIND_ROW)
 		qdb_run_internal(&message_call,
 						 (Datum[]) {values[QDB_CHANGE_ORIGIN], values[QDB_CHANGE_KIND], values[QDB_CHANGE_TABLE], values[QDB_CHANGE_DATA]},
 						 (bool[]) {false, false, false, batch->slot->tts_isnull[QDB_CHANGE_DATA]});
+	else if (pass != PARENTS)
+	{
+		batch->wrote_children |= table->parent_checks != NIL;
+		apply_row(batch, table, qdb_message_text(batch, QDB_CHANGE_ORIGIN), step);
+	}
+	else if (table->parent_checks != NIL)
+		check_parents(batch, table);
 }
 
 static void
 run_pass(QdbBatch *batch, Pass pass)
 {
-	tuplestore_rescan(batch->messages);
+	qdb_rewind_batch(batch);
 	while (qdb_next_message(batch))
 	{
-		bool		in_steps = message_kind(batch) == QDB_CHANGE_KIND_ROW && has_current_table(batch, batch->in_steps);
+		bool		row = message_kind(batch) == QDB_CHANGE_KIND_ROW;
+		bool		in_steps = row && has_current_table(batch, batch->in_steps);
 		bool		early = strchr(QDB_CHANGE_KINDS_EARLY, message_kind(batch)) != NULL;
+		bool		due[] = {[ROWS] = early,[FINAL_ROWS] = in_steps,[PARENTS] = row,[OTHER_MESSAGES] = !early};
 
-		if (qdb_is_left_out(batch) || !(pass == ROWS ? early : pass == FINAL_ROWS ? in_steps : !early))
+		if (!due[pass] || qdb_is_home_message(batch) || qdb_is_left_out(batch))
 			continue;
 		batch->owned = false;
 		qdb_connect_spi();
-		apply_message(batch, !in_steps ? QDB_MERGE_AT_ONCE : pass == ROWS ? QDB_MERGE_VACATE : QDB_MERGE_FILL);
+		apply_message(batch, pass, !in_steps ? QDB_MERGE_AT_ONCE : pass == ROWS ? QDB_MERGE_VACATE : QDB_MERGE_FILL);
 		SPI_finish();
 	}
+}
+
+static void
+apply_home_message(QdbBatch *batch)
+{
+	const Datum *values = batch->slot->tts_values;
+	QdbSharedTable *table;
+
+	if (message_kind(batch) != QDB_CHANGE_KIND_PUT && message_kind(batch) != QDB_CHANGE_KIND_REMOVE)
+	{
+		Datum		arguments[] = {
+			values[QDB_CHANGE_ORIGIN], values[QDB_CHANGE_KIND], values[QDB_CHANGE_TABLE], values[QDB_CHANGE_SHARING],
+			values[QDB_CHANGE_DATA]
+		};
+
+		if (!qdb_extension_is_updated())
+			return;
+		qdb_apply_net_changes(batch);
+		qdb_run_internal(&home_message_call, arguments,
+						 (bool[]) {false, false, false, false, batch->slot->tts_isnull[QDB_CHANGE_DATA]});
+	}
+	else if ((table = addressed_table(batch)) != NULL)
+		qdb_apply_home_change(batch, table);
+}
+
+/* These come first, because they create the columns and the parent rows that the others need. */
+static void
+apply_home_messages(QdbBatch *batch)
+{
+	batch->owned = false;
+	qdb_rewind_batch(batch);
+	while (qdb_next_message(batch))
+	{
+		if (!qdb_is_home_message(batch) || qdb_is_left_out(batch))
+			continue;
+		qdb_connect_spi();
+		apply_home_message(batch);
+		SPI_finish();
+	}
+	qdb_apply_net_changes(batch);
+}
+
+static void
+apply_messages(QdbBatch *batch)
+{
+	batch->wrote_children = batch->removed_parents = false;
+	if (batch->has_home_messages)
+		apply_home_messages(batch);
+	if (batch->has_rows || batch->has_other_messages)
+		run_pass(batch, ROWS);
+	if (batch->in_steps != NIL)
+		run_pass(batch, FINAL_ROWS);
+	if (batch->wrote_children)
+		run_pass(batch, PARENTS);
+	qdb_check_removed_parents(batch);
+	if (batch->has_other_messages)
+		run_pass(batch, OTHER_MESSAGES);
+}
+
+/* Deferred work has left only the position of its message. */
+static void
+return_to_failure(QdbBatch *batch)
+{
+	int64		position = batch->position;
+
+	ExecClearTuple(batch->slot);
+	qdb_rewind_batch(batch);
+	while (batch->position < position && qdb_next_message(batch))
+		;
 }
 
 static ErrorData *
@@ -204,17 +366,13 @@ try_batch(QdbBatch *batch)
 	ResourceOwner owner = CurrentResourceOwner;
 	ErrorData  *volatile error = NULL;
 
-	ExecClearTuple(batch->slot);
+	batch->position = 0;
 	BeginInternalSubTransaction(NULL);
 	MemoryContextSwitchTo(caller);
 	qdb_applying_change = true;
 	PG_TRY();
 	{
-		run_pass(batch, ROWS);
-		if (batch->in_steps != NIL)
-			run_pass(batch, FINAL_ROWS);
-		if (!batch->only_rows)
-			run_pass(batch, OTHER_MESSAGES);
+		apply_messages(batch);
 		ReleaseCurrentSubTransaction();
 	}
 	PG_CATCH();
@@ -228,6 +386,8 @@ try_batch(QdbBatch *batch)
 	qdb_applying_change = false;
 	MemoryContextSwitchTo(caller);
 	CurrentResourceOwner = owner;
+	if (error != NULL)
+		return_to_failure(batch);
 	return error;
 }
 
@@ -245,6 +405,14 @@ is_passing(int sqlstate)
 			return true;
 	}
 	return sqlstate == ERRCODE_LOCK_NOT_AVAILABLE;
+}
+
+/* An error that the net effect of a home table's changes may avoid. */
+static bool
+depends_on_order(int sqlstate)
+{
+	return sqlstate == ERRCODE_UNIQUE_VIOLATION || sqlstate == ERRCODE_EXCLUSION_VIOLATION ||
+		sqlstate == ERRCODE_NO_DATA_FOUND;
 }
 
 /*
@@ -266,6 +434,11 @@ qdb_apply_batch(QdbBatch *batch)
 			continue;
 		if (is_passing(error->sqlerrcode) || TupIsNull(batch->slot))
 			ReThrowError(error);
+		if (qdb_is_home_message(batch) && !batch->nets && depends_on_order(error->sqlerrcode))
+		{
+			batch->nets = true;
+			continue;
+		}
 		if (error->sqlerrcode != ERRCODE_UNIQUE_VIOLATION || !batch->owned || has_current_table(batch, batch->in_steps))
 			break;
 		batch->in_steps = lappend(batch->in_steps, qdb_message_text(batch, QDB_CHANGE_TABLE));

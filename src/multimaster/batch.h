@@ -17,16 +17,28 @@
 #define QDB_MESSAGE_ID			QDB_NCHANGE_COLUMNS
 #define QDB_NMESSAGE_COLUMNS	(QDB_NCHANGE_COLUMNS + 1)
 
+/* All messages of a peer about home tables and schemas are held together, under this name. */
+#define QDB_HOME_QUEUE			"*"
+
 typedef struct QdbBatch
 {
 	Tuplestorestate *messages;
 	TupleTableSlot *slot;		/* the current message */
-	bool		only_rows;
+	int64		position;		/* its number, starting with 1 */
+	bool		has_home_messages;
+	bool		has_rows;		/* of tables with several writers */
+	bool		has_other_messages;
 
 	/* Lists of the names of tables. */
 	List	   *held;			/* their changes are left out */
 	List	   *stuck;			/* so are their unordered messages */
 	List	   *in_steps;		/* see QdbMergeStep */
+
+	bool		nets;			/* see mirror.c */
+
+	/* Foreign keys that have to be checked at the end. */
+	bool		wrote_children;
+	bool		removed_parents;
 
 	/* About the table of the current message. */
 	Oid			relid;
@@ -36,10 +48,18 @@ typedef struct QdbBatch
 
 extern QdbBatch *qdb_new_batch(void);
 extern void qdb_add_message(QdbBatch *batch, Datum *values, bool *nulls);
+extern void qdb_rewind_batch(QdbBatch *batch);
 extern bool qdb_next_message(QdbBatch *batch);
 extern char *qdb_message_text(const QdbBatch *batch, QdbChangeColumn column);
+extern bool qdb_is_home_message(const QdbBatch *batch);
 extern bool qdb_is_unordered(const QdbBatch *batch);
 extern bool qdb_is_left_out(const QdbBatch *batch);
+extern void qdb_check_sharing(const QdbBatch *batch, const QdbSharedTable *table);
 extern ErrorData *qdb_apply_batch(QdbBatch *batch);
+
+/* mirror.c */
+extern void qdb_apply_home_change(QdbBatch *batch, QdbSharedTable *table);
+extern void qdb_apply_net_changes(QdbBatch *batch);
+extern void qdb_check_removed_parents(QdbBatch *batch);
 
 #endif							/* QDB_MULTIMASTER_BATCH_H */

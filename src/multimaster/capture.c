@@ -14,6 +14,7 @@
 #include "access/heapam.h"
 #include "access/tableam.h"
 #include "access/xact.h"
+#include "catalog/pg_type.h"
 #include "commands/trigger.h"
 #include "executor/executor.h"
 #include "miscadmin.h"
@@ -29,9 +30,11 @@ PG_FUNCTION_INFO_V1(qdb_sql_send_change);
 /* True while a peer's change is being written, which must not be sent again. */
 bool		qdb_applying_change = false;
 
+static QdbStatement fences_call = {"SELECT quantadb_mm.check_fences($1, $2)", 2, (const Oid[]) {INT4OID, JSONBOID}};
+
 /* Only the WAL record of the insert is needed, so the tuple is deleted at once. */
-static void
-send_change(Oid changes_table, Datum *values, bool *nulls)
+void
+qdb_send_change(Oid changes_table, Datum *values, bool *nulls)
 {
 	Relation	rel = table_open(changes_table, RowExclusiveLock);
 	HeapTuple	tuple;
@@ -59,7 +62,7 @@ qdb_send_row(QdbSharedTable *table, const QdbRowVersion *version, const QdbRow *
 	};
 	bool		nulls[QDB_NCHANGE_COLUMNS] = {[QDB_CHANGE_TARGET] = true};
 
-	send_change(table->changes_table, values, nulls);
+	qdb_send_change(table->changes_table, values, nulls);
 }
 
 /*
@@ -78,7 +81,7 @@ qdb_sql_send_change(PG_FUNCTION_ARGS)
 		values[i] = PG_GETARG_DATUM(i);
 		nulls[i] = PG_ARGISNULL(i);
 	}
-	send_change(qdb_internal_relation("changes"), values, nulls);
+	qdb_send_change(qdb_internal_relation("changes"), values, nulls);
 
 	/* An apply worker commits asynchronously, which would delay each step of a copy by wal_writer_delay. */
 	ForceSyncCommit();
@@ -132,6 +135,11 @@ capture_key(QdbSharedTable *table, text *key, const QdbRow *written, const QdbRo
 	QdbStoredVersion stored;
 	QdbRowVersion version;
 
+	if (table->home.region != NULL)
+	{
+		qdb_capture_home_key(table, written, current);
+		return;
+	}
 	if (table->region_column >= 0 && !qdb_is_own_row(table, written))
 		ereport(ERROR,
 				(errcode(ERRCODE_CHECK_VIOLATION),
@@ -172,15 +180,29 @@ is_current(Relation rel, TupleTableSlot *slot)
 	return current;
 }
 
-static void
+/* Returns the new row as JSON if the fences have to be checked. */
+static Jsonb *
 capture_event(QdbSharedTable *table, const TriggerData *event)
 {
 	TupleTableSlot *new_slot = TRIGGER_FIRED_BY_INSERT(event->tg_event) ? event->tg_trigslot :
 		TRIGGER_FIRED_BY_UPDATE(event->tg_event) ? event->tg_newslot : NULL;
 	QdbRow	   *old = TRIGGER_FIRED_BY_INSERT(event->tg_event) ? NULL : qdb_row_from_slot(table, event->tg_trigslot);
 	QdbRow	   *new = new_slot != NULL ? qdb_row_from_slot(table, new_slot) : NULL;
-	text	   *old_key = old != NULL ? qdb_row_key(table, old) : NULL;
-	text	   *new_key = new != NULL ? qdb_row_key(table, new) : NULL;
+	text	   *old_key;
+	text	   *new_key;
+
+	if (old != NULL && table->home.region != NULL)
+		qdb_capture_departure(table, old, new);
+	if (table->keyless)
+	{
+		if (old != NULL)
+			qdb_capture_home_key(table, old, NULL);
+		if (new != NULL)
+			qdb_capture_home_key(table, new, new);
+		return NULL;
+	}
+	old_key = old != NULL ? qdb_row_key(table, old) : NULL;
+	new_key = new != NULL ? qdb_row_key(table, new) : NULL;
 
 	/* An update of the key deletes one row and inserts another. */
 	if (old != NULL && (new == NULL || VARSIZE(old_key) != VARSIZE(new_key) || memcmp(old_key, new_key, VARSIZE(old_key)) != 0))
@@ -190,6 +212,7 @@ capture_event(QdbSharedTable *table, const TriggerData *event)
 	}
 	if (new != NULL)
 		capture_key(table, new_key, new, old, is_current(event->tg_relation, new_slot) ? new : qdb_lock_row(table, new));
+	return table->fenced && new != NULL ? qdb_row_to_json(table, new, false) : NULL;
 }
 
 Datum
@@ -198,6 +221,7 @@ qdb_sql_capture_change(PG_FUNCTION_ARGS)
 	const TriggerData *event = (TriggerData *) fcinfo->context;
 	QdbSharedTable *table;
 	QdbSavedUser saved;
+	Jsonb	   *data;
 
 	if (!CALLED_AS_TRIGGER(fcinfo) || !TRIGGER_FIRED_AFTER(event->tg_event) || !TRIGGER_FIRED_FOR_ROW(event->tg_event))
 		ereport(ERROR,
@@ -213,6 +237,8 @@ qdb_sql_capture_change(PG_FUNCTION_ARGS)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("table \"%s\" has the trigger of a shared table, but is not shared", RelationGetRelationName(event->tg_relation)),
 				 errhint("Drop the triggers quantadb_capture and quantadb_no_truncate.")));
+	if (table->home.region != NULL)
+		table = qdb_pin_home(table);
 	if (table->awaited_peer != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -221,8 +247,11 @@ qdb_sql_capture_change(PG_FUNCTION_ARGS)
 				 errhint("See why_not in quantadb_peers. If the peer is gone, or this is only a copy of the database, call quantadb_remove_peer().")));
 	qdb_become_user(table->owner, &saved);
 	qdb_use_canonical_settings(table);
-	capture_event(table, event);
+	data = capture_event(table, event);
 	qdb_restore_user(&saved);
+	if (table->fenced)
+		qdb_run_internal(&fences_call, (Datum[]) {Int32GetDatum(table->id), PointerGetDatum(data)},
+						 (bool[]) {false, data == NULL});
 	SPI_finish();
 	return PointerGetDatum(NULL);
 }

@@ -7,7 +7,7 @@
  * version (versions.c) and inserts the row into quantadb_mm.changes.
  * Logical replication carries only those inserts.  On the peer, a trigger collects
  * them (receive.c), and each is merged into the real table (merge.c).  README.md
- * explains why.
+ * explains why.  A home table has no versions; see home_capture.c and mirror.c.
  *
  * A row is an array of values in the order of QdbSharedTable.columns.  Unless
  * noted otherwise, the functions need an SPI connection.
@@ -44,6 +44,7 @@ typedef struct QdbStatement
 	const char *sql;
 	int			nargs;
 	const Oid  *types;
+	bool		custom_plans;
 	SPIPlanPtr	plan;
 } QdbStatement;
 
@@ -57,6 +58,19 @@ typedef enum QdbRowStatement
 	QDB_ROW_DELETE,
 	QDB_NROW_STATEMENTS
 } QdbRowStatement;
+
+/* What a process caches about the home of a table; see quantadb_mm.homes. */
+typedef struct QdbHome
+{
+	char	   *region;			/* NULL unless it is a home table */
+	char	   *term;
+	bool		may_write;
+	bool		copy_due;
+	void	   *copied;			/* a pg_snapshot, or NULL */
+	List	   *shared_references;	/* those of local_references that come
+									 * from tables with several writers */
+	Oid			homes_table;
+} QdbHome;
 
 /* What a process caches about a shared table. */
 typedef struct QdbSharedTable
@@ -73,7 +87,12 @@ typedef struct QdbSharedTable
 	char	   *first_writer;	/* the same when the table was shared */
 	char	   *awaited_peer;	/* no writes before its copy; usually NULL */
 	List	   *local_references;	/* OIDs of the triggers of foreign keys
-									 * from tables that are not shared */
+									 * whose rows the writer need not know */
+	List	   *parent_checks;	/* the same for those to home tables */
+	bool		fenced;			/* writes need quantadb_mm.check_fences() */
+	bool		same_start;		/* all regions had the same rows at first */
+	bool		keyless;		/* all columns count as the key */
+	QdbHome		home;
 	int			ncolumns;		/* without generated columns */
 	QdbSharedColumn *columns;	/* in the order of a jsonb object's keys */
 	int			region_column;	/* of an owned table, otherwise -1 */
@@ -123,6 +142,8 @@ typedef enum QdbChangeColumn
 
 /* The kinds of message are described in sql/multimaster/0.4.0/20_messages.sql. */
 #define QDB_CHANGE_KIND_ROW			'w'
+#define QDB_CHANGE_KIND_PUT			'h'
+#define QDB_CHANGE_KIND_REMOVE		'x'
 #define QDB_CHANGE_KINDS_EARLY		"wdu"
 #define QDB_CHANGE_KINDS_UNORDERED	"uonm"
 
@@ -169,6 +190,7 @@ extern uint64 qdb_run_internal(QdbStatement *statement, Datum *values, const boo
 /* shared_table.c */
 extern Oid	qdb_internal_relation(const char *name);
 extern bool qdb_extension_is_updated(void);
+extern bool qdb_is_home_sharing(const char *sharing);
 extern QdbSharedTable *qdb_shared_table(Oid relid);
 extern QdbSharedTable *qdb_shared_table_named(const char *name);
 extern QdbSharedTable *qdb_open_shared_table(text *name, QdbSavedUser *saved);
@@ -178,9 +200,16 @@ extern void qdb_close_shared_table(const QdbSavedUser *saved);
 extern void qdb_build_row_statements(QdbSharedTable *table, Relation rel, Relation key_index);
 extern uint64 qdb_run_on_row(QdbSharedTable *table, QdbRowStatement which, const QdbRow *row);
 extern void qdb_change_row(QdbSharedTable *table, const QdbRow *locked, const QdbRow *new);
-extern void qdb_check_local_references(const QdbSharedTable *table, const QdbRow *old, const QdbRow *new);
+extern bool qdb_find_row(QdbSharedTable *table, Relation rel, const QdbRow *key, Snapshot snapshot,
+						 TupleTableSlot *slot);
 extern QdbRow *qdb_lock_row(QdbSharedTable *table, const QdbRow *key);
 extern QdbRow *qdb_read_row(QdbSharedTable *table, const QdbRow *key, Snapshot snapshot);
+
+/* references.c */
+extern bool qdb_removes_referenced_values(const QdbSharedTable *table, const List *triggers,
+										  const QdbRow *old, const QdbRow *new);
+extern void qdb_check_local_references(const QdbSharedTable *table, const QdbRow *old, const QdbRow *new);
+extern void qdb_check_parents(QdbSharedTable *table, const QdbRow *key);
 
 /* row_text.c; no SPI connection is needed */
 extern uint32 qdb_settings_of_type(Oid type);
@@ -212,7 +241,13 @@ extern void qdb_too_many_regions(const QdbSharedTable *table);
 
 /* capture.c */
 extern bool qdb_applying_change;
+extern void qdb_send_change(Oid changes_table, Datum *values, bool *nulls);
 extern void qdb_send_row(QdbSharedTable *table, const QdbRowVersion *version, const QdbRow *row);
+
+/* home_capture.c */
+extern QdbSharedTable *qdb_pin_home(QdbSharedTable *table);
+extern void qdb_capture_home_key(QdbSharedTable *table, const QdbRow *written, const QdbRow *current);
+extern void qdb_capture_departure(QdbSharedTable *table, const QdbRow *old, const QdbRow *new);
 
 /* merge.c */
 extern void qdb_merge_change(QdbSharedTable *table, QdbChange *change);

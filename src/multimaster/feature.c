@@ -57,9 +57,16 @@ put_metrics(StringInfo out, const QdbStatus *status)
 				   "Sequences of shared tables that are running out of values in this region.", sum.low_sequences);
 }
 
+static void
+install(void)
+{
+	qdb_install_peer_subscriptions();
+	qdb_install_ddl_hook();
+}
+
 const QdbFeature qdb_multimaster_feature = {
 	.define_settings = define_settings,
-	.install = qdb_install_peer_subscriptions,
+	.install = install,
 	.shmem_request = qdb_peer_stats_shmem_request,
 	.shmem_startup = qdb_peer_stats_shmem_startup,
 	.put_metrics = put_metrics,

@@ -23,12 +23,11 @@
 
 PG_FUNCTION_INFO_V1(qdb_sql_has_mutable_default);
 PG_FUNCTION_INFO_V1(qdb_sql_check_concurrent_index);
-PG_FUNCTION_INFO_V1(qdb_sql_latest_definitions);
+PG_FUNCTION_INFO_V1(qdb_sql_latest_value);
 
 static QdbStatement index_call = {
 	"SELECT quantadb_mm.check_index($1, $2, $3)", 3, (const Oid[]) {OIDOID, BOOLOID, TEXTARRAYOID}
 };
-static QdbStatement definitions_query = {"SELECT quantadb_mm.visible_definitions()"};
 
 /* A command that adds a column can replace its default, after the existing rows have got the first one. */
 static bool
@@ -104,16 +103,20 @@ qdb_sql_check_concurrent_index(PG_FUNCTION_ARGS)
 	PG_RETURN_VOID();
 }
 
-/* quantadb_mm.latest_definitions(): visible_definitions() under a new snapshot, whatever the isolation level. */
+/* quantadb_mm.latest(query): the one text value of a query under a new snapshot, whatever the isolation level. */
 Datum
-qdb_sql_latest_definitions(PG_FUNCTION_ARGS)
+qdb_sql_latest_value(PG_FUNCTION_ARGS)
 {
-	bool		isnull;
+	QdbStatement query = {text_to_cstring(PG_GETARG_TEXT_PP(0))};
 	Datum		result;
 
 	qdb_connect_spi();
-	qdb_run_internal(&definitions_query, NULL, NULL);
-	result = SPI_datumTransfer(SPI_getbinval(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1, &isnull), false, -1);
+	if ((query.plan = SPI_prepare(query.sql, 0, NULL)) == NULL || qdb_run_statement(&query, NULL, NULL) != 1 ||
+		SPI_gettypeid(SPI_tuptable->tupdesc, 1) != TEXTOID)
+		elog(ERROR, "expected a query that returns one text value");
+	result = SPI_getbinval(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1, &fcinfo->isnull);
+	if (!fcinfo->isnull)
+		result = SPI_datumTransfer(result, false, -1);
 	SPI_finish();
 	return result;
 }

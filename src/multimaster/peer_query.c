@@ -79,8 +79,9 @@ run_undos(SubTransactionId first)
 		if (conn == NULL || !qdb_query_peer(conn, undo->query, deadline, NULL, NULL, &error))
 			ereport(WARNING,
 					(errcode(error.sqlstate),
-					 errmsg("could not remove the new replication slot on peer \"%s\": %s", undo->peer, error.message),
-					 errhint("Repeat the call, which replaces the slot, or call quantadb_remove_peer() on the peer.")));
+					 errmsg("could not undo a change on peer \"%s\": %s", undo->peer, error.message),
+					 errdetail("The peer was to run: %s", undo->query),
+					 errhint("A fence ends by itself. To remove a slot, repeat the call, or call quantadb_remove_peer() on the peer.")));
 		PQfinish(conn);
 	}
 }
@@ -91,7 +92,7 @@ on_transaction(XactEvent event, void *arg)
 	if (event == XACT_EVENT_PRE_PREPARE && undos != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("cannot prepare a transaction that has created a replication slot on a peer")));
+				 errmsg("cannot prepare a transaction that has created a replication slot or a fence on a peer")));
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE || event == XACT_EVENT_PARALLEL_PRE_COMMIT)
 		return;
 	close_connections(true);
@@ -189,7 +190,7 @@ qdb_sql_peer_query(PG_FUNCTION_ARGS)
 	return (Datum) 0;
 }
 
-/* quantadb_mm.query_on_abort(peer, conninfo, query), for the removal of a slot, which is not transactional. */
+/* quantadb_mm.query_on_abort(peer, conninfo, query), to remove a slot or a fence. */
 Datum
 qdb_sql_peer_query_on_abort(PG_FUNCTION_ARGS)
 {

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * peer_worker.c
- *		Retry held changes, compare the copies of shared tables, and report to /metrics.
+ *		Retry held changes, copy home tables, compare shared tables, and report to /metrics.
  *
  * The work is done by SQL functions, each in a transaction of its own.  The apply
  * workers of a database start this worker every few seconds.  It exits when it is
@@ -133,6 +133,25 @@ retry(void)
 	return applied > 0;
 }
 
+/* Returns whether a copy was due.  One that has failed is not due again for a while. */
+static bool
+follow_homes(void)
+{
+	int64		steps;
+
+	run("SELECT quantadb_mm.follow_homes()", &steps);
+	return steps > 0;
+}
+
+static bool
+awaits_homes(void)
+{
+	int64		count;
+
+	run("SELECT quantadb_mm.awaited_homes()", &count);
+	return count > 0;
+}
+
 /* Returns whether any row was compared. */
 static bool
 compare(void)
@@ -159,10 +178,10 @@ qdb_peer_worker_main(Datum arg)
 	SetConfigOption("session_replication_role", "replica", PGC_SUSET, PGC_S_OVERRIDE);
 	while (renew_ranges())
 		CHECK_FOR_INTERRUPTS();
-	if (report())
+	if (report() || awaits_homes())
 	{
 		qdb_retry_held_soon();
-		while (retry())
+		while (retry() || follow_homes())
 			(void) report();
 	}
 	else if (compare())

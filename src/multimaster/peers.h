@@ -14,6 +14,7 @@ extern bool qdb_replicate_ddl;
 
 /* In _PG_init of the postmaster, after libpqwalreceiver has been loaded. */
 extern void qdb_install_peer_subscriptions(void);
+extern void qdb_install_ddl_hook(void);
 
 /* shared_table.c: changes whenever acknowledged commits may have been lost. */
 extern const char *qdb_cluster_history(void);

@@ -37,13 +37,13 @@ static QdbStatement holds_query = {
 	1, (const Oid[]) {TEXTOID}
 };
 static QdbStatement hold_call = {
-	"SELECT quantadb_mm.hold($1, $2, $3, $4, $5)",
-	5, (const Oid[]) {TEXTOID, TEXTOID, TEXTOID, TEXTOID, JSONBOID}
+	"SELECT quantadb_mm.hold($1, $2, $3, $4, $5, $6)",
+	6, (const Oid[]) {TEXTOID, TEXTOID, TEXTOID, TEXTOID, TEXTOID, JSONBOID}
 };
 static QdbStatement held_insert = {
 	"INSERT INTO quantadb_mm.held (peer, target, kind, table_name, sharing, version, data, family) "
 	"SELECT $1, $2, $3, $4, $5, $6, $7, family FROM quantadb_mm.holds "
-	"WHERE peer OPERATOR(pg_catalog.=) $1 AND table_name OPERATOR(pg_catalog.=) $4",
+	"WHERE peer OPERATOR(pg_catalog.=) $1 AND table_name OPERATOR(pg_catalog.=) quantadb_mm.queue($4, $5)",
 	QDB_NCHANGE_COLUMNS, (const Oid[]) {TEXTOID, TEXTOID, CHAROID, TEXTOID, TEXTOID, BYTEAOID, JSONBOID}
 };
 
@@ -71,14 +71,17 @@ static void
 begin_hold(QdbBatch *batch, const ErrorData *error)
 {
 	const TupleTableSlot *message = batch->slot;
+	Datum		values[] = {
+		origin, message->tts_values[QDB_CHANGE_TABLE], message->tts_values[QDB_CHANGE_SHARING],
+		CStringGetTextDatum(error->message), CStringGetTextDatum(error->hint != NULL ? error->hint : ""),
+		message->tts_values[QDB_CHANGE_DATA]
+	};
 
 	qdb_connect_spi();
-	qdb_run_internal(&hold_call,
-					 (Datum[]) {origin, message->tts_values[QDB_CHANGE_TABLE], CStringGetTextDatum(error->message),
-		CStringGetTextDatum(error->hint != NULL ? error->hint : ""), message->tts_values[QDB_CHANGE_DATA]},
-					 (bool[]) {false, false, false, error->hint == NULL, message->tts_isnull[QDB_CHANGE_DATA]});
+	qdb_run_internal(&hold_call, values,
+					 (bool[]) {false, false, false, false, error->hint == NULL, message->tts_isnull[QDB_CHANGE_DATA]});
 	SPI_finish();
-	if (qdb_is_unordered(batch))
+	if (qdb_is_unordered(batch) && !qdb_is_home_message(batch))
 		batch->stuck = lappend(batch->stuck, qdb_message_text(batch, QDB_CHANGE_TABLE));
 	read_holds(batch);
 }
@@ -86,7 +89,7 @@ begin_hold(QdbBatch *batch, const ErrorData *error)
 static void
 store_held(QdbBatch *batch)
 {
-	tuplestore_rescan(batch->messages);
+	qdb_rewind_batch(batch);
 	while (qdb_next_message(batch))
 	{
 		if (!qdb_is_left_out(batch))

@@ -15,11 +15,11 @@
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
-#include "commands/trigger.h"
 #include "executor/executor.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
+#include "utils/typcache.h"
 
 #include "multimaster/engine.h"
 #include "server/table.h"
@@ -65,11 +65,43 @@ build_key_condition(QdbSharedTable *table, Relation index)
 	return condition->data;
 }
 
+/*
+ * Without a key, any one row with the same text will do.  The other comparisons
+ * are redundant, but let the planner use an index.
+ */
+static char *
+build_row_condition(const QdbSharedTable *table, const char *name)
+{
+	StringInfo	condition = makeStringInfo();
+	StringInfo	columns = makeStringInfo();
+	StringInfo	parameters = makeStringInfo();
+
+	for (int i = 0; i < table->ncolumns; i++)
+	{
+		const char *column = quote_identifier(table->columns[i].name);
+		const char *parameter = psprintf("$%d", i + 1);
+		Oid			type = table->columns[i].attribute->atttypid;
+		Oid			equals = lookup_type_cache(type, TYPECACHE_EQ_OPR)->eq_opr;
+
+		append_item(columns, column);
+		append_item(parameters, parameter);
+		if (!OidIsValid(equals))
+			continue;
+		appendStringInfo(condition, "(%s IS NULL OR ", parameter);
+		generate_operator_clause(condition, column, type, equals, parameter, type);
+		appendStringInfoString(condition, ") AND ");
+	}
+	return psprintf("ctid OPERATOR(pg_catalog.=) (SELECT ctid FROM ONLY %s WHERE %s"
+					"ROW(%s)::pg_catalog.text OPERATOR(pg_catalog.=) ROW(%s)::pg_catalog.text LIMIT 1)",
+					name, condition->data, columns->data, parameters->data);
+}
+
+/* key_index is NULL if the table is keyless. */
 void
 qdb_build_row_statements(QdbSharedTable *table, Relation rel, Relation key_index)
 {
 	const char *name = quote_qualified_identifier(get_namespace_name(RelationGetNamespace(rel)), RelationGetRelationName(rel));
-	const char *condition = build_key_condition(table, key_index);
+	const char *condition = table->keyless ? build_row_condition(table, name) : build_key_condition(table, key_index);
 	Oid		   *types = palloc(table->ncolumns * sizeof(Oid));
 	StringInfo	columns = makeStringInfo();
 	StringInfo	keys = makeStringInfo();
@@ -91,13 +123,16 @@ qdb_build_row_statements(QdbSharedTable *table, Relation rel, Relation key_index
 	}
 	sql[QDB_ROW_SCAN] = psprintf("SELECT %s FROM ONLY %s", columns->data, name);
 	sql[QDB_ROW_LOCK] = psprintf("%s WHERE %s FOR NO KEY UPDATE", sql[QDB_ROW_SCAN], condition);
-	sql[QDB_ROW_INSERT] = psprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE VALUES (%s) ON CONFLICT (%s) DO NOTHING",
-								   name, columns->data, parameters->data, keys->data);
+	sql[QDB_ROW_INSERT] = psprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE VALUES (%s)",
+								   name, columns->data, parameters->data);
+	if (!qdb_is_home_sharing(table->sharing))
+		sql[QDB_ROW_INSERT] = psprintf("%s ON CONFLICT (%s) DO NOTHING", sql[QDB_ROW_INSERT], keys->data);
 	sql[QDB_ROW_UPDATE] = assignments->len == 0 ? sql[QDB_ROW_LOCK] :
 		psprintf("UPDATE ONLY %s SET %s WHERE %s", name, assignments->data, condition);
 	sql[QDB_ROW_DELETE] = psprintf("DELETE FROM ONLY %s WHERE %s", name, condition);
 	for (int i = 0; i < QDB_NROW_STATEMENTS; i++)
 		table->statements[i] = (QdbStatement) {sql[i], i == QDB_ROW_SCAN ? 0 : table->ncolumns, types};
+	table->statements[QDB_ROW_DELETE].custom_plans = table->keyless;
 }
 
 /* Returns the number of rows affected. */
@@ -105,57 +140,6 @@ uint64
 qdb_run_on_row(QdbSharedTable *table, QdbRowStatement which, const QdbRow *row)
 {
 	return qdb_run_statement(&table->statements[which], row->values, row->nulls);
-}
-
-static TupleTableSlot *
-slot_of_row(const QdbSharedTable *table, Relation rel, const QdbRow *row)
-{
-	TupleTableSlot *slot = ExecStoreAllNullTuple(MakeSingleTupleTableSlot(RelationGetDescr(rel), &TTSOpsVirtual));
-
-	for (int i = 0; row != NULL && i < table->ncolumns; i++)
-	{
-		slot->tts_values[table->columns[i].attnum - 1] = row->values[i];
-		slot->tts_isnull[table->columns[i].attnum - 1] = row->nulls[i];
-	}
-	return slot;
-}
-
-/*
- * Foreign keys are not enforced for a peer's changes, because the peer has done
- * that.  It does not know our local tables, though.  PostgreSQL's own check
- * raises an error if one of them references values that the change has removed.
- * "new" is NULL for a delete.
- */
-void
-qdb_check_local_references(const QdbSharedTable *table, const QdbRow *old, const QdbRow *new)
-{
-	Relation	rel;
-	TupleTableSlot *old_slot;
-	TupleTableSlot *new_slot;
-
-	if (table->local_references == NIL)
-		return;
-	rel = table_open(table->relid, NoLock);
-	old_slot = slot_of_row(table, rel, old);
-	new_slot = slot_of_row(table, rel, new);
-	for (int i = 0; i < rel->trigdesc->numtriggers; i++)
-	{
-		Trigger		trigger = rel->trigdesc->triggers[i];
-		TriggerData event = {
-			.type = T_TriggerData,.tg_event = TRIGGER_EVENT_DELETE | TRIGGER_EVENT_ROW | TRIGGER_EVENT_AFTER,
-			.tg_relation = rel,.tg_trigger = &trigger,.tg_trigslot = old_slot
-		};
-
-		LOCAL_FCINFO(call, 0);
-		if (!list_member_oid(table->local_references, trigger.tgoid) ||
-			!RI_FKey_pk_upd_check_required(&trigger, rel, old_slot, new != NULL ? new_slot : NULL))
-			continue;
-		InitFunctionCallInfoData(*call, NULL, 0, InvalidOid, (Node *) &event, NULL);
-		(void) RI_FKey_noaction_del(call);
-	}
-	ExecDropSingleTupleTableSlot(old_slot);
-	ExecDropSingleTupleTableSlot(new_slot);
-	table_close(rel, NoLock);
 }
 
 /* Update a locked row, or delete it if "new" is NULL. */
@@ -166,8 +150,9 @@ qdb_change_row(QdbSharedTable *table, const QdbRow *locked, const QdbRow *new)
 		elog(ERROR, "could not change a locked row of shared table \"%s\"", table->name);
 }
 
-static bool
-find_row(QdbSharedTable *table, Relation rel, const QdbRow *key, Snapshot snapshot, TupleTableSlot *slot)
+/* Store the row with the same key that the snapshot sees in the slot. */
+bool
+qdb_find_row(QdbSharedTable *table, Relation rel, const QdbRow *key, Snapshot snapshot, TupleTableSlot *slot)
 {
 	Relation	index = index_open(table->key_index, AccessShareLock);
 	IndexScanDesc scan = qdb_begin_index_scan(rel, index, snapshot, table->nkeys);
@@ -197,7 +182,7 @@ lock_row_directly(QdbSharedTable *table, const QdbRow *key, QdbRow **row)
 	CommandCounterIncrement();
 	snapshot = RegisterSnapshot(GetLatestSnapshot());
 	*row = NULL;
-	if (find_row(table, rel, key, snapshot, slot))
+	if (qdb_find_row(table, rel, key, snapshot, slot))
 	{
 		ItemPointerData tid = slot->tts_tid;
 		TM_FailureData failure;
@@ -234,8 +219,10 @@ qdb_read_row(QdbSharedTable *table, const QdbRow *key, Snapshot snapshot)
 {
 	Relation	rel = table_open(table->relid, AccessShareLock);
 	TupleTableSlot *slot = table_slot_create(rel, NULL);
-	QdbRow	   *row = find_row(table, rel, key, snapshot, slot) ? qdb_copy_row(table, qdb_row_from_slot(table, slot)) : NULL;
+	QdbRow	   *row = NULL;
 
+	if (qdb_find_row(table, rel, key, snapshot, slot))
+		row = qdb_copy_row(table, qdb_row_from_slot(table, slot));
 	ExecDropSingleTupleTableSlot(slot);
 	table_close(rel, NoLock);
 	return row;

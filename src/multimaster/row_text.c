@@ -180,12 +180,15 @@ qdb_row_key(QdbSharedTable *table, const QdbRow *row)
 
 		if (!column->key)
 			continue;
-		if (row->nulls[i])
+		if (row->nulls[i] && !table->keyless)
 			elog(ERROR, "null value in key column \"%s\" of shared table \"%s\"", column->name, table->name);
 		appendStringInfoChar(&key, key.len == 0 ? '{' : ',');
 		escape_json(&key, column->name);
 		appendStringInfoChar(&key, ':');
-		escape_json(&key, OutputFunctionCall(&column->output, row->values[i]));
+		if (row->nulls[i])
+			appendStringInfoString(&key, "null");
+		else
+			escape_json(&key, OutputFunctionCall(&column->output, row->values[i]));
 	}
 	appendStringInfoChar(&key, '}');
 	return cstring_to_text_with_len(key.data, key.len);

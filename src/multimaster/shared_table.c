@@ -33,6 +33,7 @@
 #include "server/executor.h"
 
 #define NO_CLUSTER	"none"
+#define KEYLESS		"home key {}"
 
 PG_FUNCTION_INFO_V1(qdb_sql_reload_shared_tables);
 
@@ -48,14 +49,23 @@ enum
 	more " FROM quantadb_mm.tables t, quantadb_mm.local l WHERE t.relation::pg_catalog.oid OPERATOR(pg_catalog.=) $1"
 
 static QdbStatement definition_query = {
-	DEFINITION_QUERY("quantadb_mm.writer(t), coalesce(t.writer, l.region), quantadb_mm.awaited_peer(t), quantadb_mm.local_references(t)"
-					 ", t.delete_wins"),
+	DEFINITION_QUERY("quantadb_mm.writer(t), coalesce(t.first_writer, t.writer, l.region), "
+					 "quantadb_mm.awaited_peer(t), quantadb_mm.local_references(t), t.delete_wins"),
 	1, (const Oid[]) {OIDOID}
 };
 static QdbStatement old_definition_query = {
 	DEFINITION_QUERY("l.region, l.region, NULL::pg_catalog.text, '{}'::pg_catalog.oid[], false"),
 	1, (const Oid[]) {OIDOID}
 };
+
+/* The result columns of rules_query. */
+enum
+{
+	RULE_PARENT_CHECKS = 1, RULE_FENCED, RULE_SAME_START, RULE_HOME, RULE_TERM, RULE_MAY_WRITE, RULE_COPY_DUE,
+	RULE_COPIED, RULE_SHARED_REFERENCES
+};
+
+static QdbStatement rules_query = {"SELECT * FROM quantadb_mm.write_rules($1)", 1, (const Oid[]) {OIDOID}};
 static QdbStatement name_query = {
 	"SELECT relation FROM quantadb_mm.tables WHERE name OPERATOR(pg_catalog.=) $1",
 	1, (const Oid[]) {TEXTOID}
@@ -82,6 +92,13 @@ qdb_extension_is_updated(void)
 	Oid			schema = get_namespace_oid(QDB_MM_SCHEMA, true);
 
 	return OidIsValid(schema) && OidIsValid(get_relname_relid("holds", schema));
+}
+
+/* The argument is the text that tables and messages have in column "sharing". */
+bool
+qdb_is_home_sharing(const char *sharing)
+{
+	return strncmp(sharing, "home", strlen("home")) == 0;
 }
 
 /*
@@ -232,7 +249,8 @@ read_columns(QdbSharedTable *table, Relation rel, Relation key_index, const char
 		getTypeInputInfo(type, &function, &column->input_param);
 		fmgr_info(function, &column->input);
 		table->settings |= qdb_settings_of_type(type);
-		for (int k = 0; k < IndexRelationGetNumberOfKeyAttributes(key_index); k++)
+		column->key = table->keyless;
+		for (int k = 0; !table->keyless && k < IndexRelationGetNumberOfKeyAttributes(key_index); k++)
 			column->key |= key_index->rd_index->indkey.values[k] == column->attnum;
 		if (region_column != NULL && strcmp(column->name, region_column) == 0)
 			table->region_column = i;
@@ -260,14 +278,16 @@ static void
 read_definition(QdbSharedTable *table, Relation rel)
 {
 	MemoryContext caller;
-	Relation	key_index;
+	Relation	key_index = NULL;
 
+	table->keyless = strncmp(result_text(DEF_SHARING), KEYLESS, strlen(KEYLESS)) == 0;
 	list_free(RelationGetIndexList(rel));	/* sets rd_pkindex */
-	if (!OidIsValid(rel->rd_pkindex))
+	if (!table->keyless && !OidIsValid(rel->rd_pkindex))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("shared table \"%s\" has no primary key", RelationGetRelationName(rel))));
-	key_index = index_open(rel->rd_pkindex, AccessShareLock);
+	if (!table->keyless)
+		key_index = index_open(rel->rd_pkindex, AccessShareLock);
 
 	table->context = AllocSetContextCreate(CacheMemoryContext, "quantadb shared table", ALLOCSET_SMALL_SIZES);
 	caller = MemoryContextSwitchTo(table->context);
@@ -288,10 +308,38 @@ read_definition(QdbSharedTable *table, Relation rel)
 	read_columns(table, rel, key_index, result_text(DEF_REGION_COLUMN), DatumGetJsonbP(result_datum(DEF_COUNTERS)));
 	qdb_build_row_statements(table, rel, key_index);
 	MemoryContextSwitchTo(caller);
-	index_close(key_index, AccessShareLock);
+	if (key_index != NULL)
+		index_close(key_index, AccessShareLock);
 
 	table->versions_table = qdb_internal_relation("versions");
 	table->changes_table = qdb_internal_relation("changes");
+}
+
+/* Add what concerns home tables, and the foreign keys to them. */
+static void
+read_rules(QdbSharedTable *table)
+{
+	Datum		argument = ObjectIdGetDatum(table->relid);
+	QdbHome    *home = &table->home;
+	MemoryContext caller;
+
+	if (qdb_run_internal(&rules_query, &argument, NULL) != 1)
+		elog(ERROR, "could not read the definition of shared table \"%s\"", table->name);
+	caller = MemoryContextSwitchTo(table->context);
+	table->parent_checks = oid_list(DatumGetArrayTypeP(result_datum(RULE_PARENT_CHECKS)));
+	table->fenced = DatumGetBool(result_datum(RULE_FENCED));
+	table->same_start = DatumGetBool(result_datum(RULE_SAME_START));
+	if (qdb_is_home_sharing(table->sharing))
+	{
+		home->region = TextDatumGetCString(result_datum(RULE_HOME));
+		home->term = TextDatumGetCString(result_datum(RULE_TERM));
+		home->may_write = DatumGetBool(result_datum(RULE_MAY_WRITE));
+		home->copy_due = DatumGetBool(result_datum(RULE_COPY_DUE));
+		home->copied = result_text(RULE_COPIED) != NULL ? PG_DETOAST_DATUM_COPY(result_datum(RULE_COPIED)) : NULL;
+		home->shared_references = oid_list(DatumGetArrayTypeP(result_datum(RULE_SHARED_REFERENCES)));
+		home->homes_table = qdb_internal_relation("homes");
+	}
+	MemoryContextSwitchTo(caller);
 }
 
 /* Returns NULL if the table is not shared.  The caller holds a lock on it. */
@@ -325,6 +373,8 @@ qdb_shared_table(Oid relid)
 		rel = table_open(relid, NoLock);
 		read_definition(table, rel);
 		table_close(rel, NoLock);
+		if (qdb_extension_is_updated())
+			read_rules(table);
 	} while (invalidations != before);
 	table->valid = true;
 	return table;

@@ -49,7 +49,8 @@ qdb_statement_plan(QdbStatement *statement)
 
 	if (statement->plan != NULL)
 		return statement->plan;
-	plan = SPI_prepare_cursor(statement->sql, statement->nargs, unconstify(Oid *, statement->types), CURSOR_OPT_GENERIC_PLAN);
+	plan = SPI_prepare_cursor(statement->sql, statement->nargs, unconstify(Oid *, statement->types),
+							  statement->custom_plans ? CURSOR_OPT_CUSTOM_PLAN : CURSOR_OPT_GENERIC_PLAN);
 	if (plan == NULL || SPI_keepplan(plan) != 0)
 		elog(ERROR, "could not prepare \"%s\": %s", statement->sql, SPI_result_code_string(SPI_result));
 	return statement->plan = plan;

@@ -88,6 +88,8 @@ qdb_with_counters(const QdbSharedTable *table, const QdbRow *row, const QdbRowVe
 int64
 qdb_initial_clock(QdbSharedTable *table, const QdbRow *row)
 {
+	if (table->same_start)
+		return 1;
 	return table->id + (table->region_column >= 0 && qdb_is_own_row(table, row) ? QDB_FIRST_WRITE_CLOCK / 2 : 0);
 }
 

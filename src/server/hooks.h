@@ -51,6 +51,7 @@ typedef enum QdbLayer
 	QDB_LAYER_STANDBY_WAIT,
 	QDB_LAYER_SLOT_QUORUM_WAIT,
 	QDB_LAYER_PEER_SUBSCRIPTIONS,
+	QDB_LAYER_SHARED_DDL,
 	QDB_LAYER_SLOT_REPORTS,
 
 	/* Passes nothing on for a member's stream, so it has to be the last. */

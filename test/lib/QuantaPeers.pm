@@ -14,6 +14,7 @@ package QuantaPeers;
 
 use strict;
 use warnings;
+use IPC::Run;
 use List::Util qw(sum);
 use QuantaCluster;
 use Test::More;
@@ -165,6 +166,25 @@ sub all_are
 	my ($self, $query, $want, $name) = @_;
 	local $Test::Builder::Level = $Test::Builder::Level + 1;
 	return is_deeply({ map { $_ => $self->sql($_, $query) } $self->regions }, { map { $_ => $want } $self->regions }, $name);
+}
+
+# A test that the query fails with a message like $want.
+sub refused
+{
+	my ($self, $region, $query, $want, $name) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+	my ($code, undef, $err) = $self->sql_try($region, $query);
+	return like($code != 0 ? $err : 'the query succeeded', $want, $name);
+}
+
+# The sorted lines of pg_dump for one schema, without those that differ by design: the ranges of sequences.
+sub dump_schema
+{
+	my ($self, $region, $schema) = @_;
+	my $conninfo = $self->cluster($region)->conninfo($self->primary($region));
+	IPC::Run::run([ "$ENV{PG_BINDIR}/pg_dump", '--inserts', '--schema', $schema, '-d', $conninfo ], '>', \my $dump)
+	  or die "pg_dump failed in $region";
+	return [ sort grep { !/^(--|\\(un)?restrict|SELECT pg_catalog.setval|\s+(START WITH|(NO )?(MIN|MAX)VALUE)\b)/ } split /\n/, $dump ];
 }
 
 sub sql_becomes

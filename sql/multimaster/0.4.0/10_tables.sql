@@ -14,7 +14,11 @@ SET LOCAL quote_all_identifiers = off;
 -- A dump of 0.3.0 lacks the new columns.  Every table in which rows are updated or deleted has a
 -- replica identity, because a publication of all tables includes it.
 ALTER TABLE quantadb_mm.tables
+	DROP CONSTRAINT tables_kind_check,
+	ADD CHECK (kind IN ('latest', 'owned', 'home')),
 	ADD delete_wins bool NOT NULL DEFAULT false,	-- also part of "sharing"
+	ADD since text,					-- the entry of a schema's log that gave it this kind; also part of "sharing"
+	ADD first_writer text,			-- of the rows that all regions had at that entry
 	ADD writer text,				-- chosen at the time of sharing; null means the region's name
 	ADD place text,					-- quantadb_mm.place() at that time
 	ADD awaits jsonb NOT NULL DEFAULT '{}';		-- no writes until these tables are shared; each with the peer that has it
@@ -41,6 +45,35 @@ CREATE TABLE quantadb_mm.former (
 	keys_digest numeric NOT NULL);	-- of the keys of its rows at that time
 COMMENT ON TABLE quantadb_mm.former IS 'tables that are no longer shared, but whose versions are kept';
 
+CREATE TABLE quantadb_mm.homes (
+	name text PRIMARY KEY,			-- of a shared table, or quantadb_mm.schema_key()
+	region text NOT NULL,
+	term text COLLATE "C" NOT NULL,	-- see core/multimaster/home_term.h
+	place text,						-- quantadb_mm.place() when this region became the home
+	filled bool NOT NULL,			-- our copy has been complete at some time
+	copy_due bool NOT NULL DEFAULT false,	-- for a schema: entries of its log can be missing
+	doubtful bool NOT NULL DEFAULT false,	-- our copy can have rows that the home has never had
+	copied pg_snapshot,				-- of the home, for the last copy in this term
+	retry_at timestamptz,
+	failure text);
+COMMENT ON TABLE quantadb_mm.homes IS 'the home of each home table and shared schema, and the state of our copy';
+
+CREATE TABLE quantadb_mm.schemas (
+	name text PRIMARY KEY,
+	ddl bool NOT NULL,
+	only_home bool NOT NULL,		-- new tables become home tables
+	position bigint NOT NULL,		-- the number of the last entry of its log that has been applied here
+	last uuid,						-- and its ID
+	skipped bigint[] NOT NULL DEFAULT '{}');
+COMMENT ON TABLE quantadb_mm.schemas IS 'shared schemas';
+
+CREATE TABLE quantadb_mm.log (schema text, number bigint, entry jsonb NOT NULL, PRIMARY KEY (schema, number));
+COMMENT ON TABLE quantadb_mm.log IS 'the replicated DDL commands and changes of kind, for peers that have missed some';
+
+-- The DDL of pg_restore must stay local, so a restored schema is not shared before it has a peer again.
+SELECT pg_catalog.pg_extension_config_dump('quantadb_mm.homes', $$WHERE name NOT LIKE 'schema %'$$);
+SELECT pg_catalog.pg_extension_config_dump('quantadb_mm.schemas', '');
+SELECT pg_catalog.pg_extension_config_dump('quantadb_mm.log', '');
 SELECT pg_catalog.pg_extension_config_dump('quantadb_mm.writers', '');
 SELECT pg_catalog.pg_extension_config_dump('quantadb_mm.purged', '');
 SELECT pg_catalog.pg_extension_config_dump('quantadb_mm.former', '');
@@ -79,10 +112,12 @@ CREATE TABLE quantadb_mm.holds (
 	peer text,
 	table_name text,
 	family text NOT NULL,			-- tables that foreign keys connect are held together
+	subject text,					-- the table or schema of the message that fails; see quantadb_mm.queue()
 	since timestamptz NOT NULL DEFAULT pg_catalog.clock_timestamp(),
 	retry_at timestamptz NOT NULL DEFAULT pg_catalog.clock_timestamp(),
 	failures bigint NOT NULL DEFAULT 0,
 	error text,						-- null unless the change that fails is one of this table
+	code text,						-- its SQLSTATE in the last retry
 	hint text,
 	data jsonb,
 	PRIMARY KEY (peer, table_name));
@@ -103,7 +138,44 @@ CREATE TABLE quantadb_mm.held (
 	PRIMARY KEY (peer, family, transaction, id));
 COMMENT ON TABLE quantadb_mm.held IS 'messages of the peers that have not been applied';
 
+CREATE TABLE quantadb_mm.fences (
+	token uuid NOT NULL,			-- identifies the peer's transaction
+	peer text NOT NULL,
+	table_id int NOT NULL,
+	rows jsonb,						-- that must not be referenced; null stops all writes
+	condition text,					-- see quantadb_mm.link_condition()
+	set_at timestamptz NOT NULL DEFAULT pg_catalog.clock_timestamp(),
+	released bool NOT NULL DEFAULT false);
+ALTER TABLE quantadb_mm.fences REPLICA IDENTITY FULL;
+COMMENT ON TABLE quantadb_mm.fences IS 'writes that this region refuses until a transaction of a peer has ended';
+
+CREATE TABLE quantadb_mm.pending (
+	what text NOT NULL,				-- new, baseline, departure, change or removed
+	relation oid NOT NULL,
+	number bigint,
+	origin text,
+	kind "char",
+	data jsonb) WITH (vacuum_truncate = false);
+ALTER TABLE quantadb_mm.pending REPLICA IDENTITY FULL;
+COMMENT ON TABLE quantadb_mm.pending IS 'work that a transaction has put off; it deletes these rows before its commit';
+
 -- Functions in C
+
+CREATE FUNCTION quantadb_mm.finish_at_commit() RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_finish_at_commit' LANGUAGE C;
+COMMENT ON FUNCTION quantadb_mm.finish_at_commit IS 'call finish_transaction() before this transaction commits';
+
+CREATE FUNCTION quantadb_mm.wake_worker() RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_wake_peer_worker' LANGUAGE C;
+COMMENT ON FUNCTION quantadb_mm.wake_worker IS 'start the peer worker when this transaction has committed';
+
+CREATE FUNCTION quantadb_mm.await_lockers(relation oid) RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_await_writers' LANGUAGE C STRICT;
+COMMENT ON FUNCTION quantadb_mm.await_lockers IS 'wait for the transactions that have locked a table for writing';
+
+CREATE FUNCTION quantadb_mm.latest(query text) RETURNS text
+AS 'MODULE_PATHNAME', 'qdb_sql_latest_value' LANGUAGE C STRICT;
+COMMENT ON FUNCTION quantadb_mm.latest IS 'the one value of a query under a new snapshot, whatever the isolation level';
 
 CREATE FUNCTION quantadb_mm.send(origin text, target text, kind "char", name text, sharing text, version bytea, data jsonb) RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_send_change' LANGUAGE C;

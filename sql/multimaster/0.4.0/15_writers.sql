@@ -61,7 +61,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.lacks_own_writes IS 'whether a peer has received a table from an earlier database of this region';
 
--- A partitioned table carries the foreign keys of its partitions.
+-- A partitioned table carries the foreign keys of its partitions.  Those to home tables do not count.
 CREATE FUNCTION quantadb_mm.family(name text) RETURNS SETOF text
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 	WITH RECURSIVE family (relation) AS (
@@ -69,7 +69,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 		UNION
 		SELECT c.oid FROM family f JOIN pg_constraint k ON k.contype = 'f' AND f.relation IN (k.conrelid, k.confrelid)
 			JOIN pg_class c ON c.oid IN (k.conrelid, k.confrelid)
-		WHERE c.relkind = 'p' OR c.oid IN (SELECT relation::oid FROM quantadb_mm.tables))
+		WHERE CASE c.relkind WHEN 'p' THEN NOT quantadb_mm.is_home(c.oid)
+			ELSE c.oid IN (SELECT relation::oid FROM quantadb_mm.tables WHERE kind <> 'home') END)
 	SELECT name FROM quantadb_mm.tables t JOIN family f ON f.relation = t.relation
 $$;
 COMMENT ON FUNCTION quantadb_mm.family IS 'a shared table, and those that foreign keys connect with it';

@@ -13,6 +13,16 @@
 --	f		the sender has finished merging our copy
 --	r		a request for a whole copy
 --
+-- Messages whose "sharing" begins with "home" stay in order with each other, also while they are held.
+-- They are of the kinds c, d and u, or of these:
+--
+--	h		a row of a home table			its values; "version" is a stamp of core/multimaster/home_term.h
+--	x		its removal						its key, or all values if it has none
+--	t		a new term						event, home, term, and the previous term of a move
+--	z		the end of fences				token
+--	l		an entry of a schema's log		see quantadb_mm.append()
+--	a		an entry has been applied		number
+--
 -- Version 0.3.0 knows w, c, o and r, and ignores an offer's data.  Only that version sends r.  It also
 -- ignores the empty target, which therefore addresses all peers of a later version.
 
@@ -33,6 +43,15 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.send_description IS 'tell the peers what our later changes of a table are changes of';
 
+CREATE FUNCTION quantadb_mm.record_description(t quantadb_mm.tables, origin text, data jsonb) RETURNS void
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	INSERT INTO quantadb_mm.pairs (table_id, peer, facts) SELECT t.id, name, data -> 'facts' FROM quantadb_mm.peers WHERE name = origin
+	ON CONFLICT (table_id, peer) DO UPDATE SET facts = excluded.facts;
+	SELECT quantadb_mm.note_writers(t.id, jsonb_build_object(data ->> 'writer', origin)) WHERE t.kind <> 'home';
+	SELECT quantadb_mm.send_description(t, false) WHERE (data -> 'asks')::bool;
+$$;
+COMMENT ON FUNCTION quantadb_mm.record_description IS 'record a peer''s description of a table, and answer it if asked to';
+
 -- An error here holds the peer's later changes of the table.
 CREATE FUNCTION quantadb_mm.receive_description(t quantadb_mm.tables, origin text, data jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -41,14 +60,9 @@ DECLARE
 BEGIN
 	IF mismatch IS NOT NULL THEN
 		RAISE invalid_table_definition USING MESSAGE = format('shared table %s differs in region "%s": %s', t.name, origin, mismatch),
-			HINT = 'Drop the column in all regions. Replication then continues.';
+			HINT = 'Drop the column in all regions, or widen it here too. Replication then continues.';
 	END IF;
-	INSERT INTO quantadb_mm.pairs (table_id, peer, facts) SELECT t.id, name, data -> 'facts' FROM quantadb_mm.peers WHERE name = origin
-	ON CONFLICT (table_id, peer) DO UPDATE SET facts = excluded.facts;
-	PERFORM quantadb_mm.note_writers(t.id, jsonb_build_object(data ->> 'writer', origin));
-	IF (data -> 'asks')::bool THEN
-		PERFORM quantadb_mm.send_description(t, false);
-	END IF;
+	PERFORM quantadb_mm.record_description(t, origin, data);
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.receive_description IS 'record a peer''s description of a table, or raise an error if its values would mean something else here';

@@ -18,7 +18,8 @@ CREATE OR REPLACE FUNCTION quantadb_mm.offer(target text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
 	LOCK quantadb_mm.tables IN ROW SHARE MODE;
-	PERFORM quantadb_mm.send_offer(t, target, false) FROM quantadb_mm.tables t;
+	PERFORM CASE kind WHEN 'home' THEN quantadb_mm.send_description(t, true) ELSE quantadb_mm.send_offer(t, target, false) END
+	FROM quantadb_mm.tables t;
 END
 $$;
 

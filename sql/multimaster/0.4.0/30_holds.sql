@@ -1,13 +1,20 @@
 -- Changes that could not be applied.  multimaster/receive.c begins a hold, and adds to it.
 
-CREATE FUNCTION quantadb_mm.hold(peer text, name text, error text, hint text, data jsonb) RETURNS void
+CREATE FUNCTION quantadb_mm.queue(name text, sharing text) RETURNS text
+LANGUAGE sql IMMUTABLE RETURN CASE WHEN pg_catalog.starts_with(sharing, 'home') THEN '*' ELSE name END;
+COMMENT ON FUNCTION quantadb_mm.queue IS 'the name under which a message is held';
+
+CREATE FUNCTION quantadb_mm.hold(peer text, name text, sharing text, error text, hint text, data jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	queue text := quantadb_mm.queue(name, sharing);
 BEGIN
-	INSERT INTO quantadb_mm.holds (peer, table_name, family, failures, error, hint, data)
-	SELECT $1, $2, $2, 1, $3, $4, $5
+	INSERT INTO quantadb_mm.holds (peer, table_name, family, subject, failures, error, hint, data)
+	SELECT $1, queue, queue, $2, 1, $4, $5, $6
 	UNION ALL
-	SELECT $1, member, $2, 0, NULL, NULL, NULL FROM quantadb_mm.family($2) member WHERE member <> $2
+	SELECT $1, member, queue, NULL, 0, NULL, NULL, NULL FROM quantadb_mm.family(queue) member WHERE member <> queue
 	ON CONFLICT DO NOTHING;
+	PERFORM quantadb_mm.wake_worker();
 	RAISE WARNING 'holding the changes of shared table % from peer "%"', name, peer
 		USING DETAIL = error, HINT = coalesce(hint, 'See quantadb_peers. Remove the cause, or call quantadb_discard_change().');
 END
@@ -21,30 +28,57 @@ CREATE FUNCTION quantadb_mm.apply_held(messages refcursor) RETURNS quantadb_mm.f
 AS 'MODULE_PATHNAME', 'qdb_sql_apply_held' LANGUAGE C STRICT;
 COMMENT ON FUNCTION quantadb_mm.apply_held IS 'apply all messages of a cursor, or none';
 
-CREATE FUNCTION quantadb_mm.release(peer text, family text, first xid8, last xid8) RETURNS quantadb_mm.failure
+CREATE FUNCTION quantadb_mm.release(peer text, families text[], first xid8, last xid8) RETURNS quantadb_mm.failure
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	messages refcursor;
 	failure quantadb_mm.failure;
-	failed quantadb_mm.held;
 BEGIN
 	OPEN messages NO SCROLL FOR
 		SELECT h.peer, target, kind, table_name, sharing, version, data, id FROM quantadb_mm.held h
-		WHERE (h.peer, h.family) = ($1, $2) AND transaction BETWEEN first AND last ORDER BY transaction, id;
+		WHERE h.peer = $1 AND family = ANY (families) AND transaction BETWEEN first AND last ORDER BY transaction, id;
 	failure := quantadb_mm.apply_held(messages);
 	CLOSE messages;
 	IF failure.id IS NULL THEN
-		DELETE FROM quantadb_mm.held h WHERE (h.peer, h.family) = ($1, $2) AND transaction BETWEEN first AND last;
-		RETURN NULL;
+		DELETE FROM quantadb_mm.held h WHERE h.peer = $1 AND family = ANY (families) AND transaction BETWEEN first AND last;
 	END IF;
-	SELECT * INTO STRICT failed FROM quantadb_mm.held h WHERE (h.peer, h.family) = ($1, $2) AND transaction BETWEEN first AND last AND id = failure.id;
-	UPDATE quantadb_mm.holds h SET (error, hint, data) = (SELECT failure.error, failure.hint, failed.data WHERE h.table_name = failed.table_name),
-		failures = failures + (h.table_name = failed.table_name)::int
-	WHERE (h.peer, h.family) = ($1, $2);
 	RETURN failure;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.release IS 'apply and delete some held transactions, or record why that fails';
+COMMENT ON FUNCTION quantadb_mm.release IS 'apply and delete some held transactions, or return why that fails';
+
+-- A later transaction can bring the missing parent, or remove the child.  So can a part of the same one that
+-- is held under another name.
+CREATE FUNCTION quantadb_mm.release_references(peer text, family text) RETURNS bool
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	families text[] := ARRAY(SELECT h.family FROM quantadb_mm.holds h WHERE h.peer = $1 AND (h.family = $2 OR code = '23503') FOR NO KEY UPDATE SKIP LOCKED);
+	last xid8 := (SELECT max(transaction) FROM quantadb_mm.held h WHERE h.peer = $1 AND h.family = ANY (families));
+	failure quantadb_mm.failure;
+BEGIN
+	FOR attempt IN 1 .. 3 LOOP
+		failure := quantadb_mm.release(peer, families, '0', last);
+		IF failure.id IS NULL THEN
+			RETURN true;
+		END IF;
+		last := (SELECT max(transaction) FROM quantadb_mm.held h WHERE h.peer = $1 AND h.family = ANY (families)
+			AND transaction < (SELECT transaction FROM quantadb_mm.held f WHERE f.peer = $1 AND f.id = failure.id));
+		EXIT WHEN last IS NULL;
+	END LOOP;
+	RETURN false;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.release_references IS 'after a violation of a foreign key, apply as many held transactions at once as possible';
+
+CREATE FUNCTION quantadb_mm.note_failure(peer text, family text, first xid8, last xid8, failure quantadb_mm.failure) RETURNS void
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	UPDATE quantadb_mm.holds h
+	SET (subject, code, error, hint, data) = (SELECT f.table_name, failure.code, failure.error, failure.hint, f.data WHERE h.table_name IN ('*', f.table_name)),
+		failures = failures + (h.table_name IN ('*', f.table_name))::int
+	FROM quantadb_mm.held f
+	WHERE (h.peer, h.family) = ($1, $2) AND (f.peer, f.family) = ($1, $2) AND f.transaction BETWEEN first AND last AND f.id = failure.id
+$$;
+COMMENT ON FUNCTION quantadb_mm.note_failure IS 'record why a held change cannot be applied';
 
 -- The rows of a copy can collide in a unique index with outdated rows that a later batch replaces.  So
 -- after such an error, everything that is held is tried at once.
@@ -74,12 +108,18 @@ BEGIN
 			CONTINUE;
 		END IF;
 		last := first;
-		failure := quantadb_mm.release(peer, family, first, last);
+		failure := quantadb_mm.release(peer, ARRAY[family], first, last);
 		IF failure.code = '23505' THEN
 			last := (SELECT transaction FROM quantadb_mm.held h WHERE (h.peer, h.family) = ($1, $2) ORDER BY 1 DESC LIMIT 1);
-			failure := CASE WHEN last > first THEN quantadb_mm.release(peer, family, first, last) ELSE failure END;
+			failure := CASE WHEN last > first THEN quantadb_mm.release(peer, ARRAY[family], first, last) ELSE failure END;
+		ELSIF failure.code = '23503' THEN
+			IF quantadb_mm.release_references(peer, family) THEN
+				failure := NULL;
+				last := '0';
+			END IF;
 		END IF;
 		IF failure.id IS NOT NULL THEN
+			PERFORM quantadb_mm.note_failure(peer, family, first, last, failure);
 			failed_id := failure.id;
 			UPDATE quantadb_mm.holds h
 			SET retry_at = clock_timestamp() + greatest(least((began - since) / 10, '10 s'),
@@ -124,10 +164,10 @@ BEGIN
 	PERFORM quantadb_mm.check_retry(name);
 	PERFORM quantadb_mm.retry(name, family, NULL) FROM (SELECT DISTINCT family FROM quantadb_mm.holds WHERE peer = name ORDER BY 1) families;
 	FOR hold IN SELECT * FROM quantadb_mm.holds WHERE peer = name AND error IS NOT NULL LOOP
-		RAISE NOTICE 'changes of shared table % are still held: %', hold.table_name, hold.error
+		RAISE NOTICE 'changes of shared table % are still held: %', coalesce(hold.subject, hold.table_name), hold.error
 			USING HINT = coalesce(hold.hint, 'Remove the cause, or call quantadb_discard_change().');
 	END LOOP;
-	RETURN (SELECT count(*) FROM quantadb_mm.held WHERE peer = name AND kind = 'w');
+	RETURN (SELECT count(*) FROM quantadb_mm.held WHERE peer = name AND kind IN ('w', 'h', 'x', 'l'));
 END
 $$;
 COMMENT ON FUNCTION quantadb_retry_changes IS 'apply the held changes of a peer now; returns the number that are still held';
@@ -142,6 +182,10 @@ DECLARE
 	kept jsonb;
 BEGIN
 	PERFORM quantadb_mm.check_retry(name);
+	IF t.kind = 'home' THEN
+		RAISE wrong_object_type USING MESSAGE = format('cannot discard a change of home table %s', relation),
+			HINT = 'Remove the cause. If this copy differs from the home''s, call quantadb_resync_peer().';
+	END IF;
 	SELECT r.failed_id INTO failed_id FROM quantadb_mm.holds h, quantadb_mm.retry(h.peer, h.family, NULL) r WHERE h.peer = name AND h.table_name = t.name;
 	IF NOT FOUND THEN
 		RAISE object_not_in_prerequisite_state USING MESSAGE = format('no change of table %s from peer "%s" is held', relation, name),

@@ -7,15 +7,11 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.visible_definitions IS 'identifies the descriptions that the current snapshot sees';
 
-CREATE FUNCTION quantadb_mm.latest_definitions() RETURNS text
-AS 'MODULE_PATHNAME', 'qdb_sql_latest_definitions' LANGUAGE C;
-COMMENT ON FUNCTION quantadb_mm.latest_definitions IS 'identifies the latest descriptions';
-
 CREATE FUNCTION quantadb_mm.check_snapshot() RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
 	IF current_setting('transaction_isolation') IN ('repeatable read', 'serializable') THEN
-		IF quantadb_mm.visible_definitions() <> quantadb_mm.latest_definitions() THEN
+		IF quantadb_mm.visible_definitions() <> quantadb_mm.latest('SELECT quantadb_mm.visible_definitions()') THEN
 			RAISE serialization_failure USING MESSAGE = 'could not serialize access due to a concurrent change of shared tables',
 				HINT = 'Retry the transaction.';
 		END IF;
@@ -57,7 +53,13 @@ DECLARE
 	before jsonb;
 	after jsonb;
 	c record;
+	freedom text := CASE WHEN named THEN quantadb_mm.freedom((SELECT s FROM quantadb_mm.tables s WHERE s.id = $1)) ELSE 'none' END;
 BEGIN
+	IF freedom <> 'none' THEN
+		UPDATE quantadb_mm.tables s SET key = n.key, sharing = n.sharing
+		FROM quantadb_mm.tables o, quantadb_mm.define(o.relation, quantadb_mm.options_of(o)) n WHERE s.id = $1 AND o.id = $1 AND s.key <> n.key;
+		PERFORM quantadb_mm.reload() WHERE FOUND;
+	END IF;
 	SELECT * INTO before, after FROM quantadb_mm.before_and_after(id, named);
 	IF before <> after THEN
 		-- Another command may be changing the description too.
@@ -72,6 +74,7 @@ BEGIN
 	FOR c IN
 		SELECT key, b.value #>> '{}' AS old, a.value #>> '{}' AS new FROM jsonb_each(after) a FULL JOIN jsonb_each(before) b USING (key)
 		WHERE before IS NOT NULL AND a.value IS DISTINCT FROM b.value AND NOT quantadb_mm.is_safe(key, b.value, a.value, command)
+			AND (freedom <> 'values' OR key !~ '^column ')
 		ORDER BY key !~ '^obstacle ', key
 	LOOP
 		IF c.key ~ '^obstacle ' THEN
@@ -82,10 +85,11 @@ BEGIN
 			HINT = CASE c.key WHEN 'name' THEN 'Move the table with ALTER TABLE ... SET SCHEMA.'
 				ELSE 'Add a new column, copy the values, and drop the old column.' END;
 	END LOOP;
-	PERFORM quantadb_mm.follow_columns(t);
+	PERFORM quantadb_mm.follow_columns(t, freedom);
 	FOR c IN
 		SELECT peer, quantadb_mm.mismatch(after, facts) FROM quantadb_mm.pairs
 		WHERE table_id = t.id AND quantadb_mm.mismatch(after, facts) IS NOT NULL AND quantadb_mm.mismatch(before, facts) IS NULL
+			AND NOT quantadb_mm.is_replicated(t.relation)
 	LOOP
 		RAISE invalid_table_definition USING MESSAGE = format('shared table %s would differ in region "%s": %s', t.relation, c.peer, c.mismatch),
 			HINT = 'Run the same command in all regions.';
@@ -95,6 +99,21 @@ BEGIN
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.review IS 'record how a command has changed the description of a table, or refuse the command';
+
+CREATE FUNCTION quantadb_mm.judge(id int, named bool, command text) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	detail text;
+	hint text;
+BEGIN
+	PERFORM quantadb_mm.review(id, named, command), quantadb_mm.check_restrictions(id);
+EXCEPTION WHEN feature_not_supported THEN
+	GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL, hint = PG_EXCEPTION_HINT;
+	PERFORM quantadb_mm.refuse_or_take(t, SQLERRM, detail, hint) FROM quantadb_mm.tables t WHERE t.id = $1;
+	PERFORM quantadb_mm.review(id, true, command);
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.judge IS 'review(), with the rules for replicated DDL';
 
 CREATE FUNCTION quantadb_mm.refuse_internal_change(name text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -152,8 +171,27 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.review_subscription IS 'refuse a command after which a peer''s changes would be skipped';
 
--- A command on a table can affect its descendants and parents, the tables that it references, and those
--- that store its rows.  Only the commands of the first list are known to affect nothing.
+-- A new partition narrows the default one.
+CREATE FUNCTION quantadb_mm.affected_tables() RETURNS oid[]
+LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+	WITH RECURSIVE changed (relation) AS (
+		SELECT CASE classid
+			WHEN 'pg_class'::regclass THEN coalesce((SELECT indrelid FROM pg_index WHERE indexrelid = objid), objid)
+			WHEN 'pg_constraint'::regclass THEN (SELECT conrelid FROM pg_constraint WHERE oid = objid)
+			WHEN 'pg_rewrite'::regclass THEN (SELECT ev_class FROM pg_rewrite WHERE oid = objid)
+			WHEN 'pg_trigger'::regclass THEN (SELECT tgrelid FROM pg_trigger WHERE oid = objid) END
+		FROM pg_event_trigger_ddl_commands()
+		UNION
+		SELECT inhrelid FROM pg_inherits JOIN changed ON inhparent = relation)
+	SELECT ARRAY(SELECT relation FROM changed
+		UNION SELECT inhparent FROM pg_inherits JOIN changed ON inhrelid = relation
+		UNION SELECT quantadb_mm.leaves(partdefid) FROM pg_inherits JOIN changed ON inhrelid = relation JOIN pg_partitioned_table ON partrelid = inhparent
+		UNION SELECT confrelid FROM pg_constraint JOIN changed ON conrelid = relation)
+$$;
+COMMENT ON FUNCTION quantadb_mm.affected_tables IS 'the tables that the ending command names, their descendants and parents, and those that they reference';
+
+-- A command can also affect the tables that store the rows of its table.  Only the commands of the first
+-- list are known to affect nothing.
 CREATE OR REPLACE FUNCTION quantadb_mm.check_ddl() RETURNS event_trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 DECLARE
@@ -175,19 +213,7 @@ BEGIN
 		RETURN;						-- see check_drop()
 	END IF;
 	PERFORM quantadb_mm.check_snapshot();
-	affected := ARRAY(
-		WITH RECURSIVE changed (relation) AS (
-			SELECT CASE classid
-				WHEN 'pg_class'::regclass THEN coalesce((SELECT indrelid FROM pg_index WHERE indexrelid = objid), objid)
-				WHEN 'pg_constraint'::regclass THEN (SELECT conrelid FROM pg_constraint WHERE oid = objid)
-				WHEN 'pg_rewrite'::regclass THEN (SELECT ev_class FROM pg_rewrite WHERE oid = objid)
-				WHEN 'pg_trigger'::regclass THEN (SELECT tgrelid FROM pg_trigger WHERE oid = objid) END
-			FROM pg_event_trigger_ddl_commands()
-			UNION
-			SELECT inhrelid FROM pg_inherits JOIN changed ON inhparent = relation)
-		SELECT relation FROM changed
-		UNION SELECT inhparent FROM pg_inherits JOIN changed ON inhrelid = relation
-		UNION SELECT confrelid FROM pg_constraint JOIN changed ON conrelid = relation);
+	affected := quantadb_mm.affected_tables();
 	PERFORM quantadb_mm.review_internals() WHERE NOT on_relation OR EXISTS (
 		SELECT FROM pg_depend d JOIN pg_extension e ON e.oid = d.refobjid
 		WHERE classid = 'pg_class'::regclass AND objid = ANY (affected) AND deptype = 'e' AND extname = 'quantadb_multimaster');
@@ -195,7 +221,7 @@ BEGIN
 		SELECT s.id, (s.relation = ANY (affected)) IS TRUE AS named FROM quantadb_mm.tables s LEFT JOIN quantadb_mm.descriptions d ON d.table_id = s.id
 		WHERE NOT on_relation OR s.relation = ANY (affected) OR (tg_tag ~ '^ALTER ' AND quantadb_mm.has_composite(d.facts)) ORDER BY s.id
 	LOOP
-		PERFORM quantadb_mm.review(t.id, t.named, tg_tag);
+		PERFORM quantadb_mm.judge(t.id, t.named, tg_tag);
 	END LOOP;
 	PERFORM quantadb_mm.follow_sequences(affected);
 END
@@ -212,10 +238,15 @@ BEGIN
 	END IF;
 	PERFORM quantadb_mm.check_snapshot();
 	PERFORM quantadb_mm.forget_sequences();
+	PERFORM quantadb_mm.touch(name) FROM (
+		SELECT DISTINCT coalesce(schema_name, CASE WHEN object_type IN ('trigger', 'policy', 'rule', 'schema') THEN address_names[1] END)
+		FROM pg_event_trigger_dropped_objects()) schemas (name);
 	FOR o IN
 		SELECT t.name, min(p.peer) AS peer FROM pg_event_trigger_dropped_objects() d JOIN quantadb_mm.tables t ON t.relation = d.objid
 			JOIN quantadb_mm.pairs p ON p.table_id = t.id AND p.facts <> '{}'
-		WHERE d.object_type = 'table' GROUP BY t.name
+		WHERE d.object_type = 'table' AND (quantadb_mm.command() -> 'local' = 'false' AND d.schema_name IN (
+			SELECT name FROM quantadb_mm.active_schemas WHERE ddl)) IS NOT TRUE
+		GROUP BY t.name
 	LOOP
 		RAISE WARNING 'dropping table %, which region "%" still shares', o.name, o.peer
 			USING HINT = 'Drop it in all regions. A new table of that name is local until you call quantadb_share().';
@@ -224,7 +255,8 @@ BEGIN
 	WHERE object_type = 'table' AND objid IN (SELECT relation FROM quantadb_mm.tables UNION SELECT relation FROM quantadb_mm.former);
 
 	FOR o IN
-		SELECT d.object_type, d.address_names[3] AS name, t.id, t.relation, t.key || t.counters AS needed
+		SELECT d.object_type, d.address_names[3] AS name, t.id, t.relation,
+			CASE WHEN quantadb_mm.freedom(t) = 'none' THEN t.key || t.counters END AS needed
 		FROM pg_event_trigger_dropped_objects() d
 			JOIN pg_namespace n ON n.nspname = d.address_names[1]
 			JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = d.address_names[2]
@@ -255,17 +287,21 @@ END
 $$;
 
 -- Reasons 2 and 4 are a new default and a new column type; no trigger sees the new values.  Any other
--- rewrite leaves no trace of the value that the existing rows got for a new column.
+-- rewrite, and a widening, leaves no trace of the value that the existing rows got for a new column.
 CREATE OR REPLACE FUNCTION quantadb_mm.check_rewrite() RETURNS event_trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	t quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE relation = pg_event_trigger_table_rewrite_oid());
+	reason int := pg_event_trigger_table_rewrite_reason();
+	columns jsonb := quantadb_mm.columns_of(t.relation);
 BEGIN
-	IF t.id IS NOT NULL AND pg_event_trigger_table_rewrite_reason() & 6 <> 0 THEN
-		RAISE feature_not_supported USING MESSAGE = format('cannot compute new values for all rows of shared table %s', t.relation),
-			DETAIL = 'The other regions would not receive them.',
-			HINT = 'Add a column with a constant default or none, and fill it with UPDATE.';
-	ELSIF t.id IS NOT NULL AND NOT t.columns ?& ARRAY(SELECT jsonb_object_keys(quantadb_mm.columns_of(t.relation))) THEN
+	IF t.id IS NULL OR quantadb_mm.freedom(t) = 'values' THEN
+		RETURN;
+	ELSIF reason & 2 <> 0 OR reason & 4 <> 0 AND (quantadb_mm.command() -> 'computes' = 'false' IS NOT TRUE OR columns = t.columns
+			OR EXISTS (SELECT FROM jsonb_each_text(t.columns) WHERE value <> columns ->> key AND NOT quantadb_mm.widens(value, columns ->> key))) THEN
+		PERFORM quantadb_mm.refuse_or_take(t, format('cannot compute new values for all rows of shared table %s', t.relation),
+			'The other regions would not receive them.', 'Add a column with a constant default or none, and fill it with UPDATE.');
+	ELSIF NOT t.columns ?& ARRAY(SELECT jsonb_object_keys(columns)) THEN
 		RAISE feature_not_supported USING MESSAGE = format('cannot add a column to shared table %s in a command that rewrites the table', t.relation),
 			HINT = 'Use two ALTER TABLE commands.';
 	END IF;
@@ -279,11 +315,17 @@ DECLARE
 BEGIN
 	PERFORM quantadb_mm.refuse_internal_change(relname) FROM pg_class
 	WHERE oid = relation AND relnamespace = 'quantadb_mm'::regnamespace AND (is_unique OR relname <> 'conflicts');
-	IF is_unique AND columns <> t.key AND (t.region_column = ANY (columns)) IS NOT TRUE THEN
+	IF is_unique AND t.kind = 'home' THEN
+		IF quantadb_mm.replicated_schema(relation) IS NOT NULL AND current_setting('quantadb.replicate_ddl')::bool
+			AND NOT quantadb_mm.may_write(quantadb_mm.home_of(t.name)) THEN
+			RAISE feature_not_supported USING MESSAGE = format('cannot add a unique index to table %s outside its home', t.relation),
+				HINT = 'Call quantadb_move_home() first.';
+		END IF;
+	ELSIF is_unique AND columns <> t.key AND (t.region_column = ANY (columns)) IS NOT TRUE THEN
 		RAISE feature_not_supported USING
 			MESSAGE = format('cannot alter shared table %s: the index would enforce a constraint that writes in two regions could violate', t.relation),
 			HINT = CASE t.kind WHEN 'owned' THEN format('Add column "%s" to the index, without a collation or an operator class.', t.region_column)
-				ELSE 'Only the primary key can be unique across regions.' END;
+				ELSE 'Only the primary key can be unique across regions. A home table can have any index.' END;
 	END IF;
 END
 $$;

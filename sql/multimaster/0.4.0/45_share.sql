@@ -103,84 +103,217 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.check_totals IS 'raise an error if sharing a table again could count increments twice';
 
-CREATE FUNCTION quantadb_mm.with_delete_wins(t quantadb_mm.tables, delete_wins bool) RETURNS quantadb_mm.tables
+-- The options are the arguments of quantadb_share(), and "since".
+CREATE FUNCTION quantadb_mm.options_of(t quantadb_mm.tables) RETURNS jsonb
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT jsonb_strip_nulls(jsonb_build_object('kind', t.kind, 'by', t.region_column, 'counters', t.counters, 'delete_wins', t.delete_wins,
+		'home', (quantadb_mm.home_of(t.name)).region, 'since', t.since))
+$$;
+COMMENT ON FUNCTION quantadb_mm.options_of IS 'how a table is shared, as a JSON object';
+
+CREATE FUNCTION quantadb_mm.define(relation regclass, options jsonb) RETURNS quantadb_mm.tables
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	kind text := lower(trim(options ->> 'kind'));
+	counters text[] := ARRAY(SELECT jsonb_array_elements_text(nullif(options -> 'counters', 'null')));
+	t quantadb_mm.tables;
 BEGIN
-	IF delete_wins IS NULL THEN
-		RAISE null_value_not_allowed USING
-			MESSAGE = 'argument "delete_wins" must not be null', HINT = 'Pass true or false.';
-	ELSIF delete_wins AND t.kind <> 'latest' THEN
+	IF kind IS NULL OR kind NOT IN ('latest', 'owned', 'home') THEN
 		RAISE invalid_parameter_value USING
-			MESSAGE = 'argument "delete_wins" is allowed only for a table of kind "latest"',
+			MESSAGE = format('unrecognized kind of shared table: "%s"', options ->> 'kind'), HINT = 'The kinds are "latest", "owned" and "home".';
+	ELSIF options -> 'delete_wins' = 'null' THEN
+		RAISE null_value_not_allowed USING MESSAGE = 'argument "delete_wins" must not be null', HINT = 'Pass true or false.';
+	ELSIF options -> 'delete_wins' = 'true' AND kind <> 'latest' THEN
+		RAISE invalid_parameter_value USING MESSAGE = 'argument "delete_wins" is allowed only for a table of kind "latest"',
 			HINT = 'Each row of this table has one writer, so no write is concurrent with a delete.';
+	ELSIF kind = 'home' AND counters <> '{}' THEN
+		RAISE invalid_parameter_value USING
+			MESSAGE = 'a home table cannot have counters', HINT = 'It has one writer, so an ordinary column loses no increment.';
 	END IF;
-	t.delete_wins := delete_wins;
-	t.sharing := t.sharing || CASE WHEN delete_wins THEN ' delete wins' ELSE '' END;
+	t := quantadb_mm.describe_table(relation, CASE kind WHEN 'home' THEN 'latest' ELSE kind END, options ->> 'by', counters);
+	IF kind = 'home' THEN
+		t.kind := kind;
+		t.key := quantadb_mm.home_key(t);
+		t.sharing := concat('home key ', t.key);
+	END IF;
+	t.delete_wins := options -> 'delete_wins' = 'true' IS TRUE;
+	t.since := options ->> 'since';
+	t.sharing := concat(t.sharing, CASE WHEN t.delete_wins THEN ' delete wins' END, ' since ' || t.since);
 	RETURN t;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.with_delete_wins IS 'validate that argument of quantadb_share(), and add it to a table';
+COMMENT ON FUNCTION quantadb_mm.define IS 'validate the options for a table, and describe it with them';
 
--- Argument delete_wins has no default, so a call without it finds only the function with four arguments.
-CREATE FUNCTION quantadb_share(relation regclass, kind text, delete_wins bool,
-	by text DEFAULT NULL, counters text[] DEFAULT '{}') RETURNS void
+-- A schema that was dumped in another region has the triggers already.
+CREATE FUNCTION quantadb_mm.add_triggers(relation regclass) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quantadb.replicate_ddl = off AS $$
+BEGIN
+	EXECUTE format('CREATE OR REPLACE TRIGGER quantadb_capture AFTER INSERT OR UPDATE OR DELETE ON %s FOR EACH ROW EXECUTE FUNCTION quantadb_mm.capture_change()', relation);
+	EXECUTE format('CREATE OR REPLACE TRIGGER quantadb_no_truncate BEFORE TRUNCATE ON %s EXECUTE FUNCTION quantadb_mm.refuse_truncate()', relation);
+	EXECUTE format('ALTER TABLE %s ENABLE ALWAYS TRIGGER quantadb_capture, ENABLE ALWAYS TRIGGER quantadb_no_truncate', relation);
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.add_triggers IS 'create the two triggers of a shared table';
+
+CREATE FUNCTION quantadb_mm.enter(t quantadb_mm.tables) RETURNS quantadb_mm.tables
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	INSERT INTO quantadb_mm.tables (id, name, relation, kind, key, region_column, counters, delete_wins, since, sharing, columns, writer, place)
+	VALUES (coalesce(t.id, nextval('quantadb_mm.tables_id_seq')), t.name, t.relation, t.kind, t.key, t.region_column, t.counters, t.delete_wins,
+		t.since, t.sharing, t.columns, quantadb_mm.writer_name(gen_random_uuid()::text), quantadb_mm.place())
+	RETURNING *
+$$;
+COMMENT ON FUNCTION quantadb_mm.enter IS 'add a table to quantadb_mm.tables';
+
+CREATE FUNCTION quantadb_mm.enter_home(name text, home text, peers jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-	t quantadb_mm.tables := quantadb_mm.with_delete_wins(quantadb_mm.describe_table($1, $2, $4, $5), $3);
-	existing quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE s.relation = $1);
-	peers jsonb;
+	here text := quantadb_mm.region_name();
+	known record;
+BEGIN
+	SELECT key AS peer, p ->> 'region' AS region, p ->> 'term' AS term INTO known
+	FROM jsonb_each(peers), LATERAL (SELECT value -> 'homes' -> name) peer (p) WHERE p IS NOT NULL ORDER BY p ->> 'term' COLLATE "C" DESC LIMIT 1;
+	IF known.region <> home THEN
+		RAISE invalid_parameter_value USING MESSAGE = format('the home of %s is region "%s" according to region "%s"', name, known.region, known.peer),
+			HINT = 'Name the same home in all regions. Use quantadb_move_home() to change it.';
+	ELSIF home <> here AND NOT peers ? home AND known.region IS NULL THEN
+		RAISE undefined_object USING MESSAGE = format('region "%s" is neither this region nor a peer', home), HINT = 'Call quantadb_add_peer() first.';
+	ELSIF home = here AND known.term <> '' THEN
+		RAISE object_not_in_prerequisite_state USING
+			MESSAGE = format('cannot share %s as its home: region "%s" has a copy from an earlier sharing', name, known.peer),
+			DETAIL = 'That copy would be replaced with the rows of this region.',
+			HINT = 'To keep it, force the home to that region first. Otherwise end the sharing in all regions.';
+	ELSIF home = here THEN
+		INSERT INTO quantadb_mm.homes (name, region, term, place, filled)
+		VALUES ($1, home, quantadb_mm.first_term(1, gen_random_uuid()::text), quantadb_mm.place(), true);
+		PERFORM quantadb_mm.send_term(name, 'announced');
+	ELSE
+		INSERT INTO quantadb_mm.homes (name, region, term, filled) VALUES ($1, home, coalesce(known.term, ''), false);
+		PERFORM quantadb_mm.require_copy(name, true);
+	END IF;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.enter_home IS 'record the home of a table or a schema that is being shared';
+
+CREATE FUNCTION quantadb_mm.share_table(relation regclass, options jsonb, peers jsonb) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	shared_name text := coalesce((SELECT min(quantadb_mm.name_on_peer(relation, value)) FROM jsonb_each(peers)), relation::text);
+	t quantadb_mm.tables := quantadb_mm.define(relation,
+		options || jsonb_build_object('since', (SELECT min(value -> 'options' -> shared_name ->> 'since') FROM jsonb_each(peers))));
 	former quantadb_mm.former;
 BEGIN
-	IF existing.sharing = t.sharing THEN
+	t.name := shared_name;
+	PERFORM quantadb_mm.refuse_duplicate(s) FROM quantadb_mm.tables s WHERE s.relation = t.relation OR s.name = t.name;
+	PERFORM quantadb_mm.check_table(t, 'share', false), quantadb_mm.check_peers_agree(t, peers);
+	IF t.kind = 'home' THEN
+		PERFORM quantadb_mm.forget(relation);
+		t := quantadb_mm.enter(t);
+		PERFORM quantadb_mm.enter_home(t.name, options ->> 'home', peers), quantadb_mm.reload();
+		IF options ->> 'home' <> quantadb_mm.region_name() AND quantadb_mm.query_as_owner(t.name, format('SELECT EXISTS (SELECT FROM ONLY %s)', relation))::bool THEN
+			RAISE WARNING 'the rows of table % will be replaced with those of region "%"', relation, options ->> 'home'
+				USING HINT = 'Rows that differ will appear in quantadb_conflicts.';
+		END IF;
+	ELSE
+		former := quantadb_mm.resume(t, peers);
+		t.id := former.table_id;
+		t := quantadb_mm.enter(t);
+		PERFORM quantadb_mm.note_writers(t.id, jsonb_build_object(t.writer, quantadb_mm.region_name())), quantadb_mm.reload();
+		PERFORM quantadb_mm.carry_versions(t, former.counters = t.counters) WHERE former.table_id IS NOT NULL;
+		PERFORM quantadb_mm.check_totals(t, former.table_id IS NOT NULL, peers);
+		PERFORM quantadb_mm.await_family(t, p.key, p.value) FROM jsonb_each(peers) p WHERE quantadb_mm.lacks_own_writes(t, p.value);
+	END IF;
+	UPDATE quantadb_mm.tables SET awaits = awaits - t.name WHERE awaits ? t.name;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.share_table IS 'the part of share_tables() that concerns one table alone';
+
+CREATE FUNCTION quantadb_mm.refuse_duplicate(t quantadb_mm.tables) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+	RAISE duplicate_object USING MESSAGE = format('table %s is already shared under the name %s, as "%s"', t.relation, t.name, t.sharing),
+		HINT = CASE WHEN quantadb_mm.replicated_schema(t.relation) IS NULL THEN 'Call quantadb_unshare() in all regions first.'
+			ELSE 'Call quantadb_change_kind() in the home of its schema.' END;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.refuse_duplicate IS 'raise the error for a table that is shared in another way';
+
+-- "wanted" has the options by OID.  The peers are asked before any lock is taken, since they may be slow.
+CREATE FUNCTION quantadb_mm.share_tables(wanted jsonb, peers jsonb DEFAULT NULL) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quote_all_identifiers = off AS $$
+DECLARE
+	relations regclass[] := ARRAY(SELECT key::oid FROM jsonb_object_keys(wanted) key ORDER BY key::oid::regclass::text);
+	r regclass;
+	t quantadb_mm.tables;
+BEGIN
+	PERFORM quantadb_mm.check_cluster(), @extschema@.quantadb_local_region();
+	PERFORM quantadb_mm.check_table(quantadb_mm.define(key::oid, value), 'share', false) FROM jsonb_each(wanted);
+	peers := coalesce(peers, quantadb_mm.describe_peers());
+	FOREACH r IN ARRAY relations LOOP
+		EXECUTE format('LOCK ONLY %s IN SHARE ROW EXCLUSIVE MODE', r);
+		PERFORM quantadb_mm.add_triggers(r);
+	END LOOP;
+	LOCK quantadb_mm.tables IN EXCLUSIVE MODE;
+	FOREACH r IN ARRAY relations LOOP
+		PERFORM quantadb_mm.share_table(r, wanted -> r::oid::text, peers);
+	END LOOP;
+	FOR t IN SELECT * FROM quantadb_mm.tables WHERE relation = ANY (relations) ORDER BY id LOOP
+		PERFORM quantadb_mm.check_table(t, 'share');
+		INSERT INTO quantadb_mm.descriptions VALUES (t.id, quantadb_mm.facts(t));
+	END LOOP;
+	FOR t IN SELECT * FROM quantadb_mm.tables WHERE relation = ANY (relations) ORDER BY id LOOP
+		PERFORM quantadb_mm.arrange_sequences(t, peers);
+		PERFORM CASE t.kind WHEN 'home' THEN quantadb_mm.send_description(t, true) ELSE quantadb_mm.send_offer(t, NULL, false) END;
+	END LOOP;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.share_tables IS 'share tables that foreign keys can connect in any way';
+
+CREATE FUNCTION quantadb_mm.share(relation regclass, options jsonb) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quote_all_identifiers = off AS $$
+DECLARE
+	existing quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE s.relation = $1);
+	t quantadb_mm.tables := quantadb_mm.define(relation, options || jsonb_build_object('since', existing.since));
+	relations oid[] := ARRAY[relation];
+BEGIN
+	IF (t.kind = 'home') <> (options ->> 'home' IS NOT NULL) THEN
+		RAISE invalid_parameter_value USING MESSAGE = 'argument "home" is required for a home table, and not allowed otherwise',
+			HINT = 'For example: quantadb_share(''products'', ''home'', home => ''eu'').';
+	ELSIF existing.sharing = t.sharing OR existing.kind = 'home' AND t.kind = 'home' THEN
 		RAISE NOTICE 'table % is already shared, skipping', t.relation;
 		RETURN;
-	ELSIF existing.id IS NULL THEN
-		PERFORM quantadb_mm.check_cluster(), @extschema@.quantadb_local_region();
-		PERFORM quantadb_mm.check_table(t, 'share');
-
-		-- The peers are asked before any lock is taken, since they may be slow.
-		peers := quantadb_mm.describe_peers();
-		EXECUTE format('LOCK %s IN SHARE ROW EXCLUSIVE MODE', t.relation);
-		t := quantadb_mm.with_delete_wins(quantadb_mm.describe_table($1, $2, $4, $5), $3);
-		t.name := coalesce((SELECT min(quantadb_mm.name_on_peer(t.relation, value)) FROM jsonb_each(peers)), t.name);
-		existing := (SELECT s FROM quantadb_mm.tables s WHERE s.relation = t.relation OR s.name = t.name LIMIT 1);
+	ELSIF existing.id IS NOT NULL THEN
+		PERFORM quantadb_mm.refuse_duplicate(existing);
+	ELSIF t.kind = 'home' THEN
+		relations := ARRAY(
+			WITH RECURSIVE needed (oid) AS (SELECT quantadb_mm.leaves($1) UNION SELECT parent FROM needed JOIN quantadb_mm.links ON child = oid)
+			SELECT oid FROM needed EXCEPT SELECT s.relation FROM quantadb_mm.tables s);
+		IF relations <> ARRAY[relation::oid] THEN
+			RAISE NOTICE 'sharing the tables %', relations::regclass[];
+		END IF;
 	END IF;
-	IF existing.id IS NOT NULL THEN
-		RAISE duplicate_object USING
-			MESSAGE = format('table %s is already shared under the name %s, as "%s"', existing.relation, existing.name, existing.sharing),
-			HINT = 'Call quantadb_unshare() in all regions first.';
-	END IF;
-	PERFORM quantadb_mm.check_table(t, 'share'), quantadb_mm.check_peers_agree(t, peers);
-
-	-- A schema that was dumped in another region has the triggers already.
-	EXECUTE format('CREATE OR REPLACE TRIGGER quantadb_capture AFTER INSERT OR UPDATE OR DELETE ON %s FOR EACH ROW EXECUTE FUNCTION quantadb_mm.capture_change()', t.relation);
-	EXECUTE format('CREATE OR REPLACE TRIGGER quantadb_no_truncate BEFORE TRUNCATE ON %s EXECUTE FUNCTION quantadb_mm.refuse_truncate()', t.relation);
-	EXECUTE format('ALTER TABLE %s ENABLE ALWAYS TRIGGER quantadb_capture, ENABLE ALWAYS TRIGGER quantadb_no_truncate', t.relation);
-	LOCK quantadb_mm.tables IN EXCLUSIVE MODE;
-	former := quantadb_mm.resume(t, peers);
-	INSERT INTO quantadb_mm.tables (id, name, relation, kind, key, region_column, counters, sharing, columns, writer, place,
-		delete_wins)
-	VALUES (coalesce(former.table_id, nextval('quantadb_mm.tables_id_seq')), t.name, t.relation, t.kind, t.key, t.region_column, t.counters,
-		t.sharing, t.columns, quantadb_mm.writer_name(gen_random_uuid()::text), quantadb_mm.place(), t.delete_wins)
-	RETURNING * INTO t;
-	INSERT INTO quantadb_mm.descriptions VALUES (t.id, quantadb_mm.facts(t));
-	PERFORM quantadb_mm.note_writers(t.id, jsonb_build_object(t.writer, quantadb_mm.region_name())), quantadb_mm.reload();
-	PERFORM quantadb_mm.carry_versions(t, former.counters = t.counters) WHERE former.table_id IS NOT NULL;
-	PERFORM quantadb_mm.check_totals(t, former.table_id IS NOT NULL, peers);
-	PERFORM quantadb_mm.arrange_sequences(t, peers);
-	UPDATE quantadb_mm.tables SET awaits = awaits - t.name WHERE awaits ? t.name;
-	PERFORM quantadb_mm.await_family(t, p.key, p.value) FROM jsonb_each(peers) p WHERE quantadb_mm.lacks_own_writes(t, p.value);
-	PERFORM quantadb_mm.send_offer(t, NULL, false);
+	PERFORM quantadb_mm.share_tables((SELECT jsonb_object_agg(r, options) FROM unnest(relations) r));
 END
+$$;
+COMMENT ON FUNCTION quantadb_mm.share IS 'share a table; a home table with its partitions, and with the tables that it references';
+
+-- The new arguments have no defaults, so a call without them finds only the function of version 0.3.0.
+CREATE OR REPLACE FUNCTION quantadb_share(relation regclass, kind text, by text DEFAULT NULL, counters text[] DEFAULT '{}') RETURNS void
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	SELECT quantadb_mm.share(relation, jsonb_build_object('kind', kind, 'by', by, 'counters', counters))
+$$;
+
+CREATE FUNCTION quantadb_share(relation regclass, kind text, delete_wins bool, by text DEFAULT NULL, counters text[] DEFAULT '{}') RETURNS void
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	SELECT quantadb_mm.share(relation, jsonb_build_object('kind', kind, 'by', by, 'counters', counters, 'delete_wins', delete_wins))
 $$;
 COMMENT ON FUNCTION quantadb_share(regclass, text, bool, text, text[]) IS
 	'replicate a table, and choose whether a delete wins against every concurrent write';
 
-CREATE OR REPLACE FUNCTION quantadb_share(relation regclass, kind text,
-	by text DEFAULT NULL, counters text[] DEFAULT '{}') RETURNS void
+CREATE FUNCTION quantadb_share(relation regclass, kind text, home name) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	SELECT @extschema@.quantadb_share($1, $2, false, $3, $4)
+	SELECT quantadb_mm.share(relation, jsonb_build_object('kind', kind, 'home', home))
 $$;
+COMMENT ON FUNCTION quantadb_share(regclass, text, name) IS 'replicate a table that only one region writes';
 
 CREATE FUNCTION quantadb_mm.forget_versions(table_id int) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
@@ -201,7 +334,12 @@ BEGIN
 	DELETE FROM quantadb_mm.descriptions WHERE table_id = t.id;
 	DELETE FROM quantadb_mm.pairs WHERE table_id = t.id;
 	DELETE FROM quantadb_mm.exchanges WHERE table_id = t.id;
-	WITH held AS (DELETE FROM quantadb_mm.held WHERE table_name = t.name RETURNING kind) SELECT count(*) INTO dropped FROM held WHERE kind = 'w';
+	DELETE FROM quantadb_mm.homes WHERE name = t.name;
+	DELETE FROM quantadb_mm.fences WHERE table_id = t.id;
+
+	-- Messages about home tables can be for a later table of this name.
+	WITH held AS (DELETE FROM quantadb_mm.held WHERE table_name = t.name AND family <> '*' RETURNING kind)
+	SELECT count(*) INTO dropped FROM held WHERE kind = 'w';
 	IF dropped > 0 THEN
 		RAISE WARNING '% held changes of table % will not be applied', dropped, t.name;
 	END IF;
@@ -238,9 +376,10 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.keep_versions IS 'prepare the history of a table for being shared again';
 
 CREATE FUNCTION quantadb_unshare(relation regclass, forget bool) RETURNS void
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quantadb.replicate_ddl = off AS $$
 DECLARE
 	t quantadb_mm.tables;
+	child quantadb_mm.tables;
 BEGIN
 	IF NOT EXISTS (SELECT FROM quantadb_mm.tables s WHERE s.relation = $1 UNION SELECT FROM quantadb_mm.former f WHERE f.relation = $1 AND forget) THEN
 		RAISE undefined_object USING
@@ -248,7 +387,7 @@ BEGIN
 	END IF;
 	EXECUTE format('LOCK %s IN ACCESS EXCLUSIVE MODE', relation);
 	t := (SELECT s FROM quantadb_mm.tables s WHERE s.relation = $1);
-	IF forget THEN
+	IF forget OR t.kind = 'home' THEN
 		PERFORM quantadb_mm.forget(relation);
 	ELSIF t.id IS NOT NULL THEN
 		PERFORM quantadb_mm.keep_versions(t);
@@ -257,6 +396,16 @@ BEGIN
 	IF t.id IS NOT NULL THEN
 		EXECUTE format('DROP TRIGGER IF EXISTS quantadb_capture ON %1$s; DROP TRIGGER IF EXISTS quantadb_no_truncate ON %1$s', relation);
 	END IF;
+	WHILE t.kind = 'home' LOOP
+		SELECT * INTO child FROM quantadb_mm.tables s WHERE s.relation IN (SELECT l.child FROM quantadb_mm.links l WHERE parent = $1) ORDER BY kind = 'home' LIMIT 1;
+		EXIT WHEN NOT FOUND;
+		IF child.kind <> 'home' THEN
+			RAISE dependent_objects_still_exist USING MESSAGE = format('cannot unshare table %s: shared table %s references it', relation, child.relation),
+				HINT = 'Unshare that table first.';
+		END IF;
+		RAISE NOTICE 'also unsharing table %, which references table %', child.relation, relation;
+		PERFORM @extschema@.quantadb_unshare(child.relation, forget);
+	END LOOP;
 END
 $$;
 COMMENT ON FUNCTION quantadb_unshare(regclass, bool) IS 'stop replicating a table, and optionally remove its versions';

@@ -13,13 +13,26 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 		'facts', (SELECT coalesce(jsonb_object_agg(name, facts), '{}') FROM quantadb_mm.tables JOIN quantadb_mm.descriptions ON table_id = id),
 		'writers', (SELECT coalesce(jsonb_object_agg(name, quantadb_mm.writers_of(id)), '{}') FROM quantadb_mm.tables),
 		'families', (SELECT coalesce(jsonb_object_agg(name, ARRAY(SELECT quantadb_mm.family(name))), '{}') FROM quantadb_mm.tables
-			WHERE relation IN (SELECT unnest(ARRAY[conrelid, confrelid]) FROM pg_constraint WHERE contype = 'f')),
+			WHERE kind <> 'home' AND relation IN (SELECT unnest(ARRAY[conrelid, confrelid]) FROM pg_constraint WHERE contype = 'f')),
 		'former', (SELECT coalesce(jsonb_object_agg(relation::text, jsonb_build_object('keys', keys_digest, 'writers', quantadb_mm.writers_of(table_id))), '{}')
 			FROM quantadb_mm.former),
+		'options', (SELECT coalesce(jsonb_object_agg(name, quantadb_mm.options_of(t)), '{}') FROM quantadb_mm.tables t),
+		'homes', (SELECT coalesce(jsonb_object_agg(h.name, jsonb_build_object('region', region, 'term', term, 'may_write', quantadb_mm.may_write(h),
+			'copy_due', copy_due, 'position', position, 'last', last)), '{}') FROM quantadb_mm.homes h LEFT JOIN quantadb_mm.active_schemas s ON s.key = h.name),
+		'received', quantadb_mm.received(),
 		'slots', (SELECT coalesce(jsonb_object_agg(region, jsonb_build_object('name', slot_name, 'lost', lost,
 			'connected', connected, 'lag_bytes', greatest(pg_current_wal_flush_lsn() - confirmed_flush_lsn, 0))), '{}')
 			FROM quantadb_mm.slots))
 	FROM quantadb_mm.cluster() c
+$$;
+
+-- A region that has missed DDL fetches it once it has its peers.
+CREATE OR REPLACE FUNCTION quantadb_mm.differing_table(theirs jsonb) RETURNS text
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	SELECT min(t.name) FROM jsonb_each(theirs -> 'tables') p JOIN quantadb_mm.tables t ON t.name = p.key
+	WHERE p.value <> quantadb_mm.definition(t.name) AND NOT EXISTS (
+		SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN quantadb_mm.schemas s ON s.name = n.nspname
+		WHERE c.oid = t.relation AND (theirs -> 'homes' -> quantadb_mm.schema_key(s.name) ->> 'position')::bigint <> s.position)
 $$;
 
 -- A session that is dropping the slot holds it too, and must not be terminated.
@@ -56,6 +69,7 @@ LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	here text := quantadb_mm.region_name();
 	t quantadb_mm.tables;
+	h quantadb_mm.homes;
 BEGIN
 	IF (theirs -> 'slots' -> here ->> 'connected')::bool
 		AND EXISTS (SELECT FROM quantadb_mm.peers WHERE name = peer AND NOT quantadb_mm.is_original(place)) THEN
@@ -68,10 +82,29 @@ BEGIN
 			MESSAGE = format('table %s is shared under the name %s on peer "%s"', t.relation, quantadb_mm.name_on_peer(t.relation, theirs), peer),
 			HINT = 'Unshare the table here, add the peer, and share the table again.';
 	END LOOP;
+	FOR h IN SELECT * FROM quantadb_mm.homes WHERE term LIKE '000001-%' AND theirs -> 'homes' -> name ->> 'term' LIKE '000001-%'
+		AND left(term, 15) <> left(theirs -> 'homes' -> name ->> 'term', 15) AND NOT EXISTS (
+			SELECT FROM quantadb_mm.tables s WHERE s.name = homes.name AND since IS DISTINCT FROM theirs -> 'options' -> s.name ->> 'since')
+	LOOP
+		RAISE invalid_table_definition USING MESSAGE = format('%s has been shared independently here and on peer "%s"', h.name, peer),
+			DETAIL = 'The rows of one of the two would be replaced.', HINT = 'End its sharing in one region, add the peers, and share it again.';
+	END LOOP;
 	PERFORM quantadb_mm.check_table(s, 'share') FROM quantadb_mm.tables s WHERE id NOT IN (SELECT table_id FROM quantadb_mm.descriptions);
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.check_subscriber IS 'raise an error unless this database can take the slot of its region on a peer';
+
+-- A new slot lacks the peer's earlier changes, moves and DDL.
+CREATE FUNCTION quantadb_mm.rejoin_homes(peer text, theirs jsonb, restored bool) RETURNS void
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	INSERT INTO quantadb_mm.homes (name, region, term, filled)
+	SELECT key, p ->> 'region', p ->> 'term', true FROM quantadb_mm.schemas, quantadb_mm.schema_key(name) key, LATERAL (SELECT theirs -> 'homes' -> key) h (p)
+	WHERE p IS NOT NULL ON CONFLICT DO NOTHING;
+	SELECT count(quantadb_mm.require_copy(name, restored AND name NOT LIKE 'schema %')) FROM quantadb_mm.homes
+	WHERE region = peer OR restored OR name LIKE 'schema %';
+	SELECT quantadb_mm.adopt_terms(theirs, ARRAY(SELECT name FROM quantadb_mm.homes));
+$$;
+COMMENT ON FUNCTION quantadb_mm.rejoin_homes IS 'have the home tables and schemas catch up with a new subscription';
 
 -- Creating a slot waits for the peer's open transactions.  Two regions that add each other at the
 -- same time would wait for each other if they had written anything, so all local writes come last.
@@ -98,8 +131,8 @@ BEGIN
 	PERFORM quantadb_mm.review(id, true, NULL) FROM quantadb_mm.tables WHERE id NOT IN (SELECT table_id FROM quantadb_mm.descriptions);
 	PERFORM quantadb_mm.forget_pair(t, peer) FROM quantadb_mm.tables t WHERE NOT theirs -> 'tables' ? name;
 	PERFORM quantadb_mm.await_family(t, peer, theirs) FROM quantadb_mm.tables t
-	WHERE theirs -> 'tables' ? name AND (restored OR quantadb_mm.lacks_own_writes(t, theirs));
-	PERFORM quantadb_mm.reload();
+	WHERE theirs -> 'tables' ? name AND kind <> 'home' AND (restored OR quantadb_mm.lacks_own_writes(t, theirs));
+	PERFORM quantadb_mm.rejoin_homes(peer, theirs, restored), quantadb_mm.reload();
 	PERFORM quantadb_mm.execute_with(
 		format('CREATE SUBSCRIPTION %I CONNECTION '''' PUBLICATION quantadb_changes '
 			'WITH (create_slot = false, slot_name = %L, copy_data = false, streaming = off, origin = any)', subscription, slot),
@@ -157,6 +190,7 @@ BEGIN
 	DELETE FROM quantadb_mm.subscribers s WHERE s.name = quantadb_remove_peer.name;
 	PERFORM quantadb_mm.forget_pair(t, $1) FROM quantadb_mm.tables t;
 	DELETE FROM quantadb_mm.pairs WHERE peer = $1;
+	PERFORM quantadb_mm.remove_fences(token) FROM quantadb_mm.fences WHERE peer = $1;
 END
 $$;
 
@@ -165,10 +199,11 @@ $$;
 CREATE FUNCTION quantadb_mm.unfinished() RETURNS text
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 	SELECT coalesce(
-		(SELECT format('holds the changes of table %s from region "%s": %s', table_name, peer, error)
+		(SELECT format('holds the changes of table %s from region "%s": %s', coalesce(subject, table_name), peer, error)
 			FROM quantadb_mm.holds ORDER BY error IS NULL, since LIMIT 1),
 		(SELECT format('is exchanging copies of table %s with region "%s"', name, peer)
-			FROM quantadb_mm.exchanges JOIN quantadb_mm.tables ON id = table_id ORDER BY name, peer LIMIT 1))
+			FROM quantadb_mm.exchanges JOIN quantadb_mm.tables ON id = table_id ORDER BY name, peer LIMIT 1),
+		(SELECT concat_ws(': ', format('is fetching %s from region "%s"', name, region), failure) FROM quantadb_mm.due_copies ORDER BY failure, name LIMIT 1))
 $$;
 COMMENT ON FUNCTION quantadb_mm.unfinished IS 'why this region lacks changes although it has confirmed them; null if it does not';
 

@@ -89,7 +89,7 @@ DECLARE
 BEGIN
 	FOR due IN
 		SELECT p AS pair, t.name FROM quantadb_mm.pairs p JOIN quantadb_mm.tables t ON t.id = p.table_id
-		WHERE p.facts <> '{}' AND (p.resting_since BETWEEN now() - make_interval(secs => rest_seconds) AND now()) IS NOT TRUE
+		WHERE p.facts <> '{}' AND t.key <> '{}' AND (p.resting_since BETWEEN now() - make_interval(secs => rest_seconds) AND now()) IS NOT TRUE
 			AND p.peer IN (SELECT region FROM quantadb_mm.slots WHERE connected) AND quantadb_mm.unfinished() IS NULL
 		ORDER BY p.resting_since NULLS LAST, random()
 	LOOP
@@ -125,7 +125,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 		(SELECT coalesce(sum(greatest(found, differing)), 0)::bigint FROM quantadb_mm.pairs),
 		(SELECT count(*) FROM quantadb_mm.tables
 			WHERE EXISTS (SELECT FROM quantadb_mm.peers WHERE place IS DISTINCT FROM quantadb_mm.place())
-				OR awaits <> '{}' OR id IN (SELECT table_id FROM quantadb_mm.exchanges WHERE blocks_writes)),
+				OR awaits <> '{}' OR id IN (SELECT table_id FROM quantadb_mm.exchanges WHERE blocks_writes)
+				OR name IN (SELECT name FROM quantadb_mm.homes h WHERE doubtful OR region = quantadb_mm.region_name() AND NOT quantadb_mm.may_write(h))),
 		(SELECT count(DISTINCT table_id) FROM quantadb_mm.pairs WHERE facts = '{}')
 $$;
 COMMENT ON FUNCTION quantadb_mm.gauges IS 'the metrics of this database';

@@ -16,10 +16,15 @@ CREATE VIEW quantadb_mm.table_problems AS
 	SELECT r.name AS peer, t.name AS table_name, rank, problem FROM quantadb_mm.peers r CROSS JOIN quantadb_mm.tables t
 		JOIN quantadb_mm.descriptions d ON d.table_id = t.id
 		LEFT JOIN quantadb_mm.pairs p ON p.table_id = t.id AND p.peer = r.name
-		LEFT JOIN quantadb_mm.exchanges e ON e.table_id = t.id AND e.peer = r.name,
+		LEFT JOIN quantadb_mm.exchanges e ON e.table_id = t.id AND e.peer = r.name
+		LEFT JOIN quantadb_mm.homes h ON h.name = t.name,
 	LATERAL (VALUES
 		(1, CASE WHEN e.blocks_writes THEN format('table %s refuses writes until the peer''s copy has arrived', t.name) END),
 		(1, (SELECT format('table %s refuses writes until table %s is shared here too', t.name, min(key)) FROM jsonb_each_text(t.awaits) HAVING count(*) > 0)),
+		(1, CASE WHEN h.region = (SELECT region FROM quantadb_mm.local) AND (h.place IS NULL OR h.copy_due)
+			THEN format('table %s refuses writes, because its home can lack some; call quantadb_move_home() with force => true', t.name) END),
+		(1, CASE WHEN h.region NOT IN (SELECT name FROM quantadb_mm.peers UNION SELECT region FROM quantadb_mm.local)
+			THEN format('the home of table %s, region "%s", is not a peer; call quantadb_move_home() with force => true', t.name, h.region) END),
 		(2, CASE WHEN p.found > 0 OR p.differing > 0 THEN format('rows of shared table %s differ on the peer; call quantadb_resync_peer()', t.name) END),
 		(3, (SELECT format('shared table %s is unsafe: %s', t.name, substr(k, 10)) FROM jsonb_object_keys(d.facts) k WHERE k ~ '^obstacle ' LIMIT 1)),
 		(4, (SELECT format('shared table %s references table %s, which is not shared, so the peer''s rows can be orphans', t.name, k.confrelid::regclass)
@@ -29,24 +34,27 @@ CREATE VIEW quantadb_mm.table_problems AS
 			FROM jsonb_each_text(d.facts) WHERE key ~ '^(name$|expression )' AND value <> p.facts ->> key LIMIT 1)),
 		(6, format('shared table %s could not be compared: ', t.name) || p.failure),
 		(7, CASE WHEN e.peer IS NOT NULL THEN format('copies of table %s are being exchanged', t.name) END)
-	) problems (rank, problem) WHERE problem IS NOT NULL;
+	) problems (rank, problem) WHERE problem IS NOT NULL
+	UNION ALL
+	SELECT region, name, CASE WHEN failure IS NULL THEN 7 ELSE 1 END, concat_ws(': ', format('%s is being fetched from the peer', name), failure)
+	FROM quantadb_mm.due_copies;
 COMMENT ON VIEW quantadb_mm.table_problems IS 'problems of the tables that are shared with each peer, apart from held changes';
 
 CREATE VIEW quantadb_mm.peer_tables AS
 	SELECT r.name,
 		CASE WHEN h.peer IS NULL THEN (SELECT problem FROM quantadb_mm.table_problems WHERE peer = r.name ORDER BY rank, table_name LIMIT 1)
-			ELSE format('changes of table %s are held after an error. %s', h.table_name, coalesce(h.hint, 'Remove the cause, or call quantadb_discard_change().'))
+			ELSE format('changes of table %s are held after an error. %s', h.subject, coalesce(h.hint, 'Remove the cause, or call quantadb_discard_change().'))
 		END AS problem,
 		(SELECT coalesce(sum(failures), 0)::bigint FROM quantadb_mm.holds WHERE peer = r.name) AS failures,
-		(SELECT count(*) FROM quantadb_mm.held WHERE peer = r.name AND kind = 'w') AS held_changes,
-		h.table_name AS held_table, h.error AS held_error,
+		(SELECT count(*) FROM quantadb_mm.held WHERE peer = r.name AND kind IN ('w', 'h', 'x', 'l')) AS held_changes,
+		h.subject AS held_table, h.error AS held_error,
 		(SELECT h.data FROM quantadb_mm.tables
-			WHERE name = h.table_name AND has_table_privilege(relation, 'SELECT') AND NOT row_security_active(relation)) AS held_row,
+			WHERE name = h.subject AND has_table_privilege(relation, 'SELECT') AND NOT row_security_active(relation)) AS held_row,
 		p.differing_rows, p.compared_at
 	FROM (SELECT name FROM quantadb_mm.peers UNION SELECT peer FROM quantadb_mm.holds) r
 		LEFT JOIN LATERAL (SELECT * FROM quantadb_mm.holds WHERE peer = r.name ORDER BY error IS NULL, since LIMIT 1) h ON true,
 		LATERAL (SELECT sum(greatest(found, differing))::bigint, CASE WHEN every(compared_at IS NOT NULL) THEN min(compared_at) END
-			FROM quantadb_mm.pairs WHERE peer = r.name AND facts <> '{}') p (differing_rows, compared_at);
+			FROM quantadb_mm.pairs WHERE peer = r.name AND facts <> '{}' AND table_id IN (SELECT id FROM quantadb_mm.tables WHERE key <> '{}')) p (differing_rows, compared_at);
 COMMENT ON VIEW quantadb_mm.peer_tables IS 'the columns of quantadb_peers that concern tables';
 
 SET LOCAL search_path = @extschema@, pg_temp;
@@ -68,4 +76,10 @@ COMMENT ON COLUMN quantadb_peers.differing_rows IS 'rows of this region that the
 COMMENT ON COLUMN quantadb_peers.compared_at IS 'every shared table has been compared with the peer at this time or later';
 
 CREATE OR REPLACE VIEW quantadb_shared_tables AS
-SELECT name AS table_name, relation, kind, key, region_column, counters, delete_wins FROM quantadb_mm.tables;
+SELECT name AS table_name, relation, kind, key, region_column, counters, delete_wins, h.region AS home
+FROM quantadb_mm.tables LEFT JOIN quantadb_mm.homes h USING (name);
+
+CREATE VIEW quantadb_shared_schemas AS
+SELECT name AS schema_name, home, ddl, CASE WHEN only_home THEN 'home' END AS kind, position AS commands FROM quantadb_mm.active_schemas;
+GRANT SELECT ON quantadb_shared_schemas TO pg_monitor;
+COMMENT ON VIEW quantadb_shared_schemas IS 'schemas whose new tables are shared as they are created';

@@ -51,8 +51,13 @@ BEGIN
 END
 $$;
 REVOKE ALL ON FUNCTION quantadb_unshare(regclass, bool), quantadb_retry_changes, quantadb_discard_change FROM PUBLIC;
-REVOKE ALL ON FUNCTION quantadb_share(regclass, text, bool, text, text[]) FROM PUBLIC;
-GRANT EXECUTE ON FUNCTION quantadb_mm.unfinished, quantadb_mm.other_states TO quantadb_peer;
+REVOKE ALL ON FUNCTION quantadb_share(regclass, text, bool, text, text[]), quantadb_share(regclass, text, name),
+	quantadb_move_home, quantadb_change_kind, quantadb_share_schema, quantadb_unshare_schema, quantadb_move_schema_home,
+	quantadb_skip_ddl FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_mm.unfinished, quantadb_mm.other_states, quantadb_mm.hand_over, quantadb_mm.await_writers,
+	quantadb_mm.begin_copy, quantadb_mm.end_copy, quantadb_mm.set_fences, quantadb_mm.has_fences, quantadb_mm.remove_fences,
+	quantadb_mm.repeat_unfence, quantadb_mm.awaited_by, quantadb_mm.has_applied, quantadb_mm.is_unused, quantadb_mm.log_entry
+	TO quantadb_peer;
 
 -- Names and types are recorded as text.
 ALTER FUNCTION quantadb_mm.check_ddl SET quote_all_identifiers = off;
@@ -61,13 +66,18 @@ ALTER FUNCTION quantadb_mm.check_rewrite SET quote_all_identifiers = off;
 ALTER FUNCTION quantadb_mm.describe SET quote_all_identifiers = off;
 ALTER FUNCTION quantadb_mm.check_subscriber SET quote_all_identifiers = off;
 ALTER FUNCTION quantadb_mm.subscribe SET quote_all_identifiers = off;
-ALTER FUNCTION quantadb_share(regclass, text, bool, text, text[]) SET quote_all_identifiers = off;
 ALTER FUNCTION quantadb_unshare(regclass, bool) SET quote_all_identifiers = off;
 
+CREATE EVENT TRIGGER quantadb_begin_ddl ON ddl_command_start EXECUTE FUNCTION quantadb_mm.begin_ddl();
 CREATE EVENT TRIGGER quantadb_check_index ON ddl_command_start WHEN TAG IN ('CREATE INDEX') EXECUTE FUNCTION quantadb_mm.check_concurrent_index();
 CREATE EVENT TRIGGER quantadb_check_ddl ON ddl_command_end EXECUTE FUNCTION quantadb_mm.check_ddl();
 CREATE EVENT TRIGGER quantadb_check_drop ON sql_drop EXECUTE FUNCTION quantadb_mm.check_drop();
 CREATE EVENT TRIGGER quantadb_check_rewrite ON table_rewrite EXECUTE FUNCTION quantadb_mm.check_rewrite();
+
+-- Event triggers fire in the order of their names, so this one follows the checks.
+CREATE EVENT TRIGGER quantadb_replicate_ddl ON ddl_command_end EXECUTE FUNCTION quantadb_mm.replicate_ddl();
+ALTER EVENT TRIGGER quantadb_begin_ddl ENABLE ALWAYS;
+ALTER EVENT TRIGGER quantadb_replicate_ddl ENABLE ALWAYS;
 ALTER EVENT TRIGGER quantadb_check_index ENABLE ALWAYS;
 ALTER EVENT TRIGGER quantadb_check_ddl ENABLE ALWAYS;
 ALTER EVENT TRIGGER quantadb_check_drop ENABLE ALWAYS;

@@ -1,0 +1,377 @@
+/*-------------------------------------------------------------------------
+ *
+ * ddl.c
+ *		Describe the running DDL command to the event triggers, and run a peer's command.
+ *
+ * An event trigger learns what a command has changed, but not its text, and it runs
+ * with our privileges and settings.  So a hook remembers the text, and a trigger at
+ * the start of the command adds the rest.  sql/multimaster/0.4.0/48_ddl.sql decides
+ * what travels.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/xact.h"
+#include "catalog/namespace.h"
+#include "catalog/objectaddress.h"
+#include "catalog/pg_namespace.h"
+#include "catalog/pg_type.h"
+#include "commands/event_trigger.h"
+#include "commands/extension.h"
+#include "miscadmin.h"
+#include "nodes/makefuncs.h"
+#include "parser/parser.h"
+#include "tcop/tcopprot.h"
+#include "utils/acl.h"
+#include "utils/builtins.h"
+#include "utils/guc.h"
+#include "utils/json.h"
+#include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
+
+#include "multimaster/engine.h"
+#include "multimaster/peers.h"
+#include "server/hooks.h"
+
+PG_FUNCTION_INFO_V1(qdb_sql_begin_ddl);
+PG_FUNCTION_INFO_V1(qdb_sql_current_command);
+PG_FUNCTION_INFO_V1(qdb_sql_touch_schema);
+PG_FUNCTION_INFO_V1(qdb_sql_run_command);
+
+typedef struct Command
+{
+	MemoryContext context;		/* lasts as long as the command */
+	const char *source;
+	const PlannedStmt *plan;
+	StringInfo	description;	/* the start of a JSON object, or NULL */
+	List	   *schemas;		/* names of those that it affects */
+} Command;
+
+/* The settings that can change what the text of a command means. */
+static const char *const settings[] = {
+	"search_path", "standard_conforming_strings", "backslash_quote", "array_nulls", "transform_null_equals",
+	"DateStyle", "IntervalStyle", "TimeZone", "timezone_abbreviations", "extra_float_digits", "bytea_output",
+	"lc_monetary", "xmloption", "check_function_bodies", "default_table_access_method"
+};
+
+static QdbStatement begin_call = {
+	"SELECT quantadb_mm.begin_command($1, $2, $3)", 3, (const Oid[]) {OIDOID, BOOLOID, BOOLOID}
+};
+
+static ProcessUtility_hook_type next_utility = NULL;
+static Command *current = NULL;
+static const char *replayed = NULL; /* the entry of the log, as JSON */
+
+static void
+process_utility(PlannedStmt *plan, const char *source, bool read_only_tree, ProcessUtilityContext context,
+				ParamListInfo params, QueryEnvironment *environment, DestReceiver *dest, QueryCompletion *completion)
+{
+	Command		command = {CurrentMemoryContext, source, plan};
+	Command    *outer = current;
+
+	if (context != PROCESS_UTILITY_SUBCOMMAND)
+		current = &command;
+	PG_TRY();
+	{
+		next_utility(plan, source, read_only_tree, context, params, environment, dest, completion);
+	}
+	PG_FINALLY();
+	{
+		current = outer;
+	}
+	PG_END_TRY();
+}
+
+void
+qdb_install_ddl_hook(void)
+{
+	qdb_wrap_utility(QDB_LAYER_SHARED_DDL, process_utility, &next_utility);
+}
+
+static void
+touch_schema(const char *name)
+{
+	MemoryContext caller = MemoryContextSwitchTo(current->context);
+
+	if (name != NULL)
+		current->schemas = lappend(current->schemas, pstrdup(name));
+	MemoryContextSwitchTo(caller);
+}
+
+/* An object that does not exist is left to the command. */
+static void
+touch_object(ObjectType type, Node *object)
+{
+	Oid			schema = InvalidOid;
+
+	if (IsA(object, String))
+		schema = type == OBJECT_SCHEMA ? get_namespace_oid(strVal(object), true) : InvalidOid;
+	else if (IsA(object, RangeVar))
+		schema = get_rel_namespace(RangeVarGetRelid((RangeVar *) object, NoLock, true));
+	else if (IsA(object, ObjectWithArgs) || IsA(object, List))
+	{
+		Relation	unused;
+		ObjectAddress address;
+
+		if (type == OBJECT_TYPE || type == OBJECT_DOMAIN)
+			object = (Node *) makeTypeNameFromNameList((List *) object);
+		address = get_object_address(type, object, &unused, AccessShareLock, true);
+		schema = OidIsValid(address.objectId) ? get_object_namespace(&address) : InvalidOid;
+	}
+	touch_schema(get_namespace_name(schema));
+}
+
+/* Event triggers do not report the objects of GRANT, or the schema that an object has left. */
+static void
+touch_unreported(Node *statement)
+{
+	ListCell   *cell;
+	ListCell   *name;
+
+	if (IsA(statement, GrantStmt))
+	{
+		const GrantStmt *grant = (GrantStmt *) statement;
+
+		foreach(cell, grant->objects)
+			touch_object(grant->targtype == ACL_TARGET_ALL_IN_SCHEMA ? OBJECT_SCHEMA : grant->objtype, lfirst(cell));
+	}
+	else if (IsA(statement, AlterObjectSchemaStmt))
+	{
+		const AlterObjectSchemaStmt *move = (AlterObjectSchemaStmt *) statement;
+
+		touch_object(move->objectType, move->relation != NULL ? (Node *) move->relation : move->object);
+	}
+	else if (IsA(statement, AlterDefaultPrivilegesStmt))
+	{
+		foreach(cell, ((AlterDefaultPrivilegesStmt *) statement)->options)
+		{
+			const DefElem *option = lfirst(cell);
+
+			foreach(name, strcmp(option->defname, "schemas") == 0 ? (List *) option->arg : NIL)
+				touch_object(OBJECT_SCHEMA, lfirst(name));
+		}
+	}
+}
+
+/* Is the USING clause absent, the column itself, or its cast to the new type? */
+static bool
+keeps_values(const AlterTableCmd *action)
+{
+	const ColumnDef *column = (ColumnDef *) action->def;
+	const Node *value = column->raw_default;
+
+	if (value == NULL)
+		return true;
+	if (IsA(value, TypeCast) && equal(((const TypeCast *) value)->typeName, column->typeName))
+		value = ((const TypeCast *) value)->arg;
+	return IsA(value, ColumnRef) && equal(((const ColumnRef *) value)->fields, list_make1(makeString(action->name)));
+}
+
+/* What the SQL code needs to know about a parse tree. */
+typedef struct Traits
+{
+	const RangeVar *relation;	/* whose rows the command can restrict */
+	const RangeVar *attached;	/* another one */
+	bool		concurrent;		/* it commits before it ends */
+	bool		detaches;
+	bool		computes;		/* it gives a column new values with USING */
+	bool		restricts_domain;
+} Traits;
+
+static Traits
+examine(const Node *statement)
+{
+	Traits		traits = {0};
+	ListCell   *cell;
+
+	if (IsA(statement, AlterTableStmt))
+	{
+		traits.relation = ((const AlterTableStmt *) statement)->relation;
+		foreach(cell, ((const AlterTableStmt *) statement)->cmds)
+		{
+			const AlterTableCmd *action = lfirst(cell);
+
+			traits.computes |= action->subtype == AT_AlterColumnType && !keeps_values(action);
+			if (action->subtype == AT_AttachPartition)
+				traits.attached = ((const PartitionCmd *) action->def)->name;
+			if (action->subtype == AT_DetachPartition)
+				traits.concurrent = traits.detaches = ((const PartitionCmd *) action->def)->concurrent;
+		}
+	}
+	else if (IsA(statement, IndexStmt))
+	{
+		traits.relation = ((const IndexStmt *) statement)->relation;
+		traits.concurrent = ((const IndexStmt *) statement)->concurrent;
+	}
+	else if (IsA(statement, CreateStmt) && ((const CreateStmt *) statement)->partbound != NULL)
+		traits.relation = linitial(((const CreateStmt *) statement)->inhRelations);
+	else if (IsA(statement, DropStmt) && ((const DropStmt *) statement)->concurrent)
+	{
+		traits.relation = makeRangeVarFromNameList(linitial(((const DropStmt *) statement)->objects));
+		traits.concurrent = true;
+	}
+	else if (IsA(statement, AlterDomainStmt))
+		traits.restricts_domain = strchr("OCV", ((const AlterDomainStmt *) statement)->subtype) != NULL;
+	return traits;
+}
+
+static void
+append_field(StringInfo object, const char *name, const char *value)
+{
+	appendStringInfo(object, "%s\"%s\": ", object->data[object->len - 1] == '{' ? "" : ", ", name);
+	escape_json(object, value);
+}
+
+static void
+describe_command(const Traits *traits)
+{
+	MemoryContext caller = MemoryContextSwitchTo(current->context);
+	const char *start = current->source + Max(current->plan->stmt_location, 0);
+	StringInfo	object = current->description = makeStringInfo();
+
+	appendStringInfoString(object, "{\"settings\": {");
+	for (int i = 0; i < lengthof(settings); i++)
+		append_field(object, settings[i], GetConfigOption(settings[i], false, false));
+	appendStringInfo(object, "}, \"computes\": %s, \"restricts_domain\": %s",
+					 traits->computes ? "true" : "false", traits->restricts_domain ? "true" : "false");
+	append_field(object, "role", GetUserNameFromId(GetUserId(), false));
+	append_field(object, "text", current->plan->stmt_len > 0 ? pnstrdup(start, current->plan->stmt_len) : start);
+	MemoryContextSwitchTo(caller);
+}
+
+static void
+begin_command(const RangeVar *relation, const Traits *traits)
+{
+	Oid			relid = relation != NULL ? RangeVarGetRelid(relation, NoLock, true) : InvalidOid;
+	Datum		values[] = {ObjectIdGetDatum(relid), BoolGetDatum(traits->concurrent), BoolGetDatum(traits->detaches)};
+
+	if (!OidIsValid(relid) || !qdb_replicate_ddl || replayed != NULL)
+		return;
+	qdb_connect_spi();
+	qdb_run_internal(&begin_call, values, NULL);
+	SPI_finish();
+}
+
+/* The event trigger at the start of every command.  It runs as the user.  Scripts of extensions are not described. */
+Datum
+qdb_sql_begin_ddl(PG_FUNCTION_ARGS)
+{
+	Node	   *statement;
+	Traits		traits;
+
+	if (!CALLED_AS_EVENT_TRIGGER(fcinfo))
+		elog(ERROR, "not fired by event trigger manager");
+	if (current == NULL || creating_extension)
+		PG_RETURN_VOID();
+	statement = ((EventTriggerData *) fcinfo->context)->parsetree;
+	traits = examine(statement);
+	describe_command(&traits);
+	touch_unreported(statement);
+	begin_command(traits.relation, &traits);
+	begin_command(traits.attached, &traits);
+	PG_RETURN_VOID();
+}
+
+/* quantadb_mm.command(): the innermost running command, or null. */
+Datum
+qdb_sql_current_command(PG_FUNCTION_ARGS)
+{
+	StringInfo	object = makeStringInfo();
+	ListCell   *cell;
+
+	if (current == NULL || current->description == NULL)
+		PG_RETURN_NULL();
+	appendStringInfo(object, "%s, \"local\": %s, \"schemas\": [",
+					 current->description->data, qdb_replicate_ddl ? "false" : "true");
+	foreach(cell, current->schemas)
+	{
+		appendStringInfoString(object, foreach_current_index(cell) > 0 ? ", " : "");
+		escape_json(object, lfirst(cell));
+	}
+	appendStringInfoChar(object, ']');
+	if (replayed != NULL && qdb_replicate_ddl)
+		appendStringInfo(object, ", \"entry\": %s", replayed);
+	appendStringInfoChar(object, '}');
+	return DirectFunctionCall1(jsonb_in, CStringGetDatum(object->data));
+}
+
+/* quantadb_mm.touch(schema): add to the schemas that the running command affects. */
+Datum
+qdb_sql_touch_schema(PG_FUNCTION_ARGS)
+{
+	if (current != NULL)
+		touch_schema(text_to_cstring(PG_GETARG_TEXT_PP(0)));
+	PG_RETURN_VOID();
+}
+
+static JsonbValue *
+entry_field(JsonbContainer *object, const char *name, enum jbvType type)
+{
+	JsonbValue *value = getKeyJsonValueFromContainer(object, name, strlen(name), NULL);
+
+	if (value == NULL || value->type != type)
+		elog(ERROR, "command of a peer lacks field \"%s\"", name);
+	return value;
+}
+
+static char *
+entry_text(JsonbContainer *object, const char *name)
+{
+	const JsonbValue *value = entry_field(object, name, jbvString);
+
+	return pnstrdup(value->val.string.val, value->val.string.len);
+}
+
+/* The apply worker is inside a transaction, so nothing can run CONCURRENTLY. */
+static PlannedStmt *
+plan_command(const char *source)
+{
+	List	   *parsed = raw_parser(source, RAW_PARSE_DEFAULT);
+	Node	   *statement = list_length(parsed) == 1 ? linitial_node(RawStmt, parsed)->stmt : NULL;
+	List	   *queries;
+	PlannedStmt *plan = makeNode(PlannedStmt);
+
+	if (statement == NULL || GetCommandLogLevel(statement) != LOGSTMT_DDL)
+		elog(ERROR, "expected one DDL command from the peer");
+	if (IsA(statement, IndexStmt))
+		((IndexStmt *) statement)->concurrent = false;
+	else if (IsA(statement, DropStmt))
+		((DropStmt *) statement)->concurrent = false;
+	queries = pg_analyze_and_rewrite_fixedparams(linitial(parsed), source, NULL, 0, NULL);
+	plan->commandType = CMD_UTILITY;
+	plan->utilityStmt = linitial_node(Query, queries)->utilityStmt;
+	return plan;
+}
+
+/* quantadb_mm.run_command(entry): run the command of an entry of the log, with its role and settings. */
+Datum
+qdb_sql_run_command(PG_FUNCTION_ARGS)
+{
+	Jsonb	   *entry = PG_GETARG_JSONB_P(0);
+	JsonbContainer *values = entry_field(&entry->root, "settings", jbvBinary)->val.binary.data;
+	const char *source = entry_text(&entry->root, "text");
+	QdbSavedUser saved;
+
+	qdb_become_user(get_role_oid(entry_text(&entry->root, "role"), false), &saved);
+	(void) set_config_option("quantadb.replicate_ddl", "on", PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
+	for (int i = 0; i < lengthof(settings); i++)
+		(void) set_config_option(settings[i], entry_text(values, settings[i]), PGC_USERSET, PGC_S_SESSION,
+								 GUC_ACTION_SAVE, true, 0, false);
+	replayed = JsonbToCString(NULL, &entry->root, VARSIZE(entry));
+	PG_TRY();
+	{
+		CommandCounterIncrement();
+		PushActiveSnapshot(GetTransactionSnapshot());
+		ProcessUtility(plan_command(source), source, false, PROCESS_UTILITY_QUERY, NULL, NULL, None_Receiver, NULL);
+		PopActiveSnapshot();
+		CommandCounterIncrement();
+	}
+	PG_FINALLY();
+	{
+		replayed = NULL;
+	}
+	PG_END_TRY();
+	qdb_restore_user(&saved);
+	PG_RETURN_VOID();
+}
