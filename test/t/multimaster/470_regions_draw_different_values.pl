@@ -79,7 +79,7 @@ draw('two regions draw different values', qw(eu us));
 
 IPC::Run::run([ "$ENV{PG_BINDIR}/pg_dump", qw(--schema-only -t public.* -T public.quantadb* -d), login('eu') ], '|',
 	[ "$ENV{PG_BINDIR}/psql", qw(-X -q -v ON_ERROR_STOP=1 -o /dev/null -d), login('ap') ]) or die 'could not copy the schema';
-together(eu => [ add('eu', 'ap') ], us => [ add('us', 'ap') ], ap => [ add('ap', 'eu'), add('ap', 'us') ]);
+$p->add_peer(@$_) for [qw(eu ap)], [qw(ap us)], [qw(ap eu)], [qw(us ap)];
 together(ap => [ share(@tables) ]);
 draw('so do three', $p->regions);
 is($p->sql('eu', 'SELECT count(*) FROM old WHERE v = 1 AND id <= 300000000'), 0, 'no region goes back before the old values');
