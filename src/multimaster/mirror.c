@@ -12,10 +12,11 @@
  */
 #include "postgres.h"
 
+#include "access/xact.h"
 #include "catalog/pg_type.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
-#include "utils/memutils.h"
+#include "utils/snapmgr.h"
 #include "utils/xid8.h"
 
 #include "core/multimaster/home_term.h"
@@ -86,12 +87,26 @@ defer(const QdbBatch *batch, const char *what, const QdbSharedTable *table, cons
 	qdb_run_internal(&defer_call, values, NULL);
 }
 
+/* No other transaction writes the table, so the row needs no lock. */
+static QdbRow *
+find_old_row(QdbSharedTable *table, const QdbRow *key)
+{
+	Snapshot	snapshot;
+	QdbRow	   *row;
+
+	CommandCounterIncrement();
+	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	row = qdb_read_row(table, key, snapshot);
+	UnregisterSnapshot(snapshot);
+	return row;
+}
+
 static void
 write_change(QdbBatch *batch, QdbSharedTable *table, const MirrorChange *change)
 {
 	bool		puts = change->kind == QDB_CHANGE_KIND_PUT;
 	QdbRow	   *row = qdb_row_from_json(table, change->data, !puts, change->origin);
-	QdbRow	   *old = !table->keyless ? qdb_lock_row(table, row) : puts ? NULL : row;
+	QdbRow	   *old = !table->keyless ? find_old_row(table, row) : puts ? NULL : row;
 
 	if (old == NULL)
 	{

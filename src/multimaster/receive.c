@@ -51,6 +51,9 @@ static QdbStatement held_insert = {
 static QdbBatch *received = NULL;
 static Datum origin;
 
+/* Only this process begins a hold for its peer. */
+static bool may_have_holds = true;
+
 static void
 read_holds(QdbBatch *batch)
 {
@@ -60,6 +63,7 @@ read_holds(QdbBatch *batch)
 	qdb_connect_spi();
 	count = qdb_run_internal(&holds_query, &origin, NULL);
 	MemoryContextSwitchTo(caller);
+	may_have_holds = count > 0;
 	batch->held = NIL;
 	for (uint64 i = 0; i < count; i++)
 		batch->held = lappend(batch->held, SPI_getvalue(SPI_tuptable->vals[i], SPI_tuptable->tupdesc, 1));
@@ -115,7 +119,7 @@ apply_received(QdbBatch *batch)
 
 	qdb_origin_lsn = InvalidXLogRecPtr;
 	PushActiveSnapshot(GetTransactionSnapshot());
-	if (can_hold)
+	if (can_hold && may_have_holds)
 		read_holds(batch);
 	while ((error = qdb_apply_batch(batch)) != NULL)
 	{

@@ -1,7 +1,7 @@
 # Multi-master replication between two regions in network namespaces, so it needs root.
 #
 # 1. Commit latency of one client in a region, with 0 ms and 80 ms to the peer, and with the line cut.
-# 2. Writes to a "latest" table and to the same table under plain logical replication, in turns, with
+# 2. Writes to a "latest" table, a home table and one under plain logical replication, in turns, with
 #    80 ms to the peer.  Only the replication that is being measured runs.  "applied" also counts the
 #    time until the peer has the last write.  CPU is that of all server processes of a region.
 #
@@ -24,7 +24,8 @@ my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 5;
 my $clients = $ENV{QUANTADB_BENCH_CLIENTS} || 8;
 my $members = $ENV{QUANTADB_BENCH_MEMBERS} || 3;
 my $rows = 50_000;
-my $target = 0.8;
+my %targets = (latest => 0.8, home => 0.9);
+my @tables = qw(plain latest home);
 my %scripts = (
 	update => "\\set k random(1, $rows)\nUPDATE :table SET n = n + 1, v = repeat('y', 100) WHERE k = :k;\n",
 	insert => "INSERT INTO :table VALUES (nextval('new_keys'), 0, repeat('x', 100));\n");
@@ -43,9 +44,10 @@ sub script_file
 sub create_tables
 {
 	my $fill = "SELECT k, 0, repeat('x', 100) FROM generate_series(1, $rows) k";
-	$p->sql_all("CREATE TABLE $_ (k bigint PRIMARY KEY, n bigint NOT NULL, v text)") for qw(plain latest);
+	$p->sql_all("CREATE TABLE $_ (k bigint PRIMARY KEY, n bigint NOT NULL, v text)") for @tables;
 	$p->sql_all("INSERT INTO plain $fill; CREATE PUBLICATION plain FOR TABLE plain; SELECT quantadb_share('latest', 'latest')");
-	$p->sql('eu', "INSERT INTO latest $fill; CREATE SEQUENCE new_keys START " . ($rows + 1));
+	$p->sql_all("SELECT quantadb_share('home', 'home', home => 'eu')");
+	$p->sql('eu', "INSERT INTO latest $fill; INSERT INTO home $fill; CREATE SEQUENCE new_keys START " . ($rows + 1));
 	$p->converge(600);
 	$p->sql_all('VACUUM ANALYZE');
 	return;
@@ -158,7 +160,7 @@ sub measure_rate
 {
 	my ($workload) = @_;
 	my (%results, %median);
-	for my $table (map { $_ % 2 ? qw(plain latest) : qw(latest plain) } 1 .. $runs)
+	for my $table (map { $_ % 2 ? @tables : reverse @tables } 1 .. $runs)
 	{
 		my $run = sub { one_run($workload, $table) };
 		push @{ $results{$table} }, $table eq 'plain' ? with_plain_replication($run) : $run->();
@@ -166,16 +168,19 @@ sub measure_rate
 	my @columns = qw(rate applied eu us wal);
 	print "\n| $workload, median of $runs runs | writes/s | applied/s | CPU per write, us | the same on the peer | WAL per write, bytes | writes/s of each run |\n";
 	print '|---' x 7, "|\n";
-	for my $table (qw(plain latest))
+	for my $table (@tables)
 	{
 		for my $column (@columns) { $median{$table}{$column} = median(map { $_->{$column} } @{ $results{$table} }) }
 		printf "| %s | %.0f | %.0f | %.0f | %.0f | %.0f | %s |\n", $table, @{ $median{$table} }{@columns},
 		  join(' ', map { int $_->{rate} } @{ $results{$table} });
 	}
-	my %ratio = map { $_ => $median{latest}{$_} / $median{plain}{$_} } @columns;
-	printf "| latest / plain | %.2f | %.2f | %.2f | %.2f | %.2f | |\n", @ratio{@columns};
-	local $TODO = 'not met; see docs/internals/benchmarks.md';
-	cmp_ok($ratio{rate}, '>=', $target, "$workload: a latest table reaches $target of the rate under plain logical replication");
+	for my $table (qw(latest home))
+	{
+		my %ratio = map { $_ => $median{$table}{$_} / $median{plain}{$_} } @columns;
+		printf "| $table / plain | %.2f | %.2f | %.2f | %.2f | %.2f | |\n", @ratio{@columns};
+		local $TODO = $table eq 'latest' ? 'not met; see docs/internals/benchmarks.md' : undef;
+		cmp_ok($ratio{rate}, '>=', $targets{$table}, "$workload: a $table table reaches $targets{$table} of the rate under plain logical replication");
+	}
 	return;
 }
 
@@ -184,7 +189,7 @@ printf "%s; %d members write, %d clients, runs of %d s\n", $p->sql('eu', 'SELECT
 measure_latency();
 $p->set_round_trip(80);
 measure_rate($_) for qw(update insert);
-for my $table (qw(plain latest))
+for my $table (@tables)
 {
 	my $contents = "SELECT count(*), sum(n), sum(hashtext(t::text)) FROM $table t";
 	is($p->sql('us', $contents), $p->sql('eu', $contents), "the peer has the same rows in $table");
