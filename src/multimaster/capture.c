@@ -227,6 +227,10 @@ qdb_sql_capture_change(PG_FUNCTION_ARGS)
 		ereport(ERROR,
 				(errcode(ERRCODE_E_R_I_E_TRIGGER_PROTOCOL_VIOLATED),
 				 errmsg("function \"%s\" must be fired AFTER ROW", "capture_change")));
+	if (qdb_runs_command_of_peer())
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("the command writes to shared table \"%s\"", RelationGetRelationName(event->tg_relation))));
 	if (qdb_applying_change)
 		return PointerGetDatum(NULL);
 

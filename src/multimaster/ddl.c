@@ -30,6 +30,7 @@
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
+#include "multimaster/ddl_traits.h"
 #include "multimaster/engine.h"
 #include "multimaster/peers.h"
 #include "server/hooks.h"
@@ -58,10 +59,23 @@ static const char *const settings[] = {
 static QdbStatement begin_call = {
 	"SELECT quantadb_mm.begin_command($1, $2, $3)", 3, (const Oid[]) {OIDOID, BOOLOID, BOOLOID}
 };
+static QdbStatement explain_call = {"SELECT quantadb_mm.check_explain($1)", 1, (const Oid[]) {OIDOID}};
 
 static ProcessUtility_hook_type next_utility = NULL;
 static Command *current = NULL;
 static const char *replayed = NULL; /* the entry of the log, as JSON */
+
+/* EXPLAIN fires no event trigger. */
+static void
+check_explain(const RangeVar *relation)
+{
+	if (relation == NULL || !qdb_replicate_ddl || relation->relpersistence == RELPERSISTENCE_TEMP ||
+		!qdb_extension_is_updated())
+		return;
+	qdb_connect_spi();
+	qdb_run_internal(&explain_call, (Datum[]) {ObjectIdGetDatum(RangeVarGetCreationNamespace(relation))}, NULL);
+	SPI_finish();
+}
 
 static void
 process_utility(PlannedStmt *plan, const char *source, bool read_only_tree, ProcessUtilityContext context,
@@ -70,6 +84,7 @@ process_utility(PlannedStmt *plan, const char *source, bool read_only_tree, Proc
 	Command		command = {CurrentMemoryContext, source, plan};
 	Command    *outer = current;
 
+	check_explain(qdb_explained_relation(plan->utilityStmt));
 	if (context != PROCESS_UTILITY_SUBCOMMAND)
 		current = &command;
 	PG_TRY();
@@ -87,6 +102,12 @@ void
 qdb_install_ddl_hook(void)
 {
 	qdb_wrap_utility(QDB_LAYER_SHARED_DDL, process_utility, &next_utility);
+}
+
+bool
+qdb_runs_command_of_peer(void)
+{
+	return replayed != NULL;
 }
 
 static void
@@ -154,68 +175,6 @@ touch_unreported(Node *statement)
 	}
 }
 
-/* Is the USING clause absent, the column itself, or its cast to the new type? */
-static bool
-keeps_values(const AlterTableCmd *action)
-{
-	const ColumnDef *column = (ColumnDef *) action->def;
-	const Node *value = column->raw_default;
-
-	if (value == NULL)
-		return true;
-	if (IsA(value, TypeCast) && equal(((const TypeCast *) value)->typeName, column->typeName))
-		value = ((const TypeCast *) value)->arg;
-	return IsA(value, ColumnRef) && equal(((const ColumnRef *) value)->fields, list_make1(makeString(action->name)));
-}
-
-/* What the SQL code needs to know about a parse tree. */
-typedef struct Traits
-{
-	const RangeVar *relation;	/* whose rows the command can restrict */
-	const RangeVar *attached;	/* another one */
-	bool		concurrent;		/* it commits before it ends */
-	bool		detaches;
-	bool		computes;		/* it gives a column new values with USING */
-	bool		restricts_domain;
-} Traits;
-
-static Traits
-examine(const Node *statement)
-{
-	Traits		traits = {0};
-	ListCell   *cell;
-
-	if (IsA(statement, AlterTableStmt))
-	{
-		traits.relation = ((const AlterTableStmt *) statement)->relation;
-		foreach(cell, ((const AlterTableStmt *) statement)->cmds)
-		{
-			const AlterTableCmd *action = lfirst(cell);
-
-			traits.computes |= action->subtype == AT_AlterColumnType && !keeps_values(action);
-			if (action->subtype == AT_AttachPartition)
-				traits.attached = ((const PartitionCmd *) action->def)->name;
-			if (action->subtype == AT_DetachPartition)
-				traits.concurrent = traits.detaches = ((const PartitionCmd *) action->def)->concurrent;
-		}
-	}
-	else if (IsA(statement, IndexStmt))
-	{
-		traits.relation = ((const IndexStmt *) statement)->relation;
-		traits.concurrent = ((const IndexStmt *) statement)->concurrent;
-	}
-	else if (IsA(statement, CreateStmt) && ((const CreateStmt *) statement)->partbound != NULL)
-		traits.relation = linitial(((const CreateStmt *) statement)->inhRelations);
-	else if (IsA(statement, DropStmt) && ((const DropStmt *) statement)->concurrent)
-	{
-		traits.relation = makeRangeVarFromNameList(linitial(((const DropStmt *) statement)->objects));
-		traits.concurrent = true;
-	}
-	else if (IsA(statement, AlterDomainStmt))
-		traits.restricts_domain = strchr("OCV", ((const AlterDomainStmt *) statement)->subtype) != NULL;
-	return traits;
-}
-
 static void
 append_field(StringInfo object, const char *name, const char *value)
 {
@@ -224,7 +183,7 @@ append_field(StringInfo object, const char *name, const char *value)
 }
 
 static void
-describe_command(const Traits *traits)
+describe_command(const QdbDdlTraits *traits)
 {
 	MemoryContext caller = MemoryContextSwitchTo(current->context);
 	const char *start = current->source + Max(current->plan->stmt_location, 0);
@@ -233,15 +192,16 @@ describe_command(const Traits *traits)
 	appendStringInfoString(object, "{\"settings\": {");
 	for (int i = 0; i < lengthof(settings); i++)
 		append_field(object, settings[i], GetConfigOption(settings[i], false, false));
-	appendStringInfo(object, "}, \"computes\": %s, \"restricts_domain\": %s",
-					 traits->computes ? "true" : "false", traits->restricts_domain ? "true" : "false");
+	appendStringInfo(object, "}, \"computes\": %s, \"regional\": %s, \"restricts_domain\": %s",
+					 traits->computes ? "true" : "false", traits->regional ? "true" : "false",
+					 traits->restricts_domain ? "true" : "false");
 	append_field(object, "role", GetUserNameFromId(GetUserId(), false));
 	append_field(object, "text", current->plan->stmt_len > 0 ? pnstrdup(start, current->plan->stmt_len) : start);
 	MemoryContextSwitchTo(caller);
 }
 
 static void
-begin_command(const RangeVar *relation, const Traits *traits)
+begin_command(const RangeVar *relation, const QdbDdlTraits *traits)
 {
 	Oid			relid = relation != NULL ? RangeVarGetRelid(relation, NoLock, true) : InvalidOid;
 	Datum		values[] = {ObjectIdGetDatum(relid), BoolGetDatum(traits->concurrent), BoolGetDatum(traits->detaches)};
@@ -258,16 +218,18 @@ Datum
 qdb_sql_begin_ddl(PG_FUNCTION_ARGS)
 {
 	Node	   *statement;
-	Traits		traits;
+	QdbDdlTraits traits;
 
 	if (!CALLED_AS_EVENT_TRIGGER(fcinfo))
 		elog(ERROR, "not fired by event trigger manager");
 	if (current == NULL || creating_extension)
 		PG_RETURN_VOID();
 	statement = ((EventTriggerData *) fcinfo->context)->parsetree;
-	traits = examine(statement);
+	traits = qdb_examine_ddl(statement);
 	describe_command(&traits);
 	touch_unreported(statement);
+	if (traits.attached != NULL)
+		touch_object(OBJECT_TABLE, (Node *) traits.attached);
 	begin_command(traits.relation, &traits);
 	begin_command(traits.attached, &traits);
 	PG_RETURN_VOID();
@@ -336,8 +298,12 @@ plan_command(const char *source)
 		elog(ERROR, "expected one DDL command from the peer");
 	if (IsA(statement, IndexStmt))
 		((IndexStmt *) statement)->concurrent = false;
-	else if (IsA(statement, DropStmt))
+	else if (IsA(statement, DropStmt) && ((DropStmt *) statement)->removeType == OBJECT_INDEX)
+	{
+		/* What a failed CREATE INDEX CONCURRENTLY leaves exists only there. */
 		((DropStmt *) statement)->concurrent = false;
+		((DropStmt *) statement)->missing_ok = true;
+	}
 	queries = pg_analyze_and_rewrite_fixedparams(linitial(parsed), source, NULL, 0, NULL);
 	plan->commandType = CMD_UTILITY;
 	plan->utilityStmt = linitial_node(Query, queries)->utilityStmt;

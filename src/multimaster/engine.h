@@ -244,6 +244,9 @@ extern bool qdb_applying_change;
 extern void qdb_send_change(Oid changes_table, Datum *values, bool *nulls);
 extern void qdb_send_row(QdbSharedTable *table, const QdbRowVersion *version, const QdbRow *row);
 
+/* ddl.c */
+extern bool qdb_runs_command_of_peer(void);
+
 /* home_capture.c */
 extern QdbSharedTable *qdb_pin_home(QdbSharedTable *table);
 extern void qdb_capture_home_key(QdbSharedTable *table, const QdbRow *written, const QdbRow *current);

@@ -22,7 +22,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	FROM pg_constraint WHERE conrelid = t.relation AND contype NOT IN ('p', 'u', 'x', 'f', 'c', 'n', 't')
 $$;
 
--- One of two owned tables is shared first, so the other one may still be local.
+-- One of two owned tables is shared first, so the other one may still be local, or a new home table.
 CREATE FUNCTION quantadb_mm.reference_obstacles(t quantadb_mm.tables) RETURNS TABLE (reason text, hint text)
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT format('foreign key "%s" could be violated by a write in another region', f.conname),
@@ -37,7 +37,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 		SELECT FROM unnest(k.referencing, k.referenced) pair (referencing, referenced)
 		WHERE (f.conrelid <> t.relation OR pair.referencing = t.region_column)
 			AND (f.confrelid <> t.relation OR pair.referenced = t.region_column)
-			AND (other.id IS NULL OR other.region_column = CASE f.conrelid WHEN other.relation THEN pair.referencing ELSE pair.referenced END))
+			AND (other.id IS NULL OR other.kind = 'home' AND other.relation = f.conrelid OR other.region_column = CASE f.conrelid WHEN other.relation THEN pair.referencing ELSE pair.referenced END))
 $$;
 COMMENT ON FUNCTION quantadb_mm.reference_obstacles IS 'the foreign keys of a table with several writers that cannot hold across regions';
 

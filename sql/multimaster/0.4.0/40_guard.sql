@@ -110,7 +110,7 @@ BEGIN
 EXCEPTION WHEN feature_not_supported THEN
 	GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL, hint = PG_EXCEPTION_HINT;
 	PERFORM quantadb_mm.refuse_or_take(t, SQLERRM, detail, hint) FROM quantadb_mm.tables t WHERE t.id = $1;
-	PERFORM quantadb_mm.review(id, true, command);
+	PERFORM quantadb_mm.review(id, named, command);
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.judge IS 'review(), with the rules for replicated DDL';
@@ -240,7 +240,7 @@ BEGIN
 	PERFORM quantadb_mm.forget_sequences();
 	PERFORM quantadb_mm.touch(name) FROM (
 		SELECT DISTINCT coalesce(schema_name, CASE WHEN object_type IN ('trigger', 'policy', 'rule', 'schema') THEN address_names[1] END)
-		FROM pg_event_trigger_dropped_objects()) schemas (name);
+		FROM pg_event_trigger_dropped_objects() WHERE NOT (object_type = 'trigger' AND address_names[3] ~ '^RI_ConstraintTrigger_')) schemas (name);
 	FOR o IN
 		SELECT t.name, min(p.peer) AS peer FROM pg_event_trigger_dropped_objects() d JOIN quantadb_mm.tables t ON t.relation = d.objid
 			JOIN quantadb_mm.pairs p ON p.table_id = t.id AND p.facts <> '{}'
@@ -315,13 +315,11 @@ DECLARE
 BEGIN
 	PERFORM quantadb_mm.refuse_internal_change(relname) FROM pg_class
 	WHERE oid = relation AND relnamespace = 'quantadb_mm'::regnamespace AND (is_unique OR relname <> 'conflicts');
-	IF is_unique AND t.kind = 'home' THEN
-		IF quantadb_mm.replicated_schema(relation) IS NOT NULL AND current_setting('quantadb.replicate_ddl')::bool
-			AND NOT quantadb_mm.may_write(quantadb_mm.home_of(t.name)) THEN
-			RAISE feature_not_supported USING MESSAGE = format('cannot add a unique index to table %s outside its home', t.relation),
-				HINT = 'Call quantadb_move_home() first.';
-		END IF;
-	ELSIF is_unique AND columns <> t.key AND (t.region_column = ANY (columns)) IS NOT TRUE THEN
+	IF is_unique AND columns <> t.key AND quantadb_mm.is_sending(relation) AND NOT quantadb_mm.may_write(quantadb_mm.home_of(t.name)) THEN
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot alter shared table %s: writes of other regions could violate the index', t.relation),
+			HINT = quantadb_mm.home_hint(t);
+	ELSIF is_unique AND t.kind <> 'home' AND columns <> t.key AND (t.region_column = ANY (columns)) IS NOT TRUE THEN
 		RAISE feature_not_supported USING
 			MESSAGE = format('cannot alter shared table %s: the index would enforce a constraint that writes in two regions could violate', t.relation),
 			HINT = CASE t.kind WHEN 'owned' THEN format('Add column "%s" to the index, without a collation or an operator class.', t.region_column)

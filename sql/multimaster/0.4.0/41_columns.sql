@@ -1,11 +1,16 @@
 -- Columns that are added to a shared table, or changed.
 
+CREATE FUNCTION quantadb_mm.names_a_time(command text) RETURNS bool
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT command ~* '[''${[(,]\s*"?(now|today|tomorrow|yesterday)\M(?!\s*\()'
+$$;
+COMMENT ON FUNCTION quantadb_mm.names_a_time IS 'whether a command can have a string such as "now", which the parser turns into a constant';
+
 CREATE FUNCTION quantadb_mm.check_new_column(t quantadb_mm.tables, name text, attnum int2, initial text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-	-- The parser turns these strings into constants.
-	IF quantadb_mm.has_mutable_default(t.relation, attnum) OR initial ~ '\d[-:]\d' AND quantadb_mm.is_sending(t.relation)
-		AND quantadb_mm.command() ->> 'text' ~* '[''${[(,]\s*"?(now|today|tomorrow|yesterday)\M(?!\s*\()' THEN
+	IF quantadb_mm.has_mutable_default(t.relation, attnum)
+		OR initial ~ '\d[-:]\d' AND quantadb_mm.is_sending(t.relation) AND quantadb_mm.names_a_time(quantadb_mm.command() ->> 'text') THEN
 		RAISE feature_not_supported USING
 			MESSAGE = format('cannot add column "%s" to shared table %s: its default is not a constant', name, t.relation),
 			DETAIL = 'Existing rows would get different values in each region.',

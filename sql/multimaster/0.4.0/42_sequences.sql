@@ -169,7 +169,9 @@ BEGIN
 				(2, b.cycles, 'has a sequence that cycles', 'Use ALTER SEQUENCE ... NO CYCLE.'),
 				(3, NOT b.logged, 'has an unlogged sequence', 'Use ALTER SEQUENCE ... SET LOGGED.'),
 				(4, b.number IS NULL AND b.high < quantadb_mm.last_position(u.sequence),
-					'has a sequence with a limit of its own', 'Use ALTER SEQUENCE ... NO MINVALUE NO MAXVALUE.')
+					'has a sequence with a limit of its own', 'Use ALTER SEQUENCE ... NO MINVALUE NO MAXVALUE.'),
+				(5, NOT has_sequence_privilege((SELECT relowner FROM pg_class WHERE oid = $1), u.sequence, 'USAGE, UPDATE'),
+					'has a sequence that the table''s owner may not use', 'Grant USAGE on the sequence to the owner.')
 			) v (rank, applies, problem, hint) WHERE applies ORDER BY rank LIMIT 1) p ON true
 	WHERE a.attrelid = ANY (ARRAY(SELECT $1 UNION SELECT pg_partition_ancestors($1))::oid[])
 		AND a.attnum > 0 AND NOT a.attisdropped AND (a.atthasdef OR a.attidentity <> '');

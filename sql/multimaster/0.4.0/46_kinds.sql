@@ -143,6 +143,7 @@ BEGIN
 		PERFORM quantadb_mm.send_offer(t, '', false);
 	END IF;
 	PERFORM quantadb_mm.reload();
+	PERFORM quantadb_mm.arrange_sequences(t, NULL) WHERE t.id NOT IN (SELECT table_id FROM quantadb_mm.ranged_tables);
 	RETURN t;
 END
 $$;

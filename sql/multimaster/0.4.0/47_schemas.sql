@@ -146,6 +146,7 @@ CREATE FUNCTION quantadb_mm.settle_new_tables() RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	s record;
+	parent regclass;
 	peers jsonb;
 	wanted jsonb;
 BEGIN
@@ -156,6 +157,14 @@ BEGIN
 		WHERE p.what = 'new' AND CASE WHEN a.ddl THEN t.kind = 'home' ELSE t.id IS NULL END GROUP BY a.name, 1, 2, 3
 	LOOP
 		IF s.ddl THEN
+			-- Another home could delete a parent before it knows of the new table.
+			FOR parent IN SELECT l.parent FROM quantadb_mm.links l JOIN quantadb_mm.tables p ON p.relation = l.parent
+				WHERE l.child = ANY (s.relations) AND CASE p.kind WHEN 'home' THEN NOT quantadb_mm.pin_home(p.name) END
+			LOOP
+				RAISE object_not_in_prerequisite_state USING MESSAGE = format('cannot reference table %s from a new table outside its home', parent),
+					HINT = 'Call quantadb_move_home() for that table first.';
+			END LOOP;
+
 			-- See qdb_shared_table_named() for the lock.
 			LOCK quantadb_mm.tables IN EXCLUSIVE MODE;
 			PERFORM quantadb_mm.log_kind(t, coalesce((SELECT data FROM quantadb_mm.pending WHERE what = 'new' AND relation = t.relation AND data IS NOT NULL LIMIT 1), options))

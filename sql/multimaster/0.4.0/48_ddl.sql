@@ -150,14 +150,20 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.check_restrictions IS 'refuse a new constraint that the concurrent writes of other regions could violate';
 
+CREATE FUNCTION quantadb_mm.home_hint(t quantadb_mm.tables) RETURNS text
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT 'Most commands are possible if this region is the table''s home: SELECT ' ||
+		format(CASE t.kind WHEN 'home' THEN 'quantadb_move_home(%L).' ELSE 'quantadb_change_kind(%L, ''home'').' END, t.relation)
+$$;
+COMMENT ON FUNCTION quantadb_mm.home_hint IS 'how to put the commands on a table in order with all its writes';
+
 CREATE FUNCTION quantadb_mm.refuse_or_take(t quantadb_mm.tables, message text, detail text, hint text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
 	IF quantadb_mm.take_if_unused(t) THEN
 		RETURN;
 	ELSIF quantadb_mm.is_sending(t.relation) AND quantadb_mm.freedom(t) = 'none' THEN
-		hint := concat(hint, ' Most commands are possible if this region is the table''s home: SELECT ', CASE t.kind
-			WHEN 'home' THEN format('quantadb_move_home(%L).', t.relation) ELSE format('quantadb_change_kind(%L, ''home'').', t.relation) END);
+		hint := concat_ws(' ', hint, quantadb_mm.home_hint(t));
 	END IF;
 	IF detail <> '' THEN
 		RAISE feature_not_supported USING MESSAGE = message, DETAIL = detail, HINT = hint;
@@ -222,6 +228,10 @@ BEGIN
 	ELSIF (command ->> 'restricts_domain')::bool THEN
 		RAISE feature_not_supported USING MESSAGE = format('cannot replicate a new constraint on a domain in schema "%s"', schema),
 			DETAIL = 'Writes of other regions could violate it.', HINT = 'Add a CHECK constraint to the tables instead. Or, when all regions write only valid values: ' || by_hand;
+	ELSIF (command ->> 'regional')::bool OR tag ~ ' TABLE$' AND command ->> 'text' ~* '\mFOR\s+VALUES\M' AND quantadb_mm.names_a_time(command ->> 'text') THEN
+		RAISE feature_not_supported USING MESSAGE = format('cannot replicate this form of %s in schema "%s"', tag, schema),
+			DETAIL = 'The start of a sequence, a partition bound that is not a constant, and the rows of an unlogged table differ between regions.',
+			HINT = 'Use constants, and create tables as logged. If that is not possible: ' || by_hand;
 	ELSIF tag !~ '^(CREATE|ALTER|DROP) (TABLE|INDEX|SEQUENCE|(MATERIALIZED )?VIEW|TYPE|DOMAIN|COLLATION|FUNCTION|PROCEDURE|ROUTINE|AGGREGATE|TRIGGER|POLICY|STATISTICS|EXTENSION)$'
 		AND tag NOT IN ('COMMENT', 'GRANT', 'REVOKE', 'ALTER DEFAULT PRIVILEGES', 'ALTER SCHEMA') THEN
 		RAISE feature_not_supported USING MESSAGE = format('cannot replicate %s in schema "%s"', tag, schema),
@@ -233,6 +243,13 @@ BEGIN
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.check_travels IS 'refuse a command on a schema with replicated DDL unless it is known to be safe';
+
+CREATE FUNCTION quantadb_mm.check_explain(schema oid) RETURNS void
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	SELECT quantadb_mm.check_travels('EXPLAIN ANALYZE with a new relation', '{}', name, '{}')
+	FROM quantadb_mm.active_schemas JOIN pg_namespace n ON nspname = name WHERE n.oid = $1
+$$;
+COMMENT ON FUNCTION quantadb_mm.check_explain IS 'refuse to create a relation in a shared schema without an event trigger';
 
 -- The commands of the first list maintain one region's copy, or its own replication.
 CREATE FUNCTION quantadb_mm.replicate_ddl() RETURNS event_trigger
@@ -261,6 +278,8 @@ BEGIN
 	FROM pg_event_trigger_ddl_commands() WHERE schema_name IS NOT NULL OR object_type IN ('trigger', 'policy', 'rule', 'schema', 'extension');
 	PERFORM quantadb_mm.touch(nspname) FROM pg_event_trigger_ddl_commands() JOIN pg_inherits ON classid = 'pg_class'::regclass AND inhrelid = objid
 		JOIN pg_class c ON c.oid = inhparent JOIN pg_namespace n ON n.oid = c.relnamespace;
+	PERFORM quantadb_mm.touch(quantadb_mm.replicated_schema(leaf))
+	FROM pg_event_trigger_ddl_commands(), quantadb_mm.leaves(objid) leaf WHERE classid = 'pg_class'::regclass AND leaf <> objid;
 	command := quantadb_mm.command();
 	touched := ARRAY(SELECT DISTINCT name FROM jsonb_array_elements_text(command -> 'schemas') name WHERE name !~ '^pg_toast' ORDER BY 1);
 	created := ARRAY(SELECT DISTINCT c.oid FROM pg_event_trigger_ddl_commands() JOIN pg_class c ON classid = 'pg_class'::regclass AND c.oid = objid
@@ -271,7 +290,7 @@ BEGIN
 		RETURN;
 	ELSIF entry IS NULL AND s.ddl THEN
 		PERFORM quantadb_mm.check_origin(s.name), quantadb_mm.check_travels(tg_tag, command, s.name, touched);
-		entry := quantadb_mm.append(s.name, command - '{local, schemas, computes, restricts_domain}'::text[] || jsonb_build_object('added', (
+		entry := quantadb_mm.append(s.name, command - '{local, schemas, computes, regional, restricts_domain}'::text[] || jsonb_build_object('added', (
 			SELECT jsonb_object_agg(name, added) FROM quantadb_mm.tables WHERE added <> '{}' AND relation = ANY (quantadb_mm.affected_tables()))));
 	END IF;
 	PERFORM quantadb_mm.share_created(r, entry) FROM unnest(created) r WHERE s.ddl;
@@ -285,6 +304,37 @@ COMMENT ON FUNCTION quantadb_mm.replicate_ddl IS 'send a command on a shared sch
 
 -- The other regions
 
+-- A copy that is due lacks the changes that made a new constraint valid, and cannot be fetched before the
+-- command.  So its rows go.  That must not hide a referenced row that the home has never had.
+CREATE FUNCTION quantadb_mm.replay(entry jsonb) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	schema text;
+	violated text;
+	t quantadb_mm.tables;
+	cleared int[] := '{}';
+BEGIN
+	LOOP
+		BEGIN
+			PERFORM quantadb_mm.run_command(entry);
+			RETURN;
+		EXCEPTION WHEN integrity_constraint_violation THEN
+			GET STACKED DIAGNOSTICS schema = SCHEMA_NAME, violated = TABLE_NAME;
+			SELECT s.* INTO t FROM quantadb_mm.tables s JOIN quantadb_mm.homes h USING (name)
+			WHERE s.relation::text = quote_ident(schema) || '.' || quote_ident(violated) AND s.id <> ALL (cleared) AND h.copy_due
+				AND NOT (h.doubtful AND quantadb_mm.local_references(s) <> '{}');
+			IF NOT FOUND THEN
+				RAISE;
+			END IF;
+			PERFORM quantadb_mm.clear_table(t, quantadb_mm.home_of(t.name));
+			UPDATE quantadb_mm.homes SET filled = false WHERE name = t.name;
+			cleared := cleared || t.id;
+		END;
+	END LOOP;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.replay IS 'run the command of an entry, even if an outdated copy is in the way';
+
 CREATE FUNCTION quantadb_mm.apply_entry(s quantadb_mm.schemas, entry jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
@@ -293,7 +343,7 @@ BEGIN
 	IF entry ? 'table' THEN
 		PERFORM quantadb_mm.convert(entry) FROM quantadb_mm.tables WHERE name = entry ->> 'table';
 	ELSIF number <> ALL (s.skipped) THEN
-		PERFORM quantadb_mm.run_command(entry);
+		PERFORM quantadb_mm.replay(entry);
 	END IF;
 	PERFORM quantadb_mm.store_entry(s.name, entry), quantadb_mm.send_home('a', quantadb_mm.schema_key(s.name), jsonb_build_object('number', number));
 
@@ -302,7 +352,8 @@ BEGIN
 	WHERE entry ? 'fetched' AND kind = 'home' AND quantadb_mm.replicated_schema(relation) = s.name;
 EXCEPTION WHEN OTHERS THEN
 	RAISE USING ERRCODE = SQLSTATE, MESSAGE = format('could not apply DDL command %s of schema "%s": %s', number, s.name, SQLERRM),
-		HINT = format('Remove the cause, and it is tried again. If you have made the change by hand, call quantadb_skip_ddl(%L, %s).', quote_ident(s.name), number);
+		HINT = format('Remove the cause, and it is tried again. If you have made the change by hand, call quantadb_skip_ddl(%L, %s), '
+			'and quantadb_share_schema() for a new table.', quote_ident(s.name), number);
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.apply_entry IS 'apply the next entry of the log of a schema';

@@ -75,12 +75,13 @@ CREATE TABLE events_2 PARTITION OF events FOR VALUES FROM (2) TO (3); INSERT INT
 CREATE TABLE teams (id serial PRIMARY KEY, name text)
 CREATE TABLE members (team int REFERENCES teams, author int REFERENCES users); CREATE TEMP TABLE scratch (k int)
 DROP TABLE by_hand; CREATE TABLE by_hand (id int PRIMARY KEY); INSERT INTO by_hand VALUES (1)
+CREATE TABLE o1 (LIKE carts INCLUDING ALL); CREATE TABLE o2 (LIKE carts INCLUDING ALL, FOREIGN KEY (region, id) REFERENCES o1)
 SAVEPOINT s; CREATE TABLE undone (); ROLLBACK TO s
 SQL
 $p->sql('eu', $_) for 'CREATE INDEX CONCURRENTLY gone ON app.posts (title)', 'CREATE INDEX CONCURRENTLY ON app.posts (born)', 'DROP INDEX CONCURRENTLY app.gone';
 regions_agree('DDL reaches all regions, with its role and settings');
 $p->all_are($kinds, 'app.by_hand latest, app.carts owned, app.events_1 latest, app.events_2 latest, app.events_rest latest, app.lines owned, '
-	  . 'app.members home, app.notes latest, app.posts latest, app.teams home, app.users home', 'an unused table becomes a home table if it has to');
+	  . 'app.members home, app.notes latest, app.o1 owned, app.o2 owned, app.posts latest, app.teams home, app.users home', 'an unused table becomes a home table if it has to');
 $p->sql($_, "INSERT INTO app.notes (body) VALUES ('$_'); UPDATE app.notes SET body = 'y' WHERE m = 'ok' AND '$_' = 'us'") for $p->regions;
 $p->converge;
 $p->all_are('SELECT count(*), (SELECT count(*) FROM quantadb_conflicts) FROM app.notes', '5|0', 'every region can write a new table');
@@ -100,6 +101,11 @@ ALTER TABLE users ADD seen timestamptz DEFAULT 'now' => default is not a constan
 ALTER TABLE users ADD token float DEFAULT random() => cannot compute new values
 CREATE TABLE copy AS SELECT * FROM users => INSERT \.\.\. SELECT
 CREATE RULE r AS ON INSERT TO titles DO INSTEAD NOTHING => replicate_ddl = off
+EXPLAIN ANALYZE CREATE TABLE copy AS SELECT 1 => cannot replicate EXPLAIN ANALYZE
+CREATE TABLE events_3 PARTITION OF events FOR VALUES FROM (extract(year FROM now())) TO (MAXVALUE) => this form of CREATE TABLE
+ALTER SEQUENCE users_id_seq RESTART => this form of ALTER SEQUENCE
+ALTER TABLE cache SET LOGGED => this form of ALTER TABLE
+CREATE UNIQUE INDEX CONCURRENTLY ON lines (region, n) => could violate the index
 ALTER VIEW titles SET SCHEMA public => schemas app and public
 DROP SCHEMA app CASCADE => quantadb_unshare_schema
 SQL
@@ -107,6 +113,7 @@ SQL
 	my ($command, $error) = split / => /;
 	$p->refused('eu', "SET search_path = app; $command", qr/$error/s, $command);
 }
+$p->sql('us', 'CREATE TABLE public.local (author int REFERENCES app.users); DROP TABLE public.local');
 regions_agree('a refused command has no effect');
 
 # ---- writes that a command overtakes ----
@@ -145,10 +152,11 @@ regions_agree('and can be skipped');
 # ---- missed commands, and another home ----
 
 $p->sql('asia', "SELECT quantadb_remove_peer('eu')");
-$p->sql('eu', "$as_owner $_") for 'ALTER TABLE users RENAME mail TO address', "CREATE TABLE missed (id int PRIMARY KEY); INSERT INTO missed VALUES (1)", "INSERT INTO users VALUES (4, 'missed')";
+$p->sql('eu', "$as_owner $_") for "UPDATE users SET mail = 'long ' || mail", 'ALTER TABLE users ADD CHECK (length(mail) > 4)',
+  'ALTER TABLE users RENAME mail TO address', "CREATE TABLE missed (id int PRIMARY KEY); INSERT INTO missed VALUES (1)", "INSERT INTO users VALUES (4, 'missed')";
 $p->add_peer('asia', 'eu');
 $p->add_peer('eu', 'asia');
-regions_agree('a region fetches the commands that it has missed');
+regions_agree('a region fetches the commands that it has missed, even if its old rows violate one');
 $p->sql('asia', "SELECT quantadb_move_schema_home('app')");
 $p->sql('asia', "ALTER TABLE app.users ADD UNIQUE (id, address); DELETE FROM app.users WHERE id = 4");
 regions_agree('the home of a schema can move');
