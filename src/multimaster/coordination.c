@@ -42,6 +42,8 @@ on_transaction(XactEvent event, void *arg)
 	{
 		if (must_finish)
 			finish_transaction();
+		if (event == XACT_EVENT_PRE_PREPARE)
+			qdb_forbid_prepare_with_undos();
 		return;
 	}
 	if (must_wake && event == XACT_EVENT_COMMIT)

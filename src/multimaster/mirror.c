@@ -14,6 +14,7 @@
 
 #include "access/xact.h"
 #include "catalog/pg_type.h"
+#include "miscadmin.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/snapmgr.h"
@@ -191,17 +192,16 @@ qdb_apply_home_change(QdbBatch *batch, QdbSharedTable *table)
 /* The columns of quantadb_mm.take_deferred(). */
 enum
 {
-	DEFERRED_TABLE, DEFERRED_POSITION, DEFERRED_ORIGIN, DEFERRED_KIND, DEFERRED_DATA, NDEFERRED_COLUMNS
+	DEFERRED_TABLE, DEFERRED_POSITION, DEFERRED_ORIGIN, DEFERRED_KIND, DEFERRED_DATA
 };
 
 static void
-run_on_tuple(MirrorAction action, QdbBatch *batch, HeapTuple tuple, TupleDesc descriptor)
+run_on_slot(MirrorAction action, QdbBatch *batch, TupleTableSlot *slot)
 {
-	Datum		values[NDEFERRED_COLUMNS];
-	bool		nulls[NDEFERRED_COLUMNS];
+	const Datum *values = slot->tts_values;
 	MirrorChange change;
 
-	heap_deform_tuple(tuple, descriptor, values, nulls);
+	slot_getallattrs(slot);
 	batch->position = DatumGetInt64(values[DEFERRED_POSITION]);
 	qdb_connect_spi();
 	change.origin = TextDatumGetCString(values[DEFERRED_ORIGIN]);
@@ -211,29 +211,35 @@ run_on_tuple(MirrorAction action, QdbBatch *batch, HeapTuple tuple, TupleDesc de
 	SPI_finish();
 }
 
-/* An error is attributed to the message that the deferred work came from. */
+/*
+ * The cursor is closed first, because code of a table's owner could move or replace
+ * it.  An error is attributed to the message that the deferred work came from.
+ */
 static void
 run_deferred(MirrorAction action, QdbBatch *batch, const char *what)
 {
 	int64		position = batch->position;
 	Datum		argument = CStringGetTextDatum(what);
+	Tuplestorestate *rows;
+	TupleTableSlot *slot;
 	Portal		cursor;
 
 	qdb_connect_spi();
+	rows = tuplestore_begin_heap(false, false, work_mem);
 	cursor = SPI_cursor_open(NULL, qdb_statement_plan(&deferred_query), &argument, NULL, false);
-	for (;;)
+	slot = MakeSingleTupleTableSlot(CreateTupleDescCopy(cursor->tupDesc), &TTSOpsMinimalTuple);
+	do
 	{
-		SPITupleTable *rows;
-
 		SPI_cursor_fetch(cursor, true, ROWS_PER_FETCH);
-		rows = SPI_tuptable;
-		if (rows->numvals == 0)
-			break;
-		for (uint64 i = 0; i < rows->numvals; i++)
-			run_on_tuple(action, batch, rows->vals[i], rows->tupdesc);
-		SPI_freetuptable(rows);
-	}
+		for (uint64 i = 0; i < SPI_processed; i++)
+			tuplestore_puttuple(rows, SPI_tuptable->vals[i]);
+		SPI_freetuptable(SPI_tuptable);
+	} while (SPI_processed > 0);
 	SPI_cursor_close(cursor);
+	while (tuplestore_gettupleslot(rows, true, false, slot))
+		run_on_slot(action, batch, slot);
+	ExecDropSingleTupleTableSlot(slot);
+	tuplestore_end(rows);
 	SPI_finish();
 	batch->position = position;
 }

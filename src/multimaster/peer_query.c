@@ -20,6 +20,7 @@
 #include "utils/tuplestore.h"
 
 #include "base/base.h"
+#include "multimaster/peers.h"
 #include "net/peer_client.h"
 
 #define UNDO_TIMEOUT_US		(15 * INT64CONST(1000000))
@@ -86,13 +87,20 @@ run_undos(SubTransactionId first)
 	}
 }
 
-static void
-on_transaction(XactEvent event, void *arg)
+void
+qdb_forbid_prepare_with_undos(void)
 {
-	if (event == XACT_EVENT_PRE_PREPARE && undos != NULL)
+	if (undos != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("cannot prepare a transaction that has created a replication slot or a fence on a peer")));
+}
+
+static void
+on_transaction(XactEvent event, void *arg)
+{
+	if (event == XACT_EVENT_PRE_PREPARE)
+		qdb_forbid_prepare_with_undos();
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE || event == XACT_EVENT_PARALLEL_PRE_COMMIT)
 		return;
 	close_connections(true);

@@ -16,6 +16,9 @@ extern bool qdb_replicate_ddl;
 extern void qdb_install_peer_subscriptions(void);
 extern void qdb_install_ddl_hook(void);
 
+/* peer_query.c: raises an error if an abort would have to undo something on a peer. */
+extern void qdb_forbid_prepare_with_undos(void);
+
 /* shared_table.c: changes whenever acknowledged commits may have been lost. */
 extern const char *qdb_cluster_history(void);
 

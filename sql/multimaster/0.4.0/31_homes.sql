@@ -251,10 +251,13 @@ CREATE FUNCTION quantadb_mm.force_home(name text, peers jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	h quantadb_mm.homes := quantadb_mm.home_of(name);
-	better text := (SELECT min(key) FROM jsonb_each(peers), LATERAL (SELECT value -> 'homes' -> name) peer (p)
-		WHERE (p ->> 'position')::bigint > (SELECT position FROM quantadb_mm.schemas s WHERE quantadb_mm.schema_key(s.name) = $1)
-			OR NOT peers ? h.region AND NOT (p ->> 'copy_due')::bool AND p ->> 'region' = h.region
-				AND (value -> 'received' ->> h.region)::pg_lsn > (quantadb_mm.received() ->> h.region)::pg_lsn);
+	better text := (SELECT min(key) FROM jsonb_each(peers), LATERAL (SELECT value -> 'homes' -> name) peer (p) WHERE CASE
+		WHEN p ->> 'position' IS NOT NULL THEN (p ->> 'position')::bigint > (SELECT position FROM quantadb_mm.active_schemas s WHERE s.key = $1)
+		-- A home that has been restored, or has missed a move, cannot tell what it lacks.
+		WHEN h.region = quantadb_mm.region_name() THEN (p ->> 'filled')::bool AND p ->> 'region' <> key
+		ELSE key <> h.region AND NOT (p ->> 'copy_due')::bool AND p ->> 'region' = h.region
+			AND (h.copy_due OR (value -> 'received' ->> h.region)::pg_lsn > (quantadb_mm.received() ->> h.region)::pg_lsn) END);
+	t quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE s.name = $1);
 	era int := (SELECT max(('0' || left(term, 6))::int) + 1
 		FROM (SELECT h.term UNION ALL SELECT value -> 'homes' -> name ->> 'term' FROM jsonb_each(peers)) known);
 BEGIN
@@ -263,14 +266,17 @@ BEGIN
 			DETAIL = 'The other regions would replace their rows with those of this region.', HINT = 'Force it in a region that has the rows.';
 	ELSIF better IS NOT NULL THEN
 		RAISE object_not_in_prerequisite_state USING
-			MESSAGE = format('cannot force the home of %s here: region "%s" has received more from region "%s"', name, better, h.region),
+			MESSAGE = format('cannot force the home of %s here: region "%s" can have later changes', name, better),
 			HINT = format('Force the home in region "%s", and then move it here.', better);
+	ELSIF t.id IS NOT NULL THEN
+		-- An apply worker may be in the middle of the old home's changes.
+		EXECUTE format('LOCK ONLY %s IN SHARE MODE', t.relation);
 	END IF;
 	UPDATE quantadb_mm.homes o SET region = quantadb_mm.region_name(), term = quantadb_mm.first_term(era, gen_random_uuid()::text),
 		place = quantadb_mm.place(), copy_due = false, doubtful = false, copied = NULL, failure = NULL
 	WHERE o.name = $1;
 	PERFORM quantadb_mm.send_term(name, 'announced'), quantadb_mm.reload();
-	PERFORM quantadb_mm.continue_sequences(t) FROM quantadb_mm.tables t WHERE t.name = $1;
+	PERFORM quantadb_mm.continue_sequences(t) WHERE t.id IS NOT NULL;
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.force_home IS 'make this region the home in a new era, without the consent of the old home';

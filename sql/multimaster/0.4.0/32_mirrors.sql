@@ -161,9 +161,12 @@ BEGIN
 	PERFORM pg_advisory_xact_lock('quantadb_mm.homes'::regclass::oid::int, 0), quantadb_mm.await_writers(names);
 	states := ARRAY(SELECT name || xmin FROM quantadb_mm.homes WHERE name = ANY (names) AND copy_due AND region = home);
 
+	PERFORM quantadb_mm.ask(home, $q$SELECT set_config(name, '0', false) FROM pg_settings
+		WHERE name IN ('statement_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout')$q$);
+
 	-- A change can reach us a moment before its commit is visible at the home.
 	PERFORM quantadb_mm.ask(home, format('SELECT quantadb_mm.await_writers(%L)', names));
-	PERFORM quantadb_mm.ask(home, 'BEGIN ISOLATION LEVEL REPEATABLE READ; SET LOCAL idle_in_transaction_session_timeout = 0');
+	PERFORM quantadb_mm.ask(home, 'BEGIN ISOLATION LEVEL REPEATABLE READ');
 	theirs := quantadb_mm.ask(home, format('SELECT quantadb_mm.begin_copy(%L)', names));
 	FOR obstacle IN SELECT o FROM unnest(names) name, quantadb_mm.copy_obstacle(name, theirs) o WHERE o IS NOT NULL LOOP
 		RAISE serialization_failure USING MESSAGE = obstacle;

@@ -79,9 +79,11 @@ COMMENT ON FUNCTION quantadb_mm.check_fences IS 'raise an error if a fence forbi
 
 -- What the peers run
 
+-- It runs as the child's owner, so it must not cast to a domain of the parent's owner.
 CREATE FUNCTION quantadb_mm.link_condition(l quantadb_mm.links) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT string_agg(format('(parent ->> %L)::%s %s OPERATOR(%s.%s) (child ->> %L)::%s', p.attname, format_type(p.atttypid, p.atttypmod),
+	SELECT string_agg(format('(parent ->> %L)::%s %s OPERATOR(%s.%s) (child ->> %L)::%s', p.attname,
+		format_type(CASE (SELECT typtype FROM pg_type WHERE oid = o.oprleft) WHEN 'p' THEN c.atttypid ELSE o.oprleft END, -1),
 		'COLLATE ' || nullif(p.attcollation, 0)::regcollation, o.oprnamespace::regnamespace, o.oprname, c.attname, format_type(c.atttypid, c.atttypmod)), ' AND ')
 	FROM unnest(l.referenced, l.referencing, l.operators) k (referenced, referencing, operator) JOIN pg_operator o ON o.oid = k.operator
 		JOIN pg_attribute p ON (p.attrelid, p.attname) = (l.parent, k.referenced) JOIN pg_attribute c ON (c.attrelid, c.attname) = (l.child, k.referencing)
@@ -154,6 +156,7 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.repeat_unfence IS 'end the fences of those transactions that are no longer running';
 
+-- Two homes whose deletes cascade to one table can wait for each other.  The random timeout ends one of them.
 CREATE FUNCTION quantadb_mm.fence_peers(parents jsonb, whole text[], deadline timestamptz) RETURNS uuid
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
@@ -165,7 +168,8 @@ BEGIN
 	FOR peer IN SELECT name FROM quantadb_mm.peers ORDER BY 1 LOOP
 		fenced := quantadb_mm.ask_region(peer, format('quantadb_mm.set_fences(%L, %L, %L, %L)', token, quantadb_mm.region_name(), parents, whole), deadline);
 		PERFORM quantadb_mm.query_on_abort(peer, quantadb_mm.conninfo_of(peer), format('SELECT quantadb_mm.remove_fences(%L)', token));
-		PERFORM quantadb_mm.ask_region(peer, format('quantadb_mm.await_writers(%L)', fenced), deadline);
+		PERFORM quantadb_mm.ask_region(peer, format('set_config(''lock_timeout'', ''%s'', true), quantadb_mm.await_writers(%L)',
+			CASE whole WHEN '{}' THEN (3000 + random() * 10000)::int ELSE 0 END, fenced), deadline);
 	END LOOP;
 	RETURN token;
 END
@@ -209,11 +213,12 @@ COMMENT ON FUNCTION quantadb_mm.drain IS 'wait until every region has applied wh
 
 CREATE FUNCTION quantadb_mm.awaited_by(mark jsonb) RETURNS text
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-	SELECT coalesce(format('Region "%s" ', here) || quantadb_mm.unfinished() || '.',
-		'Region "' || quantadb_mm.behind(mark) || format('" has not applied all changes of region "%s".', here))
-	FROM quantadb_mm.region_name() here
+	SELECT coalesce(
+		format('Region "%s" ', quantadb_mm.region_name()) || quantadb_mm.unfinished(
+			ARRAY(SELECT name FROM quantadb_mm.tables WHERE relation IN (SELECT child FROM quantadb_mm.links))) || '.',
+		'Region "' || quantadb_mm.laggard(mark) || format('" has not applied all changes of region "%s".', quantadb_mm.region_name()))
 $$;
-COMMENT ON FUNCTION quantadb_mm.awaited_by IS 'behind(), as a sentence and under the snapshot of the caller';
+COMMENT ON FUNCTION quantadb_mm.awaited_by IS 'like behind(), but as a sentence, and only for home tables and those with foreign keys';
 
 CREATE FUNCTION quantadb_mm.note_departure(relation oid, data jsonb) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
@@ -237,7 +242,9 @@ BEGIN
 		LATERAL (SELECT ARRAY(SELECT unnest(referenced) FROM quantadb_mm.links WHERE parent = t.relation)) k (columns);
 	token := quantadb_mm.fence_peers(parents, '{}', deadline);
 	PERFORM quantadb_mm.drain(deadline), quantadb_mm.unfence_peers(token);
-EXCEPTION WHEN connection_exception THEN
+EXCEPTION WHEN lock_not_available THEN
+	RAISE serialization_failure USING MESSAGE = 'timed out waiting for the writers of another region', DETAIL = SQLERRM, HINT = 'Retry the transaction.';
+WHEN connection_exception THEN
 	RAISE object_not_in_prerequisite_state USING
 		MESSAGE = format('cannot delete referenced rows of table %s unless all regions can be reached', (SELECT min(k) FROM jsonb_object_keys(parents) k)),
 		DETAIL = SQLERRM, HINT = 'Another region could be writing rows that reference them. Try again later, or remove a peer that is lost.';
@@ -248,6 +255,7 @@ COMMENT ON FUNCTION quantadb_mm.coordinate_departures IS 'make sure that no regi
 CREATE FUNCTION quantadb_mm.finish_transaction() RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quote_all_identifiers = off SET quantadb.replicate_ddl = off AS $$
 BEGIN
+	PERFORM quantadb_mm.check_snapshot();
 	IF EXISTS (SELECT FROM quantadb_mm.pending WHERE what = 'new') THEN
 		PERFORM quantadb_mm.settle_new_tables();
 	END IF;

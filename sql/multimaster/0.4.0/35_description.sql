@@ -20,7 +20,20 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	UNION ALL
 	SELECT format('constraint "%s" is of a kind that is not known to hold across regions', conname), 'Drop the constraint.'
 	FROM pg_constraint WHERE conrelid = t.relation AND contype NOT IN ('p', 'u', 'x', 'f', 'c', 'n', 't')
+	UNION ALL
+	-- A key that is added later is valid for all rows, or replicated DDL refuses it.
+	SELECT format('foreign key "%s" %s', conname, problem), hint FROM pg_constraint f, LATERAL (
+		SELECT 'has a generated column', 'Share the table as "home".' WHERE quantadb_mm.has_generated_column(f)
+		UNION ALL SELECT 'has not been validated', 'Use ALTER TABLE ... VALIDATE CONSTRAINT.' WHERE NOT convalidated AND t.id IS NULL) p (problem, hint)
+	WHERE conrelid = t.relation AND contype = 'f' AND (t.kind = 'latest' OR quantadb_mm.is_home(confrelid))
 $$;
+
+CREATE FUNCTION quantadb_mm.has_generated_column(f pg_catalog.pg_constraint) RETURNS bool
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT EXISTS (SELECT FROM pg_attribute
+		WHERE attgenerated <> '' AND (attrelid = f.conrelid AND attnum = ANY (f.conkey) OR attrelid = f.confrelid AND attnum = ANY (f.confkey)))
+$$;
+COMMENT ON FUNCTION quantadb_mm.has_generated_column IS 'whether a foreign key needs values that messages do not have';
 
 -- One of two owned tables is shared first, so the other one may still be local, or a new home table.
 CREATE FUNCTION quantadb_mm.reference_obstacles(t quantadb_mm.tables) RETURNS TABLE (reason text, hint text)
@@ -51,6 +64,10 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 		WHEN p.kind <> 'home' THEN true
 		-- The homes of a region that applies DDL can lag behind.
 		ELSE (quantadb_mm.home_of(p.name)).region <> (quantadb_mm.home_of(t.name)).region AND quantadb_mm.command() ? 'entry' IS NOT TRUE END
+	UNION ALL
+	SELECT format('foreign key "%s" of a local table has a generated column', conname), 'Share that table as "home" too.'
+	FROM pg_constraint f WHERE confrelid = t.relation AND quantadb_mm.has_generated_column(f)
+		AND NOT quantadb_mm.is_home(conrelid) AND NOT quantadb_mm.is_replicated(conrelid)
 $$;
 COMMENT ON FUNCTION quantadb_mm.home_reference_obstacles IS 'the foreign keys of a home table that its home cannot enforce';
 
@@ -244,8 +261,9 @@ COMMENT ON FUNCTION quantadb_mm.internal_facts IS 'describe the tables of schema
 CREATE FUNCTION quantadb_mm.local_references(t quantadb_mm.tables) RETURNS oid[]
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT ARRAY(SELECT g.oid FROM pg_trigger g JOIN pg_constraint k ON k.oid = g.tgconstraint
-		WHERE g.tgrelid = t.relation AND g.tgtype = 9 AND k.contype = 'f' AND NOT EXISTS (
-			SELECT FROM quantadb_mm.tables s
-			WHERE s.kind = t.kind AND (s.relation = k.conrelid OR k.conrelid IN (SELECT pg_partition_ancestors(s.relation)))))
+		WHERE g.tgrelid = t.relation AND g.tgtype = 9 AND k.contype = 'f' AND CASE t.kind
+			WHEN 'home' THEN EXISTS (SELECT quantadb_mm.leaves(k.conrelid) EXCEPT SELECT relation FROM quantadb_mm.tables WHERE kind = 'home')
+			ELSE NOT EXISTS (
+				SELECT FROM quantadb_mm.tables s WHERE s.relation = k.conrelid OR k.conrelid IN (SELECT pg_partition_ancestors(s.relation))) END)
 $$;
 COMMENT ON FUNCTION quantadb_mm.local_references IS 'the triggers of the foreign keys to a shared table from tables that are local or of another kind';

@@ -172,7 +172,10 @@ DECLARE
 BEGIN
 	SELECT key AS peer, p ->> 'region' AS region, p ->> 'term' AS term INTO known
 	FROM jsonb_each(peers), LATERAL (SELECT value -> 'homes' -> name) peer (p) WHERE p IS NOT NULL ORDER BY p ->> 'term' COLLATE "C" DESC LIMIT 1;
-	IF known.region <> home THEN
+	IF EXISTS (SELECT FROM jsonb_each(peers) WHERE NOT value ? 'homes') THEN
+		RAISE feature_not_supported USING MESSAGE = format('cannot give %s a home while a peer has version 0.3.0', name),
+			HINT = 'Run ALTER EXTENSION quantadb_multimaster UPDATE in all regions first.';
+	ELSIF known.region <> home THEN
 		RAISE invalid_parameter_value USING MESSAGE = format('the home of %s is region "%s" according to region "%s"', name, known.region, known.peer),
 			HINT = 'Name the same home in all regions. Use quantadb_move_home() to change it.';
 	ELSIF home <> here AND NOT peers ? home AND known.region IS NULL THEN

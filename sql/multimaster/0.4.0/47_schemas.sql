@@ -48,7 +48,35 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.enter_schema IS 'record that a schema is shared, or change its options';
 
-CREATE FUNCTION quantadb_share_schema(schema regnamespace, home text DEFAULT NULL, ddl bool DEFAULT false, kind text DEFAULT NULL,
+CREATE FUNCTION quantadb_mm.objects_in(schema text) RETURNS SETOF text
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET quote_all_identifiers = off AS $$
+	WITH RECURSIVE objects (classid, objid) AS (
+		SELECT 'pg_namespace'::regclass::oid, oid FROM pg_namespace WHERE nspname = $1
+		UNION
+		SELECT d.classid, d.objid FROM objects o JOIN pg_depend d ON (refclassid, refobjid) = (o.classid, o.objid)
+		WHERE (deptype = 'a' OR o.classid = 'pg_namespace'::regclass) AND NOT EXISTS (
+			SELECT FROM pg_depend e WHERE (e.classid, e.objid, e.deptype) = (d.classid, d.objid, 'e')))
+	SELECT type || ' ' || identity FROM objects, pg_identify_object(classid, objid, 0) WHERE identity !~ '^(quantadb_\w+ on |\w+_not_null\d* on )'
+$$;
+COMMENT ON FUNCTION quantadb_mm.objects_in IS 'the objects of a schema, with the indexes, constraints and triggers of its tables';
+
+-- Regions may differ in these, but a command that ran after the dump of the schema would go unnoticed.
+CREATE FUNCTION quantadb_mm.compare_objects(schema text, home text) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	missing text[] := ARRAY(SELECT quantadb_mm.ask(home, format('SELECT quantadb_mm.objects_in(%L)', schema), 60000)
+		EXCEPT SELECT quantadb_mm.objects_in(schema) ORDER BY 1);
+BEGIN
+	IF missing <> '{}' THEN
+		RAISE WARNING 'schema "%" has % objects in region "%" that it lacks here', schema, cardinality(missing), home
+			USING DETAIL = array_to_string(missing[:20], E'\n'), HINT = 'Create them here after SET quantadb.replicate_ddl = off.';
+	END IF;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.compare_objects IS 'warn of the objects of a schema that only its home has';
+
+-- A later call keeps the options that it does not name.
+CREATE FUNCTION quantadb_share_schema(schema regnamespace, home text DEFAULT NULL, ddl bool DEFAULT NULL, kind text DEFAULT NULL,
 	exclude regclass[] DEFAULT '{}', dry_run bool DEFAULT false)
 RETURNS TABLE (table_name text, shared_as text, possible_kinds text[], why_not text)
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quote_all_identifiers = off AS $$
@@ -58,22 +86,27 @@ DECLARE
 	peers jsonb;
 	planned record;
 	wanted jsonb := '{}';
+	known quantadb_mm.active_schemas := (SELECT s FROM quantadb_mm.active_schemas s JOIN pg_namespace n ON nspname = s.name WHERE n.oid = schema);
+	only_home bool := coalesce(lower(trim(kind)) = 'home', known.only_home, false);
 BEGIN
-	home := coalesce((quantadb_mm.home_of(quantadb_mm.schema_key(name))).region, home);
-	IF name IS NULL OR ddl IS NULL OR dry_run IS NULL THEN
-		RAISE null_value_not_allowed USING MESSAGE = 'the schema, "ddl" and "dry_run" must not be null';
+	IF home <> known.home THEN
+		RAISE NOTICE 'the home of schema "%" stays region "%"', name, known.home USING HINT = 'Use quantadb_move_schema_home() to change it.';
+	END IF;
+	home := coalesce(known.home, home);
+	IF name IS NULL OR dry_run IS NULL THEN
+		RAISE null_value_not_allowed USING MESSAGE = 'the schema and "dry_run" must not be null';
 	ELSIF name ~ '^(pg_|information_schema$|quantadb_mm$)' THEN
 		RAISE feature_not_supported USING MESSAGE = format('cannot share system schema "%s"', name), HINT = 'Share only your own schemas.';
-	ELSIF lower(trim(kind)) <> 'home' THEN
+	ELSIF lower(trim(kind)) NOT IN ('home', 'any') THEN
 		RAISE invalid_parameter_value USING MESSAGE = format('cannot give all tables of a schema the kind "%s"', kind),
-			HINT = 'Pass "home", or omit the argument to give each table the most permissive kind that is safe.';
+			HINT = 'Pass "home", or "any" to give each table the most permissive kind that is safe.';
 	ELSIF home IS NULL AND NOT dry_run THEN
 		RAISE invalid_parameter_value USING MESSAGE = 'argument "home" is required',
 			HINT = format('Name the region that has the rows, with the same call in every region: quantadb_share_schema(%L, home => %L).',
 				schema, quantadb_mm.region_name());
 	END IF;
 	peers := CASE WHEN dry_run THEN quantadb_mm.reachable_peers() ELSE quantadb_mm.describe_peers() END;
-	FOR planned IN SELECT * FROM quantadb_mm.plan(relations, quantadb_mm.given_options(relations, peers), kind IS NOT NULL, home) LOOP
+	FOR planned IN SELECT * FROM quantadb_mm.plan(relations, quantadb_mm.given_options(relations, peers), only_home, home) LOOP
 		table_name := planned.relation::regclass;
 		shared_as := planned.options ->> 'kind';
 		possible_kinds := ARRAY(SELECT k FROM unnest('{latest, owned, home}'::text[]) k WHERE NOT planned.reasons ? k);
@@ -90,7 +123,8 @@ BEGIN
 		-- Replicated DDL asks no peer, so the sequences of new tables need the number beforehand.
 		PERFORM quantadb_mm.agree_on_number(NULL, NULL) WHERE peers <> '{}' AND quantadb_mm.current_number() IS NULL;
 		PERFORM quantadb_mm.share_tables(wanted, peers);
-		PERFORM quantadb_mm.enter_schema(name, home, ddl, kind IS NOT NULL, peers);
+		PERFORM quantadb_mm.enter_schema(name, home, coalesce(ddl, known.ddl, false), only_home, peers);
+		PERFORM quantadb_mm.compare_objects(name, home) WHERE ddl AND known.ddl IS NOT TRUE AND peers -> home ? 'homes';
 	END IF;
 END
 $$;

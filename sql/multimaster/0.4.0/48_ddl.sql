@@ -197,7 +197,7 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.store_entry IS 'record that an entry has been applied here';
 
--- The new table is empty everywhere, but its rows can reference those of a table whose copy is due.
+-- The new table is empty, unless the user has made it by hand.  But its rows can reference those of a table whose copy is due.
 CREATE FUNCTION quantadb_mm.share_created(relation oid, entry jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quantadb.replicate_ddl = off AS $$
 DECLARE
@@ -209,7 +209,7 @@ BEGIN
 	END IF;
 	t := quantadb_mm.enter(t);
 	PERFORM quantadb_mm.begin_home(t, entry);
-	PERFORM quantadb_mm.require_copy(t.name, false) WHERE EXISTS (
+	PERFORM quantadb_mm.require_copy(t.name, pg_relation_size(relation) > 0) WHERE pg_relation_size(relation) > 0 OR EXISTS (
 		SELECT FROM quantadb_mm.homes JOIN quantadb_mm.tables USING (name) WHERE copy_due AND region = entry ->> 'origin');
 	INSERT INTO quantadb_mm.descriptions VALUES (t.id, quantadb_mm.facts(t));
 	PERFORM quantadb_mm.reload(), quantadb_mm.arrange_sequences(t, NULL), quantadb_mm.send_description(t, true);
@@ -258,6 +258,7 @@ DECLARE
 	command jsonb;
 	touched text[];
 	created oid[];
+	unlogged regclass;
 	s record;
 	entry jsonb;
 BEGIN
@@ -290,9 +291,12 @@ BEGIN
 		RETURN;
 	ELSIF entry IS NULL AND s.ddl THEN
 		PERFORM quantadb_mm.check_origin(s.name), quantadb_mm.check_travels(tg_tag, command, s.name, touched);
-		entry := quantadb_mm.append(s.name, command - '{local, schemas, computes, regional, restricts_domain}'::text[] || jsonb_build_object('added', (
+		entry := quantadb_mm.append(s.name, command - '{local, schemas, computes, regional, restricts_domain}'::text[] || jsonb_build_object('created', created::regclass[], 'added', (
 			SELECT jsonb_object_agg(name, added) FROM quantadb_mm.tables WHERE added <> '{}' AND relation = ANY (quantadb_mm.affected_tables()))));
 	END IF;
+	FOR unlogged IN SELECT c.oid FROM pg_event_trigger_ddl_commands() JOIN pg_class c ON c.oid = objid WHERE command_tag = 'CREATE TABLE' AND relpersistence = 'u' LOOP
+		RAISE NOTICE 'table % is unlogged, so its rows are not shared', unlogged;
+	END LOOP;
 	PERFORM quantadb_mm.share_created(r, entry) FROM unnest(created) r WHERE s.ddl;
 	PERFORM quantadb_mm.note_new(r) FROM unnest(created) r WHERE NOT command ? 'entry';
 	IF command ? 'entry' AND created <> '{}' THEN
@@ -344,6 +348,10 @@ BEGIN
 		PERFORM quantadb_mm.convert(entry) FROM quantadb_mm.tables WHERE name = entry ->> 'table';
 	ELSIF number <> ALL (s.skipped) THEN
 		PERFORM quantadb_mm.replay(entry);
+	ELSE
+		-- The user has created these tables by hand.  An error names one that is missing.
+		PERFORM quantadb_mm.share_created(name::regclass, entry) FROM jsonb_array_elements_text(entry -> 'created') name
+		WHERE name::regclass NOT IN (SELECT relation FROM quantadb_mm.tables);
 	END IF;
 	PERFORM quantadb_mm.store_entry(s.name, entry), quantadb_mm.send_home('a', quantadb_mm.schema_key(s.name), jsonb_build_object('number', number));
 
@@ -352,8 +360,7 @@ BEGIN
 	WHERE entry ? 'fetched' AND kind = 'home' AND quantadb_mm.replicated_schema(relation) = s.name;
 EXCEPTION WHEN OTHERS THEN
 	RAISE USING ERRCODE = SQLSTATE, MESSAGE = format('could not apply DDL command %s of schema "%s": %s', number, s.name, SQLERRM),
-		HINT = format('Remove the cause, and it is tried again. If you have made the change by hand, call quantadb_skip_ddl(%L, %s), '
-			'and quantadb_share_schema() for a new table.', quote_ident(s.name), number);
+		HINT = format('Remove the cause, and it is tried again. If you have made the change by hand, call quantadb_skip_ddl(%L, %s).', quote_ident(s.name), number);
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.apply_entry IS 'apply the next entry of the log of a schema';

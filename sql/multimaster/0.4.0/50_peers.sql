@@ -18,7 +18,7 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 			FROM quantadb_mm.former),
 		'options', (SELECT coalesce(jsonb_object_agg(name, quantadb_mm.options_of(t)), '{}') FROM quantadb_mm.tables t),
 		'homes', (SELECT coalesce(jsonb_object_agg(h.name, jsonb_build_object('region', region, 'term', term, 'may_write', quantadb_mm.may_write(h),
-			'copy_due', copy_due, 'position', position, 'last', last)), '{}') FROM quantadb_mm.homes h LEFT JOIN quantadb_mm.active_schemas s ON s.key = h.name),
+			'filled', filled, 'copy_due', copy_due, 'position', position, 'last', last)), '{}') FROM quantadb_mm.homes h LEFT JOIN quantadb_mm.active_schemas s ON s.key = h.name),
 		'received', quantadb_mm.received(),
 		'slots', (SELECT coalesce(jsonb_object_agg(region, jsonb_build_object('name', slot_name, 'lost', lost,
 			'connected', connected, 'lag_bytes', greatest(pg_current_wal_flush_lsn() - confirmed_flush_lsn, 0))), '{}')
@@ -115,6 +115,7 @@ DECLARE
 	cluster text := (quantadb_mm.cluster()).id;
 	slot name := quantadb_mm.label(here) || '_' || left(gen_random_uuid()::text, 8);
 	subscription name := 'quantadb_' || quantadb_mm.label(peer);
+	now_theirs jsonb;
 	restored bool := EXISTS (SELECT FROM quantadb_mm.peers WHERE name = peer AND place IS DISTINCT FROM quantadb_mm.place());
 BEGIN
 	PERFORM quantadb_mm.check_subscriber(peer, theirs);
@@ -123,6 +124,7 @@ BEGIN
 	PERFORM quantadb_mm.query_on_abort(peer, conninfo, format('SELECT quantadb_mm.drop_slots(%L, %L)', here, slot));
 	PERFORM quantadb_mm.query(peer, conninfo, format('SELECT pg_create_logical_replication_slot(%L, ''pgoutput'')', slot));
 	PERFORM quantadb_mm.query(peer, conninfo, format('SELECT quantadb_mm.offer_to(%L)', here));
+	now_theirs := quantadb_mm.query(peer, conninfo, 'SELECT quantadb_mm.describe()', 60000);	-- a home may have moved before the slot began
 	PERFORM quantadb_mm.agree_on_number(peer, conninfo);
 
 	PERFORM @extschema@.quantadb_local_region();
@@ -132,7 +134,7 @@ BEGIN
 	PERFORM quantadb_mm.forget_pair(t, peer) FROM quantadb_mm.tables t WHERE NOT theirs -> 'tables' ? name;
 	PERFORM quantadb_mm.await_family(t, peer, theirs) FROM quantadb_mm.tables t
 	WHERE theirs -> 'tables' ? name AND kind <> 'home' AND (restored OR quantadb_mm.lacks_own_writes(t, theirs));
-	PERFORM quantadb_mm.rejoin_homes(peer, theirs, restored), quantadb_mm.reload();
+	PERFORM quantadb_mm.rejoin_homes(peer, now_theirs, restored), quantadb_mm.reload();
 	PERFORM quantadb_mm.execute_with(
 		format('CREATE SUBSCRIPTION %I CONNECTION '''' PUBLICATION quantadb_changes '
 			'WITH (create_slot = false, slot_name = %L, copy_data = false, streaming = off, origin = any)', subscription, slot),
@@ -196,24 +198,30 @@ $$;
 
 -- Waiting
 
-CREATE FUNCTION quantadb_mm.unfinished() RETURNS text
+-- Among the tables with several writers, only those of "names" count, unless that is null.
+CREATE FUNCTION quantadb_mm.unfinished(names text[] DEFAULT NULL) RETURNS text
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 	SELECT coalesce(
 		(SELECT format('holds the changes of table %s from region "%s": %s', coalesce(subject, table_name), peer, error)
-			FROM quantadb_mm.holds ORDER BY error IS NULL, since LIMIT 1),
+			FROM quantadb_mm.holds WHERE names IS NULL OR table_name = ANY (names || '*'::text) ORDER BY error IS NULL, since LIMIT 1),
 		(SELECT format('is exchanging copies of table %s with region "%s"', name, peer)
-			FROM quantadb_mm.exchanges JOIN quantadb_mm.tables ON id = table_id ORDER BY name, peer LIMIT 1),
+			FROM quantadb_mm.exchanges JOIN quantadb_mm.tables ON id = table_id WHERE names IS NULL OR name = ANY (names) ORDER BY name, peer LIMIT 1),
 		(SELECT concat_ws(': ', format('is fetching %s from region "%s"', name, region), failure) FROM quantadb_mm.due_copies ORDER BY failure, name LIMIT 1))
 $$;
 COMMENT ON FUNCTION quantadb_mm.unfinished IS 'why this region lacks changes although it has confirmed them; null if it does not';
 
+CREATE FUNCTION quantadb_mm.laggard(mark jsonb) RETURNS text
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT min(m.key) FROM jsonb_each_text(mark -> 'slots') m
+	WHERE NOT EXISTS (SELECT FROM quantadb_mm.slots
+		WHERE slot_name = m.value AND NOT lost AND confirmed_flush_lsn >= (mark ->> 'lsn')::pg_lsn)
+$$;
+COMMENT ON FUNCTION quantadb_mm.laggard IS 'a region that has not confirmed everything before the mark; null if there is none';
+
 -- The result is this region itself if it has unfinished work.  A peer of version 0.3.0 then waits too.
 CREATE OR REPLACE FUNCTION quantadb_mm.behind(mark jsonb) RETURNS text
 LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-	SELECT coalesce(min(m.key), CASE WHEN quantadb_mm.unfinished() IS NOT NULL THEN quantadb_mm.region_name() END)
-	FROM jsonb_each_text(mark -> 'slots') m
-	WHERE NOT EXISTS (SELECT FROM quantadb_mm.slots
-		WHERE slot_name = m.value AND NOT lost AND confirmed_flush_lsn >= (mark ->> 'lsn')::pg_lsn)
+	SELECT coalesce(quantadb_mm.laggard(mark), CASE WHEN quantadb_mm.unfinished() IS NOT NULL THEN quantadb_mm.region_name() END)
 $$;
 
 -- In one round, every region marks its WAL, and waits until all its slots have confirmed the mark and it

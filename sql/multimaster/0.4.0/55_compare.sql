@@ -126,7 +126,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 		(SELECT count(*) FROM quantadb_mm.tables
 			WHERE EXISTS (SELECT FROM quantadb_mm.peers WHERE place IS DISTINCT FROM quantadb_mm.place())
 				OR awaits <> '{}' OR id IN (SELECT table_id FROM quantadb_mm.exchanges WHERE blocks_writes)
-				OR name IN (SELECT name FROM quantadb_mm.homes h WHERE doubtful OR region = quantadb_mm.region_name() AND NOT quantadb_mm.may_write(h))),
+				OR name IN (SELECT name FROM quantadb_mm.homes h
+					WHERE doubtful AND filled OR region NOT IN (SELECT name FROM quantadb_mm.peers) AND NOT quantadb_mm.may_write(h))),
 		(SELECT count(DISTINCT table_id) FROM quantadb_mm.pairs WHERE facts = '{}')
 $$;
 COMMENT ON FUNCTION quantadb_mm.gauges IS 'the metrics of this database';

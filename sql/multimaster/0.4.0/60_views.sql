@@ -25,6 +25,8 @@ CREATE VIEW quantadb_mm.table_problems AS
 			THEN format('table %s refuses writes, because its home can lack some; call quantadb_move_home() with force => true', t.name) END),
 		(1, CASE WHEN h.region NOT IN (SELECT name FROM quantadb_mm.peers UNION SELECT region FROM quantadb_mm.local)
 			THEN format('the home of table %s, region "%s", is not a peer; call quantadb_move_home() with force => true', t.name, h.region) END),
+		(1, (SELECT format('table %s refuses some writes until the peer has ended a transaction; if it is lost, call quantadb_remove_peer()', t.name)
+			FROM quantadb_mm.fences f WHERE f.table_id = t.id AND f.peer = r.name AND set_at < now() - '30 s'::interval LIMIT 1)),
 		(2, CASE WHEN p.found > 0 OR p.differing > 0 THEN format('rows of shared table %s differ on the peer; call quantadb_resync_peer()', t.name) END),
 		(3, (SELECT format('shared table %s is unsafe: %s', t.name, substr(k, 10)) FROM jsonb_object_keys(d.facts) k WHERE k ~ '^obstacle ' LIMIT 1)),
 		(4, (SELECT format('shared table %s references table %s, which is not shared, so the peer''s rows can be orphans', t.name, k.confrelid::regclass)

@@ -56,8 +56,8 @@ REVOKE ALL ON FUNCTION quantadb_share(regclass, text, bool, text, text[]), quant
 	quantadb_skip_ddl FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_mm.unfinished, quantadb_mm.other_states, quantadb_mm.hand_over, quantadb_mm.await_writers,
 	quantadb_mm.begin_copy, quantadb_mm.end_copy, quantadb_mm.set_fences, quantadb_mm.has_fences, quantadb_mm.remove_fences,
-	quantadb_mm.repeat_unfence, quantadb_mm.awaited_by, quantadb_mm.has_applied, quantadb_mm.is_unused, quantadb_mm.log_entry
-	TO quantadb_peer;
+	quantadb_mm.repeat_unfence, quantadb_mm.awaited_by, quantadb_mm.has_applied, quantadb_mm.is_unused, quantadb_mm.log_entry,
+	quantadb_mm.objects_in TO quantadb_peer;
 
 -- Names and types are recorded as text.
 ALTER FUNCTION quantadb_mm.check_ddl SET quote_all_identifiers = off;

@@ -91,7 +91,7 @@ $p->sql_becomes('asia', 'SELECT count(*) FROM stores WHERE id = 10', '1', 'one r
 $p->isolate('us');
 $p->sql('us', "INSERT INTO stores VALUES (11, 'lost')");
 $p->refused('eu', "SELECT quantadb_move_home('stores')", qr/could not move the home from region "us".*force => true/s, 'a move needs the home');
-$p->refused('eu', "SELECT quantadb_move_home('stores', force => true)", qr/region "asia" has received more/, 'a forced move loses as little as it can');
+$p->refused('eu', "SELECT quantadb_move_home('stores', force => true)", qr/region "asia" can have later changes/, 'a forced move loses as little as it can');
 like(($p->sql_try('asia', "SELECT quantadb_move_home('stores', force => true)"))[2], qr/WARNING.*forced the home.*are lost/s, 'and says what it risks');
 $p->sql('asia', "INSERT INTO stores VALUES (12, 'lost')");
 $p->heal;

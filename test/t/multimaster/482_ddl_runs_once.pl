@@ -53,7 +53,11 @@ $p->refused('eu', "SELECT quantadb_share_schema('app', home => 'eu')", qr/cannot
 $p->sql_all("SELECT quantadb_share_schema('app', home => 'eu', exclude => '{app.cache}')");
 $p->sql_all('BEGIN; CREATE TABLE app.by_hand (id int PRIMARY KEY, name text); CREATE UNIQUE INDEX ON app.by_hand (name); COMMIT');
 $p->all_are(kind_of('app.by_hand'), 'home', 'a new table is shared at its commit, with the kind that it can have then');
-$p->sql_all("SELECT quantadb_share_schema('app', ddl => true, exclude => '{app.cache}')");
+my $with_ddl = "SELECT quantadb_share_schema('app', ddl => true, exclude => '{app.cache}')";
+$p->sql($_, 'CREATE INDEX forgotten ON app.posts (author)') for qw(eu asia);
+like(($p->sql_try('us', $with_ddl))[2], qr/WARNING.*1 objects in region "eu".*index app.forgotten/s, 'a region is told what its schema lacks');
+$p->sql('us', 'SET quantadb.replicate_ddl = off; CREATE INDEX forgotten ON app.posts (author)');
+$p->sql_all($with_ddl);
 $p->sql('eu', "INSERT INTO app.users VALUES (1, 'a')");
 $p->converge;
 $p->sql('us', "INSERT INTO app.posts VALUES (1, 1, 1.5, 'first')");
@@ -142,8 +146,9 @@ $p->all_are('SELECT count(*) FROM quantadb_conflicts', '0', 'without a conflict'
 
 # ---- a command that fails in another region ----
 
-$p->sql('us', 'SET quantadb.replicate_ddl = off; CREATE INDEX early ON app.users (id, mail)');
-$p->sql('eu', "CREATE INDEX early ON app.users (id, mail); INSERT INTO app.users VALUES (3, 'behind')");
+$p->sql_all("SELECT quantadb_share_schema('app', exclude => '{app.cache}')");
+$p->sql('us', 'SET quantadb.replicate_ddl = off; CREATE TABLE app.early (id int PRIMARY KEY)');
+$p->sql('eu', "CREATE TABLE app.early (id int PRIMARY KEY); INSERT INTO app.early VALUES (1); INSERT INTO app.users VALUES (3, 'behind')");
 my $error = "SELECT held_error FROM quantadb_peers WHERE name = 'eu'";
 $p->sql_becomes('us', $error, qr/could not apply DDL command \d+ of schema "app": relation "early" already exists/, 'it is held');
 $p->sql('us', "SELECT quantadb_skip_ddl('app', " . ($p->sql('us', $error) =~ /(\d+)/)[0] . ')');
