@@ -128,6 +128,9 @@ join_hint(const char *why)
 {
 	if (strstr(why, "required value") != NULL)
 		return "Increase the parameter on this server, and restart it.";
+	if (strstr(why, qdb_result_text(QDB_TOO_MANY)) != NULL)
+		return psprintf("A cluster can have at most %d members, including witnesses and router members. Remove one with quantadb_remove().",
+						QDB_MAX_MEMBERS);
 	if (!qdb_am_bootstrap_worker && (strstr(why, qdb_result_text(QDB_BAD_TOKEN)) != NULL || strstr(why, "token is") != NULL))
 		return "A join token can be used only once, and only until it expires. Create a new one with quantadb_join_token().";
 	if (strstr(why, "certificate") != NULL || strstr(why, "unknown ca") != NULL)
