@@ -34,9 +34,11 @@
 #include "api/sql.h"
 #include "base/bootstrap.h"
 #include "base/datadir/file.h"
+#include "base/datadir/seed.h"
 #include "server/wait_event.h"
 
 #define ALL_BLANK_FILE		"quantadb.all_blank"
+#define SEED_FROM_FILE		"quantadb.seed_from"
 
 #define QUICK_PAUSE_MS		100
 #define QUICK_PERIOD_US		(30 * INT64CONST(1000000))
@@ -103,7 +105,10 @@ inspect_directory(const QdbVoters *voters)
 
 	if (!is_listed_as_witness(voters) && !qdb_shared->removed && !qdb_describe_copy(&contents) &&
 		(RecoveryInProgress() || qdb_has_user_tables() || execute(other_objects_query, true) > 0))
+	{
 		contents.kind = QDB_DIRECTORY_DATA;
+		(void) qdb_read_seed(contents.cluster_id);
+	}
 	qdb_publish_directory(&contents);
 }
 
@@ -122,14 +127,15 @@ explain_waiting(const QdbSurvey *survey, const QdbBootstrapPlan *plan)
 	return plan->why;
 }
 
+/* The file tells the start script how to fill the data directory. */
 static void
-stop_for_initial_data(void)
+stop_for_data(const char *file, const char *contents, const char *why)
 {
-	if (!qdb_create_file(ALL_BLANK_FILE))
+	if (!qdb_replace_file(file, contents, strlen(contents)))
 		ereport(ERROR,
 				(errcode_for_file_access(),
-				 errmsg("could not create file \"%s\": %m", ALL_BLANK_FILE)));
-	report_waiting("all listed servers are blank; shutting down because quantadb.stop_if_blank is on");
+				 errmsg("could not create file \"%s\": %m", file)));
+	report_waiting(why);
 	if (kill(PostmasterPid, SIGINT) != 0)
 		ereport(ERROR, (errmsg("could not signal the postmaster: %m")));
 }
@@ -148,7 +154,8 @@ create_cluster(QdbSurvey *survey, QdbBootstrapPlan *plan)
 {
 	if (plan->all_blank && qdb_stop_if_blank)
 	{
-		stop_for_initial_data();
+		stop_for_data(ALL_BLANK_FILE, "",
+					  "all listed servers are blank; shutting down because quantadb.stop_if_blank is on");
 		return;
 	}
 	if (RecoveryInProgress() && survey->self.kind != QDB_DIRECTORY_COPY)
@@ -223,11 +230,20 @@ join_cluster(const QdbSurvey *survey, const QdbBootstrapPlan *plan)
 	QdbRole		role = plan->own_entry < 0 ? (QdbRole) qdb_join_as : (QdbRole) plan->role;
 	QdbJoinOptions options = {0};
 	QdbTokenText token = {0};
+	bool		guest = role == QDB_ROLE_WITNESS || role == QDB_ROLE_ROUTER;
 	Jsonb	   *status;
 
 	check_last_clone();
 	memcpy(token.ca_hash, survey->answers[plan->through].ca_hash, sizeof(token.ca_hash));
-	status = qdb_check_join(address, &token, role == QDB_ROLE_WITNESS || role == QDB_ROLE_ROUTER);
+	status = qdb_check_join(address, &token, guest);
+
+	/* A cluster that is still forming has no backup. */
+	if (qdb_stop_to_seed && !guest && survey->self.kind == QDB_DIRECTORY_BLANK && plan->round.number == 0)
+	{
+		stop_for_data(SEED_FROM_FILE, survey->directories[plan->through].cluster_id,
+					  "found the cluster; shutting down because quantadb.stop_to_seed is on");
+		return;
+	}
 	qdb_ask_admission(survey, plan->through, role, &token);
 	qdb_begin_listed_join(&plan->round);
 	qdb_join_cluster(address, &token, status, &options);

@@ -24,6 +24,7 @@
 #include "utils/wait_event.h"
 
 #include "base/datadir/former_identity.h"
+#include "base/datadir/seed.h"
 #include "base/settings/bootstrap_settings.h"
 #include "failover/failover.h"
 #include "failover/own_wal.h"
@@ -66,12 +67,14 @@ uses_bootstrap(void)
 void
 qdb_configure_copy(void)
 {
-	if (!qdb_is_volume_copy() || qdb_file_exists(RECOVERY_SIGNAL_FILE))
+	bool		seed = qdb_boot_as_seed();
+
+	if (!seed && (!qdb_is_volume_copy() || qdb_file_exists(RECOVERY_SIGNAL_FILE)))
 		return;
 	qdb_raise_to_demand();
 
 	/* The source is below OVERRIDE, which a member needs for its own values. */
-	for (int i = 0; uses_bootstrap() && i < lengthof(recovery_settings); i++)
+	for (int i = 0; (seed || uses_bootstrap()) && i < lengthof(recovery_settings); i++)
 	{
 		const char *name = recovery_settings[i][0];
 		const char *value = recovery_settings[i][1];

@@ -27,6 +27,7 @@
 #include "common/relpath.h"
 #include "miscadmin.h"
 
+#include "base/datadir/seed.h"
 #include "failover/failover.h"
 #include "server/hooks.h"
 
@@ -150,7 +151,7 @@ redo_tablespace(XLogReaderState *record)
 	 * An empty location means an in-place tablespace
 	 * (allow_in_place_tablespaces).
 	 */
-	if ((qdb_shared->member || qdb_restore_tablespaces[0] != '\0') &&
+	if ((qdb_shared->member || qdb_restore_tablespaces[0] != '\0' || qdb_is_seed()) &&
 		(XLogRecGetInfo(record) & ~XLR_INFO_MASK) == XLOG_TBLSPC_CREATE && create->ts_path[0] != '\0')
 		create_tablespace(create->ts_id, create->ts_path);
 	else

@@ -20,6 +20,7 @@ int			qdb_found = QDB_FOUND_AUTO;
 int			qdb_join_as = QDB_ROLE_REPLICA;
 int			qdb_forget_after_s = SECS_PER_HOUR;
 bool		qdb_stop_if_blank = false;
+bool		qdb_stop_to_seed = false;
 bool		qdb_advertise_host_configured = false;
 
 static char *voters_text = NULL;
@@ -116,6 +117,9 @@ qdb_define_bootstrap_settings(void)
 	DefineCustomBoolVariable("quantadb.stop_if_blank", "Shuts the server down instead of creating a cluster without data.",
 							 "This lets a start script restore a backup or load the initial data on exactly one server.",
 							 &qdb_stop_if_blank, false, PGC_SIGHUP, 0, NULL, NULL, NULL);
+	DefineCustomBoolVariable("quantadb.stop_to_seed", "Shuts a blank server down instead of cloning a member.",
+							 "This lets a start script restore a backup of the cluster as a standby.",
+							 &qdb_stop_to_seed, false, PGC_SIGHUP, 0, NULL, NULL, NULL);
 	qdb_advertise_host_configured = qdb_advertise_host[0] != '\0';
 	if (lists_other_machines())
 		SetConfigOption("quantadb.listen_addresses", "*", PGC_POSTMASTER, PGC_S_DYNAMIC_DEFAULT);

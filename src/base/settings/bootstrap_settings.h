@@ -16,6 +16,7 @@ extern char *qdb_secret_file;
 extern int	qdb_found;			/* QdbFoundPolicy */
 extern int	qdb_join_as;		/* QDB_ROLE_REPLICA or QDB_ROLE_ROUTER */
 extern bool qdb_stop_if_blank;
+extern bool qdb_stop_to_seed;
 extern int	qdb_forget_after_s; /* 0: never */
 
 /* The current value of quantadb.voters.  The result is valid until the next reload. */

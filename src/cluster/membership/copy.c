@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * copy.c
- *		Report a copied volume that cannot accept connections.
+ *		Report a copied volume or a seed that cannot accept connections.
  *
  * Hot standby needs a complete list of the running transactions.  If one with
  * many subtransactions was open when the volume was copied, no more WAL arrives
@@ -17,10 +17,23 @@
 #include "access/xlogrecovery.h"
 
 #include "base/datadir/former_identity.h"
+#include "base/datadir/seed.h"
 #include "base/bootstrap.h"
 #include "cluster/membership/membership.h"
 
 #define STALLED_US		(3 * 1000 * 1000)
+
+static void
+report_seed(void)
+{
+	const char *why = "this restored standby cannot accept connections, so it cannot join";
+
+	(void) qdb_set_bootstrap_reason(why);
+	ereport(LOG,
+			(errmsg("[cluster] %s", why),
+			 errdetail("A transaction with many subtransactions was open at the end of the archive."),
+			 errhint("Empty the data directory. Restore again when that transaction has ended, or join a newly initialized server.")));
+}
 
 void
 qdb_copy_tick(void)
@@ -43,11 +56,16 @@ qdb_copy_tick(void)
 	if (qdb_now_us() < check_us)
 		return;
 	check_us = PG_INT64_MAX;
-	if (!EnableHotStandby || !qdb_is_volume_copy())
+	if (!EnableHotStandby || !(qdb_is_volume_copy() || qdb_is_seed()))
 		return;
 	qdb_effects.end_of_copy(&timeline, &end);
 	if (replayed < end)
 		return;
+	if (qdb_is_seed())
+	{
+		report_seed();
+		return;
+	}
 	snprintf(why, sizeof(why), "this copy cannot accept connections, and its WAL ends on timeline %u at %X/%X",
 			 timeline, LSN_FORMAT_ARGS(end));
 	(void) qdb_set_bootstrap_reason(why);

@@ -113,6 +113,10 @@ may_be_replaced(const Survey *survey, int member)
 
 	if (survey->plan->role == QDB_ROLE_WITNESS || self->kind == QDB_DIRECTORY_BLANK)
 		return true;
+	if (self->kind == QDB_DIRECTORY_DATA && self->cluster_id[0] != '\0')
+		return strcmp(self->cluster_id, survey->answers[member].cluster_id) == 0 ||
+			wait_because(survey, "this server was restored from a backup of another cluster than that of %s; "
+						 "empty this server's data directory to let it join", name_of(survey, member).text);
 	if (self->kind == QDB_DIRECTORY_DATA)
 		return !QDB_KEEPS(QDB_RULE_DATA_VETO, true) ||
 			wait_because(survey, "this server has data of its own, and %s is already a member of a cluster; "

@@ -79,7 +79,11 @@ typedef struct QdbDirectory
 	/* The last promise.  A member has one until it sees QdbState.formed. */
 	QdbRound	promised;
 
-	/* For a copy or a removed member, its former cluster; for a member, its cluster. */
+	/*
+	 * For a copy or a removed member, its former cluster; for a member, its
+	 * cluster.  Data has one only if it is a standby that was restored from
+	 * that cluster's backups.
+	 */
 	char		cluster_id[QDB_CLUSTER_ID_SIZE];
 
 	/* Of the data; for a member, of its cluster.  0 if it has none yet. */
