@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 #
-# quantadb-backup settings | restore DIR | verify [NAME] | list [NAME] | pgbackrest ARGUMENT...
+# quantadb-backup settings | restore [--standby] DIR | verify [NAME] | list [NAME] | pgbackrest ARGUMENT...
 #	Backs up and restores a QuantaDB cluster with pgBackRest; see docs/operate/backup.md.
 #
 # Each cluster has a repository of its own, PREFIX/CLUSTER_NAME/CLUSTER_ID.  A restored cluster gets
@@ -186,7 +186,9 @@ is_outage() { ! is_file_system && [[ $1 =~ ^(42|49|64|101)$ ]]; }
 # Some commands report every problem with the store under one exit code, but name the original error.
 mentions_outage() { ! is_file_system && grep -qE '\[(FileRead|HostConnect|FileWrite|Service)Error\]' "$@"; }
 
+# A seed does not wait for long, because a member can provide the same data.
 pause_for_store() {
+	[[ ! -e $work/seeder || $((++outages)) -lt 3 ]] || die "the backup store does not answer"
 	say "waiting for the backup store, which does not answer"
 	interruptibly sleep 2
 }
@@ -295,6 +297,9 @@ fetch() {	# repository, file name, destination
 	local status=0
 	repository=$1
 	export PGBACKREST_PG1_PATH=$PWD
+	# A standby would never stop by itself.
+	[ ! -e "$work/seeder" ] || kill -0 "$(<"$work/seeder")" || die "the restore was interrupted"
+	echo "$2" >>"$work/requested"
 	ask_store --stanza=$stanza archive-get "$2" "$3" || status=$?
 	case $status in
 	0) echo "$2" >>"$work/fetched" ;;
@@ -386,17 +391,36 @@ choose_libraries() {	# the source's list
 	libraries+=quantadb
 }
 
-# Returns false if the server has exited before the end of recovery.
-run_recovery() {
+has_promoted() {
 	local lock=()
+	mapfile -t lock 2>/dev/null <"$directory/postmaster.pid" || return 1
+	[[ ${lock[0]:-} == "$server" && ${lock[7]:-} == ready* && ! -e $directory/recovery.signal ]]
+}
+
+is_consistent() { [[ ! -e $directory/backup_label && $(control_value 'Backup start location') == 0/0 ]]; }
+
+# A standby is done when it has asked for a segment after the last one, or keeps asking for the same.
+has_replayed_archive() {
+	local segments
+	[ -e "$directory/standby.signal" ] || die "the restored server was promoted"
+	segments=$(tail -n 1000 "$work/requested" | grep -xE '[0-9A-F]{24}') || return 1
+	if [[ ${segments: -16} > ${last_wal:8} ]] && grep -qxF "$last_wal" "$work/fetched" && is_consistent; then return 0; fi
+	[ "$(grep -cxF "${segments: -24}" <<<"$segments")" -ge 8 ]
+}
+
+# Returns false if the server has exited before the end of recovery.
+run_recovery() {	# more arguments for the server
+	local finished=has_promoted
+	[ "$mode" = recovery ] || finished=has_replayed_archive
+	: >"$work/requested"
+	touch "$directory/$mode.signal"
 	postgres "${arguments[@]}" -c "shared_preload_libraries=$libraries" -c quantadb.router_port=0 \
 		-c "quantadb.restore_tablespaces=$tablespaces" -c recovery_target_action=promote ${target:+-c "recovery_target_time=$target"} \
-		-c "restore_command=$self fetch $(printf %q "$work") $(printf %q "$repository") %f \"%p\"" >&2 &
+		-c wal_retrieve_retry_interval=200ms "$@" >&2 &
 	server=$!
-	until [[ ${lock[0]:-} == "$server" && ${lock[7]:-} == ready* ]] && [ ! -e "$directory/recovery.signal" ]; do
+	until $finished; do
 		kill -0 $server 2>/dev/null || { server=; return 1; }
 		interruptibly sleep 0.2
-		mapfile -t lock 2>/dev/null <"$directory/postmaster.pid" || lock=()
 	done
 }
 
@@ -415,30 +439,53 @@ detach_subscriptions() {
 		die "could not disable the subscriptions of the restored server"
 }
 
-recover() {
-	local max_prepared=0 max_locks=0 arguments libraries
-	libraries=$(source_libraries)
-	[ ! -e "$directory/postgresql.auto.conf" ] || mv "$directory"/postgresql.auto.{conf,kept}
-	raise_limits || die "could not read the control file of backup $backup_name"
+# Sets arguments and libraries.
+prepare_recovery() {	# the source's libraries
+	max_prepared=0 max_locks=0
+	raise_limits || die "could not read the control file in \"$directory\""
 	write_recovery_configuration
 	set_server_arguments
-	choose_libraries "$libraries"
-	: >"$work/fetched"
-	touch "$directory/recovery.signal"
-	until run_recovery; do
+	choose_libraries "$1"
+}
+
+replay_and_stop() {	# more arguments for the server
+	until run_recovery "$@"; do
 		raise_limits || die "recovery failed${target:+; the archive must contain a commit after QUANTADB_RESTORE_TIME}"
 		say "the source raised its limits after the backup, so recovery continues with the new ones"
 		write_recovery_configuration
-		touch "$directory/recovery.signal"
 	done
 	kill -INT "$server"
 	wait "$server" || die "the restored server did not shut down cleanly"
 	server=
-	if [ -z "$target" ] && ! grep -qxF "$last_wal" "$work/fetched"; then
-		die "the archive has a gap: recovery ended before segment $last_wal; set QUANTADB_RESTORE_TIME to a time before the gap"
+}
+
+require_state() { [ "$(control_value 'Database cluster state')" = "$1" ] || die "the restored server did not shut down cleanly"; }
+
+recover() {
+	local listed advice='set QUANTADB_RESTORE_TIME to a time before the gap'
+	listed=$(source_libraries)
+	[ ! -e "$directory/postgresql.auto.conf" ] || mv "$directory"/postgresql.auto.{conf,kept}
+	prepare_recovery "$listed"
+	if [ "$mode" = standby ]; then
+		advice='take a new backup, or join a newly initialized server'
+		# See src/base/datadir/seed.h.
+		mkdir "$directory/quantadb"
+		printf 'format=1\ncluster=%s\n' "${repository##*/}" >"$directory/quantadb/seeding"
+		rm -f "$directory/recovery.signal"
+		sync "$directory/quantadb/seeding" "$directory/quantadb" "$directory"
 	fi
-	[ "$subscriptions" = keep ] || detach_subscriptions
-	[ "$(control_value 'Database cluster state')" = 'shut down' ] || die "the restored server did not shut down cleanly"
+	: >"$work/fetched"
+	replay_and_stop -c "restore_command=$self fetch $(printf %q "$work") $(printf %q "$repository") %f \"%p\""
+	if [ -z "$target" ] && ! grep -qxF "$last_wal" "$work/fetched"; then
+		die "the archive has a gap: recovery ended before segment $last_wal; $advice"
+	fi
+	if [ "$mode" = standby ]; then
+		is_consistent || die "the archive ends before backup $backup_name is consistent; $advice"
+		require_state 'shut down in recovery'
+	else
+		[ "$subscriptions" = keep ] || detach_subscriptions
+		require_state 'shut down'
+	fi
 	[ ! -e "$directory/postgresql.auto.kept" ] || mv "$directory"/postgresql.auto.{kept,conf}
 	rm -f "$directory/postmaster.opts" "$directory/backup_label.old" "$directory/tablespace_map.old"
 }
@@ -497,6 +544,26 @@ restore() {	# directory
 		sed 's/^/quantadb-backup:   /' "$work/subscriptions" >&2
 	fi
 	say "restore complete"
+}
+
+# Leaves a stopped standby that can join the cluster.  It keeps its subscriptions, as every member does.
+restore_standby() {	# directory
+	local source=${QUANTADB_RESTORE_FROM:-} target='' fsync=on mode=standby
+	[[ $source == */* ]] ||
+		die "--standby needs QUANTADB_RESTORE_FROM=$QUANTADB_CLUSTER_NAME/CLUSTER_ID, with the cluster_id from a member's /cluster/status"
+	[ -z "${QUANTADB_RESTORE_TIME:-}" ] || die "--standby replays the whole archive, so QUANTADB_RESTORE_TIME must not be set"
+	[[ ${PGBACKREST_TABLESPACE_MAP_ALL:-/} == /* ]] || die "PGBACKREST_TABLESPACE_MAP_ALL must be an absolute path"
+	# A member needs all databases.
+	unset PGBACKREST_DB_INCLUDE PGBACKREST_DB_EXCLUDE
+	echo $$ >"$work/seeder"
+	find_server
+	use_directory "$1"
+	choose_backup
+	restore_chosen_backup
+	sync "$directory"
+	mv "$directory"/quantadb/{seeding,seed}
+	sync "$directory/quantadb"
+	say "restore complete; the server is a standby that can join cluster ${source#*/}"
 }
 
 # ---- verify ----
@@ -563,21 +630,27 @@ use_running_version() {
 	[[ $program != /* || ! -x $program ]] || PATH=${program%/*}:$PATH
 }
 
-child='' server='' directory='' verify_directory=''
+usage() {
+	echo "usage: quantadb-backup settings | restore [--standby] DIR | verify [NAME] | list [NAME] | pgbackrest ARGUMENT..." >&2
+	exit 2
+}
+
+child='' server='' directory='' verify_directory='' mode=recovery outages=0
 [ "${1:-}" != fetch ] || trap 'exit $(($? == 0 ? 0 : 255))' EXIT
 self=$(realpath -s "$0")
 [[ $self =~ ^[A-Za-z0-9_./+-]+$ ]] || die "the path of this script must not contain spaces or special characters"
 # The packages install this script beside the server's programs, which are often not on PATH.
 [ ! -x "${self%/*}/postgres" ] || PATH=$PATH:${self%/*}
 case ${1:-}:$# in
-settings:1 | restore:2 | verify:[12] | list:[12] | pgbackrest:* | backup:1 | pgbackrest-archive:2 | fetch:5) ;;
-*) echo "usage: quantadb-backup settings | restore DIR | verify [NAME] | list [NAME] | pgbackrest ARGUMENT..." >&2; exit 2 ;;
+settings:1 | restore:2 | verify:[12] | list:[12] | pgbackrest:* | backup:1 | pgbackrest-archive:2 | fetch:5) [[ ${2:-} != --standby ]] || usage ;;
+restore:3) [ "$2" = --standby ] || usage ;;
+*) usage ;;
 esac
 read_environment
 [ "$1" = settings ] || prepare_pgbackrest
 case $1 in
 settings) print_settings ;;
-restore) begin_work; restore "$2"; outcome=0 ;;
+restore) begin_work; if [ $# = 3 ]; then restore_standby "$3"; else restore "$2"; fi; outcome=0 ;;
 verify) use_running_version; source=${2:-$QUANTADB_CLUSTER_NAME}; begin_work; verify; outcome=0 ;;
 list) source=${2:-$QUANTADB_CLUSTER_NAME}; begin_work; list_backups; outcome=0 ;;
 pgbackrest) use_member "${PGDATA:-.}"; backrest "${@:2}" ;;
