@@ -155,7 +155,7 @@ install_staged_contents() {
 		rmdir "$staged/pg_wal"
 		ln -s "$POSTGRES_INITDB_WALDIR" "$staged/pg_wal"
 	fi
-	rm -f "$staged"/{postmaster.opts,quantadb.unfilled,quantadb.all_blank}
+	rm -f "$staged"/{postmaster.opts,quantadb.unfilled,quantadb.all_blank,quantadb.seed_from}
 	rm -rf "$staged"/{lost+found,quantadb.incomplete}
 	find "$staged" -mindepth 1 -maxdepth 1 -exec mv -t "$PGDATA" {} +
 	chmod --reference="$staged" "$PGDATA"

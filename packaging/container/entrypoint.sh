@@ -28,15 +28,15 @@ starts_server() {	# command
 	done
 }
 
-# Return only if the server has stopped because all listed servers are blank.
-run_blank_server() {
-	rm -f "$PGDATA/quantadb.all_blank"
+# Return only if the server has stopped because all listed servers are blank, or to be seeded.
+run_blank_server() {	# value of quantadb.stop_to_seed
+	rm -f "$PGDATA"/quantadb.{all_blank,seed_from}
 	publish_probe
 	# The server gets these signals too, and the shell handles them after the server has exited.
 	trap 'exit $?' INT TERM QUIT
-	env -u POSTGRES_PASSWORD postgres "${server_options[@]}" -c quantadb.stop_if_blank=on
+	env -u POSTGRES_PASSWORD postgres "${server_options[@]}" -c quantadb.stop_if_blank=on -c "quantadb.stop_to_seed=$1"
 	stop_on_signal
-	[ -e "$PGDATA/quantadb.all_blank" ] || exit 0
+	[[ -e $PGDATA/quantadb.all_blank || -e $PGDATA/quantadb.seed_from ]] || exit 0
 	withdraw_probe
 }
 
@@ -67,11 +67,18 @@ if [ ! -e "$PGDATA/PG_VERSION" ]; then
 		has_initial_content || ask_the_others=false
 	fi
 fi
-if [ -n "$voters" ] && $ask_the_others && is_unfilled; then
-	run_blank_server
-	say "all listed servers are blank, so this one creates the cluster's data"
-	create_filled_directory
-fi
+stop_to_seed=off
+[ "${QUANTADB_SEED:-}" != backup ] || stop_to_seed=on
+while [ -n "$voters" ] && $ask_the_others && is_unfilled; do
+	run_blank_server $stop_to_seed
+	if [ -e "$PGDATA/quantadb.seed_from" ]; then
+		create_seeded_directory
+		stop_to_seed=off
+	else
+		say "all listed servers are blank, so this one creates the cluster's data"
+		create_filled_directory
+	fi
+done
 
 publish_probe
 # With several default hosts, libpq would refuse the connection strings of subscriptions that have only hostaddr.

@@ -34,6 +34,8 @@ read_environment() {
 	[[ $(realpath -m "${POSTGRES_INITDB_WALDIR:-/}")/ != "$(realpath -m "$PGDATA")"/* ]] ||
 		die "POSTGRES_INITDB_WALDIR must be outside PGDATA" "To keep the WAL in the data directory, do not set it."
 	[[ ${QUANTADB_BACKUP:-off} =~ ^(on|off)$ ]] || die "QUANTADB_BACKUP must be \"on\" or \"off\""
+	[[ ${QUANTADB_SEED:-member} =~ ^(member|backup)$ ]] || die "QUANTADB_SEED must be \"member\" or \"backup\""
+	[ "${QUANTADB_SEED:-}" != backup ] || backups_enabled || die "QUANTADB_SEED=backup needs QUANTADB_BACKUP=on"
 }
 
 backups_enabled() { [ "${QUANTADB_BACKUP:-off}" = on ]; }

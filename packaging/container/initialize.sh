@@ -110,3 +110,24 @@ create_filled_directory() {
 	finish_contents
 	write_configuration
 }
+
+# Restore the cluster's newest backup as a standby.  After an error, leave a blank directory, which is
+# then cloned from a member.  As with a clone, the server keeps its own configuration files.
+create_seeded_directory() {
+	local source own_files=(postgresql.conf postgresql.auto.conf pg_hba.conf pg_ident.conf)
+	source=$QUANTADB_CLUSTER_NAME/$(<"$PGDATA/quantadb.seed_from")
+	mkdir -p "$runtime/own"
+	cp -t "$runtime/own" "${own_files[@]/#/$PGDATA/}"
+	begin_contents
+	if with_user_name env -u QUANTADB_RESTORE_TIME "QUANTADB_RESTORE_FROM=$source" quantadb-backup restore --standby "$staged"; then
+		cp --remove-destination -t "$staged" "${own_files[@]/#/$runtime/own/}"
+		install_staged_contents
+		finish_contents
+		write_configuration
+	else
+		say "could not restore a backup of \"$source\", so this server copies the data from a member"
+		discard_contents
+		finish_contents
+		create_blank_directory
+	fi
+}

@@ -74,7 +74,7 @@ my %everything = (
 	initdb => { scripts => { 'a.sql' => "SELECT '{{ 1 }}';" }, existingConfigMap => 'more' },
 	parameters => { work_mem => '8MB', 'quantadb.router_timeout' => '5s' },
 	backup => {
-		enabled => $true, existingSecret => 'keys', caConfigMap => 'ca', verifyInterval => '7d',
+		enabled => $true, existingSecret => 'keys', caConfigMap => 'ca', verifyInterval => '7d', seed => 'backup',
 		repository => { type => 's3', 's3-bucket' => 'b', 'storage-port' => 8333, 'storage-verify-tls' => $false } },
 	restore => { from => 'old', time => '2026-03-01 12:00:00+00' },
 	networkPolicy => { enabled => $true, monitoring => [ { namespaceSelector => {} } ] },
@@ -147,6 +147,7 @@ is_deeply([ @{ environment(pod($full, 'Deployment/db-router')) }{qw(QUANTADB_JOI
 is_deeply(
 	[ @{ environment(pod($full)) }{ (map { "QUANTADB_$_" } qw(BACKUP BACKUP_PATH RESTORE_FROM)), (map { "PGBACKREST_REPO1_$_" } qw(S3_BUCKET STORAGE_PORT STORAGE_VERIFY_TLS)), 'TZ' } ],
 	[qw(on /shop old b 8333 n UTC)], 'the values for backups become variables');
+is(environment(pod($full))->{QUANTADB_SEED}, 'backup', 'new pods are seeded from the backups');
 is_deeply([ @{ environment(pod($full)) }{qw(QUANTADB_VERIFY_INTERVAL QUANTADB_RESTORE_SUBSCRIPTIONS)} ], [ '7d', undef ], 'so does the interval for verification');
 is($full->{'ConfigMap/db-initdb'}{data}{'a.sql'}, "SELECT '{{ 1 }}';", 'scripts are not treated as templates');
 is(selected($full, $full->{'PodMonitor/db'}{spec}{selector}), 'router server witness', 'all members are scraped');
@@ -215,6 +216,7 @@ for my $case (
 	[ qr/archive_command cannot be set/, backup => \%store, parameters => { archive_command => 'true' } ],
 	[ qr/requires backup.repository.type/, backup => { enabled => $true } ],
 	[ qr/s3-key-secret/, backup => { %store, repository => { type => 's3', 's3-key-secret' => 'a' } } ],
+	[ qr/backup.seed requires backup.enabled/, backup => { seed => 'backup' } ],
 	[ qr/require backup.enabled/, restore => { from => 'old' } ],
 	[ qr/has the password of its backup/, auth => { clusterSecret => 'x' x 22 }, backup => \%store, restore => { from => 'old' } ],
 	[ qr/time/, backup => \%store, restore => { time => 'yesterday' } ],

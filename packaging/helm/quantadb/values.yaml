@@ -103,6 +103,8 @@ backup:
   # How often the primary restores the newest backup as a test, such as "7d".  It does so in /tmp, which
   # is on the node's disk.
   verifyInterval: ""
+  # With "backup", a pod with an empty volume restores the newest backup instead of copying a member.
+  seed: member
 
 # Used only while all volumes are empty.  The restored cluster has the password of its backup, so set
 # auth.existingSecret or auth.password to that one.

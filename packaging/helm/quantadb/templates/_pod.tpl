@@ -161,6 +161,7 @@ spec:
       "QUANTADB_BACKUP_PATH" ($.Values.backup.path | default (print "/" $.Release.Namespace))
       "QUANTADB_BACKUP_INTERVAL" $.Values.backup.interval
       "QUANTADB_VERIFY_INTERVAL" $.Values.backup.verifyInterval
+      "QUANTADB_SEED" (eq (toString $.Values.backup.seed) "backup" | ternary "backup" "")
       "QUANTADB_RESTORE_SUBSCRIPTIONS" (eq (toString $.Values.restore.subscriptions) "keep" | ternary "keep" "")
       "QUANTADB_RESTORE_FROM" $.Values.restore.from
       "QUANTADB_RESTORE_TIME" $.Values.restore.time) -}}

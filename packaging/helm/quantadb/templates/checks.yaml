@@ -58,6 +58,8 @@
   {{- end }}
 {{- else if or .Values.restore.from .Values.restore.time }}
   {{- fail "restore.from and restore.time require backup.enabled" }}
+{{- else if eq (toString .Values.backup.seed) "backup" }}
+  {{- fail "backup.seed requires backup.enabled" }}
 {{- end }}
 
 {{- if ge (int .Values.stopDelaySeconds) (sub .Values.terminationGracePeriodSeconds 9) }}
