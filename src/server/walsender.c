@@ -9,6 +9,11 @@
  * flush sets the latches in the walsender entries.  Only one of our entries
  * has the latch, so that we are woken only once.
  *
+ * The server admits max_wal_senders walsender processes, and each assumes that it
+ * will find a free entry; it crashes otherwise.  So our entries and the admitted
+ * processes together must not exceed that number.  Both sides check this under
+ * SyncRepLock, and a process is counted from before its login.
+ *
  *-------------------------------------------------------------------------
  */
 #include "server/walsender.h"
@@ -18,6 +23,7 @@
 #include "replication/walsender_private.h"
 #include "server/process.h"
 #include "storage/ipc.h"
+#include "storage/lwlock.h"
 #include "storage/proc.h"
 
 static bool wants_flushes = false;
@@ -71,14 +77,62 @@ free_all(int code, Datum arg)
 	}
 }
 
-int
-qdb_walsnd_claim(void)
+/*
+ * Returns the PID of the i-th walsender process, or 0.  Their PGPROCs are the
+ * last of the backends'.  An unused one can keep its field "pid".
+ */
+static int
+walsender_pid(int i)
 {
-	if (!exit_registered)
+	return GetPGProcByNumber(MaxBackends - 1 - i)->procLatch.owner_pid;
+}
+
+static bool
+is_walsender_pid(int pid)
+{
+	for (int i = 0; i < max_wal_senders; i++)
 	{
-		on_shmem_exit(free_all, (Datum) 0);
-		exit_registered = true;
+		if (walsender_pid(i) == pid)
+			return true;
 	}
+	return false;
+}
+
+/* Counts the walsender processes, and the entries that belong to none.  The caller holds SyncRepLock. */
+static int
+count_demand(void)
+{
+	int			demand = 0;
+
+	for (int i = 0; i < max_wal_senders; i++)
+	{
+		int			pid = WalSndCtl->walsnds[i].pid;
+
+		demand += pid != 0 && !is_walsender_pid(pid);
+		demand += walsender_pid(i) != 0;
+	}
+	return demand;
+}
+
+void
+qdb_require_walsnd_entry(void)
+{
+	int			demand;
+
+	LWLockAcquire(SyncRepLock, LW_SHARED);
+	demand = count_demand();
+	LWLockRelease(SyncRepLock);
+	if (demand > max_wal_senders)
+		ereport(FATAL,
+				(errcode(ERRCODE_TOO_MANY_CONNECTIONS),
+				 errmsg("number of requested standby connections exceeds \"max_wal_senders\" (currently %d)", max_wal_senders),
+				 errdetail("Each member that streams from this node counts as one connection."),
+				 errhint("Increase \"max_wal_senders\" on all members, and restart them.")));
+}
+
+static int
+claim_free_entry(void)
+{
 	for (int i = 0; i < max_wal_senders; i++)
 	{
 		WalSnd	   *walsnd = &WalSndCtl->walsnds[i];
@@ -112,6 +166,22 @@ qdb_walsnd_claim(void)
 			return i;
 	}
 	return -1;
+}
+
+int
+qdb_walsnd_claim(void)
+{
+	int			slot;
+
+	if (!exit_registered)
+	{
+		on_shmem_exit(free_all, (Datum) 0);
+		exit_registered = true;
+	}
+	LWLockAcquire(SyncRepLock, LW_EXCLUSIVE);
+	slot = count_demand() < max_wal_senders ? claim_free_entry() : -1;
+	LWLockRelease(SyncRepLock);
+	return slot;
 }
 
 #if PG_VERSION_NUM >= 160000

@@ -17,6 +17,9 @@
 extern int	qdb_walsnd_claim(void);
 extern void qdb_walsnd_free(int slot);	/* no-op for -1 */
 
+/* Called at the login of a walsender.  Ends the process unless an entry remains for it. */
+extern void qdb_require_walsnd_entry(void);
+
 /* Enable or disable wakeups of this process on WAL flushes. */
 extern void qdb_want_flushes(bool wanted);
 

@@ -32,6 +32,7 @@
 #include "base/datadir/datadir.h"
 #include "base/nontransactional.h"
 #include "base/status.h"
+#include "server/walsender.h"
 #include "server/executor.h"
 #include "server/hooks.h"
 
@@ -538,7 +539,10 @@ client_authentication(Port *port, int status)
 	if (qdb_after_login != NULL)
 		qdb_after_login(port);
 	if (am_walsender)
+	{
+		qdb_require_walsnd_entry();
 		return;
+	}
 	if (qdb_is_bootstrapping() && !is_superuser_name(port->user_name))
 		qdb_refuse_bootstrapping(FATAL);
 	qdb_await_locales();
