@@ -308,8 +308,8 @@ fetch() {	# repository, file name, destination
 	local status=0
 	repository=$1
 	export PGBACKREST_PG1_PATH=$PWD
-	# A standby would never stop by itself.
-	[ ! -e "$work/seeder" ] || kill -0 "$(<"$work/seeder")" || die "the restore was interrupted"
+	# A standby would never stop by itself.  Unlike a signal, this test also recognizes a zombie.
+	[ ! -e "$work/seeder" ] || [ -e "/proc/$(<"$work/seeder")/cwd" ] || die "the restore was interrupted"
 	echo "$2" >>"$work/requested"
 	ask_store --stanza=$stanza archive-get "$2" "$3" || status=$?
 	case $status in
@@ -415,7 +415,9 @@ has_replayed_archive() {
 	local segments
 	[ -e "$directory/standby.signal" ] || die "the restored server was promoted"
 	segments=$(tail -n 1000 "$work/requested" | grep -xE '[0-9A-F]{24}') || return 1
-	if [[ ${segments: -16} > ${last_wal:8} ]] && grep -qxF "$last_wal" "$work/fetched" && is_consistent; then return 0; fi
+	if [[ ${segments: -16} > ${last_wal:8} ]] && grep -qxF "$last_wal" "$work/fetched" && is_consistent; then
+		return 0
+	fi
 	[ "$(grep -cxF "${segments: -24}" <<<"$segments")" -ge 8 ]
 }
 
@@ -470,7 +472,9 @@ replay_and_stop() {	# more arguments for the server
 	server=
 }
 
-require_state() { [ "$(control_value 'Database cluster state')" = "$1" ] || die "the restored server did not shut down cleanly"; }
+require_state() {	# as pg_controldata shows it
+	[ "$(control_value 'Database cluster state')" = "$1" ] || die "the restored server did not shut down cleanly"
+}
 
 recover() {
 	local listed advice='set QUANTADB_RESTORE_TIME to a time before the gap'
@@ -562,7 +566,8 @@ restore_standby() {	# directory
 	local source=${QUANTADB_RESTORE_FROM:-} target='' fsync=on mode=standby
 	[[ $source == */* ]] ||
 		die "--standby needs QUANTADB_RESTORE_FROM=$QUANTADB_CLUSTER_NAME/CLUSTER_ID, with the cluster_id from a member's /cluster/status"
-	[ -z "${QUANTADB_RESTORE_TIME:-}" ] || die "--standby replays the whole archive, so QUANTADB_RESTORE_TIME must not be set"
+	[ -z "${QUANTADB_RESTORE_TIME:-}" ] ||
+		die "--standby replays the whole archive, so QUANTADB_RESTORE_TIME must not be set"
 	[[ ${PGBACKREST_TABLESPACE_MAP_ALL:-/} == /* ]] || die "PGBACKREST_TABLESPACE_MAP_ALL must be an absolute path"
 	# A member needs all databases.
 	unset PGBACKREST_DB_INCLUDE PGBACKREST_DB_EXCLUDE
@@ -616,7 +621,8 @@ verify() {
 # A branch gets only these directories.  The others hold the member's identity, keys, Raft state with its
 # links and webhooks, and replication slots.  No configuration file is copied either.
 readonly branched=(base global pg_commit_ts pg_logical pg_multixact pg_subtrans pg_twophase pg_xact)
-readonly unbranched=(pg_dynshmem pg_notify pg_replslot pg_serial pg_snapshots pg_stat pg_stat_tmp pg_tblspc pg_wal/archive_status)
+readonly unbranched=(pg_dynshmem pg_notify pg_replslot pg_serial pg_snapshots pg_stat pg_stat_tmp pg_tblspc
+	pg_wal/archive_status)
 
 # libpq refuses this before it opens any connection, and its message gives the reason.
 readonly nowhere=service=disabled_in_a_branch
@@ -625,7 +631,9 @@ readonly nowhere=service=disabled_in_a_branch
 # a running server removes meanwhile.
 copy_files() {	# destination, files
 	LC_ALL=C interruptibly cp --recursive --dereference --reflink=auto --target-directory "$@" 2>"$work/errors" && return
-	if $running && [ -s "$work/errors" ] && ! grep -qvE ': No such file or directory$|pg_internal[.]init' "$work/errors"; then return 0; fi
+	if $running && [ -s "$work/errors" ]; then
+		grep -qvE ': No such file or directory$|pg_internal[.]init' "$work/errors" || return 0
+	fi
 	cat "$work/errors" >&2
 	die "could not copy the files of \"$origin\""
 }
@@ -683,29 +691,32 @@ connect_to_origin() {
 	[ "${lock[3]:-}" != "$port" ] || die "port $port belongs to the original"
 	find_superuser
 	mkfifo "$work/queries" "$work/answers"
-	PGOPTIONS='-c statement_timeout=0 -c idle_session_timeout=0 -c search_path=pg_catalog -c client_min_messages=warning' \
-		psql -XAtqw --set=ON_ERROR_STOP=1 --host="${lock[4]:-}" --port="${lock[3]:-}" --username="${POSTGRES_USER:-postgres}" \
-		--dbname="${PGBACKREST_PG1_DATABASE:-postgres}" <"$work/queries" >"$work/answers" &
+	PGOPTIONS='-c statement_timeout=0 -c idle_session_timeout=0 -c search_path=pg_catalog' \
+		psql -XAtqw --set=ON_ERROR_STOP=1 --host="${lock[4]:-}" --port="${lock[3]:-}" \
+		--username="${POSTGRES_USER:-postgres}" --dbname="${PGBACKREST_PG1_DATABASE:-postgres}" \
+		<"$work/queries" >"$work/answers" &
 	session=$!
 	exec {to_origin}>"$work/queries" {from_origin}<"$work/answers"
-	ask_origin 'SHOW data_directory'
+	ask_origin 'SET client_min_messages = warning; SHOW data_directory'
 	[ "$answer" -ef "$origin" ] || die "the connection leads to the server in \"$answer\""
 }
 
 # Files are not copied at one instant, so this is a base backup.  A temporary slot retains its WAL.
 copy_running_member() {
-	local answer to_origin from_origin end
+	local answer to_origin from_origin end segment_size
 	connect_to_origin
 	ask_origin 'SHOW shared_preload_libraries'
 	listed=$answer
 	ask_origin "SELECT pg_create_physical_replication_slot('branch_' || pg_backend_pid(), true, true)"
 	ask_origin "SELECT pg_backup_start('branch', fast => true)"
 	copy_data
-	ask_origin "SELECT greatest(lsn, pg_last_wal_replay_lsn()) || ' ' || translate(labelfile, chr(10), '|') FROM pg_backup_stop(false)"
+	ask_origin "SELECT greatest(lsn, pg_last_wal_replay_lsn()) || ' ' || translate(labelfile, chr(10), '|')
+		FROM pg_backup_stop(false)"
 	end=${answer%% *}
 	printf %s "${answer#* }" | tr '|' '\n' >"$directory/backup_label"
 	[[ $answer =~ \(file\ [0-9A-F]{8}([0-9A-F]{16})\) ]] || die "could not read the backup label"
-	copy_wal "${BASH_REMATCH[1]}" "$(printf %08X%08X "0x${end%/*}" $((16#${end#*/} / $(control_value 'Bytes per WAL segment'))))"
+	segment_size=$(control_value 'Bytes per WAL segment')
+	copy_wal "${BASH_REMATCH[1]}" "$(printf %08X%08X "0x${end%/*}" $((16#${end#*/} / segment_size)))"
 	# A rewind or a clone would have ended the session.
 	ask_origin 'SELECT 1'
 	exec {to_origin}>&- {from_origin}<&-
@@ -729,8 +740,8 @@ copy_stopped_member() {
 }
 
 run_alone() {	# database; the statements are on standard input
-	postgres --single -j "${arguments[@]}" -c exit_on_error=on -c lock_timeout=10s -c search_path=pg_catalog -- "$1" >/dev/null ||
-		die "could not disconnect database \"$1\" from other servers"
+	postgres --single -j "${arguments[@]}" -c exit_on_error=on -c lock_timeout=10s -c search_path=pg_catalog \
+		-- "$1" >/dev/null || die "could not disconnect database \"$1\" from other servers"
 }
 
 # The catalogs are all that remains of the original's connections.  Multi-master peers are subscriptions.
@@ -746,10 +757,12 @@ disconnect_branch() {
 		printf -v database %b "$(sed 's/../\\x&/g' <<<"$encoded")"
 		run_alone "$database" <<-END
 			UPDATE pg_foreign_server SET srvoptions = '{$nowhere}';
-			UPDATE pg_foreign_data_wrapper SET fdwhandler = 0 FROM pg_proc p WHERE p.oid = fdwhandler AND prosrc <> 'postgres_fdw_handler';
+			UPDATE pg_foreign_data_wrapper SET fdwhandler = 0
+				FROM pg_proc p WHERE p.oid = fdwhandler AND prosrc <> 'postgres_fdw_handler';
 			COPY (SELECT 1 FROM pg_extension WHERE extname = 'citus') TO '$results/citus';
 		END
-		[ ! -s "$work/citus" ] || die "database \"$database\" uses Citus, so a branch would share the original's workers; restore all groups instead"
+		[ ! -s "$work/citus" ] ||
+			die "database \"$database\" uses Citus, so a branch would share the original's workers; restore all groups instead"
 	done <"$work/databases"
 	find "$directory/pg_replslot" -mindepth 1 -delete
 }
@@ -784,17 +797,21 @@ write_branch_configuration() {	# settings that the data needs
 
 branch() {	# data directory of a member, new directory, port
 	local port=$3 origin running=false tablespaces timeline listed needed target='' fsync=off
-	[[ $port =~ ^[1-9][0-9]{3,4}$ && $port -ge 1024 && $port -le 65532 ]] || die "the port must be a number from 1024 to 65532"
+	[[ $port =~ ^[1-9][0-9]{3,4}$ && $port -ge 1024 && $port -le 65532 ]] ||
+		die "the port must be a number from 1024 to 65532"
 	grep -qsx format=2 "$1/quantadb/identity" || die "\"$1\" is not the data directory of a cluster member"
 	origin=$(realpath "$1")
 	[[ $(realpath -m "$2")/ != "$origin"/* ]] || die "the branch must be outside \"$origin\""
 	find_server
-	[ "$(<"$origin/PG_VERSION")" = "$major" ] || die "\"$origin\" needs PostgreSQL $(<"$origin/PG_VERSION"), but $(command -v postgres) is version $major"
+	[ "$(<"$origin/PG_VERSION")" = "$major" ] ||
+		die "\"$origin\" needs PostgreSQL $(<"$origin/PG_VERSION"), but $(command -v postgres) is version $major"
 	use_directory "$2"
 	tablespaces=$directory/quantadb_tablespaces
 	[ ! -e "$origin/postmaster.pid" ] || running=true
 	if $running; then copy_running_member; else copy_stopped_member; fi
-	needed=$(for name in wal_level max_connections track_commit_timestamp; do echo "$name = $(control_value "$name setting")"; done)
+	needed=$(for name in wal_level max_connections track_commit_timestamp; do
+		echo "$name = $(control_value "$name setting")"
+	done)
 	prepare_recovery "$listed"
 	replay_and_stop -c restore_command=false -c "recovery_target_timeline=$timeline"
 	disconnect_branch
@@ -835,8 +852,8 @@ use_running_version() {
 }
 
 usage() {
-	echo "usage: quantadb-backup settings | restore [--standby] DIR | verify [NAME] | list [NAME] | pgbackrest ARGUMENT..." >&2
-	echo "       quantadb-backup branch SOURCE DIR PORT" >&2
+	echo "usage: quantadb-backup settings | restore [--standby] DIR | verify [NAME] | list [NAME]" >&2
+	echo "       quantadb-backup branch SOURCE DIR PORT | pgbackrest ARGUMENT..." >&2
 	exit 2
 }
 
@@ -847,7 +864,9 @@ self=$(realpath -s "$0")
 # The packages install this script beside the server's programs, which are often not on PATH.
 [ ! -x "${self%/*}/postgres" ] || PATH=$PATH:${self%/*}
 case ${1:-}:$# in
-settings:1 | restore:2 | verify:[12] | list:[12] | pgbackrest:* | backup:1 | pgbackrest-archive:2 | fetch:5) [[ ${2:-} != --standby ]] || usage ;;
+settings:1 | restore:2 | verify:[12] | list:[12] | pgbackrest:* | backup:1 | pgbackrest-archive:2 | fetch:5)
+	[ "${2:-}" != --standby ] || usage
+	;;
 branch:4) ;;
 restore:3) [ "$2" = --standby ] || usage ;;
 *) usage ;;
