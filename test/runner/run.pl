@@ -83,6 +83,7 @@ sub prepare
 	my @covered = map { s/^\Q$work\E\/install//r } split /\n/, output_of($pg_config, qw(--pkglibdir --sharedir));
 	@isolate_env = ("QUANTADB_INSTALL=$work/install", 'QUANTADB_COVERED=' . join(':', @covered), 'QUANTADB_KEEP=' . ($ENV{QUANTADB_KEEP} // ''));
 	$server_env{QUANTADB_WEED} = abs_path('build/seaweedfs/bin/weed') if -x 'build/seaweedfs/bin/weed';
+	$server_env{QUANTADB_AZURITE} = abs_path('build/azurite/node_modules/azurite') if -d 'build/azurite/node_modules/azurite';
 	# sudo passes nothing on by itself.
 	$server_env{$_} = $ENV{$_} for grep { /^(?:QUANTADB_\w+|ASAN_OPTIONS|UBSAN_OPTIONS|PATH)$/ } keys %ENV;
 	$_->{command} = [ 'env', "PG_CONFIG=$pg_config", @{ $_->{command} } ] for grep { $_->{name} eq 'regress_am' } @tests;

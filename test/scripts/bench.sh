@@ -12,7 +12,7 @@ for name in $only; do
 	[ -f "test/bench/$name.pl" ] || { echo "bench: there is no \"$name\"; there are $(cd test/bench && echo *.pl)" >&2; exit 1; }
 done
 case $only in
-multimaster | peers) test/scripts/deps.sh cluster ;;
+multimaster | peers | seed) test/scripts/deps.sh cluster ;;
 *) test/scripts/deps.sh test ;;
 esac
 if [[ " ${only:-peers} " == *" peers "* ]]; then test/scripts/deps.sh peers; fi
@@ -29,6 +29,7 @@ else
 	as_root "${MAKE:-make}" -s install ${PG_CONFIG:+PG_CONFIG="$PG_CONFIG"} >/dev/null
 fi
 cp -r test/lib test/bench test/chaos test/drivers "$work/"
+cp src/backup/quantadb-backup.sh "$work/quantadb-backup"
 as_root chown -R postgres: "$work"
 clean_env=(env HOME="$work" TMPDIR="$work" LC_ALL=C PG_BINDIR="${PG_BINDIR:-$("$(scripts/pg_config.sh)" --bindir)}")
 if [ -z "$only" ] || [[ " $only " == *" upgrade "* ]]; then

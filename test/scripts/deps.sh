@@ -23,6 +23,13 @@ add_object_store() {
 	fi
 }
 
+# Microsoft publishes its emulator of Azure Storage only on npm.  Without it, t/452 is skipped.
+add_azure_store() {
+	if [ ! -d build/azurite/node_modules/azurite ] && command -v npm >/dev/null; then
+		npm install --prefix build/azurite --ignore-scripts --no-audit --no-fund azurite@3.35.0
+	fi
+}
+
 add_test_tools() {
 	local clang
 	add_object_store
@@ -45,9 +52,10 @@ cluster) ;;
 test) add_test_tools ;;
 long)
 	add_test_tools
+	add_azure_store
 	# Debian has output plugins only for the release's own server.
 	mapfile -t plugins < <(apt-cache pkgnames postgresql- | grep -E -- '^postgresql-[0-9]+-wal2json$')
-	packages+=(valgrind barman mmdebstrap "${plugins[@]}")
+	packages+=(valgrind barman mmdebstrap xfsprogs "${plugins[@]}")
 	;;
 peers)
 	# The name of the monitor's package has the server's version, so the server comes first.

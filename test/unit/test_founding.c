@@ -372,7 +372,29 @@ damaged_messages_are_decoded_strictly(void)
 	}
 }
 
+static void
+a_seed_joins_only_its_own_cluster(void)
+{
+	QdbVoters	voters;
+	QdbBootstrapPlan plan;
+	QdbDirectory member = {.kind = QDB_DIRECTORY_MEMBER,.start = 1,.cluster_id = "own",.admits = true};
+	QdbDirectory self = {.kind = QDB_DIRECTORY_DATA,.start = 2,.cluster_id = "own"};
+	const char *const others[] = {"", "other", "parent"};
+
+	strcpy(member.parent_id, "parent");
+	CHECK(qdb_read_voters("db1", 8432, &voters, plan.why));
+	qdb_plan_bootstrap(&voters, &self, &member, &plan);
+	CHECK(plan.step == QDB_BOOTSTRAP_JOIN);
+	for (int i = 0; i < 3; i++)
+	{
+		snprintf(self.cluster_id, sizeof(self.cluster_id), "%s", others[i]);
+		qdb_plan_bootstrap(&voters, &self, &member, &plan);
+		CHECK(plan.step == QDB_BOOTSTRAP_WAIT);
+	}
+}
+
 static const Test tests[] = {
+	TEST(a_seed_joins_only_its_own_cluster),
 	TEST(no_schedule_violates_the_invariant),
 	TEST(each_removed_rule_is_detected),
 	TEST(the_end_of_forming_is_replicated),
