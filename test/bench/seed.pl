@@ -29,9 +29,9 @@ $c->create_first(1);
 $c->init(1);
 pgbench($c, 1, qw(-i -q -s), $ENV{QUANTADB_BENCH_SCALE} || 20);
 $backups->take(1);
-pgbench($c, 1, qw(-t 1000));
-$backups->archive(1);
 pgbench($c, 1, qw(-t 100));
+$backups->archive(1);
+pgbench($c, 1, qw(-t 10));
 my $size = $c->sql(1, 'SELECT sum(pg_database_size(oid)) FROM pg_database');
 
 like($backups->seed(2, 1), qr/^0 /, 'a standby is restored');
