@@ -17,6 +17,7 @@
 	F(multimaster) \
 	F(region) \
 	F(shards) \
+	F(sleep) \
 	F(tableam) \
 	F(upgrade)
 

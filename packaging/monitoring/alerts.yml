@@ -5,6 +5,8 @@
 #
 # One Prometheus can monitor several clusters; quantadb_info maps each server to its cluster.  A server that
 # cannot be scraped has no metrics, so the first rule considers every cluster seen within the last day.
+#
+# A cluster that is asleep (docs/scale/serverless.md) is not down, and the election of each wake is not a failover.
 groups:
   - name: quantadb
     rules:
@@ -12,6 +14,7 @@ groups:
         expr: >
           max by (cluster) (last_over_time(quantadb_info{cluster!=""}[1d]))
           unless on (cluster) max by (cluster) (quantadb_healthy * on (job, instance) group_left (cluster) quantadb_info) == 1
+          unless on (cluster) max by (cluster) (quantadb_asleep * on (job, instance) group_left (cluster) quantadb_info) == 1
           or absent(quantadb_healthy)
         for: 5s
         labels: {severity: page}
@@ -19,10 +22,19 @@ groups:
           summary: Writes are unavailable in cluster {{ $labels.cluster }}
           description: No scraped member sees both a majority of voters and a working primary. Open the dashboard of any member to see why.
           runbook: docs/runbook.md#quantadbnoprimary
+      - alert: QuantadbWakeFailed
+        expr: max by (cluster) (quantadb_wake_failures * on (job, instance) group_left (cluster) quantadb_info) > 0
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: Cluster {{ $labels.cluster }} could not be woken
+          description: quantadb.wake_command fails, or no primary was elected after it. The log of the router member has the command's output.
+          runbook: docs/runbook.md#quantadbwakefailed
       - alert: QuantadbNoSpareNode
         expr: >
           max by (cluster) (quantadb_can_lose_nodes * on (job, instance) group_left (cluster) quantadb_info) == 0
           and on (cluster) count by (cluster) (quantadb_info) > 1
+          unless on (cluster) max by (cluster) (quantadb_asleep * on (job, instance) group_left (cluster) quantadb_info) == 1
         for: 2m
         labels: {severity: page}
         annotations:
@@ -30,7 +42,9 @@ groups:
           description: A voter is down, not streaming or not eligible for promotion. Check why_not in quantadb_nodes.
           runbook: docs/runbook.md#quantadbnosparenode
       - alert: QuantadbMemberLost
-        expr: max by (cluster, node) (quantadb_member_up * on (job, instance) group_left (cluster) quantadb_info) == 0
+        expr: >
+          max by (cluster, node) (quantadb_member_up * on (job, instance) group_left (cluster) quantadb_info) == 0
+          unless on (cluster) max by (cluster) (quantadb_asleep * on (job, instance) group_left (cluster) quantadb_info) == 1
         for: 1m
         labels: {severity: ticket}
         annotations:
@@ -68,14 +82,20 @@ groups:
           runbook: docs/runbook.md#quantadbregionbehind
       # A joining server starts at epoch 0; that change is not a failover.
       - alert: QuantadbFailover
-        expr: changes(max by (cluster) ((quantadb_epoch > 0) * on (job, instance) group_left (cluster) quantadb_info)[10m:15s]) > 0
+        expr: >
+          changes(max by (cluster) ((quantadb_epoch > 0) * on (job, instance) group_left (cluster) quantadb_info)[10m:15s]) > 0
+          unless changes(max by (cluster) ((quantadb_epoch > 0) * on (job, instance) group_left (cluster) quantadb_info)[10m:15s])
+          - max by (cluster) (changes(quantadb_wakes_total[11m]) * on (job, instance) group_left (cluster) quantadb_info) <= 0
         labels: {severity: ticket}
         annotations:
           summary: Failover or switchover in cluster {{ $labels.cluster }}
           description: An election took place in the last 10 minutes. The journal records the cause.
           runbook: docs/runbook.md#quantadbfailover
       - alert: QuantadbFlapping
-        expr: changes(max by (cluster) ((quantadb_epoch > 0) * on (job, instance) group_left (cluster) quantadb_info)[1h:15s]) > 4
+        expr: >
+          changes(max by (cluster) ((quantadb_epoch > 0) * on (job, instance) group_left (cluster) quantadb_info)[1h:15s]) > 4
+          unless changes(max by (cluster) ((quantadb_epoch > 0) * on (job, instance) group_left (cluster) quantadb_info)[1h:15s])
+          - max by (cluster) (changes(quantadb_wakes_total[61m]) * on (job, instance) group_left (cluster) quantadb_info) <= 4
         labels: {severity: page}
         annotations:
           summary: Repeated failovers in cluster {{ $labels.cluster }}
@@ -199,10 +219,11 @@ groups:
       # The second part covers a cluster that has never completed a backup.
       - alert: QuantadbBackupOverdue
         expr: >
-          time() - max by (cluster) (quantadb_backup_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info)
+          (time() - max by (cluster) (quantadb_backup_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info)
           > 1.5 * max by (cluster) (quantadb_backup_interval_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
           or (max by (cluster) (quantadb_backup_interval_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
-          unless max by (cluster) (quantadb_backup_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info))
+          unless max by (cluster) (quantadb_backup_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info)))
+          unless on (cluster) max by (cluster) (quantadb_asleep * on (job, instance) group_left (cluster) quantadb_info) == 1
         for: 1h
         labels: {severity: ticket}
         annotations:
@@ -232,6 +253,7 @@ groups:
         expr: >
           time() - max by (cluster) (quantadb_backup_verify_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
           > 1.5 * max by (cluster) ((quantadb_backup_verify_interval_seconds > 0) * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
+          unless on (cluster) max by (cluster) (quantadb_asleep * on (job, instance) group_left (cluster) quantadb_info) == 1
         for: 1h
         labels: {severity: ticket}
         annotations:

@@ -27,11 +27,13 @@ extern QdbSharedBackup *qdb_shared_backup;
 
 /* ---- coordinator.c ---- */
 extern void qdb_backup_tick(void);
+extern const char *qdb_backup_why_not_idle(void);
 
 /* ---- verify.c ---- */
 
 /* A running verification is stopped unless "primary" is set.  None begins unless "may_start" is. */
 extern void qdb_verify_tick(bool primary, bool may_start);
+extern bool qdb_is_verifying(void);
 
 /* Without a readable file, nothing counts as verified. */
 extern QdbVerified qdb_load_verified(void);

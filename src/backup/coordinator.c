@@ -211,3 +211,19 @@ qdb_backup_tick(void)
 	qdb_shared_backup->running = job.supervisor != 0 || (unreported && !report_refused);
 	SpinLockRelease(&qdb_shared->mutex);
 }
+
+const char *
+qdb_backup_why_not_idle(void)
+{
+	QdbBackups	backups = known_backups();
+
+	if (qdb_is_verifying())
+		return "a backup is being verified";
+	if (job.supervisor != 0 || reporting || is_requested())
+		return "a backup is running";
+	if (!qdb_may_write() || qdb_backup_command[0] == '\0' || qdb_backup_interval_s == 0)
+		return "";
+	if (backups.failures > 0 || qdb_backup_is_due(&backups, qdb_backup_interval_s * USECS_PER_SEC, qdb_unix_us()))
+		return "a backup is due";
+	return "";
+}

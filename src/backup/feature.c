@@ -81,6 +81,6 @@ const QdbFeature qdb_backup_feature = {
 	.define_settings = define_settings,
 	.shmem_request = shmem_request,
 	.shmem_startup = shmem_startup,
-	.coordinator = &(const QdbCoordinatorPart) {.tick = qdb_backup_tick},
+	.coordinator = &(const QdbCoordinatorPart) {.tick = qdb_backup_tick,.why_not_idle = qdb_backup_why_not_idle},
 	.put_metrics = put_metrics,
 };

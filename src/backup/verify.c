@@ -131,3 +131,9 @@ qdb_verify_tick(bool primary, bool may_start)
 	if (store_at_us != 0 && qdb_co.now_us >= store_at_us)
 		store_at_us = store_verified() ? 0 : qdb_co.now_us + STORE_AGAIN_US;
 }
+
+bool
+qdb_is_verifying(void)
+{
+	return job.supervisor != 0 || store_at_us != 0;
+}

@@ -36,6 +36,7 @@ typedef struct QdbFeature
 	/* In the HTTP worker (http/http.h).  The last route has no path. */
 	const struct QdbHttpRoute *routes;
 	void		(*put_metrics) (StringInfo out, const struct QdbStatus *status);
+	void		(*put_status) (StringInfo body);	/* keys of /cluster/status */
 
 	/* In any process; see the functions below. */
 	bool		(*switchover_is_unsafe) (uint64 target, char why[QDB_REASON_SIZE]);

@@ -111,14 +111,14 @@ end_processes(pid_t command, int *status)
 
 /* Returns the command's wait status.  All signals stay blocked. */
 static int
-supervise(const char *command)
+supervise(const char *command, bool adopts)
 {
 	struct pollfd caller = {.fd = SOCKET_FD,.events = POLLIN};
 	int			status = -1;
 	pid_t		pid;
 
 	(void) setsid();
-	(void) prctl(PR_SET_CHILD_SUBREAPER, 1);
+	(void) prctl(PR_SET_CHILD_SUBREAPER, adopts ? 1 : 0);
 	pid = fork();
 	if (pid < 0)
 		return W_EXITCODE(CANNOT_RUN, 0);
@@ -130,6 +130,8 @@ supervise(const char *command)
 	while (reap_children(pid, &status) && status == -1 && poll(&caller, 1, POLL_MS) <= 0)
 		;
 	end_processes(pid, &status);
+	if (!adopts)
+		(void) kill(-pid, SIGKILL);
 	return status == -1 ? W_EXITCODE(0, SIGKILL) : status;
 }
 
@@ -156,7 +158,7 @@ qdb_start_job(QdbJob *job, const char *title, const char *command)
 		/* A postmaster does not start while the old segment is attached. */
 		PGSharedMemoryDetach();
 		init_ps_display(title);
-		status = supervise(command);
+		status = supervise(command, !job->starts_servers);
 		(void) send(SOCKET_FD, &status, sizeof(status), MSG_NOSIGNAL);
 		_exit(0);
 	}

@@ -4,7 +4,7 @@
  *		Run a shell command in the background, without ever waiting for it.
  *
  * The command and all processes that it started end when the caller stops the
- * job or exits, however it exits.
+ * job or exits, however it exits.  The exception is a job that starts servers.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,6 +17,8 @@ typedef struct QdbJob
 {
 	pid_t		supervisor;		/* 0: not running */
 	int			socket;
+	bool		starts_servers; /* set by the caller: processes that leave the
+								 * process group keep running */
 } QdbJob;
 
 /* title is shown by ps.  On failure, returns false with errno set. */

@@ -27,6 +27,7 @@ typedef struct RouterShmem
 	RouterSlot	slots[1 + QDB_MAX_LINKS];
 	pg_atomic_uint32 change_count;	/* odd while state is being written */
 	pg_atomic_uint32 grace_ended;
+	QdbRouterHold hold;
 	QdbRouterState state;
 } RouterShmem;
 
@@ -55,6 +56,25 @@ qdb_make_router_shmem(void)
 	own = &shmem->slots[QDB_MAIN_ROUTER];
 	pg_atomic_init_u32(&shmem->change_count, 1);
 	pg_atomic_init_u32(&shmem->grace_ended, 0);
+	pg_atomic_init_u32(&shmem->hold.watching, 0);
+	pg_atomic_init_u64(&shmem->hold.wanted, 0);
+	pg_atomic_init_u32(&shmem->hold.asleep, 0);
+	pg_atomic_init_u64(&shmem->hold.granted, 0);
+	pg_atomic_init_u64(&shmem->hold.active_us, 0);
+	pg_atomic_init_u32(&shmem->hold.obstacle, QDB_ROUTER_IS_IDLE);
+}
+
+QdbRouterHold *
+qdb_router_hold(void)
+{
+	return &shmem->hold;
+}
+
+void
+qdb_want_router_hold(uint64 hold)
+{
+	if (pg_atomic_exchange_u64(&shmem->hold.wanted, hold) != hold)
+		(void) eventfd_write(wakeup_fd, 1);
 }
 
 void

@@ -74,6 +74,30 @@ typedef struct QdbLinkStatus
 	char		why_not[QDB_REASON_SIZE];	/* empty if the link is usable */
 } QdbLinkStatus;
 
+/* What a session of the main router has that would not survive a stop of the servers. */
+typedef enum QdbRouterObstacle
+{
+	QDB_ROUTER_IS_IDLE,
+	QDB_ROUTER_HAS_REQUEST,
+	QDB_ROUTER_HAS_TRANSACTION,
+	QDB_ROUTER_HAS_PIN,
+	QDB_ROUTER_HAS_PREDECESSOR
+} QdbRouterObstacle;
+
+/* Between the main router (router/proxy/hold.c) and a coordinator that stops an idle cluster. */
+typedef struct QdbRouterHold
+{
+	/* Written by the coordinator. */
+	pg_atomic_uint32 watching;	/* the router must keep obstacle current */
+	pg_atomic_uint64 wanted;	/* a new value for each hold; 0: none */
+	pg_atomic_uint32 asleep;	/* the servers are stopped on purpose */
+
+	/* Written by the router. */
+	pg_atomic_uint64 granted;	/* the hold for which it has closed all links */
+	pg_atomic_uint64 active_us; /* when a client last needed a server */
+	pg_atomic_uint32 obstacle;	/* QdbRouterObstacle */
+} QdbRouterHold;
+
 /* Routers are numbered.  That of state.links.links[i] has the number i + 1. */
 #define QDB_MAIN_ROUTER		0
 
@@ -103,6 +127,9 @@ extern bool qdb_shutdown_grace_ended(void);
 extern bool qdb_claim_router_shmem(int number);
 extern pid_t qdb_router_pid(void);	/* 0 if no router is running */
 extern pid_t qdb_link_router_pid(int slot);
+
+extern QdbRouterHold *qdb_router_hold(void);
+extern void qdb_want_router_hold(uint64 hold);	/* also wakes the router */
 
 extern void qdb_publish_link_status(const QdbLinkStatus *status);
 

@@ -36,6 +36,12 @@ typedef struct QdbCoordinatorPart
 	/* Why this node must not become primary now, or "". */
 	const char *(*why_not_primary) (void);
 
+	/* Work of this feature for which the server must keep running, or "". */
+	const char *(*why_not_idle) (void);
+
+	/* Is this server's shutdown part of one of the whole cluster?  The primary then stops last. */
+	bool		(*cluster_is_stopping) (void);
+
 	/* Handlers for the mailbox, for the frames of members, and for the notices of a successor cluster. */
 	void		(*requests[QDB_NREQUEST_KINDS]) (int slot, const QdbRequest *request);
 	void		(*frames[QDB_FRAME_STREAM_HELLO]) (QdbPeer *peer, const QdbFrame *frame);

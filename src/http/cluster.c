@@ -188,6 +188,7 @@ qdb_get_status(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbSt
 	put_nodes(body, status);
 	put_regions(body, status);
 	put_links(body, status->state);
+	qdb_call_features(put_status, body);
 	appendStringInfoString(body, "}\n");
 }
 

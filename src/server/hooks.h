@@ -42,6 +42,7 @@ typedef enum QdbLayer
 
 	/* The fence.  What it refuses must reach neither Citus nor the window. */
 	QDB_LAYER_SESSION,
+	QDB_LAYER_SLEEP,
 	QDB_LAYER_NONTRANSACTIONAL,
 	QDB_LAYER_CITUS,
 

@@ -9,6 +9,7 @@ package Cases;
 use strict;
 use warnings;
 use Client;
+use Elastic;
 use JSON::PP ();
 use Kube qw(attempt create helm kubectl_command on_node wait_for);
 use MIME::Base64 qw(decode_base64);
@@ -44,6 +45,9 @@ sub all
 		{ name => 'settings', run => \&change_settings, values => {} },
 		{ name => 'witness', run => \&witness, values => { voters => 2, witness => { enabled => $true } } },
 		{ name => 'routers', run => \&routers, values => { router => { replicas => 2 } } },
+		{ name => 'sleep', run => \&Elastic::sleep_and_wake, values => { router => { replicas => 1 }, sleep => { after => '0s' } } },
+		{ name => 'autoscale', run => \&Elastic::autoscale, confined => 'installs an API for metrics',
+			values => { router => { replicas => 1 }, parameters => { 'quantadb.forget_after' => '15s' } } },
 		{ name => 'restore', run => \&restore, values => {}, confined => 'needs the object store of the confined node' });
 }
 

@@ -162,6 +162,15 @@ my $stopped = render(%everything, replicas => 0);
 is_deeply([ map { $stopped->{$_}{spec}{replicas} } qw(StatefulSet/db StatefulSet/db-witness Deployment/db-router) ], [ 0, 0, 0 ], 'replicas=0 stops all pods');
 is_deeply($stopped->{'ConfigMap/db'}, $full->{'ConfigMap/db'}, 'and changes no vote');
 
+my %sleep = (router => { replicas => 1 }, sleep => { after => '10min' });
+my $sleeps = render(%sleep, replicas => 4);
+is_deeply([ @{ parameters($sleeps, 'router') }{ map { "quantadb.$_" } qw(sleep_after sleep_command wake_command) } ],
+	[ '10min', 'quantadb-scale db 0', 'quantadb-scale db 4' ], 'the router of a cluster that sleeps scales the pods with data');
+is_deeply($sleeps->{'Role/db-router'}{rules}, [ { apiGroups => ['apps'], resources => ['statefulsets/scale'], resourceNames => ['db'], verbs => ['patch'] } ],
+	'and may do nothing else');
+is(join(' ', grep { pod($sleeps, "StatefulSet/$_")->{spec}{automountServiceAccountToken} } qw(db db-router)), 'db-router', 'no other pod has a token');
+is(parameters(render(%sleep, replicas => 0), 'router')->{'quantadb.wake_command'}, '', 'a release with replicas=0 is not woken');
+
 # ---- changes ----
 
 for ([ 3, voters => 1 ], [ 1, voters => 1, replicas => 1 ], [ 2, %witness ])
@@ -205,6 +214,7 @@ for my $case (
 	[ qr/voters/, voters => 11 ],
 	[ qr/replicas \(2\) must be 0 or at least voters \(3\)/, replicas => 2 ],
 	[ qr/at most 32 members/, replicas => 30, router => { replicas => 3 } ],
+	[ qr/requires router.replicas=1/, sleep => { after => '1min' } ],
 	[ qr/replicaCount/, replicaCount => 3 ],
 	[ qr/found/, found => 'always' ],
 	[ qr/clusterName/, clusterName => '../other' ],

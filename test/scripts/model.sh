@@ -115,6 +115,18 @@ run "a_move_does_not_wait_on_the_source" violated "-DNO_SOURCE_WAIT"
 run "a_move_ignores_prepared_transactions" violated "-DPREPARED_IGNORED"
 run "a_move_copies_an_earlier_snapshot" violated "-DEARLY_SNAPSHOT"
 
+model=sleep
+run "sleep" holds ""
+run "requests_pass_during_a_stop" violated "-DNO_HOLD"
+run "logins_after_the_seal" violated "-DNO_SEAL"
+run "a_report_from_before_the_seal" violated "-DOLD_REPORT"
+run "a_stop_before_its_record" violated "-DLATE_RECORD"
+run "a_failed_stop_is_forgotten" violated "-DFAILURE_IS_AWAKE"
+run "a_primary_that_is_about_to_stop" violated "-DOLD_PRIMARY_SERVES"
+run "the_record_outlives_the_wake" violated "-DKEPT_RECORD"
+run "any_stopped_cluster_is_woken" violated "-DWAKE_WHEN_DOWN"
+run "an_empty_wake_command_keeps_the_record" violated "-DNO_OPT_OUT"
+
 model=replay
 run "replay" holds ""
 run "a_replay_after_a_rival" violated "-DLATE_REPLAY"

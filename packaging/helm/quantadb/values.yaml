@@ -88,6 +88,14 @@ router:
   tolerations: []
   nodeAffinity: {}
 
+# Serverless mode: the router pod scales the pods with data to zero while no client needs them.
+# It requires router.replicas=1, and no witness.  See docs/scale/serverless.md.
+sleep:
+  after: ""                   # the idle time, such as "10min"; "0s" keeps the router pod, but never sleeps
+  storage:                    # of the router pod
+    size: 1Gi
+    className: ""
+
 # WAL archiving and scheduled backups with pgBackRest.  If all volumes are empty and the repository
 # has backups of this cluster name, the newest one is restored.
 backup:

@@ -33,6 +33,13 @@ extern void qdb_lease_turn(void);
 /* True while a lease granted by this node may be valid, which delays its election report (I9). */
 extern bool qdb_lease_blocks_report(void);
 
+/*
+ * A coordinator assumes that its predecessor has just granted a lease.  It may call the second function if the first
+ * was true when that predecessor exited, and no other coordinator has run in between.
+ */
+extern bool qdb_granted_leases_are_over(void);
+extern void qdb_inherit_no_lease(void);
+
 /* ---- role.c, seat.c ---- */
 extern void qdb_role_turn(void);
 

@@ -42,6 +42,7 @@
 #include "base/feature.h"
 #include "base/router_shmem.h"
 #include "cluster/election/election.h"
+#include "cluster/part.h"
 #include "cluster/peers/peers.h"
 #include "core/router/carry.h"
 #include "core/upgrade/upgrade.h"
@@ -58,6 +59,7 @@
 #define SWITCH_CATCH_UP_US	(5 * 1000 * 1000)	/* with the rest of a segment */
 #define MAX_SWITCHES		3
 #define STAY_US				(8 * 1000 * 1000)
+#define OTHERS_STOP_US		(5 * 1000 * 1000)
 #define RELEASE_US			(200 * 1000)
 #define ALONE_US			(300 * 1000)
 #define LINGER_US			(1000 * 1000)
@@ -711,6 +713,19 @@ may_end_cleanly(void)
 	return false;
 }
 
+/* An election would be wasted, and a primary that steps down loses its statistics. */
+static void
+await_other_voters(void)
+{
+	int64		deadline = qdb_now_us() + OTHERS_STOP_US;
+
+	qdb_foreach_part(part, cluster_is_stopping)
+	{
+		while (part->cluster_is_stopping() && !is_last_voter() && qdb_now_us() < deadline)
+			short_turn();
+	}
+}
+
 static bool
 is_only_voter(void)
 {
@@ -750,6 +765,8 @@ qdb_shut_down(void)
 		proc_exit(1);
 	}
 	drain_for_shutdown();
+	if (qdb_may_write())
+		await_other_voters();
 	grant = qdb_current_grant(qdb_co.state);
 	held = grant != NULL && qdb_grant_is_ours(grant) && qdb_shared->seat.epoch == grant->epoch;
 	/* Who is its own majority may write what it likes, unless commits wait for a standby. */

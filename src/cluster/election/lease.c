@@ -23,6 +23,9 @@
 
 static QdbLeaseBook book;
 
+/* No lease that an earlier process granted is valid, so this one need not wait for any. */
+static bool inherits_none = false;
+
 uint64
 qdb_lease_request(void)
 {
@@ -164,6 +167,27 @@ qdb_lease_turn(void)
 		tell_fence(fenced, was_fenced);
 }
 
+static const QdbLeaseBook *
+own_book(void)
+{
+	book.started_us = inherits_none ? PG_INT64_MIN / 2 : qdb_co.started_us;
+	return &book;
+}
+
+bool
+qdb_granted_leases_are_over(void)
+{
+	const QdbBoot no_goodbye = {0};
+
+	return qdb_co.state->ngrants > 0 && !qdb_lease_blocks(qdb_co.state, 0, own_book(), 0, &no_goodbye, qdb_now_us());
+}
+
+void
+qdb_inherit_no_lease(void)
+{
+	inherits_none = true;
+}
+
 bool
 qdb_lease_blocks_report(void)
 {
@@ -180,7 +204,6 @@ qdb_lease_blocks_report(void)
 			peer->member, peer->incarnation, peer->goodbye_boot
 		};
 	}
-	book.started_us = qdb_co.started_us;
-	return qdb_lease_blocks(state, qdb_co.self.member, &book, qdb_co.released_epoch,
+	return qdb_lease_blocks(state, qdb_co.self.member, own_book(), qdb_co.released_epoch,
 							&goodbye, qdb_now_us());
 }

@@ -30,6 +30,7 @@
 #include "cluster/replicas/replicas.h"
 
 #define TURN_US				(1000 * 1000)
+#define RETURN_US			(50 * 1000) /* a server may run only briefly */
 #define CONTROL_US			(3 * 1000 * 1000)
 
 /* Of the last checkpoint or restartpoint that is complete; what memory says may not be. */
@@ -191,7 +192,10 @@ qdb_retention_turn(void)
 		(qdb_shared->seat.epoch == grant->epoch || qdb_shared->receiver.epoch == grant->epoch);
 	SpinLockRelease(&qdb_shared->mutex);
 	if (!at_home)
+	{
+		next_us = qdb_co.now_us + RETURN_US;
 		return;
+	}
 	note_archive_gap();
 	needs[n] = archive_needs();
 	from = qdb_retain_from(needs, n + 1, qdb_co.wal_end, limit_bytes());

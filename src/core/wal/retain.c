@@ -30,3 +30,9 @@ qdb_retain_from(const uint64_t *needs, int n, uint64_t end, uint64_t limit)
 	}
 	return from > least ? from : least;
 }
+
+bool
+qdb_last_segment_is_superseded(uint64_t begin, uint64_t end, int age, uint64_t needed, uint64_t segment_size)
+{
+	return age > QDB_KEPT_TIMELINES && end < needed && begin != 0 && end - begin < segment_size;
+}

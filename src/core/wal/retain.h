@@ -30,4 +30,15 @@ extern uint64_t qdb_retain_needs(uint64_t needs, uint64_t redo, bool follows, ui
  */
 extern uint64_t qdb_retain_from(const uint64_t *needs, int n, uint64_t end, uint64_t limit);
 
+/* A standby without a slot can still follow from that many timelines before the current one. */
+#define QDB_KEPT_TIMELINES	2
+
+/*
+ * May the last segment of an ended timeline be removed, although wal_keep_size covers it?  age is 1 for the parent of
+ * the last checkpoint's timeline.  Nothing that is known reads WAL before "needed".  A timeline that is longer than a
+ * segment is left to PostgreSQL, because such copies at most double what it keeps.
+ */
+extern bool qdb_last_segment_is_superseded(uint64_t begin, uint64_t end, int age, uint64_t needed,
+										   uint64_t segment_size);
+
 #endif							/* QDB_CORE_RETAIN_H */

@@ -22,6 +22,7 @@ qdb_frame_max_length(uint8_t type)
 	switch (type)
 	{
 		case QDB_FRAME_HELLO:
+		case QDB_FRAME_SLEEP:
 			return KB(1);
 		case QDB_FRAME_HEARTBEAT:
 			return KB(2);

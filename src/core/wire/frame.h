@@ -49,6 +49,7 @@ typedef enum QdbFrameType
 								 * say QDB_FEATURE_CONFIG */
 	QDB_FRAME_SUCCESSION,		/* core/region/succession.h; also from a stranger */
 	QDB_FRAME_CLUSTER_CONFIG,	/* core/config/cluster_config.h */
+	QDB_FRAME_SLEEP,			/* core/sleep/sleep.h; only to members of level 4 */
 
 	/* 6432: streaming */
 	QDB_FRAME_STREAM_HELLO = 32,	/* receiver: who, history, epoch */

@@ -271,6 +271,11 @@ extern void qdb_drop_transcript(QdbSession *session);
 extern void qdb_send_transcript(QdbSession *session);
 extern void qdb_finish_replay(QdbSession *session, bool succeeded);
 
+/* ---- hold.c ---- */
+extern void qdb_hold_tick(void);
+extern bool qdb_links_are_held(void);
+extern void qdb_note_demand(const QdbSession *session);
+
 /* ---- process.c ---- */
 extern void qdb_release_server_resources(void);
 
@@ -312,6 +317,7 @@ extern int	qdb_feed_can_lose(uint64 member);	/* -1 if its feed does not
 /* ---- predecessor.c: in the router of the running server ---- */
 extern void qdb_serve_predecessors(bool state_changed);
 extern void qdb_forward_cancel(QdbBytes key);
+extern bool qdb_has_predecessors(void);
 
 /* ---- predecessor.c: in a router whose server has exited ---- */
 extern void qdb_become_predecessor(void);

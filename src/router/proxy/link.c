@@ -139,6 +139,11 @@ qdb_open_link(QdbSession *session)
 	int			slot = session->read_only ? choose_replica(session) : -1;
 	const QdbAddresses *addresses;
 
+	if (qdb_links_are_held())
+	{
+		set_last_failure(session, "The cluster was stopped because it was idle, and has not started again yet.");
+		return;
+	}
 	if (qdb_cluster_link != NULL && session->stage == QDB_CLIENT_LOGIN && !qdb_confirm_caller(&session->caller))
 	{
 		set_last_failure(session, "This node has been promoted, but is not yet accepting writes.");

@@ -88,6 +88,7 @@ qdb_advance_session(QdbSession *session)
 	if (retiring && session->stage == QDB_CLIENT_SERVED && session->status == 'I' && !session->request.open)
 		end_for_shutdown(session);
 	qdb_relay_requests(session);
+	qdb_note_demand(session);
 	if (!waits_for_server(session))
 		session->held_us = 0;
 	else
@@ -257,6 +258,7 @@ has_waited_enough(const QdbSession *session)
 	if (qdb_cluster_link != NULL && session->stage == QDB_CLIENT_LOGIN && qdb_feed_failure() == qdb_token_refused)
 		return true;
 	if (qdb_cluster_link == NULL && session->stage == QDB_CLIENT_LOGIN && session->link.stage <= QDB_LINK_CONNECTING &&
+		!qdb_links_are_held() &&
 		qdb_router_now_us - (session->read_only ? session->held_us : Min(primary_seen_us, session->held_us)) > LOGIN_HOLD_US)
 		return true;
 	return qdb_router_now_us - session->held_us > qdb_router_timeout_ms * INT64CONST(1000);
@@ -353,7 +355,7 @@ tick(void)
 	int			moving = 0;
 
 	next_tick_us = qdb_router_now_us + (dlist_is_empty(&qdb_sessions) ? LISTEN_US : TICK_US);
-	if (reachable)
+	if (reachable || qdb_links_are_held())
 		primary_seen_us = qdb_router_now_us;
 	if (detached)
 		linger();
@@ -427,6 +429,8 @@ qdb_run_router(void)
 
 		if (qdb_cluster_link != NULL)
 			qdb_refresh_cluster_link();
+		else
+			qdb_hold_tick();
 		if (qdb_router_now_us >= next_tick_us)
 			tick();
 		if (stopping)

@@ -110,6 +110,17 @@ listen_for_predecessors(void)
 	qdb_socket_watch(&listener, true);
 }
 
+bool
+qdb_has_predecessors(void)
+{
+	for (int i = 0; i < npredecessors; i++)
+	{
+		if (predecessors[i].fd >= 0)
+			return true;
+	}
+	return false;
+}
+
 /* Called every second, and when the state has changed. */
 void
 qdb_serve_predecessors(bool state_changed)

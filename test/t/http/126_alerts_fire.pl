@@ -41,7 +41,8 @@ sub fires
 	my %labels = (QuantadbNoPrimary => 'page', QuantadbFailover => 'ticket', QuantadbFlapping => 'page',
 		QuantadbSlotKeepsWal => 'ticket, slot: cdc', QuantadbSlotLost => 'ticket, slot: cdc', QuantadbMembersDiffer => 'ticket, node: n2',
 		QuantadbPeerDisconnected => 'ticket, slot: peer_us', QuantadbRegionBehind => 'ticket, region: us',
-		QuantadbLinkDown => 'ticket, node: a2, link: w1', QuantadbSharedTablesReadOnly => 'page');
+		QuantadbLinkDown => 'ticket, node: a2, link: w1', QuantadbSharedTablesReadOnly => 'page',
+		QuantadbWakeFailed => 'page', QuantadbMemberLost => 'ticket, node: n2');
 	$labels{$alert} //= 'ticket';
 	my $when = { QuantadbMembersDiffer => '20m', QuantadbBackupFailing => '20m', QuantadbBackupOverdue => '80m',
 		QuantadbBackupUnverified => '80m' }->{$alert} // '10m';
@@ -69,6 +70,15 @@ fires('a server joins in epoch 40', 'QuantadbFailover', [], series('a1', 'a', qu
 	series('a2', 'a', quantadb_info => '1x80', quantadb_epoch => '0x10 40x70'));
 fires('one failover is one ticket', 'QuantadbFailover', ['a'], map { series($_, 'a', quantadb_info => '1x80', quantadb_epoch => '3x20 4x60') } 'a1', 'a2');
 fires('and no flapping', 'QuantadbFlapping', [], map { series($_, 'a', quantadb_info => '1x80', quantadb_epoch => '3x20 4x60') } 'a1', 'a2');
+my %router = (quantadb_info => '1x80', quantadb_healthy => '1x10 0x70', quantadb_member_up => '1x10 0x70');
+my @stopped = (series('a4', 'a', %router, quantadb_asleep => '0x10 1x70', quantadb_wake_failures => '0x80'),
+	series('b4', 'b', %router, quantadb_asleep => '0x10 1x10 0x60', quantadb_wake_failures => '0x20 3x60'));
+fires("$_ tells a sleep from a failed wake", $_, ['b'], @stopped) for qw(QuantadbNoPrimary QuantadbMemberLost QuantadbWakeFailed);
+my %woken = (quantadb_info => '1x80', quantadb_wakes_total => '0x9 1x2 2x2 3x2 4x2 5x60');
+my @woken = series('a4', 'a', %woken, quantadb_epoch => '3x10 4x2 5x2 6x2 7x2 8x60');
+fires('a wake is no failover, but another election is', 'QuantadbFailover', ['b'], @woken,
+	series('b4', 'b', %woken, quantadb_epoch => '3x10 4x2 5x2 6x2 7x2 8x5 9x55'));
+fires('five wakes are no flapping', 'QuantadbFlapping', [], @woken);
 my @in_use = series('b1', 'b', %up, quantadb_slot_kept_bytes => '50000000x80', quantadb_slot_lost => '0x80');
 fires('a consumer has gone', 'QuantadbSlotKeepsWal', ['a'], @in_use, map { series($_, 'a', %up, quantadb_slot_kept_bytes => '3000000000x80') } 'a1', 'a2');
 fires('the apply worker of a peer keeps failing', 'QuantadbPeerDisconnected', ['a'], series('b1', 'b', %up, quantadb_slot_active => '1x20 0 1x60'),

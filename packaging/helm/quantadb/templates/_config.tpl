@@ -9,6 +9,13 @@ component.  A witness or router has no tables, so it gets only QuantaDB's, TLS a
 {{- if not $server -}}
   {{- $_ := set $all "shared_buffers" "8MB" -}}
 {{- end -}}
+{{- if and (eq (last .) "router") (include "quantadb.sleeps" $) -}}
+  {{- $scale := print "quantadb-scale " (include "quantadb.name" $) " " -}}
+  {{- $wake := include "quantadb.running" $ | empty | ternary "" (print $scale (include "quantadb.replicas" $)) -}}
+  {{- $all = merge $all (dict "quantadb.sleep_after" $.Values.sleep.after "quantadb.sleep_command" (print $scale 0)
+    "quantadb.sleep_timeout" "5min" "quantadb.router_timeout" "5min" "authentication_timeout" "5min") -}}
+  {{- $_ := set $all "quantadb.wake_command" $wake -}}
+{{- end -}}
 {{- if $.Values.tls.existingSecret -}}
   {{- $all = merge $all (dict "ssl" "on" "ssl_cert_file" "/etc/quantadb/tls/tls.crt" "ssl_key_file" "/etc/quantadb/tls/tls.key") -}}
 {{- end -}}

@@ -47,6 +47,11 @@ votes running, which are a majority of three or five.  Only a single voter needs
 {{ if ne (include "quantadb.replicas" .) "0" }}true{{ end }}
 {{- end }}
 
+{{/* Empty unless the router stops the cluster when it is idle.  The value is missing in a reused release of 0.3.0. */}}
+{{- define "quantadb.sleeps" -}}
+{{ if (.Values.sleep | default dict).after }}true{{ end }}
+{{- end }}
+
 {{/* quantadb.voters.  A member's host name is the name of its pod; see services.yaml. */}}
 {{- define "quantadb.voters" -}}
 {{- $name := include "quantadb.name" . -}}

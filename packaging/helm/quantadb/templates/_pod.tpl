@@ -10,6 +10,8 @@ Any change of the result restarts the pods, so it has neither the voters nor the
 {{- $name := include "quantadb.name" $ -}}
 {{- $scripts := and $server (or $.Values.initdb.scripts $.Values.initdb.existingConfigMap) -}}
 {{- $backup := and $server $.Values.backup.enabled -}}
+{{- $sleeps := include "quantadb.sleeps" $ -}}
+{{- $scales := and $sleeps (eq $component "router") -}}
 metadata:
   labels:
     {{- include "quantadb.selector" $ | nindent 4 }}
@@ -19,10 +21,10 @@ metadata:
     checksum/restart-parameters: {{ include "quantadb.restartChecksum" . | quote }}
     {{- with $.Values.podAnnotations }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
-  automountServiceAccountToken: false
+  automountServiceAccountToken: {{ empty $scales | not }}
   # A Service named "quantadb" or "postgres" would define variables that look like the image's.
   enableServiceLinks: false
-  {{- with $.Values.serviceAccountName }}
+  {{- with empty $scales | ternary $.Values.serviceAccountName (print $name "-router") }}
   serviceAccountName: {{ quote . }}
   {{- end }}
   {{- with $.Values.priorityClassName }}
@@ -65,7 +67,8 @@ spec:
         periodSeconds: 1
         timeoutSeconds: 3
         failureThreshold: 3
-      {{- if $.Values.stopDelaySeconds }}
+      {{- /* No Service leads to the pods that a sleep stops, and a client may be waiting for that stop. */}}
+      {{- if and $.Values.stopDelaySeconds (not (and $sleeps $server)) }}
       lifecycle:
         preStop:
           exec: {command: [sleep, {{ int $.Values.stopDelaySeconds | quote }}]}
@@ -95,7 +98,7 @@ spec:
         - {name: backup-ca, mountPath: /etc/quantadb/backup-ca, readOnly: true}
         {{- end }}
   volumes:
-    {{- if eq $component "router" }}
+    {{- if and (eq $component "router") (not $sleeps) }}
     - {name: data, emptyDir: {}}
     {{- end }}
     - {name: tmp, emptyDir: {}}
@@ -177,7 +180,7 @@ spec:
 {{- end -}}
 - name: QUANTADB_ADVERTISE_HOST
   valueFrom:
-    fieldRef: {fieldPath: {{ eq $component "router" | ternary "status.podIP" "metadata.name" }}}
+    fieldRef: {fieldPath: {{ and (eq $component "router") (include "quantadb.sleeps" $ | empty) | ternary "status.podIP" "metadata.name" }}}
 {{- range $variable, $value := $env }}
 {{- if $value }}
 - {name: {{ $variable }}, value: {{ quote $value }}}

@@ -43,6 +43,10 @@
   {{- fail "a cluster can have at most 32 members, including the witness and the routers" }}
 {{- end }}
 
+{{- if and (include "quantadb.sleeps" .) (or .Values.witness.enabled (ne (int .Values.router.replicas) 1)) }}
+  {{- fail "sleep.after requires router.replicas=1, and cannot be combined with a witness" }}
+{{- end }}
+
 {{- if and .Values.auth.existingSecret (or .Values.auth.password .Values.auth.clusterSecret) }}
   {{- fail "auth.existingSecret cannot be combined with auth.password or auth.clusterSecret" }}
 {{- end }}

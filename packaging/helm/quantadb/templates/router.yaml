@@ -1,4 +1,4 @@
-{{- if .Values.router.replicas }}
+{{- if and .Values.router.replicas (not (include "quantadb.sleeps" .)) }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:

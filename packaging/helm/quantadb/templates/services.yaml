@@ -39,6 +39,9 @@ headless Service exists only while its pod has an address, and name servers comm
 for 30 s.  These names exist before the pods do, and their addresses never change.
 */}}
 {{- $suffixes := ternary (list "-witness-0") list .Values.witness.enabled }}
+{{- if include "quantadb.sleeps" . }}
+  {{- $suffixes = append $suffixes "-router-0" }}
+{{- end }}
 {{- range until (max .Values.voters (include "quantadb.replicas" .) | int) }}
   {{- $suffixes = append $suffixes (printf "-%d" .) }}
 {{- end }}
@@ -55,7 +58,7 @@ spec:
     {{- include "quantadb.selector" $ | nindent 4 }}
     statefulset.kubernetes.io/pod-name: {{ $name }}{{ . }}
   ports:
-    {{- if ne . "-witness-0" }}
+    {{- if not (has . (list "-witness-0" "-router-0")) }}
     - {name: postgres, port: 5432}
     {{- end }}
     - {name: replication, port: 6432}

@@ -1,0 +1,145 @@
+/*-------------------------------------------------------------------------
+ *
+ * feature.c
+ *		Serverless mode: its settings, shared memory, status and metrics.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <limits.h>
+
+#include "storage/ipc.h"
+#include "storage/shmem.h"
+#include "utils/guc.h"
+
+#include "cluster/part.h"
+#include "http/http.h"
+#include "sleep/sleep.h"
+
+int			qdb_sleep_after_ms = 0;
+int			qdb_sleep_timeout_ms = 120000;
+char	   *qdb_sleep_command = NULL;
+char	   *qdb_wake_command = NULL;
+QdbSharedSleep *qdb_shared_sleep = NULL;
+
+static void
+define_settings(void)
+{
+	DefineCustomIntVariable("quantadb.sleep_after", "Sets the idle time after which a router member stops the cluster.",
+							"0 disables sleep.", &qdb_sleep_after_ms, 0, 0, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
+	DefineCustomStringVariable("quantadb.sleep_command", "Sets the shell command that stops the servers of an idle cluster.",
+							   NULL, &qdb_sleep_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
+	DefineCustomStringVariable("quantadb.wake_command", "Sets the shell command that starts the servers of a sleeping cluster.",
+							   NULL, &qdb_wake_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.sleep_timeout", "Sets the time after which a stop or start of the servers counts as failed.",
+							NULL, &qdb_sleep_timeout_ms, 120000, 100, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
+}
+
+static void
+shmem_request(void)
+{
+	RequestAddinShmemSpace(sizeof(QdbSharedSleep));
+	qdb_sleep_logins_shmem_request();
+}
+
+static void
+shmem_startup(void)
+{
+	bool		found;
+
+	qdb_shared_sleep = ShmemInitStruct("quantadb sleep", sizeof(QdbSharedSleep), &found);
+	if (!found)
+		memset(qdb_shared_sleep, 0, sizeof(QdbSharedSleep));
+	qdb_sleep_logins_shmem_startup();
+}
+
+static void
+begin(void)
+{
+	if (qdb_is_router_member())
+		qdb_sleeper_begin();
+	else
+		qdb_sleep_return_begin();
+}
+
+static void
+tick(void)
+{
+	if (qdb_is_router_member())
+		qdb_sleeper_tick();
+	else
+		qdb_sleep_return_tick();
+}
+
+static void
+receive(QdbPeer *peer, const QdbFrame *frame)
+{
+	const QdbMember *sender = qdb_member_by_id(qdb_co.state, peer->member);
+	QdbSleepMessage message;
+
+	if (sender == NULL || !qdb_shared->member || !qdb_sleep_message_decode(frame->payload, frame->length, &message))
+		return;
+	if (message.is_report && qdb_is_router_member())
+		qdb_take_sleep_report(peer, &message);
+	else if (!message.is_report && sender->router && !qdb_is_witness())
+		qdb_answer_sleep_question(peer, &message);
+}
+
+static QdbSleepStatus
+read_status(void)
+{
+	QdbSleepStatus status;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	status = qdb_shared_sleep->status;
+	SpinLockRelease(&qdb_shared->mutex);
+	return status;
+}
+
+static void
+put_status(StringInfo body)
+{
+	QdbSleepStatus status = read_status();
+
+	if (!status.enabled)
+		return;
+	qdb_put_key(body, "sleep");
+	appendStringInfoChar(body, '{');
+	qdb_put_text(body, "state", qdb_sleep_phase_name(status.phase));
+	qdb_put_text(body, "why_not", status.why_not);
+	qdb_put_int(body, "wake_failures", status.failures);
+	appendStringInfoChar(body, '}');
+}
+
+static void
+put_metrics(StringInfo out, const QdbStatus *unused)
+{
+	QdbSleepStatus status = read_status();
+
+	qdb_put_metric(out, "asleep", "gauge",
+				   "1 while this router member has stopped the idle cluster, unless the wake has failed.",
+				   status.phase >= QDB_STOPPING && status.failures == 0);
+	qdb_put_metric(out, "wakes_total", "counter", "Times that a sleep of the cluster has ended.", status.wakes);
+	qdb_put_metric(out, "wake_failures", "gauge", "Failed attempts of the wake that has not ended yet.",
+				   status.failures);
+}
+
+static const QdbCoordinatorPart part = {
+	.after_raft_opens = begin,
+	.tick = tick,
+	.cluster_is_stopping = qdb_is_sealed,
+	.frames = {[QDB_FRAME_SLEEP] = receive},
+};
+
+const QdbFeature qdb_sleep_feature = {
+	.define_settings = define_settings,
+	.install = qdb_install_sleep_logins,
+	.shmem_request = shmem_request,
+	.shmem_startup = shmem_startup,
+	.coordinator = &part,
+	.put_metrics = put_metrics,
+	.put_status = put_status,
+};

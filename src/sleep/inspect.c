@@ -1,0 +1,134 @@
+/*-------------------------------------------------------------------------
+ *
+ * inspect.c
+ *		Look in each database for what a restart of the cluster would lose or hold up.
+ *
+ * A member starts as a standby, so PostgreSQL resets unlogged tables and sequences at every start.  One
+ * worker at a time checks a database and names the next.  The first connects to none.
+ *
+ * Process: coordinator of the primary, and quantadb inspect.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/heapam.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "catalog/pg_database.h"
+#include "executor/spi.h"
+#include "miscadmin.h"
+#include "tcop/tcopprot.h"
+#include "utils/guc.h"
+#include "utils/snapmgr.h"
+
+#include "sleep/sleep.h"
+
+/* DATCONNLIMIT_INVALID_DB, which early minor releases lack. */
+#define HALF_DROPPED	(-2)
+
+extern PGDLLEXPORT void qdb_inspect_main(Datum arg);
+
+static const char query[] =
+"SELECT format('it has the prepared transaction %L', gid) FROM pg_prepared_xacts "
+"UNION ALL SELECT format('it has the enabled subscription %I', subname) FROM pg_subscription WHERE subenabled "
+"UNION ALL SELECT format('unlogged %s %s in database %I would be reset', "
+"  CASE relkind WHEN 'S' THEN 'sequence' ELSE 'table' END, oid::regclass, current_database()) "
+"FROM pg_class WHERE CASE WHEN relpersistence <> 'u' THEN false "
+"  WHEN relkind = 'S' THEN pg_sequence_last_value(oid) IS NOT NULL "
+"  WHEN relkind = 'r' THEN pg_relation_size(oid) > pg_relation_size(oid, 'init') END";
+
+/* Skips template0, which accepts no connections and so cannot have changed. */
+static Oid
+next_database(Oid after)
+{
+	Relation	relation = table_open(DatabaseRelationId, AccessShareLock);
+	TableScanDesc scan = table_beginscan_catalog(relation, 0, NULL);
+	HeapTuple	tuple;
+	Oid			next = InvalidOid;
+
+	while ((tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)
+	{
+		Form_pg_database database = (Form_pg_database) GETSTRUCT(tuple);
+
+		if (database->oid > after && (next == InvalidOid || database->oid < next) &&
+			(database->datallowconn || !database->datistemplate) && database->datconnlimit != HALF_DROPPED)
+			next = database->oid;
+	}
+	table_endscan(scan);
+	table_close(relation, AccessShareLock);
+	return next;
+}
+
+static void
+check_catalogs(QdbInspection *result)
+{
+	SPI_connect();
+	if (SPI_execute(query, true, 1) != SPI_OK_SELECT)
+		elog(ERROR, "could not read the catalogs");
+	if (SPI_processed > 0)
+		strlcpy(result->why, SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1), sizeof(result->why));
+	SPI_finish();
+}
+
+/* After an error there is no result, which counts as an objection. */
+void
+qdb_inspect_main(Datum arg)
+{
+	QdbInspection result = {.database = DatumGetObjectId(arg)};
+
+	memcpy(&result.round, MyBgworkerEntry->bgw_extra, sizeof(result.round));
+	pqsignal(SIGTERM, die);
+	BackgroundWorkerUnblockSignals();
+
+	/* These override what the owner of the database may have set. */
+	SetConfigOption("search_path", "pg_catalog", PGC_SUSET, PGC_S_OVERRIDE);
+	SetConfigOption("role", "none", PGC_SUSET, PGC_S_OVERRIDE);
+	BackgroundWorkerInitializeConnectionByOid(result.database, InvalidOid, BGWORKER_BYPASS_ALLOWCONN);
+	StartTransactionCommand();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	if (OidIsValid(result.database))
+		check_catalogs(&result);
+	result.next = next_database(result.database);
+	PopActiveSnapshot();
+	CommitTransactionCommand();
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared_sleep->inspection = result;
+	SpinLockRelease(&qdb_shared->mutex);
+}
+
+QdbIdleness
+qdb_inspect_databases(int64 round, const char **why)
+{
+	static BackgroundWorkerHandle *handle = NULL;
+	static QdbInspection asked;
+	static QdbInspection result;
+	QdbWorker	worker = {"quantadb inspect", "qdb_inspect_main", BgWorkerStart_RecoveryFinished,.connects = true};
+
+	*why = "its databases are being checked";
+	if (qdb_worker_is_running(&handle))
+		return QDB_IDLE_SOON;
+	SpinLockAcquire(&qdb_shared->mutex);
+	result = qdb_shared_sleep->inspection;
+	SpinLockRelease(&qdb_shared->mutex);
+	if (asked.round == round && (result.round != round || result.database != asked.database))
+	{
+		*why = "a database could not be checked; see its log, and max_worker_processes";
+		return QDB_NOT_IDLE;
+	}
+	if (asked.round == round && (result.why[0] != '\0' || !OidIsValid(result.next)))
+	{
+		*why = result.why;
+		return result.why[0] != '\0' ? QDB_NOT_IDLE : QDB_IDLE;
+	}
+	asked.database = asked.round == round ? result.next : InvalidOid;
+	asked.round = round;
+	worker.arg = ObjectIdGetDatum(asked.database);
+	worker.extra = &round;
+	worker.extra_size = sizeof(round);
+
+	/* If no slot is free, the next call finds no result. */
+	(void) qdb_start_worker(&worker, &handle);
+	return QDB_IDLE_SOON;
+}

@@ -1,0 +1,173 @@
+/*-------------------------------------------------------------------------
+ *
+ * member.c
+ *		Tell the router member whether this server can be stopped.
+ *
+ * Process: coordinator of a data member.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <sys/stat.h>
+
+#include "access/xlog.h"
+#include "access/xlog_internal.h"
+#include "common/string.h"
+#include "miscadmin.h"
+#include "replication/slot.h"
+#include "storage/fd.h"
+#include "storage/proc.h"
+#include "storage/procarray.h"
+
+#include "base/router_shmem.h"
+#include "cluster/part.h"
+#include "core/wal/retain.h"
+#include "sleep/sleep.h"
+
+/* Each wake adds a line to the timeline history, which must fit into one frame.  The rest is left for failovers. */
+#define MAX_HISTORY_BYTES	(qdb_frame_max_length(QDB_FRAME_HISTORY) / 4 * 3)
+
+static const char *
+why_node_is_busy(void)
+{
+	QdbProgress progress;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	progress = qdb_shared->progress;
+	SpinLockRelease(&qdb_shared->mutex);
+	if (qdb_server_is_stopping())
+		return "it is shutting down";
+	if (progress.step[0] != '\0' || (qdb_shared->node_state != QDB_NODE_PRIMARY &&
+									 qdb_shared->node_state != QDB_NODE_REPLICA))
+		return "it is neither the primary nor a streaming replica";
+	for (int i = 0; i < QDB_MAX_SOURCES; i++)
+	{
+		if (qdb_shared->sources[i].state != QDB_SOURCE_FREE)
+			return "another node is being cloned from it";
+	}
+	if (qdb_router_pid() != 0 && pg_atomic_read_u64(qdb_router_count(QDB_ROUTER_CLIENTS)) != 0)
+		return "its own router has clients";
+	qdb_foreach_part(part, why_not_idle)
+	{
+		const char *why = part->why_not_idle();
+
+		if (why[0] != '\0')
+			return why;
+	}
+	return NULL;
+}
+
+/* A consumer connects directly, and so could not wake the cluster.  Another region is one, too. */
+static const char *
+why_slots_are_needed(void)
+{
+	const char *why = NULL;
+
+	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
+	for (int i = 0; i < max_replication_slots && why == NULL; i++)
+	{
+		const ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+		const char *name = NameStr(slot->data.name);
+
+		if (slot->in_use && strcmp(name, QDB_MEMBERS_SLOT) != 0 && strcmp(name, QDB_CATALOG_SLOT) != 0)
+			why = psprintf("it has the replication slot \"%s\"", name);
+	}
+	LWLockRelease(ReplicationSlotControlLock);
+	return why;
+}
+
+static const char *
+why_history_is_full(void)
+{
+	char		path[MAXPGPATH];
+	struct stat st;
+
+	TLHistoryFilePath(path, qdb_shared->seat.timeline);
+	return stat(path, &st) == 0 && st.st_size > MAX_HISTORY_BYTES ? "the timeline history is too long" : NULL;
+}
+
+/* The segment that is still open is archived during the shutdown. */
+static const char *
+why_archiver_is_needed(void)
+{
+	const char *why = NULL;
+	DIR		   *dir;
+	const struct dirent *entry;
+
+	if (!XLogArchivingActive())
+		return NULL;
+	if ((dir = AllocateDir(XLOGDIR "/archive_status")) == NULL)
+		return psprintf("its archive status could not be read: %m");
+	while (why == NULL && (entry = ReadDirExtended(dir, XLOGDIR "/archive_status", LOG)) != NULL)
+	{
+		if (pg_str_endswith(entry->d_name, ".ready"))
+			why = "it has WAL that is not archived yet";
+	}
+	FreeDir(dir);
+	return why;
+}
+
+/* Finds vacuum, and the jobs of other extensions.  Sessions have been counted already. */
+static const char *
+why_workers_are_busy(void)
+{
+	for (int i = 0; i < MaxBackends; i++)
+	{
+		const PGPROC *proc = &ProcGlobal->allProcs[i];
+		int			pid = proc->pid;
+		bool		vacuums = proc->procgloballist == &ProcGlobal->autovacFreeProcs;
+
+		if (pid != 0 && OidIsValid(proc->databaseId) &&
+			(vacuums || TransactionIdIsValid(proc->xid) || TransactionIdIsValid(proc->xmin)) &&
+			BackendPidGetProc(pid) == proc)
+			return psprintf("process %d is running %s", pid, vacuums ? "autovacuum" : "a transaction");
+	}
+	return NULL;
+}
+
+static void
+object(QdbSleepMessage *report, QdbIdleness idleness, const char *why)
+{
+	if (why == NULL || idleness <= report->idleness)
+		return;
+	report->idleness = idleness;
+	strlcpy(report->why, why, sizeof(report->why));
+}
+
+static void
+check_primary(QdbSleepMessage *report)
+{
+	object(report, QDB_NOT_IDLE, why_slots_are_needed());
+	object(report, QDB_NOT_IDLE, why_history_is_full());
+	object(report, QDB_IDLE_SOON, why_archiver_is_needed());
+
+	/* Only once no session is left that could change the catalogs. */
+	if (report->seal && report->idleness == QDB_IDLE)
+	{
+		const char *why = NULL;
+		QdbIdleness idleness = qdb_inspect_databases(report->round, &why);
+
+		object(report, idleness, why);
+	}
+}
+
+void
+qdb_answer_sleep_question(const QdbPeer *peer, const QdbSleepMessage *question)
+{
+	QdbSleepMessage report = {.is_report = true,.seal = question->seal,.round = question->round};
+	uint8		buf[QDB_PEER_MAX_BYTES];
+	uint32		length = sizeof(buf);
+
+	report.asked_us = question->asked_us;
+	qdb_seal_logins(peer->member, question->seal ? qdb_now_us() + QDB_SEAL_US : 0);
+	qdb_count_logins(&report);
+	object(&report, QDB_NOT_IDLE, why_node_is_busy());
+	if (qdb_shared->node_state == QDB_NODE_PRIMARY)
+		check_primary(&report);
+	object(&report, QDB_IDLE_SOON, why_workers_are_busy());
+
+	/* The question is repeated if the report is lost. */
+	if (qdb_sleep_message_encode(&report, buf, &length))
+		(void) qdb_mesh_send(peer->member, QDB_FRAME_SLEEP, buf, length);
+}

@@ -1,0 +1,83 @@
+/*-------------------------------------------------------------------------
+ *
+ * sleep.h
+ *		What the files of serverless mode share.  core/sleep/sleep.h describes the protocol.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_SLEEP_SLEEP_H
+#define QDB_SLEEP_SLEEP_H
+
+#include "cluster/internal.h"
+#include "core/sleep/sleep.h"
+
+extern int	qdb_sleep_after_ms; /* 0: never */
+extern int	qdb_sleep_timeout_ms;
+extern char *qdb_sleep_command;
+extern char *qdb_wake_command;
+
+/* For display.  Written by the coordinator of a router member. */
+typedef struct QdbSleepStatus
+{
+	bool		enabled;
+	QdbSleepPhase phase;
+	uint32		failures;
+	uint64		wakes;
+	char		why_not[QDB_REASON_SIZE];
+} QdbSleepStatus;
+
+/* Written by the worker that has inspected one database. */
+typedef struct QdbInspection
+{
+	int64		round;
+	Oid			database;
+	Oid			next;			/* InvalidOid after the last one */
+	char		why[QDB_REASON_SIZE];
+} QdbInspection;
+
+/* Protected by qdb_shared->mutex. */
+typedef struct QdbSharedSleep
+{
+	QdbSleepStatus status;
+	QdbInspection inspection;
+} QdbSharedSleep;
+
+extern QdbSharedSleep *qdb_shared_sleep;
+
+/* ---- sleeper.c, survey.c: on the router member ---- */
+extern void qdb_sleeper_begin(void);
+extern void qdb_sleeper_tick(void);
+
+/* Asks the data members, if that is due.  Unless "wanted" is set, it only lifts their seals. */
+extern void qdb_survey_tick(const QdbSleeper *sleeper, bool wanted);
+extern void qdb_take_sleep_report(const QdbPeer *peer, const QdbSleepMessage *report);
+
+/* Returns the strongest objection of any member, and sets *why unless there is none. */
+extern QdbIdleness qdb_members_idleness(const QdbSleeper *sleeper, const char **why);
+extern bool qdb_data_members_are_gone(void);
+
+/* ---- member.c: on a data member ---- */
+extern void qdb_answer_sleep_question(const QdbPeer *peer, const QdbSleepMessage *question);
+
+/* ---- logins.c ---- */
+extern void qdb_install_sleep_logins(void);
+extern void qdb_sleep_logins_shmem_request(void);
+extern void qdb_sleep_logins_shmem_startup(void);
+
+/* Names the router member, and refuses all other logins until that time; 0 accepts them again. */
+extern void qdb_seal_logins(uint64 router, int64 until_us);
+extern bool qdb_is_sealed(void);
+
+/* Sets the report's idle_us, and its objection if this server has a session that matters. */
+extern void qdb_count_logins(QdbSleepMessage *report);
+
+/* ---- inspect.c ---- */
+
+/* Checks the catalogs of all databases, once for each round.  Call until it returns another result than IDLE_SOON. */
+extern QdbIdleness qdb_inspect_databases(int64 round, const char **why);
+
+/* ---- return.c ---- */
+extern void qdb_sleep_return_begin(void);
+extern void qdb_sleep_return_tick(void);
+
+#endif							/* QDB_SLEEP_SLEEP_H */

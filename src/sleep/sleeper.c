@@ -1,0 +1,298 @@
+/*-------------------------------------------------------------------------
+ *
+ * sleeper.c
+ *		Stop and start the cluster, as core/sleep/sleep.c decides.
+ *
+ * The file quantadb/asleep exists while a wake is owed.  Without it, servers that are down were stopped
+ * by someone else, and stay down.
+ *
+ * Process: coordinator of a router member.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <unistd.h>
+
+#include "storage/fd.h"
+
+#include "base/datadir/file.h"
+#include "base/job.h"
+#include "base/router_shmem.h"
+#include "sleep/sleep.h"
+#include "witness/witness.h"
+
+#define RECORD_PATH		QDB_DIR "/asleep"
+#define RECORD_FORMAT	"format=1\nrecord=%d\nepoch=%llu\nmember=%llu\n"
+#define REMOVE_AGAIN_US	INT64CONST(1000000)
+
+static QdbSleeper sleeper;
+static QdbSleepStatus status;
+static QdbSleepRecord stored = QDB_NO_WAKE_OWED;
+
+/* Why the last attempt was given up, until the next one begins. */
+static char refusal[QDB_REASON_SIZE];
+
+static QdbJob job = {.starts_servers = true};
+static const char *job_setting;
+static int64 job_started_us;
+static bool job_stopped;
+static bool job_failed_to_start;
+
+static const char *const obstacles[] = {
+	[QDB_ROUTER_HAS_REQUEST] = "a client is logging in or running a statement",
+	[QDB_ROUTER_HAS_TRANSACTION] = "a session is in a transaction",
+	[QDB_ROUTER_HAS_PIN] = "a session has state that cannot be moved, such as a temporary table, a lock or LISTEN",
+	[QDB_ROUTER_HAS_PREDECESSOR] = "a router from before this member's restart still has clients",
+};
+
+static int64
+router_active_us(void)
+{
+	return pg_atomic_read_u64(&qdb_router_hold()->active_us);
+}
+
+void
+qdb_sleeper_begin(void)
+{
+	char	   *text = qdb_read_whole_file(RECORD_PATH, NULL);
+	int			record = QDB_NO_WAKE_OWED;
+	unsigned long long epoch = 0;
+	unsigned long long member = 0;
+
+	if (text != NULL ? sscanf(text, RECORD_FORMAT, &record, &epoch, &member) != 3 || member != qdb_co.self.member ||
+		(record != QDB_MAY_BE_STOPPED && record != QDB_IS_STOPPED) : errno != ENOENT)
+	{
+		ereport(WARNING, (errmsg("[cluster] ignoring unreadable or invalid file \"%s\"", RECORD_PATH),
+						  errhint("If the cluster is asleep, start its servers yourself.")));
+		record = QDB_NO_WAKE_OWED;
+	}
+	stored = record;
+	sleeper = qdb_resume_sleeper(stored, epoch, router_active_us(), qdb_now_us());
+}
+
+/* Logs a failure. */
+static bool
+store_record(const QdbSleeper *next)
+{
+	static int64 remove_at_us = 0;
+	char	   *text;
+
+	if (next->record == stored)
+		return true;
+	if (next->record == QDB_NO_WAKE_OWED)
+	{
+		if (qdb_co.now_us < remove_at_us)
+			return false;
+		if (access(RECORD_PATH, F_OK) == 0 && durable_unlink(RECORD_PATH, WARNING) != 0)
+		{
+			remove_at_us = qdb_co.now_us + REMOVE_AGAIN_US;
+			return false;
+		}
+	}
+	else
+	{
+		text = psprintf(RECORD_FORMAT, (int) next->record, (unsigned long long) next->epoch,
+						(unsigned long long) qdb_co.self.member);
+
+		/* A write that fails may have left the file behind. */
+		stored = next->record;
+		return qdb_write_file(RECORD_PATH, text, strlen(text));
+	}
+	stored = next->record;
+	return true;
+}
+
+/* A server that the command starts must not take itself for a guest. */
+static void
+start_command(const char *setting, const char *command)
+{
+	job_setting = setting;
+	job_started_us = qdb_co.now_us;
+	job_stopped = false;
+	job_failed_to_start = !qdb_start_job(&job, "quantadb sleep",
+										 psprintf("unset " QDB_GUEST_VARIABLE " " QDB_GUEST_COLLECTED "; %s", command));
+	if (job_failed_to_start)
+		ereport(WARNING, (errmsg("[cluster] could not start %s: %m", setting)));
+}
+
+static QdbCommandState
+watch_command(void)
+{
+	int			result;
+
+	if (job_failed_to_start)
+	{
+		job_failed_to_start = false;
+		return QDB_COMMAND_FAILED;
+	}
+	if (job.supervisor == 0)
+		return QDB_COMMAND_NONE;
+	if (!qdb_job_has_ended(&job, &result))
+	{
+		if (!job_stopped && (sleeper.phase == QDB_AWAKE ||
+							 qdb_co.now_us - job_started_us > qdb_sleep_timeout_ms * INT64CONST(1000)))
+		{
+			job_stopped = true;
+			qdb_stop_job(&job);
+		}
+		return QDB_COMMAND_RUNNING;
+	}
+	if (result == 0 && !job_stopped)
+		return QDB_COMMAND_SUCCEEDED;
+	ereport(WARNING,
+			(errmsg("[cluster] %s failed: %s", job_setting,
+					!job_stopped ? wait_result_to_str(result) :
+					sleeper.phase == QDB_AWAKE ? "it was canceled" : "it was stopped by quantadb.sleep_timeout"),
+			 errhint("The output of the command precedes this message.")));
+	return QDB_COMMAND_FAILED;
+}
+
+static bool
+primary_serves(void)
+{
+	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
+	const QdbPeer *peer = grant != NULL && grant->opened ? qdb_mesh_peer(grant->holder) : NULL;
+
+	return qdb_peer_connected(peer) && !peer->gone && peer->boot == grant->boot && !qdb_co.state->seat_released;
+}
+
+/* What this member knows without asking the others, or NULL. */
+static const char *
+why_not_asking(const QdbSleepView *view)
+{
+	uint32		obstacle = pg_atomic_read_u32(&qdb_router_hold()->obstacle);
+	int64		after_us = qdb_sleep_after_ms * INT64CONST(1000);
+
+	if (after_us == 0 || qdb_sleep_command[0] == '\0' || !view->can_wake)
+		return "quantadb.sleep_after, quantadb.sleep_command and quantadb.wake_command are not all set";
+	if (view->serving_epoch == 0)
+		return "no primary is reachable";
+	if (pg_atomic_read_u64(qdb_router_count(QDB_ROUTER_LISTENS)) == 0 || qdb_router_pid() == 0)
+		return "the router is not listening";
+	if (obstacle != QDB_ROUTER_IS_IDLE)
+		return obstacles[obstacle];
+	if (sleeper.phase == QDB_AWAKE && view->now_us - sleeper.since_us < after_us && refusal[0] != '\0')
+		return refusal;
+	if (view->now_us - Max(view->active_us, sleeper.phase == QDB_AWAKE ? sleeper.since_us : 0) < after_us)
+		return "the cluster has been used within quantadb.sleep_after";
+	return qdb_why_state_is_busy(qdb_co.state, qdb_co.self.member, qdb_unix_us());
+}
+
+static void
+announce(const QdbSleeper *next, const QdbSleepView *view, const char *why)
+{
+	if (next->phase == QDB_HOLDING)
+		refusal[0] = '\0';
+	else if (next->phase == QDB_STOPPING)
+		ereport(LOG, (errmsg("[cluster] stopping the cluster, because it is idle")));
+	else if (next->phase == QDB_ASLEEP)
+		ereport(LOG, (errmsg("[cluster] the cluster is asleep")));
+	else if (next->phase == QDB_WAKING)
+		ereport(LOG, (errmsg("[cluster] starting the cluster, because %s",
+							 next->stopped ? "a client needs it" : "its stop did not complete")));
+	else if (next->phase != QDB_AWAKE)
+		return;
+	else if (sleeper.phase < QDB_STOPPING)
+	{
+		if (why != NULL && view->active_us == sleeper.active_us)
+			strlcpy(refusal, why, sizeof(refusal));
+	}
+	else if (!view->can_wake)
+		ereport(LOG, (errmsg("[cluster] the cluster will not be started, because quantadb.wake_command is empty")));
+	else if (view->serving_epoch != 0)
+		ereport(LOG, (errmsg("[cluster] the cluster is awake")));
+	else
+		ereport(WARNING, (errmsg("[cluster] the cluster has no primary although quantadb.wake_command has succeeded"),
+						  errhint("Check the logs of its servers. The command is not run again.")));
+
+	/* Counted before the election, so that monitoring never takes that for a failover. */
+	if (sleeper.phase >= QDB_STOPPING && sleeper.phase != QDB_WAKING && next->phase != QDB_ASLEEP)
+		status.wakes++;
+}
+
+static void
+publish(const QdbSleepView *view, const char *why)
+{
+	static uint64 hold = 0;
+
+	if (qdb_sleeper_holds(&sleeper, view))
+		hold = hold != 0 ? hold : qdb_co.now_us;
+	else if (hold != 0)
+	{
+		/* The router must know the new primary when it lets its clients go. */
+		qdb_router_state_tick();
+		hold = 0;
+	}
+	status.enabled = qdb_sleep_after_ms > 0 || sleeper.phase != QDB_AWAKE || sleeper.failures > 0;
+	status.phase = sleeper.phase;
+	status.failures = sleeper.failures;
+	strlcpy(status.why_not, why != NULL && sleeper.phase < QDB_STOPPING ? why : "", sizeof(status.why_not));
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared_sleep->status = status;
+
+	/* /readiness must not fail between the end of the wake and the next heartbeat. */
+	if (view->serving_epoch != 0 && pg_atomic_read_u32(&qdb_router_hold()->asleep) != 0)
+		qdb_shared->service.primary_seen_us = qdb_co.now_us;
+	SpinLockRelease(&qdb_shared->mutex);
+	pg_atomic_write_u32(&qdb_router_hold()->watching, status.enabled);
+	pg_atomic_write_u32(&qdb_router_hold()->asleep, sleeper.phase >= QDB_STOPPING);
+	qdb_want_router_hold(hold);
+}
+
+static QdbSleepView
+collect_view(void)
+{
+	uint64		hold = pg_atomic_read_u64(&qdb_router_hold()->wanted);
+
+	return (QdbSleepView) {
+		.now_us = qdb_co.now_us,
+		.timeout_us = qdb_sleep_timeout_ms * INT64CONST(1000),
+		.can_wake = qdb_wake_command[0] != '\0',
+		.active_us = router_active_us(),
+		.idleness = QDB_NOT_IDLE,
+		.held = hold != 0 && pg_atomic_read_u64(&qdb_router_hold()->granted) == hold,
+		.members_gone = qdb_data_members_are_gone(),
+		.serving_epoch = primary_serves() ? qdb_co.state->epoch : 0,
+		.command = watch_command(),
+	};
+}
+
+void
+qdb_sleeper_tick(void)
+{
+	QdbSleepView view = collect_view();
+	const char *why = sleeper.phase < QDB_STOPPING ? why_not_asking(&view) : NULL;
+	bool		asking = why == NULL;
+	QdbSleeper	next;
+	QdbSleepAction action;
+
+	/* Until now, the router has not noted its clients. */
+	if (!status.enabled && qdb_sleep_after_ms > 0 && sleeper.phase == QDB_AWAKE)
+	{
+		sleeper.since_us = qdb_co.now_us;
+		asking = false;
+	}
+	if (asking && sleeper.phase < QDB_STOPPING)
+		view.idleness = qdb_members_idleness(&sleeper, &why);
+	next = sleeper;
+	action = qdb_advance_sleeper(&next, &view);
+	if (!store_record(&next) && action == QDB_RUN_SLEEP_COMMAND)
+	{
+		why = "the file \"" RECORD_PATH "\" could not be written";
+		next = qdb_resume_sleeper(QDB_NO_WAKE_OWED, 0, 0, qdb_co.now_us);
+		action = QDB_SLEEP_WAIT;
+	}
+	if (next.phase != sleeper.phase)
+		announce(&next, &view, why);
+	sleeper = next;
+	if (action == QDB_RUN_SLEEP_COMMAND)
+		start_command("quantadb.sleep_command", qdb_sleep_command);
+	else if (action == QDB_RUN_WAKE_COMMAND)
+		start_command("quantadb.wake_command", qdb_wake_command);
+	publish(&view, why);
+
+	/* The seals stay for as long as the router holds its own clients. */
+	if (sleeper.phase == QDB_SEALING || sleeper.phase == QDB_STOPPING || !qdb_sleeper_holds(&sleeper, &view))
+		qdb_survey_tick(&sleeper, asking && sleeper.phase != QDB_WAKING);
+}

@@ -1,0 +1,269 @@
+/*-------------------------------------------------------------------------
+ *
+ * test_sleep.c
+ *		Unit tests of the decisions to stop an idle cluster and to start it again.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "core/sleep/sleep.h"
+#include "core/wal/retain.h"
+#include "fixture.h"
+
+#define SECOND		INT64_C(1000000)
+#define TIMEOUT		(120 * SECOND)
+#define EPOCH		7
+
+static QdbSleeper sleeper;
+static QdbSleepView view;
+
+static QdbSleepAction
+step(QdbCommandState command)
+{
+	view.now_us++;
+	view.command = command;
+	return qdb_advance_sleeper(&sleeper, &view);
+}
+
+static bool
+waits_in(QdbSleepPhase phase, QdbCommandState command)
+{
+	return step(command) == QDB_SLEEP_WAIT && sleeper.phase == phase;
+}
+
+/* Takes an idle cluster up to that phase. */
+static void
+reach(QdbSleepPhase phase)
+{
+	view = (QdbSleepView) {.now_us = SECOND,.timeout_us = TIMEOUT,.can_wake = true,.held = true,.serving_epoch = EPOCH};
+	sleeper = qdb_resume_sleeper(QDB_NO_WAKE_OWED, 0, 0, view.now_us);
+	for (QdbSleepPhase next = QDB_HOLDING; next <= phase; next++)
+	{
+		view.members_gone = next >= QDB_ASLEEP;
+		view.serving_epoch = view.members_gone ? 0 : EPOCH;
+		view.active_us = next == QDB_WAKING;
+		CHECK((step(next == QDB_ASLEEP ? QDB_COMMAND_SUCCEEDED : QDB_COMMAND_NONE) == QDB_RUN_SLEEP_COMMAND) ==
+			  (next == QDB_STOPPING));
+		CHECK(sleeper.phase == next && qdb_sleeper_holds(&sleeper, &view));
+		CHECK((sleeper.record != QDB_NO_WAKE_OWED) == (next >= QDB_STOPPING));
+	}
+}
+
+static void
+stop_needs_the_hold_and_all_seals(void)
+{
+	reach(QDB_HOLDING);
+	view.held = false;
+	CHECK(waits_in(QDB_HOLDING, QDB_COMMAND_NONE));
+	reach(QDB_SEALING);
+	view.idleness = QDB_IDLE_SOON;
+	CHECK(waits_in(QDB_SEALING, QDB_COMMAND_NONE));
+	view.now_us += QDB_SEALING_US;
+	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && !qdb_sleeper_holds(&sleeper, &view));
+}
+
+static void
+anything_ends_the_preparation(void)
+{
+	for (int i = 0; i < 8; i++)
+	{
+		reach(i < 4 ? QDB_HOLDING : QDB_SEALING);
+		view.active_us += i % 4 == 0;
+		view.idleness = i % 4 == 1 ? QDB_NOT_IDLE : QDB_IDLE;
+		view.serving_epoch += i % 4 == 2;
+		view.can_wake = i % 4 != 3;
+		CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && sleeper.record == QDB_NO_WAKE_OWED);
+	}
+}
+
+static void
+request_waits_for_the_stop(void)
+{
+	reach(QDB_STOPPING);
+	view.active_us++;
+	CHECK(waits_in(QDB_STOPPING, QDB_COMMAND_RUNNING) && waits_in(QDB_STOPPING, QDB_COMMAND_SUCCEEDED));
+	view.members_gone = true;
+	view.serving_epoch = 0;
+	CHECK(waits_in(QDB_ASLEEP, QDB_COMMAND_NONE) && waits_in(QDB_WAKING, QDB_COMMAND_NONE));
+	CHECK(step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND);
+}
+
+static void
+failed_stop_is_undone(void)
+{
+	for (int late = 0; late < 2; late++)
+	{
+		reach(QDB_STOPPING);
+		view.now_us += late * TIMEOUT;
+		CHECK(waits_in(QDB_WAKING, late ? QDB_COMMAND_SUCCEEDED : QDB_COMMAND_FAILED));
+		CHECK(step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND && qdb_sleeper_holds(&sleeper, &view));
+		CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_SUCCEEDED) && sleeper.record == QDB_NO_WAKE_OWED);
+	}
+}
+
+static void
+clients_are_served_if_both_commands_fail(void)
+{
+	reach(QDB_STOPPING);
+	CHECK(waits_in(QDB_WAKING, QDB_COMMAND_FAILED) && step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND);
+	CHECK(waits_in(QDB_WAKING, QDB_COMMAND_FAILED) && !qdb_sleeper_holds(&sleeper, &view));
+	CHECK(sleeper.record == QDB_MAY_BE_STOPPED);
+	view.now_us += TIMEOUT;
+	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && sleeper.record == QDB_NO_WAKE_OWED);
+}
+
+static void
+failed_wake_is_repeated(void)
+{
+	reach(QDB_WAKING);
+	for (uint32_t i = 1; i < 100; i++)
+	{
+		CHECK(step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND && waits_in(QDB_WAKING, QDB_COMMAND_FAILED));
+		CHECK(waits_in(QDB_WAKING, QDB_COMMAND_NONE) && sleeper.failures == i && qdb_sleeper_holds(&sleeper, &view));
+		view.now_us += i == 1 ? QDB_WAKE_FIRST_RETRY_US : QDB_WAKE_LAST_RETRY_US;
+	}
+
+	/* A majority has started, and one machine stays away. */
+	view.serving_epoch = EPOCH + 1;
+	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE));
+}
+
+static void
+successful_wake_is_never_repeated(void)
+{
+	reach(QDB_WAKING);
+	CHECK(waits_in(QDB_WAKING, QDB_COMMAND_SUCCEEDED) && sleeper.record == QDB_NO_WAKE_OWED);
+	view.now_us += TIMEOUT;
+	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && sleeper.failures == 1);
+	view.active_us++;
+	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && sleeper.failures == 1);
+	view.serving_epoch = EPOCH + 1;
+	(void) step(QDB_COMMAND_NONE);
+	CHECK(sleeper.failures == 0);
+}
+
+static void
+administrator_ends_the_sleep(void)
+{
+	for (QdbSleepPhase phase = QDB_STOPPING; phase <= QDB_WAKING; phase++)
+	{
+		reach(phase);
+		view.can_wake = false;
+		view.active_us++;
+		CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && sleeper.record == QDB_NO_WAKE_OWED);
+	}
+	reach(QDB_ASLEEP);
+	view.serving_epoch = EPOCH + 1;
+	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && sleeper.record == QDB_NO_WAKE_OWED);
+
+	/* This primary has never stopped. */
+	reach(QDB_ASLEEP);
+	view.serving_epoch = EPOCH;
+	CHECK(waits_in(QDB_WAKING, QDB_COMMAND_NONE) && step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND);
+}
+
+static void
+crash_resumes_from_the_record(void)
+{
+	for (QdbSleepPhase phase = QDB_AWAKE; phase <= QDB_WAKING; phase++)
+	{
+		reach(phase);
+		sleeper = qdb_resume_sleeper(sleeper.record, sleeper.epoch, view.active_us, view.now_us);
+		CHECK(sleeper.phase == (phase < QDB_STOPPING ? QDB_AWAKE : phase == QDB_ASLEEP ? QDB_ASLEEP : QDB_WAKING));
+	}
+}
+
+static void
+only_fresh_reports_count(void)
+{
+	QdbSleepMessage good;
+	const char *why;
+
+	reach(QDB_SEALING);
+	good = (QdbSleepMessage) {true, true, sleeper.since_us, view.now_us, QDB_IDLE, SECOND};
+	CHECK(qdb_judge_sleep_report(&sleeper, &good, SECOND, view.now_us, &why) == QDB_IDLE);
+	CHECK(qdb_judge_sleep_report(&sleeper, &good, SECOND + 1, view.now_us, &why) == QDB_NOT_IDLE);
+	for (int i = 0; i < 4; i++)
+	{
+		QdbSleepMessage report = good;
+
+		report.is_report = i != 0;
+		report.seal = i != 1;
+		report.round -= i == 2;
+		CHECK(qdb_judge_sleep_report(&sleeper, &report, SECOND, view.now_us + (i == 3) * (QDB_SLEEP_REPORT_US + 1),
+									 &why) == QDB_IDLE_SOON);
+	}
+}
+
+static void
+message_survives_encoding(void)
+{
+	QdbSleepMessage message = {true, true, 1, 2, QDB_NOT_IDLE, 3, "why"};
+	QdbSleepMessage read;
+	uint8_t		buf[512];
+	uint32_t	length = sizeof(buf);
+
+	CHECK(qdb_sleep_message_encode(&message, buf, &length) && length == 33);
+	CHECK(qdb_sleep_message_decode(buf, length, &read) && read.idle_us == 3 && strcmp(read.why, "why") == 0);
+	for (uint32_t i = 0; i < length; i++)
+		CHECK(!qdb_sleep_message_decode(buf, i, &read));
+	buf[19]++;
+	CHECK(!qdb_sleep_message_decode(buf, length, &read));
+}
+
+static void
+state_keeps_the_cluster_awake(void)
+{
+	static QdbState idle = {.nmembers = 2,.members = {{.id = 1}, {.id = 2,.router = true}},.epoch = 1,.ngrants = 1,
+	.grants = {{.epoch = 1,.holder = 1,.opened = true}},.settings.auto_failover = true};
+	static QdbState state;
+
+	CHECK(qdb_why_state_is_busy(&idle, 2, SECOND) == NULL && qdb_why_state_is_busy(&idle, 3, SECOND) != NULL);
+	for (int i = 0; i < 8; i++)
+	{
+		state = idle;
+		state.grants[0].opened = i != 0;
+		state.move.target = i == 1;
+		state.settings.auto_failover = i != 2;
+		state.change_open = i == 3;
+		state.swap.active = i == 4;
+		state.links.links[5].port = i == 5;
+		state.links.tokens[5].id = i == 6;
+		state.seat_released = i == 7;
+		CHECK(qdb_why_state_is_busy(&state, 2, SECOND) != NULL);
+	}
+}
+
+static void
+only_unneeded_segments_are_superseded(void)
+{
+	CHECK(qdb_last_segment_is_superseded(100, 110, 3, 111, 16));
+	CHECK(!qdb_last_segment_is_superseded(100, 110, 2, 111, 16));
+	CHECK(!qdb_last_segment_is_superseded(100, 110, 3, 110, 16));
+	CHECK(!qdb_last_segment_is_superseded(100, 110, 3, 0, 16));
+	CHECK(!qdb_last_segment_is_superseded(90, 110, 3, 111, 16));
+}
+
+static const Test tests[] = {
+	TEST(stop_needs_the_hold_and_all_seals),
+	TEST(anything_ends_the_preparation),
+	TEST(request_waits_for_the_stop),
+	TEST(failed_stop_is_undone),
+	TEST(clients_are_served_if_both_commands_fail),
+	TEST(failed_wake_is_repeated),
+	TEST(successful_wake_is_never_repeated),
+	TEST(administrator_ends_the_sleep),
+	TEST(crash_resumes_from_the_record),
+	TEST(only_fresh_reports_count),
+	TEST(message_survives_encoding),
+	TEST(state_keeps_the_cluster_awake),
+	TEST(only_unneeded_segments_are_superseded),
+};
+
+int
+main(void)
+{
+	return run_tests(tests, (int) (sizeof(tests) / sizeof(tests[0])));
+}
