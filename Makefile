@@ -100,7 +100,7 @@ build/deps.mk: always
 endif
 endif
 
-.PHONY: always deps demo demo-shards demo-stop deb rpm dist image docs help
+.PHONY: always deps demo demo-shards demo-serverless demo-stop deb rpm dist image docs help
 
 deps:
 	@$(run_deps)
@@ -110,6 +110,9 @@ demo:
 
 demo-shards:
 	@$(with_make) bash scripts/demo.sh shards
+
+demo-serverless:
+	@$(with_make) bash scripts/demo.sh serverless
 
 demo-stop:
 	@bash scripts/demo.sh stop
@@ -136,6 +139,7 @@ help::
 	@echo "make install     install into the server that PG_CONFIG names"
 	@echo "make demo        three nodes on this machine, the primary killed under load"
 	@echo "make demo-shards three groups of three nodes with Citus, which you must have installed"
+	@echo "make demo-serverless  three nodes that stop when idle, and a session that wakes them"
 	@echo "make demo-stop   stop and remove them"
 	@echo "make deb         Debian packages for the PostgreSQL versions of this release, in build/deb"
 	@echo "make rpm         the RPM package for the server that PG_CONFIG names, in build/rpm"

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 #
-# demo.sh start|shards|stop
+# demo.sh start|shards|serverless|stop
 #	Three nodes on loopback, the primary killed under load, and the proof that no
-#	acknowledged write is gone.  "shards" runs demo_shards.sh instead.
+#	acknowledged write is gone.  "shards" and "serverless" run demo_shards.sh or demo_serverless.sh instead.
 #
 # Data is below ./demo/.  PostgreSQL does not run as root: then user postgres owns
 # it, and where that user cannot reach the checkout ./demo is a link to a folder
@@ -45,6 +45,8 @@ stop_demo() {	# folder of the checkout
 	local link=$1/demo dir data
 	[ -e "$link" ] || [ -L "$link" ] || { say "No demo cluster found."; return 0; }
 	dir=$(readlink -f "$link")
+	# The router member of the serverless demo could start the others again.
+	rm -f "$dir/servers.sh"
 	for data in "$dir"/n[0-9]; do
 		[ -f "$data/postmaster.pid" ] || continue
 		as_owner "$dir/bin/pg_ctl" -D "$data" -m immediate -w -s stop 2>/dev/null || true
@@ -84,7 +86,7 @@ Debian does not package it. Install a package from https://www.citusdata.com/dow
 https://github.com/citusdata/citus. Citus 14 needs PostgreSQL 16 to 18; PG_CONFIG=... selects the server."
 }
 
-start_demo() {	# run or run-shards
+start_demo() {	# run, run-shards or run-serverless
 	local dir
 	cd "$(dirname "$0")/.."
 	say "== Building and installing"
@@ -107,7 +109,7 @@ start_demo() {	# run or run-shards
 		fi
 	fi
 	chmod 700 "$dir"
-	install -m 644 scripts/demo.sh scripts/demo_shards.sh "$dir/"
+	install -m 644 scripts/demo.sh scripts/demo_shards.sh scripts/demo_serverless.sh "$dir/"
 	ln -s "$("$PG_CONFIG" --bindir)" "$dir/bin"
 	(
 		close_inherited_files
@@ -350,6 +352,7 @@ shards)
 	base=${QUANTADB_DEMO_PORT:-5600}	# the default ports of links begin at 9501
 	start_demo run-shards
 	;;
+serverless) start_demo run-serverless ;;
 stop) stop_demo "$(cd "$(dirname "$0")/.." && pwd)" ;;
 run) run_demo "$2" ;;
 run-shards)
@@ -357,5 +360,10 @@ run-shards)
 	. "$2/demo_shards.sh"
 	run_shards_demo "$2"
 	;;
-*) die "usage: demo.sh start|shards|stop" ;;
+run-serverless)
+	# shellcheck source=scripts/demo_serverless.sh
+	. "$2/demo_serverless.sh"
+	run_serverless_demo "$2"
+	;;
+*) die "usage: demo.sh start|shards|serverless|stop" ;;
 esac

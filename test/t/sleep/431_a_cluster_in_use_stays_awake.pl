@@ -38,9 +38,11 @@ stays_awake([ sub { $other = bless({ socket => open_socket(@{ $c->node(1) }{qw(h
 stays_awake([ sub { $c->await_routers(1); $other = QuantaSession->new($c, 1) } ], qr/is a session of another router/, [ sub { undef $other } ]);
 stays_awake([q{SELECT pg_create_physical_replication_slot('s')}], qr/replication slot "s"/, [q{SELECT pg_drop_replication_slot('s')}]);
 stays_awake([q{BEGIN; PREPARE TRANSACTION 'p'}], qr/prepared transaction 'p'/, [q{COMMIT PREPARED 'p'}]);
-stays_awake([ 'CREATE DATABASE other', sub { $other = QuantaSession->new($c, 2, database => 'other'); $other->sql('CREATE UNLOGGED TABLE u AS SELECT 1') } ],
-	qr/unlogged table public.u in database other/, [ sub { $other->sql('TRUNCATE u') } ]);
-stays_awake([q{CREATE UNLOGGED SEQUENCE q; SELECT setval('q', 5)}], qr/unlogged sequence public.q/, ['DROP SEQUENCE q']);
+
+# A session that has used an unlogged relation cannot move, so these sessions end at once.
+sub in_template { my ($sql) = @_; return sub { QuantaSession->new($c, 2, database => 'template1')->sql($sql) } }
+stays_awake([ in_template('CREATE UNLOGGED TABLE u AS SELECT 1') ], qr/unlogged table public.u in database template1/, [ in_template('TRUNCATE u') ]);
+stays_awake([ in_template(q{CREATE UNLOGGED SEQUENCE q; SELECT setval('q', 5)}) ], qr/unlogged sequence public.q/, [ in_template('DROP SEQUENCE q') ]);
 stays_awake([ q{CREATE SUBSCRIPTION s CONNECTION 'host=/nonexistent' PUBLICATION p WITH (connect = false)}, 'ALTER SUBSCRIPTION s ENABLE' ],
 	qr/enabled subscription s/, ['ALTER SUBSCRIPTION s DISABLE']);
 stays_awake(['SELECT quantadb_pause()'], qr/failover is paused/, ['SELECT quantadb_resume()']);
@@ -55,5 +57,5 @@ stays_awake([ q{ALTER SYSTEM SET quantadb.backup_command = 'until [ -e finish ];
 is($c->calls('sleep'), 0, 'the cluster has not been stopped');
 $keeper->sql('COMMIT');
 $c->await_sleep;
-is($other->sql('SELECT count(*) FROM u'), 0, 'without them it sleeps and wakes');
+is($session->sql('SELECT count(*) FROM archived'), 0, 'without them it sleeps and wakes');
 done_testing();
