@@ -17,12 +17,6 @@
 #include "http/http.h"
 #include "sleep/sleep.h"
 
-int			qdb_sleep_after_ms = 0;
-int			qdb_sleep_timeout_ms = 120000;
-char	   *qdb_sleep_command = NULL;
-char	   *qdb_wake_command = NULL;
-QdbSharedSleep *qdb_shared_sleep = NULL;
-
 static void
 define_settings(void)
 {

@@ -30,6 +30,8 @@
 
 extern PGDLLEXPORT void qdb_inspect_main(Datum arg);
 
+QdbSharedSleep *qdb_shared_sleep = NULL;
+
 static const char query[] =
 "SELECT format('it has the prepared transaction %L', gid) FROM pg_prepared_xacts "
 "UNION ALL SELECT format('it has the enabled subscription %I', subname) FROM pg_subscription WHERE subenabled "
