@@ -75,7 +75,7 @@ sub sleep_and_wake
 	wait_for('all pods to be gone', sub { !$db->pods });
 	upgrade($db, replicas => undef, sleep => { after => '0s' });
 	$db->settle;
-	is($db->sql($db->primary, 'SELECT sum(n) FROM written'), 3, 'a sleeping release can be stopped, and started again');
+	is(wait_for('the rows', sub { $db->sql($db->primary, 'SELECT sum(n) FROM written') }), 3, 'a sleeping release can be stopped, and started again');
 	return;
 }
 
