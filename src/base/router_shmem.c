@@ -11,6 +11,8 @@
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 
+#include "base/router_pool.h"
+
 #define READ_ATTEMPTS	100
 
 typedef struct RouterSlot
@@ -56,6 +58,7 @@ qdb_make_router_shmem(void)
 	own = &shmem->slots[QDB_MAIN_ROUTER];
 	pg_atomic_init_u32(&shmem->change_count, 1);
 	pg_atomic_init_u32(&shmem->grace_ended, 0);
+	qdb_make_pool_shmem();
 	pg_atomic_init_u32(&shmem->hold.watching, 0);
 	pg_atomic_init_u64(&shmem->hold.wanted, 0);
 	pg_atomic_init_u32(&shmem->hold.asleep, 0);

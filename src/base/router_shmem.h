@@ -55,6 +55,12 @@ typedef enum QdbRouterCount
 	QDB_ROUTER_LISTENS,			/* 0 or 1 */
 	QDB_ROUTER_REPLAYED,
 	QDB_ROUTER_REPLAY_FAILED,
+	QDB_ROUTER_RELEASED,		/* currently without a backend */
+	QDB_ROUTER_PINNED,			/* currently unable to give theirs up */
+	QDB_ROUTER_QUEUED,			/* currently waiting for room in a pool */
+	QDB_ROUTER_REATTACHED,
+	QDB_ROUTER_QUEUE_US,
+	QDB_ROUTER_REBALANCED,
 	QDB_ROUTER_NCOUNTS
 } QdbRouterCount;
 

@@ -15,6 +15,7 @@
 #include "access/xlog.h"
 
 #include "base/feature.h"
+#include "base/router_pool.h"
 #include "base/router_shmem.h"
 
 static void
@@ -423,6 +424,33 @@ put_router(StringInfo out)
 }
 
 static void
+put_pool(StringInfo out, const QdbState *state)
+{
+	bool		runs = qdb_router_pid() != 0;
+
+	put_one(out, "router_released_clients", "gauge", "Router clients whose backend has been released.",
+			runs ? routed(QDB_ROUTER_RELEASED) : 0);
+	put_one(out, "router_pinned_clients", "gauge", "Router clients whose session state ties them to their backend.",
+			runs ? routed(QDB_ROUTER_PINNED) : 0);
+	put_one(out, "router_queued_clients", "gauge", "Router clients waiting for room in the pool.",
+			runs ? routed(QDB_ROUTER_QUEUED) : 0);
+	put_one(out, "router_reattached_total", "counter", "Backends that the router started for released sessions.",
+			routed(QDB_ROUTER_REATTACHED));
+	put_one(out, "router_queue_seconds_total", "counter", "Time that router clients have waited for room in the pool.",
+			routed(QDB_ROUTER_QUEUE_US) / 1e6);
+	put_one(out, "router_rebalanced_total", "counter", "Read-only sessions that the router moved to spread the load.",
+			routed(QDB_ROUTER_REBALANCED));
+	put_family(out, "router_sessions", "gauge", "Sessions of this node's router that have a backend on each node.");
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		const QdbMember *member = &state->members[i];
+
+		if (!member->witness)
+			put_sample(out, "router_sessions", "node", member->name, runs ? qdb_node_sessions(member->id) : 0);
+	}
+}
+
+static void
 put_links(StringInfo out, const QdbState *state)
 {
 	QdbLinkStatus *links = palloc(QDB_MAX_LINKS * sizeof(QdbLinkStatus));
@@ -468,6 +496,7 @@ qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 	put_disk(out);
 	put_slots(out);
 	put_router(out);
+	put_pool(out, status->state);
 	put_links(out, status->state);
 	put_webhooks(out, status);
 	qdb_call_features(put_metrics, out, status);

@@ -60,6 +60,7 @@ extern void qdb_end_reads(void);
  * invalid.
  */
 extern bool qdb_wait_for_replay(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us);
+extern bool qdb_wait_to_read(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us);
 
 /* sequences.c */
 extern void qdb_note_nextval(void);

@@ -96,7 +96,7 @@ void
 qdb_wait_for_session(XLogRecPtr lsn, TransactionId xmin)
 {
 	if (lsn == InvalidXLogRecPtr ||
-		qdb_wait_for_replay(lsn, xmin, qdb_read_timeout_ms == 0 ? -1 : qdb_read_timeout_ms * INT64CONST(1000)))
+		qdb_wait_to_read(lsn, xmin, qdb_read_timeout_ms == 0 ? -1 : qdb_read_timeout_ms * INT64CONST(1000)))
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -147,9 +147,10 @@ qdb_check_lag(QdbGate gate, const PlannedStmt *plan)
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("this replica is too far behind the primary to serve reads"),
-			 errdetail("Replay is " INT64_FORMAT " bytes and " INT64_FORMAT " ms behind; quantadb.max_replica_lag is %s.",
+			 errdetail("Replay is " INT64_FORMAT " bytes and " INT64_FORMAT " ms behind; quantadb.max_replica_lag is %s, and quantadb.max_read_lag is %s.",
 					   lag_bytes, lag_us < 0 ? -1 : lag_us / 1000,
-					   GetConfigOption("quantadb.max_replica_lag", false, false)),
+					   GetConfigOption("quantadb.max_replica_lag", false, false),
+					   GetConfigOption("quantadb.max_read_lag", false, false)),
 			 errhint("Read from another node. %s", qdb_primary_hint())));
 }
 

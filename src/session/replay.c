@@ -32,10 +32,12 @@
 
 #include "session/hooks.h"
 #include "base/base.h"
+#include "base/router_pool.h"
 #include "server/wait_event.h"
 
 #define MIN_POLL_MS		1
 #define MAX_POLL_MS		10
+#define STALLED_US		INT64CONST(1000000)
 
 /* Replay is seen to wait for snapshots so often in a row before one is taken for the cause. */
 #define SEEN_WAITING	3
@@ -152,4 +154,18 @@ qdb_wait_for_replay(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us)
 		ResetLatch(MyLatch);
 		poll_ms = Min(poll_ms * 2, MAX_POLL_MS);
 	}
+}
+
+/* The same for a session or strict read, which a router can take to another server instead. */
+bool
+qdb_wait_to_read(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us)
+{
+	int64		first_us = timeout_us < 0 ? STALLED_US : Min(timeout_us, STALLED_US);
+
+	if (qdb_read_elsewhere == NULL)
+		return qdb_wait_for_replay(lsn, xmin, timeout_us);
+	if (qdb_wait_for_replay(lsn, xmin, first_us))
+		return true;
+	qdb_read_elsewhere();
+	return qdb_wait_for_replay(lsn, xmin, timeout_us < 0 ? -1 : timeout_us - first_us);
 }

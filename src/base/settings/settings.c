@@ -34,6 +34,9 @@ int			qdb_router_port = 9432;
 int			qdb_router_replica_port = 0;
 int			qdb_router_linger_ms = 120000;
 int			qdb_router_max_connections = 5000;
+int			qdb_router_pool_size = 0;
+int			qdb_router_release_after_ms = 0;
+bool		qdb_router_rebalance = true;
 int			qdb_router_timeout_ms = 30000;
 bool		qdb_router_resend = true;
 bool		qdb_router_replay = true;
@@ -58,6 +61,7 @@ int			qdb_read_consistency = QDB_READ_EVENTUAL;
 char	   *qdb_min_lsn = NULL;
 int			qdb_read_timeout_ms = 10000;
 static char *max_replica_lag = NULL;
+static char *max_read_lag = NULL;
 int64		qdb_max_lag_bytes = -1;
 int64		qdb_max_lag_us = -1;
 char	   *qdb_peers = NULL;
@@ -242,13 +246,34 @@ check_max_replica_lag(char **newval, void **extra, GucSource source)
 	return true;
 }
 
+static ReplicaLag replica_lag = {-1, -1};
+static ReplicaLag read_lag = {-1, -1};
+
+static int64
+tighter(int64 a, int64 b)
+{
+	return a < 0 ? b : b < 0 ? a : Min(a, b);
+}
+
+static void
+combine_lags(void)
+{
+	qdb_max_lag_bytes = tighter(replica_lag.bytes, read_lag.bytes);
+	qdb_max_lag_us = tighter(replica_lag.us, read_lag.us);
+}
+
 static void
 assign_max_replica_lag(const char *newval, void *extra)
 {
-	const ReplicaLag *lag = extra;
+	replica_lag = *(const ReplicaLag *) extra;
+	combine_lags();
+}
 
-	qdb_max_lag_bytes = lag->bytes;
-	qdb_max_lag_us = lag->us;
+static void
+assign_max_read_lag(const char *newval, void *extra)
+{
+	read_lag = *(const ReplicaLag *) extra;
+	combine_lags();
 }
 
 /* An empty value in the configuration file outranks a default, hence the second try. */
@@ -357,6 +382,17 @@ define_router_settings(void)
 							&qdb_router_linger_ms, 120000, 0, INT_MAX, PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 	DefineCustomIntVariable("quantadb.router_max_connections", "Sets the maximum number of client connections to this node's router.", NULL,
 							&qdb_router_max_connections, 5000, 1, 100000, PGC_SIGHUP, 0, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.router_pool_size",
+							"Sets the maximum number of backends that this node's router keeps on one server.",
+							"0 means no limit.",
+							&qdb_router_pool_size, 0, 0, 100000, PGC_SIGHUP, 0, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.router_release_after",
+							"Sets the idle time after which the router releases the backend of a session.",
+							"0 releases backends only when the pool is full.",
+							&qdb_router_release_after_ms, 0, 0, INT_MAX, PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
+	DefineCustomBoolVariable("quantadb.router_rebalance",
+							 "Allows the router to spread open read-only sessions over the replicas.", NULL,
+							 &qdb_router_rebalance, true, PGC_SIGHUP, 0, NULL, NULL, NULL);
 	DefineCustomIntVariable("quantadb.router_timeout", "Sets the maximum time that the router holds a statement while no server is available.", NULL,
 							&qdb_router_timeout_ms, 30000, 100, INT_MAX, PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 	DefineCustomBoolVariable("quantadb.router_resend", "Allows the router to resend a statement after a server failure, if that is safe.",
@@ -474,6 +510,10 @@ qdb_define_settings(void)
 							   "Sets the replication lag, as a size or a duration, above which a replica refuses reads.",
 							   NULL, &max_replica_lag, "off", PGC_SUSET, 0,
 							   check_max_replica_lag, assign_max_replica_lag, NULL);
+	DefineCustomStringVariable("quantadb.max_read_lag",
+							   "Sets a limit for this session that applies in addition to quantadb.max_replica_lag.",
+							   NULL, &max_read_lag, "off", PGC_USERSET, 0,
+							   check_max_replica_lag, assign_max_read_lag, NULL);
 	qdb_check_typed_settings();
 	MarkGUCPrefixReserved("quantadb");
 	check_company_files();

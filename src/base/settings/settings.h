@@ -26,6 +26,9 @@ extern int	qdb_router_port;	/* 0: no router */
 extern int	qdb_router_replica_port;	/* 0 if there is none */
 extern int	qdb_router_linger_ms;
 extern int	qdb_router_max_connections;
+extern int	qdb_router_pool_size;	/* 0 if there is no limit */
+extern int	qdb_router_release_after_ms;	/* 0 if disabled */
+extern bool qdb_router_rebalance;
 extern int	qdb_router_timeout_ms;
 extern bool qdb_router_resend;	/* per session */
 extern bool qdb_router_replay;	/* per session */
@@ -62,7 +65,7 @@ extern bool qdb_development_plaintext;
 extern int	qdb_read_consistency;	/* QdbReadConsistency, per session */
 extern char *qdb_min_lsn;
 extern int	qdb_read_timeout_ms;	/* 0: none */
-extern int64 qdb_max_lag_bytes; /* of quantadb.max_replica_lag; -1 off */
+extern int64 qdb_max_lag_bytes; /* of max_replica_lag and max_read_lag; -1 off */
 extern int64 qdb_max_lag_us;
 
 /*

@@ -149,6 +149,21 @@ walk_announcement(QdbWalker *w, QdbAnnouncement *announcement)
 	w->bad |= announcement->own > QDB_REPLAY_WRITES;
 }
 
+static void
+walk_parting(QdbWalker *w, QdbParting *parting)
+{
+	qdb_walk_bool(w, &parting->stays);
+	qdb_walk_bool(w, &parting->unfit);
+	qdb_walk_bool(w, &parting->lags);
+	qdb_walk_u32(w, &parting->session_user);
+	qdb_walk_u32(w, &parting->role);
+	qdb_walk_u32(w, &parting->idle_timeout_ms);
+	qdb_walk_text(w, parting->application_name, sizeof(parting->application_name));
+	qdb_walk_u64(w, &parting->epoch);
+	qdb_walk_u32(w, &parting->last_sequence);
+	walk_sized(w, &parting->sequences);
+}
+
 static bool
 is_signature(QdbBytes bytes)
 {
@@ -230,6 +245,12 @@ walk_note(QdbWalker *w, void *fields)
 			qdb_walk_u8(w, &note->carry.pins);
 			walk_sized(w, &note->carry.channels);
 			walk_sized(w, &note->carry.locks);
+			break;
+		case QDB_NOTE_DATABASE:
+			qdb_walk_u32(w, &note->database);
+			break;
+		case QDB_NOTE_PARTING:
+			walk_parting(w, &note->parting);
 			break;
 		default:
 			w->bad = true;

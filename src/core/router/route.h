@@ -11,7 +11,8 @@
  *
  * Members are upgraded one at a time, so either end may support only version 1 of the notes.  Version
  * 2 is negotiated with ALPN during the TLS handshake.  It adds new kinds of notes, and appends fields
- * to existing ones.
+ * to existing ones.  A router that knows version 3 appends QDB_ROUTE_VERSION3 to the client's parameters
+ * in HELLO, as a name without a value, which older backends ignore.  The backend accepts it by sending DATABASE.
  *
  *-------------------------------------------------------------------------
  */
@@ -22,6 +23,7 @@
 
 #define QDB_ROUTE_OPTION		"_pq_.quantadb_router_1"
 #define QDB_ROUTE_ALPN			"\021quantadb-router-2"
+#define QDB_ROUTE_VERSION3		"quantadb-router-3"
 
 /*
  * The router of a cluster link sends QDB_TOKEN_OFFER, the token's ID and the ID of the expected cluster.
@@ -188,6 +190,22 @@ typedef struct QdbAnnouncement
 								 * is one of those, or 0 */
 } QdbAnnouncement;
 
+/* What an idle backend knows in addition to the state that it reports after each request. */
+typedef struct QdbParting
+{
+	bool		stays;			/* a new backend would not be equivalent */
+	bool		unfit;			/* this backend is not equivalent to the
+								 * previous one, or would refuse reads */
+	bool		lags;			/* this is a replica, and it is not current */
+	uint32_t	session_user;	/* OIDs */
+	uint32_t	role;
+	uint32_t	idle_timeout_ms;	/* idle_session_timeout */
+	char		application_name[QDB_NAME_SIZE];
+	uint64_t	epoch;			/* in which the sequence values were cached */
+	uint32_t	last_sequence;	/* OID of that of lastval(), or 0 */
+	QdbBytes	sequences;		/* packed by server/sequences.c */
+} QdbParting;
+
 typedef enum QdbNoteKind
 {
 	/* from the router */
@@ -216,8 +234,14 @@ typedef enum QdbNoteKind
 	QDB_NOTE_CARRY = 20,		/* from the backend: before LEAVE in a
 								 * switchover; from the router: the same note,
 								 * before RESTORE */
-	QDB_NOTE_ANNOUNCE			/* from the router: before HELLO; a backend of
+	QDB_NOTE_ANNOUNCE,			/* from the router: before HELLO; a backend of
 								 * release 0.3.0 exits without a message */
+
+	/* version 3 */
+	QDB_NOTE_DATABASE,			/* from the backend: before WELCOME */
+	QDB_NOTE_PARTING			/* from the backend: in response to a lone
+								 * Sync; from the router: the same note, before
+								 * RESTORE */
 } QdbNoteKind;
 
 typedef struct QdbNote
@@ -267,6 +291,8 @@ typedef struct QdbNote
 		QdbCommitEnd seen;
 		QdbTranscriptNote transcript;
 		QdbAnnouncement announcement;
+		uint32_t	database;	/* OID */
+		QdbParting	parting;
 		bool		replayed;	/* if false, the backend exits */
 		struct
 		{

@@ -28,6 +28,8 @@
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
 
+#include "base/router_pool.h"
+
 const QdbDistributed *qdb_distributed = NULL;
 
 static ClientAuthentication_hook_type next_authentication;
@@ -365,6 +367,8 @@ authenticated(Port *port, int status)
 	qdb_watch_seed();
 	if (qdb_route_hello->version2)
 		qdb_watch_signatures();
+	if (qdb_route_hello->epoch == 0)
+		qdb_read_elsewhere = qdb_leave_stalled_replica;
 	if (qdb_route_hello->resumes)
 		qdb_save_server_defaults();
 	sigaction(SIGQUIT, NULL, &next_quit);

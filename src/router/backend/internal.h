@@ -69,7 +69,16 @@ extern bool qdb_has_unsent_settings(void);
 extern void qdb_put_state_in_receipt(StringInfo answer);
 extern void qdb_report_session_state(bool idle);
 
+/* ---- parting.c ---- */
+extern bool qdb_router_has_version3;
+extern bool qdb_has_lost_statement; /* one could not be prepared again */
+
+extern void qdb_report_parting(void);
+extern void qdb_restore_parting(const QdbParting *parting);
+extern void qdb_leave_stalled_replica(void);
+
 /* ---- pins.c ---- */
+extern bool qdb_has_pins(void);
 extern void qdb_watch_seed(void);
 extern void qdb_pin_before_commit(void);
 extern void qdb_pin_query(const QueryDesc *query);
@@ -155,6 +164,7 @@ extern int	qdb_find_moved_session(pid_t client_pid, pid_t *backend);
 extern void qdb_end_former_backend(uint64 link);
 extern void qdb_become_busy(void);
 extern bool qdb_is_busy(void);
+extern bool qdb_is_repeatable(void);
 extern void qdb_become_idle(void);
 extern void qdb_wait_at_most(long ms);
 extern void qdb_publish_pins(uint16 pins);

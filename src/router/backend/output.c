@@ -61,6 +61,7 @@ static const PQcommMethods *server_methods;
 static Phase phase = PHASE_STARTUP;
 static QdbNote restore_note;	/* the RESTORE note */
 static QdbNote carry_note;		/* kind is 0 if there is none */
+static QdbNote parting_note;	/* likewise */
 static bool replicating = false;	/* a walsender has completed its login */
 
 /* The open transaction block is a placeholder for one that was lost with the previous backend. */
@@ -80,8 +81,9 @@ qdb_discard_output(void)
 	phase = PHASE_LEFT;
 }
 
+/* "kinds" is a bitmap. */
 static void
-receive_either_note(char type, QdbNoteKind kind, QdbNoteKind other, QdbNote *note)
+receive_any_note(char type, uint32 kinds, QdbNote *note)
 {
 	StringInfoData body;
 
@@ -89,7 +91,7 @@ receive_either_note(char type, QdbNoteKind kind, QdbNoteKind other, QdbNote *not
 	pq_startmsgread();
 	if (pq_getbyte() != type || pq_getmessage(&body, 2 * QDB_NOTE_MAX_BYTES) != 0)
 		proc_exit(0);			/* the router has abandoned this link */
-	if (!qdb_note_decode((uint8 *) body.data, body.len, note) || (note->kind != kind && note->kind != other))
+	if (!qdb_note_decode((uint8 *) body.data, body.len, note) || (kinds & 1U << note->kind) == 0)
 		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
 }
 
@@ -97,7 +99,7 @@ receive_either_note(char type, QdbNoteKind kind, QdbNoteKind other, QdbNote *not
 void
 qdb_receive_note(QdbNoteKind kind, QdbNote *note)
 {
-	receive_either_note(QDB_NOTE, kind, kind, note);
+	receive_any_note(QDB_NOTE, 1U << kind, note);
 }
 
 /* Returns false if the next message is not an ANNOUNCE note. */
@@ -110,20 +112,20 @@ qdb_receive_announcement(QdbNote *note)
 	announces = pq_peekbyte() == QDB_EARLY_NOTE;
 	pq_endmsgread();
 	if (announces)
-		receive_either_note(QDB_EARLY_NOTE, QDB_NOTE_ANNOUNCE, QDB_NOTE_ANNOUNCE, note);
+		receive_any_note(QDB_EARLY_NOTE, 1U << QDB_NOTE_ANNOUNCE, note);
 	return announces;
 }
 
-/* A CARRY note may precede RESTORE.  It is used after the current transaction has ended. */
+/* A CARRY or PARTING note may precede RESTORE.  The former is used after the current transaction has ended. */
 static void
 receive_restore_note(void)
 {
 	MemoryContext context = MemoryContextSwitchTo(MessageContext);
 
-	receive_either_note(QDB_NOTE, QDB_NOTE_RESTORE, QDB_NOTE_CARRY, &restore_note);
-	if (restore_note.kind == QDB_NOTE_CARRY)
+	receive_any_note(QDB_NOTE, 1U << QDB_NOTE_RESTORE | 1U << QDB_NOTE_CARRY | 1U << QDB_NOTE_PARTING, &restore_note);
+	if (restore_note.kind != QDB_NOTE_RESTORE)
 	{
-		carry_note = restore_note;
+		*(restore_note.kind == QDB_NOTE_CARRY ? &carry_note : &parting_note) = restore_note;
 		qdb_receive_note(QDB_NOTE_RESTORE, &restore_note);
 	}
 	MemoryContextSwitchTo(context);
@@ -193,8 +195,11 @@ send_welcome(void)
 {
 	const QdbRouteHello *hello = qdb_route_hello;
 	QdbNote		note = {.kind = QDB_NOTE_WELCOME};
+	QdbNote		database = {.kind = QDB_NOTE_DATABASE,.database = MyDatabaseId};
 
 	qdb_register_routed_session();
+	if (qdb_router_has_version3)
+		qdb_put_note(NULL, &database);
 	if (hello->epoch != 0)
 		note.welcome.position = GetFlushRecPtr(NULL);
 	if (!hello->resumes)
@@ -225,6 +230,8 @@ send_welcome(void)
 	 */
 	if (!qdb_unpack_settings(restore_note.restore.settings))
 		restore_note.restore.report = true;
+	if (parting_note.kind == QDB_NOTE_PARTING)
+		qdb_restore_parting(&parting_note.parting);
 	CommitTransactionCommand();
 	if (carry_note.kind == QDB_NOTE_CARRY)
 		qdb_restore_carried(&carry_note);
@@ -301,6 +308,8 @@ end_request(char status)
 		continue_move(status);
 		return false;
 	}
+	if (idle && phase == PHASE_SERVING)
+		qdb_report_parting();
 	qdb_distributed->after_request(status);
 	qdb_report_session_state(idle);
 	qdb_report_transcript(status);
@@ -373,6 +382,7 @@ put_error(const char *body, size_t length)
 	 * A statement that can no longer be prepared is reported as missing when
 	 * the client uses it.
 	 */
+	qdb_has_lost_statement |= phase == PHASE_RESTORING;
 	if (phase == PHASE_RESTORING)
 		return 0;
 	qdb_digest_answer(QDB_MSG_ERROR, body, length);

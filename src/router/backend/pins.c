@@ -57,6 +57,13 @@ qdb_set_pin(uint16 pin, bool holds)
 	pins = holds ? pins | pin : pins & ~pin;
 }
 
+/* Includes those that the current request has set. */
+bool
+qdb_has_pins(void)
+{
+	return ((pins | sent_pins) & ~QDB_PIN_DISTRIBUTED) != 0;
+}
+
 void
 qdb_recheck_pins(void)
 {

@@ -256,8 +256,8 @@ drain_stage(void)
 }
 
 /* Could the router resend or replay the current work on another server? */
-static bool
-is_repeatable(void)
+bool
+qdb_is_repeatable(void)
 {
 	return (own->pins == 0 || qdb_session_is_carried()) && qdb_router_resend && !qdb_request_has_receipt() &&
 		(qdb_transaction_is_replayable() || !IsTransactionBlock());
@@ -280,7 +280,7 @@ qdb_become_busy(void)
 	{
 		if (was_idle)
 			own->drain_number = sessions->drain_number;
-		own->activity = is_repeatable() ? QDB_ACTIVITY_REPEATABLE : QDB_ACTIVITY_UNREPEATABLE;
+		own->activity = qdb_is_repeatable() ? QDB_ACTIVITY_REPEATABLE : QDB_ACTIVITY_UNREPEATABLE;
 		if (!was_idle)
 			return;
 		pg_memory_barrier();

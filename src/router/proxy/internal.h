@@ -11,9 +11,12 @@
 #include "base/base.h"
 
 #include "lib/ilist.h"
+#include "lib/pairingheap.h"
 #include "nodes/pg_list.h"
 
 #include "base/router_shmem.h"
+#include "core/router/balance.h"
+#include "core/router/pool.h"
 #include "core/router/request.h"
 #include "router/proxy/socket.h"
 
@@ -64,6 +67,12 @@ typedef struct QdbLink
 	uint64		requests_done;	/* number of completed requests */
 	uint64		position;
 	bool		version2;		/* the backend supports version 2 notes */
+	bool		version3;
+	bool		asked;			/* the next ReadyForQuery answers our own Sync;
+								 * see parting.c */
+	bool		suspect;		/* the next tick must check its server */
+	bool		refused;		/* the server rejected this session for good */
+	uint32		database;		/* OID; known only with version 3 */
 	bool		announced;		/* ANNOUNCE was sent, and WELCOME has not come */
 	bool		queued;			/* ANNOUNCE has placed the request in the
 								 * queue */
@@ -112,6 +121,78 @@ typedef struct QdbCarry
 	QdbBuffer	note;
 } QdbCarry;
 
+/* The classes of sessions that roster.c counts.  A session can be in several. */
+typedef enum QdbClass
+{
+	QDB_CLASS_WATCHED,			/* each tick checks it */
+	QDB_CLASS_PENDING,			/* has not logged in */
+	QDB_CLASS_SERVED,
+	QDB_CLASS_WAITING,
+	QDB_CLASS_MOVING,			/* has logged in, and its link is not yet up */
+	QDB_CLASS_DISPLACED,		/* has lost its primary, and has no new link */
+	QDB_CLASS_RELEASED,
+	QDB_CLASS_PINNED,
+	QDB_CLASS_REBALANCING,
+
+	/* These are also counted for the session's server. */
+	QDB_CLASS_LINKED,
+	QDB_CLASS_READER,			/* read-only, and linked or queued */
+	QDB_CLASS_PARTING,			/* is about to be released */
+	QDB_CLASS_QUEUED,
+	QDB_CLASS_IDLE,				/* could be asked to give up its backend */
+	QDB_CLASS_IDLE_READER,		/* could be rebalanced */
+	QDB_NCLASSES
+} QdbClass;
+
+/* This router's sessions on one member.  The lists are in order of arrival. */
+typedef struct QdbServer
+{
+	uint64		member;
+	uint32		counts[QDB_NCLASSES];
+	dlist_head	queue;
+	dlist_head	idle;
+	dlist_head	idle_readers;
+	int64		replica_since_us;	/* 0 if it is not a replica */
+	int64		shunned_until_us;
+} QdbServer;
+
+/* Where roster.c has filed a session. */
+typedef struct QdbFiling
+{
+	uint32		classes;		/* bitmap */
+	QdbServer  *server;			/* NULL unless it is linked or queued */
+	dlist_node	watched;
+	dlist_node	pending;
+	dlist_node	queue;
+	dlist_node	idle;
+	dlist_node	idle_reader;
+	int64		idle_us;		/* when it entered the idle list */
+	pairingheap_node alarm;
+	int64		alarm_us;		/* 0 if it is not in the heap */
+} QdbFiling;
+
+typedef enum QdbPurpose
+{
+	QDB_PURPOSE_NONE,
+	QDB_PURPOSE_RELEASE,
+	QDB_PURPOSE_REBALANCE
+} QdbPurpose;
+
+/* The state of a session that gives up a backend which still works. */
+typedef struct QdbDeparture
+{
+	QdbPurpose	purpose;		/* if set, the client's input is not read */
+	bool		cancelled;		/* a cancel request has come for that input */
+	int64		deadline_us;
+	QdbBuffer	note;			/* PARTING, as the backend sent it */
+	int64		stays_until_us; /* it is not asked again before */
+	int64		settled_until_us;	/* it is not rebalanced before */
+	int64		expires_us;		/* by idle_session_timeout, or 0 */
+	int64		released;		/* ID in base/router_pool.h, or 0 */
+	uint64		target;			/* the member to which it is rebalanced */
+	QdbLink    *parked;			/* its link, while it tries another one */
+} QdbDeparture;
+
 typedef struct QdbForwardedCancel QdbForwardedCancel;
 
 typedef struct QdbSession
@@ -135,6 +216,7 @@ typedef struct QdbSession
 
 	/* State for the next backend. */
 	QdbTicket	ticket;
+	uint32		database;		/* OID; 0 if no backend has reported it */
 	QdbBuffer	settings;
 	QdbStatements statements;
 	QdbTranscript transcript;
@@ -167,6 +249,14 @@ typedef struct QdbSession
 	uint32		tries;
 	uint32		avoided;		/* bitmap of member indexes to skip */
 	char	   *last_failure;	/* why the last attempt failed, or NULL */
+	uint32		leaves;			/* servers that have given up this request */
+
+	QdbFiling	filing;
+	QdbDeparture departure;
+	int64		idle_since_us;	/* when its last request ended */
+	QdbServer  *queued_on;		/* NULL unless it waits for room in a pool */
+	int64		queued_us;
+	bool		admitted;		/* it has had its turn in a queue */
 } QdbSession;
 
 /* ---- session.c ---- */
@@ -186,6 +276,53 @@ extern void qdb_end_session(QdbSession *session);
 extern void qdb_refuse_session(QdbSession *session, const char *sqlstate,
 							   const char *message, const char *detail, const char *hint);
 extern void qdb_free_session(QdbSession *session);
+
+/* ---- roster.c ---- */
+extern dlist_head qdb_watched_sessions;
+extern dlist_head qdb_pending_sessions;
+extern uint32 qdb_class_counts[QDB_NCLASSES];
+extern List *qdb_servers;
+
+/* Must be called after a session has changed. */
+extern void qdb_file_session(QdbSession *session);
+extern void qdb_unfile_session(QdbSession *session);
+extern QdbServer *qdb_server_of(uint64 member);
+extern void qdb_review_sessions(void);
+extern void qdb_publish_counts(void);
+
+/* ---- pool.c ---- */
+extern QdbPool qdb_pool_of(const QdbServer *server);
+
+/* Returns false if the session has been queued instead. */
+extern bool qdb_enter_pool(QdbSession *session, uint64 member);
+extern void qdb_leave_pool_queue(QdbSession *session);
+
+/* Returns true while sessions are queued. */
+extern bool qdb_drive_pools(void);
+extern void qdb_release_backend(QdbSession *session, const QdbParting *parting);
+
+/* Returns false if an administrator has terminated the session, which has then ended. */
+extern bool qdb_end_release(QdbSession *session);
+extern void qdb_end_terminated_sessions(void);
+
+/* ---- parting.c ---- */
+extern void qdb_ask_backend(QdbSession *session);
+extern void qdb_begin_parting(QdbSession *session, QdbPurpose purpose);
+extern void qdb_take_parting_note(QdbSession *session, const QdbParting *parting, QdbBytes body);
+extern void qdb_drive_parting(QdbSession *session);
+extern void qdb_stop_parting(QdbSession *session);
+extern void qdb_send_parting(QdbSession *session);
+extern void qdb_quit_backend(QdbSocket *socket);
+
+/* ---- rebalance.c ---- */
+
+/* Returns an index in the member list, or -1 if the session is to read on the primary. */
+extern int	qdb_pick_replica(QdbSession *session);
+extern void qdb_shun_server(uint64 member);
+extern void qdb_rebalance_sessions(void);
+extern void qdb_try_other_replica(QdbSession *session);
+extern void qdb_drive_rebalance(QdbSession *session);
+extern void qdb_return_to_parked_link(QdbSession *session);
 
 /* ---- startup.c ---- */
 extern void qdb_cancel_by_key(QdbSession *canceler, QdbBytes key, bool may_forward);
@@ -233,6 +370,8 @@ extern void qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes
 extern void qdb_cancel_held_request(QdbSession *session);
 extern void qdb_abandon_carry(QdbSession *session);
 extern void qdb_give_up_waiting(QdbSession *session);
+extern void qdb_give_up_queue(QdbSession *session);
+extern bool qdb_check_database(QdbSession *session);
 extern void qdb_refuse_move(QdbSession *session, QdbBytes error);
 
 /* ---- distributed.c ---- */

@@ -58,6 +58,7 @@ qdb_close_link(QdbSession *session)
 	qdb_socket_close(&link->socket);
 	link->stage = QDB_LINK_NONE;
 	link->probes = 0;
+	link->asked = link->version3 = false;
 	link->deadline_us = qdb_router_now_us + Min(RETRY_US * session->tries, MAX_RETRY_US);
 }
 
@@ -72,6 +73,8 @@ fail_link(QdbSession *session, const char *why)
 		address_index[slot] = session->link.address_index + 1;
 	qdb_distrust_pass(&session->link);
 	session->tries += !session->link.probes && !outdated_pass;
+	if (session->read_only && !outdated_pass)
+		qdb_shun_server(session->link.member);
 	set_last_failure(session, why);
 	qdb_close_link(session);
 	if (outdated_pass && slot >= 0)
@@ -110,33 +113,13 @@ qdb_probe_server(QdbSession *session)
 	start_connect(session);
 }
 
-/*
- * Chooses replicas round-robin.  Returns -1 if none is suitable, and the session then reads on the
- * primary.
- */
-static int
-choose_replica(QdbSession *session)
-{
-	static uint32 next = 0;
-
-	for (uint32 i = 0; i < qdb_router_state.state.nmembers; i++)
-	{
-		uint32		slot = next++ % qdb_router_state.state.nmembers;
-
-		if (qdb_router_state.routes[slot].replica && (session->avoided & 1U << slot) == 0)
-			return slot;
-	}
-	session->avoided = 0;
-	return -1;
-}
-
 void
 qdb_open_link(QdbSession *session)
 {
 	const QdbState *state = &qdb_router_state.state;
 	const QdbGrant *grant = state->seat_released ? NULL : qdb_current_grant(state);
 	QdbLink    *link = &session->link;
-	int			slot = session->read_only ? choose_replica(session) : -1;
+	int			slot = session->read_only ? qdb_pick_replica(session) : -1;
 	const QdbAddresses *addresses;
 
 	if (qdb_links_are_held())
@@ -154,6 +137,8 @@ qdb_open_link(QdbSession *session)
 		set_last_failure(session, qdb_cluster_link != NULL && qdb_feed_failure() != NULL ? qdb_feed_failure() : "The cluster has no primary.");
 		return;
 	}
+	if (!qdb_enter_pool(session, state->members[slot].id))
+		return;
 	addresses = &qdb_router_state.routes[slot].addresses;
 	link->member = state->members[slot].id;
 	link->epoch = session->read_only ? 0 : grant->epoch;
@@ -265,6 +250,7 @@ send_hello(QdbSession *session)
 	QdbNote		note = {.kind = QDB_NOTE_HELLO};
 	QdbRouteHello *hello = &note.hello;
 	QdbBuffer	chain = {0};
+	QdbBuffer	parameters = {0};
 
 	if (!pg_strong_random(&link->name, sizeof(link->name)) ||
 		getnameinfo((struct sockaddr *) &session->address, qdb_address_size(&session->address), hello->host, sizeof(hello->host),
@@ -280,7 +266,9 @@ send_hello(QdbSession *session)
 	hello->link = link->name;
 	hello->server_certificate = pack_certificate(tls != NULL ? SSL_get_certificate(tls) : NULL);
 	hello->client_certificate = pack_certificate(tls != NULL && qdb_cluster_link == NULL ? SSL_get0_peer_certificate(tls) : NULL);
-	hello->parameters = qdb_buffer_bytes(&session->parameters);
+	qdb_buffer_add(&parameters, session->parameters.data, session->parameters.length);
+	qdb_buffer_add(&parameters, QDB_ROUTE_VERSION3, sizeof(QDB_ROUTE_VERSION3));
+	hello->parameters = qdb_buffer_bytes(&parameters);
 	hello->resumes = session->stage == QDB_CLIENT_SERVED;
 	hello->ends_tls = link->socket.ends_tls = link->socket.ssl != NULL && needs_no_tls(session);
 	hello->ticket = session->ticket;
@@ -296,6 +284,7 @@ send_hello(QdbSession *session)
 	hello->caller = session->caller;
 	qdb_buffer_add_note(&link->socket.out, &note);
 	qdb_buffer_clear(&chain);
+	qdb_buffer_clear(&parameters);
 	OPENSSL_free(unconstify(uint8 *, hello->server_certificate.data));
 	OPENSSL_free(unconstify(uint8 *, hello->client_certificate.data));
 	link->stage = QDB_LINK_LOGIN;
@@ -325,13 +314,24 @@ handle_login_note(QdbSession *session, QdbBytes body)
 	QdbLink    *link = &session->link;
 	QdbNote		note;
 
-	if (!qdb_note_decode(body.data, body.length, &note) || (note.kind != QDB_NOTE_TICKET && note.kind != QDB_NOTE_WELCOME))
+	if (!qdb_note_decode(body.data, body.length, &note) ||
+		(note.kind != QDB_NOTE_TICKET && note.kind != QDB_NOTE_DATABASE && note.kind != QDB_NOTE_WELCOME))
 		fail_link(session, "The router received an invalid message from the server.");
 	else if (note.kind == QDB_NOTE_TICKET)
 		session->ticket = note.ticket;
-	else
+	else if (note.kind == QDB_NOTE_DATABASE)
+	{
+		link->version3 = true;
+		link->database = note.database;
+	}
+	else if (!link->version3 && session->departure.note.length > 0 && session->read_only &&
+			 qdb_router_state.routes[Max(member_slot(link->member), 0)].replica)
+		fail_link(session, "The replica runs an older version of QuantaDB.");
+	else if (qdb_check_database(session))
 	{
 		link->stage = QDB_LINK_UP;
+		link->suspect = true;
+		session->admitted = false;
 		link->announced = false;
 		link->requests_done = 0;
 		link->position = note.welcome.position;

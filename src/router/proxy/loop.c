@@ -61,7 +61,8 @@ waits_for_server(const QdbSession *session)
 static bool
 may_try_link(const QdbSession *session)
 {
-	return session->link.stage == QDB_LINK_NONE && qdb_router_now_us >= session->link.deadline_us;
+	return session->link.stage == QDB_LINK_NONE && qdb_router_now_us >= session->link.deadline_us &&
+		session->queued_on == NULL;
 }
 
 /* A half-closed session ends when its backend does, or when a write to the client fails. */
@@ -84,13 +85,18 @@ qdb_advance_session(QdbSession *session)
 		qdb_drive_link(session);
 	if (session->replicates && session->link.stage == QDB_LINK_UP)
 		qdb_relay_replication(session);
+	qdb_drive_rebalance(session);
 	qdb_relay_answers(session);
+	qdb_drive_parting(session);
 	if (retiring && session->stage == QDB_CLIENT_SERVED && session->status == 'I' && !session->request.open)
 		end_for_shutdown(session);
 	qdb_relay_requests(session);
 	qdb_note_demand(session);
 	if (!waits_for_server(session))
+	{
 		session->held_us = 0;
+		qdb_leave_pool_queue(session);
+	}
 	else
 	{
 		if (session->held_us == 0)
@@ -124,6 +130,7 @@ qdb_advance_session(QdbSession *session)
 	qdb_socket_watch(server, client->out.length < QDB_BACKLOG_BYTES || session->link.stage != QDB_LINK_UP);
 	qdb_socket_watch(client, session->stage != QDB_CLIENT_CLOSING && server->out.length < QDB_BACKLOG_BYTES &&
 					 client->in.length < (session->stage == QDB_CLIENT_SERVED ? QDB_WHOLE_BYTES : LOGIN_INPUT_BYTES));
+	qdb_file_session(session);
 }
 
 static void
@@ -178,9 +185,9 @@ qdb_adopt_state(const QdbRouterState *fresh)
 
 	if (is_older(&fresh->state, &qdb_router_state.state))
 		return false;
-	dlist_foreach(iter, &qdb_sessions)
+	dlist_foreach(iter, &qdb_watched_sessions)
 	{
-		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
+		QdbSession *session = dlist_container(QdbSession, filing.watched, iter.cur);
 
 		if (session->link.stage == QDB_LINK_NONE && fresh->state.epoch != session->link.epoch)
 			session->link.deadline_us = session->tries = 0;
@@ -237,6 +244,8 @@ static void
 linger(void)
 {
 	int64		overdue_us;
+	bool		was_retiring = retiring;
+	dlist_iter	iter;
 
 	if (qdb_follow_successor())
 		server_seen_us = qdb_router_now_us;
@@ -244,6 +253,10 @@ linger(void)
 	retiring = overdue_us > 0;
 	if (overdue_us > qdb_router_timeout_ms * INT64CONST(1000))
 		stopping = true;
+	if (!retiring || was_retiring)
+		return;
+	dlist_foreach(iter, &qdb_sessions)
+		qdb_advance_session(dlist_container(QdbSession, node, iter.cur));
 }
 
 /*
@@ -309,23 +322,23 @@ check_session(QdbSession *session)
 	}
 	else if (session->link.stage == QDB_LINK_UP && has_lost_server(session))
 		qdb_lose_link(session, QDB_LOSS_DEATH);
-	else if (session->link.stage == QDB_LINK_UP && !retiring)
-		return;
+	else if (session->link.stage == QDB_LINK_UP)
+		session->link.suspect = qdb_link_is_stale(session) || qdb_link_timed_out(session);
 	qdb_advance_session(session);
 }
 
 /*
  * Idle sessions move a few at a time, after those with a waiting client.  They are not left without a
- * backend, because an administrator could then neither see nor terminate them.
+ * backend, because only a backend can agree to a release (parting.c).
  */
 static void
 move_idle_sessions(int limit)
 {
-	dlist_iter	iter;
+	dlist_mutable_iter iter;
 
-	dlist_foreach(iter, &qdb_sessions)
+	dlist_foreach_modify(iter, &qdb_watched_sessions)
 	{
-		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
+		QdbSession *session = dlist_container(QdbSession, filing.watched, iter.cur);
 
 		if (session->stage != QDB_CLIENT_SERVED || !may_try_link(session))
 			continue;
@@ -350,9 +363,6 @@ tick(void)
 	bool		reachable = holder != NULL && qdb_router_state.routes[holder - qdb_router_state.state.members].reachable;
 	bool		upgrading = waits_for_upgrade();
 	dlist_mutable_iter iter;
-	int			clients = 0;
-	int			waiting = 0;
-	int			moving = 0;
 
 	next_tick_us = qdb_router_now_us + (dlist_is_empty(&qdb_sessions) ? LISTEN_US : TICK_US);
 	if (reachable || qdb_links_are_held())
@@ -366,29 +376,27 @@ tick(void)
 		if (qdb_cluster_link == NULL)
 			qdb_serve_predecessors(false);
 	}
-	dlist_foreach_modify(iter, &qdb_sessions)
+	qdb_review_sessions();
+	qdb_end_terminated_sessions();
+	dlist_foreach_modify(iter, &qdb_watched_sessions)
 	{
-		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
+		QdbSession *session = dlist_container(QdbSession, filing.watched, iter.cur);
 
 		if (upgrading && session->held_us != 0)
 			session->held_us = qdb_router_now_us;
 		if (session->stage != QDB_CLIENT_CLOSED)
 			check_session(session);
-		clients += session->stage == QDB_CLIENT_SERVED;
-		waiting += session->held_us != 0;
-		moving += session->stage == QDB_CLIENT_SERVED && session->link.stage != QDB_LINK_NONE && session->link.stage != QDB_LINK_UP;
 		if (session->stage == QDB_CLIENT_CLOSED)
 			qdb_free_session(session);
 	}
 	if (detached && dlist_is_empty(&qdb_sessions))
 		stopping = true;
-	if (qdb_cluster_link != NULL && qdb_cluster_link_tick(clients))
+	if (qdb_cluster_link != NULL && qdb_cluster_link_tick(qdb_class_counts[QDB_CLASS_SERVED]))
 		next_tick_us = Min(next_tick_us, qdb_router_now_us + TICK_US);
 	qdb_count_open_transactions();
 	if (reachable)
-		move_idle_sessions(IDLE_MOVES - moving);
-	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_CLIENTS), clients);
-	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_WAITING), waiting);
+		move_idle_sessions(IDLE_MOVES - (int) qdb_class_counts[QDB_CLASS_MOVING]);
+	qdb_publish_counts();
 }
 
 static void
@@ -435,6 +443,12 @@ qdb_run_router(void)
 			tick();
 		if (stopping)
 			break;
+		if (qdb_drive_pools())
+			next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
+
+		/* The feed, which a detached router follows, has no regions. */
+		if (!detached && qdb_cluster_link == NULL)
+			qdb_rebalance_sessions();
 		n = epoll_wait(qdb_router_epoll, events, lengthof(events), Max(next_tick_us - qdb_router_now_us, 0) / 1000 + 1);
 		qdb_router_now_us = qdb_now_us();
 		for (int i = 0; i < n; i++)

@@ -143,6 +143,12 @@ qdb_lose_link(QdbSession *session, QdbLoss loss)
 {
 	bool		in_doubt = session->doubt.link.id != 0;
 
+	if (session->departure.parked != NULL)
+	{
+		qdb_close_link(session);
+		return;
+	}
+	qdb_stop_parting(session);
 	if (session->replicates)
 	{
 		qdb_end_session(session);
@@ -161,6 +167,11 @@ qdb_lose_link(QdbSession *session, QdbLoss loss)
 	{
 		end_unmoved(session, "08006", "lost connection to the server in the middle of a response", NULL, "Reconnect to start a new session.");
 		return;
+	}
+	if (session->read_only && loss <= QDB_LOSS_CLEAN)
+	{
+		qdb_shun_server(session->link.member);
+		session->leaves += session->request.open;
 	}
 	qdb_close_link(session);
 	qdb_interrupt_transcript(session, loss);
@@ -196,6 +207,7 @@ send_session_state(QdbSession *session, bool report)
 	note.restore.nreplayed = session->transcript.nrequests;
 	note.restore.resends = session->link.queued && session->interrupted && !session->abandoned;
 	qdb_send_carry(session);
+	qdb_send_parting(session);
 	qdb_buffer_add_note(out, &note);
 	if (session->link.version2)
 		qdb_send_signatures(statements, out);
@@ -209,7 +221,16 @@ void
 qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 {
 	bool		report = session->request.open || session->status != 'I';
+	bool		was_released = session->departure.released != 0;
 
+	if (session->departure.parked != NULL)
+	{
+		send_session_state(session, false);
+		qdb_ask_backend(session);
+		return;
+	}
+	if (!qdb_end_release(session))
+		return;
 	if (!session->link.version2)
 		qdb_drop_carry(session);
 	if (session->doubt.link.id != 0)
@@ -230,7 +251,7 @@ qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 		return;
 	send_session_state(session, report);
 	qdb_send_client_request(session);
-	qdb_count_routed(QDB_ROUTER_MOVED);
+	qdb_count_routed(was_released ? QDB_ROUTER_REATTACHED : QDB_ROUTER_MOVED);
 }
 
 static bool
@@ -239,17 +260,56 @@ may_have_committed(const QdbSession *session)
 	return session->doubt.link.id != 0 && (!session->read_only || (session->pins & QDB_PIN_EXTERNAL_EFFECT) != 0);
 }
 
+static void
+refuse_move(QdbSession *session, const char *sqlstate, const char *message, const char *detail)
+{
+	if (session->departure.parked != NULL)
+	{
+		session->link.refused = true;
+		qdb_close_link(session);
+	}
+	else if (may_have_committed(session))
+		fail_request(session, &failures[QDB_ACTION_UNKNOWN], message);
+	else
+		end_unmoved(session, sqlstate, message, detail, "Reconnect to start a new session.");
+}
+
 /* Called when a server has rejected the session with an error that retrying cannot fix. */
 void
 qdb_refuse_move(QdbSession *session, QdbBytes error)
 {
-	const char *message = qdb_error_field(error, 'M');
 	const char *detail = qdb_error_field(error, 'D');
 
-	if (may_have_committed(session))
-		fail_request(session, &failures[QDB_ACTION_UNKNOWN], message);
+	refuse_move(session, qdb_error_field(error, 'C'), qdb_error_field(error, 'M'), detail[0] != '\0' ? detail : NULL);
+}
+
+/* Called at WELCOME.  Returns false if the session cannot continue with this backend. */
+bool
+qdb_check_database(QdbSession *session)
+{
+	const QdbLink *link = &session->link;
+
+	if (link->version3 && session->database == 0)
+		session->database = link->database;
+	if (link->version3 && session->database != link->database)
+		refuse_move(session, "3D000", "the database of the session has been dropped or renamed",
+					"Another database has its name now.");
+	else if (!link->version3 && session->departure.note.length > 0)
+		refuse_move(session, "08006", "could not continue the released session on this server",
+					"The server runs an older version of QuantaDB.");
+	return link->stage != QDB_LINK_NONE;
+}
+
+void
+qdb_give_up_queue(QdbSession *session)
+{
+	static const Failure full = {false, "53300", "the router timed out waiting for room in its pool",
+	"Increase quantadb.router_pool_size, or end transactions and pinned sessions."};
+
+	if (session->stage == QDB_CLIENT_SERVED)
+		fail_request(session, &full, NULL);
 	else
-		end_unmoved(session, qdb_error_field(error, 'C'), message, detail[0] != '\0' ? detail : NULL, "Reconnect to start a new session.");
+		qdb_refuse_session(session, full.sqlstate, full.message, NULL, full.hint);
 }
 
 /* A request in doubt cannot be canceled, because it may have committed. */

@@ -36,20 +36,16 @@ static RouterPort ports[] = {
  * Otherwise the result is an arbitrary address, or NULL.  This is the Boyer-Moore majority vote.
  */
 static const struct sockaddr_storage *
-find_majority_address(int *npending)
+find_majority_address(void)
 {
 	const struct sockaddr_storage *candidate = NULL;
 	dlist_iter	iter;
 	int			lead = 0;
 
-	*npending = 0;
-	dlist_foreach(iter, &qdb_sessions)
+	dlist_foreach(iter, &qdb_pending_sessions)
 	{
-		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
+		QdbSession *session = dlist_container(QdbSession, filing.pending, iter.cur);
 
-		if (session->stage >= QDB_CLIENT_SERVED)
-			continue;
-		(*npending)++;
 		if (lead == 0)
 			candidate = &session->address;
 		lead += qdb_same_client(&session->address, candidate) ? 1 : -1;
@@ -64,8 +60,8 @@ find_majority_address(int *npending)
 static void
 limit_pending_logins(void)
 {
-	int			npending;
-	const struct sockaddr_storage *address = find_majority_address(&npending);
+	int			npending = qdb_class_counts[QDB_CLASS_PENDING];
+	const struct sockaddr_storage *address;
 	QdbSession *oldest = NULL;
 	QdbSession *oldest_same = NULL;
 	dlist_iter	iter;
@@ -73,12 +69,11 @@ limit_pending_logins(void)
 
 	if (npending < MAX_PENDING_LOGINS)
 		return;
-	dlist_reverse_foreach(iter, &qdb_sessions)
+	address = find_majority_address();
+	dlist_reverse_foreach(iter, &qdb_pending_sessions)
 	{
-		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
+		QdbSession *session = dlist_container(QdbSession, filing.pending, iter.cur);
 
-		if (session->stage >= QDB_CLIENT_SERVED)
-			continue;
 		oldest = session;
 		if (qdb_same_client(&session->address, address))
 		{

@@ -33,6 +33,7 @@
 #include "utils/ps_status.h"
 #include "utils/wait_event.h"
 
+#include "base/router_pool.h"
 #include "net/tls.h"
 #include "server/hooks.h"
 
@@ -168,6 +169,8 @@ qdb_router_main(Datum arg)
 		qdb_become_link_router(number - 1);
 		signal(SIGUSR1, wake_up);
 	}
+	else
+		qdb_reset_pool_shmem();
 	if ((qdb_router_epoll = epoll_create1(EPOLL_CLOEXEC)) < 0)
 		ereport(ERROR, (errmsg("[router] could not create epoll instance: %m")));
 	qdb_load_client_tls();

@@ -40,6 +40,9 @@ qdb_close_client_request(QdbSession *session)
 	memset(&session->request, 0, sizeof(session->request));
 	session->doubt.link.id = 0;
 	session->sent_us = 0;
+	session->leaves = 0;
+	session->idle_since_us = qdb_router_now_us;
+	session->departure.expires_us = 0;
 	session->interrupted = false;
 	session->abandoned = false;
 	session->in_block = session->status != 'I';
@@ -161,6 +164,22 @@ relay_client_input(QdbSession *session)
 	}
 }
 
+/* The request is read as if the session had no server, so that none of it is sent. */
+static void
+cancel_unread_request(QdbSession *session)
+{
+	QdbLinkStage stage = session->link.stage;
+
+	session->departure.cancelled = false;
+	session->link.stage = QDB_LINK_NONE;
+	relay_client_input(session);
+	if (session->stage != QDB_CLIENT_SERVED)
+		return;
+	session->link.stage = stage;
+	if (session->request.open)
+		qdb_cancel_held_request(session);
+}
+
 /*
  * EOF during a request can mean that the client has died, or that it has shut down its sending side and
  * still reads.  Let PostgreSQL decide, as for a direct connection: forward all queued messages and then
@@ -170,6 +189,10 @@ relay_client_input(QdbSession *session)
 void
 qdb_relay_requests(QdbSession *session)
 {
+	if (session->departure.purpose != QDB_PURPOSE_NONE)
+		return;
+	if (session->departure.cancelled)
+		cancel_unread_request(session);
 	relay_client_input(session);
 	if (!session->client.read_closed || session->half_closed || session->stage != QDB_CLIENT_SERVED ||
 		session->link.stage != QDB_LINK_UP || !session->request.open || session->abandoned)
@@ -217,6 +240,9 @@ handle_note(QdbSession *session, QdbBytes body)
 		case QDB_NOTE_CARRY:
 			qdb_take_carry_note(session, note.carry.pins, body);
 			break;
+		case QDB_NOTE_PARTING:
+			qdb_take_parting_note(session, &note.parting, body);
+			break;
 		case QDB_NOTE_LEAVE:
 			qdb_lose_link(session, note.leave.has_receipt ? QDB_LOSS_ORDERLY : note.leave.began ? QDB_LOSS_CLEAN : QDB_LOSS_EARLY);
 			break;
@@ -261,6 +287,12 @@ handle_server_message(QdbSession *session, const QdbMessage *message)
 			handle_note(session, message->body);
 			return false;
 		case QDB_MSG_READY_FOR_QUERY:
+			if (session->link.asked)
+			{
+				session->link.asked = false;
+				qdb_buffer_clear(&session->statements.signature);
+				return false;
+			}
 			qdb_extend_transcript(session);
 			session->status = message->body.length == 1 ? message->body.data[0] : 'E';
 			session->link.requests_done += session->stage == QDB_CLIENT_SERVED;
@@ -347,6 +379,8 @@ qdb_relay_answers(QdbSession *session)
 	QdbSocket  *server = &session->link.socket;
 	QdbMessage	message;
 
+	if (session->departure.parked != NULL)
+		return;
 	while (session->link.stage == QDB_LINK_UP && server->in.length > 0)
 	{
 		if (server->rest > 0)

@@ -9,6 +9,8 @@
 
 #include "utils/memutils.h"
 
+#include "base/router_pool.h"
+
 dlist_head	qdb_sessions = DLIST_STATIC_INIT(qdb_sessions);
 QdbRouterState qdb_router_state;
 int64		qdb_router_now_us;
@@ -61,6 +63,11 @@ qdb_end_session(QdbSession *session)
 {
 	if (session->stage >= QDB_CLIENT_CLOSING)
 		return;
+	qdb_stop_parting(session);
+	qdb_leave_pool_queue(session);
+	if (session->departure.released != 0)
+		(void) qdb_withdraw_released(session->departure.released);
+	session->departure.released = 0;
 	qdb_socket_flush(&session->link.socket);
 	qdb_close_link(session);
 	if (session->forwarded != NULL)
@@ -68,6 +75,7 @@ qdb_end_session(QdbSession *session)
 	session->stage = QDB_CLIENT_CLOSING;
 	session->stage_us = qdb_router_now_us;
 	session->held_us = 0;
+	qdb_file_session(session);
 }
 
 void
@@ -100,6 +108,7 @@ qdb_new_session(void)
 	session->stage_us = qdb_router_now_us;
 	session->client.fd = session->link.socket.fd = -1;
 	dlist_push_tail(&qdb_sessions, &session->node);
+	qdb_file_session(session);
 	return session;
 }
 
@@ -107,6 +116,8 @@ void
 qdb_free_session(QdbSession *session)
 {
 	dlist_delete(&session->node);
+	qdb_unfile_session(session);
+	qdb_buffer_clear(&session->departure.note);
 	qdb_buffer_clear(&session->parameters);
 	qdb_buffer_clear(&session->settings);
 	qdb_buffer_clear(&session->text);

@@ -72,6 +72,12 @@ qdb_cancel_by_key(QdbSession *canceler, QdbBytes key, bool may_forward)
 			!qdb_same_bytes(key.data, target->cancel_key, key.length))
 			continue;
 		may_forward = false;
+		if (target->departure.purpose != QDB_PURPOSE_NONE && target->client.in.length > 0)
+		{
+			/* Its request has not been read, and so can be canceled in the router. */
+			target->departure.cancelled = true;
+			break;
+		}
 		if (!(target->request.open || target->half_closed || target->replicates) || target->abandoned)
 			continue;
 		target->request.cancelled = true;
@@ -148,17 +154,6 @@ negotiate_version(QdbSession *session, uint32 requested, const QdbBuffer *unknow
 	qdb_buffer_add(out, unknown->data, unknown->length);
 }
 
-static bool
-is_full(void)
-{
-	dlist_iter	iter;
-	int			n = 0;
-
-	dlist_foreach(iter, &qdb_sessions)
-		n += dlist_container(QdbSession, node, iter.cur)->stage == QDB_CLIENT_SERVED;
-	return n >= qdb_router_max_connections;
-}
-
 static void
 start_up(QdbSession *session, uint32 version, QdbBytes packet)
 {
@@ -203,7 +198,7 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 	else if (session->replicates && qdb_cluster_link == NULL)
 		qdb_refuse_session(session, "0A000", "the router does not accept replication connections", NULL,
 						   "Connect directly to the PostgreSQL port, with target_session_attrs=primary.");
-	else if (is_full())
+	else if (qdb_class_counts[QDB_CLASS_SERVED] >= qdb_router_max_connections)
 		qdb_refuse_session(session, "53300", "the router has too many clients", NULL, "Close unused connections or increase quantadb.router_max_connections.");
 	else
 	{

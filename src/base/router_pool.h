@@ -1,0 +1,51 @@
+/*-------------------------------------------------------------------------
+ *
+ * router_pool.h
+ *		Where the sessions of the main router are: on which server, or released.
+ *
+ * As in router_shmem.h, the postmaster maps this memory once, and it has no locks.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_BASE_ROUTER_POOL_H
+#define QDB_BASE_ROUTER_POOL_H
+
+#include "postgres.h"
+
+#include "datatype/timestamp.h"
+
+/* A session without a backend.  The names are in the encoding that the client used. */
+typedef struct QdbReleased
+{
+	int64		id;				/* of this release */
+	int32		client_pid;		/* the process ID that the client knows */
+	TimestampTz idle_since;
+	char		user[NAMEDATALEN];
+	char		database[NAMEDATALEN];
+	char		application_name[NAMEDATALEN];
+	char		address[48];
+} QdbReleased;
+
+/*
+ * Set in the backend of a routed read-only session, and called when a read has waited long for replay.  Returns
+ * only if the router could not resend the request.
+ */
+extern void (*qdb_read_elsewhere) (void);
+
+extern void qdb_make_pool_shmem(void);
+
+/* For the router. */
+extern void qdb_reset_pool_shmem(void);
+extern bool qdb_can_publish_released(void);
+extern int64 qdb_publish_released(const QdbReleased *session);	/* returns its ID */
+extern bool qdb_withdraw_released(int64 id);	/* false if it was terminated */
+extern bool qdb_released_is_terminated(int64 id);
+extern uint32 qdb_count_terminations(void);
+extern void qdb_publish_node_sessions(uint32 slot, uint64 member, uint32 sessions);
+
+/* For other processes.  *cursor starts at 0. */
+extern bool qdb_next_released(uint32 *cursor, QdbReleased *session);
+extern bool qdb_terminate_released(int64 id);	/* false if there is no such session */
+extern uint32 qdb_node_sessions(uint64 member);
+
+#endif							/* QDB_BASE_ROUTER_POOL_H */

@@ -1,0 +1,244 @@
+/*-------------------------------------------------------------------------
+ *
+ * parting.c
+ *		Tell the router whether an idle session can give up this backend, and continue one that has.
+ *
+ * A session that loses its server moves with whatever can be restored.  One that is released or rebalanced
+ * has a choice, and so it must lose nothing.  The router asks with a lone Sync, which PostgreSQL answers
+ * without any effect.  We put a PARTING note before that answer.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/caller.h"
+
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "libpq/libpq.h"
+#include "miscadmin.h"
+#include "port/pg_bswap.h"
+#include "storage/ipc.h"
+#include "storage/proc.h"
+#include "tcop/tcopprot.h"
+#include "utils/plancache.h"
+#include "utils/snapmgr.h"
+
+#include "base/router_pool.h"
+#include "base/router_shmem.h"
+#include "base/rows.h"
+#include "core/router/request.h"
+#include "server/client.h"
+#include "server/process.h"
+#include "server/session.h"
+#include "server/settings.h"
+
+#define CURRENT_US		INT64CONST(1000000) /* the lag of a current replica */
+
+bool		qdb_router_has_version3 = false;
+bool		qdb_has_lost_statement = false;
+
+static Oid	last_sequence;
+
+PG_FUNCTION_INFO_V1(qdb_sql_released_sessions);
+PG_FUNCTION_INFO_V1(qdb_sql_terminate_released);
+
+/*
+ * Runs a check in a transaction of its own, and returns the code of its error, or 0.  The client's next request
+ * is waiting, so the check does not wait for locks.
+ */
+static int
+try_check(void (*check) (void))
+{
+	MemoryContext context = CurrentMemoryContext;
+	uint32		interrupts_held = InterruptHoldoffCount;
+	uint32		cancels_held = QueryCancelHoldoffCount;
+	int			lock_timeout = LockTimeout;
+	bool		exits = ExitOnAnyError;
+	volatile int code = 0;
+
+	StartTransactionCommand();
+	qdb_lift_transaction_timeout();
+	PG_TRY();
+	{
+		ExitOnAnyError = false;
+		QueryCancelHoldoffCount = 0;
+		LockTimeout = 1;
+		PushActiveSnapshot(GetTransactionSnapshot());
+		check();
+		PopActiveSnapshot();
+		CHECK_FOR_INTERRUPTS();
+	}
+	PG_CATCH();
+	{
+		code = geterrcode();
+		MemoryContextSwitchTo(context);
+		FlushErrorState();
+	}
+	PG_END_TRY();
+	ExitOnAnyError = exits;
+	LockTimeout = lock_timeout;
+	InterruptHoldoffCount = interrupts_held;
+	QueryCancelHoldoffCount = cancels_held;
+	AbortCurrentTransaction();
+	MemoryContextSwitchTo(context);
+	return code;
+}
+
+/*
+ * PostgreSQL keeps a statement whose table is missing, for example a temporary one that each transaction
+ * creates again.  A new backend could not prepare it.
+ */
+static void
+analyze_statements(void)
+{
+	ListCell   *cell;
+
+	foreach(cell, qdb_list_prepared_statements())
+	{
+		const CachedPlanSource *source = lfirst(cell);
+
+		if (source->raw_parse_tree != NULL)
+			(void) pg_analyze_and_rewrite_fixedparams(copyObjectImpl(source->raw_parse_tree), source->query_string,
+													  source->param_types, source->num_params, NULL);
+	}
+}
+
+static void
+find_last_sequence(void)
+{
+	last_sequence = qdb_last_sequence();
+}
+
+static bool
+pack_sequences(QdbParting *parting)
+{
+	StringInfoData packed;
+	int			code;
+
+	if (!qdb_has_sequence_values())
+		return true;
+	initStringInfo(&packed);
+	if (!qdb_pack_sequence_values(&packed) || packed.len > QDB_NOTE_MAX_BYTES / 2)
+		return false;
+	code = try_check(find_last_sequence);
+	parting->last_sequence = code == 0 ? last_sequence : InvalidOid;
+	parting->sequences.data = (const uint8 *) packed.data;
+	parting->sequences.length = packed.len;
+	return code == 0 || code == ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE;
+}
+
+/* Even the trusted variants of these languages have global variables.  A library defines its settings when loaded. */
+static bool
+has_interpreter(void)
+{
+	static const char *const settings[] = {"plperl.use_strict", "pltcl.start_proc", "plv8.start_proc"};
+
+	for (int i = 0; i < lengthof(settings); i++)
+	{
+		const struct config_generic *setting = qdb_look_up_setting(settings[i]);
+
+		if (setting != NULL && (setting->flags & GUC_CUSTOM_PLACEHOLDER) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Called at the end of a request, outside a transaction. */
+void
+qdb_report_parting(void)
+{
+	QdbNote		note;
+	QdbParting *parting = &note.parting;
+	QdbBytes	answer;
+	int64		lag_bytes;
+	int64		lag_us;
+
+	if (!qdb_router_has_version3 || !qdb_kept_answer(&answer) || answer.length > 0)
+		return;
+	memset(&note, 0, sizeof(note));
+	note.kind = QDB_NOTE_PARTING;
+	parting->stays = has_interpreter() || !pack_sequences(parting) ||
+		(qdb_list_prepared_statements() != NIL && try_check(analyze_statements) != 0);
+	parting->unfit = qdb_has_lost_statement || !qdb_serves_route();
+	(void) qdb_replica_lag_exceeded(&lag_bytes, &lag_us);
+	parting->lags = RecoveryInProgress() && (lag_us < 0 || (lag_bytes > 0 && lag_us > CURRENT_US));
+	parting->session_user = GetSessionUserId();
+	parting->role = GetOuterUserId();
+	parting->idle_timeout_ms = IdleSessionTimeout;
+	strlcpy(parting->application_name, application_name, sizeof(parting->application_name));
+	parting->epoch = qdb_route_hello->epoch;
+	qdb_put_note(NULL, &note);
+}
+
+/*
+ * Called in a transaction, after the settings have been restored, which name roles.  A failover can discard the
+ * record that reserved the cached values of a sequence, so they are used only in the same epoch.
+ */
+void
+qdb_restore_parting(const QdbParting *parting)
+{
+	if (!qdb_router_has_version3)
+		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
+	if (parting->session_user != GetSessionUserId() || parting->role != GetOuterUserId())
+		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
+						errmsg("the current role of the session has been dropped"),
+						errhint("Reconnect to start a new session.")));
+	qdb_unpack_sequence_values(parting->sequences.data, parting->sequences.length, parting->last_sequence,
+							   parting->epoch == qdb_route_hello->epoch);
+}
+
+static bool
+has_sent_results(void)
+{
+	static const char descriptions[] = {
+		QDB_NOTE, QDB_MSG_PARSE_COMPLETE, QDB_MSG_CLOSE_COMPLETE, QDB_MSG_PARAMETER_DESCRIPTION,
+		QDB_MSG_ROW_DESCRIPTION, QDB_MSG_NO_DATA
+	};
+	QdbBytes	answer;
+	uint32		length;
+
+	if (!qdb_kept_answer(&answer))
+		return true;
+	for (uint32 done = 0; done < answer.length; done += 1 + pg_ntoh32(length))
+	{
+		if (memchr(descriptions, answer.data[done], sizeof(descriptions)) == NULL)
+			return true;
+		memcpy(&length, answer.data + done + 1, sizeof(length));
+	}
+	return false;
+}
+
+/* See qdb_read_elsewhere.  An error could be caught by a function, so the backend exits instead. */
+void
+qdb_leave_stalled_replica(void)
+{
+	QdbNote		note = {.kind = QDB_NOTE_LEAVE,.leave.began = true};
+
+	if (!qdb_is_serving() || !qdb_is_repeatable() || qdb_has_pins() || has_sent_results())
+		return;
+	ereport(LOG_SERVER_ONLY, (errmsg("[router] moving a session to another server because its read is waiting for replay")));
+	qdb_put_note(NULL, &note);
+	qdb_discard_output();
+	(void) pq_flush();
+	proc_exit(0);
+}
+
+Datum
+qdb_sql_released_sessions(PG_FUNCTION_ARGS)
+{
+	bool		runs = qdb_shared != NULL && qdb_router_pid() != 0;
+	QdbReleased session;
+	uint32		cursor = 0;
+
+	InitMaterializedSRF(fcinfo, 0);
+	while (runs && qdb_next_released(&cursor, &session))
+		QDB_PUT_ROW(fcinfo, QDB_INT8(session.id), QDB_INT4(session.client_pid), QDB_TEXT(session.user),
+					QDB_TEXT(session.database), QDB_STRING(session.application_name), QDB_TEXT(session.address),
+					QDB_DATUM(TimestampTzGetDatum(session.idle_since)));
+	return (Datum) 0;
+}
+
+Datum
+qdb_sql_terminate_released(PG_FUNCTION_ARGS)
+{
+	PG_RETURN_BOOL(qdb_shared != NULL && qdb_router_pid() != 0 && qdb_terminate_released(PG_GETARG_INT64(0)));
+}

@@ -1,0 +1,200 @@
+/*-------------------------------------------------------------------------
+ *
+ * pool.c
+ *		Limit the number of backends on each server, by releasing those of idle sessions.
+ *
+ * A released backend exits, and the session's next request is an ordinary move.  So no backend ever serves two
+ * sessions.  core/router/pool.c decides.  The router of a cluster link has no pool.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/cluster_link.h"
+
+#include <netdb.h>
+
+#include "utils/timestamp.h"
+
+#include "base/router_pool.h"
+
+static QdbSession *
+first_in_queue(const QdbServer *server)
+{
+	dlist_head *queue = unconstify(dlist_head *, &server->queue);
+
+	return dlist_is_empty(queue) ? NULL : dlist_head_element(QdbSession, filing.queue, queue);
+}
+
+/* A session that has lost the primary is not queued, because it may be in a transaction.  It keeps its room. */
+QdbPool
+qdb_pool_of(const QdbServer *server)
+{
+	const QdbGrant *grant = qdb_current_grant(&qdb_router_state.state);
+	const QdbSession *first = first_in_queue(server);
+	QdbPool		pool = {0};
+
+	if (qdb_cluster_link != NULL)
+		return pool;
+	pool.size = qdb_router_pool_size;
+	pool.release_after_us = qdb_router_release_after_ms * INT64CONST(1000);
+	pool.used = server->counts[QDB_CLASS_LINKED];
+	if (grant != NULL && grant->holder == server->member)
+		pool.used += qdb_class_counts[QDB_CLASS_DISPLACED];
+	pool.parting = server->counts[QDB_CLASS_PARTING];
+	pool.queued = server->counts[QDB_CLASS_QUEUED];
+	pool.longest_wait_us = first != NULL ? qdb_router_now_us - first->queued_us : 0;
+	return pool;
+}
+
+bool
+qdb_enter_pool(QdbSession *session, uint64 member)
+{
+	QdbServer  *server = qdb_server_of(member);
+	QdbPool		pool;
+
+	if (session->stage == QDB_CLIENT_SERVED && session->departure.released == 0)
+		return true;
+	qdb_file_session(session);
+	pool = qdb_pool_of(server);
+	if (qdb_pool_admits(&pool, session->admitted))
+		return true;
+	session->queued_on = server;
+	session->queued_us = qdb_router_now_us;
+	qdb_file_session(session);
+	return false;
+}
+
+void
+qdb_leave_pool_queue(QdbSession *session)
+{
+	if (session->queued_on == NULL)
+		return;
+	pg_atomic_fetch_add_u64(qdb_router_count(QDB_ROUTER_QUEUE_US), qdb_router_now_us - session->queued_us);
+	session->queued_on = NULL;
+	qdb_file_session(session);
+}
+
+/* The time in the queue does not count as waiting for a server. */
+static void
+serve_queue(QdbServer *server)
+{
+	QdbSession *session;
+
+	while ((session = first_in_queue(server)) != NULL)
+	{
+		QdbPool		pool = qdb_pool_of(server);
+		bool		admits = qdb_pool_admits(&pool, true);
+
+		if (!admits && qdb_router_now_us - session->held_us <= qdb_router_timeout_ms * INT64CONST(1000))
+			return;
+		qdb_leave_pool_queue(session);
+		if (!admits || !session->admitted)
+			session->held_us = 0;
+		session->admitted = admits;
+		if (!admits)
+			qdb_give_up_queue(session);
+		qdb_advance_session(session);
+	}
+}
+
+static void
+release_idle_sessions(QdbServer *server)
+{
+	for (uint32 left = server->counts[QDB_CLASS_IDLE]; left > 0 && !dlist_is_empty(&server->idle); left--)
+	{
+		QdbSession *session = dlist_head_element(QdbSession, filing.idle, &server->idle);
+		QdbPool		pool = qdb_pool_of(server);
+
+		if (!qdb_pool_wants_backend(&pool, qdb_router_now_us - session->filing.idle_us))
+			return;
+		qdb_begin_parting(session, QDB_PURPOSE_RELEASE);
+	}
+}
+
+/* Called after each batch of events, so that it also finds a busy session between two requests. */
+bool
+qdb_drive_pools(void)
+{
+	if (qdb_router_pool_size == 0 && qdb_router_release_after_ms == 0 && qdb_class_counts[QDB_CLASS_QUEUED] == 0)
+		return false;
+	for (int i = 0; i < list_length(qdb_servers); i++)
+	{
+		serve_queue(list_nth(qdb_servers, i));
+		release_idle_sessions(list_nth(qdb_servers, i));
+	}
+	return qdb_class_counts[QDB_CLASS_QUEUED] > 0;
+}
+
+static QdbReleased
+describe(const QdbSession *session, const QdbParting *parting)
+{
+	QdbReleased entry = {.client_pid = qdb_read_u32(session->cancel_key)};
+	QdbBytes	parameters = qdb_buffer_bytes(&session->parameters);
+	const char *name;
+	const char *value;
+
+	while ((name = qdb_take_string(&parameters)) != NULL && (value = qdb_take_string(&parameters)) != NULL)
+	{
+		if (strcmp(name, "user") == 0)
+			strlcpy(entry.user, value, sizeof(entry.user));
+		else if (strcmp(name, "database") == 0)
+			strlcpy(entry.database, value, sizeof(entry.database));
+	}
+	if (entry.database[0] == '\0')
+		strlcpy(entry.database, entry.user, sizeof(entry.database));
+	strlcpy(entry.application_name, parting->application_name, sizeof(entry.application_name));
+	if (getnameinfo((const struct sockaddr *) &session->address, qdb_address_size(&session->address),
+					entry.address, sizeof(entry.address), NULL, 0, NI_NUMERICHOST) != 0)
+		entry.address[0] = '\0';
+	entry.idle_since = GetCurrentTimestamp() - (qdb_now_us() - session->idle_since_us);
+	return entry;
+}
+
+/* The backend has no request, so the next one need not wait for it to exit. */
+void
+qdb_release_backend(QdbSession *session, const QdbParting *parting)
+{
+	QdbReleased entry = describe(session, parting);
+
+	session->departure.purpose = QDB_PURPOSE_NONE;
+	session->departure.released = qdb_publish_released(&entry);
+	qdb_quit_backend(&session->link.socket);
+	qdb_close_link(session);
+	session->former = 0;
+	session->avoided = 0;
+}
+
+bool
+qdb_end_release(QdbSession *session)
+{
+	int64		id = session->departure.released;
+
+	session->departure.released = 0;
+	if (id == 0 || qdb_withdraw_released(id))
+		return true;
+	ereport(LOG, (errmsg("[router] terminating released session due to administrator command")));
+	qdb_refuse_session(session, "57P01", "terminating connection due to administrator command", NULL, NULL);
+	return false;
+}
+
+/* Called at each tick. */
+void
+qdb_end_terminated_sessions(void)
+{
+	static uint32 known = 0;
+	uint32		count = qdb_count_terminations();
+	dlist_iter	iter;
+
+	if (count == known)
+		return;
+	known = count;
+	dlist_foreach(iter, &qdb_sessions)
+	{
+		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
+
+		if (session->departure.released != 0 && qdb_released_is_terminated(session->departure.released))
+		{
+			(void) qdb_end_release(session);
+			qdb_advance_session(session);
+		}
+	}
+}

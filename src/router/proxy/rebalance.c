@@ -1,0 +1,236 @@
+/*-------------------------------------------------------------------------
+ *
+ * rebalance.c
+ *		Choose replicas for read-only sessions, and move open sessions so that they stay evenly spread.
+ *
+ * Such a move must not cost the session anything.  So its link is parked, and closed only when the new backend has
+ * restored the session and has confirmed that it can serve it.  After any failure, the session returns to the
+ * parked link, whose backend has noticed nothing.  core/router/balance.c decides.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/cluster_link.h"
+
+#define INTERVAL_US		INT64CONST(100000)	/* a new replica has a cold cache */
+#define REFUSED_US		INT64CONST(60000000)
+
+static void
+describe_members(QdbReadTarget *targets)
+{
+	const QdbState *state = &qdb_router_state.state;
+	const QdbMember *self = qdb_member_by_id(state, qdb_router_state.self);
+
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		QdbServer  *server = qdb_server_of(state->members[i].id);
+		QdbPool		pool = qdb_pool_of(server);
+		QdbReadTarget *target = &targets[i];
+
+		target->replica = qdb_router_state.routes[i].replica;
+		if (!target->replica || server->replica_since_us == 0)
+			server->replica_since_us = target->replica ? qdb_router_now_us : 0;
+		target->local = self != NULL && self->region[0] != '\0' && strcmp(self->region, state->members[i].region) == 0;
+		target->shunned = qdb_router_now_us < server->shunned_until_us;
+		target->settled = target->replica && qdb_router_now_us - server->replica_since_us >= QDB_SETTLE_US;
+		target->full = !qdb_pool_admits(&pool, false);
+		target->readers = server->counts[QDB_CLASS_READER];
+	}
+}
+
+int
+qdb_pick_replica(QdbSession *session)
+{
+	static uint32 start = 0;
+	const QdbState *state = &qdb_router_state.state;
+	const QdbGrant *grant = state->seat_released ? NULL : qdb_current_grant(state);
+	QdbReadTarget targets[QDB_MAX_MEMBERS];
+	int			slot;
+
+	if (session->departure.parked != NULL)
+		return qdb_member_by_id(state, session->departure.target) - state->members;
+
+	/* If the primary fails too, the replicas get another chance. */
+	if (session->leaves >= QDB_MAX_LEAVES && grant != NULL)
+	{
+		session->leaves = 0;
+		return -1;
+	}
+	describe_members(targets);
+	if ((slot = qdb_choose_replica(targets, state->nmembers, session->avoided, start)) < 0)
+		session->avoided = 0;
+	else
+		start = slot + 1;
+	return slot;
+}
+
+void
+qdb_shun_server(uint64 member)
+{
+	qdb_server_of(member)->shunned_until_us = qdb_router_now_us + QDB_SETTLE_US;
+}
+
+/* Fills "sources" with the servers that should give up a session, and returns their number. */
+static int
+plan_move(QdbServer **sources, uint64 *target)
+{
+	const QdbState *state = &qdb_router_state.state;
+	QdbReadTarget targets[QDB_MAX_MEMBERS];
+	int			to;
+	int			n = 0;
+
+	describe_members(targets);
+	if (!qdb_router_rebalance || qdb_class_counts[QDB_CLASS_REBALANCING] > 0 ||
+		(to = qdb_choose_rebalance_target(targets, state->nmembers)) < 0)
+		return 0;
+	*target = state->members[to].id;
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		if (targets[i].readers > 0 && qdb_should_rebalance(&targets[i], &targets[to]))
+			sources[n++] = qdb_server_of(state->members[i].id);
+	}
+	return n;
+}
+
+/* Called after each batch of events, so that it also finds a busy session between two requests. */
+void
+qdb_rebalance_sessions(void)
+{
+	static int64 next_plan_us = 0;
+	static QdbServer *sources[QDB_MAX_MEMBERS];
+	static int	nsources = 0;
+	static uint64 target;
+	QdbServer  *from = NULL;
+	QdbSession *session;
+
+	if (qdb_router_now_us >= next_plan_us)
+	{
+		next_plan_us = qdb_router_now_us + INTERVAL_US;
+		nsources = plan_move(sources, &target);
+	}
+	for (int i = 0; i < nsources; i++)
+	{
+		if (!dlist_is_empty(&sources[i]->idle_readers) &&
+			(from == NULL || sources[i]->counts[QDB_CLASS_READER] > from->counts[QDB_CLASS_READER]))
+			from = sources[i];
+	}
+	if (from == NULL)
+		return;
+	nsources = 0;
+	session = dlist_head_element(QdbSession, filing.idle_reader, &from->idle_readers);
+	session->departure.target = target;
+	qdb_begin_parting(session, QDB_PURPOSE_REBALANCE);
+}
+
+/* Called when the backend has agreed to part. */
+void
+qdb_try_other_replica(QdbSession *session)
+{
+	QdbLink    *link = &session->link;
+
+	if (qdb_member_by_id(&qdb_router_state.state, session->departure.target) == NULL)
+	{
+		qdb_stop_parting(session);
+		return;
+	}
+	qdb_socket_watch(&link->socket, false);
+	session->departure.parked = memcpy(palloc(sizeof(QdbLink)), link, sizeof(QdbLink));
+	memset(link, 0, sizeof(QdbLink));
+	link->socket.fd = -1;
+	session->former = 0;
+	qdb_open_link(session);
+	qdb_drive_rebalance(session);
+}
+
+static void
+forget_parked_link(QdbSession *session)
+{
+	explicit_bzero(session->departure.parked, sizeof(QdbLink));
+	pfree(session->departure.parked);
+	session->departure.parked = NULL;
+	session->former = session->link.name.id;
+	session->tries = 0;
+	session->avoided = 0;
+}
+
+void
+qdb_return_to_parked_link(QdbSession *session)
+{
+	if (session->link.stage == QDB_LINK_UP)
+		qdb_quit_backend(&session->link.socket);
+	qdb_close_link(session);
+	session->link = *session->departure.parked;
+	session->link.suspect = true;
+	forget_parked_link(session);
+}
+
+/*
+ * Looks at the new backend's answer to our Sync, without consuming it.  Returns false if that is incomplete.
+ * Otherwise sets *parting, in which "unfit" stands for any failure.
+ */
+static bool
+peek_answer(const QdbSocket *socket, QdbParting *parting)
+{
+	QdbBytes	rest = qdb_buffer_bytes(&socket->in);
+	QdbMessage	message;
+	QdbNote		note;
+	bool		pinned = false;
+
+	memset(parting, 0, sizeof(*parting));
+	parting->unfit = true;
+	for (; qdb_peek_message(rest, &message); rest.data += message.size, rest.length -= message.size)
+	{
+		if (message.type == QDB_MSG_READY_FOR_QUERY)
+		{
+			parting->unfit |= pinned || rest.length > message.size || socket->read_closed;
+			return true;
+		}
+		if (message.type == QDB_MSG_PARAMETER_STATUS && message.whole)
+			continue;
+		if (message.type != QDB_NOTE || !qdb_note_decode(message.body.data, message.body.length, &note) ||
+			note.kind == QDB_NOTE_LEAVE)
+		{
+			parting->unfit = true;
+			return true;
+		}
+		if (note.kind == QDB_NOTE_PARTING)
+			*parting = note.parting;
+		pinned |= note.kind == QDB_NOTE_HOLDS && (note.holds.pins & ~QDB_PIN_DISTRIBUTED) != 0;
+	}
+	parting->unfit = true;
+	return socket->read_closed;
+}
+
+static void
+stay(QdbSession *session, int64 us)
+{
+	session->departure.settled_until_us = qdb_router_now_us + us;
+	qdb_stop_parting(session);
+}
+
+/* Does nothing unless the session has a parked link. */
+void
+qdb_drive_rebalance(QdbSession *session)
+{
+	QdbLink    *parked = session->departure.parked;
+	QdbParting	parting;
+
+	if (parked != NULL && session->link.stage == QDB_LINK_NONE)
+		stay(session, session->link.refused ? REFUSED_US : QDB_SETTLE_US);
+	if (session->departure.parked == NULL || session->link.stage != QDB_LINK_UP ||
+		!peek_answer(&session->link.socket, &parting))
+		return;
+	if (parting.lags)
+		qdb_shun_server(session->link.member);
+
+	/* An administrator may have terminated the parked backend. */
+	qdb_socket_read(&parked->socket);
+	if (parting.lags || parting.unfit || parked->socket.in.length > 0 || parked->socket.read_closed)
+	{
+		stay(session, parting.lags ? QDB_SETTLE_US : REFUSED_US);
+		return;
+	}
+	qdb_quit_backend(&parked->socket);
+	forget_parked_link(session);
+	qdb_stop_parting(session);
+	qdb_count_routed(QDB_ROUTER_REBALANCED);
+}

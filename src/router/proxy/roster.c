@@ -1,0 +1,311 @@
+/*-------------------------------------------------------------------------
+ *
+ * roster.c
+ *		Keep the sessions in lists and counters, so that neither a login nor a tick visits all of them.
+ *
+ * The lists are derived from the state of each session, in one place.  A session that is relaying or released
+ * needs no tick.  All sessions are visited only when the primary or the health of a member changes.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/cluster_link.h"
+
+#include "base/router_pool.h"
+
+#define BIT(class)		(1U << (class))
+
+/* What decides whether an established link or a place in a queue is still right. */
+typedef struct Outlook
+{
+	uint64		epoch;
+	uint64		primary;
+	uint64		members[QDB_MAX_MEMBERS];
+	bool		timed_out[QDB_MAX_MEMBERS];
+	bool		replica[QDB_MAX_MEMBERS];
+} Outlook;
+
+static int	compare_alarms(const pairingheap_node *a, const pairingheap_node *b, void *arg);
+
+dlist_head	qdb_watched_sessions = DLIST_STATIC_INIT(qdb_watched_sessions);
+dlist_head	qdb_pending_sessions = DLIST_STATIC_INIT(qdb_pending_sessions);
+uint32		qdb_class_counts[QDB_NCLASSES];
+List	   *qdb_servers = NIL;
+
+static pairingheap alarms = {.ph_compare = compare_alarms};
+
+static int
+compare_alarms(const pairingheap_node *a, const pairingheap_node *b, void *arg)
+{
+	int64		first = pairingheap_const_container(QdbFiling, alarm, a)->alarm_us;
+	int64		second = pairingheap_const_container(QdbFiling, alarm, b)->alarm_us;
+
+	return (first < second) - (first > second);
+}
+
+/* Entries are never freed, so sessions can point to them. */
+QdbServer *
+qdb_server_of(uint64 member)
+{
+	QdbServer  *server;
+
+	for (int i = 0; i < list_length(qdb_servers); i++)
+	{
+		if ((server = list_nth(qdb_servers, i))->member == member)
+			return server;
+	}
+	server = palloc0(sizeof(QdbServer));
+	server->member = member;
+	dlist_init(&server->queue);
+	dlist_init(&server->idle);
+	dlist_init(&server->idle_readers);
+	qdb_servers = lappend(qdb_servers, server);
+	return server;
+}
+
+static bool
+is_idle(const QdbSession *session)
+{
+	const QdbLink *link = &session->link;
+
+	return session->status == 'I' && !session->request.open && !session->half_closed && !link->asked &&
+		session->departure.purpose == QDB_PURPOSE_NONE && session->held_error.length == 0 &&
+		session->client.in.length == 0 && session->client.rest == 0 &&
+		link->socket.in.length == 0 && link->socket.rest == 0;
+}
+
+static uint32
+classify_established(const QdbSession *session)
+{
+	const QdbDeparture *departure = &session->departure;
+
+	if ((session->pins & ~QDB_PIN_DISTRIBUTED) != 0 || session->statements.overflowed || !session->link.version3 ||
+		departure->stays_until_us > qdb_router_now_us)
+		return BIT(QDB_CLASS_PINNED);
+	if (!is_idle(session))
+		return 0;
+	if (session->read_only && departure->settled_until_us <= qdb_router_now_us)
+		return BIT(QDB_CLASS_IDLE) | BIT(QDB_CLASS_IDLE_READER);
+	return BIT(QDB_CLASS_IDLE);
+}
+
+static uint32
+classify_served(const QdbSession *session)
+{
+	const QdbDeparture *departure = &session->departure;
+	uint32		classes = BIT(QDB_CLASS_SERVED);
+
+	if (departure->released != 0)
+		classes |= BIT(QDB_CLASS_RELEASED);
+	if (departure->purpose != QDB_PURPOSE_NONE)
+		classes |= BIT(QDB_CLASS_WATCHED) |
+			BIT(departure->purpose == QDB_PURPOSE_RELEASE ? QDB_CLASS_PARTING : QDB_CLASS_REBALANCING);
+	if (session->link.stage == QDB_LINK_UP)
+		return classes | classify_established(session) | (session->link.suspect ? BIT(QDB_CLASS_WATCHED) : 0);
+	if (session->link.stage != QDB_LINK_NONE)
+		return classes | BIT(QDB_CLASS_WATCHED) | (departure->released == 0 ? BIT(QDB_CLASS_MOVING) : 0);
+	if (departure->released == 0)
+		return classes | BIT(QDB_CLASS_WATCHED) | (session->read_only ? 0 : BIT(QDB_CLASS_DISPLACED));
+	return classes | (session->held_us != 0 ? BIT(QDB_CLASS_WATCHED) : 0);
+}
+
+static uint32
+classify(const QdbSession *session)
+{
+	uint32		classes = BIT(QDB_CLASS_WATCHED);
+
+	if (session->stage > QDB_CLIENT_SERVED)
+		return classes;
+	classes = session->stage == QDB_CLIENT_SERVED ? classify_served(session) : classes | BIT(QDB_CLASS_PENDING);
+	if (session->queued_on != NULL)
+		classes = (classes & ~BIT(QDB_CLASS_WATCHED)) | BIT(QDB_CLASS_QUEUED);
+	else if (session->held_us != 0)
+		classes |= BIT(QDB_CLASS_WAITING);
+	if (session->link.stage != QDB_LINK_NONE)
+		classes |= BIT(QDB_CLASS_LINKED);
+	if (session->read_only && (classes & (BIT(QDB_CLASS_LINKED) | BIT(QDB_CLASS_QUEUED))) != 0)
+		classes |= BIT(QDB_CLASS_READER);
+	return classes;
+}
+
+/* Returns NULL if the class has no list. */
+static dlist_node *
+find_list(QdbFiling *filing, QdbClass class, dlist_head **list)
+{
+	switch (class)
+	{
+		case QDB_CLASS_WATCHED:
+			*list = &qdb_watched_sessions;
+			return &filing->watched;
+		case QDB_CLASS_PENDING:
+			*list = &qdb_pending_sessions;
+			return &filing->pending;
+		case QDB_CLASS_QUEUED:
+			*list = &filing->server->queue;
+			return &filing->queue;
+		case QDB_CLASS_IDLE:
+			*list = &filing->server->idle;
+			return &filing->idle;
+		case QDB_CLASS_IDLE_READER:
+			*list = &filing->server->idle_readers;
+			return &filing->idle_reader;
+		default:
+			return NULL;
+	}
+}
+
+static void
+set_classes(QdbSession *session, uint32 classes)
+{
+	QdbFiling  *filing = &session->filing;
+
+	for (QdbClass class = 0; filing->classes != classes; class++)
+	{
+		int			change = (classes & BIT(class)) != 0 ? 1 : -1;
+		dlist_head *list;
+		dlist_node *node;
+
+		if (((filing->classes ^ classes) & BIT(class)) == 0)
+			continue;
+		filing->classes ^= BIT(class);
+		qdb_class_counts[class] += change;
+		if (class >= QDB_CLASS_LINKED)
+			filing->server->counts[class] += change;
+		if (class == QDB_CLASS_IDLE)
+			filing->idle_us = qdb_router_now_us;
+		if ((node = find_list(filing, class, &list)) == NULL)
+			continue;
+		if (change < 0)
+			dlist_delete(node);
+		else if (class == QDB_CLASS_QUEUED && session->admitted)
+			dlist_push_head(list, node);
+		else
+			dlist_push_tail(list, node);
+	}
+}
+
+static void
+set_alarm(QdbFiling *filing, int64 alarm_us)
+{
+	if (alarm_us == filing->alarm_us)
+		return;
+	if (filing->alarm_us != 0)
+		pairingheap_remove(&alarms, &filing->alarm);
+	if ((filing->alarm_us = alarm_us) != 0)
+		pairingheap_add(&alarms, &filing->alarm);
+}
+
+/* Returns the next time at which the session changes without an event, or 0. */
+static int64
+next_alarm(const QdbSession *session)
+{
+	const QdbDeparture *departure = &session->departure;
+	const int64 times[] = {departure->stays_until_us, departure->settled_until_us, departure->expires_us};
+	int64		next = 0;
+
+	for (int i = 0; session->stage == QDB_CLIENT_SERVED && i < lengthof(times); i++)
+	{
+		if (times[i] > qdb_router_now_us && (next == 0 || times[i] < next))
+			next = times[i];
+	}
+	return next;
+}
+
+void
+qdb_file_session(QdbSession *session)
+{
+	QdbFiling  *filing = &session->filing;
+	uint32		classes = classify(session);
+	QdbServer  *server = session->queued_on;
+
+	if ((classes & BIT(QDB_CLASS_LINKED)) != 0)
+		server = filing->server != NULL && filing->server->member == session->link.member ?
+			filing->server : qdb_server_of(session->link.member);
+	if (server != filing->server)
+	{
+		set_classes(session, filing->classes & (BIT(QDB_CLASS_LINKED) - 1));
+		filing->server = server;
+	}
+	set_classes(session, classes);
+
+	/* An alarm that is due stays until qdb_review_sessions has acted on it. */
+	if (filing->alarm_us == 0 || filing->alarm_us > qdb_router_now_us)
+		set_alarm(filing, next_alarm(session));
+}
+
+void
+qdb_unfile_session(QdbSession *session)
+{
+	set_classes(session, 0);
+	set_alarm(&session->filing, 0);
+}
+
+static bool
+outlook_has_changed(void)
+{
+	static Outlook known;
+	const QdbState *state = &qdb_router_state.state;
+	const QdbGrant *grant = state->seat_released ? NULL : qdb_current_grant(state);
+	Outlook		now = {state->epoch, grant != NULL ? grant->holder : 0};
+
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		now.members[i] = state->members[i].id;
+		now.timed_out[i] = qdb_router_state.routes[i].timed_out;
+		now.replica[i] = qdb_router_state.routes[i].replica;
+	}
+	if (memcmp(&now, &known, sizeof(now)) == 0)
+		return false;
+	known = now;
+	return true;
+}
+
+/* Called at the start of a tick.  Queued sessions keep their order, and choose their servers again. */
+void
+qdb_review_sessions(void)
+{
+	dlist_iter	iter;
+
+	while (!pairingheap_is_empty(&alarms))
+	{
+		QdbSession *session = pairingheap_container(QdbSession, filing.alarm, pairingheap_first(&alarms));
+
+		if (session->filing.alarm_us > qdb_router_now_us)
+			break;
+		set_alarm(&session->filing, 0);
+		qdb_advance_session(session);
+	}
+	if (!outlook_has_changed())
+		return;
+	for (int i = 0; i < list_length(qdb_servers); i++)
+	{
+		QdbServer  *server = list_nth(qdb_servers, i);
+
+		while (!dlist_is_empty(&server->queue))
+			qdb_leave_pool_queue(dlist_head_element(QdbSession, filing.queue, &server->queue));
+	}
+	dlist_foreach(iter, &qdb_sessions)
+	{
+		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
+
+		session->link.suspect = true;
+		qdb_file_session(session);
+	}
+}
+
+void
+qdb_publish_counts(void)
+{
+	const QdbState *state = &qdb_router_state.state;
+
+	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_CLIENTS), qdb_class_counts[QDB_CLASS_SERVED]);
+	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_WAITING), qdb_class_counts[QDB_CLASS_WAITING]);
+	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_RELEASED), qdb_class_counts[QDB_CLASS_RELEASED]);
+	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_PINNED), qdb_class_counts[QDB_CLASS_PINNED]);
+	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_QUEUED), qdb_class_counts[QDB_CLASS_QUEUED]);
+	for (uint32 i = 0; qdb_cluster_link == NULL && i < state->nmembers; i++)
+	{
+		uint64		member = state->members[i].id;
+
+		qdb_publish_node_sessions(i, member, qdb_server_of(member)->counts[QDB_CLASS_LINKED]);
+	}
+}

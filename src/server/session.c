@@ -1,0 +1,229 @@
+/*-------------------------------------------------------------------------
+ *
+ * session.c
+ *		Session state that PostgreSQL keeps in private hash tables.
+ *
+ * The tables are static variables, but each has a memory context that bears its name.  The entries for
+ * sequences are a private struct, so they are used only in the versions that we have tested.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "server/session.h"
+
+#include "access/xact.h"
+#include "catalog/pg_authid.h"
+#include "commands/prepare.h"
+#include "commands/sequence.h"
+#include "miscadmin.h"
+#include "storage/lmgr.h"
+#include "utils/fmgrprotos.h"
+#include "utils/hsearch.h"
+#include "utils/memutils.h"
+#include "utils/syscache.h"
+
+#define KNOWS_SEQUENCE_ENTRY	(PG_VERSION_NUM < 190000)
+#define SEQUENCE_TABLE			"Sequence values"
+
+/* An entry of that table. */
+typedef struct SequenceEntry
+{
+	Oid			sequence;
+	Oid			file;			/* PostgreSQL discards the cache if it changes */
+	LocalTransactionId locked_in;
+	bool		has_current;
+	int64		current;
+	int64		cached_until;
+	int64		step;			/* set only if values are cached */
+} SequenceEntry;
+
+/* Only backends read this struct, and the members of a cluster have the same byte order. */
+typedef struct PackedSequence
+{
+	Oid			sequence;
+	Oid			file;
+	int64		current;
+	int64		cached_until;
+	int64		step;
+} PackedSequence;
+
+/* The identifier of a table's context is the copy of its name that follows the opaque struct. */
+static ptrdiff_t
+name_offset(void)
+{
+	HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(Oid)};
+	HTAB	   *sample = hash_create("quantadb sample", 1, &control, HASH_ELEM | HASH_BLOBS);
+	ptrdiff_t	offset = GetMemoryChunkContext(sample)->ident - (const char *) sample;
+
+	hash_destroy(sample);
+	return offset;
+}
+
+/* Returns NULL if the table has not been created. */
+static HTAB *
+find_table(const char *name)
+{
+	for (MemoryContext context = TopMemoryContext->firstchild; context != NULL; context = context->nextchild)
+	{
+		if (context->ident != NULL && strcmp(context->name, "dynahash") == 0 && strcmp(context->ident, name) == 0)
+			return (HTAB *) (unconstify(char *, context->ident) - name_offset());
+	}
+	return NULL;
+}
+
+static List *
+list_entries(const char *name)
+{
+	HTAB	   *table = find_table(name);
+	HASH_SEQ_STATUS scan;
+	List	   *entries = NIL;
+	void	   *entry;
+
+	if (table == NULL)
+		return NIL;
+	hash_seq_init(&scan, table);
+	while ((entry = hash_seq_search(&scan)) != NULL)
+		entries = lappend(entries, entry);
+	return entries;
+}
+
+List *
+qdb_list_prepared_statements(void)
+{
+	List	   *statements = list_entries("Prepared Queries");
+	ListCell   *cell;
+
+	foreach(cell, statements)
+	{
+		lfirst(cell) = ((PreparedStatement *) lfirst(cell))->plansource;
+	}
+	return statements;
+}
+
+bool
+qdb_has_sequence_values(void)
+{
+	return find_table(SEQUENCE_TABLE) != NULL;
+}
+
+bool
+qdb_pack_sequence_values(StringInfo packed)
+{
+	ListCell   *cell;
+
+	if (!KNOWS_SEQUENCE_ENTRY)
+		return false;
+	foreach(cell, list_entries(SEQUENCE_TABLE))
+	{
+		const SequenceEntry *entry = lfirst(cell);
+		PackedSequence one = {entry->sequence, entry->file, entry->current, entry->cached_until};
+
+		if (!entry->has_current)
+			continue;
+		if (entry->current != entry->cached_until)
+			one.step = entry->step;
+		appendBinaryStringInfo(packed, (char *) &one, sizeof(one));
+	}
+	return true;
+}
+
+/* A session needs no privilege on the sequence of an identity column.  An abort restores the user. */
+static Datum
+call_as_superuser(PGFunction function, Oid sequence)
+{
+	LOCAL_FCINFO(call, 1);
+	Oid			user;
+	int			restrictions;
+	Datum		result;
+
+	InitFunctionCallInfoData(*call, NULL, 1, InvalidOid, NULL, NULL);
+	call->args[0].value = ObjectIdGetDatum(sequence);
+	call->args[0].isnull = false;
+	GetUserIdAndSecContext(&user, &restrictions);
+	SetUserIdAndSecContext(BOOTSTRAP_SUPERUSERID, restrictions | SECURITY_LOCAL_USERID_CHANGE);
+	result = function(call);
+	SetUserIdAndSecContext(user, restrictions);
+	return result;
+}
+
+/* For the time of one call of lastval(), the current value of each sequence is its OID. */
+Oid
+qdb_last_sequence(void)
+{
+	List	   *entries = list_entries(SEQUENCE_TABLE);
+	int			n = list_length(entries);
+	int64	   *saved = palloc(n * sizeof(int64));
+	Oid			last;
+
+	for (int i = 0; i < n; i++)
+	{
+		SequenceEntry *entry = list_nth(entries, i);
+
+		saved[i] = entry->current;
+		entry->current = entry->sequence;
+	}
+	PG_TRY();
+	{
+		last = (Oid) DatumGetInt64(call_as_superuser(lastval, InvalidOid));
+	}
+	PG_FINALLY();
+	{
+		for (int i = 0; i < n; i++)
+			((SequenceEntry *) list_nth(entries, i))->current = saved[i];
+	}
+	PG_END_TRY();
+	return last;
+}
+
+/* Returns false if the sequence has been dropped. */
+static bool
+create_entry(Oid sequence)
+{
+	LockRelationOid(sequence, RowExclusiveLock);
+	if (!SearchSysCacheExists1(SEQRELID, ObjectIdGetDatum(sequence)))
+		return false;
+	(void) call_as_superuser(pg_sequence_last_value, sequence);
+	return true;
+}
+
+/* nextval() does not touch the sequence while it has a cached value, so we give it one. */
+static void
+make_last(Oid sequence)
+{
+	SequenceEntry *entry = hash_search(find_table(SEQUENCE_TABLE), &sequence, HASH_FIND, NULL);
+	bool		read_only = XactReadOnly;
+
+	entry->has_current = true;
+	entry->current = 0;
+	entry->cached_until = entry->step = 1;
+	XactReadOnly = false;
+	(void) nextval_internal(sequence, false);
+	XactReadOnly = read_only;
+}
+
+void
+qdb_unpack_sequence_values(const uint8 *packed, uint32 length, Oid last, bool keeps_cache)
+{
+	if (length > 0 && !KNOWS_SEQUENCE_ENTRY)
+		return;					/* after a major upgrade, as after a failover */
+
+	/* Forget what a login trigger has drawn. */
+	ResetSequenceCaches();
+	if (OidIsValid(last) && create_entry(last))
+		make_last(last);
+	for (uint32 done = 0; done + sizeof(PackedSequence) <= length; done += sizeof(PackedSequence))
+	{
+		PackedSequence one;
+		SequenceEntry *entry;
+
+		memcpy(&one, packed + done, sizeof(one));
+		if (!qdb_has_sequence_values() && !create_entry(one.sequence))
+			continue;
+		entry = hash_search(find_table(SEQUENCE_TABLE), &one.sequence, HASH_ENTER, NULL);
+		entry->file = one.file;
+		entry->locked_in = InvalidLocalTransactionId;
+		entry->has_current = true;
+		entry->current = one.current;
+		entry->cached_until = keeps_cache ? one.cached_until : one.current;
+		entry->step = one.step;
+	}
+}

@@ -1,0 +1,31 @@
+/*-------------------------------------------------------------------------
+ *
+ * session.h
+ *		Session state that PostgreSQL keeps in private hash tables.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_SERVER_SESSION_H
+#define QDB_SERVER_SESSION_H
+
+#include "server/server.h"
+
+#include "lib/stringinfo.h"
+#include "nodes/pg_list.h"
+
+/* The CachedPlanSource of each named prepared statement. */
+extern List *qdb_list_prepared_statements(void);
+
+extern bool qdb_has_sequence_values(void);
+
+/* Appends the current and cached values of all sequences.  Returns false if this version's cannot be read. */
+extern bool qdb_pack_sequence_values(StringInfo packed);
+
+/*
+ * These two must be called in a transaction, and lock sequences.  The first returns the sequence of lastval(),
+ * and raises the same error if there is none.
+ */
+extern Oid	qdb_last_sequence(void);
+extern void qdb_unpack_sequence_values(const uint8 *packed, uint32 length, Oid last, bool keeps_cache);
+
+#endif							/* QDB_SERVER_SESSION_H */

@@ -1,0 +1,93 @@
+# A session whose backend is released after every request gets the same answers as on a server without QuantaDB.
+# It keeps its backend while it has state that a new one would lack, and never continues as something else.
+use strict;
+use warnings;
+use QuantaCluster;
+use QuantaSession qw(query parse execute sync);
+use Test::More;
+
+my $c = QuantaCluster->new_cluster(n => 1, conf => "quantadb.router_release_after = 1ms\nquantadb.router_timeout = 2min");
+$c->await_routers;
+my $stock = QuantaCluster->new(n => 1);
+$stock->create_first(1, no_preload => 1);
+$stock->node(1)->{router} = $stock->node(1)->{sql};
+$_->sql(1, q{CREATE ROLE team; CREATE USER u IN ROLE team; CREATE SEQUENCE a; CREATE SEQUENCE b CACHE 100;
+	CREATE SEQUENCE down INCREMENT -3 CACHE 4; CREATE SEQUENCE gone; CREATE TABLE t (x int GENERATED ALWAYS AS IDENTITY (CACHE 5));
+	CREATE FUNCTION f() RETURNS bigint LANGUAGE plpgsql AS 'BEGIN RETURN lastval(); END';
+	GRANT ALL ON a, b, down, gone, t TO team}) for $c, $stock;
+my $admin = QuantaSession->new($stock, 1);
+{
+	local $c->node(1)->{router} = $c->node(1)->{sql};
+	$admin = { $stock => $admin, $c => QuantaSession->new($c, 1) };
+}
+
+sub released { my ($name) = @_; return $admin->{$c}->sql("SELECT id FROM quantadb_released_sessions WHERE application_name = '$name'") }
+sub await_release { my ($name) = @_; return $c->wait_for(sub { released($name) }, 60, "$name is released") }
+
+# A step is a request, or a reference to a statement of another session.
+sub compare
+{
+	my ($name, @steps) = @_;
+	my %answers;
+	for my $cluster ($stock, $c)
+	{
+		my $s = QuantaSession->new($cluster, 1, user => 'u', application_name => $name);
+		for my $step (@steps)
+		{
+			await_release($name) if $cluster == $c;
+			push @{ $answers{$cluster} }, ref $step ? $admin->{$cluster}->ask($$step) : $s->put($step =~ /\0/ ? $step : query($step))->answer;
+		}
+	}
+	return is_deeply($answers{$c}, $answers{$stock}, $name);
+}
+
+compare('settings and statements', q{SET app.x = 'y'}, 'SET ROLE team', 'PREPARE p AS SELECT $1 + 1', parse('q', 'SELECT $1::int') . sync,
+	parse('', 'SELECT current_user') . sync, execute('') . sync, execute('q', 4) . sync, sync, 'EXECUTE p(1)', 'SELEC', 'SHOW app.x',
+	'DISCARD ALL', 'EXECUTE p(1)', 'SELECT current_user');
+compare('sequences', 'SELECT lastval()', q{SELECT setval('a', 7)}, q{SELECT currval('a')}, 'SELECT lastval()', q{SELECT nextval('b')},
+	\q{SELECT nextval('b')}, q{SELECT nextval('b'), nextval('a')}, 'SELECT f()', q{SELECT currval('b')}, \q{ALTER SEQUENCE b RESTART 500},
+	q{SELECT currval('b')}, q{SELECT nextval('b')}, (q{SELECT nextval('down')}) x 5, 'SET default_transaction_read_only = on', 'SELECT lastval()',
+	'RESET default_transaction_read_only', ('INSERT INTO t DEFAULT VALUES RETURNING x') x 2, 'SELECT lastval()', q{SELECT nextval('gone')},
+	\'DROP SEQUENCE gone', 'SELECT lastval()', q{SELECT currval('a')}, 'DISCARD SEQUENCES', q{SELECT currval('a')});
+
+# Another session that is released later proves that this one has been considered.
+my $s = QuantaSession->new($c, 1, application_name => 's');
+for (
+	[ 'CREATE TEMP TABLE x ()', 'DROP TABLE x' ], [ 'LISTEN x', 'UNLISTEN x' ], [ 'BEGIN', 'COMMIT' ],
+	[ 'SELECT pg_advisory_lock(1)', 'SELECT pg_advisory_unlock(1)' ], [ 'DECLARE x CURSOR WITH HOLD FOR SELECT', 'CLOSE x' ],
+	[ 'CREATE TEMP TABLE x () ON COMMIT DROP; PREPARE x AS TABLE x', 'DEALLOCATE x' ])
+{
+	my ($pin, $unpin) = @$_;
+	my $pid = $s->sql("$pin; SELECT pg_backend_pid()");
+	my $later = QuantaSession->new($c, 1, application_name => "after $unpin");
+	await_release("after $unpin");
+	is($s->sql("$unpin; SELECT pg_backend_pid()"), $pid, "the backend is kept after $pin");
+	await_release('s');
+}
+
+is($admin->{$c}->sql(q{SELECT usename, datname, client_addr, login_pid FROM quantadb_released_sessions WHERE application_name = 's'}),
+	'postgres|postgres|127.0.0.1|' . unpack('N', $s->{key}), 'an administrator sees a released session');
+my $id = released('s');
+is($admin->{$c}->sql("SELECT quantadb_terminate_released($id), quantadb_terminate_released($id), quantadb_terminate_released(-1)"),
+	't|f|f', 'and terminates it');
+is($s->answer, 'FATAL:57P01 closed', 'which ends its connection');
+is(QuantaSession->new($c, 1, user => 'u')->ask('SELECT quantadb_terminate_released(1)'), 'E:42501 Z:I', 'other users cannot');
+
+$s = QuantaSession->new($c, 1);
+is($s->ask('SET idle_session_timeout = 500') . ' ' . $s->answer, 'C:SET Z:I FATAL:57P05 closed', 'idle_session_timeout fires');
+
+for (
+	[ 'database', 'DATABASE', 'FATAL:3D000', [ database => 'again' ] ], [ 'user', 'USER', 'FATAL:28000', [ user => 'again' ] ],
+	[ 'current role', 'ROLE', 'FATAL:28000', [], 'SET ROLE again' ],
+	[ 'session user', 'ROLE', 'FATAL:28000', [], 'SET SESSION AUTHORIZATION again' ])
+{
+	my ($what, $kind, $error, $parameters, $sql) = @$_;
+	$admin->{$c}->sql("CREATE $kind again");
+	$s = QuantaSession->new($c, 1, application_name => $what, @$parameters);
+	$s->sql($sql // 'SELECT');
+	await_release($what);
+	$admin->{$c}->sql("$_ $kind again") for qw(DROP CREATE);
+	is($s->ask('SELECT 1'), "$error closed", "a session ends if its $what was created again");
+	$admin->{$c}->sql("DROP $kind again");
+}
+done_testing();

@@ -1,0 +1,63 @@
+# More clients than backends: requests wait their turn, can be canceled, time out, and survive a failover.
+use strict;
+use warnings;
+use QuantaCluster;
+use QuantaSession qw(query);
+use Test::More;
+
+my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.router_pool_size = 2\nquantadb.router_timeout = 2min\nquantadb.router_replay_window = 1min");
+$c->await_routers;
+$c->sql(1, 'CREATE TABLE t (x serial, who int); CREATE SEQUENCE s CACHE 10');
+$c->wait_replayed(3, 1);
+
+sub router_becomes { my ($columns, $want, $name) = @_; return $c->sql_becomes(3, "SELECT $columns FROM quantadb_router", $want, $name) }
+
+sub set_timeout
+{
+	my ($value) = @_;
+	$c->sql(3, "ALTER SYSTEM SET quantadb.router_timeout = '$value'");
+	return $c->sql(3, 'SELECT pg_reload_conf()');
+}
+
+my @s = map { QuantaSession->new($c, 3) } 0 .. 7;
+$s[$_]->sql("SET app.me = $_; PREPARE add AS INSERT INTO t (who) VALUES (current_setting('app.me')::int) RETURNING who") for 0 .. 7;
+router_becomes('clients, released', '8|6', 'eight clients share two backends');
+like(($c->http(3, '/metrics'))[1], qr/^quantadb_router_sessions\{node="n1"\} 2$/m, 'the metric has the sessions of each node');
+
+$s[$_]->sql('LISTEN news') for 0, 1;
+for my $i (2 .. 4)
+{
+	$s[$i]->put(query("EXECUTE add; LISTEN news"));
+	router_becomes('pinned, queued', '2|' . ($i - 1), 'requests wait behind pinned sessions');
+}
+$s[2]->cancel;
+is($s[2]->answer, 'E:57014 Z:I', 'a queued request can be canceled');
+$s[0]->sql('UNLISTEN *');
+is($s[3]->answer, 'T D:3 C:INSERT 0 1 C:LISTEN Z:I', 'the next in order gets the free room');
+set_timeout('100ms');
+is($s[4]->answer, 'E:53300 Z:I', 'a request times out');
+like(eval { QuantaSession->new($c, 3) } // $@, qr/FATAL:53300/, 'and so does a login');
+set_timeout('2min');
+$c->wait_for(sub { $c->sql(3, 'SHOW quantadb.router_timeout') eq '2min' }, 30, 'the reload');
+$s[$_]->sql('UNLISTEN *') for 1, 3;
+$c->wait_for(sub { $s[4]->ask('SELECT') !~ /E:/ }, 30, 'the session that timed out continues');
+is($c->sql(1, 'SELECT array_agg(who) FROM t'), '{3}', 'the failed requests were never executed');
+
+my $said = QuantaCluster::run_ok("$ENV{PG_BINDIR}/pgbench", qw(-n -c 5 -t 20 -M extended -f), do {
+		QuantaCluster::append_file("$c->{dir}/script", "BEGIN;\nINSERT INTO t (who) VALUES (-1);\nCOMMIT;\nSELECT lastval();\n");
+		"$c->{dir}/script";
+	}, $c->conninfo_routed(3));
+like($said, qr{processed: 100/100}, 'more busy clients than backends take turns');
+
+is($s[0]->sql(q{SELECT nextval('s')}), 1, 'a session caches sequence values');
+$s[6]->sql('BEGIN; EXECUTE add');
+$s[7]->sql('BEGIN; SELECT 1');
+$s[5]->put(query('EXECUTE add'));
+router_becomes('released, queued', '6|1', 'two transactions fill the pool');
+$c->kill_all(1);
+is($s[$_]->ask('COMMIT'), 'C:COMMIT Z:I', 'an open transaction survives the failover') for 6, 7;
+is($s[5]->answer, 'T D:5 C:INSERT 0 1 Z:I', 'so does a queued request');
+is($s[0]->sql(q{SELECT lastval(), nextval('s') > 10}), '1|t', 'a released session keeps lastval, but not its cache');
+is(join(' ', map { $s[$_]->sql('EXECUTE add') } 0 .. 7), '0 1 2 3 4 5 6 7', 'each session has its own state');
+router_becomes('clients, released, ended', '8|6|0', 'the limit holds on the new primary');
+done_testing();
