@@ -15,6 +15,8 @@
 
 #include "base/api_token.h"
 #include "base/bootstrap.h"
+#include "base/router_pool.h"
+#include "base/router_shmem.h"
 #include "core/state/input.h"
 #include "http/body.h"
 
@@ -332,12 +334,35 @@ prepare_remove(const QdbBody *body, QdbControl *control, char *note, QdbHttpAnsw
 	return true;
 }
 
+/* This concerns only this node's router and must work without a majority, so it is answered at once. */
+static bool
+prepare_terminate(const QdbBody *body, QdbControl *control, char *note, QdbHttpAnswer *answer)
+{
+	static const char *const names[] = {"id", NULL};
+	const QdbBodyField *field = qdb_body_field(body, "id");
+	int64		id;
+
+	if (!check_fields(body, names, answer))
+		return false;
+	if (field == NULL || !qdb_body_integer(field, &id))
+		qdb_answer_error(answer, 400, "invalid \"id\"", NULL, "Send an ID from GET /router/released.");
+	else if (qdb_router_pid() == 0 || !qdb_terminate_released(id))
+		qdb_answer_error(answer, 404, "released session not found", NULL, "It may have ended, or have a backend again.");
+	else
+	{
+		answer->status = 200;
+		appendStringInfoString(&answer->body, "{\"ok\": true}\n");
+	}
+	return false;
+}
+
 const QdbHttpRoute qdb_control_routes[] = {
 	{QDB_CHANGING_ROUTE("/cluster/promote", POST),.prepare = prepare_promote},
 	{QDB_CHANGING_ROUTE("/cluster/pause", POST),.prepare = prepare_pause},
 	{QDB_CHANGING_ROUTE("/cluster/resume", POST),.prepare = prepare_pause},
 	{QDB_CHANGING_ROUTE("/cluster/join", POST),.prepare = prepare_join},
 	{QDB_CHANGING_ROUTE("/cluster/settings", PATCH),.prepare = prepare_settings},
+	{QDB_CHANGING_ROUTE("/router/terminate", POST),.prepare = prepare_terminate},
 	{NULL}
 };
 

@@ -171,6 +171,8 @@ extern const char *qdb_own_state(const QdbStatus *status);
 extern bool qdb_coordinator_beats(const QdbStatus *status);
 
 /* ---- node.c ---- */
+extern void qdb_get_released(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
+
 typedef struct QdbSlotUsage
 {
 	NameData	name;

@@ -20,6 +20,7 @@
 #include "storage/lwlock.h"
 #include "utils/guc.h"
 
+#include "base/router_pool.h"
 #include "base/router_shmem.h"
 
 /* Bounds the time that a request spends in archive_status. */
@@ -104,6 +105,35 @@ put_router(StringInfo body)
 	qdb_put_int(body, "moved", pg_atomic_read_u64(qdb_router_count(QDB_ROUTER_MOVED)));
 	qdb_put_int(body, "ended", pg_atomic_read_u64(qdb_router_count(QDB_ROUTER_ENDED)));
 	appendStringInfoChar(body, '}');
+}
+
+/* A witness or router member has no SQL.  The names of users are not public, so this needs a token. */
+void
+qdb_get_released(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status)
+{
+	StringInfo	body = &answer->body;
+	char		who[QDB_REASON_SIZE] = "";
+	bool		running = qdb_router_pid() != 0;
+	QdbReleased session;
+	uint32		cursor = 0;
+
+	if (!qdb_authorize(request, answer, who, sizeof(who)))
+		return;
+	answer->status = 200;
+	appendStringInfoString(body, "{\"sessions\": [");
+	for (int i = 0; running && qdb_next_released(&cursor, &session); i++)
+	{
+		appendStringInfoString(body, i == 0 ? "{" : ", {");
+		qdb_put_int(body, "id", session.id);
+		qdb_put_int(body, "login_pid", session.client_pid);
+		qdb_put_text(body, "usename", session.user);
+		qdb_put_text(body, "datname", session.database);
+		qdb_put_text(body, "application_name", session.application_name);
+		qdb_put_text(body, "client_addr", session.address);
+		qdb_put_time(body, "idle_since", session.idle_since + (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY);
+		appendStringInfoChar(body, '}');
+	}
+	appendStringInfoString(body, "]}\n");
 }
 
 static void

@@ -52,6 +52,7 @@ static const Route routes[] = {
 	{"/cluster/nodes", QDB_METHOD_GET, READ, qdb_get_nodes, ""},
 	{"/cluster/journal", QDB_METHOD_GET, READ, qdb_get_journal, ""},
 	{"/cluster/rehearse", QDB_METHOD_GET, READ, qdb_get_rehearse, "node"},
+	{"/router/released", QDB_METHOD_GET, READ, qdb_get_released, ""},
 	{NULL}
 };
 

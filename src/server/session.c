@@ -1,9 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * session.c
- *		Session state that PostgreSQL keeps in private hash tables.
+ *		Session state that PostgreSQL keeps private.
  *
- * The tables are static variables, but each has a memory context that bears its name.  The entries for
+ * Its hash tables are static variables, but each has a memory context that bears its name.  The entries for
  * sequences are a private struct, so they are used only in the versions that we have tested.
  *
  *-------------------------------------------------------------------------

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * session.h
- *		Session state that PostgreSQL keeps in private hash tables.
+ *		Session state that PostgreSQL keeps private.
  *
  *-------------------------------------------------------------------------
  */
@@ -12,6 +12,13 @@
 
 #include "lib/stringinfo.h"
 #include "nodes/pg_list.h"
+
+/* The "extra" data of the parameters role and session_authorization begins with the OID of the role. */
+static inline Oid
+qdb_role_of_extra(const void *extra)
+{
+	return extra != NULL ? *(const Oid *) extra : InvalidOid;
+}
 
 /* The CachedPlanSource of each named prepared statement. */
 extern List *qdb_list_prepared_statements(void);

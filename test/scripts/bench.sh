@@ -42,8 +42,8 @@ for script in test/bench/*.pl; do
 	if [ -n "$only" ] && [[ " $only " != *" $name "* ]]; then
 		continue
 	fi
-	# What builds networks needs root; its servers run as postgres all the same.
-	if grep -q '^use QuantaNet' "$script"; then
+	# What builds networks or cgroups needs root; its servers run as postgres all the same.
+	if grep -qE '^use QuantaNet|/sys/fs/cgroup' "$script"; then
 		as_root "${clean_env[@]}" perl -I"$work/lib" "$work/bench/$name.pl"
 	else
 		as_postgres "${clean_env[@]}" perl -I"$work/lib" "$work/bench/$name.pl"

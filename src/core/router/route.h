@@ -239,8 +239,8 @@ typedef enum QdbNoteKind
 
 	/* version 3 */
 	QDB_NOTE_DATABASE,			/* from the backend: before WELCOME */
-	QDB_NOTE_PARTING			/* from the backend: in response to a lone
-								 * Sync; from the router: the same note, before
+	QDB_NOTE_PARTING			/* from the backend: in response to Sync and
+								 * Flush; from the router: the same note, before
 								 * RESTORE */
 } QdbNoteKind;
 

@@ -133,6 +133,7 @@ extern void qdb_pack_settings(StringInfo packed);
 extern void qdb_reset_settings(void);
 extern bool qdb_unpack_settings(QdbBytes packed);
 extern void qdb_report_parameters(void);
+extern void qdb_refuse_other_role(void);
 
 /* ---- receipt.c ---- */
 extern void qdb_keep_answer(char type, const char *body, size_t length);

@@ -4,8 +4,9 @@
  *		Tell the router whether an idle session can give up this backend, and continue one that has.
  *
  * A session that loses its server moves with whatever can be restored.  One that is released or rebalanced
- * has a choice, and so it must lose nothing.  The router asks with a lone Sync, which PostgreSQL answers
- * without any effect.  We put a PARTING note before that answer.
+ * has a choice, and so it must lose nothing.  The router asks with a Sync, which PostgreSQL answers without any
+ * effect, and we put a PARTING note before that answer.  Drivers send Sync too, so the router's is followed at once
+ * by a Flush.  It forwards nothing that follows a client's Sync until that has been answered.
  *
  *-------------------------------------------------------------------------
  */
@@ -56,6 +57,7 @@ try_check(void (*check) (void))
 	volatile int code = 0;
 
 	StartTransactionCommand();
+	XactIsoLevel = XACT_READ_COMMITTED;
 	qdb_lift_transaction_timeout();
 	PG_TRY();
 	{
@@ -142,17 +144,31 @@ has_interpreter(void)
 	return false;
 }
 
+/* If the Flush has not arrived yet, the router gets no note, and asks again later. */
+static bool
+was_asked(void)
+{
+	QdbBytes	answer;
+	bool		flushes;
+
+	if (!qdb_router_has_version3 || !qdb_unread_input() || !qdb_kept_answer(&answer) || answer.length > 0)
+		return false;
+	pq_startmsgread();
+	flushes = pq_peekbyte() == QDB_MSG_FLUSH;
+	pq_endmsgread();
+	return flushes;
+}
+
 /* Called at the end of a request, outside a transaction. */
 void
 qdb_report_parting(void)
 {
 	QdbNote		note;
 	QdbParting *parting = &note.parting;
-	QdbBytes	answer;
 	int64		lag_bytes;
 	int64		lag_us;
 
-	if (!qdb_router_has_version3 || !qdb_kept_answer(&answer) || answer.length > 0)
+	if (!was_asked())
 		return;
 	memset(&note, 0, sizeof(note));
 	note.kind = QDB_NOTE_PARTING;
@@ -179,9 +195,7 @@ qdb_restore_parting(const QdbParting *parting)
 	if (!qdb_router_has_version3)
 		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
 	if (parting->session_user != GetSessionUserId() || parting->role != GetOuterUserId())
-		ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
-						errmsg("the current role of the session has been dropped"),
-						errhint("Reconnect to start a new session.")));
+		qdb_refuse_other_role();
 	qdb_unpack_sequence_values(parting->sequences.data, parting->sequences.length, parting->last_sequence,
 							   parting->epoch == qdb_route_hello->epoch);
 }

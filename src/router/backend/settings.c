@@ -4,7 +4,8 @@
  *		Serialize the settings of a session, and restore them in another backend.
  *
  * An entry is three strings: name, value, and "context role".  Each setting is restored with the
- * privileges that it was set with, so a session gains no privileges by moving.
+ * privileges that it was set with, so a session gains no privileges by moving.  A setting that names a
+ * role ends in "@" and its OID, which older releases ignore.
  *
  * Defaults come first, and have their source as a third number.  They are the values that RESET
  * returns to: those from ALTER ROLE and ALTER DATABASE as of the login, and those from the server's
@@ -16,6 +17,7 @@
 
 #include "catalog/pg_authid.h"
 #include "libpq/pqformat.h"
+#include "server/session.h"
 #include "server/settings.h"
 #include "utils/memutils.h"
 
@@ -37,6 +39,7 @@ typedef struct Entry
 	GucContext	context;
 	Oid			role;
 	GucSource	source;
+	Oid			named;			/* the role that the value names, if known */
 } Entry;
 
 /* The defaults of this server, before those of the role and the database were applied. */
@@ -99,7 +102,7 @@ pack_default(StringInfo packed, struct config_generic *setting)
 }
 
 static void
-pack_one(StringInfo packed, struct config_generic *setting)
+pack_one(StringInfo packed, struct config_generic *setting, bool names_role)
 {
 	const GucStack *stack = setting->stack;
 	GucSource	source = setting->source;
@@ -127,7 +130,10 @@ pack_one(StringInfo packed, struct config_generic *setting)
 		(qdb_forced_read_only && stack == NULL && strcmp(setting->name, "default_transaction_read_only") == 0))
 		return;
 	value = qdb_setting_text(setting, hidden);
-	appendStringInfo(packed, "%s%c%s%c%d %u%c", setting->name, 0, value != NULL ? value : "", 0, context, role, 0);
+	appendStringInfo(packed, "%s%c%s%c%d %u", setting->name, 0, value != NULL ? value : "", 0, context, role);
+	if (names_role)
+		appendStringInfo(packed, " @%u", qdb_role_of_extra(hidden != NULL ? hidden->extra : setting->extra));
+	appendStringInfoChar(packed, 0);
 }
 
 /*
@@ -148,10 +154,10 @@ qdb_pack_settings(StringInfo packed)
 	for (int i = 0; i < n; i++)
 	{
 		if ((all[i]->flags & GUC_NO_RESET_ALL) == 0)
-			pack_one(packed, all[i]);
+			pack_one(packed, all[i], false);
 	}
 	for (int i = 0; i < lengthof(identities); i++)
-		pack_one(packed, qdb_find_setting(identities[i]));
+		pack_one(packed, qdb_find_setting(identities[i]), true);
 	qdb_seal_settings(packed);
 }
 
@@ -351,7 +357,16 @@ take_entry(QdbBytes *packed)
 		elog(ERROR, "invalid session settings received from router");
 	entry->context = context;
 	entry->source = source;
+	entry->named = strchr(rights, '@') != NULL ? atooid(strchr(rights, '@') + 1) : InvalidOid;
 	return entry;
+}
+
+void
+qdb_refuse_other_role(void)
+{
+	ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
+					errmsg("the current role of the session has been dropped or renamed"),
+					errdetail("Another role has its name now."), errhint("Reconnect to start a new session.")));
 }
 
 /* Returns false if there were no defaults.  A server running 0.2.0 sends none. */
@@ -367,8 +382,12 @@ qdb_unpack_settings(QdbBytes packed)
 	if (defaults != NIL)
 		restore_defaults(defaults);
 	for (; entry != NULL; entry = take_entry(&packed))
+	{
 		(void) set_config_option_ext(entry->name, entry->value, entry->context, PGC_S_SESSION, entry->role,
 									 GUC_ACTION_SET, true, ERROR, false);
+		if (OidIsValid(entry->named) && entry->named != qdb_role_of_extra(qdb_find_setting(entry->name)->extra))
+			qdb_refuse_other_role();
+	}
 	list_free_deep(server_defaults);
 	server_defaults = NIL;
 	return defaults != NIL;

@@ -182,7 +182,6 @@ typedef enum QdbPurpose
 typedef struct QdbDeparture
 {
 	QdbPurpose	purpose;		/* if set, the client's input is not read */
-	bool		cancelled;		/* a cancel request has come for that input */
 	int64		deadline_us;
 	QdbBuffer	note;			/* PARTING, as the backend sent it */
 	int64		stays_until_us; /* it is not asked again before */

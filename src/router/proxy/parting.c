@@ -3,7 +3,7 @@
  * parting.c
  *		Ask the backend of an idle session whether the session can give it up.
  *
- * The question is a lone Sync, which backend/parting.c answers with a PARTING note.  The note is true only until
+ * The question is a Sync and a Flush, which backend/parting.c answers with a PARTING note.  That is true only until
  * the next request, so the client's input stays unread until the session has been released or rebalanced.  If that
  * takes too long, the session stays.
  *
@@ -21,6 +21,7 @@ void
 qdb_ask_backend(QdbSession *session)
 {
 	qdb_buffer_add_message(&session->link.socket.out, QDB_MSG_SYNC, NULL, 0);
+	qdb_buffer_add_message(&session->link.socket.out, QDB_MSG_FLUSH, NULL, 0);
 	session->link.asked = true;
 	session->link.requests_done++;
 }
@@ -34,7 +35,7 @@ qdb_begin_parting(QdbSession *session, QdbPurpose purpose)
 	qdb_advance_session(session);
 }
 
-/* Our Sync has restarted the backend's timer, so from now on the router enforces idle_session_timeout. */
+/* Our question has stopped the backend's timer, so from now on the router enforces idle_session_timeout. */
 void
 qdb_take_parting_note(QdbSession *session, const QdbParting *parting, QdbBytes body)
 {

@@ -164,22 +164,6 @@ relay_client_input(QdbSession *session)
 	}
 }
 
-/* The request is read as if the session had no server, so that none of it is sent. */
-static void
-cancel_unread_request(QdbSession *session)
-{
-	QdbLinkStage stage = session->link.stage;
-
-	session->departure.cancelled = false;
-	session->link.stage = QDB_LINK_NONE;
-	relay_client_input(session);
-	if (session->stage != QDB_CLIENT_SERVED)
-		return;
-	session->link.stage = stage;
-	if (session->request.open)
-		qdb_cancel_held_request(session);
-}
-
 /*
  * EOF during a request can mean that the client has died, or that it has shut down its sending side and
  * still reads.  Let PostgreSQL decide, as for a direct connection: forward all queued messages and then
@@ -191,8 +175,6 @@ qdb_relay_requests(QdbSession *session)
 {
 	if (session->departure.purpose != QDB_PURPOSE_NONE)
 		return;
-	if (session->departure.cancelled)
-		cancel_unread_request(session);
 	relay_client_input(session);
 	if (!session->client.read_closed || session->half_closed || session->stage != QDB_CLIENT_SERVED ||
 		session->link.stage != QDB_LINK_UP || !session->request.open || session->abandoned)

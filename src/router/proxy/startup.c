@@ -74,9 +74,8 @@ qdb_cancel_by_key(QdbSession *canceler, QdbBytes key, bool may_forward)
 		may_forward = false;
 		if (target->departure.purpose != QDB_PURPOSE_NONE && target->client.in.length > 0)
 		{
-			/* Its request has not been read, and so can be canceled in the router. */
-			target->departure.cancelled = true;
-			break;
+			qdb_stop_parting(target);
+			qdb_advance_session(target);
 		}
 		if (!(target->request.open || target->half_closed || target->replicates) || target->abandoned)
 			continue;

@@ -12,7 +12,7 @@ for my $needed ($jar, qw(/usr/bin/java /usr/sbin/pgbouncer /usr/lib/python3/dist
 {
 	plan skip_all => "$needed is not installed" unless -e $needed;
 }
-my $c = QuantaCluster->new(n => 3, conf => 'quantadb.router_timeout = 2min');
+my $c = QuantaCluster->new(n => 3, conf => "quantadb.router_timeout = 2min\n" . ($ENV{QUANTADB_ROUTER_SETTINGS} // ''));
 $c->create_first;
 $c->init(1);
 $c->join_copy(2);

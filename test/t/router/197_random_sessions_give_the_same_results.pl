@@ -8,7 +8,8 @@ use Test::More;
 
 my ($sessions, $rounds, $steps) = (24, 5, 30);
 my $seed = $ENV{QUANTADB_SEED} // 1;
-my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.router_timeout = 2min\nquantadb.router_replay_window = 1min\nquantadb.switchover_grace = 100ms\n",
+my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.router_timeout = 2min\nquantadb.router_replay_window = 1min\nquantadb.switchover_grace = 100ms\n"
+	  . ($ENV{QUANTADB_ROUTER_SETTINGS} // ''),
 	conf_of => sub { $_[0] == 2 ? "datestyle = 'sql, dmy'\ntimezone = 'Asia/Tokyo'\nextra_float_digits = -2\n" : '' });
 $c->await_routers;
 

@@ -2,6 +2,7 @@
 # It keeps its backend while it has state that a new one would lack, and never continues as something else.
 use strict;
 use warnings;
+use JSON::PP qw(decode_json);
 use QuantaCluster;
 use QuantaSession qw(query parse execute sync);
 use Test::More;
@@ -72,6 +73,14 @@ is($admin->{$c}->sql("SELECT quantadb_terminate_released($id), quantadb_terminat
 	't|f|f', 'and terminates it');
 is($s->answer, 'FATAL:57P01 closed', 'which ends its connection');
 is(QuantaSession->new($c, 1, user => 'u')->ask('SELECT quantadb_terminate_released(1)'), 'E:42501 Z:I', 'other users cannot');
+
+$s = QuantaSession->new($c, 1, application_name => 'http');
+await_release('http');
+my @token = ('-H', 'Authorization: Bearer ' . $c->sql(1, q{SELECT quantadb_api_token('admin')}));
+($id) = map { $_->{id} } grep { ($_->{application_name} // '') eq 'http' } @{ decode_json(($c->http(1, '/router/released', @token))[1])->{sessions} };
+is(join(' ', map { ($c->http(1, @$_))[0] } ['/router/released'], map { [ '/router/terminate', '-d', qq({"id": $id}), @$_ ] } [], \@token, \@token),
+	'401 401 200 404', 'the same works over HTTP, with a token');
+is($s->answer, 'FATAL:57P01 closed', 'and ends the connection too');
 
 $s = QuantaSession->new($c, 1);
 is($s->ask('SET idle_session_timeout = 500') . ' ' . $s->answer, 'C:SET Z:I FATAL:57P05 closed', 'idle_session_timeout fires');

@@ -60,4 +60,14 @@ is($s[5]->answer, 'T D:5 C:INSERT 0 1 Z:I', 'so does a queued request');
 is($s[0]->sql(q{SELECT lastval(), nextval('s') > 10}), '1|t', 'a released session keeps lastval, but not its cache');
 is(join(' ', map { $s[$_]->sql('EXECUTE add') } 0 .. 7), '0 1 2 3 4 5 6 7', 'each session has its own state');
 router_becomes('clients, released, ended', '8|6|0', 'the limit holds on the new primary');
+
+my $p = $c->await_primary;
+$c->sql($p, 'CREATE ROLE again');
+$s[0]->sql('SET ROLE again');
+$s[0]->sql('BEGIN');
+$c->sql($p, 'DROP ROLE again; CREATE ROLE again');
+$c->start(1);
+$c->wait_complete;
+$c->promote(1);
+like($s[0]->ask('SELECT 1'), qr/FATAL:28000 closed$/, 'a session that was never released does not move as a new role either');
 done_testing();
