@@ -230,6 +230,17 @@ paths:
       responses: *control
   /cluster/pause:
     post: {summary: Same as quantadb_pause(), security: [{token: []}], responses: *control}
+  /router/released:
+    get:
+      summary: The rows of quantadb_released_sessions, as the array "sessions"
+      security: [{token: []}]
+      responses: {"200": {description: The released sessions of this node's router}, "401": {description: No valid token}}
+  /router/terminate:
+    post:
+      summary: Same as quantadb_terminate_released(id)
+      security: [{token: []}]
+      requestBody: {required: true, content: {application/json: {schema: {type: object, required: [id], properties: {id: {type: integer}}}}}}
+      responses: {"200": {description: The session ends}, "401": {description: No valid token}, "404": {description: No such session is released}}
   /cluster/resume:
     post: {summary: Same as quantadb_resume(), security: [{token: []}], responses: *control}
   /cluster/join:

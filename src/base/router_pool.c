@@ -12,7 +12,9 @@
 
 #include <sys/mman.h>
 
-#include "base/router_shmem.h"
+#include "port/atomics.h"
+
+#include "core/state/state.h"
 
 /* Above the maximum of quantadb.router_max_connections.  Only the pages in use occupy memory. */
 #define CAPACITY	102400

@@ -4,7 +4,7 @@
  *		Session state that PostgreSQL keeps private.
  *
  * Its hash tables are static variables, but each has a memory context that bears its name.  The entries for
- * sequences are a private struct, so they are used only in the versions that we have tested.
+ * sequences are a private struct, so they are used only in the versions whose layout we know.
  *
  *-------------------------------------------------------------------------
  */

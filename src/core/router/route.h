@@ -203,7 +203,7 @@ typedef struct QdbParting
 	char		application_name[QDB_NAME_SIZE];
 	uint64_t	epoch;			/* in which the sequence values were cached */
 	uint32_t	last_sequence;	/* OID of that of lastval(), or 0 */
-	QdbBytes	sequences;		/* packed by server/sequences.c */
+	QdbBytes	sequences;		/* packed by server/session.c */
 } QdbParting;
 
 typedef enum QdbNoteKind

@@ -96,6 +96,22 @@ serve_queue(QdbServer *server)
 	}
 }
 
+/* The queued sessions choose their servers again, and keep their order. */
+void
+qdb_requeue_sessions(QdbServer *server)
+{
+	for (uint32 left = server->counts[QDB_CLASS_QUEUED]; left > 0; left--)
+	{
+		QdbSession *session = first_in_queue(server);
+
+		qdb_leave_pool_queue(session);
+		session->admitted = false;
+		qdb_advance_session(session);
+		if (session->queued_on == NULL && session->held_us != 0)
+			session->held_us = qdb_router_now_us;
+	}
+}
+
 static void
 release_idle_sessions(QdbServer *server)
 {

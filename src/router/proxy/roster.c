@@ -259,7 +259,7 @@ outlook_has_changed(void)
 	return true;
 }
 
-/* Called at the start of a tick.  Queued sessions keep their order, and choose their servers again. */
+/* Called at the start of a tick. */
 void
 qdb_review_sessions(void)
 {
@@ -277,12 +277,7 @@ qdb_review_sessions(void)
 	if (!outlook_has_changed())
 		return;
 	for (int i = 0; i < list_length(qdb_servers); i++)
-	{
-		QdbServer  *server = list_nth(qdb_servers, i);
-
-		while (!dlist_is_empty(&server->queue))
-			qdb_leave_pool_queue(dlist_head_element(QdbSession, filing.queue, &server->queue));
-	}
+		qdb_requeue_sessions(list_nth(qdb_servers, i));
 	dlist_foreach(iter, &qdb_sessions)
 	{
 		QdbSession *session = dlist_container(QdbSession, node, iter.cur);

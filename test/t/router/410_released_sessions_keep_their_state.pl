@@ -25,6 +25,12 @@ my $admin = QuantaSession->new($stock, 1);
 sub released { my ($name) = @_; return $admin->{$c}->sql("SELECT id FROM quantadb_released_sessions WHERE application_name = '$name'") }
 sub await_release { my ($name) = @_; return $c->wait_for(sub { released($name) }, 60, "$name is released") }
 
+sub await_exit
+{
+	my ($name) = @_;
+	return $c->wait_for(sub { !$admin->{$c}->sql("SELECT pid FROM pg_stat_activity WHERE application_name = '$name'") }, 60, 'its backend exits');
+}
+
 # A step is a request, or a reference to a statement of another session.
 sub compare
 {
@@ -95,8 +101,9 @@ for (
 	$s = QuantaSession->new($c, 1, application_name => $what, @$parameters);
 	$s->sql($sql // 'SELECT');
 	await_release($what);
+	await_exit($what);
 	$admin->{$c}->sql("$_ $kind again") for qw(DROP CREATE);
 	is($s->ask('SELECT 1'), "$error closed", "a session ends if its $what was created again");
-	$admin->{$c}->sql("DROP $kind again");
+	$admin->{$c}->sql("DROP $kind again") if $kind ne 'DATABASE';
 }
 done_testing();

@@ -12,10 +12,10 @@ $c->wait_replayed(3, 1);
 
 sub router_becomes { my ($columns, $want, $name) = @_; return $c->sql_becomes(3, "SELECT $columns FROM quantadb_router", $want, $name) }
 
-sub set_timeout
+sub set
 {
-	my ($value) = @_;
-	$c->sql(3, "ALTER SYSTEM SET quantadb.router_timeout = '$value'");
+	my (%values) = @_;
+	$c->sql(3, "ALTER SYSTEM SET quantadb.router_$_ = '$values{$_}'") for sort { $b cmp $a } keys %values;
 	return $c->sql(3, 'SELECT pg_reload_conf()');
 }
 
@@ -34,13 +34,14 @@ $s[2]->cancel;
 is($s[2]->answer, 'E:57014 Z:I', 'a queued request can be canceled');
 $s[0]->sql('UNLISTEN *');
 is($s[3]->answer, 'T D:3 C:INSERT 0 1 C:LISTEN Z:I', 'the next in order gets the free room');
-set_timeout('100ms');
+set(timeout => '100ms');
 is($s[4]->answer, 'E:53300 Z:I', 'a request times out');
 like(eval { QuantaSession->new($c, 3) } // $@, qr/FATAL:53300/, 'and so does a login');
-set_timeout('2min');
-$c->wait_for(sub { $c->sql(3, 'SHOW quantadb.router_timeout') eq '2min' }, 30, 'the reload');
+set(timeout => '2min', pool_size => 3);
+$c->wait_for(sub { $s[4]->ask('SELECT') !~ /E:/ }, 30, 'the session that timed out continues in a larger pool');
+set(pool_size => 2);
+router_becomes('released', 6, 'a pool that is too large shrinks');
 $s[$_]->sql('UNLISTEN *') for 1, 3;
-$c->wait_for(sub { $s[4]->ask('SELECT') !~ /E:/ }, 30, 'the session that timed out continues');
 is($c->sql(1, 'SELECT array_agg(who) FROM t'), '{3}', 'the failed requests were never executed');
 
 my $said = QuantaCluster::run_ok("$ENV{PG_BINDIR}/pgbench", qw(-n -c 5 -t 20 -M extended -f), do {
