@@ -70,7 +70,7 @@ find_table(const char *name)
 	return NULL;
 }
 
-static List *
+static pg_noinline List *
 list_entries(const char *name)
 {
 	HTAB	   *table = find_table(name);
@@ -152,7 +152,7 @@ qdb_last_sequence(void)
 	List	   *entries = list_entries(SEQUENCE_TABLE);
 	int			n = list_length(entries);
 	int64	   *saved = palloc(n * sizeof(int64));
-	Oid			last;
+	volatile Oid last;
 
 	for (int i = 0; i < n; i++)
 	{

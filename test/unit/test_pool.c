@@ -2,6 +2,7 @@
  * test_pool.c
  *	Test which sessions get a backend, and on which replica.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "core/router/balance.h"

@@ -229,7 +229,8 @@ qdb_leave_stalled_replica(void)
 
 	if (!qdb_is_serving() || !qdb_is_repeatable() || qdb_has_pins() || has_sent_results())
 		return;
-	ereport(LOG_SERVER_ONLY, (errmsg("[router] moving a session to another server because its read is waiting for replay")));
+	ereport(LOG_SERVER_ONLY,
+			(errmsg("[router] moving a session to another server because its read is waiting for replay")));
 	qdb_put_note(NULL, &note);
 	qdb_discard_output();
 	(void) pq_flush();

@@ -130,7 +130,10 @@ release_idle_sessions(QdbServer *server)
 bool
 qdb_drive_pools(void)
 {
-	if (qdb_router_pool_size == 0 && qdb_router_release_after_ms == 0 && qdb_class_counts[QDB_CLASS_QUEUED] == 0)
+	uint32		used = qdb_class_counts[QDB_CLASS_LINKED] + qdb_class_counts[QDB_CLASS_DISPLACED];
+
+	if ((qdb_router_pool_size == 0 || used <= qdb_router_pool_size) && qdb_router_release_after_ms == 0 &&
+		qdb_class_counts[QDB_CLASS_QUEUED] == 0)
 		return false;
 	for (int i = 0; i < list_length(qdb_servers); i++)
 	{
