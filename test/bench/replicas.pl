@@ -1,0 +1,89 @@
+# How fast open sessions reach new replicas, and how reads scale if each replica has a tenth of a core.
+use strict;
+use warnings;
+use List::Util qw(min max);
+use QuantaBench qw(median);
+use QuantaCluster;
+use QuantaSession;
+use Test::More;
+use Time::HiRes qw(time sleep);
+
+my $c = QuantaCluster->new(n => 13, conf => "max_connections = 80\nmax_wal_senders = 32");
+$c->create_first;
+$c->init(1);
+$c->join_copy($_, 1) for 2, 3;
+$c->await_routers(1);
+$c->sql(1, 'CREATE TABLE t AS SELECT generate_series(1, 20000) x');
+my $route = '-c quantadb.route=replica';
+my $root = -d '/sys/fs/cgroup/cpu' ? '/sys/fs/cgroup/cpu' : '/sys/fs/cgroup';
+my ($home) = QuantaCluster::slurp('/proc/self/cgroup') =~ ($root =~ /cpu$/ ? qr/^\d+:cpu(?:,cpuacct)?:(.*)$/m : qr/^0::(.*)$/m);
+my @groups;
+
+# A process that has exited cannot be moved, which does no harm.
+sub move_to { my ($group, @pids) = @_; return map { eval { QuantaCluster::append_file("$group/cgroup.procs", $_); 1 } } @pids }
+
+sub remove_groups
+{
+	for my $group (splice(@groups))
+	{
+		$c->wait_for(sub { move_to("$root$home", split(' ', QuantaCluster::slurp("$group/cgroup.procs"))); rmdir $group }, 10, "$group is removed");
+	}
+	return;
+}
+
+END { remove_groups() }
+
+sub limit
+{
+	my ($i) = @_;
+	my $group = "$root/quantadb-bench-$$-$i";
+	mkdir $group or return 0;
+	push @groups, $group;
+	my ($file) = grep { -e } "$group/cpu.cfs_quota_us", "$group/cpu.max" or return 0;
+	QuantaCluster::append_file($file, 10000);
+	return move_to($group, $c->postmaster($i), QuantaCluster::children_of($c->postmaster($i)));
+}
+
+sub grow
+{
+	my @sessions = map { QuantaSession->new($c, 1, options => $route) } 1 .. 120;
+	$sessions[$_]->sql("SET app.me = $_") for 0 .. $#sessions;
+	$c->sql(1, 'ALTER SYSTEM SET quantadb.router_rebalance = off; SELECT pg_reload_conf()');
+	$c->join_copy($_, 1, role => 'replica') for 4 .. 13;
+	$c->sql(1, 'ALTER SYSTEM RESET quantadb.router_rebalance; SELECT pg_reload_conf()');
+	my ($began, $errors, @counts) = (time, 0);
+	while (time < $began + 300 && !(@counts && max(@counts) - min(@counts) <= 1))
+	{
+		my %on;
+		sleep 0.5;
+		$sessions[$_]->ask(q{SELECT current_setting('quantadb.node_name'), current_setting('app.me')}) =~ /D:n(\d+)\|$_ / ? $on{$1}++ : $errors++
+		  for 0 .. $#sessions;
+		@counts = map { $on{$_} // 0 } 2 .. 13;
+	}
+	printf "replicas, 120 sessions after growing from 2 to 12: %d to %d on each after %d s, %d moves, %d errors\n",
+	  min(@counts), max(@counts), time - $began, $c->sql(1, 'SELECT rebalanced FROM quantadb_router'), $errors;
+	return is($errors, 0, 'no session had an error');
+}
+
+sub reads_per_second
+{
+	my ($conninfo, $clients) = @_;
+	my $said = QuantaCluster::run_ok("$ENV{PG_BINDIR}/pgbench", qw(-n -T 6 -c), $clients, '-f', "$c->{dir}/read.sql", "$conninfo options='$route'");
+	return ($said =~ /tps = ([\d.]+)/)[0];
+}
+
+# The single replica is reached without the router.
+sub scale
+{
+	$c->stop($_) for 10 .. 13;
+	QuantaCluster::append_file("$c->{dir}/read.sql", "SELECT sum(x) FROM t;\n");
+	return print "replicas: could not create cgroups in $root, so reads are not measured\n" if grep { !limit($_) } 2 .. 9;
+	my @rounds = map { [ reads_per_second($c->conninfo($_), 3), reads_per_second($c->conninfo_routed(1), 24) ] } 2 .. 6;
+	remove_groups();
+	return printf "replicas, a tenth of a core each: %d reads/s on one, %d on 8, ratio %.1f\n",
+	  median(map { $_->[0] } @rounds), median(map { $_->[1] } @rounds), median(map { $_->[1] / $_->[0] } @rounds);
+}
+
+grow();
+scale();
+done_testing();
