@@ -23,6 +23,10 @@ a_pool_admits_in_order(void)
 	CHECK(!qdb_pool_admits(&pool, false) && qdb_pool_admits(&pool, true));
 	pool.used = 2;
 	CHECK(!qdb_pool_admits(&pool, true));
+	pool = (QdbPool) {.used = 50,.connecting = QDB_POOL_MAX_CONNECTING};
+	CHECK(qdb_pool_admits(&pool, false));
+	pool.size = 100;
+	CHECK(!qdb_pool_admits(&pool, true));
 }
 
 static void

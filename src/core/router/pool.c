@@ -16,6 +16,8 @@ qdb_pool_has_room(const QdbPool *pool)
 bool
 qdb_pool_admits(const QdbPool *pool, bool first)
 {
+	if ((pool->size > 0 || pool->release_after_us > 0) && pool->connecting >= QDB_POOL_MAX_CONNECTING)
+		return false;
 	return qdb_pool_has_room(pool) && (first || pool->queued == 0);
 }
 

@@ -17,6 +17,9 @@
 /* After this wait in the queue, busy sessions take turns. */
 #define QDB_POOL_STARVED_US		INT64_C(1000000)
 
+/* In a larger burst, a busy postmaster would start each backend only after the router has given up on it. */
+#define QDB_POOL_MAX_CONNECTING	8
+
 /* The backends of one router on one server. */
 typedef struct QdbPool
 {
@@ -25,6 +28,7 @@ typedef struct QdbPool
 	uint32_t	used;			/* including those that sessions are due after
 								 * a failover */
 	uint32_t	parting;		/* of those, how many are about to be released */
+	uint32_t	connecting;		/* and how many have not started yet */
 	uint32_t	queued;
 	int64_t		longest_wait_us;
 } QdbPool;

@@ -136,6 +136,7 @@ typedef enum QdbClass
 
 	/* These are also counted for the session's server. */
 	QDB_CLASS_LINKED,
+	QDB_CLASS_CONNECTING,
 	QDB_CLASS_READER,			/* read-only, and linked or queued */
 	QDB_CLASS_PARTING,			/* is about to be released */
 	QDB_CLASS_QUEUED,

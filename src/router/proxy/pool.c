@@ -40,6 +40,7 @@ qdb_pool_of(const QdbServer *server)
 	if (grant != NULL && grant->holder == server->member)
 		pool.used += qdb_class_counts[QDB_CLASS_DISPLACED];
 	pool.parting = server->counts[QDB_CLASS_PARTING];
+	pool.connecting = server->counts[QDB_CLASS_CONNECTING];
 	pool.queued = server->counts[QDB_CLASS_QUEUED];
 	pool.longest_wait_us = first != NULL ? qdb_router_now_us - first->queued_us : 0;
 	return pool;

@@ -122,6 +122,8 @@ classify(const QdbSession *session)
 		classes |= BIT(QDB_CLASS_WAITING);
 	if (session->link.stage != QDB_LINK_NONE)
 		classes |= BIT(QDB_CLASS_LINKED);
+	if (session->link.stage == QDB_LINK_CONNECTING)
+		classes |= BIT(QDB_CLASS_CONNECTING);
 	if (session->read_only && (classes & (BIT(QDB_CLASS_LINKED) | BIT(QDB_CLASS_QUEUED))) != 0)
 		classes |= BIT(QDB_CLASS_READER);
 	return classes;
