@@ -68,8 +68,8 @@ sub grow
 sub reads_per_second
 {
 	my ($conninfo, $clients) = @_;
-	my $said = QuantaCluster::run_ok("$ENV{PG_BINDIR}/pgbench", qw(-n -T 6 -c), $clients, '-f', "$c->{dir}/read.sql", "$conninfo options='$route'");
-	return ($said =~ /tps = ([\d.]+)/)[0];
+	my $said = QuantaCluster::run_ok("$ENV{PG_BINDIR}/pgbench", qw(-n -t 30 -c), $clients, '-f', "$c->{dir}/read.sql", "$conninfo options='$route'");
+	return ($said =~ /tps = ([\d.]+)/)[0] // die "pgbench reported no rate: $said";
 }
 
 # The single replica is reached without the router.
