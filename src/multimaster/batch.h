@@ -51,15 +51,11 @@ extern void qdb_add_message(QdbBatch *batch, Datum *values, bool *nulls);
 extern void qdb_rewind_batch(QdbBatch *batch);
 extern bool qdb_next_message(QdbBatch *batch);
 extern char *qdb_message_text(const QdbBatch *batch, QdbChangeColumn column);
+extern char qdb_message_kind(const QdbBatch *batch);
+extern bool qdb_has_current_table(const QdbBatch *batch, const List *names);
 extern bool qdb_is_home_message(const QdbBatch *batch);
 extern bool qdb_is_unordered(const QdbBatch *batch);
 extern bool qdb_is_left_out(const QdbBatch *batch);
 extern void qdb_check_sharing(const QdbBatch *batch, const QdbSharedTable *table);
-extern ErrorData *qdb_apply_batch(QdbBatch *batch);
-
-/* mirror.c */
-extern void qdb_apply_home_change(QdbBatch *batch, QdbSharedTable *table);
-extern void qdb_apply_net_changes(QdbBatch *batch);
-extern void qdb_check_removed_parents(QdbBatch *batch);
 
 #endif							/* QDB_MULTIMASTER_BATCH_H */

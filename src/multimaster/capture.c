@@ -11,7 +11,7 @@
  */
 #include "postgres.h"
 
-#include "access/heapam.h"
+#include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
 #include "catalog/pg_type.h"
@@ -31,22 +31,6 @@ PG_FUNCTION_INFO_V1(qdb_sql_send_change);
 bool		qdb_applying_change = false;
 
 static QdbStatement fences_call = {"SELECT quantadb_mm.check_fences($1, $2)", 2, (const Oid[]) {INT4OID, JSONBOID}};
-
-/* Only the WAL record of the insert is needed, so the tuple is deleted at once. */
-void
-qdb_send_change(Oid changes_table, Datum *values, bool *nulls)
-{
-	Relation	rel = table_open(changes_table, RowExclusiveLock);
-	HeapTuple	tuple;
-
-	if (RelationGetDescr(rel)->natts != QDB_NCHANGE_COLUMNS)
-		elog(ERROR, "table quantadb_mm.changes has unexpected columns");
-	tuple = heap_form_tuple(RelationGetDescr(rel), values, nulls);
-	simple_heap_insert(rel, tuple);
-	CommandCounterIncrement();
-	simple_heap_delete(rel, &tuple->t_self);
-	table_close(rel, NoLock);
-}
 
 /* Send a key's new version to all peers.  For a delete, any row with the key will do. */
 void

@@ -61,6 +61,8 @@ static QdbStatement begin_call = {
 };
 static QdbStatement explain_call = {"SELECT quantadb_mm.check_explain($1)", 1, (const Oid[]) {OIDOID}};
 
+bool		qdb_replicate_ddl = true;
+
 static ProcessUtility_hook_type next_utility = NULL;
 static Command *current = NULL;
 static const char *replayed = NULL; /* the entry of the log, as JSON */

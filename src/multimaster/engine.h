@@ -179,6 +179,13 @@ typedef struct QdbSavedUser
 	int			guc_level;
 } QdbSavedUser;
 
+/* The argument is the text that tables and messages have in column "sharing". */
+static inline bool
+qdb_is_home_sharing(const char *sharing)
+{
+	return strncmp(sharing, "home", strlen("home")) == 0;
+}
+
 /* statement.c */
 extern void qdb_connect_spi(void);
 extern void qdb_become_user(Oid user, QdbSavedUser *saved);
@@ -186,11 +193,11 @@ extern void qdb_restore_user(const QdbSavedUser *saved);
 extern SPIPlanPtr qdb_statement_plan(QdbStatement *statement);
 extern uint64 qdb_run_statement(QdbStatement *statement, Datum *values, const bool *nulls);
 extern uint64 qdb_run_internal(QdbStatement *statement, Datum *values, const bool *nulls);
+extern void qdb_send_change(Oid changes_table, Datum *values, bool *nulls);
 
 /* shared_table.c */
 extern Oid	qdb_internal_relation(const char *name);
 extern bool qdb_extension_is_updated(void);
-extern bool qdb_is_home_sharing(const char *sharing);
 extern QdbSharedTable *qdb_shared_table(Oid relid);
 extern QdbSharedTable *qdb_shared_table_named(const char *name);
 extern QdbSharedTable *qdb_open_shared_table(text *name, QdbSavedUser *saved);
@@ -241,7 +248,6 @@ extern void qdb_too_many_regions(const QdbSharedTable *table);
 
 /* capture.c */
 extern bool qdb_applying_change;
-extern void qdb_send_change(Oid changes_table, Datum *values, bool *nulls);
 extern void qdb_send_row(QdbSharedTable *table, const QdbRowVersion *version, const QdbRow *row);
 
 /* ddl.c */

@@ -15,8 +15,6 @@
 #include "http/http.h"
 #include "multimaster/peers.h"
 
-bool		qdb_replicate_ddl = true;
-
 static void
 define_settings(void)
 {

@@ -94,13 +94,6 @@ qdb_extension_is_updated(void)
 	return OidIsValid(schema) && OidIsValid(get_relname_relid("holds", schema));
 }
 
-/* The argument is the text that tables and messages have in column "sharing". */
-bool
-qdb_is_home_sharing(const char *sharing)
-{
-	return strncmp(sharing, "home", strlen("home")) == 0;
-}
-
 /*
  * Changes whenever acknowledged commits may have been lost.  quantadb_recover() gives the cluster a
  * new ID, and a forced switchover that discards WAL appends its epoch.

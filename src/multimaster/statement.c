@@ -1,12 +1,14 @@
 /*-------------------------------------------------------------------------
  *
  * statement.c
- *		Run SQL statements for shared tables, as the appropriate user.
+ *		Run SQL statements for shared tables, as the appropriate user, and send messages.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
+#include "access/heapam.h"
+#include "access/xact.h"
 #include "catalog/pg_authid.h"
 #include "miscadmin.h"
 #include "utils/guc.h"
@@ -89,4 +91,20 @@ qdb_run_internal(QdbStatement *statement, Datum *values, const bool *nulls)
 	processed = qdb_run_statement(statement, values, nulls);
 	qdb_restore_user(&saved);
 	return processed;
+}
+
+/* Only the WAL record of the insert is needed, so the tuple is deleted at once. */
+void
+qdb_send_change(Oid changes_table, Datum *values, bool *nulls)
+{
+	Relation	rel = table_open(changes_table, RowExclusiveLock);
+	HeapTuple	tuple;
+
+	if (RelationGetDescr(rel)->natts != QDB_NCHANGE_COLUMNS)
+		elog(ERROR, "table quantadb_mm.changes has unexpected columns");
+	tuple = heap_form_tuple(RelationGetDescr(rel), values, nulls);
+	simple_heap_insert(rel, tuple);
+	CommandCounterIncrement();
+	simple_heap_delete(rel, &tuple->t_self);
+	table_close(rel, NoLock);
 }

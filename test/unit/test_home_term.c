@@ -5,9 +5,11 @@
  *
  *-------------------------------------------------------------------------
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "core/multimaster/home_term.h"
+#include "core/state/state.h"
 #include "fixture.h"
 
 #define FIRST	"000001-1a2b3c4d-00000000"
@@ -25,16 +27,16 @@ static void
 stamps_keep_their_bytes(void)
 {
 	QdbHomeStamp stamp = {FIRST, UINT64_C(0x0102030405060708)};
-	uint8_t		bytes[QDB_STAMP_BYTES];
+	uint8_t		encoded[QDB_STAMP_BYTES];
 
-	qdb_encode_home_stamp(&stamp, bytes);
-	CHECK(memcmp(bytes, FIRST "\1\2\3\4\5\6\7\10", sizeof(bytes)) == 0);
+	qdb_encode_home_stamp(&stamp, encoded);
+	CHECK(memcmp(encoded, FIRST "\1\2\3\4\5\6\7\10", sizeof(encoded)) == 0);
 	memset(&stamp, 'x', sizeof(stamp));
-	CHECK(qdb_decode_home_stamp(bytes, sizeof(bytes), &stamp));
+	CHECK(qdb_decode_home_stamp(encoded, sizeof(encoded), &stamp));
 	CHECK(strcmp(stamp.term, FIRST) == 0 && stamp.xid == UINT64_C(0x0102030405060708));
-	CHECK(!qdb_decode_home_stamp(bytes, sizeof(bytes) - 1, &stamp));
-	bytes[3] = '\0';
-	CHECK(!qdb_decode_home_stamp(bytes, sizeof(bytes), &stamp));
+	CHECK(!qdb_decode_home_stamp(encoded, sizeof(encoded) - 1, &stamp));
+	encoded[3] = '\0';
+	CHECK(!qdb_decode_home_stamp(encoded, sizeof(encoded), &stamp));
 }
 
 static void
