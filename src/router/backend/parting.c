@@ -227,7 +227,8 @@ qdb_leave_stalled_replica(void)
 {
 	QdbNote		note = {.kind = QDB_NOTE_LEAVE,.leave.began = true};
 
-	if (!qdb_is_serving() || !qdb_is_repeatable() || qdb_has_pins() || has_sent_results())
+	if (!qdb_is_serving() || !qdb_is_repeatable() || qdb_has_pins() || has_sent_results() ||
+		has_interpreter() || qdb_has_sequence_values())
 		return;
 	ereport(LOG_SERVER_ONLY,
 			(errmsg("[router] moving a session to another server because its read is waiting for replay")));

@@ -3,8 +3,8 @@
  * hold.c
  *		Keep the clients of a cluster whose servers are stopped because it is idle.
  *
- * During a hold the router opens no link.  It grants the hold by closing all links, and does so only
- * if every session can move.  Afterward the sessions move as they do after a failover.
+ * During a hold the router opens no link.  It grants the hold once every session has released its
+ * backend, as in a full pool, so a session either keeps its state or prevents the sleep.
  *
  *-------------------------------------------------------------------------
  */
@@ -50,7 +50,8 @@ obstacle_of(const QdbSession *session)
 		return QDB_ROUTER_HAS_REQUEST;
 	if (session->status != 'I')
 		return QDB_ROUTER_HAS_TRANSACTION;
-	if ((session->pins & ~QDB_PIN_DISTRIBUTED) != 0 || session->carry.pins != 0 || session->statements.overflowed)
+	if ((session->pins & ~QDB_PIN_DISTRIBUTED) != 0 || session->carry.pins != 0 || session->statements.overflowed ||
+		(hold != 0 && session->departure.stays_until_us > qdb_router_now_us))
 		return QDB_ROUTER_HAS_PIN;
 	return QDB_ROUTER_IS_IDLE;
 }
@@ -71,9 +72,11 @@ find_obstacle(void)
 	return obstacle;
 }
 
-static void
-close_links(void)
+/* Returns true if no session has a link.  One that is being set up has no state of its own yet. */
+static bool
+release_backends(void)
 {
+	bool		done = true;
 	dlist_iter	iter;
 
 	dlist_foreach(iter, &qdb_sessions)
@@ -82,14 +85,22 @@ close_links(void)
 
 		if (session->stage != QDB_CLIENT_SERVED || session->link.stage == QDB_LINK_NONE)
 			continue;
-		if (session->link.stage == QDB_LINK_UP)
+		done = false;
+		if (session->departure.purpose == QDB_PURPOSE_RELEASE)
+			continue;
+		qdb_stop_parting(session);
+		if (session->link.stage != QDB_LINK_UP)
 		{
-			qdb_buffer_add_message(&session->link.socket.out, QDB_MSG_TERMINATE, NULL, 0);
-			qdb_socket_flush(&session->link.socket);
+			qdb_close_link(session);
+			session->avoided = 0;
+			qdb_advance_session(session);
 		}
-		qdb_close_link(session);
-		session->avoided = 0;
+		else if (!session->link.asked && session->client.in.length == 0)
+			qdb_begin_parting(session, QDB_PURPOSE_RELEASE);
+		else
+			qdb_advance_session(session);
 	}
+	return done;
 }
 
 /* A login that has waited for the wake must not be mistaken for one on an isolated node. */
@@ -126,9 +137,6 @@ qdb_hold_tick(void)
 	pg_atomic_write_u32(&shared->obstacle, obstacle);
 	if (obstacle != QDB_ROUTER_IS_IDLE)
 		note_activity();
-	else if (hold != 0 && pg_atomic_read_u64(&shared->granted) != hold)
-	{
-		close_links();
+	else if (hold != 0 && pg_atomic_read_u64(&shared->granted) != hold && release_backends())
 		pg_atomic_write_u64(&shared->granted, hold);
-	}
 }

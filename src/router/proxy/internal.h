@@ -297,6 +297,7 @@ extern QdbPool qdb_pool_of(const QdbServer *server);
 extern bool qdb_enter_pool(QdbSession *session, uint64 member);
 extern void qdb_leave_pool_queue(QdbSession *session);
 extern void qdb_requeue_sessions(QdbServer *server);
+extern void qdb_restart_queue_timeouts(void);
 
 /* Returns true while sessions are queued. */
 extern bool qdb_drive_pools(void);

@@ -350,6 +350,23 @@ move_idle_sessions(int limit)
 	}
 }
 
+/* On an isolated node, no backend answers whether it can be released, so a full pool stays full. */
+static void
+refuse_queued_logins(void)
+{
+	dlist_mutable_iter iter;
+
+	dlist_foreach_modify(iter, &qdb_pending_sessions)
+	{
+		QdbSession *session = dlist_container(QdbSession, filing.pending, iter.cur);
+
+		if (session->queued_on == NULL || session->read_only)
+			continue;
+		qdb_give_up_waiting(session);
+		qdb_advance_session(session);
+	}
+}
+
 /*
  * Handles timeouts and changes of the cluster state.  Sessions are freed only here, when no pending
  * event refers to them.
@@ -378,6 +395,10 @@ tick(void)
 	}
 	qdb_review_sessions();
 	qdb_end_terminated_sessions();
+	if (upgrading)
+		qdb_restart_queue_timeouts();
+	else if (qdb_router_now_us - primary_seen_us > LOGIN_HOLD_US)
+		refuse_queued_logins();
 	dlist_foreach_modify(iter, &qdb_watched_sessions)
 	{
 		QdbSession *session = dlist_container(QdbSession, filing.watched, iter.cur);

@@ -97,6 +97,20 @@ serve_queue(QdbServer *server)
 	}
 }
 
+void
+qdb_restart_queue_timeouts(void)
+{
+	dlist_iter	iter;
+
+	for (int i = 0; i < list_length(qdb_servers); i++)
+	{
+		QdbServer  *server = list_nth(qdb_servers, i);
+
+		dlist_foreach(iter, &server->queue)
+			dlist_container(QdbSession, filing.queue, iter.cur)->held_us = qdb_router_now_us;
+	}
+}
+
 /* The queued sessions choose their servers again, and keep their order. */
 void
 qdb_requeue_sessions(QdbServer *server)
