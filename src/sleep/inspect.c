@@ -55,7 +55,7 @@ next_database(Oid after)
 		Form_pg_database database = (Form_pg_database) GETSTRUCT(tuple);
 
 		if (database->oid > after && (next == InvalidOid || database->oid < next) &&
-			(database->datallowconn || !database->datistemplate) && database->datconnlimit != HALF_DROPPED)
+			strcmp(NameStr(database->datname), "template0") != 0 && database->datconnlimit != HALF_DROPPED)
 			next = database->oid;
 	}
 	table_endscan(scan);

@@ -51,6 +51,7 @@ $c->sql(1, $_) for "SELECT quantadb_set('webhooks', '" . $hooks->url . "')", 'CR
   "CREATE SERVER far FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host 'localhost', port '$link', dbname 'postgres')",
   'CREATE USER MAPPING FOR postgres SERVER far', 'CREATE FOREIGN TABLE far (n int) SERVER far',
   q{SELECT pg_create_physical_replication_slot('consumer', true)};
+$c->wait_replayed(2, 1);
 $c->stop(2);
 $c->sql(1, "SELECT quantadb_add_link('far', '127.0.0.1:$port', '$token', $link)");
 $c->sql(1, 'INSERT INTO far VALUES (1)');

@@ -22,8 +22,10 @@ is($session->sql('SHOW work_mem'), '17MB', 'the session has its settings');
 
 # The command waits before it stops anything.
 $c->await_sleep;
+my $second = $c->session;
+is($second->sql('BEGIN; SELECT count(*) FROM t'), 1, 'a login wakes the cluster');
 $c->before(sleep => "until [ -e $c->{dir}/go ]; do sleep 0.05; done");
-is($c->session->sql('SELECT count(*) FROM t'), 1, 'a login wakes the cluster');
+$second->sql('COMMIT');
 $c->wait_for(sub { $c->sleep_status('state') eq 'stopping' }, 60, 'the next stop begins');
 $c->becomes(sub { ($c->sql_try($_, 'SELECT 1'))[2] }, qr/the cluster is idle and is being stopped/, "n$_ refuses a direct login during the stop") for 1, 2;
 $session->put(execute('add', 2), sync());

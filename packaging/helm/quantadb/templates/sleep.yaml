@@ -40,11 +40,16 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   {{- include "quantadb.metadata" (list . "-router") | nindent 2 }}
+{{- if include "quantadb.running" . }}
 rules:
   - apiGroups: [apps]
     resources: [statefulsets/scale]
     resourceNames: [{{ quote $name }}]
     verbs: [patch]
+{{- else }}
+{{- /* The old router pod must not wake a cluster that is being stopped. */}}
+rules: []
+{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
