@@ -231,7 +231,7 @@ qdb_sql_capture_change(PG_FUNCTION_ARGS)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("cannot write to shared table \"%s\" until this region has caught up with peer \"%s\"", table->name, table->awaited_peer),
-				 errdetail("This region has been restored, recovered or set up again, and can lack its own earlier writes."),
+				 errdetail("This region has been restored, recovered or set up again, or has missed the creation of the table."),
 				 errhint("See why_not in quantadb_peers. If the peer is gone, or this is only a copy of the database, call quantadb_remove_peer().")));
 	qdb_become_user(table->owner, &saved);
 	qdb_use_canonical_settings(table);

@@ -15,6 +15,8 @@
 #include "http/http.h"
 #include "multimaster/peers.h"
 
+static int	peer_timeout_ms = 20000;	/* only the SQL code reads it */
+
 static void
 define_settings(void)
 {
@@ -22,6 +24,10 @@ define_settings(void)
 							"Sets how many rows of shared tables are compared with peers per second.",
 							"0 turns the comparison off.", &qdb_compare_rate, 1000, 0, 1000000,
 							PGC_SIGHUP, 0, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.peer_timeout",
+							"Sets how long a transaction waits for the other regions that it must coordinate with.",
+							NULL, &peer_timeout_ms, 20000, 1000, INT_MAX,
+							PGC_SUSET, GUC_UNIT_MS, NULL, NULL, NULL);
 	DefineCustomIntVariable("quantadb.compare_interval",
 							"Sets the pause between two comparisons of a shared table with a peer.",
 							NULL, &qdb_compare_interval_s, 60, 1, INT_MAX,

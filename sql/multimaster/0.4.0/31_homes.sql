@@ -149,30 +149,40 @@ COMMENT ON FUNCTION quantadb_mm.home_family IS 'these names, and the home tables
 
 -- A peer that has not applied a parent's delete could first get a new child of the same key, which the next
 -- home has inserted again.  It would then hold the delete, and with it the move, for ever.
+CREATE FUNCTION quantadb_mm.await_unfence(peer text) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	deadline timestamptz := clock_timestamp() + '2 s';
+BEGIN
+	WHILE quantadb_mm.ask_region(peer, format('quantadb_mm.has_fences(%L)', quantadb_mm.region_name()), deadline)::bool LOOP
+		IF clock_timestamp() >= deadline THEN
+			RAISE lock_not_available USING MESSAGE = format('region "%s" has not applied all deletes of referenced rows', peer);
+		END IF;
+		PERFORM pg_sleep(0.02);
+	END LOOP;
+EXCEPTION WHEN connection_exception THEN
+	RAISE lock_not_available USING MESSAGE = SQLERRM;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.await_unfence IS 'wait briefly until a peer has applied our deletes of referenced rows';
+
 CREATE FUNCTION quantadb_mm.hand_over(names text[], target text) RETURNS jsonb
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET lock_timeout = '500ms' AS $$
 DECLARE
 	h quantadb_mm.homes;
-	peer text;
+	fenced text[] := ARRAY(SELECT name FROM quantadb_mm.peers WHERE EXISTS (
+		SELECT FROM quantadb_mm.tables t WHERE t.name = ANY (names) AND quantadb_mm.shared_children(t.relation) <> '{}'));
 	terms jsonb := '{}';
 BEGIN
+	-- A peer that is unreachable ends the call before writers have to wait.
+	PERFORM quantadb_mm.ask(peer, 'SELECT 1', 15000) FROM unnest(fenced) peer;
 	LOCK quantadb_mm.homes IN EXCLUSIVE MODE;
 	IF quantadb_mm.home_family(names) <> ARRAY(SELECT unnest(names) ORDER BY 1) THEN
 		RAISE invalid_table_definition USING MESSAGE = 'foreign keys connect other tables here than in the new home',
 			DETAIL = format('Here they are %s.', array_to_string(quantadb_mm.home_family(names), ', ')),
 			HINT = 'Call quantadb_wait_for_peers(), and give the tables the same foreign keys in both regions.';
 	END IF;
-	FOR peer IN SELECT name FROM quantadb_mm.peers WHERE EXISTS (
-		SELECT FROM quantadb_mm.tables t WHERE t.name = ANY (names) AND quantadb_mm.shared_children(t.relation) <> '{}')
-	LOOP
-		FOR attempt IN 1 .. 50 LOOP
-			EXIT WHEN NOT quantadb_mm.ask_region(peer, format('quantadb_mm.has_fences(%L)', quantadb_mm.region_name()), clock_timestamp() + '3 s')::bool;
-			IF attempt = 50 THEN
-				RAISE lock_not_available USING MESSAGE = format('region "%s" has not applied all deletes of referenced rows', peer);
-			END IF;
-			PERFORM pg_sleep(0.02);
-		END LOOP;
-	END LOOP;
+	PERFORM quantadb_mm.await_unfence(peer) FROM unnest(fenced) peer;
 	FOR h IN SELECT (quantadb_mm.home_of(n)).* FROM unnest(names) n LOOP
 		IF h.region IS DISTINCT FROM target THEN
 			IF NOT quantadb_mm.may_write(h) THEN

@@ -163,13 +163,15 @@ DECLARE
 	token uuid := gen_random_uuid();
 	peer text;
 	fenced text;
+	patience_ms int;
 BEGIN
 	PERFORM pg_advisory_xact_lock('quantadb_mm.fences'::regclass::oid::int, hashtext(token::text));
 	FOR peer IN SELECT name FROM quantadb_mm.peers ORDER BY 1 LOOP
 		fenced := quantadb_mm.ask_region(peer, format('quantadb_mm.set_fences(%L, %L, %L, %L)', token, quantadb_mm.region_name(), parents, whole), deadline);
 		PERFORM quantadb_mm.query_on_abort(peer, quantadb_mm.conninfo_of(peer), format('SELECT quantadb_mm.remove_fences(%L)', token));
-		PERFORM quantadb_mm.ask_region(peer, format('set_config(''lock_timeout'', ''%s'', true), quantadb_mm.await_writers(%L)',
-			CASE whole WHEN '{}' THEN (3000 + random() * 10000)::int ELSE 0 END, fenced), deadline);
+		patience_ms := greatest(least(1000 * extract(epoch FROM deadline - clock_timestamp()), 1e9) * CASE whole WHEN '{}' THEN 0.2 + random() / 2 ELSE 1 END, 1);
+		PERFORM quantadb_mm.ask(peer, format('SELECT set_config(''lock_timeout'', ''%s'', true), quantadb_mm.await_writers(%L)', patience_ms, fenced),
+			patience_ms + 20000);
 	END LOOP;
 	RETURN token;
 END
@@ -230,7 +232,7 @@ COMMENT ON FUNCTION quantadb_mm.note_departure IS 'remember that this transactio
 CREATE FUNCTION quantadb_mm.coordinate_departures() RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 DECLARE
-	deadline timestamptz := clock_timestamp() + '20 s';
+	deadline timestamptz := clock_timestamp() + current_setting('quantadb.peer_timeout')::interval;
 	parents jsonb;
 	token uuid;
 BEGIN

@@ -290,7 +290,10 @@ BEGIN
 		relations := ARRAY(
 			WITH RECURSIVE needed (oid) AS (SELECT quantadb_mm.leaves($1) UNION SELECT parent FROM needed JOIN quantadb_mm.links ON child = oid)
 			SELECT oid FROM needed EXCEPT SELECT s.relation FROM quantadb_mm.tables s);
-		IF relations <> ARRAY[relation::oid] THEN
+		IF relations = '{}' THEN
+			RAISE NOTICE 'all partitions of table % are already shared, skipping', relation;
+			RETURN;
+		ELSIF relations <> ARRAY[relation::oid] THEN
 			RAISE NOTICE 'sharing the tables %', relations::regclass[];
 		END IF;
 	END IF;

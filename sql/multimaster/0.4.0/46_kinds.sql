@@ -198,7 +198,7 @@ COMMENT ON FUNCTION quantadb_mm.is_unused IS 'whether this region has never had 
 CREATE FUNCTION quantadb_mm.take_if_unused(t quantadb_mm.tables) RETURNS bool
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-	deadline timestamptz := clock_timestamp() + '20 s';
+	deadline timestamptz := clock_timestamp() + current_setting('quantadb.peer_timeout')::interval;
 	token uuid;
 BEGIN
 	IF t.kind <> 'latest' OR NOT quantadb_mm.is_sending(t.relation) OR NOT quantadb_mm.is_unused(t.name) THEN

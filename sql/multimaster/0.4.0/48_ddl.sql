@@ -262,7 +262,7 @@ DECLARE
 	s record;
 	entry jsonb;
 BEGIN
-	IF NOT EXISTS (SELECT FROM quantadb_mm.active_schemas)
+	IF NOT EXISTS (SELECT FROM quantadb_mm.schemas)
 		OR tg_tag ~ '^(REINDEX|REFRESH MATERIALIZED VIEW|SECURITY LABEL|ALTER EXTENSION|\w+ (PUBLICATION|SUBSCRIPTION))$' THEN
 		RETURN;
 	END IF;
@@ -286,6 +286,14 @@ BEGIN
 	created := ARRAY(SELECT DISTINCT c.oid FROM pg_event_trigger_ddl_commands() JOIN pg_class c ON classid = 'pg_class'::regclass AND c.oid = objid
 		WHERE command_tag IN ('CREATE TABLE', 'CREATE TABLE AS', 'SELECT INTO') AND relkind = 'r' AND relpersistence = 'p' AND NOT in_extension);
 	entry := command -> 'entry';
+
+	-- Only pg_dump's commands, which have an empty search_path, may change a schema that has been restored.
+	FOR s IN SELECT name FROM quantadb_mm.schemas WHERE name = ANY (touched) AND command -> 'settings' ->> 'search_path' NOT IN ('', '""')
+		EXCEPT SELECT name FROM quantadb_mm.active_schemas
+	LOOP
+		RAISE object_not_in_prerequisite_state USING MESSAGE = format('cannot change shared schema "%s": it has been restored from a dump', s.name),
+			HINT = 'Call quantadb_add_peer() first. If this is only a copy of the database, call quantadb_unshare_schema().';
+	END LOOP;
 	SELECT * INTO s FROM quantadb_mm.active_schemas WHERE name = ANY (touched) ORDER BY ddl DESC LIMIT 1;
 	IF s.name IS NULL THEN
 		RETURN;

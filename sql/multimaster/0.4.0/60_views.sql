@@ -45,7 +45,10 @@ COMMENT ON VIEW quantadb_mm.table_problems IS 'problems of the tables that are s
 CREATE VIEW quantadb_mm.peer_tables AS
 	SELECT r.name,
 		CASE WHEN h.peer IS NULL THEN (SELECT problem FROM quantadb_mm.table_problems WHERE peer = r.name ORDER BY rank, table_name LIMIT 1)
-			ELSE format('changes of table %s are held after an error. %s', h.subject, coalesce(h.hint, 'Remove the cause, or call quantadb_discard_change().'))
+			ELSE format('changes of %s are held after an error. %s', CASE WHEN h.subject LIKE 'schema %' THEN h.subject ELSE 'table ' || h.subject END,
+				coalesce(h.hint, CASE WHEN h.code = '23503' AND EXISTS (SELECT FROM quantadb_mm.homes)
+					THEN 'A row waits for its parent, or a delete for its children. If that lasts, see the state of the home in every region.'
+					ELSE 'Remove the cause, or call quantadb_discard_change().' END))
 		END AS problem,
 		(SELECT coalesce(sum(failures), 0)::bigint FROM quantadb_mm.holds WHERE peer = r.name) AS failures,
 		(SELECT count(*) FROM quantadb_mm.held WHERE peer = r.name AND kind IN ('w', 'h', 'x', 'l')) AS held_changes,

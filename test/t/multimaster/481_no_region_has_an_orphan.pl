@@ -9,7 +9,7 @@ use QuantaPeers;
 use Test::More;
 
 QuantaPeers::skip_unless_supported();
-my $p = QuantaPeers->new_peers(regions => [qw(eu us asia)]);
+my $p = QuantaPeers->new_peers(regions => [qw(eu us asia)], conf => "quantadb.peer_timeout = 10min\n");
 my $orders = "SELECT string_agg(id || '>' || product, ' ' ORDER BY id) FROM orders";
 my $fences = 'SELECT count(*) FROM quantadb_mm.fences';
 

@@ -6,7 +6,7 @@ use QuantaPeers;
 use Test::More;
 
 QuantaPeers::skip_unless_supported();
-my $p = QuantaPeers->new_peers(regions => [qw(eu us asia)]);
+my $p = QuantaPeers->new_peers(regions => [qw(eu us asia)], conf => "quantadb.peer_timeout = 10min\n");
 my $kinds = "SELECT string_agg(relation || ' ' || kind, ', ' ORDER BY relation::text) FROM quantadb_shared_tables";
 
 sub kind_of { my ($table) = @_; return "SELECT kind FROM quantadb_shared_tables WHERE relation = '$table'::regclass" }
@@ -125,7 +125,8 @@ regions_agree('a refused command has no effect');
 $p->stop_changes('us', 'eu');
 $p->stop_changes('eu', 'asia');
 $p->sql('us', "INSERT INTO app.posts (id, score) VALUES (2, 2.5); INSERT INTO app.by_hand VALUES (2)");
-$p->sql('eu', 'ALTER TABLE app.posts ALTER score TYPE numeric(10, 5); ALTER TABLE app.posts ADD late int DEFAULT 7, DROP stars; DROP TABLE app.by_hand; CREATE TABLE app.by_hand (id int PRIMARY KEY)');
+$p->sql('eu', 'ALTER TABLE app.posts ALTER score TYPE numeric(10, 5); ALTER TABLE app.posts ADD late int DEFAULT 7, DROP stars');
+$p->sql('eu', 'BEGIN; DROP TABLE app.by_hand; CREATE TABLE app.by_hand (id int PRIMARY KEY); COMMIT');
 $p->sql_becomes('us', "SELECT count(*) FROM app.by_hand", '0', 'one region has the command');
 $p->sql('us', 'UPDATE app.posts SET score = 1.23456 WHERE id = 1; INSERT INTO app.by_hand VALUES (3)');
 $p->heal;
@@ -166,6 +167,13 @@ $p->sql('asia', "SELECT quantadb_move_schema_home('app')");
 $p->sql('asia', "ALTER TABLE app.users ADD UNIQUE (id, address); DELETE FROM app.users WHERE id = 4");
 regions_agree('the home of a schema can move');
 $p->all_are('SELECT schema_name, home, ddl FROM quantadb_shared_schemas', 'app|asia|t', 'the view shows it');
+
+my $us = $p->cluster('us');
+$p->sql('us', 'CREATE DATABASE restored');
+my $dump = "$us->{dir}/dump.sql";
+QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_dump", '--no-subscriptions', '-f', $dump, '-d', $us->conninfo(1));
+QuantaCluster::run_ok("$ENV{PG_BINDIR}/psql", '-Xq', '-v', 'ON_ERROR_STOP=1', '-f', $dump, '-d', $us->conninfo(1) . ' dbname=restored');
+$p->refused('us', "\\connect restored\nCREATE TABLE app.x ()", qr/restored from a dump/, 'a dump can be restored, and then refuses DDL');
 $p->sql_all("SELECT quantadb_unshare_schema('app')");
 $p->all_are($kinds, '', 'one call ends the sharing');
 done_testing();
