@@ -6,10 +6,26 @@ LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.names_a_time IS 'whether a command can have a string such as "now", which the parser turns into a constant';
 
+-- PostgreSQL evaluates a default such as now() once, and keeps the value for the existing rows in pg_attribute.
+-- A replicated command brings the value of its origin, which can replace ours while nothing has been derived from it.
+CREATE FUNCTION quantadb_mm.takes_origin_time(relation oid, attnum int2) RETURNS bool
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	SELECT quantadb_mm.is_replicated(relation) AND atthasmissing
+		AND atttypid = ANY ('{timestamptz, timestamp, date}'::regtype[])
+		AND NOT EXISTS (SELECT FROM pg_depend
+			WHERE (refclassid, refobjid, refobjsubid) = ('pg_class'::regclass, $1, $2) AND (classid, objid) NOT IN (
+				SELECT tableoid, oid FROM pg_attrdef WHERE (adrelid, adnum) = ($1, $2)
+				UNION ALL
+				SELECT tableoid, oid FROM pg_constraint WHERE conrelid = $1 AND contype = 'n'))
+	FROM pg_attribute a WHERE (attrelid, a.attnum) = ($1, $2)
+$$;
+COMMENT ON FUNCTION quantadb_mm.takes_origin_time IS
+	'whether the existing rows of all regions get the origin''s time for a new column';
+
 CREATE FUNCTION quantadb_mm.check_new_column(t quantadb_mm.tables, name text, attnum int2, initial text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-	IF quantadb_mm.has_mutable_default(t.relation, attnum)
+	IF quantadb_mm.has_mutable_default(t.relation, attnum) AND NOT quantadb_mm.takes_origin_time(t.relation, attnum)
 		OR initial ~ '\d[-:]\d' AND quantadb_mm.is_sending(t.relation) AND quantadb_mm.names_a_time(quantadb_mm.command() ->> 'text') THEN
 		RAISE feature_not_supported USING
 			MESSAGE = format('cannot add column "%s" to shared table %s: its default is not a constant', name, t.relation),
@@ -70,6 +86,10 @@ BEGIN
 			RAISE feature_not_supported USING
 				MESSAGE = format('cannot add column "%s" to shared table %s: a column of that name has been dropped', c.name, t.relation),
 				DETAIL = 'Values of the old column could still arrive from another region.', HINT = 'Choose another name.';
+		ELSIF theirs ->> c.name <> c.initial AND quantadb_mm.takes_origin_time(t.relation, c.attnum) THEN
+			UPDATE pg_attribute
+			SET attmissingval = array_in(ARRAY[theirs ->> c.name]::text::cstring, atttypid, atttypmod)
+			WHERE (attrelid, attnum) = (t.relation, c.attnum);
 		ELSIF theirs ? c.name AND theirs ->> c.name IS DISTINCT FROM c.initial AND (freedom = 'none' OR pg_relation_size(t.relation) > 0
 				AND quantadb_mm.query_table(t.relation, format('SELECT EXISTS (SELECT FROM ONLY %s)', t.relation))::bool
 				AND NOT (quantadb_mm.home_of(t.name)).copy_due) THEN
