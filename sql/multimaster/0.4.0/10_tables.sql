@@ -150,7 +150,7 @@ ALTER TABLE quantadb_mm.fences REPLICA IDENTITY FULL;
 COMMENT ON TABLE quantadb_mm.fences IS 'writes that this region refuses until a transaction of a peer has ended';
 
 CREATE TABLE quantadb_mm.pending (
-	what text NOT NULL,				-- new, baseline, departure, change or removed
+	what text NOT NULL,				-- new, baseline, sequence, dropped sequence, departure, change or removed
 	relation oid NOT NULL,
 	number bigint,
 	origin text,

@@ -258,6 +258,8 @@ CREATE FUNCTION quantadb_mm.finish_transaction() RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quote_all_identifiers = off SET quantadb.replicate_ddl = off AS $$
 BEGIN
 	PERFORM quantadb_mm.check_snapshot();
+	PERFORM quantadb_mm.place_sequence(relation, NULL) FROM quantadb_mm.pending JOIN pg_sequence ON seqrelid = relation
+	WHERE what = 'sequence' AND relation NOT IN (SELECT relation FROM quantadb_mm.sequences);
 	IF EXISTS (SELECT FROM quantadb_mm.pending WHERE what = 'new') THEN
 		PERFORM quantadb_mm.settle_new_tables();
 	END IF;

@@ -46,6 +46,28 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.choose_range IS 'the range in which a sequence continues; null if none is left';
 
+-- To widen a key, Django before 4.1 drops its sequence, makes a new one the default, and calls setval() with the
+-- greatest key.  So the successor gets its range with the next command or at the commit, and must not be
+-- used until then.
+CREATE FUNCTION quantadb_mm.postpone_range(sequence oid) RETURNS bool
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+	IF NOT EXISTS (SELECT FROM quantadb_mm.pending WHERE what = 'dropped sequence')
+		OR sequence IN (SELECT relation FROM quantadb_mm.sequences
+			UNION SELECT relation FROM quantadb_mm.pending WHERE what = 'sequence') THEN
+		RETURN false;
+	END IF;
+	INSERT INTO quantadb_mm.pending (what, relation, data)
+	SELECT 'sequence', $1, jsonb_build_array(quantadb_mm.drawn($1),
+		max(quantadb_mm.query_table(t.relation,
+			format('SELECT max(%I) FROM ONLY %s', column_name, t.relation))::numeric))
+	FROM quantadb_mm.shared_users($1) t, quantadb_mm.ranged_columns(t) c WHERE c.sequence = $1 AND c.is_number;
+	RETURN true;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.postpone_range IS
+	'whether a sequence may replace another; records its harmless positions';
+
 -- Unlike setval(), ALTER SEQUENCE is transactional, and discards the values that sessions have cached.
 CREATE FUNCTION quantadb_mm.place_sequence(sequence oid, used numeric) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off SET quantadb.replicate_ddl = off AS $$
@@ -55,6 +77,12 @@ DECLARE
 	is_new bool := NOT EXISTS (SELECT FROM quantadb_mm.sequences WHERE relation = sequence);
 	r quantadb_mm.value_range;
 BEGIN
+	IF is_new AND EXISTS (SELECT FROM quantadb_mm.pending
+			WHERE what = 'sequence' AND relation = sequence AND NOT data @> to_jsonb(quantadb_mm.drawn(sequence))) THEN
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot use sequence %s before it has a range of this region', sequence::regclass),
+			HINT = 'After replacing the sequence of a shared table, run ALTER SEQUENCE ... OWNED BY, or commit.';
+	END IF;
 	used := greatest(used, quantadb_mm.used_position(sequence, own), quantadb_mm.skipped_positions(sequence));
 	IF b.number = own AND NOT is_new AND used < b.high AND used <= quantadb_mm.drawn(sequence) THEN
 		RETURN;
@@ -141,7 +169,7 @@ BEGIN
 				OR c.sequence NOT IN (SELECT relation FROM quantadb_mm.sequences) END
 		ORDER BY 1
 	LOOP
-		PERFORM quantadb_mm.place_sequence(s, NULL);
+		PERFORM quantadb_mm.place_sequence(s, NULL) WHERE NOT quantadb_mm.postpone_range(s);
 	END LOOP;
 END
 $$;
@@ -149,8 +177,13 @@ COMMENT ON FUNCTION quantadb_mm.follow_sequences IS 'after DDL on these relation
 
 CREATE FUNCTION quantadb_mm.forget_sequences() RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	DELETE FROM quantadb_mm.sequences
-	WHERE relation IN (SELECT objid FROM pg_event_trigger_dropped_objects() WHERE object_type = 'sequence')
+	WITH dropped AS (
+		DELETE FROM quantadb_mm.sequences USING pg_event_trigger_dropped_objects()
+		WHERE relation = objid AND object_type = 'sequence' RETURNING relation, original),
+	noted AS (
+		INSERT INTO quantadb_mm.pending (what, relation) SELECT 'dropped sequence', relation FROM dropped
+		WHERE original AND quantadb_mm.command() ? 'entry' IS NOT TRUE RETURNING relation)
+	SELECT quantadb_mm.finish_at_commit() FROM noted
 $$;
 COMMENT ON FUNCTION quantadb_mm.forget_sequences IS 'remove the entries of the sequences that a command has dropped';
 

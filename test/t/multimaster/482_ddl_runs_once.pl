@@ -80,12 +80,16 @@ CREATE TABLE teams (id serial PRIMARY KEY, name text)
 CREATE TABLE members (team int REFERENCES teams, author int REFERENCES users); CREATE TEMP TABLE scratch (k int)
 DROP TABLE by_hand; CREATE TABLE by_hand (id int PRIMARY KEY); INSERT INTO by_hand VALUES (1)
 CREATE TABLE o1 (LIKE carts INCLUDING ALL); CREATE TABLE o2 (LIKE carts INCLUDING ALL, FOREIGN KEY (region, id) REFERENCES o1)
+ALTER TABLE users ADD joined timestamptz NOT NULL DEFAULT now(); ALTER TABLE events ADD noted timestamp(3) DEFAULT CURRENT_TIMESTAMP; CREATE INDEX ON events (noted)
+DROP SEQUENCE posts_id_seq CASCADE; CREATE SEQUENCE post_ids; ALTER TABLE posts ALTER id SET DEFAULT nextval('post_ids'); SELECT setval('post_ids', max(id)) FROM posts
 SAVEPOINT s; CREATE TABLE undone (); ROLLBACK TO s
 SQL
 $p->sql('eu', $_) for 'CREATE INDEX CONCURRENTLY gone ON app.posts (title)', 'CREATE INDEX CONCURRENTLY ON app.posts (born)', 'DROP INDEX CONCURRENTLY app.gone';
 regions_agree('DDL reaches all regions, with its role and settings');
 $p->all_are($kinds, 'app.by_hand latest, app.carts owned, app.events_1 latest, app.events_2 latest, app.events_rest latest, app.lines owned, '
 	  . 'app.members home, app.notes latest, app.o1 owned, app.o2 owned, app.posts latest, app.teams home, app.users home', 'an unused table becomes a home table if it has to');
+$p->all_are("SELECT count(*) FROM quantadb_sequences WHERE sequence = 'app.post_ids'::regclass", '1',
+	'a sequence that replaces another gets a range');
 $p->sql($_, "INSERT INTO app.notes (body) VALUES ('$_'); UPDATE app.notes SET body = 'y' WHERE m = 'ok' AND '$_' = 'us'") for $p->regions;
 $p->converge;
 $p->all_are('SELECT count(*), (SELECT count(*) FROM quantadb_conflicts) FROM app.notes', '5|0', 'every region can write a new table');
@@ -102,7 +106,9 @@ ALTER TABLE posts RENAME title TO heading => cannot rename column
 ALTER TABLE posts ALTER id TYPE int => cannot compute new values
 ALTER TABLE posts ALTER stars TYPE bigint USING stars + 1 => cannot compute new values
 ALTER TABLE users ADD seen timestamptz DEFAULT 'now' => default is not a constant
+ALTER TABLE users ADD seen timestamptz DEFAULT now(), ADD UNIQUE (id, seen) => default is not a constant
 ALTER TABLE users ADD token float DEFAULT random() => cannot compute new values
+SET ROLE owner; BEGIN; DROP SEQUENCE post_ids CASCADE; CREATE SEQUENCE s; ALTER TABLE posts ALTER id SET DEFAULT nextval('s'); SELECT setval('s', 1); INSERT INTO posts DEFAULT VALUES; COMMIT => before it has a range
 CREATE TABLE copy AS SELECT * FROM users => INSERT \.\.\. SELECT
 CREATE RULE r AS ON INSERT TO titles DO INSTEAD NOTHING => replicate_ddl = off
 EXPLAIN ANALYZE CREATE TABLE copy AS SELECT 1 => cannot replicate EXPLAIN ANALYZE
@@ -125,7 +131,7 @@ regions_agree('a refused command has no effect');
 $p->stop_changes('us', 'eu');
 $p->stop_changes('eu', 'asia');
 $p->sql('us', "INSERT INTO app.posts (id, score) VALUES (2, 2.5); INSERT INTO app.by_hand VALUES (2)");
-$p->sql('eu', 'ALTER TABLE app.posts ALTER score TYPE numeric(10, 5); ALTER TABLE app.posts ADD late int DEFAULT 7, DROP stars');
+$p->sql('eu', 'ALTER TABLE app.posts ALTER score TYPE numeric(10, 5); ALTER TABLE app.posts ADD late int DEFAULT 7, ADD edited timestamptz DEFAULT now(), DROP stars');
 $p->sql('eu', 'BEGIN; DROP TABLE app.by_hand; CREATE TABLE app.by_hand (id int PRIMARY KEY); COMMIT');
 $p->sql_becomes('us', "SELECT count(*) FROM app.by_hand", '0', 'one region has the command');
 $p->sql('us', 'UPDATE app.posts SET score = 1.23456 WHERE id = 1; INSERT INTO app.by_hand VALUES (3)');
