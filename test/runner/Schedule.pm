@@ -92,7 +92,9 @@ sub all_tests
 		$test->{disk} = 1 if $flags =~ /disk/;
 		$test->{tiers}{quick} = delete $test->{tiers}{rest} if $flags =~ /quick/;
 		$test->{tiers}{long} = delete $test->{tiers}{rest} if $flags =~ /long/;
-		push @tests, { %$test, name => "$test->{name}_on_18", subject => 'on_18', on_18 => 1, tiers => { rest => 1 } } if $flags =~ /18/;
+		my $tier = $flags =~ /long/ ? 'long' : 'rest';
+		push @tests, { %$test, name => "$test->{name}_on_18", subject => 'on_18', on_18 => 1, tiers => { $tier => 1 } }
+		  if $flags =~ /18/;
 	}
 	return @tests;
 }
