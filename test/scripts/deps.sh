@@ -37,7 +37,7 @@ add_test_tools() {
 	scripts/apt.sh lists
 	packages+=(haproxy prometheus strace chromium chromium-driver pgbouncer spin cppcheck shellcheck libperl-critic-perl
 		pyflakes3 python3-psycopg python3-psycopg-pool default-jre-headless libpostgresql-jdbc-java
-		python3-django python3-sqlalchemy python3-psycopg2 ruby-activerecord ruby-pg
+		python3-django python3-sqlalchemy python3-psycopg2 ruby-activerecord ruby-railties ruby-pg
 		fscrypt e2fsprogs libyaml-libyaml-perl zsh groff-base mkdocs mkdocs-material
 		patroni python3-etcd etcd-server)
 	# These have the version in their name, or come with the server from 17 on.

@@ -1,0 +1,4 @@
+production:
+  adapter: postgresql
+  database: <%= ENV["PGDATABASE"] %>
+  schema_search_path: forum

@@ -1,0 +1,28 @@
+# Empty schemas are shared, and Django and Rails then run all their migrations in one region.
+use strict;
+use warnings;
+use QuantaApps;
+use QuantaPeers;
+use Test::More;
+
+QuantaApps::skip_unless_supported();
+my $p = QuantaPeers->new_peers(regions => [qw(eu us)]);
+my $apps = QuantaApps->new($p);
+$apps->copy_schema('eu', 'us');
+$p->sql_all("SELECT quantadb_share_schema('$_', home => 'eu', ddl => true)") for qw(public forum);
+
+my @stock = $apps->launch_migrations('stock');
+$apps->django('eu', 'migrate');
+$apps->rails('eu', 'db:migrate');
+$apps->output_of(@stock);
+is($apps->visit_all->{eu}, "signed up\nsigned up\n", 'both applications work in all regions');
+
+# This application creates the site with key 1, and then calls setval() with a value outside the region's range.
+local $ENV{MORE_APPS} = 'sites';
+like(($apps->finish($apps->launch('eu', 'django', 'migrate')))[1], qr/setval: value 1 is out of bounds/,
+	'django.contrib.sites cannot reset its sequence');
+like($apps->django('eu', 'migrate'), qr/No migrations to apply/, 'but the same command then succeeds');
+$apps->django('stock', 'migrate');
+$apps->regions_match_stock(qw(public forum));
+$p->all_are('SELECT id, domain FROM django_site', '1|example.com', 'every region has the site');
+done_testing();
