@@ -35,14 +35,15 @@ sub clock_env
 	return ("LD_PRELOAD=$library", "QDB_CLOCK_AHEAD=$seconds");
 }
 
-# seed; members, as for QuantaPeers; seconds, the expected duration; env, more NAME=VALUE for all servers.
+# seed; members, as for QuantaPeers; seconds, the expected duration; env, more NAME=VALUE for all servers;
+# load, a class to use instead of PeersLoad.
 sub new
 {
 	my ($class, %args) = @_;
 	my $self = bless { commits => 40, faults => {} }, $class;
 	$self->{p} = QuantaPeers->new_peers(regions => \@regions, members => $args{members}, net => 1, conf => $settings,
 		env => sub { my ($c, undef, $region) = @_; (clock_env($c, $first_offset{$region}), @{ $args{env} // [] }) });
-	$self->{load} = PeersLoad->new($self->{p}, $args{seed}, $args{seconds});
+	$self->{load} = ($args{load} // 'PeersLoad')->new($self->{p}, $args{seed}, $args{seconds});
 	$self->{began} = time;
 	srand $args{seed};
 	return $self;

@@ -1,0 +1,248 @@
+# HomesChaos.pm
+#	The faults of PeersChaos.pm on a shared schema, while an operator migrates it and moves its home.
+#
+# Migrations that ask no peer run in the middle of the faults.  Operations that need all regions run between
+# the rounds, while the backlog of the last one is still being applied.
+package HomesChaos;
+
+use strict;
+use warnings;
+use parent 'PeersChaos';
+use HomesCheck;
+use HomesLoad;
+use List::Util qw(any);
+use QuantaRandom;
+use Test::More;
+
+# Errors after which the manual tells the operator to try again.
+my $transient = qr/\b(?:40001|40P01|55P03|08...):|Call quantadb_wait_for_peers\(\)/;
+
+sub new
+{
+	my ($class, %args) = @_;
+	my $self = $class->SUPER::new(%args, load => 'HomesLoad');
+	@$self{qw(commits home random names migrations added)} = (12, 'eu', QuantaRandom->new($args{seed}), 0, [], []);
+	return $self;
+}
+
+# The clients' allowance runs out, so no conflict with them repeats for ever.
+sub operate
+{
+	my ($self, $region, $command) = @_;
+	my ($code, $error);
+	$self->tell_of("$region: $command");
+	$self->{p}->cluster($region)->wait_for(
+		sub {
+			($code, undef, $error) = $self->{p}->sql_try($region, $command, timeout => 300);
+			note($error =~ s/\n.*//sr) if $code != 0;
+			return $code == 0 || $error !~ $transient;
+		}, 150, $command);
+	die "$region: $command: $error" if $code != 0;
+	return;
+}
+
+# ---- migrations ----
+
+sub new_table
+{
+	my ($name, $columns) = @_;
+	return "CREATE TABLE app.$name (w bigint, $columns); CALL watch('app.$name')";
+}
+
+sub some_table { my ($self) = @_; return 'app.' . $self->{random}->pick(qw(accounts products orders likes notes events)) }
+
+sub add_column
+{
+	my ($self, $n) = @_;
+	my $table = $self->some_table;
+	push @{ $self->{added} }, [ $table, "added_$n" ];
+	return "ALTER TABLE $table ADD added_$n numeric(5, 1) NOT NULL DEFAULT 1 CHECK (added_$n >= 0)";
+}
+
+sub widen_column
+{
+	my ($self, $n) = @_;
+	return $self->add_column($n) if !@{ $self->{added} };
+	my ($table, $column) = @{ $self->{random}->pick(@{ $self->{added} }) };
+	return sprintf('ALTER TABLE %s ALTER %s TYPE numeric(%d, %d)', $table, $column, 5 + $n, 1 + $n);
+}
+
+# Each is given a new number, and returns its commands.
+my @migrations = (
+	\&add_column,
+	\&widen_column,
+	sub { new_table("extra_$_[1]", 'id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY') },
+	sub { new_table("extra_$_[1]", 'id serial PRIMARY KEY, token uuid UNIQUE DEFAULT gen_random_uuid()') },
+	sub { "CREATE TABLE app.events_$_[1] PARTITION OF app.events FOR VALUES IN ($_[1])" },
+	sub { "CREATE INDEX index_$_[1] ON " . $_[0]->some_table . ' (w)' },
+	sub { 'ALTER TABLE app.' . $_[0]{random}->pick(qw(orders notes)) . ' ALTER id TYPE bigint' },
+	\&widen_column);
+
+# All kinds of migrations run before one is repeated.
+sub migrate
+{
+	my ($self) = @_;
+	my $queue = $self->{migrations};
+	push @$queue, $migrations[0], $self->{random}->shuffle(@migrations[ 1 .. $#migrations ]) if !@$queue;
+	$self->operate($self->{home}, 'BEGIN; ' . shift(@$queue)->($self, ++$self->{names}) . '; COMMIT');
+	return;
+}
+
+sub let_write
+{
+	my ($self) = @_;
+	$self->SUPER::let_write;
+	$self->migrate if $self->{migrating} && $self->{migrating}--;
+	return;
+}
+
+sub round
+{
+	my ($self, @args) = @_;
+	local $self->{migrating} = 2;
+	return $self->SUPER::round(@args);
+}
+
+# ---- operations that need all regions ----
+
+# Returns a handle; until it is closed, no client moves a home.  One that has given up can leave its call running.
+sub stop_moves
+{
+	my ($self) = @_;
+	my $p = $self->{p};
+	my $lock = $self->{load}->lock_moves('wait');
+	my $moving = q{SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query ~ '^SELECT quantadb_(move_home|mm.hand_over)'};
+	$p->cluster($self->{home})->wait_for(sub { !any { $_ > 0 } $p->sql_all($moving) }, 120, 'no move is running');
+	$self->catch_up;
+	$self->let_write;
+	return $lock;
+}
+
+# Makes one region the home of everything, and returns the handle of stop_moves().
+sub gather_homes
+{
+	my ($self) = @_;
+	my $lock = $self->stop_moves;
+	$self->{home} = $self->{random}->pick($self->{p}->others($self->{home}));
+	$self->operate($self->{home}, "SELECT quantadb_move_schema_home('app')");
+	return $lock;
+}
+
+# A new table that references a home table, and a constraint that needs a change of kind.
+sub restructure
+{
+	my ($self) = @_;
+	my $lock = $self->gather_homes;
+	my $n = ++$self->{names};
+	my $table = 'app.' . $self->{random}->pick(qw(notes likes orders));
+	my $child = new_table("child_$n", 'id serial PRIMARY KEY, product int REFERENCES app.products ON DELETE CASCADE');
+	for my $command ("BEGIN; $child; COMMIT", "SELECT quantadb_change_kind('$table', 'home')",
+		"ALTER TABLE $table ADD CONSTRAINT check_$n CHECK (w > $n)", "SELECT quantadb_change_kind('$table', 'latest')")
+	{
+		$self->{load}->allow_commits($self->{commits});
+		$self->operate($self->{home}, $command);
+	}
+	return;
+}
+
+# A move that falls into the gap would have to be forced.
+sub resynchronize
+{
+	my ($self) = @_;
+	my $lock = $self->stop_moves;
+	my ($region, $peer) = $self->{random}->shuffle($self->{p}->regions);
+	$self->migrate;
+	$self->{load}->allow_commits($self->{commits});
+	$self->operate($region, "SELECT quantadb_resync_peer('$peer')");
+	return;
+}
+
+sub random_round
+{
+	my ($self) = @_;
+	my $operation = $self->{random}->pick(qw(restructure resynchronize gather_homes let_write));
+	my @faults = qw(kill_primary kill_region end_replication);
+	my $region = $self->{random}->pick($self->{p}->regions);
+	push @faults, qw(rewind partition_primary switchover) if $self->{p}->cluster($region)->{n} > 1;
+	$self->round($self->{random}->pick(qw(whole cut isolate)), $self->{random}->pick(@faults), $region);
+	$self->$operation;
+	return;
+}
+
+# ---- a forced move ----
+
+# The refusal names the region that has received more.
+sub force_home
+{
+	my ($self) = @_;
+	my $force = "SELECT quantadb_move_schema_home('app', force => true)";
+	my ($heir, $other) = $self->{random}->shuffle($self->{p}->others($self->{home}));
+	$self->{p}->cluster($heir)->wait_for(
+		sub {
+			my ($code, undef, $error) = $self->{p}->sql_try($heir, $force, timeout => 300);
+			($heir, $other) = ($other, $heir) if $error =~ /region "$other" has received more/;
+			return $code == 0 || die $error;
+		}, 120, 'the home has been forced');
+	$self->tell_of("forced the home from $self->{home} to $heir");
+	$self->{home} = $heir;
+	return;
+}
+
+# The manual's repair: the new home inserts the parents again that the other regions' rows reference.
+sub repair
+{
+	my ($self) = @_;
+	my $p = $self->{p};
+	my $stuck = q{SELECT count(*) FROM quantadb_peers WHERE why_not ~ 'insert the missing row' OR held_error ~ 'foreign key'};
+	$p->cluster($self->{home})->wait_for(sub { any { $_ > 0 } $p->sql_all($stuck) }, 150, 'a lost parent is reported');
+	$self->operate($self->{home}, "INSERT INTO app.products (id) VALUES (10); SELECT work('stock', 0)");
+	return;
+}
+
+# The old home goes on writing while it is cut off.  Only it has product 10, and an order of that.
+sub lose_home
+{
+	my ($self) = @_;
+	my ($p, $load) = @$self{qw(p load)};
+	$load->start;
+	my $lock = $self->gather_homes;
+	$self->catch_up;
+	$self->let_write;
+	$p->isolate($self->{home});
+	$self->operate($self->{home}, 'BEGIN; INSERT INTO app.products (id) VALUES (10); INSERT INTO app.orders (product) VALUES (10); COMMIT');
+	$self->let_write;
+	$load->stop;
+	$p->sql($self->{home}, 'BEGIN; INSERT INTO app.orders (product) VALUES (10); INSERT INTO app.accounts (login) VALUES (0); COMMIT');
+	$self->force_home;
+	$load->start;
+	$self->let_write;
+	$p->heal;
+	$self->let_write;
+	$load->stop;
+	$p->sql($_, 'SELECT sample()') for $p->regions;
+	$self->repair;
+	$self->catch_up;
+	return;
+}
+
+sub under_load
+{
+	my ($self, $rounds) = @_;
+	$self->{load}->start;
+	$self->let_write;
+	$rounds->();
+	$self->{load}->stop;
+	$self->catch_up;
+	return;
+}
+
+# With $forced, a write to a home table may be reported instead of present.
+sub judge
+{
+	my ($self, $forced) = @_;
+	note('faults: ', join(', ', map { "$self->{faults}{$_} $_" } sort keys %{ $self->{faults} }));
+	HomesCheck::judge($self->{p}, $self->{load}, $forced);
+	return;
+}
+
+1;
