@@ -145,14 +145,16 @@ sub restructure
 	return;
 }
 
-# A move that falls into the gap would have to be forced.
+# The cut leaves changes in the slots that are replaced.  A move among them would have to be forced.
 sub resynchronize
 {
 	my ($self) = @_;
 	my $lock = $self->stop_moves;
 	my ($region, $peer) = $self->{random}->shuffle($self->{p}->regions);
+	$self->{p}->cut($region, $peer);
 	$self->migrate;
-	$self->{load}->allow_commits($self->{commits});
+	$self->let_write;
+	$self->{p}->heal;
 	$self->operate($region, "SELECT quantadb_resync_peer('$peer')");
 	return;
 }
