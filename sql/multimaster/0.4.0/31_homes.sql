@@ -311,6 +311,7 @@ LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	deadline timestamptz := clock_timestamp() + timeout;
 	peers jsonb;
+	abandoned text[] := '{}';
 	o record;
 BEGIN
 	PERFORM quantadb_mm.check_coordinator('move a home', timeout);
@@ -321,8 +322,10 @@ BEGIN
 			every((peers -> region -> 'homes' -> name ->> 'may_write')::bool IS TRUE) AS agrees
 		FROM quantadb_mm.homes WHERE name = ANY (names) AND region <> quantadb_mm.region_name() GROUP BY region
 	LOOP
-		CONTINUE WHEN force AND NOT o.agrees;
-		IF o.incomplete IS NOT NULL THEN
+		IF force AND NOT o.agrees THEN
+			abandoned := abandoned || o.names;
+			CONTINUE;
+		ELSIF o.incomplete IS NOT NULL THEN
 			RAISE object_not_in_prerequisite_state USING
 				MESSAGE = format('cannot move the home of %s here: this region has not caught up with region "%s"', o.incomplete, o.region),
 				HINT = 'Call quantadb_wait_for_peers() first. If that region is lost, use force => true.';
@@ -334,9 +337,13 @@ BEGIN
 				HINT = 'Try again when all regions can be reached. Remove a peer that is lost, and if it was the home, use force => true.';
 		END;
 	END LOOP;
-	SELECT array_agg(name ORDER BY name) AS names, min(region) AS region INTO o
+	SELECT array_agg(name ORDER BY name) AS names, min(region) AS region,
+		min(region) FILTER (WHERE region <> quantadb_mm.region_name() AND name <> ALL (abandoned)) AS rival INTO o
 	FROM quantadb_mm.homes h WHERE name = ANY (names) AND NOT quantadb_mm.may_write(h);
-	IF o.names IS NOT NULL AND force THEN
+	IF o.rival IS NOT NULL THEN
+		RAISE serialization_failure USING MESSAGE = format('region "%s" has moved the home at the same time', o.rival),
+			HINT = 'Decide which region is to be the home, and repeat the call there.';
+	ELSIF o.names IS NOT NULL AND force THEN
 		PERFORM quantadb_mm.force_home(name, peers) FROM unnest(o.names) name;
 		RAISE WARNING 'forced the home of % to this region', array_to_string(o.names, ', ') USING
 			DETAIL = format('Writes of region "%s" that have not arrived here are lost, and that region can go on writing until it hears of this. '

@@ -2,6 +2,8 @@
 # forced move reports what it loses.
 use strict;
 use warnings;
+use DBI;
+use DBD::Pg qw(:async);
 use QuantaCluster;
 use QuantaPeers;
 use Test::More;
@@ -108,4 +110,20 @@ $p->refused('eu', 'ALTER TABLE prices ADD store int REFERENCES stores', qr/does 
 $p->sql_all("SELECT quantadb_unshare('staff')");
 $p->all_are("SELECT string_agg(table_name || ' ' || home, ', ' ORDER BY table_name) FROM quantadb_shared_tables", 'public.prices eu, public.slots eu',
 	'unsharing a table includes those that reference it');
+
+# ---- two moves at once ----
+
+# An open transaction keeps the first call waiting, which is the one that quantadb_move_schema_home() makes.
+$p->sql('us', "SELECT quantadb_move_home('slots')");
+$p->converge;
+my ($writer, $mover) =
+  map { DBI->connect('dbi:Pg:' . $p->cluster($_)->conninfo(1), '', '', { PrintError => 0 }) || die $DBI::errstr } qw(eu us);
+$writer->do("BEGIN; INSERT INTO prices VALUES (3, 'open')") or die $writer->errstr;
+$mover->do("SELECT quantadb_mm.move_homes('{public.prices, public.slots}', true, '10 min')", { pg_async => PG_ASYNC });
+$p->sql_becomes('eu', "SELECT count(*) FROM pg_stat_activity WHERE usename = 'peer_us' AND query ~ 'hand_over'",
+	qr/^[1-9]/, 'a move waits for a writer');
+$p->sql('asia', "SELECT quantadb_move_home('slots')");
+$writer->do('COMMIT') or die $writer->errstr;
+$mover->pg_result;
+is($mover->state, '40001', 'a home that another region has taken meanwhile is not forced back');
 done_testing();
