@@ -17,11 +17,13 @@ use Test::More;
 # Errors after which the manual tells the operator to try again.
 my $transient = qr/\b(?:40001|40P01|55P03|08...):|Call quantadb_wait_for_peers\(\)/;
 
+# As for PeersChaos, and commits, the length of a fault.
 sub new
 {
 	my ($class, %args) = @_;
 	my $self = $class->SUPER::new(%args, load => 'HomesLoad');
-	@$self{qw(commits home random names migrations added)} = (12, 'eu', QuantaRandom->new($args{seed}), 0, [], []);
+	$self->{commits} = $args{commits};
+	@$self{qw(home random names migrations added)} = ('eu', QuantaRandom->new($args{seed}), 0, [], []);
 	return $self;
 }
 

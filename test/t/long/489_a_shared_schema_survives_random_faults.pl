@@ -13,7 +13,7 @@ use Test::More;
 QuantaPeers::skip_unless_supported();
 my $seed = $ENV{QUANTADB_SEED} // int rand 1_000_000;
 note("QUANTADB_SEED=$seed");
-my $run = HomesChaos->new(seed => $seed, members => $ENV{QUANTADB_MEMBERS} || 3);
+my $run = HomesChaos->new(seed => $seed, members => $ENV{QUANTADB_MEMBERS} || 3, commits => 12);
 my $until = time + 60 * ($ENV{QUANTADB_MINUTES} || 15);
 $run->under_load(sub { $run->random_round while time < $until });
 $run->judge;

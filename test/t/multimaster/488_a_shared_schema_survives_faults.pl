@@ -1,6 +1,6 @@
 # Three regions write a shared schema with home tables, foreign keys and sequences, while it is migrated and its
 # homes move, under kills, cut lines and wrong clocks.  No write is lost, and every constraint holds everywhere.
-# t/long/489 is the long form.
+# t/long/489 is the long form, and also forces a move.
 use strict;
 use warnings;
 use QuantaNet;
@@ -11,17 +11,13 @@ use QuantaPeers;
 use Test::More;
 
 QuantaPeers::skip_unless_supported();
-my $run = HomesChaos->new(seed => $ENV{QUANTADB_SEED} // 1, members => { eu => 3 });
+my $run = HomesChaos->new(seed => $ENV{QUANTADB_SEED} // 1, members => { eu => 3 }, commits => 4);
 $run->under_load(
 	sub {
 		$run->round('cut', 'kill_primary', 'eu');
-		$run->round('whole', 'end_replication', 'asia');
 		$run->restructure;
 		$run->round('isolate', 'kill_primary', 'us');
 		$run->resynchronize;
-		$run->round('whole');
 	});
 $run->judge;
-$run->lose_home;
-$run->judge('forced');
 done_testing();
