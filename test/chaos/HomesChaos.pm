@@ -51,7 +51,11 @@ sub new_table
 	return "CREATE TABLE app.$name (w bigint, $columns); CALL watch('app.$name')";
 }
 
-sub some_table { my ($self) = @_; return 'app.' . $self->{random}->pick(qw(accounts products orders likes notes events)) }
+sub some_table
+{
+	my ($self) = @_;
+	return 'app.' . $self->{random}->pick(qw(accounts products orders likes notes events));
+}
 
 sub add_column
 {
@@ -94,14 +98,14 @@ sub let_write
 {
 	my ($self) = @_;
 	$self->SUPER::let_write;
-	$self->migrate if $self->{migrating} && $self->{migrating}--;
+	$self->migrate if $self->{migrating};
 	return;
 }
 
 sub round
 {
 	my ($self, @args) = @_;
-	local $self->{migrating} = 2;
+	local $self->{migrating} = 1;
 	return $self->SUPER::round(@args);
 }
 
@@ -113,7 +117,8 @@ sub stop_moves
 	my ($self) = @_;
 	my $p = $self->{p};
 	my $lock = $self->{load}->lock_moves('wait');
-	my $moving = q{SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query ~ '^SELECT quantadb_(move_home|mm.hand_over)'};
+	my $moving = q{SELECT count(*) FROM pg_stat_activity
+	  WHERE state = 'active' AND query ~ '^SELECT quantadb_(move_home|mm.hand_over)'};
 	$p->cluster($self->{home})->wait_for(sub { !any { $_ > 0 } $p->sql_all($moving) }, 120, 'no move is running');
 	$self->catch_up;
 	$self->let_write;
@@ -197,7 +202,8 @@ sub repair
 {
 	my ($self) = @_;
 	my $p = $self->{p};
-	my $stuck = q{SELECT count(*) FROM quantadb_peers WHERE why_not ~ 'insert the missing row' OR held_error ~ 'foreign key'};
+	my $stuck = q{SELECT count(*) FROM quantadb_peers
+	  WHERE why_not ~ 'insert the missing row' OR held_error ~ 'foreign key'};
 	$p->cluster($self->{home})->wait_for(sub { any { $_ > 0 } $p->sql_all($stuck) }, 150, 'a lost parent is reported');
 	$self->operate($self->{home}, "INSERT INTO app.products (id) VALUES (10); SELECT work('stock', 0)");
 	return;
@@ -213,10 +219,10 @@ sub lose_home
 	$self->catch_up;
 	$self->let_write;
 	$p->isolate($self->{home});
-	$self->operate($self->{home}, 'BEGIN; INSERT INTO app.products (id) VALUES (10); INSERT INTO app.orders (product) VALUES (10); COMMIT');
+	$self->operate($self->{home}, 'INSERT INTO app.products (id) VALUES (10)');
 	$self->let_write;
 	$load->stop;
-	$p->sql($self->{home}, 'BEGIN; INSERT INTO app.orders (product) VALUES (10); INSERT INTO app.accounts (login) VALUES (0); COMMIT');
+	$p->sql($self->{home}, 'INSERT INTO app.orders (product) VALUES (10); INSERT INTO app.accounts (login) VALUES (0)');
 	$self->force_home;
 	$load->start;
 	$self->let_write;

@@ -37,7 +37,10 @@ sub check_clients
 		my $kind = $what =~ /^\d/ ? 'write' : $what;
 		$counts{ "$kind " . ($outcome =~ s/:.*//r || 'ok') }++;
 		if ($outcome =~ /^P0004/) { push @anomalies, $outcome }
-		elsif ($outcome !~ $allowed{$kind} && !($forced && $outcome =~ $after_force)) { push @unexpected, "$kind: $outcome" }
+		elsif ($outcome !~ $allowed{$kind} && !($forced && $outcome =~ $after_force))
+		{
+			push @unexpected, "$kind: $outcome";
+		}
 		next if $kind ne 'write' || $outcome =~ /^(?:unknown|57P0.|08...)/;
 		push @wrong, "transaction $what: \"$outcome\"" if $outcome eq '' xor $committed{$what};
 	}
@@ -72,9 +75,11 @@ sub check_writes
 	my ($first) = $p->regions;
 	my @ledger = rows($p->sql_all('SELECT tab, id, replaced, w FROM ledger'));
 	my $writes = balances($p, \@ledger);
-	my %is_home = map { $_->[0] => 1 } rows($p->sql($first, "SELECT relation FROM quantadb_shared_tables WHERE kind = 'home'"));
+	my %is_home = map { $_->[0] => 1 }
+	  rows($p->sql($first, "SELECT relation FROM quantadb_shared_tables WHERE kind = 'home'"));
 	my (%reported, %disputed, @lost, @unreported, @revived);
-	for (rows($p->sql_all(q{SELECT table_name, coalesce(key ->> 'id', key ->> 'w'), lost_row ->> 'w' FROM quantadb_conflicts})))
+	for (rows($p->sql_all(q{SELECT table_name, coalesce(key ->> 'id', key ->> 'w'),
+		lost_row ->> 'w' FROM quantadb_conflicts})))
 	{
 		$disputed{"$_->[0] $_->[1]"} = $reported{ $_->[2] } = 1;
 	}
@@ -83,12 +88,13 @@ sub check_writes
 		for my $w (sort keys %{ $writes->{$table} })
 		{
 			my ($made, $replaced, $final, $id) = map { $_ || 0 } @{ $writes->{$table}{$w} }{qw(made replaced final id)};
-			my $story = "$table $id: write $w was made $made times, replaced $replaced times, and is there $final times";
+			my $story = "$table $id: write $w was made $made times, replaced $replaced, and found $final";
 			my $missing = $made - $replaced - $final;
 			if ($is_home{"app.$table"})
 			{
 				my $known = $reported{$w} || $disputed{ "app.$table " . ($table eq 'tags' ? $w : $id) };
-				push @lost, $story if $missing && !($forced && ($missing > 0 && $table ne 'tags' ? $reported{$w} : $known));
+				push @lost, $story
+				  if $missing && !($forced && ($missing > 0 && $table ne 'tags' ? $reported{$w} : $known));
 				next;
 			}
 			push @unreported, $story if $missing > 0 && !$reported{$w};
@@ -101,10 +107,12 @@ sub check_writes
 	none('no row is there that was replaced', @revived);
 
 	my (%drawn, %logged_out);
-	$drawn{ ($_->[0] =~ s/^events\K.*//r) . " $_->[1]" }++ for grep { !$_->[2] && $_->[0] !~ /^(?:products|tags)$/ } @ledger;
+	$drawn{ ($_->[0] =~ s/^events\K.*//r) . " $_->[1]" }++
+	  for grep { !$_->[2] && $_->[0] !~ /^(?:products|tags)$/ } @ledger;
 	none('no id is drawn twice', grep { $drawn{$_} > 1 } sort keys %drawn);
 	$logged_out{ $_->[1] } = 1 for grep { $_->[0] eq 'sessions' && !$_->[3] } @ledger;
-	none('no deleted session is there', grep { $logged_out{$_} } map { $_->[0] } rows($p->sql_all('SELECT id FROM app.sessions')));
+	none('no deleted session is there',
+	  grep { $logged_out{$_} } map { $_->[0] } rows($p->sql_all('SELECT id FROM app.sessions')));
 	return;
 }
 
@@ -129,16 +137,19 @@ sub check_constraints
 	my $conninfo = $c->conninfo($p->primary($region));
 	my ($dump, $list) = map { "$c->{dir}/app.$_" } qw(dump list);
 	QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_dump", '-Fc', '--schema=app', '-f', $dump, '-d', $conninfo);
-	my @items = grep { !/ (?:TRIGGER|PUBLICATION) / } split /^/, QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_restore", '-l', $dump);
+	my @items = grep { !/ (?:TRIGGER|PUBLICATION) / } split /^/,
+	  QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_restore", '-l', $dump);
 	QuantaCluster::append_file($list, join('', @items));
 	$p->sql($region, 'CREATE DATABASE plain TEMPLATE template0 STRATEGY file_copy', timeout => 300);
-	my $restored = eval { QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_restore", '-1', '-L', $list, '-d', "$conninfo dbname=plain", $dump); 1 };
+	my $restored = eval { QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_restore", '-1', '-L', $list,
+		'-d', "$conninfo dbname=plain", $dump); 1 };
 	ok($restored && (any { / FK CONSTRAINT / } @items), "every constraint holds in $region") or diag($@);
 	$p->sql($region, 'DROP DATABASE plain', timeout => 300);
 	unlink($dump, $list);
   SKIP:
 	{
-		skip('amcheck is not installed', 1) if !$p->sql($region, "SELECT count(*) FROM pg_available_extensions WHERE name = 'amcheck'");
+		skip('amcheck is not installed', 1)
+		  if !$p->sql($region, "SELECT count(*) FROM pg_available_extensions WHERE name = 'amcheck'");
 		my ($code, undef, $error) = $p->sql_try($region, q{CREATE EXTENSION IF NOT EXISTS amcheck;
 			SELECT bt_index_check(oid, true) FROM pg_class WHERE relnamespace = 'app'::regnamespace AND relkind = 'i'});
 		is($code, 0, "the indexes of $region match its rows") or diag($error);

@@ -29,7 +29,8 @@ sub new
 	my $count = 0;
 	$p->sql_all(QuantaCluster::slurp(__FILE__ =~ s/HomesLoad[.]pm$/homes.sql/r));
 	$p->sql($_, "SELECT setval('writes', " . ++$count . '000000000)') for $p->regions;
-	$p->sql($first, q{SELECT work(a, n) FROM generate_series(1, 5) n, unnest('{stock,register,tag,login,add}'::text[]) a});
+	$p->sql($first, q{SELECT work(a, n) FROM generate_series(1, 5) n,
+	  unnest('{stock,register,tag,login,add}'::text[]) a});
 	$p->sql_all("SELECT quantadb_share('app.sessions', 'latest', delete_wins => true)");
 	$p->sql_all("SELECT quantadb_share_schema('app', home => '$first', ddl => true)", timeout => 300);
 	$p->converge(300);
@@ -52,7 +53,7 @@ sub query
 {
 	my ($socket, $sql) = @_;
 	my ($error, $until) = ('', time + $patience);
-	return undef if !syswrite($socket, message('Q', "$sql\0"));
+	return if !syswrite($socket, message('Q', "$sql\0"));
 	while (my ($type, $body) = read_message($socket, $until))
 	{
 		return $error if $type eq 'Z';
@@ -60,7 +61,7 @@ sub query
 		my %field = map { /^(.)(.*)/s } split /\0/, $body;
 		$error = "$field{C}: $field{M}" =~ tr/\n/ /r;
 	}
-	return undef;
+	return;
 }
 
 sub record

@@ -19,7 +19,8 @@ $$;
 
 CREATE FUNCTION enter() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
-	INSERT INTO public.ledger VALUES (tg_table_name, (coalesce(to_jsonb(NEW), to_jsonb(OLD)) ->> 'id')::bigint, OLD.w, NEW.w);
+	INSERT INTO public.ledger
+		VALUES (tg_table_name, (coalesce(to_jsonb(NEW), to_jsonb(OLD)) ->> 'id')::bigint, OLD.w, NEW.w);
 	RETURN NULL;
 END
 $$;
@@ -27,7 +28,8 @@ $$;
 CREATE PROCEDURE watch(t regclass) LANGUAGE plpgsql AS $$
 BEGIN
 	EXECUTE format('CREATE TRIGGER stamp BEFORE INSERT OR UPDATE ON %s FOR EACH ROW EXECUTE FUNCTION stamp()', t);
-	EXECUTE format('CREATE TRIGGER enter AFTER INSERT OR UPDATE OR DELETE ON %s FOR EACH ROW EXECUTE FUNCTION enter()', t);
+	EXECUTE format(
+		'CREATE TRIGGER enter AFTER INSERT OR UPDATE OR DELETE ON %s FOR EACH ROW EXECUTE FUNCTION enter()', t);
 END
 $$;
 
@@ -37,7 +39,8 @@ CREATE SCHEMA app;
 CREATE TABLE app.accounts (id serial PRIMARY KEY, w bigint, login bigint NOT NULL UNIQUE, manager int);
 CREATE TABLE app.staff (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, w bigint,
 	account int NOT NULL REFERENCES app.accounts ON DELETE CASCADE);
-ALTER TABLE app.accounts ADD FOREIGN KEY (manager) REFERENCES app.staff ON DELETE SET NULL DEFERRABLE INITIALLY DEFERRED;
+ALTER TABLE app.accounts ADD FOREIGN KEY (manager) REFERENCES app.staff
+	ON DELETE SET NULL DEFERRABLE INITIALLY DEFERRED;
 CREATE TABLE app.tags (w bigint, account int NOT NULL REFERENCES app.accounts ON DELETE CASCADE);
 CREATE TABLE app.products (id int PRIMARY KEY, w bigint, code bigint NOT NULL UNIQUE DEFAULT (random() * 1e15));
 
@@ -54,7 +57,8 @@ DO $$
 DECLARE
 	t regclass;
 BEGIN
-	FOR t IN SELECT oid FROM pg_class WHERE relnamespace = 'app'::regnamespace AND relkind IN ('r', 'p') AND NOT relispartition LOOP
+	FOR t IN SELECT oid FROM pg_class
+		WHERE relnamespace = 'app'::regnamespace AND relkind IN ('r', 'p') AND NOT relispartition LOOP
 		CALL watch(t);
 	END LOOP;
 END
@@ -67,7 +71,8 @@ CREATE VIEW anomalies (what) AS
 	UNION ALL SELECT 'orphan staff ' || id FROM app.staff WHERE account NOT IN (SELECT id FROM app.accounts)
 	UNION ALL SELECT 'orphan tag ' || w FROM app.tags WHERE account NOT IN (SELECT id FROM app.accounts)
 	UNION ALL SELECT 'orphan account ' || id FROM app.accounts WHERE manager NOT IN (SELECT id FROM app.staff)
-	UNION ALL SELECT 'returned session ' || id FROM app.sessions JOIN ledger l USING (id) WHERE tab = 'sessions' AND l.w IS NULL;
+	UNION ALL SELECT 'returned session ' || id FROM app.sessions JOIN ledger l USING (id)
+		WHERE tab = 'sessions' AND l.w IS NULL;
 
 CREATE FUNCTION sample() RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
@@ -98,7 +103,8 @@ DECLARE
 	vals bigint[];
 	change text := format('UPDATE %s SET %I = $1 WHERE id = $2', t, col);
 BEGIN
-	EXECUTE format('SELECT array_agg(id), array_agg(v) FROM (SELECT id, %I AS v FROM %s WHERE id IN ($1, $2) ORDER BY id FOR UPDATE) r', col, t)
+	EXECUTE format(
+		'SELECT array_agg(id), array_agg(v) FROM (SELECT id, %I AS v FROM %s WHERE id IN ($1, $2) ORDER BY id FOR UPDATE) r', col, t)
 	INTO ids, vals USING some_id(t, n), some_id(t, n + 1);
 	IF cardinality(ids) = 2 THEN
 		EXECUTE change USING -vals[1], ids[1];
@@ -113,7 +119,8 @@ CREATE FUNCTION touch(t regclass, n int) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
 	EXECUTE format('LOCK %s IN ROW EXCLUSIVE MODE', t);
 	EXECUTE format('UPDATE %s SET w = NULL %s WHERE id = $1', t, (SELECT format(', %I = %s / 7.0', attname, n)
-		FROM pg_attribute WHERE attrelid = t AND attname ~ '^added' ORDER BY md5(attname || n) LIMIT 1)) USING some_id(t, n);
+		FROM pg_attribute WHERE attrelid = t AND attname ~ '^added' ORDER BY md5(attname || n) LIMIT 1))
+	USING some_id(t, n);
 END
 $$;
 
@@ -133,7 +140,8 @@ BEGIN
 	WHEN 'swap_logins' THEN PERFORM swap('app.accounts', 'login', n);
 	WHEN 'tag' THEN
 		target := nextval('writes');
-		INSERT INTO app.tags SELECT target, a FROM some_id('app.accounts', n) a, generate_series(1, 3) WHERE a IS NOT NULL;
+		INSERT INTO app.tags
+			SELECT target, a FROM some_id('app.accounts', n) a, generate_series(1, 3) WHERE a IS NOT NULL;
 	WHEN 'untag' THEN DELETE FROM app.tags WHERE ctid = (SELECT ctid FROM app.tags ORDER BY md5(w::text || n) LIMIT 1);
 	WHEN 'swap_codes' THEN PERFORM swap('app.products', 'code', n);
 	WHEN 'stock' THEN INSERT INTO app.products (id) SELECT generate_series(0, 9) ON CONFLICT DO NOTHING;
@@ -142,7 +150,8 @@ BEGIN
 		DELETE FROM app.products WHERE id = k;
 		INSERT INTO app.products (id) SELECT k WHERE action = 'replace';
 	WHEN 'refer' THEN EXECUTE format('INSERT INTO %s (product) VALUES (%s)', child, k);
-	WHEN 'reparent' THEN EXECUTE format('UPDATE %s SET product = %s WHERE id = $1', child, k) USING some_id(child, n / 100);
+	WHEN 'reparent' THEN EXECUTE format('UPDATE %s SET product = %s WHERE id = $1', child, k)
+		USING some_id(child, n / 100);
 	WHEN 'cancel' THEN EXECUTE format('DELETE FROM %s WHERE id = $1', child) USING some_id(child, n);
 	WHEN 'login' THEN INSERT INTO app.sessions DEFAULT VALUES;
 	WHEN 'save' THEN UPDATE app.sessions SET w = NULL WHERE id = (SELECT some_id('app.sessions', n));

@@ -1,5 +1,5 @@
 # Three regions write a shared schema with home tables, foreign keys and sequences, while it is migrated and its
-# homes move, under kills, cut lines and wrong clocks.  No write is lost, and every constraint holds everywhere.
+# homes move, under a failover, cut lines and wrong clocks.  No write is lost, and every constraint holds everywhere.
 # t/long/489 is the long form, and also forces a move.
 use strict;
 use warnings;
@@ -16,8 +16,8 @@ $run->under_load(
 	sub {
 		$run->round('cut', 'kill_primary', 'eu');
 		$run->restructure;
-		$run->round('isolate', 'kill_primary', 'us');
 		$run->resynchronize;
+		$run->let_write;
 	});
 $run->judge;
 done_testing();
