@@ -180,7 +180,7 @@ sub random_round
 
 # ---- a forced move ----
 
-# The refusal names the region that has received more.
+# The refusal names the region that can have later changes.
 sub force_home
 {
 	my ($self) = @_;
@@ -189,7 +189,7 @@ sub force_home
 	$self->{p}->cluster($heir)->wait_for(
 		sub {
 			my ($code, undef, $error) = $self->{p}->sql_try($heir, $force, timeout => 300);
-			($heir, $other) = ($other, $heir) if $error =~ /region "$other" has received more/;
+			($heir, $other) = ($other, $heir) if $error =~ /cannot force the home .* region "$other"/;
 			return $code == 0 || die $error;
 		}, 120, 'the home has been forced');
 	$self->tell_of("forced the home from $self->{home} to $heir");
