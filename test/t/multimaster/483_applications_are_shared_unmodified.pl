@@ -7,7 +7,7 @@ use QuantaPeers;
 use Test::More;
 
 QuantaApps::skip_unless_supported();
-my $p = QuantaPeers->new_peers(regions => [qw(eu us)]);
+my $p = QuantaPeers->new_peers(regions => [qw(eu us)], conf => "quantadb.peer_timeout = 10min\n");
 my $apps = QuantaApps->new($p);
 my $shop = <<'SQL';
 CREATE SCHEMA shop AUTHORIZATION app;

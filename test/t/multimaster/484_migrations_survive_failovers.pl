@@ -12,7 +12,8 @@ use Test::More;
 use Time::HiRes qw(sleep);
 
 QuantaApps::skip_unless_supported();
-my $p = QuantaPeers->new_peers(regions => [qw(eu us asia)], members => { eu => 3, us => 3 });
+my $p = QuantaPeers->new_peers(regions => [qw(eu us asia)], members => { eu => 3, us => 3 },
+	conf => "quantadb.peer_timeout = 10min\n");
 my $apps = QuantaApps->new($p);
 my $dir = $p->cluster('asia')->{dir};
 

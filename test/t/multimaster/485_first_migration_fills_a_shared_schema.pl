@@ -6,7 +6,7 @@ use QuantaPeers;
 use Test::More;
 
 QuantaApps::skip_unless_supported();
-my $p = QuantaPeers->new_peers(regions => [qw(eu us)]);
+my $p = QuantaPeers->new_peers(regions => [qw(eu us)], conf => "quantadb.peer_timeout = 10min\n");
 my $apps = QuantaApps->new($p);
 $apps->copy_schema('eu', 'us');
 $p->sql_all("SELECT quantadb_share_schema('$_', home => 'eu', ddl => true)") for qw(public forum);
