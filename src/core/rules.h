@@ -37,6 +37,10 @@ typedef enum QdbRule
 	QDB_RULE_LEASE_WAIT,		/* I9: no report while a grant lives */
 	QDB_RULE_LEASE_RESTART,		/* I9: also for grants that were forgotten */
 	QDB_RULE_LEASE_DRIFT,		/* I9: two clocks do not run alike */
+	QDB_RULE_LEASES_OVER,		/* I9: the wait after a sleep is skipped only
+								 * if no lease was valid */
+	QDB_RULE_RECORD_ONCE,		/* I9: and only by the first coordinator */
+	QDB_RULE_RECORD_NEXT_BOOT,	/* I9: of the next boot */
 	QDB_RULE_WITNESS_NO_PRIMARY,	/* I7: who has no tables is never primary */
 	QDB_RULE_WITNESS_BEGIN,		/* I5: it begins anew where all voters have
 								 * WAL */

@@ -18,49 +18,80 @@
 
 #include <unistd.h>
 
+#include "storage/fd.h"
 #include "storage/ipc.h"
 
 #include "base/datadir/file.h"
 #include "cluster/election/election.h"
+#include "core/election/lease_record.h"
+#include "core/rules.h"
 #include "sleep/sleep.h"
 
 /* It counts the other members, because the replicated state is not known before there is a leader. */
 #define SLEPT_PATH		QDB_DIR "/slept"
-#define SLEPT_FORMAT	"format=1\npeers=%u\nboot=%llu\nleases_over=%d\n"
+#define SLEPT_FORMAT	"format=2\npeers=%u\nmember=%llu\nincarnation=%llu\nboot=%llu\nleases_over=%d\n"
+#define SLEPT_BYTES		256
 
 static uint32 awaited_peers = 0;
 
+/* The coordinator takes no turn after this, and so grants no lease. */
 static void
 note_sleep(int code, Datum arg)
 {
-	char		text[128];
+	char		text[SLEPT_BYTES];
 
 	if (!qdb_is_sealed() || !qdb_server_is_stopping())
 		return;
-	snprintf(text, sizeof(text), SLEPT_FORMAT, qdb_co.state->nmembers - 1,
-			 (unsigned long long) qdb_co.self.boot, qdb_granted_leases_are_over() ? 1 : 0);
+	snprintf(text, sizeof(text), SLEPT_FORMAT, qdb_co.state->nmembers - 1, (unsigned long long) qdb_co.self.member,
+			 (unsigned long long) qdb_co.self.incarnation, (unsigned long long) qdb_co.self.boot,
+			 qdb_granted_leases_are_over() ? 1 : 0);
 	if (!qdb_replace_file(SLEPT_PATH, text, strlen(text)))
 		ereport(LOG, (errcode_for_file_access(), errmsg("[cluster] could not write file \"%s\": %m", SLEPT_PATH)));
+}
+
+static bool
+parse_record(const char *text, uint32 *peers, QdbLeaseRecord *record)
+{
+	unsigned long long member;
+	unsigned long long incarnation;
+	unsigned long long boot;
+	int			leases_over;
+
+	if (sscanf(text, SLEPT_FORMAT, peers, &member, &incarnation, &boot, &leases_over) != 5)
+		return false;
+	*record = (QdbLeaseRecord) {.writer = {member, incarnation, boot},.leases_over = leases_over == 1};
+	return true;
+}
+
+/* A record that outlived this would hide the leases of this process from the next one. */
+static void
+remove_record(void)
+{
+	if (unlink(SLEPT_PATH) != 0)
+		ereport(ERROR, (errcode_for_file_access(), errmsg("[cluster] could not remove file \"%s\": %m", SLEPT_PATH),
+						errhint("Remove the file. The node takes no part in the cluster until then.")));
+	fsync_fname(QDB_DIR, true);
 }
 
 void
 qdb_sleep_return_begin(void)
 {
-	char	   *text = qdb_read_whole_file(SLEPT_PATH, NULL);
-	unsigned long long boot;
+	const QdbBoot self = {qdb_co.self.member, qdb_co.self.incarnation, qdb_co.self.boot};
+	char		text[SLEPT_BYTES] = "";
+	ssize_t		length = qdb_read_file(SLEPT_PATH, text, sizeof(text) - 1);
+	QdbLeaseRecord record;
 	uint32		peers;
-	int			leases_over;
 
-	if (text == NULL)
+	if (length < 0 && errno == ENOENT)
 		return;
-	if (unlink(SLEPT_PATH) != 0)
-		ereport(LOG, (errcode_for_file_access(), errmsg("[cluster] could not remove file \"%s\": %m", SLEPT_PATH)));
-	else if (sscanf(text, SLEPT_FORMAT, &peers, &boot, &leases_over) == 3 && boot + 1 == qdb_co.self.boot)
-	{
+	if (QDB_KEEPS(QDB_RULE_RECORD_ONCE, true))
+		remove_record();
+	if (length < 0 || !parse_record(text, &peers, &record))
+		return;
+	if (qdb_lease_record_is_current(&record, &self))
 		awaited_peers = peers;
-		if (leases_over == 1)
-			qdb_inherit_no_lease();
-	}
+	if (qdb_may_skip_lease_wait(&record, &self))
+		qdb_inherit_no_lease();
 }
 
 void

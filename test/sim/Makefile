@@ -18,6 +18,7 @@ LEFT_OUT += last_segment own_port probe sql_port
 # What the features do in the coordinator.  Backups, the bootstrap and the comparison of members are not simulated.
 FEATURES = config/change config/coordinator config/restart config/sync config/trial_coordinator upgrade/coordinator
 FEATURES += region/coordinator region/founder region/notice region/offer region/successor region/survey region/swap
+FEATURES += sleep/return
 
 CLUSTER  = $(filter-out $(foreach name,$(LEFT_OUT),%/$(name).c),$(wildcard src/cluster/*.c src/cluster/*/*.c)) \
 	$(FEATURES:%=src/%.c) $(RAFT) src/base/shmem.c

@@ -44,6 +44,7 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_LONGER_OLD_WAL] = "longer_old_wal",
 	[SIM_FORGOTTEN_LEASE] = "forgotten_lease",
 	[SIM_ROUTER_MEMBER] = "router_member",
+	[SIM_SLEPT_LEASE] = "slept_lease",
 	[SIM_REPLACED] = "replaced",
 	[SIM_LISTED] = "listed",
 	[SIM_REGIONS] = "regions",
@@ -97,6 +98,9 @@ sim_family_of_rule(int rule)
 		[QDB_RULE_DURABLE_CHANGE] = SIM_LAST_VOTER,
 		[QDB_RULE_LAST_EPOCH] = SIM_LONGER_OLD_WAL,
 		[QDB_RULE_LEASE_RESTART] = SIM_FORGOTTEN_LEASE,
+		[QDB_RULE_LEASES_OVER] = SIM_SLEPT_LEASE,
+		[QDB_RULE_RECORD_ONCE] = SIM_SLEPT_LEASE,
+		[QDB_RULE_RECORD_NEXT_BOOT] = SIM_SLEPT_LEASE,
 	};
 
 	/* Where two are out it is about this one. */
@@ -138,6 +142,12 @@ sim_directed_profile(SimProfile * p)
 	}
 	else if (p->family == SIM_LISTED)
 		p->spares = 2;
+	else if (p->family == SIM_SLEPT_LEASE)
+	{
+		p->long_leases = true;
+		p->no_reads = false;
+		p->length_us = 12 * SIM_SECOND;
+	}
 }
 
 /* ---- what scripts look at ---- */
@@ -722,6 +732,73 @@ forgotten_lease(void)
 	return 0;
 }
 
+/* The server starts again by itself. */
+static void
+stop_under_seal(SimNode * node)
+{
+	if (!node->server_up)
+		return;
+	node->shutdown = node->sealed = true;
+	sim_process_wake(node, 0);
+}
+
+/* Ends a voter's coordinator in one of three ways.  Each removed rule gets the way that no other rule covers. */
+static void
+forget_leases(SimNode * node)
+{
+	int			way = !SIM_KEEPS(QDB_RULE_RECORD_NEXT_BOOT) ? 0 : (int) (sim.seed % 3);
+
+	if (way == 0)
+		lose_power(node, 2 * SIM_MS + sim_below(30 * SIM_MS));
+	else if (way == 1)
+		stop_under_seal(node);
+	else if (node->server_up)
+	{
+		sim_process_kill(node);
+		sim_process_start(node, 2 * SIM_MS + sim_below(30 * SIM_MS));
+	}
+}
+
+/*
+ * I9.  The whole cluster sleeps after its leases have expired, and wakes without a wait.  Then it goes on as in
+ * forgotten_lease(), where the record of that sleep, or of a new one, must not shorten the wait.
+ */
+static int64
+slept_lease(void)
+{
+	switch (script.step)
+	{
+		case 0:
+			if (!find_actors())
+				return POLL_US;
+			for (int i = 0; i < sim.nnodes; i++)
+				cut_off(SIM_MESH, sim.nodes[i]);
+			return go_on(3300 * SIM_MS);
+		case 1:
+			for (int i = 0; i < sim.nnodes; i++)
+				stop_under_seal(sim.nodes[i]);
+			return go_on(POLL_US);
+		case 2:
+			if (script.other[0]->sealed || script.other[1]->sealed)
+				return POLL_US;
+			mend(SIM_MESH);
+			return go_on(POLL_US);
+		case 3:
+			if (!find_actors() || !sim_lease_alive(script.holder))
+				return POLL_US;
+			cut_off(SIM_MESH, script.holder);
+			cut_off(SIM_STREAMS, script.holder);
+			for (int i = 0; i < 2; i++)
+				forget_leases(script.other[i]);
+			return go_on(2 * SIM_SECOND);
+		case 4:
+			mend(SIM_MESH);
+			mend(SIM_STREAMS);
+			return 0;
+	}
+	return 0;
+}
+
 /*
  * I11.  A primary writes WAL that reaches no other node, and dies.  Its successor commits less
  * WAL than that and dies too.  The first one returns and reports the highest position.
@@ -833,6 +910,7 @@ static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_LONGER_OLD_WAL] = longer_old_wal,
 	[SIM_FORGOTTEN_LEASE] = forgotten_lease,
 	[SIM_ROUTER_MEMBER] = router_member,
+	[SIM_SLEPT_LEASE] = slept_lease,
 };
 
 static void

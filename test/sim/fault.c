@@ -74,6 +74,9 @@ lean_towards(SimProfile * p, int rule)
 			break;
 		case QDB_RULE_LEASE_WAIT:
 		case QDB_RULE_LEASE_RESTART:
+		case QDB_RULE_LEASES_OVER:
+		case QDB_RULE_RECORD_ONCE:
+		case QDB_RULE_RECORD_NEXT_BOOT:
 		case QDB_RULE_LEASE_DRIFT:
 			p->clocks = p->long_leases = true;
 			p->wild_clocks = p->no_reads = false;

@@ -114,6 +114,15 @@ qdb_write_file(const char *path, const void *data, size_t len)
 	return true;
 }
 
+bool
+qdb_replace_file(const char *path, const void *data, size_t length)
+{
+	if (sim.current->disk.full)
+		return false;
+	sim_file_put(sim.current, path, data, length);
+	return true;
+}
+
 static int
 found(bool exists)
 {

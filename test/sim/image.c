@@ -20,6 +20,7 @@
 #include "cluster/peers/peers.h"
 #include "config/steps.h"
 #include "core/election/health.h"
+#include "sleep/sleep.h"
 
 extern PGDLLEXPORT void sim_image_bind(void);
 extern PGDLLEXPORT const QdbState *sim_image_state(void);
@@ -123,10 +124,17 @@ extern const QdbCoordinatorPart qdb_config_part;
 extern const QdbCoordinatorPart qdb_region_part;
 extern const QdbCoordinatorPart qdb_upgrade_part;
 
+/* Of serverless mode, only what a data member does when it stops and returns. */
+static const QdbCoordinatorPart sleep_part = {
+	.after_raft_opens = qdb_sleep_return_begin,
+	.tick = qdb_sleep_return_tick,
+};
+
 const QdbFeature *const qdb_features[] = {
 	&(const QdbFeature) {.coordinator = &qdb_config_part},
 	&(const QdbFeature) {.coordinator = &qdb_region_part},
 	&(const QdbFeature) {.coordinator = &qdb_upgrade_part},
+	&(const QdbFeature) {.coordinator = &sleep_part},
 	NULL
 };
 

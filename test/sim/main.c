@@ -73,6 +73,10 @@ static const struct
 	[QDB_RULE_LEASE_WAIT] = {"lease_wait"},
 	[QDB_RULE_LEASE_RESTART] = {"lease_over_a_restart"},
 	[QDB_RULE_LEASE_DRIFT] = {"lease_drift",.rare = true},
+	[QDB_RULE_LEASES_OVER] = {"sleep_with_leases_over"},
+	[QDB_RULE_RECORD_ONCE] = {"sleep_record_counts_once"},
+	/* The simulator's unlink() is durable, so a record reaches a later boot only if it is not removed. */
+	[QDB_RULE_RECORD_NEXT_BOOT] = {"sleep_record_of_the_last_boot", QDB_RULE_RECORD_ONCE},
 	[QDB_RULE_OWN_NUMBERS] = {"own_numbers"},
 	[QDB_RULE_WITNESS_NO_PRIMARY] = {"seats_for_who_has_tables"},
 	[QDB_RULE_WITNESS_BEGIN] = {"begin_of_a_witness"},

@@ -426,7 +426,17 @@ pg_usleep(long us)
 void
 proc_exit(int code)
 {
+	if (sim.current->at_exit != NULL)
+		sim.current->at_exit(code, 0);
 	sim_process_exit(false);
+}
+
+void
+before_shmem_exit(void (*function) (int, Datum), Datum arg)
+{
+	if (sim.current->at_exit != NULL)
+		abort();
+	sim.current->at_exit = function;
 }
 
 void
@@ -566,6 +576,7 @@ sim_clock_gettime(clockid_t id, struct timespec *ts)
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
+#include "sleep/sleep.h"
 
 void
 qdb_certificates_begin(void)
@@ -801,6 +812,12 @@ bool
 qdb_server_is_stopping(void)
 {
 	return sim.current->shutdown;
+}
+
+bool
+qdb_is_sealed(void)
+{
+	return sim.current->sealed;
 }
 
 void

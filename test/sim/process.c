@@ -400,6 +400,7 @@ sim_process_start(SimNode * node, int64 delay_us)
 	sim_process_free(node);
 	reset_image(node->image);
 	*node->image->shared = node->shared;
+	node->at_exit = NULL;
 	process->alive = true;
 	process->started = process->runnable = false;
 	sim_process_wake(node, delay_us);

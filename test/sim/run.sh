@@ -45,6 +45,7 @@ if [ -n "${SEED:-}" ]; then
 elif [ "${1:-}" = quick ]; then
 	both build/sim 1 2000
 	both build/sim 1 40 only=router_member
+	both build/sim 1 12 only=slept_lease
 	both build/sim 1 10 only=replaced
 	both build/sim 1 40 only=listed
 	both build/sim 1 40 only=regions
@@ -52,6 +53,7 @@ elif [ "${1:-}" = quick ]; then
 	both build/sim 1 20 only=recovery
 elif [ "${1:-}" = rest ]; then
 	both build/sim 41 60 only=router_member
+	both build/sim 13 30 only=slept_lease
 	both build/sim 11 30 only=replaced
 	both build/sim 41 60 only=listed
 	both build/sim 41 160 only=regions
@@ -61,6 +63,7 @@ elif [ "${1:-}" = rest ]; then
 elif [ "${1:-}" = full ]; then
 	both build/sim 2001 18000
 	both build/sim 101 300 only=router_member
+	both build/sim 43 300 only=slept_lease
 	both build/sim 41 60 only=replaced
 	both build/sim 101 300 only=listed
 	both build/sim 201 800 only=regions

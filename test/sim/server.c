@@ -80,7 +80,7 @@ sim_server_start(SimNode * node)
 		sim_check_reloaded(node);
 	else
 		sim_start_postmaster(node);
-	node->shutdown = node->wal_removed = node->in_cycle = false;
+	node->shutdown = node->sealed = node->wal_removed = node->in_cycle = false;
 	sim_apply_plan(node);
 	/* What PostgreSQL does before it reads any WAL after a crash. */
 	disk->log.written = disk->log.flushed = disk->log.n;

@@ -276,6 +276,8 @@ struct SimNode
 	uint32		postmaster;		/* counts them */
 	bool		in_cycle;		/* the next start keeps the postmaster */
 	int64		started_unix_us;	/* of the postmaster */
+	bool		sealed;			/* by a router member, until its next start */
+	void		(*at_exit) (int, Datum);	/* of its coordinator, or NULL */
 	bool		restarting;		/* has stopped for a rolling restart, and has
 								 * not worked since */
 	SimConfig	config;
@@ -395,6 +397,7 @@ typedef enum SimFamily
 	SIM_LAST_VOTER,				/* its disk fills as the other is demoted */
 	/* No seed selects the families from here on; they run by name. */
 	SIM_ROUTER_MEMBER,			/* a member without WAL is proposed as a voter */
+	SIM_SLEPT_LEASE,			/* voters that have slept grant a lease */
 	SIM_REPLACED,				/* voters return with empty disks (repair.c) */
 	SIM_LISTED,					/* votes follow quantadb.voters (repair.c) */
 	SIM_REGIONS,				/* a swap to another region (regions.c) */

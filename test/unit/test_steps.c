@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/election/lease_record.h"
 #include "core/election/quorum.h"
 #include "core/election/steps.h"
 #include "fixture.h"
@@ -309,6 +310,39 @@ lease_blocks_the_report(void)
 }
 
 static void
+leases_are_over_only_by_the_clock(void)
+{
+	QdbLeaseBook book = {.started_us = 1000000};
+
+	set_up();
+	CHECK(!qdb_leases_are_over(&s, &book, 3, 1000000 + 400000));
+	CHECK(qdb_leases_are_over(&s, &book, 3, 1000000 + 400001));
+	qdb_lease_note(&book, &s.grants[1], 9000000);
+	s.seat_released = true;
+	CHECK(!qdb_leases_are_over(&s, &book, 3, 9000000 + 400000));
+	CHECK(qdb_leases_are_over(&s, &book, 3, 9000000 + 400001));
+
+	/* The state does not know how long the leases of the promised epoch are. */
+	CHECK(!qdb_leases_are_over(&s, &book, 4, 99000000));
+	s.ngrants = 0;
+	CHECK(!qdb_leases_are_over(&s, &book, 0, 99000000));
+}
+
+static void
+lease_record_counts_in_the_next_boot(void)
+{
+	QdbLeaseRecord record = {.writer = {2, 200, 1},.leases_over = true};
+	const QdbBoot next = {2, 200, 2};
+	const QdbBoot others[] = {{2, 200, 0}, {2, 200, 1}, {2, 200, 3}, {4, 200, 2}, {2, 202, 2}};
+
+	CHECK(qdb_may_skip_lease_wait(&record, &next));
+	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+		CHECK(!qdb_may_skip_lease_wait(&record, &others[i]));
+	record.leases_over = false;
+	CHECK(qdb_lease_record_is_current(&record, &next) && !qdb_may_skip_lease_wait(&record, &next));
+}
+
+static void
 nothing_counts_past_the_own_flush(void)
 {
 	CHECK(qdb_within_own_flush(0x200, 0x100) == 0x100);
@@ -349,6 +383,8 @@ static const Test tests[] = {
 	{"lease_is_granted_under_the_promise", lease_is_granted_under_the_promise},
 	{"lease_holder_counts_less_than_was_given", holder_counts_less_than_was_given},
 	{"lease_blocks_the_report", lease_blocks_the_report},
+	{"leases_are_over_only_by_the_clock", leases_are_over_only_by_the_clock},
+	{"lease_record_counts_in_the_next_boot", lease_record_counts_in_the_next_boot},
 };
 
 int

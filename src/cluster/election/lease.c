@@ -17,6 +17,7 @@
 #include "postgres.h"
 
 #include "cluster/election/election.h"
+#include "core/election/lease_record.h"
 
 /* A lease is kept alive for so many times its length after the last strict read. */
 #define KEEP_LEASES		4
@@ -177,9 +178,7 @@ own_book(void)
 bool
 qdb_granted_leases_are_over(void)
 {
-	const QdbBoot no_goodbye = {0};
-
-	return qdb_co.state->ngrants > 0 && !qdb_lease_blocks(qdb_co.state, 0, own_book(), 0, &no_goodbye, qdb_now_us());
+	return qdb_leases_are_over(qdb_co.state, own_book(), qdb_shared->promise.epoch, qdb_now_us());
 }
 
 void
