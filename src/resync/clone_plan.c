@@ -35,7 +35,6 @@
 #include "storage/bufpage.h"
 #include "storage/fd.h"
 
-#define HISTORY_MAX			(64 * 1024)
 #define CATCH_UP_ROUNDS		5
 #define STAGED_WAL			QDB_CLONE_DIR "/pg_wal"
 
@@ -96,7 +95,6 @@ take_wal(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferAn
 static bool
 fetch_histories(QdbClone *clone)
 {
-	char	   *content = palloc(HISTORY_MAX);
 	bool		ok = true;
 	QdbState   *state = qdb_copy_state();
 
@@ -104,20 +102,19 @@ fetch_histories(QdbClone *clone)
 	{
 		char		name[MAXFNAMELEN];
 		char		path[MAXPGPATH];
-		size_t		length = 0;
-		bool		gone = true;
+		char	   *content = NULL;
 		XLogRecPtr	limit;
 
 		TLHistoryFileName(name, timeline);
 		snprintf(path, sizeof(path), STAGED_WAL "/%s", name);
 		if (timeline == clone->welcome.timeline ||
 			qdb_history_limit(state, qdb_current_grant(state), timeline, &limit))
-			ok = qdb_fetch_history(clone->fetch, timeline, content, HISTORY_MAX - 1, &length, &gone);
-		content[length] = '\0';
-		if (ok && !qdb_place_file(path, gone ? QDB_PLACEHOLDER : content))
+			ok = qdb_fetch_history(clone->fetch, timeline, &content);
+		if (ok && !qdb_place_file(path, content != NULL ? content : QDB_PLACEHOLDER))
 			ok = qdb_fetch_fail(clone->fetch, "could not write file \"%s\"", path);
+		if (content != NULL)
+			pfree(content);
 	}
-	pfree(content);
 	pfree(state);
 	return ok;
 }

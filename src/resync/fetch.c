@@ -11,6 +11,7 @@
  */
 #include "postgres.h"
 
+#include "base/epoch_record.h"
 #include "core/state/input.h"
 #include "net/channel.h"
 #include "resync/fetch.h"
@@ -379,12 +380,26 @@ qdb_fetch_control(QdbFetch *fetch, ControlFileData *control)
 }
 
 bool
-qdb_fetch_history(QdbFetch *fetch, TimeLineID timeline, char *buf, size_t size,
-				  size_t *length, bool *gone)
+qdb_fetch_history(QdbFetch *fetch, TimeLineID timeline, char **text)
 {
 	QdbTransferRequest request = {.kind = QDB_TRANSFER_HISTORY,.timeline = timeline};
+	size_t		length = QDB_TRANSFER_CHUNK;
+	bool		gone = false;
 
-	return qdb_fetch_one(fetch, &request, buf, size, length, gone);
+	/* Only a short answer ends the file.  A source before 0.4.0 refuses a second request. */
+	*text = palloc(1);
+	while (length == QDB_TRANSFER_CHUNK)
+	{
+		*text = repalloc(*text, request.offset + QDB_TRANSFER_CHUNK + 1);
+		if (!qdb_fetch_one(fetch, &request, *text + request.offset, QDB_TRANSFER_CHUNK, &length,
+						   request.offset == 0 ? &gone : NULL))
+			return false;
+		request.offset += length;
+	}
+	(*text)[request.offset] = '\0';
+	if (gone)
+		strlcpy(*text, QDB_PLACEHOLDER, QDB_TRANSFER_CHUNK);
+	return true;
 }
 
 /* What has come of the manifest and is not taken yet. */

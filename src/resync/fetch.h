@@ -59,9 +59,8 @@ extern bool qdb_fetch_prepare(QdbFetch *fetch, bool checkpoint, XLogRecPtr resum
 extern bool qdb_fetch_position(QdbFetch *fetch, QdbSourcePosition *position);
 extern bool qdb_fetch_control(QdbFetch *fetch, ControlFileData *control);
 
-/* *length bytes of the history file; *gone: there is none. */
-extern bool qdb_fetch_history(QdbFetch *fetch, TimeLineID timeline, char *buf, size_t size,
-							  size_t *length, bool *gone);
+/* Sets *text to a palloc'd copy of the history file, or to a placeholder if the source has none. */
+extern bool qdb_fetch_history(QdbFetch *fetch, TimeLineID timeline, char **text);
 
 /* The entries of the manifest that qdb_fetch_prepare has made, END included. */
 typedef bool (*QdbEntryTake) (QdbFetch *fetch, const QdbManifestEntry *entry, void *arg);

@@ -27,8 +27,6 @@
 #include "utils/wait_event.h"
 #include "server/wait_event.h"
 
-#define HISTORY_MAX		(64 * 1024)
-
 typedef struct WalSink
 {
 	TimeLineID	timeline;
@@ -60,14 +58,13 @@ stage_history(QdbRewind *rewind, TimeLineID timeline, const char *content)
 }
 
 static void
-fetch_history(QdbRewind *rewind, TimeLineID timeline, char *content)
+fetch_history(QdbRewind *rewind, TimeLineID timeline)
 {
-	size_t		length = 0;
-	bool		gone = true;
+	char	   *content;
 
-	qdb_rewind_need(rewind, qdb_fetch_history(rewind->fetch, timeline, content, HISTORY_MAX - 1, &length, &gone));
-	content[length] = '\0';
-	stage_history(rewind, timeline, gone ? QDB_PLACEHOLDER : content);
+	qdb_rewind_need(rewind, qdb_fetch_history(rewind->fetch, timeline, &content));
+	stage_history(rewind, timeline, content);
+	pfree(content);
 }
 
 static bool
@@ -89,12 +86,12 @@ is_ancestor(const QdbHistory *history, TimeLineID timeline)
 void
 qdb_rewind_history(QdbRewind *rewind)
 {
-	char	   *content = palloc(HISTORY_MAX);
+	char		name[MAXFNAMELEN];
 
 	if (rewind->welcome.timeline > 1)
-		fetch_history(rewind, rewind->welcome.timeline, content);
-	TLHistoryFileName(content, rewind->welcome.timeline);
-	if (!qdb_history_read_at(psprintf(QDB_REWIND_WAL "/%s", content), &rewind->history) ||
+		fetch_history(rewind, rewind->welcome.timeline);
+	TLHistoryFileName(name, rewind->welcome.timeline);
+	if (!qdb_history_read_at(psprintf(QDB_REWIND_WAL "/%s", name), &rewind->history) ||
 		rewind->history.nlines == 0)
 		ereport(ERROR, (errmsg("could not read the source node's history of timeline %u", rewind->welcome.timeline)));
 	for (TimeLineID timeline = 2; timeline < rewind->welcome.timeline; timeline++)
@@ -105,11 +102,10 @@ qdb_rewind_history(QdbRewind *rewind)
 		if (qdb_file_exists(path))
 			continue;
 		if (is_ancestor(&rewind->history, timeline))
-			fetch_history(rewind, timeline, content);
+			fetch_history(rewind, timeline);
 		else
 			stage_history(rewind, timeline, QDB_PLACEHOLDER);
 	}
-	pfree(content);
 }
 
 /* ---- WAL ---- */

@@ -9,8 +9,6 @@
  */
 #include "postgres.h"
 
-#include <sys/stat.h>
-
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "common/string.h"
@@ -24,9 +22,6 @@
 #include "cluster/part.h"
 #include "core/wal/retain.h"
 #include "sleep/sleep.h"
-
-/* Each wake adds a line to the timeline history, which must fit into one frame.  The rest is left for failovers. */
-#define MAX_HISTORY_BYTES	(qdb_frame_max_length(QDB_FRAME_HISTORY) / 4 * 3)
 
 static const char *
 why_node_is_busy(void)
@@ -75,16 +70,6 @@ why_slots_are_needed(void)
 	}
 	LWLockRelease(ReplicationSlotControlLock);
 	return why;
-}
-
-static const char *
-why_history_is_full(void)
-{
-	char		path[MAXPGPATH];
-	struct stat st;
-
-	TLHistoryFilePath(path, qdb_shared->seat.timeline);
-	return stat(path, &st) == 0 && st.st_size > MAX_HISTORY_BYTES ? "the timeline history is too long" : NULL;
 }
 
 /* The segment that is still open is archived during the shutdown. */
@@ -139,7 +124,6 @@ static void
 check_primary(QdbSleepMessage *report)
 {
 	object(report, QDB_NOT_IDLE, why_slots_are_needed());
-	object(report, QDB_NOT_IDLE, why_history_is_full());
 	object(report, QDB_IDLE_SOON, why_archiver_is_needed());
 
 	/* Only once no session is left that could change the catalogs. */

@@ -115,20 +115,23 @@ qdb_position_decode(const uint8_t *buf, uint32_t len, uint32_t *timeline, uint64
 }
 
 bool
-qdb_history_request_encode(uint32_t timeline, uint8_t *buf, uint32_t *len)
+qdb_history_request_encode(uint32_t timeline, uint32_t offset, uint8_t *buf, uint32_t *len)
 {
 	QdbWriter	w = {.buf = buf,.size = *len};
 
 	qdb_put_u32(&w, timeline);
+	if (offset != 0)
+		qdb_put_u32(&w, offset);
 	return qdb_writer_done(&w, len);
 }
 
 bool
-qdb_history_request_decode(const uint8_t *buf, uint32_t len, uint32_t *timeline)
+qdb_history_request_decode(const uint8_t *buf, uint32_t len, uint32_t *timeline, uint32_t *offset)
 {
 	QdbReader	r = {.buf = buf,.size = len};
 
 	*timeline = qdb_get_u32(&r);
+	*offset = r.pos < r.size ? qdb_get_u32(&r) : 0;
 	return qdb_reader_done(&r);
 }
 
@@ -136,12 +139,11 @@ static void
 walk_history(QdbWalker *w, void *fields)
 {
 	QdbHistoryFile *history = fields;
-	uint32_t	length = history->length;
 
 	qdb_walk_text(w, history->name, sizeof(history->name));
-	qdb_walk_u32(w, &length);
+	qdb_walk_u32(w, &history->file_size);
 	qdb_walk_rest(w, &history->content, &history->length);
-	w->bad |= length != history->length;
+	w->bad |= history->length > history->file_size || (history->length == 0 && history->file_size != 0);
 }
 
 bool

@@ -83,11 +83,13 @@ typedef struct QdbStreamReply
 	uint8_t		raw[QDB_RAW_REPLY_MAX]; /* 'r' or 'h' as walreceiver wrote it */
 } QdbStreamReply;
 
+/* A history file, or the part of it that was asked for.  Before 0.4.0, only a whole file is valid. */
 typedef struct QdbHistoryFile
 {
 	char		name[QDB_HISTORY_NAME_SIZE];
 	const uint8_t *content;		/* in the bytes that were decoded */
 	uint32_t	length;
+	uint32_t	file_size;
 } QdbHistoryFile;
 
 extern bool qdb_hello_encode(const QdbStreamHello *hello, uint8_t *buf, uint32_t *len);
@@ -97,8 +99,9 @@ extern bool qdb_welcome_decode(const uint8_t *buf, uint32_t len, QdbStreamWelcom
 extern bool qdb_reply_encode(const QdbStreamReply *reply, uint8_t *buf, uint32_t *len);
 extern bool qdb_reply_decode(const uint8_t *buf, uint32_t len, QdbStreamReply *reply);
 
-extern bool qdb_history_request_encode(uint32_t timeline, uint8_t *buf, uint32_t *len);
-extern bool qdb_history_request_decode(const uint8_t *buf, uint32_t len, uint32_t *timeline);
+/* An offset of 0 is not sent.  Any other follows only a partial answer, which no sender before 0.4.0 gives. */
+extern bool qdb_history_request_encode(uint32_t timeline, uint32_t offset, uint8_t *buf, uint32_t *len);
+extern bool qdb_history_request_decode(const uint8_t *buf, uint32_t len, uint32_t *timeline, uint32_t *offset);
 extern bool qdb_history_encode(const QdbHistoryFile *history, uint8_t *buf, uint32_t *len);
 extern bool qdb_history_decode(const uint8_t *buf, uint32_t len, QdbHistoryFile *history);
 

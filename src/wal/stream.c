@@ -13,6 +13,7 @@
 #include "postgres.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "access/timeline.h"
@@ -30,7 +31,7 @@
 #define GREETING_TIMEOUT_US		INT64CONST(10000000)
 #define CLOSING_TIMEOUT_US		INT64CONST(2000000)
 #define QUEUE_LIMIT_BYTES		(256 * 1024)	/* beside the shared frames */
-#define HISTORY_MAX_BYTES		(60 * 1024)
+#define HISTORY_MAX_BYTES		(60 * 1024) /* in one answer */
 #define STANDBY_REPLY_BYTES		34	/* 'r', four integers, a flag */
 
 static uint64 last_connection = 0;
@@ -288,11 +289,12 @@ handle_hello(QdbStream *stream, const QdbFrame *frame)
 		greet(stream, &hello);
 }
 
-/* Reads a history file whole; -1: errno says why not. */
+/* Reads a part of a history file; -1: errno says why not. */
 static int
-read_history_file(TimeLineID timeline, char *buf, size_t size)
+read_history_file(TimeLineID timeline, uint32 offset, char *buf, size_t size, uint32 *file_size)
 {
 	char		path[MAXPGPATH];
+	struct stat st = {0};
 	int			fd;
 	int			got;
 	int			save_errno;
@@ -301,7 +303,8 @@ read_history_file(TimeLineID timeline, char *buf, size_t size)
 	fd = BasicOpenFile(path, O_RDONLY | PG_BINARY);
 	if (fd < 0)
 		return -1;
-	got = read(fd, buf, size);
+	got = fstat(fd, &st) == 0 ? pg_pread(fd, buf, size, offset) : -1;
+	*file_size = (uint32) st.st_size;
 	save_errno = errno;
 	close(fd);
 	errno = save_errno;
@@ -320,26 +323,28 @@ read_history_file(TimeLineID timeline, char *buf, size_t size)
 static void
 handle_history_request(QdbStream *stream, const QdbFrame *frame)
 {
-	static char content[HISTORY_MAX_BYTES + 1];
+	static char content[HISTORY_MAX_BYTES];
 	static uint8 buf[HISTORY_MAX_BYTES + 256];
 	QdbHistoryFile history = {.content = (const uint8 *) content};
 	TimeLineID	timeline;
+	uint32		offset;
 	uint32		size = sizeof(buf);
 	int			length;
 
-	if (!qdb_history_request_decode(frame->payload, frame->length, &timeline) || timeline <= 1 || timeline > qdb_seat.timeline)
+	if (!qdb_history_request_decode(frame->payload, frame->length, &timeline, &offset) ||
+		timeline <= 1 || timeline > qdb_seat.timeline)
 	{
 		qdb_stream_refuse(stream, false, "history file of timeline %u does not exist", timeline);
 		return;
 	}
 	if (tliInHistory(timeline, qdb_seat.history))
-		length = read_history_file(timeline, content, sizeof(content));
+		length = read_history_file(timeline, offset, content, sizeof(content), &history.file_size);
 	else
-		length = snprintf(content, sizeof(content), "%s", QDB_PLACEHOLDER);
-	if (length < 0 || length > HISTORY_MAX_BYTES)
+		history.file_size = length = snprintf(content, sizeof(content), "%s", QDB_PLACEHOLDER);
+	if (length < 0)
 	{
 		qdb_stream_refuse(stream, false, "could not read the history file of timeline %u: %s",
-						  timeline, length < 0 ? strerror(errno) : "file is too large");
+						  timeline, strerror(errno));
 		return;
 	}
 	TLHistoryFileName(history.name, timeline);

@@ -1,10 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * superseded.c
- *		Remove the last segments of short timelines.
+ *		Remove the last segments of short timelines, and the contents of old history files.
  *
  * Each timeline begins with a copy of its parent's last segment.  PostgreSQL removes WAL by position, so
  * a cluster that restarts often and writes little would keep a segment for every restart.
+ *
+ * Each history file repeats its parent's, and PostgreSQL removes none, so their total size is quadratic.  Recovery
+ * reads only the newest.  The older ones must exist, because its search for that one stops at a gap.
  *
  * Process: streamer.
  *
@@ -12,6 +15,7 @@
  */
 #include "postgres.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "access/timeline.h"
@@ -22,11 +26,16 @@
 #include "common/controldata_utils.h"
 #include "miscadmin.h"
 
+#include "base/datadir/file.h"
+#include "base/epoch_record.h"
 #include "core/wal/retain.h"
 #include "wal/streamer.h"
 
 /* An unlink takes milliseconds, for which commits wait. */
 #define MAX_REMOVALS	2
+
+/* A placeholder takes a block of the file system too. */
+#define SMALL_HISTORY_BYTES	4096
 
 /* Returns true if the file existed.  Recovery reads the successor's copy, which has the same bytes up to "end". */
 static bool
@@ -47,6 +56,43 @@ remove_last_segment(const TimeLineHistoryEntry *timeline)
 	}
 	XLogArchiveCleanup(name);
 	return true;
+}
+
+/* Returns true if the file was replaced.  A crash can leave it empty, which serves as well. */
+static bool
+shrink_history_file(TimeLineID timeline)
+{
+	char		name[MAXFNAMELEN];
+	char		path[MAXPGPATH];
+	struct stat st;
+
+	TLHistoryFileName(name, timeline);
+	TLHistoryFilePath(path, timeline);
+	if (stat(path, &st) != 0 || st.st_size <= SMALL_HISTORY_BYTES || XLogArchiveIsReady(name))
+		return false;
+	if (qdb_replace_file(path, QDB_PLACEHOLDER, strlen(QDB_PLACEHOLDER)))
+		return true;
+	ereport(LOG, (errcode_for_file_access(), errmsg("[replication] could not replace file \"%s\": %m", path)));
+	return false;
+}
+
+/* Returns the number of files replaced, at most "limit". */
+static int
+shrink_history_files(const List *history, XLogRecPtr needed, int limit)
+{
+	static TimeLineID done_upto = 0;
+	int			replaced = 0;
+
+	for (int age = list_length(history) - 1; age > 0 && replaced < limit; age--)
+	{
+		const TimeLineHistoryEntry *timeline = list_nth(history, age);
+
+		if (timeline->tli <= done_upto || !qdb_history_file_is_superseded(timeline->end, age, needed))
+			continue;
+		replaced += shrink_history_file(timeline->tli);
+		done_upto = timeline->tli;
+	}
+	return replaced;
 }
 
 /* No member, slot or archiver needs WAL before kept_from.  Can throw errors. */
@@ -77,6 +123,7 @@ qdb_remove_superseded_wal(XLogRecPtr kept_from)
 		removed += remove_last_segment(timeline);
 		done_upto = timeline->tli;
 	}
+	removed += shrink_history_files(history, Min(kept_from, control->checkPointCopy.redo), MAX_REMOVALS - removed);
 	if (crc_ok && removed < MAX_REMOVALS)
 		done_for = kept_from;
 	list_free_deep(history);

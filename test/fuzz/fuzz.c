@@ -119,7 +119,7 @@ streams(const uint8_t *data, size_t size)
 
 	(void) qdb_reply_decode(data, length, &reply);
 	(void) qdb_position_decode(data, length, &timeline, &lsn);
-	(void) qdb_history_request_decode(data, length, &timeline);
+	(void) qdb_history_request_decode(data, length, &timeline, &n);
 	/* What a WAL frame carries, once it is unpacked. */
 	while (left > 0 && qdb_wal_message_take(&rest, &left, &message, &n))
 	{

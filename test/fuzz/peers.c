@@ -333,7 +333,8 @@ write_stream_seeds(const char *dir)
 	QdbStreamRefusal refusal = {.retry = true,.text = "not the primary"};
 	QdbFilesHello files = {.version = QDB_TRANSFER_VERSION,.purpose = QDB_FILES_CLONE,.member = 2,.epoch = 4};
 	QdbFilesWelcome fit = {.system_identifier = 42,.block_size = 8192,.wal_segment_size = 1 << 24};
-	QdbHistoryFile	history = {.name = "00000003.history",.content = (const uint8_t *) "1\t0/3000000\tx\n",.length = 14};
+	QdbHistoryFile	history = {.name = "00000003.history",.content = (const uint8_t *) "1\t0/3000000\tx\n",
+	.length = 14,.file_size = 14};
 	static const uint8_t messages[] = {3, 0, 0, 0, 'w', 1, 2, 1, 0, 0, 0, 'k'};
 
 	SEED("handshakes", "hello", hello, &hello);

@@ -246,6 +246,15 @@ only_unneeded_segments_are_superseded(void)
 	CHECK(!qdb_last_segment_is_superseded(90, 110, 3, 111, 16));
 }
 
+static void
+only_old_history_files_are_superseded(void)
+{
+	CHECK(qdb_history_file_is_superseded(110, QDB_MAX_GRANTS + 1, 111));
+	CHECK(!qdb_history_file_is_superseded(110, QDB_MAX_GRANTS, 111));
+	CHECK(!qdb_history_file_is_superseded(110, QDB_MAX_GRANTS + 1, 110));
+	CHECK(!qdb_history_file_is_superseded(110, QDB_MAX_GRANTS + 1, 0));
+}
+
 static const Test tests[] = {
 	TEST(stop_needs_the_hold_and_all_seals),
 	TEST(anything_ends_the_preparation),
@@ -260,6 +269,7 @@ static const Test tests[] = {
 	TEST(message_survives_encoding),
 	TEST(state_keeps_the_cluster_awake),
 	TEST(only_unneeded_segments_are_superseded),
+	TEST(only_old_history_files_are_superseded),
 };
 
 int

@@ -117,6 +117,8 @@ requests_come_back_as_sent(void)
 	CHECK(comes_back(&r));
 	r = (QdbTransferRequest) {.kind = QDB_TRANSFER_HISTORY,.timeline = 3};
 	CHECK(comes_back(&r));
+	r.offset = QDB_TRANSFER_CHUNK;
+	CHECK(comes_back(&r));
 	r = (QdbTransferRequest) {.kind = QDB_TRANSFER_POSITION};
 	CHECK(comes_back(&r));
 	r = (QdbTransferRequest) {.kind = QDB_TRANSFER_DIGESTS,.relation = relation,.offset = 8192,.nblocks = 3,.key = {7, 9},.flag = true};

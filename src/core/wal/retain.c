@@ -36,3 +36,9 @@ qdb_last_segment_is_superseded(uint64_t begin, uint64_t end, int age, uint64_t n
 {
 	return age > QDB_KEPT_TIMELINES && end < needed && begin != 0 && end - begin < segment_size;
 }
+
+bool
+qdb_history_file_is_superseded(uint64_t end, int age, uint64_t needed)
+{
+	return age > QDB_MAX_GRANTS && end < needed;
+}

@@ -41,4 +41,10 @@ extern uint64_t qdb_retain_from(const uint64_t *needs, int n, uint64_t end, uint
 extern bool qdb_last_segment_is_superseded(uint64_t begin, uint64_t end, int age, uint64_t needed,
 										   uint64_t segment_size);
 
+/*
+ * May the history file of an ended timeline be replaced with a placeholder?  The other arguments are as above.  No
+ * grant names such a timeline any more, so a clone has a placeholder for it too.
+ */
+extern bool qdb_history_file_is_superseded(uint64_t end, int age, uint64_t needed);
+
 #endif							/* QDB_CORE_RETAIN_H */

@@ -304,6 +304,12 @@ walk_request(QdbWalker *w, void *fields)
 			break;
 		case QDB_TRANSFER_HISTORY:
 			qdb_walk_u32(w, &request->timeline);
+			/* The first part is asked for as before 0.4.0, without an offset. */
+			if (w->writing ? request->offset != 0 : w->reader.pos < w->reader.size)
+			{
+				qdb_walk_u64(w, &request->offset);
+				w->bad |= request->offset == 0 || request->offset > UINT32_MAX;
+			}
 			break;
 		case QDB_TRANSFER_CONTROL:
 		case QDB_TRANSFER_POSITION:
