@@ -117,8 +117,14 @@ requests_come_back_as_sent(void)
 	CHECK(comes_back(&r));
 	r = (QdbTransferRequest) {.kind = QDB_TRANSFER_HISTORY,.timeline = 3};
 	CHECK(comes_back(&r));
+	CHECK(len == 5);
+
+	/* A later part of a history file adds an offset to those bytes. */
 	r.offset = QDB_TRANSFER_CHUNK;
-	CHECK(comes_back(&r));
+	len = QDB_FILES_REQUEST_MAX;
+	CHECK(qdb_transfer_request_encode(&r, buf, &len) && len == 13);
+	CHECK(qdb_transfer_request_decode(buf, len, &r) && r.timeline == 3 && r.offset == QDB_TRANSFER_CHUNK);
+	CHECK(!qdb_transfer_request_decode(buf, len - 1, &r) && !qdb_transfer_request_decode(buf, len + 1, &r));
 	r = (QdbTransferRequest) {.kind = QDB_TRANSFER_POSITION};
 	CHECK(comes_back(&r));
 	r = (QdbTransferRequest) {.kind = QDB_TRANSFER_DIGESTS,.relation = relation,.offset = 8192,.nblocks = 3,.key = {7, 9},.flag = true};
