@@ -9,7 +9,7 @@ my $c = QuantaCluster->new(n => 3, conf => 'autovacuum = off');
 my ($first, @old) = (200, 100, 101, 102);
 
 sub path_of { my ($i, $timeline) = @_; return sprintf('%s/%08X.history', $c->wal_folder($i), $timeline) }
-sub history { my ($i, $timeline) = @_; return -e path_of($i, $timeline) ? QuantaCluster::slurp(path_of($i, $timeline)) : '' }
+sub history { my @of = @_; my $path = path_of(@of); return -e $path ? QuantaCluster::slurp($path) : '' }
 sub timeline { my ($i) = @_; return hex substr($c->sql($i, 'SELECT pg_walfile_name(pg_current_wal_lsn())'), 0, 8) }
 
 sub has_history_of
@@ -17,7 +17,8 @@ sub has_history_of
 	my ($primary, $i, $name) = @_;
 	my $timeline = timeline($primary);
 	my $expected = history($primary, $timeline);
-	$c->becomes(sub { length $expected > 128 * 1024 && history($i, $timeline) eq $expected ? 'same' : 'other' }, 'same', $name);
+	$c->becomes(sub { length $expected > 128 * 1024 && history($i, $timeline) eq $expected ? 'same' : 'other' },
+		'same', $name);
 	return;
 }
 
@@ -25,11 +26,13 @@ sub has_history_of
 $c->create_first(1);
 $c->stop(1);
 my ($node, $text) = ($c->node(1), '');
-QuantaCluster::run_ok(@{$node->{enter}}, "$ENV{PG_BINDIR}/pg_resetwal", '-D', $node->{data}, '-l', sprintf('%08X%016X', $first, 3));
+QuantaCluster::run_ok(@{$node->{enter}}, "$ENV{PG_BINDIR}/pg_resetwal", '-D', $node->{data},
+	'-l', sprintf('%08X%016X', $first, 3));
 for my $timeline (2 .. $first)
 {
 	$text .= sprintf("%d\t0/%X\t%s\n", $timeline - 1, 0x1000000 + 8 * $timeline, "$timeline " x 200);
-	QuantaCluster::append_file(path_of(1, $timeline), $timeline >= 198 || grep({ $_ == $timeline } @old) ? $text : "# omitted\n");
+	QuantaCluster::append_file(path_of(1, $timeline),
+		$timeline >= 198 || grep({ $_ == $timeline } @old) ? $text : "# omitted\n");
 }
 QuantaCluster::run_ok('chown', '-R', 'postgres:', $c->wal_folder(1)) if $> == 0;
 $c->start(1);
