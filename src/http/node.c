@@ -130,7 +130,8 @@ qdb_get_released(const QdbHttpRequest *request, QdbHttpAnswer *answer, const Qdb
 		qdb_put_text(body, "datname", session.database);
 		qdb_put_text(body, "application_name", session.application_name);
 		qdb_put_text(body, "client_addr", session.address);
-		qdb_put_time(body, "idle_since", session.idle_since + (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY);
+		qdb_put_time(body, "idle_since",
+					 session.idle_since + (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY);
 		appendStringInfoChar(body, '}');
 	}
 	appendStringInfoString(body, "]}\n");

@@ -157,7 +157,9 @@ touch_unreported(Node *statement)
 		const GrantStmt *grant = (GrantStmt *) statement;
 
 		foreach(cell, grant->objects)
+		{
 			touch_object(grant->targtype == ACL_TARGET_ALL_IN_SCHEMA ? OBJECT_SCHEMA : grant->objtype, lfirst(cell));
+		}
 	}
 	else if (IsA(statement, AlterObjectSchemaStmt))
 	{
@@ -172,7 +174,9 @@ touch_unreported(Node *statement)
 			const DefElem *option = lfirst(cell);
 
 			foreach(name, strcmp(option->defname, "schemas") == 0 ? (List *) option->arg : NIL)
+			{
 				touch_object(OBJECT_SCHEMA, lfirst(name));
+			}
 		}
 	}
 }

@@ -106,7 +106,9 @@ qdb_examine_ddl(Node *statement)
 	{
 		traits.relation = ((AlterTableStmt *) statement)->relation;
 		foreach(cell, ((AlterTableStmt *) statement)->cmds)
+		{
 			examine_action(lfirst(cell), &traits);
+		}
 	}
 	else if (IsA(statement, IndexStmt))
 	{

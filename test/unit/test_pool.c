@@ -38,7 +38,8 @@ only_needed_backends_are_released(void)
 	pool = (QdbPool) {.size = 2,.used = 2};
 	CHECK(!qdb_pool_wants_backend(&pool, INT64_MAX));
 	pool.queued = 1;
-	CHECK(qdb_pool_wants_backend(&pool, QDB_POOL_MIN_IDLE_US) && !qdb_pool_wants_backend(&pool, QDB_POOL_MIN_IDLE_US - 1));
+	CHECK(qdb_pool_wants_backend(&pool, QDB_POOL_MIN_IDLE_US));
+	CHECK(!qdb_pool_wants_backend(&pool, QDB_POOL_MIN_IDLE_US - 1));
 	pool.parting = 1;
 	CHECK(!qdb_pool_wants_backend(&pool, INT64_MAX));
 	pool = (QdbPool) {.size = 2,.used = 3};
@@ -62,7 +63,9 @@ busy_sessions_take_turns(void)
 static void
 health_precedes_region_and_load(void)
 {
-	QdbReadTarget t[] = {{0}, {.replica = true,.readers = 3}, {.replica = true,.readers = 2}, {.replica = true,.readers = 2}};
+	QdbReadTarget t[] = {
+		{0}, {.replica = true,.readers = 3}, {.replica = true,.readers = 2}, {.replica = true,.readers = 2}
+	};
 
 	CHECK(qdb_choose_replica(t, 4, 0, 0) == 2 && qdb_choose_replica(t, 4, 0, 3) == 3);
 	CHECK(qdb_choose_replica(t, 4, 0xc, 0) == 1 && qdb_choose_replica(t, 4, 0xe, 0) == -1);
@@ -120,7 +123,9 @@ notes_have_fixed_bytes(void)
 	uint32_t	length = sizeof(buf);
 
 	CHECK(qdb_note_encode(&note, buf, &length) && length == 5 && buf[0] == 22);
-	note = (QdbNote) {.kind = QDB_NOTE_PARTING,.parting = {true, false, true, 1, 2, 3, "app", 4, 5, {(const uint8_t *) "xy", 2}}};
+	note = (QdbNote) {
+		.kind = QDB_NOTE_PARTING,.parting = {true, false, true, 1, 2, 3, "app", 4, 5, {(const uint8_t *) "xy", 2}}
+	};
 	length = sizeof(buf);
 	CHECK(qdb_note_encode(&note, buf, &length) && memcmp(buf, "\027\1\0\1", 4) == 0);
 	CHECK(!qdb_note_decode(buf, length - 1, &note) && qdb_note_decode(buf, length, &note));

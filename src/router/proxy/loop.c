@@ -256,7 +256,9 @@ linger(void)
 	if (!retiring || was_retiring)
 		return;
 	dlist_foreach(iter, &qdb_sessions)
+	{
 		qdb_advance_session(dlist_container(QdbSession, node, iter.cur));
+	}
 }
 
 /*

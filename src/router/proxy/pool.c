@@ -107,7 +107,9 @@ qdb_restart_queue_timeouts(void)
 		QdbServer  *server = list_nth(qdb_servers, i);
 
 		dlist_foreach(iter, &server->queue)
+		{
 			dlist_container(QdbSession, filing.queue, iter.cur)->held_us = qdb_router_now_us;
+		}
 	}
 }
 
