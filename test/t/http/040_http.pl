@@ -127,7 +127,8 @@ for my $path (@paths)
 {
 	(my $real = $path) =~ s/\{name\}/n1/;
 	my $known = code($r, $real, '-X', 'OPTIONS');
-	ok($known == 200 || $known == 503 || $known == 204, "$path answers") or diag($known);
+	my $needs_token = $path eq '/router/released';
+	ok($needs_token ? $known == 401 : $known == 200 || $known == 503 || $known == 204, "$path answers") or diag($known);
 }
 SKIP:
 {
@@ -148,6 +149,8 @@ delete $used{$_} for qw(quantadb_links quantadb_nodes quantadb_peers quantadb_pa
 delete $used{$_} for qw(quantadb_shards quantadb_shard_in_doubt_transactions quantadb_shard_unfit_groups);
 # These need peers; t/308 and t/309 have some.
 delete $used{$_} for qw(quantadb_resync_peer quantadb_held_tables quantadb_differing_rows quantadb_read_only_shared_tables quantadb_one_sided_tables);
+# So do these; t/470 has some.
+delete $used{$_} for qw(quantadb_low_sequences quantadb_sequences);
 # These need a backup command; t/007 has one.
 delete $used{$_} for qw(quantadb_backups quantadb_backup_interval_seconds quantadb_backup_last_success_timestamp_seconds);
 is(join(' ', grep { (my $f = $_) =~ s/_(bucket|sum|count)$//; !$families{$f} } sort keys %used), '',
