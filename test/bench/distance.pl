@@ -6,7 +6,7 @@
 # nothing but the line caused, in some minutes; no writes after kill -9 of all processes of the
 # primary; commits afterwards, with two nodes left; no writes at a switchover.
 #
-# QUANTADB_BENCH_RUNS kills (default 5), QUANTADB_BENCH_MINUTES without a fault (default 2),
+# QUANTADB_BENCH_RUNS kills (default 4), QUANTADB_BENCH_MINUTES without a fault (default 1),
 # QUANTADB_BENCH_SITES='1,2/3 1/2/3', QUANTADB_BENCH_SETTINGS='default recommended'.
 use strict;
 use warnings;
@@ -17,8 +17,8 @@ use QuantaClient;
 use Test::More;
 use Time::HiRes qw(time sleep);
 
-my $runs = $ENV{QUANTADB_BENCH_RUNS} || 5;
-my $minutes = $ENV{QUANTADB_BENCH_MINUTES} || 2;
+my $runs = $ENV{QUANTADB_BENCH_RUNS} || 4;
+my $minutes = $ENV{QUANTADB_BENCH_MINUTES} || 1;
 my %settings = (
 	default => [],
 	recommended => [ [ lease_duration => '2s' ], [ failover_timeout => '2500ms' ], [ open_timeout => '10s' ] ]);

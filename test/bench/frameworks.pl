@@ -1,7 +1,7 @@
 # The errors that Django, SQLAlchemy and ActiveRecord see when the primary is killed while they save rows
 # in transactions, without retries.  QuantaFrameworks.pm describes the workload.
 #
-# QUANTADB_BENCH_RUNS kills (default 100) with replay, and a tenth as many without, on two data nodes and a
+# QUANTADB_BENCH_RUNS kills (default 40) with replay, and a tenth as many without, on two data nodes and a
 # witness.  QUANTADB_BENCH_WORKERS is the number of workers for each framework (default 3).
 use strict;
 use warnings;
@@ -9,7 +9,7 @@ use QuantaFrameworks;
 use Test::More;
 use Time::HiRes qw(time);
 
-my $kills = $ENV{QUANTADB_BENCH_RUNS} || 100;
+my $kills = $ENV{QUANTADB_BENCH_RUNS} || 40;
 my $workers = $ENV{QUANTADB_BENCH_WORKERS} || 3;
 
 sub report

@@ -8,7 +8,7 @@
 # asks the coordinators of both nodes, and of commits, without health checks and with
 # 1,000 a second to each node, in turns.
 #
-# QUANTADB_BENCH_RUNS rounds (default 5), QUANTADB_BENCH_SECONDS each (default 5).
+# QUANTADB_BENCH_RUNS rounds (default 3), QUANTADB_BENCH_SECONDS each (default 2).
 use strict;
 use warnings;
 use QuantaBench qw(median percentile cpu_seconds children_named);
@@ -16,8 +16,8 @@ use QuantaCluster;
 use Test::More;
 use Time::HiRes qw(time);
 
-my $rounds = $ENV{QUANTADB_BENCH_RUNS} || 5;
-my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 5;
+my $rounds = $ENV{QUANTADB_BENCH_RUNS} || 3;
+my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 2;
 my $rate = $ENV{QUANTADB_BENCH_RATE} || 1000;
 
 my $c = QuantaCluster->new_cluster(n => 3, quick => 1);

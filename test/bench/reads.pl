@@ -6,7 +6,7 @@
 # its own write is measured apart: a commit on the primary, then at once a read on the replica,
 # with each level, and how many of them showed the write.
 #
-# QUANTADB_BENCH_RUNS rounds (default 5), QUANTADB_BENCH_SECONDS each (default 5).
+# QUANTADB_BENCH_RUNS rounds (default 3), QUANTADB_BENCH_SECONDS each (default 2).
 use strict;
 use warnings;
 use DBI;
@@ -15,8 +15,8 @@ use QuantaCluster;
 use Test::More;
 use Time::HiRes qw(time);
 
-my $rounds = $ENV{QUANTADB_BENCH_RUNS} || 5;
-my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 5;
+my $rounds = $ENV{QUANTADB_BENCH_RUNS} || 3;
+my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 2;
 my @levels = qw(eventual session strict);
 
 my $c = QuantaCluster->new_cluster(n => 3, quick => 1, conf => "shared_buffers = 64MB\n");

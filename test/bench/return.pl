@@ -1,7 +1,7 @@
 # Measures how long a member needs to rejoin if the WAL that it needs has been removed and 1% of
 # the pages have changed.  The baseline is a pg_basebackup of the same server in the same run.
 #
-# QUANTADB_BENCH_SCALE  pgbench scale factor, 15 MB each (default 20)
+# QUANTADB_BENCH_SCALE  pgbench scale factor, 15 MB each (default 140)
 # QUANTADB_BENCH_RUNS   number of runs (default 3)
 use strict;
 use warnings;
@@ -11,7 +11,7 @@ use QuantaCluster;
 use Test::More;
 use Time::HiRes qw(time);
 
-my $scale = $ENV{QUANTADB_BENCH_SCALE} || 20;
+my $scale = $ENV{QUANTADB_BENCH_SCALE} || 140;
 my $c = QuantaCluster->new_cluster(n => 3, conf => "shared_buffers = 128MB\nautovacuum = off\n");
 my $log = $c->node(3)->{log};
 QuantaBench::pgbench($c, 1, '-i', '-q', '-s', $scale);

@@ -1,6 +1,6 @@
 # How long a killed primary with commits of its own needs until it streams again, from its
 # start on, against a pg_basebackup of the new primary right after it.
-#	QUANTADB_BENCH_SCALE	of pgbench, 15 MB each (default 20; 140 makes 2 GB)
+#	QUANTADB_BENCH_SCALE	of pgbench, 15 MB each (default 140)
 #	QUANTADB_BENCH_DIVERGED	MB of WAL that only the old primary has (default 10)
 #	QUANTADB_BENCH_AHEAD	MB of WAL that the new primary has written by then (default 10)
 #	QUANTADB_BENCH_RUNS		on one cluster, the last primary is the next victim (default 3)
@@ -12,7 +12,7 @@ use QuantaCluster;
 use Test::More;
 use Time::HiRes qw(time);
 
-my $scale = $ENV{QUANTADB_BENCH_SCALE} || 20;
+my $scale = $ENV{QUANTADB_BENCH_SCALE} || 140;
 my $diverged = $ENV{QUANTADB_BENCH_DIVERGED} || 10;
 my $ahead = $ENV{QUANTADB_BENCH_AHEAD} || 10;
 my $runs = $ENV{QUANTADB_BENCH_RUNS} || 3;

@@ -2,8 +2,8 @@
 # pgoutput.  The baseline is stock PostgreSQL that waits for one of two standbys and has the same
 # consumer.  Only one of the two clusters runs at a time.
 #
-# Prints the median ratio of QUANTADB_BENCH_RUNS rounds (default 5), each of QUANTADB_BENCH_SECONDS
-# (default 10).
+# Prints the median ratio of QUANTADB_BENCH_RUNS rounds (default 13), each of QUANTADB_BENCH_SECONDS
+# (default 3).
 use strict;
 use warnings;
 use QuantaBench qw(median pgbench stock_cluster);
@@ -11,8 +11,8 @@ use QuantaCluster;
 use QuantaConsumer;
 use Test::More;
 
-my $runs = $ENV{QUANTADB_BENCH_RUNS} || 5;
-my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 10;
+my $runs = $ENV{QUANTADB_BENCH_RUNS} || 13;
+my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 3;
 my $conf = "wal_level = logical\n";
 my %make = (ours => sub { QuantaCluster->new_cluster(n => 3, conf => $conf) }, stock => sub { stock_cluster(conf => $conf) });
 my %tps;

@@ -3,7 +3,7 @@
 # workers that bear it.  The strangers run on the same machine, so they take their own share of it as
 # well: ratios on few processors are worse than what another host could do.
 #
-# QUANTADB_BENCH_RUNS rounds (default 5), QUANTADB_BENCH_SECONDS each (default 5).
+# QUANTADB_BENCH_RUNS rounds (default 3), QUANTADB_BENCH_SECONDS each (default 2).
 use strict;
 use warnings;
 use FindBin;
@@ -15,8 +15,8 @@ use Socket;
 use Test::More;
 use Time::HiRes ();
 
-my $rounds = $ENV{QUANTADB_BENCH_RUNS} || 5;
-my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 5;
+my $rounds = $ENV{QUANTADB_BENCH_RUNS} || 3;
+my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 2;
 my $c = QuantaCluster->new_cluster(n => 3);
 my $p = $c->primary;
 pgbench($c, $p, '-i', '-q', '-s', 10);

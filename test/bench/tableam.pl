@@ -16,8 +16,8 @@ use QuantaCluster;
 use Test::More;
 use Time::HiRes qw(time);
 
-my $runs = $ENV{QUANTADB_BENCH_RUNS} || 3;
-my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 10;
+my $runs = $ENV{QUANTADB_BENCH_RUNS} || 5;
+my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 3;
 my $scale = $ENV{QUANTADB_BENCH_SCALE} || 10;
 my $subject = $ENV{QUANTADB_BENCH_SUBJECT} || 'quantadb';
 my %part = map { $_ => 1 } split ' ', $ENV{QUANTADB_BENCH_PARTS} || 'warm cold large';

@@ -2,7 +2,7 @@
 # per second, the write outage after kill -9 of the primary (also if the new primary must fetch WAL
 # from the witness), and the memory of all the witness's processes.
 #
-# There are QUANTADB_BENCH_RUNS rounds (default 3), each with QUANTADB_BENCH_SECONDS (default 10) of
+# There are QUANTADB_BENCH_RUNS rounds (default 5), each with QUANTADB_BENCH_SECONDS (default 4) of
 # pgbench and three kills of each kind.
 use strict;
 use warnings;
@@ -12,8 +12,8 @@ use QuantaClient;
 use QuantaWitness;
 use Test::More;
 
-my $runs = $ENV{QUANTADB_BENCH_RUNS} || 3;
-my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 10;
+my $runs = $ENV{QUANTADB_BENCH_RUNS} || 5;
+my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 4;
 my (%figures, $missing);
 
 # If $behind is set, the other data node misses the last commits.  Returns the outage in milliseconds,

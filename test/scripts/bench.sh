@@ -4,7 +4,8 @@
 #	Builds, installs and runs test/bench/*.pl; ONLY='health reads' runs those only (so does
 #	QUANTADB_BENCH).  With QUANTADB_BENCH_PRIVATE=1 it installs into a temporary copy of PostgreSQL.
 #	AGAINST=COMMIT also builds that commit or release, with which the benchmarks of commits and
-#	failovers then compare.  It exits with 1 at the end if a benchmark failed or missed a target.
+#	failovers then compare.  On PostgreSQL 15, the multi-master benchmark uses conda-forge's 18.
+#	It exits with 1 at the end if a benchmark failed or missed a target.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -40,9 +41,14 @@ fi
 cp -r test/lib test/bench test/chaos test/drivers "$work/"
 cp src/backup/quantadb-backup.sh "$work/quantadb-backup"
 as_root chown -R postgres: "$work"
-clean_env=(env HOME="$work" TMPDIR="$work" LC_ALL=C PG_BINDIR="${PG_BINDIR:-$("$(scripts/pg_config.sh)" --bindir)}")
-if [ -z "$only" ] || [[ " $only " == *" upgrade "* ]]; then
-	clean_env+=(QUANTADB_NEW_BINDIR="${QUANTADB_NEW_BINDIR:-$(test/scripts/other_postgres.sh 18)}")
+clean_env=(env HOME="$work" TMPDIR="$work" LC_ALL=C)
+bindir=${PG_BINDIR:-$("$(scripts/pg_config.sh)" --bindir)}
+multimaster_bindir=$bindir
+too_old=$([[ $("$bindir/postgres" --version) != *") 15."* ]] || echo multimaster)
+if [ -z "$only" ] || [[ " $only " == *" upgrade "* || " $only " == *" $too_old "* ]]; then
+	newer=${QUANTADB_NEW_BINDIR:-$(RELEASE_OPTIMIZED=1 test/scripts/other_postgres.sh 18)}
+	clean_env+=(QUANTADB_NEW_BINDIR="$newer")
+	[ -z "$too_old" ] || multimaster_bindir=${newer:-$bindir}
 fi
 # sudo would drop these.
 for name in "${!QUANTADB_BENCH_@}"; do clean_env+=("$name=${!name}"); done
@@ -56,6 +62,9 @@ for script in test/bench/*.pl; do
 	run=as_postgres
 	! grep -qE '^use Quanta(Net|Cgroup)' "$script" || run=as_root
 	echo "== $name"
-	"$run" "${clean_env[@]}" perl -I"$work/lib" "$work/bench/$name.pl" || failed+=("$name")
+	servers=$bindir began=$SECONDS
+	[ "$name" != multimaster ] || servers=$multimaster_bindir
+	"$run" "${clean_env[@]}" PG_BINDIR="$servers" perl -I"$work/lib" "$work/bench/$name.pl" || failed+=("$name")
+	echo "== $name took $((SECONDS - began)) s"
 done
 [ ${#failed[@]} = 0 ] || { echo "bench: failed or missed a target: ${failed[*]}" >&2; exit 1; }

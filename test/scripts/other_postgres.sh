@@ -7,12 +7,15 @@
 #
 # The server is conda-forge's, because a Debian release has only one version.  It is installed
 # outside the checkout, which the servers' user may be unable to read, and kept for the next run.
+# With RELEASE_OPTIMIZED=1, for benchmarks, the extension is compiled with optimization.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 major=$1
 prefix=${QUANTADB_SERVERS:-/var/tmp/quantadb-servers-$(id -u)}/pg$major
-tree=build/pg$major
+# Optimization would only lengthen the build for a test.
+tree=build/pg$major options='-O0 -g0'
+[ -z "${RELEASE_OPTIMIZED:-}" ] || tree=build/optimized-pg$major options=${COPT:-}
 umask 022
 
 if [ ! -x "$prefix/bin/pg_config" ]; then
@@ -31,7 +34,7 @@ git ls-files -co --exclude-standard Makefile quantadb.control docs/runbook.md sc
 cp -pu build/deps.mk "$tree/build/"
 [ ! -d build/deps ] || ln -sfn "$PWD/build/deps" "$tree/build/deps"
 
-# The server's own flags name conda's compiler.  Optimization would only lengthen the build.
+# The server's own flags name conda's compiler.
 env -u MAKEFLAGS -u MFLAGS "${MAKE:-make}" -s -j"$(nproc)" -C "$tree" PG_CONFIG="$prefix/bin/pg_config" CC="${CC:-cc}" \
-	COPT='-O0 -g0 -U_FORTIFY_SOURCE' WERROR= install >&2
+	COPT="$options -U_FORTIFY_SOURCE" WERROR= install >&2
 echo "$prefix/bin"
