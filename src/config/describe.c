@@ -22,7 +22,7 @@ char	   *qdb_ignore_differences = NULL;
 /* Fields kept of a rule: type, databases, users, address, optional mask, and method. */
 #define RULE_FIELDS		6
 
-/* Names, addresses, paths, memory sizes, and limits that a member raises automatically. */
+/* Names, addresses, paths, uses of memory, and limits that a member raises automatically. */
 static const char expected_to_differ[] =
 "bonjour* cluster_name effective_cache_size event_source io_max_concurrency krb_server_keyfile listen_addresses "
 "log_directory log_filename max_replication_slots max_wal_senders port ssl_ca_file ssl_cert_file ssl_crl_* ssl_dh_params_file "
@@ -30,7 +30,8 @@ static const char expected_to_differ[] =
 "transaction_read_only unix_socket_* wal_buffers quantadb.advertise_host quantadb.http_port "
 "quantadb.ignore_differences quantadb.key_passphrase_command quantadb.listen_addresses quantadb.node_name "
 "quantadb.link_address quantadb.peers quantadb.priority quantadb.raft_port quantadb.replication_port quantadb.router_port "
-"quantadb.join_as quantadb.region quantadb.secret_file quantadb.stop_if_blank quantadb.tls_* quantadb.upstream";
+"quantadb.join_as quantadb.region quantadb.secret_file quantadb.stop_if_blank quantadb.tls_* quantadb.upstream "
+"quantadb.warm_interval";
 
 static bool
 is_compared(const struct config_generic *setting)

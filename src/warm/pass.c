@@ -119,14 +119,16 @@ continue_pass(uint64 primary)
 static void
 begin_pass(void)
 {
+	static bool had_no_slot = false;
 	QdbWorker	worker = {"quantadb warmer", "qdb_warm_main", BgWorkerStart_ConsistentState,.arg = Int32GetDatum(MyProcPid)};
 
 	pass = (Pass) {.has_more = true};
 	qdb_set_warm_batch_full(false);
 	pass.is_running = qdb_start_worker(&worker, &pass.worker);
-	if (!pass.is_running)
-		ereport(LOG, (errmsg("[failover] could not read the primary's hot pages: no background worker slot is available"),
+	if (!pass.is_running && !had_no_slot)
+		ereport(LOG, (errmsg("[replication] could not read hot pages: no background worker slot is available"),
 					  errhint("Increase max_worker_processes, or set quantadb.warm_interval to 0.")));
+	had_no_slot = !pass.is_running;
 }
 
 void

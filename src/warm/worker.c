@@ -27,7 +27,7 @@
 
 QdbSharedWarm *qdb_shared_warm = NULL;
 
-/* The file that is open.  The descriptor is -1 if this node does not have it. */
+/* The file that is open.  The descriptor is -1 if it could not be opened. */
 static char open_path[MAXPGPATH];
 static int	open_fd = -1;
 
@@ -59,6 +59,18 @@ close_file(void)
 	open_path[0] = '\0';
 }
 
+/* Warming is optional, so the pass goes on.  Only its first failure is logged. */
+static void
+report_failure(void)
+{
+	static bool reported = false;
+
+	if (!reported)
+		ereport(LOG, (errcode_for_file_access(),
+					  errmsg("[replication] could not read hot pages from file \"%s\": %m", open_path)));
+	reported = true;
+}
+
 /* A file is missing if its relation is unlogged, has been dropped, or has not been replayed yet. */
 static void
 open_file(const QdbHotPage *page)
@@ -74,7 +86,7 @@ open_file(const QdbHotPage *page)
 	strlcpy(open_path, path, sizeof(open_path));
 	open_fd = OpenTransientFile(path, O_RDONLY | PG_BINARY);
 	if (open_fd < 0 && errno != ENOENT)
-		ereport(ERROR, (errcode_for_file_access(), errmsg("could not open file \"%s\": %m", path)));
+		report_failure();
 
 	/* Read-ahead would fill the cache with cold pages. */
 	if (open_fd >= 0)
@@ -93,7 +105,7 @@ read_page(const QdbHotPage *page)
 		return;
 	n = pg_pread(open_fd, block.data, BLCKSZ, (off_t) (page->block % RELSEG_SIZE) * BLCKSZ);
 	if (n < 0 && errno != EINTR)
-		ereport(ERROR, (errcode_for_file_access(), errmsg("could not read file \"%s\": %m", open_path)));
+		report_failure();
 	if (n == BLCKSZ)
 		pg_atomic_fetch_add_u64(&qdb_shared_warm->pages, 1);
 }

@@ -47,7 +47,23 @@ $c->wait_for(sub { warmed_pages($c, 2) > $before + 1500 }, 120, 'further passes'
 $c->sql(2, 'SELECT pg_wal_replay_resume()');
 $c->sql(1, $_) for 'DROP TABLE later', 'CREATE DATABASE brief', 'DROP DATABASE brief';
 $c->wait_replayed(2, 1);
-unlike($c->log_of(2), qr/quantadb warmer (ERROR|FATAL)|"quantadb warmer".* exited/, 'missing pages cause no error');
+unlike($c->log_of(2), qr/could not read hot pages|quantadb warmer (ERROR|FATAL)|"quantadb warmer".* exited/, 'missing pages cause no error');
+
+$c->sql(1, 'CREATE TABLE unreadable AS SELECT 1; CREATE TABLE readable AS SELECT * FROM hot LIMIT 100');
+$c->wait_replayed(2, 1);
+$c->sql(2, 'CHECKPOINT');
+chmod(0, relation_file($c, 2, 'unreadable')) or die "chmod: $!";
+$c->wait_for(sub { $c->log_of(2) =~ /could not read hot pages from file .*: Permission denied/ }, 60, 'the failure is logged');
+evict(relation_file($c, 2, 'readable'));
+$c->becomes(sub { cached(2, 'readable') }, 100, 'an unreadable file does not end the pass');
+chmod(0600, relation_file($c, 2, 'unreadable')) or die "chmod: $!";
+
+set_interval($c, 0, 2);
+$c->becomes(sub { warmers(2) }, 0, 'a reload stops warming');
+$c->sql(2, 'ALTER SYSTEM SET lock_timeout = 60000; SELECT pg_reload_conf()');
+$c->becomes(sub { $c->sql(1, q{SELECT string_agg(DISTINCT setting, ' ') FROM quantadb_differences}) }, 'lock_timeout',
+	'members may differ in the interval');
+set_interval($c, '100ms', 2);
 
 $c->promote(2);
 $c->wait_complete;
