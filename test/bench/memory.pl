@@ -18,7 +18,9 @@ for my $worker (sort keys %target)
 	ok($pid, "the $worker runs");
 	my $rollup = QuantaCluster::slurp("/proc/$pid/smaps_rollup");
 	my ($anonymous) = $rollup =~ /^Anonymous:\s+(\d+)/m;
-	printf "private memory of the %s: %d kB (anonymous %d), target %d\n", $worker, private_kb($pid), $anonymous, $target{$worker};
+	my $private = private_kb($pid);
+	cmp_ok($private, '<=', $target{$worker},
+		"private memory of the $worker: $private kB (anonymous $anonymous), target $target{$worker}");
 	if ($ENV{QUANTADB_BENCH_MAPS})
 	{
 		my %kb;

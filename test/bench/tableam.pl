@@ -239,8 +239,10 @@ for (grep { $seen{$_->[0]} } @wanted)
 	my ($name, $target, $less) = @$_;
 	my ($h, $s) = map { median(@{$seen{$name}{$_}}) } @sides;
 	my $ratio = $h > 0 ? $s / $h : 0;
-	my $verdict = !defined $target ? '' : sprintf('%s %.2f %s', $less ? '<=' : '>=', $target, ($less ? $ratio <= $target : $ratio >= $target) ? 'reached' : 'MISSED');
-	printf "%-45s %12s %12s %7.2f %s\n", $name, (map { $_ < 1000 ? sprintf('%.2f', $_) : sprintf('%.0f', $_) } $h, $s), $ratio, $verdict;
+	my $relation = $less ? '<=' : '>=';
+	my $wanted = defined $target ? sprintf('%s %.2f', $relation, $target) : '';
+	printf "%-45s %12s %12s %7.2f %s\n", $name, (map { $_ < 1000 ? sprintf('%.2f', $_) : sprintf('%.0f', $_) } $h, $s), $ratio, $wanted;
 	ok($h > 0 && $s >= 0, "measured: $name");
+	cmp_ok($ratio, $relation, $target, "$name over heap $wanted") if defined $target;
 }
 done_testing();
