@@ -44,7 +44,7 @@ with_make    = $(if $(dry_run),,+)MAKE="$(MAKE)"
 
 # build/deps.mk records that the dependencies were found, and where libraft is.  Goals that
 # need no compiler, or that check the dependencies themselves, do not read it.
-no_deps = clean distclean maintainer-clean uninstall help lint check-assert check-sanitize demo-stop deps deb rpm dist image operator operator-image docs indent model bench bench-versions chaos test-versions test-kubernetes \
+no_deps = clean distclean maintainer-clean uninstall help lint check-assert check-sanitize demo-stop deps deb repo rpm dist image operator operator-image docs indent model bench bench-versions chaos test-versions test-kubernetes \
 	test test-all test-rest test-timing test-stress check-long
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
 include $(if $(dry_run),$(wildcard build/deps.mk),build/deps.mk)
@@ -100,7 +100,7 @@ build/deps.mk: always
 endif
 endif
 
-.PHONY: always deps demo demo-shards demo-serverless demo-stop deb rpm dist image operator-image docs help
+.PHONY: always deps demo demo-shards demo-serverless demo-stop deb repo rpm dist image operator-image docs help
 
 deps:
 	@$(run_deps)
@@ -119,6 +119,9 @@ demo-stop:
 
 deb:
 	@bash scripts/deb.sh
+
+repo:
+	@bash scripts/repo.sh
 
 rpm:
 	@bash scripts/rpm.sh
@@ -145,6 +148,7 @@ help::
 	@echo "make demo-serverless  three nodes that stop when idle, and a session that wakes them"
 	@echo "make demo-stop   stop and remove them"
 	@echo "make deb         Debian packages for the PostgreSQL versions of this release, in build/deb"
+	@echo "make repo        a signed apt repository for Debian 12 and 13; KEY=secret-key.asc REPO=build/repo SUITES=trixie"
 	@echo "make rpm         the RPM package for the server that PG_CONFIG names, in build/rpm"
 	@echo "make image       the container image; PG_MAJOR=18 UPGRADE_TO= IMAGE=quantadb:18 BASE=... ENGINE=docker"
 	@echo "make operator-image  the image of the Kubernetes operator; IMAGE=... HELM=... BASE=... ENGINE=docker"

@@ -39,6 +39,7 @@ sub steps
 		{ name => 'sim_rest', command => [qw(bash test/sim/run.sh rest)] },
 		{ name => 'runner', command => [qw(perl -Itest/runner test/runner/runner.t)] },
 		{ name => 'build', command => [qw(bash test/build/run.sh)] },
+		{ name => 'repo', command => [qw(bash test/packages/signing.sh)], tools => 1 },
 		{ name => 'fuzz_corpus', command => [qw(bash test/fuzz/run.sh replay)] },
 		{ name => 'chaos_check', command => [qw(perl -Itest/chaos test/chaos/check.t)] },
 		{ name => 'rounds', command => [qw(perl -Itest/lib test/bench/rounds.t)] },
@@ -50,6 +51,7 @@ sub steps
 		{ name => 'image', command => [qw(bash test/containers/run.sh)], root => 1 },
 		{ name => 'image_upgrade', command => [qw(bash test/containers/run.sh upgrade)], root => 1 },
 		(map { { name => $_, command => [ qw(bash test/scripts/test_versions.sh), $_ ], root => 1 } } qw(trixie forky)),
+		{ name => 'packages', command => [qw(bash test/packages/run.sh)], root => 1 },
 		{ name => 'model_full', command => [qw(sh test/scripts/model.sh full)], tools => 1 },
 		{ name => 'sim_full', command => [qw(bash test/sim/run.sh full)] },
 		{ name => 'regress_am', command => [qw(env STANDBY=1 bash test/scripts/regress_am.sh)], large => 1 });
