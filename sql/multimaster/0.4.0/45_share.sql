@@ -391,6 +391,8 @@ BEGIN
 		RAISE undefined_object USING
 			MESSAGE = format('table %s is not shared', relation), HINT = 'The view quantadb_shared_tables lists the shared tables.';
 	END IF;
+	-- An apply worker locks in the order of its messages, and repeats its work after a deadlock.  Let it notice one first.
+	PERFORM set_config(name, least(3 * reset_val::bigint, max_val::bigint)::text, true) FROM pg_settings WHERE name = 'deadlock_timeout';
 	EXECUTE format('LOCK %s IN ACCESS EXCLUSIVE MODE', relation);
 	t := (SELECT s FROM quantadb_mm.tables s WHERE s.relation = $1);
 	IF forget OR t.kind = 'home' THEN
