@@ -4,7 +4,7 @@
  *		The interface through which the engine calls the features.
  *
  * The engine includes no header of a feature.  A feature defines one QdbFeature,
- * in its file feature.c, and has one line in src/features.c.  Its SQL functions
+ * in its file feature.c, and has one line in QDB_FEATURES.  Its SQL functions
  * need no entry, because the server finds them by name.
  *
  *-------------------------------------------------------------------------
@@ -42,6 +42,22 @@ typedef struct QdbFeature
 	bool		(*switchover_is_unsafe) (uint64 target, char why[QDB_REASON_SIZE]);
 	int			(*member_differences) (uint64 member, char names[QDB_REASON_SIZE]);
 } QdbFeature;
+
+/* At each point, the engine calls them in this order. */
+#define QDB_FEATURES(F) \
+	F(backup) \
+	F(bootstrap) \
+	F(config) \
+	F(multimaster) \
+	F(region) \
+	F(shards) \
+	F(sleep) \
+	F(tableam) \
+	F(upgrade) \
+	F(warm)
+
+#define QDB_DECLARE_FEATURE(name)	extern const QdbFeature qdb_##name##_feature;
+QDB_FEATURES(QDB_DECLARE_FEATURE)
 
 /* Defined in features.c.  The last element is NULL. */
 extern const QdbFeature *const qdb_features[];

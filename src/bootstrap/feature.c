@@ -17,6 +17,7 @@
 #include "miscadmin.h"
 
 #include "base/bootstrap.h"
+#include "bootstrap/internal.h"
 #include "cluster/membership/membership.h"
 #include "cluster/part.h"
 #include "http/http.h"
@@ -24,8 +25,6 @@
 #define WAITING_MS		500
 #define RESTART_US		(1000 * 1000)
 #define PROPOSE_US		(100 * 1000)
-
-extern const QdbHttpRoute qdb_bootstrap_routes[];
 
 static BackgroundWorkerHandle *handle = NULL;
 

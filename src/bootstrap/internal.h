@@ -9,6 +9,7 @@
 #define QDB_BOOTSTRAP_INTERNAL_H
 
 #include "core/bootstrap/bootstrap_message.h"
+#include "http/http.h"
 #include "net/pass.h"
 
 /* ---- secret.c ---- */
@@ -60,5 +61,8 @@ extern void qdb_ask_promises(QdbSurvey *survey, const QdbRound *round);
 
 /* After that, obtain a join token from one of them, or throw an error. */
 extern void qdb_ask_admission(const QdbSurvey *survey, int entry, QdbRole role, QdbTokenText *token);
+
+/* http.c */
+extern const QdbHttpRoute qdb_bootstrap_routes[];
 
 #endif							/* QDB_BOOTSTRAP_INTERNAL_H */

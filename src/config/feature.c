@@ -13,8 +13,6 @@
 #include "config/config.h"
 #include "config/steps.h"
 
-extern const QdbCoordinatorPart qdb_config_part;
-
 static void
 define_settings(void)
 {

@@ -61,4 +61,7 @@ extern bool qdb_reloads_changed_files;
  */
 extern int	qdb_file_watch_tick(void);
 
+/* For feature.c. */
+extern const struct QdbCoordinatorPart qdb_config_part;
+
 #endif							/* QDB_CONFIG_STEPS_H */

@@ -10,8 +10,7 @@
 #include "cluster/part.h"
 #include "core/state/input.h"
 #include "http/http.h"
-
-extern const QdbCoordinatorPart qdb_region_part;
+#include "region/steps.h"
 
 static void
 put_result(StringInfo body, const QdbRequest *request)

@@ -64,4 +64,7 @@ extern void qdb_start_swap(int slot, const QdbRequest *request);
 extern void qdb_swap_tick(void);
 extern void qdb_end_swap_requests(void);
 
+/* For feature.c. */
+extern const struct QdbCoordinatorPart qdb_region_part;
+
 #endif							/* QDB_REGION_STEPS_H */

@@ -112,7 +112,7 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 	QdbCitusTask task;
 
 	/* Citus delegates only a top-level CALL.  Here the procedure stays read-only, and can still commit. */
-	bool		stays = IsA(node, CallStmt) && XactReadOnly && context == PROCESS_UTILITY_TOPLEVEL;
+	volatile bool stays = IsA(node, CallStmt) && XactReadOnly && context == PROCESS_UTILITY_TOPLEVEL;
 
 	if (IsA(node, CopyStmt) && qdb_check_gate() != QDB_GATE_INERT)
 		qdb_before_citus_copy((const CopyStmt *) node);

@@ -19,6 +19,7 @@
 #include "cluster/peers/mesh.h"
 #include "core/upgrade/upgrade.h"
 #include "core/upgrade/upgrade_files.h"
+#include "upgrade/internal.h"
 
 #define REPEAT_US	INT64CONST(500000)
 

@@ -26,9 +26,6 @@
 #include "http/http.h"
 #include "upgrade/internal.h"
 
-extern const QdbCoordinatorPart qdb_upgrade_part;
-extern const QdbHttpRoute qdb_upgrade_routes[];
-
 static const RmgrData *next_rmgr;
 
 /*

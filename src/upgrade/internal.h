@@ -9,6 +9,7 @@
 #define QDB_UPGRADE_INTERNAL_H
 
 #include "core/state/state.h"
+#include "http/http.h"
 
 /* ---- http.c: the settings ---- */
 extern int	qdb_upgrade_to;
@@ -18,5 +19,9 @@ extern int	qdb_upgrade_max_pause_s;
 extern const char *qdb_upgrade_phase_name(const QdbUpgrade *upgrade);
 extern const char *qdb_upgrade_member_progress(const QdbState *state, const QdbMember *member);
 extern const char *qdb_upgrade_find_obstacle(const QdbState *state);
+
+/* For feature.c. */
+extern const struct QdbCoordinatorPart qdb_upgrade_part;
+extern const QdbHttpRoute qdb_upgrade_routes[];
 
 #endif							/* QDB_UPGRADE_INTERNAL_H */

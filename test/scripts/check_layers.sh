@@ -37,7 +37,7 @@ includes=$(awk -F'"' '
 		print FILENAME, place
 	}' src/*/*.[ch] src/*/*/*.[ch])
 
-features=$(sed -nE 's/^\tF\((\w+)\).*/\1/p' src/features.c | paste -sd '|')
+features=$(sed -nE 's/^\tF\((\w+)\).*/\1/p' src/base/feature.h | paste -sd '|')
 engine='server|net|raft|api|session|failover|resync|slots|wal|witness|http|router/backend|(core|base|cluster)(/.*)?'
 common='core(/.*)?|server|base(/.*)?|stock:.*'
 
