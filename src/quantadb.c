@@ -122,6 +122,7 @@ shmem_startup(void)
 		qdb_apply_register();
 		qdb_register_ending();
 		qdb_prepare_self_restart();
+		qdb_prepare_early_shutdown(qdb_shared->member);
 		qdb_find_guest();
 	}
 	if (!IsUnderPostmaster && qdb_shared->member)

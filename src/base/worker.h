@@ -21,6 +21,10 @@
  */
 extern void qdb_register_ending(void);
 
+/* early_shutdown.c: the postmaster prepares whenever it has created shared memory, and the coordinator notices. */
+extern void qdb_prepare_early_shutdown(bool member);
+extern void qdb_notice_recovery(void);
+
 typedef struct QdbWorker
 {
 	const char *name;

@@ -711,6 +711,11 @@ qdb_end_shutdown_grace(void)
 }
 
 void
+qdb_notice_recovery(void)
+{
+}
+
+void
 qdb_address_tick(void)
 {
 }

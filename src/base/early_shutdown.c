@@ -1,0 +1,106 @@
+/*-------------------------------------------------------------------------
+ *
+ * early_shutdown.c
+ *		Let a shutdown end a crash restart that has not begun recovery.
+ *
+ * A fast or smart shutdown at that time would never end (postgres.md 98).  A
+ * member makes a crash restart in every switchover, and is often stopped right
+ * afterward.  Such a request therefore becomes an immediate shutdown, which
+ * loses nothing, because the server has not done anything since the crash.
+ *
+ * Process: postmaster, except for qdb_notice_recovery().
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <signal.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "access/xlogrecovery.h"
+#include "miscadmin.h"
+#include "storage/pmsignal.h"
+
+#include "base/worker.h"
+
+/* This has a mapping of its own, because a signal can arrive while the postmaster has no shared memory. */
+static volatile sig_atomic_t *recovery_began = NULL;
+
+static volatile sig_atomic_t restarting = false;
+static volatile sig_atomic_t requested = false;
+static siginfo_t request;
+
+static struct sigaction next_fast;
+static struct sigaction next_smart;
+static struct sigaction next_immediate;
+
+static void
+call_handler(const struct sigaction *action, int signo, siginfo_t *info)
+{
+	if ((action->sa_flags & SA_SIGINFO) != 0)
+		action->sa_sigaction(signo, info, NULL);
+	else
+		action->sa_handler(signo);
+}
+
+static void
+on_shutdown_signal(int signo, siginfo_t *info, void *context)
+{
+	if (getpid() == PostmasterPid)
+	{
+		request = *info;
+		requested = true;
+		/* The postmaster may not have read the startup process's signal yet. */
+		if (restarting && (!*recovery_began || CheckPostmasterSignal(PMSIGNAL_RECOVERY_STARTED)))
+			call_handler(&next_immediate, SIGQUIT, info);
+	}
+	call_handler(signo == SIGINT ? &next_fast : &next_smart, signo, info);
+}
+
+static void
+wrap_handler(int signo, struct sigaction *next)
+{
+	struct sigaction action;
+
+	(void) sigaction(signo, NULL, next);
+	action = *next;
+	action.sa_flags |= SA_SIGINFO;
+	action.sa_sigaction = on_shutdown_signal;
+	(void) sigaction(signo, &action, NULL);
+}
+
+static void
+install_handlers(void)
+{
+	recovery_began = mmap(NULL, sizeof(sig_atomic_t), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	if (recovery_began == MAP_FAILED)
+		ereport(FATAL, (errmsg("[cluster] could not map anonymous shared memory: %m")));
+	(void) sigaction(SIGQUIT, NULL, &next_immediate);
+	wrap_handler(SIGINT, &next_fast);
+	wrap_handler(SIGTERM, &next_smart);
+}
+
+void
+qdb_prepare_early_shutdown(bool member)
+{
+	if (!IsPostmasterEnvironment)
+		return;
+	if (recovery_began == NULL)
+	{
+		install_handlers();
+		return;
+	}
+	*recovery_began = false;
+	restarting = member;
+	/* Since PostgreSQL 16, a request can be waiting for the postmaster's main loop. */
+	if (restarting && requested)
+		call_handler(&next_immediate, SIGQUIT, &request);
+}
+
+void
+qdb_notice_recovery(void)
+{
+	if (restarting && !*recovery_began && GetXLogReplayRecPtr(NULL) != InvalidXLogRecPtr)
+		*recovery_began = true;
+}
