@@ -107,6 +107,23 @@ sync_directory(const char *path)
 	return ok;
 }
 
+/* The file's directory may be new, too.  The path is relative to the data directory. */
+static bool
+sync_directories_above(const char *path)
+{
+	char		directory[MAXPGPATH];
+	char	   *slash;
+
+	strlcpy(directory, path, sizeof(directory));
+	while ((slash = strrchr(directory, '/')) != NULL)
+	{
+		*slash = '\0';
+		if (!sync_directory(directory))
+			return false;
+	}
+	return sync_directory(".");
+}
+
 static bool
 write_and_close(int fd, const void *data, size_t len)
 {
@@ -135,8 +152,7 @@ open_temp(const char *path, char *temp)
 static bool
 finish_file(const char *path, const char *temp, int fd, const void *data, size_t len)
 {
-	if (fd >= 0 && write_and_close(fd, data, len) && rename(temp, path) == 0 &&
-		sync_directory(QDB_DIR) && sync_directory("."))
+	if (fd >= 0 && write_and_close(fd, data, len) && rename(temp, path) == 0 && sync_directories_above(path))
 		return true;
 	ereport(LOG,
 			(errcode_for_file_access(),
