@@ -184,11 +184,34 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.unfence_peers IS 'end fences once the peers have applied this transaction up to here';
 
+-- A slot that is not in use may be new.  It would then pass a mark without having sent the changes before it.
+CREATE FUNCTION quantadb_mm.mark_connected_regions(deadline timestamptz) RETURNS jsonb
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	marks jsonb;
+	region text;
+BEGIN
+	LOOP
+		marks := quantadb_mm.mark_regions(deadline);
+		SELECT min(key) INTO region FROM jsonb_each(marks) WHERE NOT (value ->> 'connected')::bool;
+		EXIT WHEN region IS NULL;
+		IF clock_timestamp() >= deadline THEN
+			RAISE serialization_failure USING MESSAGE = 'timed out waiting for the changes of the other regions',
+				DETAIL = format('Not all peers are receiving the changes of region "%s".', region),
+				HINT = 'See why_not in quantadb_peers, and retry the transaction.';
+		END IF;
+		PERFORM pg_sleep(0.1);
+	END LOOP;
+	RETURN marks;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.mark_connected_regions IS 'like mark_regions(), but wait until all slots are in use';
+
 -- After the first pass, every change has been applied or held.  The second finds those that are held.
 CREATE FUNCTION quantadb_mm.drain(deadline timestamptz) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-	marks jsonb := quantadb_mm.mark_regions(deadline);
+	marks jsonb := quantadb_mm.mark_connected_regions(deadline);
 	region text;
 	question text;
 	obstacle text;

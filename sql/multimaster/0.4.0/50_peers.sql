@@ -198,6 +198,22 @@ $$;
 
 -- Waiting
 
+-- A new slot skips earlier changes, and the offer that makes up for them is written before a WAL sender uses
+-- the slot.  So the slots are read before the WAL is marked.  The session that creates a slot is active on it too.
+CREATE OR REPLACE FUNCTION quantadb_mm.mark() RETURNS jsonb
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	mark jsonb;
+BEGIN
+	SELECT jsonb_build_object(
+		'peers', (SELECT coalesce(jsonb_agg(name), '[]') FROM quantadb_mm.peers),
+		'slots', coalesce(jsonb_object_agg(region, slot_name) FILTER (WHERE NOT lost), '{}'),
+		'connected', coalesce(bool_and(EXISTS (SELECT FROM pg_stat_get_wal_senders() WHERE pid = active_pid)), true))
+	INTO mark FROM quantadb_mm.slots;
+	RETURN mark || jsonb_build_object('lsn', quantadb_mm.mark_wal());
+END
+$$;
+
 -- Among the tables with several writers, only those of "names" count, unless that is null.
 CREATE FUNCTION quantadb_mm.unfinished(names text[] DEFAULT NULL) RETURNS text
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$

@@ -105,6 +105,28 @@ $p->sql('eu', 'BEGIN; INSERT INTO products VALUES (11); UPDATE orders SET produc
 $p->converge;
 $p->all_are("SELECT ($orders), count(*) FROM products", '1>10 2>3 4>4 5>11|8', 'many rows can go at once, and a child can change its parent');
 
+# ---- a slot that is being replaced, as by quantadb_resync_peer() ----
+
+$p->sql('eu', 'INSERT INTO products VALUES (30)');
+$p->converge;
+my ($subscription, $slot) = split /\|/, $p->sql('eu', "SELECT subscription, slot FROM quantadb_mm.peers WHERE name = 'us'");
+$p->sql('eu', "ALTER SUBSCRIPTION $subscription DISABLE");
+$p->sql('us', "SELECT quantadb_mm.drop_slots('eu')");
+$p->sql('us', 'INSERT INTO orders VALUES (30, 30)');
+my ($blocker, $creator, $deleter) = map { session($_) } qw(us us eu);
+$blocker->do($_) for 'BEGIN', 'SELECT pg_current_xact_id()';
+$creator->do("SELECT pg_create_logical_replication_slot('$slot', 'pgoutput')", { pg_async => PG_ASYNC });
+$p->sql_becomes('us', "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'transactionid'", '1', 'a new slot waits for a transaction');
+$deleter->do("SET quantadb.peer_timeout = '8s'; DELETE FROM products WHERE id = 30", { pg_async => PG_ASYNC });
+my $waits = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND query LIKE '%DELETE FROM products%'";
+$p->cluster('eu')->wait_for(sub { $deleter->pg_ready || $p->sql('eu', $waits) }, 30, 'the delete waits for the peers');
+$blocker->do('COMMIT');
+is(outcome($creator) . ' ' . outcome($deleter), 'ok 40001', 'a slot that has skipped a child does not let its parent be deleted');
+$p->sql('eu', "SELECT quantadb_resync_peer('us')");
+$p->converge;
+$p->all_are('SELECT product FROM orders WHERE id = 30', '30', 'the child arrives with the copy');
+$p->sql('eu', 'DELETE FROM orders WHERE id = 30');
+
 # ---- a lost home ----
 
 $p->isolate('eu');
