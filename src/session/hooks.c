@@ -5,7 +5,7 @@
  *		commands, new sessions.
  *
  * On a server that is no member the hooks only refuse writes while it joins, and in
- * sessions that have asked for a replica.
+ * sessions that have asked for a replica, and reads whose consistency is unknown.
  *
  *-------------------------------------------------------------------------
  */
@@ -319,6 +319,8 @@ executor_start(QueryDesc *query, int eflags)
 		qdb_check_query(gate, query->plannedstmt);
 		if (gate != QDB_GATE_INERT)
 			check_read(gate, query);
+		else
+			qdb_check_read_outside(query->plannedstmt);
 	}
 	lift_read_only();
 	qdb_enforce_route();
@@ -469,6 +471,8 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 	qdb_note_begin(parsetree);
 	if (gate != QDB_GATE_INERT && IsA(parsetree, CopyStmt))
 		renewed = begin_copy(gate, context);
+	else if (IsA(parsetree, CopyStmt))
+		qdb_check_read_outside(NULL);
 
 	PG_TRY();
 	{

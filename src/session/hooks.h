@@ -43,6 +43,7 @@ extern bool qdb_wait_for_lease(void);
 extern XLogRecPtr qdb_session_lsn(QdbGate gate);
 extern void qdb_wait_for_session(XLogRecPtr lsn, TransactionId xmin);
 extern void qdb_check_strict(QdbGate gate);
+extern void qdb_check_read_outside(const PlannedStmt *plan);
 extern void qdb_check_lag(QdbGate gate, const PlannedStmt *plan);
 
 /* When a wait of a read that begins now ends; monotonic us. */

@@ -62,6 +62,13 @@ qdb_end_reads(void)
 	seen_replay = newest_replay;
 }
 
+static bool
+wants_session_lsn(void)
+{
+	return qdb_read_consistency == QDB_READ_SESSION &&
+		qdb_min_lsn != NULL && qdb_min_lsn[0] != '\0' && strcmp(qdb_min_lsn, "none") != 0;
+}
+
 /*
  * What a session read that begins now has to wait for; its snapshot must then be taken
  * anew.  Invalid: nothing.
@@ -72,8 +79,7 @@ qdb_session_lsn(QdbGate gate)
 	XLogRecPtr	lsn;
 	bool		bad = false;
 
-	if (gate == QDB_GATE_INERT || qdb_read_consistency != QDB_READ_SESSION ||
-		qdb_min_lsn == NULL || qdb_min_lsn[0] == '\0' || strcmp(qdb_min_lsn, "none") == 0)
+	if (gate == QDB_GATE_INERT || !wants_session_lsn())
 		return InvalidXLogRecPtr;
 	lsn = qdb_parse_lsn(qdb_min_lsn, &bad);
 	if (bad)
@@ -236,4 +242,21 @@ qdb_check_postmaster(void)
 				(errcode(ERRCODE_ADMIN_SHUTDOWN),
 				 errmsg("terminating connection because the postmaster exited unexpectedly")));
 	}
+}
+
+/*
+ * On a server that is not a member.  A standby that is about to join already has a member's address, so
+ * clients of the cluster reach it.  The plan is NULL for COPY.
+ */
+void
+qdb_check_read_outside(const PlannedStmt *plan)
+{
+	if ((qdb_read_consistency != QDB_READ_STRICT && !wants_session_lsn()) || !RecoveryInProgress() ||
+		(plan != NULL && !reads_user_data(plan)))
+		return;
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("cannot perform a %s read: this standby is not a member of a cluster",
+					qdb_read_consistency == QDB_READ_STRICT ? "strict" : "session"),
+			 errhint("Read from a member, or set quantadb.read_consistency = 'eventual'.")));
 }
