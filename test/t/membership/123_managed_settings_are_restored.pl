@@ -56,7 +56,8 @@ QuantaCluster::append_file($conf, "wal_level = replica\nmax_connections = 20\nma
 $c->start(1);
 $c->await_primary;
 my $pending = "SELECT current_setting('work_mem'), string_agg(name, ' ') FROM pg_settings WHERE pending_restart";
-is($c->sql(1, "SELECT current_setting('wal_level'), current_setting('max_connections')"), 'logical|50', 'a member raises what its slots and WAL need');
+my $level = QuantaCluster::server_version() >= 19 ? 'effective_wal_level' : 'wal_level';
+is($c->sql(1, "SELECT current_setting('$level'), current_setting('max_connections')"), 'logical|50', 'a member raises what its slots and WAL need');
 QuantaCluster::append_file($conf, "work_mem = 6MB\n");
 $c->sql(1, 'SELECT pg_reload_conf()');
 $c->sql_becomes(1, $pending, '6MB|', 'raised settings and a recovery target are not pending');

@@ -42,7 +42,7 @@ my $curve = QuantaCluster::server_version() >= 18 ? 'ssl_groups' : 'ssl_ecdh_cur
 for (
 	[ 'ssl_dh_params_file', 'server.crt', qr/could not load DH parameters/ ],
 	[ 'ssl_dh_params_file', 'missing.pem', qr/could not open DH parameters/ ],
-	[ $curve, 'prime256', qr/prime256/ ],
+	[ $curve, 'prime256', qr/prime256|could not set group names/ ],
 	[ 'ssl_ciphers', 'none_such', qr/could not set the .*cipher list/ ],
 	[ 'ssl_max_protocol_version', 'TLSv1.2', qr/could not set SSL protocol version range/ ],
 	[ 'shared_buffers', '8000GB', qr/shared memory exceed/ ],

@@ -31,6 +31,8 @@ sub await_exit
 	return $c->wait_for(sub { !$admin->{$c}->sql("SELECT pid FROM pg_stat_activity WHERE application_name = '$name'") }, 60, 'its backend exits');
 }
 
+my $sequences_pin = QuantaCluster::server_version() >= 19;
+
 # A step is a request, or a reference to a statement of another session.
 sub compare
 {
@@ -55,7 +57,8 @@ compare('sequences', 'SELECT lastval()', q{SELECT setval('a', 7)}, q{SELECT curr
 	\q{SELECT nextval('b')}, q{SELECT nextval('b'), nextval('a')}, 'SELECT f()', q{SELECT currval('b')}, \q{ALTER SEQUENCE b RESTART 500},
 	q{SELECT currval('b')}, q{SELECT nextval('b')}, (q{SELECT nextval('down')}) x 5, 'SET default_transaction_read_only = on', 'SELECT lastval()',
 	'RESET default_transaction_read_only', ('INSERT INTO t DEFAULT VALUES RETURNING x') x 2, 'SELECT lastval()', q{SELECT nextval('gone')},
-	\'DROP SEQUENCE gone', 'SELECT lastval()', q{SELECT currval('a')}, 'DISCARD SEQUENCES', q{SELECT currval('a')});
+	\'DROP SEQUENCE gone', 'SELECT lastval()', q{SELECT currval('a')}, 'DISCARD SEQUENCES', q{SELECT currval('a')})
+  if !$sequences_pin;
 my $local = q{BEGIN; SET LOCAL timezone = 'Asia/Tokyo'; SET LOCAL datestyle = 'ISO, DMY'};
 compare('literals under SET LOCAL', "$local; PREPARE p AS SELECT timestamptz '2020-01-01', date '01/02/2020'; EXECUTE p; COMMIT",
 	"$local; EXECUTE p; COMMIT");
@@ -67,7 +70,8 @@ for (
 	[ 'CREATE TEMP TABLE x ()', 'DROP TABLE x' ], [ 'LISTEN x', 'UNLISTEN x' ], [ 'BEGIN', 'COMMIT' ],
 	[ 'SELECT pg_advisory_lock(1)', 'SELECT pg_advisory_unlock(1)' ], [ 'DECLARE x CURSOR WITH HOLD FOR SELECT', 'CLOSE x' ],
 	[ 'CREATE TEMP TABLE x () ON COMMIT DROP; PREPARE x AS TABLE x', 'DEALLOCATE x' ],
-	[ 'SET LOCAL search_path = tenant; PREPARE x AS TABLE t', 'DEALLOCATE x' ])
+	[ 'SET LOCAL search_path = tenant; PREPARE x AS TABLE t', 'DEALLOCATE x' ],
+	$sequences_pin ? [ q{DO 'BEGIN PERFORM nextval(''a''); END'}, 'DISCARD SEQUENCES' ] : ())
 {
 	my ($pin, $unpin) = @$_;
 	my $pid = $s->sql("$pin; SELECT pg_backend_pid()");

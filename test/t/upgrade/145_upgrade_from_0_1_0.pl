@@ -4,6 +4,7 @@
 # exists afterward.  QUANTADB_FROM selects another release.
 use strict;
 use warnings;
+use Cwd qw(abs_path);
 use QuantaCluster;
 use QuantaSession qw(query parse execute sync);
 use JSON::PP;
@@ -12,6 +13,7 @@ use Test::More;
 my $release = $ENV{QUANTADB_FROM} || '0.1.0';
 my $old = ($ENV{QUANTADB_RELEASES} // '') . "/$release";
 plan(skip_all => "release $release needs the history of this checkout, and a PostgreSQL version that it supports") if !-e "$old/bin/postgres";
+my $old_library = abs_path(QuantaCluster::run_ok("$old/bin/pg_config", '--pkglibdir') =~ s{\n}{/quantadb.so}r);
 
 # All keys of a JSON value, with their paths.
 sub keys_of
@@ -127,7 +129,7 @@ for my $order ('the primary last', 'the primary first')
 	my $c = QuantaCluster->new(n => 3);
 	$c->node($_)->{postgres} = "$old/bin/postgres" for $c->all;
 	$c->create_first(1);
-	like(QuantaCluster::slurp('/proc/' . $c->postmaster(1) . '/maps'), qr{/\Q$release\E/.*/quantadb[.]so}, "$order: n1 runs release $release");
+	like(QuantaCluster::slurp('/proc/' . $c->postmaster(1) . '/maps'), qr{\Q$old_library\E}, "$order: n1 runs release $release");
 	$c->sql(1, "CREATE EXTENSION quantadb VERSION '$release'");
 	$c->init(1);
 	$c->join_copy($_, 1) for 2, 3;
