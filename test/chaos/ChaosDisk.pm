@@ -105,13 +105,14 @@ sub clock_rate
 	return ("the clocks of n$i ($role) run at $rate", sub { order($c, $i, 'set', 'rate=1') });
 }
 
-# The time of day jumps; no clock that only counts does that.
+# The time of day jumps; no clock that only counts does that.  With $c->{corrects_clocks}, it jumps back at the end.
 sub clock_jump
 {
 	my ($c, $role, $seconds) = @_;
 	my $i = ChaosFault::victim($c, $role) or return;
 	order($c, $i, 'set', 'jump_ms=' . 1000 * $seconds);
-	return ("the time of day of n$i ($role) jumps by $seconds s", sub { });
+	return ("the time of day of n$i ($role) jumps by $seconds s",
+		sub { order($c, $i, 'set', 'jump_ms=' . -1000 * $seconds) if $c->{corrects_clocks} });
 }
 
 1;

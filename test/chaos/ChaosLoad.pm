@@ -39,7 +39,7 @@ sub query
 {
 	my ($client, $sql, $timeout) = @_;
 	my $dbh = $client->{dbh};
-	my $until = time + ($timeout || 8);
+	my $until = time + ($timeout || $client->{timeout} || 8);
 	my $sth = $dbh->prepare($sql, { pg_async => PG_ASYNC, pg_server_prepare => 0, pg_direct => 1 });
 	$sth->execute;
 	until ($dbh->pg_ready)
@@ -319,7 +319,7 @@ sub step_two_phase
 
 	# The latest few of each kind stay prepared.
 	my @surplus = reverse sort grep { $hold ? /^held/ : /^left/ } keys %prepared;
-	splice(@surplus, 0, 7);
+	splice(@surplus, 0, $client->{keep_prepared} // 7);
 	delete @$pending{ @surplus, grep { !$prepared{$_} } keys %$pending };
 	$pending->{$gid} = 1 if $hold;
 	# If a fault interrupts this, a later step finds the rest.
@@ -330,7 +330,8 @@ sub step_two_phase
 # ---- processes ----
 
 # Starts one client; %client: id, kind, conninfo, node (of readers), session
-# (statements after connecting), isolation, linger (seconds to wait after a statement).
+# (statements after connecting), isolation, linger (seconds to wait after a statement),
+# timeout (of a statement), lifetime (of a connection), pause_after_refusal, keep_prepared (see step_two_phase).
 sub start
 {
 	my ($dir, %client) = @_;
@@ -353,9 +354,11 @@ sub start
 	{
 		unless ($client{dbh})
 		{
-			eval { connect_client(\%client); 1 } or do { $client{dbh} = undef; sleep 0.05; next };
+			eval { connect_client(\%client); 1 } or do { $client{dbh} = undef; sleep($client{pause_after_refusal} // 0.05); next };
+			$client{connected_at} = time;
 		}
 		$kinds{ $client{kind} }{step}->(\%client);
+		$client{dbh} = undef if $client{lifetime} && time > $client{connected_at} + $client{lifetime};
 		sleep $client{pause} if $client{pause};
 	}
 	POSIX::_exit(0);

@@ -11,9 +11,27 @@ use warnings;
 use FindBin;
 use IPC::Run;
 use QuantaCluster;
+use Test::More;
 
 # The runners copy it above the directory of a benchmark, and above test/t/SUBJECT.
 sub program { return (grep { -x } map { "$FindBin::RealBin/$_/quantadb-backup" } '..', '../../..')[0] }
+
+# A release of pgBackRest knows only the versions of PostgreSQL that existed then.
+sub skip_unless_supported
+{
+	my $c = QuantaCluster->new(n => 1);
+	my $node = $c->node(1);
+	$c->create_first(1, no_preload => 1);
+	$c->stop(1);
+	my $works = eval {
+		QuantaCluster::run_ok(@{ $node->{enter} }, qw(pgbackrest --config=/dev/null --stanza=s --no-online --log-level-file=off),
+			"--pg1-path=$node->{data}", "--repo1-path=$c->{dir}/repo", "--lock-path=$c->{dir}", 'stanza-create');
+		1;
+	};
+	return if $works;
+	die $@ if $@ !~ /ERROR: \[046\]/;
+	return plan(skip_all => 'this pgBackRest does not support this version of PostgreSQL');
+}
 
 # Takes more variables.  Without them, the store is a directory.  Backups and segment switches happen only on request.
 sub new
@@ -48,11 +66,11 @@ sub run
 
 sub take
 {
-	my ($self, $primary) = @_;
+	my ($self, $primary, $timeout) = @_;
 	my $c = $self->{cluster};
 	my $before = $c->sql($primary, 'SELECT now()');
 	$c->sql($primary, 'SELECT quantadb_backup()');
-	$c->wait_for(sub { $c->sql($primary, "SELECT last_success > '$before' FROM quantadb_backups") eq 't' }, 300, 'a backup is taken');
+	$c->wait_for(sub { $c->sql($primary, "SELECT last_success > '$before' FROM quantadb_backups") eq 't' }, $timeout // 300, 'a backup is taken');
 	return;
 }
 

@@ -59,25 +59,36 @@ sub new_cluster
 }
 
 # Creates the tables and starts the workers.  Arguments: workers (for each framework), replay (on or off).
+# env is a hash that replaces the connection to the witness's router; WORKER_PAUSE there is a pause in seconds.
 sub start
 {
 	my ($class, $c, %args) = @_;
 	my $self = bless { c => $c, dir => tempdir(DIR => $c->{dir}), kills => [] }, $class;
 	$c->sql($c->await_primary, $schema);
-	$self->{counted_before} = { map { $_ => $self->router_counter($_) } qw(replayed replay_failed) };
-	local @ENV{qw(PGHOST PGPORT PGUSER PGDATABASE PGOPTIONS)} =
-	  (@{ $c->node(ROUTER) }{qw(host router)}, 'postgres', 'postgres', "-c quantadb.router_replay=$args{replay}");
-	for my $framework (frameworks())
-	{
-		for my $name (map { "$framework-$_" } 1 .. $args{workers})
-		{
-			$c->sql($c->await_primary, "INSERT INTO accounts (name) VALUES ('$name')");
-			$self->{workers}{$name} = IPC::Run::start([ qw(setpriv --pdeathsig KILL), @{ $commands{$framework} }, $name, $self->{dir} ],
-				'>', "$self->{dir}/$name.out", '2>', "$self->{dir}/$name.err");
-		}
-	}
-	$self->await_progress;
+	$self->{counted_before} = { map { $_ => $self->router_counter($_) } qw(replayed replay_failed) } if !$args{env};
+	$self->{env} = $args{env} // { PGHOST => $c->node(ROUTER)->{host}, PGPORT => $c->node(ROUTER)->{router}, PGUSER => 'postgres',
+		PGDATABASE => 'postgres', PGOPTIONS => "-c quantadb.router_replay=$args{replay}" };
+	$self->start_workers($args{workers});
 	return $self;
+}
+
+# After stop(), this starts further workers under new names.
+sub start_workers
+{
+	my ($self, $count) = @_;
+	my $c = $self->{c};
+	my @numbers = map { ++$self->{last_number} } 1 .. $count;
+	my @names = map { my $framework = $_; map { "$framework-$_" } @numbers } frameworks();
+	unlink "$self->{dir}/stop";
+	$c->sql($c->await_primary, "INSERT INTO accounts (name) VALUES ('$_')") for @names;
+	my @env = map { "$_=$self->{env}{$_}" } sort keys %{ $self->{env} };
+	for my $name (@names)
+	{
+		$self->{workers}{$name} = IPC::Run::start(
+			[ qw(setpriv --pdeathsig KILL env), @env, @{ $commands{ $name =~ s/-.*//r } }, $name, $self->{dir} ],
+			'>', "$self->{dir}/$name.out", '2>', "$self->{dir}/$name.err");
+	}
+	return $self->await_progress;
 }
 
 sub names { my ($self) = @_; my @names = sort keys %{ $self->{workers} }; return @names }
@@ -148,6 +159,7 @@ sub stop
 	QuantaCluster::append_file("$self->{dir}/stop", '');
 	$self->await_workers(sub { my $run = $self->{workers}{ $_[0] }; $run->reap_nb; !$run->pumpable }, 'the workers exit');
 	$self->{workers}{$_}->finish or die "$_ failed: " . QuantaCluster::slurp("$self->{dir}/$_.err") for $self->names;
+	delete $self->{workers};
 	return;
 }
 
@@ -156,7 +168,7 @@ sub transactions
 {
 	my ($self) = @_;
 	my @transactions;
-	for my $line (map { QuantaCluster::slurp("$self->{dir}/$_.out") =~ /^(.*)\n/mg } $self->names)
+	for my $line (map { QuantaCluster::slurp($_) =~ /^(.*)\n/mg } glob "$self->{dir}/*.out")
 	{
 		my %t;
 		@t{qw(label start end outcome detail)} = split(/\t/, $line);
@@ -170,9 +182,10 @@ sub transactions
 sub errors { my ($self) = @_; return grep { $_->{outcome} ne 'ok' } $self->transactions }
 
 # After stop(): a sentence for each difference between the tables and what the workers were told.
+# A transaction whose outcome matches $in_doubt may be stored once.
 sub anomalies
 {
-	my ($self) = @_;
+	my ($self, $in_doubt) = @_;
 	my $rows = sub { map { [ split(/\|/) ] } split(/\n/, $self->{c}->sql($self->{c}->await_primary, $_[0])) };
 	my (%stored, %placed, @anomalies);
 	push @{ $stored{ $_->[0] } }, $_->[1] for $rows->($stored_orders);
@@ -180,6 +193,11 @@ sub anomalies
 	{
 		my $found = join(' and ', @{ delete $stored{ $t->{label} } // ['nothing'] });
 		push @anomalies, "$t->{label} saw $t->{detail}, but the tables have $found" if $found ne $t->{detail};
+		$placed{ $t->{worker} }++;
+	}
+	for my $t (grep { $in_doubt && $_->{outcome} =~ $in_doubt && @{ $stored{ $_->{label} } // [] } == 1 } $self->transactions)
+	{
+		delete $stored{ $t->{label} };
 		$placed{ $t->{worker} }++;
 	}
 	push @anomalies, map { "$_ is stored, but was not acknowledged" } sort keys %stored;

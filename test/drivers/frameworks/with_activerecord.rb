@@ -61,9 +61,11 @@ $stdout.sync = true
   began = Time.now.to_f
   result = begin
     ['ok', place_order(label)]
-  rescue ActiveRecord::ActiveRecordError => e
+  rescue ActiveRecord::ActiveRecordError, PG::Error => e
+    ActiveRecord::Base.connection_handler.clear_active_connections! # as Rails does after each request
     [sqlstates(e), e.message.split.join(' ')]
   end
   puts [label, began, Time.now.to_f, *result].join("\t")
   think
+  sleep ENV.fetch('WORKER_PAUSE', 0).to_f
 end

@@ -4,13 +4,13 @@ import os
 import django
 from django.conf import settings
 from django.contrib.postgres.functions import RandomUUID
-from django.db import Error, IntegrityError, models, transaction
+from django.db import Error, IntegrityError, close_old_connections, models, transaction
 from django.db.models.functions import Now
 
 import worker
 
 settings.configure(
-    DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"]}},
+    DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"], "CONN_MAX_AGE": None}},
     DEFAULT_AUTO_FIELD="django.db.models.BigAutoField",
     USE_TZ=True,
 )
@@ -68,4 +68,5 @@ def place_order(label: str) -> str:
     return worker.describe(order.id, order.number, order.token, order.created_at, (item.id for item in items))
 
 
-worker.run(place_order, Error)
+# Django calls this after each request.
+worker.run(place_order, Error, close_old_connections)

@@ -1,5 +1,6 @@
 """The loop that the Python applications share. QuantaFrameworks.pm describes the arguments and the output."""
 import itertools
+import os
 import random
 import sys
 import time
@@ -10,6 +11,7 @@ from uuid import UUID
 
 NAME = sys.argv[1]
 CONTROL = Path(sys.argv[2])
+PAUSE = float(os.environ.get("WORKER_PAUSE", 0))
 
 
 def think() -> None:
@@ -38,7 +40,7 @@ def sqlstates(error: Optional[BaseException]) -> str:
     return "+".join(sorted(filter(None, found))) or "none"
 
 
-def run(place_order: Callable[[str], str], database_error: type[Exception]) -> None:
+def run(place_order: Callable[[str], str], database_error: type[Exception], after_error: Callable[[], None] = lambda: None) -> None:
     for attempt in itertools.count(1):
         if (CONTROL / "stop").exists():
             return
@@ -48,5 +50,7 @@ def run(place_order: Callable[[str], str], database_error: type[Exception]) -> N
             outcome, detail = "ok", place_order(label)
         except database_error as error:
             outcome, detail = sqlstates(error), " ".join(str(error).split())
+            after_error()
         print(label, began, time.time(), outcome, detail, sep="\t", flush=True)
         think()
+        time.sleep(PAUSE)

@@ -2,9 +2,11 @@
 # the backup can be recovered to a point after it.
 use strict;
 use warnings;
+use QuantaBackup;
 use QuantaCluster;
 use Test::More;
 
+QuantaBackup::skip_unless_supported();
 my $c = QuantaCluster->new(n => 4);
 my $dir = $c->{dir};
 my $pgbackrest = "pgbackrest --config=$dir/pgbackrest.conf --stanza=s";
