@@ -17,7 +17,7 @@ for name in $only; do
 	[ -f "test/bench/$name.pl" ] || { echo "bench: there is no \"$name\"; there are $(cd test/bench && echo *.pl)" >&2; exit 1; }
 done
 case $only in
-multimaster | peers | seed) test/scripts/deps.sh cluster ;;
+multimaster | peers | scale | seed) test/scripts/deps.sh cluster ;;
 *) test/scripts/deps.sh test ;;
 esac
 if [[ " ${only:-peers} " == *" peers "* ]]; then test/scripts/deps.sh peers; fi
@@ -44,20 +44,19 @@ as_root chown -R postgres: "$work"
 clean_env=(env HOME="$work" TMPDIR="$work" LC_ALL=C)
 bindir=${PG_BINDIR:-$("$(scripts/pg_config.sh)" --bindir)}
 multimaster_bindir=$bindir
-too_old=$([[ $("$bindir/postgres" --version) != *") 15."* ]] || echo multimaster)
-if [ -z "$only" ] || [[ " $only " == *" upgrade "* || " $only " == *" $too_old "* ]]; then
+lacks_multimaster() { [[ $("$bindir/postgres" --version) == *") 15."* ]]; }
+is_chosen() { [ -z "$only" ] || [[ " $only " == *" $1 "* ]]; }
+if is_chosen upgrade || is_chosen scale || { is_chosen multimaster && lacks_multimaster; }; then
 	newer=${QUANTADB_NEW_BINDIR:-$(RELEASE_OPTIMIZED=1 test/scripts/other_postgres.sh 18)}
 	clean_env+=(QUANTADB_NEW_BINDIR="$newer")
-	[ -z "$too_old" ] || multimaster_bindir=${newer:-$bindir}
+	! lacks_multimaster || multimaster_bindir=${newer:-$bindir}
 fi
 # sudo would drop these.
 for name in "${!QUANTADB_BENCH_@}"; do clean_env+=("$name=${!name}"); done
 failed=()
 for script in test/bench/*.pl; do
 	name=$(basename "$script" .pl)
-	if [ -n "$only" ] && [[ " $only " != *" $name "* ]]; then
-		continue
-	fi
+	is_chosen "$name" || continue
 	# What builds networks or cgroups needs root; its servers run as postgres all the same.
 	run=as_postgres
 	! grep -qE '^use Quanta(Net|Cgroup)' "$script" || run=as_root
