@@ -1,5 +1,5 @@
 # The targets that test, lint and measure; see test/README.md.  Included by the top Makefile.
-.PHONY: unit layers lint test test-all test-rest test-timing test-stress test-versions test-kubernetes test-replay \
+.PHONY: unit layers lint test test-all test-rest test-timing test-stress test-versions test-kubernetes test-replay test-day \
 	 check-long check-assert check-sanitize chaos bench bench-versions indent model sim fuzz
 
 unit:
@@ -27,7 +27,7 @@ test-stress:
 	@$(with_make) bash test/scripts/stress.sh
 
 test-versions:
-	@bash test/scripts/test_versions.sh
+	@bash test/scripts/test_versions.sh $(VERSIONS)
 
 test-kubernetes:
 	@bash test/kubernetes/run.sh
@@ -35,6 +35,10 @@ test-kubernetes:
 test-replay:
 	@$(with_make) QUANTADB_PERMUTATIONS=$(or $(PERMUTATIONS),1) QUANTADB_ROUNDS=$(or $(ROUNDS),10) QUANTADB_SEED=$(or $(SEED),1) \
 		ONLY="$(or $(ONLY),370 371)" bash test/scripts/run_tests.sh long
+
+test-day:
+	@DEBIAN_LEVEL=applications QUANTADB_MINUTES=$(or $(MINUTES),30) QUANTADB_SEED=$(or $(SEED),1) \
+		bash test/scripts/in_debian.sh trixie make test ONLY=560
 
 check-long:
 	@status=0; [ -n "$(ONLY)" ] || SCENARIO=all bash test/scripts/chaos.sh || status=1; \
@@ -76,9 +80,10 @@ help::
 	@echo "make test-rest   what make test-all adds to make test"
 	@echo "make test-timing the tests that assert a time or a rate, one at a time; needs an idle machine"
 	@echo "make test-stress make test under CPU load, with nodes paused at random"
-	@echo "make test-versions  some tests on PostgreSQL 17 and 18, in Debian root file systems under build (as root)"
+	@echo "make test-versions  make test and the version-sensitive tests on PostgreSQL 15 to 19 (as root; VERSIONS='16 19')"
 	@echo "make test-kubernetes  the Helm chart under writes, on a confined node (as root) or with CONTEXT=... IMAGE=..."
 	@echo "make test-replay the isolation specs with a change of primary after each step, and random transactions (SEED=n)"
+	@echo "make test-day    all features together, with faults and an operator, on Debian 13 (as root; MINUTES=30 SEED=1)"
 	@echo "make check-long  chaos with random seeds, large sizes, further cases, other Debian releases, sanitizers"
 	@echo "make check-assert, check-sanitize  suites on a server with assertions, also with ASan and UBSan"
 	@echo "make chaos       SCENARIO=mix MINUTES=1: inject faults under load and check the results"

@@ -6,7 +6,7 @@
 #	file		of a cluster test, and its subject, the directory below test/t
 #	command		of a step that runs in the checkout as the calling user
 #	server		the command of a test that starts servers
-#	tiers		{quick}, {rest}, {timing} and {long}
+#	tiers		{quick}, {rest}, {timing}, {versions} and {long}
 #	large		it is in test/t/long, or needs the packages of "deps.sh long"
 #	on_18		it runs on PostgreSQL 18 instead of the server under test
 #	seconds		how long it usually takes
@@ -50,7 +50,8 @@ sub steps
 		{ name => 'chart', command => [qw(bash test/kubernetes/chart.sh)], tools => 1 },
 		{ name => 'image', command => [qw(bash test/containers/run.sh)], root => 1 },
 		{ name => 'image_upgrade', command => [qw(bash test/containers/run.sh upgrade)], root => 1 },
-		(map { { name => $_, command => [ qw(bash test/scripts/test_versions.sh), $_ ], root => 1 } } qw(trixie forky)),
+		(map { { name => "version_$_", command => [ qw(bash test/scripts/test_versions.sh), $_ ], root => 1 } } 15 .. 19),
+		{ name => 'day_on_17', command => [qw(make -s test-day)], root => 1 },
 		{ name => 'packages', command => [qw(bash test/packages/run.sh)], root => 1 },
 		{ name => 'model_full', command => [qw(sh test/scripts/model.sh full)], tools => 1 },
 		{ name => 'sim_full', command => [qw(bash test/sim/run.sh full)] },
@@ -89,13 +90,14 @@ sub all_tests
 	}
 	for my $line (grep { /\S/ } map { s/#.*//r } split /\n/, $schedule)
 	{
-		my ($key, $seconds, $flags) = $line =~ /^(\w+)\s+(\d+)((?:\s+(?:quick|long|disk|18))*)\s*$/
+		my ($key, $seconds, $flags) = $line =~ /^(\w+)\s+(\d+)((?:\s+(?:quick|long|disk|18|versions))*)\s*$/
 		  or die "invalid line in test/schedule: $line\n";
 		my $test = $by_key{$key} or die "test/schedule names \"$key\", which is not a test\n";
 		$test->{seconds} = $seconds;
 		$test->{disk} = 1 if $flags =~ /disk/;
 		$test->{tiers}{quick} = delete $test->{tiers}{rest} if $flags =~ /quick/;
 		$test->{tiers}{long} = delete $test->{tiers}{rest} if $flags =~ /long/;
+		$test->{tiers}{versions} = 1 if $flags =~ /quick|versions|18/ && $flags !~ /long/;
 		my $tier = $flags =~ /long/ ? 'long' : 'rest';
 		push @tests, { %$test, name => "$test->{name}_on_18", subject => 'on_18', on_18 => 1, tiers => { $tier => 1 } }
 		  if $flags =~ /18/;

@@ -1,4 +1,4 @@
-# run.pl quick|rest|all|timing|long
+# run.pl quick|rest|all|timing|versions|long
 #	Builds the extension and runs the tests of a tier, or those that ONLY names.  Prints a line
 #	for each test, the output of those that fail, the ten slowest, and "N passed, N failed".
 #
@@ -6,6 +6,8 @@
 # sudo that asks for no password, each test that starts servers gets namespaces of its own
 # (isolate.sh) and runs as user postgres.  That user may be unable to read the checkout, so the
 # tests are copied too.  Everything is in one temporary directory, which is kept after a failure.
+#
+# With QUANTADB_CONDA=MAJOR the servers are conda-forge's (other_postgres.sh).
 use strict;
 use warnings;
 use Cwd qw(abs_path);
@@ -15,8 +17,10 @@ use Pool;
 use Schedule;
 
 my $tier = shift // '';
-die "usage: run.pl quick|rest|all|timing|long\n" if $tier !~ /^(?:quick|rest|all|timing|long)$/;
+die "usage: run.pl quick|rest|all|timing|versions|long\n" if $tier !~ /^(?:quick|rest|all|timing|versions|long)$/;
+my $conda = delete $ENV{QUANTADB_CONDA};
 my $only = delete $ENV{ONLY} || $ENV{QUANTADB_TESTS} || '';
+my $long_timeout = 7200 + 60 * ($ENV{QUANTADB_MINUTES} || 0);
 my $make = $ENV{MAKE} || 'make';
 delete @ENV{ qw(MAKEFLAGS MFLAGS MAKELEVEL), grep { /^PG(?!_CONFIG)/ } keys %ENV };
 STDOUT->autoflush(1);
@@ -69,6 +73,17 @@ sub temporary_place
 	return system(@as_root, qw(runuser -u postgres -- test -x), $place) == 0 ? $place : '/var/tmp';
 }
 
+# Builds the releases that these tests mention, for the server under test or that version of conda-forge's.
+sub build_releases
+{
+	my ($directory, $conda_major, @users) = @_;
+	my @releases = uniq map { /\b(\d+[.]\d+[.]\d+)\b/g } grep { /QUANTADB_RELEASES/ }
+	  map { Schedule::read_file($_->{file}) } grep { $_->{file} } @users;
+	local $ENV{RELEASE_CONDA} = $conda_major // '';
+	run_or_die('test/scripts/release.sh', $directory, @releases) if @releases;
+	return;
+}
+
 sub prepare
 {
 	$work = abs_path(tempdir('quantadb-test-XXXXXX', DIR => temporary_place()));
@@ -87,12 +102,16 @@ sub prepare
 	# sudo passes nothing on by itself.
 	$server_env{$_} = $ENV{$_} for grep { /^(?:QUANTADB_\w+|ASAN_OPTIONS|UBSAN_OPTIONS|PATH)$/ } keys %ENV;
 	$_->{command} = [ 'env', "PG_CONFIG=$pg_config", @{ $_->{command} } ] for grep { $_->{name} eq 'regress_am' } @tests;
-	# Only the releases that these tests mention are built.
-	my @releases = uniq map { /\b(\d+[.]\d+[.]\d+)\b/g } grep { /QUANTADB_RELEASES/ }
-	  map { Schedule::read_file($_->{file}) } grep { $_->{file} } @tests;
-	run_or_die('test/scripts/release.sh', "$work/releases", @releases) if @releases;
+	if ($conda)
+	{
+		$server_env{PG_BINDIR} = output_of('test/scripts/other_postgres.sh', $conda)
+		  or die "PostgreSQL $conda is not available: it needs micromamba and conda-forge\n";
+		$server_env{PATH} = "$server_env{PG_BINDIR}:$ENV{PATH}";
+	}
+	build_releases("$work/releases", $conda, grep { !$_->{on_18} } @tests);
 	$server_env{QUANTADB_NEW_BINDIR} ||= output_of(qw(test/scripts/other_postgres.sh 18))
 	  if any { $_->{on_18} || $_->{file} && Schedule::read_file($_->{file}) =~ /use QuantaUpgrade|QUANTADB_17_BINDIR/ } @tests;
+	build_releases("$work/releases_on_18", 18, grep { $_->{on_18} } @tests) if $server_env{QUANTADB_NEW_BINDIR};
 	$server_env{QUANTADB_17_BINDIR} ||= output_of(qw(test/scripts/other_postgres.sh 17))
 	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_17_BINDIR/ } @tests;
 	if (any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_RULES_LIBRARY/ } @tests)
@@ -132,14 +151,15 @@ sub memory_suffices
 sub command_of
 {
 	my ($test, $slot) = @_;
-	my @timeout = ('timeout', '-k', 30, $tier eq 'long' || $test->{tiers}{long} ? 7200 : max(1200, 5 * $test->{seconds}));
+	my @timeout = ('timeout', '-k', 30, $tier eq 'long' || $test->{tiers}{long} ? $long_timeout : max(1200, 5 * $test->{seconds}));
 	return ('echo', '1..0 # SKIP needs root and namespaces') if $test->{root} && !($isolated && ($test->{server} || $> == 0));
 	return ('echo', '1..0 # SKIP PostgreSQL 18 is not available') if $test->{on_18} && !$server_env{QUANTADB_NEW_BINDIR};
 	# The kernel may share the processors among sessions, and every server process has its own.
 	return ('setsid', @timeout, @{ $test->{command} }) if !$test->{server};
 
 	my %env = (%server_env, HOME => $test->{data}, TMPDIR => $test->{data}, QUANTADB_SLOT => $slot);
-	@env{qw(PG_BINDIR PATH)} = ($env{QUANTADB_NEW_BINDIR}, "$env{QUANTADB_NEW_BINDIR}:$env{PATH}") if $test->{on_18};
+	@env{qw(PG_BINDIR PATH QUANTADB_RELEASES)} = ($env{QUANTADB_NEW_BINDIR}, "$env{QUANTADB_NEW_BINDIR}:$env{PATH}", "$work/releases_on_18")
+	  if $test->{on_18};
 	my @command = (qw(env -C), $work, (map { "$_=$env{$_}" } sort keys %env), @{ $test->{server} });
 	unshift @command, qw(runuser -u postgres --) if !$test->{root} && ($isolated || $> == 0);
 	return (@timeout, @command) if !$isolated;

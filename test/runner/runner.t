@@ -6,7 +6,7 @@ use Pool;
 use Schedule;
 use Test::More;
 
-my @tests = Schedule::all_tests("020 30 quick\nunit 50 quick  # a comment\n033 99 disk\n034 5 long\n080 7 18\n");
+my @tests = Schedule::all_tests("020 30 quick\nunit 50 quick  # a comment\n033 99 disk\n034 5 long\n080 7 18\n081 6 versions\n082 5 long versions\n");
 
 sub selected
 {
@@ -24,6 +24,7 @@ like(selected('long', ''), qr/\b034\b/, 'the schedule can move a test to the lon
 unlike(selected('all', ''), qr/\b034\b/, 'and it is then in no other');
 is(join(' ', selected('rest', '') =~ /\b080\b/g), '080 080', 'a test can also run on PostgreSQL 18');
 is(selected('quick', '080') . ' ' . selected('quick', 'on_18'), '080 080', 'which its number does not select');
+is(selected('versions', ''), 'unit 020 080 081', 'each version of PostgreSQL gets make test, and the tests that depend on the version');
 for my $case (
 	[ sub { selected('quick', '020 nothing_here') }, qr/no test is called "nothing_here"/ ],
 	[ sub { selected('quick', '(') }, qr/not a valid regular expression/ ],

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 #
-# deps.sh cluster|test|long|peers|deb|server|debootstrap
+# deps.sh cluster|applications|test|long|peers|deb|server|debootstrap
 #	Installs the Debian packages that a group of tests needs, in addition to those of the build.
 #
 #	cluster	what every cluster test needs; enough for make test
+#	applications	also Django, SQLAlchemy and Rails
 #	test	also the linters, the model checker, a browser, proxies and drivers
 #	long	also what make check-long needs
 #	peers	the systems that make bench ONLY=peers compares with QuantaDB
@@ -14,7 +15,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-packages=(git curl jq perl procps util-linux mount libipc-run-perl libdbd-pg-perl iproute2 iptables openssl pgbackrest)
+packages=(git curl jq perl procps util-linux util-linux-extra mount libipc-run-perl libdbd-pg-perl iproute2 iptables openssl pgbackrest)
+applications=(python3-django python3-sqlalchemy python3-psycopg2 ruby-activerecord ruby-railties ruby-pg)
 
 # Debian has no server for the S3 protocol.  Without one, t/008 backs up to a directory.
 add_object_store() {
@@ -37,8 +39,7 @@ add_test_tools() {
 	scripts/apt.sh lists
 	packages+=(haproxy prometheus strace chromium chromium-driver pgbouncer spin cppcheck shellcheck libperl-critic-perl
 		pyflakes3 python3-psycopg python3-psycopg-pool default-jre-headless libpostgresql-jdbc-java
-		python3-django python3-sqlalchemy python3-psycopg2 ruby-activerecord ruby-railties ruby-pg
-		fscrypt e2fsprogs libyaml-libyaml-perl zsh groff-base mkdocs mkdocs-material
+		"${applications[@]}" fscrypt e2fsprogs libyaml-libyaml-perl zsh groff-base mkdocs mkdocs-material
 		patroni python3-etcd etcd-server libjansson-dev libyaml-dev gpg gpg-agent apt-utils)
 	# These have the version in their name, or come with the server from 17 on.
 	clang=$(apt-cache depends clang | sed -nE 's/^ *Depends: clang-([0-9]+)$/\1/p')
@@ -49,6 +50,7 @@ add_test_tools() {
 
 case ${1:-} in
 cluster) ;;
+applications) packages+=("${applications[@]}") ;;
 test) add_test_tools ;;
 long)
 	add_test_tools
@@ -64,8 +66,8 @@ peers)
 	packages+=(patroni python3-etcd etcd-server pg-auto-failover-cli "postgresql-$major-auto-failover")
 	;;
 deb) packages+=(build-essential debhelper fakeroot postgresql-server-dev-all) ;;
-server) packages+=(zlib1g-dev tar) ;;
+server) packages+=(zlib1g-dev tar bison flex) ;;
 debootstrap) packages+=(debootstrap) ;;
-*) echo "usage: deps.sh cluster|test|long|peers|deb|server|debootstrap" >&2; exit 2 ;;
+*) echo "usage: deps.sh cluster|applications|test|long|peers|deb|server|debootstrap" >&2; exit 2 ;;
 esac
 exec scripts/deps.sh "${packages[@]}"

@@ -2,7 +2,8 @@
 #
 # in_debian.sh SUITE command...
 #	Runs a command on a copy of this tree in another release of Debian, with that
-#	release's PostgreSQL: in_debian.sh trixie make test.  Needs root.
+#	release's PostgreSQL: in_debian.sh trixie make test.  Needs root.  The suite "experimental"
+#	is Debian testing with the newest PostgreSQL of Debian's experimental packages.
 #
 # The first call installs the release under DEBIAN_ROOTS (build/debian), with the packages needed
 # to build and test.  DEBIAN_LEVEL=cluster installs only those for the cluster tests, about a
@@ -22,6 +23,8 @@ roots=$(realpath -m "${DEBIAN_ROOTS:-build/debian}")
 root=$roots/$suite
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 level=${DEBIAN_LEVEL:-test}
+# For the tests that upgrade from an earlier release.
+history=$(git rev-parse --path-format=absolute --git-common-dir 2>/dev/null) || history=
 
 # These variables describe the host.
 unset PG_CONFIG PG_BINDIR RAFT_CFLAGS RAFT_LIBS MAKEFLAGS MFLAGS MAKELEVEL TMPDIR
@@ -35,27 +38,35 @@ inside() {	# network, command...
 		set -e
 		root=$1
 		network=$2
-		shift 2
+		history=$3
+		shift 3
 		mount --bind "$root" "$root"	# tests with networks need / to be a mount point
 		mount -t proc proc "$root/proc"
 		mount --rbind /dev "$root/dev"
 		mount -t tmpfs tmpfs "$root/run"
+		if [ -n "$history" ]; then
+			mkdir "$root/run/history"
+			mount -o bind,ro "$history" "$root/run/history"
+			export QUANTADB_HISTORY=/run/history
+		fi
 		if [ -n "$network" ]; then
 			ip link set lo up
 		else	# packages apply their sysctl files, and the kernel is that of the host
 			mount -o bind,ro "$root/proc/sys" "$root/proc/sys"
 		fi
-		exec chroot "$root" "$@"' in_debian "$root" "$network" "$@"
+		exec chroot "$root" "$@"' in_debian "$root" "$network" "$history" "$@"
 }
 
 install_release() {
-	local script=/usr/share/debootstrap/scripts/$suite new=$root.part conf
+	local base=${suite/experimental/testing} new=$root.part conf
+	local script=/usr/share/debootstrap/scripts/$base
 	command -v debootstrap >/dev/null || test/scripts/deps.sh debootstrap
 	# An older debootstrap does not know the names of newer releases.
 	[ -e "$script" ] || script=/usr/share/debootstrap/scripts/sid
 	rm -rf "$new"
-	unshare --mount --propagation private debootstrap --variant=minbase "$suite" "$new" "$mirror" "$script"
-	echo "deb $mirror $suite main" >"$new/etc/apt/sources.list"
+	unshare --mount --propagation private debootstrap --variant=minbase "$base" "$new" "$mirror" "$script"
+	echo "deb $mirror $base main" >"$new/etc/apt/sources.list"
+	[ "$suite" = "$base" ] || echo "deb $mirror $suite main" >>"$new/etc/apt/sources.list"
 	for conf in /etc/apt/apt.conf.d/*proxy*; do
 		[ -e "$conf" ] && cp "$conf" "$new/etc/apt/apt.conf.d/"
 	done
@@ -69,6 +80,16 @@ install_release() {
 	mv "$new" "$root"
 }
 
+# scripts/deps.sh then finds the server, and installs no other.
+install_experimental_server() {
+	# shellcheck disable=SC2016 # expanded inside
+	inside "" env DEBIAN_FRONTEND=noninteractive sh -ec '
+		apt-get -q update
+		major=$(apt-cache pkgnames postgresql-server-dev- | sed -n "s/.*-\([0-9]*\)$/\1/p" | sort -n | tail -n 1)
+		apt-get -qy install --no-install-recommends libpq5/experimental libpq-dev/experimental \
+			"postgresql-$major" "postgresql-client-$major" "postgresql-server-dev-$major"'
+}
+
 # Files that were deleted from the tree are deleted from the copy.  Build products are kept.
 copy_tree() {
 	mkdir -p "$root/src"
@@ -80,10 +101,11 @@ copy_tree() {
 
 mkdir -p "$roots"
 exec 9>"$roots/$suite.lock"
-flock -n 9 || { echo "in_debian: another command is running in $root" >&2; exit 1; }
+flock -n 9 || { echo "in_debian: waiting for another command that is running in $root" >&2; flock 9; }
 [ -d "$root" ] || install_release
 copy_tree
 [ -e "$root/.quantadb-$level" ] || {
+	[ "$suite" != experimental ] || install_experimental_server
 	inside "" bash -c "cd /src && test/scripts/deps.sh $level"
 	touch "$root/.quantadb-$level"
 }

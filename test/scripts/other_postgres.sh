@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 #
-# other_postgres.sh MAJOR
-#	Provides that version of PostgreSQL with the extension of this checkout, for the tests of
-#	major upgrades, and prints the directory of its programs.  Prints nothing if the server is
-#	not available; the tests are then skipped.
+# other_postgres.sh MAJOR [COMMIT]
+#	Provides that version of PostgreSQL with the extension of this checkout or of that commit,
+#	and prints the directory of its programs.  Prints nothing if the server is not available;
+#	the tests are then skipped.
 #
 # The server is conda-forge's, because a Debian release has only one version.  It is installed
 # outside the checkout, which the servers' user may be unable to read, and kept for the next run.
@@ -12,10 +12,12 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 major=$1
-prefix=${QUANTADB_SERVERS:-/var/tmp/quantadb-servers-$(id -u)}/pg$major
+commit=${2:-}
+name=pg$major${commit:+-$commit}
+prefix=${QUANTADB_SERVERS:-/var/tmp/quantadb-servers-$(id -u)}/$name
 # Optimization would only lengthen the build for a test.
-tree=build/pg$major options='-O0 -g0'
-[ -z "${RELEASE_OPTIMIZED:-}" ] || tree=build/optimized-pg$major options=${COPT:-}
+tree=build/$name options='-O0 -g0'
+[ -z "${RELEASE_OPTIMIZED:-}" ] || tree=build/optimized-$name options=${COPT:-}
 umask 022
 
 if [ ! -x "$prefix/bin/pg_config" ]; then
@@ -27,10 +29,15 @@ header=$("$prefix/bin/pg_config" --includedir-server)/pg_config.h
 ! grep -q 'define HAVE_XLOCALE_H' "$header" || sed -i '/define HAVE_XLOCALE_H/d' "$header"
 sed -i 's/ -Wmissing-variable-declarations//' "$(dirname "$("$prefix/bin/pg_config" --pgxs)")/../Makefile.global"
 mkdir -p "$tree/build" "$tree/test"
-find "$tree" \( -name '*.c' -o -name '*.sql' ! -path "$tree/build/*" \) -printf '%P\n' | while read -r file; do [ -e "$file" ] || rm "$tree/$file"; done
-git ls-files -co --exclude-standard Makefile quantadb.control docs/runbook.md scripts sql src 2>/dev/null |
-	{ grep . || find Makefile quantadb.control docs/runbook.md scripts sql src -type f ! -name '*.[od]'; } |
-	sort | xargs cp -pu --parents -t "$tree"
+if [ -n "$commit" ]; then
+	git archive "$commit" | tar -x -C "$tree"
+	options+=' -w'
+else
+	find "$tree" \( -name '*.c' -o -name '*.sql' ! -path "$tree/build/*" \) -printf '%P\n' | while read -r file; do [ -e "$file" ] || rm "$tree/$file"; done
+	git ls-files -co --exclude-standard Makefile quantadb.control docs/runbook.md scripts sql src 2>/dev/null |
+		{ grep . || find Makefile quantadb.control docs/runbook.md scripts sql src -type f ! -name '*.[od]'; } |
+		sort | xargs cp -pu --parents -t "$tree"
+fi
 cp -pu build/deps.mk "$tree/build/"
 [ ! -d build/deps ] || ln -sfn "$PWD/build/deps" "$tree/build/deps"
 

@@ -5,7 +5,8 @@
 #	copy of PostgreSQL.  The upgrade tests start members with DIRECTORY/VERSION/bin/postgres.
 #
 # With RELEASE_OPTIMIZED=1, for benchmarks, they are compiled like this checkout, and a VERSION
-# may also name a commit.
+# may also name a commit.  With RELEASE_CONDA=MAJOR they are built for that version of conda-forge's
+# server.  QUANTADB_HISTORY names the repository if this tree is not in one.
 #
 # A version is left out if it is not an earlier release, if it does not support this version of
 # PostgreSQL, or if the history is not available.  Its test then reports that it was skipped.
@@ -15,12 +16,19 @@ cd "$(dirname "$0")/../.."
 directory=$1
 shift
 pg_config=$(scripts/pg_config.sh)
-major=$("$pg_config" --version | sed -E 's/^[^0-9]*([0-9]+).*/\1/')
+major=${RELEASE_CONDA:-$("$pg_config" --version | sed -E 's/^[^0-9]*([0-9]+).*/\1/')}
+[ -z "${QUANTADB_HISTORY:-}" ] || export GIT_DIR=$QUANTADB_HISTORY
 
 provide() {	# version, commit
 	local tree=build/release-$1-pg$major options='-O0 -g0' staged
 	if ! git cat-file -e "$2^{commit}" 2>/dev/null; then
 		echo "release: release $1 is not available: it needs a git clone with the full history" >&2
+		return
+	fi
+	if [ -n "${RELEASE_CONDA:-}" ]; then
+		staged=$(test/scripts/other_postgres.sh "$major" "$2")
+		mkdir -p "$directory/$1"
+		[ -z "$staged" ] || ln -s "$staged" "$directory/$1/bin"
 		return
 	fi
 	if [ -n "${RELEASE_OPTIMIZED:-}" ]; then
@@ -42,8 +50,9 @@ provide() {	# version, commit
 for version in "$@"; do
 	case $version in
 	0.1.0) [ "$major" != 15 ] || provide "$version" d0f6c30 ;;
-	0.2.0) provide "$version" 429538c ;;
-	0.3.0) provide "$version" 9f8592a ;;
+	# These do not compile with the release candidate of 19.
+	0.2.0) [ "$major" -ge 19 ] || provide "$version" 429538c ;;
+	0.3.0) [ "$major" -ge 19 ] || provide "$version" 9f8592a ;;
 	*) [ -z "${RELEASE_OPTIMIZED:-}" ] || provide "$version" "$version" ;;
 	esac
 done

@@ -6,7 +6,7 @@ use QuantaCluster;
 use QuantaWarm qw(relation_file evict warmed_pages set_interval);
 use Test::More;
 
-plan skip_all => 'fincore is not installed' unless -x '/usr/bin/fincore';
+plan skip_all => 'needs fincore' unless -x '/usr/bin/fincore';
 
 my $c = QuantaCluster->new_cluster(n => 3, conf => "shared_buffers = 8MB\nautovacuum = off\nquantadb.warm_interval = 0",
 	conf_of => sub { $_[0] == 3 ? "quantadb.priority = 0\n" : '' });
