@@ -202,6 +202,16 @@ sub unexplained_errors
 	return map { "client $_->{client}: $_->{result}" } grep { $_->{status} ne 'ok' && $_->{result} =~ /^(?:XX|28|26|42|23)\w+ / } @operations;
 }
 
+# The comparison with the peer stores its progress, so the members' tables would keep changing.
+sub stop_comparing
+{
+	my ($shop) = @_;
+	$shop->on_primary(q{SELECT quantadb_alter_system('quantadb.compare_rate', '0')});
+	my $now = $shop->on_primary('SELECT now()');
+	my $earlier_workers = "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'quantadb peer worker' AND backend_start < '$now'";
+	return $shop->wait_for(sub { $shop->on_primary($earlier_workers) == 0 }, 60, 'the comparison ends');
+}
+
 sub check
 {
 	my ($self) = @_;
@@ -223,6 +233,7 @@ sub check
 	is($shop->sql($p, 'SELECT n FROM totals'), $shop->sql($p, 'SELECT count(*) FROM events'), 'the shared counter has every increment once');
 	is($peer->sql(1, digest(qw(events totals))), $shop->sql($p, digest(qw(events totals))), 'the peer has the same rows');
 	is($subscriber->sql(1, digest('events', @published)), $shop->sql($p, digest('events', @published)), 'and so has the subscriber');
+	stop_comparing($shop);
 	return ChaosVerdict::equal_nodes($shop, $p);
 }
 
