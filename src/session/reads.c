@@ -251,9 +251,16 @@ qdb_check_postmaster(void)
 void
 qdb_check_read_outside(const PlannedStmt *plan)
 {
-	if ((qdb_read_consistency != QDB_READ_STRICT && !wants_session_lsn()) || !RecoveryInProgress() ||
+	bool		needs_position = qdb_read_consistency == QDB_READ_STRICT || wants_session_lsn();
+
+	if ((!needs_position && qdb_max_lag_bytes < 0 && qdb_max_lag_us < 0) || !RecoveryInProgress() ||
 		(plan != NULL && !reads_user_data(plan)))
 		return;
+	if (!needs_position)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot limit the lag of a read: this standby is not a member of a cluster"),
+				 errhint("Read from a member, or reset quantadb.max_replica_lag and quantadb.max_read_lag.")));
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("cannot perform a %s read: this standby is not a member of a cluster",
