@@ -160,11 +160,9 @@ hears('the certificate of a member is taken', qr/Verify return code: 0/,
 $c->sql(1, q{SELECT quantadb_remove('n4')});
 $c->wait_for(sub { $c->sql(1, q{SELECT count(*) FROM quantadb_replication WHERE node = 'n4' AND state = 'streaming'}) eq '0' },
 	30, 'the stream to a removed member ends');
-my $offset = length QuantaCluster::slurp($c->node(1)->{log});
-probe($until_closed, 1, 'replication', '-cert', $keep, '-key', $keep);
-$c->wait_for(sub { substr(QuantaCluster::slurp($c->node(1)->{log}), $offset) =~ /Refused a connection: the node was removed/ },
-	20, 'a removed certificate is refused');
-pass('a removed member is refused although its certificate has not expired');
+probe($until_closed, 1, 'replication', '-cert', $keep, '-key', $keep) for 1 .. 3;
+$c->becomes(sub { scalar(() = $c->log_of(1) =~ /Refused a connection: the node was removed/g) }, 1,
+	'a removed member is refused although its certificate has not expired, and that is logged once');
 
 # ---- rotation ----
 my $old_key = "$dir/old.pem";
@@ -173,9 +171,8 @@ $c->sql(1, 'SELECT quantadb_rotate_certificates()');
 $c->wait_for(sub { (() = $c->sql(1, q{SELECT reason FROM quantadb_journal WHERE event = 'certificate'}) =~ /no longer accepted/g) == 3 },
 	60, 'three nodes have new keys');
 isnt(QuantaCluster::slurp($old_key), QuantaCluster::slurp($c->node(2)->{data} . '/quantadb/keys/node.pem'), 'there is a new key');
-$offset = length QuantaCluster::slurp($c->node(1)->{log});
 probe($until_closed, 1, 'replication', '-cert', $old_key, '-key', $old_key);
-$c->wait_for(sub { substr(QuantaCluster::slurp($c->node(1)->{log}), $offset) =~ /key does not match the key registered for that member/ }, 20, 'an old key is refused');
+$c->wait_for(sub { $c->log_of(1) =~ /Refused a connection: the peer's key does not match the key registered for that member/ }, 20, 'an old key is refused');
 pass('the old key is worth nothing');
 $c->kill_all(2);
 $c->start(2);
