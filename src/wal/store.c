@@ -107,7 +107,7 @@ qdb_followed_flush(void)
 	XLogRecPtr	replayed;
 
 	received = GetWalRcvFlushRecPtr(NULL, &receiving);
-	/* After it: replay never passes what is flushed. */
+	/* After it: replay passes what is flushed only by the padding of a switched segment (switched.c). */
 	replayed = GetXLogReplayRecPtr(&replaying);
 	return receiving == replaying && received > replayed ? received : replayed;
 }

@@ -5,8 +5,9 @@
  *
  * The primary fills a segment with zeros after a switch record.  A standby that has the record
  * goes on with the next segment, even if its stream ended before all zeros had arrived.  Its
- * file then ends with the contents of a recycled one.  If that standby becomes the primary and
- * archives the segment again, the archive would refuse it for being different.
+ * file then ends with the contents of a recycled one.  It can also pass those contents on to a
+ * cascading standby before the zeros arrive.  If such a standby becomes the primary and archives
+ * the segment again, the archive would refuse it for being different.
  *
  * Process: archiver.
  *

@@ -67,7 +67,8 @@ sub equal_nodes
 		is($c->fingerprint($i), $c->fingerprint($p), '... all that there are');
 		is(different_wal($c, $p, $i), '', "n$i has the WAL of n$p");
 	}
-	is(different_wal($c, $p, $_), '', "the witness n$_ has the WAL of n$p") for grep { $c->is_witness($_) } $c->all;
+	is(different_wal($c, $p, $_), '', "the witness n$_ has the WAL of n$p")
+	  for split(/\n/, $c->sql($p, q{SELECT substr(name, 2) FROM quantadb_nodes WHERE role = 'witness' ORDER BY 1}));
 
 	# A replica takes the transactions of a dead primary for running until it hears that no older one runs.
 	# From 16 on verify_heapam would miss the roots of their updates.
@@ -86,6 +87,16 @@ sub equal_nodes
 	return;
 }
 
+# After a switch record the primary has zeros, and a standby may have anything (src/wal/switched.c).
+sub same_records
+{
+	my ($original, $copy) = @_;
+	return 1 if $original eq $copy;
+	my ($padding) = reverse($original) =~ /^(\0*)/;
+	my $used = length($original) - length($padding);
+	return length($copy) == length($original) && substr($copy, 0, $used) eq substr($original, 0, $used);
+}
+
 # Names of complete segments that both nodes have with other bytes; '' when none.
 sub different_wal
 {
@@ -98,7 +109,7 @@ sub different_wal
 		my $other = $c->wal_folder($i) . "/$segment";
 		# Later ones are recycled files of no meaning; of earlier timelines the last is partial.
 		next if substr($segment, 0, 8) ne substr($current, 0, 8) || $segment ge $current || !-e $other;
-		push @different, $segment if QuantaCluster::slurp($path) ne QuantaCluster::slurp($other);
+		push @different, $segment if !same_records(QuantaCluster::slurp($path), QuantaCluster::slurp($other));
 	}
 	return join(' ', @different);
 }
