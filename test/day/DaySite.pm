@@ -113,6 +113,7 @@ sub enable_pool
 	my $shop = $self->shop;
 	my $pool = "quantadb.router_pool_size = 8\nquantadb.router_release_after = 3s\n";
 	my $conf_of = $shop->{conf_of};
+	$shop->sql(ROUTER, 'ALTER EXTENSION quantadb UPDATE');
 	$shop->{conf_of} = sub { $_[0] == ROUTER ? $pool : $conf_of->(@_) };
 	QuantaCluster::append_file($shop->node(ROUTER)->{data} . '/node.conf', $pool);
 	return $shop->pg_ctl(ROUTER, 'reload') || die 'could not reload the router member';

@@ -113,7 +113,10 @@ sub live_through_the_night
 {
 	$load->await_clients;
 	report('night');
+	my $reattached = sub { $site->shop->sql(DaySite::ROUTER, 'SELECT reattached FROM quantadb_router') };
+	my $before = $reattached->();
 	$usage->check_growth(map { sleep $night / 30; $usage->sample } 1 .. 30);
+	cmp_ok($reattached->(), '>', $before, 'the pool releases idle sessions and attaches them again');
 	act($_) for qw(restore_backup take_backup);
 	return;
 }
@@ -122,6 +125,7 @@ ok(eval { live_through_the_day(); live_through_the_night(); 1 }, 'the site recov
 note("$count{faults} faults, $count{actions} actions, $count{interrupted} of them with a further fault");
 $load->stop;
 $site->shop->becomes(sub { $operator->health }, 'healthy', 'the cluster is healthy');
+ok(scalar(grep { $site->shop->log_of($_) =~ /backup was verified in/ } $site->shop->data_nodes), 'a scheduled verification has succeeded');
 $load->check;
 $usage->check;
 done_testing();

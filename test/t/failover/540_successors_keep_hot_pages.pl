@@ -59,10 +59,13 @@ $c->becomes(sub { cached(2, 'readable') }, 100, 'an unreadable file does not end
 chmod(0600, relation_file($c, 2, 'unreadable')) or die "chmod: $!";
 
 set_interval($c, 0, 2);
-$c->becomes(sub { warmers(2) }, 0, 'a reload stops warming');
 $c->sql(2, 'ALTER SYSTEM SET lock_timeout = 60000; SELECT pg_reload_conf()');
 $c->becomes(sub { $c->sql(1, q{SELECT string_agg(DISTINCT setting, ' ') FROM quantadb_differences}) }, 'lock_timeout',
 	'members may differ in the interval');
+$c->wait_for(sub { warmers(2) == 0 }, 30, 'the last pass ends');
+$before = warmed_pages($c, 2);
+sleep 1;
+is(warmed_pages($c, 2), $before, 'a reload stops warming');
 set_interval($c, '100ms', 2);
 
 $c->promote(2);
