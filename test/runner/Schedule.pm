@@ -19,6 +19,7 @@ use strict;
 use warnings;
 
 my $default_seconds = 10;
+my %earlier_names = (trixie => 'version_17', forky => 'version_18');
 
 sub read_file
 {
@@ -110,6 +111,7 @@ sub all_tests
 sub named
 {
 	my ($word, @tests) = @_;
+	$word = $earlier_names{$word} // $word;
 	my @found = grep { $_->{name} eq $word || ($_->{subject} // '') eq $word } @tests;
 	return @found if @found;
 	my $pattern = eval { qr/$word/ } or die "\"$word\" is not a valid regular expression\n";

@@ -3,7 +3,7 @@
 # test_versions.sh [MAJOR...]
 #	Runs make test and the tests that depend on the server's version (see test/schedule) on each
 #	supported version of PostgreSQL, and prints one line for each version at the end.  Needs root,
-#	a Debian mirror (DEBIAN_MIRROR), and micromamba for 16.
+#	a Debian mirror (DEBIAN_MIRROR), and micromamba for 16, which is skipped without it.
 #
 # A version that Debian has runs in a root file system of that release (in_debian.sh).  ONLY="020 regress"
 # chooses other tests.  Without ONLY, 17 also gets test 311, which cannot run on conda-forge's server,
@@ -43,6 +43,10 @@ mkdir -p build
 failed=0
 summary=()
 for major in "$@"; do
+	if [ "${source[$major]}" = conda-forge ] && ! command -v micromamba >/dev/null; then
+		summary+=("ok - PostgreSQL $major # SKIP micromamba is not installed")
+		continue
+	fi
 	log=build/version-$major.log result=ok
 	run_tests "$major" 2>&1 | tee "$log" || result='not ok'
 	server=$(sed -n 's/^Running [0-9]* tests* on PostgreSQL \([^ ]*\).*/\1/p' "$log")
