@@ -389,7 +389,8 @@ attempt(QdbClone *clone, char *why)
 		load_state(&clone->state);
 		clone->needed = false;
 		qdb_clone_progress(clone, clone->state.bytes_done);
-		ok = check_fit(clone) && begin_or_resume(clone) && qdb_clone_files(clone) && fetch_rest(clone) && await_others(clone);
+		ok = check_fit(clone) && begin_or_resume(clone) && qdb_clone_check_renames(clone) &&
+			qdb_clone_files(clone) && fetch_rest(clone) && await_others(clone);
 	}
 	if (!ok)
 		qdb_clone_blame(clone, why);

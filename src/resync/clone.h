@@ -131,6 +131,9 @@ extern bool qdb_clone_wal(QdbClone *clone);
 /* Also stages the WAL from this position up to what qdb_clone_wal has fetched. */
 extern bool qdb_clone_older_wal(QdbClone *clone, XLogRecPtr from);
 extern bool qdb_clone_control(QdbClone *clone);
+
+/* Refuses the clone if its plan could not be applied.  The server would not start after that. */
+extern bool qdb_clone_check_renames(QdbClone *clone);
 extern QdbStage *qdb_clone_plan(QdbClone *clone);
 
 /*

@@ -36,6 +36,7 @@
 #include "storage/fd.h"
 
 #define CATCH_UP_ROUNDS		5
+#define RENAME_PROBE		QDB_STAGE_DIR "/probe"
 #define STAGED_WAL			QDB_CLONE_DIR "/pg_wal"
 
 /* ---- WAL ---- */
@@ -432,6 +433,30 @@ sync_tablespaces(void)
 	FreeDir(dir);
 }
 
+static bool
+is_swapped(const char *folder)
+{
+	return strcmp(folder, "global") != 0;
+}
+
+/*
+ * This moves nothing.  A rename cannot replace a directory that is not empty, and the kernel checks
+ * that last: after mount points, permissions and the layers of an overlay.  EISDIR means a symbolic link.
+ */
+bool
+qdb_clone_check_renames(QdbClone *clone)
+{
+	qdb_stage_mkdir(RENAME_PROBE "/entry");
+	for (const char *const *folder = qdb_served_folders; *folder != NULL; folder++)
+	{
+		if (is_swapped(*folder) && rename(*folder, RENAME_PROBE) != 0 &&
+			errno != ENOTEMPTY && errno != EEXIST && errno != EISDIR && errno != ENOENT)
+			return qdb_clone_refuse(clone, "It must not be a mount point, or come from a lower layer of an overlay file system.",
+									"cannot move directory \"%s\": %s", *folder, strerror(errno));
+	}
+	return true;
+}
+
 static void
 swap_folder(QdbStage *stage, const char *folder)
 {
@@ -466,7 +491,7 @@ qdb_clone_plan(QdbClone *clone)
 	qdb_stage_add_remove(stage, "tablespace_map");
 	for (int i = 0; qdb_served_folders[i] != NULL; i++)
 	{
-		if (strcmp(qdb_served_folders[i], "global") != 0)
+		if (is_swapped(qdb_served_folders[i]))
 			swap_folder(stage, qdb_served_folders[i]);
 	}
 	for (int i = 0; qdb_empty_folders[i] != NULL; i++)
