@@ -23,6 +23,7 @@
 #include "storage/pmsignal.h"
 
 #include "base/worker.h"
+#include "server/signals.h"
 
 /* This has a mapping of its own, because a signal can arrive while the postmaster has no shared memory. */
 static volatile sig_atomic_t *recovery_began = NULL;
@@ -36,15 +37,6 @@ static struct sigaction next_smart;
 static struct sigaction next_immediate;
 
 static void
-call_handler(const struct sigaction *action, int signo, siginfo_t *info)
-{
-	if ((action->sa_flags & SA_SIGINFO) != 0)
-		action->sa_sigaction(signo, info, NULL);
-	else
-		action->sa_handler(signo);
-}
-
-static void
 on_shutdown_signal(int signo, siginfo_t *info, void *context)
 {
 	if (getpid() == PostmasterPid)
@@ -53,21 +45,9 @@ on_shutdown_signal(int signo, siginfo_t *info, void *context)
 		requested = true;
 		/* The postmaster may not have read the startup process's signal yet. */
 		if (restarting && (!*recovery_began || CheckPostmasterSignal(PMSIGNAL_RECOVERY_STARTED)))
-			call_handler(&next_immediate, SIGQUIT, info);
+			qdb_pass_signal(&next_immediate, SIGQUIT, info, context);
 	}
-	call_handler(signo == SIGINT ? &next_fast : &next_smart, signo, info);
-}
-
-static void
-wrap_handler(int signo, struct sigaction *next)
-{
-	struct sigaction action;
-
-	(void) sigaction(signo, NULL, next);
-	action = *next;
-	action.sa_flags |= SA_SIGINFO;
-	action.sa_sigaction = on_shutdown_signal;
-	(void) sigaction(signo, &action, NULL);
+	qdb_pass_signal(signo == SIGINT ? &next_fast : &next_smart, signo, info, context);
 }
 
 static void
@@ -77,8 +57,8 @@ install_handlers(void)
 	if (recovery_began == MAP_FAILED)
 		ereport(FATAL, (errmsg("[cluster] could not map anonymous shared memory: %m")));
 	(void) sigaction(SIGQUIT, NULL, &next_immediate);
-	wrap_handler(SIGINT, &next_fast);
-	wrap_handler(SIGTERM, &next_smart);
+	qdb_wrap_signal(SIGINT, on_shutdown_signal, &next_fast);
+	qdb_wrap_signal(SIGTERM, on_shutdown_signal, &next_smart);
 }
 
 void
@@ -95,7 +75,7 @@ qdb_prepare_early_shutdown(bool member)
 	restarting = member;
 	/* Since PostgreSQL 16, a request can be waiting for the postmaster's main loop. */
 	if (restarting && requested)
-		call_handler(&next_immediate, SIGQUIT, &request);
+		qdb_pass_signal(&next_immediate, SIGQUIT, &request, NULL);
 }
 
 void

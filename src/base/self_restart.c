@@ -28,6 +28,7 @@
 
 #include "base/datadir/file.h"
 #include "base/self_restart.h"
+#include "server/signals.h"
 
 #define RESTART_VALUE	0x51444252
 
@@ -61,10 +62,7 @@ on_shutdown_signal(int signo, siginfo_t *info, void *context)
 		if (notify_socket != NULL)
 			*notify_socket = told_to_stop ? notify_socket_start : '\0';
 	}
-	if ((next->sa_flags & SA_SIGINFO) != 0)
-		next->sa_sigaction(signo, info, context);
-	else
-		next->sa_handler(signo);
+	qdb_pass_signal(next, signo, info, context);
 }
 
 /* Reads zero-terminated strings.  The kernel has them as they were at the start. */
@@ -184,15 +182,7 @@ qdb_prepare_self_restart(void)
 	if (notify_socket != NULL)
 		notify_socket_start = *notify_socket;
 	for (int i = 0; i < lengthof(shutdown_signals); i++)
-	{
-		struct sigaction action;
-
-		(void) sigaction(shutdown_signals[i], NULL, &server_actions[i]);
-		action = server_actions[i];
-		action.sa_flags |= SA_SIGINFO;
-		action.sa_sigaction = on_shutdown_signal;
-		(void) sigaction(shutdown_signals[i], &action, NULL);
-	}
+		qdb_wrap_signal(shutdown_signals[i], on_shutdown_signal, &server_actions[i]);
 }
 
 bool

@@ -22,6 +22,7 @@
 #include "storage/latch.h"
 
 #include "server/receiver.h"
+#include "server/signals.h"
 #include "wal/receiver.h"
 
 #define STAY_SECONDS	8		/* a witness's host waits 10 s for it */
@@ -45,10 +46,8 @@ terminate(int signal_number, siginfo_t * info, void *context)
 		postponed = true;
 		SetLatch(MyLatch);
 	}
-	else if (next_terminate.sa_flags & SA_SIGINFO)
-		next_terminate.sa_sigaction(signal_number, info, context);
 	else
-		next_terminate.sa_handler(signal_number);
+		qdb_pass_signal(&next_terminate, signal_number, info, context);
 	errno = saved_errno;
 }
 

@@ -21,7 +21,8 @@ my $HEADING = '### Owners of hooks';
 
 # A background worker that installs one of the server's standard handlers replaces nothing.
 my %CALLS = (
-	(map { ("$_()" => qr/\b$_\(/) } qw(sigaction signal atexit pthread_atfork RegisterXactCallback)),
+	'sigaction()' => qr/\b(?:sigaction|qdb_wrap_signal)\(/,
+	(map { ("$_()" => qr/\b$_\(/) } qw(signal atexit pthread_atfork RegisterXactCallback)),
 	'pqsignal()' => qr/\bpqsignal\(\w+, (?!die\)|SignalHandlerFor)/,
 	'qdb_check_hook()' => qr/\bqdb_check_hook\([^;=]*\)\s*=(?!=)/);
 

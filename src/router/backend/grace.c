@@ -15,6 +15,7 @@
 #include <time.h>
 
 #include "base/router_shmem.h"
+#include "server/signals.h"
 
 #define REPEAT_NS	(10 * 1000 * 1000)
 #define MARGIN_US	INT64CONST(500000)	/* the coordinator's deadline should
@@ -43,12 +44,8 @@ terminate(int signal_number, siginfo_t * info, void *context)
 	bool		postponed = postpone();
 
 	errno = saved_errno;
-	if (postponed)
-		return;
-	if (next_terminate.sa_flags & SA_SIGINFO)
-		next_terminate.sa_sigaction(signal_number, info, context);
-	else
-		next_terminate.sa_handler(signal_number);
+	if (!postponed)
+		qdb_pass_signal(&next_terminate, signal_number, info, context);
 }
 
 void

@@ -21,6 +21,7 @@
 #include "replication/walsender.h"
 #include "server/executor.h"
 #include "server/hooks.h"
+#include "server/signals.h"
 #include "storage/ipc.h"
 #include "tcop/pquery.h"
 #include "utils/builtins.h"
@@ -335,10 +336,7 @@ static void
 quit(int signal_number, siginfo_t * info, void *context)
 {
 	client_min_messages = IsInParallelMode() ? ERROR : WARNING;
-	if (next_quit.sa_flags & SA_SIGINFO)
-		next_quit.sa_sigaction(signal_number, info, context);
-	else
-		next_quit.sa_handler(signal_number);
+	qdb_pass_signal(&next_quit, signal_number, info, context);
 }
 
 static void
