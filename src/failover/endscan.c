@@ -16,6 +16,9 @@
  * A timeline of a grant counts only from its epoch record on.  Bytes of a
  * timeline without one belong to nobody: there the end is the fork.
  *
+ * An end that is too early lets a node without the last commits win an election.
+ * A failure to read therefore never counts as the end of WAL, or as a missing epoch record.
+ *
  * Process: coordinator, in recovery, with the receiver parked.
  *
  *-------------------------------------------------------------------------
@@ -48,6 +51,9 @@ typedef struct ScanSource
 	XLogSegNo	open_segno;
 } ScanSource;
 
+/* The errno of a read that failed during the current call of find_end(), or 0. */
+static int	read_failure;
+
 /*
  * Opens a segment of the timeline.  A timeline's files begin with the segment of
  * its fork, so an older one is looked for in its ancestors.
@@ -70,6 +76,8 @@ open_segment(ScanSource *source, XLogSegNo segno)
 		source->fd = open(path, O_RDONLY | PG_BINARY | O_CLOEXEC);
 		if (source->fd >= 0)
 			break;
+		if (errno != ENOENT)
+			read_failure = errno;
 		grant = qdb_grant_of_timeline(source->state, timeline);
 		if (grant == NULL || grant->parent_timeline == 0 || grant->parent_timeline >= timeline ||
 			segno >= grant->fork / wal_segment_size)
@@ -85,10 +93,14 @@ static int
 read_page(XLogReaderState *reader, XLogRecPtr page, int wanted, XLogRecPtr target, char *buffer)
 {
 	ScanSource *source = reader->private_data;
+	ssize_t		length;
 
 	if (!open_segment(source, page / wal_segment_size))
 		return -1;
-	if (pg_pread(source->fd, buffer, XLOG_BLCKSZ, page % wal_segment_size) != XLOG_BLCKSZ)
+	length = pg_pread(source->fd, buffer, XLOG_BLCKSZ, page % wal_segment_size);
+	if (length < 0)
+		read_failure = errno;
+	if (length != XLOG_BLCKSZ)
 		return -1;
 	reader->seg.ws_tli = source->open_timeline;
 	return XLOG_BLCKSZ;
@@ -179,7 +191,8 @@ scan_forward(const QdbState *state, TimeLineID timeline, XLogRecPtr start,
 	XLogBeginRead(reader, qdb_record_start(start));
 	while ((record = XLogReadRecord(reader, &message)) != NULL)
 	{
-		if (end == start && !is_predecessor(state, timeline, record->xl_prev, start))
+		/* An epoch record is never stale, and the segment before its timeline may have been removed. */
+		if (end == start && !wanted && !is_predecessor(state, timeline, record->xl_prev, start))
 			break;
 		end = reader->EndRecPtr;
 		if (wanted && is_epoch_record(reader, wanted))
@@ -248,15 +261,25 @@ leave_ungranted(QdbEndOfWal *end)
 	return known;
 }
 
-/* The timeline is that of this node's own promotion, which ended before its epoch record. */
+/*
+ * Does the WAL from the grant's fork up to end count for its epoch?  All of it was valid when it
+ * was replayed or scanned, but it may have been removed or damaged since.
+ */
 static bool
-is_own_start(const QdbGrant *grant)
+counts_for_grant(const QdbState *state, const QdbGrant *grant, XLogRecPtr end)
 {
 	const QdbIdentity *identity = &qdb_shared->identity;
 	QdbBoot		self = {identity->member, identity->incarnation, identity->boot};
 	char		why[QDB_REASON_SIZE];
+	bool		found;
+	XLogRecPtr	reached = scan_forward(state, grant->timeline, grant->fork, grant, &found);
 
-	return qdb_start_counts(grant, &self) && qdb_history_fits(grant, why);
+	/* WAL is removed only behind a restartpoint, so the epoch record has then been replayed. */
+	if (found || !has_fork_segment(grant->timeline, grant->fork))
+		return true;
+
+	/* This node's own promotion can have ended before it wrote the record. */
+	return (reached < end || qdb_start_counts(grant, &self)) && qdb_history_fits(grant, why);
 }
 
 /*
@@ -269,7 +292,6 @@ find_epoch(const QdbState *state, QdbEndOfWal *end)
 	for (;;)
 	{
 		const QdbGrant *grant = qdb_grant_of_timeline(state, end->timeline);
-		bool		found;
 
 		end->epoch = 0;
 		if (grant == NULL)
@@ -289,14 +311,7 @@ find_epoch(const QdbState *state, QdbEndOfWal *end)
 		}
 		if (end->end > grant->fork)
 		{
-			/*
-			 * Without the segment of the fork: WAL is removed behind a
-			 * restartpoint only, so the epoch record has been replayed.
-			 */
-			found = !has_fork_segment(grant->timeline, grant->fork);
-			if (!found)
-				(void) scan_forward(state, grant->timeline, grant->fork, grant, &found);
-			if (found || is_own_start(grant))
+			if (counts_for_grant(state, grant, end->end))
 			{
 				end->epoch = grant->epoch;
 				return true;
@@ -365,6 +380,7 @@ is_consistent(XLogRecPtr replayed)
 static bool
 find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 {
+	XLogSegNo	removed = XLogGetLastRemovedSegno();
 	TimeLineID	timeline;
 	XLogRecPtr	replayed = GetXLogReplayRecPtr(&timeline);
 	XLogRecPtr	from = replayed;
@@ -375,6 +391,7 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 		snprintf(why, QDB_REASON_SIZE, "recovery has not reached a consistent state yet");
 		return false;
 	}
+	read_failure = 0;
 	end->timeline = timeline;
 	for (;;)
 	{
@@ -388,6 +405,11 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 
 	/* Replay goes on meanwhile; it never passes what is on disk. */
 	end->replayed = GetXLogReplayRecPtr(&end->replayed_timeline);
+	if (end->replayed != replayed && XLogGetLastRemovedSegno() != removed)
+	{
+		snprintf(why, QDB_REASON_SIZE, "a restartpoint removed WAL while it was being scanned");
+		return false;
+	}
 	if (end->replayed_timeline == end->timeline && end->replayed > end->end)
 		end->end = end->replayed;
 	end->last = end->end;
@@ -402,7 +424,9 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 		snprintf(why, QDB_REASON_SIZE, "the history of timeline %u is not available", end->timeline);
 		return false;
 	}
-	return true;
+	if (read_failure != 0)
+		snprintf(why, QDB_REASON_SIZE, "could not read WAL: %s", strerror(read_failure));
+	return read_failure == 0;
 }
 
 /*
