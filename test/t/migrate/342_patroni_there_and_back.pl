@@ -117,6 +117,8 @@ start_patroni(1);
 $c->wait_for(sub { patroni_roles() eq 'leader, sync_standby' }, 120, 'Patroni has a synchronous standby');
 start_patroni(3);
 await_streams(2);
+# Patroni does not notice that a change needs a restart if it is still starting the server.
+$c->wait_for(sub { $c->log_of(3) =~ /no action\. I am \(n3\)/ }, 60, 'Patroni has started n3');
 $c->sql(2, 'CREATE TABLE w (x bigint PRIMARY KEY)');
 $c->start_writers(2, 'w');
 await_writes($c);
