@@ -96,6 +96,17 @@ subtest 'status' => sub {
 	status_becomes(1, 0, qr/healthy/, 'until it is removed');
 };
 
+subtest 'nodes that are not meant to become the primary' => sub {
+	$c->sql(3, $_) for 'ALTER SYSTEM SET quantadb.priority = 0', 'SELECT pg_reload_conf()';
+	status_becomes(3, 0, qr/is healthy.*priority is 0/s, 'a priority of 0 is not a problem');
+	$c->sql(3, $_) for 'ALTER SYSTEM RESET quantadb.priority', 'SELECT pg_reload_conf()';
+	$c->sql(1, q{SELECT quantadb_set_role('n3', 'replica')});
+	status_becomes(3, 1, qr/not a voter(?!.*^node n3:)/ms, 'nor is the role of a replica');
+	$c->sql(1, q{SELECT quantadb_set_role('n3', 'voter')});
+	$c->wait_complete;
+	status_becomes(1, 0, qr/healthy/, 'n3 votes again');
+};
+
 subtest 'privileges' => sub {
 	$c->sql(1, 'CREATE ROLE nobody LOGIN; CREATE ROLE watcher LOGIN IN ROLE pg_monitor');
 	runs(1, [qw(status -U nobody)], 3, qr/permission denied/, 'without privileges, the health is unknown');
