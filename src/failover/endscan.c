@@ -205,18 +205,10 @@ scan_forward(const QdbState *state, TimeLineID timeline, XLogRecPtr start,
 	return end;
 }
 
-static bool
-has_fork_segment(TimeLineID timeline, XLogRecPtr fork)
-{
-	char		path[MAXPGPATH];
-
-	XLogFilePath(path, timeline, fork / wal_segment_size, wal_segment_size);
-	return qdb_file_exists(path);
-}
-
 /*
  * The newest granted timeline that leaves the given one between from and to and whose
- * epoch record is here; NULL: none.
+ * epoch record is here; NULL: none.  A timeline that never got its epoch record counts
+ * if it leads to one that did (qdb_start_counts).
  */
 static const QdbGrant *
 find_child(const QdbState *state, TimeLineID timeline, XLogRecPtr from, XLogRecPtr to)
@@ -224,62 +216,53 @@ find_child(const QdbState *state, TimeLineID timeline, XLogRecPtr from, XLogRecP
 	for (int i = (int) state->ngrants - 1; i >= 0; i--)
 	{
 		const QdbGrant *grant = &state->grants[i];
+		XLogRecPtr	reached;
 		bool		found;
 
-		if (grant->parent_timeline != timeline || grant->timeline <= timeline ||
-			grant->fork < from || grant->fork > to ||
-			!has_fork_segment(grant->timeline, grant->fork))
+		if (grant->parent_timeline != timeline || grant->timeline <= timeline || grant->fork < from || grant->fork > to)
 			continue;
-		(void) scan_forward(state, grant->timeline, grant->fork, grant, &found);
-		if (found)
+		reached = scan_forward(state, grant->timeline, grant->fork, grant, &found);
+		if (found || (reached > grant->fork && find_child(state, grant->timeline, grant->fork, reached) != NULL))
 			return grant;
 	}
 	return NULL;
 }
 
 /*
- * Steps back from a timeline that nobody was granted (a promotion by hand) to its
- * parent.  False: its history is not known.
+ * Steps back to the parent if the timeline is that of a promotion by hand.  Nobody was granted its
+ * number, or somebody else was, with another fork.  Returns false if its history cannot be read.
  */
 static bool
-leave_ungranted(QdbEndOfWal *end)
+leave_if_ungranted(const QdbGrant *grant, QdbEndOfWal *end)
 {
 	QdbHistory	history;
-	bool		known;
+	bool		has_parent;
 
 	if (!qdb_history_read(end->timeline, &history))
 		return false;
-	known = history.nlines > 0;
-	if (known)
+	has_parent = history.nlines > 0 && history.lines[history.nlines - 1].timeline < end->timeline;
+	if (has_parent && (grant == NULL || qdb_history_contradicts(&history, grant)))
 	{
-		QdbHistoryLine *last = &history.lines[history.nlines - 1];
-
-		end->end = Min(end->end, last->end);
-		end->timeline = last->timeline;
+		end->end = Min(end->end, history.lines[history.nlines - 1].end);
+		end->timeline = history.lines[history.nlines - 1].timeline;
 	}
 	qdb_history_free(&history);
-	return known;
+	return has_parent || grant != NULL;
 }
 
 /*
- * Does the WAL from the grant's fork up to end count for its epoch?  All of it was valid when it
- * was replayed or scanned, but it may have been removed or damaged since.
+ * Does the WAL from the grant's fork up to end count for its epoch?  All of it was valid when it was
+ * replayed or scanned.  If it has been removed or damaged since, the epoch record was in that part.
  */
 static bool
 counts_for_grant(const QdbState *state, const QdbGrant *grant, XLogRecPtr end)
 {
 	const QdbIdentity *identity = &qdb_shared->identity;
 	QdbBoot		self = {identity->member, identity->incarnation, identity->boot};
-	char		why[QDB_REASON_SIZE];
 	bool		found;
 	XLogRecPtr	reached = scan_forward(state, grant->timeline, grant->fork, grant, &found);
 
-	/* WAL is removed only behind a restartpoint, so the epoch record has then been replayed. */
-	if (found || !has_fork_segment(grant->timeline, grant->fork))
-		return true;
-
-	/* This node's own promotion can have ended before it wrote the record. */
-	return (reached < end || qdb_start_counts(grant, &self)) && qdb_history_fits(grant, why);
+	return found || reached < end || qdb_start_counts(grant, &self);
 }
 
 /*
@@ -291,24 +274,23 @@ find_epoch(const QdbState *state, QdbEndOfWal *end)
 {
 	for (;;)
 	{
-		const QdbGrant *grant = qdb_grant_of_timeline(state, end->timeline);
+		TimeLineID	timeline = end->timeline;
+		const QdbGrant *grant = qdb_grant_of_timeline(state, timeline);
 
 		end->epoch = 0;
-		if (grant == NULL)
-		{
-			if (state->ngrants == 0 || end->timeline < state->grants[0].timeline)
-				return true;
-			if (!leave_ungranted(end))
-				return false;
-			continue;
-		}
-		if (grant->parent_timeline == 0 || grant->parent_timeline >= end->timeline)
+		if (grant == NULL && (state->ngrants == 0 || timeline < state->grants[0].timeline))
+			return true;
+		if (grant != NULL && (grant->parent_timeline == 0 || grant->parent_timeline >= timeline))
 		{
 			/* The first: the fork is where its epoch record begins. */
 			if (end->end > grant->fork)
 				end->epoch = grant->epoch;
 			return true;
 		}
+		if (!leave_if_ungranted(grant, end))
+			return false;
+		if (end->timeline < timeline)
+			continue;
 		if (end->end > grant->fork)
 		{
 			if (counts_for_grant(state, grant, end->end))
@@ -380,7 +362,6 @@ is_consistent(XLogRecPtr replayed)
 static bool
 find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 {
-	XLogSegNo	removed = XLogGetLastRemovedSegno();
 	TimeLineID	timeline;
 	XLogRecPtr	replayed = GetXLogReplayRecPtr(&timeline);
 	XLogRecPtr	from = replayed;
@@ -402,16 +383,19 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 		from = child->fork;
 		end->timeline = child->timeline;
 	}
-
-	/* Replay goes on meanwhile; it never passes what is on disk. */
-	end->replayed = GetXLogReplayRecPtr(&end->replayed_timeline);
-	if (end->replayed != replayed && XLogGetLastRemovedSegno() != removed)
+	if (read_failure != 0)
 	{
-		snprintf(why, QDB_REASON_SIZE, "a restartpoint removed WAL while it was being scanned");
+		snprintf(why, QDB_REASON_SIZE, "could not read WAL: %s", strerror(read_failure));
 		return false;
 	}
-	if (end->replayed_timeline == end->timeline && end->replayed > end->end)
-		end->end = end->replayed;
+
+	/* Replay goes on meanwhile.  If it has overtaken the scan, a segment may have been removed under that. */
+	end->replayed = GetXLogReplayRecPtr(&end->replayed_timeline);
+	if (end->replayed_timeline > end->timeline || (end->replayed_timeline == end->timeline && end->replayed > end->end))
+	{
+		snprintf(why, QDB_REASON_SIZE, "replay has overtaken the search for the end of WAL");
+		return false;
+	}
 	end->last = end->end;
 	end->last_timeline = end->timeline;
 	if (sync && !fsync_wal(timeline, replayed, end->end))	/* I6 */
@@ -424,9 +408,7 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 		snprintf(why, QDB_REASON_SIZE, "the history of timeline %u is not available", end->timeline);
 		return false;
 	}
-	if (read_failure != 0)
-		snprintf(why, QDB_REASON_SIZE, "could not read WAL: %s", strerror(read_failure));
-	return read_failure == 0;
+	return true;
 }
 
 /*

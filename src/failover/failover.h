@@ -18,6 +18,7 @@ extern void qdb_boot_as_former_member(void);
 /* The functions of QdbEffects; see there. */
 extern bool qdb_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why);
 extern bool qdb_end_of_wal_again(const QdbState *state, QdbEndOfWal *end, char *why);
+extern bool qdb_replayed_namesake(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end);
 extern bool qdb_promote(const QdbState *state, const QdbGrant *grant, char *why);
 extern bool qdb_is_promoting(void);
 

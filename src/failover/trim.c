@@ -321,6 +321,25 @@ has_page(const char *path, XLogSegNo segno, uint32 offset)
 }
 
 /*
+ * A promotion by hand that ended before its first record leaves a segment, and perhaps a history file
+ * with another fork.  Only the granted timeline's own history file vouches for a segment.
+ */
+static bool
+may_be_namesake(const TrimContext *trim, TimeLineID timeline, bool is_history)
+{
+	const QdbGrant *grant = qdb_grant_of_timeline(trim->state, timeline);
+	QdbHistory	history;
+	bool		suspect;
+
+	if (timeline <= trim->last_timeline || grant == NULL || grant->parent_timeline == 0 ||
+		grant->parent_timeline >= timeline || !qdb_history_read(timeline, &history))
+		return false;
+	suspect = qdb_history_contradicts(&history, grant) || (!is_history && history.nlines == 0);
+	qdb_history_free(&history);
+	return suspect;
+}
+
+/*
  * I10: only WAL past the forks of the current grant's history goes.  Timelines
  * older than the first grant's are left alone.  So is the history file of a dead timeline
  * below the grant's once that one is here: it fills a gap in the numbers, and startup
@@ -355,6 +374,8 @@ trim_file(const char *path, TimeLineID timeline, XLogSegNo segno, bool history, 
 			trim->forgot_timeline = true;
 		}
 	}
+	else if (may_be_namesake(trim, timeline, history))
+		trim->forgot_timeline |= history;
 	else if (history || limit / wal_segment_size > segno)
 		return true;
 	else if (limit / wal_segment_size == segno && limit % wal_segment_size != 0)
@@ -511,6 +532,18 @@ forget_received(const QdbState *state, const QdbGrant *grant)
 	SpinLockRelease(&WalRcv->mutex);
 }
 
+/*
+ * Has this node replayed a timeline that only has the number of one in the grant's history?  A
+ * promotion by hand takes the same number as the next grant.
+ */
+bool
+qdb_replayed_namesake(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end)
+{
+	XLogRecPtr	limit;
+
+	return end->replayed_timeline > end->timeline && qdb_history_limit(state, grant, end->replayed_timeline, &limit);
+}
+
 static int
 match_history(const QdbState *state, const QdbEndOfWal *end, char *why)
 {
@@ -529,6 +562,12 @@ match_history(const QdbState *state, const QdbEndOfWal *end, char *why)
 	if (!RecoveryInProgress())
 	{
 		snprintf(why, QDB_REASON_SIZE, "the server is not in recovery");
+		return -1;
+	}
+	if (qdb_replayed_namesake(state, grant, end))
+	{
+		snprintf(why, QDB_REASON_SIZE, QDB_NEEDS_REWIND ": replayed a timeline %u that the primary did not write",
+				 end->replayed_timeline);
 		return -1;
 	}
 	tail = !qdb_history_limit(state, grant, end->last_timeline, &limit) || end->last > limit;

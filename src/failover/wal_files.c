@@ -339,10 +339,15 @@ qdb_sweep_placeholders(void)
 		qdb_sync_wal_folder();
 }
 
-/*
- * Does the history file of the new timeline say what the grant says?  A timeline
- * without bytes between parent and fork is no difference.
- */
+/* A timeline without bytes between parent and fork is no difference. */
+bool
+qdb_history_contradicts(const QdbHistory *history, const QdbGrant *grant)
+{
+	return history->nlines > 0 &&
+		(history->lines[history->nlines - 1].end != grant->fork ||
+		 qdb_history_owner(history, grant->timeline, grant->fork) != grant->parent_timeline);
+}
+
 bool
 qdb_history_fits(const QdbGrant *grant, char *why)
 {
@@ -354,9 +359,7 @@ qdb_history_fits(const QdbGrant *grant, char *why)
 		snprintf(why, QDB_REASON_SIZE, "could not read the history file of timeline %u", grant->timeline);
 		return false;
 	}
-	fits = history.nlines > 0 &&
-		history.lines[history.nlines - 1].end == grant->fork &&
-		qdb_history_owner(&history, grant->timeline, grant->fork) == grant->parent_timeline;
+	fits = history.nlines > 0 && !qdb_history_contradicts(&history, grant);
 	if (!fits)
 		snprintf(why, QDB_REASON_SIZE, "timeline %u does not branch off at %X/%X of timeline %u",
 				 grant->timeline, LSN_FORMAT_ARGS(grant->fork), grant->parent_timeline);

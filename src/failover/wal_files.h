@@ -71,6 +71,9 @@ extern TimeLineID qdb_history_owner(const QdbHistory *history, TimeLineID tip, X
 /* Does the history file of the grant's timeline say what the grant says? */
 extern bool qdb_history_fits(const QdbGrant *grant, char *why);
 
+/* Does this history of the grant's timeline name another fork?  A missing file or a placeholder names none. */
+extern bool qdb_history_contradicts(const QdbHistory *history, const QdbGrant *grant);
+
 /* Calls visit for each segment (history false) and history file in pg_wal. */
 typedef bool (*QdbWalFileVisit) (const char *path, TimeLineID timeline, XLogSegNo segno,
 								 bool history, void *arg);

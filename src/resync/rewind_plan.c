@@ -184,7 +184,7 @@ plan_removal(const char *path, TimeLineID timeline, XLogSegNo segno, bool histor
 	if (timeline < rewind->state->grants[0].timeline && timeline != rewind->fork_timeline)
 		return true;
 	if (timeline == rewind->fork_timeline)
-		limit = known ? Min(limit, rewind->fork) : rewind->source_fork;
+		limit = rewind->source_fork;
 	else if (timeline == rewind->welcome.timeline)
 		limit = rewind->end.flush;
 	else if (!known)

@@ -22,6 +22,7 @@
 #include "access/xlogrecovery.h"
 #include "catalog/storage_xlog.h"
 #include "commands/dbcommands_xlog.h"
+#include "failover/failover.h"
 #include "resync/rewind.h"
 #include "miscadmin.h"
 
@@ -59,12 +60,26 @@ move_fork_to_own_end(QdbRewind *rewind, const QdbWalPath *source)
 		rewind->fork_timeline = source->parts[i].timeline;
 }
 
+/* The histories are compared by the numbers of their timelines. */
+static void
+refuse_namesake(const QdbRewind *rewind)
+{
+	QdbEndOfWal end;
+	char		why[QDB_REASON_SIZE];
+
+	if (!qdb_end_of_wal_again(rewind->state, &end, why))
+		ereport(ERROR, (errmsg("%s", why)));
+	if (qdb_replayed_namesake(rewind->state, rewind->grant, &end))
+		qdb_rewind_impossible("this node and the primary have different timelines with the number %u", end.replayed_timeline);
+}
+
 void
 qdb_rewind_find_fork(QdbRewind *rewind)
 {
 	QdbWalPath *source = qdb_wal_path(XLOGDIR, &rewind->history, rewind->welcome.timeline);
 	TimeLineID	replayed;
 
+	refuse_namesake(rewind);
 	(void) GetXLogReplayRecPtr(&replayed);
 	rewind->own_timeline = qdb_newest_timeline(replayed);
 	rewind->own_path = path_of(rewind->own_timeline);
@@ -85,10 +100,9 @@ qdb_rewind_find_fork(QdbRewind *rewind)
 								  rewind->fork_timeline, rewind->epoch);
 	}
 	rewind->source_fork = rewind->fork;
-	if (rewind->fork_timeline >= rewind->state->grants[0].timeline)
-		return;
-	move_fork_to_own_end(rewind, source);
-	for (int i = 0; i < source->nparts; i++)
+	if (rewind->fork_timeline < rewind->state->grants[0].timeline)
+		move_fork_to_own_end(rewind, source);
+	for (int i = 0; i < source->nparts - 1; i++)
 	{
 		if (source->parts[i].timeline == rewind->fork_timeline)
 			rewind->source_fork = source->parts[i].end;
