@@ -207,6 +207,8 @@ sub ddl
 		"CREATE SEQUENCE s$n START 100", "SELECT nextval('s$n') FROM generate_series(1, 100)",
 		"BEGIN; INSERT INTO x$n SELECT * FROM d$n; TRUNCATE d$n; PREPARE TRANSACTION 'd$n'", "COMMIT PREPARED 'd$n'", "ALTER TABLE d$n ALTER t TYPE varchar",
 		"DROP TABLE d$n, x$n", "DROP TABLESPACE ts$n", "DROP SEQUENCE s$n", "DROP DATABASE b$n", "DROP TABLE u$n");
+	my (undef, $has_tablespaces) = $c->sql_try($p, 'SHOW allow_in_place_tablespaces');
+	@statements = map { s/ TABLESPACE ts$n//r } grep { !/TABLESPACE/ || /^CREATE TABLE / } @statements if $has_tablespaces eq 'off';
 	my $done = 0;
 	for my $sql (@statements)
 	{

@@ -27,7 +27,6 @@ wal_level = logical
 max_worker_processes = 16
 max_prepared_transactions = 20
 max_connections = 80
-allow_in_place_tablespaces = on
 wal_retrieve_retry_interval = 1s
 wal_keep_size = 64MB
 min_wal_size = 32MB
@@ -113,7 +112,6 @@ sub enable_pool
 	my $shop = $self->shop;
 	my $pool = "quantadb.router_pool_size = 8\nquantadb.router_release_after = 3s\n";
 	my $conf_of = $shop->{conf_of};
-	$shop->sql(ROUTER, 'ALTER EXTENSION quantadb UPDATE');
 	$shop->{conf_of} = sub { $_[0] == ROUTER ? $pool : $conf_of->(@_) };
 	QuantaCluster::append_file($shop->node(ROUTER)->{data} . '/node.conf', $pool);
 	return $shop->pg_ctl(ROUTER, 'reload') || die 'could not reload the router member';

@@ -113,7 +113,7 @@ sub live_through_the_night
 {
 	$load->await_clients;
 	report('night');
-	my $reattached = sub { $site->shop->sql(DaySite::ROUTER, 'SELECT reattached FROM quantadb_router') };
+	my $reattached = sub { (($site->shop->http(DaySite::ROUTER, '/metrics'))[1] =~ /^quantadb_router_reattached_total (\d+)/m)[0] };
 	my $before = $reattached->();
 	$usage->check_growth(map { sleep $night / 30; $usage->sample } 1 .. 30);
 	cmp_ok($reattached->(), '>', $before, 'the pool releases idle sessions and attaches them again');
