@@ -205,6 +205,8 @@ sim_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why)
 		end->end = end->replayed;
 		end->timeline = end->replayed_timeline;
 	}
+	end->last = end->end;
+	end->last_timeline = end->timeline;
 	find_epoch(log, state, &node->shared->identity, end);
 	return true;
 }
@@ -231,6 +233,7 @@ sim_match_history(const QdbState *state, const QdbEndOfWal *end, char *why)
 	SimNode    *node = sim.current;
 	SimLog	   *log = &node->disk.log;
 	const QdbGrant *grant = qdb_current_grant(state);
+	QdbEndOfWal now = {.timeline = end->last_timeline,.end = end->last};
 	uint32		n = 0;
 
 	why[0] = '\0';
@@ -241,6 +244,11 @@ sim_match_history(const QdbState *state, const QdbEndOfWal *end, char *why)
 	}
 	if (!SIM_KEEPS(SIM_RULE_MATCH))
 		return 1;
+
+	/* The server would take such WAL for that of a promotion by hand. */
+	find_epoch(log, state, &node->shared->identity, &now);
+	if (now.timeline > end->timeline)
+		sim_violation("old scan", "timeline %u was scanned before its grant was known", now.timeline);
 	if (replayed_past(node, state, grant, why))
 		return -1;
 	for (; n < log->n; n++)

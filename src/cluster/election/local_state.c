@@ -21,6 +21,7 @@
 static char problem[QDB_REASON_SIZE];
 static bool have_end = false;
 static uint64 end_epoch = 0;	/* promised epoch when own_end was scanned */
+static TimeLineID end_granted;	/* greatest granted timeline at that time */
 static QdbEndOfWal own_end;
 static int64 next_scan_us = 0;
 static int64 next_clear_us = 0;
@@ -73,6 +74,9 @@ qdb_own_end_of_wal(void)
 	bool		consistent = HotStandbyActive();
 	char		why[QDB_REASON_SIZE] = "";
 
+	/* WAL that did not count may belong to a grant that this node had not applied yet, as after a restart. */
+	if (own_end.timeline != own_end.last_timeline && end_granted != qdb_co.state->greatest_timeline)
+		have_end = false;
 	if (have_end && end_epoch == qdb_shared->promise.epoch)
 		return &own_end;
 	/* The streamer wakes this process when recovery reaches consistency. */
@@ -81,6 +85,7 @@ qdb_own_end_of_wal(void)
 	was_consistent = consistent;
 	have_end = qdb_effects.end_of_wal(qdb_co.state, &own_end, why);
 	end_epoch = qdb_shared->promise.epoch;
+	end_granted = qdb_co.state->greatest_timeline;
 	next_scan_us = qdb_now_us() + SCAN_US;
 	qdb_set_problem(have_end ? "" : why);
 	return have_end ? &own_end : NULL;
