@@ -77,8 +77,8 @@ sub equal_nodes
 	{
 		$c->wait_replayed($i, $p) if $i != $p;
 		my ($code, undef, $err) = $c->sql_try($i,
-			"SELECT bt_index_check(c.oid, true) FROM pg_class c JOIN pg_am a ON a.oid = relam
-			 WHERE amname = 'btree' AND relkind = 'i' AND relpersistence = 'p'", timeout => 120);
+			"SELECT bt_index_check(c.oid, true) FROM pg_class c JOIN pg_am a ON a.oid = relam JOIN pg_index ON indexrelid = c.oid
+			 WHERE indisvalid AND amname = 'btree' AND relkind = 'i' AND relpersistence = 'p'", timeout => 120);
 		is($code, 0, "amcheck finds nothing on n$i") or diag($err);
 		my $corrupt = $c->sql($i, "SELECT count(*) FROM pg_class c, LATERAL verify_heapam(c.oid) v
 			WHERE relkind = 'r' AND relpersistence = 'p' AND relam = (SELECT oid FROM pg_am WHERE amname = 'heap')", timeout => 120);

@@ -110,8 +110,7 @@ sub start_clients
 	my $pooled = $shop->conninfo_as(app => router => DaySite::ROUTER);
 	my @strict = (session => ["SET quantadb.read_consistency = 'strict'"]);
 	$self->start_client($_, $direct) for qw(unique bank lists);
-	# PostgreSQL fails one of its own assertions when it recovers these (postgres.md 86).
-	$self->start_client(two_phase => $direct) if $shop->on_primary('SHOW debug_assertions') eq 'off';
+	$self->start_client(two_phase => $direct) if $shop->on_primary('SHOW max_prepared_transactions') > 0;
 	$self->start_client($_, $routed) for qw(unique event);
 	$self->start_client($_, $pooled, linger => 0.2) for qw(bank lists sequence);
 	$self->start_client(register => $pooled, @strict);

@@ -22,10 +22,12 @@ use constant { WITNESS => 5, ROUTER => 6, PEER_HOST => 7, SUBSCRIBER_HOST => 8, 
 
 my %region_of = (1 => 'eu', 2 => 'eu', 3 => 'us', 4 => 'us');
 my $chaos = dirname(__FILE__) . '/../chaos';
+# PostgreSQL fails one of its own assertions when it recovers prepared transactions (postgres.md 86).
+my $prepared = QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_config", '--configure') =~ /--enable-cassert/ ? 0 : 20;
 my $settings = <<"END";
 wal_level = logical
 max_worker_processes = 16
-max_prepared_transactions = 20
+max_prepared_transactions = $prepared
 max_connections = 80
 wal_retrieve_retry_interval = 1s
 wal_keep_size = 64MB
