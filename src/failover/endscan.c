@@ -17,7 +17,8 @@
  * timeline without one belong to nobody: there the end is the fork.
  *
  * An end that is too early lets a node without the last commits win an election.
- * A failure to read therefore never counts as the end of WAL, or as a missing epoch record.
+ * An I/O error therefore never counts as the end of WAL, or as a missing epoch record.  A wrong
+ * CRC does end the scan, because it cannot be told from a write that a power failure has torn.
  *
  * Process: coordinator, in recovery, with the receiver parked.
  *
@@ -229,6 +230,27 @@ find_child(const QdbState *state, TimeLineID timeline, XLogRecPtr from, XLogRecP
 }
 
 /*
+ * The state has only the last QDB_MAX_GRANTS grants, so find_child() cannot leave an older timeline.
+ * Returns a grant whose WAL is here nevertheless, and which replay will reach; or NULL.
+ */
+static const QdbGrant *
+find_unreached_grant(const QdbState *state, TimeLineID timeline)
+{
+	if (state->ngrants == 0 || timeline >= state->grants[0].timeline)
+		return NULL;
+	for (uint32 i = 0; i < state->ngrants; i++)
+	{
+		const QdbGrant *grant = &state->grants[i];
+		bool		found;
+
+		(void) scan_forward(state, grant->timeline, grant->fork, grant, &found);
+		if (found)
+			return grant;
+	}
+	return NULL;
+}
+
+/*
  * Steps back to the parent if the timeline is that of a promotion by hand.  Nobody was granted its
  * number, or somebody else was, with another fork.  Returns false if its history cannot be read.
  */
@@ -366,6 +388,7 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 	XLogRecPtr	replayed = GetXLogReplayRecPtr(&timeline);
 	XLogRecPtr	from = replayed;
 	const QdbGrant *child;
+	const QdbGrant *unreached;
 
 	if (replayed == InvalidXLogRecPtr || timeline == 0 || !is_consistent(replayed))
 	{
@@ -382,6 +405,12 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 			break;
 		from = child->fork;
 		end->timeline = child->timeline;
+	}
+	unreached = find_unreached_grant(state, end->timeline);
+	if (unreached != NULL)
+	{
+		snprintf(why, QDB_REASON_SIZE, "waiting for replay to reach timeline %u", unreached->timeline);
+		return false;
 	}
 	if (read_failure != 0)
 	{
