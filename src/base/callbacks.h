@@ -77,12 +77,12 @@ typedef struct QdbEffects
 	void		(*demote) (const char *reason);
 
 	/*
-	 * Checks that this node's WAL is a prefix of the new primary's.  Returns
-	 * 1 if so, 0 after trimming an unreplayed tail, and otherwise -1 with a
-	 * reason in why.  The reason begins with QDB_NEEDS_REWIND if only a
-	 * rewind can help.
+	 * Checks that this node's WAL is a prefix of the grant's.  Returns 1 if
+	 * so, 0 after trimming an unreplayed tail, and otherwise -1 with a reason
+	 * in why.  The reason begins with QDB_NEEDS_REWIND if only a rewind can
+	 * help.
 	 */
-	int			(*match_history) (const QdbState *state, const QdbEndOfWal *end, char *why);
+	int			(*match_history) (const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end, char *why);
 
 	/*
 	 * Returns true if standby.signal and the related files are durably in

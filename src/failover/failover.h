@@ -32,7 +32,7 @@ extern bool qdb_sessions_left(void);
 
 /* Before a crash cycle: ends all sessions (sessions.c). */
 extern void qdb_end_sessions(void);
-extern int	qdb_match_history(const QdbState *state, const QdbEndOfWal *end, char *why);
+extern int	qdb_match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end, char *why);
 extern bool qdb_drop_foreign_histories(void);
 extern void qdb_end_blocking_queries(void);
 extern bool qdb_limits_demanded(char *why);

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * trim.c
- *		Can this node's WAL follow the current grant?  Throw away what is past the fork
+ *		Can this node's WAL follow a grant?  Throw away what is past the fork
  *		and not replayed.
  *
  * What startup could read past the fork goes before anything is received (I3): it would
@@ -340,7 +340,7 @@ may_be_namesake(const TrimContext *trim, TimeLineID timeline, bool is_history)
 }
 
 /*
- * I10: only WAL past the forks of the current grant's history goes.  Timelines
+ * I10: only WAL past the forks of the grant's history goes.  Timelines
  * older than the first grant's are left alone.  So is the history file of a dead timeline
  * below the grant's once that one is here: it fills a gap in the numbers, and startup
  * takes the newest.  (The receiver may fetch it again from the primary; to remove it
@@ -545,20 +545,14 @@ qdb_replayed_namesake(const QdbState *state, const QdbGrant *grant, const QdbEnd
 }
 
 static int
-match_history(const QdbState *state, const QdbEndOfWal *end, char *why)
+match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end, char *why)
 {
-	const QdbGrant *grant = qdb_current_grant(state);
 	TrimContext trim = {.state = state,.grant = grant,.last_timeline = end->last_timeline};
 	QdbHistory	newest;
 	XLogRecPtr	limit;
 	bool		tail;
 
 	why[0] = '\0';
-	if (grant == NULL)
-	{
-		snprintf(why, QDB_REASON_SIZE, "no primary has been elected");
-		return -1;
-	}
 	if (!RecoveryInProgress())
 	{
 		snprintf(why, QDB_REASON_SIZE, "the server is not in recovery");
@@ -637,19 +631,19 @@ match_history(const QdbState *state, const QdbEndOfWal *end, char *why)
 }
 
 int
-qdb_match_history(const QdbState *state, const QdbEndOfWal *end, char *why)
+qdb_match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end, char *why)
 {
 	int			result;
 
 	if (!qdb_is_witness())
-		return match_history(state, end, why);
+		return match_history(state, grant, end, why);
 
 	/*
 	 * Nobody holds startup back there: the checkpointer shall not begin
 	 * recovery at a checkpoint that goes meanwhile.
 	 */
 	LWLockAcquire(ControlFileLock, LW_EXCLUSIVE);
-	result = match_history(state, end, why);
+	result = match_history(state, grant, end, why);
 	LWLockRelease(ControlFileLock);
 	return result;
 }

@@ -228,18 +228,17 @@ replayed_past(const SimNode * node, const QdbState *state, const QdbGrant *grant
 }
 
 int
-sim_match_history(const QdbState *state, const QdbEndOfWal *end, char *why)
+sim_match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end, char *why)
 {
 	SimNode    *node = sim.current;
 	SimLog	   *log = &node->disk.log;
-	const QdbGrant *grant = qdb_current_grant(state);
 	QdbEndOfWal now = {.timeline = end->last_timeline,.end = end->last};
 	uint32		n = 0;
 
 	why[0] = '\0';
-	if (grant == NULL || !node->in_recovery)
+	if (!node->in_recovery)
 	{
-		snprintf(why, QDB_REASON_SIZE, "no primary has been elected");
+		snprintf(why, QDB_REASON_SIZE, "the server is not in recovery");
 		return -1;
 	}
 	if (!SIM_KEEPS(SIM_RULE_MATCH))

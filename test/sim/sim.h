@@ -592,7 +592,7 @@ extern XLogRecPtr sim_lsn(uint32 n);	/* end of n records */
 extern uint32 sim_index(XLogRecPtr lsn);
 extern void sim_log_cut(SimNode * node, uint32 n, const char *why);
 extern bool sim_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why);
-extern int	sim_match_history(const QdbState *state, const QdbEndOfWal *end, char *why);
+extern int	sim_match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end, char *why);
 extern TimeLineID sim_replay_timeline(const SimNode * node);
 
 /* Where the log of the node leaves a timeline; false: it has none of it. */

@@ -19,8 +19,12 @@
 #include "replication/walreceiver.h"
 
 #include "cluster/election/election.h"
+#include "core/election/quorum.h"
+
+#define MATCH_US			(500 * 1000)
 
 static QdbDonation taken;		/* its WAL has come, or was given up */
+static int64 next_match_us = 0;
 
 static void
 set_donor(uint64 epoch, const QdbReport *report, uint64 taker)
@@ -65,6 +69,38 @@ has_reached(const QdbState *state, const QdbReport *report)
 		timeline == report->last_timeline && flushed >= report->end_lsn;
 }
 
+/*
+ * A report leaves out an incomplete record, and the start of a timeline without its epoch record.  If the
+ * donor's history has left this timeline, replay would wait for ever for the rest of either.  What is
+ * removed here lies beyond this node's report, because that is a prefix of the donor's (I10).
+ */
+static bool
+match_donor(const QdbState *state, const QdbReport *own, const QdbReport *report)
+{
+	const QdbGrant *grant = qdb_grant_of_timeline(state, report->last_timeline);
+	const QdbEndOfWal *end;
+	char		why[QDB_REASON_SIZE];
+
+	if (own->last_timeline == report->last_timeline)
+		return true;
+	qdb_drop_donor();
+	if (grant == NULL || qdb_co.now_us < next_match_us)
+		return false;
+
+	/* An earlier donor may have added WAL, which must be reported first. */
+	end = qdb_own_end_of_wal();
+	if (end == NULL || end->timeline != own->last_timeline || end->end != own->end_lsn ||
+		!qdb_report_is_prefix(state, own, report))
+		return false;
+	if (qdb_effects.match_history(state, grant, end, why) >= 0)
+		return true;
+	ereport(LOG, (errmsg("[failover] could not fetch missing WAL: %s", why)));
+	next_match_us = qdb_now_us() + MATCH_US;
+	if (strncmp(why, QDB_NEEDS_REWIND, strlen(QDB_NEEDS_REWIND)) == 0)
+		taken = state->donation;
+	return false;
+}
+
 bool
 qdb_take_donation(const QdbState *state)
 {
@@ -82,7 +118,11 @@ qdb_take_donation(const QdbState *state)
 	}
 	if (!qdb_shared->target.donor || qdb_shared->target.member != donor->id ||
 		qdb_shared->target.epoch != state->epoch)
+	{
+		if (!match_donor(state, own, report))
+			return false;
 		qdb_set_target(donor, state->epoch, true);
+	}
 	if (!has_reached(state, report))
 		return true;
 	taken = *donation;

@@ -192,7 +192,7 @@ follow_holder(const QdbState *state, const QdbGrant *grant)
 	end = qdb_own_end_of_wal();
 	if (end == NULL)
 		return;
-	if (qdb_effects.match_history(state, end, why) < 0)
+	if (qdb_effects.match_history(state, grant, end, why) < 0)
 	{
 		qdb_set_problem(why[0] != '\0' ? why : "WAL has diverged from the primary's timeline history");
 		next_match_us = qdb_now_us() + MATCH_US;
