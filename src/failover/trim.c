@@ -42,7 +42,7 @@ typedef struct TrimContext
 {
 	const QdbState *state;
 	const QdbGrant *grant;
-	bool		newest_known;	/* the grant's own history file is here */
+	TimeLineID	newest_known;	/* of the grant's history, with its file here */
 	bool		trimmed;
 	TimeLineID	last_timeline;	/* that startup reads */
 	bool		cut_record;		/* startup may wait for the rest of a record
@@ -342,7 +342,7 @@ may_be_namesake(const TrimContext *trim, TimeLineID timeline, bool is_history)
 /*
  * I10: only WAL past the forks of the grant's history goes.  Timelines
  * older than the first grant's are left alone.  So is the history file of a dead timeline
- * below the grant's once that one is here: it fills a gap in the numbers, and startup
+ * below a live one that is here: it fills a gap in the numbers, and startup
  * takes the newest.  (The receiver may fetch it again from the primary; to remove it
  * each time would restart recovery for ever.)
  */
@@ -363,7 +363,7 @@ trim_file(const char *path, TimeLineID timeline, XLogSegNo segno, bool history, 
 
 		if (history)
 		{
-			if (trim->newest_known && timeline < trim->grant->timeline)
+			if (timeline < trim->newest_known)
 				return true;
 			if (!qdb_history_read(timeline, &parsed))
 				return false;
@@ -560,7 +560,7 @@ match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *e
 	}
 	if (qdb_replayed_namesake(state, grant, end))
 	{
-		snprintf(why, QDB_REASON_SIZE, QDB_NEEDS_REWIND ": replayed a timeline %u that the primary did not write",
+		snprintf(why, QDB_REASON_SIZE, QDB_NEEDS_REWIND ": replayed timeline %u without its epoch record",
 				 end->replayed_timeline);
 		return -1;
 	}
@@ -581,7 +581,10 @@ match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *e
 		return -1;
 	}
 
-	trim.newest_known = qdb_history_read(grant->timeline, &newest) && newest.nlines > 0;
+	if (qdb_history_read(grant->timeline, &newest) && newest.nlines > 0)
+		trim.newest_known = grant->timeline;
+	else if (qdb_history_limit(state, grant, end->timeline, &limit))
+		trim.newest_known = end->timeline;
 	qdb_history_free(&newest);
 
 	/*

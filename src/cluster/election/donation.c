@@ -71,8 +71,8 @@ has_reached(const QdbState *state, const QdbReport *report)
 
 /*
  * A report leaves out an incomplete record, and the start of a timeline without its epoch record.  If the
- * donor's history has left this timeline, replay would wait for ever for the rest of either.  What is
- * removed here lies beyond this node's report, because that is a prefix of the donor's (I10).
+ * donor's history does not continue them, replay would wait for ever for the rest.  What is removed
+ * here lies beyond this node's report, because that is a prefix of the donor's (I10).
  */
 static bool
 match_donor(const QdbState *state, const QdbReport *own, const QdbReport *report)
@@ -81,10 +81,10 @@ match_donor(const QdbState *state, const QdbReport *own, const QdbReport *report
 	const QdbEndOfWal *end;
 	char		why[QDB_REASON_SIZE];
 
-	if (own->last_timeline == report->last_timeline)
-		return true;
+	if (grant == NULL)
+		return true;			/* both are on the same forgotten timeline */
 	qdb_drop_donor();
-	if (grant == NULL || qdb_co.now_us < next_match_us)
+	if (qdb_co.now_us < next_match_us)
 		return false;
 
 	/* An earlier donor may have added WAL, which must be reported first. */
