@@ -39,6 +39,7 @@ typedef struct QdbEndOfWal
 } QdbEndOfWal;
 
 #define QDB_NEEDS_REWIND		"needs a rewind"
+#define QDB_AWAITS_REPLAY		"waiting for replay to reach"
 
 typedef struct QdbEffects
 {

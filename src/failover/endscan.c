@@ -409,7 +409,7 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 	unreached = find_unreached_grant(state, end->timeline);
 	if (unreached != NULL)
 	{
-		snprintf(why, QDB_REASON_SIZE, "waiting for replay to reach timeline %u", unreached->timeline);
+		snprintf(why, QDB_REASON_SIZE, QDB_AWAITS_REPLAY " timeline %u", unreached->timeline);
 		return false;
 	}
 	if (read_failure != 0)

@@ -170,7 +170,7 @@ take_failure(void)
 /*
  * Before it is consistent a node neither reports nor streams (I11).  Where recovery waits for WAL
  * that is not here, nobody brings it: such a node needs a clone.  One record may take its
- * time.
+ * time.  The same holds for a node whose replay is behind the oldest grant (I6).
  */
 static void
 watch_recovery(const QdbGrant *grant)
@@ -178,8 +178,9 @@ watch_recovery(const QdbGrant *grant)
 	static XLogRecPtr last = InvalidXLogRecPtr;
 	static int64 since_us = 0;
 	XLogRecPtr	replayed = GetXLogReplayRecPtr(NULL);
+	bool		needs_replay = !HotStandbyActive() || strstr(qdb_problem(), QDB_AWAITS_REPLAY) != NULL;
 
-	if (replayed != last || replayed == InvalidXLogRecPtr || !RecoveryInProgress() || HotStandbyActive() ||
+	if (replayed != last || replayed == InvalidXLogRecPtr || !RecoveryInProgress() || !needs_replay ||
 		qdb_shared->target.epoch != 0 || grant->holder == qdb_co.self.member ||
 		qdb_shared->promise.epoch != grant->epoch || qdb_own_end_of_wal() != NULL)
 	{
