@@ -96,8 +96,11 @@ sub all_tests
 		my $test = $by_key{$key} or die "test/schedule names \"$key\", which is not a test\n";
 		$test->{seconds} = $seconds;
 		$test->{disk} = 1 if $flags =~ /disk/;
-		$test->{tiers}{quick} = delete $test->{tiers}{rest} if $flags =~ /quick/;
-		$test->{tiers}{long} = delete $test->{tiers}{rest} if $flags =~ /long/;
+		if (my ($moved) = $flags =~ /(quick|long)/)
+		{
+			delete $test->{tiers}{rest};
+			$test->{tiers}{$moved} = 1;
+		}
 		$test->{tiers}{versions} = 1 if $flags =~ /quick|versions|18/ && $flags !~ /long/;
 		my $tier = $flags =~ /long/ ? 'long' : 'rest';
 		push @tests, { %$test, name => "$test->{name}_on_18", subject => 'on_18', on_18 => 1, tiers => { $tier => 1 } }

@@ -23,6 +23,8 @@ is(selected('quick', 'witness'), '170 171 172', 'a subject selects its directory
 unlike(selected('quick', 'rewind'), qr/203/, 'a word that matches short tests selects no long one');
 like(selected('long', ''), qr/\b034\b/, 'the schedule can move a test to the long tier');
 unlike(selected('all', ''), qr/\b034\b/, 'and it is then in no other');
+my @in_no_tier = grep { !grep { $_ } @{ $_->{tiers} }{qw(quick rest long)} } Schedule::all_tests(Schedule::read_file('test/schedule'));
+is(join(' ', map { $_->{name} } @in_no_tier), '', 'make test-all and make check-long leave out no test');
 is(join(' ', selected('rest', '') =~ /\b080\b/g), '080 080', 'a test can also run on PostgreSQL 18');
 is(selected('quick', '080') . ' ' . selected('quick', 'on_18'), '080 080', 'which its number does not select');
 is(selected('versions', ''), 'unit 020 080 081', 'each version of PostgreSQL gets make test, and the tests that depend on the version');
