@@ -52,4 +52,7 @@ struct QdbRaft
  */
 extern void qdb_raft_drain(QdbRaft *r);
 
+/* Appends an empty entry.  The caller has raised depth, and no barrier or change is under way. */
+extern void qdb_raft_append_barrier(QdbRaft *r);
+
 #endif							/* QDB_RAFT_INNER_H */

@@ -614,6 +614,10 @@ qdb_raft_transfer(QdbRaft *r, uint64_t member)
 	memset(&r->transfer, 0, sizeof(r->transfer));
 	r->transfer.data = r;
 	r->depth++;
+	/* Only an entry of this term makes the other node drop a longer log (postgres.md 99). */
+	if (!r->changing &&
+		qdb_storage_term_of(r->io.storage, qdb_storage_last_index(r->io.storage)) != raft_current_term(&r->raft))
+		qdb_raft_append_barrier(r);
 	rv = raft_transfer(&r->raft, &r->transfer, member, finish_transfer);
 	r->depth--;
 	r->transferring = rv == 0;

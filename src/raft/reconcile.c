@@ -22,6 +22,14 @@ finish_barrier(struct raft_barrier *req, int status)
 	r->barrier_term = status == 0 ? raft_current_term(&r->raft) : 0;
 }
 
+void
+qdb_raft_append_barrier(QdbRaft *r)
+{
+	memset(&r->barrier, 0, sizeof(r->barrier));
+	r->barrier.data = r;
+	r->changing = raft_barrier(&r->raft, &r->barrier, finish_barrier) == 0;
+}
+
 static void
 finish_change(struct raft_change *req, int status)
 {
@@ -136,12 +144,7 @@ qdb_raft_reconcile(QdbRaft *r)
 	/* The state must be that of this term's leader before it is followed. */
 	r->depth++;
 	if (r->barrier_term != raft_current_term(&r->raft))
-	{
-		memset(&r->barrier, 0, sizeof(r->barrier));
-		r->barrier.data = r;
-		rv = raft_barrier(&r->raft, &r->barrier, finish_barrier);
-		r->changing = rv == 0;
-	}
+		qdb_raft_append_barrier(r);
 	else if (change.kind == CHANGE_LEAVE)
 	{
 		r->depth--;

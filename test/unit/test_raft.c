@@ -415,6 +415,25 @@ test_returned_follower(void)
 	check(ok && longest < HEARTBEAT_MS / 10, "an entry reaches a follower that was away before the next heartbeat");
 }
 
+/* A former leader has an entry that no other node got, and the new leader has appended nothing. */
+static void
+test_transfer_to_longer_log(void)
+{
+	QdbCommand	command = {.type = QDB_CMD_NOTE, .value = "lost"};
+	Node	   *former = wait_leader();
+	bool		ok;
+
+	settle(ELECTION_MS);
+	former->cut = true;
+	ok = qdb_raft_propose(former->raft, &command, UINT64_MAX);
+	settle(5 * ELECTION_MS);
+	former->cut = false;
+	settle(ELECTION_MS);
+	ok &= leader() != NULL && leader() != former && qdb_raft_transfer(leader()->raft, former->id);
+	settle(ELECTION_MS / 2);
+	check(ok && leader() == former, "the leadership moves to a node that has an uncommitted entry");
+}
+
 static void
 test_failover(void)
 {
@@ -940,6 +959,7 @@ main(int argc, char **argv)
 	test_formation();
 	test_announcement();
 	test_returned_follower();
+	test_transfer_to_longer_log();
 	test_failover();
 	test_snapshot();
 	test_damage();
