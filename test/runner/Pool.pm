@@ -56,6 +56,8 @@ sub collect
 {
 	my $cpu = child_cpu_seconds();
 	my $pid = wait;
+	# As process 1 of a container, the runner also inherits orphans.
+	$pid = wait while $pid > 0 && !$running{$pid};
 	my $status = $?;
 	my $job = delete $running{$pid} or die "could not wait for a test: $!\n";
 	my $output = Schedule::read_file($job->{test}{log});
