@@ -29,6 +29,7 @@ wal_level = logical
 max_worker_processes = 16
 max_prepared_transactions = $prepared
 max_connections = 80
+max_files_per_process = 256
 wal_retrieve_retry_interval = 1s
 wal_keep_size = 64MB
 min_wal_size = 32MB

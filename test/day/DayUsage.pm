@@ -13,7 +13,7 @@ use Time::HiRes qw(time);
 
 my %limit = (
 	'kB of private memory in a process' => 64 * 1024,
-	'file descriptors of a process' => 300,
+	'file descriptors of a process' => 300,		# above max_files_per_process
 	'MB in pg_wal' => 2 * DaySite::RETENTION_MB + DaySite::MAX_WAL_MB,
 	'kB of Raft log' => 2048,
 	'kB in the directory quantadb' => 128 * 1024);
