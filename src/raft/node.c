@@ -597,6 +597,23 @@ qdb_raft_failed(QdbRaft *r)
 }
 
 static void
+finish_barrier(struct raft_barrier *req, int status)
+{
+	QdbRaft    *r = req->data;
+
+	r->changing = false;
+	r->barrier_term = status == 0 ? raft_current_term(&r->raft) : 0;
+}
+
+void
+qdb_raft_append_barrier(QdbRaft *r)
+{
+	memset(&r->barrier, 0, sizeof(r->barrier));
+	r->barrier.data = r;
+	r->changing = raft_barrier(&r->raft, &r->barrier, finish_barrier) == 0;
+}
+
+static void
 finish_transfer(struct raft_transfer *req)
 {
 	QdbRaft    *r = req->data;
