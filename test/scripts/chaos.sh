@@ -17,6 +17,7 @@ as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
 
 ${MAKE:-make} -s all || exit 1
 as_root "${MAKE:-make}" -s install ${PG_CONFIG:+PG_CONFIG="$PG_CONFIG"} >/dev/null || exit 1
+bindir=${PG_BINDIR:-$("$(scripts/pg_config.sh)" --bindir)} || exit 1
 work=$(mktemp -d "${TMPDIR:-/tmp}/quantadb-chaos-XXXXXX")
 mkdir "$work/data"
 cp -r test/lib test/chaos test/scripts "$work/"
@@ -25,17 +26,18 @@ chmod 755 "$work"
 
 # Each node may have a network of its own, which takes root; the servers run as postgres all the same.
 run() {	# scenario
-	(cd "$work" && as_root env HOME="$work/data" TMPDIR="$work/data" LC_ALL=C perl -I"$work/lib" -I"$work/chaos" "$work/chaos/chaos.pl" "$1" \
+	(cd "$work" && as_root env HOME="$work/data" TMPDIR="$work/data" LC_ALL=C PG_BINDIR="$bindir" \
+		perl -I"$work/lib" -I"$work/chaos" "$work/chaos/chaos.pl" "$1" \
 		"minutes=${MINUTES:-1}" "nodes=${NODES:-3}" "witnesses=${WITNESSES:-0}" ${SEED:+"seed=$SEED"} ${ISOLATION:+"isolation=$ISOLATION"})
 }
 
 if [ "$scenario" = list ]; then
-	run list
+	run list || exit 1
 	as_root rm -rf "$work"
 	exit 0
 fi
 names=$scenario
-[ "$scenario" = all ] && names=$(run list)
+[ "$scenario" != all ] || names=$(run list) || exit 1
 failed=0
 for name in $names; do
 	for ((n = 1; n <= ${RUNS:-1}; n++)); do
