@@ -109,7 +109,8 @@ sub prepare_load
 	for my $i ($c->all)
 	{
 		my %routed = (conninfo => uri_less($c->conninfo_routed($i) . ' connect_timeout=2'), seed => $option{seed});
-		push @clients, ChaosLoad::start($c->{dir}, %routed, id => $id++, kind => 'sequence', linger => 0.2);
+		# This one reconnects, because a router that has outlived its server does not show its counters.
+		push @clients, ChaosLoad::start($c->{dir}, %routed, id => $id++, kind => 'sequence', linger => 0.2, lifetime => 1);
 		push @clients, ChaosLoad::start($c->{dir}, %routed, id => $id++, kind => 'lists', linger => 0.03,
 			isolation => $option{isolation}, session => ["SET deadlock_timeout = '50ms'"]);
 	}
@@ -243,6 +244,11 @@ sub finish
 	my $p = eval { $c->wait_for(\&settled, 120, 'the end'); settled() };
 	if (!$p) { fail('a primary at the end'); return }
 	$c->be_patient($p);			# the comparison takes a while
+
+	# After a partition, TCP can still deliver the COMMIT of a client that has given up.
+	my $end_sessions = q{SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
+		WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()};
+	$c->wait_for(sub { $c->sql($p, $end_sessions) == 0 }, 60, 'the remaining sessions end');
 
 	# Prepared transactions that nobody finished would hold their rows back from the checks.
 	$c->sql($p, ChaosLoad::finish_prepared($_)) for split(/\n/, $c->sql($p, 'SELECT gid FROM pg_prepared_xacts'));
