@@ -51,7 +51,7 @@ ok($c->wait_for(sub { $c->wal_mb($w) <= 64 }, 30, 'the limit holds'), 'its files
 
 $c->kill_all(1);
 $c->start(2);
-$c->wait_for(sub { QuantaCluster::slurp($c->node(2)->{log}) =~ /has been removed/ }, 60, 'the witness refuses n2');
+$c->wait_for(sub { grep { $c->log_of($_) =~ /no node can become the primary.*n2: it lacks WAL/ } 2, $w }, 60, 'n2 is not elected');
 isnt($c->state_now(2), 'primary', 'n2 does not take over without the commits');
 $c->start(1);
 $c->wait_complete;
