@@ -131,6 +131,8 @@ sub measure_cluster
 	$c->wait_replayed(2, 1, $hours);
 	$c->sql($_, 'CHECKPOINT', timeout => $hours) for 1, 2;
 
+	# For one lease_duration after its start, the witness would not report in an election (I9).
+	sleep 5;
 	$result{failover} = measure($c, sub { $c->diverge(1, 'INSERT INTO written VALUES (-1); CHECKPOINT') });
 	$result{rewind} = measure($c, sub { $c->start(1); $c->wait_complete($hours) });
 	$c->sql_becomes(2, q{SELECT string_agg(event, ' ') FROM quantadb_journal WHERE node = 'n1' AND event IN ('rewind_done', 'clone_due')},
