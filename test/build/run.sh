@@ -196,17 +196,19 @@ few_updates() {
 	installed second
 }
 
-# In place of the servers, the mock of runuser leaves one process behind.
+# In place of the servers, the mock of runuser leaves one process behind.  The descriptors that it
+# inherits are listed by ls, which adds one of its own: a program that is still starting has others open.
 parallel_demo() {
 	script "$T/m/bin/id" <<<'echo 0'
 	script "$T/m/bin/chown" </dev/null
 	script "$T/m/bin/runuser" <<-END
 		[[ \$* == *"demo.sh run"* ]] || exit 0
+		ls -m /proc/self/fd >$T/m/descriptors
 		sleep 300 </dev/null >/dev/null 2>&1 &
 		echo \$! >>$T/pids
 	END
 	on_machine make -j2 demo
-	[ "$(cd "/proc/$(cat "$T/pids")/fd" && echo *)" = '0 1 2' ]
+	[ "$(cat "$T/m/descriptors")" = '0, 1, 2, 3' ]
 	[ "$(readlink "$T/m/tree/demo/bin")" = "$T/m/pg/bin" ]
 }
 
