@@ -276,7 +276,8 @@ sub step
 		$self->sql($_, $command) for $first, @rest;
 		return 1;
 	}
-	my $cut = rand() < $self->{cuts};
+	# During a cut, a third region's comparisons time out one after another, and each index would wait for one.
+	my $cut = rand() < $self->{cuts} && !(@rest > 1 && $command =~ /^REINDEX SCHEMA CONCURRENTLY/);
 	$p->cut($first, $rest[0]) if $cut;
 	$self->write_to($table) if $cut || rand() < 0.3;
 	my $accepted = $mark eq '?' ? !$self->is_refused($first, $command) : defined $self->sql($first, $command);
