@@ -110,12 +110,14 @@ sub partition_primary
 	return;
 }
 
-# A target whose replay stalls cancels all its queries, so the request goes to the primary.
+# A target whose replay stalls cancels all its queries, so the request goes to the primary.  That
+# ends the session if the target takes more than a second to accept writes.
 sub switchover
 {
 	my ($self, $region, $c, $primary) = @_;
 	my ($target) = shuffle($c->all_but($primary));
-	$c->sql($primary, "SELECT quantadb_promote('n$target')", timeout => 120);
+	my ($failed, undef, $error) = $c->ask($primary, "SELECT quantadb_promote('n$target')", timeout => 120);
+	die "could not switch over to n$target of $region: $error" if $failed && $error !~ /^FATAL:  57P01/;
 	$c->wait_for(sub { $c->state($target) eq 'primary' }, 60, "n$target is the primary of $region");
 	return;
 }
