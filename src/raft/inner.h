@@ -52,6 +52,9 @@ struct QdbRaft
  */
 extern void qdb_raft_drain(QdbRaft *r);
 
+/* The server in the newest configuration, committed or not, or NULL. */
+extern const struct raft_server *qdb_raft_server(const QdbRaft *r, uint64_t id);
+
 /* Appends an empty entry.  The caller has raised depth, and no barrier or change is under way. */
 extern void qdb_raft_append_barrier(QdbRaft *r);
 

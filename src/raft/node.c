@@ -276,12 +276,45 @@ start(QdbRaft *r, uint64_t id, unsigned heartbeat_ms, char *why, size_t why_size
 	return true;
 }
 
-/* Tells who is named in the log; what cannot be read is libraft's to refuse. */
+const struct raft_server *
+qdb_raft_server(const QdbRaft *r, uint64_t id)
+{
+	unsigned	i;
+
+	for (i = 0; i < r->raft.configuration.n; i++)
+		if (r->raft.configuration.servers[i].id == id)
+			return &r->raft.configuration.servers[i];
+	return NULL;
+}
+
+bool
+qdb_raft_votes(const QdbRaft *r, uint64_t member)
+{
+	const struct raft_server *server = qdb_raft_server(r, member);
+
+	return server != NULL && server->role == RAFT_VOTER;
+}
+
+/* The removal may never be committed, so a member is needed until it has also lost its vote. */
+static bool
+is_former_member(const QdbRaft *r, const QdbState *foreseen, uint64_t id)
+{
+	return id < foreseen->next_member_id && qdb_member_by_id(foreseen, id) == NULL && !qdb_raft_votes(r, id);
+}
+
+/*
+ * Tells who is named in the log; what cannot be read is libraft's to refuse.
+ *
+ * The log can name more former members than there are slots for peers.  Their addresses often belong
+ * to their successors, and connecting to them all would disturb the connections that are needed.
+ */
 static void
 name_members(QdbRaft *r)
 {
 	QdbRaftStorage *s = r->io.storage;
 	uint8_t    *buf = malloc(QDB_COMMAND_MAX_BYTES);
+	QdbState   *foreseen = malloc(sizeof(QdbState));
+	bool		is_foreseen = foreseen != NULL && qdb_raft_foresee(r, foreseen);
 
 	for (size_t i = 0; buf != NULL && r->callbacks.named != NULL && i < s->n; i++)
 	{
@@ -291,10 +324,13 @@ name_members(QdbRaft *r)
 			!qdb_storage_read(s, s->first + i, buf) ||
 			!qdb_command_decode(buf, s->entries[i].len, &command))
 			continue;
+		if (is_foreseen && is_former_member(r, foreseen, command.member.id))
+			continue;
 		if (command.type == QDB_CMD_INIT || command.type == QDB_CMD_MEMBER_ADD ||
 			command.type == QDB_CMD_MEMBER_REPLACE || command.type == QDB_CMD_MEMBER_UPDATE)
 			r->callbacks.named(r->callbacks.arg, &command.member);
 	}
+	free(foreseen);
 	free(buf);
 }
 
@@ -359,9 +395,9 @@ qdb_raft_open(const char *dir, uint64_t id, QdbState *state,
 	qdb_io_init(&r->io, storage, &r->callbacks);
 	if (storage->torn)
 		qdb_io_log(&r->callbacks, QDB_LOG_LOG, "[raft] removed an incomplete write, left by a crash, from the end of the log");
-	name_members(r);
 	if (!start(r, id, heartbeat_ms, why, why_size))
 		return NULL;
+	name_members(r);
 	r->next_tick = now_ms(r) + r->io.tick_ms;
 	return r;
 }

@@ -34,7 +34,7 @@ typedef struct QdbRaftCallbacks
 	 * While opening: an entry of the log names this member's address.  A
 	 * hint, since the entry may never be committed; without it members that
 	 * all start again before the first snapshot would not find each other,
-	 * and so commit nothing.  May be NULL.
+	 * and so commit nothing.  Former members are left out.  May be NULL.
 	 */
 	void		(*named) (void *arg, const QdbMember *member);
 	/* Answer to qdb_raft_propose.  known false: the outcome is unknown. */

@@ -36,25 +36,6 @@ typedef struct Change
 	int			role;
 } Change;
 
-static const struct raft_server *
-server_of(const QdbRaft *r, uint64_t id)
-{
-	unsigned	i;
-
-	for (i = 0; i < r->raft.configuration.n; i++)
-		if (r->raft.configuration.servers[i].id == id)
-			return &r->raft.configuration.servers[i];
-	return NULL;
-}
-
-bool
-qdb_raft_votes(const QdbRaft *r, uint64_t member)
-{
-	const struct raft_server *server = server_of(r, member);
-
-	return server != NULL && server->role == RAFT_VOTER;
-}
-
 /* The next difference between the state's members and Raft's servers. */
 static Change
 next_change(const QdbRaft *r)
@@ -74,7 +55,7 @@ next_change(const QdbRaft *r)
 	for (i = 0; i < r->state->nmembers; i++)
 	{
 		const QdbMember *member = &r->state->members[i];
-		const struct raft_server *server = server_of(r, member->id);
+		const struct raft_server *server = qdb_raft_server(r, member->id);
 		int			role = member->role == QDB_ROLE_VOTER ? RAFT_VOTER : RAFT_STANDBY;
 
 		change.id = member->id;

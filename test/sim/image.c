@@ -227,6 +227,8 @@ sim_image_apply(QdbState *state, const QdbCommand *command)
 {
 	QdbResult	result = qdb_state_apply(state, command);
 
-	sim_applied(state, command, result);
+	/* While Raft opens, it applies uncommitted commands to a copy, which it then discards. */
+	if (state == qdb_co.state || qdb_co.raft != NULL)
+		sim_applied(state, command, result);
 	return result;
 }

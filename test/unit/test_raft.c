@@ -45,6 +45,7 @@ typedef struct Node
 	QdbResult	result;
 	unsigned	unknown;
 	uint64_t	restored;		/* snapshots */
+	uint64_t	named;			/* one bit for each member named at the start */
 } Node;
 
 static Node nodes[NODES + 1];
@@ -134,6 +135,12 @@ node_applied(void *arg, uint64_t index, const QdbCommand *command, QdbResult res
 }
 
 static void
+node_named(void *arg, const QdbMember *member)
+{
+	((Node *) arg)->named |= UINT64_C(1) << (member->id % 64);
+}
+
+static void
 node_proposed(void *arg, uint64_t request, bool known, QdbResult result)
 {
 	Node	   *node = arg;
@@ -157,8 +164,9 @@ node_log(void *arg, int level, const char *message)
 static bool
 node_open(Node *node, char *why, size_t why_size)
 {
-	QdbRaftCallbacks callbacks = {node, node_send, node_applied, NULL, node_proposed, node_log};
+	QdbRaftCallbacks callbacks = {node, node_send, node_applied, node_named, node_proposed, node_log};
 
+	node->named = 0;
 	qdb_state_init(&node->state);
 	node->raft = qdb_raft_open(node->dir, node->id, &node->state, &callbacks,
 							   ELECTION_MS, HEARTBEAT_MS, why, why_size);
@@ -943,6 +951,63 @@ test_begin_with(const char *top)
 	check(memcmp(&nodes[1].state, &nodes[2].state, sizeof(QdbState)) == 0, "gets the state and what came after it");
 }
 
+static uint64_t
+named_after_restart(Node *node)
+{
+	char		why[256];
+
+	node_stop(node);
+	return node_open(node, why, sizeof(why)) ? node->named : 0;
+}
+
+/* Adds a replica that never starts, and removes it. */
+static bool
+come_and_go(void)
+{
+	QdbCommand	command = {.type = QDB_CMD_TOKEN_ADD, .time_us = 10};
+
+	command.token.id = command.member.id = command.member.incarnation = wait_leader()->state.next_member_id;
+	command.token.role = QDB_ROLE_REPLICA;
+	command.token.expires_us = 1000000;
+	snprintf(command.member.name, QDB_NAME_SIZE, "former");
+	if (!run_command(&command, QDB_OK))
+		return false;
+	command.type = QDB_CMD_MEMBER_ADD;
+	if (!run_command(&command, QDB_OK))
+		return false;
+	command.type = QDB_CMD_MEMBER_REMOVE;
+	command.membership = leader()->state.membership;
+	return run_command(&command, QDB_OK);
+}
+
+static void
+test_former_members(void)
+{
+	const uint64_t current = 1 << 1 | 1 << 2 | 1 << 3;
+	QdbCommand	removal = {.type = QDB_CMD_MEMBER_REMOVE, .member.id = 3};
+	static QdbState foreseen;
+	bool		ok = true;
+	Node	   *node;
+
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+		ok = ok && come_and_go();
+	settle(500);
+	node = wait_leader();
+	check(ok && named_after_restart(&nodes[node->id % NODES + 1]) == current, "a node that starts looks for no former member");
+
+	settle(500);
+	node = wait_leader();
+	node->cut = true;
+	removal.membership = node->state.membership;
+	ok = qdb_raft_propose(node->raft, &removal, 0);
+	settle(10);
+	check(ok && named_after_restart(node) == current && qdb_raft_foresee(node->raft, &foreseen) && foreseen.nmembers == 2,
+		  "but for a voter whose removal may not commit");
+	ok = note(0);
+	node->cut = false;
+	check(ok && wait_equal() && node->state.nmembers == NODES, "and that removal is discarded");
+}
+
 int
 main(int argc, char **argv)
 {
@@ -961,6 +1026,7 @@ main(int argc, char **argv)
 	test_returned_follower();
 	test_transfer_to_longer_log();
 	test_failover();
+	test_former_members();
 	test_snapshot();
 	test_damage();
 	test_unset_index();
