@@ -24,7 +24,7 @@ CREATE FUNCTION quantadb_get_router_counters(OUT pid int, OUT clients bigint, OU
 	OUT moved bigint, OUT resent bigint, OUT recovered bigint, OUT ended bigint, OUT listens bool,
 	OUT replayed bigint, OUT replay_failed bigint, OUT released bigint, OUT pinned bigint, OUT queued bigint,
 	OUT reattached bigint, OUT queue_us bigint, OUT rebalanced bigint) RETURNS SETOF record
-AS 'MODULE_PATHNAME', 'qdb_sql_router' LANGUAGE C STRICT;
+AS 'MODULE_PATHNAME', 'qdb_sql_router_counters' LANGUAGE C STRICT;
 CREATE OR REPLACE VIEW quantadb_router AS SELECT * FROM quantadb_get_router_counters();
 CREATE FUNCTION quantadb_get_released_sessions(OUT id bigint, OUT login_pid int, OUT usename text, OUT datname text,
 	OUT application_name text, OUT client_addr text, OUT idle_since timestamptz) RETURNS SETOF record

@@ -116,7 +116,10 @@ is_transparent_function(Oid function, bool must_be_interpreted)
 static bool
 reports_cluster_state(Oid function)
 {
-	static const char *const symbols[] = {"qdb_sql_status", "qdb_sql_nodes", "qdb_sql_regions", "qdb_sql_replication", "qdb_sql_router"};
+	static const char *const symbols[] = {
+		"qdb_sql_status", "qdb_sql_nodes", "qdb_sql_regions", "qdb_sql_replication",
+		"qdb_sql_router", "qdb_sql_router_counters"
+	};
 	char	   *library;
 	char	   *symbol;
 

@@ -68,6 +68,7 @@ static volatile Entry *own = NULL;
 
 PG_FUNCTION_INFO_V1(qdb_sql_routed_sessions);
 PG_FUNCTION_INFO_V1(qdb_sql_router);
+PG_FUNCTION_INFO_V1(qdb_sql_router_counters);
 
 static Size
 session_list_size(void)
@@ -482,4 +483,11 @@ qdb_sql_router(PG_FUNCTION_ARGS)
 	}
 	tuplestore_putvalues(rows->setResult, rows->setDesc, values, nulls);
 	return (Datum) 0;
+}
+
+/* More columns need a new symbol, or a member with an earlier library would read beyond its values. */
+Datum
+qdb_sql_router_counters(PG_FUNCTION_ARGS)
+{
+	return qdb_sql_router(fcinfo);
 }

@@ -124,6 +124,15 @@ sub router_member_is_refused
 		qr/older version of quantadb/, 'a new feature is refused while members run 0.1.0');
 }
 
+sub views_of_a_forgotten_member
+{
+	my ($c) = @_;
+	restart_with($c, 3, "$old/bin/postgres");
+	$c->becomes(sub { ($c->sql_try(3, 'TABLE quantadb_router'))[2] }, qr/could not find function/,
+		'the old library does not make up the new columns of an updated extension');
+	return restart_with($c, 3, undef);
+}
+
 for my $order ('the primary last', 'the primary first')
 {
 	my $c = QuantaCluster->new(n => 3);
@@ -190,6 +199,7 @@ for my $order ('the primary last', 'the primary first')
 		my %after = interface($c, 1);
 		is(join("\n", sort grep { !$after{$_} } keys %before), '', 'and afterwards');
 	}
+	views_of_a_forgotten_member($c) if %before && $release eq '0.3.0';
 	if (%before && $release eq '0.1.0')
 	{
 		$c->sql(1, "SELECT quantadb_join_token('witness')");
