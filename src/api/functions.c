@@ -50,6 +50,7 @@ PG_FUNCTION_INFO_V1(qdb_sql_set);
 PG_FUNCTION_INFO_V1(qdb_sql_last_commit_lsn);
 PG_FUNCTION_INFO_V1(qdb_sql_wait_for_lsn);
 PG_FUNCTION_INFO_V1(qdb_sql_raise_level);
+PG_FUNCTION_INFO_V1(qdb_sql_raise_level_0_4);
 
 void
 qdb_require_loaded(void)
@@ -191,21 +192,35 @@ qdb_run_command(QdbCommand *command, const char *what)
 	pfree(request);
 }
 
-/* quantadb_mm.raise_level(): multi-master replication depends on QdbState.forced_epoch. */
-Datum
-qdb_sql_raise_level(PG_FUNCTION_ARGS)
+static void
+raise_level(uint32 minimum)
 {
-	QdbCmdLevel needed = {.level = 3};
+	QdbCmdLevel needed = {.level = minimum};
 	QdbCommand	command = qdb_pack_level(&needed);
 	uint32		level;
 
 	if (qdb_shared == NULL || !qdb_shared->member)
-		PG_RETURN_VOID();
+		return;
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	level = qdb_shared->state.level;
 	LWLockRelease(qdb_shared->state_lock);
 	if (level < needed.level)
 		qdb_run_command(&command, "raise the cluster version");
+}
+
+/* quantadb_mm.raise_level() of 0.3.0: multi-master replication depends on QdbState.forced_epoch. */
+Datum
+qdb_sql_raise_level(PG_FUNCTION_ARGS)
+{
+	raise_level(3);
+	PG_RETURN_VOID();
+}
+
+/* That of 0.4.0: a primary with an earlier library would not keep the rules of the updated tables. */
+Datum
+qdb_sql_raise_level_0_4(PG_FUNCTION_ARGS)
+{
+	raise_level(4);
 	PG_RETURN_VOID();
 }
 

@@ -81,7 +81,8 @@ sub form_cluster
 	$c->sql(1, 'CREATE EXTENSION quantadb');
 	init_cluster($c, $name);
 	$c->join_copy($_, 1) for $c->all_but(1);
-	$c->wait_complete if $c->{n} > 1;
+	$c->wait_for(sub { $c->state(2) eq 'replica' }, 60, 'n2 streams without a vote') if $c->{n} == 2;
+	$c->wait_complete if $c->{n} > 2;
 	return;
 }
 

@@ -11,6 +11,12 @@ DROP EVENT TRIGGER quantadb_check_rewrite;
 SET LOCAL default_table_access_method = heap;
 SET LOCAL quote_all_identifiers = off;
 
+-- No member of 0.3.0 may become the primary of an updated region.  quantadb_add_peer() calls this too.
+CREATE OR REPLACE FUNCTION quantadb_mm.raise_level() RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_raise_level_0_4' LANGUAGE C;
+COMMENT ON FUNCTION quantadb_mm.raise_level() IS 'raise the cluster version to that of this extension';
+SELECT quantadb_mm.raise_level() WHERE EXISTS (SELECT FROM quantadb_mm.peers);
+
 -- A dump of 0.3.0 lacks the new columns.  Every table in which rows are updated or deleted has a
 -- replica identity, because a publication of all tables includes it.
 ALTER TABLE quantadb_mm.tables

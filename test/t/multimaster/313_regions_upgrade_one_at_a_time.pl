@@ -8,7 +8,7 @@ use QuantaPeers;
 use Test::More;
 
 QuantaPeers::skip_unless_supported();
-my $p = QuantaPeers->new(regions => [qw(eu us)], conf => "quantadb.compare_interval = 1s\n");
+my $p = QuantaPeers->new(regions => [qw(eu us)], members => { eu => 2 }, conf => "quantadb.compare_interval = 1s\n");
 my $old = $ENV{QUANTADB_OLD_POSTGRES} || ($ENV{QUANTADB_RELEASES} // '') . '/0.3.0/bin/postgres';
 undef $old if !-e $old || (QuantaCluster::run_ok($old, '--version') =~ /(\d+)/)[0] != QuantaCluster::server_version();
 note('the old regions run ', $old // 'this library');
@@ -17,12 +17,13 @@ my $versions = 'SELECT md5(string_agg(concat(table_id, key, version), \'\' ORDER
 
 sub restart_with
 {
-	my ($region, $postgres) = @_;
+	my ($region, $i, $postgres) = @_;
 	my $c = $p->cluster($region);
 	return if !$old;
-	$c->stop(1);
-	$c->node(1)->{postgres} = $postgres;
-	$c->start(1);
+	$c->stop($i);
+	$c->node($i)->{postgres} = $postgres;
+	$c->start($i);
+	$c->wait_for(sub { $c->state($_) eq 'replica' }, 60, "n$_ of $region streams") for $c->all_but(1);
 	return $c->wait_for(sub { $c->write_ok(1) }, 60, "$region accepts writes");
 }
 
@@ -40,12 +41,18 @@ sub upgrade
 {
 	my ($region) = @_;
 	my $before = $p->sql($region, $versions);
-	restart_with($region, undef);
-	$p->sql($region, 'ALTER EXTENSION quantadb_multimaster UPDATE');
+	my $update = 'ALTER EXTENSION quantadb_multimaster UPDATE';
+	restart_with($region, 1, undef);
+	for my $i ($old ? $p->cluster($region)->all_but(1) : ())
+	{
+		like(($p->sql_try($region, $update))[2], qr/a member runs an older version/, "$region is not updated while n$i runs 0.3.0");
+		restart_with($region, $i, undef);
+	}
+	$p->sql($region, $update);
 	return is($p->sql($region, $versions), $before, "$region keeps its versions");
 }
 
-restart_with($_, $old) for $p->regions;
+restart_with(@$_, $old) for [ eu => 2 ], [ eu => 1 ], [ us => 1 ];
 $p->sql_all("CREATE EXTENSION quantadb_multimaster VERSION '0.3.0'");
 $p->add_peers;
 $p->sql_all(<<'SQL');
