@@ -106,6 +106,8 @@ result_hint(QdbResult result)
 			return QDB_SETTINGS_HINT;
 		case QDB_TOO_MANY:
 			return "Remove unused members with quantadb_remove().";
+		case QDB_OLD_MEMBERS:
+			return "Upgrade and start all members first.";
 		case QDB_NO_MAJORITY:
 			return "A majority of the voters must be reachable.";
 		default:

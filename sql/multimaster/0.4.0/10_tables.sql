@@ -11,7 +11,7 @@ DROP EVENT TRIGGER quantadb_check_rewrite;
 SET LOCAL default_table_access_method = heap;
 SET LOCAL quote_all_identifiers = off;
 
--- No member of 0.3.0 may become the primary of an updated region.  quantadb_add_peer() calls this too.
+-- No member of 0.3.0 may become the primary of an updated region that has a peer.  subscribe() calls this too.
 CREATE OR REPLACE FUNCTION quantadb_mm.raise_level() RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_raise_level_0_4' LANGUAGE C;
 COMMENT ON FUNCTION quantadb_mm.raise_level() IS 'raise the cluster version to that of this extension';

@@ -119,6 +119,7 @@ DECLARE
 	restored bool := EXISTS (SELECT FROM quantadb_mm.peers WHERE name = peer AND place IS DISTINCT FROM quantadb_mm.place());
 BEGIN
 	PERFORM quantadb_mm.check_subscriber(peer, theirs);
+	PERFORM quantadb_mm.raise_level();		-- a restored region has peers, but a new cluster
 	PERFORM quantadb_mm.query(peer, conninfo, format('SELECT quantadb_mm.accept(%L)', here));
 	PERFORM quantadb_mm.query(peer, conninfo, format('SELECT quantadb_mm.drop_slots(%L)', here));
 	PERFORM quantadb_mm.query_on_abort(peer, conninfo, format('SELECT quantadb_mm.drop_slots(%L, %L)', here, slot));
