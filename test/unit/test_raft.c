@@ -993,7 +993,8 @@ test_former_members(void)
 		ok = ok && come_and_go();
 	settle(500);
 	node = wait_leader();
-	check(ok && named_after_restart(&nodes[node->id % NODES + 1]) == current, "a node that starts looks for no former member");
+	check(ok && named_after_restart(&nodes[node->id % NODES + 1]) == current,
+		  "a node that starts looks for no former member");
 
 	settle(500);
 	node = wait_leader();
