@@ -48,6 +48,8 @@ for my $i (2 .. 32)
 	step_back($i - 1) if $i > 6;
 	$connections = connections() if $i == 10;
 }
+# The Raft leadership leaves the primary at three voters.  Each leader listens for failover_timeout before it gives a vote.
+$c->wait_for(sub { $c->sql(1, q{SELECT count(*) FROM quantadb_nodes WHERE role = 'voter'}) == $voters }, 240, 'all learners vote');
 $c->sql_becomes(1, 'SELECT can_lose FROM quantadb_status()', int(($voters - 1) / 2), "$voters of 32 members vote");
 is($c->sql(1, 'SHOW max_wal_senders'), 10, 'the first server has fewer walsenders than replicas');
 my $session = QuantaSession->new($c, 32);
