@@ -1002,7 +1002,8 @@ test_former_members(void)
 	removal.membership = node->state.membership;
 	ok = qdb_raft_propose(node->raft, &removal, 0);
 	settle(10);
-	check(ok && named_after_restart(node) == current && qdb_raft_foresee(node->raft, &foreseen) && foreseen.nmembers == 2,
+	check(ok && named_after_restart(node) == current && qdb_raft_foresee(node->raft, &foreseen) &&
+		  foreseen.nmembers == 2,
 		  "but for a voter whose removal may not commit");
 	ok = note(0);
 	node->cut = false;
