@@ -443,7 +443,7 @@ qdb_judge_certificate(const QdbState *state, const QdbPeerCert *cert, const char
 		return "the connection is not encrypted";
 	if (cert->stranger)
 		return "the peer has no certificate issued by this cluster";
-	if (member == NULL && id < state->next_member_id)
+	if (id == 0 || qdb_member_was_removed(state, id))
 		return "the node was removed from the cluster";
 	if (qdb_company_certificates())
 		return judge_company(cert, member, name);

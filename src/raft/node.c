@@ -299,7 +299,7 @@ qdb_raft_votes(const QdbRaft *r, uint64_t member)
 static bool
 is_former_member(const QdbRaft *r, const QdbState *foreseen, uint64_t id)
 {
-	return id < foreseen->next_member_id && qdb_member_by_id(foreseen, id) == NULL && !qdb_raft_votes(r, id);
+	return qdb_member_was_removed(foreseen, id) && !qdb_raft_votes(r, id);
 }
 
 /*
@@ -307,6 +307,7 @@ is_former_member(const QdbRaft *r, const QdbState *foreseen, uint64_t id)
  *
  * The log can name more former members than there are slots for peers.  Their addresses often belong
  * to their successors, and connecting to them all would disturb the connections that are needed.
+ * If the log cannot be applied to the end, nobody is known to be a former member.
  */
 static void
 name_members(QdbRaft *r)

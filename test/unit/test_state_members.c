@@ -31,6 +31,8 @@ second_voter_hands_its_vote_back_first(void)
 	c.membership = s.membership;
 	APPLY(QDB_OK);
 	CHECK(s.nmembers == 1 && qdb_is_majority(&s, one, 1));
+	for (uint64_t id = 0; id <= s.next_member_id; id++)
+		CHECK(qdb_member_was_removed(&s, id) == (id == 2));
 }
 
 static void

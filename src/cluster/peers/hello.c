@@ -58,7 +58,7 @@ qdb_judge_hello(const QdbHello *hello, const QdbChannel *channel)
 		return "the node has a different database system identifier";
 	if (hello->member == 0 || hello->member == qdb_co.self.member)
 		return "the node sent an invalid member ID";
-	if (member == NULL && hello->member < qdb_co.state->next_member_id)
+	if (qdb_member_was_removed(qdb_co.state, hello->member))
 		return "the node was removed from the cluster";
 	if (member != NULL && member->incarnation != hello->incarnation)
 		return "the node's data directory is not the one registered for this member";
@@ -78,16 +78,12 @@ qdb_send_removed(QdbChannel *channel, const QdbHello *hello)
 	return qdb_removed_encode(&removed, buf, &length) && qdb_channel_send(channel, QDB_FRAME_REMOVED, buf, length);
 }
 
-/*
- * An id is never used twice, so one that was given out and is not in the state was removed:
- * true however old the state is.  Nobody else tells the member (postgres.md 64).
- */
+/* A removed member learns of its removal only from the answer to its hello (postgres.md 64). */
 bool
 qdb_was_removed(const QdbHello *hello)
 {
-	return strcmp(hello->cluster_id, qdb_co.self.cluster_id) == 0 && hello->member != 0 &&
-		hello->member < qdb_co.state->next_member_id &&
-		qdb_member_by_id(qdb_co.state, hello->member) == NULL;
+	return strcmp(hello->cluster_id, qdb_co.self.cluster_id) == 0 &&
+		qdb_member_was_removed(qdb_co.state, hello->member);
 }
 
 /*

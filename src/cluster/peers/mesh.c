@@ -218,8 +218,7 @@ follow_state(void)
 	{
 		QdbPeer    *peer = &peers[i];
 
-		if (peer->member != 0 && peer->member < state->next_member_id &&
-			qdb_member_by_id(state, peer->member) == NULL)
+		if (qdb_member_was_removed(state, peer->member))
 		{
 			close_out(peer);
 			close_channel(&peer->in);

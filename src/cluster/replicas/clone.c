@@ -250,7 +250,7 @@ static bool
 is_unwanted(void)
 {
 	return qdb_removal_learned() ||
-		(qdb_co.state->epoch != 0 && qdb_self_member() == NULL && qdb_co.self.member < qdb_co.state->next_member_id);
+		(qdb_co.state->epoch != 0 && qdb_member_was_removed(qdb_co.state, qdb_co.self.member));
 }
 
 /* Its worker ends first: it would go on asking members that refuse it. */

@@ -468,6 +468,9 @@ extern const QdbSettingInfo *qdb_find_cluster_setting(const char *name);
  */
 extern bool qdb_check_setting(const char *name, const char *value, char *why, size_t size);
 
+/* IDs are never reused, so a true answer holds however old the state is. */
+extern bool qdb_member_was_removed(const QdbState *state, uint64_t id);
+
 /* Look-ups; NULL when there is none. */
 extern const QdbMember *qdb_member_by_id(const QdbState *state, uint64_t id);
 extern uint32_t qdb_count_voters(const QdbState *state);

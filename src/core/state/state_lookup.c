@@ -43,6 +43,12 @@ qdb_member_by_id(const QdbState *state, uint64_t id)
 	return i < 0 ? NULL : &state->members[i];
 }
 
+bool
+qdb_member_was_removed(const QdbState *state, uint64_t id)
+{
+	return id != 0 && id < state->next_member_id && qdb_member_by_id(state, id) == NULL;
+}
+
 const QdbMember *
 qdb_member_by_name(const QdbState *state, const char *name)
 {
