@@ -71,7 +71,7 @@ install -D -m 644 packaging/systemd/quantadb.conf %{buildroot}%{dropindir}/10-%{
 %{dropindir}/10-%{sname}.conf
 
 %changelog
-* Tue Dec 29 2026 QuantaDB contributors <contributors@quantadb.example> - 0.4.0-1
+* Thu Dec 31 2026 QuantaDB contributors <contributors@quantadb.example> - 0.4.0-1
 - See CHANGELOG.md
 
 * Tue Dec 29 2026 QuantaDB contributors <contributors@quantadb.example> - 0.3.0-1
