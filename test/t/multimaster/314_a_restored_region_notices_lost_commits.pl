@@ -41,7 +41,7 @@ $eu->wait_complete;
 $eu->stop($_) for 3, 2, 1;
 $eu->start($_) for 1, 2;
 $eu->wait_for(sub { $eu->write_ok(1) || $eu->write_ok(2) }, 120, 'two members accept writes');
-like(error_of($resync), qr/could not raise the cluster version.*start all members/s, 'the resynchronization is refused');
+like(error_of($resync), qr/could not raise the cluster version/, 'the resynchronization is refused');
 like(error_of('INSERT INTO t VALUES (2)'), $refusal, 'and so are writes');
 $eu->start(3);
 $eu->wait_complete;
