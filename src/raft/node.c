@@ -307,7 +307,7 @@ is_former_member(const QdbRaft *r, const QdbState *foreseen, uint64_t id)
  *
  * The log can name more former members than there are slots for peers.  Their addresses often belong
  * to their successors, and connecting to them all would disturb the connections that are needed.
- * If the log cannot be applied to the end, nobody is known to be a former member.
+ * If the log cannot be applied to the end, former members are reported too.
  */
 static void
 name_members(QdbRaft *r)

@@ -78,7 +78,7 @@ qdb_send_removed(QdbChannel *channel, const QdbHello *hello)
 	return qdb_removed_encode(&removed, buf, &length) && qdb_channel_send(channel, QDB_FRAME_REMOVED, buf, length);
 }
 
-/* A removed member learns of its removal only from the answer to its hello (postgres.md 64). */
+/* A member whose Raft log lacks its removal learns of it from the reply to HELLO (postgres.md 64). */
 bool
 qdb_was_removed(const QdbHello *hello)
 {
