@@ -7,10 +7,12 @@
  * exiting.  It keeps its process ID, so the restart needs no privileges and no
  * knowledge of the service manager, and also works for process 1 of a container.
  *
- * The request is a SIGINT with a value attached.  A shutdown signal from any
- * other process overrules it, so that a server that is told to stop stays down.
+ * An ordinary shutdown signal overrules the request, so that a server that is
+ * told to stop stays down.  The kernel discards such a signal if one with the
+ * same number is pending.  The process that requests a restart therefore sends
+ * only a real-time signal, with the number of the shutdown signal as its value.
  *
- * Process: postmaster, except for qdb_restart_server().
+ * Process: postmaster, except for qdb_restart_server() and qdb_escalate_shutdown().
  *
  *-------------------------------------------------------------------------
  */
@@ -30,12 +32,14 @@
 #include "base/self_restart.h"
 #include "server/signals.h"
 
-#define RESTART_VALUE	0x51444252
+#define RESTART_SIGNAL	SIGRTMIN
 
 static const int shutdown_signals[] = {SIGINT, SIGTERM, SIGQUIT};
 static struct sigaction server_actions[lengthof(shutdown_signals)];
 
-static volatile sig_atomic_t requester = 0; /* a process ID */
+static bool is_requester = false;
+
+static volatile sig_atomic_t told_to_restart = false;
 static volatile sig_atomic_t told_to_stop = false;
 
 /* The logging collector replaces these.  Index 0 is standard output. */
@@ -55,14 +59,25 @@ on_shutdown_signal(int signo, siginfo_t *info, void *context)
 
 	if (getpid() == PostmasterPid)
 	{
-		if (info->si_code == SI_QUEUE && info->si_value.sival_int == RESTART_VALUE)
-			requester = info->si_pid;
-		else if (requester == 0 || info->si_pid != requester)
+		if (info->si_signo == RESTART_SIGNAL)
+			told_to_restart = true;
+		else
 			told_to_stop = true;
 		if (notify_socket != NULL)
 			*notify_socket = told_to_stop ? notify_socket_start : '\0';
 	}
 	qdb_pass_signal(next, signo, info, context);
+}
+
+/* This calls the outermost handler, because early_shutdown.c wraps ours. */
+static void
+on_restart_signal(int signo, siginfo_t *info, void *context)
+{
+	int			meant = info->si_code == SI_QUEUE ? info->si_value.sival_int : 0;
+	struct sigaction action;
+
+	if (getpid() == PostmasterPid && (meant == SIGINT || meant == SIGQUIT) && sigaction(meant, NULL, &action) == 0)
+		qdb_pass_signal(&action, meant, info, context);
 }
 
 /* Reads zero-terminated strings.  The kernel has them as they were at the start. */
@@ -146,12 +161,14 @@ execute_again(void)
 	List	   *environment;
 	sigset_t	all;
 
-	if (getpid() != PostmasterPid || requester == 0)
+	if (getpid() != PostmasterPid || !told_to_restart)
 		return;
 	sigfillset(&all);
 	(void) sigprocmask(SIG_SETMASK, &all, NULL);
 	if (told_to_stop)
 		return;
+	/* Ignoring the signal discards a pending one, which would restart the new server too. */
+	(void) signal(RESTART_SIGNAL, SIG_IGN);
 	ereport(LOG, (errmsg("[cluster] starting the server again")));
 	if (read_strings("/proc/self/cmdline", &arguments) && arguments != NIL && read_strings("/proc/self/environ", &environment))
 	{
@@ -170,6 +187,7 @@ void
 qdb_prepare_self_restart(void)
 {
 	static bool prepared = false;
+	struct sigaction action;
 
 	if (prepared || !IsPostmasterEnvironment)
 		return;
@@ -183,12 +201,31 @@ qdb_prepare_self_restart(void)
 		notify_socket_start = *notify_socket;
 	for (int i = 0; i < lengthof(shutdown_signals); i++)
 		qdb_wrap_signal(shutdown_signals[i], on_shutdown_signal, &server_actions[i]);
+	(void) sigaction(SIGINT, NULL, &action);
+	action.sa_sigaction = on_restart_signal;
+	sigfillset(&action.sa_mask);
+	(void) sigaction(RESTART_SIGNAL, &action, NULL);
+}
+
+static bool
+send_restart_signal(int meant)
+{
+	union sigval value = {.sival_int = meant};
+
+	return sigqueue(PostmasterPid, RESTART_SIGNAL, value) == 0;
 }
 
 bool
 qdb_restart_server(void)
 {
-	union sigval value = {.sival_int = RESTART_VALUE};
+	if (access(my_exec_path, X_OK) != 0 || !send_restart_signal(SIGINT))
+		return false;
+	is_requester = true;
+	return true;
+}
 
-	return access(my_exec_path, X_OK) == 0 && sigqueue(PostmasterPid, SIGINT, value) == 0;
+bool
+qdb_escalate_shutdown(int signo)
+{
+	return is_requester ? send_restart_signal(signo) : kill(PostmasterPid, signo) == 0;
 }

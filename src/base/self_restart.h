@@ -14,4 +14,7 @@ extern void qdb_prepare_self_restart(void);
 /* Begins a fast shutdown, after which the server starts again.  False with errno set. */
 extern bool qdb_restart_server(void);
 
+/* Makes a shutdown fast (SIGINT) or immediate (SIGQUIT).  A restart that this process requested still follows. */
+extern bool qdb_escalate_shutdown(int signo);
+
 #endif							/* QDB_BASE_SELF_RESTART_H */

@@ -102,6 +102,13 @@ qdb_restart_server(void)
 	return true;
 }
 
+bool
+qdb_escalate_shutdown(int signo)
+{
+	sim_process_exit(true);
+	return true;
+}
+
 /* All servers have the same limits, so no restart lowers one. */
 void
 qdb_member_limits(int32 *limits)

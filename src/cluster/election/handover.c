@@ -41,6 +41,7 @@
 
 #include "base/feature.h"
 #include "base/router_shmem.h"
+#include "base/self_restart.h"
 #include "cluster/election/election.h"
 #include "cluster/part.h"
 #include "cluster/peers/peers.h"
@@ -668,7 +669,7 @@ end_server(void)
 {
 	ereport(LOG, (errmsg("[failover] stepped down as primary, shutting down without a checkpoint")));
 	qdb_shared->handed_over = true;
-	kill(PostmasterPid, SIGQUIT);
+	(void) qdb_escalate_shutdown(SIGQUIT);
 	for (int i = 0; i < 1000; i++)
 		pg_usleep(10 * 1000);
 	_exit(2);

@@ -22,6 +22,7 @@
 #include "miscadmin.h"
 
 #include "base/router_shmem.h"
+#include "base/self_restart.h"
 #include "cluster/election/election.h"
 #include "core/election/health.h"
 
@@ -96,7 +97,7 @@ hasten_shutdown(void)
 	{
 		ereport(LOG, (errmsg("[cluster] converting smart shutdown to fast shutdown, because this server is a cluster member")));
 		qdb_end_shutdown_grace();
-		signaled = kill(PostmasterPid, SIGINT) == 0;
+		signaled = qdb_escalate_shutdown(SIGINT);
 	}
 	return true;
 }
