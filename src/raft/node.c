@@ -593,6 +593,12 @@ qdb_raft_state(QdbRaft *r)
 	return r->io.failed ? RAFT_UNAVAILABLE : (int) raft_state(&r->raft);
 }
 
+bool
+qdb_raft_is_candidate(QdbRaft *r)
+{
+	return qdb_raft_state(r) == RAFT_CANDIDATE;
+}
+
 uint64_t
 qdb_raft_term(QdbRaft *r)
 {

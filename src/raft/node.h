@@ -81,6 +81,7 @@ extern void qdb_raft_receive(QdbRaft *raft, uint64_t from, const uint8_t *data, 
 extern bool qdb_raft_propose(QdbRaft *raft, const QdbCommand *command, uint64_t request);
 
 extern int	qdb_raft_state(QdbRaft *raft);	/* enum raft_state */
+extern bool qdb_raft_is_candidate(QdbRaft *raft);
 extern uint64_t qdb_raft_term(QdbRaft *raft);
 extern uint64_t qdb_raft_leader(QdbRaft *raft); /* member id, 0 unknown */
 extern uint64_t qdb_raft_last_index(QdbRaft *raft);

@@ -12,6 +12,8 @@
  */
 #include "sim.h"
 
+#include <raft.h>
+
 #define POLL_US			(3 * SIM_MS)
 #define SHARE			3		/* percent of the seeds */
 #define FOR_LONG		(20 * SIM_SECOND)
@@ -45,6 +47,7 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_FORGOTTEN_LEASE] = "forgotten_lease",
 	[SIM_ROUTER_MEMBER] = "router_member",
 	[SIM_SLEPT_LEASE] = "slept_lease",
+	[SIM_STOPPED_CANDIDATE] = "stopped_candidate",
 	[SIM_REPLACED] = "replaced",
 	[SIM_LISTED] = "listed",
 	[SIM_REGIONS] = "regions",
@@ -127,7 +130,7 @@ sim_directed_profile(SimProfile * p)
 	p->operations = p->family == SIM_OPERATIONS || (p->family >= SIM_REGIONS && sim.seed % 3 == 0);
 	if (p->family == SIM_UNDIRECTED || p->family >= SIM_REGIONS)
 		return;
-	if (sim_chance(80))
+	if (p->family == SIM_STOPPED_CANDIDATE || sim_chance(80))
 		sim_omit_faults(p);
 	p->voters = p->family == SIM_OLD_ACKS ? 5 : p->family == SIM_LAST_VOTER ? 2 : 3;
 	p->members = p->force = p->async = p->wipes = p->wild_clocks = false;
@@ -734,12 +737,19 @@ forgotten_lease(void)
 
 /* The server starts again by itself. */
 static void
+shut_down(SimNode * node)
+{
+	node->shutdown = true;
+	sim_process_wake(node, 0);
+}
+
+static void
 stop_under_seal(SimNode * node)
 {
 	if (!node->server_up)
 		return;
-	node->shutdown = node->sealed = true;
-	sim_process_wake(node, 0);
+	node->sealed = true;
+	shut_down(node);
 }
 
 /* Ends a voter's coordinator in one of three ways.  Each removed rule gets the way that no other rule covers. */
@@ -895,6 +905,43 @@ router_member(void)
 	return 0;
 }
 
+/*
+ * A standby is shut down just after the primary has passed it the Raft leadership.  The others must
+ * have a leader before the shortest election timeout has passed.
+ */
+static int64
+stopped_candidate(void)
+{
+	if (script.step == 0 && !find_actors())
+		return POLL_US;
+	if (script.step == 2 && !(script.who->shutdown && script.who->coordinator.alive))
+		return go_on(POLL_US);
+	for (int i = 0; i < sim.profile.voters; i++)
+	{
+		SimNode    *node = sim.nodes[i];
+		int			state = node->shared->raft.state;
+
+		if (script.step == 0 && state == RAFT_LEADER)
+		{
+			/* The leadership then usually goes to the primary. */
+			if (node != script.holder)
+				shut_down(node);
+			return go_on(300 * SIM_MS);
+		}
+		if (script.step == 1 && state == RAFT_CANDIDATE && node != script.holder && all_stream(script.holder))
+		{
+			script.who = node;
+			shut_down(node);
+			return go_on(POLL_US);
+		}
+		if (script.step == 3 && state == RAFT_LEADER && node != script.who)
+			return 0;
+	}
+	if (script.step == 3 && lasts(400 * SIM_MS))
+		sim_violation("liveness", "Raft has no leader after the shutdown of %s", script.who->host);
+	return SIM_MS / 10;
+}
+
 static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_OLD_PROMISE] = old_promise,
 	[SIM_LATE_REPLAY] = late_replay,
@@ -911,6 +958,7 @@ static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_FORGOTTEN_LEASE] = forgotten_lease,
 	[SIM_ROUTER_MEMBER] = router_member,
 	[SIM_SLEPT_LEASE] = slept_lease,
+	[SIM_STOPPED_CANDIDATE] = stopped_candidate,
 };
 
 static void

@@ -54,6 +54,7 @@ elif [ "${1:-}" = quick ]; then
 elif [ "${1:-}" = rest ]; then
 	both build/sim 41 60 only=router_member
 	both build/sim 13 30 only=slept_lease
+	both build/sim 1 40 only=stopped_candidate
 	both build/sim 11 30 only=replaced
 	both build/sim 41 60 only=listed
 	both build/sim 41 160 only=regions
@@ -64,6 +65,7 @@ elif [ "${1:-}" = full ]; then
 	both build/sim 2001 18000
 	both build/sim 101 300 only=router_member
 	both build/sim 43 300 only=slept_lease
+	both build/sim 41 300 only=stopped_candidate
 	both build/sim 41 60 only=replaced
 	both build/sim 101 300 only=listed
 	both build/sim 201 800 only=regions

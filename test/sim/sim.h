@@ -398,6 +398,7 @@ typedef enum SimFamily
 	/* No seed selects the families from here on; they run by name. */
 	SIM_ROUTER_MEMBER,			/* a member without WAL is proposed as a voter */
 	SIM_SLEPT_LEASE,			/* voters that have slept grant a lease */
+	SIM_STOPPED_CANDIDATE,		/* the next Raft leader is shut down */
 	SIM_REPLACED,				/* voters return with empty disks (repair.c) */
 	SIM_LISTED,					/* votes follow quantadb.voters (repair.c) */
 	SIM_REGIONS,				/* a swap to another region (regions.c) */

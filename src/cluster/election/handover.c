@@ -43,6 +43,7 @@
 #include "base/router_shmem.h"
 #include "base/self_restart.h"
 #include "cluster/election/election.h"
+#include "cluster/membership/membership.h"
 #include "cluster/part.h"
 #include "cluster/peers/peers.h"
 #include "core/router/carry.h"
@@ -642,13 +643,18 @@ await_receiver(void)
 	}
 }
 
-/* A Raft leader that goes moves its leadership first. */
+/*
+ * A Raft leader passes its leadership on before it stops.  A candidate first completes its election: it may
+ * have deposed the leader already, and the others would then wait for an election timeout.
+ */
 static void
 leave_leadership(void)
 {
 	int64		end_us = qdb_now_us() + 300 * 1000;
 	bool		asked = false;
 
+	while (qdb_raft_is_candidate(qdb_co.raft) && qdb_majority_is_reachable() && qdb_now_us() < end_us)
+		short_turn();
 	for (uint32 i = 0; i < qdb_co.state->nmembers && qdb_is_raft_leader() && !asked; i++)
 	{
 		const QdbMember *member = &qdb_co.state->members[i];
