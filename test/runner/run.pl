@@ -203,6 +203,12 @@ sub finish
 		printf "       %-52s %6.1f s  %5.1f s of CPU\n", @$_{qw(name took cpu)} for splice(@slowest, 0, $ENV{TEST_SLOWEST} || 10);
 	}
 	print "\nFailed: ", join(' ', map { $_->{name} } @failures), "\n" if @failures;
+	# A CI service may keep only the end of a long output.
+	for my $failure (@results > 1 ? @failures : ())
+	{
+		my @lines = grep { /\S/ && !/^ok\b/ } split /\n/, $failure->{output} =~ s/.*?^(?=not ok\b)//msr;
+		print "    $failure->{name}: $_\n" for splice(@lines, 0, 8);
+	}
 	if ($work && (@failures || $ENV{QUANTADB_KEEP})) { print "Logs and data are in $work.\n" }
 	elsif ($work) { run_or_die($isolated ? @as_root : (), qw(rm -rf), $work) }
 	printf "%d passed, %d failed%s\n", sum0(map { $_->{passed} } @results), sum0(map { $_->{failed} } @results) + ($complete ? 0 : 1),
