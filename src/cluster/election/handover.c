@@ -644,8 +644,9 @@ await_receiver(void)
 }
 
 /*
- * A Raft leader passes its leadership on before it stops.  A candidate first completes its election: it may
- * have deposed the leader already, and the others would then wait for an election timeout.
+ * A Raft leader begins a transfer before it stops.  It need not wait for the result, because its goodbye also
+ * starts an election.  A candidate's goodbye does not, although it may have deposed the leader already, so a
+ * candidate first tries to complete its election.
  */
 static void
 leave_leadership(void)
@@ -662,8 +663,6 @@ leave_leadership(void)
 		if (member->role == QDB_ROLE_VOTER && qdb_peer_connected(qdb_mesh_peer(member->id)))
 			asked = qdb_raft_transfer(qdb_co.raft, member->id);
 	}
-	while (asked && qdb_is_raft_leader() && qdb_now_us() < end_us)
-		short_turn();
 }
 
 /*
