@@ -29,6 +29,6 @@ kill 'CONT', values %postmasters;
 $c->wait_for(sub { !QuantaCluster::alive($postmasters{$node}) || $c->log_of($node) =~ /starting the server again/ },
 	60, 'the shutdown ends');
 ok(!QuantaCluster::alive($postmasters{$node}), 'the server stays down');
-ok($c->write_ok($primary), 'the cluster accepts writes');
+$c->sql_becomes($primary, 'SELECT state, node FROM quantadb_restarts', "running|n$node", 'and keeps the turn');
 
 done_testing();
