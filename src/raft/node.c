@@ -684,6 +684,22 @@ qdb_raft_transfer(QdbRaft *r, uint64_t member)
 	return rv == 0;
 }
 
+uint64_t
+qdb_raft_transferee(QdbRaft *r)
+{
+	return qdb_raft_state(r) == RAFT_LEADER ? raft_transferee(&r->raft) : 0;
+}
+
+/* libraft has no call for this, so the transfer is made to expire in the next turn. */
+void
+qdb_raft_abort_transfer(QdbRaft *r)
+{
+	if (qdb_raft_transferee(r) == 0)
+		return;
+	r->raft.leader_state.transfer_start -= r->election_ms;
+	r->next_tick = now_ms(r);
+}
+
 static void
 begin_fast_path(QdbRaft *r, uint64_t dead, int rank)
 {

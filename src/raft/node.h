@@ -95,6 +95,10 @@ extern bool qdb_raft_failed(QdbRaft *raft);
 
 extern bool qdb_raft_transfer(QdbRaft *raft, uint64_t member);
 
+/* The target of the transfer in progress, or 0.  Meanwhile, the leader accepts no command. */
+extern uint64_t qdb_raft_transferee(QdbRaft *raft);
+extern void qdb_raft_abort_transfer(QdbRaft *raft);
+
 /*
  * Leader: makes Raft's configuration follow the state's members, one change at a time
  * (voter: voter; learner and replica: standby; gone: removed).  Call each turn.

@@ -906,8 +906,8 @@ router_member(void)
 }
 
 /*
- * A standby is shut down just after the primary has passed it the Raft leadership.  The others must
- * have a leader before the shortest election timeout has passed.
+ * The primary passes the Raft leadership to a standby, which is killed before it learns of that, or shut
+ * down as a candidate.  The others must have a leader before the shortest election timeout has passed.
  */
 static int64
 stopped_candidate(void)
@@ -928,17 +928,26 @@ stopped_candidate(void)
 				shut_down(node);
 			return go_on(300 * SIM_MS);
 		}
+		/* During a transfer, the leader names no leader.  Its target is the first standby. */
+		if (script.step == 1 && sim.seed % 2 == 0 && state == RAFT_FOLLOWER && i == (script.holder->index == 0) &&
+			script.holder->shared->raft.state == RAFT_LEADER && script.holder->shared->raft.leader == 0 &&
+			all_stream(script.holder))
+		{
+			script.who = node;
+			sim_server_kill(node, false);
+			return go_on(POLL_US);
+		}
 		if (script.step == 1 && state == RAFT_CANDIDATE && node != script.holder && all_stream(script.holder))
 		{
 			script.who = node;
 			shut_down(node);
 			return go_on(POLL_US);
 		}
-		if (script.step == 3 && state == RAFT_LEADER && node != script.who)
+		if (script.step == 3 && state == RAFT_LEADER && node->shared->raft.leader != 0 && node != script.who)
 			return 0;
 	}
 	if (script.step == 3 && lasts(400 * SIM_MS))
-		sim_violation("liveness", "Raft has no leader after the shutdown of %s", script.who->host);
+		sim_violation("liveness", "Raft has no leader after %s has stopped", script.who->host);
 	return SIM_MS / 10;
 }
 

@@ -297,6 +297,9 @@ table_of_members(void)
 	make_view(3);
 	v.self = 1;
 	CHECK(decide() == QDB_ACT_TRANSFER && qdb_failover_decide(&s, &v).member == 2);
+	v.peers[1].gone = true;		/* has said goodbye, but is still connected */
+	CHECK(decide() == QDB_ACT_TRANSFER && qdb_failover_decide(&s, &v).member == 3);
+	v.peers[1].gone = false;
 	v.peers[1].heard_us = NOW - 500 * MS;	/* silent, but still connected */
 	CHECK(decide() == QDB_ACT_TRANSFER && qdb_failover_decide(&s, &v).member == 3);
 	v.peers[2].heard_us = NOW - 500 * MS;

@@ -319,6 +319,10 @@ qdb_leader_turn(void)
 	qdb_co.was_leader = leads;
 	if (!leads)
 	{
+		const QdbPeer *transferee = qdb_mesh_peer(qdb_raft_transferee(qdb_co.raft));
+
+		if (transferee != NULL && transferee->gone)
+			qdb_raft_abort_transfer(qdb_co.raft);
 		replace_dead_leader();
 		return;
 	}

@@ -657,14 +657,14 @@ rule_close_change(Scene *scene, QdbAction *action)
 	return true;
 }
 
-/* A former primary becomes a standby only by restarting. */
+/* A former primary becomes a standby only by restarting.  A member is still connected just after its goodbye. */
 static bool
 is_about_to_restart(const QdbState *state, const QdbPeerView *peer)
 {
 	for (uint32_t i = 0; i < state->ngrants; i++)
 		if (state->grants[i].holder == peer->member && state->grants[i].boot == peer->boot)
 			return true;
-	return false;
+	return peer->gone;
 }
 
 /*
