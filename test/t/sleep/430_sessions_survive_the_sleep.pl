@@ -13,6 +13,10 @@ $session->sql($_) for 'CREATE TABLE t (x int)', q{SET work_mem = '17MB'},
 $session->put(parse('add', 'INSERT INTO t VALUES ($1)'), sync())->answer;
 is($c->sleep_status('state'), '', 'sleep is off by default');
 
+# On PostgreSQL 19, a session with sequence values cannot be released, and would prevent the sleep.
+my $sequences_pin = QuantaCluster::server_version() >= 19;
+$session->sql('DISCARD SEQUENCES') if $sequences_pin;
+
 $c->configure_sleep(sleep_after => '300ms');
 $c->await_sleep;
 is($c->running, 0, 'the servers have stopped');
@@ -20,7 +24,7 @@ like(join(' ', $c->http($r, '/readiness')), qr/^200 .*"asleep": true/, 'the rout
 is($c->metric('asleep'), 1, 'and its metric says that the cluster is asleep');
 is($session->put(execute('add', 1), sync())->answer, '2 C:INSERT 0 1 Z:I', 'a prepared statement wakes the cluster');
 is($session->sql('SHOW work_mem'), '17MB', 'the session has its settings');
-is($session->sql(q{SELECT currval('a'), lastval()}), '5|70', 'and its sequence values');
+is($session->sql(q{SELECT currval('a'), lastval()}), '5|70', 'and its sequence values') if !$sequences_pin;
 
 # The command waits before it stops anything.
 $c->await_sleep;
@@ -37,7 +41,7 @@ QuantaSleep::write_file("$c->{dir}/go", '');
 is($session->answer, '2 C:INSERT 0 1 Z:I', 'and then succeeds');
 is($c->calls('wake'), $wakes + 1, 'after one wake');
 is($session->sql(q{SELECT currval('a'), lastval(), nextval('a') > 14}), '5|70|t',
-	'sequence values survive a second sleep, and the cached ones are skipped');
+	'sequence values survive a second sleep, and the cached ones are skipped') if !$sequences_pin;
 
 $c->await_sleep;
 $c->kill_all($r);
