@@ -6,6 +6,8 @@ use QuantaProtocol qw(startup);
 use QuantaSession qw(query);
 use Test::More;
 
+plan skip_all => 'on PostgreSQL 19, a sequence pins its session' if QuantaCluster::server_version() >= 19;
+
 my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.router_pool_size = 2\nquantadb.router_timeout = 2min\nquantadb.router_replay_window = 1min");
 $c->await_routers;
 $c->sql(1, 'CREATE TABLE t (x serial, who int); CREATE SEQUENCE s CACHE 10');
