@@ -193,6 +193,12 @@ run "a_witness_discards_wal_before_the_decision" violated "-DWITNESS -DEARLY_DIS
 run "a_witness_hands_over_old_wal" violated "-DWITNESS -DNO_DISCARD"
 run "a_witness_discards_new_wal" violated "-DWITNESS -DSECOND_DISCARD"
 
+model=recovery
+run "recovery" holds ""
+run "a_crashed_primary_is_consistent_early" violated "-DSTALE_RECOVERY_POINT"
+run "page_images_by_an_older_redo_point" violated "-DOWN_REDO_POINT"
+run "a_segment_is_received_again" violated "-DWHOLE_SEGMENT"
+
 model=protocol
 resync="-DL=2 -DE=2 -DCRASHES=0 -DRESYNC"
 growing="-DL=2 -DE=2 -DCRASHES=0 -DGROWING"

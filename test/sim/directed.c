@@ -48,6 +48,7 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_ROUTER_MEMBER] = "router_member",
 	[SIM_SLEPT_LEASE] = "slept_lease",
 	[SIM_STOPPED_CANDIDATE] = "stopped_candidate",
+	[SIM_EARLY_CRASH] = "early_crash",
 	[SIM_REPLACED] = "replaced",
 	[SIM_LISTED] = "listed",
 	[SIM_REGIONS] = "regions",
@@ -73,6 +74,7 @@ sim_family_of_rule(int rule)
 	static const int families_of_rules[SIM_NRULES] = {
 		[SIM_RULE_DURABLE_PROMISE] = SIM_OLD_PROMISE,
 		[SIM_RULE_TRUE_REPORT] = SIM_LATE_REPLAY,
+		[SIM_RULE_RECOVERY_POINT] = SIM_EARLY_CRASH,
 		[QDB_RULE_OWN_FLUSH] = SIM_SLOW_FLUSH,
 		[QDB_RULE_ACK_NAMES] = SIM_OLD_ACKS,
 		[QDB_RULE_PROMOTING] = SIM_SLOW_PROMOTION,
@@ -951,6 +953,43 @@ stopped_candidate(void)
 	return SIM_MS / 10;
 }
 
+/*
+ * I26.  A primary writes WAL that no other node has, and crashes before its first checkpoint has ended.
+ * It returns after the failover, and its coordinator is faster than its replay.
+ */
+static int64
+early_crash(void)
+{
+	switch (script.step)
+	{
+		case 0:
+			if (!find_actors())
+				return POLL_US;
+			for (int i = 0; i < sim.nnodes; i++)
+				sim.nodes[i]->checkpoint_held = true;
+			sim_server_cycle(script.holder);
+			return go_on(POLL_US);
+		case 1:
+			if (next_holder() == NULL || !find_actors())
+				return POLL_US;
+			return go_on(300 * SIM_MS + sim_below(300 * SIM_MS));
+		case 2:
+			cut_off(SIM_STREAMS, script.holder);
+			return go_on(20 * SIM_MS + sim_below(80 * SIM_MS));
+		case 3:
+			sim_server_kill(script.holder, false);
+			mend(SIM_STREAMS);
+			return go_on(POLL_US);
+		case 4:
+			if (next_holder() == NULL)
+				return POLL_US;
+			script.holder->replay_delay_us = 20 * SIM_MS + sim_below(100 * SIM_MS);
+			sim_server_start(script.holder);
+			return 0;
+	}
+	return 0;
+}
+
 static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_OLD_PROMISE] = old_promise,
 	[SIM_LATE_REPLAY] = late_replay,
@@ -968,6 +1007,7 @@ static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_ROUTER_MEMBER] = router_member,
 	[SIM_SLEPT_LEASE] = slept_lease,
 	[SIM_STOPPED_CANDIDATE] = stopped_candidate,
+	[SIM_EARLY_CRASH] = early_crash,
 };
 
 static void

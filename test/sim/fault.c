@@ -442,6 +442,8 @@ sim_heal(void)
 		node->disk.full = false;
 		node->fsync_us = node->wal_fsync_us = 0;
 		node->replay_held = node->promotion_held = node->postmaster_hangs = node->sick = false;
+		node->checkpoint_held = false;
+		node->replay_delay_us = 0;
 		if (node->server_up)
 			sim_replay_soon(node);
 		sim_set_clock(node, 1.0, 0);

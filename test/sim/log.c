@@ -261,6 +261,11 @@ sim_match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWa
 	}
 	if (n == log->n)
 		return 1;
+	for (uint32 i = n; i < log->n; i++)
+	{
+		if (node->data[i] != 0)
+			sim_violation("I26", "%s trims its WAL at %u, but its tables have the change at %u", node->host, n, i);
+	}
 	sim_log_cut(node, n, "it is past the fork");
 	qdb_effects.demote("recovery must restart after diverged WAL was removed");
 	snprintf(why, QDB_REASON_SIZE, "the startup process may already have read diverged WAL");

@@ -67,6 +67,7 @@ static const struct
 	[SIM_RULE_FORGET_ACKS] = {"forgotten_acks_before_a_clone",.rare = true},
 	[SIM_RULE_WIPED_VOTER] = {"lost_disk_does_not_vote"},
 	[SIM_RULE_MIN_RECOVERY] = {"minimum_recovery_point",.rare = true},
+	[SIM_RULE_RECOVERY_POINT] = {"recovery_point_of_a_primary"},
 	/* With either of the two alone majorities still meet. */
 	[QDB_RULE_BOTH_NUMBERS] = {"both_numbers_of_a_change and one_change_at_a_time", QDB_RULE_ONE_CHANGE,.rare = true},
 	[QDB_RULE_ONE_CHANGE] = {"one_change_at_a_time"},

@@ -21,7 +21,7 @@ sim_replay_soon(SimNode * node)
 	if (node->replaying || node->applied >= node->disk.log.n)
 		return;
 	node->replaying = true;
-	sim_later(300 + sim_below(3 * SIM_MS), replay, node, 0, 0);
+	sim_later(300 + node->replay_delay_us + sim_below(3 * SIM_MS), replay, node, 0, 0);
 }
 
 /* Startup reads what is there, also what is not flushed yet. */
@@ -60,8 +60,11 @@ replay(SimNode * node, uint64 unused, uint64 unused2)
 static void
 checkpoint(SimNode * node, uint64 unused, uint64 unused2)
 {
-	if (!node->in_recovery && sim_chance(50))
+	if (!node->in_recovery && sim_chance(50) && !node->checkpoint_held)
+	{
 		node->disk.redo = node->disk.log.flushed;
+		node->disk.min_recovery = 0;
+	}
 	sim_later(200 * SIM_MS + sim_below(800 * SIM_MS), checkpoint, node, 0, 0);
 }
 
@@ -120,12 +123,14 @@ lose_memory(SimNode * node, bool power)
 	log->n = log->written = n;
 	if (power)
 		log->flushed = n;
-	/* Crash recovery of a primary replays all there is. */
-	if (!node->in_recovery)
-		node->disk.min_recovery = n;
-	/* Pages that are on disk are from before that, also where their WAL was trimmed. */
-	for (uint32 i = node->disk.min_recovery; i < SIM_MAX_RECORDS; i++)
+
+	/* A primary writes any page whose WAL is on disk.  A standby first advances its minimum recovery point. */
+	for (uint32 i = node->in_recovery ? node->disk.min_recovery : n; i < SIM_MAX_RECORDS; i++)
 		node->data[i] = 0;
+
+	/* As src/failover/recovery_point.c.  PostgreSQL itself replays everything first only if the point is unset. */
+	if (!node->in_recovery && (SIM_KEEPS(SIM_RULE_RECOVERY_POINT) || node->disk.min_recovery == 0))
+		node->disk.min_recovery = n;
 	if (!SIM_KEEPS(SIM_RULE_DURABLE_PROMISE) && n > 0)
 	{
 		const QdbGrant *grant = NULL;
@@ -210,6 +215,7 @@ finish_promotion(SimNode * node, uint64 unused, uint64 unused2)
 	node->timeline = node->promote_grant.timeline;
 	disk->log.written = disk->log.flushed = disk->log.n;
 	sim_insert(node, SIM_RECOVERY, &index);
+	disk->min_recovery = index; /* postgres.md 12 */
 	sim_trace(node, "promoted to timeline %u at %u", node->timeline, index);
 	sim_flush_soon(node);
 }

@@ -53,6 +53,8 @@ typedef enum SimRule
 	SIM_RULE_WIPED_VOTER,		/* I11, I16: who lost its disk votes no more */
 	SIM_RULE_MIN_RECOVERY,		/* I11: no report before the minimum recovery
 								 * point */
+	SIM_RULE_RECOVERY_POINT,	/* I26: a crashed primary is consistent only at
+								 * the end of its WAL */
 	SIM_NRULES
 }			SimRule;
 
@@ -243,7 +245,8 @@ typedef struct SimDisk
 	SimRaftDisk raft_old;
 	SimLog		log;
 	uint32		redo;			/* replay starts here */
-	uint32		min_recovery;	/* consistent past it */
+	uint32		min_recovery;	/* consistent past it; 0 after a checkpoint of
+								 * a primary */
 	uint32		begin;			/* a witness has no WAL before that */
 	bool		full;
 	SimPlan		plan;
@@ -296,6 +299,8 @@ struct SimNode
 	bool		replaying;		/* an event for it is queued */
 	bool		replay_held;	/* a query is in the way */
 	bool		promoting;
+	bool		checkpoint_held;	/* no checkpoint ends */
+	int64		replay_delay_us;	/* before each step of replay */
 	bool		promotion_held; /* startup is busy with something */
 	int64		wal_fsync_us;	/* more than fsync_us, of WAL alone */
 	bool		postmaster_hangs;
@@ -399,6 +404,7 @@ typedef enum SimFamily
 	SIM_ROUTER_MEMBER,			/* a member without WAL is proposed as a voter */
 	SIM_SLEPT_LEASE,			/* voters that have slept grant a lease */
 	SIM_STOPPED_CANDIDATE,		/* the next Raft leader is shut down */
+	SIM_EARLY_CRASH,			/* a primary crashes before its first checkpoint */
 	SIM_REPLACED,				/* voters return with empty disks (repair.c) */
 	SIM_LISTED,					/* votes follow quantadb.voters (repair.c) */
 	SIM_REGIONS,				/* a swap to another region (regions.c) */
