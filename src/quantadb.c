@@ -57,6 +57,7 @@ QdbEffects	qdb_effects = {
 	.match_history = qdb_match_history,
 	.secure_boot = qdb_secure_boot,
 	.dismiss_sessions = qdb_dismiss_sessions,
+	.resume_position = qdb_resume_position,
 	.sessions_left = qdb_sessions_left,
 	.end_blocking_queries = qdb_end_blocking_queries,
 	.limits_demanded = limits_demanded,
@@ -245,6 +246,7 @@ _PG_init(void)
 	qdb_install_full_disk();
 	qdb_install_promotion();
 	qdb_install_prepared();
+	qdb_install_page_images();
 	qdb_install_receiver();
 	qdb_install_slot_reports();
 	qdb_install_slot_quorum_wait();

@@ -86,6 +86,12 @@ typedef struct QdbEffects
 	int			(*match_history) (const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end, char *why);
 
 	/*
+	 * In the walreceiver: returns the first position of the requested segment
+	 * that this node lacks (I28).  Raises errors.
+	 */
+	XLogRecPtr	(*resume_position) (TimeLineID timeline, XLogRecPtr segment_start);
+
+	/*
 	 * Returns true if standby.signal and the related files are durably in
 	 * place for the next start.
 	 */

@@ -25,6 +25,7 @@ extern bool qdb_is_promoting(void);
 /* In _PG_init. */
 extern void qdb_install_promotion(void);
 extern void qdb_install_prepared(void);
+extern void qdb_install_page_images(void);
 extern int	qdb_promotion_done(const QdbGrant *grant, char *why);
 extern void qdb_demote(const char *reason);
 extern void qdb_dismiss_sessions(void);
@@ -89,6 +90,14 @@ extern void qdb_release_replay(void);
 
 /* True if our pause is in effect or pending.  It must not be lifted then. */
 extern bool qdb_holds_replay(void);
+
+/* ---- resume.c ---- */
+
+/* In the coordinator, once local WAL is known to be a prefix of the grant's. */
+extern void qdb_prepare_first_segment(const QdbGrant *grant, const QdbEndOfWal *end);
+
+/* A function of QdbEffects. */
+extern XLogRecPtr qdb_resume_position(TimeLineID timeline, XLogRecPtr segment_start);
 
 /* ---- witness.c ---- */
 

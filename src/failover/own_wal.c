@@ -63,6 +63,8 @@ open_segment(QdbWalPath *path, XLogSegNo segno)
 		XLogFileName(name, part->timeline, segno, wal_segment_size);
 		snprintf(file, sizeof(file), "%s/%s", path->folder, name);
 		path->fd = OpenTransientFile(file, O_RDONLY | PG_BINARY);
+		if (path->fd < 0 && errno != ENOENT)
+			path->read_error = errno;
 		path->open_timeline = part->timeline;
 		path->open_segno = segno;
 	}
@@ -73,9 +75,14 @@ static int
 read_page(XLogReaderState *reader, XLogRecPtr page, int wanted, XLogRecPtr target, char *buffer)
 {
 	QdbWalPath *path = reader->private_data;
+	ssize_t		length;
 
-	if (!open_segment(path, page / wal_segment_size) ||
-		pg_pread(path->fd, buffer, XLOG_BLCKSZ, page % wal_segment_size) != XLOG_BLCKSZ)
+	if (!open_segment(path, page / wal_segment_size))
+		return -1;
+	length = pg_pread(path->fd, buffer, XLOG_BLCKSZ, page % wal_segment_size);
+	if (length < 0)
+		path->read_error = errno;
+	if (length != XLOG_BLCKSZ)
 		return -1;
 	reader->seg.ws_tli = path->open_timeline;
 	return XLOG_BLCKSZ;

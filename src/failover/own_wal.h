@@ -3,7 +3,7 @@
  * own_wal.h
  *		Read WAL files along a history, as startup does.
  *
- * Process: resync worker.  Raises errors.
+ * Process: resync worker, coordinator, postmaster.  Raises errors.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,6 +25,7 @@ typedef struct QdbWalPath
 	int			fd;				/* -1: none open */
 	TimeLineID	open_timeline;
 	XLogSegNo	open_segno;
+	int			read_error;		/* errno of an open or read that failed, or 0 */
 } QdbWalPath;
 
 /* From history lines, which leave out the tip. */

@@ -23,7 +23,6 @@
 #include "access/xlogrecovery.h"
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
-#include "common/file_perm.h"
 #include "failover/failover.h"
 #include "failover/lost.h"
 #include "failover/wal_files.h"
@@ -35,7 +34,6 @@
 
 #define SAVE_TRIES		5
 #define CHECK_BYTES		(16 * XLOG_BLCKSZ)	/* divides a segment */
-#define COPY_MAX_BYTES	(16 * 1024 * 1024)	/* the loop waits for it */
 
 /* What trim_file works with. */
 typedef struct TrimContext
@@ -446,74 +444,6 @@ replayed_past(const QdbState *state, const QdbGrant *grant, char *why)
 	return false;
 }
 
-/* Copies the first keep bytes of a segment; the rest has its place on the disk, too. */
-static bool
-copy_begin(const char *from, const char *to, uint32 keep)
-{
-	char		block[16 * XLOG_BLCKSZ];
-	int			in = open(from, O_RDONLY | PG_BINARY | O_CLOEXEC);
-	int			out = open(to, O_WRONLY | O_CREAT | O_TRUNC | PG_BINARY | O_CLOEXEC, pg_file_create_mode);
-	bool		ok = in >= 0 && out >= 0 && posix_fallocate(out, 0, wal_segment_size) == 0;
-
-	for (uint32 offset = 0; ok && offset < keep; offset += sizeof(block))
-	{
-		ssize_t		length = Min(sizeof(block), keep - offset);
-
-		ok = pg_pread(in, block, length, offset) == length &&
-			pg_pwrite(out, block, length, offset) == length;
-	}
-	ok = ok && pg_fsync(out) == 0;
-	if (in >= 0)
-		close(in);
-	if (out >= 0)
-		close(out);
-	return ok;
-}
-
-/*
- * The new timeline's first segment begins with what the old one's last one has.  The
- * receiver would make an empty one and be sent all of that again before it acks the
- * epoch record, and after a crash in between startup would find zeroes where this node
- * had WAL.  So it is copied here, as the new primary does, while that one promotes, and
- * the receiver asks for what comes after it (receiver_startstreaming).  What fails the
- * receiver makes good.
- */
-static void
-copy_fork_segment(const QdbGrant *grant, const QdbEndOfWal *end)
-{
-	XLogSegNo	segno = grant->fork / wal_segment_size;
-	XLogRecPtr	begin = segno * wal_segment_size;
-	char		from[MAXPGPATH];
-	char		to[MAXPGPATH];
-	char		temp[MAXPGPATH];
-
-	/*
-	 * All of it or nothing: startup prefers the new timeline's file, and ends
-	 * the postmaster where that stops before the fork.
-	 */
-	if (end->timeline != grant->parent_timeline || end->end != grant->fork || end->end <= begin ||
-		wal_segment_size > COPY_MAX_BYTES)
-		return;
-	XLogFilePath(from, grant->parent_timeline, segno, wal_segment_size);
-	XLogFilePath(to, grant->timeline, segno, wal_segment_size);
-	if (qdb_file_exists(to) || !qdb_file_exists(from))
-		return;
-	/* PostgreSQL removes such files when it starts. */
-	snprintf(temp, sizeof(temp), XLOGDIR "/xlogtemp.%d", MyProcPid);
-	if (copy_begin(from, temp, grant->fork - begin) &&
-		rename(temp, to) == 0 && qdb_fsync_path(XLOGDIR, true))
-	{
-		SpinLockAcquire(&qdb_shared->mutex);
-		qdb_shared->target.begun_timeline = grant->timeline;
-		qdb_shared->target.begun_upto = grant->fork;
-		SpinLockRelease(&qdb_shared->mutex);
-		return;
-	}
-	ereport(LOG, (errcode_for_file_access(),
-				  errmsg("[failover] could not create the first segment of timeline %u from local WAL: %m", grant->timeline)));
-	(void) qdb_remove_file(temp);
-}
-
 /*
  * PostgreSQL remembers up to where the receiver has flushed.  Startup would read on in
  * there, find zeroes, and end the new receiver before that one has fetched the history of
@@ -629,7 +559,7 @@ match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *e
 	 * history now.
 	 */
 	qdb_release_replay();
-	copy_fork_segment(grant, end);
+	qdb_prepare_first_segment(grant, end);
 	return trim.trimmed ? 0 : 1;
 }
 

@@ -277,7 +277,7 @@ qdb_visit_wal_files(QdbWalFileVisit visit, void *arg)
 					  errmsg("[failover] could not open directory \"%s\": %m", XLOGDIR)));
 		return false;
 	}
-	while (ok && (entry = readdir(directory)) != NULL)
+	while (ok && (errno = 0, entry = readdir(directory)) != NULL)
 	{
 		char		path[MAXPGPATH];
 		TimeLineID	timeline = 0;
@@ -294,6 +294,12 @@ qdb_visit_wal_files(QdbWalFileVisit visit, void *arg)
 			XLogFromFileName(entry->d_name, &timeline, &segno, wal_segment_size);
 			ok = visit(path, timeline, segno, false, arg);
 		}
+	}
+	if (ok && errno != 0)
+	{
+		ereport(LOG, (errcode_for_file_access(),
+					  errmsg("[failover] could not read directory \"%s\": %m", XLOGDIR)));
+		ok = false;
 	}
 	closedir(directory);
 	return ok;

@@ -93,6 +93,12 @@ extern bool qdb_sweep_placeholders(void);
  */
 extern bool qdb_drop_torn_segments(void);
 
+/* Do valid records lead up to the switch point in this first segment of a timeline? */
+extern bool qdb_segment_reaches(const char *path, TimeLineID timeline, XLogRecPtr fork);
+
+/* recovery_point.c: before each recovery, when the WAL is durable.  A read error is FATAL. */
+extern void qdb_set_recovery_point(void);
+
 /* rewrite_segment.c: what can be read of the last segment is on the disk then; false: logged. */
 extern bool qdb_write_wal_again(void);
 

@@ -61,6 +61,9 @@ typedef enum QdbLayer
 	/* Waits before any part of the record is replayed. */
 	QDB_LAYER_ORIGIN_WAIT,
 
+	/* Only observes checkpoint records. */
+	QDB_LAYER_PAGE_IMAGES,
+
 	/* The other wrappers of redo.  No two of them wrap the same callback. */
 	QDB_LAYER_RECOVERY,
 

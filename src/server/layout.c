@@ -15,6 +15,7 @@
  */
 #include "server/server.h"
 
+#include "access/xlog.h"
 #include "replication/slot.h"
 #include "replication/walreceiver.h"
 #include "replication/walsender.h"
@@ -120,4 +121,29 @@ qdb_check_shared_layout(void)
 	if (max_replication_slots > 0)
 		attach("ReplicationSlot Ctl", size_of_slots(max_replication_slots + max_repack_replication_slots), SLOTS_DIFFER);
 #endif
+}
+
+/* The beginning of XLogCtlData, which is private to the server. */
+typedef struct InsertionState
+{
+	slock_t		lock;
+	uint64		positions[2];
+	char		padding[PG_CACHE_LINE_SIZE];
+	XLogRecPtr	redo;
+} InsertionState;
+
+/* No restartpoint can have begun yet, so if our layout is right, the field equals its public copy. */
+volatile XLogRecPtr *
+qdb_find_insertion_redo(void)
+{
+	bool		found;
+#if PG_VERSION_NUM >= 190000
+	InsertionState *state = ShmemInitStruct("XLOG Ctl", SHMEM_ATTACH_UNKNOWN_SIZE, &found);
+#else
+	InsertionState *state = ShmemInitStruct("XLOG Ctl", XLOGShmemSize(), &found);
+#endif
+
+	if (!found || state->redo != GetRedoRecPtr())
+		refuse("The shared memory layout of WAL insertion is different");
+	return &state->redo;
 }

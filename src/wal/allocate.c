@@ -4,9 +4,9 @@
  *		Create the first segment of a stream without filling it with zeros.
  *
  * A new timeline has no recycled segment, and a new primary accepts no writes before a
- * standby has flushed its first record.  A standby that lacked some WAL at the switch
- * point, and so has not copied its own segment (failover/trim.c), would first write and
- * sync a whole segment of zeros.
+ * standby has flushed its first record.  If the timeline begins with a segment, there is
+ * nothing to copy (failover/resume.c), and the standby would first write and sync a whole
+ * segment of zeros.
  *
  * Process: walreceiver, just before it writes to the segment.
  *

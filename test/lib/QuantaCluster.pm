@@ -430,19 +430,21 @@ sub freeze
 	kill 'STOP', halt($self->postmaster($i));
 }
 
-# Stops the background writer of a primary at a moment when it holds no lock, and returns its process
-# ID.  It would otherwise add a record to the WAL of an idle server at any time.
-sub stop_background_writer
+# The background writer of a primary would otherwise add a record to the WAL of an idle server at any time.
+sub stop_background_writer { my ($self, $i) = @_; return $self->stop_idle_process($i, 'background writer') }
+
+# Stops the process of that backend_type at a moment when it holds no lock, and returns its process ID.
+sub stop_idle_process
 {
-	my ($self, $i) = @_;
-	my $activity = "FROM pg_stat_activity WHERE backend_type = 'background writer'";
+	my ($self, $i, $type) = @_;
+	my $activity = "FROM pg_stat_activity WHERE backend_type = '$type'";
 	my $pid = $self->sql($i, "SELECT pid $activity");
 	$self->wait_for(
 		sub {
 			kill 'CONT', $pid;
 			halt($pid);
 			return $self->sql($i, "SELECT wait_event_type $activity") eq 'Activity';
-		}, 30, "the background writer of n$i is stopped while it sleeps");
+		}, 30, "the $type of n$i is stopped while it sleeps");
 	return $pid;
 }
 

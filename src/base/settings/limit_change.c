@@ -65,13 +65,18 @@ qdb_configured_limits(int32 *limits)
 ControlFileData *
 qdb_control_file(void)
 {
-	static ControlFileData *control = NULL;
+	static ControlFileData *cached = NULL;
+	ControlFileData *control = cached;
 	bool		found = true;
 
 	if (control == NULL)
 		control = ShmemInitStruct("Control File", sizeof(ControlFileData), &found);
 	if (!found)
 		elog(ERROR, "could not find the control file in shared memory");
+
+	/* The postmaster gets new shared memory in each crash restart. */
+	if (IsUnderPostmaster)
+		cached = control;
 	return control;
 }
 

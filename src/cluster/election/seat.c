@@ -106,6 +106,13 @@ secure_next_boot(const QdbGrant *grant)
 		qdb_set_problem("could not write file \"standby.signal\"");
 		return false;
 	}
+
+	/*
+	 * I26: the startup process holds this lock from the end of recovery until
+	 * pg_control says that the server is a primary.
+	 */
+	LWLockAcquire(ControlFileLock, LW_SHARED);
+	LWLockRelease(ControlFileLock);
 	secured_epoch = grant->epoch;
 	qdb_set_problem("");
 	return true;
