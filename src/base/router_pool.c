@@ -39,6 +39,7 @@ typedef struct PoolShmem
 } PoolShmem;
 
 void		(*qdb_read_elsewhere) (void) = NULL;
+bool		qdb_in_router_work = false;
 
 static PoolShmem *shmem = NULL;
 

@@ -41,6 +41,9 @@ typedef enum QdbTermination
  */
 extern void (*qdb_read_elsewhere) (void);
 
+/* The backend is inspecting or restoring its session for the router.  That is not a read, and must not wait. */
+extern bool qdb_in_router_work;
+
 extern void qdb_make_pool_shmem(void);
 
 /* For the router. */

@@ -59,6 +59,9 @@ static int	depth = 0;
 /* The snapshot of this transaction was taken for strict reads on a replica. */
 static bool strict_snapshot = false;
 
+/* The current transaction is that of a client's login. */
+static bool logs_in = false;
+
 /*
  * A session that began on a node that was not writable gets its own default back before
  * its first statement once the node is: nobody else can have made the transaction
@@ -126,6 +129,8 @@ end_transaction(bool committed)
 	strict_snapshot = false;
 	commit_began_us = 0;
 	qdb_end_reads();
+	if (qdb_watches_catalog)
+		qdb_expect_statement();
 	qdb_forget_sequences();
 }
 
@@ -136,6 +141,11 @@ on_transaction(XactEvent event, void *arg)
 	{
 		case XACT_EVENT_PRE_COMMIT:
 		case XACT_EVENT_PRE_PREPARE:
+			if (logs_in)
+			{
+				logs_in = false;
+				qdb_watch_catalog();
+			}
 			qdb_check_commit_while_bootstrapping();
 			if (qdb_shared != NULL && !qdb_shared->member)
 				qdb_check_commit_while_joining();
@@ -244,6 +254,12 @@ renew_snapshot(QueryDesc *query, bool given_back)
 	query->snapshot = RegisterSnapshot(GetTransactionSnapshot());
 }
 
+bool
+qdb_read_must_ask(void)
+{
+	return qdb_read_consistency == QDB_READ_STRICT && !strict_snapshot && depth == 0;
+}
+
 /* Does a read that begins now have to ask the primary? */
 static bool
 is_strict_on_standby(QdbGate gate)
@@ -260,20 +276,23 @@ is_strict_on_standby(QdbGate gate)
 
 /*
  * A transaction with one snapshot keeps the promise of strict reads where it
- * begins: it takes its snapshot there.
+ * begins: it takes its snapshot there.  Session reads wait there too.
  */
 static void
-begin_strict_transaction(QdbGate gate)
+begin_replica_transaction(void)
 {
 	XLogRecPtr	quorum;
 
-	if (gate != QDB_GATE_STANDBY || qdb_read_consistency != QDB_READ_STRICT || strict_snapshot ||
-		!IsTransactionBlock() || !IsolationUsesXactSnapshot() || FirstSnapshotSet)
+	if (!IsolationUsesXactSnapshot() || FirstSnapshotSet)
+		return;
+	qdb_begin_session_transaction();
+	if (qdb_read_consistency != QDB_READ_STRICT || !IsTransactionBlock())
 		return;
 	quorum = qdb_begin_strict_read(InvalidTransactionId);
 	PushActiveSnapshot(GetTransactionSnapshot());
 	qdb_finish_strict_read(quorum);
 	PopActiveSnapshot();
+	qdb_accept_catalog();
 	strict_snapshot = true;
 }
 
@@ -298,9 +317,12 @@ check_read(QdbGate gate, QueryDesc *query)
 
 		qdb_wait_for_session(wanted, xmin);
 		if (asks)
-			quorum = qdb_begin_strict_read(xmin);
+			quorum = qdb_take_answer(xmin);
+		qdb_note_replay();
 		renew_snapshot(query, given_back);
 	}
+	if (gate == QDB_GATE_STANDBY)
+		qdb_check_plan(query->plannedstmt);
 	if (strict)
 		qdb_finish_strict_read(quorum);
 	qdb_check_strict(gate);
@@ -379,6 +401,8 @@ executor_run(QDB_EXECUTOR_RUN_PARAMS)
 	}
 	PG_END_TRY();
 	depth--;
+	if (qdb_watches_catalog && depth == 0)
+		qdb_expect_query();
 }
 
 /* Both wait for a quorum inside of the command, which is a transaction of its own. */
@@ -410,6 +434,42 @@ give_portal_snapshot_back(void)
 	return xmin;
 }
 
+static bool
+has_own_portal_snapshot(ProcessUtilityContext context)
+{
+	return context == PROCESS_UTILITY_TOPLEVEL && ActivePortal != NULL &&
+		ActivePortal->portalSnapshot != NULL && ActivePortal->portalSnapshot == GetActiveSnapshot() &&
+		!IsolationUsesXactSnapshot();
+}
+
+/* A command that runs queries passes its snapshot on to them, so it waits while that can still be replaced. */
+static void
+wait_before_command(const Node *parsetree, ProcessUtilityContext context)
+{
+	bool		holds;
+
+	if (!IsA(parsetree, CallStmt) && !IsA(parsetree, CopyStmt) && !IsA(parsetree, DeclareCursorStmt) &&
+		!IsA(parsetree, DoStmt) && !IsA(parsetree, ExecuteStmt) && !IsA(parsetree, ExplainStmt) &&
+		!IsA(parsetree, PrepareStmt))
+		return;
+	if (!qdb_catalog_must_wait())
+		return;
+	if (!has_own_portal_snapshot(context))
+	{
+		qdb_wait_for_catalog(InvalidTransactionId);
+		return;
+	}
+
+	/* A command that returns rows has also registered its snapshot. */
+	holds = ActivePortal->holdSnapshot != NULL;
+	UnregisterSnapshotFromOwner(ActivePortal->holdSnapshot, ActivePortal->resowner);
+	ActivePortal->holdSnapshot = NULL;
+	qdb_wait_for_catalog(give_portal_snapshot_back());
+	EnsurePortalSnapshotExists();
+	if (holds)
+		ActivePortal->holdSnapshot = RegisterSnapshotOnOwner(GetActiveSnapshot(), ActivePortal->resowner);
+}
+
 /*
  * COPY TO reads without ExecutorStart, so its read rules are kept here.  True:
  * a new snapshot was pushed, which the caller pops.
@@ -428,14 +488,13 @@ begin_copy(QdbGate gate, ProcessUtilityContext context)
 	{
 		TransactionId xmin = InvalidTransactionId;
 
-		given_back = context == PROCESS_UTILITY_TOPLEVEL && ActivePortal != NULL &&
-			ActivePortal->portalSnapshot != NULL && ActivePortal->portalSnapshot == GetActiveSnapshot() &&
-			!IsolationUsesXactSnapshot();
+		given_back = has_own_portal_snapshot(context);
 		if (given_back)
 			xmin = give_portal_snapshot_back();
 		qdb_wait_for_session(wanted, xmin);
 		if (strict)
-			quorum = qdb_begin_strict_read(xmin);
+			quorum = qdb_take_answer(xmin);
+		qdb_note_replay();
 		if (IsolationUsesXactSnapshot())
 			refuse_old_snapshot();
 		if (given_back)
@@ -469,6 +528,8 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 	qdb_enforce_route();
 	note_choice(parsetree);
 	qdb_note_begin(parsetree);
+	if (gate == QDB_GATE_STANDBY)
+		wait_before_command(parsetree, context);
 	if (gate != QDB_GATE_INERT && IsA(parsetree, CopyStmt))
 		renewed = begin_copy(gate, context);
 	else if (IsA(parsetree, CopyStmt))
@@ -499,7 +560,9 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 		qdb_reset_copied_sequences(parsetree);
 	/* A ROLLBACK may have freed the parse tree. */
 	if (gate == QDB_GATE_STANDBY && may_begin)
-		begin_strict_transaction(gate);
+		begin_replica_transaction();
+	if (qdb_watches_catalog && context == PROCESS_UTILITY_TOPLEVEL)
+		qdb_finish_command();
 }
 
 static bool
@@ -540,6 +603,7 @@ client_authentication(Port *port, int status)
 				 errhint("%s", qdb_primary_hint())));
 	if (status != STATUS_OK)
 		return;
+	logs_in = true;
 	if (qdb_after_login != NULL)
 		qdb_after_login(port);
 	if (am_walsender)

@@ -8,6 +8,18 @@
 #include "nodes/plannodes.h"
 #include "utils/snapshot.h"
 
+/* catalog.c: qdb_watches_catalog is set in sessions that began on a standby. */
+extern bool qdb_watches_catalog;
+extern void qdb_watch_catalog(void);
+extern void qdb_expect_query(void);
+extern void qdb_expect_statement(void);
+extern void qdb_finish_command(void);
+extern bool qdb_catalog_must_wait(void);
+extern void qdb_wait_for_catalog(TransactionId xmin);
+extern void qdb_accept_catalog(void);
+extern XLogRecPtr qdb_take_answer(TransactionId xmin);
+extern void qdb_check_plan(const PlannedStmt *plan);
+
 /* commit.c: no signal may end a commit's wait for its quorum. */
 extern void qdb_hold_signals(void);
 extern void qdb_release_signals(void);
@@ -40,6 +52,8 @@ extern void qdb_watch_objects(void);
 
 /* reads.c */
 extern bool qdb_wait_for_lease(void);
+extern XLogRecPtr qdb_requested_lsn(void);
+extern void qdb_begin_session_transaction(void);
 extern XLogRecPtr qdb_session_lsn(QdbGate gate);
 extern void qdb_wait_for_session(XLogRecPtr lsn, TransactionId xmin);
 extern void qdb_check_strict(QdbGate gate);
@@ -51,7 +65,7 @@ extern int64 qdb_read_deadline(void);
 extern void qdb_check_postmaster(void);
 
 /* Replay was there before any snapshot that is taken from now on. */
-extern void qdb_note_replay(XLogRecPtr lsn);
+extern void qdb_note_replay(void);
 
 /* The transaction has ended. */
 extern void qdb_end_reads(void);
@@ -74,6 +88,9 @@ extern void qdb_reset_copied_sequences(const Node *parsetree);
 /* strict.c: on a replica */
 extern XLogRecPtr qdb_begin_strict_read(TransactionId xmin);
 extern void qdb_finish_strict_read(XLogRecPtr known);
+
+/* hooks.c: on a replica, does a query that begins now need an answer from the primary? */
+extern bool qdb_read_must_ask(void);
 
 /* hooks.c: calls to features that must come between two steps of a hook, so that a layer would not do. */
 typedef struct QdbSessionCallbacks

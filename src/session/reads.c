@@ -5,7 +5,8 @@
  *
  * A session read shows at least quantadb.min_lsn.  The snapshot of a query is
  * taken before its ExecutorStart, so a wait there comes too late for it: the
- * caller takes a new one when qdb_session_lsn says that it has to wait.
+ * caller takes a new one when qdb_session_lsn says that it has to wait.  The
+ * wait itself has usually happened earlier, in catalog.c.
  *
  * A strict read on the primary checks the lease after its snapshot: what the
  * snapshot shows was then committed on a quorum, and no later primary can have
@@ -37,29 +38,31 @@
 #include "server/wait_event.h"
 
 /*
- * Replay position seen before the snapshots that this transaction takes from now on, and
- * before those of the next one.  Replay never goes back in the life of a backend.
+ * Replay position seen before the snapshots that this transaction takes from now on.
+ * Replay never goes back in the life of a backend.
  */
 static XLogRecPtr seen_replay = InvalidXLogRecPtr;
-static XLogRecPtr newest_replay = InvalidXLogRecPtr;
+
+/* This transaction has already waited for that position before its snapshot. */
+static XLogRecPtr awaited_lsn = InvalidXLogRecPtr;
 
 void
-qdb_note_replay(XLogRecPtr lsn)
+qdb_note_replay(void)
 {
-	newest_replay = lsn;
-
 	/*
 	 * A transaction with one snapshot for all its queries may have it
 	 * already.
 	 */
 	if (!IsolationUsesXactSnapshot() || !FirstSnapshotSet)
-		seen_replay = lsn;
+		seen_replay = GetXLogReplayRecPtr(NULL);
 }
 
 void
 qdb_end_reads(void)
 {
-	seen_replay = newest_replay;
+	awaited_lsn = InvalidXLogRecPtr;
+	if (qdb_read_consistency == QDB_READ_SESSION && RecoveryInProgress())
+		seen_replay = GetXLogReplayRecPtr(NULL);
 }
 
 static bool
@@ -67,6 +70,34 @@ wants_session_lsn(void)
 {
 	return qdb_read_consistency == QDB_READ_SESSION &&
 		qdb_min_lsn != NULL && qdb_min_lsn[0] != '\0' && strcmp(qdb_min_lsn, "none") != 0;
+}
+
+/* The position that session reads must see, or invalid.  Never raises an error. */
+XLogRecPtr
+qdb_requested_lsn(void)
+{
+	bool		bad = false;
+
+	return wants_session_lsn() ? qdb_parse_lsn(qdb_min_lsn, &bad) : InvalidXLogRecPtr;
+}
+
+/*
+ * Called on a replica before a transaction takes its only snapshot.  A timeout is left for the first query to
+ * report, because the transaction can still choose another consistency level.
+ */
+void
+qdb_begin_session_transaction(void)
+{
+	XLogRecPtr	lsn = qdb_requested_lsn();
+
+	if (lsn > awaited_lsn && IsTransactionBlock())
+	{
+		awaited_lsn = lsn;
+		InvalidateCatalogSnapshot();
+		(void) qdb_wait_to_read(lsn, InvalidTransactionId,
+								qdb_read_timeout_ms == 0 ? -1 : qdb_read_timeout_ms * INT64CONST(1000));
+	}
+	qdb_note_replay();
 }
 
 /*

@@ -139,11 +139,7 @@ qdb_wait_for_replay(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us)
 		XLogRecPtr	shown = recovery ? GetXLogReplayRecPtr(NULL) : GetXLogInsertRecPtr();
 
 		if (shown >= lsn)
-		{
-			if (recovery)
-				qdb_note_replay(shown);
 			return true;
-		}
 		if (qdb_now_us() >= deadline)
 			return false;
 		CHECK_FOR_INTERRUPTS();
@@ -167,5 +163,8 @@ qdb_wait_to_read(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us)
 	if (qdb_wait_for_replay(lsn, xmin, first_us))
 		return true;
 	qdb_read_elsewhere();
+
+	/* The lag limit also moves sessions that could not leave above. */
+	qdb_check_lag(qdb_check_gate(), NULL);
 	return qdb_wait_for_replay(lsn, xmin, timeout_us < 0 ? -1 : timeout_us - first_us);
 }

@@ -106,7 +106,7 @@ qdb_begin_strict_read(TransactionId xmin)
 			fail_strict("No primary with a valid lease reported its latest committed WAL position.");
 		pause_asking();
 	}
-	if (!qdb_wait_to_read(lsn, xmin, Max(deadline - qdb_now_us(), 0)))
+	if (!qdb_wait_to_read(lsn, xmin, deadline == PG_INT64_MAX ? -1 : Max(deadline - qdb_now_us(), 0)))
 		fail_strict("This node has not yet replayed all committed WAL.");
 	if (followed_epoch() == 0)
 		fail_strict("A failover is in progress.");

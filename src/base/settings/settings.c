@@ -59,6 +59,7 @@ bool		qdb_http_tls = true;
 bool		qdb_development_plaintext = false;
 int			qdb_read_consistency = QDB_READ_EVENTUAL;
 char	   *qdb_min_lsn = NULL;
+void		(*qdb_before_read_setting) (void) = NULL;
 int			qdb_read_timeout_ms = 10000;
 static char *max_replica_lag = NULL;
 static char *max_read_lag = NULL;
@@ -199,6 +200,20 @@ check_min_lsn(char **newval, void **extra, GucSource source)
 	if (have_error)
 		GUC_check_errdetail("The value must be empty or a WAL position, as returned by quantadb_last_commit_lsn().");
 	return !have_error;
+}
+
+static void
+assign_min_lsn(const char *value, void *extra)
+{
+	if (qdb_before_read_setting != NULL)
+		qdb_before_read_setting();
+}
+
+static void
+assign_consistency(int value, void *extra)
+{
+	if (qdb_before_read_setting != NULL)
+		qdb_before_read_setting();
 }
 
 typedef struct ReplicaLag
@@ -475,10 +490,10 @@ qdb_define_settings(void)
 							PGC_SIGHUP, 0, NULL, NULL, NULL);
 	DefineCustomEnumVariable("quantadb.read_consistency", "Sets the consistency level for reads in this session.",
 							 NULL, &qdb_read_consistency, QDB_READ_EVENTUAL, consistency_options,
-							 PGC_USERSET, 0, NULL, NULL, NULL);
+							 PGC_USERSET, 0, NULL, assign_consistency, NULL);
 	DefineCustomStringVariable("quantadb.min_lsn", "Sets the WAL position that reads wait for if quantadb.read_consistency is \"session\".",
 							   NULL, &qdb_min_lsn, "", PGC_USERSET, 0,
-							   check_min_lsn, NULL, NULL);
+							   check_min_lsn, assign_min_lsn, NULL);
 	DefineCustomIntVariable("quantadb.lost_wal_limit", "Sets the maximum size of diverged WAL that is saved after it has been discarded.",
 							"WAL that is too large to save is still summarized in quantadb_lost_writes.", &qdb_lost_wal_limit_mb, 1024, 0, MAX_KILOBYTES,
 							PGC_SIGHUP, GUC_UNIT_MB, NULL, NULL, NULL);

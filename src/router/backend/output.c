@@ -41,6 +41,8 @@
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
+#include "base/router_pool.h"
+
 #define LOST_MESSAGE	"transaction was rolled back because the session moved to another server"
 #define LOST_DETAIL		"The router moves a session after a switchover, a failover, or a broken connection between nodes."
 #define LOST_HINT		"Retry the transaction."
@@ -444,7 +446,9 @@ put_ready(char status)
 	HOLD_CANCEL_INTERRUPTS();
 	if (transaction_lost)
 		status = fail_ping(status);
+	qdb_in_router_work = true;
 	awaited = end_request(status);
+	qdb_in_router_work = phase == PHASE_RESTORING;
 	if (qdb_is_busy())			/* it may have stopped being repeatable */
 		qdb_become_busy();
 	RESUME_CANCEL_INTERRUPTS();

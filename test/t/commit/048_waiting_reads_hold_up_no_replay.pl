@@ -50,14 +50,20 @@ is(join(' ', sort split(/\n/, read_before(\@dead, $session, 'COPY t TO STDOUT'))
 is(read_before(\@dead, $strict, 'COPY (SELECT count(*) FROM t) TO STDOUT'), '5', 'and of a query');
 is(read_before(\@dead, q{SELECT quantadb_wait_for_lsn('LSN', '60s')}), 't', 'and quantadb_wait_for_lsn');
 
+is(read_before(\@dead, "$session; BEGIN ISOLATION LEVEL REPEATABLE READ", 'SELECT count(*) FROM t'), '7',
+	'and a transaction that has yet to take its only snapshot');
+is(read_before(\@dead, $session, q{DO $$ BEGIN ASSERT count(*) = 8 FROM t; END $$}), '', 'and a block');
+is(read_before(\@dead, 'PREPARE p AS SELECT count(*) FROM t', $strict, 'EXECUTE p'), '9', 'and EXECUTE');
+
 # Somebody else may still need these snapshots.
-is(read_before(\@dead, "$session; BEGIN ISOLATION LEVEL REPEATABLE READ", 'SELECT count(*) FROM t'), '40001',
+is(read_before(\@dead, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM t LIMIT 0; $session", 'SELECT count(*) FROM t'), '40001',
 	'a transaction with one snapshot ends at once, with an error to retry for');
-is(read_before(\@dead, $session, q{DO $$ BEGIN PERFORM count(*) FROM t; END $$}), '40001', 'a block does');
 is(read_before(\@dead, 'BEGIN; DECLARE c CURSOR FOR SELECT x FROM t', q{SELECT quantadb_wait_for_lsn('LSN', '60s')}, 'FETCH 1 FROM c'),
 	'40001', 'a transaction with a cursor does');
 
-is(read_before(['TRUNCATE t'], $session, 'SELECT count(*) FROM t'), '40001', 'a read of a table that is changed ends at once');
-is(read_before(['TRUNCATE t'], $strict, 'SELECT count(*) FROM t'), '40001', 'also a strict one');
+is(read_before(['TRUNCATE t'], $session, 'SELECT count(*) FROM t'), '1', 'a read lets replay lock its table');
+is(read_before(['TRUNCATE t'], $strict, 'SELECT count(*) FROM t'), '1', 'also a strict one');
+is(read_before(['TRUNCATE t'], "BEGIN; LOCK t IN ACCESS SHARE MODE; $strict", 'SELECT count(*) FROM t'), '40001',
+	'it ends at once if its transaction already has the lock');
 is($c->sql($r, "$strict; SELECT count(*) FROM t"), '1', 'and is right when it is retried');
 done_testing();

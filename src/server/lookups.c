@@ -1,0 +1,94 @@
+/*-------------------------------------------------------------------------
+ *
+ * lookups.c
+ *		Run a function before a statement resolves its first name.
+ *
+ * PostgreSQL has no hook before parse analysis, and none before it chooses a cached plan.  But both begin by looking
+ * up a schema: the one in a qualified name, or those of the search path if that has to be computed again.
+ * OAT_NAMESPACE_SEARCH comes too late, because it follows the lookup and is skipped for a schema that is not found.
+ * So we wrap the hash function of the catalog cache, which a lookup calls before it touches any entry.
+ *
+ * Bind converts its parameters before it chooses a plan, so enum labels are watched too.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "catalog/namespace.h"
+#include "utils/catcache.h"
+#include "utils/guc.h"
+#if PG_VERSION_NUM >= 160000
+#include "utils/guc_hooks.h"
+#endif
+#include "utils/inval.h"
+#include "utils/plancache.h"
+#include "utils/syscache.h"
+
+#include "server/lookups.h"
+
+static void (*before_lookup) (void);
+static CCHashFN next_hash_schema;
+static CCHashFN next_hash_enum;
+
+static uint32
+hash_schema(Datum key)
+{
+	before_lookup();
+	return next_hash_schema(key);
+}
+
+static uint32
+hash_enum(Datum key)
+{
+	before_lookup();
+	return next_hash_enum(key);
+}
+
+/* The caches can be reached only through their entries.  A search also initializes a cache, which happens once. */
+void
+qdb_watch_lookups(void (*callback) (void))
+{
+	CatCList   *labels = SearchSysCacheList1(ENUMTYPOIDNAME, ObjectIdGetDatum(InvalidOid));
+	HeapTuple	schema = SearchSysCache1(NAMESPACENAME, CStringGetDatum("pg_catalog"));
+	CatCache   *schemas;
+
+	if (!HeapTupleIsValid(schema))
+		elog(ERROR, "cache lookup failed for schema pg_catalog");
+	schemas = ((CatCTup *) ((char *) schema - offsetof(CatCTup, tuple)))->my_cache;
+	before_lookup = callback;
+	next_hash_schema = schemas->cc_hashfunc[0];
+	schemas->cc_hashfunc[0] = hash_schema;
+	next_hash_enum = labels->my_cache->cc_hashfunc[0];
+	labels->my_cache->cc_hashfunc[0] = hash_enum;
+	ReleaseSysCache(schema);
+	ReleaseSysCacheList(labels);
+}
+
+/* PostgreSQL looks up every item but pg_temp, even "".  A false negative costs only time. */
+static bool
+path_names_schema(void)
+{
+	const char *item = namespace_search_path;
+
+	while (*(item += strspn(item, ", \t\n\r\f\v")) != '\0')
+	{
+		if (pg_strncasecmp(item + (*item == '"'), "pg_temp", strlen("pg_temp")) != 0)
+			return true;
+		item += strcspn(item, ",");
+	}
+	return false;
+}
+
+void
+qdb_force_lookup(void)
+{
+	assign_search_path(namespace_search_path, NULL);
+#if PG_VERSION_NUM >= 170000
+	/* This empties the cache of paths.  NAMESPACEOID would discard all plans. */
+	CallSyscacheCallbacks(AUTHMEMROLEMEM, 0);
+#endif
+
+	/* Then all names of user objects are qualified, and analysis finds them. */
+	if (!path_names_schema())
+		ResetPlanCache();
+}

@@ -1,0 +1,20 @@
+/*-------------------------------------------------------------------------
+ *
+ * lookups.h
+ *		Run a function before a statement resolves its first name.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_SERVER_LOOKUPS_H
+#define QDB_SERVER_LOOKUPS_H
+
+/*
+ * Calls the function before each lookup of a schema or an enum label by name.  It may do what a cache miss does:
+ * wait, accept invalidations, and raise an error.  It must not resolve names.  Call this once, in a transaction.
+ */
+extern void qdb_watch_lookups(void (*callback) (void));
+
+/* Makes the next use of an unqualified name or of a cached plan look up a schema.  Never raises an error. */
+extern void qdb_force_lookup(void);
+
+#endif							/* QDB_SERVER_LOOKUPS_H */

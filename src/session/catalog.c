@@ -1,0 +1,307 @@
+/*-------------------------------------------------------------------------
+ *
+ * catalog.c
+ *		Make a session or strict read on a replica wait before it uses the catalog.
+ *
+ * A query waits at its first lookup of a name (server/lookups.h), when it has neither locks nor a plan.  Commands such
+ * as SET and ROLLBACK do not wait.  Snapshots are the subject of hooks.c, which checks them at ExecutorStart and
+ * takes over the primary's answer from here, so that a strict query asks only once.
+ *
+ * An answer is valid only for a protocol message that had begun to arrive before the question was asked.  That is
+ * the current message, and the next one if it is already in the input buffer, as a Bind after a Parse usually is.
+ *
+ * A query that reaches the executor without a lookup waits there, and fails if its plan may be outdated.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/transam.h"
+#include "access/xlog.h"
+#include "access/xlogrecovery.h"
+#include "miscadmin.h"
+#include "storage/ipc.h"
+#include "storage/proc.h"
+#include "storage/sinval.h"
+#include "tcop/pquery.h"
+#include "tcop/tcopprot.h"
+#include "utils/inval.h"
+#include "utils/memutils.h"
+#include "utils/snapmgr.h"
+
+#include "session/hooks.h"
+#include "base/router_pool.h"
+#include "base/status.h"
+#include "server/client.h"
+#include "server/lookups.h"
+
+typedef enum Answer
+{
+	ANSWER_NONE,				/* the next lookup asks the primary */
+	ANSWER_READY,				/* the next query can use answer_lsn */
+	ANSWER_TAKEN				/* until the current statement ends */
+} Answer;
+
+bool		qdb_watches_catalog = false;
+
+static Answer answer = ANSWER_NONE;
+static XLogRecPtr answer_lsn = InvalidXLogRecPtr;
+
+/* The catalog has all that was acknowledged before this message, or the next, began to arrive. */
+static bool covers_message = false;
+static bool covers_next_message = false;
+static bool awaits_message_end = false;
+
+/* The caches of this backend reflect all WAL up to here. */
+static XLogRecPtr accepted_lsn = InvalidXLogRecPtr;
+
+/* SharedInvalidMessageCounter at a time before the current statement used the catalog. */
+static uint64 known_invalidations = 0;
+
+/* A function has begun a subtransaction, so the active snapshot may belong to an outer one. */
+static bool has_inner_transaction = false;
+
+static void end_message(void *arg);
+
+static bool
+lacks_session_lsn(void)
+{
+	return qdb_requested_lsn() > accepted_lsn;
+}
+
+static bool
+lacks_answer(void)
+{
+	return answer == ANSWER_NONE && qdb_read_must_ask();
+}
+
+/* PostgreSQL resets MessageContext before it reads each message. */
+static void
+await_message_end(void *arg)
+{
+	static MemoryContextCallback callback = {.func = end_message};
+
+	if (awaits_message_end || MessageContext == NULL)
+		return;
+	MemoryContextRegisterResetCallback(MessageContext, &callback);
+	awaits_message_end = true;
+}
+
+static void
+end_message(void *arg)
+{
+	static MemoryContextCallback renewal = {.func = await_message_end};
+	bool		keeps_answer = covers_next_message && answer == ANSWER_READY;
+	MemoryContext child;
+
+	awaits_message_end = covers_message = covers_next_message = has_inner_transaction = false;
+	answer = ANSWER_NONE;
+	if (!keeps_answer)
+	{
+		qdb_expect_query();
+		return;
+	}
+
+	/*
+	 * A callback that registered itself would run again at once.  A child
+	 * lives until the beginning of the next reset.
+	 */
+	child = AllocSetContextCreate(MessageContext, "quantadb strict read", ALLOCSET_SMALL_SIZES);
+	MemoryContextRegisterResetCallback(child, &renewal);
+	answer = ANSWER_READY;
+	covers_message = true;
+}
+
+/* Called when a query, a command or a transaction has ended.  Never raises an error. */
+void
+qdb_expect_query(void)
+{
+	if (answer == ANSWER_TAKEN)
+		answer = ANSWER_NONE;
+	if ((lacks_answer() || lacks_session_lsn()) && RecoveryInProgress())
+		qdb_force_lookup();
+}
+
+/* The same if the answer must not serve another query. */
+void
+qdb_expect_statement(void)
+{
+	answer = ANSWER_NONE;
+	known_invalidations = SharedInvalidMessageCounter;
+	qdb_expect_query();
+}
+
+static void
+end_portal(void *arg)
+{
+	qdb_expect_query();
+}
+
+/* Called after a command of the client.  Its portal can still look up names, for example to describe its rows. */
+void
+qdb_finish_command(void)
+{
+	MemoryContextCallback *callback;
+
+	qdb_expect_statement();
+	if (ActivePortal == NULL || !lacks_answer())
+		return;
+	callback = MemoryContextAllocZero(ActivePortal->portalContext, sizeof(MemoryContextCallback));
+	callback->func = end_portal;
+	MemoryContextRegisterResetCallback(ActivePortal->portalContext, callback);
+	await_message_end(NULL);
+	answer = ANSWER_TAKEN;
+}
+
+/* PostgreSQL does this only when it begins a transaction, or takes a lock that it does not hold yet. */
+void
+qdb_accept_catalog(void)
+{
+	XLogRecPtr	replayed = GetXLogReplayRecPtr(NULL);
+
+	AcceptInvalidationMessages();
+	InvalidateCatalogSnapshot();
+	accepted_lsn = replayed;
+}
+
+bool
+qdb_catalog_must_wait(void)
+{
+	return qdb_watches_catalog && (lacks_answer() || lacks_session_lsn()) && !qdb_in_router_work &&
+		qdb_check_gate() == QDB_GATE_STANDBY;
+}
+
+/* xmin is as for qdb_wait_for_replay(). */
+void
+qdb_wait_for_catalog(TransactionId xmin)
+{
+	InvalidateCatalogSnapshot();
+	qdb_wait_for_session(qdb_requested_lsn(), xmin);
+	if (lacks_answer())
+	{
+		bool		has_next_message = qdb_unread_input();
+
+		answer_lsn = qdb_begin_strict_read(xmin);
+		answer = ANSWER_READY;
+		covers_message = true;
+		covers_next_message = has_next_message;
+		await_message_end(NULL);
+	}
+	qdb_accept_catalog();
+}
+
+/* Outside a portal, PostgreSQL sets a snapshot only to analyze or bind a query, or to call a function. */
+static bool
+is_reading(void)
+{
+	if (!IsTransactionState() || proc_exit_inprogress)
+		return false;
+	if (ActivePortal == NULL)
+		return ActiveSnapshotSet();
+	switch (ActivePortal->commandTag)
+	{
+		case CMDTAG_CALL:
+		case CMDTAG_COPY:
+		case CMDTAG_DECLARE_CURSOR:
+		case CMDTAG_DO:
+		case CMDTAG_EXECUTE:
+		case CMDTAG_EXPLAIN:
+		case CMDTAG_FETCH:
+		case CMDTAG_LOCK_TABLE:
+		case CMDTAG_PREPARE:
+		case CMDTAG_SELECT:
+			return true;
+		default:
+			return false;
+	}
+}
+
+/* The snapshot for analysis and planning is only on the stack, so it can be replaced. */
+static bool
+has_analysis_snapshot(void)
+{
+	return ActivePortal == NULL && debug_query_string != NULL && !has_inner_transaction &&
+		!IsolationUsesXactSnapshot() && !IsInParallelMode() &&
+		GetActiveSnapshot()->regd_count == 0 && GetActiveSnapshot()->active_count == 1;
+}
+
+static void
+before_lookup(void)
+{
+	TransactionId xmin = MyProc->xmin;
+
+	/* This lookup may use up the one that was forced for the next message. */
+	await_message_end(NULL);
+	if (!qdb_catalog_must_wait() || !is_reading())
+		return;
+	if (!has_analysis_snapshot())
+	{
+		qdb_wait_for_catalog(InvalidTransactionId);
+		return;
+	}
+	PopActiveSnapshot();
+	qdb_wait_for_catalog(xmin);
+	PushActiveSnapshot(GetTransactionSnapshot());
+}
+
+/* Like qdb_begin_strict_read(), unless the query has already waited. */
+XLogRecPtr
+qdb_take_answer(TransactionId xmin)
+{
+	XLogRecPtr	lsn = answer == ANSWER_READY ? answer_lsn : qdb_begin_strict_read(xmin);
+
+	answer = ANSWER_TAKEN;
+	if (qdb_watches_catalog)
+		await_message_end(NULL);
+	return lsn;
+}
+
+static bool
+uses_user_objects(const PlannedStmt *plan)
+{
+	ListCell   *cell;
+
+	foreach(cell, plan->relationOids)
+	{
+		if (lfirst_oid(cell) >= FirstNormalObjectId)
+			return true;
+	}
+	return plan->invalItems != NIL;
+}
+
+/* Called at ExecutorStart on a replica, after all waits. */
+void
+qdb_check_plan(const PlannedStmt *plan)
+{
+	if (!lacks_session_lsn() && (covers_message || !qdb_read_must_ask()))
+		return;
+	qdb_accept_catalog();
+	if (qdb_watches_catalog && SharedInvalidMessageCounter != known_invalidations && uses_user_objects(plan))
+		ereport(ERROR,
+				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+				 errmsg("the catalog may have changed since this query was planned"),
+				 errdetail("The query was planned before it waited for WAL replay."),
+				 errhint("Retry the transaction.")));
+}
+
+static void
+on_subtransaction(SubXactEvent event, SubTransactionId own, SubTransactionId parent, void *arg)
+{
+	if (event == SUBXACT_EVENT_START_SUB && ActivePortal == NULL && ActiveSnapshotSet())
+	{
+		has_inner_transaction = true;
+		await_message_end(NULL);
+	}
+}
+
+/* Called in the transaction of a login.  No backend of a primary ever becomes one of a standby. */
+void
+qdb_watch_catalog(void)
+{
+	if (!RecoveryInProgress() || !OidIsValid(MyDatabaseId))
+		return;
+	qdb_watch_lookups(before_lookup);
+	RegisterSubXactCallback(on_subtransaction, NULL);
+	qdb_before_read_setting = qdb_force_lookup;
+	qdb_watches_catalog = true;
+}
