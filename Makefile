@@ -2,7 +2,7 @@
 EXTENSION    = quantadb
 MODULE_big   = quantadb
 DATA         = $(wildcard sql/quantadb*--*.sql sql/multimaster/*.control)
-DATA_built   = $(if $(multimaster_sql),build/quantadb_multimaster--0.3.0.sql build/quantadb_multimaster--0.3.0--0.4.0.sql)
+DATA_built   = $(if $(multimaster_sql),$(patsubst %,build/quantadb_multimaster--%.sql,0.3.0 0.3.0--0.4.0 0.4.0--0.5.0))
 multimaster_sql = $(sort $(wildcard sql/multimaster/0.3.0/*.sql))
 OBJS         = $(patsubst %.c,%.o,$(sort $(filter-out src/bin/% src/operator/%,$(wildcard src/*.c src/*/*.c src/*/*/*.c))))
 extension_version = $(shell sed -n "s/^default_version = '\(.*\)'/\1/p" quantadb.control)
@@ -68,6 +68,7 @@ build/server: always
 		{ [ "$$now" = "$$(cat $@ 2>/dev/null)" ] || echo "$$now" >$@; }
 build/quantadb_multimaster--0.3.0.sql: $(multimaster_sql)
 build/quantadb_multimaster--0.3.0--0.4.0.sql: $(sort $(wildcard sql/multimaster/0.4.0/*.sql))
+build/quantadb_multimaster--0.4.0--0.5.0.sql: $(sort $(wildcard sql/multimaster/0.5.0/*.sql))
 $(DATA_built):
 	@mkdir -p build && awk 'FNR == 1 && NR > 1 {print ""} 1' $^ >$@
 quantadb.so: src/exports.map $(raft_archive)

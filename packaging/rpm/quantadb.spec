@@ -9,7 +9,7 @@
 %global dropindir /usr/lib/systemd/system/postgresql-%{pgmajorversion}.service.d
 
 Name:		%{sname}_%{pgmajorversion}
-Version:	0.4.0
+Version:	0.5.0
 Release:	1%{?dist}
 Summary:	High availability for PostgreSQL, as an extension
 Group:		Applications/Databases
@@ -71,6 +71,9 @@ install -D -m 644 packaging/systemd/quantadb.conf %{buildroot}%{dropindir}/10-%{
 %{dropindir}/10-%{sname}.conf
 
 %changelog
+* Fri Jan 01 2027 QuantaDB contributors <contributors@quantadb.example> - 0.5.0-1
+- See CHANGELOG.md
+
 * Thu Dec 31 2026 QuantaDB contributors <contributors@quantadb.example> - 0.4.0-1
 - See CHANGELOG.md
 

@@ -75,16 +75,17 @@ sub sessions_move
 		$s->put(parse('b', q{SELECT current_setting($1)}), sync)->answer;
 	}
 
-	# Release 0.3.0 records such a transaction for replay.
+	# Release 0.3.0 records such a transaction for replay, but only the records of later releases are safe to use.
+	my $replays = $release !~ /^0[.][23][.]/;
 	my $writer = QuantaSession->new($c, 1);
-	$writer->sql('BEGIN; DELETE FROM dense');
+	$writer->sql($replays ? 'BEGIN; UPDATE dense SET t = t WHERE x = 1' : 'BEGIN; DELETE FROM dense');
 	for my $target (2, 1)
 	{
 		$c->promote($target);
 		$c->wait_complete;
 		is($_->put(execute('a', 1), execute('b', 'work_mem'), sync)->answer, '2 D:2 C:SELECT 1 2 D:7MB C:SELECT 1 Z:I',
 			"$order: a session moves to n$target") for @sessions;
-		is($writer->ask('COMMIT'), 'E:40001 Z:I', "$order: a write is not replayed") if $target == 2;
+		is($writer->ask('COMMIT'), $replays ? 'C:COMMIT Z:I' : 'E:40001 Z:I', "$order: a write is replayed only if that is safe") if $target == 2;
 	}
 	return;
 }
