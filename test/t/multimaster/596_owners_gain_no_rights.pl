@@ -1,0 +1,98 @@
+# The extension works on users' tables and sequences as a superuser.  That runs no code of their owner, and reaches
+# the right relation even if another one takes its name.  Region eu has been updated, and us has not.
+use strict;
+use warnings;
+use DBI;
+use DBD::Pg qw(:async);
+use QuantaPeers;
+use Test::More;
+
+QuantaPeers::skip_unless_supported();
+my $p = QuantaPeers->new(regions => [qw(eu us)]);
+my $c = $p->cluster('eu');
+$p->sql_all(q{CREATE EXTENSION quantadb_multimaster VERSION '0.4.0'});
+$p->add_peers;
+$p->sql_all(<<'SQL');
+CREATE ROLE app;
+GRANT CREATE ON DATABASE postgres TO app;
+SET ROLE app;
+CREATE SCHEMA app;
+CREATE SCHEMA counters;
+CREATE SCHEMA whole;
+CREATE FUNCTION app.who(label text) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$
+BEGIN
+	RAISE LOG '% ran as %', label, current_user;
+	RETURN 1;
+END $$;
+CREATE SEQUENCE counters.s;
+CREATE TABLE app.t (id bigint PRIMARY KEY DEFAULT nextval('counters.s'));
+CREATE TABLE whole.parts (k int NOT NULL) PARTITION BY LIST ((k + app.who('partition key')));
+CREATE TABLE whole.part PARTITION OF whole.parts (PRIMARY KEY (k)) FOR VALUES IN (1);
+RESET ROLE;
+SELECT quantadb_share('app.t', 'latest');
+SQL
+$p->sql_all(q{SELECT quantadb_share_schema('whole', home => 'eu', ddl => true)});
+$p->converge;
+$p->sql('eu', 'ALTER EXTENSION quantadb_multimaster UPDATE');
+
+sub session { return DBI->connect('dbi:Pg:' . $c->conninfo(1), undef, undef, { RaiseError => 1, PrintError => 0 }) }
+
+# The owner commits $change when the superuser's $query waits for it.  Returns the query's value or error.
+sub overtake
+{
+	my ($query, $change) = @_;
+	my ($owner, $superuser) = (session(), session());
+	$owner->do("SET ROLE app; BEGIN; $change");
+	my $statement = $superuser->prepare($query, { pg_async => PG_ASYNC });
+	$statement->execute;
+	$c->wait_for(sub { $c->sql(1, "SELECT $owner->{pg_pid} = ANY (pg_blocking_pids($superuser->{pg_pid}))") eq 't' }, 60, 'the query waits');
+	$owner->do('COMMIT');
+	return eval { $statement->pg_result; $statement->fetchall_arrayref->[0][0] } // $@;
+}
+
+sub ran_only_as_owner
+{
+	my ($label) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+	return is(join(' ', $c->log_of(1) =~ /\Q$label\E ran as (?!app\b)(\S+)/g), '', "$label: no other role runs the owner's code");
+}
+
+my $sequence = $p->sql('eu', q{SELECT 'counters.s'::regclass::oid});
+for my $case (
+	[ monitoring => 'SELECT percent_left FROM quantadb_sequences', '100.0' ],
+	[ restore => q{SELECT quantadb_mm.advance_sequences(t) FROM quantadb_mm.tables t WHERE name = 'app.t'}, '' ])
+{
+	my ($label, $query, $want) = @$case;
+	is(overtake($query, "ALTER SEQUENCE counters.s RENAME TO moved;
+		CREATE VIEW counters.s AS SELECT app.who('$label') AS last_value, true AS is_called"), $want, "$label: a renamed sequence is read");
+	ran_only_as_owner($label);
+	$p->sql('eu', 'DROP VIEW counters.s');
+	$p->sql('eu', 'ALTER SEQUENCE counters.moved RENAME TO s');
+}
+
+my $end = $p->sql('eu', 'SELECT last_value FROM quantadb_sequences');
+is(overtake("SELECT quantadb_next_range($sequence)", q{SELECT nextval('counters.s');
+	ALTER SCHEMA counters RENAME TO moved; CREATE SCHEMA counters; CREATE SEQUENCE counters.s CYCLE}), '', 'a schema is renamed during a move');
+is($p->sql('eu', "SELECT nextval($sequence) > $end"), 't', 'the sequence has its next range');
+is($p->sql('eu', q{SELECT seqmin, seqcycle FROM pg_sequence WHERE seqrelid = 'counters.s'::regclass}), '1|t', 'its namesake is unchanged');
+
+$p->sql('eu', 'SET ROLE app; CREATE TABLE app.new (k int PRIMARY KEY); RESET ROLE');
+is(overtake(q{SELECT quantadb_mm.add_triggers('app.new')}, q{ALTER TABLE app.new RENAME TO moved;
+	CREATE TABLE app.new (k int) PARTITION BY LIST ((k + app.who('sharing')));
+	CREATE TABLE app.new_part PARTITION OF app.new FOR VALUES IN (1)}), '', 'a table is renamed while it gets its triggers');
+is($p->sql('eu', q{SELECT count(*) FROM pg_trigger WHERE tgrelid = 'app.moved'::regclass AND tgenabled = 'A'}), 2, 'it has both');
+ran_only_as_owner('sharing');
+
+# A session evaluates a partition key only once.
+session()->do('SET ROLE app; ALTER TABLE whole.parts ADD v int');
+ran_only_as_owner('partition key');
+
+like(($p->sql_try('eu', q{SELECT quantadb_mm.read_sequence('app.t'::regclass, 1)}))[2], qr/42809/, 'a table is not read as a sequence');
+like(($p->sql_try('eu', 'SELECT quantadb_mm.lock_sequence(1)'))[2], qr/42P01/, 'a missing sequence is an error');
+
+$p->sql('eu', 'SET ROLE app; CREATE TABLE whole.later (id serial PRIMARY KEY); RESET ROLE');
+$p->converge;
+$p->sql_all('INSERT INTO app.t DEFAULT VALUES; INSERT INTO whole.later DEFAULT VALUES');
+$p->converge;
+$p->all_are('SELECT (SELECT count(*) FROM app.t), count(*) FROM whole.later', '2|2', 'regions of both versions replicate rows and DDL');
+done_testing();
