@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 #
 # chart.sh
-#	Runs chart.t and operator.t with the helm on PATH, or with one that micromamba installs under build.
+#	Runs chart.t, quoting.t and operator.t with the helm on PATH, or with one that micromamba installs under build.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -11,4 +11,5 @@ if ! command -v helm >/dev/null; then
 	micromamba create -q -y -p "$PWD/build/helm" -c conda-forge kubernetes-helm
 fi
 perl test/kubernetes/chart.t
+perl test/kubernetes/quoting.t
 exec perl test/kubernetes/operator.t

@@ -39,21 +39,21 @@ spec:
       tolerations: {{ toJson .Values.tolerations }}
       containers:
         - name: operator
-          image: "{{ .Values.image.repository }}{{ with .Values.image.tag }}:{{ . }}{{ end }}{{ with .Values.image.digest }}@{{ . }}{{ end }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          image: {{ include "operator.image" . | quote }}
+          imagePullPolicy: {{ quote .Values.image.pullPolicy }}
           args:
             {{- if .Values.allNamespaces }}
             - --all-namespaces
             {{- else }}
             {{- range .Values.namespaces | default (list .Release.Namespace) }}
-            - --namespace={{ . }}
+            - {{ print "--namespace=" . | quote }}
             {{- end }}
             {{- end }}
             {{- range .Values.allow.serviceAccounts }}
-            - --allow-service-account={{ . }}
+            - {{ print "--allow-service-account=" . | quote }}
             {{- end }}
             {{- range .Values.allow.volumeTypes }}
-            - --allow-volume-type={{ . }}
+            - {{ print "--allow-volume-type=" . | quote }}
             {{- end }}
           securityContext:
             allowPrivilegeEscalation: false

@@ -20,13 +20,13 @@ metadata:
   labels:
     {{- include "quantadb.selector" $ | nindent 4 }}
     app.kubernetes.io/component: {{ $component }}
-    {{- with $.Values.podLabels }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- with $.Values.podLabels }}{{ include "quantadb.yaml" . | nindent 4 }}{{ end }}
   annotations:
     checksum/restart-parameters: {{ include "quantadb.restartChecksum" . | quote }}
     {{- if or $extra.sidecars $extra.initContainers }}
     kubectl.kubernetes.io/default-container: postgres
     {{- end }}
-    {{- with $.Values.podAnnotations }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- with $.Values.podAnnotations }}{{ include "quantadb.yaml" . | nindent 4 }}{{ end }}
 spec:
   automountServiceAccountToken: {{ empty $scales | not }}
   # A Service named "quantadb" or "postgres" would define variables that look like the image's.
@@ -45,10 +45,10 @@ spec:
   {{- end }}
   terminationGracePeriodSeconds: {{ int $.Values.terminationGracePeriodSeconds }}
   securityContext:
-    {{- toYaml $.Values.podSecurityContext | nindent 4 }}
+    {{- include "quantadb.yaml" $.Values.podSecurityContext | nindent 4 }}
   dnsConfig:
     # A pod that "kubectl scale" added has no Service of its own, and is found here.
-    searches: [{{ $name }}-pods.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}]
+    searches: [{{ printf "%s-pods.%s.svc.%s" $name $.Release.Namespace $.Values.clusterDomain | include "quantadb.word" }}]
   {{- include "quantadb.placement" (list $ $component $own) | nindent 2 }}
   {{- with $extra.initContainers }}
   initContainers:
@@ -57,13 +57,13 @@ spec:
   containers:
     - name: postgres
       image: {{ eq $component "router" | ternary $.Values.router.image "" | default (include "quantadb.image" $) | quote }}
-      imagePullPolicy: {{ $.Values.image.pullPolicy }}
+      imagePullPolicy: {{ include "quantadb.word" $.Values.image.pullPolicy }}
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
         capabilities: {drop: [ALL]}
       resources:
-        {{- toYaml $own.resources | nindent 8 }}
+        {{- include "quantadb.yaml" $own.resources | nindent 8 }}
       ports:
         - {name: postgres, containerPort: 5432}
         - {name: replication, containerPort: 6432}
@@ -114,7 +114,7 @@ spec:
         {{- if and $backup $.Values.backup.caConfigMap }}
         - {name: backup-ca, mountPath: /etc/quantadb/backup-ca, readOnly: true}
         {{- end }}
-        {{- with $extra.extraVolumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- with $extra.extraVolumeMounts }}{{ include "quantadb.yaml" . | nindent 8 }}{{ end }}
     {{- with $extra.sidecars }}
     {{- include "quantadb.extraContainers" . | trim | nindent 4 }}
     {{- end }}
@@ -164,7 +164,7 @@ spec:
       projected:
         sources:
           {{- if $.Values.initdb.scripts }}
-          - configMap: {name: {{ $name }}-initdb}
+          - configMap: {name: {{ print $name "-initdb" | include "quantadb.word" }}}
           {{- end }}
           {{- with $.Values.initdb.existingConfigMap }}
           - configMap: {name: {{ quote . }}}
@@ -174,14 +174,14 @@ spec:
     - name: backup-ca
       configMap: {name: {{ quote $.Values.backup.caConfigMap }}}
     {{- end }}
-    {{- with $extra.extraVolumes }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- with $extra.extraVolumes }}{{ include "quantadb.yaml" . | nindent 4 }}{{ end }}
 {{- end }}
 
 {{/* Takes a list of the user's containers.  Those without a security context get one that is "restricted". */}}
 {{- define "quantadb.extraContainers" -}}
 {{- range . }}
 {{- $security := .securityContext | default (dict "allowPrivilegeEscalation" false "capabilities" (dict "drop" (list "ALL"))) }}
-- {{ set (deepCopy .) "securityContext" $security | toJson }}
+- {{ set (deepCopy .) "securityContext" $security | include "quantadb.json" }}
 {{- end }}
 {{- end }}
 
@@ -239,11 +239,11 @@ spec:
     fieldRef: {fieldPath: {{ and (eq $component "router") (include "quantadb.sleeps" $ | empty) | ternary "status.podIP" "metadata.name" }}}
 {{- range $variable, $value := $env }}
 {{- if $value }}
-- {name: {{ $variable }}, value: {{ quote $value }}}
+- {name: {{ include "quantadb.word" $variable }}, value: {{ quote $value }}}
 {{- end }}
 {{- end }}
 {{- with $.Values.extraEnv }}
-{{ toYaml . }}
+{{ include "quantadb.yaml" . }}
 {{- end }}
 {{- end }}
 
@@ -261,21 +261,21 @@ topologySpreadConstraints:
   - topologyKey: topology.kubernetes.io/zone
     maxSkew: 1
     whenUnsatisfiable: ScheduleAnyway
-    labelSelector: {{ toJson $peers }}
+    labelSelector: {{ include "quantadb.json" $peers }}
 affinity:
   podAntiAffinity:
     {{- if and (eq $.Values.podAntiAffinity "required") (not $router) }}
-    requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $term }}]
+    requiredDuringSchedulingIgnoredDuringExecution: [{{ include "quantadb.json" $term }}]
     {{- else }}
-    preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ toJson $term }}}]
+    preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ include "quantadb.json" $term }}}]
     {{- end }}
   {{- with $own.nodeAffinity }}
-  nodeAffinity: {{ toJson . }}
+  nodeAffinity: {{ include "quantadb.json" . }}
   {{- end }}
 {{- with $own.nodeSelector }}
-nodeSelector: {{ toJson . }}
+nodeSelector: {{ include "quantadb.json" . }}
 {{- end }}
 {{- with $own.tolerations }}
-tolerations: {{ toJson . }}
+tolerations: {{ include "quantadb.json" . }}
 {{- end }}
 {{- end }}

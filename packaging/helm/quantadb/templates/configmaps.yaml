@@ -6,8 +6,7 @@ data:
   # checks.yaml reads this number at the next upgrade.
   voters: {{ .Values.voters | int | quote }}
   {{- range list "server" "witness" "router" }}
-  {{ . }}.conf: |
-    {{- include "quantadb.parameters" (list $ .) | trim | nindent 4 }}
+  {{ . }}.conf: {{ include "quantadb.parameters" (list $ .) | trim | printf "%s\n" | quote }}
   {{- end }}
   # Only a pod that has the generated certificate reads this, so TLS can be turned on and off in a rolling update.
   tls.conf: |
@@ -35,5 +34,5 @@ kind: ConfigMap
 metadata:
   {{- include "quantadb.metadata" (list $ "-initdb") | nindent 2 }}
 data:
-  {{- toYaml . | nindent 2 }}
+  {{- include "quantadb.yaml" . | nindent 2 }}
 {{- end }}

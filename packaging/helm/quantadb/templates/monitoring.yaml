@@ -4,7 +4,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   {{- include "quantadb.metadata" (list . "") | nindent 2 }}
-    {{- with .Values.monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- with .Values.monitoring.labels }}{{ include "quantadb.yaml" . | nindent 4 }}{{ end }}
 spec:
   selector:
     matchLabels:
@@ -12,7 +12,7 @@ spec:
   podMetricsEndpoints:
     - port: http
       path: /metrics
-      interval: {{ .Values.monitoring.interval }}
+      interval: {{ quote .Values.monitoring.interval }}
       scheme: https
       # The cluster creates its own CA when it starts, so the chart cannot name it.
       tlsConfig: {insecureSkipVerify: true}
@@ -23,7 +23,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   {{- include "quantadb.metadata" (list . "") | nindent 2 }}
-    {{- with .Values.monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- with .Values.monitoring.labels }}{{ include "quantadb.yaml" . | nindent 4 }}{{ end }}
 spec:
   {{- .Files.Get "files/alerts.yml" | fromYaml | toYaml | nindent 2 }}
 {{- end }}

@@ -15,11 +15,11 @@ spec:
               {{- include "quantadb.selector" . | nindent 14 }}
     {{- /* A rule with an empty "from" would admit everyone. */}}
     {{- with .Values.networkPolicy.clients }}
-    - from: {{ toJson . }}
+    - from: {{ include "quantadb.json" . }}
       ports: [{port: 5432}, {port: 9432}, {port: 9433}]
     {{- end }}
     {{- with .Values.networkPolicy.monitoring }}
-    - from: {{ toJson . }}
+    - from: {{ include "quantadb.json" . }}
       ports: [{port: 8432}]
     {{- end }}
 {{- end }}

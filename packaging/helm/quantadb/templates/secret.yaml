@@ -33,5 +33,5 @@ metadata:
     helm.sh/resource-policy: keep
 type: Opaque
 data:
-  {{- toYaml $data | nindent 2 }}
+  {{- include "quantadb.yaml" $data | nindent 2 }}
 {{- end }}

@@ -7,11 +7,11 @@ metadata:
   {{- include "quantadb.metadata" (list $ $suffix) | nindent 2 }}
   {{- with $.Values.service.annotations }}
   annotations:
-    {{- toYaml . | nindent 4 }}
+    {{- include "quantadb.yaml" . | nindent 4 }}
   {{- end }}
 spec:
-  type: {{ $.Values.service.type }}
-  sessionAffinity: {{ $.Values.service.sessionAffinity | default "None" }}
+  type: {{ quote $.Values.service.type }}
+  sessionAffinity: {{ $.Values.service.sessionAffinity | default "None" | quote }}
   selector:
     {{- include "quantadb.selector" $ | nindent 4 }}
     app.kubernetes.io/component: {{ empty $.Values.router.replicas | ternary "server" "router" }}
@@ -56,7 +56,7 @@ spec:
   publishNotReadyAddresses: true
   selector:
     {{- include "quantadb.selector" $ | nindent 4 }}
-    statefulset.kubernetes.io/pod-name: {{ $name }}{{ . }}
+    statefulset.kubernetes.io/pod-name: {{ print $name . | quote }}
   ports:
     {{- if not (has . (list "-witness-0" "-router-0")) }}
     - {name: postgres, port: 5432}

@@ -9,7 +9,7 @@ kind: StatefulSet
 metadata:
   {{- include "quantadb.metadata" (list . "-router") | nindent 2 }}
 spec:
-  serviceName: {{ $name }}-pods
+  serviceName: {{ print $name "-pods" | quote }}
   podManagementPolicy: Parallel
   replicas: {{ include "quantadb.running" . | empty | ternary 0 1 }}
   selector:
@@ -55,7 +55,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   {{- include "quantadb.metadata" (list . "-router") | nindent 2 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-router}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ print $name "-router" | quote }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ $name }}-router, namespace: {{ quote .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ print $name "-router" | quote }}, namespace: {{ quote .Release.Namespace }}}
 {{- end }}

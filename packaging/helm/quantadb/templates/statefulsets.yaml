@@ -25,14 +25,14 @@ metadata:
     checksum/pod: {{ sha256sum $pod | quote }}
     {{- end }}
 spec:
-  serviceName: {{ include "quantadb.name" $ }}-pods
+  serviceName: {{ print (include "quantadb.name" $) "-pods" | quote }}
   # No pod becomes ready without a majority, so none may wait for another.
   podManagementPolicy: Parallel
   {{- if $hook }}
   replicas: 0
   {{- else if $server }}
   replicas: {{ include "quantadb.replicas" $ }}
-  updateStrategy: {type: {{ $.Values.updateStrategy | default "RollingUpdate" }}}
+  updateStrategy: {type: {{ $.Values.updateStrategy | default "RollingUpdate" | quote }}}
   {{- else }}
   replicas: {{ include "quantadb.running" $ | empty | ternary 0 1 }}
   # Rolling updates ignore the disruption budget.  Two at once would stop two of three voters.

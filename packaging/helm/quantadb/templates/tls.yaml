@@ -46,7 +46,7 @@ metadata:
     quantadb/renew-after: {{ quote $renewal }}
 type: kubernetes.io/tls
 data:
-  {{- toYaml $data | nindent 2 }}
+  {{- include "quantadb.yaml" $data | nindent 2 }}
 ---
 apiVersion: v1
 kind: Secret
@@ -56,7 +56,7 @@ metadata:
     helm.sh/resource-policy: keep
 type: Opaque
 data:
-  {{- toYaml $authority | nindent 2 }}
+  {{- include "quantadb.yaml" $authority | nindent 2 }}
 ---
 apiVersion: v1
 kind: ConfigMap
