@@ -339,6 +339,9 @@ qdb_observe_check(QdbVisit *visit)
 		json_t	   *annotations = AT(pod, "metadata", "annotations");
 		json_t	   *claims = qdb_keep(json_loads(TEXT(annotations, CLAIMS_ANNOTATION), 0, NULL));
 
+		/* Another resource can give its pods this label and annotation. */
+		if (qdb_find(AT(pod, "metadata", "ownerReferences"), "uid", TEXT(visit->resource, "metadata", "uid")) == NULL)
+			continue;
 		if (AT(pod, "metadata", "deletionTimestamp") != NULL)
 			continue;
 		if (!EQUAL(TEXT(annotations, SPEC_ANNOTATION), checked_spec(visit)))

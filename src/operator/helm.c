@@ -227,16 +227,33 @@ upgrade_arguments(const char *values_option)
 					 "--history-max=5", HELM_TIMEOUT);
 }
 
-/* Returns the objects of the release, if the chart and the policy accept the spec. */
+/* Returns the objects of the release, if the chart and the policy accept the values. */
+static json_t *
+render(const QdbVisit *visit, const char *values_option, const json_t *values)
+{
+	json_t	   *arguments = upgrade_arguments(values_option);
+	json_t	   *objects = qdb_build("[]");
+	json_t	   *with_hooks;
+	json_t	   *release;
+
+	json_array_append_new(arguments, json_string("--dry-run=server"));
+	if (!is_our_chart(visit) || (release = helm_json(visit, arguments, values)) == NULL ||
+		!qdb_parse_manifest(TEXT(release, "manifest"), objects))
+		return NULL;
+	with_hooks = qdb_keep(json_copy(objects));
+	EACH(hook, AT(release, "hooks"))
+	{
+		if (!qdb_parse_manifest(TEXT(hook, "manifest"), with_hooks))
+			return NULL;
+	}
+	return qdb_objects_are_allowed(with_hooks, visit->namespace) ? objects : NULL;
+}
+
 json_t *
 qdb_render(const QdbVisit *visit)
 {
 	const QdbSeen *seen = &visit->seen;
 	QdbApplied	applied = {.replicas = seen->wanted.replicas};
-	json_t	   *arguments = upgrade_arguments("--reset-values");
-	json_t	   *objects = qdb_build("[]");
-	json_t	   *with_hooks;
-	json_t	   *release;
 	const char *name;
 	json_t	   *value;
 
@@ -250,19 +267,10 @@ qdb_render(const QdbVisit *visit)
 	}
 	if (applied.replicas < seen->objects.voters)
 		applied.replicas = seen->objects.voters;
-	json_array_append_new(arguments, json_string("--dry-run=server"));
-	if (!is_our_chart(visit) || (release = helm_json(visit, arguments, spec_values(visit, &applied))) == NULL ||
-		!qdb_parse_manifest(TEXT(release, "manifest"), objects))
-		return NULL;
-	with_hooks = qdb_keep(json_copy(objects));
-	EACH(hook, AT(release, "hooks"))
-	{
-		if (!qdb_parse_manifest(TEXT(hook, "manifest"), with_hooks))
-			return NULL;
-	}
-	return qdb_objects_are_allowed(with_hooks, visit->namespace) ? objects : NULL;
+	return render(visit, "--reset-values", spec_values(visit, &applied));
 }
 
+/* A check does not replace the policy here: the values, the chart or the operator's options can differ by now. */
 static bool
 upgrade(const QdbVisit *visit, const QdbApplied *applied, const char *values_option, const json_t *values)
 {
@@ -272,7 +280,7 @@ upgrade(const QdbVisit *visit, const QdbApplied *applied, const char *values_opt
 	qdb_format_applied(applied, atoi(LABEL(visit->last_revision, "version")) + 1, label);
 	json_array_append_new(arguments,
 						  json_sprintf("--labels=" QDB_APPLIED_LABEL "=%s," QDB_DIRTY_LABEL "=false", label));
-	return is_our_chart(visit) && helm(visit, arguments, values) != NULL;
+	return render(visit, values_option, values) != NULL && helm(visit, arguments, values) != NULL;
 }
 
 bool
@@ -284,14 +292,7 @@ qdb_apply_spec(const QdbVisit *visit, const QdbApplied *applied)
 json_t *
 qdb_render_again(const QdbVisit *visit, const QdbApplied *applied)
 {
-	json_t	   *arguments = upgrade_arguments("--reset-then-reuse-values");
-	json_t	   *objects = qdb_build("[]");
-	json_t	   *release;
-
-	json_array_append_new(arguments, json_string("--dry-run=server"));
-	if (!is_our_chart(visit) || (release = helm_json(visit, arguments, own_values(applied))) == NULL)
-		return NULL;
-	return qdb_parse_manifest(TEXT(release, "manifest"), objects) ? objects : NULL;
+	return render(visit, "--reset-then-reuse-values", own_values(applied));
 }
 
 bool

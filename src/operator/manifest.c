@@ -4,8 +4,8 @@
  *		Read the YAML that Helm has rendered.
  *
  * policy.c must see what Kubernetes will see, so everything that two parsers could read
- * differently is refused: aliases, tags, merge keys and repeated keys.  The chart uses
- * none of them.
+ * differently is refused: aliases, tags, merge keys, repeated keys, and the line breaks at
+ * which Helm does not look for the end of a document.  The chart uses none of them.
  *
  *-------------------------------------------------------------------------
  */
@@ -99,10 +99,16 @@ read_node(yaml_parser_t *parser, int depth, json_t **node)
 bool
 qdb_parse_manifest(const char *text, json_t *objects)
 {
+	static const char *const breaks[] = {"\r", "\xc2\x85", "\xe2\x80\xa8", "\xe2\x80\xa9"};
 	json_t	   *documents = qdb_build("[]");
 	yaml_parser_t parser;
 	bool		parsed;
 
+	for (size_t i = 0; i < lengthof(breaks); i++)
+	{
+		if (strstr(text, breaks[i]) != NULL)
+			return qdb_fail("the chart's output has an unescaped line break other than a line feed");
+	}
 	if (!yaml_parser_initialize(&parser))
 		qdb_allocated(NULL);
 	yaml_parser_set_input_string(&parser, (const unsigned char *) text, strlen(text));

@@ -12,6 +12,7 @@
 #include "operator/operator.h"
 
 #define ONE_OF(text, ...)	is_one_of(text, (const char *const[]) {__VA_ARGS__, NULL})
+#define RBAC_GROUP			"rbac.authorization.k8s.io"
 
 static bool
 is_one_of(const char *text, const char *const *choices)
@@ -19,6 +20,17 @@ is_one_of(const char *text, const char *const *choices)
 	while (*choices != NULL && !EQUAL(text, *choices))
 		choices++;
 	return *choices != NULL;
+}
+
+static bool
+is_rendered(json_t *objects, const char *kind, const char *name)
+{
+	EACH(object, objects)
+	{
+		if (EQUAL(TEXT(object, "kind"), kind) && EQUAL(NAME(object), name))
+			return true;
+	}
+	return false;
 }
 
 /* Of a pod or of a container. */
@@ -31,8 +43,8 @@ context_is_allowed(json_t *context)
 	json_object_foreach(context, key, value)
 	{
 		bool		allowed = json_is_null(value) ||
-			ONE_OF(key, "runAsUser", "runAsGroup", "runAsNonRoot", "fsGroup", "fsGroupChangePolicy",
-				   "supplementalGroups", "readOnlyRootFilesystem", "allowPrivilegeEscalation");
+		ONE_OF(key, "runAsUser", "runAsGroup", "runAsNonRoot", "fsGroup", "fsGroupChangePolicy",
+			   "supplementalGroups", "readOnlyRootFilesystem", "allowPrivilegeEscalation");
 
 		if (EQUAL(key, "privileged"))
 			allowed |= json_is_false(value);
@@ -91,12 +103,7 @@ account_is_allowed(json_t *spec, json_t *objects)
 	if (AT(spec, "serviceAccountName") == NULL)
 		return json_is_false(AT(spec, "automountServiceAccountToken")) ||
 			qdb_fail("the operator does not allow a pod to have the token of the default service account");
-	EACH(object, objects)
-	{
-		if (EQUAL(TEXT(object, "kind"), "ServiceAccount") && EQUAL(NAME(object), name))
-			return true;
-	}
-	return qdb_lists(qdb_options.service_accounts, name) ||
+	return is_rendered(objects, "ServiceAccount", name) || qdb_lists(qdb_options.service_accounts, name) ||
 		qdb_fail("service account \"%s\" is not in the operator's allow.serviceAccounts", name);
 }
 
@@ -130,12 +137,89 @@ pod_is_allowed(json_t *pod, json_t *objects)
 		containers_are_allowed(AT(spec, "containers")) && containers_are_allowed(AT(spec, "initContainers"));
 }
 
+static bool
+key_is_known(const char *kind, const char *key)
+{
+	if (ONE_OF(key, "apiVersion", "kind", "metadata"))
+		return true;
+	if (EQUAL(kind, "ConfigMap"))
+		return EQUAL(key, "data");
+	if (EQUAL(kind, "Secret"))
+		return ONE_OF(key, "data", "type");
+	if (EQUAL(kind, "Role"))
+		return EQUAL(key, "rules");
+	if (EQUAL(kind, "RoleBinding"))
+		return ONE_OF(key, "roleRef", "subjects");
+	return !EQUAL(kind, "ServiceAccount") && EQUAL(key, "spec");
+}
+
+static bool
+fields_are_allowed(json_t *object)
+{
+	const char *kind = TEXT(object, "kind");
+	const char *key;
+	json_t	   *value;
+
+	/* Helm takes an object of any kind for a list if it has "items". */
+	json_object_foreach(object, key, value)
+	{
+		if (!key_is_known(kind, key))
+			return qdb_fail("the operator does not allow \"%s\" in %s \"%s\"", key, kind, NAME(object));
+	}
+
+	/* A hook replaces the object with its name, whoever owns that. */
+	if (AT(object, "metadata", "annotations", "helm.sh/hook") != NULL && !EQUAL(kind, "StatefulSet"))
+		return qdb_fail("the operator does not allow the annotation \"helm.sh/hook\" on %s \"%s\"", kind, NAME(object));
+
+	/* With another type, a Secret can ask for the token of any account. */
+	if (EQUAL(kind, "Secret") && !ONE_OF(TEXT(object, "type"), "Opaque", "kubernetes.io/tls"))
+		return qdb_fail("the operator does not allow type \"%s\" for Secret \"%s\"", TEXT(object, "type"), NAME(object));
+	return true;
+}
+
+/* Is this the account, the role or the binding with which the router of serverless mode scales that StatefulSet? */
+static bool
+lets_router_scale(json_t *object, const char *set, json_t *objects)
+{
+	const char *router = qdb_format("%s-router", set);
+	json_t	   *rules = qdb_build("[{s[s] s[s] s[s] s[s]}]", "apiGroups", "apps", "resources", "statefulsets/scale",
+								  "resourceNames", set, "verbs", "patch");
+	json_t	   *role = qdb_build("{ss ss ss}", "apiGroup", RBAC_GROUP, "kind", "Role", "name", router);
+	json_t	   *subjects = qdb_build("[{ss ss ss}]", "kind", "ServiceAccount", "name", router,
+									 "namespace", TEXT(object, "metadata", "namespace"));
+
+	if (!EQUAL(NAME(object), router))
+		return false;
+	if (EQUAL(TEXT(object, "kind"), "Role"))
+		return json_equal(AT(object, "rules"), rules) || json_equal(AT(object, "rules"), qdb_build("[]"));
+	if (EQUAL(TEXT(object, "kind"), "RoleBinding"))
+		return json_equal(AT(object, "roleRef"), role) && is_rendered(objects, "Role", router) &&
+			json_equal(AT(object, "subjects"), subjects) && is_rendered(objects, "ServiceAccount", router);
+	return true;
+}
+
+/* Kubernetes would let the operator pass on any right that it has. */
+static bool
+rights_are_allowed(json_t *object, json_t *objects)
+{
+	if (!ONE_OF(TEXT(object, "kind"), "ServiceAccount", "Role", "RoleBinding"))
+		return true;
+	EACH(set, objects)
+	{
+		if (EQUAL(TEXT(set, "kind"), "StatefulSet") && lets_router_scale(object, NAME(set), objects))
+			return true;
+	}
+	return qdb_fail("the operator does not allow %s \"%s\", which differs from that of the router in serverless mode",
+					TEXT(object, "kind"), NAME(object));
+}
+
 bool
 qdb_objects_are_allowed(json_t *objects, const char *namespace)
 {
 	EACH(object, objects)
 	{
 		const char *kind = TEXT(object, "kind");
+		json_t	   *pod = AT(object, "spec", "template");
 		size_t		i = 0;
 
 		while (qdb_release_kind(i) != NULL && !EQUAL(qdb_release_kind(i), kind))
@@ -143,7 +227,11 @@ qdb_objects_are_allowed(json_t *objects, const char *namespace)
 		if (qdb_release_kind(i) == NULL || !EQUAL(TEXT(object, "metadata", "namespace"), namespace))
 			return qdb_fail("the operator does not allow %s \"%s\" in namespace \"%s\"",
 							kind, NAME(object), TEXT(object, "metadata", "namespace"));
-		if (ONE_OF(kind, "StatefulSet", "Deployment") && !pod_is_allowed(AT(object, "spec", "template"), objects))
+		if (!fields_are_allowed(object) || !rights_are_allowed(object, objects))
+			return false;
+
+		/* check.c makes a pod from the template of any kind. */
+		if ((pod != NULL || ONE_OF(kind, "StatefulSet", "Deployment")) && !pod_is_allowed(pod, objects))
 			return false;
 	}
 	return true;

@@ -43,6 +43,15 @@ sub render { my (%values) = @_; return grep { defined } Load(manifest('operator'
 sub places { my (@objects) = @_; return join ', ', sort map { "$_->{kind} " . ($_->{metadata}{namespace} // '-') } @objects }
 sub pod { my (@objects) = @_; return (grep { $_->{kind} eq 'Deployment' } @objects)[0]{spec}{template}{spec} }
 
+sub compile
+{
+	my ($name, @arguments) = @_;
+	my (undef, $flags) = attempt([qw(pkg-config --cflags --libs jansson yaml-0.1 libcurl libcrypto)]);
+	my ($ok, $output) = attempt([ $ENV{CC} // 'cc', qw(-D_GNU_SOURCE -Isrc -fsanitize=address -fsanitize=undefined -fno-sanitize-recover=all -o),
+		"$scratch/$name", "test/kubernetes/$name.c", @arguments, split ' ', $flags ]);
+	return $ok || die $output;
+}
+
 subtest 'the program' => sub {
 	my ($ok, $output) = attempt([qw(make -s -f src/operator/program.mk WERROR=1)]);
 	ok($ok, 'it builds without warnings') or diag $output;
@@ -99,15 +108,13 @@ subtest 'the definition' => sub {
 };
 
 subtest 'the policy' => sub {
-	my (undef, $flags) = attempt([qw(pkg-config --cflags --libs jansson yaml-0.1 libcurl libcrypto)]);
-	my ($ok, $output) = attempt([ $ENV{CC} // 'cc', qw(-D_GNU_SOURCE -Isrc -fsanitize=address -fsanitize=undefined -fno-sanitize-recover=all -o),
-		"$scratch/policy", 'test/kubernetes/policy.c', (map { "src/operator/$_.c" } qw(kube manifest policy support)), split ' ', $flags ]);
-	die $output if !$ok;
+	compile('policy', map { "src/operator/$_.c" } qw(kube manifest policy support));
 	my $judge = sub { my ($manifest, @allowed) = @_; return (attempt([ "$scratch/policy", @allowed ], $manifest))[1] };
 	my $database = sub { return manifest('quantadb', auth => { existingSecret => 'mine' }, @_) };
 
 	for my $values (
 		[ router => { replicas => 1 }, sleep => { after => '1h' }, pgHba => "a\n---\nkind: Pod", podAnnotations => { a => 'yes', b => '010', c => '' } ],
+		[ router => { replicas => 1 }, sleep => { after => '1h' }, replicas => 0, app => { database => 'shop', password => 'a' } ],
 		[ voters => 2, witness => { enabled => $true }, router => { replicas => 2 }, networkPolicy => { enabled => $true },
 			monitoring => { podMonitor => $true, alerts => $true }, priorityClassName => 'high', tls => { existingSecret => 'tls' },
 			backup => { enabled => $true, repository => { type => 's3' } }, nodeSelector => { a => 'b' }, tolerations => [ { key => 'a' } ] ])
@@ -141,6 +148,58 @@ subtest 'the policy' => sub {
 	like($judge->("$plain\n---\n$_->[1]"), qr/^(?!\[).*$_->[0]/, "and $_->[1]")
 	  for [ 'Pod', '{kind: Pod, metadata: {namespace: shop}}' ], [ 'namespace "other"', '{kind: Secret, metadata: {namespace: other}}' ],
 	  [ 'repeated key', '{kind: Secret, kind: Pod}' ], [ 'alias', '[&a b, *a]' ], [ 'key "<<"', '{<<: {kind: Pod}}' ], [ 'could not parse', '{' ];
+	like($judge->("$plain$_---$_"), qr/unescaped line break/, 'and a line break that Helm does not know') for "\r", "\xc2\x85", "\xe2\x80\xa8", "\xe2\x80\xa9";
+
+	my $sleeps = $database->(router => { replicas => 1 }, sleep => { after => '1h' }, app => { database => 'shop', password => 'a' });
+	my $changed = sub {
+		my ($kind, $change) = @_;
+		my @objects = grep { defined } Load($sleeps);
+		$change->() for grep { $_->{kind} eq $kind } @objects;
+		return $judge->(join "\n---\n", map { encode_json($_) } grep { %$_ } @objects) =~ s/^\[.*/allowed/sr;
+	};
+	is($changed->(Secret => sub { $_->{type} = 'kubernetes.io/tls' }), 'allowed', 'a certificate is allowed');
+	is($changed->(StatefulSet => sub { $_->{metadata}{annotations}{'helm.sh/hook'} = 'pre-upgrade' }), 'allowed', "so is the chart's hook");
+	like($changed->($_, sub { $_->{items} = [] }), qr/"items" in $_ /, "a $_ cannot be a list") for uniq map { $_ ? $_->{kind} : () } Load($sleeps);
+	like($changed->(@$_[ 2, 3 ]), qr/^the operator does not allow \Q$_->[1]\E /, "refused: $_->[0]")
+	  for [ 'another verb', 'Role', Role => sub { push @{ $_->{rules}[0]{verbs} }, 'get' } ],
+	  [ 'another rule', 'Role', Role => sub { push @{ $_->{rules} }, { apiGroups => [''], resources => ['pods'], verbs => ['create'] } } ],
+	  [ 'scaling another cluster', 'Role', Role => sub { $_->{rules}[0]{resourceNames} = ['other'] } ],
+	  [ 'a binding to another role', 'RoleBinding', RoleBinding => sub { $_->{roleRef}{name} = 'operator' } ],
+	  [ 'to a cluster role', 'RoleBinding', RoleBinding => sub { $_->{roleRef}{kind} = 'ClusterRole' } ],
+	  [ 'to a role outside the release', 'RoleBinding', Role => sub { %$_ = () } ],
+	  [ 'another subject', 'RoleBinding', RoleBinding => sub { push @{ $_->{subjects} }, { kind => 'User', name => 'author' } } ],
+	  [ 'another account', 'ServiceAccount', ServiceAccount => sub { $_->{metadata}{name} = 'operator' } ],
+	  [ "an account's token", 'type', Secret => sub { $_->{type} = 'kubernetes.io/service-account-token' } ],
+	  [ 'another hook', 'the annotation', Service => sub { $_->{metadata}{annotations}{'helm.sh/hook'} = 'pre-install' } ],
+	  [ 'a pod in another kind', '"hostPID"', Service => sub { $_->{spec}{template}{spec}{hostPID} = $true } ];
+};
+
+subtest 'the steps' => sub {
+	compile('visit', '-Wl,--wrap=qdb_list', glob('src/core/operator/*.c'), map { "src/operator/$_.c" } qw(check claims helm kube manifest policy support));
+
+	# This helm prints $RELEASE in a dry run, and otherwise leaves a mark.
+	my $mock = qq(#!/bin/sh\ncase "\$*" in *--dry-run*\) printf %s "\$RELEASE" ;; *\) touch "$scratch/applied" ;; esac\n);
+	run(['cat'], \$mock, '>', "$scratch/helm") and chmod 0755, "$scratch/helm" or die "could not write $scratch/helm\n";
+	local $ENV{PATH} = "$scratch:$ENV{PATH}";
+	my ($good, $bad) = map { { manifest => "{kind: $_, metadata: {namespace: shop}}" } } qw(ConfigMap Pod);
+	for my $step (qw(apply reapply))
+	{
+		for ([ 'runs Helm', qr/^1 done/, $good ], [ 'refuses an object', qr/^0 .*not allow Pod/, $bad ],
+			[ 'refuses a hook', qr/^0 .*not allow Pod/, { %$good, hooks => [$bad] } ])
+		{
+			local $ENV{RELEASE} = encode_json($_->[2]);
+			my (undef, $output) = attempt([ "$scratch/visit", $step ]);
+			like(unlink("$scratch/applied") . " $output", $_->[1], "$step $_->[0]");
+		}
+	}
+
+	for ([ own => 'passed' ], [ other => 'not passed' ])
+	{
+		my $pod = {
+			metadata => { annotations => { 'operator.quantadb/spec' => 'spec.chart' }, ownerReferences => [ { uid => $_->[0] } ] },
+			status => { containerStatuses => [ { name => 'postgres', state => { terminated => { exitCode => 0, message => 'passed 17 17' } } } ] } };
+		is((attempt([ "$scratch/visit", 'check' ], encode_json([$pod])))[1], "$_->[1]\n", "with a pod of the $_->[0] resource, the check has $_->[1]");
+	}
 };
 
 done_testing();
