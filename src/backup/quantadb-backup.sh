@@ -14,6 +14,10 @@
 set -euo pipefail
 umask 077
 
+# Debian's pg_ctlcluster starts a server without PATH, in which PostgreSQL's programs look for themselves.
+# bash does not export its own default, which also includes the current directory.
+[[ ${PATH@a} == *x* ]] || export PATH=/usr/local/bin:/usr/local/sbin:/usr/bin:/usr/sbin:/bin:/sbin
+
 readonly stanza=db
 readonly no_backup=3
 readonly original_file=cloned_from	# in a clone: the place of the backups that it came from

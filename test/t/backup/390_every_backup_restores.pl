@@ -12,6 +12,7 @@ plan skip_all => 'pgBackRest is not installed' unless -x '/usr/bin/pgbackrest';
 my $c = QuantaCluster->new(n => 2);
 my $dir = $c->{dir};
 my ($original, $clone) = map { $c->node($_)->{data} } 1, 2;
+my $program = "$FindBin::RealBin/../../../quantadb-backup";
 my @owner = @{ $c->node(1)->{enter} };
 my %env = (PATH => "$ENV{PG_BINDIR}:$ENV{PATH}", QUANTADB_CLUSTER_NAME => 'shop', QUANTADB_BACKUP_PATH => "$dir/store", TMPDIR => $dir,
 	QUANTADB_VERIFY_PATH => "$dir/scratch");
@@ -23,7 +24,7 @@ sub assignments { my (%more) = @_; my %all = (%env, %more); return map { "$_=$al
 sub script
 {
 	my ($arguments, %more) = @_;
-	my $run = IPC::Run::start([ @owner, 'env', assignments(%more), "$FindBin::RealBin/../../../quantadb-backup", @$arguments ],
+	my $run = IPC::Run::start([ @owner, 'env', assignments(%more), $program, @$arguments ],
 		'<', \undef, '>', \my $said, '2>&1', IPC::Run::timeout(600));
 	$run->finish;
 	return ($run->full_result(0) >> 8) . " $said";
@@ -33,7 +34,9 @@ sub files_in { my (@places) = @_; my @found; find(sub { push @found, $File::Find
 
 QuantaCluster::run_ok(@owner, 'mkdir', map { "$dir/$_" } qw(store scratch early late));
 my ($settings) = script(['settings'], QUANTADB_BACKUP_INTERVAL => 0, QUANTADB_ARCHIVE_TIMEOUT => 0) =~ /^0 (.*)/s or die 'could not print the settings';
-$c->node($_)->{env} = [ assignments() ] for $c->all;
+
+# Debian's pg_ctlcluster starts a server without these variables.
+$c->node($_)->{env} = [ (map { "--unset=$_" } qw(PATH HOME USER LOGNAME SHELL)), grep { !/^PATH=/ } assignments() ] for $c->all;
 $c->{conf} = "${settings}autovacuum = off\ninclude_if_exists = 'quantadb.conf'\n";
 $c->create_first(1, initdb => [qw(--wal-segsize=64 --allow-group-access)]);
 QuantaCluster::append_file("$original/quantadb.conf", "work_mem = 7MB\n");
@@ -67,8 +70,13 @@ my $file = "$original/" . $c->sql(1, q{SELECT pg_relation_filepath('b')});
 $c->sql(1, $_) for 'DROP TABLE b', 'CHECKPOINT';
 my $before = files_in("$dir/early", "$dir/late");
 
-like(script(['verify'], QUANTADB_RESTORE_FROM => 'other', QUANTADB_RESTORE_TIME => '2000-01-01 00:00'),
-	qr/^0 .*without library.*local\.so.*raised its limits.*^verified backup \S+ of shop\S+ and its WAL up to segment $last$/ms, 'the backup is verified');
+$c->sql(1, $_) for qq{ALTER SYSTEM SET quantadb.backup_verify_command =
+	'QUANTADB_RESTORE_FROM=other QUANTADB_RESTORE_TIME="2000-01-01 00:00" $program verify >$dir/verification 2>&1'}, 'SELECT pg_reload_conf()';
+my $outcome;
+$c->wait_for(sub { ($outcome) = QuantaCluster::slurp($c->node(1)->{log}) =~ /(backup was verified|verification of the backup failed)/ },
+	600, 'the server runs a verification');
+like("$outcome: " . QuantaCluster::slurp("$dir/verification"),
+	qr/^backup was verified: .*without library.*local\.so.*raised its limits.*^verified backup \S+ of shop\S+ and its WAL up to segment $last$/ms, 'the backup is verified');
 is_deeply(files_in("$dir/scratch"), [], 'and the scratch directory is empty again');
 like(script([ 'restore', $clone ], %as_clone), qr/^1 .*set PGBACKREST_TABLESPACE_MAP_ALL/s, "a restore does not use the original's tablespace");
 
