@@ -73,7 +73,7 @@ copy_first_segment(TimeLineID parent, TimeLineID timeline, XLogRecPtr fork, int 
 	char		from[MAXPGPATH];
 	char		to[MAXPGPATH];
 	char		temp[MAXPGPATH];
-	int failure;
+	int			failure;
 
 	XLogFilePath(from, parent, fork / wal_segment_size, wal_segment_size);
 	XLogFilePath(to, timeline, fork / wal_segment_size, wal_segment_size);
@@ -85,7 +85,6 @@ copy_first_segment(TimeLineID parent, TimeLineID timeline, XLogRecPtr fork, int 
 	if (copy_begin(from, temp, fork % wal_segment_size) && rename(temp, to) == 0 && qdb_fsync_path(XLOGDIR, true))
 		return true;
 	failure = errno;
-
 	(void) qdb_remove_file(temp);
 	errno = failure;
 

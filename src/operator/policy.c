@@ -43,8 +43,8 @@ context_is_allowed(json_t *context)
 	json_object_foreach(context, key, value)
 	{
 		bool		allowed = json_is_null(value) ||
-		ONE_OF(key, "runAsUser", "runAsGroup", "runAsNonRoot", "fsGroup", "fsGroupChangePolicy",
-			   "supplementalGroups", "readOnlyRootFilesystem", "allowPrivilegeEscalation");
+			ONE_OF(key, "runAsUser", "runAsGroup", "runAsNonRoot", "fsGroup", "fsGroupChangePolicy",
+				   "supplementalGroups", "readOnlyRootFilesystem", "allowPrivilegeEscalation");
 
 		if (EQUAL(key, "privileged"))
 			allowed |= json_is_false(value);
