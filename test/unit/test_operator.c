@@ -399,6 +399,31 @@ failed_repair_does_not_block_a_new_spec(void)
 }
 
 static void
+failed_start_does_not_block_a_new_spec(void)
+{
+	install(usual, 1);
+	world.spec.stopped = true;
+	run_until_idle();
+	world.spec.stopped = false;
+	observe(&seen);
+	seen.failed[QDB_STEP_REAPPLY] = "service account is not allowed";
+	CHECK(decides(QDB_STEP_WAIT, "StepFailed"));
+	seen.wanted.spec[0] = 'x';
+	CHECK(decides(QDB_STEP_CHECK, "Checking"));
+	seen.check.state = QDB_CHECK_PASSED;
+	seen.check.postgres = 17;
+	CHECK(decides(QDB_STEP_APPLY, "Applying") && !next.applied.stopped && next.applied.replicas == 3);
+	seen.wanted.voters = 5;
+	CHECK(decides(QDB_STEP_WAIT, "Refused"));
+	seen.wanted.voters = 3;
+	seen.check.postgres = 18;
+	seen.cluster.postgres = 0;
+	CHECK(decides(QDB_STEP_WAIT, "Refused"));
+	seen.failed[QDB_STEP_REAPPLY] = NULL;
+	CHECK(decides(QDB_STEP_REAPPLY, "Starting"));
+}
+
+static void
 adoption_keeps_the_pods_and_respects_other_runs(void)
 {
 	install((Spec) FROM_USUAL(.voters = 5,.replicas = 6), 1);
@@ -453,6 +478,7 @@ static const Test tests[] = {
 	TEST(other_major_version_needs_the_right_image),
 	TEST(failed_helm_run_is_undone),
 	TEST(failed_repair_does_not_block_a_new_spec),
+	TEST(failed_start_does_not_block_a_new_spec),
 	TEST(adoption_keeps_the_pods_and_respects_other_runs),
 	TEST(label_belongs_to_one_revision),
 	TEST(quantities_are_parsed),

@@ -208,14 +208,21 @@ settle_release(const QdbSeen *seen, QdbNextStep *next)
 	return false;
 }
 
-/* Both use the release's own values, so that a change of the spec is always applied to running pods. */
+/*
+ * Both use the release's own values, so that a change of the spec is applied to running pods.  But if the start
+ * fails, for example because the policy no longer allows those values, a new spec may be what it needs.
+ */
 static bool
 stop_or_start(const QdbSeen *seen, QdbNextStep *next)
 {
 	const QdbSeenRelease *release = &seen->release;
 
 	if (!seen->wanted.stopped)
+	{
+		if (seen->failed[QDB_STEP_REAPPLY] != NULL && strcmp(release->applied.spec, seen->wanted.spec) != 0)
+			return false;
 		return release->applied.stopped && reapply(seen, next, pods_to_keep(seen), "Starting", "starting the pods");
+	}
 
 	/* An interrupted installation has no values to use, so it is completed first. */
 	if (!release->exists && seen->objects.exists)
@@ -306,9 +313,22 @@ apply(const QdbSeen *seen, QdbNextStep *next, int postgres)
 }
 
 static bool
+needs_running_members(const QdbSeen *seen)
+{
+	int			postgres = seen->release.applied.postgres;
+
+	return (postgres != 0 && seen->check.postgres != postgres) ||
+		seen->wanted.voters != seen->objects.voters || seen->wanted.witness != seen->objects.witness;
+}
+
+static bool
 check_and_apply(const QdbSeen *seen, QdbNextStep *next)
 {
-	if (await_check(&seen->check, next) || judge_version(seen, next))
+	if (await_check(&seen->check, next))
+		return true;
+	if (seen->release.applied.stopped && needs_running_members(seen))
+		return STALL("Refused", "the voters and the major version cannot be changed until the cluster has started");
+	if (judge_version(seen, next))
 		return true;
 	if (seen->outgrown && seen->failed[QDB_STEP_APPLY] == NULL)
 	{
