@@ -76,7 +76,8 @@ static bool
 find_end(TimeLineID timeline, XLogRecPtr from, XLogRecPtr *end)
 {
 	QdbTimelinePart part = {timeline, 0, PG_UINT64_MAX};
-	QdbWalPath	path = {.folder = XLOGDIR,.system_identifier = GetSystemIdentifier(),.nparts = 1,.parts = &part,.fd = -1};
+	QdbWalPath	path = {.folder = XLOGDIR,.system_identifier = GetSystemIdentifier(),
+	.nparts = 1,.parts = &part,.fd = -1};
 	XLogSegNo	segno = 0;
 
 	*end = InvalidXLogRecPtr;
