@@ -8,6 +8,7 @@
  *	STALE_RECOVERY_POINT	a crashed primary recovers with the control file as it is
  *	OWN_REDO_POINT			a new primary logs page images by its own restartpoint
  *	WHOLE_SEGMENT			a standby that reconnects receives its segment from the start
+ *	ONLY_CONTINUATION		it keeps the unverified beginning of a record that crosses segments
  */
 #define L	5					/* records */
 
@@ -76,21 +77,27 @@ proctype images()
 	od
 }
 
-/* I28.  A record that a standby already has is damaged on the primary. */
+/* I28.  A record that a standby already has is damaged on the primary, or a power failure tears the next one. */
 proctype stream()
 {
 	byte		received, position, damaged;
+	bool		torn;			/* the beginning of the next record */
 
 	do
 	:: position < L ->
 		position++;
-		assert(position != damaged);
+		assert(position != damaged && !torn);
 		received = (position > received -> position : received)
 	:: damaged == 0 -> damaged = received
 #ifdef WHOLE_SEGMENT
 	:: position = 0
 #else
 	:: position = received
+#endif
+	:: torn = true;
+		position = received;
+#ifndef ONLY_CONTINUATION
+		torn = false
 #endif
 	od
 }

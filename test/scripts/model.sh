@@ -198,6 +198,7 @@ run "recovery" holds ""
 run "a_crashed_primary_is_consistent_early" violated "-DSTALE_RECOVERY_POINT"
 run "page_images_by_an_older_redo_point" violated "-DOWN_REDO_POINT"
 run "a_segment_is_received_again" violated "-DWHOLE_SEGMENT"
+run "a_torn_record_is_continued" violated "-DONLY_CONTINUATION"
 
 model=protocol
 resync="-DL=2 -DE=2 -DCRASHES=0 -DRESYNC"
