@@ -137,6 +137,32 @@ take_wal(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferAn
 	return true;
 }
 
+/*
+ * I28: if the segment at "from" contains the switch point, stages its beginning from a local copy that is intact.
+ * Returns the position from which the source's WAL is needed.
+ */
+static XLogRecPtr
+stage_common_wal(QdbRewind *rewind, TimeLineID timeline, XLogRecPtr from)
+{
+	if (from >= rewind->fork)
+		return from;
+	for (int i = rewind->own_path->nparts - 1; i >= 0 && rewind->own_path->parts[i].end >= rewind->fork; i--)
+	{
+		TimeLineID	own = rewind->own_path->parts[i].timeline;
+		char		path[MAXPGPATH];
+		char		staged[MAXPGPATH];
+
+		wal_name(path, XLOGDIR, own, from / wal_segment_size);
+		if (!qdb_segment_reaches(path, own, rewind->fork))
+			continue;
+		wal_name(staged, QDB_REWIND_WAL, timeline, from / wal_segment_size);
+		if (!qdb_copy_cut(path, staged, rewind->fork - from, false))
+			ereport(ERROR, (errcode(ERRCODE_IO_ERROR), errmsg("could not copy file \"%s\"", path)));
+		return rewind->fork;
+	}
+	return from;
+}
+
 static void
 put_segments(QdbRewind *rewind, TimeLineID timeline, XLogRecPtr from, XLogRecPtr to)
 {
@@ -242,6 +268,7 @@ qdb_rewind_wal(QdbRewind *rewind)
 		}
 		else if (part->begin < rewind->fork)
 			continue;
+		from = stage_common_wal(rewind, part->timeline, from);
 		rewind->bytes_total += to - from;
 		qdb_rewind_need(rewind, qdb_fetch_wal(rewind->fetch, part->timeline, from, to, take_wal, &sink) &&
 						qdb_fetch_finish(rewind->fetch));

@@ -1,5 +1,5 @@
-# A damaged record on the primary does not replace the good copy of a standby that reconnects, restarts or
-# follows a new timeline.
+# A damaged record on the primary does not replace the good copy of a standby that reconnects, restarts,
+# follows a new timeline or is rewound.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -23,8 +23,8 @@ sub current_segment
 
 sub damage
 {
-	my ($primary) = @_;
-	my $path = current_segment($primary, $primary);
+	my ($primary, $path) = @_;
+	$path //= current_segment($primary, $primary);
 	my $offset = index QuantaCluster::slurp($path), 'good record';
 	die "$path lacks the record" if $offset < 0;
 	open my $segment, '+<', $path or die "$path: $!";
@@ -77,4 +77,39 @@ commit_many($primary);
 damage($primary);
 $c->start($behind);
 keeps_record($behind, $primary, 'in the first segment of a new timeline');
+
+# A rewind reads back to its source's restartpoint, which has to follow the earlier damage.
+my $former = $primary;
+$c->wait_complete;
+$c->sql($former, $_) for 'SELECT pg_switch_wal()', 'CHECKPOINT', q{INSERT INTO t VALUES ('good record')};
+$c->wait_replayed($_, $former) for $c->all_but($former);
+$c->sql($_, 'CHECKPOINT') for $c->all_but($former);
+$c->signal_receivers('STOP', $former);
+$c->sql($former, q{SET synchronous_commit = local; INSERT INTO t VALUES ('discarded')});
+$c->kill_all($_) for $c->all;
+$c->start($_) for $c->all_but($former);
+$primary = $c->await_primary;
+commit_many($primary);
+damage($primary);
+$c->start($former);
+keeps_record($former, $primary, 'through a rewind');
+$c->sql_becomes($primary, "SELECT count(*) > 0 FROM quantadb_journal WHERE node = 'n$former' AND event = 'rewind_done'",
+	't', 'which the journal confirms');
+
+# A primary with a hole in its WAL cannot become consistent.  It needs its coordinator to ask for a clone.
+$c->sql($primary, $_) for 'SELECT pg_switch_wal()', 'CHECKPOINT';
+my $checkpointer = $c->stop_idle_process($primary, 'checkpointer');
+$c->sql($primary, q{INSERT INTO t VALUES ('good record')});
+my $segment = current_segment($primary, $primary);
+$c->sql($primary, $_) for 'SELECT pg_switch_wal()', q{INSERT INTO t VALUES ('last')};
+$c->wait_replayed($_, $primary) for $c->all_but($primary);
+damage($primary, $segment);
+$former = $primary;
+my $logged = length $c->log_of($former);
+kill 'KILL', $checkpointer;
+$c->wait_for(sub { substr($c->log_of($former), $logged) =~ /incorrect resource manager data checksum/ }, 60, 'replay stops');
+my $titles = sub { return map { QuantaCluster::slurp("/proc/$_/cmdline") } QuantaCluster::children_of($c->postmaster($former)) };
+$c->wait_for(sub { grep { /quantadb coordinator/ } $titles->() }, 30, 'the coordinator starts');
+unlike(substr($c->log_of($former), $logged), qr/consistent recovery state reached/,
+	'after a crash restart, a node that cannot become consistent has a coordinator');
 done_testing();

@@ -26,8 +26,11 @@ for my $segments (1, 2)
 		next if $name ne $names[-1];
 		truncate $to, $_ or die "$to: $!" for $size - 512, $size;
 	}
+	my $logged = length $c->log_of(3);
 	$c->start(3);
 	$c->sql(1, "INSERT INTO t VALUES ($segments)");
 	$c->sql_becomes(3, 'SELECT max(n) FROM t', $segments, "n3 replays past a record that was torn in its segment $segments");
+	my ($start) = substr($c->log_of(3), $logged) =~ m{timeline 1, from (\w+/\w+)};
+	is($c->sql(1, "SELECT pg_walfile_name('$start'::pg_lsn + 1)"), $names[-1], 'and its first stream began in the torn segment');
 }
 done_testing();
