@@ -48,6 +48,7 @@ extern void qdb_report_seen(void);
 /* ---- output.c ---- */
 extern void qdb_watch_output(void);
 extern void qdb_discard_output(void);
+extern uint32 qdb_flushed_length(void);
 extern void qdb_receive_note(QdbNoteKind kind, QdbNote *note);
 extern bool qdb_receive_announcement(QdbNote *note);
 

@@ -37,6 +37,7 @@
 #include "storage/ipc.h"
 #include "storage/pmsignal.h"
 #include "storage/proc.h"
+#include "tcop/pquery.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
@@ -66,6 +67,7 @@ static QdbNote restore_note;	/* the RESTORE note */
 static QdbNote carry_note;		/* kind is 0 if there is none */
 static QdbNote parting_note;	/* likewise */
 static bool replicating = false;	/* a walsender has completed its login */
+static uint32 flushed_length = 0;
 
 /* The open transaction block is a placeholder for one that was lost with the previous backend. */
 static bool transaction_lost = false;
@@ -533,7 +535,8 @@ put_message(char type, const char *body, size_t length)
 		qdb_check_lost_transaction();
 	}
 	qdb_digest_answer(type, body, length);
-	if (phase == PHASE_REPLAYING && (type != QDB_NOTE || (body[0] != QDB_NOTE_REPLAYED && body[0] != QDB_NOTE_SEEN)))
+	if (phase == PHASE_REPLAYING &&
+		(type != QDB_NOTE || (body[0] != QDB_NOTE_REPLAYED && body[0] != QDB_NOTE_SEEN && body[0] != QDB_NOTE_LEAVE)))
 		return 0;
 	if (type == QDB_MSG_CLOSE_COMPLETE) /* this may have closed a cursor WITH
 										 * HOLD */
@@ -549,9 +552,30 @@ put_message(char type, const char *body, size_t length)
 	return 0;
 }
 
+/* Replaces PqCommMethods->flush.  Each ReadyForQuery is flushed too, when the kept response is empty again. */
+static int
+flush_output(void)
+{
+	QdbBytes	answer;
+
+	if (ActivePortal == NULL && qdb_kept_answer(&answer))
+		flushed_length = answer.length;
+	return server_methods->flush();
+}
+
+/* Returns how many bytes of the current response the client may have waited for. */
+uint32
+qdb_flushed_length(void)
+{
+	return flushed_length;
+}
+
 /* Called in the postmaster, so that every backend inherits the replaced methods. */
 void
 qdb_watch_output(void)
 {
-	qdb_wrap_output(QDB_OUTPUT_ROUTER, &server_methods)->putmessage = put_message;
+	PQcommMethods *methods = qdb_wrap_output(QDB_OUTPUT_ROUTER, &server_methods);
+
+	methods->putmessage = put_message;
+	methods->flush = flush_output;
 }

@@ -214,6 +214,7 @@ qdb_restore_parting(const QdbParting *parting)
 							   parting->epoch == qdb_route_hello->epoch);
 }
 
+/* BindComplete is a result only if the client has waited for it; see qdb_request_add_answer(). */
 static bool
 has_sent_results(void)
 {
@@ -228,7 +229,8 @@ has_sent_results(void)
 		return true;
 	for (uint32 done = 0; done < answer.length; done += 1 + pg_ntoh32(length))
 	{
-		if (memchr(descriptions, answer.data[done], sizeof(descriptions)) == NULL)
+		if (answer.data[done] == QDB_MSG_BIND_COMPLETE ? done < qdb_flushed_length() :
+			memchr(descriptions, answer.data[done], sizeof(descriptions)) == NULL)
 			return true;
 		memcpy(&length, answer.data + done + 1, sizeof(length));
 	}
