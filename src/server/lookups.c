@@ -8,13 +8,17 @@
  * OAT_NAMESPACE_SEARCH comes too late, because it follows the lookup and is skipped for a schema that is not found.
  * So we wrap the hash function of the catalog cache, which a lookup calls before it touches any entry.
  *
- * Bind converts its parameters before it chooses a plan, so enum labels are watched too.
+ * Bind converts its parameters before it chooses a plan, so enum labels are watched too.  So is the current role,
+ * whose name replaces "$user" in the search path.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
 #include "catalog/namespace.h"
+#include "catalog/pg_authid.h"
+#include "miscadmin.h"
+#include "tcop/pquery.h"
 #include "utils/catcache.h"
 #include "utils/guc.h"
 #if PG_VERSION_NUM >= 160000
@@ -29,6 +33,7 @@
 static void (*before_lookup) (void);
 static CCHashFN next_hash_schema;
 static CCHashFN next_hash_enum;
+static CCHashFN next_hash_role;
 
 static uint32
 hash_schema(Datum key)
@@ -44,23 +49,43 @@ hash_enum(Datum key)
 	return next_hash_enum(key);
 }
 
+/* Within a portal, this is far more likely to be a privilege check than the first lookup of a statement. */
+static uint32
+hash_role(Datum key)
+{
+	if (ActivePortal == NULL && DatumGetObjectId(key) == GetUserId())
+		before_lookup();
+	return next_hash_role(key);
+}
+
+/* Returns the previous function.  The key must exist. */
+static CCHashFN
+wrap_hash(int cache_id, Datum key, CCHashFN own)
+{
+	HeapTuple	tuple = SearchSysCache1(cache_id, key);
+	CatCache   *cache;
+	CCHashFN	next;
+
+	if (!HeapTupleIsValid(tuple))
+		elog(ERROR, "lookup of a built-in object failed in cache %d", cache_id);
+	cache = ((CatCTup *) ((char *) tuple - offsetof(CatCTup, tuple)))->my_cache;
+	next = cache->cc_hashfunc[0];
+	cache->cc_hashfunc[0] = own;
+	ReleaseSysCache(tuple);
+	return next;
+}
+
 /* The caches can be reached only through their entries.  A search also initializes a cache, which happens once. */
 void
 qdb_watch_lookups(void (*callback) (void))
 {
 	CatCList   *labels = SearchSysCacheList1(ENUMTYPOIDNAME, ObjectIdGetDatum(InvalidOid));
-	HeapTuple	schema = SearchSysCache1(NAMESPACENAME, CStringGetDatum("pg_catalog"));
-	CatCache   *schemas;
 
-	if (!HeapTupleIsValid(schema))
-		elog(ERROR, "cache lookup failed for schema pg_catalog");
-	schemas = ((CatCTup *) ((char *) schema - offsetof(CatCTup, tuple)))->my_cache;
 	before_lookup = callback;
-	next_hash_schema = schemas->cc_hashfunc[0];
-	schemas->cc_hashfunc[0] = hash_schema;
+	next_hash_schema = wrap_hash(NAMESPACENAME, CStringGetDatum("pg_catalog"), hash_schema);
+	next_hash_role = wrap_hash(AUTHOID, ObjectIdGetDatum(BOOTSTRAP_SUPERUSERID), hash_role);
 	next_hash_enum = labels->my_cache->cc_hashfunc[0];
 	labels->my_cache->cc_hashfunc[0] = hash_enum;
-	ReleaseSysCache(schema);
 	ReleaseSysCacheList(labels);
 }
 
@@ -84,8 +109,8 @@ qdb_force_lookup(void)
 {
 	assign_search_path(namespace_search_path, NULL);
 #if PG_VERSION_NUM >= 170000
-	/* This empties the cache of paths.  NAMESPACEOID would discard all plans. */
-	CallSyscacheCallbacks(AUTHMEMROLEMEM, 0);
+	/* This empties the cache of paths, and no other (postgres.md 103). */
+	CallSyscacheCallbacks(DATABASEOID, 1);
 #endif
 
 	/* Then all names of user objects are qualified, and analysis finds them. */

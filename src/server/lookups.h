@@ -9,8 +9,9 @@
 #define QDB_SERVER_LOOKUPS_H
 
 /*
- * Calls the function before each lookup of a schema or an enum label by name.  It may do what a cache miss does:
- * wait, accept invalidations, and raise an error.  It must not resolve names.  Call this once, in a transaction.
+ * Calls the function before each lookup of a schema or an enum label by name, and of the current role outside a
+ * portal.  It may do what a cache miss does: wait, accept invalidations, and raise an error.  It must not resolve
+ * names.  Call this once, in a transaction.
  */
 extern void qdb_watch_lookups(void (*callback) (void));
 
