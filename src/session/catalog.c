@@ -12,6 +12,10 @@
  *
  * A query that reaches the executor without a lookup waits there, and fails if its plan may be outdated.
  *
+ * A command that runs queries waits for the catalog once, before it begins.  Its later lookups need not belong to a
+ * query, and would wait under a snapshot.  In DO and CALL, any time can pass before a query, so each one asks again
+ * at ExecutorStart.  So does each query of a login trigger.
+ *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -20,6 +24,7 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 #include "miscadmin.h"
+#include "nodes/makefuncs.h"
 #include "storage/ipc.h"
 #include "storage/proc.h"
 #include "storage/sinval.h"
@@ -27,6 +32,7 @@
 #include "tcop/tcopprot.h"
 #include "utils/inval.h"
 #include "utils/memutils.h"
+#include "utils/plancache.h"
 #include "utils/snapmgr.h"
 
 #include "session/hooks.h"
@@ -43,6 +49,7 @@ typedef enum Answer
 } Answer;
 
 bool		qdb_watches_catalog = false;
+QdbEnclosingCommand qdb_enclosing_command = QDB_IN_NO_COMMAND;
 
 static Answer answer = ANSWER_NONE;
 static XLogRecPtr answer_lsn = InvalidXLogRecPtr;
@@ -61,7 +68,17 @@ static uint64 known_invalidations = 0;
 /* A function has begun a subtransaction, so the active snapshot may belong to an outer one. */
 static bool has_inner_transaction = false;
 
+/* The statement timestamp of the login.  Each request of the client sets a new one. */
+static TimestampTz login_time = 0;
+
 static void end_message(void *arg);
+static void expect_query(void);
+
+static bool
+is_logging_in(void)
+{
+	return debug_query_string == NULL && GetCurrentStatementStartTimestamp() == login_time;
+}
 
 static bool
 lacks_session_lsn(void)
@@ -72,6 +89,8 @@ lacks_session_lsn(void)
 static bool
 lacks_answer(void)
 {
+	if (qdb_enclosing_command != QDB_IN_NO_COMMAND && covers_message)
+		return false;
 	return answer == ANSWER_NONE && qdb_read_must_ask();
 }
 
@@ -94,11 +113,13 @@ end_message(void *arg)
 	bool		keeps_answer = covers_next_message && answer == ANSWER_READY;
 	MemoryContext child;
 
+	if ((qdb_read_must_ask() || lacks_session_lsn()) && RecoveryInProgress())
+		qdb_release_finished_portal();
 	awaits_message_end = covers_message = covers_next_message = has_inner_transaction = false;
 	answer = ANSWER_NONE;
 	if (!keeps_answer)
 	{
-		qdb_expect_query();
+		expect_query();
 		return;
 	}
 
@@ -113,8 +134,8 @@ end_message(void *arg)
 }
 
 /* Called when a query, a command or a transaction has ended.  Never raises an error. */
-void
-qdb_expect_query(void)
+static void
+expect_query(void)
 {
 	if (answer == ANSWER_TAKEN)
 		answer = ANSWER_NONE;
@@ -128,13 +149,44 @@ qdb_expect_statement(void)
 {
 	answer = ANSWER_NONE;
 	known_invalidations = SharedInvalidMessageCounter;
-	qdb_expect_query();
+	expect_query();
+}
+
+static void
+end_executor(void *arg)
+{
+	if (lacks_answer() || lacks_session_lsn())
+		qdb_force_lookup();
+}
+
+/* Called after ExecutorStart.  A hook of ExecutorEnd, as in auto_explain, can use up the lookup that was forced. */
+void
+qdb_watch_query(MemoryContext query_context)
+{
+	MemoryContextCallback *callback;
+
+	if (qdb_read_consistency == QDB_READ_EVENTUAL || !RecoveryInProgress())
+		return;
+	callback = MemoryContextAllocZero(query_context, sizeof(MemoryContextCallback));
+	callback->func = end_executor;
+	MemoryContextRegisterResetCallback(query_context, callback);
+}
+
+/* Called after ExecutorRun, unless another query encloses this one. */
+void
+qdb_finish_query(void)
+{
+	/* The next query is planned before it waits. */
+	if (qdb_enclosing_command == QDB_IN_CODE_COMMAND && qdb_read_must_ask() && RecoveryInProgress())
+		qdb_accept_catalog();
+	await_message_end(NULL);
+	expect_query();
 }
 
 static void
 end_portal(void *arg)
 {
-	qdb_expect_query();
+	expect_query();
 }
 
 /* Called after a command of the client.  Its portal can still look up names, for example to describe its rows. */
@@ -168,7 +220,7 @@ bool
 qdb_catalog_must_wait(void)
 {
 	return qdb_watches_catalog && (lacks_answer() || lacks_session_lsn()) && !qdb_in_router_work &&
-		qdb_check_gate() == QDB_GATE_STANDBY;
+		!is_logging_in() && qdb_check_gate() == QDB_GATE_STANDBY;
 }
 
 /* xmin is as for qdb_wait_for_replay(). */
@@ -248,7 +300,8 @@ before_lookup(void)
 XLogRecPtr
 qdb_take_answer(TransactionId xmin)
 {
-	XLogRecPtr	lsn = answer == ANSWER_READY ? answer_lsn : qdb_begin_strict_read(xmin);
+	bool		has_answer = answer == ANSWER_READY && qdb_enclosing_command != QDB_IN_CODE_COMMAND;
+	XLogRecPtr	lsn = has_answer ? answer_lsn : qdb_begin_strict_read(xmin);
 
 	answer = ANSWER_TAKEN;
 	if (qdb_watches_catalog)
@@ -269,14 +322,44 @@ uses_user_objects(const PlannedStmt *plan)
 	return plan->invalItems != NIL;
 }
 
+/* Like qdb_accept_catalog().  Returns true if that would invalidate the plan, by the rules of the plan cache. */
+static bool
+accept_invalidates(const PlannedStmt *plan)
+{
+	CachedExpression *probe = GetCachedExpression(makeBoolConst(true, false));
+	MemoryContext context = MemoryContextSwitchTo(probe->context);
+	bool		is_valid;
+
+	probe->relationOids = list_copy(plan->relationOids);
+	probe->invalItems = copyObjectImpl(plan->invalItems);
+	MemoryContextSwitchTo(context);
+	qdb_accept_catalog();
+	is_valid = probe->is_valid;
+	FreeCachedExpression(probe);
+	return !is_valid;
+}
+
+static bool
+may_be_outdated(const PlannedStmt *plan)
+{
+	if (!lacks_session_lsn())
+	{
+		if (!qdb_read_must_ask())
+			return false;
+		if (covers_message)
+			return qdb_enclosing_command == QDB_IN_CODE_COMMAND && accept_invalidates(plan);
+	}
+	if (is_logging_in())
+		return accept_invalidates(plan);
+	qdb_accept_catalog();
+	return SharedInvalidMessageCounter != known_invalidations;
+}
+
 /* Called at ExecutorStart on a replica, after all waits. */
 void
 qdb_check_plan(const PlannedStmt *plan)
 {
-	if (!lacks_session_lsn() && (covers_message || !qdb_read_must_ask()))
-		return;
-	qdb_accept_catalog();
-	if (qdb_watches_catalog && SharedInvalidMessageCounter != known_invalidations && uses_user_objects(plan))
+	if (may_be_outdated(plan) && qdb_watches_catalog && uses_user_objects(plan))
 		ereport(ERROR,
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 				 errmsg("the catalog may have changed since this query was planned"),
@@ -300,6 +383,7 @@ qdb_watch_catalog(void)
 {
 	if (!RecoveryInProgress() || !OidIsValid(MyDatabaseId))
 		return;
+	login_time = GetCurrentStatementStartTimestamp();
 	qdb_watch_lookups(before_lookup);
 	RegisterSubXactCallback(on_subtransaction, NULL);
 	qdb_before_read_setting = qdb_force_lookup;

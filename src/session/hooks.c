@@ -276,16 +276,17 @@ is_strict_on_standby(QdbGate gate)
 
 /*
  * A transaction with one snapshot keeps the promise of strict reads where it
- * begins: it takes its snapshot there.  Session reads wait there too.
+ * begins: it takes its snapshot there.  Session reads wait there too; earlier_lsn is
+ * as for qdb_begin_session_transaction().
  */
 static void
-begin_replica_transaction(void)
+begin_replica_transaction(XLogRecPtr earlier_lsn)
 {
 	XLogRecPtr	quorum;
 
 	if (!IsolationUsesXactSnapshot() || FirstSnapshotSet)
 		return;
-	qdb_begin_session_transaction();
+	qdb_begin_session_transaction(earlier_lsn);
 	if (qdb_read_consistency != QDB_READ_STRICT || !IsTransactionBlock())
 		return;
 	quorum = qdb_begin_strict_read(InvalidTransactionId);
@@ -347,6 +348,8 @@ executor_start(QueryDesc *query, int eflags)
 	lift_read_only();
 	qdb_enforce_route();
 	prev_executor_start(query, eflags);
+	if (qdb_watches_catalog && depth == 0)
+		qdb_watch_query(query->estate->es_query_cxt);
 }
 
 /*
@@ -402,7 +405,7 @@ executor_run(QDB_EXECUTOR_RUN_PARAMS)
 	PG_END_TRY();
 	depth--;
 	if (qdb_watches_catalog && depth == 0)
-		qdb_expect_query();
+		qdb_finish_query();
 }
 
 /* Both wait for a quorum inside of the command, which is a transaction of its own. */
@@ -442,15 +445,43 @@ has_own_portal_snapshot(ProcessUtilityContext context)
 		!IsolationUsesXactSnapshot();
 }
 
+static QdbEnclosingCommand
+classify_command(const Node *parsetree)
+{
+	switch (nodeTag(parsetree))
+	{
+		case T_CallStmt:
+		case T_DoStmt:
+			return QDB_IN_CODE_COMMAND;
+		case T_CopyStmt:
+		case T_DeclareCursorStmt:
+		case T_ExecuteStmt:
+		case T_ExplainStmt:
+		case T_PrepareStmt:
+			return QDB_IN_QUERY_COMMAND;
+		default:
+			return QDB_IN_NO_COMMAND;
+	}
+}
+
+/* PostgreSQL checks membership in the role only once, so a later query would not notice a REVOKE. */
+static bool
+assumes_role(const Node *parsetree)
+{
+	const VariableSetStmt *set = (const VariableSetStmt *) parsetree;
+
+	return IsA(parsetree, VariableSetStmt) && set->kind == VAR_SET_VALUE &&
+		(pg_strcasecmp(set->name, "role") == 0 || pg_strcasecmp(set->name, "session_authorization") == 0) &&
+		strcmp(ExtractSetVariableArgs(unconstify(VariableSetStmt *, set)), "none") != 0;
+}
+
 /* A command that runs queries passes its snapshot on to them, so it waits while that can still be replaced. */
 static void
 wait_before_command(const Node *parsetree, ProcessUtilityContext context)
 {
 	bool		holds;
 
-	if (!IsA(parsetree, CallStmt) && !IsA(parsetree, CopyStmt) && !IsA(parsetree, DeclareCursorStmt) &&
-		!IsA(parsetree, DoStmt) && !IsA(parsetree, ExecuteStmt) && !IsA(parsetree, ExplainStmt) &&
-		!IsA(parsetree, PrepareStmt))
+	if (classify_command(parsetree) == QDB_IN_NO_COMMAND && !IsA(parsetree, LockStmt) && !assumes_role(parsetree))
 		return;
 	if (!qdb_catalog_must_wait())
 		return;
@@ -509,6 +540,13 @@ begin_copy(QdbGate gate, ProcessUtilityContext context)
 	return renewed && !given_back;
 }
 
+/* A SET waits only if it is what makes the wait necessary. */
+static XLogRecPtr
+session_lsn_before(const Node *parsetree)
+{
+	return IsA(parsetree, VariableSetStmt) && IsolationUsesXactSnapshot() ? qdb_requested_lsn() : InvalidXLogRecPtr;
+}
+
 static void
 process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 				ProcessUtilityContext context, ParamListInfo params,
@@ -520,6 +558,8 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 	bool		may_begin = begins_transaction(parsetree) || IsA(parsetree, VariableSetStmt);
 	bool		copies = gate != QDB_GATE_INERT && qdb_copies_sequences(parsetree);
 	MemoryContext old_context = CurrentMemoryContext;
+	QdbEnclosingCommand outer_command = qdb_enclosing_command;
+	XLogRecPtr	earlier_lsn = session_lsn_before(parsetree);
 
 	qdb_check_utility(gate, parsetree);
 	if (qdb_forced_read_only && gate == QDB_GATE_FENCED && begins_transaction(parsetree))
@@ -535,6 +575,7 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 	else if (IsA(parsetree, CopyStmt))
 		qdb_check_read_outside(NULL);
 
+	qdb_enclosing_command = Max(outer_command, classify_command(parsetree));
 	PG_TRY();
 	{
 		/*
@@ -550,17 +591,19 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 	}
 	PG_CATCH();
 	{
+		qdb_enclosing_command = outer_command;
 		explain_refusal(gate, old_context);
 		PG_RE_THROW();
 	}
 	PG_END_TRY();
+	qdb_enclosing_command = outer_command;
 	if (renewed)
 		PopActiveSnapshot();
 	if (copies)
 		qdb_reset_copied_sequences(parsetree);
 	/* A ROLLBACK may have freed the parse tree. */
 	if (gate == QDB_GATE_STANDBY && may_begin)
-		begin_replica_transaction();
+		begin_replica_transaction(earlier_lsn);
 	if (qdb_watches_catalog && context == PROCESS_UTILITY_TOPLEVEL)
 		qdb_finish_command();
 }

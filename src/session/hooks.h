@@ -8,10 +8,20 @@
 #include "nodes/plannodes.h"
 #include "utils/snapshot.h"
 
+/* The utility command that encloses the current query.  Of nested commands, the highest value counts. */
+typedef enum QdbEnclosingCommand
+{
+	QDB_IN_NO_COMMAND,
+	QDB_IN_QUERY_COMMAND,		/* one around a single query, such as EXPLAIN */
+	QDB_IN_CODE_COMMAND			/* DO or CALL */
+} QdbEnclosingCommand;
+
 /* catalog.c: qdb_watches_catalog is set in sessions that began on a standby. */
 extern bool qdb_watches_catalog;
+extern QdbEnclosingCommand qdb_enclosing_command;
 extern void qdb_watch_catalog(void);
-extern void qdb_expect_query(void);
+extern void qdb_watch_query(MemoryContext query_context);
+extern void qdb_finish_query(void);
 extern void qdb_expect_statement(void);
 extern void qdb_finish_command(void);
 extern bool qdb_catalog_must_wait(void);
@@ -53,7 +63,7 @@ extern void qdb_watch_objects(void);
 /* reads.c */
 extern bool qdb_wait_for_lease(void);
 extern XLogRecPtr qdb_requested_lsn(void);
-extern void qdb_begin_session_transaction(void);
+extern void qdb_begin_session_transaction(XLogRecPtr earlier_lsn);
 extern XLogRecPtr qdb_session_lsn(QdbGate gate);
 extern void qdb_wait_for_session(XLogRecPtr lsn, TransactionId xmin);
 extern void qdb_check_strict(QdbGate gate);
@@ -76,6 +86,7 @@ extern void qdb_end_reads(void);
  */
 extern bool qdb_wait_for_replay(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us);
 extern bool qdb_wait_to_read(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us);
+extern void qdb_release_finished_portal(void);
 
 /* sequences.c */
 extern void qdb_note_nextval(void);

@@ -28,6 +28,7 @@
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "storage/pmsignal.h"
+#include "storage/proc.h"
 #include "utils/guc.h"
 #include "utils/pg_lsn.h"
 #include "utils/snapmgr.h"
@@ -43,8 +44,8 @@
  */
 static XLogRecPtr seen_replay = InvalidXLogRecPtr;
 
-/* This transaction has already waited for that position before its snapshot. */
-static XLogRecPtr awaited_lsn = InvalidXLogRecPtr;
+/* How long this transaction has waited in vain before its snapshot. */
+static int64 waited_us = 0;
 
 void
 qdb_note_replay(void)
@@ -60,7 +61,7 @@ qdb_note_replay(void)
 void
 qdb_end_reads(void)
 {
-	awaited_lsn = InvalidXLogRecPtr;
+	waited_us = 0;
 	if (qdb_read_consistency == QDB_READ_SESSION && RecoveryInProgress())
 		seen_replay = GetXLogReplayRecPtr(NULL);
 }
@@ -81,21 +82,34 @@ qdb_requested_lsn(void)
 	return wants_session_lsn() ? qdb_parse_lsn(qdb_min_lsn, &bad) : InvalidXLogRecPtr;
 }
 
+/* Returns what is left of quantadb.read_timeout, or -1 if there is no limit. */
+static int64
+session_timeout_us(void)
+{
+	return qdb_read_timeout_ms == 0 ? -1 : Max(qdb_read_timeout_ms * INT64CONST(1000) - waited_us, 0);
+}
+
 /*
  * Called on a replica before a transaction takes its only snapshot.  A timeout is left for the first query to
- * report, because the transaction can still choose another consistency level.
+ * report, because the transaction can still choose another consistency level.  For the same reason, the wait
+ * ends well before statement_timeout.  There is no wait for a position up to earlier_lsn.
  */
 void
-qdb_begin_session_transaction(void)
+qdb_begin_session_transaction(XLogRecPtr earlier_lsn)
 {
 	XLogRecPtr	lsn = qdb_requested_lsn();
 
-	if (lsn > awaited_lsn && IsTransactionBlock())
+	if (lsn > earlier_lsn && IsTransactionBlock())
 	{
-		awaited_lsn = lsn;
+		int64		began_us = qdb_now_us();
+		int64		timeout_us = session_timeout_us();
+		int64		limit_us = StatementTimeout * INT64CONST(1000) / 2;
+
+		if (limit_us > 0 && (timeout_us < 0 || timeout_us > limit_us))
+			timeout_us = limit_us;
 		InvalidateCatalogSnapshot();
-		(void) qdb_wait_to_read(lsn, InvalidTransactionId,
-								qdb_read_timeout_ms == 0 ? -1 : qdb_read_timeout_ms * INT64CONST(1000));
+		if (!qdb_wait_to_read(lsn, InvalidTransactionId, timeout_us))
+			waited_us += qdb_now_us() - began_us;
 	}
 	qdb_note_replay();
 }
@@ -132,8 +146,7 @@ qdb_session_lsn(QdbGate gate)
 void
 qdb_wait_for_session(XLogRecPtr lsn, TransactionId xmin)
 {
-	if (lsn == InvalidXLogRecPtr ||
-		qdb_wait_to_read(lsn, xmin, qdb_read_timeout_ms == 0 ? -1 : qdb_read_timeout_ms * INT64CONST(1000)))
+	if (lsn == InvalidXLogRecPtr || qdb_wait_to_read(lsn, xmin, session_timeout_us()))
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

@@ -21,6 +21,7 @@
 #include "access/transam.h"
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
+#include "commands/portalcmds.h"
 #include "miscadmin.h"
 #include "server/process.h"
 #include "storage/latch.h"
@@ -28,6 +29,7 @@
 #include "storage/lwlock.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
+#include "utils/snapmgr.h"
 #include "utils/wait_event.h"
 
 #include "session/hooks.h"
@@ -156,15 +158,52 @@ qdb_wait_for_replay(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us)
 bool
 qdb_wait_to_read(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us)
 {
-	int64		first_us = timeout_us < 0 ? STALLED_US : Min(timeout_us, STALLED_US);
+	int64		deadline = timeout_us < 0 ? PG_INT64_MAX : qdb_now_us() + timeout_us;
 
-	if (qdb_read_elsewhere == NULL)
-		return qdb_wait_for_replay(lsn, xmin, timeout_us);
-	if (qdb_wait_for_replay(lsn, xmin, first_us))
-		return true;
-	qdb_read_elsewhere();
+	do
+	{
+		int64		left_us = deadline - qdb_now_us();
 
-	/* The lag limit also moves sessions that could not leave above. */
-	qdb_check_lag(qdb_check_gate(), NULL);
-	return qdb_wait_for_replay(lsn, xmin, timeout_us < 0 ? -1 : timeout_us - first_us);
+		if (qdb_wait_for_replay(lsn, xmin, Min(Max(left_us, 0), STALLED_US)))
+			return true;
+		if (qdb_read_elsewhere != NULL)
+			qdb_read_elsewhere();
+
+		/* The lag limit also moves sessions that could not leave above. */
+		qdb_check_lag(qdb_check_gate(), NULL);
+	} while (qdb_now_us() < deadline);
+	return false;
+}
+
+/*
+ * Called between two messages.  The unnamed portal keeps its snapshot and buffer pins until the next Bind, but the
+ * next query already waits at Parse (postgres.md 104).  If the portal has returned all its rows, replace its executor
+ * with an empty store, so that the client can still describe and execute it.
+ */
+void
+qdb_release_finished_portal(void)
+{
+	Portal		portal = IsTransactionState() ? GetPortalByName("") : NULL;
+	bool		exits = ExitOnAnyError;
+
+	if (portal == NULL || portal->status != PORTAL_READY || !portal->atEnd || portal->resowner == NULL ||
+		(portal->cursorOptions & CURSOR_OPT_NO_SCROLL) == 0 || (portal->cursorOptions & CURSOR_OPT_HOLD) != 0)
+		return;
+
+	/* The client would take an ERROR for the response to its next message. */
+	ExitOnAnyError = true;
+	HOLD_CANCEL_INTERRUPTS();
+	if (portal->queryDesc != NULL)
+	{
+		MemoryContext context = MemoryContextSwitchTo(portal->portalContext);
+
+		portal->tupDesc = CreateTupleDescCopy(portal->tupDesc);
+		PortalCleanup(portal);
+		PortalCreateHoldStore(portal);
+		MemoryContextSwitchTo(context);
+	}
+	UnregisterSnapshotFromOwner(portal->holdSnapshot, portal->resowner);
+	portal->holdSnapshot = NULL;
+	RESUME_CANCEL_INTERRUPTS();
+	ExitOnAnyError = exits;
 }

@@ -187,7 +187,7 @@ is($routed[2]->sql('SELECT price(); TABLE copied'), '1', 'the lag limit ends the
 for my $level (qw(strict session))
 {
 	$reader = session(2, 'sql', "-c quantadb.read_consistency=$level -c quantadb.min_lsn=$lsn -c quantadb.read_timeout=100ms");
-	my @commands = ('BEGIN', 'SAVEPOINT s', 'ROLLBACK TO s', 'COMMIT', 'BEGIN', 'ROLLBACK', 'SHOW ALL', 'SET ROLE postgres',
+	my @commands = ('BEGIN', 'SAVEPOINT s', 'ROLLBACK TO s', 'COMMIT', 'BEGIN', 'ROLLBACK', 'SHOW ALL', 'SET ROLE NONE',
 		q{SET default_text_search_config = 'pg_catalog.simple'}, 'RESET ALL', 'DEALLOCATE ALL', 'CLOSE ALL', 'DISCARD ALL');
 	is(join(', ', grep { $reader->ask($_) =~ /\bE:/ } @commands), '', "$level: other commands do not wait");
 	is(join(', ', grep { $reader->put(parse('', $_), execute(''), sync)->answer =~ /\bE:/ } @commands), '', 'nor if they are prepared');
