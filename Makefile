@@ -26,7 +26,7 @@ override with_llvm = no
 PG_CPPFLAGS  = -Isrc -Dtypeof_unqual=__typeof_unqual__ $(RAFT_CFLAGS) $(module_cflags) -idirafter $(includedir) -DQDB_DASHBOARD_FILE='"src/http/dashboard.html"'
 PG_CFLAGS    = -std=gnu11 -Wall -Wextra $(if $(filter 1,$(WERROR)),-Werror) -Wno-unused-parameter -Wno-sign-compare \
 	-Wno-missing-field-initializers -Wno-declaration-after-statement -fno-semantic-interposition -MMD -MP
-SHLIB_LINK   = $(RAFT_LIBS) $(module_ldflags) -lmicrohttpd -lgnutls -lcurl -lssl -lcrypto -llz4 -lzstd $(libpq) \
+SHLIB_LINK   = $(RAFT_LIBS) $(module_ldflags) -lmicrohttpd -lgnutls -lcurl -lssl -lcrypto -llz4 -lzstd -lrt $(libpq) \
 	-Wl,--version-script=src/exports.map
 
 REGRESS      = basic

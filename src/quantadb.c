@@ -145,6 +145,8 @@ shmem_startup(void)
 	}
 	else if (!IsUnderPostmaster)
 		qdb_boot_as_former_member();
+	if (!IsUnderPostmaster)
+		qdb_publish_boot_damage();
 }
 
 /*

@@ -18,6 +18,7 @@
 
 #include "core/wal/plan.h"
 #include "core/state/state.h"
+#include "core/wal/mark.h"
 #include "base/datadir/identity.h"
 
 /* The end of this node's WAL. */
@@ -36,6 +37,9 @@ typedef struct QdbEndOfWal
 	/* The replay position.  If it is beyond end, a rewind is needed. */
 	XLogRecPtr	replayed;
 	TimeLineID	replayed_timeline;
+
+	/* If WAL after end is damaged: how far this node may have acknowledged commits (I29).  Otherwise zero. */
+	QdbWalMark	damaged_upto;
 } QdbEndOfWal;
 
 #define QDB_NEEDS_REWIND		"needs a rewind"
@@ -47,7 +51,7 @@ typedef struct QdbEffects
 	 * Scans this node's WAL to its actual end and fsyncs it (I6).  Call only
 	 * in recovery, with the receiver parked.  Returns false with a reason in
 	 * why (QDB_REASON_SIZE bytes) if the end cannot be determined, for
-	 * example before consistency is reached.
+	 * example before consistency is reached.  why also describes damage.
 	 */
 	bool		(*end_of_wal) (const QdbState *state, QdbEndOfWal *end, char *why);
 

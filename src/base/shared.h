@@ -22,6 +22,7 @@
 
 #include "core/state/state.h"
 #include "core/wire/transfer.h"
+#include "base/datadir/damage.h"
 #include "base/hosts.h"
 #include "base/datadir/identity.h"
 #include "base/mailbox.h"
@@ -296,6 +297,7 @@ typedef struct QdbSharedQuorum
 	pg_atomic_uint64 lsn;
 	pg_atomic_uint64 epoch;
 	pg_atomic_uint64 membership;	/* membership version used to compute it */
+	pg_atomic_uint64 record_end;	/* of a recent record within lsn (I30) */
 	pg_atomic_uint64 sent;		/* members may have WAL up to here that this
 								 * node has not flushed (I4) */
 } QdbSharedQuorum;
@@ -487,6 +489,8 @@ typedef struct QdbShared
 	QdbSource	sources[QDB_MAX_SOURCES];	/* streamer and helpers */
 
 	QdbProblems problems;		/* under mutex */
+	QdbDamage	damage;			/* under mutex */
+	uint32		floor_writes;	/* walreceiver or streamer; no lock */
 	QdbSlotsLost slots_lost;	/* under mutex: if this node became primary */
 	QdbSharedSlots slots;		/* under mutex */
 	QdbCounters counters;

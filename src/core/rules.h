@@ -21,6 +21,9 @@ typedef enum QdbRule
 								 * byte first */
 	QDB_RULE_MAXIMUM,			/* I6: nobody is seated below another report */
 	QDB_RULE_REPORT_MAJORITY,	/* I6: a majority has reported */
+	QDB_RULE_FLOOR,				/* I29: a damaged voter reports what it had */
+	QDB_RULE_KNOWN_COMMIT,		/* I30: nobody is elected below a commit that
+								 * a member has heard of */
 	QDB_RULE_NAMED_BOOT,		/* I1: the seat belongs to one boot */
 	QDB_RULE_OWN_START,			/* a promotion that ended early can be gone on
 								 * from */

@@ -32,6 +32,7 @@
 #include "base/datadir/datadir.h"
 #include "catalog/pg_control.h"
 #include "common/file_perm.h"
+#include "base/datadir/floor.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"
@@ -725,7 +726,7 @@ qdb_apply_pending(void)
 	if (ok)
 	{
 		ereport(LOG, (errmsg("[failover] applying %u steps of a staged rewind or clone", plan.header.nsteps)));
-		ok = apply(&plan);
+		ok = qdb_remove_floor() && apply(&plan);
 		if (plan.progress_fd >= 0)
 			close(plan.progress_fd);
 		munmap(unconstify(uint8 *, plan.bytes), plan.size);

@@ -17,8 +17,8 @@
  * timeline without one belong to nobody: there the end is the fork.
  *
  * An end that is too early lets a node without the last commits win an election.
- * An I/O error therefore never counts as the end of WAL, or as a missing epoch record.  A wrong
- * CRC does end the scan, because it cannot be told from a write that a power failure has torn.
+ * An I/O error therefore never counts as the end of WAL, or as a missing epoch record.  An invalid
+ * record does end the scan, but it is damage if the floor or a later segment shows that it was flushed (I29).
  *
  * Process: coordinator, in recovery, with the receiver parked.
  *
@@ -34,13 +34,17 @@
 #include "access/xlogreader.h"
 #include "access/xlogrecord.h"
 #include "access/xlogrecovery.h"
+#include "base/datadir/floor.h"
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
 #include "failover/failover.h"
 #include "failover/own_wal.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"
+#include "server/replay.h"
 #include "utils/memutils.h"
+
+#define STALLED_US		(1000 * 1000)
 
 /* What the page callback of one reader works with. */
 typedef struct ScanSource
@@ -326,6 +330,66 @@ find_epoch(const QdbState *state, QdbEndOfWal *end)
 	}
 }
 
+/*
+ * A segment is synced before the next one begins.  If a record in a later segment names a predecessor beyond the end
+ * of the scan, the invalid record at that end was therefore no torn write.  Returns the end of the WAL behind such
+ * holes, or else the given end.  This covers a floor that is old or lost.
+ */
+static XLogRecPtr
+end_behind_holes(const QdbState *state, TimeLineID timeline, XLogRecPtr end)
+{
+	for (XLogSegNo segno = end / wal_segment_size + 1; segno <= end / wal_segment_size + 2; segno++)
+	{
+		ScanSource	source;
+		XLogReaderState *reader = begin_scan(&source, state, timeline);
+		char	   *message;
+
+		if (qdb_find_next_record(reader, segno * wal_segment_size) != InvalidXLogRecPtr &&
+			XLogReadRecord(reader, &message) != NULL && reader->latestPageTLI == timeline &&
+			XLogRecGetPrev(reader) > qdb_record_start(end) && XLogRecGetPrev(reader) < segno * wal_segment_size)
+		{
+			do
+				end = reader->EndRecPtr;
+			while (XLogReadRecord(reader, &message) != NULL);
+			segno = end / wal_segment_size;
+		}
+		end_scan(reader);
+	}
+	return end;
+}
+
+/* How far may this node have acknowledged commits? */
+static QdbWalMark
+find_acknowledged(const QdbState *state, QdbWalMark readable)
+{
+	QdbWalMark	had = {readable.timeline, end_behind_holes(state, readable.timeline, readable.lsn)};
+	QdbWalMark	floor;
+
+	if (!qdb_read_floor(&floor.timeline, &floor.lsn) && errno != 0)
+		read_failure = errno;
+	had = qdb_needed_part(state, qdb_mark_precedes(had, floor) ? floor : had);
+
+	/* The scan does not enter a timeline whose epoch record has not arrived. */
+	if (had.timeline > readable.timeline)
+	{
+		const QdbGrant *grant = qdb_grant_of_timeline(state, had.timeline);
+		bool		found;
+
+		if (grant != NULL && scan_forward(state, had.timeline, grant->fork, grant, &found) >= had.lsn && !found)
+			had = qdb_needed_part(state, qdb_mark(grant->parent_timeline, grant->fork));
+	}
+	return had;
+}
+
+/* Asks for a repair, and describes the damage in why. */
+static void
+note_damage(QdbWalMark readable, QdbWalMark had, char *why)
+{
+	snprintf(why, QDB_REASON_SIZE, "WAL is damaged between %X/%X and %X/%X of timeline %u",
+			 LSN_FORMAT_ARGS(readable.lsn), LSN_FORMAT_ARGS(had.lsn), had.timeline);
+	qdb_want_wal_repair(had.timeline, readable.lsn, had.lsn);
+}
+
 typedef struct SyncRange
 {
 	XLogSegNo	first;
@@ -342,7 +406,7 @@ fsync_from(const char *path, TimeLineID timeline, XLogSegNo segno, bool history,
 	if (history ? timeline < range->timeline : segno < range->first || segno > range->last)
 		return true;
 	/* A restartpoint may recycle the oldest one under our hands. */
-	return qdb_fsync_path(path, false) || !qdb_file_exists(path);
+	return qdb_fsync_path(path, false) || (access(path, F_OK) != 0 && errno == ENOENT);
 }
 
 /*
@@ -363,7 +427,7 @@ fsync_wal(TimeLineID timeline, XLogRecPtr replayed, XLogRecPtr end)
  * recovery point, and archive recovery is consistent past it.
  */
 static bool
-is_consistent(XLogRecPtr replayed)
+is_consistent(XLogRecPtr replayed, QdbWalMark *point)
 {
 	ControlFileData *control;
 	bool		crc_ok;
@@ -377,8 +441,46 @@ is_consistent(XLogRecPtr replayed)
 		control->minRecoveryPoint <= replayed &&
 		control->backupStartPoint == InvalidXLogRecPtr &&
 		control->backupEndPoint == InvalidXLogRecPtr && !control->backupEndRequired;
+	if (crc_ok)
+		*point = qdb_mark(control->minRecoveryPointTLI, control->minRecoveryPoint);
 	pfree(control);
 	return consistent;
+}
+
+/* Scans from the end of a record on, into each later timeline that counts. */
+static QdbWalMark
+find_readable(const QdbState *state, TimeLineID timeline, XLogRecPtr from)
+{
+	for (;;)
+	{
+		XLogRecPtr	end = scan_forward(state, timeline, from, NULL, NULL);
+		const QdbGrant *child = find_child(state, timeline, from, end);
+
+		if (child == NULL)
+			return qdb_mark(timeline, end);
+		from = child->fork;
+		timeline = child->timeline;
+	}
+}
+
+/* All WAL up to the minimum recovery point was flushed.  Is it damage that keeps replay from getting there? */
+static void
+check_stalled_replay(const QdbState *state, QdbWalMark replayed, QdbWalMark point, char *why)
+{
+	static XLogRecPtr seen = InvalidXLogRecPtr;
+	static int64 since_us;
+	static bool intact = false;
+	QdbWalMark	readable;
+
+	if (replayed.lsn != seen)
+		since_us = qdb_now_us();
+	seen = replayed.lsn;
+	if (intact || qdb_now_us() - since_us < STALLED_US || GetCurrentReplayRecPtr(NULL) != replayed.lsn)
+		return;
+	readable = find_readable(state, replayed.timeline, replayed.lsn);
+	intact = readable.lsn >= point.lsn;
+	if (!intact)
+		note_damage(readable, point, why);
 }
 
 static bool
@@ -386,35 +488,27 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 {
 	TimeLineID	timeline;
 	XLogRecPtr	replayed = GetXLogReplayRecPtr(&timeline);
-	XLogRecPtr	from = replayed;
-	const QdbGrant *child;
+	QdbWalMark	point = {0};
+	QdbWalMark	readable;
+	QdbWalMark	had;
 	const QdbGrant *unreached;
 
-	if (replayed == InvalidXLogRecPtr || timeline == 0 || !is_consistent(replayed))
+	if (replayed == InvalidXLogRecPtr || timeline == 0 || !is_consistent(replayed, &point))
 	{
 		snprintf(why, QDB_REASON_SIZE, "recovery has not reached a consistent state yet");
+		if (point.lsn > replayed)
+			check_stalled_replay(state, qdb_mark(timeline, replayed), point, why);
 		return false;
 	}
 	read_failure = 0;
-	end->timeline = timeline;
-	for (;;)
-	{
-		end->end = scan_forward(state, end->timeline, from, NULL, NULL);
-		child = find_child(state, end->timeline, from, end->end);
-		if (child == NULL)
-			break;
-		from = child->fork;
-		end->timeline = child->timeline;
-	}
+	readable = find_readable(state, timeline, replayed);
+	had = find_acknowledged(state, readable);
+	end->timeline = readable.timeline;
+	end->end = readable.lsn;
 	unreached = find_unreached_grant(state, end->timeline);
 	if (unreached != NULL)
 	{
 		snprintf(why, QDB_REASON_SIZE, QDB_AWAITS_REPLAY " timeline %u", unreached->timeline);
-		return false;
-	}
-	if (read_failure != 0)
-	{
-		snprintf(why, QDB_REASON_SIZE, "could not read WAL: %s", strerror(read_failure));
 		return false;
 	}
 
@@ -435,6 +529,16 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 	if (!find_epoch(state, end))
 	{
 		snprintf(why, QDB_REASON_SIZE, "the history of timeline %u is not available", end->timeline);
+		return false;
+	}
+	if (qdb_mark_precedes(readable, had))
+	{
+		end->damaged_upto = had;
+		note_damage(readable, had, why);
+	}
+	if (read_failure != 0)
+	{
+		snprintf(why, QDB_REASON_SIZE, "could not read WAL: %s", strerror(read_failure));
 		return false;
 	}
 	return true;

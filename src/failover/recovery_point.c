@@ -25,6 +25,7 @@
 #include "access/xlog_internal.h"
 #include "catalog/pg_control.h"
 
+#include "base/datadir/floor.h"
 #include "base/settings/limit_change.h"
 #include "failover/own_wal.h"
 #include "server/replay.h"
@@ -102,14 +103,20 @@ qdb_set_recovery_point(void)
 	ControlFileData *control = qdb_control_file();
 	TimeLineID	timeline = Max(control->checkPointCopy.ThisTimeLineID, control->minRecoveryPointTLI);
 	XLogRecPtr	end;
+	QdbWalMark	floor;
 
 	if (qdb_is_witness() || !has_crashed_as_primary(control))
 		return;
-	if (!find_end(timeline, qdb_record_start(Max(control->checkPoint, control->minRecoveryPoint)), &end))
+	if (!find_end(timeline, qdb_record_start(Max(control->checkPoint, control->minRecoveryPoint)), &end) ||
+		(!qdb_read_floor(&floor.timeline, &floor.lsn) && errno != 0))
 		ereport(FATAL,
 				(errcode_for_file_access(),
 				 errmsg("[failover] could not read the WAL of timeline %u: %m", timeline),
 				 errhint("If the disk has failed, remove this node from the cluster and add a replacement.")));
+
+	/* The tables can have the changes of records that have been damaged since (I29). */
+	if (floor.timeline == timeline)
+		end = Max(end, floor.lsn);
 	if (end <= control->minRecoveryPoint)
 		return;
 	control->minRecoveryPoint = end;

@@ -479,6 +479,26 @@ put_links(StringInfo out, const QdbState *state)
 	pfree(links);
 }
 
+static void
+put_damage(StringInfo out)
+{
+	static const char *const kinds[QDB_NDAMAGE_KINDS] = {"page", "wal", "file", "table"};
+	QdbDamage	damage;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	memcpy(&damage, &qdb_shared->damage, offsetof(QdbDamage, events));
+	SpinLockRelease(&qdb_shared->mutex);
+	put_family(out, "damage_found_total", "counter", "Cases of damage that this node has found on its disk.");
+	for (int i = 0; i < QDB_NDAMAGE_KINDS; i++)
+		put_sample(out, "damage_found_total", "kind", kinds[i], damage.found[i]);
+	put_family(out, "damage_repaired_total", "counter", "Cases of damage that this node has repaired.");
+	for (int i = 0; i < QDB_NDAMAGE_KINDS; i++)
+		put_sample(out, "damage_repaired_total", "kind", kinds[i], damage.repaired[i]);
+	put_family(out, "damage_unrepaired", "gauge", "1 if this node has damage that it could not repair yet.");
+	for (int i = 0; i < QDB_NDAMAGE_KINDS; i++)
+		put_sample(out, "damage_unrepaired", "kind", kinds[i], damage.unrepaired[i][0] != '\0');
+}
+
 void
 qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status)
 {
@@ -494,6 +514,7 @@ qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 	put_streams(out, status);
 	put_server(out, status);
 	put_disk(out);
+	put_damage(out);
 	put_slots(out);
 	put_router(out);
 	put_pool(out, status->state);

@@ -48,6 +48,8 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_ROUTER_MEMBER] = "router_member",
 	[SIM_SLEPT_LEASE] = "slept_lease",
 	[SIM_STOPPED_CANDIDATE] = "stopped_candidate",
+	[SIM_DAMAGED_WAL] = "damaged_wal",
+	[SIM_REVERTED_WAL] = "reverted_wal",
 	[SIM_EARLY_CRASH] = "early_crash",
 	[SIM_REPLACED] = "replaced",
 	[SIM_LISTED] = "listed",
@@ -75,6 +77,8 @@ sim_family_of_rule(int rule)
 		[SIM_RULE_DURABLE_PROMISE] = SIM_OLD_PROMISE,
 		[SIM_RULE_TRUE_REPORT] = SIM_LATE_REPLAY,
 		[SIM_RULE_RECOVERY_POINT] = SIM_EARLY_CRASH,
+		[QDB_RULE_FLOOR] = SIM_DAMAGED_WAL,
+		[QDB_RULE_KNOWN_COMMIT] = SIM_REVERTED_WAL,
 		[QDB_RULE_OWN_FLUSH] = SIM_SLOW_FLUSH,
 		[QDB_RULE_ACK_NAMES] = SIM_OLD_ACKS,
 		[QDB_RULE_PROMOTING] = SIM_SLOW_PROMOTION,
@@ -132,7 +136,7 @@ sim_directed_profile(SimProfile * p)
 	p->operations = p->family == SIM_OPERATIONS || (p->family >= SIM_REGIONS && sim.seed % 3 == 0);
 	if (p->family == SIM_UNDIRECTED || p->family >= SIM_REGIONS)
 		return;
-	if (p->family == SIM_STOPPED_CANDIDATE || sim_chance(80))
+	if (p->family == SIM_STOPPED_CANDIDATE || p->family == SIM_REVERTED_WAL || sim_chance(80))
 		sim_omit_faults(p);
 	p->voters = p->family == SIM_OLD_ACKS ? 5 : p->family == SIM_LAST_VOTER ? 2 : 3;
 	p->members = p->force = p->async = p->wipes = p->wild_clocks = false;
@@ -954,6 +958,39 @@ stopped_candidate(void)
 }
 
 /*
+ * I29, I30.  One standby is behind.  The other loses commits that it has acknowledged, and the primary stays down for
+ * a while.  If the loss is a revert, the standby that is behind has heard of those commits.
+ */
+static int64
+lost_wal(void)
+{
+	bool		revert = sim.profile.family == SIM_REVERTED_WAL;
+
+	switch (script.step)
+	{
+		case 0:
+			if (!find_actors())
+				return POLL_US;
+			cut_off(SIM_STREAMS, script.other[1]);
+			if (!revert)
+				cut_off(SIM_MESH, script.other[1]);
+			script.other[0]->replay_held = true;
+			return go_on(100 * SIM_MS + sim_below(300 * SIM_MS));
+		case 1:
+			sim_server_kill(script.other[0], sim_chance(50));
+			sim_damage_wal(script.other[0], script.other[0]->applied + (uint32) sim_below(3), revert);
+			return go_on(revert ? 500 * SIM_MS : POLL_US);
+		case 2:
+			sim_server_kill(script.holder, false);
+			mend(SIM_STREAMS);
+			mend(SIM_MESH);
+			sim_server_start(script.other[0]);
+			return 0;
+	}
+	return 0;
+}
+
+/*
  * I26.  A primary writes WAL that no other node has, and crashes before its first checkpoint has ended.
  * It returns after the failover, and its coordinator is faster than its replay.
  */
@@ -1007,6 +1044,8 @@ static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_ROUTER_MEMBER] = router_member,
 	[SIM_SLEPT_LEASE] = slept_lease,
 	[SIM_STOPPED_CANDIDATE] = stopped_candidate,
+	[SIM_DAMAGED_WAL] = lost_wal,
+	[SIM_REVERTED_WAL] = lost_wal,
 	[SIM_EARLY_CRASH] = early_crash,
 };
 

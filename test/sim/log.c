@@ -38,6 +38,31 @@ sim_log_cut(SimNode * node, uint32 n, const char *why)
 	log->flushed = Min(log->flushed, n);
 }
 
+void
+sim_raise_floor(SimNode * node, uint32 n)
+{
+	QdbWalMark	mark = {n > 0 ? node->disk.log.rec[n - 1].timeline : 0, sim_lsn(n)};
+
+	if (qdb_mark_precedes(node->disk.floor, mark))
+		node->disk.floor = mark;
+}
+
+void
+sim_damage_wal(SimNode * node, uint32 n, bool revert)
+{
+	SimDisk    *disk = &node->disk;
+
+	/* The repair of WAL below the minimum recovery point is not simulated. */
+	n = Max(n, Max(disk->min_recovery, disk->redo));
+	if (n >= disk->log.flushed)
+		return;
+	sim_trace(node, "WAL %u..%u is %s", n, disk->log.n, revert ? "reverted" : "damaged");
+	disk->log.n = disk->log.written = disk->log.flushed = n;
+	disk->damaged = true;
+	if (revert)
+		disk->floor = qdb_mark(disk->log.rec[n - 1].timeline, sim_lsn(n));
+}
+
 TimeLineID
 sim_replay_timeline(const SimNode * node)
 {
@@ -199,6 +224,13 @@ sim_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why)
 	if (node->fsync_us > 0)
 		sim_process_wait(node->fsync_us);
 	log->written = log->flushed = log->n;	/* I6 */
+	if (qdb_mark_precedes(qdb_mark(end->timeline, end->end), qdb_needed_part(state, node->disk.floor)))
+	{
+		end->damaged_upto = qdb_needed_part(state, node->disk.floor);
+		snprintf(why, QDB_REASON_SIZE, "WAL is damaged");
+		if (!node->disk.damaged)
+			sim_violation("I29", "%s takes its intact WAL for damaged", node->host);
+	}
 	if (!SIM_KEEPS(SIM_RULE_TRUE_REPORT))
 	{
 		/* A position in shared memory, which falls back at a restart. */

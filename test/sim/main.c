@@ -56,6 +56,8 @@ static const struct
 	[QDB_RULE_MAXIMUM] = {"maximum_of_the_reports",.rare = true},
 	[QDB_RULE_REPORT_MAJORITY] = {"majority_of_reports"},
 	[SIM_RULE_TRUE_REPORT] = {"true_reports",.rare = true},
+	[QDB_RULE_FLOOR] = {"report_of_the_floor"},
+	[QDB_RULE_KNOWN_COMMIT] = {"known_commit"},
 	[QDB_RULE_GATE] = {"gate"},
 	[QDB_RULE_OWN_FLUSH] = {"own_flush"},
 	[QDB_RULE_TAKE_WAL] = {"wal_under_the_promise",.rare = true},

@@ -244,6 +244,8 @@ typedef struct SimDisk
 	SimRaftDisk raft_new;		/* these two during a recovery */
 	SimRaftDisk raft_old;
 	SimLog		log;
+	QdbWalMark	floor;
+	bool		damaged;		/* it has lost flushed WAL at some time */
 	uint32		redo;			/* replay starts here */
 	uint32		min_recovery;	/* consistent past it; 0 after a checkpoint of
 								 * a primary */
@@ -404,6 +406,8 @@ typedef enum SimFamily
 	SIM_ROUTER_MEMBER,			/* a member without WAL is proposed as a voter */
 	SIM_SLEPT_LEASE,			/* voters that have slept grant a lease */
 	SIM_STOPPED_CANDIDATE,		/* the next Raft leader is shut down */
+	SIM_DAMAGED_WAL,			/* one of two voters with a commit cannot read it */
+	SIM_REVERTED_WAL,			/* or goes back to a time before it */
 	SIM_EARLY_CRASH,			/* a primary crashes before its first checkpoint */
 	SIM_REPLACED,				/* voters return with empty disks (repair.c) */
 	SIM_LISTED,					/* votes follow quantadb.voters (repair.c) */
@@ -606,6 +610,10 @@ extern TimeLineID sim_replay_timeline(const SimNode * node);
 extern bool sim_switch_point(const SimNode * node, TimeLineID timeline, uint32 *end);
 extern void sim_insert(SimNode * node, SimKind kind, uint32 *index);
 extern void sim_flush_soon(SimNode * node);
+extern void sim_raise_floor(SimNode * node, uint32 n);
+
+/* While the node is down: it can read only n records.  With revert, its floor goes back too. */
+extern void sim_damage_wal(SimNode * node, uint32 n, bool revert);
 
 /* ---- stream.c ---- */
 extern struct Latch sim_streamer_latch;

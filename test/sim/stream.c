@@ -406,6 +406,8 @@ count_and_release(SimNode * node)
 	qdb_quorum_advance(&quorum, node->seat_epoch, flush, membership);
 	pg_atomic_write_u64(&shared->quorum.epoch, quorum.epoch);
 	pg_atomic_write_u64(&shared->quorum.lsn, quorum.lsn);
+	pg_atomic_write_u64(&shared->quorum.record_end, quorum.lsn);
+	sim_raise_floor(node, node->disk.log.flushed);
 	pg_atomic_write_u64(&shared->quorum.membership, quorum.membership);
 	if (quorum.membership != before.membership || quorum.lsn != before.lsn)
 		sim_process_wake(node, 50);
@@ -648,6 +650,7 @@ receiver_flushed(SimNode * node, uint64 n, uint64 serial)
 	}
 	r->flushed = Max(r->flushed, (uint32) n);
 	log->flushed = Max(log->flushed, Min((uint32) n, log->n));
+	sim_raise_floor(node, Min((uint32) n, log->n));
 	send_ack(node);
 	if (r->state == SIM_LINK_UP && r->written > r->flushed)
 	{

@@ -76,6 +76,9 @@ extern void qdb_skip_scan_delay(void);
 /* Result of the last scan if it is still valid, otherwise 0. */
 extern XLogRecPtr qdb_scanned_end(void);
 
+/* Did that scan end before WAL that this node may have acknowledged (I29)? */
+extern bool qdb_wal_is_damaged(void);
+
 /*
  * Set the node that the WAL receiver connects to in this epoch.  donor means
  * that it is a peer that supplies missing WAL during an election, not the
@@ -143,6 +146,18 @@ extern const char *qdb_reservation(void);
 
 /* True if the postmaster is not responding, so that a crash restart would hang. */
 extern bool qdb_postmaster_hangs(void);
+
+/* ---- known_commit.c ---- */
+
+extern void qdb_learn_commit(QdbWalMark mark);
+extern QdbWalMark qdb_known_commit(void);
+
+/* ---- damage.c ---- */
+
+extern void qdb_damage_tick(void);
+
+/* Describes damage on this node's disk that has not been repaired, or returns "". */
+extern const char *qdb_unrepaired_damage(void);
 
 /* ---- service.c ---- */
 

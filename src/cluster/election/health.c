@@ -217,6 +217,8 @@ qdb_sickness(void)
 const char *
 qdb_reservation(void)
 {
+	if (qdb_unrepaired_damage()[0] != '\0')
+		return qdb_unrepaired_damage();
 	return qdb_sql_port_doubt()[0] != '\0' ? qdb_sql_port_doubt() : qdb_unusable_database();
 }
 
@@ -231,6 +233,7 @@ qdb_health_turn(void)
 	if (qdb_co.now_us < next_us)
 		return;
 	next_us = qdb_co.now_us + LOOK_US;
+	qdb_damage_tick();
 	qdb_databases_tick();
 	qdb_sql_port_tick();
 	look();

@@ -54,6 +54,7 @@ view_self(QdbPeerView *view, const QdbGrant *last)
 	view->wal_end = qdb_co.wal_end;
 	view->why_not = qdb_co.why_not;
 	view->streaming = qdb_shared->node_state == QDB_NODE_REPLICA;
+	view->wal_damaged = qdb_wal_is_damaged();
 	view->boot = qdb_co.self.boot;
 	view->rewound_us = own_rewind_moved_us();
 	view->kept_from = segment_start(qdb_shared->retention.kept_from);
@@ -86,6 +87,8 @@ view_peer(QdbPeerView *view, const QdbPeer *peer, const QdbGrant *last)
 		view->wal_end = Max(peer->wal_end, peer->primary_wal_end);
 	view->why_not = peer->why_not;
 	view->streaming = strcmp(peer->state, "replica") == 0;
+	view->wal_damaged = peer->wal_damaged;
+	view->untold = peer->told_boot != peer->boot;
 	view->boot = peer->boot;
 	view->rewound_us = peer->rewound.epoch == qdb_co.state->epoch ? peer->rewound.moved_us : 0;
 	view->kept_from = segment_start(peer->kept_from);
@@ -146,6 +149,7 @@ qdb_build_view(QdbLeaderView *view)
 	view->move_seen_us = qdb_co.move_seen_us;
 	view->unix_us = qdb_unix_us();
 	view->patience_ms = patience_with(last);
+	view->known_commit = qdb_known_commit();
 	for (uint32 i = 0; i < state->nmembers; i++)
 	{
 		QdbPeerView *peer = &view->peers[view->npeers++];

@@ -16,6 +16,7 @@
 #include "cluster/replicas/replicas.h"
 
 #define SCAN_US				(100 * 1000)
+#define DAMAGED_SCAN_US		(1000 * 1000)
 #define CLEAR_US			(5 * 1000)
 
 static char problem[QDB_REASON_SIZE];
@@ -67,6 +68,12 @@ qdb_scanned_end(void)
 	return have_end ? own_end.end : 0;
 }
 
+bool
+qdb_wal_is_damaged(void)
+{
+	return have_end && own_end.damaged_upto.timeline != 0;
+}
+
 const QdbEndOfWal *
 qdb_own_end_of_wal(void)
 {
@@ -77,6 +84,9 @@ qdb_own_end_of_wal(void)
 	/* WAL that did not count may belong to a grant that this node had not applied yet, as after a restart. */
 	if (own_end.timeline != own_end.last_timeline && end_granted != qdb_co.state->greatest_timeline)
 		have_end = false;
+	/* The WAL may have been repaired. */
+	if (qdb_wal_is_damaged() && qdb_co.now_us >= next_scan_us)
+		have_end = false;
 	if (have_end && end_epoch == qdb_shared->promise.epoch)
 		return &own_end;
 	/* The streamer wakes this process when recovery reaches consistency. */
@@ -86,8 +96,8 @@ qdb_own_end_of_wal(void)
 	have_end = qdb_effects.end_of_wal(qdb_co.state, &own_end, why);
 	end_epoch = qdb_shared->promise.epoch;
 	end_granted = qdb_co.state->greatest_timeline;
-	next_scan_us = qdb_now_us() + SCAN_US;
-	qdb_set_problem(have_end ? "" : why);
+	next_scan_us = qdb_now_us() + (qdb_wal_is_damaged() ? DAMAGED_SCAN_US : SCAN_US);
+	qdb_set_problem(have_end && !qdb_wal_is_damaged() ? "" : why);
 	return have_end ? &own_end : NULL;
 }
 

@@ -25,6 +25,7 @@
 #include "cluster/part.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
+#include "core/rules.h"
 #include "core/upgrade/upgrade.h"
 #include "server/server.h"
 
@@ -138,7 +139,23 @@ send_report(const QdbEndOfWal *end)
 	command.report.last_timeline = end->timeline;
 	command.report.end_lsn = end->end;
 	log_report(&command);
+
+	/* The leader has to know of damage, and of commits that this node lacks, before it decides. */
+	qdb_send_heartbeat_now(qdb_raft_leader(qdb_co.raft));
 	(void) qdb_propose(&command, NULL, 0, 0);
+}
+
+/* I29: the report then counts only for a winner that has all that this node may have acknowledged. */
+static void
+report_damaged(const QdbState *state, QdbWalMark upto)
+{
+	const QdbGrant *grant = qdb_grant_of_timeline(state, upto.timeline);
+	QdbEndOfWal had = {.timeline = upto.timeline,.end = upto.lsn};
+
+	if (grant == NULL)
+		return;
+	had.epoch = grant->epoch;
+	send_report(&had);
 }
 
 /* An epoch is open and this node is in recovery. */
@@ -159,7 +176,10 @@ answer_epoch(const QdbState *state)
 	end = qdb_own_end_of_wal();
 	if (end == NULL)
 		return;
-	send_report(end);
+	if (QDB_KEEPS(QDB_RULE_FLOOR, qdb_wal_is_damaged()))
+		report_damaged(state, end->damaged_upto);
+	else
+		send_report(end);
 	qdb_give_donation(state, end);
 }
 

@@ -113,6 +113,9 @@ fill_heartbeat(QdbHeartbeat *beat)
 	qdb_read_archived(&archived, &archived_timeline);
 	beat->flags |= QDB_BEAT_LEVELS;
 	beat->features = QDB_FEATURE_CONFIG | (qdb_co.lacks_ca_key ? QDB_FEATURE_NO_CA_KEY : 0);
+	if (qdb_wal_is_damaged())
+		beat->features |= QDB_FEATURE_WAL_DAMAGED;
+	beat->known_commit = qdb_known_commit();
 	beat->voters_digest = qdb_voters_digest(qdb_listed_voters());
 	if (is_eligible())
 		beat->flags |= QDB_BEAT_ABLE;
@@ -157,6 +160,15 @@ send_heartbeat(QdbPeer *peer, uint8 flags, uint64 lease_epoch, int64 lease_sent)
 		beat.level = QDB_LEVEL;
 	if (qdb_heartbeat_encode(&beat, buf, &length))
 		(void) qdb_channel_send(peer->out, QDB_FRAME_HEARTBEAT, buf, length);
+}
+
+void
+qdb_send_heartbeat_now(uint64 member)
+{
+	QdbPeer    *peer = qdb_mesh_peer(member);
+
+	if (peer != NULL && peer->out_up)
+		send_heartbeat(peer, 0, 0, qdb_co.now_us);
 }
 
 /*
@@ -295,6 +307,9 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->failing = (beat->flags & QDB_BEAT_FAILING) != 0;
 	peer->takes_config = (beat->features & QDB_FEATURE_CONFIG) != 0;
 	peer->lacks_ca_key = (beat->features & QDB_FEATURE_NO_CA_KEY) != 0;
+	peer->wal_damaged = (beat->features & QDB_FEATURE_WAL_DAMAGED) != 0;
+	if (beat->level != 0 || (beat->flags & QDB_BEAT_LEVELS) == 0)
+		peer->told_boot = peer->boot;
 	peer->our_port = (beat->features & QDB_FEATURE_PORT_MASK) >> QDB_FEATURE_PORT_SHIFT;
 	peer->wants_upstream = (beat->flags & QDB_BEAT_WANTS_UPSTREAM) != 0;
 	peer->primary_heard_us = beat->primary_age_us < (uint64) qdb_co.now_us ?
@@ -336,6 +351,7 @@ void
 qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame)
 {
 	QdbHeartbeat beat;
+	bool		is_first = peer->level == 0;
 
 	if (!qdb_heartbeat_decode(frame->payload, frame->length, &beat))
 		return;
@@ -343,6 +359,11 @@ qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame)
 	qdb_note_level(peer, &beat);
 	note_quorum(peer, &beat);
 	qdb_note_archived(beat.archived, beat.archived_timeline);
+	qdb_learn_commit(beat.known_commit);
+
+	/* Only now can this peer get a complete heartbeat, which an election may be waiting for. */
+	if (is_first && peer->level != 0)
+		qdb_send_heartbeat_now(peer->member);
 
 	if ((beat.flags & (QDB_BEAT_LEASE_GRANT | QDB_BEAT_FOLLOWS)) != 0)
 		qdb_lease_take(peer, beat.lease_epoch, (int64) beat.lease_sent, (beat.flags & QDB_BEAT_LEASE_GRANT) != 0);

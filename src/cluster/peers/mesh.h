@@ -76,6 +76,8 @@ typedef struct QdbPeer
 	XLogRecPtr	redo;			/* of its last checkpoint; 0 unknown */
 	XLogRecPtr	kept_from;		/* it keeps WAL from here on; 0 unknown */
 	bool		able;
+	bool		wal_damaged;
+	uint64		told_boot;		/* the last boot that has sent a complete heartbeat */
 	bool		failing;		/* clients cannot work there */
 	bool		wants_upstream; /* so it passes no WAL on */
 	uint64		promised;

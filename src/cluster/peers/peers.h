@@ -13,6 +13,7 @@
 
 /* ---- heartbeat.c ---- */
 extern void qdb_heartbeat_turn(void);
+extern void qdb_send_heartbeat_now(uint64 member);
 extern int64 qdb_heartbeat_interval_us(void);
 extern int64 qdb_next_heartbeat_us(void);
 extern void qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame);

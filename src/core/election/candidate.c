@@ -10,22 +10,59 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/rules.h"
+
+static bool
+is_damaged(const QdbLeaderView *view, const QdbReport *report)
+{
+	const QdbPeerView *peer = qdb_peer_in(view, report->member);
+
+	return peer != NULL && peer->wal_damaged;
+}
+
 const QdbReport *
-qdb_greatest_report(const QdbState *state)
+qdb_greatest_report(const QdbState *state, const QdbLeaderView *view)
 {
 	const QdbReport *greatest = NULL;
 
 	for (uint32_t i = 0; i < state->nreports; i++)
-		if (greatest == NULL || qdb_report_compare(&state->reports[i], greatest) > 0)
+		if (!is_damaged(view, &state->reports[i]) &&
+			(greatest == NULL || qdb_report_compare(&state->reports[i], greatest) > 0))
 			greatest = &state->reports[i];
 	return greatest;
+}
+
+bool
+qdb_lacks_known_commit(const QdbState *state, const QdbLeaderView *view, const QdbReport *report)
+{
+	QdbWalMark	end = {report->last_timeline, report->end_lsn};
+
+	return QDB_KEEPS(QDB_RULE_KNOWN_COMMIT, qdb_mark_precedes(end, qdb_needed_part(state, view->known_commit)));
+}
+
+/* The WAL that a winner needs, if no voter that has reported can read it.  Otherwise zero. */
+static QdbWalMark
+missing_wal(const QdbState *state, const QdbLeaderView *view)
+{
+	const QdbReport *greatest = qdb_greatest_report(state, view);
+
+	if (greatest != NULL && qdb_lacks_known_commit(state, view, greatest))
+		return qdb_needed_part(state, view->known_commit);
+	for (uint32_t i = 0; i < state->nreports; i++)
+	{
+		const QdbReport *report = &state->reports[i];
+
+		if (greatest == NULL || (qdb_report_compare(report, greatest) > 0 && !qdb_is_maximum(state, greatest)))
+			return qdb_mark(report->last_timeline, report->end_lsn);
+	}
+	return qdb_mark(0, 0);
 }
 
 /* Why a voter cannot catch up from a witness that has the most WAL; NULL if it can, or need not. */
 static const char *
 why_witness_cannot_help(const QdbState *state, const QdbLeaderView *view, const QdbReport *own)
 {
-	const QdbReport *greatest = qdb_greatest_report(state);
+	const QdbReport *greatest = qdb_greatest_report(state, view);
 	const QdbMember *ahead = qdb_member_by_id(state, greatest->member);
 	const QdbPeerView *witness = ahead != NULL && ahead->witness ? qdb_peer_in(view, ahead->id) : NULL;
 
@@ -51,6 +88,8 @@ why_no_candidate(const QdbState *state, const QdbLeaderView *view, const QdbMemb
 		return "quantadb.priority is 0";
 	if (!peer->able)
 		return peer->why_not != NULL && peer->why_not[0] != '\0' ? peer->why_not : "it is not ready";
+	if (own != NULL && missing_wal(state, view).timeline != 0)
+		return "it lacks that WAL";
 	return own != NULL ? why_witness_cannot_help(state, view, own) : NULL;
 }
 
@@ -72,7 +111,13 @@ qdb_has_no_candidate(const QdbState *state, const QdbLeaderView *view)
 void
 qdb_explain_no_candidate(const QdbState *state, const QdbLeaderView *view, char *text, size_t size)
 {
-	snprintf(text, size, "no node can become the primary");
+	QdbWalMark	missing = missing_wal(state, view);
+
+	if (missing.timeline != 0)
+		snprintf(text, size, "no node can become the primary without the WAL up to %X/%X of timeline %u",
+				 (unsigned) (missing.lsn >> 32), (unsigned) missing.lsn, missing.timeline);
+	else
+		snprintf(text, size, "no node can become the primary");
 	for (uint32_t i = 0; i < state->nmembers; i++)
 	{
 		const QdbMember *member = &state->members[i];

@@ -195,8 +195,32 @@ is_eligible(uint64_t member, void *arg)
 	const QdbReport *report = qdb_report_of(scene->state, member);
 
 	return peer != NULL && report != NULL && peer->able && is_connected(scene, member) &&
-		peer->boot == report->boot &&
+		peer->boot == report->boot && !peer->wal_damaged &&
 		!(scene->best_only && (failed_to_open(scene, report) || qdb_has_reservation(peer)));
+}
+
+static bool
+may_win(uint64_t member, void *arg)
+{
+	const Scene *scene = arg;
+
+	return is_eligible(member, arg) &&
+		(qdb_is_forced(scene->state, member) ||
+		 !qdb_lacks_known_commit(scene->state, scene->view, qdb_report_of(scene->state, member)));
+}
+
+/* A new leader can have a voter's report from the log before it has a heartbeat (I30). */
+static bool
+is_heartbeat_due(const Scene *scene)
+{
+	for (uint32_t i = 0; i < scene->state->nreports; i++)
+	{
+		const QdbPeerView *peer = qdb_peer_in(scene->view, scene->state->reports[i].member);
+
+		if (peer != NULL && peer->connected && peer->untold)
+			return true;
+	}
+	return false;
 }
 
 /* Does a connected voter still owe its report? */
@@ -289,7 +313,7 @@ static bool
 donate(const Scene *scene, QdbAction *action)
 {
 	const QdbState *state = scene->state;
-	const QdbReport *donor = qdb_greatest_report(state);
+	const QdbReport *donor = qdb_greatest_report(state, scene->view);
 	const QdbReport *taker = NULL;
 
 	if (donor == NULL || !can_donate(scene, donor) ||
@@ -375,14 +399,14 @@ rule_seat(Scene *scene, QdbAction *action)
 {
 	const QdbState *state = scene->state;
 	const QdbLeaderView *view = scene->view;
-	const QdbReport *greatest = qdb_greatest_report(state);
+	const QdbReport *greatest = qdb_greatest_report(state, view);
 	char		why[QDB_REASON_SIZE];
 	bool		found;
 
-	if (scene->grant != NULL || waits_for_wanted(scene))
+	if (scene->grant != NULL || waits_for_wanted(scene) || is_heartbeat_due(scene))
 		return false;
 	scene->best_only = true;
-	found = qdb_choose_seat(state, is_eligible, scene, &action->grant, why, sizeof(why));
+	found = qdb_choose_seat(state, may_win, scene, &action->grant, why, sizeof(why));
 	if (greatest != NULL && (!found || (!qdb_is_forced(state, action->grant.holder) &&
 										qdb_report_compare(qdb_report_of(state, action->grant.holder), greatest) < 0)))
 	{
@@ -394,7 +418,7 @@ rule_seat(Scene *scene, QdbAction *action)
 			return true;
 	}
 	scene->best_only = false;
-	if (!found && !qdb_choose_seat(state, is_eligible, scene, &action->grant, why, sizeof(why)))
+	if (!found && !qdb_choose_seat(state, may_win, scene, &action->grant, why, sizeof(why)))
 		return false;
 
 	if (may_still_have_more(scene, action->grant.holder))

@@ -10,6 +10,7 @@
 #define QDB_CORE_FAILOVER_H
 
 #include "core/election/quorum.h"
+#include "core/wal/mark.h"
 
 /* What a peer's last heartbeat said, and when; times monotonic us. */
 typedef struct QdbPeerView
@@ -37,6 +38,8 @@ typedef struct QdbPeerView
 								 * keeps; 0 unknown */
 
 	bool		streaming;		/* it receives WAL of the current primary */
+	bool		wal_damaged;	/* it cannot read the WAL that it reports (I29) */
+	bool		untold;			/* it has not said yet which commit it knows of */
 
 	/* Only for replace.h, voter_plan.h and region_swap.h. */
 	int64_t		silent_us;		/* how long this leader has listened for it in
@@ -62,6 +65,7 @@ typedef struct QdbLeaderView
 	int64_t		reports_seen_us;	/* when this node first saw reports of a
 									 * majority for the open epoch; 0 unknown:
 									 * then nobody waits for further reports */
+	QdbWalMark	known_commit;	/* the last that any member has heard of (I30) */
 } QdbLeaderView;
 
 typedef enum QdbActionKind
@@ -120,8 +124,11 @@ extern QdbAction qdb_failover_decide(const QdbState *state, const QdbLeaderView 
 
 /* ---- candidate.c ---- */
 
-/* The report with the most WAL in the open election; NULL if there is none. */
-extern const QdbReport *qdb_greatest_report(const QdbState *state);
+/* The report with the most readable WAL in the open election; NULL if there is none. */
+extern const QdbReport *qdb_greatest_report(const QdbState *state, const QdbLeaderView *view);
+
+/* Does the reported WAL end before a commit that some member has heard of (I30)? */
+extern bool qdb_lacks_known_commit(const QdbState *state, const QdbLeaderView *view, const QdbReport *report);
 
 /*
  * True if no voter can win the open election.  Once all running voters have reported, another

@@ -116,7 +116,9 @@ walk_heartbeat(QdbWalker *w, void *fields)
 	{
 		const uint8_t *unknown = NULL;
 		uint32_t	length = 0;
-		bool		has_upstream = beat->chosen_upstream != 0 || beat->router_port != 0;
+		bool		has_commit = beat->known_commit.timeline != 0;
+		bool		has_port = beat->router_port != 0 || has_commit;
+		bool		has_upstream = beat->chosen_upstream != 0 || has_port;
 		bool		has_digest = beat->voters_digest != 0 || has_upstream;
 
 		qdb_walk_u32(w, &beat->level);
@@ -130,8 +132,13 @@ walk_heartbeat(QdbWalker *w, void *fields)
 			qdb_walk_u64(w, &beat->voters_digest);
 		if (w->writing ? has_upstream : w->reader.size - w->reader.pos >= sizeof(uint64_t))
 			qdb_walk_u64(w, &beat->chosen_upstream);
-		if (w->writing ? beat->router_port != 0 : w->reader.size - w->reader.pos >= sizeof(uint16_t))
+		if (w->writing ? has_port : w->reader.size - w->reader.pos >= sizeof(uint16_t))
 			qdb_walk_u16(w, &beat->router_port);
+		if (w->writing ? has_commit : w->reader.size - w->reader.pos >= sizeof(uint32_t) + sizeof(uint64_t))
+		{
+			qdb_walk_u32(w, &beat->known_commit.timeline);
+			qdb_walk_u64(w, &beat->known_commit.lsn);
+		}
 		qdb_walk_rest(w, &unknown, &length);
 	}
 }

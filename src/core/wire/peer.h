@@ -14,6 +14,7 @@
 #define QDB_CORE_PEER_H
 
 #include "core/wire/frame.h"
+#include "core/wal/mark.h"
 #include "core/wal/slots.h"
 #include "core/state/state.h"
 #include "core/wire/transfer.h"
@@ -60,6 +61,7 @@ typedef struct QdbRemoved
 #define QDB_BEAT_FOLLOWS		0x40
 #define QDB_BEAT_FAILING		0x80	/* clients cannot work on the sender */
 #define QDB_FEATURE_CONFIG		0x01	/* takes QDB_FRAME_CONFIG */
+#define QDB_FEATURE_WAL_DAMAGED	0x02	/* cannot read the WAL that it reports */
 #define QDB_FEATURE_PORT_MASK	0x60	/* the receiver's QdbPortReport */
 #define QDB_FEATURE_PORT_SHIFT	5
 #define QDB_FEATURE_NO_CA_KEY	0x80	/* lacks the key of the built-in CA */
@@ -103,6 +105,7 @@ typedef struct QdbHeartbeat
 	uint64_t	chosen_upstream;	/* by quantadb.upstream, or the relay of
 									 * the sender's region; 0: none */
 	uint16_t	router_port;	/* 0: no router, or one of 0.3.0 or earlier */
+	QdbWalMark	known_commit;	/* I30; 0.4.0 sends none */
 } QdbHeartbeat;
 
 /* READ_REQUEST has no answer in it: ok and lsn are READ_ANSWER's. */

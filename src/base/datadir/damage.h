@@ -1,0 +1,79 @@
+/*-------------------------------------------------------------------------
+ *
+ * damage.h
+ *		What this member has found damaged on its disk, and what it needs for the repair.
+ *
+ * Any process reports here.  The coordinator passes the reports on to the journal, and acts on them
+ * (cluster/election/damage.c).
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_BASE_DAMAGE_H
+#define QDB_BASE_DAMAGE_H
+
+#include "base/datadir/identity.h"
+
+#include "access/xlogdefs.h"
+
+#define QDB_DAMAGED_DIR			QDB_DIR "/damaged"
+#define QDB_MAX_DAMAGE_EVENTS	16
+
+typedef enum QdbDamageKind
+{
+	QDB_DAMAGE_PAGE,
+	QDB_DAMAGE_WAL,
+	QDB_DAMAGE_FILE,
+	QDB_DAMAGE_TABLE,			/* valid pages that differ from the other members' */
+	QDB_NDAMAGE_KINDS
+} QdbDamageKind;
+
+typedef struct QdbDamageEvent
+{
+	bool		repaired;
+	char		what[QDB_REASON_SIZE];
+} QdbDamageEvent;
+
+/* In shared memory, protected by mutex. */
+typedef struct QdbDamage
+{
+	uint64		found[QDB_NDAMAGE_KINDS];
+	uint64		repaired[QDB_NDAMAGE_KINDS];
+	char		unrepaired[QDB_NDAMAGE_KINDS][QDB_REASON_SIZE];
+	char		clone_reason[QDB_REASON_SIZE];
+
+	/* A queue for the journal.  Events that do not fit are only logged and counted. */
+	uint64		events_added;
+	uint64		events_taken;
+	QdbDamageEvent events[QDB_MAX_DAMAGE_EVENTS];
+
+	TimeLineID	wal_timeline;	/* of the range to repair, or 0 */
+	XLogRecPtr	wal_from;
+	XLogRecPtr	wal_upto;
+} QdbDamage;
+
+/* Log, count and journal.  The postmaster can call these before it has shared memory. */
+extern void qdb_damage_found(QdbDamageKind kind, const char *what);
+extern void qdb_damage_repaired(QdbDamageKind kind, const char *what);
+
+/* In the postmaster, before it starts any child: moves its own reports to shared memory. */
+extern void qdb_publish_boot_damage(void);
+
+extern bool qdb_take_damage_event(QdbDamageEvent *event);
+
+/*
+ * While this is set, it appears in why_not, and the member is elected only if no other can be.  NULL clears it, as
+ * does a restart.
+ */
+extern void qdb_set_unrepaired(QdbDamageKind kind, const char *why);
+
+/* The last resort.  The clone begins when the other voters can commit without this one. */
+extern void qdb_request_clone_for_damage(const char *why);
+
+/* Asks for the repair of a range of WAL.  "from" is the end of a valid record, and "upto" lies on the timeline. */
+extern void qdb_want_wal_repair(TimeLineID timeline, XLogRecPtr from, XLogRecPtr upto);
+extern bool qdb_take_wal_repair(TimeLineID *timeline, XLogRecPtr *from, XLogRecPtr *upto);
+
+/* Saves damaged bytes in QDB_DAMAGED_DIR, unless that is full.  Logs why it did not. */
+extern bool qdb_keep_damaged(const char *name, const void *bytes, size_t length);
+
+#endif							/* QDB_BASE_DAMAGE_H */
