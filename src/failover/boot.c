@@ -218,5 +218,6 @@ qdb_boot_as_standby(void)
 				 errmsg("[failover] could not flush this node's WAL to disk"),
 				 errhint("An earlier log message names the affected file. If the disk has failed, remove this node from the cluster and add a replacement.")));
 	}
+	qdb_accept_wal_loss();
 	qdb_set_recovery_point();
 }

@@ -102,6 +102,9 @@ extern void qdb_set_recovery_point(void);
 /* rewrite_segment.c: what can be read of the last segment is on the disk then; false: logged. */
 extern bool qdb_write_wal_again(void);
 
+/* wal_loss.c: before each recovery. */
+extern void qdb_accept_wal_loss(void);
+
 /* derived_files.c: before each recovery. */
 extern void qdb_drop_outdated_files(void);
 

@@ -19,6 +19,9 @@
  *   LOST=n    node n may lose its disk; it is removed, joins as another
  *             incarnation, and votes again, one numbered change each
  *   REPLACE   with LOST: the removal and the join are one command
+ *   DAMAGED   once, any node loses any amount of flushed WAL, but keeps its floor
+ *   REVERTED  with DAMAGED: it loses its floor too.  Only the commits that a member has
+ *             heard of before the next election are promised
  *   WITNESS   node 2 has no tables: it never becomes the primary, passes its WAL to a
  *             candidate, and may restart its log with only the last entries
  *   BEYOND_LIMIT  with WITNESS: the witness also restarts its log while the other voter lacks
@@ -42,6 +45,8 @@
  *   OLD_PLAN          a copy of an older epoch replaces newer data (I11)
  *   OLD_IDENTITY      who lost its disk goes on as the same voter (I11, I16)
  *   KEPT_VOTE         with REPLACE: the new node takes over the vote at once (I13, I16)
+ *   NO_FLOOR          a damaged voter reports what it can read (I29)
+ *   NO_KNOWN_COMMIT   a node is elected below a commit that a member has heard of (I30)
  *   EARLY_WITNESS     a witness restarts its log while another voter lacks earlier WAL (I5)
  */
 
@@ -128,6 +133,19 @@ bool	rep_reborn = false;		/* and its report */
 #define AWAY(n)		((n) == LOST && away)
 #else
 #define AWAY(n)		false
+#endif
+
+/* What the damaged node had flushed, and the last commit that a member has heard of. */
+#ifdef DAMAGED
+byte	damaged = N;
+byte	floor_epoch, floor_len;
+byte	known_epoch, known_len;
+#define REPORTS_LESS(n, e, len)	(rep_epoch[n] < (e) || (rep_epoch[n] == (e) && rep_len[n] < (len)))
+#endif
+#if defined(REVERTED) && !defined(NO_KNOWN_COMMIT)
+#define HAS_KNOWN_COMMIT(n)	(!REPORTS_LESS(n, known_epoch, known_len))
+#else
+#define HAS_KNOWN_COMMIT(n)	true
 #endif
 
 /* Who votes under a number, of how many a majority is, whose reports count. */
@@ -314,6 +332,12 @@ inline acknowledge(p)
 	if
 	:: seat[p] != 0 && gate[p] ->
 		i = (clen[p] < fl[p] -> clen[p] : fl[p]);
+#ifdef REVERTED
+		if
+		:: seat[p] == epoch -> known_epoch = epoch; known_len = i
+		:: true -> i = 0
+		fi;
+#endif
 		promise_entries(p, i);
 		i = 0
 	:: else -> skip
@@ -553,10 +577,17 @@ end:
 #ifdef LOST
 		if :: n == LOST -> rep_reborn = reborn :: else -> skip fi;
 #endif
-		rep_epoch[n] = (fl[n] > 0 -> LOG(n, fl[n] - 1) : 0) }
+		rep_epoch[n] = (fl[n] > 0 -> LOG(n, fl[n] - 1) : 0);
+#if defined(DAMAGED) && !defined(REVERTED) && !defined(NO_FLOOR)
+		if
+		:: damaged == n && REPORTS_LESS(n, floor_epoch, floor_len) -> rep_epoch[n] = floor_epoch; rep_len[n] = floor_len
+		:: else -> skip
+		fi
+#endif
+		}
 	/* SEAT for me */
 	:: atomic { MAY_BE_PRIMARY(n) && is_open && reported[n] && COUNTS(n, number) && ENOUGH_REPORTS && IS_MAXIMUM(n) &&
-		rep_epoch[n] != 0 && !AWAY(n) ->
+		rep_epoch[n] != 0 && !AWAY(n) && HAS_KNOWN_COMMIT(n) ->
 		is_open = false; holder = n; fork = rep_len[n]; boot_ok = true }
 	/* promote: the boot and the end that the seat names */
 	:: atomic { !is_open && holder == n && boot_ok && promised[n] == epoch && seat[n] == 0 &&
@@ -581,6 +612,17 @@ end:
 		promised[n] = (fl[n] > 0 -> LOG(n, fl[n] - 1) : 0);
 #endif
 		end_boot(n) }
+
+#ifdef DAMAGED
+	/* ---- flushed WAL becomes unreadable from any entry on ---- */
+	:: atomic { damaged == N && fl[n] > 1 ->
+		damaged = n; floor_epoch = LOG(n, fl[n] - 1); floor_len = fl[n];
+		i = 1;
+		do :: i < fl[n] - 1 -> i++ :: break od;
+		cut(n, i);
+		i = 0;
+		end_boot(n) }
+#endif
 
 #ifdef LEASES
 	/* ---- leases: granted under the promise; the holder forgets first (I9) ---- */

@@ -252,7 +252,8 @@ sim_check_commit(SimNode * node, uint32 index, uint32 id, uint64 epoch, bool asy
 	if (sim.ghost.committed[index] != 0 && sim.ghost.committed[index] != id && !loss_allowed())
 		sim_violation("I7", "a commit of epoch %" PRIu64 " is acknowledged at %u, where one of epoch %" PRIu64 " was",
 					  epoch, index, sim.ghost.committed_epoch[index]);
-	if (!is_on_quorum(state, index, id, &have, &voters) && !sim.ghost.was_wiped && !sim.ghost.was_async)
+	if (!is_on_quorum(state, index, id, &have, &voters) && !sim.ghost.was_wiped && !sim.ghost.was_async &&
+		!sim.ghost.was_damaged)
 		sim_violation("I5", "%s acknowledges a commit at %u that %d of %d voters have", node->host, index, have, voters);
 	sim_trace(node, "acknowledges the commit at %u", index);
 	sim.ghost.acks++;

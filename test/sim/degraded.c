@@ -14,14 +14,14 @@
 #define SHARE			10		/* percent of the schedules */
 #define RESUME_US		(60 * SIM_SECOND)
 
-/* Schedules in which the voters change, or in which an operator has to accept a loss, are left out. */
+/* Schedules in which the voters change, or in which a majority may lack commits, are left out. */
 static bool
 is_chosen(void)
 {
 	const		SimProfile *p = &sim.profile;
 
 	if (p->voters < 3 || p->members || p->wipes || p->async || p->force || p->spares > 0 || p->operations ||
-		p->family == SIM_LOST_DISK || p->family == SIM_REPLACED)
+		p->family == SIM_LOST_DISK || p->family == SIM_REPLACED || sim.ghost.was_damaged)
 		return false;
 	return sim_chance(SHARE) || !SIM_KEEPS(QDB_RULE_CLONE_UNOPENED) || !SIM_KEEPS(QDB_RULE_CLONE_NEEDED) ||
 		!SIM_KEEPS(QDB_RULE_CLONE_WAIT);

@@ -972,8 +972,9 @@ lost_wal(void)
 			if (!find_actors())
 				return POLL_US;
 			cut_off(SIM_STREAMS, script.other[1]);
-			if (!revert)
-				cut_off(SIM_MESH, script.other[1]);
+			sim_server_kill(script.other[1], false);
+			if (revert)
+				sim_server_start(script.other[1]);
 			script.other[0]->replay_held = true;
 			return go_on(100 * SIM_MS + sim_below(300 * SIM_MS));
 		case 1:
@@ -983,8 +984,8 @@ lost_wal(void)
 		case 2:
 			sim_server_kill(script.holder, false);
 			mend(SIM_STREAMS);
-			mend(SIM_MESH);
 			sim_server_start(script.other[0]);
+			sim_server_start(script.other[1]);
 			return 0;
 	}
 	return 0;

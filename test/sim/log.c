@@ -59,6 +59,7 @@ sim_damage_wal(SimNode * node, uint32 n, bool revert)
 	sim_trace(node, "WAL %u..%u is %s", n, disk->log.n, revert ? "reverted" : "damaged");
 	disk->log.n = disk->log.written = disk->log.flushed = n;
 	disk->damaged = true;
+	sim.ghost.was_damaged = true;
 	if (revert)
 		disk->floor = qdb_mark(disk->log.rec[n - 1].timeline, sim_lsn(n));
 }

@@ -373,6 +373,7 @@ typedef struct SimGhost
 	bool		forced;			/* loss was allowed */
 	bool		was_async;
 	bool		was_wiped;
+	bool		was_damaged;	/* so an ack may arrive for WAL that is gone */
 	QdbState	gate;			/* when the last gate was opened */
 	QdbGrant	grants[SIM_MAX_EPOCHS];
 	bool		released[SIM_MAX_EPOCHS];	/* by its holder, for good */

@@ -42,6 +42,7 @@ sub fires
 		QuantadbSlotKeepsWal => 'ticket, slot: cdc', QuantadbSlotLost => 'ticket, slot: cdc', QuantadbMembersDiffer => 'ticket, node: n2',
 		QuantadbPeerDisconnected => 'ticket, slot: peer_us', QuantadbRegionBehind => 'ticket, region: us',
 		QuantadbLinkDown => 'ticket, node: a2, link: w1', QuantadbSharedTablesReadOnly => 'page',
+		QuantadbDamageFound => 'ticket, job: db, instance: a1', QuantadbDamageUnrepaired => 'page, job: db, instance: a1',
 		QuantadbWakeFailed => 'page', QuantadbMemberLost => 'ticket, node: n2');
 	$labels{$alert} //= 'ticket';
 	my $when = { QuantadbMembersDiffer => '20m', QuantadbBackupFailing => '20m', QuantadbBackupOverdue => '80m',
@@ -122,4 +123,8 @@ sub verified
 my @verified = (verified('a1', 300, 1, 2), verified('b1', 300, 0, 2), verified('b2', 300, '3+15', 0), verified('c1', 300, 0, 0), verified('d1', 0, 0, 0));
 fires('the newest verification has failed', 'QuantadbBackupNotRestorable', ['a'], @verified);
 fires('the last verification is old, or there is none', 'QuantadbBackupUnverified', [ 'a', 'c' ], @verified);
+fires("damage is found ($_)", 'QuantadbDamageFound', [''], series('a1', 'a', quantadb_damage_found_total => $_),
+	series('a2', 'a', quantadb_damage_found_total => '0x80')) for '0x10 1x70', '1x80';
+fires('damage stays', 'QuantadbDamageUnrepaired', [''], series('a1', 'a', quantadb_damage_unrepaired => '1x80'),
+	series('a2', 'a', quantadb_damage_unrepaired => '0x35 1x45'));
 done_testing();

@@ -119,6 +119,24 @@ groups:
           summary: Less than 10% of the {{ $labels.folder }} disk is free on {{ $labels.instance }}
           description: Check for WAL retained by replication slots, absent members or a failing archive.
           runbook: docs/runbook.md#quantadbdiskfilling
+      # The second term covers damage that a server found at its start, before the first scrape.
+      - alert: QuantadbDamageFound
+        expr: |
+          sum by (job, instance) (increase(quantadb_damage_found_total[1h]) > 0
+            or (quantadb_damage_found_total > 0 unless quantadb_damage_found_total offset 1h))
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }} has found damage on its disk'
+          description: The journal says what was damaged and whether it was repaired. The disk may be failing.
+          runbook: docs/runbook.md#quantadbdamagefound
+      - alert: QuantadbDamageUnrepaired
+        expr: max by (job, instance) (quantadb_damage_unrepaired) > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: '{{ $labels.instance }} cannot repair damage on its disk'
+          description: The why_not column of quantadb_nodes says what is missing.
+          runbook: docs/runbook.md#quantadbdamageunrepaired
       # Keep the threshold well below max_slot_wal_keep_size and the size of the disk.
       - alert: QuantadbSlotKeepsWal
         expr: max by (cluster, slot) (quantadb_slot_kept_bytes * on (job, instance) group_left (cluster) quantadb_info) > 2 * 1024 * 1024 * 1024
