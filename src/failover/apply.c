@@ -5,7 +5,7 @@
  *
  * On PostgreSQL 15 the crash cycle runs inside the SIGCHLD handler, after the last
  * child has gone and before the control file is read again: so this is plain local
- * work, without a peer, a palloc or an ereport(ERROR).  A kill -9 at any
+ * work, without a peer or a palloc, and any error is FATAL.  A kill -9 at any
  * instruction is followed by a boot that does it again, from the last
  * QDB_STEP_RENAME on.
  *
@@ -86,6 +86,19 @@ complain(const char *what, const char *path)
 	return false;
 }
 
+/* Returns NULL at the end of the directory, and after a failure, which clears *ok. */
+static struct dirent *
+next_entry(DIR *dir, const char *path, bool *ok)
+{
+	struct dirent *entry;
+
+	errno = 0;
+	entry = readdir(dir);
+	if (entry == NULL && errno != 0)
+		*ok = complain("read directory", path);
+	return entry;
+}
+
 /* ---- single steps ---- */
 
 static bool
@@ -116,9 +129,8 @@ static bool
 make_parents(const char *path)
 {
 	char		parent[MAXPGPATH];
-	struct stat st;
 
-	if (!parent_of(path, parent) || stat(parent, &st) == 0)
+	if (!parent_of(path, parent) || qdb_file_exists(parent))
 		return true;
 	return make_directory(parent);
 }
@@ -175,7 +187,11 @@ read_moved(void)
 {
 	struct stat st;
 
-	return stat(QDB_STAGE_MOVED, &st) == 0 ? (uint32) st.st_size : 0;
+	if (stat(QDB_STAGE_MOVED, &st) == 0)
+		return (uint32) st.st_size;
+	if (errno != ENOENT)
+		ereport(FATAL, (errcode_for_file_access(), errmsg("[failover] could not stat \"%s\": %m", QDB_STAGE_MOVED)));
+	return 0;
 }
 
 /* Only copies of this directory read the number, so it need not be durable. */
@@ -290,7 +306,7 @@ remove_below(const Plan *plan, const char *path)
 
 	if (dir == NULL)
 		return errno == ENOENT ? true : complain("open directory", path);
-	while (ok && (entry = readdir(dir)) != NULL)
+	while (ok && (entry = next_entry(dir, path, &ok)) != NULL)
 	{
 		char		child[MAXPGPATH];
 		struct stat st;
@@ -372,7 +388,7 @@ sync_all(void)
 	/* Gone for a moment while a clone's folders take their places. */
 	if (dir == NULL)
 		return errno == ENOENT ? ok : complain("open directory", "pg_tblspc");
-	while (ok && (entry = readdir(dir)) != NULL)
+	while (ok && (entry = next_entry(dir, "pg_tblspc", &ok)) != NULL)
 	{
 		char		path[MAXPGPATH];
 
@@ -457,10 +473,9 @@ sync_parent(const char *path)
 static bool
 do_rename(Plan *plan)
 {
-	struct stat st;
-	bool		there = lstat(step.path, &st) == 0;
+	bool		there = qdb_name_exists(step.path);
 
-	if (lstat(step.other, &st) != 0 && there)
+	if (there && !qdb_name_exists(step.other))
 		return note_progress(plan, plan->now + 1);	/* killed after it */
 	if (there)
 	{
@@ -592,8 +607,8 @@ has_staged_file(const Plan *plan, uint32 n, uint32 moved)
 		case QDB_STEP_BLOCKS:
 			return stat(step.other, &st) == 0 && (uint64) st.st_size >= step.number * QDB_STAGED_BLOCK_SIZE;
 		case QDB_STEP_RENAME:
-			return !qdb_plan_is_staged(step.other) || lstat(step.other, &st) == 0 ||
-				(n == plan->done && lstat(step.path, &st) == 0);
+			return !qdb_plan_is_staged(step.other) || qdb_name_exists(step.other) ||
+				(n == plan->done && qdb_name_exists(step.path));
 		default:
 			return true;
 	}
@@ -703,7 +718,9 @@ qdb_apply_pending(void)
 		return false;
 	open_plan(&plan);
 	ok = plan.bytes != NULL;
-	is_copy = ok && (stat(".", &st) != 0 || plan.header.inode != (uint64) st.st_ino);
+	if (stat(".", &st) != 0)
+		ok = complain("stat", DataDir);
+	is_copy = ok && plan.header.inode != (uint64) st.st_ino;
 
 	/*
 	 * A base backup was taken before the plan was applied, and has only a part

@@ -196,6 +196,7 @@ find_end(QdbWalPath **path)
 
 		*path = path_to(qdb_newest_timeline(timeline));
 		end = scan_from(*path, replayed);
+		qdb_raise_read_error(*path);
 	} while (GetXLogReplayRecPtr(NULL) > end);
 	return end;
 }
@@ -221,6 +222,7 @@ lacks_epoch_record(QdbWalPath *path, const QdbTimelinePart *part, XLogRecPtr end
 		CHECK_FOR_INTERRUPTS();
 	}
 	qdb_wal_reader_free(reader);
+	qdb_raise_read_error(path);
 	return reached >= end;
 }
 

@@ -64,7 +64,10 @@ open_segment(QdbWalPath *path, XLogSegNo segno)
 		snprintf(file, sizeof(file), "%s/%s", path->folder, name);
 		path->fd = OpenTransientFile(file, O_RDONLY | PG_BINARY);
 		if (path->fd < 0 && errno != ENOENT)
+		{
 			path->read_error = errno;
+			break;
+		}
 		path->open_timeline = part->timeline;
 		path->open_segno = segno;
 	}
@@ -80,7 +83,9 @@ read_page(XLogReaderState *reader, XLogRecPtr page, int wanted, XLogRecPtr targe
 	if (!open_segment(path, page / wal_segment_size))
 		return -1;
 	length = pg_pread(path->fd, buffer, XLOG_BLCKSZ, page % wal_segment_size);
-	if (length < 0)
+	/* A read that reaches a bad sector is short, and only the next one fails. */
+	if (length < 0 ||
+		(length < XLOG_BLCKSZ && pg_pread(path->fd, buffer + length, 1, page % wal_segment_size + length) < 0))
 		path->read_error = errno;
 	if (length != XLOG_BLCKSZ)
 		return -1;
@@ -121,6 +126,14 @@ qdb_wal_reader_free(XLogReaderState *reader)
 	XLogReaderFree(reader);
 }
 
+void
+qdb_raise_read_error(const QdbWalPath *path)
+{
+	errno = path->read_error;
+	if (errno != 0)
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not read WAL in \"%s\": %m", path->folder)));
+}
+
 XLogRecPtr
 qdb_record_start(XLogRecPtr position)
 {
@@ -136,8 +149,12 @@ qdb_newest_timeline(TimeLineID from)
 	TimeLineID	newest = from;
 	QdbHistory	history;
 
-	for (TimeLineID probe = from + 1; qdb_history_read(probe, &history) && history.exists; probe++)
+	for (TimeLineID probe = from + 1;; probe++)
 	{
+		if (!qdb_history_read(probe, &history))
+			ereport(ERROR, (errcode(ERRCODE_IO_ERROR), errmsg("could not read the history of timeline %u", probe)));
+		if (!history.exists)
+			break;
 		for (int i = 0; i < history.nlines; i++)
 		{
 			if (history.lines[i].timeline == from)

@@ -33,6 +33,9 @@ extern QdbWalPath *qdb_wal_path(const char *folder, const QdbHistory *history, T
 extern XLogReaderState *qdb_wal_reader(QdbWalPath *path);
 extern void qdb_wal_reader_free(XLogReaderState *reader);
 
+/* A reader also stops if a read fails.  Call this, or check read_error, before taking a stop for the end of WAL. */
+extern void qdb_raise_read_error(const QdbWalPath *path);
+
 /* Where the first record at or after this position begins. */
 extern XLogRecPtr qdb_record_start(XLogRecPtr position);
 

@@ -27,24 +27,33 @@
 #include "failover/wal_files.h"
 #include "storage/fd.h"
 
-/*
- * Returns false unless the page header matches its address.  A recycled
- * segment still contains old pages.
- */
-static bool
-read_page(int fd, XLogSegNo segno, uint32 offset, char *page)
+typedef enum PageState
+{
+	PAGE_CURRENT,				/* its header matches its address */
+	PAGE_UNUSED,				/* a recycled segment still contains old pages */
+	PAGE_UNREADABLE				/* see errno */
+} PageState;
+
+/* Sets *length to the number of bytes that were read, which a bad sector can limit. */
+static PageState
+read_page(int fd, XLogSegNo segno, uint32 offset, char *page, ssize_t *length)
 {
 	XLogPageHeader header = (XLogPageHeader) page;
 
-	return pg_pread(fd, page, XLOG_BLCKSZ, offset) == XLOG_BLCKSZ && header->xlp_magic == XLOG_PAGE_MAGIC &&
-		header->xlp_pageaddr == segno * (uint64) wal_segment_size + offset;
+	*length = pg_pread(fd, page, XLOG_BLCKSZ, offset);
+	if (*length < 0)
+		return PAGE_UNREADABLE;
+	return *length >= (ssize_t) SizeOfXLogShortPHD && header->xlp_magic == XLOG_PAGE_MAGIC &&
+		header->xlp_pageaddr == segno * (uint64) wal_segment_size + offset ? PAGE_CURRENT : PAGE_UNUSED;
 }
 
+/* A failure can only make the result too low, and write_again() also examines all later segments. */
 static bool
 find_last(const char *path, TimeLineID timeline, XLogSegNo segno, bool history, void *arg)
 {
 	XLogSegNo  *last = arg;
 	PGAlignedXLogBlock page;
+	ssize_t		length;
 	int			fd;
 
 	if (history || segno <= *last)
@@ -53,7 +62,7 @@ find_last(const char *path, TimeLineID timeline, XLogSegNo segno, bool history, 
 	if (fd < 0)
 		return true;
 	/* cppcheck-suppress uninitvar ; only its address is taken */
-	if (read_page(fd, segno, 0, page.data))
+	if (read_page(fd, segno, 0, page.data, &length) == PAGE_CURRENT)
 		*last = segno;
 	close(fd);
 	return true;
@@ -64,20 +73,32 @@ write_again(const char *path, TimeLineID timeline, XLogSegNo segno, bool history
 {
 	PGAlignedXLogBlock page;
 	bool		ok = true;
+	bool		written = false;
 	int			fd;
 
-	if (history || segno != *(XLogSegNo *) arg)
+	if (history || segno < *(XLogSegNo *) arg)
 		return true;
 	fd = open(path, O_RDWR | PG_BINARY | O_CLOEXEC);
 	for (uint32 offset = 0; fd >= 0 && ok && offset < (uint32) wal_segment_size; offset += XLOG_BLCKSZ)
 	{
+		ssize_t		length;
+
 		/* cppcheck-suppress uninitvar ; only its address is taken */
-		if (!read_page(fd, segno, offset, page.data))
+		PageState	state = read_page(fd, segno, offset, page.data, &length);
+
+		if (state == PAGE_UNUSED)
 			break;
-		errno = ENOSPC;
-		ok = pg_pwrite(fd, page.data, XLOG_BLCKSZ, offset) == XLOG_BLCKSZ;
+		if (state == PAGE_CURRENT)
+		{
+			errno = ENOSPC;
+			ok = written = pg_pwrite(fd, page.data, length, offset) == length;
+		}
+		/* EIO comes from the disk, so this page is not in the cache.  Later pages can be. */
+		else if ((ok = errno == EIO))
+			ereport(LOG, (errcode_for_file_access(),
+						  errmsg("[failover] could not read WAL file \"%s\" at offset %u: %m", path, offset)));
 	}
-	ok = ok && fd >= 0 && fsync(fd) == 0;
+	ok = ok && fd >= 0 && (!written || fsync(fd) == 0);
 	if (!ok)
 		ereport(LOG, (errcode_for_file_access(),
 					  errmsg("[failover] could not rewrite WAL file \"%s\": %m", path),

@@ -100,10 +100,12 @@ qdb_stage_text(const char *path, const char *text)
 void
 qdb_stage_drop_outside(void)
 {
-	DIR		   *dir = opendir(QDB_CLONE_DIR "/pg_tblspc");
+	DIR		   *dir = AllocateDir(QDB_CLONE_DIR "/pg_tblspc");
 	struct dirent *entry;
 
-	while (dir != NULL && (entry = readdir(dir)) != NULL)
+	if (dir == NULL && errno == ENOENT)
+		return;
+	while ((entry = ReadDir(dir, QDB_CLONE_DIR "/pg_tblspc")) != NULL)
 	{
 		char		link[MAXPGPATH];
 		char		target[MAXPGPATH];
@@ -111,6 +113,8 @@ qdb_stage_drop_outside(void)
 
 		snprintf(link, sizeof(link), QDB_CLONE_DIR "/pg_tblspc/%s", entry->d_name);
 		n = readlink(link, target, sizeof(target) - 1);
+		if (n < 0 && errno != EINVAL)
+			report_error("read symbolic link", link);
 		if (n <= 0)
 			continue;
 		target[n] = '\0';
@@ -119,8 +123,7 @@ qdb_stage_drop_outside(void)
 		snprintf(link, sizeof(link), "%s/%s", target, TABLESPACE_VERSION_DIRECTORY);
 		(void) rmtree(link, true);
 	}
-	if (dir != NULL)
-		closedir(dir);
+	FreeDir(dir);
 }
 
 void

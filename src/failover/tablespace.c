@@ -27,6 +27,7 @@
 #include "common/relpath.h"
 #include "miscadmin.h"
 
+#include "base/datadir/file.h"
 #include "base/datadir/seed.h"
 #include "failover/failover.h"
 #include "server/hooks.h"
@@ -61,11 +62,12 @@ qdb_is_empty_directory(const char *path)
 
 	if (dir == NULL)
 		return errno == ENOENT;
-	while ((entry = readdir(dir)) != NULL)
+	while (errno = 0, (entry = readdir(dir)) != NULL)
 	{
 		if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
 			empty = false;
 	}
+	empty = empty && errno == 0;
 	closedir(dir);
 	return empty;
 }
@@ -119,7 +121,6 @@ create_tablespace(Oid oid, const char *location)
 	char		link[MAXPGPATH];
 	char		version[MAXPGPATH];
 	char		chosen[MAXPGPATH];
-	struct stat st;
 
 	snprintf(link, sizeof(link), "pg_tblspc/%u", oid);
 	snprintf(version, sizeof(version), "%s/%s", link, TABLESPACE_VERSION_DIRECTORY);
@@ -127,9 +128,9 @@ create_tablespace(Oid oid, const char *location)
 	/*
 	 * Remove a dangling link; its directory is recreated or replaced below.
 	 */
-	if (lstat(link, &st) == 0 && stat(link, &st) != 0 && unlink(link) != 0)
+	if (qdb_name_exists(link) && !qdb_file_exists(link) && unlink(link) != 0)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not remove symbolic link \"%s\": %m", link)));
-	if (lstat(link, &st) != 0)
+	if (!qdb_name_exists(link))
 	{
 		char		mapped[MAXPGPATH];
 

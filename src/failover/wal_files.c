@@ -164,14 +164,6 @@ qdb_copy_cut(const char *from, const char *to, uint32 keep, bool sync)
 	return ok;
 }
 
-bool
-qdb_file_exists(const char *path)
-{
-	struct stat st;
-
-	return stat(path, &st) == 0;
-}
-
 /* Adds one line of a history file; false: malformed. */
 static bool
 parse_line(const char *line, QdbHistory *history)
@@ -305,16 +297,16 @@ qdb_visit_wal_files(QdbWalFileVisit visit, void *arg)
 	return ok;
 }
 
-/* Finds the newest real history file. */
+/* Finds the newest real history file.  One that cannot be read may be real. */
 static bool
 find_newest_real(const char *path, TimeLineID timeline, XLogSegNo segno, bool history, void *arg)
 {
 	TimeLineID *newest = arg;
 	QdbHistory	parsed;
 
-	if (!history || timeline <= *newest || !qdb_history_read(timeline, &parsed))
+	if (!history || timeline <= *newest)
 		return true;
-	if (!parsed.placeholder)
+	if (!qdb_history_read(timeline, &parsed) || !parsed.placeholder)
 		*newest = timeline;
 	qdb_history_free(&parsed);
 	return true;
@@ -327,8 +319,10 @@ remove_placeholder_above(const char *path, TimeLineID timeline, XLogSegNo segno,
 	QdbHistory	parsed;
 	bool		ok = true;
 
-	if (!history || timeline < *newest || !qdb_history_read(timeline, &parsed))
+	if (!history || timeline <= *newest)
 		return true;
+	if (!qdb_history_read(timeline, &parsed))
+		return false;
 	if (parsed.placeholder)
 		ok = qdb_remove_file(path);
 	qdb_history_free(&parsed);
@@ -392,7 +386,7 @@ qdb_touch(const char *path)
 bool
 qdb_secure_boot(void)
 {
-	if (qdb_file_exists(STANDBY_SIGNAL_FILE))
+	if (qdb_file_presence(STANDBY_SIGNAL_FILE) == QDB_PRESENT)
 		return qdb_fsync_path(STANDBY_SIGNAL_FILE, false) && qdb_fsync_path(".", true);
 	return qdb_place_file(STANDBY_SIGNAL_FILE, "");
 }

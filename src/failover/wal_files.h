@@ -16,6 +16,7 @@
 
 #include "access/xlogdefs.h"
 #include "base/base.h"
+#include "base/datadir/file.h"
 #include "core/state/state.h"
 
 /* A parsed history file: entries ascending, the tip itself has none. */
@@ -58,7 +59,6 @@ extern void qdb_note_wal_folder(void);
 
 /* Copies a segment with zeroes from this offset on; sync: durable on return. */
 extern bool qdb_copy_cut(const char *from, const char *to, uint32 keep, bool sync);
-extern bool qdb_file_exists(const char *path);
 
 /* False: unreadable or malformed, logged.  A missing file is true, !exists. */
 extern bool qdb_history_read(TimeLineID timeline, QdbHistory *history);

@@ -115,10 +115,9 @@ make_tablespace(QdbClone *clone, Oid oid, const char *location)
 	char		link[MAXPGPATH];
 	char		chosen[MAXPGPATH];
 	char		path[MAXPGPATH];
-	struct stat st;
 
 	snprintf(link, sizeof(link), QDB_CLONE_DIR "/pg_tblspc/%u", oid);
-	if (lstat(link, &st) == 0)
+	if (qdb_name_exists(link))
 		return true;			/* from an earlier attempt */
 	choose_location(clone, location, chosen);
 	strlcpy(path, chosen, sizeof(path));

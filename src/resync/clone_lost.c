@@ -73,6 +73,8 @@ scan_diverged_wal(QdbLostWal *wal, QdbWalPath *own, XLogRecPtr fork, XLogRecPtr 
 		wal->end = reader->EndRecPtr;
 	}
 	qdb_wal_reader_free(reader);
+	if (wal->end == wal->start)
+		qdb_raise_read_error(own);
 	return wal->end > wal->start;
 }
 
@@ -97,6 +99,8 @@ save_lost(const QdbClone *clone)
 	if (wal.start != fork)
 		wal.remark = psprintf("incomplete: the WAL from %X/%X to %X/%X had already been removed",
 							  LSN_FORMAT_ARGS(fork), LSN_FORMAT_ARGS(wal.start));
+	else if (wal.end < replayed || own->read_error != 0)
+		wal.remark = psprintf("incomplete: the WAL after %X/%X could not be read", LSN_FORMAT_ARGS(wal.end));
 	wal.summary_only = qdb_least_free_space() < wal.end - wal.start + 2 * (uint64) wal_segment_size + QDB_MIN_FREE_SPACE;
 	qdb_lost_save(&wal, false);
 	ereport(LOG,

@@ -332,7 +332,12 @@ visit_files(QdbStage *stage, const char *path, NameVisit visit)
 		struct stat st;
 
 		snprintf(child, sizeof(child), "%s/%s", path, entry->d_name);
-		if (lstat(child, &st) == 0 && S_ISREG(st.st_mode))
+		if (lstat(child, &st) != 0)
+		{
+			if (errno != ENOENT)
+				ereport(ERROR, (errcode_for_file_access(), errmsg("could not stat file \"%s\": %m", child)));
+		}
+		else if (S_ISREG(st.st_mode))
 			visit(stage, entry->d_name);
 	}
 	FreeDir(dir);
@@ -395,6 +400,8 @@ list_garbage(void)
 
 		snprintf(link, sizeof(link), "pg_tblspc/%s", entry->d_name);
 		n = readlink(link, target, sizeof(target) - 1);
+		if (n < 0 && errno != EINVAL)
+			ereport(ERROR, (errcode_for_file_access(), errmsg("could not read symbolic link \"%s\": %m", link)));
 		if (n <= 0)
 			continue;
 		target[n] = '\0';

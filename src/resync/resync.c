@@ -34,7 +34,10 @@ remove_garbage(void)
 	char		line[MAXPGPATH + 32];
 	FILE	   *list = AllocateFile(QDB_CLONE_GARBAGE, "r");
 
-	while (list != NULL && fgets(line, sizeof(line), list) != NULL)
+	if (list == NULL && errno == ENOENT)
+		return;
+	/* A part of a line would name a parent directory. */
+	while (list != NULL && fgets(line, sizeof(line), list) != NULL && strchr(line, '\n') != NULL)
 	{
 		bool		used = false;
 		DIR		   *dir = AllocateDir("pg_tblspc");
@@ -48,13 +51,17 @@ remove_garbage(void)
 			struct stat b;
 
 			snprintf(link, sizeof(link), "pg_tblspc/%s/%s", entry->d_name, TABLESPACE_VERSION_DIRECTORY);
-			if (stat(link, &a) == 0 && stat(line, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino)
-				used = true;
+			if (stat(link, &a) == 0 && stat(line, &b) == 0)
+				used |= a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+			else if (errno != ENOENT && errno != ENOTDIR)
+				ereport(ERROR, (errcode_for_file_access(), errmsg("could not compare \"%s\" with \"%s\": %m", link, line)));
 		}
 		FreeDir(dir);
 		if (!used && qdb_file_exists(line) && !rmtree(line, true))
 			ereport(LOG, (errmsg("[failover] could not completely remove directory \"%s\"", line)));
 	}
+	if (list == NULL || ferror(list))
+		ereport(LOG, (errcode_for_file_access(), errmsg("[failover] could not read file \"%s\": %m", QDB_CLONE_GARBAGE)));
 	if (list != NULL)
 		FreeFile(list);
 }

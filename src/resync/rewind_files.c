@@ -305,9 +305,7 @@ compare_relation(FileWork *work, const SourceFile *source)
 static void
 compare_folder(FileWork *work, const SourceFile *source)
 {
-	struct stat st;
-
-	if (stat(source->path, &st) != 0)
+	if (!qdb_file_exists(source->path))
 		qdb_stage_add_mkdir(work->rewind->stage, source->path);
 }
 
@@ -395,10 +393,9 @@ compare_tablespaces(FileWork *work)
 		QdbManifestEntry *space = lfirst(cell);
 		char		path[MAXPGPATH];
 		char		chosen[MAXPGPATH];
-		struct stat st;
 
 		snprintf(path, sizeof(path), "pg_tblspc/%u", space->id);
-		if (lstat(path, &st) == 0)
+		if (qdb_name_exists(path))
 			continue;
 		qdb_place_tablespace(space->id, space->path, chosen);
 		qdb_stage_add_symlink(work->rewind->stage, chosen, path);

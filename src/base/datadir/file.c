@@ -15,6 +15,48 @@
 #include "lib/stringinfo.h"
 #include "storage/fd.h"
 
+static QdbPresence
+find_presence(const char *path, bool follow)
+{
+	struct stat st;
+
+	if ((follow ? stat(path, &st) : lstat(path, &st)) == 0)
+		return QDB_PRESENT;
+	return errno == ENOENT || errno == ENOTDIR ? QDB_ABSENT : QDB_PRESENCE_UNKNOWN;
+}
+
+QdbPresence
+qdb_file_presence(const char *path)
+{
+	return find_presence(path, true);
+}
+
+QdbPresence
+qdb_name_presence(const char *path)
+{
+	return find_presence(path, false);
+}
+
+static bool
+require_known(QdbPresence presence, const char *path)
+{
+	if (presence == QDB_PRESENCE_UNKNOWN)
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not stat file \"%s\": %m", path)));
+	return presence == QDB_PRESENT;
+}
+
+bool
+qdb_file_exists(const char *path)
+{
+	return require_known(qdb_file_presence(path), path);
+}
+
+bool
+qdb_name_exists(const char *path)
+{
+	return require_known(qdb_name_presence(path), path);
+}
+
 /* Keeps the errno of an earlier failure. */
 static bool
 close_file(int fd, bool ok)
@@ -32,9 +74,15 @@ ssize_t
 qdb_read_file(const char *path, void *buf, size_t size)
 {
 	int			fd = BasicOpenFile(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC | PG_BINARY);
-	ssize_t		length = fd < 0 ? -1 : read(fd, buf, size);
+	size_t		length = 0;
+	ssize_t		n = 0;
 
-	return fd >= 0 && close_file(fd, length >= 0) ? length : -1;
+	if (fd < 0)
+		return -1;
+	/* A read that reaches a bad sector is short, and only the next one fails. */
+	while (length < size && (n = read(fd, (char *) buf + length, size - length)) > 0)
+		length += n;
+	return close_file(fd, n >= 0 || (errno == EAGAIN && length > 0)) ? (ssize_t) length : -1;
 }
 
 char *

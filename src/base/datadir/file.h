@@ -13,6 +13,21 @@
 
 #include "postgres.h"
 
+typedef enum QdbPresence
+{
+	QDB_ABSENT,
+	QDB_PRESENT,
+	QDB_PRESENCE_UNKNOWN		/* the file system failed; see errno */
+} QdbPresence;
+
+/* The first follows a symbolic link, and the second does not. */
+extern QdbPresence qdb_file_presence(const char *path);
+extern QdbPresence qdb_name_presence(const char *path);
+
+/* The same, but these raise an error if the answer is unknown.  In the postmaster, that is FATAL. */
+extern bool qdb_file_exists(const char *path);
+extern bool qdb_name_exists(const char *path);
+
 /* Reads up to size bytes, without waiting for a pipe.  Returns their number, or -1. */
 extern ssize_t qdb_read_file(const char *path, void *buf, size_t size);
 
