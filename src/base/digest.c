@@ -48,6 +48,9 @@ digest_range(EVP_CIPHER_CTX * mac, int fd, const QdbTransferRequest *request, ui
 		ssize_t		n = pg_pread(fd, pages, (size_t) Min(READ_PAGES, request->nblocks - done) * BLCKSZ,
 								 (off_t) request->offset + (off_t) done * BLCKSZ);
 
+		/* A read that reaches a bad sector is short, and only the next one fails. */
+		if (n > 0 && n < BLCKSZ)
+			n = pg_pread(fd, pages, 1, (off_t) request->offset + (off_t) done * BLCKSZ + n);
 		if (n < BLCKSZ)
 			return n < 0 ? -1 : (int) done;
 		for (int i = 0; i < n / BLCKSZ; i++, done++)

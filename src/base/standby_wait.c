@@ -5,6 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
+#include "base/datadir/file.h"
 #include "base/standby_wait.h"
 
 #include <unistd.h>
@@ -87,7 +88,7 @@ qdb_standby_wait_store(const QdbStandbyWait *wait)
 		if (!qdb_write_file(WAIT_PATH, text, strlen(text)))
 			return false;
 	}
-	else if (access(WAIT_PATH, F_OK) == 0 && durable_unlink(WAIT_PATH, LOG) != 0)
+	else if (qdb_file_presence(WAIT_PATH) != QDB_ABSENT && durable_unlink(WAIT_PATH, LOG) != 0)
 		return false;
 	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
 	shared->wait = *wait;

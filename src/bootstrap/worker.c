@@ -354,7 +354,7 @@ is_becoming_member(void)
 	/* A server that needs no clone restarts shortly after its join was accepted. */
 	if (qdb_shared->removed)
 		return joined_us != 0 && qdb_now_us() - joined_us < QUICK_PERIOD_US;
-	return qdb_shared->joining || qdb_pending_load(&identity) || access(QDB_DIR "/identity", F_OK) == 0;
+	return qdb_shared->joining || qdb_pending_load(&identity) || qdb_file_exists(QDB_DIR "/identity");
 }
 
 void

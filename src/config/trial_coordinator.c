@@ -129,7 +129,8 @@ note_own_files(QdbTrialResult result, const char *why)
 		ereport(LOG, (errmsg("[cluster] could not run a trial start with the configuration files: %s", why)));
 
 	/* Only a trial that succeeds ends a known failure. */
-	files_fail = result == QDB_TRIAL_FAILS || (result == QDB_TRIAL_UNKNOWN && access(FAILED_FILE, F_OK) == 0);
+	files_fail = result == QDB_TRIAL_FAILS ||
+		(result == QDB_TRIAL_UNKNOWN && qdb_file_presence(FAILED_FILE) != QDB_ABSENT);
 	if (files_fail)
 		(void) qdb_write_file(FAILED_FILE, "", 0);	/* logs a failure */
 	else
@@ -177,7 +178,7 @@ qdb_config_trial_tick(void)
 {
 	static bool first = true;
 
-	if (first && access(FAILED_FILE, F_OK) == 0)
+	if (first && qdb_file_presence(FAILED_FILE) != QDB_ABSENT)
 		qdb_try_own_files();
 	first = false;
 	if (running != NOTHING)

@@ -84,9 +84,16 @@ qdb_place_placeholders(TimeLineID from, TimeLineID to)
 	for (TimeLineID timeline = from; timeline < to; timeline++)
 	{
 		char		path[MAXPGPATH];
+		QdbPresence presence;
 
 		TLHistoryFilePath(path, timeline);
-		if (!qdb_file_exists(path) && !qdb_place_file(path, QDB_PLACEHOLDER))
+		presence = qdb_file_presence(path);
+		if (presence == QDB_PRESENCE_UNKNOWN)
+		{
+			ereport(LOG, (errcode_for_file_access(), errmsg("[failover] could not stat \"%s\": %m", path)));
+			return false;
+		}
+		if (presence == QDB_ABSENT && !qdb_place_file(path, QDB_PLACEHOLDER))
 			return false;
 	}
 	return true;

@@ -77,7 +77,8 @@ copy_first_segment(TimeLineID parent, TimeLineID timeline, XLogRecPtr fork, int 
 
 	XLogFilePath(from, parent, fork / wal_segment_size, wal_segment_size);
 	XLogFilePath(to, timeline, fork / wal_segment_size, wal_segment_size);
-	if (qdb_file_exists(to) || !qdb_file_exists(from))
+	if (elevel >= ERROR ? qdb_file_exists(to) || !qdb_file_exists(from) :
+		qdb_file_presence(to) != QDB_ABSENT || qdb_file_presence(from) != QDB_PRESENT)
 		return false;
 
 	/* PostgreSQL removes such files when it starts. */

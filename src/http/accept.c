@@ -264,6 +264,12 @@ read_text(const char *path, char *text, size_t size, char *why, size_t why_size)
 		return false;
 	}
 	length = fread(text, 1, size - 1, file);
+	if (ferror(file))
+	{
+		snprintf(why, why_size, "could not read file \"%s\": %s", path, strerror(errno));
+		fclose(file);
+		return false;
+	}
 	fclose(file);
 	text[length] = '\0';
 	if (length > 0 && length < size - 1)

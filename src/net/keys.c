@@ -365,6 +365,12 @@ read_file(const char *path, char *buf, size_t size, size_t *length)
 		return false;
 	}
 	*length = fread(buf, 1, size - 1, file);
+	if (ferror(file))
+	{
+		snprintf(error, sizeof(error), "could not read file \"%.150s\": %s", path, strerror(errno));
+		fclose(file);
+		return false;
+	}
 	fclose(file);
 	buf[*length] = '\0';
 	if (*length < size - 1)

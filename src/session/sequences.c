@@ -11,6 +11,7 @@
  *
  *-------------------------------------------------------------------------
  */
+#include "base/datadir/file.h"
 #include "base/base.h"
 
 #include <sys/stat.h>
@@ -136,7 +137,7 @@ may_be_sequence(const char *directory, const char *name)
 	if (stat(path, &file) != 0)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not stat file \"%s\": %m", path)));
 	strlcat(path, "_init", sizeof(path));
-	return file.st_size == BLCKSZ && access(path, F_OK) != 0;
+	return file.st_size == BLCKSZ && !qdb_file_exists(path);
 }
 
 /* The catalogs of another database cannot be read.  Sequences are always in its default tablespace. */

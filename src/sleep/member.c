@@ -84,11 +84,13 @@ why_archiver_is_needed(void)
 		return NULL;
 	if ((dir = AllocateDir(XLOGDIR "/archive_status")) == NULL)
 		return psprintf("its archive status could not be read: %m");
-	while (why == NULL && (entry = ReadDirExtended(dir, XLOGDIR "/archive_status", LOG)) != NULL)
+	while (why == NULL && (errno = 0, entry = readdir(dir)) != NULL)
 	{
 		if (pg_str_endswith(entry->d_name, ".ready"))
 			why = "it has WAL that is not archived yet";
 	}
+	if (why == NULL && errno != 0)
+		why = psprintf("its archive status could not be read: %m");
 	FreeDir(dir);
 	return why;
 }

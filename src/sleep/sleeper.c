@@ -88,7 +88,7 @@ store_record(const QdbSleeper *next)
 	{
 		if (qdb_co.now_us < remove_at_us)
 			return false;
-		if (access(RECORD_PATH, F_OK) == 0 && durable_unlink(RECORD_PATH, WARNING) != 0)
+		if ((access(RECORD_PATH, F_OK) == 0 || errno != ENOENT) && durable_unlink(RECORD_PATH, WARNING) != 0)
 		{
 			remove_at_us = qdb_co.now_us + REMOVE_AGAIN_US;
 			return false;

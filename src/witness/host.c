@@ -26,7 +26,7 @@ static const QdbWorker keeper = {"quantadb witness", "qdb_keeper_main", BgWorker
 static bool
 has_guest(void)
 {
-	return access(QDB_GUEST_DATA, F_OK) == 0 || access(QDB_GUEST_PARTIAL, F_OK) == 0;
+	return qdb_file_exists(QDB_GUEST_DATA) || qdb_file_exists(QDB_GUEST_PARTIAL);
 }
 
 /*
@@ -50,7 +50,7 @@ qdb_register_keeper(void)
 {
 	if (!has_guest())
 		return;
-	if (access(RECOVERY_SIGNAL_FILE, F_OK) == 0 || access(BACKUP_LABEL_FILE, F_OK) == 0)
+	if (qdb_file_exists(RECOVERY_SIGNAL_FILE) || qdb_file_exists(BACKUP_LABEL_FILE))
 		mark_as_restored();
 	qdb_register_worker(keeper.name, keeper.function, keeper.start, BGWORKER_SHMEM_ACCESS);
 }
@@ -68,7 +68,7 @@ start_keeper(const char *request, int segment_size)
 	QdbSharedGuest guest = {.report.phase = QDB_GUEST_STARTING,.segment_size = segment_size};
 	bool		busy;
 
-	if (access(QDB_GUEST_DATA, F_OK) == 0)
+	if (qdb_file_exists(QDB_GUEST_DATA))
 		ereport(ERROR,
 				(errcode(ERRCODE_DUPLICATE_FILE),
 				 errmsg("could not join the cluster: directory \"%s\" already contains a witness", QDB_GUEST_DIR),

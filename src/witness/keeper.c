@@ -230,7 +230,7 @@ static bool
 remove_data(void)
 {
 	return (rename(QDB_GUEST_DATA, QDB_GUEST_PARTIAL) == 0 || errno == ENOENT) &&
-		(access(QDB_GUEST_PARTIAL, F_OK) != 0 || rmtree(QDB_GUEST_PARTIAL, true));
+		(!qdb_file_exists(QDB_GUEST_PARTIAL) || rmtree(QDB_GUEST_PARTIAL, true));
 }
 
 /*
@@ -241,7 +241,7 @@ static void
 remove_guest(void)
 {
 	char	   *aside = psprintf("%s/stranger." INT64_FORMAT, QDB_GUEST_DIR, qdb_unix_us() / 1000000);
-	bool		copy = access(QDB_GUEST_DATA "/" QDB_DIR ".stranger.1", F_OK) == 0;
+	bool		copy = qdb_file_exists(QDB_GUEST_DATA "/" QDB_DIR ".stranger.1");
 
 	if (lock_directory() && (copy ? rename(QDB_GUEST_DATA, aside) != 0 : !remove_data()))
 		ereport(ERROR, (errcode_for_file_access(), errmsg("[witness] could not remove directory \"%s\": %m", QDB_GUEST_DATA)));

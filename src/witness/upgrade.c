@@ -16,6 +16,7 @@
  *
  *-------------------------------------------------------------------------
  */
+#include "base/datadir/file.h"
 #include "witness/witness.h"
 
 #include <signal.h>
@@ -81,7 +82,7 @@ qdb_guest_follow_upgrade(void)
 bool
 qdb_guest_switch_is_due(void)
 {
-	return access(DECIDED, F_OK) == 0;
+	return qdb_file_exists(DECIDED);
 }
 
 static void

@@ -127,7 +127,7 @@ qdb_record_limits(const int32 *limits)
 	LWLockRelease(ControlFileLock);
 }
 
-/* A checkpoint writes a file for each prepared transaction. */
+/* A checkpoint writes a file for each prepared transaction.  Returns -1 if they cannot be listed. */
 static int
 count_prepared(void)
 {
@@ -135,8 +135,10 @@ count_prepared(void)
 	const struct dirent *entry;
 	int			n = 0;
 
-	while ((entry = ReadDirExtended(dir, "pg_twophase", LOG)) != NULL)
+	while (dir != NULL && (errno = 0, entry = readdir(dir)) != NULL)
 		n += entry->d_name[0] != '.';
+	if (errno != 0)
+		n = -1;
 	FreeDir(dir);
 	return n;
 }
@@ -160,6 +162,8 @@ qdb_usage_fits_limits(const int32 *limits, char *why)
 	if (limits[0] < MaxConnections && sessions + reserved >= limits[0])
 		snprintf(why, QDB_REASON_SIZE, "cannot lower max_connections to %d: the primary has %d sessions and %d reserved connections",
 				 limits[0], sessions, reserved);
+	else if (prepared < 0)
+		snprintf(why, QDB_REASON_SIZE, "could not read directory \"pg_twophase\"");
 	else if (prepared > limits[3])
 		snprintf(why, QDB_REASON_SIZE, "cannot lower max_prepared_transactions to %d: the number of prepared transactions is %d",
 				 limits[3], prepared);

@@ -83,7 +83,7 @@ add_built_locales(void)
 {
 	const char *others = getenv("LOCPATH");
 
-	if (access(LOCALES "/ready", F_OK) == 0)
+	if (qdb_exists(LOCALES "/ready"))
 		setenv("LOCPATH", qdb_format("%s/" LOCALES "%s%s", qdb_local.directory, others != NULL ? ":" : "", others != NULL ? others : ""), 1);
 }
 

@@ -118,6 +118,8 @@ link_file(const char *from, const char *to)
 		if (unlink(to) != 0)
 			qdb_fail_on_file("remove", to);
 	}
+	else if (errno != ENOENT)
+		qdb_fail_on_file("stat", to);
 	if (found && link(from, to) != 0 && (errno != ENOENT || qdb_exists(from)))
 		qdb_fail_on_file("create a hard link to", from);
 	return found;

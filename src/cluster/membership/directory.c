@@ -19,7 +19,7 @@ qdb_remove_directory(const char *path)
 {
 	struct stat st;
 
-	if (stat(path, &st) == 0)
+	if (stat(path, &st) == 0 || errno != ENOENT)
 		(void) rmtree(path, true);
 }
 
@@ -33,7 +33,15 @@ qdb_make_raft_directory(char *why, size_t why_size)
 		snprintf(why, why_size, "could not create directory \"%s\": %m", QDB_DIR);
 		return false;
 	}
-	if (stat(QDB_DIR "/identity", &st) == 0 && !qdb_shared->removed)
+	if (stat(QDB_DIR "/identity", &st) != 0)
+	{
+		if (errno != ENOENT)
+		{
+			snprintf(why, why_size, "could not stat file \"%s\": %m", QDB_DIR "/identity");
+			return false;
+		}
+	}
+	else if (!qdb_shared->removed)
 	{
 		snprintf(why, why_size, "this server has already been made a cluster member and must be restarted");
 		return false;

@@ -213,8 +213,9 @@ make_identity(uint64 member, const QdbState *state)
 	self->boot = 1;
 	self->witness = listed != NULL && listed->witness;
 	self->router = listed != NULL && listed->router;
-	if (stat(DataDir, &st) == 0)
-		self->inode = st.st_ino;
+	if (stat(DataDir, &st) != 0)
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not stat directory \"%s\": %m", DataDir)));
+	self->inode = st.st_ino;
 }
 
 /* The data is the cluster's already: a crash cycle, and it is a member. */

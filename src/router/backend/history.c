@@ -29,9 +29,9 @@ precedes_upgrade(const QdbCommitEnd *position, TimeLineID current)
 
 	TLHistoryFilePath(line, current);
 	file = AllocateFile(line, "r");
-	if (file == NULL)
+	if (file == NULL && errno == ENOENT)
 		return false;
-	while (!found && fgets(line, sizeof(line), file) != NULL)
+	while (file != NULL && !found && fgets(line, sizeof(line), file) != NULL)
 	{
 		TimeLineID	timeline;
 		uint32		high;
@@ -40,6 +40,8 @@ precedes_upgrade(const QdbCommitEnd *position, TimeLineID current)
 		found = sscanf(line, QDB_OLD_TIMELINE "%u %X/%X", &timeline, &high, &low) == 3 &&
 			timeline == position->timeline && position->lsn <= ((uint64) high << 32 | low);
 	}
+	if (file == NULL || ferror(file))
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not read the history of timeline %u: %m", current)));
 	FreeFile(file);
 	return found;
 }

@@ -15,6 +15,7 @@
  *
  *-------------------------------------------------------------------------
  */
+#include "base/datadir/file.h"
 #include "router/backend/internal.h"
 
 #include <openssl/evp.h>
@@ -285,7 +286,7 @@ export_start(const QdbState *state)
 	for (; start < end; start += wal_segment_size - start % wal_segment_size)
 	{
 		XLogFilePath(path, state->upgrade.end_timeline, start / wal_segment_size, wal_segment_size);
-		if (access(path, F_OK) == 0)
+		if (qdb_file_exists(path))
 			break;
 	}
 	return Min(start, end);
