@@ -63,6 +63,11 @@ open_segment(QdbWalPath *path, XLogSegNo segno)
 		XLogFileName(name, part->timeline, segno, wal_segment_size);
 		snprintf(file, sizeof(file), "%s/%s", path->folder, name);
 		path->fd = OpenTransientFile(file, O_RDONLY | PG_BINARY);
+		if (path->fd < 0 && errno == ENOENT && path->fallback != NULL)
+		{
+			snprintf(file, sizeof(file), "%s/%s", path->fallback, name);
+			path->fd = OpenTransientFile(file, O_RDONLY | PG_BINARY);
+		}
 		if (path->fd < 0 && errno != ENOENT)
 		{
 			path->read_error = errno;
@@ -80,7 +85,8 @@ read_page(XLogReaderState *reader, XLogRecPtr page, int wanted, XLogRecPtr targe
 	QdbWalPath *path = reader->private_data;
 	ssize_t		length;
 
-	if (!open_segment(path, page / wal_segment_size))
+	path->met_limit = path->limit != InvalidXLogRecPtr && page >= path->limit;
+	if (path->met_limit || !open_segment(path, page / wal_segment_size))
 		return -1;
 	length = pg_pread(path->fd, buffer, XLOG_BLCKSZ, page % wal_segment_size);
 	/* A read that reaches a bad sector is short, and only the next one fails. */
@@ -180,4 +186,33 @@ qdb_last_record_end(QdbWalPath *path, XLogRecPtr start, XLogRecPtr limit)
 	}
 	qdb_wal_reader_free(reader);
 	return end;
+}
+
+/*
+ * A flush ends inside a record only at a page boundary (postgres.md 118).  At any other position, a record that
+ * claims to continue has a damaged length.
+ */
+bool
+qdb_wal_is_intact(QdbWalPath *path, XLogRecPtr start, XLogRecPtr flush, XLogRecPtr *end)
+{
+	XLogReaderState *reader = qdb_wal_reader(path);
+	XLogRecPtr	page = flush - flush % XLOG_BLCKSZ;
+	XLogRecPtr	reached = start;
+	char	   *message;
+
+	path->limit = flush <= qdb_record_start(page) ? page : InvalidXLogRecPtr;
+	path->met_limit = false;
+	*end = start;
+	XLogBeginRead(reader, start);
+	while (reached < flush && XLogReadRecord(reader, &message) != NULL)
+	{
+		reached = reader->EndRecPtr;
+		if (reached <= flush)
+			*end = reached;
+		CHECK_FOR_INTERRUPTS();
+	}
+	qdb_wal_reader_free(reader);
+	path->limit = InvalidXLogRecPtr;
+	qdb_raise_read_error(path);
+	return reached >= flush || path->met_limit;
 }

@@ -26,6 +26,9 @@ typedef struct QdbWalPath
 	TimeLineID	open_timeline;
 	XLogSegNo	open_segno;
 	int			read_error;		/* errno of an open or read that failed, or 0 */
+	const char *fallback;		/* directory for segments that are not in folder, or NULL */
+	XLogRecPtr	limit;			/* no page from here on is read; 0: none */
+	bool		met_limit;		/* the reader has asked for such a page */
 } QdbWalPath;
 
 /* From history lines, which leave out the tip. */
@@ -44,6 +47,12 @@ extern XLogRecPtr qdb_record_start(XLogRecPtr position);
  * no further than limit; 0: there is none.
  */
 extern XLogRecPtr qdb_last_record_end(QdbWalPath *path, XLogRecPtr start, XLogRecPtr limit);
+
+/*
+ * Do valid records lead from "start" to the flush position "flush"?  The last one may continue past it.  Sets *end
+ * to the end of the last whole record, or to "start".
+ */
+extern bool qdb_wal_is_intact(QdbWalPath *path, XLogRecPtr start, XLogRecPtr flush, XLogRecPtr *end);
 
 /* The newest timeline that startup would follow from this one, by the files in pg_wal. */
 extern TimeLineID qdb_newest_timeline(TimeLineID from);

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * checksums.h
- *		Add checksums to pages from a source node that has them disabled.
+ *		Verify pages, and add checksums if the source node has them disabled.
  *
  * pg_checksums is run on one node at a time, so a cluster can temporarily have
  * nodes with and without data checksums.  All pages of a node must match the
@@ -14,6 +14,16 @@
 
 #include "catalog/pg_control.h"
 #include "storage/block.h"
+
+typedef enum QdbPageState
+{
+	QDB_PAGE_IS_VALID,
+	QDB_PAGE_IS_ZERO,
+	QDB_PAGE_IS_INVALID
+} QdbPageState;
+
+/* Would the server with this control file accept the page?  The data need not be aligned. */
+extern QdbPageState qdb_examine_page(const ControlFileData *control, const void *data, BlockNumber block);
 
 /*
  * Return the pages received from "source" with valid checksums.  "first" is

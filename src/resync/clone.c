@@ -41,6 +41,7 @@
 
 #define GIVE_UP_US			INT64CONST(300000000)	/* without any progress */
 #define RETRY_MS			1000
+#define DAMAGED_RETRY_MS	5000	/* each attempt can force a checkpoint */
 #define NO_PRIMARY_MS		200
 #define AWAIT_US			INT64CONST(60000000)
 #define BOOT_ID				"/proc/sys/kernel/random/boot_id"
@@ -223,6 +224,20 @@ begin_anew(QdbClone *clone)
 						 LSN_FORMAT_ARGS(state->redo))));
 }
 
+static void
+begin_page_check(QdbClone *clone)
+{
+	QdbPageCheck pages = {
+		.self = &clone->self,.welcome = &clone->welcome,.redo = clone->state.redo,
+		.source = clone->source.member,.fetch = clone->fetch,.control = &clone->control,.holder = clone->holder.member
+	};
+
+	if (clone->primary != clone->fetch && !clone->holder_damaged)
+		pages.primary = clone->primary;
+	list_free_deep(clone->pages.suspects);
+	clone->pages = pages;
+}
+
 /* Goes on where an earlier attempt ended, if the source still can. */
 static bool
 begin_or_resume(QdbClone *clone)
@@ -250,6 +265,7 @@ begin_or_resume(QdbClone *clone)
 							 (unsigned long long) (state->bytes_total >> 20))));
 	else
 		begin_anew(clone);
+	begin_page_check(clone);
 	return true;
 }
 
@@ -390,7 +406,7 @@ attempt(QdbClone *clone, char *why)
 		clone->needed = false;
 		qdb_clone_progress(clone, clone->state.bytes_done);
 		ok = check_fit(clone) && begin_or_resume(clone) && qdb_clone_check_renames(clone) &&
-			qdb_clone_files(clone) && fetch_rest(clone) && await_others(clone);
+			qdb_clone_files(clone) && fetch_rest(clone) && await_others(clone) && qdb_clone_check_older_wal(clone);
 	}
 	if (!ok)
 		qdb_clone_blame(clone, why);
@@ -463,6 +479,10 @@ guarded_attempt(QdbClone *clone, char *why)
 		strlcpy(why, edata->message != NULL ? edata->message : "unknown error", QDB_REASON_SIZE);
 		/* Patches lie in the data directory; a tablespace may have more room. */
 		clone->whole |= edata->sqlerrcode == ERRCODE_DISK_FULL;
+		/* The staged files may be what is damaged. */
+		if (edata->sqlerrcode == ERRCODE_DATA_CORRUPTED || edata->sqlerrcode == ERRCODE_IO_ERROR ||
+			edata->sqlerrcode == ERRCODE_UNDEFINED_FILE)
+			qdb_discard_file(QDB_CLONE_STATE);
 		/* Not closed by an error: this process has no transactions. */
 		AtEOXact_Files(false);
 		qdb_clone_disconnect(clone);
@@ -517,14 +537,18 @@ qdb_clone_run(const QdbIdentity *self, bool joining, char *why)
 			continue;
 		}
 		why[0] = '\0';
+		clone->exhausted = false;
 		(void) guarded_attempt(clone, why);
+
+		/* The old data can still follow the primary, and may be the only intact copy. */
+		clone->fatal |= clone->exhausted && qdb_shared->clone.requested;
 		note_attempt(why);
 		/* What came no further than the best attempt is no progress. */
 		if (clone->state.bytes_done > best)
 			deadline = qdb_now_us() + GIVE_UP_US;
 		best = Max(best, clone->state.bytes_done);
 		if (!clone->fatal)
-			pause_ms(RETRY_MS);
+			pause_ms(clone->exhausted ? DAMAGED_RETRY_MS : RETRY_MS);
 	}
 	qdb_set_progress("", 0, 0);
 	qdb_stage_drop_outside();

@@ -14,6 +14,7 @@
 #define QDB_RESYNC_CLONE_H
 
 #include "resync/fetch.h"
+#include "resync/page_check.h"
 #include "failover/stage.h"
 
 #define QDB_CLONE_OLD			QDB_STAGE_DIR "/old"
@@ -59,6 +60,8 @@ typedef struct QdbClone
 	uint64		spurned[QDB_MAX_MEMBERS];	/* replicas that failed in this
 											 * epoch */
 	uint32		nspurned;
+	bool		holder_damaged; /* its disk has failed an attempt in this epoch */
+	bool		exhausted;		/* the last attempt found damage on the last source */
 	QdbFetch   *primary;		/* the holder: acks, quorum */
 	QdbFetch   *fetch;			/* the source; the same connection where it is
 								 * the holder */
@@ -66,6 +69,7 @@ typedef struct QdbClone
 	ControlFileData control;	/* the source's, before the first file */
 	QdbManifestInfo info;
 	QdbCloneState state;
+	QdbPageCheck pages;
 	bool		resumed;		/* relations before state.offset are here */
 	bool		whole;			/* borrowing files has failed */
 	bool		borrows;		/* this attempt may */
@@ -75,6 +79,7 @@ typedef struct QdbClone
 	bool		needed;			/* the quorum seems to wait for this voter */
 	bool		fatal;			/* a failure that will not pass by itself */
 	char		hint[QDB_REASON_SIZE];
+	XLogRecPtr	oldest_wal;		/* start of the staged WAL */
 	QdbSourcePosition end;		/* of the staged WAL */
 	XLogRecPtr	min_recovery;	/* end of its last whole record */
 } QdbClone;
@@ -110,6 +115,9 @@ extern bool qdb_clone_files(QdbClone *clone);
 typedef bool (*QdbRelationVisit) (QdbClone *clone, const QdbManifestEntry *entry, uint32 length, void *arg);
 extern bool qdb_clone_visit_relations(QdbClone *clone, uint64 offset, QdbRelationVisit visit, void *arg);
 
+/* clone_gaps.c: fails the fetch if the source's list of relations lacks blocks. */
+extern bool qdb_clone_check_gaps(QdbClone *clone);
+
 /* clone_patch.c */
 extern bool qdb_clone_may_borrow(const QdbClone *clone);
 
@@ -130,6 +138,7 @@ extern bool qdb_clone_wal(QdbClone *clone);
 
 /* Also stages the WAL from this position up to what qdb_clone_wal has fetched. */
 extern bool qdb_clone_older_wal(QdbClone *clone, XLogRecPtr from);
+extern bool qdb_clone_check_older_wal(QdbClone *clone);
 extern bool qdb_clone_control(QdbClone *clone);
 
 /* Refuses the clone if its plan could not be applied.  The server would not start after that. */

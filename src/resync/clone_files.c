@@ -27,7 +27,6 @@
 #include "catalog/pg_tablespace_d.h"
 #include "common/file_perm.h"
 #include "common/relpath.h"
-#include "resync/checksums.h"
 #include "resync/clone.h"
 #include "failover/failover.h"
 #include "failover/wal_files.h"
@@ -335,7 +334,8 @@ use_position(FileSink *sink, QdbFetch *fetch, const QdbSourcePosition *position)
 		qdb_clone_save(&sink->pending);
 		sink->pending.reach = InvalidXLogRecPtr;
 	}
-	if (sink->pending.reach == InvalidXLogRecPtr)
+	/* A resumed clone would not verify the suspects again. */
+	if (sink->pending.reach == InvalidXLogRecPtr && sink->clone->pages.suspects == NIL)
 	{
 		sink->pending = sink->clone->state;
 		sink->pending.reach = position->flush;
@@ -355,6 +355,12 @@ take_position(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTrans
 	return use_position(arg, fetch, &position);
 }
 
+static bool
+finish_pages(QdbClone *clone)
+{
+	return qdb_fetch_finish(clone->fetch) && qdb_replace_suspects(&clone->pages);
+}
+
 /* Between the other requests, or on the holder's own connection and at once. */
 static bool
 ask_position(FileSink *sink)
@@ -362,6 +368,8 @@ ask_position(FileSink *sink)
 	QdbClone   *clone = sink->clone;
 	QdbTransferRequest request = {.kind = QDB_TRANSFER_POSITION};
 
+	if (clone->pages.suspects != NIL && !finish_pages(clone))
+		return false;
 	sink->asked = 0;
 	sink->asked_us = qdb_now_us();
 	if (clone->primary != clone->fetch)
@@ -381,11 +389,16 @@ take_piece(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 	FileSink   *sink = arg;
 	QdbCloneState *state = &sink->clone->state;
 	char		path[MAXPGPATH];
+	char		staged[MAXPGPATH];
+	const uint8 *pages;
 
 	if (answer->length > request->length)
 		return qdb_fetch_fail(fetch, "response from the source node is too long");
 	relation_path(&request->relation, path);
-
+	snprintf(staged, sizeof(staged), QDB_CLONE_DIR "/%s", path);
+	pages = qdb_check_pages(&sink->clone->pages, &request->relation,
+							request->relation.segment * RELSEG_SIZE + request->offset / BLCKSZ,
+							answer->data, answer->length, staged, request->offset);
 
 	/*
 	 * Dropped since then: replay knows it too.  An interrupted attempt may
@@ -394,9 +407,7 @@ take_piece(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 	if (answer->status == QDB_TRANSFER_OK &&
 		(!open_file(sink, path, 0) ||
 		 (request->offset == sink->begin && ftruncate(sink->fd, (off_t) sink->begin) != 0) ||
-		 !write_bytes(sink, qdb_with_checksums(&sink->clone->control, answer->data, answer->length,
-											   request->relation.segment * RELSEG_SIZE + request->offset / BLCKSZ),
-					  answer->length, request->offset)))
+		 !write_bytes(sink, pages, answer->length, request->offset)))
 		return qdb_fetch_fail(fetch, "could not write file \"%s\": %m", path);
 	state->piece = request->offset + request->length;
 	state->bytes_done += request->length;
@@ -487,7 +498,7 @@ fetch_relations(FileSink *sink)
 	sink->done = state->bytes_done;
 	sink->skip = sink->begin = state->piece;
 	ok = ask_position(sink) && qdb_clone_visit_relations(sink->clone, state->offset, ask_relation, sink) &&
-		ask_position(sink) && qdb_fetch_finish(sink->clone->fetch);
+		ask_position(sink) && finish_pages(sink->clone);
 	close_file(sink);
 	return ok;
 }
@@ -552,7 +563,7 @@ qdb_clone_files(QdbClone *clone)
 	sink->clone = clone;
 	sink->fd = -1;
 	ok = make_folder(clone, "pg_wal") && make_folder(clone, "pg_tblspc") &&
-		remove_staged_state_files(clone) && take_manifest(clone, sink);
+		remove_staged_state_files(clone) && take_manifest(clone, sink) && qdb_clone_check_gaps(clone);
 	if (!clone->resumed)
 		clone->state.bytes_total = clone->self.witness ? 0 : clone->info.bytes;
 	if (ok)

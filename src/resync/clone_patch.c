@@ -35,9 +35,11 @@
 #include "storage/bufmgr.h"
 #include "storage/copydir.h"
 #include "storage/fd.h"
+#include "storage/ipc.h"
 
 #include "base/digest.h"
 #include "base/datadir/datadir.h"
+#include "base/datadir/file.h"
 #include "core/state/level.h"
 #include "resync/checksums.h"
 #include "resync/clone.h"
@@ -63,6 +65,8 @@ typedef struct Comparison
 	FILE	   *patch;
 	BlockNumber length;			/* of the source's file, which may shrink */
 	bool	   *differs;		/* one entry per block */
+	uint64		npages;			/* in the patch */
+	int			read_error;		/* errno for the borrowed file, or 0 */
 	int64		alive_us;		/* time of the last request to the primary */
 } Comparison;
 
@@ -103,8 +107,8 @@ name_files(const QdbRelationName *name, Paths *paths)
 }
 
 /*
- * Checksums of reused pages are neither computed nor verified, so both nodes
- * must have the same checksum setting.  Release 0.1.0 cannot send digests.
+ * Checksums of reused pages are not computed, so both nodes must have the same
+ * checksum setting.  Release 0.1.0 cannot send digests.
  */
 bool
 qdb_clone_may_borrow(const QdbClone *clone)
@@ -176,6 +180,19 @@ send_request(Comparison *comparison, const QdbTransferRequest *request, QdbFetch
 	return qdb_fetch_ask(comparison->clone->fetch, request, take, comparison);
 }
 
+/* Equal digests prove nothing if both nodes have the same damage, as after a clone by an earlier release. */
+static bool
+is_intact(Comparison *comparison, uint32 segment, BlockNumber block)
+{
+	PGAlignedBlock page;
+	ssize_t		n = pg_pread(comparison->fd, &page, BLCKSZ, (off_t) block * BLCKSZ);
+
+	if (n < 0)
+		comparison->read_error = errno;
+	return n == BLCKSZ &&
+		qdb_examine_page(&comparison->clone->control, &page, segment * RELSEG_SIZE + block) != QDB_PAGE_IS_INVALID;
+}
+
 static bool
 take_digests(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferAnswer *answer, void *arg)
 {
@@ -185,13 +202,15 @@ take_digests(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransf
 	uint32		theirs = answer->length / QDB_DIGEST_SIZE;
 	int			ours = qdb_digest_pages(comparison->fd, request, digests);
 
+	if (ours < 0)
+		comparison->read_error = errno;
 	if (theirs > request->nblocks)
 		return qdb_fetch_fail(fetch, "response from the source node is too long");
 	if (theirs < request->nblocks)
 		comparison->length = Min(comparison->length, first + theirs);
-	/* Also fetch the blocks that could not be read locally. */
 	for (int i = 0, at = 0; i < (int) theirs; i++, at += QDB_DIGEST_SIZE)
-		comparison->differs[first + i] = i >= ours || memcmp(digests + at, answer->data + at, QDB_DIGEST_SIZE) != 0;
+		comparison->differs[first + i] = i >= ours || memcmp(digests + at, answer->data + at, QDB_DIGEST_SIZE) != 0 ||
+			!is_intact(comparison, request->relation.segment, first + i);
 	return true;
 }
 
@@ -219,16 +238,20 @@ take_pages(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 	Comparison *comparison = arg;
 	QdbClone   *clone = comparison->clone;
 	BlockNumber block = request->offset / BLCKSZ;
-	const uint8 *pages;
 
 	if (answer->length > request->length)
 		return qdb_fetch_fail(fetch, "response from the source node is too long");
-	pages = qdb_with_checksums(&clone->control, answer->data, answer->length, request->relation.segment * RELSEG_SIZE + block);
 	for (uint32 at = 0; at + BLCKSZ <= answer->length; at += BLCKSZ, block++)
 	{
+		uint64		offset = comparison->npages++ * QDB_STAGED_BLOCK_SIZE + sizeof(block);
+		const uint8 *page = qdb_check_pages(&clone->pages, &request->relation,
+											request->relation.segment * RELSEG_SIZE + block,
+											answer->data + at, BLCKSZ, comparison->paths.patch, offset);
+
 		if (clone->patched++ % (SPACE_CHECK_BYTES / BLCKSZ) == 0)
 			require_space(comparison->paths.patch, SPACE_CHECK_BYTES);
-		require(fwrite(&block, sizeof(block), 1, comparison->patch) == 1 && fwrite(pages + at, BLCKSZ, 1, comparison->patch) == 1,
+		require(fwrite(&block, sizeof(block), 1, comparison->patch) == 1 &&
+				fwrite(page, BLCKSZ, 1, comparison->patch) == 1,
 				"write file", comparison->paths.patch);
 	}
 	if (answer->length < request->length)
@@ -254,10 +277,18 @@ fetch_differences(Comparison *comparison, const QdbRelationName *name)
 	return qdb_fetch_finish(comparison->clone->fetch);
 }
 
+static void
+forbid_borrowing(int code, Datum arg)
+{
+	if (!qdb_create_file(QDB_STAGE_VOID))
+		ereport(LOG, (errcode_for_file_access(), errmsg("could not create file \"%s\": %m", QDB_STAGE_VOID)));
+}
+
 /*
  * Flush dirty buffers, which would otherwise modify their files later; a
  * standby that receives no WAL performs no restartpoint.  An error must
  * terminate this process, because nothing else would release the buffer.
+ * The next process then copies all files, because the error may be permanent.
  */
 static void
 flush_buffers(QdbClone *clone, Oid database)
@@ -265,7 +296,9 @@ flush_buffers(QdbClone *clone, Oid database)
 	if (clone->flushed == database)
 		return;
 	ExitOnAnyError = true;
+	before_shmem_exit(forbid_borrowing, (Datum) 0);
 	FlushDatabaseBuffers(database);
+	cancel_before_shmem_exit(forbid_borrowing, (Datum) 0);
 	ExitOnAnyError = false;
 	clone->flushed = database;
 }
@@ -276,6 +309,21 @@ set_time(const char *path, time_t seconds)
 	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = seconds}};
 
 	require(utimensat(AT_FDCWD, path, times, 0) == 0, "set modification time of", path);
+}
+
+/* Writing into a file may not make it readable, so an empty file takes its place. */
+static void
+replace_unreadable(Comparison *comparison, time_t past)
+{
+	const Paths *paths = &comparison->paths;
+
+	errno = comparison->read_error;
+	ereport(LOG, (errcode_for_file_access(),
+				  errmsg("[failover] could not read file \"%s\", fetching all of it: %m", paths->own)));
+	require(unlink(paths->staged) == 0 || errno == ENOENT, "remove file", paths->staged);
+	qdb_stage_text(paths->staged, "");
+	set_time(paths->staged, past);
+	memset(comparison->differs, true, comparison->length * sizeof(bool));
 }
 
 bool
@@ -289,20 +337,27 @@ qdb_clone_compare(QdbClone *clone, const QdbManifestEntry *entry)
 
 	name_files(&entry->relation, &comparison.paths);
 	flush_buffers(clone, entry->relation.database);
-	set_time(paths->staged, past);
-	comparison.fd = OpenTransientFile(paths->staged, O_RDONLY | PG_BINARY);
-	require(comparison.fd >= 0, "open file", paths->staged);
+	comparison.fd = OpenTransientFile(paths->staged, O_RDWR | PG_BINARY);
+	if (comparison.fd < 0)
+		comparison.read_error = errno;
+	else
+		set_time(paths->staged, past);
 	comparison.patch = AllocateFile(paths->patch, PG_BINARY_W);
 	require(comparison.patch != NULL, "create file", paths->patch);
 	comparison.differs = palloc0(comparison.length * sizeof(bool));
 
-	ok = find_differences(&comparison, &entry->relation) && fetch_differences(&comparison, &entry->relation);
+	ok = comparison.fd < 0 || find_differences(&comparison, &entry->relation);
+	if (comparison.read_error != 0)
+		replace_unreadable(&comparison, past);
+	ok = ok && fetch_differences(&comparison, &entry->relation);
 
 	pfree(comparison.differs);
-	CloseTransientFile(comparison.fd);
+	if (comparison.fd >= 0)
+		CloseTransientFile(comparison.fd);
 	length = (uint64) comparison.length * BLCKSZ;
 	require(fwrite(&length, sizeof(length), 1, comparison.patch) == 1 && FreeFile(comparison.patch) == 0,
 			"write file", paths->patch);
+	ok = ok && qdb_replace_suspects(&clone->pages);
 	if (ok)
 		set_time(paths->patch, past);
 	return ok;

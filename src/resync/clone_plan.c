@@ -32,6 +32,7 @@
 #include "failover/own_wal.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"
+#include "server/replay.h"
 #include "storage/bufpage.h"
 #include "storage/fd.h"
 
@@ -159,7 +160,7 @@ fetch_range(QdbClone *clone, const QdbWalPath *path, XLogRecPtr from, XLogRecPtr
 
 /* A fetch that broke off has left segments that look complete. */
 static void
-unstage_wal_before(XLogRecPtr upto)
+unstage_wal(void)
 {
 	DIR		   *dir = AllocateDir(STAGED_WAL);
 	struct dirent *entry;
@@ -167,17 +168,49 @@ unstage_wal_before(XLogRecPtr upto)
 	while ((entry = ReadDir(dir, STAGED_WAL)) != NULL)
 	{
 		char		path[MAXPGPATH];
-		TimeLineID	timeline;
-		XLogSegNo	segno;
 
 		if (!IsXLogFileName(entry->d_name))
 			continue;
-		XLogFromFileName(entry->d_name, &timeline, &segno, wal_segment_size);
 		snprintf(path, sizeof(path), STAGED_WAL "/%s", entry->d_name);
-		if (segno < upto / wal_segment_size && unlink(path) != 0)
+		if (unlink(path) != 0)
 			ereport(ERROR, (errcode_for_file_access(), errmsg("could not remove file \"%s\": %m", path)));
 	}
 	FreeDir(dir);
+}
+
+static bool
+fail_damaged(QdbClone *clone, XLogRecPtr position)
+{
+	qdb_fetch_note_damage(clone->fetch);
+	return qdb_fetch_fail(clone->fetch, "WAL at %X/%X is damaged on %s",
+						  LSN_FORMAT_ARGS(position), qdb_member_label(clone->source.member));
+}
+
+/* Replay does not need this WAL, so its damage stops the clone only until all sources have been tried. */
+bool
+qdb_clone_check_older_wal(QdbClone *clone)
+{
+	QdbWalPath *path = open_path(clone);
+	XLogReaderState *reader;
+	XLogRecPtr	first;
+	XLogRecPtr	end = clone->oldest_wal;
+
+	if (path == NULL)
+		return false;
+	reader = qdb_wal_reader(path);
+	first = qdb_find_next_record(reader, clone->oldest_wal);
+	qdb_wal_reader_free(reader);
+	qdb_raise_read_error(path);
+	if (first != InvalidXLogRecPtr && qdb_wal_is_intact(path, first, clone->state.redo, &end))
+		return true;
+	if (!clone->holder_damaged || clone->fetch != clone->primary)
+		return fail_damaged(clone, end);
+	ereport(WARNING,
+			(errcode(ERRCODE_DATA_CORRUPTED),
+			 errmsg("[failover] no member supplied an intact copy of the WAL at %X/%X", LSN_FORMAT_ARGS(end)),
+			 errdetail("The clone continues, because its replay starts at %X/%X.",
+					   LSN_FORMAT_ARGS(clone->state.redo))));
+	return true;
 }
 
 bool
@@ -188,6 +221,7 @@ qdb_clone_older_wal(QdbClone *clone, XLogRecPtr from)
 	QdbWalPath *path = open_path(clone);
 	bool		ok = path != NULL && fetch_range(clone, path, from - XLogSegmentOffset(from, wal_segment_size), upto, &sink);
 
+	clone->oldest_wal = Min(clone->oldest_wal, from - XLogSegmentOffset(from, wal_segment_size));
 	if (sink.fd >= 0)
 		close(sink.fd);
 	return ok;
@@ -203,7 +237,8 @@ fetch_for_slots(QdbClone *clone, XLogRecPtr upto)
 	static bool failed = false;
 	XLogRecPtr	from = clone->self.witness ? InvalidXLogRecPtr : qdb_effects.slots_need(QDB_CLONE_DIR "/" QDB_SLOT_LIST);
 
-	unstage_wal_before(upto);
+	unstage_wal();
+	clone->oldest_wal = upto;
 	if (from == InvalidXLogRecPtr || from >= upto || failed)
 		return true;
 	failed = !qdb_clone_older_wal(clone, from);
@@ -222,7 +257,7 @@ qdb_clone_wal(QdbClone *clone)
 	XLogRecPtr	from = clone->state.redo - XLogSegmentOffset(clone->state.redo, wal_segment_size);
 	WalSink		sink = {.clone = clone,.fd = -1};
 	QdbWalPath *path = fetch_histories(clone) ? open_path(clone) : NULL;
-	bool		ok = path != NULL && qdb_clone_await(clone, false, clone->welcome.flush) &&
+	bool		ok = path != NULL && qdb_clone_await(clone, false, Max(clone->welcome.flush, clone->pages.reach)) &&
 	(clone->end.flush != InvalidXLogRecPtr || fetch_for_slots(clone, from));
 
 	from = Max(from, clone->end.flush);
@@ -242,13 +277,13 @@ qdb_clone_wal(QdbClone *clone)
 	}
 	if (sink.fd >= 0)
 		close(sink.fd);
-	if (ok)
-	{
-		clone->min_recovery = qdb_last_record_end(path, clone->state.redo, clone->end.flush);
-		if (clone->min_recovery < clone->state.checkpoint)
-			ok = qdb_fetch_fail(clone->fetch, "could not read the cloned WAL starting at %X/%X",
-								LSN_FORMAT_ARGS(clone->state.redo));
-	}
+	if (ok && (!qdb_wal_is_intact(path, clone->state.redo, clone->end.flush, &clone->min_recovery) ||
+			   clone->min_recovery <= clone->state.checkpoint))
+		ok = fail_damaged(clone, clone->min_recovery);
+
+	/* No source has this WAL, but a clone that starts at a new checkpoint does not need it. */
+	if (clone->holder_damaged && clone->fetch == clone->primary && qdb_fetch_met_damage(clone->fetch))
+		qdb_discard_file(QDB_CLONE_STATE);
 	return ok;
 }
 
@@ -456,6 +491,9 @@ qdb_clone_check_renames(QdbClone *clone)
 	qdb_stage_mkdir(RENAME_PROBE "/entry");
 	for (const char *const *folder = qdb_served_folders; *folder != NULL; folder++)
 	{
+		/* The plan expects every directory, even one that the disk has lost. */
+		if (!qdb_name_exists(*folder) && MakePGDirectory(*folder) != 0)
+			return qdb_fetch_fail(clone->fetch, "could not create directory \"%s\": %m", *folder);
 		if (is_swapped(*folder) && rename(*folder, RENAME_PROBE) != 0 &&
 			errno != ENOTEMPTY && errno != EEXIST && errno != EISDIR && errno != ENOENT)
 			return qdb_clone_refuse(clone, "It must not be a mount point, or come from a lower layer of an overlay file system.",

@@ -112,11 +112,14 @@ qdb_clone_find_source(QdbClone *clone)
 		bool		unheard = false;
 
 		if (clone->epoch != grant->epoch)
+		{
 			clone->nspurned = 0;
+			clone->holder_damaged = false;
+		}
 		clone->epoch = grant->epoch;
 		/* A replica serves no files before the primary is open. */
 		replica = grant->opened ? choose_replica(clone, state, holder->id, &unheard) : NULL;
-		if (!is_near(replica) && is_near(holder))
+		if (!is_near(replica) && is_near(holder) && !clone->holder_damaged)
 			replica = NULL;
 		if ((replica == NULL || !is_near(replica)) && unheard && qdb_now_us() - clone->begun_us < LISTEN_US)
 		{
@@ -137,13 +140,8 @@ qdb_clone_find_source(QdbClone *clone)
 static QdbFetch *
 open_fetch(const QdbClone *clone, const QdbCloneAddress *address, QdbFilesWelcome *welcome, char *why, bool *retry)
 {
-	QdbFilesHello hello = {.version = QDB_TRANSFER_VERSION,.purpose = QDB_FILES_CLONE};
+	QdbFilesHello hello = qdb_files_hello(&clone->self, QDB_FILES_CLONE, clone->epoch);
 
-	strlcpy(hello.cluster_id, clone->self.cluster_id, sizeof(hello.cluster_id));
-	hello.member = clone->self.member;
-	hello.incarnation = clone->self.incarnation;
-	hello.boot = clone->self.boot;
-	hello.epoch = clone->epoch;
 	return qdb_fetch_open(address->member, address->host, address->port, &hello, welcome, why, retry);
 }
 
@@ -190,6 +188,16 @@ qdb_clone_blame(QdbClone *clone, char *why)
 		strlcpy(why, qdb_fetch_error(clone->primary), QDB_REASON_SIZE);
 	if (!holder_failed && clone->fetch != clone->primary && clone->nspurned < lengthof(clone->spurned))
 		clone->spurned[clone->nspurned++] = clone->source.member;
+	if (!qdb_fetch_met_damage(clone->primary))
+		return;
+
+	/* The primary is the last choice, so the replicas get another chance. */
+	if (clone->fetch == clone->primary)
+	{
+		clone->exhausted = clone->holder_damaged;
+		clone->nspurned = 0;
+	}
+	clone->holder_damaged = true;
 }
 
 void

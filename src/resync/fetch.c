@@ -22,6 +22,7 @@
 #include "utils/wait_event.h"
 #include "server/wait_event.h"
 
+#define REPORTED			"source node reported: "
 #define UNDER_WAY			32
 #define CONNECT_US			INT64CONST(10000000)
 #define SILENCE_US			INT64CONST(60000000)	/* without a byte */
@@ -44,6 +45,7 @@ struct QdbFetch
 	uint64		bytes;
 	QdbFetchReport report;		/* NULL: nobody asks */
 	void	   *report_arg;
+	bool		damaged;
 	bool		urgent;			/* writes wait for it, so it has no rate limit */
 	int64		free_us;		/* throttled until then */
 	char		why[QDB_REASON_SIZE];
@@ -66,6 +68,28 @@ const char *
 qdb_fetch_error(const QdbFetch *fetch)
 {
 	return fetch->why;
+}
+
+void
+qdb_fetch_note_damage(QdbFetch *fetch)
+{
+	fetch->damaged = true;
+}
+
+/* A failed request carries only a text, in all releases. */
+bool
+qdb_fetch_met_damage(const QdbFetch *fetch)
+{
+	static const char *const signs[] = {
+		REPORTED "could not read", REPORTED "could not open", REPORTED "could not stat", REPORTED "invalid page"
+	};
+
+	for (int i = 0; i < lengthof(signs); i++)
+	{
+		if (strncmp(fetch->why, signs[i], strlen(signs[i])) == 0)
+			return true;
+	}
+	return fetch->damaged;
 }
 
 void
@@ -187,6 +211,18 @@ greet(QdbFetch *fetch, uint64 source, const char *address, const QdbFilesHello *
 	return await_frame(fetch, &frame, CONNECT_US) && read_greeting(fetch, &frame, welcome, retry);
 }
 
+QdbFilesHello
+qdb_files_hello(const QdbIdentity *self, QdbFilesPurpose purpose, uint64 epoch)
+{
+	QdbFilesHello hello = {
+		.version = QDB_TRANSFER_VERSION,.purpose = purpose,
+		.member = self->member,.incarnation = self->incarnation,.boot = self->boot,.epoch = epoch
+	};
+
+	strlcpy(hello.cluster_id, self->cluster_id, sizeof(hello.cluster_id));
+	return hello;
+}
+
 QdbFetch *
 qdb_fetch_open(uint64 source, const char *host, int port, const QdbFilesHello *hello,
 			   QdbFilesWelcome *welcome, char *why, bool *retry)
@@ -263,7 +299,7 @@ take_answer(QdbFetch *fetch)
 	if (answer.number != fetch->tail - 1)
 		return qdb_fetch_fail(fetch, "a response from the source node is missing");
 	if (answer.status == QDB_TRANSFER_FAILED)
-		return qdb_fetch_fail(fetch, "source node reported: %.*s", (int) Min(answer.length, QDB_REASON_SIZE - 32),
+		return qdb_fetch_fail(fetch, REPORTED "%.*s", (int) Min(answer.length, QDB_REASON_SIZE - 32),
 							  (const char *) answer.data);
 	fetch->bytes += answer.length;
 	if (fetch->report != NULL)

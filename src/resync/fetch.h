@@ -26,6 +26,8 @@ typedef struct QdbFetch QdbFetch;
 typedef bool (*QdbFetchTake) (QdbFetch *fetch, const QdbTransferRequest *request,
 							  const QdbTransferAnswer *answer, void *arg);
 
+extern QdbFilesHello qdb_files_hello(const QdbIdentity *self, QdbFilesPurpose purpose, uint64 epoch);
+
 /*
  * Greets the holder of the seat, which is member source.  NULL: *why (QDB_REASON_SIZE) says why, *retry whether it
  * may pass by itself.  palloc'd in the current context.  welcome->flush is named after
@@ -36,6 +38,10 @@ extern QdbFetch *qdb_fetch_open(uint64 source, const char *host, int port, const
 extern void qdb_fetch_close(QdbFetch *fetch);
 extern const char *qdb_fetch_error(const QdbFetch *fetch);
 extern bool qdb_fetch_fail(QdbFetch *fetch, const char *fmt,...) pg_attribute_printf(2, 3);
+
+/* Has the fetch failed because of the source's disk?  Another source may then succeed. */
+extern bool qdb_fetch_met_damage(const QdbFetch *fetch);
+extern void qdb_fetch_note_damage(QdbFetch *fetch);
 
 /* Calls report with the bytes so far, now and after each answer from here on. */
 typedef void (*QdbFetchReport) (uint64 bytes, void *arg);

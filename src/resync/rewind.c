@@ -40,7 +40,9 @@ qdb_rewind_need(QdbRewind *rewind, bool ok)
 	/* Connection failures are retried without limit, but this WAL will not come back. */
 	if (strstr(qdb_fetch_error(rewind->fetch), "has been removed; re-clone this node") != NULL)
 		qdb_rewind_impossible("%s", qdb_fetch_error(rewind->fetch));
-	ereport(ERROR, (errcode(ERRCODE_CONNECTION_FAILURE),
+
+	/* Repeated damage leads to a clone, which can use another source. */
+	ereport(ERROR, (errcode(qdb_fetch_met_damage(rewind->fetch) ? ERRCODE_DATA_CORRUPTED : ERRCODE_CONNECTION_FAILURE),
 					errmsg("%s", qdb_fetch_error(rewind->fetch))));
 }
 
@@ -63,17 +65,12 @@ static void
 connect_source(QdbRewind *rewind)
 {
 	const QdbMember *holder = qdb_member_by_id(rewind->state, rewind->grant->holder);
-	QdbFilesHello hello = {.version = QDB_TRANSFER_VERSION,.purpose = QDB_FILES_REWIND};
+	QdbFilesHello hello = qdb_files_hello(&rewind->self, QDB_FILES_REWIND, rewind->epoch);
 	char		why[QDB_REASON_SIZE] = "";
 	bool		retry;
 
 	if (holder == NULL)
 		ereport(ERROR, (errmsg("the elected primary is not a cluster member")));
-	strlcpy(hello.cluster_id, rewind->self.cluster_id, sizeof(hello.cluster_id));
-	hello.member = rewind->self.member;
-	hello.incarnation = rewind->self.incarnation;
-	hello.boot = rewind->self.boot;
-	hello.epoch = rewind->epoch;
 	rewind->fetch = qdb_fetch_open(holder->id, holder->host, holder->replication_port, &hello, &rewind->welcome, why, &retry);
 	if (rewind->fetch == NULL)
 		ereport(ERROR, (errcode(ERRCODE_CONNECTION_FAILURE),
@@ -157,13 +154,21 @@ add_note(QdbRewind *rewind)
 	qdb_rewind_control(rewind);
 }
 
+void
+qdb_rewind_show_progress(const QdbRewind *rewind)
+{
+	qdb_set_progress(QDB_REWIND_FETCH, rewind->bytes_read + rewind->bytes_fetched,
+					 rewind->bytes_read + Max(rewind->bytes_total, rewind->bytes_fetched));
+}
+
 /* After each answer: a relation alone can take long. */
 static void
 show_fetched(uint64 done, void *arg)
 {
 	QdbRewind  *rewind = arg;
 
-	qdb_set_progress(QDB_REWIND_FETCH, done, Max(rewind->bytes_total, done));
+	rewind->bytes_fetched = done;
+	qdb_rewind_show_progress(rewind);
 	if (done != 0 && done < rewind->bytes_checked + SPACE_STEP_BYTES)
 		return;
 	rewind->bytes_checked = done;

@@ -19,6 +19,7 @@
 #include "access/xlogreader.h"
 #include "catalog/pg_control.h"
 #include "resync/fetch.h"
+#include "resync/page_check.h"
 #include "failover/lost.h"
 #include "failover/own_wal.h"
 #include "failover/stage.h"
@@ -89,7 +90,10 @@ typedef struct QdbRewind
 	QdbSourcePosition end;		/* after the last block */
 	XLogRecPtr	min_recovery;	/* end of the last whole record before it */
 	QdbStage   *stage;
+	QdbPageCheck pages;
 	uint64		bytes_total;
+	uint64		bytes_fetched;
+	uint64		bytes_read;		/* of local pages */
 	uint64		bytes_checked;	/* had come when room was last looked for */
 	uint64		growth;			/* of this node's own files by the plan */
 	uint32		next_file;		/* for names in the stage */
@@ -101,6 +105,7 @@ typedef struct QdbRewind
 
 /* Raises what the fetch failed with. */
 extern void qdb_rewind_need(QdbRewind *rewind, bool ok);
+extern void qdb_rewind_show_progress(const QdbRewind *rewind);
 
 /* rewind_scan.c: fork, start of replay, what was changed past the fork. */
 extern void qdb_rewind_find_fork(QdbRewind *rewind);
@@ -109,6 +114,13 @@ extern void qdb_rewind_scan(QdbRewind *rewind);
 
 /* rewind_files.c: everything but WAL and the control file. */
 extern void qdb_rewind_files(QdbRewind *rewind);
+
+/*
+ * rewind_kept.c: returns how many of the first nblocks pages of a local file must be fetched, and sets their bits in
+ * "fetch" unless that is NULL.  Returns -1 if the file is unreadable.
+ */
+extern int	qdb_rewind_check_kept(QdbRewind *rewind, const char *path, const QdbRelationName *name,
+								  uint32 nblocks, uint8 *fetch);
 
 /* rewind_plan.c */
 extern void qdb_rewind_history(QdbRewind *rewind);

@@ -24,7 +24,6 @@
 #include "catalog/pg_tablespace_d.h"
 #include "common/file_perm.h"
 #include "common/relpath.h"
-#include "resync/checksums.h"
 #include "failover/failover.h"
 #include "resync/rewind.h"
 #include "miscadmin.h"
@@ -55,7 +54,7 @@ typedef struct Fetched
 	uint64		nblocks;		/* blocks that have come, for a patch */
 	uint32		first_block;	/* of the segment */
 	File		file;
-	const ControlFileData *source;
+	QdbPageCheck *pages;
 } Fetched;
 
 typedef struct FileWork
@@ -121,7 +120,7 @@ begin_fetch(FileWork *work, const SourceFile *source, bool whole)
 	snprintf(item->staged, sizeof(item->staged), QDB_REWIND_DIR "/%u", work->rewind->next_file++);
 	item->whole = whole;
 	item->relation = source->kind == QDB_ENTRY_RELATION;
-	item->source = &work->rewind->source;
+	item->pages = &work->rewind->pages;
 	item->first_block = source->relation.segment * RELSEG_SIZE;
 	item->next = work->fetched;
 	work->fetched = item;
@@ -152,8 +151,8 @@ take_range(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 	if (answer->status == QDB_TRANSFER_GONE)
 		item->gone = true;
 	else if (answer->length > 0 && item->relation)
-		write_item(item, qdb_with_checksums(item->source, answer->data, answer->length,
-											item->first_block + request->offset / BLCKSZ),
+		write_item(item, qdb_check_pages(item->pages, &request->relation, item->first_block + request->offset / BLCKSZ,
+										 answer->data, answer->length, item->staged, request->offset),
 				   answer->length, request->offset);
 	else if (answer->length > 0)
 		write_item(item, answer->data, answer->length, request->offset);
@@ -176,8 +175,9 @@ take_blocks(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfe
 		if (data + BLCKSZ > answer->data + answer->length)
 			return qdb_fetch_fail(fetch, "response from the source node is missing blocks");
 		write_item(item, &block, sizeof(block), offset);
-		write_item(item, qdb_with_checksums(item->source, data, BLCKSZ, request->blocks[i]), BLCKSZ,
-				   offset + sizeof(block));
+		offset += sizeof(block);
+		write_item(item, qdb_check_pages(item->pages, &request->relation, request->blocks[i],
+										 data, BLCKSZ, item->staged, offset), BLCKSZ, offset);
 		data += BLCKSZ;
 		item->nblocks++;
 	}
@@ -217,7 +217,7 @@ send_blocks(FileWork *work, Fetched *item, QdbTransferRequest *request)
 /* The blocks of one segment: those in the map and all from tail_from on. */
 static void
 fetch_blocks(FileWork *work, const SourceFile *source, const QdbSegmentChange *change,
-			 const QdbDivergedSegment *diverged)
+			 const QdbDivergedSegment *diverged, const uint8 *damaged)
 {
 	QdbTransferRequest request = {.kind = QDB_TRANSFER_BLOCKS};
 	Fetched    *item = NULL;
@@ -228,7 +228,7 @@ fetch_blocks(FileWork *work, const SourceFile *source, const QdbSegmentChange *c
 	{
 		bool		named = diverged != NULL && (diverged->bits[block / 8] & (1 << block % 8)) != 0;
 
-		if (!named && block < change->tail_from)
+		if (!named && block < change->tail_from && (damaged[block / 8] & (1 << block % 8)) == 0)
 			continue;
 		if (block >= change->tail_from)
 			work->rewind->growth += BLCKSZ;
@@ -254,6 +254,7 @@ compare_main_fork(FileWork *work, const SourceFile *source, const QdbDivergedRel
 	QdbSegmentKey key;
 	QdbDivergedSegment *diverged;
 	QdbSegmentChange change;
+	uint8		damaged[RELSEG_SIZE / 8 + 1] = {0};
 
 	if (exists)
 		view.local_size = st->st_size;
@@ -266,7 +267,9 @@ compare_main_fork(FileWork *work, const SourceFile *source, const QdbDivergedRel
 			view.cut_block = relation->cut > first ? relation->cut - first : 0;
 	}
 	change = qdb_rewind_segment(&view, BLCKSZ);
-	if (change.whole)
+	if (change.whole || change.nblocks > RELSEG_SIZE ||
+		qdb_rewind_check_kept(rewind, source->path, &source->relation,
+							  Min(change.nblocks, change.tail_from), damaged) < 0)
 	{
 		fetch_whole(work, source);
 		return;
@@ -279,7 +282,7 @@ compare_main_fork(FileWork *work, const SourceFile *source, const QdbDivergedRel
 	key.node.relNumber = source->relation.relation;
 	key.segment = source->relation.segment;
 	diverged = hash_search(rewind->segments, &key, HASH_FIND, NULL);
-	fetch_blocks(work, source, &change, diverged);
+	fetch_blocks(work, source, &change, diverged, damaged);
 }
 
 static void
@@ -298,7 +301,9 @@ compare_relation(FileWork *work, const SourceFile *source)
 		report_error("stat file", source->path);
 	if (source->relation.fork == MAIN_FORKNUM)
 		compare_main_fork(work, source, relation, &st, exists, recreated);
-	else if (!exists || recreated || relation != NULL)
+	else if (!exists || recreated || relation != NULL ||
+			 (source->relation.fork == INIT_FORKNUM && (uint64) st.st_size != source->size) ||
+			 qdb_rewind_check_kept(rewind, source->path, &source->relation, st.st_size / BLCKSZ, NULL) != 0)
 		fetch_whole(work, source);
 }
 
@@ -428,7 +433,13 @@ qdb_rewind_files(QdbRewind *rewind)
 	QdbManifestInfo info;
 	HASH_SEQ_STATUS scan;
 	SourceFile *file;
+	QdbPageCheck pages = {
+		.self = &rewind->self,.welcome = &rewind->welcome,.redo = rewind->checkpoint.redo,
+		.source = rewind->grant->holder,.fetch = rewind->fetch,.control = &rewind->source,
+		.holder = rewind->grant->holder
+	};
 
+	rewind->pages = pages;
 	work.files = hash_create("files of the source", 1024, &ctl, HASH_ELEM | HASH_STRINGS | HASH_CONTEXT);
 	qdb_rewind_need(rewind, qdb_fetch_prepare(rewind->fetch, false, InvalidXLogRecPtr, &info) &&
 					qdb_fetch_manifest(rewind->fetch, &info, take_entry, &work));
@@ -451,6 +462,6 @@ qdb_rewind_files(QdbRewind *rewind)
 		else
 			fetch_whole(&work, file);
 	}
-	qdb_rewind_need(rewind, qdb_fetch_finish(rewind->fetch));
+	qdb_rewind_need(rewind, qdb_fetch_finish(rewind->fetch) && qdb_replace_suspects(&rewind->pages));
 	add_fetched(&work);
 }

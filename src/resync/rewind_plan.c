@@ -27,6 +27,8 @@
 #include "utils/wait_event.h"
 #include "server/wait_event.h"
 
+#define FLUSH_POLL_MS	10
+
 typedef struct WalSink
 {
 	TimeLineID	timeline;
@@ -184,16 +186,18 @@ put_segments(QdbRewind *rewind, TimeLineID timeline, XLogRecPtr from, XLogRecPtr
 	}
 }
 
-/* The end of the last whole record of the source's timeline that is staged. */
+/* Verifies all WAL that replay will read, local or staged, and returns the end of its last whole record. */
 static XLogRecPtr
 find_staged_end(QdbRewind *rewind, const QdbWalPath *source)
 {
-	QdbHistory	none = {0};
-	QdbWalPath *path = qdb_wal_path(QDB_REWIND_WAL, &none, rewind->welcome.timeline);
-	XLogRecPtr	start = qdb_record_start(source->parts[source->nparts - 1].begin);
-	XLogRecPtr	end = qdb_last_record_end(path, start, rewind->end.flush);
+	QdbWalPath *path = qdb_wal_path(QDB_REWIND_WAL, &rewind->history, rewind->welcome.timeline);
+	XLogRecPtr	end;
 
-	if (end == InvalidXLogRecPtr)
+	path->fallback = XLOGDIR;
+	if (!qdb_wal_is_intact(path, rewind->checkpoint.redo, rewind->end.flush, &end))
+		qdb_rewind_impossible("WAL at %X/%X is damaged on %s", LSN_FORMAT_ARGS(end),
+							  end < rewind->fork ? "this node" : qdb_member_label(rewind->grant->holder));
+	if (end <= source->parts[source->nparts - 1].begin)
 		ereport(ERROR, (errmsg("the source node has no WAL record on timeline %u", rewind->welcome.timeline)));
 	return end;
 }
@@ -248,6 +252,13 @@ qdb_rewind_wal(QdbRewind *rewind)
 	WalSink		sink = {.file = -1};
 
 	qdb_rewind_need(rewind, qdb_fetch_position(rewind->fetch, &rewind->end));
+
+	/* A standby that has supplied pages can be ahead while the primary's flush is in progress. */
+	while (rewind->end.flush < rewind->pages.reach && rewind->end.epoch == rewind->epoch)
+	{
+		qdb_nap(FLUSH_POLL_MS, qdb_wait_event(QDB_WAIT_RESYNC));
+		qdb_rewind_need(rewind, qdb_fetch_position(rewind->fetch, &rewind->end));
+	}
 	if (rewind->end.epoch != rewind->epoch || rewind->end.timeline != rewind->welcome.timeline)
 		ereport(ERROR, (errmsg("the source node is in a different epoch")));
 	if (!qdb_visit_wal_files(plan_removal, rewind))

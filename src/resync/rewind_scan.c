@@ -20,6 +20,7 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
+#include "base/datadir/floor.h"
 #include "catalog/storage_xlog.h"
 #include "commands/dbcommands_xlog.h"
 #include "failover/failover.h"
@@ -375,6 +376,34 @@ show_scanned(const QdbRewind *rewind)
 	qdb_set_progress(QDB_REWIND_SCAN, done, Max(done, total));
 }
 
+/* WAL past the end of its timeline was discarded without being replayed. */
+static void
+require_wal(const QdbRewind *rewind, TimeLineID timeline, XLogRecPtr position)
+{
+	for (int i = 0; i < rewind->own_path->nparts; i++)
+	{
+		const QdbTimelinePart *part = &rewind->own_path->parts[i];
+
+		if (part->timeline == timeline && rewind->own_end < Min(position, part->end))
+			qdb_rewind_impossible("this node had WAL up to %X/%X, but its WAL is only readable up to %X/%X",
+								  LSN_FORMAT_ARGS(position), LSN_FORMAT_ARGS(rewind->own_end));
+	}
+}
+
+/* Records after a damaged one may have changed pages that the rewind would not fetch. */
+static void
+require_true_end(const QdbRewind *rewind)
+{
+	TimeLineID	timeline;
+	XLogRecPtr	flushed;
+
+	if (rewind->own_path->read_error != 0)
+		qdb_rewind_impossible("could not read this node's WAL: %s", strerror(rewind->own_path->read_error));
+	require_wal(rewind, rewind->own.minRecoveryPointTLI, rewind->own.minRecoveryPoint);
+	if (qdb_read_floor(&timeline, &flushed))
+		require_wal(rewind, timeline, flushed);
+}
+
 /* From the fork to the true end: startup may still replay what it has not yet. */
 void
 qdb_rewind_scan(QdbRewind *rewind)
@@ -403,6 +432,7 @@ qdb_rewind_scan(QdbRewind *rewind)
 		}
 	}
 	qdb_wal_reader_free(reader);
+	require_true_end(rewind);
 	if (rewind->own_end < GetXLogReplayRecPtr(NULL))
 		qdb_rewind_impossible("this node has replayed WAL up to %X/%X, but its WAL is only readable up to %X/%X",
 							  LSN_FORMAT_ARGS(GetXLogReplayRecPtr(NULL)), LSN_FORMAT_ARGS(rewind->own_end));

@@ -1,0 +1,45 @@
+/*-------------------------------------------------------------------------
+ *
+ * page_check.h
+ *		Verify fetched pages, and replace damaged ones from other members.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_RESYNC_PAGE_CHECK_H
+#define QDB_RESYNC_PAGE_CHECK_H
+
+#include "nodes/pg_list.h"
+#include "resync/fetch.h"
+#include "storage/block.h"
+
+typedef struct QdbPageCheck
+{
+	/* Set by the clone or rewind. */
+	const QdbIdentity *self;
+	const QdbFilesWelcome *welcome; /* the primary's */
+	uint64		source;
+	QdbFetch   *fetch;			/* to the source */
+	const ControlFileData *control; /* the source's */
+	uint64		holder;
+	QdbFetch   *primary;		/* NULL: it is the source, or is not to be asked */
+	XLogRecPtr	redo;			/* where replay will start */
+
+	List	   *suspects;		/* staged pages that are invalid or zero */
+	bool		alone;			/* no other member could be asked last time */
+	XLogRecPtr	reach;			/* replacements need the WAL up to here */
+} QdbPageCheck;
+
+/*
+ * Verifies the pages that the caller stages in the file "staged" from "offset" on, and returns what it must write:
+ * see qdb_with_checksums().  "first" counts from the start of the relation.
+ */
+extern const uint8 *qdb_check_pages(QdbPageCheck *check, const QdbRelationName *relation, BlockNumber first,
+									const uint8 *data, uint32 length, const char *staged, uint64 offset);
+
+/*
+ * Overwrites the suspects in their staged files.  No request may be in progress, and no write buffered.  If a page
+ * has no intact copy, fails the source's fetch and returns false.  Raises errors of the file system.
+ */
+extern bool qdb_replace_suspects(QdbPageCheck *check);
+
+#endif							/* QDB_RESYNC_PAGE_CHECK_H */
