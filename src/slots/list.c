@@ -236,6 +236,7 @@ qdb_slot_list_load_any(const char *path, QdbSlotList *list)
 	bool		ok;
 
 	memset(list, 0, sizeof(*list));
+	list->unknown = fd >= 0 || errno != ENOENT;
 	if (fd < 0)
 		return false;
 	ok = read(fd, &header, sizeof(header)) == sizeof(header) && header.length <= LIST_MAX_BYTES;
@@ -244,16 +245,19 @@ qdb_slot_list_load_any(const char *path, QdbSlotList *list)
 	CloseTransientFile(fd);
 	if (!ok)
 		return false;
-	if (qdb_crc32c(0, data, header.length) == header.crc && qdb_slot_list_decode(data, header.length, list))
-		return true;
-	memset(list, 0, sizeof(*list));
-	return false;
+	ok = qdb_crc32c(0, data, header.length) == header.crc && qdb_slot_list_decode(data, header.length, list);
+	if (!ok)
+		memset(list, 0, sizeof(*list));
+	list->unknown = !ok;
+	return ok;
 }
 
 bool
 qdb_slot_list_load(const char *path, QdbSlotList *list)
 {
-	if (qdb_slot_list_load_any(path, list) && is_of_this_cluster(list))
+	if (!qdb_slot_list_load_any(path, list))
+		return false;
+	if (is_of_this_cluster(list))
 		return true;
 	memset(list, 0, sizeof(*list));
 	return false;

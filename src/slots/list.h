@@ -36,6 +36,7 @@ typedef struct QdbSlotList
 	NameData   *gone;			/* dropped since the previous list */
 	int			nfiles;
 	QdbSlotFile *files;
+	bool		unknown;		/* empty only because its file is unreadable or damaged */
 } QdbSlotList;
 
 /* The encoding can use the server's structs, because all members run the same major version. */

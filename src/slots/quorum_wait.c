@@ -240,6 +240,8 @@ refuse_copy(const ReplicationSlot *slot)
 				 errmsg("cannot read from replication slot \"%s\" on a replica", NameStr(slot->data.name)),
 				 errdetail("This slot is a copy of the primary's slot, kept for use after a failover."),
 				 errhint("Connect to the primary, or create a slot with a different name on this replica.")));
+	if (published.unknown)
+		ereport(ERROR, (errcode(ERRCODE_DATA_CORRUPTED), errmsg("could not read file \"%s\"", QDB_SLOT_LIST)));
 	checked = slot->data.name;
 }
 

@@ -365,7 +365,7 @@ end_recovery(void)
 		(void) note_failure(context, "drop stale replication slots from", "pg_replslot");
 	}
 	PG_END_TRY();
-	for (int i = 0; i < max_replication_slots && published; i++)
+	for (int i = 0; i < max_replication_slots && published && !list.unknown; i++)
 	{
 		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
 

@@ -117,7 +117,7 @@ drop_stale(const QdbSlotList *published, XLogRecPtr least, bool first, bool wait
 	XLogRecPtr	switch_point = last_foreign_promotion();
 	StaleSlot	stale;
 
-	while (find_stale(published, switch_point, least, first, waited, &stale))
+	while (!published->unknown && find_stale(published, switch_point, least, first, waited, &stale))
 	{
 		ReplicationSlotDrop(NameStr(stale.name), true);
 		ereport(LOG,
