@@ -69,6 +69,9 @@ extern void qdb_install_rules(const char *rules);
 /* The text that was last installed completely, or an empty string. */
 extern char *qdb_installed_config(void);
 
+/* The same, but NULL instead of "" if the file is unreadable.  Changes must be based on this one. */
+extern char *qdb_read_installed_config(void);
+
 /* Writes a text to the server's configuration files.  Returns NULL, or why that failed. */
 extern char *qdb_install_config(const char *text);
 

@@ -27,18 +27,31 @@
 #define BEGUN_FILE		QDB_DIR "/config.begun"
 #define AUTO_TEMP_FILE	QDB_DIR "/config.auto"
 
+/* Returns NULL, after logging it, if the file exists but cannot be read. */
 static char *
 read_or_empty(const char *path)
 {
 	char	   *text = qdb_read_whole_file(path, NULL);
 
-	return text != NULL ? text : pstrdup("");
+	if (text == NULL && errno == ENOENT)
+		return pstrdup("");
+	if (text == NULL)
+		ereport(LOG, (errcode_for_file_access(), errmsg("[cluster] could not read file \"%s\": %m", path)));
+	return text;
+}
+
+char *
+qdb_read_installed_config(void)
+{
+	return read_or_empty(INSTALLED_FILE);
 }
 
 char *
 qdb_installed_config(void)
 {
-	return read_or_empty(INSTALLED_FILE);
+	char	   *text = qdb_read_installed_config();
+
+	return text != NULL ? text : pstrdup("");
 }
 
 static void
@@ -100,7 +113,10 @@ build_auto_file(const char *text, const char *installed, const char *begun, char
 bool
 qdb_preview_auto_file(const char *text, char **contents)
 {
-	return build_auto_file(text, qdb_installed_config(), read_or_empty(BEGUN_FILE), contents);
+	const char *installed = qdb_read_installed_config();
+	const char *begun = read_or_empty(BEGUN_FILE);
+
+	return installed != NULL && begun != NULL && build_auto_file(text, installed, begun, contents);
 }
 
 /* The caller holds AutoFileLock.  Logs a failure and returns false. */
@@ -127,11 +143,14 @@ install_rules(const char *text, const char *installed)
 static char *
 write_server_files(const char *text)
 {
-	const char *installed = qdb_installed_config();
+	const char *installed = qdb_read_installed_config();
 	char	   *begun = read_or_empty(BEGUN_FILE);
-	char	   *why = qdb_why_config_fails(text, installed);
+	char	   *why;
 	bool		written;
 
+	if (installed == NULL || begun == NULL)
+		return psprintf("could not read file \"%s\"", installed == NULL ? INSTALLED_FILE : BEGUN_FILE);
+	why = qdb_why_config_fails(text, installed);
 	if (why != NULL)
 		return why;
 	if (strstr(begun, text) == NULL)

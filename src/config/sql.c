@@ -40,7 +40,13 @@ current_config(const QdbState *state)
 	const char *text;
 
 	if (!qdb_config_is_known(version))
-		return version->number == 0 ? "" : qdb_installed_config();
+	{
+		const char *installed = version->number == 0 ? "" : qdb_read_installed_config();
+
+		if (installed == NULL)
+			ereport(ERROR, (errcode(ERRCODE_IO_ERROR), errmsg("could not read the installed configuration")));
+		return installed;
+	}
 	text = qdb_load_config(version);
 	if (text == NULL)
 		ereport(ERROR,

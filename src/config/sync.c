@@ -133,12 +133,13 @@ fetch(const QdbConfigVersion *wanted)
 static void
 publish_own(void)
 {
+	const char *own = qdb_read_installed_config();
 	char	   *text = palloc(QDB_CONFIG_MAX_BYTES);
 	QdbConfigVersion version;
 	QdbCommand	command;
 
 	next_attempt_us = qdb_co.now_us + RETRY_US;
-	if (!qdb_edit_config(qdb_co.state, qdb_installed_config(), NULL, NULL, text) || !qdb_save_config(text))
+	if (own == NULL || !qdb_edit_config(qdb_co.state, own, NULL, NULL, text) || !qdb_save_config(text))
 		return;
 	version = qdb_version_of_config(text);
 	qdb_make_config_command(&version, &command);

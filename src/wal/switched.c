@@ -31,16 +31,19 @@ typedef struct Segment
 {
 	int			fd;
 	XLogRecPtr	begin;
+	bool		unreadable;
 } Segment;
 
 static int
 read_page(XLogReaderState *reader, XLogRecPtr page, int wanted, XLogRecPtr target, char *buffer)
 {
-	const Segment *segment = reader->private_data;
+	Segment    *segment = reader->private_data;
 
-	if (page < segment->begin || pg_pread(segment->fd, buffer, XLOG_BLCKSZ, page - segment->begin) != XLOG_BLCKSZ)
+	if (page < segment->begin || page >= segment->begin + wal_segment_size)
 		return -1;
-	return XLOG_BLCKSZ;
+	errno = EIO;				/* for a short read */
+	segment->unreadable |= pg_pread(segment->fd, buffer, XLOG_BLCKSZ, page - segment->begin) != XLOG_BLCKSZ;
+	return segment->unreadable ? -1 : XLOG_BLCKSZ;
 }
 
 /*
@@ -97,7 +100,7 @@ bool
 qdb_clear_after_switch(const char *path, XLogRecPtr begin)
 {
 	Segment		segment = {OpenTransientFile(path, O_RDWR | PG_BINARY), begin};
-	bool		cleared = segment.fd >= 0 && clear_from(segment.fd, find_unused(&segment));
+	bool		cleared = segment.fd >= 0 && clear_from(segment.fd, find_unused(&segment)) && !segment.unreadable;
 
 	if (!cleared)
 		ereport(LOG, (errcode_for_file_access(), errmsg("[replication] could not clear the unused part of \"%s\": %m", path)));
