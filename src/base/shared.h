@@ -61,6 +61,7 @@ typedef struct QdbPeerStatus
 	uint64		member;			/* 0: slot unused */
 	bool		connected;
 	bool		failing;		/* cannot serve clients */
+	bool		reserved;		/* elected only as a last resort, e.g. for damage */
 	int64		heard_us;		/* monotonic; 0 never */
 	XLogRecPtr	wal_end;
 	char		state[16];		/* as quantadb_nodes shows it */

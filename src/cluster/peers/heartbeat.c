@@ -404,6 +404,7 @@ qdb_publish_peers(void)
 		status->kept_from = peer->kept_from;
 		status->upstream = peer->upstream;
 		status->flush_lag_us = qdb_measure_peer_lag(peer);
+		status->reserved = peer->able && peer->why_not[0] != '\0';
 		status->promised = peer->promised;
 		status->slots_lost = peer->slots_lost;
 	}

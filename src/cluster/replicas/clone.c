@@ -502,6 +502,8 @@ qdb_clone_turn(void)
 		return;
 	clone = read_clone();
 	note_source(&clone);
+	if (requested_epoch == 0 && qdb_shared->target.epoch == 0 && strstr(clone.reason, " is damaged on ") != NULL)
+		qdb_set_problem(clone.reason);
 	if (clone.phase == QDB_CLONE_FAILED && requested_epoch != 0)
 		return;					/* the next turn ends it */
 	if (clone.phase == QDB_CLONE_FAILED)
