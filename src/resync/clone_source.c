@@ -7,6 +7,7 @@
  * that the new data has to reach, and says what a quorum has (I11).  The data comes from a
  * replica where one is fit, to spare the holder, and from the holder where none is, or
  * where a clone from it has failed.  A source in this node's region is preferred to either.
+ * A replica with known damage is used only if the holder has turned out to be damaged too.
  *
  * Which replica is only a question of load: what may be taken from it, it says itself
  * (wal/store.c), and what was taken counts only when its WAL has reached that flush
@@ -82,7 +83,7 @@ choose_replica(const QdbClone *clone, const QdbState *state, uint64 holder, bool
 			continue;
 		heard += peer->state[0] != '\0' || member->router ? 1 : 0;
 		if (member->id != holder && !member->witness && !is_spurned(clone, member->id) && is_fit(peer, most) &&
-			is_better(member, best))
+			(!peer->reserved || clone->holder_damaged) && is_better(member, best))
 			best = member;
 	}
 	LWLockRelease(qdb_shared->state_lock);

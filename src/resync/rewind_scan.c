@@ -402,6 +402,8 @@ require_true_end(const QdbRewind *rewind)
 	require_wal(rewind, rewind->own.minRecoveryPointTLI, rewind->own.minRecoveryPoint);
 	if (qdb_read_floor(&timeline, &flushed))
 		require_wal(rewind, timeline, flushed);
+	else if (errno != 0)
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not read file \"%s\": %m", QDB_FLOOR_FILE)));
 }
 
 /* From the fork to the true end: startup may still replay what it has not yet. */
