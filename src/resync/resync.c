@@ -54,14 +54,16 @@ remove_garbage(void)
 			if (stat(link, &a) == 0 && stat(line, &b) == 0)
 				used |= a.st_dev == b.st_dev && a.st_ino == b.st_ino;
 			else if (errno != ENOENT && errno != ENOTDIR)
-				ereport(ERROR, (errcode_for_file_access(), errmsg("could not compare \"%s\" with \"%s\": %m", link, line)));
+				ereport(ERROR, (errcode_for_file_access(),
+								errmsg("could not compare \"%s\" with \"%s\": %m", link, line)));
 		}
 		FreeDir(dir);
 		if (!used && qdb_file_exists(line) && !rmtree(line, true))
 			ereport(LOG, (errmsg("[failover] could not completely remove directory \"%s\"", line)));
 	}
 	if (list == NULL || ferror(list))
-		ereport(LOG, (errcode_for_file_access(), errmsg("[failover] could not read file \"%s\": %m", QDB_CLONE_GARBAGE)));
+		ereport(LOG, (errcode_for_file_access(),
+					  errmsg("[failover] could not read file \"%s\": %m", QDB_CLONE_GARBAGE)));
 	if (list != NULL)
 		FreeFile(list);
 }
