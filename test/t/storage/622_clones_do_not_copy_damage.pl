@@ -1,0 +1,28 @@
+# A clone does not copy its source's damaged pages, short files or damaged WAL.
+use strict;
+use warnings;
+use QuantaResync;
+use Test::More;
+
+my $c = QuantaResync->with_tables(qw(t torn lost));
+
+$c->damage_page(2, 't', 3);
+$c->overwrite(2, 't', 20 * 8192, "\x7f" x 8);
+$c->overwrite(2, 't', 30 * 8192, "\0" x 8192);
+$c->fail_call(2, 'tear', 'torn');
+$c->reclone(3);
+my $log = $c->returns_intact(3, 'damaged and zeroed pages');
+is(join(' ', $log =~ /block (\d+) of relation \S+ is damaged on node "n2"/g), '3 20',
+	'damage is reported even in an LSN, and a torn read is not');
+ok(!$c->fail_call(2), 'a read was torn');
+
+$c->sql(1, q{SELECT pg_logical_emit_message(true, '', repeat('marker', 3)); INSERT INTO torn VALUES (0)});
+$c->wait_replayed(2, 1);
+$c->damage_record(2, 'marker');
+$c->reclone(3);
+like($c->returns_intact(3, 'damaged WAL'), qr/WAL at \S+ is damaged on node "n2"/, 'the record is reported');
+
+truncate($c->file(2, 'lost'), 10 * 8192) or die "truncate: $!";
+$c->reclone(3);
+like($c->returns_intact(3, 'a short file'), qr/block 10 of relation \S+ is missing on node "n2"/, 'its end is reported');
+done_testing();

@@ -1,0 +1,36 @@
+# A node is cloned if its rewind would depend on damaged WAL, its own or the primary's.
+use strict;
+use warnings;
+use QuantaResync;
+use Test::More;
+
+my $emit = q{SELECT pg_logical_emit_message(true, '', repeat('marker', 3))};
+
+{
+	my $c = QuantaResync->with_tables('t');
+	is($c->diverge(1, 'DELETE FROM t WHERE x = 1', 'CHECKPOINT'), 2, 'n2 takes over');
+	$c->sql(2, "CHECKPOINT; $emit; INSERT INTO t VALUES (0)");
+	$c->damage_record(2, 'marker');
+	$c->forget_log(1);
+	$c->start(1);
+	like($c->returns_intact(1, "the primary's WAL"), qr/Rewind failed: WAL at \S+ is damaged on node "n2".*Clone is complete/s,
+		'the rewind names the record');
+	$c->teardown;
+}
+
+{
+	my $c = QuantaResync->with_tables('t');
+	# The filler evicts pages that only the records after the damaged one name.
+	$c->diverge(1, 'DELETE FROM t WHERE x = 1', 'CHECKPOINT', $emit, 'DELETE FROM t WHERE x > 200',
+		q{CREATE UNLOGGED TABLE filler (x int, pad text) WITH (fillfactor = 10)},
+		q{INSERT INTO filler SELECT generate_series(1, 8 * setting::int), repeat('a', 500) FROM pg_settings WHERE name = 'shared_buffers'});
+	$c->damage_record(1, 'marker');
+	# Without the floor, only those pages show that WAL is missing.
+	unlink $c->file(1, 'quantadb/floor') or die "unlink: $!";
+	$c->forget_log(1);
+	$c->start(1);
+	like($c->returns_intact(1, 'its own WAL'), qr/Rewind failed: block .* only readable up to.*Clone is complete/s,
+		'the rewind finds a page that is newer than its WAL');
+}
+
+done_testing();
