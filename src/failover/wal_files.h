@@ -86,14 +86,10 @@ extern bool qdb_visit_wal_files(QdbWalFileVisit visit, void *arg);
  */
 extern bool qdb_sweep_placeholders(void);
 
-/*
- * Removes the first segments of timelines that do not reach their fork.  A walreceiver that
- * dies while it begins a timeline leaves one; recovery prefers it to the old timeline's,
- * and ends the postmaster where it stops.  No byte of the new timeline is in it.
- */
+/* torn.c: repairs or renames the first segments of timelines whose records do not reach the switch point. */
 extern bool qdb_drop_torn_segments(void);
 
-/* Do valid records lead up to the switch point in this first segment of a timeline? */
+/* Do valid records lead up to the switch point in this first segment of a timeline?  Throws on a read error. */
 extern bool qdb_segment_reaches(const char *path, TimeLineID timeline, XLogRecPtr fork);
 
 /* recovery_point.c: before each recovery, when the WAL is durable.  A read error is FATAL. */
