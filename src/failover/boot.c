@@ -25,6 +25,8 @@
 #include "base/datadir/former_identity.h"
 #include "base/datadir/datadir.h"
 #include "failover/failover.h"
+#include "failover/halt.h"
+#include "failover/histories.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"
 #include "lib/stringinfo.h"
@@ -68,12 +70,21 @@ drop_adopted_line(void)
 	return drop_line(PG_AUTOCONF_FILENAME, "synchronous_standby_names = '" QDB_SYNC_STANDBY_NAMES "'\n");
 }
 
+/* The removal of a history file can leave a placeholder as the newest one. */
+static bool
+prepare_wal(void)
+{
+	return qdb_drop_foreign_histories() && qdb_sweep_placeholders() && qdb_drop_torn_segments();
+}
+
 /*
  * A promote file that outlived its server would promote the next one at any
  * SIGUSR1 to the postmaster, without a grant.
+ *
+ * with_wal: the history files have been restored, so decisions can be based on them.
  */
 static void
-prepare_files(void)
+prepare_files(bool with_wal)
 {
 	if (qdb_file_exists(RECOVERY_SIGNAL_FILE))
 		return;
@@ -83,8 +94,8 @@ prepare_files(void)
 	 * ever.
 	 */
 	(void) drop_adopted_line();
-	if (!qdb_remove_file(PROMOTE_SIGNAL_FILE) || !qdb_sweep_placeholders() ||
-		!qdb_drop_foreign_histories() || !qdb_drop_torn_segments() || !qdb_secure_boot())	/* I15 */
+	if (!qdb_remove_file(PROMOTE_SIGNAL_FILE) || !qdb_secure_boot() ||	/* I15 */
+		(with_wal && !prepare_wal()))
 		ereport(FATAL,
 				(errcode(ERRCODE_IO_ERROR),
 				 errmsg("[failover] could not ensure that this cluster member starts as a standby"),
@@ -169,7 +180,7 @@ qdb_boot_prepare(void)
 		qdb_own_witness_settings();
 	else
 		qdb_raise_to_demand();
-	prepare_files();
+	prepare_files(false);
 	return true;
 }
 
@@ -206,7 +217,11 @@ qdb_boot_as_former_member(void)
 void
 qdb_boot_as_standby(void)
 {
-	prepare_files();
+	qdb_prepare_halt(!qdb_restore_histories());
+	prepare_files(true);
+	qdb_check_commit_log();
+	if (qdb_why_halted() != NULL)
+		return;
 	qdb_drop_outdated_files();
 	while (!qdb_write_wal_again())
 	{

@@ -36,18 +36,16 @@
 #include "miscadmin.h"
 #include "replication/slot.h"
 #include "storage/pmsignal.h"
-#include "storage/proc.h"
 
 #include "base/datadir/datadir.h"
 #include "core/wal/retain.h"
 #include "failover/failover.h"
+#include "failover/halt.h"
 #include "failover/wal_files.h"
 #include "server/hooks.h"
 
 #define POLL_US			(200 * 1000)
 #define RECEIVER_POLLS	15
-#define RESTART_US		INT64CONST(10000000)	/* time allowed for a crash
-												 * restart to begin */
 
 static emit_log_hook_type prev_emit_log = NULL;
 static volatile sig_atomic_t shutdown_requested = false;
@@ -130,32 +128,6 @@ qdb_remove_old_wal(XLogRecPtr needed, bool for_members)
 	(void) qdb_visit_wal_files(remove_old, &first);
 }
 
-/*
- * Trigger a crash restart by sending SIGQUIT to another process.  If the
- * startup process itself failed, the postmaster would exit instead.  Search
- * from the end of the array, where the auxiliary processes are, since they
- * start first.
- */
-static void
-restart_processes(void)
-{
-	int64		deadline = qdb_now_us() + RESTART_US;
-
-	while (qdb_now_us() < deadline && PostmasterIsAlive())
-	{
-		for (int i = (int) ProcGlobal->allProcCount - 1; i >= 0; i--)
-		{
-			int			pid = ProcGlobal->allProcs[i].pid;
-
-			if (pid == 0 || pid == MyProcPid)
-				continue;
-			(void) kill(pid, SIGQUIT);
-			break;
-		}
-		pg_usleep(POLL_US);
-	}
-}
-
 static void
 wait_for_disk_space(const char *why)
 {
@@ -179,7 +151,7 @@ wait_for_disk_space(const char *why)
 		pg_usleep(POLL_US);
 	}
 	ereport(LOG, (errmsg("[failover] disk space is available again, restarting server processes")));
-	restart_processes();
+	qdb_restart_processes();
 }
 
 /*

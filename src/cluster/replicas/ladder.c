@@ -32,6 +32,7 @@
 										 * serve */
 #define SOON_TRIES		8
 #define STUCK_US		(120 * 1000 * 1000)
+#define NO_WAL_US		(15 * 1000 * 1000)	/* leaves time for a repair of WAL */
 
 static bool wanted = false;
 static char wanted_why[QDB_REASON_SIZE];
@@ -187,8 +188,19 @@ watch_recovery(const QdbGrant *grant)
 		last = replayed;
 		since_us = qdb_co.now_us;
 	}
-	else if (qdb_co.now_us - since_us > STUCK_US)
+	else if (qdb_co.now_us - since_us > (qdb_effects.recovery_awaits_wal() ? NO_WAL_US : STUCK_US))
 		qdb_want_clone("recovery cannot reach a consistent state because required WAL is missing");
+}
+
+/* I11: the data stays until another node is the primary of the epoch that this one has promised. */
+static void
+watch_damage(const QdbGrant *grant)
+{
+	const char *why = qdb_effects.recovery_tick(qdb_co.state);
+
+	if (why != NULL && grant != NULL && grant->holder != qdb_co.self.member &&
+		qdb_shared->promise.epoch == grant->epoch)
+		qdb_want_clone(why);
 }
 
 void
@@ -199,6 +211,7 @@ qdb_ladder_turn(void)
 
 	finish_rewind();
 	clean_up(grant);
+	watch_damage(grant);
 	if (grant != NULL && !qdb_clone_wanted())
 		watch_recovery(grant);
 	if (!wanted || grant == NULL || grant->epoch != wanted_epoch || qdb_shared->promise.epoch != wanted_epoch ||

@@ -1,0 +1,97 @@
+/*-------------------------------------------------------------------------
+ *
+ * test_history.c
+ *		Unit tests of the checks of history files, and of the causes of failed recoveries.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/wal/history.h"
+#include "core/wal/recovery_failure.h"
+#include "fixture.h"
+
+#define ENTRY(timeline, end)	#timeline "\t" end "\t" QDB_HISTORY_REASON "\n"
+#define OF_2					ENTRY(1, "0/3000100")
+#define OF_4					OF_2 "\n" ENTRY(2, "1/50")
+
+/* Timeline 3 was abandoned. */
+static const QdbState granted = {
+	.ngrants = 4,
+	.grants = {{.epoch = 1,.timeline = 1}, {.epoch = 2,.timeline = 2,.parent_timeline = 1,.fork = 0x3000100},
+	{.epoch = 3,.timeline = 3,.parent_timeline = 2,.fork = 0x100000090},
+	{.epoch = 4,.timeline = 4,.parent_timeline = 2,.fork = 0x100000050}}
+};
+
+static QdbHistoryVerdict
+judge(const char *text)
+{
+	return qdb_judge_history(&granted, 4, text, strlen(text));
+}
+
+static void
+histories_are_compared_with_the_grants(void)
+{
+	CHECK(judge(OF_4) == QDB_HISTORY_GOOD);
+	CHECK(judge("# comment\n\n" OF_4 ENTRY(3, "1/50")) == QDB_HISTORY_GOOD);
+	CHECK(judge(OF_2 ENTRY(2, "1/90") ENTRY(3, "1/50")) == QDB_HISTORY_GOOD);
+	CHECK(judge(OF_2 ENTRY(2, "1/98") ENTRY(3, "1/50")) == QDB_HISTORY_OTHER_FORK);
+	CHECK(judge(OF_2 ENTRY(3, "1/50")) == QDB_HISTORY_OTHER_FORK);
+	CHECK(judge(OF_2) == QDB_HISTORY_OTHER_FORK);
+	CHECK(judge(ENTRY(2, "1/50")) == QDB_HISTORY_OTHER_ANCESTRY);
+	CHECK(judge(OF_2 "2\t1/50\tno") == QDB_HISTORY_ALTERED);
+	CHECK(judge(OF_4 ENTRY(4, "1/50")) == QDB_HISTORY_MALFORMED);
+	CHECK(qdb_history_is_acceptable(&granted, 2, false, "#\n", 2));
+	CHECK(!qdb_history_is_acceptable(&granted, 4, true, "#\n", 2));
+	CHECK(!qdb_history_is_acceptable(&granted, 4, false, OF_2, strlen(OF_2)));
+	CHECK(qdb_history_is_acceptable(&granted, 1, true, "", 0));
+	CHECK(qdb_history_prefix(OF_4, strlen(OF_4), 2) == strlen(OF_2));
+	CHECK(qdb_history_prefix(OF_4, strlen(OF_4), 3) == 0);
+}
+
+/* A change of white space is harmless. */
+static void
+every_flip_and_truncation_is_found(void)
+{
+	char		text[] = OF_4;
+
+	for (size_t i = 0; i < sizeof(text) - 1; i++)
+	{
+		CHECK(qdb_judge_history(&granted, 4, text, i) != QDB_HISTORY_GOOD);
+		for (int bit = 0; bit < 8; bit++)
+		{
+			text[i] ^= 1 << bit;
+			CHECK(qdb_judge_history(&granted, 4, text, sizeof(text) - 1) != QDB_HISTORY_GOOD ||
+				  text[i] == '\v' || text[i] == '\r');
+			text[i] ^= 1 << bit;
+		}
+	}
+}
+
+static void
+only_damage_leads_to_a_clone(void)
+{
+	CHECK(qdb_failure_is_damage("XX001", "invalid page in block %u of relation %s", ENOSPC));
+	CHECK(qdb_failure_is_damage("58030", "could not read file \"%s\": %m", EIO));
+	CHECK(qdb_failure_is_damage("58P01", "could not open directory \"%s\": %m", ENOENT));
+	CHECK(!qdb_failure_is_damage("42501", "could not access status of transaction %u", EACCES));
+	CHECK(!qdb_failure_is_damage("XX000", "could not write file \"%s\": %m", EDQUOT));
+	CHECK(!qdb_failure_is_damage("XX000", "resource manager with ID %d not registered", 0));
+	CHECK(!qdb_failure_is_damage("22023", "recovery aborted because of insufficient parameter settings", 0));
+	CHECK(qdb_failure_delay_us(2) == 2 * qdb_failure_delay_us(1));
+	CHECK(qdb_failure_delay_us(1000) == qdb_failure_delay_us(7));
+}
+
+static const Test tests[] = {
+	TEST(histories_are_compared_with_the_grants),
+	TEST(every_flip_and_truncation_is_found),
+	TEST(only_damage_leads_to_a_clone),
+};
+
+int
+main(void)
+{
+	return run_tests(tests, (int) (sizeof(tests) / sizeof(tests[0])));
+}
