@@ -26,6 +26,7 @@
 #include "net/pass.h"
 #include "server/layout.h"
 #include "failover/failover.h"
+#include "failover/halt.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"
 #include "router/backend/routed.h"
@@ -75,6 +76,8 @@ QdbEffects	qdb_effects = {
 	.end_revoked_sessions = qdb_end_revoked_sessions,
 	.count_unmovable_sessions = qdb_count_unmovable_sessions,
 	.remove_old_wal = qdb_remove_old_wal,
+	.recovery_tick = qdb_recovery_tick,
+	.recovery_awaits_wal = qdb_recovery_awaits_wal,
 	.host_witness = qdb_host_witness,
 	.end_of_copy = qdb_end_of_copy,
 	.end_recovery_of_copy = qdb_end_recovery_of_copy,
@@ -246,6 +249,7 @@ _PG_init(void)
 	qdb_raise_for_origins(member);
 	qdb_install_tablespaces();
 	qdb_install_full_disk();
+	qdb_install_halt();
 	qdb_install_promotion();
 	qdb_install_prepared();
 	qdb_install_page_images();

@@ -179,6 +179,12 @@ typedef struct QdbEffects
 	 */
 	void		(*remove_old_wal) (XLogRecPtr needed, bool for_members);
 
+	/* Repairs history files, and can restart recovery.  Returns why only a clone can repair this node, or NULL. */
+	const char *(*recovery_tick) (const QdbState *state);
+
+	/* Has replay stopped because it cannot read the next record? */
+	bool		(*recovery_awaits_wal) (void);
+
 	/*
 	 * Starts a witness alongside this server's databases.  Called in a
 	 * backend; can throw errors.

@@ -6,12 +6,11 @@
 
 /*
  * In _PG_init of the postmaster: reads the identity, owns settings, and for a
- * member (true) creates and fsyncs standby.signal before recovery starts.  Sweeps
- * placeholders of an unfinished promotion.
+ * member (true) creates and fsyncs standby.signal before recovery starts.
  */
 extern bool qdb_boot_prepare(void);
 
-/* The same for a crash cycle, from shmem_startup. */
+/* The same before each recovery, from shmem_startup.  Also prepares pg_wal. */
 extern void qdb_boot_as_standby(void);
 extern void qdb_boot_as_former_member(void);
 

@@ -55,6 +55,9 @@ typedef enum QdbLayer
 	QDB_LAYER_SHARED_DDL,
 	QDB_LAYER_SLOT_REPORTS,
 
+	/* Ends a walreceiver that would wait forever.  Its log hook may not return, so it runs last. */
+	QDB_LAYER_HALT,
+
 	/* Passes nothing on for a member's stream, so it has to be the last. */
 	QDB_LAYER_RECEIVER,
 

@@ -359,7 +359,22 @@ slots_keep(const char *old_cluster_id)
 {
 }
 
+/* The modeled recovery does not fail. */
+static const char *
+recovery_tick(const QdbState *state)
+{
+	return NULL;
+}
+
+static bool
+recovery_awaits_wal(void)
+{
+	return false;
+}
+
 QdbEffects	qdb_effects = {
+	.recovery_tick = recovery_tick,
+	.recovery_awaits_wal = recovery_awaits_wal,
 	.slots_keep = slots_keep,
 	.slots_logged = slots_logged,
 	.drain_routed = drain_routed,
