@@ -38,6 +38,8 @@
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
 #include "failover/failover.h"
+#include "failover/halt.h"
+#include "failover/histories.h"
 #include "failover/own_wal.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"
@@ -562,11 +564,16 @@ find_end_safely(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 		snprintf(why, QDB_REASON_SIZE, "the server is not in recovery");
 		return false;
 	}
+	if (qdb_why_halted() != NULL)
+	{
+		strlcpy(why, qdb_why_halted(), QDB_REASON_SIZE);
+		return false;
+	}
 	PG_TRY();
 	{
 		context = AllocSetContextCreate(TopMemoryContext, "end of WAL", ALLOCSET_DEFAULT_SIZES);
 		MemoryContextSwitchTo(context);
-		ok = find_end(state, end, sync, why);
+		ok = qdb_check_histories(state, why) && find_end(state, end, sync, why);
 		MemoryContextSwitchTo(old);
 	}
 	PG_CATCH();
