@@ -20,6 +20,7 @@
 #include "replication/walreceiver.h"
 #include "utils/memutils.h"
 
+#include "base/datadir/history_copy.h"
 #include "wal/serve.h"
 #include "wal/streamer.h"
 
@@ -87,6 +88,7 @@ qdb_store_refresh(void)
 	qdb_store.history = NIL;
 	if (now.epoch == 0)
 		return;
+	(void) qdb_restore_history(now.timeline, true);
 	old = MemoryContextSwitchTo(TopMemoryContext);
 	qdb_store.history = readTimeLineHistory(now.timeline);
 	MemoryContextSwitchTo(old);

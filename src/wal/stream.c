@@ -24,6 +24,7 @@
 #include "server/walsender.h"
 #include "storage/fd.h"
 
+#include "base/datadir/history_copy.h"
 #include "wal/serve.h"
 #include "wal/streamer.h"
 
@@ -299,6 +300,7 @@ read_history_file(TimeLineID timeline, uint32 offset, char *buf, size_t size, ui
 	int			got;
 	int			save_errno;
 
+	(void) qdb_restore_history(timeline, timeline == qdb_seat.timeline);
 	TLHistoryFilePath(path, timeline);
 	fd = BasicOpenFile(path, O_RDONLY | PG_BINARY);
 	if (fd < 0)

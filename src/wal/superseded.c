@@ -27,6 +27,7 @@
 #include "miscadmin.h"
 
 #include "base/datadir/file.h"
+#include "base/datadir/history_copy.h"
 #include "base/epoch_record.h"
 #include "core/wal/retain.h"
 #include "wal/streamer.h"
@@ -109,6 +110,8 @@ qdb_remove_superseded_wal(XLogRecPtr kept_from)
 	if (kept_from == done_for)
 		return;
 	control = get_controlfile(DataDir, &crc_ok);
+	if (crc_ok)
+		(void) qdb_restore_history(control->checkPointCopy.ThisTimeLineID, false);
 
 	/* The timeline of the last checkpoint comes first, and the oldest one last. */
 	history = crc_ok ? readTimeLineHistory(control->checkPointCopy.ThisTimeLineID) : NIL;
