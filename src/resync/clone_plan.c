@@ -524,6 +524,15 @@ qdb_clone_plan(QdbClone *clone)
 {
 	QdbStage   *stage = qdb_stage_begin(true);
 
+	/* The plan moves these away, and a damaged node may have lost one. */
+	for (int i = 0; qdb_served_folders[i] != NULL; i++)
+	{
+		if (MakePGDirectory(qdb_served_folders[i]) == 0)
+			fsync_fname(".", true);
+		else if (errno != EEXIST)
+			ereport(ERROR, (errcode_for_file_access(),
+							errmsg("could not create directory \"%s\": %m", qdb_served_folders[i])));
+	}
 	qdb_clone_plan_patches(clone, stage);
 	sync_tablespaces();
 	list_garbage();

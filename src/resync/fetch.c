@@ -11,6 +11,7 @@
  */
 #include "postgres.h"
 
+#include "base/datadir/history_copy.h"
 #include "base/epoch_record.h"
 #include "core/state/input.h"
 #include "net/channel.h"
@@ -435,6 +436,8 @@ qdb_fetch_history(QdbFetch *fetch, TimeLineID timeline, char **text)
 	(*text)[request.offset] = '\0';
 	if (gone)
 		strlcpy(*text, QDB_PLACEHOLDER, QDB_TRANSFER_CHUNK);
+	if (!qdb_accepts_history(timeline, *text, gone ? strlen(*text) : request.offset))
+		return qdb_fetch_fail(fetch, "the source node's history file of timeline %u is damaged", timeline);
 	return true;
 }
 
