@@ -32,7 +32,7 @@
 #include "storage/pmsignal.h"
 #include "storage/proc.h"
 
-#include "base/damage.h"
+#include "base/datadir/damage.h"
 #include "base/datadir/datadir.h"
 #include "core/wal/recovery_failure.h"
 #include "failover/halt.h"

@@ -18,7 +18,7 @@
 #include "miscadmin.h"
 #include "storage/fd.h"
 
-#include "base/damage.h"
+#include "base/datadir/damage.h"
 #include "base/datadir/file.h"
 #include "base/datadir/history_copy.h"
 #include "core/wal/history.h"
