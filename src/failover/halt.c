@@ -36,7 +36,6 @@
 #include "base/datadir/datadir.h"
 #include "core/wal/recovery_failure.h"
 #include "failover/halt.h"
-#include "failover/histories.h"
 #include "failover/wal_files.h"
 #include "server/hooks.h"
 #include "server/receiver.h"
@@ -245,6 +244,21 @@ restart_after(const ErrorData *error)
 	qdb_restart_processes();
 }
 
+static bool
+is_damage(const ErrorData *error)
+{
+	int			code = error->saved_errno;
+
+	if (error->message_id == NULL)
+		return false;
+
+	/* A short read leaves errno at 0.  File systems report their own corruption with the last two. */
+	if (strstr(error->message_id, "%m") != NULL && code != 0 && code != EIO && code != ENOENT && code != ENOTDIR &&
+		code != EISDIR && code != EBADMSG && code != EUCLEAN)
+		return false;
+	return qdb_failure_is_damage(unpack_sql_state(error->sqlerrcode), error->message_id);
+}
+
 static void
 emit_log(ErrorData *error)
 {
@@ -257,9 +271,7 @@ emit_log(ErrorData *error)
 	entered = true;
 	if (halted && error->elevel >= LOG)
 		stay_halted();
-	if (error->elevel >= FATAL && error->message_id != NULL &&
-		qdb_failure_is_damage(unpack_sql_state(error->sqlerrcode), error->message_id, error->saved_errno) &&
-		!qdb_stop_has_begun() && may_be_repaired())
+	if (error->elevel >= FATAL && is_damage(error) && !qdb_stop_has_begun() && may_be_repaired())
 		restart_after(error);
 	entered = false;
 }
@@ -336,10 +348,8 @@ retry_if_idle(void)
 }
 
 const char *
-qdb_recovery_tick(const QdbState *state)
+qdb_halt_tick(void)
 {
-	const char *why = qdb_is_router_member() ? NULL : qdb_histories_tick(state);
-
 	if (halted)
 	{
 		retry_if_idle();
@@ -349,5 +359,5 @@ qdb_recovery_tick(const QdbState *state)
 		distrust_data();
 	else if (failures->count > 0)
 		forget_if_recovered();
-	return why;
+	return NULL;
 }

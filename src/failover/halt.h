@@ -25,8 +25,10 @@ extern void qdb_halt_recovery(const char *why);
 /* NULL unless recovery is halted.  The result is constant until the next crash restart. */
 extern const char *qdb_why_halted(void);
 
-/* Functions of QdbEffects. */
-extern const char *qdb_recovery_tick(const QdbState *state);
+/* In the coordinator.  Can restart recovery.  Returns why a clone is due, or NULL. */
+extern const char *qdb_halt_tick(void);
+
+/* A function of QdbEffects. */
 extern bool qdb_recovery_awaits_wal(void);
 
 /* In the startup process: causes a crash restart.  Returns only if none begins. */

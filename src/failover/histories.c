@@ -65,7 +65,7 @@ qdb_restore_histories(void)
 
 	for (TimeLineID timeline = checkpoint; timeline <= saved; timeline++)
 		(void) qdb_restore_history(timeline, timeline == own);
-	return own == 1 || (own == saved && qdb_place_placeholders(checkpoint + 1, own));
+	return own == 1 || (own == saved && own <= checkpoint + 1);
 }
 
 /* ---- evidence ---- */
@@ -295,7 +295,7 @@ qdb_histories_tick(const QdbState *state)
 	bool		periodic = qdb_now_us() >= next_us;
 
 	if ((periodic || own != checked_own || state->greatest_timeline != checked_granted ||
-		 restart_due != was_restart_due) && state->ngrants > 0 && !qdb_is_promoting())
+		 restart_due != was_restart_due) && state->ngrants > 0 && !qdb_effects.promoting())
 	{
 		bool		ok = check_histories(state, periodic, why);
 

@@ -10,7 +10,7 @@
 
 #include "base/base.h"
 
-/* In the postmaster, before each recovery.  Returns false if the node's timeline has no checked copy. */
+/* In the postmaster, before each recovery.  Returns false if the copy may not cover all files that it needs. */
 extern bool qdb_restore_histories(void);
 
 /* Repairs the files that a report, a trim or a promotion depends on.  Returns false if one is not reliable. */

@@ -5,7 +5,6 @@
  *
  *-------------------------------------------------------------------------
  */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -73,13 +72,13 @@ every_flip_and_truncation_is_found(void)
 static void
 only_damage_leads_to_a_clone(void)
 {
-	CHECK(qdb_failure_is_damage("XX001", "invalid page in block %u of relation %s", ENOSPC));
-	CHECK(qdb_failure_is_damage("58030", "could not read file \"%s\": %m", EIO));
-	CHECK(qdb_failure_is_damage("58P01", "could not open directory \"%s\": %m", ENOENT));
-	CHECK(!qdb_failure_is_damage("42501", "could not access status of transaction %u", EACCES));
-	CHECK(!qdb_failure_is_damage("XX000", "could not write file \"%s\": %m", EDQUOT));
-	CHECK(!qdb_failure_is_damage("XX000", "resource manager with ID %d not registered", 0));
-	CHECK(!qdb_failure_is_damage("22023", "recovery aborted because of insufficient parameter settings", 0));
+	CHECK(qdb_failure_is_damage("XX001", "invalid page in block %u of relation %s"));
+	CHECK(qdb_failure_is_damage("58030", "could not read file \"%s\": %m"));
+	CHECK(qdb_failure_is_damage("58P01", "could not open directory \"%s\": %m"));
+	CHECK(!qdb_failure_is_damage("42501", "could not access status of transaction %u"));
+	CHECK(!qdb_failure_is_damage("53100", "could not write file \"%s\": %m"));
+	CHECK(!qdb_failure_is_damage("XX000", "resource manager with ID %d not registered"));
+	CHECK(!qdb_failure_is_damage("22023", "recovery aborted because of insufficient parameter settings"));
 	CHECK(qdb_failure_delay_us(2) == 2 * qdb_failure_delay_us(1));
 	CHECK(qdb_failure_delay_us(1000) == qdb_failure_delay_us(7));
 }

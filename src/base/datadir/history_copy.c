@@ -32,8 +32,8 @@ checksum(TimeLineID timeline, const char *text, size_t length)
 {
 	char		owner[QDB_CLUSTER_ID_SIZE + 64];
 
-	snprintf(owner, sizeof(owner), "%s " UINT64_FORMAT " %s %u",
-			 qdb_shared->identity.cluster_id, qdb_shared->identity.incarnation, PG_MAJORVERSION, timeline);
+	snprintf(owner, sizeof(owner), "%s " UINT64_FORMAT " %d %u", qdb_shared->identity.cluster_id,
+			 qdb_shared->identity.incarnation, (int) (qdb_server_version() / 10000), timeline);
 	return qdb_crc32c(qdb_crc32c(0, owner, strlen(owner)), text, length);
 }
 

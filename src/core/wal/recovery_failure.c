@@ -7,7 +7,6 @@
  */
 #include "core/wal/recovery_failure.h"
 
-#include <errno.h>
 #include <string.h>
 
 #define FIRST_DELAY_US	INT64_C(30000000)
@@ -20,18 +19,13 @@ static const char *const about_settings[] = {
 };
 
 bool
-qdb_failure_is_damage(const char *sqlstate, const char *message, int error)
+qdb_failure_is_damage(const char *sqlstate, const char *message)
 {
 	for (int i = 0; about_settings[i] != NULL; i++)
 	{
 		if (strstr(message, about_settings[i]) != NULL)
 			return false;
 	}
-
-	/* File systems report their own corruption with the last two.  A short read leaves errno at 0. */
-	if (strstr(message, "%m") != NULL && error != 0 && error != EIO && error != ENOENT && error != ENOTDIR &&
-		error != EISDIR && error != EBADMSG && error != EUCLEAN)
-		return false;
 
 	/* Most checks of redo have no code of their own, and so are internal errors. */
 	return strncmp(sqlstate, "XX", 2) == 0 || strcmp(sqlstate, "58030") == 0 || strcmp(sqlstate, "58P01") == 0 ||

@@ -11,8 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* message is the untranslated format string, and error the errno that it prints. */
-extern bool qdb_failure_is_damage(const char *sqlstate, const char *message, int error);
+/* message is the untranslated format string. */
+extern bool qdb_failure_is_damage(const char *sqlstate, const char *message);
 
 /* The time to wait before something is tried again that has failed so many times. */
 extern int64_t qdb_failure_delay_us(int failures);
