@@ -27,6 +27,7 @@
 #include "server/layout.h"
 #include "failover/failover.h"
 #include "failover/halt.h"
+#include "failover/histories.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"
 #include "router/backend/routed.h"
@@ -46,6 +47,16 @@ static bool
 limits_demanded(char *why)
 {
 	return qdb_limits_demanded(why) && qdb_origins_fit(why) && qdb_slots_fit(why);
+}
+
+/* The repair of a history file can end a halt, so it comes first. */
+static const char *
+recovery_tick(const QdbState *state)
+{
+	const char *history = qdb_is_router_member() ? NULL : qdb_histories_tick(state);
+	const char *halt = qdb_halt_tick();
+
+	return halt != NULL ? halt : history;
 }
 
 QdbEffects	qdb_effects = {
@@ -76,7 +87,7 @@ QdbEffects	qdb_effects = {
 	.end_revoked_sessions = qdb_end_revoked_sessions,
 	.count_unmovable_sessions = qdb_count_unmovable_sessions,
 	.remove_old_wal = qdb_remove_old_wal,
-	.recovery_tick = qdb_recovery_tick,
+	.recovery_tick = recovery_tick,
 	.recovery_awaits_wal = qdb_recovery_awaits_wal,
 	.host_witness = qdb_host_witness,
 	.end_of_copy = qdb_end_of_copy,
