@@ -27,6 +27,7 @@
 
 #include "base/datadir/floor.h"
 #include "base/settings/limit_change.h"
+#include "failover/halt.h"
 #include "failover/own_wal.h"
 #include "server/replay.h"
 
@@ -109,10 +110,17 @@ qdb_set_recovery_point(void)
 		return;
 	if (!find_end(timeline, qdb_record_start(Max(control->checkPoint, control->minRecoveryPoint)), &end) ||
 		(!qdb_read_floor(&floor.timeline, &floor.lsn) && errno != 0))
+	{
+		if (errno == EIO)
+		{
+			qdb_halt_recovery(psprintf("could not read the WAL of timeline %u: %s", timeline, strerror(EIO)));
+			return;
+		}
 		ereport(FATAL,
 				(errcode_for_file_access(),
 				 errmsg("[failover] could not read the WAL of timeline %u: %m", timeline),
 				 errhint("If the disk has failed, remove this node from the cluster and add a replacement.")));
+	}
 
 	/* The tables can have the changes of records that have been damaged since (I29). */
 	if (floor.timeline == timeline)
