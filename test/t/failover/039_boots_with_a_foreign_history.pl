@@ -75,5 +75,5 @@ close $f;
 $mark = -s $c->node($standby)->{log};
 $c->start($standby);
 $c->wait_for(sub { $c->state($standby) eq 'replica' }, 60, "n$standby streams");
-unlike(substr(QuantaCluster::slurp($c->node($standby)->{log}), $mark), qr/removing "pg_wal/, 'a whole segment is not taken for a torn one');
+unlike(substr(QuantaCluster::slurp($c->node($standby)->{log}), $mark), qr/removing "pg_wal|renamed a segment/, 'a whole segment is not taken for a torn one');
 done_testing();

@@ -64,4 +64,14 @@ unlink glob($c->wal_folder(1) . '/' . '?' x 24) or die $!;
 $c->start(1);
 is_cloned($c, 1, qr/checkpoint/, 'the loss of all WAL of a primary');
 is($c->sql(1, 'SELECT count(*) FROM t'), 5003, 'no commit is lost');
+
+my $p = $c->await_primary;
+$c->sql($p, 'INSERT INTO t VALUES (0)');
+my $segment = $c->wal_folder($p) . '/' . $c->sql($p, 'SELECT pg_walfile_name(pg_current_wal_lsn())');
+$c->kill_all($p);
+link $segment, "$c->{dir}/unreadable" or die $!;
+push @{$c->node($p)->{env}}, 'LD_PRELOAD=' . $c->preload_library('unreadable_inode'), "QDB_UNREADABLE=$c->{dir}/unreadable";
+$c->start($p);
+is_cloned($c, $p, qr{Input/output error}, 'read errors in the WAL of a primary');
+is($c->sql($p, 'SELECT count(*) FROM t'), 5004, 'no commit is lost');
 done_testing();
