@@ -217,7 +217,8 @@ stay_halted(void)
 	ereport(LOG,
 			(errmsg("[failover] recovery is halted until this node has been repaired"),
 			 errdetail_internal("%s", failures->why),
-			 errhint("The node is cloned when another node is the primary. If you repair the files, restart the server.")));
+			 errhint("The node is cloned when another node is the primary. "
+					 "If you repair the files, restart the server.")));
 	announce_recovery();
 	SendPostmasterSignal(PMSIGNAL_BACKGROUND_WORKER_CHANGE);
 	while (PostmasterIsAlive() && !qdb_stop_has_begun())

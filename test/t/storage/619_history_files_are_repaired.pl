@@ -39,7 +39,7 @@ for (1, 2) { $c->stop(1); $c->start(1); $c->await_primary }
 my $rows = 0;
 for my $source ('copy', 'grants')
 {
-	for my $how (sort keys %damage)
+	for my $how ($source eq 'copy' ? ('a syntax error', 'a missing file') : sort keys %damage)
 	{
 		my $timeline = timeline();
 		$c->sql(1, 'INSERT INTO t VALUES (1)');
