@@ -122,8 +122,8 @@ was_prepared(TimeLineID timeline, XLogRecPtr fork)
  * The startup process requests a stream only when it has replayed every valid record in pg_wal, so the replay
  * position is the verified end.  If it requests a later timeline, that position is the switch point.
  *
- * If the next record begins in an earlier segment, the request is only for its continuation.  A power failure can
- * have torn the preceding segment, so the record's part in that one is received again.  Older segments were synced.
+ * If the next record begins in an earlier segment, the request is only for its continuation.  The local part may
+ * be torn or damaged, and only the whole record can be checked, so all of it is received again.
  */
 XLogRecPtr
 qdb_resume_position(TimeLineID timeline, XLogRecPtr segment_start)
@@ -134,9 +134,9 @@ qdb_resume_position(TimeLineID timeline, XLogRecPtr segment_start)
 
 	if (end == InvalidXLogRecPtr || end >= segment_start + wal_segment_size)
 		return segment_start;
-	end = Max(end, segment_start - wal_segment_size);
+	segment_start = end - end % wal_segment_size;
 	XLogFilePath(path, timeline, end / wal_segment_size, wal_segment_size);
-	if (replayed_timeline >= timeline || end <= segment_start)
+	if (replayed_timeline >= timeline || end == segment_start)
 		return qdb_file_exists(path) ? end : segment_start;
 	if (was_prepared(timeline, end) || copy_first_segment(replayed_timeline, timeline, end, ERROR) ||
 		qdb_segment_reaches(path, timeline, end))

@@ -10,6 +10,7 @@
 #define QDB_WAL_RECEIVER_H
 
 #include "base/base.h"
+#include "core/wal/check.h"
 #include "net/channel.h"
 #include "wal/messages.h"
 
@@ -45,6 +46,17 @@ extern void qdb_end_stay(void);
 
 /* Returns true once, when a shutdown has begun to wait. */
 extern bool qdb_must_announce_leaving(void);
+
+/* ---- incoming.c ---- */
+/* "start" is the replay position, or the beginning of a segment before it. */
+extern void qdb_begin_incoming(TimeLineID timeline, XLogRecPtr start);
+
+/* Returns how many bytes may be written.  If not all, qdb_incoming() has an error, and the stream must end. */
+extern uint32 qdb_check_incoming(XLogRecPtr start, const uint8 *bytes, uint32 length);
+extern const QdbWalCheck *qdb_incoming(void);
+
+/* Raises the floor. */
+extern void qdb_incoming_flushed(XLogRecPtr flush);
 
 /* allocate.c */
 extern void qdb_allocate_segment(TimeLineID timeline, XLogRecPtr position);
