@@ -70,6 +70,8 @@ QdbEffects	qdb_effects = {
 	.secure_boot = qdb_secure_boot,
 	.dismiss_sessions = qdb_dismiss_sessions,
 	.resume_position = qdb_resume_position,
+	.wal_repair_tick = qdb_wal_repair_tick,
+	.stop_wal_repair = qdb_stop_wal_repair,
 	.sessions_left = qdb_sessions_left,
 	.end_blocking_queries = qdb_end_blocking_queries,
 	.limits_demanded = limits_demanded,
@@ -108,6 +110,7 @@ shmem_request(void)
 	if (prev_shmem_request_hook)
 		prev_shmem_request_hook();
 	qdb_shmem_request();
+	qdb_wal_repair_shmem_request();
 	qdb_routed_shmem_request();
 	qdb_bootstrap_shmem_request();
 	qdb_call_features(shmem_request);
@@ -126,6 +129,7 @@ shmem_startup(void)
 	if (!IsUnderPostmaster)
 		qdb_check_shared_layout();
 	qdb_shmem_startup();
+	qdb_wal_repair_shmem_startup();
 	qdb_routed_shmem_startup();
 	qdb_bootstrap_shmem_startup();
 	qdb_call_features(shmem_startup);

@@ -95,6 +95,12 @@ typedef struct QdbEffects
 	 */
 	XLogRecPtr	(*resume_position) (TimeLineID timeline, XLogRecPtr segment_start);
 
+	/* Starts and supervises the checks and repairs of this node's WAL.  Does not wait. */
+	void		(*wal_repair_tick) (const QdbState *state);
+
+	/* Cancels them before a trim.  Returns true once none can write. */
+	bool		(*stop_wal_repair) (void);
+
 	/*
 	 * Returns true if standby.signal and the related files are durably in
 	 * place for the next start.

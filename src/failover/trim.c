@@ -524,6 +524,12 @@ match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *e
 	if (!qdb_is_witness() && !save_or_give_up(&trim, why))
 		return -1;
 
+	if (!qdb_effects.stop_wal_repair())
+	{
+		snprintf(why, QDB_REASON_SIZE, "waiting for a repair of WAL to stop");
+		return -1;
+	}
+
 	/* What an earlier epoch began here may go now. */
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->target.begun_timeline = 0;

@@ -68,6 +68,10 @@ qdb_frame_max_length(uint8_t type)
 		case QDB_FRAME_END_OF_TIMELINE:
 		case QDB_FRAME_LEAVING:
 			return 64;
+		case QDB_FRAME_COPY:
+			return KB(128);
+		case QDB_FRAME_DAMAGED:
+		case QDB_FRAME_COPY_REQUEST:
 		case QDB_FRAME_REPLY:
 			return 256;
 		case QDB_FRAME_FILES_HELLO:

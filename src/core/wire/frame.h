@@ -67,6 +67,9 @@ typedef enum QdbFrameType
 								 * names */
 	QDB_FRAME_LEAVING,			/* empty: the receiver's server is shutting
 								 * down; only after QDB_KEEPALIVE_STAY */
+	QDB_FRAME_DAMAGED,			/* timeline, LSN: the record after it was invalid */
+	QDB_FRAME_COPY_REQUEST,		/* who, and a range of WAL; needs no greeting */
+	QDB_FRAME_COPY,				/* as much of that range as is there */
 
 	/* 6432: files, blocks and WAL for a node that resynchronises; transfer.h */
 	QDB_FRAME_FILES_HELLO = 48, /* who, for what, epoch */
