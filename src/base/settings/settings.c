@@ -70,6 +70,7 @@ char	   *qdb_region = NULL;
 char	   *qdb_upstream = NULL;
 char	   *qdb_restore_tablespaces = NULL;
 int			qdb_clone_rate_kb = 0;
+int			qdb_scrub_rate = 4096;
 int			qdb_lost_wal_limit_mb = 1024;
 int			qdb_wal_retention_limit_mb = 4096;
 int			qdb_stall_timeout_ms = 10000;
@@ -483,6 +484,9 @@ qdb_define_settings(void)
 							   NULL, NULL, NULL);
 	DefineCustomIntVariable("quantadb.clone_rate", "Sets the maximum amount of data per second that this node sends or receives for a clone or rewind.",
 							"0 means no limit.", &qdb_clone_rate_kb, 0, 0, MAX_KILOBYTES,
+							PGC_SIGHUP, GUC_UNIT_KB, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.scrub_rate", "Sets the amount of data per second that a scrub reads.",
+							"0 disables scrubbing.", &qdb_scrub_rate, 4096, 0, MAX_KILOBYTES,
 							PGC_SIGHUP, GUC_UNIT_KB, NULL, NULL, NULL);
 	DefineCustomIntVariable("quantadb.priority", "Sets this node's failover priority.",
 							"Among nodes with equal WAL, the highest priority wins. A node with priority 0 never becomes the primary.",
