@@ -18,10 +18,12 @@
 #include "access/xlogrecovery.h"
 
 #include "base/datadir/floor.h"
+#include "server/receiver.h"
 #include "wal/receiver.h"
-#include "wal/segments.h"
+#include "wal/repair.h"
 
 #define LOOK_BACK_BYTES		(2 * XLOG_BLCKSZ)
+#define PAUSE_US			500000
 
 static QdbWalCheck check;
 static XLogRecPtr raised;		/* the floor needs no position up to this */
@@ -83,10 +85,44 @@ qdb_incoming(void)
 	return &check;
 }
 
+/* No other process writes it, so this one reads it without the lock. */
+static void
+set_blocked(uint64 epoch)
+{
+	QdbBlockedStream blocked = {epoch, check.end, qdb_now_us()};
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_wal_repair->blocked = blocked;
+	SpinLockRelease(&qdb_shared->mutex);
+	qdb_wake_coordinator();
+}
+
+void
+qdb_block_incoming(uint64 epoch)
+{
+	if (qdb_wal_repair->blocked.epoch != epoch || qdb_wal_repair->blocked.position != check.end)
+		set_blocked(epoch);
+}
+
+void
+qdb_pause_if_blocked(void)
+{
+	uint64		epoch = qdb_wal_repair->blocked.epoch;
+	int64		until = qdb_now_us() + PAUSE_US;
+
+	while (epoch != 0 && epoch == qdb_shared->target.epoch && qdb_now_us() < until)
+	{
+		qdb_link_wait(NULL, 20);
+		qdb_check_receiver_interrupts();
+	}
+}
+
 /* The walreceiver also flushes within a message, at the end of a segment.  Another flush follows then. */
 void
 qdb_incoming_flushed(XLogRecPtr flush)
 {
+	if (qdb_wal_repair->blocked.epoch != 0 && check.error == NULL && check.end > qdb_wal_repair->blocked.position)
+		set_blocked(0);
 	if (check.end <= raised || check.end > flush)
 		return;
 	raised = check.end;

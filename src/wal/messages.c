@@ -43,6 +43,31 @@ qdb_hello_decode(const uint8_t *buf, uint32_t len, QdbStreamHello *hello)
 }
 
 static void
+walk_copy_request(QdbWalker *w, void *fields)
+{
+	QdbCopyRequest *request = fields;
+
+	qdb_walk_text(w, request->cluster_id, sizeof(request->cluster_id));
+	qdb_walk_u64(w, &request->member);
+	qdb_walk_u64(w, &request->incarnation);
+	qdb_walk_u32(w, &request->timeline);
+	qdb_walk_u64(w, &request->start);
+	(void) qdb_walk_count(w, &request->length, QDB_WAL_CHUNK_BYTES);
+}
+
+bool
+qdb_copy_request_encode(const QdbCopyRequest *request, uint8_t *buf, uint32_t *len)
+{
+	return qdb_encode(walk_copy_request, request, buf, len);
+}
+
+bool
+qdb_copy_request_decode(const uint8_t *buf, uint32_t len, QdbCopyRequest *request)
+{
+	return qdb_decode(walk_copy_request, buf, len, request, sizeof(*request));
+}
+
+static void
 walk_welcome(QdbWalker *w, void *fields)
 {
 	QdbStreamWelcome *welcome = fields;

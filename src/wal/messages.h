@@ -92,6 +92,18 @@ typedef struct QdbHistoryFile
 	uint32_t	file_size;
 } QdbHistoryFile;
 
+typedef struct QdbCopyRequest
+{
+	char		cluster_id[QDB_CLUSTER_ID_SIZE];
+	uint64_t	member;
+	uint64_t	incarnation;
+	uint32_t	timeline;		/* on which the range was written */
+	uint64_t	start;
+	uint32_t	length;			/* at most QDB_WAL_CHUNK_BYTES */
+} QdbCopyRequest;
+
+extern bool qdb_copy_request_encode(const QdbCopyRequest *request, uint8_t *buf, uint32_t *len);
+extern bool qdb_copy_request_decode(const uint8_t *buf, uint32_t len, QdbCopyRequest *request);
 extern bool qdb_hello_encode(const QdbStreamHello *hello, uint8_t *buf, uint32_t *len);
 extern bool qdb_hello_decode(const uint8_t *buf, uint32_t len, QdbStreamHello *hello);
 extern bool qdb_welcome_encode(const QdbStreamWelcome *welcome, uint8_t *buf, uint32_t *len);
@@ -115,7 +127,7 @@ extern bool qdb_wal_message_take(const uint8_t **rest, uint32_t *rest_length,
 /* False: unknown flags or codec, or a length that does not fit. */
 extern bool qdb_wal_prefix_decode(const uint8_t *buf, uint32_t len, QdbWalPrefix *prefix);
 
-/* START and END_OF_TIMELINE: a timeline and a position. */
+/* START, DAMAGED and END_OF_TIMELINE: a timeline and a position. */
 extern bool qdb_position_encode(uint32_t timeline, uint64_t lsn, uint8_t *buf, uint32_t *len);
 extern bool qdb_position_decode(const uint8_t *buf, uint32_t len, uint32_t *timeline, uint64_t *lsn);
 

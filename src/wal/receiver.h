@@ -55,6 +55,12 @@ extern void qdb_begin_incoming(TimeLineID timeline, XLogRecPtr start);
 extern uint32 qdb_check_incoming(XLogRecPtr start, const uint8 *bytes, uint32 length);
 extern const QdbWalCheck *qdb_incoming(void);
 
+/* The sender's WAL is damaged.  This node counts as unhealthy until it has received the next record. */
+extern void qdb_block_incoming(uint64 epoch);
+
+/* Before connecting again, gives the sender time for the repair. */
+extern void qdb_pause_if_blocked(void);
+
 /* Raises the floor. */
 extern void qdb_incoming_flushed(XLogRecPtr flush);
 

@@ -480,6 +480,22 @@ handle_reply(QdbStream *stream, const QdbFrame *frame)
 		stream->keepalive_us = 0;
 }
 
+static void
+handle_damaged(QdbStream *stream, const QdbFrame *frame)
+{
+	char		why[QDB_REASON_SIZE] = "invalid report of damaged WAL";
+	uint32		timeline;
+	uint64		lsn;
+
+	if (qdb_position_decode(frame->payload, frame->length, &timeline, &lsn) && timeline == stream->timeline &&
+		lsn != InvalidXLogRecPtr && lsn < stream->sent)
+	{
+		qdb_forget_frames();
+		qdb_suspect_sent_wal(lsn, why);
+	}
+	qdb_stream_refuse(stream, true, "%s", why);
+}
+
 void
 qdb_stream_read(QdbStream *stream)
 {
@@ -494,6 +510,8 @@ qdb_stream_read(QdbStream *stream)
 			qdb_serve_hello(stream, &frame);
 		else if (frame.type == QDB_FRAME_FILES_REQUEST && stream->serve != NULL)
 			qdb_serve_request(stream, &frame);
+		else if (frame.type == QDB_FRAME_COPY_REQUEST)
+			qdb_serve_copy(stream, &frame);
 		else if (stream->member == 0)
 			qdb_stream_refuse(stream, false, "expected a handshake");
 		else if (frame.type == QDB_FRAME_HISTORY_REQUEST)
@@ -502,6 +520,8 @@ qdb_stream_read(QdbStream *stream)
 			handle_start(stream, &frame);
 		else if (frame.type == QDB_FRAME_REPLY)
 			handle_reply(stream, &frame);
+		else if (frame.type == QDB_FRAME_DAMAGED)
+			handle_damaged(stream, &frame);
 		else if (frame.type == QDB_FRAME_LEAVING)
 			stream->leaving = true;
 		else
@@ -610,7 +630,7 @@ qdb_stream_tick(QdbStream *stream, int64 now)
 	}
 	if (stream->member == 0)
 	{
-		if (now - qdb_channel_created_us(stream->channel) > GREETING_TIMEOUT_US)
+		if (now - Max(qdb_channel_created_us(stream->channel), stream->reply_us) > GREETING_TIMEOUT_US)
 			qdb_stream_close(stream, NULL);
 		return;
 	}

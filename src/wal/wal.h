@@ -4,6 +4,8 @@
 
 #include "access/xlogdefs.h"
 
+#include "core/state/state.h"
+
 /*
  * Loads libpqwalreceiver and puts our table in front of its own; connections
  * that are not for a member's stream (logical ones) go on to libpq's.
@@ -21,6 +23,14 @@ extern bool qdb_park_receiver(void);
  * has configured.  What archive_library names in the configuration is read once, here.
  */
 extern void qdb_install_archive(void);
+
+/* ---- the repair of damaged WAL (repair.h) ---- */
+extern void qdb_wal_repair_shmem_request(void);
+extern void qdb_wal_repair_shmem_startup(void);
+
+/* See QdbEffects. */
+extern void qdb_wal_repair_tick(const QdbState *state);
+extern bool qdb_stop_wal_repair(void);
 
 /* ---- switched.c ---- */
 

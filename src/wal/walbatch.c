@@ -250,7 +250,7 @@ qdb_get_wal_frame(TimeLineID timeline, XLogRecPtr start, XLogRecPtr upto, char *
 	return frame;
 }
 
-/* Another seat: other history, other bytes. */
+/* For another history, or after damage.  A frame that is being sent is only hidden from other streams. */
 void
 qdb_forget_frames(void)
 {
@@ -258,5 +258,7 @@ qdb_forget_frames(void)
 	{
 		if (frames[i]->refs == 0)
 			drop_frame(i);
+		else
+			frames[i]->timeline = 0;
 	}
 }

@@ -18,6 +18,7 @@
 #include "access/xlog_internal.h"
 #include "storage/fd.h"
 
+#include "wal/repair.h"
 #include "wal/streamer.h"
 
 /* The open segment. */
@@ -81,8 +82,8 @@ open_segment(TimeLineID timeline, XLogSegNo segno, char *why)
 	return false;
 }
 
-bool
-qdb_read_wal(TimeLineID timeline, XLogRecPtr start, char *buf, size_t count, char *why)
+static bool
+read_files(TimeLineID timeline, XLogRecPtr start, char *buf, size_t count, char *why)
 {
 	while (count > 0)
 	{
@@ -118,4 +119,29 @@ qdb_read_wal(TimeLineID timeline, XLogRecPtr start, char *buf, size_t count, cha
 		count -= got;
 	}
 	return true;
+}
+
+void
+qdb_suspect_sent_wal(XLogRecPtr position, char *why)
+{
+	close_segment();
+	if (!qdb_suspect_wal(position, position + QDB_WAL_CHUNK_BYTES))
+		snprintf(why, QDB_REASON_SIZE, "the last valid copy of WAL at %X/%X has been removed; re-clone this node",
+				 LSN_FORMAT_ARGS(position));
+	else
+		snprintf(why, QDB_REASON_SIZE, "WAL after %X/%X " QDB_WAL_IS_DAMAGED ", which is repairing it",
+				 LSN_FORMAT_ARGS(position));
+}
+
+bool
+qdb_read_wal(TimeLineID timeline, XLogRecPtr start, char *buf, size_t count, char *why)
+{
+	const List *history = qdb_seat.epoch != 0 ? qdb_seat.history : qdb_store.history;
+
+	if (read_files(timeline, start, buf, count, why))
+		return true;
+	if (history != NIL && start < (qdb_seat.epoch != 0 ? qdb_seat.flush : qdb_store_flush()) &&
+		start / wal_segment_size > XLogGetLastRemovedSegno() && !qdb_segment_was_removed(history, start))
+		qdb_suspect_sent_wal(start, why);
+	return false;
 }

@@ -1,0 +1,181 @@
+/*-------------------------------------------------------------------------
+ *
+ * repair_fetch.c
+ *		Fetch a valid copy of WAL records from any other member.
+ *
+ * The copy is held in memory until whole records have passed the check.  Replay needs as much for a large record.
+ *
+ * Process: "quantadb wal check".
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+
+#include "wal/receiver.h"
+#include "wal/repair.h"
+
+#define ANSWER_TIMEOUT_US	INT64CONST(5000000)
+#define COPY_BYTES			(1024 * 1024)	/* fetched past the damage, which may go on */
+
+/* Stays open while the member's copies are valid. */
+static QdbChannel *channel = NULL;
+static uint64 connected_to = 0;
+
+static void
+disconnect(void)
+{
+	if (channel != NULL)
+		qdb_channel_close(channel);
+	channel = NULL;
+	connected_to = 0;
+}
+
+static bool
+wait_for_channel(int64 deadline)
+{
+	if (qdb_channel_state(channel) == QDB_CHANNEL_FAILED || qdb_now_us() > deadline)
+		return false;
+	qdb_link_wait(channel, 50);
+	CHECK_FOR_INTERRUPTS();
+	qdb_channel_drive(channel);
+	return true;
+}
+
+static bool
+connect_to(const QdbState *state, const QdbMember *member)
+{
+	int64		deadline = qdb_now_us() + ANSWER_TIMEOUT_US;
+
+	if (connected_to == member->id)
+		return true;
+	disconnect();
+	channel = qdb_channel_connect(member->host, member->replication_port);
+	if (channel == NULL)
+		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
+	while (qdb_channel_state(channel) != QDB_CHANNEL_UP)
+	{
+		if (!wait_for_channel(deadline))
+			return false;
+	}
+	if (qdb_judge_certificate(state, qdb_channel_peer(channel), state->cluster_id, member->id, member->incarnation,
+							  member->name) != NULL)
+		return false;
+	connected_to = member->id;
+	return true;
+}
+
+/* A member of a release before 0.5.0 closes the connection. */
+static bool
+ask(TimeLineID timeline, XLogRecPtr start, uint32 length, QdbFrame *answer)
+{
+	QdbCopyRequest request = {
+		.member = qdb_shared->identity.member,.incarnation = qdb_shared->identity.incarnation,
+		.timeline = timeline,.start = start,.length = length
+	};
+	int64		deadline = qdb_now_us() + ANSWER_TIMEOUT_US;
+	uint8		buf[QDB_HELLO_MAX_BYTES];
+	uint32		len = sizeof(buf);
+
+	strlcpy(request.cluster_id, qdb_shared->identity.cluster_id, sizeof(request.cluster_id));
+	if (!qdb_copy_request_encode(&request, buf, &len) || !qdb_channel_send(channel, QDB_FRAME_COPY_REQUEST, buf, len))
+		return false;
+	while (!qdb_channel_receive(channel, answer))
+	{
+		if (!wait_for_channel(deadline))
+			return false;
+	}
+	return answer->type == QDB_FRAME_COPY && answer->length <= length;
+}
+
+/* Appends to the copy.  The rest of a switched segment is zeros, whatever the member has there (switched.c). */
+static bool
+take_piece(QdbWalCheck *check, const QdbFrame *piece, QdbWalCopy *copy)
+{
+	XLogRecPtr	start = check->position;
+	char	   *bytes = copy->bytes + (start - copy->start);
+	bool		valid = qdb_wal_check(check, piece->payload, piece->length);
+
+	memcpy(bytes, piece->payload, piece->length);
+	if (check->unused_from > qdb_segment_start(start))
+	{
+		size_t		used = Max(check->unused_from, start) - start;
+
+		memset(bytes + used, 0, piece->length - used);
+	}
+	return valid;
+}
+
+static QdbRepairOutcome
+fetch_records(QdbWalCheck check, const List *history, XLogRecPtr limit, QdbWalCopy *copy)
+{
+	XLogRecPtr	wanted = Min(check.position + COPY_BYTES, qdb_segment_end(check.position - 1));
+	Size		size = 2 * COPY_BYTES;
+	bool		answered = true;
+
+	qdb_wal_check_retry(&check);
+	copy->start = check.end;
+	copy->bytes = palloc(size);
+
+	/* A timeline's first segment can only be created if the copy reaches the switch point. */
+	while (check.position < limit && check.end < Max(wanted, qdb_file_timeline_at(history, check.end - 1)->begin))
+	{
+		uint32		length = qdb_next_piece(&check, history, limit);
+		QdbFrame	piece;
+
+		if (check.position + length - copy->start > size)
+			copy->bytes = repalloc_huge(copy->bytes, size *= 2);
+		answered = ask(check.timeline, check.position, length, &piece);
+		if (!answered || !take_piece(&check, &piece, copy) || piece.length < length)
+			break;
+	}
+	if (!answered)
+		disconnect();
+	copy->end = check.end;
+	if (copy->end > copy->start)
+		return QDB_REPAIR_SOUND;
+	pfree(copy->bytes);
+
+	/* A record that this node has not flushed completely can be verified later. */
+	return answered && (check.error != NULL || check.position < limit) ? QDB_REPAIR_NO_COPY : QDB_REPAIR_FAILED;
+}
+
+/* A connection to any other member would probably time out. */
+static bool
+is_reachable(uint64 member)
+{
+	bool		reachable = false;
+
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+		reachable |= qdb_shared->peers[i].member == member && qdb_shared->peers[i].connected;
+	LWLockRelease(qdb_shared->state_lock);
+	return reachable;
+}
+
+QdbRepairOutcome
+qdb_fetch_wal_copy(const QdbWalCheck *damaged, const List *history, XLogRecPtr limit, QdbWalCopy *copy)
+{
+	static uint32 next = 0;		/* the member that helped last is asked first */
+	QdbState   *state = qdb_copy_state();
+	QdbRepairOutcome outcome = QDB_REPAIR_NO_COPY;
+
+	for (uint32 i = 0; i < state->nmembers; i++, next++)
+	{
+		const QdbMember *member = &state->members[next % state->nmembers];
+		QdbRepairOutcome result = QDB_REPAIR_FAILED;
+
+		if (member->id == qdb_shared->identity.member || member->router)
+			continue;
+		copy->member = member->id;
+		if (is_reachable(member->id) && connect_to(state, member))
+			result = fetch_records(*damaged, history, limit, copy);
+		if (result != QDB_REPAIR_NO_COPY)
+			outcome = result;
+		if (result == QDB_REPAIR_SOUND)
+			break;
+	}
+	pfree(state);
+	return outcome;
+}

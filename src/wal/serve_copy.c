@@ -1,0 +1,87 @@
+/*-------------------------------------------------------------------------
+ *
+ * serve_copy.c
+ *		Send a range of WAL to a member that repairs its own.
+ *
+ * Every member answers, in any role and epoch.  The requester checks the records, and takes none past the end that
+ * its WAL once had.  So a copy is neither new WAL under an old promise (I2) nor an acknowledgment.
+ *
+ * Process: streamer.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "base/datadir/floor.h"
+#include "wal/segments.h"
+#include "wal/streamer.h"
+
+/* Returns NULL if the request comes from a member. */
+static const char *
+why_refused(const QdbStream *stream, const QdbCopyRequest *request)
+{
+	const QdbState *state = &qdb_shared->state;
+	const QdbMember *member;
+	const char *why = "the node is not a member of this cluster that stores WAL";
+
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	member = qdb_member_by_id(state, request->member);
+	if (member != NULL && member->incarnation == request->incarnation && !member->router &&
+		strcmp(request->cluster_id, state->cluster_id) == 0)
+		why = qdb_judge_certificate(state, qdb_channel_peer(stream->channel), state->cluster_id,
+									member->id, member->incarnation, member->name);
+	LWLockRelease(qdb_shared->state_lock);
+	return why;
+}
+
+/* Files of a later timeline could be from a promotion by hand, which takes the same number as the next grant. */
+static TimeLineID
+last_granted_timeline(void)
+{
+	TimeLineID	timeline;
+	XLogRecPtr	floor;
+
+	if (qdb_seat.epoch != 0)
+		return qdb_seat.timeline;
+	return qdb_read_floor(&timeline, &floor) ? timeline : 0;
+}
+
+static size_t
+read_copy(const QdbCopyRequest *request, char *buffer)
+{
+	TimeLineID	last = last_granted_timeline();
+	size_t		length = 0;
+
+	if (request->timeline > last)
+		return 0;
+
+	/* A later timeline's first segment has the same bytes, and is the one that is kept. */
+	if (request->timeline < last)
+	{
+		List	   *history = readTimeLineHistory(last);
+		const TimeLineHistoryEntry *entry = qdb_timeline_at(history, request->start);
+
+		if (entry->tli == request->timeline)
+			length = qdb_read_segment(qdb_file_timeline_at(history, request->start)->tli, request->start, buffer,
+									  Min(request->length, entry->end - request->start));
+		list_free_deep(history);
+	}
+	return length > 0 ? length : qdb_read_segment(request->timeline, request->start, buffer, request->length);
+}
+
+void
+qdb_serve_copy(QdbStream *stream, const QdbFrame *frame)
+{
+	static char buffer[QDB_WAL_CHUNK_BYTES];
+	QdbCopyRequest request;
+	const char *why = "invalid request";
+
+	if (stream->member == 0 && stream->serve == NULL &&
+		qdb_copy_request_decode(frame->payload, frame->length, &request))
+		why = why_refused(stream, &request);
+	if (why != NULL)
+		qdb_stream_refuse(stream, true, "%s", why);
+	else if (!qdb_channel_send(stream->channel, QDB_FRAME_COPY, buffer, read_copy(&request, buffer)))
+		qdb_stream_refuse(stream, true, "too many requests in progress");
+	stream->reply_us = qdb_now_us();
+}

@@ -1,0 +1,34 @@
+# If no member has a valid copy of some WAL, the cluster still recovers without an operator.
+use strict;
+use warnings;
+use QuantaWalDamage;
+use Test::More;
+
+my $c = QuantaWalDamage->new_cluster;
+
+# ---- acknowledged WAL that only a lagging member needs ----
+$c->stop(3);
+my ($segment) = map { $c->write_segment(1, $_) } qw(flipped second third);
+$c->wait_replayed(2, 1);
+$c->flip($_, $segment, 'flipped') for 1, 2;
+$c->start(3);
+$c->sql_becomes(1, "SELECT node FROM quantadb_journal WHERE event = 'clone_done'", 'n3', 'the lagging member is cloned');
+$c->wait_complete;
+is($c->marks(3), 'flipped second third', 'and has all rows');
+$c->becomes(sub { $c->sql($_, 'CHECKPOINT') for $c->all; $c->sql(1, 'SELECT bool_and(eligible) FROM quantadb_nodes') },
+	't', 'damage that nobody needs any more is no obstacle');
+
+# ---- WAL that is damaged before it is sent ----
+my $streamer = $c->stop_streamer(1);
+$c->sql(1, "SELECT pg_logical_emit_message(false, 'test', repeat('unsent', 10))");
+$c->flip(1, $c->sql(1, 'SELECT pg_walfile_name(pg_switch_wal())'), 'unsent');
+kill 'CONT', $streamer;
+$c->wait_logged(1, qr/WAL was damaged before any other member had received it/);
+$c->wait_for(sub { $c->log_of(1) =~ /received it.*entering standby mode/s }, 60, 'n1 restarts');
+$c->wait_complete(180);
+my $primary = $c->await_primary;
+$c->sql($primary, "INSERT INTO t VALUES ('later')");
+$c->wait_replayed($_, $primary) for $c->all_but($primary);
+is($c->marks($_), 'flipped second third later', "commits resume, and reach n$_") for $c->all;
+
+done_testing();
