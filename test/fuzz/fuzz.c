@@ -118,6 +118,7 @@ streams(const uint8_t *data, size_t size)
 	uint32_t	n;
 
 	(void) qdb_reply_decode(data, length, &reply);
+	(void) qdb_copy_request_decode(data, length, &(QdbCopyRequest) {0});
 	(void) qdb_position_decode(data, length, &timeline, &lsn);
 	(void) qdb_history_request_decode(data, length, &timeline, &n);
 	/* What a WAL frame carries, once it is unpacked. */

@@ -5,7 +5,7 @@ use warnings;
 use QuantaCluster;
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\ncheckpoint_timeout = 1h\n");
+my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\ncheckpoint_timeout = 1h\nquantadb.scrub_rate = 0\n");
 
 # Writes more frames than the primary keeps in memory.
 sub commit_many
@@ -104,6 +104,9 @@ my $segment = current_segment($primary, $primary);
 $c->sql($primary, $_) for 'SELECT pg_switch_wal()', q{INSERT INTO t VALUES ('last')};
 $c->wait_replayed($_, $primary) for $c->all_but($primary);
 damage($primary, $segment);
+
+# No member has a copy for a repair.
+damage($_, $c->wal_folder($_) . $segment =~ s{.*/}{/}r) for $c->all_but($primary);
 $former = $primary;
 my $logged = length $c->log_of($former);
 kill 'KILL', $checkpointer;
