@@ -57,6 +57,14 @@ typedef enum QdbRule
 	QDB_RULE_SWAP_LIVE_MAJORITY,	/* I13: a swap leaves a majority that runs */
 	QDB_RULE_SWAP_GIVES_VOTES,	/* I13: only the swap gives votes meanwhile */
 	QDB_RULE_SWAP_OVER_LIST,	/* I13: quantadb.voters does not undo a swap */
+	QDB_RULE_RAFT_MARK,			/* I31: a log that ends before its mark has
+								 * lost entries */
+	QDB_RULE_RAFT_PROMISE,		/* I31: so has one that is behind the promise */
+	QDB_RULE_RAFT_TERM,			/* I31: the later copy of the term counts */
+	QDB_RULE_RAFT_NO_VOTE,		/* I31: no vote for less than was lost */
+	QDB_RULE_RAFT_NO_CANDIDATE, /* I31: no candidacy before the repair */
+	QDB_RULE_RAFT_NO_ACK,		/* I31: a node that has forgotten its term
+								 * does not help to commit */
 	QDB_RULE_DURABLE_CHANGE,	/* liveness: the leader syncs a change of
 								 * Raft's configuration before it sends it */
 	QDB_RULE_CLONE_UNOPENED,	/* liveness: a voter may be cloned from a
