@@ -66,8 +66,10 @@ bool
 qdb_open_raft(char *why, size_t why_size)
 {
 	int			beat_ms = raft_heartbeat_ms();
+	QdbRaftCallbacks callbacks = *raft_callbacks;
 
-	qdb_co.raft = qdb_raft_open(QDB_RAFT_DIR, qdb_co.self.member, qdb_co.state, raft_callbacks,
+	callbacks.promised = qdb_shared->member ? qdb_shared->promise.epoch : 0;
+	qdb_co.raft = qdb_raft_open(QDB_RAFT_DIR, qdb_co.self.member, qdb_co.state, &callbacks,
 								10 * beat_ms, beat_ms, why, why_size);
 	return qdb_co.raft != NULL;
 }

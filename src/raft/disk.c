@@ -88,10 +88,10 @@ qdb_raft_read_file(int dir_fd, const char *name, size_t *len)
 
 	if (fd < 0)
 		return NULL;
+	errno = EFBIG;
 	if (fstat(fd, &st) != 0 || st.st_size > MAX_FILE)
 	{
 		close(fd);
-		errno = EFBIG;
 		return NULL;
 	}
 	*len = (size_t) st.st_size;
@@ -130,11 +130,10 @@ qdb_raft_replace_file(int dir_fd, const char *name, const uint8_t *buf, size_t l
 	return renameat(dir_fd, tmp, dir_fd, name) == 0 && fsync(dir_fd) == 0;
 }
 
-bool
-qdb_raft_write_meta(int dir_fd, uint64_t id, uint64_t term, uint64_t vote)
+void
+qdb_raft_put_meta(uint8_t *buf, uint64_t id, uint64_t term, uint64_t vote)
 {
-	uint8_t		buf[META_SIZE];
-	QdbWriter	w = {buf, sizeof(buf), 0, false};
+	QdbWriter	w = {buf, META_SIZE, 0, false};
 
 	qdb_put_u32(&w, META_MAGIC);
 	qdb_put_u32(&w, QDB_RAFT_META_FORMAT);
@@ -142,6 +141,14 @@ qdb_raft_write_meta(int dir_fd, uint64_t id, uint64_t term, uint64_t vote)
 	qdb_put_u64(&w, term);
 	qdb_put_u64(&w, vote);
 	qdb_put_u32(&w, qdb_crc32c(0, buf, META_SIZE - 4));
+}
+
+bool
+qdb_raft_write_meta(int dir_fd, uint64_t id, uint64_t term, uint64_t vote)
+{
+	uint8_t		buf[META_SIZE];
+
+	qdb_raft_put_meta(buf, id, term, vote);
 	return qdb_raft_replace_file(dir_fd, META_NAME, buf, sizeof(buf));
 }
 

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * inner.h
- *		A Raft node from the inside, for node.c, receive.c and
+ *		A Raft node from the inside, for node.c, loss.c, receive.c and
  *		reconcile.c only; node.h is the interface.
  *
  *-------------------------------------------------------------------------
@@ -57,5 +57,21 @@ extern const struct raft_server *qdb_raft_server(const QdbRaft *r, uint64_t id);
 
 /* Appends an empty entry.  The caller has raised depth, and no barrier or change is under way. */
 extern void qdb_raft_append_barrier(QdbRaft *r);
+
+/* ---- loss.c ---- */
+
+/* Applies the log to a state, from this index on.  False: an entry cannot be decoded. */
+extern bool qdb_raft_apply_log(QdbRaftStorage *s, uint64_t index, QdbState *state);
+
+/* Records a loss if the log does not reach this epoch.  False if that could not be done. */
+extern bool qdb_raft_check_promise(QdbRaftStorage *s, uint64_t promised);
+extern bool qdb_raft_may_stand(const QdbRaftStorage *s);
+
+/* Could the lost state make an answer to this message wrong? */
+extern bool qdb_raft_must_ignore(const QdbRaftStorage *s, const struct raft_message *m);
+
+/* The leader tells a follower how much it had acknowledged.  False: the bytes are another message. */
+extern void qdb_raft_send_reminder(QdbRaft *r, uint64_t member, uint64_t match);
+extern bool qdb_raft_receive_reminder(QdbRaft *r, const uint8_t *data, uint32_t len);
 
 #endif							/* QDB_RAFT_INNER_H */

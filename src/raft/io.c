@@ -182,6 +182,12 @@ io_send(struct raft_io *raft_io, struct raft_io_send *req,
 	if (m.type == RAFT_APPEND_ENTRIES_RESULT && io->answers_older)
 		m.append_entries_result.last_log_index = 0;
 
+	/* I31: this leader may have been deposed in a term that this node has forgotten. */
+	if (m.type == RAFT_APPEND_ENTRIES_RESULT && m.append_entries_result.rejected == 0 &&
+		QDB_KEEPS(QDB_RULE_RAFT_NO_ACK, io->storage->lost.term == QDB_RAFT_UNKNOWN_END.term) &&
+		m.append_entries_result.last_log_index > raft_commit_index(io->raft))
+		m.append_entries_result.last_log_index = raft_commit_index(io->raft);
+
 	/* libraft updates only the index if the snapshot is newer than it thought */
 	if (m.type == RAFT_INSTALL_SNAPSHOT &&
 		m.install_snapshot.last_index == io->storage->snap_index)
@@ -463,6 +469,12 @@ accepts_entries(QdbRaftIo *io, struct raft *raft, const struct raft_append_entri
 	uint64_t	local = 0;
 	unsigned	i;
 
+	/*
+	 * libraft answers a deposed leader with the term, without looking at its
+	 * entries.  Nothing else stops one that an abstaining node follows (I31).
+	 */
+	if (m->term < raft_current_term(raft))
+		return true;
 	*why = "sender is a second leader in the same term";
 	if (raft_state(raft) == RAFT_LEADER && m->term == raft_current_term(raft))
 		return false;

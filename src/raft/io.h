@@ -26,6 +26,7 @@ typedef struct QdbDone QdbDone;
 typedef struct QdbRaftIo
 {
 	struct raft_io io;
+	struct raft *raft;
 	QdbRaftStorage *storage;
 	const QdbRaftCallbacks *callbacks;
 	raft_io_tick_cb tick;

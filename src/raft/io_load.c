@@ -146,7 +146,7 @@ begin_term(QdbRaftIo *io, const struct raft_snapshot *snapshot,
 		sole = is_sole_voter(&conf, io->storage->id);
 		raft_configuration_close(&conf);
 	}
-	if (sole)
+	if (sole && io->storage->lost.term == 0)
 		qdb_storage_set_term(io->storage, io->storage->term + 1);
 	return 0;
 }

@@ -14,6 +14,7 @@
  *
  *-------------------------------------------------------------------------
  */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -264,7 +265,11 @@ start(QdbRaft *r, uint64_t id, unsigned heartbeat_ms, char *why, size_t why_size
 	/* its refusals for want of space would meet its own assertions */
 	raft_set_capacity_threshold(&r->raft, 0);
 	r->depth++;
+	/* What is left of the log may name this node as the only voter (postgres.md 113). */
+	if (!qdb_raft_may_stand(r->io.storage))
+		r->raft.id = UINT64_MAX;
 	rv = raft_start(&r->raft);
+	r->raft.id = id;
 	r->depth--;
 	if (rv != 0)
 	{
@@ -338,28 +343,8 @@ name_members(QdbRaft *r)
 bool
 qdb_raft_foresee(QdbRaft *r, QdbState *state)
 {
-	QdbRaftStorage *s = r->io.storage;
-	uint8_t    *buf = malloc(QDB_COMMAND_MAX_BYTES);
-	uint64_t	index = raft_last_applied(&r->raft) + 1;
-	bool		ok = buf != NULL;
-
 	memcpy(state, r->state, sizeof(*state));
-	if (index < s->first)
-		index = s->first;
-	for (; ok && index < s->first + s->n; index++)
-	{
-		const QdbLogEntry *entry = &s->entries[index - s->first];
-		QdbCommand	command;
-
-		if (entry->type != RAFT_COMMAND)
-			continue;
-		ok = entry->len <= QDB_COMMAND_MAX_BYTES && qdb_storage_read(s, index, buf) &&
-			qdb_command_decode(buf, entry->len, &command);
-		if (ok)
-			(void) qdb_state_apply(state, &command);
-	}
-	free(buf);
-	return ok;
+	return qdb_raft_apply_log(r->io.storage, raft_last_applied(&r->raft) + 1, state);
 }
 
 QdbRaft *
@@ -373,6 +358,12 @@ qdb_raft_open(const char *dir, uint64_t id, QdbState *state,
 
 	if (storage == NULL)
 		return NULL;
+	if (!qdb_raft_check_promise(storage, callbacks->promised))
+	{
+		snprintf(why, why_size, "%s", storage->failed ? storage->why : "out of memory");
+		qdb_storage_close(storage);
+		return NULL;
+	}
 	r = calloc(1, sizeof(*r));
 	if (r != NULL)
 		r->snapshot = malloc(QDB_STATE_MAX_BYTES);
@@ -394,6 +385,7 @@ qdb_raft_open(const char *dir, uint64_t id, QdbState *state,
 	r->fsm.snapshot = fsm_snapshot;
 	r->fsm.restore = fsm_restore;
 	qdb_io_init(&r->io, storage, &r->callbacks);
+	r->io.raft = &r->raft;
 	if (storage->torn)
 		qdb_io_log(&r->callbacks, QDB_LOG_LOG, "[raft] removed an incomplete write, left by a crash, from the end of the log");
 	if (!start(r, id, heartbeat_ms, why, why_size))
@@ -407,7 +399,9 @@ static void
 tick(QdbRaft *r)
 {
 	r->depth++;
-	r->io.tick(&r->io.io);
+	/* A follower's tick does nothing but start an election. */
+	if (qdb_raft_may_stand(r->io.storage))
+		r->io.tick(&r->io.io);
 	r->depth--;
 	r->next_tick = now_ms(r) + r->io.tick_ms;
 }
@@ -517,6 +511,18 @@ submit_queued(QdbRaft *r)
 	}
 }
 
+/* With fewer than three voters, the others are no majority and could not restore a voter's log. */
+static void
+update_copies(QdbRaft *r)
+{
+	unsigned	voters = 0;
+
+	for (unsigned i = 0; i < r->raft.configuration.n; i++)
+		voters += r->raft.configuration.servers[i].role == RAFT_VOTER;
+	if (!qdb_storage_copy(r->io.storage, voters < 3 && qdb_raft_votes(r, r->raft.id)))
+		qdb_io_log(&r->callbacks, QDB_LOG_LOG, "[raft] could not update the copy of the Raft log: %s", strerror(errno));
+}
+
 int
 qdb_raft_turn(QdbRaft *r)
 {
@@ -536,6 +542,7 @@ qdb_raft_turn(QdbRaft *r)
 		run_fast_path(r);
 	if (r->io.failed)
 		return (int) r->io.tick_ms;
+	update_copies(r);
 	now = now_ms(r);
 	next = r->next_tick;
 	if (r->dead != 0 && r->next_jump < next)
@@ -670,6 +677,9 @@ qdb_raft_transfer(QdbRaft *r, uint64_t member)
 	int			rv;
 
 	if (r->io.failed || r->depth > 0 || r->transferring || raft_state(&r->raft) != RAFT_LEADER)
+		return false;
+	/* It would not stand, and the attempt would block the command that it waits for. */
+	if (r->callbacks.abstains != NULL && r->callbacks.abstains(r->callbacks.arg, member))
 		return false;
 	memset(&r->transfer, 0, sizeof(r->transfer));
 	r->transfer.data = r;

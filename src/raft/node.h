@@ -43,6 +43,10 @@ typedef struct QdbRaftCallbacks
 	void		(*log) (void *arg, int level, const char *message);
 	/* The leader found that this member lost entries.  May be NULL. */
 	void		(*reverted) (void *arg, uint64_t member);
+	/* Has this member said that it lacks entries (I31)?  May be NULL. */
+	bool		(*abstains) (void *arg, uint64_t member);
+	/* This node has promised that epoch, so its log must contain it. */
+	uint64_t	promised;
 } QdbRaftCallbacks;
 
 /* Writes a first log with the one server as its voter.  False with why. */
@@ -58,7 +62,7 @@ extern bool qdb_raft_begin_with(const char *dir, uint64_t id, const QdbState *st
 /* Prepares an empty directory for a joiner that will receive the log. */
 extern bool qdb_raft_prepare(const char *dir, uint64_t id, char *why, size_t why_size);
 
-/* Opens and starts; applies what is there.  NULL with why (corrupt: says so). */
+/* Opens and starts; applies what is there.  NULL with why. */
 extern QdbRaft *qdb_raft_open(const char *dir, uint64_t id, QdbState *state,
 							  const QdbRaftCallbacks *callbacks,
 							  unsigned election_ms, unsigned heartbeat_ms,
@@ -123,5 +127,16 @@ extern void qdb_raft_leader_dead(QdbRaft *raft, uint64_t leader, int rank);
 
 /* The same for a node that knows no leader, and has reason to believe that there is none. */
 extern void qdb_raft_leader_missing(QdbRaft *raft, int rank);
+
+/* ---- loss.c (I31) ---- */
+
+/* Has the log lost entries that it has not regained yet? */
+extern bool qdb_raft_abstains(const QdbRaft *raft);
+
+/* Ends that.  This node must have applied a command that it first proposed after the loss. */
+extern void qdb_raft_end_abstention(QdbRaft *raft);
+
+/* Compares the files with memory.  Returns the name of one that was replaced since the last call, or NULL. */
+extern const char *qdb_raft_scrub(QdbRaft *raft);
 
 #endif							/* QDB_RAFT_NODE_H */

@@ -108,7 +108,7 @@ receive_append(QdbRaft *r, const struct raft_message *m)
 {
 	const struct raft_append_entries *ae = &m->append_entries;
 	uint64_t	term = ae->term;
-	int			skip = skip_compacted(r, ae);
+	int			skip = term < raft_current_term(&r->raft) ? -1 : skip_compacted(r, ae);
 	unsigned	from = skip > 0 ? (unsigned) skip : 0;
 	unsigned	to;
 
@@ -195,6 +195,27 @@ receive_vote_request(QdbRaft *r, struct raft_message *m)
 }
 
 /*
+ * The same for a node that has lost entries, perhaps all that name it.  The candidate has
+ * at least what was lost (I31).
+ */
+static void
+receive_vote_request_after_loss(QdbRaft *r, struct raft_message *m)
+{
+	struct raft_configuration real = r->raft.configuration;
+	struct raft_server self = {.id = r->raft.id,.address = r->raft.address,.role = RAFT_VOTER};
+
+	if (r->io.io.time(&r->io.io) - r->heard_ms >= r->election_ms)
+		m->request_vote.disrupt_leader = true;
+	r->raft.configuration.servers = &self;
+	r->raft.configuration.n = 1;
+	r->depth++;
+	r->io.recv(&r->io.io, m);
+	r->depth--;
+	r->raft.configuration = real;
+	qdb_raft_drain(r);
+}
+
+/*
  * A member whose disk was reverted to a snapshot has fewer entries than it acknowledged.  Its
  * answers are dropped (io.c), so it would never be sent anything.  If that lasts, the answer
  * is given a higher term: the leader steps down, and the next one asks where each log ends.
@@ -212,6 +233,8 @@ check_for_reverted_log(QdbRaft *r, uint64_t from, struct raft_append_entries_res
 			r->shrunk = 0;
 		return;
 	}
+	if (result->rejected != 0)
+		qdb_raft_send_reminder(r, from, match);
 	if (r->shrunk == 0 || now - r->shrunk_ms > 4 * REVERTED_MS)
 	{
 		r->shrunk = from;
@@ -238,12 +261,16 @@ qdb_raft_receive(QdbRaft *r, uint64_t from, const uint8_t *data, uint32_t len)
 	if (r->depth == 0)
 		qdb_raft_drain(r);
 	ok = r->depth == 0 && !r->io.failed && from != r->raft.id;
+	if (ok && qdb_raft_receive_reminder(r, data, len))
+		return;
 	if (!ok || !qdb_wire_decode(data, len, from, &m, &why))
 	{
 		qdb_io_log(&r->callbacks, QDB_LOG_DEBUG1, "[raft] message from member %llu dropped: %s",
 				   (unsigned long long) from, why);
 		return;
 	}
+	if (qdb_raft_must_ignore(r->io.storage, &m))
+		return;
 	if (m.type == RAFT_APPEND_ENTRIES_RESULT)
 		check_for_reverted_log(r, from, &m.append_entries_result);
 	if (!qdb_io_accepts(&r->io, &r->raft, &m, &why) ||
@@ -278,7 +305,10 @@ qdb_raft_receive(QdbRaft *r, uint64_t from, const uint8_t *data, uint32_t len)
 	{
 		if (r->dead != 0 && r->dead == qdb_raft_leader(r))
 			m.request_vote.disrupt_leader = true;
-		receive_vote_request(r, &m);
+		if (qdb_raft_may_stand(r->io.storage))
+			receive_vote_request(r, &m);
+		else
+			receive_vote_request_after_loss(r, &m);
 		return;
 	}
 	if (m.type == RAFT_APPEND_ENTRIES)

@@ -75,44 +75,32 @@ qdb_storage_create(const char *dir, uint64_t id, uint8_t type,
 	return ok;
 }
 
-/* Opens the log for writing, without its torn end. */
-static bool
-open_log(QdbRaftStorage *s)
+bool
+qdb_raft_open_log(QdbRaftStorage *s)
 {
 	if (s->log_fd >= 0)
 		close(s->log_fd);
 	s->log_fd = openat(s->dir_fd, LOG_NAME, O_RDWR | O_CLOEXEC);
-	if (s->log_fd < 0 ||
-		(s->torn && ftruncate(s->log_fd, (off_t) s->log_end) != 0))
-		return qdb_raft_storage_fail(s, "could not open Raft log \"%s/%s\": %s",
-									 s->dir, LOG_NAME, strerror(errno));
-	return true;
+	return s->log_fd >= 0 ||
+		qdb_raft_storage_fail(s, "could not open Raft log \"%s/%s\": %s", s->dir, LOG_NAME, strerror(errno));
 }
 
-/*
- * settle
- *		Makes sure of what a new process has read.
- *
- * The one before may have died or failed between a write and its sync: then the machine's memory
- * has it and the disk has not, and from now on it would count as acknowledged.  Only
- * the last batch can be such a one.  It is written again, since a sync that fails leaves
- * its pages as if they were on the disk.  For files that were replaced, the folder.
- */
+/* Comes before the log is shortened, so that a crash in between does not look like a loss. */
 static bool
-settle(QdbRaftStorage *s)
+lower_mark(QdbRaftStorage *s, QdbRaftEnd end)
 {
-	size_t		len = (size_t) (s->log_end - s->last_batch);
-	uint8_t    *buf = malloc(len + 1);
-	bool		ok;
+	return qdb_raft_end_reaches(end, s->marked) || qdb_raft_write_mark(s, end);
+}
 
-	if (buf == NULL)
-		return qdb_raft_storage_fail(s, "out of memory for the Raft log");
-	ok = qdb_raft_read_at(s->log_fd, buf, len, s->last_batch) &&
-		qdb_raft_write_at(s->log_fd, buf, len, s->last_batch) &&
-		fsync(s->log_fd) == 0 && fsync(s->dir_fd) == 0;
-	free(buf);
-	return ok || qdb_raft_storage_fail(s, "could not fsync Raft log \"%s/%s\": %s",
-									   s->dir, LOG_NAME, strerror(errno));
+/* The whole log is durable. */
+static bool
+raise_mark(QdbRaftStorage *s)
+{
+	QdbRaftEnd	none = {0, 0};
+
+	s->copied = false;
+	return qdb_raft_write_mark(s, qdb_storage_end(s)) &&
+		(s->lost.term == 0 || !qdb_raft_end_reaches(s->marked, s->lost) || qdb_storage_set_lost(s, none));
 }
 
 /*
@@ -137,19 +125,8 @@ rewrite_log(QdbRaftStorage *s, uint64_t first)
 	for (i = 0; i < n; i++)
 	{
 		QdbLogEntry *e = &s->entries[skip + i];
-		uint8_t    *payload = buf + pos + ENTRY_HEADER;
 
-		if (!qdb_raft_read_at(s->log_fd, payload, e->len, e->offset))
-		{
-			free(buf);
-			return qdb_raft_storage_fail(s, "could not read Raft log: %s", strerror(errno));
-		}
-		/* the payload is in its place already */
-		qdb_raft_put_entry(buf + pos, e->term, e->type, payload, 0);
-		buf[pos + 9] = (uint8_t) e->len;
-		buf[pos + 10] = (uint8_t) (e->len >> 8);
-		buf[pos + 11] = (uint8_t) (e->len >> 16);
-		buf[pos + 12] = (uint8_t) (e->len >> 24);
+		qdb_raft_put_entry(buf + pos, e->term, e->type, s->log_image + e->offset, e->len);
 		e->offset = pos + ENTRY_HEADER;
 		pos += ENTRY_HEADER + e->len;
 	}
@@ -163,132 +140,40 @@ rewrite_log(QdbRaftStorage *s, uint64_t first)
 		free(buf);
 		return qdb_raft_storage_fail(s, "could not rewrite Raft log: %s", strerror(errno));
 	}
-	free(buf);
+	free(s->log_image);
+	s->log_image = buf;
+	s->copied = false;
 	if (n > 0)
 		memmove(s->entries, s->entries + skip, n * sizeof(QdbLogEntry));
 	s->n = n;
 	s->first = first;
 	s->log_end = pos;
 	s->torn = false;
-	return open_log(s);
+	return qdb_raft_open_log(s);
 }
 
 bool
 qdb_storage_get_snapshot(QdbRaftStorage *s, QdbRaftSnapshot *snap)
 {
-	size_t		len = 0;
-	uint8_t    *buf = qdb_raft_read_file(s->dir_fd, SNAP_NAME, &len);
-	QdbReader	r = {buf, len, 0, false};
-	uint32_t	magic;
-	uint32_t	format;
-	uint64_t	id;
-	const uint8_t *conf;
-	const uint8_t *data;
+	uint8_t    *conf;
+	uint8_t    *data;
 
 	memset(snap, 0, sizeof(*snap));
-	if (buf == NULL && errno == ENOENT)
+	if (s->snap_image == NULL)
 		return true;
-	if (buf == NULL)
-		return qdb_raft_storage_fail(s, "could not read Raft snapshot \"%s/%s\": %s",
-									 s->dir, SNAP_NAME, strerror(errno));
-	magic = qdb_get_u32(&r);
-	format = qdb_get_u32(&r);
-	id = qdb_get_u64(&r);
-	snap->index = qdb_get_u64(&r);
-	snap->term = qdb_get_u64(&r);
-	snap->conf_index = qdb_get_u64(&r);
-	snap->conf_len = qdb_get_u32(&r);
-	snap->data_len = qdb_get_u32(&r);
-	conf = qdb_get_bytes(&r, snap->conf_len);
-	data = qdb_get_bytes(&r, snap->data_len);
-	if (r.failed || magic != SNAP_MAGIC || format != QDB_RAFT_SNAP_FORMAT || id != s->id ||
-		qdb_get_u32(&r) != qdb_crc32c(0, buf, len - 4) || !qdb_reader_done(&r) ||
-		snap->index == 0 || snap->index > QDB_RAFT_MAX_NUMBER ||
-		snap->term == 0 || snap->term > s->term ||
-		snap->conf_index == 0 || snap->conf_index > snap->index)
-		qdb_raft_storage_fail(s, "Raft snapshot \"%s/%s\" is corrupt, has an unsupported version, or belongs to another member",
-							  s->dir, SNAP_NAME);
-	else
+	if (!qdb_raft_parse_snapshot(s->snap_image, s->snap_size, snap))
+		return qdb_raft_storage_fail(s, "Raft snapshot is not consistent");
+	conf = malloc((size_t) snap->conf_len + 1);
+	data = malloc((size_t) snap->data_len + 1);
+	if (conf == NULL || data == NULL)
 	{
-		snap->conf = malloc((size_t) snap->conf_len + 1);
-		snap->data = malloc((size_t) snap->data_len + 1);
-		if (snap->conf == NULL || snap->data == NULL)
-		{
-			free(snap->conf);
-			free(snap->data);
-			qdb_raft_storage_fail(s, "out of memory for a Raft snapshot");
-		}
-		else
-		{
-			memcpy(snap->conf, conf, snap->conf_len);
-			memcpy(snap->data, data, snap->data_len);
-		}
+		free(conf);
+		free(data);
+		return qdb_raft_storage_fail(s, "out of memory for a Raft snapshot");
 	}
-	free(buf);
-	return !s->failed;
-}
-
-/*
- * Log and snapshot must meet.  A snapshot from the leader that the log does
- * not contain was followed by a crash before the log was emptied.
- */
-static bool
-join_snapshot(QdbRaftStorage *s)
-{
-	QdbRaftSnapshot snap;
-	uint64_t	at;
-
-	if (!qdb_storage_get_snapshot(s, &snap))
-		return false;
-	free(snap.conf);
-	free(snap.data);
-	if (snap.index == 0)
-		return s->first == 1 ||
-			qdb_raft_storage_fail(s, "Raft log \"%s\" is corrupt: it begins at %llu, without a snapshot",
-								  s->dir, (unsigned long long) s->first);
-	if (s->first > snap.index + 1)
-		return qdb_raft_storage_fail(s, "Raft log \"%s\" is corrupt: it begins at %llu, after snapshot %llu",
-									 s->dir, (unsigned long long) s->first,
-									 (unsigned long long) snap.index);
-	at = s->first == snap.index + 1 ? snap.term : qdb_storage_term_of(s, snap.index);
-	s->snap_index = snap.index;
-	s->snap_term = snap.term;
-	if (at != snap.term)
-	{
-		s->n = 0;
-		return rewrite_log(s, snap.index + 1);
-	}
-	if (s->n > 0 && s->first == snap.index + 1 && s->entries[0].term < snap.term)
-		return qdb_raft_storage_fail(s, "Raft log \"%s\" is corrupt: its term is lower than the snapshot's",
-									 s->dir);
+	snap->conf = memcpy(conf, snap->conf, snap->conf_len);
+	snap->data = memcpy(data, snap->data, snap->data_len);
 	return true;
-}
-
-QdbRaftStorage *
-qdb_storage_open(const char *dir, uint64_t id, char *why, size_t why_size)
-{
-	QdbRaftStorage *s = calloc(1, sizeof(QdbRaftStorage));
-
-	if (s == NULL)
-	{
-		snprintf(why, why_size, "out of memory");
-		return NULL;
-	}
-	s->id = id;
-	s->log_fd = -1;
-	snprintf(s->dir, sizeof(s->dir), "%s", dir);
-	s->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (s->dir_fd < 0)
-		qdb_raft_storage_fail(s, "could not open directory \"%s\": %s", dir, strerror(errno));
-	else if (qdb_raft_load_meta(s) && qdb_raft_load_log(s) && open_log(s) && settle(s))
-		join_snapshot(s);
-	if (s->failed)
-	{
-		snprintf(why, why_size, "%s", s->why);
-		qdb_storage_close(s);
-		return NULL;
-	}
-	return s;
 }
 
 void
@@ -300,6 +185,8 @@ qdb_storage_close(QdbRaftStorage *s)
 		close(s->dir_fd);
 	free(s->entries);
 	free(s->batch);
+	free(s->log_image);
+	free(s->snap_image);
 	free(s);
 }
 
@@ -360,21 +247,27 @@ qdb_storage_sync_meta(QdbRaftStorage *s)
 	if (!qdb_raft_write_meta(s->dir_fd, s->id, s->term, s->vote))
 		return qdb_raft_storage_fail(s, "could not write Raft metadata: %s", strerror(errno));
 	s->meta_dirty = false;
-	return true;
+	return qdb_raft_write_mark(s, s->marked);
 }
 
 bool
 qdb_storage_sync(QdbRaftStorage *s)
 {
+	uint8_t    *image;
 	size_t		i;
 
-	/* The term first: opening refuses a log that is ahead of it. */
+	/* The term first: opening takes a log that is ahead of it for damage. */
 	if (!qdb_storage_sync_meta(s))
 		return false;
 	if (s->npending == 0)
 		return true;
 	qdb_raft_put_batch_header(s->batch, (uint32_t) (s->batch_used - BATCH_HEADER),
 							  (uint32_t) s->npending, s->first + s->n - s->npending);
+	image = realloc(s->log_image, s->log_end + s->batch_used);
+	if (image == NULL)
+		return qdb_raft_storage_fail(s, "out of memory for the Raft log");
+	s->log_image = image;
+	memcpy(image + s->log_end, s->batch, s->batch_used);
 	if (!qdb_raft_write_at(s->log_fd, s->batch, s->batch_used, s->log_end) ||
 		fdatasync(s->log_fd) != 0)
 		return qdb_raft_storage_fail(s, "could not write Raft log: %s", strerror(errno));
@@ -382,7 +275,7 @@ qdb_storage_sync(QdbRaftStorage *s)
 		s->entries[i].offset += s->log_end;
 	s->log_end += s->batch_used;
 	s->npending = 0;
-	return true;
+	return raise_mark(s);
 }
 
 /*
@@ -399,7 +292,7 @@ qdb_storage_truncate(QdbRaftStorage *s, uint64_t index)
 	if (!qdb_storage_sync(s))
 		return false;
 	s->n = index <= s->first ? 0 : (size_t) (index - s->first);
-	return rewrite_log(s, s->first);
+	return lower_mark(s, qdb_storage_end(s)) && rewrite_log(s, s->first);
 }
 
 bool
@@ -408,9 +301,9 @@ qdb_storage_put_snapshot(QdbRaftStorage *s, const QdbRaftSnapshot *snap, unsigne
 	size_t		size = SNAP_HEADER + (size_t) snap->conf_len + snap->data_len + 4;
 	uint8_t    *buf;
 	QdbWriter	w = {NULL, size, 0, false};
-	bool		ok;
+	QdbRaftEnd	end = {snap->term, snap->index};
 
-	if (!qdb_storage_sync(s))
+	if (!qdb_storage_sync(s) || (trailing == 0 && !lower_mark(s, end)))
 		return false;
 	w.buf = buf = malloc(size);
 	if (buf == NULL)
@@ -426,16 +319,18 @@ qdb_storage_put_snapshot(QdbRaftStorage *s, const QdbRaftSnapshot *snap, unsigne
 	qdb_put_bytes(&w, snap->conf, snap->conf_len);
 	qdb_put_bytes(&w, snap->data, snap->data_len);
 	qdb_put_u32(&w, qdb_crc32c(0, buf, size - 4));
-	ok = !w.failed && qdb_raft_replace_file(s->dir_fd, SNAP_NAME, buf, size);
-	free(buf);
-	if (!ok)
+	free(s->snap_image);
+	s->snap_image = buf;
+	s->snap_size = size;
+	s->copied = false;
+	if (w.failed || !qdb_raft_replace_file(s->dir_fd, SNAP_NAME, buf, size))
 		return qdb_raft_storage_fail(s, "could not write Raft snapshot: %s", strerror(errno));
 	s->snap_index = snap->index;
 	s->snap_term = snap->term;
 	if (trailing == 0)
 	{
 		s->n = 0;
-		return rewrite_log(s, snap->index + 1);
+		return rewrite_log(s, snap->index + 1) && raise_mark(s);
 	}
 	if (snap->index <= trailing || snap->index - trailing < s->first)
 		return true;
@@ -460,8 +355,8 @@ bool
 qdb_storage_read(QdbRaftStorage *s, uint64_t index, void *buf)
 {
 	const QdbLogEntry *e = &s->entries[index - s->first];
+	bool		pending = index - s->first >= s->n - s->npending;
 
-	if (!qdb_raft_read_at(s->log_fd, buf, e->len, e->offset))
-		return qdb_raft_storage_fail(s, "could not read Raft log: %s", strerror(errno));
+	memcpy(buf, (pending ? s->batch : s->log_image) + e->offset, e->len);
 	return true;
 }

@@ -3,13 +3,19 @@
  * storage.h
  *		What a Raft node keeps on disk: log, term and vote, one snapshot.
  *
- * Three files in one directory, each with a magic number, a format version,
+ * Files in one directory, each with a magic number, a format version,
  * the member's id and CRC-32Cs:
  *
  *	raft.log	header, then batches; a batch is written and synced as a whole,
  *				and never before the one in front of it is durable
  *	raft.meta	term and vote, replaced by rename
  *	raft.snap	state at an index, with Raft's configuration; by rename
+ *	raft.mark	term and vote again, and the end of the log; overwritten in
+ *				place after each sync of the others (I31)
+ *	raft.lost	like raft.mark; exists while the log lacks entries that it had
+ *
+ * The log and the snapshot are also kept in memory.  After opening, the files are
+ * read only to be compared with that.
  *
  * Functions that return false have set failed and why; after that nothing is
  * written any more.  Payloads are bytes; this file knows no libraft.
@@ -23,7 +29,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Formats on disk; another version is refused. */
+#include "core/election/raft_loss.h"
+
+/*
+ * Formats on disk; another version is refused.  A new one must keep the first checksum of its
+ * file in place, or this release takes the file for a damaged one.
+ */
+#define QDB_RAFT_MARK_FORMAT	1
 #define QDB_RAFT_LOG_FORMAT		1
 #define QDB_RAFT_META_FORMAT	1
 #define QDB_RAFT_SNAP_FORMAT	1
@@ -78,6 +90,16 @@ typedef struct QdbRaftStorage
 	uint64_t	snap_index;		/* 0: none */
 	uint64_t	snap_term;
 
+	uint8_t    *log_image;		/* log_end bytes */
+	uint8_t    *snap_image;		/* NULL: none */
+	size_t		snap_size;
+	bool		copied;			/* qdb_storage_copy has nothing to write */
+
+	QdbRaftEnd	marked;			/* the end that the durable log vouches for */
+	QdbRaftEnd	lost;			/* the log must regain this; zeros: intact */
+	const char *rewritten;		/* a damaged file that was replaced, or NULL;
+								 * whoever reports it clears it */
+
 	bool		torn;			/* opening cut off a torn last batch */
 	bool		failed;
 	char		why[256];
@@ -91,7 +113,10 @@ extern bool qdb_storage_create(const char *dir, uint64_t id, uint8_t type,
 							   const uint8_t *entry, uint32_t len,
 							   char *why, size_t why_size);
 
-/* NULL with why for anything that is not what was written, but for a torn end. */
+/*
+ * Keeps what is intact, and sets "lost" if that is less than the node had.  NULL with why for files
+ * of another member or version, and if they cannot be accessed.
+ */
 extern QdbRaftStorage *qdb_storage_open(const char *dir, uint64_t id,
 										char *why, size_t why_size);
 extern void qdb_storage_close(QdbRaftStorage *s);
@@ -121,5 +146,26 @@ extern bool qdb_storage_read(QdbRaftStorage *s, uint64_t index, void *buf);
 
 /* malloc'd conf and data. */
 extern bool qdb_storage_get_snapshot(QdbRaftStorage *s, QdbRaftSnapshot *snap);
+
+/* Durably sets "lost".  A sync clears it when the log has reached it. */
+extern bool qdb_storage_set_lost(QdbRaftStorage *s, QdbRaftEnd lost);
+
+/* Replaces each file that differs from memory. */
+extern bool qdb_storage_scrub(QdbRaftStorage *s);
+
+/*
+ * Updates or removes second copies of the log and the snapshot.  They are not synced: opening
+ * judges them by the mark, like the originals.  False with errno; the storage has not failed then.
+ */
+extern bool qdb_storage_copy(QdbRaftStorage *s, bool wanted);
+
+static inline QdbRaftEnd
+qdb_storage_end(const QdbRaftStorage *s)
+{
+	uint64_t	index = qdb_storage_last_index(s);
+	QdbRaftEnd	end = {qdb_storage_term_of(s, index), index};
+
+	return end;
+}
 
 #endif							/* QDB_RAFT_STORAGE_H */

@@ -54,7 +54,7 @@ build_test() {
 		build raft ${RAFT_CFLAGS:-} src/raft/*.c -Wl,--wrap=clock_gettime -- ${RAFT_LIBS:--lraft}
 		;;
 	storage)	# with the calls that write and sync wrapped
-		build storage src/raft/storage.c src/raft/storage_load.c src/raft/disk.c \
+		build storage src/raft/storage*.c src/raft/disk.c \
 			-Wl,--wrap=pwrite,--wrap=fsync,--wrap=fdatasync,--wrap=renameat
 		;;
 	*) build "$1" ;;

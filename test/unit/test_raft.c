@@ -566,20 +566,72 @@ test_damage(void)
 	for (i = 0; i < sizeof(places) / sizeof(places[0]); i++)
 	{
 		raft = open_damaged(node, places[i], 0, why, sizeof(why));
-		check(raft == NULL && strstr(why, "corrupt") != NULL, "a damaged log is refused");
-		printf("# %s\n", why);
+		check(raft != NULL && qdb_raft_abstains(raft), "a node with a damaged log abstains");
 		if (raft != NULL)
 			qdb_raft_close(raft);
 	}
 	raft = open_damaged(node, 0, 5, why, sizeof(why));
-	check(raft != NULL, "an incomplete last batch is cut off");
+	check(raft != NULL && qdb_raft_abstains(raft), "also if its last acknowledged batch is incomplete");
 	if (raft != NULL)
 		qdb_raft_close(raft);
 	raft = open_damaged(node, -3, 0, why, sizeof(why));
-	check(raft != NULL, "a torn last batch is cut off");
+	check(raft != NULL && qdb_raft_abstains(raft), "or looks torn");
 	if (raft != NULL)
 		qdb_raft_close(raft);
 	check(node_open(node, why, sizeof(why)) && wait_equal(), "the undamaged one opens");
+}
+
+static void
+in_directory(const Node *node, const char *command)
+{
+	char		line[1024];
+
+	snprintf(line, sizeof(line), "cd '%s' && %s", node->dir, command);
+	if (system(line) != 0)
+		abort();
+}
+
+static void
+run_for(int ms)
+{
+	for (double until = now_ms() + ms; now_ms() < until;)
+		step();
+}
+
+/* I31.  The first entry of node 1 names it as the only voter. */
+static void
+test_short_log_of_founder(void)
+{
+	char		why[256];
+
+	check(note(1) && wait_equal(), "three equal logs");
+	for (int i = 1; i <= NODES; i++)
+		node_stop(&nodes[i]);
+	in_directory(&nodes[1], "truncate -s 120 raft.log");
+	check(node_open(&nodes[1], why, sizeof(why)) && qdb_raft_last_index(nodes[1].raft) == 1 && wait_leader() == NULL,
+		  "a founder that has only its first entry left does not lead");
+	node_stop(&nodes[1]);
+	in_directory(&nodes[1], "rm raft.log");
+	check(node_open(&nodes[1], why, sizeof(why)) && node_open(&nodes[2], why, sizeof(why)) &&
+		  wait_leader() == &nodes[2], "without any entry, it votes for a node that has all that it lost");
+	check(node_open(&nodes[3], why, sizeof(why)) && note(2) && wait_equal() && !qdb_raft_abstains(nodes[1].raft),
+		  "and gets its log back");
+}
+
+static void
+test_reverted_directory(void)
+{
+	Node	   *node = wait_leader() == &nodes[1] ? &nodes[2] : &nodes[1];
+	char		why[256];
+
+	in_directory(node, "mkdir ../earlier && cp raft.* ../earlier");
+	check(note(1) && note(2) && wait_equal(), "entries after a disk snapshot");
+	node_stop(node);
+	in_directory(node, "cp ../earlier/* .");
+	check(node_open(node, why, sizeof(why)) && !qdb_raft_abstains(node->raft), "reverted files look intact");
+	run_for(3 * HEARTBEAT_MS);
+	check(qdb_raft_abstains(node->raft), "until the leader tells the node what it had");
+	check(wait_equal() && !qdb_raft_abstains(node->raft), "then it catches up");
 }
 
 /* An answer to a leader of an older term arrives, whatever libraft left in it. */
@@ -1024,10 +1076,12 @@ main(int argc, char **argv)
 		snprintf(nodes[i].dir, sizeof(nodes[i].dir), "%s/n%d", argv[1], i);
 	}
 	test_formation();
+	test_short_log_of_founder();
 	test_announcement();
 	test_returned_follower();
 	test_transfer_to_longer_log();
 	test_failover();
+	test_reverted_directory();
 	test_former_members();
 	test_snapshot();
 	test_damage();

@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "core/wire/text_checksum.h"
 #include "raft/storage.h"
 
 #define MAX_FILE	(64 * 1024)
@@ -60,6 +61,7 @@ typedef enum Fault
 static Fault fault;
 static int	working_syncs;		/* before it */
 
+static bool untracked;			/* the test damages files itself */
 static Disk disks[MAX_DISK];
 static char dir[512];
 static int	ntests;
@@ -101,8 +103,11 @@ disk_of(int fd)
 ssize_t
 __wrap_pwrite(int fd, const void *buf, size_t n, off_t offset)
 {
-	Disk	   *disk = disk_of(fd);
+	Disk	   *disk;
 
+	if (untracked)
+		return __real_pwrite(fd, buf, n, offset);
+	disk = disk_of(fd);
 	if (disk->ndirty == MAX_DIRTY || offset + (off_t) n > MAX_FILE)
 		abort();
 	memcpy(disk->memory + offset, buf, n);
@@ -119,7 +124,7 @@ __wrap_fsync(int fd)
 
 	if (fstat(fd, &st) != 0)
 		abort();
-	disk = S_ISDIR(st.st_mode) ? NULL : disk_of(fd);
+	disk = untracked || S_ISDIR(st.st_mode) ? NULL : disk_of(fd);
 	if (fault != NONE && working_syncs-- == 0)
 	{
 		if (fault == FAILED && disk != NULL)
@@ -153,6 +158,8 @@ __wrap_renameat(int from_fd, const char *from, int to_fd, const char *to)
 	struct stat st;
 	Disk	   *old = fstatat(to_fd, to, &st, 0) == 0 ? find_disk(st.st_ino) : NULL;
 
+	if (untracked)
+		return __real_renameat(from_fd, from, to_fd, to);
 	if (renamed.name[0] != '\0')
 		abort();
 	renamed.existed = old != NULL;
@@ -181,7 +188,7 @@ put_back(const char *name, const Disk *disk)
 static void
 lose_power(void)
 {
-	static const char *const names[] = {"raft.log", "raft.meta"};
+	static const char *const names[] = {"raft.log", "raft.meta", "raft.mark"};
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 	{
@@ -263,6 +270,212 @@ test_vote(const char *top)
 	qdb_storage_close(s);
 }
 
+/* ---- damage (I31) ---- */
+
+#define NFILES		7
+#define NORIGINALS	4
+
+static const char *const files[NFILES] = {
+	"raft.log", "raft.snap", "raft.meta", "raft.mark", "raft.lost", "raft.log.copy", "raft.snap.copy"
+};
+
+typedef struct Contents
+{
+	long		size;			/* -1: missing */
+	uint8_t		bytes[512];
+} Contents;
+
+static Contents older[NFILES];
+static Contents newest[NFILES];
+
+static void
+save_files(Contents *all)
+{
+	for (int i = 0; i < NFILES; i++)
+	{
+		char		path[1024];
+		FILE	   *file;
+
+		snprintf(path, sizeof(path), "%s/%s", dir, files[i]);
+		file = fopen(path, "r");
+		memset(&all[i], 0, sizeof(all[i]));
+		all[i].size = file != NULL ? (long) fread(all[i].bytes, 1, sizeof(all[i].bytes), file) : -1;
+		if (file != NULL)
+			fclose(file);
+	}
+}
+
+static void
+put_file(int i, const Contents *contents)
+{
+	static Disk disk;
+	char		path[1024];
+
+	snprintf(path, sizeof(path), "%s/%s", dir, files[i]);
+	unlink(path);
+	if (contents->size < 0)
+		return;
+	disk.size = (size_t) contents->size;
+	memcpy(disk.bytes, contents->bytes, disk.size);
+	put_back(files[i], &disk);
+}
+
+/* At each offset a wrong bit, the end lost, and the end zeroed; then no file, and the older one. */
+static bool
+damage(int i, long number, Contents *result)
+{
+	long		at = number / 3;
+
+	*result = newest[i];
+	if (at == result->size)
+	{
+		*result = older[i];
+		if (number % 3 == 0)
+			result->size = -1;
+		return number % 3 < 2;
+	}
+	if (number % 3 == 0)
+		result->bytes[at] ^= (uint8_t) (1 << at % 8);
+	else if (number % 3 == 1)
+		result->size = at;
+	else
+		memset(result->bytes + at, 0, (size_t) (result->size - at));
+	return true;
+}
+
+/* A new term and vote, three entries, and a snapshot of all but the last. */
+static bool
+live_one_term(QdbRaftStorage *s)
+{
+	QdbRaftSnapshot snap = {qdb_storage_last_index(s) + 2, s->term + 1, 1, (uint8_t *) "c", 1, (uint8_t *) "d", 1};
+	bool		ok = true;
+
+	qdb_storage_set_term(s, snap.term);
+	qdb_storage_set_vote(s, snap.term);
+	for (int i = 0; ok && i < 3; i++)
+		ok = qdb_storage_append(s, s->term, 1, "entry", 6) && qdb_storage_sync(s) &&
+			(i != 1 || qdb_storage_put_snapshot(s, &snap, 1));
+	return ok;
+}
+
+/* Either the log is whole, or the node knows exactly what it lacks. */
+static bool
+opens_truthfully(bool may_lose)
+{
+	QdbRaftStorage *s = open_again();
+	char		read[8] = "";
+	bool		ok;
+
+	if (s == NULL)
+		return false;
+	if (s->lost.term != 0)
+		ok = may_lose && s->lost.term == 3 && s->lost.index == 7;
+	else
+		ok = qdb_storage_last_index(s) == 7 && qdb_storage_read(s, 7, read) && strcmp(read, "entry") == 0;
+	ok = ok && s->term == 3 && s->vote == 3;
+	qdb_storage_close(s);
+	return ok;
+}
+
+static void
+test_damage(const char *top, bool copies)
+{
+	QdbRaftStorage *s = begin(top, copies ? "copies" : "damage");
+	Contents	bad;
+	Contents	now[NFILES];
+	bool		ok = live_one_term(s);
+
+	save_files(older);
+	ok = ok && live_one_term(s) && qdb_storage_copy(s, copies);
+	save_files(newest);
+	for (int i = 0; i < NORIGINALS; i++)
+		for (long n = 0; ok && damage(i, n, &bad); n++)
+		{
+			put_file(i, &bad);
+			ok = qdb_storage_scrub(s);
+			save_files(now);
+			ok = ok && memcmp(now, newest, sizeof(now)) == 0;
+		}
+	check(ok, "a running node undoes every single damage");
+	qdb_storage_close(s);
+	for (int i = 0; i < NORIGINALS; i++)
+	{
+		for (long n = 0; ok && damage(i, n, &bad); n++)
+		{
+			for (int k = 0; k < NFILES; k++)
+				put_file(k, k == i ? &bad : &newest[k]);
+			for (int start = 0; start < 2; start++)
+				ok = ok && opens_truthfully(i < 2 && !copies);
+			if (!ok)
+				printf("# damage %ld to %s\n", n, files[i]);
+		}
+		check(ok, copies ? "with copies, a start loses nothing" : "two starts know what was lost");
+	}
+}
+
+static void
+test_rewrite(const char *top)
+{
+	QdbRaftStorage *s = begin(top, "rewrite");
+	bool		ok = live_one_term(s) && qdb_storage_append(s, 2, 1, "more", 5) && qdb_storage_sync(s);
+	char		read[8] = "";
+
+	ok = ok && pwrite(s->log_fd, "X", 1, (off_t) s->entries[4 - s->first].offset) == 1 && qdb_storage_truncate(s, 5);
+	qdb_storage_close(s);
+	s = open_again();
+	check(ok && s->lost.term == 0 && qdb_storage_read(s, 4, read) && strcmp(read, "entry") == 0,
+		  "rewriting the log does not give damaged bytes a new checksum");
+	qdb_storage_close(s);
+}
+
+/* Otherwise a power cut on all nodes could leave them waiting for each other. */
+static void
+test_crash_is_no_loss(const char *top)
+{
+	QdbRaftSnapshot conflicting = {4, 2, 1, (uint8_t *) "c", 1, (uint8_t *) "d", 1};
+	bool		completed = false;
+	bool		ok = true;
+	int			n;
+
+	for (n = 0; !completed; n++)
+	{
+		char		name[32];
+		QdbRaftStorage *s;
+
+		snprintf(name, sizeof(name), "crash%d", n);
+		s = begin(top, name);
+		fault = KILLED;
+		working_syncs = n;
+		completed = live_one_term(s) && qdb_storage_truncate(s, 4);
+		qdb_storage_set_term(s, 3);
+		completed = completed && qdb_storage_append(s, 3, 1, "x", 2) && qdb_storage_put_snapshot(s, &conflicting, 0);
+		fault = NONE;
+		qdb_storage_close(s);
+		lose_power();
+		s = open_again();
+		ok = ok && s->lost.term == 0 && s->rewritten == NULL;
+		qdb_storage_close(s);
+	}
+	check(ok && n > 20, "a power cut at any sync is not taken for damage");
+}
+
+static void
+test_text_checksum(void)
+{
+	char		text[64] = "lsn=1234\n";
+	size_t		bits = 8 * strlen(text);
+	bool		ok = qdb_text_is_intact(text) && !qdb_text_is_intact("lsn=12") && !qdb_text_is_intact("");
+
+	qdb_append_checksum(text, sizeof(text));
+	for (size_t i = 0; i < bits; i++)
+	{
+		text[i / 8] ^= (char) (1 << i % 8);
+		ok = ok && !qdb_text_is_intact(text);
+		text[i / 8] ^= (char) (1 << i % 8);
+	}
+	check(ok && qdb_text_is_intact(text), "the checksum of a text file is optional, and shows every wrong bit");
+}
+
 int
 main(int argc, char **argv)
 {
@@ -271,6 +484,12 @@ main(int argc, char **argv)
 	test_entry(argv[1], KILLED, "killed");
 	test_entry(argv[1], FAILED, "failed");
 	test_vote(argv[1]);
+	test_crash_is_no_loss(argv[1]);
+	untracked = true;
+	test_damage(argv[1], false);
+	test_damage(argv[1], true);
+	test_rewrite(argv[1]);
+	test_text_checksum();
 	printf("1..%d\n", ntests);
 	return nfailed != 0;
 }
