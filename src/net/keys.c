@@ -445,9 +445,24 @@ qdb_load_key(const char *path)
 }
 
 static bool
+remove_copy(const char *path)
+{
+	char		copy[MAXPGPATH];
+
+	snprintf(copy, sizeof(copy), "%s" QDB_KEY_COPY, path);
+	if (unlink(copy) == 0 || errno == ENOENT)
+		return true;
+	snprintf(error, sizeof(error), "could not remove file \"%.150s\": %s", copy, strerror(errno));
+	return false;
+}
+
+static bool
 store(const char *path, const char *pem, int length)
 {
 	if (length <= 0 || !qdb_make_keys_folder())
+		return false;
+	/* An outdated copy must not return.  A node that gets a CA certificate may have given up the CA's key. */
+	if (!remove_copy(path) || (strcmp(path, QDB_CA_CERT) == 0 && !remove_copy(QDB_CA_KEY)))
 		return false;
 	if (qdb_write_file(path, pem, length))
 		return true;

@@ -74,6 +74,10 @@ extern EVP_PKEY *qdb_load_key(const char *path);
 extern bool qdb_store_certificate(const char *path, X509 *cert);
 extern bool qdb_store_key(const char *path, EVP_PKEY *key);
 extern bool qdb_store_node(EVP_PKEY *key, X509 *cert);	/* QDB_NODE_PEM */
+
+/* key_copies.c: restores damaged files from their copies, and updates those. */
+#define QDB_KEY_COPY		".copy"
+extern void qdb_keys_scrub(void);
 extern bool qdb_make_keys_folder(void);
 
 /* SHA-256 of these files together; false: one cannot be read. */

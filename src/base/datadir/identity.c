@@ -30,6 +30,8 @@
 #include "miscadmin.h"
 #include "storage/fd.h"
 
+#include "base/datadir/damage.h"
+#include "base/datadir/file.h"
 #include "base/datadir/former_identity.h"
 #include "base/datadir/datadir.h"
 
@@ -39,6 +41,8 @@
 #define LEFT_PATH		QDB_DIR "/left"
 #define REWINDS_PATH	QDB_DIR "/rewinds"
 #define PROMISE_PATH	QDB_DIR "/promise"
+#define PROMISE_COPY	QDB_DIR "/raft/promise.copy"	/* there, every release removes it when the node joins */
+#define UNREADABLE		(-2)
 #define IDENTITY_FORMAT	2		/* another one is refused */
 #define WITNESS_FORMAT	3		/* of a witness: who does not know them must
 								 * not start one */
@@ -51,25 +55,18 @@
 /*
  * Reads a small file whose last line is "crc=%08x" over all before it; a name
  * may contain "crc=" too, so only the end of the file is looked at.  Returns its
- * length without that line, 0 if there is no such file, -1 if damaged.  FATAL
- * when it cannot be read: nobody knows then what it says.
+ * length without that line, 0 if there is no such file, -1 if damaged, and
+ * UNREADABLE with errno.
  */
 static int
-read_checked(const char *path, char *buf, size_t size)
+try_read_checked(const char *path, char *buf, size_t size)
 {
-	int			fd = open(path, O_RDONLY | PG_BINARY);
-	ssize_t		n;
+	ssize_t		n = qdb_read_file(path, buf, size - 1);
 	char	   *last;
 	char		line[CRC_LINE + 1];
 
-	if (fd < 0 && errno == ENOENT)
-		return 0;
-	n = fd < 0 ? -1 : read(fd, buf, size - 1);
 	if (n < 0)
-		ereport(FATAL,
-				(errcode_for_file_access(),
-				 errmsg("[cluster] could not read file \"%s\": %m", path)));
-	close(fd);
+		return errno == ENOENT ? 0 : UNREADABLE;
 	if (n <= CRC_LINE)
 		return -1;
 	buf[n] = '\0';
@@ -79,6 +76,19 @@ read_checked(const char *path, char *buf, size_t size)
 		return -1;
 	*last = '\0';
 	return last - buf;
+}
+
+/* FATAL when it cannot be read: nobody knows then what it says. */
+static int
+read_checked(const char *path, char *buf, size_t size)
+{
+	int			n = try_read_checked(path, buf, size);
+
+	if (n == UNREADABLE)
+		ereport(FATAL,
+				(errcode_for_file_access(),
+				 errmsg("[cluster] could not read file \"%s\": %m", path)));
+	return n;
 }
 
 static bool
@@ -262,12 +272,18 @@ is_original(const char *path, const IdentityFile *file)
 	return now.inode == file->inode && (now.born == file->born || now.born == 0 || file->born == 0);
 }
 
-static bool
-exists(const char *path)
+bool
+qdb_own_file_exists(const char *path)
 {
 	struct stat st;
 
-	return lstat(path, &st) == 0;
+	if (lstat(path, &st) == 0)
+		return true;
+	if (errno != ENOENT && errno != ENOTDIR)
+		ereport(ERROR,
+				(errcode_for_file_access(),
+				 errmsg("[cluster] could not stat file \"%s\": %m", path)));
+	return false;
 }
 
 /*
@@ -300,7 +316,7 @@ qdb_has_foreign_label(void)
 static void
 remove_keys(const char *folder)
 {
-	static const char *const names[] = {"ca.key", "node.pem", "former.key"};
+	static const char *const names[] = {"ca.key", "ca.key.copy", "node.pem", "node.pem.copy", "former.key"};
 
 	for (int i = 0; i < lengthof(names); i++)
 	{
@@ -370,7 +386,7 @@ has_left(void)
 {
 	char		buf[MAX_FILE];
 
-	if (!exists(LEFT_PATH) || read_checked(LEFT_PATH, buf, sizeof(buf)) <= 0)
+	if (!qdb_own_file_exists(LEFT_PATH) || read_checked(LEFT_PATH, buf, sizeof(buf)) <= 0)
 		return false;
 	if (strstr(buf, "as=primary") != NULL && ((unlink(STANDBY_SIGNAL_FILE) != 0 && errno != ENOENT) || !sync_directory(".")))
 		ereport(FATAL,
@@ -389,9 +405,9 @@ has_left(void)
 static bool
 is_restored(void)
 {
-	if (!exists(RECOVERY_SIGNAL_FILE))
+	if (!qdb_own_file_exists(RECOVERY_SIGNAL_FILE))
 		return false;
-	if (exists(QDB_DIR))
+	if (qdb_own_file_exists(QDB_DIR))
 	{
 		if ((unlink(STANDBY_SIGNAL_FILE) != 0 && errno != ENOENT) || !sync_directory("."))
 			ereport(FATAL,
@@ -411,7 +427,7 @@ qdb_pending_load(QdbIdentity *identity)
 	int			n = read_checked(PENDING_PATH, buf, sizeof(buf));
 	IdentityFile file;
 
-	if (n == 0 || exists(RECOVERY_SIGNAL_FILE))
+	if (n == 0 || qdb_own_file_exists(RECOVERY_SIGNAL_FILE))
 		return false;
 	/* A copy of this directory joins nothing (I16). */
 	return n > 0 && parse_identity(buf, identity, &file) &&
@@ -484,13 +500,35 @@ take_pending(void)
 {
 	QdbIdentity identity;
 
-	if (!exists(QDB_CLONE_DONE) || !qdb_pending_load(&identity) || identity.system_identifier != read_system_identifier())
+	if (!qdb_own_file_exists(QDB_CLONE_DONE) || !qdb_pending_load(&identity) ||
+		identity.system_identifier != read_system_identifier())
 		return false;
 	if (rename(PENDING_PATH, IDENTITY_PATH) != 0 || !sync_directory(QDB_DIR))
 		ereport(FATAL,
 				(errcode_for_file_access(),
 				 errmsg("[cluster] could not rename \"%s\" to \"%s\": %m", PENDING_PATH, IDENTITY_PATH)));
 	return true;
+}
+
+/*
+ * The second copy names its own inode and time of birth, which a rename keeps.  It therefore
+ * helps only in the directory in which it was written (I16).
+ */
+static void
+restore_identity(void)
+{
+	char		buf[MAX_FILE];
+	QdbIdentity identity;
+	IdentityFile file;
+
+	if (read_checked(QDB_IDENTITY_COPY, buf, sizeof(buf)) <= 0 || !parse_identity(buf, &identity, &file))
+		return;
+	qdb_damage_found(QDB_DAMAGE_FILE, IDENTITY_PATH);
+	if (rename(QDB_IDENTITY_COPY, IDENTITY_PATH) != 0 || !sync_directory(QDB_DIR))
+		ereport(FATAL,
+				(errcode_for_file_access(),
+				 errmsg("[cluster] could not rename \"%s\" to \"%s\": %m", QDB_IDENTITY_COPY, IDENTITY_PATH)));
+	qdb_damage_repaired(QDB_DAMAGE_FILE, IDENTITY_PATH);
 }
 
 bool
@@ -504,9 +542,12 @@ qdb_identity_load(QdbIdentity *identity)
 
 	if (is_restored() || has_left())
 		return false;
+	n = try_read_checked(IDENTITY_PATH, buf, sizeof(buf));
+	if (n == 0 ? !take_pending() : n == -1 || (n == UNREADABLE && errno == EIO))
+		restore_identity();
 	n = read_checked(IDENTITY_PATH, buf, sizeof(buf));
-	if (n == 0 && take_pending())
-		n = read_checked(IDENTITY_PATH, buf, sizeof(buf));
+	if (n == 0 && qdb_own_file_exists(QDB_IDENTITY_COPY))
+		n = -1;
 	if (n == 0)
 		return false;
 
@@ -524,7 +565,7 @@ qdb_identity_load(QdbIdentity *identity)
 		ereport(FATAL,
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("[cluster] file \"%s\" is damaged", IDENTITY_PATH),
-				 errhint("To join again as a new node, move \"%s\" out of the data directory.", QDB_DIR)));
+				 errhint("To join again as a new node, empty the directory \"%s\".", QDB_DIR)));
 	if (identity->inode != data_directory_inode())
 		strange = "the identity file was created in a different directory";
 	else if (!identity->router && identity->system_identifier != read_system_identifier())
@@ -582,6 +623,12 @@ qdb_pending_store(const QdbIdentity *id)
 void
 qdb_identity_store(const QdbIdentity *id)
 {
+	/* The copy must never name an earlier boot or cluster.  Storing syncs the directory. */
+	if (unlink(QDB_IDENTITY_COPY) != 0 && errno != ENOENT && errno != ENOTDIR)
+		ereport(ERROR,
+				(errcode_for_file_access(),
+				 errmsg("could not store this node's identity"),
+				 errdetail("Could not remove file \"%s\": %m.", QDB_IDENTITY_COPY)));
 	while (!store_identity(IDENTITY_PATH, id))
 	{
 		if (qdb_use_spare() || (MyProcPid == PostmasterPid && qdb_await_disk_space()))
@@ -591,60 +638,138 @@ qdb_identity_store(const QdbIdentity *id)
 				 errmsg("could not store this node's identity"),
 				 errhint("Check the free disk space, and the permissions of \"%s\" in the data directory.", QDB_DIR)));
 	}
+	/* A failure is logged, and qdb_identity_scrub() tries again. */
+	(void) store_identity(QDB_IDENTITY_COPY, id);
 	qdb_retire_copy(LOG);
 }
 
-static void
-lose_promise(const char *how)
+static bool
+has_identity(const char *path, const QdbIdentity *id)
 {
-	ereport(FATAL,
-			(errcode(ERRCODE_DATA_CORRUPTED),
-			 errmsg("[cluster] file \"%s\" is %s", PROMISE_PATH, how),
-			 errhint("This node cannot vote safely without the record of its last election. Remove \"%s\" from the data directory and join the cluster again.",
-					 QDB_DIR)));
+	char		buf[MAX_FILE];
+	QdbIdentity stored;
+	IdentityFile file;
+
+	return try_read_checked(path, buf, sizeof(buf)) > 0 && parse_identity(buf, &stored, &file) &&
+		stored.boot >= id->boot;
 }
 
-/* A member has one since it joined: without the file it would acknowledge what it must not (I2). */
+void
+qdb_identity_scrub(const QdbIdentity *id)
+{
+	if (!has_identity(IDENTITY_PATH, id) && store_identity(IDENTITY_PATH, id))
+	{
+		qdb_damage_found(QDB_DAMAGE_FILE, IDENTITY_PATH);
+		qdb_damage_repaired(QDB_DAMAGE_FILE, IDENTITY_PATH);
+	}
+	if (!has_identity(QDB_IDENTITY_COPY, id))
+		(void) store_identity(QDB_IDENTITY_COPY, id);
+}
+
+/* Returns -1 if this copy of the promise is missing, damaged or unreadable. */
+static int64
+read_promise(const char *path)
+{
+	char		buf[MAX_FILE];
+	int64		epoch;
+
+	if (try_read_checked(path, buf, sizeof(buf)) <= 0 || sscanf(buf, "format=1\nepoch=%ld\n", &epoch) != 1)
+		return -1;
+	return epoch;
+}
+
+/* A promise counts only when both copies are durable, so either one is enough. */
+static int64
+best_promise(void)
+{
+	int64		first = read_promise(PROMISE_PATH);
+	int64		second = read_promise(PROMISE_COPY);
+
+	return Max(first, second);
+}
+
+/* Overwriting takes one sync instead of four, and an election waits for it. */
+static bool
+write_promise_copy(uint64 epoch)
+{
+	char		text[64];
+	int			n = snprintf(text, sizeof(text), "format=1\nepoch=%020llu\n", (unsigned long long) epoch);
+	int			fd = read_promise(PROMISE_COPY) < 0 ? -1 : open(PROMISE_COPY, O_WRONLY | PG_BINARY);
+
+	n += snprintf(text + n, sizeof(text) - n, "crc=%08x\n", (unsigned int) qdb_crc32c(0, text, n));
+	return (fd >= 0 && write_and_close(fd, text, n)) || !qdb_own_file_exists(QDB_DIR "/raft") ||
+		qdb_write_file(PROMISE_COPY, text, n);
+}
+
+static bool
+write_promise(uint64 epoch)
+{
+	char		text[64];
+
+	snprintf(text, sizeof(text), "format=1\nepoch=" UINT64_FORMAT "\n", epoch);
+	return write_checked(PROMISE_PATH, text) && write_promise_copy(epoch);
+}
+
+/* A member has one since it joined: without it, it would acknowledge what it must not (I2). */
 void
 qdb_promise_require(void)
 {
-	if (!exists(PROMISE_PATH))
-		lose_promise("missing");
+	qdb_promise_scrub(qdb_promise_load());
 }
 
 uint64
 qdb_promise_load(void)
 {
 	char		buf[MAX_FILE];
-	uint64		epoch = 0;
-	int			n = read_checked(PROMISE_PATH, buf, sizeof(buf));
+	int64		epoch = best_promise();
 
-	if (n == 0)
-		return 0;
-	if (n < 0 || sscanf(buf, "format=1\nepoch=%lu\n", &epoch) != 1)
-		lose_promise("damaged");
-	return epoch;
+	if (epoch < 0 && !qdb_shared->removed)
+	{
+		const char *how = read_checked(PROMISE_PATH, buf, sizeof(buf)) == 0 ? "missing" : "damaged";
+
+		ereport(FATAL,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("[cluster] file \"%s\" is %s", PROMISE_PATH, how),
+				 errdetail("Its copy \"%s\" is not usable either.", PROMISE_COPY),
+				 errhint("This node cannot vote safely without the record of its last election. "
+						 "Empty the directory \"%s\" and join the cluster again.", QDB_DIR)));
+	}
+	return Max(epoch, 0);
 }
 
+/* Failures are logged, and the next call tries again. */
+void
+qdb_promise_scrub(uint64 epoch)
+{
+	if (read_promise(PROMISE_PATH) >= (int64) epoch)
+	{
+		if (read_promise(PROMISE_COPY) < (int64) epoch)
+			(void) write_promise_copy(epoch);
+	}
+	else if (write_promise(epoch))
+	{
+		qdb_damage_found(QDB_DAMAGE_FILE, PROMISE_PATH);
+		qdb_damage_repaired(QDB_DAMAGE_FILE, PROMISE_PATH);
+	}
+}
+
+/* A member's caller has also compared the epoch with the promise in shared memory. */
 bool
 qdb_promise_store(uint64 epoch)
 {
-	char		text[64];
-
-	if (epoch < qdb_promise_load()) /* I2 */
+	if ((int64) epoch < best_promise()) /* I2 */
 	{
 		ereport(LOG,
 				(errmsg("[cluster] refusing to lower the recorded election epoch to " UINT64_FORMAT, epoch)));
 		return false;
 	}
-	snprintf(text, sizeof(text), "format=1\nepoch=" UINT64_FORMAT "\n", epoch);
-	return write_checked(PROMISE_PATH, text);
+	return write_promise(epoch);
 }
 
 bool
 qdb_promise_reset(void)
 {
-	return write_checked(PROMISE_PATH, "format=1\nepoch=0\n");
+	return write_promise(0);
 }
 
 uint32
@@ -655,7 +780,7 @@ qdb_rewinds_load(uint64 epoch)
 	uint32		n = 0;
 
 	/* A damaged one bounds nothing, and forbids nothing either. */
-	if (read_checked(REWINDS_PATH, buf, sizeof(buf)) <= 0 ||
+	if (try_read_checked(REWINDS_PATH, buf, sizeof(buf)) <= 0 ||
 		sscanf(buf, "format=1\nepoch=%lu\nrewinds=%u\n", &of, &n) != 2 || of != epoch)
 		return 0;
 	return n;

@@ -15,6 +15,7 @@
 #include "core/state/state.h"
 
 #define QDB_DIR					"quantadb"	/* below $PGDATA */
+#define QDB_IDENTITY_COPY		QDB_DIR "/identity.copy"
 
 typedef struct QdbIdentity
 {
@@ -83,10 +84,17 @@ extern bool qdb_superseded_store(const QdbIdentity *identity, const QdbSupersede
  */
 extern bool qdb_store_left_marker(bool as_primary);
 
-/* Returns the epoch of the stored promise, or 0 if there is none. */
+/* Returns the epoch of the stored promise.  Only a removed node may have none; then 0. */
 extern uint64 qdb_promise_load(void);
-extern void qdb_promise_require(void);	/* FATAL if it is missing */
+extern void qdb_promise_require(void);	/* FATAL if both copies are lost */
 extern bool qdb_promise_store(uint64 epoch);	/* logs failures */
+
+/* These rewrite a file that is damaged, missing or older than the given value (I31). */
+extern void qdb_promise_scrub(uint64 epoch);
+extern void qdb_identity_scrub(const QdbIdentity *identity);
+
+/* Does the path exist?  If that cannot be told: ERROR, which is FATAL in the postmaster. */
+extern bool qdb_own_file_exists(const char *path);
 
 /* Only for a node that moves to another cluster, in which it has no vote yet. */
 extern bool qdb_promise_reset(void);	/* logs failures */

@@ -37,17 +37,20 @@ read_entry(uint64 number, QdbLostEntry *entry)
 	char		path[MAXPGPATH];
 	char	   *buf;
 	FILE	   *file;
-	size_t		n;
+	size_t		n = 0;
 	int			format;
 	int			used = 0;
 
 	snprintf(path, sizeof(path), QDB_LOST_DIR "/" UINT64_FORMAT "/summary", number);
 	file = AllocateFile(path, PG_BINARY_R);
-	if (file == NULL)
+	if (file == NULL && errno == ENOENT)
 		return false;
 	buf = palloc(MAX_SUMMARY);
-	n = fread(buf, 1, MAX_SUMMARY - 1, file);
-	FreeFile(file);
+	if (file != NULL)
+	{
+		n = fread(buf, 1, MAX_SUMMARY - 1, file);
+		FreeFile(file);
+	}
 	buf[n] = '\0';
 	memset(entry, 0, sizeof(*entry));
 	entry->number = number;
@@ -57,8 +60,12 @@ read_entry(uint64 number, QdbLostEntry *entry)
 			   &entry->first_commit, &entry->last_commit, &entry->saved_bytes, &used) != 10 ||
 		format != FORMAT || used == 0)
 	{
+		/* It stays in the list, so that its number is not used again. */
+		memset(entry, 0, sizeof(*entry));
+		entry->number = number;
+		entry->relations = psprintf("file \"%s\" is damaged or unreadable", path);
 		pfree(buf);
-		return false;
+		return true;
 	}
 	entry->relations = buf + used;
 	entry->relations[strcspn(entry->relations, "\n")] = '\0';
