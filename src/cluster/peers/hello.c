@@ -16,6 +16,8 @@
 #include "cluster/peers/hello.h"
 #include "cluster/internal.h"
 
+#define REPLACED_US		INT64CONST(5000000)
+
 bool
 qdb_send_hello(QdbChannel *channel)
 {
@@ -35,6 +37,21 @@ bool
 qdb_read_hello(const QdbFrame *frame, QdbHello *hello)
 {
 	return qdb_peer_hello_decode(frame->payload, frame->length, hello);
+}
+
+/*
+ * A disk that was reverted to a snapshot counts its boots from there.  It is let in if it answers at the
+ * address of the later instance, and only while the cluster has both leaders without it (I16, I31).
+ */
+static bool
+replaces_later_boot(const QdbHello *hello, const QdbChannel *channel, const QdbPeer *peer)
+{
+	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
+	uint64		leader = qdb_co.raft != NULL ? qdb_raft_leader(qdb_co.raft) : 0;
+
+	return channel == peer->out && qdb_co.now_us - peer->heard_us > REPLACED_US &&
+		leader != 0 && leader != hello->member &&
+		grant != NULL && grant->opened && grant->holder != hello->member;
 }
 
 /*
@@ -63,7 +80,8 @@ qdb_judge_hello(const QdbHello *hello, const QdbChannel *channel)
 	if (member != NULL && member->incarnation != hello->incarnation)
 		return "the node's data directory is not the one registered for this member";
 	if (peer != NULL && peer->boot != 0 &&
-		(peer->incarnation != hello->incarnation ? member == NULL : hello->boot < peer->boot))
+		(peer->incarnation != hello->incarnation ? member == NULL :
+		 hello->boot < peer->boot && !replaces_later_boot(hello, channel, peer)))
 		return "a more recently started instance of this node has already connected";
 	return NULL;
 }
