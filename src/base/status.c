@@ -18,6 +18,7 @@
 #include "base/datadir/datadir.h"
 #include "base/feature.h"
 #include "base/status.h"
+#include "core/election/raft_loss.h"
 #include "core/election/witness.h"
 #include "core/state/input.h"
 
@@ -318,7 +319,7 @@ current_primary(const QdbState *state)
 static bool
 is_sound(const QdbStatus *status, const QdbNodeStatus *node)
 {
-	if (!node->connected)
+	if (!node->connected || strcmp(node->why_not, QDB_RAFT_LOST_WHY) == 0)
 		return false;
 	return strcmp(node->state, "primary") == 0 || strcmp(node->state, "replica") == 0 ||
 		(status->primary == NULL && (strcmp(node->state, "follower") == 0 ||

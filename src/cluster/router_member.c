@@ -36,5 +36,6 @@ qdb_router_member_tick(void)
 	qdb_shared->node_state = QDB_NODE_ROUTER;
 	strlcpy(qdb_shared->why_not, qdb_co.why_not, sizeof(qdb_shared->why_not));
 	SpinLockRelease(&qdb_shared->mutex);
+	qdb_journal_damage();
 	qdb_service_tick("");
 }

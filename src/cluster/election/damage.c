@@ -27,8 +27,8 @@ qdb_unrepaired_damage(void)
 	return unrepaired;
 }
 
-static void
-journal_next_event(void)
+void
+qdb_journal_damage(void)
 {
 	static int64 paid_until_us = 0;
 	QdbDamageEvent event;
@@ -102,7 +102,7 @@ qdb_damage_tick(void)
 	SpinLockRelease(&qdb_shared->mutex);
 
 	qdb_floor_tick();
-	journal_next_event();
+	qdb_journal_damage();
 	if (wants_clone)
 		pursue_clone(unrepaired);
 }

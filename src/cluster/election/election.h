@@ -154,6 +154,7 @@ extern QdbWalMark qdb_known_commit(void);
 
 /* ---- damage.c ---- */
 
+extern void qdb_journal_damage(void);	/* all of the tick that a router member needs */
 extern void qdb_damage_tick(void);
 
 /* Describes damage on this node's disk that has not been repaired, or returns "". */

@@ -22,6 +22,7 @@
 #include "base/status.h"
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
+#include "cluster/own_files.h"
 #include "cluster/part.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
@@ -337,6 +338,8 @@ publish_role(bool in_recovery)
 
 	if (reason[0] != '\0' && node_state != QDB_NODE_REPLICA)
 		restart_for_limits();
+	if (qdb_lacks_raft_log(qdb_co.self.member))
+		reason = QDB_RAFT_LOST_WHY;
 	if (reason[0] == '\0')
 		reason = version_reason();
 	if (reason[0] == '\0')

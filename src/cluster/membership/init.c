@@ -88,6 +88,7 @@ init_done(uint64 slot, uint64 unused, bool known, QdbResult result)
 	qdb_identity_store(&qdb_co.self);
 	if (!qdb_effects.secure_boot())
 	{
+		(void) unlink(QDB_IDENTITY_COPY);
 		(void) unlink(QDB_DIR "/identity");
 		give_up((int) slot, "could not configure this server to restart as a standby");
 		return;

@@ -30,6 +30,7 @@
 #include "storage/ipc.h"
 
 #include "cluster/membership/membership.h"
+#include "cluster/own_files.h"
 #include "cluster/peers/peers.h"
 #include "core/region/succession.h"
 
@@ -95,6 +96,8 @@ qdb_foreseen_state(void)
 {
 	static QdbState state;
 
+	if (qdb_lacks_raft_log(qdb_co.self.member))
+		return NULL;
 	if (qdb_co.raft == NULL || !qdb_raft_foresee(qdb_co.raft, &state) || qdb_member_by_id(&state, qdb_co.self.member) == NULL)
 		return NULL;
 	use_current_priority(&state);
@@ -108,10 +111,12 @@ qdb_reaches_majority(const QdbState *state)
 	uint64		ids[QDB_MAX_MEMBERS + 1];
 	size_t		n = 0;
 
-	ids[n++] = qdb_co.self.member;
+	if (!qdb_lacks_raft_log(qdb_co.self.member))
+		ids[n++] = qdb_co.self.member;
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
-		if (qdb_mesh_slot(i)->member != 0 && qdb_peer_connected(qdb_mesh_slot(i)))
+		if (qdb_mesh_slot(i)->member != 0 && qdb_peer_connected(qdb_mesh_slot(i)) &&
+			!qdb_lacks_raft_log(qdb_mesh_slot(i)->member))
 			ids[n++] = qdb_mesh_slot(i)->member;
 	}
 	return qdb_is_majority(state, ids, n);
@@ -145,15 +150,25 @@ exchange_folders(void)
 	return true;
 }
 
+static bool
+directory_exists(const char *path)
+{
+	struct stat st;
+
+	if (stat(path, &st) == 0)
+		return true;
+	if (errno != ENOENT)
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not stat directory \"%s\": %m", path)));
+	return false;
+}
+
 /* At the start, before Raft is opened.  ERROR when it cannot be done. */
 void
 qdb_finish_exchange(void)
 {
-	struct stat st;
-
-	if (stat(OLD_DIR, &st) != 0)
+	if (!directory_exists(OLD_DIR))
 		return;
-	if (stat(QDB_RAFT_DIR, &st) != 0 && errno == ENOENT && stat(NEW_DIR, &st) == 0)
+	if (!directory_exists(QDB_RAFT_DIR) && directory_exists(NEW_DIR))
 	{
 		ereport(LOG, (errmsg("[cluster] completing interrupted replacement of directory \"%s\"", QDB_RAFT_DIR)));
 		if (rename(NEW_DIR, QDB_RAFT_DIR) != 0)
@@ -161,7 +176,7 @@ qdb_finish_exchange(void)
 							errmsg("could not rename directory \"%s\" to \"%s\": %m", NEW_DIR, QDB_RAFT_DIR)));
 		fsync_fname(QDB_DIR, true);
 	}
-	if (stat(QDB_RAFT_DIR, &st) == 0)
+	if (directory_exists(QDB_RAFT_DIR))
 		qdb_remove_directory(OLD_DIR);
 }
 
@@ -236,6 +251,13 @@ refuse_recovery(const QdbState *state, const char **hint)
 {
 	const QdbMember *self = qdb_member_by_id(state, qdb_co.self.member);
 
+	/* Its members and timelines may be outdated in any way (I31). */
+	if (qdb_lacks_raft_log(qdb_co.self.member))
+	{
+		*hint = "Use another node. If none is left, stop this server, empty its directory \"" QDB_DIR "\", "
+			"start it, and call pg_promote() and quantadb_init().";
+		return "the Raft log of this node is damaged";
+	}
 	*hint = "Try again in a few seconds.";
 	if (self == NULL)
 		return "this node has not loaded the cluster state yet";
@@ -337,7 +359,7 @@ qdb_finish_recovery(void)
 	const QdbMember *self = qdb_self_member();
 	QdbIdentity old = qdb_co.self;
 
-	if (self == NULL || strcmp(qdb_co.state->cluster_id, qdb_co.self.cluster_id) == 0)
+	if (self == NULL || strcmp(qdb_co.state->cluster_id, qdb_co.self.cluster_id) == 0 || qdb_raft_abstains(qdb_co.raft))
 		return;
 	ereport(LOG, (errmsg("[cluster] this node belongs to the new cluster %s", qdb_co.state->cluster_id)));
 	strlcpy(qdb_co.self.cluster_id, qdb_co.state->cluster_id, sizeof(qdb_co.self.cluster_id));

@@ -17,6 +17,7 @@
 #include "base/settings/limit_change.h"
 #include "base/status.h"
 #include "cluster/election/election.h"
+#include "cluster/own_files.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
 #include "core/state/level.h"
@@ -417,6 +418,8 @@ qdb_member_is_working(const QdbMember *member)
 {
 	const QdbPeer *peer = qdb_mesh_peer(member->id);
 
+	if (qdb_lacks_raft_log(member->id))
+		return false;
 	if (member->id == qdb_co.self.member)
 		return qdb_shared->node_state == QDB_NODE_REPLICA || (qdb_shared->node_state == QDB_NODE_PRIMARY && !qdb_co.handing_over);
 	return qdb_peer_connected(peer) && peer->goodbye_boot != peer->boot &&
