@@ -25,6 +25,7 @@
 #include "cluster/election/election.h"
 #include "core/election/lease_record.h"
 #include "core/rules.h"
+#include "core/wire/text_checksum.h"
 #include "sleep/sleep.h"
 
 /* It counts the other members, because the replicated state is not known before there is a leader. */
@@ -45,6 +46,7 @@ note_sleep(int code, Datum arg)
 	snprintf(text, sizeof(text), SLEPT_FORMAT, qdb_co.state->nmembers - 1, (unsigned long long) qdb_co.self.member,
 			 (unsigned long long) qdb_co.self.incarnation, (unsigned long long) qdb_co.self.boot,
 			 qdb_granted_leases_are_over() ? 1 : 0);
+	qdb_append_checksum(text, sizeof(text));
 	if (!qdb_replace_file(SLEPT_PATH, text, strlen(text)))
 		ereport(LOG, (errcode_for_file_access(), errmsg("[cluster] could not write file \"%s\": %m", SLEPT_PATH)));
 }
@@ -86,7 +88,7 @@ qdb_sleep_return_begin(void)
 		return;
 	if (QDB_KEEPS(QDB_RULE_RECORD_ONCE, true))
 		remove_record();
-	if (length < 0 || !parse_record(text, &peers, &record))
+	if (length < 0 || !qdb_text_is_intact(text) || !parse_record(text, &peers, &record))
 		return;
 	if (qdb_lease_record_is_current(&record, &self))
 		awaited_peers = peers;
