@@ -103,6 +103,7 @@ sim_check_applied(SimNode * node, const QdbCommand *command, QdbResult result, c
 		return;
 	check_membership(command, state);
 	check_routers(state);
+	sim_check_journal(state);
 	sim_check_repair(command, state);
 	sim_check_swap(command, state);
 	sim_check_operation(command, state);
@@ -435,6 +436,8 @@ sim_check_healed(char *why, size_t size)
 		snprintf(why, size, "a membership change is open");
 		return false;
 	}
+	if (!sim_raft_logs_are_whole(why, size))
+		return false;
 	return sim_is_repaired(&primary->shared->state, why, size) && sim_is_swapped(&primary->shared->state, why, size) &&
 		sim_is_recovered(&primary->shared->state, why, size) && sim_operations_have_ended(&primary->shared->state, why, size);
 }

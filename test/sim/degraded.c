@@ -21,7 +21,8 @@ is_chosen(void)
 	const		SimProfile *p = &sim.profile;
 
 	if (p->voters < 3 || p->members || p->wipes || p->async || p->force || p->spares > 0 || p->operations ||
-		p->family == SIM_LOST_DISK || p->family == SIM_REPLACED || sim.ghost.was_damaged)
+		p->family == SIM_LOST_DISK || p->family == SIM_REPLACED || p->family == SIM_RAFT_DAMAGE ||
+		sim.ghost.was_damaged)
 		return false;
 	return sim_chance(SHARE) || !SIM_KEEPS(QDB_RULE_CLONE_UNOPENED) || !SIM_KEEPS(QDB_RULE_CLONE_NEEDED) ||
 		!SIM_KEEPS(QDB_RULE_CLONE_WAIT);

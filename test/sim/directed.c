@@ -52,6 +52,7 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_REVERTED_WAL] = "reverted_wal",
 	[SIM_EARLY_CRASH] = "early_crash",
 	[SIM_REPLACED] = "replaced",
+	[SIM_RAFT_DAMAGE] = "raft_damage",
 	[SIM_LISTED] = "listed",
 	[SIM_REGIONS] = "regions",
 	[SIM_OPERATIONS] = "operations",
@@ -104,6 +105,12 @@ sim_family_of_rule(int rule)
 		[QDB_RULE_EVERY_SURVIVOR] = SIM_RECOVERY_OF_REGION,
 		[QDB_RULE_ONE_CANDIDATE] = SIM_RECOVERY_OF_REGION,
 		[QDB_RULE_MOST_WAL] = SIM_RECOVERY_OF_REGION,
+		[QDB_RULE_RAFT_MARK] = SIM_RAFT_DAMAGE,
+		[QDB_RULE_RAFT_PROMISE] = SIM_RAFT_DAMAGE,
+		[QDB_RULE_RAFT_TERM] = SIM_RAFT_DAMAGE,
+		[QDB_RULE_RAFT_NO_VOTE] = SIM_RAFT_DAMAGE,
+		[QDB_RULE_RAFT_NO_CANDIDATE] = SIM_RAFT_DAMAGE,
+		[QDB_RULE_RAFT_NO_ACK] = SIM_RAFT_DAMAGE,
 		[QDB_RULE_DURABLE_CHANGE] = SIM_LAST_VOTER,
 		[QDB_RULE_LAST_EPOCH] = SIM_LONGER_OLD_WAL,
 		[QDB_RULE_LEASE_RESTART] = SIM_FORGOTTEN_LEASE,
@@ -148,6 +155,12 @@ sim_directed_profile(SimProfile * p)
 	{
 		p->voters = sim_chance(50) ? 3 : 5;
 		p->length_us = 12 * SIM_SECOND;
+	}
+	else if (p->family == SIM_RAFT_DAMAGE)
+	{
+		p->voters = sim_chance(80) ? 3 : 5;
+		p->no_reads = true;
+		p->length_us = 7 * SIM_SECOND;
 	}
 	else if (p->family == SIM_LISTED)
 		p->spares = 2;

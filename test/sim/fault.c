@@ -47,7 +47,7 @@ sim_plan_profile(void)
 			lean_towards(p, rule);
 	sim_directed_profile(p);
 	/* Drawn from the seed alone: all else stays as it is without one. */
-	p->witness = p->voters == 3 && (p->family == SIM_WITNESS ||
+	p->witness = p->voters == 3 && (p->family == SIM_WITNESS || (p->family == SIM_RAFT_DAMAGE && sim.seed % 4 == 3) ||
 									((p->family == SIM_UNDIRECTED || p->family == SIM_OPERATIONS) && sim.seed % 8 == 3));
 }
 

@@ -223,6 +223,7 @@ set_up(void)
 	sim_directed_begin();
 	sim_operators_begin();
 	sim_repair_begin();
+	sim_raft_damage_begin();
 	sim_regions_begin();
 	sim_recovery_begin();
 	sim_operations_begin();

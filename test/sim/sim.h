@@ -26,6 +26,7 @@
 
 #include "base/base.h"
 #include "core/rules.h"
+#include "core/election/raft_loss.h"
 #include "core/election/steps.h"
 #include "files.h"
 
@@ -105,6 +106,11 @@ typedef struct SimRaftDisk
 	uint32_t	snap_conf_len;
 	uint8_t    *snap_data;
 	uint32_t	snap_data_len;
+	bool		meta_damaged;
+	bool		log_damaged;	/* visibly so */
+	bool		has_mark;
+	QdbRaftMark mark;
+	QdbRaftEnd	lost;
 }			SimRaftDisk;
 
 typedef struct SimNode SimNode;
@@ -411,6 +417,7 @@ typedef enum SimFamily
 	SIM_REVERTED_WAL,			/* or goes back to a time before it */
 	SIM_EARLY_CRASH,			/* a primary crashes before its first checkpoint */
 	SIM_REPLACED,				/* voters return with empty disks (repair.c) */
+	SIM_RAFT_DAMAGE,			/* raft_damage.c */
 	SIM_LISTED,					/* votes follow quantadb.voters (repair.c) */
 	SIM_REGIONS,				/* a swap to another region (regions.c) */
 	SIM_OPERATIONS,				/* restarts, reclones, changes of the
@@ -547,6 +554,7 @@ extern SimNode * sim_node_at(int port, bool replication);
 /* ---- storage.c ---- */
 extern void sim_raft_disk_clear(SimRaftDisk * disk);
 extern void sim_raft_disk_begin(SimRaftDisk * disk, uint64 id);
+extern void sim_raft_disk_cut(SimRaftDisk * disk, size_t n);
 extern void sim_raft_disk_add(SimRaftDisk * disk, uint64 term, uint8 type, const void *data, uint32 len);
 
 /* ---- files.c ---- */
@@ -641,6 +649,11 @@ extern bool sim_is_repaired(const QdbState *state, char *why, size_t size);
 
 /* Gives all nodes a quantadb.voters that names the first ones. */
 extern void sim_list_first(int n);
+
+/* ---- raft_damage.c ---- */
+extern void sim_raft_damage_begin(void);
+extern void sim_check_journal(const QdbState *state);
+extern bool sim_raft_logs_are_whole(char *why, size_t size);
 
 /* ---- regions.c ---- */
 extern void sim_regions_profile(SimProfile * p);

@@ -57,8 +57,8 @@ sim_raft_disk_add(SimRaftDisk * disk, uint64 term, uint8 type, const void *data,
 }
 
 /* Keeps n entries. */
-static void
-cut_disk(SimRaftDisk * disk, size_t n)
+void
+sim_raft_disk_cut(SimRaftDisk * disk, size_t n)
 {
 	while (disk->n > n)
 		free(disk->entries[--disk->n].data);
@@ -80,6 +80,7 @@ qdb_storage_create(const char *dir, uint64_t id, uint8_t type, const uint8_t *en
 				   char *why, size_t why_size)
 {
 	sim_raft_disk_begin(sim_raft_disk_at(dir), id);
+	sim_raft_disk_at(dir)->term = entry != NULL;
 	if (entry != NULL)
 		sim_raft_disk_add(sim_raft_disk_at(dir), 1, type, entry, len);
 	return true;
@@ -99,6 +100,62 @@ put_entry(QdbRaftStorage *s, uint64_t term, uint8_t type, uint32_t len)
 	};
 }
 
+static void
+write_mark(QdbRaftStorage *s, QdbRaftEnd end)
+{
+	SimRaftDisk *disk = sim_raft_disk_at(s->dir);
+
+	if (qdb_raft_end_reaches(end, s->lost))
+		memset(&s->lost, 0, sizeof(s->lost));
+	if (s->lost.term != 0 && sim.profile.family != SIM_RAFT_DAMAGE && SIM_KEEPS(SIM_RULE_WIPED_VOTER))
+		sim_violation("liveness", "%s takes its intact Raft log for a damaged one", sim.current->host);
+	s->marked = end;
+	disk->has_mark = true;
+	disk->mark.term = s->term;
+	disk->mark.vote = s->vote;
+	disk->mark.end = s->lost.term != 0 ? s->lost : end;
+	disk->lost = s->lost;
+}
+
+static void
+judge_files(QdbRaftStorage *s, SimRaftDisk * disk)
+{
+	QdbRaftFound found = {
+		.has_meta = !disk->meta_damaged,.has_mark = disk->has_mark,.damaged = disk->log_damaged,
+		.files = {disk->term, disk->vote, qdb_storage_end(s)},.mark = disk->mark,.lost = disk->lost
+	};
+	QdbRaftMark result = qdb_judge_raft_files(&found);
+
+	s->term = disk->term = result.term;
+	s->vote = disk->vote = result.vote;
+	s->lost = result.end;
+	disk->meta_damaged = disk->log_damaged = false;
+	write_mark(s, found.files.end);
+}
+
+bool
+qdb_storage_set_lost(QdbRaftStorage *s, QdbRaftEnd lost)
+{
+	if (!qdb_storage_sync_meta(s))
+		return false;
+	s->lost = lost;
+	write_mark(s, s->marked);
+	return true;
+}
+
+/* Files are damaged only while their node is down, and only among three or more voters. */
+bool
+qdb_storage_scrub(QdbRaftStorage *s)
+{
+	return !s->failed;
+}
+
+bool
+qdb_storage_copy(QdbRaftStorage *s, bool wanted)
+{
+	return true;
+}
+
 QdbRaftStorage *
 qdb_storage_open(const char *dir, uint64_t id, char *why, size_t why_size)
 {
@@ -113,13 +170,12 @@ qdb_storage_open(const char *dir, uint64_t id, char *why, size_t why_size)
 	s = sim_calloc(1, sizeof(*s));
 	strlcpy(s->dir, dir, sizeof(s->dir));
 	s->id = id;
-	s->term = disk->term;
-	s->vote = disk->vote;
 	s->first = disk->first;
 	s->snap_index = disk->snap_index;
 	s->snap_term = disk->snap_term;
 	for (size_t i = 0; i < disk->n; i++)
 		put_entry(s, disk->entries[i].term, disk->entries[i].type, disk->entries[i].len);
+	judge_files(s, disk);
 	return s;
 }
 
@@ -189,6 +245,7 @@ qdb_storage_sync_meta(QdbRaftStorage *s)
 	sim_raft_disk_at(s->dir)->term = s->term;
 	sim_raft_disk_at(s->dir)->vote = s->vote;
 	s->meta_dirty = false;
+	write_mark(s, s->marked);
 	return true;
 }
 
@@ -206,6 +263,10 @@ qdb_storage_sync(QdbRaftStorage *s)
 						  s->batch + s->entries[i].offset, s->entries[i].len);
 	s->npending = 0;
 	s->batch_used = 0;
+	/* The node can die before the mark follows. */
+	if (sim.profile.family == SIM_RAFT_DAMAGE && !sync_disk(s))
+		return false;
+	write_mark(s, qdb_storage_end(s));
 	return true;
 }
 
@@ -217,7 +278,8 @@ qdb_storage_truncate(QdbRaftStorage *s, uint64_t index)
 	if (index < s->first + s->n)
 	{
 		s->n = index > s->first ? index - s->first : 0;
-		cut_disk(sim_raft_disk_at(s->dir), s->n);
+		sim_raft_disk_cut(sim_raft_disk_at(s->dir), s->n);
+		write_mark(s, qdb_storage_end(s));
 	}
 	return true;
 }
@@ -244,9 +306,10 @@ qdb_storage_put_snapshot(QdbRaftStorage *s, const QdbRaftSnapshot *snap, unsigne
 	disk->snap_conf_index = snap->conf_index;
 	if (trailing == 0)
 	{
-		cut_disk(disk, 0);
+		sim_raft_disk_cut(disk, 0);
 		s->n = 0;
 		s->first = disk->first = snap->index + 1;
+		write_mark(s, qdb_storage_end(s));
 		return true;
 	}
 	if (snap->index > trailing)
