@@ -70,6 +70,7 @@ $other =~ s/crc=[0-9a-f]{8}\n\z//;
 put($identity, $other . sprintf("crc=%08x\n", crc32c($other)));
 like(refused_start(), qr/FATAL: .*identity" has format 99, but this version of QuantaDB supports.*\n.*HINT:.*[Ii]nstall/,
 	'an identity of another version is no damaged one');
+unlink "$identity.copy" or die "unlink: $!";
 put($identity, substr($good, 0, 40));
 like(refused_start(), qr/FATAL: .*identity" is damaged\n.*HINT:.*join/, 'a damaged one is');
 put($identity, $good);
@@ -77,7 +78,8 @@ for my $name (qw(raft.log raft.meta))
 {
 	my $path = $c->node(2)->{data} . "/quantadb/raft/$name";
 	my $bytes = QuantaCluster::slurp($path);
-	put($path, substr($bytes, 0, 4) . pack('V', 99) . substr($bytes, 8));
+	my $header = substr($bytes, 0, 4) . pack('V', 99) . substr($bytes, 8, $name eq 'raft.log' ? 16 : 24);
+	put($path, $header . pack('V', crc32c($header)) . substr($bytes, length($header) + 4));
 	$at = log_size(2);
 	$c->start(2);
 	$c->wait_for(sub { log_since(2, $at) =~ /format version 99, but this release supports/ }, 60, "$name of another version is named");
@@ -88,6 +90,7 @@ for my $name (qw(raft.log raft.meta))
 	put($path, $bytes);
 }
 my $ca = $c->node(2)->{data} . '/quantadb/keys/ca.crt';
+unlink "$ca.copy" or die "unlink: $!";
 rename($ca, "$ca.away") or die "rename: $!";
 $at = log_size(2);
 $c->start(2);
