@@ -21,11 +21,13 @@ for option in --bindir --pkglibdir --sharedir; do
 	tar -c -h -C "$directory" --exclude='quantadb*' --exclude=bitcode --exclude=man --ignore-failed-read . |
 		tar -x --no-same-owner -C "$stage$directory"
 done
-headers=$("$pg_config" --includedir-server)
-if [ ! -e "$stage$headers" ]; then
-	mkdir -p "$stage${headers%/*}"
-	ln -s "$headers" "$stage$headers"
-fi
+for option in --includedir-server --localedir; do
+	directory=$("$pg_config" "$option")
+	if [ -d "$directory" ] && [ ! -e "$stage$directory" ]; then
+		mkdir -p "$stage${directory%/*}"
+		ln -s "$directory" "$stage$directory"
+	fi
+done
 "${MAKE:-make}" -s -C "$tree" PG_CONFIG="$pg_config" DESTDIR="$stage" install >&2
 
 staged=$stage$("$pg_config" --bindir)/pg_config
