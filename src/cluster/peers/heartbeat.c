@@ -117,6 +117,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 	if (qdb_wal_is_damaged())
 		beat->features |= QDB_FEATURE_WAL_DAMAGED;
 	beat->known_commit = qdb_known_commit();
+	beat->features |= QDB_FEATURE_PAGES;
 	beat->voters_digest = qdb_voters_digest(qdb_listed_voters());
 	if (is_eligible())
 		beat->flags |= QDB_BEAT_ABLE;
@@ -311,6 +312,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->wal_damaged = (beat->features & QDB_FEATURE_WAL_DAMAGED) != 0;
 	if (beat->level != 0 || (beat->flags & QDB_BEAT_LEVELS) == 0)
 		peer->told_boot = peer->boot;
+	peer->serves_pages = (beat->features & QDB_FEATURE_PAGES) != 0;
 	peer->our_port = (beat->features & QDB_FEATURE_PORT_MASK) >> QDB_FEATURE_PORT_SHIFT;
 	peer->wants_upstream = (beat->flags & QDB_BEAT_WANTS_UPSTREAM) != 0;
 	peer->primary_heard_us = beat->primary_age_us < (uint64) qdb_co.now_us ?

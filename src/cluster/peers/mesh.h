@@ -95,6 +95,8 @@ typedef struct QdbPeer
 	uint32		differences;	/* digest of their names; 0 none */
 	int64		differences_due_us; /* for the journal; 0: it has them */
 
+	bool		serves_pages;	/* it takes QDB_FRAME_PAGE */
+
 	/* Probes of the PostgreSQL ports. */
 	QdbPortReport its_port;		/* our result */
 	QdbPortReport our_port;		/* its result, from its last heartbeat */

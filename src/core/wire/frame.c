@@ -32,6 +32,7 @@ qdb_frame_max_length(uint8_t type)
 			return QDB_CONFIG_MESSAGE_BYTES;
 		case QDB_FRAME_SUCCESSION:
 		case QDB_FRAME_HOT_PAGES:
+		case QDB_FRAME_PAGE:
 			return KB(10);
 		case QDB_FRAME_RAFT:
 			return KB(1024);

@@ -51,6 +51,8 @@ typedef enum QdbFrameType
 	QDB_FRAME_CLUSTER_CONFIG,	/* core/config/cluster_config.h */
 	QDB_FRAME_SLEEP,			/* core/sleep/sleep.h; only to members of level 4 */
 	QDB_FRAME_HOT_PAGES,		/* core/warm/hot_pages.h; only to members of level 4 */
+	QDB_FRAME_PAGE,				/* core/repair/page_message.h; only to members
+								 * that say QDB_FEATURE_PAGES */
 
 	/* 6432: streaming */
 	QDB_FRAME_STREAM_HELLO = 32,	/* receiver: who, history, epoch */
