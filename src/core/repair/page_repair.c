@@ -1,0 +1,50 @@
+/*-------------------------------------------------------------------------
+ *
+ * page_repair.c
+ *		Decide whether the page of another member can replace a local one.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "core/repair/page_repair.h"
+
+bool
+qdb_can_serve_page(const QdbPagePosition *own, uint32_t timeline, uint64_t position)
+{
+	return own->timeline == timeline && own->complete >= position;
+}
+
+static QdbRepairStep
+step_without_copy(const QdbPageCase *page, const QdbPagePosition *own, uint32_t peers)
+{
+	if (!qdb_page_is_damaged(page->state))
+		return page->empty != 0 ? QDB_REPAIR_DISMISS : QDB_REPAIR_ASK;
+
+	/* Zeros in place of rows would turn an error into a wrong answer. */
+	if (page->had_contents || peers == 0 || (peers & ~page->empty) != 0)
+		return QDB_REPAIR_ASK;
+	return own->complete < page->answered_at ? QDB_REPAIR_AWAIT_REPLAY : QDB_REPAIR_WRITE_ZEROS;
+}
+
+QdbRepairStep
+qdb_next_repair_step(const QdbPageCase *page, const QdbPagePosition *own, uint32_t peers)
+{
+	bool		is_damaged = qdb_page_is_damaged(page->state);
+
+	if (own->timeline == 0)
+		return QDB_REPAIR_AWAIT_PRIMARY;
+	if (own->timeline != page->timeline)
+		return QDB_REPAIR_START_OVER;
+	if (!page->has_copy)
+		return step_without_copy(page, own, peers);
+
+	/* The page was filled later, or a bulk load has logged it and is about to write it. */
+	if (!is_damaged && (page->copy_lsn > page->found_at || (own->is_primary && page->copy_lsn > own->redo)))
+		return QDB_REPAIR_DISMISS;
+	if (own->complete < page->answered_at)
+		return QDB_REPAIR_AWAIT_REPLAY;
+	if (page->copy_lsn > page->found_at)
+		return QDB_REPAIR_START_OVER;
+
+	/* Other processes rely on a file's length, so it cannot be changed here. */
+	return is_damaged || page->state == QDB_STORED_ZERO ? QDB_REPAIR_WRITE_COPY : QDB_REPAIR_CLONE;
+}

@@ -1,0 +1,75 @@
+/*-------------------------------------------------------------------------
+ *
+ * page_repair.h
+ *		Decide whether the page of another member can replace a local one.
+ *
+ * A member notes its WAL position when it finds a suspect page.  The source reads its own page
+ * only after it has reached that position, and answers with its position after the read.  The
+ * member uses the copy when it has reached that second position, and only if its own page has not
+ * changed meanwhile.  No record between the two positions then concerns the page, so the copy
+ * is the version that was lost, whichever of the two members is ahead (I26).
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_CORE_REPAIR_PAGE_REPAIR_H
+#define QDB_CORE_REPAIR_PAGE_REPAIR_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* A page in this member's files. */
+typedef enum QdbPageState
+{
+	QDB_STORED_SOUND,
+	QDB_STORED_ZERO,			/* damage only if another member has contents */
+	QDB_STORED_MISSING,			/* beyond the end of the file; likewise */
+	QDB_STORED_NO_FILE,			/* likewise */
+	QDB_STORED_INVALID,			/* wrong checksum or header */
+	QDB_STORED_UNREADABLE
+} QdbPageState;
+
+typedef struct QdbPagePosition
+{
+	uint32_t	timeline;		/* 0: neither the primary nor its follower */
+	bool		is_primary;
+	uint64_t	complete;		/* the pages have all changes up to here */
+	uint64_t	begun;			/* and none beyond this */
+	uint64_t	redo;			/* of the latest checkpoint */
+} QdbPagePosition;
+
+typedef struct QdbPageCase
+{
+	QdbPageState state;
+	bool		had_contents;	/* the damaged page has a valid header */
+	uint32_t	timeline;		/* when it was found */
+	uint64_t	found_at;
+	uint64_t	answered_at;	/* the highest position of an answer */
+	bool		has_copy;
+	uint64_t	copy_lsn;
+	uint32_t	empty;			/* a bit for each member without contents */
+} QdbPageCase;
+
+typedef enum QdbRepairStep
+{
+	QDB_REPAIR_AWAIT_PRIMARY,
+	QDB_REPAIR_START_OVER,
+	QDB_REPAIR_ASK,
+	QDB_REPAIR_AWAIT_REPLAY,
+	QDB_REPAIR_DISMISS,			/* there is no proof of damage */
+	QDB_REPAIR_WRITE_COPY,
+	QDB_REPAIR_WRITE_ZEROS,
+	QDB_REPAIR_CLONE
+} QdbRepairStep;
+
+static inline bool
+qdb_page_is_damaged(QdbPageState state)
+{
+	return state == QDB_STORED_INVALID || state == QDB_STORED_UNREADABLE;
+}
+
+extern bool qdb_can_serve_page(const QdbPagePosition *own, uint32_t timeline, uint64_t position);
+
+/* peers has a bit for each other member that stores tables. */
+extern QdbRepairStep qdb_next_repair_step(const QdbPageCase *page, const QdbPagePosition *own, uint32_t peers);
+
+#endif							/* QDB_CORE_REPAIR_PAGE_REPAIR_H */

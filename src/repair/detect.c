@@ -1,0 +1,135 @@
+/*-------------------------------------------------------------------------
+ *
+ * detect.c
+ *		Report the pages that a process fails to read, and wait for their repair.
+ *
+ * PostgreSQL has no hook for such a failure, so its messages are observed (postgres.md 108).
+ * A report is only a hint, which the worker checks.  A session waits at the end of its abort,
+ * when it no longer pins the page, so that its next statement finds the page repaired.
+ *
+ * Process: any.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "repair/repair.h"
+
+#include "miscadmin.h"
+#include "storage/proc.h"
+#include "utils/resowner.h"
+
+#include "core/repair/page_error.h"
+#include "server/buffer_table.h"
+#include "server/hooks.h"
+
+#define POLL_US		2000
+
+static emit_log_hook_type next_log = NULL;
+static uint64 awaited = 0;
+
+static bool
+is_settled(void)
+{
+	bool		settled;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	settled = qdb_shared_repair->settled >= awaited || qdb_shared_repair->has_no_worker_slot;
+	SpinLockRelease(&qdb_shared->mutex);
+	return settled;
+}
+
+static void
+await_repair(ResourceReleasePhase phase, bool is_commit, bool is_top_level, void *arg)
+{
+	int64		deadline;
+
+	if (awaited == 0 || phase != RESOURCE_RELEASE_AFTER_LOCKS || is_commit)
+		return;
+	deadline = qdb_now_us() + QDB_REPAIR_US;
+	while (!is_settled() && !ProcDiePending && !QueryCancelPending && qdb_now_us() < deadline)
+		pg_usleep(POLL_US);
+	awaited = 0;
+}
+
+static void
+report(const QdbPageId *page)
+{
+	static bool is_registered = false;
+	uint64		ticket = qdb_report_page(page);
+
+	if (MyBackendType != B_BACKEND || CritSectionCount != 0)
+		return;
+	if (!is_registered)
+		RegisterResourceReleaseCallback(await_repair, NULL);
+	is_registered = true;
+	awaited = ticket;
+}
+
+static void
+report_named_pages(const char *text)
+{
+	QdbPageId	pages[QDB_PAGES_IN_ERROR];
+	int			n = qdb_pages_in_error(text, RELSEG_SIZE, pages);
+
+	for (int i = 0; i < n; i++)
+		report(&pages[i]);
+}
+
+/* For messages without a path: the page is among the pinned ones that are being read, or that are empty. */
+static void
+report_pinned_pages(bool empty)
+{
+	for (int id = 0; id < NBuffers; id++)
+	{
+		uint64		state = qdb_buffer_state(id);
+		bool		is_valid = (state & BM_VALID) != 0;
+
+		if (BUF_STATE_GET_REFCOUNT(state) != 0 && (empty ? is_valid && PageIsNew(BufferGetPage(id + 1)) : !is_valid))
+		{
+			QdbBufferPage found = qdb_peek_buffer(id);
+			QdbPageId	page = {{found.tablespace, found.database, found.relation, (uint8) found.fork}, found.block};
+
+			if (qdb_relation_name_ok(&page.relation))
+				report(&page);
+		}
+	}
+}
+
+static void
+observe(const ErrorData *error)
+{
+	bool		is_corrupted = error->sqlerrcode == ERRCODE_DATA_CORRUPTED;
+
+	if ((is_corrupted && strcmp(error->filename, "bufmgr.c") == 0) ||
+		(strcmp(error->filename, "md.c") == 0 && error->elevel >= ERROR &&
+		 (is_corrupted || error->sqlerrcode == ERRCODE_IO_ERROR || error->sqlerrcode == ERRCODE_UNDEFINED_FILE)))
+		report_named_pages(error->message);
+	else if (is_corrupted && strcmp(error->filename, "bufpage.c") == 0)
+		report_pinned_pages(false);
+	else if (error->sqlerrcode == ERRCODE_INDEX_CORRUPTED)
+		report_pinned_pages(true);
+}
+
+static void
+on_message(ErrorData *error)
+{
+	if (error->elevel >= LOG && error->elevel < PANIC && error->filename != NULL && error->message != NULL &&
+		MyProc != NULL && qdb_shared->member)
+		observe(error);
+
+	/* A client that is refused does not wait for the abort, which would follow this message. */
+	if (awaited != 0 && error->elevel == FATAL && IsInitProcessingMode() && IsTransactionState())
+	{
+		MemoryContext caller = CurrentMemoryContext;
+
+		AbortOutOfAnyTransaction();
+		MemoryContextSwitchTo(caller);
+	}
+	if (next_log != NULL)
+		next_log(error);
+}
+
+void
+qdb_install_page_detection(void)
+{
+	qdb_wrap_log(QDB_LAYER_PAGE_REPAIR, on_message, &next_log);
+}

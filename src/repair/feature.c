@@ -1,0 +1,103 @@
+/*-------------------------------------------------------------------------
+ *
+ * feature.c
+ *		Repair and scrub of pages: the setting, shared memory, metrics and SQL function.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "repair/repair.h"
+
+#include <limits.h>
+
+#include "datatype/timestamp.h"
+#include "fmgr.h"
+#include "storage/ipc.h"
+#include "storage/shmem.h"
+#include "utils/guc.h"
+
+#include "api/sql.h"
+#include "http/http.h"
+
+PG_FUNCTION_INFO_V1(qdb_sql_scrub);
+
+Datum
+qdb_sql_scrub(PG_FUNCTION_ARGS)
+{
+	qdb_require_member();
+	if (qdb_scrub_rate == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("scrubbing is disabled on this node"),
+				 errhint("Set quantadb.scrub_rate to a positive value.")));
+	qdb_request_scrub();
+	PG_RETURN_VOID();
+}
+
+static void
+define_settings(void)
+{
+	DefineCustomIntVariable("quantadb.scrub_interval", "Sets the pause between two scrubs of this node's pages.",
+							NULL, &qdb_scrub_interval_s, SECS_PER_DAY, 1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
+}
+
+static void
+install(void)
+{
+	qdb_install_page_detection();
+	qdb_install_truncation_watch();
+}
+
+static void
+shmem_request(void)
+{
+	RequestAddinShmemSpace(sizeof(QdbSharedRepair));
+}
+
+static void
+shmem_startup(void)
+{
+	bool		found;
+
+	qdb_shared_repair = ShmemInitStruct("quantadb repair", sizeof(QdbSharedRepair), &found);
+	if (found)
+		return;
+	memset(qdb_shared_repair, 0, sizeof(QdbSharedRepair));
+	pg_atomic_init_u64(&qdb_shared_repair->scrubbed, 0);
+	pg_atomic_init_u64(&qdb_shared_repair->uncompared, 0);
+	qdb_load_scrub_progress();
+}
+
+static void
+put_metrics(StringInfo out, const QdbStatus *unused)
+{
+	QdbSharedRepair *shared = qdb_shared_repair;
+	int64		ended_s;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	ended_s = shared->progress.ended_unix_us / USECS_PER_SEC;
+	SpinLockRelease(&qdb_shared->mutex);
+	qdb_put_metric(out, "scrubbed_pages_total", "counter", "Pages that the scrub has read.",
+				   pg_atomic_read_u64(&shared->scrubbed));
+	qdb_put_metric(out, "uncompared_pages_total", "counter",
+				   "Empty pages and ends of files that no other member could confirm.",
+				   pg_atomic_read_u64(&shared->uncompared));
+	qdb_put_metric(out, "last_scrub_timestamp_seconds", "gauge", "When the last scrub of all pages ended, or 0.",
+				   ended_s);
+	qdb_put_metric(out, "unrepaired_pages", "gauge", "Damaged pages that are waiting for a repair.",
+				   shared->unrepaired);
+}
+
+static const QdbCoordinatorPart part = {
+	.tick = qdb_page_relay_tick,
+	.frames = {[QDB_FRAME_PAGE] = qdb_receive_page},
+};
+
+const QdbFeature qdb_repair_feature = {
+	.define_settings = define_settings,
+	.install = install,
+	.shmem_request = shmem_request,
+	.shmem_startup = shmem_startup,
+	.coordinator = &part,
+	.put_metrics = put_metrics,
+};

@@ -1,0 +1,137 @@
+/*-------------------------------------------------------------------------
+ *
+ * relay.c
+ *		Start the worker when it is needed, and carry its messages.
+ *
+ * Process: coordinator, which must not wait for a disk or a buffer itself.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "repair/repair.h"
+
+#include "datatype/timestamp.h"
+
+#include "cluster/peers/peers.h"
+
+#define RESTART_US		100000
+#define SCRUB_GAP_US	(3 * USECS_PER_SEC) /* the slot stays free this long */
+#define FIRST_PASS_US	(10 * USECS_PER_MINUTE)
+
+int			qdb_scrub_interval_s = SECS_PER_DAY;
+
+static QdbPageMail mail;
+
+void
+qdb_receive_page(QdbPeer *peer, const QdbFrame *frame)
+{
+	if (!qdb_page_message_decode(frame->payload, frame->length, &mail.message))
+		return;
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		mail.peers = 1U << i;
+		if (qdb_mesh_slot(i) == peer && (qdb_shared_repair->peers & mail.peers) != 0)
+			qdb_put_page_mail(&qdb_shared_repair->inbox, &mail);
+	}
+}
+
+static void
+publish_peers(void)
+{
+	uint32		peers = 0;
+	uint32		reachable = 0;
+
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		const QdbPeer *peer = qdb_mesh_slot(i);
+		const QdbMember *member = peer->member != 0 ? qdb_member_by_id(qdb_co.state, peer->member) : NULL;
+
+		if (member == NULL || member->witness)
+			continue;
+		peers |= 1U << i;
+		if (peer->serves_pages && qdb_peer_connected(peer))
+			reachable |= 1U << i;
+	}
+	qdb_shared_repair->peers = peers;
+	qdb_shared_repair->reachable = reachable;
+}
+
+/* If a message is lost, the request is repeated. */
+static void
+send_mail(void)
+{
+	uint8		buf[QDB_PAGE_MESSAGE_BYTES];
+	uint32		length = sizeof(buf);
+
+	if (!qdb_page_message_encode(&mail.message, buf, &length))
+		return;
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		if ((mail.peers & qdb_shared_repair->reachable & (1U << i)) != 0)
+			(void) qdb_mesh_send(qdb_mesh_slot(i)->member, QDB_FRAME_PAGE, buf, length);
+	}
+}
+
+static bool
+wants_scrub(void)
+{
+	QdbSharedRepair *shared = qdb_shared_repair;
+	int64		interval_us = qdb_scrub_interval_s * USECS_PER_SEC;
+	int64		now = qdb_unix_us();
+	int64		ended;
+	bool		wanted;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	ended = shared->progress.ended_unix_us;
+	shared->scrub_is_due = !shared->progress.in_pass &&
+		(ended != 0 ? now - ended >= interval_us || ended - now > interval_us :
+		 qdb_co.now_us - qdb_co.started_us >= Min(interval_us, FIRST_PASS_US));
+	wanted = shared->scrub_is_due || shared->scrub_requested || shared->progress.in_pass;
+	SpinLockRelease(&qdb_shared->mutex);
+	return wanted && qdb_scrub_rate != 0 &&
+		(qdb_shared->node_state == QDB_NODE_PRIMARY || qdb_shared->node_state == QDB_NODE_REPLICA);
+}
+
+static void
+start_worker(BackgroundWorkerHandle **handle)
+{
+	QdbWorker	worker = {"quantadb pages", "qdb_pages_main", BgWorkerStart_ConsistentState};
+	bool		started = qdb_start_worker(&worker, handle);
+
+	if (!started && !qdb_shared_repair->has_no_worker_slot)
+		ereport(LOG, (errmsg("[storage] could not check or repair pages: no background worker slot is available"),
+					  errhint("Increase max_worker_processes.")));
+	qdb_shared_repair->has_no_worker_slot = !started;
+}
+
+void
+qdb_page_relay_tick(void)
+{
+	static BackgroundWorkerHandle *handle = NULL;
+	static int64 started_us = 0;
+	static int64 running_us = 0;
+	QdbSharedRepair *shared = qdb_shared_repair;
+	Latch	   *latch;
+	bool		has_work;
+	bool		has_slow_work;
+
+	if (qdb_is_witness())
+		return;
+	publish_peers();
+	while (qdb_take_page_mail(&shared->outbox, &mail))
+		send_mail();
+	has_slow_work = wants_scrub() || shared->unrepaired != 0;
+	SpinLockAcquire(&qdb_shared->mutex);
+	has_work = shared->inbox.head != shared->inbox.tail || shared->reported != shared->taken;
+	latch = shared->latch;
+	SpinLockRelease(&qdb_shared->mutex);
+	if (has_work && latch != NULL)
+		SetLatch(latch);
+	if (qdb_worker_is_running(&handle) || latch != NULL)
+		running_us = qdb_co.now_us;
+	else if (has_work ? qdb_co.now_us - started_us > RESTART_US :
+			 has_slow_work && qdb_co.now_us - running_us > SCRUB_GAP_US)
+	{
+		started_us = running_us = qdb_co.now_us;
+		start_worker(&handle);
+	}
+}

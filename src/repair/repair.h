@@ -1,0 +1,173 @@
+/*-------------------------------------------------------------------------
+ *
+ * repair.h
+ *		Find damaged pages, and replace them with those of another member.
+ *
+ * A process that fails to read a page reports it (detect.c), and so does the scrub (scrub.c).
+ * The worker "quantadb pages" follows each suspect page until it is sound (suspects.c), and
+ * answers the requests of other members (source.c).  The coordinator starts the worker when there
+ * is work, and carries its messages (relay.c).  core/repair/page_repair.h explains why a copy
+ * has the right version, and stored.c why it can be written.
+ *
+ * The worker reads no catalog and takes no lock on a relation, so it works in every database,
+ * even in one that refuses logins.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_REPAIR_REPAIR_H
+#define QDB_REPAIR_REPAIR_H
+
+#include "base/base.h"
+
+#include "common/relpath.h"
+#include "storage/bufpage.h"
+
+#include "cluster/part.h"
+#include "core/repair/page_message.h"
+#include "core/repair/page_repair.h"
+
+#define QDB_PAGE_QUEUE		32
+#define QDB_PAGE_REPORTS	64
+#define QDB_CHECK_BLOCKS	32	/* in one read */
+
+/* After this time, damage counts as unrepaired, and sessions no longer wait for it. */
+#define QDB_REPAIR_US		INT64CONST(3000000)
+
+StaticAssertDecl(QDB_PAGE_BYTES == BLCKSZ, "a message holds one page");
+StaticAssertDecl(QDB_MAX_MEMBERS <= 32, "a set of peers has one bit for each slot of the mesh");
+
+typedef struct QdbPageMail
+{
+	uint32		peers;			/* the recipients, or the sender */
+	QdbPageMessage message;
+} QdbPageMail;
+
+typedef struct QdbPageQueue
+{
+	uint32		head;
+	uint32		tail;
+	QdbPageMail mail[QDB_PAGE_QUEUE];
+} QdbPageQueue;
+
+/* The format of quantadb/scrub. */
+typedef struct QdbScrubProgress
+{
+	int64		ended_unix_us;	/* the last complete pass; 0 if none */
+	QdbPageId	next;
+	uint32		in_pass;
+	uint32		crc;
+} QdbScrubProgress;
+
+/* Protected by qdb_shared->mutex, except for the atomics and the mail. */
+typedef struct QdbSharedRepair
+{
+	QdbPageQueue inbox;
+	QdbPageQueue outbox;
+
+	/* Any process adds reports; the worker takes and settles them. */
+	QdbPageId	reports[QDB_PAGE_REPORTS];
+	uint64		reported;
+	uint64		taken;
+	uint64		settled;
+
+	bool		scrub_requested;
+	bool		replaying_truncation;	/* startup */
+
+	/* coordinator */
+	uint32		peers;			/* the other members that store tables */
+	uint32		reachable;		/* those of them that can be asked */
+	bool		has_no_worker_slot;
+	bool		scrub_is_due;
+
+	/* worker */
+	Latch	   *latch;
+	pid_t		pid;
+	int			unrepaired;
+	QdbScrubProgress progress;
+	pg_atomic_uint64 scrubbed;
+	pg_atomic_uint64 uncompared;
+} QdbSharedRepair;
+
+typedef struct QdbStoredPage
+{
+	QdbPageState state;
+	PGAlignedBlock bytes;		/* zeros if none could be read */
+	uint32		cached_crc;		/* if the kernel has a sound version */
+} QdbStoredPage;
+
+typedef enum QdbReplaceResult
+{
+	QDB_REPLACE_DONE,
+	QDB_REPLACE_CHANGED,
+	QDB_REPLACE_BUSY,
+	QDB_REPLACE_FAILED			/* see errno */
+} QdbReplaceResult;
+
+/* The free space map and the visibility map are correct when they are empty. */
+static inline bool
+qdb_is_map_page(const QdbPageId *page)
+{
+	return page->relation.fork == FSM_FORKNUM || page->relation.fork == VISIBILITYMAP_FORKNUM;
+}
+
+/* ---- queues.c ---- */
+extern QdbSharedRepair *qdb_shared_repair;
+extern void qdb_put_page_mail(QdbPageQueue *queue, const QdbPageMail *mail);
+extern bool qdb_take_page_mail(QdbPageQueue *queue, QdbPageMail *mail);
+extern uint64 qdb_report_page(const QdbPageId *page);
+extern bool qdb_take_page_report(QdbPageId *page);
+extern void qdb_request_scrub(void);
+
+/* ---- stored.c ---- */
+extern void qdb_install_truncation_watch(void);
+extern bool qdb_truncation_is_running(void);
+extern QdbPagePosition qdb_page_position(void);
+extern char *qdb_page_path(const QdbPageId *page);
+extern bool qdb_page_is_unlogged(const QdbPageId *page);
+extern bool qdb_page_has_header(const char *bytes);
+extern QdbPageState qdb_judge_page(char *bytes, BlockNumber block);
+extern ssize_t qdb_read_pages(const QdbPageId *first, int count, bool direct, char **bytes);
+extern void qdb_read_stored_page(const QdbPageId *page, QdbStoredPage *stored);
+extern void qdb_read_current_page(const QdbPageId *page, QdbStoredPage *current);
+extern bool qdb_page_is_unchanged(const QdbPageId *page, const QdbStoredPage *before);
+extern QdbReplaceResult qdb_replace_page(const QdbPageId *page, const QdbStoredPage *before, const char *bytes);
+
+/* ---- writers.c ---- */
+extern bool qdb_page_has_running_writer(Page page, TransactionId next_xid);
+extern bool qdb_vacuum_may_need_page(Page copy, const char *damaged, Oid database);
+
+/* ---- suspects.c ---- */
+extern void qdb_suspect_page(const QdbPageId *page, bool is_reported);
+extern bool qdb_check_pages(QdbPageId *next, bool is_reported);
+extern void qdb_take_page_answer(const QdbPageMail *mail);
+extern void qdb_suspects_tick(void);
+extern bool qdb_has_suspects(void);
+extern bool qdb_has_fresh_suspects(void);
+
+/* ---- source.c ---- */
+extern void qdb_answer_page_request(QdbPageMail *mail);
+
+/* ---- relation_files.c ---- */
+extern bool qdb_seek_relation_file(QdbPageId *next);
+
+/* ---- progress.c ---- */
+extern void qdb_load_scrub_progress(void);
+extern void qdb_save_scrub_progress(void);
+extern void qdb_resume_scrub_at(const QdbPageId *page);
+extern void qdb_set_scrub_progress(const QdbScrubProgress *progress);
+
+/* ---- scrub.c ---- */
+extern int	qdb_scrub_pages(void);
+
+/* ---- detect.c ---- */
+extern void qdb_install_page_detection(void);
+
+/* ---- relay.c ---- */
+extern int	qdb_scrub_interval_s;
+extern void qdb_page_relay_tick(void);
+extern void qdb_receive_page(QdbPeer *peer, const QdbFrame *frame);
+
+/* ---- worker.c ---- */
+extern PGDLLEXPORT void qdb_pages_main(Datum arg);
+
+#endif							/* QDB_REPAIR_REPAIR_H */

@@ -1,0 +1,76 @@
+/*-------------------------------------------------------------------------
+ *
+ * scrub.c
+ *		Read all pages of this member at a limited rate.
+ *
+ * Process: quantadb pages.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "repair/repair.h"
+
+#define WAIT_MS		100
+
+static void
+begin_pass_if_due(void)
+{
+	QdbSharedRepair *shared = qdb_shared_repair;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	if (shared->scrub_requested || shared->scrub_is_due)
+		shared->progress = (QdbScrubProgress) {shared->progress.ended_unix_us,.in_pass = true};
+	shared->scrub_requested = shared->scrub_is_due = false;
+	SpinLockRelease(&qdb_shared->mutex);
+}
+
+/* Returns the number of pages read. */
+static uint32
+take_step(QdbScrubProgress *progress)
+{
+	QdbPageId  *next = &progress->next;
+	uint32		first = next->block;
+	uint32		pages = 0;
+
+	if (next->relation.tablespace != InvalidOid && first != InvalidBlockNumber)
+	{
+		bool		has_more = qdb_check_pages(next, false);
+
+		pages = next->block - first;
+		if (!has_more)
+			next->block = InvalidBlockNumber;
+	}
+	else if (!qdb_seek_relation_file(next))
+	{
+		*progress = (QdbScrubProgress) {qdb_unix_us()};
+		ereport(LOG, (errmsg("[storage] finished a scrub of all pages, %d remain damaged",
+							 qdb_shared_repair->unrepaired)));
+	}
+	return pages;
+}
+
+/* Returns the milliseconds until the next call, or -1 if no pass is running. */
+int
+qdb_scrub_pages(void)
+{
+	static int64 step_us = 0;
+	static uint32 pages = 0;
+	QdbScrubProgress progress;
+	int64		wait_us;
+
+	if (qdb_scrub_rate == 0 || qdb_page_position().timeline == 0 || qdb_shared->damage.clone_reason[0] != '\0')
+		return -1;
+	begin_pass_if_due();
+	progress = qdb_shared_repair->progress;
+	if (!progress.in_pass)
+		return -1;
+	if (qdb_has_fresh_suspects())
+		return WAIT_MS;
+	wait_us = step_us + Max(pages, 1) * (BLCKSZ / 1024) * INT64CONST(1000000) / qdb_scrub_rate - qdb_now_us();
+	if (wait_us > 0)
+		return (int) ((wait_us + 999) / 1000);
+	step_us = qdb_now_us();
+	pages = take_step(&progress);
+	pg_atomic_fetch_add_u64(&qdb_shared_repair->scrubbed, pages);
+	qdb_set_scrub_progress(&progress);
+	return 0;
+}

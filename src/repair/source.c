@@ -1,0 +1,65 @@
+/*-------------------------------------------------------------------------
+ *
+ * source.c
+ *		Answer another member's request for a page.
+ *
+ * Process: quantadb pages.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "repair/repair.h"
+
+#include "access/xlog.h"
+
+#define SEQUENCE_MAGIC	0x1717
+
+/* Until the next checkpoint, nextval() advances such a page without WAL, so a standby would repeat values. */
+static bool
+is_active_sequence(Page page, const QdbPagePosition *own)
+{
+	return own->is_primary && PageGetLSN(page) > own->redo && PageGetSpecialSize(page) == MAXALIGN(sizeof(uint32)) &&
+		*(uint32 *) PageGetSpecialPointer(page) == SEQUENCE_MAGIC;
+}
+
+static QdbPageMessageKind
+fill_answer(QdbPageMessage *message)
+{
+	QdbPagePosition before = qdb_page_position();
+	QdbPagePosition after;
+	QdbStoredPage current;
+
+	if (qdb_shared->damage.unrepaired[QDB_DAMAGE_TABLE][0] != '\0')
+		return QDB_PAGE_UNUSABLE;
+
+	/* During a truncation, a file has pages that the WAL has already removed. */
+	if (!qdb_can_serve_page(&before, message->timeline, message->position) || qdb_truncation_is_running())
+		return QDB_PAGE_NOT_YET;
+	qdb_read_current_page(&message->page, &current);
+	after = qdb_page_position();
+	if (after.timeline != before.timeline)
+		return QDB_PAGE_NOT_YET;
+	if (qdb_page_is_damaged(current.state))
+	{
+		qdb_suspect_page(&message->page, false);
+		return QDB_PAGE_UNUSABLE;
+	}
+
+	/* The other member has to replay up to here. */
+	message->position = after.begun;
+	if (after.is_primary)
+		XLogFlush(after.begun);
+	if (current.state != QDB_STORED_SOUND)
+		return QDB_PAGE_EMPTY;
+	if (!qdb_page_has_header(current.bytes.data) || is_active_sequence(current.bytes.data, &before))
+		return QDB_PAGE_UNUSABLE;
+	memcpy(message->bytes, current.bytes.data, BLCKSZ);
+	return QDB_PAGE_COPY;
+}
+
+void
+qdb_answer_page_request(QdbPageMail *mail)
+{
+	mail->message.kind = fill_answer(&mail->message);
+	qdb_put_page_mail(&qdb_shared_repair->outbox, mail);
+	qdb_wake_coordinator();
+}

@@ -1,0 +1,380 @@
+/*-------------------------------------------------------------------------
+ *
+ * suspects.c
+ *		Follow each suspect page until it is repaired or cleared.
+ *
+ * A suspect is "fresh" at first.  If it is damaged and cannot be repaired in time, it becomes
+ * "unrepaired", and is tried again at longer intervals.
+ *
+ * Process: quantadb pages.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "repair/repair.h"
+
+#include <sys/stat.h>
+
+#include "access/transam.h"
+#include "access/xlog.h"
+#include "miscadmin.h"
+#include "storage/checksum.h"
+#include "utils/memutils.h"
+
+#include "base/datadir/damage.h"
+
+#define MAX_SUSPECTS	2048
+#define MAX_ACTIVE		8		/* so that the answers fit the queues */
+#define MIN_RETRY_US	10000
+#define MAX_RETRY_US	INT64CONST(5000000)
+
+typedef struct Suspect
+{
+	QdbPageId	page;
+	bool		is_reported;	/* a process has failed to read this relation */
+	bool		is_announced;	/* as damage */
+	bool		is_kept;
+	char		unrepaired[QDB_REASON_SIZE];	/* the reason; empty if fresh */
+	int64		began_us;		/* 0 while it waits for its turn */
+	int64		retry_us;
+	bool		has_news;
+
+	/* The current attempt. */
+	uint64		serial;
+	QdbStoredPage stored;
+	TransactionId next_xid;
+	QdbPageCase facts;
+	uint32		unusable;		/* a bit for each member that has said so */
+	PGAlignedBlock copy;		/* zeros if there is none */
+} Suspect;
+
+static List *suspects = NIL;
+static bool has_overflowed = false;
+
+static char *
+describe(const QdbPageId *page)
+{
+	QdbPageId	first = {page->relation, 0};
+
+	return psprintf("block %u of relation %s", page->block, qdb_page_path(&first));
+}
+
+static bool
+is_fresh(const Suspect *suspect)
+{
+	return suspect->unrepaired[0] == '\0';
+}
+
+/* Returns false if the page needs no repair, or is about to be overwritten. */
+static bool
+begin_attempt(Suspect *suspect)
+{
+	static uint64 last_serial = 0;
+	uint64		now = qdb_unix_us();
+	QdbPageState state;
+	QdbPagePosition own;
+
+	qdb_read_stored_page(&suspect->page, &suspect->stored);
+	state = suspect->stored.state;
+	if (state == QDB_STORED_SOUND || (state == QDB_STORED_NO_FILE && !suspect->is_reported) ||
+		(qdb_is_map_page(&suspect->page) && !qdb_page_is_damaged(state)))
+		return false;
+	own = qdb_page_position();
+	suspect->serial = last_serial = Max(last_serial + 1, now);
+	suspect->next_xid = ReadNextTransactionId();
+	suspect->facts = (QdbPageCase) {state, qdb_page_has_header(suspect->stored.bytes.data), own.timeline, own.begun};
+	suspect->unusable = 0;
+	memset(&suspect->copy, 0, BLCKSZ);
+	return qdb_page_is_unchanged(&suspect->page, &suspect->stored);
+}
+
+void
+qdb_suspect_page(const QdbPageId *page, bool is_reported)
+{
+	Suspect		suspect = {*page, is_reported};
+	MemoryContext caller;
+	ListCell   *cell;
+
+	foreach(cell, suspects)
+	{
+		Suspect    *known = lfirst(cell);
+
+		if (qdb_page_id_compare(&known->page, page) == 0)
+		{
+			known->is_reported |= is_reported;
+			return;
+		}
+	}
+	if (list_length(suspects) == MAX_SUSPECTS)
+		has_overflowed = true;
+	else if (begin_attempt(&suspect))
+	{
+		caller = MemoryContextSwitchTo(TopMemoryContext);
+		suspects = lappend(suspects, memcpy(palloc(sizeof(suspect)), &suspect, sizeof(suspect)));
+		MemoryContextSwitchTo(caller);
+	}
+}
+
+/* Checks some pages and advances *next.  Returns false at the end of the fork. */
+bool
+qdb_check_pages(QdbPageId *next, bool is_reported)
+{
+	int			count = Min(QDB_CHECK_BLOCKS, RELSEG_SIZE - next->block % RELSEG_SIZE);
+	QdbPageState states[QDB_CHECK_BLOCKS];
+	char	   *bytes;
+	ssize_t		n = qdb_read_pages(next, count, !is_reported, &bytes);
+	struct stat file;
+
+	/* After a failed read, each page is tried separately. */
+	int64		length = n >= 0 || stat(qdb_page_path(next), &file) != 0 ? n :
+		file.st_size - (int64) (next->block % RELSEG_SIZE) * BLCKSZ;
+	int			present = (int) Min(count, length / BLCKSZ);
+
+	for (int i = 0; i < present; i++)
+		states[i] = n < 0 ? QDB_STORED_UNREADABLE : qdb_judge_page(bytes + i * BLCKSZ, next->block + i);
+	for (int i = 0; i < present; i++, next->block++)
+	{
+		if (states[i] != QDB_STORED_SOUND)
+			qdb_suspect_page(next, is_reported);
+	}
+
+	/* The fork may be longer on the other members. */
+	if (present < count)
+		qdb_suspect_page(next, is_reported);
+	return present == count;
+}
+
+void
+qdb_take_page_answer(const QdbPageMail *mail)
+{
+	const QdbPageMessage *answer = &mail->message;
+	ListCell   *cell;
+
+	foreach(cell, suspects)
+	{
+		Suspect    *suspect = lfirst(cell);
+		QdbPageCase *facts = &suspect->facts;
+
+		if (answer->serial != suspect->serial || qdb_page_id_compare(&answer->page, &suspect->page) != 0 ||
+			answer->kind == QDB_PAGE_NOT_YET || facts->has_copy)
+			continue;
+		suspect->has_news = true;
+		facts->answered_at = Max(facts->answered_at, answer->position);
+		if (answer->kind == QDB_PAGE_UNUSABLE)
+			suspect->unusable |= mail->peers;
+		else if (answer->kind == QDB_PAGE_EMPTY)
+			facts->empty |= mail->peers;
+		else
+		{
+			memcpy(suspect->copy.data, answer->bytes, BLCKSZ);
+			((PageHeader) &suspect->copy)->pd_checksum = pg_checksum_page(suspect->copy.data, suspect->page.block);
+			facts->has_copy = true;
+			facts->copy_lsn = PageGetLSN(suspect->copy.data);
+		}
+	}
+}
+
+static void
+announce(Suspect *suspect)
+{
+	if (!suspect->is_announced)
+		qdb_damage_found(QDB_DAMAGE_PAGE, describe(&suspect->page));
+	suspect->is_announced = true;
+}
+
+/* Notes why a page has to wait.  Like the following functions, returns whether it remains a suspect. */
+static bool
+postpone(Suspect *suspect, const char *why, bool can_end_soon)
+{
+	if (is_fresh(suspect) && can_end_soon && qdb_now_us() - suspect->began_us < QDB_REPAIR_US)
+		return true;
+	if (!qdb_page_is_damaged(suspect->facts.state) && !suspect->facts.has_copy && !suspect->is_announced)
+	{
+		pg_atomic_fetch_add_u64(&qdb_shared_repair->uncompared, 1);
+		return false;
+	}
+	announce(suspect);
+	if (strcmp(suspect->unrepaired, why) != 0)
+		ereport(WARNING, (errmsg("[storage] could not repair %s yet: %s", describe(&suspect->page), why)));
+	strlcpy(suspect->unrepaired, why, sizeof(suspect->unrepaired));
+	return true;
+}
+
+static bool
+ask(Suspect *suspect, const QdbPagePosition *own, bool is_due)
+{
+	const QdbPageCase *facts = &suspect->facts;
+	QdbPageMail mail = {
+		qdb_shared_repair->reachable,
+		{QDB_PAGE_REQUEST, suspect->serial, suspect->page, facts->timeline, facts->found_at}
+	};
+
+	if (is_due && mail.peers != 0)
+	{
+		/* The standbys have to replay up to here. */
+		if (own->is_primary)
+			XLogFlush(facts->found_at);
+		qdb_put_page_mail(&qdb_shared_repair->outbox, &mail);
+		qdb_wake_coordinator();
+	}
+	return postpone(suspect, "no reachable member has a good, current copy",
+					(mail.peers & ~(suspect->unusable | facts->empty)) != 0);
+}
+
+static void
+keep_damaged_bytes(Suspect *suspect)
+{
+	const QdbRelationName *name = &suspect->page.relation;
+
+	/* A failure is logged, and does not prevent the repair. */
+	if (!suspect->is_kept && suspect->stored.state == QDB_STORED_INVALID)
+		(void) qdb_keep_damaged(psprintf("page-%u-%u-%u-%s-%u", name->tablespace, name->database, name->relation,
+										 forkNames[name->fork], suspect->page.block),
+								suspect->stored.bytes.data, BLCKSZ);
+	suspect->is_kept = true;
+}
+
+static bool
+write_page(Suspect *suspect)
+{
+	keep_damaged_bytes(suspect);
+
+	/* Hint bits can reflect commits up to here.  On a standby, this raises the minimum recovery point (I26). */
+	if (suspect->facts.answered_at != InvalidXLogRecPtr)
+		XLogFlush(suspect->facts.answered_at);
+	switch (qdb_replace_page(&suspect->page, &suspect->stored, suspect->copy.data))
+	{
+		case QDB_REPLACE_CHANGED:
+			return begin_attempt(suspect);
+		case QDB_REPLACE_BUSY:
+			return postpone(suspect, "the page is in use", true);
+		case QDB_REPLACE_FAILED:
+			return postpone(suspect, psprintf("could not write the page: %m"), false) && begin_attempt(suspect);
+		case QDB_REPLACE_DONE:
+			break;
+	}
+	announce(suspect);
+	return false;
+}
+
+static bool
+advance(Suspect *suspect, bool is_due)
+{
+	/* In this order, so that an unchanged page is unchanged up to that position. */
+	QdbPagePosition own = qdb_page_position();
+
+	if (!qdb_page_is_unchanged(&suspect->page, &suspect->stored))
+		return begin_attempt(suspect);
+	if (qdb_is_map_page(&suspect->page))
+		return write_page(suspect);
+	switch (qdb_next_repair_step(&suspect->facts, &own, qdb_shared_repair->peers))
+	{
+		case QDB_REPAIR_AWAIT_PRIMARY:
+			return postpone(suspect, "this node is not following a primary", true);
+		case QDB_REPAIR_START_OVER:
+			return postpone(suspect, "the copy has a different version", true) && begin_attempt(suspect);
+		case QDB_REPAIR_ASK:
+			return ask(suspect, &own, is_due);
+		case QDB_REPAIR_AWAIT_REPLAY:
+			return postpone(suspect, "replay has not reached the position of the copy", true);
+		case QDB_REPAIR_WRITE_COPY:
+			if (own.is_primary && qdb_page_has_running_writer(suspect->copy.data, suspect->next_xid))
+				return postpone(suspect, "a transaction that changed the page is still running", true);
+			if (own.is_primary &&
+				qdb_vacuum_may_need_page(suspect->copy.data, suspect->stored.bytes.data,
+										 suspect->page.relation.database))
+				return postpone(suspect, "a VACUUM that may depend on the page is still running", true);
+			return write_page(suspect);
+		case QDB_REPAIR_WRITE_ZEROS:
+			return write_page(suspect);
+		case QDB_REPAIR_CLONE:
+
+			/* A relation that is being dropped or truncated looks the same for a moment. */
+			if (is_fresh(suspect) && qdb_now_us() - suspect->began_us < QDB_REPAIR_US / 2)
+				return begin_attempt(suspect);
+			(void) postpone(suspect, "its file is missing or too short", false);
+			qdb_resume_scrub_at(&suspect->page);
+			qdb_request_clone_for_damage(psprintf("%s is missing", describe(&suspect->page)));
+			return true;
+		case QDB_REPAIR_DISMISS:
+			break;
+	}
+	return false;
+}
+
+static void
+publish(void)
+{
+	const char *why = NULL;
+	bool		is_awaited = false;
+	int			unrepaired = 0;
+	ListCell   *cell;
+
+	foreach(cell, suspects)
+	{
+		const Suspect *suspect = lfirst(cell);
+
+		if (is_fresh(suspect))
+			is_awaited |= suspect->is_reported;
+		else if (unrepaired++ == 0)
+			why = psprintf("%s is damaged: %s", describe(&suspect->page), suspect->unrepaired);
+	}
+	if (unrepaired != 0 || qdb_shared_repair->unrepaired != 0)
+		qdb_set_unrepaired(QDB_DAMAGE_PAGE, why);
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared_repair->unrepaired = unrepaired;
+	if (!is_awaited)
+		qdb_shared_repair->settled = qdb_shared_repair->taken;
+	SpinLockRelease(&qdb_shared->mutex);
+}
+
+void
+qdb_suspects_tick(void)
+{
+	int			repairing = 0;
+	int			comparing = 0;
+	int			retrying = 0;
+	ListCell   *cell;
+
+	foreach(cell, suspects)
+	{
+		Suspect    *suspect = lfirst(cell);
+		int64		now = qdb_now_us();
+		bool		is_due = now >= suspect->retry_us;
+		int		   *active = qdb_page_is_damaged(suspect->facts.state) ? &repairing : &comparing;
+
+		if (is_fresh(suspect) ? ++*active > MAX_ACTIVE : is_due && ++retrying > MAX_ACTIVE)
+			continue;
+		if (!is_due && !suspect->has_news)
+			continue;
+		if (suspect->began_us == 0)
+			suspect->began_us = now;
+		if (is_due)
+			suspect->retry_us = now + Min(MIN_RETRY_US + (now - suspect->began_us) / 4, MAX_RETRY_US);
+		suspect->has_news = false;
+		if (advance(suspect, is_due))
+			continue;
+		if (suspect->is_announced)
+			qdb_damage_repaired(QDB_DAMAGE_PAGE, describe(&suspect->page));
+		suspects = foreach_delete_current(suspects, cell);
+		pfree(suspect);
+		SetLatch(MyLatch);
+	}
+	publish();
+	if (has_overflowed && suspects == NIL)
+	{
+		has_overflowed = false;
+		qdb_request_scrub();
+	}
+}
+
+bool
+qdb_has_suspects(void)
+{
+	return suspects != NIL;
+}
+
+bool
+qdb_has_fresh_suspects(void)
+{
+	return list_length(suspects) > qdb_shared_repair->unrepaired;
+}

@@ -1,0 +1,122 @@
+/*
+ * test_page_repair.c
+ *	Test the messages and decisions of page repair.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/repair/page_error.h"
+#include "core/repair/page_repair.h"
+
+#include "fixture.h"
+
+#define PEERS	6
+
+static bool
+names(const char *text, int count, int index, QdbPageId page)
+{
+	QdbPageId	pages[QDB_PAGES_IN_ERROR];
+
+	return qdb_pages_in_error(text, 1000, pages) == count &&
+		(count == 0 || qdb_page_id_compare(&pages[index], &page) == 0);
+}
+
+static void
+errors_name_pages_in_any_word_order(void)
+{
+	QdbPageId	page = {{1663, 5, 16384, 0}, 2007};
+	QdbPageId	map = {{20, 5, 9, 2}, 7};
+	QdbPageId	shared = {{1664, 0, 1260, 0}, 3000};
+
+	CHECK(names("invalid page in block 2007 of relation base/5/16384", 1, 0, page));
+	CHECK(names("database\xe3\x83\xb3" "base/5/16384\xe3\x81\xae" "2007", 1, 0, page));
+	CHECK(names("2 invalid pages among blocks 2007..2010 of relation \"base/5/16384\"", 3, 1, page));
+	CHECK(names("block 2007 in file \"base/5/16384.2\": 0 of 8192 1 2 3", 4, 0, page));
+	CHECK(names("7 pg_tblspc/20/PG_15_202209061/5/9_vm. 99999999999999999999999", 1, 0, map));
+	CHECK(names("could not open file \"global/1260.3\"", 1, 0, shared));
+	CHECK(names("block 1 of relation base/5/t3_16384", 0, 0, page));
+	CHECK(names("block 1 of relation base/0/1", 0, 0, page));
+	CHECK(names("pg_tblspc/20/PG_", 0, 0, page));
+}
+
+static void
+a_copy_fits_its_frame(void)
+{
+	static QdbPageMessage sent = {QDB_PAGE_COPY, 1, {{1663, 5, 9, 0}, 7}, 2, 300, {1, 2, 3}};
+	static QdbPageMessage received;
+	uint8_t		buf[QDB_PAGE_MESSAGE_BYTES];
+	uint32_t	length = sizeof(buf);
+
+	CHECK(qdb_page_message_encode(&sent, buf, &length) && length == sizeof(buf));
+	CHECK(length <= qdb_frame_max_length(QDB_FRAME_PAGE));
+	CHECK(qdb_page_message_decode(buf, length, &received) && memcmp(&sent, &received, sizeof(sent)) == 0);
+	CHECK(!qdb_page_message_decode(buf, length - 1, &received));
+	buf[1] = QDB_PAGE_NOT_YET + 1;
+	CHECK(!qdb_page_message_decode(buf, length - QDB_PAGE_BYTES, &received));
+}
+
+static void
+a_copy_needs_both_positions(void)
+{
+	QdbPagePosition own = {2, false, 199, 200, 10};
+	QdbPageCase page = {QDB_STORED_INVALID, true, 2, 100, 200, true, 50};
+
+	CHECK(qdb_can_serve_page(&own, 2, 199) && !qdb_can_serve_page(&own, 2, 200) && !qdb_can_serve_page(&own, 1, 9));
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_AWAIT_REPLAY);
+	own.complete = 200;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_WRITE_COPY);
+	own.timeline = 3;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_START_OVER);
+	own.timeline = 0;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_AWAIT_PRIMARY);
+	own.timeline = 2;
+	page.copy_lsn = 101;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_START_OVER);
+}
+
+static void
+zeros_need_every_member(void)
+{
+	QdbPagePosition own = {2, false, 200, 200, 10};
+	QdbPageCase page = {QDB_STORED_INVALID, false, 2, 100, 200,.empty = 2};
+
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_ASK);
+	CHECK(qdb_next_repair_step(&page, &own, 0) == QDB_REPAIR_ASK);
+	page.empty = PEERS;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_WRITE_ZEROS);
+	own.complete = 199;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_AWAIT_REPLAY);
+	page.had_contents = true;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_ASK);
+}
+
+static void
+an_empty_page_is_damaged_only_if_the_copy_is_older(void)
+{
+	QdbPagePosition own = {2, true, 200, 200, 50};
+	QdbPageCase page = {QDB_STORED_ZERO, false, 2, 100, 200, true, 50};
+
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_WRITE_COPY);
+	page.state = QDB_STORED_MISSING;
+	page.copy_lsn = 51;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_DISMISS);
+	own.is_primary = false;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_CLONE);
+	page.copy_lsn = 101;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_DISMISS);
+}
+
+static const Test tests[] = {
+	TEST(errors_name_pages_in_any_word_order),
+	TEST(a_copy_fits_its_frame),
+	TEST(a_copy_needs_both_positions),
+	TEST(zeros_need_every_member),
+	TEST(an_empty_page_is_damaged_only_if_the_copy_is_older),
+};
+
+int
+main(void)
+{
+	return run_tests(tests, (int) (sizeof(tests) / sizeof(tests[0])));
+}
