@@ -18,6 +18,8 @@
 
 struct QdbStatus;
 
+typedef bool (*QdbXidTest) (TransactionId xid, bool is_multi, void *arg);
+
 /* Each member can be NULL. */
 typedef struct QdbFeature
 {
@@ -41,6 +43,9 @@ typedef struct QdbFeature
 	/* In any process; see the functions below. */
 	bool		(*switchover_is_unsafe) (uint64 target, char why[QDB_REASON_SIZE]);
 	int			(*member_differences) (uint64 member, char names[QDB_REASON_SIZE]);
+
+	/* Is this a page of the feature, with a row that a matching transaction has changed? */
+	bool		(*page_has_writer) (char *page, QdbXidTest matches, void *arg);
 } QdbFeature;
 
 /* At each point, the engine calls them in this order. */
@@ -50,6 +55,7 @@ typedef struct QdbFeature
 	F(config) \
 	F(multimaster) \
 	F(region) \
+	F(repair) \
 	F(shards) \
 	F(sleep) \
 	F(tableam) \

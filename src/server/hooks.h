@@ -70,7 +70,8 @@ typedef enum QdbLayer
 	/* The other wrappers of redo.  No two of them wrap the same callback. */
 	QDB_LAYER_RECOVERY,
 
-	/* The order of these two log hooks does not matter. */
+	/* The order of these log hooks does not matter. */
+	QDB_LAYER_PAGE_REPAIR,
 	QDB_LAYER_FULL_DISK,
 	QDB_LAYER_GUEST,
 

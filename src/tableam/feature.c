@@ -8,8 +8,28 @@
 #include "tableam/tableam.h"
 
 #include "base/feature.h"
+#include "tableam/page.h"
+
+static bool
+page_has_writer(char *page, QdbXidTest matches, void *arg)
+{
+	const QdbSpecial *special = QdbPageSpecial(page);
+	bool		is_overflow = special->kind == QDB_KIND_OVERFLOW;
+
+	if (special->version != QDB_PAGE_VERSION || (special->kind != QDB_KIND_DATA && !is_overflow))
+		return false;
+	for (int i = 1; i <= (is_overflow ? QDB_OVERFLOW_ENTRIES : special->cap); i++)
+	{
+		const QdbXact *x = is_overflow ? &QdbPageOverflow(page, i)->x : QdbPageXact(page, i);
+
+		if (!QdbXactIsZero(x) && (x->mask & QDB_X_LOCK_ONLY) == 0 && matches(x->xid, (x->mask & QDB_X_MULTI) != 0, arg))
+			return true;
+	}
+	return false;
+}
 
 const QdbFeature qdb_tableam_feature = {
 	.install = qdb_table_install_hooks,
 	.install_for_pg_upgrade = qdb_table_install_hooks,
+	.page_has_writer = page_has_writer,
 };

@@ -413,7 +413,8 @@ static const struct
 	{"streams", streams}, {"compressed", compressed}, {"transfers", transfers}, {"plans", plans},
 	{"tokens", tokens}, {"join", join}, {"bodies", bodies}, {"peers", peers}, {"heartbeats", heartbeats},
 	{"reads", reads}, {"proposals", proposals}, {"handshakes", handshakes}, {"settings", settings}, {"names", names},
-	{"notes", notes}, {"bootstrap", bootstrap}, {"feeds", feeds}, {"configs", configs}, {"hot_pages", hot_pages}
+	{"notes", notes}, {"bootstrap", bootstrap}, {"feeds", feeds}, {"configs", configs}, {"hot_pages", hot_pages},
+	{"page_messages", page_messages}
 };
 
 #define NTARGETS	(sizeof(targets) / sizeof(targets[0]))

@@ -19,6 +19,7 @@
 #include "core/router/route.h"
 #include "core/state/state.h"
 #include "core/region/succession.h"
+#include "core/repair/page_message.h"
 #include "core/warm/hot_pages.h"
 #include "core/wire/transfer.h"
 #include "fuzz.h"
@@ -273,6 +274,12 @@ hot_pages(const uint8_t *data, size_t size)
 	ROUND_TRIP(hot_pages, QdbHotPages);
 }
 
+void
+page_messages(const uint8_t *data, size_t size)
+{
+	ROUND_TRIP(page_message, QdbPageMessage);
+}
+
 /* For decoders that skip the fields of later versions: the encoder writes what comes before them. */
 #define SAME_PREFIX(what, type) \
 	do { \
@@ -393,6 +400,15 @@ write_hot_page_seeds(const char *dir)
 }
 
 static void
+write_page_message_seeds(const char *dir)
+{
+	static uint8_t buf[QDB_PAGE_MESSAGE_BYTES];
+	static const QdbPageMessage request = {QDB_PAGE_REQUEST, 1, {{1663, 5, 16384, 0}, 7}, 2, 4096};
+
+	SEED("page_messages", "request", page_message, &request);
+}
+
+static void
 write_config_seeds(const char *dir)
 {
 	static uint8_t buf[QDB_CONFIG_MESSAGE_BYTES];
@@ -451,6 +467,7 @@ write_peer_seeds(const char *dir)
 	write_bootstrap_seeds(dir);
 	write_feed_seeds(dir);
 	write_hot_page_seeds(dir);
+	write_page_message_seeds(dir);
 	write_config_seeds(dir);
 	write_text_seeds(dir);
 }
