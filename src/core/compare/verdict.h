@@ -1,0 +1,66 @@
+/*-------------------------------------------------------------------------
+ *
+ * verdict.h
+ *		Decide which members differ in a page.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_CORE_COMPARE_VERDICT_H
+#define QDB_CORE_COMPARE_VERDICT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* These values are sent to other members. */
+typedef enum QdbSampleState
+{
+	QDB_SAMPLE_NONE,			/* the member has not answered */
+	QDB_SAMPLE_PAGE,
+	QDB_SAMPLE_EMPTY,			/* unused, zeros, or past the end of the file */
+	QDB_SAMPLE_NO_FILE,
+	QDB_SAMPLE_UNREADABLE,
+	QDB_NSAMPLE_STATES
+} QdbSampleState;
+
+/* One member's copy of a page at one time. */
+typedef struct QdbSample
+{
+	uint8_t		state;			/* QdbSampleState */
+	uint64_t	lsn;
+	uint64_t	digest;			/* without the LSN and the hints */
+} QdbSample;
+
+/* A set of members, by their index among the samples. */
+typedef uint32_t QdbMemberSet;
+
+#define QDB_ONLY(index)		((QdbMemberSet) 1 << (index))
+
+/* A member is in at most one set.  If it has answered and is in none, its page is sound. */
+typedef struct QdbPageVerdict
+{
+	QdbMemberSet unreadable;
+	QdbMemberSet no_file;
+	QdbMemberSet outvoted;
+	QdbMemberSet undecided;		/* these disagree, and none has a majority */
+	QdbMemberSet unconfirmed;	/* too few copies could be compared */
+} QdbPageVerdict;
+
+extern bool qdb_samples_agree(const QdbSample *a, const QdbSample *b);
+
+/*
+ * Do all samples show the page at the same WAL position?  The primary read samples[0] before the others read theirs,
+ * and "again" afterward.  Its WAL ended at "from" before the first read, and at "upto" after the last.
+ */
+extern bool qdb_samples_are_comparable(const QdbSample *samples, int n, const QdbSample *again,
+									   uint64_t from, uint64_t upto);
+
+/* n counts all members that store tables.  Samples that are not comparable show only damage. */
+extern QdbPageVerdict qdb_judge_page(const QdbSample *samples, int n, bool comparable);
+
+static inline QdbMemberSet
+qdb_blamed_members(const QdbPageVerdict *verdict)
+{
+	return verdict->unreadable | verdict->no_file | verdict->outvoted;
+}
+
+#endif							/* QDB_CORE_COMPARE_VERDICT_H */
