@@ -411,6 +411,7 @@ static const struct
 }			targets[] = {
 	{"frames", frames}, {"commands", commands}, {"snapshots", snapshots}, {"raft", raft},
 	{"streams", streams}, {"compressed", compressed}, {"transfers", transfers}, {"plans", plans},
+	{"comparisons", comparisons},
 	{"tokens", tokens}, {"join", join}, {"bodies", bodies}, {"peers", peers}, {"heartbeats", heartbeats},
 	{"reads", reads}, {"proposals", proposals}, {"handshakes", handshakes}, {"settings", settings}, {"names", names},
 	{"notes", notes}, {"bootstrap", bootstrap}, {"feeds", feeds}, {"configs", configs}, {"hot_pages", hot_pages},

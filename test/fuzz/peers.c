@@ -17,6 +17,7 @@
 #include "core/config/hba_text.h"
 #include "core/wire/peer.h"
 #include "core/router/route.h"
+#include "core/compare/message.h"
 #include "core/state/state.h"
 #include "core/region/succession.h"
 #include "core/repair/page_message.h"
@@ -269,6 +270,12 @@ bootstrap(const uint8_t *data, size_t size)
 }
 
 void
+comparisons(const uint8_t *data, size_t size)
+{
+	ROUND_TRIP(compare, QdbCompareMessage);
+}
+
+void
 hot_pages(const uint8_t *data, size_t size)
 {
 	ROUND_TRIP(hot_pages, QdbHotPages);
@@ -389,6 +396,15 @@ write_feed_seeds(const char *dir)
 }
 
 static void
+write_comparison_seeds(const char *dir)
+{
+	static uint8_t buf[QDB_COMPARE_BYTES];
+	static const QdbCompareMessage request = {.task = QDB_COMPARE_READ,.nitems = 1};
+
+	SEED("comparisons", "request", compare, &request);
+}
+
+static void
 write_hot_page_seeds(const char *dir)
 {
 	static uint8_t buf[QDB_HOT_PAGES_BYTES];
@@ -466,6 +482,7 @@ write_peer_seeds(const char *dir)
 	write_stream_seeds(dir);
 	write_bootstrap_seeds(dir);
 	write_feed_seeds(dir);
+	write_comparison_seeds(dir);
 	write_hot_page_seeds(dir);
 	write_page_message_seeds(dir);
 	write_config_seeds(dir);

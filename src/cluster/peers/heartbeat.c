@@ -118,6 +118,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 		beat->features |= QDB_FEATURE_WAL_DAMAGED;
 	beat->known_commit = qdb_known_commit();
 	beat->features |= QDB_FEATURE_PAGES;
+	beat->features |= QDB_FEATURE_COMPARE;
 	beat->voters_digest = qdb_voters_digest(qdb_listed_voters());
 	if (is_eligible())
 		beat->flags |= QDB_BEAT_ABLE;
@@ -314,6 +315,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 		peer->told_boot = peer->boot;
 	peer->serves_pages = (beat->features & QDB_FEATURE_PAGES) != 0;
 	peer->our_port = (beat->features & QDB_FEATURE_PORT_MASK) >> QDB_FEATURE_PORT_SHIFT;
+	peer->compares = (beat->features & QDB_FEATURE_COMPARE) != 0;
 	peer->wants_upstream = (beat->flags & QDB_BEAT_WANTS_UPSTREAM) != 0;
 	peer->primary_heard_us = beat->primary_age_us < (uint64) qdb_co.now_us ?
 		qdb_co.now_us - (int64) beat->primary_age_us : 0;

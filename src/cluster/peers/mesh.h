@@ -89,6 +89,7 @@ typedef struct QdbPeer
 	uint64		caught_up[QDB_MAX_MEMBERS];
 
 	/* config.c */
+	bool		compares;		/* takes QDB_FRAME_COMPARE */
 	bool		takes_config;
 	bool		lacks_ca_key;
 	QdbConfigSent config_sent;

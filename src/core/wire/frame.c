@@ -10,6 +10,7 @@
  */
 #include "core/wire/frame.h"
 
+#include "core/compare/message.h"
 #include "core/config/cluster_config.h"
 
 #include <string.h>
@@ -28,6 +29,8 @@ qdb_frame_max_length(uint8_t type)
 			return KB(2);
 		case QDB_FRAME_CONFIG:
 			return QDB_CONFIG_MAX_BYTES;
+		case QDB_FRAME_COMPARE:
+			return QDB_COMPARE_BYTES;
 		case QDB_FRAME_CLUSTER_CONFIG:
 			return QDB_CONFIG_MESSAGE_BYTES;
 		case QDB_FRAME_SUCCESSION:

@@ -54,6 +54,8 @@ typedef enum QdbFrameType
 	QDB_FRAME_PAGE,				/* core/repair/page_message.h; only to members
 								 * that say QDB_FEATURE_PAGES */
 
+	QDB_FRAME_COMPARE = 31,		/* core/compare/message.h; needs QDB_FEATURE_COMPARE */
+
 	/* 6432: streaming */
 	QDB_FRAME_STREAM_HELLO = 32,	/* receiver: who, history, epoch */
 	QDB_FRAME_STREAM_WELCOME,	/* streamer: system, epoch, timeline, flush */

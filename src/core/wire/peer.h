@@ -65,6 +65,7 @@ typedef struct QdbRemoved
 #define QDB_FEATURE_PAGES		0x08	/* takes QDB_FRAME_PAGE */
 #define QDB_FEATURE_PORT_MASK	0x60	/* the receiver's QdbPortReport */
 #define QDB_FEATURE_PORT_SHIFT	5
+#define QDB_FEATURE_COMPARE		0x10	/* takes QDB_FRAME_COMPARE */
 #define QDB_FEATURE_NO_CA_KEY	0x80	/* lacks the key of the built-in CA */
 #define QDB_BEAT_NEVER			UINT64_MAX
 

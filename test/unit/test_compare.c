@@ -1,0 +1,120 @@
+/*
+ * test_compare.c
+ *	Test the verdicts and messages of quantadb verify.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/compare/message.h"
+#include "core/wire/frame.h"
+
+#include "fixture.h"
+
+/*
+ * One character for each member.  Copies: a letter is a digest, 0 empty, ! unreadable, ? no file, and - no answer.
+ * Verdicts: X outvoted, U undecided, u unconfirmed, ! and ? as before, and . none.
+ */
+static bool
+judges(const char *copies, bool comparable, const char *expected)
+{
+	static const char states[] = "- 0?!";
+	QdbSample	samples[QDB_MAX_MEMBERS];
+	int			n = (int) strlen(copies);
+	QdbPageVerdict wanted = {0};
+	QdbPageVerdict verdict;
+
+	for (int i = 0; i < n; i++)
+	{
+		const char *state = strchr(states, copies[i]);
+
+		samples[i] = (QdbSample) {state != NULL ? state - states : QDB_SAMPLE_PAGE, i, state != NULL ? 0 : copies[i]};
+		wanted.outvoted |= expected[i] == 'X' ? QDB_ONLY(i) : 0;
+		wanted.undecided |= expected[i] == 'U' ? QDB_ONLY(i) : 0;
+		wanted.unconfirmed |= expected[i] == 'u' ? QDB_ONLY(i) : 0;
+		wanted.unreadable |= expected[i] == '!' ? QDB_ONLY(i) : 0;
+		wanted.no_file |= expected[i] == '?' ? QDB_ONLY(i) : 0;
+	}
+	verdict = qdb_judge_page(samples, n, comparable);
+	return memcmp(&verdict, &wanted, sizeof(verdict)) == 0;
+}
+
+static void
+the_majority_decides(void)
+{
+	CHECK(judges("aaa", true, "..."));
+	CHECK(judges("aa-", true, "..."));
+	CHECK(judges("a0a", true, ".X."));
+	CHECK(judges("baa", true, "X.."));
+	CHECK(judges("00a", true, "..X"));
+	CHECK(judges("bbaaa", true, "XX..."));
+	CHECK(judges("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaab", true, "...............................X"));
+}
+
+static void
+nobody_is_outvoted_without_a_majority(void)
+{
+	CHECK(judges("ab", true, "UU"));
+	CHECK(judges("abc", true, "UUU"));
+	CHECK(judges("aabb", true, "UUUU"));
+	CHECK(judges("aab--", true, "UUU.."));
+	CHECK(judges("aa---", true, "uu..."));
+	CHECK(judges("a", true, "u"));
+	CHECK(judges("aab", false, "uuu"));
+}
+
+static void
+damage_needs_no_majority(void)
+{
+	CHECK(judges("a!", true, "u!"));
+	CHECK(judges("??a", true, "??u"));
+	CHECK(judges("!aa", true, "!.."));
+	CHECK(judges("ab?", false, "uu?"));
+}
+
+static void
+a_changing_page_is_not_comparable(void)
+{
+	QdbSample	page[] = {{QDB_SAMPLE_PAGE, 50, 1}, {QDB_SAMPLE_PAGE, 40, 2}};
+	QdbSample	added[] = {{QDB_SAMPLE_EMPTY, 0, 0}, {QDB_SAMPLE_PAGE, 200, 2}};
+
+	CHECK(qdb_samples_are_comparable(page, 2, &page[0], 100, 200));
+	CHECK(!qdb_samples_are_comparable(page, 2, &(QdbSample) {QDB_SAMPLE_PAGE, 150, 1}, 100, 200));
+	CHECK(!qdb_samples_are_comparable(page, 2, &(QdbSample) {QDB_SAMPLE_PAGE, 50, 3}, 100, 200));
+	CHECK(!qdb_samples_are_comparable(added, 2, &added[0], 100, 200));
+	CHECK(qdb_samples_are_comparable(added, 2, &added[0], 200, 300));
+
+	/* Discarded WAL can leave an LSN that the primary has not reached. */
+	CHECK(qdb_samples_are_comparable(added, 2, &added[0], 100, 199));
+}
+
+static void
+a_full_message_fits_its_frame(void)
+{
+	static QdbCompareMessage sent = {.task = QDB_COMPARE_READ,.position = 7,.nitems = QDB_COMPARE_BATCH};
+	static QdbCompareMessage received;
+	uint8_t		buf[QDB_COMPARE_BYTES];
+	uint32_t	length = sizeof(buf);
+
+	memset(sent.text, 'x', sizeof(sent.text) - 1);
+	sent.items[QDB_COMPARE_BATCH - 1].sample.digest = UINT64_MAX;
+	CHECK(qdb_compare_encode(&sent, buf, &length) && length <= qdb_frame_max_length(QDB_FRAME_COMPARE));
+	CHECK(qdb_compare_decode(buf, length, &received) && memcmp(&sent, &received, sizeof(sent)) == 0);
+	CHECK(!qdb_compare_decode(buf, length - 1, &received));
+	buf[3] = QDB_NCOMPARE_TASKS;
+	CHECK(!qdb_compare_decode(buf, length, &received));
+}
+
+static const Test tests[] = {
+	TEST(the_majority_decides),
+	TEST(nobody_is_outvoted_without_a_majority),
+	TEST(damage_needs_no_majority),
+	TEST(a_changing_page_is_not_comparable),
+	TEST(a_full_message_fits_its_frame),
+};
+
+int
+main(void)
+{
+	return run_tests(tests, (int) (sizeof(tests) / sizeof(tests[0])));
+}
