@@ -39,10 +39,17 @@ is_whole_statement(FunctionCallInfo fcinfo)
 
 /* Clears this backend's xmin.  The session's next snapshot sets it again. */
 void
-qdb_stop_holding_replay(FunctionCallInfo fcinfo)
+qdb_stop_holding_rows(FunctionCallInfo fcinfo)
 {
-	if (!RecoveryInProgress() || !is_whole_statement(fcinfo))
+	if (!is_whole_statement(fcinfo))
 		return;
 	InvalidateCatalogSnapshot();
 	MyProc->xmin = InvalidTransactionId;
+}
+
+void
+qdb_stop_holding_replay(FunctionCallInfo fcinfo)
+{
+	if (RecoveryInProgress())
+		qdb_stop_holding_rows(fcinfo);
 }

@@ -74,6 +74,9 @@ extern char *qdb_show_setting(const QdbClusterSettings *settings, const QdbSetti
 /* ---- promote_snapshot.c ---- */
 
 /* Where the call is the whole statement, its snapshot keeps no rows from now on. */
+extern void qdb_stop_holding_rows(FunctionCallInfo fcinfo);
+
+/* The same, but only on a standby. */
 extern void qdb_stop_holding_replay(FunctionCallInfo fcinfo);
 
 /* ---- text.c ---- */
