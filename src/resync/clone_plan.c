@@ -543,6 +543,9 @@ qdb_clone_plan(QdbClone *clone)
 	qdb_stage_add_empty_dir(stage, XLOGDIR);
 	visit_files(stage, "global", remove_global);
 	qdb_stage_add_remove(stage, "tablespace_map");
+	/* Older releases refuse a plan with this step. */
+	if (access(QDB_DIFFERS_FILE, F_OK) == 0 || errno != ENOENT)
+		qdb_stage_add_remove(stage, QDB_DIFFERS_FILE);
 	for (int i = 0; qdb_served_folders[i] != NULL; i++)
 	{
 		if (is_swapped(qdb_served_folders[i]))

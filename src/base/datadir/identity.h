@@ -16,6 +16,7 @@
 
 #define QDB_DIR					"quantadb"	/* below $PGDATA */
 #define QDB_IDENTITY_COPY		QDB_DIR "/identity.copy"
+#define QDB_DIFFERS_FILE		QDB_DIR "/differs"	/* compare/mark.c */
 
 typedef struct QdbIdentity
 {

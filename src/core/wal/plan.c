@@ -86,12 +86,19 @@ is_needed_to_boot(const char *path)
 		strcmp(path, "PG_VERSION") == 0;
 }
 
+/* QDB_DIFFERS_FILE describes the data, so it must go in the same plan. */
+static bool
+removes_mark(const QdbStep *step)
+{
+	return step->kind == QDB_STEP_REMOVE && strcmp(step->path, "quantadb/differs") == 0;
+}
+
 const char *
 qdb_step_problem(const QdbStep *step)
 {
 	if (step->kind < QDB_STEP_PUT || step->kind > QDB_STEP_UNCHANGED)
 		return "unrecognized operation type";
-	if (!qdb_plan_path_ok(step->path))
+	if (!qdb_plan_path_ok(step->path) && !removes_mark(step))
 		return "the path is protected or outside the data directory";
 	if (step->kind != QDB_STEP_PUT && step->kind != QDB_STEP_MKDIR &&
 		(is_needed_to_boot(step->path) || is_needed_to_boot(step->other)))
