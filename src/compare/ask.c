@@ -1,0 +1,170 @@
+/*-------------------------------------------------------------------------
+ *
+ * ask.c
+ *		Send a request to members, and wait for their answers.
+ *
+ * Process: the backend that runs quantadb_verify().
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "compare/run.h"
+
+#include "access/transam.h"
+#include "miscadmin.h"
+#include "utils/wait_event.h"
+
+/* Beyond the wait for replay, so that a member can say why it has failed. */
+#define GRACE_MS	5000
+#define POLL_MS		100
+
+StaticAssertDecl(QDB_MAX_MEMBERS <= sizeof(QdbMemberSet) * BITS_PER_BYTE, "a set must have a bit for each member");
+
+void
+qdb_begin_asking(const QdbRun *run)
+{
+	QdbSharedCompare *shared = qdb_shared_compare;
+
+	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
+	if (shared->caller != NULL)
+	{
+		LWLockRelease(qdb_shared->state_lock);
+		ereport(ERROR, (errcode(ERRCODE_OBJECT_IN_USE), errmsg("quantadb_verify() is already running on this node")));
+	}
+	shared->caller = MyLatch;
+	for (int i = 0; i < run->nmembers; i++)
+		shared->members[i] = run->members[i].member->id;
+	LWLockRelease(qdb_shared->state_lock);
+}
+
+void
+qdb_end_asking(int code, Datum arg)
+{
+	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
+	qdb_shared_compare->caller = NULL;
+	qdb_shared_compare->awaited = qdb_shared_compare->unsent = 0;
+	LWLockRelease(qdb_shared->state_lock);
+}
+
+QdbCompareMessage *
+qdb_new_request(QdbRun *run, QdbCompareTask task, uint64 argument)
+{
+	QdbCompareMessage *request = &run->request;
+
+	request->task = task;
+	request->argument = argument;
+	request->database = task == QDB_COMPARE_NEXT_DATABASE ? InvalidOid : run->database;
+	request->text[0] = '\0';
+	request->nitems = 0;
+	return request;
+}
+
+void
+qdb_rest_until(int64 until_us)
+{
+	for (int64 left_us; (left_us = until_us - qdb_now_us()) > 0;)
+		qdb_nap(left_us / 1000 + 1, PG_WAIT_EXTENSION);
+}
+
+/* Returns the members whose answers have not arrived. */
+static QdbMemberSet
+await_answers(int64 deadline_us)
+{
+	for (;;)
+	{
+		QdbMemberSet awaited;
+
+		LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+		awaited = qdb_shared_compare->awaited;
+		LWLockRelease(qdb_shared->state_lock);
+		if (awaited == 0 || qdb_now_us() > deadline_us)
+			return awaited;
+		qdb_nap(POLL_MS, PG_WAIT_EXTENSION);
+	}
+}
+
+/* VACUUM can truncate pg_xact at any time. */
+static void
+note_progress(QdbCompareMessage *request, const QdbCompareMessage *answer)
+{
+	request->position = Max(request->position, answer->position);
+	if (TransactionIdIsValid(request->next_xid) && TransactionIdFollows(answer->oldest_xid, request->oldest_xid))
+		request->oldest_xid = TransactionIdOlder(answer->oldest_xid, request->next_xid);
+}
+
+/* Returns the members that have succeeded. */
+static QdbMemberSet
+exchange(QdbRun *run, QdbMemberSet members)
+{
+	QdbSharedCompare *shared = qdb_shared_compare;
+	QdbMemberSet succeeded = 0;
+	QdbMemberSet late;
+
+	run->request.id++;
+	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
+	shared->request = run->request;
+	shared->awaited = shared->unsent = members;
+	LWLockRelease(qdb_shared->state_lock);
+	qdb_wake_coordinator();
+	late = await_answers(qdb_now_us() + ((int64) run->timeout_ms + GRACE_MS) * 1000);
+	qdb_foreach_in_set(i, members)
+	{
+		QdbCompareMessage *answer = &run->members[i].answer;
+
+		/* An answer that has arrived does not change until the next request. */
+		if (late & QDB_ONLY(i))
+			*answer = (QdbCompareMessage) {.failed = true,.text = "timed out waiting for the node to answer"};
+		else
+			*answer = shared->answers[i];
+		if (answer->failed)
+			continue;
+		succeeded |= QDB_ONLY(i);
+		note_progress(&run->request, answer);
+	}
+	return succeeded;
+}
+
+QdbMemberSet
+qdb_ask_anyway(QdbRun *run, QdbMemberSet members)
+{
+	QdbMemberSet failed = members & ~exchange(run, members);
+
+	qdb_foreach_in_set(i, failed)
+		strlcpy(run->members[i].failure, run->members[i].answer.text, QDB_REASON_SIZE);
+	run->active &= (failed & QDB_THE_PRIMARY) ? 0 : ~failed;
+	return members & ~failed;
+}
+
+QdbMemberSet
+qdb_ask(QdbRun *run, QdbMemberSet members)
+{
+	return qdb_ask_anyway(run, members & run->active);
+}
+
+/* The primary's catalog might be what is damaged.  A standby that has replayed all WAL knows as much. */
+const QdbCompareMessage *
+qdb_ask_catalog(QdbRun *run)
+{
+	QdbCompareTask task = run->request.task;
+
+	qdb_foreach_in_set(i, run->active)
+	{
+		if (exchange(run, QDB_ONLY(i)) != 0)
+			return &run->members[i].answer;
+		if (i == 0)
+			strlcpy(run->catalog_failure, run->members[i].answer.text, sizeof(run->catalog_failure));
+		run->request.task = QDB_COMPARE_POSITION;
+		qdb_ask(run, QDB_THE_PRIMARY);
+		run->request.task = task;
+	}
+	return NULL;
+}
+
+bool
+qdb_database_is_gone(QdbRun *run)
+{
+	const QdbCompareMessage *answer;
+
+	qdb_new_request(run, QDB_COMPARE_NEXT_DATABASE, run->database - 1);
+	answer = qdb_ask_catalog(run);
+	return answer != NULL && answer->argument != run->database;
+}
