@@ -52,6 +52,7 @@ typedef struct QdbFeature
 #define QDB_FEATURES(F) \
 	F(backup) \
 	F(bootstrap) \
+	F(compare) \
 	F(config) \
 	F(multimaster) \
 	F(region) \
