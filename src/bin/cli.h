@@ -46,6 +46,7 @@ typedef struct QdbCliCommand
 extern const QdbCliCommand qdb_cli_status;
 extern const QdbCliCommand qdb_cli_switchover;
 extern const QdbCliCommand qdb_cli_reclone;
+extern const QdbCliCommand qdb_cli_verify;
 extern const QdbCliCommand qdb_cli_pause;
 extern const QdbCliCommand qdb_cli_resume;
 extern const QdbCliCommand qdb_cli_config;

@@ -18,6 +18,7 @@ static const QdbCliCommand *const commands[] = {
 	&qdb_cli_status,
 	&qdb_cli_switchover,
 	&qdb_cli_reclone,
+	&qdb_cli_verify,
 	&qdb_cli_pause,
 	&qdb_cli_resume,
 	&qdb_cli_config,
