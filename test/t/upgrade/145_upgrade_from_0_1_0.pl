@@ -115,6 +115,18 @@ sub reclone_among_older
 	return $c->wait_complete;
 }
 
+# The extension has not been updated yet, so the function is declared here.
+sub verify_among_older
+{
+	my ($c) = @_;
+	$c->promote(1) if $c->await_primary != 1;
+	$c->wait_complete;
+	$c->sql(1, q{CREATE FUNCTION verify(bool, int, interval) RETURNS json AS 'quantadb', 'qdb_sql_verify' LANGUAGE C});
+	like($c->sql(1, q{SELECT verify(false, 0, '1 min')}), qr/^\{"result":"incomplete".*"n3"[^}]*release that cannot/,
+		'a member of the old release is reported as not compared');
+	return $c->sql(1, 'DROP FUNCTION verify');
+}
+
 # Only node 1 is upgraded.
 sub router_member_is_refused
 {
@@ -162,6 +174,7 @@ for my $order ('the primary last', 'the primary first')
 		sessions_move($c, $order) if $i == $members[0] && $release ne '0.1.0';
 		reclone_among_older($c) if $i == $members[0] && $i == 2 && $release eq '0.3.0';
 		cancel_beside_older($c) if $i == $members[1] && $i == 3 && $release eq '0.3.0';
+		verify_among_older($c) if $i == $members[1] && $i == 2 && $release eq '0.4.0';
 
 		# The majority runs the old release at first and the new one later.  Elections must work in both cases.
 		my $killed = $c->primary;
