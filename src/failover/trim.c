@@ -21,6 +21,7 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
+#include "base/datadir/floor.h"
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
 #include "failover/failover.h"
@@ -41,6 +42,7 @@ typedef struct TrimContext
 	const QdbState *state;
 	const QdbGrant *grant;
 	TimeLineID	newest_known;	/* of the grant's history, with its file here */
+	QdbWalMark	floor;
 	bool		trimmed;
 	TimeLineID	last_timeline;	/* that startup reads */
 	bool		cut_record;		/* startup may wait for the rest of a record
@@ -49,6 +51,10 @@ typedef struct TrimContext
 									 * gone */
 	QdbLostWal	lost;			/* end 0: nothing to save */
 } TrimContext;
+
+/* What an attempt that fails halfway leaves to the next one, which cannot see it in the files. */
+static bool restart_due = false;
+static bool zeros_unsynced = false; /* after a failed fsync, the next one succeeds without writing them */
 
 /*
  * Segments that were seen to hold nothing from offset on, as they were then: each
@@ -114,15 +120,20 @@ zero_rest(const char *path, uint32 offset, bool *changed)
 		close(fd);
 		return true;
 	}
+
+	/* A file that has lost its end could never be read up to there. */
+	if (ok && before.st_size < wal_segment_size)
+		ok = ftruncate(fd, wal_segment_size) == 0;
 	while (ok && offset < wal_segment_size)
 	{
 		uint32		length = sizeof(block) - offset % sizeof(block);
+		bool		has_data;
 
 		ok = pg_pread(fd, block, length, offset) == length;
-		if (ok && (block[0] != 0 || memcmp(block, block + 1, length - 1) != 0))
+		has_data = ok && (block[0] != 0 || memcmp(block, block + 1, length - 1) != 0);
+		*changed |= has_data;
+		if (has_data || (ok && zeros_unsynced))
 		{
-			*changed = true;
-
 			/*
 			 * The rest of a recycled segment is megabytes, which most file
 			 * systems need not write.
@@ -136,6 +147,7 @@ zero_rest(const char *path, uint32 offset, bool *changed)
 	}
 	if (ok)
 		ok = pg_fsync(fd) == 0;
+	zeros_unsynced |= !ok;
 	if (ok && !*changed)
 		note_clean(&before, first);
 	if (!ok)
@@ -200,6 +212,8 @@ save_tail(TrimContext *trim, XLogReaderState *volatile *reader)
 		qdb_lost_count(lost->lost, *reader);
 		lost->end = (*reader)->EndRecPtr;
 	}
+	if (own->read_error != 0)
+		ereport(ERROR, (errcode(ERRCODE_IO_ERROR), errmsg("could not read WAL: %s", strerror(own->read_error))));
 	if (lost->end == InvalidXLogRecPtr)
 		return;
 	qdb_lost_save(lost, true);
@@ -301,7 +315,7 @@ discard_segment(const TrimContext *trim, const char *path, XLogSegNo segno)
  * Does WAL of this place reach the page at that offset of a segment?  Startup gives up a record that
  * is not whole when it reads a page that does not continue it.  In a segment that is not there it
  * waits instead, for WAL that the new timeline may never get to.  That is a segment which goes, and
- * the one after a segment whose last page is reached.
+ * the one after a segment whose last page is reached.  A page that cannot be read may be reached.
  */
 static bool
 has_page(const char *path, XLogSegNo segno, uint32 offset)
@@ -311,30 +325,43 @@ has_page(const char *path, XLogSegNo segno, uint32 offset)
 	bool		has;
 
 	if (fd < 0)
-		return false;
-	has = pg_pread(fd, &header, sizeof(header), offset) == sizeof(header) &&
-		header.xlp_magic == XLOG_PAGE_MAGIC && header.xlp_pageaddr == segno * wal_segment_size + offset;
+		return errno != ENOENT;
+	has = pg_pread(fd, &header, sizeof(header), offset) != sizeof(header) ||
+		(header.xlp_magic == XLOG_PAGE_MAGIC && header.xlp_pageaddr == segno * wal_segment_size + offset);
 	close(fd);
 	return has;
 }
 
+/* Has this node flushed WAL of the grant?  Damage can hide that from the scan, but not from the floor (I29). */
+static bool
+is_below_floor(const TrimContext *trim, const QdbGrant *grant)
+{
+	const QdbGrant *flushed = qdb_grant_of_timeline(trim->state, trim->floor.timeline);
+	XLogRecPtr	limit;
+
+	return qdb_history_limit(trim->state, flushed, grant->timeline, &limit) && trim->floor.lsn > grant->fork;
+}
+
 /*
  * A promotion by hand that ended before its first record leaves a segment, and perhaps a history file
- * with another fork.  Only the granted timeline's own history file vouches for a segment.
+ * with another fork.  Only the floor, or the granted timeline's own history file, vouches for a segment.
+ * Returns false if the answer depends on a history file that cannot be read.
  */
 static bool
-may_be_namesake(const TrimContext *trim, TimeLineID timeline, bool is_history)
+check_namesake(const TrimContext *trim, TimeLineID timeline, bool is_history, bool *suspect)
 {
 	const QdbGrant *grant = qdb_grant_of_timeline(trim->state, timeline);
 	QdbHistory	history;
-	bool		suspect;
 
+	*suspect = false;
 	if (timeline <= trim->last_timeline || grant == NULL || grant->parent_timeline == 0 ||
-		grant->parent_timeline >= timeline || !qdb_history_read(timeline, &history))
+		grant->parent_timeline >= timeline || is_below_floor(trim, grant))
+		return true;
+	if (!qdb_history_read(timeline, &history))
 		return false;
-	suspect = qdb_history_contradicts(&history, grant) || (!is_history && history.nlines == 0);
+	*suspect = qdb_history_contradicts(&history, grant) || (!is_history && history.nlines == 0);
 	qdb_history_free(&history);
-	return suspect;
+	return true;
 }
 
 /*
@@ -351,6 +378,7 @@ trim_file(const char *path, TimeLineID timeline, XLogSegNo segno, bool history, 
 	XLogRecPtr	limit;
 	bool		changed = false;
 	bool		filled;
+	bool		namesake;
 	bool		ok;
 
 	if (timeline < trim->state->grants[0].timeline)
@@ -372,7 +400,9 @@ trim_file(const char *path, TimeLineID timeline, XLogSegNo segno, bool history, 
 			trim->forgot_timeline = true;
 		}
 	}
-	else if (may_be_namesake(trim, timeline, history))
+	else if (!check_namesake(trim, timeline, history, &namesake))
+		return false;
+	else if (namesake)
 		trim->forgot_timeline |= history;
 	else if (history || limit / wal_segment_size > segno)
 		return true;
@@ -474,11 +504,60 @@ qdb_replayed_namesake(const QdbState *state, const QdbGrant *grant, const QdbEnd
 	return end->replayed_timeline > end->timeline && qdb_history_limit(state, grant, end->replayed_timeline, &limit);
 }
 
+/* Sets the floor and newest_known.  Returns false, with the reason in why, if a file cannot be read. */
+static bool
+find_known_wal(TrimContext *trim, const QdbEndOfWal *end, char *why)
+{
+	const QdbState *state = trim->state;
+	QdbHistory	newest;
+	XLogRecPtr	limit;
+
+	if (!qdb_read_floor(&trim->floor.timeline, &trim->floor.lsn) && errno != 0)
+	{
+		snprintf(why, QDB_REASON_SIZE, "could not read file \"%s\": %m", QDB_FLOOR_FILE);
+		return false;
+	}
+	if (!qdb_history_read(trim->grant->timeline, &newest))
+	{
+		snprintf(why, QDB_REASON_SIZE, "could not read the history file of timeline %u", trim->grant->timeline);
+		return false;
+	}
+	if (newest.nlines > 0)
+		trim->newest_known = trim->grant->timeline;
+	else if (qdb_history_limit(state, trim->grant, end->timeline, &limit))
+		trim->newest_known = end->timeline;
+	qdb_history_free(&newest);
+	for (const QdbGrant *grant = state->grants; grant < state->grants + state->ngrants; grant++)
+	{
+		if (grant->timeline > trim->newest_known && is_below_floor(trim, grant) &&
+			qdb_history_limit(state, trim->grant, grant->timeline, &limit))
+			trim->newest_known = grant->timeline;
+	}
+	return true;
+}
+
+/* Returns false after a failure, which is logged. */
+static bool
+trim_files(TrimContext *trim)
+{
+	bool		ok = qdb_visit_wal_files(trim_file, trim) && qdb_sync_wal_folder();
+	XLogRecPtr	limit;
+
+	restart_due |= trim->cut_record || trim->forgot_timeline;
+
+	/* Startup may have read diverged records before damage hid them from the scan. */
+	if (trim->trimmed && trim->floor.timeline >= trim->last_timeline)
+		restart_due |= !qdb_history_limit(trim->state, trim->grant, trim->floor.timeline, &limit) ||
+			trim->floor.lsn > limit;
+	if (ok)
+		zeros_unsynced = false;
+	return ok;
+}
+
 static int
 match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end, char *why)
 {
 	TrimContext trim = {.state = state,.grant = grant,.last_timeline = end->last_timeline};
-	QdbHistory	newest;
 	XLogRecPtr	limit;
 	bool		tail;
 
@@ -511,11 +590,8 @@ match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *e
 		return -1;
 	}
 
-	if (qdb_history_read(grant->timeline, &newest) && newest.nlines > 0)
-		trim.newest_known = grant->timeline;
-	else if (qdb_history_limit(state, grant, end->timeline, &limit))
-		trim.newest_known = end->timeline;
-	qdb_history_free(&newest);
+	if (!find_known_wal(&trim, end, why))
+		return -1;
 
 	/*
 	 * The primary that wrote it saves its own, and can say what tables it is
@@ -539,7 +615,7 @@ match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *e
 	 * I3: what startup could read past the fork goes before anything is
 	 * received.
 	 */
-	if (!qdb_visit_wal_files(trim_file, &trim) || !qdb_sync_wal_folder())
+	if (!trim_files(&trim))
 	{
 		snprintf(why, QDB_REASON_SIZE, "could not remove diverged WAL");
 		return -1;
@@ -553,7 +629,7 @@ match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *e
 	 * replay, and it keeps a timeline that it has adopted: only a new startup
 	 * process forgets them.
 	 */
-	if (tail || trim.cut_record || trim.forgot_timeline)
+	if (tail || restart_due)
 	{
 		qdb_demote("recovery must restart after diverged WAL was removed");
 		snprintf(why, QDB_REASON_SIZE, "the startup process may already have read diverged WAL");
