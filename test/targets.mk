@@ -14,6 +14,14 @@ build/merge_rules/quantadb.so: src/core/multimaster/row_version.c test/lib/c/mer
 	$(CC) $(filter-out -MMD -MP,$(CFLAGS)) $(CPPFLAGS) -DQDB_RULE_SWITCHES -shared -o $@ $(filter %.c,$^) \
 		$(filter-out src/core/multimaster/row_version.o,$(OBJS)) $(LDFLAGS) $(LDFLAGS_SL) $(SHLIB_LINK)
 
+# See test/lib/c/walgen/walgen.h.  The linker takes from the archive only the objects that the module needs.
+build/walgen/walgen.so: $(wildcard test/lib/c/walgen/*) quantadb.so
+	@rm -rf $(@D) && mkdir -p $(@D)
+	$(CC) -r -O1 -fPIC -std=gnu11 -Wall $(CPPFLAGS) -o $(@D)/walgen.o $(filter %.c,$^)
+	$(AR) rcT $(@D)/objects.a $(OBJS)
+	$(CC) $(CFLAGS) -shared -Wl,-Bsymbolic -o $@ $(@D)/walgen.o $(@D)/objects.a \
+		$$(nm $(@D)/walgen.o | sed -n 's/.* __wrap_/-Wl,--wrap=/p')
+
 lint:
 	@bash test/scripts/lint.sh
 

@@ -119,6 +119,11 @@ sub prepare
 		run_or_die($make, '-s', 'build/merge_rules/quantadb.so');
 		run_or_die('cp', 'build/merge_rules/quantadb.so', $server_env{QUANTADB_RULES_LIBRARY} = "$work/merge_rules.so");
 	}
+	if (!$conda && any { $_->{file} && Schedule::read_file($_->{file}) =~ /use QuantaWalgen/ } @tests)
+	{
+		run_or_die($make, '-s', 'build/walgen/walgen.so');
+		run_or_die('cp', 'build/walgen/walgen.so', $server_env{QUANTADB_WALGEN_LIBRARY} = "$work/walgen.so");
+	}
 	if (any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_SPECS/ } @tests)
 	{
 		my $specs = $ENV{QUANTADB_SPECS} || output_of(qw(bash test/scripts/source.sh)) . '/src/test/isolation/specs';
