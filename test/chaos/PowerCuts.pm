@@ -15,7 +15,8 @@ use StorageCluster;
 use SyncRecording;
 use Test::More;
 
-my @operations = qw(promotion election trim rewind clone);
+sub operations { return qw(promotion election trim rewind clone) }
+
 my $rows = 2000;
 
 # "counters" and "diverged" are larger than the buffers.  "diverged" is written only past a switch point,
@@ -259,26 +260,27 @@ sub cut
 	return;
 }
 
-# seed; cuts: how many syncs of each operation, by default all; operations: a list with commas, by default all.
-sub run
+sub new
 {
-	my (%args) = @_;
+	my ($class, $seed) = @_;
 	my $c = StorageCluster->new(n => 4, conf => "wal_receiver_timeout = 0\nwal_sender_timeout = 0\n");
-	my $self = bless { c => $c, recording => SyncRecording->new($c->{dir}), seed => $args{seed}, acknowledged_at => [] };
-	my %syncs = $self->record;
-	my @summary;
-	for my $operation ($args{operations} ? split(/,/, $args{operations}) : @operations)
-	{
-		my $all = $syncs{$operation} or die "no sync was recorded for \"$operation\"\n";
-		my @writing = grep { $_->{writes} } @$all;
-		my @chosen = QuantaRandom->new("$args{seed} $operation")->shuffle(@writing);
-		splice(@chosen, $args{cuts}) if $args{cuts} && $args{cuts} < @chosen;
-		$self->cut($operation, $_) for @chosen;
-		push @summary, sprintf('%s: cut %d of %d syncs; %d more had nothing to write',
-			$operation, scalar @chosen, scalar @writing, @$all - @writing);
-	}
-	note($_) for @summary;
-	cmp_ok($self->{losses}, '>', 0, "the cuts tore $self->{losses} files");
+	my $self = bless { c => $c, recording => SyncRecording->new($c->{dir}), seed => $seed, acknowledged_at => [] }, $class;
+	$self->{syncs} = { $self->record };
+	return $self;
+}
+
+# Cuts at $limit syncs of the operation, or at all of them.
+sub cut_operation
+{
+	my ($self, $operation, $limit) = @_;
+	my $all = $self->{syncs}{$operation} or die "no sync was recorded for \"$operation\"\n";
+	my @writing = grep { $_->{writes} } @$all;
+	my @chosen = QuantaRandom->new("$self->{seed} $operation")->shuffle(@writing);
+	splice(@chosen, $limit) if $limit && $limit < @chosen;
+	$self->{losses} = 0;
+	$self->cut($operation, $_) for @chosen;
+	ok($self->{losses} > 0, sprintf('%s: cut %d of %d syncs, which tore %d files; %d more had nothing to write',
+		$operation, scalar @chosen, scalar @writing, $self->{losses}, @$all - @writing));
 	return;
 }
 

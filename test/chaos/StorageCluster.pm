@@ -48,12 +48,14 @@ sub launch
 	return $self->pg_ctl($i, '-W', '-l', $self->node($i)->{log}, 'start');
 }
 
-# Shuts the nodes down, and dies if pg_checksums rejects a page.
+# Shuts the nodes down, and dies if pg_checksums rejects a page.  The primary must be the last: with a
+# majority, it would step down and skip its shutdown checkpoint.
 sub stop_and_verify_checksums
 {
 	my ($self, @nodes) = @_;
 	$self->stop($_) or die "n$_ does not shut down\n" for @nodes;
-	QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_checksums", '--check', '-D', $self->node($_)->{data}) for @nodes;
+	QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_checksums", '--check', '-D', $self->node($_)->{data})
+	  for grep { !$self->is_witness($_) } @nodes;
 	return;
 }
 

@@ -7,5 +7,6 @@ use lib "$FindBin::Bin/../../chaos";
 use PowerCuts;
 use Test::More;
 
-PowerCuts::run(seed => 1, cuts => 1);
+my $cuts = PowerCuts->new(1);
+$cuts->cut_operation($_, 1) for PowerCuts::operations();
 done_testing();
