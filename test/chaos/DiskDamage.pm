@@ -1,0 +1,142 @@
+# DiskDamage.pm
+#	Chooses a file of one node and damages it.  A kind of damage is "target:way", such as "wal:bit".
+package DiskDamage;
+
+use strict;
+use warnings;
+use File::Find qw(find);
+use List::Util qw(any max min);
+use QuantaRandom;
+
+my $sector = 512;
+my @ways = qw(bit garbage zeros short missing);
+
+# Conditions on pg_class.
+my %relations = (
+	table => q{relnamespace = 'public'::regnamespace AND relkind = 'r'},
+	index => q{relnamespace = 'public'::regnamespace AND relkind = 'i'},
+	catalog => q{relnamespace <> 'public'::regnamespace});
+
+# Patterns for paths in the member's directory.
+my %files = (
+	history => qr{pg_wal/\w+\.history$},
+	control => qr{^global/pg_control$},
+	promise => qr{^quantadb/promise$},
+	floor => qr{^quantadb/floor$},
+	raft => qr{^quantadb/raft/},
+	identity => qr{^quantadb/identity$},
+	keys => qr{^quantadb/keys/},
+	other => qr{^quantadb/(?!(?:promise|floor|identity)$|raft/|keys/)});
+
+# These run only if they are named in full.  docs/internals/testing.md gives the reasons.
+my %excluded = map { $_ => 1 } qw();
+
+# The kinds that a list of targets, ways and kinds selects; all of them for an empty list.
+sub kinds
+{
+	my (@words) = @_;
+	my @all = map { my $target = $_; map { "$target:$_" } @ways } 'wal', sort(keys %relations), sort keys %files;
+	return grep { !$excluded{$_} } @all if !@words;
+	return map {
+		my $word = $_;
+		my @selected = grep { $_ eq $word || !$excluded{$_} && any { $_ eq $word } split /:/ } @all;
+		@selected ? @selected : die "\"$word\" selects no kind of damage\n";
+	} @words;
+}
+
+sub is_relation { my ($kind) = @_; return exists $relations{ $kind =~ s/:.*//r } }
+
+# The paths of the relations of each target.  They do not change during a run.
+sub relation_paths
+{
+	my ($c, $p) = @_;
+	my $paths = 'SELECT pg_relation_filepath(oid) FROM pg_class WHERE pg_relation_filepath(oid) IS NOT NULL AND';
+	return { map { $_ => [ split /\n/, $c->sql($p, "$paths $relations{$_} ORDER BY oid") ] } keys %relations };
+}
+
+# A recycled segment still has the address of its former name.
+sub is_in_use
+{
+	my ($path) = @_;
+	my ($high, $low) = $path =~ m{/[0-9A-F]{8}([0-9A-F]{8})([0-9A-F]{8})$} or return 0;
+	my $header = read_at($path, 0, 16);
+	return length $header == 16 && unpack('x8 Q', $header) == (hex($high) << 32) + (hex($low) << 20);
+}
+
+sub candidates
+{
+	my ($c, $i, $target, $relation_paths) = @_;
+	my $home = $c->wal_folder($i) =~ s{/pg_wal$}{}r;
+	return map { "$home/$_" } @{ $relation_paths->{$target} } if $relations{$target};
+	if ($target eq 'wal')
+	{
+		# The newest segment has the commits that a lagging voter lacks, and gets half of the damage.
+		my @segments = grep { is_in_use($_) } glob $c->wal_folder($i) . '/*';
+		return @segments, map { $segments[-1] } @segments;
+	}
+	my @found;
+	find({ no_chdir => 1, wanted => sub { push @found, $_ if -f && s{^\Q$home\E/}{}r =~ $files{$target} } }, $home);
+	@found = sort @found;
+	return @found;
+}
+
+sub read_at
+{
+	my ($path, $offset, $length) = @_;
+	open(my $file, '<:raw', $path) or return '';
+	sysseek($file, $offset, 0) && defined sysread($file, my $bytes, $length) or die "could not read \"$path\": $!";
+	close $file;
+	return $bytes;
+}
+
+# An offset in a sector that is not empty, if there is one.  A third of them are near the end of the data.
+sub choose_offset
+{
+	my ($bytes, $random) = @_;
+	my @used = grep { substr($bytes, $_ * $sector, $sector) =~ /[^\0]/ } 0 .. (length($bytes) - 1) / $sector;
+	splice(@used, 0, max(0, @used - 4)) if $random->one_in(3);
+	my $start = $sector * $random->pick(@used ? @used : 0);
+	return $start + $random->below(max(1, length(substr($bytes, $start, $sector) =~ s/\0+\z//r)));
+}
+
+# Returns {kind, path, offset, bytes}, or nothing if the node has no such file at the moment.
+sub inflict
+{
+	my ($c, $i, $kind, $relation_paths, $random) = @_;
+	my ($target, $way) = split /:/, $kind;
+	my @paths = grep { -s } candidates($c, $i, $target, $relation_paths) or return;
+	my %damage = (kind => $kind, path => $random->pick(@paths), offset => 0);
+	return unlink($damage{path}) ? \%damage : () if $way eq 'missing';
+
+	open(my $file, '+<:raw', $damage{path}) or return;
+	sysread($file, my $before, -s $file || 0) or return;
+	my $offset = choose_offset($before, $random);
+	if ($way eq 'short')
+	{
+		$offset -= $offset % $random->pick(1, $sector, 8192);
+		truncate($file, $offset) or die "could not truncate \"$damage{path}\": $!";
+	}
+	else
+	{
+		$offset -= $offset % $sector if $way ne 'bit';
+		my $length = min($sector, length($before) - $offset);
+		my $noise = QuantaRandom->new($random->below(1_000_000));
+		$damage{bytes} = $way eq 'bit' ? substr($before, $offset, 1) ^ chr(1 << $noise->below(8))
+		  : $way eq 'zeros' ? "\0" x $length : pack('C*', map { $noise->below(256) } 1 .. $length);
+		sysseek($file, $offset, 0) && syswrite($file, $damage{bytes}) or die "could not write \"$damage{path}\": $!";
+		substr($before, $offset, length $damage{bytes}, $damage{bytes});
+		$damage{page} = substr($before, $offset - $offset % 8192, 8192);
+	}
+	close $file;
+	return { %damage, offset => $offset };
+}
+
+# Whether the file is still as the damage left it.
+sub remains
+{
+	my ($damage) = @_;
+	my ($path, $offset, $page) = @$damage{qw(path offset page)};
+	return defined $page ? read_at($path, $offset - $offset % 8192, 8192) eq $page : (-s $path || 0) <= $offset;
+}
+
+1;
