@@ -45,6 +45,7 @@ sub steps
 		{ name => 'chaos_check', command => [qw(perl -Itest/chaos test/chaos/check.t)] },
 		{ name => 'rounds', command => [qw(perl -Itest/lib test/bench/rounds.t)] },
 		{ name => 'chaos_shim', command => [qw(perl test/chaos/shim.t)] },
+		{ name => 'chaos_recorder', command => [qw(perl -Itest/lib -Itest/chaos test/chaos/recorder.t)] },
 		{ name => 'lint', command => [qw(bash test/scripts/lint.sh)], tools => 1 },
 		{ name => 'docs', command => [ qw(sh -c), 'bash scripts/docs.sh && echo "ok - the site builds"' ], tools => 1 },
 		{ name => 'model', command => [qw(sh test/scripts/model.sh quick)], tools => 1 },
