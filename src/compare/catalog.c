@@ -146,7 +146,7 @@ find_next_database(QdbCompareMessage *message, Oid after)
 }
 
 /* If the lock is free, every truncation and removal that is in WAL has also happened here (postgres.md 112). */
-static QdbPresence
+static QdbRelationPresence
 presence_of(const QdbCompareItem *item)
 {
 	QdbCompareItem now;

@@ -99,7 +99,7 @@ close_pages(Batch *batch)
 		{
 			for (int m = 0; m < run->nmembers; m++)
 				page->samples[m] = (QdbSample) {(page->agreed & QDB_ONLY(m)) ? QDB_SAMPLE_PAGE : QDB_SAMPLE_NONE};
-			page->verdict = qdb_judge_page(page->samples, run->nmembers, true);
+			page->verdict = qdb_judge_samples(page->samples, run->nmembers, true);
 			page->state = PAGE_JUDGED;
 		}
 		if (page->state == PAGE_OPEN || page->state == PAGE_SUSPECT)
@@ -196,7 +196,7 @@ watch_page(QdbRun *run, BatchPage *page, int duration_ms)
 static void
 judge(BatchPage *page, int nmembers, bool comparable)
 {
-	QdbPageVerdict verdict = qdb_judge_page(page->samples, nmembers, comparable);
+	QdbPageVerdict verdict = qdb_judge_samples(page->samples, nmembers, comparable);
 	bool		is_repeated = page->state == PAGE_SUSPECT && memcmp(&verdict, &page->verdict, sizeof(verdict)) == 0;
 
 	if (qdb_blamed_members(&verdict) == 0 && verdict.undecided == 0)

@@ -396,7 +396,7 @@ take_piece(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 		return qdb_fetch_fail(fetch, "response from the source node is too long");
 	relation_path(&request->relation, path);
 	snprintf(staged, sizeof(staged), QDB_CLONE_DIR "/%s", path);
-	pages = qdb_check_pages(&sink->clone->pages, &request->relation,
+	pages = qdb_verify_pages(&sink->clone->pages, &request->relation,
 							request->relation.segment * RELSEG_SIZE + request->offset / BLCKSZ,
 							answer->data, answer->length, staged, request->offset);
 

@@ -244,7 +244,7 @@ take_pages(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 	for (uint32 at = 0; at + BLCKSZ <= answer->length; at += BLCKSZ, block++)
 	{
 		uint64		offset = comparison->npages++ * QDB_STAGED_BLOCK_SIZE + sizeof(block);
-		const uint8 *page = qdb_check_pages(&clone->pages, &request->relation,
+		const uint8 *page = qdb_verify_pages(&clone->pages, &request->relation,
 											request->relation.segment * RELSEG_SIZE + block,
 											answer->data + at, BLCKSZ, comparison->paths.patch, offset);
 

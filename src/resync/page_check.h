@@ -33,7 +33,7 @@ typedef struct QdbPageCheck
  * Verifies the pages that the caller stages in the file "staged" from "offset" on, and returns what it must write:
  * see qdb_with_checksums().  "first" counts from the start of the relation.
  */
-extern const uint8 *qdb_check_pages(QdbPageCheck *check, const QdbRelationName *relation, BlockNumber first,
+extern const uint8 *qdb_verify_pages(QdbPageCheck *check, const QdbRelationName *relation, BlockNumber first,
 									const uint8 *data, uint32 length, const char *staged, uint64 offset);
 
 /*

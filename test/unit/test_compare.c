@@ -35,7 +35,7 @@ judges(const char *copies, bool comparable, const char *expected)
 		wanted.unreadable |= expected[i] == '!' ? QDB_ONLY(i) : 0;
 		wanted.no_file |= expected[i] == '?' ? QDB_ONLY(i) : 0;
 	}
-	verdict = qdb_judge_page(samples, n, comparable);
+	verdict = qdb_judge_samples(samples, n, comparable);
 	return memcmp(&verdict, &wanted, sizeof(verdict)) == 0;
 }
 

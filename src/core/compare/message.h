@@ -49,13 +49,13 @@ typedef enum QdbPageFormat
 	QDB_NPAGE_FORMATS
 } QdbPageFormat;
 
-typedef enum QdbPresence
+typedef enum QdbRelationPresence
 {
 	QDB_RELATION_LOCKED,		/* it might be being truncated or dropped */
 	QDB_RELATION_PRESENT,
 	QDB_RELATION_GONE,			/* dropped, or in another file */
 	QDB_NPRESENCES
-} QdbPresence;
+} QdbRelationPresence;
 
 /* A relation, or a page of its main fork. */
 typedef struct QdbCompareItem
@@ -66,7 +66,7 @@ typedef struct QdbCompareItem
 	uint32_t	file;
 	uint32_t	block;
 	uint8_t		format;			/* QdbPageFormat */
-	uint8_t		presence;		/* QdbPresence */
+	uint8_t		presence;		/* QdbRelationPresence */
 	QdbSample	sample;
 } QdbCompareItem;
 

@@ -36,7 +36,7 @@ qdb_samples_are_comparable(const QdbSample *samples, int n, const QdbSample *aga
 }
 
 QdbPageVerdict
-qdb_judge_page(const QdbSample *samples, int n, bool comparable)
+qdb_judge_samples(const QdbSample *samples, int n, bool comparable)
 {
 	QdbPageVerdict verdict = {0};
 	QdbMemberSet readable = 0;

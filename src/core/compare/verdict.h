@@ -55,7 +55,7 @@ extern bool qdb_samples_are_comparable(const QdbSample *samples, int n, const Qd
 									   uint64_t from, uint64_t upto);
 
 /* n counts all members that store tables.  Samples that are not comparable show only damage. */
-extern QdbPageVerdict qdb_judge_page(const QdbSample *samples, int n, bool comparable);
+extern QdbPageVerdict qdb_judge_samples(const QdbSample *samples, int n, bool comparable);
 
 static inline QdbMemberSet
 qdb_blamed_members(const QdbPageVerdict *verdict)
