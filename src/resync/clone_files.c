@@ -397,7 +397,7 @@ take_piece(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 	relation_path(&request->relation, path);
 	snprintf(staged, sizeof(staged), QDB_CLONE_DIR "/%s", path);
 	pages = qdb_verify_pages(&sink->clone->pages, &request->relation,
-							request->relation.segment * RELSEG_SIZE + request->offset / BLCKSZ,
+							 request->relation.segment * RELSEG_SIZE + request->offset / BLCKSZ,
 							answer->data, answer->length, staged, request->offset);
 
 	/*

@@ -245,7 +245,7 @@ take_pages(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 	{
 		uint64		offset = comparison->npages++ * QDB_STAGED_BLOCK_SIZE + sizeof(block);
 		const uint8 *page = qdb_verify_pages(&clone->pages, &request->relation,
-											request->relation.segment * RELSEG_SIZE + block,
+											 request->relation.segment * RELSEG_SIZE + block,
 											answer->data + at, BLCKSZ, comparison->paths.patch, offset);
 
 		if (clone->patched++ % (SPACE_CHECK_BYTES / BLCKSZ) == 0)

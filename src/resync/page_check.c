@@ -58,7 +58,7 @@ static const PGAlignedBlock zero_page;
 
 const uint8 *
 qdb_verify_pages(QdbPageCheck *check, const QdbRelationName *relation, BlockNumber first,
-				const uint8 *data, uint32 length, const char *staged, uint64 offset)
+				 const uint8 *data, uint32 length, const char *staged, uint64 offset)
 {
 	for (uint32 at = 0; at + BLCKSZ <= length; at += BLCKSZ)
 	{

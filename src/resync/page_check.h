@@ -34,7 +34,7 @@ typedef struct QdbPageCheck
  * see qdb_with_checksums().  "first" counts from the start of the relation.
  */
 extern const uint8 *qdb_verify_pages(QdbPageCheck *check, const QdbRelationName *relation, BlockNumber first,
-									const uint8 *data, uint32 length, const char *staged, uint64 offset);
+									 const uint8 *data, uint32 length, const char *staged, uint64 offset);
 
 /*
  * Overwrites the suspects in their staged files.  No request may be in progress, and no write buffered.  If a page

@@ -151,8 +151,9 @@ take_range(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 	if (answer->status == QDB_TRANSFER_GONE)
 		item->gone = true;
 	else if (answer->length > 0 && item->relation)
-		write_item(item, qdb_verify_pages(item->pages, &request->relation, item->first_block + request->offset / BLCKSZ,
-										 answer->data, answer->length, item->staged, request->offset),
+		write_item(item, qdb_verify_pages(item->pages, &request->relation,
+										  item->first_block + request->offset / BLCKSZ,
+										  answer->data, answer->length, item->staged, request->offset),
 				   answer->length, request->offset);
 	else if (answer->length > 0)
 		write_item(item, answer->data, answer->length, request->offset);
@@ -177,7 +178,7 @@ take_blocks(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfe
 		write_item(item, &block, sizeof(block), offset);
 		offset += sizeof(block);
 		write_item(item, qdb_verify_pages(item->pages, &request->relation, request->blocks[i],
-										 data, BLCKSZ, item->staged, offset), BLCKSZ, offset);
+										  data, BLCKSZ, item->staged, offset), BLCKSZ, offset);
 		data += BLCKSZ;
 		item->nblocks++;
 	}

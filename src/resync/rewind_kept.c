@@ -6,6 +6,9 @@
  * Fetching a page is always safe, so this needs no proof of damage: a page of
  * zeros, or one that the server wrote during the read, is fetched too.
  *
+ * Most failovers end with a rewind, whose time must not grow with the database.  So this stops after
+ * MAX_BYTES, and leaves the other pages to the scrub.
+ *
  * Process: quantadb resync.
  *
  *-------------------------------------------------------------------------
@@ -23,6 +26,7 @@
 #include "resync/rewind.h"
 
 #define READ_PAGES		16
+#define MAX_BYTES		(256 * 1024 * 1024)
 #define KEEPALIVE_BYTES	(64 * 1024 * 1024)
 
 /* An election waits only for a rewind that makes progress, and the source closes an idle connection. */
@@ -61,7 +65,7 @@ qdb_rewind_check_kept(QdbRewind *rewind, const char *path, const QdbRelationName
 	int			found = fd < 0 ? -1 : 0;
 
 	nblocks = Min(nblocks, RELSEG_SIZE);
-	for (uint32 block = 0; found >= 0 && block < nblocks;)
+	for (uint32 block = 0; found >= 0 && block < nblocks && rewind->bytes_read < MAX_BYTES;)
 	{
 		ssize_t		n;
 
