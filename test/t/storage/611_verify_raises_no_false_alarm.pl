@@ -29,8 +29,11 @@ push @scripts, "CREATE DATABASE brief;\n\\sleep 500 ms\nDROP DATABASE brief;";
 
 # These differ legitimately: an unlogged table, and a frozen row with a combo command ID.
 $c->sql(1, q{CREATE UNLOGGED TABLE unlogged AS SELECT 1 n});
-$c->sql(1, q{BEGIN; CREATE TABLE frozen (n int); COPY frozen FROM PROGRAM 'seq 5' (FREEZE);
-	UPDATE frozen SET n = 0 WHERE n = 1; COMMIT});
+$c->sql(1, q{BEGIN; CREATE TABLE frozen (n int); INSERT INTO frozen VALUES (1);
+	SAVEPOINT s; DELETE FROM frozen; ROLLBACK TO s; COMMIT});
+$c->wait_for(sub { $c->sql(1, 'VACUUM FREEZE frozen'); $c->sql(1, q{SELECT age(relfrozenxid) < age(f.xmin)
+	FROM pg_class, frozen f WHERE relname = 'frozen'}) eq 't' }, 60, 'the row is frozen');
+$c->sql(1, 'SELECT n FROM frozen FOR UPDATE');
 
 my @loads;
 for my $i (0 .. $#scripts)
