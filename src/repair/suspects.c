@@ -37,6 +37,7 @@ typedef struct Suspect
 	int64		began_us;		/* 0 while it waits for its turn */
 	int64		retry_us;
 	bool		has_news;
+	bool		is_busy;		/* sessions must pause, or they keep it pinned */
 
 	/* The current attempt. */
 	uint64		serial;
@@ -246,6 +247,7 @@ write_page(Suspect *suspect)
 		case QDB_REPLACE_CHANGED:
 			return begin_attempt(suspect);
 		case QDB_REPLACE_BUSY:
+			suspect->is_busy = true;
 			return postpone(suspect, "the page is in use", true);
 		case QDB_REPLACE_FAILED:
 			return postpone(suspect, psprintf("could not write the page: %m"), false) && begin_attempt(suspect);
@@ -313,9 +315,9 @@ publish(void)
 	{
 		const Suspect *suspect = lfirst(cell);
 
-		if (is_fresh(suspect))
+		if (is_fresh(suspect) || suspect->is_busy)
 			is_awaited |= suspect->is_reported;
-		else if (unrepaired++ == 0)
+		if (!is_fresh(suspect) && unrepaired++ == 0)
 			why = psprintf("%s is damaged: %s", describe(&suspect->page), suspect->unrepaired);
 	}
 	if (unrepaired != 0 || qdb_shared_repair->unrepaired != 0)
@@ -344,13 +346,13 @@ qdb_suspects_tick(void)
 
 		if (is_fresh(suspect) ? ++*active > MAX_ACTIVE : is_due && ++retrying > MAX_ACTIVE)
 			continue;
-		if (!is_due && !suspect->has_news)
+		if (!is_due && !suspect->has_news && !suspect->is_busy)
 			continue;
 		if (suspect->began_us == 0)
 			suspect->began_us = now;
 		if (is_due)
 			suspect->retry_us = now + Min(MIN_RETRY_US + (now - suspect->began_us) / 4, MAX_RETRY_US);
-		suspect->has_news = false;
+		suspect->has_news = suspect->is_busy = false;
 		if (advance(suspect, is_due))
 			continue;
 		if (suspect->is_announced)
