@@ -83,8 +83,15 @@ become_member(void)
 
 /* ---- functions that are replaced ---- */
 
-/* The real table would bring in the whole extension. */
+static bool
+no_repair_runs(void)
+{
+	return true;
+}
+
+/* The real tables would bring in the whole extension. */
 const void *__wrap_qdb_features[] = {NULL};
+const QdbEffects __wrap_qdb_effects = {.stop_wal_repair = no_repair_runs};
 
 RETURNS(bool, RecoveryInProgress, true)
 RETURNS(bool, HotStandbyActive, true)
