@@ -138,6 +138,9 @@ __wrap_qdb_request_clone_for_damage(const char *why)
 	node->wants_clone = true;
 }
 
+/* A node whose recovery is halted waits for a clone. */
+void		__wrap_qdb_halt_recovery(const char *why) __attribute__((alias("__wrap_qdb_request_clone_for_damage")));
+
 extern bool __real_qdb_history_limit(const QdbState *state, const QdbGrant *grant, uint32 timeline, uint64 *limit);
 
 bool
