@@ -31,8 +31,6 @@
 #define RESTARTS_TO_CHECK	2
 #define RESTARTS_TO_RECEIVE	4
 
-extern int qdb_scrub_rate;
-
 /* In order of urgency. */
 typedef enum Cause
 {
