@@ -126,6 +126,13 @@ fits_grant(const QdbState *state, const QdbGrant *grant, char *why)
 				 LSN_FORMAT_ARGS(grant->fork), grant->parent_timeline);
 		return false;
 	}
+
+	/* Before a switch point, the scan has read the parent's segment, but replay will read the copy in the child's. */
+	if (end.replayed_timeline < end.timeline && !qdb_drop_torn_segments())
+	{
+		snprintf(why, QDB_REASON_SIZE, "could not check the first segments of timelines");
+		return false;
+	}
 	return true;
 }
 
