@@ -105,7 +105,7 @@ sub start_exited
 	return;
 }
 
-# Dies unless pg_waldump can read node $i's WAL from its oldest segment up to $end.  It reads one timeline, so it
+# Dies unless pg_waldump can read node $i's replicated WAL up to $end.  It reads one timeline, so it
 # gets links to the files that recovery would choose.
 sub check_wal
 {
@@ -114,7 +114,7 @@ sub check_wal
 	my @switches = map { [ split /\t/ ] } grep { /^\d/ } split /\n/, QuantaCluster::slurp($c->wal_folder($p) . "/$current.history");
 	my $links = File::Temp->newdir(DIR => $c->{dir});
 	my @numbers;
-	for my $path (glob $c->wal_folder($i) . '/*')
+	for my $path (DiskDamage::replicated_segments($c, $i))
 	{
 		my ($timeline, $high, $low) = $path =~ m{/([0-9A-F]{8})([0-9A-F]{8})([0-9A-F]{8})$} or next;
 		my $number = hex($high) * 4096 + hex $low;

@@ -5,7 +5,7 @@ package DiskDamage;
 use strict;
 use warnings;
 use File::Find qw(find);
-use List::Util qw(any max min);
+use List::Util qw(max min minstr);
 use QuantaRandom;
 
 my $sector = 512;
@@ -28,20 +28,23 @@ my %files = (
 	keys => qr{^quantadb/keys/},
 	other => qr{^quantadb/(?!(?:promise|floor|identity)$|raft/|keys/)});
 
-# These run only if they are named in full.  docs/internals/testing.md gives the reasons.
-my %excluded = map { $_ => 1 } qw();
+my @kinds = map { my $target = $_; map { "$target:$_" } @ways } 'wal', sort(keys %relations), sort keys %files;
 
-# The kinds that a list of targets, ways and kinds selects; all of them for an empty list.
+# PostgreSQL reads pg_control before it loads QuantaDB, so that target is used only if it is named.
+sub kinds_named
+{
+	my ($word) = @_;
+	my @named = grep { /^\Q$word\E(?::|$)/ || /^(?!control)\w+:\Q$word\E$/ } @kinds;
+	return @named ? @named : die "\"$word\" selects no kind of damage\n";
+}
+
+# The kinds that a list of targets, ways and kinds selects, by default all.  A leading minus omits them.
 sub kinds
 {
 	my (@words) = @_;
-	my @all = map { my $target = $_; map { "$target:$_" } @ways } 'wal', sort(keys %relations), sort keys %files;
-	return grep { !$excluded{$_} } @all if !@words;
-	return map {
-		my $word = $_;
-		my @selected = grep { $_ eq $word || !$excluded{$_} && any { $_ eq $word } split /:/ } @all;
-		@selected ? @selected : die "\"$word\" selects no kind of damage\n";
-	} @words;
+	my %omitted = map { $_ => 1 } map { /^-(.*)/ ? kinds_named($1) : () } @words;
+	my @wanted = grep { !/^-/ } @words;
+	return grep { !$omitted{$_} } map { kinds_named($_) } @wanted ? @wanted : @ways;
 }
 
 sub is_relation { my ($kind) = @_; return exists $relations{ $kind =~ s/:.*//r } }
@@ -63,6 +66,15 @@ sub is_in_use
 	return length $header == 16 && unpack('x8 Q', $header) == (hex($high) << 32) + (hex($low) << 20);
 }
 
+# Node $i's segments, except those that are older than all WAL of the other nodes and so have no copy.
+sub replicated_segments
+{
+	my ($c, $i) = @_;
+	my $segments_of = sub { grep { m{/[0-9A-F]{24}$} } map { glob $c->wal_folder($_) . '/*' } @_ };
+	my $oldest = minstr(map { substr($_, -16) } $segments_of->($c->all_but($i)));
+	return grep { substr($_, -16) ge $oldest } $segments_of->($i);
+}
+
 sub candidates
 {
 	my ($c, $i, $target, $relation_paths) = @_;
@@ -71,7 +83,7 @@ sub candidates
 	if ($target eq 'wal')
 	{
 		# The newest segment has the commits that a lagging voter lacks, and gets half of the damage.
-		my @segments = grep { is_in_use($_) } glob $c->wal_folder($i) . '/*';
+		my @segments = grep { is_in_use($_) } replicated_segments($c, $i);
 		return @segments, map { $segments[-1] } @segments;
 	}
 	my @found;
