@@ -19,7 +19,7 @@
 
 /* With the connection check, an interruption of this program also ends the comparison. */
 static const char *const prepare_query =
-"SELECT to_regproc('quantadb_verify') IS NOT NULL, count(set_config(name, value, false))"
+"SELECT to_regproc('quantadb_verify') IS NOT NULL, pg_catalog.count(set_config(name, value, false))"
 " FROM (VALUES ('statement_timeout', '0'), ('transaction_timeout', '0'), ('client_connection_check_interval', '200ms'))"
 " v (name, value) JOIN pg_settings USING (name)";
 
@@ -97,6 +97,8 @@ print_remedies(const PGresult *result)
 			qdb_cli_say("Node %s is marked, and is not elected while a sound member is available.", node);
 		if (has(result, row, "recloning", "t"))
 			qdb_cli_say("A clone of %s was requested. Follow it with \"quantadb status\", then verify again.", node);
+		else if (has(result, row, "result", "differs") && has(result, row, "marked", "f"))
+			qdb_cli_say("Node %s repairs unreadable pages itself. Verify again, and reclone it if it differs.", node);
 		else if (has(result, row, "result", "differs"))
 			qdb_cli_say("To repair %s, %srun \"quantadb reclone %s\" on that node.", node,
 						has(result, row, "primary", "t") ? "switch over to a sound member, and then " : "", node);
@@ -111,8 +113,14 @@ print_remedies(const PGresult *result)
 static bool
 print_part(const char *report, const char *query, void (*print) (const PGresult *))
 {
-	PGresult   *result = qdb_cli_query(QDB_CLI_QUERY_MS, query, report, QDB_CLI_END);
+	/* Another role may be able to create better matching functions and operators in the extension's schema. */
+	PGresult   *result = qdb_cli_query(QDB_CLI_QUERY_MS, "SELECT set_config('search_path', '', false)", QDB_CLI_END);
 
+	if (result != NULL)
+	{
+		PQclear(result);
+		result = qdb_cli_query(QDB_CLI_QUERY_MS, query, report, QDB_CLI_END);
+	}
 	if (result == NULL)
 	{
 		(void) qdb_cli_report_failure();

@@ -49,6 +49,7 @@ extern void qdb_watch_page(QdbCompareMessage *message);
 extern void qdb_answer_from_catalog(QdbCompareMessage *message);
 
 /* ---- mask.c ---- */
+extern bool qdb_is_left_to_page_repair(const QdbCompareItem *item);
 
 /* These overwrite the page. */
 extern QdbSample qdb_sample_of_page(char *page, const QdbCompareItem *item, uint64 seed);

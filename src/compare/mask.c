@@ -14,6 +14,7 @@
 #include "access/clog.h"
 #include "access/htup_details.h"
 #include "access/nbtree.h"
+#include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "common/hashfn.h"
 
@@ -84,6 +85,13 @@ mask_page(Page page, const QdbCompareItem *item)
 		GetRmgr(QDB_RMGR_ID).rm_mask(page, item->block);
 }
 
+/* Applies to an unreadable page.  Members that were marked for it could not repair each other's pages. */
+bool
+qdb_is_left_to_page_repair(const QdbCompareItem *item)
+{
+	return item->format != QDB_FORMAT_XACT && DataChecksumsEnabled();
+}
+
 QdbSample
 qdb_sample_of_page(char *page, const QdbCompareItem *item, uint64 seed)
 {
@@ -94,7 +102,10 @@ qdb_sample_of_page(char *page, const QdbCompareItem *item, uint64 seed)
 	if (PageIsNew(page) || item->format == QDB_FORMAT_OPAQUE)
 		return (QdbSample) {QDB_SAMPLE_EMPTY};
 	if (!can_be_masked(page, item->format))
-		return (QdbSample) {QDB_SAMPLE_UNREADABLE};
+	{
+		/* Page repair would accept this page, whose checksum is valid.  It differs from any sound one. */
+		return (QdbSample) {qdb_is_left_to_page_repair(item) ? QDB_SAMPLE_PAGE : QDB_SAMPLE_UNREADABLE};
+	}
 	if (is_unused(page, item->format))
 		return (QdbSample) {QDB_SAMPLE_EMPTY, lsn};
 	mask_page(page, item);

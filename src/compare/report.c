@@ -34,6 +34,7 @@ typedef struct QdbFindings
 {
 	int			nfindings;
 	bool		is_truncated;
+	QdbMemberSet asked_to_mark;
 	Finding		findings[MAX_FINDINGS];
 } QdbFindings;
 
@@ -116,15 +117,18 @@ mark_members(QdbRun *run, const QdbCompareItem *page, QdbMemberSet members)
 	get_path(page, path);
 	snprintf(request->text, sizeof(request->text), "block %u of \"%s\" differs from that of the other members",
 			 page->block, path);
-	run->blamed |= members;
+	run->report->asked_to_mark |= members;
 	run->marked |= qdb_ask_anyway(run, members);
 }
 
 void
 qdb_report_verdict(QdbRun *run, const QdbCompareItem *page, const QdbPageVerdict *verdict)
 {
-	QdbMemberSet newly_blamed = qdb_blamed_members(verdict) & ~run->blamed;
+	QdbMemberSet to_mark = qdb_blamed_members(verdict) & ~run->report->asked_to_mark;
 
+	if (qdb_is_left_to_page_repair(page))
+		to_mark &= ~verdict->unreadable;
+	run->blamed |= qdb_blamed_members(verdict);
 	if (page->format == QDB_FORMAT_OPAQUE || verdict->unconfirmed != 0)
 		run->pages_only_read++;
 	else
@@ -135,8 +139,8 @@ qdb_report_verdict(QdbRun *run, const QdbCompareItem *page, const QdbPageVerdict
 	add_finding(run, page, verdict->unreadable, "unreadable", "read error, wrong checksum or invalid page");
 	add_finding(run, page, verdict->no_file, "missing", "the file is missing");
 	add_finding(run, page, verdict->undecided, "undecided", "the copies differ, and none has a majority");
-	if (newly_blamed != 0)
-		mark_members(run, page, newly_blamed);
+	if (to_mark != 0)
+		mark_members(run, page, to_mark);
 }
 
 void

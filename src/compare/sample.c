@@ -22,6 +22,7 @@
 #include "access/slru.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
+#include "repair/repair.h"
 #include "server/files.h"
 #include "server/stored.h"
 #include "storage/checksum.h"
@@ -155,6 +156,8 @@ qdb_sample_pages(QdbCompareMessage *message)
 		CHECK_FOR_INTERRUPTS();
 		item->sample = item->format == QDB_FORMAT_XACT ? sample_xact(item->block, message) :
 			sample_relation(item, message->seed);
+		if (item->sample.state == QDB_SAMPLE_UNREADABLE && qdb_is_left_to_page_repair(item))
+			(void) qdb_report_page(&(QdbPageId) {{item->tablespace, item->database, item->file}, item->block});
 	}
 	close_file();
 }

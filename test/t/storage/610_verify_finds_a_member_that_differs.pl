@@ -24,6 +24,9 @@ like(join(' ', quantadb($c, 1, qw(verify -U watcher))), qr/^3 .*permission denie
 like(join(' ', quantadb($c, 1, qw(verify --max-rate=-1))), qr/^3 .*invalid value/, 'an invalid rate is refused');
 like(join(' ', quantadb($c, 3, qw(verify -U admin))), qr/^0 .*The members are equal/s, 'quantadb_admin may, on a standby');
 
+# The report must not call a user's function.
+$c->sql(1, q{CREATE FUNCTION array_to_string(text[], text) RETURNS text RETURN 'wrong function'});
+
 # The page is cached, so a query would not notice.
 my $primary_file = file_of($c, 1, 'lost');
 my $good = read_at($primary_file, 0, 8192);
