@@ -61,7 +61,7 @@ qdb_save_scrub_progress(void)
 void
 qdb_resume_scrub_at(const QdbPageId *page)
 {
-	publish(&(QdbScrubProgress) {qdb_shared_repair->progress.ended_unix_us, *page, true});
+	publish(&(QdbScrubProgress) {qdb_shared_repair->progress.ended_unix_us, *page, true, true});
 	is_unsaved = true;
 	qdb_save_scrub_progress();
 }

@@ -54,7 +54,8 @@ typedef struct QdbScrubProgress
 {
 	int64		ended_unix_us;	/* the last complete pass; 0 if none */
 	QdbPageId	next;
-	uint32		in_pass;
+	uint16		in_pass;
+	uint16		is_missing;		/* "next" has caused a request for a clone */
 	uint32		crc;
 } QdbScrubProgress;
 

@@ -33,8 +33,9 @@ take_step(QdbScrubProgress *progress)
 
 	if (next->relation.tablespace != InvalidOid && first != InvalidBlockNumber)
 	{
-		bool		has_more = qdb_check_pages(next, false);
+		bool		has_more = qdb_check_pages(next, progress->is_missing);
 
+		progress->is_missing = false;
 		pages = next->block - first;
 		if (!has_more)
 			next->block = InvalidBlockNumber;

@@ -16,8 +16,11 @@
 
 #include "access/transam.h"
 #include "access/xlog.h"
+#include "catalog/pg_database_d.h"
 #include "miscadmin.h"
+#include "port/pg_bitutils.h"
 #include "storage/checksum.h"
+#include "storage/lock.h"
 #include "utils/memutils.h"
 
 #include "base/datadir/damage.h"
@@ -45,6 +48,7 @@ typedef struct Suspect
 	TransactionId next_xid;
 	QdbPageCase facts;
 	uint32		unusable;		/* a bit for each member that has said so */
+	uint32		sources;		/* and for each that has sent a copy */
 	PGAlignedBlock copy;		/* zeros if there is none */
 } Suspect;
 
@@ -83,7 +87,7 @@ begin_attempt(Suspect *suspect)
 	suspect->serial = last_serial = Max(last_serial + 1, now);
 	suspect->next_xid = ReadNextTransactionId();
 	suspect->facts = (QdbPageCase) {state, qdb_page_has_header(suspect->stored.bytes.data), own.timeline, own.begun};
-	suspect->unusable = 0;
+	suspect->unusable = suspect->sources = 0;
 	memset(&suspect->copy, 0, BLCKSZ);
 	return qdb_page_is_unchanged(&suspect->page, &suspect->stored);
 }
@@ -156,15 +160,18 @@ qdb_take_page_answer(const QdbPageMail *mail)
 		QdbPageCase *facts = &suspect->facts;
 
 		if (answer->serial != suspect->serial || qdb_page_id_compare(&answer->page, &suspect->page) != 0 ||
-			answer->kind == QDB_PAGE_NOT_YET || facts->has_copy)
+			answer->kind == QDB_PAGE_NOT_YET)
 			continue;
 		suspect->has_news = true;
-		facts->answered_at = Max(facts->answered_at, answer->position);
+		if (answer->kind == QDB_PAGE_COPY)
+			suspect->sources |= mail->peers;
+		if (!facts->has_copy)
+			facts->answered_at = Max(facts->answered_at, answer->position);
 		if (answer->kind == QDB_PAGE_UNUSABLE)
 			suspect->unusable |= mail->peers;
 		else if (answer->kind == QDB_PAGE_EMPTY)
 			facts->empty |= mail->peers;
-		else
+		else if (!facts->has_copy)
 		{
 			memcpy(suspect->copy.data, answer->bytes, BLCKSZ);
 			((PageHeader) &suspect->copy)->pd_checksum = pg_checksum_page(suspect->copy.data, suspect->page.block);
@@ -188,7 +195,8 @@ postpone(Suspect *suspect, const char *why, bool can_end_soon)
 {
 	if (is_fresh(suspect) && can_end_soon && qdb_now_us() - suspect->began_us < QDB_REPAIR_US)
 		return true;
-	if (!qdb_page_is_damaged(suspect->facts.state) && !suspect->facts.has_copy && !suspect->is_announced)
+	if (!qdb_page_is_damaged(suspect->facts.state) && !suspect->is_announced &&
+		(!suspect->facts.has_copy || suspect->facts.awaits_second))
 	{
 		pg_atomic_fetch_add_u64(&qdb_shared_repair->uncompared, 1);
 		return false;
@@ -258,6 +266,26 @@ write_page(Suspect *suspect)
 	return false;
 }
 
+/* A relation that a query has read is not the remainder of a crashed transaction, so one copy is enough. */
+static bool
+awaits_second_copy(const Suspect *suspect)
+{
+	return !suspect->is_reported && pg_popcount32(suspect->sources) == 1 &&
+		(qdb_shared_repair->reachable & ~(suspect->sources | suspect->unusable)) != 0;
+}
+
+/* DROP DATABASE and ALTER DATABASE SET TABLESPACE remove the files before they log the removal. */
+static bool
+database_is_locked(Oid database)
+{
+	LOCKTAG		tag;
+	int			holders;
+
+	SET_LOCKTAG_OBJECT(tag, InvalidOid, DatabaseRelationId, database, 0);
+	(void) GetLockConflicts(&tag, AccessShareLock, &holders);
+	return holders > 0;
+}
+
 static bool
 advance(Suspect *suspect, bool is_due)
 {
@@ -268,6 +296,7 @@ advance(Suspect *suspect, bool is_due)
 		return begin_attempt(suspect);
 	if (qdb_is_map_page(&suspect->page))
 		return write_page(suspect);
+	suspect->facts.awaits_second = awaits_second_copy(suspect);
 	switch (qdb_next_repair_step(&suspect->facts, &own, qdb_shared_repair->peers))
 	{
 		case QDB_REPAIR_AWAIT_PRIMARY:
@@ -289,6 +318,8 @@ advance(Suspect *suspect, bool is_due)
 		case QDB_REPAIR_WRITE_ZEROS:
 			return write_page(suspect);
 		case QDB_REPAIR_CLONE:
+			if (is_fresh(suspect) && own.is_primary && database_is_locked(suspect->page.relation.database))
+				return false;
 
 			/* A relation that is being dropped or truncated looks the same for a moment. */
 			if (is_fresh(suspect) && qdb_now_us() - suspect->began_us < QDB_REPAIR_US / 2)

@@ -103,6 +103,14 @@ an_empty_page_is_damaged_only_if_the_copy_is_older(void)
 	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_DISMISS);
 	own.is_primary = false;
 	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_CLONE);
+	page.awaits_second = true;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_ASK);
+	page.awaits_second = false;
+	page.empty = 2;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_DISMISS);
+	page.empty = 0;
+	page.copy_lsn = 1;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_DISMISS);
 	page.copy_lsn = 101;
 	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_DISMISS);
 }

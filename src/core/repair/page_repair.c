@@ -7,6 +7,9 @@
  */
 #include "core/repair/page_repair.h"
 
+/* A page that has never been logged has the LSN 0, or 1 while a GiST index is built. */
+#define MAX_UNLOGGED_LSN	1
+
 bool
 qdb_can_serve_page(const QdbPagePosition *own, uint32_t timeline, uint64_t position)
 {
@@ -40,6 +43,12 @@ qdb_next_repair_step(const QdbPageCase *page, const QdbPagePosition *own, uint32
 	/* The page was filled later, or a bulk load has logged it and is about to write it. */
 	if (!is_damaged && (page->copy_lsn > page->found_at || (own->is_primary && page->copy_lsn > own->redo)))
 		return QDB_REPAIR_DISMISS;
+
+	/* The source can have pages that are not in WAL (postgres.md 110). */
+	if (!is_damaged && (page->copy_lsn <= MAX_UNLOGGED_LSN || page->empty != 0))
+		return QDB_REPAIR_DISMISS;
+	if (!is_damaged && page->awaits_second)
+		return QDB_REPAIR_ASK;
 	if (own->complete < page->answered_at)
 		return QDB_REPAIR_AWAIT_REPLAY;
 	if (page->copy_lsn > page->found_at)

@@ -47,6 +47,7 @@ typedef struct QdbPageCase
 	bool		has_copy;
 	uint64_t	copy_lsn;
 	uint32_t	empty;			/* a bit for each member without contents */
+	bool		awaits_second;	/* another member may yet contradict the copy */
 } QdbPageCase;
 
 typedef enum QdbRepairStep

@@ -2,8 +2,10 @@
 use strict;
 use warnings;
 use QuantaCluster;
-use QuantaPages qw(page_cluster make_table settle file_of overwrite damage metric scrub count_logged
+use QuantaPages qw(page_cluster make_table settle file_of read_page overwrite damage metric scrub count_logged
   stop_and_check);
+use QuantaSession;
+use QuantaVerify qw(verify outcome);
 use Test::More;
 
 my $c = page_cluster();
@@ -55,5 +57,52 @@ truncate(file_of($c, 3, 't'), 2 * 8192) or die "truncate: $!";
 $c->sql(3, 'SELECT quantadb_scrub()');
 $c->becomes(sub { $c->log_of(3) }, qr/block 2 of .* missing or too short/, 'a truncated file is found');
 $c->becomes(sub { $c->fingerprint(3) }, $contents, 'and the member is cloned');
+$c->wait_complete;
+
+settle($c);
+my @damaged = map { damage($c, $_, 't', $_) } $c->all;
+unlike(outcome(verify($c, 1)), qr/\*/, 'quantadb verify marks no member for a wrong checksum');
+$c->becomes(sub { scalar grep { QuantaCluster::slurp($_) =~ /damage/ } @damaged }, 0, 'but has the pages repaired');
+
+# Whether the scrub of a node finds damage.  It does not finish if it requests a clone.
+sub raises_alarm
+{
+	my ($i) = @_;
+	my $from = length $c->log_of($i);
+	my $news = sub { substr($c->log_of($i), $from) };
+	$c->sql($i, 'SELECT quantadb_scrub()');
+	$c->wait_for(sub { $news->() =~ /finished a scrub|damage found/ }, 120, "n$i scrubs");
+	return $news->() =~ /damage found/ ? 1 : 0;
+}
+
+# A crash during a bulk load leaves such files, which are longer on the former primary.
+for my $k (1 .. 8)
+{
+	for my $i ($c->all)
+	{
+		my $file = $c->node($i)->{data} . "/base/1/99999$k";
+		QuantaCluster::append_file($file, $i == 1 ? read_page(file_of($c, 1, 't'), 0) : '');
+	}
+}
+is(raises_alarm(3), 0, 'a page that only one of three members has is not missing on the others');
+unlink(glob($c->node($_)->{data} . '/base/1/99999?')) for $c->all;
+
+# DROP DATABASE holds the same lock while it removes files.
+my $session = QuantaSession->new($c, 1);
+my $removed = $c->node(1)->{data} . '/base/1/2609';
+my $bytes = QuantaCluster::slurp($removed);
+$session->sql($_) for 'BEGIN', 'ALTER DATABASE template1 RENAME TO locked';
+truncate($removed, 0) or die "truncate: $!";
+is(raises_alarm(1), 0, 'nor is a page of a database that may be being removed');
+overwrite($removed, 0, $bytes);
+$session->sql('ROLLBACK');
+
+$c->stop(3);
+$session->sql(q{CREATE FUNCTION slow(int) RETURNS int[] IMMUTABLE LANGUAGE sql AS 'SELECT ARRAY[$1] FROM pg_sleep(900)'});
+$session->put(QuantaSession::query('CREATE INDEX ON t USING gin (slow(k))'));
+$c->sql_becomes(1, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'", 1, 'an index is being built');
+$c->sql(1, 'CHECKPOINT');
+$c->wait_replayed(2, 1);
+is(raises_alarm(2), 0, 'its pages are not in WAL yet, and so are not missing on a standby');
 
 done_testing();

@@ -76,5 +76,13 @@ $c->sql_becomes(1, 'SELECT sum(v) FROM u', 2000, 'a primary with a truncated fil
 $c->wait_complete;
 unlink(file_of($c, 1, 'u')) or die "unlink: $!";
 $c->sql_becomes(1, 'SELECT sum(v) FROM u', 2000, 'a missing file causes a clone too');
+$c->wait_complete;
+
+settle($c);
+my $primary = $c->await_primary;
+my $missing = file_of($c, $primary, 'u');
+unlink($missing) or die "unlink: $!";
+$c->ask($primary, 'TABLE u');
+$c->becomes(sub { !!-s $missing }, 1, 'a primary remembers a missing file when it steps down');
 
 done_testing();
