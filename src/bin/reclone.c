@@ -26,7 +26,7 @@
 static const char *const progress_query =
 "SELECT n.state, j.event, j.reason,"
 " 'Copied ' || pg_size_pretty(n.resync_done) || ' of ' || pg_size_pretty(n.resync_total) || '.',"
-" concat_ws(' ', n.state, n.resync_done, CASE WHEN j.event IS NOT NULL THEN pg_last_wal_replay_lsn() END)"
+" pg_catalog.concat_ws(' ', n.state, n.resync_done, CASE WHEN j.event IS NOT NULL THEN pg_last_wal_replay_lsn() END)"
 " FROM quantadb_status() s JOIN quantadb_nodes n ON n.name = s.node LEFT JOIN"
 " (SELECT * FROM quantadb_journal WHERE node = $1::text AND number > $2::bigint"
 "  AND event IN ('clone_done', 'clone_failed') ORDER BY number DESC LIMIT 1) j ON true"
