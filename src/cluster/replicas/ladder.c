@@ -171,7 +171,8 @@ take_failure(void)
 /*
  * Before it is consistent a node neither reports nor streams (I11).  Where recovery waits for WAL
  * that is not here, nobody brings it: such a node needs a clone.  One record may take its
- * time.  The same holds for a node whose replay is behind the oldest grant (I6).
+ * time.  The same holds for a node whose replay is behind the oldest grant (I6), and for one whose disk
+ * keeps failing the scan for the end of WAL.
  */
 static void
 watch_recovery(const QdbGrant *grant)
@@ -179,15 +180,18 @@ watch_recovery(const QdbGrant *grant)
 	static XLogRecPtr last = InvalidXLogRecPtr;
 	static int64 since_us = 0;
 	XLogRecPtr	replayed = GetXLogReplayRecPtr(NULL);
+	bool		unreadable = strstr(qdb_problem(), strerror(EIO)) != NULL;
 	bool		needs_replay = !HotStandbyActive() || strstr(qdb_problem(), QDB_AWAITS_REPLAY) != NULL;
 
-	if (replayed != last || replayed == InvalidXLogRecPtr || !RecoveryInProgress() || !needs_replay ||
+	if (replayed != last || replayed == InvalidXLogRecPtr || !RecoveryInProgress() || !(needs_replay || unreadable) ||
 		qdb_shared->target.epoch != 0 || grant->holder == qdb_co.self.member ||
 		qdb_shared->promise.epoch != grant->epoch || qdb_own_end_of_wal() != NULL)
 	{
 		last = replayed;
 		since_us = qdb_co.now_us;
 	}
+	else if (unreadable && qdb_co.now_us - since_us > NO_WAL_US)
+		qdb_want_clone(qdb_problem());
 	else if (qdb_co.now_us - since_us > (qdb_effects.recovery_awaits_wal() ? NO_WAL_US : STUCK_US))
 		qdb_want_clone("recovery cannot reach a consistent state because required WAL is missing");
 }
