@@ -31,11 +31,11 @@ qdb_wal_repair_shmem_startup(void)
 }
 
 bool
-qdb_awaits_quorum(XLogRecPtr position)
+qdb_may_give_up_wal(XLogRecPtr position)
 {
 	XLogRecPtr	quorum = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
 
-	return qdb_shared->seat.open_epoch != 0 && position >= quorum;
+	return qdb_shared->seat.open_epoch != 0 && qdb_wal_repair->replaceable && position >= quorum;
 }
 
 bool
@@ -56,7 +56,7 @@ qdb_suspect_wal(XLogRecPtr from, XLogRecPtr upto)
 	}
 	SpinLockRelease(&qdb_shared->mutex);
 	qdb_wake_coordinator();
-	return noticed == InvalidXLogRecPtr || qdb_awaits_quorum(noticed);
+	return noticed == InvalidXLogRecPtr || qdb_may_give_up_wal(noticed);
 }
 
 void

@@ -63,6 +63,7 @@ typedef struct QdbWalRepair
 	uint64		serial;			/* of the only job that may write */
 	bool		writing;
 	bool		unread;			/* replay may be waiting for a stream of WAL that is here now */
+	bool		replaceable;	/* this primary, by an automatic failover that loses no commit */
 	QdbWalDamage result;		/* of that job */
 	XLogRecPtr	reached;		/* by it, if the result is sound */
 	QdbWalDamage damages[QDB_MAX_WAL_DAMAGES];
@@ -77,8 +78,8 @@ extern QdbWalRepair *qdb_wal_repair;
 /* Asks for a range of flushed WAL to be checked and repaired.  Returns false if it is useless to wait. */
 extern bool qdb_suspect_wal(XLogRecPtr from, XLogRecPtr upto);
 
-/* Is this the primary, and does no quorum have that byte? */
-extern bool qdb_awaits_quorum(XLogRecPtr position);
+/* Is this the primary, and may a failover discard that byte? */
+extern bool qdb_may_give_up_wal(XLogRecPtr position);
 
 /* Reports the damage unless its segment is known to be damaged, and stores its outcome. */
 extern void qdb_note_wal_damage(const QdbWalDamage *damage);

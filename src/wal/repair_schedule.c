@@ -23,6 +23,7 @@
 #define RETRY_US			SECOND_US
 #define ASKED_US			(10 * SECOND_US)	/* the scan repeats its request while it needs the range */
 #define STEP_DOWN_US		(3 * SECOND_US)
+#define UNANSWERED_US		(10 * SECOND_US)
 #define CLONE_US			(60 * SECOND_US)
 #define SCRUB_STEP_BYTES	(16 * 1024 * 1024)
 #define SCRUB_PAUSE_BYTES	(1024 * 1024 * 1024)	/* between passes, as long as this would take */
@@ -199,7 +200,7 @@ note_failure(Range *range, const QdbWalDamage *damage, int64 now)
 		range->failed_us = now;
 
 		/* Crash recovery must not depend on this WAL. */
-		if (!RecoveryInProgress() && damage->noticed >= GetRedoRecPtr() && !qdb_awaits_quorum(damage->noticed))
+		if (!RecoveryInProgress() && damage->noticed >= GetRedoRecPtr() && !qdb_may_give_up_wal(damage->noticed))
 			RequestCheckpoint(CHECKPOINT_FORCE);
 	}
 	range->damage = *damage;
@@ -315,20 +316,55 @@ others_are_majority(const QdbState *state)
 	return qdb_is_majority(state, ids, n);
 }
 
-/* If WAL was damaged before anyone received it, no further commit can reach a quorum. */
+/* If not, the primary must stay, because it cannot recover past the damage.  The others are then cloned from it. */
+static bool
+primary_is_replaceable(const QdbState *state)
+{
+	uint64		holder = state->grants[state->ngrants - 1].holder;
+
+	for (uint32 i = 0; i < state->nmembers; i++)
+	{
+		if (state->members[i].id != holder && qdb_may_hold_seat(state, state->members[i].id))
+			return state->settings.auto_failover && !qdb_is_async(state);
+	}
+	return false;
+}
+
+static bool
+has_successor(const QdbState *state)
+{
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		const QdbPeerStatus *peer = &qdb_shared->peers[i];
+
+		if (peer->member != qdb_shared->identity.member && peer->connected && qdb_may_hold_seat(state, peer->member) &&
+			(peer->why_not[0] == '\0' || peer->reserved))
+			return others_are_majority(state);
+	}
+	return false;
+}
+
+/*
+ * If WAL was damaged before a quorum received it, no further commit can complete until it is repaired.  A member that
+ * does not answer may have a copy, but the election does not need that.
+ */
 static void
 step_down_if_lost(const QdbState *state, int64 now)
 {
-	Range	   *range = &ranges[SUSPECTED];
+	static int64 since_us = 0;
+	const Range *range = &ranges[SUSPECTED];
+	int64		patience = range->damage.outcome == QDB_REPAIR_NO_COPY ? STEP_DOWN_US : UNANSWERED_US;
 
-	if (range->damage.outcome != QDB_REPAIR_NO_COPY || now - range->failed_us < STEP_DOWN_US ||
-		!qdb_awaits_quorum(range->damage.noticed) || !others_are_majority(state))
+	qdb_wal_repair->replaceable = primary_is_replaceable(state);
+	if (range->failed_us == 0 || !qdb_may_give_up_wal(range->damage.noticed) || !has_successor(state))
+		since_us = now;
+	if (now - Max(since_us, range->failed_us) < patience)
 		return;
-	range->failed_us = now;
+	since_us = now;
 	qdb_effects.demote("WAL was damaged before any other member had received it");
 }
 
-/* A clone needs a quorum without this node.  Until there is one, the absent members may bring a valid copy. */
+/* A clone waits while the absent members may bring a valid copy, and while the primary may step down. */
 static void
 show_unrepaired(const QdbState *state, int64 now)
 {
@@ -343,7 +379,8 @@ show_unrepaired(const QdbState *state, int64 now)
 	if (blocked.epoch != 0 && blocked.epoch == qdb_shared->target.epoch && !qdb_shared->target.donor)
 	{
 		snprintf(why, sizeof(why), "WAL after %X/%X " QDB_WAL_IS_DAMAGED, LSN_FORMAT_ARGS(blocked.position));
-		if (!others_are_majority(state) || qdb_shared->target.quorum <= blocked.position)
+		if (!others_are_majority(state) ||
+			(qdb_shared->target.quorum <= blocked.position && primary_is_replaceable(state)))
 			needed_us = now;
 		if (now - Max(blocked.since_us, needed_us) > CLONE_US)
 			qdb_request_clone_for_damage(why);

@@ -8,11 +8,14 @@ use parent 'QuantaWitness';
 use Digest::MD5 qw(md5_hex);
 
 # Without compression, the streamer keeps little WAL in memory, so a member that catches up is served from the files.
+# Spare nodes are not created, and are not counted by all().
 sub new_cluster
 {
 	my ($class, %args) = @_;
+	$args{n} += $args{spare} if $args{spare};
 	my $self = $class->new(%args, conf => "autovacuum = off\nquantadb.replication_compression = off\n"
 		  . "quantadb.scrub_rate = 0\n" . ($args{conf} // ''));
+	$self->{n} -= $args{spare} // 0;
 	$self->create_first(1, initdb => ['--wal-segsize=1']);
 	$self->init(1);
 	$self->join_member($_) for 2 .. $self->{n};

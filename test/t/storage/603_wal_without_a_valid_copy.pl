@@ -4,7 +4,16 @@ use warnings;
 use QuantaWalDamage;
 use Test::More;
 
-my $c = QuantaWalDamage->new_cluster;
+my $c = QuantaWalDamage->new_cluster(n => 3, spare => 1, env => sub {
+	('LD_PRELOAD=' . $_[0]->preload_library('unreadable_inode'), "QDB_UNREADABLE=$_[0]{dir}/unreadable") });
+
+sub damage_unsent
+{
+	my $streamer = $c->stop_streamer(1);
+	$c->sql(1, "SELECT pg_logical_emit_message(false, 'test', repeat('unsent', 10))");
+	$c->flip(1, $c->sql(1, 'SELECT pg_walfile_name(pg_switch_wal())'), 'unsent');
+	return kill 'CONT', $streamer;
+}
 
 # ---- acknowledged WAL that only a lagging member needs ----
 $c->stop(3);
@@ -18,11 +27,24 @@ is($c->marks(3), 'flipped second third', 'and has all rows');
 $c->becomes(sub { $c->sql($_, 'CHECKPOINT') for $c->all; $c->sql(1, 'SELECT bool_and(eligible) FROM quantadb_nodes') },
 	't', 'damage that nobody needs any more is no obstacle');
 
-# ---- WAL that is damaged before it is sent ----
-my $streamer = $c->stop_streamer(1);
-$c->sql(1, "SELECT pg_logical_emit_message(false, 'test', repeat('unsent', 10))");
-$c->flip(1, $c->sql(1, 'SELECT pg_walfile_name(pg_switch_wal())'), 'unsent');
-kill 'CONT', $streamer;
+# ---- unsent WAL, if a failover would lose commits or is paused: the others are cloned ----
+for (['durability', 'async', 'quorum'], ['auto_failover', 'off', 'on'])
+{
+	my ($name, $value, $default) = @$_;
+	$c->sql(1, "SELECT quantadb_set('$name', '$value')");
+	$c->wait_complete;
+	damage_unsent();
+	$c->sql(1, "SET synchronous_commit = local; CREATE TABLE $name ()");
+	$c->sql_becomes($_, "SELECT to_regclass('$name')", $name, "$name = $value: the next commit reaches n$_") for 2, 3;
+	$c->sql(1, "SELECT quantadb_set('$name', '$default')");
+	$c->wait_complete;
+}
+
+# ---- unsent WAL, while a member that cannot vote is down: the primary steps down ----
+$c->join_copy(4, 1);
+$c->stop(4);
+$c->wait_complete;
+damage_unsent();
 $c->wait_logged(1, qr/WAL was damaged before any other member had received it/);
 $c->wait_for(sub { $c->log_of(1) =~ /received it.*entering standby mode/s }, 60, 'n1 restarts');
 $c->wait_complete(180);
@@ -30,5 +52,13 @@ my $primary = $c->await_primary;
 $c->sql($primary, "INSERT INTO t VALUES ('later')");
 $c->wait_replayed($_, $primary) for $c->all_but($primary);
 is($c->marks($_), 'flipped second third later', "commits resume, and reach n$_") for $c->all;
+
+# ---- a standby that cannot read a file, and so cannot find the end of its WAL ----
+my ($standby) = $c->all_but($primary);
+$c->stop($standby);
+link $c->node($standby)->{data} . '/quantadb/floor', "$c->{dir}/unreadable" or die "link: $!";
+$c->sql($primary, 'CREATE TABLE newer ()');
+$c->start($standby);
+$c->sql_becomes($standby, "SELECT to_regclass('newer')", 'newer', 'a standby with a lasting read error streams again');
 
 done_testing();
