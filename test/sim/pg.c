@@ -38,6 +38,7 @@
 #undef vfprintf
 #undef snprintf
 #undef vsnprintf
+#undef strerror
 
 #define TEXT_SIZE	1024		/* longer texts are cut */
 
@@ -77,6 +78,12 @@ static bool error_raised;
 static char error_text[512];
 
 /* ---- text ---- */
+
+char *
+pg_strerror(int errnum)
+{
+	return strerror(errnum);
+}
 
 int
 pg_snprintf(char *str, size_t count, const char *fmt,...)
