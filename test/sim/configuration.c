@@ -121,6 +121,12 @@ qdb_installed_config(void)
 }
 
 char *
+qdb_read_installed_config(void)
+{
+	return qdb_installed_config();
+}
+
+char *
 qdb_install_config(const char *text)
 {
 	if (sim.now_us < sim.current->config.locked_until_us)

@@ -179,6 +179,12 @@ qdb_discard_file(const char *path)
 	(void) sim_unlink(path);
 }
 
+QdbPresence
+qdb_file_presence(const char *path)
+{
+	return sim_access(path) == 0 ? QDB_PRESENT : QDB_ABSENT;
+}
+
 /* A Raft directory exists once it has a log. */
 int
 sim_mkdir(const char *path)

@@ -372,8 +372,15 @@ recovery_awaits_wal(void)
 	return false;
 }
 
+/* Damaged WAL is only replaced by a stream here. */
+static void
+wal_repair_tick(const QdbState *state)
+{
+}
+
 QdbEffects	qdb_effects = {
 	.recovery_tick = recovery_tick,
+	.wal_repair_tick = wal_repair_tick,
 	.recovery_awaits_wal = recovery_awaits_wal,
 	.slots_keep = slots_keep,
 	.slots_logged = slots_logged,
