@@ -412,6 +412,17 @@ take_step(const QdbState *state, bool in_recovery)
 		case QDB_STEP_FOLLOW:
 			follow_holder(state, grant);
 			break;
+		case QDB_STEP_PROMOTE:
+
+			/*
+			 * I1: a reverted disk repeats boot numbers.  The real winner has promised the epoch, and ends recovery
+			 * before the gate opens.  The leader calls an election when it sees the next boot.
+			 */
+			if (grant->opened || view.promised != grant->epoch)
+				stop_primary("an earlier instance of this node was elected, and the disk has gone back in time");
+			else
+				qdb_seat_turn(step, grant);
+			break;
 		default:
 			qdb_seat_turn(step, grant);
 	}

@@ -237,6 +237,10 @@ note_boot(QdbPeer *peer, const QdbHello *hello)
 		peer->level = 0;
 		peer->longest_gap_us = 0;
 	}
+
+	/* I9: a reverted disk repeats boot numbers, and a goodbye would end the lease of the new instance. */
+	if (hello->boot <= peer->goodbye_boot)
+		peer->goodbye_boot = 0;
 	peer->incarnation = hello->incarnation;
 	peer->boot = hello->boot;
 	peer->gone = false;

@@ -74,4 +74,51 @@ my $index = $c->sql($p, 'SELECT raft_last_index FROM quantadb_status()');
 $c->sql_becomes($victim, "SELECT raft_last_index >= $index FROM quantadb_status()", 't', 'a reverted node catches up');
 $c->sql_becomes($p, $can_lose, 1, 'and counts again');
 
+# ---- a snapshot from before the last start repeats a boot number ----
+sub take_snapshot
+{
+	my $data = $c->node($_[0])->{data};
+	remove_tree("$data.snapshot");
+	QuantaCluster::run_ok('cp', '-a', $data, "$data.snapshot");
+	return QuantaCluster::run_ok('ln', '-f', "$data/quantadb/identity", "$data.snapshot/quantadb/identity");
+}
+
+sub revert
+{
+	my $data = $c->node($_[0])->{data};
+	remove_tree($data, { keep_root => 1 });
+	return QuantaCluster::run_ok('mv', glob("$data.snapshot/*"), $data);
+}
+
+sub crash_together
+{
+	$c->freeze($_) for $c->all;
+	$c->kill_all($_) for $c->all;
+	return;
+}
+
+crash_together();
+take_snapshot($_) for $c->all;
+$c->start($_) for $c->all;
+$c->wait_complete;
+$victim = $c->primary;
+$c->sql($victim, 'INSERT INTO t VALUES (4)');
+crash_together();
+revert($victim);
+$c->start($_) for $victim, $c->all_but($victim);
+$c->sql_becomes($_, 'SELECT sum(x) FROM t', 7, "n$_ has the commit that the reverted primary forgot") for $c->all;
+$c->wait_complete;
+
+$p = $c->primary;
+($victim, $other) = $c->all_but($p);
+$c->stop($victim);
+take_snapshot($victim);
+$c->start($victim);
+$c->wait_complete;
+$c->stop($victim);
+revert($victim);
+$c->start($victim);
+$c->wait_complete;
+is(($c->sql_try($p, "SELECT quantadb_remove('n$other')"))[0], 0, 'the goodbye of a boot does not count for its repetition');
+
 done_testing();
