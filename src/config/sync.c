@@ -73,7 +73,11 @@ note_installed(const char *text)
 	QdbConfigEntry header;
 
 	installed = qdb_version_of_config(text);
-	strlcpy(installed_cluster, qdb_find_entry(text, QDB_HEADER_ENTRY, &header) ? header.value : "", sizeof(installed_cluster));
+
+	/* The text has no checksum.  Unless a stored version confirms it, its number must not outrank the cluster's. */
+	installed_cluster[0] = '\0';
+	if (qdb_find_entry(text, QDB_HEADER_ENTRY, &header) && qdb_load_config(&installed) != NULL)
+		strlcpy(installed_cluster, header.value, sizeof(installed_cluster));
 	installed_is_read = true;
 }
 

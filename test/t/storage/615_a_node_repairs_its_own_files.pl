@@ -47,6 +47,14 @@ for my $case (
 	like(substr($c->log_of(1), $at), qr{repaired.*quantadb/promise}, 'and reports the repair of its promise');
 }
 
+$c->sql(1, q{SELECT quantadb_alter_system('work_mem', '5MB')});
+$c->stop(1);
+overwrite("$own/config.installed", contents("$own/config.installed") =~ s/^\@\t1/\@\t9/r);
+$c->start(1);
+$c->await_primary;
+$c->sql(1, q{SELECT quantadb_alter_system('work_mem', '6MB')});
+is($c->sql(1, 'SHOW work_mem'), '6MB', 'a wrong bit in the installed version does not hide later changes');
+
 $c->stop(1);
 remove_tree("$own/raft");
 $c->start(1);
