@@ -457,10 +457,24 @@ qdb_removed_load(const QdbIdentity *identity)
 	char		buf[MAX_FILE];
 	uint64		member;
 	uint64		incarnation;
+	int			n = read_checked(REMOVED_PATH, buf, sizeof(buf));
 
-	return read_checked(REMOVED_PATH, buf, sizeof(buf)) > 0 &&
-		sscanf(buf, "format=1\nmember=%lu\nincarnation=%lu\n", &member, &incarnation) == 2 &&
-		member == identity->member && incarnation == identity->incarnation;
+	/* Nothing else keeps a superseded node from voting in its former cluster. */
+	if (n < 0)
+		ereport(FATAL,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("[cluster] file \"%s\" is damaged", REMOVED_PATH),
+				 errhint("To join again as a new node, empty the directory \"%s\". "
+						 "If this node has already joined again, remove only that file.", QDB_DIR)));
+	if (n == 0 || sscanf(buf, "format=1\nmember=%lu\nincarnation=%lu\n", &member, &incarnation) != 2)
+		return false;
+	if (member == identity->member && incarnation == identity->incarnation)
+		return true;
+
+	/* Damage to an outdated mark would stop a member. */
+	if (!IsUnderPostmaster)
+		qdb_discard_file(REMOVED_PATH);
+	return false;
 }
 
 bool

@@ -3,6 +3,7 @@
 use strict;
 use warnings;
 use QuantaCluster;
+use QuantaFiles;
 use Test::More;
 
 my $c = QuantaCluster->new(n => 1, conf => "wal_level = logical\nmax_wal_senders = 10\nmax_prepared_transactions = 2\nwal_log_hints = off\nrestore_command = 'false'\n"
@@ -93,6 +94,14 @@ $c->wait_replayed(2, 1);
 $c->sql(2, 'ALTER SYSTEM SET max_logical_replication_workers = 3');
 $c->sql(1, "SELECT quantadb_remove('n2')");
 $c->sql_becomes(2, 'SELECT why_not FROM quantadb_status()', qr/removed/, 'n2 is removed');
+
+my $marker = $c->node(2)->{data} . '/quantadb/removed';
+$c->stop(2);
+flip_bit($marker);
+ok(!$c->starts(2), 'a damaged record of the removal does not make it a member again');
+flip_bit($marker);
+$c->start(2);
+$c->sql_becomes(2, 'SELECT why_not FROM quantadb_status()', qr/removed/, 'the intact record counts');
 
 sub auto_conf { return join('', sort split(/^/, QuantaCluster::slurp($c->node(2)->{data} . '/postgresql.auto.conf'))) }
 my $before = auto_conf();
