@@ -353,6 +353,7 @@ qdb_halt_tick(void)
 {
 	if (halted)
 	{
+		qdb_set_unrepaired(QDB_DAMAGE_FILE, failures->why);
 		retry_if_idle();
 		return qdb_now_us() >= failures->next_clone_us ? failures->why : NULL;
 	}

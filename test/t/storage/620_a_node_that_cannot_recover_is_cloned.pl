@@ -50,6 +50,7 @@ for my $i ($c->all)
 }
 $c->becomes(sub { scalar grep { ($_->{why_not} // '') =~ /recovery failed.*checkpoint/ } @{($c->status(1) // {})->{nodes} // []} },
 	3, 'if all members fail, each says why');
+like(join("\n", $c->http(1, '/metrics')), qr/^quantadb_damage_unrepaired\{.*kind="file".*\} 1$/m, 'and so do the metrics');
 for my $i ($c->all)
 {
 	ok($c->stop($i), "n$i can be stopped");
