@@ -253,7 +253,7 @@ store_membership(const QdbJoinResult *result, const QdbState *state)
 	if (qdb_shared->removed && !copy)
 	{
 		end_join(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "this server was removed from another cluster and still has that cluster's data",
-				 "Stop the server, move the directory \"quantadb\" out of the data directory, then start the server and join again.");
+				 "Stop the server, empty its directory \"quantadb\", then start the server and join again.");
 		return;
 	}
 	make_identity(member, state);
