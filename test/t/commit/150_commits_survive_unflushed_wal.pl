@@ -42,6 +42,11 @@ unlike(QuantaCluster::slurp($c->node($old)->{log}), qr/is past the primary's/, '
 ChaosDisk::order($c, $old, 'set', 'path=pg_wal', 'sync_delay_ms=30');
 $c->start_writers(4, 'w');
 $c->wait_for(sub { scalar($c->acknowledged) >= 60 }, 60, '60 acknowledged rows');
+
+# The power fails during a sync.  On a busy machine, a short one could end before its WAL has been sent.
+ChaosDisk::order($c, $old, 'set', 'path=pg_wal', 'sync_delay_ms=8000');
+my $ahead = 'SELECT bool_and(flush_lsn > pg_current_wal_flush_lsn()) FROM quantadb_replication';
+$c->wait_for(sub { $c->sql($old, $ahead) eq 't' }, 60, 'the replicas are ahead');
 my $at = $c->kill_all($old);
 note(ChaosDisk::order($c, $old, 'lose', 0));
 $c->wait_for(sub { defined $c->outage_ms($at) }, 60, 'an acknowledged write after it');
