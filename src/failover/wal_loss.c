@@ -3,9 +3,9 @@
  * wal_loss.c
  *		Give up the WAL behind a damaged record, at an administrator's request.
  *
- * A member whose WAL is damaged waits for a good copy (I29).  If none exists, the signal file makes the damage the end of
- * WAL, as it is for PostgreSQL itself.  That takes the removal of all evidence of later WAL: the floor, the minimum
- * recovery point, and the later segments, which are renamed.
+ * A member whose WAL is damaged waits for a good copy (I29).  If none exists, the signal file makes the damage the
+ * end of WAL, as it is for PostgreSQL itself.  That takes the removal of all evidence of later WAL: the floor, the
+ * minimum recovery point, and the later segments, which are renamed.
  *
  * Process: postmaster, while it has no children.
  *

@@ -171,8 +171,10 @@ qdb_storage_get_snapshot(QdbRaftStorage *s, QdbRaftSnapshot *snap)
 		free(data);
 		return qdb_raft_storage_fail(s, "out of memory for a Raft snapshot");
 	}
-	snap->conf = memcpy(conf, snap->conf, snap->conf_len);
-	snap->data = memcpy(data, snap->data, snap->data_len);
+	memcpy(conf, snap->conf, snap->conf_len);
+	memcpy(data, snap->data, snap->data_len);
+	snap->conf = conf;
+	snap->data = data;
 	return true;
 }
 

@@ -12,7 +12,7 @@
 static void
 add_timeline(uint32_t timeline, uint32_t parent, uint64_t fork, bool opened)
 {
-	QdbGrant	grant = {.epoch = timeline,.timeline = timeline,.parent_timeline = parent,.fork = fork,.opened = opened};
+	QdbGrant	grant = {.timeline = timeline,.parent_timeline = parent,.fork = fork,.opened = opened};
 
 	if (parent == 0)
 		qdb_state_init(&s);
