@@ -371,6 +371,18 @@ sub starts
 	return $self->postmaster($i) != 0;
 }
 
+# Sets quantadb.clone_rate on these nodes.
+sub limit_clones
+{
+	my ($self, $rate, @nodes) = @_;
+	for my $i (@nodes)
+	{
+		$self->sql($i, $_) for "ALTER SYSTEM SET quantadb.clone_rate = $rate", 'SELECT pg_reload_conf()';
+		$self->wait_for(sub { $self->sql($i, 'SHOW quantadb.clone_rate') =~ /^$rate/ }, 30, "n$i has the clone rate");
+	}
+	return;
+}
+
 # Compiles test/lib/c/$name.c for LD_PRELOAD, and returns the library's path.
 sub preload_library
 {

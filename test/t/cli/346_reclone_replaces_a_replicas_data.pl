@@ -28,14 +28,13 @@ $c->stop(3);
 $c->wait_for(sub { $c->sql(2, q{SELECT NOT connected FROM quantadb_nodes WHERE name = 'n3'}) eq 't' }, 60, 'n2 misses n3');
 runs(2, 'n2', 2, qr/commits need it for their majority/, 'and a voter that commits need');
 
-# Only the checksum is damaged, which a comparison of pages would not notice.
+# Only the checksum is damaged, which a comparison of pages would not notice.  A query would repair the page.
 open(my $pages, '+<', $file) or die "$file: $!";
 sysseek($pages, 8192 + 8, 0) and sysread($pages, my $checksum, 2) or die "read: $!";
 sysseek($pages, 8192 + 8, 0) and syswrite($pages, $checksum ^ "\x55\x55") or die "write: $!";
 close($pages) or die "close: $!";
 $c->start(3);
 $c->wait_complete;
-like(($c->sql_try(3, 'SELECT count(*) FROM t'))[2], qr/invalid page/, 'a replica has a damaged page');
 
 $c->start_writers(2, 'w');
 runs(3, 'n3', 0, qr/Cloning n3.*has new data and is streaming/s, 'the tool waits for the clone');
@@ -59,13 +58,9 @@ $c->sql(1, 'INSERT INTO w VALUES (0)');
 $c->sql_becomes(3, 'SELECT count(*) FROM w WHERE x = 0', 1, 'and the node streams with its old data');
 $c->wait_complete;
 
-# A file that no source can read keeps the clone from finishing.
+# A low rate keeps the clone from finishing.
 my $failures = q{SELECT string_agg(reason, '; ') FROM quantadb_journal WHERE event = 'clone_failed'};
-for my $path (@holds)
-{
-	QuantaCluster::append_file($path, 'x' x 8192);
-	chmod 0, $path;
-}
+$c->limit_clones(1, 3);
 $c->sql(3, q{SELECT quantadb_reclone('n3')});
 $c->sql_becomes(3, 'SELECT state FROM quantadb_status()', 'standby', 'a node that is being cloned does not stream');
 is(($c->sql_try(3, q{SELECT quantadb_reclone('n3')}))[0], 0, 'the request can be repeated');
@@ -79,7 +74,6 @@ like(join(' ', quantadb($c, 3, qw(reclone n3 --timeout=0.1))), qr/^3 .*timed out
 	'the tool gives up on a node that answers but makes no progress');
 $c->promote(2);
 $c->becomes(sub { $c->sql(3, $failures) }, qr/canceled by an election/, 'an election cancels the clone');
-unlink @holds;
 $c->wait_complete;
 $c->sql(2, 'INSERT INTO t VALUES (0)');
 $c->sql_becomes(3, 'SELECT count(*) FROM t', 100_001, 'and the node streams again');

@@ -31,6 +31,6 @@ for my $segments (1, 2)
 	$c->sql(1, "INSERT INTO t VALUES ($segments)");
 	$c->sql_becomes(3, 'SELECT max(n) FROM t', $segments, "n3 replays past a record that was torn in its segment $segments");
 	my ($start) = substr($c->log_of(3), $logged) =~ m{timeline 1, from (\w+/\w+)};
-	is($c->sql(1, "SELECT pg_walfile_name('$start'::pg_lsn + 1)"), $names[-1], 'and its first stream began in the torn segment');
+	is($c->sql(1, "SELECT pg_walfile_name('$start'::pg_lsn + 1)"), $names[0], 'and receives the whole record again');
 }
 done_testing();

@@ -38,13 +38,8 @@ $c->sql(2, q{SELECT quantadb_forget_operation('dissolution')});
 await_operations('');
 is($c->sql(1, q{SELECT node FROM quantadb_journal WHERE event = 'operation'}), 'n1', 'a dissolution can');
 
-# ---- two reclones at once; a file that no source can read keeps either from finishing ----
-my @holds = map { $c->node($_)->{data} . '/base/1/99999' } $c->all;
-for my $path (@holds)
-{
-	QuantaCluster::append_file($path, 'x' x 8192);
-	chmod 0, $path;
-}
+# ---- two reclones at once; a low rate keeps either from finishing ----
+$c->limit_clones(1, 2, 3);
 settle($c);
 my %errors;
 my @calls = map {
@@ -61,8 +56,8 @@ refused(1, 'quantadb_dissolve()', 'reclone');
 
 $c->kill_all($owner);
 $c->sql_becomes(1, $operations, '', 'the record lapses when its member is lost');
-unlink @holds;
 $c->start($owner);
+$c->limit_clones(0, 2, 3);
 $c->wait_complete;
 await_operations('');
 
