@@ -18,7 +18,8 @@ $c->signal_children('STOP', $behind, 'walreceiver');
 $c->sql($p, 'INSERT INTO t SELECT generate_series(1, 1000)');
 $c->stop($cloned);
 
-# What the other one asks for when it comes back is gone.
+# What the other one asks for when it comes back is gone.  The primary must not step down for that damage.
+$c->sql($p, q{SELECT quantadb_set('auto_failover', 'off')});
 $c->sql($p, 'SET synchronous_commit = local; SELECT pg_switch_wal(); CREATE TABLE u (x int); SELECT pg_switch_wal(); CREATE TABLE v (x int)');
 my $keep = $c->sql($p, 'SELECT pg_walfile_name(pg_current_wal_lsn())');
 unlink grep { m{/([0-9A-F]{24})$} && $1 lt $keep } glob($c->node($p)->{data} . '/pg_wal/*');
@@ -33,6 +34,8 @@ my $waits = QuantaCluster::slurp($log) =~ /Clone is waiting for node "n$behind"/
 $c->kill_all($p);
 # Before it reads on what is in its socket.
 $c->signal_children($_, $behind, 'walreceiver') for 'TERM', 'CONT';
+$c->wait_for(sub { ($c->sql_try($cloned, q{SELECT quantadb_set('auto_failover', 'on')}))[0] == 0 },
+	60, 'Raft has a leader again');
 my $new;
 $c->wait_for(sub { $new = $c->primary; $new && $new != $p && $c->write_ok($new) }, 120, 'the two others go on');
 is($c->sql($new, 'SELECT count(*) FROM t'), '1000', 'with every acknowledged row');
