@@ -14,6 +14,7 @@
 
 #include "access/xact.h"
 #include "access/xlog.h"
+#include "server/replay.h"
 #include "storage/proc.h"
 #include "tcop/pquery.h"
 #include "utils/snapmgr.h"
@@ -37,14 +38,24 @@ is_whole_statement(FunctionCallInfo fcinfo)
 		(Node *) linitial_node(TargetEntry, plan->targetlist)->expr == fcinfo->flinfo->fn_expr;
 }
 
-/* Clears this backend's xmin.  The session's next snapshot sets it again. */
+/*
+ * Clears this backend's xmin.  The session's next snapshot sets it again.
+ *
+ * If replay has already seen the xmin, it waits for the virtual transaction and does not look at the xmin again.
+ * The lock keeps it from pairing the old xmin with the new ID.  On a primary, the ID must stay, because DDL relies
+ * on it to wait for the earlier statements of a pipeline.
+ */
 void
 qdb_stop_holding_rows(FunctionCallInfo fcinfo)
 {
 	if (!is_whole_statement(fcinfo))
 		return;
 	InvalidateCatalogSnapshot();
+	LWLockAcquire(ProcArrayLock, LW_EXCLUSIVE);
 	MyProc->xmin = InvalidTransactionId;
+	LWLockRelease(ProcArrayLock);
+	if (RecoveryInProgress())
+		qdb_renew_virtual_xid();
 }
 
 void

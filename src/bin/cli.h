@@ -93,6 +93,9 @@ extern bool qdb_cli_outcome_unknown(void);
 /* Did the server reject the statement? */
 extern bool qdb_cli_was_refused(void);
 
+/* Did a standby cancel the statement or the login, because its snapshot was in the way of replay? */
+extern bool qdb_cli_met_conflict(void);
+
 /* Is the open connection to this port, and would the next one lead to the same server? */
 extern bool qdb_cli_is_connected_to(const char *port);
 

@@ -34,6 +34,7 @@ static struct
 	const char *hint;
 	bool		refused;		/* the server rejected the statement */
 	bool		sent;
+	bool		conflict;		/* with recovery */
 }			failure;
 
 int64_t
@@ -64,6 +65,8 @@ fail(const char *message, const char *hint)
 	failure.hint = hint;
 	failure.refused = false;
 	failure.sent = false;
+	/* libpq has no SQLSTATE for a failed login. */
+	failure.conflict = strstr(failure.message, "conflict with recovery") != NULL;
 	qdb_cli_disconnect();
 }
 
@@ -77,6 +80,12 @@ bool
 qdb_cli_was_refused(void)
 {
 	return failure.refused;
+}
+
+bool
+qdb_cli_met_conflict(void)
+{
+	return failure.conflict;
 }
 
 bool
@@ -163,6 +172,14 @@ is_refusal(const PGresult *result)
 		strncmp(sqlstate, "40", 2) != 0;
 }
 
+static bool
+is_conflict(const PGresult *result)
+{
+	const char *sqlstate = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+
+	return sqlstate != NULL && (strcmp(sqlstate, "40001") == 0 || strcmp(sqlstate, "40P01") == 0);
+}
+
 /* Returns false if the time ran out.  libpq reports a broken connection with the next result. */
 static bool
 await_result(int64_t deadline)
@@ -213,6 +230,7 @@ execute(int64_t timeout_ms, const char *sql, int count, const char *const *param
 	fail(PQerrorMessage(connection), NULL);
 	failure.sent = true;
 	failure.refused = refused;
+	failure.conflict |= is_conflict(result);
 	PQclear(result);
 	return NULL;
 }

@@ -6,6 +6,9 @@
  * The call of quantadb_verify() must be a statement of its own, or its snapshot would hold back VACUUM
  * and replay.  Further statements format the report.
  *
+ * Every statement has a snapshot for a moment.  A standby that has used up max_standby_streaming_delay
+ * cancels it without waiting, so the statement is then repeated, in a new session.
+ *
  *-------------------------------------------------------------------------
  */
 #include <stdio.h>
@@ -16,6 +19,8 @@
 
 /* The server limits each step.  This is the most that poll() can wait: 24 days. */
 #define RUN_MS		INT32_MAX
+
+#define CONFLICT_PAUSE_MS	50
 
 /* With the connection check, an interruption of this program also ends the comparison. */
 static const char *const prepare_query =
@@ -110,19 +115,46 @@ print_remedies(const PGresult *result)
 					"Inspect the data on each, and reclone the one that is wrong.");
 }
 
+static int64_t
+timeout_ms(void)
+{
+	return qdb_cli_duration("timeout", 60000);
+}
+
+/* Called after a failure.  *deadline is 0 before the first one. */
 static bool
-print_part(const char *report, const char *query, void (*print) (const PGresult *))
+should_repeat(int64_t *deadline)
+{
+	if (*deadline == 0)
+		*deadline = qdb_cli_now_ms() + timeout_ms();
+	if (!qdb_cli_met_conflict() || qdb_cli_now_ms() > *deadline)
+		return false;
+	qdb_cli_sleep(CONFLICT_PAUSE_MS);
+	return true;
+}
+
+static PGresult *
+format_part(const char *report, const char *query)
 {
 	/* Another role may be able to create better matching functions and operators in the extension's schema. */
 	PGresult   *result = qdb_cli_query(QDB_CLI_QUERY_MS, "SELECT set_config('search_path', '', false)", QDB_CLI_END);
 
-	if (result != NULL)
-	{
-		PQclear(result);
-		result = qdb_cli_query(QDB_CLI_QUERY_MS, query, report, QDB_CLI_END);
-	}
 	if (result == NULL)
+		return NULL;
+	PQclear(result);
+	return qdb_cli_query(QDB_CLI_QUERY_MS, query, report, QDB_CLI_END);
+}
+
+static bool
+print_part(const char *report, const char *query, void (*print) (const PGresult *))
+{
+	int64_t		deadline = 0;
+	PGresult   *result;
+
+	while ((result = format_part(report, query)) == NULL)
 	{
+		if (should_repeat(&deadline))
+			continue;
 		(void) qdb_cli_report_failure();
 		return false;
 	}
@@ -150,19 +182,23 @@ call_verify(void)
 {
 	const char *rate = qdb_cli_option("max-rate");
 	char		timeout[32];
+	int64_t		deadline = 0;
 	PGresult   *result;
 
-	snprintf(timeout, sizeof(timeout), "%d ms", (int) qdb_cli_duration("timeout", 60000));
+	snprintf(timeout, sizeof(timeout), "%d ms", (int) timeout_ms());
 	if (rate != NULL && (rate[0] == '\0' || strlen(rate) > 9 || rate[strspn(rate, "0123456789")] != '\0'))
 	{
 		qdb_cli_error("invalid value for --max-rate: \"%s\"", rate);
 		qdb_cli_fail_usage();
 	}
-	result = qdb_cli_query(QDB_CLI_QUERY_MS, prepare_query, QDB_CLI_END);
-	if (result != NULL)
+	do
 	{
-		bool		exists = PQgetvalue(result, 0, 0)[0] == 't';
+		bool		exists;
 
+		result = qdb_cli_query(QDB_CLI_QUERY_MS, prepare_query, QDB_CLI_END);
+		if (result == NULL)
+			continue;
+		exists = PQgetvalue(result, 0, 0)[0] == 't';
 		PQclear(result);
 		if (!exists)
 		{
@@ -173,7 +209,7 @@ call_verify(void)
 		result = qdb_cli_query(RUN_MS, "SELECT quantadb_verify($1::bool, $2::int, $3::interval)",
 							   qdb_cli_option("repair") != NULL ? "t" : "f", rate != NULL ? rate : "0", timeout,
 							   QDB_CLI_END);
-	}
+	} while (result == NULL && should_repeat(&deadline));
 	if (result == NULL)
 		(void) qdb_cli_report_failure();
 	return result;

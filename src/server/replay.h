@@ -13,8 +13,10 @@
 #include "access/xlogreader.h"
 #include "postmaster/startup.h"
 #include "storage/lock.h"
+#include "storage/proc.h"
 #include "storage/procarray.h"
 #include "storage/procsignal.h"
+#include "storage/sinvaladt.h"
 #include "storage/standby.h"
 
 static inline XLogRecPtr
@@ -47,6 +49,23 @@ qdb_cancel_conflicting_query(VirtualTransactionId vxid)
 	(void) SignalRecoveryConflictWithVirtualXID(vxid, RECOVERY_CONFLICT_SNAPSHOT);
 #else
 	(void) CancelVirtualTransaction(vxid, PROCSIG_RECOVERY_CONFLICT_SNAPSHOT);
+#endif
+}
+
+/* Continue the transaction under a new virtual ID.  To a process that waits for the old one, it has ended. */
+static inline void
+qdb_renew_virtual_xid(void)
+{
+	VirtualTransactionId vxid;
+
+	GET_VXID_FROM_PGPROC(vxid, *MyProc);
+	vxid.localTransactionId = GetNextLocalTransactionId();
+	VirtualXactLockTableCleanup();
+	VirtualXactLockTableInsert(vxid);
+#if PG_VERSION_NUM >= 170000
+	MyProc->vxid.lxid = vxid.localTransactionId;
+#else
+	MyProc->lxid = vxid.localTransactionId;
 #endif
 }
 

@@ -8,7 +8,20 @@ use Exporter qw(import);
 use JSON::PP qw(decode_json);
 use QuantaProgram qw(quantadb);
 
-our @EXPORT_OK = qw(verify outcome findings write_out file_of read_at write_at is_avoided);
+our @EXPORT_OK = qw(await_members verify outcome findings write_out file_of read_at write_at is_avoided);
+
+# Streaming does not show that the standbys are connected to each other, which a comparison needs.
+sub await_members
+{
+	my ($c) = @_;
+	$c->wait_complete;
+	for my $i ($c->all)
+	{
+		$c->wait_for(sub { $c->sql($i, q{SELECT count(*) FROM quantadb_nodes
+			WHERE connected AND state IN ('primary', 'replica')}) == $c->{n} }, 60, "n$i reaches all members");
+	}
+	return;
+}
 
 # The JSON report, with the exit status as "status".
 sub verify

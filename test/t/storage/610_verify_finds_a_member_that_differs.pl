@@ -4,10 +4,12 @@ use strict;
 use warnings;
 use QuantaCluster;
 use QuantaProgram qw(quantadb);
-use QuantaVerify qw(verify outcome findings write_out file_of read_at write_at is_avoided);
+use QuantaVerify qw(await_members verify outcome findings write_out file_of read_at write_at is_avoided);
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\n");
+# The scrub would repair some of the damage.
+my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\nquantadb.scrub_rate = 0\n");
+await_members($c);
 $c->sql(1, "CREATE TABLE $_ AS SELECT generate_series(1, 1000) x") for qw(zeroed short long gone), 'own USING quantadb';
 $c->sql(1, q{CREATE TABLE lost AS SELECT generate_series(1, 50000) x; CREATE INDEX tree ON zeroed (x);
 	CREATE TABLE wide (t text); ALTER TABLE wide ALTER t SET STORAGE external; INSERT INTO wide VALUES (repeat('x', 9000));
@@ -51,7 +53,7 @@ truncate($file{short}, 3 * 8192) or die "truncate: $!";
 unlink(@file{qw(gone empty)}) == 2 or die "unlink: $!";
 write_at("$data/pg_xact/0000", $xid >> 2, read_at("$data/pg_xact/0000", $xid >> 2, 1) ^ chr(3 << 2 * ($xid % 4)));
 $c->start(2);
-$c->wait_complete;
+await_members($c);
 is($c->sql(2, "SELECT count(*), pg_xact_status('$xid') FROM lost"), '50000|aborted', 'n2 gives wrong answers');
 $report = verify($c, 3);
 is(outcome($report), '2 equal differs* equal', 'n2 differs');
@@ -74,21 +76,21 @@ $c->sql_becomes(1, q{SELECT count(*) > 0 FROM quantadb_journal WHERE event = 'da
 
 $c->stop(2);
 $c->start(2);
-$c->wait_complete;
+await_members($c);
 $c->sql_becomes($_, is_avoided(2), 't', "n$_ knows of the mark after a restart of n2") for 2, 3;
 $c->kill_all(1);
 is($c->await_primary, 3, 'the sound member is elected');
 $c->start(1);
-$c->wait_complete;
+await_members($c);
 
 # A clone prefers a standby as its source.
 is((quantadb($c, 1, qw(reclone n1)))[0], 0, 'n1 is cloned');
 is($c->sql(1, 'SELECT count(*) FROM lost'), 49_998, 'but not from the marked member');
-$c->wait_complete;
+await_members($c);
 
 like(join(' ', quantadb($c, 3, qw(verify --repair))), qr/^2 .*A clone of n2 was requested/s, '--repair requests a clone');
 $c->sql_becomes(3, q{SELECT count(*) FROM quantadb_journal WHERE event = 'clone_done' AND node = 'n2'}, 1, 'n2 is cloned');
-$c->wait_complete;
+await_members($c);
 $c->sql_becomes(2, is_avoided(2), 'f', 'which removes the mark');
 is($c->fingerprint(2), $c->fingerprint(3), 'n2 has the rows of the primary');
 is(outcome(verify($c, 2)), '0 equal equal equal', 'and the members are equal');

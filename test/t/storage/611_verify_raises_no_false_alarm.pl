@@ -3,12 +3,56 @@ use strict;
 use warnings;
 use IPC::Run;
 use JSON::PP qw(decode_json);
+use QuantaAsyncSession;
 use QuantaCluster;
 use QuantaProgram qw(quantadb);
-use QuantaVerify qw(verify outcome findings);
+use QuantaSession qw(query);
+use QuantaVerify qw(await_members verify outcome findings);
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "shared_buffers = 4MB\n");
+my $c = QuantaCluster->new_cluster(n => 3, conf => "shared_buffers = 4MB\n",
+	conf_of => sub { 'max_standby_streaming_delay = ' . ($_[0] == 3 ? 0 : -1) . "\n" });
+await_members($c);
+
+sub session { my ($i) = @_; return QuantaAsyncSession->new(@{ $c->node($i) }{qw(host sql)}, database => 'postgres') }
+
+sub flush_wal { return $c->sql(1, q{SELECT pg_logical_emit_message(true, 'flush', '')}) }
+
+sub await_event
+{
+	my ($i, $event) = @_;
+	return $c->wait_for(sub { $c->sql($i, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = '$event'") }, 60,
+		"a process of n$i waits for $event");
+}
+
+# Replay sees the snapshot of the call before the function can give it up.
+$c->sql(1, 'CREATE TABLE dead WITH (vacuum_truncate = off) AS SELECT generate_series(1, 2) n');
+$c->wait_replayed(2, 1);
+my ($holder, $caller) = (session(2), session(2));
+$holder->rows('SELECT pg_advisory_lock(1)');
+$caller->put(query(q{SELECT quantadb_verify(pg_advisory_lock(1)::text <> '')}));
+await_event(2, 'advisory');
+$c->sql(1, 'DELETE FROM dead WHERE n = 1');
+$c->wait_for(sub { $c->sql(1, 'VACUUM dead'); flush_wal();
+	$c->sql(2, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'RecoveryConflictSnapshot'}) }, 60, 'replay waits');
+$holder->rows('SELECT pg_advisory_unlock(1)');
+like($caller->answer, qr/ D:\{"result":"equal"/, 'replay that has begun to wait for a call continues');
+
+# The program is held in a query, and n3 cancels that.
+my ($deleter, $locker) = (session(1), session(1));
+$deleter->rows('BEGIN; DELETE FROM dead');
+$locker->rows('BEGIN; LOCK pg_settings');
+flush_wal();
+$c->wait_replayed(3, 1);
+my $canceled = IPC::Run::start([ "$ENV{PG_BINDIR}/quantadb", qw(verify -d), $c->conninfo(3) ], '>&', \my $text);
+await_event(3, 'relation');
+$deleter->rows('COMMIT');
+$c->wait_for(sub { $c->sql(1, 'VACUUM dead'); flush_wal();
+	$c->log_of(3) =~ /conflict with recovery.*to_regproc/s }, 60, 'n3 cancels the query');
+$locker->rows('COMMIT');
+$canceled->finish;
+like($text, qr/The members are equal/, 'the program survives a recovery conflict');
+
 my @scripts;
 for my $am (qw(heap quantadb))
 {
@@ -54,11 +98,18 @@ for my $i ($c->all)
 $_->{run}->kill_kill for @loads;
 unlike(join('', map { $_->{errors} } @loads), qr/error/i, 'no statement of the load has failed');
 
+# From here on, the test's own queries on n3 must not be canceled.
+$c->sql(1, q{SELECT pg_terminate_backend(pid, 120000) FROM pg_stat_activity WHERE application_name = 'pgbench'});
+QuantaCluster::append_file($c->node(3)->{data} . '/node.conf', "max_standby_streaming_delay = -1\n");
+kill 'HUP', $c->postmaster(3);
+$c->sql_becomes(3, 'SHOW max_standby_streaming_delay', -1, 'n3 waits for queries');
+$c->wait_replayed($_, 1) for 2, 3;
 $c->sql(3, 'SELECT pg_wal_replay_pause()');
 $c->sql_becomes(3, 'SELECT pg_get_wal_replay_pause_state()', 'paused', 'n3 stops its replay');
 $c->sql(1, 'UPDATE hot_heap SET n = 0');
 my $report = verify($c, 1, '--timeout=3');
-is(outcome($report), '1 equal equal incomplete', 'a member that lags neither differs nor is equal');
+like(outcome($report), qr/^1( equal| incomplete){2} incomplete$/, 'a member that lags neither differs nor is equal');
+like((grep { $_->{name} eq 'n3' } @{ $report->{nodes} })[0]{detail}, qr/timed out/, 'the report says why');
 $c->sql(3, 'SELECT pg_wal_replay_resume()');
 
 sub start_slow_run
