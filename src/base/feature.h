@@ -29,7 +29,10 @@ typedef struct QdbFeature
 	void		(*shmem_request) (void);
 	void		(*shmem_startup) (void);	/* also in a crash restart */
 
-	/* Replaces the last three in a server that pg_upgrade has started. */
+	/* In the postmaster, possibly without shared memory: a rewind or clone is about to be applied. */
+	void		(*before_resync) (void);
+
+	/* Replaces install and the functions for shared memory in a server that pg_upgrade has started. */
 	void		(*install_for_pg_upgrade) (void);
 
 	/* In the coordinator (cluster/part.h). */

@@ -33,6 +33,7 @@
 #include "catalog/pg_control.h"
 #include "common/file_perm.h"
 #include "base/datadir/floor.h"
+#include "base/feature.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"
@@ -743,6 +744,7 @@ qdb_apply_pending(void)
 	if (ok)
 	{
 		ereport(LOG, (errmsg("[failover] applying %u steps of a staged rewind or clone", plan.header.nsteps)));
+		qdb_call_features(before_resync);
 		ok = qdb_remove_floor() && apply(&plan);
 		if (plan.progress_fd >= 0)
 			close(plan.progress_fd);

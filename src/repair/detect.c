@@ -17,6 +17,7 @@
 #include "storage/proc.h"
 #include "utils/resowner.h"
 
+#include "base/datadir/damage.h"
 #include "core/repair/page_error.h"
 #include "server/buffer_table.h"
 #include "server/hooks.h"
@@ -94,6 +95,14 @@ report_pinned_pages(bool empty)
 	}
 }
 
+/* A relation map has no pages.  Without it, the database refuses every session. */
+static void
+request_clone(const char *why)
+{
+	if (qdb_shared->damage.clone_reason[0] == '\0' && qdb_shared_repair->peers != 0)
+		qdb_request_clone_for_damage(why);
+}
+
 static void
 observe(const ErrorData *error)
 {
@@ -107,6 +116,10 @@ observe(const ErrorData *error)
 		report_pinned_pages(false);
 	else if (error->sqlerrcode == ERRCODE_INDEX_CORRUPTED)
 		report_pinned_pages(true);
+	else if (error->funcname != NULL && strcmp(error->funcname, "read_relmap_file") == 0 &&
+			 (is_corrupted || error->sqlerrcode == ERRCODE_INTERNAL_ERROR || error->sqlerrcode == ERRCODE_IO_ERROR ||
+			  error->sqlerrcode == ERRCODE_UNDEFINED_FILE))
+		request_clone(error->message);
 }
 
 static void

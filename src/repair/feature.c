@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "repair/repair.h"
+#include "repair/lengths.h"
 
 #include <limits.h>
 
@@ -46,6 +46,8 @@ install(void)
 {
 	qdb_install_page_detection();
 	qdb_install_truncation_watch();
+	qdb_install_length_check();
+	qdb_install_overwrite_watch();
 }
 
 static void
@@ -66,6 +68,7 @@ shmem_startup(void)
 	pg_atomic_init_u64(&qdb_shared_repair->scrubbed, 0);
 	pg_atomic_init_u64(&qdb_shared_repair->uncompared, 0);
 	qdb_load_scrub_progress();
+	qdb_check_lengths_at_start();
 }
 
 static void
@@ -98,6 +101,7 @@ const QdbFeature qdb_repair_feature = {
 	.install = install,
 	.shmem_request = shmem_request,
 	.shmem_startup = shmem_startup,
+	.before_resync = qdb_void_lengths,
 	.coordinator = &part,
 	.put_metrics = put_metrics,
 };

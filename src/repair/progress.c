@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * progress.c
- *		Keep the position of the scrub across restarts.
+ *		Keep the position of the scrub, and the knowledge of unrepaired pages, across restarts.
  *
  * The position is saved every few seconds, without a sync.  If it is lost, a pass begins again.
  *
@@ -33,6 +33,19 @@ publish(const QdbScrubProgress *progress)
 	SpinLockRelease(&qdb_shared->mutex);
 }
 
+/* Only the first of the unrepaired pages is known.  A new pass finds the others. */
+static void
+resume(const QdbScrubProgress *progress)
+{
+	QdbSharedRepair *shared = qdb_shared_repair;
+
+	publish(progress);
+	if (progress->unrepaired.relation.tablespace == InvalidOid)
+		return;
+	shared->reports[shared->reported++] = progress->unrepaired;
+	shared->scrub_requested = true;
+}
+
 void
 qdb_load_scrub_progress(void)
 {
@@ -40,7 +53,7 @@ qdb_load_scrub_progress(void)
 	ssize_t		n = qdb_read_file(PROGRESS_FILE, &progress, sizeof(progress));
 
 	if (n == sizeof(progress) && progress.crc == checksum(&progress))
-		publish(&progress);
+		resume(&progress);
 	else if (n >= 0 || errno != ENOENT)
 		ereport(LOG, (errmsg("[storage] ignoring unreadable or invalid file \"%s\"", PROGRESS_FILE)));
 }
@@ -57,11 +70,16 @@ qdb_save_scrub_progress(void)
 	saved_us = qdb_now_us();
 }
 
-/* A primary restarts before it is cloned, and must then find the reason again. */
+/* NULL: there is none. */
 void
-qdb_resume_scrub_at(const QdbPageId *page)
+qdb_remember_unrepaired(const QdbPageId *page)
 {
-	publish(&(QdbScrubProgress) {qdb_shared_repair->progress.ended_unix_us, *page, true, true});
+	QdbScrubProgress progress = qdb_shared_repair->progress;
+
+	progress.unrepaired = page != NULL ? *page : (QdbPageId) {0};
+	if (qdb_page_id_compare(&progress.unrepaired, &qdb_shared_repair->progress.unrepaired) == 0)
+		return;
+	publish(&progress);
 	is_unsaved = true;
 	qdb_save_scrub_progress();
 }

@@ -3,7 +3,7 @@
  * relation_files.c
  *		List the relation forks of all databases in a fixed order.
  *
- * Process: quantadb pages.
+ * Process: quantadb pages, postmaster.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,82 +15,86 @@
 
 #include "server/files.h"
 
-/* The first page of each fork, sorted.  The scrub has passed those before "passed". */
-static QdbPageId *forks = NULL;
-static size_t nforks;
-static size_t capacity;
-static size_t passed;
-
 static void
-add_fork(QdbRelationName name, const char *file)
+add_fork(QdbForkList *list, QdbRelationName name, const char *file)
 {
 	ForkNumber	fork;
 
 	if (!qdb_parse_relation_file(file, &name.relation, &fork, &name.segment) || name.segment != 0)
 		return;
 	name.fork = (uint8) fork;
-	if (nforks == capacity)
+	if (list->count == list->capacity)
 	{
-		capacity *= 2;
-		forks = repalloc_huge(forks, capacity * sizeof(QdbPageId));
+		list->capacity *= 2;
+		list->forks = repalloc_huge(list->forks, list->capacity * sizeof(QdbPageId));
 	}
 	if (qdb_relation_name_ok(&name))
-		forks[nforks++] = (QdbPageId) {name, 0};
+		list->forks[list->count++] = (QdbPageId) {name, 0};
 }
 
 /* The directory holds tablespaces, databases or relations, whichever "name" lacks first. */
 static void
-list_directory(const char *path, QdbRelationName name)
+list_directory(QdbForkList *list, const char *path, QdbRelationName name, int elevel)
 {
 	DIR		   *directory = AllocateDir(path);
 	const struct dirent *entry;
 
-	/* It has been dropped.  ReadDir() reports any other failure. */
+	/* It has been dropped.  ReadDirExtended() reports any other failure. */
 	if (directory == NULL && errno == ENOENT)
 		return;
-	while ((entry = ReadDir(directory, path)) != NULL)
+	while ((entry = ReadDirExtended(directory, path, elevel)) != NULL)
 	{
 		const char *file = entry->d_name;
 
 		if (name.database != InvalidOid || name.tablespace == GLOBALTABLESPACE_OID)
-			add_fork(name, file);
+			add_fork(list, name, file);
 		else if (file[0] == '0' || strspn(file, "0123456789") != strlen(file))
 			continue;
 		else if (name.tablespace != InvalidOid)
-			list_directory(psprintf("%s/%s", path, file), (QdbRelationName) {name.tablespace, atooid(file)});
+			list_directory(list, psprintf("%s/%s", path, file), (QdbRelationName) {name.tablespace, atooid(file)},
+						   elevel);
 		else
-			list_directory(psprintf("%s/%s/%s", path, file, TABLESPACE_VERSION_DIRECTORY),
-						   (QdbRelationName) {atooid(file)});
+			list_directory(list, psprintf("%s/%s/%s", path, file, TABLESPACE_VERSION_DIRECTORY),
+						   (QdbRelationName) {atooid(file)}, elevel);
 	}
 	FreeDir(directory);
 }
 
-static void
-list_forks(void)
+/* The list is palloc'd.  With an elevel below ERROR, it can be incomplete. */
+void
+qdb_list_forks(QdbForkList *list, int elevel)
 {
-	if (forks == NULL)
-	{
-		capacity = 256;
-		forks = MemoryContextAlloc(TopMemoryContext, capacity * sizeof(QdbPageId));
-	}
-	nforks = passed = 0;
-	list_directory("base", (QdbRelationName) {DEFAULTTABLESPACE_OID});
-	list_directory("global", (QdbRelationName) {GLOBALTABLESPACE_OID});
-	list_directory("pg_tblspc", (QdbRelationName) {InvalidOid});
-	qsort(forks, nforks, sizeof(QdbPageId), qdb_page_id_compare);
+	*list = (QdbForkList) {palloc(256 * sizeof(QdbPageId)), 0, 256};
+	list_directory(list, "base", (QdbRelationName) {DEFAULTTABLESPACE_OID}, elevel);
+	list_directory(list, "global", (QdbRelationName) {GLOBALTABLESPACE_OID}, elevel);
+	list_directory(list, "pg_tblspc", (QdbRelationName) {InvalidOid}, elevel);
+	qsort(list->forks, list->count, sizeof(QdbPageId), qdb_page_id_compare);
 }
 
 /* Moves to the first fork that begins after *next, which is all zeros for a new pass.  False if there is none. */
 bool
 qdb_seek_relation_file(QdbPageId *next)
 {
-	if (forks == NULL || next->relation.tablespace == InvalidOid)
-		list_forks();
-	for (; passed < nforks; passed++)
+	static MemoryContext context = NULL;
+	static QdbForkList list;
+	static size_t passed;
+
+	if (context == NULL)
+		context = AllocSetContextCreate(TopMemoryContext, "quantadb scrub", ALLOCSET_DEFAULT_SIZES);
+	if (list.forks == NULL || next->relation.tablespace == InvalidOid)
 	{
-		if (qdb_page_id_compare(&forks[passed], next) > 0 && !qdb_page_is_unlogged(&forks[passed]))
+		MemoryContext caller = MemoryContextSwitchTo(context);
+
+		MemoryContextReset(context);
+		qdb_list_forks(&list, ERROR);
+		MemoryContextSwitchTo(caller);
+		passed = 0;
+	}
+	for (; passed < list.count; passed++)
+	{
+		if (qdb_page_id_compare(&list.forks[passed], next) > 0 && !qdb_page_is_unlogged(&list.forks[passed]))
 		{
-			*next = forks[passed];
+			*next = list.forks[passed];
 			return true;
 		}
 	}

@@ -7,7 +7,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "repair/repair.h"
+#include "repair/lengths.h"
 
 #include "datatype/timestamp.h"
 
@@ -39,6 +39,7 @@ publish_peers(void)
 {
 	uint32		peers = 0;
 	uint32		reachable = 0;
+	uint32		outdated = 0;
 
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
@@ -50,9 +51,12 @@ publish_peers(void)
 		peers |= 1U << i;
 		if (peer->serves_pages && qdb_peer_connected(peer))
 			reachable |= 1U << i;
+		else if (qdb_peer_connected(peer) && peer->told_boot != 0)
+			outdated |= 1U << i;
 	}
 	qdb_shared_repair->peers = peers;
 	qdb_shared_repair->reachable = reachable;
+	qdb_shared_repair->outdated = outdated;
 }
 
 /* If a message is lost, the request is repeated. */
@@ -124,6 +128,7 @@ qdb_page_relay_tick(void)
 	has_work = shared->inbox.head != shared->inbox.tail || shared->reported != shared->taken;
 	latch = shared->latch;
 	SpinLockRelease(&qdb_shared->mutex);
+	has_work = has_work || qdb_lengths_need_worker();
 	if (has_work && latch != NULL)
 		SetLatch(latch);
 	if (qdb_worker_is_running(&handle) || latch != NULL)

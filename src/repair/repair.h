@@ -9,6 +9,8 @@
  * is work, and carries its messages (relay.c).  core/repair/page_repair.h explains why a copy
  * has the right version, and stored.c why it can be written.
  *
+ * PostgreSQL reports no error for a file that has lost its end; see lengths.h for that.
+ *
  * The worker reads no catalog and takes no lock on a relation, so it works in every database,
  * even in one that refuses logins.
  *
@@ -54,8 +56,8 @@ typedef struct QdbScrubProgress
 {
 	int64		ended_unix_us;	/* the last complete pass; 0 if none */
 	QdbPageId	next;
-	uint16		in_pass;
-	uint16		is_missing;		/* "next" has caused a request for a clone */
+	QdbPageId	unrepaired;		/* the first such page, or zeros */
+	uint32		in_pass;
 	uint32		crc;
 } QdbScrubProgress;
 
@@ -77,6 +79,7 @@ typedef struct QdbSharedRepair
 	/* coordinator */
 	uint32		peers;			/* the other members that store tables */
 	uint32		reachable;		/* those of them that can be asked */
+	uint32		outdated;		/* and those whose release cannot be asked */
 	bool		has_no_worker_slot;
 	bool		scrub_is_due;
 
@@ -87,6 +90,15 @@ typedef struct QdbSharedRepair
 	QdbScrubProgress progress;
 	pg_atomic_uint64 scrubbed;
 	pg_atomic_uint64 uncompared;
+
+	/* lengths.h */
+	XLogRecPtr	measured_redo;
+	int64		next_check_us;
+	bool		wants_lengths;
+	bool		has_lost_blocks;
+	bool		uses_start_check;	/* its result is newer than the file */
+	uint32		unexplained;	/* relations with lost blocks that keep sessions out */
+	QdbPageId	first_unexplained;
 } QdbSharedRepair;
 
 typedef struct QdbStoredPage
@@ -95,6 +107,22 @@ typedef struct QdbStoredPage
 	PGAlignedBlock bytes;		/* zeros if none could be read */
 	uint32		cached_crc;		/* if the kernel has a sound version */
 } QdbStoredPage;
+
+/* Why a page is examined, from the weakest reason to the strongest. */
+typedef enum QdbSuspicion
+{
+	QDB_SUSPECT_SCRUBBED,		/* the file may be the remainder of a crashed transaction */
+	QDB_SUSPECT_LOST,			/* this member once had the block */
+	QDB_SUSPECT_REPORTED		/* a process has failed to read the relation */
+} QdbSuspicion;
+
+/* The first page of each fork, sorted. */
+typedef struct QdbForkList
+{
+	QdbPageId  *forks;
+	size_t		count;
+	size_t		capacity;
+} QdbForkList;
 
 typedef enum QdbReplaceResult
 {
@@ -124,6 +152,8 @@ extern void qdb_install_truncation_watch(void);
 extern bool qdb_truncation_is_running(void);
 extern QdbPagePosition qdb_page_position(void);
 extern char *qdb_page_path(const QdbPageId *page);
+extern char *qdb_describe_page(const QdbPageId *page);
+extern bool qdb_keep_page(const char *prefix, const QdbPageId *page, const char *bytes);
 extern bool qdb_page_is_unlogged(const QdbPageId *page);
 extern bool qdb_page_has_header(const char *bytes);
 extern QdbPageState qdb_judge_page(char *bytes, BlockNumber block);
@@ -138,23 +168,26 @@ extern bool qdb_page_has_running_writer(Page page, TransactionId next_xid);
 extern bool qdb_vacuum_may_need_page(Page copy, const char *damaged, Oid database);
 
 /* ---- suspects.c ---- */
-extern void qdb_suspect_page(const QdbPageId *page, bool is_reported);
-extern bool qdb_check_pages(QdbPageId *next, bool is_reported);
+extern void qdb_suspect_page(const QdbPageId *page, QdbSuspicion suspicion);
+extern bool qdb_check_pages(QdbPageId *next, QdbSuspicion suspicion);
 extern void qdb_take_page_answer(const QdbPageMail *mail);
 extern void qdb_suspects_tick(void);
 extern bool qdb_has_suspects(void);
-extern bool qdb_has_fresh_suspects(void);
+extern int	qdb_count_fresh_suspects(void);
+extern bool qdb_has_empty_suspects(void);
+extern uint64 qdb_undecided_suspects(void);
 
 /* ---- source.c ---- */
 extern void qdb_answer_page_request(QdbPageMail *mail);
 
 /* ---- relation_files.c ---- */
+extern void qdb_list_forks(QdbForkList *list, int elevel);
 extern bool qdb_seek_relation_file(QdbPageId *next);
 
 /* ---- progress.c ---- */
 extern void qdb_load_scrub_progress(void);
 extern void qdb_save_scrub_progress(void);
-extern void qdb_resume_scrub_at(const QdbPageId *page);
+extern void qdb_remember_unrepaired(const QdbPageId *page);
 extern void qdb_set_scrub_progress(const QdbScrubProgress *progress);
 
 /* ---- scrub.c ---- */
@@ -162,6 +195,9 @@ extern int	qdb_scrub_pages(void);
 
 /* ---- detect.c ---- */
 extern void qdb_install_page_detection(void);
+
+/* ---- overwrite.c ---- */
+extern void qdb_install_overwrite_watch(void);
 
 /* ---- relay.c ---- */
 extern int	qdb_scrub_interval_s;

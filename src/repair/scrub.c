@@ -18,7 +18,10 @@ begin_pass_if_due(void)
 
 	SpinLockAcquire(&qdb_shared->mutex);
 	if (shared->scrub_requested || shared->scrub_is_due)
-		shared->progress = (QdbScrubProgress) {shared->progress.ended_unix_us,.in_pass = true};
+	{
+		shared->progress.next = (QdbPageId) {0};
+		shared->progress.in_pass = shared->wants_lengths = true;
+	}
 	shared->scrub_requested = shared->scrub_is_due = false;
 	SpinLockRelease(&qdb_shared->mutex);
 }
@@ -33,16 +36,15 @@ take_step(QdbScrubProgress *progress)
 
 	if (next->relation.tablespace != InvalidOid && first != InvalidBlockNumber)
 	{
-		bool		has_more = qdb_check_pages(next, progress->is_missing);
+		bool		has_more = qdb_check_pages(next, QDB_SUSPECT_SCRUBBED);
 
-		progress->is_missing = false;
 		pages = next->block - first;
 		if (!has_more)
 			next->block = InvalidBlockNumber;
 	}
 	else if (!qdb_seek_relation_file(next))
 	{
-		*progress = (QdbScrubProgress) {qdb_unix_us()};
+		*progress = (QdbScrubProgress) {qdb_unix_us(),.unrepaired = progress->unrepaired};
 		ereport(LOG, (errmsg("[storage] finished a scrub of all pages, %d remain damaged",
 							 qdb_shared_repair->unrepaired)));
 	}
@@ -64,7 +66,7 @@ qdb_scrub_pages(void)
 	progress = qdb_shared_repair->progress;
 	if (!progress.in_pass)
 		return -1;
-	if (qdb_has_fresh_suspects())
+	if (qdb_count_fresh_suspects() > 0)
 		return WAIT_MS;
 	wait_us = step_us + Max(pages, 1) * (BLCKSZ / 1024) * INT64CONST(1000000) / qdb_scrub_rate - qdb_now_us();
 	if (wait_us > 0)

@@ -40,7 +40,7 @@ fill_answer(QdbPageMessage *message)
 		return QDB_PAGE_NOT_YET;
 	if (qdb_page_is_damaged(current.state))
 	{
-		qdb_suspect_page(&message->page, false);
+		qdb_suspect_page(&message->page, QDB_SUSPECT_SCRUBBED);
 		return QDB_PAGE_UNUSABLE;
 	}
 
@@ -48,6 +48,8 @@ fill_answer(QdbPageMessage *message)
 	message->position = after.begun;
 	if (after.is_primary)
 		XLogFlush(after.begun);
+	if (current.state == QDB_STORED_MISSING && message->page.block == 0)
+		return QDB_PAGE_EMPTY_FILE;
 	if (current.state != QDB_STORED_SOUND)
 		return QDB_PAGE_EMPTY;
 	if (!qdb_page_has_header(current.bytes.data) || is_active_sequence(current.bytes.data, &before))

@@ -6,7 +6,7 @@
  * A page is replaced in its file, without WAL, because its logical contents do not change.
  * A write that a crash interrupts leaves a page that still fails its checksum.
  *
- * Process: quantadb pages; startup, for truncations.
+ * Process: quantadb pages; startup, for truncations and overwrite.c.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,6 +20,7 @@
 #include "storage/fd.h"
 #include "storage/proc.h"
 
+#include "base/datadir/damage.h"
 #include "server/buffer_table.h"
 #include "server/files.h"
 #include "server/hooks.h"
@@ -85,6 +86,25 @@ qdb_page_path(const QdbPageId *page)
 	qdb_relation_path(name->database, name->tablespace, name->relation, (ForkNumber) name->fork,
 					  page->block / RELSEG_SIZE, path, sizeof(path));
 	return pstrdup(path);
+}
+
+/* The result is palloc'd. */
+char *
+qdb_describe_page(const QdbPageId *page)
+{
+	QdbPageId	first = {page->relation, 0};
+
+	return psprintf("block %u of relation %s", page->block, qdb_page_path(&first));
+}
+
+/* Saves a page for the administrator.  Logs why it did not. */
+bool
+qdb_keep_page(const char *prefix, const QdbPageId *page, const char *bytes)
+{
+	const QdbRelationName *name = &page->relation;
+
+	return qdb_keep_damaged(psprintf("%s-%u-%u-%u-%s-%u", prefix, name->tablespace, name->database, name->relation,
+									 forkNames[name->fork], page->block), bytes, BLCKSZ);
 }
 
 static off_t

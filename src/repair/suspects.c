@@ -10,7 +10,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "repair/repair.h"
+#include "repair/lengths.h"
 
 #include <sys/stat.h>
 
@@ -24,18 +24,22 @@
 #include "utils/memutils.h"
 
 #include "base/datadir/damage.h"
+#include "base/datadir/file.h"
 
 #define MAX_SUSPECTS	2048
 #define MAX_ACTIVE		8		/* so that the answers fit the queues */
+#define MAX_FAILED_WRITES	3
 #define MIN_RETRY_US	10000
 #define MAX_RETRY_US	INT64CONST(5000000)
 
 typedef struct Suspect
 {
 	QdbPageId	page;
-	bool		is_reported;	/* a process has failed to read this relation */
+	QdbSuspicion suspicion;
+	bool		was_missed;		/* a process has found no file */
 	bool		is_announced;	/* as damage */
 	bool		is_kept;
+	int			failed_writes;
 	char		unrepaired[QDB_REASON_SIZE];	/* the reason; empty if fresh */
 	int64		began_us;		/* 0 while it waits for its turn */
 	int64		retry_us;
@@ -54,14 +58,7 @@ typedef struct Suspect
 
 static List *suspects = NIL;
 static bool has_overflowed = false;
-
-static char *
-describe(const QdbPageId *page)
-{
-	QdbPageId	first = {page->relation, 0};
-
-	return psprintf("block %u of relation %s", page->block, qdb_page_path(&first));
-}
+static uint64 undecided = 0;
 
 static bool
 is_fresh(const Suspect *suspect)
@@ -80,8 +77,7 @@ begin_attempt(Suspect *suspect)
 
 	qdb_read_stored_page(&suspect->page, &suspect->stored);
 	state = suspect->stored.state;
-	if (state == QDB_STORED_SOUND || (state == QDB_STORED_NO_FILE && !suspect->is_reported) ||
-		(qdb_is_map_page(&suspect->page) && !qdb_page_is_damaged(state)))
+	if (state == QDB_STORED_SOUND || (qdb_is_map_page(&suspect->page) && !qdb_page_is_damaged(state)))
 		return false;
 	own = qdb_page_position();
 	suspect->serial = last_serial = Max(last_serial + 1, now);
@@ -93,9 +89,9 @@ begin_attempt(Suspect *suspect)
 }
 
 void
-qdb_suspect_page(const QdbPageId *page, bool is_reported)
+qdb_suspect_page(const QdbPageId *page, QdbSuspicion suspicion)
 {
-	Suspect		suspect = {*page, is_reported};
+	Suspect		suspect = {*page, suspicion};
 	MemoryContext caller;
 	ListCell   *cell;
 
@@ -105,14 +101,18 @@ qdb_suspect_page(const QdbPageId *page, bool is_reported)
 
 		if (qdb_page_id_compare(&known->page, page) == 0)
 		{
-			known->is_reported |= is_reported;
+			known->suspicion = Max(known->suspicion, suspicion);
 			return;
 		}
 	}
 	if (list_length(suspects) == MAX_SUSPECTS)
+	{
 		has_overflowed = true;
+		undecided++;
+	}
 	else if (begin_attempt(&suspect))
 	{
+		suspect.was_missed = suspicion == QDB_SUSPECT_REPORTED && suspect.stored.state == QDB_STORED_NO_FILE;
 		caller = MemoryContextSwitchTo(TopMemoryContext);
 		suspects = lappend(suspects, memcpy(palloc(sizeof(suspect)), &suspect, sizeof(suspect)));
 		MemoryContextSwitchTo(caller);
@@ -121,12 +121,12 @@ qdb_suspect_page(const QdbPageId *page, bool is_reported)
 
 /* Checks some pages and advances *next.  Returns false at the end of the fork. */
 bool
-qdb_check_pages(QdbPageId *next, bool is_reported)
+qdb_check_pages(QdbPageId *next, QdbSuspicion suspicion)
 {
 	int			count = Min(QDB_CHECK_BLOCKS, RELSEG_SIZE - next->block % RELSEG_SIZE);
 	QdbPageState states[QDB_CHECK_BLOCKS];
 	char	   *bytes;
-	ssize_t		n = qdb_read_pages(next, count, !is_reported, &bytes);
+	ssize_t		n = qdb_read_pages(next, count, suspicion == QDB_SUSPECT_SCRUBBED, &bytes);
 	struct stat file;
 
 	/* After a failed read, each page is tried separately. */
@@ -139,12 +139,12 @@ qdb_check_pages(QdbPageId *next, bool is_reported)
 	for (int i = 0; i < present; i++, next->block++)
 	{
 		if (states[i] != QDB_STORED_SOUND)
-			qdb_suspect_page(next, is_reported);
+			qdb_suspect_page(next, suspicion);
 	}
 
 	/* The fork may be longer on the other members. */
 	if (present < count)
-		qdb_suspect_page(next, is_reported);
+		qdb_suspect_page(next, suspicion);
 	return present == count;
 }
 
@@ -167,9 +167,10 @@ qdb_take_page_answer(const QdbPageMail *mail)
 			suspect->sources |= mail->peers;
 		if (!facts->has_copy)
 			facts->answered_at = Max(facts->answered_at, answer->position);
+		facts->needs_file |= answer->kind == QDB_PAGE_EMPTY_FILE && suspect->was_missed;
 		if (answer->kind == QDB_PAGE_UNUSABLE)
 			suspect->unusable |= mail->peers;
-		else if (answer->kind == QDB_PAGE_EMPTY)
+		else if (answer->kind != QDB_PAGE_COPY)
 			facts->empty |= mail->peers;
 		else if (!facts->has_copy)
 		{
@@ -185,7 +186,7 @@ static void
 announce(Suspect *suspect)
 {
 	if (!suspect->is_announced)
-		qdb_damage_found(QDB_DAMAGE_PAGE, describe(&suspect->page));
+		qdb_damage_found(QDB_DAMAGE_PAGE, qdb_describe_page(&suspect->page));
 	suspect->is_announced = true;
 }
 
@@ -199,11 +200,12 @@ postpone(Suspect *suspect, const char *why, bool can_end_soon)
 		(!suspect->facts.has_copy || suspect->facts.awaits_second))
 	{
 		pg_atomic_fetch_add_u64(&qdb_shared_repair->uncompared, 1);
+		undecided++;
 		return false;
 	}
 	announce(suspect);
 	if (strcmp(suspect->unrepaired, why) != 0)
-		ereport(WARNING, (errmsg("[storage] could not repair %s yet: %s", describe(&suspect->page), why)));
+		ereport(WARNING, (errmsg("[storage] could not repair %s yet: %s", qdb_describe_page(&suspect->page), why)));
 	strlcpy(suspect->unrepaired, why, sizeof(suspect->unrepaired));
 	return true;
 }
@@ -229,23 +231,13 @@ ask(Suspect *suspect, const QdbPagePosition *own, bool is_due)
 					(mail.peers & ~(suspect->unusable | facts->empty)) != 0);
 }
 
-static void
-keep_damaged_bytes(Suspect *suspect)
-{
-	const QdbRelationName *name = &suspect->page.relation;
-
-	/* A failure is logged, and does not prevent the repair. */
-	if (!suspect->is_kept && suspect->stored.state == QDB_STORED_INVALID)
-		(void) qdb_keep_damaged(psprintf("page-%u-%u-%u-%s-%u", name->tablespace, name->database, name->relation,
-										 forkNames[name->fork], suspect->page.block),
-								suspect->stored.bytes.data, BLCKSZ);
-	suspect->is_kept = true;
-}
-
 static bool
 write_page(Suspect *suspect)
 {
-	keep_damaged_bytes(suspect);
+	/* A failure is logged, and does not prevent the repair. */
+	if (!suspect->is_kept && suspect->stored.state == QDB_STORED_INVALID)
+		(void) qdb_keep_page("page", &suspect->page, suspect->stored.bytes.data);
+	suspect->is_kept = true;
 
 	/* Hint bits can reflect commits up to here.  On a standby, this raises the minimum recovery point (I26). */
 	if (suspect->facts.answered_at != InvalidXLogRecPtr)
@@ -258,6 +250,11 @@ write_page(Suspect *suspect)
 			suspect->is_busy = true;
 			return postpone(suspect, "the page is in use", true);
 		case QDB_REPLACE_FAILED:
+			if (errno == EIO && ++suspect->failed_writes == MAX_FAILED_WRITES)
+			{
+				qdb_request_clone_for_damage(psprintf("%s cannot be written", qdb_describe_page(&suspect->page)));
+				errno = EIO;
+			}
 			return postpone(suspect, psprintf("could not write the page: %m"), false) && begin_attempt(suspect);
 		case QDB_REPLACE_DONE:
 			break;
@@ -266,12 +263,27 @@ write_page(Suspect *suspect)
 	return false;
 }
 
-/* A relation that a query has read is not the remainder of a crashed transaction, so one copy is enough. */
+static bool
+create_file(Suspect *suspect)
+{
+	char	   *path = qdb_page_path(&suspect->page);
+
+	if (!qdb_create_file(path))
+		return postpone(suspect, psprintf("could not create the file: %m"), false);
+	announce(suspect);
+	return false;
+}
+
+/*
+ * The remainder of a crashed transaction can be longer on the former primary.  A page of zeros in it can be replaced
+ * without harm, but its end must not cause a clone.
+ */
 static bool
 awaits_second_copy(const Suspect *suspect)
 {
-	return !suspect->is_reported && pg_popcount32(suspect->sources) == 1 &&
-		(qdb_shared_repair->reachable & ~(suspect->sources | suspect->unusable)) != 0;
+	return suspect->suspicion == QDB_SUSPECT_SCRUBBED && pg_popcount32(suspect->sources) == 1 &&
+		(suspect->facts.state != QDB_STORED_ZERO ||
+		 (qdb_shared_repair->reachable & ~(suspect->sources | suspect->unusable)) != 0);
 }
 
 /* DROP DATABASE and ALTER DATABASE SET TABLESPACE remove the files before they log the removal. */
@@ -319,15 +331,24 @@ advance(Suspect *suspect, bool is_due)
 			return write_page(suspect);
 		case QDB_REPAIR_CLONE:
 			if (is_fresh(suspect) && own.is_primary && database_is_locked(suspect->page.relation.database))
+			{
+				undecided++;
 				return false;
+			}
 
 			/* A relation that is being dropped or truncated looks the same for a moment. */
 			if (is_fresh(suspect) && qdb_now_us() - suspect->began_us < QDB_REPAIR_US / 2)
 				return begin_attempt(suspect);
 			(void) postpone(suspect, "its file is missing or too short", false);
-			qdb_resume_scrub_at(&suspect->page);
-			qdb_request_clone_for_damage(psprintf("%s is missing", describe(&suspect->page)));
+			if (suspect->page.relation.fork == MAIN_FORKNUM && qdb_shared->damage.clone_reason[0] == '\0')
+				qdb_confirm_lost_block(&suspect->page);
+			qdb_request_clone_for_damage(psprintf("%s is missing", qdb_describe_page(&suspect->page)));
 			return true;
+		case QDB_REPAIR_CREATE_FILE:
+			return create_file(suspect);
+		case QDB_REPAIR_GIVE_UP:
+			undecided++;
+			break;
 		case QDB_REPAIR_DISMISS:
 			break;
 	}
@@ -347,12 +368,17 @@ publish(void)
 		const Suspect *suspect = lfirst(cell);
 
 		if (is_fresh(suspect) || suspect->is_busy)
-			is_awaited |= suspect->is_reported;
+			is_awaited |= suspect->suspicion == QDB_SUSPECT_REPORTED;
 		if (!is_fresh(suspect) && unrepaired++ == 0)
-			why = psprintf("%s is damaged: %s", describe(&suspect->page), suspect->unrepaired);
+		{
+			why = psprintf("%s is damaged: %s", qdb_describe_page(&suspect->page), suspect->unrepaired);
+			qdb_remember_unrepaired(&suspect->page);
+		}
 	}
+	if (suspects == NIL)
+		qdb_remember_unrepaired(NULL);
 	if (unrepaired != 0 || qdb_shared_repair->unrepaired != 0)
-		qdb_set_unrepaired(QDB_DAMAGE_PAGE, why);
+		qdb_set_unrepaired(QDB_DAMAGE_PAGE, why != NULL ? why : qdb_why_file_is_short());
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared_repair->unrepaired = unrepaired;
 	if (!is_awaited)
@@ -387,7 +413,7 @@ qdb_suspects_tick(void)
 		if (advance(suspect, is_due))
 			continue;
 		if (suspect->is_announced)
-			qdb_damage_repaired(QDB_DAMAGE_PAGE, describe(&suspect->page));
+			qdb_damage_repaired(QDB_DAMAGE_PAGE, qdb_describe_page(&suspect->page));
 		suspects = foreach_delete_current(suspects, cell);
 		pfree(suspect);
 		SetLatch(MyLatch);
@@ -406,8 +432,34 @@ qdb_has_suspects(void)
 	return suspects != NIL;
 }
 
-bool
-qdb_has_fresh_suspects(void)
+int
+qdb_count_fresh_suspects(void)
 {
-	return list_length(suspects) > qdb_shared_repair->unrepaired;
+	int			count = 0;
+	ListCell   *cell;
+
+	foreach(cell, suspects)
+		count += is_fresh(lfirst(cell));
+	return count;
+}
+
+/* Could a query take a suspect for a page without rows? */
+bool
+qdb_has_empty_suspects(void)
+{
+	ListCell   *cell;
+
+	foreach(cell, suspects)
+	{
+		if (!qdb_page_is_damaged(((const Suspect *) lfirst(cell))->facts.state))
+			return true;
+	}
+	return false;
+}
+
+/* The number of suspects that this process has dropped without a verdict. */
+uint64
+qdb_undecided_suspects(void)
+{
+	return undecided;
 }

@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "repair/repair.h"
+#include "repair/lengths.h"
 
 #include "miscadmin.h"
 #include "postmaster/interrupt.h"
@@ -28,7 +28,7 @@
 static void
 check_nearby(QdbPageId page)
 {
-	for (int done = 0; done < NEARBY_BLOCKS && qdb_check_pages(&page, true);)
+	for (int done = 0; done < NEARBY_BLOCKS && qdb_check_pages(&page, QDB_SUSPECT_REPORTED);)
 		done += QDB_CHECK_BLOCKS;
 }
 
@@ -104,6 +104,7 @@ qdb_pages_main(Datum arg)
 	{
 		int			scrub_ms;
 		int			wait_ms;
+		bool		is_measuring;
 
 		MemoryContextReset(context);
 		if (ConfigReloadPending)
@@ -116,11 +117,12 @@ qdb_pages_main(Datum arg)
 		if (take_mail())
 			used_us = qdb_now_us();
 		qdb_suspects_tick();
-		scrub_ms = qdb_scrub_pages();
-		if (!qdb_has_suspects() &&
+		is_measuring = qdb_lengths_tick();
+		scrub_ms = is_measuring ? IDLE_MS : qdb_scrub_pages();
+		if (!qdb_has_suspects() && !is_measuring &&
 			(qdb_now_us() - started_us > SCRUB_US || (scrub_ms < 0 && qdb_now_us() - used_us > LINGER_US)))
 			break;
-		wait_ms = qdb_has_fresh_suspects() ? BUSY_MS : IDLE_MS;
+		wait_ms = qdb_count_fresh_suspects() > 0 ? BUSY_MS : IDLE_MS;
 		qdb_nap(scrub_ms < 0 ? wait_ms : Min(scrub_ms, wait_ms), PG_WAIT_EXTENSION);
 	}
 	qdb_save_scrub_progress();

@@ -26,6 +26,7 @@
 #include "failover/failover.h"
 #include "resync/rewind.h"
 #include "miscadmin.h"
+#include "server/replay.h"
 
 #define SHOW_BYTES	(1024 * 1024)
 
@@ -252,32 +253,13 @@ note_database(QdbRewind *rewind, Oid tablespace, Oid database)
 
 /* Replay may remove them until the end: they are fetched, whatever is here now. */
 static void
-note_dropped(QdbRewind *rewind, const RelFileLocator * nodes, int n)
-{
-	for (int i = 0; i < n; i++)
-		note_relation(rewind, &nodes[i])->recreated = true;
-}
-
-static void
 note_end_of_transaction(QdbRewind *rewind, XLogReaderState *record)
 {
-	uint8		info = XLogRecGetInfo(record);
-	uint8		kind = info & XLOG_XACT_OPMASK;
+	const RelFileLocator *dropped;
+	int			n = qdb_dropped_relations(record, &dropped);
 
-	if (kind == XLOG_XACT_COMMIT || kind == XLOG_XACT_COMMIT_PREPARED)
-	{
-		xl_xact_parsed_commit commit;
-
-		ParseCommitRecord(info, (xl_xact_commit *) XLogRecGetData(record), &commit);
-		note_dropped(rewind, commit.xlocators, commit.nrels);
-	}
-	else if (kind == XLOG_XACT_ABORT || kind == XLOG_XACT_ABORT_PREPARED)
-	{
-		xl_xact_parsed_abort ended;
-
-		ParseAbortRecord(info, (xl_xact_abort *) XLogRecGetData(record), &ended);
-		note_dropped(rewind, ended.xlocators, ended.nrels);
-	}
+	for (int i = 0; i < n; i++)
+		note_relation(rewind, &dropped[i])->recreated = true;
 }
 
 /* Records that change files otherwise than by the blocks that they name. */

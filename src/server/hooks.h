@@ -64,6 +64,9 @@ typedef enum QdbLayer
 	/* Waits before any part of the record is replayed. */
 	QDB_LAYER_ORIGIN_WAIT,
 
+	/* Holds a login back before the session reads a table.  In redo, it only observes. */
+	QDB_LAYER_SHORT_FILES,
+
 	/* Only observes checkpoint records. */
 	QDB_LAYER_PAGE_IMAGES,
 

@@ -10,6 +10,7 @@
 
 #include "server/server.h"
 
+#include "access/xact.h"
 #include "access/xlogreader.h"
 #include "postmaster/startup.h"
 #include "storage/lock.h"
@@ -29,6 +30,23 @@ qdb_find_next_record(XLogReaderState *reader, XLogRecPtr from)
 #else
 	return XLogFindNextRecord(reader, from);
 #endif
+}
+
+/* Returns the number of relations that a record of RM_XACT_ID drops.  The list lies within the record. */
+static inline int
+qdb_dropped_relations(XLogReaderState *record, const RelFileLocator **locators)
+{
+	uint8		info = XLogRecGetInfo(record);
+	uint8		kind = info & XLOG_XACT_OPMASK;
+	xl_xact_parsed_commit commit = {0};
+	xl_xact_parsed_abort ended = {0};
+
+	if (kind == XLOG_XACT_COMMIT || kind == XLOG_XACT_COMMIT_PREPARED)
+		ParseCommitRecord(info, (xl_xact_commit *) XLogRecGetData(record), &commit);
+	else if (kind == XLOG_XACT_ABORT || kind == XLOG_XACT_ABORT_PREPARED)
+		ParseAbortRecord(info, (xl_xact_abort *) XLogRecGetData(record), &ended);
+	*locators = commit.nrels > 0 ? commit.xlocators : ended.xlocators;
+	return commit.nrels + ended.nrels;
 }
 
 static inline void

@@ -13,6 +13,7 @@
 #include "access/transam.h"
 #include "storage/buf_internals.h"
 #include "storage/bufmgr.h"
+#include "storage/smgr.h"
 #include "utils/relmapper.h"
 
 #if PG_VERSION_NUM < 160000
@@ -50,6 +51,17 @@ qdb_buffer_needs_write(Buffer buffer)
 	return (pg_atomic_read_u64(&GetBufferDescriptor(buffer - 1)->state) & BM_DIRTY) != 0;
 #else
 	return (pg_atomic_read_u32(&GetBufferDescriptor(buffer - 1)->state) & BM_DIRTY) != 0;
+#endif
+}
+
+/* In the startup process: the blocks of a main fork, or InvalidBlockNumber if replay has not used it yet. */
+static inline BlockNumber
+qdb_known_length(RelFileLocator locator)
+{
+#if PG_VERSION_NUM >= 170000
+	return smgrnblocks_cached(smgropen(locator, INVALID_PROC_NUMBER), MAIN_FORKNUM);
+#else
+	return smgrnblocks_cached(smgropen(locator, InvalidBackendId), MAIN_FORKNUM);
 #endif
 }
 

@@ -234,7 +234,7 @@ sub round
 	my $c = $self->{c};
 	my $p = $c->await_primary;
 	my $victim = $random->pick($p, grep { $_ != $p } DiskDamage::is_relation($kind) ? $c->data_nodes : $c->all);
-	my $state = $random->pick(qw(running running killed stopped));
+	my $state = $random->pick(DiskDamage::needs_stopped_server($kind) ? () : qw(running running), qw(killed stopped));
 	my $lagging = $random->pick(grep { $_ != $p } $c->all_but($victim));
 	my ($lags, $fails_over, $checkpoints) = map { $random->one_in(2) } 1 .. 3;
 	my $role = $victim == $p ? 'primary' : $c->is_witness($victim) ? 'witness' : 'standby';

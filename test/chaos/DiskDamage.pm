@@ -21,6 +21,8 @@ my %relations = (
 my %files = (
 	history => qr{pg_wal/\w+\.history$},
 	control => qr{^global/pg_control$},
+	map => qr{^(?:base/\d+|global)/\d+_(?:fsm|vm)$},
+	relmap => qr{/pg_filenode\.map$},
 	promise => qr{^quantadb/promise$},
 	floor => qr{^quantadb/floor$},
 	raft => qr{^quantadb/raft/},
@@ -48,6 +50,9 @@ sub kinds
 }
 
 sub is_relation { my ($kind) = @_; return exists $relations{ $kind =~ s/:.*//r } }
+
+# No disk can do this to a file that the server has open.
+sub needs_stopped_server { my ($kind) = @_; return is_relation($kind) && $kind =~ /:(?:short|missing)$/ }
 
 # The paths of the relations of each target.  They do not change during a run.
 sub relation_paths

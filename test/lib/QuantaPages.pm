@@ -8,7 +8,7 @@ use Exporter qw(import);
 use QuantaCluster;
 
 our @EXPORT_OK = qw(page_cluster make_table settle file_of evict read_page overwrite damage metric scrub count_logged
-  stop_and_check);
+  stop_and_check await_lengths);
 
 # Three members with buffers that are quickly evicted.
 sub page_cluster
@@ -40,6 +40,19 @@ sub settle
 	{
 		$c->wait_replayed($i, $p);
 		$c->sql($i, 'CHECKPOINT');
+	}
+	return;
+}
+
+# Waits until these nodes have measured their relations for their last checkpoint.
+sub await_lengths
+{
+	my ($c, @nodes) = @_;
+	for my $i (@nodes)
+	{
+		my $redo = $c->sql($i, q{SELECT redo_lsn - '0/0' FROM pg_control_checkpoint()});
+		my $file = $c->node($i)->{data} . '/quantadb/lengths';
+		$c->wait_for(sub { unpack('x8 Q', QuantaCluster::slurp($file)) >= $redo }, 30, "n$i measures its relations");
 	}
 	return;
 }

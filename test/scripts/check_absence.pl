@@ -35,6 +35,8 @@ clone_patch.c:qdb_clone_borrow list.c:qdb_slot_file_write
 certificates.c:note_authority_key certificates.c:take_authority_key
 # The position is compared with another member, and the next scrub reads the file again.
 suspects.c:qdb_check_pages
+# The scrub gets an error.  A relation that is not listed is measured for the next checkpoint.
+relation_files.c:list_directory
 # A cleanup is skipped.
 former_slots.c:qdb_note_former_slot store.c:qdb_prune_configs clone.c:finish_clone ladder.c:qdb_note_trim
 recover.c:qdb_finish_exchange

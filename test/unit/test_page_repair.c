@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/repair/length.h"
 #include "core/repair/page_error.h"
 #include "core/repair/page_repair.h"
 
@@ -100,7 +101,7 @@ an_empty_page_is_damaged_only_if_the_copy_is_older(void)
 	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_WRITE_COPY);
 	page.state = QDB_STORED_MISSING;
 	page.copy_lsn = 51;
-	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_DISMISS);
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_GIVE_UP);
 	own.is_primary = false;
 	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_CLONE);
 	page.awaits_second = true;
@@ -112,7 +113,68 @@ an_empty_page_is_damaged_only_if_the_copy_is_older(void)
 	page.copy_lsn = 1;
 	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_DISMISS);
 	page.copy_lsn = 101;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_GIVE_UP);
+}
+
+static void
+an_empty_file_is_created_at_the_position_of_the_answer(void)
+{
+	QdbPagePosition own = {2, false, 199, 200, 10};
+	QdbPageCase page = {QDB_STORED_NO_FILE, false, 2, 100, 200,.empty = 2};
+
 	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_DISMISS);
+	page.needs_file = true;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_AWAIT_REPLAY);
+	own.complete = 200;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_CREATE_FILE);
+}
+
+static bool
+has_lost(QdbLength length, uint32_t from, uint32_t upto, bool is_unexplained)
+{
+	return length.lost_from == from && length.lost_upto == upto && length.is_unexplained == is_unexplained;
+}
+
+static QdbLength
+at_start(QdbLength length, uint32_t blocks, uint64_t measured, uint64_t completed)
+{
+	qdb_check_length(&length, blocks, &(QdbRedoPoints) {measured, completed, completed});
+	return length;
+}
+
+static void
+a_start_expects_only_durable_blocks(void)
+{
+	QdbLength	length = {.blocks = 10};
+
+	qdb_renew_length(&length, 20, &(QdbRedoPoints) {100, 200, 100});
+	qdb_renew_length(&length, 25, &(QdbRedoPoints) {200, 200, 100});
+	CHECK(has_lost(at_start(length, 10, 200, 100), 0, 0, false));
+	CHECK(has_lost(at_start(length, 9, 200, 100), 9, 10, true));
+	CHECK(has_lost(at_start(length, 20, 200, 200), 0, 0, false));
+	CHECK(has_lost(at_start(length, 10, 200, 200), 10, 20, true));
+	CHECK(has_lost(at_start(length, 10, 200, 300), 10, 20, false));
+
+	/* The second checkpoint has not ended either. */
+	qdb_renew_length(&length, 30, &(QdbRedoPoints) {200, 300, 100});
+	CHECK(has_lost(at_start(length, 10, 300, 100), 0, 0, false));
+}
+
+static void
+lost_blocks_are_kept_until_they_are_explained(void)
+{
+	QdbLength	length = at_start((QdbLength) {.blocks = 20}, 5, 100, 100);
+
+	/* Replay has extended the file with zeros. */
+	length = at_start(length, 30, 100, 200);
+	qdb_renew_length(&length, 30, &(QdbRedoPoints) {100, 200, 200});
+	CHECK(has_lost(length, 5, 20, true));
+	qdb_explain_blocks(&length, 6);
+	CHECK(has_lost(length, 5, 6, true));
+	qdb_explain_blocks(&length, 5);
+	CHECK(has_lost(length, 0, 0, false));
+	qdb_renew_length(&length, 7, &(QdbRedoPoints) {200, 200, 200});
+	CHECK(has_lost(length, 7, 30, false));
 }
 
 static const Test tests[] = {
@@ -121,6 +183,9 @@ static const Test tests[] = {
 	TEST(a_copy_needs_both_positions),
 	TEST(zeros_need_every_member),
 	TEST(an_empty_page_is_damaged_only_if_the_copy_is_older),
+	TEST(an_empty_file_is_created_at_the_position_of_the_answer),
+	TEST(a_start_expects_only_durable_blocks),
+	TEST(lost_blocks_are_kept_until_they_are_explained),
 };
 
 int

@@ -19,6 +19,8 @@ qdb_can_serve_page(const QdbPagePosition *own, uint32_t timeline, uint64_t posit
 static QdbRepairStep
 step_without_copy(const QdbPageCase *page, const QdbPagePosition *own, uint32_t peers)
 {
+	if (page->state == QDB_STORED_NO_FILE && page->needs_file)
+		return own->complete < page->answered_at ? QDB_REPAIR_AWAIT_REPLAY : QDB_REPAIR_CREATE_FILE;
 	if (!qdb_page_is_damaged(page->state))
 		return page->empty != 0 ? QDB_REPAIR_DISMISS : QDB_REPAIR_ASK;
 
@@ -42,7 +44,7 @@ qdb_next_repair_step(const QdbPageCase *page, const QdbPagePosition *own, uint32
 
 	/* The page was filled later, or a bulk load has logged it and is about to write it. */
 	if (!is_damaged && (page->copy_lsn > page->found_at || (own->is_primary && page->copy_lsn > own->redo)))
-		return QDB_REPAIR_DISMISS;
+		return QDB_REPAIR_GIVE_UP;
 
 	/* The source can have pages that are not in WAL (postgres.md 110). */
 	if (!is_damaged && (page->copy_lsn <= MAX_UNLOGGED_LSN || page->empty != 0))

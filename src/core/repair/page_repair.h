@@ -47,7 +47,8 @@ typedef struct QdbPageCase
 	bool		has_copy;
 	uint64_t	copy_lsn;
 	uint32_t	empty;			/* a bit for each member without contents */
-	bool		awaits_second;	/* another member may yet contradict the copy */
+	bool		awaits_second;	/* another member has yet to confirm the copy */
+	bool		needs_file;		/* a query has missed it, and another member has it without pages */
 } QdbPageCase;
 
 typedef enum QdbRepairStep
@@ -57,6 +58,8 @@ typedef enum QdbRepairStep
 	QDB_REPAIR_ASK,
 	QDB_REPAIR_AWAIT_REPLAY,
 	QDB_REPAIR_DISMISS,			/* there is no proof of damage */
+	QDB_REPAIR_GIVE_UP,			/* the copy is too new to prove anything */
+	QDB_REPAIR_CREATE_FILE,
 	QDB_REPAIR_WRITE_COPY,
 	QDB_REPAIR_WRITE_ZEROS,
 	QDB_REPAIR_CLONE

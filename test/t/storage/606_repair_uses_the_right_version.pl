@@ -87,6 +87,10 @@ my @files = map { damage($c, $_, 't', 2) } $c->all;
 stumble(2, 't');
 $c->sql_becomes(1, "SELECT why_not FROM quantadb_nodes WHERE name = 'n2'",
 	qr/block 2 of relation .* no reachable member has a good/, 'without a good copy, the member says so');
+$c->kill_all(2);
+$c->start(2);
+unrepaired(2, 1, 'a restart does not forget the page');
+$c->wait_for(sub { $c->state(2) eq 'replica' }, 60, 'n2 streams');
 $c->kill_all(1);
 $c->await_primary;
 overwrite($files[2], 2 * 8192, $good);
