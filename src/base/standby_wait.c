@@ -3,10 +3,14 @@
  * standby_wait.c
  *		Store the standbys for which commits wait.
  *
+ * The file has a header, the names, a zero byte and a checksum.  Releases before 0.5.0 write only the first two
+ * parts.  They take all that follows the header for a string, and require its last byte to be a quote.
+ *
  *-------------------------------------------------------------------------
  */
 #include "base/datadir/file.h"
 #include "base/standby_wait.h"
+#include "core/wire/frame.h"
 
 #include <unistd.h>
 
@@ -17,6 +21,8 @@
 
 #define WAIT_PATH	QDB_DIR "/standby_wait"
 #define HEADER		"format=1\nvoters=%u\ndissolving=%d\n"
+#define CHECKSUM	"\ncrc=%08x\""
+#define CHECKSUM_LENGTH	14
 
 QdbStandbyWait *
 qdb_copy_standby_wait(void)
@@ -48,29 +54,58 @@ qdb_define_standby_wait(void)
 							   NULL, NULL, show_names);
 }
 
+static char *
+checksum_of(const char *text)
+{
+	return psprintf(CHECKSUM, (unsigned int) qdb_crc32c(0, text, strlen(text)));
+}
+
+static bool
+parse_wait(const char *text, size_t size, QdbStandbyWait *wait)
+{
+	size_t		length = strlen(text);
+	int			dissolving;
+	int			start;
+
+	if (length == size ? strstr(text, "\ncrc=") != NULL : strcmp(text + length + 1, checksum_of(text)) != 0)
+		return false;
+	if (sscanf(text, HEADER "%n", &wait->fewest_voters, &dissolving, &start) != 2)
+		return false;
+	wait->dissolving = dissolving != 0;
+	return strlcpy(wait->names, text + start, sizeof(wait->names)) < sizeof(wait->names) && text[length - 1] == '"';
+}
+
+static bool
+write_wait(const QdbStandbyWait *wait)
+{
+	StringInfoData text;
+
+	initStringInfo(&text);
+	appendStringInfo(&text, HEADER "%s", wait->fewest_voters, (int) wait->dissolving, wait->names);
+
+	/* Earlier releases would not read a longer file to its end. */
+	if (strlen(wait->names) + 1 + CHECKSUM_LENGTH < sizeof(wait->names))
+		appendStringInfo(&text, "%c%s", '\0', checksum_of(text.data));
+	return qdb_write_file(WAIT_PATH, text.data, text.len);
+}
+
 void
 qdb_standby_wait_load(void)
 {
-	QdbStandbyWait *wait = &qdb_shared->standby_wait.wait;
-	FILE	   *file = AllocateFile(WAIT_PATH, "r");
-	int			dissolving;
-	size_t		length = 0;
+	size_t		size;
+	const char *text = qdb_read_whole_file(WAIT_PATH, &size);
 
-	if (file == NULL && errno == ENOENT)
+	if (text == NULL && errno == ENOENT)
 		return;
-	if (file == NULL)
+	if (text == NULL)
 		ereport(FATAL,
 				(errcode_for_file_access(),
 				 errmsg("[cluster] could not read file \"%s\": %m", WAIT_PATH)));
-	if (fscanf(file, HEADER, &wait->fewest_voters, &dissolving) == 2)
-		length = fread(wait->names, 1, sizeof(wait->names) - 1, file);
-	FreeFile(file);
-	if (length == 0 || wait->names[length - 1] != '"')
+	if (!parse_wait(text, size, &qdb_shared->standby_wait.wait))
 		ereport(FATAL,
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("[cluster] file \"%s\" is damaged or has an unknown format", WAIT_PATH),
 				 errhint("If you remove the file, commits do not wait for a standby while the cluster has a single voter.")));
-	wait->dissolving = dissolving != 0;
 	qdb_shared->standby_wait.active = true;
 	qdb_shared->standby_wait.generation = 1;
 }
@@ -83,9 +118,7 @@ qdb_standby_wait_store(const QdbStandbyWait *wait)
 
 	if (!ends)
 	{
-		char	   *text = psprintf(HEADER "%s", wait->fewest_voters, (int) wait->dissolving, wait->names);
-
-		if (!qdb_write_file(WAIT_PATH, text, strlen(text)))
+		if (!write_wait(wait))
 			return false;
 	}
 	else if (qdb_file_presence(WAIT_PATH) != QDB_ABSENT && durable_unlink(WAIT_PATH, LOG) != 0)

@@ -3,6 +3,7 @@
 use strict;
 use warnings;
 use QuantaCluster;
+use QuantaFiles;
 use QuantaMigration qw(await_writes crash_keeps_commits plain_servers run_step slots_of steps_of);
 use Test::More;
 
@@ -25,6 +26,17 @@ is($c->sql(1, $processes), $before, 'adoption restarts nothing');
 $c->be_patient(1);
 crash_keeps_commits($c, 1, 'adopted');
 is($c->sql(1, 'SHOW quantadb.awaited_standbys'), '"n2"', 'the wait survives a restart');
+
+my $wait_file = $c->node(1)->{data} . '/quantadb/standby_wait';
+my $wait = contents($wait_file);
+like($wait, qr/\Aformat=1\nvoters=1\ndissolving=0\n"n2"\0.*"\z/s, 'release 0.4.0 can read its file');
+$c->kill_all(1);
+overwrite($wait_file, $wait =~ s/n2/n3/r);
+ok(!$c->starts(1), 'a wrong bit in that file is not believed');
+overwrite($wait_file, $wait =~ s/\0.*//sr);
+$c->start(1);
+await_writes($c);
+is($c->sql(1, 'SHOW quantadb.awaited_standbys'), '"n2"', 'the file of 0.4.0 is read');
 
 $c->sql_becomes(1, q{SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'}, 2, 'the standbys follow the restarted primary');
 like(run_step($c, $joins[0], 'replica'), qr/NOTICE: .*the primary drops replication slot "s3"/, 'a join says what becomes of its slot');
