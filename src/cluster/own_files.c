@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * own_files.c
- *		Damage to this node's Raft files, promise, identity and keys (I31).
+ *		Damage to this node's Raft files, promise, identity and keys (I31), and to pg_control.
  *
  * Process: coordinator.
  *
@@ -9,6 +9,7 @@
  */
 #include "postgres.h"
 
+#include "base/datadir/control_file.h"
 #include "base/datadir/damage.h"
 #include "cluster/own_files.h"
 #include "cluster/peers/peers.h"
@@ -113,4 +114,5 @@ qdb_own_files_tick(void)
 	qdb_promise_scrub(qdb_shared->promise.epoch);
 	qdb_identity_scrub(&qdb_co.self);
 	qdb_keys_scrub();
+	qdb_scrub_control_file();
 }

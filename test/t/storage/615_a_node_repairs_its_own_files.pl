@@ -30,6 +30,22 @@ for my $name (@files)
 	$c->becomes(sub { index(contents("$own/$name"), $start) }, 0, "a running node restores $name");
 }
 
+my $control = $c->node(1)->{data} . '/global/pg_control';
+my $older = contents($control);
+for my $case (
+	['damaged' => sub { flip_bit($control, 20) }],
+	['missing' => sub { unlink $control or die "$control: $!" }],
+	['outdated' => sub { overwrite($control, $older) }])
+{
+	$c->sql(1, 'CHECKPOINT');
+	my $at = length $c->log_of(1);
+	$case->[1]->();
+	$c->becomes(sub { substr($c->log_of(1), $at) }, qr{repaired.*global/pg_control}, "it rewrites a $case->[0] pg_control");
+}
+$c->kill_all(1);
+$c->start(1);
+is($c->sql($c->await_primary, 'SELECT x FROM t'), 1, 'from which the server recovers');
+
 for my $case (
 	['a wrong bit' => sub { flip_bit("$own/$_", m{^keys} ? 100 : undef) for @files }],
 	['no files' => sub { unlink "$own/$_" or die "$_: $!" for @files }],

@@ -1,0 +1,99 @@
+/*-------------------------------------------------------------------------
+ *
+ * control_file.c
+ *		Repair of pg_control while the server runs.
+ *
+ * PostgreSQL reads the file at each start and crash restart, before any of our code can run.  In between, the copy in
+ * shared memory is authoritative, and has the checksum of the last write.
+ *
+ * Process: coordinator.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/xlog.h"
+#include "access/xlog_internal.h"
+#include "access/xlogrecovery.h"
+#include "catalog/pg_control.h"
+#include "storage/fd.h"
+#include "storage/lwlock.h"
+
+#include "base/datadir/control_file.h"
+#include "base/datadir/damage.h"
+#include "base/datadir/file.h"
+#include "base/settings/limit_change.h"
+
+/* Not in "global", where pg_checksums would reject a leftover. */
+#define NEW_FILE	QDB_DIR "/pg_control.new"
+
+typedef union ControlImage
+{
+	ControlFileData data;
+	char		bytes[PG_CONTROL_FILE_SIZE];
+} ControlImage;
+
+static pg_crc32c
+checksum(const ControlFileData *control)
+{
+	pg_crc32c	crc;
+
+	INIT_CRC32C(crc);
+	COMP_CRC32C(crc, control, offsetof(ControlFileData, crc));
+	FIN_CRC32C(crc);
+	return crc;
+}
+
+/* Without ControlFileLock, a concurrent write can look like damage. */
+static bool
+is_damaged(const volatile ControlFileData *shared)
+{
+	ControlImage file;
+	ssize_t		length = qdb_read_file(XLOG_CONTROL_FILE, &file, sizeof(file));
+
+	if (length < 0)
+		return errno == ENOENT || errno == EIO || errno == EBADMSG || errno == EUCLEAN;
+	return length != sizeof(file) || file.data.crc != checksum(&file.data) || file.data.crc != shared->crc;
+}
+
+/* A new file avoids a bad sector.  Unlike update_controlfile(), a failure does not cause a crash restart. */
+static bool
+rewrite(ControlFileData *shared)
+{
+	ControlImage image;
+
+	shared->crc = checksum(shared);
+	memset(&image, 0, sizeof(image));
+	memcpy(&image.data, shared, sizeof(*shared));
+	if (!qdb_write_file(NEW_FILE, &image, sizeof(image)))
+		return false;
+	if (rename(NEW_FILE, XLOG_CONTROL_FILE) == 0)
+		return fsync_fname_ext("global", true, false, LOG) == 0;
+	ereport(LOG,
+			(errcode_for_file_access(),
+			 errmsg("[storage] could not rename \"%s\" to \"%s\": %m", NEW_FILE, XLOG_CONTROL_FILE)));
+	return false;
+}
+
+void
+qdb_scrub_control_file(void)
+{
+	static bool is_reported = false;
+	ControlFileData *shared = qdb_control_file();
+	bool		damaged;
+	bool		repaired;
+
+	/* Until replay begins, the shared copy is changed without the lock, and need not be consistent. */
+	if (RecoveryInProgress() && GetXLogReplayRecPtr(NULL) == InvalidXLogRecPtr)
+		return;
+	if (!is_damaged(shared) || !LWLockConditionalAcquire(ControlFileLock, LW_EXCLUSIVE))
+		return;
+	damaged = is_damaged(shared);
+	repaired = damaged && rewrite(shared);
+	LWLockRelease(ControlFileLock);
+	if (damaged && !is_reported)
+		qdb_damage_found(QDB_DAMAGE_FILE, XLOG_CONTROL_FILE);
+	if (repaired)
+		qdb_damage_repaired(QDB_DAMAGE_FILE, XLOG_CONTROL_FILE);
+	is_reported = damaged && !repaired;
+}
