@@ -34,6 +34,7 @@
 
 #include "base/datadir/damage.h"
 #include "base/datadir/datadir.h"
+#include "base/datadir/redo_failed.h"
 #include "core/wal/recovery_failure.h"
 #include "failover/halt.h"
 #include "failover/wal_files.h"
@@ -42,7 +43,6 @@
 #include "server/settings.h"
 
 #define FAILED_FILE		QDB_DIR "/redo_failed"
-#define FAILED_WHY		"a WAL record could not be applied to this node's data"
 
 #define POLL_US			(100 * 1000)
 #define RESTART_US		INT64CONST(10000000)	/* for a crash restart to begin */
@@ -63,7 +63,6 @@ static Failures *failures = NULL;
 
 /* The postmaster sets these before it starts its children. */
 static bool halted = false;
-static bool redo_has_failed = false;
 static bool may_need_grants = false;
 
 static emit_log_hook_type next_log = NULL;
@@ -150,7 +149,7 @@ qdb_prepare_halt(bool needs_grants)
 
 	if (cloned)
 		(void) qdb_remove_file(FAILED_FILE);
-	redo_has_failed = access(FAILED_FILE, F_OK) == 0 || errno != ENOENT;
+	qdb_redo_has_failed = access(FAILED_FILE, F_OK) == 0 || errno != ENOENT;
 	if (halted && cloned)
 	{
 		failures->next_clone_us = qdb_now_us() + qdb_failure_delay_us(++failures->clones);
@@ -326,13 +325,13 @@ forget_if_recovered(void)
 	memset(failures, 0, sizeof(*failures));
 }
 
-/* A primary keeps its role, since it was elected for want of a sound member. */
+/* A primary was elected for want of a sound member, and steps down when there is one. */
 static void
 distrust_data(void)
 {
-	qdb_set_unrepaired(QDB_DAMAGE_FILE, FAILED_WHY);
-	if (qdb_shared->node_state == QDB_NODE_REPLICA)
-		qdb_request_clone_for_damage(FAILED_WHY);
+	qdb_set_unrepaired(QDB_DAMAGE_FILE, QDB_REDO_FAILED_WHY);
+	if (qdb_shared->node_state == QDB_NODE_REPLICA || !RecoveryInProgress())
+		qdb_request_clone_for_damage(QDB_REDO_FAILED_WHY);
 }
 
 static void
@@ -357,7 +356,7 @@ qdb_halt_tick(void)
 		retry_if_idle();
 		return qdb_now_us() >= failures->next_clone_us ? failures->why : NULL;
 	}
-	if (redo_has_failed)
+	if (qdb_redo_has_failed)
 		distrust_data();
 	else if (failures->count > 0)
 		forget_if_recovered();

@@ -11,6 +11,8 @@
 
 #include "access/xlog.h"
 
+#include "base/datadir/redo_failed.h"
+
 #define SEQUENCE_MAGIC	0x1717
 
 /* Until the next checkpoint, nextval() advances such a page without WAL, so a standby would repeat values. */
@@ -28,7 +30,7 @@ fill_answer(QdbPageMessage *message)
 	QdbPagePosition after;
 	QdbStoredPage current;
 
-	if (qdb_shared->damage.unrepaired[QDB_DAMAGE_TABLE][0] != '\0')
+	if (qdb_shared->damage.unrepaired[QDB_DAMAGE_TABLE][0] != '\0' || qdb_redo_has_failed)
 		return QDB_PAGE_UNUSABLE;
 
 	/* During a truncation, a file has pages that the WAL has already removed. */

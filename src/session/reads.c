@@ -35,6 +35,7 @@
 #include "utils/wait_event.h"
 
 #include "session/hooks.h"
+#include "base/datadir/redo_failed.h"
 #include "base/status.h"
 #include "server/wait_event.h"
 
@@ -181,7 +182,7 @@ reads_user_data(const PlannedStmt *plan)
 }
 
 /*
- * A replica that is further behind than quantadb.max_replica_lag answers no
+ * A replica that is damaged, or further behind than quantadb.max_replica_lag, answers no
  * query about user data; plan NULL: a COPY.
  */
 void
@@ -190,6 +191,12 @@ qdb_check_lag(QdbGate gate, const PlannedStmt *plan)
 	int64		lag_bytes;
 	int64		lag_us;
 
+	if (gate == QDB_GATE_STANDBY && qdb_withholds_data() && (plan == NULL || reads_user_data(plan)))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this replica cannot serve reads until it has been cloned"),
+				 errdetail("A WAL record could not be applied to its data."),
+				 errhint("Read from another node. %s", qdb_primary_hint())));
 	if (gate != QDB_GATE_STANDBY || (qdb_max_lag_bytes < 0 && qdb_max_lag_us < 0) ||
 		!qdb_replica_lag_exceeded(&lag_bytes, &lag_us) ||
 		(plan != NULL && !reads_user_data(plan)))

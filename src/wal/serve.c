@@ -30,6 +30,7 @@
 #include "storage/proc.h"
 #include "utils/memutils.h"
 
+#include "base/datadir/redo_failed.h"
 #include "wal/serve_internal.h"
 
 #define QUEUED_BYTES		(1024 * 1024)
@@ -82,6 +83,8 @@ check_hello(QdbStream *stream, const QdbFilesHello *hello)
 		qdb_stream_refuse(stream, true, "this node is not the primary");
 	else if (!upgrade && hello->epoch != qdb_store.epoch)
 		qdb_stream_refuse(stream, true, "this node is in epoch " UINT64_FORMAT ", not " UINT64_FORMAT, qdb_store.epoch, hello->epoch);
+	else if (!upgrade && qdb_withholds_data())
+		qdb_stream_refuse(stream, true, QDB_REDO_FAILED_WHY);
 	else if (!known)
 		qdb_stream_refuse(stream, true, "member " UINT64_FORMAT " is unknown, or its data directory has been replaced",
 						  hello->member);
