@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * identity.c
- *		Who this data directory is, and what it has promised; both durable.
+ *		Who this data directory is.
  *
  * A copied or restored data directory carries a copy of the folder too.  The
  * identity therefore names the inode of the directory it belongs to, the system
@@ -33,21 +33,18 @@
 #include "base/datadir/damage.h"
 #include "base/datadir/file.h"
 #include "base/datadir/former_identity.h"
+#include "base/datadir/identity_internal.h"
 #include "base/datadir/datadir.h"
 
 #define IDENTITY_PATH	QDB_DIR "/identity"
 #define PENDING_PATH	QDB_DIR "/joining"
 #define REMOVED_PATH	QDB_DIR "/removed"
 #define LEFT_PATH		QDB_DIR "/left"
-#define REWINDS_PATH	QDB_DIR "/rewinds"
-#define PROMISE_PATH	QDB_DIR "/promise"
-#define PROMISE_COPY	QDB_DIR "/raft/promise.copy"	/* there, every release removes it when the node joins */
 #define UNREADABLE		(-2)
 #define IDENTITY_FORMAT	2		/* another one is refused */
 #define WITNESS_FORMAT	3		/* of a witness: who does not know them must
 								 * not start one */
 #define ROUTER_FORMAT	4		/* of a router member, likewise */
-#define MAX_FILE		2048
 #define LABEL_SIZE		1024	/* of backup_label that is looked at */
 #define OUR_LABEL		"BACKUP METHOD: quantadb"
 #define CRC_LINE		13		/* "crc=", eight digits, newline */
@@ -58,8 +55,8 @@
  * length without that line, 0 if there is no such file, -1 if damaged, and
  * UNREADABLE with errno.
  */
-static int
-try_read_checked(const char *path, char *buf, size_t size)
+int
+qdb_try_read_checked(const char *path, char *buf, size_t size)
 {
 	ssize_t		n = qdb_read_file(path, buf, size - 1);
 	char	   *last;
@@ -78,11 +75,11 @@ try_read_checked(const char *path, char *buf, size_t size)
 	return last - buf;
 }
 
-/* FATAL when it cannot be read: nobody knows then what it says. */
-static int
-read_checked(const char *path, char *buf, size_t size)
+/* FATAL if the file cannot be read, because its contents are then unknown. */
+int
+qdb_read_checked(const char *path, char *buf, size_t size)
 {
-	int			n = try_read_checked(path, buf, size);
+	int			n = qdb_try_read_checked(path, buf, size);
 
 	if (n == UNREADABLE)
 		ereport(FATAL,
@@ -91,8 +88,8 @@ read_checked(const char *path, char *buf, size_t size)
 	return n;
 }
 
-static bool
-write_checked(const char *path, const char *text)
+bool
+qdb_write_checked(const char *path, const char *text)
 {
 	char		buf[MAX_FILE];
 	int			n;
@@ -134,8 +131,8 @@ sync_directories_above(const char *path)
 	return sync_directory(".");
 }
 
-static bool
-write_and_close(int fd, const void *data, size_t len)
+bool
+qdb_write_and_close(int fd, const void *data, size_t len)
 {
 	bool		ok;
 
@@ -162,7 +159,7 @@ open_temp(const char *path, char *temp)
 static bool
 finish_file(const char *path, const char *temp, int fd, const void *data, size_t len)
 {
-	if (fd >= 0 && write_and_close(fd, data, len) && rename(temp, path) == 0 && sync_directories_above(path))
+	if (fd >= 0 && qdb_write_and_close(fd, data, len) && rename(temp, path) == 0 && sync_directories_above(path))
 		return true;
 	ereport(LOG,
 			(errcode_for_file_access(),
@@ -362,7 +359,7 @@ qdb_parent_cluster_id(void)
 	if (loaded)
 		return former.cluster_id;
 	qdb_aside_path(path, qdb_newest_aside(), "identity");
-	if (!qdb_aside_has(QDB_ASIDE_COPY) || read_checked(path, buf, sizeof(buf)) <= 0 ||
+	if (!qdb_aside_has(QDB_ASIDE_COPY) || qdb_read_checked(path, buf, sizeof(buf)) <= 0 ||
 		!parse_identity(buf, &former, &file) || former.system_identifier != GetSystemIdentifier())
 		former.cluster_id[0] = '\0';
 	loaded = IsUnderPostmaster;
@@ -372,7 +369,7 @@ qdb_parent_cluster_id(void)
 bool
 qdb_store_left_marker(bool as_primary)
 {
-	return write_checked(LEFT_PATH, as_primary ? "format=1\nas=primary\n" : "format=1\nas=standby\n");
+	return qdb_write_checked(LEFT_PATH, as_primary ? "format=1\nas=primary\n" : "format=1\nas=standby\n");
 }
 
 static const char *const a_copy = "this data directory is a copy";
@@ -386,7 +383,7 @@ has_left(void)
 {
 	char		buf[MAX_FILE];
 
-	if (!qdb_own_file_exists(LEFT_PATH) || read_checked(LEFT_PATH, buf, sizeof(buf)) <= 0)
+	if (!qdb_own_file_exists(LEFT_PATH) || qdb_read_checked(LEFT_PATH, buf, sizeof(buf)) <= 0)
 		return false;
 	if (strstr(buf, "as=primary") != NULL && ((unlink(STANDBY_SIGNAL_FILE) != 0 && errno != ENOENT) || !sync_directory(".")))
 		ereport(FATAL,
@@ -424,7 +421,7 @@ bool
 qdb_pending_load(QdbIdentity *identity)
 {
 	char		buf[MAX_FILE];
-	int			n = read_checked(PENDING_PATH, buf, sizeof(buf));
+	int			n = qdb_read_checked(PENDING_PATH, buf, sizeof(buf));
 	IdentityFile file;
 
 	if (n == 0 || qdb_own_file_exists(RECOVERY_SIGNAL_FILE))
@@ -447,7 +444,7 @@ qdb_removed_store(const QdbIdentity *identity)
 
 	snprintf(text, sizeof(text), "format=1\nmember=" UINT64_FORMAT "\nincarnation=" UINT64_FORMAT "\n",
 			 identity->member, identity->incarnation);
-	return write_checked(REMOVED_PATH, text);
+	return qdb_write_checked(REMOVED_PATH, text);
 }
 
 /* The mark of an earlier life of this directory says nothing about this one. */
@@ -457,7 +454,7 @@ qdb_removed_load(const QdbIdentity *identity)
 	char		buf[MAX_FILE];
 	uint64		member;
 	uint64		incarnation;
-	int			n = read_checked(REMOVED_PATH, buf, sizeof(buf));
+	int			n = qdb_read_checked(REMOVED_PATH, buf, sizeof(buf));
 
 	/* Nothing else keeps a superseded node from voting in its former cluster. */
 	if (n < 0)
@@ -484,7 +481,7 @@ qdb_superseded_store(const QdbIdentity *identity, const QdbSuperseded *supersede
 
 	snprintf(text, sizeof(text), "format=1\nmember=" UINT64_FORMAT "\nincarnation=" UINT64_FORMAT "\nsuccessor=%s\noverlap=%d\n",
 			 identity->member, identity->incarnation, superseded->successor, superseded->overlap);
-	return write_checked(REMOVED_PATH, text);
+	return qdb_write_checked(REMOVED_PATH, text);
 }
 
 bool
@@ -494,7 +491,7 @@ qdb_superseded_load(const QdbIdentity *identity, QdbSuperseded *superseded)
 	const char *line;
 	int			overlap;
 
-	if (qdb_removed_load(identity) && read_checked(REMOVED_PATH, buf, sizeof(buf)) > 0 &&
+	if (qdb_removed_load(identity) && qdb_read_checked(REMOVED_PATH, buf, sizeof(buf)) > 0 &&
 		(line = strstr(buf, "\nsuccessor=")) != NULL &&
 		sscanf(line, "\nsuccessor=%36s\noverlap=%d\n", superseded->successor, &overlap) == 2)
 	{
@@ -535,7 +532,7 @@ restore_identity(void)
 	QdbIdentity identity;
 	IdentityFile file;
 
-	if (read_checked(QDB_IDENTITY_COPY, buf, sizeof(buf)) <= 0 || !parse_identity(buf, &identity, &file))
+	if (qdb_read_checked(QDB_IDENTITY_COPY, buf, sizeof(buf)) <= 0 || !parse_identity(buf, &identity, &file))
 		return;
 	qdb_damage_found(QDB_DAMAGE_FILE, IDENTITY_PATH);
 	if (rename(QDB_IDENTITY_COPY, IDENTITY_PATH) != 0 || !sync_directory(QDB_DIR))
@@ -556,10 +553,10 @@ qdb_identity_load(QdbIdentity *identity)
 
 	if (is_restored() || has_left())
 		return false;
-	n = try_read_checked(IDENTITY_PATH, buf, sizeof(buf));
+	n = qdb_try_read_checked(IDENTITY_PATH, buf, sizeof(buf));
 	if (n == 0 ? !take_pending() : n == -1 || (n == UNREADABLE && errno == EIO))
 		restore_identity();
-	n = read_checked(IDENTITY_PATH, buf, sizeof(buf));
+	n = qdb_read_checked(IDENTITY_PATH, buf, sizeof(buf));
 	if (n == 0 && qdb_own_file_exists(QDB_IDENTITY_COPY))
 		n = -1;
 	if (n == 0)
@@ -664,7 +661,7 @@ has_identity(const char *path, const QdbIdentity *id)
 	QdbIdentity stored;
 	IdentityFile file;
 
-	return try_read_checked(path, buf, sizeof(buf)) > 0 && parse_identity(buf, &stored, &file) &&
+	return qdb_try_read_checked(path, buf, sizeof(buf)) > 0 && parse_identity(buf, &stored, &file) &&
 		stored.boot >= id->boot;
 }
 
@@ -678,133 +675,4 @@ qdb_identity_scrub(const QdbIdentity *id)
 	}
 	if (!has_identity(QDB_IDENTITY_COPY, id))
 		(void) store_identity(QDB_IDENTITY_COPY, id);
-}
-
-/* Returns -1 if this copy of the promise is missing, damaged or unreadable. */
-static int64
-read_promise(const char *path)
-{
-	char		buf[MAX_FILE];
-	int64		epoch;
-
-	if (try_read_checked(path, buf, sizeof(buf)) <= 0 || sscanf(buf, "format=1\nepoch=%ld\n", &epoch) != 1)
-		return -1;
-	return epoch;
-}
-
-/* A promise counts only when both copies are durable, so either one is enough. */
-static int64
-best_promise(void)
-{
-	int64		first = read_promise(PROMISE_PATH);
-	int64		second = read_promise(PROMISE_COPY);
-
-	return Max(first, second);
-}
-
-/* Overwriting takes one sync instead of four, and an election waits for it. */
-static bool
-write_promise_copy(uint64 epoch)
-{
-	char		text[64];
-	int			n = snprintf(text, sizeof(text), "format=1\nepoch=%020llu\n", (unsigned long long) epoch);
-	int			fd = read_promise(PROMISE_COPY) < 0 ? -1 : open(PROMISE_COPY, O_WRONLY | PG_BINARY);
-
-	n += snprintf(text + n, sizeof(text) - n, "crc=%08x\n", (unsigned int) qdb_crc32c(0, text, n));
-	return (fd >= 0 && write_and_close(fd, text, n)) || !qdb_own_file_exists(QDB_DIR "/raft") ||
-		qdb_write_file(PROMISE_COPY, text, n);
-}
-
-static bool
-write_promise(uint64 epoch)
-{
-	char		text[64];
-
-	snprintf(text, sizeof(text), "format=1\nepoch=" UINT64_FORMAT "\n", epoch);
-	return write_checked(PROMISE_PATH, text) && write_promise_copy(epoch);
-}
-
-/* A member has one since it joined: without it, it would acknowledge what it must not (I2). */
-void
-qdb_promise_require(void)
-{
-	qdb_promise_scrub(qdb_promise_load());
-}
-
-uint64
-qdb_promise_load(void)
-{
-	char		buf[MAX_FILE];
-	int64		epoch = best_promise();
-
-	if (epoch < 0 && !qdb_shared->removed)
-	{
-		const char *how = read_checked(PROMISE_PATH, buf, sizeof(buf)) == 0 ? "missing" : "damaged";
-
-		ereport(FATAL,
-				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("[cluster] file \"%s\" is %s", PROMISE_PATH, how),
-				 errdetail("Its copy \"%s\" is not usable either.", PROMISE_COPY),
-				 errhint("This node cannot vote safely without the record of its last election. "
-						 "Empty the directory \"%s\" and join the cluster again.", QDB_DIR)));
-	}
-	return Max(epoch, 0);
-}
-
-/* Failures are logged, and the next call tries again. */
-void
-qdb_promise_scrub(uint64 epoch)
-{
-	if (read_promise(PROMISE_PATH) >= (int64) epoch)
-	{
-		if (read_promise(PROMISE_COPY) < (int64) epoch)
-			(void) write_promise_copy(epoch);
-	}
-	else if (write_promise(epoch))
-	{
-		qdb_damage_found(QDB_DAMAGE_FILE, PROMISE_PATH);
-		qdb_damage_repaired(QDB_DAMAGE_FILE, PROMISE_PATH);
-	}
-}
-
-/* A member's caller has also compared the epoch with the promise in shared memory. */
-bool
-qdb_promise_store(uint64 epoch)
-{
-	if ((int64) epoch < best_promise()) /* I2 */
-	{
-		ereport(LOG,
-				(errmsg("[cluster] refusing to lower the recorded election epoch to " UINT64_FORMAT, epoch)));
-		return false;
-	}
-	return write_promise(epoch);
-}
-
-bool
-qdb_promise_reset(void)
-{
-	return write_promise(0);
-}
-
-uint32
-qdb_rewinds_load(uint64 epoch)
-{
-	char		buf[MAX_FILE];
-	uint64		of = 0;
-	uint32		n = 0;
-
-	/* A damaged one bounds nothing, and forbids nothing either. */
-	if (try_read_checked(REWINDS_PATH, buf, sizeof(buf)) <= 0 ||
-		sscanf(buf, "format=1\nepoch=%lu\nrewinds=%u\n", &of, &n) != 2 || of != epoch)
-		return 0;
-	return n;
-}
-
-bool
-qdb_rewinds_store(uint64 epoch, uint32 n)
-{
-	char		text[64];
-
-	snprintf(text, sizeof(text), "format=1\nepoch=" UINT64_FORMAT "\nrewinds=%u\n", epoch, n);
-	return write_checked(REWINDS_PATH, text);
 }
