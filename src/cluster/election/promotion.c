@@ -22,6 +22,7 @@ typedef struct Waiter
 	bool		used;
 	bool		repeated;		/* an earlier MOVE of it may be committed */
 	bool		force;
+	bool		in_election;	/* after_epoch had no winner yet */
 	uint64		target;
 	uint64		after_epoch;
 	int64		deadline_us;
@@ -135,7 +136,7 @@ qdb_start_promote(int slot, const QdbRequest *request)
 	waiters[slot] = (Waiter)
 	{
 		.used = true,.force = request->args.promote.force,.target = member->id,.after_epoch = state->epoch,
-			.deadline_us = qdb_co.now_us + PROMOTE_US
+			.in_election = qdb_current_grant(state) == NULL,.deadline_us = qdb_co.now_us + PROMOTE_US
 	};
 	if (!propose_move(slot))
 		fail(slot, ERRCODE_CONFIGURATION_LIMIT_EXCEEDED, "too many cluster commands are in progress", "Try again later.");
@@ -183,6 +184,13 @@ shows_open(const QdbGrant *grant)
 	return peer == NULL || peer->gate_epoch == grant->epoch;
 }
 
+/* A forced promotion can decide an election that was already open. */
+static bool
+is_outcome(const Waiter *waiter, const QdbGrant *grant)
+{
+	return grant->epoch > waiter->after_epoch || (waiter->in_election && grant->holder == waiter->target);
+}
+
 void
 qdb_promotion_turn(void)
 {
@@ -194,7 +202,7 @@ qdb_promotion_turn(void)
 
 		if (!waiter->used)
 			continue;
-		if (grant != NULL && grant->epoch > waiter->after_epoch && grant->opened && shows_open(grant))
+		if (grant != NULL && is_outcome(waiter, grant) && grant->opened && shows_open(grant))
 			take_outcome(slot, grant);
 		else if (qdb_co.now_us > waiter->deadline_us)
 			fail(slot, ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN,
