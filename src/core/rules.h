@@ -22,6 +22,8 @@ typedef enum QdbRule
 	QDB_RULE_MAXIMUM,			/* I6: nobody is seated below another report */
 	QDB_RULE_REPORT_MAJORITY,	/* I6: a majority has reported */
 	QDB_RULE_FLOOR,				/* I29: a damaged voter reports what it had */
+	QDB_RULE_LOST_FLOOR,		/* I29: without its floor, a voter's report
+								 * proves nothing */
 	QDB_RULE_KNOWN_COMMIT,		/* I30: nobody is elected below a commit that
 								 * a member has heard of */
 	QDB_RULE_NAMED_BOOT,		/* I1: the seat belongs to one boot */

@@ -745,7 +745,7 @@ qdb_apply_pending(void)
 	{
 		ereport(LOG, (errmsg("[failover] applying %u steps of a staged rewind or clone", plan.header.nsteps)));
 		qdb_call_features(before_resync);
-		ok = qdb_remove_floor() && apply(&plan);
+		ok = qdb_reset_floor() && apply(&plan);
 		if (plan.progress_fd >= 0)
 			close(plan.progress_fd);
 		munmap(unconstify(uint8 *, plan.bytes), plan.size);

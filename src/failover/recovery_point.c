@@ -25,6 +25,7 @@
 #include "access/xlog_internal.h"
 #include "catalog/pg_control.h"
 
+#include "base/datadir/damage.h"
 #include "base/datadir/floor.h"
 #include "base/settings/limit_change.h"
 #include "failover/halt.h"
@@ -125,6 +126,8 @@ qdb_set_recovery_point(void)
 	/* The tables can have the changes of records that have been damaged since (I29). */
 	if (floor.timeline == timeline)
 		end = Max(end, floor.lsn);
+	if (qdb_floor_is_lost())
+		qdb_request_clone_for_damage("this former primary has lost its floor, so its tables may be ahead of its WAL");
 	if (end <= control->minRecoveryPoint)
 		return;
 	control->minRecoveryPoint = end;

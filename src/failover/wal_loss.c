@@ -83,7 +83,7 @@ qdb_accept_wal_loss(void)
 		control->minRecoveryPoint = end;
 		update_controlfile(DataDir, control, true);
 	}
-	if (!qdb_visit_wal_files(set_later_segment_aside, &end) || !qdb_remove_floor() ||
+	if (!qdb_visit_wal_files(set_later_segment_aside, &end) || !qdb_reset_floor() ||
 		durable_unlink(SIGNAL_FILE, LOG) != 0)
 		ereport(FATAL,
 				(errcode(ERRCODE_IO_ERROR),

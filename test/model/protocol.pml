@@ -22,6 +22,7 @@
  *   DAMAGED   once, any node loses any amount of flushed WAL, but keeps its floor
  *   REVERTED  with DAMAGED: it loses its floor too.  Only the commits that a member has
  *             heard of before the next election are promised
+ *   LOST_FLOOR  with DAMAGED: it loses its floor too, and knows that
  *   WITNESS   node 2 has no tables: it never becomes the primary, passes its WAL to a
  *             candidate, and may restart its log with only the last entries
  *   BEYOND_LIMIT  with WITNESS: the witness also restarts its log while the other voter lacks
@@ -46,6 +47,8 @@
  *   OLD_IDENTITY      who lost its disk goes on as the same voter (I11, I16)
  *   KEPT_VOTE         with REPLACE: the new node takes over the vote at once (I13, I16)
  *   NO_FLOOR          a damaged voter reports what it can read (I29)
+ *   TRUSTED_REPORT    the report of a voter without its floor counts like any other (I29)
+ *   EARLY_FLOOR       that voter has a floor again as soon as it streams (I29)
  *   NO_KNOWN_COMMIT   a node is elected below a commit that a member has heard of (I30)
  *   EARLY_WITNESS     a witness restarts its log while another voter lacks earlier WAL (I5)
  */
@@ -146,6 +149,16 @@ byte	known_epoch, known_len;
 #define HAS_KNOWN_COMMIT(n)	(!REPORTS_LESS(n, known_epoch, known_len))
 #else
 #define HAS_KNOWN_COMMIT(n)	true
+#endif
+
+/* The report of a voter without its floor counts only if all have reported. */
+#ifdef LOST_FLOOR
+byte	floorless = N;
+#endif
+#if defined(LOST_FLOOR) && !defined(TRUSTED_REPORT)
+#define HAS_PROOF	(floorless == N || !reported[floorless] || REPORTS(number) == N)
+#else
+#define HAS_PROOF	true
 #endif
 
 /* Who votes under a number, of how many a majority is, whose reports count. */
@@ -578,7 +591,7 @@ end:
 		if :: n == LOST -> rep_reborn = reborn :: else -> skip fi;
 #endif
 		rep_epoch[n] = (fl[n] > 0 -> LOG(n, fl[n] - 1) : 0);
-#if defined(DAMAGED) && !defined(REVERTED) && !defined(NO_FLOOR)
+#if defined(DAMAGED) && !defined(REVERTED) && !defined(LOST_FLOOR) && !defined(NO_FLOOR)
 		if
 		:: damaged == n && REPORTS_LESS(n, floor_epoch, floor_len) -> rep_epoch[n] = floor_epoch; rep_len[n] = floor_len
 		:: else -> skip
@@ -587,7 +600,7 @@ end:
 		}
 	/* SEAT for me */
 	:: atomic { MAY_BE_PRIMARY(n) && is_open && reported[n] && COUNTS(n, number) && ENOUGH_REPORTS && IS_MAXIMUM(n) &&
-		rep_epoch[n] != 0 && !AWAY(n) && HAS_KNOWN_COMMIT(n) ->
+		rep_epoch[n] != 0 && !AWAY(n) && HAS_KNOWN_COMMIT(n) && HAS_PROOF ->
 		is_open = false; holder = n; fork = rep_len[n]; boot_ok = true }
 	/* promote: the boot and the end that the seat names */
 	:: atomic { !is_open && holder == n && boot_ok && promised[n] == epoch && seat[n] == 0 &&
@@ -617,11 +630,22 @@ end:
 	/* ---- flushed WAL becomes unreadable from any entry on ---- */
 	:: atomic { damaged == N && fl[n] > 1 ->
 		damaged = n; floor_epoch = LOG(n, fl[n] - 1); floor_len = fl[n];
+#ifdef LOST_FLOOR
+		floorless = n;
+#endif
 		i = 1;
 		do :: i < fl[n] - 1 -> i++ :: break od;
 		cut(n, i);
 		i = 0;
 		end_boot(n) }
+#endif
+#ifdef LOST_FLOOR
+	/* the floor is complete again when the node has all that the primary has counted */
+	:: atomic { floorless == n && !is_open && seat[holder] == epoch && gate[holder] &&
+#ifndef EARLY_FLOOR
+		fl[n] >= fl[holder] && fl[n] >= got[holder * N + n] && fl[n] >= ack_len[n] &&
+#endif
+		(holder == n || conn[n] == epoch) -> floorless = N }
 #endif
 
 #ifdef LEASES

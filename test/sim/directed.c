@@ -49,6 +49,7 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_SLEPT_LEASE] = "slept_lease",
 	[SIM_STOPPED_CANDIDATE] = "stopped_candidate",
 	[SIM_DAMAGED_WAL] = "damaged_wal",
+	[SIM_LOST_FLOOR] = "lost_floor",
 	[SIM_REVERTED_WAL] = "reverted_wal",
 	[SIM_EARLY_CRASH] = "early_crash",
 	[SIM_REPLACED] = "replaced",
@@ -79,6 +80,7 @@ sim_family_of_rule(int rule)
 		[SIM_RULE_TRUE_REPORT] = SIM_LATE_REPLAY,
 		[SIM_RULE_RECOVERY_POINT] = SIM_EARLY_CRASH,
 		[QDB_RULE_FLOOR] = SIM_DAMAGED_WAL,
+		[QDB_RULE_LOST_FLOOR] = SIM_LOST_FLOOR,
 		[QDB_RULE_KNOWN_COMMIT] = SIM_REVERTED_WAL,
 		[QDB_RULE_OWN_FLUSH] = SIM_SLOW_FLUSH,
 		[QDB_RULE_ACK_NAMES] = SIM_OLD_ACKS,
@@ -993,6 +995,11 @@ lost_wal(void)
 		case 1:
 			sim_server_kill(script.other[0], sim_chance(50));
 			sim_damage_wal(script.other[0], script.other[0]->applied + (uint32) sim_below(3), revert);
+			if (sim.profile.family == SIM_LOST_FLOOR)
+			{
+				script.other[0]->disk.floor = qdb_mark(0, 0);
+				script.other[0]->disk.lost_floor = true;
+			}
 			return go_on(revert ? 500 * SIM_MS : POLL_US);
 		case 2:
 			sim_server_kill(script.holder, false);
@@ -1059,6 +1066,7 @@ static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_SLEPT_LEASE] = slept_lease,
 	[SIM_STOPPED_CANDIDATE] = stopped_candidate,
 	[SIM_DAMAGED_WAL] = lost_wal,
+	[SIM_LOST_FLOOR] = lost_wal,
 	[SIM_REVERTED_WAL] = lost_wal,
 	[SIM_EARLY_CRASH] = early_crash,
 };

@@ -12,6 +12,8 @@
  */
 #include "sim.h"
 
+#include "base/datadir/floor.h"
+
 XLogRecPtr
 sim_lsn(uint32 n)
 {
@@ -45,6 +47,27 @@ sim_raise_floor(SimNode * node, uint32 n)
 
 	if (qdb_mark_precedes(node->disk.floor, mark))
 		node->disk.floor = mark;
+}
+
+bool
+qdb_floor_is_lost(void)
+{
+	return sim.current->disk.lost_floor;
+}
+
+void
+qdb_renew_floor(void)
+{
+}
+
+void
+qdb_complete_floor(TimeLineID timeline, XLogRecPtr record_end)
+{
+	SimDisk    *disk = &sim.current->disk;
+
+	if (qdb_mark_precedes(disk->floor, qdb_mark(timeline, record_end)))
+		disk->floor = qdb_mark(timeline, record_end);
+	disk->lost_floor = false;
 }
 
 void

@@ -57,6 +57,7 @@ static const struct
 	[QDB_RULE_REPORT_MAJORITY] = {"majority_of_reports"},
 	[SIM_RULE_TRUE_REPORT] = {"true_reports",.rare = true},
 	[QDB_RULE_FLOOR] = {"report_of_the_floor"},
+	[QDB_RULE_LOST_FLOOR] = {"doubt_without_a_floor"},
 	[QDB_RULE_KNOWN_COMMIT] = {"known_commit"},
 	[QDB_RULE_GATE] = {"gate"},
 	[QDB_RULE_OWN_FLUSH] = {"own_flush"},

@@ -359,6 +359,7 @@ sim_apply_plan(SimNode * node)
 	for (uint32 i = 0; i < plan->n && !disk->identity.witness; i++)
 		node->data[i] = plan->rec[i].id;
 	disk->floor = qdb_mark(0, 0);
+	disk->lost_floor = false;
 	disk->redo = plan->applied;
 	disk->min_recovery = plan->min_recovery;
 	disk->begin = plan->begin;

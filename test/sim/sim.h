@@ -251,6 +251,7 @@ typedef struct SimDisk
 	SimRaftDisk raft_old;
 	SimLog		log;
 	QdbWalMark	floor;
+	bool		lost_floor;
 	bool		damaged;		/* it has lost flushed WAL at some time */
 	uint32		redo;			/* replay starts here */
 	uint32		min_recovery;	/* consistent past it; 0 after a checkpoint of
@@ -414,6 +415,7 @@ typedef enum SimFamily
 	SIM_SLEPT_LEASE,			/* voters that have slept grant a lease */
 	SIM_STOPPED_CANDIDATE,		/* the next Raft leader is shut down */
 	SIM_DAMAGED_WAL,			/* one of two voters with a commit cannot read it */
+	SIM_LOST_FLOOR,				/* and has lost its floor too */
 	SIM_REVERTED_WAL,			/* or goes back to a time before it */
 	SIM_EARLY_CRASH,			/* a primary crashes before its first checkpoint */
 	SIM_REPLACED,				/* voters return with empty disks (repair.c) */

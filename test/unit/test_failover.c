@@ -885,6 +885,40 @@ election_without_candidate_is_not_repeated(void)
 	CHECK(decide() == QDB_ACT_OPEN_EPOCH);
 }
 
+/* n2 may have acknowledged WAL that only n1 has now. */
+static void
+a_lost_floor_needs_the_other_voters(void)
+{
+	make_cluster(3);
+	make_view(3);
+	v.peers[0].connected = false;
+	v.peers[1].lost_floor = true;
+	open_epoch();
+	for (uint64_t member = 2; member <= 3; member++)
+	{
+		report(member, 1, 5000);
+		APPLY(QDB_OK);
+	}
+	CHECK(qdb_failover_decide(&s, &v).no_candidate);
+	s.move = (QdbMove) {.target = 3,.force = true};
+	CHECK(decide() == QDB_ACT_SEAT);
+	s.move = (QdbMove) {0};
+	v.peers[1].lost_floor = false;
+	CHECK(decide() == QDB_ACT_SEAT);
+	v.peers[2].unheard = true;
+	CHECK(decide() == QDB_ACT_NONE);
+	v.peers[2].unheard = false;
+
+	/* The others may not do without n1's WAL, even if n1 cannot win. */
+	v.peers[1].lost_floor = v.peers[0].connected = true;
+	v.peers[0].able = false;
+	report(1, 1, 6000);
+	APPLY(QDB_OK);
+	CHECK(decide() != QDB_ACT_SEAT);
+	v.peers[0].able = v.peers[0].lost_floor = v.peers[2].lost_floor = true;
+	CHECK(decide() == QDB_ACT_SEAT && qdb_failover_decide(&s, &v).member == 1);
+}
+
 static const Test tests[] = {
 	TEST(election_without_candidate_is_not_repeated),
 	TEST(who_cannot_serve_all_databases_comes_last),
@@ -908,6 +942,7 @@ static const Test tests[] = {
 	TEST(seat_waits_for_who_was_asked_for),
 	TEST(force_seats_below_the_maximum_and_says_so),
 	TEST(majority_does_without_the_unfit_maximum),
+	TEST(a_lost_floor_needs_the_other_voters),
 	TEST(unfit_maximum_donates),
 	TEST(diverged_taker_gets_nothing),
 	TEST(who_failed_to_open_stands_back),

@@ -10,6 +10,9 @@
  * The file has two slots in different blocks, which are written in turn.  The higher valid one counts.  There is one
  * writer at a time: the walreceiver on a standby, the streamer on a primary.
  *
+ * The file is created with two valid slots, so it is lost if either is invalid or missing.  Before such a file is
+ * written again, "floor.lost" is created.  That remains until the member has all WAL that it may have acknowledged.
+ *
  *-------------------------------------------------------------------------
  */
 #include "base/base.h"
@@ -21,9 +24,13 @@
 #include "miscadmin.h"
 #include "storage/fd.h"
 
+#include "base/datadir/file.h"
 #include "base/datadir/floor.h"
 #include "core/wal/mark.h"
 #include "server/server.h"
+
+#define LOST_FILE		QDB_FLOOR_FILE ".lost"
+#define RAFT_MARK_FILE	QDB_DIR "/raft/raft.mark"
 
 #define SLOT_DISTANCE	4096
 #define SYNC_US			(1000 * 1000)
@@ -33,10 +40,12 @@ typedef struct FloorSlot
 {
 	uint64		lsn;
 	uint32		timeline;
+	uint32		owner;
+	uint32		unused;
 	uint32		crc;
 } FloorSlot;
 
-/* Seeds the checksum, so that a floor ends with its membership, with quantadb_recover(), and with a major upgrade. */
+/* A floor ends with its membership, with quantadb_recover(), and with a major upgrade. */
 static uint32
 owner_crc(void)
 {
@@ -52,41 +61,83 @@ owner_crc(void)
 }
 
 static uint32
-slot_crc(uint32 owner, const FloorSlot *slot)
+slot_crc(const FloorSlot *slot)
 {
-	return qdb_crc32c(owner, slot, offsetof(FloorSlot, crc));
+	return qdb_crc32c(SLOT_DISTANCE, slot, offsetof(FloorSlot, crc));
 }
 
-/* Returns the errno of a read that failed, or 0. */
+/* Returns the number of valid slots.  Sets *error to the errno of a read that failed, or 0. */
 static int
-read_slots(int fd, uint32 owner, QdbWalMark *floor)
+read_slots(int fd, uint32 owner, QdbWalMark *floor, int *error)
 {
-	int			error = 0;
+	int			valid = 0;
 
+	*error = 0;
 	memset(floor, 0, sizeof(*floor));
 	for (int i = 0; i < 2; i++)
 	{
 		FloorSlot	slot = {0};
 		ssize_t		length = pg_pread(fd, &slot, sizeof(slot), i * SLOT_DISTANCE);
-		QdbWalMark	mark = {slot.timeline, slot.lsn};
+		QdbWalMark	mark;
 
+		/* A read can overlap with a write of another process. */
+		if (length == sizeof(slot) && slot.crc != slot_crc(&slot))
+			length = pg_pread(fd, &slot, sizeof(slot), i * SLOT_DISTANCE);
 		if (length < 0)
-			error = errno;
-		else if (slot.crc == slot_crc(owner, &slot) && qdb_mark_precedes(*floor, mark))
+			*error = errno;
+		if (length != sizeof(slot) || slot.crc != slot_crc(&slot))
+			continue;
+		valid++;
+		mark = qdb_mark(slot.timeline, slot.lsn);
+		if (slot.owner == owner && qdb_mark_precedes(*floor, mark))
 			*floor = mark;
 	}
-	return error;
+	return valid;
+}
+
+static bool
+write_slot(int fd, int number, uint32 owner, QdbWalMark mark)
+{
+	FloorSlot	slot = {mark.lsn, mark.timeline, owner};
+
+	slot.crc = slot_crc(&slot);
+	errno = ENOSPC;				/* for a short write */
+	return pg_pwrite(fd, &slot, sizeof(slot), number * SLOT_DISTANCE) == sizeof(slot);
+}
+
+static int
+read_file(uint32 owner, QdbWalMark *floor, int *error)
+{
+	int			fd = BasicOpenFile(QDB_FLOOR_FILE, O_RDONLY | O_CLOEXEC | PG_BINARY);
+	int			valid;
+
+	if (fd < 0)
+	{
+		*error = errno == ENOENT ? 0 : errno;
+		memset(floor, 0, sizeof(*floor));
+		return 0;
+	}
+	valid = read_slots(fd, owner, floor, error);
+	close(fd);
+	return valid;
+}
+
+bool
+qdb_floor_is_lost(void)
+{
+	QdbWalMark	floor;
+	int			error;
+
+	return read_file(0, &floor, &error) < 2 || qdb_file_presence(LOST_FILE) != QDB_ABSENT;
 }
 
 bool
 qdb_read_floor(TimeLineID *timeline, XLogRecPtr *record_end)
 {
-	QdbWalMark	floor = {0};
-	int			fd = BasicOpenFile(QDB_FLOOR_FILE, O_RDONLY | O_CLOEXEC | PG_BINARY);
-	int			error = fd >= 0 ? read_slots(fd, owner_crc(), &floor) : errno == ENOENT ? 0 : errno;
+	QdbWalMark	floor;
+	int			error;
 
-	if (fd >= 0)
-		close(fd);
+	(void) read_file(owner_crc(), &floor, &error);
 	*timeline = error == 0 ? floor.timeline : 0;
 	*record_end = error == 0 ? floor.lsn : InvalidXLogRecPtr;
 	errno = error;
@@ -105,43 +156,83 @@ note_outcome(bool ok)
 	failing = !ok;
 }
 
+/* Returns a descriptor of a file with two valid slots, or -1 after logging a failure. */
+static int
+open_for_writing(uint32 owner, QdbWalMark *floor)
+{
+	int			fd = BasicOpenFile(QDB_FLOOR_FILE, O_RDWR | O_CREAT | O_CLOEXEC | PG_BINARY);
+	int			error;
+
+	if (fd >= 0 && read_slots(fd, owner, floor, &error) == 2)
+		return fd;
+	if (fd >= 0 && (qdb_file_presence(LOST_FILE) == QDB_PRESENT || qdb_write_file(LOST_FILE, "", 0)) &&
+		write_slot(fd, 0, owner, *floor) && write_slot(fd, 1, owner, *floor))
+		return fd;
+	note_outcome(false);
+	if (fd >= 0)
+		close(fd);
+	return -1;
+}
+
 void
 qdb_raise_floor(TimeLineID timeline, XLogRecPtr record_end)
 {
 	static int	fd = -1;
 	static int64 opened_us;
+	static TimeLineID opened_for;
 	static uint32 owner;
 	static QdbWalMark floor;
 	static int	next_slot = 0;
 	QdbWalMark	mark = {timeline, record_end};
-	FloorSlot	slot = {record_end, timeline};
 
 	if (mark.timeline == floor.timeline && mark.lsn == floor.lsn)
 		return;
 
 	/* The file may have been lost, or the member may belong to a new cluster. */
-	if (fd < 0 || timeline != floor.timeline || qdb_now_us() - opened_us > REOPEN_US)
+	if (timeline != opened_for || qdb_now_us() - opened_us > REOPEN_US)
 	{
 		if (fd >= 0)
 			close(fd);
 		opened_us = qdb_now_us();
+		opened_for = timeline;
 		owner = owner_crc();
-		fd = BasicOpenFile(QDB_FLOOR_FILE, O_RDWR | O_CREAT | O_CLOEXEC | PG_BINARY);
-		if (fd < 0)
-		{
-			note_outcome(false);
-			return;
-		}
-		(void) read_slots(fd, owner, &floor);	/* an unreadable slot is overwritten */
+		fd = open_for_writing(owner, &floor);
 	}
-	if (!qdb_mark_precedes(floor, mark))
+	if (fd < 0 || !qdb_mark_precedes(floor, mark))
 		return;
-	slot.crc = slot_crc(owner, &slot);
-	errno = ENOSPC;				/* for a short write */
-	note_outcome(pg_pwrite(fd, &slot, sizeof(slot), next_slot * SLOT_DISTANCE) == sizeof(slot));
+	note_outcome(write_slot(fd, next_slot, owner, mark));
 	floor = mark;
 	next_slot = 1 - next_slot;
 	qdb_shared->floor_writes++;
+}
+
+void
+qdb_renew_floor(void)
+{
+	QdbWalMark	floor;
+	int			fd = open_for_writing(owner_crc(), &floor);
+
+	if (fd >= 0)
+		close(fd);
+}
+
+/* The slot is written only if the writer has not got that far, so it is idle. */
+void
+qdb_complete_floor(TimeLineID timeline, XLogRecPtr record_end)
+{
+	QdbWalMark	mark = {timeline, record_end};
+	QdbWalMark	floor;
+	uint32		owner = owner_crc();
+	int			fd = open_for_writing(owner, &floor);
+	bool		ok;
+
+	if (fd < 0)
+		return;
+	ok = (!qdb_mark_precedes(floor, mark) || write_slot(fd, 0, owner, mark)) && pg_fsync(fd) == 0;
+	note_outcome(ok);
+	close(fd);
+	if (ok)
+		qdb_discard_file(LOST_FILE);
 }
 
 void
@@ -173,8 +264,34 @@ qdb_floor_tick(void)
 	request.aio_fildes = -1;
 }
 
-bool
-qdb_remove_floor(void)
+static bool
+create_floor(void)
 {
-	return (access(QDB_FLOOR_FILE, F_OK) != 0 && errno == ENOENT) || durable_unlink(QDB_FLOOR_FILE, LOG) == 0;
+	char		bytes[SLOT_DISTANCE + sizeof(FloorSlot)] = {0};
+	FloorSlot	slot = {0};
+
+	slot.crc = slot_crc(&slot);
+	memcpy(bytes, &slot, sizeof(slot));
+	memcpy(bytes + SLOT_DISTANCE, &slot, sizeof(slot));
+	if (!qdb_write_file(QDB_FLOOR_FILE, bytes, sizeof(bytes)))
+		return false;
+	qdb_discard_file(LOST_FILE);
+	return true;
+}
+
+/* Releases that keep no floor keep neither a copy of the identity nor a mark of the Raft log. */
+void
+qdb_begin_floor(void)
+{
+	if (qdb_file_presence(QDB_FLOOR_FILE) == QDB_ABSENT && qdb_file_presence(QDB_IDENTITY_COPY) == QDB_ABSENT &&
+		(IsUnderPostmaster || qdb_file_presence(RAFT_MARK_FILE) == QDB_ABSENT))
+		(void) create_floor();
+}
+
+/* On a full disk, a lost floor is better than a server that does not start. */
+bool
+qdb_reset_floor(void)
+{
+	return create_floor() || qdb_file_presence(QDB_FLOOR_FILE) == QDB_ABSENT ||
+		durable_unlink(QDB_FLOOR_FILE, LOG) == 0;
 }

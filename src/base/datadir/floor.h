@@ -26,7 +26,19 @@ extern bool qdb_read_floor(TimeLineID *timeline, XLogRecPtr *record_end);
 /* In the coordinator: syncs the file in the background once a second. */
 extern void qdb_floor_tick(void);
 
+/* May this member have flushed more than qdb_read_floor() says, because the file was damaged? */
+extern bool qdb_floor_is_lost(void);
+
+/* In the coordinator: makes the file valid, but leaves the floor lost.  Logs a failure. */
+extern void qdb_renew_floor(void);
+
+/* In the coordinator, once the member has all WAL that it may have acknowledged.  Logs a failure. */
+extern void qdb_complete_floor(TimeLineID timeline, XLogRecPtr record_end);
+
+/* Before an identity is stored: gives an empty floor to a member that has never had one.  Logs a failure. */
+extern void qdb_begin_floor(void);
+
 /* In the postmaster, when the WAL is replaced.  Durable.  Logs a failure. */
-extern bool qdb_remove_floor(void);
+extern bool qdb_reset_floor(void);
 
 #endif							/* QDB_BASE_FLOOR_H */

@@ -32,6 +32,7 @@
 
 #include "base/datadir/damage.h"
 #include "base/datadir/file.h"
+#include "base/datadir/floor.h"
 #include "base/datadir/former_identity.h"
 #include "base/datadir/identity_internal.h"
 #include "base/datadir/datadir.h"
@@ -634,6 +635,8 @@ qdb_pending_store(const QdbIdentity *id)
 void
 qdb_identity_store(const QdbIdentity *id)
 {
+	qdb_begin_floor();
+
 	/* The copy must never name an earlier boot or cluster.  Storing syncs the directory. */
 	if (unlink(QDB_IDENTITY_COPY) != 0 && errno != ENOENT && errno != ENOTDIR)
 		ereport(ERROR,

@@ -152,6 +152,13 @@ extern bool qdb_postmaster_hangs(void);
 extern void qdb_learn_commit(QdbWalMark mark);
 extern QdbWalMark qdb_known_commit(void);
 
+/* ---- lost_floor.c ---- */
+
+/* The result of the last check: may this node have acknowledged more than its floor says (I29)? */
+extern bool qdb_has_lost_floor(void);
+extern void qdb_check_floor(void);
+extern void qdb_lost_floor_tick(void);
+
 /* ---- damage.c ---- */
 
 extern void qdb_journal_damage(void);	/* all of the tick that a router member needs */

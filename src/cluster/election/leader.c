@@ -55,6 +55,7 @@ view_self(QdbPeerView *view, const QdbGrant *last)
 	view->why_not = qdb_co.why_not;
 	view->streaming = qdb_shared->node_state == QDB_NODE_REPLICA;
 	view->wal_damaged = qdb_wal_is_damaged();
+	view->lost_floor = qdb_has_lost_floor();
 	view->boot = qdb_co.self.boot;
 	view->rewound_us = own_rewind_moved_us();
 	view->kept_from = segment_start(qdb_shared->retention.kept_from);
@@ -75,6 +76,8 @@ view_self(QdbPeerView *view, const QdbGrant *last)
 static void
 view_peer(QdbPeerView *view, const QdbPeer *peer, const QdbGrant *last)
 {
+	const QdbReport *report = qdb_report_of(qdb_co.state, view->member);
+
 	if (peer == NULL)
 		return;
 	view->connected = qdb_peer_connected(peer);
@@ -88,6 +91,8 @@ view_peer(QdbPeerView *view, const QdbPeer *peer, const QdbGrant *last)
 	view->why_not = peer->why_not;
 	view->streaming = strcmp(peer->state, "replica") == 0;
 	view->wal_damaged = peer->wal_damaged;
+	view->lost_floor = peer->lost_floor;
+	view->unheard = report != NULL && peer->told_boot < report->boot;
 	view->untold = peer->told_boot != peer->boot;
 	view->boot = peer->boot;
 	view->rewound_us = peer->rewound.epoch == qdb_co.state->epoch ? peer->rewound.moved_us : 0;

@@ -142,6 +142,7 @@ send_report(const QdbEndOfWal *end)
 	log_report(&command);
 
 	/* The leader has to know of damage, and of commits that this node lacks, before it decides. */
+	qdb_check_floor();
 	qdb_send_heartbeat_now(qdb_raft_leader(qdb_co.raft));
 	(void) qdb_propose(&command, NULL, 0, 0);
 }
@@ -436,4 +437,5 @@ qdb_role_turn(void)
 	take_step(qdb_co.state, in_recovery);
 	qdb_promotion_checkpoint_tick();
 	publish_role(in_recovery);
+	qdb_lost_floor_tick();
 }

@@ -116,6 +116,8 @@ fill_heartbeat(QdbHeartbeat *beat)
 	beat->features = QDB_FEATURE_CONFIG | (qdb_co.lacks_ca_key ? QDB_FEATURE_NO_CA_KEY : 0);
 	if (qdb_wal_is_damaged())
 		beat->features |= QDB_FEATURE_WAL_DAMAGED;
+	if (qdb_has_lost_floor())
+		beat->features |= QDB_FEATURE_LOST_FLOOR;
 	beat->known_commit = qdb_known_commit();
 	beat->features |= QDB_FEATURE_PAGES;
 	beat->features |= QDB_FEATURE_COMPARE;
@@ -312,7 +314,10 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->lacks_ca_key = (beat->features & QDB_FEATURE_NO_CA_KEY) != 0;
 	peer->wal_damaged = (beat->features & QDB_FEATURE_WAL_DAMAGED) != 0;
 	if (beat->level != 0 || (beat->flags & QDB_BEAT_LEVELS) == 0)
+	{
 		peer->told_boot = peer->boot;
+		peer->lost_floor = (beat->features & QDB_FEATURE_LOST_FLOOR) != 0;
+	}
 	peer->serves_pages = (beat->features & QDB_FEATURE_PAGES) != 0;
 	peer->our_port = (beat->features & QDB_FEATURE_PORT_MASK) >> QDB_FEATURE_PORT_SHIFT;
 	peer->compares = (beat->features & QDB_FEATURE_COMPARE) != 0;

@@ -77,6 +77,7 @@ typedef struct QdbPeer
 	XLogRecPtr	kept_from;		/* it keeps WAL from here on; 0 unknown */
 	bool		able;
 	bool		wal_damaged;
+	bool		lost_floor;
 	uint64		told_boot;		/* the last boot that has sent a complete heartbeat */
 	bool		failing;		/* clients cannot work there */
 	bool		wants_upstream; /* so it passes no WAL on */

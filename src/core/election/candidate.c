@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/election/steps.h"
 #include "core/rules.h"
 
 static bool
@@ -38,6 +39,46 @@ qdb_lacks_known_commit(const QdbState *state, const QdbLeaderView *view, const Q
 	QdbWalMark	end = {report->last_timeline, report->end_lsn};
 
 	return QDB_KEEPS(QDB_RULE_KNOWN_COMMIT, qdb_mark_precedes(end, qdb_needed_part(state, view->known_commit)));
+}
+
+/* A report stays in the Raft log, so a new leader may have had no heartbeat from its sender. */
+static bool
+may_be_short(const QdbLeaderView *view, const QdbReport *report)
+{
+	const QdbPeerView *peer = qdb_peer_in(view, report->member);
+
+	return peer != NULL && (peer->lost_floor || peer->unheard);
+}
+
+static bool
+has_most_wal_of_all(const QdbState *state, const QdbReport *report)
+{
+	for (uint32_t i = 0; i < state->nmembers; i++)
+		if (qdb_counts_as_voter(state, state->members[i].id) && qdb_report_of(state, state->members[i].id) == NULL)
+			return false;
+	for (uint32_t i = 0; i < state->nreports; i++)
+		if (qdb_report_compare(&state->reports[i], report) > 0)
+			return false;
+	return true;
+}
+
+/* Once all voters have reported, so has another holder of each commit, if there is one. */
+bool
+qdb_depends_on_lost_floor(const QdbState *state, const QdbLeaderView *view, const QdbReport *report)
+{
+	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
+	size_t		n = 0;
+	bool		doubt = false;
+
+	for (uint32_t i = 0; i < state->nreports; i++)
+	{
+		if (may_be_short(view, &state->reports[i]))
+			doubt = true;
+		else if (qdb_report_compare(&state->reports[i], report) <= 0)
+			ids[n++] = state->reports[i].member;
+	}
+	return QDB_KEEPS(QDB_RULE_LOST_FLOOR,
+					 doubt && !qdb_is_majority(state, ids, n) && !has_most_wal_of_all(state, report));
 }
 
 /* The WAL that a winner needs, if no voter that has reported can read it.  Otherwise zero. */
@@ -90,6 +131,8 @@ why_no_candidate(const QdbState *state, const QdbLeaderView *view, const QdbMemb
 		return peer->why_not != NULL && peer->why_not[0] != '\0' ? peer->why_not : "it is not ready";
 	if (own != NULL && missing_wal(state, view).timeline != 0)
 		return "it lacks that WAL";
+	if (own != NULL && qdb_depends_on_lost_floor(state, view, qdb_greatest_report(state, view)))
+		return "a voter has lost its floor, so more voters must report";
 	return own != NULL ? why_witness_cannot_help(state, view, own) : NULL;
 }
 

@@ -203,10 +203,12 @@ static bool
 may_win(uint64_t member, void *arg)
 {
 	const Scene *scene = arg;
+	const QdbReport *report = qdb_report_of(scene->state, member);
 
 	return is_eligible(member, arg) &&
 		(qdb_is_forced(scene->state, member) ||
-		 !qdb_lacks_known_commit(scene->state, scene->view, qdb_report_of(scene->state, member)));
+		 (!qdb_lacks_known_commit(scene->state, scene->view, report) &&
+		  !qdb_depends_on_lost_floor(scene->state, scene->view, report)));
 }
 
 /* A new leader can have a voter's report from the log before it has a heartbeat (I30). */

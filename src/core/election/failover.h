@@ -39,6 +39,8 @@ typedef struct QdbPeerView
 
 	bool		streaming;		/* it receives WAL of the current primary */
 	bool		wal_damaged;	/* it cannot read the WAL that it reports (I29) */
+	bool		lost_floor;		/* it may have acknowledged more than it reports (I29) */
+	bool		unheard;		/* the boot that reported has not said whether that is so */
 	bool		untold;			/* it has not said yet which commit it knows of */
 
 	/* Only for replace.h, voter_plan.h and region_swap.h. */
@@ -129,6 +131,9 @@ extern const QdbReport *qdb_greatest_report(const QdbState *state, const QdbLead
 
 /* Does the reported WAL end before a commit that some member has heard of (I30)? */
 extern bool qdb_lacks_known_commit(const QdbState *state, const QdbLeaderView *view, const QdbReport *report);
+
+/* Could a commit be missing from the reported WAL, because a voter that is needed has lost its floor (I29)? */
+extern bool qdb_depends_on_lost_floor(const QdbState *state, const QdbLeaderView *view, const QdbReport *report);
 
 /*
  * True if no voter can win the open election.  Once all running voters have reported, another

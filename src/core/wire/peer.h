@@ -62,6 +62,7 @@ typedef struct QdbRemoved
 #define QDB_BEAT_FAILING		0x80	/* clients cannot work on the sender */
 #define QDB_FEATURE_CONFIG		0x01	/* takes QDB_FRAME_CONFIG */
 #define QDB_FEATURE_WAL_DAMAGED	0x02	/* cannot read the WAL that it reports */
+#define QDB_FEATURE_LOST_FLOOR	0x04	/* may have acknowledged more than it reports */
 #define QDB_FEATURE_PAGES		0x08	/* takes QDB_FRAME_PAGE */
 #define QDB_FEATURE_PORT_MASK	0x60	/* the receiver's QdbPortReport */
 #define QDB_FEATURE_PORT_SHIFT	5

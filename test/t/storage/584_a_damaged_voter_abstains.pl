@@ -41,14 +41,22 @@ sub overwrite
 
 sub waits_and_keeps
 {
-	my ($text, $what, $epoch) = @_;
+	my ($text, $what, $epoch, $reason) = @_;
+	$reason //= 'without the WAL up to';
 	$c->sql_becomes($behind,
-		"SELECT count(*) > 0 FROM quantadb_journal WHERE epoch > $epoch AND reason LIKE '%without the WAL up to%'",
-		't', "$what: the journal names the missing WAL");
+		"SELECT count(*) > 0 FROM quantadb_journal WHERE epoch > $epoch AND reason LIKE '%$reason%'",
+		't', "$what: the journal says what is missing");
 	is($c->sql($_, 'SELECT pg_is_in_recovery()'), 't', "$what: n$_ is not promoted") for $victim, $behind;
 	$c->start($primary);
 	$c->await_primary;
 	$c->sql_becomes($_, "SELECT count(*) FROM t WHERE v = '$text'", 1, "$what: n$_ has the commit") for $c->all;
+	return;
+}
+
+sub floor_is_restored
+{
+	my ($i) = @_;
+	$c->wait_for(sub { $c->log_of($i) =~ /.*damage ([^\n]*quantadb\/floor)/s && $1 =~ /repaired/ }, 60, "n$i restores its floor");
 	return;
 }
 
@@ -65,6 +73,26 @@ waits_and_keeps('the last commit', 'one bit', $epoch);
 
 begin_case();
 $c->kill_all($behind);
+$segment = commit('without a floor');
+$epoch = epoch();
+$c->kill_all($_) for $victim, $primary;
+overwrite($segment, index(QuantaCluster::slurp($segment), 'without a floor'), 'v');
+truncate floor_of($victim), 0 or die "truncate: $!";
+$c->start($_) for $victim, $behind;
+waits_and_keeps('without a floor', 'one bit and an empty floor', $epoch, 'has lost its floor');
+floor_is_restored($victim);
+
+# That voter counts again.  So does one that has not had a floor yet, as after an upgrade from 0.4.0.
+my ($restored, @others) = ($victim, $c->all_but($victim));
+$c->wait_complete;
+$c->kill_all($_) for $c->all;
+unlink $c->node($others[0])->{data} . "/quantadb/$_" or die "$_: $!" for qw(floor identity.copy raft/raft.mark);
+$c->start($_) for $restored, $others[0];
+ok($c->await_primary, 'a restored floor and a new one suffice for an election');
+$c->start($others[1]);
+
+begin_case();
+$c->kill_all($behind);
 $c->sql($primary, 'SELECT pg_switch_wal()');
 $segment = commit('in the hole');
 $c->sql($primary, 'SELECT pg_switch_wal()');
@@ -74,6 +102,7 @@ $c->kill_all($_) for $victim, $primary;
 unlink $_ or die "$_: $!" for $segment, floor_of($victim);
 $c->start($_) for $victim, $behind;
 waits_and_keeps('in the hole', 'a segment and the floor are missing', $epoch);
+floor_is_restored($victim);
 
 # The voter that is behind runs, and hears of the commit.  The victim's WAL and floor go back to before it.
 begin_case();
@@ -94,4 +123,12 @@ kill $_, $receiver for 'TERM', 'CONT';
 overwrite($_, 0, $snapshot{$_}) for keys %snapshot;
 $c->start($victim);
 waits_and_keeps('after the snapshot', 'a reverted disk', $epoch);
+
+begin_case();
+$c->kill_all($_) for $c->all;
+overwrite(floor_of($_), 0, 'garbled') for $c->all;
+$c->start($_) for $c->all;
+ok($c->await_primary, 'if all voters report, no floor is needed');
+$c->sql_becomes($primary, "SELECT count(*) > 0 FROM quantadb_journal WHERE event = 'clone_done' AND node = 'n$primary'",
+	't', 'a crashed primary without its floor is cloned');
 done_testing();

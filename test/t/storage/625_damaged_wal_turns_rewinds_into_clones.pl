@@ -20,13 +20,16 @@ my $emit = q{SELECT pg_logical_emit_message(true, '', repeat('marker', 3))};
 
 {
 	my $c = QuantaResync->with_tables('t');
+	my $floor = QuantaCluster::slurp($c->file(1, 'quantadb/floor'));
 	# The filler evicts pages that only the records after the damaged one name.
 	$c->diverge(1, 'DELETE FROM t WHERE x = 1', 'CHECKPOINT', $emit, 'DELETE FROM t WHERE x > 200',
 		q{CREATE UNLOGGED TABLE filler (x int, pad text) WITH (fillfactor = 10)},
 		q{INSERT INTO filler SELECT generate_series(1, 8 * setting::int), repeat('a', 500) FROM pg_settings WHERE name = 'shared_buffers'});
 	$c->damage_record(1, 'marker');
-	# Without the floor, only those pages show that WAL is missing.
-	unlink $c->file(1, 'quantadb/floor') or die "unlink: $!";
+	# With an old floor, only those pages show that WAL is missing.
+	open my $file, '+<', $c->file(1, 'quantadb/floor') or die "open: $!";
+	print {$file} $floor;
+	close $file or die "close: $!";
 	$c->forget_log(1);
 	$c->start(1);
 	like($c->returns_intact(1, 'its own WAL'), qr/Rewind failed: block .* only readable up to.*Clone is complete/s,

@@ -75,6 +75,7 @@ become_member(void)
 	qdb_debug_apply_stop = -1;
 	if (node->processes++ > 0)
 		return;
+	(void) qdb_reset_floor();
 	if (!node->skips_floor && !is_removed("floor"))
 		qdb_raise_floor(wal->end.timeline, wal->end.lsn);
 	if (wal->has_history_copy && reached > 1)
