@@ -15,6 +15,7 @@
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
+#include "core/wal/check.h"
 #include "failover/own_wal.h"
 #include "miscadmin.h"
 #include "storage/fd.h"
@@ -188,6 +189,18 @@ qdb_last_record_end(QdbWalPath *path, XLogRecPtr start, XLogRecPtr limit)
 	return end;
 }
 
+/* Does the record continue past the limit?  If it began before the last page, that page's header has confirmed it. */
+static bool
+really_continues(XLogReaderState *reader, XLogRecPtr start, XLogRecPtr limit)
+{
+	PGAlignedXLogBlock page = {0};
+
+	if (start >= limit || start < limit - XLOG_BLCKSZ)
+		return true;
+	return read_page(reader, limit - XLOG_BLCKSZ, XLOG_BLCKSZ, start, page.data) == XLOG_BLCKSZ &&
+		!qdb_record_hides_end(start, (uint8 *) page.data + start % XLOG_BLCKSZ, limit - start);
+}
+
 /*
  * A flush ends inside a record only at a page boundary (postgres.md 118).  At any other position, a record that
  * claims to continue has a damaged length.
@@ -198,6 +211,7 @@ qdb_wal_is_intact(QdbWalPath *path, XLogRecPtr start, XLogRecPtr flush, XLogRecP
 	XLogReaderState *reader = qdb_wal_reader(path);
 	XLogRecPtr	page = flush - flush % XLOG_BLCKSZ;
 	XLogRecPtr	reached = start;
+	bool		intact;
 	char	   *message;
 
 	path->limit = flush <= qdb_record_start(page) ? page : InvalidXLogRecPtr;
@@ -211,8 +225,9 @@ qdb_wal_is_intact(QdbWalPath *path, XLogRecPtr start, XLogRecPtr flush, XLogRecP
 			*end = reached;
 		CHECK_FOR_INTERRUPTS();
 	}
+	intact = reached >= flush || (path->met_limit && really_continues(reader, qdb_record_start(reached), page));
 	qdb_wal_reader_free(reader);
 	path->limit = InvalidXLogRecPtr;
 	qdb_raise_read_error(path);
-	return reached >= flush || path->met_limit;
+	return intact;
 }

@@ -191,24 +191,25 @@ take_bytes(QdbWalCheck *check, const uint8_t *bytes, size_t length)
  * page header.  That can take long, because the WAL writer flushes only full pages.  So look for the true end: a
  * link to this record, or, where no link would fit, a length with which the CRC is right.
  */
-static bool
-hides_an_end(const QdbWalCheck *check, const uint8_t *bytes)
+bool
+qdb_record_hides_end(uint64_t start, const uint8_t *bytes, uint32_t length)
 {
-	QdbWalRecordHeader shorter = check->record;
+	QdbWalRecordHeader shorter;
 	uint32_t	crc;
 
-	for (size_t next = HEADER_BYTES; next + LINK_END <= check->done; next += QDB_WAL_ALIGN)
+	for (size_t next = HEADER_BYTES; next + LINK_END <= length; next += QDB_WAL_ALIGN)
 	{
-		if (memcmp(bytes + next + LINK_OFFSET, &check->start, sizeof(uint64_t)) == 0)
+		if (memcmp(bytes + next + LINK_OFFSET, &start, sizeof(uint64_t)) == 0)
 			return true;
 	}
-	if (check->done < HEADER_BYTES)
+	if (length < HEADER_BYTES)
 		return false;
-	shorter.length = check->done - least(LINK_END, check->done - HEADER_BYTES);
+	memcpy(&shorter, bytes, HEADER_BYTES);
+	shorter.length = length - least(LINK_END, length - HEADER_BYTES);
 	crc = qdb_crc32c(0, bytes + HEADER_BYTES, shorter.length - HEADER_BYTES);
 	while (!crc_matches(&shorter, crc))
 	{
-		if (shorter.length == check->done)
+		if (shorter.length == length)
 			return false;
 		crc = qdb_crc32c(crc, bytes + shorter.length++, 1);
 	}
@@ -226,7 +227,7 @@ qdb_wal_check(QdbWalCheck *check, const void *bytes, size_t length)
 		return false;
 	if (check->start == 0 || check->confirmed || check->skip_to != 0 ||
 		(check->position % check->format.page_size == 0 && check->start >= base &&
-		 !hides_an_end(check, (const uint8_t *) bytes + (check->start - base))))
+		 !qdb_record_hides_end(check->start, (const uint8_t *) bytes + (check->start - base), check->done)))
 		check->safe = check->position;
 	return true;
 }

@@ -94,4 +94,7 @@ extern bool qdb_wal_check(QdbWalCheck *check, const void *bytes, size_t length);
 /* Call where a flush ended.  That is never inside both a record and a page (postgres.md 106). */
 extern bool qdb_wal_check_flushed(QdbWalCheck *check);
 
+/* The bytes run from the start of a record to the end of that page.  Is its claim to continue false? */
+extern bool qdb_record_hides_end(uint64_t start, const uint8_t *bytes, uint32_t length);
+
 #endif							/* QDB_CORE_WAL_CHECK_H */

@@ -110,12 +110,7 @@ list_damages(bool of_source, int calls)
 	}
 	for (int i = 0; of_source && i < source->nrecords; i++)
 	{
-		/*
-		 * The record seems to be incomplete.  A rewind does not detect that in the last page if the source's flush ends
-		 * at a page boundary, where a record can really be incomplete.
-		 */
-		if (TYPEALIGN64(XLOG_BLCKSZ, source->starts[i]) != source->end)
-			add(SOURCE_BIT, NULL, source->starts[i] + 2, 4);
+		add(SOURCE_BIT, NULL, source->starts[i] + 2, 4);	/* the record seems to be incomplete */
 		add(SOURCE_BIT, NULL, source->ends[i] - MAXIMUM_ALIGNOF, 0);
 	}
 	for (const WalFile *file = files; file < files + nfiles; file++)
