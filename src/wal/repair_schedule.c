@@ -56,7 +56,7 @@ static BackgroundWorkerHandle *worker = NULL;
 static Range *running = NULL;	/* NULL if the worker's job was canceled */
 static QdbWalJob started;
 
-/* Damage before this position could not be repaired, and nobody needs that WAL. */
+/* This pass of the scrub has left damage before this position unrepaired, because nobody needs that WAL. */
 static XLogRecPtr scrub_start = 1;
 
 static void
@@ -233,7 +233,10 @@ finish_job(Range *range, int64 now)
 	if (range == &ranges[SCRUB] && reached < started.limit)
 		schedule_scrub(reached, SCRUB_STEP_BYTES, now);
 	else if (range == &ranges[SCRUB])
+	{
+		scrub_start = 1;
 		schedule_scrub(scrub_start, SCRUB_PAUSE_BYTES, now);
+	}
 	else if (range != &ranges[REPLAY_STUCK] || range->failed_us == 0 || reached > range->damage.noticed)
 	{
 		forget(range);

@@ -4,7 +4,7 @@ use warnings;
 use QuantaWalDamage;
 use Test::More;
 
-my $c = QuantaWalDamage->new_cluster(n => 3, spare => 1, env => sub {
+my $c = QuantaWalDamage->new_cluster(n => 3, spare => 1, conf => "wal_keep_size = 16MB\n", env => sub {
 	('LD_PRELOAD=' . $_[0]->preload_library('unreadable_inode'), "QDB_UNREADABLE=$_[0]{dir}/unreadable") });
 
 sub damage_unsent
@@ -17,7 +17,7 @@ sub damage_unsent
 
 # ---- acknowledged WAL that only a lagging member needs ----
 $c->stop(3);
-my ($segment) = map { $c->write_segment(1, $_) } qw(flipped second third);
+my ($segment, undef, $third) = map { $c->write_segment(1, $_) } qw(flipped second third);
 $c->wait_replayed(2, 1);
 $c->flip($_, $segment, 'flipped') for 1, 2;
 $c->start(3);
@@ -26,6 +26,14 @@ $c->wait_complete;
 is($c->marks(3), 'flipped second third', 'and has all rows');
 $c->becomes(sub { $c->sql($_, 'CHECKPOINT') for $c->all; $c->sql(1, 'SELECT bool_and(eligible) FROM quantadb_nodes') },
 	't', 'damage that nobody needs any more is no obstacle');
+
+# ---- the scrub passes that damage, and tries it again in its next pass ----
+$c->flip(2, $third, 'third');
+$c->sql(2, $_) for "ALTER SYSTEM SET quantadb.scrub_rate = '500MB'", 'SELECT pg_reload_conf()';
+$c->becomes(sub { $c->digest(2, $third) }, $c->digest(1, $third), 'the scrub goes on behind damage without a copy');
+$c->flip(1, $segment, 'glipped');
+$c->becomes(sub { $c->digest(2, $segment) }, $c->digest(1, $segment), 'and repairs it once there is a copy');
+$c->sql(2, $_) for 'ALTER SYSTEM SET quantadb.scrub_rate = 0', 'SELECT pg_reload_conf()';
 
 # ---- unsent WAL, if a failover would lose commits or is paused: the others are cloned ----
 for (['durability', 'async', 'quorum'], ['auto_failover', 'off', 'on'])
