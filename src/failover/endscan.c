@@ -543,7 +543,7 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 		snprintf(why, QDB_REASON_SIZE, "could not read WAL: %s", strerror(read_failure));
 		return false;
 	}
-	return true;
+	return !sync || !qdb_defers_report(state, end, why);
 }
 
 /*

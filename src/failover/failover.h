@@ -98,6 +98,11 @@ extern void qdb_prepare_first_segment(const QdbGrant *grant, const QdbEndOfWal *
 /* A function of QdbEffects. */
 extern XLogRecPtr qdb_resume_position(TimeLineID timeline, XLogRecPtr segment_start);
 
+/* ---- unsent.c ---- */
+
+/* Should this node wait before it reports that end of WAL?  If so, sets why. */
+extern bool qdb_defers_report(const QdbState *state, const QdbEndOfWal *end, char *why);
+
 /* ---- witness.c ---- */
 
 /* After qdb_own_settings, on a witness. */

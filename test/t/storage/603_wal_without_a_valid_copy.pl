@@ -61,6 +61,25 @@ $c->sql($primary, "INSERT INTO t VALUES ('later')");
 $c->wait_replayed($_, $primary) for $c->all_but($primary);
 is($c->marks($_), 'flipped second third later', "commits resume, and reach n$_") for $c->all;
 
+# ---- unsent WAL before a checkpoint: the restarted primary lets the others win ----
+{
+	my ($first, $second) = $c->all_but($primary);
+	$c->sql($primary, "SELECT quantadb_set('open_timeout', '10min')");
+	$c->wait_complete;
+	$c->kill_all($_) for $first, $second;
+	$c->sql($primary, "SELECT pg_logical_emit_message(false, 'test', repeat('unsent', 10))");
+	$c->flip($primary, $c->sql($primary, 'SELECT pg_walfile_name(pg_switch_wal())'), 'unsent');
+	$c->sql($primary, 'CHECKPOINT');
+	$c->kill_all($primary);
+	$c->start($_) for $first, $primary;
+	$c->wait_logged($primary, qr/the other voters go first/);
+	$c->start($second);
+	isnt($c->await_primary, $primary, 'a primary that cannot send its WAL is not elected again');
+	$c->wait_complete(180);
+	is($c->marks($primary), 'flipped second third later', 'and returns with all rows');
+	$primary = $c->await_primary;
+}
+
 # ---- a standby that cannot read a file, and so cannot find the end of its WAL ----
 my ($standby) = $c->all_but($primary);
 $c->stop($standby);
