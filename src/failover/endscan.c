@@ -61,6 +61,9 @@ typedef struct ScanSource
 /* The errno of a read that failed during the current call of find_end(), or 0. */
 static int	read_failure;
 
+/* After a failed fsync, the next one succeeds without writing the pages (rewrite_segment.c). */
+static bool sync_failed = false;
+
 /*
  * Opens a segment of the timeline.  A timeline's files begin with the segment of
  * its fork, so an older one is looked for in its ancestors.
@@ -420,7 +423,8 @@ fsync_wal(TimeLineID timeline, XLogRecPtr replayed, XLogRecPtr end)
 {
 	SyncRange	range = {Max(replayed / wal_segment_size, 1) - 1, Max(replayed, end) / wal_segment_size, timeline};
 
-	return qdb_visit_wal_files(fsync_from, &range) && qdb_fsync_path(XLOGDIR, true);
+	sync_failed = !qdb_visit_wal_files(fsync_from, &range) || !qdb_fsync_path(XLOGDIR, true);
+	return !sync_failed;
 }
 
 /*
@@ -502,6 +506,11 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 			check_stalled_replay(state, qdb_mark(timeline, replayed), point, why);
 		return false;
 	}
+	if (sync && sync_failed && !qdb_write_wal_again())
+	{
+		snprintf(why, QDB_REASON_SIZE, "could not flush WAL to disk: %m");
+		return false;
+	}
 	read_failure = 0;
 	readable = find_readable(state, timeline, replayed);
 	had = find_acknowledged(state, readable);
@@ -525,7 +534,7 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 	end->last_timeline = end->timeline;
 	if (sync && !fsync_wal(timeline, replayed, end->end))	/* I6 */
 	{
-		snprintf(why, QDB_REASON_SIZE, "could not flush WAL to disk");
+		snprintf(why, QDB_REASON_SIZE, "could not flush WAL to disk: %m");
 		return false;
 	}
 	if (!find_epoch(state, end))

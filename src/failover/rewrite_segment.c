@@ -13,7 +13,8 @@
  * Each segment is synced before the next one is started, so only the last
  * segment is affected.
  *
- * Process: postmaster, while it has no children.
+ * Process: postmaster, while it has no children; coordinator, with the receiver
+ * parked, after an fsync of its own has failed.
  *
  *-------------------------------------------------------------------------
  */

@@ -21,6 +21,7 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
+#include "base/datadir/damage.h"
 #include "base/datadir/floor.h"
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
@@ -34,6 +35,7 @@
 #include "utils/memutils.h"
 
 #define SAVE_TRIES		5
+#define DISK_TRIES		5
 #define CHECK_BYTES		(16 * XLOG_BLCKSZ)	/* divides a segment */
 
 /* What trim_file works with. */
@@ -554,6 +556,17 @@ trim_files(TrimContext *trim)
 	return ok;
 }
 
+static int	disk_errors = 0;	/* since the last trim that succeeded */
+
+/* Call with the errno of a failure.  A clone replaces the files, and so avoids a bad block. */
+static int
+note_failure(int error)
+{
+	if (error == EIO && ++disk_errors >= DISK_TRIES)
+		qdb_request_clone_for_damage("the disk keeps failing while diverged WAL is removed");
+	return -1;
+}
+
 static int
 match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end, char *why)
 {
@@ -591,7 +604,7 @@ match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *e
 	}
 
 	if (!find_known_wal(&trim, end, why))
-		return -1;
+		return note_failure(errno);
 
 	/*
 	 * The primary that wrote it saves its own, and can say what tables it is
@@ -618,8 +631,9 @@ match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *e
 	if (!trim_files(&trim))
 	{
 		snprintf(why, QDB_REASON_SIZE, "could not remove diverged WAL");
-		return -1;
+		return note_failure(errno);
 	}
+	disk_errors = 0;
 	if (replayed_past(state, grant, why))	/* somebody has let it go on */
 		return -1;
 	forget_received(state, grant);

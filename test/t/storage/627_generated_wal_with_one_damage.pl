@@ -38,7 +38,8 @@ for (
 	[ 'sync', 'trim', 'diverged WAL remains', 'a trim without fsync' ],
 	[ 'errors', 'rewind', 'diverged WAL remains', 'a failed call that is taken for "absent"' ],
 	[ 'restart', 'trim', 'recovery was not restarted', 'a trim without a restart of recovery' ],
-	[ 'switch point', 'trim', 'acknowledged WAL was destroyed', 'a trim that begins 8 bytes early' ])
+	[ 'switch point', 'trim', 'acknowledged WAL was destroyed', 'a trim that begins 8 bytes early' ],
+	[ 'working disk', 'trim', 'intact WAL was refused: the disk keeps failing', 'a lasting EIO in a trim' ])
 {
 	my ($rule, $operation, $expected, $name) = @$_;
 	my $detected;

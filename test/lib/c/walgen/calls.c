@@ -160,6 +160,11 @@ __wrap_fsync(int fd)
 		inode->dropped |= inode->written;
 		return -1;
 	}
+	if (node->syncs_fail)
+	{
+		errno = EIO;
+		return -1;
+	}
 	if (is_removed("sync"))
 		return 0;
 	inode->synced = true;
@@ -177,6 +182,12 @@ int
 __wrap_syncfs(int fd)
 {
 	return fails("syncfs", "") ? -1 : 0;
+}
+
+void
+leave_unsynced(const char *path)
+{
+	find_inode(AT_FDCWD, path)->written = true;
 }
 
 bool

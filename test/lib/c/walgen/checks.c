@@ -10,7 +10,7 @@
 #include "resync/rewind.h"
 
 #define PROCESSES	4			/* a fault, and restarts that a trim asks for */
-#define ATTEMPTS	7			/* in one process; a trim tries five times to save diverged WAL */
+#define ATTEMPTS	10			/* in one process; a trim tries five times to save diverged WAL, and to remove it */
 
 static bool
 attempt(bool (*operation) (void), bool may_trim)
@@ -57,19 +57,27 @@ reports(Point most)
 	return !damaged;
 }
 
+/* The coordinator outlives a failed call. */
 static bool
 report(void)
 {
-	return reports(wal->end);
+	return reports(wal->end) || (damage.kind == FAILED_CALL && reports(wal->end));
 }
 
 bool
 check_report(void)
 {
 	char		path[MAXPGPATH];
+	bool		unsynced = damage.kind == FAILED_CALL && wal->tail == NO_TAIL;
 
+	/* A receiver that died has not synced its last write. */
+	XLogFilePath(path, wal->end.timeline, (wal->end.lsn - 1) / SEGMENT, wal_segment_size);
+	if (unsynced)
+		leave_unsynced(path);
 	if (!attempt(report, false))
 		return false;
+	if (unsynced && has_unsynced_write(path))
+		violation("a failed fsync was forgotten: %s", path);
 	XLogFilePath(path, node->reported.timeline, (node->reported.lsn - 1) / SEGMENT, wal_segment_size);
 	if (damage.kind != MISSING_FILE && (!was_synced(path) || !was_synced(XLOGDIR)))
 		violation("reported WAL is not durable: %s", path);
@@ -149,7 +157,8 @@ trim(void)
 
 	if (!qdb_end_of_wal(&wal->state, &end, node->why))
 		return false;
-	for (int i = 0; i < ATTEMPTS; i++)
+	node->syncs_fail = is_removed("working disk");
+	for (int i = 0; i < ATTEMPTS && !node->wants_clone; i++)
 		if (qdb_match_history(&wal->state, wal->grant, &end, node->why) >= 0)
 			return true;
 	return false;

@@ -145,6 +145,7 @@ extern char *describe_damage(void);
 /* ---- calls.c: file calls ---- */
 
 extern void close_directories(void);
+extern void leave_unsynced(const char *path);
 extern bool was_synced(const char *path);
 extern bool has_unsynced_write(const char *path);
 
@@ -165,6 +166,7 @@ typedef struct NodeState
 	Point		reported;
 	ControlFileData control;
 	bool		skips_floor;
+	bool		syncs_fail;
 	int			processes;
 	bool		done;			/* the last process completed its operation */
 	bool		restarted;
