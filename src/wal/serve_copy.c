@@ -13,6 +13,7 @@
 #include "postgres.h"
 
 #include "base/datadir/floor.h"
+#include "core/wal/history.h"
 #include "wal/segments.h"
 #include "wal/streamer.h"
 
@@ -50,22 +51,19 @@ static size_t
 read_copy(const QdbCopyRequest *request, char *buffer)
 {
 	TimeLineID	last = last_granted_timeline();
+	TimeLineID	copy;
+	XLogRecPtr	end;
 	size_t		length = 0;
 
 	if (request->timeline > last)
 		return 0;
 
-	/* A later timeline's first segment has the same bytes, and is the one that is kept. */
-	if (request->timeline < last)
-	{
-		List	   *history = readTimeLineHistory(last);
-		const TimeLineHistoryEntry *entry = qdb_timeline_at(history, request->start);
-
-		if (entry->tli == request->timeline)
-			length = qdb_read_segment(qdb_file_timeline_at(history, request->start)->tli, request->start, buffer,
-									  Min(request->length, entry->end - request->start));
-		list_free_deep(history);
-	}
+	/* A later timeline's first segment is the one that is kept.  Unlike history files, the grants have a checksum. */
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	copy = qdb_timeline_with_copy(&qdb_shared->state, last, request->timeline, request->start, wal_segment_size, &end);
+	LWLockRelease(qdb_shared->state_lock);
+	if (copy != request->timeline)
+		length = qdb_read_segment(copy, request->start, buffer, Min(request->length, end - request->start));
 	return length > 0 ? length : qdb_read_segment(request->timeline, request->start, buffer, request->length);
 }
 

@@ -83,7 +83,22 @@ only_damage_leads_to_a_clone(void)
 	CHECK(qdb_failure_delay_us(1000) == qdb_failure_delay_us(7));
 }
 
+static void
+copies_of_wal_are_found_by_the_grants(void)
+{
+	const uint32_t segment = 0x1000000;
+	uint64_t	end;
+
+	CHECK(qdb_timeline_with_copy(&granted, 4, 1, 0x3000000, segment, &end) == 2 && end == 0x3000100);
+	CHECK(qdb_timeline_with_copy(&granted, 4, 2, 0x100000000, segment, &end) == 4 && end == 0x100000050);
+	CHECK(qdb_timeline_with_copy(&granted, 4, 1, 0x2000000, segment, &end) == 1);
+	CHECK(qdb_timeline_with_copy(&granted, 4, 2, 0x100000050, segment, &end) == 2);
+	CHECK(qdb_timeline_with_copy(&granted, 4, 3, 0x100000090, segment, &end) == 3);
+	CHECK(qdb_timeline_with_copy(&granted, 5, 1, 0x3000000, segment, &end) == 1);
+}
+
 static const Test tests[] = {
+	TEST(copies_of_wal_are_found_by_the_grants),
 	TEST(histories_are_compared_with_the_grants),
 	TEST(every_flip_and_truncation_is_found),
 	TEST(only_damage_leads_to_a_clone),

@@ -13,6 +13,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/election/steps.h"
+
 /* Reads the entries from the last to the first. */
 typedef struct Cursor
 {
@@ -126,4 +128,21 @@ qdb_history_prefix(const char *text, size_t length, uint32_t ancestor)
 			return cursor.offset - (cursor.offset == 1 || (cursor.offset > 1 && text[cursor.offset - 2] == '\n'));
 	}
 	return 0;
+}
+
+uint32_t
+qdb_timeline_with_copy(const QdbState *state, uint32_t last, uint32_t timeline, uint64_t position,
+					   uint32_t segment_size, uint64_t *end)
+{
+	const QdbGrant *grant = qdb_grant_of_timeline(state, last);
+
+	if (!qdb_history_limit(state, grant, timeline, end) || position >= *end)
+		return timeline;
+	while (grant != NULL && grant->timeline > timeline)
+	{
+		if (grant->fork / segment_size <= position / segment_size)
+			return grant->timeline;
+		grant = qdb_grant_of_timeline(state, grant->parent_timeline);
+	}
+	return timeline;
 }

@@ -32,6 +32,13 @@ extern bool qdb_history_is_acceptable(const QdbState *state, uint32_t timeline, 
 /* A history file begins with that of each ancestor.  Returns the length of that part, or 0. */
 extern size_t qdb_history_prefix(const char *text, size_t length, uint32_t ancestor);
 
+/*
+ * A descendant that begins in or before a segment has a copy of its ancestor's bytes there.  Returns the newest such
+ * timeline in the history of "last", or else "timeline".  The copy is valid up to *end, which lies past the position.
+ */
+extern uint32_t qdb_timeline_with_copy(const QdbState *state, uint32_t last, uint32_t timeline, uint64_t position,
+									   uint32_t segment_size, uint64_t *end);
+
 /* Did the grant begin its timeline with a promotion?  grant can be NULL. */
 extern bool qdb_grant_has_parent(const QdbGrant *grant);
 
