@@ -432,7 +432,8 @@ note_progress(Plan *plan, uint32 done)
 
 /*
  * A torn last record is one that nobody has relied on.  A whole one may not be durable yet, and without it
- * a plan that is half done would be taken for one that has not begun.
+ * a plan that is half done would be taken for one that has not begun.  Each record supersedes the earlier
+ * ones, so a damaged one is skipped.
  */
 static void
 read_progress(Plan *plan)
@@ -440,6 +441,7 @@ read_progress(Plan *plan)
 	uint8		buf[PROGRESS_SIZE];
 	int			fd = open(QDB_STAGE_PROGRESS, O_RDWR | PG_BINARY | O_CLOEXEC);
 	off_t		good = 0;
+	off_t		end = 0;
 	ssize_t		n = -1;
 
 	plan->done = 0;
@@ -451,11 +453,12 @@ read_progress(Plan *plan)
 		QdbReader	r = {.buf = buf,.size = sizeof(buf)};
 		uint32		done = qdb_get_u32(&r);
 
+		end += sizeof(buf);
 		if (qdb_get_u32(&r) != plan->header.crc || qdb_get_u32(&r) != plan->header.nsteps ||
 			qdb_get_u32(&r) != qdb_crc32c(0, buf, sizeof(buf) - 4))
-			break;
+			continue;
 		plan->done = Max(plan->done, done);
-		good += sizeof(buf);
+		good = end;
 	}
 	if (n < 0 || ftruncate(fd, good) != 0 || pg_fsync(fd) != 0 || !qdb_fsync_path(QDB_STAGE_DIR, true))
 		ereport(FATAL, (errcode_for_file_access(), errmsg("[failover] could not use \"%s\": %m", QDB_STAGE_PROGRESS),
