@@ -537,7 +537,7 @@ qdb_clone_run(const QdbIdentity *self, bool joining, char *why)
 			continue;
 		}
 		why[0] = '\0';
-		clone->exhausted = false;
+		clone->exhausted = clone->undecided = false;
 		(void) guarded_attempt(clone, why);
 
 		/* The old data can still follow the primary, and may be the only intact copy. */

@@ -60,6 +60,9 @@ typedef struct QdbClone
 	uint64		spurned[QDB_MAX_MEMBERS];	/* replicas that failed in this
 											 * epoch */
 	uint32		nspurned;
+	uint64		doubted[QDB_MAX_MEMBERS];	/* found damaged in this epoch */
+	uint32		ndoubted;
+	bool		undecided;		/* this attempt cannot tell which member is damaged */
 	bool		holder_damaged; /* its disk has failed an attempt in this epoch */
 	bool		exhausted;		/* the last attempt found damage on the last source */
 	QdbFetch   *primary;		/* the holder: acks, quorum */
@@ -106,6 +109,13 @@ extern bool qdb_clone_connect(QdbClone *clone, char *why);
 
 /* Why the attempt failed; a replica that it is the fault of is not asked again. */
 extern void qdb_clone_blame(QdbClone *clone, char *why);
+extern bool qdb_clone_has_doubted(const QdbClone *clone, uint64 member);
+
+/* Fails the attempt because this file is damaged or missing on the source. */
+extern bool qdb_clone_fail_file(QdbClone *clone, const char *path);
+
+/* If the source is a replica: frees the primary's worker, and continues after a request that the primary refused. */
+extern bool qdb_clone_reconnect_primary(QdbClone *clone);
 extern void qdb_clone_disconnect(QdbClone *clone);
 
 /* clone_files.c: folders, tablespaces, relations, other files. */
@@ -114,9 +124,6 @@ extern bool qdb_clone_files(QdbClone *clone);
 /* The list of relations from an offset on, until visit says false.  length: of the entry in the list. */
 typedef bool (*QdbRelationVisit) (QdbClone *clone, const QdbManifestEntry *entry, uint32 length, void *arg);
 extern bool qdb_clone_visit_relations(QdbClone *clone, uint64 offset, QdbRelationVisit visit, void *arg);
-
-/* clone_gaps.c: fails the fetch if the source's list of relations lacks blocks. */
-extern bool qdb_clone_check_gaps(QdbClone *clone);
 
 /* clone_patch.c */
 extern bool qdb_clone_may_borrow(const QdbClone *clone);

@@ -27,7 +27,8 @@
 #include "catalog/pg_tablespace_d.h"
 #include "common/file_perm.h"
 #include "common/relpath.h"
-#include "resync/clone.h"
+#include "resync/referee.h"
+#include "resync/small_files.h"
 #include "failover/failover.h"
 #include "failover/wal_files.h"
 #include "lib/stringinfo.h"
@@ -399,6 +400,8 @@ take_piece(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 	pages = qdb_verify_pages(&sink->clone->pages, &request->relation,
 							 request->relation.segment * RELSEG_SIZE + request->offset / BLCKSZ,
 							answer->data, answer->length, staged, request->offset);
+	if (answer->length / BLCKSZ < request->length / BLCKSZ)
+		qdb_note_missing_page(&sink->clone->pages, &request->relation, (request->offset + answer->length) / BLCKSZ);
 
 	/*
 	 * Dropped since then: replay knows it too.  An interrupted attempt may
@@ -515,6 +518,9 @@ take_file(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferA
 		qdb_manifest_entry_decode((uint8 *) sink->files.data + request->lsn,
 								  sink->files.len - request->lsn, &entry, &used) != 1)
 		return qdb_fetch_fail(fetch, "invalid response from the source node");
+	if (entry.size > 0 && entry.size <= QDB_TRANSFER_CHUNK &&
+		qdb_small_file_is_damaged(entry.path, answer->data, answer->length))
+		return qdb_clone_fail_file(sink->clone, entry.path);
 	if (answer->status == QDB_TRANSFER_OK &&
 		(!open_file(sink, entry.path, entry.mode) ||
 		 (request->offset == 0 && ftruncate(sink->fd, 0) != 0) ||
@@ -563,7 +569,8 @@ qdb_clone_files(QdbClone *clone)
 	sink->clone = clone;
 	sink->fd = -1;
 	ok = make_folder(clone, "pg_wal") && make_folder(clone, "pg_tblspc") &&
-		remove_staged_state_files(clone) && take_manifest(clone, sink) && qdb_clone_check_gaps(clone);
+		remove_staged_state_files(clone) && take_manifest(clone, sink) &&
+		qdb_clone_consult_referee(clone, &sink->files);
 	if (!clone->resumed)
 		clone->state.bytes_total = clone->self.witness ? 0 : clone->info.bytes;
 	if (ok)

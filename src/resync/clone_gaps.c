@@ -1,15 +1,14 @@
 /*-------------------------------------------------------------------------
  *
  * clone_gaps.c
- *		Detect a standby that has lost a relation file, or the end of one.
+ *		Detect a source that has lost a file, or the end of one.
  *
- * No checksum covers the length of a file.  The primary is therefore asked for the
- * block after the end of each listed relation, and for the first block of each
- * unlisted file that this node has.  If that block last changed before the
- * source's restartpoint, the source should have it.
+ * If the referee lists more of a relation than the source, it is asked for the first
+ * block that the source lacks.  If that block last changed before the clone's redo
+ * point, the source should have it.
  *
- * A concurrent CREATE DATABASE or an orphaned file can look the same.  The only
- * consequence is that the clone uses another source.
+ * A concurrent CREATE DATABASE or DROP, or an orphaned file, can look the same.  The
+ * only consequence is that the clone uses another source.
  *
  * Process: quantadb resync.
  *
@@ -18,120 +17,118 @@
 #include "postgres.h"
 
 #include "common/relpath.h"
-#include "storage/bufpage.h"
-#include "storage/fd.h"
-#include "utils/hsearch.h"
 
-#include "resync/clone.h"
+#include "base/datadir/file.h"
+#include "resync/referee.h"
+#include "resync/small_files.h"
 #include "server/files.h"
-
-typedef struct Listing
-{
-	HTAB	   *files;
-	QdbRelationName last;		/* the list is grouped by directory */
-} Listing;
 
 typedef struct FileKey
 {
 	uint32		numbers[5];
 } FileKey;
 
-static bool
-search(Listing *listing, const QdbRelationName *name, ForkNumber fork, uint32 segment, HASHACTION action)
+typedef struct SourceFile
 {
-	FileKey		key = {{name->tablespace, name->database, name->relation, fork, segment}};
+	FileKey		key;
+	BlockNumber blocks;
+} SourceFile;
 
-	return hash_search(listing->files, &key, action, NULL) != NULL;
+typedef struct Listing
+{
+	QdbReferee *referee;
+	HTAB	   *relations;		/* SourceFile; NULL if they are not compared */
+	List	   *probes;			/* QdbTransferRequest */
+} Listing;
+
+static SourceFile *
+search(Listing *listing, const QdbRelationName *name, HASHACTION action)
+{
+	FileKey		key = {{name->tablespace, name->database, name->relation, name->fork, name->segment}};
+
+	return hash_search(listing->relations, &key, action, NULL);
 }
 
 static bool
 note_listed(QdbClone *clone, const QdbManifestEntry *entry, uint32 length, void *listing)
 {
-	return search(listing, &entry->relation, (ForkNumber) entry->relation.fork, entry->relation.segment, HASH_ENTER);
+	search(listing, &entry->relation, HASH_ENTER)->blocks = entry->size / BLCKSZ;
+	return true;
+}
+
+static void
+compare_relation(Listing *listing, const QdbManifestEntry *entry)
+{
+	const SourceFile *file = search(listing, &entry->relation, HASH_FIND);
+	BlockNumber blocks = file != NULL ? file->blocks : 0;
+	QdbTransferRequest *probe;
+
+	if (entry->size / BLCKSZ <= blocks)
+		return;
+	probe = palloc(sizeof(QdbTransferRequest));
+	*probe = (QdbTransferRequest) {.kind = QDB_TRANSFER_BLOCKS,.relation = entry->relation,.nblocks = 1};
+	probe->blocks[0] = entry->relation.segment * RELSEG_SIZE + blocks;
+	probe->relation.segment = 0;
+	listing->probes = lappend(listing->probes, probe);
+}
+
+/* The source's directories have been staged already. */
+static bool
+compare_file(const QdbReferee *referee, const QdbManifestEntry *entry)
+{
+	const QdbListedFile *file = hash_search(referee->source_files, entry->path, HASH_FIND, NULL);
+	char		directory[MAXPGPATH];
+
+	if (!qdb_is_needed_by_database(entry->path) || entry->size == 0 || (file != NULL && file->size > 0))
+		return true;
+	snprintf(directory, sizeof(directory), QDB_CLONE_DIR "/%s", entry->path);
+	get_parent_directory(directory);
+	return !qdb_file_exists(directory) || qdb_clone_fail_file(referee->clone, entry->path);
+}
+
+static bool
+take_entry(QdbFetch *fetch, const QdbManifestEntry *entry, void *arg)
+{
+	Listing    *listing = arg;
+
+	if (entry->kind == QDB_ENTRY_FILE)
+	{
+		qdb_note_listed_file(listing->referee->files, entry);
+		return !listing->referee->is_recent || compare_file(listing->referee, entry);
+	}
+	if (entry->kind == QDB_ENTRY_RELATION && listing->relations != NULL && qdb_fork_is_essential(entry->relation.fork))
+		compare_relation(listing, entry);
+	return true;
 }
 
 static bool
 take_block(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferAnswer *answer, void *arg)
 {
 	QdbClone   *clone = arg;
-	const QdbRelationName *name = &request->relation;
-	PGAlignedBlock page;
-	XLogRecPtr	lsn;
-	char		path[MAXPGPATH];
 
-	if (answer->length != BLCKSZ)
-		return true;
-	memcpy(page.data, answer->data, BLCKSZ);
-	lsn = PageGetLSN((Page) page.data);
-	if (lsn == InvalidXLogRecPtr || lsn > clone->state.redo)
-		return true;
-	qdb_relation_path(name->database, name->tablespace, name->relation, MAIN_FORKNUM, 0, path, MAXPGPATH);
-	return qdb_fetch_fail(clone->fetch, "block %u of relation %s is missing on %s",
-						  request->blocks[0], path, qdb_member_label(clone->source.member));
-}
-
-static bool
-probe(QdbClone *clone, const QdbRelationName *name, uint64 size)
-{
-	QdbTransferRequest request = {.kind = QDB_TRANSFER_BLOCKS,.relation = *name,.nblocks = 1};
-
-	request.blocks[0] = name->segment * RELSEG_SIZE + size / BLCKSZ;
-	request.relation.segment = 0;
-	return qdb_fetch_ask(clone->primary, &request, take_block, clone);
-}
-
-/* The local directory may be the damage that this clone repairs, so a failure to read it is only logged. */
-static bool
-probe_unlisted(QdbClone *clone, Listing *listing)
-{
-	QdbRelationName name = {.tablespace = listing->last.tablespace,.database = listing->last.database};
-	char	   *path = GetDatabasePath(name.database, name.tablespace);
-	DIR		   *dir = AllocateDir(path);
-	const struct dirent *entry;
-	bool		ok = true;
-
-	while (ok && (dir != NULL || errno != ENOENT) && (entry = ReadDirExtended(dir, path, LOG)) != NULL)
-	{
-		ForkNumber	fork;
-
-		if (qdb_parse_relation_file(entry->d_name, &name.relation, &fork, &name.segment) && fork == MAIN_FORKNUM &&
-			qdb_relation_name_ok(&name) && !search(listing, &name, MAIN_FORKNUM, name.segment, HASH_FIND) &&
-			!search(listing, &name, INIT_FORKNUM, 0, HASH_FIND))
-			ok = probe(clone, &name, 0);
-	}
-	FreeDir(dir);
-	pfree(path);
-	return ok;
-}
-
-static bool
-probe_listed(QdbClone *clone, const QdbManifestEntry *entry, uint32 length, void *arg)
-{
-	Listing    *listing = arg;
-	const QdbRelationName *name = &entry->relation;
-	bool		first = name->tablespace != listing->last.tablespace || name->database != listing->last.database;
-
-	listing->last = *name;
-	if (first && !probe_unlisted(clone, listing))
-		return false;
-	if (name->fork != MAIN_FORKNUM ||
-		(entry->size / BLCKSZ >= RELSEG_SIZE && search(listing, name, MAIN_FORKNUM, name->segment + 1, HASH_FIND)))
-		return true;
-	return probe(clone, name, entry->size);
+	return answer->length != BLCKSZ ||
+		qdb_may_lack_page(&clone->pages, &request->relation, request->blocks[0], answer->data);
 }
 
 bool
-qdb_clone_check_gaps(QdbClone *clone)
+qdb_clone_check_gaps(QdbReferee *referee)
 {
-	HASHCTL		ctl = {.keysize = sizeof(FileKey),.entrysize = sizeof(FileKey)};
-	Listing		listing = {0};
-	bool		ok;
+	HASHCTL		ctl = {.keysize = sizeof(FileKey),.entrysize = sizeof(SourceFile),.hcxt = CurrentMemoryContext};
+	Listing		listing = {referee};
+	ListCell   *cell;
 
-	if (clone->resumed || clone->pages.primary == NULL)
-		return true;
-	listing.files = hash_create("relation files of the source", 1024, &ctl, HASH_ELEM | HASH_BLOBS);
-	ok = qdb_clone_visit_relations(clone, 0, note_listed, &listing) &&
-		qdb_clone_visit_relations(clone, 0, probe_listed, &listing) && qdb_fetch_finish(clone->primary);
-	hash_destroy(listing.files);
-	return ok;
+	/* A resumed clone has the list of an earlier attempt, perhaps from another source. */
+	if (referee->is_recent && !referee->clone->resumed)
+	{
+		listing.relations = hash_create("relations of the source", 1024, &ctl, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+		(void) qdb_clone_visit_relations(referee->clone, 0, note_listed, &listing);
+	}
+	if (!qdb_fetch_manifest(referee->fetch, &referee->info, take_entry, &listing))
+		return false;
+	foreach(cell, listing.probes)
+	{
+		if (!qdb_fetch_ask(referee->fetch, lfirst(cell), take_block, referee->clone))
+			return false;
+	}
+	return qdb_fetch_finish(referee->fetch);
 }

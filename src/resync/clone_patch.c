@@ -357,6 +357,8 @@ qdb_clone_compare(QdbClone *clone, const QdbManifestEntry *entry)
 	length = (uint64) comparison.length * BLCKSZ;
 	require(fwrite(&length, sizeof(length), 1, comparison.patch) == 1 && FreeFile(comparison.patch) == 0,
 			"write file", paths->patch);
+	if (comparison.length < entry->size / BLCKSZ)
+		qdb_note_missing_page(&clone->pages, &entry->relation, comparison.length);
 	ok = ok && qdb_replace_suspects(&clone->pages);
 	if (ok)
 		set_time(paths->patch, past);

@@ -114,7 +114,7 @@ qdb_clone_find_source(QdbClone *clone)
 
 		if (clone->epoch != grant->epoch)
 		{
-			clone->nspurned = 0;
+			clone->nspurned = clone->ndoubted = 0;
 			clone->holder_damaged = false;
 		}
 		clone->epoch = grant->epoch;
@@ -178,6 +178,49 @@ qdb_clone_connect(QdbClone *clone, char *why)
 	return clone->source.member == clone->holder.member || open_replica(clone, why);
 }
 
+bool
+qdb_clone_has_doubted(const QdbClone *clone, uint64 member)
+{
+	for (uint32 i = 0; i < clone->ndoubted; i++)
+	{
+		if (clone->doubted[i] == member)
+			return true;
+	}
+	return false;
+}
+
+static void
+doubt(QdbClone *clone, uint64 member)
+{
+	if (!qdb_clone_has_doubted(clone, member) && clone->ndoubted < lengthof(clone->doubted))
+		clone->doubted[clone->ndoubted++] = member;
+}
+
+bool
+qdb_clone_fail_file(QdbClone *clone, const char *path)
+{
+	qdb_fetch_note_damage(clone->fetch);
+	return qdb_fetch_fail(clone->fetch, "file \"%s\" is damaged on %s", path, qdb_member_label(clone->source.member));
+}
+
+/* The first welcome stays valid: this node has acknowledged nothing since, or its plan is not committed (I11). */
+bool
+qdb_clone_reconnect_primary(QdbClone *clone)
+{
+	QdbFilesWelcome welcome;
+	char		why[QDB_REASON_SIZE];
+	bool		retry;
+	QdbFetch   *fetch = open_fetch(clone, &clone->holder, &welcome, why, &retry);
+
+	if (fetch == NULL)
+		return qdb_fetch_fail(clone->primary, "%s", why);
+	clone->holder_damaged |= qdb_fetch_met_damage(clone->primary);
+	qdb_fetch_close(clone->primary);
+	clone->primary = fetch;
+	clone->pages.primary = clone->holder_damaged ? NULL : fetch;
+	return true;
+}
+
 void
 qdb_clone_blame(QdbClone *clone, char *why)
 {
@@ -189,6 +232,8 @@ qdb_clone_blame(QdbClone *clone, char *why)
 		strlcpy(why, qdb_fetch_error(clone->primary), QDB_REASON_SIZE);
 	if (!holder_failed && clone->fetch != clone->primary && clone->nspurned < lengthof(clone->spurned))
 		clone->spurned[clone->nspurned++] = clone->source.member;
+	if (clone->fetch != NULL && qdb_fetch_met_damage(clone->fetch) && !clone->undecided)
+		doubt(clone, clone->source.member);
 	if (!qdb_fetch_met_damage(clone->primary))
 		return;
 

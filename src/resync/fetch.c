@@ -48,6 +48,7 @@ struct QdbFetch
 	void	   *report_arg;
 	bool		damaged;
 	bool		urgent;			/* writes wait for it, so it has no rate limit */
+	int64		prepare_us;		/* how long a manifest may take */
 	int64		free_us;		/* throttled until then */
 	char		why[QDB_REASON_SIZE];
 };
@@ -82,7 +83,8 @@ bool
 qdb_fetch_met_damage(const QdbFetch *fetch)
 {
 	static const char *const signs[] = {
-		REPORTED "could not read", REPORTED "could not open", REPORTED "could not stat", REPORTED "invalid page"
+		REPORTED "could not read", REPORTED "could not open", REPORTED "could not stat", REPORTED "invalid page",
+		REPORTED "the data is damaged"
 	};
 
 	for (int i = 0; i < lengthof(signs); i++)
@@ -99,6 +101,12 @@ qdb_fetch_report(QdbFetch *fetch, QdbFetchReport report, void *arg)
 	fetch->report = report;
 	fetch->report_arg = arg;
 	report(fetch->bytes, arg);
+}
+
+void
+qdb_fetch_limit_prepare(QdbFetch *fetch, int64 us)
+{
+	fetch->prepare_us = us;
 }
 
 void
@@ -232,6 +240,7 @@ qdb_fetch_open(uint64 source, const char *host, int port, const QdbFilesHello *h
 	char		address[QDB_ADDRESS_SIZE];
 
 	*retry = true;
+	fetch->prepare_us = PREPARE_US;
 	fetch->urgent = hello->purpose == QDB_FILES_UPGRADE;
 	qdb_write_address(host, (uint16) port, address);
 	fetch->channel = qdb_channel_connect(host, port);
@@ -285,7 +294,7 @@ take_answer(QdbFetch *fetch)
 	QdbTransferAnswer answer;
 	QdbFrame	frame;
 
-	if (!await_frame(fetch, &frame, way->request.kind == QDB_TRANSFER_MANIFEST ? PREPARE_US : SILENCE_US))
+	if (!await_frame(fetch, &frame, way->request.kind == QDB_TRANSFER_MANIFEST ? fetch->prepare_us : SILENCE_US))
 		return false;
 	fetch->tail++;
 	if (frame.type == QDB_FRAME_STREAM_REFUSED)

@@ -43,6 +43,9 @@ extern bool qdb_fetch_fail(QdbFetch *fetch, const char *fmt,...) pg_attribute_pr
 extern bool qdb_fetch_met_damage(const QdbFetch *fetch);
 extern void qdb_fetch_note_damage(QdbFetch *fetch);
 
+/* Shortens the wait of qdb_fetch_prepare, for a member that is not indispensable. */
+extern void qdb_fetch_limit_prepare(QdbFetch *fetch, int64 us);
+
 /* Calls report with the bytes so far, now and after each answer from here on. */
 typedef void (*QdbFetchReport) (uint64 bytes, void *arg);
 extern void qdb_fetch_report(QdbFetch *fetch, QdbFetchReport report, void *arg);

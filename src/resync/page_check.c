@@ -25,6 +25,7 @@
 
 #include "common/relpath.h"
 #include "miscadmin.h"
+#include "storage/bufpage.h"
 #include "storage/fd.h"
 
 #include "resync/checksums.h"
@@ -34,12 +35,15 @@
 
 #define READS			3		/* of an invalid page from one member */
 #define READ_AGAIN_MS	50
+#define FORCE_US		INT64CONST(60000000)
+#define RESTARTPOINT_US INT64CONST(300000000)
 
 typedef struct Suspect
 {
 	QdbRelationName relation;
 	BlockNumber block;
 	QdbPageState state;			/* of the staged copy */
+	bool		is_missing;		/* counts as zero, but is not staged */
 	uint64		offset;
 	char		staged[FLEXIBLE_ARRAY_MEMBER];
 } Suspect;
@@ -56,6 +60,22 @@ typedef struct Donor
 
 static const PGAlignedBlock zero_page;
 
+static Suspect *
+add_suspect(QdbPageCheck *check, const QdbRelationName *relation, BlockNumber block, QdbPageState state,
+			const char *staged, uint64 offset)
+{
+	Suspect    *suspect = palloc0(sizeof(Suspect) + strlen(staged) + 1);
+
+	suspect->relation = *relation;
+	suspect->relation.segment = 0;
+	suspect->block = block;
+	suspect->state = state;
+	suspect->offset = offset;
+	strlcpy(suspect->staged, staged, strlen(staged) + 1);
+	check->suspects = lappend(check->suspects, suspect);
+	return suspect;
+}
+
 const uint8 *
 qdb_verify_pages(QdbPageCheck *check, const QdbRelationName *relation, BlockNumber first,
 				 const uint8 *data, uint32 length, const char *staged, uint64 offset)
@@ -64,21 +84,39 @@ qdb_verify_pages(QdbPageCheck *check, const QdbRelationName *relation, BlockNumb
 	{
 		BlockNumber block = first + at / BLCKSZ;
 		QdbPageState state = qdb_examine_page(check->control, data + at, block);
-		Suspect    *suspect;
 
-		if (state == QDB_PAGE_IS_VALID ||
-			(state == QDB_PAGE_IS_ZERO && (relation->fork != MAIN_FORKNUM || check->alone)))
-			continue;
-		suspect = palloc(sizeof(Suspect) + strlen(staged) + 1);
-		suspect->relation = *relation;
-		suspect->relation.segment = 0;
-		suspect->block = block;
-		suspect->state = state;
-		suspect->offset = offset + at;
-		strlcpy(suspect->staged, staged, strlen(staged) + 1);
-		check->suspects = lappend(check->suspects, suspect);
+		if (state == QDB_PAGE_IS_INVALID || (state == QDB_PAGE_IS_ZERO && qdb_fork_is_essential(relation->fork)))
+			(void) add_suspect(check, relation, block, state, staged, offset + at);
 	}
 	return qdb_with_checksums(check->control, data, length, first);
+}
+
+void
+qdb_note_missing_page(QdbPageCheck *check, const QdbRelationName *relation, BlockNumber in_segment)
+{
+	BlockNumber block = relation->segment * RELSEG_SIZE + in_segment;
+
+	if (qdb_fork_is_essential(relation->fork))
+		add_suspect(check, relation, block, QDB_PAGE_IS_ZERO, "", 0)->is_missing = true;
+}
+
+/* Replay creates a page that has changed since the redo point, and truncations are replayed by all members. */
+bool
+qdb_may_lack_page(const QdbPageCheck *check, const QdbRelationName *relation, BlockNumber block, const uint8 *page)
+{
+	PGAlignedBlock copy;
+	XLogRecPtr	lsn;
+	char		path[MAXPGPATH];
+
+	memcpy(copy.data, page, BLCKSZ);
+	lsn = PageGetLSN((Page) copy.data);
+	if (lsn == InvalidXLogRecPtr || lsn > check->redo)
+		return true;
+	qdb_relation_path(relation->database, relation->tablespace, relation->relation, (ForkNumber) relation->fork, 0,
+					  path, MAXPGPATH);
+	qdb_fetch_note_damage(check->fetch);
+	return qdb_fetch_fail(check->fetch, "relation %s is damaged on %s: block %u is missing",
+						  path, qdb_member_label(check->source), block);
 }
 
 /* As PostgreSQL names a page.  Valid until the next call. */
@@ -133,6 +171,8 @@ take_page(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferA
 	/* If the source has truncated or dropped the relation, replay does that too. */
 	if (state == QDB_PAGE_IS_INVALID || (gone && !is_source) || state == suspect->state)
 		return true;
+	if (suspect->is_missing)
+		return qdb_may_lack_page(donor->check, &suspect->relation, suspect->block, page);
 	if (!is_source && suspect->state == QDB_PAGE_IS_INVALID)
 		ereport(LOG,
 				(errcode(ERRCODE_DATA_CORRUPTED),
@@ -175,31 +215,54 @@ ask_for_invalid(Donor *donor)
 	return true;
 }
 
-/* Only a damaged page is worth forcing a restartpoint. */
-static bool
-is_recent(Donor *donor)
+static QdbPeerStatus
+peer_status(uint64 member)
 {
-	XLogRecPtr	redo = donor->check->redo;
+	QdbPeerStatus status = {0};
+
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		if (qdb_shared->peers[i].member == member)
+			status = qdb_shared->peers[i];
+	}
+	LWLockRelease(qdb_shared->state_lock);
+	return status;
+}
+
+/*
+ * A member with known damage must prepare a manifest, which it refuses if its valid pages may be wrong.  Pages of
+ * zeros are common, so they force a restartpoint only now and then.
+ */
+static bool
+is_usable(Donor *donor)
+{
+	QdbPageCheck *check = donor->check;
+	bool		is_urgent = find_invalid(check) != NULL;
+	bool		must_prepare = donor->member != check->holder && peer_status(donor->member).reserved;
 	QdbManifestInfo info;
 
 	if (!qdb_fetch_control(donor->fetch, &donor->control))
 		return false;
-	if (donor->control.checkPointCopy.redo < redo && find_invalid(donor->check) != NULL &&
-		!(qdb_fetch_prepare(donor->fetch, true, redo, &info) && qdb_fetch_control(donor->fetch, &donor->control)))
+	if (!must_prepare && donor->control.checkPointCopy.redo >= check->redo)
+		return true;
+	if (!is_urgent && check->forced_us != 0 && qdb_now_us() - check->forced_us < FORCE_US)
 		return false;
-	return donor->control.checkPointCopy.redo >= redo;
+	check->forced_us = qdb_now_us();
+	return qdb_fetch_prepare(donor->fetch, true, check->redo, &info) &&
+		qdb_fetch_control(donor->fetch, &donor->control) && donor->control.checkPointCopy.redo >= check->redo;
 }
 
-/* Returns false if pages were taken, but the WAL that they need is unknown. */
+/* Returns false if the source lacks a page, or if pages were taken but the WAL that they need is unknown. */
 static bool
 ask_member(QdbPageCheck *check, uint64 member, QdbFetch *fetch)
 {
 	Donor		donor = {check, member, fetch};
 	QdbSourcePosition position;
 
-	if (!is_recent(&donor) || !ask_for_invalid(&donor) || !ask_for(&donor, QDB_PAGE_IS_ZERO) ||
+	if (!is_usable(&donor) || !ask_for_invalid(&donor) || !ask_for(&donor, QDB_PAGE_IS_ZERO) ||
 		!qdb_fetch_position(fetch, &position) || position.epoch != check->welcome->epoch)
-		return !donor.used ||
+		return (!donor.used && qdb_fetch_error(check->fetch)[0] == '\0') ||
 			qdb_fetch_fail(check->fetch, "could not fetch pages from %s: %s",
 						   qdb_member_label(member), qdb_fetch_error(fetch));
 	if (donor.used)
@@ -208,44 +271,44 @@ ask_member(QdbPageCheck *check, uint64 member, QdbFetch *fetch)
 	return true;
 }
 
-static bool
-is_streaming(uint64 member)
+QdbFetch *
+qdb_open_standby(const QdbPageCheck *check, const QdbMember *member)
 {
-	bool		streaming = false;
+	QdbFilesHello hello = qdb_files_hello(check->self, QDB_FILES_CLONE, check->welcome->epoch);
+	QdbPeerStatus peer = peer_status(member->id);
+	QdbFilesWelcome welcome;
+	char		why[QDB_REASON_SIZE];
+	bool		retry;
+	QdbFetch   *fetch;
 
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	if (member->id == check->source || member->id == check->holder || member->witness ||
+		!peer.connected || strcmp(peer.state, "replica") != 0)
+		return NULL;
+	fetch = qdb_fetch_open(member->id, member->host, member->replication_port, &hello, &welcome, why, &retry);
+	if (fetch == NULL)
 	{
-		const QdbPeerStatus *peer = &qdb_shared->peers[i];
-
-		streaming |= peer->member == member && peer->connected && strcmp(peer->state, "replica") == 0;
+		ereport(check->suspects == NIL || find_invalid(check) != NULL ? LOG : DEBUG1,
+				(errmsg("[failover] could not fetch pages from node \"%s\": %s", member->name, why)));
+		return NULL;
 	}
-	LWLockRelease(qdb_shared->state_lock);
-	return streaming;
+	qdb_fetch_limit_prepare(fetch, RESTARTPOINT_US);
+	if (welcome.timeline == check->welcome->timeline && welcome.system_identifier == check->welcome->system_identifier)
+		return fetch;
+	qdb_fetch_close(fetch);
+	return NULL;
 }
 
 static bool
 ask_replica(QdbPageCheck *check, const QdbMember *member)
 {
-	QdbFilesHello hello = qdb_files_hello(check->self, QDB_FILES_CLONE, check->welcome->epoch);
-	QdbFilesWelcome welcome;
-	char		why[QDB_REASON_SIZE];
-	bool		retry;
-	QdbFetch   *fetch = qdb_fetch_open(member->id, member->host, member->replication_port,
-									   &hello, &welcome, why, &retry);
+	QdbFetch   *fetch = qdb_open_standby(check, member);
 	volatile bool ok = true;
 
 	if (fetch == NULL)
-	{
-		ereport(find_invalid(check) != NULL ? LOG : DEBUG1,
-				(errmsg("[failover] could not fetch pages from node \"%s\": %s", member->name, why)));
 		return true;
-	}
 	PG_TRY();
 	{
-		if (welcome.timeline == check->welcome->timeline &&
-			welcome.system_identifier == check->welcome->system_identifier)
-			ok = ask_member(check, member->id, fetch);
+		ok = ask_member(check, member->id, fetch);
 	}
 	PG_FINALLY();
 	{
@@ -265,12 +328,7 @@ ask_others(QdbPageCheck *check)
 	ok = check->primary == NULL ||
 		(ask_member(check, check->holder, check->primary) && qdb_fetch_error(check->primary)[0] == '\0');
 	for (uint32 i = 0; ok && i < state->nmembers && (check->alone || find_invalid(check) != NULL); i++)
-	{
-		const QdbMember *member = &state->members[i];
-
-		if (member->id != check->source && member->id != check->holder && !member->witness && is_streaming(member->id))
-			ok = ask_replica(check, member);
-	}
+		ok = ask_replica(check, &state->members[i]);
 	pfree(state);
 	return ok;
 }

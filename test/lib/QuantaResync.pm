@@ -5,13 +5,14 @@ use warnings;
 use parent 'QuantaCluster';
 use Test::More;
 
-# Three nodes that have written these tables to disk.  n2 succeeds n1.
+# Three nodes that have written these tables to disk.  n2 succeeds n1.  A hash of options can come first.
 sub with_tables
 {
 	my ($class, @tables) = @_;
+	my %options = ref $tables[0] ? %{ shift @tables } : ();
 	my $self = $class->new_cluster(n => 3, initdb => ['--wal-segsize=1'], conf => "autovacuum = off\n",
 		conf_of => sub { $_[0] == 3 ? "quantadb.priority = 1\n" : '' },
-		env => sub { ('LD_PRELOAD=' . $_[0]->preload_library('bad_file'), "QDB_BAD_FILE=$_[0]{dir}/$_[1]{name}.bad") });
+		env => sub { ('LD_PRELOAD=' . $_[0]->preload_library('bad_file'), "QDB_BAD_FILE=$_[0]{dir}/$_[1]{name}.bad") }, %options);
 	for my $table (@tables)
 	{
 		$self->sql(1, "CREATE TABLE $table AS SELECT x, repeat('a', 1000) pad FROM generate_series(1, 280) x");
@@ -49,6 +50,14 @@ sub overwrite
 
 sub damage_page { my ($self, $i, $name, $block) = @_; return $self->overwrite($i, $name, $block * 8192 + 8000, 'b') }
 
+# Turns a commit into an abort, or back.
+sub flip_commit
+{
+	my ($self, $i, $xid) = @_;
+	my $byte = substr(QuantaCluster::slurp($self->file($i, 'pg_xact/0000')), $xid >> 2, 1);
+	return $self->overwrite($i, 'pg_xact/0000', $xid >> 2, $byte ^ chr(3 << 2 * ($xid % 4)));
+}
+
 # Damages the WAL record that contains this text.
 sub damage_record
 {
@@ -84,6 +93,14 @@ sub reclone
 	my ($self, $i) = @_;
 	$self->forget_log($i);
 	return $self->sql($i, "SELECT quantadb_reclone('n$i')");
+}
+
+# Waits for the end of a requested clone, and returns why it failed.
+sub clone_fails
+{
+	my ($self, $i) = @_;
+	$self->await_log($i, qr/Clone (was abandoned|is complete)/);
+	return $self->log_of($i) =~ /Clone was abandoned: (.*)/ ? $1 : 'it did not';
 }
 
 # Waits for a clone or rewind, checks its result, and returns the node's log.  pg_checksums runs before any query

@@ -1,4 +1,4 @@
-# A clone does not copy its source's damaged pages, short files or damaged WAL.
+# A clone does not copy its source's damaged pages, short files, damaged WAL or wrong commit status.
 use strict;
 use warnings;
 use QuantaResync;
@@ -22,7 +22,23 @@ $c->damage_record(2, 'marker');
 $c->reclone(3);
 like($c->returns_intact(3, 'damaged WAL'), qr/WAL at \S+ is damaged on node "n2"/, 'the record is reported');
 
+my $xid = $c->sql(1, 'SELECT pg_current_xact_id()');
+$c->checkpoint(1);
+$c->flip_commit(2, $xid);
+$c->reclone(3);
+like($c->returns_intact(3, 'a lost commit'), qr/transaction $xid is damaged on node "n2"\n/, 'the transaction is reported');
+is($c->sql(3, "SELECT pg_xact_status('$xid')"), 'committed', 'and has committed on the clone');
+$c->flip_commit(2, $xid);
+
+# As quantadb verify marks a member.
+QuantaCluster::append_file($c->file($_, 'quantadb/differs'), "1 test\n") for 1, 2;
+$c->reclone(3);
+like($c->clone_fails(3), qr/damaged on node "n1": quantadb verify/, 'a marked primary is no source');
+unlink(map { $c->file($_, 'quantadb/differs') } 1, 2) == 2 or die "unlink: $!";
+$c->sql_becomes(1, q{SELECT count(*) FROM quantadb_journal WHERE event = 'clone_failed'}, 1, 'n3 keeps its data');
+$c->wait_complete;
+
 truncate($c->file(2, 'lost'), 10 * 8192) or die "truncate: $!";
 $c->reclone(3);
-like($c->returns_intact(3, 'a short file'), qr/block 10 of relation \S+ is missing on node "n2"/, 'its end is reported');
+like($c->returns_intact(3, 'a short file'), qr/is damaged on node "n2": block 10 is missing/, 'its end is reported');
 done_testing();

@@ -12,7 +12,7 @@ $c->wait_complete;
 unlink $c->file(2, 't') or die "unlink: $!";
 $c->reclone(3);
 $c->wait_for(sub { !$c->postmaster(3) }, 60, 'n3 dies before the first step');
-like($c->log_of(3), qr/block 0 of relation \S+ is missing on node "n2"/, 'a source that has lost a file is not used');
+like($c->log_of(3), qr/is damaged on node "n2": block 0 is missing/, 'a source that has lost a file is not used');
 $c->write_settings(3);
 
 for (['stat', 'quantadb/stage/journal'], ['readdir', 'pg_wal'], ['readdir', 'pg_tblspc'], ['stat', 'quantadb/stage/new/pg_control'])
@@ -24,8 +24,13 @@ for (['stat', 'quantadb/stage/journal'], ['readdir', 'pg_wal'], ['readdir', 'pg_
 	like($c->log_of(3), qr{"\Q$name\E": Input/output error}, 'the log names the file');
 }
 $c->fail_call(3);
+
+QuantaCluster::append_file($c->file(3, 'node.conf'), 'quantadb.debug_apply_stop = ' . 3 * 120 . "\n");
+ok(!$c->starts(3) && -d $c->file(3, 'quantadb/stage/old/pg_xact'), 'n3 dies after it has moved the directories');
+$c->overwrite(3, 'quantadb/stage/progress', 4, 'bad!');
+$c->write_settings(3);
 $c->start(3);
-$c->returns_intact(3, 'without the fault');
+$c->returns_intact(3, 'with a damaged record of its progress');
 
 $c->stop(3);
 my $segment = 'pg_wal/' . $c->sql(1, 'SELECT pg_walfile_name(pg_current_wal_lsn())');

@@ -1,0 +1,174 @@
+/*-------------------------------------------------------------------------
+ *
+ * clone_commits.c
+ *		Compare the source's pg_xact with the referee's.
+ *
+ * A member's files have the final status of each transaction that is older than all those that were active at its
+ * last checkpoint.  This node's old data breaks a tie.  Without a majority, the clone waits: a wrong choice would
+ * make the damage the majority of the next comparison.
+ *
+ * Process: quantadb resync.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/slru.h"
+#include "access/transam.h"
+#include "access/xlog_internal.h"
+
+#include "base/datadir/file.h"
+#include "core/wal/commit_status.h"
+#include "resync/referee.h"
+
+#define XACTS_PER_PAGE		((uint32) BLCKSZ * 4)
+#define XACTS_PER_SEGMENT	(XACTS_PER_PAGE * SLRU_PAGES_PER_SEGMENT)
+#define SEGMENT_SIZE		(BLCKSZ * SLRU_PAGES_PER_SEGMENT)
+
+typedef struct Copy
+{
+	TransactionId oldest;
+	TransactionId horizon;
+	uint8		segment[SEGMENT_SIZE];
+} Copy;
+
+typedef struct Copies
+{
+	Copy		source;
+	Copy		referee;
+	Copy		own;
+} Copies;
+
+/* A shutdown checkpoint names no active transaction, but prepared ones outlive it. */
+static void
+set_range(Copy *copy, const ControlFileData *control)
+{
+	const CheckPoint *checkpoint = &control->checkPointCopy;
+
+	copy->oldest = checkpoint->oldestXid;
+	copy->horizon = checkpoint->oldestActiveXid;
+	if (!TransactionIdIsValid(copy->horizon))
+		copy->horizon = control->max_prepared_xacts == 0 ? XidFromFullTransactionId(checkpoint->nextXid) : copy->oldest;
+	if (TransactionIdPrecedes(copy->horizon, copy->oldest))
+		copy->horizon = copy->oldest;
+}
+
+static bool
+fetch_range(Copy *copy, QdbFetch *fetch)
+{
+	ControlFileData control;
+
+	if (!qdb_fetch_control(fetch, &control))
+		return false;
+	set_range(copy, &control);
+	return true;
+}
+
+/* The local files may be the damage that this clone repairs.  What cannot be read has no vote. */
+static void
+read_own_range(Copy *copy, uint64 system_identifier)
+{
+	ControlFileData control;
+
+	if (qdb_read_file(XLOG_CONTROL_FILE, &control, sizeof(control)) == sizeof(control) &&
+		qdb_crc32c(0, (uint8 *) &control, offsetof(ControlFileData, crc)) == control.crc &&
+		control.system_identifier == system_identifier)
+		set_range(copy, &control);
+}
+
+static bool
+take_part(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferAnswer *answer, void *copy)
+{
+	if (answer->length > request->length)
+		return qdb_fetch_fail(fetch, "response from the source node is too long");
+	if (answer->length > 0)
+		memcpy(((Copy *) copy)->segment + request->offset, answer->data, answer->length);
+	return true;
+}
+
+/* The file may have grown since it was listed. */
+static bool
+fetch_segment(Copy *copy, QdbFetch *fetch, const QdbListedFile *file)
+{
+	QdbTransferRequest request = {.kind = QDB_TRANSFER_FILE,.length = Min(QDB_TRANSFER_CHUNK, SEGMENT_SIZE)};
+
+	memset(copy->segment, 0, SEGMENT_SIZE);
+	for (; file != NULL && request.offset < SEGMENT_SIZE; request.offset += request.length)
+	{
+		request.id = file->id;
+		if (!qdb_fetch_ask(fetch, &request, take_part, copy))
+			return false;
+	}
+	return qdb_fetch_finish(fetch);
+}
+
+static QdbStatusCopy
+page_of(const Copy *copy, int page)
+{
+	return (QdbStatusCopy) {copy->segment + page * BLCKSZ, copy->oldest, copy->horizon};
+}
+
+static bool
+fail_disputed(const QdbReferee *referee, QdbStatusVerdict verdict, TransactionId xid)
+{
+	QdbClone   *clone = referee->clone;
+	const char *source = pstrdup(qdb_member_label(clone->source.member));
+
+	qdb_fetch_note_damage(clone->fetch);
+	if (verdict == QDB_STATUS_DAMAGED)
+		return qdb_fetch_fail(clone->fetch, "the status of transaction %u is damaged on %s", xid, source);
+	clone->undecided = true;
+	return qdb_fetch_fail(clone->fetch, "the status of transaction %u is damaged on %s or on %s",
+						  xid, source, qdb_member_label(referee->member));
+}
+
+static bool
+compare_segment(const QdbReferee *referee, Copies *copies, TransactionId first)
+{
+	char		path[QDB_SERVED_PATH_SIZE];
+	const QdbListedFile *source;
+	const QdbListedFile *second;
+
+	snprintf(path, sizeof(path), "pg_xact/%04X", first / XACTS_PER_SEGMENT);
+	source = hash_search(referee->source_files, path, HASH_FIND, NULL);
+	second = hash_search(referee->files, path, HASH_FIND, NULL);
+	if (second == NULL)
+		return true;
+	if (!fetch_segment(&copies->source, referee->clone->fetch, source) ||
+		!fetch_segment(&copies->referee, referee->fetch, second))
+		return false;
+	memset(copies->own.segment, 0, SEGMENT_SIZE);
+	(void) qdb_read_file(path, copies->own.segment, SEGMENT_SIZE);
+	for (int page = 0; page < SLRU_PAGES_PER_SEGMENT; page++)
+	{
+		QdbStatusCopy pages[] = {
+			page_of(&copies->source, page), page_of(&copies->referee, page), page_of(&copies->own, page)
+		};
+		TransactionId xid;
+		QdbStatusVerdict verdict = qdb_judge_status_page(&pages[0], &pages[1], &pages[2], BLCKSZ,
+														 first + page * XACTS_PER_PAGE, &xid);
+
+		if (verdict != QDB_STATUS_USABLE)
+			return fail_disputed(referee, verdict, xid);
+	}
+	return true;
+}
+
+bool
+qdb_clone_check_commits(QdbReferee *referee)
+{
+	const QdbClone *clone = referee->clone;
+	Copies	   *copies = palloc0(sizeof(Copies));
+	TransactionId start;
+
+	if (!fetch_range(&copies->source, clone->fetch) || !fetch_range(&copies->referee, referee->fetch))
+		return false;
+	read_own_range(&copies->own, clone->welcome.system_identifier);
+	start = copies->source.oldest - copies->source.oldest % XACTS_PER_SEGMENT;
+	for (uint64 ahead = 0; ahead < (TransactionId) (copies->source.horizon - start); ahead += XACTS_PER_SEGMENT)
+	{
+		if (!compare_segment(referee, copies, (TransactionId) (start + ahead)))
+			return false;
+	}
+	return true;
+}

@@ -1,0 +1,65 @@
+/*-------------------------------------------------------------------------
+ *
+ * small_files.c
+ *		Verify fetched files that hold no relation.
+ *
+ * PostgreSQL checks these files only when it reads them, so a running server can have a damaged one for long.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "port/pg_crc32c.h"
+
+#include "resync/small_files.h"
+#include "server/server.h"
+
+#define RELATION_MAP	"pg_filenode.map"
+#define VERSION_FILE	"PG_VERSION"
+#define MAPPING_SIZE	(2 * sizeof(Oid))
+
+static bool
+is_named(const char *path, const char *name)
+{
+	const char *slash = strrchr(path, '/');
+
+	return slash != NULL && strcmp(slash + 1, name) == 0;
+}
+
+static bool
+has_crc_at(const uint8 *data, uint32 offset)
+{
+	pg_crc32c	crc;
+
+	INIT_CRC32C(crc);
+	COMP_CRC32C(crc, data, offset);
+	FIN_CRC32C(crc);
+	return memcmp(&crc, data + offset, sizeof(crc)) == 0;
+}
+
+bool
+qdb_is_needed_by_database(const char *path)
+{
+	return is_named(path, RELATION_MAP) || is_named(path, VERSION_FILE);
+}
+
+bool
+qdb_small_file_is_damaged(const char *path, const uint8 *data, uint32 length)
+{
+	char		version[16];
+	bool		is_map = is_named(path, RELATION_MAP);
+
+	if (length == 0)
+		return false;
+	if (is_named(path, VERSION_FILE))
+		return length != snprintf(version, sizeof(version), "%d\n", (int) (qdb_server_version() / 10000)) ||
+			memcmp(data, version, length) != 0;
+	if (!is_map && strncmp(path, "pg_twophase/", 12) != 0 && strcmp(path, "pg_logical/replorigin_checkpoint") != 0)
+		return false;
+	if (length <= sizeof(pg_crc32c))
+		return true;
+	length -= sizeof(pg_crc32c);
+
+	/* The CRC of a map follows its last mapping, and may itself be followed by padding. */
+	return !has_crc_at(data, is_map ? length - length % MAPPING_SIZE : length) || (is_map && length < MAPPING_SIZE);
+}
