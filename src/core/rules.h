@@ -24,7 +24,7 @@ typedef enum QdbRule
 	QDB_RULE_FLOOR,				/* I29: a damaged voter reports what it had */
 	QDB_RULE_LOST_FLOOR,		/* I29: without its floor, a voter's report
 								 * proves nothing */
-	QDB_RULE_KNOWN_COMMIT,		/* I30: nobody is elected below a commit that
+	QDB_RULE_KNOWN_COMMIT,		/* I30: no node is elected below a commit that
 								 * a member has heard of */
 	QDB_RULE_NAMED_BOOT,		/* I1: the seat belongs to one boot */
 	QDB_RULE_OWN_START,			/* a promotion that ended early can be gone on

@@ -56,7 +56,7 @@ static BackgroundWorkerHandle *worker = NULL;
 static Range *running = NULL;	/* NULL if the worker's job was canceled */
 static QdbWalJob started;
 
-/* This pass of the scrub has left damage before this position unrepaired, because nobody needs that WAL. */
+/* This pass of the scrub has left damage before this position unrepaired, because no member needs that WAL. */
 static XLogRecPtr scrub_start = 1;
 
 static void
