@@ -3,6 +3,7 @@
 use strict;
 use warnings;
 use QuantaCluster;
+use QuantaPages qw(await_lengths);
 use QuantaProgram qw(quantadb);
 use QuantaVerify qw(await_members verify outcome findings write_out file_of read_at write_at is_avoided);
 use Test::More;
@@ -39,6 +40,7 @@ like($text, qr/^2 .*\nn1 +postgres +public.lost +base\S+ +1 +0 +differs.*n1 is m
 	'the standbys outvote a primary that has lost a write');
 write_at($primary_file, 0, $good);
 
+await_lengths($c, 2);
 $c->stop(2);
 my $report = verify($c, 1);
 is(outcome($report), '1 equal incomplete equal', 'a stopped member is not equal, and the primary loses its mark');
@@ -51,6 +53,8 @@ write_at($file{$_}, 8192, "\0" x 8192) for 'zeroed', 'tree', $toast;
 write_at($_, 0, "\0" x 8192) for $file{pg_shdescription}, "$data/base/4/2609";
 truncate($file{short}, 3 * 8192) or die "truncate: $!";
 unlink(@file{qw(gone empty)}) == 2 or die "unlink: $!";
+# A member of an earlier release has not recorded its lengths.
+unlink("$data/quantadb/lengths") or die "unlink: $!";
 write_at("$data/pg_xact/0000", $xid >> 2, read_at("$data/pg_xact/0000", $xid >> 2, 1) ^ chr(3 << 2 * ($xid % 4)));
 $c->start(2);
 await_members($c);
