@@ -13,23 +13,18 @@
  */
 #include "postgres.h"
 
-#include "access/slru.h"
 #include "access/transam.h"
 #include "access/xlog_internal.h"
 
 #include "base/datadir/file.h"
-#include "core/wal/commit_status.h"
 #include "resync/referee.h"
-
-#define XACTS_PER_PAGE		((uint32) BLCKSZ * 4)
-#define XACTS_PER_SEGMENT	(XACTS_PER_PAGE * SLRU_PAGES_PER_SEGMENT)
-#define SEGMENT_SIZE		(BLCKSZ * SLRU_PAGES_PER_SEGMENT)
+#include "resync/small_files.h"
 
 typedef struct Copy
 {
 	TransactionId oldest;
 	TransactionId horizon;
-	uint8		segment[SEGMENT_SIZE];
+	uint8		segment[QDB_XACT_SEGMENT_SIZE];
 } Copy;
 
 typedef struct Copies
@@ -39,18 +34,13 @@ typedef struct Copies
 	Copy		own;
 } Copies;
 
-/* A shutdown checkpoint names no active transaction, but prepared ones outlive it. */
 static void
 set_range(Copy *copy, const ControlFileData *control)
 {
-	const CheckPoint *checkpoint = &control->checkPointCopy;
+	QdbStatusCopy range = qdb_final_statuses(control, &control->checkPointCopy);
 
-	copy->oldest = checkpoint->oldestXid;
-	copy->horizon = checkpoint->oldestActiveXid;
-	if (!TransactionIdIsValid(copy->horizon))
-		copy->horizon = control->max_prepared_xacts == 0 ? XidFromFullTransactionId(checkpoint->nextXid) : copy->oldest;
-	if (TransactionIdPrecedes(copy->horizon, copy->oldest))
-		copy->horizon = copy->oldest;
+	copy->oldest = range.oldest;
+	copy->horizon = range.horizon;
 }
 
 static bool
@@ -90,10 +80,11 @@ take_part(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferA
 static bool
 fetch_segment(Copy *copy, QdbFetch *fetch, const QdbListedFile *file)
 {
-	QdbTransferRequest request = {.kind = QDB_TRANSFER_FILE,.length = Min(QDB_TRANSFER_CHUNK, SEGMENT_SIZE)};
+	QdbTransferRequest request = {.kind = QDB_TRANSFER_FILE};
 
-	memset(copy->segment, 0, SEGMENT_SIZE);
-	for (; file != NULL && request.offset < SEGMENT_SIZE; request.offset += request.length)
+	request.length = Min(QDB_TRANSFER_CHUNK, QDB_XACT_SEGMENT_SIZE);
+	memset(copy->segment, 0, QDB_XACT_SEGMENT_SIZE);
+	for (; file != NULL && request.offset < QDB_XACT_SEGMENT_SIZE; request.offset += request.length)
 	{
 		request.id = file->id;
 		if (!qdb_fetch_ask(fetch, &request, take_part, copy))
@@ -129,7 +120,7 @@ compare_segment(const QdbReferee *referee, Copies *copies, TransactionId first)
 	const QdbListedFile *source;
 	const QdbListedFile *second;
 
-	snprintf(path, sizeof(path), "pg_xact/%04X", first / XACTS_PER_SEGMENT);
+	snprintf(path, sizeof(path), "pg_xact/%04X", first / QDB_XACTS_PER_SEGMENT);
 	source = hash_search(referee->source_files, path, HASH_FIND, NULL);
 	second = hash_search(referee->files, path, HASH_FIND, NULL);
 	if (second == NULL)
@@ -137,8 +128,8 @@ compare_segment(const QdbReferee *referee, Copies *copies, TransactionId first)
 	if (!fetch_segment(&copies->source, referee->clone->fetch, source) ||
 		!fetch_segment(&copies->referee, referee->fetch, second))
 		return false;
-	memset(copies->own.segment, 0, SEGMENT_SIZE);
-	(void) qdb_read_file(path, copies->own.segment, SEGMENT_SIZE);
+	memset(copies->own.segment, 0, QDB_XACT_SEGMENT_SIZE);
+	(void) qdb_read_file(path, copies->own.segment, QDB_XACT_SEGMENT_SIZE);
 	for (int page = 0; page < SLRU_PAGES_PER_SEGMENT; page++)
 	{
 		QdbStatusCopy pages[] = {
@@ -146,7 +137,7 @@ compare_segment(const QdbReferee *referee, Copies *copies, TransactionId first)
 		};
 		TransactionId xid;
 		QdbStatusVerdict verdict = qdb_judge_status_page(&pages[0], &pages[1], &pages[2], BLCKSZ,
-														 first + page * XACTS_PER_PAGE, &xid);
+														 first + page * QDB_XACTS_PER_PAGE, &xid);
 
 		if (verdict != QDB_STATUS_USABLE)
 			return fail_disputed(referee, verdict, xid);
@@ -164,8 +155,8 @@ qdb_clone_check_commits(QdbReferee *referee)
 	if (!fetch_range(&copies->source, clone->fetch) || !fetch_range(&copies->referee, referee->fetch))
 		return false;
 	read_own_range(&copies->own, clone->welcome.system_identifier);
-	start = copies->source.oldest - copies->source.oldest % XACTS_PER_SEGMENT;
-	for (uint64 ahead = 0; ahead < (TransactionId) (copies->source.horizon - start); ahead += XACTS_PER_SEGMENT)
+	start = copies->source.oldest - copies->source.oldest % QDB_XACTS_PER_SEGMENT;
+	for (uint64 ahead = 0; ahead < (TransactionId) (copies->source.horizon - start); ahead += QDB_XACTS_PER_SEGMENT)
 	{
 		if (!compare_segment(referee, copies, (TransactionId) (start + ahead)))
 			return false;

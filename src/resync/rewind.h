@@ -122,6 +122,9 @@ extern void qdb_rewind_files(QdbRewind *rewind);
 extern int	qdb_rewind_check_kept(QdbRewind *rewind, const char *path, const QdbRelationName *name,
 								  uint32 nblocks, uint8 *fetch);
 
+/* rewind_small.c: "staged" is the fetched copy of a file that holds no relation. */
+extern void qdb_rewind_check_file(const QdbRewind *rewind, const char *path, const char *staged);
+
 /* rewind_plan.c */
 extern void qdb_rewind_history(QdbRewind *rewind);
 extern void qdb_rewind_wal(QdbRewind *rewind);

@@ -417,6 +417,8 @@ add_fetched(FileWork *work)
 	for (Fetched *item = work->fetched; item != NULL; item = item->next)
 	{
 		FileClose(item->file);
+		if (!item->relation && !item->gone)
+			qdb_rewind_check_file(work->rewind, item->path, item->staged);
 		if (!item->whole && item->nblocks > 0)
 			qdb_stage_add_blocks(work->rewind->stage, item->staged, item->path, item->nblocks);
 		else if (item->whole && !item->gone)

@@ -37,6 +37,19 @@ has_crc_at(const uint8 *data, uint32 offset)
 	return memcmp(&crc, data + offset, sizeof(crc)) == 0;
 }
 
+/* A shutdown checkpoint names no active transaction, but prepared ones outlive it. */
+QdbStatusCopy
+qdb_final_statuses(const ControlFileData *control, const CheckPoint *checkpoint)
+{
+	QdbStatusCopy copy = {NULL, control->checkPointCopy.oldestXid, checkpoint->oldestActiveXid};
+
+	if (!TransactionIdIsValid(copy.horizon))
+		copy.horizon = control->max_prepared_xacts == 0 ? XidFromFullTransactionId(checkpoint->nextXid) : copy.oldest;
+	if (TransactionIdPrecedes(copy.horizon, copy.oldest))
+		copy.horizon = copy.oldest;
+	return copy;
+}
+
 bool
 qdb_is_needed_by_database(const char *path)
 {

@@ -8,6 +8,18 @@
 #ifndef QDB_RESYNC_SMALL_FILES_H
 #define QDB_RESYNC_SMALL_FILES_H
 
+#include "access/slru.h"
+#include "catalog/pg_control.h"
+
+#include "core/wal/commit_status.h"
+
+#define QDB_XACTS_PER_PAGE		((uint32) BLCKSZ * 4)
+#define QDB_XACTS_PER_SEGMENT	(QDB_XACTS_PER_PAGE * SLRU_PAGES_PER_SEGMENT)
+#define QDB_XACT_SEGMENT_SIZE	(BLCKSZ * SLRU_PAGES_PER_SEGMENT)
+
+/* The transactions whose final status a member has flushed with that checkpoint.  The result has no page. */
+extern QdbStatusCopy qdb_final_statuses(const ControlFileData *control, const CheckPoint *checkpoint);
+
 /* Would every connection to the directory's database fail without this file? */
 extern bool qdb_is_needed_by_database(const char *path);
 

@@ -276,7 +276,8 @@ qdb_serve_want_source(QdbServe *serve, const QdbTransferRequest *request)
 	}
 	serve->source = found;
 	serve->serial = last_serial;
-	ereport(LOG, (errmsg("[replication] Serving files to %s for a clone", qdb_member_label(serve->member))));
+	if (request->flag)
+		ereport(LOG, (errmsg("[replication] Serving files to %s for a clone", qdb_member_label(serve->member))));
 	return NULL;
 }
 

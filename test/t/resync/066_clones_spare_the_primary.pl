@@ -40,6 +40,7 @@ kill 'CONT', $receiver;
 $c->wait_for(sub { $c->state(3) eq 'replica' }, 120, 'n3 streams');
 is($c->sql(1, q{SELECT string_agg(reason, ',') FROM quantadb_journal WHERE event = 'clone' AND node = 'n3'}),
 	'copying data from n2', 'the data came from the replica');
+is(served(1, 'n3'), 0, 'and none of it from the primary');
 cmp_ok(served(2, 'n3'), '>', 0, 'as the log of the replica says');
 like(QuantaCluster::slurp($log3), qr/Clone is waiting for node "n2" to receive WAL up to/, 'which the clone waited for');
 my ($upto) = QuantaCluster::slurp($log3) =~ m{Clone is complete up to (\S+),};
@@ -82,6 +83,7 @@ $c->stop_writers;
 my $text = QuantaCluster::slurp($log4);
 like($text, qr/Resuming the clone at [1-9]\d of \d+ MB/, 'it went on with what it had');
 is(source_now(-1, $second), 1, 'and ended with the primary');
+cmp_ok(served(1, 'n4'), '>', 0, 'which served it');
 $c->wait_replayed(4, 1);
 is(join(',', $c->missing_numbers(4, 't')), '', 'every acknowledged row is there');
 is($c->fingerprint(4), $c->fingerprint(1), 'the tables are equal');
