@@ -13,7 +13,7 @@ use ChaosTrace;
 use ChaosVerdict;
 use DiskDamage;
 use File::Temp ();
-use List::Util qw(any first min);
+use List::Util qw(any first max min);
 use QuantaRandom;
 use StorageCluster;
 use Test::More;
@@ -105,6 +105,16 @@ sub start_exited
 	return;
 }
 
+# A segment before the redo point may be missing, because that looks as if it had been recycled.
+sub first_segment
+{
+	my ($c, $i, @numbers) = @_;
+	my %exists = map { $_ => 1 } @numbers or die "n$i has no WAL\n";
+	my $home = $c->wal_folder($i) =~ s{/pg_wal$}{}r;
+	my ($redo) = QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_controldata", $home) =~ /REDO location: +(\S+)/;
+	return max(min(@numbers), map { $_ + 1 } grep { !$exists{$_} } min(@numbers) .. int(ChaosTrace::lsn($redo) / $segment) - 1);
+}
+
 # Dies unless pg_waldump can read node $i's replicated WAL up to $end.  It reads one timeline, so it
 # gets links to the files that recovery would choose.
 sub check_wal
@@ -123,7 +133,7 @@ sub check_wal
 		symlink($path, "$links/$current$high$low") or die "could not link \"$path\": $!";
 		push @numbers, $number;
 	}
-	my $start = $segment * (min(@numbers) // die "n$i has no WAL\n");
+	my $start = $segment * first_segment($c, $i, @numbers);
 	QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_waldump", '-q', '-p', "$links", '-t', hex $current,
 		'-s', sprintf('%X/%X', $start >> 32, $start & 0xFFFFFFFF), '-e', $end);
 	return;
@@ -139,7 +149,12 @@ sub check_healed
 	my $unfit = $c->sql($p, q{SELECT name, why_not FROM quantadb_nodes WHERE role <> 'witness' AND why_not IS NOT NULL});
 	die "$unfit\n" if $unfit ne '';
 	$c->sql($p, 'SELECT can_lose FROM quantadb_status()') eq '1' or die "the cluster cannot lose a node\n";
-	die "$_->{path} is still damaged\n" for grep { DiskDamage::is_relation($_->{kind}) && DiskDamage::remains($_) } @damages;
+	for my $damage (grep { DiskDamage::is_relation($_->{kind}) && DiskDamage::remains($_) } @damages)
+	{
+		# A page that is dirty in the buffers needs no repair.  The next checkpoint writes it.
+		$c->sql($_, 'CHECKPOINT') for time > $self->{healing_since} + 15 ? ($p, grep { $_ != $p } $c->data_nodes) : ();
+		die "$damage->{path} is still damaged\n";
+	}
 	my $end = $c->sql($p, 'INSERT INTO probe VALUES (0) RETURNING pg_current_wal_insert_lsn()', timeout => 10);
 	$self->{probed} //= $end;
 	for my $i (grep { $_ != $p } $c->data_nodes)
@@ -156,7 +171,7 @@ sub await_healing
 	my $c = $self->{c};
 	my $p;
 	delete $self->{probed};
-	my ($began, $obstacle) = (time);
+	my ($began, $obstacle) = ($self->{healing_since} = time);
 	$c->wait_for(
 		sub {
 			$self->start_exited($c->all);
