@@ -34,7 +34,7 @@
 
 #include "base/datadir/damage.h"
 #include "base/datadir/datadir.h"
-#include "base/datadir/redo_failed.h"
+#include "base/datadir/wrong_tables.h"
 #include "core/wal/recovery_failure.h"
 #include "failover/halt.h"
 #include "failover/wal_files.h"
@@ -325,7 +325,7 @@ forget_if_recovered(void)
 	memset(failures, 0, sizeof(*failures));
 }
 
-/* A primary was elected for want of a sound member, and steps down when there is one. */
+/* A primary was the only data node, and steps down when there is another. */
 static void
 distrust_data(void)
 {

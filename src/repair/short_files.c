@@ -27,7 +27,9 @@
 #include "base/callbacks.h"
 #include "base/datadir/damage.h"
 #include "base/datadir/file.h"
+#include "base/datadir/wrong_tables.h"
 #include "base/settings/limit_change.h"
+#include "server/files.h"
 #include "server/hooks.h"
 #include "server/replay.h"
 
@@ -49,15 +51,16 @@ qdb_why_file_is_short(void)
 {
 	static char why[QDB_REASON_SIZE];
 	QdbPageId	page;
-	bool		is_short;
+	char		path[MAXPGPATH];
 
+	if (qdb_shared_repair->unexplained == 0)
+		return NULL;
 	SpinLockAcquire(&qdb_shared->mutex);
-	is_short = qdb_shared_repair->unexplained != 0;
 	page = qdb_shared_repair->first_unexplained;
 	SpinLockRelease(&qdb_shared->mutex);
-	if (!is_short)
-		return NULL;
-	snprintf(why, sizeof(why), "%s is missing: its file has become shorter", qdb_describe_page(&page));
+	qdb_relation_path(page.relation.database, page.relation.tablespace, page.relation.relation, MAIN_FORKNUM, 0,
+					  path, sizeof(path));
+	snprintf(why, sizeof(why), "block %u of relation %.100s is missing: its file has become shorter", page.block, path);
 	return why;
 }
 
@@ -84,7 +87,8 @@ qdb_publish_lengths(const QdbLengths *lengths)
 	shared->uses_start_check = lengths == at_start;
 	shared->has_lost_blocks = has_lost_blocks;
 	shared->unexplained = unexplained;
-	shared->first_unexplained = first;
+	if (unexplained != 0)
+		shared->first_unexplained = first;
 	SpinLockRelease(&qdb_shared->mutex);
 	if (has_changed && shared->unrepaired == 0)
 		qdb_set_unrepaired(QDB_DAMAGE_PAGE, qdb_why_file_is_short());
@@ -331,6 +335,7 @@ check_login(Port *port, int status)
 void
 qdb_install_length_check(void)
 {
+	qdb_short_file_hook = qdb_why_file_is_short;
 	qdb_wrap_login(QDB_LAYER_SHORT_FILES, check_login, &next_login);
 	next_xact = qdb_wrap_rmgr(QDB_LAYER_SHORT_FILES, RM_XACT_ID, &(RmgrData) {.rm_redo = redo_xact});
 	next_storage = qdb_wrap_rmgr(QDB_LAYER_SHORT_FILES, RM_SMGR_ID, &(RmgrData) {.rm_redo = redo_storage});

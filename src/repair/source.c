@@ -11,7 +11,7 @@
 
 #include "access/xlog.h"
 
-#include "base/datadir/redo_failed.h"
+#include "base/datadir/wrong_tables.h"
 
 #define SEQUENCE_MAGIC	0x1717
 
@@ -30,7 +30,7 @@ fill_answer(QdbPageMessage *message)
 	QdbPagePosition after;
 	QdbStoredPage current;
 
-	if (qdb_shared->damage.unrepaired[QDB_DAMAGE_TABLE][0] != '\0' || qdb_redo_has_failed)
+	if (qdb_shared->damage.unrepaired[QDB_DAMAGE_TABLE][0] != '\0' || qdb_why_tables_are_wrong() != NULL)
 		return QDB_PAGE_UNUSABLE;
 
 	/* During a truncation, a file has pages that the WAL has already removed. */
@@ -53,7 +53,7 @@ fill_answer(QdbPageMessage *message)
 	if (current.state == QDB_STORED_MISSING && message->page.block == 0)
 		return QDB_PAGE_EMPTY_FILE;
 	if (current.state != QDB_STORED_SOUND)
-		return QDB_PAGE_EMPTY;
+		return current.state == QDB_STORED_ZERO ? QDB_PAGE_ZERO : QDB_PAGE_EMPTY;
 	if (!qdb_page_has_header(current.bytes.data) || is_active_sequence(current.bytes.data, &before))
 		return QDB_PAGE_UNUSABLE;
 	memcpy(message->bytes, current.bytes.data, BLCKSZ);

@@ -167,6 +167,7 @@ qdb_take_page_answer(const QdbPageMail *mail)
 			suspect->sources |= mail->peers;
 		if (!facts->has_copy)
 			facts->answered_at = Max(facts->answered_at, answer->position);
+		facts->may_continue |= answer->kind == QDB_PAGE_ZERO;
 		facts->needs_file |= answer->kind == QDB_PAGE_EMPTY_FILE && suspect->was_missed;
 		if (answer->kind == QDB_PAGE_UNUSABLE)
 			suspect->unusable |= mail->peers;
@@ -309,6 +310,7 @@ advance(Suspect *suspect, bool is_due)
 	if (qdb_is_map_page(&suspect->page))
 		return write_page(suspect);
 	suspect->facts.awaits_second = awaits_second_copy(suspect);
+	suspect->facts.keeps_sessions_out = suspect->suspicion == QDB_SUSPECT_LOST && qdb_shared_repair->unexplained != 0;
 	switch (qdb_next_repair_step(&suspect->facts, &own, qdb_shared_repair->peers))
 	{
 		case QDB_REPAIR_AWAIT_PRIMARY:
@@ -318,6 +320,10 @@ advance(Suspect *suspect, bool is_due)
 		case QDB_REPAIR_ASK:
 			return ask(suspect, &own, is_due);
 		case QDB_REPAIR_AWAIT_REPLAY:
+
+			/* A later round would get an answer from an even later position. */
+			if (suspect->facts.keeps_sessions_out && !suspect->facts.has_copy)
+				return true;
 			return postpone(suspect, "replay has not reached the position of the copy", true);
 		case QDB_REPAIR_WRITE_COPY:
 			if (own.is_primary && qdb_page_has_running_writer(suspect->copy.data, suspect->next_xid))
@@ -344,6 +350,10 @@ advance(Suspect *suspect, bool is_due)
 				qdb_confirm_lost_block(&suspect->page);
 			qdb_request_clone_for_damage(psprintf("%s is missing", qdb_describe_page(&suspect->page)));
 			return true;
+		case QDB_REPAIR_NEXT_BLOCK:
+			suspect->page.block++;
+			suspect->began_us = suspect->retry_us = 0;
+			return begin_attempt(suspect);
 		case QDB_REPAIR_CREATE_FILE:
 			return create_file(suspect);
 		case QDB_REPAIR_GIVE_UP:

@@ -35,7 +35,7 @@
 #include "utils/wait_event.h"
 
 #include "session/hooks.h"
-#include "base/datadir/redo_failed.h"
+#include "base/datadir/wrong_tables.h"
 #include "base/status.h"
 #include "server/wait_event.h"
 
@@ -190,12 +190,14 @@ qdb_check_lag(QdbGate gate, const PlannedStmt *plan)
 {
 	int64		lag_bytes;
 	int64		lag_us;
+	const char *withheld;
 
-	if (gate == QDB_GATE_STANDBY && qdb_withholds_data() && (plan == NULL || reads_user_data(plan)))
+	if (gate == QDB_GATE_STANDBY && (withheld = qdb_why_data_is_withheld()) != NULL &&
+		(plan == NULL || reads_user_data(plan)))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("this replica cannot serve reads until it has been cloned"),
-				 errdetail("A WAL record could not be applied to its data."),
+				 errdetail("Its tables may be wrong: %s.", withheld),
 				 errhint("Read from another node. %s", qdb_primary_hint())));
 	if (gate != QDB_GATE_STANDBY || (qdb_max_lag_bytes < 0 && qdb_max_lag_us < 0) ||
 		!qdb_replica_lag_exceeded(&lag_bytes, &lag_us) ||

@@ -30,7 +30,7 @@
 #include "storage/proc.h"
 #include "utils/memutils.h"
 
-#include "base/datadir/redo_failed.h"
+#include "base/datadir/wrong_tables.h"
 #include "wal/serve_internal.h"
 
 #define QUEUED_BYTES		(1024 * 1024)
@@ -60,6 +60,7 @@ check_hello(QdbStream *stream, const QdbFilesHello *hello)
 	bool		has_package;
 	bool		upgrade = hello->purpose == QDB_FILES_UPGRADE;
 	const char *why;
+	const char *withheld;
 
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	member = qdb_member_by_id(&qdb_shared->state, hello->member);
@@ -83,8 +84,8 @@ check_hello(QdbStream *stream, const QdbFilesHello *hello)
 		qdb_stream_refuse(stream, true, "this node is not the primary");
 	else if (!upgrade && hello->epoch != qdb_store.epoch)
 		qdb_stream_refuse(stream, true, "this node is in epoch " UINT64_FORMAT ", not " UINT64_FORMAT, qdb_store.epoch, hello->epoch);
-	else if (!upgrade && qdb_withholds_data())
-		qdb_stream_refuse(stream, true, QDB_REDO_FAILED_WHY);
+	else if (!upgrade && (withheld = qdb_why_data_is_withheld()) != NULL)
+		qdb_stream_refuse(stream, true, "%s", withheld);
 	else if (!known)
 		qdb_stream_refuse(stream, true, "member " UINT64_FORMAT " is unknown, or its data directory has been replaced",
 						  hello->member);

@@ -197,6 +197,12 @@ qdb_sickness(void)
 }
 
 const char *
+qdb_disqualifying_damage(void)
+{
+	return "";
+}
+
+const char *
 qdb_reservation(void)
 {
 	return "";

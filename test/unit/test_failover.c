@@ -586,6 +586,9 @@ unfit_maximum_donates(void)
 	v.peers[0].able = false;
 	a = qdb_failover_decide(&s, &v);
 	CHECK(a.kind == QDB_ACT_DONATE && a.donor == 1 && a.member == 2);
+	v.peers[1].why_not = "a page is damaged";	/* only a reservation */
+	CHECK(decide() == QDB_ACT_DONATE);
+	v.peers[1].why_not = NULL;
 	give_donation(2, 1);
 	APPLY(QDB_BAD_VALUE);		/* n1's log is no prefix of n2's */
 	give_donation(1, 3);

@@ -129,6 +129,21 @@ an_empty_file_is_created_at_the_position_of_the_answer(void)
 	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_CREATE_FILE);
 }
 
+static void
+a_missing_block_is_not_dismissed_too_early(void)
+{
+	QdbPagePosition own = {2, false, 199, 200, 10};
+	QdbPageCase page = {QDB_STORED_MISSING, false, 2, 100, 200,.empty = 2,.keeps_sessions_out = true};
+
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_AWAIT_REPLAY);
+	own.complete = 200;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_DISMISS);
+	page.may_continue = true;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_NEXT_BLOCK);
+	page.state = QDB_STORED_ZERO;
+	CHECK(qdb_next_repair_step(&page, &own, PEERS) == QDB_REPAIR_DISMISS);
+}
+
 static bool
 has_lost(QdbLength length, uint32_t from, uint32_t upto, bool is_unexplained)
 {
@@ -184,6 +199,7 @@ static const Test tests[] = {
 	TEST(zeros_need_every_member),
 	TEST(an_empty_page_is_damaged_only_if_the_copy_is_older),
 	TEST(an_empty_file_is_created_at_the_position_of_the_answer),
+	TEST(a_missing_block_is_not_dismissed_too_early),
 	TEST(a_start_expects_only_durable_blocks),
 	TEST(lost_blocks_are_kept_until_they_are_explained),
 };

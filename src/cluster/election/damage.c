@@ -10,6 +10,7 @@
 #include "access/xlog.h"
 
 #include "base/datadir/floor.h"
+#include "base/datadir/wrong_tables.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
@@ -25,6 +26,19 @@ const char *
 qdb_unrepaired_damage(void)
 {
 	return unrepaired;
+}
+
+const char *
+qdb_disqualifying_damage(void)
+{
+	const char *why = qdb_why_tables_are_wrong();
+
+	for (uint32 i = 0; why != NULL && i < qdb_co.state->nmembers; i++)
+	{
+		if (qdb_co.state->members[i].id != qdb_co.self.member && !qdb_co.state->members[i].witness)
+			return why;
+	}
+	return "";
 }
 
 void

@@ -167,6 +167,9 @@ extern void qdb_damage_tick(void);
 /* Describes damage on this node's disk that has not been repaired, or returns "". */
 extern const char *qdb_unrepaired_damage(void);
 
+/* The same for damage that rules this node out as the primary, whose background workers would spread it. */
+extern const char *qdb_disqualifying_damage(void);
+
 /* ---- service.c ---- */
 
 /* sickness is the reason why clients cannot work on this node, or "". */

@@ -348,6 +348,8 @@ publish_role(bool in_recovery)
 	if (reason[0] == '\0')
 		reason = qdb_sickness();
 	if (reason[0] == '\0')
+		reason = qdb_disqualifying_damage();
+	if (reason[0] == '\0')
 		reason = standing_reason(qdb_self_member());
 	qdb_co.reserved = reason[0] == '\0' && qdb_reservation()[0] != '\0';
 	if (qdb_co.reserved)

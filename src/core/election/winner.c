@@ -166,6 +166,16 @@ donate(const Scene *scene, QdbAction *action)
 	return true;
 }
 
+static bool
+majority_has_reported(const QdbState *state)
+{
+	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
+
+	for (uint32_t i = 0; i < state->nreports; i++)
+		ids[i] = state->reports[i].member;
+	return qdb_is_majority(state, ids, state->nreports);
+}
+
 /* A heartbeat says either that the member can become primary, or why it cannot. */
 static bool
 eligibility_is_unknown(const Scene *scene, uint64_t member)
@@ -228,16 +238,12 @@ qdb_rule_seat(Scene *scene, QdbAction *action)
 	if (greatest != NULL && (!found || (!qdb_is_forced(state, action->grant.holder) &&
 										qdb_report_compare(qdb_report_of(state, action->grant.holder), greatest) < 0)))
 	{
-		uint64_t	ids[QDB_MAX_MEMBERS] = {0};
-
-		for (uint32_t i = 0; i < state->nreports; i++)
-			ids[i] = state->reports[i].member;
-		if (qdb_is_majority(state, ids, state->nreports) && donate(scene, action))
+		if (majority_has_reported(state) && donate(scene, action))
 			return true;
 	}
 	scene->best_only = false;
 	if (!found && !qdb_choose_seat(state, may_win, scene, &action->grant, why, sizeof(why)))
-		return false;
+		return majority_has_reported(state) && donate(scene, action);
 
 	if (may_still_have_more(scene, action->grant.holder))
 	{

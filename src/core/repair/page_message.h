@@ -23,7 +23,8 @@ typedef enum QdbPageMessageKind
 {
 	QDB_PAGE_REQUEST,
 	QDB_PAGE_COPY,
-	QDB_PAGE_EMPTY,				/* all zeros, or not in the sender's files */
+	QDB_PAGE_EMPTY,				/* not in the sender's files */
+	QDB_PAGE_ZERO,
 	QDB_PAGE_EMPTY_FILE,		/* the sender has the file, without any page */
 	QDB_PAGE_UNUSABLE,			/* the sender's page cannot replace another */
 	QDB_PAGE_NOT_YET			/* for example, the sender's replay is behind */

@@ -17,12 +17,22 @@ qdb_can_serve_page(const QdbPagePosition *own, uint32_t timeline, uint64_t posit
 }
 
 static QdbRepairStep
+step_without_proof(const QdbPageCase *page, const QdbPagePosition *own)
+{
+	if (page->state != QDB_STORED_ZERO && page->may_continue)
+		return QDB_REPAIR_NEXT_BLOCK;
+
+	/* The other member may have replayed a truncation that this one has not. */
+	return page->keeps_sessions_out && own->complete < page->answered_at ? QDB_REPAIR_AWAIT_REPLAY : QDB_REPAIR_DISMISS;
+}
+
+static QdbRepairStep
 step_without_copy(const QdbPageCase *page, const QdbPagePosition *own, uint32_t peers)
 {
 	if (page->state == QDB_STORED_NO_FILE && page->needs_file)
 		return own->complete < page->answered_at ? QDB_REPAIR_AWAIT_REPLAY : QDB_REPAIR_CREATE_FILE;
 	if (!qdb_page_is_damaged(page->state))
-		return page->empty != 0 ? QDB_REPAIR_DISMISS : QDB_REPAIR_ASK;
+		return page->empty != 0 ? step_without_proof(page, own) : QDB_REPAIR_ASK;
 
 	/* Zeros in place of rows would turn an error into a wrong answer. */
 	if (page->had_contents || peers == 0 || (peers & ~page->empty) != 0)
@@ -48,7 +58,7 @@ qdb_next_repair_step(const QdbPageCase *page, const QdbPagePosition *own, uint32
 
 	/* The source can have pages that are not in WAL (postgres.md 110). */
 	if (!is_damaged && (page->copy_lsn <= MAX_UNLOGGED_LSN || page->empty != 0))
-		return QDB_REPAIR_DISMISS;
+		return step_without_proof(page, own);
 	if (!is_damaged && page->awaits_second)
 		return QDB_REPAIR_ASK;
 	if (own->complete < page->answered_at)

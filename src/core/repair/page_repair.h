@@ -48,6 +48,8 @@ typedef struct QdbPageCase
 	uint64_t	copy_lsn;
 	uint32_t	empty;			/* a bit for each member without contents */
 	bool		awaits_second;	/* another member has yet to confirm the copy */
+	bool		may_continue;	/* another member has zeros here, so later blocks may have rows */
+	bool		keeps_sessions_out; /* a dismissal would admit them */
 	bool		needs_file;		/* a query has missed it, and another member has it without pages */
 } QdbPageCase;
 
@@ -59,6 +61,7 @@ typedef enum QdbRepairStep
 	QDB_REPAIR_AWAIT_REPLAY,
 	QDB_REPAIR_DISMISS,			/* there is no proof of damage */
 	QDB_REPAIR_GIVE_UP,			/* the copy is too new to prove anything */
+	QDB_REPAIR_NEXT_BLOCK,
 	QDB_REPAIR_CREATE_FILE,
 	QDB_REPAIR_WRITE_COPY,
 	QDB_REPAIR_WRITE_ZEROS,

@@ -31,7 +31,7 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
-#include "base/datadir/redo_failed.h"
+#include "base/datadir/wrong_tables.h"
 #include "base/status.h"
 #include "net/channel.h"
 #include "router/backend/caller.h"
@@ -270,7 +270,8 @@ qdb_serves_route(void)
 	if (!qdb_shared->member || qdb_shared->removed || qdb_shared->closing)
 		return false;
 	if (RecoveryInProgress())
-		return qdb_route_hello->epoch == 0 && !qdb_withholds_data() && !qdb_replica_lag_exceeded(&bytes, &us);
+		return qdb_route_hello->epoch == 0 && qdb_why_data_is_withheld() == NULL &&
+			!qdb_replica_lag_exceeded(&bytes, &us);
 	return qdb_may_write() && (qdb_route_hello->epoch == 0 || qdb_route_hello->epoch == qdb_shared->seat.epoch);
 }
 

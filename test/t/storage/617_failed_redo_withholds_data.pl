@@ -1,5 +1,5 @@
 # A standby on which redo has once failed gives its data neither to clients nor to members until it has been cloned.
-# Such a primary steps down when a sound member is available.
+# It is not elected either.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -37,9 +37,10 @@ my ($sound, $other) = $c->all_but($primary);
 $c->stop($_) for $sound, $other, $primary;
 QuantaCluster::append_file(mark_of($_), '') for $primary, $other;
 $c->start($_) for $primary, $other;
-is($c->sql($c->await_primary, 'SELECT sum(v) FROM t'), 2000, 'without a sound member, the cluster has a primary');
+$c->becomes(sub { $c->log_of($primary) . $c->log_of($other) }, qr/no node can become the primary.*could not be applied/,
+	'without a sound member, the cluster waits');
 $c->start($sound);
-$c->becomes(sub { scalar grep { -e mark_of($_) } $c->all }, 0, 'which is cloned when one returns');
+$c->becomes(sub { scalar grep { -e mark_of($_) } $c->all }, 0, 'both are cloned when one returns');
 $c->wait_complete;
 $c->sql_becomes($_, 'SELECT sum(v) FROM t', 2000, "n$_ serves reads") for $c->all;
 done_testing();
