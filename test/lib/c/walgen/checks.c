@@ -176,13 +176,23 @@ timeline_to_stream(void)
 	return wal->future == FORK_AHEAD ? wal->end.timeline : wal->grant->timeline;
 }
 
+/* Replay accepts too high a timeline in its last page, but the copy of that page in the first segment is invalid. */
+static bool
+first_segment_is_damaged(void)
+{
+	uint64		in_timeline = damage.at % XLOG_BLCKSZ - offsetof(XLogPageHeaderData, xlp_tli);
+
+	return damage.file != NULL &&
+		(damage.file->timeline > wal->end.timeline || (damage.kind == FLIPPED_BIT && in_timeline < sizeof(TimeLineID)));
+}
+
 static bool
 resume(void)
 {
 	XLogRecPtr	end = node->replayed.lsn;
 	XLogRecPtr	from = qdb_resume_position(timeline_to_stream(), end - end % SEGMENT);
 
-	if (from != end && (from > end || damage.file == NULL || damage.file->timeline <= wal->end.timeline))
+	if (from != end && (from > end || !first_segment_is_damaged()))
 		violation("the stream does not resume at the end of WAL: at %X/%X", LSN_FORMAT_ARGS(from));
 	return from == end;
 }
