@@ -37,7 +37,7 @@ count_rows(Page page)
 static void
 save_rows(const QdbPageId *page, XLogRecPtr record)
 {
-	QdbStoredPage current;
+	QdbStoredPage current = {0};
 	char	   *bytes = current.bytes.data;
 	int			rows;
 
