@@ -14,6 +14,7 @@
 
 #include <raft.h>
 
+#include "base/datadir/control_file.h"
 #include "base/datadir/damage.h"
 #include "cluster/election/election.h"
 #include "net/keys.h"
@@ -72,6 +73,11 @@ qdb_identity_scrub(const QdbIdentity *identity)
 
 void
 qdb_keys_scrub(void)
+{
+}
+
+void
+qdb_scrub_control_file(void)
 {
 }
 
