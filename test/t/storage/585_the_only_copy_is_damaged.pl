@@ -5,8 +5,7 @@ use warnings;
 use QuantaCluster;
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 1, conf => "autovacuum = off\ncheckpoint_timeout = 1h\n");
-$c->sql(1, 'CREATE TABLE t (v text)');
+my $c;
 
 sub replace_text
 {
@@ -19,11 +18,14 @@ sub replace_text
 	return;
 }
 
-# Leaves the server stopped, and returns the damaged segment.
+# Leaves a new server stopped, and returns the damaged segment.  A server that has been promoted would soon request a
+# checkpoint, after which recovery does not read the damaged record.
 sub crash_with_damage
 {
 	my (@later) = @_;
-	$c->sql(1, $_) for 'TRUNCATE t', 'SELECT pg_switch_wal()', 'CHECKPOINT';
+	$c->teardown if $c;
+	$c = QuantaCluster->new_cluster(n => 1, conf => "autovacuum = off\ncheckpoint_timeout = 1h\n");
+	$c->sql(1, $_) for 'CREATE TABLE t (v text)', 'SELECT pg_switch_wal()', 'CHECKPOINT';
 	$c->sql(1, "INSERT INTO t VALUES ('$_')") for 'earlier', 'good record';
 	my $segment = $c->wal_folder(1) . '/' . $c->sql(1, 'SELECT pg_walfile_name(pg_current_wal_lsn())');
 	$c->sql(1, $_) for @later;
