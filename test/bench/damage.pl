@@ -36,7 +36,7 @@ sub round_at
 	my $result = $load->round(4, setting(SECONDS => 2));
 	my $kinds = $result->{kinds};
 	$result->{share} = sum0(map { $kinds->{$_} } grep { /quantadb (?:pages|wal)/ } keys %$kinds) / $result->{cpu};
-	$result->{megabytes} = (scrubbed() - $pages) / 128 / (time - $began) / $c->all;
+	$result->{megabytes} = (scrubbed() - $pages) / 128 / (time - $began) / $c->{n};
 	return $result;
 }
 
