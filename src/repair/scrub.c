@@ -9,7 +9,9 @@
  */
 #include "repair/repair.h"
 
-#define WAIT_MS		100
+#define WAIT_MS			100
+#define FORKS_IN_STEP	8
+#define READ_KILOBYTES	(QDB_CHECK_BLOCKS * (BLCKSZ / 1024))
 
 static void
 begin_pass_if_due(void)
@@ -26,37 +28,52 @@ begin_pass_if_due(void)
 	SpinLockRelease(&qdb_shared->mutex);
 }
 
-/* Returns the number of pages read. */
-static uint32
+/* Returns true if the fork continues. */
+static bool
+read_part(QdbPageId *next)
+{
+	uint32		first = next->block;
+	bool		has_more = qdb_check_pages(next, QDB_SUSPECT_SCRUBBED);
+
+	pg_atomic_fetch_add_u64(&qdb_shared_repair->scrubbed, next->block - first);
+	if (!has_more)
+		next->block = InvalidBlockNumber;
+	return has_more;
+}
+
+/*
+ * Returns the number of reads.  At the end of a fork, the other members are asked whether it continues.  That wakes
+ * several processes on each of them, so small forks are taken together.
+ */
+static int
 take_step(QdbScrubProgress *progress)
 {
 	QdbPageId  *next = &progress->next;
-	uint32		first = next->block;
-	uint32		pages = 0;
+	int			reads = 0;
 
-	if (next->relation.tablespace != InvalidOid && first != InvalidBlockNumber)
+	while (reads < FORKS_IN_STEP &&
+		   ((next->relation.tablespace != InvalidOid && next->block != InvalidBlockNumber) ||
+			qdb_seek_relation_file(next)))
 	{
-		bool		has_more = qdb_check_pages(next, QDB_SUSPECT_SCRUBBED);
-
-		pages = next->block - first;
-		if (!has_more)
-			next->block = InvalidBlockNumber;
+		reads++;
+		if (read_part(next))
+			break;
 	}
-	else if (!qdb_seek_relation_file(next))
+	if (reads == 0)
 	{
 		*progress = (QdbScrubProgress) {qdb_unix_us(),.unrepaired = progress->unrepaired};
 		ereport(LOG, (errmsg("[storage] finished a scrub of all pages, %d remain damaged",
 							 qdb_shared_repair->unrepaired)));
 	}
-	return pages;
+	return reads;
 }
 
-/* Returns the milliseconds until the next call, or -1 if no pass is running. */
+/* Returns the milliseconds until the next call, or -1 if no pass is running.  A short read counts as a full one. */
 int
 qdb_scrub_pages(void)
 {
 	static int64 step_us = 0;
-	static uint32 pages = 0;
+	static int	reads = 0;
 	QdbScrubProgress progress;
 	int64		wait_us;
 
@@ -68,12 +85,11 @@ qdb_scrub_pages(void)
 		return -1;
 	if (qdb_count_fresh_suspects() > 0)
 		return WAIT_MS;
-	wait_us = step_us + Max(pages, 1) * (BLCKSZ / 1024) * INT64CONST(1000000) / qdb_scrub_rate - qdb_now_us();
+	wait_us = step_us + reads * READ_KILOBYTES * INT64CONST(1000000) / qdb_scrub_rate - qdb_now_us();
 	if (wait_us > 0)
 		return (int) ((wait_us + 999) / 1000);
 	step_us = qdb_now_us();
-	pages = take_step(&progress);
-	pg_atomic_fetch_add_u64(&qdb_shared_repair->scrubbed, pages);
+	reads = take_step(&progress);
 	qdb_set_scrub_progress(&progress);
 	return 0;
 }

@@ -41,11 +41,11 @@ sub set_rate
 my $whole = metric($c, 2, 'scrubbed_pages_total');
 set_rate('0');
 like(($c->ask(2, 'SELECT quantadb_scrub()'))[2], qr/scrubbing is disabled/, 'a rate of 0 disables the scrub');
-set_rate('800kB');
+set_rate('4000kB');
 my $began = time;
 $c->sql(2, 'SELECT quantadb_scrub()');
 $c->wait_for(sub { metric($c, 2, 'scrubbed_pages_total') > $whole + 100 }, 60, 'a part of a pass');
-cmp_ok(metric($c, 2, 'scrubbed_pages_total') - $whole, '<=', 32 + 100 * (time + 1 - $began), 'the rate is limited');
+cmp_ok(metric($c, 2, 'scrubbed_pages_total') - $whole, '<=', 256 + 500 * (time + 1 - $began), 'the rate is limited');
 is(stop_and_check($c, 2), 0, 'pg_checksums accepts the files');
 $c->start(2);
 $c->wait_complete;
