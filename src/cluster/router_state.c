@@ -200,6 +200,7 @@ void
 qdb_router_state_tick(void)
 {
 	static int64 next_refresh_us = 0;
+	static uint64 compared = 0;
 	uint64		self = qdb_shared->member && !qdb_shared->removed ? qdb_co.self.member : 0;
 	uint32		keys = pg_atomic_read_u32(&qdb_shared->key_generation);
 	bool		changed = next_refresh_us == 0;
@@ -214,9 +215,10 @@ qdb_router_state_tick(void)
 	published.boot = qdb_co.self.boot;
 	strlcpy(published.name, qdb_co.self.name, sizeof(published.name));
 
-	/* The state is large, and every change of it counts as activity. */
-	if (refresh || qdb_is_active())
+	/* The state is too large to compare in every iteration. */
+	if (refresh || compared != qdb_co.state_changes)
 	{
+		compared = qdb_co.state_changes;
 		moved = update(published.state.members, qdb_co.state->members, sizeof(published.state.members));
 		relinked = update(&published.state.links, &qdb_co.state->links, sizeof(published.state.links));
 		changed |= update(&published.state, qdb_co.state, sizeof(published.state)) || moved || relinked;
