@@ -220,6 +220,7 @@ qdb_check_lengths_at_start(void)
 	context = AllocSetContextCreate(CurrentMemoryContext, "quantadb lengths", ALLOCSET_DEFAULT_SIZES);
 	caller = MemoryContextSwitchTo(context);
 	check_files(control);
+	qdb_cut_partial_map_pages();
 	MemoryContextSwitchTo(caller);
 	MemoryContextDelete(context);
 }

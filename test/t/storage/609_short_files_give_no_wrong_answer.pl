@@ -72,6 +72,13 @@ launch($standby);
 is(first_answer($standby), 3001, 'a file that is shortened after a shutdown is noticed');
 $c->wait_complete;
 
+my $map = file_of($c, $standby, 'pg_description') . '_vm';
+$c->stop($standby);
+truncate($map, 20) or die "truncate: $!";
+$c->start($standby);
+is((-s $map) % 8192, 0, 'a start removes the partial page of a visibility map');
+$c->wait_complete;
+
 settle($c);
 await_lengths($c, $other);
 unlink path_of($other, 'empty') or die "unlink: $!";
