@@ -12,6 +12,7 @@
 #include "postgres.h"
 
 #include "access/xlog.h"
+#include "access/xlogrecovery.h"
 
 #include "base/settings/bootstrap_settings.h"
 #include "base/settings/limit_change.h"
@@ -136,6 +137,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 	beat->chosen_upstream = qdb_chosen_upstream();
 	beat->router_port = (uint16) qdb_router_port;
 	beat->redo = qdb_own_redo();
+	beat->replayed = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : InvalidXLogRecPtr;
 	beat->promised = qdb_shared->promise.epoch;
 	beat->gate_epoch = qdb_shared->seat.open_epoch;
 	beat->primary_age_us = heard == 0 ? QDB_BEAT_NEVER : (uint64) Max(qdb_co.now_us - heard, 0);
@@ -295,6 +297,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->progress.done = beat->done;
 	peer->progress.total = beat->total;
 	qdb_resync_note(&peer->rewound, qdb_co.state->epoch, peer->boot, beat->step, beat->done, qdb_co.now_us);
+	qdb_watch_replay(&peer->replay, beat->replayed, beat->wal_end, qdb_co.now_us);
 	peer->upstream = beat->upstream;
 	peer->chosen_upstream = beat->chosen_upstream;
 	peer->router_port = beat->router_port;

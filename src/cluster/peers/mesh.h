@@ -17,6 +17,7 @@
 #include "core/wire/join.h"
 #include "core/wal/lag.h"
 #include "core/election/sql_port.h"
+#include "core/election/progress.h"
 #include "net/channel.h"
 
 /* Which version of this node's configuration went to which boot, over which connection. */
@@ -69,6 +70,7 @@ typedef struct QdbPeer
 	char		why_not[QDB_REASON_SIZE];
 	QdbProgress progress;
 	QdbResyncWatch rewound;
+	QdbReplayWatch replay;
 	uint64		upstream;		/* member that it streams from; 0 none */
 	uint64		chosen_upstream;
 	uint16		router_port;
