@@ -61,6 +61,9 @@ recovery_tick(const QdbState *state)
 
 QdbEffects	qdb_effects = {
 	.end_of_wal = qdb_end_of_wal,
+	.early_end_of_wal = qdb_early_end_of_wal,
+	.readable_end = qdb_readable_end,
+	.ahead_tick = qdb_ahead_tick,
 	.park_receiver = qdb_park_receiver,
 	.promote = qdb_promote,
 	.promoting = qdb_is_promoting,
@@ -266,6 +269,7 @@ _PG_init(void)
 	qdb_install_full_disk();
 	qdb_install_halt();
 	qdb_install_promotion();
+	qdb_install_long_recovery();
 	qdb_install_prepared();
 	qdb_install_page_images();
 	qdb_install_receiver();

@@ -40,9 +40,13 @@ typedef struct QdbEndOfWal
 
 	/* If WAL after end is damaged: how far this node may have acknowledged commits (I29).  Otherwise zero. */
 	QdbWalMark	damaged_upto;
+
+	/* If recovery was not consistent yet: the minimum recovery point.  Otherwise zero. */
+	XLogRecPtr	consistent_at;
 } QdbEndOfWal;
 
 #define QDB_NEEDS_REWIND		"needs a rewind"
+#define QDB_NOT_CONSISTENT		"recovery has not reached a consistent state yet"
 #define QDB_AWAITS_REPLAY		"waiting for replay to reach"
 
 typedef struct QdbEffects
@@ -54,6 +58,15 @@ typedef struct QdbEffects
 	 * example before consistency is reached.  why also describes damage.
 	 */
 	bool		(*end_of_wal) (const QdbState *state, QdbEndOfWal *end, char *why);
+
+	/* The same before consistency.  Fails unless intact WAL contains the minimum recovery point (I33). */
+	bool		(*early_end_of_wal) (const QdbState *state, QdbEndOfWal *end, char *why);
+
+	/* For the only process that may write WAL: the end of the last valid record.  Raises errors. */
+	QdbWalMark	(*readable_end) (const QdbState *state);
+
+	/* Starts a receiver if replay does not.  Does not wait. */
+	void		(*ahead_tick) (const QdbState *state);
 
 	/*
 	 * Asks the walreceiver to exit.  Returns true once none is connected
@@ -91,9 +104,10 @@ typedef struct QdbEffects
 
 	/*
 	 * In the walreceiver: returns the first position of the requested segment
-	 * that this node lacks (I28).  Raises errors.
+	 * that this node lacks (I28), given the end of its verified WAL.  Raises
+	 * errors.
 	 */
-	XLogRecPtr	(*resume_position) (TimeLineID timeline, XLogRecPtr segment_start);
+	XLogRecPtr	(*resume_position) (TimeLineID timeline, XLogRecPtr segment_start, QdbWalMark verified);
 
 	/* Starts and supervises the checks and repairs of this node's WAL.  Does not wait. */
 	void		(*wal_repair_tick) (const QdbState *state);

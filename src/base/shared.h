@@ -29,6 +29,7 @@
 #include "base/problems.h"
 #include "base/stats.h"
 #include "core/wal/slots.h"
+#include "core/wal/mark.h"
 
 /* Status of one WAL stream, maintained by the streamer. */
 typedef struct QdbStreamStatus
@@ -227,6 +228,10 @@ typedef struct QdbSharedTarget
 	TimeLineID	begun_timeline;
 	XLogRecPtr	begun_upto;
 
+	/* From the scan before the target was set. */
+	XLogRecPtr	own_end;
+	XLogRecPtr	consistent_at;	/* as in QdbEndOfWal */
+
 	XLogRecPtr	quorum;			/* quorum LSN last reported by the primary */
 } QdbSharedTarget;
 
@@ -279,6 +284,15 @@ typedef struct QdbSharedReceiver
 	char		refusal[QDB_REASON_SIZE];	/* last STREAM_REFUSED */
 	uint64		refused_by;		/* the member that sent it */
 } QdbSharedReceiver;
+
+/* The worker that receives WAL in place of the walreceiver (wal/ahead.h). */
+typedef struct QdbSharedAhead
+{
+	pid_t		pid;			/* 0 unless it may write */
+	QdbWalMark	end;			/* of the last record that it has flushed */
+	QdbWalMark	read_again;		/* walreceiver: where it last sent replay back
+								 * to the files */
+} QdbSharedAhead;
 
 /*
  * During an election, this node sends its WAL up to "end" to a member that is
@@ -455,7 +469,8 @@ typedef struct QdbShared
 	QdbSharedReads strict_reads;	/* backends and coordinator */
 	QdbSharedRaft raft;			/* coordinator */
 	QdbSharedService service;	/* coordinator */
-	QdbSharedReceiver receiver; /* walreceiver */
+	QdbSharedReceiver receiver; /* walreceiver, or the worker in its place */
+	QdbSharedAhead ahead;		/* that worker */
 	QdbSharedQuorum quorum;		/* streamer */
 	QdbSharedStandbyWait standby_wait;	/* walsenders write the positions */
 	QdbFormerSlot former_slots[QDB_MAX_MEMBERS];	/* coordinator and streamer */
@@ -557,6 +572,9 @@ extern void qdb_read_archived(XLogRecPtr *lsn, TimeLineID *timeline);
 /* Safe to call from any process, even if the worker is not running. */
 extern void qdb_wake_coordinator(void);
 extern void qdb_wake_streamer(void);
+
+/* Asks the worker that receives ahead of replay to exit.  Returns true once it has. */
+extern bool qdb_stop_ahead(void);
 
 /*
  * Publishes resynchronization progress.  step is "" when finished or

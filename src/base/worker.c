@@ -11,6 +11,7 @@
 #include "base/base.h"
 
 #include <fcntl.h>
+#include <signal.h>
 #include <unistd.h>
 
 #include "miscadmin.h"
@@ -120,6 +121,19 @@ qdb_worker_begin(Latch **latch_slot, pid_t *pid_slot)
 	*latch_slot = MyLatch;
 	*pid_slot = MyProcPid;
 	SpinLockRelease(&qdb_shared->mutex);
+}
+
+bool
+qdb_stop_ahead(void)
+{
+	pid_t		pid;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	pid = qdb_shared->ahead.pid;
+	SpinLockRelease(&qdb_shared->mutex);
+	if (pid != 0)
+		(void) kill(pid, SIGTERM);
+	return pid == 0;
 }
 
 bool

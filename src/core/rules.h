@@ -75,6 +75,10 @@ typedef enum QdbRule
 								 * a quorum that needs this voter */
 	QDB_RULE_CLONE_WAIT,		/* liveness: no new election while the voter
 								 * that is needed is being cloned */
+	QDB_RULE_RECEIVE_AHEAD,		/* I33: a voter streams before it has replayed
+								 * its WAL */
+	QDB_RULE_EARLY_SCAN,		/* I33: and before it is consistent */
+	QDB_RULE_FASTEST,			/* liveness: who has replayed most is elected */
 	QDB_RULE_CA_KEY,			/* liveness: every majority of the voters has
 								 * the CA's key */
 	QDB_RULE_EVERY_PROMISE,		/* I17: every listed server has promised, not
