@@ -11,9 +11,11 @@
 #include "postgres.h"
 
 #include "access/xlog.h"
+#include "access/xlogrecovery.h"
 
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
+#include "core/election/progress.h"
 #include "core/rules.h"
 
 #define TRANSFER_US			(1000 * 1000)
@@ -24,6 +26,7 @@
 static bool pending = false;
 static int64 next_decision_us = 0;
 static int64 next_transfer_us = 0;
+static QdbReplayWatch own_replay;
 
 /* Who leads Raft may be the one that rewinds. */
 static int64
@@ -58,6 +61,8 @@ view_self(QdbPeerView *view, const QdbGrant *last)
 	view->lost_floor = qdb_has_lost_floor();
 	view->boot = qdb_co.self.boot;
 	view->rewound_us = own_rewind_moved_us();
+	view->replayed = own_replay.replayed;
+	view->advanced_us = own_replay.advanced_us;
 	view->kept_from = segment_start(qdb_shared->retention.kept_from);
 	view->quorum_epoch = qdb_shared->seat.open_epoch;
 	if (pg_atomic_read_u64(&qdb_shared->quorum.epoch) == qdb_shared->seat.open_epoch)
@@ -96,6 +101,8 @@ view_peer(QdbPeerView *view, const QdbPeer *peer, const QdbGrant *last)
 	view->untold = peer->told_boot != peer->boot;
 	view->boot = peer->boot;
 	view->rewound_us = peer->rewound.epoch == qdb_co.state->epoch ? peer->rewound.moved_us : 0;
+	view->replayed = peer->replay.replayed;
+	view->advanced_us = peer->replay.advanced_us;
 	view->kept_from = segment_start(peer->kept_from);
 	view->quorum_epoch = peer->gate_epoch;
 	view->closed_membership = peer->closed_membership;
@@ -311,6 +318,22 @@ note_no_candidate(const QdbLeaderView *view)
 	ereport(LOG, (errmsg("[failover] %s", text)));
 }
 
+/* Once for each election. */
+static void
+note_waiting(const QdbLeaderView *view)
+{
+	static uint64 noted_epoch = 0;
+	char		text[QDB_REASON_SIZE];
+	uint64		awaited;
+
+	if (noted_epoch == qdb_co.state->epoch)
+		return;
+	noted_epoch = qdb_co.state->epoch;
+	awaited = qdb_explain_wait(qdb_co.state, view, qdb_current_grant(qdb_co.state), text, sizeof(text));
+	qdb_note_event("waiting", member_name(awaited), text);
+	ereport(LOG, (errmsg("[failover] waiting beyond open_timeout while there is progress: %s", text)));
+}
+
 void
 qdb_leader_turn(void)
 {
@@ -318,6 +341,8 @@ qdb_leader_turn(void)
 	QdbAction	action;
 	bool		leads = qdb_is_raft_leader();
 
+	qdb_watch_replay(&own_replay, RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : InvalidXLogRecPtr, qdb_co.wal_end,
+					 qdb_co.now_us);
 	if (leads && !qdb_co.was_leader)
 	{
 		ereport(LOG, (errmsg("[raft] Transitioning to LEADER state")));
@@ -343,6 +368,8 @@ qdb_leader_turn(void)
 	note_held_back(action.held_back);
 	if (action.no_candidate)
 		note_no_candidate(&view);
+	if (action.waiting)
+		note_waiting(&view);
 	if (action.kind == QDB_ACT_TRANSFER)
 	{
 		if (qdb_co.now_us < next_transfer_us)

@@ -21,6 +21,7 @@
 
 #include "cluster/election/election.h"
 #include "cluster/part.h"
+#include "core/election/progress.h"
 #include "core/state/level.h"
 
 #define PROMOTE_US			(500 * 1000)
@@ -58,11 +59,18 @@ ends_at_fork(const QdbGrant *grant)
  * begins again at the last restartpoint: where there is more to replay than
  * open_timeout allows for, nobody would ever open.  So it is begun when replay is about
  * through, and what is replayed until then is replayed for the next seat too.
+ *
+ * Once it is told to promote, replay can end before a later timeline, or before WAL that was received ahead of it
+ * (postgres.md 121).
  */
 static bool
 is_replayed(const QdbGrant *grant)
 {
-	return GetXLogReplayRecPtr(NULL) + REPLAYED_BYTES >= grant->fork;
+	TimeLineID	timeline;
+	XLogRecPtr	replayed = GetXLogReplayRecPtr(&timeline);
+
+	return timeline >= grant->parent_timeline && replayed >= Min(qdb_shared->ahead.end.lsn, grant->fork) &&
+		replayed + (qdb_effects.recovery_awaits_wal() ? REPLAYED_BYTES : QDB_CURRENT_BYTES) >= grant->fork;
 }
 
 static void

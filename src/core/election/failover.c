@@ -24,7 +24,7 @@
  *		  | silent, heard by nobody of a majority              -> next epoch
  *		  | gate open: holder counts by the new membership     -> close the change
  *		  | gate not open within open_timeout, which begins
- *		  | anew while a rewind that it takes gets on          -> next epoch
+ *		  | anew with each progress that it depends on         -> next epoch
  *		  | gate open: move Raft leadership, learner to voter
  *
  *-------------------------------------------------------------------------
@@ -33,6 +33,7 @@
 
 #include <string.h>
 
+#include "core/election/progress.h"
 #include "core/election/scene.h"
 #include "core/rules.h"
 
@@ -288,45 +289,24 @@ time_to_open_ms(const QdbState *state)
 	return ms < UINT32_MAX ? (uint32_t) ms : UINT32_MAX;
 }
 
-/*
- * When the new primary last made progress toward accepting writes.  If its quorum needs a voter
- * that is being rewound or cloned, another election would only restart that work.
- */
-static int64_t
-opening_moved_us(const Scene *scene)
-{
-	const QdbState *state = scene->state;
-	int64_t		latest = scene->view->epoch_seen_us;
-	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
-	size_t		n = 0;
-
-	for (uint32_t i = 0; i < state->nmembers; i++)
-	{
-		const QdbMember *m = &state->members[i];
-		const QdbPeerView *peer = qdb_peer_in(scene->view, m->id);
-
-		if (m->role != QDB_ROLE_VOTER || peer == NULL || !is_connected(scene, m->id))
-			continue;
-		if (peer->rewound_us == 0 || has_passed(scene, peer->rewound_us, state->settings.open_ms))
-			ids[n++] = m->id;
-		else if (peer->rewound_us > latest)
-			latest = peer->rewound_us;
-	}
-	return qdb_is_majority(state, ids, n) ? scene->view->epoch_seen_us : latest;
-}
-
 static bool
 rule_not_opened(Scene *scene, QdbAction *action)
 {
 	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
+	uint32_t	limit_ms = time_to_open_ms(scene->state);
+	char		cause[QDB_REASON_SIZE];
 
 	if (scene->grant->opened)
 		return false;
-	if (!has_passed(scene, opening_moved_us(scene), time_to_open_ms(scene->state)) ||
+	if (!has_passed(scene, scene->view->epoch_seen_us, limit_ms) ||
 		!qdb_is_majority(scene->state, ids, list_connected(scene, ids)))
 		return true;
-	set_reason(action, "new primary %s did not open in time: no majority confirmed its promotion within open_timeout",
-			   name_of(scene, scene->grant->holder));
+	action->waiting = !has_passed(scene, qdb_opening_moved_us(scene->state, scene->view, scene->grant), limit_ms);
+	if (action->waiting)
+		return true;
+	(void) qdb_explain_wait(scene->state, scene->view, scene->grant, cause, sizeof(cause));
+	set_reason(action, "new primary %s did not open in time: no progress within open_timeout; %s",
+			   name_of(scene, scene->grant->holder), cause);
 	return open_epoch(scene, action);
 }
 

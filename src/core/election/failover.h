@@ -49,6 +49,10 @@ typedef struct QdbPeerView
 	uint64_t	voters_digest;	/* of its quantadb.voters */
 	bool		lacks_ca_key;
 	bool		raft_voter;		/* it votes in Raft's configuration */
+
+	/* As in QdbReplayWatch (progress.h). */
+	uint64_t	replayed;
+	int64_t		advanced_us;
 } QdbPeerView;
 
 typedef struct QdbLeaderView
@@ -93,6 +97,8 @@ typedef struct QdbAction
 								 * too many; 0 no */
 	bool		no_candidate;	/* an election is open, and no running voter
 								 * can become the primary */
+	bool		waiting;		/* the elected node is late, but keeps its
+								 * grant because there is progress */
 	QdbGrant	grant;
 	char		reason[QDB_REASON_SIZE];
 } QdbAction;

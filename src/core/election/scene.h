@@ -21,7 +21,7 @@ typedef struct Scene
 	const QdbGrant *grant;		/* the seat; NULL while the epoch is open */
 	const QdbPeerView *holder;	/* who holds it, or held it last; or NULL */
 	bool		best_only;		/* eligible: not who failed to open last, nor
-								 * who has a reservation */
+								 * who has a reservation or is outpaced */
 } Scene;
 
 static inline const char *

@@ -9,6 +9,8 @@
 
 #include <string.h>
 
+#include "core/election/progress.h"
+
 #define WAIT_FOR_REPORTS_US		100000
 #define WAIT_FOR_WANTED_MS		1000
 
@@ -25,15 +27,38 @@ failed_to_open(const Scene *scene, const QdbReport *report)
 
 /* May it take the seat now?  In the boot that reported, or it must report again. */
 static bool
-is_eligible(uint64_t member, void *arg)
+is_fit(const Scene *scene, uint64_t member)
 {
-	const Scene *scene = arg;
 	const QdbPeerView *peer = qdb_peer_in(scene->view, member);
 	const QdbReport *report = qdb_report_of(scene->state, member);
 
 	return peer != NULL && report != NULL && peer->able && is_connected(scene, member) &&
 		peer->boot == report->boot && !peer->wal_damaged &&
 		!(scene->best_only && (failed_to_open(scene, report) || qdb_has_reservation(peer)));
+}
+
+/* A fit voter that has replayed more; NULL if there is none. */
+static const QdbReport *
+find_faster(const Scene *scene, const QdbReport *report)
+{
+	for (uint32_t i = 0; i < scene->state->nreports; i++)
+	{
+		const QdbReport *rival = &scene->state->reports[i];
+
+		if (qdb_may_hold_seat(scene->state, rival->member) && is_fit(scene, rival->member) &&
+			qdb_is_outpaced(scene->state, scene->view, report, rival))
+			return rival;
+	}
+	return NULL;
+}
+
+static bool
+is_eligible(uint64_t member, void *arg)
+{
+	const Scene *scene = arg;
+
+	return is_fit(scene, member) &&
+		!(scene->best_only && find_faster(scene, qdb_report_of(scene->state, member)) != NULL);
 }
 
 static bool
@@ -161,8 +186,10 @@ donate(const Scene *scene, QdbAction *action)
 	action->member = taker->member;
 	action->donor = donor->member;
 	action->epoch = state->epoch;
-	set_reason(action, "%s fetches missing WAL from %s, which cannot become the primary",
-			   name_of(scene, taker->member), name_of(scene, donor->member));
+	set_reason(action, "%s fetches missing WAL from %s, which %s",
+			   name_of(scene, taker->member), name_of(scene, donor->member),
+			   qdb_may_hold_seat(state, donor->member) && is_fit(scene, donor->member) ?
+			   "is behind in replay" : "cannot become the primary");
 	return true;
 }
 
@@ -219,7 +246,7 @@ may_still_have_more(const Scene *scene, uint64_t winner)
 }
 
 /*
- * Who failed to open its last seat stands back: another takes its WAL, or has as
+ * Who failed to open its last seat, or is behind in replay, stands back: another takes its WAL, or has as
  * much.  Where nobody can, it gets its next chance.
  */
 bool
