@@ -8,6 +8,9 @@
  * read from the replay position on, record by record, until one is invalid
  * (length, CRC, xl_prev, page address), and what was read is fsynced (I6).
  *
+ * A long backlog would delay the election.  The scan then skips to the floor, below which all WAL was checked and
+ * flushed.  Damage in the skipped part does not shorten the report, and the winner reads all of it (I33).
+ *
  * Segments are recycled: what follows the end may be old records of the same
  * page offsets.  Within a scan xl_prev unmasks them.  For the first record,
  * where the reader has no predecessor to compare with, the record at xl_prev must be
@@ -20,7 +23,7 @@
  * An I/O error therefore never counts as the end of WAL, or as a missing epoch record.  An invalid
  * record does end the scan, but it is damage if the floor or a later segment shows that it was flushed (I29).
  *
- * Process: coordinator, in recovery, with the receiver parked.
+ * Process: coordinator, in recovery, with the receiver parked; the worker of wal/ahead.h, before it streams.
  *
  *-------------------------------------------------------------------------
  */
@@ -35,6 +38,7 @@
 #include "access/xlogrecord.h"
 #include "access/xlogrecovery.h"
 #include "base/datadir/floor.h"
+#include "base/datadir/wrong_tables.h"
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
 #include "failover/failover.h"
@@ -47,6 +51,15 @@
 #include "utils/memutils.h"
 
 #define STALLED_US		(1000 * 1000)
+#define PROBE_BYTES		(2 * 1024 * 1024)	/* are read before the scan skips */
+#define FLOOR_BYTES		(64 * 1024) /* and at least these before the floor */
+
+typedef enum ScanKind
+{
+	SCAN_REPORT,
+	SCAN_EARLY,					/* for a report before consistency */
+	SCAN_AGAIN					/* skips nothing, and syncs nothing */
+} ScanKind;
 
 /* What the page callback of one reader works with. */
 typedef struct ScanSource
@@ -184,11 +197,11 @@ is_epoch_record(XLogReaderState *reader, const QdbGrant *grant)
 /*
  * Reads from start to the last valid record, or to the epoch record of wanted if that
  * is not NULL; then *found says whether it is there.  Returns the end of
- * the last record read.
+ * the last record read.  Also stops when the records have used up *budget.
  */
 static XLogRecPtr
-scan_forward(const QdbState *state, TimeLineID timeline, XLogRecPtr start,
-			 const QdbGrant *wanted, bool *found)
+scan_within(const QdbState *state, TimeLineID timeline, XLogRecPtr start,
+			const QdbGrant *wanted, bool *found, int64 *budget)
 {
 	ScanSource	source;
 	XLogReaderState *reader = begin_scan(&source, state, timeline);
@@ -199,12 +212,13 @@ scan_forward(const QdbState *state, TimeLineID timeline, XLogRecPtr start,
 	if (found)
 		*found = false;
 	XLogBeginRead(reader, qdb_record_start(start));
-	while ((record = XLogReadRecord(reader, &message)) != NULL)
+	while (*budget > 0 && (record = XLogReadRecord(reader, &message)) != NULL)
 	{
 		/* An epoch record is never stale, and the segment before its timeline may have been removed. */
 		if (end == start && !wanted && !is_predecessor(state, timeline, record->xl_prev, start))
 			break;
 		end = reader->EndRecPtr;
+		*budget -= record->xl_tot_len;
 		if (wanted && is_epoch_record(reader, wanted))
 		{
 			*found = true;
@@ -213,6 +227,14 @@ scan_forward(const QdbState *state, TimeLineID timeline, XLogRecPtr start,
 	}
 	end_scan(reader);
 	return end;
+}
+
+static XLogRecPtr
+scan_forward(const QdbState *state, TimeLineID timeline, XLogRecPtr start, const QdbGrant *wanted, bool *found)
+{
+	int64		unlimited = PG_INT64_MAX;
+
+	return scan_within(state, timeline, start, wanted, found, &unlimited);
 }
 
 /*
@@ -430,10 +452,11 @@ fsync_wal(TimeLineID timeline, XLogRecPtr replayed, XLogRecPtr end)
 /*
  * Has startup reached consistency?  HotStandbyActive says so once it also has a
  * snapshot; until then the control file does: crash recovery has no minimum
- * recovery point, and archive recovery is consistent past it.
+ * recovery point, and archive recovery is consistent past it.  *ordinary says that
+ * nothing but that point is missing.
  */
 static bool
-is_consistent(XLogRecPtr replayed, QdbWalMark *point)
+is_consistent(XLogRecPtr replayed, QdbWalMark *point, bool *ordinary)
 {
 	ControlFileData *control;
 	bool		crc_ok;
@@ -442,11 +465,11 @@ is_consistent(XLogRecPtr replayed, QdbWalMark *point)
 	if (HotStandbyActive())
 		return true;
 	control = get_controlfile(DataDir, &crc_ok);
-	consistent = crc_ok && control->state == DB_IN_ARCHIVE_RECOVERY &&
+	*ordinary = crc_ok && control->state == DB_IN_ARCHIVE_RECOVERY &&
 		control->minRecoveryPoint != InvalidXLogRecPtr &&
-		control->minRecoveryPoint <= replayed &&
 		control->backupStartPoint == InvalidXLogRecPtr &&
 		control->backupEndPoint == InvalidXLogRecPtr && !control->backupEndRequired;
+	consistent = *ordinary && control->minRecoveryPoint <= replayed;
 	if (crc_ok)
 		*point = qdb_mark(control->minRecoveryPointTLI, control->minRecoveryPoint);
 	pfree(control);
@@ -455,11 +478,11 @@ is_consistent(XLogRecPtr replayed, QdbWalMark *point)
 
 /* Scans from the end of a record on, into each later timeline that counts. */
 static QdbWalMark
-find_readable(const QdbState *state, TimeLineID timeline, XLogRecPtr from)
+find_readable(const QdbState *state, TimeLineID timeline, XLogRecPtr from, int64 *budget)
 {
 	for (;;)
 	{
-		XLogRecPtr	end = scan_forward(state, timeline, from, NULL, NULL);
+		XLogRecPtr	end = scan_within(state, timeline, from, NULL, NULL, budget);
 		const QdbGrant *child = find_child(state, timeline, from, end);
 
 		if (child == NULL)
@@ -469,6 +492,85 @@ find_readable(const QdbState *state, TimeLineID timeline, XLogRecPtr from)
 	}
 }
 
+/* Is the first mark in the history of the second? */
+static bool
+leads_to(const QdbState *state, QdbWalMark first, QdbWalMark second)
+{
+	XLogRecPtr	limit;
+
+	return qdb_history_limit(state, qdb_grant_of_timeline(state, second.timeline), first.timeline, &limit) &&
+		first.lsn <= Min(limit, second.lsn);
+}
+
+/*
+ * Returns the end of a valid record shortly before the floor, or else "reached".  An interrupted trim can have left a
+ * hole before the part of the floor that is not needed.
+ */
+static QdbWalMark
+skip_to_floor(const QdbState *state, QdbWalMark reached)
+{
+	QdbWalMark	floor;
+	XLogRecPtr	earliest;
+
+	if (!qdb_read_floor(&floor.timeline, &floor.lsn))
+		return reached;
+	floor = qdb_needed_part(state, floor);
+	if (!leads_to(state, reached, floor))
+		return reached;
+	earliest = Max(reached.lsn, qdb_grant_of_timeline(state, floor.timeline)->fork);
+	for (uint64 distance = FLOOR_BYTES; earliest < floor.lsn; distance *= 4)
+	{
+		XLogRecPtr	from = floor.lsn - Min(distance, floor.lsn - earliest);
+		ScanSource	source;
+		XLogReaderState *reader = begin_scan(&source, state, floor.timeline);
+		char	   *message;
+		bool		found = qdb_find_next_record(reader, from) != InvalidXLogRecPtr &&
+			XLogReadRecord(reader, &message) != NULL && reader->EndRecPtr <= floor.lsn;
+
+		if (found)
+			reached = qdb_mark(floor.timeline, reader->EndRecPtr);
+		end_scan(reader);
+		if (found || from == earliest)
+			break;
+	}
+	return reached;
+}
+
+/* The WAL before *flushed needs no sync. */
+static QdbWalMark
+find_readable_end(const QdbState *state, QdbWalMark replayed, bool may_skip, XLogRecPtr *flushed)
+{
+	int64		budget = may_skip ? PROBE_BYTES : PG_INT64_MAX;
+	QdbWalMark	reached = find_readable(state, replayed.timeline, replayed.lsn, &budget);
+	QdbWalMark	skipped;
+
+	*flushed = replayed.lsn;
+	if (budget > 0)
+		return reached;
+	skipped = skip_to_floor(state, reached);
+	if (skipped.lsn > reached.lsn)
+		*flushed = skipped.lsn;
+	budget = PG_INT64_MAX;
+	return find_readable(state, skipped.timeline, skipped.lsn, &budget);
+}
+
+/* Every receiver flushes before it exits, and the coordinator has synced the rest. */
+QdbWalMark
+qdb_readable_end(const QdbState *state)
+{
+	QdbWalMark	replayed;
+	QdbWalMark	end;
+	XLogRecPtr	flushed;
+
+	replayed.lsn = GetXLogReplayRecPtr(&replayed.timeline);
+	read_failure = 0;
+	end = find_readable_end(state, replayed, true, &flushed);
+	errno = read_failure;
+	if (errno != 0)
+		ereport(ERROR, (errcode_for_file_access(), errmsg("[failover] could not read WAL: %m")));
+	return end;
+}
+
 /* All WAL up to the minimum recovery point was flushed.  Is it damage that keeps replay from getting there? */
 static void
 check_stalled_replay(const QdbState *state, QdbWalMark replayed, QdbWalMark point, char *why)
@@ -476,6 +578,7 @@ check_stalled_replay(const QdbState *state, QdbWalMark replayed, QdbWalMark poin
 	static XLogRecPtr seen = InvalidXLogRecPtr;
 	static int64 since_us;
 	static bool intact = false;
+	int64		unlimited = PG_INT64_MAX;
 	QdbWalMark	readable;
 
 	if (replayed.lsn != seen)
@@ -483,15 +586,27 @@ check_stalled_replay(const QdbState *state, QdbWalMark replayed, QdbWalMark poin
 	seen = replayed.lsn;
 	if (intact || qdb_now_us() - since_us < STALLED_US || GetCurrentReplayRecPtr(NULL) != replayed.lsn)
 		return;
-	readable = find_readable(state, replayed.timeline, replayed.lsn);
+	readable = find_readable(state, replayed.timeline, replayed.lsn, &unlimited);
 	intact = readable.lsn >= point.lsn;
 	if (!intact)
 		note_damage(readable, point, why);
 }
 
+/* I11: a rewind or a clone empties the floor, which only a stream raises again. */
 static bool
-find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
+has_streamed(void)
 {
+	QdbWalMark	floor;
+
+	return qdb_read_floor(&floor.timeline, &floor.lsn) && !qdb_redo_has_failed;
+}
+
+static bool
+find_end(const QdbState *state, QdbEndOfWal *end, ScanKind kind, char *why)
+{
+	bool		sync = kind != SCAN_AGAIN;
+	bool		ordinary = false;
+	XLogRecPtr	flushed;
 	TimeLineID	timeline;
 	XLogRecPtr	replayed = GetXLogReplayRecPtr(&timeline);
 	QdbWalMark	point = {0};
@@ -499,9 +614,10 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 	QdbWalMark	had;
 	const QdbGrant *unreached;
 
-	if (replayed == InvalidXLogRecPtr || timeline == 0 || !is_consistent(replayed, &point))
+	if (replayed == InvalidXLogRecPtr || timeline == 0 ||
+		(!is_consistent(replayed, &point, &ordinary) && !(kind == SCAN_EARLY && ordinary && has_streamed())))
 	{
-		snprintf(why, QDB_REASON_SIZE, "recovery has not reached a consistent state yet");
+		strlcpy(why, QDB_NOT_CONSISTENT, QDB_REASON_SIZE);
 		if (point.lsn > replayed)
 			check_stalled_replay(state, qdb_mark(timeline, replayed), point, why);
 		return false;
@@ -512,8 +628,18 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 		return false;
 	}
 	read_failure = 0;
-	readable = find_readable(state, timeline, replayed);
+	readable = find_readable_end(state, qdb_mark(timeline, replayed), sync, &flushed);
 	had = find_acknowledged(state, readable);
+	if (point.lsn > replayed)
+	{
+		/* I26: the tables must have no change that the reported WAL lacks. */
+		if (!leads_to(state, point, readable) || qdb_mark_precedes(readable, had))
+		{
+			strlcpy(why, QDB_NOT_CONSISTENT, QDB_REASON_SIZE);
+			return false;
+		}
+		end->consistent_at = point.lsn;
+	}
 	end->timeline = readable.timeline;
 	end->end = readable.lsn;
 	unreached = find_unreached_grant(state, end->timeline);
@@ -532,7 +658,7 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 	}
 	end->last = end->end;
 	end->last_timeline = end->timeline;
-	if (sync && !fsync_wal(timeline, replayed, end->end))	/* I6 */
+	if (sync && !fsync_wal(timeline, flushed, end->end))	/* I6 */
 	{
 		snprintf(why, QDB_REASON_SIZE, "could not flush WAL to disk: %m");
 		return false;
@@ -560,7 +686,7 @@ find_end(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
  * control file) becomes an answer of false.
  */
 static bool
-find_end_safely(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
+find_end_safely(const QdbState *state, QdbEndOfWal *end, ScanKind kind, char *why)
 {
 	MemoryContext old = CurrentMemoryContext;
 	MemoryContext volatile context = NULL;
@@ -582,7 +708,7 @@ find_end_safely(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 	{
 		context = AllocSetContextCreate(TopMemoryContext, "end of WAL", ALLOCSET_DEFAULT_SIZES);
 		MemoryContextSwitchTo(context);
-		ok = qdb_check_histories(state, why) && find_end(state, end, sync, why);
+		ok = qdb_check_histories(state, why) && find_end(state, end, kind, why);
 		MemoryContextSwitchTo(old);
 	}
 	PG_CATCH();
@@ -609,7 +735,13 @@ find_end_safely(const QdbState *state, QdbEndOfWal *end, bool sync, char *why)
 bool
 qdb_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why)
 {
-	return find_end_safely(state, end, true, why);
+	return find_end_safely(state, end, SCAN_REPORT, why);
+}
+
+bool
+qdb_early_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why)
+{
+	return find_end_safely(state, end, SCAN_EARLY, why);
 }
 
 /*
@@ -622,5 +754,5 @@ qdb_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why)
 bool
 qdb_end_of_wal_again(const QdbState *state, QdbEndOfWal *end, char *why)
 {
-	return find_end_safely(state, end, false, why);
+	return find_end_safely(state, end, SCAN_AGAIN, why);
 }

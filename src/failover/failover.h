@@ -17,12 +17,15 @@ extern void qdb_boot_as_former_member(void);
 /* The functions of QdbEffects; see there. */
 extern bool qdb_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why);
 extern bool qdb_end_of_wal_again(const QdbState *state, QdbEndOfWal *end, char *why);
+extern bool qdb_early_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why);
+extern QdbWalMark qdb_readable_end(const QdbState *state);
 extern bool qdb_replayed_namesake(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end);
 extern bool qdb_promote(const QdbState *state, const QdbGrant *grant, char *why);
 extern bool qdb_is_promoting(void);
 
 /* In _PG_init. */
 extern void qdb_install_promotion(void);
+extern void qdb_install_long_recovery(void);
 extern void qdb_install_prepared(void);
 extern void qdb_install_page_images(void);
 extern int	qdb_promotion_done(const QdbGrant *grant, char *why);
@@ -96,7 +99,7 @@ extern bool qdb_holds_replay(void);
 extern void qdb_prepare_first_segment(const QdbGrant *grant, const QdbEndOfWal *end);
 
 /* A function of QdbEffects. */
-extern XLogRecPtr qdb_resume_position(TimeLineID timeline, XLogRecPtr segment_start);
+extern XLogRecPtr qdb_resume_position(TimeLineID timeline, XLogRecPtr segment_start, QdbWalMark verified);
 
 /* ---- unsent.c ---- */
 

@@ -26,9 +26,13 @@
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
 #include "failover/failover.h"
+#include "failover/halt.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"
 #include "server/hooks.h"
+#include "server/replay.h"
+
+static const RmgrData *next_rmgr;
 
 /* What drop_uncounted works with. */
 typedef struct DropContext
@@ -241,19 +245,43 @@ qdb_promotion_done(const QdbGrant *grant, char *why)
 }
 
 /*
+ * I33: a promotion by hand can end replay before WAL that this node has acknowledged (postgres.md 121).  The new
+ * timeline would hide that WAL from the next report.
+ */
+static void
+refuse_early_end(void)
+{
+	while (!qdb_stop_ahead())
+	{
+		qdb_process_startup_interrupts();
+		pg_usleep(1000);
+	}
+	if (qdb_shared->ahead.end.lsn <= GetXLogReplayRecPtr(NULL))
+		return;
+	ereport(LOG, (errmsg("[failover] restarting server processes: recovery would end before the received WAL at %X/%X",
+						 LSN_FORMAT_ARGS(qdb_shared->ahead.end.lsn))));
+	qdb_restart_processes();
+	ereport(FATAL, (errmsg("[failover] could not restart server processes")));
+}
+
+/*
  * In startup, when replay has ended.  Where WAL ends in the last quarter of a segment, startup makes the
  * next one before anybody may write.  To fill it with zeroes would take as long as all the rest.
  */
 static void
-spare_zeroes(void)
+end_redo(void)
 {
 	if (qdb_shared->member)
+	{
+		refuse_early_end();
 		wal_init_zero = false;
+	}
+	if (next_rmgr->rm_cleanup != NULL)
+		next_rmgr->rm_cleanup();
 }
 
 void
 qdb_install_promotion(void)
 {
-	if (RmgrTable[RM_XLOG_ID].rm_cleanup == NULL)
-		(void) qdb_wrap_rmgr(QDB_LAYER_RECOVERY, RM_XLOG_ID, &(RmgrData) {.rm_cleanup = spare_zeroes});
+	next_rmgr = qdb_wrap_rmgr(QDB_LAYER_RECOVERY, RM_XLOG_ID, &(RmgrData) {.rm_cleanup = end_redo});
 }

@@ -8,7 +8,7 @@
  * segment of a new timeline has the same effect, because recovery prefers it to the parent's.  Its beginning is
  * therefore copied from local WAL.  That also spares a failover the transfer of up to a whole segment.
  *
- * Process: walreceiver; coordinator, with the receiver parked.
+ * Process: walreceiver, or the worker in its place; coordinator, with the receiver parked.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,7 +19,6 @@
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
-#include "access/xlogrecovery.h"
 #include "common/file_perm.h"
 #include "miscadmin.h"
 #include "storage/fd.h"
@@ -119,26 +118,24 @@ was_prepared(TimeLineID timeline, XLogRecPtr fork)
 }
 
 /*
- * The startup process requests a stream only when it has replayed every valid record in pg_wal, so the replay
- * position is the verified end.  If it requests a later timeline, that position is the switch point.
+ * If the request is for a later timeline, the verified WAL ends at the switch point.
  *
  * If the next record begins in an earlier segment, the request is only for its continuation.  The local part may
  * be torn or damaged, and only the whole record can be checked, so all of it is received again.
  */
 XLogRecPtr
-qdb_resume_position(TimeLineID timeline, XLogRecPtr segment_start)
+qdb_resume_position(TimeLineID timeline, XLogRecPtr segment_start, QdbWalMark verified)
 {
-	TimeLineID	replayed_timeline;
-	XLogRecPtr	end = GetXLogReplayRecPtr(&replayed_timeline);
+	XLogRecPtr	end = verified.lsn;
 	char		path[MAXPGPATH];
 
 	if (end == InvalidXLogRecPtr || end >= segment_start + wal_segment_size)
 		return segment_start;
 	segment_start = end - end % wal_segment_size;
 	XLogFilePath(path, timeline, end / wal_segment_size, wal_segment_size);
-	if (replayed_timeline >= timeline || end == segment_start)
+	if (verified.timeline >= timeline || end == segment_start)
 		return qdb_file_exists(path) ? end : segment_start;
-	if (was_prepared(timeline, end) || copy_first_segment(replayed_timeline, timeline, end, ERROR) ||
+	if (was_prepared(timeline, end) || copy_first_segment(verified.timeline, timeline, end, ERROR) ||
 		qdb_segment_reaches(path, timeline, end))
 		return end;
 	return segment_start;

@@ -8,14 +8,13 @@
  * A record that spans messages is written before its CRC is known.  If that turns out wrong, its last part is never
  * written, and the next stream replaces the others (failover/resume.c).
  *
- * Process: walreceiver.
+ * Process: walreceiver, or the worker of ahead.h.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
 #include "access/xlog.h"
-#include "access/xlogrecovery.h"
 
 #include "base/datadir/floor.h"
 #include "server/receiver.h"
@@ -47,12 +46,9 @@ find_predecessor(TimeLineID timeline, XLogRecPtr end)
 }
 
 void
-qdb_begin_incoming(TimeLineID timeline, XLogRecPtr start)
+qdb_begin_incoming(TimeLineID timeline, XLogRecPtr start, QdbWalMark verified)
 {
-	TimeLineID	replayed_timeline;
-	XLogRecPtr	replayed = GetXLogReplayRecPtr(&replayed_timeline);
-
-	if (start != replayed && start % wal_segment_size == 0)
+	if (start != verified.lsn && start % wal_segment_size == 0)
 		qdb_wal_check_seek(&check, qdb_wal_format(), start);
 	else
 	{
@@ -60,10 +56,10 @@ qdb_begin_incoming(TimeLineID timeline, XLogRecPtr start)
 		check.last = find_predecessor(timeline, start);
 	}
 	check.timeline = timeline;
-	check.timeline_begin = replayed != InvalidXLogRecPtr ? replayed : PG_UINT64_MAX;
+	check.timeline_begin = verified.lsn != InvalidXLogRecPtr ? verified.lsn : PG_UINT64_MAX;
 
-	/* The first reply acknowledges the replay position. */
-	raised = start == replayed && timeline == replayed_timeline ? start - 1 : Max(start, replayed);
+	/* The first reply acknowledges the verified WAL. */
+	raised = start == verified.lsn && timeline == verified.timeline ? start - 1 : Max(start, verified.lsn);
 }
 
 uint32

@@ -9,10 +9,14 @@
 #ifndef QDB_WAL_RECEIVER_H
 #define QDB_WAL_RECEIVER_H
 
+#include "replication/walreceiver.h"
+
 #include "base/base.h"
 #include "core/wal/check.h"
 #include "net/channel.h"
 #include "wal/messages.h"
+
+#define QDB_WAL_HEADER_BYTES	25	/* 'w', start, end, time */
 
 typedef struct QdbReceiverLink
 {
@@ -37,6 +41,13 @@ extern void qdb_link_wait(QdbChannel *channel, int timeout_ms);
 /* Shows why the last attempt failed; empty: it did not. */
 extern void qdb_note_refusal(uint64 member, const char *text);
 
+/* ---- receiver.c ---- */
+/* For the worker of ahead.h.  Sets *newest to the sender's timeline.  Raises errors. */
+extern WalReceiverConn *qdb_connect_ahead(TimeLineID *newest);
+
+/* Requests the WAL that follows "verified".  Returns where the stream starts. */
+extern XLogRecPtr qdb_start_stream(TimeLineID timeline, XLogRecPtr segment_start, QdbWalMark verified);
+
 /* ---- stay.c ---- */
 /* From now on, a shutdown waits for the primary to close the stream. */
 extern void qdb_arm_stay(void);
@@ -48,8 +59,8 @@ extern void qdb_end_stay(void);
 extern bool qdb_must_announce_leaving(void);
 
 /* ---- incoming.c ---- */
-/* "start" is the replay position, or the beginning of a segment before it. */
-extern void qdb_begin_incoming(TimeLineID timeline, XLogRecPtr start);
+/* "start" is the end of the verified WAL, or the beginning of a segment before it. */
+extern void qdb_begin_incoming(TimeLineID timeline, XLogRecPtr start, QdbWalMark verified);
 
 /* Returns how many bytes may be written.  If not all, qdb_incoming() has an error, and the stream must end. */
 extern uint32 qdb_check_incoming(XLogRecPtr start, const uint8 *bytes, uint32 length);

@@ -143,6 +143,7 @@ restart_receiver(XLogRecPtr segment_start)
 	SpinLockRelease(&WalRcv->mutex);
 	if (pid != 0)
 		(void) kill(pid, SIGTERM);
+	(void) qdb_stop_ahead();
 }
 
 /*

@@ -18,6 +18,9 @@ extern void qdb_install_standby_wait(void);
 /* Ends the walreceiver's connection; true once none is held (I2). */
 extern bool qdb_park_receiver(void);
 
+/* See QdbEffects. */
+extern void qdb_ahead_tick(const QdbState *state);
+
 /*
  * On a server that is or becomes a member: puts our archive module before what the user
  * has configured.  What archive_library names in the configuration is read once, here.

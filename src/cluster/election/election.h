@@ -70,6 +70,9 @@ extern void qdb_fence_seat(void);
 extern const QdbEndOfWal *qdb_own_end_of_wal(void);
 extern void qdb_forget_end_of_wal(void);
 
+/* If that returned NULL: the same during a long recovery that is not consistent yet (I33), or NULL. */
+extern const QdbEndOfWal *qdb_own_early_end(void);
+
 /* Let the next qdb_own_end_of_wal() skip the pause between scans. */
 extern void qdb_skip_scan_delay(void);
 

@@ -14,9 +14,11 @@
 
 #include "cluster/election/election.h"
 #include "cluster/replicas/replicas.h"
+#include "core/rules.h"
 
 #define SCAN_US				(100 * 1000)
 #define DAMAGED_SCAN_US		(1000 * 1000)
+#define LONG_RECOVERY_US	(1500 * 1000)	/* a shorter one is waited for */
 #define CLEAR_US			(5 * 1000)
 
 static char problem[QDB_REASON_SIZE];
@@ -24,6 +26,7 @@ static bool have_end = false;
 static uint64 end_epoch = 0;	/* promised epoch when own_end was scanned */
 static TimeLineID end_granted;	/* greatest granted timeline at that time */
 static QdbEndOfWal own_end;
+static QdbEndOfWal early_end;	/* valid until replay reaches its consistent_at */
 static int64 next_scan_us = 0;
 static int64 next_clear_us = 0;
 
@@ -54,6 +57,13 @@ void
 qdb_forget_end_of_wal(void)
 {
 	have_end = false;
+	early_end.consistent_at = InvalidXLogRecPtr;
+}
+
+static bool
+has_early_end(void)
+{
+	return GetXLogReplayRecPtr(NULL) < early_end.consistent_at;
 }
 
 void
@@ -65,7 +75,7 @@ qdb_skip_scan_delay(void)
 XLogRecPtr
 qdb_scanned_end(void)
 {
-	return have_end ? own_end.end : 0;
+	return have_end ? own_end.end : has_early_end() ? early_end.end : 0;
 }
 
 bool
@@ -101,6 +111,31 @@ qdb_own_end_of_wal(void)
 	return have_end ? &own_end : NULL;
 }
 
+const QdbEndOfWal *
+qdb_own_early_end(void)
+{
+	static int64 next_us = 0;
+	static TimeLineID granted;	/* as end_granted */
+	char		why[QDB_REASON_SIZE];
+
+	if (HotStandbyActive() || GetXLogReplayRecPtr(NULL) == InvalidXLogRecPtr || qdb_is_witness() ||
+		!QDB_KEEPS(QDB_RULE_EARLY_SCAN, qdb_counts_as_voter(qdb_co.state, qdb_co.self.member)))
+		return NULL;
+	if (next_us == 0)
+		next_us = qdb_co.now_us + LONG_RECOVERY_US;
+	if (has_early_end() && granted == qdb_co.state->greatest_timeline)
+		return &early_end;
+	if (qdb_co.now_us < next_us || !qdb_effects.park_receiver())
+		return NULL;
+	granted = qdb_co.state->greatest_timeline;
+	if (!qdb_effects.early_end_of_wal(qdb_co.state, &early_end, why))
+		early_end.consistent_at = InvalidXLogRecPtr;
+	if (has_early_end())
+		return &early_end;
+	next_us = qdb_now_us() + DAMAGED_SCAN_US;
+	return NULL;
+}
+
 void
 qdb_fence_seat(void)
 {
@@ -134,9 +169,16 @@ qdb_drop_donor(void)
 void
 qdb_set_target(const QdbMember *holder, uint64 epoch, bool donor)
 {
+	XLogRecPtr	scanned = qdb_scanned_end();
+	XLogRecPtr	consistent_at = early_end.consistent_at;
+
 	/* The receiver will append WAL, which invalidates the last scan. */
 	qdb_forget_end_of_wal();
 	SpinLockAcquire(&qdb_shared->mutex);
+	if (scanned != InvalidXLogRecPtr)
+		qdb_shared->target.own_end = scanned;
+	if (consistent_at != InvalidXLogRecPtr)
+		qdb_shared->target.consistent_at = consistent_at;
 	if (!qdb_clone_holds())
 	{
 		strlcpy(qdb_shared->target.host, holder->host, sizeof(qdb_shared->target.host));

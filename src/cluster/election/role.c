@@ -26,6 +26,7 @@
 #include "cluster/part.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
+#include "core/election/progress.h"
 #include "core/rules.h"
 #include "core/upgrade/upgrade.h"
 #include "server/server.h"
@@ -177,12 +178,27 @@ answer_epoch(const QdbState *state)
 	}
 	end = qdb_own_end_of_wal();
 	if (end == NULL)
+		end = qdb_own_early_end();
+	if (end == NULL || (end->consistent_at != InvalidXLogRecPtr && !qdb_may_report_early(state, qdb_co.self.member)))
 		return;
 	if (QDB_KEEPS(QDB_RULE_FLOOR, qdb_wal_is_damaged()))
 		report_damaged(state, end->damaged_upto);
 	else
 		send_report(end);
 	qdb_give_donation(state, end);
+}
+
+/* I26: before consistency, a node cannot choose between a trim and a rewind.  It follows only if it needs neither. */
+static const QdbEndOfWal *
+end_to_follow_from(const QdbState *state, const QdbGrant *grant)
+{
+	const QdbEndOfWal *end = qdb_own_end_of_wal();
+	uint64		limit;
+
+	if (end != NULL)
+		return end;
+	end = qdb_own_early_end();
+	return end != NULL && qdb_history_limit(state, grant, end->last_timeline, &limit) && end->last <= limit ? end : NULL;
 }
 
 /* Somebody else holds the seat and this node is in recovery (I3). */
@@ -211,7 +227,7 @@ follow_holder(const QdbState *state, const QdbGrant *grant)
 	}
 	if (matched_epoch == grant->epoch || qdb_co.now_us < next_match_us)
 		return;
-	end = qdb_own_end_of_wal();
+	end = end_to_follow_from(state, grant);
 	if (end == NULL)
 		return;
 	if (qdb_effects.match_history(state, grant, end, why) < 0)
@@ -317,6 +333,13 @@ qdb_refresh_wal_end(void)
 		qdb_co.wal_end = current_wal_end(true);
 }
 
+/* Such a node acknowledges commits, but can neither answer queries nor be elected. */
+static bool
+follows_early(bool in_recovery)
+{
+	return in_recovery && GetXLogReplayRecPtr(NULL) < qdb_shared->target.consistent_at;
+}
+
 static int
 current_node_state(bool in_recovery)
 {
@@ -326,6 +349,8 @@ current_node_state(bool in_recovery)
 			return QDB_NODE_PRIMARY;
 		return QDB_NODE_FENCED;
 	}
+	if (follows_early(in_recovery))
+		return QDB_NODE_STANDBY;
 	if (qdb_shared->target.epoch != 0 && qdb_shared->receiver.epoch == qdb_shared->target.epoch)
 		return QDB_NODE_REPLICA;
 	return qdb_problem()[0] != '\0' ? QDB_NODE_STANDBY : QDB_NODE_FOLLOWER;
@@ -345,6 +370,8 @@ publish_role(bool in_recovery)
 		reason = version_reason();
 	if (reason[0] == '\0')
 		reason = qdb_problem();
+	if (reason[0] == '\0' && follows_early(in_recovery))
+		reason = QDB_NOT_CONSISTENT;
 	if (reason[0] == '\0')
 		reason = qdb_sickness();
 	if (reason[0] == '\0')
@@ -437,6 +464,7 @@ qdb_role_turn(void)
 	bool		in_recovery = RecoveryInProgress();
 
 	take_step(qdb_co.state, in_recovery);
+	qdb_effects.ahead_tick(qdb_co.state);
 	qdb_promotion_checkpoint_tick();
 	publish_role(in_recovery);
 	qdb_lost_floor_tick();

@@ -13,9 +13,8 @@ $c->wait_replayed($_, 1) for 2, 3;
 is($c->sql(2, "SELECT convert_from(lo_get(77), 'UTF8')"), 'seen', 'a replica shows it');
 $c->sql(1, "SELECT quantadb_set('open_timeout', '1h')");
 
-# n3 can decide, and acknowledge nothing: replay asks for its next stream, and stands still.
-my ($startup) = grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ /startup/ } QuantaCluster::children_of($c->postmaster(3));
-kill 'STOP', $startup;
+# n3 can decide, and acknowledge nothing: its postmaster starts no receiver.
+QuantaCluster::halt($c->postmaster(3));
 $c->kill_all(1);
 $c->wait_for(sub { ($c->sql_try(2, 'SELECT pg_is_in_recovery()'))[1] eq 'f' }, 60, 'n2 is promoted');
 $c->becomes(sub { $c->state_now(2) }, 'fenced', 'and not open');
@@ -24,7 +23,7 @@ for my $query ('SELECT * FROM t', 'SELECT lo_get(77)', 'SELECT lo_get(n::oid) FR
 {
 	like(($c->sql_try(2, $query))[2], qr/57P03.*not yet accepting queries/s, "$query is refused");
 }
-kill 'CONT', $startup;
+kill 'CONT', $c->postmaster(3);
 $c->wait_for(sub { $c->state(2) eq 'primary' }, 60, 'n2 opens');
 is($c->sql(2, "SELECT convert_from(lo_get(77), 'UTF8')"), 'seen', 'and shows it');
 done_testing();

@@ -8,7 +8,7 @@ use Test::More;
 use Time::HiRes qw(time);
 
 my $c = QuantaCluster->new_cluster(n => 3, conf => "max_standby_streaming_delay = -1\n",
-	conf_of => sub { $_[0] == 3 ? "quantadb.priority = 0\n" : '' });
+	conf_of => sub { $_[0] == 2 ? "quantadb.priority = 0\n" : '' });
 my $old = $c->primary;
 $c->sql($old, "SELECT quantadb_set('open_timeout', '1h')");
 $c->sql($old, 'CREATE TABLE t AS SELECT generate_series(1, 1000) x');

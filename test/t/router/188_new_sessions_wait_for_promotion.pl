@@ -54,12 +54,11 @@ sub write_in_promotion
 write_in_promotion('a session that begins during a promotion', sub { $c->conninfo($_[0]) });
 write_in_promotion('libpq, in one pass over all nodes', sub { $c->conninfo_rw . ' user=app' });
 
-# n3 can vote but cannot acknowledge WAL: its startup process, which requests the next stream, is stopped.
+# n3 can vote but cannot acknowledge WAL: its postmaster, which starts the next receiver, is stopped.
 my $old = $c->await_primary;
 my $new = 3 - $old;
 $c->wait_replayed($_, $old) for $new, 3;
-my ($startup) = grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ /startup/ } QuantaCluster::children_of($c->postmaster(3));
-kill 'STOP', $startup;
+QuantaCluster::halt($c->postmaster(3));
 
 $c->kill_all($old);
 $c->wait_for(sub { $c->state($new) eq 'fenced' }, 60, "n$new is promoted");
@@ -67,5 +66,5 @@ like((QuantaCluster::psql($c->conninfo($new) . ' user=app', 'SELECT 1'))[2], qr/
 my $began = time;
 $c->sql($new, 'SELECT 1');
 timing_ok(time - $began, '<', 0.25, 'and no session waits a second time');
-kill 'CONT', $startup;
+kill 'CONT', $c->postmaster(3);
 done_testing();

@@ -7,7 +7,7 @@ use QuantaCluster;
 use Test::More;
 
 my $c = QuantaCluster->new_cluster(n => 3, conf => "max_standby_streaming_delay = -1\nauthentication_timeout = 10min\n",
-	conf_of => sub { $_[0] == 3 ? "quantadb.priority = 0\n" : '' });
+	conf_of => sub { $_[0] == 2 ? "quantadb.priority = 0\n" : '' });
 my $old = $c->primary;
 $c->sql($old, "CREATE ROLE app LOGIN PASSWORD 'a'");
 $c->wait_replayed(3, $old);

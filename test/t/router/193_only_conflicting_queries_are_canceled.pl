@@ -67,7 +67,7 @@ for (
 	my $logged = length $c->log_of(3);
 	$c->kill_all($old);
 	$c->sql($c->await_primary, 'INSERT INTO t VALUES (12)');
-	like(substr($c->log_of(3), $logged), qr/conflict with recovery/, "a failover does not wait for that $what");
+	$c->becomes(sub { scalar(substr($c->log_of(3), $logged) =~ /conflict with recovery/) }, 1, "a failover does not wait for that $what");
 	comes_back($old);
 }
 done_testing();

@@ -1,0 +1,145 @@
+/*-------------------------------------------------------------------------
+ *
+ * ahead_write.c
+ *		Write received WAL into pg_wal while replay reads from there.
+ *
+ * Replay can apply a record as soon as it is in the file.  No page may reach the disk before that record does.  A
+ * standby advances its minimum recovery point before it writes a page, and needs ControlFileLock for that.  So we
+ * hold that lock from each write until its flush (postgres.md 120).
+ *
+ * Process: the worker of ahead.h.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "access/xlog.h"
+#include "access/xlog_internal.h"
+#include "access/xlogarchive.h"
+#include "miscadmin.h"
+#include "storage/fd.h"
+#include "utils/wait_event.h"
+
+#include "wal/ahead.h"
+
+/* PostgreSQL removes such files when it starts. */
+#define TEMP_FILE		XLOGDIR "/xlogtemp.ahead"
+
+#define LOCK_POLL_US	200
+
+static int	fd = -1;
+static char path[MAXPGPATH];
+
+/* A wait for the lock could not be interrupted, and would keep this node from promising a new epoch. */
+static void
+lock_control_file(void)
+{
+	while (!LWLockConditionalAcquire(ControlFileLock, LW_SHARED))
+	{
+		CHECK_FOR_INTERRUPTS();
+		pg_usleep(LOCK_POLL_US);
+	}
+}
+
+/* Not every file system can reserve space. */
+static bool
+reserve_segment(int file)
+{
+	errno = posix_fallocate(file, 0, wal_segment_size);
+	return errno == 0 || ((errno == EOPNOTSUPP || errno == EINVAL) && ftruncate(file, wal_segment_size) == 0);
+}
+
+/* XLogFileInit() installs no segment while replay reads pg_wal (postgres.md 119).  Others install under the same lock. */
+static void
+create_segment(void)
+{
+	int			temp = BasicOpenFile(TEMP_FILE, O_RDWR | O_CREAT | O_TRUNC | PG_BINARY);
+	bool		ok = temp >= 0 && reserve_segment(temp) && pg_fsync(temp) == 0;
+	int			failure = errno;
+
+	if (ok)
+	{
+		lock_control_file();
+		ok = access(path, F_OK) == 0 || (errno == ENOENT && rename(TEMP_FILE, path) == 0);
+		failure = errno;
+		LWLockRelease(ControlFileLock);
+	}
+	if (temp >= 0)
+		close(temp);
+	(void) unlink(TEMP_FILE);
+	errno = failure;
+	if (!ok)
+		ereport(ERROR, (errcode_for_file_access(), errmsg("[replication] could not create file \"%s\": %m", path)));
+}
+
+/* An earlier process may have installed the file, and exited before it synced the directory. */
+static void
+open_segment(TimeLineID timeline, XLogRecPtr position)
+{
+	XLogFilePath(path, timeline, position / wal_segment_size, wal_segment_size);
+	if (access(path, F_OK) != 0 && errno == ENOENT)
+		create_segment();
+	fd = BasicOpenFile(path, O_WRONLY | PG_BINARY);
+	if (fd < 0)
+		ereport(ERROR, (errcode_for_file_access(), errmsg("[replication] could not open file \"%s\": %m", path)));
+	fsync_fname(XLOGDIR, true);
+}
+
+/* After a failure, only a restart can make what replay may have read durable (postgres.md 78). */
+static void
+write_durably(uint32 offset, const char *bytes, size_t length)
+{
+	lock_control_file();
+	pgstat_report_wait_start(WAIT_EVENT_WAL_WRITE);
+	for (size_t done = 0; done < length;)
+	{
+		ssize_t		written;
+
+		errno = ENOSPC;
+		written = pg_pwrite(fd, bytes + done, length - done, offset + done);
+		if (written <= 0)
+			ereport(PANIC, (errcode_for_file_access(), errmsg("[replication] could not write to file \"%s\": %m", path)));
+		done += written;
+	}
+	pgstat_report_wait_start(WAIT_EVENT_WAL_SYNC);
+	if (pg_fdatasync(fd) != 0)
+		ereport(PANIC, (errcode_for_file_access(), errmsg("[replication] could not fsync file \"%s\": %m", path)));
+	pgstat_report_wait_end();
+	LWLockRelease(ControlFileLock);
+}
+
+/* The segment gets the archive status that the walreceiver would give it. */
+void
+qdb_close_ahead_segment(void)
+{
+	if (fd < 0)
+		return;
+	close(fd);
+	fd = -1;
+	if (XLogArchiveMode == ARCHIVE_MODE_ALWAYS)
+		XLogArchiveNotify(path + sizeof(XLOGDIR));
+	else
+		XLogArchiveForceDone(path + sizeof(XLOGDIR));
+}
+
+void
+qdb_store_ahead(TimeLineID timeline, XLogRecPtr start, const char *bytes, size_t length)
+{
+	while (length > 0)
+	{
+		uint32		offset = start % wal_segment_size;
+		size_t		part = Min(length, wal_segment_size - offset);
+
+		if (fd < 0)
+			open_segment(timeline, start);
+		write_durably(offset, bytes, part);
+		if (offset + part == wal_segment_size)
+			qdb_close_ahead_segment();
+		start += part;
+		bytes += part;
+		length -= part;
+	}
+}
