@@ -1,6 +1,6 @@
 /*
  * recovery.pml
- *		Model of what recovery relies on in a member's files (I26 to I28).
+ *		Model of what recovery relies on in a member's files (I26 to I28, I33).
  *
  * protocol.pml has WAL but no tables, so it cannot tell a trim from a rewind.  This model has one page, the
  * control file, and WAL records that are numbered from 1.  Each process is a separate scenario.  Rules that
@@ -9,6 +9,8 @@
  *	OWN_REDO_POINT			a new primary logs page images by its own restartpoint
  *	WHOLE_SEGMENT			a standby that reconnects receives its segment from the start
  *	ONLY_CONTINUATION		it keeps the unverified beginning of a record that crosses segments
+ *	UNLOCKED_WRITE			it writes WAL ahead of replay without holding the control file's lock
+ *	EARLY_END				its promotion ends recovery wherever replay has stopped
  */
 #define L	5					/* records */
 
@@ -102,11 +104,41 @@ proctype stream()
 	od
 }
 
+/* I33.  Replay reads the files while a worker appends to them.  The power can fail, or someone promotes the node. */
+proctype ahead()
+{
+	byte		written, flushed, acknowledged;
+	byte		seen;			/* the end of WAL when replay last read */
+	byte		replayed, min_recovery;
+	bool		locked;
+
+	do
+	:: written < L ->
+#ifndef UNLOCKED_WRITE
+		locked = true;
+#endif
+		written++
+	:: flushed = written; locked = false
+	:: acknowledged = flushed
+	:: seen = written
+	:: replayed < seen -> replayed++
+	:: !locked -> min_recovery = replayed
+	:: assert(min_recovery <= flushed)
+#ifdef EARLY_END
+	:: replayed == seen -> break
+#else
+	:: replayed == seen && !locked && flushed <= replayed -> break
+#endif
+	od;
+	assert(acknowledged <= replayed)
+}
+
 init
 {
 	if
 	:: run trim()
 	:: run images()
 	:: run stream()
+	:: run ahead()
 	fi
 }

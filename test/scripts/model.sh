@@ -199,6 +199,8 @@ run "a_crashed_primary_is_consistent_early" violated "-DSTALE_RECOVERY_POINT"
 run "page_images_by_an_older_redo_point" violated "-DOWN_REDO_POINT"
 run "a_segment_is_received_again" violated "-DWHOLE_SEGMENT"
 run "a_torn_record_is_continued" violated "-DONLY_CONTINUATION"
+run "a_page_is_written_before_its_wal" violated "-DUNLOCKED_WRITE"
+run "recovery_ends_before_acknowledged_wal" violated "-DEARLY_END"
 
 model=protocol
 resync="-DL=2 -DE=2 -DCRASHES=0 -DRESYNC"

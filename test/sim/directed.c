@@ -26,6 +26,7 @@ typedef struct Script
 	uint64		epoch;			/* of its seat then */
 	SimNode    *other[SIM_MAX_NODES];	/* the other first voters, shuffled */
 	SimNode    *who;
+	uint32		goal;			/* records that have to be committed */
 }			Script;
 
 static Script script;
@@ -52,6 +53,7 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_LOST_FLOOR] = "lost_floor",
 	[SIM_REVERTED_WAL] = "reverted_wal",
 	[SIM_EARLY_CRASH] = "early_crash",
+	[SIM_SLOW_REPLAY] = "slow_replay",
 	[SIM_REPLACED] = "replaced",
 	[SIM_RAFT_DAMAGE] = "raft_damage",
 	[SIM_LISTED] = "listed",
@@ -79,6 +81,9 @@ sim_family_of_rule(int rule)
 		[SIM_RULE_DURABLE_PROMISE] = SIM_OLD_PROMISE,
 		[SIM_RULE_TRUE_REPORT] = SIM_LATE_REPLAY,
 		[SIM_RULE_RECOVERY_POINT] = SIM_EARLY_CRASH,
+		[QDB_RULE_RECEIVE_AHEAD] = SIM_SLOW_REPLAY,
+		[QDB_RULE_EARLY_SCAN] = SIM_SLOW_REPLAY,
+		[QDB_RULE_FASTEST] = SIM_SLOW_REPLAY,
 		[QDB_RULE_FLOOR] = SIM_DAMAGED_WAL,
 		[QDB_RULE_LOST_FLOOR] = SIM_LOST_FLOOR,
 		[QDB_RULE_KNOWN_COMMIT] = SIM_REVERTED_WAL,
@@ -145,7 +150,8 @@ sim_directed_profile(SimProfile * p)
 	p->operations = p->family == SIM_OPERATIONS || (p->family >= SIM_REGIONS && sim.seed % 3 == 0);
 	if (p->family == SIM_UNDIRECTED || p->family >= SIM_REGIONS)
 		return;
-	if (p->family == SIM_STOPPED_CANDIDATE || p->family == SIM_REVERTED_WAL || sim_chance(80))
+	if (p->family == SIM_STOPPED_CANDIDATE || p->family == SIM_REVERTED_WAL || p->family == SIM_SLOW_REPLAY ||
+		sim_chance(80))
 		sim_omit_faults(p);
 	p->voters = p->family == SIM_OLD_ACKS ? 5 : p->family == SIM_LAST_VOTER ? 2 : 3;
 	p->members = p->force = p->async = p->wipes = p->wild_clocks = false;
@@ -163,6 +169,11 @@ sim_directed_profile(SimProfile * p)
 		p->voters = sim_chance(80) ? 3 : 5;
 		p->no_reads = true;
 		p->length_us = 7 * SIM_SECOND;
+	}
+	else if (p->family == SIM_SLOW_REPLAY)
+	{
+		p->no_reads = true;
+		p->length_us = 6 * SIM_SECOND;
 	}
 	else if (p->family == SIM_LISTED)
 		p->spares = 2;
@@ -1048,6 +1059,70 @@ early_crash(void)
 	return 0;
 }
 
+typedef enum SlowCase
+{
+	SLOW_BEHIND,
+	SLOW_WITH_MOST_WAL,
+	SLOW_RECOVERING,
+	SLOW_RECOVERING_WITH_MOST_WAL,
+	SLOW_WITHOUT_ELECTION,		/* both standbys are slow, and their streams break */
+	NUM_SLOW_CASES
+}			SlowCase;
+
+static void
+begin_outage(SlowCase kind, SimNode * slow)
+{
+	script.goal = script.holder->disk.log.n + 1;
+	if (kind == SLOW_WITHOUT_ELECTION)
+		sim_close_streams(script.holder);
+	else
+		sim_server_kill(script.holder, sim_chance(50));
+	if (kind == SLOW_RECOVERING || kind == SLOW_RECOVERING_WITH_MOST_WAL)
+		sim_server_cycle(slow);
+	mend(SIM_STREAMS);
+}
+
+/* I33.  A standby's replay stands still for longer than the schedule has faults, and writes resume only with its help. */
+static int64
+slow_replay(void)
+{
+	SlowCase	kind = (SlowCase) (sim.seed % NUM_SLOW_CASES);
+	SimNode    *holder = open_holder();
+	SimNode    *slow = script.other[0];
+
+	switch (script.step)
+	{
+		case 0:
+			/* After a crash, it has to replay something to become consistent. */
+			if (!find_actors() || script.other[0]->applied <= script.other[0]->disk.redo ||
+				script.other[0]->applied > script.other[0]->disk.log.flushed)
+				return POLL_US;
+			script.other[0]->disk.min_recovery = script.other[0]->applied;
+			script.other[0]->replay_delay_us = 7 * SIM_SECOND;
+			if (kind == SLOW_WITHOUT_ELECTION)
+				script.other[1]->replay_delay_us = 7 * SIM_SECOND;
+			return go_on(200 * SIM_MS + sim_below(200 * SIM_MS));
+		case 1:
+			if (kind == SLOW_WITH_MOST_WAL || kind == SLOW_RECOVERING_WITH_MOST_WAL)
+				cut_both(SIM_STREAMS, script.holder, script.other[1]);
+			return go_on(50 * SIM_MS);
+		case 2:
+			begin_outage(kind, slow);
+			return go_on(POLL_US);
+		case 3:
+			if (slow->server_up && slow->shared->state.epoch > script.epoch &&
+				qdb_current_grant(&slow->shared->state) != NULL &&
+				qdb_current_grant(&slow->shared->state)->holder == slow->disk.identity.member)
+				sim_violation("liveness", "%s is elected, although it is far behind in replay", slow->host);
+			else if (holder != NULL && sim.ghost.ncommitted >= script.goal)
+				return 0;
+			else if (lasts(4 * SIM_SECOND))
+				sim_violation("liveness", "writes wait for the replay of %s", slow->host);
+			return POLL_US;
+	}
+	return 0;
+}
+
 static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_OLD_PROMISE] = old_promise,
 	[SIM_LATE_REPLAY] = late_replay,
@@ -1069,6 +1144,7 @@ static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_LOST_FLOOR] = lost_wal,
 	[SIM_REVERTED_WAL] = lost_wal,
 	[SIM_EARLY_CRASH] = early_crash,
+	[SIM_SLOW_REPLAY] = slow_replay,
 };
 
 static void

@@ -222,15 +222,28 @@ find_epoch(const SimLog * log, const QdbState *state, const QdbIdentity *identit
 	}
 }
 
-bool
-sim_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why)
+/* As find_end in src/failover/endscan.c. */
+static bool
+may_scan_early(const SimNode * node, const QdbState *state)
+{
+	const		SimDisk *disk = &node->disk;
+	QdbWalMark	readable = {disk->log.n > 0 ? disk->log.rec[disk->log.n - 1].timeline : 1, sim_lsn(disk->log.n)};
+
+	return disk->floor.timeline != 0 && disk->min_recovery <= disk->log.n &&
+		!qdb_mark_precedes(readable, qdb_needed_part(state, disk->floor));
+}
+
+static bool
+find_end(const QdbState *state, QdbEndOfWal *end, bool early, char *why)
 {
 	SimNode    *node = sim.current;
 	SimLog	   *log = &node->disk.log;
 
 	memset(end, 0, sizeof(*end));
 	why[0] = '\0';
-	if (!node->in_recovery ||
+	if (early && node->in_recovery && node->applied < node->disk.min_recovery && may_scan_early(node, state))
+		end->consistent_at = sim_lsn(node->disk.min_recovery);
+	else if (!node->in_recovery ||
 		(SIM_KEEPS(SIM_RULE_MIN_RECOVERY) && node->applied < node->disk.min_recovery))
 	{
 		snprintf(why, QDB_REASON_SIZE, "recovery has not reached a consistent state yet");
@@ -265,6 +278,18 @@ sim_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why)
 	end->last_timeline = end->timeline;
 	find_epoch(log, state, &node->shared->identity, end);
 	return true;
+}
+
+bool
+sim_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why)
+{
+	return find_end(state, end, false, why);
+}
+
+bool
+sim_early_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why)
+{
+	return find_end(state, end, true, why);
 }
 
 /* As replayed_past in src/failover/demote.c. */

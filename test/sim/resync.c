@@ -249,7 +249,8 @@ step(SimNode * node, uint64 number, uint64 unused)
 		if (node->resync.task != QDB_RESYNC_REWIND)
 			begin_clone(node, source);
 		/* A real clone takes far longer than open_timeout. */
-		sim_later(node->needs_clone ? sim_below(20 * SIM_SECOND) : 10 * SIM_MS + sim_below(150 * SIM_MS), step, node, 1, 0);
+		sim_later(node->needs_clone && node->resync.task != QDB_RESYNC_REWIND ?
+				  sim_below(20 * SIM_SECOND) : 10 * SIM_MS + sim_below(150 * SIM_MS), step, node, 1, 0);
 		return;
 	}
 	if (number == 2)

@@ -378,7 +378,15 @@ wal_repair_tick(const QdbState *state)
 {
 }
 
+/* stream.c starts the receiver. */
+static void
+ahead_tick(const QdbState *state)
+{
+}
+
 QdbEffects	qdb_effects = {
+	.ahead_tick = ahead_tick,
+	.early_end_of_wal = sim_early_end_of_wal,
 	.recovery_tick = recovery_tick,
 	.wal_repair_tick = wal_repair_tick,
 	.recovery_awaits_wal = recovery_awaits_wal,

@@ -180,12 +180,13 @@ typedef struct SimReceiver
 	int			source;			/* node */
 	uint64		source_member;
 	uint64		connection;
-	XLogRecPtr	start;			/* replay position of the greeting */
+	XLogRecPtr	start;			/* where its verified WAL ends */
 	uint32		written;		/* records received on this connection, up to */
 	uint32		flushed;
 	bool		parking;
 	bool		flushing;
 	int64		retry_us;
+	int64		ended_us;		/* the last connection, or the server's start */
 }			SimReceiver;
 
 /* Work on the data: a rewind or a clone. */
@@ -418,6 +419,7 @@ typedef enum SimFamily
 	SIM_LOST_FLOOR,				/* and has lost its floor too */
 	SIM_REVERTED_WAL,			/* or goes back to a time before it */
 	SIM_EARLY_CRASH,			/* a primary crashes before its first checkpoint */
+	SIM_SLOW_REPLAY,			/* writes need a standby that is far behind */
 	SIM_REPLACED,				/* voters return with empty disks (repair.c) */
 	SIM_RAFT_DAMAGE,			/* raft_damage.c */
 	SIM_LISTED,					/* votes follow quantadb.voters (repair.c) */
@@ -614,6 +616,7 @@ extern XLogRecPtr sim_lsn(uint32 n);	/* end of n records */
 extern uint32 sim_index(XLogRecPtr lsn);
 extern void sim_log_cut(SimNode * node, uint32 n, const char *why);
 extern bool sim_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why);
+extern bool sim_early_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why);
 extern int	sim_match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end, char *why);
 extern TimeLineID sim_replay_timeline(const SimNode * node);
 

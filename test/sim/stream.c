@@ -12,6 +12,8 @@
  */
 #include "sim.h"
 
+#include "core/wal/ahead.h"
+
 #define MAX_CONNECTIONS		64
 #define MAX_MESSAGES		64		/* under way, one direction */
 #define BATCH				12
@@ -491,6 +493,7 @@ disconnect(SimNode * node, bool tell)
 	if (c != NULL)
 		close_end(c, true, tell);
 	memset(r, 0, sizeof(*r));
+	r->ended_us = sim.now_us;
 	r->retry_us = sim.now_us + 5 * SIM_MS + sim_below(RETRY_US);
 }
 
@@ -499,6 +502,18 @@ may_take(const SimNode * node)
 {
 	return qdb_may_take_wal(node->receiver.epoch, node->shared->receiver.epoch,
 							node->shared->promise.epoch, node->shared->promise.making);	/* I2 */
+}
+
+/* Replay requests a walreceiver when it has read all WAL.  Until then, as qdb_ahead_tick in src/wal/ahead_schedule.c. */
+static bool
+has_receiver(const SimNode * node)
+{
+	const QdbState *state = &node->shared->state;
+	const QdbGrant *grant = qdb_current_grant(state);
+	QdbReceiverGap gap = {sim.now_us - node->receiver.ended_us, true, grant == NULL || !grant->opened};
+
+	return node->applied >= node->disk.log.n ||
+		(!node->disk.identity.witness && qdb_counts_as_voter(state, node->disk.identity.member) && qdb_ahead_is_due(&gap));
 }
 
 static void
@@ -526,7 +541,7 @@ start_connection(SimNode * node)
 	r->epoch = node->shared->target.epoch;
 	r->source = c->source;
 	r->source_member = node->shared->target.member;
-	r->start = sim_lsn(node->applied);
+	r->start = sim_lsn(Max(node->applied, node->disk.log.n));
 	r->retry_us = sim.now_us + GREETING_US;
 	hello.name.epoch = r->epoch;
 	hello.name.incarnation = node->shared->identity.incarnation;
@@ -557,7 +572,7 @@ take_welcome(SimNode * node, Connection * c, const Message * welcome)
 	r->state = SIM_LINK_UP;
 	r->connection = welcome->name.connection;
 	r->written = sim_index(r->start);
-	r->flushed = node->applied;
+	r->flushed = r->written;
 	start.from = r->written;
 	start.timeline = r->written > 0 ? node->disk.log.rec[r->written - 1].timeline : 1;
 	post(c, false, &start);
@@ -739,7 +754,7 @@ receiver_tick(SimNode * node, uint64 unused, uint64 unused2)
 		return;
 	else if (r->state == SIM_LINK_NONE)
 	{
-		if (target_valid(node) && sim.now_us >= r->retry_us)
+		if (target_valid(node) && sim.now_us >= r->retry_us && has_receiver(node))
 			start_connection(node);
 	}
 	else if (!target_valid(node) || node->shared->target.epoch != r->epoch ||
@@ -762,6 +777,7 @@ void
 sim_receiver_begin(SimNode * node)
 {
 	memset(&node->receiver, 0, sizeof(node->receiver));
+	node->receiver.ended_us = sim.now_us;
 	sim_later(TICK_US, receiver_tick, node, 0, 0);
 	sim_later(STREAMER_TICK_US, streamer_tick, node, 0, 0);
 }
