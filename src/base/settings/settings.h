@@ -31,6 +31,7 @@ extern int	qdb_router_release_after_ms;	/* 0 if disabled */
 extern bool qdb_router_rebalance;
 extern int	qdb_router_timeout_ms;
 extern bool qdb_router_resend;	/* per session */
+extern int	qdb_router_resend_limit_ms; /* -1 if there is no limit */
 extern bool qdb_router_replay;	/* per session */
 extern int	qdb_router_replay_window_ms;
 extern char *qdb_router_safe_libraries;
