@@ -152,6 +152,10 @@ quantadb.router_port = $node->{router}
 	# Raft's election timeout is ten heartbeats.  An election during a stall would leave the outcome
 	# of a command unknown.
 	$preload .= "quantadb.heartbeat_interval = 300ms\n" if $preload ne '' && !$self->{quick};
+	# Tests keep statements running in order to kill their server, and expect the router to resend them.
+	# Earlier releases lack this setting.
+	$preload .= "quantadb.router_resend_limit = -1\n"
+	  if $preload ne '' && !$self->{limits_resends} && !$self->{postgres} && !$node->{postgres};
 	unlink "$node->{data}/node.conf";
 	my $hba = slurp("$node->{data}/pg_hba.conf");
 	append_file("$node->{data}/pg_hba.conf", "host all,replication all samenet trust\n")
