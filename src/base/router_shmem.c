@@ -29,6 +29,8 @@ typedef struct RouterShmem
 	RouterSlot	slots[1 + QDB_MAX_LINKS];
 	pg_atomic_uint32 change_count;	/* odd while state is being written */
 	pg_atomic_uint32 grace_ended;
+	pg_atomic_uint64 coordinator_due_us;
+	pg_atomic_uint64 member_due_us[QDB_MAX_MEMBERS];
 	QdbRouterHold hold;
 	QdbRouterState state;
 } RouterShmem;
@@ -58,6 +60,9 @@ qdb_make_router_shmem(void)
 	own = &shmem->slots[QDB_MAIN_ROUTER];
 	pg_atomic_init_u32(&shmem->change_count, 1);
 	pg_atomic_init_u32(&shmem->grace_ended, 0);
+	pg_atomic_init_u64(&shmem->coordinator_due_us, 0);
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+		pg_atomic_init_u64(&shmem->member_due_us[i], 0);
 	qdb_make_pool_shmem();
 	pg_atomic_init_u32(&shmem->hold.watching, 0);
 	pg_atomic_init_u64(&shmem->hold.wanted, 0);
@@ -137,6 +142,30 @@ qdb_posted_position(uint64 epoch)
 	return pg_atomic_read_u64(&own->epoch) == epoch ? position : 0;
 }
 
+void
+qdb_post_coordinator_due(int64 due_us)
+{
+	pg_atomic_write_u64(&shmem->coordinator_due_us, due_us);
+}
+
+void
+qdb_post_member_due(int slot, int64 due_us)
+{
+	pg_atomic_write_u64(&shmem->member_due_us[slot], due_us);
+}
+
+int64
+qdb_coordinator_due_us(void)
+{
+	return pg_atomic_read_u64(&shmem->coordinator_due_us);
+}
+
+int64
+qdb_member_due_us(int slot)
+{
+	return pg_atomic_read_u64(&shmem->member_due_us[slot]);
+}
+
 int
 qdb_router_shmem_fd(void)
 {
@@ -151,10 +180,6 @@ qdb_claim_router_shmem(int number)
 	if (fcntl(lock_fd, F_SETLK, &lock) != 0)
 		return false;
 	own = &shmem->slots[number];
-
-	/* The slot may have belonged to a link to a different cluster. */
-	if (number != QDB_MAIN_ROUTER)
-		qdb_post_position(0, 0);
 	return true;
 }
 

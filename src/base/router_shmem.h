@@ -113,6 +113,12 @@ extern void qdb_make_router_shmem(void);
 extern void qdb_publish_router_state(const QdbRouterState *state);
 extern void qdb_post_position(uint64 epoch, uint64 position);
 
+/* By when the coordinator will run again, and by when it should hear from state.members[slot]; 0 if unknown. */
+extern void qdb_post_coordinator_due(int64 due_us);
+extern void qdb_post_member_due(int slot, int64 due_us);
+extern int64 qdb_coordinator_due_us(void);
+extern int64 qdb_member_due_us(int slot);
+
 /*
  * For the router.  The descriptor becomes readable when the state changes.  qdb_read_router_state
  * returns false if *state is not a consistent copy.

@@ -19,6 +19,7 @@
 #include "base/router_shmem.h"
 #include "base/status.h"
 #include "cluster/internal.h"
+#include "cluster/peers/peers.h"
 #include "core/link/link_commands.h"
 
 #define REFRESH_US		INT64CONST(1000000)
@@ -196,6 +197,23 @@ post_position(void)
 		qdb_post_position(grant->epoch, holder->wal_end);
 }
 
+/* An idle coordinator sleeps until its next heartbeat. */
+static void
+post_due_times(void)
+{
+	int64		interval_us = qdb_heartbeat_interval_us();
+
+	qdb_post_coordinator_due(qdb_co.now_us + interval_us);
+	for (uint32 i = 0; i < published.state.nmembers; i++)
+	{
+		uint64		member = published.state.members[i].id;
+		const QdbPeer *peer = qdb_mesh_peer(member);
+		int64		heard_us = member == qdb_co.self.member ? qdb_co.now_us : peer != NULL ? peer->heard_us : 0;
+
+		qdb_post_member_due(i, heard_us != 0 ? heard_us + interval_us : 0);
+	}
+}
+
 void
 qdb_router_state_tick(void)
 {
@@ -239,6 +257,7 @@ qdb_router_state_tick(void)
 	if (self == 0)
 		return;
 	post_position();
+	post_due_times();
 	cluster_links_tick(relinked, refresh);
 
 	/* A node without a router still serves the state to other nodes' routers. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/router/admission.h"
 #include "core/router/balance.h"
 #include "core/router/pool.h"
 #include "core/router/route.h"
@@ -27,6 +28,34 @@ a_pool_admits_in_order(void)
 	CHECK(qdb_pool_admits(&pool, false));
 	pool.size = 100;
 	CHECK(!qdb_pool_admits(&pool, true));
+}
+
+static void
+links_start_a_few_at_a_time(void)
+{
+	QdbStarts	starts = {.starting = QDB_MIN_STARTS - 1};
+
+	CHECK(qdb_may_start_link(&starts, QDB_NEED_CLIENT));
+	starts.starting++;
+	CHECK(!qdb_may_start_link(&starts, QDB_NEED_CLIENT) && qdb_may_start_link(&starts, QDB_NEED_AWAITED));
+	starts.connecting = starts.starting;
+	CHECK(!qdb_may_start_link(&starts, QDB_NEED_AWAITED));
+	starts = (QdbStarts) {.starting = 60,.round_trip_us = 30000};
+	CHECK(qdb_may_start_link(&starts, QDB_NEED_CLIENT));
+	starts = (QdbStarts) {.starting = QDB_MAX_STARTS,.round_trip_us = UINT32_MAX};
+	CHECK(!qdb_may_start_link(&starts, QDB_NEED_CLIENT));
+}
+
+static void
+need_precedes_age(void)
+{
+	QdbClaim	early = {QDB_NEED_CLIENT, 1};
+	QdbClaim	late = {QDB_NEED_CLIENT, INT64_MAX};
+	QdbClaim	awaited = {QDB_NEED_AWAITED, INT64_MAX};
+
+	CHECK(qdb_compare_claims(&early, &late) > 0 && qdb_compare_claims(&late, &early) < 0);
+	CHECK(qdb_compare_claims(&awaited, &early) > 0 && qdb_compare_claims(&early, &awaited) < 0);
+	CHECK(qdb_compare_claims(&late, &late) == 0);
 }
 
 static void
@@ -135,6 +164,8 @@ notes_have_fixed_bytes(void)
 
 static const Test tests[] = {
 	TEST(a_pool_admits_in_order),
+	TEST(links_start_a_few_at_a_time),
+	TEST(need_precedes_age),
 	TEST(only_needed_backends_are_released),
 	TEST(busy_sessions_take_turns),
 	TEST(health_precedes_region_and_load),

@@ -100,6 +100,26 @@ only_a_request_without_commit_or_results_is_resent(void)
 }
 
 static void
+two_signs_make_a_request_a_suspect(void)
+{
+	for (int signs = 0; signs < 8; signs++)
+	{
+		QdbClientRequest request = play("Q");
+		QdbClientRequest answered = play("PH<1");
+		bool		several = (signs & (signs - 1)) != 0;
+
+		request.killed = answered.killed = signs & 1;
+		request.ran_long = answered.ran_long = signs & 2;
+		request.server_failures = answered.server_failures = signs & 4 ? 2 : 1;
+		for (const char *status = "IT"; *status != '\0'; status++)
+			CHECK(qdb_request_action(&request, QDB_OUTCOME_NOTHING, *status, true) ==
+				  (several ? QDB_ACTION_SUSPECTED : signs == 4 ? QDB_ACTION_ROLLED_BACK : QDB_ACTION_RESEND));
+		CHECK(qdb_request_action(&answered, QDB_OUTCOME_NOTHING, 'I', true) != QDB_ACTION_SUSPECTED);
+		CHECK(qdb_request_action(&request, QDB_OUTCOME_UNANSWERED, 'I', true) == QDB_ACTION_RESULT_LOST);
+	}
+}
+
+static void
 success_needs_an_answer_to_every_request(void)
 {
 	CHECK(action_for("Q<!C", QDB_OUTCOME_COMMITTED) == QDB_ACTION_FINISH);
@@ -222,6 +242,7 @@ static const Test tests[] = {
 	TEST(a_request_ends_where_the_server_sends_ready),
 	TEST(a_client_gets_no_message_twice),
 	TEST(only_a_request_without_commit_or_results_is_resent),
+	TEST(two_signs_make_a_request_a_suspect),
 	TEST(success_needs_an_answer_to_every_request),
 	TEST(comments_are_not_statements),
 	TEST(requests_have_the_limits_of_the_server),

@@ -17,7 +17,7 @@
 /* After this wait in the queue, busy sessions take turns. */
 #define QDB_POOL_STARVED_US		INT64_C(1000000)
 
-/* In a larger burst, a busy postmaster would start each backend only after the router has given up on it. */
+/* A larger burst would only share the processors, and delay the sessions that move. */
 #define QDB_POOL_MAX_CONNECTING	8
 
 /* The backends of one router on one server. */

@@ -167,6 +167,14 @@ qdb_request_rewind(QdbClientRequest *request)
 	request->seen = request->replies = 0;
 }
 
+/* Each sign alone is common in an ordinary failover, so it takes two. */
+static bool
+may_have_killed_server(const QdbClientRequest *request)
+{
+	return request->killed + request->ran_long + (request->server_failures > 1) >= 2 &&
+		!qdb_request_awaits_nothing(request);
+}
+
 QdbRequestAction
 qdb_request_action(const QdbClientRequest *request, QdbOutcome outcome, char status, bool may_resend)
 {
@@ -187,6 +195,8 @@ qdb_request_action(const QdbClientRequest *request, QdbOutcome outcome, char sta
 	}
 	if (request->crashed)
 		return QDB_ACTION_CRASHED;
+	if (may_have_killed_server(request))
+		return QDB_ACTION_SUSPECTED;
 	if (request->cancelled)
 		return QDB_ACTION_CANCELLED;
 	if (request->has_results || request->too_long || request->server_failures > 1)

@@ -73,6 +73,8 @@ typedef struct QdbClientRequest
 	bool		too_long;		/* too long to store for resending */
 	bool		cancelled;
 	bool		crashed;		/* its backend crashed */
+	bool		killed;			/* its last server was killed as a whole */
+	bool		ran_long;		/* on that server, until it failed */
 	int			server_failures;	/* servers that failed while executing it */
 } QdbClientRequest;
 
@@ -83,6 +85,7 @@ typedef enum QdbRequestAction
 	QDB_ACTION_ROLLED_BACK,		/* this and the following report an error */
 	QDB_ACTION_CANCELLED,
 	QDB_ACTION_CRASHED,
+	QDB_ACTION_SUSPECTED,		/* it may have killed its server */
 	QDB_ACTION_RESULT_LOST,
 	QDB_ACTION_PARTLY_DONE,
 	QDB_ACTION_UNKNOWN

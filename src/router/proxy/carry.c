@@ -38,22 +38,11 @@ qdb_send_carry(QdbSession *session)
 	qdb_drop_carry(session);
 }
 
-/*
- * The new primary is waiting for the session, so it connects at once even if it is idle.  Returns true
- * while it is between two backends.
- */
-bool
-qdb_drive_carry(QdbSession *session)
+void
+qdb_expire_carry(QdbSession *session)
 {
-	if (session->carry.pins == 0 || session->stage != QDB_CLIENT_SERVED || session->link.stage == QDB_LINK_UP)
-		return false;
-	if (qdb_carry_has_expired(session->carry.pins, qdb_router_now_us - session->carry.since_us,
+	if (session->carry.pins != 0 && session->stage == QDB_CLIENT_SERVED && session->link.stage != QDB_LINK_UP &&
+		qdb_carry_has_expired(session->carry.pins, qdb_router_now_us - session->carry.since_us,
 							  qdb_switchover_grace_ms, qdb_router_timeout_ms))
-	{
 		qdb_abandon_carry(session);
-		return false;
-	}
-	if (session->link.stage == QDB_LINK_NONE && qdb_router_now_us >= session->link.deadline_us)
-		qdb_open_link(session);
-	return true;
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * follow.c
- *		Get the cluster state from other members while this member's server is not running.
+ *		Get the cluster state from other members while this member's coordinator is not running.
  *
  * The router requests the feed from every other member that has data, and keeps the newest state.
  * Members send only committed states, so a member that lags or is isolated can delay nothing.  The
@@ -41,6 +41,9 @@ static FeedSource sources[QDB_MAX_MEMBERS + QDB_MAX_LINK_ADDRESSES];
 static QdbAddress seeds[QDB_MAX_LINK_ADDRESSES];
 static int	nseeds = 0;
 static int64 following_since_us = 0;	/* 0 if no feed is wanted */
+
+/* It is not posted, because a coordinator that has stalled can resume posting at any time. */
+static QdbFeedPosition followed;
 
 static const char unreachable[] = "No member of the other cluster is reachable on its PostgreSQL port.";
 
@@ -95,8 +98,12 @@ qdb_adopt_view(QdbBytes body, uint64 sender)
 	fresh.self = qdb_router_state.self;
 	fresh.incarnation = self != NULL ? self->incarnation : qdb_router_state.incarnation;
 	strlcpy(fresh.name, qdb_router_state.name, sizeof(fresh.name));
+	fresh.boot = qdb_router_state.boot;
+	fresh.key_generation = qdb_router_state.key_generation;
 	if (!qdb_adopt_state(&fresh))
 		return false;
+	if (qdb_is_stalled())
+		qdb_serve_predecessors(true);
 	if (self == NULL && qdb_cluster_link == NULL)
 		qdb_stop_router();
 	return true;
@@ -109,8 +116,16 @@ qdb_adopt_position(QdbBytes body)
 	QdbFeedPosition note;
 
 	if (qdb_feed_position_decode(body.data, body.length, &note) && note.epoch == qdb_router_state.state.epoch &&
-		note.position > qdb_posted_position(note.epoch))
-		qdb_post_position(note.epoch, note.position);
+		(note.epoch != followed.epoch || note.position > followed.position))
+		followed = note;
+}
+
+uint64
+qdb_known_position(uint64 epoch)
+{
+	uint64		posted = qdb_posted_position(epoch);
+
+	return followed.epoch == epoch ? Max(posted, followed.position) : posted;
 }
 
 /* A member ends a working feed after authentication_timeout, so reconnect to it at once. */
@@ -353,6 +368,21 @@ qdb_feed_can_lose(uint64 member)
 		qdb_router_now_us - source->heard_us < SILENCE_US ? source->can_lose : -1;
 }
 
+static void
+forget_source(FeedSource *source)
+{
+	if (source->member != 0)
+		disconnect(source);
+	source->member = 0;
+}
+
+void
+qdb_close_feeds(void)
+{
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+		forget_source(&sources[i]);
+}
+
 /* Called at each tick.  Keeps the members' addresses current, and if follow is set, their feeds open. */
 void
 qdb_follow_members(bool follow)
@@ -368,11 +398,8 @@ qdb_follow_members(bool follow)
 	follow_seeds(follow && !has_member_feed());
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
-		if (sources[i].member != 0 && (!follow || qdb_member_by_id(state, sources[i].member) == NULL))
-		{
-			disconnect(&sources[i]);
-			sources[i].member = 0;
-		}
+		if (!follow || qdb_member_by_id(state, sources[i].member) == NULL)
+			forget_source(&sources[i]);
 	}
 	for (uint32 i = 0; i < state->nmembers; i++)
 	{

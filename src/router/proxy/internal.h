@@ -15,6 +15,7 @@
 #include "nodes/pg_list.h"
 
 #include "base/router_shmem.h"
+#include "core/router/admission.h"
 #include "core/router/balance.h"
 #include "core/router/pool.h"
 #include "core/router/request.h"
@@ -64,6 +65,8 @@ typedef struct QdbLink
 	int			probes;			/* remaining attempts to probe the previous
 								 * server; 0 for a real link */
 	int64		deadline_us;	/* in stage NONE, time of the next attempt */
+	int64		starts_until_us;	/* until then it delays other links to its
+									 * server, unless it is up */
 	uint64		requests_done;	/* number of completed requests */
 	uint64		position;
 	bool		version2;		/* the backend supports version 2 notes */
@@ -111,6 +114,7 @@ typedef struct QdbTranscript
 	QdbReplayKind kind;			/* according to the last note */
 	bool		error_unlocks;	/* likewise */
 	bool		replaying;
+	bool		has_long_request;	/* see blame.c */
 } QdbTranscript;
 
 /* The CARRY note of a session that is between two primaries. */
@@ -136,7 +140,8 @@ typedef enum QdbClass
 
 	/* These are also counted for the session's server. */
 	QDB_CLASS_LINKED,
-	QDB_CLASS_CONNECTING,
+	QDB_CLASS_STARTING,			/* delays other links; see admission.c */
+	QDB_CLASS_CONNECTING,		/* is starting, and has no backend yet */
 	QDB_CLASS_READER,			/* read-only, and linked or queued */
 	QDB_CLASS_PARTING,			/* is about to be released */
 	QDB_CLASS_QUEUED,
@@ -155,7 +160,21 @@ typedef struct QdbServer
 	dlist_head	idle_readers;
 	int64		replica_since_us;	/* 0 if it is not a replica */
 	int64		shunned_until_us;
+	pairingheap line;			/* sessions that wait for their turn to
+								 * connect */
+	uint32		nlined;
+	uint32		round_trip_us;
+	int64		first_eof_us;	/* see blame.c */
+	int64		last_eof_us;
 } QdbServer;
+
+/* A session's place in the line of a server. */
+typedef struct QdbPlace
+{
+	QdbServer  *server;			/* NULL if it has none */
+	QdbClaim	claim;
+	pairingheap_node node;
+} QdbPlace;
 
 /* Where roster.c has filed a session. */
 typedef struct QdbFiling
@@ -235,6 +254,7 @@ typedef struct QdbSession
 	QdbDoubt	doubt;			/* link.id is 0 if no server has the request */
 	uint64		doubt_epoch;
 	int64		sent_us;		/* when a server first got it, or 0 */
+	int64		started_us;		/* when the current server got it */
 	bool		interrupted;	/* it may have been waiting for a lock */
 	bool		in_block;		/* according to the command tags sent */
 	bool		abandoned;		/* the router answers it and discards the rest */
@@ -252,6 +272,7 @@ typedef struct QdbSession
 	uint32		leaves;			/* servers that have given up this request */
 
 	QdbFiling	filing;
+	QdbPlace	place;
 	QdbDeparture departure;
 	int64		idle_since_us;	/* when its last request ended */
 	QdbServer  *queued_on;		/* NULL unless it waits for room in a pool */
@@ -290,8 +311,21 @@ extern QdbServer *qdb_server_of(uint64 member);
 extern void qdb_review_sessions(void);
 extern void qdb_publish_counts(void);
 
+/* ---- admission.c ---- */
+extern QdbNeed qdb_need_of(const QdbSession *session);
+
+/* Returns false if the session has joined the server's line instead. */
+extern bool qdb_take_turn(QdbSession *session, uint64 member);
+extern void qdb_leave_line(QdbSession *session);
+extern void qdb_serve_lines(void);
+extern uint32 qdb_count_lined_sessions(void);
+extern int	qdb_compare_places(const pairingheap_node *a, const pairingheap_node *b, void *arg);
+
 /* ---- pool.c ---- */
 extern QdbPool qdb_pool_of(const QdbServer *server);
+
+/* Does the queue of a pool decide when the session connects? */
+extern bool qdb_pool_paces(const QdbSession *session);
 
 /* Returns false if the session has been queued instead. */
 extern bool qdb_enter_pool(QdbSession *session, uint64 member);
@@ -376,6 +410,11 @@ extern void qdb_give_up_queue(QdbSession *session);
 extern bool qdb_check_database(QdbSession *session);
 extern void qdb_refuse_move(QdbSession *session, QdbBytes error);
 
+/* ---- blame.c ---- */
+extern bool qdb_has_run_long(const QdbSession *session, int64 until_us);
+extern void qdb_blame_request(QdbSession *session, QdbLoss loss);
+extern void qdb_blame_for_kill(QdbSession *session);
+
 /* ---- distributed.c ---- */
 extern bool qdb_may_have_committed_remotely(const QdbSession *session);
 
@@ -383,7 +422,7 @@ extern bool qdb_may_have_committed_remotely(const QdbSession *session);
 extern void qdb_take_carry_note(QdbSession *session, uint16 pins, QdbBytes body);
 extern void qdb_drop_carry(QdbSession *session);
 extern void qdb_send_carry(QdbSession *session);
-extern bool qdb_drive_carry(QdbSession *session);
+extern void qdb_expire_carry(QdbSession *session);
 
 /* ---- statements.c ---- */
 extern void qdb_statement_requested(QdbStatements *all, const QdbMessage *request, bool unkept);
@@ -426,6 +465,12 @@ extern void qdb_stop_router(void);	/* safe in a signal handler */
 extern void qdb_tick_soon(void);
 extern void qdb_advance_session(QdbSession *session);
 extern bool qdb_adopt_state(const QdbRouterState *fresh);	/* false if it is older */
+extern bool qdb_refresh_state(void);	/* adopts that of the coordinator */
+
+/* ---- stall.c ---- */
+extern void qdb_stall_tick(void);
+extern bool qdb_is_stalled(void);
+extern void qdb_end_stall(void);
 
 /* ---- cancel.c ---- */
 #define QDB_FORWARDED_CANCEL_CODE	PG_PROTOCOL(1234, 0x5143)
@@ -444,9 +489,13 @@ extern const char *qdb_link_port_failure(void); /* NULL if it listens */
 
 /* ---- follow.c ---- */
 extern void qdb_follow_members(bool follow);
+extern void qdb_close_feeds(void);
 extern void qdb_follow_event(QdbSocket *socket);
 extern bool qdb_adopt_view(QdbBytes body, uint64 sender);
 extern void qdb_adopt_position(QdbBytes body);
+
+/* Returns a WAL position that the primary of this epoch has reached, or 0. */
+extern uint64 qdb_known_position(uint64 epoch);
 
 /* ---- follow.c: in the router of a cluster link ---- */
 extern void qdb_set_feed_seeds(const char *addresses);
@@ -459,6 +508,8 @@ extern int	qdb_feed_can_lose(uint64 member);	/* -1 if its feed does not
 extern void qdb_serve_predecessors(bool state_changed);
 extern void qdb_forward_cancel(QdbBytes key);
 extern bool qdb_has_predecessors(void);
+extern void qdb_defer_log(void);
+extern void qdb_resume_log(void);
 
 /* ---- predecessor.c: in a router whose server has exited ---- */
 extern void qdb_become_predecessor(void);

@@ -21,6 +21,8 @@
 #define CONNECT_US		INT64CONST(3000000)
 #define PROBES			5		/* a crash restart also kills the processes
 								 * that would answer a probe */
+#define START_US		INT64CONST(100000)	/* a backend that takes longer may be
+											 * waiting for a lock */
 #define RETRY_US		INT64CONST(20000)
 #define MAX_RETRY_US	INT64CONST(500000)
 
@@ -90,9 +92,11 @@ start_connect(QdbSession *session)
 	QdbLink    *link = &session->link;
 
 	link->stage = QDB_LINK_CONNECTING;
-	link->deadline_us = qdb_router_now_us + CONNECT_US;
+	link->deadline_us = link->starts_until_us = qdb_router_now_us + CONNECT_US;
 	if (!qdb_socket_connect(&link->socket, &link->address, session))
 	{
+		if (link->probes && errno == ECONNREFUSED)
+			qdb_blame_for_kill(session);
 		fail_link(session, strerror(errno));
 		return;
 	}
@@ -137,7 +141,7 @@ qdb_open_link(QdbSession *session)
 		set_last_failure(session, qdb_cluster_link != NULL && qdb_feed_failure() != NULL ? qdb_feed_failure() : "The cluster has no primary.");
 		return;
 	}
-	if (!qdb_enter_pool(session, state->members[slot].id))
+	if (!qdb_enter_pool(session, state->members[slot].id) || !qdb_take_turn(session, state->members[slot].id))
 		return;
 	addresses = &qdb_router_state.routes[slot].addresses;
 	link->member = state->members[slot].id;
@@ -210,6 +214,8 @@ start_handshake(QdbSession *session)
 		fail_link(session, "The server did not accept the router's connection. It may be running an older version of QuantaDB.");
 	else
 	{
+		session->link.starts_until_us = qdb_router_now_us + START_US;
+		qdb_server_of(session->link.member)->round_trip_us = qdb_socket_round_trip_us(socket);
 		qdb_buffer_clear(&socket->in);
 		if ((why = qdb_start_link_auth(&session->link, needs_no_tls(session))) != NULL)
 			fail_link(session, why);
@@ -430,6 +436,20 @@ relay_login(QdbSession *session)
 	}
 }
 
+/*
+ * If the startup packet was sent, the postmaster will start a backend for it in any case, and a new connection
+ * would only come later.  A session that has chosen a replica can try another server.
+ */
+static bool
+should_keep_waiting(const QdbSession *session)
+{
+	const QdbLink *link = &session->link;
+	const QdbGrant *grant = qdb_current_grant(&qdb_router_state.state);
+
+	return !link->probes && link->socket.out.length == 0 &&
+		(!session->read_only || (grant != NULL && grant->holder == link->member));
+}
+
 /* Advances a link that is not yet established as far as possible without blocking. */
 void
 qdb_drive_link(QdbSession *session)
@@ -465,9 +485,13 @@ qdb_drive_link(QdbSession *session)
 		start_connect(session);
 	}
 	else if (link->socket.read_closed)
+	{
+		if (link->probes)
+			qdb_blame_for_kill(session);
 		fail_link(session, link->stage == QDB_LINK_CONNECTING ? "The router could not connect to the server's PostgreSQL port." :
 				  "The server closed the connection unexpectedly.");
-	else if (link->stage == QDB_LINK_CONNECTING && qdb_router_now_us > link->deadline_us)
+	}
+	else if (link->stage == QDB_LINK_CONNECTING && qdb_router_now_us > link->deadline_us && !should_keep_waiting(session))
 	{
 		/*
 		 * If the packet was sent, a postmaster is listening but is busy with

@@ -62,7 +62,28 @@ static bool
 may_try_link(const QdbSession *session)
 {
 	return session->link.stage == QDB_LINK_NONE && qdb_router_now_us >= session->link.deadline_us &&
-		session->queued_on == NULL;
+		session->queued_on == NULL && session->place.server == NULL;
+}
+
+static void
+seek_server(QdbSession *session)
+{
+	QdbNeed		need;
+
+	if (!waits_for_server(session))
+	{
+		session->held_us = 0;
+		qdb_leave_pool_queue(session);
+	}
+	else if (session->held_us == 0)
+		session->held_us = qdb_router_now_us;
+	if ((need = qdb_need_of(session)) != session->place.claim.need)
+		qdb_leave_line(session);
+	if (need == QDB_NEED_NONE)
+		return;
+	if (may_try_link(session))
+		qdb_open_link(session);
+	next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
 }
 
 /*
@@ -98,28 +119,8 @@ qdb_advance_session(QdbSession *session)
 		end_for_shutdown(session);
 	qdb_relay_requests(session);
 	qdb_note_demand(session);
-	if (!waits_for_server(session))
-	{
-		session->held_us = 0;
-		qdb_leave_pool_queue(session);
-	}
-	else
-	{
-		if (session->held_us == 0)
-			session->held_us = qdb_router_now_us;
-		if (may_try_link(session))
-			qdb_open_link(session);
-		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
-	}
-	if ((session->counted != QDB_REPLAY_NONE || session->request_counted) && session->stage == QDB_CLIENT_SERVED &&
-		session->link.stage == QDB_LINK_NONE)
-	{
-		if (may_try_link(session))
-			qdb_open_link(session);
-		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
-	}
-	if (qdb_drive_carry(session))
-		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
+	qdb_expire_carry(session);
+	seek_server(session);
 	if (session->stage == QDB_CLIENT_CANCELING && session->forwarded != NULL)
 		qdb_drive_forwarded_cancel(session);
 	qdb_socket_flush(server);
@@ -205,28 +206,35 @@ qdb_adopt_state(const QdbRouterState *fresh)
 	return true;
 }
 
-static void
-refresh_state(void)
+bool
+qdb_refresh_state(void)
 {
 	static QdbRouterState fresh;
 	uint32		key_generation = qdb_router_state.key_generation;
 	uint64		boot = qdb_router_state.boot;
 
 	if (!qdb_read_router_state(&fresh))
-		return;
+		return false;
 	if (fresh.self == 0 || (fresh.state.cluster_id[0] != '\0' && qdb_router_state.state.cluster_id[0] != '\0' &&
 							strcmp(fresh.state.cluster_id, qdb_router_state.state.cluster_id) != 0))
 		stopping = true;
 	if (!qdb_adopt_state(&fresh))
-		return;
+		return false;
 	if (fresh.key_generation != key_generation || fresh.boot != boot)
+	{
+		const char *why;
+
+		/* Read the files now, because the disk may hang when they are needed. */
 		qdb_keys_changed();
+		SSL_free(qdb_tls_connect(&why));
+	}
 	if (fresh.reloaded > PgReloadTime)
 	{
 		ProcessConfigFile(PGC_SIGHUP);
 		qdb_load_client_tls();
 	}
 	qdb_serve_predecessors(true);
+	return true;
 }
 
 /* Called when the postmaster has exited. */
@@ -238,6 +246,7 @@ detach(void)
 	qdb_socket_watch(&state_wakeup, false);
 	qdb_socket_watch(&postmaster, false);
 	qdb_close_router_ports();
+	qdb_end_stall();
 	qdb_become_predecessor();
 	qdb_release_server_resources();
 	detached = true;
@@ -401,6 +410,8 @@ tick(void)
 		if (qdb_cluster_link == NULL)
 			qdb_serve_predecessors(false);
 	}
+	if (!detached && qdb_cluster_link == NULL)
+		qdb_stall_tick();
 	qdb_review_sessions();
 	qdb_end_terminated_sessions();
 	if (upgrading)
@@ -424,7 +435,7 @@ tick(void)
 		next_tick_us = Min(next_tick_us, qdb_router_now_us + TICK_US);
 	qdb_count_open_transactions();
 	if (reachable)
-		move_idle_sessions(IDLE_MOVES - (int) qdb_class_counts[QDB_CLASS_MOVING]);
+		move_idle_sessions(IDLE_MOVES - (int) (qdb_class_counts[QDB_CLASS_MOVING] + qdb_count_lined_sessions()));
 	qdb_publish_counts();
 }
 
@@ -434,7 +445,7 @@ dispatch(QdbSocket *socket, uint32 events)
 	if (socket->owner != NULL)
 		serve(socket, events);
 	else if (socket == &state_wakeup && !detached)
-		refresh_state();
+		(void) qdb_refresh_state();
 	else if (socket == &postmaster && qdb_cluster_link != NULL)
 		stopping = true;
 	else if (socket == &postmaster)
@@ -459,7 +470,7 @@ qdb_run_router(void)
 	qdb_socket_watch(&postmaster, true);
 	primary_seen_us = qdb_router_now_us = qdb_now_us();
 	if (qdb_cluster_link == NULL)
-		refresh_state();
+		(void) qdb_refresh_state();
 	while (!stopping)
 	{
 		int			n;
@@ -474,9 +485,10 @@ qdb_run_router(void)
 			break;
 		if (qdb_drive_pools())
 			next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
+		qdb_serve_lines();
 
-		/* The feed, which a detached router follows, has no regions. */
-		if (!detached && qdb_cluster_link == NULL)
+		/* The feed has no regions. */
+		if (!detached && !qdb_is_stalled() && qdb_cluster_link == NULL)
 			qdb_rebalance_sessions();
 		n = epoll_wait(qdb_router_epoll, events, lengthof(events), Max(next_tick_us - qdb_router_now_us, 0) / 1000 + 1);
 		qdb_router_now_us = qdb_now_us();

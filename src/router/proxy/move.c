@@ -28,6 +28,8 @@ static const Failure failures[] = {
 	[QDB_ACTION_CANCELLED] = {false, "57014", "canceling statement due to user request", NULL},
 	[QDB_ACTION_CRASHED] = {false, "QD003", "statement was rolled back because the server process executing it crashed",
 	"The statement might crash the server again. Check the log of the server that crashed before retrying it."},
+	[QDB_ACTION_SUSPECTED] = {false, "QD003", "statement was rolled back because its server failed, and the statement may have caused that",
+	"Check whether the server ran out of memory before retrying the statement."},
 	[QDB_ACTION_RESULT_LOST] = {true, "QD001", "statement was committed, but its result was lost when the session moved to another server",
 	"Do not retry the statement."},
 	[QDB_ACTION_PARTLY_DONE] = {true, "QD002", "lost connection to the server after part of the request was committed",
@@ -175,6 +177,7 @@ qdb_lose_link(QdbSession *session, QdbLoss loss)
 	}
 	qdb_close_link(session);
 	qdb_interrupt_transcript(session, loss);
+	qdb_blame_request(session, loss);
 	session->dropping = true;
 	if (!in_doubt)
 	{
@@ -182,7 +185,6 @@ qdb_lose_link(QdbSession *session, QdbLoss loss)
 		return;
 	}
 	session->interrupted |= loss != QDB_LOSS_EARLY && session->request.closed && qdb_router_now_us - session->sent_us >= LOCK_WAIT_US;
-	session->request.server_failures += loss >= QDB_LOSS_DEATH;
 	if (loss <= QDB_LOSS_CLEAN)
 		resolve_request(session, QDB_OUTCOME_NOTHING, loss != QDB_LOSS_EARLY);
 	else if (loss == QDB_LOSS_EOF)
@@ -240,7 +242,7 @@ qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 		 * broken.
 		 */
 		if (session->doubt_epoch != 0 && session->doubt_epoch == session->link.epoch)
-			session->request.crashed = false;
+			session->request.crashed = session->request.killed = session->request.ran_long = false;
 		if (outcome == QDB_OUTCOME_NOTHING && qdb_may_have_committed_remotely(session))
 			outcome = QDB_OUTCOME_UNKNOWN;
 		if (outcome == QDB_OUTCOME_COMMITTED && !session->request.failed)
@@ -337,6 +339,8 @@ qdb_give_up_waiting(QdbSession *session)
 	const QdbState *state = &qdb_router_state.state;
 	const char *detail = session->last_failure;
 
+	if (session->place.server != NULL ? session->tries == 0 : session->link.stage == QDB_LINK_CONNECTING && detail == NULL)
+		detail = "The server has not answered the router's connections in time.";
 	if (qdb_cluster_link != NULL && session->stage != QDB_CLIENT_SERVED)
 	{
 		qdb_refuse_session(session, unserved.sqlstate, "could not connect to the linked cluster",

@@ -40,10 +40,23 @@ qdb_pool_of(const QdbServer *server)
 	if (grant != NULL && grant->holder == server->member)
 		pool.used += qdb_class_counts[QDB_CLASS_DISPLACED];
 	pool.parting = server->counts[QDB_CLASS_PARTING];
-	pool.connecting = server->counts[QDB_CLASS_CONNECTING];
+	pool.connecting = server->counts[QDB_CLASS_CONNECTING] + server->nlined;
 	pool.queued = server->counts[QDB_CLASS_QUEUED];
 	pool.longest_wait_us = first != NULL ? qdb_router_now_us - first->queued_us : 0;
 	return pool;
+}
+
+static bool
+keeps_room(const QdbSession *session)
+{
+	return session->stage == QDB_CLIENT_SERVED && session->departure.released == 0;
+}
+
+bool
+qdb_pool_paces(const QdbSession *session)
+{
+	return qdb_cluster_link == NULL && (qdb_router_pool_size > 0 || qdb_router_release_after_ms > 0) &&
+		!keeps_room(session);
 }
 
 bool
@@ -52,7 +65,7 @@ qdb_enter_pool(QdbSession *session, uint64 member)
 	QdbServer  *server = qdb_server_of(member);
 	QdbPool		pool;
 
-	if (session->stage == QDB_CLIENT_SERVED && session->departure.released == 0)
+	if (keeps_room(session))
 		return true;
 	qdb_file_session(session);
 	pool = qdb_pool_of(server);

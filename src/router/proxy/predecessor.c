@@ -166,7 +166,7 @@ accept_predecessor(void)
 		qdb_socket_watch(&listener, false); /* until the next second */
 }
 
-/* The server's log is no longer ours to write.  Messages wait, up to a limit, for a successor. */
+/* The server's log is not ours to write.  Messages wait, up to a limit, for a successor or the coordinator. */
 static void
 queue_log_message(ErrorData *error)
 {
@@ -185,12 +185,37 @@ queue_log_message(ErrorData *error)
 }
 
 void
+qdb_defer_log(void)
+{
+	qdb_replace_log_hook(queue_log_message);
+}
+
+static void
+write_log_message(const QdbMessage *message)
+{
+	ereport(LOG, (errmsg_internal("%.*s", (int) message->body.length, (const char *) message->body.data)));
+}
+
+void
+qdb_resume_log(void)
+{
+	QdbMessage	message;
+
+	qdb_replace_log_hook(NULL);
+	while (qdb_peek_message(qdb_buffer_bytes(&unsent_log), &message))
+	{
+		write_log_message(&message);
+		qdb_buffer_drop(&unsent_log, message.size);
+	}
+}
+
+void
 qdb_become_predecessor(void)
 {
 	qdb_socket_close(&listener);
 	while (npredecessors > 0)
 		qdb_socket_close(&predecessors[--npredecessors]);
-	qdb_replace_log_hook(queue_log_message);
+	qdb_defer_log();
 }
 
 /* Called at each tick. */
@@ -266,7 +291,7 @@ receive(QdbSocket *socket)
 		if (socket == &successor)
 			handle_successor_message(&message);
 		else if (message.type == QDB_FEED_LOG)
-			ereport(LOG, (errmsg_internal("%.*s", (int) message.body.length, (const char *) message.body.data)));
+			write_log_message(&message);
 		qdb_buffer_drop(&socket->in, message.size);
 	}
 	flush(socket);

@@ -15,9 +15,10 @@ mark_in_doubt(QdbSession *session)
 
 	session->doubt = (QdbDoubt)
 	{
-		link->name, link->requests_done, Max(link->position, qdb_posted_position(link->epoch))
+		link->name, link->requests_done, Max(link->position, qdb_known_position(link->epoch))
 	};
 	session->doubt_epoch = link->epoch;
+	session->started_us = qdb_router_now_us;
 	if (session->sent_us == 0)
 		session->sent_us = qdb_router_now_us;
 }

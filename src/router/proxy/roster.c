@@ -58,6 +58,7 @@ qdb_server_of(uint64 member)
 	dlist_init(&server->queue);
 	dlist_init(&server->idle);
 	dlist_init(&server->idle_readers);
+	server->line.ph_compare = qdb_compare_places;
 	qdb_servers = lappend(qdb_servers, server);
 	return server;
 }
@@ -108,6 +109,20 @@ classify_served(const QdbSession *session)
 	return classes | (session->held_us != 0 ? BIT(QDB_CLASS_WATCHED) : 0);
 }
 
+/* The rest of a login can wait for the client. */
+static uint32
+classify_start(const QdbSession *session)
+{
+	const QdbLink *link = &session->link;
+
+	if (link->stage == QDB_LINK_NONE || link->stage == QDB_LINK_UP || link->probes ||
+		qdb_router_now_us > link->starts_until_us)
+		return 0;
+	if (link->stage == QDB_LINK_CONNECTING)
+		return BIT(QDB_CLASS_STARTING) | BIT(QDB_CLASS_CONNECTING);
+	return link->stage == QDB_LINK_LOGIN && session->stage == QDB_CLIENT_LOGIN ? 0 : BIT(QDB_CLASS_STARTING);
+}
+
 static uint32
 classify(const QdbSession *session)
 {
@@ -121,9 +136,7 @@ classify(const QdbSession *session)
 	else if (session->held_us != 0)
 		classes |= BIT(QDB_CLASS_WAITING);
 	if (session->link.stage != QDB_LINK_NONE)
-		classes |= BIT(QDB_CLASS_LINKED);
-	if (session->link.stage == QDB_LINK_CONNECTING)
-		classes |= BIT(QDB_CLASS_CONNECTING);
+		classes |= BIT(QDB_CLASS_LINKED) | classify_start(session);
 	if (session->read_only && (classes & (BIT(QDB_CLASS_LINKED) | BIT(QDB_CLASS_QUEUED))) != 0)
 		classes |= BIT(QDB_CLASS_READER);
 	return classes;
@@ -285,6 +298,7 @@ qdb_review_sessions(void)
 		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
 
 		session->link.suspect = true;
+		qdb_leave_line(session);
 		qdb_file_session(session);
 	}
 }

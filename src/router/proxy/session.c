@@ -65,6 +65,7 @@ qdb_end_session(QdbSession *session)
 		return;
 	qdb_stop_parting(session);
 	qdb_leave_pool_queue(session);
+	qdb_leave_line(session);
 	if (session->departure.released != 0)
 		(void) qdb_withdraw_released(session->departure.released);
 	session->departure.released = 0;

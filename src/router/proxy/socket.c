@@ -172,6 +172,16 @@ qdb_socket_connect(QdbSocket *link, const struct sockaddr_storage *address, void
 	return connect(fd, (const struct sockaddr *) address, qdb_address_size(address)) == 0 || errno == EINPROGRESS;
 }
 
+/* The kernel's estimate does not depend on how busy the peer's processes are. */
+uint32
+qdb_socket_round_trip_us(const QdbSocket *socket)
+{
+	struct tcp_info info = {0};
+	socklen_t	length = sizeof(info);
+
+	return getsockopt(socket->fd, IPPROTO_TCP, TCP_INFO, &info, &length) == 0 ? info.tcpi_rtt : 0;
+}
+
 void
 qdb_socket_close(QdbSocket *socket)
 {

@@ -83,6 +83,7 @@ extern bool qdb_peek_message(QdbBytes bytes, QdbMessage *message);
 
 extern void qdb_socket_open(QdbSocket *socket, int fd, void *owner);
 extern bool qdb_socket_connect(QdbSocket *socket, const struct sockaddr_storage *address, void *owner);
+extern uint32 qdb_socket_round_trip_us(const QdbSocket *socket);	/* 0 if unknown */
 extern void qdb_socket_close(QdbSocket *socket);
 extern void qdb_socket_start_tls(QdbSocket *socket, SSL *ssl);
 

@@ -28,7 +28,7 @@ qdb_drop_transcript(QdbSession *session)
 	qdb_buffer_clear(&transcript->note);
 	transcript->nrequests = 0;
 	transcript->kind = QDB_REPLAY_NONE;
-	transcript->replaying = false;
+	transcript->replaying = transcript->has_long_request = false;
 	qdb_forget_statement_mark(&session->statements);
 }
 
@@ -60,6 +60,7 @@ qdb_extend_transcript(QdbSession *session)
 	}
 	if (transcript->nrequests++ == 0)
 		qdb_mark_statements(&session->statements);
+	transcript->has_long_request |= qdb_has_run_long(session, qdb_router_now_us);
 	allocated -= requests->size;
 	qdb_buffer_add(requests, transcript->note.data, transcript->note.length);
 	qdb_buffer_add(requests, session->text.data, session->text.length);
@@ -69,11 +70,15 @@ qdb_extend_transcript(QdbSession *session)
 		qdb_drop_transcript(session);
 }
 
-/* A replay during which the server failed is not repeated, because it may have caused the failure. */
+/*
+ * A replay during which the server failed is not repeated, because it may have caused the failure.  A backend that
+ * was killed may have been killed for the memory of a request that had just completed, or that a cursor still held.
+ */
 void
 qdb_interrupt_transcript(QdbSession *session, QdbLoss loss)
 {
-	if (session->transcript.replaying && loss >= QDB_LOSS_DEATH)
+	if ((session->transcript.replaying && loss >= QDB_LOSS_DEATH) ||
+		(session->transcript.has_long_request && loss == QDB_LOSS_EOF))
 		qdb_drop_transcript(session);
 	qdb_buffer_clear(&session->transcript.note);
 	session->transcript.replaying = false;

@@ -1,0 +1,64 @@
+/*-------------------------------------------------------------------------
+ *
+ * blame.c
+ *		Collect the evidence that a request has killed its server.
+ *
+ * A statement that exhausts the memory of a container kills all of its processes, and would kill the next
+ * primary too.  That takes time, so we measure how long the request ran.  core/router/request.c decides.
+ *
+ * A server with thousands of backends takes seconds to die.  A request that was merely sent to it meanwhile must
+ * not look long, so the time ends at the first sign of that death.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/cluster_link.h"
+
+/* Links that close within this time of each other have the same cause. */
+#define WAVE_US		INT64CONST(1000000)
+
+bool
+qdb_has_run_long(const QdbSession *session, int64 until_us)
+{
+	return qdb_router_resend_limit_ms >= 0 &&
+		until_us - session->started_us >= qdb_router_resend_limit_ms * INT64CONST(1000);
+}
+
+/* The coordinator's posts are of no use if they are about another cluster, or if it hangs. */
+static int64
+time_of_death(const QdbServer *server)
+{
+	const QdbState *state = &qdb_router_state.state;
+	const QdbMember *member = qdb_member_by_id(state, server->member);
+	int64		death_us = qdb_router_now_us - server->last_eof_us <= WAVE_US ? server->first_eof_us : qdb_router_now_us;
+	int64		due_us = 0;
+
+	if (member != NULL && qdb_cluster_link == NULL && !qdb_is_stalled())
+		due_us = qdb_member_due_us(member - state->members);
+	return due_us != 0 ? Min(death_us, due_us) : death_us;
+}
+
+/* Called when an established link has ended. */
+void
+qdb_blame_request(QdbSession *session, QdbLoss loss)
+{
+	QdbServer  *server = qdb_server_of(session->link.member);
+
+	if (loss == QDB_LOSS_EOF)
+	{
+		if (qdb_router_now_us - server->last_eof_us > WAVE_US)
+			server->first_eof_us = qdb_router_now_us;
+		server->last_eof_us = qdb_router_now_us;
+	}
+	if (session->doubt.link.id == 0)
+		return;
+	session->request.server_failures += loss >= QDB_LOSS_DEATH;
+	session->request.ran_long = loss >= QDB_LOSS_DEATH && qdb_has_run_long(session, time_of_death(server));
+	session->request.killed = false;
+}
+
+/* Called when a probe is refused.  The machine is running, so the server was killed. */
+void
+qdb_blame_for_kill(QdbSession *session)
+{
+	session->request.killed = qdb_router_resend_limit_ms >= 0;
+}
