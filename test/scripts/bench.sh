@@ -17,10 +17,11 @@ for name in $only; do
 	[ -f "test/bench/$name.pl" ] || { echo "bench: there is no \"$name\"; there are $(cd test/bench && echo *.pl)" >&2; exit 1; }
 done
 case $only in
-multimaster | peers | scale | seed) test/scripts/deps.sh cluster ;;
+multimaster | peers | scale | seed | sessions) test/scripts/deps.sh cluster ;;
 *) test/scripts/deps.sh test ;;
 esac
 if [[ " ${only:-peers} " == *" peers "* ]]; then test/scripts/deps.sh peers; fi
+if [[ " $only " == *" sessions "* && ${QUANTADB_BENCH_SYSTEMS:-patroni} == *patroni* ]]; then test/scripts/deps.sh peers; fi
 as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
 as_postgres() { (cd "$work" && as_root runuser -u postgres -- "$@"); }
 
