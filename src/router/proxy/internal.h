@@ -353,7 +353,10 @@ extern void qdb_quit_backend(QdbSocket *socket);
 /* ---- rebalance.c ---- */
 
 /* Returns an index in the member list, or -1 if the session is to read on the primary. */
-extern int	qdb_pick_replica(QdbSession *session);
+extern int	qdb_pick_replica(const QdbSession *session);
+
+/* Not called if the session has to wait for its turn, because it then picks again. */
+extern void qdb_use_pick(QdbSession *session, int slot);
 extern void qdb_shun_server(uint64 member);
 extern void qdb_rebalance_sessions(void);
 extern void qdb_try_other_replica(QdbSession *session);

@@ -123,7 +123,8 @@ qdb_open_link(QdbSession *session)
 	const QdbState *state = &qdb_router_state.state;
 	const QdbGrant *grant = state->seat_released ? NULL : qdb_current_grant(state);
 	QdbLink    *link = &session->link;
-	int			slot = session->read_only ? qdb_pick_replica(session) : -1;
+	int			replica = session->read_only ? qdb_pick_replica(session) : -1;
+	int			slot = replica;
 	const QdbAddresses *addresses;
 
 	if (qdb_links_are_held())
@@ -138,11 +139,13 @@ qdb_open_link(QdbSession *session)
 	}
 	if (slot < 0 && (grant == NULL || (slot = member_slot(grant->holder)) < 0))
 	{
+		qdb_use_pick(session, replica);
 		set_last_failure(session, qdb_cluster_link != NULL && qdb_feed_failure() != NULL ? qdb_feed_failure() : "The cluster has no primary.");
 		return;
 	}
 	if (!qdb_enter_pool(session, state->members[slot].id) || !qdb_take_turn(session, state->members[slot].id))
 		return;
+	qdb_use_pick(session, replica);
 	addresses = &qdb_router_state.routes[slot].addresses;
 	link->member = state->members[slot].id;
 	link->epoch = session->read_only ? 0 : grant->epoch;

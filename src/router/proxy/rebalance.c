@@ -14,6 +14,8 @@
 #define INTERVAL_US		INT64CONST(100000)	/* a new replica has a cold cache */
 #define REFUSED_US		INT64CONST(60000000)
 
+static uint32 next_slot = 0;	/* equal replicas take turns */
+
 static void
 describe_members(QdbReadTarget *targets)
 {
@@ -37,30 +39,40 @@ describe_members(QdbReadTarget *targets)
 	}
 }
 
-int
-qdb_pick_replica(QdbSession *session)
+static bool
+gives_up_on_replicas(const QdbSession *session)
 {
-	static uint32 start = 0;
 	const QdbState *state = &qdb_router_state.state;
-	const QdbGrant *grant = state->seat_released ? NULL : qdb_current_grant(state);
+
+	return session->leaves >= QDB_MAX_LEAVES && !state->seat_released && qdb_current_grant(state) != NULL;
+}
+
+int
+qdb_pick_replica(const QdbSession *session)
+{
+	const QdbState *state = &qdb_router_state.state;
 	QdbReadTarget targets[QDB_MAX_MEMBERS];
-	int			slot;
 
 	if (session->departure.parked != NULL)
 		return qdb_member_by_id(state, session->departure.target) - state->members;
-
-	/* If the primary fails too, the replicas get another chance. */
-	if (session->leaves >= QDB_MAX_LEAVES && grant != NULL)
-	{
-		session->leaves = 0;
+	if (gives_up_on_replicas(session))
 		return -1;
-	}
 	describe_members(targets);
-	if ((slot = qdb_choose_replica(targets, state->nmembers, session->avoided, start)) < 0)
-		session->avoided = 0;
+	return qdb_choose_replica(targets, state->nmembers, session->avoided, next_slot);
+}
+
+/* If the primary fails too, the replicas get another chance. */
+void
+qdb_use_pick(QdbSession *session, int slot)
+{
+	if (!session->read_only || session->departure.parked != NULL)
+		return;
+	if (slot >= 0)
+		next_slot = slot + 1;
+	else if (gives_up_on_replicas(session))
+		session->leaves = 0;
 	else
-		start = slot + 1;
-	return slot;
+		session->avoided = 0;
 }
 
 void
