@@ -12,6 +12,7 @@
 
 #include "core/compare/message.h"
 #include "core/config/cluster_config.h"
+#include "core/problems/report.h"
 
 #include <string.h>
 
@@ -27,6 +28,8 @@ qdb_frame_max_length(uint8_t type)
 			return KB(1);
 		case QDB_FRAME_HEARTBEAT:
 			return KB(2);
+		case QDB_FRAME_PROBLEMS:
+			return QDB_PROBLEM_REPORT_BYTES;
 		case QDB_FRAME_CONFIG:
 			return QDB_CONFIG_MAX_BYTES;
 		case QDB_FRAME_COMPARE:

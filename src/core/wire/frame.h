@@ -53,6 +53,8 @@ typedef enum QdbFrameType
 	QDB_FRAME_HOT_PAGES,		/* core/warm/hot_pages.h; only to members of level 4 */
 	QDB_FRAME_PAGE,				/* core/repair/page_message.h; only to members
 								 * that say QDB_FEATURE_PAGES */
+	QDB_FRAME_PROBLEMS,			/* core/problems/report.h; only to members
+								 * whose heartbeats have unix_us */
 
 	QDB_FRAME_COMPARE = 31,		/* core/compare/message.h; needs QDB_FEATURE_COMPARE */
 

@@ -109,6 +109,7 @@ typedef struct QdbHeartbeat
 									 * the sender's region; 0: none */
 	uint16_t	router_port;	/* 0: no router, or one of 0.3.0 or earlier */
 	QdbWalMark	known_commit;	/* I30; 0.4.0 sends none */
+	uint64_t	unix_us;		/* the sender's time of day; 0.4.0 sends none */
 } QdbHeartbeat;
 
 /* READ_REQUEST has no answer in it: ok and lsn are READ_ANSWER's. */
