@@ -16,6 +16,7 @@
 
 #include "core/state/state.h"
 
+struct QdbProblemList;
 struct QdbStatus;
 
 typedef bool (*QdbXidTest) (TransactionId xid, bool is_multi, void *arg);
@@ -42,6 +43,13 @@ typedef struct QdbFeature
 	const struct QdbHttpRoute *routes;
 	void		(*put_metrics) (StringInfo out, const struct QdbStatus *status);
 	void		(*put_status) (StringInfo body);	/* keys of /cluster/status */
+
+	/*
+	 * These add to the list of problems (core/problems/list.h).  The coordinator calls the first every second, for what
+	 * only this node knows; it must not block.  The process that is asked calls the second, for what all members know.
+	 */
+	void		(*own_problems) (struct QdbProblemList *list);
+	void		(*cluster_problems) (struct QdbProblemList *list, const struct QdbStatus *status);
 
 	/* In any process; see the functions below. */
 	bool		(*switchover_is_unsafe) (uint64 target, char why[QDB_REASON_SIZE]);
