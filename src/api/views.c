@@ -16,10 +16,12 @@
 #include "api/sql.h"
 #include "base/bootstrap.h"
 #include "base/datadir/datadir.h"
+#include "base/monitor/collect.h"
 #include "base/views.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_status);
 PG_FUNCTION_INFO_V1(qdb_sql_nodes);
+PG_FUNCTION_INFO_V1(qdb_sql_problems);
 PG_FUNCTION_INFO_V1(qdb_sql_regions);
 PG_FUNCTION_INFO_V1(qdb_sql_replication);
 PG_FUNCTION_INFO_V1(qdb_sql_journal);
@@ -84,6 +86,21 @@ qdb_sql_nodes(PG_FUNCTION_ARGS)
 	status = qdb_collect_status();
 	for (int i = 0; i < status->nnodes; i++)
 		put_row(fcinfo, qdb_describe_node(&status->nodes[i], now));
+	return (Datum) 0;
+}
+
+Datum
+qdb_sql_problems(PG_FUNCTION_ARGS)
+{
+	const QdbStatus *status;
+	const QdbProblemList *list;
+
+	if (!qdb_begin_set(fcinfo))
+		return (Datum) 0;
+	status = qdb_collect_status();
+	list = qdb_collect_problems(status);
+	for (int i = 0; i < list->n; i++)
+		put_row(fcinfo, qdb_describe_problem(status->state, &list->items[i], true));
 	return (Datum) 0;
 }
 

@@ -22,6 +22,22 @@
 #include "core/election/witness.h"
 #include "core/state/input.h"
 
+/* The coordinator turns many times a second; one that stands still is stuck. */
+#define COORDINATOR_STUCK_US	(5 * INT64CONST(1000000))
+
+bool
+qdb_coordinator_beats(const QdbStatus *status)
+{
+	pid_t		coordinator;
+	int64		beat;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	coordinator = qdb_shared->workers.coordinator_pid;
+	beat = qdb_shared->workers.coordinator_beat_us;
+	SpinLockRelease(&qdb_shared->mutex);
+	return coordinator != 0 && (!status->member || qdb_now_us() - beat < COORDINATOR_STUCK_US);
+}
+
 const char *
 qdb_architecture(void)
 {
@@ -428,6 +444,7 @@ qdb_collect_status(void)
 	SpinLockRelease(&qdb_shared->mutex);
 	fill_own(status);
 	status->primary = current_primary(status->state);
+	status->xids_exhausted = status->primary != NULL && qdb_reports_exhausted_xids(status->primary->id);
 
 	status->nnodes = Min(status->state->nmembers, QDB_MAX_MEMBERS);
 	for (int i = 0; i < status->nnodes; i++)

@@ -67,6 +67,7 @@ typedef struct QdbStatus
 	int64		lease_left_us;	/* 0: none */
 	bool		majority;		/* live voters are a majority */
 	int			can_lose;
+	bool		xids_exhausted; /* on the primary */
 	const QdbState *state;		/* never NULL; a private copy */
 	const QdbMember *primary;	/* NULL: there is none */
 	int			nnodes;
@@ -88,6 +89,9 @@ extern int	qdb_collect_regions(const QdbStatus *status, QdbRegionStatus *regions
 
 /* What a failover to that member would cost; false: no such member. */
 extern bool qdb_rehearse_now(const QdbStatus *status, const char *name, QdbRehearsal *rehearsal);
+
+/* The coordinator turns; true where it does. */
+extern bool qdb_coordinator_beats(const QdbStatus *status);
 
 /* The processor architecture, as uname -m prints it. */
 extern const char *qdb_architecture(void);

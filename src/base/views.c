@@ -115,3 +115,25 @@ qdb_describe_rehearsal(const QdbState *state, const char *name, const QdbRehears
 	add(&row, "loss_bytes", QDB_KNOWN(rehearsal->loss_bytes));
 	return row;
 }
+
+char *
+qdb_runbook_link(const QdbProblem *problem)
+{
+	return psprintf("docs/runbook.md#%s", problem->runbook);
+}
+
+QdbViewRow
+qdb_describe_problem(const QdbState *state, const QdbProblem *problem, bool with_detail)
+{
+	const QdbMember *member = qdb_member_by_id(state, problem->member);
+	const char *cause = with_detail && problem->detail[0] != '\0' ?
+		psprintf("%s: %s", problem->summary, problem->detail) : problem->summary;
+	QdbViewRow	row = {0};
+
+	add(&row, "node", QDB_NAME(member));
+	add(&row, "name", QDB_TEXT(problem->name));
+	add(&row, "severity", QDB_TEXT(qdb_severity_text(problem->severity)));
+	add(&row, "cause", QDB_TEXT(cause));
+	add(&row, "runbook", QDB_TEXT(qdb_runbook_link(problem)));
+	return row;
+}

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * cluster.c
- *		/cluster/status, /cluster/nodes, /cluster/journal and /cluster/rehearse.
+ *		/cluster/status, /cluster/nodes, /cluster/problems, /cluster/journal and /cluster/rehearse.
  *
  *-------------------------------------------------------------------------
  */
@@ -9,6 +9,7 @@
 
 #include "base/router_shmem.h"
 #include "base/bootstrap.h"
+#include "base/monitor/collect.h"
 #include "base/views.h"
 
 #include "access/xlog.h"
@@ -132,6 +133,31 @@ qdb_get_nodes(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbSta
 }
 
 static void
+put_problems(StringInfo body, const QdbStatus *status)
+{
+	const QdbProblemList *list = qdb_collect_problems(status);
+
+	qdb_put_text(body, "health", status->member ? qdb_health_verdict(list) : "unknown");
+	qdb_put_key(body, "problems");
+	appendStringInfoChar(body, '[');
+	for (int i = 0; i < list->n; i++)
+	{
+		begin_object(body, qdb_describe_problem(status->state, &list->items[i], false));
+		appendStringInfoChar(body, '}');
+	}
+	appendStringInfoChar(body, ']');
+}
+
+void
+qdb_get_problems(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status)
+{
+	answer->status = 200;
+	appendStringInfoChar(&answer->body, '{');
+	put_problems(&answer->body, status);
+	appendStringInfoString(&answer->body, "}\n");
+}
+
+static void
 put_failover(StringInfo body, const QdbStatus *status)
 {
 	const QdbState *state = status->state;
@@ -189,6 +215,7 @@ qdb_get_status(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbSt
 	put_regions(body, status);
 	put_links(body, status->state);
 	qdb_call_features(put_status, body);
+	put_problems(body, status);
 	appendStringInfoString(body, "}\n");
 }
 

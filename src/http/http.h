@@ -6,6 +6,7 @@
 
 #include "lib/stringinfo.h"
 
+#include "base/monitor/usage.h"
 #include "base/status.h"
 #include "http/body.h"
 
@@ -151,6 +152,7 @@ extern void qdb_get_readiness(const QdbHttpRequest *request, QdbHttpAnswer *answ
 extern void qdb_get_nodes(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 extern void qdb_get_status(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 extern void qdb_get_journal(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
+extern void qdb_get_problems(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 extern void qdb_get_rehearse(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 extern void qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 
@@ -167,38 +169,8 @@ extern bool qdb_cluster_is_healthy(const QdbStatus *status);
 extern const char *qdb_own_name(const QdbStatus *status);
 extern const char *qdb_own_state(const QdbStatus *status);
 
-/* The coordinator turns; true where it does. */
-extern bool qdb_coordinator_beats(const QdbStatus *status);
-
 /* ---- node.c ---- */
 extern void qdb_get_released(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
-
-typedef struct QdbSlotUsage
-{
-	NameData	name;
-	bool		logical;
-	bool		lost;
-	bool		active;
-	int64		kept_bytes;		/* -1 if the slot retains no WAL */
-} QdbSlotUsage;
-
-#define QDB_NDISKS	2
-
-typedef struct QdbDiskUsage
-{
-	const char *name;			/* "data" or "wal" */
-	int64		free_bytes;
-	int64		size_bytes;
-} QdbDiskUsage;
-
-/* Persistent slots other than QuantaDB's own, in a palloc'd array.  Returns their number. */
-extern int	qdb_read_user_slots(QdbSlotUsage **usage);
-
-/* Returns the number of file systems that could be examined. */
-extern int	qdb_read_disks(QdbDiskUsage disks[QDB_NDISKS]);
-
-/* Number of events not yet delivered to the slowest webhook. */
-extern uint64 qdb_webhook_backlog(const QdbState *state);
 
 extern void qdb_get_node(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 

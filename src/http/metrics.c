@@ -15,8 +15,10 @@
 #include "access/xlog.h"
 
 #include "base/feature.h"
+#include "base/monitor/collect.h"
 #include "base/router_pool.h"
 #include "base/router_shmem.h"
+#include "base/views.h"
 
 static void
 put_family(StringInfo out, const char *name, const char *type, const char *help)
@@ -119,6 +121,41 @@ put_node(StringInfo out, const QdbStatus *status)
 	put_one(out, "fenced", "gauge", "1 if this node has the primary role but is fenced and refuses writes.", status->fenced);
 	put_one(out, "lease_remaining_seconds", "gauge", "Time remaining on this node's primary lease; 0 if it holds none.",
 			status->lease_left_us / 1e6);
+}
+
+static void
+put_problems(StringInfo out, const QdbStatus *status)
+{
+	const QdbProblemList *list = qdb_collect_problems(status);
+
+	put_family(out, "problem", "gauge", "1 for each current problem of the cluster or of a member.");
+	for (int i = 0; i < list->n; i++)
+	{
+		const QdbProblem *problem = &list->items[i];
+		const QdbMember *member = qdb_member_by_id(status->state, problem->member);
+
+		appendStringInfoString(out, "quantadb_problem{name=");
+		put_label(out, problem->name);
+		appendStringInfoString(out, ",node=");
+		put_label(out, member != NULL ? member->name : "");
+		appendStringInfo(out, ",severity=\"%s\",runbook=", qdb_severity_text(problem->severity));
+		put_label(out, qdb_runbook_link(problem));
+		appendStringInfoString(out, "} 1\n");
+	}
+}
+
+static void
+put_limits(StringInfo out, const QdbStatus *status)
+{
+	put_one(out, "connections", "gauge", "Connection slots in use on this node.", qdb_count_connections());
+	put_one(out, "connection_limit", "gauge", "Number of connections at which this node refuses ordinary users.",
+			qdb_connection_limit());
+	if (status->in_recovery)
+		return;
+	put_one(out, "xids_left", "gauge", "Transaction IDs that the primary can assign before it refuses writes.",
+			Max(qdb_xids_left(), 0));
+	put_one(out, "multixacts_left", "gauge", "Multixact IDs that the primary can still assign.",
+			Max(qdb_multixacts_left(), 0));
 }
 
 static void
@@ -507,12 +544,14 @@ qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 	answer->status = 200;
 	answer->content_type = "text/plain; version=0.0.4; charset=utf-8";
 	put_node(out, status);
+	put_problems(out, status);
 	put_raft(out, status);
 	put_failover(out, status);
 	put_nodes(out, status);
 	put_regions(out, status);
 	put_streams(out, status);
 	put_server(out, status);
+	put_limits(out, status);
 	put_disk(out);
 	put_damage(out);
 	put_slots(out);

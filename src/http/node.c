@@ -10,14 +10,9 @@
  */
 #include "http/http.h"
 
-#include <sys/statvfs.h>
-
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
-#include "access/xlogrecovery.h"
-#include "server/slots.h"
 #include "storage/fd.h"
-#include "storage/lwlock.h"
 #include "utils/guc.h"
 
 #include "base/router_pool.h"
@@ -25,71 +20,6 @@
 
 /* Bounds the time that a request spends in archive_status. */
 #define MAX_STATUS_FILES	10000
-
-int
-qdb_read_user_slots(QdbSlotUsage **usage)
-{
-	XLogRecPtr	end = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL);
-	int			n = 0;
-
-	*usage = palloc((max_replication_slots + 1) * sizeof(QdbSlotUsage));
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
-	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-		QdbSlotUsage *entry = &(*usage)[n];
-		ReplicationSlotPersistentData data;
-
-		SpinLockAcquire(&slot->mutex);
-		data = slot->data;
-		entry->active = qdb_slot_is_held(slot);
-		SpinLockRelease(&slot->mutex);
-		if (!slot->in_use || data.persistency != RS_PERSISTENT ||
-			strncmp(NameStr(data.name), "quantadb_", strlen("quantadb_")) == 0)
-			continue;
-		entry->name = data.name;
-		entry->logical = data.database != InvalidOid;
-		entry->lost = qdb_data_is_lost(&data);
-		entry->kept_bytes = data.restart_lsn == InvalidXLogRecPtr ? -1 : (int64) (end - Min(end, data.restart_lsn));
-		n++;
-	}
-	LWLockRelease(ReplicationSlotControlLock);
-	return n;
-}
-
-int
-qdb_read_disks(QdbDiskUsage disks[QDB_NDISKS])
-{
-	static const char *const paths[QDB_NDISKS] = {".", XLOGDIR};
-	static const char *const names[QDB_NDISKS] = {"data", "wal"};
-	int			n = 0;
-
-	for (int i = 0; i < QDB_NDISKS; i++)
-	{
-		struct statvfs fs;
-
-		if (statvfs(paths[i], &fs) != 0)
-			continue;
-		disks[n].name = names[i];
-		disks[n].free_bytes = (int64) fs.f_bavail * (int64) fs.f_frsize;
-		disks[n].size_bytes = (int64) fs.f_blocks * (int64) fs.f_frsize;
-		n++;
-	}
-	return n;
-}
-
-uint64
-qdb_webhook_backlog(const QdbState *state)
-{
-	uint64		waiting = 0;
-
-	for (int i = 0; i < QDB_MAX_WEBHOOKS; i++)
-	{
-		if (state->webhook_told[i] != 0)
-			waiting = Max(waiting, state->journal_next - 1 - state->webhook_told[i]);
-	}
-	return waiting;
-}
 
 static void
 put_router(StringInfo body)

@@ -50,6 +50,7 @@ static const Route routes[] = {
 	{"/cluster", QDB_METHOD_GET, READ, qdb_get_cluster, ""},
 	{"/cluster/status", QDB_METHOD_GET, READ, qdb_get_status, ""},
 	{"/cluster/nodes", QDB_METHOD_GET, READ, qdb_get_nodes, ""},
+	{"/cluster/problems", QDB_METHOD_GET, READ, qdb_get_problems, ""},
 	{"/cluster/journal", QDB_METHOD_GET, READ, qdb_get_journal, ""},
 	{"/cluster/rehearse", QDB_METHOD_GET, READ, qdb_get_rehearse, "node"},
 	{"/router/released", QDB_METHOD_GET, READ, qdb_get_released, ""},

@@ -1,0 +1,137 @@
+/*-------------------------------------------------------------------------
+ *
+ * usage.c
+ *		Measure slots, disks, connections and transaction IDs.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "base/monitor/usage.h"
+
+#include <sys/statvfs.h>
+
+#include "access/multixact.h"
+#include "access/xlog.h"
+#include "access/xlog_internal.h"
+#include "access/xlogrecovery.h"
+#include "miscadmin.h"
+#include "server/slots.h"
+#include "server/stored.h"
+#include "storage/proc.h"
+#include "utils/guc.h"
+
+/* SetMultiXactIdLimit() stops this far before the wraparound, and does not export its limit. */
+#define MULTIXACT_MARGIN	3000000
+
+int
+qdb_read_user_slots(QdbSlotUsage **usage)
+{
+	XLogRecPtr	end = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL);
+	int			n = 0;
+
+	*usage = palloc((max_replication_slots + 1) * sizeof(QdbSlotUsage));
+	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
+	for (int i = 0; i < max_replication_slots; i++)
+	{
+		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+		QdbSlotUsage *entry = &(*usage)[n];
+		ReplicationSlotPersistentData data;
+
+		SpinLockAcquire(&slot->mutex);
+		data = slot->data;
+		entry->active = qdb_slot_is_held(slot);
+		SpinLockRelease(&slot->mutex);
+		if (!slot->in_use || data.persistency != RS_PERSISTENT ||
+			strncmp(NameStr(data.name), "quantadb_", strlen("quantadb_")) == 0)
+			continue;
+		entry->name = data.name;
+		entry->logical = data.database != InvalidOid;
+		entry->lost = qdb_data_is_lost(&data);
+		entry->kept_bytes = data.restart_lsn == InvalidXLogRecPtr ? -1 : (int64) (end - Min(end, data.restart_lsn));
+		n++;
+	}
+	LWLockRelease(ReplicationSlotControlLock);
+	return n;
+}
+
+int
+qdb_read_disks(QdbDiskUsage disks[QDB_NDISKS])
+{
+	static const char *const paths[QDB_NDISKS] = {".", XLOGDIR};
+	static const char *const names[QDB_NDISKS] = {"data", "wal"};
+	int			n = 0;
+
+	for (int i = 0; i < QDB_NDISKS; i++)
+	{
+		struct statvfs fs;
+
+		if (statvfs(paths[i], &fs) != 0)
+			continue;
+		disks[n].name = names[i];
+		disks[n].free_bytes = (int64) fs.f_bavail * (int64) fs.f_frsize;
+		disks[n].used_bytes = (int64) (fs.f_blocks - fs.f_bfree) * (int64) fs.f_frsize;
+		disks[n].size_bytes = (int64) fs.f_blocks * (int64) fs.f_frsize;
+		n++;
+	}
+	return n;
+}
+
+uint64
+qdb_webhook_backlog(const QdbState *state)
+{
+	uint64		waiting = 0;
+
+	for (int i = 0; i < QDB_MAX_WEBHOOKS; i++)
+	{
+		if (state->webhook_told[i] != 0)
+			waiting = Max(waiting, state->journal_next - 1 - state->webhook_told[i]);
+	}
+	return waiting;
+}
+
+/* Client backends get the first entries.  Before PostgreSQL 17, a free entry keeps its pid, but not its latch. */
+int
+qdb_count_connections(void)
+{
+	int			n = 0;
+
+	for (int i = 0; i < MaxConnections; i++)
+		n += ProcGlobal->allProcs[i].procLatch.owner_pid != 0;
+	return n;
+}
+
+static int
+reserved_slots(const char *setting)
+{
+	const char *value = GetConfigOption(setting, true, false);
+
+	return value != NULL ? atoi(value) : 0;
+}
+
+int
+qdb_connection_limit(void)
+{
+	return MaxConnections - reserved_slots("superuser_reserved_connections") - reserved_slots("reserved_connections");
+}
+
+/* Each of the two reads is atomic, and a slightly old value does no harm. */
+int64
+qdb_xids_left(void)
+{
+	return (int32) (TransamVariables->xidStopLimit - XidFromFullTransactionId(TransamVariables->nextXid));
+}
+
+/* While the lock is taken, this repeats the last result.  A second share lock is granted at once. */
+int64
+qdb_multixacts_left(void)
+{
+	static int64 left = PG_INT32_MAX;
+	MultiXactId oldest;
+	MultiXactId next;
+
+	if (!LWLockConditionalAcquire(MultiXactGenLock, LW_SHARED))
+		return left;
+	ReadMultiXactIdRange(&oldest, &next);
+	LWLockRelease(MultiXactGenLock);
+	left = PG_INT32_MAX - MULTIXACT_MARGIN - (int64) (MultiXactId) (next - oldest);
+	return left;
+}

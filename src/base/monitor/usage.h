@@ -1,0 +1,51 @@
+/*-------------------------------------------------------------------------
+ *
+ * usage.h
+ *		How much this server uses of what can run out.
+ *
+ * The coordinator calls these too, so none waits for a lock that is held during I/O.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_BASE_MONITOR_USAGE_H
+#define QDB_BASE_MONITOR_USAGE_H
+
+#include "base/base.h"
+
+typedef struct QdbSlotUsage
+{
+	NameData	name;
+	bool		logical;
+	bool		lost;
+	bool		active;
+	int64		kept_bytes;		/* -1 if the slot retains no WAL */
+} QdbSlotUsage;
+
+#define QDB_NDISKS	2
+
+typedef struct QdbDiskUsage
+{
+	const char *name;			/* "data" or "wal" */
+	int64		free_bytes;
+	int64		used_bytes;
+	int64		size_bytes;		/* also counts what only root can use */
+} QdbDiskUsage;
+
+/* Persistent slots other than QuantaDB's own, in a palloc'd array.  Returns their number. */
+extern int	qdb_read_user_slots(QdbSlotUsage **usage);
+
+/* Returns the number of file systems that could be examined. */
+extern int	qdb_read_disks(QdbDiskUsage disks[QDB_NDISKS]);
+
+/* Number of events not yet delivered to the slowest webhook. */
+extern uint64 qdb_webhook_backlog(const QdbState *state);
+
+/* Client connections, including those that are logging in, and the number at which ordinary users are refused. */
+extern int	qdb_count_connections(void);
+extern int	qdb_connection_limit(void);
+
+/* On the primary: how many more IDs it assigns unless VACUUM advances the limit.  Can be negative. */
+extern int64 qdb_xids_left(void);
+extern int64 qdb_multixacts_left(void);
+
+#endif							/* QDB_BASE_MONITOR_USAGE_H */
