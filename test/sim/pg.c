@@ -688,6 +688,16 @@ qdb_router_state_tick(void)
 {
 }
 
+void
+qdb_problems_tick(void)
+{
+}
+
+void
+qdb_note_peer_time(const QdbPeer *peer, uint64 unix_us)
+{
+}
+
 /* The declarative bootstrap has its own simulator, test/founding. */
 void
 qdb_apply_listed_host(void)

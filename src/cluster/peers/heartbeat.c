@@ -19,6 +19,7 @@
 #include "cluster/election/election.h"
 #include "cluster/own_files.h"
 #include "cluster/peers/peers.h"
+#include "cluster/problem_report.h"
 #include "cluster/replicas/replicas.h"
 #include "core/state/level.h"
 
@@ -119,6 +120,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 	if (qdb_has_lost_floor())
 		beat->features |= QDB_FEATURE_LOST_FLOOR;
 	beat->known_commit = qdb_known_commit();
+	beat->unix_us = (uint64) qdb_unix_us();
 	beat->features |= QDB_FEATURE_PAGES;
 	beat->features |= QDB_FEATURE_COMPARE;
 	beat->voters_digest = qdb_voters_digest(qdb_listed_voters());
@@ -370,6 +372,7 @@ qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame)
 	note_quorum(peer, &beat);
 	qdb_note_archived(beat.archived, beat.archived_timeline);
 	qdb_learn_commit(beat.known_commit);
+	qdb_note_peer_time(peer, beat.unix_us);
 
 	/* Only now can this peer get a complete heartbeat, which an election may be waiting for. */
 	if (is_first && peer->level != 0)
