@@ -64,6 +64,7 @@ qdb_start_worker(const QdbWorker *worker, BackgroundWorkerHandle **handle)
 		memcpy(entry.bgw_extra, worker->extra, worker->extra_size);
 	started = RegisterDynamicBackgroundWorker(&entry, handle);
 	MemoryContextSwitchTo(caller);
+	qdb_note_worker_start(worker->name, started);
 	return started;
 }
 
