@@ -9,7 +9,24 @@ COMMENT ON FUNCTION quantadb_scrub() IS 'start to check all pages of this node';
 
 -- Comparison of the members' tables.
 CREATE FUNCTION quantadb_verify(repair bool DEFAULT false, max_rate int DEFAULT 0, timeout interval DEFAULT '1 minute')
-RETURNS json AS 'MODULE_PATHNAME', 'qdb_sql_verify' LANGUAGE C VOLATILE;
+RETURNS json
+AS 'MODULE_PATHNAME', 'qdb_sql_verify' LANGUAGE C VOLATILE;
 REVOKE ALL ON FUNCTION quantadb_verify(bool, int, interval) FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_verify(bool, int, interval) TO quantadb_admin;
 COMMENT ON FUNCTION quantadb_verify(bool, int, interval) IS 'compare the tables of all members, and mark those that differ';
+
+-- The list of problems.
+CREATE FUNCTION quantadb_get_problems(OUT node text, OUT name text, OUT severity text, OUT cause text,
+	OUT runbook text) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_problems' LANGUAGE C VOLATILE STRICT;
+CREATE VIEW quantadb_problems AS SELECT * FROM quantadb_get_problems();
+REVOKE ALL ON FUNCTION quantadb_get_problems() FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_get_problems() TO pg_monitor;
+GRANT SELECT ON quantadb_problems TO pg_monitor;
+COMMENT ON FUNCTION quantadb_get_problems() IS 'rows of the view quantadb_problems';
+COMMENT ON VIEW quantadb_problems IS 'one row per current problem of the cluster or of a member, most severe first';
+COMMENT ON COLUMN quantadb_problems.node IS 'member that has the problem; null for the whole cluster';
+COMMENT ON COLUMN quantadb_problems.name IS 'kind of the problem; does not change between releases';
+COMMENT ON COLUMN quantadb_problems.severity IS 'critical (writes are unavailable), warning (degraded) or notice';
+COMMENT ON COLUMN quantadb_problems.cause IS 'what is wrong, in words';
+COMMENT ON COLUMN quantadb_problems.runbook IS 'section of the runbook that says what to do';
