@@ -39,4 +39,7 @@ extern bool qdb_is_verifying(void);
 /* Without a readable file, nothing counts as verified. */
 extern QdbVerified qdb_load_verified(void);
 
+/* The same in the coordinator, which reads the file only once. */
+extern QdbVerified qdb_last_verified(void);
+
 #endif							/* QDB_BACKUP_BACKUP_H */

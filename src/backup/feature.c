@@ -16,6 +16,7 @@
 
 #include "backup/backup.h"
 #include "cluster/part.h"
+#include "core/problems/list.h"
 #include "http/http.h"
 
 static bool
@@ -89,10 +90,39 @@ put_metrics(StringInfo out, const QdbStatus *status)
 				   verified.failure_us / 1e6);
 }
 
+static bool
+is_overdue(int64 last_us, int interval_s)
+{
+	return interval_s > 0 && (last_us == 0 || qdb_unix_us() - last_us > interval_s * USECS_PER_SEC / 2 * 3);
+}
+
+/* The primary takes and verifies the backups, so its settings and its results count. */
+static void
+own_problems(QdbProblemList *list)
+{
+	const QdbBackups *backups = &qdb_co.state->backups;
+	QdbVerified verified;
+
+	if (!qdb_may_write())
+		return;
+	if (backups->failures > 0 && qdb_backup_command[0] != '\0')
+		qdb_add_problem(list, QDB_PROBLEM_BACKUP_FAILING, 0, backups->error, "the last backup has failed");
+	if (qdb_backup_command[0] != '\0' && is_overdue(backups->success_us, qdb_backup_interval_s))
+		qdb_add_problem(list, QDB_PROBLEM_BACKUP_OVERDUE, 0, NULL, "there is no recent backup");
+	if (qdb_verify_command[0] == '\0' || qdb_verify_interval_s == 0)
+		return;
+	verified = qdb_last_verified();
+	if (verified.failure_us != 0)
+		qdb_add_problem(list, QDB_PROBLEM_BACKUP_NOT_RESTORABLE, 0, NULL, "the newest backup could not be verified");
+	else if (backups->success_us != 0 && !qdb_is_verifying() && is_overdue(verified.success_us, qdb_verify_interval_s))
+		qdb_add_problem(list, QDB_PROBLEM_BACKUP_UNVERIFIED, 0, NULL, "no backup has been verified recently");
+}
+
 const QdbFeature qdb_backup_feature = {
 	.define_settings = define_settings,
 	.shmem_request = shmem_request,
 	.shmem_startup = shmem_startup,
 	.coordinator = &(const QdbCoordinatorPart) {.tick = qdb_backup_tick,.why_not_idle = qdb_backup_why_not_idle},
 	.put_metrics = put_metrics,
+	.own_problems = own_problems,
 };

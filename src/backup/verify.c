@@ -113,19 +113,27 @@ watch_verification(bool primary)
 	}
 }
 
-void
-qdb_verify_tick(bool primary, bool may_start)
+QdbVerified
+qdb_last_verified(void)
 {
 	static bool loaded = false;
 
+	if (!loaded)
+		verified = qdb_load_verified();
+	loaded = true;
+	return verified;
+}
+
+void
+qdb_verify_tick(bool primary, bool may_start)
+{
 	if (job.supervisor != 0)
 		watch_verification(primary);
 	else if (may_start && qdb_verify_command[0] != '\0')
 	{
-		if (!loaded)
-			verified = qdb_load_verified();
-		loaded = true;
-		if (qdb_verification_is_due(&verified, &qdb_co.state->backups, qdb_verify_interval_s * USECS_PER_SEC, qdb_unix_us()))
+		QdbVerified last = qdb_last_verified();
+
+		if (qdb_verification_is_due(&last, &qdb_co.state->backups, qdb_verify_interval_s * USECS_PER_SEC, qdb_unix_us()))
 			start_verification();
 	}
 	if (store_at_us != 0 && qdb_co.now_us >= store_at_us)

@@ -12,6 +12,7 @@
 #include "utils/guc.h"
 
 #include "base/feature.h"
+#include "core/problems/list.h"
 #include "http/http.h"
 #include "multimaster/peers.h"
 
@@ -62,6 +63,43 @@ put_metrics(StringInfo out, const QdbStatus *status)
 }
 
 static void
+find_disconnected_peers(QdbProblemList *list)
+{
+	QdbSlotUsage *slots;
+	int			n = qdb_read_user_slots(&slots);
+	char		names[QDB_REASON_SIZE] = "";
+
+	for (int i = 0; i < n; i++)
+	{
+		if (!slots[i].active && strncmp(NameStr(slots[i].name), "peer_", strlen("peer_")) == 0)
+			qdb_append_name(names, NameStr(slots[i].name));
+	}
+	if (names[0] != '\0')
+		qdb_add_problem(list, QDB_PROBLEM_PEER_DISCONNECTED, 0, names, "another region is not reading its slot");
+}
+
+static void
+own_problems(QdbProblemList *list)
+{
+	QdbPeerGauges sum;
+
+	if (!qdb_may_write() || !qdb_sum_peer_gauges(&sum))
+		return;
+	find_disconnected_peers(list);
+	if (sum.held_tables > 0)
+		qdb_add_problem(list, QDB_PROBLEM_CHANGES_HELD, 0, NULL, "changes of another region cannot be applied");
+	if (sum.differing_rows > 0)
+		qdb_add_problem(list, QDB_PROBLEM_REGIONS_DIFFER, 0, NULL, "shared tables differ from those of another region");
+	if (sum.one_sided_tables > 0)
+		qdb_add_problem(list, QDB_PROBLEM_TABLE_UNSHARED, 0, NULL, "another region has stopped sharing a table");
+	if (sum.read_only_tables > 0)
+		qdb_add_problem(list, QDB_PROBLEM_SHARED_READ_ONLY, 0, NULL,
+						"shared tables refuse writes until this region has caught up");
+	if (sum.low_sequences > 0)
+		qdb_add_problem(list, QDB_PROBLEM_SEQUENCE_LOW, 0, NULL, "a sequence of a shared table has few values left");
+}
+
+static void
 install(void)
 {
 	qdb_install_peer_subscriptions();
@@ -74,4 +112,5 @@ const QdbFeature qdb_multimaster_feature = {
 	.shmem_request = qdb_peer_stats_shmem_request,
 	.shmem_startup = qdb_peer_stats_shmem_startup,
 	.put_metrics = put_metrics,
+	.own_problems = own_problems,
 };

@@ -8,6 +8,7 @@
 #include "postgres.h"
 
 #include "base/feature.h"
+#include "core/problems/list.h"
 #include "http/http.h"
 #include "shards/backend.h"
 #include "shards/internal.h"
@@ -40,9 +41,21 @@ put_metrics(StringInfo out, const QdbStatus *status)
 				   pg_atomic_read_u32(&qdb_shard_stats->in_doubt));
 }
 
+static void
+own_problems(QdbProblemList *list)
+{
+	uint32		unfit = pg_atomic_read_u32(&qdb_shard_stats->unfit);
+	uint32		in_doubt = pg_atomic_read_u32(&qdb_shard_stats->in_doubt);
+
+	if (pg_atomic_read_u32(&qdb_shard_stats->groups) > 0 && (unfit > 0 || in_doubt > 0))
+		qdb_add_problem(list, QDB_PROBLEM_SHARD_UNHEALTHY, 0, NULL,
+						"%u shard groups are unfit, and %u transactions are in doubt", unfit, in_doubt);
+}
+
 const QdbFeature qdb_shards_feature = {
 	.install = install,
 	.shmem_request = qdb_shard_stats_shmem_request,
 	.shmem_startup = qdb_shard_stats_shmem_startup,
 	.put_metrics = put_metrics,
+	.own_problems = own_problems,
 };

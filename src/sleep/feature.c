@@ -14,6 +14,7 @@
 #include "utils/guc.h"
 
 #include "cluster/part.h"
+#include "core/problems/list.h"
 #include "http/http.h"
 #include "sleep/sleep.h"
 
@@ -121,6 +122,18 @@ put_metrics(StringInfo out, const QdbStatus *unused)
 				   status.failures);
 }
 
+/* Servers that were stopped on purpose are no problem. */
+static void
+cluster_problems(QdbProblemList *list, const QdbStatus *cluster)
+{
+	QdbSleepStatus status = read_status();
+
+	if (status.failures > 0 && !qdb_cluster_is_healthy(cluster))
+		qdb_add_problem(list, QDB_PROBLEM_WAKE_FAILED, cluster->self, NULL, "the cluster could not be woken");
+	else if (status.phase >= QDB_STOPPING && !qdb_has_problem(list, QDB_PROBLEM_COORDINATOR_STUCK, cluster->self))
+		list->n = 0;
+}
+
 static const QdbCoordinatorPart part = {
 	.after_raft_opens = begin,
 	.tick = tick,
@@ -136,4 +149,5 @@ const QdbFeature qdb_sleep_feature = {
 	.coordinator = &part,
 	.put_metrics = put_metrics,
 	.put_status = put_status,
+	.cluster_problems = cluster_problems,
 };
