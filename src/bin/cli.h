@@ -99,6 +99,9 @@ extern bool qdb_cli_met_conflict(void);
 /* Is the open connection to this port, and would the next one lead to the same server? */
 extern bool qdb_cli_is_connected_to(const char *port);
 
+/* From now on, a server that rejects the connection is passed over for the later hosts of the list. */
+extern void qdb_cli_accept_any_host(void);
+
 /* The next statement connects again, with the environment of that time. */
 extern void qdb_cli_disconnect(void);
 

@@ -27,6 +27,7 @@
 
 static PGconn *connection = NULL;
 static char *password = NULL;
+static bool any_host = false;
 
 static struct
 {
@@ -256,6 +257,94 @@ try_connection(void)
 	return qdb_cli_allocated(opened);
 }
 
+void
+qdb_cli_accept_any_host(void)
+{
+	any_host = true;
+}
+
+/* What follows the first n entries of a list, or NULL if it has no more. */
+static const char *
+skip_entries(const char *list, int n)
+{
+	for (; list != NULL && n > 0; n--)
+	{
+		list = strchr(list, ',');
+		if (list != NULL)
+			list++;
+	}
+	return list;
+}
+
+/* An empty entry stands for a default, and a single port for that of all hosts. */
+static bool
+entry_matches(const char *list, int n, const char *value)
+{
+	const char *entry = skip_entries(list, n);
+	size_t		length = entry != NULL ? strcspn(entry, ",") : 0;
+
+	return length == 0 || (length == strlen(value) && strncmp(entry, value, length) == 0);
+}
+
+static const char *
+option_value(const PQconninfoOption *options, const char *keyword)
+{
+	while (options->keyword != NULL && strcmp(options->keyword, keyword) != 0)
+		options++;
+	return options->keyword != NULL && options->val != NULL && options->val[0] != '\0' ? options->val : NULL;
+}
+
+/* Connects to the hosts after the one at which libpq gave up.  Returns NULL if there are none. */
+static PGconn *
+try_later_hosts(PGconn *failed)
+{
+	PQconninfoOption *options = qdb_cli_allocated(PQconninfo(failed));
+	const char *hosts = option_value(options, option_value(options, "host") != NULL ? "host" : "hostaddr");
+	const char *ports = option_value(options, "port");
+	const char *keywords[MAX_KEYWORDS + 1] = {0};
+	const char *values[MAX_KEYWORDS + 1] = {0};
+	PGconn	   *opened = NULL;
+	int			n = 0;
+
+	while (skip_entries(hosts, n) != NULL &&
+		   !(entry_matches(hosts, n, PQhost(failed)) && entry_matches(ports, n, PQport(failed))))
+		n++;
+	for (int i = 0; options[i].keyword != NULL && i < MAX_KEYWORDS; i++)
+	{
+		const char *rest = skip_entries(options[i].val, n + 1);
+		bool		is_list = strncmp(options[i].keyword, "host", 4) == 0 || strcmp(options[i].keyword, "port") == 0;
+
+		keywords[i] = options[i].keyword;
+		values[i] = is_list && rest != NULL ? rest : options[i].val;
+	}
+	if (skip_entries(hosts, n + 1) != NULL)
+		opened = qdb_cli_allocated(PQconnectdbParams(keywords, values, 0));
+	PQconninfoFree(options);
+	return opened;
+}
+
+/*
+ * libpq stops at the first server that answers, even if that one has no free connection slot.  It does not tell the
+ * SQLSTATE, so every rejection is treated alike.  If no host works, the first failure is reported.
+ */
+static void
+pass_over_rejections(void)
+{
+	PGconn	   *later = try_later_hosts(connection);
+
+	while (later != NULL && PQstatus(later) != CONNECTION_OK)
+	{
+		PGconn	   *failed = later;
+
+		later = try_later_hosts(failed);
+		PQfinish(failed);
+	}
+	if (later == NULL)
+		return;
+	PQfinish(connection);
+	connection = later;
+}
+
 static bool
 use_read_committed(void)
 {
@@ -305,6 +394,8 @@ open_connection(void)
 		PQfinish(connection);
 		connection = try_connection();
 	}
+	if (PQstatus(connection) != CONNECTION_OK && any_host && PQhost(connection) != NULL)
+		pass_over_rejections();
 	if (PQstatus(connection) != CONNECTION_OK)
 	{
 		fail(PQerrorMessage(connection), NULL);

@@ -5,6 +5,7 @@
  *
  * One statement collects everything into a JSON document.  The tables are
  * made from that document, so that they agree with the exit status.
+ * The server says what the problems are, unless it is older than 0.5.0.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,12 +18,30 @@
 
 #define CLEAR_SCREEN	"\033[H\033[2J"
 
-static const char *const report_query =
-"WITH s AS MATERIALIZED (SELECT * FROM quantadb_status()),"
-" n AS MATERIALIZED (SELECT * FROM quantadb_nodes),"
-" d AS MATERIALIZED (SELECT * FROM quantadb_differences),"
-" w AS MATERIALIZED (SELECT * FROM quantadb_pending),"
-" p(rank, problem) AS ("
+/* "listed" is a query that returns the rows of quantadb_problems, each with its rank in front. */
+#define REPORT_QUERY(listed) \
+	"WITH s AS MATERIALIZED (SELECT * FROM quantadb_status())," \
+	" n AS MATERIALIZED (SELECT * FROM quantadb_nodes)," \
+	" d AS MATERIALIZED (SELECT * FROM quantadb_differences)," \
+	" w AS MATERIALIZED (SELECT * FROM quantadb_pending)," \
+	" p(rank, node, name, severity, cause, runbook) AS MATERIALIZED (" listed ")," \
+	" report AS (SELECT" \
+	"  (SELECT CASE WHEN bool_or(severity = 'critical') THEN 'unavailable'" \
+	"   WHEN bool_or(severity = 'warning') THEN 'degraded' ELSE 'healthy' END FROM p) AS health," \
+	"  ARRAY(SELECT cause FROM p WHERE severity <> 'notice' ORDER BY rank, cause) AS problems, s.*," \
+	"  ARRAY(SELECT n FROM n ORDER BY name) AS nodes," \
+	"  ARRAY(SELECT d FROM d ORDER BY setting, node) AS differences," \
+	"  ARRAY(SELECT w FROM w ORDER BY node, needs) AS pending," \
+	"  ARRAY(SELECT slot FROM quantadb_slots slot ORDER BY name) AS slots," \
+	"  ARRAY(SELECT json_build_object('node', p.node, 'name', name, 'severity', severity, 'cause', cause," \
+	"   'runbook', runbook) FROM p ORDER BY rank, cause) AS problem_list FROM s)" \
+	" SELECT row_to_json(report), health, cluster, node, state, why_not FROM report"
+
+static const char *const report_query = REPORT_QUERY("SELECT row_number() OVER (), * FROM quantadb_problems");
+
+/* Before 0.5.0 the server has no list, so a few problems are derived from its other views. */
+static const char *const old_report_query = REPORT_QUERY(
+"SELECT rank, NULL::text, NULL::text, CASE rank WHEN 0 THEN 'critical' ELSE 'warning' END, cause, NULL::text FROM ("
 "  SELECT 0, 'no primary accepts writes' WHERE NOT EXISTS (SELECT FROM n WHERE state = 'primary')"
 "  UNION ALL SELECT 1, pg_catalog.format('node %s is %s', name, CASE state WHEN 'unknown' THEN 'unreachable'"
 "   WHEN 'follower' THEN 'not streaming' WHEN 'standby' THEN 'resynchronizing' ELSE state END)"
@@ -37,15 +56,8 @@ static const char *const report_query =
 "   FROM w WHERE needs = 'reload'"
 "  UNION ALL SELECT 3, 'automatic failover is paused' FROM s WHERE paused"
 "  UNION ALL SELECT 4, 'the loss of one more voter can stop writes' FROM s WHERE can_lose = 0 AND NOT paused"
-"  UNION ALL SELECT 5, 'members differ in ' || string_agg(DISTINCT setting, ', ') FROM d HAVING count(*) > 0),"
-" report AS (SELECT"
-"  (SELECT CASE WHEN min(rank) = 0 THEN 'unavailable' WHEN count(*) > 0 THEN 'degraded' ELSE 'healthy' END FROM p) AS health,"
-"  ARRAY(SELECT problem FROM p ORDER BY rank, problem) AS problems, s.*,"
-"  ARRAY(SELECT n FROM n ORDER BY name) AS nodes,"
-"  ARRAY(SELECT d FROM d ORDER BY setting, node) AS differences,"
-"  ARRAY(SELECT w FROM w ORDER BY node, needs) AS pending,"
-"  ARRAY(SELECT slot FROM quantadb_slots slot ORDER BY name) AS slots FROM s)"
-" SELECT row_to_json(report), health, cluster, node, state, why_not FROM report";
+"  UNION ALL SELECT 5, 'members differ in ' || string_agg(DISTINCT setting, ', ') FROM d HAVING count(*) > 0"
+") derived(rank, cause)");
 
 enum
 {
@@ -74,6 +86,14 @@ static const char *const table_queries[] = {
 	" FROM json_populate_recordset(NULL::quantadb_slots, $1::json->'slots')",
 
 	"SELECT json_array_elements_text($1::json->'problems') AS \"PROBLEM\"",
+
+	"SELECT name AS \"NAME\", severity AS \"SEVERITY\", runbook AS \"RUNBOOK\""
+	" FROM json_to_recordset($1::json->'problem_list') AS p(name text, severity text, runbook text)"
+	" WHERE severity <> 'notice' AND name IS NOT NULL GROUP BY 1, 2, 3 ORDER BY 2, 1",
+
+	"SELECT cause AS \"NOTICE\", runbook AS \"RUNBOOK\""
+	" FROM json_to_recordset($1::json->'problem_list') AS p(severity text, cause text, runbook text)"
+	" WHERE severity = 'notice'",
 	NULL
 };
 
@@ -120,10 +140,29 @@ exit_status_of(const char *health)
 	return strcmp(health, "degraded") == 0 ? QDB_EXIT_DEGRADED : QDB_EXIT_FAILED;
 }
 
+/* The extension can have been updated before this member's library, so the view may exist and yet fail. */
+static PGresult *
+fetch_report(void)
+{
+	PGresult   *view = qdb_cli_query(QDB_CLI_QUERY_MS, "SELECT to_regclass('quantadb_problems')", QDB_CLI_END);
+	PGresult   *report = NULL;
+	bool		has_view;
+
+	if (view == NULL)
+		return NULL;
+	has_view = !PQgetisnull(view, 0, 0);
+	PQclear(view);
+	if (has_view)
+		report = qdb_cli_query(QDB_CLI_QUERY_MS, report_query, QDB_CLI_END);
+	if (!has_view || (report == NULL && qdb_cli_was_refused()))
+		report = qdb_cli_query(QDB_CLI_QUERY_MS, old_report_query, QDB_CLI_END);
+	return report;
+}
+
 static QdbExit
 show_status(bool json)
 {
-	PGresult   *report = qdb_cli_query(QDB_CLI_QUERY_MS, report_query, QDB_CLI_END);
+	PGresult   *report = fetch_report();
 	QdbExit		status = QDB_EXIT_UNKNOWN;
 
 	if (report != NULL && PQgetisnull(report, 0, REPORT_CLUSTER))
@@ -154,6 +193,7 @@ run_status(int count, char **arguments)
 	bool		json = qdb_cli_option("json") != NULL;
 	int64_t		interval_ms = qdb_cli_duration("interval", 2000);
 
+	qdb_cli_accept_any_host();
 	if (qdb_cli_option("watch") == NULL && qdb_cli_option("interval") == NULL)
 		return show_status(json);
 	for (bool first = true;; first = false)

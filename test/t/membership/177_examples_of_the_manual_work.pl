@@ -28,6 +28,7 @@ sub blocks_to_run
 sub normalized
 {
 	my ($output) = @_;
+	$output =~ s/^\nNOTICE +RUNBOOK\n(?:.*runbook.*\n?)+//m;
 	$output =~ s/^(NODE .* PORT|n\d .* 5432) .*/$1/gm;
 	return $output =~ s/^NOTICE: .*\n(?:(?:DETAIL|HINT): .*\n)*//gmr =~ s/ +$//gmr =~ s/\n+\z//r =~ s/^ [0-9a-f-]{36}$/ ID/mr;
 }
