@@ -3,6 +3,10 @@
 # Each alert has a section in docs/runbook.md, named in its "runbook" annotation.  The dashboard of any
 # member shows the same section, for example at https://HOST:8432/#quantadbnoprimary.
 #
+# The servers decide what is a problem, and report it as quantadb_problem (QuantaDB 0.5.0 or later).  These rules add
+# how long it must last.  A rule uses other metrics only if it needs their history, must fire while no server can be
+# scraped, or names a slot, link or region.
+#
 # One Prometheus can monitor several clusters; quantadb_info maps each server to its cluster.  A server that
 # cannot be scraped has no metrics, so the first rule considers every cluster seen within the last day.
 #
@@ -23,7 +27,7 @@ groups:
           description: No scraped member sees both a majority of voters and a working primary. Open the dashboard of any member to see why.
           runbook: docs/runbook.md#quantadbnoprimary
       - alert: QuantadbWakeFailed
-        expr: max by (cluster) (quantadb_wake_failures * on (job, instance) group_left (cluster) quantadb_info) > 0
+        expr: max by (cluster) (quantadb_problem{name="wake_failed"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 30s
         labels: {severity: page}
         annotations:
@@ -32,27 +36,27 @@ groups:
           runbook: docs/runbook.md#quantadbwakefailed
       - alert: QuantadbNoSpareNode
         expr: >
-          max by (cluster) (quantadb_can_lose_nodes * on (job, instance) group_left (cluster) quantadb_info) == 0
+          max by (cluster) (quantadb_problem{name="no_spare_node"} * on (job, instance) group_left (cluster) quantadb_info)
           and on (cluster) count by (cluster) (quantadb_info) > 1
-          unless on (cluster) max by (cluster) (quantadb_asleep * on (job, instance) group_left (cluster) quantadb_info) == 1
         for: 2m
         labels: {severity: page}
         annotations:
           summary: Cluster {{ $labels.cluster }} cannot tolerate another node failure
           description: A voter is down, not streaming or not eligible for promotion. Check why_not in quantadb_nodes.
           runbook: docs/runbook.md#quantadbnosparenode
+      # A member that is cut off misses all others, so its view does not count.
       - alert: QuantadbMemberLost
         expr: >
-          max by (cluster, node) (quantadb_member_up * on (job, instance) group_left (cluster) quantadb_info) == 0
-          unless on (cluster) max by (cluster) (quantadb_asleep * on (job, instance) group_left (cluster) quantadb_info) == 1
+          max by (cluster, node) (quantadb_problem{name="member_unreachable"} * on (job, instance) group_left (cluster) quantadb_info
+          and on (job, instance) quantadb_majority == 1)
         for: 1m
         labels: {severity: ticket}
         annotations:
           summary: Node {{ $labels.node }} of cluster {{ $labels.cluster }} is unreachable
-          description: No other member can reach this node. Start its server or check the network.
+          description: A member that has a majority cannot reach this node. Start its server or check the network.
           runbook: docs/runbook.md#quantadbmemberlost
       - alert: QuantadbPaused
-        expr: max by (cluster) (quantadb_paused * on (job, instance) group_left (cluster) quantadb_info) == 1
+        expr: max by (cluster) (quantadb_problem{name="failover_paused"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 1h
         labels: {severity: ticket}
         annotations:
@@ -60,13 +64,21 @@ groups:
           description: A failed primary will not be replaced. Resume automatic failover when the maintenance is finished.
           runbook: docs/runbook.md#quantadbpaused
       - alert: QuantadbReplicationLag
-        expr: max by (cluster, node) (quantadb_replication_lag_bytes * on (job, instance) group_left (cluster) quantadb_info) > 256 * 1024 * 1024
+        expr: max by (cluster, node) (quantadb_problem{name="replication_lag"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: Node {{ $labels.node }} of cluster {{ $labels.cluster }} is {{ $value | humanize1024 }}B behind the primary
+          summary: Node {{ $labels.node }} of cluster {{ $labels.cluster }} lacks more than 256 MB of WAL
           description: Check the node's disk and network, and whether it is resynchronizing.
           runbook: docs/runbook.md#quantadbreplicationlag
+      - alert: QuantadbReplayLag
+        expr: max by (cluster, node) (quantadb_problem{name="replay_lag"} * on (job, instance) group_left (cluster) quantadb_info)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: Replay is behind on node {{ $labels.node }} of cluster {{ $labels.cluster }}
+          description: Reads there are stale, and a failover to that node has to wait. Look for paused replay, long queries or a slow disk.
+          runbook: docs/runbook.md#quantadbreplaylag
       # Only the primary's view counts: a region that is cut off can still reach its own nodes.
       # Set the threshold to your RPO.
       - alert: QuantadbRegionBehind
@@ -96,15 +108,14 @@ groups:
           changes(max by (cluster) ((quantadb_epoch > 0) * on (job, instance) group_left (cluster) quantadb_info)[1h:15s]) > 4
           unless changes(max by (cluster) ((quantadb_epoch > 0) * on (job, instance) group_left (cluster) quantadb_info)[1h:15s])
           - max by (cluster) (changes(quantadb_wakes_total[61m]) * on (job, instance) group_left (cluster) quantadb_info) <= 4
+          or max by (cluster) (quantadb_problem{name="repeated_fencing"} * on (job, instance) group_left (cluster) quantadb_info)
         labels: {severity: page}
         annotations:
-          summary: Repeated failovers in cluster {{ $labels.cluster }}
-          description: There were more than four elections in an hour. Check the journal for an overloaded or unhealthy node. quantadb_pause() stops automatic failover.
+          summary: Repeated failovers or fencing in cluster {{ $labels.cluster }}
+          description: There were more than four elections in an hour, or the primary keeps losing its majority. Check the journal for an overloaded or unhealthy node. quantadb_pause() stops automatic failover.
           runbook: docs/runbook.md#quantadbflapping
       - alert: QuantadbCommitsSlow
-        expr: >
-          histogram_quantile(0.99, sum by (cluster, le)
-          (rate(quantadb_commit_duration_seconds_bucket[5m]) * on (job, instance) group_left (cluster) quantadb_info)) > 1
+        expr: max by (cluster) (quantadb_problem{name="commits_slow"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -112,13 +123,37 @@ groups:
           description: Check the disks of the voters and the network between them.
           runbook: docs/runbook.md#quantadbcommitsslow
       - alert: QuantadbDiskFilling
-        expr: quantadb_disk_free_bytes / quantadb_disk_size_bytes < 0.1
+        expr: max by (job, instance, cluster, node) (quantadb_problem{name="disk_filling"} * on (job, instance, node) group_left (cluster) quantadb_info)
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: Less than 10% of the {{ $labels.folder }} disk is free on {{ $labels.instance }}
+          summary: Less than 10% of a disk is free on {{ $labels.instance }}
           description: Check for WAL retained by replication slots, absent members or a failing archive.
           runbook: docs/runbook.md#quantadbdiskfilling
+      - alert: QuantadbArchiveFailing
+        expr: max by (cluster) (quantadb_problem{name=~"archive_failing|archive_behind"} * on (job, instance) group_left (cluster) quantadb_info)
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: WAL of cluster {{ $labels.cluster }} is not being archived
+          description: Point-in-time recovery ends at the last archived segment, and the disks fill. The primary's log has the error.
+          runbook: docs/runbook.md#quantadbarchivefailing
+      - alert: QuantadbWraparound
+        expr: max by (cluster) (quantadb_problem{name=~"xid_wraparound|multixact_wraparound|xids_exhausted"} * on (job, instance) group_left (cluster) quantadb_info)
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: Cluster {{ $labels.cluster }} is running out of transaction or multixact IDs
+          description: Writes stop when none are left, and a failover does not help. Remove what holds VACUUM back.
+          runbook: docs/runbook.md#quantadbwraparound
+      - alert: QuantadbConnectionSlots
+        expr: max by (cluster, node) (quantadb_problem{name="connection_slots"} * on (job, instance) group_left (cluster) quantadb_info)
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: At least 90% of the connection slots are taken on node {{ $labels.node }} of cluster {{ $labels.cluster }}
+          description: New clients are refused when all are taken. Check pg_stat_activity on that node.
+          runbook: docs/runbook.md#quantadbconnectionslots
       # The second term covers damage that a server found at its start, before the first scrape.
       - alert: QuantadbDamageFound
         expr: |
@@ -130,7 +165,7 @@ groups:
           description: The journal says what was damaged and whether it was repaired. The disk may be failing.
           runbook: docs/runbook.md#quantadbdamagefound
       - alert: QuantadbDamageUnrepaired
-        expr: max by (job, instance) (quantadb_damage_unrepaired) > 0
+        expr: max by (job, instance) (quantadb_problem{name="damage_unrepaired"} and on (job, instance, node) quantadb_info)
         for: 5m
         labels: {severity: page}
         annotations:
@@ -163,7 +198,7 @@ groups:
           description: Check why_not in quantadb_peers, in both regions.
           runbook: docs/runbook.md#quantadbpeerdisconnected
       - alert: QuantadbChangesHeld
-        expr: max by (cluster) (quantadb_held_tables * on (job, instance) group_left (cluster) quantadb_info) > 0
+        expr: max by (cluster) (quantadb_problem{name="changes_held"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -171,7 +206,7 @@ groups:
           description: Check held_error and held_row in quantadb_peers.
           runbook: docs/runbook.md#quantadbchangesheld
       - alert: QuantadbRegionsDiffer
-        expr: max by (cluster) (quantadb_differing_rows * on (job, instance) group_left (cluster) quantadb_info) > 0
+        expr: max by (cluster) (quantadb_problem{name="regions_differ"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 1m
         labels: {severity: ticket}
         annotations:
@@ -179,7 +214,7 @@ groups:
           description: Check why_not in quantadb_peers, and call quantadb_resync_peer().
           runbook: docs/runbook.md#quantadbregionsdiffer
       - alert: QuantadbTableNoLongerShared
-        expr: max by (cluster) (quantadb_one_sided_tables * on (job, instance) group_left (cluster) quantadb_info) > 0
+        expr: max by (cluster) (quantadb_problem{name="table_no_longer_shared"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -187,7 +222,7 @@ groups:
           description: Check why_not in quantadb_peers.
           runbook: docs/runbook.md#quantadbtablenolongershared
       - alert: QuantadbSharedTablesReadOnly
-        expr: max by (cluster) (quantadb_read_only_shared_tables * on (job, instance) group_left (cluster) quantadb_info) > 0
+        expr: max by (cluster) (quantadb_problem{name="shared_tables_read_only"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 1m
         labels: {severity: page}
         annotations:
@@ -195,7 +230,7 @@ groups:
           description: Check why_not in quantadb_peers, and call quantadb_resync_peer().
           runbook: docs/runbook.md#quantadbsharedtablesreadonly
       - alert: QuantadbSequenceRunsOut
-        expr: max by (cluster) (quantadb_low_sequences * on (job, instance) group_left (cluster) quantadb_info) > 0
+        expr: max by (cluster) (quantadb_problem{name="sequence_runs_out"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -211,7 +246,7 @@ groups:
           description: Check why_not in quantadb_links on that node.
           runbook: docs/runbook.md#quantadblinkdown
       - alert: QuantadbShardUnhealthy
-        expr: max by (cluster) ((quantadb_shard_unfit_groups + quantadb_shard_in_doubt_transactions) * on (job, instance) group_left (cluster) quantadb_info) > 0
+        expr: max by (cluster) (quantadb_problem{name="shard_unhealthy"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 2m
         labels: {severity: ticket}
         annotations:
@@ -219,7 +254,7 @@ groups:
           description: Check why_not and in_doubt in quantadb_shards.
           runbook: docs/runbook.md#quantadbshardunhealthy
       - alert: QuantadbMembersDiffer
-        expr: max by (cluster, node) (quantadb_member_differences * on (job, instance) group_left (cluster) quantadb_info) > 0
+        expr: max by (cluster, node) (quantadb_problem{name="members_differ"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 15m
         labels: {severity: ticket}
         annotations:
@@ -227,21 +262,15 @@ groups:
           description: A failover to this node would change settings or authentication rules. The dashboard lists the differences.
           runbook: docs/runbook.md#quantadbmembersdiffer
       - alert: QuantadbWebhookBacklog
-        expr: max by (cluster) (quantadb_webhook_backlog_events * on (job, instance) group_left (cluster) quantadb_info) > 20
+        expr: max by (cluster) (quantadb_problem{name="webhook_backlog"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 10m
         labels: {severity: ticket}
         annotations:
           summary: A webhook of cluster {{ $labels.cluster }} is not accepting events
           description: More than 20 events are waiting for delivery. The log of the Raft leader has the error.
           runbook: docs/runbook.md#quantadbwebhookbacklog
-      # The second part covers a cluster that has never completed a backup.
       - alert: QuantadbBackupOverdue
-        expr: >
-          (time() - max by (cluster) (quantadb_backup_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info)
-          > 1.5 * max by (cluster) (quantadb_backup_interval_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
-          or (max by (cluster) (quantadb_backup_interval_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
-          unless max by (cluster) (quantadb_backup_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info)))
-          unless on (cluster) max by (cluster) (quantadb_asleep * on (job, instance) group_left (cluster) quantadb_info) == 1
+        expr: max by (cluster) (quantadb_problem{name="backup_overdue"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 1h
         labels: {severity: ticket}
         annotations:
@@ -249,18 +278,15 @@ groups:
           description: No backup has succeeded within 1.5 times quantadb.backup_interval. Check quantadb_backups and the primary's log.
           runbook: docs/runbook.md#quantadbbackupoverdue
       - alert: QuantadbBackupFailing
-        expr: max by (cluster) (quantadb_backup_failures * on (job, instance) group_left (cluster) quantadb_info) > 0
+        expr: max by (cluster) (quantadb_problem{name="backup_failing"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 15m
         labels: {severity: ticket}
         annotations:
           summary: Backups of cluster {{ $labels.cluster }} are failing
-          description: The last {{ $value }} runs of quantadb.backup_command failed. The primary's log has the command's output.
+          description: quantadb.backup_command keeps failing. The primary's log has the command's output.
           runbook: docs/runbook.md#quantadbbackupfailing
-      # Each node reports its own verifications, so the newest result of the cluster counts.
       - alert: QuantadbBackupNotRestorable
-        expr: >
-          max by (cluster) (quantadb_backup_verify_last_failure_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
-          > max by (cluster) (quantadb_backup_verify_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
+        expr: max by (cluster) (quantadb_problem{name="backup_not_restorable"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -268,13 +294,19 @@ groups:
           description: The last run of quantadb.backup_verify_command failed. The primary's log has the command's output.
           runbook: docs/runbook.md#quantadbbackupnotrestorable
       - alert: QuantadbBackupUnverified
-        expr: >
-          time() - max by (cluster) (quantadb_backup_verify_last_success_timestamp_seconds * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
-          > 1.5 * max by (cluster) ((quantadb_backup_verify_interval_seconds > 0) * on (job, instance) group_left (cluster) quantadb_info{cluster!=""})
-          unless on (cluster) max by (cluster) (quantadb_asleep * on (job, instance) group_left (cluster) quantadb_info) == 1
+        expr: max by (cluster) (quantadb_problem{name="backup_unverified"} * on (job, instance) group_left (cluster) quantadb_info)
         for: 1h
         labels: {severity: ticket}
         annotations:
           summary: No backup of cluster {{ $labels.cluster }} has been verified recently
           description: No verification has succeeded within 1.5 times quantadb.backup_verify_interval. Check the primary's log.
           runbook: docs/runbook.md#quantadbbackupunverified
+      # This covers every warning that has no alert of its own, also those of later releases.
+      - alert: QuantadbProblem
+        expr: max by (cluster, node, name, runbook) (quantadb_problem{severity="warning",runbook!~".*#quantadb.*"} * on (job, instance) group_left (cluster) quantadb_info)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has the problem {{ $labels.name }}
+          description: Run "quantadb status" for the cause, and see {{ $labels.runbook }}.
+          runbook: docs/runbook.md#quantadbproblem

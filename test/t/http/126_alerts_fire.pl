@@ -14,10 +14,16 @@ my $dir = tempdir(CLEANUP => 1);
 sub series
 {
 	my ($instance, $cluster, %metrics) = @_;
-	return map { my $labels = $_ eq 'quantadb_info' ? qq(,cluster="$cluster",node="$instance") :
+	return map { my ($metric, $given) = split /(?=,)/, $_, 2; my $labels = $given ? $given : $_ eq 'quantadb_info' ? qq(,cluster="$cluster",node="$instance") :
 		  /_link_/ ? ',link="w1"' : /_slot_active/ ? ',slot="peer_us"' : /_slot_/ ? ',slot="cdc"' :
 		  /_member_/ ? ',node="n2"' : /_region_/ ? ',region="us"' : /_node_state/ ? ',state="primary"' : '';
-		qq(      - series: '$_\{job="db",instance="$instance"$labels\}'\n        values: '$metrics{$_}'\n) } sort keys %metrics;
+		qq(      - series: '$metric\{job="db",instance="$instance"$labels\}'\n        values: '$metrics{$_}'\n) } sort keys %metrics;
+}
+
+sub problem
+{
+	my ($name, $node, $runbook) = @_;
+	return sprintf('quantadb_problem,name="%s",node="%s",severity="warning",runbook="docs/runbook.md#%s"', $name, $node // '', $runbook // 'quantadbx');
 }
 
 open(my $rules, '<', "$FindBin::Bin/../../../packaging/monitoring/alerts.yml") or die $!;
@@ -43,15 +49,15 @@ sub fires
 		QuantadbPeerDisconnected => 'ticket, slot: peer_us', QuantadbRegionBehind => 'ticket, region: us',
 		QuantadbLinkDown => 'ticket, node: a2, link: w1', QuantadbSharedTablesReadOnly => 'page',
 		QuantadbDamageFound => 'ticket, job: db, instance: a1', QuantadbDamageUnrepaired => 'page, job: db, instance: a1',
-		QuantadbWakeFailed => 'page', QuantadbMemberLost => 'ticket, node: n2');
+		QuantadbWakeFailed => 'page', QuantadbMemberLost => 'ticket, node: n2', QuantadbReplayLag => 'ticket, node: n2',
+		QuantadbArchiveFailing => 'page', QuantadbWraparound => 'page', QuantadbDiskFilling => 'page, job: db, instance: a1, node: a1',
+		QuantadbProblem => 'ticket, node: n2, name: router_down, runbook: "docs/runbook.md#the-router"');
 	$labels{$alert} //= 'ticket';
-	my $when = { QuantadbMembersDiffer => '20m', QuantadbBackupFailing => '20m', QuantadbBackupOverdue => '80m',
-		QuantadbBackupUnverified => '80m' }->{$alert} // '10m';
-	my $step = $when eq '80m' ? '1m' : '5s';
+	my $when = $alert eq 'QuantadbMembersDiffer' ? '20m' : '10m';
 	my $expected = join '', map { "          - exp_labels: {severity: $labels{$alert}" . ($_ ne '' ? ", cluster: $_" : '') . "}\n" } @$clusters;
 	write_rule($alert);
 	open(my $file, '>', "$dir/test.yml") or die $!;
-	print $file "rule_files: [$dir/alerts.yml]\nevaluation_interval: $step\ntests:\n  - interval: 15s\n    input_series:\n", @series,
+	print $file "rule_files: [$dir/alerts.yml]\nevaluation_interval: 5s\ntests:\n  - interval: 15s\n    input_series:\n", @series,
 	  "    alert_rule_test:\n      - eval_time: $when\n        alertname: $alert\n        exp_alerts:", $expected ne '' ? "\n$expected" : " []\n";
 	close $file or die $!;
 	my $said = '';
@@ -71,10 +77,13 @@ fires('a server joins in epoch 40', 'QuantadbFailover', [], series('a1', 'a', qu
 	series('a2', 'a', quantadb_info => '1x80', quantadb_epoch => '0x10 40x70'));
 fires('one failover is one ticket', 'QuantadbFailover', ['a'], map { series($_, 'a', quantadb_info => '1x80', quantadb_epoch => '3x20 4x60') } 'a1', 'a2');
 fires('and no flapping', 'QuantadbFlapping', [], map { series($_, 'a', quantadb_info => '1x80', quantadb_epoch => '3x20 4x60') } 'a1', 'a2');
-my %router = (quantadb_info => '1x80', quantadb_healthy => '1x10 0x70', quantadb_member_up => '1x10 0x70');
-my @stopped = (series('a4', 'a', %router, quantadb_asleep => '0x10 1x70', quantadb_wake_failures => '0x80'),
-	series('b4', 'b', %router, quantadb_asleep => '0x10 1x10 0x60', quantadb_wake_failures => '0x20 3x60'));
-fires("$_ tells a sleep from a failed wake", $_, ['b'], @stopped) for qw(QuantadbNoPrimary QuantadbMemberLost QuantadbWakeFailed);
+my %router = (quantadb_info => '1x80', quantadb_healthy => '1x10 0x70');
+my @stopped = (series('a4', 'a', %router, quantadb_asleep => '0x10 1x70'),
+	series('b4', 'b', %router, quantadb_asleep => '0x10 1x10 0x60', problem('wake_failed', 'b4') => '_x20 1x60'));
+fires("$_ tells a sleep from a failed wake", $_, ['b'], @stopped) for qw(QuantadbNoPrimary QuantadbWakeFailed);
+fires('a member that is cut off does not report the others as lost', 'QuantadbMemberLost', ['a'],
+	series('a1', 'a', %up, quantadb_majority => '1x80', problem('member_unreachable', 'n2') => '1x80'),
+	series('a2', 'a', %up, quantadb_majority => '0x80', problem('member_unreachable', 'n1') => '1x80'));
 my %woken = (quantadb_info => '1x80', quantadb_wakes_total => '0x9 1x2 2x2 3x2 4x2 5x60');
 my @woken = series('a4', 'a', %woken, quantadb_epoch => '3x10 4x2 5x2 6x2 7x2 8x60');
 fires('a wake is no failover, but another election is', 'QuantadbFailover', ['b'], @woken,
@@ -84,22 +93,26 @@ my @in_use = series('b1', 'b', %up, quantadb_slot_kept_bytes => '50000000x80', q
 fires('a consumer has gone', 'QuantadbSlotKeepsWal', ['a'], @in_use, map { series($_, 'a', %up, quantadb_slot_kept_bytes => '3000000000x80') } 'a1', 'a2');
 fires('the apply worker of a peer keeps failing', 'QuantadbPeerDisconnected', ['a'], series('b1', 'b', %up, quantadb_slot_active => '1x20 0 1x60'),
 	series('a1', 'a', %up, quantadb_slot_active => '0 0 0 1 ' x 20));
-my %gauge_of = (QuantadbChangesHeld => 'held_tables', QuantadbRegionsDiffer => 'differing_rows', QuantadbSharedTablesReadOnly => 'read_only_shared_tables',
-	QuantadbTableNoLongerShared => 'one_sided_tables', QuantadbSequenceRunsOut => 'low_sequences');
-fires("$gauge_of{$_} stays above zero", $_, ['a'], series('a1', 'a', %up, "quantadb_$gauge_of{$_}" => '0x10 2x70'),
-	series('b1', 'b', %up, "quantadb_$gauge_of{$_}" => '0x38 1x2 0x40')) for sort keys %gauge_of;
+my %problem_of = (QuantadbChangesHeld => 'changes_held', QuantadbSharedTablesReadOnly => 'shared_tables_read_only',
+	QuantadbShardUnhealthy => 'shard_unhealthy', QuantadbReplayLag => 'replay_lag', QuantadbArchiveFailing => 'archive_behind',
+	QuantadbWraparound => 'xid_wraparound', QuantadbBackupNotRestorable => 'backup_not_restorable');
+fires("$problem_of{$_} lasts", $_, ['a'], (map { series($_->[0], 'a', %up, $_->[1] => '_x10 1x70') }
+		  [ a1 => problem($problem_of{$_}, 'n2') ], [ a2 => problem($problem_of{$_}, 'n2') ]),
+	series('b1', 'b', %up, problem($problem_of{$_}, 'n2') => '_x38 1x2 stale')) for sort keys %problem_of;
+fires('the primary is fenced again and again', 'QuantadbFlapping', ['a'], series('a1', 'a', %up, problem('repeated_fencing') => '1x80'));
+fires('a warning has no alert of its own', 'QuantadbProblem', ['a'],
+	series('a1', 'a', %up, problem('router_down', 'n2', 'the-router') => '1x80', problem('replay_lag', 'n2') => '1x80'));
+fires('all members know of a full disk', 'QuantadbDiskFilling', ['a'],
+	map { series($_, 'a', %up, problem('disk_filling', 'a1') => '1x80') } 'a1', 'a2');
 fires('one member cannot use a link', 'QuantadbLinkDown', ['a'], series('a1', 'a', %up, quantadb_link_up => '1x36 0x2 1x40'),
 	series('a2', 'a', %up, quantadb_link_up => '0x80'));
-fires('transactions stay in doubt', 'QuantadbShardUnhealthy', ['a'],
-	series('a1', 'a', %up, quantadb_shard_unfit_groups => '0x80', quantadb_shard_in_doubt_transactions => '2x80'),
-	series('b1', 'b', %up, quantadb_shard_unfit_groups => '0x80', quantadb_shard_in_doubt_transactions => '0x36 1x2 0x40'));
 fires('one member has lost its copy of a slot', 'QuantadbSlotLost', ['a'], @in_use,
 	series('a1', 'a', %up, quantadb_slot_lost => '0x80'), series('a2', 'a', %up, quantadb_slot_lost => '1x80'));
-my @alike = series('b1', 'b', %up, quantadb_member_differences => '0x80');
+my @alike = series('b1', 'b', %up);
 fires('a member has differed for 20 minutes', 'QuantadbMembersDiffer', ['a'], @alike,
-	map { series($_, 'a', %up, quantadb_member_differences => '2x80') } 'a1', 'a2');
+	map { series($_, 'a', %up, problem('members_differ', 'n2') => '1x80') } 'a1', 'a2');
 fires('a rolling change has taken only 10 minutes so far', 'QuantadbMembersDiffer', [], @alike,
-	series('a1', 'a', %up, quantadb_member_differences => '0x40 2x40'));
+	series('a1', 'a', %up, problem('members_differ', 'n2') => '_x40 1x40'));
 my %region = (%up, quantadb_node_state => '1x80', quantadb_region_active_nodes => '3x80');
 fires('a region lags, or is unreachable with an unknown lag', 'QuantadbRegionBehind', [ 'a', 'b' ],
 	series('a1', 'a', %region, quantadb_region_lag_seconds => '0+15x80'),
@@ -107,24 +120,7 @@ fires('a region lags, or is unreachable with an unknown lag', 'QuantadbRegionBeh
 	series('c1', 'c', %region, quantadb_region_lag_seconds => '2x80'));
 fires('only a standby cannot reach a region', 'QuantadbRegionBehind', [], series('a1', 'a', %region),
 	series('a2', 'a', %region, quantadb_node_state => '0x80', quantadb_region_active_nodes => '0x80'));
-fires('backups fail', 'QuantadbBackupFailing', ['a'], series('a1', 'a', %up, quantadb_backup_failures => '3x80'),
-	series('b1', 'b', %up, quantadb_backup_failures => '0x80'));
-my %scheduled = (quantadb_info => '1x320', quantadb_backup_interval_seconds => '300x320');
-fires('the last backup is old, or there is none', 'QuantadbBackupOverdue', [ 'a', 'b' ],
-	series('a1', 'a', %scheduled, quantadb_backup_last_success_timestamp_seconds => '1x320'), series('b1', 'b', %scheduled),
-	series('c1', 'c', %scheduled, quantadb_backup_last_success_timestamp_seconds => '0+15x320'), series('d1', 'd', quantadb_info => '1x320'));
-
-sub verified
-{
-	my ($instance, $interval, $success, $failure) = @_;
-	return series($instance, substr($instance, 0, 1), quantadb_info => '1x320', quantadb_backup_verify_interval_seconds => "${interval}x320",
-		quantadb_backup_verify_last_success_timestamp_seconds => "${success}x320", quantadb_backup_verify_last_failure_timestamp_seconds => "${failure}x320");
-}
-my @verified = (verified('a1', 300, 1, 2), verified('b1', 300, 0, 2), verified('b2', 300, '3+15', 0), verified('c1', 300, 0, 0), verified('d1', 0, 0, 0));
-fires('the newest verification has failed', 'QuantadbBackupNotRestorable', ['a'], @verified);
-fires('the last verification is old, or there is none', 'QuantadbBackupUnverified', [ 'a', 'c' ], @verified);
 fires("damage is found ($_)", 'QuantadbDamageFound', [''], series('a1', 'a', quantadb_damage_found_total => $_),
 	series('a2', 'a', quantadb_damage_found_total => '0x80')) for '0x10 1x70', '1x80';
-fires('damage stays', 'QuantadbDamageUnrepaired', [''], series('a1', 'a', quantadb_damage_unrepaired => '1x80'),
-	series('a2', 'a', quantadb_damage_unrepaired => '0x35 1x45'));
+fires('damage stays', 'QuantadbDamageUnrepaired', [''], map { series($_, 'a', %up, problem('damage_unrepaired', 'a1') => '1x80') } 'a1', 'a2');
 done_testing();
