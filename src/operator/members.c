@@ -101,7 +101,8 @@ qdb_primary_is_unchanged(const QdbVisit *visit)
 
 	return has_primary(status) && EQUAL(TEXT(status, "primary"), TEXT(reported, "primary")) &&
 		EQUAL(TEXT(status, "node"), TEXT(reported, "primary")) &&
-		NUMBER(status, "can_lose") == NUMBER(reported, "canLose");
+		NUMBER(status, "can_lose") == NUMBER(reported, "canLose") &&
+		qdb_same_problems(qdb_read_problems(status), AT(reported, "problems"));
 }
 
 static void
@@ -133,6 +134,9 @@ ask_for_status(QdbVisit *visit, int pod)
 {
 	json_t	   *status = parse(ask(visit, pod, "/cluster/status"));
 
+	/* A member that has a majority knows more than one that is cut off. */
+	if (json_is_true(AT(status, "majority")) || visit->problems == NULL)
+		visit->problems = qdb_read_problems(status);
 	if (has_primary(status))
 		read_status(&visit->seen.cluster, status);
 	else if (TEXT(status, "why_not")[0] != '\0')

@@ -80,6 +80,7 @@ typedef struct QdbVisit
 	const char *claim_size;		/* for seen.objects.small_claim */
 	const char *router_image;	/* or NULL */
 	const char *primary_address;
+	json_t	   *problems;		/* as the status has them, or NULL */
 	double		last_backup;	/* Unix times, or 0 */
 	double		last_verified;
 } QdbVisit;
@@ -159,6 +160,12 @@ extern bool qdb_update_extension(const QdbVisit *visit);
 extern bool qdb_take_step(const QdbVisit *visit, const QdbNextStep *next);
 
 /* ---- status.c ---- */
+
+/* The critical problems and warnings in a member's answer, or NULL if there are none. */
+extern json_t *qdb_read_problems(json_t *answer);
+
+/* Ignores the causes, whose numbers change all the time. */
+extern bool qdb_same_problems(json_t *a, json_t *b);
 
 extern bool qdb_is_progressing(json_t *resource);
 

@@ -9,6 +9,8 @@
  */
 #include "operator/operator.h"
 
+#define MAX_PROBLEMS	32
+
 static json_t *
 find_condition(json_t *resource, const char *type)
 {
@@ -19,6 +21,40 @@ bool
 qdb_is_progressing(json_t *resource)
 {
 	return EQUAL(TEXT(find_condition(resource, "Progressing"), "status"), "True");
+}
+
+json_t *
+qdb_read_problems(json_t *answer)
+{
+	json_t	   *problems = qdb_build("[]");
+
+	EACH(problem, AT(answer, "problems"))
+	{
+		char		cause[QDB_STATUS_TEXT_SIZE];
+
+		if (EQUAL(TEXT(problem, "severity"), "notice") || json_array_size(problems) == MAX_PROBLEMS)
+			continue;
+		COPY(cause, TEXT(problem, "cause"));
+		json_array_append(problems, qdb_build("{ss ss ss ss ss}", "node", TEXT(problem, "node"),
+											  "name", TEXT(problem, "name"), "severity", TEXT(problem, "severity"),
+											  "cause", cause, "runbook", TEXT(problem, "runbook")));
+	}
+	return json_array_size(problems) > 0 ? problems : NULL;
+}
+
+bool
+qdb_same_problems(json_t *a, json_t *b)
+{
+	bool		same = json_array_size(a) == json_array_size(b);
+
+	for (size_t i = 0; same && i < json_array_size(a); i++)
+	{
+		json_t	   *one = json_array_get(a, i);
+		json_t	   *other = json_array_get(b, i);
+
+		same = EQUAL(TEXT(one, "name"), TEXT(other, "name")) && EQUAL(TEXT(one, "node"), TEXT(other, "node"));
+	}
+	return same;
 }
 
 static json_t *
@@ -85,6 +121,10 @@ build_status(const QdbVisit *visit, const QdbNextStep *next)
 		json_object_update(status, qdb_build("{ss si si}", "primary", seen->cluster.primary,
 											 "canLose", seen->cluster.can_lose,
 											 "postgresVersion", seen->cluster.postgres));
+	if (visit->problems == NULL)
+		json_object_del(status, "problems");
+	else if (!qdb_same_problems(AT(status, "problems"), visit->problems))
+		json_object_set(status, "problems", visit->problems);
 	set_later_time(status, "lastBackup", visit->last_backup);
 	set_later_time(status, "lastVerifiedBackup", visit->last_verified);
 	if (next->step == QDB_STEP_COMPLETE)
@@ -134,7 +174,7 @@ qdb_report(const QdbVisit *visit, const QdbNextStep *next)
 {
 	json_t	   *new = build_status(visit, next);
 	json_t	   *old = AT(visit->resource, "status");
-	json_t	   *patch = qdb_build("{sn sn sn}", "primary", "canLose", "completedRevision");
+	json_t	   *patch = qdb_build("{sn sn sn sn}", "primary", "canLose", "problems", "completedRevision");
 
 	if (json_equal(old, new))
 		return true;

@@ -131,6 +131,17 @@ spec:
                 lastBackup: {type: string, format: date-time, description: When the last successful backup ended.}
                 lastVerifiedBackup: {type: string, format: date-time, description: When a backup was last restored as a test.}
                 completedRevision: {type: integer, description: The revision of the Helm release that is fully in effect.}
+                problems:
+                  description: The critical problems and warnings that the members report.
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      node: {type: string}
+                      name: {type: string}
+                      severity: {type: string}
+                      cause: {type: string}
+                      runbook: {type: string}
                 conditions:
                   type: array
                   x-kubernetes-list-type: map
