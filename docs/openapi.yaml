@@ -230,6 +230,13 @@ paths:
                   differences: {type: string, nullable: true, description: Settings that differ from the primary's}
                   slots_lost: {type: string, nullable: true, description: "Replication slots that would be lost, separated by commas; empty if there are none", example: cdc}
         "400": {description: "The node does not exist, or the argument is missing or repeated", content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
+  /cluster/problems:
+    get:
+      summary: Current problems of the cluster and of all members, most severe first
+      responses:
+        "200":
+          description: Problems
+          content: {application/json: {schema: {type: object, properties: {health: {type: string, enum: [healthy, degraded, unavailable, unknown]}, problems: {type: array, items: {$ref: "#/components/schemas/Problem"}}}}}}
   /cluster/journal:
     get:
       summary: Cluster events and their reasons, oldest first
@@ -322,9 +329,12 @@ components:
       type: object
       description: a link to another cluster, as in quantadb_links
       properties: {name: {type: string}, port: {type: integer}, cluster: {type: string, nullable: true}, primary: {type: string, nullable: true}, epoch: {type: integer, nullable: true}, can_lose: {type: integer, nullable: true}, sessions: {type: integer}, why_not: {type: string, nullable: true}}
+    Problem:
+      type: object
+      properties: {node: {type: string, nullable: true}, name: {type: string}, severity: {type: string, enum: [critical, warning, notice]}, cause: {type: string}, runbook: {type: string}}
     Status:
       type: object
-      properties: {cluster: {type: string}, node: {type: string}, state: {type: string}, epoch: {type: integer}, primary: {type: string, nullable: true}, why_not: {type: string, nullable: true}, architecture: {type: string, example: x86_64}, wal_segment_size: {type: integer, description: bytes}, can_lose: {type: integer}, paused: {type: boolean}, healthy: {type: boolean}, majority: {type: boolean}, last_outage_ms: {type: integer, nullable: true}, no_primary_since: {type: string, nullable: true}, nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}, regions: {type: array, items: {$ref: "#/components/schemas/Region"}}, links: {type: array, items: {$ref: "#/components/schemas/Link"}}}
+      properties: {health: {type: string}, problems: {type: array, items: {$ref: "#/components/schemas/Problem"}}, cluster: {type: string}, node: {type: string}, state: {type: string}, epoch: {type: integer}, primary: {type: string, nullable: true}, why_not: {type: string, nullable: true}, architecture: {type: string, example: x86_64}, wal_segment_size: {type: integer, description: bytes}, can_lose: {type: integer}, paused: {type: boolean}, healthy: {type: boolean}, majority: {type: boolean}, last_outage_ms: {type: integer, nullable: true}, no_primary_since: {type: string, nullable: true}, nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}, regions: {type: array, items: {$ref: "#/components/schemas/Region"}}, links: {type: array, items: {$ref: "#/components/schemas/Link"}}}
     Entry:
       type: object
       properties: {number: {type: integer}, time: {type: string}, epoch: {type: integer}, event: {type: string}, node: {type: string, nullable: true}, reason: {type: string, nullable: true}}
