@@ -220,6 +220,17 @@ sub bad_columns
 	return @bad;
 }
 
+sub bad_problems
+{
+	my $runbook = slurp('docs/runbook.md');
+	my %row = map { /"(\w+)", (\w+), "(\S+)"/ ? ($1 => "| [`$1`](#$3) | \L$2\E |") : () }
+	  split /\n/, slurp('src/core/problems/kinds.h');
+	my @alerted = map { split /[|]/ } slurp('packaging/monitoring/alerts.yml') =~ /\{name=~?"(.*?)"/g;
+	return 'the check finds too few problems' if keys %row < 40 || @alerted < 20;
+	return (map { "the runbook has no row $_" } grep { index($runbook, $_) < 0 } sort values %row),
+	  map { "an alert names the unknown problem $_" } grep { !$row{$_} } @alerted;
+}
+
 my $c_code = join "\n", map { slurp($_) } files_below(qr/[.]c$/, 'src');
 my $sql_code = all_of('sql/*.sql');
 my $sql_reference = all_of('docs/reference/{functions,views}.md');
@@ -272,6 +283,7 @@ result('every page that the packaging names is there',
 result('the table of contents lists every page',
 	grep { $_ ne 'README.md' && index(slurp('docs/README.md'), "]($_)") < 0 } map { s{^docs/}{}r } @manual);
 result('pages are short and cite no test', map { bad_style($_, slurp($_)) } 'README.md', @manual);
+result('the runbook lists every problem, and the alerts name no other', bad_problems());
 result('the reference is complete', @undocumented);
 result('the reference lists every result column', bad_columns(result_columns($sql_code), 16, $sql_reference));
 exit $failed;

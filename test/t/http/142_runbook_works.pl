@@ -12,10 +12,6 @@ my $alerts = QuantaCluster::slurp("$docs/alerts.yml");
 my @alerts = $alerts =~ /- alert: (\w+)/g;
 is_deeply([ $runbook =~ /^## (Quantadb\w+)$/mg ], \@alerts, 'each alert has a section');
 is_deeply([ $alerts =~ m{runbook: docs/runbook\.md#(\S+)}g ], [ map { lc } @alerts ], 'and links to it');
-my $kinds = QuantaCluster::slurp("$docs/../src/core/problems/kinds.h");
-is_deeply([ $runbook =~ /^[|] \[`(\w+)`\]\(#(\S+)\) [|] (\w+) [|]/mg ],
-	[ map { /"(\w+)", (\w+), "(\S+)"/ ? ($1, $3, lc $2) : () } split /\n/, $kinds ], 'each problem has an entry');
-is(join(' ', grep { $kinds !~ /"$_"/ } map { split /[|]/ } $alerts =~ /\{name=~?"(.*?)"/g), '', 'the alerts name problems that exist');
 
 my @statements = map { /(\S.*?);$/msg } $runbook =~ /^```sql\n(.*?)^```/msg;
 my $changes = qr/^ALTER|^SELECT (?:quantadb_|pg_reload_conf|pg_drop_)/;
