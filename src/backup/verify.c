@@ -133,7 +133,8 @@ qdb_verify_tick(bool primary, bool may_start)
 	{
 		QdbVerified last = qdb_last_verified();
 
-		if (qdb_verification_is_due(&last, &qdb_co.state->backups, qdb_verify_interval_s * USECS_PER_SEC, qdb_unix_us()))
+		if (qdb_verification_is_due(&last, &qdb_co.state->backups, qdb_verify_interval_s * USECS_PER_SEC,
+									qdb_unix_us()))
 			start_verification();
 	}
 	if (store_at_us != 0 && qdb_co.now_us >= store_at_us)

@@ -309,7 +309,7 @@ try_later_hosts(PGconn *failed)
 	while (skip_entries(hosts, n) != NULL &&
 		   !(entry_matches(hosts, n, PQhost(failed)) && entry_matches(ports, n, PQport(failed))))
 		n++;
-	for (int i = 0; options[i].keyword != NULL && i < MAX_KEYWORDS; i++)
+	for (int i = 0; i < MAX_KEYWORDS && options[i].keyword != NULL; i++)
 	{
 		const char *rest = skip_entries(options[i].val, n + 1);
 		bool		is_list = strncmp(options[i].keyword, "host", 4) == 0 || strcmp(options[i].keyword, "port") == 0;

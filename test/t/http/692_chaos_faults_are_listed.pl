@@ -40,7 +40,8 @@ my @faults = (
 
 my $chaos = "$FindBin::Bin/../../chaos";
 my $net = QuantaNet->new(3);
-my $c = QuantaCluster->new_cluster(n => 3, net => $net, env => sub { ChaosDisk::environment(@_, $chaos) });
+my $c = QuantaCluster->new_cluster(n => 3, net => $net, conf => "quantadb.http_tls = off\n",
+	env => sub { ChaosDisk::environment(@_, $chaos) });
 @$c{qw(net chaos)} = ($net, $chaos);
 $c->sql(1, 'CREATE TABLE t (x int)');
 
