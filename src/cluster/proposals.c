@@ -154,6 +154,45 @@ is_admitted(Proposal *proposal, const QdbCommand *command)
 	return false;
 }
 
+static bool
+is_in_journal(const QdbCommand *note)
+{
+	for (int i = 0; i < QDB_MAX_JOURNAL; i++)
+	{
+		const QdbJournalEntry *entry = &qdb_co.state->journal[i];
+
+		if (entry->time_us == note->time_us && strcmp(entry->event, note->value) == 0 &&
+			strcmp(entry->node, note->node) == 0 && strcmp(entry->reason, note->text) == 0)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * A note whose outcome was unknown is proposed again, and a bad network can deliver all copies at once.  Applying
+ * each of them would add an entry, so the leader lets a copy wait for the first, and then drops it.
+ */
+static bool
+is_repeated_note(Proposal *proposal, const QdbCommand *command)
+{
+	if (command->type != QDB_CMD_NOTE)
+		return false;
+	if (is_in_journal(command))
+	{
+		qdb_proposal_finished(proposal->id, true, QDB_UNCHANGED);
+		return true;
+	}
+	for (int i = 0; i < MAX_PROPOSALS; i++)
+	{
+		const Proposal *other = &proposals[i];
+
+		if (other->id != 0 && other->sent && other->length == proposal->length &&
+			memcmp(other->bytes, proposal->bytes, other->length) == 0)
+			return true;
+	}
+	return false;
+}
+
 /* Hands a waiting proposal to whoever can decide on it. */
 static void
 try_send(Proposal *proposal)
@@ -193,7 +232,7 @@ try_send(Proposal *proposal)
 	}
 	if (qdb_is_raft_leader())
 	{
-		if (proposal->held)
+		if (proposal->held || is_repeated_note(proposal, &command))
 			return;
 		/* Set before: Raft's answer must find it sent. */
 		proposal->sent = true;
