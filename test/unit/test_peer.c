@@ -57,6 +57,19 @@ a_heartbeat_carries_the_port_of_the_router(void)
 
 /* The count is the byte before the ids. */
 static void
+a_heartbeat_carries_the_fitness(void)
+{
+	static QdbHeartbeat beat = {.level = 4,.fitness = QDB_FITNESS_AWAITS_WAL};
+	static QdbHeartbeat got;
+	uint8_t		buf[QDB_PEER_MAX_BYTES];
+	uint32_t	length = sizeof(buf);
+
+	CHECK(qdb_heartbeat_encode(&beat, buf, &length));
+	CHECK(qdb_heartbeat_decode(buf, length, &got) && got.fitness == QDB_FITNESS_AWAITS_WAL);
+	CHECK(qdb_heartbeat_decode(buf, length - 1, &got) && got.fitness == 0);
+}
+
+static void
 a_heartbeat_with_too_many_learners_is_refused(void)
 {
 	static QdbHeartbeat beat;
@@ -148,6 +161,7 @@ logs_show_the_host_of_a_webhook_and_no_secret(void)
 static const Test tests[] = {
 	TEST(the_longest_heartbeat_fits),
 	TEST(a_heartbeat_carries_the_port_of_the_router),
+	TEST(a_heartbeat_carries_the_fitness),
 	TEST(a_heartbeat_with_too_many_learners_is_refused),
 	TEST(a_proposal_is_never_empty_and_never_longer_than_a_command),
 	TEST(an_answer_to_a_read_is_yes_or_no),

@@ -119,6 +119,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 	if (qdb_has_lost_floor())
 		beat->features |= QDB_FEATURE_LOST_FLOOR;
 	beat->known_commit = qdb_known_commit();
+	beat->fitness = qdb_co.fitness;
 	beat->features |= QDB_FEATURE_PAGES;
 	beat->features |= QDB_FEATURE_COMPARE;
 	beat->voters_digest = qdb_voters_digest(qdb_listed_voters());
@@ -310,6 +311,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	memcpy(peer->caught_up, beat->caught_up, sizeof(peer->caught_up));
 	peer->able = (beat->flags & QDB_BEAT_ABLE) != 0;
 	peer->failing = (beat->flags & QDB_BEAT_FAILING) != 0;
+	peer->fitness = beat->fitness;
 	peer->takes_config = (beat->features & QDB_FEATURE_CONFIG) != 0;
 	peer->lacks_ca_key = (beat->features & QDB_FEATURE_NO_CA_KEY) != 0;
 	peer->wal_damaged = (beat->features & QDB_FEATURE_WAL_DAMAGED) != 0;

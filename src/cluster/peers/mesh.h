@@ -80,6 +80,7 @@ typedef struct QdbPeer
 	bool		lost_floor;
 	uint64		told_boot;		/* the last boot that has sent a complete heartbeat */
 	bool		failing;		/* clients cannot work there */
+	uint8		fitness;		/* QDB_FITNESS_... */
 	bool		wants_upstream; /* so it passes no WAL on */
 	uint64		promised;
 	uint64		gate_epoch;

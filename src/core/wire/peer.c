@@ -116,7 +116,7 @@ walk_heartbeat(QdbWalker *w, void *fields)
 	{
 		const uint8_t *unknown = NULL;
 		uint32_t	length = 0;
-		bool		has_commit = beat->known_commit.timeline != 0;
+		bool		has_commit = beat->known_commit.timeline != 0 || beat->fitness != 0;
 		bool		has_port = beat->router_port != 0 || has_commit;
 		bool		has_upstream = beat->chosen_upstream != 0 || has_port;
 		bool		has_digest = beat->voters_digest != 0 || has_upstream;
@@ -139,6 +139,8 @@ walk_heartbeat(QdbWalker *w, void *fields)
 			qdb_walk_u32(w, &beat->known_commit.timeline);
 			qdb_walk_u64(w, &beat->known_commit.lsn);
 		}
+		if (w->writing ? beat->fitness != 0 : w->reader.pos < w->reader.size)
+			qdb_walk_u8(w, &beat->fitness);
 		qdb_walk_rest(w, &unknown, &length);
 	}
 }

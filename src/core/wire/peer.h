@@ -68,6 +68,9 @@ typedef struct QdbRemoved
 #define QDB_FEATURE_PORT_SHIFT	5
 #define QDB_FEATURE_COMPARE		0x10	/* takes QDB_FRAME_COMPARE */
 #define QDB_FEATURE_NO_CA_KEY	0x80	/* lacks the key of the built-in CA */
+#define QDB_FITNESS_AWAITS_WAL		0x01	/* its receiver could take WAL, and gets none */
+#define QDB_FITNESS_WELL_CONNECTED	0x02	/* to a majority that excludes the primary */
+#define QDB_FITNESS_LOSSY_PRIMARY	0x04	/* its packets to the primary get lost */
 #define QDB_BEAT_NEVER			UINT64_MAX
 
 typedef struct QdbHeartbeat
@@ -109,6 +112,7 @@ typedef struct QdbHeartbeat
 									 * the sender's region; 0: none */
 	uint16_t	router_port;	/* 0: no router, or one of 0.3.0 or earlier */
 	QdbWalMark	known_commit;	/* I30; 0.4.0 sends none */
+	uint8_t		fitness;		/* QDB_FITNESS_...; 0.4.0 sends none */
 } QdbHeartbeat;
 
 /* READ_REQUEST has no answer in it: ok and lsn are READ_ANSWER's. */
