@@ -75,6 +75,7 @@ typedef enum QdbLayer
 
 	/* The order of these log hooks does not matter. */
 	QDB_LAYER_PAGE_REPAIR,
+	QDB_LAYER_FAILURE_WATCH,
 	QDB_LAYER_FULL_DISK,
 	QDB_LAYER_GUEST,
 
