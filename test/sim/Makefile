@@ -15,6 +15,9 @@ RAFT     = $(filter-out src/raft/storage%.c src/raft/disk.c,$(wildcard src/raft/
 # The simulated servers have no PostgreSQL port and no archive.
 LEFT_OUT += last_segment own_port probe sql_port
 
+# Nor do they have volumes, logins or TCP.  A sick primary stands for every reason to step down.
+LEFT_OUT += logins network step_down volumes
+
 # What the features do in the coordinator.  Backups, the bootstrap and the comparison of members are not simulated.
 FEATURES = config/change config/coordinator config/restart config/sync config/trial_coordinator upgrade/coordinator
 FEATURES += region/coordinator region/founder region/notice region/offer region/successor region/survey region/swap
