@@ -6,7 +6,9 @@
  * If replay runs out of disk space, PostgreSQL terminates the startup process
  * and with it the postmaster, and the server has to be started manually.  On a
  * member, the startup process waits instead.  When space is available again,
- * it triggers a crash restart, and replay starts over.
+ * it triggers a crash restart, and replay starts over.  A file system can refuse
+ * a write although it reports free space, so the restarts become rarer while
+ * replay gets no further.
  *
  * The server may be able to free some space itself.  Old WAL is normally
  * removed by a restartpoint, but none occurs while replay is stalled.  Also,
@@ -38,6 +40,7 @@
 #include "storage/pmsignal.h"
 
 #include "base/datadir/datadir.h"
+#include "base/vitals.h"
 #include "core/wal/retain.h"
 #include "failover/failover.h"
 #include "failover/halt.h"
@@ -46,6 +49,9 @@
 
 #define POLL_US			(200 * 1000)
 #define RECEIVER_POLLS	15
+#define PAUSE_US		INT64CONST(500000)
+#define MAX_DOUBLINGS	6
+#define TABLESPACES		"pg_tblspc/"
 
 static emit_log_hook_type prev_emit_log = NULL;
 static volatile sig_atomic_t shutdown_requested = false;
@@ -128,9 +134,50 @@ qdb_remove_old_wal(XLogRecPtr needed, bool for_members)
 	(void) qdb_visit_wal_files(remove_old, &first);
 }
 
+/* Is there room on the volume that the error names?  A tablespace can be smaller than QDB_MIN_FREE_SPACE. */
+static bool
+has_room(const char *why)
+{
+	const char *named = strstr(why, TABLESPACES);
+	char		path[QDB_VOLUME_PATH_SIZE];
+	QdbVolumeSpace space;
+
+	if (named != NULL)
+		snprintf(path, sizeof(path), TABLESPACES "%lu", strtoul(named + strlen(TABLESPACES), NULL, 10));
+	if (named == NULL || !qdb_measure_volume(path, &space))
+		return qdb_least_free_space() >= QDB_MIN_FREE_SPACE;
+	return !qdb_lacks_inodes(&space) && space.free_bytes >= Min(QDB_MIN_FREE_SPACE, space.size_bytes / 16);
+}
+
+static int64
+least_pause_us(void)
+{
+	XLogRecPtr	position = GetXLogReplayRecPtr(NULL);
+	uint32		repeats = position > qdb_vitals->full_position ? 0 : qdb_vitals->full_disks;
+
+	qdb_vitals->full_position = Max(position, qdb_vitals->full_position);
+	qdb_vitals->full_disks = Min(repeats, MAX_DOUBLINGS) + 1;
+	return repeats == 0 ? 0 : PAUSE_US << (repeats - 1);
+}
+
+static void
+publish_pause(const char *why)
+{
+	char		text[QDB_REASON_SIZE];
+
+	snprintf(text, sizeof(text), QDB_REPLAY_PAUSED_WHY ": %s", why);
+	SpinLockAcquire(&qdb_shared->mutex);
+	memcpy(qdb_vitals->paused_why, text, sizeof(text));
+	qdb_vitals->paused_boot = qdb_shared->identity.boot;
+	SpinLockRelease(&qdb_shared->mutex);
+}
+
 static void
 wait_for_disk_space(const char *why)
 {
+	int64		until_us = qdb_now_us() + least_pause_us();
+
+	publish_pause(why);
 	ereport(LOG,
 			(errmsg("[failover] pausing WAL replay until disk space is available: %s", why),
 			 errhint("Free some disk space. Replay then resumes automatically.")));
@@ -142,12 +189,15 @@ wait_for_disk_space(const char *why)
 	 * notified of a new worker.
 	 */
 	SendPostmasterSignal(PMSIGNAL_BACKGROUND_WORKER_CHANGE);
-	while (qdb_least_free_space() < QDB_MIN_FREE_SPACE)
+	while (!has_room(why) || qdb_now_us() < until_us)
 	{
 		if (shutdown_requested || !PostmasterIsAlive())
 			return;
-		(void) qdb_use_spare();
-		qdb_remove_old_wal(PG_UINT64_MAX, true);
+		if (qdb_least_free_space() < QDB_MIN_FREE_SPACE)
+		{
+			(void) qdb_use_spare();
+			qdb_remove_old_wal(PG_UINT64_MAX, true);
+		}
 		pg_usleep(POLL_US);
 	}
 	ereport(LOG, (errmsg("[failover] disk space is available again, restarting server processes")));
@@ -169,6 +219,14 @@ free_disk_space(void)
 	}
 }
 
+/* PostgreSQL has no SQLSTATE for an exceeded quota. */
+static bool
+is_out_of_space(const ErrorData *error)
+{
+	return error->sqlerrcode == ERRCODE_DISK_FULL ||
+		(error->saved_errno == EDQUOT && error->message_id != NULL && strstr(error->message_id, "%m") != NULL);
+}
+
 /* Intercept errors before they are logged and terminate the process. */
 static void
 emit_log(ErrorData *error)
@@ -177,7 +235,7 @@ emit_log(ErrorData *error)
 
 	if (prev_emit_log)
 		prev_emit_log(error);
-	if (waited || error->elevel < FATAL || error->sqlerrcode != ERRCODE_DISK_FULL ||
+	if (waited || error->elevel < FATAL || !is_out_of_space(error) ||
 		qdb_shared == NULL || !qdb_shared->member)
 		return;
 	waited = true;

@@ -18,7 +18,7 @@
 /* Returns the bytes available on the file system of path, or UINT64_MAX if unknown. */
 extern uint64 qdb_free_space(const char *path);
 
-/* The smaller of the free space for the data directory and for WAL. */
+/* The smaller of the free space for the data directory and for WAL.  Without inodes, that is 0. */
 extern uint64 qdb_least_free_space(void);
 
 /*

@@ -9,14 +9,18 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "access/xlog_internal.h"
 #include "common/file_perm.h"
 
+#include "base/datadir/volume.h"
+
 #define SPARE			QDB_DIR "/spare"
 #define SPARE_BYTES		(1024 * 1024)
+#define MIN_FREE_INODES	64
 
 uint64
 qdb_free_space(const char *path)
@@ -28,10 +32,54 @@ qdb_free_space(const char *path)
 	return (uint64) fs.f_bavail * fs.f_frsize;
 }
 
+/* Some file systems always report that no inode is free. */
+static bool
+refuses_files(const char *path)
+{
+	int			fd = open(path, O_TMPFILE | O_WRONLY | O_CLOEXEC, S_IRUSR | S_IWUSR);
+
+	if (fd < 0)
+		return errno == ENOSPC;
+	close(fd);
+	return false;
+}
+
+bool
+qdb_measure_volume(const char *path, QdbVolumeSpace *space)
+{
+	struct statvfs fs;
+	struct stat st;
+
+	if (statvfs(path, &fs) != 0 || stat(path, &st) != 0)
+		return false;
+	space->device = st.st_dev;
+	space->size_bytes = (uint64) fs.f_blocks * fs.f_frsize;
+	space->free_bytes = (uint64) fs.f_bavail * fs.f_frsize;
+	space->inodes = fs.f_files != 0 && (fs.f_favail != 0 || refuses_files(path)) ? fs.f_files : 0;
+	space->free_inodes = Min(fs.f_favail, space->inodes);
+	return true;
+}
+
+bool
+qdb_lacks_inodes(const QdbVolumeSpace *space)
+{
+	return space->inodes != 0 && space->free_inodes <= Min(MIN_FREE_INODES, space->inodes / 16);
+}
+
+static uint64
+usable_space(const char *path)
+{
+	QdbVolumeSpace space;
+
+	if (!qdb_measure_volume(path, &space))
+		return UINT64_MAX;
+	return qdb_lacks_inodes(&space) ? 0 : space.free_bytes;
+}
+
 uint64
 qdb_least_free_space(void)
 {
-	return Min(qdb_free_space("."), qdb_free_space(XLOGDIR));
+	return Min(usable_space("."), usable_space(XLOGDIR));
 }
 
 /* Failure to create the file is harmless; the next call tries again. */
