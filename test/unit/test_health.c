@@ -79,6 +79,29 @@ slow_writes_add_up(void)
 }
 
 static void
+large_writes_are_load(void)
+{
+	begin();
+	signs.writing = true;
+	for (int i = 0; i < 100; i++)
+	{
+		signs.flush += 4 << 20;
+		CHECK(pass(1500) == QDB_WELL);
+	}
+}
+
+static void
+a_disk_without_inodes_is_full(void)
+{
+	begin();
+	signs.free_bytes = UINT64_C(1) << 40;
+	signs.lacks_inodes = true;
+	CHECK(pass(1500) == QDB_SICK_DISK);
+	signs.lacks_inodes = false;
+	CHECK(pass(11000) == QDB_WELL);
+}
+
+static void
 nobody_who_waits_nothing_to_say(void)
 {
 	begin();
@@ -241,6 +264,8 @@ static const Test tests[] = {
 	TEST(a_write_that_does_not_end_is_a_sickness),
 	TEST(writes_that_end_are_none),
 	TEST(slow_writes_add_up),
+	TEST(large_writes_are_load),
+	TEST(a_disk_without_inodes_is_full),
 	TEST(nobody_who_waits_nothing_to_say),
 	TEST(time_that_was_not_watched_does_not_count),
 	TEST(a_sick_node_must_be_well_for_a_while),

@@ -12,6 +12,9 @@
  * and no seat goes there; a sick holder gives its seat up (handover.c).  Nothing
  * here waits: this process must go on where the disk or the postmaster does not.
  *
+ * The symptoms of symptoms.h can affect all members alike, and may leave some clients
+ * working.  They are therefore only reservations, and such a node is still the last resort.
+ *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -31,9 +34,9 @@
 #include "utils/wait_event.h"
 
 #include "base/datadir/datadir.h"
-#include "cluster/election/election.h"
+#include "base/vitals.h"
+#include "cluster/election/symptoms.h"
 #include "cluster/peers/peers.h"
-#include "core/election/health.h"
 
 #define LOOK_US				(100 * 1000)
 #define DISK_US				(1000 * 1000)
@@ -44,6 +47,9 @@ static QdbHealth health;
 static QdbSigns signs;
 static QdbSignLimits limits;
 static char sickness_text[QDB_REASON_SIZE];
+static char paused_text[QDB_REASON_SIZE];
+static char symptom_text[QDB_REASON_SIZE];
+static QdbSymptom symptoms[QDB_NTROUBLES];
 
 /* The question to the postmaster. */
 static int	asked_fd = -1;
@@ -184,6 +190,7 @@ look(void)
 {
 	static int64 next_disk_us = 0;
 	bool		in_recovery = RecoveryInProgress();
+	uint64		free_bytes;
 
 	limits.stall_us = qdb_stall_timeout_ms * INT64CONST(1000);
 	limits.free_bytes = (uint64) qdb_min_free_space_mb << 20;
@@ -194,11 +201,97 @@ look(void)
 	signs.writing = is_writing_wal();
 	signs.flush = in_recovery ? GetWalRcvFlushRecPtr(NULL, NULL) : GetFlushRecPtr(NULL);
 	signs.asked_us = asked_us;
+
+	memset(symptoms, 0, sizeof(symptoms));
+	qdb_look_at_volumes(&symptoms[QDB_TROUBLE_STORAGE]);
+	qdb_look_at_logins(&symptoms[QDB_TROUBLE_LOGINS]);
+	qdb_look_at_links(&symptoms[QDB_TROUBLE_PACKET_LOSS]);
+	qdb_look_at_receiver();
+	free_bytes = qdb_look_at_room(&signs);
 	if (qdb_co.now_us >= next_disk_us)
 	{
 		next_disk_us = qdb_co.now_us + DISK_US;
-		signs.free_bytes = qdb_least_free_space();
-		qdb_keep_spare(signs.free_bytes);
+		qdb_keep_spare(free_bytes);
+	}
+	SpinLockAcquire(&qdb_shared->mutex);
+	strlcpy(paused_text, qdb_vitals->paused_boot == qdb_shared->identity.boot ? qdb_vitals->paused_why : "",
+			sizeof(paused_text));
+	SpinLockRelease(&qdb_shared->mutex);
+}
+
+static void
+announce(const char *why)
+{
+	if (why[0] == '\0' && (sickness_text[0] != '\0' || symptom_text[0] != '\0'))
+		return;
+	if (why[0] == '\0')
+		ereport(LOG, (errmsg("[cluster] this node is healthy again")));
+	else
+		ereport(LOG, (errmsg("[cluster] this node is unhealthy: %s", why)));
+	qdb_note_event(why[0] == '\0' ? "well" : "sick", qdb_co.self.name,
+				   why[0] == '\0' ? "the node passes its health checks again" : why);
+}
+
+static bool
+has_lasted(const QdbSymptom *symptom, int64 limit_us)
+{
+	return limit_us > 0 && symptom->lasted_us >= limit_us;
+}
+
+/* This takes half the time, so that a fault of all members shows on the standbys before the primary acts on it. */
+static void
+update_reservation(void)
+{
+	static int64 seen_us = 0;
+	bool		had_symptom = symptom_text[0] != '\0';
+
+	for (int trouble = 0; trouble < QDB_NTROUBLES && seen_us != qdb_co.now_us; trouble++)
+	{
+		if (!has_lasted(&symptoms[trouble], limits.stall_us / 2))
+			continue;
+		seen_us = qdb_co.now_us;
+		strlcpy(symptom_text, symptoms[trouble].why, sizeof(symptom_text));
+	}
+	if (qdb_co.now_us - seen_us >= limits.stall_us / 2)
+		symptom_text[0] = '\0';
+	if (had_symptom != (symptom_text[0] != '\0'))
+		announce(symptom_text);
+}
+
+static const char *
+why_clients_fail(void)
+{
+	if (qdb_health_fails_clients(&health, &signs, &limits))
+		return sickness_text;
+	for (int trouble = 0; trouble < QDB_NTROUBLES; trouble++)
+	{
+		if (symptoms[trouble].fails_clients && has_lasted(&symptoms[trouble], limits.stall_us))
+			return symptoms[trouble].why;
+	}
+	return qdb_sql_port_failure();
+}
+
+/* A full disk has no back-off: the successor has measured its own, and waiting ends in a crash. */
+static void
+act_as_primary(void)
+{
+	QdbLeaderView view;
+
+	if (health.sickness == QDB_SICK_WAL)
+		qdb_consider_step_down(QDB_TROUBLE_WAL, sickness_text, true);
+	else if (health.sickness == QDB_SICK_POSTMASTER)
+		qdb_consider_step_down(QDB_TROUBLE_POSTMASTER, sickness_text, false);
+	else if (health.sickness == QDB_SICK_DISK)
+	{
+		qdb_build_view(&view);
+		if (qdb_health_gives_up(qdb_co.state, &view, pg_atomic_read_u64(&qdb_shared->quorum.lsn) >= signs.flush))
+			qdb_give_seat_up(sickness_text, false);
+	}
+	qdb_look_at_commits(&symptoms[QDB_TROUBLE_COMMITS]);
+	for (int trouble = 0; trouble < QDB_NTROUBLES; trouble++)
+	{
+		if (symptoms[trouble].justifies_failover && has_lasted(&symptoms[trouble], limits.stall_us))
+			qdb_consider_step_down(trouble, symptoms[trouble].why, symptoms[trouble].hangs);
 	}
 }
 
@@ -211,12 +304,14 @@ qdb_postmaster_hangs(void)
 const char *
 qdb_sickness(void)
 {
-	return sickness_text;
+	return sickness_text[0] != '\0' ? sickness_text : paused_text;
 }
 
 const char *
 qdb_reservation(void)
 {
+	if (symptom_text[0] != '\0')
+		return symptom_text;
 	if (qdb_unrepaired_damage()[0] != '\0')
 		return qdb_unrepaired_damage();
 	return qdb_sql_port_doubt()[0] != '\0' ? qdb_sql_port_doubt() : qdb_unusable_database();
@@ -227,7 +322,6 @@ qdb_health_turn(void)
 {
 	static int64 next_us = 0;
 	QdbSickness before = health.sickness;
-	QdbLeaderView view;
 
 	qdb_probe_tick();
 	if (qdb_co.now_us < next_us)
@@ -239,20 +333,10 @@ qdb_health_turn(void)
 	look();
 	(void) qdb_health_look(&health, &signs, &limits);
 	qdb_health_text(&health, &signs, &limits, sickness_text, sizeof(sickness_text));
-	qdb_service_tick(qdb_health_fails_clients(&health, &signs, &limits) ? sickness_text : qdb_sql_port_failure());
+	qdb_service_tick(why_clients_fail());
 	if (health.sickness != before)
-	{
-		if (health.sickness == QDB_WELL)
-			ereport(LOG, (errmsg("[cluster] this node is healthy again")));
-		else
-			ereport(LOG, (errmsg("[cluster] this node is unhealthy: %s", sickness_text)));
-		qdb_note_event(health.sickness == QDB_WELL ? "well" : "sick", qdb_co.self.name,
-					   health.sickness == QDB_WELL ? "the node passes its health checks again" : sickness_text);
-	}
-	if (health.sickness == QDB_WELL || qdb_shared->seat.open_epoch == 0 || RecoveryInProgress())
-		return;
-	qdb_build_view(&view);
-	if (qdb_health_gives_up(qdb_co.state, &view,
-							pg_atomic_read_u64(&qdb_shared->quorum.lsn) >= signs.flush))
-		qdb_give_seat_up(sickness_text, health.sickness == QDB_SICK_WAL);
+		announce(sickness_text);
+	update_reservation();
+	if (qdb_watch_tenure())
+		act_as_primary();
 }

@@ -23,10 +23,12 @@
 
 #include "base/router_shmem.h"
 #include "base/self_restart.h"
-#include "cluster/election/election.h"
-#include "core/election/health.h"
+#include "cluster/election/symptoms.h"
 
 #define CAUGHT_UP_BYTES		(16 * 1024 * 1024)
+
+static QdbCommitWatch watch;
+static const char *stall = NULL;
 
 bool
 qdb_majority_streams(void)
@@ -47,7 +49,6 @@ qdb_majority_streams(void)
 static const char *
 why_commits_stall(void)
 {
-	static QdbCommitWatch watch;
 	QdbCommitSigns signs = {
 		.now_us = qdb_co.now_us,
 		.waits = !RecoveryInProgress() && qdb_may_write() && !qdb_is_async(qdb_co.state),
@@ -57,6 +58,23 @@ why_commits_stall(void)
 	};
 
 	return qdb_why_commits_stall(&watch, &signs, qdb_stall_timeout_ms * INT64CONST(1000));
+}
+
+int64
+qdb_commit_wait_us(void)
+{
+	return watch.advanced_us == 0 ? 0 : qdb_co.now_us - watch.advanced_us;
+}
+
+/* This reports what the last qdb_service_tick() has found.  No WAL could be handed over in a switchover. */
+void
+qdb_look_at_commits(QdbSymptom *symptom)
+{
+	if (stall == NULL)
+		return;
+	symptom->lasted_us = qdb_co.now_us - Min(watch.advanced_us, watch.streamed_us);
+	symptom->justifies_failover = symptom->hangs = true;
+	strlcpy(symptom->why, stall, sizeof(symptom->why));
 }
 
 /* The primary, if it is another node that is reachable and accepts writes; otherwise NULL. */
@@ -107,9 +125,9 @@ qdb_service_tick(const char *sickness)
 {
 	QdbSharedService service = qdb_shared->service;
 	const QdbPeer *primary = reachable_primary();
-	const char *stall = why_commits_stall();
 	bool		is_primary = !RecoveryInProgress() && qdb_is_followed();
 
+	stall = why_commits_stall();
 	if (stall != NULL && service.failure[0] == '\0')
 		ereport(LOG, (errmsg("[cluster] %s", stall)));
 	strlcpy(service.failure, sickness[0] == '\0' && stall != NULL ? stall : sickness, sizeof(service.failure));

@@ -8,7 +8,8 @@
  *
  * A write that does not end is one thing; writes that each take a second are
  * another, and cost as much.  So the time in which one was stuck for longer than
- * STUCK_US is summed up, and shrinks ten times slower.
+ * STUCK_US is summed up, and shrinks ten times slower.  A write that turns out to be large
+ * is forgiven: that disk is under load, and so would the next primary's be.
  *
  * A disk without room at the first look counts at once: who has just demoted because of
  * it forgot that with its old coordinator, and must not be chosen in the meantime.
@@ -22,6 +23,7 @@
 #define MAX_STEP_US		INT64_C(1000000)	/* more between two looks was not
 											 * watched */
 #define STUCK_US		INT64_C(500000) /* a write may take so long */
+#define BULK_BYTES		(1024 * 1024)
 #define FULL_US			INT64_C(1000000)
 #define RECONNECT_US	INT64_C(2000000)	/* for streams to come back */
 
@@ -30,6 +32,8 @@ look_at_writes(QdbHealth *health, const QdbSigns *signs, int64_t step)
 {
 	bool		same = signs->writing && health->stuck && signs->flush == health->flush;
 
+	if (health->stuck && signs->flush >= health->flush + BULK_BYTES)
+		health->stuck_sum_us -= health->seen_us - health->stuck_since_us;
 	if (!same)
 		health->stuck_since_us = signs->now_us;
 	else
@@ -68,6 +72,8 @@ has_room(const QdbHealth *health, const QdbSigns *signs, const QdbSignLimits *li
 {
 	uint64_t	limit = limits->free_bytes;
 
+	if (signs->lacks_inodes)
+		return false;
 	return signs->free_bytes == UINT64_MAX ||
 		signs->free_bytes / (health->sickness == QDB_SICK_DISK ? 2 : 1) >= limit;
 }
@@ -118,6 +124,8 @@ qdb_health_text(const QdbHealth *health, const QdbSigns *signs, const QdbSignLim
 				 health->sickness == QDB_SICK_DISK ? "the disk was almost full" : "the postmaster did not respond");
 	else if (now == QDB_SICK_WAL)
 		snprintf(text, size, "WAL writes are stalled: one write has taken more than %lld ms, or many writes are slow", ms);
+	else if (now == QDB_SICK_DISK && signs->lacks_inodes)
+		snprintf(text, size, "the disk is almost full: it is running out of inodes");
 	else if (now == QDB_SICK_DISK)
 		snprintf(text, size, "the disk is almost full: %llu MB are free, quantadb.min_free_space is %llu MB",
 				 (unsigned long long) (signs->free_bytes >> 20), (unsigned long long) (limits->free_bytes >> 20));

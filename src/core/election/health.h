@@ -36,6 +36,7 @@ typedef struct QdbSigns
 	uint64_t	flush;			/* flush position of WAL */
 	uint64_t	free_bytes;		/* for WAL and data, the lesser; UINT64_MAX
 								 * unknown */
+	bool		lacks_inodes;	/* on either of them */
 	int64_t		asked_us;		/* since when the postmaster owes an answer; 0
 								 * it does not */
 	bool		cannot_fork;	/* its last answer was that fork() failed */

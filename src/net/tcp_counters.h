@@ -1,0 +1,17 @@
+/*-------------------------------------------------------------------------
+ *
+ * tcp_counters.h
+ *		The kernel's counters for a TCP connection.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_NET_TCP_COUNTERS_H
+#define QDB_NET_TCP_COUNTERS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The bytes that the other side has acknowledged, and the segments that were lost. */
+extern bool qdb_read_tcp_counters(int fd, uint64_t *delivered, uint32_t *lost);
+
+#endif							/* QDB_NET_TCP_COUNTERS_H */
