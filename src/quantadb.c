@@ -21,6 +21,8 @@
 #include "base/datadir/datadir.h"
 #include "base/self_restart.h"
 #include "base/standby_wait.h"
+#include "base/vitals.h"
+#include "cluster/election/symptoms.h"
 #include "config/trial.h"
 #include "net/keys.h"
 #include "net/pass.h"
@@ -263,6 +265,8 @@ _PG_init(void)
 	}
 	qdb_raise_for_origins(member);
 	qdb_install_tablespaces();
+	qdb_make_vitals();
+	qdb_install_failure_watch();
 	qdb_install_full_disk();
 	qdb_install_halt();
 	qdb_install_promotion();

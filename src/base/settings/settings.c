@@ -505,7 +505,7 @@ qdb_define_settings(void)
 							"A member that falls further behind receives a new copy of the data.",
 							&qdb_wal_retention_limit_mb, 4096, 64, MAX_KILOBYTES,
 							PGC_SIGHUP, GUC_UNIT_MB, NULL, NULL, NULL);
-	DefineCustomIntVariable("quantadb.stall_timeout", "Sets how long a WAL write or the postmaster can hang before the primary steps down.",
+	DefineCustomIntVariable("quantadb.stall_timeout", "Sets how long the primary can be unable to work before it steps down.",
 							"0 disables the timeout.", &qdb_stall_timeout_ms, 10000, 0, 3600 * 1000,
 							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 	DefineCustomIntVariable("quantadb.min_free_space", "Sets the amount of free disk space below which the primary steps down.",
