@@ -105,6 +105,16 @@ sub isolate
 sub unplug { my ($self, $i) = @_; run('ip', 'link', 'set', "qdb$i", 'down') }
 sub plug { my ($self, $i) = @_; run('ip', 'link', 'set', "qdb$i", 'up') }
 
+# The switch's port has too small an MTU, and tells nobody.  It would pass a packet that is not segmented yet.
+sub drop_large_packets
+{
+	my ($self, $i) = @_;
+	$self->inside($_, qw(ip link set eth0 gso_max_segs 1)) for 1 .. $self->{n};
+	return run('ip', 'link', 'set', "qdb$i", 'mtu', 1200);
+}
+
+sub pass_large_packets { my ($self, $i) = @_; return run('ip', 'link', 'set', "qdb$i", 'mtu', 1500) }
+
 sub heal
 {
 	my ($self) = @_;

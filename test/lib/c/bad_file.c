@@ -3,7 +3,8 @@
  *		For LD_PRELOAD: makes one kind of call fail with EIO for one file.
  *
  * The symbolic link QDB_BAD_FILE, while it exists, points to "CALL INODE".  CALL is stat, readdir or pread.  With
- * "tear", the next read of the file returns a wrong byte instead, and removes the link.
+ * "tear", the next read of the file returns a wrong byte instead, and removes the link.  Other threads than the main
+ * one are spared, or a probe of the volume could take the fault that is meant for the test.
  */
 #define _GNU_SOURCE
 #include <dirent.h>
@@ -24,7 +25,7 @@ fails(const char *call, int fd, const char *path)
 	char		actual[64];
 	struct stat st;
 	int			error = errno;
-	int			found = link != NULL && readlink(link, armed, sizeof(armed) - 1) > 0 &&
+	int			found = link != NULL && readlink(link, armed, sizeof(armed) - 1) > 0 && gettid() == getpid() &&
 		fstatat(fd, path, &st, AT_EMPTY_PATH) == 0 &&
 		snprintf(actual, sizeof(actual), "%s %lu", call, (unsigned long) st.st_ino) > 0 && strcmp(armed, actual) == 0;
 

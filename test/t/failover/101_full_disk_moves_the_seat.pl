@@ -30,9 +30,14 @@ $c->sql(1, 'CREATE TABLE w (x bigint PRIMARY KEY)');
 my @load = QuantaClient::start($c, 2, 'w', 0.01);
 $c->wait_for(sub { scalar($c->acknowledged) >= 30 }, 60, '30 acknowledged rows');
 
-# All but 40 MB.
+# All but 40 MB, at first as a temporary file.
 my ($free) = QuantaCluster::run_ok('df', '-B', '1M', '--output=avail', $data) =~ /(\d+)\s*$/;
-QuantaCluster::run_ok('fallocate', '-l', ($free - 40) . 'M', "$data/ballast");
+QuantaCluster::run_ok('install', '-d', '-o', 'postgres', "$data/base/pgsql_tmp");
+QuantaCluster::run_ok('fallocate', '-l', ($free - 40) . 'M', "$data/base/pgsql_tmp/pgsql_tmp1.0");
+my $until = time + 5;
+$c->wait_for(sub { time > $until }, 30, 'several measurements pass');
+is($c->state_now(1), 'primary', 'temporary files cause no switchover');
+rename "$data/base/pgsql_tmp/pgsql_tmp1.0", "$data/ballast" or die "rename: $!";
 my $p;
 $c->wait_for(sub { ($p) = grep { $_ != 1 && $c->state($_) eq 'primary' } 2, 3; $p }, 30, 'another primary');
 $c->wait_for(sub { $c->state(1) eq 'replica' }, 60, 'n1 streams');

@@ -7,6 +7,9 @@ use Test::More;
 # A written page or a changed parameter would advance the minimum recovery point of a standby.
 my $settings = "autovacuum = off\nbgwriter_lru_maxpages = 0\nmax_wal_senders = 32\nwal_log_hints = on\n";
 
+# A primary whose streamer is stopped must not step down, however slow the machine is.
+$settings .= "quantadb.stall_timeout = 0\n";
+
 sub new_cluster
 {
 	my $c = QuantaCluster->new_cluster(n => 3, conf => $settings,
