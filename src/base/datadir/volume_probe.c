@@ -23,7 +23,8 @@
 
 #define MAX_SAMPLES			16
 #define FILES_PER_DATABASE	4
-#define MAX_ENTRIES			64	/* that are examined in one directory */
+#define MAX_DATABASES		64
+#define MAX_FILES			1024	/* in one database; many can be empty */
 #define STACK_BYTES			(512 * 1024)
 #define DIRECT_ALIGNMENT	4096
 
@@ -159,7 +160,7 @@ sample_database(QdbVolumeProbe *probe, const char *database, Sample *samples, in
 			count_errors(probe, errno, 2);
 		return 0;
 	}
-	for (int i = 0; i < MAX_ENTRIES && n < wanted && (name = next_numbered(dir)) != NULL; i++)
+	for (int i = 0; i < MAX_FILES && n < wanted && (name = next_numbered(dir)) != NULL; i++)
 	{
 		struct stat st;
 
@@ -188,7 +189,7 @@ collect_samples(QdbVolumeProbe *probe, Sample *samples)
 			count_errors(probe, errno, MAX_SAMPLES);
 		return 0;
 	}
-	for (int i = 0; i < MAX_ENTRIES && n < wanted; i++)
+	for (int i = 0; i < MAX_DATABASES && n < wanted; i++)
 	{
 		if ((name = next_numbered(dir)) == NULL)
 		{
