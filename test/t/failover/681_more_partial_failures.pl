@@ -7,8 +7,9 @@ use QuantaClient;
 use Test::More;
 use Time::HiRes qw(time);
 
+# Only the probes read the tables, or the repair of pages would act first.
 my $net = QuantaNet->new(3);
-my $c = QuantaBroken->new_cluster(n => 3, net => $net, conf => "allow_in_place_tablespaces = on\n");
+my $c = QuantaBroken->new_cluster(n => 3, net => $net, conf => "allow_in_place_tablespaces = on\nautovacuum = off\nquantadb.scrub_rate = 0\nquantadb.warm_interval = 0\n");
 my $p = $c->await_eligible;
 my (@mounts, @load);
 END
