@@ -78,6 +78,29 @@ sub disk_full
 		sub { order($c, $i, 'set', 'full=0'); ChaosFault::start_again($c, $i)->() });
 }
 
+# With a delay of -1, reads hang.
+sub slow_reads
+{
+	my ($c, $role, $ms) = @_;
+	my $i = ChaosFault::victim($c, $role) or return;
+	order($c, $i, 'set', 'path=/base/', "read_delay_ms=$ms");
+	return (($ms < 0 ? 'reads of tables hang' : "each read of a table takes $ms ms longer") . " on n$i ($role)",
+		sub { order($c, $i, 'set', 'read_delay_ms=0') });
+}
+
+sub full_tablespace
+{
+	my ($c, $role) = @_;
+	my $p = ChaosFault::victim($c, 'primary') or return;
+	my $i = ChaosFault::victim($c, $role) or return;
+	$c->sql($p, q{CREATE TABLESPACE cold LOCATION ''}) if $c->sql($p, q{SELECT count(*) FROM pg_tablespace WHERE spcname = 'cold'}) == 0;
+	$c->sql($p, 'CREATE TABLE IF NOT EXISTS cold (t text) TABLESPACE cold');
+	$c->wait_replayed($i, $p) if $i != $p;
+	order($c, $i, 'set', 'path=pg_tblspc/', 'full=2');
+	$c->sql_try($p, q{INSERT INTO cold SELECT repeat('x', 1000) FROM generate_series(1, 100)}, timeout => 10);
+	return ("no space in a tablespace on n$i ($role)", sub { order($c, $i, 'set', 'full=0') });
+}
+
 # The power goes: nothing is left of what was not synced, but for what chance has kept.
 sub lose_power
 {

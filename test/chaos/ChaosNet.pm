@@ -90,6 +90,24 @@ sub flapping
 	return ("n$i ($role) cut off for a second, six times", healing($c));
 }
 
+# As with a wrong MTU: heartbeats pass, and WAL does not.
+sub drop_large_packets
+{
+	my ($c, $role) = @_;
+	my $i = ChaosFault::victim($c, $role) or return;
+	$c->{net}->drop_large_packets($i);
+	return ("large packets from and to n$i ($role) are dropped", sub { $c->{net}->pass_large_packets($i) });
+}
+
+# A quarter of the packets between one node and the others are lost.
+sub lose_packets
+{
+	my ($c, $role) = @_;
+	my $i = ChaosFault::victim($c, $role) or return;
+	my (undef, $heal) = bad_network($c, loss => 25, sites => [ [$i], [ $c->all_but($i) ] ]);
+	return ("loss 25 between n$i ($role) and the others", $heal);
+}
+
 # 20 % of the packets lost, the others up to 200 ms late and in any order.
 sub bad_network
 {

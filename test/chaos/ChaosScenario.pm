@@ -8,6 +8,8 @@
 #	nodes	number of nodes (3); initial: how many there are at the beginning
 #	alone	not in the mix: it changes who belongs to the cluster
 #	conf	settings for all nodes; such a scenario is not in the mix either
+#	apart	not in the mix, because its faults last long
+#	harmless	no failover is allowed
 package ChaosScenario;
 
 use strict;
@@ -64,7 +66,19 @@ our %scenarios = (
 	bad_network => { faults => [ [ bad_network => loss => 20, jitter => 200 ], [ bad_network => loss => 5, delay => 20, jitter => 100 ] ],
 		lasts => 10, needs => 'net' },
 
+	large_packets => { faults => [ [ drop_large_packets => 'primary' ], [ drop_large_packets => 'replica' ] ],
+		lasts => 30, needs => 'net', apart => 1 },
+	packet_loss => { faults => [ [ lose_packets => 'primary' ], [ lose_packets => 'replica' ] ], lasts => 40, needs => 'net', apart => 1 },
+
+	# load
+	overload => { faults => [ map { [ overload => $_ ] } qw(processors connections locks writes temporary_files) ],
+		lasts => 30, apart => 1, harmless => 1 },
+
 	# disks and clocks
+	reads_slow => { faults => [ [ slow_reads => 'primary', 600 ], [ slow_reads => 'heir', 600 ] ], lasts => 30, needs => 'shim', apart => 1, harmless => 1 },
+	reads_hang => { faults => [ [ slow_reads => 'primary', -1 ], [ slow_reads => 'heir', -1 ] ], lasts => 30, needs => 'shim', apart => 1 },
+	tablespace_full => { faults => [ [ full_tablespace => 'heir' ], [ full_tablespace => 'primary' ] ],
+		lasts => 30, needs => 'shim', apart => 1, harmless => 1 },
 	sync_slow => { faults => [ map { [ slow_sync => @$_ ] } [ primary => '/pg_wal/' ], [ replica => '/pg_wal/' ], [ any => '/quantadb/' ], [ any => '' ] ],
 		lasts => 6, needs => 'shim' },
 	sync_fails => { faults => [ map { [ fail_sync => @$_ ] } [ primary => '/pg_wal/' ], [ replica => '/pg_wal/' ], [ any => '/quantadb/' ], [ any => '' ] ],
@@ -81,7 +95,7 @@ our %scenarios = (
 sub names
 {
 	my ($mix) = @_;
-	return grep { !($mix && ($scenarios{$_}{alone} || $scenarios{$_}{conf})) && (($scenarios{$_}{needs} || '') ne 'net' || $> == 0) } sort keys %scenarios;
+	return grep { !($mix && ($scenarios{$_}{alone} || $scenarios{$_}{apart} || $scenarios{$_}{conf})) && (($scenarios{$_}{needs} || '') ne 'net' || $> == 0) } sort keys %scenarios;
 }
 
 1;

@@ -14,6 +14,7 @@ use ChaosDisk;
 use ChaosFault;
 use ChaosLoad;
 use ChaosNet;
+use ChaosOverload;
 use ChaosScenario;
 use ChaosSteps;
 use ChaosVerdict;
@@ -39,7 +40,7 @@ if (!$name || $name eq 'list')
 	exit 0;
 }
 my %option = (minutes => 1, seed => $$ ^ time, nodes => 3, witnesses => 0, pause => 0.01, isolation => 'SERIALIZABLE', map { split(/=/, $_, 2) } @options);
-my (@faults, $net, $shim, $initial, $changes);
+my (@faults, $net, $shim, $initial, $changes, $harmful);
 for my $scenario ($name eq 'mix' ? ChaosScenario::names('mix') : split(/,/, $name))
 {
 	my $s = $ChaosScenario::scenarios{$scenario} or die "no scenario \"$scenario\", see \"list\"\n";
@@ -47,6 +48,7 @@ for my $scenario ($name eq 'mix' ? ChaosScenario::names('mix') : split(/,/, $nam
 	$option{nodes} = $s->{nodes} if $name ne 'mix' && ($s->{nodes} || 0) > $option{nodes};
 	$initial ||= $s->{initial};
 	$changes ||= $s->{alone};
+	$harmful ||= !$s->{harmless};
 	$option{conf} .= $s->{conf} // '';
 	$net = 1 if ($s->{needs} || '') eq 'net';
 	$shim = 1 if ($s->{needs} || '') eq 'shim';
@@ -77,6 +79,7 @@ $c->{chaos} = $here;
 ChaosDisk::begin($c) if $shim;
 my (@clients, @stopped_by, %replays);
 prepare_load();
+my $first_epoch = $c->sql($c->await_primary, 'SELECT epoch FROM quantadb_status()');
 my @events = run_faults();
 finish();
 exit(done_testing() ? 0 : 1);
@@ -186,7 +189,7 @@ sub run_faults
 		my $f = $faults[ $each ? $turn++ % @faults : int(rand(@faults)) ];
 		my ($function, @args) = @{ $f->{fault} };
 		my $at = time;
-		my ($code) = grep { defined } map { $_->can($function) } qw(ChaosFault ChaosNet ChaosDisk ChaosSteps);
+		my ($code) = grep { defined } map { $_->can($function) } qw(ChaosFault ChaosNet ChaosDisk ChaosSteps ChaosOverload);
 		my ($words, $heal) = eval { $code->($c, @args) };
 		($words, $heal) = ("$function, which went wrong: $@", sub { $net->heal if $net; ChaosFault::start_again($c, $c->all)->() }) if $@;
 		if (!$words) { sleep 0.5; next }
@@ -243,6 +246,7 @@ sub finish
 	is(join('; ', @stopped_by), '', 'writes went on while any one node was down');
 	my $p = eval { $c->wait_for(\&settled, 120, 'the end'); settled() };
 	if (!$p) { fail('a primary at the end'); return }
+	is($c->sql($p, 'SELECT epoch FROM quantadb_status()') - $first_epoch, 0, 'there was no false failover') unless $harmful;
 	$c->be_patient($p);			# the comparison takes a while
 
 	# After a partition, TCP can still deliver the COMMIT of a client that has given up.

@@ -6,7 +6,8 @@
  * the data directory) it stands between the server and libc.  As a program it
  * gives orders to all processes that have the library:
  *
- *	shim DIR set NAME=VALUE...	sync_delay_ms, sync_fail (how many), full (0 or 1),
+ *	shim DIR set NAME=VALUE...	sync_delay_ms, sync_fail (how many), read_delay_ms (-1: reads
+ *								hang), full (0 or 1; 2: statvfs says so too),
  *								path (part of the names of the files that these
  *								are for), undo, rate (of the clocks, 1 is true), jump_ms
  *	shim DIR lose SEED			what the disk forgets when the power goes
@@ -35,6 +36,7 @@
 #include <sys/mman.h>
 #include <sys/select.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/time.h>
 #include <sys/uio.h>
 #include <time.h>
@@ -44,6 +46,7 @@ typedef struct Control
 {
 	volatile int32_t sync_delay_ms;
 	volatile int32_t sync_fail;
+	volatile int32_t read_delay_ms;
 	volatile int32_t full;
 	volatile int32_t undo;
 	volatile uint32_t version;	/* of what follows; odd: being changed */
@@ -203,7 +206,7 @@ remember(int fd, const struct stat *st, int64_t offset, int64_t length)
 	{
 		int			in = REAL(open) (link, O_RDONLY | O_CLOEXEC);	/* fd may be for writing only */
 
-		if (undo.length > 0 && (in < 0 || pread(in, old + sizeof(undo), undo.length, offset) != undo.length))
+		if (undo.length > 0 && (in < 0 || REAL(pread) (in, old + sizeof(undo), undo.length, offset) != undo.length))
 			undo.length = 0;
 		memcpy(old, &undo, sizeof(undo));
 		if (REAL(write) (log, old, sizeof(undo) + undo.length) < 0)
@@ -374,6 +377,35 @@ syncfs(int fd)
 			unlinkat(dirfd(folder), entry->d_name, 0);
 	}
 	closedir(folder);
+	return result;
+}
+
+/* ---- reads and free space ---- */
+
+static void
+delay_read(int fd)
+{
+	char		path[1024];
+	struct stat st;
+	const char *name = control != NULL && control->read_delay_ms != 0 ? file_of(fd, &st, path, sizeof(path)) : NULL;
+
+	if (name == NULL || !selected(name))
+		return;
+	while (control->read_delay_ms < 0)
+		delay_sync(100);
+	delay_sync(control->read_delay_ms);
+}
+
+ssize_t pread(int fd, void *buf, size_t n, off_t at) { delay_read(fd); return REAL(pread) (fd, buf, n, at); }
+ssize_t preadv(int fd, const struct iovec *iov, int n, off_t at) { delay_read(fd); return REAL(preadv) (fd, iov, n, at); }
+
+int
+statvfs(const char *restrict path, struct statvfs *restrict fs)
+{
+	int			result = REAL(statvfs) (path, fs);
+
+	if (result == 0 && control != NULL && control->full == 2 && selected(path))
+		fs->f_bavail = fs->f_bfree = 0;
 	return result;
 }
 
@@ -707,6 +739,8 @@ set(const char *name, const char *value)
 		control->sync_delay_ms = atoi(value);
 	else if (strcmp(name, "sync_fail") == 0)
 		control->sync_fail = atoi(value);
+	else if (strcmp(name, "read_delay_ms") == 0)
+		control->read_delay_ms = atoi(value);
 	else if (strcmp(name, "full") == 0)
 		control->full = atoi(value);
 	else if (strcmp(name, "undo") == 0)
