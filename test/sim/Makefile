@@ -18,6 +18,9 @@ LEFT_OUT += last_segment own_port probe sql_port
 # Nor do they have volumes, logins or TCP.  A sick primary stands for every reason to step down.
 LEFT_OUT += logins network step_down volumes
 
+# No decision depends on the list of problems.
+LEFT_OUT += problem_report
+
 # What the features do in the coordinator.  Backups, the bootstrap and the comparison of members are not simulated.
 FEATURES = config/change config/coordinator config/restart config/sync config/trial_coordinator upgrade/coordinator
 FEATURES += region/coordinator region/founder region/notice region/offer region/successor region/survey region/swap
