@@ -18,6 +18,7 @@
 #include "base/feature.h"
 #include "base/monitor/usage.h"
 #include "base/router_shmem.h"
+#include "base/vitals.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
 #include "cluster/problem_report.h"
@@ -242,15 +243,24 @@ count_unarchived(void)
 	return (int64) ((qdb_co.wal_end - archived) / wal_segment_size);
 }
 
+/* A router member has no probes, and only one volume. */
 static void
 judge_disks(const QdbNodeFacts *facts, QdbProblemList *list)
 {
-	QdbDiskUsage disks[QDB_NDISKS];
-	int			n = qdb_read_disks(disks);
+	QdbVolume	volumes[QDB_MAX_VOLUMES];
+	QdbVolumeSpace own;
+	int			n = qdb_read_volumes(volumes);
 
+	if (qdb_is_router_member() && qdb_measure_volume(".", &own))
+		qdb_judge_disk(facts, "data", own.free_bytes, own.used_bytes, list);
 	for (int i = 0; i < n; i++)
-		qdb_judge_disk(facts, strcmp(disks[i].name, "wal") == 0 ? "WAL" : disks[i].name,
-					   disks[i].free_bytes, disks[i].used_bytes, list);
+	{
+		const char *name = strcmp(volumes[i].name, "wal") == 0 ? "WAL" : volumes[i].name;
+		const QdbVolumeSpace *space = &volumes[i].space;
+
+		qdb_judge_disk(facts, name, space->free_bytes, space->used_bytes, list);
+		qdb_judge_volume(facts, name, space->inodes, space->free_inodes, volumes[i].read_us, list);
+	}
 }
 
 static void

@@ -55,6 +55,7 @@ qdb_measure_volume(const char *path, QdbVolumeSpace *space)
 	space->device = st.st_dev;
 	space->size_bytes = (uint64) fs.f_blocks * fs.f_frsize;
 	space->free_bytes = (uint64) fs.f_bavail * fs.f_frsize;
+	space->used_bytes = (uint64) (fs.f_blocks - fs.f_bfree) * fs.f_frsize;
 	space->inodes = fs.f_files != 0 && (fs.f_favail != 0 || refuses_files(path)) ? fs.f_files : 0;
 	space->free_inodes = Min(fs.f_favail, space->inodes);
 	return true;

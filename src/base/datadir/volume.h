@@ -23,6 +23,7 @@ typedef struct QdbVolumeSpace
 	uint64		device;
 	uint64		size_bytes;
 	uint64		free_bytes;
+	uint64		used_bytes;
 	uint64		inodes;			/* 0 if the file system does not count them */
 	uint64		free_inodes;
 } QdbVolumeSpace;

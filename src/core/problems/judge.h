@@ -64,6 +64,8 @@ extern void qdb_judge_node(const QdbNodeFacts *facts, QdbProblemList *list);
 /* "disk" is a word such as "data" or "WAL". */
 extern void qdb_judge_disk(const QdbNodeFacts *facts, const char *disk, int64_t free_bytes, int64_t used_bytes,
 						   QdbProblemList *list);
+extern void qdb_judge_volume(const QdbNodeFacts *facts, const char *disk, uint64_t inodes, uint64_t free_inodes,
+							 int64_t read_us, QdbProblemList *list);
 
 /* ---- peers.c ---- */
 

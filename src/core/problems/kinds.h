@@ -66,6 +66,7 @@
 	K(DAMAGE_FOUND, "damage_found", NOTICE, "quantadbdamagefound") \
 	K(COMMITS_SLOW, "commits_slow", NOTICE, "quantadbcommitsslow") \
 	K(STANDBY_SLOW, "standby_slow", NOTICE, "quantadbreplicationlag") \
+	K(DISK_SLOW, "disk_slow", NOTICE, "gray-failures") \
 	K(NETWORK_SLOW, "network_slow", NOTICE, "the-network-is-unreliable") \
 	K(CLOCK_UNSTEADY, "clock_unsteady", NOTICE, "a-clock-is-unsteady")
 

@@ -13,6 +13,7 @@
 #define SECOND_US			INT64_C(1000000)
 #define STALLED_US			(3 * SECOND_US / 2)
 #define SLOW_FLUSH_US		(3 * SECOND_US / 2)
+#define SLOW_READ_US		(SECOND_US / 2)
 #define SLOW_REPLAY_US		(5 * SECOND_US)
 #define REPLAY_LAG_US		(30 * SECOND_US)
 #define ARCHIVE_SEGMENTS	16
@@ -134,4 +135,16 @@ qdb_judge_disk(const QdbNodeFacts *facts, const char *disk, int64_t free_bytes, 
 		qdb_add_problem(list, QDB_PROBLEM_DISK_FILLING, facts->member, NULL,
 						"less than 10%% of the %s disk is free on node %s (%" PRId64 " MB)",
 						disk, facts->name, free_bytes >> 20);
+}
+
+void
+qdb_judge_volume(const QdbNodeFacts *facts, const char *disk, uint64_t inodes, uint64_t free_inodes, int64_t read_us,
+				 QdbProblemList *list)
+{
+	if (free_inodes < inodes / 10)
+		qdb_add_problem(list, QDB_PROBLEM_DISK_FILLING, facts->member, NULL,
+						"less than 10%% of the inodes of the %s disk are free on node %s", disk, facts->name);
+	if (read_us >= SLOW_READ_US)
+		qdb_add_problem(list, QDB_PROBLEM_DISK_SLOW, facts->member, NULL,
+						"a read from the %s disk takes %" PRId64 " ms on node %s", disk, read_us / 1000, facts->name);
 }
