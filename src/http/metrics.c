@@ -19,6 +19,7 @@
 #include "base/router_pool.h"
 #include "base/router_shmem.h"
 #include "base/views.h"
+#include "base/vitals.h"
 
 static void
 put_family(StringInfo out, const char *name, const char *type, const char *help)
@@ -394,14 +395,32 @@ static void
 put_disk(StringInfo out)
 {
 	QdbDiskUsage disks[QDB_NDISKS];
+	QdbVolume	volumes[QDB_MAX_VOLUMES];
 	int			n = qdb_read_disks(disks);
+	int			nvolumes = qdb_read_volumes(volumes);
 
-	put_family(out, "disk_free_bytes", "gauge", "Space available to the server on the file system of the data or WAL directory.");
+	put_family(out, "disk_free_bytes", "gauge", "Space available to the server on the file system of the data directory, the WAL or a tablespace.");
 	for (int i = 0; i < n; i++)
 		put_sample(out, "disk_free_bytes", "folder", disks[i].name, disks[i].free_bytes);
-	put_family(out, "disk_size_bytes", "gauge", "Size of the file system of the data or WAL directory.");
+	for (int i = 0; i < nvolumes; i++)
+	{
+		if (OidIsValid(volumes[i].tablespace))
+			put_sample(out, "disk_free_bytes", "folder", volumes[i].name, volumes[i].space.free_bytes);
+	}
+	put_family(out, "disk_size_bytes", "gauge", "Size of the file system of the data directory, the WAL or a tablespace.");
 	for (int i = 0; i < n; i++)
 		put_sample(out, "disk_size_bytes", "folder", disks[i].name, disks[i].size_bytes);
+	for (int i = 0; i < nvolumes; i++)
+	{
+		if (OidIsValid(volumes[i].tablespace))
+			put_sample(out, "disk_size_bytes", "folder", volumes[i].name, volumes[i].space.size_bytes);
+	}
+	put_family(out, "disk_free_inodes", "gauge", "Inodes available to the server, if the file system counts them.");
+	for (int i = 0; i < nvolumes; i++)
+	{
+		if (volumes[i].space.inodes != 0)
+			put_sample(out, "disk_free_inodes", "folder", volumes[i].name, volumes[i].space.free_inodes);
+	}
 }
 
 /* Of users; on a replica those that it would go on with. */
