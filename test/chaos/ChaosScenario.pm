@@ -10,6 +10,7 @@
 #	conf	settings for all nodes; such a scenario is not in the mix either
 #	apart	not in the mix, because its faults last long
 #	harmless	no failover is allowed
+#	listed	names of problems, one of which must report each fault that lasts 15 s
 package ChaosScenario;
 
 use strict;
@@ -67,18 +68,21 @@ our %scenarios = (
 		lasts => 10, needs => 'net' },
 
 	large_packets => { faults => [ [ drop_large_packets => 'primary' ], [ drop_large_packets => 'replica' ] ],
-		lasts => 30, needs => 'net', apart => 1 },
-	packet_loss => { faults => [ [ lose_packets => 'primary' ], [ lose_packets => 'replica' ] ], lasts => 40, needs => 'net', apart => 1 },
+		lasts => 30, needs => 'net', apart => 1, listed => 'commits_stalled|no_primary|not_streaming|standby_slow|member_unreachable' },
+	packet_loss => { faults => [ [ lose_packets => 'primary' ], [ lose_packets => 'replica' ] ], lasts => 40, needs => 'net', apart => 1,
+		listed => 'not_eligible|network_slow|member_unreachable|no_primary' },
 
 	# load
 	overload => { faults => [ map { [ overload => $_ ] } qw(processors connections locks writes temporary_files) ],
 		lasts => 30, apart => 1, harmless => 1 },
 
 	# disks and clocks
-	reads_slow => { faults => [ [ slow_reads => 'primary', 600 ], [ slow_reads => 'heir', 600 ] ], lasts => 30, needs => 'shim', apart => 1, harmless => 1 },
-	reads_hang => { faults => [ [ slow_reads => 'primary', -1 ], [ slow_reads => 'heir', -1 ] ], lasts => 30, needs => 'shim', apart => 1 },
+	reads_slow => { faults => [ [ slow_reads => 'primary', 600 ], [ slow_reads => 'heir', 600 ] ], lasts => 30, needs => 'shim',
+		apart => 1, harmless => 1, listed => 'disk_slow' },
+	reads_hang => { faults => [ [ slow_reads => 'primary', -1 ], [ slow_reads => 'heir', -1 ] ], lasts => 30, needs => 'shim',
+		apart => 1, listed => 'not_eligible|member_unhealthy|commits_stalled' },
 	tablespace_full => { faults => [ [ full_tablespace => 'heir' ], [ full_tablespace => 'primary' ] ],
-		lasts => 30, needs => 'shim', apart => 1, harmless => 1 },
+		lasts => 30, needs => 'shim', apart => 1, harmless => 1, listed => 'disk_filling' },
 	sync_slow => { faults => [ map { [ slow_sync => @$_ ] } [ primary => '/pg_wal/' ], [ replica => '/pg_wal/' ], [ any => '/quantadb/' ], [ any => '' ] ],
 		lasts => 6, needs => 'shim' },
 	sync_fails => { faults => [ map { [ fail_sync => @$_ ] } [ primary => '/pg_wal/' ], [ replica => '/pg_wal/' ], [ any => '/quantadb/' ], [ any => '' ] ],

@@ -30,6 +30,9 @@ use Time::HiRes qw(time sleep);
 # Lasting shorter than usual would test little; longer, seldom.
 my $lasts = 0.5;
 
+# A fault that lasts this many seconds must be in the list of problems by then.
+my $listed_within = 15;
+
 # Faults that end one node and nothing else.
 my %single_loss = map { $_ => 1 } qw(kill_all kill_postmaster stop_fast lose_power);
 
@@ -44,7 +47,7 @@ my (@faults, $net, $shim, $initial, $changes, $harmful);
 for my $scenario ($name eq 'mix' ? ChaosScenario::names('mix') : split(/,/, $name))
 {
 	my $s = $ChaosScenario::scenarios{$scenario} or die "no scenario \"$scenario\", see \"list\"\n";
-	push @faults, map { { fault => $_, lasts => $s->{lasts} } } @{ $s->{faults} };
+	push @faults, map { { fault => $_, lasts => $s->{lasts}, listed => $s->{listed} } } @{ $s->{faults} };
 	$option{nodes} = $s->{nodes} if $name ne 'mix' && ($s->{nodes} || 0) > $option{nodes};
 	$initial ||= $s->{initial};
 	$changes ||= $s->{alone};
@@ -77,7 +80,7 @@ $c->wait_complete;
 $c->{net} = $net;
 $c->{chaos} = $here;
 ChaosDisk::begin($c) if $shim;
-my (@clients, @stopped_by, %replays);
+my (@clients, @stopped_by, @misreported, %replays);
 prepare_load();
 my $first_epoch = $c->sql($c->await_primary, 'SELECT epoch FROM quantadb_status()');
 my @events = run_faults();
@@ -178,6 +181,27 @@ sub check_replays
 	return;
 }
 
+# The same list as the view quantadb_problems, but a node whose reads hang can still send it.
+sub is_listed
+{
+	my ($names) = @_;
+	return scalar grep { (($c->http($_, '/cluster/problems', '-m', '1'))[1] // '') =~ /"name": *"(?:$names)"/ } $c->all;
+}
+
+sub let_last
+{
+	my ($f, $words) = @_;
+	my $began = time;
+	my $seconds = ($f->{lasts} || $lasts) * (0.5 + rand());
+	if ($f->{listed} && $seconds >= $listed_within)
+	{
+		my $listed;
+		sleep 0.5 until ($listed = is_listed($f->{listed})) || time > $began + $listed_within;
+		push @misreported, "$words was not listed" unless $listed;
+	}
+	return sleep(max($began + $seconds - time, 0));
+}
+
 sub run_faults
 {
 	my @done;
@@ -194,7 +218,7 @@ sub run_faults
 		($words, $heal) = ("$function, which went wrong: $@", sub { $net->heal if $net; ChaosFault::start_again($c, $c->all)->() }) if $@;
 		if (!$words) { sleep 0.5; next }
 		note(sprintf('%.3f %s', $at, $words));
-		sleep(($f->{lasts} || $lasts) * (0.5 + rand()));
+		let_last($f, $words);
 		# Else a cluster that needs the lost node back would pass.
 		my $must_write = $function eq 'clone_needed' ? 60 : $option{witnesses} && $single_loss{$function} ? 5 : 0;
 		push @stopped_by, $words if $must_write && !eval { $c->wait_for(\&takes_writes, $must_write, 'writes go on') };
@@ -207,6 +231,8 @@ sub run_faults
 			diag("after $words: $@");
 			last;
 		}
+		push @misreported, "$words stayed in the list"
+		  if $f->{listed} && !eval { $c->wait_for(sub { sleep 1; !is_listed($f->{listed}) }, 60, 'the problem is gone') };
 		sleep(0.5 + rand());
 		count_replays();
 	}
@@ -244,6 +270,7 @@ sub finish
 	cmp_ok(scalar(@events), '>', 0, scalar(@events) . ' faults');
 	is($unsettled, 0, 'after each of them all nodes streamed again without help');
 	is(join('; ', @stopped_by), '', 'writes went on while any one node was down');
+	is(join('; ', @misreported), '', 'each long fault was in the list of problems, and left it');
 	my $p = eval { $c->wait_for(\&settled, 120, 'the end'); settled() };
 	if (!$p) { fail('a primary at the end'); return }
 	is($c->sql($p, 'SELECT epoch FROM quantadb_status()') - $first_epoch, 0, 'there was no false failover') unless $harmful;

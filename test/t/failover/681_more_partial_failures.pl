@@ -48,6 +48,8 @@ for ([ 'bytes', 'size=32m', q{CREATE TABLE t TABLESPACE cold AS SELECT repeat('x
 	my $before = restarts($standby);
 	$c->sql($p, $statement);
 	$c->becomes(sub { why_not($standby) }, qr/^replay is paused until disk space is available: .*pg_tblspc/, "$what: the standby says why it waits");
+	$c->sql_becomes($p, "SELECT cause FROM quantadb_problems WHERE name = 'disk_filling' AND node = 'n$standby'", qr/pg_tblspc/, "$what: it is listed");
+	like(($c->http($standby, '/metrics'))[1], qr/^quantadb_disk_free_$what\{folder="pg_tblspc\/\d+"\} \d{1,4}$/m, "$what: and has a metric");
 	let_pass(3);
 	is(restarts($standby), $before, "$what: it does not restart");
 	QuantaCluster::run_ok('mount', '-o', "remount,$larger", $volume);
