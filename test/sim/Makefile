@@ -15,6 +15,9 @@ RAFT     = $(filter-out src/raft/storage%.c src/raft/disk.c,$(wildcard src/raft/
 # The simulated servers have no PostgreSQL port and no archive.
 LEFT_OUT += last_segment own_port probe sql_port
 
+# Nor do they have volumes, logins or TCP.  A sick primary stands for every reason to step down.
+LEFT_OUT += logins network step_down volumes
+
 # No decision depends on the list of problems.
 LEFT_OUT += problem_report
 

@@ -122,6 +122,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 		beat->features |= QDB_FEATURE_LOST_FLOOR;
 	beat->known_commit = qdb_known_commit();
 	beat->unix_us = (uint64) qdb_unix_us();
+	beat->fitness = qdb_co.fitness;
 	beat->features |= QDB_FEATURE_PAGES;
 	beat->features |= QDB_FEATURE_COMPARE;
 	beat->voters_digest = qdb_voters_digest(qdb_listed_voters());
@@ -315,6 +316,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	memcpy(peer->caught_up, beat->caught_up, sizeof(peer->caught_up));
 	peer->able = (beat->flags & QDB_BEAT_ABLE) != 0;
 	peer->failing = (beat->flags & QDB_BEAT_FAILING) != 0;
+	peer->fitness = beat->fitness;
 	peer->takes_config = (beat->features & QDB_FEATURE_CONFIG) != 0;
 	peer->lacks_ca_key = (beat->features & QDB_FEATURE_NO_CA_KEY) != 0;
 	peer->wal_damaged = (beat->features & QDB_FEATURE_WAL_DAMAGED) != 0;
