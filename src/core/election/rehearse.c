@@ -12,22 +12,15 @@
 
 #include <stdio.h>
 
-static const QdbRehearsalNode *
-find_node(const QdbRehearsalNode *nodes, size_t n, uint64_t member)
-{
-	for (size_t i = 0; i < n; i++)
-		if (nodes[i].member == member)
-			return &nodes[i];
-	return NULL;
-}
+#include "core/election/readiness.h"
 
-/* Would it be there, and vote, without the primary? */
+#define BEHIND_US		1000000
+
+/* An election passes over a node that is behind in replay.  Less than this could be the age of a heartbeat. */
 static bool
-survives(const QdbState *state, const QdbRehearsalNode *node, uint64_t primary)
+is_behind(const QdbRehearsalNode *a, const QdbRehearsalNode *b)
 {
-	const QdbMember *member = qdb_member_by_id(state, node->member);
-
-	return member != NULL && member->role == QDB_ROLE_VOTER && node->connected && node->member != primary;
+	return qdb_pace_is_known(&b->pace) && qdb_replay_time_us(&a->pace, b->pace.replayed) > BEHIND_US;
 }
 
 static bool
@@ -36,6 +29,8 @@ is_better(const QdbState *state, const QdbRehearsalNode *a, const QdbRehearsalNo
 	const QdbMember *ma = qdb_member_by_id(state, a->member);
 	const QdbMember *mb = qdb_member_by_id(state, b->member);
 
+	if (is_behind(a, b) || is_behind(b, a))
+		return is_behind(b, a);
 	if (a->wal_end != b->wal_end)
 		return a->wal_end > b->wal_end;
 	if (ma->priority != mb->priority)
@@ -44,38 +39,31 @@ is_better(const QdbState *state, const QdbRehearsalNode *a, const QdbRehearsalNo
 }
 
 static const QdbRehearsalNode *
-choose(const QdbState *state, const QdbRehearsalNode *nodes, size_t n, uint64_t primary)
+choose(const QdbSuccessors *view)
 {
 	const QdbRehearsalNode *best = NULL;
-	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
-	size_t		nids = 0;
 
-	for (size_t i = 0; i < n && i < QDB_MAX_MEMBERS; i++)
-	{
-		if (!survives(state, &nodes[i], primary))
-			continue;
-		ids[nids++] = nodes[i].member;
-		if (nodes[i].why_not[0] == '\0' && nodes[i].wal_end != 0 &&
-			qdb_member_by_id(state, nodes[i].member)->priority > 0 &&
-			qdb_is_data_voter(qdb_member_by_id(state, nodes[i].member)) &&
-			(best == NULL || is_better(state, &nodes[i], best)))
-			best = &nodes[i];
-	}
-	return qdb_is_majority(state, ids, nids) ? best : NULL;
+	for (const QdbRehearsalNode *node = view->nodes; node < view->nodes + view->n; node++)
+		if (qdb_can_succeed(view, node) && (best == NULL || is_better(view->state, node, best)))
+			best = node;
+	return qdb_majority_survives(view) ? best : NULL;
 }
 
 static void
-explain(const QdbState *state, const QdbRehearsalNode *target, const QdbRehearsalNode *chosen,
-		uint64_t primary, QdbRehearsal *r)
+explain(const QdbSuccessors *view, const QdbRehearsalNode *target, const QdbRehearsalNode *chosen, QdbRehearsal *r)
 {
+	const QdbState *state = view->state;
 	const QdbMember *winner = chosen != NULL ? qdb_member_by_id(state, chosen->member) : NULL;
+	char		why[QDB_REASON_SIZE];
 
-	if (target->member == primary)
+	if (target->member == view->primary)
 		snprintf(r->why_not, sizeof(r->why_not), "the node is already the primary");
 	else if (target->why_not[0] != '\0')
 		snprintf(r->why_not, sizeof(r->why_not), "%s", target->why_not);
 	else if (chosen == NULL)
 		snprintf(r->why_not, sizeof(r->why_not), "without the primary, there would be no majority of voters or no eligible node");
+	else if (view->primary != 0 && !qdb_switchover_is_short(view, target->member, why))
+		snprintf(r->why_not, sizeof(r->why_not), "a switchover would be refused: %.220s", why);
 	else if (!state->settings.auto_failover)
 		snprintf(r->why_not, sizeof(r->why_not), "the cluster is paused, so automatic failover is disabled");
 	else if (r->loss_bytes > 0 && (uint64_t) r->loss_bytes > state->settings.max_lag_bytes)
@@ -84,8 +72,27 @@ explain(const QdbState *state, const QdbRehearsalNode *target, const QdbRehearsa
 	else if (chosen->member != target->member && chosen->wal_end > target->wal_end)
 		snprintf(r->why_not, sizeof(r->why_not), "%s has %llu bytes more WAL", winner->name,
 				 (unsigned long long) (chosen->wal_end - target->wal_end));
+	else if (is_behind(target, chosen))
+		snprintf(r->why_not, sizeof(r->why_not), "%s has replayed more", winner->name);
 	else if (chosen->member != target->member)
 		snprintf(r->why_not, sizeof(r->why_not), "%s has as much WAL, and has a higher priority or joined earlier", winner->name);
+}
+
+/* For a member of 0.4.0, the age of its backlog stands in for the time to replay it. */
+static void
+estimate_waits(const QdbSuccessors *view, const QdbRehearsalNode *node, const QdbRehearsalNode *holder, QdbRehearsal *r)
+{
+	uint64_t	end = qdb_surviving_end(view);
+	int64_t		replay_us = r->replay_lag_us;
+
+	r->switchover_us = r->replay_lag_us;
+	if (node->connected && qdb_pace_is_known(&node->pace))
+	{
+		replay_us = qdb_replay_time_us(&node->pace, end);
+		r->switchover_us = qdb_replay_time_us(&node->pace, holder != NULL && holder->wal_end > end ? holder->wal_end : end);
+	}
+	if (replay_us >= 0)
+		r->failover_us = qdb_detection_us(view->state) + replay_us;
 }
 
 void
@@ -93,11 +100,11 @@ qdb_rehearse(const QdbState *state, const QdbRehearsalNode *nodes, size_t n,
 			 uint64_t target, QdbRehearsal *r)
 {
 	const QdbGrant *grant = qdb_current_grant(state);
-	uint64_t	primary = grant != NULL && grant->opened && !state->seat_released ? grant->holder : 0;
-	const QdbRehearsalNode *node = find_node(nodes, n, target);
-	const QdbRehearsalNode *holder = find_node(nodes, n, primary);
-	const QdbRehearsalNode *chosen = choose(state, nodes, n, primary);
-	int64_t		silence = (int64_t) state->settings.failover_ms * 1000;
+	QdbSuccessors view = qdb_view_successors(state, nodes, n);
+	uint64_t	primary = view.primary;
+	const QdbRehearsalNode *node = qdb_node_in(&view, target);
+	const QdbRehearsalNode *holder = qdb_node_in(&view, primary);
+	const QdbRehearsalNode *chosen = choose(&view);
 
 	*r = (QdbRehearsal)
 	{
@@ -116,13 +123,7 @@ qdb_rehearse(const QdbState *state, const QdbRehearsalNode *nodes, size_t n,
 	r->replay_lag_us = target == primary ? 0 : node->lag_us;
 	/* Under quorum whoever may win has all that was acknowledged (I7). */
 	r->loss_bytes = qdb_is_async(state) ? r->bytes_behind : 0;
-	if (grant != NULL && r->replay_lag_us >= 0 && target != primary)
-	{
-		/* Its lease ends within the silence, or is waited for. */
-		if ((int64_t) grant->lease_ms * 1000 > silence)
-			silence = (int64_t) grant->lease_ms * 1000;
-		r->failover_us = silence + r->replay_lag_us;
-		r->switchover_us = r->replay_lag_us;
-	}
-	explain(state, node, chosen, primary, r);
+	if (grant != NULL && target != primary)
+		estimate_waits(&view, node, holder, r);
+	explain(&view, node, chosen, r);
 }

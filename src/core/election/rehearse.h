@@ -8,19 +8,7 @@
 #ifndef QDB_CORE_REHEARSE_H
 #define QDB_CORE_REHEARSE_H
 
-#include "core/election/quorum.h"
-#include "core/wal/slots.h"
-
-/* One member as this node sees it. */
-typedef struct QdbRehearsalNode
-{
-	uint64_t	member;
-	bool		connected;
-	const char *why_not;		/* why it cannot be primary; "" it can */
-	uint64_t	wal_end;		/* 0 unknown */
-	int64_t		lag_us;			/* of what it shows; -1 unknown */
-	const QdbSlotsLost *slots_lost; /* as it says itself */
-} QdbRehearsalNode;
+#include "core/election/estimate.h"
 
 typedef struct QdbRehearsal
 {

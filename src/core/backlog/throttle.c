@@ -1,0 +1,97 @@
+/*-------------------------------------------------------------------------
+ *
+ * throttle.c
+ *		How far the primary may write, so that a failover stays within a time limit.
+ *
+ * The best successor allows as much WAL beyond its replay position as it can replay in time.  In a
+ * steady state, writers therefore advance exactly as fast as that node replays.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "core/backlog/throttle.h"
+
+#include <string.h>
+
+/* The rest is for the election, and for changes of the rate. */
+#define USED_PART		0.8
+
+/* With less, writers would mostly wait for heartbeats. */
+#define LEAST_US		500000
+#define LEAST_BYTES		8192
+#define MOST_BYTES		1e15
+
+/* Beyond the limit, writers still get this fraction of what is replayed.  A large backlog is then no outage. */
+#define SHARE_DIVISOR	4
+
+static uint64_t
+allowed_by(const QdbPace *pace, int64_t replay_us)
+{
+	double		bytes = (double) pace->rate * ((double) replay_us * USED_PART - pace->stalled_ms * 1e3) / 1e6;
+
+	return pace->replayed + (uint64_t) (bytes < LEAST_BYTES ? LEAST_BYTES : bytes > MOST_BYTES ? MOST_BYTES : bytes);
+}
+
+/* Returns the most that one successor has replayed since the last call. */
+static uint64_t
+note_progress(QdbThrottle *throttle, const QdbSuccessors *view)
+{
+	QdbAck		seen[QDB_MAX_MEMBERS];
+	size_t		n = 0;
+	uint64_t	most = 0;
+
+	for (size_t i = 0; i < view->n; i++)
+	{
+		const QdbRehearsalNode *node = &view->nodes[i];
+
+		if (!qdb_can_succeed(view, node))
+			continue;
+		seen[n++] = (QdbAck) {node->member, node->pace.replayed};
+		for (const QdbAck *old = throttle->seen; old < throttle->seen + throttle->nseen; old++)
+			if (old->member == node->member && node->pace.replayed > old->lsn + most)
+				most = node->pace.replayed - old->lsn;
+	}
+	memcpy(throttle->seen, seen, n * sizeof(QdbAck));
+	throttle->nseen = n;
+	return most;
+}
+
+QdbWriters
+qdb_adjust_throttle(QdbThrottle *throttle, const QdbSuccessors *view, uint64_t end, int64_t limit_us, int64_t now_us)
+{
+	QdbEstimate best = qdb_estimate_failover(view);
+	int64_t		replay_us = limit_us - qdb_detection_us(view->state);
+	uint64_t	within_limit;
+	uint64_t	progress;
+
+	if (limit_us == 0 || best.successor == 0)
+	{
+		*throttle = (QdbThrottle) {0};
+		return QDB_WRITERS_UNLIMITED;
+	}
+	within_limit = allowed_by(&best.pace, replay_us > LEAST_US ? replay_us : LEAST_US);
+	progress = note_progress(throttle, view);
+	if (progress > 0 || end <= within_limit || throttle->moved_us == 0)
+		throttle->moved_us = now_us;
+	if (end <= within_limit)
+	{
+		throttle->allowed = within_limit;
+		throttle->slowing = false;
+		return QDB_WRITERS_FREE;
+	}
+
+	/* Waiting no longer helps, and replay may itself be waiting for a query that waits for a writer. */
+	if (now_us - throttle->moved_us >= QDB_THROTTLE_PATIENCE_S * INT64_C(1000000))
+	{
+		throttle->allowed = 0;
+		return QDB_WRITERS_RELEASED;
+	}
+
+	/* What was allowed at an earlier rate, and has not been used, is forfeited. */
+	if (throttle->allowed == 0 || (!throttle->slowing && throttle->allowed > end))
+		throttle->allowed = end;
+	throttle->slowing = true;
+	throttle->allowed += progress / SHARE_DIVISOR;
+	if (throttle->allowed < within_limit)
+		throttle->allowed = within_limit;
+	return QDB_WRITERS_SLOWED;
+}

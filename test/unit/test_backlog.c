@@ -1,0 +1,335 @@
+/*-------------------------------------------------------------------------
+ *
+ * test_backlog.c
+ *		Unit tests of the rate of replay, the estimate of a failover, its limit, and the readiness for a switchover.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "core/backlog/meter.h"
+#include "core/backlog/throttle.h"
+#include "core/election/readiness.h"
+#include "core/election/rehearse.h"
+#include "core/wire/peer.h"
+#include "fixture.h"
+
+#define SECOND		(1000 * INT64_C(1000))
+#define MB			(1024 * UINT64_C(1024))
+#define END			(1000 * MB)
+#define TICK		(10 * MS)
+#define NEAR(value, expected)	((value) > (expected) * 0.9 && (value) < (expected) * 1.1)
+
+static QdbRehearsalNode nodes[5];
+static QdbSuccessors view;
+static QdbReplayMeter meter;
+static QdbReplaySample sample;
+static QdbThrottle throttle;
+static char why[QDB_REASON_SIZE];
+
+/* Node 1 is the primary.  The others are current, and can replay 1 MB per second. */
+static void
+begin(int n)
+{
+	make_cluster(n);
+	s.settings.failover_ms = 500;
+	s.grants[0].lease_ms = 400;
+	for (int i = 0; i < n; i++)
+		nodes[i] = (QdbRehearsalNode) {i + 1, true, "", END, 0, NULL, i > 0, {END, i > 0 ? MB : 0, 0, true}};
+	view = qdb_view_successors(&s, nodes, n);
+	meter = (QdbReplayMeter) {0};
+	sample = (QdbReplaySample) {NOW, END, END};
+	throttle = (QdbThrottle) {0};
+}
+
+/* WAL arrives at one rate, and is replayed at up to the other. */
+static QdbPace
+run(int64_t us, uint64_t arriving, uint64_t rate)
+{
+	QdbPace		pace = {0};
+
+	for (; us > 0; us -= TICK)
+	{
+		sample.time_us += TICK;
+		sample.replayed += rate / 100;
+		if (sample.replayed > sample.end)
+			sample.replayed = sample.end;
+		sample.end += arriving / 100;
+		pace = qdb_measure_pace(&meter, &sample);
+	}
+	return pace;
+}
+
+static void
+only_a_busy_replay_is_measured(void)
+{
+	QdbPace		pace;
+
+	begin(3);
+	pace = run(60 * SECOND, 0, 50 * MB);
+	CHECK(!pace.measured && pace.rate == MB && pace.stalled_ms == 0);
+	pace = run(5 * SECOND, 10 * MB, 50 * MB);
+	CHECK(!pace.measured && NEAR(pace.rate, 10 * MB));
+	pace = run(SECOND, MB, 100000);
+	CHECK(pace.measured && pace.rate < MB);
+	pace = run(2 * SECOND, MB, 100000);
+	CHECK(NEAR(pace.rate, 100000));
+	pace = run(600 * SECOND, 0, 100000);
+	CHECK(pace.measured && NEAR(pace.rate, 100000) && pace.replayed == sample.end);
+	CHECK(NEAR(run(SECOND, 5 * MB, 50 * MB).rate, 5 * MB));
+}
+
+static void
+a_stall_counts_while_it_lasts(void)
+{
+	QdbPace		pace;
+
+	begin(3);
+	pace = run(30 * SECOND, 1000, 0);
+	CHECK(NEAR(pace.stalled_ms, 30000) && qdb_replay_time_us(&pace, sample.end) > 29 * SECOND);
+	pace = run(SECOND, 0, MB);
+	CHECK(pace.stalled_ms == 0 && !pace.measured && pace.rate == MB);
+}
+
+static void
+a_pause_or_half_a_record_is_no_stall(void)
+{
+	QdbPace		pace;
+
+	begin(3);
+	sample.held = true;
+	pace = run(30 * SECOND, MB, 0);
+	CHECK(pace.held && pace.stalled_ms == 0 && !pace.measured && pace.rate == 32 * MB);
+	sample.held = false;
+	run(3 * SECOND, 0, 2 * MB);
+	sample.held = true;
+	pace = run(30 * SECOND, MB, 0);
+	CHECK(pace.measured && NEAR(pace.rate, 2 * MB));
+
+	begin(3);
+	sample.end += 4000;
+	sample.may_lack_rest = true;
+	CHECK(run(30 * SECOND, 0, 0).stalled_ms == 0);
+}
+
+static void
+the_best_successor_counts(void)
+{
+	QdbEstimate estimate;
+
+	begin(3);
+	estimate = qdb_estimate_failover(&view);
+	CHECK(estimate.successor == 2 && estimate.failover_us == 500 * MS && estimate.backlog_bytes == 0);
+	nodes[1].pace.replayed -= 30 * MB;
+	nodes[1].pace.rate = 100 * MB;
+	nodes[2].pace.replayed -= 20 * MB;
+	nodes[2].pace.rate = 10 * MB;
+	estimate = qdb_estimate_failover(&view);
+	CHECK(estimate.successor == 3 && estimate.failover_us == 2500 * MS && estimate.backlog_bytes == 20 * MB);
+	nodes[1].pace.replayed = nodes[2].pace.replayed;
+	CHECK(qdb_estimate_failover(&view).successor == 2);
+	nodes[1].pace = nodes[2].pace = (QdbPace) {.replayed = 1,.rate = 1};
+	nodes[1].wal_end = UINT64_MAX / 2;
+	CHECK(qdb_estimate_failover(&view).failover_us > 3600 * SECOND);
+}
+
+static void
+some_nodes_are_no_successors(void)
+{
+	for (int kind = 0; kind < 4; kind++)
+	{
+		begin(5);
+		nodes[1].pace.replayed = nodes[2].pace.replayed = nodes[3].pace.replayed = END - 10 * MB;
+		CHECK(qdb_estimate_failover(&view).successor == 5);
+		s.members[4].witness = kind == 0;
+		s.members[4].priority = kind == 1 ? 0 : 100;
+		s.members[4].role = kind == 2 ? QDB_ROLE_REPLICA : QDB_ROLE_VOTER;
+		nodes[4].why_not = kind == 3 ? "its disk is full" : "";
+		CHECK(qdb_estimate_failover(&view).failover_us == 10500 * MS);
+	}
+}
+
+static void
+the_backlog_ends_with_the_wal_that_survives(void)
+{
+	begin(3);
+	s.settings.async = true;
+	nodes[0].wal_end += 50 * MB;
+	CHECK(qdb_estimate_failover(&view).backlog_bytes == 0);
+	s.members[2].witness = true;
+	nodes[2].wal_end += 5 * MB;
+	CHECK(qdb_estimate_failover(&view).backlog_bytes == 5 * MB);
+	nodes[2].streaming = false;
+	CHECK(qdb_estimate_failover(&view).backlog_bytes == 0);
+}
+
+static void
+there_may_be_no_estimate(void)
+{
+	begin(3);
+	nodes[2].connected = false;
+	CHECK(qdb_estimate_failover(&view).failover_us == -1);
+	CHECK(qdb_adjust_throttle(&throttle, &view, 2 * END, SECOND, NOW) == QDB_WRITERS_UNLIMITED && throttle.allowed == 0);
+	begin(3);
+	nodes[2].pace.rate = 0;
+	CHECK(qdb_estimate_failover(&view).successor == 0);
+	begin(3);
+	view.primary = 0;
+	CHECK(qdb_estimate_failover(&view).successor == 0);
+}
+
+/* Returns the highest estimate.  Node 2 replays at that rate, and node 3 not at all. */
+static int64_t
+overload(int64_t us, uint64_t writing, uint64_t rate, QdbWriters *writers)
+{
+	int64_t		highest = 0;
+
+	for (; us > 0; us -= TICK)
+	{
+		QdbPace		pace = run(TICK, throttle.allowed == 0 || sample.end <= throttle.allowed ? writing : 0, rate);
+
+		if (sample.time_us % (100 * MS) == 0)
+		{
+			nodes[0].wal_end = nodes[1].wal_end = nodes[2].wal_end = sample.end;
+			nodes[1].pace = pace;
+			nodes[2].pace.rate = 1;
+		}
+		*writers = qdb_adjust_throttle(&throttle, &view, sample.end, 5 * SECOND, sample.time_us);
+		if (qdb_estimate_failover(&view).failover_us > highest)
+			highest = qdb_estimate_failover(&view).failover_us;
+	}
+	return highest;
+}
+
+static void
+writers_get_the_rate_of_replay(void)
+{
+	QdbWriters	writers;
+	uint64_t	before;
+
+	begin(3);
+	overload(5 * SECOND, MB, 10 * MB, &writers);
+	CHECK(writers == QDB_WRITERS_FREE && sample.end - END > 4.9 * MB);
+	CHECK(overload(20 * SECOND, 50 * MB, 10 * MB, &writers) <= 5 * SECOND);
+	before = sample.end;
+	CHECK(overload(20 * SECOND, 50 * MB, 10 * MB, &writers) <= 5 * SECOND);
+	CHECK(NEAR(sample.end - before, 200 * MB));
+
+	/* After replay has become slower, writers get a share while the backlog shrinks. */
+	overload(5 * SECOND, 50 * MB, MB, &writers);
+	before = sample.end;
+	overload(20 * SECOND, 50 * MB, MB, &writers);
+	CHECK(writers == QDB_WRITERS_SLOWED && NEAR(sample.end - before, 5 * MB));
+	overload(60 * SECOND, 50 * MB, MB, &writers);
+	CHECK(overload(20 * SECOND, 50 * MB, MB, &writers) <= 5 * SECOND);
+}
+
+static void
+a_stopped_replay_releases_writers(void)
+{
+	QdbWriters	writers;
+
+	begin(3);
+	overload(5 * SECOND, 50 * MB, MB, &writers);
+	overload(9 * SECOND, 50 * MB, 0, &writers);
+	CHECK(writers == QDB_WRITERS_SLOWED && throttle.allowed < sample.end);
+	overload(2 * SECOND, 50 * MB, 0, &writers);
+	CHECK(writers == QDB_WRITERS_RELEASED && throttle.allowed == 0);
+	overload(SECOND, 50 * MB, MB, &writers);
+	CHECK(writers == QDB_WRITERS_SLOWED && throttle.allowed + MB > sample.end);
+	CHECK(qdb_adjust_throttle(&throttle, &view, sample.end, 0, NOW) == QDB_WRITERS_UNLIMITED && throttle.allowed == 0);
+}
+
+static void
+a_switchover_needs_a_quick_target(void)
+{
+	QdbPreparation preparation = {.target = 2,.mark = END,.redo = END};
+	QdbRehearsal rehearsal;
+
+	begin(3);
+	CHECK(qdb_judge_readiness(&view, &preparation, why) == QDB_READY);
+	nodes[1].pace.replayed -= 100;
+	CHECK(qdb_judge_readiness(&view, &preparation, why) == QDB_NOT_READY);
+	nodes[1].pace.held = true;
+	CHECK(qdb_judge_readiness(&view, &preparation, why) == QDB_READY);
+	nodes[1].pace.held = false;
+	preparation.late = true;
+	CHECK(qdb_judge_readiness(&view, &preparation, why) == QDB_READY);
+	nodes[1].pace.replayed = END - 3 * MB;
+	CHECK(qdb_judge_readiness(&view, &preparation, why) == QDB_NOT_READY && strstr(why, "about 3 s") != NULL);
+	qdb_rehearse(&s, nodes, 3, 2, &rehearsal);
+	CHECK(rehearsal.failover_us == 3500 * MS && rehearsal.switchover_us == 3 * SECOND);
+	CHECK(strstr(rehearsal.why_not, "would be refused") != NULL && rehearsal.chosen == 3);
+	CHECK(!qdb_target_is_near(END, END - 65 * MB, END, why) && !qdb_target_is_near(END - 5 * MB, END - 5 * MB, END, why));
+}
+
+static void
+a_switchover_needs_a_prompt_majority(void)
+{
+	begin(5);
+	nodes[2].connected = nodes[3].streaming = false;
+	nodes[4].lag_us = 60 * SECOND;
+	CHECK(qdb_switchover_is_short(&view, 2, why));
+	nodes[4].pace.rate = 0;
+	CHECK(!qdb_switchover_is_short(&view, 2, why) && strstr(why, "n5 is behind in replay") != NULL);
+	nodes[4].lag_us = 0;
+	nodes[4].wal_end -= 100 * MB;
+	CHECK(!qdb_switchover_is_short(&view, 2, why));
+}
+
+static void
+a_switchover_waits_for_a_checkpoint(void)
+{
+	QdbPreparation preparation = {.target = 2,.mark = END,.redo = END - 100 * MB};
+
+	begin(3);
+	CHECK(qdb_judge_readiness(&view, &preparation, why) == QDB_NEEDS_CHECKPOINT);
+	preparation.asked_at = END - 2 * MB;
+	CHECK(qdb_judge_readiness(&view, &preparation, why) == QDB_AWAITS_CHECKPOINT);
+	preparation.asked_ago_us = 3 * SECOND;
+	CHECK(qdb_judge_readiness(&view, &preparation, why) == QDB_READY);
+	nodes[2].connected = false;
+	preparation.late = true;
+	CHECK(qdb_judge_readiness(&view, &preparation, why) == QDB_AWAITS_CHECKPOINT && strstr(why, "try again") != NULL);
+	preparation.retried = true;
+	CHECK(qdb_judge_readiness(&view, &preparation, why) == QDB_READY);
+	preparation.retried = false;
+	preparation.redo = preparation.asked_at;
+	CHECK(qdb_judge_readiness(&view, &preparation, why) == QDB_READY);
+}
+
+static void
+a_heartbeat_carries_the_pace(void)
+{
+	static QdbHeartbeat beat = {.level = 4,.pace = {7, 8, 9, false, true}};
+	static QdbHeartbeat got;
+	uint8_t		buf[QDB_PEER_MAX_BYTES];
+	uint32_t	length = sizeof(buf);
+
+	CHECK(qdb_heartbeat_encode(&beat, buf, &length) && qdb_heartbeat_decode(buf, length, &got));
+	CHECK(got.pace.replayed == 7 && got.pace.rate == 8 && got.pace.stalled_ms == 9 && !got.pace.measured && got.pace.held);
+	CHECK(qdb_heartbeat_decode(buf, length - 22, &got) && !qdb_pace_is_known(&got.pace));
+}
+
+static const Test tests[] = {
+	TEST(only_a_busy_replay_is_measured),
+	TEST(a_stall_counts_while_it_lasts),
+	TEST(a_pause_or_half_a_record_is_no_stall),
+	TEST(the_best_successor_counts),
+	TEST(some_nodes_are_no_successors),
+	TEST(the_backlog_ends_with_the_wal_that_survives),
+	TEST(there_may_be_no_estimate),
+	TEST(writers_get_the_rate_of_replay),
+	TEST(a_stopped_replay_releases_writers),
+	TEST(a_switchover_needs_a_quick_target),
+	TEST(a_switchover_needs_a_prompt_majority),
+	TEST(a_switchover_waits_for_a_checkpoint),
+	TEST(a_heartbeat_carries_the_pace),
+};
+
+int
+main(void)
+{
+	return run_tests(tests, (int) (sizeof(tests) / sizeof(tests[0])));
+}
