@@ -28,6 +28,7 @@
 #include "base/mailbox.h"
 #include "base/problems.h"
 #include "base/stats.h"
+#include "core/wal/pace.h"
 #include "core/wal/slots.h"
 
 /* Status of one WAL stream, maintained by the streamer. */
@@ -74,6 +75,7 @@ typedef struct QdbPeerStatus
 	uint64		promised;
 	uint32		level;			/* core/state/level.h; 0 unknown */
 	QdbSlotsLost slots_lost;	/* if it became primary */
+	QdbPace		pace;
 } QdbPeerStatus;
 
 /*
@@ -436,6 +438,7 @@ typedef struct QdbShared
 	QdbState	state;			/* coordinator; under state_lock */
 	QdbPeerStatus peers[QDB_MAX_MEMBERS];	/* coordinator; under state_lock */
 	int64		flush_lag_us;	/* of this node; like peers */
+	QdbPace		pace;			/* likewise */
 	QdbRequest	requests[QDB_MAX_REQUESTS]; /* under state_lock */
 	ConditionVariable request_done;
 

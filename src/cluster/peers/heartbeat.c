@@ -12,6 +12,7 @@
 #include "postgres.h"
 
 #include "access/xlog.h"
+#include "access/xlogrecovery.h"
 
 #include "base/settings/bootstrap_settings.h"
 #include "base/settings/limit_change.h"
@@ -127,6 +128,9 @@ fill_heartbeat(QdbHeartbeat *beat)
 	if (qdb_wants_upstream())
 		beat->flags |= QDB_BEAT_WANTS_UPSTREAM;
 	beat->wal_end = qdb_co.wal_end;
+	beat->pace = qdb_co.pace;
+	if (qdb_pace_is_known(&beat->pace))
+		beat->pace.replayed = GetXLogReplayRecPtr(NULL);
 	strlcpy(beat->state, qdb_node_state_text(qdb_shared->node_state), sizeof(beat->state));
 	strlcpy(beat->why_not, qdb_co.why_not, sizeof(beat->why_not));
 	strlcpy(beat->step, progress.step, sizeof(beat->step));
@@ -299,6 +303,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->chosen_upstream = beat->chosen_upstream;
 	peer->router_port = beat->router_port;
 	peer->slots_lost = beat->slots_lost;
+	peer->pace = beat->pace;
 	peer->kept_from = beat->kept_from;
 	peer->redo = beat->redo;
 	peer->promised = beat->promised;
@@ -396,6 +401,7 @@ qdb_publish_peers(void)
 {
 	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
 	qdb_shared->flush_lag_us = qdb_measure_own_lag();
+	qdb_shared->pace = qdb_co.pace;
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
 		QdbPeer    *peer = qdb_mesh_slot(i);
@@ -417,6 +423,7 @@ qdb_publish_peers(void)
 		status->reserved = peer->able && peer->why_not[0] != '\0';
 		status->promised = peer->promised;
 		status->slots_lost = peer->slots_lost;
+		status->pace = peer->pace;
 	}
 	LWLockRelease(qdb_shared->state_lock);
 }

@@ -84,6 +84,18 @@ qdb_removed_decode(const uint8_t *buf, uint32_t len, QdbRemoved *removed)
 	return qdb_decode(walk_removed, buf, len, removed, sizeof(*removed));
 }
 
+#define PACE_BYTES	(2 * sizeof(uint64_t) + sizeof(uint32_t) + 2)
+
+static void
+walk_pace(QdbWalker *w, QdbPace *pace)
+{
+	qdb_walk_u64(w, &pace->replayed);
+	qdb_walk_u64(w, &pace->rate);
+	qdb_walk_u32(w, &pace->stalled_ms);
+	qdb_walk_bool(w, &pace->measured);
+	qdb_walk_bool(w, &pace->held);
+}
+
 static void
 walk_heartbeat(QdbWalker *w, void *fields)
 {
@@ -116,7 +128,8 @@ walk_heartbeat(QdbWalker *w, void *fields)
 	{
 		const uint8_t *unknown = NULL;
 		uint32_t	length = 0;
-		bool		has_commit = beat->known_commit.timeline != 0;
+		bool		has_pace = qdb_pace_is_known(&beat->pace);
+		bool		has_commit = beat->known_commit.timeline != 0 || has_pace;
 		bool		has_port = beat->router_port != 0 || has_commit;
 		bool		has_upstream = beat->chosen_upstream != 0 || has_port;
 		bool		has_digest = beat->voters_digest != 0 || has_upstream;
@@ -139,6 +152,8 @@ walk_heartbeat(QdbWalker *w, void *fields)
 			qdb_walk_u32(w, &beat->known_commit.timeline);
 			qdb_walk_u64(w, &beat->known_commit.lsn);
 		}
+		if (w->writing ? has_pace : w->reader.size - w->reader.pos >= PACE_BYTES)
+			walk_pace(w, &beat->pace);
 		qdb_walk_rest(w, &unknown, &length);
 	}
 }

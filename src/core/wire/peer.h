@@ -15,6 +15,7 @@
 
 #include "core/wire/frame.h"
 #include "core/wal/mark.h"
+#include "core/wal/pace.h"
 #include "core/wal/slots.h"
 #include "core/state/state.h"
 #include "core/wire/transfer.h"
@@ -109,6 +110,7 @@ typedef struct QdbHeartbeat
 									 * the sender's region; 0: none */
 	uint16_t	router_port;	/* 0: no router, or one of 0.3.0 or earlier */
 	QdbWalMark	known_commit;	/* I30; 0.4.0 sends none */
+	QdbPace		pace;			/* of a standby; 0.4.0 sends none */
 } QdbHeartbeat;
 
 /* READ_REQUEST has no answer in it: ok and lsn are READ_ANSWER's. */
