@@ -190,6 +190,7 @@ fill_node(QdbNodeStatus *node, const QdbStatus *status, const QdbMember *member,
 			node->failing = peer->failing;
 			node->upstream = qdb_member_by_id(status->state, peer->upstream);
 			node->slots_lost = peer->slots_lost;
+			node->pace = peer->pace;
 		}
 	}
 	if (node->state[0] == '\0')
@@ -274,6 +275,7 @@ fill_lags(QdbStatus *status, const QdbStreamStatus *streams)
 		{
 			node->lag_us = stream->apply_lag_us;
 			node->wal_end = Max(node->wal_end, stream->flush);
+			node->pace.replayed = Max(node->pace.replayed, stream->apply);
 		}
 		if (node->primary)
 			node->lag_us = 0;
@@ -412,6 +414,7 @@ qdb_collect_status(void)
 	size_t		nlive = 0;
 	XLogRecPtr	kept_from;
 	int64		own_lag_us;
+	QdbPace		own_pace;
 
 	qdb_show_known(state);
 	status->state = state;
@@ -420,6 +423,7 @@ qdb_collect_status(void)
 	status->self = qdb_shared->member ? qdb_shared->identity.member : 0;
 	memcpy(peers, qdb_shared->peers, sizeof(qdb_shared->peers));
 	own_lag_us = qdb_shared->flush_lag_us;
+	own_pace = qdb_shared->pace;
 	LWLockRelease(qdb_shared->state_lock);
 	SpinLockAcquire(&qdb_shared->mutex);
 	copy_short_fields(status);
@@ -436,7 +440,11 @@ qdb_collect_status(void)
 
 		fill_node(&status->nodes[i], status, member, find_peer(peers, member->id), status->why_not);
 		if (status->nodes[i].self)
+		{
 			status->nodes[i].flush_lag_us = own_lag_us;
+			status->nodes[i].pace = own_pace;
+			status->nodes[i].pace.replayed = GetXLogReplayRecPtr(NULL);
+		}
 		if (status->nodes[i].connected)
 			live[nlive++] = member->id;
 	}
@@ -484,6 +492,34 @@ qdb_collect_regions(const QdbStatus *status, QdbRegionStatus *regions)
 								 state->ngrants > 0 ? state->grants[state->ngrants - 1].holder : 0, regions);
 }
 
+static void
+list_successors(const QdbStatus *status, QdbRehearsalNode *nodes)
+{
+	for (int i = 0; i < status->nnodes; i++)
+		nodes[i] = (QdbRehearsalNode)
+	{
+		.member = status->nodes[i].member->id,
+			.connected = status->nodes[i].connected,
+			.why_not = status->nodes[i].why_not,
+			.wal_end = status->nodes[i].wal_end,
+			.lag_us = status->nodes[i].lag_us,
+			.slots_lost = &status->nodes[i].slots_lost,
+			.streaming = status->nodes[i].upstream != NULL,
+			.pace = status->nodes[i].pace
+	};
+}
+
+QdbEstimate
+qdb_estimate_now(const QdbStatus *status)
+{
+	QdbRehearsalNode nodes[QDB_MAX_MEMBERS] = {0};
+	QdbSuccessors view;
+
+	list_successors(status, nodes);
+	view = qdb_view_successors(status->state, nodes, status->nnodes);
+	return qdb_estimate_failover(&view);
+}
+
 bool
 qdb_rehearse_now(const QdbStatus *status, const char *name, QdbRehearsal *rehearsal)
 {
@@ -493,16 +529,7 @@ qdb_rehearse_now(const QdbStatus *status, const char *name, QdbRehearsal *rehear
 
 	if (target == NULL)
 		return false;
-	for (int i = 0; i < status->nnodes; i++)
-		nodes[i] = (QdbRehearsalNode)
-	{
-		.member = status->nodes[i].member->id,
-			.connected = status->nodes[i].connected,
-			.why_not = status->nodes[i].why_not,
-			.wal_end = status->nodes[i].wal_end,
-			.lag_us = status->nodes[i].lag_us,
-			.slots_lost = &status->nodes[i].slots_lost
-	};
+	list_successors(status, nodes);
 	qdb_rehearse(status->state, nodes, status->nnodes, target->id, rehearsal);
 	rehearsal->sessions_ended = status->in_recovery ? -1 : target->id == status->self ? 0 : qdb_effects.count_unmovable_sessions();
 	if (!status->in_recovery && target->id != status->self && qdb_switchover_is_unsafe(target->id, harm))

@@ -39,6 +39,7 @@ typedef struct QdbNodeStatus
 	int64		kept_bytes;		/* of WAL that this node keeps for it, self:
 								 * for all; -1 unknown */
 	QdbSlotsLost slots_lost;	/* if it became primary */
+	QdbPace		pace;
 } QdbNodeStatus;
 
 /* A consistent enough picture: each part is copied under its own lock. */
@@ -85,6 +86,9 @@ extern void qdb_refresh_own_status(QdbStatus *status);
 
 /* Fills up to QDB_MAX_MEMBERS entries, which point into status, and returns their number. */
 extern int	qdb_collect_regions(const QdbStatus *status, QdbRegionStatus *regions);
+
+/* How long a failover would take now. */
+extern QdbEstimate qdb_estimate_now(const QdbStatus *status);
 
 /* What a failover to that member would cost; false: no such member. */
 extern bool qdb_rehearse_now(const QdbStatus *status, const char *name, QdbRehearsal *rehearsal);
