@@ -373,6 +373,13 @@ SetLatch(Latch *l)
 		sim_process_wake(sim.current, 0);
 }
 
+/* A checkpoint that is requested takes no time. */
+XLogRecPtr
+qdb_completed_redo(void)
+{
+	return sim_lsn(sim.current->disk.log.flushed);
+}
+
 void
 RequestCheckpoint(int flags)
 {
