@@ -4,7 +4,7 @@
  *		The holder gives its seat up: for a MOVE, because it is sick, or because it
  *		shuts down.
  *
- *	near		the target streams and is nearly there, its replay too; writes go on
+ *	near		the target streams and is nearly there, its replay too; a checkpoint; writes go on
  *	drain		transactions of routed sessions get time to end (core/router/drain.c)
  *	freeze		fenced: no write is acknowledged any more; WAL ends for good
  *	catch up	a quorum and the target have all of it
@@ -43,15 +43,13 @@
 #include "base/router_shmem.h"
 #include "base/self_restart.h"
 #include "cluster/election/election.h"
+#include "cluster/election/preparation.h"
 #include "cluster/membership/membership.h"
 #include "cluster/part.h"
 #include "cluster/peers/peers.h"
 #include "core/router/carry.h"
 #include "core/upgrade/upgrade.h"
 
-#define NEAR_BYTES			(4 * 1024 * 1024)
-#define REPLAY_BYTES		(64 * 1024 * 1024)	/* replayed in no time, while
-												 * nobody can write */
 #define NEAR_US				(5 * 1000 * 1000)
 #define HARM_US				(2500 * 1000)	/* for news of a repair to arrive */
 #define FREEZE_US			(2 * 1000 * 1000)
@@ -271,31 +269,21 @@ wait_until_near(const QdbMove *move)
 	XLogRecPtr	applied = 0;
 	XLogRecPtr	flush = target_flush(move, &applied);
 	XLogRecPtr	end = GetFlushRecPtr(NULL);
+	bool		planned = !move->force && upgrade == 0;
+	bool		late = is_late(move->force ? NEAR_US / 5 : NEAR_US);
 	char		why[QDB_REASON_SIZE];
 
-	if (!move->force && upgrade == 0 && qdb_switchover_is_unsafe(move->target, why))
+	if (planned && qdb_switchover_is_unsafe(move->target, why))
 	{
 		if (is_late(HARM_US))
 			give_up(why);
 	}
-	else if (flush != 0 && flush + NEAR_BYTES >= end && applied + REPLAY_BYTES >= end)
+	else if (qdb_target_is_near(flush, applied, end, why) && (!planned || qdb_switchover_is_prepared(late, why)))
 		go_to(STEP_DRAIN);
-	else if (!is_late(move->force ? NEAR_US / 5 : NEAR_US))
-		return;
-	else if (move->force)
+	else if (late && move->force)
 		begin_freeze();
-	else if (flush == 0)
-		give_up("the target node is not streaming from the primary");
-	else
-	{
-		if (flush + NEAR_BYTES >= end)
-			snprintf(why, sizeof(why), "replay on the target node is %llu bytes behind and did not catch up in time",
-					 (unsigned long long) (end - applied));
-		else
-			snprintf(why, sizeof(why), "the target node is %llu bytes behind and did not catch up in time",
-					 (unsigned long long) (end - flush));
+	else if (late)
 		give_up(why);
-	}
 }
 
 /* A NOTIFY in progress must finish first: once WAL is frozen, it could not. */
@@ -400,6 +388,7 @@ take_step(const QdbGrant *grant, const QdbMove *move)
 			move_time_us = move->time_us;
 			epoch = grant->epoch;
 			ereport(LOG, (errmsg("[failover] starting switchover to %s", qdb_member_label(move->target))));
+			qdb_begin_preparation(move->target);
 			go_to(STEP_NEAR);
 			break;
 		case STEP_NEAR:
