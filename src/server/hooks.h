@@ -40,6 +40,9 @@ typedef enum QdbLayer
 	/* Decodes a change only after the quorum wait has returned. */
 	QDB_LAYER_TABLEAM,
 
+	/* Slows a writer before the fence looks at it, and before the time of its commit is taken. */
+	QDB_LAYER_BACKLOG,
+
 	/* The fence.  What it refuses must reach neither Citus nor the window. */
 	QDB_LAYER_SESSION,
 	QDB_LAYER_SLEEP,

@@ -26,6 +26,7 @@ qdb_wait_event(QdbWaitEvent event)
 		[QDB_WAIT_QUORUM] = "QuantadbQuorum",
 		[QDB_WAIT_STRICT_READ] = "QuantadbStrictRead",
 		[QDB_WAIT_REPLAY] = "QuantadbReplay",
+		[QDB_WAIT_BACKLOG] = "QuantadbBacklog",
 		[QDB_WAIT_REQUEST] = "QuantadbRequest",
 		[QDB_WAIT_MEMBERSHIP] = "QuantadbMembership",
 		[QDB_WAIT_ROUTER] = "QuantadbRouter",
