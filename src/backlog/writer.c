@@ -1,0 +1,136 @@
+/*-------------------------------------------------------------------------
+ *
+ * writer.c
+ *		Make a writer wait while its WAL is beyond the allowed position.
+ *
+ * A writer waits before a statement, before its commit, and within a statement when the coordinator
+ * interrupts it.  All of these precede the commit record, so the wait can be canceled, and does not depend
+ * on synchronous_commit.  A writer waits only for its own WAL, so writers continue in the order of that.
+ *
+ * The wait can hold heavyweight locks.  It cannot deadlock with replay, because the coordinator releases all
+ * writers if replay stops, and because the limit lapses if the coordinator does not renew it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "backlog/backlog.h"
+
+#include "access/parallel.h"
+#include "access/xlog.h"
+#include "miscadmin.h"
+#include "postmaster/bgworker.h"
+#include "tcop/tcopprot.h"
+#include "utils/wait_event.h"
+
+#include "server/hooks.h"
+#include "server/interrupts.h"
+#include "server/wait_event.h"
+
+#define NAP_US			(10 * 1000)
+#define LAPSE_US		(2 * 1000 * 1000)
+
+static ExecutorStart_hook_type next_start;
+static ProcessUtility_hook_type next_utility;
+
+/* The later steps of a commit block the signals that cancel a wait. */
+static bool committing = false;
+
+static bool
+must_wait(void)
+{
+	XLogRecPtr	allowed = pg_atomic_read_u64(&qdb_shared_backlog->allowed);
+
+	return allowed != InvalidXLogRecPtr && XactLastRecEnd > allowed && qdb_is_writer(MyProc) && !committing &&
+		qdb_now_us() - (int64) pg_atomic_read_u64(&qdb_shared_backlog->renewed_us) < LAPSE_US;
+}
+
+/*
+ * Also returns if an interrupt is pending.  This can run within another wait, so it restores the wait event,
+ * and leaves the latch alone.
+ */
+static void
+nap(void)
+{
+	uint32		outer_event = *my_wait_event_info;
+	int64		began_us = qdb_now_us();
+
+	/* Successors cannot replay what the WAL writer has not flushed. */
+	XLogSetAsyncXactLSN(XactLastRecEnd);
+	pgstat_report_wait_start(qdb_wait_event(QDB_WAIT_BACKLOG));
+	while (!InterruptPending && must_wait())
+	{
+		int64		now_us;
+
+		pg_usleep(NAP_US);
+		now_us = qdb_now_us();
+		pg_atomic_fetch_add_u64(&qdb_shared_backlog->waited_us, now_us - began_us);
+		began_us = now_us;
+	}
+	pgstat_report_wait_start(outer_event);
+}
+
+/* An idle session must stay able to read a ROLLBACK. */
+static void
+on_interrupt(void)
+{
+	if ((MyBackendType != B_BACKEND || debug_query_string != NULL) && must_wait())
+		nap();
+}
+
+/* QuantaDB's own workers write little, and some of them watch whether commits complete. */
+static bool
+is_exempt(void)
+{
+	return IsParallelWorker() || (MyBgworkerEntry != NULL && strcmp(MyBgworkerEntry->bgw_library_name, "quantadb") == 0);
+}
+
+static void
+wait_for_successors(void)
+{
+	if (!IsUnderPostmaster || !INTERRUPTS_CAN_BE_PROCESSED() || is_exempt())
+		return;
+
+	/* Naming the event can raise an error, which the handler must not. */
+	(void) qdb_wait_event(QDB_WAIT_BACKLOG);
+	qdb_handle_interrupts(on_interrupt);
+	while (must_wait())
+	{
+		nap();
+		CHECK_FOR_INTERRUPTS();
+	}
+}
+
+static void
+executor_start(QueryDesc *query, int eflags)
+{
+	if (qdb_max_failover_ms != 0)
+		wait_for_successors();
+	next_start(query, eflags);
+}
+
+static void
+process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, ProcessUtilityContext context,
+				ParamListInfo params, QueryEnvironment *environment, DestReceiver *dest, QueryCompletion *completion)
+{
+	if (qdb_max_failover_ms != 0 && !IsA(pstmt->utilityStmt, TransactionStmt))
+		wait_for_successors();
+	next_utility(pstmt, text, read_only_tree, context, params, environment, dest, completion);
+}
+
+/* Autovacuum and apply workers run no statements, and get their handler at their first commit. */
+static void
+on_transaction(XactEvent event, void *arg)
+{
+	bool		begins = event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE;
+
+	if (qdb_max_failover_ms != 0 && begins)
+		wait_for_successors();
+	committing = begins;
+}
+
+void
+qdb_install_writer_waits(void)
+{
+	qdb_wrap_executor_start(QDB_LAYER_BACKLOG, executor_start, &next_start);
+	qdb_wrap_utility(QDB_LAYER_BACKLOG, process_utility, &next_utility);
+	qdb_add_transaction_callback(QDB_LAYER_BACKLOG, on_transaction);
+}
