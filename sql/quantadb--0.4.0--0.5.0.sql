@@ -13,3 +13,11 @@ RETURNS json AS 'MODULE_PATHNAME', 'qdb_sql_verify' LANGUAGE C VOLATILE;
 REVOKE ALL ON FUNCTION quantadb_verify(bool, int, interval) FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_verify(bool, int, interval) TO quantadb_admin;
 COMMENT ON FUNCTION quantadb_verify(bool, int, interval) IS 'compare the tables of all members, and mark those that differ';
+
+CREATE FUNCTION quantadb_failover_estimate(
+    OUT successor text, OUT estimate_ms bigint, OUT backlog_bytes bigint, OUT replay_rate bigint,
+    OUT replay text, OUT writers text)
+AS 'MODULE_PATHNAME', 'qdb_sql_failover_estimate' LANGUAGE C VOLATILE;
+REVOKE ALL ON FUNCTION quantadb_failover_estimate() FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_failover_estimate() TO pg_monitor;
+COMMENT ON FUNCTION quantadb_failover_estimate() IS 'how long writes would be unavailable if the primary were lost now';

@@ -53,6 +53,7 @@ typedef struct QdbFeature
 
 /* At each point, the engine calls them in this order. */
 #define QDB_FEATURES(F) \
+	F(backlog) \
 	F(backup) \
 	F(bootstrap) \
 	F(compare) \
