@@ -1,6 +1,7 @@
-# Compares QuantaDB with Patroni and pg_auto_failover: the write outage after a crash, after the
-# primary's machine becomes unreachable and in a switchover, the clients' errors, lost rows, commits per
-# second and memory.  "Peers" in docs/internals/benchmarks.md describes the method.  Needs root.
+# Compares QuantaDB with Patroni and pg_auto_failover: the write outage after a crash, after a crash
+# with one standby 60 s behind in replay, after the primary's machine becomes unreachable and in a switchover,
+# the clients' errors, lost rows, commits per second and memory.
+# "Peers" in docs/internals/benchmarks.md describes the method.  Needs root.
 # Only one system runs at a time.
 #
 #	QUANTADB_BENCH_SYSTEMS	the keys of @systems below, separated by spaces; all by default
@@ -64,7 +65,7 @@ sub measure_events
 sub work
 {
 	my ($key, $stage, $exchange) = @_;
-	my $system = $by_key{$key}{class}->new(%{ $by_key{$key} });
+	my $system = $by_key{$key}{class}->new(%{ $by_key{$key} }, slows_replay => $stage eq 'events');
 	my $result = eval {
 		$system->create;
 		$system->await_healthy;

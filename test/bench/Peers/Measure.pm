@@ -6,15 +6,32 @@ use strict;
 use warnings;
 use List::Util qw(all max);
 use Peers::Client;
+use QuantaBacklog qw(limit_replay fall_behind);
 use QuantaBench qw(median);
 use QuantaCluster;
 use Time::HiRes qw(time sleep);
 
-# For each event: what causes it, and what brings the old primary back.
+# For each event: what causes it, what brings the old primary back, and what precedes it.
 my %actions = (
 	crash => [ sub { $_[0]->crash($_[1]) }, sub { $_[0]->start($_[1]) } ],
+	backlog => [ sub { $_[0]->crash($_[1]) }, \&end_backlog, \&begin_backlog ],
 	silence => [ sub { $_[0]{net}->unplug($_[1]) }, sub { $_[0]{net}->plug($_[1]) } ],
 	switchover => [ sub { $_[0]->switch_over }, sub { } ]);
+
+# The standbys take turns, because a system may treat them differently.
+sub begin_backlog
+{
+	my ($system, $primary, $run) = @_;
+	my $c = $system->{cluster};
+	return fall_behind($c, $primary, ($c->all_but($primary))[ $run % 2 ], 60);
+}
+
+sub end_backlog
+{
+	my ($system, $old) = @_;
+	limit_replay($system->{cluster}, 0, $system->{cluster}->all);
+	return $system->start($old);
+}
 
 sub load
 {
@@ -48,12 +65,13 @@ sub await_commits
 sub event
 {
 	my ($system, $event, $run, $runs) = @_;
-	my ($cause, $repair) = @{ $actions{$event} };
+	my ($cause, $repair, $prepare) = @{ $actions{$event} };
 	my ($c, $old, $table) = ($system->{cluster}, $system->primary, "${event}_$run");
 	$c->sql($old, "CREATE TABLE $table (key bigint PRIMARY KEY)");
 	my @clients = map { Peers::Client->start($system, $_, $table) } $c->all;
 	await_commits($system, @clients);
 	sleep 2 + $system->period * ($run - 0.5) / $runs;
+	$prepare->($system, $old, $run) if $prepare;
 
 	my $began = time;
 	$cause->($system, $old);

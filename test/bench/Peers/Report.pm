@@ -9,9 +9,9 @@ use POSIX qw(ceil floor log10);
 use QuantaBench qw(median);
 use QuantaCluster;
 
-my %label = (crash => 'Crash', silence => 'Unreachable machine', switchover => 'Switchover');
+my %label = (crash => 'Crash', backlog => 'Crash, one standby behind', silence => 'Unreachable machine', switchover => 'Switchover');
 
-sub events { return qw(crash silence switchover) }
+sub events { return qw(crash backlog silence switchover) }
 
 # A figure from each run of an event, and its sum over all events.
 sub figures { my ($system, $event, $name) = @_; return map { $_->{$name} } @{ $system->{$event} } }
@@ -67,13 +67,14 @@ sub plot
 	my ($grey, $blue, $orange) = ('#768390', '#2f81f7', '#cc6d1f');
 	my @all = map { my $system = $_; map { figures($system, $_, 'outage') } events() } @systems;
 	my ($low, $high) = (min(-1, floor(log10(min(@all)))), max(2, ceil(log10(max(@all)))));
-	my ($width, $bottom) = ($left + 3 * ($panel_width + $gap) - 20, $top + $row_height * @systems);
+	my @events = events();
+	my ($width, $bottom) = ($left + @events * ($panel_width + $gap) - 20, $top + $row_height * @systems);
 	my $row_y = sub { $top + $row_height * ($_[0] + 0.5) };
 	my $text = sub { sprintf '<text x="%.0f" y="%.0f" text-anchor="%s">%s</text>', @_ };
 	my @svg = ('<title>Write outage by system and event</title>',
 		$text->($width / 2, 18, 'middle', 'Write outage in seconds: median and range, logarithmic scale'),
 		map { $text->($left - 12, $row_y->($_) + 4, 'end', $systems[$_]{title}) } 0 .. $#systems);
-	for my $event (events())
+	for my $event (@events)
 	{
 		my $x = sub { $left + $panel_width * (log10($_[0]) - $low) / ($high - $low) };
 		push @svg, '<g font-weight="bold">' . $text->($left + $panel_width / 2, $top - 12, 'middle', $label{$event}) . '</g>';
@@ -108,13 +109,13 @@ sub store
 	return;
 }
 
-# Replaces the table that has the same heading row.
+# Replaces the table whose first two columns have the same headings.
 sub replace_table
 {
 	my ($path, $table) = @_;
-	my ($head) = $table =~ /^(.*\n)/;
+	my ($head) = $table =~ /^((?:\|[^|]*){2}\|)/;
 	my $text = QuantaCluster::slurp($path);
-	$text =~ s/^\Q$head\E(?:\|.*\n)+/$table/m or die "\"$path\" has no table that begins with $head";
+	$text =~ s/^\Q$head\E.*\n(?:\|.*\n)+/$table/m or die "\"$path\" has no table that begins with $head";
 	return store($path, $text);
 }
 

@@ -15,6 +15,7 @@ package Peers::System;
 use strict;
 use warnings;
 use List::Util qw(sum);
+use QuantaBacklog qw(slow_replay_env);
 use QuantaCluster;
 use QuantaNet ();
 use Time::HiRes qw(sleep);
@@ -35,7 +36,8 @@ sub new
 	# These mounts are private, and go away with what killed servers leave in them.
 	QuantaNet::run(qw(mount -t tmpfs tmpfs), $_) for '/dev/shm', '/run/postgresql';
 	$self->{net} = QuantaNet->new(3 + $self->extra_machines);
-	$self->{cluster} = QuantaCluster->new(n => 3, net => $self->{net}, quick => 1, conf => parameter_lines());
+	$self->{cluster} = QuantaCluster->new(n => 3, net => $self->{net}, quick => 1, conf => parameter_lines(),
+		env => $self->{slows_replay} ? \&slow_replay_env : undef);
 	$self->{dir} = $self->{cluster}{dir};
 	# The user postgres may be unable to enter the source tree.
 	chdir '/' or die "could not change directory: $!";
@@ -62,7 +64,8 @@ sub on
 {
 	my ($self, $machine, @command) = @_;
 	return ($self->{net}->enter($machine), qw(setpriv --reuid=postgres --regid=postgres --init-groups env),
-		"HOME=$self->{dir}", "XDG_RUNTIME_DIR=$self->{dir}", 'USER=postgres', @command);
+		"HOME=$self->{dir}", "XDG_RUNTIME_DIR=$self->{dir}", 'USER=postgres',
+		$machine <= 3 ? @{ $self->{cluster}->node($machine)->{env} } : (), @command);
 }
 
 sub start_daemon
