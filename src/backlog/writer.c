@@ -80,7 +80,8 @@ on_interrupt(void)
 static bool
 is_exempt(void)
 {
-	return IsParallelWorker() || (MyBgworkerEntry != NULL && strcmp(MyBgworkerEntry->bgw_library_name, "quantadb") == 0);
+	return IsParallelWorker() ||
+		(MyBgworkerEntry != NULL && strcmp(MyBgworkerEntry->bgw_library_name, "quantadb") == 0);
 }
 
 static void

@@ -35,7 +35,7 @@ allowed_by(const QdbPace *pace, int64_t replay_us)
 static uint64_t
 note_progress(QdbThrottle *throttle, const QdbSuccessors *view)
 {
-	QdbAck		seen[QDB_MAX_MEMBERS];
+	QdbAck		seen[QDB_MAX_MEMBERS] = {0};
 	size_t		n = 0;
 	uint64_t	most = 0;
 

@@ -123,8 +123,8 @@ qdb_estimate_failover(const QdbSuccessors *view)
 		/* A member of 0.4.0 may be the best one. */
 		if (!qdb_pace_is_known(&node->pace))
 			return (QdbEstimate) {.failover_us = -1,.backlog_bytes = -1};
-		if (best.successor != 0 &&
-			(node->pace.replayed != best.pace.replayed ? node->pace.replayed < best.pace.replayed : us >= best.failover_us))
+		if (node->pace.replayed < best.pace.replayed ||
+			(best.successor != 0 && node->pace.replayed == best.pace.replayed && us >= best.failover_us))
 			continue;
 		best.successor = node->member;
 		best.failover_us = us;

@@ -89,7 +89,9 @@ estimate_waits(const QdbSuccessors *view, const QdbRehearsalNode *node, const Qd
 	if (node->connected && qdb_pace_is_known(&node->pace))
 	{
 		replay_us = qdb_replay_time_us(&node->pace, end);
-		r->switchover_us = qdb_replay_time_us(&node->pace, holder != NULL && holder->wal_end > end ? holder->wal_end : end);
+		if (holder != NULL && holder->wal_end > end)
+			end = holder->wal_end;
+		r->switchover_us = qdb_replay_time_us(&node->pace, end);
 	}
 	if (replay_us >= 0)
 		r->failover_us = qdb_detection_us(view->state) + replay_us;
