@@ -10,7 +10,14 @@ use QuantaCluster;
 our @EXPORT_OK = qw(slow_replay_env limit_replay write_wal fall_behind);
 
 # For the argument "env" of a cluster.
-sub slow_replay_env { my ($c) = @_; return 'LD_PRELOAD=' . $c->preload_library('slow_replay') }
+sub slow_replay_env
+{
+	my ($c) = @_;
+	my $library = $c->preload_library('slow_replay');
+	# It may have been compiled by root.
+	chmod 0755, $library;
+	return "LD_PRELOAD=$library";
+}
 
 # Limits these nodes to that many bytes per second.  0 lifts the limit.
 sub limit_replay
