@@ -30,3 +30,11 @@ COMMENT ON COLUMN quantadb_problems.name IS 'kind of the problem; does not chang
 COMMENT ON COLUMN quantadb_problems.severity IS 'critical (writes are unavailable), warning (degraded) or notice';
 COMMENT ON COLUMN quantadb_problems.cause IS 'what is wrong, in words';
 COMMENT ON COLUMN quantadb_problems.runbook IS 'section of the runbook that says what to do';
+
+CREATE FUNCTION quantadb_failover_estimate(
+    OUT successor text, OUT estimate_ms bigint, OUT backlog_bytes bigint, OUT replay_rate bigint,
+    OUT replay text, OUT writers text)
+AS 'MODULE_PATHNAME', 'qdb_sql_failover_estimate' LANGUAGE C VOLATILE;
+REVOKE ALL ON FUNCTION quantadb_failover_estimate() FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_failover_estimate() TO pg_monitor;
+COMMENT ON FUNCTION quantadb_failover_estimate() IS 'how long writes would be unavailable if the primary were lost now';

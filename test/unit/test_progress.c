@@ -187,13 +187,13 @@ an_early_report_needs_a_candidate(void)
 static void
 the_position_follows_the_known_commit(void)
 {
-	QdbHeartbeat beat = {.level = 4,.replayed = END};
+	QdbHeartbeat beat = {.level = 4,.pace.replayed = END};
 	uint8_t		buf[QDB_PEER_MAX_BYTES];
 	uint32_t	length = sizeof(buf);
 
 	CHECK(qdb_heartbeat_encode(&beat, buf, &length));
-	CHECK(qdb_heartbeat_decode(buf, length, &beat) && beat.replayed == END);
-	CHECK(qdb_heartbeat_decode(buf, length - 8, &beat) && beat.replayed == 0);
+	CHECK(qdb_heartbeat_decode(buf, length, &beat) && beat.pace.replayed == END);
+	CHECK(qdb_heartbeat_decode(buf, length - 8, &beat) && beat.pace.replayed == 0);
 }
 
 static void

@@ -131,6 +131,8 @@ fill_heartbeat(QdbHeartbeat *beat)
 	if (qdb_wants_upstream())
 		beat->flags |= QDB_BEAT_WANTS_UPSTREAM;
 	beat->wal_end = qdb_co.wal_end;
+	beat->pace = qdb_co.pace;
+	beat->pace.replayed = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : InvalidXLogRecPtr;
 	strlcpy(beat->state, qdb_node_state_text(qdb_shared->node_state), sizeof(beat->state));
 	strlcpy(beat->why_not, qdb_co.why_not, sizeof(beat->why_not));
 	strlcpy(beat->step, progress.step, sizeof(beat->step));
@@ -140,7 +142,6 @@ fill_heartbeat(QdbHeartbeat *beat)
 	beat->chosen_upstream = qdb_chosen_upstream();
 	beat->router_port = (uint16) qdb_router_port;
 	beat->redo = qdb_own_redo();
-	beat->replayed = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : InvalidXLogRecPtr;
 	beat->promised = qdb_shared->promise.epoch;
 	beat->gate_epoch = qdb_shared->seat.open_epoch;
 	beat->primary_age_us = heard == 0 ? QDB_BEAT_NEVER : (uint64) Max(qdb_co.now_us - heard, 0);
@@ -300,11 +301,12 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->progress.done = beat->done;
 	peer->progress.total = beat->total;
 	qdb_resync_note(&peer->rewound, qdb_co.state->epoch, peer->boot, beat->step, beat->done, qdb_co.now_us);
-	qdb_watch_replay(&peer->replay, beat->replayed, beat->wal_end, qdb_co.now_us);
+	qdb_watch_replay(&peer->replay, beat->pace.replayed, beat->wal_end, qdb_co.now_us);
 	peer->upstream = beat->upstream;
 	peer->chosen_upstream = beat->chosen_upstream;
 	peer->router_port = beat->router_port;
 	peer->slots_lost = beat->slots_lost;
+	peer->pace = beat->pace;
 	peer->kept_from = beat->kept_from;
 	peer->redo = beat->redo;
 	peer->promised = beat->promised;
@@ -404,6 +406,7 @@ qdb_publish_peers(void)
 {
 	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
 	qdb_shared->flush_lag_us = qdb_measure_own_lag();
+	qdb_shared->pace = qdb_co.pace;
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
 		QdbPeer    *peer = qdb_mesh_slot(i);
@@ -425,6 +428,7 @@ qdb_publish_peers(void)
 		status->reserved = peer->able && peer->why_not[0] != '\0';
 		status->promised = peer->promised;
 		status->slots_lost = peer->slots_lost;
+		status->pace = peer->pace;
 	}
 	LWLockRelease(qdb_shared->state_lock);
 }

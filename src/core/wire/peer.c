@@ -84,6 +84,20 @@ qdb_removed_decode(const uint8_t *buf, uint32_t len, QdbRemoved *removed)
 	return qdb_decode(walk_removed, buf, len, removed, sizeof(*removed));
 }
 
+#define CONDITION_BYTES	(3 * sizeof(uint64_t) + sizeof(uint32_t) + 3)
+
+static void
+walk_condition(QdbWalker *w, QdbHeartbeat *beat)
+{
+	qdb_walk_u64(w, &beat->unix_us);
+	qdb_walk_u64(w, &beat->pace.replayed);
+	qdb_walk_u64(w, &beat->pace.rate);
+	qdb_walk_u32(w, &beat->pace.stalled_ms);
+	qdb_walk_bool(w, &beat->pace.measured);
+	qdb_walk_bool(w, &beat->pace.held);
+	qdb_walk_u8(w, &beat->fitness);
+}
+
 static void
 walk_heartbeat(QdbWalker *w, void *fields)
 {
@@ -116,8 +130,8 @@ walk_heartbeat(QdbWalker *w, void *fields)
 	{
 		const uint8_t *unknown = NULL;
 		uint32_t	length = 0;
-		bool		has_time = beat->unix_us != 0 || beat->fitness != 0;
-		bool		has_commit = beat->known_commit.timeline != 0 || has_time;
+		bool		has_condition = beat->unix_us != 0 || beat->pace.replayed != 0 || beat->fitness != 0;
+		bool		has_commit = beat->known_commit.timeline != 0 || has_condition;
 		bool		has_port = beat->router_port != 0 || has_commit;
 		bool		has_upstream = beat->chosen_upstream != 0 || has_port;
 		bool		has_digest = beat->voters_digest != 0 || has_upstream;
@@ -140,10 +154,8 @@ walk_heartbeat(QdbWalker *w, void *fields)
 			qdb_walk_u32(w, &beat->known_commit.timeline);
 			qdb_walk_u64(w, &beat->known_commit.lsn);
 		}
-		if (w->writing ? has_time : w->reader.size - w->reader.pos >= sizeof(uint64_t))
-			qdb_walk_u64(w, &beat->unix_us);
-		if (w->writing ? beat->fitness != 0 : w->reader.pos < w->reader.size)
-			qdb_walk_u8(w, &beat->fitness);
+		if (w->writing ? has_condition : w->reader.size - w->reader.pos >= CONDITION_BYTES)
+			walk_condition(w, beat);
 		qdb_walk_rest(w, &unknown, &length);
 	}
 }

@@ -15,6 +15,7 @@
 
 #include "core/wire/frame.h"
 #include "core/wal/mark.h"
+#include "core/wal/pace.h"
 #include "core/wal/slots.h"
 #include "core/state/state.h"
 #include "core/wire/transfer.h"
@@ -112,9 +113,11 @@ typedef struct QdbHeartbeat
 									 * the sender's region; 0: none */
 	uint16_t	router_port;	/* 0: no router, or one of 0.3.0 or earlier */
 	QdbWalMark	known_commit;	/* I30; 0.4.0 sends none */
-	uint64_t	replayed;		/* by a standby; 0.4.0 sends none */
-	uint64_t	unix_us;		/* the sender's time of day; 0.4.0 sends none */
-	uint8_t		fitness;		/* QDB_FITNESS_...; 0.4.0 sends none */
+
+	/* 0.4.0 sends none of these. */
+	uint64_t	unix_us;		/* the sender's time of day */
+	QdbPace		pace;			/* of a standby */
+	uint8_t		fitness;		/* QDB_FITNESS_... */
 } QdbHeartbeat;
 
 /* READ_REQUEST has no answer in it: ok and lsn are READ_ANSWER's. */
