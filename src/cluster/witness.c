@@ -22,8 +22,11 @@ qdb_witness_tick(void)
 {
 	static BackgroundWorkerHandle *streamer = NULL;
 	static int64 next_us = 0;
-	bool		donor = !qdb_is_witness() && qdb_shared->donation.epoch != 0 && RecoveryInProgress() && !HotStandbyActive();
-	QdbWorker	worker = {"quantadb streamer", "qdb_streamer_main", BgWorkerStart_PostmasterStart,.arg = BoolGetDatum(donor)};
+	bool		donor = !qdb_is_witness() && qdb_shared->donation.epoch != 0 && !HotStandbyActive() &&
+		RecoveryInProgress();
+	QdbWorker	worker = {
+		"quantadb streamer", "qdb_streamer_main", BgWorkerStart_PostmasterStart,.arg = BoolGetDatum(donor)
+	};
 
 	if (!(qdb_is_witness() || donor) || qdb_is_router_member() ||
 		qdb_shared->workers.streamer_pid != 0 || qdb_co.now_us < next_us || qdb_worker_is_running(&streamer))

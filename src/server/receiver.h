@@ -11,7 +11,9 @@
 #include "server/server.h"
 
 #include "miscadmin.h"
+#include "postmaster/interrupt.h"
 #include "replication/walreceiver.h"
+#include "storage/ipc.h"
 
 #if PG_VERSION_NUM >= 170000
 /* The slot sync worker uses a non-replication connection. */
@@ -42,9 +44,12 @@
 #define qdb_wake_receiver			WalRcvForceReply
 #endif
 
+/* The worker that takes the walreceiver's place is told to exit routinely, so it logs no error. */
 static inline void
 qdb_check_receiver_interrupts(void)
 {
+	if (MyBackendType == B_BG_WORKER && ShutdownRequestPending)
+		proc_exit(0);
 #if PG_VERSION_NUM >= 180000
 	CHECK_FOR_INTERRUPTS();
 #else

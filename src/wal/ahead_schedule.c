@@ -13,6 +13,7 @@
 #include "postgres.h"
 
 #include <signal.h>
+#include <time.h>
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
@@ -21,8 +22,8 @@
 #include "core/election/steps.h"
 #include "core/wal/ahead.h"
 #include "server/receiver.h"
+#include "server/wait_event.h"
 #include "wal/ahead.h"
-#include "wal/receiver.h"
 #include "wal/wal.h"
 
 #define RETRY_US	(500 * 1000)
@@ -39,7 +40,8 @@ start_worker(void)
 	bool		started;
 
 	if (qdb_worker_is_running(&worker) ||
-		(started_for.epoch == target->epoch && started_for.donor == target->donor && qdb_now_us() - started_us < RETRY_US))
+		(started_for.epoch == target->epoch && started_for.donor == target->donor &&
+		 qdb_now_us() - started_us < RETRY_US))
 		return;
 	started_for = *target;
 	started_us = qdb_now_us();
@@ -59,10 +61,12 @@ qdb_ahead_tick(const QdbState *state)
 	QdbReceiverGap gap = {.no_primary = grant == NULL || !grant->opened};
 	WalRcvState receiver_state;
 	pid_t		waiting;
+	pg_time_t	requested;
 
 	SpinLockAcquire(&WalRcv->mutex);
 	receiver_state = WalRcv->walRcvState;
 	waiting = WalRcv->pid;
+	requested = WalRcv->startTime;
 	gap.backlog = Max(WalRcv->flushedUpto, qdb_shared->target.own_end) > replayed;
 	SpinLockRelease(&WalRcv->mutex);
 
@@ -78,9 +82,13 @@ qdb_ahead_tick(const QdbState *state)
 	if (qdb_shared->target.epoch == 0 || qdb_is_witness() || !qdb_counts_as_voter(state, qdb_shared->identity.member) ||
 		qdb_worker_shutdown_requested() || !qdb_ahead_is_due(&gap))
 		return;
+
+	/* At a damaged record, replay ends each walreceiver at once.  The repair depends on that (postgres.md 107). */
+	if (GetCurrentReplayRecPtr(NULL) == replayed && labs((long) (time(NULL) - requested)) <= 1)
+		return;
 	if (waiting != 0)
 		(void) kill(waiting, SIGTERM);
-	else
+	else if (qdb_shared->receiver.epoch == 0)
 		start_worker();
 }
 
@@ -115,7 +123,7 @@ qdb_take_over_stream(bool has_source)
 			proc_exit(0);
 		if (qdb_stop_ahead())
 			return;
-		qdb_link_wait(NULL, 2);
+		qdb_nap(2, qdb_wait_event(QDB_WAIT_RECEIVE));
 		qdb_check_receiver_interrupts();
 	}
 }

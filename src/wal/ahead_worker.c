@@ -19,7 +19,6 @@
 #include "miscadmin.h"
 #include "postmaster/interrupt.h"
 #include "storage/ipc.h"
-#include "tcop/tcopprot.h"
 #include "utils/guc.h"
 #include "utils/resowner.h"
 #include "utils/timestamp.h"
@@ -190,7 +189,7 @@ stream_timeline(TimeLineID timeline)
 			(void) WaitLatchOrSocket(MyLatch, WL_LATCH_SET | WL_SOCKET_READABLE | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
 									 wait_fd, POLL_MS, qdb_wait_event(QDB_WAIT_RECEIVE));
 		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
+		qdb_check_receiver_interrupts();
 		if (ConfigReloadPending)
 		{
 			ConfigReloadPending = false;
@@ -199,7 +198,8 @@ stream_timeline(TimeLineID timeline)
 	}
 	if (flushed != end.lsn)
 		ereport(ERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION),
-						errmsg("[replication] timeline %u ended within a record, at %X/%X", timeline, LSN_FORMAT_ARGS(flushed))));
+						errmsg("[replication] timeline %u ended within a record, at %X/%X",
+							   timeline, LSN_FORMAT_ARGS(flushed))));
 	qdb_close_ahead_segment();
 	walrcv_endstreaming(conn, &timeline);
 	return timeline;
@@ -212,7 +212,7 @@ qdb_ahead_main(Datum arg)
 	TimeLineID	newest;
 
 	pqsignal(SIGHUP, SignalHandlerForConfigReload);
-	pqsignal(SIGTERM, die);
+	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
 	BackgroundWorkerUnblockSignals();
 	CreateAuxProcessResourceOwner();
 	if (!enter())

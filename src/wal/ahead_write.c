@@ -23,6 +23,8 @@
 #include "storage/fd.h"
 #include "utils/wait_event.h"
 
+#include "base/datadir/datadir.h"
+#include "server/receiver.h"
 #include "wal/ahead.h"
 
 /* PostgreSQL removes such files when it starts. */
@@ -39,20 +41,21 @@ lock_control_file(void)
 {
 	while (!LWLockConditionalAcquire(ControlFileLock, LW_SHARED))
 	{
-		CHECK_FOR_INTERRUPTS();
+		qdb_check_receiver_interrupts();
 		pg_usleep(LOCK_POLL_US);
 	}
 }
 
-/* Not every file system can reserve space. */
+/* Replay needs the last free space, to reach a restartpoint that frees more.  Not every file system can reserve. */
 static bool
 reserve_segment(int file)
 {
-	errno = posix_fallocate(file, 0, wal_segment_size);
+	errno = qdb_least_free_space() < QDB_MIN_FREE_SPACE + wal_segment_size ? ENOSPC :
+		posix_fallocate(file, 0, wal_segment_size);
 	return errno == 0 || ((errno == EOPNOTSUPP || errno == EINVAL) && ftruncate(file, wal_segment_size) == 0);
 }
 
-/* XLogFileInit() installs no segment while replay reads pg_wal (postgres.md 119).  Others install under the same lock. */
+/* XLogFileInit() installs no segment while replay reads pg_wal (postgres.md 119).  Others take the same lock. */
 static void
 create_segment(void)
 {
@@ -101,7 +104,8 @@ write_durably(uint32 offset, const char *bytes, size_t length)
 		errno = ENOSPC;
 		written = pg_pwrite(fd, bytes + done, length - done, offset + done);
 		if (written <= 0)
-			ereport(PANIC, (errcode_for_file_access(), errmsg("[replication] could not write to file \"%s\": %m", path)));
+			ereport(PANIC, (errcode_for_file_access(),
+							errmsg("[replication] could not write to file \"%s\": %m", path)));
 		done += written;
 	}
 	pgstat_report_wait_start(WAIT_EVENT_WAL_SYNC);

@@ -1082,7 +1082,7 @@ begin_outage(SlowCase kind, SimNode * slow)
 	mend(SIM_STREAMS);
 }
 
-/* I33.  A standby's replay stands still for longer than the schedule has faults, and writes resume only with its help. */
+/* I33.  A standby's replay stands still for seconds, and writes resume only with that standby's help. */
 static int64
 slow_replay(void)
 {

@@ -504,7 +504,7 @@ may_take(const SimNode * node)
 							node->shared->promise.epoch, node->shared->promise.making);	/* I2 */
 }
 
-/* Replay requests a walreceiver when it has read all WAL.  Until then, as qdb_ahead_tick in src/wal/ahead_schedule.c. */
+/* Replay requests a walreceiver when it has read all WAL.  Until then, as src/wal/ahead_schedule.c. */
 static bool
 has_receiver(const SimNode * node)
 {
@@ -513,7 +513,8 @@ has_receiver(const SimNode * node)
 	QdbReceiverGap gap = {sim.now_us - node->receiver.ended_us, true, grant == NULL || !grant->opened};
 
 	return node->applied >= node->disk.log.n ||
-		(!node->disk.identity.witness && qdb_counts_as_voter(state, node->disk.identity.member) && qdb_ahead_is_due(&gap));
+		(!node->disk.identity.witness && qdb_counts_as_voter(state, node->disk.identity.member) &&
+		 qdb_ahead_is_due(&gap));
 }
 
 static void

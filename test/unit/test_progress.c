@@ -63,6 +63,9 @@ static void
 most_replayed_wins_a_tie(void)
 {
 	begin_election(END);
+	n3->replayed++;
+	CHECK(elects(2));
+	n3->replayed--;
 	CHECK(elects(2));
 	n2->replayed--;
 	CHECK(elects(3));
@@ -108,6 +111,8 @@ a_slow_voter_hands_its_wal_over(void)
 	n2->replayed--;
 	CHECK(decide().kind == QDB_ACT_DONATE && decide().donor == 2 && decide().member == 3);
 	CHECK(strstr(decide().reason, "behind in replay") != NULL);
+	n3->replayed += 50;
+	CHECK(decide().kind == QDB_ACT_DONATE);
 	v.epoch_seen_us = NOW - (int64_t) s.settings.open_ms / 2 * MS;
 	CHECK(elects(2));
 }

@@ -198,7 +198,9 @@ end_to_follow_from(const QdbState *state, const QdbGrant *grant)
 	if (end != NULL)
 		return end;
 	end = qdb_own_early_end();
-	return end != NULL && qdb_history_limit(state, grant, end->last_timeline, &limit) && end->last <= limit ? end : NULL;
+	if (end == NULL || !qdb_history_limit(state, grant, end->last_timeline, &limit))
+		return NULL;
+	return end->last <= limit ? end : NULL;
 }
 
 /* Somebody else holds the seat and this node is in recovery (I3). */

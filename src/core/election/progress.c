@@ -42,7 +42,10 @@ qdb_is_outpaced(const QdbState *state, const QdbLeaderView *view, const QdbRepor
 	/* Only in this time can the rival fetch WAL. */
 	if (lacks_wal && view->now_us - view->epoch_seen_us >= (int64_t) (state->settings.open_ms / 2) * 1000)
 		return false;
-	return QDB_KEEPS(QDB_RULE_FASTEST, fast->replayed > slow->replayed + allowance);
+
+	/* What the rival has replayed beyond its report is no advantage, and may call for a rewind. */
+	return QDB_KEEPS(QDB_RULE_FASTEST,
+					 fast->replayed > slow->replayed + allowance && rival->end_lsn > slow->replayed + allowance);
 }
 
 bool
@@ -89,7 +92,8 @@ holder_moved_us(const QdbState *state, const QdbLeaderView *view, const QdbGrant
 {
 	const QdbPeerView *holder = qdb_peer_in(view, grant->holder);
 
-	if (holder == NULL || (holder->replayed != 0 && !is_current(holder, grant) && has_current_voter(state, view, grant)))
+	if (holder == NULL ||
+		(holder->replayed != 0 && !is_current(holder, grant) && has_current_voter(state, view, grant)))
 		return 0;
 	return holder->advanced_us;
 }
