@@ -276,6 +276,17 @@ linger(void)
 	}
 }
 
+/* A login that waits for its turn, or has just had it, has a server that is merely busy. */
+static int64
+lacks_server_since(const QdbSession *session)
+{
+	bool		has_server = session->place.server != NULL ||
+		(session->link.stage == QDB_LINK_CONNECTING && qdb_router_now_us <= session->link.deadline_us);
+	int64		since_us = has_server ? qdb_router_now_us : session->held_us;
+
+	return session->read_only ? since_us : Min(primary_seen_us, since_us);
+}
+
 /*
  * An isolated node rejects new clients early, so that they try the next host in their list.  The clients of
  * a cluster link have no other host, so they wait unless the token is refused.
@@ -288,8 +299,7 @@ has_waited_enough(const QdbSession *session)
 	if (qdb_cluster_link != NULL && session->stage == QDB_CLIENT_LOGIN && qdb_feed_failure() == qdb_token_refused)
 		return true;
 	if (qdb_cluster_link == NULL && session->stage == QDB_CLIENT_LOGIN && session->link.stage <= QDB_LINK_CONNECTING &&
-		!qdb_links_are_held() &&
-		qdb_router_now_us - (session->read_only ? session->held_us : Min(primary_seen_us, session->held_us)) > LOGIN_HOLD_US)
+		!qdb_links_are_held() && qdb_router_now_us - lacks_server_since(session) > LOGIN_HOLD_US)
 		return true;
 	return qdb_router_now_us - session->held_us > qdb_router_timeout_ms * INT64CONST(1000);
 }

@@ -14,7 +14,7 @@
 #define STALL_US	INT64CONST(1000000)
 
 static bool stalled = false;
-static int64 timeout_us;		/* the feed has no settings */
+static int64 replaced_us;		/* from when another node may be the primary */
 
 bool
 qdb_is_stalled(void)
@@ -29,9 +29,17 @@ coordinator_is_back(int64 silent_us)
 	return silent_us <= STALL_US && qdb_refresh_state();
 }
 
-/* The other members wait as long before they give up on this node. */
+/* Silence that the router did not watch does not count, because the whole machine may have been paused. */
+static int64
+time_of_replacement(const QdbState *state)
+{
+	if (state->nmembers == 1 || !state->settings.auto_failover)
+		return PG_INT64_MAX;
+	return qdb_router_now_us + Max(state->settings.failover_ms * INT64CONST(1000) - STALL_US, STALL_US / 4);
+}
+
 static void
-judge_own_node(int64 silent_us)
+judge_own_node(void)
 {
 	const QdbState *state = &qdb_router_state.state;
 	const QdbMember *self = qdb_member_by_id(state, qdb_router_state.self);
@@ -40,7 +48,7 @@ judge_own_node(int64 silent_us)
 	{
 		QdbMemberRoute *route = &qdb_router_state.routes[self - state->members];
 
-		route->timed_out = silent_us > timeout_us;
+		route->timed_out = qdb_router_now_us > replaced_us;
 		route->reachable = !route->timed_out;
 	}
 }
@@ -54,7 +62,7 @@ qdb_stall_tick(void)
 	if (!stalled && silent_us > STALL_US && !dlist_is_empty(&qdb_sessions))
 	{
 		stalled = true;
-		timeout_us = qdb_router_state.state.settings.failover_ms * INT64CONST(1000);
+		replaced_us = time_of_replacement(&qdb_router_state.state);
 		qdb_defer_log();
 		ereport(LOG, (errmsg("[router] coordinator is not responding, getting the cluster state from other members")));
 	}
@@ -68,7 +76,7 @@ qdb_stall_tick(void)
 	if (!stalled)
 		return;
 	qdb_follow_members(true);
-	judge_own_node(silent_us);
+	judge_own_node();
 }
 
 void
