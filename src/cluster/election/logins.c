@@ -49,9 +49,10 @@ is_host_fault(const ErrorData *error)
 {
 	int			code = strstr(error->message_id, "%m") != NULL ? error->saved_errno : 0;
 
-	if (error->sqlerrcode == ERRCODE_OUT_OF_MEMORY || code == ENOMEM)
+	/* Too many sessions can cause these, and would follow the primary. */
+	if (error->sqlerrcode == ERRCODE_OUT_OF_MEMORY || code == ENOMEM || code == ENFILE)
 		return false;
-	if (is_from(error, "dfmgr.c") || code == EACCES || code == EPERM || code == EROFS || code == EMFILE || code == ENFILE)
+	if (is_from(error, "dfmgr.c") || code == EACCES || code == EPERM || code == EROFS || code == EMFILE)
 		return true;
 	if (is_from(error, "miscinit.c"))
 		return code == EIO || strstr(error->message_id, "is not a valid data directory") != NULL;
