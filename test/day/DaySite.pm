@@ -61,6 +61,7 @@ sub new
 	$shop->{conf} .= $schedule;
 	$self->{peer} = $self->single_server(PEER_HOST);
 	$self->{subscriber} = $self->single_server(SUBSCRIBER_HOST);
+	$_->{limits_resends} = 1 for $shop, $self->{peer};
 	$_->{postgres} = $postgres for $self->{peer}->node(1), map { $shop->node($_) } $shop->all;
 
 	QuantaPeers::form_cluster($self->{peer}, 'asia');

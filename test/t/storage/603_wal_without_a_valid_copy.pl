@@ -4,7 +4,7 @@ use warnings;
 use QuantaWalDamage;
 use Test::More;
 
-my $c = QuantaWalDamage->new_cluster(n => 3, spare => 1, conf => "wal_keep_size = 16MB\n", env => sub {
+my $c = QuantaWalDamage->new_cluster(n => 3, spare => 1, conf => "wal_keep_size = 16MB\nquantadb.stall_timeout = 0\n", env => sub {
 	('LD_PRELOAD=' . $_[0]->preload_library('unreadable_inode'), "QDB_UNREADABLE=$_[0]{dir}/unreadable") });
 
 sub damage_unsent
