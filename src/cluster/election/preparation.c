@@ -20,7 +20,7 @@
 static QdbPreparation preparation;
 static int64 asked_us;
 
-/* The checkpoint for which a switchover was last refused. */
+/* The checkpoint for which a switchover was first refused. */
 static XLogRecPtr refused_at = InvalidXLogRecPtr;
 static int64 refused_us;
 
@@ -99,7 +99,10 @@ qdb_switchover_is_prepared(bool late, char *why)
 		preparation.asked_ago_us = 0;
 		readiness = qdb_judge_readiness(&view, &preparation, why);
 	}
-	if (readiness == QDB_AWAITS_CHECKPOINT && late)
+
+	/* Attempts in quick succession must not keep raising the checkpoint that the next one waits for. */
+	if (readiness == QDB_AWAITS_CHECKPOINT && late &&
+		(refused_at == InvalidXLogRecPtr || qdb_co.now_us - refused_us >= RETRY_US))
 	{
 		refused_at = preparation.asked_at;
 		refused_us = qdb_co.now_us;
