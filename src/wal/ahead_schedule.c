@@ -122,8 +122,12 @@ qdb_take_over_stream(bool has_source)
 		if (replay_reads_first(has_source))
 			proc_exit(0);
 		if (qdb_stop_ahead())
-			return;
+			break;
 		qdb_nap(2, qdb_wait_event(QDB_WAIT_RECEIVE));
 		qdb_check_receiver_interrupts();
 	}
+
+	/* I28: a stream from the replay position would replace what the worker has acknowledged. */
+	if (replay_reads_first(false))
+		proc_exit(0);
 }

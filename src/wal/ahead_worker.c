@@ -19,6 +19,7 @@
 #include "miscadmin.h"
 #include "postmaster/interrupt.h"
 #include "storage/ipc.h"
+#include "storage/procarray.h"
 #include "utils/guc.h"
 #include "utils/resowner.h"
 #include "utils/timestamp.h"
@@ -30,6 +31,7 @@
 
 /* Replay wakes only a walreceiver to report its position. */
 #define POLL_MS		20
+#define FEEDBACK_US	(1000 * 1000)
 
 static WalReceiverConn *conn = NULL;
 static QdbWalMark end;			/* of the last flushed record */
@@ -129,6 +131,38 @@ acknowledge(bool wants_answer)
 	pfree(reply.data);
 }
 
+static void
+send_horizon(StringInfo message, TransactionId xid)
+{
+	FullTransactionId next = ReadNextFullTransactionId();
+
+	pq_sendint32(message, xid);
+	pq_sendint32(message, EpochFromFullTransactionId(next) - (xid > XidFromFullTransactionId(next) ? 1 : 0));
+}
+
+/* Without hot_standby_feedback, VACUUM would cancel queries, and delay replay further. */
+static void
+send_feedback(void)
+{
+	static int64 next_us = 0;
+	TransactionId xmin = InvalidTransactionId;
+	TransactionId catalog_xmin = InvalidTransactionId;
+	StringInfoData message;
+
+	if (qdb_now_us() < next_us || !HotStandbyActive())
+		return;
+	next_us = qdb_now_us() + FEEDBACK_US;
+	if (hot_standby_feedback)
+		GetReplicationHorizons(&xmin, &catalog_xmin);
+	initStringInfo(&message);
+	pq_sendbyte(&message, 'h');
+	pq_sendint64(&message, GetCurrentTimestamp());
+	send_horizon(&message, xmin);
+	send_horizon(&message, catalog_xmin);
+	walrcv_send(conn, message.data, message.len);
+	pfree(message.data);
+}
+
 /* Takes messages until the transport pauses.  Returns -1 at the end of the timeline, and else how many there were. */
 static int
 receive_batch(pgsocket *wait_fd)
@@ -185,6 +219,8 @@ stream_timeline(TimeLineID timeline)
 							errmsg("[replication] timed out waiting for WAL from the primary")));
 		store_batch(timeline);
 		acknowledge(qdb_now_us() - heard_us > timeout_us / 2);
+		if (count >= 0)
+			send_feedback();
 		if (count == 0)
 			(void) WaitLatchOrSocket(MyLatch, WL_LATCH_SET | WL_SOCKET_READABLE | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
 									 wait_fd, POLL_MS, qdb_wait_event(QDB_WAIT_RECEIVE));

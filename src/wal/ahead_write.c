@@ -37,9 +37,9 @@ static char path[MAXPGPATH];
 
 /* A wait for the lock could not be interrupted, and would keep this node from promising a new epoch. */
 static void
-lock_control_file(void)
+lock_control_file(LWLockMode mode)
 {
-	while (!LWLockConditionalAcquire(ControlFileLock, LW_SHARED))
+	while (!LWLockConditionalAcquire(ControlFileLock, mode))
 	{
 		qdb_check_receiver_interrupts();
 		pg_usleep(LOCK_POLL_US);
@@ -65,7 +65,7 @@ create_segment(void)
 
 	if (ok)
 	{
-		lock_control_file();
+		lock_control_file(LW_EXCLUSIVE);
 		ok = access(path, F_OK) == 0 || (errno == ENOENT && rename(TEMP_FILE, path) == 0);
 		failure = errno;
 		LWLockRelease(ControlFileLock);
@@ -95,7 +95,7 @@ open_segment(TimeLineID timeline, XLogRecPtr position)
 static void
 write_durably(uint32 offset, const char *bytes, size_t length)
 {
-	lock_control_file();
+	lock_control_file(LW_SHARED);
 	pgstat_report_wait_start(WAIT_EVENT_WAL_WRITE);
 	for (size_t done = 0; done < length;)
 	{

@@ -22,7 +22,7 @@ extern bool qdb_ahead_is_due(const QdbReceiverGap *gap);
 
 /*
  * Replay has requested a stream from "wanted", although this node has received WAL up to "received".  Should it read
- * the files again, instead of getting that WAL from the stream once more?
+ * the files again before anything else happens?  has_source says that a receiver can still add to them.
  */
 extern bool qdb_replay_reads_first(QdbWalMark wanted, QdbWalMark received, bool has_source);
 
