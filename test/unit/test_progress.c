@@ -147,6 +147,8 @@ other_progress_hides_no_stuck_primary(void)
 	CHECK(decide().kind == QDB_ACT_NONE);
 	n3->wal_end = END + 1;
 	CHECK(decide().kind == QDB_ACT_OPEN_EPOCH);
+	n3->wal_end = n2->replayed = END;
+	CHECK(decide().kind == QDB_ACT_OPEN_EPOCH);
 }
 
 static void

@@ -111,6 +111,8 @@ qdb_opening_moved_us(const QdbState *state, const QdbLeaderView *view, const Qdb
 {
 	int64_t		own = later(view->epoch_seen_us, holder_moved_us(state, view, grant));
 	int64_t		latest = own;
+	const QdbPeerView *holder = qdb_peer_in(view, grant->holder);
+	bool		is_promoted = holder == NULL || holder->replayed == 0;	/* until then, no voter can confirm */
 	uint64_t	idle[QDB_MAX_MEMBERS] = {0};
 	size_t		n = 0;
 
@@ -123,7 +125,7 @@ qdb_opening_moved_us(const QdbState *state, const QdbLeaderView *view, const Qdb
 		if (member->role != QDB_ROLE_VOTER || peer == NULL || !qdb_is_connected_in(view, member->id))
 			continue;
 		moved_us = peer->rewound_us;
-		if (member->id != grant->holder && !has_confirmed(peer, grant))
+		if (is_promoted && member->id != grant->holder && !has_confirmed(peer, grant))
 			moved_us = later(moved_us, peer->advanced_us);
 		if (moved_us == 0 || view->now_us - moved_us >= (int64_t) state->settings.open_ms * 1000)
 			idle[n++] = member->id;
