@@ -16,11 +16,13 @@
 
 #include "access/parallel.h"
 #include "access/xlog.h"
+#include "datatype/timestamp.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "tcop/tcopprot.h"
 #include "utils/wait_event.h"
 
+#include "core/backlog/throttle.h"
 #include "server/hooks.h"
 #include "server/interrupts.h"
 #include "server/wait_event.h"
@@ -34,12 +36,17 @@ static ProcessUtility_hook_type next_utility;
 /* The later steps of a commit block the signals that cancel a wait. */
 static bool committing = false;
 
+/* WAL that is not slowed can be far ahead of the allowed position, so a wait for one position is limited. */
+static XLogRecPtr awaited = InvalidXLogRecPtr;
+static int64 awaited_us = 0;
+
 static bool
 must_wait(void)
 {
 	XLogRecPtr	allowed = pg_atomic_read_u64(&qdb_shared_backlog->allowed);
 
 	return allowed != InvalidXLogRecPtr && XactLastRecEnd > allowed && qdb_is_writer(MyProc) && !committing &&
+		(XactLastRecEnd != awaited || awaited_us < QDB_THROTTLE_PATIENCE_S * USECS_PER_SEC) &&
 		qdb_now_us() - (int64) pg_atomic_read_u64(&qdb_shared_backlog->renewed_us) < LAPSE_US;
 }
 
@@ -53,6 +60,10 @@ nap(void)
 	uint32		outer_event = *my_wait_event_info;
 	int64		began_us = qdb_now_us();
 
+	if (XactLastRecEnd != awaited)
+		awaited_us = 0;
+	awaited = XactLastRecEnd;
+
 	/* Successors cannot replay what the WAL writer has not flushed. */
 	XLogSetAsyncXactLSN(XactLastRecEnd);
 	pgstat_report_wait_start(qdb_wait_event(QDB_WAIT_BACKLOG));
@@ -63,6 +74,7 @@ nap(void)
 		pg_usleep(NAP_US);
 		now_us = qdb_now_us();
 		pg_atomic_fetch_add_u64(&qdb_shared_backlog->waited_us, now_us - began_us);
+		awaited_us += now_us - began_us;
 		began_us = now_us;
 	}
 	pgstat_report_wait_start(outer_event);
