@@ -79,6 +79,14 @@ groups:
           summary: Replay is behind on node {{ $labels.node }} of cluster {{ $labels.cluster }}
           description: Reads there are stale, and a failover to that node has to wait. Look for paused replay, long queries or a slow disk.
           runbook: docs/runbook.md#quantadbreplaylag
+      - alert: QuantadbSlowFailover
+        expr: max by (cluster) (quantadb_problem{name="slow_failover"} * on (job, instance) group_left (cluster) quantadb_info)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: A failover of cluster {{ $labels.cluster }} would take long
+          description: All successors are behind in replay. See quantadb_failover_estimate_seconds.
+          runbook: docs/runbook.md#quantadbslowfailover
       # Only the primary's view counts: a region that is cut off can still reach its own nodes.
       # Set the threshold to your RPO.
       - alert: QuantadbRegionBehind

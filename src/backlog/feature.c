@@ -15,12 +15,17 @@
 
 #include "api/sql.h"
 #include "base/views.h"
+#include "cluster/election/preparation.h"
 #include "cluster/part.h"
 #include "core/backlog/throttle.h"
+#include "core/problems/list.h"
 #include "http/http.h"
 
 /* A shorter stall is an ordinary slow record. */
 #define STALLED_MS		1000
+
+/* At the start of a burst, the rate of replay has yet to be measured. */
+#define SETTLE_US		(5 * 1000 * 1000)
 
 PG_FUNCTION_INFO_V1(qdb_sql_failover_estimate);
 
@@ -107,6 +112,37 @@ put_metrics(StringInfo out, const QdbStatus *status)
 }
 
 static void
+own_problems(QdbProblemList *list)
+{
+	static int64 slow_since_us = 0;
+	QdbRehearsalNode nodes[QDB_MAX_MEMBERS];
+	QdbEstimate estimate = {.failover_us = -1};
+	long long	seconds;
+
+	if (qdb_may_write())
+	{
+		QdbSuccessors view = qdb_collect_successors(nodes);
+
+		estimate = qdb_estimate_failover(&view);
+	}
+	if (!qdb_failover_is_slow(qdb_co.state, estimate.failover_us, qdb_max_failover_ms * INT64CONST(1000)))
+		slow_since_us = 0;
+	else if (slow_since_us == 0)
+		slow_since_us = qdb_co.now_us;
+
+	seconds = estimate.failover_us / 1000000;
+	if (current_writers() == QDB_WRITERS_RELEASED)
+		qdb_add_problem(list, QDB_PROBLEM_SLOW_FAILOVER, 0, NULL,
+						"replay has stopped on all successors, so quantadb.max_failover_time is not enforced");
+	else if (slow_since_us != 0 && qdb_co.now_us - slow_since_us >= SETTLE_US)
+		qdb_add_problem(list, QDB_PROBLEM_SLOW_FAILOVER, 0, NULL,
+						"a failover would take about %lld s, because all successors are behind in replay", seconds);
+	if (current_writers() == QDB_WRITERS_SLOWED)
+		qdb_add_problem(list, QDB_PROBLEM_WRITERS_SLOWED, 0, NULL,
+						"writers are slowed to keep a failover within quantadb.max_failover_time");
+}
+
+static void
 define_settings(void)
 {
 	DefineCustomIntVariable("quantadb.max_failover_time",
@@ -148,4 +184,5 @@ const QdbFeature qdb_backlog_feature = {
 	.coordinator = &part,
 	.put_metrics = put_metrics,
 	.put_status = put_status,
+	.own_problems = own_problems,
 };

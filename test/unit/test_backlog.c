@@ -242,6 +242,15 @@ a_stopped_replay_releases_writers(void)
 }
 
 static void
+a_high_estimate_is_a_problem(void)
+{
+	begin(3);
+	CHECK(!qdb_failover_is_slow(&s, -1, 0) && !qdb_failover_is_slow(&s, 30 * SECOND, 0));
+	CHECK(qdb_failover_is_slow(&s, 31 * SECOND, 0) && !qdb_failover_is_slow(&s, 31 * SECOND, 60 * SECOND));
+	CHECK(qdb_failover_is_slow(&s, 8 * SECOND, 5 * SECOND) && !qdb_failover_is_slow(&s, SECOND, MS));
+}
+
+static void
 a_switchover_needs_a_quick_target(void)
 {
 	QdbPreparation preparation = {.target = 2,.mark = END,.redo = END};
@@ -324,6 +333,7 @@ static const Test tests[] = {
 	TEST(there_may_be_no_estimate),
 	TEST(writers_get_the_rate_of_replay),
 	TEST(a_stopped_replay_releases_writers),
+	TEST(a_high_estimate_is_a_problem),
 	TEST(a_switchover_needs_a_quick_target),
 	TEST(a_switchover_needs_a_prompt_majority),
 	TEST(a_switchover_waits_for_a_checkpoint),

@@ -23,6 +23,8 @@
 /* Beyond the limit, writers still get this fraction of what is replayed.  A large backlog is then no outage. */
 #define SHARE_DIVISOR	4
 
+#define SLOW_REPLAY_US	30000000
+
 static uint64_t
 allowed_by(const QdbPace *pace, int64_t replay_us)
 {
@@ -94,4 +96,13 @@ qdb_adjust_throttle(QdbThrottle *throttle, const QdbSuccessors *view, uint64_t e
 	if (throttle->allowed < within_limit)
 		throttle->allowed = within_limit;
 	return QDB_WRITERS_SLOWED;
+}
+
+/* Writers are kept just below a limit, so the threshold is well above it. */
+bool
+qdb_failover_is_slow(const QdbState *state, int64_t estimate_us, int64_t limit_us)
+{
+	int64_t		replay_us = estimate_us - qdb_detection_us(state);
+
+	return limit_us == 0 ? replay_us > SLOW_REPLAY_US : estimate_us > limit_us / 2 * 3 && replay_us > 2 * LEAST_US;
 }

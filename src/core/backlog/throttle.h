@@ -35,4 +35,7 @@ typedef struct QdbThrottle
 extern QdbWriters qdb_adjust_throttle(QdbThrottle *throttle, const QdbSuccessors *view, uint64_t end,
 									  int64_t limit_us, int64_t now_us);
 
+/* Is this estimate a problem?  A limit of 0 is none. */
+extern bool qdb_failover_is_slow(const QdbState *state, int64_t estimate_us, int64_t limit_us);
+
 #endif							/* QDB_CORE_THROTTLE_H */

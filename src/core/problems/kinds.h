@@ -34,6 +34,7 @@
 	K(REPEATED_FENCING, "repeated_fencing", WARNING, "quantadbflapping") \
 	K(REPLICATION_LAG, "replication_lag", WARNING, "quantadbreplicationlag") \
 	K(REPLAY_LAG, "replay_lag", WARNING, "quantadbreplaylag") \
+	K(SLOW_FAILOVER, "slow_failover", WARNING, "quantadbslowfailover") \
 	K(REGION_BEHIND, "region_behind", WARNING, "quantadbregionbehind") \
 	K(XID_WRAPAROUND, "xid_wraparound", WARNING, "quantadbwraparound") \
 	K(MULTIXACT_WRAPAROUND, "multixact_wraparound", WARNING, "quantadbwraparound") \
@@ -65,6 +66,7 @@
 	K(INTERRUPTED, "member_interrupted", NOTICE, "a-node-was-interrupted") \
 	K(DAMAGE_FOUND, "damage_found", NOTICE, "quantadbdamagefound") \
 	K(COMMITS_SLOW, "commits_slow", NOTICE, "quantadbcommitsslow") \
+	K(WRITERS_SLOWED, "writers_slowed", NOTICE, "quantadbslowfailover") \
 	K(STANDBY_SLOW, "standby_slow", NOTICE, "quantadbreplicationlag") \
 	K(DISK_SLOW, "disk_slow", NOTICE, "gray-failures") \
 	K(NETWORK_SLOW, "network_slow", NOTICE, "the-network-is-unreliable") \

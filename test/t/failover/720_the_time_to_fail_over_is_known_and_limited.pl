@@ -39,6 +39,8 @@ write_wal($c, $p, 4_000_000);
 estimate_becomes($p, 'estimate_ms > 60000, replay_rate BETWEEN 2000 AND 40000', 't|t', 'all successors are behind');
 cmp_ok(metric('failover_estimate_seconds'), '>', 20, 'the metric shows it');
 cmp_ok($c->status($fast)->{failover_estimate}{estimate_ms}, '>', 20_000, 'and so does the status of a standby');
+my $problems = "SELECT string_agg(name, ' ' ORDER BY name) FROM quantadb_problems WHERE name IN ('slow_failover', 'writers_slowed')";
+$c->sql_becomes($fast, $problems, 'slow_failover', 'it is a problem');
 is(metric('writer_wait_seconds_total'), 0, 'by default, no writer has waited');
 
 my $writer = QuantaAsyncSession->new(@{ $c->node($p) }{qw(host sql)});
@@ -46,6 +48,7 @@ my $pid = $writer->sql('SELECT pg_backend_pid()');
 $writer->sql('SET synchronous_commit = off');
 $c->sql($p, $_) for "ALTER SYSTEM SET quantadb.max_failover_time = '8s'", 'SELECT pg_reload_conf()';
 estimate_becomes($p, 'writers', 'slowed', 'a limit slows writers');
+$c->sql_becomes($p, $problems, 'slow_failover writers_slowed', 'which is listed too');
 
 sub begin_to_wait
 {
@@ -85,6 +88,7 @@ limit_replay($c, 0, $slow);
 is($writer->answer, 'C:INSERT 0 30000 Z:I', 'one successor that catches up ends the wait');
 limit_replay($c, 0, $fast);
 $c->wait_replayed($_, $p) for $slow, $fast;
+$c->sql_becomes($p, $problems, qr/^(?!slow_failover)/, 'the problem ends');
 
 my $logged = length $c->log_of($p);
 $c->promote($slow);

@@ -95,7 +95,7 @@ fires('the apply worker of a peer keeps failing', 'QuantadbPeerDisconnected', ['
 	series('a1', 'a', %up, quantadb_slot_active => '0 0 0 1 ' x 20));
 my %problem_of = (QuantadbChangesHeld => 'changes_held', QuantadbSharedTablesReadOnly => 'shared_tables_read_only',
 	QuantadbShardUnhealthy => 'shard_unhealthy', QuantadbReplayLag => 'replay_lag', QuantadbArchiveFailing => 'archive_behind',
-	QuantadbWraparound => 'xid_wraparound', QuantadbBackupNotRestorable => 'backup_not_restorable');
+	QuantadbSlowFailover => 'slow_failover', QuantadbWraparound => 'xid_wraparound', QuantadbBackupNotRestorable => 'backup_not_restorable');
 fires("$problem_of{$_} lasts", $_, ['a'], (map { series($_->[0], 'a', %up, $_->[1] => '_x10 1x70') }
 		  [ a1 => problem($problem_of{$_}, 'n2') ], [ a2 => problem($problem_of{$_}, 'n2') ]),
 	series('b1', 'b', %up, problem($problem_of{$_}, 'n2') => '_x38 1x2 stale')) for sort keys %problem_of;
