@@ -596,7 +596,7 @@ check_stalled_replay(const QdbState *state, QdbWalMark replayed, QdbWalMark poin
 static bool
 has_streamed(void)
 {
-	QdbWalMark	floor;
+	QdbWalMark	floor = {0};
 
 	return qdb_read_floor(&floor.timeline, &floor.lsn) && !qdb_redo_has_failed;
 }
