@@ -43,7 +43,9 @@ $c->kill_all(1);
 is($c->await_primary, 3, 'of two voters with equal WAL, the one that has replayed it is elected');
 commits(3, 3, 'the other acknowledges on the new timeline');
 
-my $number = 8 + $c->sql(3, q{SELECT div(pg_current_wal_lsn() - '0/0', 1024 * 1024)});
+# The last part stops recovery in this segment.  Until then, at most 3 MB of rows and 12 MB of page images are written.
+sub segment_number { my ($i) = @_; return $c->sql($i, q{SELECT div(pg_current_wal_lsn() - '0/0', 1024 * 1024)}) }
+my $number = segment_number(3) + 30;
 my $segment = sprintf('%08X%016X', 3, $number);
 $c->kill_all(3);
 $c->start_with_killer(1, 'pread', $segment, stop => 1);
@@ -62,7 +64,7 @@ unlike(substr($c->log_of(2), $logged), qr/Restarting as a standby|needs a rewind
 # n1 crashes with WAL that n2 lacks, and its recovery stops before that WAL.
 $c->sql(1, 'CHECKPOINT');
 my $checkpointer = $c->stop_idle_process(1, 'checkpointer');
-$c->sql(1, q{SELECT pg_logical_emit_message(false, 'x', 'x'), pg_switch_wal();} x 8);
+$c->sql(1, q{SELECT pg_logical_emit_message(false, 'x', 'x'), pg_switch_wal();} x ($number + 2 - segment_number(1)));
 $c->wait_replayed(2, 1);
 $c->signal_receivers('STOP', 1);
 $c->sql(1, 'SET synchronous_commit = local; INSERT INTO t VALUES (5)');
