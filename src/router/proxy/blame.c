@@ -29,7 +29,8 @@ time_of_death(const QdbServer *server)
 {
 	const QdbState *state = &qdb_router_state.state;
 	const QdbMember *member = qdb_member_by_id(state, server->member);
-	int64		death_us = qdb_router_now_us - server->last_eof_us <= WAVE_US ? server->first_eof_us : qdb_router_now_us;
+	int64		death_us = qdb_router_now_us - server->last_eof_us <= WAVE_US ?
+		server->first_eof_us : qdb_router_now_us;
 	int64		due_us = 0;
 
 	if (member != NULL && qdb_cluster_link == NULL && !qdb_is_stalled())

@@ -494,7 +494,8 @@ qdb_drive_link(QdbSession *session)
 		fail_link(session, link->stage == QDB_LINK_CONNECTING ? "The router could not connect to the server's PostgreSQL port." :
 				  "The server closed the connection unexpectedly.");
 	}
-	else if (link->stage == QDB_LINK_CONNECTING && qdb_router_now_us > link->deadline_us && !should_keep_waiting(session))
+	else if (link->stage == QDB_LINK_CONNECTING && qdb_router_now_us > link->deadline_us &&
+			 !should_keep_waiting(session))
 	{
 		/*
 		 * If the packet was sent, a postmaster is listening but is busy with

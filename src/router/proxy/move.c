@@ -339,7 +339,8 @@ qdb_give_up_waiting(QdbSession *session)
 	const QdbState *state = &qdb_router_state.state;
 	const char *detail = session->last_failure;
 
-	if (session->place.server != NULL ? session->tries == 0 : session->link.stage == QDB_LINK_CONNECTING && detail == NULL)
+	if (session->place.server != NULL ? session->tries == 0 :
+		session->link.stage == QDB_LINK_CONNECTING && detail == NULL)
 		detail = "The server has not answered the router's connections in time.";
 	if (qdb_cluster_link != NULL && session->stage != QDB_CLIENT_SERVED)
 	{
