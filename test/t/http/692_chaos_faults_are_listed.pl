@@ -11,6 +11,7 @@ use ChaosNet;
 use POSIX ();
 use QuantaCluster;
 use QuantaTiming qw(timing_ok);
+use QuantaWitness;
 use Test::More;
 use Time::HiRes qw(time sleep);
 
@@ -40,7 +41,7 @@ my @faults = (
 
 my $chaos = "$FindBin::Bin/../../chaos";
 my $net = QuantaNet->new(3);
-my $c = QuantaCluster->new_cluster(n => 3, net => $net, conf => "quantadb.http_tls = off\n",
+my $c = QuantaWitness->new_cluster(n => 3, witnesses => 0, net => $net, conf => "quantadb.http_tls = off\n",
 	env => sub { ChaosDisk::environment(@_, $chaos) });
 @$c{qw(net chaos)} = ($net, $chaos);
 $c->sql(1, 'CREATE TABLE t (x int)');
@@ -69,6 +70,9 @@ for my $fault (@faults)
 	my $pattern = qr/"name": *"($names)"/;
 	my $began = time;
 	my ($words, $heal) = $code->($c, @arguments) or die "$function found no victim";
+
+	# This fault returns only after its brief cuts, during which nothing polls.
+	$began = time if $function eq 'flapping';
 	my $name;
 	$c->wait_for(sub { sleep 0.5; ($name) = join('', listed()) =~ $pattern }, 15, "$words is listed");
 	my $seconds = time - $began;
