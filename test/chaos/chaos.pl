@@ -1,7 +1,7 @@
 # chaos.pl
 #	A cluster under a load that remembers everything, faults, healing, verdict.
 #
-#	perl -Itest/lib -Itest/chaos test/chaos/chaos.pl SCENARIO [minutes=1 | faults=N | faults=each] [seed=N] [nodes=3] [witnesses=0] [pause=0.01]
+#	perl -Itest/lib -Itest/chaos test/chaos/chaos.pl SCENARIO [minutes=1 | faults=N | faults=each] [seed=N] [nodes=3] [witnesses=0] [pause=0.01] [lasts=SECONDS]
 #
 # Prints what was done and closes with TAP lines: settled after every fault, no
 # anomaly of each kind, equal nodes.  "chaos.pl list" lists the scenarios; several,
@@ -192,7 +192,7 @@ sub let_last
 {
 	my ($f, $words) = @_;
 	my $began = time;
-	my $seconds = ($f->{lasts} || $lasts) * (0.5 + rand());
+	my $seconds = $option{lasts} // ($f->{lasts} || $lasts) * (0.5 + rand());
 	if ($f->{listed} && $seconds >= $listed_within)
 	{
 		my $listed;
