@@ -21,7 +21,7 @@
 #include "base/datadir/datadir.h"
 #include "base/self_restart.h"
 #include "base/standby_wait.h"
-#include "base/vitals.h"
+#include "base/monitor/vitals.h"
 #include "cluster/election/symptoms.h"
 #include "config/trial.h"
 #include "net/keys.h"

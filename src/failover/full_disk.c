@@ -40,7 +40,7 @@
 #include "storage/pmsignal.h"
 
 #include "base/datadir/datadir.h"
-#include "base/vitals.h"
+#include "base/monitor/vitals.h"
 #include "core/wal/retain.h"
 #include "failover/failover.h"
 #include "failover/halt.h"

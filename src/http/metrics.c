@@ -19,7 +19,7 @@
 #include "base/router_pool.h"
 #include "base/router_shmem.h"
 #include "base/views.h"
-#include "base/vitals.h"
+#include "base/monitor/vitals.h"
 
 static void
 put_family(StringInfo out, const char *name, const char *type, const char *help)

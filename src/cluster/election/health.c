@@ -34,7 +34,7 @@
 #include "utils/wait_event.h"
 
 #include "base/datadir/datadir.h"
-#include "base/vitals.h"
+#include "base/monitor/vitals.h"
 #include "cluster/election/symptoms.h"
 #include "cluster/peers/peers.h"
 

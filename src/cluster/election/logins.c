@@ -23,7 +23,7 @@
 #include "tcop/tcopprot.h"
 #include "utils/varlena.h"
 
-#include "base/vitals.h"
+#include "base/monitor/vitals.h"
 #include "cluster/election/symptoms.h"
 #include "server/hooks.h"
 #include "server/settings.h"

@@ -18,7 +18,7 @@
 #include "storage/proc.h"
 #include "utils/wait_event.h"
 
-#include "base/vitals.h"
+#include "base/monitor/vitals.h"
 #include "cluster/election/symptoms.h"
 #include "core/election/symptoms.h"
 

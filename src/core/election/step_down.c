@@ -8,7 +8,6 @@
 #include "core/election/step_down.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "core/election/health.h"
@@ -20,7 +19,6 @@
 #define SERIES_GAP		(2 * FIRST_DELAY << MAX_DOUBLINGS)
 
 #define SERIES_TEXT		"; consecutive step-downs: "
-#define MAX_SERIES		999999
 
 static const char *const first_words[QDB_NTROUBLES] = {
 	[QDB_TROUBLE_WAL] = QDB_WAL_WHY,
@@ -72,15 +70,14 @@ qdb_count_step_downs(const QdbState *state, QdbTrouble trouble, int64_t unix_us,
 	{
 		const QdbJournalEntry *entry = &state->journal[(state->journal_next - 2 - age) % QDB_MAX_JOURNAL];
 		const char *series = strstr(entry->reason, SERIES_TEXT);
-		unsigned long count;
+		unsigned	count;
 
 		if (strcmp(entry->event, "release") != 0 ||
 			strncmp(entry->reason, first_words[trouble], strlen(first_words[trouble])) != 0)
 			continue;
 		if (entry->time_us < unix_us - SERIES_GAP * stall_us)
 			return 0;
-		count = series != NULL ? strtoul(series + strlen(SERIES_TEXT), NULL, 10) : 1;
-		return count < MAX_SERIES ? (uint32_t) count : MAX_SERIES;
+		return series != NULL && sscanf(series, SERIES_TEXT "%6u", &count) == 1 ? count : 1;
 	}
 	return 0;
 }

@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "base/vitals.h"
+#include "base/monitor/vitals.h"
 
 #include <sys/mman.h>
 

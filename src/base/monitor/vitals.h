@@ -8,8 +8,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_BASE_VITALS_H
-#define QDB_BASE_VITALS_H
+#ifndef QDB_BASE_MONITOR_VITALS_H
+#define QDB_BASE_MONITOR_VITALS_H
 
 #include "base/datadir/volume.h"
 #include "base/shared.h"
@@ -65,4 +65,4 @@ extern void qdb_make_vitals(void);
  */
 extern int	qdb_read_volumes(QdbVolume volumes[QDB_MAX_VOLUMES]);
 
-#endif							/* QDB_BASE_VITALS_H */
+#endif							/* QDB_BASE_MONITOR_VITALS_H */
