@@ -397,7 +397,7 @@ delay_read(int fd)
 }
 
 ssize_t pread(int fd, void *buf, size_t n, off_t at) { delay_read(fd); return REAL(pread) (fd, buf, n, at); }
-ssize_t preadv(int fd, const struct iovec *iov, int n, off_t at) { delay_read(fd); return REAL(preadv) (fd, iov, n, at); }
+ssize_t preadv(int fd, const struct iovec *v, int n, off_t at) { delay_read(fd); return REAL(preadv) (fd, v, n, at); }
 
 int
 statvfs(const char *restrict path, struct statvfs *restrict fs)

@@ -279,14 +279,15 @@ qdb_look_at_room(QdbSigns *signs)
 	for (int i = DATA; i <= WAL; i++)
 	{
 		QdbVolumeSpace *space = &volumes[i].shown.space;
+		uint64		temporary;
 
 		if (is_first)
 			volumes[i].measured = qdb_measure_volume(i == DATA ? "." : XLOGDIR, space);
 		if (!volumes[i].measured)
 			continue;
 		least = Min(least, space->free_bytes);
-		signs->free_bytes = Min(signs->free_bytes, space->free_bytes +
-								(space->device == volumes[DATA].shown.space.device ? volumes[DATA].temporary_bytes : 0));
+		temporary = space->device == volumes[DATA].shown.space.device ? volumes[DATA].temporary_bytes : 0;
+		signs->free_bytes = Min(signs->free_bytes, space->free_bytes + temporary);
 		signs->lacks_inodes |= qdb_lacks_inodes(space);
 	}
 	is_first = false;
