@@ -73,7 +73,7 @@ wait_event_of(pid_t pid)
 static QdbReceiverActivity
 receiver_activity(void)
 {
-	pid_t		pid = WalRcv->pid;
+	pid_t		pid = qdb_shared->ahead.pid != 0 ? qdb_shared->ahead.pid : WalRcv->pid;
 	uint32		event = wait_event_of(pid);
 	char		state = pid != 0 ? process_state(pid) : 0;
 
