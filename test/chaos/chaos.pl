@@ -66,6 +66,8 @@ if ($net)
 srand($option{seed});
 note("scenario $name, $option{nodes} nodes, $option{witnesses} of them witnesses, $option{minutes} minutes, seed $option{seed}");
 
+# is_listed() asks from another address, to which a member sends no plain HTTP by default.
+$option{conf} = "quantadb.http_tls = off\n$option{conf}" if $net && grep { $_->{listed} } @faults;
 my $here = dirname(abs_path($0));
 my $c = QuantaWitness->new(n => $option{nodes}, witnesses => $option{witnesses}, quick => 1, net => $net,
 	conf => "max_prepared_transactions = 100\nallow_in_place_tablespaces = on\n$option{conf}",
