@@ -23,7 +23,7 @@
 #include "tcop/tcopprot.h"
 #include "utils/varlena.h"
 
-#include "base/vitals.h"
+#include "base/monitor/vitals.h"
 #include "cluster/election/symptoms.h"
 #include "server/hooks.h"
 #include "server/settings.h"
@@ -61,7 +61,8 @@ is_host_fault(const ErrorData *error)
 
 	/* The detail names the directory of a database if that is missing. */
 	return code == EIO || strstr(error->message_id, "locale is incompatible") != NULL ||
-		(error->sqlerrcode == ERRCODE_UNDEFINED_DATABASE && error->detail != NULL && strchr(error->detail, '/') != NULL);
+		(error->sqlerrcode == ERRCODE_UNDEFINED_DATABASE && error->detail != NULL &&
+		 strchr(error->detail, '/') != NULL);
 }
 
 /* ---- the worker ---- */
@@ -96,7 +97,6 @@ static void
 load_session_libraries(void)
 {
 	List	   *names;
-	ListCell   *cell;
 
 	if (session_preload_libraries_string == NULL ||
 		qdb_find_setting("session_preload_libraries")->source > PGC_S_ARGV ||
@@ -105,8 +105,8 @@ load_session_libraries(void)
 	StartTransactionCommand();
 	if (SplitDirectoriesString(pstrdup(session_preload_libraries_string), ',', &names))
 	{
-		foreach(cell, names)
-			load_file(lfirst(cell), false);
+		for (int i = 0; i < list_length(names); i++)
+			load_file(list_nth(names, i), false);
 	}
 	CommitTransactionCommand();
 }
