@@ -190,7 +190,7 @@ static bool
 resume(void)
 {
 	XLogRecPtr	end = node->replayed.lsn;
-	XLogRecPtr	from = qdb_resume_position(timeline_to_stream(), end - end % SEGMENT);
+	XLogRecPtr	from = qdb_resume_position(timeline_to_stream(), end - end % SEGMENT, node->replayed);
 
 	if (from != end && (from > end || !first_segment_is_damaged()))
 		violation("the stream does not resume at the end of WAL: at %X/%X", LSN_FORMAT_ARGS(from));
