@@ -109,14 +109,17 @@ qdb_switchover_is_short(const QdbSuccessors *view, uint64_t target, char *why)
 	return false;
 }
 
-/* A replay that has only just begun to hang still has a good estimate, so it must prove itself. */
+/*
+ * A replay that has only just begun to hang still has a good estimate, so it must prove itself.  WAL that the target
+ * has not received is the concern of a later step.
+ */
 static bool
 target_has_responded(const QdbSuccessors *view, const QdbPreparation *preparation)
 {
 	const QdbRehearsalNode *node = qdb_node_in(view, preparation->target);
 
 	return node == NULL || !qdb_pace_is_known(&node->pace) || node->pace.held ||
-		node->pace.replayed >= preparation->mark;
+		node->pace.replayed >= preparation->mark || node->pace.replayed >= node->wal_end;
 }
 
 QdbReadiness
