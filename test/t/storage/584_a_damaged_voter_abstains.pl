@@ -60,6 +60,14 @@ sub floor_is_restored
 	return;
 }
 
+# Otherwise the last nodes could begin an election, and be killed within a promotion.
+sub crash_together
+{
+	$c->freeze($_) for $c->all;
+	$c->kill_all($_) for $c->all;
+	return;
+}
+
 sub epoch { return $c->sql($primary, 'SELECT max(epoch) FROM quantadb_journal') }
 
 begin_case();
@@ -85,7 +93,7 @@ floor_is_restored($victim);
 # That voter counts again.  So does one that has not had a floor yet, as after an upgrade from 0.4.0.
 my ($restored, @others) = ($victim, $c->all_but($victim));
 $c->wait_complete;
-$c->kill_all($_) for $c->all;
+crash_together();
 unlink $c->node($others[0])->{data} . "/quantadb/$_" or die "$_: $!" for qw(floor identity.copy raft/raft.mark);
 $c->start($_) for $restored, $others[0];
 ok($c->await_primary, 'a restored floor and a new one suffice for an election');
@@ -125,7 +133,7 @@ $c->start($victim);
 waits_and_keeps('after the snapshot', 'a reverted disk', $epoch);
 
 begin_case();
-$c->kill_all($_) for $c->all;
+crash_together();
 overwrite(floor_of($_), 0, 'garbled') for $c->all;
 $c->start($_) for $c->all;
 ok($c->await_primary, 'if all voters report, no floor is needed');
