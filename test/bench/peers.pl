@@ -1,10 +1,10 @@
-# Compares QuantaDB with Patroni and pg_auto_failover: the write outage after a crash, after a crash
-# with one standby 60 s behind in replay, after the primary's machine becomes unreachable and in a switchover,
-# the clients' errors, lost rows, commits per second and memory.
+# Compares QuantaDB with Patroni and pg_auto_failover: the write outage after a crash, after
+# the primary's machine becomes unreachable and in a switchover, the clients' errors, lost rows, commits per second and memory.
 # "Peers" in docs/internals/benchmarks.md describes the method.  Needs root.
 # Only one system runs at a time.
 #
 #	QUANTADB_BENCH_SYSTEMS	the keys of @systems below, separated by spaces; all by default
+#	QUANTADB_BENCH_EVENTS	"crash silence switchover" by default; "backlog" is a crash with one standby 60 s behind
 #	QUANTADB_BENCH_RUNS		runs of each event (default 3)
 #	QUANTADB_BENCH_SECONDS	length of each of the three pgbench runs (default 4)
 #	QUANTADB_BENCH_DOCS=1	also replace the plot and the tables in docs and in the README
@@ -65,7 +65,8 @@ sub measure_events
 sub work
 {
 	my ($key, $stage, $exchange) = @_;
-	my $system = $by_key{$key}{class}->new(%{ $by_key{$key} }, slows_replay => $stage eq 'events');
+	my $slows_replay = $stage eq 'events' && any { $_ eq 'backlog' } Peers::Report::events();
+	my $system = $by_key{$key}{class}->new(%{ $by_key{$key} }, slows_replay => $slows_replay);
 	my $result = eval {
 		$system->create;
 		$system->await_healthy;
@@ -104,7 +105,8 @@ if (@ARGV)
 my @keys = split ' ', $ENV{QUANTADB_BENCH_SYSTEMS} // '';
 $by_key{$_} or die "peers: there is no system \"$_\"; there are @{[ map { $_->{key} } @systems ]}\n" for @keys;
 my @chosen = grep { my $key = $_->{key}; !@keys || any { $_ eq $key } @keys } @systems;
-die "peers: QUANTADB_BENCH_DOCS needs all systems; unset QUANTADB_BENCH_SYSTEMS\n" if $ENV{QUANTADB_BENCH_DOCS} && @chosen < @systems;
+die "peers: QUANTADB_BENCH_DOCS needs all systems and the default events\n"
+  if $ENV{QUANTADB_BENCH_DOCS} && (@chosen < @systems || $ENV{QUANTADB_BENCH_EVENTS});
 
 for my $system (@chosen)
 {

@@ -11,7 +11,12 @@ use QuantaCluster;
 
 my %label = (crash => 'Crash', backlog => 'Crash, one standby behind', silence => 'Unreachable machine', switchover => 'Switchover');
 
-sub events { return qw(crash backlog silence switchover) }
+sub events
+{
+	my @events = split ' ', $ENV{QUANTADB_BENCH_EVENTS} || 'crash silence switchover';
+	$label{$_} or die "peers: there is no event \"$_\"; there are @{[ sort keys %label ]}\n" for @events;
+	return @events;
+}
 
 # A figure from each run of an event, and its sum over all events.
 sub figures { my ($system, $event, $name) = @_; return map { $_->{$name} } @{ $system->{$event} } }
