@@ -28,6 +28,9 @@ typedef struct QdbEndOfWal
 	TimeLineID	timeline;
 	XLogRecPtr	end;
 
+	/* The timeline has no epoch record, and counts only because this node has begun it. */
+	bool		bare;
+
 	/*
 	 * The last record that the startup process could read, even if it has
 	 * diverged.

@@ -29,6 +29,7 @@ typedef enum QdbRule
 	QDB_RULE_NAMED_BOOT,		/* I1: the seat belongs to one boot */
 	QDB_RULE_OWN_START,			/* a promotion that ended early can be gone on
 								 * from */
+	QDB_RULE_NO_BARE_DONATION,	/* but its timeline is not donated */
 	QDB_RULE_GATE,				/* I8: the epoch record is on a quorum first */
 	QDB_RULE_BOTH_NUMBERS,		/* I13: an open change needs both majorities */
 	QDB_RULE_ONE_CHANGE,		/* I13: one change at a time */

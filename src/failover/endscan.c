@@ -304,18 +304,21 @@ leave_if_ungranted(const QdbGrant *grant, QdbEndOfWal *end)
 }
 
 /*
- * Does the WAL from the grant's fork up to end count for its epoch?  All of it was valid when it was
+ * Does the WAL from the grant's fork up to the end count for its epoch?  All of it was valid when it was
  * replayed or scanned.  If it has been removed or damaged since, the epoch record was in that part.
  */
 static bool
-counts_for_grant(const QdbState *state, const QdbGrant *grant, XLogRecPtr end)
+counts_for_grant(const QdbState *state, const QdbGrant *grant, QdbEndOfWal *end)
 {
 	const QdbIdentity *identity = &qdb_shared->identity;
 	QdbBoot		self = {identity->member, identity->incarnation, identity->boot};
 	bool		found;
 	XLogRecPtr	reached = scan_forward(state, grant->timeline, grant->fork, grant, &found);
 
-	return found || reached < end || qdb_start_counts(grant, &self);
+	if (found || reached < end->end)
+		return true;
+	end->bare = qdb_start_counts(grant, &self);
+	return end->bare;
 }
 
 /*
@@ -346,7 +349,7 @@ find_epoch(const QdbState *state, QdbEndOfWal *end)
 			continue;
 		if (end->end > grant->fork)
 		{
-			if (counts_for_grant(state, grant, end->end))
+			if (counts_for_grant(state, grant, end))
 			{
 				end->epoch = grant->epoch;
 				return true;

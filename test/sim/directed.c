@@ -53,6 +53,7 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_LOST_FLOOR] = "lost_floor",
 	[SIM_REVERTED_WAL] = "reverted_wal",
 	[SIM_EARLY_CRASH] = "early_crash",
+	[SIM_BARE_TIMELINE] = "bare_timeline",
 	[SIM_SLOW_REPLAY] = "slow_replay",
 	[SIM_REPLACED] = "replaced",
 	[SIM_RAFT_DAMAGE] = "raft_damage",
@@ -81,6 +82,7 @@ sim_family_of_rule(int rule)
 		[SIM_RULE_DURABLE_PROMISE] = SIM_OLD_PROMISE,
 		[SIM_RULE_TRUE_REPORT] = SIM_LATE_REPLAY,
 		[SIM_RULE_RECOVERY_POINT] = SIM_EARLY_CRASH,
+		[QDB_RULE_NO_BARE_DONATION] = SIM_BARE_TIMELINE,
 		[QDB_RULE_RECEIVE_AHEAD] = SIM_SLOW_REPLAY,
 		[QDB_RULE_EARLY_SCAN] = SIM_SLOW_REPLAY,
 		[QDB_RULE_FASTEST] = SIM_SLOW_REPLAY,
@@ -1059,6 +1061,34 @@ early_crash(void)
 	return 0;
 }
 
+/* The winner dies before its epoch record.  It returns with the greatest report, but cannot be the primary. */
+static int64
+bare_timeline(void)
+{
+	switch (script.step)
+	{
+		case 0:
+			if (!find_actors())
+				return POLL_US;
+			script.other[0]->epoch_record_held = script.other[1]->epoch_record_held = true;
+			sim_server_kill(script.holder, false);
+			return go_on(POLL_US);
+		case 1:
+			script.who = script.other[script.other[0]->in_recovery];
+			if (!script.who->server_up || script.who->in_recovery)
+				return POLL_US;
+			sim_server_kill(script.who, false);
+			script.other[0]->epoch_record_held = script.other[1]->epoch_record_held = false;
+			script.who->sick = true;
+			sim_server_start(script.who);
+			return go_on(300 * SIM_MS + sim_below(SIM_SECOND));
+		case 2:
+			sim_server_start(script.holder);
+			return 0;
+	}
+	return 0;
+}
+
 typedef enum SlowCase
 {
 	SLOW_BEHIND,
@@ -1144,6 +1174,7 @@ static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_LOST_FLOOR] = lost_wal,
 	[SIM_REVERTED_WAL] = lost_wal,
 	[SIM_EARLY_CRASH] = early_crash,
+	[SIM_BARE_TIMELINE] = bare_timeline,
 	[SIM_SLOW_REPLAY] = slow_replay,
 };
 

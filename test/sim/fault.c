@@ -442,6 +442,7 @@ sim_heal(void)
 		node->disk.full = false;
 		node->fsync_us = node->wal_fsync_us = 0;
 		node->replay_held = node->promotion_held = node->postmaster_hangs = node->sick = false;
+		node->epoch_record_held = false;
 		node->checkpoint_held = false;
 		node->replay_delay_us = 0;
 		if (node->server_up)

@@ -181,6 +181,16 @@ has_epoch_record(const SimLog * log, uint32 from, uint32 n, TimeLineID timeline)
 	return false;
 }
 
+/* Do the first n records end on a granted timeline that has no epoch record? */
+bool
+sim_ends_bare(const SimLog * log, const QdbState *state, uint32 n)
+{
+	const QdbGrant *grant = n > 0 ? qdb_grant_of_timeline(state, log->rec[n - 1].timeline) : NULL;
+
+	return grant != NULL && grant->parent_timeline != 0 && grant->parent_timeline < grant->timeline &&
+		!has_epoch_record(log, timeline_begin(log, n), n, grant->timeline);
+}
+
 /* As find_epoch in src/failover/endscan.c. */
 static void
 find_epoch(const SimLog * log, const QdbState *state, const QdbIdentity *identity, QdbEndOfWal *end)
@@ -210,9 +220,11 @@ find_epoch(const SimLog * log, const QdbState *state, const QdbIdentity *identit
 		}
 		if (end->end > grant->fork)
 		{
-			if (has_epoch_record(log, sim_index(grant->fork), n, grant->timeline) ||
-				qdb_start_counts(grant, &self))
+			bool		found = has_epoch_record(log, sim_index(grant->fork), n, grant->timeline);
+
+			if (found || qdb_start_counts(grant, &self))
 			{
+				end->bare = !found;
 				end->epoch = grant->epoch;
 				return;
 			}

@@ -67,6 +67,7 @@ static const struct
 	[QDB_RULE_NAMED_BOOT] = {"named_boot",.rare = true},
 	[QDB_RULE_PROMOTING] = {"superseded_promotion",.rare = true},
 	[QDB_RULE_OWN_START] = {"own_start",.liveness = true,.rare = true},
+	[QDB_RULE_NO_BARE_DONATION] = {"no_donation_without_an_epoch_record"},
 	[SIM_RULE_FORGET_ACKS] = {"forgotten_acks_before_a_clone",.rare = true},
 	[SIM_RULE_WIPED_VOTER] = {"lost_disk_does_not_vote"},
 	[SIM_RULE_MIN_RECOVERY] = {"minimum_recovery_point",.rare = true},

@@ -438,6 +438,8 @@ qdb_write_epoch_record(const xl_qdb_epoch *record, bool old_format, XLogRecPtr *
 	SimNode    *node = sim.current;
 	uint32		index;
 
+	while (node->epoch_record_held)
+		sim_process_wait(SIM_MS);
 	sim_insert(node, SIM_EPOCH, &index);
 	sim_process_wait(200 + node->fsync_us);
 	node->disk.log.written = Max(node->disk.log.written, index + 1);

@@ -312,6 +312,7 @@ struct SimNode
 	bool		checkpoint_held;	/* no checkpoint ends */
 	int64		replay_delay_us;	/* before each step of replay */
 	bool		promotion_held; /* startup is busy with something */
+	bool		epoch_record_held;	/* so is the coordinator, after a promotion */
 	int64		wal_fsync_us;	/* more than fsync_us, of WAL alone */
 	bool		postmaster_hangs;
 	bool		sick;			/* its coordinator sees that it cannot be
@@ -419,6 +420,7 @@ typedef enum SimFamily
 	SIM_LOST_FLOOR,				/* and has lost its floor too */
 	SIM_REVERTED_WAL,			/* or goes back to a time before it */
 	SIM_EARLY_CRASH,			/* a primary crashes before its first checkpoint */
+	SIM_BARE_TIMELINE,			/* or before its epoch record, and returns sick */
 	SIM_SLOW_REPLAY,			/* writes need a standby that is far behind */
 	SIM_REPLACED,				/* voters return with empty disks (repair.c) */
 	SIM_RAFT_DAMAGE,			/* raft_damage.c */
@@ -615,6 +617,7 @@ extern void sim_node_wipe(SimNode * node);
 extern XLogRecPtr sim_lsn(uint32 n);	/* end of n records */
 extern uint32 sim_index(XLogRecPtr lsn);
 extern void sim_log_cut(SimNode * node, uint32 n, const char *why);
+extern bool sim_ends_bare(const SimLog * log, const QdbState *state, uint32 n);
 extern bool sim_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why);
 extern bool sim_early_end_of_wal(const QdbState *state, QdbEndOfWal *end, char *why);
 extern int	sim_match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end, char *why);

@@ -352,7 +352,11 @@ send_wal(SimNode * node, SimStream * stream)
 	Connection *c = find_connection(stream->serial);
 
 	if (node->seat_taker != 0)
+	{
 		upto = sim_index(node->shared->donation.end);
+		if (sim_ends_bare(log, &node->shared->state, upto))
+			sim_violation("donation", "%s sends a timeline whose recipient would need a clone", node->host);
+	}
 	while (c != NULL && stream->sent < upto && c->down.head - c->down.tail < MAX_MESSAGES / 2)
 	{
 		Message		message = {.kind = MESSAGE_WAL,.from = stream->sent};

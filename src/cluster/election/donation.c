@@ -20,6 +20,7 @@
 
 #include "cluster/election/election.h"
 #include "core/election/quorum.h"
+#include "core/rules.h"
 
 #define MATCH_US			(500 * 1000)
 
@@ -45,7 +46,10 @@ set_donor(uint64 epoch, const QdbReport *report, uint64 taker)
 		qdb_wake_streamer();
 }
 
-/* The donor: after its report, whose end it still has. */
+/*
+ * The donor: after its report, whose end it still has.  A timeline without its epoch record would not count for the
+ * recipient, which would need a clone after replaying it.
+ */
 void
 qdb_give_donation(const QdbState *state, const QdbEndOfWal *end)
 {
@@ -53,7 +57,8 @@ qdb_give_donation(const QdbState *state, const QdbEndOfWal *end)
 	const QdbReport *report = qdb_report_of(state, qdb_co.self.member);
 
 	if (donation->epoch != state->epoch || donation->donor != qdb_co.self.member || report == NULL ||
-		report->boot != qdb_co.self.boot || report->end_lsn != end->end || report->last_timeline != end->timeline)
+		report->boot != qdb_co.self.boot || report->end_lsn != end->end || report->last_timeline != end->timeline ||
+		QDB_KEEPS(QDB_RULE_NO_BARE_DONATION, end->bare))
 		set_donor(0, NULL, 0);
 	else
 		set_donor(state->epoch, report, donation->taker);

@@ -24,7 +24,7 @@
  *		  | silent, heard by nobody of a majority              -> next epoch
  *		  | gate open: holder counts by the new membership     -> close the change
  *		  | gate not open within open_timeout, which begins
- *		  | anew with each progress that it depends on         -> next epoch
+ *		  | again with each progress that it depends on        -> next epoch
  *		  | gate open: move Raft leadership, learner to voter
  *
  *-------------------------------------------------------------------------

@@ -36,8 +36,8 @@ qdb_grant_is_of(const QdbGrant *grant, const QdbBoot *boot)
 }
 
 /*
- * Such WAL was written in one boot, and others get it only if the holder wins again or
- * donates: nothing of a timeline is streamed before its epoch record is flushed.  What comes before it is
+ * Such WAL was written in one boot, and others get it only if the holder wins
+ * again: nothing of a timeline is streamed before its epoch record is flushed.  What comes before it is
  * the log that won the grant, so it holds every commit of an earlier epoch (I7).  If it did
  * not count, a holder that has replayed it could never be promoted from the fork
  * again, and where nobody else has as much the cluster would stay closed.

@@ -80,4 +80,20 @@ subtest 'the old primary returns with more segments' => sub {
 	$c->teardown;
 };
 
+subtest 'it also loses its floor' => sub {
+	my $c = new_cluster();
+	$c->sql(1, 'INSERT INTO t VALUES (0)');
+	$c->wait_replayed($_, 1) for 2, 3;
+	lose_n1_and_n2($c);
+	unlink $c->node(2)->{data} . '/quantadb/floor' or die "floor: $!";
+	$c->start(2);
+	$c->sql_becomes(3, q{SELECT count(*) > 0 FROM quantadb_journal WHERE reason LIKE 'n3 fetches missing WAL from n2%'}, 't',
+		'n3 is told to fetch its WAL');
+	$c->start(1);
+	$c->sql($c->await_primary, 'INSERT INTO t VALUES (1)');
+	$c->sql_becomes($_, 'SELECT count(*) FROM t', 2, "n$_ has both rows") for 1, 3;
+	unlike($c->log_of(3), qr/received missing WAL|without its epoch record/, 'n3 has not replayed that timeline');
+	$c->teardown;
+};
+
 done_testing();
