@@ -57,7 +57,7 @@ reserve_segment(int file)
 
 /* XLogFileInit() installs no segment while replay reads pg_wal (postgres.md 119).  Others take the same lock. */
 static void
-create_segment(void)
+create_segment(const char *name)
 {
 	int			temp = BasicOpenFile(TEMP_FILE, O_RDWR | O_CREAT | O_TRUNC | PG_BINARY);
 	bool		ok = temp >= 0 && reserve_segment(temp) && pg_fsync(temp) == 0;
@@ -66,7 +66,7 @@ create_segment(void)
 	if (ok)
 	{
 		lock_control_file(LW_EXCLUSIVE);
-		ok = access(path, F_OK) == 0 || (errno == ENOENT && rename(TEMP_FILE, path) == 0);
+		ok = access(name, F_OK) == 0 || (errno == ENOENT && rename(TEMP_FILE, name) == 0);
 		failure = errno;
 		LWLockRelease(ControlFileLock);
 	}
@@ -75,27 +75,34 @@ create_segment(void)
 	(void) unlink(TEMP_FILE);
 	errno = failure;
 	if (!ok)
-		ereport(ERROR, (errcode_for_file_access(), errmsg("[replication] could not create file \"%s\": %m", path)));
+		ereport(ERROR, (errcode_for_file_access(), errmsg("[replication] could not create file \"%s\": %m", name)));
 }
 
 /* An earlier process may have installed the file, and exited before it synced the directory. */
 static void
+provide_segment(TimeLineID timeline, XLogSegNo segno)
+{
+	char		name[MAXPGPATH];
+
+	XLogFilePath(name, timeline, segno, wal_segment_size);
+	if (access(name, F_OK) != 0 && errno == ENOENT)
+		create_segment(name);
+	fsync_fname(XLOGDIR, true);
+}
+
+static void
 open_segment(TimeLineID timeline, XLogRecPtr position)
 {
 	XLogFilePath(path, timeline, position / wal_segment_size, wal_segment_size);
-	if (access(path, F_OK) != 0 && errno == ENOENT)
-		create_segment();
 	fd = BasicOpenFile(path, O_WRONLY | PG_BINARY);
 	if (fd < 0)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("[replication] could not open file \"%s\": %m", path)));
-	fsync_fname(XLOGDIR, true);
 }
 
 /* After a failure, only a restart can make what replay may have read durable (postgres.md 78). */
 static void
 write_durably(uint32 offset, const char *bytes, size_t length)
 {
-	lock_control_file(LW_SHARED);
 	pgstat_report_wait_start(WAIT_EVENT_WAL_WRITE);
 	for (size_t done = 0; done < length;)
 	{
@@ -112,7 +119,6 @@ write_durably(uint32 offset, const char *bytes, size_t length)
 	if (pg_fdatasync(fd) != 0)
 		ereport(PANIC, (errcode_for_file_access(), errmsg("[replication] could not fsync file \"%s\": %m", path)));
 	pgstat_report_wait_end();
-	LWLockRelease(ControlFileLock);
 }
 
 /* The segment gets the archive status that the walreceiver would give it. */
@@ -129,9 +135,20 @@ qdb_close_ahead_segment(void)
 		XLogArchiveForceDone(path + sizeof(XLOGDIR));
 }
 
+/*
+ * A signal or a full disk ends the process before it has written any of these bytes.  Replay would not learn of a
+ * part that the caller has not published, and a promotion would wait for that part.
+ */
 void
 qdb_store_ahead(TimeLineID timeline, XLogRecPtr start, const char *bytes, size_t length)
 {
+	XLogSegNo	first = start / wal_segment_size;
+
+	if (length == 0)
+		return;
+	for (XLogSegNo segno = fd < 0 ? first : first + 1; segno <= (start + length - 1) / wal_segment_size; segno++)
+		provide_segment(timeline, segno);
+	lock_control_file(LW_SHARED);
 	while (length > 0)
 	{
 		uint32		offset = start % wal_segment_size;
@@ -146,4 +163,5 @@ qdb_store_ahead(TimeLineID timeline, XLogRecPtr start, const char *bytes, size_t
 		bytes += part;
 		length -= part;
 	}
+	LWLockRelease(ControlFileLock);
 }
