@@ -51,10 +51,12 @@ sub fires
 		QuantadbDamageFound => 'ticket, job: db, instance: a1', QuantadbDamageUnrepaired => 'page, job: db, instance: a1',
 		QuantadbWakeFailed => 'page', QuantadbMemberLost => 'ticket, node: n2', QuantadbReplayLag => 'ticket, node: n2',
 		QuantadbArchiveFailing => 'page', QuantadbWraparound => 'page', QuantadbDiskFilling => 'page, job: db, instance: a1, node: a1',
+		'QuantadbDiskFilling/folder' => 'page, job: db, instance: a1, folder: wal',
 		QuantadbProblem => 'ticket, node: n2, name: router_down, runbook: "docs/runbook.md#the-router"');
 	$labels{$alert} //= 'ticket';
 	my $when = $alert eq 'QuantadbMembersDiffer' ? '20m' : '10m';
 	my $expected = join '', map { "          - exp_labels: {severity: $labels{$alert}" . ($_ ne '' ? ", cluster: $_" : '') . "}\n" } @$clusters;
+	$alert =~ s{/.*}{};
 	write_rule($alert);
 	open(my $file, '>', "$dir/test.yml") or die $!;
 	print $file "rule_files: [$dir/alerts.yml]\nevaluation_interval: 5s\ntests:\n  - interval: 15s\n    input_series:\n", @series,
@@ -104,6 +106,9 @@ fires('a warning has no alert of its own', 'QuantadbProblem', ['a'],
 	series('a1', 'a', %up, problem('router_down', 'n2', 'the-router') => '1x80', problem('replay_lag', 'n2') => '1x80'));
 fires('all members know of a full disk', 'QuantadbDiskFilling', ['a'],
 	map { series($_, 'a', %up, problem('disk_filling', 'a1') => '1x80') } 'a1', 'a2');
+fires('a full disk has one alert, which names the folder', 'QuantadbDiskFilling/folder', [''],
+	series('a1', 'a', %up, problem('disk_filling', 'a1') => '1x80',
+		'quantadb_disk_free_bytes,folder="wal"' => '5x80', 'quantadb_disk_size_bytes,folder="wal"' => '100x80'));
 fires('one member cannot use a link', 'QuantadbLinkDown', ['a'], series('a1', 'a', %up, quantadb_link_up => '1x36 0x2 1x40'),
 	series('a2', 'a', %up, quantadb_link_up => '0x80'));
 fires('one member has lost its copy of a slot', 'QuantadbSlotLost', ['a'], @in_use,

@@ -131,11 +131,15 @@ groups:
           description: Check the disks of the voters and the network between them.
           runbook: docs/runbook.md#quantadbcommitsslow
       - alert: QuantadbDiskFilling
-        expr: max by (job, instance, cluster, node) (quantadb_problem{name="disk_filling"} * on (job, instance, node) group_left (cluster) quantadb_info)
+        # The problem also covers inodes, but does not name the folder.
+        expr: >
+          quantadb_disk_free_bytes / quantadb_disk_size_bytes < 0.1
+          or on (job, instance)
+          max by (job, instance, cluster, node) (quantadb_problem{name="disk_filling"} * on (job, instance, node) group_left (cluster) quantadb_info)
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: Less than 10% of a disk is free on {{ $labels.instance }}
+          summary: Less than 10% of {{ with $labels.folder }}the {{ . }}{{ else }}a{{ end }} disk is free on {{ $labels.instance }}
           description: Check for WAL retained by replication slots, absent members or a failing archive.
           runbook: docs/runbook.md#quantadbdiskfilling
       - alert: QuantadbArchiveFailing
