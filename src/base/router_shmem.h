@@ -61,6 +61,7 @@ typedef enum QdbRouterCount
 	QDB_ROUTER_REATTACHED,
 	QDB_ROUTER_QUEUE_US,
 	QDB_ROUTER_REBALANCED,
+	QDB_ROUTER_READY_LINKS,		/* currently kept */
 	QDB_ROUTER_NCOUNTS
 } QdbRouterCount;
 

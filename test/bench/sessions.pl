@@ -21,6 +21,7 @@ use Peers::Measure;
 use Peers::Patroni;
 use Peers::QuantaDB;
 use Peers::Sessions;
+use QuantaBench ();
 use QuantaCluster;
 use QuantaRounds qw(setting column median summary target);
 use Test::More;
@@ -42,6 +43,15 @@ sub new_router
 
 my %systems = (router => \&new_router, patroni => sub { Peers::Patroni->new(parameters => { max_connections => 50 + $sessions }) });
 
+# Sessions are usually much older than the time that the router needs for this.
+sub await_ready_links
+{
+	my ($c, $count) = @_;
+	my $wanted = min($c->sql(1, 'SHOW quantadb.router_ready_links'), $count - 50);
+	my @standbys = $c->all_but($c->primary);
+	return $c->wait_for(sub { !grep { QuantaBench::children_named($c, $_, qr/quantadb ready link/) < $wanted } @standbys }, 300, 'the links are ready');
+}
+
 # The sessions use a node that survives.  The load goes on until each of them has probably been used again.
 sub crash
 {
@@ -49,6 +59,7 @@ sub crash
 	my ($c, $old) = ($system->{cluster}, $system->primary);
 	$c->sql($old, "CREATE TABLE $name (key bigint PRIMARY KEY); CREATE TABLE ${name}_direct (key bigint); CHECKPOINT");
 	my $load = $count && Peers::Sessions->start($system, node => $old % 3 + 1, table => $name, count => $count, rate => $rate);
+	await_ready_links($c, $count) if $system->{router};
 	my $direct = do { local $system->{router} = 0; Peers::Client->start($system, $old, "${name}_direct") };
 	Peers::Measure::await_commits($system, $direct);
 	sleep 1 + $count / $rate + rand $system->period;

@@ -8,6 +8,7 @@
 #include "core/router/admission.h"
 #include "core/router/balance.h"
 #include "core/router/pool.h"
+#include "core/router/ready.h"
 #include "core/router/route.h"
 
 #include "fixture.h"
@@ -56,6 +57,29 @@ need_precedes_age(void)
 	CHECK(qdb_compare_claims(&early, &late) > 0 && qdb_compare_claims(&late, &early) < 0);
 	CHECK(qdb_compare_claims(&awaited, &early) > 0 && qdb_compare_claims(&early, &awaited) < 0);
 	CHECK(qdb_compare_claims(&late, &late) == 0);
+}
+
+static void
+links_are_ready_on_likely_successors(void)
+{
+	static QdbState state = {.nmembers = 4};
+	bool		replicas[] = {false, true, true, true};
+
+	for (int i = 0; i < 4; i++)
+		state.members[i] = (QdbMember) {.role = i < 3 ? QDB_ROLE_VOTER : QDB_ROLE_REPLICA,.priority = 100};
+	for (uint32_t i = 0; i < 4; i++)
+		CHECK(qdb_is_likely_successor(&state, replicas, i) == (i == 1 || i == 2));
+	state.members[2].priority = 200;
+	CHECK(!qdb_is_likely_successor(&state, replicas, 1) && qdb_is_likely_successor(&state, replicas, 2));
+	replicas[2] = false;
+	CHECK(qdb_is_likely_successor(&state, replicas, 1));
+	state.members[1].priority = 0;
+	CHECK(!qdb_is_likely_successor(&state, replicas, 1));
+
+	CHECK(qdb_ready_links_wanted(QDB_FEW_SESSIONS, 1000) == 0 && qdb_ready_links_wanted(500, 0) == 0);
+	CHECK(qdb_ready_links_wanted(500, 1000) == 500 - QDB_FEW_SESSIONS && qdb_ready_links_wanted(5000, 1000) == 1000);
+	CHECK(qdb_ready_links_trend(79, 80) == 1 && qdb_ready_links_trend(90, 80) == 0 && qdb_ready_links_trend(91, 80) == -1);
+	CHECK(qdb_ready_links_trend(1, 0) == -1 && qdb_ready_links_trend(0, 0) == 0);
 }
 
 static void
@@ -166,6 +190,7 @@ static const Test tests[] = {
 	TEST(a_pool_admits_in_order),
 	TEST(links_start_a_few_at_a_time),
 	TEST(need_precedes_age),
+	TEST(links_are_ready_on_likely_successors),
 	TEST(only_needed_backends_are_released),
 	TEST(busy_sessions_take_turns),
 	TEST(health_precedes_region_and_load),

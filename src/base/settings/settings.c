@@ -40,6 +40,7 @@ bool		qdb_router_rebalance = true;
 int			qdb_router_timeout_ms = 30000;
 bool		qdb_router_resend = true;
 int			qdb_router_resend_limit_ms = 200;
+int			qdb_router_ready_links = 1000;
 bool		qdb_router_replay = true;
 int			qdb_router_replay_window_ms = 1000;
 char	   *qdb_router_safe_libraries = NULL;
@@ -419,6 +420,9 @@ define_router_settings(void)
 							"Sets the run time after which a statement is not resent if its server was killed.",
 							"-1 means that no statement is suspected of having killed its server.",
 							&qdb_router_resend_limit_ms, 200, -1, INT_MAX, PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.router_ready_links",
+							"Sets the maximum number of processes that the router keeps ready on each likely successor.",
+							NULL, &qdb_router_ready_links, 1000, 0, 100000, PGC_SIGHUP, 0, NULL, NULL, NULL);
 	DefineCustomBoolVariable("quantadb.router_replay", "Allows the router to replay an open transaction on another server.", NULL,
 							 &qdb_router_replay, true, PGC_USERSET, 0, NULL, NULL, NULL);
 	DefineCustomIntVariable("quantadb.router_replay_window", "Sets the maximum time that a new primary delays other sessions while open transactions are replayed.", NULL,

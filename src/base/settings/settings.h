@@ -32,6 +32,7 @@ extern bool qdb_router_rebalance;
 extern int	qdb_router_timeout_ms;
 extern bool qdb_router_resend;	/* per session */
 extern int	qdb_router_resend_limit_ms; /* -1 if there is no limit */
+extern int	qdb_router_ready_links;
 extern bool qdb_router_replay;	/* per session */
 extern int	qdb_router_replay_window_ms;
 extern char *qdb_router_safe_libraries;

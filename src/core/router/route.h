@@ -35,6 +35,14 @@
 
 #define QDB_NOTE				'q'
 #define QDB_EARLY_NOTE			'e' /* the type of ANNOUNCE */
+
+/*
+ * In place of HELLO, a router can send QDB_READY with the body of a feed request.  If it has presented a pass, the
+ * backend replies with an empty QDB_READY, and waits for HELLO.  Otherwise it sends a pass and exits.  A backend of
+ * release 0.4.0 exits without a message.
+ */
+#define QDB_READY				'r'
+
 #define QDB_LINK_KEY_SIZE		16
 #define QDB_CREDENTIAL_SIZE		32
 #define QDB_NOTE_MAX_BYTES		(512 * 1024)

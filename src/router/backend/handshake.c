@@ -20,6 +20,7 @@
 #include "server/client.h"
 #include "storage/ipc.h"
 
+#include "base/router_shmem.h"
 #include "base/status.h"
 #include "net/pass.h"
 #include "router/backend/caller.h"
@@ -218,34 +219,6 @@ accept_token(Port *port)
 		qdb_reject_link("the router does not know the secret of its link token");
 }
 
-void
-qdb_shake_hands(Port *port)
-{
-	const char	greeting = QDB_NOTE;
-	char		first;
-
-	if (port->ssl_in_use || qdb_unread_input())
-		qdb_reject_link("received unexpected data or encryption before the TLS handshake");
-	if (send(port->sock, &greeting, 1, 0) != 1)
-		proc_exit(0);
-
-	/* Read the files first, so that a pass is never newer than its handshake. */
-	if ((has_issuer_key = qdb_pass_issuer_key(issuer_key)))
-		qdb_mac(issuer_key, "issuer", 6, issuer);
-	await_input(port);
-	receive_exactly(port, &first, 1, MSG_PEEK);
-	if (first == QDB_PASS_TLS || first == QDB_PASS_LOCAL)
-		accept_pass(port);
-	else if (first == QDB_TOKEN_OFFER)
-		accept_token(port);
-	else
-		accept_certificate(port);
-	qdb_await_hello(port);
-	port->ssl_in_use = port->ssl != NULL;
-	if (router_certificate.cert != NULL || qdb_caller_token != 0)
-		qdb_serve_feed_if_requested(&router_certificate);
-}
-
 /* The certificate was verified for this name when the pass was issued, but its key may have been replaced since. */
 static const char *
 judge_pass(const QdbState *state, const QdbMember *member, const QdbRouteHello *hello)
@@ -283,11 +256,76 @@ issue_pass(const QdbRouteHello *hello)
 	pq_putmessage(QDB_MSG_PASS, (char *) &pass, sizeof(pass));
 }
 
+static const char *
+judge_router(const QdbState *state, const QdbRouteHello *hello)
+{
+	const QdbMember *member = qdb_member_by_id(state, hello->member);
+
+	if (member == NULL)
+		return "its node is not a member of the cluster";
+	if (router_certificate.cert == NULL)
+		return judge_pass(state, member, hello);
+	return qdb_judge_certificate(state, &router_certificate, state->cluster_id, hello->member, hello->incarnation, hello->name);
+}
+
+/*
+ * The router is checked again when it sends HELLO.  A process that has loaded certificates is too large to keep, so
+ * it only issues a pass.
+ */
+static void
+become_ready(const Port *port, const QdbRouteHello *router)
+{
+	QdbRouterState *view = palloc(sizeof(*view));
+	const char *why;
+
+	if (!has_issuer_key || !qdb_copy_router_state(view))
+		proc_exit(0);
+	if ((why = judge_router(&view->state, router)) != NULL)
+		qdb_reject_link(why);
+	pfree(view);
+	if (router_certificate.cert != NULL)
+	{
+		issue_pass(router);
+		(void) pq_flush();
+		proc_exit(0);
+	}
+	qdb_stay_ready(port, label.expiry);
+}
+
+void
+qdb_shake_hands(Port *port)
+{
+	const char	greeting = QDB_NOTE;
+	char		first;
+	QdbRouteHello router;
+
+	if (port->ssl_in_use || qdb_unread_input())
+		qdb_reject_link("received unexpected data or encryption before the TLS handshake");
+	if (send(port->sock, &greeting, 1, 0) != 1)
+		proc_exit(0);
+
+	/* Read the files first, so that a pass is never newer than its handshake. */
+	if ((has_issuer_key = qdb_pass_issuer_key(issuer_key)))
+		qdb_mac(issuer_key, "issuer", 6, issuer);
+	await_input(port);
+	receive_exactly(port, &first, 1, MSG_PEEK);
+	if (first == QDB_PASS_TLS || first == QDB_PASS_LOCAL)
+		accept_pass(port);
+	else if (first == QDB_TOKEN_OFFER)
+		accept_token(port);
+	else
+		accept_certificate(port);
+	qdb_await_hello(port);
+	port->ssl_in_use = port->ssl != NULL;
+	if (router_certificate.cert != NULL || qdb_caller_token != 0)
+		qdb_serve_feed_if_requested(&router_certificate);
+	if (port->ssl != NULL && qdb_caller_token == 0 && qdb_receive_ready_request(&router))
+		become_ready(port, &router);
+}
+
 void
 qdb_check_router(const QdbRouteHello *hello)
 {
-	const QdbState *state = &qdb_shared->state;
-	const QdbMember *member;
 	const char *why;
 
 	if (qdb_caller_token != 0)
@@ -296,12 +334,7 @@ qdb_check_router(const QdbRouteHello *hello)
 		return;
 	}
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	if ((member = qdb_member_by_id(state, hello->member)) == NULL)
-		why = "its node is not a member of the cluster";
-	else if (router_certificate.cert == NULL)
-		why = judge_pass(state, member, hello);
-	else
-		why = qdb_judge_certificate(state, &router_certificate, state->cluster_id, hello->member, hello->incarnation, hello->name);
+	why = judge_router(&qdb_shared->state, hello);
 	LWLockRelease(qdb_shared->state_lock);
 	if (why != NULL)
 		ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("rejected connection from a router: %s", why)));

@@ -52,6 +52,12 @@ qdb_count_open_transactions(void)
 	}
 }
 
+bool
+qdb_has_counted_for(uint64 epoch)
+{
+	return census.epoch == epoch;
+}
+
 /* Called when a link has been authenticated.  A session is awaited only on the first link that gets so far. */
 void
 qdb_announce_transactions(QdbSession *session)

@@ -150,6 +150,8 @@ typedef enum QdbClass
 	QDB_NCLASSES
 } QdbClass;
 
+typedef struct QdbReserve QdbReserve;
+
 /* This router's sessions on one member.  The lists are in order of arrival. */
 typedef struct QdbServer
 {
@@ -164,6 +166,7 @@ typedef struct QdbServer
 								 * connect */
 	uint32		nlined;
 	uint32		round_trip_us;
+	QdbReserve *reserve;		/* its ready links; may be NULL */
 	int64		first_eof_us;	/* see blame.c */
 	int64		last_eof_us;
 } QdbServer;
@@ -321,6 +324,15 @@ extern void qdb_serve_lines(void);
 extern uint32 qdb_count_lined_sessions(void);
 extern int	qdb_compare_places(const pairingheap_node *a, const pairingheap_node *b, void *arg);
 
+/* ---- ready.c ---- */
+
+/* "primary" is 0 unless one accepts writes.  Returns true if the next tick should come soon. */
+extern bool qdb_ready_links_tick(uint64 primary, bool wanted);
+extern bool qdb_ready_link_event(QdbSocket *socket);
+
+/* Gives the session a link in stage EARLY, if one to its link.member is ready. */
+extern bool qdb_take_ready_link(QdbSession *session);
+
 /* ---- pool.c ---- */
 extern QdbPool qdb_pool_of(const QdbServer *server);
 
@@ -386,6 +398,12 @@ extern void qdb_open_link(QdbSession *session);
 extern void qdb_probe_server(QdbSession *session);
 extern void qdb_close_link(QdbSession *session);
 
+/* Returns false if state.members[slot] has no known address. */
+extern bool qdb_address_link(QdbLink *link, int slot);
+
+/* Also queues the startup packet.  Sets errno on failure. */
+extern bool qdb_connect_link(QdbLink *link, void *owner);
+
 /* Does the link lead to a server that the session should no longer use? */
 extern bool qdb_link_is_stale(const QdbSession *session);
 extern bool qdb_link_timed_out(const QdbSession *session);
@@ -399,6 +417,9 @@ extern const char *qdb_start_link_auth(QdbLink *link, bool local);
 extern const char *qdb_continue_link_auth(QdbLink *link);
 
 extern void qdb_keep_pass(const QdbLink *link, QdbBytes message);
+
+/* Would the certificate with which this link was authenticated be accepted now? */
+extern bool qdb_server_is_still_trusted(const QdbLink *link);
 
 /* Called when a link fails.  If it used a pass, the next link uses certificates. */
 extern void qdb_distrust_pass(const QdbLink *link);
@@ -444,6 +465,7 @@ extern void qdb_free_statements(QdbStatements *all);
 
 /* ---- announce.c ---- */
 extern void qdb_count_open_transactions(void);
+extern bool qdb_has_counted_for(uint64 epoch);
 extern void qdb_announce_transactions(QdbSession *session);
 
 /* ---- transcript.c ---- */

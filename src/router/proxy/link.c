@@ -85,24 +85,64 @@ fail_link(QdbSession *session, const char *why)
 		qdb_refuse_session(session, "57P03", "lost connection to the server during authentication", session->last_failure, "Try connecting again.");
 }
 
+bool
+qdb_address_link(QdbLink *link, int slot)
+{
+	const QdbAddresses *addresses = &qdb_router_state.routes[slot].addresses;
+	uint16		port = qdb_router_state.state.members[slot].sql_port;
+
+	if (addresses->n == 0 || port == 0)
+		return false;
+	if (memcmp(&first_address[slot], &addresses->list[0], sizeof(first_address[slot])) != 0)
+		address_index[slot] = 0;
+	first_address[slot] = addresses->list[0];
+	link->address_index = address_index[slot];
+	link->address = addresses->list[link->address_index % addresses->n];
+	qdb_set_port(&link->address, port);
+	return true;
+}
+
+bool
+qdb_connect_link(QdbLink *link, void *owner)
+{
+	static const char options[] = QDB_ROUTE_OPTION "\0on\0";
+
+	if (!qdb_socket_connect(&link->socket, &link->address, owner))
+		return false;
+	qdb_buffer_add_u32(&link->socket.out, 8 + sizeof(options));
+	qdb_buffer_add_u32(&link->socket.out, PG_PROTOCOL(3, 0));
+	qdb_buffer_add(&link->socket.out, options, sizeof(options));
+	return true;
+}
+
 static void
 start_connect(QdbSession *session)
 {
-	static const char options[] = QDB_ROUTE_OPTION "\0on\0";
 	QdbLink    *link = &session->link;
 
 	link->stage = QDB_LINK_CONNECTING;
 	link->deadline_us = link->starts_until_us = qdb_router_now_us + CONNECT_US;
-	if (!qdb_socket_connect(&link->socket, &link->address, session))
-	{
-		if (link->probes && errno == ECONNREFUSED)
-			qdb_blame_for_kill(session);
-		fail_link(session, strerror(errno));
+	if (qdb_connect_link(link, session))
 		return;
-	}
-	qdb_buffer_add_u32(&link->socket.out, 8 + sizeof(options));
-	qdb_buffer_add_u32(&link->socket.out, PG_PROTOCOL(3, 0));
-	qdb_buffer_add(&link->socket.out, options, sizeof(options));
+	if (link->probes && errno == ECONNREFUSED)
+		qdb_blame_for_kill(session);
+	fail_link(session, strerror(errno));
+}
+
+/* The count of open transactions would miss a session that already has an authenticated link. */
+static bool
+use_ready_link(QdbSession *session)
+{
+	QdbLink    *link = &session->link;
+
+	if (session->stage != QDB_CLIENT_SERVED || session->read_only || !qdb_has_counted_for(link->epoch) ||
+		!qdb_take_ready_link(session))
+		return false;
+	link->deadline_us = qdb_router_now_us + CONNECT_US;
+	link->starts_until_us = qdb_router_now_us + START_US;
+	qdb_announce_transactions(session);
+	qdb_drive_link(session);
+	return true;
 }
 
 /*
@@ -125,7 +165,6 @@ qdb_open_link(QdbSession *session)
 	QdbLink    *link = &session->link;
 	int			replica = session->read_only ? qdb_pick_replica(session) : -1;
 	int			slot = replica;
-	const QdbAddresses *addresses;
 
 	if (qdb_links_are_held())
 	{
@@ -146,22 +185,17 @@ qdb_open_link(QdbSession *session)
 	if (!qdb_enter_pool(session, state->members[slot].id) || !qdb_take_turn(session, state->members[slot].id))
 		return;
 	qdb_use_pick(session, replica);
-	addresses = &qdb_router_state.routes[slot].addresses;
 	link->member = state->members[slot].id;
 	link->epoch = session->read_only ? 0 : grant->epoch;
-	if (addresses->n == 0 || state->members[slot].sql_port == 0)
+	if (use_ready_link(session))
+		return;
+	if (qdb_address_link(link, slot))
+		start_connect(session);
+	else
 	{
 		session->avoided |= 1U << slot;
 		fail_link(session, "The quantadb.advertise_host of the server could not be resolved, or is not in its listen_addresses.");
-		return;
 	}
-	if (memcmp(&first_address[slot], &addresses->list[0], sizeof(first_address[slot])) != 0)
-		address_index[slot] = 0;
-	first_address[slot] = addresses->list[0];
-	link->address_index = address_index[slot];
-	link->address = addresses->list[link->address_index % addresses->n];
-	qdb_set_port(&link->address, state->members[slot].sql_port);
-	start_connect(session);
 }
 
 bool

@@ -19,6 +19,7 @@ typedef struct KnownServer
 {
 	uint64		serial;			/* links refer to the entry by this; 0 if
 								 * unused */
+	uint64		first_serial;	/* the earliest one with this certificate */
 	uint64		member;
 	uint64		own_keys;
 	int64		expiry;
@@ -131,10 +132,13 @@ verify_certificate(QdbLink *link)
 
 	if (why == NULL && !(is_current(server, link) && X509_cmp(server->certificate.cert, peer.cert) == 0))
 	{
+		bool		same = server->member == link->member && X509_cmp(server->certificate.cert, peer.cert) == 0;
+		uint64		first_serial = same ? server->first_serial : last_serial + 1;
+
 		X509_free(server->certificate.cert);
 		*server = (KnownServer)
 		{
-			.serial = ++last_serial,.member = link->member,.own_keys = link->own_keys,
+			.serial = ++last_serial,.first_serial = first_serial,.member = link->member,.own_keys = link->own_keys,
 				.expiry = qdb_pass_expiry(link->socket.ssl),.certificate = peer
 		};
 	}
@@ -212,6 +216,15 @@ qdb_keep_pass(const QdbLink *link, QdbBytes message)
 	memcpy(&server->pass, message.data, sizeof(QdbPass));
 	qdb_mask_pass(&server->pass, link->name.key, sizeof(link->name.key));
 	server->has_pass = true;
+}
+
+bool
+qdb_server_is_still_trusted(const QdbLink *link)
+{
+	const KnownServer *server = server_of(link);
+
+	return server != NULL && server->member == link->member && link->own_keys == own_keys() &&
+		link->server_serial >= server->first_serial && judge_server(link, &server->certificate) == NULL;
 }
 
 void

@@ -446,12 +446,17 @@ tick(void)
 	qdb_count_open_transactions();
 	if (reachable)
 		move_idle_sessions(IDLE_MOVES - (int) (qdb_class_counts[QDB_CLASS_MOVING] + qdb_count_lined_sessions()));
+	if (qdb_cluster_link == NULL &&
+		qdb_ready_links_tick(reachable && !qdb_router_state.state.seat_released ? holder->id : 0, !detached))
+		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
 	qdb_publish_counts();
 }
 
 static void
 dispatch(QdbSocket *socket, uint32 events)
 {
+	if (qdb_ready_link_event(socket))
+		return;
 	if (socket->owner != NULL)
 		serve(socket, events);
 	else if (socket == &state_wakeup && !detached)
