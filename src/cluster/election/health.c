@@ -40,6 +40,7 @@
 
 #define LOOK_US				(100 * 1000)
 #define DISK_US				(1000 * 1000)
+#define INSERTION_US		(2000 * 1000)
 #define ASK_MIN_US			(250 * 1000)
 #define ASK_MAX_US			(5000 * 1000)
 
@@ -76,6 +77,32 @@ is_writing_wal(void)
 		}
 	}
 	return false;
+}
+
+static bool
+awaits_insertion(void)
+{
+	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
+	{
+		const PGPROC *proc = &ProcGlobal->allProcs[i];
+
+		if (proc->pid != 0 && proc->wait_event_info == (PG_WAIT_LWLOCK | LWTRANCHE_WAL_INSERT))
+			return true;
+	}
+	return false;
+}
+
+/* A process that hangs while it inserts a record stops all flushes.  Short waits for insertions are mere load. */
+static bool
+is_insertion_stuck(uint64 flush)
+{
+	static int64 moved_us = 0;
+	static uint64 last_flush = 0;
+
+	if (flush != last_flush || !awaits_insertion())
+		moved_us = qdb_co.now_us;
+	last_flush = flush;
+	return qdb_co.now_us - moved_us > INSERTION_US;
 }
 
 /* ---- the postmaster ---- */
@@ -198,8 +225,8 @@ look(void)
 	if (in_recovery)
 		remind_postmaster();
 	signs.now_us = qdb_co.now_us;
-	signs.writing = is_writing_wal();
 	signs.flush = in_recovery ? GetWalRcvFlushRecPtr(NULL, NULL) : GetFlushRecPtr(NULL);
+	signs.writing = is_insertion_stuck(signs.flush) || is_writing_wal();
 	signs.asked_us = asked_us;
 
 	memset(symptoms, 0, sizeof(symptoms));

@@ -18,9 +18,11 @@
 #include "access/xact.h"
 #include "fmgr.h"
 #include "miscadmin.h"
+#include "pgstat.h"
 #include "postmaster/bgworker.h"
 #include "storage/ipc.h"
 #include "tcop/tcopprot.h"
+#include "utils/guc.h"
 #include "utils/varlena.h"
 
 #include "base/monitor/vitals.h"
@@ -50,17 +52,20 @@ is_host_fault(const ErrorData *error)
 	int			code = strstr(error->message_id, "%m") != NULL ? error->saved_errno : 0;
 
 	/* Too many sessions can cause these, and would follow the primary. */
-	if (error->sqlerrcode == ERRCODE_OUT_OF_MEMORY || code == ENOMEM || code == ENFILE)
+	if (error->sqlerrcode == ERRCODE_OUT_OF_MEMORY || code == ENOMEM || code == ENFILE || code == ENOSPC ||
+		code == EAGAIN || code == EINTR)
 		return false;
-	if (is_from(error, "dfmgr.c") || code == EACCES || code == EPERM || code == EROFS || code == EMFILE)
+
+	/* Any other failure of a system call is the host's.  volumes.c watches for I/O errors in tables. */
+	if (is_from(error, "dfmgr.c") || (code != 0 && !(code == EIO && is_from(error, "md.c"))))
 		return true;
 	if (is_from(error, "miscinit.c"))
-		return code == EIO || strstr(error->message_id, "is not a valid data directory") != NULL;
+		return strstr(error->message_id, "is not a valid data directory") != NULL;
 	if (!is_from(error, "postinit.c"))
 		return false;
 
 	/* The detail names the directory of a database if that is missing. */
-	return code == EIO || strstr(error->message_id, "locale is incompatible") != NULL ||
+	return strstr(error->message_id, "locale is incompatible") != NULL ||
 		(error->sqlerrcode == ERRCODE_UNDEFINED_DATABASE && error->detail != NULL &&
 		 strchr(error->detail, '/') != NULL);
 }
@@ -77,7 +82,7 @@ end_probe(const ErrorData *error)
 	{
 		failure.first_us = failure.last_us = qdb_now_us();
 		failure.database = DatumGetObjectId(MyBgworkerEntry->bgw_main_arg);
-		failure.everywhere = !OidIsValid(failure.database) || is_from(error, "dfmgr.c");
+		failure.everywhere = !OidIsValid(failure.database) || is_from(error, "dfmgr.c") || is_from(error, "dsm_impl.c");
 		if (failure.everywhere)
 			snprintf(failure.why, sizeof(failure.why), QDB_LOGINS_WHY ": %s", error->message);
 		else
@@ -111,6 +116,14 @@ load_session_libraries(void)
 	CommitTransactionCommand();
 }
 
+/* A login updates statistics in several segments of dynamic shared memory.  A snapshot attaches all of those. */
+static void
+read_statistics(void)
+{
+	SetConfigOption("stats_fetch_consistency", "snapshot", PGC_USERSET, PGC_S_SESSION);
+	(void) pgstat_fetch_stat_dbentry(MyDatabaseId);
+}
+
 void
 qdb_login_probe_main(Datum arg)
 {
@@ -118,6 +131,7 @@ qdb_login_probe_main(Datum arg)
 	BackgroundWorkerUnblockSignals();
 	BackgroundWorkerInitializeConnectionByOid(DatumGetObjectId(arg), InvalidOid, 0);
 	load_session_libraries();
+	read_statistics();
 	end_probe(NULL);
 }
 
@@ -141,7 +155,7 @@ observe(const ErrorData *error)
 	}
 	if (error->sqlerrcode == ERRCODE_IO_ERROR && is_from(error, "md.c"))
 		pg_atomic_fetch_add_u32(&qdb_vitals->io_errors, 1);
-	if (error->elevel == FATAL && IsInitProcessingMode() && is_host_fault(error))
+	if (error->elevel == FATAL && is_host_fault(error))
 	{
 		pg_atomic_write_u32(&qdb_vitals->failed_database, MyDatabaseId);
 		pg_atomic_fetch_add_u32(&qdb_vitals->failed_logins, 1);
