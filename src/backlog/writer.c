@@ -96,15 +96,23 @@ is_exempt(void)
 		(MyBgworkerEntry != NULL && strcmp(MyBgworkerEntry->bgw_library_name, "quantadb") == 0);
 }
 
+/* The handler is installed without a limit too, so that a new limit slows the statements that already run. */
 static void
 wait_for_successors(void)
 {
-	if (!IsUnderPostmaster || !INTERRUPTS_CAN_BE_PROCESSED() || is_exempt())
+	static bool tried = false;
+
+	if ((tried && qdb_max_failover_ms == 0) || !IsUnderPostmaster || !INTERRUPTS_CAN_BE_PROCESSED())
+		return;
+	tried = true;
+	if (is_exempt())
 		return;
 
 	/* Naming the event can raise an error, which the handler must not. */
 	(void) qdb_wait_event(QDB_WAIT_BACKLOG);
-	qdb_handle_interrupts(on_interrupt);
+	if (!qdb_handle_interrupts(on_interrupt) && qdb_max_failover_ms != 0)
+		ereport(ERROR, (errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+						errmsg("quantadb.max_failover_time is not supported by this version of PostgreSQL")));
 	while (must_wait())
 	{
 		nap();
@@ -115,8 +123,7 @@ wait_for_successors(void)
 static void
 executor_start(QueryDesc *query, int eflags)
 {
-	if (qdb_max_failover_ms != 0)
-		wait_for_successors();
+	wait_for_successors();
 	next_start(query, eflags);
 }
 
@@ -124,7 +131,7 @@ static void
 process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, ProcessUtilityContext context,
 				ParamListInfo params, QueryEnvironment *environment, DestReceiver *dest, QueryCompletion *completion)
 {
-	if (qdb_max_failover_ms != 0 && !IsA(pstmt->utilityStmt, TransactionStmt))
+	if (!IsA(pstmt->utilityStmt, TransactionStmt))
 		wait_for_successors();
 	next_utility(pstmt, text, read_only_tree, context, params, environment, dest, completion);
 }
@@ -135,7 +142,7 @@ on_transaction(XactEvent event, void *arg)
 {
 	bool		begins = event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE;
 
-	if (qdb_max_failover_ms != 0 && begins)
+	if (begins)
 		wait_for_successors();
 	committing = begins;
 }

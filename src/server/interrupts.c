@@ -52,11 +52,11 @@ arm(void *unused)
 	armed = true;
 }
 
-void
+bool
 qdb_handle_interrupts(void (*handler) (void))
 {
 	if (armed)
-		return;
+		return true;
 	own_handler = handler;
 
 	/* The first call creates the context. */
@@ -66,9 +66,9 @@ qdb_handle_interrupts(void (*handler) (void))
 		if (strcmp(child->name, CONTEXT_NAME) == 0)
 			messages = child;
 	}
-	if (messages == NULL)
-		elog(ERROR, "could not find memory context \"%s\"", CONTEXT_NAME);
-	arm(NULL);
+	if (messages != NULL)
+		arm(NULL);
+	return armed;
 }
 
 void

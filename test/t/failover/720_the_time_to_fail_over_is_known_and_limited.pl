@@ -46,15 +46,24 @@ is(metric('writer_wait_seconds_total'), 0, 'by default, no writer has waited');
 my $writer = QuantaAsyncSession->new(@{ $c->node($p) }{qw(host sql)});
 my $pid = $writer->sql('SELECT pg_backend_pid()');
 $writer->sql('SET synchronous_commit = off');
+my $holder = QuantaAsyncSession->new(@{ $c->node($p) }{qw(host sql)});
+my $activity = "SELECT state, wait_event_type FROM pg_stat_activity WHERE pid = $pid";
+$holder->sql('SELECT pg_advisory_lock(1)');
+$writer->put(query('INSERT INTO t SELECT generate_series(1, 5000000) FROM pg_advisory_xact_lock(1)'));
+$c->sql_becomes($p, $activity, 'active|Lock', 'a statement begins without a limit');
 $c->sql($p, $_) for "ALTER SYSTEM SET quantadb.max_failover_time = '8s'", 'SELECT pg_reload_conf()';
 estimate_becomes($p, 'writers', 'slowed', 'a limit slows writers');
 $c->sql_becomes($p, $problems, 'slow_failover writers_slowed', 'which is listed too');
+$holder->sql('SELECT pg_advisory_unlock(1)');
+$c->sql_becomes($p, $activity, 'active|Extension', 'the limit applies to that statement');
+$c->sql($p, "SELECT pg_cancel_backend($pid)");
+like($writer->answer, qr/E:57014 Z:I$/, 'before its end');
 
 sub begin_to_wait
 {
 	my ($sql, $name) = @_;
 	$writer->put(query($sql));
-	return $c->sql_becomes($p, "SELECT state, wait_event_type FROM pg_stat_activity WHERE pid = $pid", 'active|Extension', "$name waits");
+	return $c->sql_becomes($p, $activity, 'active|Extension', "$name waits");
 }
 
 # The first two would write hundreds of megabytes.  The others then wait behind what those have written.
