@@ -7,6 +7,8 @@
  */
 #include "base/base.h"
 
+#include "access/xlog.h"
+#include "access/xlogrecovery.h"
 #include "utils/timestamp.h"
 
 #include "base/problems.h"
@@ -53,7 +55,10 @@ qdb_find_problem(char *why)
 	why[0] = '\0';
 	if (worker != NULL && TimestampDifferenceExceeds(PgStartTime, GetCurrentTimestamp(), STARTUP_GRACE_MS))
 	{
-		snprintf(why, QDB_REASON_SIZE, "background worker \"%s\" is not running; check max_worker_processes", worker);
+		if (strcmp(worker, "quantadb streamer") == 0 && RecoveryInProgress() && !HotStandbyActive())
+			snprintf(why, QDB_REASON_SIZE, "recovery has not reached the point from which sessions are accepted");
+		else
+			snprintf(why, QDB_REASON_SIZE, "background worker \"%s\" is not running; check max_worker_processes", worker);
 		return true;
 	}
 	SpinLockAcquire(&qdb_shared->mutex);

@@ -1,5 +1,5 @@
 # QuantaBroken.pm
-#	A cluster whose nodes can fail in part.  It needs a QuantaNet.
+#	A cluster whose nodes can fail in part.  Faults of the network need a QuantaNet.
 package QuantaBroken;
 
 use strict;

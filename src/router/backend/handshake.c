@@ -278,7 +278,8 @@ become_ready(const Port *port, const QdbRouteHello *router)
 	QdbRouterState *view = palloc(sizeof(*view));
 	const char *why;
 
-	if (!has_issuer_key || !qdb_copy_router_state(view))
+	/* Until the postmaster starts the streamer, it forks processes only to refuse their sessions. */
+	if (!has_issuer_key || qdb_shared->workers.streamer_pid == 0 || !qdb_copy_router_state(view))
 		proc_exit(0);
 	if ((why = judge_router(&view->state, router)) != NULL)
 		qdb_reject_link(why);
