@@ -78,7 +78,8 @@ links_are_ready_on_likely_successors(void)
 
 	CHECK(qdb_ready_links_wanted(QDB_FEW_SESSIONS, 1000) == 0 && qdb_ready_links_wanted(500, 0) == 0);
 	CHECK(qdb_ready_links_wanted(500, 1000) == 500 - QDB_FEW_SESSIONS && qdb_ready_links_wanted(5000, 1000) == 1000);
-	CHECK(qdb_ready_links_trend(79, 80) == 1 && qdb_ready_links_trend(90, 80) == 0 && qdb_ready_links_trend(91, 80) == -1);
+	CHECK(qdb_ready_links_trend(79, 80) == 1 && qdb_ready_links_trend(90, 80) == 0);
+	CHECK(qdb_ready_links_trend(91, 80) == -1);
 	CHECK(qdb_ready_links_trend(1, 0) == -1 && qdb_ready_links_trend(0, 0) == 0);
 }
 

@@ -265,7 +265,8 @@ judge_router(const QdbState *state, const QdbRouteHello *hello)
 		return "its node is not a member of the cluster";
 	if (router_certificate.cert == NULL)
 		return judge_pass(state, member, hello);
-	return qdb_judge_certificate(state, &router_certificate, state->cluster_id, hello->member, hello->incarnation, hello->name);
+	return qdb_judge_certificate(state, &router_certificate, state->cluster_id, hello->member, hello->incarnation,
+								 hello->name);
 }
 
 /*

@@ -25,8 +25,10 @@ extern void qdb_check_router(const QdbRouteHello *hello);
 /* feed.c: called after the TLS handshake.  Does not return if the router asks for the feed. */
 extern void qdb_serve_feed_if_requested(const QdbPeerCert *certificate);
 
-/* ready.c: if the router asks for a ready link, sets the fields that name it.  The second returns when it sends more. */
+/* ready.c: returns false unless the router asks for a ready link.  Sets only the fields that name the router. */
 extern bool qdb_receive_ready_request(QdbRouteHello *router);
+
+/* Returns when the router brings a session.  Exits at the Unix time "expiry". */
 extern void qdb_stay_ready(const Port *port, int64 expiry);
 
 #endif							/* QDB_ROUTER_BACKEND_HANDSHAKE_H */

@@ -222,7 +222,8 @@ adjust(QdbServer *server, int slot, uint32 wanted)
 	}
 	if (reserve->starting != NULL && qdb_router_now_us > reserve->starting->link.deadline_us)
 		give_up(reserve->starting);
-	if (reserve->nlinks > 0 && !qdb_server_is_still_trusted(&dlist_head_element(ReadyLink, node, &reserve->links)->link))
+	if (reserve->nlinks > 0 &&
+		!qdb_server_is_still_trusted(&dlist_head_element(ReadyLink, node, &reserve->links)->link))
 		wanted = 0;
 	trend = qdb_ready_links_trend(reserve->nlinks, wanted);
 	if (trend != reserve->trend)
@@ -255,7 +256,7 @@ adjust_all(uint32 sessions)
 {
 	const QdbState *state = &qdb_router_state.state;
 	bool		replicas[QDB_MAX_MEMBERS];
-	bool		likely[QDB_MAX_MEMBERS];
+	bool		likely[QDB_MAX_MEMBERS] = {0};
 	uint32		nlikely = 0;
 	uint32		wanted;
 	bool		busy = false;
@@ -292,8 +293,9 @@ qdb_ready_links_tick(uint64 primary, bool wanted)
 	if (primary != 0 && qdb_class_counts[QDB_CLASS_DISPLACED] == 0)
 	{
 		const uint32 *counts = qdb_server_of(primary)->counts;
+		uint32		writers = counts[QDB_CLASS_LINKED] - Min(counts[QDB_CLASS_LINKED], counts[QDB_CLASS_READER]);
 
-		busy = adjust_all(wanted ? counts[QDB_CLASS_LINKED] - Min(counts[QDB_CLASS_LINKED], counts[QDB_CLASS_READER]) : 0);
+		busy = adjust_all(wanted ? writers : 0);
 	}
 	for (int i = 0; i < list_length(qdb_servers); i++)
 	{
