@@ -16,6 +16,7 @@
 #include "utils/memutils.h"
 
 #include "resync/referee.h"
+#include "resync/small_files.h"
 #include "server/wait_event.h"
 
 #define FIRST_WAIT_MS	50		/* for a standby to replay the source's checkpoint */
@@ -94,12 +95,38 @@ consult_standby(QdbReferee *referee, const QdbMember *member)
 	return done;
 }
 
+static bool
+source_keeps_file(const QdbReferee *referee, const char *path)
+{
+	const QdbListedFile *file = hash_search(referee->source_files, path, HASH_FIND, NULL);
+
+	return (file != NULL && file->size > 0) || !qdb_has_needed_file(path) || qdb_clone_fail_file(referee->clone, path);
+}
+
+/* This node can have the last copy of a file.  A directory that lacks both files is not the home of its database. */
+static bool
+compare_own_files(const QdbReferee *referee)
+{
+	bool		ok = source_keeps_file(referee, "global/pg_filenode.map");
+	HASH_SEQ_STATUS scan;
+	const QdbListedFile *file;
+
+	hash_seq_init(&scan, referee->source_files);
+	while ((file = hash_seq_search(&scan)) != NULL)
+	{
+		if (ok && qdb_is_needed_by_database(file->path))
+			ok = source_keeps_file(referee, qdb_other_needed_file(file->path));
+	}
+	return ok;
+}
+
 static void
 consult_members(QdbClone *clone, const StringInfoData *files, bool ask_primary)
 {
 	QdbReferee	referee = {.clone = clone,.source_files = create_file_table(files)};
 	QdbState   *state = qdb_copy_state();
-	bool		done = ask_primary && consult(&referee, clone->holder.member, clone->primary);
+	bool		done = !compare_own_files(&referee) ||
+	(ask_primary && consult(&referee, clone->holder.member, clone->primary));
 
 	for (uint32 i = 0; !done && i < state->nmembers; i++)
 		done = !qdb_clone_has_doubted(clone, state->members[i].id) && consult_standby(&referee, &state->members[i]);

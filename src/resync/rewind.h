@@ -83,6 +83,7 @@ typedef struct QdbRewind
 	HTAB	   *relations;		/* QdbDivergedRelation */
 	HTAB	   *segments;		/* QdbDivergedSegment */
 	HTAB	   *databases;		/* QdbDatabaseKey */
+	bool		changed_maps;	/* it may have changed a relation map */
 	QdbLostWal	lost;
 
 	/* rewind_files.c, rewind_plan.c */
@@ -122,8 +123,11 @@ extern void qdb_rewind_files(QdbRewind *rewind);
 extern int	qdb_rewind_check_kept(QdbRewind *rewind, const char *path, const QdbRelationName *name,
 								  uint32 nblocks, uint8 *fetch);
 
-/* rewind_small.c: "staged" is the fetched copy of a file that holds no relation. */
-extern void qdb_rewind_check_file(const QdbRewind *rewind, const char *path, const char *staged);
+/* rewind_small.c: "staged" is the fetched copy of a file that holds no relation.  Returns false if ours stays. */
+extern bool qdb_rewind_check_file(const QdbRewind *rewind, const char *path, const char *staged);
+
+/* Must this node's file stay, although the source has no intact copy? */
+extern bool qdb_rewind_keeps_file(const QdbRewind *rewind, const char *path);
 
 /* rewind_plan.c */
 extern void qdb_rewind_history(QdbRewind *rewind);

@@ -348,7 +348,7 @@ remove_extra(FileWork *work, const char *path)
 		}
 		else if (S_ISDIR(st.st_mode))
 			qdb_stage_add_remove_tree(work->rewind->stage, child);
-		else
+		else if (!qdb_rewind_keeps_file(work->rewind, child))
 			qdb_stage_add_remove(work->rewind->stage, child);
 	}
 	FreeDir(dir);
@@ -417,8 +417,8 @@ add_fetched(FileWork *work)
 	for (Fetched *item = work->fetched; item != NULL; item = item->next)
 	{
 		FileClose(item->file);
-		if (!item->relation && !item->gone)
-			qdb_rewind_check_file(work->rewind, item->path, item->staged);
+		if (!item->relation && !item->gone && !qdb_rewind_check_file(work->rewind, item->path, item->staged))
+			continue;
 		if (!item->whole && item->nblocks > 0)
 			qdb_stage_add_blocks(work->rewind->stage, item->staged, item->path, item->nblocks);
 		else if (item->whole && !item->gone)

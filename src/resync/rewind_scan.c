@@ -270,6 +270,7 @@ note_special(QdbRewind *rewind, XLogReaderState *record)
 	uint8		info = XLogRecGetInfo(record) & ~XLR_INFO_MASK;
 	char	   *data = XLogRecGetData(record);
 
+	rewind->changed_maps |= rmid == RM_RELMAP_ID || rmid == RM_DBASE_ID;
 	if (rmid == RM_SMGR_ID && info == XLOG_SMGR_CREATE)
 	{
 		xl_smgr_create *create = (xl_smgr_create *) data;

@@ -6,6 +6,9 @@
  * A rewind replaces all of them with the primary's.  If one is damaged, or contradicts this node on a commit that
  * both had flushed, the node is cloned instead.  A clone can choose its source, and asks a third member.
  *
+ * Next to a witness, this node can have the only intact copy of a relation map.  It keeps that copy, unless its
+ * diverged WAL has changed it.  Replay applies the primary's changes, which are logged as whole files.
+ *
  * Process: quantadb resync.
  *
  *-------------------------------------------------------------------------
@@ -43,21 +46,37 @@ compare_commits(const QdbRewind *rewind, const char *path, const char *staged, T
 	pfree(fetched);
 }
 
-void
+bool
+qdb_rewind_keeps_file(const QdbRewind *rewind, const char *path)
+{
+	if (!qdb_has_needed_file(path))
+		return false;
+	if (rewind->changed_maps)
+		qdb_rewind_impossible("file \"%s\" is damaged on the primary", path);
+	ereport(LOG, (errmsg("[failover] Rewind keeps file \"%s\", which is damaged or missing on the primary", path)));
+	return true;
+}
+
+bool
 qdb_rewind_check_file(const QdbRewind *rewind, const char *path, const char *staged)
 {
 	static uint8 bytes[QDB_TRANSFER_CHUNK];
 	unsigned int segment;
 	ssize_t		length;
+	bool		damaged;
 
 	if (sscanf(path, "pg_xact/%X", &segment) == 1)
 	{
 		compare_commits(rewind, path, staged, segment * QDB_XACTS_PER_SEGMENT);
-		return;
+		return true;
 	}
 	length = qdb_read_file(staged, bytes, sizeof(bytes));
 	if (length < 0)
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not read file \"%s\": %m", staged)));
-	if (length < sizeof(bytes) && qdb_small_file_is_damaged(path, bytes, length))
+	damaged = length < sizeof(bytes) && qdb_small_file_is_damaged(path, bytes, length);
+	if ((damaged || length == 0) && qdb_rewind_keeps_file(rewind, path))
+		return false;
+	if (damaged)
 		qdb_rewind_impossible("file \"%s\" is damaged on the primary", path);
+	return true;
 }

@@ -11,6 +11,7 @@
 
 #include "port/pg_crc32c.h"
 
+#include "base/datadir/file.h"
 #include "resync/small_files.h"
 #include "server/server.h"
 
@@ -54,6 +55,25 @@ bool
 qdb_is_needed_by_database(const char *path)
 {
 	return is_named(path, RELATION_MAP) || is_named(path, VERSION_FILE);
+}
+
+bool
+qdb_has_needed_file(const char *path)
+{
+	uint8		bytes[BLCKSZ];
+	ssize_t		length;
+
+	if (!qdb_is_needed_by_database(path))
+		return false;
+	length = qdb_read_file(path, bytes, sizeof(bytes));
+	return length < 0 ? errno != ENOENT : length > 0 && !qdb_small_file_is_damaged(path, bytes, length);
+}
+
+char *
+qdb_other_needed_file(const char *path)
+{
+	return psprintf("%.*s/%s", (int) (strrchr(path, '/') - path), path,
+					is_named(path, RELATION_MAP) ? VERSION_FILE : RELATION_MAP);
 }
 
 bool

@@ -23,6 +23,12 @@ extern QdbStatusCopy qdb_final_statuses(const ControlFileData *control, const Ch
 /* Would every connection to the directory's database fail without this file? */
 extern bool qdb_is_needed_by_database(const char *path);
 
+/* Does this node have such a file, and is it intact as far as can be told? */
+extern bool qdb_has_needed_file(const char *path);
+
+/* For one of the two files that a database needs, returns the path of the other. */
+extern char *qdb_other_needed_file(const char *path);
+
 /* "data" is the whole file.  An empty one passes, because it may be being created. */
 extern bool qdb_small_file_is_damaged(const char *path, const uint8 *data, uint32 length);
 
