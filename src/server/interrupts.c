@@ -24,22 +24,26 @@
 #endif
 
 #define ANY_BACKEND		(-1)
+#define MAX_HANDLERS	2
 
-static void (*own_handler) (void) = NULL;
+static void (*handlers[MAX_HANDLERS]) (void);
+static int	nhandlers = 0;
 static MemoryContext messages = NULL;
-static bool armed = false;
 
 static void arm(void *unused);
 
-/* The child cannot be replaced here, because the reset would go on to delete its replacement. */
+/*
+ * The child cannot be replaced here, because the reset would go on to delete its replacement.  After an error, the
+ * next reset replaces it, and the server resets the context twice each time.
+ */
 static void
 fire(void *unused)
 {
 	static MemoryContextCallback after_children = {.func = arm};
 
-	armed = false;
 	MemoryContextRegisterResetCallback(messages, &after_children);
-	own_handler();
+	for (int i = 0; i < nhandlers; i++)
+		handlers[i] ();
 }
 
 static void
@@ -49,16 +53,11 @@ arm(void *unused)
 
 	MemoryContextRegisterResetCallback(AllocSetContextCreate(messages, "quantadb interrupts", ALLOCSET_SMALL_SIZES),
 									   &at_deletion);
-	armed = true;
 }
 
-void
-qdb_handle_interrupts(void (*handler) (void))
+static void
+find_context(void)
 {
-	if (armed)
-		return;
-	own_handler = handler;
-
 	/* The first call creates the context. */
 	ProcessParallelMessages();
 	for (MemoryContext child = TopMemoryContext->firstchild; child != NULL; child = child->nextchild)
@@ -68,7 +67,30 @@ qdb_handle_interrupts(void (*handler) (void))
 	}
 	if (messages == NULL)
 		elog(ERROR, "could not find memory context \"%s\"", CONTEXT_NAME);
-	arm(NULL);
+}
+
+void
+qdb_handle_interrupts(void (*handler) (void))
+{
+	for (int i = 0; i < nhandlers; i++)
+	{
+		if (handlers[i] == handler)
+			return;
+	}
+	if (nhandlers == MAX_HANDLERS)
+		elog(ERROR, "too many handlers for interrupts");
+	if (nhandlers == 0)
+	{
+		find_context();
+		arm(NULL);
+	}
+	handlers[nhandlers++] = handler;
+}
+
+void
+qdb_interrupt_self(void)
+{
+	HandleParallelMessageInterrupt();
 }
 
 void

@@ -9,10 +9,13 @@
 #define QDB_SERVER_INTERRUPTS_H
 
 /*
- * The handler runs with interrupts held, and with no LWLock or spinlock.  It must not raise an error, and must
- * tolerate calls that nobody has requested.  A process has one handler, and further calls are cheap.
+ * The handler runs with interrupts held, and with no LWLock or spinlock.  It must tolerate calls that nobody has
+ * requested, and may raise an error only where the query could be canceled.  Further calls for it are cheap.
  */
 extern void qdb_handle_interrupts(void (*handler) (void));
+
+/* Safe in a signal handler. */
+extern void qdb_interrupt_self(void);
 
 /* Harmless to a process that has no handler, or that has exited. */
 extern void qdb_interrupt_backend(pid_t pid);
