@@ -277,6 +277,8 @@ combine_lags(void)
 {
 	qdb_max_lag_bytes = tighter(replica_lag.bytes, read_lag.bytes);
 	qdb_max_lag_us = tighter(replica_lag.us, read_lag.us);
+	if (qdb_before_read_setting != NULL)
+		qdb_before_read_setting();
 }
 
 static void

@@ -65,7 +65,7 @@ extern bool qdb_http_tls;
 extern bool qdb_development_plaintext;
 extern int	qdb_read_consistency;	/* QdbReadConsistency, per session */
 extern char *qdb_min_lsn;
-extern void (*qdb_before_read_setting) (void);	/* one of these two changes */
+extern void (*qdb_before_read_setting) (void);	/* these or a lag limit change */
 extern int	qdb_read_timeout_ms;	/* 0: none */
 extern int64 qdb_max_lag_bytes; /* of max_replica_lag and max_read_lag; -1 off */
 extern int64 qdb_max_lag_us;
