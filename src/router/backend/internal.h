@@ -49,6 +49,7 @@ extern void qdb_report_seen(void);
 extern void qdb_watch_output(void);
 extern void qdb_discard_output(void);
 extern uint32 qdb_flushed_length(void);
+extern uint32 qdb_sent_length(void);
 extern void qdb_receive_note(QdbNoteKind kind, QdbNote *note);
 extern bool qdb_receive_announcement(QdbNote *note);
 
@@ -83,6 +84,7 @@ extern bool qdb_has_lost_statement; /* one could not be prepared again */
 
 extern void qdb_report_parting(void);
 extern void qdb_restore_parting(const QdbParting *parting);
+extern void qdb_put_leave(const QdbNote *leave);
 extern void qdb_leave_stalled_replica(void);
 
 /* ---- pins.c ---- */

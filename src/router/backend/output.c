@@ -68,6 +68,7 @@ static QdbNote carry_note;		/* kind is 0 if there is none */
 static QdbNote parting_note;	/* likewise */
 static bool replicating = false;	/* a walsender has completed its login */
 static uint32 flushed_length = 0;
+static uint32 sent_length = 0;
 
 /* The open transaction block is a placeholder for one that was lost with the previous backend. */
 static bool transaction_lost = false;
@@ -338,7 +339,10 @@ is_about_this_node(QdbBytes error)
 	const char *sqlstate = qdb_error_field(error, 'C');
 	bool		lags = qdb_route_hello->epoch == 0 && strcmp(sqlstate, "55000") == 0;
 
-	/* Citus raises an error if the postmaster dies while it waits for a worker (core/shards/citus_error.c). */
+	/*
+	 * Citus raises an error if the postmaster dies while it waits for a
+	 * worker (core/shards/citus_error.c).
+	 */
 	if (MyProc != NULL && (strcmp(sqlstate, "08007") == 0 || strcmp(sqlstate, "XX000") == 0) &&
 		qdb_distributed->was_in_database() && !PostmasterIsAliveInternal())
 		return true;
@@ -371,7 +375,7 @@ put_error(const char *body, size_t length)
 		phase = PHASE_LEAVING;
 		if (!qdb_must_linger() && qdb_defer_leave(&leave))
 			return 0;
-		qdb_put_note(NULL, &leave);
+		qdb_put_leave(&leave);
 		phase = PHASE_LEFT;
 		(void) pq_flush();
 		qdb_linger();
@@ -558,8 +562,12 @@ flush_output(void)
 {
 	QdbBytes	answer;
 
-	if (ActivePortal == NULL && qdb_kept_answer(&answer))
-		flushed_length = answer.length;
+	if (qdb_kept_answer(&answer))
+	{
+		sent_length = answer.length;
+		if (ActivePortal == NULL)
+			flushed_length = answer.length;
+	}
 	return server_methods->flush();
 }
 
@@ -568,6 +576,13 @@ uint32
 qdb_flushed_length(void)
 {
 	return flushed_length;
+}
+
+/* Returns how many have been flushed for any reason, including a notice. */
+uint32
+qdb_sent_length(void)
+{
+	return sent_length;
 }
 
 /* Called in the postmaster, so that every backend inherits the replaced methods. */
