@@ -34,6 +34,8 @@ static void (*before_lookup) (void);
 static CCHashFN next_hash_schema;
 static CCHashFN next_hash_enum;
 static CCHashFN next_hash_role;
+static void (*before_name) (const char *name);
+static CCHashFN next_hash_name;
 
 static uint32
 hash_schema(Datum key)
@@ -56,6 +58,13 @@ hash_role(Datum key)
 	if (ActivePortal == NULL && DatumGetObjectId(key) == GetUserId())
 		before_lookup();
 	return next_hash_role(key);
+}
+
+static uint32
+hash_name(Datum key)
+{
+	before_name(DatumGetCString(key));
+	return next_hash_name(key);
 }
 
 /* Returns the previous function.  The key must exist. */
@@ -87,6 +96,23 @@ qdb_watch_lookups(void (*callback) (void))
 	next_hash_enum = labels->my_cache->cc_hashfunc[0];
 	labels->my_cache->cc_hashfunc[0] = hash_enum;
 	ReleaseSysCacheList(labels);
+}
+
+/* Both caches have a name as their first key, and therefore the same hash function. */
+void
+qdb_watch_names(void (*callback) (const char *name))
+{
+	static const int caches[] = {RELNAMENSP, PROCNAMEARGSNSP};
+
+	before_name = callback;
+	for (int i = 0; i < lengthof(caches); i++)
+	{
+		CatCList   *list = SearchSysCacheList1(caches[i], CStringGetDatum(""));
+
+		next_hash_name = list->my_cache->cc_hashfunc[0];
+		list->my_cache->cc_hashfunc[0] = hash_name;
+		ReleaseSysCacheList(list);
+	}
 }
 
 /* PostgreSQL looks up every item but pg_temp, even "".  A false negative costs only time. */

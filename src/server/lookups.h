@@ -15,6 +15,12 @@
  */
 extern void qdb_watch_lookups(void (*callback) (void));
 
+/*
+ * The same for each lookup of a relation or function by name.  One lookup can repeat its name while it scans the
+ * catalog, and the callback must then do nothing.
+ */
+extern void qdb_watch_names(void (*callback) (const char *name));
+
 /* Makes the next use of an unqualified name or of a cached plan look up a schema.  Never raises an error. */
 extern void qdb_force_lookup(void);
 

@@ -14,7 +14,8 @@
  *
  * A command that runs queries waits for the catalog once, before it begins.  Its later lookups need not belong to a
  * query, and would wait under a snapshot.  In DO and CALL, any time can pass before a query, so each one asks again
- * at ExecutorStart.  So does each query of a login trigger.
+ * at ExecutorStart.  So does each query of a login trigger.  A statement that DO or CALL has to analyze also asks
+ * before it looks up a relation or function, which may be newer than the command.
  *
  *-------------------------------------------------------------------------
  */
@@ -62,17 +63,24 @@ static bool awaits_message_end = false;
 /* The caches of this backend reflect all WAL up to here. */
 static XLogRecPtr accepted_lsn = InvalidXLogRecPtr;
 
+/* They reflect all WAL that this node replayed before its promotion. */
+static bool has_accepted_promotion = false;
+
 /* SharedInvalidMessageCounter at a time before the current statement used the catalog. */
 static uint64 known_invalidations = 0;
 
 /* A function has begun a subtransaction, so the active snapshot may belong to an outer one. */
 static bool has_inner_transaction = false;
 
+/* The name for which the current statement of a DO or CALL has last waited. */
+static char awaited_name[NAMEDATALEN];
+
 /* The statement timestamp of the login.  Each request of the client sets a new one. */
 static TimestampTz login_time = 0;
 
 static void end_message(void *arg);
 static void expect_query(void);
+static void accept_catalog(void);
 
 static bool
 is_logging_in(void)
@@ -137,10 +145,12 @@ end_message(void *arg)
 static void
 expect_query(void)
 {
+	awaited_name[0] = '\0';
 	if (answer == ANSWER_TAKEN)
 		answer = ANSWER_NONE;
-	if ((lacks_answer() || lacks_session_lsn()) && RecoveryInProgress())
+	if ((lacks_answer() || lacks_session_lsn()) && !has_accepted_promotion)
 		qdb_force_lookup();
+	qdb_schedule_lock_checks(false);
 }
 
 /* The same if the answer must not serve another query. */
@@ -178,7 +188,7 @@ qdb_finish_query(void)
 {
 	/* The next query is planned before it waits. */
 	if (qdb_enclosing_command == QDB_IN_CODE_COMMAND && qdb_read_must_ask() && RecoveryInProgress())
-		qdb_accept_catalog();
+		accept_catalog();
 	await_message_end(NULL);
 	expect_query();
 }
@@ -206,21 +216,30 @@ qdb_finish_command(void)
 }
 
 /* PostgreSQL does this only when it begins a transaction, or takes a lock that it does not hold yet. */
-void
-qdb_accept_catalog(void)
+static void
+accept_catalog(void)
 {
+	bool		is_promoted = !RecoveryInProgress();
 	XLogRecPtr	replayed = GetXLogReplayRecPtr(NULL);
 
 	AcceptInvalidationMessages();
 	InvalidateCatalogSnapshot();
 	accepted_lsn = replayed;
+	has_accepted_promotion = is_promoted;
 }
 
+/* After a promotion this is true once more, because the transaction may have begun while replay was behind. */
 bool
 qdb_catalog_must_wait(void)
 {
-	return qdb_watches_catalog && (lacks_answer() || lacks_session_lsn()) && !qdb_in_router_work &&
-		!is_logging_in() && qdb_check_gate() == QDB_GATE_STANDBY;
+	return qdb_watches_catalog && !has_accepted_promotion && (lacks_answer() || lacks_session_lsn()) &&
+		!qdb_in_router_work && !is_logging_in() && qdb_check_gate() != QDB_GATE_INERT;
+}
+
+bool
+qdb_message_has_waited(void)
+{
+	return covers_message;
 }
 
 /* xmin is as for qdb_wait_for_replay(). */
@@ -228,7 +247,8 @@ void
 qdb_wait_for_catalog(TransactionId xmin)
 {
 	InvalidateCatalogSnapshot();
-	qdb_wait_for_session(qdb_requested_lsn(), xmin);
+	if (RecoveryInProgress())
+		qdb_wait_for_session(qdb_requested_lsn(), xmin);
 	if (lacks_answer())
 	{
 		bool		has_next_message = qdb_unread_input();
@@ -239,7 +259,26 @@ qdb_wait_for_catalog(TransactionId xmin)
 		covers_next_message = has_next_message;
 		await_message_end(NULL);
 	}
-	qdb_accept_catalog();
+	accept_catalog();
+}
+
+/* The same if the statement has just given back its snapshot, and takes another next. */
+void
+qdb_wait_for_catalog_and_snapshot(TransactionId xmin)
+{
+	bool		asks = lacks_answer();
+	bool		dropped = qdb_drop_unused_snapshot();
+
+	qdb_wait_for_catalog(xmin);
+	if (!dropped)
+		return;
+	qdb_note_replay();
+	(void) GetTransactionSnapshot();
+	if (asks)
+	{
+		qdb_finish_strict_read(answer_lsn);
+		qdb_note_strict_snapshot();
+	}
 }
 
 /* Outside a portal, PostgreSQL sets a snapshot only to analyze or bind a query, or to call a function. */
@@ -272,8 +311,7 @@ is_reading(void)
 static bool
 has_analysis_snapshot(void)
 {
-	return ActivePortal == NULL && debug_query_string != NULL && !has_inner_transaction &&
-		!IsolationUsesXactSnapshot() && !IsInParallelMode() &&
+	return ActivePortal == NULL && debug_query_string != NULL && !has_inner_transaction && !IsInParallelMode() &&
 		GetActiveSnapshot()->regd_count == 0 && GetActiveSnapshot()->active_count == 1;
 }
 
@@ -292,8 +330,21 @@ before_lookup(void)
 		return;
 	}
 	PopActiveSnapshot();
-	qdb_wait_for_catalog(xmin);
+	qdb_wait_for_catalog_and_snapshot(xmin);
 	PushActiveSnapshot(GetTransactionSnapshot());
+}
+
+static void
+before_name(const char *name)
+{
+	if (qdb_enclosing_command != QDB_IN_CODE_COMMAND || strncmp(name, awaited_name, NAMEDATALEN - 1) == 0)
+		return;
+	strlcpy(awaited_name, name, sizeof(awaited_name));
+	if (!qdb_read_must_ask() || IsolationUsesXactSnapshot() || qdb_check_gate() != QDB_GATE_STANDBY)
+		return;
+	InvalidateCatalogSnapshot();
+	(void) qdb_begin_strict_read(InvalidTransactionId);
+	accept_catalog();
 }
 
 /* Like qdb_begin_strict_read(), unless the query has already waited. */
@@ -322,7 +373,7 @@ uses_user_objects(const PlannedStmt *plan)
 	return plan->invalItems != NIL;
 }
 
-/* Like qdb_accept_catalog().  Returns true if that would invalidate the plan, by the rules of the plan cache. */
+/* Like accept_catalog().  Returns true if that would invalidate the plan, by the rules of the plan cache. */
 static bool
 accept_invalidates(const PlannedStmt *plan)
 {
@@ -333,7 +384,7 @@ accept_invalidates(const PlannedStmt *plan)
 	probe->relationOids = list_copy(plan->relationOids);
 	probe->invalItems = copyObjectImpl(plan->invalItems);
 	MemoryContextSwitchTo(context);
-	qdb_accept_catalog();
+	accept_catalog();
 	is_valid = probe->is_valid;
 	FreeCachedExpression(probe);
 	return !is_valid;
@@ -351,7 +402,7 @@ may_be_outdated(const PlannedStmt *plan)
 	}
 	if (is_logging_in())
 		return accept_invalidates(plan);
-	qdb_accept_catalog();
+	accept_catalog();
 	return SharedInvalidMessageCounter != known_invalidations;
 }
 
@@ -377,6 +428,13 @@ on_subtransaction(SubXactEvent event, SubTransactionId own, SubTransactionId par
 	}
 }
 
+static void
+before_read_setting(void)
+{
+	qdb_force_lookup();
+	qdb_schedule_lock_checks(true);
+}
+
 /* Called in the transaction of a login.  No backend of a primary ever becomes one of a standby. */
 void
 qdb_watch_catalog(void)
@@ -385,7 +443,9 @@ qdb_watch_catalog(void)
 		return;
 	login_time = GetCurrentStatementStartTimestamp();
 	qdb_watch_lookups(before_lookup);
+	qdb_watch_names(before_name);
 	RegisterSubXactCallback(on_subtransaction, NULL);
-	qdb_before_read_setting = qdb_force_lookup;
+	qdb_watch_lock_waits();
+	qdb_before_read_setting = before_read_setting;
 	qdb_watches_catalog = true;
 }

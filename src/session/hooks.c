@@ -56,9 +56,6 @@ static bool at_begin = true;
 /* How many queries are running inside of each other. */
 static int	depth = 0;
 
-/* The snapshot of this transaction was taken for strict reads on a replica. */
-static bool strict_snapshot = false;
-
 /* The current transaction is that of a client's login. */
 static bool logs_in = false;
 
@@ -126,7 +123,7 @@ end_transaction(bool committed)
 		qdb_forced_read_only = false;
 	settled = false;
 	at_begin = true;
-	strict_snapshot = false;
+	qdb_forget_snapshot();
 	commit_began_us = 0;
 	qdb_end_reads();
 	if (qdb_watches_catalog)
@@ -198,17 +195,26 @@ before_commit_record(XactEvent event, void *arg)
 		pg_atomic_write_u64(&qdb_shared->replay.wanted_us, (uint64) qdb_now_us());
 }
 
-/*
- * The snapshot of a query that had to wait for replay.  A transaction with one
- * snapshot for all its queries cannot change it any more.
- */
 static void
 refuse_old_snapshot(void)
 {
+	if (qdb_read_consistency == QDB_READ_STRICT)
+		ereport(ERROR,
+				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+				 errmsg("the snapshot of this transaction was not taken for strict reads"),
+				 errhint("Set quantadb.read_consistency before the first query of the transaction.")));
 	ereport(ERROR,
 			(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 			 errmsg("the snapshot of this transaction is older than \"%s\"", "quantadb.min_lsn"),
 			 errhint("Retry the transaction. This node has now replayed WAL up to that position.")));
+}
+
+/* After a wait for replay.  A transaction that has kept its only snapshot may have missed what it waited for. */
+static void
+check_kept_snapshot(void)
+{
+	if (IsolationUsesXactSnapshot() && FirstSnapshotSet && !qdb_snapshot_has_all_replay())
+		refuse_old_snapshot();
 }
 
 /*
@@ -220,8 +226,7 @@ has_own_snapshot(const QueryDesc *query)
 {
 	return ActivePortal != NULL && ActivePortal->status == PORTAL_DEFINED &&
 		ActivePortal->strategy == PORTAL_ONE_SELECT &&
-		query->snapshot != InvalidSnapshot && query->snapshot == GetActiveSnapshot() &&
-		!IsolationUsesXactSnapshot();
+		query->snapshot != InvalidSnapshot && query->snapshot == GetActiveSnapshot();
 }
 
 /* Before a wait for replay, which waits for snapshots itself.  Returns what its xmin was. */
@@ -233,7 +238,7 @@ give_snapshot_back(QueryDesc *query)
 	PopActiveSnapshot();
 	UnregisterSnapshot(query->snapshot);
 	query->snapshot = InvalidSnapshot;
-	InvalidateCatalogSnapshot();
+	(void) qdb_drop_unused_snapshot();
 	return xmin;
 }
 
@@ -246,9 +251,9 @@ renew_snapshot(QueryDesc *query, bool given_back)
 		query->snapshot = RegisterSnapshot(GetActiveSnapshot());
 		return;
 	}
-	if (query->snapshot == InvalidSnapshot)
+	if (query->snapshot == InvalidSnapshot || IsolationUsesXactSnapshot())
 		return;
-	if (IsolationUsesXactSnapshot() || IsInParallelMode())
+	if (IsInParallelMode())
 		refuse_old_snapshot();
 	UnregisterSnapshot(query->snapshot);
 	query->snapshot = RegisterSnapshot(GetTransactionSnapshot());
@@ -257,44 +262,42 @@ renew_snapshot(QueryDesc *query, bool given_back)
 bool
 qdb_read_must_ask(void)
 {
-	return qdb_read_consistency == QDB_READ_STRICT && !strict_snapshot && depth == 0;
+	return qdb_read_consistency == QDB_READ_STRICT && depth == 0 && !qdb_has_strict_snapshot() &&
+		!qdb_snapshot_needs_no_answer();
 }
 
-/* Does a read that begins now have to ask the primary? */
+/* The rules of a replica also apply to a transaction that took its only snapshot before a promotion. */
+static QdbGate
+gate_of_snapshot(QdbGate gate)
+{
+	return qdb_read_consistency != QDB_READ_EVENTUAL && qdb_has_replica_snapshot() ? QDB_GATE_STANDBY : gate;
+}
+
+/* Does a read that begins now have to go through the steps of strict.c? */
 static bool
 is_strict_on_standby(QdbGate gate)
 {
-	if (gate != QDB_GATE_STANDBY || qdb_read_consistency != QDB_READ_STRICT || strict_snapshot)
+	if (gate != QDB_GATE_STANDBY || qdb_read_consistency != QDB_READ_STRICT || qdb_has_strict_snapshot())
 		return false;
-	if (IsolationUsesXactSnapshot())
-		ereport(ERROR,
-				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-				 errmsg("the snapshot of this transaction was not taken for strict reads"),
-				 errhint("Set quantadb.read_consistency first, then start the transaction with an explicit BEGIN.")));
+	if (IsolationUsesXactSnapshot() && depth > 0 && !qdb_snapshot_needs_no_answer())
+		refuse_old_snapshot();
 	return true;
 }
 
-/*
- * A transaction with one snapshot keeps the promise of strict reads where it
- * begins: it takes its snapshot there.  Session reads wait there too; earlier_lsn is
- * as for qdb_begin_session_transaction().
- */
+/* The last checks of a read.  It may have waited for so long that its replica has been promoted. */
 static void
-begin_replica_transaction(XLogRecPtr earlier_lsn)
+finish_read(QdbGate gate, bool strict, XLogRecPtr quorum)
 {
-	XLogRecPtr	quorum;
-
-	if (!IsolationUsesXactSnapshot() || FirstSnapshotSet)
-		return;
-	qdb_begin_session_transaction(earlier_lsn);
-	if (qdb_read_consistency != QDB_READ_STRICT || !IsTransactionBlock())
-		return;
-	quorum = qdb_begin_strict_read(InvalidTransactionId);
-	PushActiveSnapshot(GetTransactionSnapshot());
-	qdb_finish_strict_read(quorum);
-	PopActiveSnapshot();
-	qdb_accept_catalog();
-	strict_snapshot = true;
+	if (strict)
+	{
+		qdb_finish_strict_read(quorum);
+		qdb_note_strict_snapshot();
+	}
+	if (gate == QDB_GATE_STANDBY && qdb_read_consistency != QDB_READ_EVENTUAL)
+		gate = qdb_wait_for_promotion(qdb_check_gate());
+	qdb_check_strict(gate);
+	qdb_check_postmaster();
+	qdb_use_snapshot();
 }
 
 /*
@@ -304,14 +307,16 @@ begin_replica_transaction(XLogRecPtr earlier_lsn)
 static void
 check_read(QdbGate gate, QueryDesc *query)
 {
-	bool		strict = is_strict_on_standby(gate);
-	bool		asks = strict && depth == 0;
-	XLogRecPtr	wanted = qdb_session_lsn(gate);
+	QdbGate		origin = gate_of_snapshot(gate);
+	bool		strict = is_strict_on_standby(origin);
+	bool		asks = strict && qdb_read_must_ask();
+	XLogRecPtr	wanted = qdb_session_lsn(origin);
+	bool		waits = asks || wanted != InvalidXLogRecPtr;
 	XLogRecPtr	quorum = InvalidXLogRecPtr;
 
 	qdb_session_callbacks->before_read(gate, query->plannedstmt);
 	qdb_check_lag(gate, query->plannedstmt);
-	if (asks || wanted != InvalidXLogRecPtr)
+	if (waits || qdb_wants_new_snapshot())
 	{
 		bool		given_back = has_own_snapshot(query);
 		TransactionId xmin = given_back ? give_snapshot_back(query) : InvalidTransactionId;
@@ -320,20 +325,19 @@ check_read(QdbGate gate, QueryDesc *query)
 		if (asks)
 			quorum = qdb_take_answer(xmin);
 		qdb_note_replay();
+		if (waits)
+			check_kept_snapshot();
 		renew_snapshot(query, given_back);
 	}
 	if (gate == QDB_GATE_STANDBY)
 		qdb_check_plan(query->plannedstmt);
-	if (strict)
-		qdb_finish_strict_read(quorum);
-	qdb_check_strict(gate);
-	qdb_check_postmaster();
+	finish_read(gate, strict, quorum);
 }
 
 static void
 executor_start(QueryDesc *query, int eflags)
 {
-	QdbGate		gate = qdb_check_gate();
+	QdbGate		gate = qdb_wait_for_promotion(qdb_check_gate());
 
 	if (qdb_shared != NULL && !IsParallelWorker())
 		qdb_count(&qdb_shared->counters.queries);
@@ -441,8 +445,7 @@ static bool
 has_own_portal_snapshot(ProcessUtilityContext context)
 {
 	return context == PROCESS_UTILITY_TOPLEVEL && ActivePortal != NULL &&
-		ActivePortal->portalSnapshot != NULL && ActivePortal->portalSnapshot == GetActiveSnapshot() &&
-		!IsolationUsesXactSnapshot();
+		ActivePortal->portalSnapshot != NULL && ActivePortal->portalSnapshot == GetActiveSnapshot();
 }
 
 static QdbEnclosingCommand
@@ -483,7 +486,7 @@ wait_before_command(const Node *parsetree, ProcessUtilityContext context)
 
 	if (classify_command(parsetree) == QDB_IN_NO_COMMAND && !IsA(parsetree, LockStmt) && !assumes_role(parsetree))
 		return;
-	if (!qdb_catalog_must_wait())
+	if (!qdb_catalog_must_wait() && !(context == PROCESS_UTILITY_TOPLEVEL && qdb_wants_new_snapshot()))
 		return;
 	if (!has_own_portal_snapshot(context))
 	{
@@ -495,7 +498,7 @@ wait_before_command(const Node *parsetree, ProcessUtilityContext context)
 	holds = ActivePortal->holdSnapshot != NULL;
 	UnregisterSnapshotFromOwner(ActivePortal->holdSnapshot, ActivePortal->resowner);
 	ActivePortal->holdSnapshot = NULL;
-	qdb_wait_for_catalog(give_portal_snapshot_back());
+	qdb_wait_for_catalog_and_snapshot(give_portal_snapshot_back());
 	EnsurePortalSnapshotExists();
 	if (holds)
 		ActivePortal->holdSnapshot = RegisterSnapshotOnOwner(GetActiveSnapshot(), ActivePortal->resowner);
@@ -508,9 +511,11 @@ wait_before_command(const Node *parsetree, ProcessUtilityContext context)
 static bool
 begin_copy(QdbGate gate, ProcessUtilityContext context)
 {
-	bool		strict = is_strict_on_standby(gate);
-	XLogRecPtr	wanted = qdb_session_lsn(gate);
-	bool		renewed = strict || wanted != InvalidXLogRecPtr;
+	QdbGate		origin = gate_of_snapshot(gate);
+	bool		strict = is_strict_on_standby(origin);
+	bool		asks = strict && !qdb_snapshot_needs_no_answer();
+	XLogRecPtr	wanted = qdb_session_lsn(origin);
+	bool		renewed = asks || wanted != InvalidXLogRecPtr;
 	bool		given_back = false;
 	XLogRecPtr	quorum = InvalidXLogRecPtr;
 
@@ -521,30 +526,31 @@ begin_copy(QdbGate gate, ProcessUtilityContext context)
 
 		given_back = has_own_portal_snapshot(context);
 		if (given_back)
+		{
 			xmin = give_portal_snapshot_back();
+			(void) qdb_drop_unused_snapshot();
+		}
 		qdb_wait_for_session(wanted, xmin);
-		if (strict)
+		if (asks)
 			quorum = qdb_take_answer(xmin);
 		qdb_note_replay();
-		if (IsolationUsesXactSnapshot())
-			refuse_old_snapshot();
+		check_kept_snapshot();
 		if (given_back)
 			EnsurePortalSnapshotExists();
 		else
 			PushActiveSnapshot(GetTransactionSnapshot());
 	}
-	if (strict)
-		qdb_finish_strict_read(quorum);
-	qdb_check_strict(gate);
-	qdb_check_postmaster();
+	finish_read(gate, strict, quorum);
 	return renewed && !given_back;
 }
 
-/* A SET waits only if it is what makes the wait necessary. */
-static XLogRecPtr
-session_lsn_before(const Node *parsetree)
+static bool
+imports_snapshot(const Node *parsetree)
 {
-	return IsA(parsetree, VariableSetStmt) && IsolationUsesXactSnapshot() ? qdb_requested_lsn() : InvalidXLogRecPtr;
+	const VariableSetStmt *set = (const VariableSetStmt *) parsetree;
+
+	return IsA(parsetree, VariableSetStmt) && set->kind == VAR_SET_MULTI &&
+		strcmp(set->name, "TRANSACTION SNAPSHOT") == 0;
 }
 
 static void
@@ -555,12 +561,13 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 	Node	   *parsetree = pstmt->utilityStmt;
 	QdbGate		gate = qdb_check_gate();
 	bool		renewed = false;
-	bool		may_begin = begins_transaction(parsetree) || IsA(parsetree, VariableSetStmt);
+	bool		imports = imports_snapshot(parsetree);
 	bool		copies = gate != QDB_GATE_INERT && qdb_copies_sequences(parsetree);
 	MemoryContext old_context = CurrentMemoryContext;
 	QdbEnclosingCommand outer_command = qdb_enclosing_command;
-	XLogRecPtr	earlier_lsn = session_lsn_before(parsetree);
 
+	if (IsA(parsetree, CopyStmt))
+		gate = qdb_wait_for_promotion(gate);
 	qdb_check_utility(gate, parsetree);
 	if (qdb_forced_read_only && gate == QDB_GATE_FENCED && begins_transaction(parsetree))
 		qdb_wait_out_recent_fence();
@@ -568,7 +575,7 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 	qdb_enforce_route();
 	note_choice(parsetree);
 	qdb_note_begin(parsetree);
-	if (gate == QDB_GATE_STANDBY)
+	if (qdb_watches_catalog)
 		wait_before_command(parsetree, context);
 	if (gate != QDB_GATE_INERT && IsA(parsetree, CopyStmt))
 		renewed = begin_copy(gate, context);
@@ -601,9 +608,10 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 		PopActiveSnapshot();
 	if (copies)
 		qdb_reset_copied_sequences(parsetree);
-	/* A ROLLBACK may have freed the parse tree. */
-	if (gate == QDB_GATE_STANDBY && may_begin)
-		begin_replica_transaction(earlier_lsn);
+	if (imports)
+		qdb_note_imported_snapshot();
+	if (gate == QDB_GATE_STANDBY && IsolationUsesXactSnapshot())
+		qdb_note_replay();
 	if (qdb_watches_catalog && context == PROCESS_UTILITY_TOPLEVEL)
 		qdb_finish_command();
 }

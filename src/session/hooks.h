@@ -8,6 +8,9 @@
 #include "nodes/plannodes.h"
 #include "utils/snapshot.h"
 
+/* A read that has waited for this long tries to move to another server. */
+#define QDB_STALLED_US		INT64CONST(1000000)
+
 /* The utility command that encloses the current query.  Of nested commands, the highest value counts. */
 typedef enum QdbEnclosingCommand
 {
@@ -25,8 +28,9 @@ extern void qdb_finish_query(void);
 extern void qdb_expect_statement(void);
 extern void qdb_finish_command(void);
 extern bool qdb_catalog_must_wait(void);
+extern bool qdb_message_has_waited(void);
 extern void qdb_wait_for_catalog(TransactionId xmin);
-extern void qdb_accept_catalog(void);
+extern void qdb_wait_for_catalog_and_snapshot(TransactionId xmin);
 extern XLogRecPtr qdb_take_answer(TransactionId xmin);
 extern void qdb_check_plan(const PlannedStmt *plan);
 
@@ -57,15 +61,20 @@ extern void qdb_enforce_route(void);
 pg_noreturn extern void qdb_refuse_write(void);
 pg_noreturn extern void qdb_refuse_closed(void);
 
+/* lock_wait.c */
+extern void qdb_watch_lock_waits(void);
+extern void qdb_schedule_lock_checks(bool settings_change);
+
 /* objects.c */
 extern void qdb_watch_objects(void);
 
 /* reads.c */
 extern bool qdb_wait_for_lease(void);
 extern XLogRecPtr qdb_requested_lsn(void);
-extern void qdb_begin_session_transaction(XLogRecPtr earlier_lsn);
 extern XLogRecPtr qdb_session_lsn(QdbGate gate);
 extern void qdb_wait_for_session(XLogRecPtr lsn, TransactionId xmin);
+extern bool qdb_snapshot_has_all_replay(void);
+extern QdbGate qdb_wait_for_promotion(QdbGate gate);
 extern void qdb_check_strict(QdbGate gate);
 extern void qdb_check_read_outside(const PlannedStmt *plan);
 extern void qdb_check_lag(QdbGate gate, const PlannedStmt *plan);
@@ -86,6 +95,7 @@ extern void qdb_end_reads(void);
  */
 extern bool qdb_wait_for_replay(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us);
 extern bool qdb_wait_to_read(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us);
+extern void qdb_leave_if_possible(void);
 extern void qdb_release_finished_portal(void);
 
 /* sequences.c */
@@ -95,6 +105,18 @@ extern void qdb_replicate_sequences(void);
 extern void qdb_forget_sequences(void);
 extern bool qdb_copies_sequences(const Node *parsetree);
 extern void qdb_reset_copied_sequences(const Node *parsetree);
+
+/* snapshot.c */
+extern void qdb_forget_snapshot(void);
+extern void qdb_use_snapshot(void);
+extern void qdb_note_imported_snapshot(void);
+extern void qdb_note_strict_snapshot(void);
+extern bool qdb_has_strict_snapshot(void);
+extern bool qdb_has_replica_snapshot(void);
+extern bool qdb_snapshot_needs_no_answer(void);
+extern bool qdb_wants_new_snapshot(void);
+extern bool qdb_drop_unused_snapshot(void);
+extern bool qdb_snapshot_is_latest(void);
 
 /* strict.c: on a replica */
 extern XLogRecPtr qdb_begin_strict_read(TransactionId xmin);

@@ -39,14 +39,16 @@
 #include "base/status.h"
 #include "server/wait_event.h"
 
+#define PROMOTION_POLL_MS	5
+
 /*
  * Replay position seen before the snapshots that this transaction takes from now on.
  * Replay never goes back in the life of a backend.
  */
 static XLogRecPtr seen_replay = InvalidXLogRecPtr;
 
-/* How long this transaction has waited in vain before its snapshot. */
-static int64 waited_us = 0;
+/* This node has accepted writes since the session began on it as a standby. */
+static bool is_promoted = false;
 
 void
 qdb_note_replay(void)
@@ -59,10 +61,21 @@ qdb_note_replay(void)
 		seen_replay = GetXLogReplayRecPtr(NULL);
 }
 
+/* At REPEATABLE READ.  Does the transaction's snapshot show everything that this node has replayed? */
+bool
+qdb_snapshot_has_all_replay(void)
+{
+	XLogRecPtr	replayed = GetXLogReplayRecPtr(NULL);
+
+	if (!qdb_snapshot_is_latest())
+		return false;
+	seen_replay = replayed;
+	return true;
+}
+
 void
 qdb_end_reads(void)
 {
-	waited_us = 0;
 	if (qdb_read_consistency == QDB_READ_SESSION && RecoveryInProgress())
 		seen_replay = GetXLogReplayRecPtr(NULL);
 }
@@ -81,38 +94,6 @@ qdb_requested_lsn(void)
 	bool		bad = false;
 
 	return wants_session_lsn() ? qdb_parse_lsn(qdb_min_lsn, &bad) : InvalidXLogRecPtr;
-}
-
-/* Returns what is left of quantadb.read_timeout, or -1 if there is no limit. */
-static int64
-session_timeout_us(void)
-{
-	return qdb_read_timeout_ms == 0 ? -1 : Max(qdb_read_timeout_ms * INT64CONST(1000) - waited_us, 0);
-}
-
-/*
- * Called on a replica before a transaction takes its only snapshot.  A timeout is left for the first query to
- * report, because the transaction can still choose another consistency level.  For the same reason, the wait
- * ends well before statement_timeout.  There is no wait for a position up to earlier_lsn.
- */
-void
-qdb_begin_session_transaction(XLogRecPtr earlier_lsn)
-{
-	XLogRecPtr	lsn = qdb_requested_lsn();
-
-	if (lsn > earlier_lsn && IsTransactionBlock())
-	{
-		int64		began_us = qdb_now_us();
-		int64		timeout_us = session_timeout_us();
-		int64		limit_us = StatementTimeout * INT64CONST(1000) / 2;
-
-		if (limit_us > 0 && (timeout_us < 0 || timeout_us > limit_us))
-			timeout_us = limit_us;
-		InvalidateCatalogSnapshot();
-		if (!qdb_wait_to_read(lsn, InvalidTransactionId, timeout_us))
-			waited_us += qdb_now_us() - began_us;
-	}
-	qdb_note_replay();
 }
 
 /*
@@ -147,7 +128,9 @@ qdb_session_lsn(QdbGate gate)
 void
 qdb_wait_for_session(XLogRecPtr lsn, TransactionId xmin)
 {
-	if (lsn == InvalidXLogRecPtr || qdb_wait_to_read(lsn, xmin, session_timeout_us()))
+	int64		timeout_us = qdb_read_timeout_ms == 0 ? -1 : qdb_read_timeout_ms * INT64CONST(1000);
+
+	if (lsn == InvalidXLogRecPtr || qdb_wait_to_read(lsn, xmin, timeout_us))
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -162,6 +145,43 @@ qdb_read_deadline(void)
 {
 	return qdb_read_timeout_ms == 0 ? PG_INT64_MAX :
 		qdb_now_us() + qdb_read_timeout_ms * INT64CONST(1000);
+}
+
+/* A strict read also needs the primary to be followed by a majority. */
+static bool
+is_opening(QdbGate gate)
+{
+	return gate == QDB_GATE_CLOSED ||
+		(gate == QDB_GATE_FENCED && qdb_read_consistency == QDB_READ_STRICT && !qdb_shared->seat.handing_over);
+}
+
+/*
+ * A session or strict read continues when its replica has been promoted, but has to wait until the new primary
+ * accepts queries (I8).  Returns the gate after the wait.  The caller's checks report a timeout.
+ */
+QdbGate
+qdb_wait_for_promotion(QdbGate gate)
+{
+	if (qdb_watches_catalog && !is_promoted && qdb_read_consistency != QDB_READ_EVENTUAL && is_opening(gate))
+	{
+		int64		deadline = qdb_read_deadline();
+		int64		stalled_us = qdb_now_us() + QDB_STALLED_US;
+
+		while (is_opening(gate = qdb_check_gate()) && qdb_now_us() < deadline)
+		{
+			if (qdb_now_us() >= stalled_us)
+			{
+				qdb_leave_if_possible();
+				stalled_us += QDB_STALLED_US;
+			}
+			(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, PROMOTION_POLL_MS,
+							 qdb_wait_event(QDB_WAIT_PRIMARY));
+			ResetLatch(MyLatch);
+			CHECK_FOR_INTERRUPTS();
+		}
+	}
+	is_promoted |= gate == QDB_GATE_OPEN;
+	return gate;
 }
 
 /* Does the query read what a user has stored, as opposed to catalogs and our views? */

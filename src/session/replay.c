@@ -39,7 +39,6 @@
 
 #define MIN_POLL_MS		1
 #define MAX_POLL_MS		10
-#define STALLED_US		INT64CONST(1000000)
 
 /* Replay is seen to wait for snapshots so often in a row before one is taken for the cause. */
 #define SEEN_WAITING	3
@@ -154,7 +153,16 @@ qdb_wait_for_replay(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us)
 	}
 }
 
-/* The same for a session or strict read, which a router can take to another server instead. */
+/* Called while a read waits.  The lag limit also moves sessions that cannot leave by themselves. */
+void
+qdb_leave_if_possible(void)
+{
+	if (qdb_read_elsewhere != NULL)
+		qdb_read_elsewhere();
+	qdb_check_lag(qdb_check_gate(), NULL);
+}
+
+/* Like qdb_wait_for_replay(), for a session or strict read, which a router can take to another server instead. */
 bool
 qdb_wait_to_read(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us)
 {
@@ -164,13 +172,9 @@ qdb_wait_to_read(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us)
 	{
 		int64		left_us = deadline - qdb_now_us();
 
-		if (qdb_wait_for_replay(lsn, xmin, Min(Max(left_us, 0), STALLED_US)))
+		if (qdb_wait_for_replay(lsn, xmin, Min(Max(left_us, 0), QDB_STALLED_US)))
 			return true;
-		if (qdb_read_elsewhere != NULL)
-			qdb_read_elsewhere();
-
-		/* The lag limit also moves sessions that could not leave above. */
-		qdb_check_lag(qdb_check_gate(), NULL);
+		qdb_leave_if_possible();
 	} while (qdb_now_us() < deadline);
 	return false;
 }

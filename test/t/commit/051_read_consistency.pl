@@ -51,11 +51,10 @@ for my $n (3 .. 40)
 is($wrong, 0, 'strict reads on all nodes show every acknowledged row at once');
 $c->sql($p, 'INSERT INTO t VALUES (41)');
 is($c->sql($r, "$strict BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT max(x) FROM t; COMMIT"), '41',
-	'a transaction with one snapshot takes it when it begins');
+	'a transaction with one snapshot takes it at its first query');
 is($c->sql($r, "$strict BEGIN; SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT max(x) FROM t; COMMIT"), '41',
-	'or when it is told its isolation level');
-($code, $out, $err) = $c->sql_try($r, "SET default_transaction_isolation = 'repeatable read'; $strict SELECT max(x) FROM t");
-like($err, qr/40001.*BEGIN/s, 'where that cannot be it says what to do');
+	'however it is told its isolation level');
+is($c->sql($r, "SET default_transaction_isolation = 'repeatable read'; $strict SELECT max(x) FROM t"), '41', 'and without BEGIN');
 is($c->sql($r, "$strict COPY (SELECT max(x) FROM t) TO STDOUT"), '41', 'COPY keeps the promise too');
 is($c->sql($r, "$strict DO \$\$ BEGIN PERFORM max(x) FROM t; END \$\$; SELECT 1"), '1', 'queries in functions as well');
 

@@ -65,6 +65,7 @@ CREATE TABLE busy AS SELECT 1 AS x;
 CREATE TABLE spare AS SELECT 1 AS x;
 CREATE TABLE events (x int) PARTITION BY LIST (x);
 CREATE PROCEDURE total(OUT n int) LANGUAGE plpgsql AS 'BEGIN SELECT count(*) INTO n FROM t, pg_advisory_xact_lock_shared(1); n := n + 1; END';
+CREATE PROCEDURE tally() LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock_shared(1); PERFORM FROM events; END';
 CREATE ROLE alice LOGIN SUPERUSER;
 CREATE SCHEMA alice CREATE VIEW v AS SELECT 1;
 CREATE SCHEMA bob CREATE VIEW v AS SELECT 2;
@@ -89,22 +90,26 @@ is($readers[0]->put(parse('', 'VALUES (1), (2)'), message('B', "\0" x 8), $fetch
 	'1 2 D:1 s 1 D:2 s Z:I', 'a suspended portal keeps its rows');
 
 # The replica falls behind while these commands wait for a lock.
-@readers = map { reader('strict') } 1 .. 4;
+@readers = map { reader('strict') } 1 .. 6;
+$readers[5]->sql('CALL tally()');
 my $block = q{DO $$ DECLARE s text; BEGIN s := pg_advisory_xact_lock_shared(1); RAISE NOTICE '%%', (SELECT count(*) FROM %s); END $$};
 $replica->sql('SELECT pg_advisory_lock(1)');
 $readers[0]->put(query('CALL total(NULL)'));
 $readers[1]->put(query('EXPLAIN ANALYZE SELECT FROM t, pg_advisory_xact_lock_shared(1) WHERE x > 0'));
 $readers[2]->put(query(sprintf($block, 'busy')));
 $readers[3]->put(query(sprintf($block, 'events')));
+$readers[4]->put(query(sprintf($block, 'created')));
+$readers[5]->put(query('CALL tally()'));
 await_waits('Lock', @readers);
 pause_replay(2, $replica);
-$primary->sql('INSERT INTO busy VALUES (1); ALTER TABLE events ATTACH PARTITION spare FOR VALUES IN (1)');
+$primary->sql('INSERT INTO busy VALUES (1); ALTER TABLE events ATTACH PARTITION spare FOR VALUES IN (1); CREATE TABLE created ()');
 $replica->sql('SELECT pg_advisory_unlock(1)');
 is($readers[0]->answer, 'T D:2 C:CALL Z:I', 'CALL does not wait after its last query');
 like($readers[1]->answer, qr/C:EXPLAIN Z:I$/, 'nor does EXPLAIN ANALYZE');
-my @answers = finish(@readers[ 2, 3 ]);
+my @answers = finish(@readers[ 2 .. 5 ]);
 is($answers[0], 'N:2 C:DO Z:I', 'a query in a block sees rows that are newer than the block');
-is($answers[1], 'E:40001 Z:I', 'and fails rather than miss a new partition');
+is("@answers[ 1, 2 ]", 'N:1 C:DO Z:I N:0 C:DO Z:I', 'and a newer partition or table');
+is($answers[3], 'E:40001 Z:I', 'a cached plan fails rather than miss the partition');
 
 my $reader = reader('strict -c session_preload_libraries=auto_explain -c auto_explain.log_min_duration=0');
 $reader->sql('BEGIN');
@@ -134,39 +139,33 @@ CREATE EVENT TRIGGER greet ON login EXECUTE FUNCTION greet();
 SQL
 $c->wait_replayed($_, 1) for 2, 3;
 $c->wait_for(sub { routed('eventual')->sql('SELECT pg_is_in_recovery()') eq 't' }, 60, 'the router uses the replicas');
-my @routed = map { routed($_) } 'strict', 'strict', 'strict', 'session', 'session -c quantadb.read_timeout=1s';
-is(join('', map { $_->sql('SELECT pg_is_in_recovery()') } @routed), 'ttttt', 'the routed sessions are on replicas');
+my @routed = map { routed($_) } 'strict', 'strict', 'strict', 'session';
+is(join('', map { $_->sql('SELECT pg_is_in_recovery()') } @routed), 'tttt', 'the routed sessions are on replicas');
 $routed[0]->sql('BEGIN');
 $routed[0]->put(extended('TABLE t'))->answer;
 $routed[1]->sql('BEGIN');
 my $limited = reader('strict -c quantadb.max_read_lag=1ms');
-my ($patient, $hurried) = map { reader("session -c quantadb.read_timeout=$_") } '2s', 0;
+my $hurried = reader('session -c quantadb.read_timeout=0');
 pause_replay(2, $replica);
 pause_replay(3, $other_replica);
 $primary->sql('TRUNCATE busy');
 $lsn = $primary->sql('SELECT quantadb_last_commit_lsn()');
-$_->sql("SET quantadb.min_lsn = '$lsn'") for @routed[ 3, 4 ], $patient, $hurried;
+$_->sql("SET quantadb.min_lsn = '$lsn'") for $routed[3], $hurried;
 
 my $begin = 'BEGIN ISOLATION LEVEL REPEATABLE READ';
 $routed[0]->put(query('TABLE busy'));
 $routed[1]->put(extended('SET LOCAL ROLE tenant'));
 $_->put(extended($begin)) for @routed[ 2, 3 ];
-$routed[4]->put(parse('', $begin), message('B', "\0" x 8), message('H', ''))->QuantaSession::answer('2');
-$routed[4]->put($fetch, sync);
 $limited->put(query('TABLE t'));
-$patient->put(query($begin));
-$hurried->put(query("SET statement_timeout = '5s'; $begin"));
+$hurried->put(query($begin));
 
 is($routed[0]->answer, 'T C:SELECT 0 Z:T', 'a transaction leaves a second stalled replica during its replay');
 is($routed[1]->answer, '1 2 C:SET Z:T', 'SET ROLE leaves stalled replicas');
-is($_->answer . ' ' . $_->ask('TABLE busy'), '1 2 C:BEGIN Z:T T C:SELECT 0 Z:T', 'so does a prepared BEGIN') for @routed[ 2, 3 ];
-is($routed[4]->answer, 'C:BEGIN Z:T', 'but not one that the router could not send again');
+is($_->answer . ' ' . $_->ask('TABLE busy'), '1 2 C:BEGIN Z:T T C:SELECT 0 Z:T', 'so does the first query at REPEATABLE READ') for @routed[ 2, 3 ];
 $limited->answer;
 like($limited->{error}, qr/too far behind/, 'the lag limit ends the wait of a direct read');
-$patient->answer;
-is($patient->ask(q{SET statement_timeout = '1900ms'; TABLE t}), 'C:SET E:55000 Z:E', 'BEGIN and the first query share one timeout');
-is($hurried->answer, 'C:SET C:BEGIN Z:T', 'statement_timeout does not fail BEGIN');
-$hurried->sql($_) for 'ROLLBACK', 'RESET statement_timeout', q{SET default_transaction_isolation = 'repeatable read'};
+is($hurried->answer, 'C:BEGIN Z:T', 'BEGIN does not wait');
+$hurried->sql($_) for 'ROLLBACK', q{SET default_transaction_isolation = 'repeatable read'};
 is($hurried->put(query(q{SET quantadb.read_consistency = session; SET quantadb.min_lsn = '0/1'}))->poll(30),
 	'C:SET C:SET Z:I', 'a session can lower its position without waiting for the old one');
 SKIP:
