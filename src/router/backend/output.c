@@ -339,10 +339,7 @@ is_about_this_node(QdbBytes error)
 	const char *sqlstate = qdb_error_field(error, 'C');
 	bool		lags = qdb_route_hello->epoch == 0 && strcmp(sqlstate, "55000") == 0;
 
-	/*
-	 * Citus raises an error if the postmaster dies while it waits for a
-	 * worker (core/shards/citus_error.c).
-	 */
+	/* Citus raises an error if the postmaster dies while it waits for a worker (core/shards/citus_error.c). */
 	if (MyProc != NULL && (strcmp(sqlstate, "08007") == 0 || strcmp(sqlstate, "XX000") == 0) &&
 		qdb_distributed->was_in_database() && !PostmasterIsAliveInternal())
 		return true;
