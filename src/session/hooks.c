@@ -123,7 +123,7 @@ end_transaction(bool committed)
 		qdb_forced_read_only = false;
 	settled = false;
 	at_begin = true;
-	qdb_forget_snapshot();
+	qdb_forget_snapshot(qdb_enclosing_command == QDB_IN_CODE_COMMAND && qdb_message_has_waited());
 	commit_began_us = 0;
 	qdb_end_reads();
 	if (qdb_watches_catalog)
@@ -259,11 +259,16 @@ renew_snapshot(QueryDesc *query, bool given_back)
 	query->snapshot = RegisterSnapshot(GetTransactionSnapshot());
 }
 
+static bool
+needs_no_answer(void)
+{
+	return qdb_snapshot_needs_no_answer(qdb_enclosing_command == QDB_IN_CODE_COMMAND);
+}
+
 bool
 qdb_read_must_ask(void)
 {
-	return qdb_read_consistency == QDB_READ_STRICT && depth == 0 && !qdb_has_strict_snapshot() &&
-		!qdb_snapshot_needs_no_answer();
+	return qdb_read_consistency == QDB_READ_STRICT && depth == 0 && !qdb_has_strict_snapshot() && !needs_no_answer();
 }
 
 /* The rules of a replica also apply to a transaction that took its only snapshot before a promotion. */
@@ -279,7 +284,7 @@ is_strict_on_standby(QdbGate gate)
 {
 	if (gate != QDB_GATE_STANDBY || qdb_read_consistency != QDB_READ_STRICT || qdb_has_strict_snapshot())
 		return false;
-	if (IsolationUsesXactSnapshot() && depth > 0 && !qdb_snapshot_needs_no_answer())
+	if (IsolationUsesXactSnapshot() && depth > 0 && !needs_no_answer())
 		refuse_old_snapshot();
 	return true;
 }
@@ -513,7 +518,7 @@ begin_copy(QdbGate gate, ProcessUtilityContext context)
 {
 	QdbGate		origin = gate_of_snapshot(gate);
 	bool		strict = is_strict_on_standby(origin);
-	bool		asks = strict && !qdb_snapshot_needs_no_answer();
+	bool		asks = strict && !needs_no_answer();
 	XLogRecPtr	wanted = qdb_session_lsn(origin);
 	bool		renewed = asks || wanted != InvalidXLogRecPtr;
 	bool		given_back = false;

@@ -107,13 +107,13 @@ extern bool qdb_copies_sequences(const Node *parsetree);
 extern void qdb_reset_copied_sequences(const Node *parsetree);
 
 /* snapshot.c */
-extern void qdb_forget_snapshot(void);
+extern void qdb_forget_snapshot(bool command_has_waited);
 extern void qdb_use_snapshot(void);
 extern void qdb_note_imported_snapshot(void);
 extern void qdb_note_strict_snapshot(void);
 extern bool qdb_has_strict_snapshot(void);
 extern bool qdb_has_replica_snapshot(void);
-extern bool qdb_snapshot_needs_no_answer(void);
+extern bool qdb_snapshot_needs_no_answer(bool in_command);
 extern bool qdb_wants_new_snapshot(void);
 extern bool qdb_drop_unused_snapshot(void);
 extern bool qdb_snapshot_is_latest(void);

@@ -25,10 +25,10 @@ static bool is_strict = false;
 static bool began_in_command = false;
 
 void
-qdb_forget_snapshot(void)
+qdb_forget_snapshot(bool command_has_waited)
 {
 	is_used = is_imported = is_strict = false;
-	began_in_command = qdb_enclosing_command == QDB_IN_CODE_COMMAND && qdb_message_has_waited();
+	began_in_command = command_has_waited;
 }
 
 void
@@ -66,10 +66,9 @@ qdb_has_replica_snapshot(void)
 
 /* A strict read accepts the snapshot that its client has chosen, and those that follow the wait of its command. */
 bool
-qdb_snapshot_needs_no_answer(void)
+qdb_snapshot_needs_no_answer(bool in_command)
 {
-	return IsolationUsesXactSnapshot() &&
-		(is_imported || (began_in_command && qdb_enclosing_command == QDB_IN_CODE_COMMAND));
+	return IsolationUsesXactSnapshot() && (is_imported || (began_in_command && in_command));
 }
 
 /*
