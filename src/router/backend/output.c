@@ -68,6 +68,7 @@ static QdbNote carry_note;		/* kind is 0 if there is none */
 static QdbNote parting_note;	/* likewise */
 static bool replicating = false;	/* a walsender has completed its login */
 static uint32 flushed_length = 0;
+static uint32 sent_length = 0;
 
 /* The open transaction block is a placeholder for one that was lost with the previous backend. */
 static bool transaction_lost = false;
@@ -371,7 +372,7 @@ put_error(const char *body, size_t length)
 		phase = PHASE_LEAVING;
 		if (!qdb_must_linger() && qdb_defer_leave(&leave))
 			return 0;
-		qdb_put_note(NULL, &leave);
+		qdb_put_leave(&leave);
 		phase = PHASE_LEFT;
 		(void) pq_flush();
 		qdb_linger();
@@ -558,8 +559,12 @@ flush_output(void)
 {
 	QdbBytes	answer;
 
-	if (ActivePortal == NULL && qdb_kept_answer(&answer))
-		flushed_length = answer.length;
+	if (qdb_kept_answer(&answer))
+	{
+		sent_length = answer.length;
+		if (ActivePortal == NULL)
+			flushed_length = answer.length;
+	}
 	return server_methods->flush();
 }
 
@@ -568,6 +573,13 @@ uint32
 qdb_flushed_length(void)
 {
 	return flushed_length;
+}
+
+/* Returns how many have been flushed for any reason, including a notice. */
+uint32
+qdb_sent_length(void)
+{
+	return sent_length;
 }
 
 /* Called in the postmaster, so that every backend inherits the replaced methods. */
