@@ -198,6 +198,39 @@ a_replay_compares_what_the_client_or_the_router_relies_on(void)
 	CHECK(qdb_is_compared_error_field('C') && qdb_is_compared_error_field('D') && !qdb_is_compared_error_field('L'));
 }
 
+static const char *
+statement_named_by(char type, const char *body, uint32_t length)
+{
+	const char *name;
+
+	if (!qdb_names_statement(type, (QdbBytes) {(const uint8_t *) body, length}, &name))
+		return "none";
+	return name != NULL ? name : "unknown";
+}
+
+static void
+a_message_names_its_statement(void)
+{
+	CHECK(strcmp(statement_named_by('P', "a\0SELECT", 9), "a") == 0);
+	CHECK(strcmp(statement_named_by('B', "portal\0b", 9), "b") == 0);
+	CHECK(strcmp(statement_named_by('B', "portal\0b", 8), "unknown") == 0);
+	CHECK(strcmp(statement_named_by('D', "Sc", 3), "c") == 0);
+	CHECK(strcmp(statement_named_by('C', "S", 2), "") == 0);
+	CHECK(strcmp(statement_named_by('Q', "EXECUTE d", 10), "") == 0);
+	CHECK(strcmp(statement_named_by('C', "Pc", 3), "none") == 0);
+	CHECK(strcmp(statement_named_by('C', "", 1), "none") == 0);
+	CHECK(strcmp(statement_named_by('E', "c", 2), "none") == 0);
+}
+
+static void
+the_rest_of_a_copy_starts_no_work(void)
+{
+	for (const char *type = "dcfHSX"; *type != '\0'; type++)
+		CHECK(!qdb_starts_work(*type));
+	for (const char *type = "QFPBE"; *type != '\0'; type++)
+		CHECK(qdb_starts_work(*type));
+}
+
 /* Release 0.3.0 reads a kind byte, a sized summary, the start time and the sized values, and nothing more. */
 static void
 a_transcript_note_keeps_the_layout_of_release_0_3_0(void)
@@ -249,6 +282,8 @@ static const Test tests[] = {
 	TEST(notes_of_version_2_extend_those_of_version_1),
 	TEST(restore_without_replay_has_the_format_of_version_1),
 	TEST(a_replay_compares_what_the_client_or_the_router_relies_on),
+	TEST(a_message_names_its_statement),
+	TEST(the_rest_of_a_copy_starts_no_work),
 	TEST(a_transcript_note_keeps_the_layout_of_release_0_3_0),
 	TEST(a_replay_skips_only_primaries_that_never_accepted_writes),
 	TEST(a_writer_does_not_overtake_a_reader),

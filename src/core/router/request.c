@@ -91,6 +91,35 @@ qdb_is_client_message(char type)
 }
 
 bool
+qdb_starts_work(char type)
+{
+	return qdb_begins_client_request(type) && type != QDB_MSG_SYNC;
+}
+
+bool
+qdb_names_statement(char type, QdbBytes body, const char **name)
+{
+	switch (type)
+	{
+		case QDB_MSG_QUERY:
+			*name = "";
+			return true;
+		case QDB_MSG_PARSE:
+			*name = qdb_take_string(&body);
+			return true;
+		case QDB_MSG_BIND:
+			*name = qdb_take_string(&body) != NULL ? qdb_take_string(&body) : NULL;
+			return true;
+		case QDB_MSG_DESCRIBE:
+		case QDB_MSG_CLOSE:
+			*name = qdb_take_string(&body);
+			return *name != NULL && *(*name)++ == 'S';
+		default:
+			return false;
+	}
+}
+
+bool
 qdb_client_message_fits(char type, uint32_t size)
 {
 	bool		large = type == QDB_MSG_QUERY || type == QDB_MSG_FUNCTION_CALL || type == QDB_MSG_BIND ||
@@ -115,7 +144,10 @@ qdb_request_add_message(QdbClientRequest *request, char type)
 	if (type == QDB_MSG_SYNC)
 		request->closed = !request->copying;
 	else if (type == QDB_MSG_QUERY || type == QDB_MSG_FUNCTION_CALL)
+	{
 		request->closed = request->simple = !skips_to_sync(request);
+		request->calls = type == QDB_MSG_FUNCTION_CALL;
+	}
 	else if (is_extended_query_message(type))
 		request->messages++;
 	else if (request->copying && (type == QDB_MSG_COPY_DONE || type == QDB_MSG_COPY_FAIL))
@@ -228,8 +260,8 @@ qdb_is_compared_error_field(char code)
 	return code != 'F' && code != 'L' && code != 'R';
 }
 
-static const char *
-first_word(const char *text)
+const char *
+qdb_first_word(const char *text)
 {
 	size_t		depth = 0;
 
@@ -253,7 +285,7 @@ first_word(const char *text)
 bool
 qdb_has_statement(const char *text)
 {
-	return *first_word(text) != '\0';
+	return *qdb_first_word(text) != '\0';
 }
 
 /* Ignores ASCII case, regardless of the locale. */
@@ -268,14 +300,14 @@ begins_with(const char *text, const char *letters)
 bool
 qdb_opens_block(const char *text)
 {
-	text = first_word(text);
+	text = qdb_first_word(text);
 	return begins_with(text, "begin") || begins_with(text, "start");
 }
 
 bool
 qdb_may_commit_remotely(const char *text, char status)
 {
-	text = first_word(text);
+	text = qdb_first_word(text);
 	if (status != 'I')
 		return begins_with(text, "commit") || begins_with(text, "end");
 	return begins_with(text, "insert") || begins_with(text, "update") || begins_with(text, "delete") ||

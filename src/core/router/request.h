@@ -56,6 +56,7 @@ typedef struct QdbClientRequest
 	bool		open;			/* the client has started it */
 	bool		closed;			/* the client has sent all of it */
 	bool		simple;			/* it ended with Query or FunctionCall */
+	bool		calls;			/* it ended with FunctionCall */
 	bool		copying;		/* COPY FROM STDIN; Sync is ignored */
 	bool		bound;			/* no Execute has followed the last Bind */
 	bool		failed;			/* the client has received an error */
@@ -95,6 +96,15 @@ typedef enum QdbRequestAction
 extern bool qdb_is_client_message(char type);
 extern bool qdb_begins_client_request(char type);
 
+/* Can this client message start a statement?  The rest of a COPY cannot, and neither can a lone Sync. */
+extern bool qdb_starts_work(char type);
+
+/*
+ * Does this client message use, create or destroy a prepared statement?  body may be incomplete, and *name is NULL if
+ * the name is not in it.  A Query destroys the unnamed statement.
+ */
+extern bool qdb_names_statement(char type, QdbBytes body, const char **name);
+
 /* Does PostgreSQL accept a message of this size, including its header? */
 extern bool qdb_client_message_fits(char type, uint32_t size);
 
@@ -121,6 +131,9 @@ extern bool qdb_is_compared_error_field(char code);
  * take one for a notice.
  */
 extern bool qdb_request_awaits_nothing(const QdbClientRequest *request);
+
+/* Skips white space, semicolons and comments. */
+extern const char *qdb_first_word(const char *text);
 
 /* Does the SQL text contain anything but white space, semicolons and comments? */
 extern bool qdb_has_statement(const char *text);

@@ -230,6 +230,21 @@ walk_note(QdbWalker *w, void *fields)
 			walk_sized(w, &note->signature.bytes);
 			w->bad |= note->signature.bytes.length > 0 && !is_signature(note->signature.bytes);
 			break;
+		case QDB_NOTE_SUPPLY:
+			break;
+		case QDB_NOTE_SHAPE:
+			walk_sized(w, &note->shape);
+			break;
+		case QDB_NOTE_WANT:
+			qdb_walk_text(w, note->wanted, sizeof(note->wanted));
+			break;
+		case QDB_NOTE_UNREAD:
+			walk_sized(w, &note->unread.messages);
+			qdb_walk_bool(w, &note->unread.last);
+			break;
+		case QDB_NOTE_CHECKS_CLIENT:
+			qdb_walk_bool(w, &note->checks_client);
+			break;
 		case QDB_NOTE_SEEN:
 			walk_commit(w, &note->seen);
 			break;

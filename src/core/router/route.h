@@ -14,6 +14,9 @@
  * to existing ones.  A router that knows version 3 appends QDB_ROUTE_VERSION3 to the client's parameters
  * in HELLO, as a name without a value, which older backends ignore.  The backend accepts it by sending DATABASE.
  *
+ * Letters can follow that name, without a terminating zero, so that older backends ignore them too.  Each offers
+ * a feature.
+ *
  *-------------------------------------------------------------------------
  */
 #ifndef QDB_CORE_ROUTER_ROUTE_H
@@ -24,6 +27,7 @@
 #define QDB_ROUTE_OPTION		"_pq_.quantadb_router_1"
 #define QDB_ROUTE_ALPN			"\021quantadb-router-2"
 #define QDB_ROUTE_VERSION3		"quantadb-router-3"
+#define QDB_FEATURE_SUPPLY		"s" /* accepted with the note SUPPLY */
 
 /*
  * The router of a cluster link sends QDB_TOKEN_OFFER, the token's ID and the ID of the expected cluster.
@@ -152,6 +156,22 @@ typedef enum QdbOutcome
  */
 #define QDB_RESULT_HASH_SIZE	8
 
+/*
+ * With QDB_FEATURE_SUPPLY, a moved session gets each prepared statement at its first use.  The router sends
+ * items: the key of the link, a kind (1 byte), the length of a shape (4 bytes), the shape, and a body.
+ *
+ * An item that follows RESTORE or answers WANT is a message of type QDB_SUPPLY.  Each Close message of a moved session
+ * is followed by CopyData, which PostgreSQL ignores if it has skipped the Close.  That is empty if the Close is the
+ * client's.  Otherwise it has an item, and the Close gets no response.
+ */
+#define QDB_SUPPLY				'u'
+#define QDB_SUPPLY_PARSE		'P' /* the body is that of the Parse message */
+#define QDB_SUPPLY_PREPARE		'Q' /* the body is the text of the PREPARE */
+#define QDB_SUPPLY_UNNAMED		'U' /* has a signature as its shape; a Parse
+									 * follows, and gets no ParseComplete */
+#define QDB_SUPPLY_MORE			'+' /* these two follow RESTORE, and end a reply */
+#define QDB_SUPPLY_NO_MORE		'.'
+
 /* What an open transaction holds.  Each kind includes the previous one. */
 typedef enum QdbReplayKind
 {
@@ -241,9 +261,18 @@ typedef enum QdbNoteKind
 
 	/* version 3 */
 	QDB_NOTE_DATABASE,			/* from the backend: before WELCOME */
-	QDB_NOTE_PARTING			/* from the backend: in response to Sync and
+	QDB_NOTE_PARTING,			/* from the backend: in response to Sync and
 								 * Flush; from the router: the same note, before
 								 * RESTORE */
+
+	/* QDB_FEATURE_SUPPLY, all from the backend */
+	QDB_NOTE_SUPPLY = 27,		/* before WELCOME */
+	QDB_NOTE_SHAPE,				/* before ParseComplete or STATEMENT; see
+								 * backend/shape.c */
+	QDB_NOTE_WANT,				/* asks for a statement */
+	QDB_NOTE_UNREAD,			/* the messages that preceded the reply, to be
+								 * sent again */
+	QDB_NOTE_CHECKS_CLIENT		/* client_connection_check_interval is set */
 } QdbNoteKind;
 
 typedef struct QdbNote
@@ -289,6 +318,14 @@ typedef struct QdbNote
 			char		name[QDB_NAME_SIZE];	/* only from the router */
 			QdbBytes	bytes;	/* empty if unknown */
 		}			signature;
+		QdbBytes	shape;
+		char		wanted[QDB_NAME_SIZE];	/* empty for all statements */
+		struct
+		{
+			QdbBytes	messages;	/* need not end with a whole message */
+			bool		last;
+		}			unread;
+		bool		checks_client;
 		QdbCommitEnd committed;
 		QdbCommitEnd seen;
 		QdbTranscriptNote transcript;

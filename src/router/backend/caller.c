@@ -5,7 +5,7 @@
  *
  * A member's router is trusted to say how a client logged in and with which privileges it set its
  * parameters.  The router of a cluster link is not, or a link token would be as good as a superuser's
- * password.  Tickets and settings therefore carry an HMAC whose key only this cluster knows.
+ * password.  Tickets, settings and the shapes of statements therefore carry an HMAC whose key only this cluster knows.
  *
  *-------------------------------------------------------------------------
  */
@@ -96,30 +96,54 @@ qdb_seal_ticket(QdbTicket *ticket)
 	pfree(purpose);
 }
 
-void
-qdb_seal_settings(StringInfo packed)
+static void
+append_seal(const char *purpose, StringInfo packed)
 {
 	uint8		seal[QDB_MAC_SIZE];
 
 	if (qdb_caller_token == 0)
 		return;
-	compute_seal("settings", packed->data, packed->len, seal);
+	compute_seal(purpose, packed->data, packed->len, seal);
 	appendBinaryStringInfo(packed, (char *) seal, sizeof(seal));
+}
+
+/* Returns false if the seal is wrong. */
+static bool
+remove_seal(const char *purpose, QdbBytes *packed)
+{
+	uint8		seal[QDB_MAC_SIZE];
+
+	if (qdb_caller_token == 0 || packed->length == 0)
+		return true;
+	if (packed->length < sizeof(seal))
+		return false;
+	packed->length -= sizeof(seal);
+	compute_seal(purpose, packed->data, packed->length, seal);
+	return qdb_same_bytes(seal, packed->data + packed->length, sizeof(seal));
+}
+
+void
+qdb_seal_settings(StringInfo packed)
+{
+	append_seal("settings", packed);
 }
 
 void
 qdb_unseal_settings(QdbBytes *packed)
 {
-	uint8		seal[QDB_MAC_SIZE];
+	if (!remove_seal("settings", packed))
+		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid session settings received from router")));
+}
 
-	if (qdb_caller_token == 0 || packed->length == 0)
-		return;
-	if (packed->length >= sizeof(seal))
-	{
-		packed->length -= sizeof(seal);
-		compute_seal("settings", packed->data, packed->length, seal);
-		if (qdb_same_bytes(seal, packed->data + packed->length, sizeof(seal)))
-			return;
-	}
-	ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid session settings received from router")));
+void
+qdb_seal_shape(StringInfo packed)
+{
+	append_seal("shape", packed);
+}
+
+void
+qdb_unseal_shape(QdbBytes *packed)
+{
+	if (!remove_seal("shape", packed))
+		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid prepared statement received from router")));
 }

@@ -25,8 +25,10 @@ extern void qdb_check_link_token(void);
 /* The following do nothing in a session that came through a member's router. */
 extern void qdb_seal_ticket(QdbTicket *ticket);
 extern void qdb_seal_settings(StringInfo packed);
+extern void qdb_seal_shape(StringInfo packed);
 
 /* Removes the seal, and raises FATAL if it is not that of this session's user and database. */
 extern void qdb_unseal_settings(QdbBytes *packed);
+extern void qdb_unseal_shape(QdbBytes *packed);
 
 #endif							/* QDB_ROUTER_BACKEND_CALLER_H */

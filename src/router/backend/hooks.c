@@ -239,6 +239,7 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 
 	notifies |= kind == T_NotifyStmt;
 	before_utility(pstmt->utilityStmt, top_level);
+	qdb_supply_before_utility(pstmt->utilityStmt);
 	if (kind == T_PrepareStmt && !read_only_tree)
 		qdb_restore_parameter_types((PrepareStmt *) pstmt->utilityStmt);
 	depth++;
@@ -251,6 +252,7 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 		depth--;
 	}
 	PG_END_TRY();
+	qdb_supply_after_utility(kind, pstmt);
 	qdb_track_utility(kind, pstmt, text);
 	if (!top_level || depth > 0)
 		return;
@@ -278,6 +280,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	qdb_check_function_replay(object_id);
 	qdb_check_function_effects(object_id);
 	qdb_track_function(object_id);
+	qdb_supply_for_function(object_id);
 }
 
 /* Called before and after the callback of Citus, which assigns a transaction ID if it commits in two phases. */

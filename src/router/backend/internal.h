@@ -17,6 +17,7 @@
 #include "nodes/parsenodes.h"
 #include "nodes/plannodes.h"
 #include "tcop/cmdtag.h"
+#include "utils/plancache.h"
 
 #include "router/backend/distributed.h"
 #include "router/backend/routed.h"
@@ -54,6 +55,9 @@ extern bool qdb_receive_announcement(QdbNote *note);
 
 /* Appends the note to a receipt's response, or sends it to the router if "into" is NULL. */
 extern void qdb_put_note(StringInfo into, const QdbNote *note);
+
+/* Sends and flushes a note that is not part of a response, in any phase. */
+extern void qdb_send_note_now(const QdbNote *note);
 extern void qdb_append_message(StringInfo into, char type, const char *body, size_t length);
 
 /* Raises 40001 if the client is in a transaction that was lost with its previous backend. */
@@ -131,6 +135,36 @@ extern void qdb_receive_signatures(uint32 count);
 extern void qdb_restore_parameter_types(PrepareStmt *prepare);
 extern void qdb_finish_restored_statement(void);
 extern bool qdb_have_same_result(const char *source, const Query *a, const Query *b);
+
+/* The next Parse is the router's, and restores the unnamed statement.  The second is called at its end. */
+extern void qdb_expect_unnamed(QdbBytes signature);
+extern void qdb_forget_unnamed(void);
+
+/* ---- shape.c ---- */
+typedef struct QdbShaped
+{
+	char		name[NAMEDATALEN];
+	CachedPlanSource *source;	/* not saved */
+	TimestampTz prepare_time;
+} QdbShaped;
+
+/* Returns false if the shape is too large for a note. */
+extern bool qdb_send_shape(const CachedPlanSource *source, int location, int length);
+extern void qdb_read_shape(QdbBytes packed, QdbBytes body, bool from_sql, QdbShaped *statement);
+
+/* ---- supply.c ---- */
+extern bool qdb_router_supplies;
+
+extern void qdb_receive_supply(uint32 nprepared);
+
+/* Would the next move have to prepare some statements at once, which can fail? */
+extern bool qdb_move_prepares_statements(void);
+extern void qdb_report_client_check(void);
+extern bool qdb_belongs_to_supply(char type, QdbBytes body);
+extern void qdb_supply_for_query(const Query *query);
+extern void qdb_supply_for_function(Oid function);
+extern void qdb_supply_before_utility(const Node *node);
+extern void qdb_supply_after_utility(NodeTag kind, const PlannedStmt *pstmt);
 
 /* ---- signal.c ---- */
 extern bool qdb_is_signal_function(Oid function);

@@ -52,7 +52,8 @@ typedef enum Phase
 {
 	PHASE_STARTUP,				/* the router is not yet admitted */
 	PHASE_LOGIN,				/* until the first ReadyForQuery */
-	PHASE_RESTORING,			/* the router is preparing statements again */
+	PHASE_RESTORING,			/* the router is preparing statements that have
+								 * no shape */
 	PHASE_REPLAYING,			/* the router is sending the open transaction
 								 * again */
 	PHASE_SERVING,
@@ -166,6 +167,18 @@ qdb_put_note(StringInfo into, const QdbNote *note)
 }
 
 void
+qdb_send_note_now(const QdbNote *note)
+{
+	StringInfoData message;
+
+	initStringInfo(&message);
+	qdb_put_note(&message, note);
+	(void) server_methods->putmessage(QDB_NOTE, message.data + 5, message.len - 5);
+	(void) pq_flush();
+	pfree(message.data);
+}
+
+void
 qdb_check_lost_transaction(void)
 {
 	if (transaction_lost)
@@ -201,10 +214,13 @@ send_welcome(void)
 	const QdbRouteHello *hello = qdb_route_hello;
 	QdbNote		note = {.kind = QDB_NOTE_WELCOME};
 	QdbNote		database = {.kind = QDB_NOTE_DATABASE,.database = MyDatabaseId};
+	QdbNote		supply = {.kind = QDB_NOTE_SUPPLY};
 
 	qdb_register_routed_session();
 	if (qdb_router_has_version3)
 		qdb_put_note(NULL, &database);
+	if (qdb_router_supplies)
+		qdb_put_note(NULL, &supply);
 	if (hello->epoch != 0)
 		note.welcome.position = GetFlushRecPtr(NULL);
 	if (!hello->resumes)
@@ -222,6 +238,7 @@ send_welcome(void)
 	qdb_put_note(NULL, &note);
 	pq_flush();
 	receive_restore_note();
+	qdb_receive_supply(restore_note.restore.nstatements);
 	if (hello->version2)
 		qdb_receive_signatures(restore_note.restore.nstatements);
 	phase = PHASE_RESTORING;
@@ -268,6 +285,7 @@ finish_move(void)
 {
 	phase = PHASE_SERVING;
 	qdb_forget_tag();
+	qdb_report_client_check();
 	if (restore_note.restore.report)
 		qdb_report_parameters();
 	if (restore_note.restore.nreplayed == 0)
@@ -321,6 +339,7 @@ end_request(char status)
 		qdb_report_parting();
 	qdb_distributed->after_request(status);
 	qdb_report_session_state(idle);
+	qdb_report_client_check();
 	qdb_report_transcript(status);
 	if (phase == PHASE_SERVING)
 	{
@@ -523,6 +542,8 @@ put_message(char type, const char *body, size_t length)
 		return server_methods->putmessage(type, body, length);
 	if (phase == PHASE_LEAVING)
 		return type == QDB_NOTE ? server_methods->putmessage(type, body, length) : 0;
+	if (qdb_belongs_to_supply(type, (QdbBytes) {(const uint8 *) body, length}))
+		return 0;
 	if (type == QDB_MSG_ERROR)
 		return put_error(body, length);
 	if (type == QDB_MSG_READY_FOR_QUERY)

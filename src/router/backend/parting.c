@@ -98,7 +98,7 @@ check_result(const CachedPlanSource *source, const List *queries)
 
 /*
  * PostgreSQL keeps a statement whose table is missing, for example a temporary one that each transaction
- * creates again.  A new backend could not prepare it.
+ * creates again.  A new backend could not prepare it during the move, as it must without a shape (supply.c).
  */
 static void
 analyze_statements(void)
@@ -185,7 +185,7 @@ qdb_report_parting(void)
 	memset(&note, 0, sizeof(note));
 	note.kind = QDB_NOTE_PARTING;
 	parting->stays = has_interpreter() || !pack_sequences(parting) ||
-		(qdb_list_prepared_statements() != NIL && try_check(analyze_statements) != 0);
+		(qdb_move_prepares_statements() && qdb_list_prepared_statements() != NIL && try_check(analyze_statements) != 0);
 	parting->unfit = qdb_has_lost_statement || !qdb_serves_route();
 	(void) qdb_replica_lag_exceeded(&lag_bytes, &lag_us);
 	parting->lags = RecoveryInProgress() && (lag_us < 0 || (lag_bytes > 0 && lag_us > CURRENT_US));

@@ -7,6 +7,9 @@
  * would resolve them from the current table definitions.  So each backend sends the signature of a
  * statement when it is prepared, and the router passes it to the next backend.
  *
+ * This serves the statements that are restored by a Parse message or PREPARE: the unnamed one, and those that
+ * come from or go to release 0.4.0 or earlier.  The others have a shape (shape.c).
+ *
  *-------------------------------------------------------------------------
  */
 #include "router/backend/internal.h"
@@ -106,8 +109,7 @@ compare_result(Expected *statement, const Query *query, uint64 result_hash)
 {
 	statement->changed = statement->known && statement->result_hash != result_hash;
 	if (statement->changed && (statement->name[0] == '\0' || query->commandType == CMD_UTILITY))
-		ereport(ERROR, (errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-						errmsg("prepared statement \"%s\" has changed since it was prepared", statement->name)));
+		ereport(ERROR, (errcode(ERRCODE_FEATURE_NOT_SUPPORTED), errmsg("cached plan must not change result type")));
 }
 
 static void
@@ -125,12 +127,45 @@ post_analyze(QDB_POST_ANALYZE_PARAMS)
 		qdb_check_kept_cancel();
 		qdb_check_lost_transaction();
 	}
+	qdb_supply_for_query(query);
 	if (ntypes < 0 || ntypes > PG_UINT16_MAX)
 		return;
 	if (expected != NIL)
 		compare_result(llast(expected), query, hash_result(pstate->p_sourcetext, query));
 	else if (qdb_is_serving())
 		send_signature(types, ntypes, hash_result(pstate->p_sourcetext, query));
+}
+
+static Expected *
+make_expected(const char *name, QdbBytes signature)
+{
+	StringInfoData bytes = {.data = (char *) unconstify(uint8 *, signature.data),.len = signature.length};
+	int			ntypes = bytes.len > 0 ? pq_getmsgint(&bytes, 2) : 0;
+	Expected   *statement = MemoryContextAllocZero(TopMemoryContext, sizeof(Expected) + ntypes * sizeof(Oid));
+
+	strlcpy(statement->name, name, NAMEDATALEN);
+	statement->known = bytes.len > 0;
+	while (statement->ntypes < ntypes)
+		statement->types[statement->ntypes++] = pq_getmsgint(&bytes, 4);
+	if (statement->known)
+		statement->result_hash = pq_getmsgint64(&bytes);
+	return statement;
+}
+
+void
+qdb_expect_unnamed(QdbBytes signature)
+{
+	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+
+	expected = lappend(expected, make_expected("", signature));
+	MemoryContextSwitchTo(context);
+}
+
+void
+qdb_forget_unnamed(void)
+{
+	list_free_deep(expected);
+	expected = NIL;
 }
 
 /* Reads the SIGNATURE notes for count statements. */
@@ -143,20 +178,9 @@ qdb_receive_signatures(uint32 count)
 	for (uint32 i = 0; i < count; i++)
 	{
 		QdbNote		note;
-		StringInfoData bytes = {0};
-		int			ntypes;
 
 		qdb_receive_note(QDB_NOTE_SIGNATURE, &note);
-		bytes.data = (char *) unconstify(uint8 *, note.signature.bytes.data);
-		bytes.len = note.signature.bytes.length;
-		ntypes = bytes.len > 0 ? pq_getmsgint(&bytes, 2) : 0;
-		all[i] = MemoryContextAllocZero(TopMemoryContext, sizeof(Expected) + ntypes * sizeof(Oid));
-		strlcpy(all[i]->name, note.signature.name, NAMEDATALEN);
-		all[i]->known = bytes.len > 0;
-		while (all[i]->ntypes < ntypes)
-			all[i]->types[all[i]->ntypes++] = pq_getmsgint(&bytes, 4);
-		if (all[i]->known)
-			all[i]->result_hash = pq_getmsgint64(&bytes);
+		all[i] = make_expected(note.signature.name, note.signature.bytes);
 	}
 	context = MemoryContextSwitchTo(TopMemoryContext);
 	while (count > 0)

@@ -53,6 +53,28 @@ typedef enum QdbLoss
 								 * crashed */
 } QdbLoss;
 
+typedef enum QdbSupplyStage
+{
+	QDB_SUPPLY_IDLE,			/* in the others, the client's messages wait */
+	QDB_SUPPLY_WANTED,			/* the backend has asked for a statement */
+	QDB_SUPPLY_RETURNING		/* it has the reply, and returns what it has read */
+} QdbSupplyStage;
+
+/* Which prepared statements the backend of a link has been given; see supply.c. */
+typedef struct QdbSupply
+{
+	bool		accepted;		/* the backend supports QDB_FEATURE_SUPPLY */
+	bool		active;			/* and the session has moved to it */
+	bool		incomplete;		/* it may lack named statements */
+	bool		has_all;		/* all of those were sent in this round */
+	bool		has_unnamed;	/* that one was sent or replaced */
+	bool		checks_client;
+	QdbSupplyStage stage;
+	uint64		newest;			/* serial; it has prepared later ones itself */
+	uint64		round;
+	char	   *wanted;			/* a name, in the stage WANTED */
+} QdbSupply;
+
 typedef struct QdbLink
 {
 	QdbLinkStage stage;
@@ -84,25 +106,38 @@ typedef struct QdbLink
 	uint64		own_keys;
 	uint8		nonce[16];
 	uint8		cancel_key[8];	/* the backend's PID and secret key */
+	QdbSupply	supply;
 } QdbLink;
+
+typedef struct QdbStatementSet
+{
+	struct QdbStatement *unnamed;
+	struct RBTree *named;		/* NULL if there are none */
+	uint32		nnamed;
+	uint32		nshapeless;		/* how many of those have no shape */
+} QdbStatementSet;
 
 /* The prepared statements of a session. */
 typedef struct QdbStatements
 {
-	List	   *known;			/* as of the end of the last request */
+	QdbStatementSet known;		/* as of the end of the last request */
 	List	   *asked;			/* Parse and Close messages of this request */
 	int			nconfirmed;		/* how many of those the server has confirmed */
 	uint32		nrepeated;		/* repeats confirmed for the last of them */
 	List	   *changes;		/* changes made by this request */
 	QdbBuffer	signature;		/* of the statement being prepared */
+	QdbBuffer	shape;			/* likewise */
+	uint64		serial;			/* of the newest statement */
+	uint64		bequeathed;		/* the backend may lack statements up to this */
+	uint64		rounds;			/* see supply.c */
 	size_t		bytes;
 	bool		overflowed;		/* some statements are not stored */
 	bool		emptied;		/* this request has deallocated all of them */
 
 	/* The statements as of the start of a transaction, for its replay. */
 	bool		marked;
-	uint64		marks;			/* number of marks set so far */
-	List	   *displaced;		/* known at the mark, and closed since */
+	uint64		mark;			/* the serial at that time */
+	QdbStatementSet displaced;	/* known at the mark, and closed since */
 } QdbStatements;
 
 /* The completed requests of the open transaction, if it can be replayed. */
@@ -428,19 +463,38 @@ extern void qdb_send_carry(QdbSession *session);
 extern void qdb_expire_carry(QdbSession *session);
 
 /* ---- statements.c ---- */
-extern void qdb_statement_requested(QdbStatements *all, const QdbMessage *request, bool unkept);
+extern void qdb_statement_requested(QdbStatements *all, const QdbMessage *request, uint64 position, bool unkept);
 extern void qdb_statement_confirmed(QdbStatements *all);
 extern void qdb_statement_noted(QdbStatements *all, const char *name, QdbBytes text);
 extern void qdb_statement_analyzed(QdbStatements *all, QdbBytes signature);
+extern void qdb_statement_shaped(QdbStatements *all, QdbBytes shape);
+extern void qdb_statement_failed(QdbStatements *all, uint64 position);
+extern void qdb_forget_statement_notes(QdbStatements *all);
 extern void qdb_rewind_statements(QdbStatements *all);
 extern void qdb_settle_statements(QdbStatements *all, bool drop_unnamed);
 extern const char *qdb_request_text(const QdbStatements *all, const QdbMessage *request);
 extern void qdb_mark_statements(QdbStatements *all);
 extern void qdb_forget_statement_mark(QdbStatements *all);
-extern List *qdb_statements_to_restore(const QdbStatements *all);
-extern void qdb_send_signatures(const List *statements, QdbBuffer *out);
-extern void qdb_prepare_statements(const List *statements, QdbBuffer *out);
+extern void qdb_stop_storing_statements(QdbStatements *all);
+
+/* Only for a session that has ended, or has deallocated its statements: its backend may have yet to get them. */
 extern void qdb_free_statements(QdbStatements *all);
+
+/* ---- supply.c ---- */
+extern List *qdb_begin_supply(QdbSession *session);
+extern void qdb_prepare_statements(QdbLink *link, const List *statements);
+extern void qdb_send_supplied_transcript(QdbSession *session);
+extern void qdb_send_supplied_request(QdbSession *session);
+
+/* Has too little of a long message arrived to tell which statement it names? */
+extern bool qdb_supply_needs_more(const QdbSession *session, const QdbMessage *message);
+extern bool qdb_supply_for_message(QdbSession *session, const QdbMessage *message);
+extern void qdb_supply_after_request(QdbSession *session);
+extern void qdb_take_want_note(QdbSession *session, const char *name);
+extern void qdb_answer_want(QdbSession *session);
+extern void qdb_take_unread_note(QdbSession *session, QdbBytes messages, bool last);
+extern bool qdb_withholds_eof(const QdbSession *session);
+extern void qdb_end_supply(QdbLink *link);
 
 /* ---- announce.c ---- */
 extern void qdb_count_open_transactions(void);

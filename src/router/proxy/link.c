@@ -61,6 +61,7 @@ qdb_close_link(QdbSession *session)
 	link->stage = QDB_LINK_NONE;
 	link->probes = 0;
 	link->asked = link->version3 = false;
+	qdb_end_supply(link);
 	link->deadline_us = qdb_router_now_us + Min(RETRY_US * session->tries, MAX_RETRY_US);
 }
 
@@ -277,6 +278,7 @@ send_hello(QdbSession *session)
 	hello->client_certificate = pack_certificate(tls != NULL && qdb_cluster_link == NULL ? SSL_get0_peer_certificate(tls) : NULL);
 	qdb_buffer_add(&parameters, session->parameters.data, session->parameters.length);
 	qdb_buffer_add(&parameters, QDB_ROUTE_VERSION3, sizeof(QDB_ROUTE_VERSION3));
+	qdb_buffer_add(&parameters, QDB_FEATURE_SUPPLY, 1);
 	hello->parameters = qdb_buffer_bytes(&parameters);
 	hello->resumes = session->stage == QDB_CLIENT_SERVED;
 	hello->ends_tls = link->socket.ends_tls = link->socket.ssl != NULL && needs_no_tls(session);
@@ -324,10 +326,13 @@ handle_login_note(QdbSession *session, QdbBytes body)
 	QdbNote		note;
 
 	if (!qdb_note_decode(body.data, body.length, &note) ||
-		(note.kind != QDB_NOTE_TICKET && note.kind != QDB_NOTE_DATABASE && note.kind != QDB_NOTE_WELCOME))
+		(note.kind != QDB_NOTE_TICKET && note.kind != QDB_NOTE_DATABASE && note.kind != QDB_NOTE_SUPPLY &&
+		 note.kind != QDB_NOTE_WELCOME))
 		fail_link(session, "The router received an invalid message from the server.");
 	else if (note.kind == QDB_NOTE_TICKET)
 		session->ticket = note.ticket;
+	else if (note.kind == QDB_NOTE_SUPPLY)
+		link->supply.accepted = true;
 	else if (note.kind == QDB_NOTE_DATABASE)
 	{
 		link->version3 = true;

@@ -97,7 +97,7 @@ has_hung_up(const QdbSession *session)
 		return session->link.socket.read_closed;
 	if (session->client.write_closed)
 		return true;
-	return session->client.read_closed && !session->half_closed &&
+	return session->client.read_closed && !session->half_closed && !qdb_withholds_eof(session) &&
 		!(session->departure.released != 0 && waits_for_server(session));
 }
 

@@ -46,6 +46,25 @@ end_unmoved(QdbSession *session, const char *sqlstate, const char *message, cons
 	qdb_refuse_session(session, sqlstate, message, detail, hint);
 }
 
+/* Drivers send the data of a COPY without waiting for the server.  An incomplete message counts by its type. */
+static bool
+has_queued_work(const QdbSocket *client)
+{
+	QdbBytes	rest = qdb_buffer_bytes(&client->in);
+	QdbMessage	message;
+
+	for (uint32 skip = client->rest; skip < rest.length; skip = message.size)
+	{
+		rest.data += skip;
+		rest.length -= skip;
+		if (qdb_starts_work((char) rest.data[0]))
+			return true;
+		if (!qdb_peek_message(rest, &message) || message.type == 0)
+			break;
+	}
+	return false;
+}
+
 /*
  * JDBC and other drivers send BEGIN together with the first statement.  If only the BEGIN failed, the
  * statement would commit on its own.
@@ -58,7 +77,7 @@ may_be_begin(const QdbSession *session)
 
 	if (session->in_block)
 		return false;
-	if (session->request.closed && session->client.in.length > session->client.rest)
+	if (session->request.closed && has_queued_work(&session->client))
 		return true;
 	for (; qdb_peek_message(rest, &message) && message.whole; rest.data += message.size, rest.length -= message.size)
 	{
@@ -201,7 +220,7 @@ send_session_state(QdbSession *session, bool report)
 
 	if (!session->link.version2)
 		qdb_drop_transcript(session);
-	statements = qdb_statements_to_restore(&session->statements);
+	statements = qdb_begin_supply(session);
 	note.restore.report = report;
 	note.restore.status = session->status;
 	note.restore.settings = qdb_buffer_bytes(&session->settings);
@@ -211,9 +230,7 @@ send_session_state(QdbSession *session, bool report)
 	qdb_send_carry(session);
 	qdb_send_parting(session);
 	qdb_buffer_add_note(out, &note);
-	if (session->link.version2)
-		qdb_send_signatures(statements, out);
-	qdb_prepare_statements(statements, out);
+	qdb_prepare_statements(&session->link, statements);
 	qdb_send_transcript(session);
 	list_free(statements);
 }

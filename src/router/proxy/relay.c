@@ -30,13 +30,14 @@ qdb_send_client_request(QdbSession *session)
 	if (!session->request.open || session->abandoned)
 		return;
 	mark_in_doubt(session);
-	qdb_buffer_add(&session->link.socket.out, session->text.data, session->text.length);
+	qdb_send_supplied_request(session);
 }
 
 void
 qdb_close_client_request(QdbSession *session)
 {
-	qdb_settle_statements(&session->statements, session->request.simple);
+	qdb_settle_statements(&session->statements, session->request.simple && !session->request.calls);
+	qdb_supply_after_request(session);
 	qdb_buffer_clear(&session->text);
 	memset(&session->request, 0, sizeof(session->request));
 	session->doubt.link.id = 0;
@@ -115,18 +116,20 @@ handle_client_message(QdbSession *session, const QdbMessage *message)
 	if (up && !request->open)
 		mark_in_doubt(session);
 	request->open = true;
-	if ((!up && (!fits || session->doubt.link.id != 0)) || (!message->whole && in->length == QDB_HEADER_BYTES))
+	if ((!up && (!fits || session->doubt.link.id != 0)) || (!message->whole && in->length == QDB_HEADER_BYTES) ||
+		qdb_supply_needs_more(session, message))
 		return false;
 
 	qdb_request_add_message(request, message->type);
 	if (message->type == QDB_MSG_PARSE || message->type == QDB_MSG_CLOSE)
-		qdb_statement_requested(&session->statements, message, !message->whole && in->data[QDB_HEADER_BYTES] != '\0');
+		qdb_statement_requested(&session->statements, message, request->messages - 1,
+								!message->whole && in->data[QDB_HEADER_BYTES] != '\0');
 	request->too_long = !fits;
 	if (fits)
 		qdb_buffer_add(&session->text, in->data, message->size);
 	else
 		qdb_buffer_clear(&session->text);
-	session->dropping = !up;
+	session->dropping = !up || qdb_supply_for_message(session, message);
 	return true;
 }
 
@@ -141,7 +144,8 @@ relay_client_input(QdbSession *session)
 	{
 		if (client->rest > 0)
 			pass_rest(client, session->dropping ? NULL : out);
-		else if ((session->request.closed && !session->half_closed) || !qdb_peek_message(qdb_buffer_bytes(&client->in), &message))
+		else if ((session->request.closed && !session->half_closed) || session->link.supply.stage != QDB_SUPPLY_IDLE ||
+				 !qdb_peek_message(qdb_buffer_bytes(&client->in), &message))
 			return;
 		else if (!qdb_is_client_message(message.type))
 			qdb_refuse_session(session, "08P01", "invalid frontend message type", NULL, NULL);
@@ -149,7 +153,7 @@ relay_client_input(QdbSession *session)
 			qdb_refuse_session(session, "08P01", "invalid message length", NULL, NULL);
 		else if (session->half_closed)
 		{
-			session->dropping = false;
+			session->dropping = qdb_supply_for_message(session, &message);
 			client->rest = message.size;
 		}
 		else if (message.type == QDB_MSG_TERMINATE)
@@ -177,8 +181,9 @@ qdb_relay_requests(QdbSession *session)
 	if (session->departure.purpose != QDB_PURPOSE_NONE)
 		return;
 	relay_client_input(session);
+	qdb_answer_want(session);
 	if (!session->client.read_closed || session->half_closed || session->stage != QDB_CLIENT_SERVED ||
-		session->link.stage != QDB_LINK_UP || !session->request.open || session->abandoned)
+		session->link.stage != QDB_LINK_UP || !session->request.open || session->abandoned || qdb_withholds_eof(session))
 		return;
 	session->half_closed = true;
 	relay_client_input(session);
@@ -210,6 +215,18 @@ handle_note(QdbSession *session, QdbBytes body)
 			break;
 		case QDB_NOTE_SIGNATURE:
 			qdb_statement_analyzed(&session->statements, note.signature.bytes);
+			break;
+		case QDB_NOTE_SHAPE:
+			qdb_statement_shaped(&session->statements, note.shape);
+			break;
+		case QDB_NOTE_WANT:
+			qdb_take_want_note(session, note.wanted);
+			break;
+		case QDB_NOTE_UNREAD:
+			qdb_take_unread_note(session, note.unread.messages, note.unread.last);
+			break;
+		case QDB_NOTE_CHECKS_CLIENT:
+			session->link.supply.checks_client = note.checks_client;
 			break;
 		case QDB_NOTE_SEEN:
 			session->seen = note.seen;
@@ -273,7 +290,7 @@ handle_server_message(QdbSession *session, const QdbMessage *message)
 			if (session->link.asked)
 			{
 				session->link.asked = false;
-				qdb_buffer_clear(&session->statements.signature);
+				qdb_forget_statement_notes(&session->statements);
 				return false;
 			}
 			qdb_extend_transcript(session);
@@ -298,6 +315,8 @@ handle_server_message(QdbSession *session, const QdbMessage *message)
 				qdb_end_session(session);
 				return false;
 			}
+			if (message->type == QDB_MSG_ERROR)
+				qdb_statement_failed(&session->statements, session->request.replies);
 
 			/* A message that was answered before can fail when it is resent. */
 			if (message->type == QDB_MSG_ERROR && message->whole && qdb_error_output(session) == &session->held_error)

@@ -1,96 +1,186 @@
 /*-------------------------------------------------------------------------
  *
  * statements.c
- *		Store a session's prepared statements, so that they can be prepared again on its next
- *		server.
+ *		Store a session's prepared statements, so that supply.c can give them to its next backend.
  *
  * The changes that a request makes are applied only when it ends, because the request may be resent.
+ * Clients choose the names, and could make them collide in a hash table, so they are kept in a balanced tree.
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/internal.h"
+#include "router/proxy/statements.h"
+
+#include "lib/rbtree.h"
 
 #define KEPT_BYTES		(8 * 1024 * 1024)
 
-typedef enum Operation
+/* A deletion moves the contents of nodes, so a node only points to its statement. */
+typedef struct TreeNode
 {
-	OP_PARSE = 'P',
-	OP_PREPARE = 'Q',
-	OP_CLOSE,
-	OP_CLOSE_NAMED,				/* all but the unnamed one */
-	OP_NONE						/* closes a portal */
-} Operation;
-
-typedef struct Statement
-{
-	Operation	operation;
-	char		name[NAMEDATALEN];
-	uint32		repeats;		/* number of further identical messages */
-	QdbBytes	signature;		/* empty if the server has sent none */
-	uint64		marks;			/* of the session, when it became known */
-	uint32		length;
-	uint8		body[FLEXIBLE_ARRAY_MEMBER];	/* body of the message that
-												 * prepares it */
-} Statement;
+	RBTNode		node;
+	const char *name;
+	QdbStatement *statement;
+} TreeNode;
 
 static const QdbBytes nothing = {NULL, 0};
 
-static void
-check_size(QdbStatements *all)
+/* ---- sets of statements ---- */
+
+/* PostgreSQL also ignores the rest of a long name. */
+static int
+compare_names(const RBTNode *a, const RBTNode *b, void *arg)
 {
-	if (all->bytes <= KEPT_BYTES)
-		return;
-	qdb_free_statements(all);
-	all->overflowed = true;
+	return strncmp(((const TreeNode *) a)->name, ((const TreeNode *) b)->name, NAMEDATALEN - 1);
 }
 
-static Statement *
-add(QdbStatements *all, List **list, Operation operation, const char *name, QdbBytes body)
+static void
+refuse_duplicate(RBTNode *existing, const RBTNode *added, void *arg)
 {
-	Statement  *statement = palloc(sizeof(Statement) + body.length);
+	elog(ERROR, "router has stored a prepared statement twice");
+}
 
-	statement->operation = operation;
-	statement->repeats = 0;
-	statement->signature = nothing;
+static RBTNode *
+allocate_node(void *arg)
+{
+	return palloc(sizeof(TreeNode));
+}
+
+static void
+free_node(RBTNode *node, void *arg)
+{
+	pfree(node);
+}
+
+static TreeNode *
+find_node(const QdbStatementSet *set, const char *name)
+{
+	TreeNode	key = {.name = name};
+
+	return set->named != NULL ? (TreeNode *) rbt_find(set->named, &key.node) : NULL;
+}
+
+static QdbStatement *
+find_in_set(const QdbStatementSet *set, const char *name)
+{
+	const TreeNode *node;
+
+	if (name[0] == '\0')
+		return set->unnamed;
+	node = find_node(set, name);
+	return node != NULL ? node->statement : NULL;
+}
+
+static void
+add_to_set(QdbStatementSet *set, QdbStatement *statement)
+{
+	TreeNode	node = {.name = statement->name,.statement = statement};
+	bool		is_new;
+
+	if (statement->name[0] == '\0')
+	{
+		set->unnamed = statement;
+		return;
+	}
+	if (set->named == NULL)
+		set->named = rbt_create(sizeof(TreeNode), compare_names, refuse_duplicate, allocate_node, free_node, NULL);
+	(void) rbt_insert(set->named, &node.node, &is_new);
+	set->nnamed++;
+	set->nshapeless += statement->shape.length == 0;
+}
+
+/* Returns NULL if the set has no such statement. */
+static QdbStatement *
+take_from_set(QdbStatementSet *set, const char *name)
+{
+	QdbStatement *statement = set->unnamed;
+	TreeNode   *node;
+
+	if (name[0] == '\0')
+	{
+		set->unnamed = NULL;
+		return statement;
+	}
+	if ((node = find_node(set, name)) == NULL)
+		return NULL;
+	statement = node->statement;
+	rbt_delete(set->named, &node->node);
+	set->nshapeless -= statement->shape.length == 0;
+	if (--set->nnamed == 0)
+	{
+		pfree(set->named);
+		set->named = NULL;
+	}
+	return statement;
+}
+
+static const char *
+first_name(const QdbStatementSet *set)
+{
+	return ((const TreeNode *) rbt_leftmost(set->named))->name;
+}
+
+static List *
+append_set(List *list, const QdbStatementSet *set, uint64 newest)
+{
+	RBTreeIterator iterator;
+	const TreeNode *node;
+
+	if (set->unnamed != NULL && set->unnamed->serial <= newest)
+		list = lappend(list, set->unnamed);
+	if (set->named == NULL)
+		return list;
+	rbt_begin_iterate(set->named, LeftRightWalk, &iterator);
+	while ((node = (const TreeNode *) rbt_iterate(&iterator)) != NULL)
+	{
+		if (node->statement->serial <= newest)
+			list = lappend(list, node->statement);
+	}
+	return list;
+}
+
+/* ---- the memory of a statement ---- */
+
+static size_t
+size_of(const QdbStatement *statement)
+{
+	return sizeof(QdbStatement) + sizeof(TreeNode) + statement->length + statement->signature.length +
+		statement->shape.length;
+}
+
+static QdbStatement *
+add(QdbStatements *all, List **list, QdbStatementOp operation, const char *name, QdbBytes body)
+{
+	QdbStatement *statement = palloc(sizeof(QdbStatement) + body.length);
+
+	*statement = (QdbStatement)
+	{
+		.operation = operation,.length = body.length
+	};
 	strlcpy(statement->name, name, sizeof(statement->name));
-	statement->length = body.length;
 	if (body.length > 0)
 		memcpy(statement->body, body.data, body.length);
 	*list = lappend(*list, statement);
-	all->bytes += sizeof(Statement) + body.length;
+	all->bytes += size_of(statement);
 	return statement;
 }
 
 static void
-forget_signature(QdbStatements *all, Statement *statement)
+replace_bytes(QdbStatements *all, QdbBytes *kept, QdbBytes with)
 {
-	all->bytes -= statement->signature.length;
-	if (statement->signature.length > 0)
-		pfree(unconstify(uint8 *, statement->signature.data));
-	statement->signature = nothing;
-}
-
-/* Attaches the signature that the server sent last to this statement. */
-static void
-take_signature(QdbStatements *all, Statement *statement)
-{
-	uint32		length = all->signature.length;
-
-	forget_signature(all, statement);
-	if (length > 0 && (statement->operation == OP_PARSE || statement->operation == OP_PREPARE))
-	{
-		statement->signature.data = memcpy(palloc(length), all->signature.data, length);
-		statement->signature.length = length;
-		all->bytes += length;
-	}
-	qdb_buffer_clear(&all->signature);
+	all->bytes -= kept->length;
+	if (kept->length > 0)
+		pfree(unconstify(uint8 *, kept->data));
+	kept->data = with.length > 0 ? memcpy(palloc(with.length), with.data, with.length) : NULL;
+	kept->length = with.length;
+	all->bytes += with.length;
 }
 
 static void
-forget(QdbStatements *all, Statement *statement)
+forget(QdbStatements *all, QdbStatement *statement)
 {
-	forget_signature(all, statement);
-	all->bytes -= sizeof(Statement) + statement->length;
+	replace_bytes(all, &statement->signature, nothing);
+	replace_bytes(all, &statement->shape, nothing);
+	all->bytes -= size_of(statement);
 	pfree(statement);
 }
 
@@ -103,54 +193,129 @@ forget_list(QdbStatements *all, List **list)
 	*list = NIL;
 }
 
+static bool
+prepares(const QdbStatement *statement)
+{
+	return statement->operation == QDB_OP_PARSE || statement->operation == QDB_OP_PREPARE;
+}
+
+void
+qdb_forget_statement_notes(QdbStatements *all)
+{
+	qdb_buffer_clear(&all->signature);
+	qdb_buffer_clear(&all->shape);
+}
+
+/* Attaches the signature and the shape that the server sent last to this statement. */
+static void
+take_notes(QdbStatements *all, QdbStatement *statement)
+{
+	if (prepares(statement))
+	{
+		replace_bytes(all, &statement->signature, qdb_buffer_bytes(&all->signature));
+		replace_bytes(all, &statement->shape, qdb_buffer_bytes(&all->shape));
+	}
+	qdb_forget_statement_notes(all);
+}
+
+/* Forgets the changes of the current request, and the known statements from this serial on. */
+static void
+forget_since(QdbStatements *all, uint64 serial)
+{
+	List	   *known = append_set(NIL, &all->known, PG_UINT64_MAX);
+	ListCell   *cell;
+
+	qdb_rewind_statements(all);
+	forget_list(all, &all->asked);
+	foreach(cell, known)
+	{
+		const QdbStatement *statement = lfirst(cell);
+
+		if (statement->serial >= serial)
+			forget(all, take_from_set(&all->known, statement->name));
+	}
+	list_free(known);
+}
+
+/* The session can no longer move.  Its backend may still need the statements of earlier backends, so those stay. */
+void
+qdb_stop_storing_statements(QdbStatements *all)
+{
+	if (!all->overflowed)
+		forget_since(all, all->bequeathed + 1);
+	all->overflowed = true;
+}
+
+static void
+check_size(QdbStatements *all)
+{
+	if (all->bytes > KEPT_BYTES)
+		qdb_stop_storing_statements(all);
+}
+
+/* ---- the changes of a request ---- */
+
 /*
  * Records that the unnamed statement is replaced by one that is not stored.  A batch can do this any
  * number of times, so repeats are only counted.
  */
 static void
-lose_unnamed(QdbStatements *all)
+lose_unnamed(QdbStatements *all, uint64 position)
 {
-	Statement  *last = all->asked != NIL ? llast(all->asked) : NULL;
+	QdbStatement *last = all->asked != NIL ? llast(all->asked) : NULL;
 
-	if (last != NULL && last->operation == OP_CLOSE && last->name[0] == '\0')
+	if (last != NULL && last->operation == QDB_OP_CLOSE && last->name[0] == '\0')
 		last->repeats++;
 	else
-		add(all, &all->asked, OP_CLOSE, "", nothing);
+		add(all, &all->asked, QDB_OP_CLOSE, "", nothing)->position = position;
 }
 
-/* Records a Parse or Close message.  "unkept" means a named statement that is too long to store. */
+/*
+ * Records a Parse or Close message, which follows "position" others of its request.  "unkept" means a named
+ * statement that is too long to store.
+ */
 void
-qdb_statement_requested(QdbStatements *all, const QdbMessage *request, bool unkept)
+qdb_statement_requested(QdbStatements *all, const QdbMessage *request, uint64 position, bool unkept)
 {
 	QdbBytes	body = request->body;
 	const char *first = qdb_take_string(&body);
 
-	all->overflowed |= unkept;
+	if (unkept)
+		qdb_stop_storing_statements(all);
 	if (all->overflowed)
 		return;
 	if (first == NULL)
-		lose_unnamed(all);
+		lose_unnamed(all, position);
+	else if (request->type == QDB_MSG_CLOSE && first[0] != 'S')
+		add(all, &all->asked, QDB_OP_NONE, "", nothing);
 	else if (request->type == QDB_MSG_CLOSE)
-		add(all, &all->asked, first[0] == 'S' ? OP_CLOSE : OP_NONE, first[0] == 'S' ? first + 1 : "", nothing);
+		add(all, &all->asked, QDB_OP_CLOSE, first + 1, nothing)->position = position;
 	else if (first[0] == '\0' && all->asked != NIL && all->bytes > KEPT_BYTES / 2)
-		lose_unnamed(all);
+		lose_unnamed(all, position);
 	else
-		add(all, &all->asked, OP_PARSE, first, request->body);
+		add(all, &all->asked, QDB_OP_PARSE, first, request->body)->position = position;
 	check_size(all);
 }
 
 void
 qdb_statement_analyzed(QdbStatements *all, QdbBytes signature)
 {
-	qdb_buffer_clear(&all->signature);
+	qdb_forget_statement_notes(all);
 	qdb_buffer_add(&all->signature, signature.data, signature.length);
+}
+
+void
+qdb_statement_shaped(QdbStatements *all, QdbBytes shape)
+{
+	qdb_buffer_clear(&all->shape);
+	qdb_buffer_add(&all->shape, shape.data, shape.length);
 }
 
 /* Handles ParseComplete and CloseComplete. */
 void
 qdb_statement_confirmed(QdbStatements *all)
 {
-	const Statement *last = all->nconfirmed > 0 ? list_nth(all->asked, all->nconfirmed - 1) : NULL;
+	const QdbStatement *last = all->nconfirmed > 0 ? list_nth(all->asked, all->nconfirmed - 1) : NULL;
 
 	all->emptied = false;
 	if (last != NULL && all->nrepeated < last->repeats)
@@ -159,23 +324,33 @@ qdb_statement_confirmed(QdbStatements *all)
 	{
 		all->changes = lappend(all->changes, list_nth(all->asked, all->nconfirmed++));
 		all->nrepeated = 0;
-		take_signature(all, llast(all->changes));
+		take_notes(all, llast(all->changes));
 		check_size(all);
 	}
-	qdb_buffer_clear(&all->signature);
+	qdb_forget_statement_notes(all);
+}
+
+/* Handles an error in the message at this position.  A Parse destroys the unnamed statement before it can fail. */
+void
+qdb_statement_failed(QdbStatements *all, uint64 position)
+{
+	const QdbStatement *next = all->nconfirmed < list_length(all->asked) ? list_nth(all->asked, all->nconfirmed) : NULL;
+
+	if (next != NULL && next->operation != QDB_OP_NONE && next->name[0] == '\0' && next->position == position)
+		add(all, &all->changes, QDB_OP_CLOSE, "", nothing);
 }
 
 void
 qdb_statement_noted(QdbStatements *all, const char *name, QdbBytes text)
 {
-	Operation	operation = text.length > 0 ? OP_PREPARE : name[0] != '\0' ? OP_CLOSE : OP_CLOSE_NAMED;
+	QdbStatementOp operation = text.length > 0 ? QDB_OP_PREPARE : name[0] != '\0' ? QDB_OP_CLOSE : QDB_OP_CLOSE_NAMED;
 
 	if (all->overflowed)
 	{
-		all->emptied = operation == OP_CLOSE_NAMED;
+		all->emptied = operation == QDB_OP_CLOSE_NAMED;
 		return;
 	}
-	take_signature(all, add(all, &all->changes, operation, name, text));
+	take_notes(all, add(all, &all->changes, operation, name, text));
 	check_size(all);
 }
 
@@ -197,43 +372,53 @@ qdb_rewind_statements(QdbStatements *all)
 	all->changes = NIL;
 	all->nconfirmed = 0;
 	all->emptied = false;
-	qdb_buffer_clear(&all->signature);
+	qdb_forget_statement_notes(all);
 }
 
-static size_t
-size_of(const Statement *statement)
-{
-	return sizeof(Statement) + statement->length + statement->signature.length;
-}
-
-/* Keeps the list in an order in which it can be prepared: the Query of a PREPARE would destroy the unnamed statement. */
-static List *
-add_in_order(List *list, Statement *statement)
-{
-	return statement->operation == OP_PREPARE ? lcons(statement, list) : lappend(list, statement);
-}
-
-/* If name is NULL, closes all named statements. */
 static void
 close_known(QdbStatements *all, const char *name)
 {
-	for (int i = list_length(all->known) - 1; i >= 0; i--)
-	{
-		Statement  *known = list_nth(all->known, i);
+	QdbStatement *known = take_from_set(&all->known, name);
 
-		if (name != NULL ? strcmp(known->name, name) != 0 : known->name[0] == '\0')
-			continue;
-		all->known = list_delete_nth_cell(all->known, i);
-		if (all->marked && known->marks < all->marks)
-		{
-			all->bytes -= size_of(known);
-			all->displaced = lappend(all->displaced, known);
-		}
-		else
-			forget(all, known);
-		if (name != NULL)
-			return;
+	if (known == NULL)
+		return;
+	if (all->marked && known->serial <= all->mark)
+	{
+		all->bytes -= size_of(known);
+		add_to_set(&all->displaced, known);
 	}
+	else
+		forget(all, known);
+}
+
+/* The server has accepted the message, so it has both of its strings. */
+static void
+find_first_word(QdbStatement *parse)
+{
+	const char *name = (const char *) parse->body;
+
+	parse->first_word = qdb_first_word(name + strlen(name) + 1) - name;
+}
+
+static void
+apply_change(QdbStatements *all, QdbStatement *change)
+{
+	if (change->operation == QDB_OP_CLOSE_NAMED)
+	{
+		while (all->known.nnamed > 0)
+			close_known(all, first_name(&all->known));
+	}
+	else if (change->operation != QDB_OP_NONE)
+		close_known(all, change->name);
+	if (!prepares(change))
+	{
+		forget(all, change);
+		return;
+	}
+	if (change->operation == QDB_OP_PARSE)
+		find_first_word(change);
+	change->serial = ++all->serial;
+	add_to_set(&all->known, change);
 }
 
 /* Applies the changes at the end of a request.  A Query message destroys the unnamed statement. */
@@ -247,18 +432,10 @@ qdb_settle_statements(QdbStatements *all, bool drop_unnamed)
 		qdb_free_statements(all);
 		all->overflowed = false;
 	}
-	qdb_buffer_clear(&all->signature);
+	qdb_forget_statement_notes(all);
 	foreach(cell, all->changes)
 	{
-		Statement  *change = lfirst(cell);
-
-		if (change->operation != OP_NONE)
-			close_known(all, change->operation == OP_CLOSE_NAMED ? NULL : change->name);
-		change->marks = all->marks;
-		if (change->operation == OP_PARSE || change->operation == OP_PREPARE)
-			all->known = add_in_order(all->known, change);
-		else
-			forget(all, change);
+		apply_change(all, lfirst(cell));
 	}
 	if (all->changes != NIL || all->asked != NIL)
 	{
@@ -272,9 +449,12 @@ qdb_settle_statements(QdbStatements *all, bool drop_unnamed)
 		close_known(all, "");
 }
 
+/* ---- the known statements ---- */
+
 /*
  * Returns the SQL text of a Query or Parse, or of the statement from an earlier request that a Bind
- * refers to.  Returns NULL if there is none.
+ * refers to.  Returns NULL if there is none.  Any number of Binds can refer to one long comment, so their
+ * text begins after it.
  */
 const char *
 qdb_request_text(const QdbStatements *all, const QdbMessage *request)
@@ -282,18 +462,12 @@ qdb_request_text(const QdbStatements *all, const QdbMessage *request)
 	QdbBytes	body = request->body;
 	const char *first = qdb_take_string(&body);
 	const char *second = qdb_take_string(&body);
+	const QdbStatement *known;
 
 	if (request->type != QDB_MSG_BIND)
 		return request->type == QDB_MSG_QUERY ? first : request->type == QDB_MSG_PARSE ? second : NULL;
-	for (int i = 0; second != NULL && i < list_length(all->known); i++)
-	{
-		const Statement *known = list_nth(all->known, i);
-		QdbBytes	parse = {known->body, known->length};
-
-		if (known->operation == OP_PARSE && strncmp(known->name, second, NAMEDATALEN - 1) == 0 && qdb_take_string(&parse) != NULL)
-			return qdb_take_string(&parse);
-	}
-	return NULL;
+	known = second != NULL ? find_in_set(&all->known, second) : NULL;
+	return known != NULL && known->operation == QDB_OP_PARSE ? (const char *) known->body + known->first_word : NULL;
 }
 
 /* Remembers the statements that are known now, before the changes of the current request are applied. */
@@ -301,101 +475,68 @@ void
 qdb_mark_statements(QdbStatements *all)
 {
 	all->marked = true;
-	all->marks++;
+	all->mark = all->serial;
+}
+
+static void
+forget_displaced(QdbStatements *all, const char *name)
+{
+	QdbStatement *statement = take_from_set(&all->displaced, name);
+
+	if (statement == NULL)
+		return;
+	all->bytes += size_of(statement);
+	forget(all, statement);
 }
 
 /* Displaced statements do not count toward the limit, so that replay never keeps a session from moving. */
 void
 qdb_forget_statement_mark(QdbStatements *all)
 {
-	for (int i = 0; i < list_length(all->displaced); i++)
-		all->bytes += size_of(list_nth(all->displaced, i));
-	forget_list(all, &all->displaced);
+	forget_displaced(all, "");
+	while (all->displaced.nnamed > 0)
+		forget_displaced(all, first_name(&all->displaced));
 	all->marked = false;
 }
 
-/* Returns the statements as of the mark, if one is set.  The caller frees the list, but not its elements. */
+/* A replay prepares the statements of its transaction again. */
+uint64
+qdb_bequeath_statements(QdbStatements *all)
+{
+	all->bequeathed = all->marked ? all->mark : all->serial;
+	return all->bequeathed;
+}
+
+QdbStatement *
+qdb_find_statement(const QdbStatements *all, const char *name, uint64 newest, bool displaced)
+{
+	QdbStatement *statement = displaced ? find_in_set(&all->displaced, name) : NULL;
+
+	if (statement == NULL)
+		statement = find_in_set(&all->known, name);
+	return statement != NULL && statement->serial <= newest ? statement : NULL;
+}
+
+static int
+compare_serials(const ListCell *a, const ListCell *b)
+{
+	const QdbStatement *first = lfirst(a);
+	const QdbStatement *second = lfirst(b);
+
+	return (first->serial > second->serial) - (first->serial < second->serial);
+}
+
 List *
-qdb_statements_to_restore(const QdbStatements *all)
+qdb_list_statements(const QdbStatements *all, uint64 newest)
 {
-	List	   *statements = NIL;
-	ListCell   *cell;
+	List	   *statements = append_set(append_set(NIL, &all->known, newest), &all->displaced, newest);
 
-	foreach(cell, all->known)
-	{
-		Statement  *statement = lfirst(cell);
-
-		if (!all->marked || statement->marks < all->marks)
-			statements = lappend(statements, statement);
-	}
-	foreach(cell, all->displaced)
-	{
-		statements = add_in_order(statements, lfirst(cell));
-	}
+	list_sort(statements, compare_serials);
 	return statements;
-}
-
-/* Sends one note for each request of qdb_prepare_statements. */
-void
-qdb_send_signatures(const List *statements, QdbBuffer *out)
-{
-	ListCell   *cell;
-
-	foreach(cell, statements)
-	{
-		const Statement *statement = lfirst(cell);
-		QdbNote		note = {.kind = QDB_NOTE_SIGNATURE,.signature.bytes = statement->signature};
-
-		strlcpy(note.signature.name, statement->name, sizeof(note.signature.name));
-		qdb_buffer_add_note(out, &note);
-	}
-}
-
-/* Appends the client's Parse message, with the parameter types that its first server resolved. */
-static void
-add_parse(const Statement *statement, QdbBuffer *out)
-{
-	QdbBytes	types = {statement->body, statement->length};
-	uint32		head;
-
-	(void) qdb_take_string(&types);
-	(void) qdb_take_string(&types);
-	head = statement->length - types.length;
-	if (statement->signature.length > 0)
-	{
-		types = statement->signature;
-		types.length -= QDB_RESULT_HASH_SIZE;
-	}
-	qdb_buffer_add(out, "P", 1);
-	qdb_buffer_add_u32(out, 4 + head + types.length);
-	qdb_buffer_add(out, statement->body, head);
-	qdb_buffer_add(out, types.data, types.length);
-}
-
-/* Sends a separate request for each statement, so that one failure does not affect the others. */
-void
-qdb_prepare_statements(const List *statements, QdbBuffer *out)
-{
-	ListCell   *cell;
-
-	foreach(cell, statements)
-	{
-		const Statement *statement = lfirst(cell);
-
-		if (statement->operation == OP_PARSE)
-		{
-			add_parse(statement, out);
-			qdb_buffer_add_message(out, QDB_MSG_SYNC, NULL, 0);
-		}
-		else
-			qdb_buffer_add_message(out, QDB_MSG_QUERY, statement->body, statement->length);
-	}
 }
 
 void
 qdb_free_statements(QdbStatements *all)
 {
-	qdb_rewind_statements(all);
-	forget_list(all, &all->asked);
-	forget_list(all, &all->known);
+	forget_since(all, 0);
 }

@@ -90,7 +90,7 @@ qdb_send_transcript(QdbSession *session)
 	QdbTranscript *transcript = &session->transcript;
 
 	transcript->replaying = transcript->nrequests > 0;
-	qdb_buffer_add(&session->link.socket.out, transcript->requests.data, transcript->requests.length);
+	qdb_send_supplied_transcript(session);
 }
 
 /* After a failed replay the backend exits, and has not read the request that was sent after it. */

@@ -84,7 +84,7 @@ is($unnamed{'INSERT INTO prices VALUES ($1)'}->put(execute_int4('', 100))->answe
 is($c->sql(2, q{SELECT string_agg(x::text, ' ') FROM prices}), '100 100 100', 'parameters keep their types');
 is($typed->put(execute($_), sync)->answer, 'E:0A000 Z:I', "$_: a changed result type is refused") for qw(result result_by_sql);
 like($typed->{error}, qr/cached plan must not change result type/, 'with the error that drivers know');
-is($unnamed{'TABLE kinds'}->put(execute(''), sync)->answer, 'E:26000 Z:I', 'the unnamed statement is gone instead');
+is($unnamed{'TABLE kinds'}->put(execute(''), sync)->answer, 'E:0A000 Z:I', 'also for the unnamed statement');
 like($typed->put(execute('literal'), sync)->answer, qr/^E:0A000|D:\\101/, 'a literal does not change its meaning');
 is($typed->put(execute('plain'), sync)->answer, '2 D:1 C:SELECT 1 Z:I', 'other statements are not affected');
 

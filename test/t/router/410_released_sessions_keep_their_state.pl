@@ -65,12 +65,9 @@ compare('literals under SET LOCAL', "$local; PREPARE p AS SELECT timestamptz '20
 
 # Another session that is released later proves that this one has been considered.
 my $s = QuantaSession->new($c, 1, application_name => 's');
-$admin->{$c}->sql('CREATE SCHEMA tenant CREATE TABLE t (x int, y int)');
 for (
 	[ 'CREATE TEMP TABLE x ()', 'DROP TABLE x' ], [ 'LISTEN x', 'UNLISTEN x' ], [ 'BEGIN', 'COMMIT' ],
 	[ 'SELECT pg_advisory_lock(1)', 'SELECT pg_advisory_unlock(1)' ], [ 'DECLARE x CURSOR WITH HOLD FOR SELECT', 'CLOSE x' ],
-	[ 'CREATE TEMP TABLE x () ON COMMIT DROP; PREPARE x AS TABLE x', 'DEALLOCATE x' ],
-	[ 'SET LOCAL search_path = tenant; PREPARE x AS TABLE t', 'DEALLOCATE x' ],
 	$sequences_pin ? [ q{DO 'BEGIN PERFORM nextval(''a''); END'}, 'DISCARD SEQUENCES' ] : ())
 {
 	my ($pin, $unpin) = @$_;
@@ -138,11 +135,11 @@ $c->sql_becomes(1, q{SELECT count(*) FROM (SELECT application_name FROM pg_stat_
 	SELECT application_name FROM quantadb_released_sessions) s WHERE application_name IN ('close', 'terminate', 'shutdown')},
 	0, 'and then the session ends');
 
-# The lock delays the restoration of the statement, so the cancel request arrives before the INSERT begins.
+# The lock delays the restoration of the setting, so the cancel request arrives before the INSERT begins.
 $s = QuantaSession->new($c, 1, application_name => 'cancel');
-$s->sql('PREPARE p AS TABLE tenant.t');
+$s->sql(q{SET default_text_search_config = 'pg_catalog.german'; PREPARE p AS TABLE t LIMIT 0});
 await_release('cancel');
-$admin->{$c}->sql('BEGIN; LOCK tenant.t');
+$admin->{$c}->sql('BEGIN; LOCK pg_ts_config');
 $s->put(query(q{INSERT INTO sent VALUES ('canceled')}));
 $c->sql_becomes(1, 'SELECT count(*) FROM pg_locks WHERE NOT granted', 1, 'a session is being restored');
 $s->cancel;

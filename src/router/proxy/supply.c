@@ -1,0 +1,402 @@
+/*-------------------------------------------------------------------------
+ *
+ * supply.c
+ *		Give a session's prepared statements to its new backend, each when it is first used.
+ *
+ * If a client's message names a statement of an earlier backend, we send that statement ahead of the message.
+ * SQL can name a statement too, which only the backend notices.  It then asks with a WANT note.
+ * core/router/route.h describes the messages, and backend/supply.c is the other end.
+ *
+ * After an error, PostgreSQL discards messages until the next Sync, ours included.  So a failed request begins a
+ * new round, in which each statement is sent again at its first use.  The backend ignores what it has had before.
+ *
+ * A statement without a shape, and any statement for a backend of release 0.4.0 or earlier, is prepared
+ * during the move instead.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/statements.h"
+
+/* The start of a message that is too long to buffer is searched for names up to this length. */
+#define HEAD_BYTES		1024
+
+/* The backend returns all that precedes our reply, so this limits the rest of the message that is on its way. */
+#define UNREAD_BYTES	(16 * 1024 * 1024)
+
+static void
+begin_round(QdbSession *session)
+{
+	QdbSupply  *supply = &session->link.supply;
+
+	supply->round = ++session->statements.rounds;
+	supply->has_all = false;
+
+	/* After an overflow we no longer know whether the client has replaced the unnamed statement. */
+	supply->has_unnamed &= session->statements.overflowed;
+}
+
+static bool
+has_shape(const QdbStatement *statement)
+{
+	return statement->name[0] != '\0' && statement->shape.length > 0;
+}
+
+static bool
+is_ascii(const char *name)
+{
+	for (; *name != '\0'; name++)
+	{
+		if (IS_HIGHBIT_SET(*name))
+			return false;
+	}
+	return true;
+}
+
+/* Appends the client's Parse message, with the parameter types that its first server resolved. */
+static void
+add_parse(const QdbStatement *statement, QdbBuffer *out)
+{
+	QdbBytes	types = {statement->body, statement->length};
+	uint32		head;
+
+	(void) qdb_take_string(&types);
+	(void) qdb_take_string(&types);
+	head = statement->length - types.length;
+	if (statement->signature.length > 0)
+	{
+		types = statement->signature;
+		types.length -= QDB_RESULT_HASH_SIZE;
+	}
+	qdb_buffer_add(out, "P", 1);
+	qdb_buffer_add_u32(out, 4 + head + types.length);
+	qdb_buffer_add(out, statement->body, head);
+	qdb_buffer_add(out, types.data, types.length);
+}
+
+/* Appends a message of this type with one item.  statement is NULL for the kinds that end a reply. */
+static void
+add_item(QdbLink *link, char type, char kind, const QdbStatement *statement)
+{
+	QdbBuffer  *out = &link->socket.out;
+	QdbBytes	shape = {NULL, 0};
+	uint32		length = 0;
+
+	if (statement != NULL)
+	{
+		shape = kind == QDB_SUPPLY_UNNAMED ? statement->signature : statement->shape;
+		length = kind == QDB_SUPPLY_UNNAMED ? 0 : statement->length;
+	}
+	qdb_buffer_add(out, &type, 1);
+	qdb_buffer_add_u32(out, 4 + sizeof(link->name.key) + 1 + 4 + shape.length + length);
+	qdb_buffer_add(out, link->name.key, sizeof(link->name.key));
+	qdb_buffer_add(out, &kind, 1);
+	qdb_buffer_add_u32(out, shape.length);
+	qdb_buffer_add(out, shape.data, shape.length);
+	if (length > 0)
+		qdb_buffer_add(out, statement->body, length);
+}
+
+/* ---- statements that a message names ---- */
+
+static void
+send_ahead(QdbLink *link, char kind, const QdbStatement *statement)
+{
+	static const char no_portal[] = "P\001quantadb supplies a statement";
+
+	qdb_buffer_add_message(&link->socket.out, QDB_MSG_CLOSE, no_portal, sizeof(no_portal));
+	add_item(link, QDB_MSG_COPY_DATA, kind, statement);
+}
+
+static void
+offer(QdbLink *link, QdbStatement *statement)
+{
+	if (!has_shape(statement) || statement->supplied == link->supply.round)
+		return;
+	statement->supplied = link->supply.round;
+	send_ahead(link, (char) statement->operation, statement);
+}
+
+static void
+offer_all(QdbSession *session)
+{
+	List	   *statements = qdb_list_statements(&session->statements, session->link.supply.newest);
+
+	for (int i = 0; i < list_length(statements); i++)
+		offer(&session->link, list_nth(statements, i));
+	list_free(statements);
+	session->link.supply.has_all = true;
+}
+
+/* name is NULL if it is unknown.  The client and the server can spell a name differently unless it is ASCII. */
+static void
+supply_named(QdbSession *session, const char *name)
+{
+	const QdbSupply *supply = &session->link.supply;
+	QdbStatement *statement;
+
+	if (!supply->incomplete || supply->has_all || (name != NULL && name[0] == '\0'))
+		return;
+	statement = name != NULL ? qdb_find_statement(&session->statements, name, supply->newest, true) : NULL;
+	if (statement != NULL)
+		offer(&session->link, statement);
+	else if (name == NULL || !is_ascii(name))
+		offer_all(session);
+}
+
+/* Only a Parse message can create the unnamed statement. */
+static void
+supply_unnamed(QdbSession *session, char type, bool replayed)
+{
+	QdbLink    *link = &session->link;
+	const QdbStatement *statement = qdb_find_statement(&session->statements, "", link->supply.newest, replayed);
+
+	if (!link->supply.has_unnamed && statement != NULL && (type == QDB_MSG_BIND || type == QDB_MSG_DESCRIBE))
+	{
+		send_ahead(link, QDB_SUPPLY_UNNAMED, statement);
+		add_parse(statement, &link->socket.out);
+	}
+	link->supply.has_unnamed = true;
+}
+
+/* "bytes" begins with the message, and may end before it.  Returns true if the message itself was sent too. */
+static bool
+forward(QdbSession *session, const QdbMessage *message, QdbBytes bytes, bool replayed)
+{
+	QdbBuffer  *out = &session->link.socket.out;
+	QdbBytes	head = {bytes.data + QDB_HEADER_BYTES, Min(bytes.length, message->size) - QDB_HEADER_BYTES};
+	const char *name;
+
+	if (qdb_names_statement(message->type, head, &name))
+	{
+		supply_named(session, name);
+		if (name != NULL && name[0] == '\0')
+			supply_unnamed(session, message->type, replayed);
+	}
+	if (!message->whole)
+		return false;
+	qdb_buffer_add(out, bytes.data, message->size);
+
+	/* The backend reads on after each Close, and must neither wait for the client nor get the client's data. */
+	if (message->type == QDB_MSG_CLOSE)
+		qdb_buffer_add_message(out, QDB_MSG_COPY_DATA, NULL, 0);
+	return true;
+}
+
+static void
+forward_all(QdbSession *session, QdbBytes rest, bool replayed)
+{
+	QdbMessage	message;
+
+	for (; qdb_peek_message(rest, &message) && message.whole; rest.data += message.size, rest.length -= message.size)
+		(void) forward(session, &message, rest, replayed);
+}
+
+bool
+qdb_supply_needs_more(const QdbSession *session, const QdbMessage *message)
+{
+	return session->link.supply.active && !message->whole && session->client.in.length < HEAD_BYTES &&
+		(message->type == QDB_MSG_BIND || message->type == QDB_MSG_PARSE);
+}
+
+/* Called before the first message of the client's input is forwarded.  Returns true if that has been done here. */
+bool
+qdb_supply_for_message(QdbSession *session, const QdbMessage *message)
+{
+	return session->link.supply.active && forward(session, message, qdb_buffer_bytes(&session->client.in), false);
+}
+
+/* Sends the stored messages of the current request. */
+void
+qdb_send_supplied_request(QdbSession *session)
+{
+	if (session->link.supply.active)
+		forward_all(session, qdb_buffer_bytes(&session->text), false);
+	else
+		qdb_buffer_add(&session->link.socket.out, session->text.data, session->text.length);
+}
+
+/* Any request of a transcript may have failed, so the statements come before the first, and after its note. */
+void
+qdb_send_supplied_transcript(QdbSession *session)
+{
+	QdbBytes	requests = qdb_buffer_bytes(&session->transcript.requests);
+	QdbMessage	note;
+	QdbMessage	message;
+
+	if (!session->link.supply.active || !qdb_peek_message(requests, &note))
+	{
+		qdb_buffer_add(&session->link.socket.out, requests.data, requests.length);
+		return;
+	}
+	qdb_buffer_add(&session->link.socket.out, requests.data, note.size);
+	requests.data += note.size;
+	requests.length -= note.size;
+	for (QdbBytes rest = requests; qdb_peek_message(rest, &message) && message.whole;
+		 rest.data += message.size, rest.length -= message.size)
+	{
+		const char *name;
+
+		if (qdb_names_statement(message.type, message.body, &name))
+			supply_named(session, name);
+	}
+	forward_all(session, requests, true);
+	session->link.supply.has_unnamed = false;
+}
+
+void
+qdb_supply_after_request(QdbSession *session)
+{
+	if (session->request.failed && session->link.supply.active)
+		begin_round(session);
+}
+
+/* ---- statements that the backend asks for ---- */
+
+void
+qdb_take_want_note(QdbSession *session, const char *name)
+{
+	QdbSupply  *supply = &session->link.supply;
+
+	if (!supply->active || supply->stage != QDB_SUPPLY_IDLE)
+		qdb_refuse_session(session, "08P01", "router received an invalid message from the server", NULL, NULL);
+	else if (session->half_closed || (!session->dropping && session->client.rest > UNREAD_BYTES))
+		qdb_refuse_session(session, "08006", "could not restore a prepared statement of the session",
+						   session->half_closed ? "The client has already closed its side of the connection." :
+						   "The client is sending a further message of more than 16 MB.", NULL);
+	else
+	{
+		supply->wanted = pstrdup(name);
+		supply->stage = QDB_SUPPLY_WANTED;
+		qdb_answer_want(session);
+	}
+}
+
+/* The reply has to wait for the end of a message that is being forwarded. */
+void
+qdb_answer_want(QdbSession *session)
+{
+	QdbLink    *link = &session->link;
+	QdbSupply  *supply = &link->supply;
+	List	   *statements = NIL;
+	QdbStatement *one;
+
+	if (supply->stage != QDB_SUPPLY_WANTED || (session->client.rest > 0 && !session->dropping))
+		return;
+	if (supply->wanted[0] == '\0' || !is_ascii(supply->wanted))
+	{
+		statements = qdb_list_statements(&session->statements, supply->newest);
+		supply->incomplete = false;
+	}
+	else if ((one = qdb_find_statement(&session->statements, supply->wanted, supply->newest, true)) != NULL)
+		statements = list_make1(one);
+	for (int i = 0; i < list_length(statements); i++)
+	{
+		one = list_nth(statements, i);
+		if (has_shape(one))
+			add_item(link, QDB_SUPPLY, (char) one->operation, one);
+	}
+	add_item(link, QDB_SUPPLY, supply->incomplete ? QDB_SUPPLY_MORE : QDB_SUPPLY_NO_MORE, NULL);
+	list_free(statements);
+	pfree(supply->wanted);
+	supply->wanted = NULL;
+	supply->stage = QDB_SUPPLY_RETURNING;
+}
+
+/* The backend had to read these messages to get to our reply. */
+void
+qdb_take_unread_note(QdbSession *session, QdbBytes messages, bool last)
+{
+	qdb_buffer_add(&session->link.socket.out, messages.data, messages.length);
+	if (last)
+		session->link.supply.stage = QDB_SUPPLY_IDLE;
+}
+
+/*
+ * After the client's EOF has been forwarded, the backend could get no more statements.  So complete requests are
+ * served first, unless the backend is going to cancel them at an EOF.
+ */
+bool
+qdb_withholds_eof(const QdbSession *session)
+{
+	const QdbSupply *supply = &session->link.supply;
+
+	return supply->stage != QDB_SUPPLY_IDLE ||
+		(supply->incomplete && !supply->checks_client && session->request.closed);
+}
+
+void
+qdb_end_supply(QdbLink *link)
+{
+	if (link->supply.wanted != NULL)
+		pfree(link->supply.wanted);
+	memset(&link->supply, 0, sizeof(link->supply));
+}
+
+/* ---- the move ---- */
+
+/*
+ * Returns the statements that the move must prepare.  The Query of a PREPARE would destroy the unnamed statement,
+ * so those come first.  The caller frees the list, but not its elements.
+ */
+List *
+qdb_begin_supply(QdbSession *session)
+{
+	QdbStatements *all = &session->statements;
+	QdbSupply  *supply = &session->link.supply;
+	List	   *statements;
+	List	   *prepares = NIL;
+	List	   *parses = NIL;
+
+	supply->newest = qdb_bequeath_statements(all);
+	supply->active = supply->accepted;
+	supply->incomplete = supply->active && all->known.nnamed + all->displaced.nnamed > 0;
+	begin_round(session);
+	if (supply->active && all->known.nshapeless + all->displaced.nshapeless == 0)
+		return NIL;
+	statements = qdb_list_statements(all, supply->newest);
+	for (int i = 0; i < list_length(statements); i++)
+	{
+		QdbStatement *statement = list_nth(statements, i);
+
+		if (supply->active && (has_shape(statement) || statement->name[0] == '\0'))
+			continue;
+		if (statement->operation == QDB_OP_PREPARE)
+			prepares = lappend(prepares, statement);
+		else
+			parses = lappend(parses, statement);
+	}
+	prepares = list_concat(prepares, parses);
+	list_free(parses);
+	list_free(statements);
+	return prepares;
+}
+
+/* Follows RESTORE.  Each statement gets a request of its own, so that one failure does not affect the others. */
+void
+qdb_prepare_statements(QdbLink *link, const List *statements)
+{
+	QdbBuffer  *out = &link->socket.out;
+
+	if (link->supply.active)
+		add_item(link, QDB_SUPPLY, link->supply.incomplete ? QDB_SUPPLY_MORE : QDB_SUPPLY_NO_MORE, NULL);
+	for (int i = 0; link->version2 && i < list_length(statements); i++)
+	{
+		const QdbStatement *statement = list_nth(statements, i);
+		QdbNote		note = {.kind = QDB_NOTE_SIGNATURE,.signature.bytes = statement->signature};
+
+		strlcpy(note.signature.name, statement->name, sizeof(note.signature.name));
+		qdb_buffer_add_note(out, &note);
+	}
+	for (int i = 0; i < list_length(statements); i++)
+	{
+		const QdbStatement *statement = list_nth(statements, i);
+
+		if (statement->operation == QDB_OP_PARSE)
+		{
+			add_parse(statement, out);
+			qdb_buffer_add_message(out, QDB_MSG_SYNC, NULL, 0);
+		}
+		else
+			qdb_buffer_add_message(out, QDB_MSG_QUERY, statement->body, statement->length);
+	}
+}

@@ -1,0 +1,32 @@
+/*-------------------------------------------------------------------------
+ *
+ * prepared.h
+ *		Create a prepared statement without analyzing it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_SERVER_PREPARED_H
+#define QDB_SERVER_PREPARED_H
+
+#include "server/server.h"
+
+#include "nodes/parsenodes.h"
+#include "utils/plancache.h"
+
+/* Called while ParseComplete is sent.  Returns the new statement, or NULL if it is the unnamed one. */
+extern const CachedPlanSource *qdb_parsed_statement(void);
+
+/*
+ * Parses text that has been accepted before, when "escapes" was the result of qdb_backslash_escapes().  Returns NULL
+ * if it is empty.  Settings are not restored after an error, so that must end the process.
+ */
+extern RawStmt *qdb_parse_again(const char *text, bool escapes);
+
+/*
+ * Returns an unsaved statement in the state that follows an invalidation.  The arguments are copied.  This needs no
+ * transaction, and reads no catalog.
+ */
+extern CachedPlanSource *qdb_make_invalid_statement(RawStmt *raw, const char *text, const Oid *types, int ntypes,
+													TupleDesc result);
+
+#endif							/* QDB_SERVER_PREPARED_H */
