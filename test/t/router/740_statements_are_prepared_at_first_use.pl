@@ -56,7 +56,6 @@ sub compare
 			push @{ $answers{$cluster} }, $answer;
 		}
 	}
-	note(join(', ', @{ $answers{$stock} }) =~ s/\n/ /gr) if $ENV{QUANTADB_KEEP};
 	is_deeply($answers{$c}, $answers{$stock}, $name);
 	return "@{ $answers{$stock} }";
 }
