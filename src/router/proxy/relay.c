@@ -183,7 +183,8 @@ qdb_relay_requests(QdbSession *session)
 	relay_client_input(session);
 	qdb_answer_want(session);
 	if (!session->client.read_closed || session->half_closed || session->stage != QDB_CLIENT_SERVED ||
-		session->link.stage != QDB_LINK_UP || !session->request.open || session->abandoned || qdb_withholds_eof(session))
+		session->link.stage != QDB_LINK_UP || !session->request.open || session->abandoned ||
+		qdb_withholds_eof(session))
 		return;
 	session->half_closed = true;
 	relay_client_input(session);
