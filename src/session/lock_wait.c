@@ -80,6 +80,7 @@ qdb_schedule_lock_checks(bool settings_change)
 void
 qdb_watch_lock_waits(void)
 {
-	qdb_handle_interrupts(check_lock_wait);
+	if (!qdb_handle_interrupts(check_lock_wait))
+		elog(ERROR, "this version of PostgreSQL does not allow a handler for interrupts");
 	timeout = RegisterTimeout(USER_TIMEOUT, on_timeout);
 }
