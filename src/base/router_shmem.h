@@ -61,6 +61,8 @@ typedef enum QdbRouterCount
 	QDB_ROUTER_REATTACHED,
 	QDB_ROUTER_QUEUE_US,
 	QDB_ROUTER_REBALANCED,
+	QDB_ROUTER_MEMORY,			/* of the sessions that have logged in */
+	QDB_ROUTER_MEMORY_LIMIT,
 	QDB_ROUTER_NCOUNTS
 } QdbRouterCount;
 

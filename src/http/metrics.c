@@ -490,6 +490,10 @@ put_pool(StringInfo out, const QdbState *state)
 			runs ? routed(QDB_ROUTER_PINNED) : 0);
 	put_one(out, "router_queued_clients", "gauge", "Router clients waiting for room in the pool.",
 			runs ? routed(QDB_ROUTER_QUEUED) : 0);
+	put_one(out, "router_memory_bytes", "gauge", "Memory that the router uses for its sessions.",
+			runs ? routed(QDB_ROUTER_MEMORY) : 0);
+	put_one(out, "router_memory_limit_bytes", "gauge", "Memory that the router may use for its sessions.",
+			runs ? routed(QDB_ROUTER_MEMORY_LIMIT) : 0);
 	put_one(out, "router_reattached_total", "counter", "Backends that the router started for released sessions.",
 			routed(QDB_ROUTER_REATTACHED));
 	put_one(out, "router_queue_seconds_total", "counter", "Time that router clients have waited for room in the pool.",

@@ -34,6 +34,8 @@ int			qdb_router_port = 9432;
 int			qdb_router_replica_port = 0;
 int			qdb_router_linger_ms = 120000;
 int			qdb_router_max_connections = 5000;
+int			qdb_router_max_memory_mb = 0;
+int			qdb_router_pool_logins = 16;
 int			qdb_router_pool_size = 0;
 int			qdb_router_release_after_ms = 0;
 bool		qdb_router_rebalance = true;
@@ -399,6 +401,14 @@ define_router_settings(void)
 							&qdb_router_linger_ms, 120000, 0, INT_MAX, PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 	DefineCustomIntVariable("quantadb.router_max_connections", "Sets the maximum number of client connections to this node's router.", NULL,
 							&qdb_router_max_connections, 5000, 1, 100000, PGC_SIGHUP, 0, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.router_max_memory",
+							"Sets the maximum memory that this node's router uses for its clients.",
+							"0 means a quarter of the memory of the machine or container.",
+							&qdb_router_max_memory_mb, 0, 0, INT_MAX, PGC_SIGHUP, GUC_UNIT_MB, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.router_pool_logins",
+							"Sets the number of backends that this node's router uses for logins, besides its pool.",
+							NULL,
+							&qdb_router_pool_logins, 16, 1, 256, PGC_SIGHUP, 0, NULL, NULL, NULL);
 	DefineCustomIntVariable("quantadb.router_pool_size",
 							"Sets the maximum number of backends that this node's router keeps on one server.",
 							"0 means no limit.",

@@ -26,6 +26,8 @@ extern int	qdb_router_port;	/* 0: no router */
 extern int	qdb_router_replica_port;	/* 0 if there is none */
 extern int	qdb_router_linger_ms;
 extern int	qdb_router_max_connections;
+extern int	qdb_router_max_memory_mb;	/* 0 for the default */
+extern int	qdb_router_pool_logins;
 extern int	qdb_router_pool_size;	/* 0 if there is no limit */
 extern int	qdb_router_release_after_ms;	/* 0 if disabled */
 extern bool qdb_router_rebalance;
