@@ -26,7 +26,7 @@ typedef struct QdbPool
 	uint32_t	size;			/* 0 if there is no limit */
 	int64_t		release_after_us;	/* 0 if idle sessions keep their backends */
 	uint32_t	used;			/* including those that sessions are due after
-								 * a failover */
+								 * a failover, but not those of logins */
 	uint32_t	parting;		/* of those, how many are about to be released */
 	uint32_t	connecting;		/* and how many have not started yet */
 	uint32_t	queued;

@@ -33,6 +33,12 @@
 #define QDB_TOKEN_KNOWN			'y'
 #define QDB_TOKEN_UNKNOWN		'n'
 
+/*
+ * The CONNECTION LIMIT of the role and of the database, as two decimal numbers.  The backend reports it before
+ * the WELCOME of a login, if there is a limit.  An older router passes it on to the client, which ignores it.
+ */
+#define QDB_LIMITS_PARAMETER	"quantadb.connection_limits"
+
 #define QDB_NOTE				'q'
 #define QDB_EARLY_NOTE			'e' /* the type of ANNOUNCE */
 #define QDB_LINK_KEY_SIZE		16

@@ -27,6 +27,7 @@ extern void qdb_admit_router(Port *port);
 extern void qdb_restore_ssl_in_use(Port *port);
 extern void qdb_after_sasl_offer(Port *port);
 extern void qdb_finish_login(Port *port);
+extern void qdb_report_connection_limits(void);
 
 /* Does this node still have the role that the router expects? */
 extern bool qdb_serves_route(void);

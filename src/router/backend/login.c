@@ -20,7 +20,12 @@
 
 #include <netdb.h>
 
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
 #include "access/xlog.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_database.h"
 #include "libpq/crypt.h"
 #include "libpq/libpq.h"
 #include "miscadmin.h"
@@ -28,8 +33,11 @@
 #include "server/client.h"
 #include "storage/ipc.h"
 #include "utils/acl.h"
+#include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
+#include "utils/relcache.h"
+#include "utils/syscache.h"
 
 #include "base/datadir/wrong_tables.h"
 #include "base/status.h"
@@ -41,6 +49,9 @@
 
 const QdbRouteHello *qdb_route_hello = NULL;
 bool		qdb_client_lacks_tls = false;
+
+static int	role_limit = -1;
+static int	database_limit = -1;
 
 /*
  * pg_hba.conf often trusts loopback addresses, meaning the users of this machine.  A client that is
@@ -351,6 +362,41 @@ check_ticket(Port *port, const QdbTicket *ticket)
 		qdb_set_client_identity(port, ticket->identity, ticket->method);
 }
 
+/* No database has been chosen yet, and the indexes of the shared catalogs may not be usable either. */
+static void
+look_up_connection_limits(const Port *port)
+{
+	Relation	databases = table_open(DatabaseRelationId, AccessShareLock);
+	HeapTuple	row = SearchSysCache1(AUTHNAME, CStringGetDatum(port->user_name));
+	ScanKeyData name;
+	SysScanDesc scan;
+
+	if (HeapTupleIsValid(row))
+	{
+		role_limit = ((Form_pg_authid) GETSTRUCT(row))->rolconnlimit;
+		ReleaseSysCache(row);
+	}
+	ScanKeyInit(&name, Anum_pg_database_datname, BTEqualStrategyNumber, F_NAMEEQ, CStringGetDatum(port->database_name));
+	scan = systable_beginscan(databases, DatabaseNameIndexId, criticalSharedRelcachesBuilt, NULL, 1, &name);
+	if (HeapTupleIsValid(row = systable_getnext(scan)))
+		database_limit = ((Form_pg_database) GETSTRUCT(row))->datconnlimit;
+	systable_endscan(scan);
+	table_close(databases, AccessShareLock);
+}
+
+/* Called after AuthenticationOk, because an older router forwards the message. */
+void
+qdb_report_connection_limits(void)
+{
+	char		body[sizeof(QDB_LIMITS_PARAMETER) + 32];
+	int			length;
+
+	if (role_limit < 0 && database_limit < 0)
+		return;
+	length = snprintf(body, sizeof(body), "%s%c%d %d", QDB_LIMITS_PARAMETER, '\0', role_limit, database_limit);
+	pq_putmessage(QDB_MSG_PARAMETER_STATUS, body, length + 1);
+}
+
 /* Called after PostgreSQL has authenticated the client. */
 void
 qdb_finish_login(Port *port)
@@ -372,6 +418,8 @@ qdb_finish_login(Port *port)
 		check_ticket(port, &qdb_route_hello->ticket);
 	else
 	{
+		if (qdb_router_has_version3 && !qdb_login_is_superuser)
+			look_up_connection_limits(port);
 		note.ticket = make_ticket(port);
 		qdb_put_note(NULL, &note);
 	}

@@ -209,6 +209,7 @@ send_welcome(void)
 		note.welcome.position = GetFlushRecPtr(NULL);
 	if (!hello->resumes)
 	{
+		qdb_report_connection_limits();
 		qdb_put_note(NULL, &note);
 		return;
 	}

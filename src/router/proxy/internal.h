@@ -144,7 +144,11 @@ typedef enum QdbClass
 	QDB_CLASS_CONNECTING,		/* is starting, and has no backend yet */
 	QDB_CLASS_READER,			/* read-only, and linked or queued */
 	QDB_CLASS_PARTING,			/* is about to be released */
-	QDB_CLASS_QUEUED,
+	QDB_CLASS_QUEUED,			/* has a request that waits for room in a pool */
+	QDB_CLASS_LOGIN,			/* is linked, and has not been admitted */
+	QDB_CLASS_LOGIN_CONNECTING, /* the same, and has no backend yet */
+	QDB_CLASS_LOGIN_QUEUED,		/* waits for its turn to authenticate */
+	QDB_CLASS_LOGIN_HELD,		/* has done so, and waits for room in a pool */
 	QDB_CLASS_IDLE,				/* could be asked to give up its backend */
 	QDB_CLASS_IDLE_READER,		/* could be rebalanced */
 	QDB_NCLASSES
@@ -156,6 +160,11 @@ typedef struct QdbServer
 	uint64		member;
 	uint32		counts[QDB_NCLASSES];
 	dlist_head	queue;
+	dlist_head	logins;
+	dlist_head	login_queue;
+	dlist_head	held_logins;
+	bool		logins_changed; /* see logins.c */
+	int64		login_review_us;
 	dlist_head	idle;
 	dlist_head	idle_readers;
 	int64		replica_since_us;	/* 0 if it is not a replica */
@@ -183,7 +192,9 @@ typedef struct QdbFiling
 	QdbServer  *server;			/* NULL unless it is linked or queued */
 	dlist_node	watched;
 	dlist_node	pending;
-	dlist_node	queue;
+	dlist_node	served;
+	dlist_node	login;
+	dlist_node	queue;			/* in any of the three queues */
 	dlist_node	idle;
 	dlist_node	idle_reader;
 	int64		idle_us;		/* when it entered the idle list */
@@ -212,6 +223,35 @@ typedef struct QdbDeparture
 	QdbLink    *parked;			/* its link, while it tries another one */
 } QdbDeparture;
 
+/* The state of a session until it is admitted. */
+typedef struct QdbLogin
+{
+	uint32		address_hash;
+	uint32		names_hash;
+	int64		prompted_us;	/* 0 unless the server waits for the client */
+	bool		had_turn;
+	bool		authenticated;
+	bool		has_limits;
+	int			role_limit;		/* CONNECTION LIMIT; -1 if there is none */
+	int			database_limit;
+	QdbBuffer	withheld;
+} QdbLogin;
+
+/* The sessions of a role or database. */
+typedef struct QdbAccount
+{
+	char		name[NAMEDATALEN];
+	uint32		sessions[2];	/* by read_only */
+	int64		bytes;			/* only for a role */
+} QdbAccount;
+
+/* A session's memory, as memory.c last measured it. */
+typedef struct QdbCharge
+{
+	int64		bytes;
+	int64		earlier_statements; /* their size before the open transaction */
+} QdbCharge;
+
 typedef struct QdbForwardedCancel QdbForwardedCancel;
 
 typedef struct QdbSession
@@ -232,6 +272,11 @@ typedef struct QdbSession
 	uint8		cancel_key[36]; /* as the client knows it */
 	uint8		cancel_key_length;
 	QdbForwardedCancel *forwarded;	/* see cancel.c; usually NULL */
+	QdbLogin	login;
+	QdbAccount *role;			/* NULL before it has authenticated, and after
+								 * it has ended */
+	QdbAccount *database_account;	/* likewise */
+	QdbCharge	charge;
 
 	/* State for the next backend. */
 	QdbTicket	ticket;
@@ -296,7 +341,44 @@ extern QdbBuffer *qdb_error_output(QdbSession *session);
 extern void qdb_end_session(QdbSession *session);
 extern void qdb_refuse_session(QdbSession *session, const char *sqlstate,
 							   const char *message, const char *detail, const char *hint);
+extern void qdb_empty_session(QdbSession *session);
 extern void qdb_free_session(QdbSession *session);
+
+/* ---- accounts.c ---- */
+
+/* These two return false if they have refused the session. */
+extern bool qdb_check_max_connections(QdbSession *session);
+extern bool qdb_join_accounts(QdbSession *session);
+extern void qdb_leave_accounts(QdbSession *session);
+
+/* Both results have NAMEDATALEN bytes. */
+extern void qdb_read_names(const QdbSession *session, char *user, char *database);
+extern uint32 qdb_hash_names(const QdbSession *session);
+
+/* Takes the body of a ParameterStatus message.  Returns false if it reports another parameter. */
+extern bool qdb_take_connection_limits(QdbSession *session, QdbBytes parameter);
+
+/* ---- logins.c ---- */
+
+/* Returns false if the login has been queued instead. */
+extern bool qdb_take_login_turn(QdbSession *session, QdbServer *server);
+extern void qdb_serve_logins(QdbServer *server);
+extern QdbBuffer *qdb_login_output(QdbSession *session);
+extern void qdb_send_withheld(QdbSession *session);
+
+/* Called before WELCOME is consumed.  Returns false if the login has to wait, or has been refused. */
+extern bool qdb_admit_login(QdbSession *session);
+extern void qdb_reset_login(QdbSession *session);
+
+/* ---- memory.c ---- */
+#define QDB_MEMORY_HINT "Close unused connections and prepared statements, or increase quantadb.router_max_memory."
+
+extern void qdb_set_up_memory(void);
+extern void qdb_charge_session(QdbSession *session);
+extern void qdb_uncharge_session(QdbSession *session);
+extern bool qdb_role_crowds_others(const QdbAccount *role);
+extern void qdb_enforce_budget(void);
+extern int64 qdb_session_memory(void);
 
 /* ---- roster.c ---- */
 extern dlist_head qdb_watched_sessions;
@@ -308,6 +390,10 @@ extern List *qdb_servers;
 extern void qdb_file_session(QdbSession *session);
 extern void qdb_unfile_session(QdbSession *session);
 extern QdbServer *qdb_server_of(uint64 member);
+
+/* Returns a list, by filing.served, that includes the sessions with this cancel key. */
+extern dlist_head *qdb_sessions_by_key(const uint8 *key);
+extern uint32 qdb_count_queued_sessions(void);
 extern void qdb_review_sessions(void);
 extern void qdb_publish_counts(void);
 
@@ -329,6 +415,7 @@ extern bool qdb_pool_paces(const QdbSession *session);
 
 /* Returns false if the session has been queued instead. */
 extern bool qdb_enter_pool(QdbSession *session, uint64 member);
+extern void qdb_join_pool_queue(QdbSession *session, QdbServer *server);
 extern void qdb_leave_pool_queue(QdbSession *session);
 extern void qdb_requeue_sessions(QdbServer *server);
 extern void qdb_restart_queue_timeouts(void);

@@ -55,6 +55,8 @@ qdb_close_link(QdbSession *session)
 	QdbLink    *link = &session->link;
 	int			slot = member_slot(link->member);
 
+	if (session->stage == QDB_CLIENT_LOGIN)
+		qdb_reset_login(session);
 	if (link->stage != QDB_LINK_NONE && slot >= 0)
 		session->avoided |= 1U << slot;
 	qdb_socket_close(&link->socket);
@@ -312,6 +314,7 @@ handle_login_error(QdbSession *session, QdbBytes error)
 		qdb_refuse_move(session, error);
 	else
 	{
+		qdb_send_withheld(session);
 		qdb_buffer_add_message(&session->client.out, QDB_MSG_ERROR, error.data, error.length);
 		qdb_end_session(session);
 	}
@@ -327,7 +330,11 @@ handle_login_note(QdbSession *session, QdbBytes body)
 		(note.kind != QDB_NOTE_TICKET && note.kind != QDB_NOTE_DATABASE && note.kind != QDB_NOTE_WELCOME))
 		fail_link(session, "The router received an invalid message from the server.");
 	else if (note.kind == QDB_NOTE_TICKET)
+	{
 		session->ticket = note.ticket;
+		session->login.authenticated = true;
+		session->login.prompted_us = 0;
+	}
 	else if (note.kind == QDB_NOTE_DATABASE)
 	{
 		link->version3 = true;
@@ -359,8 +366,8 @@ take_cancel_key(QdbSession *session, const uint8 *key)
 	if (session->stage != QDB_CLIENT_LOGIN)
 		return;
 	memcpy(session->cancel_key, key, sizeof(session->link.cancel_key));
-	session->asked = true;
-	qdb_buffer_add_message(&session->client.out, QDB_MSG_BACKEND_KEY_DATA, session->cancel_key, session->cancel_key_length);
+	qdb_buffer_add_message(qdb_login_output(session), QDB_MSG_BACKEND_KEY_DATA, session->cancel_key,
+						   session->cancel_key_length);
 }
 
 /*
@@ -381,7 +388,7 @@ remove_channel_binding(QdbSession *session, QdbBytes mechanisms)
 		if (strstr(name, "-PLUS") == NULL)
 			qdb_buffer_add(&body, name, strlen(name) + 1);
 	}
-	qdb_buffer_add_message(&session->client.out, QDB_MSG_AUTHENTICATION, body.data, body.length);
+	qdb_buffer_add_message(qdb_login_output(session), QDB_MSG_AUTHENTICATION, body.data, body.length);
 	qdb_buffer_clear(&body);
 }
 
@@ -408,14 +415,22 @@ handle_login_message(QdbSession *session, QdbMessage *message)
 		take_cancel_key(session, message->body.data);
 		return;
 	}
-	if (session->stage != QDB_CLIENT_LOGIN)
+	if (session->stage != QDB_CLIENT_LOGIN ||
+		(message->type == QDB_MSG_PARAMETER_STATUS && qdb_take_connection_limits(session, message->body)))
 		return;
-	session->asked = true;
+	if (message->type == QDB_MSG_AUTHENTICATION && !session->login.authenticated)
+		session->login.prompted_us = qdb_router_now_us;
 	if (qdb_cluster_link != NULL && session->client.ssl == NULL && message->type == QDB_MSG_AUTHENTICATION &&
 		message->body.length >= 4 && qdb_read_u32(message->body.data) == AUTH_REQ_SASL)
 		remove_channel_binding(session, message->body);
 	else
-		qdb_buffer_add_message(&session->client.out, message->type, message->body.data, message->body.length);
+		qdb_buffer_add_message(qdb_login_output(session), message->type, message->body.data, message->body.length);
+}
+
+static bool
+is_welcome(const QdbMessage *message)
+{
+	return message->type == QDB_NOTE && message->body.length > 0 && message->body.data[0] == QDB_NOTE_WELCOME;
 }
 
 /* Relays the authentication exchange.  Any other messages from the client stay queued. */
@@ -428,6 +443,8 @@ relay_login(QdbSession *session)
 
 	while (session->link.stage == QDB_LINK_LOGIN && qdb_peek_message(qdb_buffer_bytes(&server->in), &message))
 	{
+		if (session->stage == QDB_CLIENT_LOGIN && is_welcome(&message) && !qdb_admit_login(session))
+			return;
 		handle_login_message(session, &message);
 		qdb_buffer_drop(&server->in, message.size);
 	}
@@ -436,6 +453,7 @@ relay_login(QdbSession *session)
 	{
 		qdb_buffer_add(&server->out, input->data, message.size);
 		qdb_buffer_drop(input, message.size);
+		session->login.prompted_us = 0;
 	}
 }
 

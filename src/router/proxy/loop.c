@@ -54,7 +54,7 @@ waits_for_server(const QdbSession *session)
 {
 	if (session->link.stage == QDB_LINK_UP)
 		return false;
-	return session->stage == QDB_CLIENT_LOGIN ? !session->asked :
+	return session->stage == QDB_CLIENT_LOGIN ? !session->asked || session->role != NULL :
 		session->stage == QDB_CLIENT_SERVED && session->request.open && !session->abandoned;
 }
 
@@ -129,6 +129,9 @@ qdb_advance_session(QdbSession *session)
 		qdb_end_session(session);
 	if (session->stage == QDB_CLIENT_CLOSING && client->out.length == 0)
 		qdb_drop_client(session);
+	if (session->stage >= QDB_CLIENT_CLOSING)
+		qdb_empty_session(session);
+	qdb_charge_session(session);
 
 	/*
 	 * Apply backpressure: stop reading from a socket whose data cannot be
@@ -489,6 +492,7 @@ qdb_run_router(void)
 			qdb_refresh_cluster_link();
 		else
 			qdb_hold_tick();
+		qdb_enforce_budget();
 		if (qdb_router_now_us >= next_tick_us)
 			tick();
 		if (stopping)
@@ -503,7 +507,10 @@ qdb_run_router(void)
 		n = epoll_wait(qdb_router_epoll, events, lengthof(events), Max(next_tick_us - qdb_router_now_us, 0) / 1000 + 1);
 		qdb_router_now_us = qdb_now_us();
 		for (int i = 0; i < n; i++)
+		{
 			dispatch(events[i].data.ptr, events[i].events);
+			qdb_enforce_budget();
+		}
 	}
 	dlist_foreach(iter, &qdb_sessions)
 	{

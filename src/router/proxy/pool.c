@@ -17,11 +17,21 @@
 #include "base/router_pool.h"
 
 static QdbSession *
-first_in_queue(const QdbServer *server)
+first_of(const dlist_head *list)
 {
-	dlist_head *queue = unconstify(dlist_head *, &server->queue);
+	dlist_head *queue = unconstify(dlist_head *, list);
 
 	return dlist_is_empty(queue) ? NULL : dlist_head_element(QdbSession, filing.queue, queue);
+}
+
+/* A login has already waited for its turn to authenticate, so it competes with the time of its connection. */
+static QdbSession *
+first_in_queue(const QdbServer *server)
+{
+	QdbSession *request = first_of(&server->queue);
+	QdbSession *login = first_of(&server->held_logins);
+
+	return login != NULL && (request == NULL || login->stage_us < request->queued_us) ? login : request;
 }
 
 /* A session that has lost the primary is not queued, because it may be in a transaction.  It keeps its room. */
@@ -36,12 +46,13 @@ qdb_pool_of(const QdbServer *server)
 		return pool;
 	pool.size = qdb_router_pool_size;
 	pool.release_after_us = qdb_router_release_after_ms * INT64CONST(1000);
-	pool.used = server->counts[QDB_CLASS_LINKED];
+	pool.used = server->counts[QDB_CLASS_LINKED] - server->counts[QDB_CLASS_LOGIN];
 	if (grant != NULL && grant->holder == server->member)
 		pool.used += qdb_class_counts[QDB_CLASS_DISPLACED];
 	pool.parting = server->counts[QDB_CLASS_PARTING];
-	pool.connecting = server->counts[QDB_CLASS_CONNECTING] + server->nlined;
-	pool.queued = server->counts[QDB_CLASS_QUEUED];
+	pool.connecting = server->counts[QDB_CLASS_CONNECTING] - server->counts[QDB_CLASS_LOGIN_CONNECTING] +
+		server->nlined;
+	pool.queued = server->counts[QDB_CLASS_QUEUED] + server->counts[QDB_CLASS_LOGIN_HELD];
 	pool.longest_wait_us = first != NULL ? qdb_router_now_us - first->queued_us : 0;
 	return pool;
 }
@@ -67,14 +78,22 @@ qdb_enter_pool(QdbSession *session, uint64 member)
 
 	if (keeps_room(session))
 		return true;
+	if (session->stage == QDB_CLIENT_LOGIN && session->link.stage == QDB_LINK_NONE)
+		return qdb_take_login_turn(session, server);
 	qdb_file_session(session);
 	pool = qdb_pool_of(server);
 	if (qdb_pool_admits(&pool, session->admitted))
 		return true;
+	qdb_join_pool_queue(session, server);
+	return false;
+}
+
+void
+qdb_join_pool_queue(QdbSession *session, QdbServer *server)
+{
 	session->queued_on = server;
 	session->queued_us = qdb_router_now_us;
 	qdb_file_session(session);
-	return false;
 }
 
 void
@@ -110,29 +129,36 @@ serve_queue(QdbServer *server)
 	}
 }
 
-void
-qdb_restart_queue_timeouts(void)
+static void
+restart_timeouts(dlist_head *queue)
 {
 	dlist_iter	iter;
 
+	dlist_foreach(iter, queue)
+	{
+		dlist_container(QdbSession, filing.queue, iter.cur)->held_us = qdb_router_now_us;
+	}
+}
+
+void
+qdb_restart_queue_timeouts(void)
+{
 	for (int i = 0; i < list_length(qdb_servers); i++)
 	{
 		QdbServer  *server = list_nth(qdb_servers, i);
 
-		dlist_foreach(iter, &server->queue)
-		{
-			dlist_container(QdbSession, filing.queue, iter.cur)->held_us = qdb_router_now_us;
-		}
+		restart_timeouts(&server->queue);
+		restart_timeouts(&server->login_queue);
+		restart_timeouts(&server->held_logins);
 	}
 }
 
-/* The queued sessions choose their servers again, and keep their order. */
-void
-qdb_requeue_sessions(QdbServer *server)
+static void
+requeue(dlist_head *queue, uint32 length)
 {
-	for (uint32 left = server->counts[QDB_CLASS_QUEUED]; left > 0; left--)
+	for (uint32 left = length; left > 0; left--)
 	{
-		QdbSession *session = first_in_queue(server);
+		QdbSession *session = first_of(queue);
 
 		qdb_leave_pool_queue(session);
 		session->admitted = false;
@@ -140,6 +166,15 @@ qdb_requeue_sessions(QdbServer *server)
 		if (session->queued_on == NULL && session->held_us != 0)
 			session->held_us = qdb_router_now_us;
 	}
+}
+
+/* The queued sessions choose their servers again, and keep their order. */
+void
+qdb_requeue_sessions(QdbServer *server)
+{
+	requeue(&server->queue, server->counts[QDB_CLASS_QUEUED]);
+	requeue(&server->login_queue, server->counts[QDB_CLASS_LOGIN_QUEUED]);
+	requeue(&server->held_logins, server->counts[QDB_CLASS_LOGIN_HELD]);
 }
 
 static void
@@ -163,33 +198,23 @@ qdb_drive_pools(void)
 	uint32		used = qdb_class_counts[QDB_CLASS_LINKED] + qdb_class_counts[QDB_CLASS_DISPLACED];
 
 	if ((qdb_router_pool_size == 0 || used <= qdb_router_pool_size) && qdb_router_release_after_ms == 0 &&
-		qdb_class_counts[QDB_CLASS_QUEUED] == 0)
+		qdb_count_queued_sessions() == 0)
 		return false;
 	for (int i = 0; i < list_length(qdb_servers); i++)
 	{
 		serve_queue(list_nth(qdb_servers, i));
+		qdb_serve_logins(list_nth(qdb_servers, i));
 		release_idle_sessions(list_nth(qdb_servers, i));
 	}
-	return qdb_class_counts[QDB_CLASS_QUEUED] > 0;
+	return qdb_count_queued_sessions() > 0;
 }
 
 static QdbReleased
 describe(const QdbSession *session, const QdbParting *parting)
 {
 	QdbReleased entry = {.client_pid = qdb_read_u32(session->cancel_key),.superuser = parting->superuser};
-	QdbBytes	parameters = qdb_buffer_bytes(&session->parameters);
-	const char *name;
-	const char *value;
 
-	while ((name = qdb_take_string(&parameters)) != NULL && (value = qdb_take_string(&parameters)) != NULL)
-	{
-		if (strcmp(name, "user") == 0)
-			strlcpy(entry.user, value, sizeof(entry.user));
-		else if (strcmp(name, "database") == 0)
-			strlcpy(entry.database, value, sizeof(entry.database));
-	}
-	if (entry.database[0] == '\0')
-		strlcpy(entry.database, entry.user, sizeof(entry.database));
+	qdb_read_names(session, entry.user, entry.database);
 	strlcpy(entry.application_name, parting->application_name, sizeof(entry.application_name));
 	if (getnameinfo((const struct sockaddr *) &session->address, qdb_address_size(&session->address),
 					entry.address, sizeof(entry.address), NULL, 0, NI_NUMERICHOST) != 0)

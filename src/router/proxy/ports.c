@@ -7,6 +7,9 @@
  */
 #include "router/proxy/cluster_link.h"
 
+#include <netinet/in.h>
+
+#include "common/hashfn.h"
 #include "postmaster/postmaster.h"
 
 #include "net/listener.h"
@@ -84,6 +87,15 @@ limit_pending_logins(void)
 	qdb_drop_client(nsame > npending / 2 ? oldest_same : oldest);
 }
 
+/* Agrees with qdb_same_client, for which a host has a whole /64. */
+static uint32
+hash_address(const struct sockaddr_storage *address)
+{
+	if (address->ss_family == AF_INET)
+		return hash_bytes_uint32(((const struct sockaddr_in *) address)->sin_addr.s_addr);
+	return hash_bytes(((const struct sockaddr_in6 *) address)->sin6_addr.s6_addr, 8);
+}
+
 static void
 accept_client(QdbSocket *listener, bool read_only)
 {
@@ -103,6 +115,7 @@ accept_client(QdbSocket *listener, bool read_only)
 	limit_pending_logins();
 	session = qdb_new_session();
 	session->address = address;
+	session->login.address_hash = hash_address(&address);
 	session->read_only = read_only;
 	if (qdb_cluster_link != NULL)
 		session->caller = qdb_current_caller();

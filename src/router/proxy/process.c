@@ -174,6 +174,7 @@ qdb_router_main(Datum arg)
 	if ((qdb_router_epoll = epoll_create1(EPOLL_CLOEXEC)) < 0)
 		ereport(ERROR, (errmsg("[router] could not create epoll instance: %m")));
 	qdb_load_client_tls();
+	qdb_set_up_memory();
 	qdb_run_router();
 	_exit(0);
 }

@@ -13,6 +13,7 @@
 #include "base/router_pool.h"
 
 #define BIT(class)		(1U << (class))
+#define KEY_BUCKETS		8192
 
 /* What decides whether an established link or a place in a queue is still right. */
 typedef struct Outlook
@@ -32,6 +33,7 @@ uint32		qdb_class_counts[QDB_NCLASSES];
 List	   *qdb_servers = NIL;
 
 static pairingheap alarms = {.ph_compare = compare_alarms};
+static dlist_head keys[KEY_BUCKETS];
 
 static int
 compare_alarms(const pairingheap_node *a, const pairingheap_node *b, void *arg)
@@ -56,11 +58,21 @@ qdb_server_of(uint64 member)
 	server = palloc0(sizeof(QdbServer));
 	server->member = member;
 	dlist_init(&server->queue);
+	dlist_init(&server->logins);
+	dlist_init(&server->login_queue);
+	dlist_init(&server->held_logins);
 	dlist_init(&server->idle);
 	dlist_init(&server->idle_readers);
 	server->line.ph_compare = qdb_compare_places;
 	qdb_servers = lappend(qdb_servers, server);
 	return server;
+}
+
+/* A key begins with a process ID.  The rest is secret, and must not affect the time of a search. */
+dlist_head *
+qdb_sessions_by_key(const uint8 *key)
+{
+	return &keys[qdb_read_u32(key) % KEY_BUCKETS];
 }
 
 static bool
@@ -123,6 +135,14 @@ classify_start(const QdbSession *session)
 	return link->stage == QDB_LINK_LOGIN && session->stage == QDB_CLIENT_LOGIN ? 0 : BIT(QDB_CLASS_STARTING);
 }
 
+static QdbClass
+choose_queue(const QdbSession *session)
+{
+	if (session->stage == QDB_CLIENT_SERVED)
+		return QDB_CLASS_QUEUED;
+	return session->link.stage == QDB_LINK_NONE ? QDB_CLASS_LOGIN_QUEUED : QDB_CLASS_LOGIN_HELD;
+}
+
 static uint32
 classify(const QdbSession *session)
 {
@@ -132,20 +152,27 @@ classify(const QdbSession *session)
 		return classes;
 	classes = session->stage == QDB_CLIENT_SERVED ? classify_served(session) : classes | BIT(QDB_CLASS_PENDING);
 	if (session->queued_on != NULL)
-		classes = (classes & ~BIT(QDB_CLASS_WATCHED)) | BIT(QDB_CLASS_QUEUED);
+		classes = (classes & ~BIT(QDB_CLASS_WATCHED)) | BIT(choose_queue(session));
 	else if (session->held_us != 0)
 		classes |= BIT(QDB_CLASS_WAITING);
 	if (session->link.stage != QDB_LINK_NONE)
 		classes |= BIT(QDB_CLASS_LINKED) | classify_start(session);
-	if (session->read_only && (classes & (BIT(QDB_CLASS_LINKED) | BIT(QDB_CLASS_QUEUED))) != 0)
+	if (session->stage == QDB_CLIENT_LOGIN && session->link.stage != QDB_LINK_NONE &&
+		session->link.stage != QDB_LINK_UP)
+		classes |= BIT(QDB_CLASS_LOGIN);
+	if (session->stage == QDB_CLIENT_LOGIN && (classes & BIT(QDB_CLASS_CONNECTING)) != 0)
+		classes |= BIT(QDB_CLASS_LOGIN_CONNECTING);
+	if (session->read_only && (session->link.stage != QDB_LINK_NONE || session->queued_on != NULL))
 		classes |= BIT(QDB_CLASS_READER);
 	return classes;
 }
 
 /* Returns NULL if the class has no list. */
 static dlist_node *
-find_list(QdbFiling *filing, QdbClass class, dlist_head **list)
+find_list(QdbSession *session, QdbClass class, dlist_head **list)
 {
+	QdbFiling  *filing = &session->filing;
+
 	switch (class)
 	{
 		case QDB_CLASS_WATCHED:
@@ -154,6 +181,18 @@ find_list(QdbFiling *filing, QdbClass class, dlist_head **list)
 		case QDB_CLASS_PENDING:
 			*list = &qdb_pending_sessions;
 			return &filing->pending;
+		case QDB_CLASS_SERVED:
+			*list = qdb_sessions_by_key(session->cancel_key);
+			return &filing->served;
+		case QDB_CLASS_LOGIN:
+			*list = &filing->server->logins;
+			return &filing->login;
+		case QDB_CLASS_LOGIN_QUEUED:
+			*list = &filing->server->login_queue;
+			return &filing->queue;
+		case QDB_CLASS_LOGIN_HELD:
+			*list = &filing->server->held_logins;
+			return &filing->queue;
 		case QDB_CLASS_QUEUED:
 			*list = &filing->server->queue;
 			return &filing->queue;
@@ -185,9 +224,11 @@ set_classes(QdbSession *session, uint32 classes)
 		qdb_class_counts[class] += change;
 		if (class >= QDB_CLASS_LINKED)
 			filing->server->counts[class] += change;
+		if (class >= QDB_CLASS_LOGIN && class <= QDB_CLASS_LOGIN_QUEUED)
+			filing->server->logins_changed = true;
 		if (class == QDB_CLASS_IDLE)
 			filing->idle_us = qdb_router_now_us;
-		if ((node = find_list(filing, class, &list)) == NULL)
+		if ((node = find_list(session, class, &list)) == NULL)
 			continue;
 		if (change < 0)
 			dlist_delete(node);
@@ -240,6 +281,9 @@ qdb_file_session(QdbSession *session)
 		set_classes(session, filing->classes & (BIT(QDB_CLASS_LINKED) - 1));
 		filing->server = server;
 	}
+
+	/* The queues share a list node, so leave before joining. */
+	set_classes(session, filing->classes & classes);
 	set_classes(session, classes);
 
 	/* An alarm that is due stays until qdb_review_sessions has acted on it. */
@@ -303,6 +347,13 @@ qdb_review_sessions(void)
 	}
 }
 
+uint32
+qdb_count_queued_sessions(void)
+{
+	return qdb_class_counts[QDB_CLASS_QUEUED] + qdb_class_counts[QDB_CLASS_LOGIN_QUEUED] +
+		qdb_class_counts[QDB_CLASS_LOGIN_HELD];
+}
+
 void
 qdb_publish_counts(void)
 {
@@ -312,7 +363,8 @@ qdb_publish_counts(void)
 	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_WAITING), qdb_class_counts[QDB_CLASS_WAITING]);
 	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_RELEASED), qdb_class_counts[QDB_CLASS_RELEASED]);
 	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_PINNED), qdb_class_counts[QDB_CLASS_PINNED]);
-	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_QUEUED), qdb_class_counts[QDB_CLASS_QUEUED]);
+	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_QUEUED), qdb_count_queued_sessions());
+	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_MEMORY), qdb_session_memory());
 	for (uint32 i = 0; qdb_cluster_link == NULL && i < state->nmembers; i++)
 	{
 		uint64		member = state->members[i].id;

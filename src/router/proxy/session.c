@@ -66,6 +66,7 @@ qdb_end_session(QdbSession *session)
 	qdb_stop_parting(session);
 	qdb_leave_pool_queue(session);
 	qdb_leave_line(session);
+	qdb_leave_accounts(session);
 	if (session->departure.released != 0)
 		(void) qdb_withdraw_released(session->departure.released);
 	session->departure.released = 0;
@@ -113,11 +114,11 @@ qdb_new_session(void)
 	return session;
 }
 
+/* Frees all that an ended session no longer needs.  No caller up the stack may still point into its buffers. */
 void
-qdb_free_session(QdbSession *session)
+qdb_empty_session(QdbSession *session)
 {
-	dlist_delete(&session->node);
-	qdb_unfile_session(session);
+	qdb_buffer_clear(&session->client.in);
 	qdb_buffer_clear(&session->departure.note);
 	qdb_buffer_clear(&session->parameters);
 	qdb_buffer_clear(&session->settings);
@@ -126,6 +127,15 @@ qdb_free_session(QdbSession *session)
 	qdb_drop_carry(session);
 	qdb_drop_transcript(session);
 	qdb_free_statements(&session->statements);
+}
+
+void
+qdb_free_session(QdbSession *session)
+{
+	dlist_delete(&session->node);
+	qdb_unfile_session(session);
+	qdb_empty_session(session);
+	qdb_uncharge_session(session);
 	if (session->last_failure != NULL)
 		pfree(session->last_failure);
 	if (session->forwarded != NULL)

@@ -24,6 +24,7 @@
 
 int			qdb_router_epoll = -1;
 
+/* Without slack, a nearly full buffer that is consumed as fast as it is filled would be copied at each call. */
 void
 qdb_buffer_add(QdbBuffer *buffer, const void *bytes, size_t length)
 {
@@ -31,7 +32,8 @@ qdb_buffer_add(QdbBuffer *buffer, const void *bytes, size_t length)
 		return;
 	if (buffer->memory == NULL || buffer->data - buffer->memory + buffer->length + length > buffer->size)
 	{
-		uint32		size = pg_nextpower2_32(Max(buffer->length + length, 256));
+		uint32		slack = buffer->data != buffer->memory ? buffer->length / 4 : 0;
+		uint32		size = pg_nextpower2_32(Max(buffer->length + length + slack, 256));
 		uint8	   *memory = palloc(size);
 
 		if (buffer->memory != NULL)

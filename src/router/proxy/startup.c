@@ -62,11 +62,13 @@ pass_cancel(QdbSession *canceler, const QdbSession *target)
 void
 qdb_cancel_by_key(QdbSession *canceler, QdbBytes key, bool may_forward)
 {
-	dlist_iter	iter;
+	dlist_head	none = DLIST_STATIC_INIT(none);
+	dlist_head *candidates = key.length >= sizeof(canceler->link.cancel_key) ? qdb_sessions_by_key(key.data) : &none;
+	dlist_mutable_iter iter;
 
-	dlist_foreach(iter, &qdb_sessions)
+	dlist_foreach_modify(iter, candidates)
 	{
-		QdbSession *target = dlist_container(QdbSession, node, iter.cur);
+		QdbSession *target = dlist_container(QdbSession, filing.served, iter.cur);
 
 		if (target->stage != QDB_CLIENT_SERVED || key.length != target->cancel_key_length ||
 			!qdb_same_bytes(key.data, target->cancel_key, key.length))
@@ -197,10 +199,9 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 	else if (session->replicates && qdb_cluster_link == NULL)
 		qdb_refuse_session(session, "0A000", "the router does not accept replication connections", NULL,
 						   "Connect directly to the PostgreSQL port, with target_session_attrs=primary.");
-	else if (qdb_class_counts[QDB_CLASS_SERVED] >= qdb_router_max_connections)
-		qdb_refuse_session(session, "53300", "the router has too many clients", NULL, "Close unused connections or increase quantadb.router_max_connections.");
-	else
+	else if (qdb_check_max_connections(session))
 	{
+		session->login.names_hash = qdb_hash_names(session);
 		negotiate_version(session, version, &unknown, nunknown);
 		session->stage = QDB_CLIENT_LOGIN;
 	}

@@ -1,0 +1,184 @@
+/*-------------------------------------------------------------------------
+ *
+ * logins.c
+ *		Give logins a share of backends of their own, and admit them once they have authenticated.
+ *
+ * With a pool, a login waits twice: for a backend of that share, and then with this backend for room in the pool.
+ * So a client that has not authenticated takes nothing from the sessions.  core/router/logins.c decides.
+ *
+ * What the server sends after the ticket is withheld until the login is admitted.  A refusal then precedes
+ * AuthenticationOk, after which libpq would not try another host.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/cluster_link.h"
+
+#include "utils/timestamp.h"
+
+#include "core/router/logins.h"
+
+#define REVIEW_US	INT64CONST(50000)
+
+static QdbSession *called = NULL;	/* the login whose turn it is */
+static QdbServer *calling = NULL;
+
+bool
+qdb_take_login_turn(QdbSession *session, QdbServer *server)
+{
+	if (!qdb_pool_paces(session) || (session == called && server == calling))
+		return true;
+	qdb_join_pool_queue(session, server);
+	return false;
+}
+
+static QdbLoginClaim
+claim_of(const QdbSession *session)
+{
+	const QdbLogin *login = &session->login;
+	QdbLoginClaim claim = {login->address_hash, login->names_hash};
+
+	if (login->prompted_us != 0)
+		claim.silent_us = qdb_router_now_us - login->prompted_us;
+	return claim;
+}
+
+/* The wait for the first turn does not count as waiting for a server. */
+static void
+start_login(QdbSession *session, QdbServer *server)
+{
+	qdb_leave_pool_queue(session);
+	if (!session->login.had_turn)
+		session->held_us = 0;
+	session->login.had_turn = true;
+	called = session;
+	calling = server;
+	qdb_advance_session(session);
+	called = NULL;
+}
+
+static void
+end_silent_login(QdbSession *session)
+{
+	qdb_refuse_session(session, "53300", "canceling authentication because other clients are waiting to log in",
+					   "The client did not respond to the authentication request in time.",
+					   "Try connecting again, or increase quantadb.router_pool_logins.");
+	qdb_advance_session(session);
+}
+
+/* Returns false if no login can start now. */
+static bool
+start_next_login(QdbServer *server)
+{
+	QdbLogins	logins = {.share = qdb_router_pool_logins};
+	uint32		n = server->counts[QDB_CLASS_LOGIN] + server->counts[QDB_CLASS_LOGIN_QUEUED];
+	QdbSession **sessions = palloc(n * sizeof(QdbSession *));
+	QdbLoginClaim *claims = palloc(n * sizeof(QdbLoginClaim));
+	QdbLoginTurn turn;
+	dlist_iter	iter;
+
+	dlist_foreach(iter, &server->logins)
+	{
+		sessions[logins.nrunning++] = dlist_container(QdbSession, filing.login, iter.cur);
+	}
+	dlist_foreach(iter, &server->login_queue)
+	{
+		sessions[logins.nrunning + logins.nwaiting++] = dlist_container(QdbSession, filing.queue, iter.cur);
+	}
+	for (uint32 i = 0; i < n; i++)
+		claims[i] = claim_of(sessions[i]);
+	logins.running = claims;
+	logins.waiting = claims + logins.nrunning;
+	turn = qdb_next_login(&logins);
+	if (turn.ends >= 0)
+		end_silent_login(sessions[turn.ends]);
+	if (turn.starts >= 0)
+		start_login(sessions[logins.nrunning + turn.starts], server);
+	pfree(sessions);
+	pfree(claims);
+	return turn.starts >= 0;
+}
+
+/* The pool may have been turned off. */
+static void
+review_queue(QdbServer *server)
+{
+	dlist_mutable_iter iter;
+
+	dlist_foreach_modify(iter, &server->login_queue)
+	{
+		QdbSession *session = dlist_container(QdbSession, filing.queue, iter.cur);
+
+		if (!qdb_pool_paces(session))
+			start_login(session, server);
+		else if (qdb_router_now_us - session->held_us > qdb_router_timeout_ms * INT64CONST(1000))
+		{
+			qdb_refuse_session(session, "53300", "the router timed out waiting for other logins to finish", NULL,
+							   "Increase quantadb.router_pool_logins or quantadb.router_pool_size.");
+			qdb_advance_session(session);
+		}
+	}
+}
+
+/* Called after each batch of events.  The queue is examined only after a change, or when some time has passed. */
+void
+qdb_serve_logins(QdbServer *server)
+{
+	if (qdb_router_now_us >= server->login_review_us)
+	{
+		server->login_review_us = qdb_router_now_us + REVIEW_US;
+		server->logins_changed = true;
+		review_queue(server);
+	}
+	if (!server->logins_changed)
+		return;
+	for (uint32 left = server->counts[QDB_CLASS_LOGIN_QUEUED]; left > 0; left--)
+	{
+		if (server->counts[QDB_CLASS_LOGIN_CONNECTING] + server->nlined >= QDB_POOL_MAX_CONNECTING ||
+			!start_next_login(server))
+			break;
+	}
+	server->logins_changed = false;
+}
+
+/* Where a message of the server must be put during the login. */
+QdbBuffer *
+qdb_login_output(QdbSession *session)
+{
+	if (session->login.authenticated)
+		return &session->login.withheld;
+	session->asked = true;
+	return &session->client.out;
+}
+
+void
+qdb_send_withheld(QdbSession *session)
+{
+	QdbBuffer  *withheld = &session->login.withheld;
+
+	qdb_buffer_add(&session->client.out, withheld->data, withheld->length);
+	qdb_buffer_clear(withheld);
+	session->asked = true;
+}
+
+bool
+qdb_admit_login(QdbSession *session)
+{
+	if (session->queued_on != NULL || (session->role == NULL && !qdb_join_accounts(session)) ||
+		!qdb_enter_pool(session, session->link.member))
+		return false;
+	qdb_send_withheld(session);
+	return true;
+}
+
+/* Called when the link of a login is closed.  Another server would have to authenticate the client again. */
+void
+qdb_reset_login(QdbSession *session)
+{
+	QdbLogin   *login = &session->login;
+
+	qdb_leave_pool_queue(session);
+	qdb_leave_accounts(session);
+	qdb_buffer_clear(&login->withheld);
+	login->authenticated = login->has_limits = session->admitted = false;
+	login->prompted_us = 0;
+}
