@@ -7,6 +7,7 @@
 
 #include "core/router/budget.h"
 #include "core/router/logins.h"
+#include "core/state/state.h"
 
 #include "fixture.h"
 
