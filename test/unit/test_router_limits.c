@@ -46,11 +46,11 @@ the_largest_group_pays(void)
 	QdbConsumer sorted[5];
 
 	memcpy(sorted, all, sizeof(all));
-	CHECK(qdb_choose_victims(sorted, 5, 1310) == 0);
-	CHECK(qdb_choose_victims(sorted, 5, 1309) == 1 && sorted[0].bytes == 400);
-	CHECK(qdb_choose_victims(sorted, 5, 920) == 2 && sorted[1].bytes == 500);
-	CHECK(qdb_choose_victims(sorted, 5, 120) == 3 && sorted[2].bytes == 300);
-	CHECK(qdb_choose_victims(sorted, 5, 0) == 5 && qdb_choose_victims(sorted, 0, 0) == 0);
+	CHECK(qdb_choose_victims(sorted, 5, 1310, qsort) == 0);
+	CHECK(qdb_choose_victims(sorted, 5, 1309, qsort) == 1 && sorted[0].bytes == 400);
+	CHECK(qdb_choose_victims(sorted, 5, 920, qsort) == 2 && sorted[1].bytes == 500);
+	CHECK(qdb_choose_victims(sorted, 5, 120, qsort) == 3 && sorted[2].bytes == 300);
+	CHECK(qdb_choose_victims(sorted, 5, 0, qsort) == 5 && qdb_choose_victims(sorted, 0, 0, qsort) == 0);
 }
 
 static bool

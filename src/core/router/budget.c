@@ -7,8 +7,6 @@
  */
 #include "core/router/budget.h"
 
-#include <stdlib.h>
-
 #define MIN_DEFAULT_BYTES	(INT64_C(64) * 1024 * 1024)
 
 /* A failed allocation ends the router, so a hard limit must also hold the allocator's overhead and free lists. */
@@ -59,12 +57,12 @@ compare_ranks(const void *a, const void *b)
  * group has left once the larger ones have ended.  Freeing a sixteenth of the share keeps these sorts rare.
  */
 uint32_t
-qdb_choose_victims(QdbConsumer *consumers, uint32_t n, int64_t share)
+qdb_choose_victims(QdbConsumer *consumers, uint32_t n, int64_t share, QdbSort sort)
 {
 	int64_t		used = 0;
 	uint32_t	nvictims = 0;
 
-	qsort(consumers, n, sizeof(QdbConsumer), compare_groups);
+	sort(consumers, n, sizeof(QdbConsumer), compare_groups);
 	for (uint32_t i = 0; i < n; i++)
 	{
 		bool		continues = i > 0 && consumers[i - 1].group == consumers[i].group;
@@ -74,7 +72,7 @@ qdb_choose_victims(QdbConsumer *consumers, uint32_t n, int64_t share)
 	}
 	if (used <= share)
 		return 0;
-	qsort(consumers, n, sizeof(QdbConsumer), compare_ranks);
+	sort(consumers, n, sizeof(QdbConsumer), compare_ranks);
 	while (nvictims < n && used > share - share / 16)
 		used -= consumers[nvictims++].bytes;
 	return nvictims;

@@ -9,6 +9,7 @@
 #define QDB_CORE_ROUTER_BUDGET_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 /* In bytes.  Connections that have not logged in cannot take the memory of those that have. */
@@ -35,7 +36,10 @@ extern QdbBudget qdb_plan_budget(int64_t configured, int64_t memory, int64_t map
 /* Has a role taken so much of a share that the rest must be left to others?  "used" includes the role's bytes. */
 extern bool qdb_crowds_others(int64_t role_bytes, int64_t used, int64_t share);
 
+/* The type of qsort. */
+typedef void (*QdbSort) (void *base, size_t n, size_t size, int (*compare) (const void *, const void *));
+
 /* Sorts the consumers of a share, and returns how many of the first ones must end. */
-extern uint32_t qdb_choose_victims(QdbConsumer *consumers, uint32_t n, int64_t share);
+extern uint32_t qdb_choose_victims(QdbConsumer *consumers, uint32_t n, int64_t share, QdbSort sort);
 
 #endif							/* QDB_CORE_ROUTER_BUDGET_H */

@@ -160,7 +160,7 @@ shrink_share(bool logins)
 		consumers[n].bytes = session->charge.bytes;
 		consumers[n++].owner = session;
 	}
-	n = qdb_choose_victims(consumers, n, logins ? budget.logins : budget.sessions);
+	n = qdb_choose_victims(consumers, n, logins ? budget.logins : budget.sessions, pg_qsort);
 	if (!logins && n > 0)
 		ereport(LOG, (errmsg("[router] terminating %u client sessions because the router is out of memory", n),
 					  errdetail("The sessions of role \"%s\" used the most memory.",
