@@ -62,6 +62,8 @@ typedef enum QdbRouterCount
 	QDB_ROUTER_QUEUE_US,
 	QDB_ROUTER_REBALANCED,
 	QDB_ROUTER_READY_LINKS,		/* currently kept */
+	QDB_ROUTER_MEMORY,			/* of the sessions that have logged in */
+	QDB_ROUTER_MEMORY_LIMIT,
 	QDB_ROUTER_NCOUNTS
 } QdbRouterCount;
 
