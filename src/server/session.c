@@ -53,9 +53,13 @@ static ptrdiff_t
 name_offset(void)
 {
 	HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(Oid)};
-	HTAB	   *sample = hash_create("quantadb sample", 1, &control, HASH_ELEM | HASH_BLOBS);
-	ptrdiff_t	offset = GetMemoryChunkContext(sample)->ident - (const char *) sample;
+	static ptrdiff_t offset = 0;
+	HTAB	   *sample;
 
+	if (offset != 0)
+		return offset;
+	sample = hash_create("quantadb sample", 1, &control, HASH_ELEM | HASH_BLOBS);
+	offset = GetMemoryChunkContext(sample)->ident - (const char *) sample;
 	hash_destroy(sample);
 	return offset;
 }
@@ -115,6 +119,33 @@ bool
 qdb_has_sequence_values(void)
 {
 	return find_table(SEQUENCE_TABLE) != NULL;
+}
+
+/* In every version, an entry begins with its key. */
+List *
+qdb_list_drawn_sequences(void)
+{
+	List	   *sequences = NIL;
+	ListCell   *cell;
+
+	foreach(cell, list_entries(SEQUENCE_TABLE))
+	{
+		const SequenceEntry *entry = lfirst(cell);
+
+		if (!KNOWS_SEQUENCE_ENTRY || entry->has_current)
+			sequences = lappend_oid(sequences, entry->sequence);
+	}
+	return sequences;
+}
+
+/* currval() creates the entry before it finds that there is no value. */
+bool
+qdb_may_have_missed_value(Oid sequence)
+{
+	HTAB	   *table = find_table(SEQUENCE_TABLE);
+	const SequenceEntry *entry = table != NULL ? hash_search(table, &sequence, HASH_FIND, NULL) : NULL;
+
+	return entry != NULL && (!KNOWS_SEQUENCE_ENTRY || !entry->has_current);
 }
 
 bool
@@ -198,7 +229,7 @@ create_entry(Oid sequence)
 }
 
 /* nextval() does not touch the sequence while it has a cached value, so we give it one. */
-static void
+static SequenceEntry *
 make_last(Oid sequence)
 {
 	SequenceEntry *entry = hash_search(find_table(SEQUENCE_TABLE), &sequence, HASH_FIND, NULL);
@@ -210,6 +241,22 @@ make_last(Oid sequence)
 	XactReadOnly = false;
 	(void) nextval_internal(sequence, false);
 	XactReadOnly = read_only;
+	return entry;
+}
+
+bool
+qdb_set_current_value(Oid sequence, int64 value)
+{
+	SequenceEntry *entry;
+
+	if (!KNOWS_SEQUENCE_ENTRY || !create_entry(sequence))
+	{
+		ResetSequenceCaches();
+		return false;
+	}
+	entry = make_last(sequence);
+	entry->current = entry->cached_until = value;
+	return true;
 }
 
 void
@@ -217,11 +264,8 @@ qdb_unpack_sequence_values(const uint8 *packed, uint32 length, Oid last, bool ke
 {
 	if (length > 0 && !KNOWS_SEQUENCE_ENTRY)
 		return;					/* after a major upgrade, as after a failover */
-
-	/* Forget what a login trigger has drawn. */
-	ResetSequenceCaches();
 	if (OidIsValid(last) && create_entry(last))
-		make_last(last);
+		(void) make_last(last);
 	for (uint32 done = 0; done + sizeof(PackedSequence) <= length; done += sizeof(PackedSequence))
 	{
 		PackedSequence one;

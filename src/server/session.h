@@ -29,6 +29,15 @@ extern bool qdb_has_other_search_path(const CachedPlanSource *source);
 
 extern bool qdb_has_sequence_values(void);
 
+/* The OIDs of the sequences for which currval() may have a value. */
+extern List *qdb_list_drawn_sequences(void);
+
+/* Could currval() have failed for this sequence, and would it fail again? */
+extern bool qdb_may_have_missed_value(Oid sequence);
+
+/* Acts as if nextval() had returned the value.  If this version cannot, discards all values and returns false. */
+extern bool qdb_set_current_value(Oid sequence, int64 value);
+
 /* Appends the current and cached values of all sequences.  Returns false if this version's cannot be read. */
 extern bool qdb_pack_sequence_values(StringInfo packed);
 

@@ -57,7 +57,7 @@ before_write(void)
 {
 	if (!qdb_is_serving())
 		return;
-	qdb_forbid_replay();
+	qdb_forbid_replay("The transaction has written or locked in a database with Citus.");
 	has_written = true;
 	if (!IsTransactionBlock())
 		before_remote_commit();
@@ -84,7 +84,7 @@ check_query(const PlannedStmt *plan)
 	if (!only_reads(plan) && (!qdb_is_citus_session() || qdb_citus_scan_name(plan) != NULL))
 		before_write();
 	else if (qdb_plan_has_mark(plan, QDB_MARK_VOLATILE))
-		qdb_forbid_replay();
+		qdb_forbid_replay("The transaction has called a volatile function in a distributed query.");
 }
 
 /* No older epoch can add a transaction after this list, so one round of recovery resolves them all. */

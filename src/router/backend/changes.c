@@ -13,6 +13,9 @@
  * A row version that existed before has the same TID on the next primary.  One that the transaction has
  * created does not, and is identified by its number instead.
  *
+ * A row that meets a duplicate under a deferrable constraint is queued for another check, which decides who waits
+ * and who fails at commit.  No hook shows that queue, but the search for duplicates uses the access method too.
+ *
  *-------------------------------------------------------------------------
  */
 #include "router/backend/replay.h"
@@ -27,6 +30,7 @@
 #include "common/hashfn.h"
 #include "server/table.h"
 #include "utils/datum.h"
+#include "utils/fmgroids.h"
 #include "utils/memutils.h"
 
 #define MAX_ROWS		10000	/* written or locked in one transaction */
@@ -39,7 +43,9 @@ typedef enum Operation
 	OP_UPDATE,
 	OP_DELETE,
 	OP_ROLLBACK,				/* of a subtransaction */
-	OP_LOCK						/* plus the LockTupleMode */
+	OP_LOCK,					/* plus the LockTupleMode */
+	OP_DUPLICATE = OP_LOCK + LockTupleExclusive + 1,
+	OP_NOTIFY
 } Operation;
 
 typedef struct RowKey
@@ -83,7 +89,7 @@ static int	nobserved = 0;
 /* The current transaction. */
 static uint64 digest = 0;
 static uint32 nrows = 0;
-static bool incomplete = false;
+static const char *incomplete = NULL;	/* why changes are missing */
 static own_rows_hash *own_rows = NULL;
 static List *tables_read = NIL;
 static uint64 tables_digest = 0;
@@ -122,7 +128,8 @@ digest_operation(Operation operation, RowKey key)
 	if ((operation == OP_UPDATE || operation == OP_DELETE) && digest == digest_with_lock && memcmp(&key, &retried_row, sizeof(key)) == 0)
 		digest = digest_without_lock;
 	retrying = false;
-	incomplete |= ++nrows > MAX_ROWS;
+	if (++nrows > MAX_ROWS)
+		incomplete = "The transaction has written or locked more than " CppAsString2(MAX_ROWS) " rows.";
 	qdb_digest_change(fields, sizeof(fields));
 }
 
@@ -158,7 +165,7 @@ digest_new_row(Relation rel, TupleTableSlot *slot, bool replaces_own)
 	HeapTuple	tuple;
 	HeapTuple	flat;
 
-	if (incomplete)
+	if (incomplete != NULL)
 		return;
 	tuple = ExecFetchSlotHeapTuple(slot, false, &copied);
 	flat = replaces_own && HeapTupleHasExternal(tuple) && external_bytes(slot) <= MAX_FETCHED ? toast_flatten_tuple(tuple, RelationGetDescr(rel)) : tuple;
@@ -289,6 +296,38 @@ observe_lock(Relation rel, ItemPointer tid, Snapshot snapshot, TupleTableSlot *s
 	return result;
 }
 
+static bool
+has_deferrable_index(Relation rel)
+{
+	for (int i = 0; rel->trigdesc != NULL && i < rel->trigdesc->numtriggers; i++)
+	{
+		if (rel->trigdesc->triggers[i].tgfoid == F_UNIQUE_KEY_RECHECK)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Only the checks of constraints use a dirty snapshot.  Replays run in any order, so the duplicates of other open
+ * transactions cannot be met again.  The transaction's own rows are compared anyway.
+ */
+static bool
+observe_index_fetch(struct IndexFetchTableData *scan, ItemPointer tid, Snapshot snapshot, TupleTableSlot *slot,
+					bool *call_again, bool *all_dead)
+{
+	const uint32 operation = OP_DUPLICATE;
+
+	if (!original(scan->rel)->index_fetch_tuple(scan, tid, snapshot, slot, call_again, all_dead))
+		return false;
+	if (snapshot->snapshot_type != SNAPSHOT_DIRTY || !has_deferrable_index(scan->rel) ||
+		is_own_row(row_key(scan->rel, &slot->tts_tid)))
+		return true;
+	if (TransactionIdIsValid(snapshot->xmin) || TransactionIdIsValid(snapshot->xmax))
+		incomplete = "The transaction has met a row of another open transaction under a deferrable constraint.";
+	qdb_digest_change(&operation, sizeof(operation));
+	return true;
+}
+
 /* Returns NULL for an access method that may keep state outside the table's pages. */
 static const Observer *
 observer_for(Relation rel)
@@ -308,7 +347,14 @@ observer_for(Relation rel)
 	observer->routine.tuple_update = observe_update;
 	observer->routine.tuple_delete = observe_delete;
 	observer->routine.tuple_lock = observe_lock;
+	observer->routine.index_fetch_tuple = observe_index_fetch;
 	return observer;
+}
+
+static bool
+is_observed(Relation rel)
+{
+	return rel->rd_tableam != NULL && rel->rd_tableam->tuple_insert == observe_insert;
 }
 
 /* Views and partitioned tables have no rows of their own, and an outer query may already observe a table. */
@@ -317,11 +363,13 @@ observe(Relation rel)
 {
 	const Observer *observer;
 
-	if (rel == NULL || rel->rd_tableam == NULL || rel->rd_tableam->tuple_insert == observe_insert)
+	if (rel == NULL || rel->rd_tableam == NULL || is_observed(rel))
 		return;
 	if (nobserved == MAX_TABLES || IsCatalogRelation(rel) || (observer = observer_for(rel)) == NULL)
 	{
-		incomplete = true;
+		incomplete = nobserved == MAX_TABLES ?
+			"A statement has written or locked rows of more than " CppAsString2(MAX_TABLES) " tables." :
+			"The transaction has written to a system catalog, or to a table with an unknown access method.";
 		return;
 	}
 	observed[nobserved] = rel;
@@ -340,6 +388,10 @@ qdb_observe_changes(const EState *estate)
 	{
 		observe(((ResultRelInfo *) lfirst(cell))->ri_RelationDesc);
 	}
+	foreach(cell, estate->es_tuple_routing_result_relations)
+	{
+		observe(((ResultRelInfo *) lfirst(cell))->ri_RelationDesc);
+	}
 	for (Index i = 0; estate->es_rowmarks != NULL && i < estate->es_range_table_size; i++)
 	{
 		if (estate->es_rowmarks[i] != NULL && RowMarkRequiresRowShareLock(estate->es_rowmarks[i]->markType))
@@ -348,13 +400,27 @@ qdb_observe_changes(const EState *estate)
 	return outer;
 }
 
-/*
- * Must not raise an error.  An invalidation may have reset a table's access method during the run, and
- * partitions that rows were routed to were opened too late to be observed.
- */
+/* Called while the executor runs.  The partition stays locked even if the row is not inserted. */
+void
+qdb_observe_partition(Relation rel)
+{
+	qdb_digest_change(&RelationGetRelid(rel), sizeof(Oid));
+	observe(rel);
+}
+
+/* Must not raise an error.  An invalidation may have reset a table's access method during the run. */
 void
 qdb_stop_observing(const EState *estate, int outer)
 {
+	ListCell   *cell;
+
+	foreach(cell, estate != NULL && incomplete == NULL ? estate->es_tuple_routing_result_relations : NIL)
+	{
+		const ResultRelInfo *partition = lfirst(cell);
+
+		if (!qdb_routing_is_watched(partition) || !is_observed(partition->ri_RelationDesc))
+			incomplete = "The transaction has routed a row with MERGE or UPDATE to a partition that it did not scan.";
+	}
 	while (nobserved > outer)
 	{
 		const Observer *observer = observed_by[--nobserved];
@@ -362,9 +428,8 @@ qdb_stop_observing(const EState *estate, int outer)
 		if (observed[nobserved]->rd_tableam == &observer->routine)
 			observed[nobserved]->rd_tableam = observer->original;
 		else
-			incomplete = true;
+			incomplete = "The description of a table was reloaded while the transaction wrote to it.";
 	}
-	incomplete |= estate != NULL && estate->es_tuple_routing_result_relations != NIL;
 }
 
 /* ---- the transaction ---- */
@@ -393,12 +458,23 @@ qdb_digest_table_locks(const PlannedStmt *plan)
 	MemoryContextSwitchTo(context);
 }
 
-/* Returns false if some changes are missing from the digest. */
-bool
+/* A notification waits in the backend's memory until the commit.  Either argument can be NULL. */
+void
+qdb_digest_notification(const char *channel, const char *payload)
+{
+	const uint32 fields[] = {OP_NOTIFY, GetCurrentSubTransactionId()};
+
+	qdb_digest_change(fields, sizeof(fields));
+	qdb_digest_change(channel, channel != NULL ? strlen(channel) : 0);
+	qdb_digest_change(payload, payload != NULL ? strlen(payload) : 0);
+}
+
+/* Returns why some changes are missing from the digest, or NULL. */
+const char *
 qdb_get_changes_digest(uint64 *result)
 {
 	*result = digest + tables_digest;
-	return !incomplete;
+	return incomplete;
 }
 
 /* Must not raise an error. */
@@ -406,7 +482,8 @@ void
 qdb_reset_changes(void)
 {
 	digest = tables_digest = digest_with_lock = nrows = 0;
-	incomplete = retrying = false;
+	incomplete = NULL;
+	retrying = false;
 	own_rows = NULL;
 	tables_read = NIL;
 }

@@ -46,7 +46,7 @@ extern const QdbRouteHello *qdb_route_hello;	/* NULL if not routed */
 extern bool qdb_is_serving(void);	/* false during login and restore */
 extern void qdb_set_pin(uint16 pin, bool holds);
 extern void qdb_record_effect(void);
-extern void qdb_forbid_replay(void);
+extern void qdb_forbid_replay(const char *why);
 extern void qdb_keep_request_in_doubt(void);
 extern void qdb_wait_briefly(void);
 

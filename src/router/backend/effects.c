@@ -32,6 +32,7 @@
 #include "utils/syscache.h"
 
 #include "base/quorum.h"
+#include "core/router/libraries.h"
 #include "server/executor.h"
 
 static needs_fmgr_hook_type next_needs_call;
@@ -49,7 +50,7 @@ qdb_record_effect(void)
 	if (recorded || !qdb_is_serving())
 		return;
 	qdb_check_lost_transaction();
-	qdb_forbid_replay();
+	qdb_forbid_replay("The transaction may have had external effects.");
 	qdb_become_busy();
 	if (qdb_route_hello->epoch != 0)
 		qdb_flush_to_quorum(qdb_route_hello->epoch, qdb_write_receipt_for_effect());
@@ -100,20 +101,7 @@ builtin_has_effects(Oid function)
 static bool
 is_safe_library(const char *path)
 {
-	static const char separators[] = ", \t\"";
-	const char *slash = last_dir_separator(path);
-	const char *name = slash != NULL ? slash + 1 : path;
-	const char *item = qdb_router_safe_libraries;
-
-	while (*(item += strspn(item, separators)) != '\0')
-	{
-		size_t		length = strcspn(item, separators);
-
-		if (length == strlen(name) && strncmp(item, name, length) == 0)
-			return true;
-		item += length;
-	}
-	return strcmp(name, "quantadb") == 0;
+	return qdb_library_is_listed(path, qdb_router_safe_libraries) || qdb_library_is_listed(path, "quantadb");
 }
 
 static bool
@@ -163,7 +151,7 @@ record_opaque_call(Oid function)
 {
 	qdb_record_effect();
 	if (qdb_is_serving() && !qdb_distributed->is_own_function(function))
-		qdb_set_pin(QDB_PIN_EXTENSION, true);
+		qdb_pin_function_library(function);
 }
 
 /* Called before a function is executed. */
@@ -176,16 +164,20 @@ qdb_check_function_effects(Oid function)
 		record_opaque_call(function);
 }
 
-/* The object access hook is not called for trigger functions. */
+/* The object access hook is not called for trigger functions, nor for those of types and indexes. */
 static bool
 needs_call(Oid function)
 {
+	qdb_check_function_library(function);
 	return (next_needs_call && next_needs_call(function)) || is_opaque_function(function, true);
 }
 
+/* A function with SECURITY DEFINER or a SET clause gets here without needs_call. */
 static void
 on_call(FmgrHookEventType event, FmgrInfo *function, Datum *private)
 {
+	if (event == FHET_START)
+		qdb_check_function_library(function->fn_oid);
 	if (event == FHET_START && is_opaque_function(function->fn_oid, true))
 		record_opaque_call(function->fn_oid);
 	if (next_call)

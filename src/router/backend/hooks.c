@@ -267,7 +267,11 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	if (next_access)
 		next_access(access, class_id, object_id, sub_id, arg);
 	if (access == OAT_POST_CREATE && class_id == RelationRelationId && sub_id == 0)
+	{
+		/* EXPLAIN ANALYZE can create and fill a table without a command of its own. */
+		qdb_forbid_replay("The transaction has created a table.");
 		qdb_pin_new_relation(object_id);
+	}
 	if (access != OAT_FUNCTION_EXECUTE)
 		return;
 	/* The planner and FunctionCall messages also execute functions. */
@@ -308,7 +312,7 @@ on_transaction(XactEvent event, void *arg)
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
 	{
 		qdb_check_lost_transaction();
-		qdb_forbid_replay();
+		qdb_forbid_replay(QDB_SPANS_COMMIT);
 		if (event == XACT_EVENT_PRE_PREPARE)
 			qdb_fence_caller("prepare a transaction");
 		else

@@ -76,6 +76,58 @@ extern bool qdb_has_unsent_settings(void);
 extern void qdb_put_state_in_receipt(StringInfo answer);
 extern void qdb_report_session_state(bool idle);
 
+/* The kinds of state that travel with the settings.  Each item is a line that begins with its kind. */
+typedef enum QdbExtraKind
+{
+	QDB_EXTRA_LIBRARY = 'L',
+	QDB_EXTRA_DRAWN = 'C',		/* a sequence that has a value for currval() */
+	QDB_EXTRA_LOST = 'X',		/* one that had it in an earlier backend */
+	QDB_EXTRA_DEALLOCATED = 'D' /* a statement of a login trigger */
+} QdbExtraKind;
+
+/* ---- libraries.c ---- */
+extern void qdb_pin_function_library(Oid function);
+extern void qdb_check_function_library(Oid function);
+extern bool qdb_check_new_libraries(void);
+extern void qdb_pack_libraries(StringInfo packed);
+extern void qdb_restore_library(const char *path);
+
+/* ---- currval.c ---- */
+extern bool qdb_error_may_be_caught(void);
+extern void qdb_watch_lost_values(void);
+extern void qdb_lose_all_values(void);
+extern void qdb_forget_lost_values(void);
+extern bool qdb_has_new_sequences(void);
+extern void qdb_pack_sequence_names(StringInfo packed);
+extern void qdb_restore_sequence_name(Oid sequence, bool is_lost);
+extern void qdb_find_lost_values(void);
+
+/* ---- login_trigger.c ---- */
+extern void qdb_track_login_statement(const char *name, bool exists);
+extern void qdb_pack_login_statements(StringInfo packed);
+extern void qdb_drop_login_statement(int hash);
+extern void qdb_undo_login_trigger(void);
+
+/* ---- reasons.c ---- */
+typedef enum QdbReasonKind
+{
+	QDB_REASON_LIBRARY,			/* the last one that set QDB_PIN_EXTENSION */
+	QDB_REASON_STAYS,			/* of the last PARTING note */
+	QDB_REASON_NO_REPLAY,
+	QDB_REASON_LOST,
+	QDB_NUM_REASONS
+} QdbReasonKind;
+
+extern void qdb_reasons_shmem_request(void);
+extern void qdb_reasons_shmem_startup(void);
+extern void qdb_publish_reason(QdbReasonKind kind, const char *text);
+extern void qdb_leave_replay_failure(const char *why);
+extern void qdb_explain_lost_transaction(void);
+
+/* "backend" is the index of a PGPROC.  The result is empty if there is no reason. */
+extern char *qdb_read_reason(int backend, QdbReasonKind kind);
+extern char *qdb_describe_pins(int backend, uint16 pins);
+
 /* ---- parting.c ---- */
 extern bool qdb_router_has_version3;
 extern bool qdb_login_is_superuser;
@@ -88,6 +140,7 @@ extern void qdb_leave_stalled_replica(void);
 /* ---- pins.c ---- */
 extern bool qdb_has_pins(void);
 extern void qdb_watch_seed(void);
+extern bool qdb_may_have_used_sequence(void);
 extern void qdb_pin_before_commit(void);
 extern void qdb_pin_query(const QueryDesc *query);
 extern void qdb_pin_new_relation(Oid oid);
@@ -139,6 +192,7 @@ extern void qdb_redirect_signals(PlanState *plan);
 /* ---- settings.c ---- */
 extern void qdb_save_server_defaults(void);
 extern void qdb_pack_settings(StringInfo packed);
+extern uint64 qdb_hash_changed_settings(void);
 extern void qdb_reset_settings(void);
 extern bool qdb_unpack_settings(QdbBytes packed, bool reloaded);
 extern void qdb_report_parameters(void);

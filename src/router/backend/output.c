@@ -225,10 +225,7 @@ send_welcome(void)
 	if (hello->version2)
 		qdb_receive_signatures(restore_note.restore.nstatements);
 	phase = PHASE_RESTORING;
-
-	/* Only a login trigger can have changed settings so far. */
-	if (qdb_has_unsent_settings())
-		qdb_reset_settings();
+	qdb_undo_login_trigger();
 
 	/*
 	 * If the session's defaults were not restored, the client may have been
@@ -239,6 +236,7 @@ send_welcome(void)
 		restore_note.restore.report = true;
 	if (parting_note.kind == QDB_NOTE_PARTING)
 		qdb_restore_parting(&parting_note.parting);
+	qdb_find_lost_values();
 	CommitTransactionCommand();
 	if (carry_note.kind == QDB_NOTE_CARRY)
 		qdb_restore_carried(&carry_note);
@@ -272,6 +270,8 @@ finish_move(void)
 		qdb_report_parameters();
 	if (restore_note.restore.nreplayed == 0)
 		reopen_transaction(restore_note.restore.status);
+	if (transaction_lost)
+		qdb_explain_lost_transaction();
 	qdb_leave_window(restore_note.restore.resends);
 	qdb_end_keeping_cancel();
 }
@@ -453,6 +453,7 @@ put_ready(char status)
 	qdb_in_router_work = phase == PHASE_RESTORING;
 	if (qdb_is_busy())			/* it may have stopped being repeatable */
 		qdb_become_busy();
+	qdb_watch_lost_values();
 	RESUME_CANCEL_INTERRUPTS();
 	ExitOnAnyError = exits;
 	MemoryContextSwitchTo(context);

@@ -196,6 +196,9 @@ qdb_report_parting(void)
 	strlcpy(parting->application_name, application_name, sizeof(parting->application_name));
 	parting->epoch = qdb_route_hello->epoch;
 	parting->time = GetCurrentTimestamp();
+	qdb_publish_reason(QDB_REASON_STAYS, !parting->stays ? NULL :
+					   has_interpreter() ? "The session has loaded a procedural language with global variables." :
+					   "The session has a prepared statement or sequence values that a new backend could not restore.");
 	qdb_put_note(NULL, &note);
 }
 

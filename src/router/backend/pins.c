@@ -158,6 +158,12 @@ pin_locked_sequences(void)
 	}
 }
 
+bool
+qdb_may_have_used_sequence(void)
+{
+	return may_use_sequence;
+}
+
 void
 qdb_pin_before_commit(void)
 {

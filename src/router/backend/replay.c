@@ -50,10 +50,15 @@
 #define SHORT_BYTES			128
 #define DIGEST_BYTES		16
 
+#define NO_DIGEST			"A response could not be hashed."
+#define OPEN_CURSOR			"The transaction has an open cursor, whose snapshot cannot be restored."
+#define TURNED_OFF			"quantadb.router_replay or quantadb.router_resend is off."
+
 /* The current transaction block. */
 static bool in_block = false;
-static bool forbidden = false;
+static const char *forbidden = NULL;	/* why it cannot be replayed */
 static bool writes = false;
+static bool has_cursor = false; /* after the last request */
 static uint64 answer_bytes = 0;
 static int64 work_us = 0;
 
@@ -74,7 +79,7 @@ static TimestampTz deadline;
 bool
 qdb_transaction_is_replayable(void)
 {
-	return in_block && !forbidden;
+	return in_block && forbidden == NULL;
 }
 
 bool
@@ -95,6 +100,7 @@ report_replay(bool succeeded)
 pg_noreturn static void
 abandon_replay(const char *why)
 {
+	qdb_leave_replay_failure(why);
 	report_replay(false);
 	qdb_discard_output();
 	ereport(FATAL, (errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
@@ -103,16 +109,16 @@ abandon_replay(const char *why)
 	pg_unreachable();
 }
 
-/* Called before the transaction does something that a replay must not repeat. */
+/* Called before the transaction does something that a replay must not repeat.  The text must last. */
 void
-qdb_forbid_replay(void)
+qdb_forbid_replay(const char *why)
 {
 	if (remaining > 0)
-		abandon_replay("The transaction reached a command that cannot be replayed.");
+		abandon_replay(why);
 	qdb_stop_observing(NULL, 0);
 	if (!qdb_transaction_is_replayable())
 		return;
-	forbidden = true;
+	forbidden = why;
 	qdb_become_busy();
 }
 
@@ -120,8 +126,10 @@ qdb_forbid_replay(void)
 void
 qdb_replay_will_write(void)
 {
-	if (qdb_route_hello->epoch == 0 || (remaining > 0 && original.transcript.kind != QDB_REPLAY_WRITES))
-		qdb_forbid_replay();
+	if (qdb_route_hello->epoch == 0)
+		qdb_forbid_replay("The transaction has tried to write or lock in a session that requested a replica.");
+	if (remaining > 0 && original.transcript.kind != QDB_REPLAY_WRITES)
+		abandon_replay("The replay reached a write or a lock that the original did not have.");
 	writes = true;
 }
 
@@ -129,7 +137,7 @@ qdb_replay_will_write(void)
 void
 qdb_replay_after_transaction(void)
 {
-	forbidden = in_block;
+	forbidden = in_block ? QDB_SPANS_COMMIT : NULL;
 	writes = false;
 	qdb_set_linger(false);
 	qdb_reset_changes();
@@ -170,14 +178,15 @@ static void
 add_to_summary(char type, const void *bytes, uint32 length)
 {
 	answer_bytes += length;
-	forbidden |= answer_bytes > MAX_ANSWER_BYTES;
-	if (forbidden)
+	if (forbidden == NULL && answer_bytes > MAX_ANSWER_BYTES)
+		forbidden = "The transaction has received more than 16 MB.";
+	if (forbidden != NULL)
 		return;
 	buffer[nbuffered] = type;
 	memcpy(buffer + nbuffered + 1, &length, sizeof(length));
 	nbuffered += HEADER_BYTES;
 	if (nbuffered + length + HEADER_BYTES > sizeof(buffer))
-		forbidden = !hash_buffer(bytes, length);
+		forbidden = hash_buffer(bytes, length) ? NULL : NO_DIGEST;
 	else if (length > 0)
 	{
 		memcpy(buffer + nbuffered, bytes, length);
@@ -193,7 +202,7 @@ qdb_digest_answer(char type, const char *body, size_t length)
 	bool		has_fields = type == QDB_MSG_ERROR || type == QDB_MSG_NOTICE;
 	const char *field;
 
-	if (forbidden || (!in_block && remaining == 0) || !qdb_is_compared_in_replay(type, fields))
+	if (forbidden != NULL || (!in_block && remaining == 0) || !qdb_is_compared_in_replay(type, fields))
 		return;
 	if (!has_fields)
 		add_to_summary(type, body, length);
@@ -205,39 +214,51 @@ qdb_digest_answer(char type, const char *body, size_t length)
 }
 
 /*
- * Returns false if the transaction cannot be replayed.  The summary is valid until the next message.  A
+ * Returns why the transaction cannot be replayed, or NULL.  The summary is valid until the next message.  A
  * digest starts with a zero byte, which is not a message type, so it never equals a short response.
  *
  * A cursor prevents a replay only if it is still open after the last request.  The summary shows whether
  * one is open, so the replay can test that in place of the original.  Every later statement would use the
  * snapshot of a transaction at REPEATABLE READ.
  */
-static bool
+static const char *
 finish_summary(char status, QdbTranscriptNote *note)
 {
 	QdbBytes   *summary = &note->summary;
 	uint64		changes;
+	const char *why;
 
-	if (!qdb_transaction_is_replayable() || (IsolationUsesXactSnapshot() && FirstSnapshotSet) ||
-		(!writes && TransactionIdIsValid(GetTopTransactionIdIfAny())) ||
-		!qdb_get_changes_digest(&changes) || !qdb_recorded_values(&note->values))
-		return false;
+	if (!qdb_transaction_is_replayable())
+		return forbidden != NULL ? forbidden : "The transaction has not begun.";
+	if (IsolationUsesXactSnapshot() && FirstSnapshotSet)
+		return "The transaction has a snapshot at REPEATABLE READ or SERIALIZABLE.";
+	if (!writes && TransactionIdIsValid(GetTopTransactionIdIfAny()))
+		return "The transaction has got a transaction ID without writing a row.";
+	if (qdb_has_hidden_settings())
+	{
+		uint64		settings = qdb_hash_changed_settings();
+
+		qdb_digest_change(&settings, sizeof(settings));
+	}
+	if ((why = qdb_get_changes_digest(&changes)) != NULL || (why = qdb_recorded_values(&note->values)) != NULL)
+		return why;
 	if (writes || changes != 0)
 		add_to_summary(QDB_NOTE, &changes, sizeof(changes));
-	if (qdb_has_open_cursor())
+	has_cursor = qdb_has_open_cursor();
+	if (has_cursor)
 		add_to_summary(QDB_MSG_PORTAL_SUSPENDED, NULL, 0);
 	add_to_summary(QDB_MSG_READY_FOR_QUERY, &status, 1);
-	if (forbidden)
-		return false;
+	if (forbidden != NULL)
+		return forbidden;
 	summary->data = buffer;
 	summary->length = nbuffered;
 	if (!hashing && nbuffered <= SHORT_BYTES)
-		return true;
+		return NULL;
 	if (!hash_buffer("", 0) || !EVP_DigestFinal_ex(digest, buffer + 1, NULL))
-		return false;
+		return NO_DIGEST;
 	buffer[0] = '\0';
 	summary->length = 1 + DIGEST_BYTES;
-	return true;
+	return NULL;
 }
 
 /*
@@ -250,15 +271,19 @@ summarize_start_of_request(void)
 	StringInfoData answer = {0};
 	QdbBytes	kept;
 
-	forbidden = !qdb_kept_answer(&kept) || qdb_has_open_cursor();
+	if (!qdb_kept_answer(&kept))
+		forbidden = QDB_SPANS_COMMIT;
+	else
+		forbidden = qdb_has_open_cursor() ? "The transaction began while a cursor or portal was open." : NULL;
 	answer.data = (char *) unconstify(uint8 *, kept.data);
 	answer.len = kept.length;
-	while (!forbidden && answer.cursor < answer.len)
+	while (forbidden == NULL && answer.cursor < answer.len)
 	{
 		char		type = pq_getmsgbyte(&answer);
 		int			length = pq_getmsgint(&answer, 4) - 4;
 
-		forbidden = type == QDB_MSG_COMMAND_COMPLETE || type == QDB_MSG_PORTAL_SUSPENDED;
+		if (type == QDB_MSG_COMMAND_COMPLETE || type == QDB_MSG_PORTAL_SUSPENDED)
+			forbidden = QDB_SPANS_COMMIT;
 		qdb_digest_answer(type, pq_getmsgbytes(&answer, length), length);
 	}
 }
@@ -308,10 +333,32 @@ xid_with_locks(char status)
  * A replay that is bound to miss the window would delay other sessions for nothing.  A session that is carried has
  * to abort its transaction before it leaves (carry.c).
  */
-static bool
-can_replay_writes(void)
+static const char *
+why_not_recorded(void)
 {
-	return work_us <= qdb_router_replay_window_ms * INT64CONST(1000) && !qdb_session_is_carried();
+	if (!qdb_router_replay || !qdb_router_resend)
+		return TURNED_OFF;
+	if (work_us > MAX_WORK_US)
+		return "The transaction has executed for more than 5 s.";
+	if (writes && work_us > qdb_router_replay_window_ms * INT64CONST(1000))
+		return "The transaction has written, and has executed for longer than quantadb.router_replay_window.";
+	if (writes && qdb_session_is_carried())
+		return "The transaction has written in a session with LISTEN or a session-level advisory lock.";
+	return NULL;
+}
+
+/* The reason stays when the transaction fails or ends, because a short one could not be observed otherwise. */
+static void
+publish_reason(char status)
+{
+	if (status != 'T')
+		return;
+	if (!in_block)
+		qdb_publish_reason(QDB_REASON_NO_REPLAY, qdb_router_replay && qdb_router_resend ? NULL : TURNED_OFF);
+	else if (forbidden != NULL)
+		qdb_publish_reason(QDB_REASON_NO_REPLAY, forbidden);
+	else
+		qdb_publish_reason(QDB_REASON_NO_REPLAY, has_cursor ? OPEN_CURSOR : NULL);
 }
 
 /* Called at the end of each request of the client.  Only the fields that the note uses are set. */
@@ -322,16 +369,18 @@ qdb_report_transcript(char status)
 
 	if (status == 'I')
 	{
-		in_block = forbidden = false;
+		in_block = false;
+		forbidden = NULL;
 		answer_bytes = work_us = 0;
 	}
 	if (qdb_transaction_is_replayable())
 	{
 		work_us += GetCurrentTimestamp() - GetCurrentStatementStartTimestamp();
-		if (work_us > MAX_WORK_US || (writes && !can_replay_writes()) ||
-			!qdb_router_replay || !qdb_router_resend || !finish_summary(status, &note.transcript))
-			forbidden = true;
+		forbidden = why_not_recorded();
+		if (forbidden == NULL)
+			forbidden = finish_summary(status, &note.transcript);
 	}
+	publish_reason(status);
 	qdb_set_linger(writes && qdb_transaction_is_replayable());
 	if (qdb_transaction_is_replayable())
 	{
@@ -432,20 +481,23 @@ bool
 qdb_continue_replay(char status)
 {
 	QdbTranscriptNote replayed;
+	const char *why;
 
 	disable_timeout(timeout, false);
 	check_obstacle();
-	if (!finish_summary(status, &replayed) || replayed.summary.length != original.transcript.summary.length ||
+	if ((why = finish_summary(status, &replayed)) != NULL)
+		abandon_replay(why);
+	if (replayed.summary.length != original.transcript.summary.length ||
 		memcmp(replayed.summary.data, original.transcript.summary.data, replayed.summary.length) != 0)
-		abandon_replay("The response, or the rows that were written or locked, differed from the original.");
+		abandon_replay("The response, rows, locks, settings or notifications differed from the original.");
 	if (remaining > 1)
 	{
 		remaining--;
 		expect_request();
 		return false;
 	}
-	if (qdb_has_open_cursor())
-		abandon_replay("The transaction has an open cursor, whose snapshot was lost.");
+	if (has_cursor)
+		abandon_replay(OPEN_CURSOR);
 	if (original.transcript.kind != QDB_REPLAY_NONE)
 		check_earlier_primaries(&original.transcript);
 	if (!qdb_publish_replayed_xid())

@@ -11,6 +11,8 @@
 
 #include "router/backend/internal.h"
 
+#define QDB_SPANS_COMMIT	"The transaction began with AND CHAIN or after other statements of its request."
+
 /* ---- replay.c ---- */
 extern bool qdb_is_replaying(void);
 
@@ -22,6 +24,7 @@ extern bool qdb_is_plain_read(const PlannedStmt *plan);
 extern bool qdb_is_plain_command(const Node *node);
 extern bool qdb_is_plain_function(Oid function);
 extern void qdb_check_query_replay(const PlannedStmt *plan);
+extern void qdb_check_triggers_replay(const TriggerDesc *triggers);
 extern void qdb_check_started_query_replay(QueryDesc *query);
 extern void qdb_check_utility_replay(const Node *node, bool top_level);
 extern void qdb_check_function_replay(Oid function);
@@ -33,17 +36,25 @@ extern bool qdb_has_open_cursor(void);
 /* ---- changes.c ---- */
 extern void qdb_watch_changes(void);
 extern int	qdb_observe_changes(const EState *estate);
+extern void qdb_observe_partition(Relation rel);
 extern void qdb_stop_observing(const EState *estate, int outer);
 extern void qdb_digest_change(const void *bytes, size_t length);
 extern void qdb_digest_table_locks(const PlannedStmt *plan);
-extern bool qdb_get_changes_digest(uint64 *result);
+extern void qdb_digest_notification(const char *channel, const char *payload);
+extern const char *qdb_get_changes_digest(uint64 *result);
 extern void qdb_reset_changes(void);
+
+/* ---- partitions.c ---- */
+extern void qdb_watch_routing(const QueryDesc *query);
+extern bool qdb_routing_is_watched(const ResultRelInfo *partition);
 
 /* ---- values.c ---- */
 extern bool qdb_expect_call(Oid function);
 extern void qdb_redirect_calls(QueryDesc *query, bool writes);
 extern void qdb_check_current_value(Oid function);
-extern bool qdb_recorded_values(QdbBytes *values);
+extern void qdb_note_hidden_setting(void);
+extern bool qdb_has_hidden_settings(void);
+extern const char *qdb_recorded_values(QdbBytes *values);
 extern void qdb_offer_values(QdbBytes values);
 extern void qdb_reset_values(void);
 extern void qdb_forget_reused_values(void);

@@ -4,8 +4,8 @@
  *		Decide whether an open transaction can be replayed on another server.
  *
  * A replay is exact if it is known to have re-created all state of the transaction.  So we allow only what
- * leaves no state, or state that a replay compares: responses (replay.c), rows and locks (changes.c), and
- * generated values (values.c).  Anything that is not allowed here ends the transcript.
+ * leaves no state, or state that a replay compares: responses and settings (replay.c), rows, locks and notifications
+ * (changes.c), and generated values (values.c).  Anything that is not allowed here ends the transcript.
  *
  * A plain read, command or function takes no lock that is stronger than ACCESS SHARE and changes nothing
  * outside its session, apart from the queries that it executes.  window.c does not delay these.
@@ -24,6 +24,7 @@
 #include "commands/defrem.h"
 #include "nodes/nodeFuncs.h"
 #include "tcop/pquery.h"
+#include "tcop/utility.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
@@ -32,6 +33,17 @@
 
 /* The transaction has an advisory lock or a lock from LOCK TABLE. */
 static bool has_explicit_lock = false;
+
+/* The text must last, and only the first reason of a transaction counts. */
+static void
+forbid_by_name(const char *what, const char *name)
+{
+	static char why[2 * NAMEDATALEN];
+
+	if (qdb_transaction_is_replayable() || qdb_is_replaying())
+		snprintf(why, sizeof(why), "The transaction has %s \"%s\".", what, name != NULL ? name : "");
+	qdb_forbid_replay(why);
+}
 
 /* The lock mode also reveals FOR UPDATE and data-modifying WITH clauses, even in the plans of Citus. */
 bool
@@ -185,7 +197,7 @@ qdb_check_query_replay(const PlannedStmt *plan)
 		const RangeTblEntry *entry = lfirst(cell);
 
 		if (entry->rtekind == RTE_RELATION && entry->relkind == RELKIND_FOREIGN_TABLE)
-			qdb_forbid_replay();
+			forbid_by_name("used the foreign table", get_rel_name(entry->relid));
 	}
 	if (!qdb_is_plain_read(plan))
 		qdb_replay_will_write();
@@ -204,18 +216,18 @@ has_custom_node(PlanState *plan, void *unused)
  * The object access hook is not called for trigger functions.  The condition of a deferred trigger decides
  * what will happen at commit, and leaves no trace before.
  */
-static bool
-has_opaque_trigger(const TriggerDesc *triggers)
+void
+qdb_check_triggers_replay(const TriggerDesc *triggers)
 {
 	for (int i = 0; triggers != NULL && i < triggers->numtriggers; i++)
 	{
 		const Trigger *trigger = &triggers->triggers[i];
 
-		if ((trigger->tgdeferrable && trigger->tgqual != NULL) ||
-			(trigger->tgfoid >= FirstGenbkiObjectId && !is_transparent_function(trigger->tgfoid, true)))
-			return true;
+		if (trigger->tgdeferrable && trigger->tgqual != NULL)
+			forbid_by_name("met the conditional deferrable trigger", trigger->tgname);
+		else if (trigger->tgfoid >= FirstGenbkiObjectId && !is_transparent_function(trigger->tgfoid, true))
+			forbid_by_name("met a trigger that is not in PL/pgSQL,", trigger->tgname);
 	}
-	return false;
 }
 
 /* Called after the executor has started. */
@@ -229,14 +241,16 @@ qdb_check_started_query_replay(QueryDesc *query)
 		return;
 	writes = !qdb_is_plain_read(query->plannedstmt);
 	if (writes && has_custom_node(query->planstate, NULL))
-		qdb_forbid_replay();
+		qdb_forbid_replay("The transaction has written or locked through the plan node of an extension.");
 	foreach(cell, query->estate->es_opened_result_relations)
 	{
-		if (has_opaque_trigger(((ResultRelInfo *) lfirst(cell))->ri_TrigDesc))
-			qdb_forbid_replay();
+		qdb_check_triggers_replay(((ResultRelInfo *) lfirst(cell))->ri_TrigDesc);
 	}
-	if (qdb_transaction_is_replayable())
-		qdb_redirect_calls(query, writes);
+	if (!qdb_transaction_is_replayable())
+		return;
+	qdb_redirect_calls(query, writes);
+	if (writes)
+		qdb_watch_routing(query);
 }
 
 /* ---- commands and functions ---- */
@@ -248,7 +262,7 @@ take_explicit_lock(void)
 	qdb_replay_will_write();
 	has_explicit_lock = true;
 	if (IsSubTransaction())
-		qdb_forbid_replay();
+		qdb_forbid_replay("The transaction has taken an advisory lock or a table lock in a subtransaction.");
 }
 
 /* Could the transaction have ended, and released a lock that its client relies on, without an abort record? */
@@ -265,7 +279,7 @@ qdb_reset_replayable(void)
 }
 
 /*
- * A function can build a command such as SET from data that the client has not seen, so it may only call
+ * A function can build a command such as PREPARE from data that the client has not seen, so it may only call
  * further code.
  */
 static bool
@@ -292,20 +306,30 @@ qdb_check_utility_replay(const Node *node, bool top_level)
 	if (IsA(node, LockStmt) && top_level && ((const LockStmt *) node)->mode < AccessExclusiveLock &&
 		!qdb_distributed->is_in_database())
 		take_explicit_lock();
-	else if (!is_replayable_command(node, top_level))
-		qdb_forbid_replay();
+	else if (IsA(node, NotifyStmt))
+		qdb_digest_notification(((const NotifyStmt *) node)->conditionname, ((const NotifyStmt *) node)->payload);
+	else if (IsA(node, VariableSetStmt) && !top_level)
+		qdb_note_hidden_setting();
+	else if (is_replayable_command(node, top_level))
+		return;
+	else if (IsA(node, TransactionStmt))
+		qdb_forbid_replay(QDB_SPANS_COMMIT);
+	else
+		forbid_by_name(top_level ? "run the command" : "run, within a function or rule, the command",
+					   CreateCommandName(unconstify(Node *, node)));
 }
 
-/* Called before a function is executed. */
+/* Called before a function is executed.  A replay restores the values of currval() that the transaction has drawn. */
 void
 qdb_check_function_replay(Oid function)
 {
-	if (!qdb_transaction_is_replayable() || (function != F_STATEMENT_TIMESTAMP && qdb_is_plain_function(function)))
+	if (!qdb_transaction_is_replayable() || function == F_CURRVAL || function == F_LASTVAL ||
+		(function != F_STATEMENT_TIMESTAMP && qdb_is_plain_function(function)))
 		return;
 	if (qdb_is_transaction_lock(function))
 		take_explicit_lock();
 	if (!qdb_expect_call(function))
-		qdb_forbid_replay();
+		forbid_by_name("called the volatile function", get_func_name(function));
 }
 
 /* ---- cursors ---- */

@@ -83,6 +83,7 @@ qdb_routed_shmem_request(void)
 	qdb_carry_shmem_request();
 	qdb_window_shmem_request();
 	qdb_queue_shmem_request();
+	qdb_reasons_shmem_request();
 }
 
 void
@@ -97,6 +98,7 @@ qdb_routed_shmem_startup(void)
 	qdb_carry_shmem_startup();
 	qdb_window_shmem_startup();
 	qdb_queue_shmem_startup();
+	qdb_reasons_shmem_startup();
 }
 
 /* An on_shmem_exit callback, so it runs after the last transaction has ended. */
@@ -163,6 +165,8 @@ qdb_register_routed_session(void)
 	own->pins = 0;
 	own->can_carry = qdb_route_hello->version2 && qdb_route_hello->epoch != 0;
 	own->departed = false;
+	for (QdbReasonKind kind = 0; kind < QDB_NUM_REASONS; kind++)
+		qdb_publish_reason(kind, NULL);
 	pg_write_barrier();
 	own->pid = MyProcPid;
 	on_shmem_exit(unregister_session, 0);
@@ -459,7 +463,9 @@ qdb_sql_routed_sessions(PG_FUNCTION_ARGS)
 		if (entry.pid != 0)
 			QDB_PUT_ROW(fcinfo, QDB_INT4(entry.pid),
 						QDB_LOCAL(member ? pg_any_to_server(member->name, strlen(member->name), PG_UTF8) : NULL),
-						QDB_BOOL(entry.tls), QDB_BOOL(entry.moved));
+						QDB_BOOL(entry.tls), QDB_BOOL(entry.moved), QDB_TEXT(qdb_describe_pins(i, entry.pins)),
+						QDB_TEXT(qdb_read_reason(i, QDB_REASON_NO_REPLAY)),
+						QDB_TEXT(qdb_read_reason(i, QDB_REASON_LOST)));
 	}
 	return (Datum) 0;
 }

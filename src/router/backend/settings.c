@@ -11,11 +11,15 @@
  * returns to: those from ALTER ROLE and ALTER DATABASE as of the login, and those from the server's
  * configuration that change what a statement means.
  *
+ * Other state that rarely changes follows the last entry, as lines of text (QdbExtraKind).  They contain no null
+ * byte, so older releases ignore them.
+ *
  *-------------------------------------------------------------------------
  */
 #include "router/backend/caller.h"
 
 #include "catalog/pg_authid.h"
+#include "common/hashfn.h"
 #include "libpq/pqformat.h"
 #include "server/session.h"
 #include "server/settings.h"
@@ -158,7 +162,43 @@ qdb_pack_settings(StringInfo packed)
 	}
 	for (int i = 0; i < lengthof(identities); i++)
 		pack_one(packed, qdb_find_setting(identities[i]), true);
+	qdb_pack_libraries(packed);
+	qdb_pack_sequence_names(packed);
+	qdb_pack_login_statements(packed);
 	qdb_seal_settings(packed);
+}
+
+static uint64
+hash_text(const char *text, uint64 hash)
+{
+	return hash_bytes_extended((const unsigned char *) text, text != NULL ? strlen(text) + 1 : 0, hash);
+}
+
+/*
+ * Hashes what the current transaction has set, and what a rollback to a savepoint or the commit would leave of that.
+ * The value from before the transaction is left out, because it may be a default of this server.
+ */
+uint64
+qdb_hash_changed_settings(void)
+{
+	int			n;
+	struct config_generic **all = qdb_list_settings(&n);
+	uint64		hash = 0;
+
+	for (int i = 0; i < n; i++)
+	{
+		if (all[i]->stack != NULL)
+			hash = hash_text(qdb_setting_text(all[i], NULL), hash_text(all[i]->name, hash));
+		for (const GucStack *stack = all[i]->stack; stack != NULL; stack = stack->prev)
+		{
+			hash = hash_combine64(hash, (uint64) stack->nest_level << 8 | stack->state);
+			if (stack->state == GUC_SET_LOCAL)
+				hash = hash_text(qdb_setting_text(all[i], &stack->masked), hash);
+			if (stack->prev != NULL)
+				hash = hash_text(qdb_setting_text(all[i], &stack->prior), hash);
+		}
+	}
+	return hash;
 }
 
 static void
@@ -361,6 +401,29 @@ take_entry(QdbBytes *packed)
 	return entry;
 }
 
+static void
+unpack_extras(QdbBytes packed)
+{
+	const char *text = (const char *) packed.data;
+	uint32		start = packed.length;
+	char	   *rest;
+
+	while (start > 0 && text[start - 1] != '\0')
+		start--;
+	if (start == packed.length)
+		return;
+	for (char *line = strtok_r(pnstrdup(text + start, packed.length - start), "\n", &rest); line != NULL;
+		 line = strtok_r(NULL, "\n", &rest))
+	{
+		if (line[0] == QDB_EXTRA_LIBRARY)
+			qdb_restore_library(line + 1);
+		else if (line[0] == QDB_EXTRA_DRAWN || line[0] == QDB_EXTRA_LOST)
+			qdb_restore_sequence_name(atooid(line + 1), line[0] == QDB_EXTRA_LOST);
+		else if (line[0] == QDB_EXTRA_DEALLOCATED)
+			qdb_drop_login_statement(atoi(line + 1));
+	}
+}
+
 void
 qdb_refuse_other_role(void)
 {
@@ -381,6 +444,7 @@ qdb_unpack_settings(QdbBytes packed, bool reloaded)
 	Entry	   *entry;
 
 	qdb_unseal_settings(&packed);
+	unpack_extras(packed);
 	while ((entry = take_entry(&packed)) != NULL && entry->source != PGC_S_SESSION)
 	{
 		has_defaults = true;

@@ -27,6 +27,7 @@
 static bool may_have_changed = false;	/* this transaction may have changed
 										 * settings */
 static bool stale = true;		/* settings may have changed without a commit */
+static bool aborted = false;	/* since the session was last idle */
 static TimestampTz packed_reload = 0;
 static XLogRecPtr sent_commit = InvalidXLogRecPtr;
 static StringInfoData settings; /* as of the last flagged commit */
@@ -48,6 +49,8 @@ static void
 send_statement(const char *name, const char *text, size_t length)
 {
 	QdbNote		note = {.kind = QDB_NOTE_STATEMENT};
+
+	qdb_track_login_statement(name, length > 0);
 
 	/*
 	 * A login trigger will prepare its statements again in the next backend.
@@ -98,6 +101,9 @@ qdb_track_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text)
 		case T_DiscardStmt:
 			if (((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_ALL)
 				send_statement("", "", 0);
+			if (((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_ALL ||
+				((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_SEQUENCES)
+				qdb_forget_lost_values();
 			break;
 		default:
 			break;
@@ -158,9 +164,18 @@ keep_settings(void)
 	differs = false;
 }
 
+static void
+check_libraries(void)
+{
+	if (qdb_check_new_libraries())
+		may_have_changed = stale = true;
+}
+
 void
 qdb_track_before_commit(void)
 {
+	check_libraries();
+	may_have_changed = may_have_changed || (qdb_may_have_used_sequence() && qdb_has_new_sequences());
 	qdb_pin_before_commit();
 	if (may_have_changed)
 		collect_settings();
@@ -174,6 +189,7 @@ qdb_track_after_transaction(bool committed)
 		keep_settings();
 	else
 		stale |= may_have_changed;
+	aborted |= !committed;
 	differs = false;
 }
 
@@ -212,9 +228,11 @@ qdb_report_session_state(bool idle)
 	 */
 	XLogRecPtr	commit_end = XactLastCommitEnd;
 
+	check_libraries();
 	if (idle)
 	{
-		may_have_changed = false;
+		stale = stale || (aborted && qdb_has_new_sequences());
+		may_have_changed = aborted = false;
 		if (stale || packed_reload != PgReloadTime)
 		{
 			collect_settings();

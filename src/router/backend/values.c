@@ -9,8 +9,9 @@
  *
  * A call that is not found this way, such as one in a PL/pgSQL expression or in JIT-compiled code, generates
  * a new value in the replay.  If the value is returned or stored, the replay differs and fails, so old and new
- * values are never mixed.  nextval() also leaves its value in the session, and an advisory lock is not a row.
- * Therefore every call of these must be found.
+ * values are never mixed.  nextval() also leaves its value in the session, and an advisory lock or a notification
+ * is not a row.  Therefore every call of these must be found.  Calls of set_config() are redirected only to learn
+ * after which requests the settings have to be compared.
  *
  *-------------------------------------------------------------------------
  */
@@ -31,8 +32,10 @@
 #include "nodes/nodeFuncs.h"
 #include "optimizer/optimizer.h"
 #include "server/executor.h"
+#include "server/session.h"
 #include "storage/bufmgr.h"
 #include "utils/acl.h"
+#include "utils/builtins.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
@@ -67,8 +70,14 @@ static bool has_calls = false;	/* the query that is starting has some */
 static Generated *offered = NULL;
 static int	noffered = 0;
 
-/* This transaction has reused a sequence value. */
+/* This transaction has reused a sequence value, and currval() does not have it. */
 static bool has_reused = false;
+
+/* This request has set a parameter to a value that the client may not have chosen. */
+static bool has_set = false;
+
+/* The transaction's calls of set_config() that were not found, and so may run in any request. */
+static int	nhidden_setters = 0;
 
 /* ---- the values of a request ---- */
 
@@ -105,13 +114,15 @@ take_offered(Oid function, Oid sequence, Generated *value)
 	return false;
 }
 
-/* Returns false if the request cannot be replayed. */
-bool
+/* Returns why the request cannot be replayed, or NULL. */
+const char *
 qdb_recorded_values(QdbBytes *values)
 {
 	values->data = (const uint8 *) recorded.data;
 	values->length = recorded.len;
-	return !incomplete && nmissing == 0;
+	if (nmissing != 0)
+		return "The transaction has called nextval(), pg_notify() or an advisory lock function outside a select list.";
+	return incomplete ? "The transaction has generated too many values, or has used an unlogged sequence." : NULL;
 }
 
 /* The current memory context must last until qdb_reset_values. */
@@ -127,7 +138,7 @@ void
 qdb_reset_values(void)
 {
 	recorded.len = noffered = nmissing = 0;
-	incomplete = false;
+	incomplete = has_set = false;
 }
 
 /* ---- sequences ---- */
@@ -174,9 +185,6 @@ reserve_again(const Generated *value)
 		CHECK_FOR_INTERRUPTS();
 		drawn = nextval_internal(value->sequence, false);
 	} while (options.seqincrement > 0 ? drawn < value->number : drawn > value->number);
-
-	/* currval() must not return what was drawn here. */
-	ResetSequenceCaches();
 	return true;
 }
 
@@ -201,8 +209,12 @@ next_in_sequence(Oid sequence, bool check_permissions)
 	if (qdb_is_replaying())
 	{
 		if (!take_offered(F_NEXTVAL, sequence, &value) || !may_reuse(&value, check_permissions))
-			qdb_forbid_replay();	/* does not return */
-		has_reused = true;
+			qdb_forbid_replay("A sequence value could not be reused.");	/* does not return */
+		if (!qdb_set_current_value(sequence, value.number))
+		{
+			has_reused = true;
+			qdb_lose_all_values();
+		}
 		return value.number;
 	}
 	value.number = nextval_internal(sequence, check_permissions);
@@ -227,20 +239,56 @@ next_identity(ExprState *state, ExprEvalStep *step, ExprContext *context)
 	*step->resnull = false;
 }
 
-/* Called before a function is executed.  PostgreSQL has no way to set the value of currval() without drawing it. */
+/* Called before a function is executed. */
 void
 qdb_check_current_value(Oid function)
 {
 	if (has_reused && (function == F_CURRVAL || function == F_LASTVAL))
-		ereport(ERROR, (errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-						errmsg("the current values of sequences were lost when the session moved to another server"),
-						errhint("Retry the transaction.")));
+	{
+		qdb_forbid_replay("The transaction has used a value of currval() or lastval() that was lost.");
+		ereport(qdb_error_may_be_caught() ? FATAL : ERROR,
+				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+				 errmsg("the current values of sequences were lost when the session moved to another server"),
+				 errhint("Retry the transaction.")));
+	}
 }
 
 void
 qdb_forget_reused_values(void)
 {
 	has_reused = false;
+	nhidden_setters = 0;
+}
+
+/* ---- settings and notifications ---- */
+
+void
+qdb_note_hidden_setting(void)
+{
+	has_set = true;
+}
+
+bool
+qdb_has_hidden_settings(void)
+{
+	return has_set || nhidden_setters > 0;
+}
+
+static Datum
+call_set_config(PG_FUNCTION_ARGS)
+{
+	qdb_note_hidden_setting();
+	return fcinfo->flinfo->fn_addr(fcinfo);
+}
+
+static Datum
+call_notify(PG_FUNCTION_ARGS)
+{
+	Datum		result = fcinfo->flinfo->fn_addr(fcinfo);
+
+	qdb_digest_notification(PG_ARGISNULL(0) ? NULL : TextDatumGetCString(PG_GETARG_DATUM(0)),
+							PG_ARGISNULL(1) ? NULL : TextDatumGetCString(PG_GETARG_DATUM(1)));
+	return result;
 }
 
 /* ---- UUIDs, the clock and advisory locks ---- */
@@ -317,7 +365,20 @@ replacement(Oid function, bool may_generate_uuid)
 		return call_clock;
 	if (qdb_is_transaction_lock(function))
 		return call_lock;
+	if (function == F_SET_CONFIG)
+		return call_set_config;
+	if (function == F_PG_NOTIFY)
+		return call_notify;
 	return may_generate_uuid && is_uuid_generator(function) ? call_uuid_generator : NULL;
+}
+
+static void
+count_missing(PGFunction call, int change)
+{
+	if (call == call_nextval || call == call_lock || call == call_notify)
+		nmissing += change;
+	else if (call == call_set_config)
+		nhidden_setters += change;
 }
 
 /* Called when an expression with a call of the function is initialized.  Returns false if a replay cannot repeat it. */
@@ -328,7 +389,7 @@ qdb_expect_call(Oid function)
 
 	if (call == call_nextval)
 		qdb_replay_will_write();
-	nmissing += call == call_nextval || call == call_lock;
+	count_missing(call, 1);
 	has_calls = true;
 	return call != NULL;
 }
@@ -341,7 +402,7 @@ redirect_call(ExprEvalStep *step)
 	if (call == NULL || step->d.func.fn_addr == call)
 		return;
 	step->d.func.fn_addr = call;
-	nmissing -= call == call_nextval || call == call_lock;
+	count_missing(call, -1);
 }
 
 /*
@@ -408,6 +469,16 @@ redirect_in_merge(ModifyTableState *modify)
 	}
 }
 
+static void
+redirect_in_returning(const ModifyTableState *modify)
+{
+	for (int i = 0; i < modify->mt_nrels; i++)
+	{
+		if (modify->resultRelInfo[i].ri_projectReturning != NULL)
+			redirect_in_expression(&modify->resultRelInfo[i].ri_projectReturning->pi_state);
+	}
+}
+
 static bool
 redirect_in_plan(PlanState *plan, void *unused)
 {
@@ -416,7 +487,10 @@ redirect_in_plan(PlanState *plan, void *unused)
 	if (IsA(plan, ValuesScanState))
 		redirect_in_rows((ValuesScanState *) plan);
 	if (IsA(plan, ModifyTableState) && ((ModifyTableState *) plan)->mt_nrels > 0)
+	{
 		redirect_in_merge((ModifyTableState *) plan);
+		redirect_in_returning((ModifyTableState *) plan);
+	}
 	return planstate_tree_walker(plan, redirect_in_plan, NULL);
 }
 

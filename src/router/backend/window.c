@@ -18,6 +18,7 @@
 
 #include "access/parallel.h"
 #include "access/xact.h"
+#include "catalog/pg_class.h"
 #include "miscadmin.h"
 #include "server/executor.h"
 #include "storage/ipc.h"
@@ -289,7 +290,8 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 
 /*
  * A replayed transaction has a new ID.  A client that saw the old one running, and now sees it ended, would
- * conclude that the sequence values which it had drawn can no longer be committed.
+ * conclude that the sequence values which it had drawn can no longer be committed.  An exception handler must not
+ * hide the refusal, except in a replay, which then differs from its original.
  */
 static void
 refuse_while_replayed_run(void)
@@ -301,10 +303,11 @@ refuse_while_replayed_run(void)
 		uint64		xid = pg_atomic_read_u64(&window->replayed[i]);
 
 		if (xid != 0 && xid + PG_INT32_MAX > next && ActiveSnapshotSet() && XidInMVCCSnapshot((TransactionId) xid, GetActiveSnapshot()))
-			ereport(ERROR, (errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-							errmsg("cannot show which transactions are running while a transaction of the previous primary continues"),
-							errdetail("The transaction was replayed, and has a new transaction ID."),
-							errhint("Retry when it has ended.")));
+			ereport(qdb_error_may_be_caught() && !qdb_is_replaying() ? FATAL : ERROR,
+					(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+					 errmsg("cannot show which transactions are running while a transaction of the previous primary continues"),
+					 errdetail("The transaction was replayed, and has a new transaction ID."),
+					 errhint("Retry when it has ended.")));
 	}
 }
 
@@ -313,6 +316,10 @@ object_access(ObjectAccessType access, Oid class_id, Oid function, int sub_id, v
 {
 	if (next_access)
 		next_access(access, class_id, function, sub_id, arg);
+
+	/* EXPLAIN ANALYZE can create a table without a command of its own. */
+	if (access == OAT_POST_CREATE && class_id == RelationRelationId && must_pass(QDB_REPLAY_READS))
+		pass(QDB_REPLAY_READS);
 	if (access != OAT_FUNCTION_EXECUTE || window == NULL)
 		return;
 	switch (function)
