@@ -38,3 +38,33 @@ AS 'MODULE_PATHNAME', 'qdb_sql_failover_estimate' LANGUAGE C VOLATILE;
 REVOKE ALL ON FUNCTION quantadb_failover_estimate() FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_failover_estimate() TO pg_monitor;
 COMMENT ON FUNCTION quantadb_failover_estimate() IS 'how long writes would be unavailable if the primary were lost now';
+
+-- The view quantadb_routed_sessions gains columns, and so gets a new function.
+CREATE FUNCTION quantadb_get_routed_session_states(OUT pid int, OUT router text, OUT ssl bool, OUT moved bool,
+	OUT why_pinned text, OUT why_not_replayable text, OUT why_lost text) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_routed_sessions' LANGUAGE C VOLATILE STRICT;
+CREATE OR REPLACE VIEW quantadb_routed_sessions AS SELECT * FROM quantadb_get_routed_session_states();
+REVOKE ALL ON FUNCTION quantadb_get_routed_session_states() FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_get_routed_session_states() TO pg_monitor;
+
+-- A role that was allowed to call the old function must still be able to read the view.
+DO $$
+DECLARE
+	acl record;
+BEGIN
+	FOR acl IN SELECT a.* FROM pg_catalog.pg_proc p, pg_catalog.aclexplode(p.proacl) a
+		WHERE p.oid OPERATOR(pg_catalog.=) 'quantadb_get_routed_sessions()'::pg_catalog.regprocedure
+	LOOP
+		EXECUTE pg_catalog.format('GRANT EXECUTE ON FUNCTION quantadb_get_routed_session_states() TO %s',
+			CASE WHEN acl.grantee OPERATOR(pg_catalog.=) 0::pg_catalog.oid THEN 'PUBLIC'
+				ELSE acl.grantee::pg_catalog.regrole::pg_catalog.text END);
+	END LOOP;
+END
+$$;
+
+COMMENT ON FUNCTION quantadb_get_routed_sessions() IS 'rows of the view quantadb_routed_sessions, without the reasons';
+COMMENT ON FUNCTION quantadb_get_routed_session_states() IS 'rows of the view quantadb_routed_sessions';
+COMMENT ON COLUMN quantadb_routed_sessions.why_pinned IS 'state that ties the session to its backend';
+COMMENT ON COLUMN quantadb_routed_sessions.why_not_replayable IS
+	'why the open transaction block, or else the last one, could not be replayed';
+COMMENT ON COLUMN quantadb_routed_sessions.why_lost IS 'why the session lost its transaction when it moved here';
