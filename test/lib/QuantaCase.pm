@@ -11,18 +11,19 @@ package QuantaCase;
 use strict;
 use warnings;
 use List::Util qw(any);
-use QuantaSession qw(query);
+use QuantaSession qw(query parse execute sync);
 use Time::HiRes qw(time);
 
 my $cases = 0;
 
 # new($site, setup => [SQL], routers => [the router of each session]).  A case that is given a database uses
-# its schema public.  options: settings of the sessions, as for libpq.
+# its schema public.  options: settings of the sessions, as for libpq.  extended: [for each session, whether it
+# sends single statements with the extended query protocol].
 sub new
 {
 	my ($class, $site, %args) = @_;
 	my $name = 'case_' . ++$cases;
-	my $self = bless { site => $site, name => $name, steps => [], pending => {}, routers => $args{routers},
+	my $self = bless { site => $site, name => $name, steps => [], pending => {}, routers => $args{routers}, extended => $args{extended} // [],
 		database => $args{database} // 'postgres', schema => $args{database} ? 'public' : $name }, $class;
 	my $admin = $site->admin($self->{database});
 	$admin->rows($_) for "CREATE SCHEMA IF NOT EXISTS $self->{schema}; SET search_path = $self->{schema}", @{ $args{setup} }, 'RESET ALL';
@@ -47,7 +48,8 @@ sub start
 	my $step = { session => $n, sql => $sql };
 	push @{ $self->{steps} }, $step;
 	$self->{pending}{$n} = $step;
-	$self->session($n)->put(query($sql));
+	my $is_single = $sql =~ s/\$\$.*?\$\$//gsr !~ /;/;
+	$self->session($n)->put($self->{extended}[$n] && $is_single ? (parse('', $sql), execute(''), sync) : query($sql));
 	return $step;
 }
 

@@ -20,17 +20,21 @@ use constant { HOLDER => 0, OTHER => 1, RIVAL => 2 };
 
 sub new_case
 {
-	my ($site, $routers) = @_;
-	return QuantaCase->new($site, setup => [QuantaWorkload::TABLES], options => QuantaWorkload::SESSION_OPTIONS, routers => $routers);
+	my ($self, $site) = @_;
+	return QuantaCase->new($site, setup => [QuantaWorkload::TABLES], %$self{qw(routers extended)},
+		options => QuantaWorkload::SESSION_OPTIONS . ($self->{themes}[0]{options} // ''));
 }
 
 # new($site, random => a QuantaRandom, theme => a name, routers => [the router of each session])
 sub new
 {
 	my ($class, $site, %args) = @_;
-	my @themes = ($args{theme}, $args{random}->pick(QuantaWorkload::theme_names()));
-	return bless { %args, case => new_case($site, $args{routers}), themes => [ map { QuantaWorkload::theme($_) } @themes ],
-		todo => [ [], [], [] ], serial => 100, lost => [] }, $class;
+	my $main = QuantaWorkload::theme($args{theme});
+	my @others = grep { !$_->{alone} } map { QuantaWorkload::theme($_) } QuantaWorkload::theme_names();
+	my $self = bless { %args, themes => [ $main, $main->{alone} ? $main : $args{random}->pick(@others) ],
+		extended => [ map { $args{random}->one_in(2) } HOLDER, OTHER, RIVAL ], todo => [ [], [], [] ], serial => 100, lost => [] }, $class;
+	$self->{case} = $self->new_case($site);
+	return $self;
 }
 
 # ---- choice of statements ----
@@ -112,9 +116,7 @@ sub step
 {
 	my ($self, $n, $sql) = @_;
 	$self->unblock;
-	my $step = $self->{case}->run($n, $sql // $self->next_statement($n));
-	# A replay does not restore currval(), which then fails like any other statement.
-	$step->{sql} = 'DO $$ BEGIN RAISE serialization_failure; END $$' if $step->{sql} =~ /currval/ && ($step->{answer} // '') eq 'E:40001 Z:E';
+	$self->{case}->run($n, $sql // $self->next_statement($n));
 	return $self->recover;
 }
 
@@ -172,6 +174,9 @@ sub after_cut
 	$self->step($_) for HOLDER, $random->shuffle(HOLDER, OTHER, RIVAL);
 	$self->unblock;
 	$self->in_transaction($_) && $self->end_transaction($_) for HOLDER, OTHER;
+
+	# A move may lose the value of lastval(), which then fails as if there had never been one.
+	$_->{sql} =~ s/lastval\(\)/currval('unused')/ for grep { ($_->{answer} // '') =~ /E:55000/ } @$steps[ $self->{cut_after} .. $#$steps ];
 	return $self->transcript($case);
 }
 
@@ -189,7 +194,7 @@ sub holder_survived { my ($self) = @_; return any { $_ == HOLDER } $self->surviv
 sub reference
 {
 	my ($self, $site) = @_;
-	my $case = new_case($site, $self->{routers});
+	my $case = $self->new_case($site);
 	my @steps = @{ $self->{case}{steps} };
 	$case->run(@$_{qw(session sql)}) for splice(@steps, 0, $self->{cut_after});
 	$case->session($_)->ask('ROLLBACK') for @{ $self->{lost} };

@@ -32,6 +32,11 @@ DECLARE
 BEGIN
 	INSERT INTO event (id, at, note) VALUES (new_id, new_time, what);
 END $$;
+CREATE FUNCTION public.log_current() RETURNS void LANGUAGE plpgsql AS $$ BEGIN
+	INSERT INTO event (id, note) VALUES (currval('event_id'), 'current');
+EXCEPTION WHEN OTHERS THEN
+	INSERT INTO event (note) VALUES ('none');
+END $$;
 CREATE PROCEDURE public.charge(payer int, amount int) LANGUAGE plpgsql AS $$ BEGIN
 	IF (SELECT value FROM rate WHERE id = 1) % 2 = 0 THEN
 		UPDATE stock SET count = count + amount WHERE id = payer;
@@ -40,6 +45,16 @@ CREATE PROCEDURE public.charge(payer int, amount int) LANGUAGE plpgsql AS $$ BEG
 EXCEPTION WHEN unique_violation THEN
 	INSERT INTO copy SELECT payer, amount + value FROM rate WHERE id = 1;
 END $$};
+
+# From PostgreSQL 17 on.  Drawing a value overtakes replays, so only the session of the rivals does.
+use constant LOGIN_TRIGGER => q{
+CREATE FUNCTION public.greet() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
+	IF current_setting('app.greeted', true) = 'on' THEN
+		PERFORM set_config('app.tenant', 'greeted', false);
+		IF current_setting('application_name') LIKE '%/2' THEN PERFORM nextval('event_id'); END IF;
+	END IF;
+END $$;
+CREATE EVENT TRIGGER greet ON login EXECUTE FUNCTION public.greet()};
 
 # Generated IDs have seven digits, and each sequence has a range of its own.
 use constant TABLES => q{
@@ -50,6 +65,11 @@ CREATE TABLE rate (id int PRIMARY KEY, value int);
 CREATE TABLE account (id int PRIMARY KEY, balance int, changed timestamptz);
 CREATE TABLE stock (id int PRIMARY KEY, count int);
 CREATE TABLE copy (id int, value int);
+CREATE TABLE booking (room int UNIQUE INITIALLY DEFERRED, span int4range, guest int, EXCLUDE USING gist (span WITH &&) INITIALLY DEFERRED);
+CREATE TABLE shipment (id int, value int) PARTITION BY LIST ((value % 2));
+CREATE TABLE even PARTITION OF shipment FOR VALUES IN (0);
+CREATE TABLE odd PARTITION OF shipment DEFAULT;
+CREATE SEQUENCE unused;
 INSERT INTO rate VALUES (1, 2), (2, 3);
 INSERT INTO account VALUES (1, 10), (2, 20);
 INSERT INTO stock VALUES (1, 0), (2, 0);
@@ -61,11 +81,13 @@ my $change_rate = 'UPDATE rate SET value = value + 1 WHERE id <= 2';
 my $set_stock = 'UPDATE stock SET count = {n} WHERE id = {key}';
 my $read_stock = 'SELECT count FROM stock WHERE id = {key}';
 my $plain_event = q{INSERT INTO event (note) VALUES ('{n}')};
+my $store_setting = q{INSERT INTO copy VALUES ({n}, current_setting('app.rate')::int)};
+my $store_tenant = q{INSERT INTO event (note) VALUES (coalesce(current_setting('app.tenant', true), ''))};
 my $advisory_key = q{'stock'::regclass::int};
 
 # Each theme has statements for transactions, and rivals: statements that conflict with those, or change what
 # they have read.  {key} becomes 1 or 2, and {n} a number that no other statement has.  In a list of statements,
-# each depends on the one before it.
+# each depends on the one before it.  A theme that is "alone" is not mixed with another, and can add session options.
 my %themes = (
 	'updates' => { own => [$set_stock], rivals => [ $set_stock, 'UPDATE stock SET count = {n} WHERE id <= 2' ] },
 	'ledger' => {
@@ -117,6 +139,25 @@ my %themes = (
 		own => [ [ 'SAVEPOINT s', $set_stock, 'ROLLBACK TO s' ], [ $set_stock, 'SAVEPOINT s', 'INSERT INTO rate VALUES (1, 0)' ],
 			[ 'SAVEPOINT s', $plain_event, 'RELEASE s' ] ],
 		rivals => [$set_stock] },
+	# A commit can wait, so other locks or a second booking of a transaction would cause deadlocks.
+	'deferred constraints' => {
+		own => [ map { "INSERT INTO booking SELECT $_, {n} WHERE NOT EXISTS (TABLE booking)" } '1, NULL', q{NULL, '[1,2]'} ],
+		rivals => ['SELECT count(*) FROM booking'], alone => 1 },
+	'exception handlers' => {
+		own => [ [ $plain_event, 'SELECT public.log_current()' ],
+			'DO $$ BEGIN INSERT INTO copy VALUES ({n}, 0); PERFORM 1 / (value % 2) FROM rate WHERE id = 1; EXCEPTION WHEN OTHERS THEN END $$' ],
+		rivals => [ $plain_event, $change_rate ] },
+	'login triggers' => {
+		own => [ $store_tenant, [ q{SELECT set_config('app.tenant', '{n}', false)}, $store_tenant ], [ 'RESET app.tenant', $store_tenant ] ],
+		rivals => [ 'SELECT lastval()', $store_tenant ], alone => 1, options => ' -c app.greeted=on' },
+	'partitions' => {
+		own => [ 'INSERT INTO shipment VALUES ({n}, 1), ({n}, 2)', 'INSERT INTO shipment SELECT {n}, value FROM rate' ],
+		rivals => [ $change_rate, 'SELECT count(*) FROM shipment' ] },
+	'settings' => {
+		own => [ map { [ $_, $store_setting ] } q{SELECT set_config('app.rate', '{n}', true)},
+			q{SELECT set_config('app.rate', value::text, true) IS NULL FROM rate WHERE id = 1},
+			q{DO $$ BEGIN EXECUTE 'SET LOCAL app.rate = ' || (SELECT value FROM rate WHERE id = 1); END $$} ],
+		rivals => [$change_rate] },
 	'DDL' => {
 		own => [ [ 'SELECT count(*) FROM copy', 'SELECT * FROM copy WHERE false' ], 'SELECT value FROM copy WHERE false' ],
 		rivals => [ 'ALTER TABLE copy ADD c{n} int DEFAULT {n}', 'TRUNCATE copy' ] });

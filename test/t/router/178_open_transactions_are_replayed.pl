@@ -21,6 +21,7 @@ $c->sql(1, q{CREATE TABLE t (name text); CREATE TABLE rival (x int); CREATE TABL
 	CREATE FUNCTION run(command text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN EXECUTE command; END $$;
 	CREATE FUNCTION say(what text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE NOTICE '%', what; END $$;
 	CREATE FUNCTION draw() RETURNS void LANGUAGE plpgsql AS $$ DECLARE n bigint := nextval('s'); BEGIN END $$;
+	CREATE FUNCTION configure(v text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN v := set_config('app.count', v, true); END $$;
 	CREATE FUNCTION open_cursor() RETURNS void LANGUAGE plpgsql AS $$ DECLARE c refcursor := 'c'; BEGIN OPEN c FOR TABLE fixed; END $$;
 	CREATE TABLE rows AS SELECT k, 0 AS v FROM generate_series(1, 30) k; ALTER TABLE rows ADD PRIMARY KEY (k);
 	CREATE TABLE dense (k int PRIMARY KEY, v text) USING quantadb; INSERT INTO dense VALUES (1, '');
@@ -28,10 +29,15 @@ $c->sql(1, q{CREATE TABLE t (name text); CREATE TABLE rival (x int); CREATE TABL
 	CREATE TABLE made (id int GENERATED ALWAYS AS IDENTITY, n serial, u uuid DEFAULT gen_random_uuid(),
 		at timestamptz DEFAULT clock_timestamp(), began timestamptz DEFAULT statement_timestamp());
 	CREATE TABLE parted (k int) PARTITION BY LIST (k); CREATE TABLE part PARTITION OF parted DEFAULT; INSERT INTO parted VALUES (1);
+	CREATE TABLE ranged (k int UNIQUE, v int) PARTITION BY RANGE (k); CREATE TABLE low PARTITION OF ranged FOR VALUES FROM (0) TO (10);
+	CREATE TABLE high (v int, k int) PARTITION BY RANGE (k); CREATE TABLE leaf PARTITION OF high DEFAULT;
+	ALTER TABLE ranged ATTACH PARTITION high DEFAULT; INSERT INTO ranged VALUES (0, 0), (9, 0), (19, 0);
+	CREATE TABLE stamps (at timestamptz) PARTITION BY LIST (at); CREATE TABLE stamp PARTITION OF stamps DEFAULT;
 	CREATE TABLE audited (v text); CREATE TABLE stamped (at timestamptz); CREATE TABLE deferred (); CREATE EXTENSION moddatetime;
 	CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN EXECUTE NEW.v; NEW.v := now(); RETURN NEW; END $$;
 	CREATE TRIGGER audit BEFORE INSERT ON audited FOR EACH ROW EXECUTE FUNCTION audit();
 	CREATE TRIGGER stamp BEFORE UPDATE ON stamped FOR EACH ROW EXECUTE FUNCTION moddatetime(at);
+	CREATE TRIGGER stamp BEFORE UPDATE ON stamp FOR EACH ROW EXECUTE FUNCTION moddatetime(at);
 	CREATE CONSTRAINT TRIGGER late AFTER INSERT ON deferred INITIALLY DEFERRED FOR EACH ROW WHEN (on_n1()) EXECUTE FUNCTION audit();
 	CREATE FUNCTION clock() RETURNS text LANGUAGE plpgsql AS $$ BEGIN RETURN clock_timestamp(); END $$;
 	CREATE PROCEDURE bump(int) LANGUAGE sql AS 'UPDATE rows SET v = v + 1 WHERE k = $1'});
@@ -74,12 +80,19 @@ my @replayed = (
 	[ 'a write that was rolled back', 'SAVEPOINT a', q{INSERT INTO t VALUES ('undone')}, 'ROLLBACK TO a' ],
 	[ 'a foreign key and a trigger', 'INSERT INTO child VALUES (7)', q{INSERT INTO audited VALUES ('CALL bump(7)')} ],
 	[ 'locks', 'SELECT FROM rows WHERE k = 8 FOR SHARE', 'LOCK other IN SHARE MODE', 'SELECT pg_advisory_xact_lock(3), pg_try_advisory_xact_lock(3, 4)' ],
+	[ 'rows that are routed to partitions', 'INSERT INTO ranged VALUES (1, 1), (11, 1)', 'WITH i AS (INSERT INTO ranged VALUES (12, 1)) SELECT',
+		'INSERT INTO ranged VALUES (2, 1), (11, 1) ON CONFLICT (k) DO UPDATE SET v = ranged.v + 1' ],
+	[ 'notifications', 'NOTIFY jobs', q{SELECT pg_notify('jobs', NULL), run('NOTIFY jobs')},
+		q{INSERT INTO child VALUES (22) RETURNING pg_notify('jobs', k::text)} ],
+	[ 'settings from functions', q{SELECT set_config('app.a', '1', true), run('SET app.b = 2')}, 'SAVEPOINT a',
+		q{DO $$ DECLARE t text := set_config('app.a', '3', false); BEGIN END $$}, 'SELECT' ],
 	[ 'generated values', 'INSERT INTO made DEFAULT VALUES RETURNING *', 'INSERT INTO made (n) VALUES (DEFAULT), (DEFAULT) RETURNING *',
 		[ bind_portal('', q{SELECT nextval('s'), statement_timestamp()}), fetch('', 0) ] ]);
 
 # The response of this function is the same on each node, but its query is not.
 sub unlike_on_n1 { my ($there, $elsewhere) = @_; return "SELECT run(CASE WHEN on_n1() THEN \$\$$there\$\$ ELSE \$\$$elsewhere\$\$ END)" }
 my $anything = q{INSERT INTO sink VALUES ('lost')};
+my $explain = 'EXPLAIN (ANALYZE, COSTS OFF, TIMING OFF, SUMMARY OFF' . (QuantaCluster::server_version() >= 18 ? ', BUFFERS OFF)' : ')');
 
 # These would get the same responses again.
 my @not_recorded = (
@@ -87,18 +100,18 @@ my @not_recorded = (
 	[ 'DDL', 'CREATE TABLE created ()' ],
 	[ 'ACCESS EXCLUSIVE', $anything, 'LOCK exclusive' ],
 	[ 'an advisory lock in a subtransaction', $anything, 'SAVEPOINT a', 'SELECT pg_advisory_xact_lock(1)' ],
-	[ 'a row that is routed to a partition', 'INSERT INTO parted VALUES (3)' ],
+	[ 'EXPLAIN ANALYZE that creates a table', $anything, "$explain CREATE TABLE explained AS SELECT 1" ],
+	[ 'the same through EXECUTE', $anything, [ parse(fill => 'SELECT 1 INTO executed') ], "$explain EXECUTE fill" ],
+	[ 'a row that MERGE routes to a pruned partition', 'MERGE INTO ranged USING (SELECT) s ON k = 50 WHEN NOT MATCHED THEN INSERT VALUES (3, 0)' ],
+	[ 'a row that moves to another partition', 'UPDATE ranged SET k = 13 WHERE k = 0' ],
+	[ 'a trigger in C on a partition', 'INSERT INTO stamps VALUES (NULL)' ],
 	[ 'a trigger in C', 'UPDATE stamped SET at = NULL' ],
 	[ 'a deferred trigger with a condition', 'INSERT INTO deferred SELECT WHERE false' ],
 	[ 'more than 10,000 rows', 'INSERT INTO sink SELECT generate_series(0, 10000)' ],
 	[ 'a catalog', 'DELETE FROM pg_description WHERE false' ],
 	[ 'a transaction ID', 'SELECT pg_current_xact_id() IS NULL' ],
-	[ 'currval', q{SELECT nextval('s') = currval('s')} ],
 	[ 'a sequence value in PL/pgSQL', 'SELECT draw()' ],
-	[ 'NOTIFY', 'NOTIFY jobs' ],
-	[ 'pg_notify', q{SELECT pg_notify('jobs', '')} ],
-	[ 'set_config', q{SELECT set_config('app.count', count(*)::text, true) IS NULL FROM rival} ],
-	[ 'SET in a function', q{SELECT run('SET LOCAL app.count = ' || count(*)) FROM rival} ],
+	[ 'pg_notify in FROM', q{SELECT FROM pg_notify('jobs', '')} ],
 	[ 'a foreign table', 'TABLE outside' ],
 	[ 'REPEATABLE READ', 'SET TRANSACTION ISOLATION LEVEL REPEATABLE READ', 'SELECT' ],
 	[ 'SERIALIZABLE', 'SET TRANSACTION ISOLATION LEVEL SERIALIZABLE', [ parse('', 'SELECT') ] ],
@@ -122,6 +135,18 @@ my @replay_fails = (
 	[ 'a stored value that differs', 'INSERT INTO sink SELECT count(*) FROM rival' ],
 	[ 'a value that only a trigger has read', q{INSERT INTO audited VALUES ('INSERT INTO sink SELECT count(*) FROM rival')} ],
 	[ 'a value in WITH that differs', 'WITH i AS (INSERT INTO sink SELECT count(*) FROM rival) SELECT' ],
+	[ 'a routed row that differs', 'INSERT INTO ranged SELECT 4, count(*) FROM rival' ],
+	[ 'a routed row in WITH that differs', 'WITH i AS (INSERT INTO ranged SELECT 14, count(*) FROM rival) SELECT' ],
+	[ 'a row of MERGE that differs', 'MERGE INTO ranged USING (SELECT count(*) FROM rival) s ON false WHEN NOT MATCHED THEN INSERT VALUES (5, count)' ],
+	[ 'another partition that is only locked', 'INSERT INTO ranged SELECT 9 + 10 * count(*), 0 FROM rival ON CONFLICT DO NOTHING' ],
+	[ 'another payload', q{SELECT pg_notify('jobs', count(*)::text) FROM rival} ],
+	[ 'another channel', unlike_on_n1('NOTIFY here', 'NOTIFY there') ],
+	[ 'a notification that only the replay rolls back', q{DO $$ BEGIN NOTIFY jobs; PERFORM 1 / on_n1()::int; EXCEPTION WHEN OTHERS THEN END $$} ],
+	[ 'another value of set_config', q{SELECT set_config('app.count', count(*)::text, true) IS NULL FROM rival} ],
+	[ 'another scope of set_config', q{SELECT set_config('app.count', '1', on_n1())} ],
+	[ 'a value that SET LOCAL hides', q{SELECT set_config('app.count', count(*)::text, false) IS NULL, set_config('app.count', '', true) FROM rival} ],
+	[ 'a later call of set_config in PL/pgSQL', q{SELECT configure('')}, 'SELECT configure(count(*)::text) FROM rival' ],
+	[ 'another value of SET in a function', q{SELECT run('SET LOCAL app.count = ' || count(*)) FROM rival} ],
 	[ 'a time from PL/pgSQL', 'INSERT INTO sink VALUES (clock())' ],
 	[ 'another row that is updated to the same values', unlike_on_n1(map { "UPDATE rows SET k = 40 WHERE k = $_" } 10, 11) ],
 	[ 'another row that is deleted', unlike_on_n1(map { "DELETE FROM rows WHERE k = $_" } 12, 13) ],
@@ -230,4 +255,5 @@ is($twice->sql(q{SELECT string_agg(k || '=' || v, ' ' ORDER BY k) FILTER (WHERE 
 	'1=1 3=1 5=1 6=2 7=1 20=2 31=0 32=0|30', 'each replayed change is stored once');
 is($twice->sql(q{SELECT (SELECT string_agg(coalesce(v, '-'), ' ' ORDER BY v) FROM sink), (SELECT string_agg(v, ' ' ORDER BY k) FROM dense)}),
 	'b+ -|x1 2', 'also in rows that the transaction had created');
+is($twice->sql(q{SELECT string_agg(k || '=' || v, ' ' ORDER BY k) FROM ranged WHERE v > 0}), '1=1 2=1 11=2 12=1', 'and in partitions');
 done_testing();

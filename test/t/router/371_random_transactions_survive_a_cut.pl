@@ -6,6 +6,7 @@
 use strict;
 use warnings;
 use QuantaCase;
+use QuantaCluster;
 use QuantaHistory;
 use QuantaRandom;
 use QuantaSite;
@@ -18,6 +19,7 @@ my $seed = $ENV{QUANTADB_SEED} // 1;
 my $histories_per_theme = 2;
 my ($cluster, $reference) = (QuantaSite->new_cluster, QuantaSite->new_reference);
 $_->admin->sql(QuantaWorkload::FUNCTIONS) for $cluster, $reference;
+$_->admin->sql(QuantaWorkload::LOGIN_TRIGGER) for QuantaCluster::server_version() >= 17 ? ($cluster, $reference) : ();
 
 sub start_histories
 {

@@ -15,7 +15,8 @@ $stock->node(1)->{router} = $stock->node(1)->{sql};
 $_->sql(1, q{CREATE ROLE team; CREATE USER u IN ROLE team; CREATE SEQUENCE a; CREATE SEQUENCE b CACHE 100;
 	CREATE SEQUENCE down INCREMENT -3 CACHE 4; CREATE SEQUENCE gone; CREATE TABLE t (x int GENERATED ALWAYS AS IDENTITY (CACHE 5));
 	CREATE FUNCTION f() RETURNS bigint LANGUAGE plpgsql AS 'BEGIN RETURN lastval(); END';
-	GRANT ALL ON a, b, down, gone, t TO team}) for $c, $stock;
+	CREATE FUNCTION g() RETURNS bigint LANGUAGE plpgsql AS 'BEGIN RETURN lastval(); EXCEPTION WHEN OTHERS THEN RETURN 0; END';
+	CREATE EXTENSION pg_trgm; GRANT ALL ON a, b, down, gone, t TO team}) for $c, $stock;
 my $admin = QuantaSession->new($stock, 1);
 {
 	local $c->node(1)->{router} = $c->node(1)->{sql};
@@ -57,8 +58,9 @@ compare('sequences', 'SELECT lastval()', q{SELECT setval('a', 7)}, q{SELECT curr
 	\q{SELECT nextval('b')}, q{SELECT nextval('b'), nextval('a')}, 'SELECT f()', q{SELECT currval('b')}, \q{ALTER SEQUENCE b RESTART 500},
 	q{SELECT currval('b')}, q{SELECT nextval('b')}, (q{SELECT nextval('down')}) x 5, 'SET default_transaction_read_only = on', 'SELECT lastval()',
 	'RESET default_transaction_read_only', ('INSERT INTO t DEFAULT VALUES RETURNING x') x 2, 'SELECT lastval()', q{SELECT nextval('gone')},
-	\'DROP SEQUENCE gone', 'SELECT lastval()', q{SELECT currval('a')}, 'DISCARD SEQUENCES', q{SELECT currval('a')})
+	\'DROP SEQUENCE gone', 'SELECT lastval()', 'SELECT g()', q{SELECT currval('a')}, 'DISCARD SEQUENCES', q{SELECT currval('a')})
   if !$sequences_pin;
+compare('settings of a library', q{SELECT similarity('a', 'b')}, 'SHOW pg_trgm.similarity_threshold', 'SET pg_trgm.similarity_threshold = 80');
 my $local = q{BEGIN; SET LOCAL timezone = 'Asia/Tokyo'; SET LOCAL datestyle = 'ISO, DMY'};
 compare('literals under SET LOCAL', "$local; PREPARE p AS SELECT timestamptz '2020-01-01', date '01/02/2020'; EXECUTE p; COMMIT",
 	"$local; EXECUTE p; COMMIT");
