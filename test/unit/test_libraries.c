@@ -2,7 +2,11 @@
  * test_libraries.c
  *	Test which libraries may keep state in a session.
  */
+#include <stdio.h>
+#include <string.h>
+
 #include "core/router/libraries.h"
+#include "core/state/state.h"
 
 #include "fixture.h"
 

@@ -129,7 +129,7 @@ digest_operation(Operation operation, RowKey key)
 		digest = digest_without_lock;
 	retrying = false;
 	if (++nrows > MAX_ROWS)
-		incomplete = "The transaction has written or locked more than " CppAsString2(MAX_ROWS) " rows.";
+		incomplete = "The transaction has written or locked more than 10,000 rows.";
 	qdb_digest_change(fields, sizeof(fields));
 }
 
@@ -368,7 +368,7 @@ observe(Relation rel)
 	if (nobserved == MAX_TABLES || IsCatalogRelation(rel) || (observer = observer_for(rel)) == NULL)
 	{
 		incomplete = nobserved == MAX_TABLES ?
-			"A statement has written or locked rows of more than " CppAsString2(MAX_TABLES) " tables." :
+			"A statement has written or locked rows of more than 64 tables." :
 			"The transaction has written to a system catalog, or to a table with an unknown access method.";
 		return;
 	}

@@ -65,11 +65,9 @@ qdb_reasons_shmem_startup(void)
 static void
 copy_ascii(char *to, const char *text)
 {
-	int			length = 0;
-
-	for (; length < TEXT_SIZE - 1 && text[length] != '\0'; length++)
-		to[length] = IS_HIGHBIT_SET(text[length]) ? '?' : text[length];
-	to[length] = '\0';
+	strlcpy(to, text, TEXT_SIZE);
+	for (; *to != '\0'; to++)
+		*to = IS_HIGHBIT_SET(*to) ? '?' : *to;
 }
 
 /* NULL withdraws the reason. */
