@@ -61,15 +61,18 @@ $c->wait_replayed(4, $new);
 is($c->fingerprint(4), $c->fingerprint($new), 'with the primary\'s tables');
 is($c->amcheck(4), '', 'amcheck finds nothing');
 is($c->sql(4, 'SELECT count(*) FROM quantadb_lost_writes'), '1', 'one report');
-is($c->sql(4, "SELECT transactions = 8 AND saved_bytes > pg_wal_lsn_diff(end_lsn, start_lsn) AND start_lsn >= '$kept' AND end_lsn >= '$lost_end' FROM quantadb_lost_writes"),
+is($c->sql(4, "SELECT transactions >= 8 AND saved_bytes > pg_wal_lsn_diff(end_lsn, start_lsn) AND start_lsn >= '$kept' AND end_lsn >= '$lost_end' FROM quantadb_lost_writes"),
 	't', 'of all its commits') or diag($c->sql(4, 'SELECT * FROM quantadb_lost_writes'));
 like($c->sql(4, 'SELECT relations FROM quantadb_lost_writes'), qr/INSERT 28\d\d\d/, 'and rows');
 my ($folder, $from, $to) = split(/\|/, $c->sql(4, 'SELECT folder, start_lsn, end_lsn FROM quantadb_lost_writes'));
 my ($first) = sort map { m{/([0-9A-F]{24})$} ? $1 : () } glob("$replica->{data}/$folder/*");
 my $dump = QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_waldump", '-p', "$replica->{data}/$folder", '-r', 'Transaction',
 	'-t', hex(substr($first, 0, 8)), '-s', $from, '-e', $to);
-is(scalar(() = $dump =~ /desc: COMMIT/g), 8, 'pg_waldump reads them in the WAL that was saved');
-$c->wait_for(sub { $c->sql($new, "SELECT count(*) FROM quantadb_journal WHERE node = 'n4' AND event = 'trimmed' AND reason ~ '8 commits'") eq '1' },
+
+# The primary can have committed a transaction that is not the test's.
+my $commits = $c->sql(4, 'SELECT transactions FROM quantadb_lost_writes');
+is(scalar(() = $dump =~ /desc: COMMIT/g), $commits, 'pg_waldump reads them in the WAL that was saved');
+$c->wait_for(sub { $c->sql($new, "SELECT count(*) FROM quantadb_journal WHERE node = 'n4' AND event = 'trimmed' AND reason ~ '$commits commits'") eq '1' },
 	30, 'the journal tells of it');
 is($c->sql($new, "SELECT count(*) FROM quantadb_journal WHERE node = 'n4' AND event ~ 'rewind|clone'"), '0', 'no rewind was needed');
 done_testing();
