@@ -469,7 +469,9 @@ table_of_moves(void)
 	CHECK(decide() == QDB_ACT_NONE);
 	v.unix_us -= INT64_C(7200000) * MS;
 	CHECK(decide() == QDB_ACT_NONE);
-	v.move_seen_us = NOW - 11000 * MS;
+	v.move_seen_us = NOW - 17000 * MS;	/* each of its steps may have been slow */
+	CHECK(decide() == QDB_ACT_NONE);
+	v.move_seen_us = NOW - 21000 * MS;
 	CHECK(decide() == QDB_ACT_GIVE_UP_MOVE);
 	v.move_seen_us = NOW - 100 * MS;
 	v.peers[0].connected = false;	/* it does not live: at once */

@@ -38,10 +38,11 @@
 #include "core/rules.h"
 
 #define TRANSFER_AFTER_US		500000
-#define MOVE_US					10000000	/* then the holder has had its
-											 * time */
 #define FORCE_US				3000000
 #define MAX_DOUBLINGS			6	/* of open_timeout */
+
+/* The steps of handover.c can take 16 s together, with the longest quantadb.switchover_grace. */
+#define MOVE_US					20000000
 
 /* All that are connected, this node included; majorities pick the voters. */
 static size_t

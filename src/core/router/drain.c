@@ -14,7 +14,7 @@
  */
 #include "core/router/drain.h"
 
-#define MAX_WATCH_US	2000000 /* the leader allows a switchover 10 s */
+#define MAX_WATCH_US	2000000 /* part of MOVE_US in failover.c */
 
 void
 qdb_drain_begin(QdbDrain *drain, int64_t now_us, bool shutdown)
