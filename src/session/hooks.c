@@ -693,6 +693,7 @@ qdb_install_hooks(void)
 	qdb_wrap_login(QDB_LAYER_SESSION, client_authentication, &prev_client_authentication);
 	qdb_install_locales();
 	qdb_watch_objects();
+	qdb_watch_first_snapshot();
 	qdb_watch_nontransactional();
 	qdb_add_transaction_callback(QDB_LAYER_SESSION, on_transaction);
 	qdb_register_last_callback(before_commit_record);

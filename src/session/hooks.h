@@ -61,6 +61,9 @@ extern void qdb_enforce_route(void);
 pg_noreturn extern void qdb_refuse_write(void);
 pg_noreturn extern void qdb_refuse_closed(void);
 
+/* first_snapshot.c */
+extern void qdb_watch_first_snapshot(void);
+
 /* lock_wait.c */
 extern void qdb_watch_lock_waits(void);
 extern void qdb_schedule_lock_checks(bool settings_change);
