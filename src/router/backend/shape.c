@@ -24,6 +24,7 @@
 #include "common/string.h"
 #include "libpq/pqformat.h"
 #include "mb/pg_wchar.h"
+#include "parser/analyze.h"
 #include "server/executor.h"
 #include "server/prepared.h"
 
@@ -37,6 +38,16 @@ add_string(StringInfo shape, const char *text, size_t length)
 {
 	appendBinaryStringInfo(shape, text, length);
 	pq_sendbyte(shape, '\0');
+}
+
+/*
+ * PostgreSQL never checks the result type of a plain utility command again.  So that type must not be combined with
+ * the router's copy, which a client that violates the protocol can replace with the text of another statement.
+ */
+static bool
+has_unchecked_result(RawStmt *raw)
+{
+	return raw != NULL && !analyze_requires_snapshot(raw);
 }
 
 /* The router's copy is in the client encoding, and that of another cluster's router is not trusted. */
@@ -104,7 +115,7 @@ qdb_send_shape(const CachedPlanSource *source, int location, int length)
 	pq_sendint32(&shape, pg_get_client_encoding());
 	pq_sendint64(&shape, GetCurrentStatementStartTimestamp());
 	add_string(&shape, source->query_string, has_context ? location : 0);
-	add_string(&shape, text, needs_own_text(text) ? after - text : 0);
+	add_string(&shape, text, needs_own_text(text) || has_unchecked_result(source->raw_parse_tree) ? after - text : 0);
 	add_string(&shape, after, has_context ? strlen(after) : 0);
 	pq_sendint32(&shape, source->num_params);
 	for (int i = 0; i < source->num_params; i++)
@@ -184,6 +195,8 @@ qdb_read_shape(QdbBytes packed, QdbBytes body, bool from_sql, QdbShaped *stateme
 	else
 	{
 		raw = qdb_parse_again(text, escapes);
+		if (text == copy && has_unchecked_result(raw))
+			elog(ERROR, "router has supplied an invalid statement");
 		if (converts)
 			name = pg_client_to_server(name, strlen(name));
 	}
