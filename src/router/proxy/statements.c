@@ -391,13 +391,15 @@ close_known(QdbStatements *all, const char *name)
 		forget(all, known);
 }
 
-/* The server has accepted the message, so it has both of its strings. */
+/* If a client violates the protocol, the server may have confirmed another message, and this one may lack its text. */
 static void
 find_first_word(QdbStatement *parse)
 {
-	const char *name = (const char *) parse->body;
+	QdbBytes	body = {parse->body, parse->length};
+	const char *name = qdb_take_string(&body);
+	const char *text = qdb_take_string(&body);
 
-	parse->first_word = qdb_first_word(name + strlen(name) + 1) - name;
+	parse->first_word = text != NULL ? qdb_first_word(text) - name : strlen(name);
 }
 
 static void
