@@ -21,8 +21,11 @@
 #include "base/hosts.h"
 
 #define CHUNK_BYTES		(64 * 1024)
+#define MAX_TLS_STEPS	128			/* in one read; a key update takes a few */
 
 int			qdb_router_epoll = -1;
+
+static int	tls_steps;
 
 /* Without slack, a nearly full buffer that is consumed as fast as it is filled would be copied at each call. */
 void
@@ -248,6 +251,17 @@ qdb_socket_handshake(QdbSocket *socket)
 	return true;
 }
 
+/*
+ * SSL_read does not return while key updates or requests for renegotiation keep arriving.  A callback cannot
+ * fail, but it can make OpenSSL treat the connection as closed.
+ */
+static void
+count_tls_step(const SSL *ssl, int where, int result)
+{
+	if (++tls_steps > MAX_TLS_STEPS)
+		SSL_set_shutdown(unconstify(SSL *, ssl), SSL_RECEIVED_SHUTDOWN);
+}
+
 /* epoll cannot see data that OpenSSL has read ahead, so consume all of it. */
 void
 qdb_socket_read(QdbSocket *socket)
@@ -257,6 +271,9 @@ qdb_socket_read(QdbSocket *socket)
 	int			n;
 
 	socket->wants_write = false;
+	tls_steps = 0;
+	if (socket->ssl != NULL)
+		SSL_set_info_callback(socket->ssl, count_tls_step);
 	do
 	{
 		if (socket->ssl != NULL)
@@ -267,6 +284,8 @@ qdb_socket_read(QdbSocket *socket)
 		else
 			socket->read_closed = has_failed(socket, n);
 	} while (n > 0 && socket->ssl != NULL && SSL_has_pending(socket->ssl));
+	if (socket->ssl != NULL)
+		SSL_set_info_callback(socket->ssl, NULL);
 }
 
 void
