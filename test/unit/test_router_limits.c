@@ -91,12 +91,33 @@ a_silent_login_yields(void)
 	CHECK(turn_is((QdbLogins) {8, 4, 3, running, waiting}, 2, -1));
 }
 
+static void
+stuck_logins_leave_room_for_other_names(void)
+{
+	const QdbLoginClaim running[] = {{1, 1}, {1, 1}, {1, 1}, {2, 1}, {2, 1}, {2, 1}, {3, 1}};
+	const QdbLoginClaim waiting[] = {{2, 1}, {4, 1}, {1, 2}};
+
+	CHECK(turn_is((QdbLogins) {8, 6, 1, running, waiting}, -1, -1));
+	CHECK(turn_is((QdbLogins) {8, 6, 2, running, waiting}, 1, -1));
+	CHECK(turn_is((QdbLogins) {8, 7, 2, running, waiting}, -1, -1));
+	CHECK(turn_is((QdbLogins) {8, 7, 3, running, waiting}, 2, -1));
+}
+
+static void
+without_a_pool_the_share_follows_the_server(void)
+{
+	CHECK(qdb_share_without_pool(16, 5) == 16 && qdb_share_without_pool(16, 100) == 25);
+	CHECK(qdb_share_without_pool(16, 10000) == 256);
+}
+
 static const Test tests[] = {
 	TEST(the_budget_follows_the_machine),
 	TEST(a_role_leaves_room_for_others),
 	TEST(the_largest_group_pays),
 	TEST(the_least_served_source_goes_first),
 	TEST(a_silent_login_yields),
+	TEST(stuck_logins_leave_room_for_other_names),
+	TEST(without_a_pool_the_share_follows_the_server),
 };
 
 int

@@ -13,10 +13,14 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* The cost of a decision grows with the share. */
+#define MAX_SHARE	256
+
 typedef struct Rivals
 {
 	uint32_t	same_address;
 	uint32_t	same_source;
+	uint32_t	same_names;
 } Rivals;
 
 static bool
@@ -28,12 +32,13 @@ same_source(const QdbLoginClaim *a, const QdbLoginClaim *b)
 static Rivals
 count_rivals(const QdbLogins *logins, const QdbLoginClaim *claim)
 {
-	Rivals		rivals = {0, 0};
+	Rivals		rivals = {0, 0, 0};
 
 	for (uint32_t i = 0; i < logins->nrunning; i++)
 	{
 		rivals.same_address += logins->running[i].address == claim->address;
 		rivals.same_source += same_source(&logins->running[i], claim);
+		rivals.same_names += logins->running[i].names == claim->names;
 	}
 	return rivals;
 }
@@ -64,37 +69,65 @@ find_most_silent(const QdbLogins *logins, const QdbLoginClaim *like)
 	return found;
 }
 
+uint32_t
+qdb_unreserved_logins(uint32_t share)
+{
+	return share - share / 4;
+}
+
+/* A burst that the server can hold then takes only a few rounds, however slow authentication is. */
+uint32_t
+qdb_share_without_pool(uint32_t configured, uint32_t max_connections)
+{
+	uint32_t	quarter = max_connections / 4 < MAX_SHARE ? max_connections / 4 : MAX_SHARE;
+
+	return configured > quarter ? configured : quarter;
+}
+
 /*
- * The login with the fewest running rivals goes first, and no source gets the last quarter of the share.  The
- * place of a silent login goes to the newest such login, because the older ones may be just as silent.
+ * The last quarter is for further sources, and half of that for further names.  A login can also be stuck on the
+ * server, for example if its database is locked, and then those with its names are stuck from every address.
+ */
+static bool
+has_room(const QdbLogins *logins, Rivals rivals)
+{
+	if (rivals.same_source > 0)
+		return logins->nrunning < qdb_unreserved_logins(logins->share);
+	return logins->nrunning < logins->share - (rivals.same_names > 0 ? logins->share / 8 : 0);
+}
+
+/*
+ * The login with the fewest running rivals goes first.  The place of a silent login goes to the newest such login,
+ * because the older ones may be just as silent.
  */
 QdbLoginTurn
 qdb_next_login(const QdbLogins *logins)
 {
 	QdbLoginTurn turn = {-1, -1};
 	Rivals		fewest = {UINT32_MAX, UINT32_MAX};
-	int			oldest = -1;
+	Rivals		fewest_with_room = fewest;
 	int			newest = -1;
 	bool		capped;
 
-	if (logins->nwaiting == 0)
-		return turn;
 	for (uint32_t i = 0; i < logins->nwaiting; i++)
 	{
 		Rivals		rivals = count_rivals(logins, &logins->waiting[i]);
-		int			order = compare_rivals(rivals, fewest);
 
-		if (order > 0)
-			continue;
-		if (order < 0)
-			oldest = (int) i;
-		newest = (int) i;
-		fewest = rivals;
+		if (has_room(logins, rivals) && compare_rivals(rivals, fewest_with_room) < 0)
+		{
+			turn.starts = (int) i;
+			fewest_with_room = rivals;
+		}
+		if (compare_rivals(rivals, fewest) <= 0)
+		{
+			newest = (int) i;
+			fewest = rivals;
+		}
 	}
-	capped = fewest.same_source >= logins->share - logins->share / 4;
-	if (!capped && logins->nrunning < logins->share)
-		turn.starts = oldest;
-	else if ((turn.ends = find_most_silent(logins, capped ? &logins->waiting[newest] : NULL)) >= 0)
+	if (turn.starts >= 0 || newest < 0)
+		return turn;
+	capped = fewest.same_source >= qdb_unreserved_logins(logins->share);
+	if ((turn.ends = find_most_silent(logins, capped ? &logins->waiting[newest] : NULL)) >= 0)
 		turn.starts = newest;
 	return turn;
 }

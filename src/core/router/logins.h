@@ -37,6 +37,9 @@ typedef struct QdbLoginTurn
 	int			ends;
 } QdbLoginTurn;
 
+/* How many backends of a share any login can get. */
+extern uint32_t qdb_unreserved_logins(uint32_t share);
+extern uint32_t qdb_share_without_pool(uint32_t configured, uint32_t max_connections);
 extern QdbLoginTurn qdb_next_login(const QdbLogins *logins);
 
 #endif							/* QDB_CORE_ROUTER_LOGINS_H */

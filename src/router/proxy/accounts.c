@@ -10,8 +10,13 @@
  */
 #include "router/proxy/cluster_link.h"
 
+#include <sys/resource.h>
+
 #include "common/hashfn.h"
 #include "utils/hsearch.h"
+
+/* For the router's own files, and for telling clients that no others are left. */
+#define RESERVED_FILES	64
 
 static HTAB *roles = NULL;
 static HTAB *databases = NULL;
@@ -73,7 +78,7 @@ enter(HTAB **accounts, const char *name, bool read_only)
 		*accounts = hash_create("quantadb router accounts", 16, &layout, HASH_ELEM | HASH_BLOBS);
 	account = hash_search(*accounts, name, HASH_ENTER, &found);
 	if (!found)
-		account->bytes = account->sessions[false] = account->sessions[true] = 0;
+		account->bytes = account->transcript_bytes = account->sessions[false] = account->sessions[true] = 0;
 	account->sessions[read_only]++;
 	return account;
 }
@@ -107,14 +112,26 @@ refuse_for_limit(QdbSession *session, const char *kind, const QdbAccount *accoun
 					   "Close unused connections or increase the CONNECTION LIMIT.");
 }
 
+int64
+qdb_count_spare_files(void)
+{
+	struct rlimit files = {.rlim_cur = RLIM_INFINITY};
+
+	(void) getrlimit(RLIMIT_NOFILE, &files);
+	return (int64) Min(files.rlim_cur, PG_INT32_MAX) - RESERVED_FILES - nsessions -
+		qdb_class_counts[QDB_CLASS_LINKED] - qdb_class_counts[QDB_CLASS_DISPLACED];
+}
+
 bool
 qdb_check_max_connections(QdbSession *session)
 {
-	if (nsessions < qdb_router_max_connections)
-		return true;
-	qdb_refuse_session(session, "53300", "the router has too many clients", NULL,
-					   "Close unused connections or increase quantadb.router_max_connections.");
-	return false;
+	if (nsessions >= qdb_router_max_connections)
+		qdb_refuse_session(session, "53300", "the router has too many clients", NULL,
+						   "Close unused connections or increase quantadb.router_max_connections.");
+	else if (qdb_count_spare_files() < 0)
+		qdb_refuse_session(session, "53300", "the router is out of file descriptors", NULL,
+						   "Close unused connections or increase the server's hard limit on open files.");
+	return session->stage < QDB_CLIENT_CLOSING;
 }
 
 bool

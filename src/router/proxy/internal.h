@@ -138,6 +138,7 @@ typedef struct QdbStatements
 	bool		marked;
 	uint64		mark;			/* the serial at that time */
 	QdbStatementSet displaced;	/* known at the mark, and closed since */
+	size_t		displaced_bytes;	/* not included in "bytes" */
 } QdbStatements;
 
 /* The completed requests of the open transaction, if it can be replayed. */
@@ -281,13 +282,14 @@ typedef struct QdbAccount
 	char		name[NAMEDATALEN];
 	uint32		sessions[2];	/* by read_only */
 	int64		bytes;			/* only for a role */
+	int64		transcript_bytes;	/* a part of those */
 } QdbAccount;
 
 /* A session's memory, as memory.c last measured it. */
 typedef struct QdbCharge
 {
 	int64		bytes;
-	int64		earlier_statements; /* their size before the open transaction */
+	int64		transcript_bytes;	/* a part of those */
 } QdbCharge;
 
 typedef struct QdbForwardedCancel QdbForwardedCancel;
@@ -389,6 +391,9 @@ extern bool qdb_check_max_connections(QdbSession *session);
 extern bool qdb_join_accounts(QdbSession *session);
 extern void qdb_leave_accounts(QdbSession *session);
 
+/* The result is negative if the router is already using its reserve. */
+extern int64 qdb_count_spare_files(void);
+
 /* Both results have NAMEDATALEN bytes. */
 extern void qdb_read_names(const QdbSession *session, char *user, char *database);
 extern uint32 qdb_hash_names(const QdbSession *session);
@@ -415,6 +420,7 @@ extern void qdb_set_up_memory(void);
 extern void qdb_charge_session(QdbSession *session);
 extern void qdb_uncharge_session(QdbSession *session);
 extern bool qdb_role_crowds_others(const QdbAccount *role);
+extern bool qdb_transcript_fits(QdbSession *session);
 extern void qdb_enforce_budget(void);
 extern int64 qdb_session_memory(void);
 
@@ -456,8 +462,9 @@ extern bool qdb_take_ready_link(QdbSession *session);
 
 /* ---- pool.c ---- */
 extern QdbPool qdb_pool_of(const QdbServer *server);
+extern bool qdb_router_has_pool(void);
 
-/* Does the queue of a pool decide when the session connects? */
+/* Does the queue of a pool, or that of the logins, decide when the session connects? */
 extern bool qdb_pool_paces(const QdbSession *session);
 
 /* Returns false if the session has been queued instead. */

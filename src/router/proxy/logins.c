@@ -6,6 +6,9 @@
  * With a pool, a login waits twice: for a backend of that share, and then with this backend for room in the pool.
  * So a client that has not authenticated takes nothing from the sessions.  core/router/logins.c decides.
  *
+ * Without a pool, the share only keeps such clients from filling max_connections.  A login leaves it when it has
+ * authenticated, and waits only if the share is nearly full.
+ *
  * What the server sends after the ticket is withheld until the login is admitted.  A refusal then precedes
  * AuthenticationOk, after which libpq would not try another host.
  *
@@ -13,6 +16,7 @@
  */
 #include "router/proxy/cluster_link.h"
 
+#include "miscadmin.h"
 #include "utils/timestamp.h"
 
 #include "core/router/logins.h"
@@ -22,10 +26,22 @@
 static QdbSession *called = NULL;	/* the login whose turn it is */
 static QdbServer *calling = NULL;
 
+static uint32
+size_of_share(void)
+{
+	if (qdb_router_has_pool())
+		return qdb_router_pool_logins;
+	return qdb_share_without_pool(qdb_router_pool_logins, MaxConnections);
+}
+
+/* The clients of a cluster link are backends of this server. */
 bool
 qdb_take_login_turn(QdbSession *session, QdbServer *server)
 {
-	if (!qdb_pool_paces(session) || (session == called && server == calling))
+	if (qdb_cluster_link != NULL || (session == called && server == calling))
+		return true;
+	if (!qdb_router_has_pool() && server->counts[QDB_CLASS_LOGIN_QUEUED] == 0 &&
+		server->counts[QDB_CLASS_LOGIN] < qdb_unreserved_logins(size_of_share()))
 		return true;
 	qdb_join_pool_queue(session, server);
 	return false;
@@ -69,7 +85,7 @@ end_silent_login(QdbSession *session)
 static bool
 start_next_login(QdbServer *server)
 {
-	QdbLogins	logins = {.share = qdb_router_pool_logins};
+	QdbLogins	logins = {.share = size_of_share()};
 	uint32		n = server->counts[QDB_CLASS_LOGIN] + server->counts[QDB_CLASS_LOGIN_QUEUED];
 	QdbSession **sessions = palloc(n * sizeof(QdbSession *));
 	QdbLoginClaim *claims = palloc(n * sizeof(QdbLoginClaim));
@@ -78,13 +94,16 @@ start_next_login(QdbServer *server)
 
 	dlist_foreach(iter, &server->logins)
 	{
-		sessions[logins.nrunning++] = dlist_container(QdbSession, filing.login, iter.cur);
+		QdbSession *session = dlist_container(QdbSession, filing.login, iter.cur);
+
+		if (qdb_router_has_pool() || !session->login.authenticated)
+			sessions[logins.nrunning++] = session;
 	}
 	dlist_foreach(iter, &server->login_queue)
 	{
 		sessions[logins.nrunning + logins.nwaiting++] = dlist_container(QdbSession, filing.queue, iter.cur);
 	}
-	for (uint32 i = 0; i < n; i++)
+	for (uint32 i = 0; i < logins.nrunning + logins.nwaiting; i++)
 		claims[i] = claim_of(sessions[i]);
 	logins.running = claims;
 	logins.waiting = claims + logins.nrunning;
@@ -98,9 +117,8 @@ start_next_login(QdbServer *server)
 	return turn.starts >= 0;
 }
 
-/* The pool may have been turned off. */
 static void
-review_queue(QdbServer *server)
+expire_logins(QdbServer *server)
 {
 	dlist_mutable_iter iter;
 
@@ -108,9 +126,7 @@ review_queue(QdbServer *server)
 	{
 		QdbSession *session = dlist_container(QdbSession, filing.queue, iter.cur);
 
-		if (!qdb_pool_paces(session))
-			start_login(session, server);
-		else if (qdb_router_now_us - session->held_us > qdb_router_timeout_ms * INT64CONST(1000))
+		if (qdb_router_now_us - session->held_us > qdb_router_timeout_ms * INT64CONST(1000))
 		{
 			qdb_refuse_session(session, "53300", "the router timed out waiting for other logins to finish", NULL,
 							   "Increase quantadb.router_pool_logins or quantadb.router_pool_size.");
@@ -127,7 +143,7 @@ qdb_serve_logins(QdbServer *server)
 	{
 		server->login_review_us = qdb_router_now_us + REVIEW_US;
 		server->logins_changed = true;
-		review_queue(server);
+		expire_logins(server);
 	}
 	if (!server->logins_changed)
 		return;

@@ -16,15 +16,18 @@
 #include "router/proxy/capacity.h"
 
 /* OpenSSL does not report its allocations, so these are estimates. */
-#define TLS_BYTES				(20 * 1024)
+#define TLS_BYTES				(24 * 1024)
+#define RECORD_BYTES			(17 * 1024) /* kept while a record is incomplete */
 #define HANDSHAKE_BYTES			(48 * 1024)
 #define HANDSHAKE_MESSAGE_BYTES	(176 * 1024)	/* allocated as soon as a header
 												 * announces it */
 
-#define PLAN_US		INT64CONST(1000000)
+#define TRANSCRIPTS_BYTES	(64 * 1024 * 1024)
+#define PLAN_US				INT64CONST(1000000)
 
 static QdbBudget budget;
 static int64 session_bytes = 0;
+static int64 transcript_bytes = 0;	/* a part of those */
 static int64 login_bytes = 0;
 
 /*
@@ -46,7 +49,7 @@ measure_tls(const SSL *ssl)
 	if (ssl == NULL)
 		return 0;
 	if (SSL_is_init_finished(ssl))
-		return TLS_BYTES;
+		return TLS_BYTES + RECORD_BYTES * (SSL_has_pending(ssl) + SSL_want_write(ssl));
 	state = SSL_get_state(ssl);
 	if (state == TLS_ST_SR_CLNT_HELLO || state == TLS_ST_SR_CERT)
 		return HANDSHAKE_BYTES + HANDSHAKE_MESSAGE_BYTES;
@@ -59,41 +62,34 @@ measure_socket(const QdbSocket *socket)
 	return (int64) socket->in.size + socket->out.size + measure_tls(socket->ssl);
 }
 
-/* For a replay, the statements that were known before the transaction are kept even if it closes them. */
 static int64
-measure_statements(QdbSession *session)
-{
-	int64		bytes = session->statements.bytes;
-
-	if (session->transcript.nrequests > 0)
-		return bytes + session->charge.earlier_statements;
-	session->charge.earlier_statements = bytes;
-	return bytes;
-}
-
-static int64
-measure(QdbSession *session)
+measure(const QdbSession *session)
 {
 	if (session->stage == QDB_CLIENT_CLOSED)
 		return 0;
 	return sizeof(QdbSession) + measure_socket(&session->client) + measure_socket(&session->link.socket) +
-		measure_statements(session) + session->parameters.size + session->settings.size + session->text.size +
+		session->statements.bytes + session->statements.displaced_bytes +
+		session->parameters.size + session->settings.size + session->text.size +
 		session->held_error.size + session->transcript.requests.size + session->transcript.note.size +
 		session->carry.note.size + session->departure.note.size + session->login.withheld.size;
 }
 
 static void
-set_charge(QdbSession *session, int64 bytes)
+set_charge(QdbSession *session, int64 bytes, int64 of_transcript)
 {
 	int64		change = bytes - session->charge.bytes;
+	int64		transcript_change = of_transcript - session->charge.transcript_bytes;
 
 	session->charge.bytes = bytes;
+	session->charge.transcript_bytes = of_transcript;
 	if (session->role == NULL)
 		login_bytes += change;
 	else
 	{
 		session->role->bytes += change;
 		session_bytes += change;
+		session->role->transcript_bytes += transcript_change;
+		transcript_bytes += transcript_change;
 	}
 }
 
@@ -103,20 +99,25 @@ qdb_role_crowds_others(const QdbAccount *role)
 	return qdb_crowds_others(role->bytes, session_bytes, budget.sessions);
 }
 
-/* A transcript is needed only if the server fails, so it is the first thing to give up. */
 void
 qdb_charge_session(QdbSession *session)
 {
-	if (session->role != NULL && session->transcript.nrequests > 0 && !session->transcript.replaying &&
-		session->link.stage == QDB_LINK_UP && !session->request.open && qdb_role_crowds_others(session->role))
-		qdb_drop_transcript(session);
-	set_charge(session, measure(session));
+	set_charge(session, measure(session), session->transcript.requests.size);
+}
+
+/* A transcript is needed only if the server fails, so it is the first thing to give up. */
+bool
+qdb_transcript_fits(QdbSession *session)
+{
+	qdb_charge_session(session);
+	return session->role != NULL && !qdb_role_crowds_others(session->role) &&
+		!qdb_crowds_others(session->role->transcript_bytes, transcript_bytes, TRANSCRIPTS_BYTES);
 }
 
 void
 qdb_uncharge_session(QdbSession *session)
 {
-	set_charge(session, 0);
+	set_charge(session, 0, 0);
 }
 
 /* The backend goes on with a request that it has received, and may commit it. */

@@ -64,10 +64,16 @@ keeps_room(const QdbSession *session)
 }
 
 bool
+qdb_router_has_pool(void)
+{
+	return qdb_cluster_link == NULL && (qdb_router_pool_size > 0 || qdb_router_release_after_ms > 0);
+}
+
+bool
 qdb_pool_paces(const QdbSession *session)
 {
-	return qdb_cluster_link == NULL && (qdb_router_pool_size > 0 || qdb_router_release_after_ms > 0) &&
-		!keeps_room(session);
+	return !keeps_room(session) &&
+		(qdb_router_has_pool() || (session->stage == QDB_CLIENT_LOGIN && session->login.had_turn));
 }
 
 bool

@@ -16,6 +16,7 @@
 
 #define MAX_LISTENERS		16
 #define MAX_PENDING_LOGINS	1024	/* connections that have not logged in */
+#define MIN_PENDING_LOGINS	16		/* even if file descriptors are scarce */
 
 typedef struct RouterPort
 {
@@ -58,7 +59,8 @@ find_majority_address(void)
 
 /*
  * At the limit, drops the oldest unauthenticated connection.  If one address has most of them, its oldest
- * is dropped instead, so that it cannot displace the logins of other clients.
+ * is dropped instead, so that it cannot displace the logins of other clients.  Half of the spare file
+ * descriptors are left for sessions that need a backend.
  */
 static void
 limit_pending_logins(void)
@@ -70,7 +72,7 @@ limit_pending_logins(void)
 	dlist_iter	iter;
 	int			nsame = 0;
 
-	if (npending < MAX_PENDING_LOGINS)
+	if (npending < MIN_PENDING_LOGINS || (npending < MAX_PENDING_LOGINS && npending < qdb_count_spare_files() / 2))
 		return;
 	address = find_majority_address();
 	dlist_reverse_foreach(iter, &qdb_pending_sessions)
@@ -84,7 +86,12 @@ limit_pending_logins(void)
 			nsame++;
 		}
 	}
-	qdb_drop_client(nsame > npending / 2 ? oldest_same : oldest);
+	if (nsame > npending / 2)
+		oldest = oldest_same;
+	qdb_refuse_session(oldest, "53300", "the router has too many connections that have not logged in", NULL,
+					   "Try connecting again.");
+	qdb_socket_flush(&oldest->client);
+	qdb_drop_client(oldest);
 }
 
 /* Agrees with qdb_same_client, for which a host has a whole /64. */

@@ -385,6 +385,7 @@ close_known(QdbStatements *all, const char *name)
 	if (all->marked && known->serial <= all->mark)
 	{
 		all->bytes -= size_of(known);
+		all->displaced_bytes += size_of(known);
 		add_to_set(&all->displaced, known);
 	}
 	else
@@ -487,6 +488,7 @@ forget_displaced(QdbStatements *all, const char *name)
 
 	if (statement == NULL)
 		return;
+	all->displaced_bytes -= size_of(statement);
 	all->bytes += size_of(statement);
 	forget(all, statement);
 }

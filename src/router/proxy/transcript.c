@@ -12,10 +12,6 @@
 #include "router/proxy/internal.h"
 
 #define SESSION_BYTES	(1024 * 1024)
-#define ROUTER_BYTES	(64 * 1024 * 1024)
-
-/* Memory allocated for the requests of all sessions. */
-static size_t allocated = 0;
 
 /* The open transaction, if any, can no longer be replayed. */
 void
@@ -23,7 +19,6 @@ qdb_drop_transcript(QdbSession *session)
 {
 	QdbTranscript *transcript = &session->transcript;
 
-	allocated -= transcript->requests.size;
 	qdb_buffer_clear(&transcript->requests);
 	qdb_buffer_clear(&transcript->note);
 	transcript->nrequests = 0;
@@ -61,12 +56,10 @@ qdb_extend_transcript(QdbSession *session)
 	if (transcript->nrequests++ == 0)
 		qdb_mark_statements(&session->statements);
 	transcript->has_long_request |= qdb_has_run_long(session, qdb_router_now_us);
-	allocated -= requests->size;
 	qdb_buffer_add(requests, transcript->note.data, transcript->note.length);
 	qdb_buffer_add(requests, session->text.data, session->text.length);
 	qdb_buffer_clear(&transcript->note);
-	allocated += requests->size;
-	if (allocated > ROUTER_BYTES)
+	if (!qdb_transcript_fits(session))
 		qdb_drop_transcript(session);
 }
 

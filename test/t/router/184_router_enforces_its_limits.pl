@@ -31,7 +31,7 @@ is(join(' ', map { QuantaSession->new($c, $_)->sql($has_tls) } 1, 2), 'f t', 'a 
 {
 	QuantaCluster::run_ok('prlimit', "--pid=$$", '--nofile=2048:');
 	my @silent = map { QuantaSession->dial($c, 2, LocalAddr => '127.0.0.2') } 1 .. 1030;
-	is($silent[0]->answer, 'closed', 'of too many that do not log in, the oldest is pushed out');
+	is($silent[0]->answer, 'FATAL:53300 closed', 'of too many that do not log in, the oldest is pushed out');
 	is(login(2), 'n1', 'and a user still gets in');
 
 	# The router accepts connections in order, so it has seen the whole pool when the last one has logged in.

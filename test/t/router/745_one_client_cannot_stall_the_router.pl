@@ -3,7 +3,7 @@ use strict;
 use warnings;
 use QuantaCluster;
 use QuantaProtocol qw(startup readable);
-use QuantaSession qw(message parse sync);
+use QuantaSession qw(message parse execute sync);
 use Test::More;
 
 local $SIG{PIPE} = 'IGNORE';
@@ -95,6 +95,18 @@ sub await_release
 }
 router_becomes('clients', 2, 'they have gone');
 
+# After the failed COPY, the router takes the server's response to one Parse for that to the next.
+{
+	my $s = QuantaSession->new($c, 1, user => 'hog');
+	$c->sql(1, 'CREATE TABLE t (x int); GRANT INSERT ON t TO hog');
+	$s->put(parse('', 'COPY t FROM STDIN'), execute(''), sync)->answer('G');
+	$s->put(message('d', "bad\n"), sync, parse('number', 'SELECT 1'))->answer;
+	$s->put(parse('text', 'SHOW work_mem'), sync)->answer;
+	await_release('hog');
+	unlike($s->ask('EXECUTE text'), qr/ D:-?\d+ /, 'a client cannot give a statement the result type of another');
+}
+router_becomes('clients', 2, 'it has gone');
+
 # The budget is a third of these 24 MB, and three quarters of it are for sessions.
 my $pid = $c->sql(1, 'SELECT pid FROM quantadb_router');
 my ($size) = QuantaCluster::slurp("/proc/$pid/status") =~ /^VmSize:\s*(\d+)/m;
@@ -118,6 +130,7 @@ sub hoard
 {
 	my @hogs = map { QuantaSession->new($c, 1, user => 'hog') } 1, 2;
 	is(hoard($hogs[0], 56), 'stored', 'a session stores half of the budget');
+	is(join(', ', map { $hogs[0]->ask($_) } 'BEGIN', 'COMMIT'), 'C:BEGIN Z:T, C:COMMIT Z:I', 'a transaction does not add to that');
 	is(hoard($hogs[1], 30), 'stored', 'another session of its role stores most of the rest');
 	is(begin_login('hog')->answer, 'FATAL:53200 closed', 'that role gets no further session');
 	my $modest = QuantaSession->new($c, 1, user => 'app');
