@@ -141,6 +141,7 @@ extern bool qdb_has_lost_statement; /* one could not be prepared again */
 
 extern void qdb_report_parting(void);
 extern void qdb_restore_parting(const QdbParting *parting);
+extern bool qdb_overtake_results(const QdbNote *note);
 extern void qdb_put_leave(const QdbNote *leave);
 extern void qdb_leave_stalled_replica(void);
 

@@ -172,6 +172,8 @@ qdb_send_note_now(const QdbNote *note)
 {
 	StringInfoData message;
 
+	if (qdb_overtake_results(note))
+		return;
 	initStringInfo(&message);
 	qdb_put_note(&message, note);
 	(void) server_methods->putmessage(QDB_NOTE, message.data + 5, message.len - 5);

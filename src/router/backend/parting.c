@@ -285,20 +285,18 @@ has_sent_results(void)
 
 /*
  * The router cannot resend a request once it has forwarded a result, such as that of the BEGIN which JDBC sends with
- * the first query.  So the note of a read-only session overtakes unsent results.  The router reads nothing after it.
+ * the first query.  So an urgent note of a read-only session overtakes unsent results.  Returns false if the caller
+ * has to send the note in the normal way.
  */
-void
-qdb_put_leave(const QdbNote *leave)
+bool
+qdb_overtake_results(const QdbNote *note)
 {
 	StringInfoData message;
 
 	if (qdb_route_hello->epoch != 0 || proc_exit_inprogress || !can_withhold_results() || !can_be_resent())
-	{
-		qdb_put_note(NULL, leave);
-		return;
-	}
+		return false;
 	initStringInfo(&message);
-	qdb_put_note(&message, leave);
+	qdb_put_note(&message, note);
 	MyProcPort->noblock = false;
 	while (message.cursor < message.len)
 	{
@@ -309,6 +307,16 @@ qdb_put_leave(const QdbNote *leave)
 		else if (written == 0 || errno != EINTR)
 			break;
 	}
+	pfree(message.data);
+	return true;
+}
+
+/* The router reads nothing after this note. */
+void
+qdb_put_leave(const QdbNote *leave)
+{
+	if (!qdb_overtake_results(leave))
+		qdb_put_note(NULL, leave);
 }
 
 /* See qdb_read_elsewhere.  An error could be caught by a function, so the backend exits instead. */

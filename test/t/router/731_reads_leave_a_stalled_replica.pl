@@ -12,6 +12,7 @@ quantadb.read_timeout = 2min
 quantadb.router_timeout = 2min
 quantadb.router_rebalance = off
 autovacuum = off
+max_standby_streaming_delay = 5min
 CONF
 $c->await_routers;
 
@@ -38,7 +39,8 @@ sub with_begin { my ($sql) = @_; return parse('', 'BEGIN READ ONLY') . execute('
 my $primary = session(1, 'sql');
 $primary->sql('CREATE TABLE t (x int); CREATE TABLE migrated AS SELECT 1 AS x');
 $c->wait_replayed($_, 1) for 2, 3;
-my %routed = map { $_ => routed('read_consistency = strict') } qw(jdbc query several notice commit);
+my %routed = map { $_ => routed('read_consistency = strict') } qw(jdbc query several notice commit prepared);
+$routed{prepared}->sql('PREPARE p AS TABLE t');
 $routed{$_} = routed(q{max_read_lag = '1s'}) for qw(limited limited_jdbc);
 $routed{session} = routed('read_consistency = session');
 $routed{commit}->sql('BEGIN; SET LOCAL quantadb.read_consistency = eventual; LOCK t IN ACCESS SHARE MODE');
@@ -57,12 +59,14 @@ $primary->sql('INSERT INTO t VALUES (1); COMMIT');
 my ($timed, $limited) = (session(2, 'sql', 'read_consistency=session', 'read_timeout=1s'), session(2, 'sql', 'max_read_lag=1s'));
 $_->put(query('SELECT x FROM migrated')) for $timed, $limited, @routed{qw(limited session)};
 $routed{jdbc}->put(with_begin('TABLE t'));
+$routed{prepared}->put(with_begin('EXECUTE p'));
 $routed{query}->put(query('BEGIN ISOLATION LEVEL REPEATABLE READ; SET LOCAL work_mem = 100; TABLE t'));
 $routed{several}->put(query('TABLE t; TABLE t'));
 $routed{notice}->put(query(q{SET LOCAL quantadb.read_timeout = '2s'; BEGIN; BEGIN; TABLE t}));
 $routed{commit}->put(query(q{COMMIT; SET LOCAL quantadb.read_timeout = '2s'; TABLE t}));
 
 is($routed{jdbc}->answer, '1 2 C:BEGIN 1 2 D:1 C:SELECT 1 Z:T', 'a read moves with the BEGIN of its request');
+is($routed{prepared}->answer, '1 2 C:BEGIN 1 2 D:1 C:SELECT 1 Z:T', 'also from a replica that had to fetch its statement');
 is($routed{query}->answer, 'C:BEGIN C:SET T D:1 C:SELECT 1 Z:T', 'and with the other statements of its Query');
 is($routed{several}->answer, 'T D:1 C:SELECT 1 T D:1 C:SELECT 1 Z:I', 'also without BEGIN');
 like($routed{notice}->answer, qr/^C:SET C:BEGIN N:.* C:BEGIN E:55000 Z:E$/, 'it stays once the client has a result');
