@@ -35,15 +35,21 @@ find_saved_plans(void)
 	return head;
 }
 
-const CachedPlanSource *
-qdb_parsed_statement(void)
+const dlist_node *
+qdb_saved_statements(void)
 {
 	static const dlist_node *head = NULL;
-	const CachedPlanSource *source;
 
 	if (head == NULL)
 		head = find_saved_plans();
-	source = dlist_container(CachedPlanSource, node, head->prev);
+	return head;
+}
+
+const CachedPlanSource *
+qdb_parsed_statement(void)
+{
+	const CachedPlanSource *source = dlist_container(CachedPlanSource, node, qdb_saved_statements()->prev);
+
 	return strcmp(source->query_context->name, "unnamed prepared statement") != 0 ? source : NULL;
 }
 

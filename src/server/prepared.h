@@ -13,6 +13,9 @@
 #include "nodes/parsenodes.h"
 #include "utils/plancache.h"
 
+/* Returns the head of the ring of all saved CachedPlanSources. */
+extern const dlist_node *qdb_saved_statements(void);
+
 /* Called while ParseComplete is sent.  Returns the new statement, or NULL if it is the unnamed one. */
 extern const CachedPlanSource *qdb_parsed_statement(void);
 
