@@ -15,7 +15,8 @@
  * A command that runs queries waits for the catalog once, before it begins.  Its later lookups need not belong to a
  * query, and would wait under a snapshot.  In DO and CALL, any time can pass before a query, so each one asks again
  * at ExecutorStart.  So does each query of a login trigger.  A statement that DO or CALL has to analyze also asks
- * before it looks up a relation or function, which may be newer than the command.
+ * before it looks up a relation or function, which may be newer than the command.  One that was analyzed earlier is
+ * planned again if its wait invalidates the plan (replan.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -355,6 +356,7 @@ qdb_take_answer(TransactionId xmin)
 	XLogRecPtr	lsn = has_answer ? answer_lsn : qdb_begin_strict_read(xmin);
 
 	answer = ANSWER_TAKEN;
+	awaited_name[0] = '\0';
 	if (qdb_watches_catalog)
 		await_message_end(NULL);
 	return lsn;
@@ -406,11 +408,13 @@ may_be_outdated(const PlannedStmt *plan)
 	return SharedInvalidMessageCounter != known_invalidations;
 }
 
-/* Called at ExecutorStart on a replica, after all waits. */
+/* Called at ExecutorStart on a replica, after all waits.  May replace the plan. */
 void
-qdb_check_plan(const PlannedStmt *plan)
+qdb_check_plan(QueryDesc *query, int eflags)
 {
-	if (may_be_outdated(plan) && qdb_watches_catalog && uses_user_objects(plan))
+	if (!may_be_outdated(query->plannedstmt) || !qdb_watches_catalog || !uses_user_objects(query->plannedstmt))
+		return;
+	if (qdb_enclosing_command != QDB_IN_CODE_COMMAND || !qdb_read_must_ask() || !qdb_plan_again(query, eflags))
 		ereport(ERROR,
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 				 errmsg("the catalog may have changed since this query was planned"),
@@ -446,6 +450,7 @@ qdb_watch_catalog(void)
 	qdb_watch_names(before_name);
 	RegisterSubXactCallback(on_subtransaction, NULL);
 	qdb_watch_lock_waits();
+	qdb_watch_planner();
 	qdb_before_read_setting = before_read_setting;
 	qdb_watches_catalog = true;
 }

@@ -53,8 +53,16 @@ static bool settled = false;
 /* No statement of this transaction has come yet. */
 static bool at_begin = true;
 
-/* How many queries are running inside of each other. */
+/* How many queries are starting or running inside of each other, and whether one of them is strict. */
 static int	depth = 0;
+static bool in_strict_query = false;
+
+/* What enter_query() has changed. */
+typedef struct Nesting
+{
+	bool		was_strict;
+	bool		pushed;
+} Nesting;
 
 /* The current transaction is that of a client's login. */
 static bool logs_in = false;
@@ -209,12 +217,22 @@ refuse_old_snapshot(void)
 			 errhint("Retry the transaction. This node has now replayed WAL up to that position.")));
 }
 
-/* After a wait for replay.  A transaction that has kept its only snapshot may have missed what it waited for. */
-static void
-check_kept_snapshot(void)
+/*
+ * Returns the primary's answer if it asks.  A transaction that has kept its only snapshot may have missed what it
+ * waited for.
+ */
+static XLogRecPtr
+wait_for_rows(XLogRecPtr wanted, bool asks, TransactionId xmin)
 {
-	if (IsolationUsesXactSnapshot() && FirstSnapshotSet && !qdb_snapshot_has_all_replay())
+	XLogRecPtr	quorum;
+
+	qdb_wait_for_session(wanted, xmin);
+	quorum = asks ? qdb_take_answer(xmin) : InvalidXLogRecPtr;
+	qdb_note_replay();
+	if ((asks || wanted != InvalidXLogRecPtr) && IsolationUsesXactSnapshot() && FirstSnapshotSet &&
+		!qdb_snapshot_has_all_replay())
 		refuse_old_snapshot();
+	return quorum;
 }
 
 /*
@@ -268,7 +286,8 @@ needs_no_answer(void)
 bool
 qdb_read_must_ask(void)
 {
-	return qdb_read_consistency == QDB_READ_STRICT && depth == 0 && !qdb_has_strict_snapshot() && !needs_no_answer();
+	return qdb_read_consistency == QDB_READ_STRICT && !in_strict_query && !qdb_has_strict_snapshot() &&
+		!needs_no_answer();
 }
 
 /* The rules of a replica also apply to a transaction that took its only snapshot before a promotion. */
@@ -284,7 +303,7 @@ is_strict_on_standby(QdbGate gate)
 {
 	if (gate != QDB_GATE_STANDBY || qdb_read_consistency != QDB_READ_STRICT || qdb_has_strict_snapshot())
 		return false;
-	if (IsolationUsesXactSnapshot() && depth > 0 && !needs_no_answer())
+	if (IsolationUsesXactSnapshot() && in_strict_query && !needs_no_answer())
 		refuse_old_snapshot();
 	return true;
 }
@@ -307,36 +326,79 @@ finish_read(QdbGate gate, bool strict, XLogRecPtr quorum)
 
 /*
  * What a query may show.  Queries inside of functions show no less than the
- * one around them, and only have to show nothing that can be taken back.
+ * one around them.  If that is strict, they only have to show nothing that can be taken back.
  */
 static void
-check_read(QdbGate gate, QueryDesc *query)
+check_read(QdbGate gate, QueryDesc *query, int eflags)
 {
 	QdbGate		origin = gate_of_snapshot(gate);
 	bool		strict = is_strict_on_standby(origin);
-	bool		asks = strict && qdb_read_must_ask();
 	XLogRecPtr	wanted = qdb_session_lsn(origin);
-	bool		waits = asks || wanted != InvalidXLogRecPtr;
+	bool		is_renewed = wanted == InvalidXLogRecPtr && qdb_reuse_renewal(&query->snapshot);
+	bool		asks = strict && !is_renewed && qdb_read_must_ask();
 	XLogRecPtr	quorum = InvalidXLogRecPtr;
 
 	qdb_session_callbacks->before_read(gate, query->plannedstmt);
 	qdb_check_lag(gate, query->plannedstmt);
-	if (waits || qdb_wants_new_snapshot())
+	if (asks || wanted != InvalidXLogRecPtr || qdb_wants_new_snapshot())
 	{
+		uint32		mark = qdb_mark_snapshot(query->snapshot);
 		bool		given_back = has_own_snapshot(query);
 		TransactionId xmin = given_back ? give_snapshot_back(query) : InvalidTransactionId;
 
-		qdb_wait_for_session(wanted, xmin);
-		if (asks)
-			quorum = qdb_take_answer(xmin);
-		qdb_note_replay();
-		if (waits)
-			check_kept_snapshot();
+		quorum = wait_for_rows(wanted, asks, xmin);
+		if (gate == QDB_GATE_STANDBY)
+			qdb_check_plan(query, eflags);
 		renew_snapshot(query, given_back);
+		qdb_keep_renewal(mark, query->snapshot);
 	}
-	if (gate == QDB_GATE_STANDBY)
-		qdb_check_plan(query->plannedstmt);
+	else if (gate == QDB_GATE_STANDBY)
+		qdb_check_plan(query, eflags);
 	finish_read(gate, strict, quorum);
+}
+
+/* Stable functions and parallel workers read with the active snapshot, which may be the one from before a wait. */
+static Nesting
+enter_query(Snapshot snapshot)
+{
+	Nesting		nesting = {.was_strict = in_strict_query};
+
+	nesting.pushed = qdb_watches_catalog && snapshot != InvalidSnapshot && ActiveSnapshotSet() &&
+		snapshot != GetActiveSnapshot();
+	if (nesting.pushed)
+		PushActiveSnapshot(snapshot);
+	depth++;
+	in_strict_query |= qdb_read_consistency == QDB_READ_STRICT;
+	return nesting;
+}
+
+/* After an error, the abort pops the snapshot. */
+static void
+leave_query(Nesting nesting, bool failed)
+{
+	depth--;
+	in_strict_query = nesting.was_strict;
+	if (nesting.pushed && !failed)
+		PopActiveSnapshot();
+}
+
+/* The pruning of partitions can already call functions. */
+static void
+start_query(QueryDesc *query, int eflags)
+{
+	const Nesting nesting = enter_query(query->snapshot);
+
+	PG_TRY();
+	{
+		prev_executor_start(query, eflags);
+	}
+	PG_CATCH();
+	{
+		leave_query(nesting, true);
+		PG_RE_THROW();
+	}
+	PG_END_TRY();
+	leave_query(nesting, false);
 }
 
 static void
@@ -350,13 +412,13 @@ executor_start(QueryDesc *query, int eflags)
 	{
 		qdb_check_query(gate, query->plannedstmt);
 		if (gate != QDB_GATE_INERT)
-			check_read(gate, query);
+			check_read(gate, query, eflags);
 		else
 			qdb_check_read_outside(query->plannedstmt);
 	}
 	lift_read_only();
 	qdb_enforce_route();
-	prev_executor_start(query, eflags);
+	start_query(query, eflags);
 	if (qdb_watches_catalog && depth == 0)
 		qdb_watch_query(query->estate->es_query_cxt);
 }
@@ -399,20 +461,20 @@ static void
 executor_run(QDB_EXECUTOR_RUN_PARAMS)
 {
 	MemoryContext old_context = CurrentMemoryContext;
+	const Nesting nesting = enter_query(query->snapshot);
 
-	depth++;
 	PG_TRY();
 	{
 		prev_executor_run(QDB_EXECUTOR_RUN_ARGS);
 	}
 	PG_CATCH();
 	{
-		depth--;
+		leave_query(nesting, true);
 		explain_refusal(qdb_check_gate(), old_context);
 		PG_RE_THROW();
 	}
 	PG_END_TRY();
-	depth--;
+	leave_query(nesting, false);
 	if (qdb_watches_catalog && depth == 0)
 		qdb_finish_query();
 }
@@ -510,7 +572,7 @@ wait_before_command(const Node *parsetree, ProcessUtilityContext context)
 }
 
 /*
- * COPY TO reads without ExecutorStart, so its read rules are kept here.  True:
+ * COPY of a table reads without ExecutorStart, so its read rules are kept here.  True:
  * a new snapshot was pushed, which the caller pops.
  */
 static bool
@@ -535,11 +597,7 @@ begin_copy(QdbGate gate, ProcessUtilityContext context)
 			xmin = give_portal_snapshot_back();
 			(void) qdb_drop_unused_snapshot();
 		}
-		qdb_wait_for_session(wanted, xmin);
-		if (asks)
-			quorum = qdb_take_answer(xmin);
-		qdb_note_replay();
-		check_kept_snapshot();
+		quorum = wait_for_rows(wanted, asks, xmin);
 		if (given_back)
 			EnsurePortalSnapshotExists();
 		else
@@ -547,6 +605,29 @@ begin_copy(QdbGate gate, ProcessUtilityContext context)
 	}
 	finish_read(gate, strict, quorum);
 	return renewed && !given_back;
+}
+
+/* The same for a function that a FunctionCall message runs, with a snapshot that is only on the stack. */
+void
+qdb_begin_direct_call(QdbGate gate)
+{
+	QdbGate		origin = gate_of_snapshot(gate);
+	bool		strict = is_strict_on_standby(origin);
+	bool		asks = strict && !needs_no_answer();
+	XLogRecPtr	wanted = qdb_session_lsn(origin);
+	XLogRecPtr	quorum = InvalidXLogRecPtr;
+
+	qdb_check_lag(gate, NULL);
+	if (asks || wanted != InvalidXLogRecPtr || qdb_wants_new_snapshot())
+	{
+		TransactionId xmin = MyProc->xmin;
+
+		PopActiveSnapshot();
+		(void) qdb_drop_unused_snapshot();
+		quorum = wait_for_rows(wanted, asks, xmin);
+		PushActiveSnapshot(GetTransactionSnapshot());
+	}
+	finish_read(gate, strict, quorum);
 }
 
 static bool
@@ -582,11 +663,16 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 	qdb_note_begin(parsetree);
 	if (qdb_watches_catalog)
 		wait_before_command(parsetree, context);
-	if (gate != QDB_GATE_INERT && IsA(parsetree, CopyStmt))
-		renewed = begin_copy(gate, context);
-	else if (IsA(parsetree, CopyStmt))
+	if (gate == QDB_GATE_INERT && IsA(parsetree, CopyStmt))
 		qdb_check_read_outside(NULL);
+	else if (IsA(parsetree, CopyStmt) && ((CopyStmt *) parsetree)->query != NULL)
+		qdb_check_lag(gate, NULL);
+	else if (IsA(parsetree, CopyStmt))
+		renewed = begin_copy(gate, context);
 
+	/* An expression can read without the executor. */
+	if (classify_command(parsetree) == QDB_IN_CODE_COMMAND)
+		qdb_use_snapshot();
 	qdb_enclosing_command = Max(outer_command, classify_command(parsetree));
 	PG_TRY();
 	{

@@ -5,6 +5,7 @@
 #include "access/xact.h"
 #include "server/server.h"
 #include "access/xlogdefs.h"
+#include "executor/execdesc.h"
 #include "nodes/plannodes.h"
 #include "utils/snapshot.h"
 
@@ -32,7 +33,7 @@ extern bool qdb_message_has_waited(void);
 extern void qdb_wait_for_catalog(TransactionId xmin);
 extern void qdb_wait_for_catalog_and_snapshot(TransactionId xmin);
 extern XLogRecPtr qdb_take_answer(TransactionId xmin);
-extern void qdb_check_plan(const PlannedStmt *plan);
+extern void qdb_check_plan(QueryDesc *query, int eflags);
 
 /* commit.c: no signal may end a commit's wait for its quorum. */
 extern void qdb_hold_signals(void);
@@ -92,6 +93,10 @@ extern void qdb_note_replay(void);
 /* The transaction has ended. */
 extern void qdb_end_reads(void);
 
+/* replan.c */
+extern void qdb_watch_planner(void);
+extern bool qdb_plan_again(QueryDesc *query, int eflags);
+
 /*
  * replay.c: xmin is that of the snapshot which the transaction has given back to wait, or
  * invalid.
@@ -120,6 +125,9 @@ extern bool qdb_snapshot_needs_no_answer(bool in_command);
 extern bool qdb_wants_new_snapshot(void);
 extern bool qdb_drop_unused_snapshot(void);
 extern bool qdb_snapshot_is_latest(void);
+extern uint32 qdb_mark_snapshot(Snapshot snapshot);
+extern void qdb_keep_renewal(uint32 mark, Snapshot renewed);
+extern bool qdb_reuse_renewal(Snapshot *registered);
 
 /* strict.c: on a replica */
 extern XLogRecPtr qdb_begin_strict_read(TransactionId xmin);
@@ -127,6 +135,9 @@ extern void qdb_finish_strict_read(XLogRecPtr known);
 
 /* hooks.c: on a replica, does a query that begins now need an answer from the primary? */
 extern bool qdb_read_must_ask(void);
+
+/* hooks.c: called before a FunctionCall message reads data. */
+extern void qdb_begin_direct_call(QdbGate gate);
 
 /* hooks.c: calls to features that must come between two steps of a hook, so that a layer would not do. */
 typedef struct QdbSessionCallbacks

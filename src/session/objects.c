@@ -6,8 +6,8 @@
  * So the gate is asked again where such a function is looked up to be called,
  * by a query or as libpq's lo_read does, past the executor.  On a closed node
  * it would show what no quorum may have (I8).  A call past the executor is also
- * the only read that does not come by check_read: the lease of a strict read and
- * the postmaster are looked at here.  The same hook sees calls of nextval().
+ * the only read that does not come by check_read, so it waits for replay here, and
+ * the lease and the postmaster are looked at.  The same hook sees calls of nextval().
  *
  *-------------------------------------------------------------------------
  */
@@ -15,7 +15,10 @@
 
 #include "access/parallel.h"
 #include "catalog/pg_proc.h"
+#include "tcop/pquery.h"
+#include "tcop/tcopprot.h"
 #include "utils/fmgroids.h"
+#include "utils/snapmgr.h"
 
 #include "server/hooks.h"
 #include "session/hooks.h"
@@ -27,6 +30,14 @@ reads_large_object(Oid function)
 {
 	return function == F_LO_GET_OID || function == F_LO_GET_OID_INT8_INT4 ||
 		function == F_LO_OPEN || function == F_LOREAD || function == F_LO_EXPORT;
+}
+
+/* loread() uses the snapshot of its lo_open(). */
+static bool
+begins_direct_read(Oid function)
+{
+	return function != F_LOREAD && ActivePortal == NULL && debug_query_string == NULL && error_context_stack == NULL &&
+		ActiveSnapshotSet();
 }
 
 static void
@@ -41,14 +52,24 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		qdb_note_nextval();
 	if (reads_large_object(object_id))
 	{
-		QdbGate		gate = qdb_check_gate();
+		QdbGate		gate = qdb_wait_for_promotion(qdb_check_gate());
+		bool		direct = begins_direct_read(object_id);
 
 		if (gate == QDB_GATE_INERT)
+		{
+			if (direct)
+				qdb_check_read_outside(NULL);
 			return;
+		}
 		if (gate == QDB_GATE_CLOSED)
 			qdb_refuse_closed();
-		qdb_check_strict(gate);
-		qdb_check_postmaster();
+		if (direct)
+			qdb_begin_direct_call(gate);
+		else
+		{
+			qdb_check_strict(gate);
+			qdb_check_postmaster();
+		}
 	}
 }
 

@@ -1,17 +1,21 @@
 /*-------------------------------------------------------------------------
  *
  * snapshot.c
- *		The snapshot of a REPEATABLE READ transaction on a replica.
+ *		Snapshots that several queries share on a replica.
  *
- * PostgreSQL takes that snapshot before the first statement can wait for replay.  As long as no query has used it,
- * the wait drops it, and the statement takes another (postgres.md 141).  The transaction therefore has the snapshot
- * of its first query, as on the primary, with or without BEGIN.
+ * PostgreSQL takes the snapshot of a REPEATABLE READ transaction before its first statement can wait for replay.  As
+ * long as no query has used it, the wait drops it, and the statement takes another (postgres.md 141).  The transaction
+ * therefore has the snapshot of its first query, as on the primary, with or without BEGIN.
+ *
+ * At READ COMMITTED, the queries of a stable function share the snapshot of its caller.  If the first one waits and
+ * renews that snapshot, the others must get the same replacement.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
 #include "access/xact.h"
+#include "utils/memutils.h"
 #include "utils/snapmgr.h"
 
 #include "session/hooks.h"
@@ -23,6 +27,11 @@ static bool is_strict = false;
 
 /* A procedure or DO block that had waited for replay has ended the previous transaction. */
 static bool began_in_command = false;
+
+/* The latest replacement.  Its original is older and still in use, so it protects the rows of both. */
+static SnapshotData renewal;
+static uint32 renewal_mark = 0;
+static int	renewal_consistency;
 
 void
 qdb_forget_snapshot(bool command_has_waited)
@@ -114,4 +123,60 @@ qdb_snapshot_is_latest(void)
 	latest = GetLatestSnapshot();
 	return own->takenDuringRecovery == latest->takenDuringRecovery && own->xmax == latest->xmax &&
 		own->xcnt == latest->xcnt && own->subxcnt == latest->subxcnt;
+}
+
+/*
+ * Identifies a snapshot that is about to be renewed, or returns 0.  Its address could be reused.  The field is 0 in
+ * each new MVCC snapshot, and only dirty snapshots need it.
+ */
+uint32
+qdb_mark_snapshot(Snapshot snapshot)
+{
+	static uint32 last_mark = 0;
+
+	if (snapshot == InvalidSnapshot || snapshot->snapshot_type != SNAPSHOT_MVCC || IsolationUsesXactSnapshot())
+		return 0;
+	while (snapshot->speculativeToken == 0)
+		snapshot->speculativeToken = ++last_mark;
+	return snapshot->speculativeToken;
+}
+
+static TransactionId *
+keep_ids(TransactionId **kept, const TransactionId *ids, int count)
+{
+	size_t		size = count * sizeof(TransactionId);
+
+	if (ids == NULL)
+		return NULL;
+	*kept = *kept == NULL ? MemoryContextAlloc(TopMemoryContext, size) : repalloc(*kept, size);
+	return memcpy(*kept, ids, size);
+}
+
+void
+qdb_keep_renewal(uint32 mark, Snapshot renewed)
+{
+	static TransactionId *ids = NULL;
+	static TransactionId *subids = NULL;
+
+	if (mark == 0)
+		return;
+	renewal_mark = 0;
+	renewal = *renewed;
+	renewal.copied = false;
+	renewal.xip = keep_ids(&ids, renewed->xip, renewed->xcnt);
+	renewal.subxip = keep_ids(&subids, renewed->subxip, renewed->subxcnt);
+	renewal_mark = mark;
+	renewal_consistency = qdb_read_consistency;
+}
+
+/* If an earlier query has renewed this snapshot, replaces it in the same way and returns true. */
+bool
+qdb_reuse_renewal(Snapshot *registered)
+{
+	if (renewal_mark == 0 || *registered == InvalidSnapshot || (*registered)->snapshot_type != SNAPSHOT_MVCC ||
+		(*registered)->speculativeToken != renewal_mark || qdb_read_consistency != renewal_consistency)
+		return false;
+	UnregisterSnapshot(*registered);
+	*registered = RegisterSnapshot(&renewal);
+	return true;
 }

@@ -65,7 +65,6 @@ CREATE TABLE busy AS SELECT 1 AS x;
 CREATE TABLE spare AS SELECT 1 AS x;
 CREATE TABLE events (x int) PARTITION BY LIST (x);
 CREATE PROCEDURE total(OUT n int) LANGUAGE plpgsql AS 'BEGIN SELECT count(*) INTO n FROM t, pg_advisory_xact_lock_shared(1); n := n + 1; END';
-CREATE PROCEDURE tally() LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock_shared(1); PERFORM FROM events; END';
 CREATE ROLE alice LOGIN SUPERUSER;
 CREATE SCHEMA alice CREATE VIEW v AS SELECT 1;
 CREATE SCHEMA bob CREATE VIEW v AS SELECT 2;
@@ -90,8 +89,7 @@ is($readers[0]->put(parse('', 'VALUES (1), (2)'), message('B', "\0" x 8), $fetch
 	'1 2 D:1 s 1 D:2 s Z:I', 'a suspended portal keeps its rows');
 
 # The replica falls behind while these commands wait for a lock.
-@readers = map { reader('strict') } 1 .. 6;
-$readers[5]->sql('CALL tally()');
+@readers = map { reader('strict') } 1 .. 5;
 my $block = q{DO $$ DECLARE s text; BEGIN s := pg_advisory_xact_lock_shared(1); RAISE NOTICE '%%', (SELECT count(*) FROM %s); END $$};
 $replica->sql('SELECT pg_advisory_lock(1)');
 $readers[0]->put(query('CALL total(NULL)'));
@@ -99,17 +97,15 @@ $readers[1]->put(query('EXPLAIN ANALYZE SELECT FROM t, pg_advisory_xact_lock_sha
 $readers[2]->put(query(sprintf($block, 'busy')));
 $readers[3]->put(query(sprintf($block, 'events')));
 $readers[4]->put(query(sprintf($block, 'created')));
-$readers[5]->put(query('CALL tally()'));
 await_waits('Lock', @readers);
 pause_replay(2, $replica);
 $primary->sql('INSERT INTO busy VALUES (1); ALTER TABLE events ATTACH PARTITION spare FOR VALUES IN (1); CREATE TABLE created ()');
 $replica->sql('SELECT pg_advisory_unlock(1)');
 is($readers[0]->answer, 'T D:2 C:CALL Z:I', 'CALL does not wait after its last query');
 like($readers[1]->answer, qr/C:EXPLAIN Z:I$/, 'nor does EXPLAIN ANALYZE');
-my @answers = finish(@readers[ 2 .. 5 ]);
+my @answers = finish(@readers[ 2 .. 4 ]);
 is($answers[0], 'N:2 C:DO Z:I', 'a query in a block sees rows that are newer than the block');
 is("@answers[ 1, 2 ]", 'N:1 C:DO Z:I N:0 C:DO Z:I', 'and a newer partition or table');
-is($answers[3], 'E:40001 Z:I', 'a cached plan fails rather than miss the partition');
 
 my $reader = reader('strict -c session_preload_libraries=auto_explain -c auto_explain.log_min_duration=0');
 $reader->sql('BEGIN');
