@@ -40,6 +40,7 @@
 #include "base/router_pool.h"
 #include "base/status.h"
 #include "server/client.h"
+#include "server/handlers.h"
 #include "server/lookups.h"
 
 typedef enum Answer
@@ -411,7 +412,7 @@ void
 qdb_check_plan(const PlannedStmt *plan)
 {
 	if (may_be_outdated(plan) && qdb_watches_catalog && uses_user_objects(plan))
-		ereport(ERROR,
+		ereport(qdb_refusal_level(),
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 				 errmsg("the catalog may have changed since this query was planned"),
 				 errdetail("The query was planned before it waited for WAL replay."),

@@ -30,6 +30,7 @@
 #include "base/bootstrap.h"
 #include "base/status.h"
 #include "server/executor.h"
+#include "server/handlers.h"
 #include "server/wait_event.h"
 
 QdbGate
@@ -49,23 +50,28 @@ qdb_check_gate(void)
 	return open_epoch == 0 ? QDB_GATE_CLOSED : QDB_GATE_FENCED;
 }
 
+/* A function may test for a standby by catching this, as it can on any other server. */
 void
 qdb_refuse_write(void)
 {
-	ereport(ERROR,
+	int			level = RecoveryInProgress() ? ERROR : qdb_refusal_level();
+
+	ereport(level,
 			(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 			 errmsg("cannot write: this node is not the primary"),
 			 errhint("%s", qdb_primary_hint())));
+	pg_unreachable();
 }
 
 void
 qdb_refuse_closed(void)
 {
-	ereport(ERROR,
+	ereport(qdb_refusal_level(),
 			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
 			 errmsg("the new primary is not yet accepting queries"),
 			 errdetail("A majority of voters has not yet confirmed its promotion."),
 			 errhint("%s", qdb_primary_hint())));
+	pg_unreachable();
 }
 
 void

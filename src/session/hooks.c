@@ -34,6 +34,7 @@
 #include "base/status.h"
 #include "server/walsender.h"
 #include "server/executor.h"
+#include "server/handlers.h"
 #include "server/hooks.h"
 
 const QdbSessionCallbacks *qdb_session_callbacks = NULL;
@@ -199,11 +200,11 @@ static void
 refuse_old_snapshot(void)
 {
 	if (qdb_read_consistency == QDB_READ_STRICT)
-		ereport(ERROR,
+		ereport(qdb_refusal_level(),
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 				 errmsg("the snapshot of this transaction was not taken for strict reads"),
 				 errhint("Set quantadb.read_consistency before the first query of the transaction.")));
-	ereport(ERROR,
+	ereport(qdb_refusal_level(),
 			(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 			 errmsg("the snapshot of this transaction is older than \"%s\"", "quantadb.min_lsn"),
 			 errhint("Retry the transaction. This node has now replayed WAL up to that position.")));
@@ -693,6 +694,7 @@ qdb_install_hooks(void)
 	qdb_wrap_login(QDB_LAYER_SESSION, client_authentication, &prev_client_authentication);
 	qdb_install_locales();
 	qdb_watch_objects();
+	qdb_watch_handlers();
 	qdb_watch_first_snapshot();
 	qdb_watch_nontransactional();
 	qdb_add_transaction_callback(QDB_LAYER_SESSION, on_transaction);

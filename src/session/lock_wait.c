@@ -21,6 +21,7 @@
 #include "session/hooks.h"
 #include "base/router_pool.h"
 #include "base/status.h"
+#include "server/handlers.h"
 #include "server/interrupts.h"
 
 #define CHECK_MS	1000
@@ -47,7 +48,7 @@ check_lock_wait(void)
 	if (waited_us >= QDB_STALLED_US && qdb_read_elsewhere != NULL)
 		qdb_read_elsewhere();
 	if (qdb_read_timeout_ms > 0 && waited_us >= qdb_read_timeout_ms * INT64CONST(1000))
-		ereport(ERROR,
+		ereport(qdb_refusal_level(),
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("timed out waiting for WAL replay to release a lock"),
 				 errdetail("Replay is " INT64_FORMAT " ms behind the primary.", lag_us / 1000),

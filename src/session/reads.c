@@ -23,6 +23,7 @@
 #include "catalog/dependency.h"
 #include "catalog/pg_class.h"
 #include "miscadmin.h"
+#include "server/handlers.h"
 #include "server/settings.h"
 #include "storage/condition_variable.h"
 #include "storage/ipc.h"
@@ -132,7 +133,7 @@ qdb_wait_for_session(XLogRecPtr lsn, TransactionId xmin)
 
 	if (lsn == InvalidXLogRecPtr || qdb_wait_to_read(lsn, xmin, timeout_us))
 		return;
-	ereport(ERROR,
+	ereport(qdb_refusal_level(),
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("timed out waiting for this node to replay WAL up to \"%s\" %s", "quantadb.min_lsn", qdb_min_lsn),
 			 errdetail("After %d ms, the replay position is %X/%X.", qdb_read_timeout_ms,
@@ -214,7 +215,7 @@ qdb_check_lag(QdbGate gate, const PlannedStmt *plan)
 
 	if (gate == QDB_GATE_STANDBY && (withheld = qdb_why_data_is_withheld()) != NULL &&
 		(plan == NULL || reads_user_data(plan)))
-		ereport(ERROR,
+		ereport(qdb_refusal_level(),
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("this replica cannot serve reads until it has been cloned"),
 				 errdetail("Its tables may be wrong: %s.", withheld),
@@ -223,7 +224,7 @@ qdb_check_lag(QdbGate gate, const PlannedStmt *plan)
 		!qdb_replica_lag_exceeded(&lag_bytes, &lag_us) ||
 		(plan != NULL && !reads_user_data(plan)))
 		return;
-	ereport(ERROR,
+	ereport(qdb_refusal_level(),
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("this replica is too far behind the primary to serve reads"),
 			 errdetail("Replay is " INT64_FORMAT " bytes and " INT64_FORMAT " ms behind; quantadb.max_replica_lag is %s, and quantadb.max_read_lag is %s.",
@@ -293,7 +294,7 @@ qdb_check_strict(QdbGate gate)
 		return;
 	if (gate == QDB_GATE_OPEN && wait_for_own_quorum() && qdb_wait_for_lease())
 		return;
-	ereport(ERROR,
+	ereport(qdb_refusal_level(),
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("cannot perform a strict read: this node could not confirm that it is still the primary"),
 			 errdetail("The session has quantadb.read_consistency = 'strict'."),

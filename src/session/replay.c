@@ -23,6 +23,7 @@
 #include "access/xlogrecovery.h"
 #include "commands/portalcmds.h"
 #include "miscadmin.h"
+#include "server/handlers.h"
 #include "server/process.h"
 #include "storage/latch.h"
 #include "storage/lock.h"
@@ -105,7 +106,7 @@ had_oldest_snapshot(TransactionId xmin)
 static void
 refuse_to_wait(const char *detail)
 {
-	ereport(ERROR,
+	ereport(qdb_refusal_level(),
 			(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 			 errmsg("this transaction is blocking the WAL replay that it is waiting for"),
 			 errdetail("%s", detail),

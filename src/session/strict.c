@@ -32,6 +32,7 @@
 
 #include "session/hooks.h"
 #include "base/status.h"
+#include "server/handlers.h"
 #include "server/wait_event.h"
 
 #define ASK_AGAIN_MS	1
@@ -62,7 +63,7 @@ followed_epoch(void)
 static void
 fail_strict(const char *detail)
 {
-	ereport(ERROR,
+	ereport(qdb_refusal_level(),
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("could not perform a strict read in time"),
 			 errdetail("%s", detail),

@@ -26,6 +26,7 @@
 #include "utils/fmgroids.h"
 
 #include "core/router/carry.h"
+#include "server/handlers.h"
 #include "server/hooks.h"
 
 #define SEAL_US			(1000 * 1000)	/* for NOTIFY commits in progress */
@@ -266,9 +267,10 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	while (barrier->stage == STAGE_EXPECTING && (qdb_is_transaction_lock(object_id) || qdb_acquires_session_lock(object_id)))
 		qdb_wait_briefly();
 	if (object_id == F_PG_NOTIFY && (barrier->stage == STAGE_PREPARING || barrier->stage == STAGE_DEPARTING))
-		ereport(ERROR, (errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-						errmsg("cannot send a notification: this node is stepping down as primary"),
-						errhint("Connect to the new primary.")));
+		ereport(qdb_refusal_level(),
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot send a notification: this node is stepping down as primary"),
+				 errhint("Connect to the new primary.")));
 }
 
 void

@@ -15,9 +15,9 @@
 #include "router/backend/replay.h"
 
 #include "access/xact.h"
-#include "nodes/params.h"
 #include "utils/memutils.h"
 
+#include "server/handlers.h"
 #include "server/session.h"
 
 /* A longer list of sequences is replaced by one entry that stands for all of them. */
@@ -30,18 +30,6 @@ static int	npacked = 0;		/* of those that have values in this one */
 
 static void check_error(void *arg);
 static ErrorContextCallback watcher = {.callback = check_error};
-
-/* A handler needs a subtransaction, and every procedural language adds a context to its errors. */
-bool
-qdb_error_may_be_caught(void)
-{
-	for (const ErrorContextCallback *context = error_context_stack; context != NULL; context = context->previous)
-	{
-		if (context != &watcher && context->callback != ParamsErrorCallback)
-			return IsSubTransaction();
-	}
-	return false;
-}
 
 static bool
 is_about_lost_value(const ErrorData *error)

@@ -99,7 +99,6 @@ extern void qdb_pack_libraries(StringInfo packed);
 extern void qdb_restore_library(const char *path);
 
 /* ---- currval.c ---- */
-extern bool qdb_error_may_be_caught(void);
 extern void qdb_watch_lost_values(void);
 extern void qdb_lose_all_values(void);
 extern void qdb_forget_lost_values(void);

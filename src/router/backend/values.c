@@ -32,6 +32,7 @@
 #include "nodes/nodeFuncs.h"
 #include "optimizer/optimizer.h"
 #include "server/executor.h"
+#include "server/handlers.h"
 #include "server/session.h"
 #include "storage/bufmgr.h"
 #include "utils/acl.h"
@@ -246,7 +247,7 @@ qdb_check_current_value(Oid function)
 	if (has_reused && (function == F_CURRVAL || function == F_LASTVAL))
 	{
 		qdb_forbid_replay("The transaction has used a value of currval() or lastval() that was lost.");
-		ereport(qdb_error_may_be_caught() ? FATAL : ERROR,
+		ereport(qdb_refusal_level(),
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 				 errmsg("the current values of sequences were lost when the session moved to another server"),
 				 errhint("Retry the transaction.")));

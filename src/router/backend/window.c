@@ -21,6 +21,7 @@
 #include "catalog/pg_class.h"
 #include "miscadmin.h"
 #include "server/executor.h"
+#include "server/handlers.h"
 #include "storage/ipc.h"
 #include "storage/shmem.h"
 #include "utils/snapmgr.h"
@@ -303,7 +304,7 @@ refuse_while_replayed_run(void)
 		uint64		xid = pg_atomic_read_u64(&window->replayed[i]);
 
 		if (xid != 0 && xid + PG_INT32_MAX > next && ActiveSnapshotSet() && XidInMVCCSnapshot((TransactionId) xid, GetActiveSnapshot()))
-			ereport(qdb_error_may_be_caught() && !qdb_is_replaying() ? FATAL : ERROR,
+			ereport(qdb_is_replaying() ? ERROR : qdb_refusal_level(),
 					(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 					 errmsg("cannot show which transactions are running while a transaction of the previous primary continues"),
 					 errdetail("The transaction was replayed, and has a new transaction ID."),
