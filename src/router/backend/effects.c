@@ -177,9 +177,12 @@ static void
 on_call(FmgrHookEventType event, FmgrInfo *function, Datum *private)
 {
 	if (event == FHET_START)
+	{
+		qdb_track_set_clause(function->fn_oid);
 		qdb_check_function_library(function->fn_oid);
-	if (event == FHET_START && is_opaque_function(function->fn_oid, true))
-		record_opaque_call(function->fn_oid);
+		if (is_opaque_function(function->fn_oid, true))
+			record_opaque_call(function->fn_oid);
+	}
 	if (next_call)
 		next_call(event, function, private);
 }

@@ -12,9 +12,12 @@
 
 #include <signal.h>
 
+#include "access/htup_details.h"
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/pg_class.h"
+#include "catalog/pg_language.h"
+#include "catalog/pg_proc.h"
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
@@ -28,6 +31,7 @@
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
 
 #include "base/router_pool.h"
 
@@ -62,6 +66,7 @@ executor_start(QueryDesc *query, int eflags)
 	qdb_check_lost_transaction();
 	qdb_become_busy();
 	qdb_forbid_resend_now();
+	qdb_pin_starting_query(query);
 	qdb_check_query_replay(query->plannedstmt);
 	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
 		qdb_check_query_effects(query->plannedstmt);
@@ -263,6 +268,28 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 		qdb_expect_tag(tag, 0);
 }
 
+/* A function in the language "internal" is a built-in one under another name.  Only volatile ones leave state. */
+static Oid
+resolve_alias(Oid function)
+{
+	HeapTuple	tuple = function >= FirstNormalObjectId ? SearchSysCache1(PROCOID, ObjectIdGetDatum(function)) : NULL;
+	Oid			builtin = InvalidOid;
+	Form_pg_proc proc;
+	bool		null;
+
+	if (!HeapTupleIsValid(tuple))
+		return function;
+	proc = (Form_pg_proc) GETSTRUCT(tuple);
+	if (proc->prolang == INTERNALlanguageId && proc->provolatile == PROVOLATILE_VOLATILE)
+	{
+		Datum		symbol = SysCacheGetAttr(PROCOID, tuple, Anum_pg_proc_prosrc, &null);
+
+		builtin = fmgr_internal_function(TextDatumGetCString(symbol));
+	}
+	ReleaseSysCache(tuple);
+	return OidIsValid(builtin) ? builtin : function;
+}
+
 static void
 object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, void *arg)
 {
@@ -278,6 +305,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		return;
 	/* The planner and FunctionCall messages also execute functions. */
 	qdb_check_lost_transaction();
+	object_id = resolve_alias(object_id);
 	notifies |= object_id == F_PG_NOTIFY;
 	signals |= qdb_is_signal_function(object_id);
 	qdb_check_current_value(object_id);

@@ -76,6 +76,7 @@ extern void qdb_forget_kept_cancel(void);
 /* ---- state.c ---- */
 extern void qdb_track_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text);
 extern void qdb_track_function(Oid function);
+extern void qdb_track_set_clause(Oid function);
 extern void qdb_track_before_commit(void);
 extern void qdb_track_after_transaction(bool committed);
 extern bool qdb_has_unsent_settings(void);
@@ -148,6 +149,7 @@ extern bool qdb_has_pins(void);
 extern void qdb_watch_seed(void);
 extern bool qdb_may_have_used_sequence(void);
 extern void qdb_pin_before_commit(void);
+extern void qdb_pin_starting_query(const QueryDesc *query);
 extern void qdb_pin_query(const QueryDesc *query);
 extern void qdb_pin_new_relation(Oid oid);
 extern void qdb_pin_utility(NodeTag kind, const PlannedStmt *pstmt);

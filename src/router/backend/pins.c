@@ -174,6 +174,13 @@ qdb_pin_before_commit(void)
 	may_use_sequence = false;
 }
 
+/* No hook reports an identity column.  Its value stays in the session even if the query fails. */
+void
+qdb_pin_starting_query(const QueryDesc *query)
+{
+	may_use_sequence |= query->operation != CMD_SELECT || query->plannedstmt->hasModifyingCTE;
+}
+
 /*
  * Called after the executor has run.  The plan lists the sequences that it names, but not the
  * partitions that it inserts into.
@@ -183,7 +190,6 @@ qdb_pin_query(const QueryDesc *query)
 {
 	ListCell   *cell;
 
-	may_use_sequence |= query->operation != CMD_SELECT || query->plannedstmt->hasModifyingCTE;
 	foreach(cell, query->plannedstmt->relationOids)
 	{
 		pin_if_unlogged(lfirst_oid(cell));

@@ -52,6 +52,7 @@
 
 #define NO_DIGEST			"A response could not be hashed."
 #define OPEN_CURSOR			"The transaction has an open cursor, whose snapshot cannot be restored."
+#define UNLOGGED_LOCK		"The transaction has an advisory lock or a table lock, but has not written or locked a row."
 #define TURNED_OFF			"quantadb.router_replay or quantadb.router_resend is off."
 
 /* The current transaction block. */
@@ -357,6 +358,8 @@ publish_reason(char status)
 		qdb_publish_reason(QDB_REASON_NO_REPLAY, qdb_router_replay && qdb_router_resend ? NULL : TURNED_OFF);
 	else if (forbidden != NULL)
 		qdb_publish_reason(QDB_REASON_NO_REPLAY, forbidden);
+	else if (qdb_has_unlogged_lock())
+		qdb_publish_reason(QDB_REASON_NO_REPLAY, UNLOGGED_LOCK);
 	else
 		qdb_publish_reason(QDB_REASON_NO_REPLAY, has_cursor ? OPEN_CURSOR : NULL);
 }

@@ -133,6 +133,17 @@ qdb_track_function(Oid function)
 		 !qdb_distributed->is_harmless_function(function));
 }
 
+/* Called at each call of a function that may have a SET clause.  The first one can define a custom setting for good. */
+void
+qdb_track_set_clause(Oid function)
+{
+	static Oid	called[61];
+	Oid		   *slot = &called[function % lengthof(called)];
+
+	may_have_changed |= *slot != function;
+	*slot = function;
+}
+
 static void
 collect_settings(void)
 {

@@ -17,6 +17,9 @@ $c->sql(1, q{CREATE EXTENSION isn; CREATE EXTENSION pg_trgm; CREATE SEQUENCE s; 
 	CREATE TABLE ranks (rank int UNIQUE DEFERRABLE); INSERT INTO ranks VALUES (1), (2);
 	CREATE USER app; CREATE TABLE notes (tenant text); GRANT ALL ON notes TO app; INSERT INTO notes VALUES ('a'), ('b');
 	ALTER TABLE notes ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON notes USING (tenant = current_setting('app.tenant'));
+	CREATE FUNCTION flagged() RETURNS int LANGUAGE sql SET app.flag = 1 AS 'SELECT 1';
+	CREATE FUNCTION configure(text, text, bool) RETURNS text LANGUAGE internal AS 'set_config_by_name';
+	CREATE FUNCTION sow(float8) RETURNS void LANGUAGE internal STRICT AS 'setseed';
 	DO $$ BEGIN FOR i IN 1..70 LOOP EXECUTE 'CREATE SEQUENCE s' || i; END LOOP; END $$});
 
 my $sessions = 0;
@@ -42,6 +45,8 @@ my ($drawn, $twice, $discards) = map { session($draw) } 1 .. 3;
 my $inserted = session('INSERT INTO orders DEFAULT VALUES');
 my $failed = session();
 $failed->ask('INSERT INTO orders (valid) VALUES (false)');
+my $caught = session(q{SELECT try('1; INSERT INTO orders (valid) VALUES (false)')});
+my ($flagged, $configured, $seeded) = map { session("SELECT $_") } 'flagged()', q{configure('app.flag', '1', false)}, 'sow(0.5)';
 my $many = session(q{SELECT nextval('s' || i) FROM generate_series(1, 70) i});
 my $earlier = session($draw, 'BEGIN', "$current IS NULL");
 
@@ -63,6 +68,7 @@ my $differs = session('BEGIN; TABLE seen');
 $c->sql(1, 'INSERT INTO seen VALUES (1)');
 is(reason(1, $random, 'why_not_replayable'), 'The transaction has called the volatile function "random".', 'and why it cannot be replayed');
 is(reason(1, $worker, 'why_not_replayable IS NULL'), 't', 'unless it can');
+like(reason(1, session('BEGIN; SELECT pg_advisory_xact_lock(1)'), 'why_not_replayable'), qr/has not written/, 'a lock alone cannot');
 
 # Sessions move in the order in which they connected, so the later booking would be replayed first.
 my @pairs;
@@ -99,8 +105,13 @@ $drawn->ask('ROLLBACK');
 is($drawn->ask($current), $ends, 'but a handler does not');
 is($inserted->ask(q{SELECT try('lastval()')}), $ends, 'nor for lastval()');
 is($failed->ask(q{SELECT try('lastval()')}), $ends, 'nor if the value came from a statement that failed');
+is($caught->ask(q{SELECT try('lastval()')}), $ends, 'even if a handler caught that failure');
 is($many->ask(q{SELECT try($$currval('s70')$$)}), $ends, 'nor if the session has used many sequences');
 is($discards->sql("DISCARD SEQUENCES; $current"), 'none', 'a discarded value is not lost');
+
+is($flagged->sql(q{SELECT current_setting('app.flag', true) = ''}), 't', 'a setting that a SET clause has defined stays defined');
+is($configured->sql(q{SELECT current_setting('app.flag', true)}), 1, 'a built-in function under another name can change a setting');
+is($seeded->answer, 'FATAL:08006 closed', 'or pin its session');
 
 is($_->answer, 'FATAL:08006 closed', 'a session ends if it has run any code of an unknown library') for $weak, $typed;
 is($vouched->sql('SELECT 1'), 1, 'unless that is listed as safe');
