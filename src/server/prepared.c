@@ -12,6 +12,7 @@
 #include "catalog/namespace.h"
 #include "parser/analyze.h"
 #include "parser/parser.h"
+#include "tcop/tcopprot.h"
 #include "tcop/utility.h"
 #include "utils/memutils.h"
 
@@ -82,6 +83,46 @@ qdb_parse_again(const char *text, bool escapes)
 	if (list_length(parsed) > 1)
 		elog(ERROR, "prepared statement has several commands");
 	return parsed != NIL ? linitial(parsed) : NULL;
+}
+
+/* Under the wrong setting, the text yields another tree or a syntax error.  The parser holds no resources. */
+bool
+qdb_was_parsed_with_escapes(const CachedPlanSource *source, const char *prepare)
+{
+#if PG_VERSION_NUM >= 190000
+	return false;
+#else
+	MemoryContext context = CurrentMemoryContext;
+	CommandDest destination = whereToSendOutput;
+	bool		conforming = standard_conforming_strings;
+	volatile bool escapes = true;
+
+	if (strchr(prepare, '\\') == NULL)
+		return false;
+	whereToSendOutput = DestNone;
+	standard_conforming_strings = true;
+	PG_TRY();
+	{
+		const RawStmt *raw = linitial(raw_parser(prepare, RAW_PARSE_DEFAULT));
+
+		escapes = !equal(((const PrepareStmt *) raw->stmt)->query, source->raw_parse_tree->stmt);
+	}
+	PG_CATCH();
+	{
+		int			category = ERRCODE_TO_CATEGORY(geterrcode());
+
+		standard_conforming_strings = conforming;
+		whereToSendOutput = destination;
+		if (category != ERRCODE_SYNTAX_ERROR_OR_ACCESS_RULE_VIOLATION && category != ERRCODE_DATA_EXCEPTION)
+			PG_RE_THROW();
+		MemoryContextSwitchTo(context);
+		FlushErrorState();
+	}
+	PG_END_TRY();
+	standard_conforming_strings = conforming;
+	whereToSendOutput = destination;
+	return escapes;
+#endif
 }
 
 /* This is all that the analysis of a plain utility command does. */

@@ -23,6 +23,12 @@ extern const CachedPlanSource *qdb_parsed_statement(void);
 extern RawStmt *qdb_parse_again(const char *text, bool escapes);
 
 /*
+ * Returns "escapes" for a statement of PREPARE, given the text of that command.  An earlier command of the same string
+ * may have changed the setting since the string was parsed.
+ */
+extern bool qdb_was_parsed_with_escapes(const CachedPlanSource *source, const char *prepare);
+
+/*
  * Returns an unsaved statement in the state that follows an invalidation.  The arguments are copied.  This needs no
  * transaction, and reads no catalog.
  */

@@ -100,7 +100,8 @@ qdb_send_shape(const CachedPlanSource *source, int location, int length)
 
 	initStringInfo(&shape);
 	pq_sendbyte(&shape, SHAPE_VERSION);
-	pq_sendbyte(&shape, qdb_backslash_escapes());
+	pq_sendbyte(&shape, location > 0 ? qdb_was_parsed_with_escapes(source, pnstrdup(text, after - text)) :
+				qdb_backslash_escapes());
 	pq_sendint32(&shape, pg_get_client_encoding());
 	pq_sendint64(&shape, GetCurrentStatementStartTimestamp());
 	add_string(&shape, source->query_string, has_context ? location : 0);

@@ -83,6 +83,9 @@ compare('a failed Parse destroys the unnamed statement, unless it was skipped', 
 	execute('missing') . parse('', 'SELEC') . sync, message('F', pack('N n n n', 89, 0, 0, 0)), execute('') . sync, parse('', 'SELEC') . sync, execute('') . sync);
 compare('text keeps its meaning', 'SET client_encoding = latin1', parse("\xe9", "SELECT length('\xe9')") . sync, "PREPARE \xe8 AS SELECT 2",
 	"EXECUTE \xe9", execute("\xe8") . sync, parse('e', "SELECT '\xe9' = chr(233)") . sync, 'RESET client_encoding', execute('e') . sync);
+compare('also if its own string changes the meaning of backslashes', q{SET standard_conforming_strings = off; PREPARE p AS SELECT 'a\\\\b'},
+	q{SET standard_conforming_strings = on; PREPARE q AS SELECT 'a\\\\b'; PREPARE r AS SELECT 'a\\'b'}, 'EXECUTE p; EXECUTE q; EXECUTE r')
+  if QuantaCluster::server_version() < 19;
 my $large = 'x' x 1_500_000;
 compare('long requests', 'PREPARE p AS SELECT 7', parse('length', 'SELECT length($1)') . sync, execute('length', $large) . sync,
 	run('EXECUTE p') . execute('length', $large) x 2 . sync,
