@@ -41,6 +41,7 @@
 #include "base/router_pool.h"
 #include "base/status.h"
 #include "server/client.h"
+#include "server/handlers.h"
 #include "server/lookups.h"
 
 typedef enum Answer
@@ -415,7 +416,7 @@ qdb_check_plan(QueryDesc *query, int eflags)
 	if (!may_be_outdated(query->plannedstmt) || !qdb_watches_catalog || !uses_user_objects(query->plannedstmt))
 		return;
 	if (qdb_enclosing_command != QDB_IN_CODE_COMMAND || !qdb_read_must_ask() || !qdb_plan_again(query, eflags))
-		ereport(ERROR,
+		ereport(qdb_refusal_level(),
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 				 errmsg("the catalog may have changed since this query was planned"),
 				 errdetail("The query was planned before it waited for WAL replay."),

@@ -76,6 +76,7 @@ extern void qdb_forget_kept_cancel(void);
 /* ---- state.c ---- */
 extern void qdb_track_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text);
 extern void qdb_track_function(Oid function);
+extern void qdb_track_set_clause(Oid function);
 extern void qdb_track_before_commit(void);
 extern void qdb_track_after_transaction(bool committed);
 extern bool qdb_has_unsent_settings(void);
@@ -99,7 +100,6 @@ extern void qdb_pack_libraries(StringInfo packed);
 extern void qdb_restore_library(const char *path);
 
 /* ---- currval.c ---- */
-extern bool qdb_error_may_be_caught(void);
 extern void qdb_watch_lost_values(void);
 extern void qdb_lose_all_values(void);
 extern void qdb_forget_lost_values(void);
@@ -150,6 +150,7 @@ extern bool qdb_has_pins(void);
 extern void qdb_watch_seed(void);
 extern bool qdb_may_have_used_sequence(void);
 extern void qdb_pin_before_commit(void);
+extern void qdb_pin_starting_query(const QueryDesc *query);
 extern void qdb_pin_query(const QueryDesc *query);
 extern void qdb_pin_new_relation(Oid oid);
 extern void qdb_pin_utility(NodeTag kind, const PlannedStmt *pstmt);
