@@ -66,7 +66,7 @@ sub word
 	return ($field{V} eq 'ERROR' ? 'E' : $field{V}) . ":$field{C}";
 }
 
-# Reads up to a message of type $last, omitting ParameterStatus messages.
+# Reads up to a message of type $last, omitting ParameterStatus messages, whose values are kept in {reported}.
 sub answer
 {
 	my ($self, $last) = @_;
@@ -74,7 +74,9 @@ sub answer
 	my @words;
 	while (my ($type, $body) = read_message($self->{socket}, $until))
 	{
-		push @words, $self->word($type, $body) if $type ne 'S';
+		my ($name, $value) = $type eq 'S' ? unpack('Z* Z*', $body) : ();
+		if (defined $name) { $self->{reported}{$name} = $value }
+		else { push @words, $self->word($type, $body) }
 		return "@words" if $type eq ($last // 'Z');
 	}
 	return join(' ', @words, time < $until ? 'closed' : 'silent');

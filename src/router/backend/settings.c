@@ -466,6 +466,18 @@ qdb_unpack_settings(QdbBytes packed, bool reloaded)
 }
 
 /*
+ * PostgreSQL reports what SHOW returns, which for TimeZone is not the text that was set.  Unlike SHOW, it adds no unit
+ * and checks no privileges.
+ */
+static const char *
+reported_text(const struct config_generic *setting)
+{
+	if ((setting->flags & (GUC_UNIT | GUC_SUPERUSER_ONLY)) != 0)
+		return GetConfigOption(setting->name, false, false);
+	return GetConfigOptionByName(setting->name, NULL, false);
+}
+
+/*
  * Sends all reported parameters, because the client may have received values that were set in a lost
  * transaction.
  */
@@ -477,7 +489,7 @@ qdb_report_parameters(void)
 
 	for (int i = 0; i < n; i++)
 	{
-		const char *value = (all[i]->flags & GUC_REPORT) != 0 ? GetConfigOption(all[i]->name, false, false) : NULL;
+		const char *value = (all[i]->flags & GUC_REPORT) != 0 ? reported_text(all[i]) : NULL;
 		StringInfoData message;
 
 		if (value == NULL || (all[i]->context == PGC_INTERNAL &&

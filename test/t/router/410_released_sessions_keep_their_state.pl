@@ -46,11 +46,14 @@ sub compare
 		{
 			await_release($name) if $cluster == $c;
 			push @{ $answers{$cluster} }, ref $step ? $admin->{$cluster}->ask($$step) : $s->put($step =~ /\0/ ? $step : query($step))->answer;
+			push @{ $answers{$cluster} }, "@{ $s->{reported} }{qw(TimeZone DateStyle client_encoding)}";
 		}
 	}
 	return is_deeply($answers{$c}, $answers{$stock}, $name);
 }
 
+compare('reported parameters', q{SET timezone = 'asia/tokyo'; SET datestyle = german; SET NAMES 'latin-1'}, 'SELECT 1',
+	'SET TIME ZONE 3', 'SELECT 1', 'RESET ALL', 'SELECT 1');
 compare('settings and statements', q{SET app.x = 'y'}, 'SET ROLE team', 'PREPARE p AS SELECT $1 + 1', parse('q', 'SELECT $1::int') . sync,
 	parse('', 'SELECT current_user') . sync, execute('') . sync, execute('q', 4) . sync, sync, 'EXECUTE p(1)', 'SELEC', 'SHOW app.x',
 	'DISCARD ALL', 'EXECUTE p(1)', 'SELECT current_user');
