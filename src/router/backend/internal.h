@@ -75,6 +75,7 @@ extern void qdb_forget_kept_cancel(void);
 
 /* ---- state.c ---- */
 extern void qdb_track_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text);
+extern void qdb_track_close(void);
 extern void qdb_track_function(Oid function);
 extern void qdb_track_set_clause(Oid function);
 extern void qdb_track_before_commit(void);
@@ -110,6 +111,7 @@ extern void qdb_find_lost_values(void);
 
 /* ---- login_trigger.c ---- */
 extern void qdb_track_login_statement(const char *name, bool exists);
+extern bool qdb_find_closed_login_statement(void);
 extern void qdb_pack_login_statements(StringInfo packed);
 extern void qdb_drop_login_statement(int hash);
 extern void qdb_undo_login_trigger(void);

@@ -48,6 +48,21 @@ qdb_track_login_statement(const char *name, bool exists)
 	MemoryContextSwitchTo(context);
 }
 
+/* No hook sees the name in a Close message.  Returns true if it was one of ours. */
+bool
+qdb_find_closed_login_statement(void)
+{
+	int			known = list_length(deallocated);
+	ListCell   *cell;
+
+	foreach(cell, prepared)
+	{
+		if (FetchPreparedStatement(lfirst(cell), false) == NULL)
+			qdb_track_login_statement(lfirst(cell), false);
+	}
+	return list_length(deallocated) > known;
+}
+
 void
 qdb_pack_login_statements(StringInfo packed)
 {

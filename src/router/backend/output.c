@@ -549,6 +549,8 @@ put_message(char type, const char *body, size_t length)
 		return type == QDB_NOTE ? server_methods->putmessage(type, body, length) : 0;
 	if (qdb_belongs_to_supply(type, (QdbBytes) {(const uint8 *) body, length}))
 		return 0;
+	if (type == QDB_MSG_CLOSE_COMPLETE)
+		qdb_track_close();
 	if (type == QDB_MSG_ERROR)
 		return put_error(body, length);
 	if (type == QDB_MSG_READY_FOR_QUERY)

@@ -112,6 +112,14 @@ qdb_track_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text)
 	may_have_changed = true;
 }
 
+/* Called after a Close message. */
+void
+qdb_track_close(void)
+{
+	if (qdb_find_closed_login_statement())
+		may_have_changed = stale = true;
+}
+
 static bool
 is_written_in_c(Oid function)
 {

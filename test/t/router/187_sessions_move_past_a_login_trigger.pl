@@ -2,7 +2,7 @@
 use strict;
 use warnings;
 use QuantaCluster;
-use QuantaSession;
+use QuantaSession qw(message parse sync);
 use Test::More;
 
 plan skip_all => 'this is about PostgreSQL 17 and later' if QuantaCluster::server_version() < 17;
@@ -18,6 +18,7 @@ $c->sql(1, q{CREATE ROLE clerk; CREATE SEQUENCE logins; CREATE SEQUENCE orders;
 	CREATE EVENT TRIGGER greet ON login EXECUTE FUNCTION greet()});
 my ($keeps, $resets) = map { QuantaSession->new($c, 3, application_name => 'till') } 1, 2;
 $resets->sql('RESET search_path; RESET ROLE');
+$resets->put(message('C', "Sseven\0") . parse('seven', 'SELECT 8') . sync)->answer;
 my $tidy = QuantaSession->new($c, 3, application_name => 'office');
 $tidy->sql($_) for 'DISCARD ALL', q{PREPARE seven AS SELECT 'own'}, q{SELECT nextval('orders')};
 
@@ -29,6 +30,7 @@ for my $i (2, 1)
 	is($keeps->sql($state), "n$i|clerk|t", "on n$i a session has what the trigger had set");
 	is($resets->sql($state), "n$i|postgres|f", 'but not what it has reset since');
 	is($keeps->sql('EXECUTE seven'), 7, 'and the prepared statement of the trigger');
+	is($resets->sql('EXECUTE seven'), 8, 'unless a Close has made room for its own');
 	is($tidy->ask('SELECT lastval()'), 'T E:55000 Z:I', 'lastval() is not the value that the trigger has drawn');
 	is($tidy->sql(q{SELECT to_regclass('desk') IS NULL, (SELECT count(*) FROM pg_listening_channels()),
 		(SELECT count(*) FROM pg_locks WHERE locktype = 'advisory')}) . ' ' . $tidy->sql('EXECUTE seven'), 't|0|0 own',
