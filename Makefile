@@ -1,9 +1,7 @@
 # QuantaDB: see README.md.  "make help" lists the targets.
 EXTENSION    = quantadb
 MODULE_big   = quantadb
-DATA         = $(wildcard sql/quantadb*--*.sql sql/multimaster/*.control)
-DATA_built   = $(if $(multimaster_sql),$(patsubst %,build/quantadb_multimaster--%.sql,0.3.0 0.3.0--0.4.0 0.4.0--0.5.0))
-multimaster_sql = $(sort $(wildcard sql/multimaster/0.3.0/*.sql))
+DATA         = $(wildcard sql/quantadb*--*.sql)
 OBJS         = $(patsubst %.c,%.o,$(sort $(filter-out src/bin/% src/operator/%,$(wildcard src/*.c src/*/*.c src/*/*/*.c))))
 extension_version = $(shell sed -n "s/^default_version = '\(.*\)'/\1/p" quantadb.control)
 
@@ -56,6 +54,8 @@ module_ldflags := $(shell $(PKG_CONFIG) --libs-only-L $(modules) 2>/dev/null)
 endif
 export PG_CONFIG
 
+-include sql/multimaster/scripts.mk
+
 PGXS := $(shell $(PG_CONFIG) --pgxs 2>/dev/null)
 ifneq ($(PGXS),)
 include $(PGXS)
@@ -66,11 +66,6 @@ $(OBJS): build/server
 build/server: always
 	@mkdir -p build && now="$$($(PG_CONFIG) --version) $(strip $(RAFT_CFLAGS) $(RAFT_LIBS))" && \
 		{ [ "$$now" = "$$(cat $@ 2>/dev/null)" ] || echo "$$now" >$@; }
-build/quantadb_multimaster--0.3.0.sql: $(multimaster_sql)
-build/quantadb_multimaster--0.3.0--0.4.0.sql: $(sort $(wildcard sql/multimaster/0.4.0/*.sql))
-build/quantadb_multimaster--0.4.0--0.5.0.sql: $(sort $(wildcard sql/multimaster/0.5.0/*.sql))
-$(DATA_built):
-	@mkdir -p build && awk 'FNR == 1 && NR > 1 {print ""} 1' $^ >$@
 quantadb.so: src/exports.map $(raft_archive)
 src/core/wire/frame.o: override CPPFLAGS += -DQDB_SERVER_CRC32C
 src/http/dashboard.o: src/http/dashboard.html docs/runbook.md

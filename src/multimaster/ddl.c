@@ -5,7 +5,7 @@
  *
  * An event trigger learns what a command has changed, but not its text, and it runs
  * with our privileges and settings.  So a hook remembers the text, and a trigger at
- * the start of the command adds the rest.  sql/multimaster/0.4.0/48_ddl.sql decides
+ * the start of the command adds the rest.  sql/multimaster/48_ddl.sql decides
  * what travels.
  *
  *-------------------------------------------------------------------------

@@ -140,7 +140,7 @@ typedef enum QdbChangeColumn
 	QDB_NCHANGE_COLUMNS
 } QdbChangeColumn;
 
-/* The kinds of message are described in sql/multimaster/0.4.0/20_messages.sql. */
+/* The kinds of message are described in sql/multimaster/20_messages.sql. */
 #define QDB_CHANGE_KIND_ROW			'w'
 #define QDB_CHANGE_KIND_PUT			'h'
 #define QDB_CHANGE_KIND_REMOVE		'x'

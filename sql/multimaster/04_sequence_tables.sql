@@ -1,0 +1,20 @@
+-- Tables for the ranges of sequences, and for region numbers.
+
+-- This table is not dumped.  A restored sequence is recognized by its bounds.
+CREATE TABLE quantadb_mm.sequences (
+	relation oid PRIMARY KEY,
+	type oid NOT NULL,
+	earlier numeric NOT NULL,		-- the position that it had reached without a range
+	moving bool NOT NULL);			-- seen only by the transaction that is altering it
+COMMENT ON TABLE quantadb_mm.sequences IS 'sequences that have been given a range';
+
+CREATE TABLE quantadb_mm.ranged_tables (table_id int PRIMARY KEY);
+COMMENT ON TABLE quantadb_mm.ranged_tables IS 'shared tables whose sequences get a range even outside the key';
+SELECT pg_extension_config_dump('quantadb_mm.ranged_tables', '');
+
+-- The claims of a removed peer stay, so that its replacement gets its number.  This table is not dumped.
+CREATE TABLE quantadb_mm.numbers (number int PRIMARY KEY CHECK (number BETWEEN 0 AND 15), region text NOT NULL);
+COMMENT ON TABLE quantadb_mm.numbers IS 'the number of this region, and those that other regions have claimed';
+
+CREATE TYPE quantadb_mm.value_range AS (low numeric, high numeric, number int);
+COMMENT ON TYPE quantadb_mm.value_range IS 'consecutive positions, and the number of the region that may draw them';
