@@ -32,6 +32,9 @@ PG_FUNCTION_INFO_V1(qdb_sql_send_change);
 bool		qdb_applying_change = false;
 
 static QdbStatement fences_call = {"SELECT quantadb_mm.check_fences($1, $2)", 2, (const Oid[]) {INT4OID, JSONBOID}};
+static QdbStatement definer_query = {
+	"SELECT xmin FROM quantadb_mm.tables WHERE id OPERATOR(pg_catalog.=) $1", 1, (const Oid[]) {INT4OID}
+};
 
 /* Send a key's new version to all peers.  For a delete, any row with the key will do. */
 void
@@ -73,10 +76,21 @@ qdb_sql_send_change(PG_FUNCTION_ARGS)
 	PG_RETURN_VOID();
 }
 
+static bool
+is_newly_defined(const QdbSharedTable *table)
+{
+	bool		isnull;
+
+	return qdb_run_internal(&definer_query, (Datum[]) {Int32GetDatum(table->id)}, NULL) == 1 &&
+		TransactionIdIsCurrentTransactionId(DatumGetTransactionId(SPI_getbinval(SPI_tuptable->vals[0],
+																				SPI_tuptable->tupdesc, 1, &isnull)));
+}
+
 /*
  * The row that a key without a version had at first.  If events are out of
  * order, "old" already has changes of this transaction, and their increments
- * must not pass for initial values.
+ * must not pass for initial values.  A row that this transaction has inserted
+ * can predate the sharing only if this transaction has also shared the table.
  */
 static const QdbRow *
 initial_row(QdbSharedTable *table, const QdbRow *written, const QdbRow *old)
@@ -89,7 +103,7 @@ initial_row(QdbSharedTable *table, const QdbRow *written, const QdbRow *old)
 	GetActiveSnapshot()->curcid = FirstCommandId;
 	committed = qdb_read_row(table, written, GetActiveSnapshot());
 	PopActiveSnapshot();
-	return committed != NULL ? committed : old;
+	return committed == NULL && old != NULL && is_newly_defined(table) ? old : committed;
 }
 
 /*
