@@ -5,7 +5,7 @@
 -- home commits the delete of a referenced row, all peers refuse to write rows that reference it, and all
 -- earlier writes have arrived everywhere.  test/model/foreign_keys.pml is a model of this.
 --
--- A fence without rows stops all writes to a table, for a change of its kind.
+-- A fence without rows stops all writes to a table, for a change of its kind or for DDL; see 49_stops.sql.
 
 CREATE FUNCTION quantadb_mm.shared_children(relation oid) RETURNS oid[]
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
@@ -65,7 +65,8 @@ BEGIN
 	FOR f IN SELECT * FROM quantadb_mm.fences e WHERE e.table_id = $1 LOOP
 		IF f.rows IS NULL THEN
 			RAISE serialization_failure USING MESSAGE = format('cannot write to shared table "%s" while region "%s" changes it', t.name, f.peer),
-				DETAIL = 'That region is changing the kind of the table, or deleting many rows that it references.', HINT = 'Retry the transaction.';
+				DETAIL = 'That region is altering the table, or deleting many rows that it references.',
+				HINT = 'Retry the transaction.';
 		ELSIF data IS NOT NULL AND quantadb_mm.query_as_owner(t.name, format(
 				'SELECT EXISTS (SELECT FROM jsonb_array_elements(%L) parent, CAST(%L AS jsonb) child WHERE %s)', f.rows, data, f.condition))::bool THEN
 			RAISE serialization_failure USING
@@ -281,12 +282,14 @@ BEGIN
 	PERFORM quantadb_mm.check_snapshot();
 	PERFORM quantadb_mm.place_sequence(relation, NULL) FROM quantadb_mm.pending JOIN pg_sequence ON seqrelid = relation
 	WHERE what = 'sequence' AND relation NOT IN (SELECT relation FROM quantadb_mm.sequences);
+	PERFORM quantadb_mm.return_taken_tables() WHERE EXISTS (SELECT FROM quantadb_mm.pending WHERE what = 'taken');
 	IF EXISTS (SELECT FROM quantadb_mm.pending WHERE what = 'new') THEN
 		PERFORM quantadb_mm.settle_new_tables();
 	END IF;
 	IF EXISTS (SELECT FROM quantadb_mm.pending p JOIN quantadb_mm.tables t ON t.relation = p.relation WHERE what = 'departure') THEN
 		PERFORM quantadb_mm.coordinate_departures();
 	END IF;
+	PERFORM quantadb_mm.end_stops();
 	DELETE FROM quantadb_mm.pending;
 END
 $$;

@@ -83,7 +83,7 @@ BEGIN
 		RAISE feature_not_supported USING MESSAGE = format('cannot change %s of shared table %s', c.key, before ->> 'name'),
 			DETAIL = format('It is %s, and would be %s.', c.old, c.new),
 			HINT = CASE c.key WHEN 'name' THEN 'Move the table with ALTER TABLE ... SET SCHEMA.'
-				ELSE 'Add a new column, copy the values, and drop the old column.' END;
+				ELSE quantadb_mm.new_column_hint() END;
 	END LOOP;
 	PERFORM quantadb_mm.follow_columns(t, freedom);
 	FOR c IN
@@ -106,8 +106,12 @@ DECLARE
 	detail text;
 	hint text;
 BEGIN
-	PERFORM quantadb_mm.review(id, named, command), quantadb_mm.check_restrictions(id);
+	PERFORM quantadb_mm.review(id, named, command);
+	PERFORM quantadb_mm.check_restrictions(id);
 EXCEPTION WHEN feature_not_supported THEN
+	IF NOT named THEN
+		RAISE;
+	END IF;
 	GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL, hint = PG_EXCEPTION_HINT;
 	PERFORM quantadb_mm.refuse_or_take(t, SQLERRM, detail, hint) FROM quantadb_mm.tables t WHERE t.id = $1;
 	PERFORM quantadb_mm.review(id, named, command);
@@ -199,7 +203,10 @@ DECLARE
 	affected oid[];
 	t record;
 BEGIN
-	IF tg_tag IN ('COMMENT', 'GRANT', 'REVOKE', 'SECURITY LABEL', 'REINDEX', 'REFRESH MATERIALIZED VIEW', 'SELECT INTO', 'CREATE TABLE AS')
+	IF quantadb_mm.command() -> 'ended' = 'true' THEN
+		RETURN;
+	ELSIF tg_tag IN ('COMMENT', 'GRANT', 'REVOKE', 'SECURITY LABEL', 'REINDEX', 'REFRESH MATERIALIZED VIEW',
+			'SELECT INTO', 'CREATE TABLE AS')
 		OR tg_tag ~ '^CREATE (TYPE|DOMAIN|MATERIALIZED VIEW|PUBLICATION|SUBSCRIPTION)$'
 		OR tg_tag ~ '^(CREATE|ALTER) (FUNCTION|PROCEDURE|POLICY|STATISTICS)$' THEN
 		RETURN;
@@ -223,6 +230,7 @@ BEGIN
 	LOOP
 		PERFORM quantadb_mm.judge(t.id, t.named, tg_tag);
 	END LOOP;
+	PERFORM quantadb_mm.check_validation(affected) WHERE quantadb_mm.command() -> 'skips_validation' = 'true';
 	PERFORM quantadb_mm.follow_sequences(affected);
 END
 $$;
@@ -233,6 +241,8 @@ LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit 
 DECLARE
 	o record;
 	affected int[] := '{}';
+	losing int[] := '{}';			-- the tables that lose a column with values
+	sending bool := quantadb_mm.command() -> 'local' = 'false' AND NOT quantadb_mm.command() ? 'entry';
 BEGIN
 	IF NOT EXISTS (SELECT FROM pg_event_trigger_dropped_objects() WHERE NOT is_temporary) THEN
 		RETURN;
@@ -252,11 +262,16 @@ BEGIN
 		RAISE WARNING 'dropping table %, which region "%" still shares', o.name, o.peer
 			USING HINT = 'Drop it in all regions. A new table of that name is local until you call quantadb_share().';
 	END LOOP;
+	PERFORM quantadb_mm.stop_for_drop(s.name, array_agg(t),
+		format('cannot drop shared table %s', min(d.object_identity)))
+	FROM pg_event_trigger_dropped_objects() d JOIN quantadb_mm.tables t ON t.relation = d.objid
+		JOIN quantadb_mm.active_schemas s ON s.name = d.schema_name JOIN pg_namespace n ON n.nspname = s.name
+	WHERE sending AND d.object_type = 'table' AND s.ddl GROUP BY s.name;
 	PERFORM quantadb_mm.forget(objid) FROM pg_event_trigger_dropped_objects()
 	WHERE object_type = 'table' AND objid IN (SELECT relation FROM quantadb_mm.tables UNION SELECT relation FROM quantadb_mm.former);
 
 	FOR o IN
-		SELECT d.object_type, d.address_names[3] AS name, t.id, t.relation,
+		SELECT d.object_type, d.address_names[3] AS name, t.id, t.relation, t.columns,
 			CASE WHEN quantadb_mm.freedom(t) = 'none' THEN t.key || t.counters END AS needed
 		FROM pg_event_trigger_dropped_objects() d
 			JOIN pg_namespace n ON n.nspname = d.address_names[1]
@@ -269,11 +284,16 @@ BEGIN
 				MESSAGE = format('cannot drop %s "%s" of shared table %s', replace(o.object_type, 'table ', ''), o.name, o.relation),
 				HINT = 'Call quantadb_unshare() in all regions first.';
 		ELSIF o.object_type = 'table column' THEN
+			losing := losing || CASE WHEN o.columns ? o.name THEN o.id END;
 			UPDATE quantadb_mm.tables
 			SET columns = columns - o.name, added = added - o.name, dropped = dropped || jsonb_build_object(o.name, NULL)
 			WHERE id = o.id;
 		END IF;
 	END LOOP;
+	PERFORM quantadb_mm.stop_for_drop(schema, array_agg(t),
+		format('cannot drop a column of shared table %s', min(t.relation::text)))
+	FROM quantadb_mm.tables t, quantadb_mm.replicated_schema(t.relation) schema
+	WHERE sending AND t.id = ANY (losing) AND schema IS NOT NULL GROUP BY schema;
 
 	IF tg_tag ~ '^DROP ' THEN
 		PERFORM quantadb_mm.review_internals() WHERE EXISTS (SELECT FROM pg_event_trigger_dropped_objects() WHERE schema_name = 'quantadb_mm');
@@ -288,22 +308,34 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.check_drop() IS 'follow dropped shared tables and columns';
 
--- Reasons 2 and 4 are a new default and a new column type; no trigger sees the new values.  Any other
--- rewrite, and a widening, leaves no trace of the value that the existing rows got for a new column.
+-- Reasons 2 and 4 are a new default and a new column type; no trigger sees the new values, so each region
+-- has to compute the same ones from the same rows.  A rewrite leaves no trace of the value that the existing rows
+-- got for a new column.
 CREATE FUNCTION quantadb_mm.check_rewrite() RETURNS event_trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET quote_all_identifiers = off AS $$
 DECLARE
 	t quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE relation = pg_event_trigger_table_rewrite_oid());
 	reason int := pg_event_trigger_table_rewrite_reason();
 	columns jsonb := quantadb_mm.columns_of(t.relation);
+	computes bool := reason & 4 <> 0 AND (quantadb_mm.command() -> 'computes' = 'false' IS NOT TRUE
+		OR columns = t.columns OR EXISTS (SELECT FROM jsonb_each_text(t.columns)
+			WHERE value <> columns ->> key AND NOT quantadb_mm.widens(value, columns ->> key)));
+	refusal text := format('cannot compute new values for all rows of shared table %s', t.relation);
 BEGIN
 	IF t.id IS NULL OR quantadb_mm.freedom(t) = 'values' THEN
 		RETURN;
-	ELSIF reason & 2 <> 0 OR reason & 4 <> 0 AND (quantadb_mm.command() -> 'computes' = 'false' IS NOT TRUE OR columns = t.columns
-			OR EXISTS (SELECT FROM jsonb_each_text(t.columns) WHERE value <> columns ->> key AND NOT quantadb_mm.widens(value, columns ->> key))) THEN
-		PERFORM quantadb_mm.refuse_or_take(t, format('cannot compute new values for all rows of shared table %s', t.relation),
-			'The other regions would not receive them.', 'Add a column with a constant default or none, and fill it with UPDATE.');
-	ELSIF NOT t.columns ?& ARRAY(SELECT jsonb_object_keys(columns)) THEN
+	ELSIF reason & 2 <> 0 OR computes AND quantadb_mm.command() -> 'converts_alike' = 'true' IS NOT TRUE THEN
+		IF NOT quantadb_mm.take(t, refusal, true) THEN
+			RAISE feature_not_supported USING MESSAGE = refusal, DETAIL = 'The other regions would not receive them.',
+				HINT = 'Add a column with a constant default or none, and fill it with UPDATE. '
+					'With replicated DDL, USING can have casts and immutable functions.';
+		END IF;
+	ELSIF computes AND quantadb_mm.freedom(t) = 'none' THEN
+		PERFORM quantadb_mm.refuse_or_take(t, refusal, 'Other regions could be writing the old values.',
+			quantadb_mm.new_column_hint());
+	END IF;
+	t := (SELECT s FROM quantadb_mm.tables s WHERE s.id = t.id);
+	IF quantadb_mm.freedom(t) <> 'values' AND NOT t.columns ?& ARRAY(SELECT jsonb_object_keys(columns)) THEN
 		RAISE feature_not_supported USING MESSAGE = format('cannot add a column to shared table %s in a command that rewrites the table', t.relation),
 			HINT = 'Use two ALTER TABLE commands.';
 	END IF;

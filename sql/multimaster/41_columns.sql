@@ -31,11 +31,12 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.check_default(quantadb_mm.tables, text) IS 'raise an error if a peer has added a column with another default';
 
-CREATE FUNCTION quantadb_mm.names_a_time(command text) RETURNS bool
+CREATE FUNCTION quantadb_mm.new_column_hint() RETURNS text
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT command ~* '[''${[(,]\s*"?(now|today|tomorrow|yesterday)\M(?!\s*\()'
+	SELECT 'Add a new column, and have all regions write it. '
+		'After quantadb_wait_for_peers(), copy the remaining values, and drop the old column.'
 $$;
-COMMENT ON FUNCTION quantadb_mm.names_a_time IS 'whether a command can have a string such as "now", which the parser turns into a constant';
+COMMENT ON FUNCTION quantadb_mm.new_column_hint IS 'how to replace a column without losing the writes of other regions';
 
 -- PostgreSQL evaluates a default such as now() once, and keeps the value for the existing rows in pg_attribute.
 -- A replicated command brings the value of its origin, which can replace ours while nothing has been derived from it.
@@ -57,7 +58,8 @@ CREATE FUNCTION quantadb_mm.check_new_column(t quantadb_mm.tables, name text, at
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
 	IF quantadb_mm.has_mutable_default(t.relation, attnum) AND NOT quantadb_mm.takes_origin_time(t.relation, attnum)
-		OR initial ~ '\d[-:]\d' AND quantadb_mm.is_sending(t.relation) AND quantadb_mm.names_a_time(quantadb_mm.command() ->> 'text') THEN
+		OR initial ~ '\d[-:]\d' AND quantadb_mm.is_sending(t.relation)
+			AND quantadb_mm.command() -> 'names_time' = 'true' THEN
 		RAISE feature_not_supported USING
 			MESSAGE = format('cannot add column "%s" to shared table %s: its default is not a constant', name, t.relation),
 			DETAIL = 'Existing rows would get different values in each region.',
@@ -78,7 +80,7 @@ BEGIN
 		RETURN;
 	ELSIF NOT quantadb_mm.widens(old, new) OR name = ANY (t.key) AND NOT same_scale THEN
 		RAISE feature_not_supported USING MESSAGE = format('cannot change the type of column "%s" of shared table %s', name, t.relation),
-			DETAIL = 'A column can only be widened.', HINT = 'Add a new column, copy the values, and drop the old column.';
+			DETAIL = 'A column can only be widened.', HINT = quantadb_mm.new_column_hint();
 	ELSIF (old ~ '^time' OR NOT same_scale) AND NOT quantadb_mm.is_replicated(t.relation)
 		AND EXISTS (SELECT p.name FROM quantadb_mm.peers p EXCEPT SELECT peer FROM quantadb_mm.pairs WHERE table_id = t.id) THEN
 		RAISE feature_not_supported USING MESSAGE = format('cannot widen column "%s" of shared table %s before all peers have described that table', name, t.relation),
@@ -101,7 +103,7 @@ DECLARE
 BEGIN
 	IF renamed IS NOT NULL AND freedom = 'none' THEN
 		RAISE feature_not_supported USING MESSAGE = format('cannot rename column "%s" of shared table %s', renamed, t.relation),
-			HINT = 'Add a new column, copy the values, and drop the old column.';
+			HINT = quantadb_mm.new_column_hint();
 	END IF;
 	FOR c IN
 		SELECT key AS name, t.columns ->> key AS old_type, value AS new_type, attnum,
@@ -110,7 +112,7 @@ BEGIN
 		WHERE value IS DISTINCT FROM t.columns ->> key
 	LOOP
 		IF c.old_type IS NOT NULL THEN
-			PERFORM quantadb_mm.check_new_type(t, c.name, c.old_type, c.new_type) WHERE freedom <> 'values';
+			PERFORM quantadb_mm.check_new_type(t, c.name, c.old_type, c.new_type) WHERE freedom = 'none';
 			CONTINUE;
 		ELSIF t.dropped ? c.name AND freedom = 'none' THEN
 			RAISE feature_not_supported USING

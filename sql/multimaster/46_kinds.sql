@@ -6,7 +6,9 @@
 CREATE FUNCTION quantadb_mm.region_column_of(relation oid) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT min(attname::text) FROM pg_attribute JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
-	WHERE attrelid = $1 AND attname = ANY (quantadb_mm.key_of($1)) AND pg_get_expr(adbin, adrelid) ~ '\mquantadb_local_region\(\)'
+	WHERE attrelid = $1 AND attname = ANY (quantadb_mm.key_of($1)) AND EXISTS (
+		SELECT FROM pg_depend d JOIN pg_proc p ON (p.tableoid, p.oid) = (d.refclassid, d.refobjid)
+		WHERE (d.classid, d.objid) = (pg_attrdef.tableoid, pg_attrdef.oid) AND proname = 'quantadb_local_region')
 $$;
 COMMENT ON FUNCTION quantadb_mm.region_column_of IS 'a column of the primary key whose default is the name of the region';
 
@@ -164,10 +166,10 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.has_applied IS 'false while an entry of a shared schema''s log is missing here';
 
-CREATE FUNCTION quantadb_mm.stop_other_writers(tables quantadb_mm.tables[], deadline timestamptz) RETURNS uuid
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+CREATE FUNCTION quantadb_mm.stop_other_writers(schema text, tables quantadb_mm.tables[], deadline timestamptz)
+RETURNS uuid LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-	question text := (SELECT format('quantadb_mm.has_applied(%L, %s)', min(quantadb_mm.replicated_schema(relation)),
+	question text := (SELECT format('quantadb_mm.has_applied(%L, %s)', schema,
 		coalesce(max(split_part(since, ' ', 1)::bigint), 0)) FROM unnest(tables));
 	peer text;
 BEGIN
@@ -193,31 +195,6 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.is_unused IS 'whether this region has never had a row of a shared table';
 
--- The commit gives the table its kind back if it can still have it.
-CREATE FUNCTION quantadb_mm.take_if_unused(t quantadb_mm.tables) RETURNS bool
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-DECLARE
-	deadline timestamptz := clock_timestamp() + current_setting('quantadb.peer_timeout')::interval;
-	token uuid;
-BEGIN
-	IF t.kind <> 'latest' OR NOT quantadb_mm.is_sending(t.relation) OR NOT quantadb_mm.is_unused(t.name) THEN
-		RETURN false;
-	END IF;
-	PERFORM quantadb_mm.check_origin(quantadb_mm.replicated_schema(t.relation));
-	EXECUTE format('LOCK ONLY %s IN SHARE ROW EXCLUSIVE MODE', t.relation);
-	token := quantadb_mm.stop_other_writers(ARRAY[t], deadline);
-	IF NOT quantadb_mm.is_unused(t.name) OR EXISTS (
-			SELECT FROM quantadb_mm.peers WHERE NOT quantadb_mm.ask_region(name, format('quantadb_mm.is_unused(%L)', t.name), deadline)::bool) THEN
-		RETURN false;
-	END IF;
-	PERFORM quantadb_mm.note_new(t.relation, quantadb_mm.options_of(t) - 'since');
-	PERFORM quantadb_mm.log_kind(t, '{"kind": "home"}'), quantadb_mm.unfence_peers(token);
-	RETURN true;
-END
-$$;
-COMMENT ON FUNCTION quantadb_mm.take_if_unused IS
-	'make a table a home table if no region has written it, so that a command becomes safe; after false, the caller must raise an error';
-
 CREATE FUNCTION @extschema@.quantadb_change_kind(relation regclass, kind text, by text DEFAULT NULL, counters text[] DEFAULT '{}',
 	delete_wins bool DEFAULT false, timeout interval DEFAULT '1 min') RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quote_all_identifiers = off AS $$
@@ -239,7 +216,8 @@ BEGIN
 	tables := ARRAY(SELECT s FROM unnest(tables) s WHERE s.sharing <> (quantadb_mm.define(s.relation, options || jsonb_build_object('since', s.since))).sharing);
 	PERFORM quantadb_mm.check_table(quantadb_mm.define(s.relation, options), 'share', false) FROM unnest(tables) s;
 	IF EXISTS (SELECT FROM unnest(tables) s WHERE s.kind <> 'home') THEN
-		token := quantadb_mm.stop_other_writers(tables, clock_timestamp() + timeout);
+		token := quantadb_mm.stop_other_writers(quantadb_mm.replicated_schema(relation), tables,
+			clock_timestamp() + timeout);
 		PERFORM @extschema@.quantadb_wait_for_peers(timeout);
 	END IF;
 	PERFORM quantadb_mm.check_origin(quantadb_mm.replicated_schema(relation));

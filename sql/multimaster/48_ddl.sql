@@ -5,7 +5,8 @@
 -- region's later changes of home tables until it has the entry too.
 --
 -- Other regions write the remaining tables meanwhile, so a command on those must give the same result before
--- and after any write.  The guard checks that for columns, and check_restrictions() for constraints.
+-- and after any write.  The guard checks that for columns, and check_restrictions() for constraints.  Any
+-- other command first stops those writes; see 49_stops.sql.
 
 CREATE FUNCTION quantadb_mm.command() RETURNS jsonb
 AS 'MODULE_PATHNAME', 'qdb_sql_current_command' LANGUAGE C;
@@ -14,6 +15,10 @@ COMMENT ON FUNCTION quantadb_mm.command IS 'the running DDL command; "entry" is 
 CREATE FUNCTION quantadb_mm.touch(schema text) RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_touch_schema' LANGUAGE C STRICT;
 COMMENT ON FUNCTION quantadb_mm.touch IS 'record that the running command affects a schema';
+
+CREATE FUNCTION quantadb_mm.end_command() RETURNS bool
+AS 'MODULE_PATHNAME', 'qdb_sql_end_command' LANGUAGE C;
+COMMENT ON FUNCTION quantadb_mm.end_command IS 'record that the running command has been handled; false if it was';
 
 CREATE FUNCTION quantadb_mm.run_command(entry jsonb) RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_run_command' LANGUAGE C STRICT;
@@ -72,11 +77,12 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.check_origin IS 'raise an error unless this region is the home of a schema';
 
--- Constraints.  A key identifies one within a transaction, and survives the widening of a column.
+-- Constraints.  A key identifies one within a transaction.  It has the whole expression, with constants in full.
 -- pg_get_partition_constraintdef() evaluates the constant parts of a partition key, so the owner has to call it.
 CREATE FUNCTION quantadb_mm.restrictions(relation oid) RETURNS TABLE (key text, name text, type "char", columns text[], expression text, parent oid)
-LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT concat_ws(' ', type, numbers, parent, detail, regexp_replace(expression, '::[a-z ]+(\[\])?|[() ]', '', 'g')),
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET quote_all_identifiers = off SET extra_float_digits = 1
+	SET DateStyle = 'ISO, MDY' SET TimeZone = 'UTC' SET IntervalStyle = 'postgres' AS $$
+	SELECT concat_ws(' ', type, numbers, parent, detail, expression),
 		name, type, quantadb_mm.column_names($1, numbers), expression, parent
 	FROM (
 		SELECT format('NOT NULL on column "%s"', attname), 'n'::"char", ARRAY[attnum], NULL::text, NULL::text, NULL::oid
@@ -153,6 +159,28 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.check_restrictions IS 'refuse a new constraint that the concurrent writes of other regions could violate';
 
+-- A peer would hold the update of an old orphan.  Only check_restrictions() can tell that there is none.
+CREATE FUNCTION quantadb_mm.check_validation(relations oid[]) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	f record;
+BEGIN
+	FOR f IN
+		SELECT t.relation, conname FROM quantadb_mm.tables t JOIN pg_constraint ON conrelid = t.relation
+		WHERE t.relation = ANY (relations) AND contype = 'f' AND NOT convalidated
+			AND quantadb_mm.replicated_schema(t.relation) IS NOT NULL AND CASE t.kind
+				WHEN 'home' THEN t.relation IN (SELECT relation FROM quantadb_mm.pending WHERE what = 'taken')
+				ELSE NOT quantadb_mm.is_replicated(t.relation) AND quantadb_mm.is_home(confrelid) END
+	LOOP
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot alter shared table %s: foreign key "%s" has not been validated',
+				f.relation, f.conname),
+			HINT = 'Omit NOT VALID.';
+	END LOOP;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.check_validation IS 'refuse a new foreign key that existing rows could violate';
+
 CREATE FUNCTION quantadb_mm.home_hint(t quantadb_mm.tables) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT 'Most commands are possible if this region is the table''s home: SELECT ' ||
@@ -163,7 +191,7 @@ COMMENT ON FUNCTION quantadb_mm.home_hint IS 'how to put the commands on a table
 CREATE FUNCTION quantadb_mm.refuse_or_take(t quantadb_mm.tables, message text, detail text, hint text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-	IF quantadb_mm.take_if_unused(t) THEN
+	IF quantadb_mm.take(t, message, false) THEN
 		RETURN;
 	ELSIF quantadb_mm.is_sending(t.relation) AND quantadb_mm.freedom(t) = 'none' THEN
 		hint := concat_ws(' ', hint, quantadb_mm.home_hint(t));
@@ -174,7 +202,7 @@ BEGIN
 	RAISE feature_not_supported USING MESSAGE = message, HINT = hint;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.refuse_or_take IS 'refuse a command on a table, unless take_if_unused() succeeds';
+COMMENT ON FUNCTION quantadb_mm.refuse_or_take IS 'refuse a command on a table, unless take() succeeds';
 
 -- The log
 CREATE FUNCTION quantadb_mm.append(schema text, entry jsonb) RETURNS jsonb
@@ -219,23 +247,48 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.share_created IS 'share a table that an entry of the log has created, as a home table';
 
+CREATE FUNCTION quantadb_mm.uses_temporary_object(schema text) RETURNS bool
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+	WITH RECURSIVE temporaries (classid, objid) AS (
+		SELECT 'pg_namespace'::regclass::oid, pg_my_temp_schema() WHERE pg_my_temp_schema() <> 0
+		UNION
+		SELECT d.classid, d.objid FROM temporaries t JOIN pg_depend d ON (refclassid, refobjid) = (t.classid, t.objid))
+	SELECT EXISTS (SELECT FROM temporaries
+		WHERE schema IN ((pg_identify_object(classid, objid, 0)).schema,
+			(pg_identify_object_as_address(classid, objid, 0)).object_names[1]))
+$$;
+COMMENT ON FUNCTION quantadb_mm.uses_temporary_object IS 'whether an object of a schema depends on one of this session';
+
 CREATE FUNCTION quantadb_mm.check_travels(tag text, command jsonb, schema text, touched text[]) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	by_hand text := 'Run it in each region, as a superuser after SET quantadb.replicate_ddl = off.';
+	earlier name := (SELECT min(evtname::text) FROM pg_event_trigger JOIN pg_proc p ON p.oid = evtfoid
+		WHERE evtevent IN ('sql_drop', 'ddl_command_end') AND evtenabled <> 'D' AND evtname < '!r'
+			AND pronamespace <> 'quantadb_mm'::regnamespace);
 BEGIN
 	IF tag IN ('CREATE TABLE AS', 'SELECT INTO') THEN
 		RAISE feature_not_supported USING MESSAGE = format('cannot replicate %s in schema "%s"', tag, schema),
 			DETAIL = 'Its query could return other rows in each region.', HINT = 'Use CREATE TABLE, and then INSERT ... SELECT.';
+	ELSIF (command ->> 'copies_temporary')::bool OR quantadb_mm.uses_temporary_object(schema) THEN
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot replicate a command that uses a temporary object in schema "%s"', schema),
+			DETAIL = 'The other regions do not have that object.', HINT = 'Use a permanent object of the schema.';
+	ELSIF earlier IS NOT NULL THEN
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot replicate DDL while event trigger "%s" fires before those of QuantaDB', earlier),
+			DETAIL = 'Its commands would reach the other regions first.',
+			HINT = 'Give the event trigger a name that begins with a letter or a digit.';
 	ELSIF (command ->> 'restricts_domain')::bool THEN
 		RAISE feature_not_supported USING MESSAGE = format('cannot replicate a new constraint on a domain in schema "%s"', schema),
 			DETAIL = 'Writes of other regions could violate it.', HINT = 'Add a CHECK constraint to the tables instead. Or, when all regions write only valid values: ' || by_hand;
-	ELSIF (command ->> 'regional')::bool OR tag ~ ' TABLE$' AND command ->> 'text' ~* '\mFOR\s+VALUES\M' AND quantadb_mm.names_a_time(command ->> 'text') THEN
+	ELSIF (command ->> 'regional')::bool THEN
 		RAISE feature_not_supported USING MESSAGE = format('cannot replicate this form of %s in schema "%s"', tag, schema),
 			DETAIL = 'The start of a sequence, a partition bound that is not a constant, and the rows of an unlogged table differ between regions.',
 			HINT = 'Use constants, and create tables as logged. If that is not possible: ' || by_hand;
 	ELSIF tag !~ '^(CREATE|ALTER|DROP) (TABLE|INDEX|SEQUENCE|(MATERIALIZED )?VIEW|TYPE|DOMAIN|COLLATION|FUNCTION|PROCEDURE|ROUTINE|AGGREGATE|TRIGGER|POLICY|STATISTICS|EXTENSION)$'
-		AND tag NOT IN ('COMMENT', 'GRANT', 'REVOKE', 'ALTER DEFAULT PRIVILEGES', 'ALTER SCHEMA') THEN
+		AND tag NOT IN ('COMMENT', 'GRANT', 'REVOKE', 'ALTER DEFAULT PRIVILEGES', 'ALTER SCHEMA',
+			'CREATE CAST', 'DROP CAST') THEN
 		RAISE feature_not_supported USING MESSAGE = format('cannot replicate %s in schema "%s"', tag, schema),
 			DETAIL = 'The command is not known to have the same effect in all regions.', HINT = by_hand;
 	ELSIF touched <> ARRAY[schema] THEN
@@ -253,6 +306,23 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.check_explain IS 'refuse to create a relation in a shared schema without an event trigger';
 
+CREATE FUNCTION quantadb_mm.warn_of_local_command(tag text) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+	IF EXISTS (SELECT FROM quantadb_mm.active_schemas WHERE ddl) THEN
+		RAISE WARNING '% is not replicated', tag USING HINT = 'Run the command in each region that needs it.';
+	END IF;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.warn_of_local_command IS 'say that a command outside of all schemas stays local';
+
+CREATE FUNCTION quantadb_mm.touch_types(types oid[]) RETURNS void
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	SELECT count(quantadb_mm.touch(nspname)) FROM pg_type y JOIN pg_namespace n ON n.oid = typnamespace
+	WHERE y.oid = ANY (types) AND nspname <> 'pg_catalog'
+$$;
+COMMENT ON FUNCTION quantadb_mm.touch_types IS 'a cast belongs to the schemas of its types';
+
 -- The commands of the first list maintain one region's copy, or its own replication.
 CREATE FUNCTION quantadb_mm.replicate_ddl() RETURNS event_trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET quote_all_identifiers = off AS $$
@@ -263,8 +333,10 @@ DECLARE
 	unlogged regclass;
 	s record;
 	entry jsonb;
+	flags text[] := '{local, ended, schemas, computes, converts_alike, regional, restricts_domain, names_time,
+		skips_validation, copies_temporary}';
 BEGIN
-	IF NOT EXISTS (SELECT FROM quantadb_mm.schemas)
+	IF NOT quantadb_mm.end_command() OR NOT EXISTS (SELECT FROM quantadb_mm.schemas)
 		OR tg_tag ~ '^(REINDEX|REFRESH MATERIALIZED VIEW|SECURITY LABEL|ALTER EXTENSION|\w+ (PUBLICATION|SUBSCRIPTION))$' THEN
 		RETURN;
 	END IF;
@@ -283,6 +355,15 @@ BEGIN
 		JOIN pg_class c ON c.oid = inhparent JOIN pg_namespace n ON n.oid = c.relnamespace;
 	PERFORM quantadb_mm.touch(quantadb_mm.replicated_schema(leaf))
 	FROM pg_event_trigger_ddl_commands(), quantadb_mm.leaves(objid) leaf WHERE classid = 'pg_class'::regclass AND leaf <> objid;
+	PERFORM quantadb_mm.touch_types(ARRAY[castsource, casttarget])
+	FROM pg_event_trigger_ddl_commands() JOIN pg_cast c ON (c.tableoid, c.oid) = (classid, objid);
+	IF tg_event = 'sql_drop' AND tg_tag = 'DROP CAST' THEN
+		PERFORM quantadb_mm.touch_types(ARRAY[to_regtype(address_names[1]), to_regtype(address_args[1])])
+		FROM pg_event_trigger_dropped_objects() WHERE object_type = 'cast';
+	ELSIF tg_tag = 'ALTER DEFAULT PRIVILEGES' AND quantadb_mm.command() -> 'schemas' = '[]' THEN
+		PERFORM quantadb_mm.touch(name) FROM quantadb_mm.active_schemas
+		WHERE ddl AND has_schema_privilege((quantadb_mm.command() ->> 'role')::name, name, 'CREATE');
+	END IF;
 	command := quantadb_mm.command();
 	touched := ARRAY(SELECT DISTINCT name FROM jsonb_array_elements_text(command -> 'schemas') name WHERE name !~ '^pg_toast' ORDER BY 1);
 	created := ARRAY(SELECT DISTINCT c.oid FROM pg_event_trigger_ddl_commands() JOIN pg_class c ON classid = 'pg_class'::regclass AND c.oid = objid
@@ -298,10 +379,22 @@ BEGIN
 	END LOOP;
 	SELECT * INTO s FROM quantadb_mm.active_schemas WHERE name = ANY (touched) ORDER BY ddl DESC LIMIT 1;
 	IF s.name IS NULL THEN
+		PERFORM quantadb_mm.warn_of_local_command(tg_tag) WHERE CASE
+			WHEN tg_tag IN ('CREATE SCHEMA', 'DROP OWNED') THEN true
+			WHEN touched <> '{}' THEN false
+			WHEN tg_event = 'sql_drop' THEN
+				EXISTS (SELECT FROM pg_event_trigger_dropped_objects() WHERE NOT is_temporary)
+			ELSE EXISTS (SELECT FROM pg_event_trigger_ddl_commands()) END;
 		RETURN;
 	ELSIF entry IS NULL AND s.ddl THEN
 		PERFORM quantadb_mm.check_origin(s.name), quantadb_mm.check_travels(tg_tag, command, s.name, touched);
-		entry := quantadb_mm.append(s.name, command - '{local, schemas, computes, regional, restricts_domain}'::text[] || jsonb_build_object('created', created::regclass[], 'added', (
+		IF tg_tag IN ('CREATE CAST', 'DROP CAST') THEN
+			RAISE NOTICE '% is replicated, because a type of the cast is in schema "%"', tg_tag, s.name;
+		END IF;
+		entry := quantadb_mm.append(s.name, command - flags || jsonb_build_object('created', created::regclass[],
+			'converted', ARRAY(SELECT name FROM quantadb_mm.tables
+				WHERE command -> 'converts_alike' = 'true' AND relation = ANY (quantadb_mm.affected_tables())),
+			'added', (
 			SELECT jsonb_object_agg(name, added) FROM quantadb_mm.tables WHERE added <> '{}' AND relation = ANY (quantadb_mm.affected_tables()))));
 	END IF;
 	FOR unlogged IN SELECT c.oid FROM pg_event_trigger_ddl_commands() JOIN pg_class c ON c.oid = objid WHERE command_tag = 'CREATE TABLE' AND relpersistence = 'u' LOOP
@@ -317,7 +410,7 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.replicate_ddl IS 'send a command on a shared schema to the peers, and share the tables that it creates';
 
 -- The other regions
--- A copy that is due lacks the changes that made a new constraint valid, and cannot be fetched before the
+-- A copy that is due lacks the changes that made a new constraint or type fit, and cannot be fetched before the
 -- command.  So its rows go.  That must not hide a referenced row that the home has never had.
 CREATE FUNCTION quantadb_mm.replay(entry jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -331,10 +424,11 @@ BEGIN
 		BEGIN
 			PERFORM quantadb_mm.run_command(entry);
 			RETURN;
-		EXCEPTION WHEN integrity_constraint_violation THEN
+		EXCEPTION WHEN integrity_constraint_violation OR data_exception THEN
 			GET STACKED DIAGNOSTICS schema = SCHEMA_NAME, violated = TABLE_NAME;
 			SELECT s.* INTO t FROM quantadb_mm.tables s JOIN quantadb_mm.homes h USING (name)
-			WHERE s.relation::text = quote_ident(schema) || '.' || quote_ident(violated) AND s.id <> ALL (cleared) AND h.copy_due
+			WHERE (s.relation::text = quote_ident(schema) || '.' || quote_ident(violated)
+				OR entry -> 'converted' ? s.name) AND s.id <> ALL (cleared) AND h.copy_due
 				AND NOT (h.doubtful AND quantadb_mm.local_references(s) <> '{}');
 			IF NOT FOUND THEN
 				RAISE;
@@ -348,11 +442,16 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.replay IS 'run the command of an entry, even if an outdated copy is in the way';
 
+-- Readers queue behind a command that waits for its lock, so it gives up soon, and is held.  The limit grows, or
+-- overlapping transactions could keep it out for ever.  Autovacuum yields only at the check for a deadlock.
 CREATE FUNCTION quantadb_mm.apply_entry(s quantadb_mm.schemas, entry jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	number bigint := entry ->> 'number';
+	failures bigint := (SELECT max(h.failures) FROM quantadb_mm.holds h WHERE table_name = '*');
 BEGIN
+	PERFORM set_config('lock_timeout', least(500 + 100 * coalesce(failures, 0), 3000)::text, true);
+	PERFORM set_config('deadlock_timeout', '250', true);
 	IF entry ? 'table' THEN
 		PERFORM quantadb_mm.convert(entry) FROM quantadb_mm.tables WHERE name = entry ->> 'table';
 	ELSIF number <> ALL (s.skipped) THEN
@@ -367,7 +466,11 @@ BEGIN
 	-- An entry that did not come with the changes is ahead of them.
 	PERFORM quantadb_mm.require_copy(name, false) FROM quantadb_mm.tables
 	WHERE entry ? 'fetched' AND kind = 'home' AND quantadb_mm.replicated_schema(relation) = s.name;
-EXCEPTION WHEN OTHERS THEN
+EXCEPTION WHEN lock_not_available THEN
+	RAISE lock_not_available USING
+		MESSAGE = format('could not apply DDL command %s of schema "%s": it is waiting for a lock', number, s.name),
+		HINT = 'It is tried again. End the long transactions that use its tables.';
+WHEN OTHERS THEN
 	RAISE USING ERRCODE = SQLSTATE, MESSAGE = format('could not apply DDL command %s of schema "%s": %s', number, s.name, SQLERRM),
 		HINT = format('Remove the cause, and it is tried again. If you have made the change by hand, call quantadb_skip_ddl(%L, %s).', quote_ident(s.name), number);
 END

@@ -12,12 +12,15 @@
 #include "executor/executor.h"
 #include "miscadmin.h"
 #include "utils/builtins.h"
+#include "utils/guc.h"
 #include "utils/resowner.h"
 
 #include "multimaster/apply.h"
 #include "multimaster/mirror.h"
+#include "multimaster/new_enums.h"
 
 #define MAX_DEADLOCKS		10
+#define DDL_LOCK_TIMEOUT	"3s"
 
 /*
  * The passes over the messages about tables with several writers.  Other messages
@@ -25,7 +28,7 @@
  */
 typedef enum Pass
 {
-	ROWS, FINAL_ROWS, PARENTS, OTHER_MESSAGES
+	ROWS_BETWEEN_DDL, ROWS, FINAL_ROWS, PARENTS, OTHER_MESSAGES
 } Pass;
 
 static QdbStatement message_call = {
@@ -144,23 +147,41 @@ apply_message(QdbBatch *batch, Pass pass, QdbMergeStep step)
 }
 
 static void
-run_pass(QdbBatch *batch, Pass pass)
+visit_message(QdbBatch *batch, Pass pass)
+{
+	bool		row = qdb_message_kind(batch) == QDB_CHANGE_KIND_ROW;
+	bool		in_steps = row && qdb_has_current_table(batch, batch->in_steps);
+	bool		early = strchr(QDB_CHANGE_KINDS_EARLY, qdb_message_kind(batch)) != NULL;
+	bool		due[] = {
+		[ROWS_BETWEEN_DDL] = row,[ROWS] = early && !(row && batch->has_entries),[FINAL_ROWS] = in_steps,
+		[PARENTS] = row,[OTHER_MESSAGES] = !early
+	};
+
+	batch->owned = false;
+	if (!due[pass] || qdb_is_home_message(batch) || qdb_is_left_out(batch))
+		return;
+	qdb_connect_spi();
+	apply_message(batch, pass, !in_steps ? QDB_MERGE_AT_ONCE : pass == FINAL_ROWS ? QDB_MERGE_FILL : QDB_MERGE_VACATE);
+	SPI_finish();
+}
+
+/* Visit the messages between two positions.  The second one is then the current message, if it exists. */
+static void
+run_between(QdbBatch *batch, Pass pass, int64 after, int64 before)
 {
 	qdb_rewind_batch(batch);
-	while (qdb_next_message(batch))
+	while (qdb_next_message(batch) && batch->position < before)
 	{
-		bool		row = qdb_message_kind(batch) == QDB_CHANGE_KIND_ROW;
-		bool		in_steps = row && qdb_has_current_table(batch, batch->in_steps);
-		bool		early = strchr(QDB_CHANGE_KINDS_EARLY, qdb_message_kind(batch)) != NULL;
-		bool		due[] = {[ROWS] = early,[FINAL_ROWS] = in_steps,[PARENTS] = row,[OTHER_MESSAGES] = !early};
-
-		if (!due[pass] || qdb_is_home_message(batch) || qdb_is_left_out(batch))
-			continue;
-		batch->owned = false;
-		qdb_connect_spi();
-		apply_message(batch, pass, !in_steps ? QDB_MERGE_AT_ONCE : pass == ROWS ? QDB_MERGE_VACATE : QDB_MERGE_FILL);
-		SPI_finish();
+		if (batch->position > after)
+			visit_message(batch, pass);
 	}
+	batch->owned = false;
+}
+
+static void
+run_pass(QdbBatch *batch, Pass pass)
+{
+	run_between(batch, pass, 0, PG_INT64_MAX);
 }
 
 static void
@@ -186,33 +207,50 @@ apply_home_message(QdbBatch *batch)
 		qdb_apply_home_change(batch, table);
 }
 
-/* These come first, because they create the columns and the parent rows that the others need. */
-static void
+/*
+ * These come first, because they bring the parent rows that the others need.  If
+ * there is DDL among them, all rows keep their places between the commands.  Returns
+ * the position up to which the rows have had their second step.
+ */
+static int64
 apply_home_messages(QdbBatch *batch)
 {
-	batch->owned = false;
+	int64		filled = 0;
+
 	qdb_rewind_batch(batch);
 	while (qdb_next_message(batch))
 	{
+		batch->owned = false;
+		if (batch->has_entries)
+			visit_message(batch, ROWS_BETWEEN_DDL);
 		if (!qdb_is_home_message(batch) || qdb_is_left_out(batch))
 			continue;
+		if (batch->in_steps != NIL && qdb_message_kind(batch) == QDB_CHANGE_KIND_ENTRY)
+		{
+			run_between(batch, FINAL_ROWS, filled, batch->position);
+			filled = batch->position;
+		}
 		qdb_connect_spi();
 		apply_home_message(batch);
 		SPI_finish();
 	}
+	batch->owned = false;
 	qdb_apply_net_changes(batch);
+	return filled;
 }
 
 static void
 apply_messages(QdbBatch *batch)
 {
+	int64		filled = 0;
+
 	batch->wrote_children = batch->removed_parents = false;
 	if (batch->has_home_messages)
-		apply_home_messages(batch);
+		filled = apply_home_messages(batch);
 	if (batch->has_rows || batch->has_other_messages)
 		run_pass(batch, ROWS);
 	if (batch->in_steps != NIL)
-		run_pass(batch, FINAL_ROWS);
+		run_between(batch, FINAL_ROWS, filled, PG_INT64_MAX);
 	if (batch->wrote_children)
 		run_pass(batch, PARENTS);
 	qdb_check_removed_parents(batch);
@@ -243,9 +281,17 @@ try_batch(QdbBatch *batch)
 	BeginInternalSubTransaction(NULL);
 	MemoryContextSwitchTo(caller);
 	qdb_applying_change = true;
+	qdb_track_new_enums(true);
 	PG_TRY();
 	{
+		int			guc_level = NewGUCNestLevel();
+
+		/* A row that waits keeps the locks of earlier commands too. */
+		if (batch->has_entries)
+			(void) set_config_option("lock_timeout", DDL_LOCK_TIMEOUT, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE,
+									 true, 0, false);
 		apply_messages(batch);
+		AtEOXact_GUC(false, guc_level);
 		ReleaseCurrentSubTransaction();
 	}
 	PG_CATCH();
@@ -257,6 +303,7 @@ try_batch(QdbBatch *batch)
 	}
 	PG_END_TRY();
 	qdb_applying_change = false;
+	qdb_track_new_enums(false);
 	MemoryContextSwitchTo(caller);
 	CurrentResourceOwner = owner;
 	if (error != NULL)
@@ -264,10 +311,19 @@ try_batch(QdbBatch *batch)
 	return error;
 }
 
-/* An error that is due to the moment or to the server, and not to the change. */
+/* DDL waits only briefly for a lock, because readers queue behind it.  It is then held, and tried again later. */
+bool
+qdb_ddl_gave_up(const QdbBatch *batch, const ErrorData *error)
+{
+	return batch->has_entries && !qdb_is_held_whole(batch) && error->sqlerrcode == ERRCODE_LOCK_NOT_AVAILABLE;
+}
+
+/* An error that is due to the moment or to the server, and not to the change.  A missing library is neither. */
 static bool
 is_passing(int sqlstate)
 {
+	if (sqlstate == ERRCODE_UNDEFINED_FILE)
+		return false;
 	switch (ERRCODE_TO_CATEGORY(sqlstate))
 	{
 		case ERRCODE_INVALID_TRANSACTION_STATE:
@@ -305,7 +361,7 @@ qdb_apply_batch(QdbBatch *batch)
 	{
 		if (error->sqlerrcode == ERRCODE_T_R_DEADLOCK_DETECTED && ++deadlocks < MAX_DEADLOCKS)
 			continue;
-		if (is_passing(error->sqlerrcode) || TupIsNull(batch->slot))
+		if ((is_passing(error->sqlerrcode) && !qdb_ddl_gave_up(batch, error)) || TupIsNull(batch->slot))
 			ReThrowError(error);
 		if (qdb_is_home_message(batch) && !batch->nets && depends_on_order(error->sqlerrcode))
 		{

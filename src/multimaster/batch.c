@@ -67,6 +67,7 @@ qdb_add_message(QdbBatch *batch, Datum *values, bool *nulls)
 		batch->has_rows = true;
 	else
 		batch->has_other_messages = true;
+	batch->has_entries |= DatumGetChar(values[QDB_CHANGE_KIND]) == QDB_CHANGE_KIND_ENTRY;
 	tuplestore_putvalues(batch->messages, batch->slot->tts_tupleDescriptor, values, nulls);
 }
 
@@ -137,11 +138,24 @@ qdb_is_unordered(const QdbBatch *batch)
 	return strchr(QDB_CHANGE_KINDS_UNORDERED, qdb_message_kind(batch)) != NULL;
 }
 
+static bool
+holds_home_queue(const QdbBatch *batch)
+{
+	return has_name(batch->held, QDB_HOME_QUEUE, strlen(QDB_HOME_QUEUE));
+}
+
+/* If the DDL of a transaction is held, so are its rows, each of which may fit only between two of the commands. */
+bool
+qdb_is_held_whole(const QdbBatch *batch)
+{
+	return batch->has_entries && holds_home_queue(batch);
+}
+
 bool
 qdb_is_left_out(const QdbBatch *batch)
 {
-	if (qdb_is_home_message(batch))
-		return has_name(batch->held, QDB_HOME_QUEUE, strlen(QDB_HOME_QUEUE));
+	if (qdb_is_home_message(batch) || qdb_is_held_whole(batch))
+		return holds_home_queue(batch);
 	return qdb_has_current_table(batch, qdb_is_unordered(batch) ? batch->stuck : batch->held);
 }
 

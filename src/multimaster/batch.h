@@ -20,12 +20,15 @@
 /* All messages of a peer about home tables and schemas are held together, under this name. */
 #define QDB_HOME_QUEUE			"*"
 
+#define QDB_CHANGE_KIND_ENTRY	'l'
+
 typedef struct QdbBatch
 {
 	Tuplestorestate *messages;
 	TupleTableSlot *slot;		/* the current message */
 	int64		position;		/* its number, starting with 1 */
 	bool		has_home_messages;
+	bool		has_entries;	/* of the log of a schema */
 	bool		has_rows;		/* of tables with several writers */
 	bool		has_other_messages;
 
@@ -55,6 +58,7 @@ extern char qdb_message_kind(const QdbBatch *batch);
 extern bool qdb_has_current_table(const QdbBatch *batch, const List *names);
 extern bool qdb_is_home_message(const QdbBatch *batch);
 extern bool qdb_is_unordered(const QdbBatch *batch);
+extern bool qdb_is_held_whole(const QdbBatch *batch);
 extern bool qdb_is_left_out(const QdbBatch *batch);
 extern void qdb_check_sharing(const QdbBatch *batch, const QdbSharedTable *table);
 

@@ -30,14 +30,17 @@
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
-#include "multimaster/ddl_traits.h"
+#include "multimaster/ddl_start.h"
+#include "multimaster/ddl_values.h"
 #include "multimaster/engine.h"
+#include "multimaster/new_enums.h"
 #include "multimaster/peers.h"
 #include "server/hooks.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_begin_ddl);
 PG_FUNCTION_INFO_V1(qdb_sql_current_command);
 PG_FUNCTION_INFO_V1(qdb_sql_touch_schema);
+PG_FUNCTION_INFO_V1(qdb_sql_end_command);
 PG_FUNCTION_INFO_V1(qdb_sql_run_command);
 
 typedef struct Command
@@ -45,6 +48,9 @@ typedef struct Command
 	MemoryContext context;		/* lasts as long as the command */
 	const char *source;
 	const PlannedStmt *plan;
+	bool		in_block;		/* its transaction can have further commands */
+	bool		idle;			/* it changes nothing, so it stays local */
+	bool		ended;			/* our event triggers have seen its result */
 	StringInfo	description;	/* the start of a JSON object, or NULL */
 	List	   *schemas;		/* names of those that it affects */
 } Command;
@@ -83,15 +89,25 @@ static void
 process_utility(PlannedStmt *plan, const char *source, bool read_only_tree, ProcessUtilityContext context,
 				ParamListInfo params, QueryEnvironment *environment, DestReceiver *dest, QueryCompletion *completion)
 {
-	Command		command = {CurrentMemoryContext, source, plan};
+	Command		command = {
+		CurrentMemoryContext, source, plan, context != PROCESS_UTILITY_TOPLEVEL || IsTransactionBlock()
+	};
 	Command    *outer = current;
+	void	   *enums = replayed != NULL ? qdb_before_enum_command(plan->utilityStmt) : NULL;
 
 	check_explain(qdb_explained_relation(plan->utilityStmt));
+	if (context == PROCESS_UTILITY_TOPLEVEL && qdb_replicate_ddl)
+		qdb_prepare_utility(plan->utilityStmt);
 	if (context != PROCESS_UTILITY_SUBCOMMAND)
 		current = &command;
 	PG_TRY();
 	{
 		next_utility(plan, source, read_only_tree, context, params, environment, dest, completion);
+		if (replayed != NULL)
+		{
+			CommandCounterIncrement();
+			qdb_after_enum_command(plan->utilityStmt, enums);
+		}
 	}
 	PG_FINALLY();
 	{
@@ -189,6 +205,12 @@ append_field(StringInfo object, const char *name, const char *value)
 }
 
 static void
+append_flag(StringInfo object, const char *name, bool value)
+{
+	appendStringInfo(object, ", \"%s\": %s", name, value ? "true" : "false");
+}
+
+static void
 describe_command(const QdbDdlTraits *traits)
 {
 	MemoryContext caller = MemoryContextSwitchTo(current->context);
@@ -198,9 +220,14 @@ describe_command(const QdbDdlTraits *traits)
 	appendStringInfoString(object, "{\"settings\": {");
 	for (int i = 0; i < lengthof(settings); i++)
 		append_field(object, settings[i], GetConfigOption(settings[i], false, false));
-	appendStringInfo(object, "}, \"computes\": %s, \"regional\": %s, \"restricts_domain\": %s",
-					 traits->computes ? "true" : "false", traits->regional ? "true" : "false",
-					 traits->restricts_domain ? "true" : "false");
+	appendStringInfoChar(object, '}');
+	append_flag(object, "computes", traits->computes);
+	append_flag(object, "converts_alike", traits->converts_alike);
+	append_flag(object, "regional", traits->regional);
+	append_flag(object, "restricts_domain", traits->restricts_domain);
+	append_flag(object, "names_time", traits->names_time);
+	append_flag(object, "skips_validation", traits->skips_validation);
+	append_flag(object, "copies_temporary", traits->copies_temporary);
 	append_field(object, "role", GetUserNameFromId(GetUserId(), false));
 	append_field(object, "text", current->plan->stmt_len > 0 ? pnstrdup(start, current->plan->stmt_len) : start);
 	MemoryContextSwitchTo(caller);
@@ -219,6 +246,17 @@ begin_command(const RangeVar *relation, const QdbDdlTraits *traits)
 	SPI_finish();
 }
 
+/* A command that will be skipped is allowed in every region. */
+static void
+prepare_command(const Node *statement, QdbDdlTraits *traits)
+{
+	current->idle = IsA(statement, AlterTableStmt) && qdb_alters_nothing((const AlterTableStmt *) statement);
+	if (current->idle || (IsA(statement, IndexStmt) && qdb_index_exists((const IndexStmt *) statement)))
+		traits->relation = NULL;
+	else if (qdb_prepare_ddl(traits, current->in_block) && traits->converts)
+		traits->converts_alike = qdb_converts_alike((const AlterTableStmt *) statement, current->source);
+}
+
 /* The event trigger at the start of every command.  It runs as the user.  Scripts of extensions are not described. */
 Datum
 qdb_sql_begin_ddl(PG_FUNCTION_ARGS)
@@ -232,6 +270,8 @@ qdb_sql_begin_ddl(PG_FUNCTION_ARGS)
 		PG_RETURN_VOID();
 	statement = ((EventTriggerData *) fcinfo->context)->parsetree;
 	traits = qdb_examine_ddl(statement);
+	if (qdb_replicate_ddl && replayed == NULL)
+		prepare_command(statement, &traits);
 	describe_command(&traits);
 	touch_unreported(statement);
 	if (traits.attached != NULL)
@@ -250,8 +290,10 @@ qdb_sql_current_command(PG_FUNCTION_ARGS)
 
 	if (current == NULL || current->description == NULL)
 		PG_RETURN_NULL();
-	appendStringInfo(object, "%s, \"local\": %s, \"schemas\": [",
-					 current->description->data, qdb_replicate_ddl ? "false" : "true");
+	appendStringInfoString(object, current->description->data);
+	append_flag(object, "local", !qdb_replicate_ddl || current->idle);
+	append_flag(object, "ended", current->ended);
+	appendStringInfoString(object, ", \"schemas\": [");
 	foreach(cell, current->schemas)
 	{
 		appendStringInfoString(object, foreach_current_index(cell) > 0 ? ", " : "");
@@ -271,6 +313,17 @@ qdb_sql_touch_schema(PG_FUNCTION_ARGS)
 	if (current != NULL)
 		touch_schema(text_to_cstring(PG_GETARG_TEXT_PP(0)));
 	PG_RETURN_VOID();
+}
+
+/* quantadb_mm.end_command(): true for the first call during a command. */
+Datum
+qdb_sql_end_command(PG_FUNCTION_ARGS)
+{
+	bool		first = current == NULL || !current->ended;
+
+	if (current != NULL)
+		current->ended = true;
+	PG_RETURN_BOOL(first);
 }
 
 static JsonbValue *

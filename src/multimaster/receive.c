@@ -43,8 +43,8 @@ static QdbStatement hold_call = {
 static QdbStatement held_insert = {
 	"INSERT INTO quantadb_mm.held (peer, target, kind, table_name, sharing, version, data, family) "
 	"SELECT $1, $2, $3, $4, $5, $6, $7, family FROM quantadb_mm.holds "
-	"WHERE peer OPERATOR(pg_catalog.=) $1 AND table_name OPERATOR(pg_catalog.=) quantadb_mm.queue($4, $5)",
-	QDB_NCHANGE_COLUMNS, (const Oid[]) {TEXTOID, TEXTOID, CHAROID, TEXTOID, TEXTOID, BYTEAOID, JSONBOID}
+	"WHERE peer OPERATOR(pg_catalog.=) $1 AND table_name OPERATOR(pg_catalog.=) coalesce($8, quantadb_mm.queue($4, $5))",
+	QDB_NCHANGE_COLUMNS + 1, (const Oid[]) {TEXTOID, TEXTOID, CHAROID, TEXTOID, TEXTOID, BYTEAOID, JSONBOID, TEXTOID}
 };
 
 /* Of the current transaction, in its memory context. */
@@ -70,13 +70,14 @@ read_holds(QdbBatch *batch)
 	SPI_finish();
 }
 
-/* Hold the table of the current message, which has failed. */
+/* Hold the table of the current message, which has failed.  If DDL has given up waiting, that is held instead. */
 static void
 begin_hold(QdbBatch *batch, const ErrorData *error)
 {
 	const TupleTableSlot *message = batch->slot;
 	Datum		values[] = {
-		origin, message->tts_values[QDB_CHANGE_TABLE], message->tts_values[QDB_CHANGE_SHARING],
+		origin, message->tts_values[QDB_CHANGE_TABLE],
+		qdb_ddl_gave_up(batch, error) ? CStringGetTextDatum("home") : message->tts_values[QDB_CHANGE_SHARING],
 		CStringGetTextDatum(error->message), CStringGetTextDatum(error->hint != NULL ? error->hint : ""),
 		message->tts_values[QDB_CHANGE_DATA]
 	};
@@ -93,13 +94,18 @@ begin_hold(QdbBatch *batch, const ErrorData *error)
 static void
 store_held(QdbBatch *batch)
 {
+	Datum		values[QDB_NCHANGE_COLUMNS + 1] = {[QDB_NCHANGE_COLUMNS] = CStringGetTextDatum(QDB_HOME_QUEUE)};
+	bool		nulls[QDB_NCHANGE_COLUMNS + 1] = {[QDB_NCHANGE_COLUMNS] = !qdb_is_held_whole(batch)};
+
 	qdb_rewind_batch(batch);
 	while (qdb_next_message(batch))
 	{
 		if (!qdb_is_left_out(batch))
 			continue;
+		memcpy(values, batch->slot->tts_values, QDB_NCHANGE_COLUMNS * sizeof(Datum));
+		memcpy(nulls, batch->slot->tts_isnull, QDB_NCHANGE_COLUMNS * sizeof(bool));
 		qdb_connect_spi();
-		if (qdb_run_internal(&held_insert, batch->slot->tts_values, batch->slot->tts_isnull) != 1)
+		if (qdb_run_internal(&held_insert, values, nulls) != 1)
 			elog(ERROR, "could not hold a change of shared table \"%s\"", qdb_message_text(batch, QDB_CHANGE_TABLE));
 		SPI_finish();
 	}

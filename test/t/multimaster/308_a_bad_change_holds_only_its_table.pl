@@ -134,7 +134,7 @@ $p->sql('eu', 'INSERT INTO a VALUES (5, 5), (6, 6), (7, 7); DELETE FROM a WHERE 
 $p->converge;
 $p->sql_all('DELETE FROM quantadb_conflicts');
 $p->sql('us', <<'SQL');
-ALTER EVENT TRIGGER quantadb_check_ddl DISABLE;
+ALTER EVENT TRIGGER "!quantadb_end_1" DISABLE;
 ALTER TABLE a DISABLE TRIGGER quantadb_capture;
 ALTER TABLE b DISABLE TRIGGER quantadb_capture;
 UPDATE a SET v = 99 WHERE k = 5;
@@ -143,7 +143,7 @@ INSERT INTO a VALUES (7, 99), (8, 8);
 UPDATE b SET n = 99;
 ALTER TABLE a ENABLE ALWAYS TRIGGER quantadb_capture;
 ALTER TABLE b ENABLE ALWAYS TRIGGER quantadb_capture;
-ALTER EVENT TRIGGER quantadb_check_ddl ENABLE ALWAYS;
+ALTER EVENT TRIGGER "!quantadb_end_1" ENABLE ALWAYS;
 SQL
 $p->sql_all($_) for 'ALTER SYSTEM SET quantadb.compare_rate = 100000', 'SELECT pg_reload_conf()';
 $us->wait_for(sub { !grep { $_ ne 't' } $p->sql_all('SELECT compared_at IS NOT NULL FROM quantadb_peers') }, 180, 'all tables have been compared');

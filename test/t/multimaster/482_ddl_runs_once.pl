@@ -99,12 +99,9 @@ $p->all_are('SELECT count(*), (SELECT count(*) FROM quantadb_conflicts) FROM app
 $p->refused('us', $_, qr/55000: cannot change schema "app": its home is region "eu"/, "elsewhere: $_")
   for 'CREATE TABLE app.x ()', 'CREATE INDEX CONCURRENTLY ON app.posts (stars)', 'DROP VIEW app.titles', 'GRANT SELECT ON app.posts TO reader';
 for (split /\n/, <<'SQL')
-ALTER TABLE posts ALTER title SET NOT NULL => could violate NOT NULL on column "title".*quantadb_change_kind
-ALTER TABLE posts ADD CHECK (score > 0) => could violate constraint
+BEGIN ISOLATION LEVEL REPEATABLE READ; ALTER TABLE posts ALTER title SET NOT NULL => could violate NOT NULL.*change_kind
 CREATE UNIQUE INDEX ON posts (title) => quantadb_change_kind
-ALTER TABLE posts RENAME title TO heading => cannot rename column
-ALTER TABLE posts ALTER id TYPE int => cannot compute new values
-ALTER TABLE posts ALTER stars TYPE bigint USING stars + 1 => cannot compute new values
+ALTER TABLE posts ALTER stars TYPE bigint USING random() => cannot compute new values
 ALTER TABLE users ADD seen timestamptz DEFAULT 'now' => default is not a constant
 ALTER TABLE users ADD seen timestamptz DEFAULT now(), ADD UNIQUE (id, seen) => default is not a constant
 ALTER TABLE users ADD token float DEFAULT random() => cannot compute new values
@@ -131,13 +128,16 @@ regions_agree('a refused command has no effect');
 $p->stop_changes('us', 'eu');
 $p->stop_changes('eu', 'asia');
 $p->sql('us', "INSERT INTO app.posts (id, score) VALUES (2, 2.5); INSERT INTO app.by_hand VALUES (2)");
-$p->sql('eu', 'ALTER TABLE app.posts ALTER score TYPE numeric(10, 5); ALTER TABLE app.posts ADD late int DEFAULT 7, ADD edited timestamptz DEFAULT now(), DROP stars');
-$p->sql('eu', 'BEGIN; DROP TABLE app.by_hand; CREATE TABLE app.by_hand (id int PRIMARY KEY); COMMIT');
-$p->sql_becomes('us', "SELECT count(*) FROM app.by_hand", '0', 'one region has the command');
+$p->sql('eu', 'ALTER TABLE app.posts ALTER score TYPE numeric(10, 5);
+	ALTER TABLE app.posts ADD late int DEFAULT 7, ADD edited timestamptz DEFAULT now()');
+$p->refused('eu', $_, qr/55000: cannot drop .*all regions/s, "no drop overtakes a write: $_")
+  for 'ALTER TABLE app.posts DROP stars', 'DROP TABLE app.by_hand';
+$p->sql_becomes('us', "SELECT count(*) FROM pg_attribute WHERE attname = 'edited'", '1', 'one region has the command');
 $p->sql('us', 'UPDATE app.posts SET score = 1.23456 WHERE id = 1; INSERT INTO app.by_hand VALUES (3)');
 $p->heal;
 regions_agree('rows from before and after a command arrive in any order');
-$p->all_are('SELECT (SELECT sum(score + late) FROM app.posts), (SELECT sum(id) FROM app.by_hand)', '17.73456|3', 'none is rounded, or lands in a namesake');
+$p->all_are('SELECT (SELECT sum(score + late) FROM app.posts), (SELECT sum(id) FROM app.by_hand)', '17.73456|6',
+	'none is rounded or lost');
 
 # ---- another kind ----
 

@@ -127,7 +127,9 @@ $blocker = block_migrations('us');
 @runs = $apps->launch_migrations('eu');
 like($apps->output_of($runs[0]), qr/Running migrations:\s+Applying blog.0003/, 'Django continues where it stopped');
 like($apps->output_of($runs[1]), qr/\A== 3 ExtendPosts/, 'and so does Rails');
-$p->cluster('us')->wait_for(sub { $p->sql('us', $waiting) > 0 }, 300, 'us is applying a migration');
+my $gave_up = "SELECT count(*) FROM quantadb_peers WHERE held_error ~ 'waiting for a lock'";
+$p->cluster('us')->wait_for(sub { $p->sql('us', "SELECT ($waiting) + ($gave_up)") > 0 }, 300,
+	'us is applying a migration');
 fail_over('us');
 $p->converge(300);
 await_writes();

@@ -1,0 +1,141 @@
+/*-------------------------------------------------------------------------
+ *
+ * ddl_start.c
+ *		What has to happen before a command takes its locks.
+ *
+ * Once a table is locked, the apply workers cannot write it, and its readers wait.
+ * So a command waits for other regions and other migrations first; see
+ * sql/multimaster/49_stops.sql.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/xact.h"
+#include "catalog/namespace.h"
+#include "catalog/partition.h"
+#include "catalog/pg_type.h"
+#include "commands/tablecmds.h"
+#include "miscadmin.h"
+#include "utils/array.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+#include "utils/syscache.h"
+
+#include "multimaster/ddl_start.h"
+#include "multimaster/engine.h"
+
+static const Oid prepare_types[] = {OIDOID, OIDARRAYOID, OIDARRAYOID, TEXTOID};
+static QdbStatement prepare_call = {
+	"SELECT WHERE quantadb_mm.prepare_command($1, $2, $3, $4)", lengthof(prepare_types), prepare_types
+};
+static QdbStatement reassign_call = {"SELECT quantadb_mm.warn_of_local_command('REASSIGN OWNED')"};
+
+/* The library also serves the versions of the extension that lack these functions. */
+static bool
+can_prepare(void)
+{
+	return SearchSysCacheExists3(PROCNAMEARGSNSP, CStringGetDatum("prepare_command"),
+								 PointerGetDatum(buildoidvector(prepare_types, lengthof(prepare_types))),
+								 ObjectIdGetDatum(get_namespace_oid(QDB_MM_SCHEMA, true)));
+}
+
+/* Will CREATE INDEX IF NOT EXISTS be skipped? */
+bool
+qdb_index_exists(const IndexStmt *statement)
+{
+	return statement->if_not_exists &&
+		OidIsValid(get_relname_relid(statement->idxname,
+									 get_rel_namespace(RangeVarGetRelid(statement->relation, NoLock, true))));
+}
+
+static bool
+skips_all(const List *actions, Oid relid)
+{
+	ListCell   *cell;
+
+	foreach(cell, actions)
+	{
+		const AlterTableCmd *action = lfirst(cell);
+		bool		adds = action->subtype == AT_AddColumn;
+		const char *column = adds ? ((ColumnDef *) action->def)->colname : action->name;
+
+		if (!action->missing_ok || (!adds && action->subtype != AT_DropColumn) ||
+			adds != (get_attnum(relid, column) != InvalidAttrNumber))
+			return false;
+	}
+	return OidIsValid(relid);
+}
+
+/* Will IF EXISTS and IF NOT EXISTS skip all actions?  The command's own lock keeps that true. */
+bool
+qdb_alters_nothing(const AlterTableStmt *statement)
+{
+	return skips_all(statement->cmds, RangeVarGetRelid(statement->relation, NoLock, true)) &&
+		skips_all(statement->cmds, RangeVarGetRelidExtended(statement->relation, AccessExclusiveLock, RVR_MISSING_OK,
+															RangeVarCallbackOwnsRelation, NULL));
+}
+
+/* With "narrows", the default partition stands for the first relation. */
+static Datum
+oid_array(const List *relations, bool narrows)
+{
+	ArrayBuildState *oids = initArrayResult(OIDOID, CurrentMemoryContext, false);
+	ListCell   *cell;
+
+	foreach(cell, relations)
+	{
+		Oid			relid = RangeVarGetRelid((RangeVar *) lfirst(cell), NoLock, true);
+
+		if (narrows && foreach_current_index(cell) == 0)
+			relid = get_default_partition_oid(relid);
+		accumArrayResult(oids, ObjectIdGetDatum(relid), false, OIDOID, CurrentMemoryContext);
+	}
+	return makeArrayResult(oids, CurrentMemoryContext);
+}
+
+static bool
+prepare(const List *locked, Datum endangered, const char *effect)
+{
+	Datum		values[] = {
+		ObjectIdGetDatum(GetUserId()), oid_array(locked, false), endangered, CStringGetTextDatum(effect)
+	};
+	bool		replicated;
+
+	qdb_connect_spi();
+	replicated = qdb_run_internal(&prepare_call, values, NULL) > 0;
+	SPI_finish();
+	return replicated;
+}
+
+/* Returns whether the user owns one of the command's relations, and this region replicates its DDL. */
+bool
+qdb_prepare_ddl(const QdbDdlTraits *traits, bool in_block)
+{
+	bool		stops = traits->destroys || traits->restricts || in_block;
+
+	if (traits->locked == NIL || traits->concurrent || !can_prepare())
+		return false;
+	return prepare(traits->locked, oid_array(stops ? traits->locked : NIL, traits->narrows),
+				   traits->destroys ? "destroys" : traits->restricts ? "restricts" : "locks");
+}
+
+/*
+ * For a client's commands that fire no event trigger.  At the higher isolation
+ * levels, LOCK must not take the transaction's snapshot, which any query would do.
+ */
+void
+qdb_prepare_utility(const Node *statement)
+{
+	const LockStmt *lock = (const LockStmt *) statement;
+
+	if (IsA(statement, LockStmt) && lock->mode == AccessExclusiveLock && !lock->nowait && IsTransactionBlock() &&
+		!IsolationUsesXactSnapshot() && !XactReadOnly && can_prepare())
+		(void) prepare(NIL, oid_array(lock->relations, false), "restricts");
+	else if (IsA(statement, ReassignOwnedStmt) && can_prepare())
+	{
+		qdb_connect_spi();
+		qdb_run_internal(&reassign_call, NULL, NULL);
+		SPI_finish();
+	}
+}
