@@ -15,7 +15,7 @@ use QuantaRandom;
 use Test::More;
 
 # Errors after which the manual tells the operator to try again.
-my $transient = qr/\b(?:40001|40P01|55P03|08...):|Call quantadb_wait_for_peers\(\)/;
+my $transient = qr/\b(?:40001|40P01|55P03|08...):|Call quantadb_wait_for_peers\(\)|writes of all regions/;
 
 # As for PeersChaos, and commits, the length of a fault.
 sub new
@@ -135,7 +135,20 @@ sub gather_homes
 	return $lock;
 }
 
-# A new table that references a home table, and a constraint that needs a change of kind.
+# Commands that would destroy or reject the writes that they overtake.  The check finds each write by its column "w",
+# and so misses any that these lose.  The copies keep their values of "w", and are no writes of their own.
+sub replacements
+{
+	my ($table, $n) = @_;
+	my $copy = 'SET LOCAL session_replication_role = replica';
+	return (
+		"BEGIN; $copy; ALTER TABLE $table ADD moved bigint; UPDATE $table SET moved = w; ALTER TABLE $table DROP w;
+		  ALTER TABLE $table RENAME moved TO w; COMMIT",
+		"BEGIN; ALTER TABLE $table ALTER w TYPE text; ALTER TABLE $table ALTER w TYPE bigint USING w::bigint; COMMIT",
+		"ALTER TABLE $table ADD CONSTRAINT positive_$n CHECK (w > 0)");
+}
+
+# A new table that references a home table, a change of kind, and commands that stop the other regions.
 sub restructure
 {
 	my ($self) = @_;
@@ -144,7 +157,8 @@ sub restructure
 	my $table = 'app.' . $self->{random}->pick(qw(notes likes orders));
 	my $child = new_table("child_$n", 'id serial PRIMARY KEY, product int REFERENCES app.products ON DELETE CASCADE');
 	for my $command ("BEGIN; $child; COMMIT", "SELECT quantadb_change_kind('$table', 'home')",
-		"ALTER TABLE $table ADD CONSTRAINT check_$n CHECK (w > $n)", "SELECT quantadb_change_kind('$table', 'latest')")
+		"ALTER TABLE $table ADD CONSTRAINT check_$n CHECK (w > $n)", "SELECT quantadb_change_kind('$table', 'latest')",
+		replacements('app.notes', $n))
 	{
 		$self->{load}->allow_commits($self->{commits});
 		$self->operate($self->{home}, $command);
