@@ -20,12 +20,14 @@
 #include "access/relation.h"
 #include "access/xact.h"
 #include "access/xlog.h"
+#include "catalog/dependency.h"
 #include "catalog/pg_trigger.h"
 #include "commands/sequence.h"
 #include "commands/tablecmds.h"
 #include "commands/trigger.h"
 #include "miscadmin.h"
 #include "nodes/makefuncs.h"
+#include "storage/lock.h"
 #include "tcop/utility.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
@@ -39,6 +41,13 @@ PG_FUNCTION_INFO_V1(qdb_sql_read_sequence);
 PG_FUNCTION_INFO_V1(qdb_sql_lock_sequence);
 PG_FUNCTION_INFO_V1(qdb_sql_restart_sequence);
 PG_FUNCTION_INFO_V1(qdb_sql_create_triggers);
+PG_FUNCTION_INFO_V1(qdb_sql_drop_triggers);
+PG_FUNCTION_INFO_V1(qdb_sql_lock_table);
+PG_FUNCTION_INFO_V1(qdb_sql_lock_key);
+PG_FUNCTION_INFO_V1(qdb_sql_is_own_xid);
+
+/* The advisory locks of SQL have 1 or 2 in this field of their tag. */
+#define PRIVATE_LOCK_SPACE	0x5144
 
 static Relation
 open_relation(Oid relid, char kind, LOCKMODE mode)
@@ -58,15 +67,21 @@ open_relation(Oid relid, char kind, LOCKMODE mode)
 }
 
 static Relation
-open_to_alter(Oid relid, char kind, const char *command)
+open_as_owner(Oid relid, char kind, const char *command, LOCKMODE mode)
 {
 	Relation	rel;
 
 	PreventCommandIfReadOnly(command);
-	rel = open_relation(relid, kind, ShareRowExclusiveLock);
+	rel = open_relation(relid, kind, mode);
 	if (!has_privs_of_role(GetUserId(), rel->rd_rel->relowner))
 		aclcheck_error(ACLCHECK_NOT_OWNER, get_relkind_objtype(kind), RelationGetRelationName(rel));
 	return rel;
+}
+
+static Relation
+open_to_alter(Oid relid, char kind, const char *command)
+{
+	return open_as_owner(relid, kind, command, ShareRowExclusiveLock);
 }
 
 /*
@@ -182,4 +197,60 @@ qdb_sql_create_triggers(PG_FUNCTION_ARGS)
 	create_trigger(relid, "quantadb_no_truncate", "refuse_truncate", TRIGGER_TYPE_BEFORE | TRIGGER_TYPE_TRUNCATE);
 	relation_close(rel, NoLock);
 	PG_RETURN_VOID();
+}
+
+static void
+drop_trigger(Oid relid, const char *name)
+{
+	ObjectAddress trigger = {TriggerRelationId, get_trigger_oid(relid, name, true)};
+
+	if (OidIsValid(trigger.objectId))
+		performDeletion(&trigger, DROP_RESTRICT, 0);
+	CommandCounterIncrement();
+}
+
+/* quantadb_mm.drop_triggers(relation) */
+Datum
+qdb_sql_drop_triggers(PG_FUNCTION_ARGS)
+{
+	Oid			relid = PG_GETARG_OID(0);
+
+	relation_close(open_as_owner(relid, RELKIND_RELATION, "DROP TRIGGER", AccessExclusiveLock), NoLock);
+	drop_trigger(relid, "quantadb_capture");
+	drop_trigger(relid, "quantadb_no_truncate");
+	PG_RETURN_VOID();
+}
+
+/* quantadb_mm.lock_table(relation, mode), with a mode as pg_locks shows it. */
+Datum
+qdb_sql_lock_table(PG_FUNCTION_ARGS)
+{
+	const char *name = text_to_cstring(PG_GETARG_TEXT_PP(1));
+	LOCKMODE	mode = AccessShareLock;
+
+	while (strcmp(GetLockmodeName(DEFAULT_LOCKMETHOD, mode), name) != 0)
+	{
+		if (++mode > MaxLockMode)
+			elog(ERROR, "unrecognized lock mode \"%s\"", name);
+	}
+	relation_close(open_as_owner(PG_GETARG_OID(0), RELKIND_RELATION, "LOCK TABLE", mode), NoLock);
+	PG_RETURN_VOID();
+}
+
+/* quantadb_mm.lock_key(class, key, exclusive, wait): like an advisory lock, which any role could take. */
+Datum
+qdb_sql_lock_key(PG_FUNCTION_ARGS)
+{
+	LOCKMODE	mode = PG_GETARG_BOOL(2) ? ExclusiveLock : ShareLock;
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_ADVISORY(tag, MyDatabaseId, PG_GETARG_OID(0), (uint32) PG_GETARG_INT32(1), PRIVATE_LOCK_SPACE);
+	PG_RETURN_BOOL(LockAcquire(&tag, mode, false, !PG_GETARG_BOOL(3)) != LOCKACQUIRE_NOT_AVAIL);
+}
+
+/* quantadb_mm.is_own(xid) */
+Datum
+qdb_sql_is_own_xid(PG_FUNCTION_ARGS)
+{
+	PG_RETURN_BOOL(TransactionIdIsCurrentTransactionId(DatumGetTransactionId(PG_GETARG_DATUM(0))));
 }

@@ -44,14 +44,12 @@ typedef struct QdbStatement
 	const char *sql;
 	int			nargs;
 	const Oid  *types;
-	bool		custom_plans;
 	SPIPlanPtr	plan;
 } QdbStatement;
 
 /* Statements on a shared table.  Each takes a row as its parameters. */
 typedef enum QdbRowStatement
 {
-	QDB_ROW_SCAN,
 	QDB_ROW_LOCK,
 	QDB_ROW_INSERT,
 	QDB_ROW_UPDATE,
@@ -103,6 +101,8 @@ typedef struct QdbSharedTable
 	Jsonb	   *added;			/* values for columns that a peer may lack */
 	Jsonb	   *dropped;		/* has a key for each column that was dropped */
 	QdbStatement statements[QDB_NROW_STATEMENTS];
+	PlannedStmt *plans[QDB_NROW_STATEMENTS];
+	bool		copying;		/* the current change is part of a copy */
 	Oid			key_index;
 	int			nkeys;
 	int			key_columns[INDEX_MAX_KEYS];
@@ -216,6 +216,8 @@ extern QdbRow *qdb_read_row(QdbSharedTable *table, const QdbRow *key, Snapshot s
 extern bool qdb_removes_referenced_values(const QdbSharedTable *table, const List *triggers,
 										  const QdbRow *old, const QdbRow *new);
 extern void qdb_check_local_references(const QdbSharedTable *table, const QdbRow *old, const QdbRow *new);
+extern void qdb_act_on_local_references(const QdbSharedTable *table, const QdbRow *deleted);
+extern bool qdb_acts_on_local_table(void);
 extern void qdb_check_parents(QdbSharedTable *table, const QdbRow *key);
 
 /* row_text.c; no SPI connection is needed */
@@ -256,6 +258,7 @@ extern bool qdb_runs_command_of_peer(void);
 /* home_capture.c */
 extern QdbSharedTable *qdb_pin_home(QdbSharedTable *table);
 extern void qdb_capture_home_key(QdbSharedTable *table, const QdbRow *written, const QdbRow *current);
+extern void qdb_capture_home_delete(QdbSharedTable *table, const QdbRow *old);
 extern void qdb_capture_departure(QdbSharedTable *table, const QdbRow *old, const QdbRow *new);
 
 /* merge.c */

@@ -15,6 +15,7 @@
 #include "catalog/pg_type.h"
 #include "storage/lmgr.h"
 #include "utils/builtins.h"
+#include "utils/lsyscache.h"
 
 #include "core/multimaster/home_term.h"
 #include "multimaster/engine.h"
@@ -55,7 +56,7 @@ qdb_pin_home(QdbSharedTable *table)
 }
 
 static void
-send_home_row(QdbSharedTable *table, char kind, const QdbRow *row)
+send_home_row(QdbSharedTable *table, char kind, const QdbRow *row, bool deleted)
 {
 	QdbHomeStamp stamp = {.xid = U64FromFullTransactionId(GetTopFullTransactionId())};
 	uint8_t		bytes[QDB_STAMP_BYTES];
@@ -67,7 +68,7 @@ send_home_row(QdbSharedTable *table, char kind, const QdbRow *row)
 		[QDB_CHANGE_SHARING] = CStringGetTextDatum(table->sharing),
 		[QDB_CHANGE_DATA] = JsonbPGetDatum(qdb_row_to_json(table, row, kind == QDB_CHANGE_KIND_REMOVE))
 	};
-	bool		nulls[QDB_NCHANGE_COLUMNS] = {0};
+	bool		nulls[QDB_NCHANGE_COLUMNS] = {[QDB_CHANGE_TARGET] = deleted};
 
 	strlcpy(stamp.term, table->home.term, sizeof(stamp.term));
 	qdb_encode_home_stamp(&stamp, bytes);
@@ -80,9 +81,25 @@ void
 qdb_capture_home_key(QdbSharedTable *table, const QdbRow *written, const QdbRow *current)
 {
 	if (current != NULL)
-		send_home_row(table, QDB_CHANGE_KIND_PUT, current);
+		send_home_row(table, QDB_CHANGE_KIND_PUT, current, false);
 	else
-		send_home_row(table, QDB_CHANGE_KIND_REMOVE, written);
+		send_home_row(table, QDB_CHANGE_KIND_REMOVE, written, false);
+}
+
+/*
+ * A removal can also be half of an update, which must not take an ON DELETE action.  That of a
+ * delete has no target, which means the same to release 0.4.0 as the empty one.  A row that moves
+ * to another partition fires the same trigger as a delete.
+ */
+void
+qdb_capture_home_delete(QdbSharedTable *table, const QdbRow *old)
+{
+	const QdbRow *current = table->keyless ? NULL : qdb_lock_row(table, old);
+
+	if (current != NULL)
+		qdb_capture_home_key(table, old, current);
+	else
+		send_home_row(table, QDB_CHANGE_KIND_REMOVE, old, !get_rel_relispartition(table->relid));
 }
 
 /* Other regions could still reference a row that is gone, so the commit will coordinate with them. */

@@ -25,6 +25,9 @@
 
 #define ROWS_PER_FETCH		100
 
+/* The kind of a removal that is known to be a delete; see qdb_capture_home_delete(). */
+#define KIND_DELETE			'd'
+
 /* A change that is ready to be applied. */
 typedef struct MirrorChange
 {
@@ -44,6 +47,9 @@ static QdbStatement defer_call = {
 	6, (const Oid[]) {TEXTOID, OIDOID, INT8OID, TEXTOID, CHAROID, JSONBOID}
 };
 static QdbStatement deferred_query = {"SELECT * FROM quantadb_mm.take_deferred($1)", 1, (const Oid[]) {TEXTOID}};
+
+/* Whether the latest change was part of a copy.  A batch that has one has nothing else. */
+static bool copying = false;
 
 /* A change without a stamp is part of a copy.  The result replaces *table. */
 static QdbHomeVerdict
@@ -124,8 +130,9 @@ write_change(QdbBatch *batch, QdbSharedTable *table, const MirrorChange *change)
 				 errhint("Call quantadb_resync_peer().")));
 	if (qdb_removes_referenced_values(table, table->local_references, old, puts ? row : NULL))
 	{
-		defer(batch, "removed", table,
-			  &(MirrorChange) {change->origin, QDB_CHANGE_KIND_REMOVE, qdb_row_to_json(table, old, false)});
+		char		kind = puts ? QDB_CHANGE_KIND_REMOVE : change->kind;
+
+		defer(batch, "removed", table, &(MirrorChange) {change->origin, kind, qdb_row_to_json(table, old, false)});
 		batch->removed_parents = true;
 	}
 }
@@ -133,7 +140,11 @@ write_change(QdbBatch *batch, QdbSharedTable *table, const MirrorChange *change)
 static void
 check_removed(QdbBatch *batch, QdbSharedTable *table, const MirrorChange *change)
 {
-	qdb_check_local_references(table, qdb_row_from_json(table, change->data, false, change->origin), NULL);
+	QdbRow	   *row = qdb_row_from_json(table, change->data, false, change->origin);
+
+	if (change->kind == KIND_DELETE)
+		qdb_act_on_local_references(table, row);
+	qdb_check_local_references(table, row, NULL);
 }
 
 static void
@@ -143,6 +154,7 @@ run_as_owner(MirrorAction action, QdbBatch *batch, QdbSharedTable *table, const 
 
 	qdb_become_user(table->owner, &saved);
 	qdb_use_canonical_settings(table);
+	table->copying = copying;
 	action(batch, table, change);
 	qdb_restore_user(&saved);
 }
@@ -157,6 +169,9 @@ qdb_apply_home_change(QdbBatch *batch, QdbSharedTable *table)
 	if (batch->slot->tts_isnull[QDB_CHANGE_DATA])
 		elog(ERROR, "incomplete change from region \"%s\"", change.origin);
 	change.data = DatumGetJsonbP(values[QDB_CHANGE_DATA]);
+	if (change.kind == QDB_CHANGE_KIND_REMOVE && batch->slot->tts_isnull[QDB_CHANGE_TARGET])
+		change.kind = KIND_DELETE;
+	copying = batch->slot->tts_isnull[QDB_CHANGE_VERSION];
 	if (table->home.region == NULL)
 		qdb_check_sharing(batch, table);
 	switch (judge(&table, batch->slot))

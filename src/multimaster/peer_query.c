@@ -21,6 +21,7 @@
 
 #include "base/base.h"
 #include "multimaster/peers.h"
+#include "multimaster/rights.h"
 #include "net/peer_client.h"
 
 #define UNDO_TIMEOUT_US		(15 * INT64CONST(1000000))
@@ -186,7 +187,10 @@ qdb_sql_peer_query(PG_FUNCTION_ARGS)
 	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
 	connection = find_connection(conninfo);
 	if (connection->conn == NULL)
-		connection->conn = qdb_connect_to_peer(conninfo, deadline, NULL, &error);
+	{
+		connection->conn = qdb_connect_to_peer(qdb_with_fixed_settings(conninfo), deadline, NULL, &error);
+		query = psprintf("%s%s", qdb_first_remote_command(PQserverVersion(connection->conn)), query);
+	}
 	connection->usable = false;
 	if (connection->conn == NULL || !qdb_query_peer(connection->conn, query, deadline, store_row, fcinfo->resultinfo, &error))
 		ereport(ERROR,
@@ -207,7 +211,7 @@ qdb_sql_peer_query_on_abort(PG_FUNCTION_ARGS)
 	register_callbacks();
 	undo->subtransaction = GetCurrentSubTransactionId();
 	undo->peer = keep_argument(fcinfo, 0);
-	undo->conninfo = keep_argument(fcinfo, 1);
+	undo->conninfo = MemoryContextStrdup(TopTransactionContext, qdb_with_fixed_settings(keep_argument(fcinfo, 1)));
 	undo->query = keep_argument(fcinfo, 2);
 	undo->next = undos;
 	undos = undo;

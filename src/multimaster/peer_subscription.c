@@ -33,6 +33,7 @@
 #include "base/base.h"
 #include "base/rows.h"
 #include "multimaster/peers.h"
+#include "multimaster/rights.h"
 #include "net/peer_client.h"
 #include "server/hooks.h"
 #include "server/receiver.h"
@@ -206,7 +207,8 @@ attach(const char *conninfo, const Tag *tag, char **err)
 		*err = pstrdup("this region can lack changes after a restore, recovery or forced switchover; call quantadb_resync_peer()");
 		return NULL;
 	}
-	conn = qdb_connect_to_peer(conninfo, QDB_NO_DEADLINE, &chosen, &error);
+	conn = qdb_connect_to_peer(qdb_with_fixed_settings(conninfo), QDB_NO_DEADLINE, &chosen, &error);
+	query = psprintf("%s%s", qdb_first_remote_command(PQserverVersion(conn)), query);
 	PG_TRY();
 	{
 		attached = conn != NULL && qdb_query_peer(conn, query, qdb_now_us() + ATTACH_TIMEOUT_US, NULL, NULL, &error);
@@ -216,8 +218,10 @@ attach(const char *conninfo, const Tag *tag, char **err)
 		PQfinish(conn);
 	}
 	PG_END_TRY();
+
+	/* The walsender may not get our options, and can then seem read-only. */
 	if (attached)
-		return chosen;
+		return psprintf("%s target_session_attrs=primary", chosen);
 	*err = error.detail != NULL ? psprintf("%s: %s", error.message, error.detail) : error.message;
 	return NULL;
 }
@@ -226,20 +230,24 @@ static WalReceiverConn *
 connect_to_publisher(QDB_WALRCV_CONNECT_PARAMS)
 {
 	Tag			tag;
+	WalReceiverConn *conn;
+	const char *command;
 
-	if (!QDB_WALRCV_IS_PHYSICAL && read_tag(conninfo, &tag))
+	if (QDB_WALRCV_IS_PHYSICAL || !read_tag(conninfo, &tag))
+		return (next_functions->walrcv_connect) (QDB_WALRCV_CONNECT_ARGS);
+	applies_peer = IsLogicalWorker();
+	if (applies_peer)
 	{
-		applies_peer = IsLogicalWorker();
-		if (applies_peer)
-		{
-			qdb_use_worker_settings();
-			qdb_keep_peer_worker();
-		}
-		conninfo = attach(conninfo, &tag, err);
-		if (conninfo == NULL)
-			return NULL;
+		qdb_use_worker_settings();
+		qdb_keep_peer_worker();
 	}
-	return (next_functions->walrcv_connect) (QDB_WALRCV_CONNECT_ARGS);
+	conninfo = attach(conninfo, &tag, err);
+	conn = conninfo != NULL ? (next_functions->walrcv_connect) (QDB_WALRCV_CONNECT_ARGS) : NULL;
+
+	/* If this fails, so does the caller's next command. */
+	if (conn != NULL && (command = qdb_first_remote_command(walrcv_server_version(conn)))[0] != '\0')
+		walrcv_clear_result(walrcv_exec(conn, command, 0, NULL));
+	return conn;
 }
 
 /* An apply worker comes here at least once a second. */

@@ -8,18 +8,26 @@
  * have arrived here.  So we call PostgreSQL's own trigger functions for the foreign
  * keys concerned.  The caller has become the table's owner.
  *
+ * A delete in a home table also takes the ON DELETE action in our local tables.
+ *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
 #include "access/table.h"
 #include "access/tableam.h"
+#include "catalog/pg_inherits.h"
 #include "commands/trigger.h"
 #include "executor/executor.h"
+#include "miscadmin.h"
+#include "utils/acl.h"
 #include "utils/builtins.h"
+#include "utils/fmgroids.h"
 #include "utils/snapmgr.h"
 
 #include "multimaster/engine.h"
+
+static bool acting = false;
 
 static TupleTableSlot *
 slot_of_row(const QdbSharedTable *table, Relation rel, const QdbRow *row)
@@ -90,6 +98,105 @@ void
 qdb_check_local_references(const QdbSharedTable *table, const QdbRow *old, const QdbRow *new)
 {
 	(void) visit_references(table, table->local_references, old, new, true);
+}
+
+/*
+ * An action can cascade, and the AFTER triggers of all tables that it reaches run as one role.
+ * Are those tables local, and do their owners already have the privileges of that role?
+ */
+static bool
+may_act(Oid relid, Oid role, List **seen)
+{
+	ListCell   *cell;
+	bool		safe = true;
+
+	if (list_member_oid(*seen, relid))
+		return true;
+	check_stack_depth();
+	*seen = lappend_oid(*seen, relid);
+	foreach(cell, find_all_inheritors(relid, RowShareLock, NULL))
+	{
+		Relation	rel = table_open(lfirst_oid(cell), NoLock);
+
+		safe = safe && has_privs_of_role(rel->rd_rel->relowner, role);
+		for (int i = 0; safe && rel->trigdesc != NULL && i < rel->trigdesc->numtriggers; i++)
+		{
+			const Trigger *trigger = &rel->trigdesc->triggers[i];
+
+			if (RI_FKey_trigger_type(trigger->tgfoid) == RI_TRIGGER_PK)
+				safe = may_act(trigger->tgconstrrelid, role, seen);
+			else
+				safe = strcmp(trigger->tgname, "quantadb_capture") != 0;
+		}
+		table_close(rel, NoLock);
+	}
+	return safe;
+}
+
+/* Only this region writes a local table, so its triggers and further foreign keys have to fire here. */
+static void
+act(PGFunction action, Relation rel, Trigger *trigger, TupleTableSlot *slot)
+{
+	Relation	child = table_open(trigger->tgconstrrelid, RowShareLock);
+	Oid			owner = child->rd_rel->relowner;
+	int			replication_role = SessionReplicationRole;
+	List	   *seen = NIL;
+	QdbSavedUser saved;
+
+	table_close(child, NoLock);
+	if (!may_act(trigger->tgconstrrelid, owner, &seen))
+		return;
+	qdb_become_user(owner, &saved);
+	/* Setting the parameter would discard all plans for each row. */
+	SessionReplicationRole = SESSION_REPLICATION_ROLE_ORIGIN;
+	acting = true;
+	PG_TRY();
+	{
+		EState	   *estate = CreateExecutorState();
+
+		AfterTriggerBeginQuery();
+		fire(action, TRIGGER_EVENT_DELETE, rel, trigger, slot);
+		AfterTriggerEndQuery(estate);
+		ExecCloseResultRelations(estate);
+		ExecResetTupleTable(estate->es_tupleTable, false);
+		FreeExecutorState(estate);
+	}
+	PG_FINALLY();
+	{
+		SessionReplicationRole = replication_role;
+		acting = false;
+	}
+	PG_END_TRY();
+	qdb_restore_user(&saved);
+}
+
+/* A write to a shared table would not be sent then. */
+bool
+qdb_acts_on_local_table(void)
+{
+	return acting;
+}
+
+/* Take the ON DELETE actions that are safe.  qdb_check_local_references() finds the rows that remain. */
+void
+qdb_act_on_local_references(const QdbSharedTable *table, const QdbRow *deleted)
+{
+	Relation	rel = table_open(table->relid, NoLock);
+	TupleTableSlot *slot = slot_of_row(table, rel, deleted);
+	const TriggerDesc *triggers = CopyTriggerDesc(rel->trigdesc);
+
+	for (int i = 0; i < triggers->numtriggers; i++)
+	{
+		Trigger    *trigger = &triggers->triggers[i];
+		PGFunction	action = trigger->tgfoid == F_RI_FKEY_CASCADE_DEL ? RI_FKey_cascade_del :
+			trigger->tgfoid == F_RI_FKEY_SETNULL_DEL ? RI_FKey_setnull_del :
+			trigger->tgfoid == F_RI_FKEY_SETDEFAULT_DEL ? RI_FKey_setdefault_del : NULL;
+
+		if (action != NULL && list_member_oid(table->local_references, trigger->tgoid))
+			act(action, rel, trigger, slot);
+	}
+	ExecDropSingleTupleTableSlot(slot);
+	table_close(rel, NoLock);
 }
 
 /* Raise an error if the current row with this key references a row of a home table that is not here. */

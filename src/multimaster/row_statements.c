@@ -21,7 +21,7 @@
 #include "utils/snapmgr.h"
 #include "utils/typcache.h"
 
-#include "multimaster/engine.h"
+#include "multimaster/rights.h"
 #include "server/table.h"
 
 static void
@@ -121,8 +121,7 @@ qdb_build_row_statements(QdbSharedTable *table, Relation rel, Relation key_index
 		else
 			append_item(assignments, psprintf("%s = $%d", column, i + 1));
 	}
-	sql[QDB_ROW_SCAN] = psprintf("SELECT %s FROM ONLY %s", columns->data, name);
-	sql[QDB_ROW_LOCK] = psprintf("%s WHERE %s FOR NO KEY UPDATE", sql[QDB_ROW_SCAN], condition);
+	sql[QDB_ROW_LOCK] = psprintf("SELECT %s FROM ONLY %s WHERE %s FOR NO KEY UPDATE", columns->data, name, condition);
 	sql[QDB_ROW_INSERT] = psprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE VALUES (%s)",
 								   name, columns->data, parameters->data);
 	if (!qdb_is_home_sharing(table->sharing))
@@ -131,15 +130,52 @@ qdb_build_row_statements(QdbSharedTable *table, Relation rel, Relation key_index
 		psprintf("UPDATE ONLY %s SET %s WHERE %s", name, assignments->data, condition);
 	sql[QDB_ROW_DELETE] = psprintf("DELETE FROM ONLY %s WHERE %s", name, condition);
 	for (int i = 0; i < QDB_NROW_STATEMENTS; i++)
-		table->statements[i] = (QdbStatement) {sql[i], i == QDB_ROW_SCAN ? 0 : table->ncolumns, types};
-	table->statements[QDB_ROW_DELETE].custom_plans = table->keyless;
+		table->statements[i] = (QdbStatement) {sql[i], table->ncolumns, types};
+}
+
+/* A plan lasts as long as the table's entry in the cache.  Without a key, the best one depends on the values. */
+static PlannedStmt *
+plan_of(QdbSharedTable *table, QdbRowStatement which, const QdbTableQuery *query)
+{
+	PlannedStmt *plan = table->plans[which];
+
+	if (table->keyless && which != QDB_ROW_INSERT)
+		return qdb_plan_table_query(query);
+	if (plan == NULL)
+	{
+		MemoryContext caller;
+
+		plan = qdb_plan_table_query(&(QdbTableQuery) {query->relid, query->statement});
+		caller = MemoryContextSwitchTo(table->context);
+		table->plans[which] = plan->transientPlan ? NULL : copyObjectImpl(plan);
+		MemoryContextSwitchTo(caller);
+	}
+	return plan;
+}
+
+/* The statement sees all committed changes, whatever the isolation level. */
+static uint64
+run_on_row(QdbSharedTable *table, QdbRowStatement which, const QdbRow *row, QdbTableQuery *query)
+{
+	const QdbStatement *statement = &table->statements[which];
+	PlannedStmt *plan;
+
+	*query = (QdbTableQuery) {table->relid, statement, makeParamList(statement->nargs), table->copying};
+	for (int i = 0; i < statement->nargs; i++)
+		query->parameters->params[i] = (ParamExternData) {
+			.value = row->values[i],.isnull = row->nulls[i],.pflags = PARAM_FLAG_CONST,.ptype = statement->types[i]
+		};
+	plan = plan_of(table, which, query);
+	return qdb_run_table_query(query, plan, GetLatestSnapshot());
 }
 
 /* Returns the number of rows affected. */
 uint64
 qdb_run_on_row(QdbSharedTable *table, QdbRowStatement which, const QdbRow *row)
 {
-	return qdb_run_statement(&table->statements[which], row->values, row->nulls);
+	QdbTableQuery query;
+
+	return run_on_row(table, which, row, &query);
 }
 
 /* Update a locked row, or delete it if "new" is NULL. */
@@ -202,14 +238,15 @@ lock_row_directly(QdbSharedTable *table, const QdbRow *key, QdbRow **row)
 QdbRow *
 qdb_lock_row(QdbSharedTable *table, const QdbRow *key)
 {
+	QdbTableQuery query;
 	QdbRow	   *row;
 
 	if (lock_row_directly(table, key, &row))
 		return row;
-	if (qdb_run_on_row(table, QDB_ROW_LOCK, key) == 0)
+	if (run_on_row(table, QDB_ROW_LOCK, key, &query) == 0)
 		return NULL;
 	row = qdb_new_row(table);
-	heap_deform_tuple(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, row->values, row->nulls);
+	heap_deform_tuple(query.result, query.descriptor, row->values, row->nulls);
 	return row;
 }
 

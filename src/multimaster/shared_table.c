@@ -177,9 +177,6 @@ create_cache(void)
 static void
 clear_entry(QdbSharedTable *table)
 {
-	for (int i = 0; i < QDB_NROW_STATEMENTS; i++)
-		if (table->statements[i].plan != NULL)
-			SPI_freeplan(table->statements[i].plan);
 	if (table->context != NULL)
 		MemoryContextDelete(table->context);
 	*table = (QdbSharedTable) {.relid = table->relid};

@@ -14,7 +14,7 @@
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
 
-#include "multimaster/engine.h"
+#include "multimaster/rights.h"
 
 void
 qdb_connect_spi(void)
@@ -32,8 +32,8 @@ void
 qdb_become_user(Oid user, QdbSavedUser *saved)
 {
 	GetUserIdAndSecContext(&saved->user, &saved->context);
-	SetUserIdAndSecContext(user, saved->context | SECURITY_LOCAL_USERID_CHANGE |
-						   SECURITY_RESTRICTED_OPERATION | SECURITY_NOFORCE_RLS);
+	SetUserIdAndSecContext(user, (saved->context & ~SECURITY_NOFORCE_RLS) | SECURITY_LOCAL_USERID_CHANGE |
+						   SECURITY_RESTRICTED_OPERATION);
 	saved->guc_level = NewGUCNestLevel();
 }
 
@@ -52,7 +52,7 @@ qdb_statement_plan(QdbStatement *statement)
 	if (statement->plan != NULL)
 		return statement->plan;
 	plan = SPI_prepare_cursor(statement->sql, statement->nargs, unconstify(Oid *, statement->types),
-							  statement->custom_plans ? CURSOR_OPT_CUSTOM_PLAN : CURSOR_OPT_GENERIC_PLAN);
+							  CURSOR_OPT_GENERIC_PLAN);
 	if (plan == NULL || SPI_keepplan(plan) != 0)
 		elog(ERROR, "could not prepare \"%s\": %s", statement->sql, SPI_result_code_string(SPI_result));
 	return statement->plan = plan;
@@ -77,10 +77,7 @@ qdb_run_statement(QdbStatement *statement, Datum *values, const bool *nulls)
 	return SPI_processed;
 }
 
-/*
- * Run a statement on the extension's own tables.  The user's search_path is in
- * effect, so the statement must qualify every name, including operators.
- */
+/* Run a statement on the extension's own tables, as a superuser. */
 uint64
 qdb_run_internal(QdbStatement *statement, Datum *values, const bool *nulls)
 {
@@ -88,6 +85,7 @@ qdb_run_internal(QdbStatement *statement, Datum *values, const bool *nulls)
 	uint64		processed;
 
 	qdb_become_user(BOOTSTRAP_SUPERUSERID, &saved);
+	qdb_use_fixed_settings();
 	processed = qdb_run_statement(statement, values, nulls);
 	qdb_restore_user(&saved);
 	return processed;

@@ -7,14 +7,16 @@
  */
 #include "postgres.h"
 
+#include "access/table.h"
+#include "access/tableam.h"
 #include "miscadmin.h"
 #include "utils/memutils.h"
+#include "utils/snapmgr.h"
 
 #include "base/rows.h"
 #include "base/shared.h"
-#include "multimaster/engine.h"
-
-#define ROWS_PER_FETCH		100
+#include "multimaster/rights.h"
+#include "server/table.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_shared_rows);
 PG_FUNCTION_INFO_V1(qdb_sql_version_writes);
@@ -23,12 +25,10 @@ PG_FUNCTION_INFO_V1(qdb_sql_query_as_owner);
 PG_FUNCTION_INFO_V1(qdb_sql_count_conflict);
 
 static void
-put_row(QdbSharedTable *table, HeapTuple tuple, TupleDesc desc, FunctionCallInfo fcinfo)
+put_row(QdbSharedTable *table, const QdbRow *row, FunctionCallInfo fcinfo)
 {
-	QdbRow	   *row = qdb_new_row(table);
 	QdbRowVersion initial;
 
-	heap_deform_tuple(tuple, desc, row->values, row->nulls);
 	qdb_initial_version(table, row, &initial);
 	QDB_PUT_ROW(fcinfo, QDB_DATUM(PointerGetDatum(qdb_row_key(table, row))),
 				QDB_DATUM(JsonbPGetDatum(qdb_row_to_json(table, row, false))),
@@ -45,26 +45,32 @@ qdb_sql_shared_rows(PG_FUNCTION_ARGS)
 	QdbSharedTable *table;
 	QdbSavedUser saved;
 	MemoryContext row_context;
-	Portal		cursor;
+	Relation	rel;
+	TupleTableSlot *slot;
+	TableScanDesc scan;
 
 	InitMaterializedSRF(fcinfo, 0);
 	table = qdb_open_shared_table(PG_GETARG_TEXT_PP(0), &saved);
 	row_context = AllocSetContextCreate(CurrentMemoryContext, "quantadb shared row", ALLOCSET_DEFAULT_SIZES);
-	cursor = SPI_cursor_open(NULL, qdb_statement_plan(&table->statements[QDB_ROW_SCAN]), NULL, NULL, true);
-	for (SPI_cursor_fetch(cursor, true, ROWS_PER_FETCH); SPI_processed > 0; SPI_cursor_fetch(cursor, true, ROWS_PER_FETCH))
+	rel = table_open(table->relid, AccessShareLock);
+	slot = table_slot_create(rel, NULL);
+	scan = qdb_begin_scan(rel, GetActiveSnapshot());
+	while (table_scan_getnextslot(scan, ForwardScanDirection, slot))
 	{
-		SPITupleTable *rows = SPI_tuptable;
-		MemoryContext caller = MemoryContextSwitchTo(row_context);
+		QdbRow	   *row;
+		MemoryContext caller;
 
-		for (uint64 i = 0; i < rows->numvals; i++)
-		{
-			put_row(table, rows->vals[i], rows->tupdesc, fcinfo);
-			MemoryContextReset(row_context);
-		}
+		CHECK_FOR_INTERRUPTS();
+		slot_getallattrs(slot);
+		caller = MemoryContextSwitchTo(row_context);
+		row = qdb_row_from_slot(table, slot);
+		put_row(table, row, fcinfo);
 		MemoryContextSwitchTo(caller);
-		SPI_freetuptable(rows);
+		MemoryContextReset(row_context);
 	}
-	SPI_cursor_close(cursor);
+	ExecDropSingleTupleTableSlot(slot);
+	table_endscan(scan);
+	table_close(rel, NoLock);
 	qdb_close_shared_table(&saved);
 	return (Datum) 0;
 }
@@ -126,12 +132,10 @@ qdb_sql_query_as_owner(PG_FUNCTION_ARGS)
 {
 	MemoryContext caller = CurrentMemoryContext;
 	QdbSavedUser saved;
-	char	   *value;
+	Oid			relid = qdb_open_shared_table(PG_GETARG_TEXT_PP(0), &saved)->relid;
+	char	   *value = qdb_table_value(relid, text_to_cstring(PG_GETARG_TEXT_PP(1)), GetTransactionSnapshot());
 
-	(void) qdb_open_shared_table(PG_GETARG_TEXT_PP(0), &saved);
-	if (SPI_execute(text_to_cstring(PG_GETARG_TEXT_PP(1)), false, 0) != SPI_OK_SELECT || SPI_processed != 1)
-		elog(ERROR, "expected a query that returns one row");
-	if ((value = SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1)) != NULL)
+	if (value != NULL)
 		value = MemoryContextStrdup(caller, value);
 	qdb_close_shared_table(&saved);
 	if (value == NULL)
