@@ -194,6 +194,11 @@ capture_event(QdbSharedTable *table, const TriggerData *event)
 
 	if (old != NULL && table->home.region != NULL)
 		qdb_capture_departure(table, old, new);
+	if (new == NULL && table->home.region != NULL)
+	{
+		qdb_capture_home_delete(table, old);
+		return NULL;
+	}
 	if (table->keyless)
 	{
 		if (old != NULL)
@@ -226,7 +231,7 @@ qdb_sql_capture_change(PG_FUNCTION_ARGS)
 		ereport(ERROR,
 				(errcode(ERRCODE_E_R_I_E_TRIGGER_PROTOCOL_VIOLATED),
 				 errmsg("function \"%s\" must be fired AFTER ROW", "capture_change")));
-	if (qdb_runs_command_of_peer())
+	if (qdb_runs_command_of_peer() || qdb_acts_on_local_table())
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("the command writes to shared table \"%s\"", RelationGetRelationName(event->tg_relation))));

@@ -33,6 +33,7 @@
 #include "multimaster/ddl_traits.h"
 #include "multimaster/engine.h"
 #include "multimaster/peers.h"
+#include "multimaster/rights.h"
 #include "server/hooks.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_begin_ddl);
@@ -203,6 +204,7 @@ describe_command(const QdbDdlTraits *traits)
 					 traits->restricts_domain ? "true" : "false");
 	append_field(object, "role", GetUserNameFromId(GetUserId(), false));
 	append_field(object, "text", current->plan->stmt_len > 0 ? pnstrdup(start, current->plan->stmt_len) : start);
+	qdb_describe_rights(object);
 	MemoryContextSwitchTo(caller);
 }
 
@@ -324,15 +326,17 @@ qdb_sql_run_command(PG_FUNCTION_ARGS)
 	JsonbContainer *values = entry_field(&entry->root, "settings", jbvBinary)->val.binary.data;
 	const char *source = entry_text(&entry->root, "text");
 	QdbSavedUser saved;
+	QdbSessionUser session;
 
 	qdb_become_user(get_role_oid(entry_text(&entry->root, "role"), false), &saved);
 	(void) set_config_option("quantadb.replicate_ddl", "on", PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
 	for (int i = 0; i < lengthof(settings); i++)
 		(void) set_config_option(settings[i], entry_text(values, settings[i]), PGC_USERSET, PGC_S_SESSION,
 								 GUC_ACTION_SAVE, true, 0, false);
-	replayed = JsonbToCString(NULL, &entry->root, VARSIZE(entry));
+	session = qdb_adopt_rights(&entry->root);
 	PG_TRY();
 	{
+		replayed = JsonbToCString(NULL, &entry->root, VARSIZE(entry));
 		CommandCounterIncrement();
 		PushActiveSnapshot(GetTransactionSnapshot());
 		ProcessUtility(plan_command(source), source, false, PROCESS_UTILITY_QUERY, NULL, NULL, None_Receiver, NULL);
@@ -342,6 +346,7 @@ qdb_sql_run_command(PG_FUNCTION_ARGS)
 	PG_FINALLY();
 	{
 		replayed = NULL;
+		qdb_set_session_user(&session);
 	}
 	PG_END_TRY();
 	qdb_restore_user(&saved);

@@ -138,6 +138,7 @@ qdb_merge_change(QdbSharedTable *table, QdbChange *change)
 
 	change->row = qdb_row_from_json(table, change->data, !change->version.live, change->origin);
 	change->key = qdb_row_key(table, change->row);
+	table->copying = change->copy;
 	if (change->step == QDB_MERGE_FILL)
 	{
 		fill(table, change);

@@ -25,6 +25,7 @@
 #include "base/base.h"
 #include "multimaster/engine.h"
 #include "multimaster/peers.h"
+#include "multimaster/rights.h"
 
 int			qdb_compare_rate = 1000;
 int			qdb_compare_interval_s = 60;
@@ -41,7 +42,7 @@ void
 qdb_use_worker_settings(void)
 {
 	SetConfigOption("default_transaction_isolation", "read committed", PGC_SUSET, PGC_S_OVERRIDE);
-	SetConfigOption("default_transaction_read_only", "off", PGC_SUSET, PGC_S_OVERRIDE);
+	qdb_fix_worker_settings();
 }
 
 static int
@@ -174,7 +175,6 @@ qdb_peer_worker_main(Datum arg)
 		return;
 	BackgroundWorkerInitializeConnectionByOid(DatumGetObjectId(arg), InvalidOid, 0);
 	qdb_use_worker_settings();
-	SetConfigOption("search_path", "pg_catalog, pg_temp", PGC_SUSET, PGC_S_OVERRIDE);
 	SetConfigOption("session_replication_role", "replica", PGC_SUSET, PGC_S_OVERRIDE);
 	while (renew_ranges())
 		CHECK_FOR_INTERRUPTS();

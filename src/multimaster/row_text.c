@@ -21,7 +21,8 @@
 
 typedef enum TextSetting
 {
-	DATE_STYLE, TIME_ZONE, INTERVAL_STYLE, FLOAT_DIGITS, BYTEA_OUTPUT, ARRAY_NULLS, MONETARY, SEARCH_PATH, XML_OPTION
+	DATE_STYLE, TIME_ZONE, INTERVAL_STYLE, FLOAT_DIGITS, BYTEA_OUTPUT, ARRAY_NULLS, MONETARY, SEARCH_PATH, XML_OPTION,
+	QUOTE_ALL
 } TextSetting;
 
 static const struct
@@ -38,6 +39,7 @@ static const struct
 	[MONETARY] = {"lc_monetary", "C"},
 	[SEARCH_PATH] = {"search_path", "pg_catalog, pg_temp"},
 	[XML_OPTION] = {"xmloption", "content"},
+	[QUOTE_ALL] = {"quote_all_identifiers", "off"},
 };
 
 /* The settings that the text of a type may depend on, as a bit mask. */
