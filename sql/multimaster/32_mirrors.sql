@@ -11,6 +11,7 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.defer_change IS 'remember a "change" or a "removed" row for take_deferred()';
 
 -- A row that a key has at the end is removed first too, since its old values can be in the way.
+-- Kind "d" is a removal that is known to be a delete.
 CREATE FUNCTION quantadb_mm.take_deferred(what text) RETURNS TABLE (relation oid, number bigint, origin text, kind "char", data jsonb)
 LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 	WITH taken AS (DELETE FROM quantadb_mm.pending p WHERE p.what = $1 RETURNING *),
@@ -23,7 +24,7 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 		FROM changes WHERE $1 = 'change' AND key IS NULL GROUP BY relation, data)
 	SELECT * FROM (
 		SELECT relation, number, origin, kind, data FROM changes WHERE $1 = 'removed'
-		UNION ALL SELECT relation, number, origin, 'x', key FROM final
+		UNION ALL SELECT relation, number, origin, CASE kind WHEN 'd' THEN kind ELSE 'x' END, key FROM final
 		UNION ALL SELECT relation, number, origin, kind, data FROM final WHERE kind = 'h'
 		UNION ALL SELECT relation, number, origin, CASE WHEN net > 0 THEN 'h' ELSE 'x' END::"char", data FROM counted, generate_series(1, abs(net))
 	) net ORDER BY kind = 'h', number
@@ -40,7 +41,7 @@ COMMENT ON FUNCTION quantadb_mm.report_lost_change IS 'record a change of a form
 
 CREATE FUNCTION quantadb_mm.is_copying() RETURNS bool
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	SELECT NOT pg_try_advisory_xact_lock_shared('quantadb_mm.homes'::regclass::oid::int, 0)
+	SELECT NOT quantadb_mm.lock_key('quantadb_mm.homes', 0, exclusive => false, wait => false)
 $$;
 COMMENT ON FUNCTION quantadb_mm.is_copying IS 'whether a copy is being fetched; if not, none will be before this transaction ends';
 
@@ -149,11 +150,9 @@ DECLARE
 	theirs jsonb;
 	obstacle text;
 BEGIN
-	PERFORM pg_advisory_xact_lock('quantadb_mm.homes'::regclass::oid::int, 0), quantadb_mm.await_writers(names);
+	PERFORM quantadb_mm.lock_key('quantadb_mm.homes', 0, exclusive => true, wait => true);
+	PERFORM quantadb_mm.await_writers(names);
 	states := ARRAY(SELECT name || xmin FROM quantadb_mm.homes WHERE name = ANY (names) AND copy_due AND region = home);
-
-	PERFORM quantadb_mm.ask(home, $q$SELECT set_config(name, '0', false) FROM pg_settings
-		WHERE name IN ('statement_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout')$q$);
 
 	-- A change can reach us a moment before its commit is visible at the home.
 	PERFORM quantadb_mm.ask(home, format('SELECT quantadb_mm.await_writers(%L)', names));
