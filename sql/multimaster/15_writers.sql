@@ -125,6 +125,7 @@ BEGIN
 				AND pg_get_expr(f.adbin, f.adrelid) ~ '^\(?nextval\(''([^'']|'''')*''::regclass\)(\)::[\w.]+)?$') used (relation)
 			JOIN pg_sequence q ON q.seqrelid = used.relation
 		WHERE a.attrelid IN (SELECT t.relation UNION SELECT pg_partition_ancestors(t.relation)) AND y.typcategory = 'N'
+			AND quantadb_mm.may_shape(a.attrelid, q.seqrelid)
 	LOOP
 		drawn := quantadb_mm.read_sequence(s.seqrelid, s.seqincrement);
 		present := quantadb_mm.query_as_owner(t.name, format('SELECT %1$s(%2$I) FROM ONLY %3$s WHERE %2$I BETWEEN %4$s AND %5$s AND %6$s',

@@ -17,7 +17,7 @@
 -- They are of the kinds c, d and u, or of these:
 --
 --	h		a row of a home table			its values; "version" is a stamp of core/multimaster/home_term.h
---	x		its removal						its key, or all values if it has none
+--	x		its removal						its key, or all values if it has none; a delete has no target
 --	t		a new term						event, home, term, and the previous term of a move
 --	z		the end of fences				token
 --	l		an entry of a schema's log		see quantadb_mm.append()

@@ -279,7 +279,7 @@ BEGIN
 			HINT = format('Force the home in region "%s", and then move it here.', better);
 	ELSIF t.id IS NOT NULL THEN
 		-- An apply worker may be in the middle of the old home's changes.
-		EXECUTE format('LOCK ONLY %s IN SHARE MODE', t.relation);
+		PERFORM quantadb_mm.lock_table(t.relation, 'ShareLock');
 	END IF;
 	UPDATE quantadb_mm.homes o SET region = quantadb_mm.region_name(), term = quantadb_mm.first_term(era, gen_random_uuid()::text),
 		place = quantadb_mm.place(), copy_due = false, doubtful = false, copied = NULL, failure = NULL

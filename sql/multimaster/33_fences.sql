@@ -150,7 +150,7 @@ COMMENT ON FUNCTION quantadb_mm.query_fences IS 'ask the peers to end their old 
 CREATE FUNCTION quantadb_mm.repeat_unfence(tokens uuid[]) RETURNS void
 LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 	SELECT count(quantadb_mm.send_home('z', '', jsonb_build_object('token', token))) FROM unnest(tokens) token
-	WHERE pg_try_advisory_xact_lock('quantadb_mm.fences'::regclass::oid::int, hashtext(token::text))
+	WHERE quantadb_mm.lock_key('quantadb_mm.fences', hashtext(token::text), exclusive => true, wait => false)
 $$;
 COMMENT ON FUNCTION quantadb_mm.repeat_unfence IS 'end the fences of those transactions that are no longer running';
 
@@ -163,7 +163,7 @@ DECLARE
 	fenced text;
 	patience_ms int;
 BEGIN
-	PERFORM pg_advisory_xact_lock('quantadb_mm.fences'::regclass::oid::int, hashtext(token::text));
+	PERFORM quantadb_mm.lock_key('quantadb_mm.fences', hashtext(token::text), exclusive => true, wait => true);
 	FOR peer IN SELECT name FROM quantadb_mm.peers ORDER BY 1 LOOP
 		fenced := quantadb_mm.ask_region(peer, format('quantadb_mm.set_fences(%L, %L, %L, %L)', token, quantadb_mm.region_name(), parents, whole), deadline);
 		PERFORM quantadb_mm.query_on_abort(peer, quantadb_mm.conninfo_of(peer), format('SELECT quantadb_mm.remove_fences(%L)', token));

@@ -166,6 +166,13 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 		'Leave the triggers of QuantaDB as they are. If they have been changed, unshare the table and share it again.'
 	WHERE t.id IS NOT NULL AND NOT quantadb_mm.has_own_triggers(t.relation)
 	UNION ALL
+	-- A copy can skip only the CHECK constraints of the table itself.
+	SELECT format('constraint "%s" has not been validated, so existing rows could not be copied', conname),
+		'Validate the constraint, or drop it.'
+	FROM pg_constraint WHERE t.id IS NULL AND NOT convalidated AND CASE contypid
+		WHEN 0 THEN conrelid = t.relation AND contype = 'n'
+		ELSE 'type ' || format_type(contypid, NULL) IN (SELECT fact FROM quantadb_mm.type_facts(t.relation)) END
+	UNION ALL
 	SELECT format('it has rule "%s"', rulename), 'Replace the rule with a trigger.' FROM pg_rewrite
 	WHERE ev_class = t.relation AND (t.kind <> 'home' OR ev_enabled NOT IN ('O', 'D'))
 $$;
@@ -273,7 +280,7 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.has_composite IS 'whether a table stores values of a composite type, which can be the row type of another table';
 
 CREATE FUNCTION quantadb_mm.is_text(type text) RETURNS bool
-LANGUAGE sql IMMUTABLE RETURN type OPERATOR(pg_catalog.~) '^(text|character varying(\(\d+\))?)$';
+LANGUAGE sql IMMUTABLE RETURN type OPERATOR(pg_catalog.~) '^(text|character varying([(][0-9]+[)])?)$';
 COMMENT ON FUNCTION quantadb_mm.is_text IS 'whether the name of a type is that of text or varchar';
 
 -- Converting a value must give the same as reading its text.  That is not so for real, for example.

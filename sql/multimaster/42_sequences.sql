@@ -82,7 +82,8 @@ BEGIN
 	WHERE classid = 'pg_class'::regclass AND objid = $1 AND refclassid = classid AND deptype = 'i'
 	UNION
 	SELECT adrelid, adnum FROM pg_depend d JOIN pg_attrdef f ON f.oid = d.objid
-	WHERE classid = 'pg_attrdef'::regclass AND refclassid = 'pg_class'::regclass AND refobjid = $1;
+	WHERE classid = 'pg_attrdef'::regclass AND refclassid = 'pg_class'::regclass AND refobjid = $1
+		AND CASE refobjid WHEN $1 THEN quantadb_mm.may_shape(adrelid, refobjid) END;
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.direct_users IS 'the columns whose identity or default names a sequence';

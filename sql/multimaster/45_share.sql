@@ -302,7 +302,7 @@ BEGIN
 	PERFORM quantadb_mm.check_table(quantadb_mm.define(key::oid, value), 'share', false) FROM jsonb_each(wanted);
 	peers := coalesce(peers, quantadb_mm.describe_peers());
 	FOREACH r IN ARRAY relations LOOP
-		EXECUTE format('LOCK ONLY %s IN SHARE ROW EXCLUSIVE MODE', r);
+		PERFORM quantadb_mm.lock_table(r, 'ShareRowExclusiveLock');
 		PERFORM quantadb_mm.add_triggers(r);
 	END LOOP;
 	LOCK quantadb_mm.tables IN EXCLUSIVE MODE;
@@ -445,7 +445,7 @@ BEGIN
 	END IF;
 	-- An apply worker locks in the order of its messages, and repeats its work after a deadlock.  Let it notice one first.
 	PERFORM set_config(name, least(3 * reset_val::bigint, max_val::bigint)::text, true) FROM pg_settings WHERE name = 'deadlock_timeout';
-	EXECUTE format('LOCK %s IN ACCESS EXCLUSIVE MODE', relation);
+	PERFORM quantadb_mm.lock_table(relation, 'AccessExclusiveLock');
 	t := (SELECT s FROM quantadb_mm.tables s WHERE s.relation = $1);
 	IF forget OR t.kind = 'home' THEN
 		PERFORM quantadb_mm.forget(relation);
@@ -454,7 +454,7 @@ BEGIN
 		PERFORM quantadb_mm.stop_sharing(t);
 	END IF;
 	IF t.id IS NOT NULL THEN
-		EXECUTE format('DROP TRIGGER IF EXISTS quantadb_capture ON %1$s; DROP TRIGGER IF EXISTS quantadb_no_truncate ON %1$s', relation);
+		PERFORM quantadb_mm.drop_triggers(relation);
 	END IF;
 	WHILE t.kind = 'home' LOOP
 		SELECT * INTO child FROM quantadb_mm.tables s WHERE s.relation IN (SELECT l.child FROM quantadb_mm.links l WHERE parent = $1) ORDER BY kind = 'home' LIMIT 1;

@@ -119,7 +119,7 @@ DECLARE
 	n quantadb_mm.tables;
 	outdated bool;
 BEGIN
-	EXECUTE format('LOCK ONLY %s IN SHARE ROW EXCLUSIVE MODE', t.relation);
+	PERFORM quantadb_mm.lock_table(t.relation, 'ShareRowExclusiveLock');
 	h := (SELECT o FROM quantadb_mm.homes o WHERE name = t.name FOR UPDATE);
 	n := quantadb_mm.define(t.relation, entry -> 'options' || jsonb_build_object('since', entry ->> 'since'));
 	outdated := entry ? 'fetched' OR coalesce(h.copy_due, false) OR t.kind <> 'home' AND (
@@ -152,7 +152,7 @@ CREATE FUNCTION quantadb_mm.log_kind(t quantadb_mm.tables, options jsonb) RETURN
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
 	-- Our last writes of the old kind must come before the entry.
-	EXECUTE format('LOCK ONLY %s IN SHARE ROW EXCLUSIVE MODE', t.relation);
+	PERFORM quantadb_mm.lock_table(t.relation, 'ShareRowExclusiveLock');
 	RETURN quantadb_mm.convert(quantadb_mm.append(quantadb_mm.replicated_schema(t.relation), jsonb_build_object('table', t.name, 'options', options)));
 END
 $$;

@@ -154,7 +154,7 @@ BEGIN
 	DELETE FROM quantadb_mm.schemas WHERE name = shared;
 	DELETE FROM quantadb_mm.log l WHERE l.schema = shared;
 	FOR r IN SELECT relation FROM quantadb_mm.tables WHERE relation IN (SELECT quantadb_mm.tables_in(schema)) ORDER BY kind = 'home', id LOOP
-		PERFORM @extschema@.quantadb_unshare(r, forget) FROM quantadb_mm.tables WHERE relation = r;
+		PERFORM @extschema@.quantadb_unshare(r::regclass, forget) FROM quantadb_mm.tables WHERE relation = r;
 	END LOOP;
 END
 $$;

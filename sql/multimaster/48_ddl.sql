@@ -300,6 +300,7 @@ BEGIN
 	IF s.name IS NULL THEN
 		RETURN;
 	ELSIF entry IS NULL AND s.ddl THEN
+		PERFORM quantadb_mm.check_standing(tg_tag, (command ->> 'role')::name, s.name);
 		PERFORM quantadb_mm.check_origin(s.name), quantadb_mm.check_travels(tg_tag, command, s.name, touched);
 		entry := quantadb_mm.append(s.name, command - '{local, schemas, computes, regional, restricts_domain}'::text[] || jsonb_build_object('created', created::regclass[], 'added', (
 			SELECT jsonb_object_agg(name, added) FROM quantadb_mm.tables WHERE added <> '{}' AND relation = ANY (quantadb_mm.affected_tables()))));

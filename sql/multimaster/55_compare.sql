@@ -59,7 +59,7 @@ BEGIN
 	IF theirs IS NULL THEN
 		RETURN;						-- quantadb_peers reports that the definitions differ
 	ELSIF theirs <> '{}' THEN
-		PERFORM @extschema@.quantadb_wait_for_peers('10 s');
+		PERFORM @extschema@.quantadb_wait_for_peers('10 s'::interval);
 		ours_later := (quantadb_mm.read_states(name, theirs, NULL, NULL)).states;
 		theirs_later := quantadb_mm.ask_states(pair.peer, name, ours_later);
 		after.found := pair.found + (SELECT count(*) FROM jsonb_each(theirs_later) WHERE value = theirs -> key AND ours_later -> key = ours.states -> key);
