@@ -22,10 +22,14 @@ qdb_check_relations_as(Query *query, Oid role)
 
 #if PG_VERSION_NUM >= 160000
 	foreach(cell, query->rteperminfos)
+	{
 		lfirst_node(RTEPermissionInfo, cell)->checkAsUser = role;
+	}
 #else
 	foreach(cell, query->rtable)
+	{
 		lfirst_node(RangeTblEntry, cell)->checkAsUser = role;
+	}
 #endif
 }
 
