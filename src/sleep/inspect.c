@@ -12,11 +12,14 @@
  */
 #include "postgres.h"
 
+#include "access/genam.h"
 #include "access/heapam.h"
+#include "access/relation.h"
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
 #include "catalog/pg_database.h"
+#include "commands/sequence.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
 #include "tcop/tcopprot.h"
@@ -39,11 +42,8 @@ static const char query[] =
 "FROM pg_class WHERE CASE WHEN relpersistence = 'u' AND relkind = 'r' "
 "  THEN pg_relation_size(oid) > pg_relation_size(oid, 'init') END";
 
-/* Returns a query for each sequence, because no function shows the value that setval(..., false) has stored. */
-static const char sequence_queries[] =
-"SELECT format('SELECT %L FROM %s WHERE is_called OR last_value <> %s', "
-"  format('unlogged sequence %s in database %I would be reset', oid::regclass, current_database()), "
-"  oid::regclass, seqstart) "
+static const char sequence_query[] =
+"SELECT format('unlogged sequence %s in database %I would be reset', oid::regclass, current_database()), oid, seqstart "
 "FROM pg_class JOIN pg_sequence ON seqrelid = oid WHERE relpersistence = 'u'";
 
 /* Skips template0, which accepts no connections and so cannot have changed. */
@@ -76,6 +76,27 @@ select_rows(const char *sql)
 	return SPI_tuptable;
 }
 
+/*
+ * No function shows the value that setval(..., false) has stored.  A query would look up the
+ * sequence's name, which its owner can give to a view that we would then read as a superuser.
+ */
+static bool
+has_moved(HeapTuple row, TupleDesc columns)
+{
+	bool		isnull;
+	Relation	sequence = relation_open(DatumGetObjectId(heap_getattr(row, 2, columns, &isnull)), AccessShareLock);
+	int64		start = DatumGetInt64(heap_getattr(row, 3, columns, &isnull));
+	SysScanDesc scan = systable_beginscan(sequence, InvalidOid, false, GetActiveSnapshot(), 0, NULL);
+	HeapTuple	state = systable_getnext(scan);
+	bool		moved = state == NULL ||
+		DatumGetBool(heap_getattr(state, SEQ_COL_CALLED, RelationGetDescr(sequence), &isnull)) ||
+		DatumGetInt64(heap_getattr(state, SEQ_COL_LASTVAL, RelationGetDescr(sequence), &isnull)) != start;
+
+	systable_endscan(scan);
+	relation_close(sequence, AccessShareLock);
+	return moved;
+}
+
 static void
 check_catalogs(QdbInspection *result)
 {
@@ -83,12 +104,15 @@ check_catalogs(QdbInspection *result)
 	SPITupleTable *reasons;
 
 	SPI_connect();
-	sequences = select_rows(sequence_queries);
+	sequences = select_rows(sequence_query);
 	reasons = select_rows(query);
-	for (uint64 i = 0; i < sequences->numvals && reasons->numvals == 0; i++)
-		reasons = select_rows(SPI_getvalue(sequences->vals[i], sequences->tupdesc, 1));
 	if (reasons->numvals > 0)
 		strlcpy(result->why, SPI_getvalue(reasons->vals[0], reasons->tupdesc, 1), sizeof(result->why));
+	for (uint64 i = 0; i < sequences->numvals && result->why[0] == '\0'; i++)
+	{
+		if (has_moved(sequences->vals[i], sequences->tupdesc))
+			strlcpy(result->why, SPI_getvalue(sequences->vals[i], sequences->tupdesc, 1), sizeof(result->why));
+	}
 	SPI_finish();
 }
 
