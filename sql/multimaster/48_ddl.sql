@@ -387,6 +387,7 @@ BEGIN
 			ELSE EXISTS (SELECT FROM pg_event_trigger_ddl_commands()) END;
 		RETURN;
 	ELSIF entry IS NULL AND s.ddl THEN
+		PERFORM quantadb_mm.check_standing(tg_tag, (command ->> 'role')::name, s.name);
 		PERFORM quantadb_mm.check_origin(s.name), quantadb_mm.check_travels(tg_tag, command, s.name, touched);
 		IF tg_tag IN ('CREATE CAST', 'DROP CAST') THEN
 			RAISE NOTICE '% is replicated, because a type of the cast is in schema "%"', tg_tag, s.name;

@@ -35,6 +35,7 @@
 #include "multimaster/engine.h"
 #include "multimaster/new_enums.h"
 #include "multimaster/peers.h"
+#include "multimaster/rights.h"
 #include "server/hooks.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_begin_ddl);
@@ -230,6 +231,7 @@ describe_command(const QdbDdlTraits *traits)
 	append_flag(object, "copies_temporary", traits->copies_temporary);
 	append_field(object, "role", GetUserNameFromId(GetUserId(), false));
 	append_field(object, "text", current->plan->stmt_len > 0 ? pnstrdup(start, current->plan->stmt_len) : start);
+	qdb_describe_rights(object);
 	MemoryContextSwitchTo(caller);
 }
 
@@ -377,15 +379,17 @@ qdb_sql_run_command(PG_FUNCTION_ARGS)
 	JsonbContainer *values = entry_field(&entry->root, "settings", jbvBinary)->val.binary.data;
 	const char *source = entry_text(&entry->root, "text");
 	QdbSavedUser saved;
+	QdbSessionUser session;
 
 	qdb_become_user(get_role_oid(entry_text(&entry->root, "role"), false), &saved);
 	(void) set_config_option("quantadb.replicate_ddl", "on", PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
 	for (int i = 0; i < lengthof(settings); i++)
 		(void) set_config_option(settings[i], entry_text(values, settings[i]), PGC_USERSET, PGC_S_SESSION,
 								 GUC_ACTION_SAVE, true, 0, false);
-	replayed = JsonbToCString(NULL, &entry->root, VARSIZE(entry));
+	session = qdb_adopt_rights(&entry->root);
 	PG_TRY();
 	{
+		replayed = JsonbToCString(NULL, &entry->root, VARSIZE(entry));
 		CommandCounterIncrement();
 		PushActiveSnapshot(GetTransactionSnapshot());
 		ProcessUtility(plan_command(source), source, false, PROCESS_UTILITY_QUERY, NULL, NULL, None_Receiver, NULL);
@@ -395,6 +399,7 @@ qdb_sql_run_command(PG_FUNCTION_ARGS)
 	PG_FINALLY();
 	{
 		replayed = NULL;
+		qdb_set_session_user(&session);
 	}
 	PG_END_TRY();
 	qdb_restore_user(&saved);
