@@ -69,5 +69,23 @@ CREATE TABLE quantadb_mm.held (
 	PRIMARY KEY (peer, family, transaction, id));
 COMMENT ON TABLE quantadb_mm.held IS 'messages of the peers that have not been applied';
 
+CREATE TABLE quantadb_mm.schema_checks (
+	peer text PRIMARY KEY,
+	tried_at timestamptz NOT NULL,
+	differing text[],				-- the objects, in the last comparison that succeeded
+	failure text);
+COMMENT ON TABLE quantadb_mm.schema_checks IS 'the state of the comparison of schemas with each peer';
+
+CREATE TABLE quantadb_mm.accepted_differences (object text PRIMARY KEY);
+COMMENT ON TABLE quantadb_mm.accepted_differences IS 'objects that may differ between regions';
+SELECT pg_extension_config_dump('quantadb_mm.accepted_differences', '');
+
+CREATE TABLE quantadb_mm.purge_state (
+	one bool PRIMARY KEY CHECK (one),
+	table_id int NOT NULL,			-- with "key", the last version that has been examined
+	key text COLLATE "C" NOT NULL,
+	resting_since timestamptz);
+COMMENT ON TABLE quantadb_mm.purge_state IS 'how far the peer worker has come in purging deleted keys';
+
 CREATE TYPE quantadb_mm.failure AS (id bigint, code text, error text, hint text);
 COMMENT ON TYPE quantadb_mm.failure IS 'a held change that could not be applied';

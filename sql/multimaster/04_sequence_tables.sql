@@ -12,7 +12,14 @@ CREATE TABLE quantadb_mm.ranged_tables (table_id int PRIMARY KEY);
 COMMENT ON TABLE quantadb_mm.ranged_tables IS 'shared tables whose sequences get a range even outside the key';
 SELECT pg_extension_config_dump('quantadb_mm.ranged_tables', '');
 
--- The claims of a removed peer stay, so that its replacement gets its number.  This table is not dumped.
+CREATE TABLE quantadb_mm.home_positions (
+	sequence oid PRIMARY KEY,
+	reached numeric NOT NULL,
+	gain numeric NOT NULL);			-- between the last two positions that were seen
+COMMENT ON TABLE quantadb_mm.home_positions IS 'the last known positions of sequences without a range in their home';
+
+-- The claims of a removed peer stay until they are freed, so that its replacement gets its number.
+-- This table is not dumped.
 CREATE TABLE quantadb_mm.numbers (number int PRIMARY KEY CHECK (number BETWEEN 0 AND 15), region text NOT NULL);
 COMMENT ON TABLE quantadb_mm.numbers IS 'the number of this region, and those that other regions have claimed';
 

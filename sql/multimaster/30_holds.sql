@@ -21,6 +21,13 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.hold IS 'begin to hold a peer''s changes of a table, and of those that foreign keys connect with it';
 
+-- See multimaster/held_limit.c, which counts the same 200 bytes for the other columns and the index.
+CREATE FUNCTION quantadb_mm.held_bytes(peer text) RETURNS bigint
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+	SELECT coalesce(sum(200 + coalesce(pg_column_size(data), 0)), 0) FROM quantadb_mm.held h WHERE h.peer = $1
+$$;
+COMMENT ON FUNCTION quantadb_mm.held_bytes IS 'the approximate size of the held changes of a peer';
+
 CREATE FUNCTION quantadb_mm.apply_held(messages refcursor) RETURNS quantadb_mm.failure
 AS 'MODULE_PATHNAME', 'qdb_sql_apply_held' LANGUAGE C STRICT;
 COMMENT ON FUNCTION quantadb_mm.apply_held IS 'apply all messages of a cursor, or none';

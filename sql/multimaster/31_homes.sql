@@ -21,6 +21,12 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.home_of IS 'the home of a shared table, or of "schema NAME"; null if it has none';
 
+CREATE FUNCTION quantadb_mm.current_name(name text) RETURNS text
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT coalesce((SELECT relation::text FROM quantadb_mm.tables t WHERE t.name = $1), $1)
+$$;
+COMMENT ON FUNCTION quantadb_mm.current_name IS 'what users call the table or schema that is shared under this name';
+
 CREATE FUNCTION quantadb_mm.send_home(kind "char", name text, data jsonb) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT quantadb_mm.send(quantadb_mm.region_name(), '', kind, name,
@@ -30,7 +36,8 @@ COMMENT ON FUNCTION quantadb_mm.send_home IS 'send a message that stays in order
 
 CREATE FUNCTION quantadb_mm.send_term(name text, event text, previous text DEFAULT NULL) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	SELECT quantadb_mm.send_home('t', name, jsonb_build_object('event', event, 'home', region, 'term', term, 'previous', previous))
+	SELECT quantadb_mm.send_home('t', name, jsonb_build_object('event', event, 'home', region, 'term', term,
+		'previous', previous, 'sequences', CASE event WHEN 'moved' THEN quantadb_mm.sequence_positions(ARRAY[name]) END))
 	FROM quantadb_mm.homes h WHERE h.name = $1
 $$;
 COMMENT ON FUNCTION quantadb_mm.send_term IS 'tell the peers that a term has been "moved" to, "taken", or "announced"';
@@ -53,7 +60,7 @@ BEGIN
 		RETURN false;
 	ELSIF quantadb_mm.may_write(h) THEN
 		LOCK quantadb_mm.homes IN EXCLUSIVE MODE;
-		RAISE WARNING 'region "%" has taken the home of % from this region', home, name
+		RAISE WARNING 'region "%" has taken the home of % from this region', home, quantadb_mm.current_name(name)
 			USING HINT = 'Writes that it did not receive will appear in quantadb_conflicts.';
 	END IF;
 	UPDATE quantadb_mm.homes o SET region = home, term = $3, place = NULL WHERE o.name = $1 AND o.term < $3;
@@ -89,13 +96,16 @@ BEGIN
 		IF NOT FOUND THEN
 			PERFORM quantadb_mm.receive_term(name, data);
 		ELSIF takes THEN
+			PERFORM quantadb_mm.take_sequences(name, nullif(data -> 'sequences', 'null'));
 			PERFORM quantadb_mm.send_term(name, 'taken');
 		END IF;
 		PERFORM quantadb_mm.reload();
 	ELSIF data ->> 'event' = 'announced' OR h.copy_due OR h.region NOT IN (SELECT p.name FROM quantadb_mm.peers p) THEN
 		PERFORM quantadb_mm.adopt_term(name, data ->> 'home', data ->> 'term');
 	ELSE
-		RAISE object_not_in_prerequisite_state USING MESSAGE = format('the move of %s from region "%s" has not arrived yet', name, h.region),
+		RAISE object_not_in_prerequisite_state USING
+			MESSAGE = format('the move of %s from region "%s" has not arrived yet',
+				quantadb_mm.current_name(name), h.region),
 			HINT = format('The changes continue after those of region "%s", or when that peer is removed.', h.region);
 	END IF;
 END
@@ -186,7 +196,8 @@ BEGIN
 		IF h.region IS DISTINCT FROM target THEN
 			IF NOT quantadb_mm.may_write(h) THEN
 				RAISE object_not_in_prerequisite_state USING
-					MESSAGE = format('region "%s" is not the home of %s, or can lack earlier writes', quantadb_mm.region_name(), coalesce(h.name, 'every table')),
+					MESSAGE = format('region "%s" is not the home of %s, or can lack earlier writes',
+						quantadb_mm.region_name(), coalesce(quantadb_mm.current_name(h.name), 'every table')),
 					HINT = 'Call quantadb_wait_for_peers() and try again. If the home has been restored, use force => true.';
 			END IF;
 			UPDATE quantadb_mm.homes SET region = target, place = NULL, term = left(term, 16) || lpad((right(term, 8)::int + 1)::text, 8, '0')
@@ -271,11 +282,14 @@ DECLARE
 		FROM (SELECT h.term UNION ALL SELECT value -> 'homes' -> name ->> 'term' FROM jsonb_each(peers)) known);
 BEGIN
 	IF NOT h.filled THEN
-		RAISE object_not_in_prerequisite_state USING MESSAGE = format('cannot force the home of %s here: its first copy has not arrived', name),
+		RAISE object_not_in_prerequisite_state USING
+			MESSAGE = format('cannot force the home of %s here: its first copy has not arrived',
+				quantadb_mm.current_name(name)),
 			DETAIL = 'The other regions would replace their rows with those of this region.', HINT = 'Force it in a region that has the rows.';
 	ELSIF better IS NOT NULL THEN
 		RAISE object_not_in_prerequisite_state USING
-			MESSAGE = format('cannot force the home of %s here: region "%s" can have later changes', name, better),
+			MESSAGE = format('cannot force the home of %s here: region "%s" can have later changes',
+				quantadb_mm.current_name(name), better),
 			HINT = format('Force the home in region "%s", and then move it here.', better);
 	ELSIF t.id IS NOT NULL THEN
 		-- An apply worker may be in the middle of the old home's changes.
@@ -326,10 +340,12 @@ BEGIN
 			CONTINUE;
 		ELSIF o.incomplete IS NOT NULL THEN
 			RAISE object_not_in_prerequisite_state USING
-				MESSAGE = format('cannot move the home of %s here: this region has not caught up with region "%s"', o.incomplete, o.region),
+				MESSAGE = format('cannot move the home of %s here: this region has not caught up with region "%s"',
+					quantadb_mm.current_name(o.incomplete), o.region),
 				HINT = 'Call quantadb_wait_for_peers() first. If that region is lost, use force => true.';
 		END IF;
 		BEGIN
+			PERFORM quantadb_mm.check_same_schema(o.region, o.names, force, deadline);
 			PERFORM quantadb_mm.take_over(o.names, o.region, deadline);
 		EXCEPTION WHEN connection_exception OR undefined_object THEN
 			RAISE USING ERRCODE = SQLSTATE, MESSAGE = format('could not move the home from region "%s"', o.region), DETAIL = SQLERRM,
@@ -344,12 +360,15 @@ BEGIN
 			HINT = 'Decide which region is to be the home, and repeat the call there.';
 	ELSIF o.names IS NOT NULL AND force THEN
 		PERFORM quantadb_mm.force_home(name, peers) FROM unnest(o.names) name;
-		RAISE WARNING 'forced the home of % to this region', array_to_string(o.names, ', ') USING
+		PERFORM quantadb_mm.force_sequences(o.names);
+		RAISE WARNING 'forced the home of % to this region',
+			(SELECT string_agg(quantadb_mm.current_name(name), ', ') FROM unnest(o.names) name) USING
 			DETAIL = format('Writes of region "%s" that have not arrived here are lost, and that region can go on writing until it hears of this. '
 				'The other regions will replace their rows with those of this one, and report the differences in quantadb_conflicts.', o.region),
 			HINT = 'Rows that reference a lost row are held until you insert it again or delete them. See quantadb_peers in every region.';
 	ELSIF o.names IS NOT NULL THEN
-		RAISE object_not_in_prerequisite_state USING MESSAGE = format('this region can lack writes to %s', o.names[1]),
+		RAISE object_not_in_prerequisite_state USING
+			MESSAGE = format('this region can lack writes to %s', quantadb_mm.current_name(o.names[1])),
 			HINT = 'Use force => true in the region that has the latest rows.';
 	END IF;
 END

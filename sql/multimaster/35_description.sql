@@ -1,7 +1,7 @@
 -- The description of a shared table: everything about it that affects merging.
 --
--- It is an object of facts.  Indexes, constraints and triggers may differ between regions, so they appear
--- only if they are not known to be safe, as obstacles.
+-- It is an object of facts.  Indexes, constraints and triggers appear only if they are not known to be safe, as
+-- obstacles.  58_compare_schemas.sql reports those that differ between regions.
 
 -- Versions are found by the text of the key, so equal keys must have equal text.  B-tree
 -- support function 4 exists for the types whose equal values are identical.

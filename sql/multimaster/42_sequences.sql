@@ -124,11 +124,15 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.last_position IS 'the limit of the narrowest integer type that a sequence must fit';
 
+-- Applications store bigint keys in integer columns, so a bigint sequence uses up the integer ranges first, unless
+-- a hundred sessions would exhaust such a range with one call each.
 CREATE FUNCTION quantadb_mm.skipped_positions(sequence oid) RETURNS numeric
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT CASE quantadb_mm.last_position($1) WHEN 32767 THEN 0 WHEN 2147483647 THEN 32767 ELSE 2147483647 END
+	SELECT CASE WHEN last = 32767 THEN 0
+		WHEN last > 2147483647 AND abs(seqincrement::numeric) * seqcache > 100000 THEN 2147483647 ELSE 32767 END
+	FROM pg_sequence, quantadb_mm.last_position($1) last WHERE seqrelid = $1
 $$;
-COMMENT ON FUNCTION quantadb_mm.skipped_positions IS 'the end of the small ranges, which are for narrower types';
+COMMENT ON FUNCTION quantadb_mm.skipped_positions IS 'the end of the ranges that are too small for a sequence';
 
 -- Different values must stay different, so a default may only cast them or add a prefix.
 CREATE FUNCTION quantadb_mm.sequences_of(relation regclass)

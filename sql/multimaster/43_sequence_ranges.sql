@@ -194,6 +194,30 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.forget_sequences IS 'remove the entries of the sequences that a command has dropped';
 
+-- Nothing moves such a sequence on any longer, so it would fail at the end of its range.
+CREATE FUNCTION quantadb_mm.release_sequences(sequences oid[]) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	s oid;
+	b record;
+	last numeric;
+	next numeric;
+BEGIN
+	FOR s IN DELETE FROM quantadb_mm.sequences q WHERE relation = ANY ($1)
+		AND NOT EXISTS (SELECT FROM quantadb_mm.shared_users(q.relation) WHERE kind <> 'owned') RETURNING relation
+	LOOP
+		PERFORM quantadb_mm.lock_sequence(s);
+		b := quantadb_mm.bounds(s);
+		last := (SELECT 2::numeric ^ (8 * typlen - 1) - 1 FROM pg_type WHERE oid = b.type);
+		next := quantadb_mm.drawn(s) + b.step;
+		PERFORM quantadb_mm.restart_sequence(s, least(b.sign, b.sign * last)::bigint,
+			greatest(b.sign, b.sign * last)::bigint, (b.sign * next)::bigint)
+		WHERE b.number IS NOT NULL AND next <= last;
+	END LOOP;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.release_sequences IS 'remove the ranges of the sequences that no shared table uses';
+
 -- Monitoring, and further ranges
 CREATE FUNCTION quantadb_mm.get_sequences() RETURNS TABLE (sequence regclass, region_number int, first_value bigint,
 	last_value bigint, values_left bigint, percent_left numeric, has_next_range bool)
@@ -211,7 +235,7 @@ COMMENT ON FUNCTION quantadb_mm.get_sequences IS 'the rows of quantadb_sequences
 CREATE VIEW @extschema@.quantadb_sequences AS SELECT * FROM quantadb_mm.get_sequences();
 COMMENT ON VIEW @extschema@.quantadb_sequences IS 'the range from which this region draws each sequence of the shared tables';
 
-CREATE FUNCTION @extschema@.quantadb_next_range(sequence regclass) RETURNS void
+CREATE FUNCTION @extschema@.quantadb_next_range(sequence regclass, large bool) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 BEGIN
 	IF NOT EXISTS (SELECT FROM quantadb_mm.shared_users($1) t, quantadb_mm.ranged_columns(t) c WHERE c.sequence = $1)
@@ -219,10 +243,20 @@ BEGIN
 		RAISE undefined_object USING MESSAGE = format('%s is not a sequence with a range', $1),
 			HINT = 'The view quantadb_sequences lists those sequences.';
 	END IF;
-	PERFORM quantadb_mm.place_sequence($1, CASE WHEN number IS NOT NULL THEN high END) FROM quantadb_mm.bounds($1);
+	PERFORM quantadb_mm.place_sequence($1,
+		greatest(CASE WHEN number IS NOT NULL THEN high END, CASE WHEN large THEN 2147483647 END))
+	FROM quantadb_mm.bounds($1);
 END
 $$;
-COMMENT ON FUNCTION @extschema@.quantadb_next_range IS 'make a sequence continue in the next range of this region';
+COMMENT ON FUNCTION @extschema@.quantadb_next_range(regclass, bool) IS
+	'make a sequence continue in the next range of this region, optionally in one beyond the values of integer';
+
+CREATE FUNCTION @extschema@.quantadb_next_range(sequence regclass) RETURNS void
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	SELECT @extschema@.quantadb_next_range(sequence, false)
+$$;
+COMMENT ON FUNCTION @extschema@.quantadb_next_range(regclass) IS
+	'make a sequence continue in the next range of this region';
 
 -- Clients queue behind a waiting ALTER SEQUENCE, so it gives up soon.  The peer worker tries again, and the
 -- metric reports a sequence that stays low.  One sequence per transaction keeps the lock short.

@@ -215,7 +215,7 @@ BEGIN
 	END LOOP;
 	RAISE program_limit_exceeded USING MESSAGE = 'could not find a number for the sequences of this region',
 		DETAIL = 'At most 16 regions can have one, including those that have been removed.',
-		HINT = 'Give a new region the name of a removed one.';
+		HINT = 'Call quantadb_free_region_number() for a removed region, or give the new region its name.';
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.agree_on_number IS 'make sure that this region has a number that no peer has';
@@ -247,3 +247,58 @@ BEGIN
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.arrange_sequences IS 'give the sequences of a newly shared table ranges of this region';
+
+-- Freeing a number.  Its next holder continues beyond the stored values of its ranges; see fill_marks().
+CREATE FUNCTION quantadb_mm.drop_claims(region text) RETURNS bool
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+	here text := quantadb_mm.region_name();
+	c record;
+BEGIN
+	LOCK quantadb_mm.numbers IN SHARE ROW EXCLUSIVE MODE;
+	IF region = here OR region IN (SELECT name FROM quantadb_mm.peers UNION SELECT s.region FROM quantadb_mm.slots s
+			UNION SELECT peer FROM quantadb_mm.holds) THEN
+		RAISE object_in_use USING MESSAGE = format('region "%s" is still in use in region "%s"', region, here),
+			HINT = 'Call quantadb_remove_peer() in all regions first, and apply or discard its held changes.';
+	END IF;
+	FOR c IN SELECT t.relation, column_name FROM quantadb_mm.tables t, quantadb_mm.ranged_columns(t) WHERE NOT is_number
+	LOOP
+		RAISE feature_not_supported USING MESSAGE = format('cannot free the number of region "%s"', region),
+			DETAIL = format('Column "%s" of table %s is not numeric, so the values in use are unknown.',
+				c.column_name, c.relation);
+	END LOOP;
+	DELETE FROM quantadb_mm.numbers n WHERE n.region = $1;
+	RETURN FOUND;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.drop_claims IS 'forget the number of a removed region; returns whether it had one';
+
+-- A claim that remains after an error still keeps the number from being used, so the call can be repeated.
+CREATE FUNCTION @extschema@.quantadb_free_region_number(region text) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	known bool;
+	peer text;
+BEGIN
+	PERFORM quantadb_mm.check_caller(region);
+	BEGIN
+		known := quantadb_mm.drop_claims(region);
+		RAISE SQLSTATE 'QN001';		-- releases the lock before we call the peers
+	EXCEPTION WHEN SQLSTATE 'QN001' THEN
+		NULL;
+	END;
+	FOR peer IN SELECT name FROM quantadb_mm.peers ORDER BY 1 LOOP
+		IF quantadb_mm.ask(peer, format('SELECT quantadb_mm.drop_claims(%L)', region), 60000)::bool THEN
+			known := true;
+		END IF;
+	END LOOP;
+	IF NOT known THEN
+		RAISE undefined_object USING MESSAGE = format('region "%s" has no number', region),
+			DETAIL = format('These regions have one: %s.',
+				(SELECT string_agg(n.region, ', ' ORDER BY number) FROM quantadb_mm.numbers n));
+	END IF;
+	PERFORM quantadb_mm.drop_claims(region);
+END
+$$;
+COMMENT ON FUNCTION @extschema@.quantadb_free_region_number IS
+	'let a new region have the number, and thus the ranges, of one that all regions have removed';

@@ -393,6 +393,7 @@ BEGIN
 	DELETE FROM quantadb_mm.exchanges WHERE table_id = t.id;
 	DELETE FROM quantadb_mm.homes WHERE name = t.name;
 	DELETE FROM quantadb_mm.fences WHERE table_id = t.id;
+	DELETE FROM quantadb_mm.ranged_tables WHERE table_id = t.id;
 
 	-- Messages about home tables can be for a later table of this name.
 	WITH held AS (DELETE FROM quantadb_mm.held WHERE table_name = t.name AND family <> '*' RETURNING kind)
@@ -456,6 +457,7 @@ BEGIN
 	IF t.id IS NOT NULL THEN
 		EXECUTE format('DROP TRIGGER IF EXISTS quantadb_capture ON %1$s; DROP TRIGGER IF EXISTS quantadb_no_truncate ON %1$s', relation);
 	END IF;
+	PERFORM quantadb_mm.release_sequences(ARRAY(SELECT sequence FROM quantadb_mm.sequences_of($1))) WHERE forget;
 	WHILE t.kind = 'home' LOOP
 		SELECT * INTO child FROM quantadb_mm.tables s WHERE s.relation IN (SELECT l.child FROM quantadb_mm.links l WHERE parent = $1) ORDER BY kind = 'home' LIMIT 1;
 		EXIT WHEN NOT FOUND;
@@ -475,50 +477,3 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT @extschema@.quantadb_unshare(relation, false)
 $$;
 COMMENT ON FUNCTION @extschema@.quantadb_unshare(regclass) IS 'stop replicating a table to and from this region; its rows remain';
-
--- After the first wait, every region that shares the table has the deletes.  After the second, every write
--- that a region made before it had them has arrived here.  A key with counters must keep its totals.
--- If deletes win, an insert must name the deletes that it has seen, or it would lose in a region that still has them.
-CREATE FUNCTION @extschema@.quantadb_purge_deleted(timeout interval DEFAULT '1 min') RETURNS bigint
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-DECLARE
-	deleted CURSOR FOR
-		SELECT t.id, t.name, v.key, v.version FROM quantadb_mm.versions v JOIN quantadb_mm.tables t ON t.id = v.table_id
-		WHERE NOT v.live AND v.key <> '' AND t.counters = '{}' AND NOT t.delete_wins;
-	candidate record;
-	lacking text[];
-	clocks jsonb := '{}';			-- by table and writer
-	purged bigint := 0;
-BEGIN
-	OPEN deleted;
-	PERFORM @extschema@.quantadb_wait_for_peers(timeout);
-	lacking := ARRAY(SELECT DISTINCT name FROM quantadb_mm.tables, jsonb_each((SELECT quantadb_mm.describe_peers())) p WHERE NOT p.value -> 'tables' ? name);
-	IF lacking <> '{}' THEN
-		RAISE NOTICE 'keeping the deleted keys of %, which not every peer shares', array_to_string(lacking, ', ');
-	END IF;
-	PERFORM @extschema@.quantadb_wait_for_peers(timeout);
-	LOOP
-		FETCH deleted INTO candidate;
-		EXIT WHEN NOT FOUND;
-		CONTINUE WHEN candidate.name = ANY (lacking);
-		-- Skipping the keys that are being written avoids deadlocks.
-		DELETE FROM quantadb_mm.versions WHERE ctid = (
-			SELECT ctid FROM quantadb_mm.versions
-			WHERE table_id = candidate.id AND key = candidate.key AND version = candidate.version FOR UPDATE SKIP LOCKED);
-		CONTINUE WHEN NOT FOUND;
-		purged := purged + 1;
-		clocks := clocks || jsonb_build_object(candidate.name, coalesce(clocks -> candidate.name, '{}') ||
-			(SELECT jsonb_object_agg(writer, greatest(clock, (clocks -> candidate.name -> writer)::bigint)) FROM quantadb_mm.writes(candidate.version)));
-	END LOOP;
-	CLOSE deleted;
-	INSERT INTO quantadb_mm.versions AS v
-	SELECT t.id, '', false, max(w.value::bigint), '' FROM quantadb_mm.tables t, jsonb_each(clocks -> t.name) w GROUP BY t.id
-	ON CONFLICT (table_id, key) DO UPDATE SET clock = greatest(v.clock, excluded.clock);
-	PERFORM quantadb_mm.note_purge(t.id, news), quantadb_mm.send_message('', 'p', t.name, news)
-	FROM quantadb_mm.tables t LEFT JOIN quantadb_mm.purged p ON p.table_id = t.id AND p.writer = 'purge by ' || quantadb_mm.writer(t),
-		jsonb_set(clocks -> t.name, ARRAY['purge by ' || quantadb_mm.writer(t)], to_jsonb(coalesce(p.clock, 0) + 1)) news
-	WHERE clocks ? t.name;
-	RETURN purged;
-END
-$$;
-COMMENT ON FUNCTION @extschema@.quantadb_purge_deleted(interval) IS 'remove the versions of deleted rows that no region needs any longer';

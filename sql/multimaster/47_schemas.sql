@@ -119,7 +119,9 @@ BEGIN
 			wanted := wanted || jsonb_build_object(planned.relation, planned.options);
 		END IF;
 	END LOOP;
-	IF NOT dry_run THEN
+	IF dry_run THEN
+		PERFORM quantadb_mm.preview_schema(schema, wanted);
+	ELSE
 		-- Replicated DDL asks no peer, so the sequences of new tables need the number beforehand.
 		PERFORM quantadb_mm.agree_on_number(NULL, NULL) WHERE peers <> '{}' AND quantadb_mm.current_number() IS NULL;
 		PERFORM quantadb_mm.share_tables(wanted, peers);
@@ -148,6 +150,7 @@ CREATE FUNCTION @extschema@.quantadb_unshare_schema(schema regnamespace, forget 
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	shared text := quantadb_mm.shared_schema(schema);
+	sequences oid[] := ARRAY(SELECT sequence FROM quantadb_mm.tables_in(schema) t, quantadb_mm.sequences_of(t));
 	r oid;
 BEGIN
 	DELETE FROM quantadb_mm.homes WHERE name = quantadb_mm.schema_key(shared);
@@ -156,6 +159,7 @@ BEGIN
 	FOR r IN SELECT relation FROM quantadb_mm.tables WHERE relation IN (SELECT quantadb_mm.tables_in(schema)) ORDER BY kind = 'home', id LOOP
 		PERFORM @extschema@.quantadb_unshare(r, forget) FROM quantadb_mm.tables WHERE relation = r;
 	END LOOP;
+	PERFORM quantadb_mm.release_sequences(sequences);
 END
 $$;
 COMMENT ON FUNCTION @extschema@.quantadb_unshare_schema IS 'stop sharing a schema and its tables in this region';

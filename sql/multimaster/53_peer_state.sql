@@ -21,6 +21,9 @@ BEGIN
 		(3, 'needs resync', resync || '; call quantadb_resync_peer()'),
 		(4, 'disabled', CASE WHEN NOT enabled THEN format('subscription "%s" is disabled', known.subscription) END),
 		(5, 'unreachable', failure),
+		(5.5, 'holding', CASE
+			WHEN quantadb_mm.held_bytes(peer) >= pg_size_bytes(current_setting('quantadb.max_held_size'))
+			THEN 'the held changes have reached quantadb.max_held_size, so all later ones wait; see held_error' END),
 		(6, 'incomplete', CASE WHEN NOT theirs -> 'peers' ? here THEN 'the peer does not subscribe to this region; call quantadb_add_peer() there' END),
 		(7, 'incomplete', 'the peer replicates with region "' || only_there || '", which is not a peer of this region'),
 		(8, 'incomplete', 'the peer has not added region "' || only_here || '"'),

@@ -18,28 +18,41 @@ CREATE VIEW quantadb_mm.table_problems AS
 		LEFT JOIN quantadb_mm.pairs p ON p.table_id = t.id AND p.peer = r.name
 		LEFT JOIN quantadb_mm.exchanges e ON e.table_id = t.id AND e.peer = r.name
 		LEFT JOIN quantadb_mm.homes h ON h.name = t.name,
+		LATERAL (SELECT d.facts ->> 'name') c (shown),
 	LATERAL (VALUES
-		(1, CASE WHEN e.blocks_writes THEN format('table %s refuses writes until the peer''s copy has arrived', t.name) END),
-		(1, (SELECT format('table %s refuses writes until table %s is shared here too', t.name, min(key)) FROM jsonb_each_text(t.awaits) HAVING count(*) > 0)),
+		(1, CASE WHEN e.blocks_writes
+			THEN format('table %s refuses writes until the peer''s copy has arrived', shown) END),
+		(1, (SELECT format('table %s refuses writes until table %s is shared here too', shown, min(key))
+			FROM jsonb_each_text(t.awaits) HAVING count(*) > 0)),
 		(1, CASE WHEN h.region = (SELECT region FROM quantadb_mm.local) AND (h.place IS NULL OR h.copy_due)
-			THEN format('table %s refuses writes, because its home can lack some; call quantadb_move_home() with force => true', t.name) END),
+			THEN format('table %s refuses writes, because its home can lack some; '
+				'call quantadb_move_home() with force => true', shown) END),
 		(1, CASE WHEN h.region NOT IN (SELECT name FROM quantadb_mm.peers UNION SELECT region FROM quantadb_mm.local)
-			THEN format('the home of table %s, region "%s", is not a peer; call quantadb_move_home() with force => true', t.name, h.region) END),
-		(1, (SELECT format('table %s refuses some writes until the peer has ended a transaction; if it is lost, call quantadb_remove_peer()', t.name)
+			THEN format('the home of table %s, region "%s", is not a peer; '
+				'call quantadb_move_home() with force => true', shown, h.region) END),
+		(1, (SELECT format('table %s refuses some writes until the peer has ended a transaction; '
+				'if it is lost, call quantadb_remove_peer()', shown)
 			FROM quantadb_mm.fences f WHERE f.table_id = t.id AND f.peer = r.name AND set_at < now() - '30 s'::interval LIMIT 1)),
-		(2, CASE WHEN p.found > 0 OR p.differing > 0 THEN format('rows of shared table %s differ on the peer; call quantadb_resync_peer()', t.name) END),
-		(3, (SELECT format('shared table %s is unsafe: %s', t.name, substr(k, 10)) FROM jsonb_object_keys(d.facts) k WHERE k ~ '^obstacle ' LIMIT 1)),
-		(4, (SELECT format('shared table %s references table %s, which is not shared, so the peer''s rows can be orphans', t.name, k.confrelid::regclass)
+		(2, CASE WHEN p.found > 0 OR p.differing > 0
+			THEN format('rows of shared table %s differ on the peer; call quantadb_resync_peer()', shown) END),
+		(3, (SELECT format('shared table %s is unsafe: %s', shown, substr(k, 10))
+			FROM jsonb_object_keys(d.facts) k WHERE k ~ '^obstacle ' LIMIT 1)),
+		(4, (SELECT format('shared table %s references table %s, which is not shared, '
+				'so the peer''s rows can be orphans', shown, k.confrelid::regclass)
 			FROM pg_constraint k JOIN pg_class c ON c.oid = k.confrelid
 			WHERE k.conrelid = t.relation AND c.relkind = 'r' AND c.oid NOT IN (SELECT relation FROM quantadb_mm.tables) LIMIT 1)),
 		(5, (SELECT format('the %s of shared table %s is %s on the peer, and %s here', key, t.name, p.facts ->> key, value)
 			FROM jsonb_each_text(d.facts) WHERE key ~ '^(name$|expression )' AND value <> p.facts ->> key LIMIT 1)),
-		(6, format('shared table %s could not be compared: ', t.name) || p.failure),
-		(7, CASE WHEN e.peer IS NOT NULL THEN format('copies of table %s are being exchanged', t.name) END)
+		(6, format('shared table %s could not be compared: ', shown) || p.failure),
+		(7, CASE WHEN e.peer IS NOT NULL THEN format('copies of table %s are being exchanged', shown) END)
 	) problems (rank, problem) WHERE problem IS NOT NULL
 	UNION ALL
 	SELECT region, name, CASE WHEN failure IS NULL THEN 7 ELSE 1 END, concat_ws(': ', format('%s is being fetched from the peer', name), failure)
-	FROM quantadb_mm.due_copies;
+	FROM quantadb_mm.due_copies
+	UNION ALL
+	SELECT peer, NULL, 6, coalesce('the schemas could not be compared: ' || failure,
+		format('the peer differs in %s; see quantadb_compare_schemas()', differing[1]))
+	FROM quantadb_mm.schema_checks WHERE differing <> '{}' OR failure IS NOT NULL;
 COMMENT ON VIEW quantadb_mm.table_problems IS 'problems of the tables that are shared with each peer, apart from held changes';
 
 CREATE VIEW quantadb_mm.peer_tables AS

@@ -33,6 +33,14 @@ define_settings(void)
 							"Sets the pause between two comparisons of a shared table with a peer.",
 							NULL, &qdb_compare_interval_s, 60, 1, INT_MAX,
 							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.keep_deleted_keys",
+							"Sets how long the deleted keys of shared tables are kept before they are purged.",
+							"-1 turns the automatic purge off.", &qdb_keep_deleted_s, 86400, -1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.max_held_size",
+							"Sets the size of a peer's held changes at which its further changes wait in its WAL.",
+							NULL, &qdb_max_held_kb, 1024 * 1024, 1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_KB, NULL, NULL, NULL);
 	DefineCustomBoolVariable("quantadb.replicate_ddl",
 							 "Sends DDL on shared schemas to the other regions.",
 							 NULL, &qdb_replicate_ddl, true, PGC_SUSET, 0, NULL, NULL, NULL);
@@ -54,6 +62,8 @@ put_metrics(StringInfo out, const QdbStatus *status)
 				   "Shared tables whose changes from a peer are held after an error.", sum.held_tables);
 	qdb_put_metric(out, "differing_rows", "gauge",
 				   "Rows of shared tables that were found to differ from a peer's.", sum.differing_rows);
+	qdb_put_metric(out, "differing_objects", "gauge",
+				   "Objects of shared tables and schemas that differ from a peer's.", sum.differing_objects);
 	qdb_put_metric(out, "read_only_shared_tables", "gauge",
 				   "Shared tables that refuse writes until this region has caught up.", sum.read_only_tables);
 	qdb_put_metric(out, "one_sided_tables", "gauge",
@@ -90,6 +100,8 @@ own_problems(QdbProblemList *list)
 		qdb_add_problem(list, QDB_PROBLEM_CHANGES_HELD, 0, NULL, "changes of another region cannot be applied");
 	if (sum.differing_rows > 0)
 		qdb_add_problem(list, QDB_PROBLEM_REGIONS_DIFFER, 0, NULL, "shared tables differ from those of another region");
+	else if (sum.differing_objects > 0)
+		qdb_add_problem(list, QDB_PROBLEM_REGIONS_DIFFER, 0, NULL, "the schema differs from that of another region");
 	if (sum.one_sided_tables > 0)
 		qdb_add_problem(list, QDB_PROBLEM_TABLE_UNSHARED, 0, NULL, "another region has stopped sharing a table");
 	if (sum.read_only_tables > 0)

@@ -163,6 +163,7 @@ qdb_sum_peer_gauges(QdbPeerGauges *sum)
 		sum->read_only_tables += database->gauges.read_only_tables;
 		sum->one_sided_tables += database->gauges.one_sided_tables;
 		sum->low_sequences += database->gauges.low_sequences;
+		sum->differing_objects += database->gauges.differing_objects;
 	}
 	SpinLockRelease(&stats->mutex);
 	return any;

@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * peer_worker.c
- *		Retry held changes, copy home tables, compare shared tables, and report to /metrics.
+ *		Retry held changes, copy home tables, compare shared tables and schemas, purge
+ *		deleted keys, and report to /metrics.
  *
  * The work is done by SQL functions, each in a transaction of its own.  The apply
  * workers of a database start this worker every few seconds.  It exits when it is
@@ -14,12 +15,14 @@
 #include "postgres.h"
 
 #include "access/xact.h"
+#include "catalog/namespace.h"
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
 #include "storage/ipc.h"
 #include "tcop/tcopprot.h"
 #include "utils/guc.h"
+#include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
 #include "base/base.h"
@@ -28,6 +31,7 @@
 
 int			qdb_compare_rate = 1000;
 int			qdb_compare_interval_s = 60;
+int			qdb_keep_deleted_s = 86400;
 
 #define WORKER_NAME			"quantadb peer worker"
 #define SECOND_US			INT64CONST(1000000)
@@ -36,6 +40,16 @@ int			qdb_compare_interval_s = 60;
 #define MAX_ROWS_PER_STEP	10000
 
 PGDLLEXPORT void qdb_peer_worker_main(Datum arg);
+
+static bool has_upkeep = false;
+
+bool
+qdb_extension_has_upkeep(void)
+{
+	Oid			schema = get_namespace_oid(QDB_MM_SCHEMA, true);
+
+	return OidIsValid(schema) && OidIsValid(get_relname_relid("schema_checks", schema));
+}
 
 void
 qdb_use_worker_settings(void)
@@ -84,6 +98,7 @@ run(const char *query, int64 *results)
 	StartTransactionCommand();
 	if (!qdb_may_write() || !qdb_extension_is_updated())
 		proc_exit(0);
+	has_upkeep = qdb_extension_has_upkeep();
 	qdb_connect_spi();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	pgstat_report_activity(STATE_RUNNING, query);
@@ -106,10 +121,12 @@ run(const char *query, int64 *results)
 static bool
 report(void)
 {
-	int64		gauges[5];
+	int64		gauges[6] = {0};
 
 	run("SELECT * FROM quantadb_mm.gauges(), quantadb_mm.low_sequences()", gauges);
-	qdb_publish_peer_gauges(&(QdbPeerGauges) {gauges[0], gauges[1], gauges[2], gauges[3], gauges[4]});
+	if (has_upkeep)
+		run("SELECT quantadb_mm.differing_objects()", &gauges[5]);
+	qdb_publish_peer_gauges(&(QdbPeerGauges) {gauges[0], gauges[1], gauges[2], gauges[3], gauges[4], gauges[5]});
 	return gauges[0] > 0;
 }
 
@@ -165,6 +182,20 @@ compare(void)
 	return total > 0;
 }
 
+/* Each visit takes one step of each.  Returns whether the schemas were compared with a peer. */
+static bool
+keep_up(void)
+{
+	int64		checked = 0;
+	int64		purged;
+
+	if (has_upkeep && qdb_compare_rate > 0)
+		run(psprintf("SELECT quantadb_mm.check_schemas_due(%d)", qdb_compare_interval_s), &checked);
+	if (has_upkeep && qdb_keep_deleted_s >= 0)
+		run(psprintf("SELECT quantadb_mm.purge_due(%d)", qdb_keep_deleted_s), &purged);
+	return checked > 0;
+}
+
 void
 qdb_peer_worker_main(Datum arg)
 {
@@ -185,5 +216,7 @@ qdb_peer_worker_main(Datum arg)
 			(void) report();
 	}
 	else if (compare())
+		(void) report();
+	if (keep_up())
 		(void) report();
 }

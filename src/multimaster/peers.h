@@ -10,6 +10,8 @@
 
 extern int	qdb_compare_rate;	/* rows per second; 0: no comparison */
 extern int	qdb_compare_interval_s;
+extern int	qdb_keep_deleted_s; /* -1: no automatic purge */
+extern int	qdb_max_held_kb;
 extern bool qdb_replicate_ddl;
 
 /* In _PG_init of the postmaster, after libpqwalreceiver has been loaded. */
@@ -29,6 +31,13 @@ extern void qdb_use_worker_settings(void);
 extern void qdb_keep_peer_worker(void);
 extern void qdb_retry_held_soon(void);
 
+/* Whether the extension has the SQL that compares schemas, purges keys and measures held changes. */
+extern bool qdb_extension_has_upkeep(void);
+
+/* held_limit.c: the first raises an error if no further transaction of the peer may be held. */
+extern void qdb_check_held_size(Datum peer);
+extern void qdb_count_held_change(Datum data, bool isnull);
+
 /* ---- peer_stats.c: the peer worker of each database, and what it reports to /metrics ---- */
 
 typedef struct QdbPeerGauges
@@ -38,6 +47,7 @@ typedef struct QdbPeerGauges
 	int64		read_only_tables;
 	int64		one_sided_tables;
 	int64		low_sequences;
+	int64		differing_objects;
 } QdbPeerGauges;
 
 extern void qdb_peer_stats_shmem_request(void);

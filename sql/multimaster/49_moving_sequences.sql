@@ -1,0 +1,114 @@
+-- Sequences without a range.  They follow the home of their table or schema.
+--
+-- A move carries their positions.  A forced move cannot, so each region also notes the positions from time to time.
+
+CREATE FUNCTION quantadb_mm.sequences_in(schema oid) RETURNS SETOF oid
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT oid FROM pg_class c WHERE relnamespace = schema AND relkind = 'S' AND NOT EXISTS (
+		SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
+$$;
+COMMENT ON FUNCTION quantadb_mm.sequences_in IS 'the sequences of a schema, without those of extensions';
+
+-- The key of an owned table includes the region, so each region keeps its own position.
+CREATE FUNCTION quantadb_mm.moving_sequences(names text[]) RETURNS SETOF oid
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off SET quote_all_identifiers = off AS $$
+	WITH relations AS (
+		SELECT relation::oid FROM quantadb_mm.tables WHERE name = ANY (names)
+		UNION
+		SELECT pg_partition_ancestors(relation) FROM quantadb_mm.tables WHERE name = ANY (names))
+	SELECT seqrelid FROM pg_sequence WHERE seqrelid IN (
+		SELECT quantadb_mm.sequences_in(n.oid)
+		FROM quantadb_mm.active_schemas s JOIN pg_namespace n ON nspname = s.name WHERE s.key = ANY (names)
+		UNION
+		SELECT objid FROM relations JOIN pg_depend ON refobjid = relation
+		WHERE classid = 'pg_class'::regclass AND refclassid = classid AND deptype IN ('a', 'i')
+		UNION
+		SELECT refobjid FROM relations JOIN pg_attrdef f ON adrelid = relation JOIN pg_depend ON objid = f.oid
+		WHERE classid = 'pg_attrdef'::regclass AND refclassid = 'pg_class'::regclass)
+	AND CASE WHEN seqrelid NOT IN (SELECT relation FROM quantadb_mm.sequences)
+		THEN (SELECT every(kind = 'owned') FROM quantadb_mm.shared_users(seqrelid)) IS NOT TRUE END
+	ORDER BY 1
+$$;
+COMMENT ON FUNCTION quantadb_mm.moving_sequences IS 'the sequences that follow the homes of these tables and schemas';
+
+CREATE FUNCTION quantadb_mm.sequence_positions(names text[]) RETURNS jsonb
+LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET lock_timeout = '500ms' AS $$
+	SELECT coalesce(jsonb_agg(jsonb_build_array(nspname, relname, b.sign * quantadb_mm.drawn(c.oid))), '[]')
+	FROM quantadb_mm.moving_sequences(names) s JOIN pg_class c ON c.oid = s
+		JOIN pg_namespace n ON n.oid = relnamespace, quantadb_mm.bounds(s) b
+$$;
+COMMENT ON FUNCTION quantadb_mm.sequence_positions IS 'the schema, name and last value of each moving sequence';
+
+CREATE FUNCTION quantadb_mm.read_positions(names text[], positions jsonb)
+RETURNS TABLE (sequence oid, reached numeric) LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT c.oid, (quantadb_mm.bounds(c.oid)).sign * (p ->> 2)::numeric
+	FROM jsonb_array_elements(positions) p JOIN pg_namespace n ON nspname = p ->> 0
+		JOIN pg_class c ON relnamespace = n.oid AND relname = p ->> 1
+	WHERE c.oid IN (SELECT quantadb_mm.moving_sequences(names)) ORDER BY 1
+$$;
+COMMENT ON FUNCTION quantadb_mm.read_positions IS 'the local sequences for the sequence_positions() of a peer';
+
+-- A sequence keeps its step, which the user may have chosen to keep the regions apart.  Without the lock, setval()
+-- could undo a concurrent nextval().
+CREATE FUNCTION quantadb_mm.pass_position(sequence oid, reached numeric) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	b record;
+	drawn numeric;
+BEGIN
+	IF reached > quantadb_mm.drawn(sequence) THEN
+		PERFORM quantadb_mm.lock_sequence(sequence);
+		b := quantadb_mm.bounds(sequence);
+		drawn := quantadb_mm.drawn(sequence);
+		PERFORM setval(sequence,
+			(b.sign * least(drawn + b.step * div(ceil(reached) - drawn + b.step - 1, b.step), b.high))::bigint)
+		WHERE reached > drawn;
+	END IF;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.pass_position IS 'make a sequence without a range continue beyond a position';
+
+-- In a sequence that cycles, a lower position can be the later one.
+CREATE FUNCTION quantadb_mm.take_sequences(name text, positions jsonb) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	s record;
+BEGIN
+	FOR s IN SELECT * FROM quantadb_mm.read_positions(ARRAY[name], positions) p, quantadb_mm.bounds(p.sequence) LOOP
+		IF s.cycles AND s.reached BETWEEN s.low AND s.high THEN
+			PERFORM setval(s.sequence, (s.sign * s.reached)::bigint);
+		ELSE
+			PERFORM quantadb_mm.pass_position(s.sequence, s.reached);
+		END IF;
+	END LOOP;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.take_sequences IS 'continue the sequences that have come with a home';
+
+CREATE FUNCTION quantadb_mm.note_positions(names text[], positions jsonb) RETURNS void
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	DELETE FROM quantadb_mm.home_positions WHERE sequence NOT IN (SELECT seqrelid FROM pg_sequence);
+	INSERT INTO quantadb_mm.home_positions AS h SELECT *, 0 FROM quantadb_mm.read_positions(names, positions)
+	ON CONFLICT (sequence) DO UPDATE SET reached = excluded.reached, gain = greatest(excluded.reached - h.reached, 0)
+	WHERE h.reached <> excluded.reached;
+$$;
+COMMENT ON FUNCTION quantadb_mm.note_positions IS 'remember how far the sequences of a home have come';
+
+-- Nobody knows what the lost home has drawn last.  The gap is an estimate, so the user is told.
+CREATE FUNCTION quantadb_mm.force_sequences(names text[]) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	moving regclass[] := ARRAY(SELECT quantadb_mm.moving_sequences(names));
+BEGIN
+	PERFORM quantadb_mm.pass_position(s, known + least(10000 * b.step + 2 * coalesce(gain, 0), div(b.high - known, 10)))
+	FROM unnest(moving) s LEFT JOIN quantadb_mm.home_positions ON sequence = s, quantadb_mm.bounds(s) b,
+		greatest(reached, quantadb_mm.drawn(s)) known;
+	IF moving <> '{}' THEN
+		RAISE WARNING 'the old home can have drawn later values from sequences without a range' USING
+			DETAIL = format('These continue after a gap, from the last position that this region knows: %s.',
+				array_to_string(moving, ', ')),
+			HINT = 'Compare them with the values in use, and call setval() if necessary.';
+	END IF;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.force_sequences IS 'continue the sequences of homes that have been forced here';

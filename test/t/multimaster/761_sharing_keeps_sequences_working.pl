@@ -1,0 +1,63 @@
+# An application's sequences work as before when its schema is shared, when the home moves, and when the sharing ends.
+use strict;
+use warnings;
+use QuantaPeers;
+use Test::More;
+
+QuantaPeers::skip_unless_supported();
+my $p = QuantaPeers->new_peers(conf => "quantadb.compare_interval = 2s\nquantadb.compare_rate = 0\n");
+$p->sql_all(<<'SQL');
+CREATE TABLE revisions (id bigserial PRIMARY KEY);
+CREATE TABLE pages (latest int UNIQUE);
+CREATE SEQUENCE numbers;
+CREATE SEQUENCE down INCREMENT -5;
+CREATE SEQUENCE wheel MAXVALUE 3 CYCLE;
+CREATE SEQUENCE codes;
+CREATE SEQUENCE nearly AS integer START 2000000000;
+CREATE TABLE invoices (number bigint UNIQUE, code text UNIQUE DEFAULT lpad(nextval('codes')::text, 9, '0'),
+	big int DEFAULT nextval('nearly'));
+SQL
+my $said = ($p->sql_try('eu', "SELECT * FROM quantadb_share_schema('public', dry_run => true)"))[2];
+like($said, $_, "the dry run says $_") for qr/own ranges: .*public.revisions_id_seq/, qr/"code" .* computes its values/,
+  qr/get no range.*: public.numbers, public.down, public.wheel$/m, qr/public.nearly can run out/;
+$p->sql_all("ALTER TABLE invoices DROP big; SELECT quantadb_share_schema('public', home => 'eu', ddl => true)");
+$p->converge;
+
+my $edit = 'WITH r AS (INSERT INTO revisions DEFAULT VALUES RETURNING id) INSERT INTO pages SELECT id FROM r';
+my $issue = "INSERT INTO invoices VALUES (nextval('numbers')) RETURNING number, code,
+	nextval('down'), nextval('wheel')";
+$p->sql('eu', "$edit; $issue; $issue");
+$p->sql('us', "SELECT quantadb_move_schema_home('public')");
+is($p->sql('us', "$edit; $issue"), '3|000000003|-11|3', 'sequences without a range move with the schema');
+is($p->sql('us', 'SELECT count(*) FROM pages JOIN revisions ON id = latest'), 2, 'bigint keys fit an integer column');
+$p->sql('us', $issue);
+$p->sql('eu', "SELECT quantadb_move_schema_home('public')");
+is($p->sql('eu', $issue), '5|000000005|-21|2', 'and back, also one that has cycled');
+$p->sql('us', "SELECT quantadb_move_home('invoices')");
+is($p->sql('us', 'INSERT INTO invoices VALUES (NULL) RETURNING code'), '000000006', 'a table takes its own along');
+
+is($p->sql('us', <<'SQL'), 't', 'a bigint sequence goes on when the integer ranges are used up');
+DO $$ BEGIN PERFORM quantadb_next_range('revisions_id_seq') FROM generate_series(1, 14); END $$;
+SELECT nextval('revisions_id_seq') > 2 ^ 31
+SQL
+
+$p->sql('eu', 'ALTER TABLE pages RENAME TO old_pages; CREATE TABLE pages (n int); ALTER TABLE pages RENAME TO drafts');
+$p->converge;
+$p->refused('us', 'INSERT INTO drafts VALUES (1)', qr/table "public.drafts": its home/, 'errors use the present name');
+
+$p->sql('eu', "SELECT setval('numbers', 500000)");
+$p->sql('us', $_) for 'ALTER SYSTEM SET quantadb.compare_rate = 1', 'SELECT pg_reload_conf()';
+$p->sql_becomes('us', q{SELECT reached FROM quantadb_mm.home_positions WHERE sequence = 'numbers'::regclass}, 500000,
+	'a region notes the positions');
+$p->cut('eu', 'us');
+my $last = $p->sql('eu', "SELECT max(nextval('numbers')) FROM generate_series(1, 100)");
+like(($p->sql_try('us', "SELECT quantadb_move_schema_home('public', force => true)"))[2],
+	qr/WARNING.*can have drawn later values.*public.numbers/s, 'a forced move names the sequences');
+cmp_ok($p->sql('us', "SELECT nextval('numbers')"), '>', $last, 'and leaves a gap');
+
+my $next = $p->sql('eu', "SELECT nextval('revisions_id_seq') + 1");
+$p->sql('eu', "SELECT quantadb_unshare_schema('public')");
+is($p->sql('eu', q{SELECT nextval(seqrelid), seqmin, seqmax, (SELECT count(*) FROM quantadb_mm.ranged_tables)
+	FROM pg_sequence WHERE seqrelid = 'revisions_id_seq'::regclass}), "$next|1|9223372036854775807|0",
+	'the end of the sharing removes the range');
+done_testing();
