@@ -18,7 +18,7 @@
 --
 --	h		a row of a home table			its values; "version" is a stamp of core/multimaster/home_term.h
 --	x		its removal						its key, or all values if it has none
---	t		a new term						event, home, term, and the previous term of a move
+--	t		a new term						event, home, term; for a move, the previous term and sequence_positions()
 --	z		the end of fences				token
 --	l		an entry of a schema's log		see quantadb_mm.append()
 --	a		an entry has been applied		number

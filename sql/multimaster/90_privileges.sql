@@ -16,6 +16,7 @@ DECLARE
 		'quantadb_mm.claim_number',
 		'quantadb_mm.describe',
 		'quantadb_mm.digests',
+		'quantadb_mm.drop_claims',
 		'quantadb_mm.drop_slots',
 		'quantadb_mm.end_copy',
 		'quantadb_mm.fill_marks',
@@ -27,11 +28,13 @@ DECLARE
 		'quantadb_mm.mark',
 		'quantadb_mm.objects_in',
 		'quantadb_mm.offer_to',
+		'quantadb_mm.other_definitions',
 		'quantadb_mm.other_states',
 		'quantadb_mm.pass_marks',
 		'quantadb_mm.remove_fences',
 		'quantadb_mm.repeat_unfence',
 		'quantadb_mm.resubscribe',
+		'quantadb_mm.sequence_positions',
 		'quantadb_mm.set_fences',
 		'quantadb_mm.unfinished'
 	];

@@ -93,11 +93,17 @@ begin_hold(QdbBatch *batch, const ErrorData *error)
 static void
 store_held(QdbBatch *batch)
 {
+	bool		first = true;
+
 	qdb_rewind_batch(batch);
 	while (qdb_next_message(batch))
 	{
 		if (!qdb_is_left_out(batch))
 			continue;
+		if (first)
+			qdb_check_held_size(origin);
+		first = false;
+		qdb_count_held_change(batch->slot->tts_values[QDB_CHANGE_DATA], batch->slot->tts_isnull[QDB_CHANGE_DATA]);
 		qdb_connect_spi();
 		if (qdb_run_internal(&held_insert, batch->slot->tts_values, batch->slot->tts_isnull) != 1)
 			elog(ERROR, "could not hold a change of shared table \"%s\"", qdb_message_text(batch, QDB_CHANGE_TABLE));
