@@ -59,17 +59,21 @@ DECLARE
 BEGIN
 	IF parent IS NOT NULL THEN
 		RAISE object_not_in_prerequisite_state USING
-			MESSAGE = format('cannot write to shared table "%s" until table "%s" has been copied from its home', t.name, parent),
+			MESSAGE = format('cannot write to shared table "%s" until table "%s" has been copied from its home',
+				t.relation, quantadb_mm.current_name(parent)),
 			HINT = 'See why_not in quantadb_peers.';
 	END IF;
 	FOR f IN SELECT * FROM quantadb_mm.fences e WHERE e.table_id = $1 LOOP
 		IF f.rows IS NULL THEN
-			RAISE serialization_failure USING MESSAGE = format('cannot write to shared table "%s" while region "%s" changes it', t.name, f.peer),
+			RAISE serialization_failure USING
+				MESSAGE = format('cannot write to shared table "%s" while region "%s" changes it', t.relation, f.peer),
 				DETAIL = 'That region is changing the kind of the table, or deleting many rows that it references.', HINT = 'Retry the transaction.';
 		ELSIF data IS NOT NULL AND quantadb_mm.query_as_owner(t.name, format(
 				'SELECT EXISTS (SELECT FROM jsonb_array_elements(%L) parent, CAST(%L AS jsonb) child WHERE %s)', f.rows, data, f.condition))::bool THEN
 			RAISE serialization_failure USING
-				MESSAGE = format('cannot write a row of shared table "%s" while region "%s" deletes the row that it references', t.name, f.peer),
+				MESSAGE = format(
+					'cannot write a row of shared table "%s" while region "%s" deletes the row that it references',
+					t.relation, f.peer),
 				HINT = 'Retry the transaction.';
 		END IF;
 	END LOOP;

@@ -129,7 +129,8 @@ capture_key(QdbSharedTable *table, const QdbRow *written, const QdbRow *old, con
 	if (table->region_column >= 0 && !qdb_is_own_row(table, written))
 		ereport(ERROR,
 				(errcode(ERRCODE_CHECK_VIOLATION),
-				 errmsg("cannot write a row of table \"%s\" that belongs to another region", table->name),
+				 errmsg("cannot write a row of table \"%s\" that belongs to another region",
+						qdb_current_table_name(table)),
 				 errdetail("This is region \"%s\".", table->region),
 				 errhint("Write the row in the region that its column \"%s\" names.", table->columns[table->region_column].name)));
 	key = qdb_row_key(table, written);
@@ -245,7 +246,8 @@ qdb_sql_capture_change(PG_FUNCTION_ARGS)
 	if (table->awaited_peer != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("cannot write to shared table \"%s\" until this region has caught up with peer \"%s\"", table->name, table->awaited_peer),
+				 errmsg("cannot write to shared table \"%s\" until this region has caught up with peer \"%s\"",
+						qdb_current_table_name(table), table->awaited_peer),
 				 errdetail("This region has been restored, recovered or set up again, or has missed the creation of the table."),
 				 errhint("See why_not in quantadb_peers. If the peer is gone, or this is only a copy of the database, call quantadb_remove_peer().")));
 	qdb_become_user(table->owner, &saved);

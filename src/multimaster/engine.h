@@ -200,6 +200,7 @@ extern Oid	qdb_internal_relation(const char *name);
 extern bool qdb_extension_is_updated(void);
 extern QdbSharedTable *qdb_shared_table(Oid relid);
 extern QdbSharedTable *qdb_shared_table_named(const char *name);
+extern char *qdb_current_table_name(const QdbSharedTable *table);
 extern QdbSharedTable *qdb_open_shared_table(text *name, QdbSavedUser *saved);
 extern void qdb_close_shared_table(const QdbSavedUser *saved);
 

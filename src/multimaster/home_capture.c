@@ -29,13 +29,14 @@ refuse_write(const QdbSharedTable *table)
 	if (strcmp(table->home.region, table->region) != 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("cannot write to table \"%s\": its home is region \"%s\"", table->name, table->home.region),
+				 errmsg("cannot write to table \"%s\": its home is region \"%s\"",
+						qdb_current_table_name(table), table->home.region),
 				 errdetail("This is region \"%s\".", table->region),
 				 errhint("Write to the table in its home region, or call quantadb_move_home() here.")));
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("cannot write to table \"%s\": its home, region \"%s\", can lack earlier writes",
-					table->name, table->region),
+					qdb_current_table_name(table), table->region),
 			 errdetail("This region has been restored, recovered or copied, or has missed changes."),
 			 errhint("Call quantadb_move_home() with force => true in the region that has the latest rows.")));
 }

@@ -141,7 +141,8 @@ qdb_too_many_regions(const QdbSharedTable *table)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
-			 errmsg("a row of shared table \"%s\" has been written by too many regions", table->name),
+			 errmsg("a row of shared table \"%s\" has been written by too many regions",
+					qdb_current_table_name(table)),
 			 errhint("Call quantadb_unshare() with forget => true in all regions, and share the table again.")));
 }
 
