@@ -15,3 +15,33 @@ DROP EVENT TRIGGER quantadb_check_drop;
 DROP EVENT TRIGGER quantadb_check_index;
 DROP EVENT TRIGGER quantadb_check_rewrite;
 DROP EVENT TRIGGER quantadb_replicate_ddl;
+
+-- Replacing a view locks it.  The workers and the peers read the views in another order, so we take all those locks
+-- at once, and give them up before a deadlock is detected.  LOCK would also lock the tables of a view.
+DO $$
+DECLARE
+	setting text := current_setting('lock_timeout');
+	deadline timestamptz := clock_timestamp() + coalesce(nullif(setting::interval, '0'), '1 min');
+	relation regclass;
+BEGIN
+	PERFORM set_config('lock_timeout', '100ms', true);
+	LOOP
+		BEGIN
+			FOR relation IN
+				SELECT c.oid FROM pg_class c JOIN pg_depend ON (classid, objid) = (c.tableoid, c.oid)
+					JOIN pg_extension e ON (refclassid, refobjid) = (e.tableoid, e.oid)
+				WHERE relkind = 'v' AND deptype = 'e' AND extname = 'quantadb_multimaster'
+			LOOP
+				EXECUTE format('ALTER VIEW %s RESET (check_option)', relation);
+			END LOOP;
+			EXIT;
+		EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+			IF clock_timestamp() >= deadline THEN
+				RAISE;
+			END IF;
+		END;
+		PERFORM pg_sleep(0.1);
+	END LOOP;
+	PERFORM set_config('lock_timeout', setting, true);
+END
+$$;
