@@ -223,7 +223,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: Shared tables of cluster {{ $labels.cluster }} differ from those of another region
-          description: Check why_not in quantadb_peers, and call quantadb_resync_peer().
+          description: Check why_not in quantadb_peers, which says whether the rows or the schemas differ.
           runbook: docs/runbook.md#quantadbregionsdiffer
       - alert: QuantadbTableNoLongerShared
         expr: max by (cluster) (quantadb_problem{name="table_no_longer_shared"} * on (job, instance) group_left (cluster) quantadb_info)
