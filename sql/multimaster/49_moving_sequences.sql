@@ -24,7 +24,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off SET quot
 		WHERE classid = 'pg_class'::regclass AND refclassid = classid AND deptype IN ('a', 'i')
 		UNION
 		SELECT refobjid FROM relations JOIN pg_attrdef f ON adrelid = relation JOIN pg_depend ON objid = f.oid
-		WHERE classid = 'pg_attrdef'::regclass AND refclassid = 'pg_class'::regclass)
+		WHERE classid = 'pg_attrdef'::regclass AND refclassid = 'pg_class'::regclass
+			AND adrelid IN (SELECT u.relation FROM quantadb_mm.direct_users(refobjid) u))
 	AND CASE WHEN seqrelid NOT IN (SELECT relation FROM quantadb_mm.sequences)
 		THEN (SELECT every(kind = 'owned') FROM quantadb_mm.shared_users(seqrelid)) IS NOT TRUE END
 	ORDER BY 1

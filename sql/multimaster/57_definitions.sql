@@ -114,6 +114,7 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.behavior_definitions IS 'the columns, defaults and triggers of a relation';
 
 -- Tables that are not shared can differ, and so can their sequences.  The bounds of a sequence are its range.
+-- Any role can set its default privileges, but they matter only if it can create objects here.
 CREATE FUNCTION quantadb_mm.schema_definitions(schema regnamespace) RETURNS TABLE (object text, definition text)
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	WITH members AS MATERIALIZED (
@@ -134,6 +135,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 				ELSE 'types' END, CASE WHEN defaclnamespace <> 0 THEN format(' in schema %s', schema) END),
 		coalesce(quantadb_mm.privileges_text(defaclacl), 'none')
 	FROM pg_default_acl WHERE defaclnamespace IN (0, schema::oid) AND defaclobjtype IN ('r', 'S', 'f', 'T')
+		AND has_schema_privilege(defaclrole, schema::oid, 'CREATE')
 	UNION ALL
 	SELECT d.* FROM relations, quantadb_mm.relation_definitions(relation) d
 	UNION ALL

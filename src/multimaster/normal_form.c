@@ -36,7 +36,9 @@ cast_elements(const ArrayCoerceExpr *cast)
 	array->array_typeid = cast->resulttype;
 	array->element_typeid = exprType((Node *) cast->elemexpr);
 	foreach(cell, array->elements)
+	{
 		lfirst(cell) = substitute((Node *) cast->elemexpr, lfirst(cell));
+	}
 	return (Node *) array;
 }
 
