@@ -96,12 +96,17 @@ store_held(QdbBatch *batch)
 {
 	Datum		values[QDB_NCHANGE_COLUMNS + 1] = {[QDB_NCHANGE_COLUMNS] = CStringGetTextDatum(QDB_HOME_QUEUE)};
 	bool		nulls[QDB_NCHANGE_COLUMNS + 1] = {[QDB_NCHANGE_COLUMNS] = !qdb_is_held_whole(batch)};
+	bool		first = true;
 
 	qdb_rewind_batch(batch);
 	while (qdb_next_message(batch))
 	{
 		if (!qdb_is_left_out(batch))
 			continue;
+		if (first)
+			qdb_check_held_size(origin);
+		first = false;
+		qdb_count_held_change(batch->slot->tts_values[QDB_CHANGE_DATA], batch->slot->tts_isnull[QDB_CHANGE_DATA]);
 		memcpy(values, batch->slot->tts_values, QDB_NCHANGE_COLUMNS * sizeof(Datum));
 		memcpy(nulls, batch->slot->tts_isnull, QDB_NCHANGE_COLUMNS * sizeof(bool));
 		qdb_connect_spi();
