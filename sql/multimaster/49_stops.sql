@@ -210,7 +210,7 @@ BEGIN
 	IF t.kind = 'home' OR NOT quantadb_mm.is_sending(t.relation) THEN
 		RETURN false;
 	ELSIF t.kind = 'latest' AND quantadb_mm.is_unused(t.name) THEN
-		EXECUTE format('LOCK ONLY %s IN SHARE ROW EXCLUSIVE MODE', t.relation);
+		PERFORM quantadb_mm.lock_table(t.relation, 'ShareRowExclusiveLock');
 		PERFORM quantadb_mm.require_stop(quantadb_mm.replicated_schema(t.relation), ARRAY[t], refusal);
 		IF quantadb_mm.is_unused(t.name) THEN
 			PERFORM quantadb_mm.note_new(t.relation, quantadb_mm.options_of(t) - 'since');
