@@ -38,6 +38,23 @@ time_of_death(const QdbServer *server)
 	return due_us != 0 ? Min(death_us, due_us) : death_us;
 }
 
+/*
+ * A process frees its memory before it closes its sockets, so the backend that caused a kill is the last to do so,
+ * possibly after the election.  Only the end of its link shows that it was killed.  We wait for that while its
+ * member is disconnected, until the member times out.
+ */
+bool
+qdb_awaits_evidence(const QdbSession *session)
+{
+	const QdbState *state = &qdb_router_state.state;
+	const QdbMember *member = qdb_member_by_id(state, session->link.member);
+
+	if (member == NULL || qdb_router_state.routes[member - state->members].reachable || qdb_link_timed_out(session))
+		return false;
+	return session->transcript.has_long_request ||
+		(session->request.open && qdb_has_run_long(session, qdb_router_now_us));
+}
+
 /* Called when an established link has ended. */
 void
 qdb_blame_request(QdbSession *session, QdbLoss loss)

@@ -69,6 +69,8 @@ $c->wait_complete;
 # ---- a whole server is killed ----
 
 my ($long, $in_block, $completed, $short, $quick) = map { QuantaSession->new($c, 3) } 1 .. 5;
+my @large = map { $_->sql('SELECT pg_backend_pid()') } $long, $completed;
+$c->sql(1, q{SELECT quantadb_set('failover_timeout', '20s')});
 $long->put(query('INSERT INTO t SELECT -1 + stall()'));
 $in_block->sql('BEGIN; INSERT INTO t VALUES (-2)');
 $in_block->put(query('INSERT INTO t SELECT -3 + stall()'));
@@ -78,11 +80,14 @@ $quick->sql('BEGIN');
 my $now = $c->sql(3, 'SELECT now()');
 $c->sql_becomes(3, "SELECT last_seen > '$now' FROM quantadb_nodes WHERE name = 'n1'", 't', 'and their server is known to work');
 
-# A large server takes this long to die.
+# A large server takes this long to die, and its largest backends outlast the election.
 $c->freeze(1);
 $short->put(query('INSERT INTO t VALUES (2)'));
 sleep 0.7;
-$c->kill_all(1);
+my %is_large = map { $_ => 1 } @large;
+kill 'KILL', grep { !$is_large{$_} } $c->postmaster(1), QuantaCluster::halt($c->postmaster(1));
+$c->wait_for(sub { $c->state(2) eq 'primary' }, 30, 'n2 takes over');
+kill 'KILL', @large;
 is($long->answer, 'E:QD003 Z:I', 'a long statement is not resent');
 is($in_block->answer, 'E:QD003 Z:E', 'nor in a transaction that could be replayed');
 is($completed->ask('COMMIT'), 'E:40001 Z:I', 'a transaction with a long statement is not replayed');
