@@ -35,6 +35,15 @@ sub checkpoint
 	return;
 }
 
+# The primary can write WAL at any moment, and n3 would win if it had received more than n2.
+sub diverge
+{
+	my ($self, $primary, @queries) = @_;
+	$self->signal_children('STOP', 3, 'walreceiver');
+	$self->wait_replayed(2, $primary);
+	return $self->SUPER::diverge($primary, @queries);
+}
+
 sub file { my ($self, $i, $name) = @_; return $self->node($i)->{data} . '/' . ($self->{path}{$name} // $name) }
 
 # Returns the bytes that were there.
