@@ -151,10 +151,20 @@ qdb_is_held_whole(const QdbBatch *batch)
 	return batch->has_entries && holds_home_queue(batch);
 }
 
+/*
+ * Is the current message held with the DDL of its transaction?  A description stays
+ * ahead of its table's later rows, which it keeps from being rounded to an old type.
+ */
+bool
+qdb_waits_for_ddl(const QdbBatch *batch)
+{
+	return qdb_is_held_whole(batch) && qdb_message_kind(batch) != QDB_CHANGE_KIND_DESCRIPTION;
+}
+
 bool
 qdb_is_left_out(const QdbBatch *batch)
 {
-	if (qdb_is_home_message(batch) || qdb_is_held_whole(batch))
+	if (qdb_is_home_message(batch) || qdb_waits_for_ddl(batch))
 		return holds_home_queue(batch);
 	return qdb_has_current_table(batch, qdb_is_unordered(batch) ? batch->stuck : batch->held);
 }

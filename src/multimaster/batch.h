@@ -20,7 +20,8 @@
 /* All messages of a peer about home tables and schemas are held together, under this name. */
 #define QDB_HOME_QUEUE			"*"
 
-#define QDB_CHANGE_KIND_ENTRY	'l'
+#define QDB_CHANGE_KIND_ENTRY		'l'
+#define QDB_CHANGE_KIND_DESCRIPTION 'd'
 
 typedef struct QdbBatch
 {
@@ -59,6 +60,7 @@ extern bool qdb_has_current_table(const QdbBatch *batch, const List *names);
 extern bool qdb_is_home_message(const QdbBatch *batch);
 extern bool qdb_is_unordered(const QdbBatch *batch);
 extern bool qdb_is_held_whole(const QdbBatch *batch);
+extern bool qdb_waits_for_ddl(const QdbBatch *batch);
 extern bool qdb_is_left_out(const QdbBatch *batch);
 extern void qdb_check_sharing(const QdbBatch *batch, const QdbSharedTable *table);
 

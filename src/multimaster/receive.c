@@ -95,7 +95,7 @@ static void
 store_held(QdbBatch *batch)
 {
 	Datum		values[QDB_NCHANGE_COLUMNS + 1] = {[QDB_NCHANGE_COLUMNS] = CStringGetTextDatum(QDB_HOME_QUEUE)};
-	bool		nulls[QDB_NCHANGE_COLUMNS + 1] = {[QDB_NCHANGE_COLUMNS] = !qdb_is_held_whole(batch)};
+	bool		nulls[QDB_NCHANGE_COLUMNS + 1];
 	bool		first = true;
 
 	qdb_rewind_batch(batch);
@@ -109,6 +109,7 @@ store_held(QdbBatch *batch)
 		qdb_count_held_change(batch->slot->tts_values[QDB_CHANGE_DATA], batch->slot->tts_isnull[QDB_CHANGE_DATA]);
 		memcpy(values, batch->slot->tts_values, QDB_NCHANGE_COLUMNS * sizeof(Datum));
 		memcpy(nulls, batch->slot->tts_isnull, QDB_NCHANGE_COLUMNS * sizeof(bool));
+		nulls[QDB_NCHANGE_COLUMNS] = !qdb_waits_for_ddl(batch);
 		qdb_connect_spi();
 		if (qdb_run_internal(&held_insert, values, nulls) != 1)
 			elog(ERROR, "could not hold a change of shared table \"%s\"", qdb_message_text(batch, QDB_CHANGE_TABLE));
