@@ -123,6 +123,7 @@ COMMENT ON FUNCTION quantadb_mm.try_stop IS 'stop_tables(), if all regions answe
 
 -- The effect is "destroys", "restricts", or "locks" if only a later command of the transaction could need the stop.
 -- A transaction that has read a table may have copied its values, so no write may come between that and a drop.
+-- A stop helps only if the reads come later, and take a new snapshot.
 CREATE FUNCTION quantadb_mm.prepare_command(caller oid, locked oid[], endangered oid[], effect text) RETURNS bool
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 DECLARE
@@ -149,7 +150,8 @@ BEGIN
 		s.relations := ARRAY(SELECT quantadb_mm.leaves(unnest(s.relations)));
 		INSERT INTO quantadb_mm.pending (what, relation)
 		SELECT 'used', relation FROM pg_locks WHERE pid = pg_backend_pid() AND relation = ANY (s.relations)
-		EXCEPT SELECT 'used', relation FROM quantadb_mm.pending WHERE what IN ('stopped', 'used');
+		EXCEPT SELECT 'used', relation FROM quantadb_mm.pending WHERE what = 'used' OR what = 'stopped'
+			AND current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable');
 		PERFORM quantadb_mm.finish_at_commit() WHERE FOUND;
 		CONTINUE WHEN effect = 'locks' AND EXISTS (SELECT FROM quantadb_mm.pending WHERE what = 'failed stop');
 		tables := ARRAY(
@@ -171,6 +173,11 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.prepare_command IS
 	'before a command locks relations, wait for its turn, and try to stop the tables among them';
 
+CREATE FUNCTION quantadb_mm.has_arrivals(relation oid) RETURNS bool
+AS 'MODULE_PATHNAME', 'qdb_sql_has_arrivals' LANGUAGE C STRICT;
+COMMENT ON FUNCTION quantadb_mm.has_arrivals IS 'whether a peer''s write has reached a table during this transaction';
+
+-- This finds most local writes too.
 -- A version has only the lower half of its transaction's ID.  Those of our own subtransactions are in progress.
 CREATE FUNCTION quantadb_mm.has_later_writes(table_id int) RETURNS bool
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
@@ -186,8 +193,9 @@ CREATE FUNCTION quantadb_mm.stop_for_drop(schema text, tables quantadb_mm.tables
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
 	IF EXISTS (SELECT FROM unnest(tables) t JOIN quantadb_mm.pending p ON p.relation = t.relation WHERE CASE
-			WHEN what = 'used'
-			THEN quantadb_mm.latest(format('SELECT quantadb_mm.has_later_writes(%s)::text', t.id))::bool END) THEN
+			WHEN what <> 'used' THEN false
+			WHEN quantadb_mm.has_arrivals(t.relation) THEN true
+			ELSE quantadb_mm.latest(format('SELECT quantadb_mm.has_later_writes(%s)::text', t.id))::bool END) THEN
 		RAISE serialization_failure USING MESSAGE = refusal,
 			DETAIL = 'The table has been written while this transaction was using it.',
 			HINT = 'Retry the transaction, and begin it with LOCK TABLE on all tables that it uses.';

@@ -16,6 +16,7 @@
 #include "utils/resowner.h"
 
 #include "multimaster/apply.h"
+#include "multimaster/arrivals.h"
 #include "multimaster/mirror.h"
 #include "multimaster/new_enums.h"
 
@@ -68,6 +69,7 @@ apply_row(QdbBatch *batch, QdbSharedTable *table, const char *origin, QdbMergeSt
 	}
 	change.maybe_purged = change.copy && batch->maybe_purged;
 
+	qdb_note_arrival(table->relid);
 	error_context_stack = &context;
 	qdb_become_user(table->owner, &saved);
 	qdb_use_canonical_settings(table);
@@ -204,7 +206,10 @@ apply_home_message(QdbBatch *batch)
 						 (bool[]) {false, false, false, false, batch->slot->tts_isnull[QDB_CHANGE_DATA]});
 	}
 	else if ((table = addressed_table(batch)) != NULL)
+	{
+		qdb_note_arrival(table->relid);
 		qdb_apply_home_change(batch, table);
+	}
 }
 
 /*

@@ -14,6 +14,7 @@
 #include "base/feature.h"
 #include "core/problems/list.h"
 #include "http/http.h"
+#include "multimaster/arrivals.h"
 #include "multimaster/peers.h"
 
 static int	peer_timeout_ms = 20000;	/* only the SQL code reads it */
@@ -118,11 +119,25 @@ install(void)
 	qdb_install_ddl_hook();
 }
 
+static void
+shmem_request(void)
+{
+	qdb_peer_stats_shmem_request();
+	qdb_arrivals_shmem_request();
+}
+
+static void
+shmem_startup(void)
+{
+	qdb_peer_stats_shmem_startup();
+	qdb_arrivals_shmem_startup();
+}
+
 const QdbFeature qdb_multimaster_feature = {
 	.define_settings = define_settings,
 	.install = install,
-	.shmem_request = qdb_peer_stats_shmem_request,
-	.shmem_startup = qdb_peer_stats_shmem_startup,
+	.shmem_request = shmem_request,
+	.shmem_startup = shmem_startup,
 	.put_metrics = put_metrics,
 	.own_problems = own_problems,
 };

@@ -1,0 +1,17 @@
+/*-------------------------------------------------------------------------
+ *
+ * arrivals.h
+ *		When a write of another region last became visible in each table.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_MULTIMASTER_ARRIVALS_H
+#define QDB_MULTIMASTER_ARRIVALS_H
+
+extern void qdb_arrivals_shmem_request(void);
+extern void qdb_arrivals_shmem_startup(void);
+
+/* The current transaction applies a peer's write to this table. */
+extern void qdb_note_arrival(Oid relid);
+
+#endif							/* QDB_MULTIMASTER_ARRIVALS_H */
