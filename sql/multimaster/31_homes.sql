@@ -97,6 +97,7 @@ BEGIN
 			PERFORM quantadb_mm.receive_term(name, data);
 		ELSIF takes THEN
 			PERFORM quantadb_mm.take_sequences(name, nullif(data -> 'sequences', 'null'));
+			PERFORM quantadb_mm.pass_copied_values(t) FROM quantadb_mm.tables t WHERE t.name = $1;
 			PERFORM quantadb_mm.send_term(name, 'taken');
 		END IF;
 		PERFORM quantadb_mm.reload();

@@ -267,6 +267,12 @@ BEGIN
 	FROM pg_event_trigger_dropped_objects() d JOIN quantadb_mm.tables t ON t.relation = d.objid
 		JOIN quantadb_mm.active_schemas s ON s.name = d.schema_name JOIN pg_namespace n ON n.nspname = s.name
 	WHERE sending AND d.object_type = 'table' AND s.ddl GROUP BY s.name;
+
+	-- A newer table may have taken over the rows.  In the origin, its lock would count as a use; see 49_stops.sql.
+	PERFORM quantadb_mm.pass_copied_values(t) FROM quantadb_mm.tables t JOIN pg_class c ON c.oid = t.relation
+	WHERE quantadb_mm.command() ? 'entry' AND t.kind = 'latest' AND t.id > (
+		SELECT min(id) FROM pg_event_trigger_dropped_objects() JOIN quantadb_mm.tables ON relation = objid
+		WHERE object_type = 'table');
 	PERFORM quantadb_mm.forget(objid) FROM pg_event_trigger_dropped_objects()
 	WHERE object_type = 'table' AND objid IN (SELECT relation FROM quantadb_mm.tables UNION SELECT relation FROM quantadb_mm.former);
 

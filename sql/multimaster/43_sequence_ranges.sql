@@ -131,6 +131,31 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.continue_sequences IS 'skip the values of this region that a copy has brought back';
 
+-- A migration that copies rows brings our old keys into a table with a new sequence, and its setval() is local.
+-- Only the rest of the current range matters, because place_sequence() examines each later one.
+CREATE FUNCTION quantadb_mm.pass_copied_values(t quantadb_mm.tables) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+	c record;
+BEGIN
+	FOR c IN SELECT * FROM quantadb_mm.ranged_columns(t) r, quantadb_mm.bounds(r.sequence) b
+		WHERE r.is_number AND b.number = quantadb_mm.current_number()
+	LOOP
+		CONTINUE WHEN quantadb_mm.query_table(t.relation, format(
+			CASE c.sign WHEN 1 THEN 'SELECT max(%1$I) FROM ONLY %2$s WHERE %1$I > %3$s AND %1$I <= %4$s'
+				ELSE 'SELECT min(%1$I) FROM ONLY %2$s WHERE %1$I < %3$s AND %1$I >= %4$s' END,
+			c.column_name, t.relation, c.sign * quantadb_mm.drawn(c.sequence), c.sign * c.high)) IS NULL;
+		BEGIN
+			PERFORM quantadb_mm.place_sequence(c.sequence, NULL);
+		EXCEPTION WHEN sequence_generator_limit_exceeded THEN
+			RAISE WARNING 'sequence % can draw values that table % has', c.sequence::regclass, t.relation
+				USING DETAIL = 'The rows reach into the last range of this region.';
+		END;
+	END LOOP;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.pass_copied_values IS 'make the sequences of a table skip the values that its rows have';
+
 -- Within its bounds, a sequence can do no harm to another region.
 CREATE FUNCTION quantadb_mm.review_sequence(sequence oid) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$

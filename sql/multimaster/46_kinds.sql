@@ -145,6 +145,13 @@ BEGIN
 	END IF;
 	PERFORM quantadb_mm.reload();
 	PERFORM quantadb_mm.arrange_sequences(t, NULL) WHERE t.id NOT IN (SELECT table_id FROM quantadb_mm.ranged_tables);
+	IF t.kind = 'latest' THEN
+		PERFORM quantadb_mm.pass_copied_values(t);
+	ELSIF t.kind = 'owned' THEN
+		-- It got ranges as a home table, and nothing would renew them.
+		DELETE FROM quantadb_mm.ranged_tables WHERE table_id = t.id;
+		PERFORM quantadb_mm.release_sequences(ARRAY(SELECT sequence FROM quantadb_mm.sequences_of(t.relation)));
+	END IF;
 	RETURN t;
 END
 $$;

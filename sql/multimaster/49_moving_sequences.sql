@@ -49,15 +49,15 @@ RETURNS TABLE (sequence oid, reached numeric) LANGUAGE sql STABLE SET search_pat
 $$;
 COMMENT ON FUNCTION quantadb_mm.read_positions IS 'the local sequences for the sequence_positions() of a peer';
 
--- A sequence keeps its step, which the user may have chosen to keep the regions apart.  Without the lock, setval()
--- could undo a concurrent nextval().
+-- The user may have chosen the step or the bounds to keep the regions apart.  So a sequence keeps its step, and
+-- ignores a position beyond its bounds.  Without the lock, setval() could undo a concurrent nextval().
 CREATE FUNCTION quantadb_mm.pass_position(sequence oid, reached numeric) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	b record;
 	drawn numeric;
 BEGIN
-	IF reached > quantadb_mm.drawn(sequence) THEN
+	IF reached > quantadb_mm.drawn(sequence) AND reached <= (quantadb_mm.bounds(sequence)).high THEN
 		PERFORM quantadb_mm.lock_sequence(sequence);
 		b := quantadb_mm.bounds(sequence);
 		drawn := quantadb_mm.drawn(sequence);
