@@ -102,7 +102,8 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.shared_users IS 'the shared tables that can get values of a sequence';
 
--- A column that references the values has to hold them too.  A domain has the length of its base type.
+-- A column that references the values has to hold them too, unless it is in a local table of another owner.
+-- A domain has the length of its base type.
 CREATE FUNCTION quantadb_mm.last_position(sequence oid) RETURNS numeric
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp
 	SET plan_cache_mode = force_generic_plan AS $$
@@ -112,7 +113,10 @@ BEGIN
 		SELECT * FROM quantadb_mm.direct_users($1)
 		UNION
 		SELECT conrelid, conkey[array_position(confkey, attnum::int2)]
-		FROM quantadb_mm.direct_users($1) JOIN pg_constraint ON confrelid = relation AND contype = 'f')
+		FROM quantadb_mm.direct_users($1) JOIN pg_constraint ON confrelid = relation AND contype = 'f'
+		WHERE CASE WHEN confrelid <> relation THEN false
+			WHEN quantadb_mm.may_shape(conrelid, $1) THEN true
+			ELSE EXISTS (SELECT FROM quantadb_mm.tables t WHERE t.relation IN (SELECT quantadb_mm.leaves(conrelid))) END)
 	SELECT min(CASE WHEN typlen = 2 OR digits < 10 THEN 32767 WHEN typlen = 4 OR digits < 19 THEN 2147483647
 		ELSE 9223372036854775807 END)
 	FROM (SELECT seqtypid, -1 FROM pg_sequence WHERE seqrelid = $1
