@@ -20,6 +20,11 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.columns_of(oid) IS 'names and types of the columns that are replicated';
 
+CREATE FUNCTION quantadb_mm.sequence_use(tree pg_node_tree) RETURNS text
+AS 'MODULE_PATHNAME', 'qdb_sql_sequence_use' LANGUAGE C STABLE STRICT;
+COMMENT ON FUNCTION quantadb_mm.sequence_use IS
+	'whether a default is a "plain" or "prefixed" nextval(), apart from casts, or "computed" from one; otherwise null';
+
 CREATE FUNCTION quantadb_mm.leaves(relation oid) RETURNS SETOF oid
 LANGUAGE sql STABLE ROWS 2 SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 	WITH RECURSIVE tree (oid, partitioned) AS (

@@ -122,7 +122,7 @@ BEGIN
 			UNION
 			SELECT d.refobjid FROM pg_attrdef f JOIN pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid
 			WHERE (f.adrelid, f.adnum) = (a.attrelid, a.attnum) AND d.refclassid = 'pg_class'::regclass
-				AND pg_get_expr(f.adbin, f.adrelid) ~ '^\(?nextval\(''([^'']|'''')*''::regclass\)(\)::[\w.]+)?$') used (relation)
+				AND quantadb_mm.sequence_use(f.adbin) = 'plain') used (relation)
 			JOIN pg_sequence q ON q.seqrelid = used.relation
 		WHERE a.attrelid IN (SELECT t.relation UNION SELECT pg_partition_ancestors(t.relation)) AND y.typcategory = 'N'
 			AND quantadb_mm.may_shape(a.attrelid, q.seqrelid)

@@ -153,12 +153,11 @@ BEGIN
 		WHERE classid = 'pg_class'::regclass AND refclassid = classid AND deptype = 'i'
 			AND (refobjid, refobjsubid) = (a.attrelid, a.attnum)
 		UNION ALL
-		SELECT q.seqrelid, regexp_replace(e, '''([^'']|'''')*''', '?', 'g') ~
-			'^\(*(\?::text \|\| )?\(*nextval\(\?::regclass\)(\)|::[\w.]+)*$'
-		FROM pg_attrdef f CROSS JOIN pg_get_expr(f.adbin, f.adrelid) e
+		SELECT q.seqrelid, how <> 'computed'
+		FROM pg_attrdef f CROSS JOIN quantadb_mm.sequence_use(f.adbin) how
 			LEFT JOIN (pg_depend d JOIN pg_sequence q ON q.seqrelid = d.refobjid)
 				ON d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid AND d.refclassid = 'pg_class'::regclass
-		WHERE (f.adrelid, f.adnum) = (a.attrelid, a.attnum) AND e ~ '\mnextval\(') u (sequence, plain)
+		WHERE (f.adrelid, f.adnum) = (a.attrelid, a.attnum) AND how IS NOT NULL) u (sequence, plain)
 		LEFT JOIN LATERAL (
 			SELECT problem, hint FROM quantadb_mm.bounds(u.sequence) b, LATERAL (VALUES
 				(1, NOT u.plain, 'computes its values from a sequence', 'Use nextval() itself as the default.'),
