@@ -60,7 +60,8 @@ DECLARE
 	mismatch text := quantadb_mm.mismatch((SELECT facts FROM quantadb_mm.descriptions WHERE table_id = t.id), data -> 'facts');
 BEGIN
 	IF mismatch IS NOT NULL THEN
-		RAISE invalid_table_definition USING MESSAGE = format('shared table %s differs in region "%s": %s', t.name, origin, mismatch),
+		RAISE invalid_table_definition USING
+			MESSAGE = format('shared table %s differs in region "%s": %s', t.relation, origin, mismatch),
 			HINT = 'Drop the column in all regions, or widen it here too. Replication then continues.';
 	END IF;
 	PERFORM quantadb_mm.record_description(t, origin, data);

@@ -15,7 +15,7 @@ BEGIN
 	SELECT $1, member, queue, NULL, 0, NULL, NULL, NULL FROM quantadb_mm.family(queue) member WHERE member <> queue
 	ON CONFLICT DO NOTHING;
 	PERFORM quantadb_mm.wake_worker();
-	RAISE WARNING 'holding the changes of shared table % from peer "%"', name, peer
+	RAISE WARNING 'holding the changes of shared table % from peer "%"', quantadb_mm.current_name(name), peer
 		USING DETAIL = error, HINT = coalesce(hint, 'See quantadb_peers. Remove the cause, or call quantadb_discard_change().');
 END
 $$;

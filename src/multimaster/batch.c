@@ -178,7 +178,7 @@ qdb_check_sharing(const QdbBatch *batch, const QdbSharedTable *table)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("table \"%s\" is shared differently in region \"%s\"",
-						table->name, qdb_message_text(batch, QDB_CHANGE_ORIGIN)),
+						qdb_current_table_name(table), qdb_message_text(batch, QDB_CHANGE_ORIGIN)),
 				 errdetail("It is \"%s\" there, and \"%s\" here.", sharing, table->sharing),
 				 errhint("Call quantadb_unshare() in both regions, wait for the peers, and share the table in the same way.")));
 }

@@ -115,7 +115,8 @@ try_merge(QdbSharedTable *table, const QdbChange *change, QdbRow *local, const Q
 	if (missing && result.concurrent)
 		ereport(ERROR,
 				(errcode(ERRCODE_UNIQUE_VIOLATION),
-				 errmsg("row %s of shared table \"%s\" has concurrent writes that collide in a unique index", text_to_cstring(change->key), table->name)));
+				 errmsg("row %s of shared table \"%s\" has concurrent writes that collide in a unique index",
+						text_to_cstring(change->key), qdb_current_table_name(table))));
 	if (result.changed && !write_merged(table, change, local, stored, version, &result))
 		return false;
 	if (result.same_write && change->copy && local != NULL)

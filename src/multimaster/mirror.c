@@ -126,7 +126,8 @@ write_change(QdbBatch *batch, QdbSharedTable *table, const MirrorChange *change)
 	else if (qdb_run_on_row(table, QDB_ROW_DELETE, old) == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_NO_DATA_FOUND),
-				 errmsg("shared table \"%s\" lacks a row that region \"%s\" has changed", table->name, change->origin),
+				 errmsg("shared table \"%s\" lacks a row that region \"%s\" has changed",
+						qdb_current_table_name(table), change->origin),
 				 errhint("Call quantadb_resync_peer().")));
 	if (qdb_removes_referenced_values(table, table->local_references, old, puts ? row : NULL))
 	{
@@ -185,13 +186,14 @@ qdb_apply_home_change(QdbBatch *batch, QdbSharedTable *table)
 		case QDB_HOME_AWAIT_MOVE:
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-					 errmsg("the move of table \"%s\" to region \"%s\" has not arrived yet", table->name, change.origin),
+					 errmsg("the move of table \"%s\" to region \"%s\" has not arrived yet",
+							qdb_current_table_name(table), change.origin),
 					 errhint("The changes continue after those of region \"%s\".", table->home.region)));
 			break;
 		case QDB_HOME_AWAIT_COPY:
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-					 errmsg("table \"%s\" is being copied from its home", table->name),
+					 errmsg("table \"%s\" is being copied from its home", qdb_current_table_name(table)),
 					 errhint("The changes continue when the copy has ended.")));
 			break;
 		case QDB_HOME_APPLY:

@@ -224,7 +224,8 @@ check_surplus_columns(const QdbSharedTable *table, Jsonb *data, const char *orig
 		if (!known)
 			ereport(ERROR,
 					(errcode(ERRCODE_UNDEFINED_COLUMN),
-					 errmsg("shared table \"%s\" has column \"%s\" in region \"%s\", but not here", table->name, name, origin),
+					 errmsg("shared table \"%s\" has column \"%s\" in region \"%s\", but not here",
+							qdb_current_table_name(table), name, origin),
 					 errhint("Add the column in this region too. Replication then continues.")));
 	}
 }
@@ -250,7 +251,8 @@ qdb_row_from_json(QdbSharedTable *table, Jsonb *data, bool key_only, const char 
 		else if (!json_field(table->added, column->name, &value))
 			ereport(ERROR,
 					(errcode(ERRCODE_UNDEFINED_COLUMN),
-					 errmsg("shared table \"%s\" has column \"%s\" here, but not in region \"%s\"", table->name, column->name, origin),
+					 errmsg("shared table \"%s\" has column \"%s\" here, but not in region \"%s\"",
+							qdb_current_table_name(table), column->name, origin),
 					 errhint("If the column was dropped there, drop it in this region too. Replication then continues.")));
 		if (value.type != jbvString && value.type != jbvNull)
 			elog(ERROR, "value of column \"%s\" of shared table \"%s\" is not a string", column->name, table->name);
