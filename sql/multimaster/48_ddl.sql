@@ -389,9 +389,6 @@ BEGIN
 	ELSIF entry IS NULL AND s.ddl THEN
 		PERFORM quantadb_mm.check_standing(tg_tag, (command ->> 'role')::name, s.name);
 		PERFORM quantadb_mm.check_origin(s.name), quantadb_mm.check_travels(tg_tag, command, s.name, touched);
-		IF tg_tag IN ('CREATE CAST', 'DROP CAST') THEN
-			RAISE NOTICE '% is replicated, because a type of the cast is in schema "%"', tg_tag, s.name;
-		END IF;
 		entry := quantadb_mm.append(s.name, command - flags || jsonb_build_object('created', created::regclass[],
 			'converted', ARRAY(SELECT name FROM quantadb_mm.tables
 				WHERE command -> 'converts_alike' = 'true' AND relation = ANY (quantadb_mm.affected_tables())),
