@@ -58,19 +58,22 @@ COMMENT ON VIEW quantadb_mm.table_problems IS 'problems of the tables that are s
 CREATE VIEW quantadb_mm.peer_tables AS
 	SELECT r.name,
 		CASE WHEN h.peer IS NULL THEN (SELECT problem FROM quantadb_mm.table_problems WHERE peer = r.name ORDER BY rank, table_name LIMIT 1)
-			ELSE format('changes of %s are held after an error. %s', CASE WHEN h.subject LIKE 'schema %' THEN h.subject ELSE 'table ' || h.subject END,
+			ELSE format('changes of %s are held after an error. %s',
+				CASE WHEN h.subject LIKE 'schema %' THEN h.subject ELSE 'table ' || coalesce(present, h.subject) END,
 				coalesce(h.hint, CASE WHEN h.code = '23503' AND EXISTS (SELECT FROM quantadb_mm.homes)
 					THEN 'A row waits for its parent, or a delete for its children. If that lasts, see the state of the home in every region.'
 					ELSE 'Remove the cause, or call quantadb_discard_change().' END))
 		END AS problem,
 		(SELECT coalesce(sum(failures), 0)::bigint FROM quantadb_mm.holds WHERE peer = r.name) AS failures,
 		(SELECT count(*) FROM quantadb_mm.held WHERE peer = r.name AND kind IN ('w', 'h', 'x', 'l')) AS held_changes,
-		h.subject AS held_table, h.error AS held_error,
+		coalesce(present, h.subject) AS held_table, h.error AS held_error,
 		(SELECT h.data FROM quantadb_mm.tables
 			WHERE name = h.subject AND has_table_privilege(relation, 'SELECT') AND NOT row_security_active(relation)) AS held_row,
 		p.differing_rows, p.compared_at
 	FROM (SELECT name FROM quantadb_mm.peers UNION SELECT peer FROM quantadb_mm.holds) r
-		LEFT JOIN LATERAL (SELECT * FROM quantadb_mm.holds WHERE peer = r.name ORDER BY error IS NULL, since LIMIT 1) h ON true,
+		LEFT JOIN LATERAL (SELECT * FROM quantadb_mm.holds WHERE peer = r.name ORDER BY error IS NULL, since LIMIT 1) h ON true
+		LEFT JOIN (SELECT name, (pg_identify_object('pg_class'::regclass, relation, 0)).identity COLLATE "default"
+			FROM quantadb_mm.tables) n (shared, present) ON shared = h.subject,
 		LATERAL (SELECT sum(greatest(found, differing))::bigint, CASE WHEN every(compared_at IS NOT NULL) THEN min(compared_at) END
 			FROM quantadb_mm.pairs WHERE peer = r.name AND facts <> '{}' AND table_id IN (SELECT id FROM quantadb_mm.tables WHERE key <> '{}')) p (differing_rows, compared_at);
 COMMENT ON VIEW quantadb_mm.peer_tables IS 'the columns of quantadb_peers that concern tables';

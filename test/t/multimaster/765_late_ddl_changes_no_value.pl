@@ -68,6 +68,7 @@ $p->all_are('SELECT array_agg(cents ORDER BY id) FROM app.payments', '{100,0}', 
 $p->sql('eu', 'ALTER TABLE app.marks RENAME TO grades');
 $p->converge;
 $p->sql('eu', 'SET quantadb.replicate_ddl = off; ALTER TABLE app.grades ADD n int; INSERT INTO app.grades VALUES (2)');
-$p->sql_becomes('us', 'SELECT held_error FROM quantadb_peers', qr/table "app.grades" has column "n"/,
-	'the error of a held change has the present name of its table');
+$p->sql_becomes('us', 'SELECT held_table, held_error FROM quantadb_peers',
+	qr/^app.grades[|].*table "app.grades" has column "n"/,
+	'a held change has the present name of its table');
 done_testing();
