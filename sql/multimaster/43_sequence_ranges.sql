@@ -154,7 +154,7 @@ BEGIN
 	END LOOP;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.pass_copied_values IS 'make the sequences of a table skip the values that its rows have';
+COMMENT ON FUNCTION quantadb_mm.pass_copied_values IS 'make the sequences of a table skip the values of its rows';
 
 -- Within its bounds, a sequence can do no harm to another region.
 CREATE FUNCTION quantadb_mm.review_sequence(sequence oid) RETURNS void

@@ -71,7 +71,8 @@ CREATE VIEW quantadb_mm.peer_tables AS
 			WHERE name = h.subject AND has_table_privilege(relation, 'SELECT') AND NOT row_security_active(relation)) AS held_row,
 		p.differing_rows, p.compared_at
 	FROM (SELECT name FROM quantadb_mm.peers UNION SELECT peer FROM quantadb_mm.holds) r
-		LEFT JOIN LATERAL (SELECT * FROM quantadb_mm.holds WHERE peer = r.name ORDER BY error IS NULL, since LIMIT 1) h ON true
+		LEFT JOIN LATERAL (SELECT * FROM quantadb_mm.holds WHERE peer = r.name
+			ORDER BY error IS NULL, since LIMIT 1) h ON true
 		LEFT JOIN (SELECT name, (pg_identify_object('pg_class'::regclass, relation, 0)).identity COLLATE "default"
 			FROM quantadb_mm.tables) n (shared, present) ON shared = h.subject,
 		LATERAL (SELECT sum(greatest(found, differing))::bigint, CASE WHEN every(compared_at IS NOT NULL) THEN min(compared_at) END

@@ -16,7 +16,8 @@ CREATE TABLE app.c (id serial PRIMARY KEY, v int UNIQUE);
 CREATE TABLE app.carts (region text DEFAULT quantadb_local_region(), id serial, v int, PRIMARY KEY (region, id));
 CREATE SEQUENCE app.tickets MAXVALUE 1000;
 CREATE SEQUENCE app.codes;
-CREATE TABLE app.d (id int PRIMARY KEY, "it's" text DEFAULT 'nextval(', code varchar DEFAULT nextval('app.codes')::varchar);
+CREATE TABLE app.d (id int PRIMARY KEY, "it's" text DEFAULT 'nextval(',
+	code varchar DEFAULT nextval('app.codes')::varchar);
 SQL
 $p->sql('us', 'ALTER SEQUENCE app.tickets MAXVALUE 2000 MINVALUE 1001 START 1001 RESTART');
 unlike(($p->sql_try('eu', "SELECT quantadb_share_schema('app', dry_run => true)"))[2], qr/computes its values/,
@@ -31,7 +32,8 @@ is(($p->sql_try('eu', "SELECT nextval('app.tickets')"))[1], 1, 'a sequence with 
 
 # ---- a copy of a table has a new sequence ----
 
-$p->sql('eu', 'BEGIN; CREATE TABLE app.a2 (id serial PRIMARY KEY, v int); INSERT INTO app.a2 SELECT * FROM app.a; COMMIT');
+$p->sql('eu', 'BEGIN; CREATE TABLE app.a2 (id serial PRIMARY KEY, v int);
+	INSERT INTO app.a2 SELECT * FROM app.a; COMMIT');
 $p->sql('eu', $_) for 'CREATE TABLE app.b2 (id serial PRIMARY KEY, v int)', 'INSERT INTO app.b2 SELECT * FROM app.b',
   'DROP TABLE app.b';
 $p->sql('eu', 'CREATE TABLE app.c2 (id serial PRIMARY KEY, v int UNIQUE); INSERT INTO app.c2 SELECT * FROM app.c');
