@@ -13,7 +13,8 @@ CREATE SCHEMA app;
 CREATE TABLE app.a (id serial PRIMARY KEY, v int);
 CREATE TABLE app.b (id serial PRIMARY KEY, v int);
 CREATE TABLE app.c (id serial PRIMARY KEY, v int UNIQUE);
-CREATE TABLE app.carts (region text DEFAULT quantadb_local_region(), id serial, v int, PRIMARY KEY (region, id));
+CREATE TABLE app.carts (region text DEFAULT quantadb_local_region(), id serial, v int,
+	PRIMARY KEY (region, id), UNIQUE (region, v));
 CREATE SEQUENCE app.tickets MAXVALUE 1000;
 CREATE SEQUENCE app.codes;
 CREATE TABLE app.d (id int PRIMARY KEY, "it's" text DEFAULT 'nextval(',
