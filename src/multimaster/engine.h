@@ -200,7 +200,6 @@ extern Oid	qdb_internal_relation(const char *name);
 extern bool qdb_extension_is_updated(void);
 extern QdbSharedTable *qdb_shared_table(Oid relid);
 extern QdbSharedTable *qdb_shared_table_named(const char *name);
-extern char *qdb_current_table_name(const QdbSharedTable *table);
 extern QdbSharedTable *qdb_open_shared_table(text *name, QdbSavedUser *saved);
 extern void qdb_close_shared_table(const QdbSavedUser *saved);
 
@@ -224,6 +223,7 @@ extern void qdb_check_parents(QdbSharedTable *table, const QdbRow *key);
 /* row_text.c; no SPI connection is needed */
 extern uint32 qdb_settings_of_type(Oid type);
 extern void qdb_use_canonical_settings(const QdbSharedTable *table);
+extern char *qdb_current_table_name(const QdbSharedTable *table);
 extern QdbRow *qdb_new_row(const QdbSharedTable *table);
 extern QdbRow *qdb_copy_row(const QdbSharedTable *table, const QdbRow *row);
 extern QdbRow *qdb_row_from_slot(const QdbSharedTable *table, TupleTableSlot *slot);

@@ -94,6 +94,13 @@ qdb_use_canonical_settings(const QdbSharedTable *table)
 	}
 }
 
+/* For messages.  The table must be locked.  The name under which it is shared can be an earlier or an internal one. */
+char *
+qdb_current_table_name(const QdbSharedTable *table)
+{
+	return quote_qualified_identifier(get_namespace_name(get_rel_namespace(table->relid)), get_rel_name(table->relid));
+}
+
 QdbRow *
 qdb_new_row(const QdbSharedTable *table)
 {

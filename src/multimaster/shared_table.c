@@ -390,13 +390,6 @@ find_cached(const char *name)
 	return InvalidOid;
 }
 
-/* For messages.  The table must be locked.  The name under which it is shared can be an earlier or an internal one. */
-char *
-qdb_current_table_name(const QdbSharedTable *table)
-{
-	return quote_qualified_identifier(get_namespace_name(get_rel_namespace(table->relid)), get_rel_name(table->relid));
-}
-
 /* Find and lock the table that is shared under this name; NULL if there is none. */
 QdbSharedTable *
 qdb_shared_table_named(const char *name)
