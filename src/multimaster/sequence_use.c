@@ -72,5 +72,7 @@ qdb_sql_sequence_use(PG_FUNCTION_ARGS)
 
 	if (!calls_nextval(tree, NULL))
 		PG_RETURN_NULL();
-	PG_RETURN_TEXT_P(cstring_to_text(is_next_value(tree) ? "plain" : is_prefixed_value(tree) ? "prefixed" : "computed"));
+	if (is_next_value(tree))
+		PG_RETURN_TEXT_P(cstring_to_text("plain"));
+	PG_RETURN_TEXT_P(cstring_to_text(is_prefixed_value(tree) ? "prefixed" : "computed"));
 }
