@@ -151,10 +151,20 @@ qdb_is_held_whole(const QdbBatch *batch)
 	return batch->has_entries && holds_home_queue(batch);
 }
 
+/*
+ * Is the current message held with the DDL of its transaction?  A description stays
+ * ahead of its table's later rows, which it keeps from being rounded to an old type.
+ */
+bool
+qdb_waits_for_ddl(const QdbBatch *batch)
+{
+	return qdb_is_held_whole(batch) && qdb_message_kind(batch) != QDB_CHANGE_KIND_DESCRIPTION;
+}
+
 bool
 qdb_is_left_out(const QdbBatch *batch)
 {
-	if (qdb_is_home_message(batch) || qdb_is_held_whole(batch))
+	if (qdb_is_home_message(batch) || qdb_waits_for_ddl(batch))
 		return holds_home_queue(batch);
 	return qdb_has_current_table(batch, qdb_is_unordered(batch) ? batch->stuck : batch->held);
 }
@@ -168,7 +178,7 @@ qdb_check_sharing(const QdbBatch *batch, const QdbSharedTable *table)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("table \"%s\" is shared differently in region \"%s\"",
-						table->name, qdb_message_text(batch, QDB_CHANGE_ORIGIN)),
+						qdb_current_table_name(table), qdb_message_text(batch, QDB_CHANGE_ORIGIN)),
 				 errdetail("It is \"%s\" there, and \"%s\" here.", sharing, table->sharing),
 				 errhint("Call quantadb_unshare() in both regions, wait for the peers, and share the table in the same way.")));
 }
