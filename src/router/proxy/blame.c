@@ -41,15 +41,18 @@ time_of_death(const QdbServer *server)
 /*
  * A process frees its memory before it closes its sockets, so the backend that caused a kill is the last to do so,
  * possibly after the election.  Only the end of its link shows that it was killed.  We wait for that while its
- * member is disconnected, until the member times out.
+ * member is disconnected, until the member times out.  The node of a router that has outlived its server never
+ * does, so the wait also has a limit from since_us, when the election began.
  */
 bool
-qdb_awaits_evidence(const QdbSession *session)
+qdb_awaits_evidence(const QdbSession *session, int64 since_us)
 {
 	const QdbState *state = &qdb_router_state.state;
 	const QdbMember *member = qdb_member_by_id(state, session->link.member);
+	int64		limit_us = Max(WAVE_US, state->settings.failover_ms * INT64CONST(1000));
 
-	if (member == NULL || qdb_router_state.routes[member - state->members].reachable || qdb_link_timed_out(session))
+	if (member == NULL || qdb_router_state.routes[member - state->members].reachable || qdb_link_timed_out(session) ||
+		qdb_router_now_us - since_us > limit_us)
 		return false;
 	return session->transcript.has_long_request ||
 		(session->request.open && qdb_has_run_long(session, qdb_router_now_us));

@@ -565,7 +565,7 @@ extern void qdb_refuse_move(QdbSession *session, QdbBytes error);
 
 /* ---- blame.c ---- */
 extern bool qdb_has_run_long(const QdbSession *session, int64 until_us);
-extern bool qdb_awaits_evidence(const QdbSession *session);
+extern bool qdb_awaits_evidence(const QdbSession *session, int64 since_us);
 extern void qdb_blame_request(QdbSession *session, QdbLoss loss);
 extern void qdb_blame_for_kill(QdbSession *session);
 

@@ -315,7 +315,7 @@ has_waited_enough(const QdbSession *session)
 static bool
 has_lost_server(const QdbSession *session)
 {
-	if (qdb_awaits_evidence(session) && (session->pins & QDB_PIN_LOCK) == 0)
+	if (qdb_awaits_evidence(session, epoch_seen_us) && (session->pins & QDB_PIN_LOCK) == 0)
 		return false;
 	if (qdb_link_is_stale(session))
 		return !session->request.open || !qdb_router_state.state.epoch_open || qdb_router_now_us - epoch_seen_us > TICK_US;
