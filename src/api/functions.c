@@ -529,7 +529,9 @@ qdb_sql_wait_for_lsn(PG_FUNCTION_ARGS)
 {
 	XLogRecPtr	lsn = PG_GETARG_LSN(0);
 	int64		timeout = qdb_interval_us(PG_GETARG_INTERVAL_P(1));
+	TransactionId xmin;
 
 	qdb_require_loaded();
-	PG_RETURN_BOOL(qdb_wait_for_replay(lsn, give_snapshot_up(fcinfo), Max(timeout, 0)));
+	xmin = give_snapshot_up(fcinfo);
+	PG_RETURN_BOOL(qdb_wait_for_replay(lsn, &xmin, Max(timeout, 0)));
 }

@@ -101,7 +101,7 @@ extern bool qdb_plan_again(QueryDesc *query, int eflags);
  * replay.c: xmin is that of the snapshot which the transaction has given back to wait, or
  * invalid.
  */
-extern bool qdb_wait_for_replay(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us);
+extern bool qdb_wait_for_replay(XLogRecPtr lsn, TransactionId *xmin, int64 timeout_us);
 extern bool qdb_wait_to_read(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us);
 extern void qdb_leave_if_possible(void);
 extern void qdb_release_finished_portal(void);

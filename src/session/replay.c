@@ -127,10 +127,14 @@ check_replay_is_free(TransactionId xmin, int *seen)
 /*
  * Waits until this node shows the LSN; false when the time is over (< 0: no
  * limit but statement_timeout).  A primary shows all that it has.
+ *
+ * *xmin belongs to a snapshot that this transaction has just given back.  It is reset once replay begins another
+ * record, because replay lists the snapshots that it waits for separately for each record.
  */
 bool
-qdb_wait_for_replay(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us)
+qdb_wait_for_replay(XLogRecPtr lsn, TransactionId *xmin, int64 timeout_us)
 {
+	XLogRecPtr	first_record = GetCurrentReplayRecPtr(NULL);
 	int64		deadline = timeout_us < 0 ? PG_INT64_MAX : qdb_now_us() + timeout_us;
 	int			poll_ms = MIN_POLL_MS;
 	int			seen = 0;
@@ -142,11 +146,13 @@ qdb_wait_for_replay(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us)
 
 		if (shown >= lsn)
 			return true;
+		if (GetCurrentReplayRecPtr(NULL) != first_record)
+			*xmin = InvalidTransactionId;
 		if (qdb_now_us() >= deadline)
 			return false;
 		CHECK_FOR_INTERRUPTS();
 		if (recovery && poll_ms == MAX_POLL_MS)
-			check_replay_is_free(TransactionIdIsValid(MyProc->xmin) ? MyProc->xmin : xmin, &seen);
+			check_replay_is_free(TransactionIdIsValid(MyProc->xmin) ? MyProc->xmin : *xmin, &seen);
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
 						 poll_ms, qdb_wait_event(QDB_WAIT_REPLAY));
 		ResetLatch(MyLatch);
@@ -173,7 +179,7 @@ qdb_wait_to_read(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us)
 	{
 		int64		left_us = deadline - qdb_now_us();
 
-		if (qdb_wait_for_replay(lsn, xmin, Min(Max(left_us, 0), QDB_STALLED_US)))
+		if (qdb_wait_for_replay(lsn, &xmin, Min(Max(left_us, 0), QDB_STALLED_US)))
 			return true;
 		qdb_leave_if_possible();
 	} while (qdb_now_us() < deadline);

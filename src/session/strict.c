@@ -137,7 +137,7 @@ replay_answer(const Wait *wait, uint64 epoch, XLogRecPtr lsn, TransactionId xmin
 	for (;;)
 	{
 		int64		left_us = wait->deadline - qdb_now_us();
-		bool		replayed = qdb_wait_for_replay(lsn, xmin, Min(Max(left_us, 0), QDB_STALLED_US));
+		bool		replayed = qdb_wait_for_replay(lsn, &xmin, Min(Max(left_us, 0), QDB_STALLED_US));
 
 		if (epoch != followed_epoch() || !RecoveryInProgress())
 			return false;

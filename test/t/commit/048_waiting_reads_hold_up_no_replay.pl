@@ -2,6 +2,7 @@
 # replay has to remove rows, and not by its locks, where a table is changed.
 use strict;
 use warnings;
+use QuantaAsyncSession;
 use QuantaCluster;
 use Test::More;
 
@@ -66,4 +67,18 @@ is(read_before(['TRUNCATE t'], $strict, 'SELECT count(*) FROM t'), '1', 'also a 
 is(read_before(['TRUNCATE t'], "BEGIN; LOCK t IN ACCESS SHARE MODE; $strict", 'SELECT count(*) FROM t'), '40001',
 	'it ends at once if its transaction already has the lock');
 is($c->sql($r, "$strict; SELECT count(*) FROM t"), '1', 'and is right when it is retried');
+
+my ($report, $reader) = map { QuantaAsyncSession->new(@{ $c->node($r) }{qw(host sql)}, database => 'postgres') } 1, 2;
+pause_replay();
+$report->sql('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM t');
+$c->sql($p, $_) for @dead;
+$reader->sql($session =~ s/LSN/$c->sql($p, 'INSERT INTO t VALUES (0); SELECT quantadb_last_commit_lsn()')/er);
+$reader->put(QuantaSession::query('SELECT count(*) FROM t'));
+my $waits = q{SELECT count(*) FROM pg_stat_activity WHERE};
+$c->wait_for(sub { $c->sql($r, "$waits backend_type = 'client backend' AND wait_event_type = 'Extension'") }, 60, 'the read waits');
+$c->sql($r, 'SELECT pg_wal_replay_resume()');
+$c->wait_for(sub { $c->sql($r, "$waits wait_event = 'RecoveryConflictSnapshot'") }, 60, 'replay waits');
+is($reader->poll(1.5), undef, 'a read keeps waiting while another transaction blocks replay');
+$report->sql('COMMIT');
+is($reader->answer, 'T D:2 C:SELECT 1 Z:I', 'and then answers');
 done_testing();
