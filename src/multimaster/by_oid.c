@@ -114,7 +114,9 @@ qdb_sql_read_sequence(PG_FUNCTION_ARGS)
 	if (!DatumGetBool(values[SEQ_COL_CALLED - 1]))
 		result = DirectFunctionCall2(numeric_sub, result, PG_GETARG_DATUM(1));
 	systable_endscan(scan);
-	relation_close(rel, NoLock);
+
+	/* The peer worker reads all sequences, and would deadlock with a drop of two. */
+	relation_close(rel, AccessShareLock);
 	return result;
 }
 
