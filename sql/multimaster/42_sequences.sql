@@ -3,7 +3,7 @@
 -- All values are divided into ranges, which belong to the region numbers 0 to 15 in turn.  The division is the
 -- same for every sequence and every type, so regions with different numbers cannot draw the same value, whatever
 -- they know about each other.  MINVALUE and MAXVALUE confine a sequence to one range, and PostgreSQL itself refuses
--- a nextval(), setval() or RESTART beyond them.
+-- a nextval(), setval() or RESTART beyond them.  pass_value() makes up for the usual calls of setval().
 --
 -- A "position" is a value of an ascending sequence, or the negated value of a descending one.  The functions
 -- that run for every sequence every few seconds are in PL/pgSQL, which keeps their plans.

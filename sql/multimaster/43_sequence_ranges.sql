@@ -156,6 +156,45 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.pass_copied_values IS 'make the sequences of a table skip the values of its rows';
 
+-- Plans call these instead of setval(); see multimaster/set_value.c.
+CREATE FUNCTION quantadb_mm.set_value(sequence regclass, value bigint) RETURNS bigint
+AS 'MODULE_PATHNAME', 'qdb_sql_set_value' LANGUAGE C STRICT;
+COMMENT ON FUNCTION quantadb_mm.set_value(regclass, bigint) IS 'setval(), with pass_value() outside the bounds';
+
+CREATE FUNCTION quantadb_mm.set_value(sequence regclass, value bigint, is_called bool) RETURNS bigint
+AS 'MODULE_PATHNAME', 'qdb_sql_set_value' LANGUAGE C STRICT;
+COMMENT ON FUNCTION quantadb_mm.set_value(regclass, bigint, bool) IS 'setval(), with pass_value() outside the bounds';
+
+-- The caller wants values that no row has.  Passing another region's greatest key would use up a range each time.
+-- A value beyond all keys may be meant as a lower limit, so it is accepted only in a range of ours.
+CREATE FUNCTION quantadb_mm.pass_value(caller oid, sequence oid, value bigint, is_called bool) RETURNS bool
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+	b record := quantadb_mm.bounds(sequence);
+	wanted numeric := b.sign * value::numeric;
+	used numeric := wanted - CASE WHEN is_called THEN 0 ELSE b.step END;
+BEGIN
+	IF (b.number = quantadb_mm.current_number() AND sequence IN (SELECT relation FROM quantadb_mm.sequences)
+			AND pg_has_role(caller, (SELECT relowner FROM pg_class WHERE oid = sequence), 'USAGE')) IS NOT TRUE
+		OR NOT EXISTS (SELECT FROM quantadb_mm.shared_users(sequence) WHERE kind <> 'owned') THEN
+		RETURN false;
+	ELSIF wanted < b.low OR (quantadb_mm.range_at(wanted)).number = b.number THEN
+		PERFORM quantadb_mm.place_sequence(sequence, used);
+	ELSIF EXISTS (SELECT FROM quantadb_mm.shared_users($2) t, quantadb_mm.ranged_columns(t) c
+			WHERE c.sequence = $2 AND CASE WHEN c.is_number THEN wanted - b.step <= b.sign * quantadb_mm.query_table(
+				t.relation, format('SELECT %s(%I) FROM ONLY %s', CASE b.sign WHEN 1 THEN 'max' ELSE 'min' END,
+					c.column_name, t.relation))::numeric END) THEN
+		PERFORM quantadb_mm.place_sequence(sequence, NULL);
+	ELSE
+		RETURN false;
+	END IF;
+	RAISE NOTICE 'sequence % continues with %, in a range of this region',
+		sequence::regclass, b.sign * (quantadb_mm.drawn(sequence) + b.step);
+	RETURN true;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.pass_value IS 'stand in for a setval() outside the range; false if that has to fail';
+
 -- Within its bounds, a sequence can do no harm to another region.
 CREATE FUNCTION quantadb_mm.review_sequence(sequence oid) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$

@@ -122,6 +122,7 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.try_stop IS 'stop_tables(), if all regions answer in time';
 
 -- The effect is "destroys", "restricts", or "locks" if only a later command of the transaction could need the stop.
+-- "copies" is like "locks", for a statement that has locked tables to copy them, but has not read them yet.
 -- A transaction that has read a table may have copied its values, so no write may come between that and a drop.
 -- A stop helps only if the reads come later, and take a new snapshot.
 CREATE FUNCTION quantadb_mm.prepare_command(caller oid, locked oid[], endangered oid[], effect text) RETURNS bool
@@ -131,6 +132,7 @@ DECLARE
 	s record;
 	tables quantadb_mm.tables[];
 	replicated bool := false;
+	optional bool := effect IN ('locks', 'copies');
 BEGIN
 	IF current_setting('transaction_read_only')::bool OR NOT EXISTS (SELECT FROM quantadb_mm.schemas WHERE ddl) THEN
 		RETURN false;
@@ -149,22 +151,24 @@ BEGIN
 		CONTINUE WHEN s.relations IS NULL OR NOT EXISTS (SELECT FROM quantadb_mm.peers);
 		s.relations := ARRAY(SELECT quantadb_mm.leaves(unnest(s.relations)));
 		INSERT INTO quantadb_mm.pending (what, relation)
-		SELECT 'used', relation FROM pg_locks WHERE pid = pg_backend_pid() AND relation = ANY (s.relations)
+		SELECT 'used', l.relation
+		FROM pg_locks l JOIN unnest(quantadb_mm.with_owned_parents(s.relations)) t ON t.relation = l.relation
+		WHERE pid = pg_backend_pid() AND NOT (effect = 'copies' AND l.relation = ANY (endangered))
 		EXCEPT SELECT 'used', relation FROM quantadb_mm.pending WHERE what = 'used' OR what = 'stopped'
 			AND current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable');
 		PERFORM quantadb_mm.finish_at_commit() WHERE FOUND;
-		CONTINUE WHEN effect = 'locks' AND EXISTS (SELECT FROM quantadb_mm.pending WHERE what = 'failed stop');
+		CONTINUE WHEN optional AND EXISTS (SELECT FROM quantadb_mm.pending WHERE what = 'failed stop');
 		tables := ARRAY(
 			SELECT t FROM unnest(quantadb_mm.with_owned_parents(s.relations)) t
 			WHERE CASE
-				WHEN t.kind = 'home' AND (effect = 'locks' OR quantadb_mm.may_write(quantadb_mm.home_of(t.name)))
+				WHEN t.kind = 'home' AND (optional OR quantadb_mm.may_write(quantadb_mm.home_of(t.name)))
 					THEN false
 				WHEN t.relation IN (SELECT relation FROM quantadb_mm.pending
 					WHERE what = 'stopped' OR what = 'used' AND effect = 'destroys') THEN false
 				WHEN EXISTS (SELECT FROM pg_locks l WHERE pid = pg_backend_pid() AND l.relation = t.relation
 					AND mode NOT IN ('AccessShareLock', 'RowShareLock', 'RowExclusiveLock')) THEN false
 				ELSE NOT quantadb_mm.is_unused(t.name) END);
-		PERFORM quantadb_mm.try_stop(s.name, tables, CASE effect WHEN 'locks' THEN timeout / 4 ELSE timeout END)
+		PERFORM quantadb_mm.try_stop(s.name, tables, CASE WHEN optional THEN timeout / 4 ELSE timeout END)
 		WHERE tables <> '{}';
 	END LOOP;
 	RETURN replicated;

@@ -9,7 +9,7 @@ BEGIN
 		RAISE NOTICE 'each region will draw the values of these sequences from its own ranges: %',
 			array_to_string(ranged, ', ') USING
 			DETAIL = 'Their values will jump, above 32767 unless they are smallint, and no longer show the order of '
-				'inserts. setval() fails outside the range, and a transaction can draw only the rest of one range.',
+				'inserts. setval() cannot lead out of the ranges, and a transaction can draw only the rest of one.',
 			HINT = 'Widen smallint columns that store such values without a foreign key. '
 				'Call quantadb_next_range() before a bulk load.';
 	END IF;

@@ -48,7 +48,7 @@ DECLARE
 		'quantadb_shared_schemas',
 		'quantadb_shared_tables'
 	];
-	for_everyone name[] := ARRAY['quantadb_local_region'];
+	for_everyone name[] := ARRAY['quantadb_local_region', 'set_value'];
 	o record;
 BEGIN
 	FOR o IN

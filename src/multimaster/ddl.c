@@ -36,6 +36,9 @@
 #include "multimaster/new_enums.h"
 #include "multimaster/peers.h"
 #include "multimaster/rights.h"
+#include "multimaster/set_value.h"
+#include "multimaster/table_copy.h"
+#include "server/executor.h"
 #include "server/hooks.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_begin_ddl);
@@ -71,6 +74,7 @@ static QdbStatement explain_call = {"SELECT quantadb_mm.check_explain($1)", 1, (
 bool		qdb_replicate_ddl = true;
 
 static ProcessUtility_hook_type next_utility = NULL;
+static planner_hook_type next_planner = NULL;
 static Command *current = NULL;
 static const char *replayed = NULL; /* the entry of the log, as JSON */
 
@@ -79,7 +83,7 @@ static void
 check_explain(const RangeVar *relation)
 {
 	if (relation == NULL || !qdb_replicate_ddl || relation->relpersistence == RELPERSISTENCE_TEMP ||
-		!qdb_extension_is_updated())
+		!qdb_extension_is_updated() || !qdb_has_multimaster())
 		return;
 	qdb_connect_spi();
 	qdb_run_internal(&explain_call, (Datum[]) {ObjectIdGetDatum(RangeVarGetCreationNamespace(relation))}, NULL);
@@ -104,6 +108,7 @@ process_utility(PlannedStmt *plan, const char *source, bool read_only_tree, Proc
 	PG_TRY();
 	{
 		next_utility(plan, source, read_only_tree, context, params, environment, dest, completion);
+		qdb_note_utility(plan->utilityStmt);
 		if (replayed != NULL)
 		{
 			CommandCounterIncrement();
@@ -117,9 +122,30 @@ process_utility(PlannedStmt *plan, const char *source, bool read_only_tree, Proc
 	PG_END_TRY();
 }
 
+/* Other commands, such as EXPLAIN, run a plan with a snapshot that is older than the plan. */
+static bool
+takes_new_snapshots(const Node *statement)
+{
+	return IsA(statement, DoStmt) || IsA(statement, CallStmt) || IsA(statement, ExecuteStmt);
+}
+
+static PlannedStmt *
+plan_query(QDB_PLANNER_PARAMS)
+{
+	PlannedStmt *plan;
+
+	qdb_replace_setval(query);
+	plan = next_planner(QDB_PLANNER_ARGS);
+	if (current == NULL || takes_new_snapshots(current->plan->utilityStmt))
+		qdb_stop_sources(query, plan);
+	return plan;
+}
+
 void
 qdb_install_ddl_hook(void)
 {
+	qdb_install_copy_hook();
+	qdb_wrap_planner(QDB_LAYER_SHARED_DDL, plan_query, &next_planner);
 	qdb_wrap_utility(QDB_LAYER_SHARED_DDL, process_utility, &next_utility);
 }
 
@@ -252,6 +278,9 @@ begin_command(const RangeVar *relation, const QdbDdlTraits *traits)
 static void
 prepare_command(const Node *statement, QdbDdlTraits *traits)
 {
+	if (IsA(statement, CreateStmt) && current->in_block &&
+		((const CreateStmt *) statement)->relation->relpersistence == RELPERSISTENCE_PERMANENT)
+		qdb_expect_copy();
 	current->idle = IsA(statement, AlterTableStmt) && qdb_alters_nothing((const AlterTableStmt *) statement);
 	if (current->idle || (IsA(statement, IndexStmt) && qdb_index_exists((const IndexStmt *) statement)))
 		traits->relation = NULL;

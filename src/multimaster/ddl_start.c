@@ -15,6 +15,7 @@
 #include "catalog/namespace.h"
 #include "catalog/partition.h"
 #include "catalog/pg_type.h"
+#include "commands/extension.h"
 #include "commands/tablecmds.h"
 #include "miscadmin.h"
 #include "utils/array.h"
@@ -31,13 +32,20 @@ static QdbStatement prepare_call = {
 };
 static QdbStatement reassign_call = {"SELECT quantadb_mm.warn_of_local_command('REASSIGN OWNED')"};
 
+/* In a database without the extension, any role with CREATE could make a schema and functions with our names. */
+bool
+qdb_has_multimaster(void)
+{
+	return OidIsValid(get_extension_oid("quantadb_multimaster", true));
+}
+
 /* The library also serves the versions of the extension that lack these functions. */
 static bool
 can_prepare(void)
 {
 	return SearchSysCacheExists3(PROCNAMEARGSNSP, CStringGetDatum("prepare_command"),
 								 PointerGetDatum(buildoidvector(prepare_types, lengthof(prepare_types))),
-								 ObjectIdGetDatum(get_namespace_oid(QDB_MM_SCHEMA, true)));
+								 ObjectIdGetDatum(get_namespace_oid(QDB_MM_SCHEMA, true))) && qdb_has_multimaster();
 }
 
 /* Will CREATE INDEX IF NOT EXISTS be skipped? */
@@ -118,6 +126,21 @@ qdb_prepare_ddl(const QdbDdlTraits *traits, bool in_block)
 		return false;
 	return prepare(traits->locked, oid_array(stops ? traits->locked : NIL, traits->narrows),
 				   traits->destroys ? "destroys" : traits->restricts ? "restricts" : "locks");
+}
+
+/* "sources" has the OIDs of tables that the transaction will read for the first time. */
+void
+qdb_prepare_copy(const List *sources)
+{
+	ArrayBuildState *oids = initArrayResult(OIDOID, CurrentMemoryContext, false);
+	ListCell   *cell;
+
+	foreach(cell, sources)
+	{
+		accumArrayResult(oids, ObjectIdGetDatum(lfirst_oid(cell)), false, OIDOID, CurrentMemoryContext);
+	}
+	if (can_prepare())
+		(void) prepare(NIL, makeArrayResult(oids, CurrentMemoryContext), "copies");
 }
 
 /*

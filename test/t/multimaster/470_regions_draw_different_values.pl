@@ -89,7 +89,7 @@ is($p->sql('eu', 'SELECT max(id) < 2 ^ 53 FROM always'), 't', 'a bigint is exact
 
 my ($lowest) = sort { $a->[1] <=> $b->[1] }
   map { [ $_, $p->sql($_, "SELECT first_value FROM quantadb_sequences WHERE sequence = 'early_id_seq'::regclass") ] } $p->regions;
-refused($lowest->[0], "SELECT setval('early_id_seq', max(id)) FROM early", 'out of bounds');
+refused($lowest->[0], "SELECT setval('early_id_seq', max(id) + 2) FROM early", 'out of bounds');
 refused('us', 'ALTER SEQUENCE early_id_seq RESTART 1', 'MINVALUE');
 refused('us', "ALTER SEQUENCE early_id_seq $_", 'cannot alter sequence.*HINT') for 'NO MAXVALUE', 'CYCLE', 'INCREMENT -1', 'SET UNLOGGED';
 refused('us', 'ALTER TABLE old ALTER id SET NO MAXVALUE', 'cannot alter');

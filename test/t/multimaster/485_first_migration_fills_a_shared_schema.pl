@@ -19,9 +19,7 @@ is($apps->visit_all->{eu}, "signed up\nsigned up\n", 'both applications work in 
 
 # This application creates the site with key 1, and then calls setval() with a value outside the region's range.
 local $ENV{MORE_APPS} = 'sites';
-like(($apps->finish($apps->launch('eu', 'django', 'migrate')))[1], qr/setval: value 1 is out of bounds/,
-	'django.contrib.sites cannot reset its sequence');
-like($apps->django('eu', 'migrate'), qr/No migrations to apply/, 'but the same command then succeeds');
+like($apps->django('eu', 'migrate'), qr/Applying sites[.]/, 'django.contrib.sites resets its sequence');
 $apps->django('stock', 'migrate');
 $apps->regions_match_stock(qw(public forum));
 $p->all_are('SELECT id, domain FROM django_site', '1|example.com', 'every region has the site');

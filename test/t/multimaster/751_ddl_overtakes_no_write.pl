@@ -70,14 +70,18 @@ is(overtake('INSERT INTO app.payments VALUES (6, -1)', 'ALTER TABLE app.payments
 	'a new constraint sees the write');
 my $replace = 'CREATE TABLE app.next (LIKE app.notes INCLUDING ALL); INSERT INTO app.next SELECT * FROM app.notes;
 	DROP TABLE app.notes; ALTER TABLE app.next RENAME TO notes';
-is(overtake('INSERT INTO app.notes VALUES (2)', $replace), '40001', 'a copied table takes no more writes');
-$eu->do('BEGIN; CREATE TABLE app.next (id int); INSERT INTO app.next SELECT * FROM app.notes') or die $eu->errstr;
+is(overtake('INSERT INTO app.notes VALUES (2)', $replace), 'ok', 'the copy of a table waits for its writes');
+is(overtake('INSERT INTO app.notes VALUES (1000)', "SELECT FROM app.notes; $replace"), '40001',
+	'but not if the transaction has read the table before');
+$eu->do('BEGIN; CREATE TABLE app.next (id int); SELECT FROM app.notes; INSERT INTO app.next SELECT * FROM app.notes')
+  or die $eu->errstr;
 $p->sql('us', 'INSERT INTO app.notes VALUES (100)');
-$p->sql_becomes('eu', 'SELECT max(id) FROM app.notes', 100, 'a write arrives after the copy');
+$p->sql_becomes('eu', 'SELECT id FROM app.notes WHERE id = 100', 100, 'a write arrives after the copy');
 $eu->do('DROP TABLE app.notes');
 is($eu->state, '40001', 'and prevents the drop');
 $eu->do('ROLLBACK');
-is(overtake('INSERT INTO app.notes VALUES (3)', "LOCK app.notes; $replace"), 'ok', 'LOCK TABLE waits for them');
+is(overtake('INSERT INTO app.notes VALUES (3)', "LOCK app.notes; SELECT FROM app.notes; $replace"), 'ok',
+	'LOCK TABLE waits for them');
 is(overtake('INSERT INTO app.carts (id) VALUES (2); INSERT INTO app.lines (cart, n, place) VALUES (2, 1, 9)',
 	"DELETE FROM app.lines WHERE region = 'eu' AND n = 1;
 	ALTER TABLE app.lines RENAME place TO rank"), 'ok', 'an owned table with a parent');
@@ -91,7 +95,7 @@ $p->sql('us', 'INSERT INTO app.payments VALUES (7, 7000); INSERT INTO app.notes 
 	UPDATE app.lines SET rank = 8 WHERE region = quantadb_local_region()');
 $p->converge;
 $p->all_are($payments, '(1,1100) (2,2000) (3,3000) (4,4000) (5,5000) (6,-1) (7,7000)', 'every payment is there');
-$p->all_are('SELECT sum(id), (SELECT array_agg(rank ORDER BY rank) FROM app.lines) FROM app.notes', '110|{2,8}',
+$p->all_are('SELECT sum(id), (SELECT array_agg(rank ORDER BY rank) FROM app.lines) FROM app.notes', '1110|{2,8}',
 	'and every other row');
 $p->all_are($kinds, 'app.carts owned, app.lines owned, app.notes latest, app.payments latest', 'the kinds remain');
 $p->all_are('SELECT count(*) FROM quantadb_conflicts', '0', 'nothing was a conflict');

@@ -131,6 +131,20 @@ like(run_as('app', (map { "SET $_" } @settings),
 		q{ALTER TABLE app.odd ALTER id SET DEFAULT nextval('app.odd_id_seq') % 10}),
 	qr/computes its values from a sequence/, 'the guard does not depend on the settings of a session');
 
+$p->sql('eu', 'CREATE DATABASE plain OWNER guest TEMPLATE template0');
+my (undef, $output, $error) = $p->sql_try('eu', <<'SQL');
+\connect plain guest
+CREATE SCHEMA quantadb_mm CREATE TABLE holds (n serial);
+CREATE FUNCTION quantadb_mm.prepare_command(oid, oid[], oid[], text) RETURNS bool RETURN 1 / (random() * 0) > 0;
+CREATE FUNCTION quantadb_mm.set_value(regclass, bigint) RETURNS bigint RETURN 0;
+BEGIN; LOCK quantadb_mm.holds; COMMIT;
+\o /dev/null
+EXPLAIN ANALYZE CREATE TABLE copied AS SELECT 1;
+\o
+SELECT setval('quantadb_mm.holds_n_seq', 7);
+SQL
+is("$output$error", 7, "in a database without the extension, a user's functions do not pass for ours");
+
 # These sessions begin before the settings would stop them.
 my @admins = map { session($_, $p->sql($_, 'SELECT session_user')) } $p->regions;
 for my $admin (@admins)

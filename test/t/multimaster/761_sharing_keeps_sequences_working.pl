@@ -36,6 +36,27 @@ is($p->sql('eu', $issue), '5|000000005|-21|2', 'and back, also one that has cycl
 $p->sql('us', "SELECT quantadb_move_home('invoices')");
 is($p->sql('us', 'INSERT INTO invoices VALUES (NULL) RETURNING code'), '000000006', 'a table takes its own along');
 
+is($p->sql('eu', <<'SQL'), "t\n0", 'monitoring keeps no lock that could deadlock with a migration');
+BEGIN;
+SELECT min(values_left) > 0 FROM quantadb_sequences;
+SELECT count(*) FROM pg_locks JOIN pg_sequence ON seqrelid = relation WHERE pid = pg_backend_pid();
+SQL
+
+# Each region has one row, so one of them gets a value beyond its range.
+my $reset = "SELECT FROM setval('revisions_id_seq', (SELECT max(id) + 1 FROM revisions), false);
+	SELECT FROM setval('revisions_id_seq', 1); SELECT nextval('revisions_id_seq') - max(id)
+	FROM revisions JOIN quantadb_sequences ON id BETWEEN first_value AND last_value
+	WHERE sequence = 'revisions_id_seq'::regclass";
+$p->converge;
+like($p->sql($_, $reset), qr/\A\s*1\z/, "after setval() to the greatest key, $_ stays in its range") for $p->regions;
+my $next_value = $p->sql('eu', "SELECT nextval('revisions_id_seq')");
+my $later = $next_value + 160_000_000;
+is($p->sql('eu', "SELECT setval('revisions_id_seq', $later), nextval('revisions_id_seq') - 1"), "$later|$later",
+	'setval() leads to a later range of the region');
+$p->refused('eu', "SELECT setval('revisions_id_seq', $later + 20000000)", qr/out of bounds/, 'but not to a foreign one');
+$p->refused('eu', "CREATE ROLE clerk IN ROLE pg_write_all_data; SET ROLE clerk;
+	SELECT setval('revisions_id_seq', $later + 160000000)", qr/out of bounds/, 'and only for the owner');
+
 is($p->sql('us', <<'SQL'), 't', 'a bigint sequence goes on when the integer ranges are used up');
 DO $$ BEGIN PERFORM quantadb_next_range('revisions_id_seq') FROM generate_series(1, 14); END $$;
 SELECT nextval('revisions_id_seq') > 2 ^ 31
