@@ -1,0 +1,235 @@
+# QuantaWebApp.pm
+#	Takes a packaged web application through the steps of docs/scale/multimaster-tutorial.md.
+#
+# test/scripts/web_apps.sh provides the applications.  They connect as "app", which is not a superuser.
+# Both regions use the same directory for the application's files.  A test passes these to check():
+#
+#	schema	the schema of the application's tables
+#	install	creates the tables
+#	server	returns the command that serves HTTP on $app->{port}
+#	visit	is given a new name, and uses the application under that name
+#	traces	a query for what a visit has stored, with NAME in place of the name
+#	stored	the result of that query
+#	migrate	is given the number of the round, 1 or 2, and changes the schema
+#	writes	INSERT statements for the other region, by "table.column"; that column gets the value MARK
+package QuantaWebApp;
+
+use strict;
+use warnings;
+use DBI;
+use File::Temp qw(tempdir);
+use IO::Socket::INET;
+use IPC::Run;
+use JSON::PP qw(decode_json encode_json);
+use QuantaCluster;
+use QuantaPeers;
+use Test::More;
+use Time::HiRes qw(sleep);
+
+# Starts two regions that are not yet peers.  $app->{package} is the directory of the application.
+sub new
+{
+	my ($class, $name) = @_;
+	my $package = ($ENV{QUANTADB_WEB_APPS} // '') . "/$name";
+	QuantaPeers::skip_unless_supported();
+	plan(skip_all => "$name is not available") if !$ENV{QUANTADB_WEB_APPS} || !-d $package;
+	my $p = QuantaPeers->new(conf => "quantadb.peer_timeout = 10min\nquantadb.compare_interval = 10min\n");
+	$p->sql_all('CREATE ROLE app LOGIN; ALTER DATABASE postgres OWNER TO app');
+	return bless { p => $p, package => $package, home => 'eu', port => (QuantaCluster::free_ports(1))[0],
+		dir => tempdir('app-XXXXXX', DIR => $ENV{TMPDIR} || '/tmp'), acknowledged => {} }, $class;
+}
+
+sub url { my ($self) = @_; return "http://127.0.0.1:$self->{port}" }
+sub database_port { my ($self) = @_; return $self->{p}->cluster($self->{home})->node(1)->{sql} }
+sub other_region { my ($self) = @_; return ($self->{p}->others($self->{home}))[0] }
+
+# Creates or replaces a file in the application's directory, and returns its path.
+sub file
+{
+	my ($self, $name, $text) = @_;
+	unlink "$self->{dir}/$name";
+	QuantaCluster::append_file("$self->{dir}/$name", $text);
+	return "$self->{dir}/$name";
+}
+
+# ---- programs ----
+
+sub start
+{
+	my ($self, $log, @command) = @_;
+	return IPC::Run::start([ qw(setpriv --pdeathsig KILL env -C), $self->{dir}, @command ],
+		'<', '/dev/null', '>&', "$self->{dir}/$log");
+}
+
+# Returns the output of a program, or dies.  During the migrations, the other region writes meanwhile.
+sub run
+{
+	my ($self, @command) = @_;
+	my $run = $self->start('command.log', @command);
+	while ($self->{writer} && $run->pumpable)
+	{
+		$self->write_elsewhere;
+		sleep 0.2;
+		$run->reap_nb;
+	}
+	my $succeeded = $run->finish;
+	my $output = QuantaCluster::slurp("$self->{dir}/command.log");
+	die "@command failed in $self->{home}: ", substr($output, -6000) if !$succeeded;
+	return $output;
+}
+
+# Runs each statement in the home, as the application's role and in a transaction of its own.
+sub sql
+{
+	my ($self, @statements) = @_;
+	return $self->run("$ENV{PG_BINDIR}/psql", qw(-XAtq -v ON_ERROR_STOP=1 -h 127.0.0.1 -U app -d postgres -p),
+		$self->database_port, map { ('-c', $_) } "SET search_path = $self->{schema}", @statements);
+}
+
+# ---- HTTP ----
+
+# Returns the body of the response, or dies.  The options are those of curl.  Cookies last for one visit.
+sub request
+{
+	my ($self, $path, @options) = @_;
+	my $cookies = "$self->{dir}/cookies";
+	return QuantaCluster::run_long(qw(curl -sS --noproxy * --fail-with-body), '-b', $cookies, '-c', $cookies,
+		@options, $self->url . $path);
+}
+
+# The same, with JSON in both directions.
+sub json
+{
+	my ($self, $method, $path, $data, @options) = @_;
+	my $body = $self->request($path, '-X', $method, @options,
+		$data ? ('-H', 'Content-Type: application/json', '-d', encode_json($data)) : ());
+	return $body =~ /\S/ ? decode_json($body) : undef;
+}
+
+sub form { my (%fields) = @_; return map { ('--form-string', "$_=$fields{$_}") } sort keys %fields }
+
+# ---- the steps ----
+
+sub visit
+{
+	my ($self, $name) = @_;
+	my $server = $self->start('server.log', $self->{server}->());
+	my $listens = sub { IO::Socket::INET->new("127.0.0.1:$self->{port}") };
+	unlink "$self->{dir}/cookies";
+	my $succeeded = eval {
+		$self->{p}->cluster('eu')->wait_for(sub { $server->reap_nb; !$server->pumpable || $listens->() },
+			600, 'the application listens');
+		$self->{visit}->($name);
+		1;
+	};
+	my $error = $@;
+	$server->kill_kill(grace => 120);
+	die $error, substr(QuantaCluster::slurp("$self->{dir}/server.log"), -4000) if !$succeeded;
+	push @{ $self->{visitors} }, $name;
+	return is($self->{p}->sql($self->{home}, $self->traces($name)), $self->{stored},
+		"the visit \"$name\" works in $self->{home}");
+}
+
+sub traces { my ($self, $name) = @_; return "SET search_path = $self->{schema}; " . $self->{traces} =~ s/NAME/$name/gr }
+
+sub pg_dump
+{
+	my ($self, $region, @options) = @_;
+	return QuantaCluster::run_long("$ENV{PG_BINDIR}/pg_dump", @options, $self->{p}->cluster($region)->conninfo(1));
+}
+
+sub share
+{
+	my ($self) = @_;
+	my $p = $self->{p};
+	my $call = "quantadb_share_schema('$self->{schema}', home => 'eu', ddl => true)";
+	$p->sql('us', $self->pg_dump('eu', qw(--schema-only --no-subscriptions)), timeout => 1800);
+	$p->sql_all('CREATE EXTENSION quantadb_multimaster', timeout => 1800);
+	$p->add_peers;
+	note($p->sql($_, "SELECT shared_as, count(*) FROM $call GROUP BY 1 ORDER BY 1", timeout => 1800)) for $p->regions;
+	return $p->converge(1800);
+}
+
+# One row for each table.  A migration may make a write fail, but only with an error that asks for a retry.
+sub write_elsewhere
+{
+	my ($self) = @_;
+	my $session = $self->{writer};
+	for my $target (sort keys %{ $self->{writes} })
+	{
+		my $mark = 'mark' . ++$self->{marks};
+		my $insert = $self->{writes}{$target} =~ s/MARK/'$mark'/gr;
+		if ($session->do($insert)) { push @{ $self->{acknowledged}{$target} }, $mark }
+		elsif ($session->state =~ /^(40001|40P01)$/) { $self->{refused}++ }
+		else { push @{ $self->{errors} }, "$insert: " . $session->errstr }
+	}
+	return;
+}
+
+sub migrate
+{
+	my ($self, $round) = @_;
+	my $conninfo = $self->{p}->cluster($self->other_region)->conninfo(1);
+	my $writer = DBI->connect("dbi:Pg:$conninfo", 'app', '', { PrintError => 0, AutoInactiveDestroy => 1 })
+	  or die $DBI::errstr;
+	local @$self{qw(writer errors refused)} = ($writer, [], 0);
+	$self->write_elsewhere;
+	$self->{migrate}->($round);
+	is_deeply($self->{errors}, [], "the migrations run in $self->{home} while the other region writes");
+	note("$self->{refused} writes were refused");
+	$self->{p}->converge(1800);
+	$self->{refused} = 0;
+	$self->write_elsewhere;
+	return is($self->{refused} . join('', @{ $self->{errors} }), 0, 'afterward, it can write all of these tables');
+}
+
+# The sorted lines of pg_dump, without the positions and ranges of sequences.
+sub contents
+{
+	my ($self, $region) = @_;
+	my $regional = qr/^(--|\\(un)?restrict|SELECT pg_catalog.setval|\s+(START WITH|(NO )?(MIN|MAX)VALUE)\b)/;
+	return [ sort grep { !/$regional/ } split /\n/, $self->pg_dump($region, '--inserts', "-n$self->{schema}") ];
+}
+
+sub compare
+{
+	my ($self, $when) = @_;
+	my $p = $self->{p};
+	$p->converge(1800);
+	is_deeply($self->contents('us'), $self->contents('eu'), "$when: both regions have the same schema and rows");
+	$p->all_are($self->traces($_), $self->{stored}, "$when: both have the rows of \"$_\"") for @{ $self->{visitors} };
+	for my $target (sort keys %{ $self->{acknowledged} })
+	{
+		my ($table, $column) = split /[.]/, $target;
+		my @marks = sort @{ $self->{acknowledged}{$target} };
+		my $stored = "SELECT $column FROM $self->{schema}.$table WHERE $column LIKE 'mark%'";
+		is_deeply([ sort split /\n/, $p->sql($_, $stored) ], \@marks,
+			"$when: $_ has the " . @marks . " acknowledged rows of $table") for $p->regions;
+	}
+	$p->all_are('SELECT object FROM quantadb_compare_schemas() UNION ALL SELECT table_name FROM quantadb_conflicts',
+		'', "$when: no difference or conflict is reported");
+	return;
+}
+
+sub check
+{
+	my ($self, %steps) = @_;
+	@$self{ keys %steps } = values %steps;
+	$self->{install}->();
+	$self->visit('plain');
+	$self->share;
+	$self->visit('shared');
+	$self->compare('after sharing');
+	$self->migrate(1);
+	$self->visit('migrated');
+	$self->compare('after the migrations');
+
+	$self->{home} = 'us';
+	$self->{p}->sql('us', "SELECT quantadb_move_schema_home('$self->{schema}', timeout => '30 min')", timeout => 1800);
+	$self->visit('moved');
+	$self->migrate(2);
+	$self->visit('last');
+	return $self->compare('after the move');
+}
+
+1;
