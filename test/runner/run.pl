@@ -114,6 +114,8 @@ sub prepare
 	build_releases("$work/releases_on_18", 18, grep { $_->{on_18} } @tests) if $server_env{QUANTADB_NEW_BINDIR};
 	$server_env{QUANTADB_17_BINDIR} ||= output_of(qw(test/scripts/other_postgres.sh 17))
 	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_17_BINDIR/ } @tests;
+	$server_env{QUANTADB_WEB_APPS} ||= output_of('test/scripts/web_apps.sh')
+	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /^use QuantaWebApp\b/m } @tests;
 	if (any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_RULES_LIBRARY/ } @tests)
 	{
 		run_or_die($make, '-s', 'build/merge_rules/quantadb.so');
