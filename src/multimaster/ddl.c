@@ -36,8 +36,6 @@
 #include "multimaster/new_enums.h"
 #include "multimaster/peers.h"
 #include "multimaster/rights.h"
-#include "multimaster/set_value.h"
-#include "multimaster/table_copy.h"
 #include "server/executor.h"
 #include "server/hooks.h"
 

@@ -28,7 +28,6 @@
 
 #include "multimaster/ddl_start.h"
 #include "multimaster/engine.h"
-#include "multimaster/set_value.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_set_value);
 

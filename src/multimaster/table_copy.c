@@ -25,7 +25,6 @@
 #include "utils/rel.h"
 
 #include "multimaster/ddl_start.h"
-#include "multimaster/table_copy.h"
 #include "server/hooks.h"
 
 static ExecutorStart_hook_type next_start = NULL;

@@ -31,9 +31,10 @@ sub only_in
 install('');
 my @fresh = facts();
 cmp_ok(scalar(@fresh), '>', 800, 'the query finds the objects');
-is($c->sql(1, <<'SQL'), 'quantadb_local_region', 'only one function is for everyone');
-SELECT proname FROM pg_proc p JOIN pg_depend ON (classid, objid) = (p.tableoid, p.oid) JOIN pg_extension e ON e.oid = refobjid
-WHERE extname = 'quantadb_multimaster' AND has_function_privilege('public', p.oid, 'EXECUTE')
+is($c->sql(1, <<'SQL'), "quantadb_local_region\nset_value", 'only these functions are for everyone');
+SELECT DISTINCT proname
+FROM pg_proc p JOIN pg_depend ON (classid, objid) = (p.tableoid, p.oid) JOIN pg_extension e ON e.oid = refobjid
+WHERE extname = 'quantadb_multimaster' AND has_function_privilege('public', p.oid, 'EXECUTE') ORDER BY 1
 SQL
 
 my @releases = split /\n/, $c->sql(1, <<'SQL');

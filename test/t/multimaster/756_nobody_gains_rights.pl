@@ -35,7 +35,8 @@ for my $row (grep { /^\| `/ } split /\n/, $table)
 	push @listed, map { "$_ | " . ($callers =~ tr/`//dr) . " | $user" } $names =~ /`(\w+)/g;
 }
 is(join("\n", sort @listed), $p->sql('eu', <<'SQL'), 'the page has every definer function and every grant');
-SELECT concat_ws(' | ', name, coalesce(callers, 'event trigger'), CASE WHEN definer THEN 'owner' ELSE 'caller' END) COLLATE "C"
+SELECT DISTINCT
+	concat_ws(' | ', name, coalesce(callers, 'event trigger'), CASE WHEN definer THEN 'owner' ELSE 'caller' END) COLLATE "C"
 FROM pg_depend d JOIN pg_extension e ON e.oid = refobjid AND deptype = 'e', LATERAL (
 	SELECT proname, prosecdef, proowner, coalesce(proacl, acldefault('f', proowner)) FROM pg_proc
 	WHERE (tableoid, oid) = (classid, objid)
