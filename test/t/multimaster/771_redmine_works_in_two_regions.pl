@@ -94,5 +94,5 @@ $app->check(
 		  'INSERT INTO comments (commented_type, created_on, updated_on) VALUES (MARK, now(), now())',
 		'time_entries.comments' => 'INSERT INTO time_entries (comments, project_id, user_id, hours, activity_id, '
 		  . 'spent_on, tyear, tmonth, tweek, created_on, updated_on) '
-		  . 'VALUES (MARK, 1, 1, 1, 1, now(), 2000, 1, 1, now(), now())' });
+		  . 'VALUES (MARK, 1, 1, 0, 1, now(), 2000, 1, 1, now(), now())' });
 done_testing();
