@@ -214,6 +214,7 @@ LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	tables quantadb_mm.tables[];
 	member quantadb_mm.tables;
+	older text;
 BEGIN
 	IF t.kind = 'home' OR NOT quantadb_mm.is_sending(t.relation) THEN
 		RETURN false;
@@ -232,9 +233,12 @@ BEGIN
 	END IF;
 	tables := quantadb_mm.with_owned_parents(ARRAY[t.relation]);
 	PERFORM quantadb_mm.require_stop(quantadb_mm.replicated_schema(t.relation), tables, refusal);
-	IF EXISTS (SELECT FROM quantadb_mm.peers
-			WHERE quantadb_mm.ask_region(name, 'to_regproc(''quantadb_mm.take'')', 'infinity') IS NULL) THEN
-		RETURN false;
+	older := (SELECT min(name) FROM quantadb_mm.peers
+		WHERE quantadb_mm.ask_region(name, 'to_regproc(''quantadb_mm.take'')', 'infinity') IS NULL);
+	IF older IS NOT NULL THEN
+		RAISE feature_not_supported USING MESSAGE = refusal,
+			DETAIL = format('Region "%s" has an earlier version of extension quantadb_multimaster.', older),
+			HINT = 'Run ALTER EXTENSION quantadb_multimaster UPDATE in all regions first.';
 	END IF;
 	FOREACH member IN ARRAY tables LOOP
 		INSERT INTO quantadb_mm.pending (what, relation, data)
