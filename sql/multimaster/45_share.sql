@@ -266,6 +266,10 @@ BEGIN
 			RAISE WARNING 'the rows of table % will be replaced with those of region "%"', relation, options ->> 'home'
 				USING HINT = 'Rows that differ will appear in quantadb_conflicts.';
 		END IF;
+	ELSIF t.delete_wins AND EXISTS (SELECT FROM jsonb_each(peers) WHERE NOT value ? 'homes') THEN
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot share table %s with "delete_wins" while a peer has version 0.3.0', relation),
+			HINT = 'Run ALTER EXTENSION quantadb_multimaster UPDATE in all regions first.';
 	ELSE
 		former := quantadb_mm.resume(t, peers);
 		t.id := former.table_id;
