@@ -159,6 +159,14 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 			FROM pg_constraint k WHERE contypid = y.oid AND contype = 'c'),
 		quantadb_mm.access_text(typowner, typacl, 'T'))
 	FROM members JOIN pg_type y ON y.oid = objid WHERE classid = 'pg_type'::regclass AND typtype IN ('c', 'd', 'e', 'r')
+	UNION ALL
+	SELECT format('cast from %s to %s', castsource::regtype, casttarget::regtype), concat_ws(' ',
+		CASE castmethod WHEN 'f' THEN 'WITH FUNCTION ' || castfunc::regprocedure WHEN 'i' THEN 'WITH INOUT'
+			ELSE 'WITHOUT FUNCTION' END,
+		CASE castcontext WHEN 'a' THEN 'AS ASSIGNMENT' WHEN 'i' THEN 'AS IMPLICIT' END)
+	FROM pg_cast k
+	WHERE EXISTS (SELECT FROM pg_type WHERE oid IN (castsource, casttarget) AND typnamespace = schema)
+		AND NOT EXISTS (SELECT FROM pg_depend WHERE (classid, objid) = (k.tableoid, k.oid) AND deptype IN ('e', 'i'))
 $$;
 COMMENT ON FUNCTION quantadb_mm.schema_definitions IS 'the objects of a schema, apart from its tables';
 
