@@ -32,6 +32,16 @@ sub skip_unless_supported
 	return;
 }
 
+# The server of an earlier release, if the runner has built it in that directory for this version of PostgreSQL.
+sub released_server
+{
+	my ($directory) = @_;
+	my $postgres = "$directory/bin/postgres";
+	return if !-e $postgres;
+	return if (QuantaCluster::run_ok($postgres, '--version') =~ /(\d+)/)[0] != QuantaCluster::server_version();
+	return $postgres;
+}
+
 # ---- construction ----
 
 # Starts the clusters, without creating the extension quantadb_multimaster.
@@ -39,6 +49,8 @@ sub skip_unless_supported
 #	members		the size of each cluster, 1 by default, or a hash of sizes by region
 #	conf		more settings for all servers
 #	env			a sub that is given a cluster, a node and the region, and returns NAME=VALUE for the server
+#	postgres	the program of all servers, until upgrade_member()
+#	unprivileged	add_peers() leaves the peers' roles only the rights that the manual asks for
 #	quick		the default failover timeouts, as for QuantaCluster
 #	net			each server gets a network namespace; the test must begin with "use QuantaNet"
 #	round_trip	with "net": milliseconds between regions, 80 by default
@@ -47,7 +59,7 @@ sub new
 	my ($class, %args) = @_;
 	my @regions = @{ $args{regions} || [qw(eu us)] };
 	my %members = map { $_ => (ref $args{members} ? $args{members}{$_} : $args{members}) || 1 } @regions;
-	my $self = bless { regions => \@regions, cut => [] }, $class;
+	my $self = bless { regions => \@regions, cut => [], unprivileged => $args{unprivileged} }, $class;
 	$self->{net} = QuantaNet->new(sum(values %members)) if $args{net};
 	my $hosts = 0;
 	for my $region (@regions)
@@ -55,7 +67,7 @@ sub new
 		my $site = $self->{site}{$region} = [ map { ++$hosts } 1 .. $members{$region} ];
 		my $c = $self->{cluster}{$region} = QuantaCluster->new(
 			n => $members{$region}, conf => $settings . ($args{conf} // ''), quick => $args{quick},
-			env => $args{env} && sub { $args{env}->(@_, $region) },
+			postgres => $args{postgres}, env => $args{env} && sub { $args{env}->(@_, $region) },
 			net => $self->{net} && bless({ net => $self->{net}, site => $site }, 'QuantaPeers::Site'));
 		note("region $region is in $c->{dir}");
 		form_cluster($c, $region);
@@ -107,6 +119,11 @@ sub add_peers
 {
 	my ($self, @regions) = @_;
 	@regions = $self->regions if !@regions;
+	for my $region ($self->{unprivileged} ? @regions : ())
+	{
+		$self->sql($region, "ALTER ROLE peer_$_ NOSUPERUSER REPLICATION; GRANT quantadb_peer TO peer_$_")
+		  for $self->others($region);
+	}
 	for my $region (@regions)
 	{
 		$self->add_peer($region, $_) for grep { $_ ne $region } @regions;
@@ -122,6 +139,19 @@ sub peer_conninfo
 	my @nodes = map { $c->node($_) } $c->all;
 	return sprintf('host=%s port=%s user=peer_%s dbname=postgres',
 		join(',', map { $_->{host} } @nodes), join(',', map { $_->{sql} } @nodes), $region);
+}
+
+# Restarts a member with the library under test.  The first member of its region must be the primary.
+sub upgrade_member
+{
+	my ($self, $region, $i) = @_;
+	my $c = $self->cluster($region);
+	$c->stop($i);
+	$c->node($i)->{postgres} = "$ENV{PG_BINDIR}/postgres";
+	$c->start($i);
+	$c->wait_for(sub { $c->state($_) eq 'replica' }, 120, "n$_ of $region streams") for $c->all_but(1);
+	$c->wait_for(sub { $c->write_ok(1) }, 120, "$region accepts writes");
+	return;
 }
 
 sub regions { my ($self) = @_; return @{ $self->{regions} } }

@@ -1,104 +1,145 @@
-# Tables that were shared under version 0.3.0 keep their versions and counters, and regions of both versions
-# replicate with each other.  The old regions run release 0.3.0 itself if the runner has built it for this
-# version of PostgreSQL, and otherwise this library with version 0.3.0 of the extension.
+# Tables that were shared under an earlier version keep their rows, versions, counters and sequences, and regions of
+# both versions replicate with each other while clients write.  The old regions run release 0.3.0, or QUANTADB_FROM, if
+# the runner has built it for this version of PostgreSQL, and otherwise this library with that version of the extension.
 use strict;
 use warnings;
 use QuantaCluster;
 use QuantaPeers;
+use QuantaPeerWriters;
 use Test::More;
 
 QuantaPeers::skip_unless_supported();
-my $p = QuantaPeers->new(regions => [qw(eu us)], members => { eu => 2 }, conf => "quantadb.compare_interval = 1s\n");
-my $old = $ENV{QUANTADB_OLD_POSTGRES} || ($ENV{QUANTADB_RELEASES} // '') . '/0.3.0/bin/postgres';
-undef $old if !-e $old || (QuantaCluster::run_ok($old, '--version') =~ /(\d+)/)[0] != QuantaCluster::server_version();
+my $release = $ENV{QUANTADB_FROM} || '0.3.0';
+my $first_release = $release eq '0.3.0';
+my $old = QuantaPeers::released_server(($ENV{QUANTADB_RELEASES} // '') . "/$release");
 note('the old regions run ', $old // 'this library');
+my $p = QuantaPeers->new(members => { eu => 2 }, postgres => $old, unprivileged => 1,
+	conf => "quantadb.compare_interval = 3s\n");
 my $state = "SELECT (SELECT string_agg(k || v, ' ' ORDER BY k) FROM t), n FROM pages";
-my $versions = 'SELECT md5(string_agg(concat(table_id, key, version), \'\' ORDER BY table_id, key)) FROM quantadb_mm.versions';
-
-sub restart_with
-{
-	my ($region, $i, $postgres) = @_;
-	my $c = $p->cluster($region);
-	return if !$old;
-	$c->stop($i);
-	$c->node($i)->{postgres} = $postgres;
-	$c->start($i);
-	$c->wait_for(sub { $c->state($_) eq 'replica' }, 60, "n$_ of $region streams") for $c->all_but(1);
-	return $c->wait_for(sub { $c->write_ok(1) }, 60, "$region accepts writes");
-}
+my $versions = "SELECT md5(string_agg(concat(table_id, key, version), '' ORDER BY table_id, key))
+	FROM quantadb_mm.versions
+	WHERE table_id IN (SELECT id FROM quantadb_mm.tables WHERE name IN ('public.t', 'public.pages'))";
+my $deleted = "SELECT count(*) FROM quantadb_mm.versions WHERE NOT live AND key <> ''";
+my ($writers, $pages);
 
 # Both regions write the same row and counter, without seeing each other.
 sub write_apart
 {
-	my ($value) = @_;
+	my ($value, $other_rows, $name) = @_;
 	$p->cut('eu', 'us');
 	$p->sql_all("UPDATE t SET v = '$value' || quantadb_local_region() WHERE k = 1; UPDATE pages SET n = n + 1");
+	$writers->advance;
 	$p->heal;
-	return $p->converge;
+	$p->converge;
+	return $p->all_are($state, "1${value}us $other_rows|" . ($pages += 2), $name);
 }
 
-sub upgrade
+sub replace_library
+{
+	my ($region) = @_;
+	return if !$old;
+	$p->upgrade_member($region, 1);
+	for my $i ($p->cluster($region)->all_but(1))
+	{
+		$p->refused($region, 'ALTER EXTENSION quantadb_multimaster UPDATE', qr/a member runs an older version/,
+			"$region is not updated while n$i runs $release") if $first_release;
+		$p->upgrade_member($region, $i);
+	}
+	return;
+}
+
+sub update_extension
 {
 	my ($region) = @_;
 	my $before = $p->sql($region, $versions);
-	my $update = 'ALTER EXTENSION quantadb_multimaster UPDATE';
-	restart_with($region, 1, undef);
-	for my $i ($old ? $p->cluster($region)->all_but(1) : ())
-	{
-		like(($p->sql_try($region, $update))[2], qr/a member runs an older version/, "$region is not updated while n$i runs 0.3.0");
-		restart_with($region, $i, undef);
-	}
-	$p->sql($region, $update);
-	return is($p->sql($region, $versions), $before, "$region keeps its versions");
+	$p->sql($region, "ALTER EXTENSION $_ UPDATE", timeout => 300) for qw(quantadb quantadb_multimaster);
+	return is($p->sql($region, $versions), $before || 'some versions', "$region keeps its versions");
 }
 
-restart_with(@$_, $old) for [ eu => 2 ], [ eu => 1 ], [ us => 1 ];
-$p->sql_all("CREATE EXTENSION quantadb_multimaster VERSION '0.3.0'");
+$p->sql_all("CREATE EXTENSION quantadb_multimaster VERSION '$release'", timeout => 300);
 $p->add_peers;
-$p->sql_all(<<'SQL');
+$p->sql_all(QuantaPeerWriters::tables('public') . <<'SQL', timeout => 300);
 CREATE TABLE t (k int PRIMARY KEY, v text);
 CREATE TABLE pages (k text PRIMARY KEY, n bigint NOT NULL);
-INSERT INTO t VALUES (1, 'a'), (2, 'a'), (3, 'a'), (4, 'a');
+INSERT INTO t SELECT generate_series(1, 6), 'a';
 INSERT INTO pages VALUES (repeat('compressible', 500), 100);
 SELECT quantadb_share('t', 'latest'), quantadb_share('pages', 'latest', counters => '{n}');
 SQL
+$pages = 100;
 $p->converge;
+$writers = QuantaPeerWriters->start($p, 'public');
 $p->sql('eu', 'DELETE FROM t WHERE k = 2');
-$p->sql('eu', 'SELECT quantadb_purge_deleted()');
-write_apart('b');
+$p->sql('eu', 'SELECT quantadb_purge_deleted()', timeout => 300);
+write_apart('b', '3a 4a 5a 6a', 'the old regions replicate');
 
-upgrade('eu');
-write_apart('c');
-$p->all_are($state, '1cus 3a 4a|104', 'the two versions replicate');
-$p->all_are("SELECT string_agg(lost_region || (lost_row ->> 'v'), ' ' ORDER BY lost_at) FROM quantadb_conflicts", 'eubeu euceu', 'and report conflicts alike');
+replace_library('eu');
+write_apart('c', '3a 4a 5a 6a', 'the new library serves the old extension');
+
+# The update of the row is older than its delete, and arrives only after the update of the extension.
+$p->cut('eu', 'us');
+$p->sql('us', "UPDATE t SET v = 'late' WHERE k = 5");
+$p->sql('eu', 'DELETE FROM t WHERE k = 5');
+update_extension('eu');
+$p->heal;
+write_apart('d', '3a 4a 6a', 'the two versions replicate, and a deleted key is remembered');
+$p->all_are("SELECT string_agg(lost_region || (lost_row ->> 'v'), ' ' ORDER BY lost_at) FROM quantadb_conflicts
+	WHERE table_name = 'public.t'", 'eubeu euceu uslate eudeu', 'they report conflicts alike');
+
+$p->sql('us', 'DELETE FROM t WHERE k = 6');
+$p->converge;
+$p->sql($_, 'SELECT quantadb_purge_deleted()', timeout => 300) for $p->regions;
+$p->all_are($deleted, 0, 'both purge their deleted keys');
 
 for my $region ($p->regions)
 {
 	my ($other) = $p->others($region);
-	$p->sql($region, "CREATE TABLE from_$region (k int PRIMARY KEY); INSERT INTO from_$region VALUES (1); SELECT quantadb_share('from_$region', 'latest')");
+	my $share = "CREATE TABLE from_$region (k int PRIMARY KEY); INSERT INTO from_$region VALUES (%d);
+		SELECT quantadb_share('from_$region', 'latest')";
+	$p->sql($region, sprintf($share, 1));
 	$p->converge;
-	$p->sql($other, "CREATE TABLE from_$region (k int PRIMARY KEY); INSERT INTO from_$region VALUES (2); SELECT quantadb_share('from_$region', 'latest')");
+	$p->sql($other, sprintf($share, 2));
 	$p->sql($other, "SELECT quantadb_wait_for_peers('2 min')", timeout => 180);
 	$p->all_are("SELECT sum(k) FROM from_$region", '3', "a table can be shared in $region first");
 }
 
+$p->sql_all('CREATE SCHEMA later; CREATE TABLE later.t (k serial PRIMARY KEY)');
+my @later_features = ("quantadb_share('later.t', 'home', home => 'eu')", "quantadb_share_schema('later', home => 'eu')",
+	"quantadb_share('later.t', 'latest', delete_wins => true)");
+$p->refused('eu', "SELECT $_", qr/0A000: .*0[.]3[.]0.*ALTER EXTENSION/s, "the old region prevents $_")
+  for $first_release ? @later_features : ();
+
 # Another place stands for a restore.
 $p->sql('eu', "UPDATE quantadb_mm.peers SET place = 'earlier'; SELECT quantadb_mm.reload()");
 $p->sql('us', 'DELETE FROM t WHERE k = 3');
-like(($p->sql_try('eu', 'DELETE FROM t'))[2], qr/55000/, 'a restored region refuses writes');
+$p->refused('eu', 'DELETE FROM t', qr/55000/, 'a restored region refuses writes');
 $p->cut('eu', 'us');
 $p->sql('eu', 'ALTER SUBSCRIPTION ' . $p->sql('eu', 'SELECT subname FROM pg_subscription') . ' DISABLE');
 $p->sql_becomes('eu', 'SELECT count(pid) FROM pg_stat_subscription', '0', 'its old subscription has stopped');
 $p->heal;
 $p->sql_becomes('us', 'SELECT count(*) FROM quantadb_mm.slots WHERE connected', '0', 'as the peer has noticed');
-$p->sql('eu', "SELECT quantadb_resync_peer('us')");
+$p->sql('eu', "SELECT quantadb_resync_peer('us')", timeout => 300);
 $p->converge;
-write_apart('d');
-$p->all_are($state, '1dus 4a|106', 'until the copy of the old version has arrived');
+write_apart('e', '4a', 'until the copy of the old version has arrived');
 
-upgrade('us');
-write_apart('e');
-$p->all_are($state, '1eus 4a|108', 'both regions have the new version');
-$p->cluster($_)->wait_for(sub { $p->sql($_, 'SELECT compared_at IS NOT NULL FROM quantadb_peers') eq 't' }, 180, 'the tables have been compared') for $p->regions;
-$p->sql_becomes($_, 'SELECT state, why_not, differing_rows FROM quantadb_peers', 'streaming||0', "$_ finds the copies equal") for $p->regions;
+replace_library('us');
+write_apart('f', '4a', 'the old extension replicates with the new one, on the same library');
+update_extension('us');
+write_apart('g', '4a', 'both regions have the new version');
+$writers->finish;
+
+$p->all_are($first_release ? 'SELECT max(id) < 32767 FROM events'
+	: 'SELECT min(id) > 2147483647 AND count(DISTINCT id) = count(*) FROM events',
+	't', 'sequences stay where they were');
+$p->sql_all("SELECT quantadb_share('later.t', 'latest')");
+$p->sql_all('INSERT INTO later.t DEFAULT VALUES');
+$p->converge;
+$p->all_are('SELECT count(*) FROM later.t', 2, 'those of a new table get ranges');
+$p->all_are('SELECT * FROM quantadb_compare_schemas()', '', 'the schemas are equal');
+my $compared = "SELECT compared_at > '" . $p->sql('eu', 'SELECT now()') . "' FROM quantadb_peers";
+for my $region ($p->regions)
+{
+	$p->cluster($region)->wait_for(sub { $p->sql($region, $compared) eq 't' }, 300, 'the tables have been compared');
+	$p->sql_becomes($region, 'SELECT state, why_not, differing_rows FROM quantadb_peers', 'streaming||0',
+		"$region finds the copies equal");
+}
 done_testing();

@@ -1,0 +1,138 @@
+# A schema that was shared under release 0.4.0 is upgraded one region at a time, while clients write.  In each mixed
+# state, each region becomes the home and runs a migration.  Changes that were held before a step are applied after it.
+use strict;
+use warnings;
+use QuantaPeers;
+use QuantaPeerWriters;
+use Test::More;
+
+QuantaPeers::skip_unless_supported();
+my $old = QuantaPeers::released_server(($ENV{QUANTADB_RELEASES} // '') . '/0.4.0');
+note('the old regions run ', $old // 'this library');
+my $p = QuantaPeers->new(postgres => $old, unprivileged => 1, conf => "quantadb.peer_timeout = 10min\n");
+my ($home, $round, $step, $writers) = ('eu', 0, 0);
+
+sub run { my ($region, $query) = @_; return $p->sql($region, $query, timeout => 900) }
+sub as_owner { my ($region, $query) = @_; return run($region, "SET ROLE owner; $query") }
+
+# It lacks the rows that the clients are still writing.
+sub dump_of
+{
+	my ($region) = @_;
+	return [ grep { !/^INSERT INTO app[.](?:events|totals) / } @{ $p->dump_schema($region, 'app') } ];
+}
+
+sub move_to
+{
+	my ($region) = @_;
+	run($home = $region, "SELECT quantadb_move_schema_home('app', timeout => '10 min')") if $home ne $region;
+	return;
+}
+
+sub migrate
+{
+	my ($region, $state) = @_;
+	my ($other) = $p->others($region);
+	my ($previous, $n) = ($round, $round + 1);
+	$round = $n;
+	move_to($region);
+	as_owner($home, "BEGIN; CREATE TABLE app.t$n (id bigserial PRIMARY KEY, v text);
+		INSERT INTO app.t$n (v) VALUES ('a'); ALTER TABLE app.events ADD c$n int DEFAULT $n;
+		INSERT INTO app.users (name) VALUES ('kept $n'), ('gone'); COMMIT");
+	as_owner($home, "ALTER TABLE app.events DROP c$previous");
+	as_owner($home, "DROP TABLE app.t$previous");
+	$p->converge;
+	as_owner($other, "INSERT INTO app.t$n (v) VALUES ('b');
+		INSERT INTO app.posts (author) SELECT id FROM app.users WHERE name IN ('kept $n', 'gone')");
+	$writers->advance;
+	$p->converge;
+	as_owner($home, "DELETE FROM app.users WHERE name = 'gone'");
+	$p->converge;
+	$p->all_are("SELECT (SELECT string_agg(v, '' ORDER BY v) FROM app.t$n), (SELECT every(c$n = $n) FROM app.events),
+		count(author), count(*) FROM app.users u LEFT JOIN app.posts ON author = u.id WHERE name NOT LIKE 'held%'",
+		"ab|t|$n|$n", "$state: $home migrates");
+	return is_deeply(dump_of($other), dump_of($home), 'and the dumps are equal');
+}
+
+# The region holds a row, a command and a row of a home table while it takes a step of the upgrade.
+sub with_held_changes
+{
+	my ($region, $name, $upgrade) = @_;
+	my $n = ++$step;
+	move_to($p->others($region));
+	$p->converge;
+	run($region, "SET quantadb.replicate_ddl = off; ALTER TABLE app.notes ADD CONSTRAINT early CHECK (k < $n)");
+	run($home, $_) for "INSERT INTO app.notes VALUES ($n)", "CREATE ROLE reader$n",
+	  "GRANT SELECT ON app.users TO reader$n", "INSERT INTO app.users (name) VALUES ('held $n')";
+	$p->cluster($region)->wait_for(sub { run($region, "SELECT count(DISTINCT kind) FROM quantadb_mm.held
+		WHERE kind IN ('w', 'l', 'h')") == 3 }, 180, "$region holds the changes");
+	$upgrade->();
+	$writers->advance;
+	run($region, "SET quantadb.replicate_ddl = off; ALTER TABLE app.notes DROP CONSTRAINT early; CREATE ROLE reader$n");
+	$p->converge(300);
+	return $p->all_are("SELECT count(*), (SELECT count(*) FROM app.notes), has_table_privilege('reader$n', 'app.users',
+		'SELECT') FROM app.users WHERE name LIKE 'held%'", "$n|$n|t", "$region applies what it held before $name");
+}
+
+sub replace_library
+{
+	my ($region) = @_;
+	return with_held_changes($region, 'its restart', sub { $p->upgrade_member($region, 1) if $old });
+}
+
+sub update_extension
+{
+	my ($region) = @_;
+	return with_held_changes($region, 'its update',
+		sub { run($region, "ALTER EXTENSION $_ UPDATE") for qw(quantadb quantadb_multimaster) });
+}
+
+run($_, "CREATE EXTENSION quantadb_multimaster VERSION '0.4.0'") for $p->regions;
+$p->add_peers;
+run($_, 'CREATE ROLE owner; CREATE SCHEMA app AUTHORIZATION owner;' . QuantaPeerWriters::tables('app') . <<'SQL')
+ALTER TABLE app.events OWNER TO owner;
+SET ROLE owner;
+CREATE TABLE app.users (id serial PRIMARY KEY, name text UNIQUE, age text DEFAULT '7');
+CREATE TABLE app.posts (id bigserial PRIMARY KEY, author int REFERENCES app.users ON DELETE CASCADE,
+	price int DEFAULT 2);
+CREATE TABLE app.notes (k int PRIMARY KEY);
+CREATE TABLE app.t0 (k int PRIMARY KEY);
+CREATE TYPE app.mood AS ENUM ('ok');
+SQL
+  for $p->regions;
+run($_, "SELECT quantadb_share_schema('app', home => 'eu', ddl => true)") for $p->regions;
+$p->converge;
+as_owner('eu', 'ALTER TABLE app.events ADD c0 int');
+$writers = QuantaPeerWriters->start($p, 'app');
+migrate('eu', 'both old');
+
+replace_library('eu');
+migrate($_, 'eu has the new library') for qw(eu us);
+update_extension('eu');
+migrate($_, 'eu is updated') for qw(us eu);
+
+# ---- commands that the earlier version refuses or keeps local ----
+
+my $rename = 'ALTER TABLE app.events RENAME id TO number; ALTER TABLE app.events RENAME number TO id';
+$p->refused('eu', $_, qr/0A000: .*Region "us" has an earlier version.*ALTER EXTENSION/s, "the old region prevents: $_")
+  for $rename, 'ALTER TABLE app.posts ALTER price TYPE text', 'ALTER TABLE app.posts ALTER price SET NOT NULL';
+as_owner('eu', $_) for 'ALTER TABLE app.users ALTER age DROP DEFAULT, ALTER age TYPE int USING age::int + 1',
+  'CREATE CAST (varchar AS app.mood) WITH INOUT AS IMPLICIT',
+  'BEGIN; LOCK app.posts; ALTER TABLE app.posts ADD cents int; UPDATE app.posts SET cents = 100 * price;
+	ALTER TABLE app.posts DROP price; COMMIT';
+$p->converge;
+$p->all_are("SELECT (SELECT every(age = 8) FROM app.users), sum(cents),
+	(SELECT count(*) FROM pg_cast WHERE casttarget = 'app.mood'::regtype) FROM app.posts", 't|' . 200 * $round . '|1',
+	'it applies the others');
+
+replace_library('us');
+migrate($_, 'us has the new library') for qw(eu us);
+update_extension('us');
+migrate('us', 'both new');
+as_owner('us', $rename);
+$writers->finish;
+$p->all_are('SELECT count(DISTINCT id) = count(*) FROM app.events', 't', 'no value of a sequence was drawn twice');
+$p->all_are('SELECT * FROM quantadb_compare_schemas()', '', 'the schemas are equal');
+$p->all_are('SELECT count(*) FROM quantadb_shared_tables, quantadb_compare(relation)', 0, 'and so are the rows');
+$p->all_are("SELECT count(*) FROM quantadb_conflicts WHERE table_name <> 'app.totals'", 0, 'no write was a conflict');
+done_testing();
