@@ -114,7 +114,12 @@ qdb_sql_read_sequence(PG_FUNCTION_ARGS)
 	if (!DatumGetBool(values[SEQ_COL_CALLED - 1]))
 		result = DirectFunctionCall2(numeric_sub, result, PG_GETARG_DATUM(1));
 	systable_endscan(scan);
-	relation_close(rel, NoLock);
+
+	/*
+	 * A caller that kept the locks of all sequences could deadlock with a
+	 * migration that drops two of them.
+	 */
+	relation_close(rel, AccessShareLock);
 	return result;
 }
 

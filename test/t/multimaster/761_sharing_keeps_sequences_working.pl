@@ -23,6 +23,13 @@ like($said, $_, "the dry run says $_") for qr/own ranges: .*public.revisions_id_
 $p->sql_all("ALTER TABLE invoices DROP big; SELECT quantadb_share_schema('public', home => 'eu', ddl => true)");
 $p->converge;
 
+is($p->sql('eu', <<'SQL'), "t\n0", 'reading the ranges keeps no lock that could deadlock with a migration');
+BEGIN;
+SELECT count(values_left) > 0 FROM quantadb_sequences;
+SELECT count(*) FROM pg_locks JOIN pg_sequence ON seqrelid = relation WHERE pid = pg_backend_pid();
+COMMIT;
+SQL
+
 my $edit = 'WITH r AS (INSERT INTO revisions DEFAULT VALUES RETURNING id) INSERT INTO pages SELECT id FROM r';
 my $issue = "INSERT INTO invoices VALUES (nextval('numbers')) RETURNING number, code,
 	nextval('down'), nextval('wheel')";
