@@ -123,10 +123,13 @@ await_writes();
 
 # ---- a receiving region fails over ----
 
+# These migrations work without that region, but first wait for it until the timeout.
+$p->sql('eu', "ALTER ROLE app SET quantadb.peer_timeout = '2s'");
 $blocker = block_migrations('us');
 @runs = $apps->launch_migrations('eu');
 like($apps->output_of($runs[0]), qr/Running migrations:\s+Applying blog.0003/, 'Django continues where it stopped');
 like($apps->output_of($runs[1]), qr/\A== 3 ExtendPosts/, 'and so does Rails');
+$p->sql('eu', 'ALTER ROLE app RESET quantadb.peer_timeout');
 my $gave_up = "SELECT count(*) FROM quantadb_peers WHERE held_error ~ 'waiting for a lock'";
 $p->cluster('us')->wait_for(sub { $p->sql('us', "SELECT ($waiting) + ($gave_up)") > 0 }, 300,
 	'us is applying a migration');
