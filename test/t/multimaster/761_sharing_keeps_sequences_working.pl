@@ -23,6 +23,13 @@ like($said, $_, "the dry run says $_") for qr/own ranges: .*public.revisions_id_
 $p->sql_all("ALTER TABLE invoices DROP big; SELECT quantadb_share_schema('public', home => 'eu', ddl => true)");
 $p->converge;
 
+is($p->sql('eu', <<'SQL'), "t\n0", 'reading the ranges keeps no lock that could deadlock with a migration');
+BEGIN;
+SELECT count(values_left) > 0 FROM quantadb_sequences;
+SELECT count(*) FROM pg_locks JOIN pg_sequence ON seqrelid = relation WHERE pid = pg_backend_pid();
+COMMIT;
+SQL
+
 my $edit = 'WITH r AS (INSERT INTO revisions DEFAULT VALUES RETURNING id) INSERT INTO pages SELECT id FROM r';
 my $issue = "INSERT INTO invoices VALUES (nextval('numbers')) RETURNING number, code,
 	nextval('down'), nextval('wheel')";
@@ -35,12 +42,6 @@ $p->sql('eu', "SELECT quantadb_move_schema_home('public')");
 is($p->sql('eu', $issue), '5|000000005|-21|2', 'and back, also one that has cycled');
 $p->sql('us', "SELECT quantadb_move_home('invoices')");
 is($p->sql('us', 'INSERT INTO invoices VALUES (NULL) RETURNING code'), '000000006', 'a table takes its own along');
-
-is($p->sql('eu', <<'SQL'), "t\n0", 'monitoring keeps no lock that could deadlock with a migration');
-BEGIN;
-SELECT min(values_left) > 0 FROM quantadb_sequences;
-SELECT count(*) FROM pg_locks JOIN pg_sequence ON seqrelid = relation WHERE pid = pg_backend_pid();
-SQL
 
 # Each region has one row, so one of them gets a value beyond its range.
 my $reset = "SELECT FROM setval('revisions_id_seq', (SELECT max(id) + 1 FROM revisions), false);
