@@ -27,7 +27,9 @@ fi
 # The server was built with a newer compiler and an older C library than the system's.
 header=$("$prefix/bin/pg_config" --includedir-server)/pg_config.h
 ! grep -q 'define HAVE_XLOCALE_H' "$header" || sed -i '/define HAVE_XLOCALE_H/d' "$header"
-sed -i 's/ -Wmissing-variable-declarations//' "$(dirname "$("$prefix/bin/pg_config" --pgxs)")/../Makefile.global"
+# CPPFLAGS comes last on the command line, where these two options would override ours.
+sed -i -E -e 's/ -Wmissing-variable-declarations//' -e '/^CPPFLAGS =/s/ (-O2|-D_FORTIFY_SOURCE=2)//g' \
+	"$(dirname "$("$prefix/bin/pg_config" --pgxs)")/../Makefile.global"
 mkdir -p "$tree/build" "$tree/test"
 if [ -n "$commit" ]; then
 	git archive "$commit" | tar -x -C "$tree"
