@@ -49,7 +49,8 @@ typedef struct Command
 {
 	MemoryContext context;		/* lasts as long as the command */
 	const char *source;
-	const PlannedStmt *plan;
+	const PlannedStmt *plan;	/* a ROLLBACK, also in a procedure, can free it */
+	NodeTag		kind;
 	bool		in_block;		/* its transaction can have further commands */
 	bool		idle;			/* it changes nothing, so it stays local */
 	bool		ended;			/* our event triggers have seen its result */
@@ -93,7 +94,8 @@ process_utility(PlannedStmt *plan, const char *source, bool read_only_tree, Proc
 				ParamListInfo params, QueryEnvironment *environment, DestReceiver *dest, QueryCompletion *completion)
 {
 	Command		command = {
-		CurrentMemoryContext, source, plan, context != PROCESS_UTILITY_TOPLEVEL || IsTransactionBlock()
+		CurrentMemoryContext, source, plan, nodeTag(plan->utilityStmt),
+		context != PROCESS_UTILITY_TOPLEVEL || IsTransactionBlock()
 	};
 	Command    *outer = current;
 	void	   *enums = replayed != NULL ? qdb_before_enum_command(plan->utilityStmt) : NULL;
@@ -106,7 +108,7 @@ process_utility(PlannedStmt *plan, const char *source, bool read_only_tree, Proc
 	PG_TRY();
 	{
 		next_utility(plan, source, read_only_tree, context, params, environment, dest, completion);
-		qdb_note_utility(plan->utilityStmt);
+		qdb_note_utility(command.kind);
 		if (replayed != NULL)
 		{
 			CommandCounterIncrement();
@@ -122,9 +124,9 @@ process_utility(PlannedStmt *plan, const char *source, bool read_only_tree, Proc
 
 /* Other commands, such as EXPLAIN, run a plan with a snapshot that is older than the plan. */
 static bool
-takes_new_snapshots(const Node *statement)
+takes_new_snapshots(NodeTag kind)
 {
-	return IsA(statement, DoStmt) || IsA(statement, CallStmt) || IsA(statement, ExecuteStmt);
+	return kind == T_DoStmt || kind == T_CallStmt || kind == T_ExecuteStmt;
 }
 
 static PlannedStmt *
@@ -134,7 +136,7 @@ plan_query(QDB_PLANNER_PARAMS)
 
 	qdb_replace_setval(query);
 	plan = next_planner(QDB_PLANNER_ARGS);
-	if (current == NULL || takes_new_snapshots(current->plan->utilityStmt))
+	if (current == NULL || takes_new_snapshots(current->kind))
 		qdb_stop_sources(query, plan);
 	return plan;
 }

@@ -76,9 +76,9 @@ qdb_expect_copy(void)
 
 /* COPY reads a table without the executor. */
 void
-qdb_note_utility(const Node *statement)
+qdb_note_utility(NodeTag kind)
 {
-	if (IsA(statement, CopyStmt) && is_watched())
+	if (kind == T_CopyStmt && is_watched())
 		note_locked_relations();
 }
 
