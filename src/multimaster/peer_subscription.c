@@ -235,6 +235,13 @@ connect_to_publisher(QDB_WALRCV_CONNECT_PARAMS)
 
 	if (QDB_WALRCV_IS_PHYSICAL || !read_tag(conninfo, &tag))
 		return (next_functions->walrcv_connect) (QDB_WALRCV_CONNECT_ARGS);
+
+	/* Any role that can subscribe could write a tag, and attach() would connect without its password. */
+	if (QDB_WALRCV_NEEDS_PASSWORD)
+	{
+		*err = pstrdup("the subscription to a peer must be owned by a superuser");
+		return NULL;
+	}
 	applies_peer = IsLogicalWorker();
 	if (applies_peer)
 	{

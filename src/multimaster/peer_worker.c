@@ -26,6 +26,7 @@
 #include "utils/snapmgr.h"
 
 #include "base/base.h"
+#include "multimaster/ddl_start.h"
 #include "multimaster/engine.h"
 #include "multimaster/peers.h"
 #include "multimaster/rights.h"
@@ -97,7 +98,7 @@ run(const char *query, int64 *results)
 {
 	SetCurrentStatementStartTimestamp();
 	StartTransactionCommand();
-	if (!qdb_may_write() || !qdb_extension_is_updated())
+	if (!qdb_may_write() || !qdb_extension_is_updated() || !qdb_has_multimaster())
 		proc_exit(0);
 	has_upkeep = qdb_extension_has_upkeep();
 	qdb_connect_spi();

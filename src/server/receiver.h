@@ -32,6 +32,13 @@
 #define QDB_WALRCV_IS_PHYSICAL		(!logical)
 #endif
 
+/* Before 16, only a superuser can create a subscription. */
+#if PG_VERSION_NUM >= 160000
+#define QDB_WALRCV_NEEDS_PASSWORD	must_use_password
+#else
+#define QDB_WALRCV_NEEDS_PASSWORD	false
+#endif
+
 #if PG_VERSION_NUM >= 190000
 #define QDB_WALRCV_IDENTIFY_PARAMS	WalReceiverConn *conn, TimeLineID *primary_tli, XLogRecPtr *server_lsn
 #define QDB_WALRCV_IDENTIFY_ARGS	conn, primary_tli, server_lsn

@@ -145,6 +145,10 @@ EXPLAIN ANALYZE CREATE TABLE copied AS SELECT 1;
 SELECT setval('quantadb_mm.holds_n_seq', 7);
 SQL
 is("$output$error", 7, "in a database without the extension, a user's functions do not pass for ours");
+my $tagged = $p->cluster('eu')->conninfo(1) . " password=unused fallback_application_name='quantadb_peer a b c'";
+$p->refused('eu', "GRANT pg_create_subscription TO guest;\n\\connect plain guest
+	CREATE SUBSCRIPTION own CONNECTION \$\$$tagged\$\$ PUBLICATION own", qr/must be owned by a superuser/,
+	'nor does its subscription');
 
 # These sessions begin before the settings would stop them.
 my @admins = map { session($_, $p->sql($_, 'SELECT session_user')) } $p->regions;
