@@ -48,7 +48,7 @@ DECLARE
 		'quantadb_shared_schemas',
 		'quantadb_shared_tables'
 	];
-	for_everyone name[] := ARRAY['quantadb_local_region', 'set_value'];
+	for_everyone name[] := ARRAY['quantadb_local_region'];
 	o record;
 BEGIN
 	FOR o IN
@@ -61,6 +61,9 @@ BEGIN
 	LOOP
 		IF o.relname = ANY (views_for_monitors) THEN
 			EXECUTE format('GRANT SELECT ON %s TO pg_monitor', o.objid::regclass);
+		ELSIF o.proname = 'set_value' THEN
+			-- Default privileges can exclude PUBLIC, and every setval() would then fail.
+			EXECUTE format('GRANT EXECUTE ON FUNCTION %s TO PUBLIC', o.objid::regprocedure);
 		ELSIF o.proname <> ALL (for_everyone) THEN
 			EXECUTE format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', o.objid::regprocedure);
 			IF o.objid = ANY (for_peers) THEN

@@ -28,6 +28,12 @@ sub only_in
 	return map { "$label: " . substr($_, 0, 300) . "\n" } grep { !$other{$_} } @$these;
 }
 
+$c->sql(1, 'ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC');
+install('');
+is($c->sql(1, "CREATE SEQUENCE s; SET ROLE pg_write_all_data; SELECT setval('s', 7)"), 7,
+	'setval() does not depend on default privileges');
+$c->sql(1, 'DROP SEQUENCE s; ALTER DEFAULT PRIVILEGES GRANT EXECUTE ON FUNCTIONS TO PUBLIC');
+
 install('');
 my @fresh = facts();
 cmp_ok(scalar(@fresh), '>', 800, 'the query finds the objects');
