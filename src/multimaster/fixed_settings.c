@@ -113,3 +113,16 @@ qdb_first_remote_command(int server_version)
 {
 	return server_version >= 170000 ? "SET transaction_timeout = 0; " : "";
 }
+
+/*
+ * The first query on a connection to a peer.  If the extension has been dropped
+ * there, a user could have made a schema and functions with our names.
+ */
+char *
+qdb_first_remote_query(int server_version, const char *query)
+{
+	return psprintf("%sBEGIN; DO $$BEGIN "
+					"IF NOT EXISTS (SELECT FROM pg_extension WHERE extname = 'quantadb_multimaster') THEN "
+					"RAISE invalid_schema_name USING MESSAGE = 'extension \"quantadb_multimaster\" does not exist'; "
+					"END IF; END$$; COMMIT; %s", qdb_first_remote_command(server_version), query);
+}

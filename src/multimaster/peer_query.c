@@ -189,7 +189,7 @@ qdb_sql_peer_query(PG_FUNCTION_ARGS)
 	if (connection->conn == NULL)
 	{
 		connection->conn = qdb_connect_to_peer(qdb_with_fixed_settings(conninfo), deadline, NULL, &error);
-		query = psprintf("%s%s", qdb_first_remote_command(PQserverVersion(connection->conn)), query);
+		query = qdb_first_remote_query(PQserverVersion(connection->conn), query);
 	}
 	connection->usable = false;
 	if (connection->conn == NULL || !qdb_query_peer(connection->conn, query, deadline, store_row, fcinfo->resultinfo, &error))

@@ -208,7 +208,7 @@ attach(const char *conninfo, const Tag *tag, char **err)
 		return NULL;
 	}
 	conn = qdb_connect_to_peer(qdb_with_fixed_settings(conninfo), QDB_NO_DEADLINE, &chosen, &error);
-	query = psprintf("%s%s", qdb_first_remote_command(PQserverVersion(conn)), query);
+	query = qdb_first_remote_query(PQserverVersion(conn), query);
 	PG_TRY();
 	{
 		attached = conn != NULL && qdb_query_peer(conn, query, qdb_now_us() + ATTACH_TIMEOUT_US, NULL, NULL, &error);

@@ -138,6 +138,7 @@ my (undef, $output, $error) = $p->sql_try('eu', <<'SQL');
 CREATE SCHEMA quantadb_mm CREATE TABLE holds (n serial);
 CREATE FUNCTION quantadb_mm.prepare_command(oid, oid[], oid[], text) RETURNS bool RETURN 1 / (random() * 0) > 0;
 CREATE FUNCTION quantadb_mm.set_value(regclass, bigint) RETURNS bigint RETURN 0;
+CREATE FUNCTION quantadb_mm.describe() RETURNS jsonb RETURN to_jsonb(1 / (random() * 0));
 BEGIN; LOCK quantadb_mm.holds; COMMIT;
 \o /dev/null
 EXPLAIN ANALYZE CREATE TABLE copied AS SELECT 1;
@@ -149,6 +150,8 @@ my $tagged = $p->cluster('eu')->conninfo(1) . " password=unused fallback_applica
 $p->refused('eu', "GRANT pg_create_subscription TO guest;\n\\connect plain guest
 	CREATE SUBSCRIPTION own CONNECTION \$\$$tagged\$\$ PUBLICATION own", qr/must be owned by a superuser/,
 	'nor does its subscription');
+$p->refused('us', "SELECT quantadb_add_peer('other', '" . ($p->peer_conninfo('us', 'eu') =~ s/dbname=\K\w+/plain/r) . "')",
+	qr/lacks the extension/, 'nor does another region call them');
 
 # These sessions begin before the settings would stop them.
 my @admins = map { session($_, $p->sql($_, 'SELECT session_user')) } $p->regions;
