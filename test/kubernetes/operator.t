@@ -101,7 +101,7 @@ subtest 'the definition' => sub {
 
 	my $values = decode_json(slurp('packaging/helm/quantadb/values.schema.json'));
 	my $spec = $schema->{properties}{spec}{properties};
-	is_deeply([ grep { !$values->{properties}{$_} } sort keys %$spec ], [qw(stopped upgradeImage)], 'all other fields are values of the chart');
+	is_deeply([ grep { !$values->{properties}{$_} } sort keys %$spec ], [qw(replaceLostCluster stopped upgradeImage)], 'all other fields are values of the chart');
 	is_deeply([ sort keys %{ $spec->{ $_->[0] }{properties} } ], [ sort keys %{ $_->[1]{properties} } ], "no value in $_->[0] is dropped")
 	  for [ image => $values->{properties}{image} ], [ storage => $values->{definitions}{storage} ];
 	is($spec->{voters}{default}, LoadFile('packaging/helm/quantadb/values.yaml')->{voters}, "the default of voters is the chart's");

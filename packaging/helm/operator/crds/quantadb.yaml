@@ -93,6 +93,11 @@ spec:
                 stopped:
                   description: Stops all pods and keeps the volumes.
                   type: boolean
+                replaceLostCluster:
+                  description: >-
+                    While this equals status.clusterId, pods that find neither data nor a backup create an empty cluster.
+                  type: string
+                  maxLength: 36
                 witness:
                   description: A voter without tables.
                   type: object
@@ -123,6 +128,7 @@ spec:
               type: object
               properties:
                 observedGeneration: {type: integer}
+                clusterId: {type: string, description: The ID of the cluster that last had a primary.}
                 primary: {type: string, description: The pod that accepts writes.}
                 canLose: {type: integer, description: How many more voters can fail before writes stop.}
                 postgresVersion: {type: integer, description: The major version that the cluster last ran.}
