@@ -45,9 +45,22 @@ read_environment_file() {
 	fi
 }
 
+# The environment of a container cannot change, but a mounted Secret does.  Other options are not read from it,
+# because the container's own variables may be meant to override them.
+read_keys() {
+	local file name
+	for file in "${QUANTADB_BACKUP_KEYS:-/etc/quantadb/backup-keys}"/PGBACKREST_*; do
+		name=${file##*/}
+		[[ $name =~ ^[A-Z0-9_]+_(ACCOUNT|KEY|KEY_SECRET|PASS|PASSPHRASE|TOKEN)$ ]] || continue
+		IFS= read -r -d '' "${name?}" <"$file" || [ -r "$file" ]
+		export "${name?}"
+	done
+}
+
 read_environment() {
 	local variable
 	read_environment_file
+	read_keys
 	# Templates often leave variables empty, which pgBackRest rejects.
 	for variable in "${!PGBACKREST_@}"; do
 		[ -n "${!variable}" ] || unset "$variable"

@@ -111,6 +111,9 @@ spec:
         {{- if $scripts }}
         - {name: initdb, mountPath: /docker-entrypoint-initdb.d, readOnly: true}
         {{- end }}
+        {{- if and $backup $.Values.backup.existingSecret }}
+        - {name: backup-keys, mountPath: /etc/quantadb/backup-keys, readOnly: true}
+        {{- end }}
         {{- if and $backup $.Values.backup.caConfigMap }}
         - {name: backup-ca, mountPath: /etc/quantadb/backup-ca, readOnly: true}
         {{- end }}
@@ -169,6 +172,10 @@ spec:
           {{- with $.Values.initdb.existingConfigMap }}
           - configMap: {name: {{ quote . }}}
           {{- end }}
+    {{- end }}
+    {{- if and $backup $.Values.backup.existingSecret }}
+    - name: backup-keys
+      secret: {secretName: {{ quote $.Values.backup.existingSecret }}, defaultMode: 288}
     {{- end }}
     {{- if and $backup $.Values.backup.caConfigMap }}
     - name: backup-ca
