@@ -11,8 +11,23 @@ has_accounts() { [ -n "${QUANTADB_APP_DATABASE:-}${QUANTADB_PASSWORD_DIR:-}" ]; 
 
 needs_sql() { [ "$POSTGRES_DB" != postgres ] || [ -n "${QUANTADB_APP_DATABASE:-}" ] || compgen -G "$scripts/*" >/dev/null; }
 
+# The operator sets this parameter once a cluster has had a primary.  It is read each time, because the
+# operator takes it back on request.  Elsewhere it is not defined, and the error names it.
+has_existed() {
+	local name=quantadb_operator.existed value
+	value=$(setting $name 2>&1) || [[ $value == *"$name"* ]] || die "could not read parameter $name: $value"
+	grep -qx on <<<"$value"
+}
+
+# The operator recognizes the exit status.
+refuse_empty_cluster() {
+	say "error: the cluster has existed, but no voter has its data, and no backup was restored"
+	say "hint: Bring back a volume or a backup.  To create an empty cluster, set replaceLostCluster in the resource."
+	exit 66
+}
+
 # Would create_filled_directory do anything that create_blank_directory does not?
-has_initial_content() { backups_enabled || needs_sql || ! allows_login; }
+has_initial_content() { backups_enabled || needs_sql || ! allows_login || has_existed; }
 
 run_initdb() {
 	local options=() method=${POSTGRES_HOST_AUTH_METHOD:-scram-sha-256}
@@ -100,10 +115,11 @@ follow_accounts() {
 }
 
 # Return false if there is no backup to restore.
-restore_backup() {
+restore_backup() {	# whether one is required
 	local status=0
 	backups_enabled || return 1
 	with_user_name quantadb-backup restore "$staged" || status=$?
+	[ $status = 0 ] || ! $1 || refuse_empty_cluster
 	[[ $status == [03] ]] || die "could not restore a backup: quantadb-backup exited with status $status"
 	return $status
 }
@@ -119,8 +135,11 @@ create_blank_directory() {
 }
 
 create_filled_directory() {
+	local existed=false
+	! has_existed || existed=true
+	backups_enabled || ! $existed || refuse_empty_cluster
 	begin_contents
-	if restore_backup; then
+	if restore_backup $existed; then
 		install_staged_contents
 	else
 		allows_login || die "the superuser of a new database needs a password" \

@@ -1,5 +1,6 @@
 # The entrypoint of the image notices a volume that would stay unused, and discards the tablespaces of an
-# interrupted initialization.  It refuses the data of another version.  These parts need no container engine.
+# interrupted initialization.  It refuses the data of another version, and does not replace a lost cluster with an
+# empty one.  These parts need no container engine.
 use strict;
 use warnings;
 use File::Path qw(make_path);
@@ -70,4 +71,32 @@ like(open_with(PG_VERSION => 14), qr/data of PostgreSQL 14, but this image has P
 like(open_with(PG_VERSION => $major, "$guest/PG_VERSION" => 99), qr/data of PostgreSQL 99.*status 1/s, 'also in a witness');
 like(open_with(PG_VERSION => 14, "$guest/PG_VERSION" => $major), qr/Only the witness.*status 1/s, 'or in its host');
 like(open_with($progress => "step=$_"), qr/was interrupted.*status 1/s, "files that are being exchanged are refused in step $_") for 2, 3;
+
+# The restore exits with the given status.  The steps that would write the data directory only print their names.
+sub fill_with
+{
+	my ($line, $backup, $status) = @_;
+	my $data = tempdir(DIR => $dir);
+	chmod 0755, $dir, $data;
+	QuantaCluster::append_file("$data/postgresql.conf", "$line\n");
+	my $script = <<~'END';
+		for part in environment configuration initialize; do . "$0/$part.sh"; done
+		for step in begin_contents install_staged_contents write_configuration finish_contents; do eval "$step() { :; }"; done
+		run_initdb() { echo initdb; }
+		with_user_name() { return "$STATUS"; }
+		setting() { postgres -C "$1"; }
+		staged=$PGDATA
+		(set -e; ! has_initial_content || echo 'asks the others'; create_filled_directory) 2>/dev/null
+		echo "status $?"
+		END
+	return QuantaCluster::run_ok('env', "PGDATA=$data", "PATH=$ENV{PG_BINDIR}:$ENV{PATH}", "QUANTADB_BACKUP=$backup", "STATUS=$status",
+		qw(POSTGRES_DB=postgres POSTGRES_PASSWORD=a bash -u -c), $script, "$FindBin::RealBin/../../../packaging/container") =~ s/\n(?!\z)/, /gr;
+}
+
+my $guard = 'quantadb_operator.existed';
+is(fill_with($_, 'off', 0), "initdb, status 0\n", "a new cluster is created empty with \"$_\"") for '', "$guard = 'off'";
+is(fill_with('', 'on', 3), "asks the others, initdb, status 0\n", 'also if it has no backup yet');
+is(fill_with("$guard = 'on'", 'off', 0), "asks the others, status 66\n", 'a cluster that has existed is not');
+is(fill_with("$guard = 'on'", 'on', $_), "asks the others, status 66\n", "nor after a restore with status $_") for 1, 3;
+is(fill_with("$guard = 'on'", 'on', 0), "asks the others, status 0\n", 'but it is restored');
 done_testing();
