@@ -14,7 +14,7 @@ context=build/operator-image
 rm -rf "$context"
 mkdir -p "$context/src/core"
 cp -R src/operator "$context/src/"
-cp -R src/core/operator "$context/src/core/"
+cp -R src/core/operator src/core/rules.h "$context/src/core/"
 cp -R packaging/helm/quantadb "$context/chart"
 cp packaging/operator/Containerfile "$context/"
 cp "$helm" "$context/helm"

@@ -21,6 +21,15 @@
 /* The kubelet warns of conditions that pass by themselves, too. */
 #define PATIENCE_SECONDS	20
 
+/*
+ * The nodes may have no room for one more server, and a quota none for its limits.  But a LimitRange
+ * can refuse a smaller pod, so the sizes are tried in this order.
+ */
+typedef enum PodSize
+{
+	SMALL_REQUESTS, SMALL_LIMITS, FULL_SIZE
+} PodSize;
+
 static const char *
 selector(const QdbVisit *visit)
 {
@@ -33,7 +42,6 @@ checked_spec(const QdbVisit *visit)
 	return qdb_format("%s.%s", visit->seen.wanted.spec, visit->seen.wanted.chart);
 }
 
-/* Without the release's labels, no Service or disruption budget selects the pod. */
 static json_t *
 metadata(const QdbVisit *visit)
 {
@@ -140,16 +148,60 @@ redirect_all(const QdbVisit *visit, json_t *objects, json_t *node)
 	return true;
 }
 
-/* The nodes may have no room for one more server. */
+static double
+amount(json_t *quantity)
+{
+	return json_is_number(quantity) ? json_number_value(quantity) : qdb_parse_quantity(qdb_text(quantity));
+}
+
+/* A request defaults to the limit. */
 static void
-limit_request(json_t *container, const char *resource, const char *most)
+lower(json_t *container, const char *resource, const char *most, bool with_limit)
 {
 	json_t	   *resources = qdb_child(container, "resources");
 	json_t	   *request = AT(resources, AT(resources, "requests", resource) != NULL ? "requests" : "limits", resource);
 
-	if ((json_is_number(request) ? json_number_value(request) : qdb_parse_quantity(qdb_text(request))) >
-		qdb_parse_quantity(most))
+	if (amount(request) > qdb_parse_quantity(most))
 		json_object_set_new(qdb_child(resources, "requests"), resource, json_string(most));
+	if (with_limit && amount(AT(resources, "limits", resource)) > qdb_parse_quantity(most))
+		json_object_set_new(AT(resources, "limits"), resource, json_string(most));
+}
+
+/* A server that starts touches only the small part of its shared memory that describes the buffers. */
+static void
+resize_container(json_t *container, PodSize size)
+{
+	double		megabytes = amount(AT(container, "resources", "limits", "memory")) / 16 / (1024 * 1024);
+
+	if (size == SMALL_REQUESTS)
+	{
+		lower(container, "cpu", "100m", false);
+		lower(container, "memory", "128Mi", false);
+	}
+	else if (size == SMALL_LIMITS)
+	{
+		lower(container, "cpu", "500m", true);
+		lower(container, "memory", qdb_format("%.0fMi", megabytes > 512 ? megabytes : 512), true);
+	}
+}
+
+static bool
+post_pod(const QdbVisit *visit, const json_t *pod)
+{
+	for (PodSize size = SMALL_REQUESTS; size <= FULL_SIZE; size++)
+	{
+		json_t	   *copy = qdb_keep(json_deep_copy(pod));
+
+		EACH(container, AT(copy, "spec", "containers"))
+		{
+			resize_container(container, size);
+		}
+		if (qdb_request("POST", qdb_path("Pod", visit->namespace, NULL), copy) != NULL)
+			return true;
+		if (qdb_http_status / 100 != 4)
+			break;
+	}
+	return qdb_fail("could not create the pod that checks the spec: %s", qdb_error);
 }
 
 /* Of a sidecar, only the image and the references are tried.  It does not matter whether it has "true". */
@@ -164,8 +216,6 @@ convert_container(json_t *container, bool sidecar)
 		json_object_del(container, unwanted[i]);
 	json_object_update(container, qdb_build("{s[s] ss}", "command", sidecar ? "true" : SCRIPT,
 											"terminationMessagePolicy", "FallbackToLogsOnError"));
-	limit_request(container, "cpu", "100m");
-	limit_request(container, "memory", "128Mi");
 }
 
 static void
@@ -193,8 +243,17 @@ create_pod(const QdbVisit *visit, json_t *objects, json_t *set, json_t *claims)
 	json_object_set(own, "annotations",
 					qdb_build("{ss ss}", SPEC_ANNOTATION, checked_spec(visit), CLAIMS_ANNOTATION, sizes));
 	free(sizes);
+
+	/*
+	 * Admission policies and injectors need the servers' labels and annotations.  Without the name of the
+	 * release, none of its objects selects the pod.  Other Services may, so the pod never becomes ready.
+	 */
+	json_object_update_missing(AT(own, "labels"), AT(pod, "metadata", "labels"));
+	json_object_update_missing(AT(own, "annotations"), AT(pod, "metadata", "annotations"));
+	json_object_del(AT(own, "labels"), "app.kubernetes.io/instance");
 	json_object_set(pod, "metadata", own);
-	json_object_update(spec, qdb_build("{ss si}", "restartPolicy", "Never", "terminationGracePeriodSeconds", 1));
+	json_object_update(spec, qdb_build("{ss si s[{ss}]}", "restartPolicy", "Never", "terminationGracePeriodSeconds", 1,
+									   "readinessGates", "conditionType", CHECK_LABEL));
 	json_object_del(spec, "topologySpreadConstraints");
 	json_object_del(AT(spec, "affinity"), "podAntiAffinity");
 	EACH(container, AT(spec, "containers"))
@@ -205,7 +264,7 @@ create_pod(const QdbVisit *visit, json_t *objects, json_t *set, json_t *claims)
 		return false;
 	if (visit->seen.wanted.upgrade_image)
 		add_upgrade_container(AT(spec, "containers"), qdb_upgrade_image(visit));
-	return qdb_request("POST", qdb_path("Pod", visit->namespace, NULL), pod) != NULL;
+	return post_pod(visit, pod);
 }
 
 bool
@@ -355,7 +414,6 @@ qdb_observe_check(QdbVisit *visit)
 			if (AT(claims, NAME(set)) != NULL && !qdb_has_claim_sizes(set, AT(claims, NAME(set))))
 				visit->outgrown_set = set;
 		}
-		visit->seen.outgrown = visit->outgrown_set != NULL;
 	}
 	return pods != NULL;
 }

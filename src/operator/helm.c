@@ -22,6 +22,7 @@
 /* A hook of the chart can wait for pods to stop.  Helm gives up before it is killed. */
 #define HELM_TIMEOUT	"--timeout=2m"
 #define KILL_SECONDS	180
+#define TIMED_OUT		(-2)
 
 #define HEADING			"UPGRADE FAILED: "
 #define UPGRADE_PARAMETER	"quantadb.upgrade_to"
@@ -47,12 +48,13 @@ qdb_digest_chart(void)
 	return true;
 }
 
-/* Returns the status as waitpid() does, or -1.  "files" become the descriptors 0, 1 and 2. */
+/* Returns the status as waitpid() does, TIMED_OUT, or -1.  "files" become the descriptors 0, 1 and 2. */
 static int
 run_program(json_t *arguments, const int files[3])
 {
 	const char **argv = qdb_allocated(calloc(json_array_size(arguments) + 1, sizeof(char *)));
 	int			status = -1;
+	bool		killed = false;
 	pid_t		pid;
 
 	EACH(argument, arguments)
@@ -76,9 +78,9 @@ run_program(json_t *arguments, const int files[3])
 	for (time_t end = qdb_clock() + KILL_SECONDS; pid > 0 && waitpid(pid, &status, WNOHANG) == 0; usleep(50000))
 	{
 		if (qdb_clock() > end)
-			kill(pid, SIGKILL);
+			killed = kill(pid, SIGKILL) == 0;
 	}
-	return status;
+	return killed && status != 0 ? TIMED_OUT : status;
 }
 
 static const char *
@@ -95,7 +97,10 @@ judge_run(int status, const int files[3])
 
 	if (status == 0)
 		return read_back(files[STDOUT_FILENO]);
-	if (status < 0)
+	qdb_interrupted |= status < 0 || WIFSIGNALED(status);
+	if (status == TIMED_OUT)
+		qdb_fail("Helm timed out after %d seconds; the operator may lack CPU, or the API server may be slow", KILL_SECONDS);
+	else if (status < 0)
 		qdb_fail("could not start Helm: %s", strerror(errno));
 	else if (WIFSIGNALED(status))
 		qdb_fail("Helm was terminated by signal %d", WTERMSIG(status));
@@ -165,8 +170,9 @@ is_our_chart(const QdbVisit *visit)
 	if ((metadata = helm_json(visit, qdb_build("[ss]", "get", "metadata"), NULL)) == NULL)
 		return false;
 	return EQUAL(TEXT(metadata, "chart"), "quantadb") ||
-		qdb_fail("Helm release \"%s\" exists, and has the chart \"%s\"; choose another name for this resource",
-				 visit->name, TEXT(metadata, "chart"));
+		qdb_fail("Helm release \"%s\" exists, and has the chart \"%s\"; %s", visit->name, TEXT(metadata, "chart"),
+				 qdb_existing_cluster(&visit->seen)[0] != '\0' ? "to get the cluster back, uninstall that release" :
+				 "choose another name for this resource");
 }
 
 json_t *
@@ -187,14 +193,15 @@ qdb_upgrade_image(const QdbVisit *visit)
  * pod together, and a server that shows the mark therefore has the files of that run.
  */
 static json_t *
-own_values(const QdbApplied *applied)
+own_values(const QdbVisit *visit, const QdbApplied *applied)
 {
 	struct timeval now;
 
 	gettimeofday(&now, NULL);
-	return qdb_build("{si ss s{ss}}", "replicas", applied->stopped ? 0 : applied->replicas,
+	return qdb_build("{si ss s{ss ss}}", "replicas", applied->stopped ? 0 : applied->replicas,
 					 "updateStrategy", "OnDelete",
-					 "parameters", QDB_MARK_PARAMETER,
+					 "parameters", QDB_GUARD_PARAMETER, qdb_needs_guard(&visit->seen) ? "on" : "off",
+					 QDB_MARK_PARAMETER,
 					 qdb_format("%lld.%06ld", (long long) now.tv_sec, (long) now.tv_usec));
 }
 
@@ -206,7 +213,8 @@ spec_values(const QdbVisit *visit, const QdbApplied *applied)
 
 	json_object_del(values, "stopped");
 	json_object_del(values, "upgradeImage");
-	json_object_update_recursive(values, own_values(applied));
+	json_object_del(values, "replaceLostCluster");
+	json_object_update_recursive(values, own_values(visit, applied));
 	if (applied->upgrade_from != 0)
 	{
 		json_object_set(values, "image", qdb_upgrade_image(visit));
@@ -259,7 +267,8 @@ qdb_render(const QdbVisit *visit)
 
 	json_object_foreach(AT(visit->spec, "parameters"), name, value)
 	{
-		if (strcasecmp(name, UPGRADE_PARAMETER) == 0 || strcasecmp(name, QDB_MARK_PARAMETER) == 0)
+		if (strcasecmp(name, UPGRADE_PARAMETER) == 0 || strcasecmp(name, QDB_MARK_PARAMETER) == 0 ||
+			strcasecmp(name, QDB_GUARD_PARAMETER) == 0)
 		{
 			qdb_fail("parameter %s cannot be set, because the operator controls it", name);
 			return NULL;
@@ -292,11 +301,11 @@ qdb_apply_spec(const QdbVisit *visit, const QdbApplied *applied)
 json_t *
 qdb_render_again(const QdbVisit *visit, const QdbApplied *applied)
 {
-	return render(visit, "--reset-then-reuse-values", own_values(applied));
+	return render(visit, "--reset-then-reuse-values", own_values(visit, applied));
 }
 
 bool
 qdb_reapply(const QdbVisit *visit, const QdbApplied *applied)
 {
-	return upgrade(visit, applied, "--reset-then-reuse-values", own_values(applied));
+	return upgrade(visit, applied, "--reset-then-reuse-values", own_values(visit, applied));
 }

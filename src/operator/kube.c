@@ -197,6 +197,7 @@ call(const char *method, const char *path, const json_t *body, const char *accep
 	free(answer.text);
 	if (result != NULL && qdb_http_status / 100 == 2)
 		return result;
+	qdb_interrupted |= code != CURLE_OK || qdb_http_status == 429 || qdb_http_status >= 500;
 	if (code != CURLE_OK)
 		qdb_fail("could not reach the API server: %s", curl_easy_strerror(code));
 	else if (TEXT(result, "message")[0] != '\0')

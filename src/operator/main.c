@@ -77,7 +77,7 @@ recall(json_t *resource)
 	if (memory->generation != NUMBER(resource, "metadata", "generation"))
 	{
 		memory->generation = NUMBER(resource, "metadata", "generation");
-		memory->visit_at = memory->look_at = 0;
+		memory->visit_at = memory->look_at = memory->waiting_since = 0;
 		for (int step = 0; step < QDB_NSTEPS; step++)
 			forget_failure(memory, step);
 	}
@@ -110,6 +110,12 @@ forget_unlisted(void)
 static QdbNextStep
 decide(QdbVisit *visit)
 {
+	time_t		since = visit->memory->waiting_since;
+
+	/* A blocked change stays so until it takes a step, even if its obstacle comes and goes. */
+	visit->seen.waited_seconds = qdb_is_blocked(visit->resource) ? QDB_BUSY_SECONDS :
+		since != 0 ? (int) (qdb_clock() - since) : 0;
+	visit->seen.check_interrupted = visit->memory->check_interrupted;
 	for (int step = 0; step < QDB_NSTEPS; step++)
 		visit->seen.failed[step] =
 			qdb_clock() < visit->memory->failures[step].until ? visit->memory->failures[step].why : NULL;
@@ -133,6 +139,7 @@ take_step(QdbVisit *visit, QdbNextStep *next)
 	QdbOperatorStep step = next->step;
 
 	qdb_log("%s/%s: step begins: %s", visit->namespace, visit->name, next->message);
+	qdb_interrupted = false;
 	if (qdb_take_step(visit, next))
 	{
 		qdb_log("%s/%s: step is done", visit->namespace, visit->name);
@@ -147,6 +154,8 @@ take_step(QdbVisit *visit, QdbNextStep *next)
 	}
 	qdb_log("%s/%s: step failed: %s", visit->namespace, visit->name, qdb_error);
 	remember_failure(visit->memory, step, qdb_error, FIRST_DELAY);
+	if (step == QDB_STEP_CHECK)
+		visit->memory->check_interrupted = qdb_interrupted;
 	*next = decide(visit);
 
 	/* Another step, such as a repair, is left to the next visit. */
@@ -171,7 +180,8 @@ advance(QdbVisit *visit, QdbNextStep *next, Round *round)
 	}
 	if (next->step == QDB_STEP_WAIT)
 		return true;
-	needs_helm = next->step == QDB_STEP_CHECK || next->step == QDB_STEP_APPLY || next->step == QDB_STEP_REAPPLY;
+	needs_helm = next->step == QDB_STEP_CHECK || next->step == QDB_STEP_APPLY || next->step == QDB_STEP_REAPPLY ||
+		next->step == QDB_STEP_ADD_PODS;
 	round->hurry = true;
 	if ((needs_helm && round->ran_helm) || !is_current(visit))
 		return false;
@@ -190,6 +200,10 @@ schedule(const QdbVisit *visit, const QdbNextStep *next)
 	QdbMemory  *memory = visit->memory;
 	time_t		now = qdb_clock();
 
+	if (next->step != QDB_STEP_WAIT || next->outlook != QDB_OUTLOOK_PROGRESSING)
+		memory->waiting_since = 0;
+	else if (memory->waiting_since == 0)
+		memory->waiting_since = now;
 	if (next->outlook == QDB_OUTLOOK_PROGRESSING)
 		memory->visit_at = next->step == QDB_STEP_WAIT ? now + ROUND_SECONDS : 0;
 	else if (visit->seen.npods == 0 && next->outlook != QDB_OUTLOOK_STALLED)

@@ -101,6 +101,7 @@ qdb_primary_is_unchanged(const QdbVisit *visit)
 
 	return has_primary(status) && EQUAL(TEXT(status, "primary"), TEXT(reported, "primary")) &&
 		EQUAL(TEXT(status, "node"), TEXT(reported, "primary")) &&
+		EQUAL(TEXT(status, "cluster_id"), TEXT(reported, "clusterId")) &&
 		NUMBER(status, "can_lose") == NUMBER(reported, "canLose") &&
 		qdb_same_problems(qdb_read_problems(status), AT(reported, "problems"));
 }
@@ -109,6 +110,7 @@ static void
 read_status(QdbSeenCluster *cluster, json_t *status)
 {
 	COPY(cluster->primary, TEXT(status, "primary"));
+	COPY(cluster->id, TEXT(status, "cluster_id"));
 	cluster->postgres = NUMBER(status, "postgresql");
 	cluster->can_lose = NUMBER(status, "can_lose");
 	cluster->paused = json_is_true(AT(status, "paused"));
@@ -138,7 +140,10 @@ ask_for_status(QdbVisit *visit, int pod)
 	if (json_is_true(AT(status, "majority")) || visit->problems == NULL)
 		visit->problems = qdb_read_problems(status);
 	if (has_primary(status))
+	{
 		read_status(&visit->seen.cluster, status);
+		visit->reports_problems = AT(status, "problems") != NULL;
+	}
 	else if (TEXT(status, "why_not")[0] != '\0')
 	{
 		COPY(visit->seen.cluster.why_not, TEXT(status, "why_not"));
@@ -155,6 +160,7 @@ observe_status(QdbVisit *visit)
 	int			asked = 0;
 
 	visit->seen.cluster.postgres = NUMBER(visit->resource, "status", "postgresVersion");
+	COPY(visit->seen.cluster.last_id, TEXT(visit->resource, "status", "clusterId"));
 	for (int rank = 0; rank < 3; rank++)
 	{
 		for (int i = 0; i < visit->seen.npods && asked < MAX_ASKED; i++)

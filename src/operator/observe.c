@@ -10,6 +10,7 @@
 #include "operator/operator.h"
 
 #define DEFAULT_VOTERS	3
+#define TEMPLATE_DIGEST_SIZE	17
 
 static void
 read_spec(QdbVisit *visit)
@@ -24,6 +25,8 @@ read_spec(QdbVisit *visit)
 	wanted->stopped = json_is_true(AT(spec, "stopped"));
 	wanted->sleeps = TEXT(spec, "sleep", "after")[0] != '\0';
 	wanted->upgrade_image = AT(spec, "upgradeImage") != NULL;
+	COPY(wanted->replace_cluster, TEXT(spec, "replaceLostCluster"));
+	json_object_del(lasting, "replaceLostCluster");
 	json_object_del(lasting, "replicas");
 	json_object_del(lasting, "stopped");
 	qdb_digest(lasting, wanted->spec, sizeof(wanted->spec));
@@ -90,10 +93,7 @@ observe_release(QdbVisit *visit)
 	release->last_is_ours = !EQUAL(status, "uninstalling") && read_applied(visit->last_revision, &later);
 	release->completed = release->exists &&
 		NUMBER(visit->resource, "status", "completedRevision") == version_of(visit->revision);
-
-	/* A run that did not succeed may still have changed the number of pods. */
-	if (release->last_is_ours)
-		release->applied.replicas = later.replicas;
+	release->last_replicas = later.replicas;
 	return revisions != NULL;
 }
 
@@ -164,14 +164,57 @@ read_set(QdbVisit *visit, json_t *set)
 	}
 }
 
-static const char *
-read_mark(const char *configuration)
+/*
+ * Helm does not remove what someone else has added to a template, so an edited StatefulSet is created again.
+ * Annotations do not count, because "kubectl rollout restart" and similar tools ask for new pods with one.
+ */
+static void
+notice_edit(QdbVisit *visit, json_t *set)
 {
-	static const char prefix[] = QDB_MARK_PARAMETER " = '";
-	const char *line = strstr(configuration, qdb_format("\n%s", prefix));
-	const char *value = line != NULL ? line + 1 + strlen(prefix) : "";
+	const char *recorded = LABEL(visit->last_revision, QDB_TEMPLATES_LABEL);
+	json_t	   *template = AT(set, "spec", "template");
+	char		digest[TEMPLATE_DIGEST_SIZE];
 
-	return qdb_format("%.*s", (int) strcspn(value, "'"), value);
+	if (!EQUAL(POD_COMPONENT(set), "server") && !(set == visit->witness_set && visit->seen.objects.witness))
+		return;
+	qdb_digest(qdb_build("[O?O?O?]", AT(template, "spec"), AT(template, "metadata", "labels"),
+						 AT(set, "spec", "updateStrategy")), digest, sizeof(digest));
+	visit->templates = qdb_format("%s%s", visit->templates, digest);
+
+	/* After an interrupted run, the difference is Helm's own.  Helm copies the label to the next revision. */
+	if (visit->seen.release.known && visit->seen.release.owned && !visit->seen.release.dirty &&
+		recorded[0] != '\0' && strstr(recorded, digest) == NULL)
+		visit->edited_set = set;
+}
+
+/* A quota or an admission policy that refuses a pod appears only as an event. */
+static void
+read_refusals(QdbVisit *visit, json_t *set)
+{
+	const char *fields = qdb_format("involvedObject.uid=%s,reason=FailedCreate", TEXT(set, "metadata", "uid"));
+	const char *path = qdb_path("Event", visit->namespace, NULL);
+
+	if (NUMBER(set, "status", "replicas") >= NUMBER(set, "spec", "replicas"))
+		return;
+	EACH(event, AT(qdb_request("GET", qdb_format("%s?fieldSelector=%s", path, qdb_escape(fields)), NULL), "items"))
+	{
+		COPY(visit->seen.objects.why_no_pod, TEXT(event, "message"));
+	}
+}
+
+/* The router's StatefulSet and its Role have the same name. */
+static bool
+observe_router_role(QdbVisit *visit)
+{
+	EACH(set, visit->sets)
+	{
+		if (!EQUAL(POD_COMPONENT(set), "router") || visit->seen.objects.deleted_claim[0] == '\0')
+			continue;
+		visit->router_role = qdb_request("GET", qdb_path("Role", visit->namespace, NAME(set)), NULL);
+		visit->seen.objects.router_scales = json_array_size(AT(visit->router_role, "rules")) > 0;
+		return visit->router_role != NULL || qdb_http_status == 404;
+	}
+	return true;
 }
 
 static bool
@@ -188,7 +231,7 @@ observe_objects(QdbVisit *visit)
 		return false;
 	visit->nobjects += json_array_size(visit->sets) + json_array_size(deployments) + json_array_size(maps);
 	objects->routers_ready = true;
-	visit->mark = "";
+	visit->mark = visit->templates = "";
 	EACH(set, visit->sets)
 	{
 		read_set(visit, set);
@@ -199,15 +242,17 @@ observe_objects(QdbVisit *visit)
 	}
 	EACH(map, maps)
 	{
-		if (AT(map, "data", "server.conf") == NULL)
-			continue;
-		(void) read_owner(visit, map);
-		objects->voters = atoi(TEXT(map, "data", "voters"));
-		objects->witness = strstr(TEXT(map, "data", "server.conf"), "-witness-0/witness'") != NULL;
-		visit->mark = read_mark(TEXT(map, "data", "server.conf"));
+		if (qdb_read_configmap(visit, map))
+			(void) read_owner(visit, map);
 	}
+	EACH(set, visit->sets)
+	{
+		notice_edit(visit, set);
+		read_refusals(visit, set);
+	}
+	visit->seen.release.dirty |= visit->edited_set != NULL || visit->map == NULL;
 	qdb_observe_claims(visit);
-	return true;
+	return observe_router_role(visit);
 }
 
 /* Someone has deleted an object if there are fewer than after the last run of Helm. */
@@ -256,6 +301,18 @@ has_failing_sidecar(json_t *pod, json_t *server)
 	return false;
 }
 
+/* Kubernetes keeps the last exit of a container while the next attempt runs, and after that has succeeded. */
+static bool
+has_found_no_data(json_t *container, json_t *ready)
+{
+	json_t	   *end = AT(container, "state", "terminated");
+
+	if (end == NULL)
+		end = AT(container, "lastState", "terminated");
+	return NUMBER(end, "exitCode") == QDB_NO_DATA_STATUS && !EQUAL(TEXT(ready, "status"), "True") &&
+		qdb_parse_time(TEXT(ready, "lastTransitionTime")) <= qdb_parse_time(TEXT(end, "finishedAt"));
+}
+
 static void
 read_pod(const QdbVisit *visit, json_t *pod, QdbSeenPod *seen)
 {
@@ -274,6 +331,7 @@ read_pod(const QdbVisit *visit, json_t *pod, QdbSeenPod *seen)
 	seen->ready = !seen->terminating &&
 		(EQUAL(TEXT(ready, "status"), "True") || (seen->outdated && has_failing_sidecar(pod, container)));
 	seen->sidecar_fails = seen->ready && !EQUAL(TEXT(ready, "status"), "True");
+	seen->found_no_data = has_found_no_data(container, ready);
 	seen->notified = EQUAL(TEXT(pod, "metadata", "annotations", QDB_MARK_ANNOTATION), visit->mark);
 	if (!seen->ready && ready != NULL)
 		seen->unready_seconds = (int) (time(NULL) - qdb_parse_time(TEXT(ready, "lastTransitionTime")));
@@ -306,6 +364,9 @@ qdb_observe(QdbVisit *visit)
 		(visit->seen.release.known && (!observe_secrets(visit) || !observe_losses(visit))) ||
 		!observe_pods(visit) || !qdb_observe_check(visit))
 		return false;
+	if (visit->outgrown_set == NULL)
+		visit->outgrown_set = visit->edited_set;
+	visit->seen.outgrown = visit->outgrown_set != NULL;
 	qdb_observe_members(visit);
 	return true;
 }

@@ -28,6 +28,14 @@
 #define QDB_APPLIED_LABEL	QDB_GROUP "/applied"
 #define QDB_DIRTY_LABEL		QDB_GROUP "/dirty"
 #define QDB_OBJECTS_LABEL	QDB_GROUP "/objects"
+#define QDB_TEMPLATES_LABEL QDB_GROUP "/templates"
+
+/* On a claim: the size that the operator has last asked for. */
+#define QDB_SIZE_ANNOTATION QDB_GROUP "/size"
+
+/* With this parameter, packaging/container/initialize.sh exits with this status instead of running initdb. */
+#define QDB_GUARD_PARAMETER "quantadb_operator.existed"
+#define QDB_NO_DATA_STATUS	66
 
 /* Each run of Helm gives this parameter a new value, which shows when a server has its files. */
 #define QDB_MARK_PARAMETER	"quantadb_operator.configuration"
@@ -48,6 +56,8 @@ typedef struct QdbMemory
 	char		primary_address[48];
 	time_t		backups_at;
 	time_t		tunnel_until;	/* the pods' HTTP port cannot be reached */
+	time_t		waiting_since;	/* without a step, or 0 */
+	bool		check_interrupted;
 	unsigned	helm_turn;		/* when it last ran Helm */
 	struct
 	{
@@ -76,11 +86,17 @@ typedef struct QdbVisit
 	json_t	   *pods[QDB_MAX_PODS];
 	json_t	   *witness_set;
 	json_t	   *outgrown_set;
+	json_t	   *edited_set;		/* has a pod template that is not Helm's */
+	const char *templates;		/* for QDB_TEMPLATES_LABEL */
+	json_t	   *map;			/* with the servers' configuration, or NULL */
+	json_t	   *router_role;	/* for seen.objects.router_scales */
 	int			nobjects;		/* of the kinds that a cluster needs to work */
 	const char *claim_size;		/* for seen.objects.small_claim */
+	const char *lower_size;		/* for seen.objects.large_claim */
 	const char *router_image;	/* or NULL */
 	const char *primary_address;
 	json_t	   *problems;		/* as the status has them, or NULL */
+	bool		reports_problems;	/* a member of 0.4.0 does not */
 	double		last_backup;	/* Unix times, or 0 */
 	double		last_verified;
 } QdbVisit;
@@ -142,6 +158,14 @@ extern json_t *qdb_claim_sizes(json_t *set);
 extern bool qdb_has_claim_sizes(json_t *set, json_t *sizes);
 extern void qdb_observe_claims(QdbVisit *visit);
 extern bool qdb_grow_claim(const QdbVisit *visit, const char *name, const char *size, bool dry_run);
+extern bool qdb_cancel_growth(const QdbVisit *visit);
+
+/* ---- configmap.c ---- */
+
+/* Returns false if this is another ConfigMap of the release. */
+extern bool qdb_read_configmap(QdbVisit *visit, json_t *map);
+extern bool qdb_set_guard(const QdbVisit *visit);
+extern bool qdb_limit_voters(const QdbVisit *visit, int pods);
 
 /* ---- observe.c ---- */
 
@@ -168,6 +192,7 @@ extern json_t *qdb_read_problems(json_t *answer);
 extern bool qdb_same_problems(json_t *a, json_t *b);
 
 extern bool qdb_is_progressing(json_t *resource);
+extern bool qdb_is_blocked(json_t *resource);	/* with its current spec */
 
 /* Writes only what has changed, and updates visit->resource. */
 extern bool qdb_report(const QdbVisit *visit, const QdbNextStep *next);

@@ -11,6 +11,23 @@
 
 #define MAX_PROBLEMS	32
 
+/* The conditions that follow from the members' problems.  The first problem that is present gives the reason. */
+static const struct
+{
+	const char *type;
+	const char *problem;
+	const char *reason;
+}			troubles[] = {
+	{"Archiving", "archive_failing", "ArchiveFailing"},
+	{"Archiving", "archive_behind", "ArchiveBehind"},
+	{"BackedUp", "backup_failing", "BackupFailing"},
+	{"BackedUp", "backup_not_restorable", "BackupNotRestorable"},
+	{"BackedUp", "archive_gap", "ArchiveGap"},
+	{"BackedUp", "backup_overdue", "BackupOverdue"},
+};
+
+static const char *const backup_conditions[] = {"Archiving", "BackedUp"};
+
 static json_t *
 find_condition(json_t *resource, const char *type)
 {
@@ -21,6 +38,15 @@ bool
 qdb_is_progressing(json_t *resource)
 {
 	return EQUAL(TEXT(find_condition(resource, "Progressing"), "status"), "True");
+}
+
+bool
+qdb_is_blocked(json_t *resource)
+{
+	json_t	   *stalled = find_condition(resource, "Stalled");
+
+	return EQUAL(TEXT(stalled, "reason"), "Blocked") &&
+		NUMBER(stalled, "observedGeneration") == NUMBER(resource, "metadata", "generation");
 }
 
 json_t *
@@ -93,6 +119,56 @@ conditions(const QdbVisit *visit, const QdbNextStep *next)
 					 condition(visit, "Stalled", stalled, next->reason, stalled ? next->message : ""));
 }
 
+/* Returns NULL if the cluster is not meant to have backups.  "status" has the current problems and times. */
+static json_t *
+backup_condition(const QdbVisit *visit, json_t *status, const char *type)
+{
+	bool		enabled = json_is_true(AT(visit->spec, "backup", "enabled"));
+	bool		missing = EQUAL(type, "BackedUp") && AT(status, "lastBackup") == NULL;
+	json_t	   *old = find_condition(visit->resource, type);
+
+	/* Only a primary archives and takes backups, so nothing changes while a cluster sleeps. */
+	if (visit->seen.cluster.primary[0] == '\0')
+		return old == NULL ? NULL :
+			condition(visit, type, EQUAL(TEXT(old, "status"), "True"), TEXT(old, "reason"), TEXT(old, "message"));
+	for (size_t i = 0; i < lengthof(troubles); i++)
+	{
+		json_t	   *problem = qdb_find(AT(status, "problems"), "name", troubles[i].problem);
+
+		if (problem == NULL || !EQUAL(troubles[i].type, type))
+			continue;
+		if (missing && EQUAL(troubles[i].problem, "backup_overdue"))
+			return condition(visit, type, false, "NoBackup", "the cluster has no backup yet");
+		return condition(visit, type, false, troubles[i].reason, TEXT(problem, "cause"));
+	}
+	if (!enabled || !visit->reports_problems)
+		return NULL;
+	if (missing)
+		return condition(visit, type, false, "NoBackup", "the cluster has no backup yet");
+	return condition(visit, type, true, "Working", "the members report no problem");
+}
+
+static bool
+is_another_cluster(json_t *status, const char *id)
+{
+	const char *old = TEXT(status, "clusterId");
+
+	return old[0] != '\0' && !EQUAL(old, "unknown") && !EQUAL(old, id);
+}
+
+/* A restored or empty cluster does not inherit the backups. */
+static void
+set_cluster_id(json_t *status, const char *id)
+{
+	if (is_another_cluster(status, id))
+	{
+		json_object_del(status, "lastBackup");
+		json_object_del(status, "lastVerifiedBackup");
+	}
+	if (id[0] != '\0')
+		json_object_set_new(status, "clusterId", json_string(id));
+}
+
 /* A new primary does not know of the verifications by the old one. */
 static void
 set_later_time(json_t *status, const char *key, double when)
@@ -125,8 +201,16 @@ build_status(const QdbVisit *visit, const QdbNextStep *next)
 		json_object_del(status, "problems");
 	else if (!qdb_same_problems(AT(status, "problems"), visit->problems))
 		json_object_set(status, "problems", visit->problems);
+	set_cluster_id(status, qdb_existing_cluster(seen));
 	set_later_time(status, "lastBackup", visit->last_backup);
 	set_later_time(status, "lastVerifiedBackup", visit->last_verified);
+	for (size_t i = 0; i < lengthof(backup_conditions); i++)
+	{
+		json_t	   *more = backup_condition(visit, status, backup_conditions[i]);
+
+		if (more != NULL)
+			json_array_append(AT(status, "conditions"), more);
+	}
 	if (next->step == QDB_STEP_COMPLETE)
 		json_object_set_new(status, "completedRevision", json_integer(atoi(LABEL(visit->revision, "version"))));
 	else if (next->step == QDB_STEP_APPLY || next->step == QDB_STEP_EVICT_POD || next->step == QDB_STEP_DELETE_POD)
@@ -151,6 +235,21 @@ record_event(const QdbVisit *visit, bool warning, const char *reason, const char
 		qdb_log("%s/%s: could not record an event: %s", visit->namespace, visit->name, qdb_error);
 }
 
+/* Every new cluster lacks a backup for a while, so that is no warning. */
+static void
+announce_backups(const QdbVisit *visit, json_t *old, json_t *new)
+{
+	for (size_t i = 0; i < lengthof(backup_conditions); i++)
+	{
+		json_t	   *before = qdb_find(AT(old, "conditions"), "type", backup_conditions[i]);
+		json_t	   *after = qdb_find(AT(new, "conditions"), "type", backup_conditions[i]);
+		const char *reason = TEXT(after, "reason");
+
+		if (EQUAL(TEXT(after, "status"), "False") && !EQUAL(TEXT(before, "reason"), reason))
+			record_event(visit, !EQUAL(reason, "NoBackup"), reason, TEXT(after, "message"));
+	}
+}
+
 /* What a change waits for varies from second to second, and is only in the conditions. */
 static void
 announce(const QdbVisit *visit, const QdbNextStep *next, json_t *old, json_t *new)
@@ -162,6 +261,10 @@ announce(const QdbVisit *visit, const QdbNextStep *next, json_t *old, json_t *ne
 
 	if (AT(new, "primary") != NULL && !EQUAL(TEXT(old, "primary"), TEXT(new, "primary")))
 		record_event(visit, false, "Primary", qdb_format("%s is the primary", TEXT(new, "primary")));
+	if (is_another_cluster(old, TEXT(new, "clusterId")))
+		record_event(visit, true, "NewCluster", qdb_format("cluster %s has taken the place of cluster %s",
+														   TEXT(new, "clusterId"), TEXT(old, "clusterId")));
+	announce_backups(visit, old, new);
 	if (reworded && next->step == QDB_STEP_WAIT)
 		qdb_log("%s/%s: %s: %s", visit->namespace, visit->name, next->reason, next->message);
 	if (!EQUAL(TEXT(before, "reason"), next->reason) || (reworded && (stalled || next->step != QDB_STEP_WAIT)))
@@ -174,7 +277,8 @@ qdb_report(const QdbVisit *visit, const QdbNextStep *next)
 {
 	json_t	   *new = build_status(visit, next);
 	json_t	   *old = AT(visit->resource, "status");
-	json_t	   *patch = qdb_build("{sn sn sn sn}", "primary", "canLose", "problems", "completedRevision");
+	json_t	   *patch = qdb_build("{sn sn sn sn sn sn}", "primary", "canLose", "problems", "completedRevision",
+								  "lastBackup", "lastVerifiedBackup");
 
 	if (json_equal(old, new))
 		return true;

@@ -46,6 +46,16 @@ delete_witness(const QdbVisit *visit)
 		qdb_delete("StatefulSet", visit->witness_set, "Background");
 }
 
+static bool
+prepare_run(const QdbVisit *visit, const QdbNextStep *next)
+{
+	QdbApplied	installed = visit->seen.release.applied;
+
+	installed.replicas = next->record_pods;
+	return (next->record_pods == 0 || mark_dirty(visit, &installed)) &&
+		qdb_limit_voters(visit, next->applied.replicas);
+}
+
 /* An interrupted run may have created a StatefulSet with other claim templates, which Helm cannot change back. */
 static bool
 reapply(const QdbVisit *visit, const QdbApplied *applied)
@@ -56,7 +66,8 @@ reapply(const QdbVisit *visit, const QdbApplied *applied)
 	{
 		json_t	   *set = qdb_find_named(visit->sets, NAME(object));
 
-		if (EQUAL(TEXT(object, "kind"), "StatefulSet") && !qdb_has_claim_sizes(set, qdb_claim_sizes(object)))
+		if (EQUAL(TEXT(object, "kind"), "StatefulSet") && set != NULL &&
+			(set == visit->edited_set || !qdb_has_claim_sizes(set, qdb_claim_sizes(object))))
 			return qdb_delete("StatefulSet", set, "Orphan");
 	}
 	return objects != NULL && qdb_reapply(visit, applied);
@@ -106,8 +117,8 @@ own_release(const QdbVisit *visit)
 			return false;
 	}
 	return qdb_patch("Secret", visit->last_revision,
-					 qdb_build("{s{s{ss}}}", "metadata", "labels", QDB_OBJECTS_LABEL,
-							   qdb_format("%d", visit->nobjects))) &&
+					 qdb_build("{s{s{ss ss}}}", "metadata", "labels", QDB_TEMPLATES_LABEL, visit->templates,
+							   QDB_OBJECTS_LABEL, qdb_format("%d", visit->nobjects))) &&
 		own(visit, "Secret", visit->last_revision);
 }
 
@@ -148,6 +159,11 @@ qdb_take_step(const QdbVisit *visit, const QdbNextStep *next)
 {
 	switch (next->step)
 	{
+		case QDB_STEP_GUARD:
+			return qdb_set_guard(visit);
+		case QDB_STEP_KEEP_AWAKE:
+			return mark_dirty(visit, &next->applied) &&
+				qdb_patch("Role", visit->router_role, qdb_build("{s[]}", "rules"));
 		case QDB_STEP_CLEAR_PENDING:
 			return mark_dirty(visit, &next->applied) && qdb_delete("Secret", visit->last_revision, "Background");
 		case QDB_STEP_CHECK:
@@ -157,15 +173,18 @@ qdb_take_step(const QdbVisit *visit, const QdbNextStep *next)
 		case QDB_STEP_DETACH:
 			return mark_dirty(visit, &next->applied) && qdb_delete("StatefulSet", visit->outgrown_set, "Orphan");
 		case QDB_STEP_APPLY:
-			return protect_witness(visit) && qdb_apply_spec(visit, &next->applied);
+			return prepare_run(visit, next) && protect_witness(visit) && qdb_apply_spec(visit, &next->applied);
 		case QDB_STEP_REAPPLY:
-			return reapply(visit, &next->applied);
+		case QDB_STEP_ADD_PODS:
+			return prepare_run(visit, next) && reapply(visit, &next->applied);
 		case QDB_STEP_DELETE_WITNESS:
 			return delete_witness(visit);
 		case QDB_STEP_OWN:
 			return own_release(visit);
 		case QDB_STEP_GROW_CLAIM:
 			return qdb_grow_claim(visit, visit->seen.objects.small_claim, visit->claim_size, false);
+		case QDB_STEP_CANCEL_GROWTH:
+			return qdb_cancel_growth(visit);
 		case QDB_STEP_DELETE_POD:
 			return qdb_delete("Pod", visit->pods[next->pod], "Background");
 		case QDB_STEP_EVICT_POD:

@@ -22,6 +22,7 @@ typedef struct Kept
 
 QdbOptions	qdb_options;
 char		qdb_error[QDB_STATUS_TEXT_SIZE];
+bool		qdb_interrupted;
 static Kept *kept = NULL;
 
 void *

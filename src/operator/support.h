@@ -45,6 +45,7 @@ typedef struct QdbOptions
 
 extern QdbOptions qdb_options;
 extern char qdb_error[QDB_STATUS_TEXT_SIZE];
+extern bool qdb_interrupted;	/* Helm or the API server gave no verdict */
 
 extern bool qdb_fail(const char *format,...) QDB_PRINTF(1);
 extern void qdb_log(const char *format,...) QDB_PRINTF(1);

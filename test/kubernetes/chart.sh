@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 #
 # chart.sh
-#	Runs chart.t, quoting.t and operator.t with the helm on PATH, or with one that micromamba installs under build.
+#	Runs chart.t, quoting.t, steps.t and operator.t with the helm on PATH, or with one that micromamba installs under build.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -12,4 +12,5 @@ if ! command -v helm >/dev/null; then
 fi
 perl test/kubernetes/chart.t
 perl test/kubernetes/quoting.t
+perl test/kubernetes/steps.t
 exec perl test/kubernetes/operator.t

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * operator_world.h
- *		A model of Kubernetes, Helm and a cluster, for test_operator.c.
+ *		A model of Kubernetes, Helm and a cluster, for the tests of the operator.
  *
  * The operator sees it through observe(), and changes it through act(), one write at
  * a time, so that it can be killed between any two.  Everything else happens in tick(),
@@ -27,6 +27,9 @@ typedef struct Spec
 	int			size;
 	bool		invalid;		/* the check finds it */
 	bool		too_large;		/* only a real pod shows it */
+	bool		password;		/* replaces a lost Secret */
+	bool		sleeps;
+	int			replace;		/* the cluster that it gives up */
 } Spec;
 
 /* Everything in a pod's template, and everything in its configuration files. */
@@ -57,6 +60,10 @@ typedef struct Pod
 				ready,
 				votes,
 				must_restart;
+	bool		data,			/* on its volume */
+				claim_deleted,
+				guarded,
+				found_no_data;
 	int			unready_seconds;
 	int			limit;			/* in effect */
 	int			claim,
@@ -84,6 +91,7 @@ typedef struct Revision
 	int			number;
 	QdbApplied	applied;
 	Spec		values;
+	bool		failed;
 } Revision;
 
 static struct
@@ -92,8 +100,22 @@ static struct
 	Spec		spec;
 	int			chart;
 	Revision	deployed;
-	Revision	pending;
+	Revision	pending;		/* or failed */
 	Config		map;
+	int			map_voters;		/* the key that the chart checks */
+	bool		guarded;
+	bool		map_lost;
+	bool		secret_lost;
+	int			quota;			/* for the Services of pods, or 0 */
+	int			fail_chance;	/* of a run of Helm after its writes */
+	bool		has_witness_set;
+	bool		has_router;
+	bool		router_scales;
+	bool		idle;			/* the router wants to stop the pods */
+	bool		noticed;		/* the operator has seen all deleted claims */
+	bool		backup;
+	int			cluster;		/* its ID, which counts from 1 */
+	bool		must_keep;		/* it has been Ready, and was not given up */
 	Set			set;
 	Set			witness_set;
 	Pod			pods[NPODS];
@@ -108,6 +130,15 @@ static struct
 	int			checked_chart;
 	int			completed;
 	int			seen_postgres;	/* in the status */
+	int			seen_cluster;	/* likewise */
+	bool		blocked;		/* likewise */
+	int			now;
+	struct
+	{
+		int			waiting_since;
+		int			until[QDB_NSTEPS];
+		int			delay[QDB_NSTEPS];
+	}			memory;			/* of the operator */
 	int			writes;
 	int			kill_at;		/* the write that is not made */
 	int			kill_chance;	/* else in percent */
@@ -129,10 +160,10 @@ chance(int percent)
 static void
 digest_spec(const Spec *spec, char *digest)
 {
-	snprintf(digest, QDB_SPEC_DIGEST_SIZE, "%x%d%x%x%d%x%x%x%d%d",
+	snprintf(digest, QDB_SPEC_DIGEST_SIZE, "%x%d%x%x%d%x%x%x%d%d%d%d",
 			 spec->voters & 15, spec->witness, spec->postgres & 31,
 			 spec->patch & 15, spec->upgrade_image, spec->limit & 15, spec->work_mem & 15, spec->size & 15,
-			 spec->invalid, spec->too_large);
+			 spec->invalid, spec->too_large, spec->password, spec->sleeps);
 }
 
 static Set *
@@ -187,6 +218,24 @@ take_down(int i)
 	}
 }
 
+/* These pods with data are about to be stopped. */
+static void
+require_copy_to_survive(int first, int last)
+{
+	bool		before = false;
+	bool		after = false;
+
+	for (int i = 0; i < WITNESS; i++)
+	{
+		const Pod  *pod = &world.pods[i];
+		bool		lasts = pod->data && (!pod->claim_deleted || (pod->exists && !pod->terminating));
+
+		before |= lasts;
+		after |= lasts && !(pod->claim_deleted && first <= i && i <= last);
+	}
+	REQUIRE(!before || after);
+}
+
 static void
 terminate(int i)
 {
@@ -201,17 +250,22 @@ run_controller(int i)
 	const Set  *set = set_of(i);
 	bool		wanted = set->exists && (i == WITNESS ? 0 : i) < set->replicas;
 
+	if (pod->claim_deleted && !pod->exists)
+		*pod = (Pod) {.votes = pod->votes};
 	if (pod->terminating && chance(50))
 		pod->exists = pod->terminating = false;
 	else if (pod->exists && !pod->terminating && set->exists && !wanted)
 	{
 		REQUIRE(!pod->votes || world.set.replicas == 0);
 		terminate(i);
+
+		/* The volume of a removed pod stays, but its data becomes useless. */
+		pod->data &= world.set.replicas == 0;
 	}
-	else if (!pod->exists && wanted && !set->deleting && chance(70))
+	else if (!pod->exists && wanted && !set->deleting && !world.map_lost && chance(70))
 	{
 		*pod = (Pod) {.exists = true,.votes = pod->votes,.claim = pod->claim,.capacity = pod->capacity,
-		.template = set->template,.config = world.map,.limit = pod->limit};
+		.template = set->template,.config = world.map,.limit = pod->limit,.data = pod->data,.guarded = world.guarded};
 		if (pod->claim == 0)
 			pod->claim = pod->capacity = set->size;
 		if (pod->limit < world.map.limit)
@@ -220,6 +274,33 @@ run_controller(int i)
 			world.postgres = set->template.oldest;
 		REQUIRE(set->template.oldest <= world.postgres && world.postgres <= set->template.newest);
 	}
+}
+
+/* As the image does: copy a member, or else let the first of the blank voters create the cluster. */
+static void
+find_data(Pod *pod)
+{
+	bool		all_blank = pod == &world.pods[0];
+
+	for (int i = 0; i < WITNESS; i++)
+	{
+		const Pod  *other = &world.pods[i];
+
+		pod->data |= other->data && other->exists && !other->terminating;
+		all_blank &= other->exists ? !other->data : i >= pod->config.voters;
+	}
+	if (!all_blank)
+		return;
+	pod->found_no_data = pod->guarded && !world.backup;
+	if (pod->found_no_data)
+		return;
+	REQUIRE(world.backup || !world.must_keep);
+	world.cluster++;
+	world.primary = 0;
+	world.restart_at = -1;
+	for (int i = 0; i < NPODS; i++)
+		world.pods[i].votes = world.pods[i].data = false;
+	pod->data = true;
 }
 
 static void
@@ -231,10 +312,16 @@ run_pod(int i)
 		pod->capacity = pod->claim;
 	if (!pod->exists || pod->terminating)
 		return;
-	if (chance(SAME(pod->notified, world.map) ? 50 : 3))
+	if (!world.map_lost && chance(SAME(pod->notified, world.map) ? 50 : 3))
+	{
 		pod->config = world.map;
-	if (!pod->ready && !pod->template.too_large && chance(40))
+		pod->guarded = world.guarded;
+	}
+	if (i != WITNESS && !pod->data && !pod->template.too_large)
+		find_data(pod);
+	if (!pod->ready && !pod->template.too_large && (pod->data || i == WITNESS) && chance(40))
 		pod->ready = true;
+	pod->found_no_data &= !pod->ready;
 	pod->unready_seconds = pod->ready ? 0 : pod->unready_seconds + 1;
 }
 
@@ -303,8 +390,25 @@ run_restart(void)
 }
 
 static void
+run_router(void)
+{
+	if (!world.has_router || !world.router_scales || !world.set.exists)
+		return;
+	if (world.set.replicas == 0 && chance(10))
+		world.set.replicas = world.deployed.applied.replicas;
+	else if (world.idle && world.noticed && serves() && !world.pending.exists && !world.deployed.dirty &&
+			 !world.pods[WITNESS].exists && chance(10))
+	{
+		require_copy_to_survive(0, WITNESS);
+		world.set.replicas = 0;
+	}
+}
+
+static void
 tick(void)
 {
+	world.now++;
+	run_router();
 	for (Set *set = &world.set; set != NULL; set = set == &world.set ? &world.witness_set : NULL)
 	{
 		if (set->deleting && chance(50))
@@ -342,7 +446,8 @@ observe_pod(QdbSeen *seen, int i)
 	QdbSeenPod *to = &seen->pods[seen->npods++];
 
 	*to = (QdbSeenPod) {.ordinal = i % WITNESS,.witness = i == WITNESS,.ready = pod->ready,
-		.running = !pod->template.too_large,.terminating = pod->terminating,.unready_seconds = pod->unready_seconds,
+		.running = !pod->template.too_large && !pod->found_no_data,.found_no_data = pod->found_no_data,
+		.terminating = pod->terminating,.unready_seconds = pod->unready_seconds,
 		.outdated = set->exists && !set->stale && !SAME(pod->template, set->template),
 		.notified = pod->notified.run == world.map.run,.loaded = pod->config.run == world.map.run,
 	.upgraded = pod->ready && pod->config.upgrade_to == world.postgres};
@@ -361,8 +466,11 @@ observe_cluster(QdbSeenCluster *cluster)
 	cluster->upgrading = world.upgrading > 0 && world.deployed.applied.upgrade_from != 0;
 	cluster->restarting = world.restart_at >= 0;
 	cluster->postgres = serves() ? world.postgres : world.seen_postgres;
+	if (world.seen_cluster != 0)
+		snprintf(cluster->last_id, sizeof(cluster->last_id), "%d", world.seen_cluster);
 	if (!serves())
 		return;
+	snprintf(cluster->id, sizeof(cluster->id), "%d", world.cluster);
 	cluster->primary[0] = (char) ('0' + world.primary);
 	cluster->can_lose = count_votes(true) - (count_votes(false) / 2 + 1);
 	cluster->witness = world.pods[WITNESS].votes;
@@ -392,6 +500,18 @@ observe_check(QdbSeen *seen)
 }
 
 static void
+observe_claims(QdbSeenObjects *objects)
+{
+	for (int i = 0; i < NPODS; i++)
+	{
+		if (world.pods[i].claim != 0 && i != WITNESS)
+			objects->claimed_pods = i + 1;
+		if (world.pods[i].claim_deleted)
+			objects->deleted_claim[0] = (char) ('0' + i);
+	}
+}
+
+static void
 observe(QdbSeen *seen)
 {
 	const Spec *spec = &world.spec;
@@ -399,23 +519,26 @@ observe(QdbSeen *seen)
 
 	memset(seen, 0, sizeof(*seen));
 	seen->wanted = (QdbWanted) {.chart = {(char) ('a' + world.chart)},.voters = spec->voters,.replicas = spec->replicas,
-	.witness = spec->witness,.stopped = spec->stopped,.upgrade_image = spec->upgrade_image};
+	.witness = spec->witness,.stopped = spec->stopped,.upgrade_image = spec->upgrade_image,.sleeps = spec->sleeps};
+	if (spec->replace != 0)
+		snprintf(seen->wanted.replace_cluster, sizeof(seen->wanted.replace_cluster), "%d", spec->replace);
 	digest_spec(spec, seen->wanted.spec);
 	seen->release = (QdbSeenRelease) {.exists = world.deployed.exists,.known = world.deployed.exists,
-		.dirty = world.deployed.dirty || world.pending.exists,.last_is_ours = last->exists,
-		.pending = world.pending.exists,
+		.dirty = world.deployed.dirty || world.pending.exists || !last->exists || world.map_lost || world.secret_lost,
+		.last_is_ours = last->exists,.last_replicas = last->applied.replicas,
+		.pending = world.pending.exists && !world.pending.failed,
 	.owned = last->owned,.completed = world.completed == world.deployed.number,.applied = world.deployed.applied};
-	if (world.pending.exists)
-		seen->release.applied.replicas = world.pending.applied.replicas;
 	seen->objects = (QdbSeenObjects) {.exists = world.set.exists,.replicas = world.set.exists ? world.set.replicas : 0,
-		.voters = world.map.voters,.witness = world.map.witness,.deleting = world.set.deleting,
-		.witness_set = world.witness_set.replicas > 0,
+		.voters = world.map_lost ? 0 : world.map_voters,.witness = !world.map_lost && world.map.witness,
+		.guarded = !world.map_lost && world.guarded,.deleting = world.set.deleting,
+		.witness_set = world.has_witness_set,.sleeps = world.has_router,.router_scales = world.router_scales,
 	.stale = world.set.stale || world.witness_set.stale,.routers_ready = true};
 	for (int i = 0; i < NPODS; i++)
 	{
 		if (world.pods[i].exists)
 			observe_pod(seen, i);
 	}
+	observe_claims(&seen->objects);
 	observe_cluster(&seen->cluster);
 	if (world.checking)
 		observe_check(seen);
@@ -431,30 +554,71 @@ may_write(void)
 	return !world.killed;
 }
 
+static bool
+renders(const Spec *values)
+{
+	return !world.secret_lost || values->password;
+}
+
 static void
-run_helm(Spec values, const QdbApplied *applied)
+write_sets(const Spec *values, const QdbApplied *applied)
 {
 	int			replicas = applied->stopped ? 0 : applied->replicas;
-	int			newest = values.postgres;
-	Template	template = {applied->upgrade_from != 0 ? applied->upgrade_from : newest, newest, values.patch,
-	values.limit, values.too_large, world.chart};
+	int			newest = values->postgres;
+	Template	template = {applied->upgrade_from != 0 ? applied->upgrade_from : newest, newest, values->patch,
+	values->limit, values->too_large, world.chart};
 
+	if (!may_write())
+		return;
+	require_copy_to_survive(replicas, WITNESS);
+	world.set = (Set) {true, false, true, replicas, values->size, template};
+	world.has_router = values->sleeps;
+	world.router_scales = values->sleeps && replicas > 0;
+	if (may_write() && values->witness)
+	{
+		world.witness_set = (Set) {true, false, true, replicas > 0, 1, template};
+		world.has_witness_set = true;
+	}
+}
+
+/* Helm writes Secrets, ConfigMaps, Services and StatefulSets in this order.  Returns false if it fails. */
+static bool
+run_helm(Spec values, const QdbApplied *applied, bool guarded)
+{
+	if (!renders(&values))
+		return false;
 	REQUIRE(!values.invalid);
-	REQUIRE(applied->replicas >= values.voters && applied->replicas >= world.map.voters);
+	REQUIRE(applied->replicas >= values.voters && (world.map_lost || applied->replicas >= world.map_voters));
 	REQUIRE(!world.set.exists || world.set.size == values.size);
+	for (int i = applied->replicas; i < WITNESS; i++)
+		REQUIRE(!world.pods[i].votes || world.pods[i].claim == 0);
 	if (may_write())
 		world.pending = (Revision) {true, false, false, world.deployed.number + 1, *applied, values};
 	if (may_write())
+	{
 		world.map = (Config) {values.voters, values.witness, values.limit, values.work_mem,
-		applied->upgrade_from != 0 ? newest : 0, world.map.run + 1};
+		applied->upgrade_from != 0 ? values.postgres : 0, world.map.run + 1};
+		world.map_voters = values.voters;
+		world.guarded = guarded;
+		world.map_lost = world.secret_lost = false;
+	}
+	if (world.quota != 0 && (applied->stopped ? values.voters : applied->replicas) > world.quota && may_write())
+	{
+		world.pending.failed = true;
+		return false;
+	}
+	write_sets(&values, applied);
+	if (world.fail_chance > 0 && chance(world.fail_chance) && may_write())
+	{
+		world.pending.failed = true;
+		return false;
+	}
 	if (may_write())
-		world.set = (Set) {true, false, true, replicas, values.size, template};
-	if (may_write() && values.witness)
-		world.witness_set = (Set) {true, false, true, replicas > 0, 1, template};
-	if (!may_write())
-		return;
-	world.deployed = world.pending;
-	world.pending.exists = false;
+	{
+		world.deployed = world.pending;
+		world.pending.exists = false;
+	}
+	return true;
 }
 
 static bool
@@ -481,14 +645,18 @@ write_once(const QdbSeen *seen, const QdbNextStep *next)
 		world.check_age = 0;
 	}
 	else if (next->step == QDB_STEP_DELETE_WITNESS)
-		world.witness_set.replicas = 0;
+		world.witness_set.replicas = world.has_witness_set = false;
+	else if (next->step == QDB_STEP_GUARD)
+		world.guarded = qdb_needs_guard(seen);
 	else if (next->step == QDB_STEP_OWN)
-		world.deployed.owned = true;
+		(world.pending.exists ? &world.pending : &world.deployed)->owned = true;
 	else if (next->step == QDB_STEP_GROW_CLAIM)
 		world.pods[seen->objects.small_claim[0] - '0'].claim = world.set.size;
 	else if (next->step == QDB_STEP_DELETE_POD || next->step == QDB_STEP_EVICT_POD)
 	{
-		REQUIRE(!world.spec.invalid && !SAME(world.pods[i].template, set_of(i)->template));
+		REQUIRE(!world.spec.invalid);
+		REQUIRE(world.pods[i].found_no_data || !SAME(world.pods[i].template, set_of(i)->template));
+		require_copy_to_survive(i, i);
 		terminate(i);
 	}
 	else if (next->step == QDB_STEP_NOTIFY_POD)
@@ -504,26 +672,55 @@ write_once(const QdbSeen *seen, const QdbNextStep *next)
 	}
 }
 
-static void
+static bool
+change_release(const QdbSeen *seen, const QdbNextStep *next)
+{
+	Spec		values = next->step == QDB_STEP_APPLY ? world.spec : world.deployed.values;
+	QdbApplied	installed = seen->release.applied;
+
+	installed.replicas = next->record_pods;
+	if (next->record_pods != 0 && !mark_dirty(&installed))
+		return true;
+	if (seen->objects.voters > next->applied.replicas && may_write())
+		world.map_voters = next->applied.replicas;
+	if (world.killed)
+		return true;
+	if (next->step == QDB_STEP_APPLY || !seen->release.dirty || !world.set.exists || world.set.size == values.size)
+		return run_helm(values, &next->applied, qdb_needs_guard(seen));
+	world.set.deleting = renders(&values) && may_write();
+	return renders(&values);
+}
+
+/* Returns false if the step has failed. */
+static bool
 act(const QdbSeen *seen, const QdbNextStep *next)
 {
 	world.killed = false;
-	if (next->step == QDB_STEP_REAPPLY && seen->release.dirty && world.set.exists &&
-		world.set.size != world.deployed.values.size)
-		world.set.deleting = may_write();
-	else if (next->step == QDB_STEP_APPLY || next->step == QDB_STEP_REAPPLY)
-		run_helm(next->step == QDB_STEP_APPLY ? world.spec : world.deployed.values, &next->applied);
-	else if (next->step == QDB_STEP_CLEAR_PENDING)
+	if (next->step == QDB_STEP_APPLY || next->step == QDB_STEP_REAPPLY || next->step == QDB_STEP_ADD_PODS)
+		return change_release(seen, next);
+	if (next->step == QDB_STEP_CHECK && !renders(&world.spec))
+		return false;
+	if (next->step == QDB_STEP_CLEAR_PENDING)
 		world.pending.exists = !mark_dirty(&next->applied);
 	else if (next->step == QDB_STEP_DETACH)
 		world.set.deleting = mark_dirty(&next->applied);
+	else if (next->step == QDB_STEP_KEEP_AWAKE)
+		world.router_scales = !mark_dirty(&next->applied);
 	else if (next->step != QDB_STEP_WAIT && may_write())
 		write_once(seen, next);
+	return true;
+}
 
-	/* The status. */
+static void
+write_status(const QdbSeen *seen, const QdbNextStep *next)
+{
 	if (next->step != QDB_STEP_WAIT && !may_write())
 		return;
 	world.seen_postgres = seen->cluster.postgres;
+	if (seen->cluster.id[0] != '\0')
+		world.seen_cluster = world.cluster;
+	world.blocked = strcmp(next->reason, "Blocked") == 0;
+	world.must_keep |= next->outlook == QDB_OUTLOOK_READY && world.spec.replace != world.seen_cluster;
 	if (next->step == QDB_STEP_COMPLETE)
 		world.completed = world.deployed.number;
 	else if (next->step == QDB_STEP_APPLY || next->step == QDB_STEP_EVICT_POD || next->step == QDB_STEP_DELETE_POD)

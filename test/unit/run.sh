@@ -44,6 +44,7 @@ build_test() {
 		;;
 	callers) build callers -DQDB_RULE_SWITCHES src/core/link/callers.c ;;
 	founding) build founding -DQDB_RULE_SWITCHES src/core/bootstrap/founding.c ;;
+	operator_faults) build operator_faults -DQDB_RULE_SWITCHES src/core/operator/{next_step,safeguards}.c ;;
 	overlap) build overlap -DQDB_RULE_SWITCHES src/core/state/overlap.c ;;
 	repair) build repair -DQDB_RULE_SWITCHES src/core/election/voter_plan.c ;;
 	restart) build restart -DQDB_RULE_SWITCHES src/core/config/restart.c ;;

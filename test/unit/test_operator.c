@@ -12,102 +12,9 @@
 #include "core/state/state.h"
 #include "fixture.h"
 #include "operator_world.h"
+#include "operator_loop.h"
 
-#define PATIENCE	3000		/* ticks */
 #define SEEDS		300
-
-static const Spec usual = {.voters = 3,.replicas = 3,.postgres = 17,.limit = 5,.size = 1};
-static QdbSeen seen;
-static QdbNextStep next;
-
-static void
-decide(void)
-{
-	next = qdb_next_operator_step(&seen);
-	if (next.step != QDB_STEP_PROBE)
-		return;
-	seen.cluster.probed = true;
-	next = qdb_next_operator_step(&seen);
-}
-
-static bool
-decides(QdbOperatorStep step, const char *reason)
-{
-	decide();
-	if (next.step == step && strcmp(next.reason, reason) == 0)
-		return true;
-	printf("# step %d, %s: %s\n", next.step, next.reason, next.message);
-	return false;
-}
-
-/* After a kill, the world goes on for a while without an operator. */
-static void
-visit(void)
-{
-	observe(&seen);
-	decide();
-	act(&seen, &next);
-	do
-		tick();
-	while (world.killed && chance(85));
-}
-
-static void
-run_until_idle(void)
-{
-	int			quiet = 0;
-
-	for (int i = 0; i < PATIENCE && quiet < 10; i++)
-	{
-		visit();
-		quiet = next.step == QDB_STEP_WAIT && next.outlook != QDB_OUTLOOK_PROGRESSING ? quiet + 1 : 0;
-	}
-	observe(&seen);
-}
-
-static void
-install(Spec spec, uint64_t seed)
-{
-	memset(&world, 0, sizeof(world));
-	world.random = seed;
-	world.restart_at = world.completed = -1;
-	world.spec = spec;
-	run_until_idle();
-	world.writes = world.stops = world.switchovers = 0;
-}
-
-/* Compares the model with the spec, without asking the operator. */
-static void
-require_spec_in_effect(void)
-{
-	const Spec *spec = &world.spec;
-
-	for (int i = 0; i < NPODS; i++)
-	{
-		const Pod  *pod = &world.pods[i];
-
-		REQUIRE(pod->exists == (!spec->stopped && (i == WITNESS ? spec->witness : i < spec->replicas)));
-		if (spec->stopped || !pod->exists)
-			continue;
-		REQUIRE(pod->ready && pod->votes == (i == WITNESS || i < spec->voters));
-		REQUIRE(pod->template.oldest == spec->postgres && pod->template.patch == spec->patch);
-		REQUIRE(pod->template.chart == world.chart);
-		REQUIRE(i == WITNESS || (pod->limit == spec->limit && pod->config.work_mem == spec->work_mem));
-		REQUIRE(i == WITNESS || SAME(pod->config, world.map));
-		REQUIRE(i == WITNESS || pod->capacity >= spec->size);
-	}
-	REQUIRE(spec->stopped || (world.postgres == spec->postgres && world.extension == spec->patch));
-	REQUIRE(spec->stopped || (count_votes(false) == spec->voters + spec->witness && next.outlook == QDB_OUTLOOK_READY));
-	REQUIRE(!world.pending.exists && !world.checking && world.deployed.owned);
-}
-
-static bool
-promises_hold(const char *what, int number)
-{
-	if (world.broken != NULL)
-		printf("# %s, %d: violated %s; last decision: %s\n", what, number, world.broken, next.message);
-	return world.broken == NULL;
-}
 
 /* ---- killing the operator ---- */
 
@@ -154,24 +61,6 @@ every_change_survives_a_kill_at_every_write(void)
 			CHECK(promises_hold(changes[i].name, write));
 		}
 	}
-}
-
-static void
-edit_at_random(Spec *spec)
-{
-	if (chance(30))
-	{
-		spec->voters = 1 + chance(70) + chance(70) + chance(40) + chance(40);
-		spec->witness = spec->voters % 2 == 0;
-	}
-	if (chance(30) || spec->replicas < spec->voters)
-		spec->replicas = spec->voters + chance(30) + chance(30);
-	spec->limit += chance(10) - chance(10) * (spec->limit > 1);
-	spec->work_mem += chance(20);
-	spec->patch += chance(20);
-	spec->size += chance(20);
-	spec->stopped = chance(15);
-	spec->invalid = chance(15);
 }
 
 /* The spec changes again before a change is complete, also while the operator is dead. */

@@ -18,6 +18,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/rules.h"
+
 #define LARGER(a, b)	((a) > (b) ? (a) : (b))
 
 #define TAKE(step, ...)	decide(next, step, QDB_OUTLOOK_PROGRESSING, __VA_ARGS__)
@@ -46,7 +48,7 @@ respect_failure(const QdbSeen *seen, QdbNextStep *next)
 	const char *why = seen->failed[next->step];
 
 	if (why != NULL)
-		STALL(next->step == QDB_STEP_CHECK ? "Refused" : "StepFailed", "%s", why);
+		STALL(next->step == QDB_STEP_CHECK && !seen->check_interrupted ? "Refused" : "StepFailed", "%s", why);
 }
 
 /* ---- facts ---- */
@@ -63,17 +65,11 @@ is_asleep(const QdbSeen *seen)
 	return seen->objects.sleeps && seen->objects.exists && seen->objects.replicas == 0;
 }
 
-/* Any of these pods may have a vote, so only remove_pods() goes below this number. */
-static int
-pods_to_keep(const QdbSeen *seen)
-{
-	return LARGER(seen->release.applied.replicas, LARGER(seen->objects.replicas, seen->objects.voters));
-}
-
 static bool
 needs_repair(const QdbSeen *seen)
 {
-	return seen->release.exists && seen->objects.voters > 0 && (seen->release.dirty || !seen->objects.exists);
+	return seen->release.exists && (seen->release.known || seen->objects.voters > 0) &&
+		(seen->release.dirty || !seen->objects.exists);
 }
 
 static bool
@@ -157,7 +153,8 @@ is_degraded(const QdbSeen *seen, char *why)
 							pod->name, pod->why[0] != '\0' ? ": " : "", pod->why) > 0;
 	}
 	if (missing > 0)
-		return snprintf(why, QDB_STATUS_TEXT_SIZE, "%d of the pods have not been created", missing) > 0;
+		return snprintf(why, QDB_STATUS_TEXT_SIZE, "%d of the pods have not been created%s%s", missing,
+						seen->objects.why_no_pod[0] != '\0' ? ": " : "", seen->objects.why_no_pod) > 0;
 	if (!has_primary(seen))
 		return snprintf(why, QDB_STATUS_TEXT_SIZE, "no primary accepts writes%s%s",
 						cluster->why_not[0] != '\0' ? ": " : "", cluster->why_not) > 0;
@@ -165,6 +162,54 @@ is_degraded(const QdbSeen *seen, char *why)
 		return snprintf(why, QDB_STATUS_TEXT_SIZE, "automatic failover is paused") > 0;
 	if (cluster->can_lose < 1 && cluster->voters + cluster->witness >= 3)
 		return snprintf(why, QDB_STATUS_TEXT_SIZE, "the loss of one more voter can stop writes") > 0;
+	return false;
+}
+
+/* ---- the data ---- */
+
+/* These steps need no run of Helm, and come before all others, so that no refused or failed change delays them. */
+static bool
+protect_data(const QdbSeen *seen, QdbNextStep *next)
+{
+	const QdbSeenObjects *objects = &seen->objects;
+	bool		ours = seen->release.known || seen->release.last_is_ours;
+
+	if (seen->release.doomed)
+		return AWAIT("Waiting", "the objects of a deleted resource with this name still exist");
+	if (QDB_KEEPS(QDB_OPERATOR_RULE_GUARD, ours && objects->voters > 0 && objects->guarded != qdb_needs_guard(seen)))
+		return TAKE(QDB_STEP_GUARD, "Configuring", "%s the pods to create an empty cluster",
+					objects->guarded ? "allowing" : "forbidding");
+	if (!QDB_KEEPS(QDB_OPERATOR_RULE_HOLD, objects->deleted_claim[0] != '\0'))
+		return false;
+	STALL("VolumeDeleted", "claim %s is being deleted, and its data is lost when its pod stops; all changes wait until the claim is gone",
+		  objects->deleted_claim);
+	if (QDB_KEEPS(QDB_OPERATOR_RULE_AWAKE, ours && objects->router_scales && objects->replicas > 0) &&
+		seen->failed[QDB_STEP_KEEP_AWAKE] == NULL)
+	{
+		next->step = QDB_STEP_KEEP_AWAKE;
+		next->applied = seen->release.applied;
+		next->applied.replicas = LARGER(next->applied.replicas, qdb_pods_to_keep(seen));
+	}
+	return true;
+}
+
+static bool
+report_lost_data(const QdbSeen *seen, QdbNextStep *next)
+{
+	for (next->pod = 0; next->pod < seen->npods && !has_primary(seen); next->pod++)
+	{
+		const QdbSeenPod *pod = &seen->pods[next->pod];
+
+		if (!pod->found_no_data || pod->terminating)
+			continue;
+		if (seen->objects.guarded)
+			return STALL("DataLost", "no voter has data, and pod %s could not restore a backup; bring back a volume or a backup, or set replaceLostCluster to \"%s\" for an empty cluster",
+						 pod->name, qdb_existing_cluster(seen));
+
+		/* Kubernetes would take up to five minutes to start it again. */
+		if (!pod->running)
+			return TAKE(QDB_STEP_DELETE_POD, "ReplacingPods", "replacing pod %s for an empty cluster", pod->name);
+	}
 	return false;
 }
 
@@ -182,7 +227,7 @@ reapply(const QdbSeen *seen, QdbNextStep *next, int replicas, const char *reason
 static bool
 repair(const QdbSeen *seen, QdbNextStep *next)
 {
-	return reapply(seen, next, pods_to_keep(seen), "Repairing", "running Helm again with the last applied spec");
+	return reapply(seen, next, qdb_pods_to_keep(seen), "Repairing", "running Helm again with the last applied spec");
 }
 
 static bool
@@ -190,13 +235,12 @@ settle_release(const QdbSeen *seen, QdbNextStep *next)
 {
 	const QdbSeenRelease *release = &seen->release;
 
-	if (release->doomed)
-		return AWAIT("Waiting", "the objects of a deleted resource with this name still exist");
 	if (release->pending && !release->last_is_ours)
 		return STALL("ReleaseBusy", "another run of Helm has not ended; if it was interrupted, use \"helm rollback\"");
 	if (release->pending)
 	{
 		next->applied = release->applied;
+		next->applied.replicas = qdb_pods_to_keep(seen);
 		return TAKE(QDB_STEP_CLEAR_PENDING, "Repairing", "discarding an interrupted run of Helm");
 	}
 	if (seen->objects.deleting)
@@ -209,26 +253,29 @@ settle_release(const QdbSeen *seen, QdbNextStep *next)
 }
 
 /*
- * Both use the release's own values, so that a change of the spec is applied to running pods.  But if the start
+ * Both use the release's own values, so that a change of the spec is applied to running pods.  But if that
  * fails, for example because the policy no longer allows those values, a new spec may be what it needs.
  */
 static bool
 stop_or_start(const QdbSeen *seen, QdbNextStep *next)
 {
 	const QdbSeenRelease *release = &seen->release;
+	bool		yields = QDB_KEEPS(QDB_OPERATOR_RULE_NEW_SPEC, seen->failed[QDB_STEP_REAPPLY] != NULL) &&
+		strcmp(release->applied.spec, seen->wanted.spec) != 0;
+
+	/* If no vote is moving, a start needs only the voters.  It then cannot fail for the sake of a replica. */
+	bool		settled = release->known && release->completed && !release->dirty && seen->objects.voters > 0;
 
 	if (!seen->wanted.stopped)
-	{
-		if (seen->failed[QDB_STEP_REAPPLY] != NULL && strcmp(release->applied.spec, seen->wanted.spec) != 0)
-			return false;
-		return release->applied.stopped && reapply(seen, next, pods_to_keep(seen), "Starting", "starting the pods");
-	}
+		return release->applied.stopped && !yields &&
+			reapply(seen, next, qdb_pods_to_keep(seen), "Starting", "starting the pods");
 
 	/* An interrupted installation has no values to use, so it is completed first. */
 	if (!release->exists && seen->objects.exists)
 		return false;
 	if (release->exists && (!release->applied.stopped || release->dirty || seen->objects.replicas > 0))
-		return reapply(seen, next, pods_to_keep(seen), "Stopping", "stopping the pods");
+		return !yields && reapply(seen, next, settled ? seen->objects.voters : qdb_pods_to_keep(seen),
+								  "Stopping", "stopping the pods");
 	if (seen->check.state != QDB_CHECK_NONE)
 		return TAKE(QDB_STEP_DISCARD_CHECK, "Stopping", "deleting the pod that checked the spec");
 	for (int i = 0; i < seen->npods; i++)
@@ -304,9 +351,11 @@ apply(const QdbSeen *seen, QdbNextStep *next, int postgres)
 	memcpy(applied->spec, seen->wanted.spec, sizeof(applied->spec));
 	memcpy(applied->chart, seen->wanted.chart, sizeof(applied->chart));
 	applied->postgres = postgres;
+	applied->stopped = seen->wanted.stopped && seen->release.exists;
 
-	/* No member can join during an upgrade. */
-	applied->replicas = LARGER(pods_to_keep(seen), applied->upgrade_from != 0 ? 0 : seen->wanted.replicas);
+	/* No member can join during an upgrade, and a later start must not depend on pods that never ran. */
+	applied->replicas = LARGER(qdb_pods_to_keep(seen), applied->upgrade_from != 0 ? 0 :
+							   applied->stopped ? seen->wanted.voters : seen->wanted.replicas);
 	if (applied->upgrade_from != 0)
 		return TAKE(QDB_STEP_APPLY, "Upgrading", "applying the image with both versions of PostgreSQL");
 	return TAKE(QDB_STEP_APPLY, "Applying", "applying the spec");
@@ -315,25 +364,34 @@ apply(const QdbSeen *seen, QdbNextStep *next, int postgres)
 static bool
 needs_running_members(const QdbSeen *seen)
 {
+	const QdbSeenObjects *objects = &seen->objects;
 	int			postgres = seen->release.applied.postgres;
 
-	return (postgres != 0 && seen->check.postgres != postgres) ||
-		seen->wanted.voters != seen->objects.voters || seen->wanted.witness != seen->objects.witness;
+	if (postgres != 0 && seen->check.postgres != postgres)
+		return true;
+
+	/* The ConfigMap can be among the objects that a failed start was to restore. */
+	if (objects->voters == 0)
+		return seen->wanted.voters > qdb_pods_to_keep(seen) || seen->wanted.witness != objects->witness_set;
+	return seen->wanted.voters != objects->voters || seen->wanted.witness != objects->witness;
 }
 
 static bool
 check_and_apply(const QdbSeen *seen, QdbNextStep *next)
 {
+	/* A start that has failed may have started the pods. */
+	bool		stopped = seen->wanted.stopped || (seen->release.applied.stopped && !has_primary(seen));
+
 	if (await_check(&seen->check, next))
 		return true;
-	if (seen->release.applied.stopped && needs_running_members(seen))
+	if (seen->release.exists && stopped && needs_running_members(seen))
 		return STALL("Refused", "the voters and the major version cannot be changed until the cluster has started");
 	if (judge_version(seen, next))
 		return true;
 	if (seen->outgrown && seen->failed[QDB_STEP_APPLY] == NULL)
 	{
 		next->applied = seen->release.applied;
-		next->applied.replicas = pods_to_keep(seen);
+		next->applied.replicas = qdb_pods_to_keep(seen);
 		return TAKE(QDB_STEP_DETACH, "GrowingVolumes", "deleting a StatefulSet without its pods, to change its claim templates");
 	}
 	return apply(seen, next, seen->check.postgres);
@@ -400,7 +458,7 @@ await_configuration(const QdbSeen *seen, QdbNextStep *next)
 static bool
 remove_pods(const QdbSeen *seen, QdbNextStep *next)
 {
-	bool		servers = pods_to_keep(seen) > seen->wanted.replicas;
+	bool		servers = qdb_pods_to_keep(seen) > seen->wanted.replicas;
 	bool		witness = seen->objects.witness_set && !seen->objects.witness;
 
 	if ((!servers && !witness) || !has_primary(seen) || seen->release.applied.upgrade_from != 0)
@@ -420,12 +478,14 @@ static bool
 add_pods(const QdbSeen *seen, QdbNextStep *next)
 {
 	const QdbApplied *applied = &seen->release.applied;
-	int			replicas = LARGER(pods_to_keep(seen), applied->upgrade_from != 0 ? 0 : seen->wanted.replicas);
+	int			replicas = LARGER(qdb_pods_to_keep(seen), applied->upgrade_from != 0 ? 0 : seen->wanted.replicas);
 
 	/* In serverless mode, the router sets the number too. */
-	if (replicas > applied->replicas || (replicas > seen->objects.replicas && !seen->objects.sleeps))
-		return reapply(seen, next, replicas, "Scaling", "setting the number of pods");
-	return false;
+	if (replicas <= applied->replicas && (replicas <= seen->objects.replicas || seen->objects.sleeps))
+		return false;
+	reapply(seen, next, replicas, "Scaling", "setting the number of pods");
+	next->step = QDB_STEP_ADD_PODS;
+	return true;
 }
 
 static bool
@@ -546,6 +606,11 @@ converge(const QdbSeen *seen, QdbNextStep *next)
 		return TAKE(QDB_STEP_DISCARD_CHECK, "Applying", "deleting the pod that checked the spec");
 	if (seen->objects.small_claim[0] != '\0' && seen->failed[QDB_STEP_GROW_CLAIM] == NULL)
 		return TAKE(QDB_STEP_GROW_CLAIM, "GrowingVolumes", "enlarging claim %s", seen->objects.small_claim);
+
+	/* Kubernetes allows this only since 1.34, and nothing depends on it. */
+	if (seen->objects.large_claim[0] != '\0' && seen->failed[QDB_STEP_CANCEL_GROWTH] == NULL)
+		return TAKE(QDB_STEP_CANCEL_GROWTH, "GrowingVolumes", "lowering the request of claim %s",
+					seen->objects.large_claim);
 	if (add_pods(seen, next))
 		return true;
 	if (is_asleep(seen))
@@ -558,8 +623,11 @@ converge(const QdbSeen *seen, QdbNextStep *next)
 	if (applied->upgrade_from == 0 && has_primary(seen) && seen->cluster.postgres != applied->postgres)
 		return STALL("Refused", "the image has PostgreSQL %d, but the data is of version %d",
 					 applied->postgres, seen->cluster.postgres);
-	if (replace_broken_pod(seen, next) || remove_pods(seen, next))
+	if (replace_broken_pod(seen, next) || report_lost_data(seen, next) || remove_pods(seen, next))
 		return true;
+	if (seen->objects.unbound_claim[0] != '\0')
+		return STALL("Blocked", "claim %s has no volume, and still has an earlier size or class; delete it and its pod",
+					 seen->objects.unbound_claim);
 	if (applied->upgrade_from != 0 && !outdated)
 		return follow_upgrade(seen, next);
 	if (!completed)
@@ -571,13 +639,63 @@ converge(const QdbSeen *seen, QdbNextStep *next)
 	return rest(seen, next);
 }
 
+/* ---- after the decision ---- */
+
+/* Loading an image, recovery, a clone and an upgrade can take long, but not while a pod cannot run. */
+static int
+patience(const QdbSeen *seen)
+{
+	int			missing = seen->objects.replicas + seen->objects.witness;
+	bool		busy = seen->cluster.learners || seen->cluster.restarting || seen->release.applied.upgrade_from != 0;
+
+	if (seen->check.state == QDB_CHECK_RUNNING || seen->cluster.upgrading)
+		return QDB_BUSY_SECONDS;
+	for (int i = 0; i < seen->npods; i++)
+	{
+		const QdbSeenPod *pod = &seen->pods[i];
+
+		missing -= is_expected(seen, pod) && (pod->running || pod->terminating);
+		busy |= !pod->ready;
+	}
+	return busy && missing <= 0 ? QDB_BUSY_SECONDS : QDB_BLOCKED_SECONDS;
+}
+
+static void
+respect_deadline(const QdbSeen *seen, QdbNextStep *next)
+{
+	if (next->step != QDB_STEP_WAIT || next->outlook != QDB_OUTLOOK_PROGRESSING ||
+		!QDB_KEEPS(QDB_OPERATOR_RULE_DEADLINE, seen->waited_seconds >= patience(seen)))
+		return;
+	next->outlook = QDB_OUTLOOK_STALLED;
+	next->reason = "Blocked";
+}
+
+/*
+ * A run that does not end can overwrite the objects that show which pods may vote, and its own number does not
+ * count.  A release that another has made is marked only after a check has shown that it has our chart.
+ */
+static void
+record_pods(const QdbSeen *seen, QdbNextStep *next)
+{
+	int			kept = qdb_pods_to_keep(seen);
+	int			pods = kept < next->applied.replicas ? kept : next->applied.replicas;
+	bool		again = next->step == QDB_STEP_REAPPLY || next->step == QDB_STEP_ADD_PODS;
+
+	if (((again && seen->release.known) || (next->step == QDB_STEP_APPLY && seen->release.exists)) &&
+		QDB_KEEPS(QDB_OPERATOR_RULE_RECORD, pods != seen->release.applied.replicas))
+		next->record_pods = pods;
+}
+
 QdbNextStep
 qdb_next_operator_step(const QdbSeen *seen)
 {
 	QdbNextStep next = {0};
 
-	if (!settle_release(seen, &next) && !stop_or_start(seen, &next) && !change_spec(seen, &next))
+	if (!protect_data(seen, &next) && !settle_release(seen, &next) && !stop_or_start(seen, &next) &&
+		!change_spec(seen, &next))
 		converge(seen, &next);
 	respect_failure(seen, &next);
+	respect_deadline(seen, &next);
+	record_pods(seen, &next);
 	return next;
 }

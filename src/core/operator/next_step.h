@@ -5,7 +5,8 @@
  *
  * The step follows from what Kubernetes and the members show now, so an operator
  * that is killed continues where it was.  Its only memory is which steps have
- * just failed, and losing that merely repeats them sooner.
+ * just failed, and for how long it has waited.  Losing that merely changes when
+ * a step is repeated, or a wait is reported.
  *
  * No step chooses a primary or reacts to the loss of one.  A pod is stopped only
  * because its template is outdated, or because the spec asks for fewer pods.
@@ -24,9 +25,29 @@
 #define QDB_SPEC_DIGEST_SIZE	33
 #define QDB_CHART_DIGEST_SIZE	9
 #define QDB_LABEL_SIZE			64
+#define QDB_STATUS_ID_SIZE		40
 
 /* A pod that runs, but has not been ready for this long, is not merely waiting for a failover. */
 #define QDB_BROKEN_SECONDS		60
+
+/* A change that has taken no step for this long is blocked.  The members' own work may take longer. */
+#define QDB_BLOCKED_SECONDS		120
+#define QDB_BUSY_SECONDS		900
+
+/* The rules that test/unit/test_operator_faults.c removes; see core/rules.h. */
+typedef enum QdbOperatorRule
+{
+	QDB_OPERATOR_RULE_HOLD,		/* no change while a claim is being deleted */
+	QDB_OPERATOR_RULE_AWAKE,	/* and no sleep */
+	QDB_OPERATOR_RULE_GUARD,	/* the pods are told that a cluster exists */
+	QDB_OPERATOR_RULE_REMEMBER, /* also while none of its members runs */
+	QDB_OPERATOR_RULE_ONE_REQUEST,	/* a request gives up only one cluster */
+	QDB_OPERATOR_RULE_NEW_SPEC, /* a new spec replaces a failed start or stop */
+	QDB_OPERATOR_RULE_REAL_PODS,	/* pods that never ran need not be kept */
+	QDB_OPERATOR_RULE_RECORD,	/* the others are recorded before Helm runs */
+	QDB_OPERATOR_RULE_DEADLINE, /* no change is in progress for ever */
+	QDB_NOPERATOR_RULES
+} QdbOperatorRule;
 
 /* What a revision of the Helm release was made from.  It is stored as a label of that revision. */
 typedef struct QdbApplied
@@ -42,8 +63,10 @@ typedef struct QdbApplied
 
 typedef struct QdbWanted
 {
-	char		spec[QDB_SPEC_DIGEST_SIZE]; /* without replicas and stopped */
+	char		spec[QDB_SPEC_DIGEST_SIZE]; /* without the fields that need no
+											 * check */
 	char		chart[QDB_CHART_DIGEST_SIZE];
+	char		replace_cluster[QDB_STATUS_ID_SIZE];
 	int			voters;
 	int			replicas;
 	bool		witness;
@@ -62,6 +85,7 @@ typedef struct QdbSeenRelease
 	bool		owned;			/* it and the objects belong to the resource */
 	bool		doomed;			/* it belongs to a deleted resource */
 	bool		completed;		/* the status says that nothing was left to do */
+	int			last_replicas;	/* of the last revision, if that is ours */
 	QdbApplied	applied;
 } QdbSeenRelease;
 
@@ -71,11 +95,20 @@ typedef struct QdbSeenObjects
 	int			replicas;		/* in its spec */
 	int			voters;			/* in the ConfigMap */
 	bool		witness;		/* likewise */
+	bool		guarded;		/* likewise: no pod creates an empty cluster */
 	bool		witness_set;	/* its StatefulSet exists */
 	bool		sleeps;
 	bool		deleting;		/* any StatefulSet */
 	bool		stale;			/* a controller has not seen the last change */
 	bool		routers_ready;
+	char		why_no_pod[QDB_STATUS_TEXT_SIZE / 2];
+	int			claimed_pods;	/* 1 + the highest ordinal that has a claim */
+	char		deleted_claim[QDB_POD_NAME_SIZE * 2];	/* goes with its pod */
+	bool		router_scales;	/* has that right; read only in that case */
+	char		unbound_claim[QDB_POD_NAME_SIZE * 2];	/* and made from an older
+														 * template */
+	char		large_claim[QDB_POD_NAME_SIZE * 2]; /* has yet to grow to a size
+													 * that was taken back */
 	char		small_claim[QDB_POD_NAME_SIZE * 2]; /* asks for less than its
 													 * template */
 	char		growing_claim[QDB_POD_NAME_SIZE * 2];	/* has less than it asks
@@ -110,6 +143,7 @@ typedef struct QdbSeenPod
 	bool		running;
 	bool		terminating;
 	bool		outdated;
+	bool		found_no_data;	/* and has not created an empty cluster */
 	int			unready_seconds;
 	bool		notified;		/* of the files of the last run of Helm */
 	bool		loaded;			/* has those files; needs a probe */
@@ -121,6 +155,8 @@ typedef struct QdbSeenPod
 typedef struct QdbSeenCluster
 {
 	char		primary[QDB_POD_NAME_SIZE]; /* empty unless it accepts writes */
+	char		id[QDB_STATUS_ID_SIZE];	/* likewise */
+	char		last_id[QDB_STATUS_ID_SIZE];	/* in the status */
 	int			postgres;		/* as last seen, or 0 */
 	int			can_lose;
 	bool		paused;
@@ -146,6 +182,9 @@ typedef enum QdbOperatorStep
 {
 	QDB_STEP_WAIT,
 	QDB_STEP_PROBE,				/* and ask again */
+	QDB_STEP_GUARD,				/* put qdb_needs_guard() into the ConfigMap */
+	QDB_STEP_KEEP_AWAKE,		/* record "applied" as dirty, and then take
+								 * the router's right to stop the pods */
 	QDB_STEP_CLEAR_PENDING,		/* record "applied" as dirty, and then delete
 								 * the pending revision */
 	QDB_STEP_CHECK,
@@ -156,9 +195,12 @@ typedef enum QdbOperatorStep
 								 * deleting the witness */
 	QDB_STEP_REAPPLY,			/* run Helm with the release's own values; or
 								 * first detach what differs from them */
+	QDB_STEP_ADD_PODS,			/* the same, but its failure prevents no
+								 * repair */
 	QDB_STEP_OWN,
 	QDB_STEP_DELETE_WITNESS,
 	QDB_STEP_GROW_CLAIM,
+	QDB_STEP_CANCEL_GROWTH,
 	QDB_STEP_DELETE_POD,
 	QDB_STEP_EVICT_POD,
 	QDB_STEP_NOTIFY_POD,
@@ -182,6 +224,8 @@ typedef struct QdbSeen
 	QdbSeenCluster cluster;
 	bool		others_busy;	/* another resource is being changed */
 	const char *failed[QDB_NSTEPS]; /* why a step is not to be repeated yet */
+	bool		check_interrupted;	/* its failure says nothing about the spec */
+	int			waited_seconds; /* since the change took its last step */
 } QdbSeen;
 
 typedef enum QdbOutlook
@@ -196,6 +240,8 @@ typedef struct QdbNextStep
 {
 	QdbOperatorStep step;
 	QdbApplied	applied;		/* for the steps that write a revision's label */
+	int			record_pods;	/* if not 0, first record this number in the
+								 * installed revision, as dirty */
 	int			pod;			/* index, for the steps that concern a pod */
 	QdbOutlook	outlook;
 	const char *reason;			/* of the conditions */
@@ -205,6 +251,17 @@ typedef struct QdbNextStep
 /* ---- next_step.c ---- */
 
 extern QdbNextStep qdb_next_operator_step(const QdbSeen *seen);
+
+/* ---- safeguards.c ---- */
+
+/* Any of these pods may have a vote.  The number goes down only when the members have shown otherwise. */
+extern int	qdb_pods_to_keep(const QdbSeen *seen);
+
+/* The ID of the cluster that last had a primary, "unknown" if none was recorded, or "" if there was no cluster. */
+extern const char *qdb_existing_cluster(const QdbSeen *seen);
+
+/* Must pods that find neither data nor a backup refuse to create an empty cluster? */
+extern bool qdb_needs_guard(const QdbSeen *seen);
 
 /* ---- applied.c ---- */
 

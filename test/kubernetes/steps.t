@@ -1,0 +1,237 @@
+# Gives the operator objects as Kubernetes has them, and checks its next step and the status.  The API server,
+# Helm and the members are imitations.  test/unit/test_operator_faults.c covers sequences of steps.
+use strict;
+use warnings;
+use Digest::SHA qw(sha256_hex);
+use File::Temp qw(tempdir);
+use IPC::Run qw(run);
+use JSON::PP qw(decode_json);
+use Storable qw(dclone);
+use Test::More;
+
+my $true = JSON::PP::true;
+my $json = JSON::PP->new->canonical;
+my $scratch = tempdir(CLEANUP => 1);
+my $guard = "quantadb_operator.existed = 'on'\n";
+my $then = '2026-01-01T00:00:00Z';
+
+run([qw(pkg-config --cflags --libs jansson yaml-0.1 libcurl libcrypto)], '>', \my $flags) or die "a library is missing\n";
+run([ $ENV{CC} // 'cc', qw(-D_GNU_SOURCE -Isrc test/kubernetes/turn.c -o), "$scratch/turn",
+	(map { "-Wl,--wrap=qdb_$_" } qw(list list_metadata request patch delete ask_member)),
+	(grep { !/main/ } glob 'src/operator/*.c src/core/operator/*.c'), split ' ', $flags ]) or die "could not compile\n";
+
+# This helm prints $RELEASE in a dry run, and otherwise keeps its values.
+my $mock = qq(#!/bin/sh\n[ -n "\$RELEASE" ] || kill -9 \$\$\ncase "\$*" in *--dry-run*\) printf %s "\$RELEASE" ;; *\) cat >"$scratch/values" ;; esac\n);
+run(['cat'], \$mock, '>', "$scratch/helm") and chmod 0755, "$scratch/helm" or die "could not write $scratch/helm\n";
+local $ENV{PATH} = "$scratch:$ENV{PATH}";
+
+sub volume { my ($size, %more) = @_; return { resources => { requests => { storage => $size } }, %more } }
+
+sub set
+{
+	my ($size, %more) = @_;
+	return { apiVersion => 'apps/v1', kind => 'StatefulSet', metadata => { name => 'db', namespace => 'shop' }, spec => {
+		replicas => 1,
+		volumeClaimTemplates => [ { metadata => { name => 'data' }, spec => volume($size, %more) } ],
+		template => {
+			metadata => { annotations => { inject => 'no' },
+				labels => { team => 'a', 'app.kubernetes.io/instance' => 'db', 'app.kubernetes.io/component' => 'server' } },
+			spec => { automountServiceAccountToken => JSON::PP::false, volumes => [],
+				containers => [ { name => 'postgres', resources => { limits => { memory => '2Gi' } } } ] } } } };
+}
+
+# A cluster with one voter that has nothing to do.
+sub world
+{
+	my (%spec) = @_;
+	%spec = (voters => 1, %spec);
+	my $labels = { version => '1', status => 'deployed', 'operator.quantadb/applied' => substr(sha256_hex($json->encode(\%spec)), 0, 32) . '.c.1.0.17.0.1' };
+	return {
+		resource => { metadata => { uid => 'own', generation => 1 }, spec => \%spec, status => { completedRevision => 1, clusterId => 'one' } },
+		revisions => [ { metadata => { name => 'v1', labels => $labels, ownerReferences => [ { kind => 'QuantaDB', uid => 'own' } ] } } ],
+		StatefulSet => [ set('10Gi') ],
+		rendered => set('10Gi'),
+		ConfigMap => [ { metadata => { name => 'db' }, data => { voters => '1', 'server.conf' => "a = 'b'\n${guard}z = 'y'\n" } } ],
+		PersistentVolumeClaim => [ { metadata => { name => 'data-db-0', labels => { 'app.kubernetes.io/component' => 'server' } },
+			spec => volume('10Gi'), status => { phase => 'Bound', capacity => { storage => '10Gi' } } } ],
+		Pod => [ { metadata => { name => 'db-0' }, status => { podIP => 'db-0.invalid', conditions => [ { type => 'Ready', status => 'True' } ],
+			containerStatuses => [ { name => 'postgres', ready => $true, state => { running => {} } } ] } } ],
+		member => { healthy => $true, majority => $true, primary => 'db-0', cluster_id => 'one', postgresql => 17, problems => [],
+			nodes => [ { name => 'db-0', role => 'voter' } ] } };
+}
+
+# Returns the status, the conditions by type, the events, and the other writes with their names.
+sub turn
+{
+	my ($world) = @_;
+	local $ENV{RELEASE} = $world->{rendered} ? $json->encode({ manifest => $json->encode($world->{rendered}) }) : '';
+	unlink "$scratch/values";
+	my $input = $json->encode({ %$world, member => $json->encode($world->{member} // {}) });
+	run(["$scratch/turn"], \$input, \my $output, \my $messages) or die "the turn failed\n";
+	my $result = decode_json($output);
+	my @writes = grep { $_->{path} !~ m{/status$|dryRun} } @{ $result->{writes} };
+	$result->{ $_->{type} } = "$_->{status} $_->{reason}: $_->{message}" for @{ $result->{status}{conditions} };
+	$result->{events} = join ' ', map { "$_->{body}{type}/$_->{body}{reason}" } grep { $_->{path} =~ /events$/ } @writes;
+	@writes = grep { $_->{path} !~ /events$/ } @writes;
+	$result->{bodies} = [ map { $_->{body} } @writes ];
+	$result->{writes} = join ', ', map { "$_->{method} " . $_->{path} =~ s{.*/shop/}{}r } @writes;
+	$result->{values} = decode_json(do { local (@ARGV, $/) = "$scratch/values"; <> }) if -e "$scratch/values";
+	return $result;
+}
+
+subtest 'an empty cluster' => sub {
+	my $world = world();
+	my $file = \$world->{ConfigMap}[0]{data}{'server.conf'};
+	like(turn($world)->{Ready}, qr/^True Running/, 'a guarded cluster needs no step');
+	$$file = "a = 'b'\n";
+	is($$file = turn($world)->{bodies}[0]{data}{'server.conf'}, "a = 'b'\n$guard", 'the guard is added');
+
+	delete $world->{member};
+	$world->{Pod}[0]{status} = { conditions => [ { type => 'Ready', status => 'False', lastTransitionTime => $then } ],
+		containerStatuses => [ { name => 'postgres', lastState => { terminated => { exitCode => 66, finishedAt => $then } } } ] };
+	like(turn($world)->{Stalled}, qr/^True DataLost: .*replaceLostCluster to "one"/, "the pod's refusal is reported");
+	my $later = dclone($world);
+	$later->{Pod}[0]{status}{conditions}[0]{lastTransitionTime} =~ s/2026/2027/;
+	like(turn($later)->{Ready}, qr/^False Unavailable/, 'but not if the pod has been ready since');
+	$later->{ConfigMap} = [];
+	is(turn($later)->{values}{parameters}{'quantadb_operator.existed'}, 'on', 'a repaired ConfigMap has the guard');
+
+	$world->{resource}{spec}{replaceLostCluster} = 'one';
+	is($$file = turn($world)->{bodies}[0]{data}{'server.conf'}, "a = 'b'\n" . $guard =~ s/'on'/'off'/r, 'a request lifts the guard');
+	is(turn($world)->{writes}, 'DELETE pods/db-0', 'and restarts the pod');
+	@$world{qw(Pod member)} = @{ world() }{qw(Pod member)};
+	$world->{member}{cluster_id} = 'two';
+	$world->{resource}{status}{lastBackup} = $then;
+	my $result = turn($world);
+	is($result->{bodies}[0]{data}{'server.conf'}, "a = 'b'\n$guard", 'the new cluster is guarded');
+	is_deeply([ @{ $result->{status} }{qw(clusterId lastBackup)} ], [ 'two', undef ], 'has its own status');
+	like($result->{events}, qr{Warning/NewCluster}, 'and causes a warning');
+};
+
+subtest 'a deleted claim' => sub {
+	my $world = world();
+	$world->{PersistentVolumeClaim}[0]{metadata}{deletionTimestamp} = $then;
+	$world->{resource}{spec}{stopped} = $true;
+	my $result = turn($world);
+	like($result->{Stalled}, qr/^True VolumeDeleted: claim data-db-0/, 'is reported');
+	ok($result->{writes} eq '' && !$result->{values}, 'and prevents a stop');
+	push @{ $world->{StatefulSet} }, { metadata => { name => 'db-router' }, spec => { template => { metadata => { labels => { 'app.kubernetes.io/component' => 'router' } } } } };
+	$world->{Role} = { metadata => { name => 'db-router' }, rules => [ {} ] };
+	$result = turn($world);
+	is($result->{writes}, 'PATCH secrets/v1, PATCH roles/db-router', 'the router loses its right until the next repair');
+	$world->{Role}{rules} = $result->{bodies}[1]{rules};
+	is(turn($world)->{writes}, '', 'once');
+};
+
+subtest 'a failed run' => sub {
+	my $world = world();
+	push @{ $world->{revisions} }, dclone($world->{revisions}[0]);
+	@{ $world->{revisions}[1]{metadata}{labels} }{qw(version status operator.quantadb/applied)} = qw(2 failed a.c.3.0.17.0.2);
+	$world->{ConfigMap}[0]{data}{voters} = '3';
+	my $result = turn($world);
+	is_deeply([ $result->{values}{replicas}, $result->{bodies}[0]{data} ], [ 1, { voters => '1' } ], 'its pods are given up if they never ran');
+	$world->{StatefulSet}[0]{spec}{replicas} = 3;
+	$result = turn($world);
+	is($result->{values}{replicas}, 3, 'and otherwise kept');
+	like($result->{bodies}[0]{metadata}{labels}{'operator.quantadb/applied'}, qr/[.]c[.]3[.]0/, 'and recorded');
+
+	$world = world();
+	$world->{resource}{spec}{pgHba} = 'new';
+	delete $world->{rendered};
+	like(turn($world)->{Stalled}, qr/^True StepFailed/, 'a Helm that is killed does not refuse the spec');
+};
+
+subtest 'sizes' => sub {
+	my $world = world();
+	my $claim = $world->{PersistentVolumeClaim}[0];
+	my $check = sub {
+		local $world->{resource}{spec}{storage} = {};
+		local $world->{rendered} = set(@_);
+		return turn($world)->{Ready};
+	};
+	like($check->('5Gi'), qr/cannot shrink/, 'a volume cannot shrink');
+	like($check->('10Gi', storageClassName => 'other'), qr/cannot change the storage class/, 'or change its class');
+	$world->{StatefulSet} = [ set('20Ti') ];
+	%$claim = (%$claim, %{ turn($world)->{bodies}[0] });
+	$claim->{metadata}{name} = 'data-db-0';
+	like($check->($_), qr/Checking/, "a size that was not reached can become $_") for qw(20Gi 10Gi);
+	for ([qw(20Gi 20Gi)], [qw(10Gi 10241Mi)])
+	{
+		$world->{StatefulSet} = [ set($_->[0]) ];
+		is_deeply(turn($world)->{bodies}[0]{spec}, volume($_->[1]), "for $_->[0], the claim then asks for $_->[1]");
+	}
+	$claim->{spec} = volume($claim->{metadata}{annotations}{'operator.quantadb/size'} = '10241Mi');
+	like(turn($world)->{Ready}, qr/^True/, 'which is the last step');
+	$claim->{spec} = volume('30Gi');
+	is(turn($world)->{writes}, '', "a person's request is not lowered");
+	$claim->{status} = { phase => 'Pending' };
+	like(turn($world)->{Stalled}, qr/^True Blocked: claim data-db-0 has no volume/, 'a claim that cannot be changed is reported');
+	like($check->('10Gi', storageClassName => 'other'), qr/Checking/, 'without a volume, the class can be corrected');
+};
+
+subtest 'the pod of a check' => sub {
+	my $world = world();
+	$world->{resource}{spec}{pgHba} = 'new';
+	my $pod = turn($world)->{bodies}[0];
+	is_deeply([ sort keys %{ $pod->{metadata}{labels} } ], [qw(app.kubernetes.io/component operator.quantadb/check team)], "has the servers' labels but one");
+	ok($pod->{metadata}{annotations}{inject} && $pod->{spec}{readinessGates}, 'has their annotations, and is never ready');
+	for ([qw(0 128Mi 2Gi)], [qw(1 512Mi 512Mi)], [ 2, undef, '2Gi' ])
+	{
+		$world->{refusals} = 0 + shift @$_;
+		my $resources = turn($world)->{bodies}[0]{spec}{containers}[0]{resources};
+		is_deeply([ map { $resources->{$_}{memory} } qw(requests limits) ], $_, "its size after $world->{refusals} refusals");
+	}
+	$world->{refusals} = 3;
+	like(turn($world)->{Stalled}, qr/^True Refused: could not create the pod that checks/, 'the last refusal is reported');
+};
+
+subtest 'an edited template' => sub {
+	my $world = world();
+	my $revision = $world->{revisions}[0]{metadata};
+	my $template = $world->{StatefulSet}[0]{spec}{template};
+	my $owners = delete $revision->{ownerReferences};
+	my ($labels) = map { $_->{metadata}{labels} // () } @{ turn($world)->{bodies} };
+	%$revision = (%$revision, ownerReferences => $owners, labels => { %{ $revision->{labels} }, %$labels });
+	$template->{metadata}{annotations}{'kubectl.kubernetes.io/restartedAt'} = $then;
+	like(turn($world)->{Ready}, qr/^True/, 'may have another annotation');
+	$template->{spec}{containers}[0]{env} = [ { name => 'A' } ];
+	my $result = turn($world);
+	is("$result->{writes} @{ $result->{bodies} }", 'DELETE statefulsets/db Orphan', 'is otherwise created again, without stopping a pod');
+};
+
+subtest 'a pod that cannot be created' => sub {
+	my $world = { %{ world() }, Pod => [], Event => [ { message => 'exceeded quota' } ] };
+	delete $world->{resource}{status}{completedRevision};
+	like(turn($world)->{Progressing}, qr/^True Waiting: .*exceeded quota/, 'is reported with the reason');
+	like(turn({ %$world, waited => 120 })->{Stalled}, qr/^True Blocked: .*exceeded quota/, 'and stalls the change');
+};
+
+subtest 'backups' => sub {
+	is(turn(world())->{BackedUp}, undef, 'have no condition unless they are enabled');
+	my $world = world(backup => { enabled => $true });
+	my $conditions = sub {
+		my $result = turn($world);
+		$world->{resource}{status} = $result->{status};
+		return join ', ', (map { s/:.*//r } @$result{qw(Archiving BackedUp)}), $result->{events} =~ m{Warning/((?:Arch|Back)\w+)}g;
+	};
+	is($conditions->(), 'True Working, False NoBackup', 'the first one is missing');
+	$world->{metrics} = "\nquantadb_backup_last_success_timestamp_seconds 1767225600\n";
+	is($conditions->(), 'True Working, True Working', 'until it has ended');
+	$world->{member}{problems} = [ map { { name => "${_}_failing", severity => 'warning' } } qw(archive backup) ];
+	is($conditions->(), 'False ArchiveFailing, False BackupFailing, ArchiveFailing, BackupFailing', 'failures are conditions and warnings');
+	$world->{Pod} = [];
+	is($conditions->(), 'False ArchiveFailing, False BackupFailing', 'and stay while there is no primary');
+};
+
+subtest 'the keys of the store' => sub {
+	mkdir "$scratch/keys";
+	run(['cat'], \$_->[1], '>', "$scratch/$_->[0]") or die "could not write $_->[0]\n"
+	  for [ 'keys/PGBACKREST_REPO1_S3_KEY_SECRET', 'new $key' ], [ 'keys/PGBACKREST_REPO1_S3_BUCKET', 'other' ],
+	  [ pgbackrest => qq(#!/bin/sh\necho "\$PGBACKREST_REPO1_S3_KEY_SECRET in \$PGBACKREST_REPO1_S3_BUCKET" >&2; exit 1\n) ];
+	chmod 0755, "$scratch/pgbackrest";
+	run([ 'env', "TMPDIR=$scratch", "QUANTADB_BACKUP_KEYS=$scratch/keys", qw(QUANTADB_BACKUP_ENV=/dev/null QUANTADB_BACKUP_PATH=/a QUANTADB_CLUSTER_NAME=db),
+		(map { "PGBACKREST_REPO1_$_" } qw(TYPE=s3 S3_KEY_SECRET=old S3_BUCKET=own)), qw(bash src/backup/quantadb-backup.sh list) ], '>&', \my $output);
+	like($output, qr/^new \$key in own$/m, 'come from the mounted Secret, unlike other options');
+};
+
+done_testing();

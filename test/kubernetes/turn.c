@@ -1,0 +1,98 @@
+/*
+ * turn.c
+ *		For steps.t: observes the resource "db", takes the next step, and reports.
+ *
+ * Standard input has the objects by kind, the members' answer as "member", and as "refusals" the number of
+ * pods that are not admitted.  The output has the resulting status, and the writes.
+ *
+ * Link with --wrap for each function below.
+ */
+#include "operator/operator.h"
+
+static json_t *input;
+static json_t *writes;
+
+static json_t *
+record(const char *method, const char *path, const json_t *body)
+{
+	json_array_append(writes, qdb_build("{ss ss so?}", "method", method, "path", path, "body", json_deep_copy(body)));
+	return qdb_build("{s{ss}}", "metadata", "name", "new");
+}
+
+json_t *
+__wrap_qdb_list(const char *kind, const char *namespace, const char *selector)
+{
+	const char *key = strstr(selector, "owner=helm") != NULL ? "revisions" :
+		strstr(selector, "/check") != NULL ? "checks" : kind;
+
+	return AT(input, key) != NULL ? AT(input, key) : qdb_build("[]");
+}
+
+json_t *
+__wrap_qdb_list_metadata(const char *kind, const char *namespace, const char *selector)
+{
+	return __wrap_qdb_list(kind, namespace, selector);
+}
+
+json_t *
+__wrap_qdb_request(const char *method, const char *path, const json_t *body)
+{
+	qdb_http_status = 200;
+	if (EQUAL(method, "GET"))
+		return strstr(path, "/roles/") != NULL ? AT(input, "Role") : qdb_build("{sO?}", "items", AT(input, "Event"));
+	if (EQUAL(path, qdb_path("Pod", "shop", NULL)) && NUMBER(input, "refusals") > 0)
+	{
+		json_object_set_new(input, "refusals", json_integer(NUMBER(input, "refusals") - 1));
+		qdb_http_status = 403;
+		qdb_fail("forbidden");
+		return NULL;
+	}
+	return record(method, path, body);
+}
+
+bool
+__wrap_qdb_patch(const char *kind, json_t *object, const json_t *patch)
+{
+	return record("PATCH", qdb_path(kind, "shop", NAME(object)), patch) != NULL;
+}
+
+bool
+__wrap_qdb_delete(const char *kind, json_t *object, const char *propagation)
+{
+	return record("DELETE", qdb_path(kind, "shop", NAME(object)), qdb_build("s", propagation)) != NULL;
+}
+
+const char *
+__wrap_qdb_ask_member(const char *address, const char *route)
+{
+	return EQUAL(route, "/metrics") ? TEXT(input, "metrics") : TEXT(input, "member");
+}
+
+int
+main(void)
+{
+	QdbMemory	memory = {0};
+	QdbVisit	visit = {.namespace = "shop", .name = "db", .memory = &memory};
+	QdbNextStep next;
+
+	input = qdb_keep(json_loadf(stdin, 0, NULL));
+	writes = qdb_build("[]");
+	qdb_options = (QdbOptions) {"chart", "c"};
+	visit.resource = AT(input, "resource");
+	visit.spec = AT(visit.resource, "spec");
+	if (!qdb_observe(&visit))
+		return 1;
+	visit.seen.waited_seconds = NUMBER(input, "waited");
+	next = qdb_next_operator_step(&visit.seen);
+	if (!qdb_take_step(&visit, &next))
+	{
+		visit.seen.failed[next.step] = qdb_error;
+		visit.seen.check_interrupted = qdb_interrupted;
+		next = qdb_next_operator_step(&visit.seen);
+	}
+	if (!qdb_report(&visit, &next))
+		return 1;
+	json_dumpf(qdb_build("{sO sO}", "status", AT(visit.resource, "status"), "writes", writes), stdout, 0);
+	qdb_release_kept();
+	return 0;
+}
