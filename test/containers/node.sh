@@ -9,7 +9,7 @@
 #	image		builds this tree's Containerfile, and loads it into the node as localhost/NAME
 #				(default: localhost/quantadb); Docker builds on an imitation of the official image
 #	operator	after "image", does the same for the operator, as localhost/quantadb-operator; the first
-#				time, it downloads two libraries
+#				time, it downloads two libraries.  "operator NAME TREE" builds that of another tree
 #	run			runs kubectl, helm, docker, psql or another command on the node, in /src, which
 #				is this tree, read-only
 #	down		stops the node
@@ -446,8 +446,8 @@ install_operator_libraries() {
 	recipe install_operator_libraries "$suite" >"$root/images/operator.recipe"
 }
 
-operator_image() {
-	local tag base container
+operator_image() {	# name, tree
+	local name=${1:-quantadb-operator} tag base container
 	tag=$(bases_recipe | cut -d ' ' -f 1)
 	is_current "$root/images/operator.recipe" "$(recipe install_operator_libraries "$suite")" || install_operator_libraries
 	for base in base builder; do
@@ -457,13 +457,13 @@ operator_image() {
 		run buildah add -q "$container" /images/operator.rootfs /
 		run buildah commit -q --rm "$container" "localhost/operator-$base:$tag"
 	done
-	HELM=$root/opt/k8s/bin/helm "$tree/scripts/operator_image.sh" --context "$root/images/operator"
+	HELM=$root/opt/k8s/bin/helm "${2:-$tree}/scripts/operator_image.sh" --context "$root/images/operator"
 	run buildah build --format docker --layers --pull=never --isolation chroot --network host \
 		--ulimit "nofile=$(ulimit -Hn)" --ulimit "nproc=$(ulimit -Hu)" --volume /ccache:/ccache \
 		--build-arg "BASE=localhost/operator-base:$tag" --build-arg "BUILD_BASE=localhost/operator-builder:$tag" \
-		-t localhost/quantadb-operator /images/operator
-	save quantadb-operator
-	load quantadb-operator
+		-t "localhost/$name" /images/operator
+	save "$name"
+	load "$name"
 }
 
 # ---- starting and stopping ----
@@ -504,7 +504,7 @@ down() {
 
 case ${1:-} in
 prepare | up | down | image | run | supported) "$@" ;;
-operator) operator_image ;;
+operator) operator_image "${@:2}" ;;
 _outer)
 	enter_cgroups
 	exec unshare --net --mount --pid --cgroup --ipc --uts --fork --kill-child bash "$self" _inner "$2"

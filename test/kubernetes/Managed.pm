@@ -13,11 +13,14 @@ use Time::HiRes qw(time);
 sub start_operator
 {
 	my ($self) = @_;
-	helm($self->{namespace}, { image => { repository => 'localhost/quantadb-operator', tag => 'latest' } },
-		qw(upgrade --install operator packaging/helm/operator --wait --timeout=10m));
+	helm($self->{namespace}, { image => { repository => $self->{operator_image} // 'localhost/quantadb-operator', tag => 'latest' } },
+		qw(upgrade --install operator), $self->{operator_chart} // 'packaging/helm/operator', qw(--wait --timeout=10m));
 	$self->{killing} = 0;
 	return;
 }
+
+# Helm installs a definition, but never changes one.
+sub define_resource { my ($self, $chart) = @_; return $self->ctl(qw(apply --server-side --force-conflicts --filename), "$chart/crds") }
 
 sub delete_operator { my ($self) = @_; return helm($self->{namespace}, undef, qw(uninstall operator --cascade=foreground --wait)) }
 sub operator_log { my ($self) = @_; return $self->ctl(qw(logs deployment/operator)) }
@@ -66,6 +69,12 @@ sub await_reason
 		sleep 2;
 		die $ready ? "it is $ready->{reason}: $ready->{message}\n" : "there is no condition\n";
 	});
+}
+
+sub await_condition
+{
+	my ($self, $type, $reason) = @_;
+	return wait_for("$type to have the reason $reason", sub { sleep 2; grep { "$_->{type} $_->{reason}" eq "$type $reason" } @{ $self->status->{conditions} } });
 }
 
 sub await_ready

@@ -8,6 +8,7 @@ use Client;
 use JSON::PP ();
 use Kube qw(attempt create helm kubectl_command on_node wait_for);
 use Managed;
+use OperatorFaults;
 use Test::More;
 use Time::HiRes qw(time);
 
@@ -16,7 +17,7 @@ my $shared = {};
 
 sub all
 {
-	return map { +{ %$_, name => "operator_$_->{name}", class => 'Managed', shared => $shared, confined => 'defines a kind of resource' } } (
+	return map { +{ shared => $shared, %$_, name => "operator_$_->{name}", class => 'Managed', confined => 'defines a kind of resource' } } (
 		{ name => 'install', run => \&install },
 		{ name => 'refusals', run => \&refuse },
 		{ name => 'repair', run => \&repair },
@@ -27,7 +28,8 @@ sub all
 		{ name => 'stop', run => \&stop_and_start },
 		{ name => 'adopt', run => \&adopt },
 		{ name => 'upgrade', run => \&upgrade },
-		{ name => 'sleep', run => \&sleep_and_delete });
+		{ name => 'sleep', run => \&sleep_and_delete },
+		OperatorFaults::all());
 }
 
 sub image { my ($tag) = @_; return { repository => 'localhost/quantadb', tag => $tag } }
