@@ -55,8 +55,8 @@ sub undo_pods
 	my ($db) = @_;
 	my $before = $db->pod_ids;
 	create($db->{namespace}, 'LimitRange', 'ratio', spec => { limits => [ { type => 'Container', maxLimitRequestRatio => { memory => '2' } } ] });
-	$db->propose(resources => { requests => { memory => '1Ti' }, limits => { memory => '1Ti' } });
-	like($db->await_reason('Blocked'), qr/Insufficient memory/, 'a LimitRange admits the check, and a pod without room stalls the change');
+	$db->propose(resources => { requests => { cpu => '1000', memory => '512Mi' }, limits => { memory => '512Mi' } });
+	like($db->await_reason('Blocked'), qr/Insufficient cpu/, 'a LimitRange admits the check, and a pod without room stalls the change');
 	$db->ctl(qw(delete limitrange/ratio));
 	$db->under_writes(sub { $db->upgrade }, interval => 0.5);
 	like($db->replaced_since($before), qr/^db-\d$/, 'which has cost one pod');
