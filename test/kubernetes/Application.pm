@@ -191,9 +191,9 @@ sub older
 	is($state->(), 'off', 'an upgraded release keeps its password, and gets no TLS');
 	eval { $db->upgrade(auth => { password => 'new' }) };
 	like($@, qr/would not change the password in the database/, 'and refuses a password that would not work');
-	$db->ctl(qw(delete secret db));
+	$db->ctl(qw(delete secret db db.copy));
 	eval { $db->upgrade };
-	like($@, qr/a generated password would not be that of the database/, 'nor does it generate one if the Secret is lost');
+	like($@, qr/a generated password would not be that of the database/, 'nor does it generate one if the Secret and its copy are lost');
 	$db->upgrade(auth => { password => 'remembered' });
 	$db->set(auth => {});
 	$db->uninstall;

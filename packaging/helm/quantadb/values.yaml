@@ -2,6 +2,7 @@
 #
 # A default "for a new cluster" applies if "helm install" of chart 0.4.0 or later has created the cluster.
 # It does not apply to an older cluster, or if the chart is rendered without a connection, as by Argo CD.
+# values.schema.json has the types, and the descriptions that "kubectl explain quantadb.spec" shows.
 
 # Required.  Build the image with "make image" and push it to your registry.
 image:

@@ -1,17 +1,4 @@
-{{/*
-The defaults that depend on the age of a cluster.  Each of these templates is empty for "false".
-
-A cluster is recent if this chart has created it with a connection to Kubernetes, and so knew that it had no
-clients yet.  The ConfigMap NAME-origin records that, and outlives the release as the volumes do.
-*/}}
-{{- define "quantadb.recent" -}}
-{{- $name := include "quantadb.name" . -}}
-{{- if lookup "v1" "ConfigMap" .Release.Namespace (print $name "-origin") -}}
-true
-{{- else if not (or (lookup "v1" "ConfigMap" .Release.Namespace $name) (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name))) -}}
-{{ include "quantadb.connected" . }}
-{{- end -}}
-{{- end }}
+{{/* Values whose defaults depend on the cluster; see quantadb.defaults.  Each template is empty for "false". */}}
 
 {{/* By default, the chart stays out of the way of a user who configures TLS with parameters. */}}
 {{- define "quantadb.generatesCertificate" -}}
@@ -19,7 +6,7 @@ true
 {{- else if kindIs "bool" .Values.tls.enabled -}}
 {{ if .Values.tls.enabled }}true{{ end }}
 {{- else if not (regexMatch "(?i)(^| )ssl( |$)" (keys .Values.parameters | join " ")) -}}
-{{ include "quantadb.recent" . }}
+{{ if include "quantadb.defaults" . | contains "tls" }}true{{ end }}
 {{- end -}}
 {{- end }}
 
@@ -43,6 +30,6 @@ true
 {{- if kindIs "bool" .Values.auth.followSecret -}}
 {{ if .Values.auth.followSecret }}true{{ end }}
 {{- else if include "quantadb.trustsSocket" . -}}
-{{ include "quantadb.recent" . }}
+{{ if include "quantadb.defaults" . | contains "followSecret" }}true{{ end }}
 {{- end -}}
 {{- end }}

@@ -33,11 +33,6 @@ eight.  A longer name ends in a hash, so that two releases do not collide.
 {{ .Values.image.repository }}{{ with .Values.image.tag }}:{{ . }}{{ end }}{{ with .Values.image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
-{{/* Empty under "helm template", where even the result for a list is empty. */}}
-{{- define "quantadb.connected" -}}
-{{ if lookup "v1" "Secret" .Release.Namespace "" }}true{{ end }}
-{{- end }}
-
 {{/*
 Without a connection, checks.yaml cannot know how many voters are installed.  The default then keeps three
 votes running, which are a majority of three or five.  Only a single voter needs more pods for that.

@@ -26,6 +26,9 @@ metadata:
     {{- if or $extra.sidecars $extra.initContainers }}
     kubectl.kubernetes.io/default-container: postgres
     {{- end }}
+    {{- with and $scales (include "quantadb.accountMark" $) }}
+    quantadb/account: {{ quote . }}
+    {{- end }}
     {{- with $.Values.podAnnotations }}{{ include "quantadb.yaml" . | nindent 4 }}{{ end }}
 spec:
   automountServiceAccountToken: {{ empty $scales | not }}

@@ -94,7 +94,7 @@
 
 {{- if and (hasKey $parameters "ssl") (not (hasKey $parameters "ssl_cert_file")) (not (kindIs "bool" .Values.tls.enabled)) (not .Values.tls.existingSecret) }}
   {{- if lookup "v1" "Secret" .Release.Namespace (print (include "quantadb.name" .) "-tls") }}
-    {{- if include "quantadb.recent" . }}
+    {{- if include "quantadb.defaults" . | contains "tls" }}
       {{- fail "parameter ssl would remove the generated certificate: set tls.enabled instead" }}
     {{- end }}
   {{- end }}

@@ -2,6 +2,10 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   {{- include "quantadb.metadata" (list . "") | nindent 2 }}
+  {{- if include "quantadb.connected" . }}
+  annotations:
+    quantadb/defaults: {{ include "quantadb.defaults" . | quote }}
+  {{- end }}
 data:
   # checks.yaml reads this number at the next upgrade.
   voters: {{ .Values.voters | int | quote }}
@@ -16,7 +20,8 @@ data:
   {{- with .Values.pgHba }}
   pg_hba.conf: {{ printf "%s\n" (trim .) | quote }}
   {{- end }}
-{{- if include "quantadb.recent" . }}
+{{- /* After a rollback, chart 0.4.0 takes its defaults from this. */}}
+{{- if eq (include "quantadb.defaults" .) "tls followSecret" }}
 ---
 apiVersion: v1
 kind: ConfigMap

@@ -1,11 +1,15 @@
+{{/* The superuser's password, and the secret with which pods join. */}}
+{{- define "quantadb.authSecret" }}
+{{- $copy := .quantadbCopy }}
 {{- if not .Values.auth.existingSecret }}
-{{- $kept := lookup "v1" "Secret" .Release.Namespace (include "quantadb.name" .) | dig "data" dict }}
 {{- $follows := include "quantadb.followsSecret" . }}
 {{- $data := dict }}
 {{- range $key, $given := dict "password" .Values.auth.password "cluster-secret" .Values.auth.clusterSecret }}
-  {{- $value := $given | b64enc | default (get $kept $key) }}
-  {{- if and (eq $key "password") (not $follows) (get $kept $key) (ne $value (get $kept $key)) }}
-    {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-0" (include "quantadb.name" $)) }}
+  {{- $kept := include "quantadb.keptValue" (list $ "" $key) }}
+  {{- $value := $given | b64enc | default $kept }}
+  {{- if and (eq $key "password") (not $follows) $kept (ne $value $kept) }}
+    {{- /* If only the copy is left, the given password can be the newer one. */}}
+    {{- if and (lookup "v1" "Secret" $.Release.Namespace (include "quantadb.name" $)) (include "quantadb.hasVolumes" $) }}
       {{- fail "auth.password differs from the Secret, and would not change the password in the database: set auth.followSecret=true, or change it there and in the Secret first" }}
     {{- end }}
   {{- end }}
@@ -13,7 +17,7 @@
     {{- if and (eq $key "password") (not $follows) (or $.Values.restore.from $.Values.restore.time) }}
       {{- fail "a restored cluster has the password of its backup, so a generated one would not work: set auth.password or auth.existingSecret" }}
     {{- end }}
-    {{- if and (eq $key "password") (not $follows) $.Release.IsUpgrade (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-0" (include "quantadb.name" $))) }}
+    {{- if and (eq $key "password") (not $follows) (include "quantadb.hasVolumes" $) }}
       {{- fail "the Secret is missing, and a generated password would not be that of the database: set auth.password or auth.followSecret=true" }}
     {{- end }}
     {{- /* Without a connection, each rendering would generate another value. */}}
@@ -23,7 +27,9 @@
     {{- $value = randAlphaNum 32 | b64enc }}
   {{- end }}
   {{- $_ := set $data $key $value }}
+  {{- $_ := set $copy (include "quantadb.copyKey" (list $ "" $key)) $value }}
 {{- end }}
+---
 apiVersion: v1
 kind: Secret
 metadata:
@@ -34,4 +40,5 @@ metadata:
 type: Opaque
 data:
   {{- include "quantadb.yaml" $data | nindent 2 }}
+{{- end }}
 {{- end }}

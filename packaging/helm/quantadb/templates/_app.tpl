@@ -1,4 +1,6 @@
-{{- /* What an application needs to connect.  packaging/container/accounts.sh creates the role and the database. */}}
+{{/* What an application needs to connect.  packaging/container/accounts.sh creates the role and the database. */}}
+{{- define "quantadb.appSecret" }}
+{{- $copy := .quantadbCopy }}
 {{- with include "quantadb.appOwner" . }}
 {{- $owner := . }}
 {{- $app := $.Values.app }}
@@ -11,18 +13,19 @@
 {{- $jdbc := append $options (print "user=" $owner) }}
 {{- /* A copy of the password in another Secret would be wrong after the next change of that Secret. */}}
 {{- if not $app.existingSecret }}
-  {{- $kept := lookup "v1" "Secret" $.Release.Namespace (print $name "-app") | dig "data" "password" "" | b64dec }}
+  {{- $kept := include "quantadb.keptValue" (list $ "-app" "password") | b64dec }}
   {{- $password := $app.password | default $kept }}
   {{- if not $password }}
     {{- if not (include "quantadb.connected" $) }}
       {{- fail "cannot generate a password without a connection to Kubernetes: set app.existingSecret or app.password" }}
     {{- end }}
-    {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-0" $name) }}
+    {{- if include "quantadb.hasVolumes" $ }}
       {{- fail (printf "a generated password would replace that of role %s if it exists: set app.password or app.existingSecret" $owner) }}
     {{- end }}
     {{- $password = randAlphaNum 32 }}
   {{- end }}
   {{- $_ := set $data "password" $password }}
+  {{- $_ := set $copy (include "quantadb.copyKey" (list $ "-app" "password")) (b64enc $password) }}
   {{- /* The pods use the first line.  libpq does not read a plus sign as a space. */}}
   {{- $encoded := regexFind "^[^\r\n]*" $password | urlquery | replace "+" "%20" }}
   {{- $user = print $owner ":" $encoded }}
@@ -32,6 +35,7 @@
   {{- $_ := set $data $key (printf "postgresql://%s@%s.%s:%d/%s?%s" $user $service $domain $port $app.database (join "&" $options) | trimSuffix "?") }}
 {{- end }}
 {{- $_ := set $data "jdbc-uri" (printf "jdbc:postgresql://%s:%d/%s?%s" $data.host $port $app.database (join "&" $jdbc)) }}
+---
 apiVersion: v1
 kind: Secret
 metadata:
@@ -43,4 +47,5 @@ data:
   {{- range $key, $value := $data }}
   {{ $key }}: {{ b64enc $value | quote }}
   {{- end }}
+{{- end }}
 {{- end }}

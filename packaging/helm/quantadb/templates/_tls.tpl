@@ -1,7 +1,9 @@
-{{- /*
+{{/*
 A CA, and the certificate that all pods present to clients.  Helm cannot read a certificate, so annotations
 say what it was issued for and until when it is kept.  A renewal keeps the CA, and so clients need no change.
 */}}
+{{- define "quantadb.tlsObjects" }}
+{{- $copy := .quantadbCopy }}
 {{- if include "quantadb.generatesCertificate" . }}
 {{- if not (include "quantadb.connected" .) }}
   {{- fail "cannot generate a certificate without a connection to Kubernetes: set tls.existingSecret" }}
@@ -19,10 +21,16 @@ say what it was issued for and until when it is kept.  A renewal keeps the CA, a
   {{- if regexMatch "^[0-9.]+$|:" . }}{{ $addresses = append $addresses . }}{{ else }}{{ $hosts = append $hosts . }}{{ end }}
 {{- end }}
 
-{{- $authority := lookup "v1" "Secret" .Release.Namespace (print $name "-ca") | dig "data" dict }}
-{{- if not $authority }}
+{{- $authority := dict }}
+{{- range list "ca.crt" "ca.key" }}
+  {{- $_ := set $authority . (include "quantadb.keptValue" (list $ "-ca" .)) }}
+{{- end }}
+{{- if has "" (values $authority) }}
   {{- $new := genCA (print $name " CA") 10950 }}
   {{- $authority = dict "ca.crt" (b64enc $new.Cert) "ca.key" (b64enc $new.Key) }}
+{{- end }}
+{{- range $key, $value := $authority }}
+  {{- $_ := set $copy (include "quantadb.copyKey" (list $ "-ca" $key)) $value }}
 {{- end }}
 {{- $ca := get $authority "ca.crt" }}
 
@@ -36,6 +44,7 @@ say what it was issued for and until when it is kept.  A renewal keeps the CA, a
   {{- $data = dict "ca.crt" $ca "tls.crt" (b64enc $new.Cert) "tls.key" (b64enc $new.Key) }}
   {{- $renewal = dateInZone $format (now | dateModify (printf "%dh" (mul $days 16))) "UTC" }}
 {{- end }}
+---
 apiVersion: v1
 kind: Secret
 metadata:
@@ -64,4 +73,5 @@ metadata:
   {{- include "quantadb.metadata" (list . "-ca") | nindent 2 }}
 data:
   ca.crt: {{ b64dec $ca | quote }}
+{{- end }}
 {{- end }}

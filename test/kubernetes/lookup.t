@@ -1,0 +1,166 @@
+# What the chart renders when some of its objects have been deleted.  Needs no Kubernetes cluster.
+# Losses.pm has such cases with running pods.  With the argument "older", the clusters are those of earlier charts.
+use strict;
+use warnings;
+use lib 'test/kubernetes';
+use File::Temp qw(tempdir);
+use IPC::Run qw(run);
+use JSON::PP ();
+use MIME::Base64 qw(decode_base64 encode_base64);
+use MockApi;
+use Storable qw(dclone);
+use Test::More;
+
+my $chart = 'packaging/helm/quantadb';
+my ($true, $false) = (JSON::PP::true, JSON::PP::false);
+my $older = "@ARGV" eq 'older';
+my $api = MockApi->new;
+my $scratch = tempdir(CLEANUP => 1);
+my %image = (image => { repository => 'r', tag => 't' });
+my %app = (%image, app => { database => 'shop' });
+my %operator = (parameters => { 'quantadb_operator.configuration' => '1' });
+
+sub object { my ($kind, $name) = @_; return ("$kind/$name" => { apiVersion => 'v1', kind => $kind, metadata => { name => $name } }) }
+
+my %namespace = object('ConfigMap', 'kube-root-ca.crt');
+my %volumes = map { object('PersistentVolumeClaim', "data-db-$_") } 0 .. 2;
+
+sub without { my ($objects, @keys) = @_; my %rest = %$objects; delete @rest{@keys}; return \%rest }
+sub must { my ($objects) = @_; return $objects->{error} ? die $objects->{error} : $objects }
+sub create { my ($from, %values) = @_; return must($api->render($from, \%namespace, \%values)) }
+sub install { my ($objects, %values) = @_; return $api->render($chart, { %namespace, %volumes, %$objects }, \%values) }
+sub upgrade { my ($objects, %values) = @_; return $api->render($chart, { %namespace, %volumes, %$objects }, \%values, '--is-upgrade') }
+sub secret { my ($objects, $name, $key) = @_; return decode_base64($objects->{"Secret/$name"}{data}{$key}) }
+
+sub uninstalled
+{
+	my ($objects) = @_;
+	return without($objects, grep { !($objects->{$_}{metadata}{annotations} // {})->{'helm.sh/resource-policy'} } keys %$objects);
+}
+
+# What the pods with data do, in the words of the annotation quantadb/defaults.
+sub features
+{
+	my ($objects) = @_;
+	return $objects->{error} if $objects->{error};
+	my %mounted = map { $_->{name} => $_ } @{ $objects->{'StatefulSet/db'}{spec}{template}{spec}{volumes} };
+	my $follows = grep { $_->{secret}{items}[0]{path} eq 'postgres' } @{ $mounted{passwords}{projected}{sources} // [] };
+	return join(' ', $mounted{tls} ? 'tls' : (), $follows ? 'followSecret' : ()) || 'none';
+}
+
+# An object that the chart does not ask for cannot matter, so only the others are deleted.
+sub delete_each
+{
+	my ($what, $features, $objects, %values) = @_;
+	my $intact = must(upgrade($objects, %values));
+	my @read = sort grep { $objects->{$_} } $api->requests;
+	is(features($intact), $features, "$what: an upgrade has the defaults \"$features\"");
+	cmp_ok(scalar @read, '>=', 3, 'it reads its objects');
+	for my $key (@read)
+	{
+		my $repaired = upgrade(without($objects, $key), %values);
+
+		# Clients know only the CA and not the certificate, and nothing reads the version in db-origin.
+		my @new = $key =~ /-(tls|origin)$/ && $repaired->{$key} ? $key : ();
+
+		# Before the first upgrade, a Secret has no copy.
+		if (!$objects->{'Secret/db.copy'} && $key =~ /^Secret/)
+		{
+			like(features($repaired), qr/^$features$|a generated password would/, "$what: without $key, the defaults stay or the chart refuses");
+			next;
+		}
+		is_deeply(without($repaired, @new), without($intact, @new), "$what: without $key, the result is the same") or diag $repaired->{error} // '';
+	}
+	is(features(install(uninstalled($objects), %values)), $features, "$what: a new release on what an uninstallation keeps has the same defaults");
+	return $intact;
+}
+
+sub old_chart
+{
+	my ($commit) = @_;
+	run([ qw(git archive), "--prefix=$commit/", "$commit:$chart" ], \undef, \my $archive, \my $messages) or plan skip_all => 'needs a git clone with the full history';
+	run([ qw(tar -x -C), $scratch ], \$archive) or die "could not unpack the chart of $commit\n";
+	return "$scratch/$commit";
+}
+
+subtest 'a cluster of 0.4.0' => sub {
+	my $old = create(old_chart('d5eb2c6'), %app);
+	my $upgraded = delete_each('0.4.0', 'tls followSecret', $old, %app);
+	my $kept = sub { my ($objects) = @_; return [ $objects->{'StatefulSet/db'}{spec}, map { $objects->{"Secret/db$_"}{data} } '', qw(-app -ca -tls) ] };
+	is_deeply($kept->($upgraded), $kept->($old), 'the upgrade keeps the pods and the Secrets');
+	is_deeply($upgraded->{'Secret/db.copy'}{data}{'ca.ca.key'}, $old->{'Secret/db-ca'}{data}{'ca.key'}, 'and copies them');
+} if $older;
+
+subtest 'a cluster of 0.3.0' => sub {
+	my $upgraded = delete_each('0.3.0', 'none', create(old_chart('9f8592a'), %image), %image);
+	delete_each('0.3.0, upgraded', 'none', $upgraded, %image);
+	my $tried = upgrade($upgraded, %image, auth => { followSecret => $true });
+	is_deeply([ features($tried), features(upgrade($tried, %image)) ], [qw(followSecret none)], 'a value that is removed again leaves the default as it was');
+	is(features($api->render($chart, { %namespace, %{ uninstalled($upgraded) } }, { %image, tls => { enabled => $false } })), 'followSecret',
+		'without the volumes, the cluster is a new one');
+} if $older;
+
+done_testing() and exit if $older;
+
+my $new = create($chart, %app);
+
+subtest 'the connection' => sub {
+	is_deeply([ grep { /[*]/ } $api->requests ], [], 'an installation lists nothing');
+	for my $options ([], ['--is-upgrade'])
+	{
+		is(features($api->render($chart, {}, { %app, tls => { enabled => $false } }, @$options)), 'followSecret', "it is noticed in an empty namespace (@$options)");
+		is_deeply([ grep { m{^(Secret|ConfigMap)/[*]} } $api->requests ], [], 'without a list of Secrets or ConfigMaps');
+	}
+	local $ENV{KUBECONFIG} = "$scratch/none";
+	run([ qw(helm template db), $chart, qw(--kube-version=1.34.0 --api-versions=v1 --api-versions=v1/Secret --set), 'image.repository=r,image.tag=t' ],
+		\undef, '>&', \my $output);
+	like($output, qr/cannot generate secrets without a connection/, "a server's API versions, which Argo CD passes, are no connection");
+};
+
+subtest 'a new cluster' => sub {
+	is_deeply(delete_each('now', 'tls followSecret', $new, %app), $new, 'an upgrade changes nothing');
+	my @secrets = grep { /^Secret/ } keys %$new;
+	is(features(upgrade({ %$new{@secrets} }, %app)), 'tls followSecret', 'the Secrets alone keep the defaults');
+
+	my $edited = dclone($new);
+	$edited->{'Secret/db-app'}{data}{password} = encode_base64('edited', '');
+	is(secret(upgrade(without(upgrade($edited, %app), 'Secret/db-app'), %app), 'db-app', 'password'), 'edited', 'the copy follows an edited Secret');
+	isnt(secret(must(upgrade(without($new, qw(Secret/db-ca Secret/db.copy)), %app)), 'db-ca', 'ca.crt'), secret($new, 'db-ca', 'ca.crt'),
+		'the CA is replaced if its copy is deleted too');
+};
+
+subtest 'only the volumes' => sub {
+	my %given = (%image, app => { database => 'shop', password => 'given' });
+	my $back = install({}, %given, %operator);
+	is(features($back), 'tls followSecret', "with the operator, TLS stays on, and the superuser's new password is set");
+	like(secret($back, 'db-app', 'uri'), qr/^postgresql:..shop:given@.*sslmode=require$/, 'the URI is the same');
+	like(features(install({}, %app, %operator)), qr/a generated password would replace that of role shop/, "an application's lost password is not replaced");
+	like(features($api->render($chart, { %namespace, %volumes{'PersistentVolumeClaim/data-db-2'} }, \%image)), qr/would not be that of the database/,
+		'Helm alone generates no password for a volume of any voter');
+	my %mine = (%image, auth => { existingSecret => 'mine' });
+	my $reinstalled = install({}, %mine);
+	is(features($reinstalled), 'tls', 'with a given password, it offers TLS and sets no password');
+	is(features(upgrade(without($reinstalled, 'ConfigMap/db'), %mine)), 'tls', 'and that stays so');
+};
+
+subtest "the router's account" => sub {
+	my %sleeps = (%image, tls => { enabled => $false }, router => { replicas => 1 }, sleep => { after => '1h' });
+	my $pod = sub { my ($objects) = @_; return must($objects)->{'StatefulSet/db-router'}{spec}{template} };
+	my $first = create($chart, %sleeps);
+	my $repaired = upgrade(without($first, 'ServiceAccount/db-router'), %sleeps);
+	is_deeply([ map { $pod->($_)->{metadata}{annotations}{'quantadb/account'} } $first, $repaired ], [ undef, 1 ], 'a new account gets a new pod');
+	$repaired->{'StatefulSet/db-router'}{metadata}{generation} = 2;
+	is_deeply($pod->(upgrade($repaired, %sleeps)), $pod->($repaired), 'but only once');
+};
+
+subtest 'text in the objects' => sub {
+	my $text = "x\n---\nkind: Pod\x{2028}items: []\x{85}rest: #";
+	my $changed = dclone($new);
+	$changed->{$_}{metadata}{annotations}{'quantadb/defaults'} = $text for qw(ConfigMap/db Secret/db.copy);
+	$changed->{'ConfigMap/db-origin'}{data}{chart} = $changed->{'Secret/db-tls'}{metadata}{annotations}{'quantadb/renew-after'} = $text;
+	$changed->{$_}{data}{password} = encode_base64("x\n---\nkind: Pod", '') for qw(Secret/db Secret/db-app);
+	my $fields = sub { my ($objects) = @_; return { map { $_ => [ sort keys %{ $objects->{$_} } ] } keys %$objects } };
+	is_deeply($fields->(must(upgrade($changed, %app))), $fields->($new), 'what the chart reads cannot add an object or a field');
+};
+
+done_testing();
