@@ -214,13 +214,19 @@ observe_objects(QdbVisit *visit)
 static bool
 observe_losses(QdbVisit *visit)
 {
-	json_t	   *services = qdb_list_metadata("Service", visit->namespace, visit->selector);
-	json_t	   *budgets;
+	/* Only a cluster that sleeps has the last three, and no client can wake it without them. */
+	static const char *const kinds[] = {
+		"Service", "PodDisruptionBudget", "NetworkPolicy", "ServiceAccount", "Role", "RoleBinding"
+	};
 
-	if (services == NULL ||
-		(budgets = qdb_list_metadata("PodDisruptionBudget", visit->namespace, visit->selector)) == NULL)
-		return false;
-	visit->nobjects += json_array_size(services) + json_array_size(budgets);
+	for (size_t i = 0; i < lengthof(kinds) - (visit->seen.objects.sleeps ? 0 : 3); i++)
+	{
+		json_t	   *objects = qdb_list_metadata(kinds[i], visit->namespace, visit->selector);
+
+		if (objects == NULL)
+			return false;
+		visit->nobjects += json_array_size(objects);
+	}
 	if (visit->seen.release.owned)
 		visit->seen.release.dirty |= visit->nobjects < atoi(LABEL(visit->last_revision, QDB_OBJECTS_LABEL));
 	return true;
