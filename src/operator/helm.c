@@ -127,7 +127,7 @@ helm(const QdbVisit *visit, json_t *arguments, const json_t *values)
 	for (int i = 0; i < 3; i++)
 		files[i] = memfd_create("helm", MFD_CLOEXEC);
 	if (files[0] < 0 || files[1] < 0 || files[2] < 0 ||
-		(values != NULL && json_dumpfd(values, files[0], JSON_COMPACT) != 0) || lseek(files[0], 0, SEEK_SET) != 0)
+		(values != NULL && !qdb_write_values(values, files[0])) || lseek(files[0], 0, SEEK_SET) != 0)
 		qdb_fail("could not create the files for Helm: %s", strerror(errno));
 	else
 		output = judge_run(run_program(arguments, files), files);

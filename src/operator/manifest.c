@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * manifest.c
- *		Read the YAML that Helm has rendered.
+ *		Read the YAML that Helm has rendered, and write the values that it reads.
  *
  * policy.c must see what Kubernetes will see, so everything that two parsers could read
  * differently is refused: aliases, tags, merge keys, repeated keys, and the line breaks at
@@ -11,6 +11,7 @@
  */
 #include "operator/operator.h"
 
+#include <unistd.h>
 #include <yaml.h>
 
 #define MAX_DEPTH	64
@@ -120,4 +121,34 @@ qdb_parse_manifest(const char *text, json_t *objects)
 			json_array_append(objects, document);
 	}
 	return parsed;
+}
+
+/*
+ * Helm reads JSON as YAML, which folds or refuses some characters that JSON leaves unescaped.  YAML has no
+ * surrogate pairs, so JSON_ENSURE_ASCII is no remedy.
+ */
+bool
+qdb_write_values(const json_t *values, int file)
+{
+	char	   *json = qdb_allocated(json_dumps(values, JSON_COMPACT));
+	char	   *yaml = qdb_allocated(malloc(strlen(json) * strlen("\\U0000007f") + 1));
+	char	   *end = yaml;
+	bool		written;
+
+	/* Jansson's output is valid UTF-8, and only its strings can have anything but ASCII. */
+	for (const unsigned char *next = (const unsigned char *) json; *next != '\0';)
+	{
+		unsigned	code = *next++;
+		int			following = (code >= 0xc0) + (code >= 0xe0) + (code >= 0xf0);
+
+		if (following > 0)
+			code &= 0x3f >> following;
+		while (following-- > 0)
+			code = code << 6 | (*next++ & 0x3f);
+		end += code < 0x7f ? sprintf(end, "%c", (int) code) : sprintf(end, "\\U%08x", code);
+	}
+	written = write(file, yaml, end - yaml) == end - yaml;
+	free(json);
+	free(yaml);
+	return written;
 }

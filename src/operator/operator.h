@@ -115,6 +115,7 @@ extern const char *qdb_exec(json_t *pod, int seconds, const char *const *command
 
 /* Appends the objects of a YAML stream to the array. */
 extern bool qdb_parse_manifest(const char *text, json_t *objects);
+extern bool qdb_write_values(const json_t *values, int file);
 
 /* ---- policy.c ---- */
 

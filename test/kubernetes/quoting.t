@@ -11,7 +11,7 @@ use Test::More;
 use YAML::XS qw(Load);
 
 my $true = JSON::PP::true;
-my $json = JSON::PP->new->canonical->ascii;
+my $json = JSON::PP->new->canonical;
 my $scratch = tempdir(CLEANUP => 1);
 local $ENV{KUBECONFIG} = "$scratch/none";
 binmode Test::More->builder->failure_output, ':encoding(UTF-8)';
@@ -20,6 +20,13 @@ srand($ENV{SEED} // 1);
 my @breaks = ("\n", "\r", "\x{85}", "\x{2028}", "\x{2029}");
 my @syntax = ("\n", ' ', '  ', '--- ', '- ', 'items: []', ': ', ' #', '<<', "\x{e9}", split //, q('"\\{}[],|>&*!?%));
 my @unusual = (@breaks, "\t", "\0", "\x7f", "\x{9f}", "\x{a0}", "\x{feff}", "\x{200b}", '<no value>');
+
+# Any code point that UTF-8 can encode.  Each length of the encoding is equally likely.
+sub any_character
+{
+	my $code = int rand((0x80, 0x800, 0x1_0000, 0x11_0000)[ rand 4 ]);
+	return $code >= 0xd800 && $code < 0xe000 ? any_character() : chr $code;
+}
 
 sub noise { my (@pieces) = @_; return join '', map { $pieces[ rand @pieces ] } 0 .. rand 6 }
 
@@ -57,7 +64,9 @@ sub shape
 sub render
 {
 	my ($chart, $values) = @_;
-	my $input = $json->encode($values) =~ s/\x7f/\\u007f/gr;
+
+	# Helm reads the values as YAML, which has no surrogate pairs.
+	my $input = $json->encode($values) =~ s/([^ -~])/sprintf '\\U%08x', ord $1/ger;
 	my $ok = run([ qw(helm template db), $chart, qw(--namespace shop --kube-version 1.30.0 --values -) ], \$input, \my $output, \my $messages);
 	return { error => $messages } if !$ok;
 	my %objects;
@@ -120,6 +129,11 @@ for my $round (1 .. $ENV{ROUNDS} // 8)
 {
 	my @pieces = (@syntax, $round > 2 ? @unusual : ());
 	check_round("round $round", $shapes[ $round % 2 ], database_values($round % 2, sub { noise(@pieces) . shift . '_' . noise(@pieces) }));
+}
+for my $round (1 .. $ENV{ROUNDS} // 4)
+{
+	my $text = sub { noise(@syntax, map { any_character() } 1 .. 40) };
+	check_round("Unicode round $round", $shapes[ $round % 2 ], database_values($round % 2, sub { $text->() . shift . '_' . $text->() }));
 }
 
 my %image = (repository => 'r', tag => 't');
