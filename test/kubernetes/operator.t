@@ -39,7 +39,7 @@ sub manifest
 	return $ok ? $output : die "helm template failed: $output\n";
 }
 
-sub render { my (%values) = @_; return grep { defined } Load(manifest('operator', %values)) }
+sub render { my (%values) = @_; return grep { defined } Load(manifest('operator', aggregateRoles => $false, %values)) }
 sub places { my (@objects) = @_; return join ', ', sort map { "$_->{kind} " . ($_->{metadata}{namespace} // '-') } @objects }
 sub pod { my (@objects) = @_; return (grep { $_->{kind} eq 'Deployment' } @objects)[0]{spec}{template}{spec} }
 
@@ -50,6 +50,14 @@ sub compile
 	my ($ok, $output) = attempt([ $ENV{CC} // 'cc', qw(-D_GNU_SOURCE -Isrc -fsanitize=address -fsanitize=undefined -fno-sanitize-recover=all -o),
 		"$scratch/$name", "test/kubernetes/$name.c", @arguments, split ' ', $flags ]);
 	return $ok || die $output;
+}
+
+# The nodes of a schema, by their paths.  The items of a list are "*".
+sub fields
+{
+	my ($node, $path) = @_;
+	my %children = (%{ $node->{properties} // {} }, $node->{items} ? ('*' => $node->{items}) : ());
+	return { $path => $node, map { %{ fields($children{$_}, "$path.$_") } } keys %children };
 }
 
 subtest 'the program' => sub {
@@ -68,11 +76,21 @@ subtest 'its chart' => sub {
 	ok($ok, 'helm lint') or diag $output;
 	is(LoadFile('packaging/helm/operator/Chart.yaml')->{version}, LoadFile('packaging/helm/quantadb/Chart.yaml')->{version}, 'the versions agree');
 	my @objects = render();
-	is(places(@objects), 'Deployment shop, Role shop, RoleBinding shop, ServiceAccount shop', 'by default, it has rights in one namespace');
+	is(places(@objects), 'Deployment shop, Role shop, RoleBinding shop, ServiceAccount shop', 'it has rights in one namespace');
 	is(places(grep { $_->{kind} =~ /Role$/ } render(namespaces => [qw(a b)])), 'Role a, Role b', 'or in those that are listed');
 	is(places(grep { $_->{kind} =~ /Role/ } render(allNamespaces => $true)), 'ClusterRole -, ClusterRoleBinding -', 'or in all');
 	like((helm([qw(template op)], 'operator', @$_[ 1, 2 ]))[1], $_->[0], "it refuses a bad $_->[1]")
 	  for [ qr/are required/, image => {} ], [ qr/own account/, allow => { serviceAccounts => ['op'] } ], [ qr/namespaces/, namespaces => ['a b'] ];
+
+	my %granted;
+	for my $role (grep { $_ && $_->{kind} =~ /^Cluster/ } Load(manifest('operator')))
+	{
+		my @rights = map { my $verbs = $_->{verbs}; map { my $resource = $_; map { "$_ $resource" } @$verbs } @{ $_->{resources} } } @{ $role->{rules} };
+		push @{ $granted{$_} }, @rights for map { /aggregate-to-(\w+)/ } keys %{ $role->{metadata}{labels} };
+	}
+	my $who_may = sub { my ($right) = @_; return join ' ', grep { grep { $_ eq $right } @{ $granted{$_} } } sort keys %granted };
+	is_deeply([ map { $who_may->($_) } 'list quantadbs', 'create quantadbs', 'patch quantadbs/scale', 'patch quantadbs/status' ],
+		[ 'admin edit view', 'admin edit', 'admin edit', '' ], 'the standard roles cover the resource, but cannot write its status');
 
 	my %verbs;
 	for my $rule (map { @{ $_->{rules} // [] } } @objects) { $verbs{$_} = "@{ $rule->{verbs} }" for @{ $rule->{resources} } }
@@ -102,8 +120,18 @@ subtest 'the definition' => sub {
 	my $values = decode_json(slurp('packaging/helm/quantadb/values.schema.json'));
 	my $spec = $schema->{properties}{spec}{properties};
 	is_deeply([ grep { !$values->{properties}{$_} } sort keys %$spec ], [qw(stopped upgradeImage)], 'all other fields are values of the chart');
-	is_deeply([ sort keys %{ $spec->{ $_->[0] }{properties} } ], [ sort keys %{ $_->[1]{properties} } ], "no value in $_->[0] is dropped")
-	  for [ image => $values->{properties}{image} ], [ storage => $values->{definitions}{storage} ];
+	is((attempt([qw(perl scripts/resource_schema.pl --print)]))[1], slurp('packaging/helm/operator/crds/quantadb.yaml'), 'it is up to date')
+	  or diag 'Run scripts/resource_schema.pl.';
+	my $fields = fields($schema->{properties}{spec}, 'spec');
+	is_deeply([ grep { !$fields->{$_} } sort keys %{ fields($values, 'spec') } ], [], 'no value of the chart is dropped');
+	is_deeply([ grep { !$fields->{$_}{description} && !/[*]$/ } sort keys %$fields ], [], 'each field has a description');
+	is_deeply([ grep { !$fields->{$_}{type} || ($fields->{$_}{properties} && $fields->{$_}{additionalProperties}) } sort keys %$fields ], [],
+		'the schema is structural');
+	is(join(' ', grep { exists $fields->{$_}{default} } keys %$fields), 'spec.voters', 'no other default changes the digest of a stored spec');
+	is(join(' ', grep { $fields->{$_}{required} && !/[*]$/ } sort keys %$fields), 'spec spec.image', 'a value that has a default is not required');
+	ok(!$fields->{$_}{'x-kubernetes-preserve-unknown-fields'}, "$_ has no unknown fields") for qw(spec spec.backup spec.witness.storage);
+	ok($fields->{"spec.$_"}{'x-kubernetes-preserve-unknown-fields'}, "$_ keeps all fields, and the nulls that remove defaults")
+	  for qw(parameters resources podSecurityContext backup.repository sidecars.*);
 	is($spec->{voters}{default}, LoadFile('packaging/helm/quantadb/values.yaml')->{voters}, "the default of voters is the chart's");
 };
 
@@ -123,6 +151,12 @@ subtest 'the policy' => sub {
 		my $answer = $judge->($manifest);
 		is_deeply(eval { decode_json($answer) } // $answer, [ grep { defined } Load($manifest) ], "the chart's objects are allowed, and read as another parser reads them");
 	}
+
+	my $text = join '', (map { " $_ " } map { chr } 1 .. 0xff, 0x7ff, 0x800, 0x2029, 0xfeff, 0xfffe, 0xffff, 0x1_0000, 0x10_ffff), "\x{2028}--- x";
+	my (undef, $passed) = attempt([ "$scratch/policy", '--values' ], encode_json({ %image, auth => { existingSecret => 'mine' }, pgHba => "x$text" }));
+	my (undef, $rendered) = attempt([qw(helm template op packaging/helm/quantadb --namespace shop --kube-version 1.30.0 --values -)], $passed);
+	my ($map) = grep { $_->{kind} eq 'ConfigMap' } @{ decode_json($judge->($rendered)) };
+	ok($map && $map->{data}{'pg_hba.conf'} eq "x$text\n", 'the text of a spec passes through Helm and the policy unchanged');
 
 	my $plain = $database->();
 	my $pod_with = sub {

@@ -14,6 +14,10 @@ namespaces: []
 # Manage all namespaces instead.  The operator can then read every Secret in Kubernetes.
 allNamespaces: false
 
+# Let the standard roles "admin" and "edit" change resources, and "view" read them, with any password
+# in a spec.  This needs the right to create ClusterRoles.
+aggregateRoles: true
+
 # What the author of a resource may give its pods.
 allow:
   serviceAccounts: []         # for serviceAccountName
