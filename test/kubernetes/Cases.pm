@@ -14,6 +14,7 @@ use Client;
 use Elastic;
 use JSON::PP ();
 use Kube qw(attempt create helm kubectl_command on_node wait_for);
+use Losses;
 use MIME::Base64 qw(decode_base64);
 use Operator;
 use Test::More;
@@ -30,6 +31,7 @@ sub all
 	my $application = Application::release();
 	return (
 		Operator::all(),
+		Losses::all(),
 		{ name => 'install', run => \&install, figure => 1 },
 		{ name => 'update', run => \&update, figure => 1 },
 		{ name => 'primary', run => \&delete_primary, figure => 1 },

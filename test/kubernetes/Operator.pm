@@ -72,6 +72,8 @@ sub refuse
 		[ qr/at least voters/, 'db', replicas => 2 ],
 		[ qr/needs a tag or a digest/, 'db', image => { repository => 'a' } ],
 		[ qr/cannot be changed/, 'db', fullnameOverride => 'other' ],
+		[ qr/unknown field "spec.replica"/, 'db', replica => 4 ],
+		[ qr/spec.backup.interval/, 'db', backup => { interval => 'daily' } ],
 		[ qr/must begin with a letter/, '1.db' ])
 	{
 		my ($pattern, @resource) = @$_;
@@ -93,7 +95,6 @@ sub refuse
 			[ qr/could not pull image "localhost\/quantadb:mistyped"/, image => { %{ image('mistyped') }, pullPolicy => 'Never' } ],
 			[ qr/does not have QuantaDB/, image => { repository => 'localhost/quantadb-operator', tag => 'latest' } ],
 			[ qr/secret "missing" not found/, tls => { existingSecret => 'missing' } ],
-			[ qr/'replica' not allowed/, replica => 4 ],
 			[ qr/would refuse the pods.*limit/, resources => { requests => { memory => '2Gi' }, limits => { memory => '1Gi' } } ],
 			[ qr/cannot shrink claim data-db-0/, storage => { size => '1Gi' } ],
 			[ qr/could not enlarge claim data-db-0 to 50Gi/, storage => { size => '50Gi' } ],
@@ -123,11 +124,6 @@ sub repair
 	$db->under_writes(sub {
 		$db->ctl(qw(delete service/db-ro pdb/db));
 		ok(wait_for('the objects', sub { sleep 2; $db->object('service/db-ro') && $db->object('pdb/db') }), 'deleted objects come back');
-		$db->upgrade(app => { database => 'shop' });
-		$db->ctl(qw(delete secret/db-app));
-		like($db->await_reason('StepFailed'), qr/set app.password/, 'a lost password is reported');
-		$db->upgrade(app => { database => 'shop', password => 'third' });
-		is(eval { $db->remote_sql('host=db dbname=shop user=shop password=third', 'SELECT 1') } // $@, '1', 'and a new one can be given');
 
 		my $sidecar = { name => 'side', image => $db->image, imagePullPolicy => 'IfNotPresent', command => [qw(catatonit -P)],
 			readinessProbe => { exec => { command => [qw(test ! -e /dev/shm/broken)] }, periodSeconds => 3, failureThreshold => 1 } };
