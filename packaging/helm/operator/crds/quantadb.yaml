@@ -90,6 +90,11 @@ spec:
                 stopped:
                   description: Stops all pods and keeps the volumes.
                   type: boolean
+                replaceLostCluster:
+                  description: >-
+                    While this equals status.clusterId, pods that find neither data nor a backup create an empty cluster.
+                  type: string
+                  maxLength: 36
                 fullnameOverride:
                   description: The name of the objects.  The default is the name of the resource.
                   type: string
@@ -573,6 +578,7 @@ spec:
               type: object
               properties:
                 observedGeneration: {type: integer, description: The generation of the spec that the conditions describe.}
+                clusterId: {type: string, description: The ID of the cluster that last had a primary.}
                 primary: {type: string, description: The pod that accepts writes.}
                 canLose: {type: integer, description: How many more voters can fail before writes stop.}
                 postgresVersion: {type: integer, description: The major version that the cluster last ran.}
