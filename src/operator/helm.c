@@ -227,9 +227,9 @@ upgrade_arguments(const char *values_option)
 					 "--history-max=5", HELM_TIMEOUT);
 }
 
-/* Returns the objects of the release, if the chart and the policy accept the values. */
+/* Returns the objects of the release, if the chart and the policy accept the values.  Adds the reused ones. */
 static json_t *
-render(const QdbVisit *visit, const char *values_option, const json_t *values)
+render(const QdbVisit *visit, const char *values_option, json_t *values)
 {
 	json_t	   *arguments = upgrade_arguments(values_option);
 	json_t	   *objects = qdb_build("[]");
@@ -240,6 +240,7 @@ render(const QdbVisit *visit, const char *values_option, const json_t *values)
 	if (!is_our_chart(visit) || (release = helm_json(visit, arguments, values)) == NULL ||
 		!qdb_parse_manifest(TEXT(release, "manifest"), objects))
 		return NULL;
+	json_object_update(values, AT(release, "config"));
 	with_hooks = qdb_keep(json_copy(objects));
 	EACH(hook, AT(release, "hooks"))
 	{
@@ -272,9 +273,10 @@ qdb_render(const QdbVisit *visit)
 
 /* A check does not replace the policy here: the values, the chart or the operator's options can differ by now. */
 static bool
-upgrade(const QdbVisit *visit, const QdbApplied *applied, const char *values_option, const json_t *values)
+upgrade(const QdbVisit *visit, const QdbApplied *applied, const char *values_option, json_t *values)
 {
-	json_t	   *arguments = upgrade_arguments(values_option);
+	/* Helm must not read the stored values again, because only those of the dry run are judged. */
+	json_t	   *arguments = upgrade_arguments("--reset-values");
 	char		label[QDB_LABEL_SIZE];
 
 	qdb_format_applied(applied, atoi(LABEL(visit->last_revision, "version")) + 1, label);

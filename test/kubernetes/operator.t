@@ -211,8 +211,8 @@ subtest 'the policy' => sub {
 subtest 'the steps' => sub {
 	compile('visit', '-Wl,--wrap=qdb_list', glob('src/core/operator/*.c'), map { "src/operator/$_.c" } qw(check claims helm kube manifest policy support));
 
-	# This helm prints $RELEASE in a dry run, and otherwise leaves a mark.
-	my $mock = qq(#!/bin/sh\ncase "\$*" in *--dry-run*\) printf %s "\$RELEASE" ;; *\) touch "$scratch/applied" ;; esac\n);
+	# This helm prints $RELEASE in a dry run, and otherwise saves its arguments and its input.
+	my $mock = qq(#!/bin/sh\ncase "\$*" in *--dry-run*\) printf %s "\$RELEASE" ;; *\) { echo "\$*"; cat; } >"$scratch/applied" ;; esac\n);
 	run(['cat'], \$mock, '>', "$scratch/helm") and chmod 0755, "$scratch/helm" or die "could not write $scratch/helm\n";
 	local $ENV{PATH} = "$scratch:$ENV{PATH}";
 	my ($good, $bad) = map { { manifest => "{kind: $_, metadata: {namespace: shop}}" } } qw(ConfigMap Pod);
@@ -226,6 +226,10 @@ subtest 'the steps' => sub {
 			like(unlink("$scratch/applied") . " $output", $_->[1], "$step $_->[0]");
 		}
 	}
+
+	local $ENV{RELEASE} = encode_json({ %$good, config => { stored => 'judged' } });
+	attempt([ "$scratch/visit", 'reapply' ]);
+	like(slurp("$scratch/applied"), qr/ --reset-values .*"stored":"judged"/s, 'a repair applies the stored values that were judged, and no others');
 
 	for ([ own => 'passed' ], [ other => 'not passed' ])
 	{
