@@ -15,4 +15,5 @@ fi
 perl test/kubernetes/chart.t
 perl test/kubernetes/quoting.t
 perl test/kubernetes/lookup.t
+perl test/kubernetes/steps.t
 exec perl test/kubernetes/operator.t

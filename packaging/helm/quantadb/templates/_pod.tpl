@@ -114,6 +114,9 @@ spec:
         {{- if $scripts }}
         - {name: initdb, mountPath: /docker-entrypoint-initdb.d, readOnly: true}
         {{- end }}
+        {{- if and $backup $.Values.backup.existingSecret }}
+        - {name: backup-keys, mountPath: /etc/quantadb/backup-keys, readOnly: true}
+        {{- end }}
         {{- if and $backup $.Values.backup.caConfigMap }}
         - {name: backup-ca, mountPath: /etc/quantadb/backup-ca, readOnly: true}
         {{- end }}
@@ -172,6 +175,10 @@ spec:
           {{- with $.Values.initdb.existingConfigMap }}
           - configMap: {name: {{ quote . }}}
           {{- end }}
+    {{- end }}
+    {{- if and $backup $.Values.backup.existingSecret }}
+    - name: backup-keys
+      secret: {secretName: {{ quote $.Values.backup.existingSecret }}, defaultMode: 288}
     {{- end }}
     {{- if and $backup $.Values.backup.caConfigMap }}
     - name: backup-ca
