@@ -132,7 +132,7 @@ helm(const QdbVisit *visit, json_t *arguments, const json_t *values)
 	for (int i = 0; i < 3; i++)
 		files[i] = memfd_create("helm", MFD_CLOEXEC);
 	if (files[0] < 0 || files[1] < 0 || files[2] < 0 ||
-		(values != NULL && json_dumpfd(values, files[0], JSON_COMPACT) != 0) || lseek(files[0], 0, SEEK_SET) != 0)
+		(values != NULL && !qdb_write_values(values, files[0])) || lseek(files[0], 0, SEEK_SET) != 0)
 		qdb_fail("could not create the files for Helm: %s", strerror(errno));
 	else
 		output = judge_run(run_program(arguments, files), files);
@@ -235,9 +235,9 @@ upgrade_arguments(const char *values_option)
 					 "--history-max=5", HELM_TIMEOUT);
 }
 
-/* Returns the objects of the release, if the chart and the policy accept the values. */
+/* Returns the objects of the release, if the chart and the policy accept the values.  Adds the reused ones. */
 static json_t *
-render(const QdbVisit *visit, const char *values_option, const json_t *values)
+render(const QdbVisit *visit, const char *values_option, json_t *values)
 {
 	json_t	   *arguments = upgrade_arguments(values_option);
 	json_t	   *objects = qdb_build("[]");
@@ -248,6 +248,7 @@ render(const QdbVisit *visit, const char *values_option, const json_t *values)
 	if (!is_our_chart(visit) || (release = helm_json(visit, arguments, values)) == NULL ||
 		!qdb_parse_manifest(TEXT(release, "manifest"), objects))
 		return NULL;
+	json_object_update(values, AT(release, "config"));
 	with_hooks = qdb_keep(json_copy(objects));
 	EACH(hook, AT(release, "hooks"))
 	{
@@ -281,9 +282,10 @@ qdb_render(const QdbVisit *visit)
 
 /* A check does not replace the policy here: the values, the chart or the operator's options can differ by now. */
 static bool
-upgrade(const QdbVisit *visit, const QdbApplied *applied, const char *values_option, const json_t *values)
+upgrade(const QdbVisit *visit, const QdbApplied *applied, const char *values_option, json_t *values)
 {
-	json_t	   *arguments = upgrade_arguments(values_option);
+	/* Helm must not read the stored values again, because only those of the dry run are judged. */
+	json_t	   *arguments = upgrade_arguments("--reset-values");
 	char		label[QDB_LABEL_SIZE];
 
 	qdb_format_applied(applied, atoi(LABEL(visit->last_revision, "version")) + 1, label);
