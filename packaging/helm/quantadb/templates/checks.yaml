@@ -87,14 +87,14 @@
 {{- end }}
 
 {{- range .Values.extraVolumes }}
-  {{- if has .name (list "data" "wal" "tmp" "shm" "config" "secrets" "passwords" "hba" "tls" "initdb" "backup-ca") }}
+  {{- if has .name (list "data" "wal" "tmp" "shm" "config" "secrets" "passwords" "hba" "tls" "initdb" "backup-ca" "backup-keys") }}
     {{- fail (printf "extraVolumes cannot have the name %s, which the chart uses" .name) }}
   {{- end }}
 {{- end }}
 
 {{- if and (hasKey $parameters "ssl") (not (hasKey $parameters "ssl_cert_file")) (not (kindIs "bool" .Values.tls.enabled)) (not .Values.tls.existingSecret) }}
   {{- if lookup "v1" "Secret" .Release.Namespace (print (include "quantadb.name" .) "-tls") }}
-    {{- if include "quantadb.recent" . }}
+    {{- if include "quantadb.defaults" . | contains "tls" }}
       {{- fail "parameter ssl would remove the generated certificate: set tls.enabled instead" }}
     {{- end }}
   {{- end }}
