@@ -168,6 +168,13 @@ qdb_validate_parameter(const char *name, const char *value)
 	const struct config_generic *setting = qdb_look_up_setting(name);
 	const char *allowed = GetConfigOption("allow_alter_system", true, false);
 
+	if (qdb_config_lists("quantadb.sleep_* quantadb.wake_command", name) && setting != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_CANT_CHANGE_RUNTIME_PARAM),
+				 errmsg("parameter \"%s\" must be set on the router member", name),
+				 errdetail("Only a router member reads it, and shared parameters apply only to members with data."),
+				 errhint("Set it in the configuration of the router member's host, and reload there.")));
+
 	/* A qualified name can belong to a library that is not loaded yet. */
 	if ((setting == NULL || (setting->flags & GUC_CUSTOM_PLACEHOLDER) != 0) &&
 		(strchr(name, '.') == NULL || qdb_config_lists("quantadb.*", name)))
