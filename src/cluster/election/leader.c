@@ -17,6 +17,7 @@
 #include "cluster/membership/membership.h"
 #include "core/election/progress.h"
 #include "core/rules.h"
+#include "core/sleep/history.h"
 
 #define TRANSFER_US			(1000 * 1000)
 #define DEAD_US				(500 * 1000)
@@ -203,6 +204,17 @@ silent_since(const QdbGrant *grant)
 	return qdb_unix_us() - Max(qdb_co.now_us - holder->heard_us, 0);
 }
 
+static bool
+has_returned_from_sleep(const QdbGrant *grant)
+{
+	const QdbPeer *holder = grant != NULL ? qdb_mesh_peer(grant->holder) : NULL;
+
+	if (grant == NULL || qdb_co.state->seat_released || !qdb_slept_in(qdb_co.state, grant->epoch))
+		return false;
+	return grant->holder == qdb_co.self.member ||
+		(holder != NULL && holder->heard_us != 0 && holder->boot != grant->boot);
+}
+
 static void
 propose_action(const QdbAction *action)
 {
@@ -221,6 +233,8 @@ propose_action(const QdbAction *action)
 			command.epoch = state->epoch + 1;
 			command.since_us = silent_since(qdb_current_grant(state));
 			command.flag = action->suspicion;
+			if (has_returned_from_sleep(qdb_current_grant(state)))
+				strlcpy(command.value, QDB_WAKE_ELECTION, sizeof(command.value));
 			break;
 		case QDB_ACT_SEAT:
 			command.type = QDB_CMD_SEAT;

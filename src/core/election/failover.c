@@ -36,9 +36,11 @@
 #include "core/election/progress.h"
 #include "core/election/scene.h"
 #include "core/rules.h"
+#include "core/sleep/history.h"
 
 #define TRANSFER_AFTER_US		500000
 #define FORCE_US				3000000
+#define LATE_PRIMARY_MS			20000	/* below the default of quantadb.router_timeout */
 #define MAX_DOUBLINGS			6	/* of open_timeout */
 
 /* The steps of handover.c can take 16 s together, with the longest quantadb.switchover_grace. */
@@ -129,6 +131,15 @@ rule_restarted(Scene *scene, QdbAction *action)
 		return false;
 	set_reason(action, "primary %s restarted", name_of(scene, scene->grant->holder));
 	return open_epoch(scene, action);
+}
+
+/* Only the last primary has the shutdown checkpoint and the statistics, and its machine may start later. */
+static bool
+rule_slept(Scene *scene, QdbAction *action)
+{
+	return scene->grant != NULL && scene->holder != NULL && scene->holder->heard_us == 0 &&
+		scene->state->move.target == 0 && !has_passed(scene, scene->view->leader_since_us, LATE_PRIMARY_MS) &&
+		qdb_slept_in(scene->state, scene->state->epoch);
 }
 
 static bool
@@ -419,6 +430,7 @@ static const struct
 	{"epoch open, a seat can be given", qdb_rule_seat},
 	{"seat released", rule_released},
 	{"holder restarted", rule_restarted},
+	{"holder has not returned from a sleep", rule_slept},
 	{"holder's process is dead", rule_gone},
 	{"holder counts by the new membership", rule_close_change},
 	{"another was asked for", rule_moved},

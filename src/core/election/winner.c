@@ -10,9 +10,11 @@
 #include <string.h>
 
 #include "core/election/progress.h"
+#include "core/sleep/history.h"
 
 #define WAIT_FOR_REPORTS_US		100000
 #define WAIT_FOR_WANTED_MS		1000
+#define WAIT_FOR_SLEEPER_MS		5000
 
 /* It had the seat before this epoch, in this boot, and did not open. */
 static bool
@@ -228,6 +230,19 @@ waits_for_wanted(const Scene *scene)
 		!has_passed(scene, scene->view->epoch_seen_us, half_ms < WAIT_FOR_WANTED_MS ? half_ms : WAIT_FOR_WANTED_MS);
 }
 
+/* After a sleep, the last primary gets time to report and to become eligible, in case it has only just started. */
+static bool
+waits_for_sleeper(const Scene *scene)
+{
+	const QdbPeerView *holder = scene->holder;
+	uint32_t	half_ms = scene->state->settings.open_ms / 2;
+	uint32_t	limit_ms = half_ms < WAIT_FOR_SLEEPER_MS ? half_ms : WAIT_FOR_SLEEPER_MS;
+
+	return holder != NULL && qdb_may_hold_seat(scene->state, holder->member) && is_connected(scene, holder->member) &&
+		!holder->gone && !is_fit(scene, holder->member) && !has_passed(scene, scene->view->epoch_seen_us, limit_ms) &&
+		qdb_slept_in(scene->state, scene->state->epoch - 1);
+}
+
 static bool
 is_last_holder(const Scene *scene, uint64_t member)
 {
@@ -258,7 +273,7 @@ qdb_rule_seat(Scene *scene, QdbAction *action)
 	char		why[QDB_REASON_SIZE];
 	bool		found;
 
-	if (scene->grant != NULL || waits_for_wanted(scene) || is_heartbeat_due(scene))
+	if (scene->grant != NULL || waits_for_wanted(scene) || waits_for_sleeper(scene) || is_heartbeat_due(scene))
 		return false;
 	scene->best_only = true;
 	found = qdb_choose_seat(state, may_win, scene, &action->grant, why, sizeof(why));

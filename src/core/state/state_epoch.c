@@ -16,6 +16,7 @@
 
 #include "core/election/quorum.h"
 #include "core/rules.h"
+#include "core/sleep/history.h"
 
 /* Is this grant's timeline the parent of another stored grant, or of the next one? */
 static bool
@@ -127,6 +128,8 @@ qdb_apply_open_epoch(QdbState *state, const QdbCommand *command)
 	memset(state->reports, 0, sizeof(state->reports));
 	if (command->flag)
 		state->suspected_us = command->time_us;
+	if (strncmp(command->value, QDB_WAKE_ELECTION, QDB_VALUE_SIZE) == 0 && qdb_election_is_quiet(state))
+		return QDB_OK;
 	qdb_add_journal(state, command, "open_epoch", qdb_name_of(state, command->member.id),
 					"election started for a new primary");
 	return QDB_OK;
@@ -197,6 +200,8 @@ qdb_apply_report(QdbState *state, const QdbCommand *command)
 		stored = &state->reports[state->nreports++];
 	}
 	*stored = *report;
+	if (qdb_election_is_quiet(state))
+		return QDB_OK;
 	snprintf(text, sizeof(text), "WAL ends in epoch %llu at %X/%X",
 			 (unsigned long long) report->last_epoch,
 			 (unsigned) (report->end_lsn >> 32), (unsigned) report->end_lsn);
@@ -294,6 +299,7 @@ qdb_apply_seat(QdbState *state, const QdbCommand *command)
 	const QdbGrant *current = qdb_current_grant(state);
 	QdbGrant	grant = command->grant;
 	QdbResult	result;
+	bool		quiet;
 
 	if (current != NULL && is_same_grant(current, &grant) && current->timeline == grant.timeline)
 		return QDB_UNCHANGED;
@@ -305,13 +311,18 @@ qdb_apply_seat(QdbState *state, const QdbCommand *command)
 
 	if (state->level >= 3 && !qdb_is_maximum(state, qdb_report_of(state, grant.holder)))
 		state->forced_epoch = grant.epoch;
+	quiet = qdb_election_is_quiet(state) && grant.holder == state->grants[state->ngrants - 1].holder &&
+		state->move.target == 0;
 	grant.opened = false;
 	add_grant(state, &grant);
 	state->epoch_open = false;
 	state->seat_released = false;
-	qdb_add_journal(state, command, "seat", qdb_name_of(state, grant.holder),
-					"the node has the most WAL among a majority of voters");
-	explain_losers(state, command, grant.holder);
+	if (!quiet)
+	{
+		qdb_add_journal(state, command, "seat", qdb_name_of(state, grant.holder),
+						"the node has the most WAL among a majority of voters");
+		explain_losers(state, command, grant.holder);
+	}
 	qdb_clear_move(state);
 	return QDB_OK;
 }
@@ -343,6 +354,8 @@ qdb_apply_holder_step(QdbState *state, const QdbCommand *command)
 		qdb_end_outage(state, command);
 		if (state->upgrade.phase == QDB_UPGRADE_SWITCHING)
 			state->upgrade.phase = QDB_UPGRADE_IDLE;
+		if (qdb_election_is_quiet(state))
+			return QDB_OK;
 		snprintf(text, sizeof(text), "a majority of voters confirmed the promotion; writes were unavailable for %lld ms",
 				 (long long) (state->last_outage_us / 1000));
 	}
