@@ -69,6 +69,7 @@ qdb_make_router_shmem(void)
 	pg_atomic_init_u32(&shmem->hold.asleep, 0);
 	pg_atomic_init_u64(&shmem->hold.granted, 0);
 	pg_atomic_init_u64(&shmem->hold.active_us, 0);
+	pg_atomic_init_u64(&shmem->hold.login_us, 0);
 	pg_atomic_init_u32(&shmem->hold.obstacle, QDB_ROUTER_IS_IDLE);
 }
 

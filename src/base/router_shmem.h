@@ -103,7 +103,9 @@ typedef struct QdbRouterHold
 
 	/* Written by the router. */
 	pg_atomic_uint64 granted;	/* the hold for which it has closed all links */
-	pg_atomic_uint64 active_us; /* when a client last needed a server */
+	pg_atomic_uint64 active_us; /* when a client that has logged in last needed a server */
+	pg_atomic_uint64 login_us;	/* when a login last waited for the end of a hold */
+	char		client[64];		/* address of the first one that waits; written before those two */
 	pg_atomic_uint32 obstacle;	/* QdbRouterObstacle */
 } QdbRouterHold;
 

@@ -66,7 +66,10 @@ tick(void)
 	if (qdb_is_router_member())
 		qdb_sleeper_tick();
 	else
+	{
 		qdb_sleep_return_tick();
+		qdb_sleep_journal_tick();
+	}
 }
 
 static void
@@ -132,6 +135,12 @@ cluster_problems(QdbProblemList *list, const QdbStatus *cluster)
 		qdb_add_problem(list, QDB_PROBLEM_WAKE_FAILED, cluster->self, NULL, "the cluster could not be woken");
 	else if (status.phase >= QDB_STOPPING && !qdb_has_problem(list, QDB_PROBLEM_COORDINATOR_STUCK, cluster->self))
 		list->n = 0;
+	else if (status.failures > 0 && status.incomplete)
+		qdb_add_problem(list, QDB_PROBLEM_WAKE_INCOMPLETE, cluster->self, NULL,
+						"quantadb.wake_command has not started every member");
+	if (status.stop_failed)
+		qdb_add_problem(list, QDB_PROBLEM_SLEEP_FAILED, cluster->self, NULL,
+						"quantadb.sleep_command has failed, or has not stopped every member");
 }
 
 static const QdbCoordinatorPart part = {

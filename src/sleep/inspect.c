@@ -36,14 +36,15 @@ extern PGDLLEXPORT void qdb_inspect_main(Datum arg);
 QdbSharedSleep *qdb_shared_sleep = NULL;
 
 static const char query[] =
-"SELECT format('it has the prepared transaction %L', gid) FROM pg_prepared_xacts "
-"UNION ALL SELECT format('it has the enabled subscription %I', subname) FROM pg_subscription WHERE subenabled "
-"UNION ALL SELECT format('unlogged table %s in database %I would be reset', oid::regclass, current_database()) "
+"SELECT quote_literal(gid), 'it has a prepared transaction' FROM pg_prepared_xacts "
+"UNION ALL SELECT quote_ident(subname), 'it has an enabled subscription' FROM pg_subscription WHERE subenabled "
+"UNION ALL SELECT format('%s in database %I', oid::regclass, current_database()), "
+"  'it has an unlogged table that would be reset' "
 "FROM pg_class WHERE CASE WHEN relpersistence = 'u' AND relkind = 'r' "
 "  THEN pg_relation_size(oid) > pg_relation_size(oid, 'init') END";
 
 static const char sequence_query[] =
-"SELECT format('unlogged sequence %s in database %I would be reset', oid::regclass, current_database()), oid, seqstart "
+"SELECT format('%s in database %I', oid::regclass, current_database()), oid, seqstart "
 "FROM pg_class JOIN pg_sequence ON seqrelid = oid WHERE relpersistence = 'u'";
 
 /* Skips template0, which accepts no connections and so cannot have changed. */
@@ -98,6 +99,13 @@ has_moved(HeapTuple row, TupleDesc columns)
 }
 
 static void
+set_objection(QdbInspection *result, const char *why, const char *object)
+{
+	snprintf(result->why, sizeof(result->why), "%s; its log has the name", why);
+	snprintf(result->object, sizeof(result->object), "%s: %s", why, object);
+}
+
+static void
 check_catalogs(QdbInspection *result)
 {
 	SPITupleTable *sequences;
@@ -107,11 +115,13 @@ check_catalogs(QdbInspection *result)
 	sequences = select_rows(sequence_query);
 	reasons = select_rows(query);
 	if (reasons->numvals > 0)
-		strlcpy(result->why, SPI_getvalue(reasons->vals[0], reasons->tupdesc, 1), sizeof(result->why));
+		set_objection(result, SPI_getvalue(reasons->vals[0], reasons->tupdesc, 2),
+					  SPI_getvalue(reasons->vals[0], reasons->tupdesc, 1));
 	for (uint64 i = 0; i < sequences->numvals && result->why[0] == '\0'; i++)
 	{
 		if (has_moved(sequences->vals[i], sequences->tupdesc))
-			strlcpy(result->why, SPI_getvalue(sequences->vals[i], sequences->tupdesc, 1), sizeof(result->why));
+			set_objection(result, "it has an unlogged sequence that would be reset",
+						  SPI_getvalue(sequences->vals[i], sequences->tupdesc, 1));
 	}
 	SPI_finish();
 }
@@ -142,6 +152,16 @@ qdb_inspect_main(Datum arg)
 	SpinLockRelease(&qdb_shared->mutex);
 }
 
+static void
+log_objection(const QdbInspection *result)
+{
+	static char logged[QDB_REASON_SIZE];
+
+	if (result->object[0] != '\0' && strcmp(result->object, logged) != 0)
+		ereport(LOG, (errmsg("[cluster] the cluster cannot sleep, because %s", result->object)));
+	strlcpy(logged, result->object, sizeof(logged));
+}
+
 QdbIdleness
 qdb_inspect_databases(int64 round, const char **why)
 {
@@ -163,6 +183,7 @@ qdb_inspect_databases(int64 round, const char **why)
 	}
 	if (asked.round == round && (result.why[0] != '\0' || !OidIsValid(result.next)))
 	{
+		log_objection(&result);
 		*why = result.why;
 		return result.why[0] != '\0' ? QDB_NOT_IDLE : QDB_IDLE;
 	}

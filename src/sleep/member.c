@@ -9,17 +9,16 @@
  */
 #include "postgres.h"
 
-#include "access/xlog.h"
-#include "access/xlog_internal.h"
-#include "common/string.h"
+#include "access/transam.h"
 #include "miscadmin.h"
+#include "postmaster/autovacuum.h"
 #include "replication/slot.h"
-#include "storage/fd.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
 
 #include "base/router_shmem.h"
 #include "cluster/part.h"
+#include "core/sleep/history.h"
 #include "core/wal/retain.h"
 #include "sleep/sleep.h"
 
@@ -66,32 +65,9 @@ why_slots_are_needed(void)
 		const char *name = NameStr(slot->data.name);
 
 		if (slot->in_use && strcmp(name, QDB_MEMBERS_SLOT) != 0 && strcmp(name, QDB_CATALOG_SLOT) != 0)
-			why = psprintf("it has the replication slot \"%s\"", name);
+			why = "it has a replication slot";
 	}
 	LWLockRelease(ReplicationSlotControlLock);
-	return why;
-}
-
-/* The segment that is still open is archived during the shutdown. */
-static const char *
-why_archiver_is_needed(void)
-{
-	const char *why = NULL;
-	DIR		   *dir;
-	const struct dirent *entry;
-
-	if (!XLogArchivingActive())
-		return NULL;
-	if ((dir = AllocateDir(XLOGDIR "/archive_status")) == NULL)
-		return psprintf("its archive status could not be read: %m");
-	while (why == NULL && (errno = 0, entry = readdir(dir)) != NULL)
-	{
-		if (pg_str_endswith(entry->d_name, ".ready"))
-			why = "it has WAL that is not archived yet";
-	}
-	if (why == NULL && errno != 0)
-		why = psprintf("its archive status could not be read: %m");
-	FreeDir(dir);
 	return why;
 }
 
@@ -125,8 +101,14 @@ object(QdbSleepMessage *report, QdbIdleness idleness, const char *why)
 static void
 check_primary(QdbSleepMessage *report)
 {
+	/* It is read first, so that every earlier transaction has ended if no process is found in one. */
+	uint64		next_xid = U64FromFullTransactionId(ReadNextFullTransactionId());
+
 	object(report, QDB_NOT_IDLE, why_slots_are_needed());
-	object(report, QDB_IDLE_SOON, why_archiver_is_needed());
+	if (AutoVacuumingActive() &&
+		qdb_autovacuum_is_owed(qdb_co.state, autovacuum_naptime * USECS_PER_SEC, qdb_unix_us()))
+		object(report, QDB_NOT_IDLE, "it stays up for autovacuum_naptime, because its last wakes were shorter");
+	object(report, QDB_IDLE_SOON, qdb_why_archiver_is_needed());
 
 	/* Only once no session is left that could change the catalogs. */
 	if (report->seal && report->idleness == QDB_IDLE)
@@ -135,6 +117,12 @@ check_primary(QdbSleepMessage *report)
 		QdbIdleness idleness = qdb_inspect_databases(report->round, &why);
 
 		object(report, idleness, why);
+	}
+	object(report, QDB_IDLE_SOON, why_workers_are_busy());
+	if (report->seal && report->idleness == QDB_IDLE)
+	{
+		object(report, QDB_NOT_IDLE, qdb_close_last_segment(report->round, next_xid));
+		object(report, QDB_IDLE_SOON, qdb_why_archiver_is_needed());
 	}
 }
 
@@ -151,7 +139,8 @@ qdb_answer_sleep_question(const QdbPeer *peer, const QdbSleepMessage *question)
 	object(&report, QDB_NOT_IDLE, why_node_is_busy());
 	if (qdb_shared->node_state == QDB_NODE_PRIMARY)
 		check_primary(&report);
-	object(&report, QDB_IDLE_SOON, why_workers_are_busy());
+	else
+		object(&report, QDB_IDLE_SOON, why_workers_are_busy());
 
 	/* The question is repeated if the report is lost. */
 	if (qdb_sleep_message_encode(&report, buf, &length))

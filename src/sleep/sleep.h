@@ -23,6 +23,8 @@ typedef struct QdbSleepStatus
 	QdbSleepPhase phase;
 	uint32		failures;
 	uint64		wakes;
+	bool		incomplete;		/* a member has not returned from the sleep */
+	bool		stop_failed;
 	char		why_not[QDB_REASON_SIZE];
 } QdbSleepStatus;
 
@@ -32,7 +34,8 @@ typedef struct QdbInspection
 	int64		round;
 	Oid			database;
 	Oid			next;			/* InvalidOid after the last one */
-	char		why[QDB_REASON_SIZE];
+	char		why[QDB_REASON_SIZE];	/* shown without a login, so it names no object */
+	char		object[QDB_REASON_SIZE];	/* for the log */
 } QdbInspection;
 
 /* Protected by qdb_shared->mutex. */
@@ -55,6 +58,27 @@ extern void qdb_take_sleep_report(const QdbPeer *peer, const QdbSleepMessage *re
 /* Returns the strongest objection of any member, and sets *why unless there is none. */
 extern QdbIdleness qdb_members_idleness(const QdbSleeper *sleeper, const char **why);
 extern bool qdb_data_members_are_gone(void);
+extern void qdb_view_members(QdbSleepView *view);
+
+/* ---- certificate.c: on the router member ---- */
+
+/* True now and then while this member's certificate is about to expire. */
+extern bool qdb_certificate_needs_cluster(void);
+
+/* ---- journal.c ---- */
+
+/* Proposes an entry of the router member.  Returns false while an earlier one is under way. */
+extern bool qdb_note_sleep_event(const char *event, const char *reason);
+extern bool qdb_sleep_event_is_under_way(void);
+
+/* On the other members. */
+extern void qdb_sleep_journal_tick(void);
+
+/* ---- archive.c: on the primary ---- */
+extern const char *qdb_why_archiver_is_needed(void);
+
+/* Call under the seal, if no transaction has run since next_xid was read.  Returns an objection, or NULL. */
+extern const char *qdb_close_last_segment(int64 round, uint64 next_xid);
 
 /* ---- member.c: on a data member ---- */
 extern void qdb_answer_sleep_question(const QdbPeer *peer, const QdbSleepMessage *question);

@@ -19,6 +19,7 @@
 #include "base/datadir/file.h"
 #include "base/job.h"
 #include "base/router_shmem.h"
+#include "core/sleep/history.h"
 #include "sleep/sleep.h"
 #include "witness/witness.h"
 
@@ -37,6 +38,17 @@ static QdbSleepRecord stored = QDB_NO_WAKE_OWED;
 /* Why the last attempt was given up, until the next one begins. */
 static char refusal[QDB_REASON_SIZE];
 
+/* Why the cluster was woken, for the journal. */
+static char wake_reason[QDB_REASON_SIZE] = "the servers were started";
+
+/* The sleep command waits for its journal entry, which needs the servers. */
+static enum
+{
+	STOP_NOT_DUE,
+	STOP_DUE,
+	STOP_ANNOUNCED
+}			stop_step = STOP_NOT_DUE;
+
 static QdbJob job = {.starts_servers = true};
 static const char *job_setting;
 static int64 job_started_us;
@@ -44,10 +56,10 @@ static bool job_stopped;
 static bool job_failed_to_start;
 
 static const char *const obstacles[] = {
-	[QDB_ROUTER_HAS_REQUEST] = "a client is logging in or running a statement",
+	[QDB_ROUTER_HAS_REQUEST] = "a client is running a statement",
 	[QDB_ROUTER_HAS_TRANSACTION] = "a session is in a transaction",
 	[QDB_ROUTER_HAS_PIN] = "a session has state that cannot be moved, such as a temporary table, a lock or LISTEN",
-	[QDB_ROUTER_HAS_PREDECESSOR] = "a router from before this member's restart still has clients",
+	[QDB_ROUTER_HAS_PREDECESSOR] = "a router of an earlier release still has clients",
 };
 
 static int64
@@ -65,7 +77,7 @@ qdb_sleeper_begin(void)
 	unsigned long long member = 0;
 
 	if (text != NULL ? sscanf(text, RECORD_FORMAT, &record, &epoch, &member) != 3 || member != qdb_co.self.member ||
-		(record != QDB_MAY_BE_STOPPED && record != QDB_IS_STOPPED) : errno != ENOENT)
+		record < QDB_MAY_BE_STOPPED || record > QDB_MAY_BE_INCOMPLETE : errno != ENOENT)
 	{
 		ereport(WARNING, (errmsg("[cluster] ignoring unreadable or invalid file \"%s\"", RECORD_PATH),
 						  errhint("If the cluster is asleep, start its servers yourself.")));
@@ -73,6 +85,7 @@ qdb_sleeper_begin(void)
 	}
 	stored = record;
 	sleeper = qdb_resume_sleeper(stored, epoch, router_active_us(), qdb_now_us());
+	sleeper.login_us = pg_atomic_read_u64(&qdb_router_hold()->login_us);
 }
 
 /* Logs a failure. */
@@ -124,7 +137,10 @@ static QdbCommandState
 watch_command(void)
 {
 	int			result;
+	bool		canceled = qdb_wake_command[0] == '\0';
 
+	if (stop_step != STOP_NOT_DUE)
+		return QDB_COMMAND_RUNNING;
 	if (job_failed_to_start)
 	{
 		job_failed_to_start = false;
@@ -134,8 +150,7 @@ watch_command(void)
 		return QDB_COMMAND_NONE;
 	if (!qdb_job_has_ended(&job, &result))
 	{
-		if (!job_stopped && (sleeper.phase == QDB_AWAKE ||
-							 qdb_co.now_us - job_started_us > qdb_sleep_timeout_ms * INT64CONST(1000)))
+		if (!job_stopped && (canceled || qdb_co.now_us - job_started_us > qdb_sleep_timeout_ms * INT64CONST(1000)))
 		{
 			job_stopped = true;
 			qdb_stop_job(&job);
@@ -147,7 +162,7 @@ watch_command(void)
 	ereport(WARNING,
 			(errmsg("[cluster] %s failed: %s", job_setting,
 					!job_stopped ? wait_result_to_str(result) :
-					sleeper.phase == QDB_AWAKE ? "it was canceled" : "it was stopped by quantadb.sleep_timeout"),
+					canceled ? "it was canceled" : "it was stopped by quantadb.sleep_timeout"),
 			 errhint("The output of the command precedes this message.")));
 	return QDB_COMMAND_FAILED;
 }
@@ -172,6 +187,8 @@ why_not_asking(const QdbSleepView *view)
 		return "quantadb.sleep_after, quantadb.sleep_command and quantadb.wake_command are not all set";
 	if (view->serving_epoch == 0)
 		return "no primary is reachable";
+	if (sleeper.record != QDB_NO_WAKE_OWED)
+		return "a member has not returned from the last sleep";
 	if (pg_atomic_read_u64(qdb_router_count(QDB_ROUTER_LISTENS)) == 0 || qdb_router_pid() == 0)
 		return "the router is not listening";
 	if (obstacle != QDB_ROUTER_IS_IDLE)
@@ -183,9 +200,36 @@ why_not_asking(const QdbSleepView *view)
 	return qdb_why_state_is_busy(qdb_co.state, qdb_co.self.member, qdb_unix_us());
 }
 
+/* The journal can be read without a login, so it gets only the address of a client. */
+static void
+explain_wake(const QdbSleeper *next, const QdbSleepView *view)
+{
+	const QdbRouterHold *hold = qdb_router_hold();
+	const char *reason = "a client needed it";
+
+	pg_read_barrier();
+	if (next->phase == QDB_AWAKE)
+		reason = "the servers were started";
+	else if (!next->stopped)
+		reason = "its stop did not complete";
+	else if (view->upkeep_is_due)
+		reason = "the certificate of the router member had to be renewed";
+	else if (hold->client[0] != '\0')
+		reason = psprintf("the client at %.*s needed it", (int) sizeof(hold->client), hold->client);
+	strlcpy(wake_reason, reason, sizeof(wake_reason));
+}
+
 static void
 announce(const QdbSleeper *next, const QdbSleepView *view, const char *why)
 {
+	bool		ends_sleep = (sleeper.phase == QDB_STOPPING || sleeper.phase == QDB_ASLEEP) && next->phase != QDB_ASLEEP;
+
+	if (ends_sleep)
+	{
+		/* Counted before the election, so that monitoring never takes that for a failover. */
+		status.wakes++;
+		explain_wake(next, view);
+	}
 	if (next->phase == QDB_HOLDING)
 		refusal[0] = '\0';
 	else if (next->phase == QDB_STOPPING)
@@ -193,8 +237,7 @@ announce(const QdbSleeper *next, const QdbSleepView *view, const char *why)
 	else if (next->phase == QDB_ASLEEP)
 		ereport(LOG, (errmsg("[cluster] the cluster is asleep")));
 	else if (next->phase == QDB_WAKING)
-		ereport(LOG, (errmsg("[cluster] starting the cluster, because %s",
-							 next->stopped ? "a client needs it" : "its stop did not complete")));
+		ereport(LOG, (errmsg("[cluster] starting the cluster, because %s", wake_reason)));
 	else if (next->phase != QDB_AWAKE)
 		return;
 	else if (sleeper.phase < QDB_STOPPING)
@@ -208,11 +251,37 @@ announce(const QdbSleeper *next, const QdbSleepView *view, const char *why)
 		ereport(LOG, (errmsg("[cluster] the cluster is awake")));
 	else
 		ereport(WARNING, (errmsg("[cluster] the cluster has no primary although quantadb.wake_command has succeeded"),
-						  errhint("Check the logs of its servers. The command is not run again.")));
+						  errhint("Check the logs of its servers.")));
+}
 
-	/* Counted before the election, so that monitoring never takes that for a failover. */
-	if (sleeper.phase >= QDB_STOPPING && sleeper.phase != QDB_WAKING && next->phase != QDB_ASLEEP)
-		status.wakes++;
+static void
+advance_stop(void)
+{
+	if (sleeper.phase != QDB_STOPPING)
+		stop_step = STOP_NOT_DUE;
+	else if (stop_step == STOP_DUE && qdb_note_sleep_event(QDB_SLEPT_EVENT, "the cluster was idle"))
+		stop_step = STOP_ANNOUNCED;
+	else if (stop_step == STOP_ANNOUNCED && !qdb_sleep_event_is_under_way())
+	{
+		stop_step = STOP_NOT_DUE;
+		start_command("quantadb.sleep_command", qdb_sleep_command);
+	}
+}
+
+/* This goes by the journal, so a restart of this member loses no entry.  A failure ends the wait for the primary. */
+static void
+record_wake(const QdbSleepView *view)
+{
+	const char *last;
+
+	if ((sleeper.phase != QDB_AWAKE && sleeper.phase != QDB_WAKING) || qdb_raft_leader(qdb_co.raft) == 0)
+		return;
+	last = qdb_last_sleep_event(qdb_co.state);
+	if (sleeper.failures > 0 && strcmp(last, QDB_SLEPT_EVENT) == 0)
+		(void) qdb_note_sleep_event(QDB_WAKE_FAILED_EVENT, "the log of the router member has the cause");
+	else if (view->serving_epoch != 0 && !qdb_sleeper_holds(&sleeper, view) && last[0] != '\0' &&
+			 strcmp(last, QDB_WOKE_EVENT) != 0)
+		(void) qdb_note_sleep_event(QDB_WOKE_EVENT, wake_reason);
 }
 
 static void
@@ -231,6 +300,8 @@ publish(const QdbSleepView *view, const char *why)
 	status.enabled = qdb_sleep_after_ms > 0 || sleeper.phase != QDB_AWAKE || sleeper.failures > 0;
 	status.phase = sleeper.phase;
 	status.failures = sleeper.failures;
+	status.incomplete = sleeper.record == QDB_MAY_BE_INCOMPLETE;
+	status.stop_failed = sleeper.stop_failed && qdb_sleep_after_ms > 0;
 	strlcpy(status.why_not, why != NULL && sleeper.phase < QDB_STOPPING ? why : "", sizeof(status.why_not));
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared_sleep->status = status;
@@ -254,6 +325,8 @@ collect_view(void)
 		.timeout_us = qdb_sleep_timeout_ms * INT64CONST(1000),
 		.can_wake = qdb_wake_command[0] != '\0',
 		.active_us = router_active_us(),
+		.login_us = pg_atomic_read_u64(&qdb_router_hold()->login_us),
+		.upkeep_is_due = sleeper.phase == QDB_ASLEEP && qdb_certificate_needs_cluster(),
 		.idleness = QDB_NOT_IDLE,
 		.held = hold != 0 && pg_atomic_read_u64(&qdb_router_hold()->granted) == hold,
 		.members_gone = qdb_data_members_are_gone(),
@@ -279,6 +352,7 @@ qdb_sleeper_tick(void)
 	}
 	if (asking && sleeper.phase < QDB_STOPPING)
 		view.idleness = qdb_members_idleness(&sleeper, &why);
+	qdb_view_members(&view);
 	next = sleeper;
 	action = qdb_advance_sleeper(&next, &view);
 	if (!store_record(&next) && action == QDB_RUN_SLEEP_COMMAND)
@@ -291,10 +365,12 @@ qdb_sleeper_tick(void)
 		announce(&next, &view, why);
 	sleeper = next;
 	if (action == QDB_RUN_SLEEP_COMMAND)
-		start_command("quantadb.sleep_command", qdb_sleep_command);
+		stop_step = STOP_DUE;
 	else if (action == QDB_RUN_WAKE_COMMAND)
 		start_command("quantadb.wake_command", qdb_wake_command);
+	advance_stop();
 	publish(&view, why);
+	record_wake(&view);
 
 	/* The seals stay for as long as the router holds its own clients. */
 	if (sleeper.phase == QDB_SEALING || sleeper.phase == QDB_STOPPING || !qdb_sleeper_holds(&sleeper, &view))

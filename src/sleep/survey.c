@@ -137,3 +137,20 @@ qdb_data_members_are_gone(void)
 	}
 	return true;
 }
+
+/* The mesh knows the members also after a restart, when there is no Raft leader and so no state. */
+void
+qdb_view_members(QdbSleepView *view)
+{
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		const QdbPeer *peer = qdb_mesh_slot(i);
+		const QdbMember *member = qdb_member_by_id(qdb_co.state, peer->member);
+
+		if (peer->member == 0 || peer->member == qdb_co.self.member || (member != NULL && member->router))
+			continue;
+		view->members |= 1U << i;
+		if (qdb_peer_connected(peer) && !peer->gone)
+			view->present |= 1U << i;
+	}
+}

@@ -1,7 +1,8 @@
 # QuantaSleep.pm
 #	A cluster whose last node is a router member that stops and starts the others.
 #
-# The commands are scripts that log each call.  A test can put shell code in front of either (before).
+# The commands are scripts that log each call.  A test can put shell code in front of either (before),
+# or in front of its action on the node $n (before_each).
 package QuantaSleep;
 
 use strict;
@@ -23,7 +24,9 @@ sub new_cluster
 {
 	my ($class, %args) = @_;
 	my $voters = $args{n} // 3;
-	my $self = $class->new(%args, n => $voters + 1);
+
+	# Autovacuum would prolong some wakes.
+	my $self = $class->new(%args, n => $voters + 1, conf => "autovacuum = off\n" . ($args{conf} // ''));
 	$self->{router} = $self->{n}--;
 	$self->create_first(1);
 	$self->init(1);
@@ -57,11 +60,12 @@ sub write_commands
 	for my $kind (qw(sleep wake))
 	{
 		$self->before($kind, '');
+		$self->before_each($kind, '');
 		write_file("$dir/$kind.sh", <<~"END");
 			echo $kind >>$dir/calls
 			. $dir/before_$kind
 			for n in $names; do
-				{ $test{$kind} [ -e $dir/\$n/postmaster.pid ] || $action{$kind}; } &
+				{ . $dir/each_$kind; $test{$kind} [ -e $dir/\$n/postmaster.pid ] || $action{$kind}; } &
 				pids="\$pids \$!"
 			done
 			for pid in \$pids; do wait \$pid || status=1; done
@@ -72,6 +76,7 @@ sub write_commands
 }
 
 sub before { my ($self, $kind, $code) = @_; return write_file("$self->{dir}/before_$kind", "$code\n") }
+sub before_each { my ($self, $kind, $code) = @_; return write_file("$self->{dir}/each_$kind", "$code\n") }
 sub calls { my ($self, $kind) = @_; return scalar grep { $_ eq $kind } split /\n/, QuantaCluster::slurp("$self->{dir}/calls") }
 
 sub configure_sleep
@@ -97,6 +102,12 @@ sub metric
 {
 	my ($self, $name) = @_;
 	return (($self->http($self->{router}, '/metrics'))[1] // '') =~ /^quantadb_$name (\S+)$/m ? $1 : '';
+}
+
+sub problems
+{
+	my ($self) = @_;
+	return join ' ', (($self->http($self->{router}, '/metrics'))[1] // '') =~ /^quantadb_problem\{.*?\bname="(\w+)"/mg;
 }
 
 sub await_sleep

@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/election/failover.h"
+#include "core/sleep/history.h"
 #include "core/sleep/sleep.h"
 #include "core/wal/retain.h"
 #include "fixture.h"
@@ -15,6 +17,7 @@
 #define SECOND		INT64_C(1000000)
 #define TIMEOUT		(120 * SECOND)
 #define EPOCH		7
+#define ALL			7			/* three members */
 
 static QdbSleeper sleeper;
 static QdbSleepView view;
@@ -38,10 +41,12 @@ static void
 reach(QdbSleepPhase phase)
 {
 	view = (QdbSleepView) {.now_us = SECOND,.timeout_us = TIMEOUT,.can_wake = true,.held = true,.serving_epoch = EPOCH};
+	view.members = view.present = ALL;
 	sleeper = qdb_resume_sleeper(QDB_NO_WAKE_OWED, 0, 0, view.now_us);
 	for (QdbSleepPhase next = QDB_HOLDING; next <= phase; next++)
 	{
 		view.members_gone = next >= QDB_ASLEEP;
+		view.present = view.members_gone ? 0 : ALL;
 		view.serving_epoch = view.members_gone ? 0 : EPOCH;
 		view.active_us = next == QDB_WAKING;
 		CHECK((step(next == QDB_ASLEEP ? QDB_COMMAND_SUCCEEDED : QDB_COMMAND_NONE) == QDB_RUN_SLEEP_COMMAND) ==
@@ -127,19 +132,181 @@ failed_wake_is_repeated(void)
 
 	/* A majority has started, and one machine stays away. */
 	view.serving_epoch = EPOCH + 1;
-	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE));
+	view.present = 3;
+	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && !qdb_sleeper_holds(&sleeper, &view));
+	CHECK(step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND && sleeper.failures == 99);
+	view.present = ALL;
+	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_RUNNING) && sleeper.record == QDB_NO_WAKE_OWED);
+	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_SUCCEEDED) && sleeper.record == QDB_NO_WAKE_OWED && sleeper.failures == 0);
 }
 
 static void
-successful_wake_is_never_repeated(void)
+wake_is_owed_to_every_member(void)
+{
+	/* The members were started by a command that succeeds, by one that hangs, or by hand. */
+	for (int i = 0; i < 3; i++)
+	{
+		reach(i < 2 ? QDB_WAKING : QDB_ASLEEP);
+		view.present = 3;
+		view.serving_epoch = EPOCH + 1;
+		CHECK(waits_in(QDB_AWAKE, i == 0 ? QDB_COMMAND_SUCCEEDED : i == 1 ? QDB_COMMAND_RUNNING : QDB_COMMAND_NONE));
+		view.now_us += QDB_WAKE_LAST_RETRY_US;
+		CHECK(step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND && sleeper.failures == (i == 0));
+
+		/* An administrator stops one of the two. */
+		view.present = 1;
+		CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE));
+
+		view.present = 3;
+		sleeper = qdb_resume_sleeper(sleeper.record, sleeper.epoch, view.active_us, view.now_us);
+		view.now_us += QDB_WAKE_FIRST_RETRY_US;
+		CHECK(step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND);
+	}
+}
+
+static void
+client_does_not_wait_for_an_incomplete_stop(void)
+{
+	reach(QDB_STOPPING);
+	CHECK(waits_in(QDB_STOPPING, QDB_COMMAND_SUCCEEDED));
+	view.now_us += QDB_STOP_PATIENCE_US;
+	CHECK(waits_in(QDB_STOPPING, QDB_COMMAND_NONE));
+	view.login_us++;
+	CHECK(waits_in(QDB_WAKING, QDB_COMMAND_NONE));
+}
+
+static void
+failing_logins_end_only_one_attempt(void)
+{
+	reach(QDB_SEALING);
+	view.login_us++;
+	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && waits_in(QDB_HOLDING, QDB_COMMAND_NONE));
+	view.login_us++;
+	CHECK(waits_in(QDB_SEALING, QDB_COMMAND_NONE) && step(QDB_COMMAND_NONE) == QDB_RUN_SLEEP_COMMAND);
+	view.members_gone = true;
+	view.serving_epoch = 0;
+	CHECK(waits_in(QDB_ASLEEP, QDB_COMMAND_SUCCEEDED) && waits_in(QDB_ASLEEP, QDB_COMMAND_NONE));
+	view.login_us++;
+	CHECK(waits_in(QDB_WAKING, QDB_COMMAND_NONE));
+}
+
+static void
+note(const char *event, int64_t time_us)
+{
+	command(QDB_CMD_NOTE);
+	strcpy(c.value, event);
+	c.time_us = time_us;
+	APPLY(QDB_OK);
+}
+
+/* Returns the number of entries that the election adds. */
+static uint64_t
+elect(uint64_t winner, const char *cause)
+{
+	uint64_t	before = s.journal_next;
+
+	command(QDB_CMD_OPEN_EPOCH);
+	c.epoch = s.epoch + 1;
+	strcpy(c.value, cause);
+	APPLY(QDB_OK);
+	for (uint64_t member = 1; member <= 3; member++)
+	{
+		report(member, s.epoch - 1, 0x2000);
+		APPLY(QDB_OK);
+	}
+	seat(winner);
+	APPLY(QDB_OK);
+	c.type = QDB_CMD_GATE_OPEN;
+	APPLY(QDB_OK);
+	return s.journal_next - before;
+}
+
+static void
+only_an_ordinary_wake_is_quiet(void)
+{
+	make_cluster(3);
+	note(QDB_SLEPT_EVENT, 1);
+	CHECK(elect(1, QDB_WAKE_ELECTION) == 8);
+	s.level = QDB_QUIET_WAKE_LEVEL;
+	note(QDB_SLEPT_EVENT, 1);
+	CHECK(elect(1, QDB_WAKE_ELECTION) == 0 && elect(1, QDB_WAKE_ELECTION) == 8);
+	note(QDB_SLEPT_EVENT, 1);
+	CHECK(elect(1, "") == 8);
+	note(QDB_SLEPT_EVENT, 1);
+	CHECK(elect(2, QDB_WAKE_ELECTION) == 4);
+	note(QDB_SLEPT_EVENT, 1);
+	note(QDB_WOKE_EVENT, 1);
+	CHECK(elect(2, QDB_WAKE_ELECTION) == 8);
+}
+
+static void
+wake_waits_for_the_last_primary(void)
+{
+	QdbLeaderView v = {.now_us = NOW,.leader_since_us = NOW - 10 * SECOND,.self = 2,.npeers = 3};
+
+	make_cluster(3);
+	v.peers[0] = (QdbPeerView) {.member = 1,.gone = true};
+	for (uint64_t i = 1; i < 3; i++)
+		v.peers[i] = (QdbPeerView) {.member = i + 1,.connected = true,.heard_us = NOW,.able = true,.boot = 1};
+	CHECK(qdb_failover_decide(&s, &v).kind == QDB_ACT_OPEN_EPOCH);
+	note(QDB_SLEPT_EVENT, 1);
+	CHECK(qdb_failover_decide(&s, &v).kind == QDB_ACT_NONE);
+	v.leader_since_us = NOW - 20 * SECOND;
+	CHECK(qdb_failover_decide(&s, &v).kind == QDB_ACT_OPEN_EPOCH);
+	v.leader_since_us = NOW;
+	note(QDB_WAKE_FAILED_EVENT, 1);
+	CHECK(qdb_failover_decide(&s, &v).kind == QDB_ACT_OPEN_EPOCH);
+
+	/* It has started, and has not reported yet. */
+	note(QDB_SLEPT_EVENT, 1);
+	open_epoch();
+	for (uint64_t member = 2; member <= 3; member++)
+	{
+		report(member, 1, 0x2000);
+		APPLY(QDB_OK);
+	}
+	v.peers[0] = (QdbPeerView) {.member = 1,.connected = true,.heard_us = NOW,.boot = 2};
+	v.epoch_seen_us = NOW - 200 * MS;
+	CHECK(qdb_failover_decide(&s, &v).kind == QDB_ACT_NONE);
+	v.epoch_seen_us = NOW - 5 * SECOND;
+	CHECK(qdb_failover_decide(&s, &v).kind == QDB_ACT_SEAT);
+}
+
+static bool
+is_owed_after_wake_of(int64_t length_us)
+{
+	note(QDB_WOKE_EVENT, s.last_open_us);
+	note(QDB_SLEPT_EVENT, s.last_open_us + length_us);
+	s.last_open_us += 1000 * SECOND;
+	return qdb_autovacuum_is_owed(&s, 60 * SECOND, s.last_open_us + SECOND);
+}
+
+static void
+short_wakes_add_up_for_autovacuum(void)
+{
+	int			wakes = 1;
+
+	make_cluster(1);
+	CHECK(!is_owed_after_wake_of(30 * SECOND) && is_owed_after_wake_of(30 * SECOND));
+	CHECK(!qdb_autovacuum_is_owed(&s, 60 * SECOND, s.last_open_us + 66 * SECOND));
+	CHECK(!is_owed_after_wake_of(65 * SECOND));
+	while (wakes < QDB_MAX_JOURNAL && !is_owed_after_wake_of(MS))
+		wakes++;
+	CHECK(wakes == QDB_MAX_JOURNAL / 2);
+}
+
+static void
+wake_that_starts_nothing_is_not_repeated(void)
 {
 	reach(QDB_WAKING);
-	CHECK(waits_in(QDB_WAKING, QDB_COMMAND_SUCCEEDED) && sleeper.record == QDB_NO_WAKE_OWED);
+	CHECK(waits_in(QDB_WAKING, QDB_COMMAND_SUCCEEDED));
 	view.now_us += TIMEOUT;
 	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && sleeper.failures == 1);
 	view.active_us++;
 	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && sleeper.failures == 1);
 	view.serving_epoch = EPOCH + 1;
+	view.present = ALL;
+	(void) step(QDB_COMMAND_NONE);
 	(void) step(QDB_COMMAND_NONE);
 	CHECK(sleeper.failures == 0);
 }
@@ -156,6 +323,7 @@ administrator_ends_the_sleep(void)
 	}
 	reach(QDB_ASLEEP);
 	view.serving_epoch = EPOCH + 1;
+	view.present = ALL;
 	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && sleeper.record == QDB_NO_WAKE_OWED);
 
 	/* This primary has never stopped. */
@@ -262,7 +430,13 @@ static const Test tests[] = {
 	TEST(failed_stop_is_undone),
 	TEST(clients_are_served_if_both_commands_fail),
 	TEST(failed_wake_is_repeated),
-	TEST(successful_wake_is_never_repeated),
+	TEST(wake_is_owed_to_every_member),
+	TEST(client_does_not_wait_for_an_incomplete_stop),
+	TEST(failing_logins_end_only_one_attempt),
+	TEST(only_an_ordinary_wake_is_quiet),
+	TEST(wake_waits_for_the_last_primary),
+	TEST(short_wakes_add_up_for_autovacuum),
+	TEST(wake_that_starts_nothing_is_not_repeated),
 	TEST(administrator_ends_the_sleep),
 	TEST(crash_resumes_from_the_record),
 	TEST(only_fresh_reports_count),

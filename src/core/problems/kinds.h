@@ -29,6 +29,8 @@
 	K(NOT_ELIGIBLE, "not_eligible", WARNING, "a-node-is-not-eligible") \
 	K(NOT_LISTENING, "not_listening", WARNING, "clients-cannot-connect-to-a-node") \
 	K(RELOAD_FAILED, "reload_failed", WARNING, "a-reload-has-failed") \
+	K(WAKE_INCOMPLETE, "wake_incomplete", WARNING, "a-sleep-or-wake-is-incomplete") \
+	K(SLEEP_FAILED, "sleep_failed", WARNING, "a-sleep-or-wake-is-incomplete") \
 	K(PAUSED, "failover_paused", WARNING, "quantadbpaused") \
 	K(NO_SPARE, "no_spare_node", WARNING, "quantadbnosparenode") \
 	K(REPEATED_FENCING, "repeated_fencing", WARNING, "quantadbflapping") \

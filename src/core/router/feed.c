@@ -42,6 +42,22 @@ walk_position(QdbWalker *w, void *fields)
 }
 
 static void
+walk_hold(QdbWalker *w, void *fields)
+{
+	QdbFeedHold *hold = fields;
+
+	qdb_walk_format(w, QDB_FEED_FORMAT);
+	qdb_walk_bool(w, &hold->watching);
+	qdb_walk_u64(w, &hold->wanted);
+	qdb_walk_u64(w, &hold->granted);
+	qdb_walk_u64(w, &hold->active_us);
+	qdb_walk_u64(w, &hold->login_us);
+	qdb_walk_u8(w, &hold->obstacle);
+	qdb_walk_text(w, hold->client, sizeof(hold->client));
+	skip_later_fields(w);
+}
+
+static void
 walk_member(QdbWalker *w, QdbMember *member, QdbFeedRoute *route)
 {
 	qdb_walk_u64(w, &member->id);
@@ -123,6 +139,18 @@ bool
 qdb_feed_position_decode(const uint8_t *buf, uint32_t len, QdbFeedPosition *position)
 {
 	return qdb_decode(walk_position, buf, len, position, sizeof(*position));
+}
+
+bool
+qdb_feed_hold_encode(const QdbFeedHold *hold, uint8_t *buf, uint32_t *len)
+{
+	return qdb_encode(walk_hold, hold, buf, len);
+}
+
+bool
+qdb_feed_hold_decode(const uint8_t *buf, uint32_t len, QdbFeedHold *hold)
+{
+	return qdb_decode(walk_hold, buf, len, hold, sizeof(*hold));
 }
 
 bool

@@ -24,6 +24,7 @@
 #define QDB_FEED_POSITION	'P' /* also the heartbeat */
 #define QDB_FEED_CANCEL		'C' /* a cancel key, for an earlier router */
 #define QDB_FEED_LOG		'L' /* a log message of an earlier router */
+#define QDB_FEED_HOLD		'H' /* to and from an earlier router, since 0.5.0 */
 
 typedef struct QdbFeedRequest
 {
@@ -37,6 +38,18 @@ typedef struct QdbFeedPosition
 	uint64_t	epoch;
 	uint64_t	position;		/* as for qdb_post_position; 0 if unknown */
 } QdbFeedPosition;
+
+/* The fields of QdbRouterHold.  The successor sets the first two, and the earlier router answers with the others. */
+typedef struct QdbFeedHold
+{
+	bool		watching;
+	uint64_t	wanted;
+	uint64_t	granted;
+	uint64_t	active_us;
+	uint64_t	login_us;
+	uint8_t		obstacle;
+	char		client[64];
+} QdbFeedHold;
 
 /* The sender's opinion of state.members[i]; see QdbMemberRoute. */
 typedef struct QdbFeedRoute
@@ -59,6 +72,8 @@ extern bool qdb_feed_request_encode(const QdbFeedRequest *request, uint8_t *buf,
 extern bool qdb_feed_request_decode(const uint8_t *buf, uint32_t len, QdbFeedRequest *request);
 extern bool qdb_feed_position_encode(const QdbFeedPosition *position, uint8_t *buf, uint32_t *len);
 extern bool qdb_feed_position_decode(const uint8_t *buf, uint32_t len, QdbFeedPosition *position);
+extern bool qdb_feed_hold_encode(const QdbFeedHold *hold, uint8_t *buf, uint32_t *len);
+extern bool qdb_feed_hold_decode(const uint8_t *buf, uint32_t len, QdbFeedHold *hold);
 extern bool qdb_feed_view_encode(const QdbFeedView *view, uint8_t *buf, uint32_t *len);
 extern bool qdb_feed_view_decode(const uint8_t *buf, uint32_t len, QdbFeedView *view);
 

@@ -11,9 +11,11 @@ static void
 enter(QdbSleeper *sleeper, QdbSleepPhase phase, int64_t now_us)
 {
 	sleeper->phase = phase;
-	sleeper->since_us = sleeper->waited_us = sleeper->retry_us = now_us;
-	if (phase == QDB_AWAKE)
-		sleeper->record = QDB_NO_WAKE_OWED;
+	sleeper->since_us = sleeper->waited_us = now_us;
+	if (phase != QDB_AWAKE)
+		sleeper->retry_us = now_us;
+	else if (sleeper->record != QDB_NO_WAKE_OWED)
+		sleeper->record = QDB_MAY_BE_INCOMPLETE;
 
 	/* A wake that is interrupted may have started some servers, so it must be resumed. */
 	if (phase == QDB_STOPPING || phase == QDB_WAKING)
@@ -27,9 +29,10 @@ enter(QdbSleeper *sleeper, QdbSleepPhase phase, int64_t now_us)
 QdbSleeper
 qdb_resume_sleeper(QdbSleepRecord record, uint64_t epoch, int64_t active_us, int64_t now_us)
 {
-	QdbSleeper	sleeper = {.epoch = epoch,.active_us = active_us};
+	QdbSleeper	sleeper = {.record = record,.epoch = epoch,.active_us = active_us};
 
-	enter(&sleeper, record == QDB_NO_WAKE_OWED ? QDB_AWAKE : record == QDB_IS_STOPPED ? QDB_ASLEEP : QDB_WAKING,
+	sleeper.retry_us = now_us + QDB_WAKE_FIRST_RETRY_US;
+	enter(&sleeper, record == QDB_MAY_BE_STOPPED ? QDB_WAKING : record == QDB_IS_STOPPED ? QDB_ASLEEP : QDB_AWAKE,
 		  now_us);
 	return sleeper;
 }
@@ -37,7 +40,7 @@ qdb_resume_sleeper(QdbSleepRecord record, uint64_t epoch, int64_t active_us, int
 static bool
 is_wanted(const QdbSleeper *sleeper, const QdbSleepView *view)
 {
-	return view->active_us != sleeper->active_us;
+	return view->active_us != sleeper->active_us || view->login_us != sleeper->login_us;
 }
 
 static bool
@@ -53,16 +56,34 @@ has_restarted(const QdbSleeper *sleeper, const QdbSleepView *view)
 	return sleeper->stopped && view->serving_epoch > sleeper->epoch;
 }
 
+static void
+begin_attempt(QdbSleeper *sleeper, const QdbSleepView *view)
+{
+	if (view->active_us != sleeper->active_us)
+		sleeper->has_yielded = false;
+	sleeper->active_us = view->active_us;
+	sleeper->login_us = view->login_us;
+	sleeper->epoch = view->serving_epoch;
+	enter(sleeper, QDB_HOLDING, view->now_us);
+}
+
+/* A login ends one attempt.  If it then fails, logins wait out the next one, or they could keep the cluster awake. */
 static QdbSleepAction
 prepare(QdbSleeper *sleeper, const QdbSleepView *view)
 {
-	if (is_wanted(sleeper, view) || view->idleness == QDB_NOT_IDLE || view->serving_epoch != sleeper->epoch ||
+	bool		yields = view->login_us != sleeper->login_us && !sleeper->has_yielded;
+
+	sleeper->has_yielded |= yields;
+	sleeper->login_us = view->login_us;
+	if (yields || is_wanted(sleeper, view) || view->idleness == QDB_NOT_IDLE || view->serving_epoch != sleeper->epoch ||
 		view->now_us - sleeper->since_us > QDB_SEALING_US)
 		enter(sleeper, QDB_AWAKE, view->now_us);
 	else if (sleeper->phase == QDB_HOLDING && view->held)
 		enter(sleeper, QDB_SEALING, view->now_us);
 	else if (sleeper->phase == QDB_SEALING && view->idleness == QDB_IDLE)
 	{
+		sleeper->has_yielded = sleeper->woke_cleanly = false;
+		sleeper->returned = 0;
 		enter(sleeper, QDB_STOPPING, view->now_us);
 		return QDB_RUN_SLEEP_COMMAND;
 	}
@@ -75,9 +96,19 @@ await_stop(QdbSleeper *sleeper, const QdbSleepView *view)
 {
 	if (view->command == QDB_COMMAND_RUNNING)
 		return;
+	if (view->command == QDB_COMMAND_SUCCEEDED)
+		sleeper->retry_us = view->now_us + QDB_STOP_PATIENCE_US;
 	if (view->command != QDB_COMMAND_FAILED && view->members_gone)
+	{
+		sleeper->stop_failed = false;
 		enter(sleeper, QDB_ASLEEP, view->now_us);
+	}
 	else if (view->command == QDB_COMMAND_FAILED || has_waited_enough(sleeper, view))
+	{
+		sleeper->stop_failed = true;
+		enter(sleeper, QDB_WAKING, view->now_us);
+	}
+	else if (is_wanted(sleeper, view) && view->now_us >= sleeper->retry_us)
 		enter(sleeper, QDB_WAKING, view->now_us);
 }
 
@@ -86,7 +117,7 @@ await_demand(QdbSleeper *sleeper, const QdbSleepView *view)
 {
 	if (has_restarted(sleeper, view))
 		enter(sleeper, QDB_AWAKE, view->now_us);
-	else if (view->serving_epoch != 0 || is_wanted(sleeper, view))
+	else if (view->serving_epoch != 0 || is_wanted(sleeper, view) || view->upkeep_is_due)
 	{
 		/* A primary of the old epoch was only unreachable, and its stop may be yet to come. */
 		sleeper->stopped = view->serving_epoch == 0;
@@ -104,54 +135,109 @@ retry_pause_us(uint32_t failures)
 	return pause_us < QDB_WAKE_LAST_RETRY_US ? pause_us : QDB_WAKE_LAST_RETRY_US;
 }
 
-static QdbSleepAction
-wake(QdbSleeper *sleeper, const QdbSleepView *view)
+static void
+note_wake_command(QdbSleeper *sleeper, const QdbSleepView *view)
 {
 	if (view->command == QDB_COMMAND_SUCCEEDED)
 	{
-		/* It never runs again, because a stop from now on is an administrator's. */
-		sleeper->record = QDB_NO_WAKE_OWED;
-		sleeper->waited_us = view->now_us;
+		if (sleeper->record != QDB_MAY_BE_INCOMPLETE)
+			sleeper->waited_us = view->now_us;
+		sleeper->record = QDB_MAY_BE_INCOMPLETE;
+		sleeper->woke_cleanly = true;
+		sleeper->retry_us = view->now_us + QDB_WAKE_LAST_RETRY_US;
 	}
 	else if (view->command == QDB_COMMAND_FAILED)
-		sleeper->retry_us = view->now_us + retry_pause_us(++sleeper->failures);
-	if (sleeper->record != QDB_NO_WAKE_OWED && view->serving_epoch == 0)
-		sleeper->waited_us = view->now_us;
-	if (view->command == QDB_COMMAND_RUNNING)
-		return QDB_SLEEP_WAIT;
-
-	if (sleeper->record == QDB_NO_WAKE_OWED)
 	{
-		if (view->serving_epoch == 0 && !has_waited_enough(sleeper, view))
-			return QDB_SLEEP_WAIT;
-		sleeper->failures += view->serving_epoch == 0;
+		sleeper->woke_cleanly = false;
+		sleeper->retry_us = view->now_us + retry_pause_us(++sleeper->failures);
 	}
-	else if (sleeper->failures == 0 || !(has_restarted(sleeper, view) || has_waited_enough(sleeper, view)))
-		return view->now_us >= sleeper->retry_us ? QDB_RUN_WAKE_COMMAND : QDB_SLEEP_WAIT;
+}
+
+/*
+ * Repeats the wake command for the members that have not returned.  It would start the others too, so it does not
+ * run if one of them has stopped again, or if none runs: such a stop is an administrator's.
+ */
+static QdbSleepAction
+complete_wake(QdbSleeper *sleeper, const QdbSleepView *view)
+{
+	if (view->command == QDB_COMMAND_RUNNING || view->now_us < sleeper->retry_us || view->present == 0 ||
+		view->present == view->members || (sleeper->returned & view->members & ~view->present) != 0)
+		return QDB_SLEEP_WAIT;
+	sleeper->failures += sleeper->woke_cleanly && sleeper->phase == QDB_AWAKE;
+	return QDB_RUN_WAKE_COMMAND;
+}
+
+static void
+note_returns(QdbSleeper *sleeper, const QdbSleepView *view)
+{
+	if (sleeper->record != QDB_MAY_BE_INCOMPLETE)
+		return;
+	sleeper->returned |= view->present;
+	if (view->members != 0 && (view->members & ~sleeper->returned) == 0)
+		sleeper->record = QDB_NO_WAKE_OWED;
+}
+
+static QdbSleepAction
+await_primary(QdbSleeper *sleeper, const QdbSleepView *view)
+{
+	if (view->serving_epoch == 0 && !has_waited_enough(sleeper, view))
+		return sleeper->record == QDB_MAY_BE_INCOMPLETE ? complete_wake(sleeper, view) : QDB_SLEEP_WAIT;
+	sleeper->failures += view->serving_epoch == 0;
 	enter(sleeper, QDB_AWAKE, view->now_us);
+	return QDB_SLEEP_WAIT;
+}
+
+static QdbSleepAction
+wake(QdbSleeper *sleeper, const QdbSleepView *view)
+{
+	if (sleeper->record != QDB_NO_WAKE_OWED)
+		note_wake_command(sleeper, view);
+	if (sleeper->record != QDB_MAY_BE_STOPPED)
+		return await_primary(sleeper, view);
+	if (view->serving_epoch == 0)
+		sleeper->waited_us = view->now_us;
+	if (has_restarted(sleeper, view) ||
+		(view->command != QDB_COMMAND_RUNNING && sleeper->failures > 0 && has_waited_enough(sleeper, view)))
+		enter(sleeper, QDB_AWAKE, view->now_us);
+	else if (view->command != QDB_COMMAND_RUNNING && view->now_us >= sleeper->retry_us)
+		return QDB_RUN_WAKE_COMMAND;
+	return QDB_SLEEP_WAIT;
+}
+
+static QdbSleepAction
+stay_awake(QdbSleeper *sleeper, const QdbSleepView *view)
+{
+	if (sleeper->record != QDB_NO_WAKE_OWED)
+	{
+		note_wake_command(sleeper, view);
+		return complete_wake(sleeper, view);
+	}
+	if (view->serving_epoch == 0)
+		return QDB_SLEEP_WAIT;
+	sleeper->failures = 0;
+	if (view->can_wake && view->idleness == QDB_IDLE && view->command == QDB_COMMAND_NONE)
+		begin_attempt(sleeper, view);
 	return QDB_SLEEP_WAIT;
 }
 
 QdbSleepAction
 qdb_advance_sleeper(QdbSleeper *sleeper, const QdbSleepView *view)
 {
+	QdbSleepAction action = QDB_SLEEP_WAIT;
+
+	if (!view->can_wake)
+		sleeper->record = QDB_NO_WAKE_OWED;
 	if (!view->can_wake && sleeper->phase != QDB_AWAKE)
 		enter(sleeper, QDB_AWAKE, view->now_us);
 	switch (sleeper->phase)
 	{
 		case QDB_AWAKE:
-			if (view->serving_epoch == 0)
-				break;
-			sleeper->failures = 0;
-			if (!view->can_wake || view->idleness != QDB_IDLE || view->command != QDB_COMMAND_NONE)
-				break;
-			sleeper->active_us = view->active_us;
-			sleeper->epoch = view->serving_epoch;
-			enter(sleeper, QDB_HOLDING, view->now_us);
+			action = stay_awake(sleeper, view);
 			break;
 		case QDB_HOLDING:
 		case QDB_SEALING:
-			return prepare(sleeper, view);
+			action = prepare(sleeper, view);
+			break;
 		case QDB_STOPPING:
 			await_stop(sleeper, view);
 			break;
@@ -159,9 +245,11 @@ qdb_advance_sleeper(QdbSleeper *sleeper, const QdbSleepView *view)
 			await_demand(sleeper, view);
 			break;
 		case QDB_WAKING:
-			return wake(sleeper, view);
+			action = wake(sleeper, view);
+			break;
 	}
-	return QDB_SLEEP_WAIT;
+	note_returns(sleeper, view);
+	return action;
 }
 
 /* If both commands fail while the servers run, as with a wrong SSH key, clients must still be served. */

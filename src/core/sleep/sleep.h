@@ -8,10 +8,12 @@
  *	sealing		each data member refuses logins, and then confirms that nothing runs on it
  *	stopping	a record says that a wake is owed; the sleep command runs
  *	asleep		no data member is reachable
- *	waking		the wake command runs until it succeeds; then the record is removed
+ *	waking		the wake command runs until it succeeds, or a new primary serves
  *
  * A client ends the first three phases at once.  After them, only the wake command can undo the stop,
  * because a sleep command that has failed may still take effect.  test/model/sleep.pml is the model.
+ *
+ * The record stays until every member has returned, so the wake command may also run while the cluster is awake.
  *
  *-------------------------------------------------------------------------
  */
@@ -26,6 +28,9 @@
 
 /* The longest time for which direct logins are refused before the attempt is given up. */
 #define QDB_SEALING_US			INT64_C(30000000)
+
+/* How long a client waits for servers that still run after the sleep command has succeeded. */
+#define QDB_STOP_PATIENCE_US	INT64_C(10000000)
 
 #define QDB_WAKE_FIRST_RETRY_US	INT64_C(1000000)
 #define QDB_WAKE_LAST_RETRY_US	INT64_C(30000000)
@@ -65,7 +70,8 @@ typedef enum QdbSleepRecord
 {
 	QDB_NO_WAKE_OWED,
 	QDB_MAY_BE_STOPPED,
-	QDB_IS_STOPPED
+	QDB_IS_STOPPED,
+	QDB_MAY_BE_INCOMPLETE		/* the stop is undone, but not every member has returned */
 } QdbSleepRecord;
 
 typedef enum QdbCommandState
@@ -84,9 +90,14 @@ typedef struct QdbSleeper
 	uint64_t	epoch;			/* in which the cluster was stopped */
 	bool		stopped;		/* all data members were seen to be gone */
 	int64_t		active_us;		/* of the view, when the hold began */
+	int64_t		login_us;		/* likewise */
+	bool		has_yielded;	/* to a login, and no client has used the cluster since */
+	bool		stop_failed;	/* until a stop completes */
+	bool		woke_cleanly;	/* the last wake command has succeeded */
+	uint32_t	returned;		/* members that have been present since the wake */
 	int64_t		retry_us;		/* earliest time of the next wake command */
 	int64_t		waited_us;		/* since when the present wait has lasted */
-	uint32_t	failures;		/* of this wake, until a primary serves */
+	uint32_t	failures;		/* of this wake, until it is complete and a primary serves */
 } QdbSleeper;
 
 typedef struct QdbSleepView
@@ -94,10 +105,14 @@ typedef struct QdbSleepView
 	int64_t		now_us;
 	int64_t		timeout_us;		/* quantadb.sleep_timeout */
 	bool		can_wake;		/* there is a wake command */
-	int64_t		active_us;		/* when a client last needed a server */
+	int64_t		active_us;		/* when a client that has logged in last needed a server */
+	int64_t		login_us;		/* when a login last waited for the end of a hold */
+	bool		upkeep_is_due;	/* the router member itself needs the servers */
 	QdbIdleness idleness;		/* of everything, by reports of this phase */
 	bool		held;			/* the router has granted the hold */
 	bool		members_gone;
+	uint32_t	members;		/* a bit for each member that the commands act on */
+	uint32_t	present;		/* those that are connected */
 	uint64_t	serving_epoch;	/* of a reachable, open primary; or 0 */
 	QdbCommandState command;
 } QdbSleepView;

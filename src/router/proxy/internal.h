@@ -15,6 +15,7 @@
 #include "nodes/pg_list.h"
 
 #include "base/router_shmem.h"
+#include "core/router/feed.h"
 #include "core/router/admission.h"
 #include "core/router/balance.h"
 #include "core/router/pool.h"
@@ -628,7 +629,11 @@ extern void qdb_finish_replay(QdbSession *session, bool succeeded);
 /* ---- hold.c ---- */
 extern void qdb_hold_tick(void);
 extern bool qdb_links_are_held(void);
-extern void qdb_note_demand(const QdbSession *session);
+extern void qdb_note_demand(const QdbSession *session, bool was_logging_in);
+
+/* An earlier router takes its holds from its successor, which merges the answers into its own. */
+extern void qdb_obey_hold(const QdbFeedHold *order);
+extern void qdb_merge_hold(const QdbFeedHold *answer, const QdbFeedHold *previous);
 
 /* ---- process.c ---- */
 extern void qdb_release_server_resources(void);
@@ -681,7 +686,12 @@ extern int	qdb_feed_can_lose(uint64 member);	/* -1 if its feed does not
 /* ---- predecessor.c: in the router of the running server ---- */
 extern void qdb_serve_predecessors(bool state_changed);
 extern void qdb_forward_cancel(QdbBytes key);
-extern bool qdb_has_predecessors(void);
+extern void qdb_note_own_cluster(const char *cluster_id);
+extern void qdb_order_hold(bool watching, uint64 wanted);
+extern void qdb_answer_hold(const QdbFeedHold *answer);
+
+/* Clears *granted unless all of them have granted the hold. */
+extern QdbRouterObstacle qdb_obstacle_of_predecessors(bool *granted);
 extern void qdb_defer_log(void);
 extern void qdb_resume_log(void);
 

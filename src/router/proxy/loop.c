@@ -107,6 +107,7 @@ qdb_advance_session(QdbSession *session)
 {
 	QdbSocket  *client = &session->client;
 	QdbSocket  *server = &session->link.socket;
+	bool		was_logging_in = session->stage == QDB_CLIENT_LOGIN;
 
 	if (session->link.stage != QDB_LINK_NONE && session->link.stage != QDB_LINK_UP)
 		qdb_drive_link(session);
@@ -118,7 +119,7 @@ qdb_advance_session(QdbSession *session)
 	if (retiring && session->stage == QDB_CLIENT_SERVED && session->status == 'I' && !session->request.open)
 		end_for_shutdown(session);
 	qdb_relay_requests(session);
-	qdb_note_demand(session);
+	qdb_note_demand(session, was_logging_in);
 	qdb_expire_carry(session);
 	seek_server(session);
 	if (session->stage == QDB_CLIENT_CANCELING && session->forwarded != NULL)

@@ -5,7 +5,7 @@
  *
  * Each postmaster starts its own router, which owns the ports.  An earlier router, its predecessor,
  * keeps the sessions that it has, whichever library it runs.  The successor sends it the feed and cancel
- * requests, and writes its log messages.
+ * requests, and writes its log messages.  It also passes on the holds of a cluster that sleeps (hold.c).
  *
  * They meet at a Unix socket in the abstract namespace, so there is no file that a backup could copy or
  * a clone could remove.  Such a socket has no permissions, so both ends check the peer's user ID.
@@ -27,6 +27,14 @@
 
 #define MAX_PREDECESSORS	64
 #define MAX_UNSENT_BYTES	(1024 * 1024)
+#define ANSWER_US			INT64CONST(5000000)
+
+typedef struct HoldAnswer
+{
+	int64		asked_us;
+	bool		given;
+	QdbFeedHold last;
+} HoldAnswer;
 
 static QdbSocket listener = {.fd = -1};
 static QdbSocket predecessors[MAX_PREDECESSORS];
@@ -34,6 +42,23 @@ static int	npredecessors = 0;	/* including closed ones */
 static QdbSocket successor = {.fd = -1};
 static bool successor_is_current = false;	/* its last view was adopted */
 static QdbBuffer unsent_log;
+static QdbFeedHold hold_order;
+static HoldAnswer hold_answers[MAX_PREDECESSORS];
+
+/* A member that has restarted knows no state until there is a Raft leader, and a sleeping cluster has none. */
+static char own_cluster[QDB_CLUSTER_ID_SIZE];
+
+void
+qdb_note_own_cluster(const char *id)
+{
+	strlcpy(own_cluster, id, sizeof(own_cluster));
+}
+
+static const char *
+cluster_id(void)
+{
+	return qdb_router_state.state.cluster_id[0] != '\0' ? qdb_router_state.state.cluster_id : own_cluster;
+}
 
 /* Returns a new socket that is bound or connected to this member's address, or -1. */
 static int
@@ -46,7 +71,7 @@ open_socket(bool listens)
 	if (fd < 0)
 		return -1;
 	snprintf(address.sun_path + 1, sizeof(address.sun_path) - 1, "quantadb.%s." UINT64_FORMAT "." UINT64_FORMAT,
-			 qdb_router_state.state.cluster_id, qdb_router_state.self,
+			 cluster_id(), qdb_router_state.self,
 			 hash_bytes_extended((const unsigned char *) DataDir, strlen(DataDir), 0));
 	if (listens ? bind(fd, (struct sockaddr *) &address, sizeof(address)) == 0 && listen(fd, MAX_PREDECESSORS) == 0 :
 		connect(fd, (struct sockaddr *) &address, sizeof(address)) == 0)
@@ -110,15 +135,57 @@ listen_for_predecessors(void)
 	qdb_socket_watch(&listener, true);
 }
 
-bool
-qdb_has_predecessors(void)
+static void
+send_hold(QdbSocket *socket, const QdbFeedHold *hold)
+{
+	uint8		body[2 * sizeof(QdbFeedHold)];
+	uint32		length = sizeof(body);
+
+	if (socket->fd < 0 || !qdb_feed_hold_encode(hold, body, &length))
+		return;
+	qdb_buffer_add_message(&socket->out, QDB_FEED_HOLD, body, length);
+	flush(socket);
+}
+
+void
+qdb_order_hold(bool watching, uint64 wanted)
+{
+	bool		begins_to_watch = watching && !hold_order.watching;
+
+	if (hold_order.watching == watching && hold_order.wanted == wanted)
+		return;
+	hold_order = (QdbFeedHold) {.watching = watching,.wanted = wanted};
+	for (int i = 0; i < npredecessors; i++)
+	{
+		if (begins_to_watch)
+			hold_answers[i] = (HoldAnswer) {.asked_us = qdb_router_now_us};
+		send_hold(&predecessors[i], &hold_order);
+	}
+}
+
+void
+qdb_answer_hold(const QdbFeedHold *answer)
+{
+	send_hold(&successor, answer);
+}
+
+/* A router of release 0.4.0 or before does not answer.  Its clients could not wake the cluster. */
+QdbRouterObstacle
+qdb_obstacle_of_predecessors(bool *granted)
 {
 	for (int i = 0; i < npredecessors; i++)
 	{
-		if (predecessors[i].fd >= 0)
-			return true;
+		const HoldAnswer *answer = &hold_answers[i];
+
+		if (predecessors[i].fd < 0)
+			continue;
+		if (!answer->given && qdb_router_now_us - answer->asked_us > ANSWER_US)
+			return QDB_ROUTER_HAS_PREDECESSOR;
+		if (answer->last.obstacle != QDB_ROUTER_IS_IDLE)
+			return (QdbRouterObstacle) answer->last.obstacle;
+		*granted &= answer->last.granted == hold_order.wanted;
 	}
-	return false;
+	return QDB_ROUTER_IS_IDLE;
 }
 
 /* Called every second, and when the state has changed. */
@@ -127,12 +194,12 @@ qdb_serve_predecessors(bool state_changed)
 {
 	StringInfoData body;
 
-	if (qdb_router_state.state.cluster_id[0] != '\0')
+	if (qdb_router_state.self != 0 && cluster_id()[0] != '\0')
 		listen_for_predecessors();
 	if (npredecessors == 0)
 		return;
 	initStringInfo(&body);
-	if (state_changed)
+	if (state_changed && qdb_router_state.state.cluster_id[0] != '\0')
 	{
 		qdb_put_feed_view(&body, &qdb_router_state);
 		broadcast(QDB_FEED_VIEW, body.data, body.len);
@@ -160,7 +227,9 @@ accept_predecessor(void)
 	if (i < MAX_PREDECESSORS && open_if_same_user(&predecessors[i], accept4(listener.fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)))
 	{
 		npredecessors = Max(npredecessors, i + 1);
+		hold_answers[i] = (HoldAnswer) {.asked_us = qdb_router_now_us};
 		qdb_serve_predecessors(true);
+		send_hold(&predecessors[i], &hold_order);
 	}
 	else if (i == MAX_PREDECESSORS || errno == EMFILE || errno == ENFILE)
 		qdb_socket_watch(&listener, false); /* until the next second */
@@ -225,6 +294,7 @@ qdb_follow_successor(void)
 	if (successor.fd < 0)
 	{
 		successor_is_current = false;
+		qdb_obey_hold(&(QdbFeedHold) {0});
 		if (open_if_same_user(&successor, open_socket(false)))
 			ereport(LOG, (errmsg("[router] router of an earlier server process (PID %d) continues to serve its sessions", MyProcPid)));
 	}
@@ -258,6 +328,8 @@ reload_keys(void)
 static void
 handle_successor_message(const QdbMessage *message)
 {
+	QdbFeedHold order;
+
 	if (message->type == QDB_FEED_VIEW)
 	{
 		successor_is_current = qdb_adopt_view(message->body, 0);
@@ -266,6 +338,8 @@ handle_successor_message(const QdbMessage *message)
 	}
 	else if (message->type == QDB_FEED_POSITION)
 		qdb_adopt_position(message->body);
+	else if (message->type == QDB_FEED_HOLD && qdb_feed_hold_decode(message->body.data, message->body.length, &order))
+		qdb_obey_hold(&order);
 	else if (message->type == QDB_FEED_CANCEL)
 	{
 		QdbSession *canceler = qdb_new_session();
@@ -273,6 +347,19 @@ handle_successor_message(const QdbMessage *message)
 		qdb_cancel_by_key(canceler, message->body, false);
 		qdb_advance_session(canceler);
 	}
+}
+
+static void
+take_hold_answer(HoldAnswer *known, QdbBytes body)
+{
+	QdbFeedHold answer;
+
+	if (!qdb_feed_hold_decode(body.data, body.length, &answer))
+		return;
+	answer.obstacle = Min(answer.obstacle, QDB_ROUTER_HAS_PREDECESSOR);
+	qdb_merge_hold(&answer, &known->last);
+	known->last = answer;
+	known->given = true;
 }
 
 static void
@@ -292,6 +379,8 @@ receive(QdbSocket *socket)
 			handle_successor_message(&message);
 		else if (message.type == QDB_FEED_LOG)
 			write_log_message(&message);
+		else if (message.type == QDB_FEED_HOLD)
+			take_hold_answer(&hold_answers[socket - predecessors], message.body);
 		qdb_buffer_drop(&socket->in, message.size);
 	}
 	flush(socket);

@@ -157,6 +157,7 @@ qdb_router_main(Datum arg)
 		ereport(ERROR, (errmsg("[router] could not fork router process: %m")));
 	if (pid > 0)
 		return;
+	qdb_note_own_cluster(qdb_shared->identity.cluster_id);
 	detach_from_server();
 	list_inherited_files();
 	shield_from_process_one();

@@ -34,6 +34,7 @@ $c->configure_sleep(sleep_after => '300ms');
 $called->();
 is($session->sql('SELECT 1'), 1, 'clients are served although both commands fail');
 $c->becomes(sub { ($c->sql_try(1, 'SELECT 1'))[0] }, 0, 'direct ones too');
+like($c->problems, qr/sleep_failed/, 'the failed stop is reported');
 $c->before($_ => '') for qw(sleep wake);
 $c->await_sleep;
 
