@@ -25,6 +25,7 @@
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
 #include "miscadmin.h"
+#include "server/summarizer.h"
 
 #include "base/datadir/file.h"
 #include "base/datadir/history_copy.h"
@@ -105,6 +106,7 @@ qdb_remove_superseded_wal(XLogRecPtr kept_from)
 	ControlFileData *control;
 	List	   *history;
 	bool		crc_ok;
+	bool		summarized = qdb_summarizer_needs_own_segments();
 	int			removed = 0;
 
 	if (kept_from == done_for)
@@ -115,7 +117,7 @@ qdb_remove_superseded_wal(XLogRecPtr kept_from)
 
 	/* The timeline of the last checkpoint comes first, and the oldest one last. */
 	history = crc_ok ? readTimeLineHistory(control->checkPointCopy.ThisTimeLineID) : NIL;
-	for (int age = list_length(history) - 1; age > 0 && removed < MAX_REMOVALS; age--)
+	for (int age = list_length(history) - 1; age > 0 && removed < MAX_REMOVALS && !summarized; age--)
 	{
 		const TimeLineHistoryEntry *timeline = list_nth(history, age);
 
