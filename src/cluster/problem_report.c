@@ -75,6 +75,14 @@ qdb_note_peer_time(const QdbPeer *sender, uint64 unix_us)
 		qdb_watch_clock(&peer->watch, (int64) unix_us - qdb_unix_us(), qdb_now_us());
 }
 
+bool
+qdb_peer_tells_time(const QdbPeer *sender)
+{
+	const Peer *peer = find_peer(sender->member);
+
+	return peer != NULL && peer->taking_boot != 0 && peer->taking_boot == sender->boot;
+}
+
 /* Members look for problems in the turns of their coordinators, which can be as rare as heartbeats. */
 static int64
 report_expiry_us(void)

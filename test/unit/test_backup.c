@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "core/backup/backup.h"
+#include "core/backup/errand.h"
 #include "fixture.h"
 
 #define SECOND		INT64_C(1000000)
@@ -202,6 +203,37 @@ verification_follows_its_results(void)
 	CHECK(!qdb_verification_is_due(&verified, &backups, 24 * HOUR, TODAY + 2));
 }
 
+static void
+verifier_is_the_cheapest_standby(void)
+{
+	static const QdbMember witness = {.id = 1,.witness = true,.region = "eu"};
+	static const QdbMember far = {.id = 2,.role = QDB_ROLE_REPLICA,.region = "us"};
+	static const QdbMember voter = {.id = 3,.role = QDB_ROLE_VOTER,.region = "eu"};
+	static const QdbMember replica = {.id = 4,.role = QDB_ROLE_REPLICA,.region = "eu"};
+	const QdbMember *const standbys[] = {&witness, &far, &voter, &replica};
+
+	for (int n = 1; n <= 4; n++)
+		CHECK(qdb_choose_verifier(standbys, n, "eu", 0) == (n == 1 ? -1 : n - 1));
+	CHECK(qdb_choose_verifier(standbys, 4, "eu", replica.id) == 2);
+	CHECK(qdb_choose_verifier(standbys, 3, "eu", voter.id) == 1);
+	CHECK(qdb_choose_verifier(standbys, 2, "eu", far.id) == 1);
+}
+
+static void
+errands_are_decoded_strictly(void)
+{
+	QdbErrand	errand = {.kind = QDB_ERRAND_ENDED,.id = 5,.status = 256};
+	uint8_t		buf[QDB_ERRAND_BYTES] = {0};
+	uint32_t	length = sizeof(buf);
+
+	CHECK(qdb_errand_encode(&errand, buf, &length) && length == 14 && buf[0] == 1 && buf[1] == 3);
+	CHECK(qdb_errand_decode(buf, length, &errand) && errand.id == 5 && errand.status == 256);
+	CHECK(!qdb_errand_decode(buf, length - 1, &errand) && !qdb_errand_decode(buf, length + 1, &errand));
+	buf[1]++;
+	CHECK(!qdb_errand_decode(buf, length, &errand));
+	CHECK(!qdb_errand_encode(&(QdbErrand) {.kind = QDB_ERRAND_REQUEST}, buf, &length));
+}
+
 static const Test tests[] = {
 	TEST(schedule_follows_the_last_success),
 	TEST(schedule_keeps_the_time_of_day),
@@ -210,6 +242,8 @@ static const Test tests[] = {
 	TEST(results_are_recorded_once),
 	TEST(recovered_cluster_has_no_backup),
 	TEST(verification_follows_its_results),
+	TEST(verifier_is_the_cheapest_standby),
+	TEST(errands_are_decoded_strictly),
 };
 
 int

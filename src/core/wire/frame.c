@@ -10,6 +10,7 @@
  */
 #include "core/wire/frame.h"
 
+#include "core/backup/errand.h"
 #include "core/compare/message.h"
 #include "core/config/cluster_config.h"
 #include "core/problems/report.h"
@@ -34,6 +35,8 @@ qdb_frame_max_length(uint8_t type)
 			return QDB_CONFIG_MAX_BYTES;
 		case QDB_FRAME_COMPARE:
 			return QDB_COMPARE_BYTES;
+		case QDB_FRAME_VERIFY:
+			return QDB_ERRAND_BYTES;
 		case QDB_FRAME_CLUSTER_CONFIG:
 			return QDB_CONFIG_MESSAGE_BYTES;
 		case QDB_FRAME_SUCCESSION:

@@ -56,6 +56,7 @@ typedef enum QdbFrameType
 	QDB_FRAME_PROBLEMS,			/* core/problems/report.h; only to members
 								 * whose heartbeats have unix_us */
 
+	QDB_FRAME_VERIFY = 29,		/* core/backup/errand.h; to the same members as PROBLEMS */
 	QDB_FRAME_COMPARE = 31,		/* core/compare/message.h; needs QDB_FEATURE_COMPARE */
 
 	/* 6432: streaming */
