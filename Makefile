@@ -72,6 +72,7 @@ src/http/dashboard.o: src/http/dashboard.html docs/runbook.md
 src/http/node.o src/http/patroni.o: quantadb.control
 src/http/node.o src/http/patroni.o: override CPPFLAGS += -DQDB_VERSION='"$(extension_version)"'
 -include src/bin/program.mk
+-include src/backup/program.mk
 -include packaging/files.mk
 else
 all:

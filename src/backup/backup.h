@@ -9,6 +9,7 @@
 #define QDB_BACKUP_BACKUP_H
 
 #include "core/backup/backup.h"
+#include "core/backup/errand.h"
 
 extern char *qdb_backup_command;	/* empty: no backups */
 extern int	qdb_backup_interval_s;	/* 0: only on request */
@@ -41,5 +42,19 @@ extern QdbVerified qdb_load_verified(void);
 
 /* The same in the coordinator, which reads the file only once. */
 extern QdbVerified qdb_last_verified(void);
+
+/* The primary's half of an errand: a standby's answer. */
+extern void qdb_take_errand_answer(uint64 member, const QdbErrand *answer);
+
+/* ---- errand.c ---- */
+
+struct QdbPeer;
+struct QdbFrame;
+
+/* Does nothing if the member is unreachable, or would not know the frame. */
+extern void qdb_send_errand(uint64 member, const QdbErrand *errand);
+extern void qdb_receive_errand(struct QdbPeer *peer, const struct QdbFrame *frame);
+extern void qdb_errand_tick(void);
+extern bool qdb_runs_errand(void);
 
 #endif							/* QDB_BACKUP_BACKUP_H */

@@ -11,9 +11,12 @@
  */
 #include "postgres.h"
 
+#include <unistd.h>
+
 #include "access/xlog.h"
 #include "catalog/pg_control.h"
 #include "datatype/timestamp.h"
+#include "server/settings.h"
 
 #include "backup/backup.h"
 #include "base/bootstrap.h"
@@ -27,6 +30,10 @@ char	   *qdb_backup_time = NULL;
 QdbSharedBackup *qdb_shared_backup = NULL;
 
 #define REPORT_AGAIN_US		(1000 * 1000)
+#define LOOK_AGAIN_US		USECS_PER_SEC
+
+/* The archive command creates this file if its WAL could not be restored from the backups that it finds. */
+#define NEEDED_PATH			QDB_DIR "/backup_needed"
 
 typedef enum StopReason
 {
@@ -43,6 +50,8 @@ static StopReason stopped;
 static QdbCmdBackup last_success;
 static QdbCmdBackup last_failure;
 
+static bool needed = false;		/* NEEDED_PATH was taken, and no backup has started since */
+
 static bool reporting = false;
 static bool report_refused = false;
 static int64 next_report_us = 0;
@@ -57,11 +66,41 @@ known_backups(void)
 	return backups;
 }
 
+/* A file that cannot be removed does not count, because it would cause one backup after the other. */
+static bool
+is_needed(void)
+{
+	static int64 next_look_us = 0;
+
+	if (qdb_backup_interval_s == 0)
+		return false;
+	if (!needed && qdb_co.now_us >= next_look_us)
+	{
+		next_look_us = qdb_co.now_us + LOOK_AGAIN_US;
+		needed = access(NEEDED_PATH, F_OK) == 0 && unlink(NEEDED_PATH) == 0;
+	}
+	return needed;
+}
+
+/* Between the reload that sets up backups and the restart that turns on archiving, the first one would fail. */
+static bool
+awaits_archiving(const QdbBackups *backups)
+{
+	const struct config_generic *setting;
+
+	if (backups->success_us != 0 || XLogArchivingActive())
+		return false;
+	setting = qdb_find_setting("archive_mode");
+	return (setting->status & GUC_PENDING_RESTART) != 0 && (setting->status & GUC_IS_IN_FILE) != 0;
+}
+
 static bool
 is_due(const QdbBackups *backups)
 {
 	int64		interval_us = qdb_backup_interval_s * USECS_PER_SEC;
 
+	if (is_needed())
+		return true;
 	if (qdb_backup_time[0] == '\0')
 		return qdb_backup_is_due(backups, interval_us, qdb_unix_us());
 	return qdb_timed_backup_is_due(backups, interval_us, qdb_parse_time_of_day(qdb_backup_time), qdb_unix_us());
@@ -121,6 +160,7 @@ start_backup(void)
 	ereport(LOG, (errmsg("[cluster] starting a backup")));
 	started_us = qdb_co.now_us;
 	stopped = NOT_STOPPED;
+	needed = false;
 	if (!qdb_start_job(&job, "quantadb backup", qdb_backup_command))
 		note_result(false, psprintf("could not start the backup command: %m"));
 }
@@ -208,13 +248,14 @@ qdb_backup_tick(void)
 	{
 		QdbBackups	backups = known_backups();
 
-		if ((is_requested() || is_due(&backups)) && has_own_checkpoint())
+		if ((is_requested() || (is_due(&backups) && !awaits_archiving(&backups))) && has_own_checkpoint())
 		{
 			(void) take_request();
 			start_backup();
 		}
 	}
 	unreported = report_results();
+	qdb_errand_tick();
 	qdb_verify_tick(primary, qdb_may_write() && qdb_is_followed() && job.supervisor == 0);
 
 	SpinLockAcquire(&qdb_shared->mutex);
@@ -227,7 +268,7 @@ qdb_backup_why_not_idle(void)
 {
 	QdbBackups	backups = known_backups();
 
-	if (qdb_is_verifying())
+	if (qdb_is_verifying() || qdb_runs_errand())
 		return "a backup is being verified";
 	if (job.supervisor != 0 || reporting || is_requested())
 		return "a backup is running";

@@ -42,7 +42,7 @@ define_settings(void)
 	DefineCustomIntVariable("quantadb.backup_timeout", "Sets the time after which a running backup is stopped and counts as failed.",
 							"0 disables the timeout.", &qdb_backup_timeout_s, SECS_PER_DAY, 0, INT_MAX,
 							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
-	DefineCustomStringVariable("quantadb.backup_verify_command", "Sets the shell command with which the primary verifies the newest backup.",
+	DefineCustomStringVariable("quantadb.backup_verify_command", "Sets the shell command with which a member verifies the newest backup.",
 							   NULL, &qdb_verify_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
 	DefineCustomIntVariable("quantadb.backup_verify_interval", "Sets the time between the end of a successful verification and the start of the next.",
 							"0 disables verification.", &qdb_verify_interval_s, 7 * SECS_PER_DAY, 0, INT_MAX,
@@ -84,7 +84,7 @@ put_metrics(StringInfo out, const QdbStatus *status)
 				   "Time between verifications of the newest backup, as configured on this node, or 0.",
 				   scheduled ? qdb_verify_interval_s : 0);
 	qdb_put_metric(out, "backup_verify_last_success_timestamp_seconds", "gauge",
-				   "Unix time at which this node last verified a backup, or 0.", verified.success_us / 1e6);
+				   "Unix time at which this node, as the primary, last had a backup verified, or 0.", verified.success_us / 1e6);
 	qdb_put_metric(out, "backup_verify_last_failure_timestamp_seconds", "gauge",
 				   "Unix time at which this node's last verification failed, or 0 if it succeeded.",
 				   verified.failure_us / 1e6);
@@ -96,7 +96,7 @@ is_overdue(int64 last_us, int interval_s)
 	return interval_s > 0 && (last_us == 0 || qdb_unix_us() - last_us > interval_s * USECS_PER_SEC / 2 * 3);
 }
 
-/* The primary takes and verifies the backups, so its settings and its results count. */
+/* The primary schedules backups and their verification, so its settings and its results count. */
 static void
 own_problems(QdbProblemList *list)
 {
@@ -118,11 +118,17 @@ own_problems(QdbProblemList *list)
 		qdb_add_problem(list, QDB_PROBLEM_BACKUP_UNVERIFIED, 0, NULL, "no backup has been verified recently");
 }
 
+static const QdbCoordinatorPart coordinator_part = {
+	.tick = qdb_backup_tick,
+	.why_not_idle = qdb_backup_why_not_idle,
+	.frames = {[QDB_FRAME_VERIFY] = qdb_receive_errand},
+};
+
 const QdbFeature qdb_backup_feature = {
 	.define_settings = define_settings,
 	.shmem_request = shmem_request,
 	.shmem_startup = shmem_startup,
-	.coordinator = &(const QdbCoordinatorPart) {.tick = qdb_backup_tick,.why_not_idle = qdb_backup_why_not_idle},
+	.coordinator = &coordinator_part,
 	.put_metrics = put_metrics,
 	.own_problems = own_problems,
 };

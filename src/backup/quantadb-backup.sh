@@ -3,7 +3,7 @@
 # quantadb-backup settings | restore [--standby] DIR | verify [NAME] | list [NAME] | pgbackrest ARGUMENT...
 #	Backs up and restores a QuantaDB cluster with pgBackRest; see docs/operate/backup.md.
 # quantadb-backup branch SOURCE DIR PORT
-#	Makes a writable copy of a member, with the same isolated recovery; see docs/operate/branches.md.
+#	Runs quantadb-branch, which includes this file for its isolated recovery.
 #
 # Each cluster has a repository of its own, PREFIX/CLUSTER_NAME/CLUSTER_ID.  A restored cluster gets
 # a new ID, so it never writes into the archive that it came from.
@@ -21,6 +21,8 @@ umask 077
 readonly stanza=db
 readonly no_backup=3
 readonly original_file=cloned_from	# in a clone: the place of the backups that it came from
+readonly checked_file=quantadb/archive_checked	# the place and timeline for which a base backup was last looked for
+readonly needed_file=quantadb/backup_needed	# a place that lacks one; the coordinator takes the file as a request
 readonly id_pattern='[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}'
 readonly name_pattern='[A-Za-z0-9_][A-Za-z0-9_.-]*'
 
@@ -109,13 +111,14 @@ use_member() {	# data directory
 	fi
 	repository=$prefix/$QUANTADB_CLUSTER_NAME/$id
 	find_superuser
-	PGBACKREST_PG1_PATH=$(cd "$1" && pwd -P)
+	[ ! -e "$1/postmaster.pid" ] || mapfile -t lock <"$1/postmaster.pid"
+	# pgBackRest compares this text with the server's data_directory, whose path can contain links.
+	if [ "${lock[1]:-}" -ef "$1" ]; then PGBACKREST_PG1_PATH=${lock[1]}; else PGBACKREST_PG1_PATH=$(realpath "$1"); fi
 	export PGBACKREST_PG1_PATH PGBACKREST_PG1_USER=${POSTGRES_USER:-postgres}
 	# Servers that share a machine must not share locks.
 	PGBACKREST_LOCK_PATH=$scratch/$(stat -c %d-%i "$1/")
 	export PGBACKREST_LOCK_PATH
 	mkdir -p "$PGBACKREST_LOCK_PATH"
-	[ ! -e "$1/postmaster.pid" ] || mapfile -t lock <"$1/postmaster.pid"
 	[ -z "${lock[3]:-}" ] || export PGBACKREST_PG1_PORT=${lock[3]}
 	[ -z "${lock[4]:-}" ] || export PGBACKREST_PG1_SOCKET_PATH=${lock[4]}
 }
@@ -129,8 +132,44 @@ change_stanza() {	# stanza-create or stanza-upgrade
 # can have the same settings as the members, because its role is known only after it has started.
 hosts_only_a_guest() { [ -d quantadb_witness ] && [ ! -e quantadb/identity ]; }
 
+# Prints a digest of all that locates the repository.
+describe_place() {
+	local name
+	for name in repository "${!PGBACKREST_REPO@}"; do
+		[[ $name =~ KEY|PASS|TOKEN ]] || echo "$name=${!name}"
+	done | sha256sum | cut -c -64
+}
+
+request_backup() {	# reason
+	[ -e $needed_file ] || say "\"$repository\" needs a backup, because $1"
+	describe_place >$needed_file
+}
+
+# WAL can be restored only with a backup from which the archive leads to it.  The schedule does not know where
+# a backup went, so each primary asks the store, and asks again when the place changes.
+check_base() {	# path of the file that is about to be archived
+	local name=${1##*/} checked last per_id
+	[[ $name =~ ^[0-9A-F]{24}$ || $name == *.history ]] || return 0
+	checked="$(describe_place) ${name:0:8}"
+	[[ ! -e $checked_file || $(<$checked_file) != "$checked" ]] || return 0
+	# If the store cannot be read, archive-push reports why.
+	last=$(backrest --output=json info | jq -er --arg major "$(<PG_VERSION)" '.[0] | select(.status.code | IN(0, 1, 2, 3)) |
+		(.db | max_by(.id) | if .version == $major then .id else null end) as $id |
+		if any(.backup[]; .database.id == $id) then (.archive[] | select(.database.id == $id).max) // "" else "" end') || return 0
+	if [ -z "$last" ]; then
+		request_backup 'it has none'
+	elif [[ $name != *.history ]]; then
+		per_id=$(((1 << 32) / $(stat -c %s "$1")))
+		(((16#${name:8:8} - 16#${last:8:8}) * per_id + 16#${name:16} - 16#${last:16} <= 1)) ||
+			request_backup "its archive has a gap after segment $last"
+	fi
+	[[ $name == *.history ]] || echo "$checked" >$checked_file
+}
+
 archive() {	# path of the file
 	local output status=0
+	# A full disk must not stop the archiving that frees it.
+	check_base "$1" || true
 	output=$(backrest archive-push "$1" 2>&1) || status=$?
 	if [ $status != 0 ] && [[ $output == *FileMissingError*archive.info* ]]; then
 		change_stanza stanza-create
@@ -141,6 +180,7 @@ archive() {	# path of the file
 		[ -z "$output" ] || echo "$output" >&2
 		return $status
 	fi
+	request_backup 'it has none' || true
 	backrest archive-push "$1"
 }
 
@@ -163,6 +203,7 @@ backup() {
 	libraries=$(psql -XAtw --host="${PGBACKREST_PG1_SOCKET_PATH:-}" --port="${PGBACKREST_PG1_PORT:-}" --username="$PGBACKREST_PG1_USER" \
 		--dbname="${PGBACKREST_PG1_DATABASE:-postgres}" --command='SHOW shared_preload_libraries')
 	backrest --type=$type --annotation="shared_preload_libraries=$libraries" "${exclude[@]}" backup
+	[[ ! -e $needed_file || $(<$needed_file) != "$(describe_place)" ]] || rm -f $needed_file
 }
 
 print_settings() {
@@ -235,7 +276,7 @@ list_store() {	# path, options
 
 # Adds one cluster's line to $work/clusters: its backups, and the last WAL segment in its archive.
 describe_cluster() {	# name, ID
-	local written=0
+	local written=0 files=0
 	repository=$prefix/$1/$2
 	ask_store --stanza=$stanza --output=json info || die "could not read repository \"$repository\""
 	# With a wrong passphrase, pgBackRest quotes raw bytes in its message, which is not valid JSON.
@@ -252,9 +293,11 @@ describe_cluster() {	# name, ID
 			die "repository \"$prefix/$1/$2\" has had backups, but its backup.info lists none"
 		fi
 		written=$(jq '[to_entries[] | select(.key | test("^archive/.*/[0-9A-F]{24}-")) | .value.time] | max // 0' "$work/output")
+		files=$(jq 'map(select(.type == "file")) | length' "$work/output")
 	fi
-	jq -c --arg path "$1/$2" --argjson written "$written" '.[0] | .db as $versions | {$path, $written,
-		last_wal: (.archive | map(select(.max != null)) | max_by(.database.id).max),
+	jq -c --arg path "$1/$2" --argjson written "$written" --argjson files "$files" '.[0] | .db as $versions |
+		(.archive | map(select(.max != null)) | max_by(.database.id)) as $archive |
+		{$path, $written, $files, last_wal: $archive.max, archive: $archive.id,
 		backups: [.backup[] | .database.id as $id | {name: .label, type, stop: .timestamp.stop,
 			size: .info.size, major: ($versions[] | select(.id == $id).version)}]}' \
 		"$work/info" >>"$work/clusters"
@@ -284,15 +327,19 @@ list_backups() {
 
 # Sets repository, backup_name, backup_size and last_wal: the backup that ended last, or last before the target time.
 choose_backup() {
-	local limit=null chosen newer needed
+	local limit=null chosen newer needed used
 	[ -z "$target" ] || limit=$(date -d "$target" +%s)
 	describe_clusters
 	chosen=$(jq -cs --argjson limit "$limit" \
 		'[.[] | . + .backups[] | select($limit == null or .stop < $limit)] | max_by(.stop) // empty' "$work/clusters")
 	if [ -z "$chosen" ]; then
 		say "found no backup of \"$source\" in \"${prefix:-/}\"${target:+ that ended before $target}"
-		jq -r 'select(.written > 0) | "quantadb-backup: \(.path) has archived WAL, which cannot be restored without a backup"' "$work/clusters" >&2
+		used=$(jq -rs 'map(select(.files > 0).path) | join(", ")' "$work/clusters")
+		[ -z "$used" ] || say "cluster $used has archived there, but its WAL cannot be restored without a backup"
 		[ -z "${QUANTADB_RESTORE_FROM:-}$target" ] || exit 1
+		# After a restore, this status lets the caller create an empty database in place of that cluster.
+		[[ -z $used || $command == verify ]] ||
+			die "set QUANTADB_BACKUP_PATH to where its backups are; to begin with an empty database, delete $used from the store"
 		outcome=$no_backup
 		exit
 	fi
@@ -307,6 +354,14 @@ choose_backup() {
 	last_wal=$(jq -r .last_wal <<<"$chosen")
 	needed=$(jq -r .major <<<"$chosen")
 	[ "$needed" = "$major" ] || die "backup $backup_name needs PostgreSQL $needed, but $(command -v postgres) is version $major"
+	note_last_checksum "$(jq -r '"\(.path)/archive/'$stanza'/\(.archive)"' <<<"$chosen")"
+}
+
+# Recovery takes damage for the end of WAL.  In any segment but the last, that shows as a gap.
+note_last_checksum() {	# path of the archive
+	local repository
+	list_store "$1/${last_wal:0:16}" --filter="^$last_wal-"
+	jq -r 'keys[] | scan("-([0-9a-f]{40})")[0]' "$work/output" >"$work/$last_wal.sha1"
 }
 
 # PostgreSQL takes an exit code up to 125 for the end of the archive, and would silently end recovery early.
@@ -317,12 +372,15 @@ fetch() {	# repository, file name, destination
 	# A standby would never stop by itself.  Unlike a signal, this test also recognizes a zombie.
 	[ ! -e "$work/seeder" ] || [ -e "/proc/$(<"$work/seeder")/cwd" ] || die "the restore was interrupted"
 	echo "$2" >>"$work/requested"
+	# Recovery asks for each history file twice.
+	if [[ $2 == *.history && -e $work/$2 ]]; then cp "$work/$2" "$3"; return; fi
 	ask_store --stanza=$stanza archive-get "$2" "$3" || status=$?
-	case $status in
-	0) echo "$2" >>"$work/fetched" ;;
-	1) trap - EXIT; exit 1 ;;
-	*) exit 255 ;;
-	esac
+	[ $status != 1 ] || { trap - EXIT; exit 1; }
+	[ $status = 0 ] || exit 255
+	[[ $2 != *.history ]] || cp "$3" "$work/$2"
+	[ ! -s "$work/$2.sha1" ] || grep -qxF "$(sha1sum <"$3" | cut -c -40)" "$work/$2.sha1" ||
+		die "segment $2 is damaged in the archive"
+	echo "$2" >>"$work/fetched"
 }
 
 control_value() { LC_ALL=C pg_controldata "$directory" | sed -n "s/^$1: *//p"; }
@@ -347,7 +405,7 @@ write_recovery_configuration() {
 		wal_log_hints = $(control_value 'wal_log_hints setting')
 		track_commit_timestamp = on
 		min_wal_size = $((2 * segment_mb))MB
-		max_wal_size = $((1024 + 4 * segment_mb))MB
+		max_wal_size = $((wal_mb + 4 * segment_mb))MB
 		max_connections = $(($(control_value 'max_connections setting') + 100))
 		max_prepared_transactions = $max_prepared
 		max_locks_per_transaction = $max_locks
@@ -435,7 +493,7 @@ run_recovery() {	# more arguments for the server
 	touch "$directory/$mode.signal"
 	postgres "${arguments[@]}" -c "shared_preload_libraries=$libraries" -c quantadb.router_port=0 \
 		-c "quantadb.restore_tablespaces=$tablespaces" -c recovery_target_action=promote ${target:+-c "recovery_target_time=$target"} \
-		-c wal_retrieve_retry_interval=200ms "$@" >&2 &
+		-c wal_retrieve_retry_interval=200ms "$@" >&"$server_log" 2>&1 &
 	server=$!
 	until $finished; do
 		kill -0 $server 2>/dev/null || { server=; return 1; }
@@ -590,9 +648,44 @@ restore_standby() {	# directory
 
 # ---- verify ----
 
+is_in_memory() { [[ $(stat -f -c %T "$1") =~ ^(tmpfs|ramfs)$ ]]; }
+
+megabytes() { echo $((($(stat -f -c "$2 * %S" "$1")) >> 20)); }	# directory; %a for free space, or %b for the size
+
+# Prints the megabytes of memory that a copy can take.  A control group's usage includes its cache, so it says nothing.
+spare_memory() {
+	local group amount divisor
+	group=$(sed -n 's/^0:://p' /proc/self/cgroup)
+	{
+		sed -n 's/^MemAvailable: *\([0-9]*\).*/\1 2048/p' /proc/meminfo
+		sed 's/$/ 4194304/' /sys/fs/cgroup/{memory.max,"$group"/memory.max,memory/memory.limit_in_bytes} 2>/dev/null || true
+	} | while read -r amount divisor; do [ "$amount" = max ] || echo $((amount / divisor)); done | sort -n | sed -n 1p
+}
+
+# Sets reserve, the megabytes that must stay free, and room, those that the copy can take.
+measure_room() {
+	local free memory
+	free=$(megabytes "$verify_directory" %a)
+	reserve=$(($(megabytes "$verify_directory" %b) / 10))
+	reserve=${QUANTADB_VERIFY_RESERVE_MB:-$((reserve < 256 ? 256 : reserve > 4096 ? 4096 : reserve))}
+	[[ $reserve =~ ^[1-9][0-9]{0,8}$ ]] || die "QUANTADB_VERIFY_RESERVE_MB must be a positive number"
+	if is_in_memory "$verify_directory"; then
+		memory=$(spare_memory)
+		[ $((free - memory)) -le "$reserve" ] || reserve=$((free - memory))
+	fi
+	room=$((free > reserve ? free - reserve : 0))
+}
+
+# Nothing tells in advance how much replay adds to the backup, or how much the member writes meanwhile.
+guard_room() {
+	while [ "$(megabytes "$verify_directory" %a)" -ge "$reserve" ]; do sleep 0.1; kill -0 $$; done
+	kill -USR1 $$
+}
+
 # The name is fixed, so that the next run removes what a killed one has left.  The server inherits the lock.
 claim_verify_directory() {
 	local parent=${QUANTADB_VERIFY_PATH:-$scratch} path lock
+	if [[ -z ${QUANTADB_VERIFY_PATH:-}${TMPDIR:-} && -w /var/tmp ]] && is_in_memory /tmp; then parent=/var/tmp; fi
 	[[ $parent == /* && -d $parent ]] || die "QUANTADB_VERIFY_PATH must be the absolute path of a directory"
 	path=$parent/quantadb-verify-$EUID-${source%/*}
 	mkdir -p "$path"
@@ -605,14 +698,18 @@ claim_verify_directory() {
 
 # Restores as restore does, but writes nothing outside its own directory.
 verify() {
-	local subscriptions=disable target='' fsync=off available
+	local subscriptions=disable target='' fsync=off wal_mb=32 reserve room
 	unset QUANTADB_RESTORE_FROM PGBACKREST_TABLESPACE_MAP PGBACKREST_LINK_ALL PGBACKREST_LINK_MAP PGBACKREST_DB_INCLUDE PGBACKREST_DB_EXCLUDE
 	find_server
 	choose_backup
 	claim_verify_directory
-	available=$(df --block-size=1 --output=avail "$verify_directory" | tail -n 1)
-	[ "$available" -gt $((backup_size + backup_size / 10)) ] ||
-		die "backup $backup_name has $((backup_size >> 20)) MB, but \"$verify_directory\" has only $((available >> 20)) MB free; set QUANTADB_VERIFY_PATH"
+	measure_room
+	[ "$room" -gt $((backup_size * 11 / 10 >> 20)) ] ||
+		die "backup $backup_name has $((backup_size >> 20)) MB, but \"$verify_directory\" has room for only $room MB; set QUANTADB_VERIFY_PATH"
+	say "verifying in \"$verify_directory\", which has room for $room MB"
+	trap 'die "stopped before the copy fills \"$verify_directory\"; set QUANTADB_VERIFY_PATH"' USR1
+	guard_room &
+	helper=$!
 	use_directory "$verify_directory/data"
 	export PGBACKREST_TABLESPACE_MAP_ALL=$verify_directory/tablespaces
 	restore_chosen_backup
@@ -622,218 +719,17 @@ verify() {
 	echo "verified backup $backup_name of ${repository#"$prefix"/}, and its WAL up to segment $last_wal"
 }
 
-# ---- branch ----
-
-# A branch gets only these directories.  The others hold the member's identity, keys, Raft state with its
-# links and webhooks, and replication slots.  No configuration file is copied either.
-readonly branched=(base global pg_commit_ts pg_logical pg_multixact pg_subtrans pg_twophase pg_xact)
-readonly unbranched=(pg_dynshmem pg_notify pg_replslot pg_serial pg_snapshots pg_stat pg_stat_tmp pg_tblspc
-	pg_wal/archive_status)
-
-# libpq refuses this before it opens any connection, and its message gives the reason.
-readonly nowhere=service=disabled_in_a_branch
-
-# Follows links, so that none leads from the branch into the original.  Recovery makes up for files that
-# a running server removes meanwhile.
-copy_files() {	# destination, files
-	LC_ALL=C interruptibly cp --recursive --dereference --reflink=auto --target-directory "$@" 2>"$work/errors" && return
-	if $running && [ -s "$work/errors" ]; then
-		grep -qvE ': No such file or directory$|pg_internal[.]init' "$work/errors" || return 0
-	fi
-	cat "$work/errors" >&2
-	die "could not copy the files of \"$origin\""
-}
-
-copy_data() {
-	local link files
-	cp --reflink=always "$origin/PG_VERSION" "$directory" 2>/dev/null ||
-		say "\"$directory\" cannot share blocks with \"$origin\", so all data is copied"
-	mkdir -p "${unbranched[@]/#/$directory/}"
-	copy_files "$directory" "$origin/PG_VERSION" "${branched[@]/#/$origin/}"
-	for link in "$origin"/pg_tblspc/[0-9]*; do
-		[[ -e $link || -L $link ]] || continue
-		files=("$link"/PG_"$major"_*)
-		[ -d "${files[0]}" ] || die "could not find the files of tablespace \"$link\""
-		mkdir -p "$tablespaces/${link##*/}"
-		copy_files "$tablespaces/${link##*/}" "${files[@]}"
-		ln -s "$tablespaces/${link##*/}" "$directory/pg_tblspc/"
-	done
-	# On a replica, this file says how far the other files have advanced, so it must be the last.
-	cp "$origin/global/pg_control" "$directory/global/"
-}
-
-# Sets timeline.  A replica can have the history of a timeline that it has not reached.
-copy_wal() {	# first and last segment, without their timelines
-	local path name segments=()
-	timeline=0
-	for path in "$origin"/pg_wal/*; do
-		name=${path##*/}
-		[[ $name =~ ^[0-9A-F]{24}$ ]] || continue
-		((16#${name:8} >= 16#$1 && 16#${name:8} <= 16#$2)) || continue
-		segments+=("$path")
-		((16#${name:0:8} <= timeline)) || timeline=$((16#${name:0:8}))
-	done
-	[ "$timeline" != 0 ] || die "\"$origin/pg_wal\" lacks the WAL that the branch needs"
-	for path in "$origin"/pg_wal/*.history; do
-		name=${path##*/}
-		if [[ $name =~ ^[0-9A-F]{8}[.] ]] && ((16#${name:0:8} <= timeline)); then segments+=("$path"); fi
-	done
-	running=false copy_files "$directory/pg_wal" "${segments[@]}"
-}
-
-# Runs a query that returns one line, in the session that holds the backup open.  Sets answer.
-ask_origin() {
-	if ! (echo "$1;" >&"$to_origin") || ! IFS= read -r answer <&"$from_origin"; then
-		die "the server in \"$origin\" could not complete the copy; if it was restarted or changed its role, try again"
-	fi
-}
-
-connect_to_origin() {
-	local lock=()
-	mapfile -t lock <"$origin/postmaster.pid"
-	# In a snapshot, this file leads to the original.  A server in another container is not visible.
-	[ "/proc/${lock[0]:-0}/cwd" -ef "$origin" ] ||
-		die "\"$origin\" has a postmaster.pid, but no server of this machine and user runs there; if it is a snapshot, remove that file"
-	[ "${lock[3]:-}" != "$port" ] || die "port $port belongs to the original"
-	find_superuser
-	mkfifo "$work/queries" "$work/answers"
-	PGOPTIONS='-c statement_timeout=0 -c idle_session_timeout=0 -c search_path=pg_catalog' \
-		psql -XAtqw --set=ON_ERROR_STOP=1 --host="${lock[4]:-}" --port="${lock[3]:-}" \
-		--username="${POSTGRES_USER:-postgres}" --dbname="${PGBACKREST_PG1_DATABASE:-postgres}" \
-		<"$work/queries" >"$work/answers" &
-	session=$!
-	exec {to_origin}>"$work/queries" {from_origin}<"$work/answers"
-	ask_origin 'SET client_min_messages = warning; SHOW data_directory'
-	[ "$answer" -ef "$origin" ] || die "the connection leads to the server in \"$answer\""
-}
-
-# Files are not copied at one instant, so this is a base backup.  A temporary slot retains its WAL.
-copy_running_member() {
-	local answer to_origin from_origin end segment_size
-	connect_to_origin
-	ask_origin 'SHOW shared_preload_libraries'
-	listed=$answer
-	ask_origin "SELECT pg_create_physical_replication_slot('branch_' || pg_backend_pid(), true, true)"
-	ask_origin "SELECT pg_backup_start('branch', fast => true)"
-	copy_data
-	ask_origin "SELECT greatest(lsn, pg_last_wal_replay_lsn()) || ' ' || translate(labelfile, chr(10), '|')
-		FROM pg_backup_stop(false)"
-	end=${answer%% *}
-	printf %s "${answer#* }" | tr '|' '\n' >"$directory/backup_label"
-	[[ $answer =~ \(file\ [0-9A-F]{8}([0-9A-F]{16})\) ]] || die "could not read the backup label"
-	segment_size=$(control_value 'Bytes per WAL segment')
-	copy_wal "${BASH_REMATCH[1]}" "$(printf %08X%08X "0x${end%/*}" $((16#${end#*/} / segment_size)))"
-	# A rewind or a clone would have ended the session.
-	ask_origin 'SELECT 1'
-	exec {to_origin}>&- {from_origin}<&-
-	wait "$session"
-	session=
-}
-
-copy_stopped_member() {
-	local before
-	[[ ! -e $origin/backup_label && ! -e $origin/quantadb/stage/journal ]] ||
-		die "\"$origin\" has not completed a restore, clone or rewind; use another member"
-	# In a snapshot, such links lead to the files of the running original.
-	[[ ! -L $origin/pg_wal && -z $(find "$origin/pg_tblspc" -type l) ]] ||
-		die "\"$origin\" has tablespaces or a separate WAL directory, so its server must be running"
-	listed=$(postgres -D "$origin" -C shared_preload_libraries 2>/dev/null) || listed=quantadb
-	before=$(cksum "$origin"/{global/pg_control,quantadb/identity})
-	copy_data
-	copy_wal 0 7FFFFFFFFFFFFFFF
-	[[ ! -e $origin/postmaster.pid && $(cksum "$origin"/{global/pg_control,quantadb/identity}) == "$before" ]] ||
-		die "the server in \"$origin\" was started during the copy"
-}
-
-run_alone() {	# database; the statements are on standard input
-	postgres --single -j "${arguments[@]}" -c exit_on_error=on -c lock_timeout=10s -c search_path=pg_catalog \
-		-- "$1" >/dev/null || die "could not disconnect database \"$1\" from other servers"
-}
-
-# The catalogs are all that remains of the original's connections.  Multi-master peers are subscriptions.
-disconnect_branch() {
-	local results=${work//\'/\'\'} encoded database
-	run_alone template0 <<-END
-		UPDATE pg_subscription SET subenabled = false, subslotname = NULL, subconninfo = '$nowhere';
-		COPY (SELECT count(*) FROM pg_replication_origin) TO '$results/origins';
-		COPY (SELECT encode(textsend(datname), 'hex') FROM pg_database WHERE datconnlimit <> -2) TO '$results/databases';
-	END
-	while read -r encoded; do
-		# shellcheck disable=SC2001 # older shells cannot repeat a match in the replacement
-		printf -v database %b "$(sed 's/../\\x&/g' <<<"$encoded")"
-		run_alone "$database" <<-END
-			UPDATE pg_foreign_server SET srvoptions = '{$nowhere}';
-			UPDATE pg_foreign_data_wrapper SET fdwhandler = 0
-				FROM pg_proc p WHERE p.oid = fdwhandler AND prosrc <> 'postgres_fdw_handler';
-			COPY (SELECT 1 FROM pg_extension WHERE extname = 'citus') TO '$results/citus';
-		END
-		[ ! -s "$work/citus" ] ||
-			die "database \"$database\" uses Citus, so a branch would share the original's workers; restore all groups instead"
-	done <"$work/databases"
-	find "$directory/pg_replslot" -mindepth 1 -delete
-}
-
-# A server does not start without postgresql.conf, so an interrupted branch cannot be used.
-write_branch_configuration() {	# settings that the data needs
-	local origins=$(($(<"$work/origins") + 32))
-	printf '%s\n' 'local all all peer' 'host all all localhost scram-sha-256' >"$directory/pg_hba.conf"
-	touch "$directory"/{pg_ident.conf,postgresql.auto.conf}
-	if [[ -n ${QUANTADB_BACKUP_PATH:-} && -n ${QUANTADB_CLUSTER_NAME:-} ]]; then
-		echo "${QUANTADB_BACKUP_PATH%/}/$QUANTADB_CLUSTER_NAME" >"$directory/$original_file"
-	fi
-	cat >"$directory/postgresql.new" <<-END
-		# This server is a branch.  The original's settings would lead to its archive and its members.
-		port = $port
-		shared_preload_libraries = 'quantadb'
-		quantadb.http_port = $((port + 1))
-		quantadb.raft_port = $((port + 2))
-		quantadb.replication_port = $((port + 3))
-		quantadb.router_port = 0
-		$(grep -E '^(m.._wal_size|max_prepared|max_locks)' "$work/postgresql.conf")
-		$1
-		wal_log_hints = on
-		max_replication_slots = $origins
-	END
-	[ "$major" -lt 18 ] || echo "max_active_replication_origins = $origins" >>"$directory/postgresql.new"
-	rm -f "$directory"/{postmaster.opts,backup_label.old}
-	sync --file-system "$directory"
-	mv "$directory"/postgresql.{new,conf}
-	sync "$directory"
-}
-
-branch() {	# data directory of a member, new directory, port
-	local port=$3 origin running=false tablespaces timeline listed needed target='' fsync=off
-	[[ $port =~ ^[1-9][0-9]{3,4}$ && $port -ge 1024 && $port -le 65532 ]] ||
-		die "the port must be a number from 1024 to 65532"
-	grep -qsx format=2 "$1/quantadb/identity" || die "\"$1\" is not the data directory of a cluster member"
-	origin=$(realpath "$1")
-	[[ $(realpath -m "$2")/ != "$origin"/* ]] || die "the branch must be outside \"$origin\""
-	find_server
-	[ "$(<"$origin/PG_VERSION")" = "$major" ] ||
-		die "\"$origin\" needs PostgreSQL $(<"$origin/PG_VERSION"), but $(command -v postgres) is version $major"
-	use_directory "$2"
-	tablespaces=$directory/quantadb_tablespaces
-	[ ! -e "$origin/postmaster.pid" ] || running=true
-	if $running; then copy_running_member; else copy_stopped_member; fi
-	needed=$(for name in wal_level max_connections track_commit_timestamp; do
-		echo "$name = $(control_value "$name setting")"
-	done)
-	prepare_recovery "$listed"
-	replay_and_stop -c restore_command=false -c "recovery_target_timeline=$timeline"
-	disconnect_branch
-	require_state 'shut down'
-	write_branch_configuration "$needed"
-	say "branch complete; start it with: pg_ctl start -D $(printf %q "$directory")"
-}
+# ---- the program ----
 
 # Only the command itself may report success or the absence of backups, not a program that failed.
 clean_up() {
 	local status=$?
-	trap '' TERM INT
+	trap '' TERM INT USR1
 	[ -z "$child" ] || kill "$child" 2>/dev/null || true
-	[ -z "$session" ] || kill "$session" 2>/dev/null || true
+	[ -z "$helper" ] || kill "$helper" 2>/dev/null || true
 	[ -z "$server" ] || kill -QUIT "$server" 2>/dev/null || true
 	wait
+	[[ $outcome == 0 || ! -e $work/server.log ]] || cat "$work/server.log" >&2 || true
 	if [ -n "$directory" ] && [ "$outcome" != 0 ]; then discard_restored_files || outcome=1; fi
 	[ -z "$verify_directory" ] || find "$verify_directory" -mindepth 1 -delete || outcome=1
 	rm -rf "$work"
@@ -863,26 +759,30 @@ usage() {
 	exit 2
 }
 
-child='' session='' server='' directory='' verify_directory='' mode=recovery outages=0
+child='' helper='' server='' directory='' verify_directory='' mode=recovery outages=0 wal_mb=1024 server_log=2 command=${1:-}
+# sudo keeps a directory that the server's user may be unable to enter.
+[ -x . ] || cd /
+# This script is installed beside the server's programs, which are often not on PATH, and is called through a link.
+home=$(dirname "$(realpath "$0")")
+[ ! -x "$home/postgres" ] || PATH=$PATH:$home
+[ "${BASH_SOURCE[0]}" = "$0" ] || return 0
+
 [ "${1:-}" != fetch ] || trap 'exit $(($? == 0 ? 0 : 255))' EXIT
 self=$(realpath -s "$0")
 [[ $self =~ ^[A-Za-z0-9_./+-]+$ ]] || die "the path of this script must not contain spaces or special characters"
-# The packages install this script beside the server's programs, which are often not on PATH.
-[ ! -x "${self%/*}/postgres" ] || PATH=$PATH:${self%/*}
 case ${1:-}:$# in
 settings:1 | restore:2 | verify:[12] | list:[12] | pgbackrest:* | backup:1 | pgbackrest-archive:2 | fetch:5)
 	[ "${2:-}" != --standby ] || usage
 	;;
-branch:4) ;;
+branch:4) exec quantadb-branch "${@:2}" ;;
 restore:3) [ "$2" = --standby ] || usage ;;
 *) usage ;;
 esac
-if [ "$1" = branch ]; then read_environment_file; else read_environment; fi
+read_environment
 [ "$1" = settings ] || prepare_pgbackrest
 case $1 in
 settings) print_settings ;;
 restore) begin_work; if [ $# = 3 ]; then restore_standby "$3"; else restore "$2"; fi; outcome=0 ;;
-branch) begin_work; branch "${@:2}"; outcome=0 ;;
 verify) use_running_version; source=${2:-$QUANTADB_CLUSTER_NAME}; begin_work; verify; outcome=0 ;;
 list) source=${2:-$QUANTADB_CLUSTER_NAME}; begin_work; list_backups; outcome=0 ;;
 pgbackrest) use_member "${PGDATA:-.}"; backrest "${@:2}" ;;

@@ -1,10 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * verify.c
- *		Run quantadb.backup_verify_command on the primary.
+ *		Schedule quantadb.backup_verify_command on the primary.
  *
- * Each node keeps its own results, so a new primary proves that it can read
- * the store too.  A verification never delays a backup.
+ * A verification writes a whole copy of the database, so the primary has a standby
+ * run the command (errand.c), and does that itself only if none will.  Each primary
+ * keeps its own results.  A verification never delays a backup.
  *
  * The coordinator writes the results to a file, and the HTTP worker reads it for
  * metrics.  It names the cluster, because a recovered cluster has a new repository.
@@ -19,12 +20,14 @@
 #include "base/datadir/file.h"
 #include "base/job.h"
 #include "cluster/internal.h"
+#include "cluster/problem_report.h"
 
 int			qdb_backup_timeout_s = SECS_PER_DAY;
 char	   *qdb_verify_command = NULL;
 int			qdb_verify_interval_s = 7 * SECS_PER_DAY;
 
 #define STORE_AGAIN_US		(60 * USECS_PER_SEC)
+#define ASK_AGAIN_US		USECS_PER_SEC
 #define VERIFIED_PATH		QDB_DIR "/verified"
 #define TIMES				"format=1\nsuccess=%lld\nfailure=%lld\n"
 
@@ -32,6 +35,21 @@ static QdbJob job;
 static int64 started_us;
 static bool timed_out;
 static bool canceled;
+
+/* The standby that runs the current verification. */
+static struct
+{
+	uint64		member;			/* 0: none */
+	char		name[QDB_NAME_SIZE];
+	uint64		errand;
+	int64		ask_at_us;
+	int64		answered_us;
+}			verifier;
+
+/* These have refused the current verification, or have stopped answering. */
+static uint64 declined[QDB_MAX_MEMBERS];
+static int	ndeclined;
+static uint64 failed_member;
 
 static QdbVerified verified;
 static int64 store_at_us = 0;	/* 0: the file is current */
@@ -72,13 +90,52 @@ note_result(bool success, const char *text)
 	ereport(success ? LOG : WARNING, (errmsg("[cluster] %s", text)));
 }
 
+static bool
+can_be_asked(uint64 member)
+{
+	const QdbPeer *peer = qdb_mesh_peer(member);
+
+	for (int i = 0; i < ndeclined; i++)
+	{
+		if (declined[i] == member)
+			return false;
+	}
+	return member != qdb_co.self.member && peer != NULL && qdb_peer_connected(peer) && qdb_peer_tells_time(peer) &&
+		strcmp(peer->state, "replica") == 0;
+}
+
+static const QdbMember *
+choose_standby(void)
+{
+	const QdbMember *self = qdb_self_member();
+	const QdbMember *standbys[QDB_MAX_MEMBERS];
+	int			n = 0;
+	int			chosen;
+
+	if (self == NULL || ndeclined == lengthof(declined))
+		return NULL;
+	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
+	{
+		if (can_be_asked(qdb_co.state->members[i].id))
+			standbys[n++] = &qdb_co.state->members[i];
+	}
+	chosen = n > 0 ? qdb_choose_verifier(standbys, n, self->region, failed_member) : -1;
+	return chosen >= 0 ? standbys[chosen] : NULL;
+}
+
 static void
 start_verification(void)
 {
-	ereport(LOG, (errmsg("[cluster] starting to verify the newest backup")));
+	const QdbMember *standby = choose_standby();
+
 	started_us = qdb_co.now_us;
 	timed_out = canceled = false;
-	if (!qdb_start_job(&job, "quantadb verify", qdb_verify_command))
+	verifier.member = standby != NULL ? standby->id : 0;
+	strlcpy(verifier.name, standby != NULL ? standby->name : qdb_co.self.name, sizeof(verifier.name));
+	verifier.errand = (uint64) qdb_unix_us();
+	verifier.ask_at_us = verifier.answered_us = qdb_co.now_us;
+	ereport(LOG, (errmsg("[cluster] starting to verify the newest backup on node \"%s\"", verifier.name)));
+	if (standby == NULL && !qdb_start_job(&job, "quantadb verify", qdb_verify_command))
 		note_result(false, psprintf("could not start the verification command: %m"));
 }
 
@@ -90,11 +147,59 @@ finish_verification(int status)
 	if (timed_out)
 		note_result(false, psprintf("verification of the backup was stopped after %.0f s by quantadb.backup_timeout", seconds));
 	else if (!canceled && status == 0)
-		note_result(true, psprintf("backup was verified in %.1f s", seconds));
+		note_result(true, psprintf("backup was verified in %.1f s on node \"%s\"", seconds, verifier.name));
 	else if (!canceled && qdb_may_write())
-		note_result(false, psprintf("verification of the backup failed: %s", wait_result_to_str(status)));
+		note_result(false, psprintf("verification of the backup failed: %s on node \"%s\"", wait_result_to_str(status),
+									verifier.name));
 	else
 		ereport(LOG, (errmsg("[cluster] verification of the backup was canceled because this node stopped accepting writes")));
+	failed_member = verified.failure_us != 0 ? verifier.member : 0;
+	verifier.member = 0;
+	ndeclined = 0;
+}
+
+static bool
+must_stop(bool primary)
+{
+	canceled = !primary;
+	timed_out = primary && qdb_backup_timeout_s > 0 &&
+		qdb_co.now_us - started_us > qdb_backup_timeout_s * USECS_PER_SEC;
+	return canceled || timed_out;
+}
+
+/* The verification is still due, so the next turn chooses another node. */
+static void
+dismiss_standby(const char *why)
+{
+	ereport(LOG, (errmsg("[cluster] node \"%s\" does not verify the backup: %s", verifier.name, why)));
+	declined[ndeclined++] = verifier.member;
+	verifier.member = 0;
+}
+
+void
+qdb_take_errand_answer(uint64 member, const QdbErrand *answer)
+{
+	if (member != verifier.member || answer->id != verifier.errand)
+		return;
+	verifier.answered_us = qdb_co.now_us;
+	if (answer->kind == QDB_ERRAND_REFUSED)
+		dismiss_standby("its verification is disabled, or could not be started");
+	else if (answer->kind == QDB_ERRAND_ENDED)
+		finish_verification(answer->status);
+}
+
+static void
+watch_standby(bool primary)
+{
+	if (must_stop(primary))
+		finish_verification(0);
+	else if (qdb_co.now_us - verifier.answered_us > QDB_ERRAND_SILENCE_US)
+		dismiss_standby("it does not answer");
+	else if (qdb_co.now_us >= verifier.ask_at_us)
+	{
+		verifier.ask_at_us = qdb_co.now_us + ASK_AGAIN_US;
+		qdb_send_errand(verifier.member, &(QdbErrand) {.kind = QDB_ERRAND_REQUEST,.id = verifier.errand});
+	}
 }
 
 static void
@@ -104,13 +209,8 @@ watch_verification(bool primary)
 
 	if (qdb_job_has_ended(&job, &status))
 		finish_verification(status);
-	else if (!timed_out && !canceled)
-	{
-		canceled = !primary;
-		timed_out = primary && qdb_backup_timeout_s > 0 && qdb_co.now_us - started_us > qdb_backup_timeout_s * USECS_PER_SEC;
-		if (canceled || timed_out)
-			qdb_stop_job(&job);
-	}
+	else if (!timed_out && !canceled && must_stop(primary))
+		qdb_stop_job(&job);
 }
 
 QdbVerified
@@ -129,6 +229,8 @@ qdb_verify_tick(bool primary, bool may_start)
 {
 	if (job.supervisor != 0)
 		watch_verification(primary);
+	else if (verifier.member != 0)
+		watch_standby(primary);
 	else if (may_start && qdb_verify_command[0] != '\0')
 	{
 		QdbVerified last = qdb_last_verified();
@@ -144,5 +246,5 @@ qdb_verify_tick(bool primary, bool may_start)
 bool
 qdb_is_verifying(void)
 {
-	return job.supervisor != 0 || store_at_us != 0;
+	return job.supervisor != 0 || verifier.member != 0 || store_at_us != 0;
 }

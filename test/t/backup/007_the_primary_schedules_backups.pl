@@ -53,7 +53,7 @@ like(($c->sql_try(2, 'SELECT quantadb_backup()'))[2], qr/25006/, 'a standby refu
 
 sub verification { my ($i) = @_; return join ' ', map { $_ > 0 ? 1 : 0 } ($c->http($i, '/metrics'))[1] =~ /^quantadb_backup_verify_last_\w+ (\S+)/mg }
 $c->becomes(sub { verification(1) }, '1 0', 'the first backup is verified');
-is(QuantaCluster::slurp("$dir/verifications") =~ s{.*/}{}gr, "n1\n", 'once, by the primary');
+like(QuantaCluster::slurp("$dir/verifications") =~ s{.*/}{}gr, qr/\An\d\n\z/, 'once');
 QuantaCluster::append_file("$dir/damaged", '');
 configure(1, q{SET quantadb.backup_verify_interval = '1s'});
 $c->becomes(sub { verification(1) }, '1 1', 'a failed verification is reported');
