@@ -13,3 +13,33 @@ install-files:
 uninstall-files:
 	rm -f '$(DESTDIR)$(datadir)/quantadb/monitoring/alerts.yml' \
 		'$(DESTDIR)$(datadir)/quantadb/monitoring/grafana.json' '$(DESTDIR)$(datadir)/quantadb/systemd/quantadb.conf'
+
+# Debian and PGDG keep the server's programs off the PATH.  A package has its own links, and a file
+# that the user has put there stays.
+LINKDIR ?= $(if $(filter /usr/lib/postgresql/% /usr/pgsql-%,$(bindir)),/usr/local/bin)
+linked_programs = $(if $(DESTDIR),,$(if $(LINKDIR),quantadb quantadb-backup))
+
+install: install-links check-minor-release
+uninstall: uninstall-links
+
+.PHONY: install-links uninstall-links check-minor-release
+install-links:
+	@for name in $(linked_programs); do link='$(LINKDIR)'/$$name; \
+		if [ -e "$$link" ] && [ ! -L "$$link" ]; then \
+			echo "warning: $$link is not a link; remove it, so that it does not hide $(bindir)/$$name" >&2; \
+		elif ! { $(MKDIR_P) '$(LINKDIR)' && ln -sfn '$(bindir)'/$$name "$$link"; }; then \
+			echo "warning: could not create $$link; add $(bindir) to your PATH" >&2; \
+		fi; \
+	done
+
+uninstall-links:
+	@for name in $(linked_programs); do link='$(LINKDIR)'/$$name; \
+		[ "$$(readlink "$$link")" != '$(bindir)'/$$name ] || rm -f "$$link"; \
+	done
+
+# The headers of a minor release can call functions that the earlier ones lack.
+check-minor-release:
+	@server=$$('$(bindir)/postgres' --version 2>/dev/null | sed -nE 's/^[^0-9]*[0-9]+[.]([0-9]+).*/\1/p'); \
+	[ -n '$(DESTDIR)' ] || [ -z "$$server" ] || [ "$$server" -ge $$(($(VERSION_NUM) % 100)) ] || \
+		echo "warning: built for PostgreSQL $(VERSION), but the server is $(MAJORVERSION).$$server;" \
+			"upgrade it before its next start, because it may be unable to load the library" >&2

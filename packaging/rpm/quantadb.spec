@@ -6,6 +6,8 @@
 %{!?pgmajorversion:%global pgmajorversion 18}
 %{!?pginstdir:%global pginstdir /usr/pgsql-%{pgmajorversion}}
 %{!?pgconfig:%global pgconfig %{pginstdir}/bin/pg_config}
+# The headers of a minor release can call functions that the earlier ones lack.  "~" admits a prerelease.
+%global pgversion %(%{pgconfig} --version 2>/dev/null | grep -oE '^PostgreSQL [0-9]+[.][0-9]+' | cut -d ' ' -f 2 | grep . || echo '%{pgmajorversion}~')
 %global dropindir /usr/lib/systemd/system/postgresql-%{pgmajorversion}.service.d
 
 Name:		%{sname}_%{pgmajorversion}
@@ -29,7 +31,9 @@ BuildRequires:	pkgconfig(liblz4)
 BuildRequires:	pkgconfig(libmicrohttpd) >= 0.9.71
 BuildRequires:	pkgconfig(libzstd)
 BuildRequires:	pkgconfig(openssl) >= 3
-Requires:	postgresql%{pgmajorversion}-server
+Requires:	postgresql%{pgmajorversion}-server >= %{pgversion}
+Requires(post):	%{_sbindir}/update-alternatives
+Requires(preun):	%{_sbindir}/update-alternatives
 Suggests:	jq
 Suggests:	pgbackrest
 Provides:	bundled(raft) = %{raftversion}
@@ -52,15 +56,22 @@ cp -RLp docs docs.files && rm -r docs && mv docs.files docs
 %install
 %make_install PG_CONFIG=%{pgconfig} pkglibdir=%{pginstdir}/lib datadir=%{pginstdir}/share \
 	bindir=%{pginstdir}/bin mandir=%{pginstdir}/share/man
-install -D -m 755 src/backup/quantadb-backup.sh %{buildroot}%{pginstdir}/bin/%{sname}-backup
 install -D -m 755 packaging/container/wait-for-storage.sh %{buildroot}%{pginstdir}/bin/%{sname}-wait-for-storage
 install -D -m 644 packaging/systemd/quantadb.conf %{buildroot}%{dropindir}/10-%{sname}.conf
+
+%post
+%{_sbindir}/update-alternatives --install %{_bindir}/%{sname} %{sname} %{pginstdir}/bin/%{sname} %{pgmajorversion} \
+	--slave %{_bindir}/%{sname}-backup %{sname}-backup %{pginstdir}/bin/%{sname}-backup
+
+%preun
+[ "$1" != 0 ] || %{_sbindir}/update-alternatives --remove %{sname} %{pginstdir}/bin/%{sname}
 
 %files
 %license LICENSE LICENSE.raft
 %doc README.md CHANGELOG.md SECURITY.md docs
 %{pginstdir}/bin/%{sname}
 %{pginstdir}/bin/%{sname}-backup
+%{pginstdir}/bin/%{sname}-branch
 %{pginstdir}/bin/%{sname}-wait-for-storage
 %{pginstdir}/lib/%{sname}.so
 %{pginstdir}/share/extension/%{sname}*.control
