@@ -5,6 +5,7 @@
 #	Needs root.  The network is the caller's, which should be a private one.
 #
 # Changes go into DIRECTORY, where "console" is systemd's log and "pid" names the process for nsenter.
+# If DIRECTORY/../store exists, the machines share it as /srv/store.
 # The machine has a cgroup of its own and no devices, and /proc/sys and /sys are read-only.
 #
 set -euo pipefail
@@ -27,6 +28,7 @@ enter_root() {
 	done
 	touch "$root/dev/console" "$directory/console"
 	mount --bind "$directory/console" "$root/dev/console"
+	[ ! -d "$directory/../store" ] || { mkdir "$root/srv/store"; mount --bind "$directory/../store" "$root/srv/store"; }
 	cd "$root"
 	pivot_root . mnt
 	hash -r

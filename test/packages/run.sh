@@ -4,14 +4,15 @@
 #	Installs QuantaDB on a bare Debian in each way that the manual offers, and runs a cluster of three
 #	such machines under systemd.  Needs root, version 2 of cgroups and a mirror (DEBIAN_MIRROR).
 #
-# WAYS selects among apt, upgrade, clone and dist.  The last two install the last commit.  Only the
-# preparation of a machine has the network, so it downloads the packages that apt installs later.
+# WAYS selects among apt, upgrade, clone, dist and backups.  clone and dist install the last commit, and
+# backups follows the manual's pages about them.  Only the preparation of a machine has the network, so
+# it downloads the packages that apt installs later.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ "$(id -u)" = 0 ] || { echo "packages: must be run as root" >&2; exit 1; }
 [ $# -gt 0 ] || set -- bookworm trixie
-ways=${WAYS:-apt upgrade clone dist}
+ways=${WAYS:-apt upgrade clone dist backups}
 state=$PWD/build/packages
 roots=$(realpath -m "${DEBIAN_ROOTS:-build/debian}")
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
@@ -77,7 +78,7 @@ add_repository() {	# root, suite
 		echo 'deb [signed-by=/etc/apt/keyrings/quantadb.gpg] file:/srv/repo $2 main' >/etc/apt/sources.list.d/quantadb.list
 		apt-get -q --error-on=any update
 		apt-get -qy upgrade
-		apt-get -qy --download-only install postgresql-\$(cat /srv/major)-quantadb
+		apt-get -qy --download-only install postgresql-\$(cat /srv/major)-quantadb curl jq pgbackrest
 	END
 }
 
@@ -100,7 +101,7 @@ try_way() {	# suite, way
 	mkdir "$machines"
 	cp -a "$state/$1" "$root"
 	case $2 in
-	apt | upgrade) add_repository "$root" "$1" ;;
+	apt | upgrade | backups) add_repository "$root" "$1" ;;
 	clone)
 		git clone -q --bare --no-hardlinks . "$root/srv/origin.git"
 		install_source "$root" 'git clone -q file:///srv/origin.git quantadb && cd quantadb'
@@ -113,7 +114,11 @@ try_way() {	# suite, way
 		;;
 	*) echo "packages: unrecognized way \"$2\"" >&2; exit 2 ;;
 	esac
-	unshare --net --mount bash test/packages/cluster.sh "$root" "$machines" "$kind"
+	if [ "$2" = backups ]; then
+		unshare --net --mount bash test/packages/backups.sh "$root" "$machines"
+	else
+		unshare --net --mount bash test/packages/cluster.sh "$root" "$machines" "$kind"
+	fi
 	rm -rf "$machines"
 }
 
@@ -121,7 +126,7 @@ scripts/deps.sh debootstrap gpg gpg-agent apt-utils iproute2 procps >&2
 mkdir -p "$state"
 [ -s "$state/key" ] || create_key >&2
 for suite in "$@"; do
-	[[ " $ways " != *" apt "* && " $ways " != *" upgrade "* ]] || build_repository "$suite" >&2
+	[[ ! $ways =~ apt|upgrade|backups ]] || build_repository "$suite" >&2
 	[ -d "$state/$suite" ] || create_bare "$suite" >&2
 	for way in $ways; do try_way "$suite" "$way"; done
 done
