@@ -136,7 +136,7 @@ backup:
   path: ""                    # the prefix in the bucket; the default is /NAMESPACE
   interval: 24h
   time: ""                    # when backups start, in UTC, such as "02:30"; the default is "interval" after the last
-  # How often the primary restores the newest backup as a test, such as "7d".  It does so in /tmp, which
+  # How often a standby restores the newest backup as a test, such as "7d".  It does so in /tmp, which
   # is on the node's disk.
   verifyInterval: ""
   # With "backup", a pod with an empty volume restores the newest backup instead of copying a member.
