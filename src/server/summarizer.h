@@ -10,6 +10,11 @@
 
 #include "server/server.h"
 
+#include <signal.h>
+
+#if PG_VERSION_NUM >= 170000
+#include "postmaster/walsummarizer.h"
+#endif
 #include "utils/guc.h"
 
 /*
@@ -26,6 +31,22 @@ qdb_summarizer_needs_own_segments(void)
 		strcmp(GetConfigOption("summarize_wal", false, false), "on") == 0;
 #else
 	return false;
+#endif
+}
+
+/* After an error, such a summarizer keeps the switch point of a later timeline.  The postmaster starts a new one. */
+static inline void
+qdb_restart_summarizer(void)
+{
+#if PG_VERSION_NUM >= 170000
+	TimeLineID	timeline;
+	XLogRecPtr	summarized;
+	XLogRecPtr	pending;
+	int			pid;
+
+	GetWalSummarizerState(&timeline, &summarized, &pending, &pid);
+	if (pid > 0)
+		(void) kill(pid, SIGTERM);
 #endif
 }
 

@@ -4,9 +4,9 @@
  *		Give each ended timeline its last segment back, for a WAL summarizer that needs it.
  *
  * Such a summarizer begins at every start with the oldest timeline in pg_wal, and never gets past a later one whose
- * last segment is missing (postgres.md 144).  PostgreSQL then keeps all WAL.  The segment is missing if a promotion
- * has renamed it for the archive, or if superseded.c removed it while summarize_wal was off.  The next timeline
- * begins with a copy, so the bytes are still there.
+ * last segment is missing (postgres.md 144).  PostgreSQL then keeps all WAL, and a promotion that archives waits for
+ * the summarizer.  The segment is missing if a promotion has renamed it for the archive, or if superseded.c removed
+ * it while summarize_wal was off.  The next timeline begins with a copy, so the bytes are still there.
  *
  * Process: streamer.
  *
@@ -148,6 +148,7 @@ void
 qdb_restore_last_segments(void)
 {
 	static TimeLineID done_for = 0;
+	static bool restored_before = false;
 	TimeLineID	current = 0;
 	TimeLineID	oldest;
 	List	   *history;
@@ -173,5 +174,8 @@ qdb_restore_last_segments(void)
 	}
 	if (!restored)
 		done_for = current;
+	if (!restored && restored_before)
+		qdb_restart_summarizer();
+	restored_before = restored;
 	list_free_deep(history);
 }

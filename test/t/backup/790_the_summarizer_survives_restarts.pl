@@ -30,7 +30,8 @@ sub has_second_timeline { my @files = glob($c->wal_folder(1) . '/00000002' . '?'
 
 $c->sql(1, 'CREATE TABLE t (n int)');
 restart() for 1 .. 4;
-$c->becomes(sub { $c->sql(1, $_) for 'UPDATE t SET n = n', 'CHECKPOINT'; has_second_timeline() }, 0, 'the segment of a short timeline is removed');
+$c->becomes(sub { $c->sql(1, $_) for 'UPDATE t SET n = n', 'CHECKPOINT'; has_second_timeline() }, 0,
+	'the segment of a short timeline is removed');
 $c->sql(1, $_) for 'ALTER SYSTEM SET summarize_wal = on', 'SELECT pg_reload_conf()';
 catches_up('a summarizer that is turned on afterward catches up');
 
@@ -40,6 +41,8 @@ for my $round (1 .. 3)
 	restart();
 	catches_up("and does so after restart $round with an archive");
 }
-unlike(QuantaCluster::slurp("$c->{dir}/archived"), qr/^0000000[2-7][0-9A-F]{16}$/m, 'which gets no segment that its timeline has not completed');
+my %archived = map { $_ => 1 } split ' ', QuantaCluster::slurp("$c->{dir}/archived");
+is(join(' ', grep { /^00000002[0-9A-F]{16}$/ || $archived{"$_.partial"} } keys %archived), '',
+	'which gets no segment that its timeline has not completed');
 is($c->sql(1, 'SELECT count(*) FROM t'), $rows, 'all rows are there');
 done_testing();
