@@ -17,8 +17,10 @@ unset TMPDIR "${!QUANTADB_@}" http_proxy https_proxy HTTPS_PROXY
 . "$(dirname "$0")/machines.sh"
 
 block() {	# page, text that only this block contains
-	awk -v wanted="$2" '/^ *```/ { if (inside && index(code, wanted)) { printf "%s", code; found++ } inside = !inside; code = ""; next }
-		inside { sub(/^   /, ""); code = code $0 "\n" } END { exit found != 1 }' "docs/operate/$1" | sed "s/\b17\b/$major/g"
+	awk -v wanted="$2" '
+		/^ *```/ { if (inside && index(code, wanted)) { printf "%s", code; found++ } inside = !inside; code = ""; next }
+		inside { sub(/^   /, ""); code = code $0 "\n" }
+		END { exit found != 1 }' "docs/operate/$1" | sed "s/\b17\b/$major/g"
 }
 
 # Runs blocks in one root shell, and leaves what they print in $output.  A bare Debian has no sudo.
@@ -28,7 +30,8 @@ follow() {	# node, page, a text of each block
 	for text in "${@:3}"; do
 		code+=$'\n'$(block "$2" "$text") || die "$2 does not have one block with \"$text\""
 	done
-	on "$1" bash -ec "$code" >"$directory/output" 2>&1 </dev/null || { cat "$directory/output" >&2; die "$2 fails on n$1: ${*:3}"; }
+	on "$1" bash -ec "$code" >"$directory/output" 2>&1 </dev/null ||
+		{ cat "$directory/output" >&2; die "$2 fails on n$1: ${*:3}"; }
 	output=$(<"$directory/output")
 }
 
@@ -59,7 +62,9 @@ set_up_backups() {	# node
 back_up() {
 	local n verifier
 	for n in "${nodes[@]}"; do set_up_backups "$n"; done
-	for n in "${nodes[@]}"; do await t ask "$n" "SELECT pending_restart FROM pg_settings WHERE name = 'archive_mode'"; done
+	for n in "${nodes[@]}"; do
+		await t ask "$n" "SELECT pending_restart FROM pg_settings WHERE name = 'archive_mode'"
+	done
 	follow 1 backup.md 'sudo -u postgres quantadb restart'
 	await t ask 1 'SELECT last_success IS NOT NULL FROM quantadb_backups'
 	ask 1 "$(block backup.md 'FROM quantadb_backups')" >/dev/null
@@ -74,7 +79,8 @@ back_up() {
 	verifier=$(primary)
 	await 0 on "$verifier" sh -c 'grep -ls "^postgres: .*quantadb verif[y]" /proc/[0-9]*/cmdline | wc -l'
 	follow "$verifier" verify-backups.md 'sudo -u postgres quantadb-backup verify'
-	[[ $(on 1 stat -f -c %T /tmp) != tmpfs || $output == *'verifying in "/var/tmp/'* ]] || die "it verifies in memory: $output"
+	[[ $(on 1 stat -f -c %T /tmp) != tmpfs || $output == *'verifying in "/var/tmp/'* ]] ||
+		die "it verifies in memory: $output"
 	passed 'so does one by hand, outside a /tmp that is in memory'
 }
 
@@ -90,7 +96,8 @@ seed() {
 	ask 4 "$(block seed.md quantadb_join | sed "s/TOKEN/$token/")" >&2 || true
 	await replica ask 4 'SELECT state FROM quantadb_status()'
 	await '500500|on' ask 4 "SELECT sum(n), current_setting('archive_mode') FROM t"
-	[ "$(ask 1 "SELECT count(*) FROM quantadb_journal WHERE event ~ '^clone' AND node = 'n4'")" = 0 ] || die 'n4 was cloned'
+	[ "$(ask 1 "SELECT count(*) FROM quantadb_journal WHERE event ~ '^clone' AND node = 'n4'")" = 0 ] ||
+		die 'n4 was cloned'
 	passed 'seed.md leads to a replica that has all rows and would archive'
 }
 

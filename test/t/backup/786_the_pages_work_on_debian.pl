@@ -14,7 +14,8 @@ plan(skip_all => "needs Debian's server, with the library where that finds it")
   || join(' ', (stat "/usr/lib/postgresql/$version/lib")[ 0, 1 ]) ne join(' ', (stat "$ENV{PG_BINDIR}/../lib")[ 0, 1 ]);
 
 my $dir = QuantaCluster->new(n => 1)->{dir};
-my $finished = IPC::Run::run([ qw(bash test/packages/backups.sh /), $dir ], '<', \undef, '>', \my $out, '2>', "$dir/errors");
+my $finished = IPC::Run::run([ qw(bash test/packages/backups.sh /), $dir ], '<', \undef, '>', \my $out,
+	'2>', "$dir/errors");
 pass($_) for $out =~ /^ok - \S+ (.*)/mg;
 ok($finished, 'all steps succeed') or diag($out, QuantaCluster::slurp("$dir/errors"));
 done_testing();

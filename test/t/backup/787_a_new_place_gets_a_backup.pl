@@ -23,11 +23,22 @@ sub move_to
 	return rename("$dir/next.env", "$dir/backup.env") || die "could not rename: $!";
 }
 
-sub restore { my ($place) = @_; return $backups->run([ 'restore', $c->node(2)->{data} ], QUANTADB_BACKUP_PATH => "$dir/$place") }
+sub restore
+{
+	my ($place) = @_;
+	return $backups->run([ 'restore', $c->node(2)->{data} ], QUANTADB_BACKUP_PATH => "$dir/$place");
+}
+
 sub starts { return scalar(() = $c->log_of(1) =~ /starting a backup/g) }
 sub successes { return scalar(() = $c->log_of(1) =~ /backup completed in/g) }
 sub await_successes { my ($n) = @_; return $c->wait_for(sub { successes() >= $n }, 300, "backup $n is complete") }
-sub set_interval { my ($value) = @_; $c->sql(1, $_) for "ALTER SYSTEM SET quantadb.backup_interval = '$value'", 'SELECT pg_reload_conf()'; return }
+
+sub set_interval
+{
+	my ($value) = @_;
+	$c->sql(1, $_) for "ALTER SYSTEM SET quantadb.backup_interval = '$value'", 'SELECT pg_reload_conf()';
+	return;
+}
 
 # pgBackRest compares the path of the data directory as text.
 move_to('old');
@@ -45,7 +56,8 @@ like(restore('new'), qr/^1 .*cannot be restored without a backup/s, 'WAL without
 is(starts(), 1, 'an interval of 0 takes backups only on request');
 set_interval('1d');
 await_successes(2);
-like($backups->run(['list'], QUANTADB_BACKUP_PATH => "$dir/new"), qr/^0 .* full /s, 'otherwise the new place gets a backup');
+like($backups->run(['list'], QUANTADB_BACKUP_PATH => "$dir/new"), qr/^0 .* full /s,
+	'otherwise the new place gets a backup');
 
 # The old place has a backup, but lacks the segments in between.
 $c->sql(1, 'INSERT INTO t VALUES (2)');
@@ -63,7 +75,14 @@ ok(successes() == 3 && !-e "$data/quantadb/backup_needed", 'no further backup is
 # Recovery would take this damage for the end of WAL.
 my ($segment) = glob "$dir/old/shop/*/archive/db/*/*/$last-*";
 my $intact = QuantaCluster::slurp($segment);
-sub rewrite { my ($bytes) = @_; truncate($segment, 0) or die "could not truncate: $!"; return QuantaCluster::append_file($segment, $bytes) }
+
+sub rewrite
+{
+	my ($bytes) = @_;
+	truncate($segment, 0) or die "could not truncate: $!";
+	return QuantaCluster::append_file($segment, $bytes);
+}
+
 rewrite(substr($intact, 0, 48) . ("\xff" x 16) . substr($intact, 64));
 like(restore('old'), qr/^1 .*segment $last is damaged/s, 'damage in the last segment is an error');
 rewrite($intact);

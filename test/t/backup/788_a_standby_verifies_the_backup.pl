@@ -7,10 +7,22 @@ use Test::More;
 my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.backup_command = 'true'\n");
 my $dir = $c->{dir};
 
-sub configure { my ($i, $setting) = @_; $c->sql($i, $_) for "ALTER SYSTEM SET quantadb.$setting", 'SELECT pg_reload_conf()'; return }
+sub configure
+{
+	my ($i, $setting) = @_;
+	$c->sql($i, $_) for "ALTER SYSTEM SET quantadb.$setting", 'SELECT pg_reload_conf()';
+	return;
+}
+
+# A backend can have reloaded before the coordinator has.  This request takes the coordinator more than one turn.
+sub await_coordinator { my ($i) = @_; return $c->sql($i, 'SELECT quantadb_join_token()') }
 sub runs { return join ' ', QuantaCluster::slurp("$dir/runs") =~ m{/(n\d) \d+$}mg }
 sub last_pid { return (QuantaCluster::slurp("$dir/runs") =~ /(\d+)\n\z/)[0] }
-sub results { return join ' ', map { $_ > 0 ? 1 : 0 } ($c->http(1, '/metrics'))[1] =~ /^quantadb_backup_verify_last_\w+ (\S+)/mg }
+
+sub results
+{
+	return join ' ', map { $_ > 0 ? 1 : 0 } ($c->http(1, '/metrics'))[1] =~ /^quantadb_backup_verify_last_\w+ (\S+)/mg;
+}
 
 # A command runs until the test gives it an exit status.
 sub finish_with
@@ -26,14 +38,17 @@ sub back_up
 {
 	my $before = $c->sql(1, 'SELECT now()');
 	$c->sql(1, 'SELECT quantadb_backup()');
-	return $c->wait_for(sub { $c->sql(1, "SELECT last_success > '$before' FROM quantadb_backups") eq 't' }, 60, 'a backup is taken');
+	return $c->wait_for(sub { $c->sql(1, "SELECT last_success > '$before' FROM quantadb_backups") eq 't' }, 60,
+		'a backup is taken');
 }
 
-my $command = "echo \$PWD \$\$ >>$dir/runs; until [ -e $dir/status.\$\$ ]; do sleep 0.2; done; exit \$(cat $dir/status.\$\$)";
+my $command = "echo \$PWD \$\$ >>$dir/runs; "
+  . "until [ -e $dir/status.\$\$ ]; do sleep 0.2; done; exit \$(cat $dir/status.\$\$)";
 for my $i (2, 3)
 {
 	configure($i, "backup_verify_command = '$command'");
 	$c->sql_becomes($i, 'SHOW quantadb.backup_verify_command', $command, "n$i can verify");
+	await_coordinator($i);
 }
 $c->sql_becomes(1, q{SELECT count(*) FROM quantadb_nodes WHERE state = 'replica'}, 2, 'the primary sees both standbys');
 configure(1, "backup_verify_command = '$command'");
@@ -58,6 +73,7 @@ $c->becomes(\&results, '1 0', 'and reports the success');
 
 configure(3, 'backup_verify_interval = 1');
 $c->sql_becomes(3, 'SHOW quantadb.backup_verify_interval', '1s', 'n3 is willing again');
+await_coordinator(3);
 configure(1, 'backup_verify_interval = 1');
 $c->becomes(\&runs, 'n2 n3 n2 n1 n3', 'and is asked the next time');
 finish_with(0);

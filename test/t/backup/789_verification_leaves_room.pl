@@ -14,14 +14,19 @@ my $scratch = "$c->{dir}/scratch";
 mkdir $scratch or die "could not create a directory: $!";
 QuantaNet::run(qw(mount -t tmpfs -o), 'size=400m,mode=1777', 'tmpfs', $scratch);
 
-sub verify { my ($room) = @_; return $backups->run(['verify'], QUANTADB_VERIFY_PATH => $scratch, QUANTADB_VERIFY_RESERVE_MB => 400 - $room) }
+sub verify
+{
+	my ($room) = @_;
+	return $backups->run(['verify'], QUANTADB_VERIFY_PATH => $scratch, QUANTADB_VERIFY_RESERVE_MB => 400 - $room);
+}
 
 $c->create_first(1, initdb => ['--wal-segsize=1']);
 $c->init(1);
 $backups->take(1);
 
 # These rows take 100 MB in the table, and little in WAL.
-$c->sql(1, $_) for 'CREATE TABLE t (pad text) WITH (fillfactor = 10)', q{INSERT INTO t SELECT repeat('x', 500) FROM generate_series(1, 12500)};
+$c->sql(1, $_) for 'CREATE TABLE t (pad text) WITH (fillfactor = 10)',
+	q{INSERT INTO t SELECT repeat('x', 500) FROM generate_series(1, 12500)};
 $backups->archive(1);
 
 like(verify(10), qr/^1 .*has room for only \d+ MB/s, 'it does not begin if the backup does not fit');
