@@ -43,17 +43,18 @@ extern QdbVerified qdb_load_verified(void);
 /* The same in the coordinator, which reads the file only once. */
 extern QdbVerified qdb_last_verified(void);
 
-/* The primary's half of an errand: a standby's answer. */
-extern void qdb_take_errand_answer(uint64 member, const QdbErrand *answer);
+/* Handles QDB_FRAME_VERIFY, on the primary and on a standby. */
+struct QdbPeer;
+struct QdbFrame;
+extern void qdb_receive_errand(struct QdbPeer *peer, const struct QdbFrame *frame);
 
 /* ---- errand.c ---- */
 
-struct QdbPeer;
-struct QdbFrame;
-
 /* Does nothing if the member is unreachable, or would not know the frame. */
 extern void qdb_send_errand(uint64 member, const QdbErrand *errand);
-extern void qdb_receive_errand(struct QdbPeer *peer, const struct QdbFrame *frame);
+
+/* Starts the command, unless it runs or has ended for this ID. */
+extern QdbErrand qdb_answer_errand(uint64 id);
 extern void qdb_errand_tick(void);
 extern bool qdb_runs_errand(void);
 

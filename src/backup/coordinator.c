@@ -20,6 +20,7 @@
 
 #include "backup/backup.h"
 #include "base/bootstrap.h"
+#include "base/datadir/file.h"
 #include "base/job.h"
 #include "base/settings/limit_change.h"
 #include "cluster/internal.h"
@@ -77,7 +78,7 @@ is_needed(void)
 	if (!needed && qdb_co.now_us >= next_look_us)
 	{
 		next_look_us = qdb_co.now_us + LOOK_AGAIN_US;
-		needed = access(NEEDED_PATH, F_OK) == 0 && unlink(NEEDED_PATH) == 0;
+		needed = qdb_file_presence(NEEDED_PATH) == QDB_PRESENT && unlink(NEEDED_PATH) == 0;
 	}
 	return needed;
 }

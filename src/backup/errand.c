@@ -10,11 +10,15 @@
 #include "postgres.h"
 
 #include "access/xlog.h"
+#include "datatype/timestamp.h"
 
 #include "backup/backup.h"
 #include "base/job.h"
 #include "cluster/internal.h"
 #include "cluster/problem_report.h"
+
+char	   *qdb_verify_command = NULL;
+int			qdb_verify_interval_s = 7 * SECS_PER_DAY;
 
 static QdbJob job;
 static QdbErrand current;		/* the answer about the latest errand; none if the ID is 0 */
@@ -49,8 +53,8 @@ abandon_errand(void)
 	current.id = 0;
 }
 
-static QdbErrand
-answer_request(uint64 id)
+QdbErrand
+qdb_answer_errand(uint64 id)
 {
 	QdbErrand	answer = {.kind = QDB_ERRAND_RUNNING,.id = id};
 
@@ -67,23 +71,6 @@ answer_request(uint64 id)
 	ereport(LOG, (errmsg("[cluster] starting to verify the newest backup for the primary")));
 	current = answer;
 	return answer;
-}
-
-void
-qdb_receive_errand(QdbPeer *peer, const QdbFrame *frame)
-{
-	QdbErrand	errand;
-
-	if (!qdb_errand_decode(frame->payload, frame->length, &errand))
-		return;
-	if (errand.kind == QDB_ERRAND_REQUEST)
-	{
-		QdbErrand	answer = answer_request(errand.id);
-
-		qdb_send_errand(peer->member, &answer);
-	}
-	else
-		qdb_take_errand_answer(peer->member, &errand);
 }
 
 void

@@ -23,8 +23,6 @@
 #include "cluster/problem_report.h"
 
 int			qdb_backup_timeout_s = SECS_PER_DAY;
-char	   *qdb_verify_command = NULL;
-int			qdb_verify_interval_s = 7 * SECS_PER_DAY;
 
 #define STORE_AGAIN_US		(60 * USECS_PER_SEC)
 #define ASK_AGAIN_US		USECS_PER_SEC
@@ -176,8 +174,8 @@ dismiss_standby(const char *why)
 	verifier.member = 0;
 }
 
-void
-qdb_take_errand_answer(uint64 member, const QdbErrand *answer)
+static void
+take_answer(uint64 member, const QdbErrand *answer)
 {
 	if (member != verifier.member || answer->id != verifier.errand)
 		return;
@@ -186,6 +184,23 @@ qdb_take_errand_answer(uint64 member, const QdbErrand *answer)
 		dismiss_standby("its verification is disabled, or could not be started");
 	else if (answer->kind == QDB_ERRAND_ENDED)
 		finish_verification(answer->status);
+}
+
+void
+qdb_receive_errand(QdbPeer *peer, const QdbFrame *frame)
+{
+	QdbErrand	errand;
+
+	if (!qdb_errand_decode(frame->payload, frame->length, &errand))
+		return;
+	if (errand.kind == QDB_ERRAND_REQUEST)
+	{
+		QdbErrand	answer = qdb_answer_errand(errand.id);
+
+		qdb_send_errand(peer->member, &answer);
+	}
+	else
+		take_answer(peer->member, &errand);
 }
 
 static void
