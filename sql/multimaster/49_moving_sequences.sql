@@ -10,23 +10,29 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.sequences_in IS 'the sequences of a schema, without those of extensions';
 
 -- The key of an owned table includes the region, so each region keeps its own position.
+-- A move calls this once for each table while writers wait.  The materialized steps keep the planner from calling our
+-- functions for all sequences of the database each time.
 CREATE FUNCTION quantadb_mm.moving_sequences(names text[]) RETURNS SETOF oid
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off SET quote_all_identifiers = off AS $$
 	WITH relations AS (
 		SELECT relation::oid FROM quantadb_mm.tables WHERE name = ANY (names)
 		UNION
-		SELECT pg_partition_ancestors(relation) FROM quantadb_mm.tables WHERE name = ANY (names))
-	SELECT seqrelid FROM pg_sequence WHERE seqrelid IN (
-		SELECT quantadb_mm.sequences_in(n.oid)
-		FROM quantadb_mm.active_schemas s JOIN pg_namespace n ON nspname = s.name WHERE s.key = ANY (names)
-		UNION
-		SELECT objid FROM relations JOIN pg_depend ON refobjid = relation
-		WHERE classid = 'pg_class'::regclass AND refclassid = classid AND deptype IN ('a', 'i')
-		UNION
-		SELECT refobjid FROM relations JOIN pg_attrdef f ON adrelid = relation JOIN pg_depend ON objid = f.oid
-		WHERE classid = 'pg_attrdef'::regclass AND refclassid = 'pg_class'::regclass
-			AND adrelid IN (SELECT u.relation FROM quantadb_mm.direct_users(refobjid) u))
-	AND CASE WHEN seqrelid NOT IN (SELECT relation FROM quantadb_mm.sequences)
+		SELECT pg_partition_ancestors(relation) FROM quantadb_mm.tables WHERE name = ANY (names)),
+	defaults AS MATERIALIZED (
+		SELECT adrelid, refobjid FROM relations JOIN pg_attrdef f ON adrelid = relation JOIN pg_depend ON objid = f.oid
+		WHERE classid = 'pg_attrdef'::regclass AND refclassid = 'pg_class'::regclass AND refobjid <> adrelid),
+	candidates AS MATERIALIZED (
+		SELECT seqrelid FROM pg_sequence WHERE seqrelid IN (
+			SELECT quantadb_mm.sequences_in(n.oid)
+			FROM quantadb_mm.active_schemas s JOIN pg_namespace n ON nspname = s.name WHERE s.key = ANY (names)
+			UNION
+			SELECT objid FROM relations JOIN pg_depend ON refobjid = relation
+			WHERE classid = 'pg_class'::regclass AND refclassid = classid AND deptype IN ('a', 'i')
+			UNION
+			SELECT refobjid FROM defaults
+			WHERE adrelid IN (SELECT u.relation FROM quantadb_mm.direct_users(refobjid) u)))
+	SELECT seqrelid FROM candidates
+	WHERE CASE WHEN seqrelid NOT IN (SELECT relation FROM quantadb_mm.sequences)
 		THEN (SELECT every(kind = 'owned') FROM quantadb_mm.shared_users(seqrelid)) IS NOT TRUE END
 	ORDER BY 1
 $$;

@@ -30,6 +30,14 @@ SELECT count(*) FROM pg_locks JOIN pg_sequence ON seqrelid = relation WHERE pid 
 COMMIT;
 SQL
 
+is($p->sql('eu', <<'SQL'), "[]\n0", 'the move of a table does not examine the sequences of other tables');
+SET track_functions = pl;
+BEGIN;
+SELECT quantadb_mm.sequence_positions('{public.pages}');
+SELECT count(*) FROM pg_stat_xact_user_functions WHERE funcname = 'direct_users';
+COMMIT;
+SQL
+
 my $edit = 'WITH r AS (INSERT INTO revisions DEFAULT VALUES RETURNING id) INSERT INTO pages SELECT id FROM r';
 my $issue = "INSERT INTO invoices VALUES (nextval('numbers')) RETURNING number, code,
 	nextval('down'), nextval('wheel')";
