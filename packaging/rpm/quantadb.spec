@@ -72,6 +72,7 @@ install -D -m 644 packaging/systemd/quantadb.conf %{buildroot}%{dropindir}/10-%{
 %{pginstdir}/bin/%{sname}
 %{pginstdir}/bin/%{sname}-backup
 %{pginstdir}/bin/%{sname}-branch
+%{pginstdir}/bin/%{sname}-verify-backup
 %{pginstdir}/bin/%{sname}-wait-for-storage
 %{pginstdir}/lib/%{sname}.so
 %{pginstdir}/share/extension/%{sname}*.control

@@ -1,12 +1,13 @@
-# The programs quantadb-backup and quantadb-branch.  Included by the top Makefile.
+# The program quantadb-backup, and those that it runs.  Included by the top Makefile.
+backup_programs = quantadb-backup quantadb-branch quantadb-verify-backup
+
 install: install-backup
 uninstall: uninstall-backup
 
 .PHONY: install-backup uninstall-backup
 install-backup:
 	$(MKDIR_P) '$(DESTDIR)$(bindir)'
-	$(INSTALL_SCRIPT) src/backup/quantadb-backup.sh '$(DESTDIR)$(bindir)/quantadb-backup'
-	$(INSTALL_SCRIPT) src/backup/quantadb-branch.sh '$(DESTDIR)$(bindir)/quantadb-branch'
+	for name in $(backup_programs); do $(INSTALL_SCRIPT) src/backup/$$name.sh '$(DESTDIR)$(bindir)'/$$name || exit; done
 
 uninstall-backup:
-	rm -f '$(DESTDIR)$(bindir)/quantadb-backup' '$(DESTDIR)$(bindir)/quantadb-branch'
+	rm -f $(addprefix '$(DESTDIR)$(bindir)'/,$(backup_programs))

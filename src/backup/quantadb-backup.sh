@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 #
-# quantadb-backup settings | restore [--standby] DIR | verify [NAME] | list [NAME] | pgbackrest ARGUMENT...
+# quantadb-backup settings | restore [--standby] DIR | list [NAME] | pgbackrest ARGUMENT...
 #	Backs up and restores a QuantaDB cluster with pgBackRest; see docs/operate/backup.md.
-# quantadb-backup branch SOURCE DIR PORT
-#	Runs quantadb-branch, which includes this file for its isolated recovery.
+# quantadb-backup verify [NAME] | branch SOURCE DIR PORT
+#	Runs quantadb-verify-backup or quantadb-branch, which include this file for its isolated recovery.
+#	Users copy this one file, so nothing else may depend on another.
 #
 # Each cluster has a repository of its own, PREFIX/CLUSTER_NAME/CLUSTER_ID.  A restored cluster gets
 # a new ID, so it never writes into the archive that it came from.
@@ -363,6 +364,7 @@ choose_backup() {
 	fi
 	repository=$prefix/$(jq -r .path <<<"$chosen")
 	backup_name=$(jq -r .name <<<"$chosen")
+	# shellcheck disable=SC2034 # quantadb-verify-backup reads it
 	backup_size=$(jq -r .size <<<"$chosen")
 	last_wal=$(jq -r .last_wal <<<"$chosen")
 	needed=$(jq -r .major <<<"$chosen")
@@ -659,79 +661,6 @@ restore_standby() {	# directory
 	say "restore complete; the server is a standby that can join cluster ${source#*/}"
 }
 
-# ---- verify ----
-
-is_in_memory() { [[ $(stat -f -c %T "$1") =~ ^(tmpfs|ramfs)$ ]]; }
-
-megabytes() { echo $((($(stat -f -c "$2 * %S" "$1")) >> 20)); }	# directory; %a for free space, or %b for the size
-
-# Prints the megabytes of memory that a copy can take.  A control group's usage includes its cache, so it says nothing.
-spare_memory() {
-	local group amount divisor
-	group=$(sed -n 's/^0:://p' /proc/self/cgroup)
-	{
-		sed -n 's/^MemAvailable: *\([0-9]*\).*/\1 2048/p' /proc/meminfo
-		sed 's/$/ 4194304/' /sys/fs/cgroup/{memory.max,"$group"/memory.max,memory/memory.limit_in_bytes} 2>/dev/null || true
-	} | while read -r amount divisor; do [ "$amount" = max ] || echo $((amount / divisor)); done | sort -n | sed -n 1p
-}
-
-# Sets reserve, the megabytes that must stay free, and room, those that the copy can take.
-measure_room() {
-	local free memory
-	free=$(megabytes "$verify_directory" %a)
-	reserve=$(($(megabytes "$verify_directory" %b) / 10))
-	reserve=${QUANTADB_VERIFY_RESERVE_MB:-$((reserve < 256 ? 256 : reserve > 4096 ? 4096 : reserve))}
-	[[ $reserve =~ ^[1-9][0-9]{0,8}$ ]] || die "QUANTADB_VERIFY_RESERVE_MB must be a positive number"
-	if is_in_memory "$verify_directory"; then
-		memory=$(spare_memory)
-		[ $((free - memory)) -le "$reserve" ] || reserve=$((free - memory))
-	fi
-	room=$((free > reserve ? free - reserve : 0))
-}
-
-# Nothing tells in advance how much replay adds to the backup, or how much the member writes meanwhile.
-guard_room() {
-	while [ "$(megabytes "$verify_directory" %a)" -ge "$reserve" ]; do sleep 0.1; kill -0 $$; done
-	kill -USR1 $$
-}
-
-# The name is fixed, so that the next run removes what a killed one has left.  The server inherits the lock.
-claim_verify_directory() {
-	local parent=${QUANTADB_VERIFY_PATH:-$scratch} path lock
-	if [[ -z ${QUANTADB_VERIFY_PATH:-}${TMPDIR:-} && -w /var/tmp ]] && is_in_memory /tmp; then parent=/var/tmp; fi
-	[[ $parent == /* && -d $parent ]] || die "QUANTADB_VERIFY_PATH must be the absolute path of a directory"
-	path=$parent/quantadb-verify-$EUID-${source%/*}
-	mkdir -p "$path"
-	if [ ! -O "$path" ] || [ -L "$path" ]; then die "\"$path\" is not a directory of this user"; fi
-	exec {lock}<"$path"
-	flock --nonblock "$lock" || die "another verification is using \"$path\""
-	find "$path" -mindepth 1 -delete
-	verify_directory=$path
-}
-
-# Restores as restore does, but writes nothing outside its own directory.
-verify() {
-	local subscriptions=disable target='' fsync=off wal_mb=32 reserve room
-	unset QUANTADB_RESTORE_FROM PGBACKREST_TABLESPACE_MAP PGBACKREST_LINK_ALL PGBACKREST_LINK_MAP PGBACKREST_DB_INCLUDE PGBACKREST_DB_EXCLUDE
-	find_server
-	choose_backup
-	claim_verify_directory
-	measure_room
-	[ "$room" -gt $((backup_size * 11 / 10 >> 20)) ] ||
-		die "backup $backup_name has $((backup_size >> 20)) MB, but \"$verify_directory\" has room for only $room MB; set QUANTADB_VERIFY_PATH"
-	say "verifying in \"$verify_directory\", which has room for $room MB"
-	trap 'die "stopped before the copy fills \"$verify_directory\"; set QUANTADB_VERIFY_PATH"' USR1
-	guard_room &
-	helper=$!
-	use_directory "$verify_directory/data"
-	export PGBACKREST_TABLESPACE_MAP_ALL=$verify_directory/tablespaces
-	restore_chosen_backup
-	if [ "$(control_value 'Data page checksum version')" != 0 ]; then
-		interruptibly pg_checksums --check --pgdata="$directory" >&2 || die "backup $backup_name contains damaged pages"
-	fi
-	echo "verified backup $backup_name of ${repository#"$prefix"/}, and its WAL up to segment $last_wal"
-}
-
 # ---- the program ----
 
 # Only the command itself may report success or the absence of backups, not a program that failed.
@@ -766,6 +695,18 @@ use_running_version() {
 	[[ $program != /* || ! -x $program ]] || PATH=${program%/*}:$PATH
 }
 
+# A copy of this script uses the programs that were installed with the library, which they need anyway.
+run_program() {	# name, arguments
+	local postgres
+	[ ! -x "$home/$1" ] || exec "$home/$1" "${@:2}"
+	read_environment_file
+	use_running_version
+	if postgres=$(command -v postgres); then PATH=$PATH:$(dirname "$(realpath "$postgres")"); fi
+	hash "$1" 2>/dev/null || die "$command needs the program $1; install QuantaDB 0.5.0 or later," \
+		"and add the directory that \"pg_config --bindir\" shows to PATH"
+	exec "$@"
+}
+
 usage() {
 	echo "usage: quantadb-backup settings | restore [--standby] DIR | verify [NAME] | list [NAME]" >&2
 	echo "       quantadb-backup branch SOURCE DIR PORT | pgbackrest ARGUMENT..." >&2
@@ -773,21 +714,22 @@ usage() {
 }
 
 child='' helper='' server='' directory='' verify_directory='' mode=recovery outages=0 wal_mb=1024 server_log=2 command=${1:-}
+[[ $command != fetch || ${BASH_SOURCE[0]} != "$0" ]] || trap 'exit $(($? == 0 ? 0 : 255))' EXIT
 # sudo keeps a directory that the server's user may be unable to enter.
 [ -x . ] || cd /
 # This script is installed beside the server's programs, which are often not on PATH, and is called through a link.
 home=$(dirname "$(realpath "$0")")
 [ ! -x "$home/postgres" ] || PATH=$PATH:$home
+self=$(realpath -s "${BASH_SOURCE[0]}")
+[[ $self =~ ^[A-Za-z0-9_./+-]+$ ]] || die "the path of this script must not contain spaces or special characters"
 [ "${BASH_SOURCE[0]}" = "$0" ] || return 0
 
-[ "${1:-}" != fetch ] || trap 'exit $(($? == 0 ? 0 : 255))' EXIT
-self=$(realpath -s "$0")
-[[ $self =~ ^[A-Za-z0-9_./+-]+$ ]] || die "the path of this script must not contain spaces or special characters"
 case ${1:-}:$# in
-settings:1 | restore:2 | verify:[12] | list:[12] | pgbackrest:* | backup:1 | pgbackrest-archive:2 | fetch:5)
+settings:1 | restore:2 | list:[12] | pgbackrest:* | backup:1 | pgbackrest-archive:2 | fetch:5)
 	[ "${2:-}" != --standby ] || usage
 	;;
-branch:4) exec quantadb-branch "${@:2}" ;;
+verify:[12]) run_program quantadb-verify-backup "${@:2}" ;;
+branch:4) run_program quantadb-branch "${@:2}" ;;
 restore:3) [ "$2" = --standby ] || usage ;;
 *) usage ;;
 esac
@@ -796,7 +738,6 @@ read_environment
 case $1 in
 settings) print_settings ;;
 restore) begin_work; if [ $# = 3 ]; then restore_standby "$3"; else restore "$2"; fi; outcome=0 ;;
-verify) use_running_version; source=${2:-$QUANTADB_CLUSTER_NAME}; begin_work; verify; outcome=0 ;;
 list) source=${2:-$QUANTADB_CLUSTER_NAME}; begin_work; list_backups; outcome=0 ;;
 pgbackrest) use_member "${PGDATA:-.}"; backrest "${@:2}" ;;
 backup) use_member "$PWD"; backup ;;

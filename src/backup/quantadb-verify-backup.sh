@@ -1,0 +1,87 @@
+#!/usr/bin/env bash
+#
+# quantadb-verify-backup [NAME]
+#	Restores the newest backup as a test, for "quantadb-backup verify"; see docs/operate/verify-backups.md.
+#
+# shellcheck source=src/backup/quantadb-backup.sh
+. "$(dirname "$(realpath "$0")")/quantadb-backup" || exit
+
+is_in_memory() { [[ $(stat -f -c %T "$1") =~ ^(tmpfs|ramfs)$ ]]; }
+
+megabytes() { echo $((($(stat -f -c "$2 * %S" "$1")) >> 20)); }	# directory; %a for free space, or %b for the size
+
+# Prints the megabytes of memory that a copy can take.  A control group's usage includes its cache, so it says nothing.
+spare_memory() {
+	local group amount divisor
+	group=$(sed -n 's/^0:://p' /proc/self/cgroup)
+	{
+		sed -n 's/^MemAvailable: *\([0-9]*\).*/\1 2048/p' /proc/meminfo
+		sed 's/$/ 4194304/' /sys/fs/cgroup/{memory.max,"$group"/memory.max,memory/memory.limit_in_bytes} 2>/dev/null || true
+	} | while read -r amount divisor; do [ "$amount" = max ] || echo $((amount / divisor)); done | sort -n | sed -n 1p
+}
+
+# Sets reserve, the megabytes that must stay free, and room, those that the copy can take.
+measure_room() {
+	local free memory
+	free=$(megabytes "$verify_directory" %a)
+	reserve=$(($(megabytes "$verify_directory" %b) / 10))
+	reserve=${QUANTADB_VERIFY_RESERVE_MB:-$((reserve < 256 ? 256 : reserve > 4096 ? 4096 : reserve))}
+	[[ $reserve =~ ^[1-9][0-9]{0,8}$ ]] || die "QUANTADB_VERIFY_RESERVE_MB must be a positive number"
+	if is_in_memory "$verify_directory"; then
+		memory=$(spare_memory)
+		[ $((free - memory)) -le "$reserve" ] || reserve=$((free - memory))
+	fi
+	room=$((free > reserve ? free - reserve : 0))
+}
+
+# Nothing tells in advance how much replay adds to the backup, or how much the member writes meanwhile.
+guard_room() {
+	while [ "$(megabytes "$verify_directory" %a)" -ge "$reserve" ]; do sleep 0.1; kill -0 $$; done
+	kill -USR1 $$
+}
+
+# The name is fixed, so that the next run removes what a killed one has left.  The server inherits the lock.
+claim_verify_directory() {
+	local parent=${QUANTADB_VERIFY_PATH:-$scratch} path lock
+	if [[ -z ${QUANTADB_VERIFY_PATH:-}${TMPDIR:-} && -w /var/tmp ]] && is_in_memory /tmp; then parent=/var/tmp; fi
+	[[ $parent == /* && -d $parent ]] || die "QUANTADB_VERIFY_PATH must be the absolute path of a directory"
+	path=$parent/quantadb-verify-$EUID-${source%/*}
+	mkdir -p "$path"
+	if [ ! -O "$path" ] || [ -L "$path" ]; then die "\"$path\" is not a directory of this user"; fi
+	exec {lock}<"$path"
+	flock --nonblock "$lock" || die "another verification is using \"$path\""
+	find "$path" -mindepth 1 -delete
+	verify_directory=$path
+}
+
+# Restores as restore does, but writes nothing outside its own directory.
+verify() {
+	local subscriptions=disable target='' fsync=off wal_mb=32 reserve room
+	unset QUANTADB_RESTORE_FROM PGBACKREST_TABLESPACE_MAP PGBACKREST_LINK_ALL PGBACKREST_LINK_MAP PGBACKREST_DB_INCLUDE PGBACKREST_DB_EXCLUDE
+	find_server
+	choose_backup
+	claim_verify_directory
+	measure_room
+	[ "$room" -gt $((backup_size * 11 / 10 >> 20)) ] ||
+		die "backup $backup_name has $((backup_size >> 20)) MB, but \"$verify_directory\" has room for only $room MB; set QUANTADB_VERIFY_PATH"
+	say "verifying in \"$verify_directory\", which has room for $room MB"
+	trap 'die "stopped before the copy fills \"$verify_directory\"; set QUANTADB_VERIFY_PATH"' USR1
+	guard_room &
+	helper=$!
+	use_directory "$verify_directory/data"
+	export PGBACKREST_TABLESPACE_MAP_ALL=$verify_directory/tablespaces
+	restore_chosen_backup
+	if [ "$(control_value 'Data page checksum version')" != 0 ]; then
+		interruptibly pg_checksums --check --pgdata="$directory" >&2 || die "backup $backup_name contains damaged pages"
+	fi
+	echo "verified backup $backup_name of ${repository#"$prefix"/}, and its WAL up to segment $last_wal"
+}
+
+[[ $# -le 1 && ${1:-} != --standby ]] || usage
+read_environment
+prepare_pgbackrest
+use_running_version
+command=verify source=${1:-$QUANTADB_CLUSTER_NAME}
+begin_work
+verify
+outcome=0
