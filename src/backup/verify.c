@@ -26,6 +26,7 @@ int			qdb_backup_timeout_s = SECS_PER_DAY;
 
 #define STORE_AGAIN_US		(60 * USECS_PER_SEC)
 #define ASK_AGAIN_US		USECS_PER_SEC
+#define AWAIT_STANDBY_US	(60 * USECS_PER_SEC)
 #define VERIFIED_PATH		QDB_DIR "/verified"
 #define TIMES				"format=1\nsuccess=%lld\nfailure=%lld\n"
 
@@ -48,6 +49,7 @@ static struct
 static uint64 declined[QDB_MAX_MEMBERS];
 static int	ndeclined;
 static uint64 failed_member;
+static int64 awaiting_since_us;	/* 0: the primary is not waiting for a standby */
 
 static QdbVerified verified;
 static int64 store_at_us = 0;	/* 0: the file is current */
@@ -89,21 +91,26 @@ note_result(bool success, const char *text)
 }
 
 static bool
-can_be_asked(uint64 member)
+is_ready(uint64 member)
 {
 	const QdbPeer *peer = qdb_mesh_peer(member);
 
+	return peer != NULL && qdb_peer_connected(peer) && qdb_peer_tells_time(peer) && strcmp(peer->state, "replica") == 0;
+}
+
+static bool
+can_be_asked(uint64 member)
+{
 	for (int i = 0; i < ndeclined; i++)
 	{
 		if (declined[i] == member)
 			return false;
 	}
-	return member != qdb_co.self.member && peer != NULL && qdb_peer_connected(peer) && qdb_peer_tells_time(peer) &&
-		strcmp(peer->state, "replica") == 0;
+	return member != qdb_co.self.member;
 }
 
 static const QdbMember *
-choose_standby(void)
+choose_standby(bool must_be_ready)
 {
 	const QdbMember *self = qdb_self_member();
 	const QdbMember *standbys[QDB_MAX_MEMBERS];
@@ -114,18 +121,37 @@ choose_standby(void)
 		return NULL;
 	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
 	{
-		if (can_be_asked(qdb_co.state->members[i].id))
-			standbys[n++] = &qdb_co.state->members[i];
+		const QdbMember *member = &qdb_co.state->members[i];
+
+		if (can_be_asked(member->id) && (!must_be_ready || is_ready(member->id)))
+			standbys[n++] = member;
 	}
 	chosen = n > 0 ? qdb_choose_verifier(standbys, n, self->region, failed_member) : -1;
 	return chosen >= 0 ? standbys[chosen] : NULL;
 }
 
+/* After a failover or a wake, a verification can be due before any standby has reported that it streams. */
+static bool
+awaits_standby(void)
+{
+	if (choose_standby(false) == NULL)
+		return false;
+	if (awaiting_since_us == 0)
+	{
+		awaiting_since_us = qdb_co.now_us;
+		ereport(LOG, (errmsg("[cluster] waiting for a standby that can verify the newest backup")));
+	}
+	return qdb_co.now_us - awaiting_since_us < AWAIT_STANDBY_US;
+}
+
 static void
 start_verification(void)
 {
-	const QdbMember *standby = choose_standby();
+	const QdbMember *standby = choose_standby(true);
 
+	if (standby == NULL && awaits_standby())
+		return;
+	awaiting_since_us = 0;
 	started_us = qdb_co.now_us;
 	timed_out = canceled = false;
 	verifier.member = standby != NULL ? standby->id : 0;
@@ -189,18 +215,20 @@ take_answer(uint64 member, const QdbErrand *answer)
 void
 qdb_receive_errand(QdbPeer *peer, const QdbFrame *frame)
 {
+	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
 	QdbErrand	errand;
 
 	if (!qdb_errand_decode(frame->payload, frame->length, &errand))
 		return;
-	if (errand.kind == QDB_ERRAND_REQUEST)
+	if (errand.kind != QDB_ERRAND_REQUEST)
+		take_answer(peer->member, &errand);
+	else if (grant != NULL && grant->holder == peer->member)
 	{
+		/* A request cancels the previous one, so that of a former primary or any other member must not count. */
 		QdbErrand	answer = qdb_answer_errand(errand.id);
 
 		qdb_send_errand(peer->member, &answer);
 	}
-	else
-		take_answer(peer->member, &errand);
 }
 
 static void
@@ -253,6 +281,8 @@ qdb_verify_tick(bool primary, bool may_start)
 		if (qdb_verification_is_due(&last, &qdb_co.state->backups, qdb_verify_interval_s * USECS_PER_SEC,
 									qdb_unix_us()))
 			start_verification();
+		else
+			awaiting_since_us = ndeclined = 0;
 	}
 	if (store_at_us != 0 && qdb_co.now_us >= store_at_us)
 		store_at_us = store_verified() ? 0 : qdb_co.now_us + STORE_AGAIN_US;

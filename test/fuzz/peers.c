@@ -11,6 +11,7 @@
  */
 #include <string.h>
 
+#include "core/backup/errand.h"
 #include "core/bootstrap/bootstrap_message.h"
 #include "core/config/cluster_config.h"
 #include "core/router/feed.h"
@@ -45,6 +46,7 @@ peers(const uint8_t *data, size_t size)
 	ROUND_TRIP(goodbye, QdbGoodbye);
 	ROUND_TRIP(removed, QdbRemoved);
 	ROUND_TRIP(succession_message, QdbSuccessionMessage);
+	ROUND_TRIP(errand, QdbErrand);
 }
 
 void
@@ -326,6 +328,7 @@ write_mesh_seeds(const char *dir, uint8_t *command, size_t length)
 	.host = "192.0.2.2",.raft_port = 7432};
 	QdbGoodbye	goodbye = {.incarnation = 77,.boot = 3,.reason = 2};
 	QdbRemoved	removed = {.member = 2,.incarnation = 77};
+	QdbErrand	errand = {.kind = QDB_ERRAND_ENDED,.id = 5,.status = 256};
 	QdbHeartbeat beat = {.flags = QDB_BEAT_ABLE | QDB_BEAT_LEASE_REQUEST,.wal_end = 0x3000000,.state = "primary",
 		.primary_age_us = QDB_BEAT_NEVER,.promised = 4,.lease_epoch = 4,.lease_sent = 1234567,
 	.limits = {100, 8, 10, 0, 64},.ncaught_up = 2,.caught_up = {3, 4}};
@@ -338,6 +341,7 @@ write_mesh_seeds(const char *dir, uint8_t *command, size_t length)
 	SEED("peers", "hello", peer_hello, &hello);
 	SEED("peers", "goodbye", goodbye, &goodbye);
 	SEED("peers", "removed", removed, &removed);
+	SEED("peers", "errand", errand, &errand);
 	SEED("heartbeats", "primary", heartbeat, &beat);
 	SEED("heartbeats", "clone", heartbeat, &clone);
 	SEED("reads", "request", read_request, &read);

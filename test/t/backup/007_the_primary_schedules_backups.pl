@@ -53,7 +53,8 @@ like(($c->sql_try(2, 'SELECT quantadb_backup()'))[2], qr/25006/, 'a standby refu
 
 sub verification { my ($i) = @_; return join ' ', map { $_ > 0 ? 1 : 0 } ($c->http($i, '/metrics'))[1] =~ /^quantadb_backup_verify_last_\w+ (\S+)/mg }
 $c->becomes(sub { verification(1) }, '1 0', 'the first backup is verified');
-like(QuantaCluster::slurp("$dir/verifications") =~ s{.*/}{}gr, qr/\An\d\n\z/, 'once');
+like(QuantaCluster::slurp("$dir/verifications"), qr{/n\d\n\z}, "in a member's data directory");
+is(scalar(() = $c->log_of(1) =~ /backup was verified/g), 1, 'once');
 QuantaCluster::append_file("$dir/damaged", '');
 configure(1, q{SET quantadb.backup_verify_interval = '1s'});
 $c->becomes(sub { verification(1) }, '1 1', 'a failed verification is reported');

@@ -78,4 +78,11 @@ configure(1, 'backup_verify_interval = 1');
 $c->becomes(\&runs, 'n2 n3 n2 n1 n3', 'and is asked the next time');
 finish_with(0);
 $c->becomes(sub { $c->log_of(1) }, qr/backup was verified in \S+ s on node "n3"/, 'its success counts');
+
+# After a failover or a wake, the primary is always ready before the standbys are.
+$c->becomes(\&runs, 'n2 n3 n2 n1 n3 n3', 'the next verification begins');
+configure(3, 'backup_verify_interval = 0');
+$c->becomes(sub { $c->log_of(1) }, qr/on node "n3".*waiting for a standby/s, 'the primary waits for an absent standby');
+$c->start(2);
+$c->becomes(\&runs, 'n2 n3 n2 n1 n3 n3 n2', 'which verifies when it is back');
 done_testing();
