@@ -113,6 +113,12 @@ find_superuser() {
 	if [ -z "${POSTGRES_USER:-}" ] && [ -n "${POSTGRES_USER_FILE:-}" ]; then POSTGRES_USER=$(<"$POSTGRES_USER_FILE"); fi
 }
 
+# A backup is one session, which waits for a checkpoint and is then idle while the files are copied.
+disable_timeouts() {	# data directory
+	export PGOPTIONS="${PGOPTIONS:-} -c statement_timeout=0 -c idle_session_timeout=0"
+	[ "$(<"$1/PG_VERSION")" -lt 17 ] || PGOPTIONS+=' -c transaction_timeout=0'
+}
+
 # Points pgBackRest at the server in this directory, and at the repository of its cluster.
 use_member() {	# data directory
 	local id='' lock=()
@@ -125,6 +131,7 @@ use_member() {	# data directory
 	fi
 	repository=$prefix/$QUANTADB_CLUSTER_NAME/$id
 	find_superuser
+	disable_timeouts "$1"
 	[ ! -e "$1/postmaster.pid" ] || mapfile -t lock <"$1/postmaster.pid"
 	# pgBackRest compares this text with the server's data_directory, whose path can contain links.
 	if [ "${lock[1]:-}" -ef "$1" ]; then PGBACKREST_PG1_PATH=${lock[1]}; else PGBACKREST_PG1_PATH=$(realpath "$1"); fi
@@ -137,9 +144,10 @@ use_member() {	# data directory
 	[ -z "${lock[4]:-}" ] || export PGBACKREST_PG1_SOCKET_PATH=${lock[4]}
 }
 
-# The archiver and the first backup both try this, and pgBackRest would fail one of them.
-change_stanza() {	# stanza-create or stanza-upgrade
-	flock "$PGBACKREST_LOCK_PATH/stanza" pgbackrest --no-config --repo1-path="$repository" --stanza=$stanza "$1"
+# The archiver and a backup can both find that the stanza needs a change, and pgBackRest would fail one of them.
+# The archiver locks before it looks, or its change could come when the backup is already beginning.
+exclusively() {	# command
+	{ flock 9; "$@"; } 9<"$PGBACKREST_LOCK_PATH"
 }
 
 # The host of a witness or router member has a database of its own, which is not the cluster's.  It
@@ -186,10 +194,10 @@ archive() {	# path of the file
 	check_base "$1" || true
 	output=$(backrest archive-push "$1" 2>&1) || status=$?
 	if [ $status != 0 ] && [[ $output == *FileMissingError*archive.info* ]]; then
-		change_stanza stanza-create
+		backrest stanza-create
 	elif [ $status != 0 ] && [[ $output == *ArchiveMismatchError*"do not match"*stanza* ]]; then
 		# The repository belongs to this cluster alone, so the cause is a major upgrade.
-		change_stanza stanza-upgrade
+		backrest stanza-upgrade
 	else
 		[ -z "$output" ] || echo "$output" >&2
 		return $status
@@ -198,25 +206,52 @@ archive() {	# path of the file
 	backrest archive-push "$1"
 }
 
+is_in_memory() { [[ $(stat -f -c %T "$1") =~ ^(tmpfs|ramfs)$ ]]; }
+
+# The name is fixed, so that what a killed verification has left can be found.
+print_verify_directory() {	# name of the cluster
+	local parent=${QUANTADB_VERIFY_PATH:-$scratch}
+	if [[ -z ${QUANTADB_VERIFY_PATH:-}${TMPDIR:-} && -w /var/tmp ]] && is_in_memory /tmp; then parent=/var/tmp; fi
+	echo "$parent/quantadb-verify-$EUID-$1"
+}
+
+# The next verification would do this, but a standby that has become the primary runs none.
+remove_abandoned_copy() {
+	local path
+	path=$(print_verify_directory "$QUANTADB_CLUSTER_NAME")
+	[[ $path != /* || ! -O $path || -L $path || ! -e $path/data ]] ||
+		flock --nonblock "$path" find "$path" -mindepth 1 -delete || true
+}
+
+ask_member() {	# query
+	PGOPTIONS="$PGOPTIONS -c search_path=pg_catalog" psql -XAtw --command="$1" --username="$PGBACKREST_PG1_USER" \
+		--host="${PGBACKREST_PG1_SOCKET_PATH:-}" --port="${PGBACKREST_PG1_PORT:-}" --dbname="${PGBACKREST_PG1_DATABASE:-postgres}"
+}
+
 backup() {
-	local info last_full libraries type=incr path exclude=()
+	local info last_full libraries history type=incr path exclude=()
+	remove_abandoned_copy
 	info=$(backrest --output=json info)
 	last_full=$(jq '[.[].backup[] | select(.type == "full") | .timestamp.start] | max // 0' <<<"$info")
 	if jq -e --arg major "$(<PG_VERSION)" '[.[].db[]?] | max_by(.id) | . != null and .version != $major' <<<"$info" >/dev/null; then
-		change_stanza stanza-upgrade
+		exclusively backrest stanza-upgrade
 		last_full=0
 	elif [ "$last_full" = 0 ]; then
-		change_stanza stanza-create
+		exclusively backrest stanza-create
 	fi
 	[ $(($(date +%s) - last_full)) -lt $((full_days * 86400)) ] || type=full
 	# These hold the member's identity and private keys, which a restored server must not have.
 	for path in quantadb quantadb.* quantadb_*; do
 		[[ ! -e $path || $path == *.conf || $path == *.d || $path == quantadb_tablespaces ]] || exclude+=("--exclude=$path")
 	done
+	# A data directory that was moved to a mount point has this, which only root can read.
+	[ ! -e lost+found ] || exclude+=(--exclude=lost+found)
 	# Recovery can need these libraries, and the file that lists them can be outside the data directory.
-	libraries=$(psql -XAtw --host="${PGBACKREST_PG1_SOCKET_PATH:-}" --port="${PGBACKREST_PG1_PORT:-}" --username="$PGBACKREST_PG1_USER" \
-		--dbname="${PGBACKREST_PG1_DATABASE:-postgres}" --command='SHOW shared_preload_libraries')
+	libraries=$(ask_member 'SHOW shared_preload_libraries')
 	backrest --type=$type --annotation="shared_preload_libraries=$libraries" "${exclude[@]}" backup
+	# The timeline may have begun while WAL went elsewhere, and a seed that lacks its history would be cloned.
+	history=$(ask_member "SELECT upper(lpad(to_hex(timeline_id), 8, '0')) || '.history' FROM pg_control_checkpoint()")
+	[[ ! -e pg_wal/$history || -e pg_wal/archive_status/$history.ready ]] || backrest archive-push "pg_wal/$history"
 	[[ ! -e $needed_file || $(<$needed_file) != "$(describe_place)" ]] || rm -f $needed_file
 }
 
@@ -746,7 +781,7 @@ pgbackrest-archive)
 		say "not archiving \"$2\", because this server only hosts a witness or router member"
 	else
 		use_member "$PWD"
-		archive "$2"
+		exclusively archive "$2"
 	fi
 	;;
 fetch) work=$2; fetch "${@:3}" ;;

@@ -84,7 +84,8 @@ connect_to_origin() {
 	[ "${lock[3]:-}" != "$port" ] || die "port $port belongs to the original"
 	find_superuser
 	mkfifo "$work/queries" "$work/answers"
-	PGOPTIONS='-c statement_timeout=0 -c idle_session_timeout=0 -c search_path=pg_catalog' \
+	disable_timeouts "$origin"
+	PGOPTIONS="$PGOPTIONS -c search_path=pg_catalog" \
 		psql -XAtqw --set=ON_ERROR_STOP=1 --host="${lock[4]:-}" --port="${lock[3]:-}" \
 		--username="${POSTGRES_USER:-postgres}" --dbname="${PGBACKREST_PG1_DATABASE:-postgres}" \
 		<"$work/queries" >"$work/answers" &

@@ -6,8 +6,6 @@
 # shellcheck source=src/backup/quantadb-backup.sh
 . "$(dirname "$(realpath "$0")")/quantadb-backup" || exit
 
-is_in_memory() { [[ $(stat -f -c %T "$1") =~ ^(tmpfs|ramfs)$ ]]; }
-
 megabytes() { echo $((($(stat -f -c "$2 * %S" "$1")) >> 20)); }	# directory; %a for free space, or %b for the size
 
 # Prints the megabytes of memory that a copy can take.  A control group's usage includes its cache, so it says nothing.
@@ -40,12 +38,11 @@ guard_room() {
 	kill -USR1 $$
 }
 
-# The name is fixed, so that the next run removes what a killed one has left.  The server inherits the lock.
+# Removes what a killed verification has left.  The server inherits the lock.
 claim_verify_directory() {
-	local parent=${QUANTADB_VERIFY_PATH:-$scratch} path lock
-	if [[ -z ${QUANTADB_VERIFY_PATH:-}${TMPDIR:-} && -w /var/tmp ]] && is_in_memory /tmp; then parent=/var/tmp; fi
-	[[ $parent == /* && -d $parent ]] || die "QUANTADB_VERIFY_PATH must be the absolute path of a directory"
-	path=$parent/quantadb-verify-$EUID-${source%/*}
+	local path lock
+	path=$(print_verify_directory "${source%/*}")
+	[[ $path == /* && -d ${path%/*}/ ]] || die "QUANTADB_VERIFY_PATH must be the absolute path of a directory"
 	mkdir -p "$path"
 	if [ ! -O "$path" ] || [ -L "$path" ]; then die "\"$path\" is not a directory of this user"; fi
 	exec {lock}<"$path"

@@ -10,7 +10,8 @@ plan skip_all => 'pgBackRest is not installed' unless -x '/usr/bin/pgbackrest';
 QuantaBackup::skip_unless_supported();
 my $c = QuantaCluster->new(n => 2, conf => "autovacuum = off\n");
 my $dir = $c->{dir};
-my $backups = QuantaBackup->new($c, QUANTADB_BACKUP_ENV => '/dev/null', PGBACKREST_COMPRESS_TYPE => 'none');
+my $backups = QuantaBackup->new($c, QUANTADB_BACKUP_ENV => '/dev/null', PGBACKREST_COMPRESS_TYPE => 'none',
+	PGBACKREST_PG1_DATABASE => 'template1');
 my $data = $c->node(1)->{data};
 push @{ $c->node(1)->{env} }, "QUANTADB_BACKUP_ENV=$dir/backup.env";
 
@@ -48,16 +49,30 @@ rename($data, "$data.moved") && symlink("$data.moved", $data) or die "could not 
 $c->start(1);
 $c->init(1);
 $c->sql(1, 'CREATE TABLE t AS SELECT 1 AS n');
+
+# The restart begins a timeline, whose history file goes to the old place.
+$c->stop(1);
+$c->start(1);
+$c->await_primary;
+
+# Neither the timeouts that are meant for applications nor a mount point's directory keep a backup from succeeding.
+$c->sql(1, "ALTER DATABASE template1 SET $_ = '1ms'") for qw(statement_timeout idle_session_timeout);
+mkdir "$data/lost+found", 0 or die "could not create a directory: $!";
 $backups->take(1);
+rmdir "$data/lost+found" or die "could not remove the directory: $!";
+my $started = starts();
 
 move_to('new');
 $backups->archive(1);
 like(restore('new'), qr/^1 .*cannot be restored without a backup/s, 'WAL without a backup is an error');
-is(starts(), 1, 'an interval of 0 takes backups only on request');
+is(starts(), $started, 'an interval of 0 takes backups only on request');
 set_interval('1d');
 await_successes(2);
 like($backups->run(['list'], QUANTADB_BACKUP_PATH => "$dir/new"), qr/^0 .* full /s,
 	'otherwise the new place gets a backup');
+my $history = substr($c->sql(1, 'SELECT pg_walfile_name(pg_current_wal_lsn())'), 0, 8) . '.history';
+is_deeply([ map { QuantaCluster::slurp($_) } glob "$dir/new/shop/*/archive/db/*/$history" ],
+	[ QuantaCluster::slurp("$data/pg_wal/$history") ], 'and the history file, which a seed needs');
 
 # The old place has a backup, but lacks the segments in between.
 $c->sql(1, 'INSERT INTO t VALUES (2)');
