@@ -225,7 +225,8 @@ remove_abandoned_copy() {
 
 ask_member() {	# query
 	PGOPTIONS="$PGOPTIONS -c search_path=pg_catalog" psql -XAtw --command="$1" --username="$PGBACKREST_PG1_USER" \
-		--host="${PGBACKREST_PG1_SOCKET_PATH:-}" --port="${PGBACKREST_PG1_PORT:-}" --dbname="${PGBACKREST_PG1_DATABASE:-postgres}"
+		--host="${PGBACKREST_PG1_SOCKET_PATH:-}" --port="${PGBACKREST_PG1_PORT:-}" \
+		--dbname="${PGBACKREST_PG1_DATABASE:-postgres}"
 }
 
 backup() {
