@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 #
-# quantadb-backup settings | restore [--standby] DIR | verify [NAME] | list [NAME] | pgbackrest ARGUMENT...
+# quantadb-backup settings | restore [--standby] DIR | list [NAME] | pgbackrest ARGUMENT...
 #	Backs up and restores a QuantaDB cluster with pgBackRest; see docs/operate/backup.md.
-# quantadb-backup branch SOURCE DIR PORT
-#	Runs quantadb-branch, which includes this file for its isolated recovery.
+# quantadb-backup verify [NAME] | branch SOURCE DIR PORT
+#	Runs quantadb-verify-backup or quantadb-branch, which include this file for its isolated recovery.
+#	Users copy this one file, so nothing else may depend on another.
 #
 # Each cluster has a repository of its own, PREFIX/CLUSTER_NAME/CLUSTER_ID.  A restored cluster gets
 # a new ID, so it never writes into the archive that it came from.
@@ -112,6 +113,12 @@ find_superuser() {
 	if [ -z "${POSTGRES_USER:-}" ] && [ -n "${POSTGRES_USER_FILE:-}" ]; then POSTGRES_USER=$(<"$POSTGRES_USER_FILE"); fi
 }
 
+# A backup is one session, which waits for a checkpoint and is then idle while the files are copied.
+disable_timeouts() {	# data directory
+	export PGOPTIONS="${PGOPTIONS:-} -c statement_timeout=0 -c idle_session_timeout=0"
+	[ "$(<"$1/PG_VERSION")" -lt 17 ] || PGOPTIONS+=' -c transaction_timeout=0'
+}
+
 # Points pgBackRest at the server in this directory, and at the repository of its cluster.
 use_member() {	# data directory
 	local id='' lock=()
@@ -124,6 +131,7 @@ use_member() {	# data directory
 	fi
 	repository=$prefix/$QUANTADB_CLUSTER_NAME/$id
 	find_superuser
+	disable_timeouts "$1"
 	[ ! -e "$1/postmaster.pid" ] || mapfile -t lock <"$1/postmaster.pid"
 	# pgBackRest compares this text with the server's data_directory, whose path can contain links.
 	if [ "${lock[1]:-}" -ef "$1" ]; then PGBACKREST_PG1_PATH=${lock[1]}; else PGBACKREST_PG1_PATH=$(realpath "$1"); fi
@@ -136,9 +144,10 @@ use_member() {	# data directory
 	[ -z "${lock[4]:-}" ] || export PGBACKREST_PG1_SOCKET_PATH=${lock[4]}
 }
 
-# The archiver and the first backup both try this, and pgBackRest would fail one of them.
-change_stanza() {	# stanza-create or stanza-upgrade
-	flock "$PGBACKREST_LOCK_PATH/stanza" pgbackrest --no-config --repo1-path="$repository" --stanza=$stanza "$1"
+# The archiver and a backup can both find that the stanza needs a change, and pgBackRest would fail one of them.
+# The archiver locks before it looks, or its change could come when the backup is already beginning.
+exclusively() {	# command
+	{ flock 9; "$@"; } 9<"$PGBACKREST_LOCK_PATH"
 }
 
 # The host of a witness or router member has a database of its own, which is not the cluster's.  It
@@ -185,10 +194,10 @@ archive() {	# path of the file
 	check_base "$1" || true
 	output=$(backrest archive-push "$1" 2>&1) || status=$?
 	if [ $status != 0 ] && [[ $output == *FileMissingError*archive.info* ]]; then
-		change_stanza stanza-create
+		backrest stanza-create
 	elif [ $status != 0 ] && [[ $output == *ArchiveMismatchError*"do not match"*stanza* ]]; then
 		# The repository belongs to this cluster alone, so the cause is a major upgrade.
-		change_stanza stanza-upgrade
+		backrest stanza-upgrade
 	else
 		[ -z "$output" ] || echo "$output" >&2
 		return $status
@@ -197,25 +206,53 @@ archive() {	# path of the file
 	backrest archive-push "$1"
 }
 
+is_in_memory() { [[ $(stat -f -c %T "$1") =~ ^(tmpfs|ramfs)$ ]]; }
+
+# The name is fixed, so that what a killed verification has left can be found.
+print_verify_directory() {	# name of the cluster
+	local parent=${QUANTADB_VERIFY_PATH:-$scratch}
+	if [[ -z ${QUANTADB_VERIFY_PATH:-}${TMPDIR:-} && -w /var/tmp ]] && is_in_memory /tmp; then parent=/var/tmp; fi
+	echo "$parent/quantadb-verify-$EUID-$1"
+}
+
+# The next verification would do this, but a standby that has become the primary runs none.
+remove_abandoned_copy() {
+	local path
+	path=$(print_verify_directory "$QUANTADB_CLUSTER_NAME")
+	[[ $path != /* || ! -O $path || -L $path || ! -e $path/data ]] ||
+		flock --nonblock "$path" find "$path" -mindepth 1 -delete || true
+}
+
+ask_member() {	# query
+	PGOPTIONS="$PGOPTIONS -c search_path=pg_catalog" psql -XAtw --command="$1" --username="$PGBACKREST_PG1_USER" \
+		--host="${PGBACKREST_PG1_SOCKET_PATH:-}" --port="${PGBACKREST_PG1_PORT:-}" \
+		--dbname="${PGBACKREST_PG1_DATABASE:-postgres}"
+}
+
 backup() {
-	local info last_full libraries type=incr path exclude=()
+	local info last_full libraries history type=incr path exclude=()
+	remove_abandoned_copy
 	info=$(backrest --output=json info)
 	last_full=$(jq '[.[].backup[] | select(.type == "full") | .timestamp.start] | max // 0' <<<"$info")
 	if jq -e --arg major "$(<PG_VERSION)" '[.[].db[]?] | max_by(.id) | . != null and .version != $major' <<<"$info" >/dev/null; then
-		change_stanza stanza-upgrade
+		exclusively backrest stanza-upgrade
 		last_full=0
 	elif [ "$last_full" = 0 ]; then
-		change_stanza stanza-create
+		exclusively backrest stanza-create
 	fi
 	[ $(($(date +%s) - last_full)) -lt $((full_days * 86400)) ] || type=full
 	# These hold the member's identity and private keys, which a restored server must not have.
 	for path in quantadb quantadb.* quantadb_*; do
 		[[ ! -e $path || $path == *.conf || $path == *.d || $path == quantadb_tablespaces ]] || exclude+=("--exclude=$path")
 	done
+	# A data directory that was moved to a mount point has this, which only root can read.
+	[ ! -e lost+found ] || exclude+=(--exclude=lost+found)
 	# Recovery can need these libraries, and the file that lists them can be outside the data directory.
-	libraries=$(psql -XAtw --host="${PGBACKREST_PG1_SOCKET_PATH:-}" --port="${PGBACKREST_PG1_PORT:-}" --username="$PGBACKREST_PG1_USER" \
-		--dbname="${PGBACKREST_PG1_DATABASE:-postgres}" --command='SHOW shared_preload_libraries')
+	libraries=$(ask_member 'SHOW shared_preload_libraries')
 	backrest --type=$type --annotation="shared_preload_libraries=$libraries" "${exclude[@]}" backup
+	# The timeline may have begun while WAL went elsewhere, and a seed that lacks its history would be cloned.
+	history=$(ask_member "SELECT upper(lpad(to_hex(timeline_id), 8, '0')) || '.history' FROM pg_control_checkpoint()")
+	[[ ! -e pg_wal/$history || -e pg_wal/archive_status/$history.ready ]] || backrest archive-push "pg_wal/$history"
 	[[ ! -e $needed_file || $(<$needed_file) != "$(describe_place)" ]] || rm -f $needed_file
 }
 
@@ -363,6 +400,7 @@ choose_backup() {
 	fi
 	repository=$prefix/$(jq -r .path <<<"$chosen")
 	backup_name=$(jq -r .name <<<"$chosen")
+	# shellcheck disable=SC2034 # quantadb-verify-backup reads it
 	backup_size=$(jq -r .size <<<"$chosen")
 	last_wal=$(jq -r .last_wal <<<"$chosen")
 	needed=$(jq -r .major <<<"$chosen")
@@ -659,79 +697,6 @@ restore_standby() {	# directory
 	say "restore complete; the server is a standby that can join cluster ${source#*/}"
 }
 
-# ---- verify ----
-
-is_in_memory() { [[ $(stat -f -c %T "$1") =~ ^(tmpfs|ramfs)$ ]]; }
-
-megabytes() { echo $((($(stat -f -c "$2 * %S" "$1")) >> 20)); }	# directory; %a for free space, or %b for the size
-
-# Prints the megabytes of memory that a copy can take.  A control group's usage includes its cache, so it says nothing.
-spare_memory() {
-	local group amount divisor
-	group=$(sed -n 's/^0:://p' /proc/self/cgroup)
-	{
-		sed -n 's/^MemAvailable: *\([0-9]*\).*/\1 2048/p' /proc/meminfo
-		sed 's/$/ 4194304/' /sys/fs/cgroup/{memory.max,"$group"/memory.max,memory/memory.limit_in_bytes} 2>/dev/null || true
-	} | while read -r amount divisor; do [ "$amount" = max ] || echo $((amount / divisor)); done | sort -n | sed -n 1p
-}
-
-# Sets reserve, the megabytes that must stay free, and room, those that the copy can take.
-measure_room() {
-	local free memory
-	free=$(megabytes "$verify_directory" %a)
-	reserve=$(($(megabytes "$verify_directory" %b) / 10))
-	reserve=${QUANTADB_VERIFY_RESERVE_MB:-$((reserve < 256 ? 256 : reserve > 4096 ? 4096 : reserve))}
-	[[ $reserve =~ ^[1-9][0-9]{0,8}$ ]] || die "QUANTADB_VERIFY_RESERVE_MB must be a positive number"
-	if is_in_memory "$verify_directory"; then
-		memory=$(spare_memory)
-		[ $((free - memory)) -le "$reserve" ] || reserve=$((free - memory))
-	fi
-	room=$((free > reserve ? free - reserve : 0))
-}
-
-# Nothing tells in advance how much replay adds to the backup, or how much the member writes meanwhile.
-guard_room() {
-	while [ "$(megabytes "$verify_directory" %a)" -ge "$reserve" ]; do sleep 0.1; kill -0 $$; done
-	kill -USR1 $$
-}
-
-# The name is fixed, so that the next run removes what a killed one has left.  The server inherits the lock.
-claim_verify_directory() {
-	local parent=${QUANTADB_VERIFY_PATH:-$scratch} path lock
-	if [[ -z ${QUANTADB_VERIFY_PATH:-}${TMPDIR:-} && -w /var/tmp ]] && is_in_memory /tmp; then parent=/var/tmp; fi
-	[[ $parent == /* && -d $parent ]] || die "QUANTADB_VERIFY_PATH must be the absolute path of a directory"
-	path=$parent/quantadb-verify-$EUID-${source%/*}
-	mkdir -p "$path"
-	if [ ! -O "$path" ] || [ -L "$path" ]; then die "\"$path\" is not a directory of this user"; fi
-	exec {lock}<"$path"
-	flock --nonblock "$lock" || die "another verification is using \"$path\""
-	find "$path" -mindepth 1 -delete
-	verify_directory=$path
-}
-
-# Restores as restore does, but writes nothing outside its own directory.
-verify() {
-	local subscriptions=disable target='' fsync=off wal_mb=32 reserve room
-	unset QUANTADB_RESTORE_FROM PGBACKREST_TABLESPACE_MAP PGBACKREST_LINK_ALL PGBACKREST_LINK_MAP PGBACKREST_DB_INCLUDE PGBACKREST_DB_EXCLUDE
-	find_server
-	choose_backup
-	claim_verify_directory
-	measure_room
-	[ "$room" -gt $((backup_size * 11 / 10 >> 20)) ] ||
-		die "backup $backup_name has $((backup_size >> 20)) MB, but \"$verify_directory\" has room for only $room MB; set QUANTADB_VERIFY_PATH"
-	say "verifying in \"$verify_directory\", which has room for $room MB"
-	trap 'die "stopped before the copy fills \"$verify_directory\"; set QUANTADB_VERIFY_PATH"' USR1
-	guard_room &
-	helper=$!
-	use_directory "$verify_directory/data"
-	export PGBACKREST_TABLESPACE_MAP_ALL=$verify_directory/tablespaces
-	restore_chosen_backup
-	if [ "$(control_value 'Data page checksum version')" != 0 ]; then
-		interruptibly pg_checksums --check --pgdata="$directory" >&2 || die "backup $backup_name contains damaged pages"
-	fi
-	echo "verified backup $backup_name of ${repository#"$prefix"/}, and its WAL up to segment $last_wal"
-}
-
 # ---- the program ----
 
 # Only the command itself may report success or the absence of backups, not a program that failed.
@@ -766,6 +731,18 @@ use_running_version() {
 	[[ $program != /* || ! -x $program ]] || PATH=${program%/*}:$PATH
 }
 
+# A copy of this script uses the programs that were installed with the library, which they need anyway.
+run_program() {	# name, arguments
+	local postgres
+	[ ! -x "$home/$1" ] || exec "$home/$1" "${@:2}"
+	read_environment_file
+	use_running_version
+	if postgres=$(command -v postgres); then PATH=$PATH:$(dirname "$(realpath "$postgres")"); fi
+	hash "$1" 2>/dev/null || die "$command needs the program $1; install QuantaDB 0.5.0 or later," \
+		"and add the directory that \"pg_config --bindir\" shows to PATH"
+	exec "$@"
+}
+
 usage() {
 	echo "usage: quantadb-backup settings | restore [--standby] DIR | verify [NAME] | list [NAME]" >&2
 	echo "       quantadb-backup branch SOURCE DIR PORT | pgbackrest ARGUMENT..." >&2
@@ -773,21 +750,22 @@ usage() {
 }
 
 child='' helper='' server='' directory='' verify_directory='' mode=recovery outages=0 wal_mb=1024 server_log=2 command=${1:-}
+[[ $command != fetch || ${BASH_SOURCE[0]} != "$0" ]] || trap 'exit $(($? == 0 ? 0 : 255))' EXIT
 # sudo keeps a directory that the server's user may be unable to enter.
 [ -x . ] || cd /
 # This script is installed beside the server's programs, which are often not on PATH, and is called through a link.
 home=$(dirname "$(realpath "$0")")
 [ ! -x "$home/postgres" ] || PATH=$PATH:$home
+self=$(realpath -s "${BASH_SOURCE[0]}")
+[[ $self =~ ^[A-Za-z0-9_./+-]+$ ]] || die "the path of this script must not contain spaces or special characters"
 [ "${BASH_SOURCE[0]}" = "$0" ] || return 0
 
-[ "${1:-}" != fetch ] || trap 'exit $(($? == 0 ? 0 : 255))' EXIT
-self=$(realpath -s "$0")
-[[ $self =~ ^[A-Za-z0-9_./+-]+$ ]] || die "the path of this script must not contain spaces or special characters"
 case ${1:-}:$# in
-settings:1 | restore:2 | verify:[12] | list:[12] | pgbackrest:* | backup:1 | pgbackrest-archive:2 | fetch:5)
+settings:1 | restore:2 | list:[12] | pgbackrest:* | backup:1 | pgbackrest-archive:2 | fetch:5)
 	[ "${2:-}" != --standby ] || usage
 	;;
-branch:4) exec quantadb-branch "${@:2}" ;;
+verify:[12]) run_program quantadb-verify-backup "${@:2}" ;;
+branch:4) run_program quantadb-branch "${@:2}" ;;
 restore:3) [ "$2" = --standby ] || usage ;;
 *) usage ;;
 esac
@@ -796,7 +774,6 @@ read_environment
 case $1 in
 settings) print_settings ;;
 restore) begin_work; if [ $# = 3 ]; then restore_standby "$3"; else restore "$2"; fi; outcome=0 ;;
-verify) use_running_version; source=${2:-$QUANTADB_CLUSTER_NAME}; begin_work; verify; outcome=0 ;;
 list) source=${2:-$QUANTADB_CLUSTER_NAME}; begin_work; list_backups; outcome=0 ;;
 pgbackrest) use_member "${PGDATA:-.}"; backrest "${@:2}" ;;
 backup) use_member "$PWD"; backup ;;
@@ -805,7 +782,7 @@ pgbackrest-archive)
 		say "not archiving \"$2\", because this server only hosts a witness or router member"
 	else
 		use_member "$PWD"
-		archive "$2"
+		exclusively archive "$2"
 	fi
 	;;
 fetch) work=$2; fetch "${@:3}" ;;
