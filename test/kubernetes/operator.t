@@ -39,7 +39,7 @@ sub manifest
 	return $ok ? $output : die "helm template failed: $output\n";
 }
 
-sub render { my (%values) = @_; return grep { defined } Load(manifest('operator', aggregateRoles => $false, %values)) }
+sub render { my (%values) = @_; return grep { defined } Load(manifest('operator', %values)) }
 sub places { my (@objects) = @_; return join ', ', sort map { "$_->{kind} " . ($_->{metadata}{namespace} // '-') } @objects }
 sub pod { my (@objects) = @_; return (grep { $_->{kind} eq 'Deployment' } @objects)[0]{spec}{template}{spec} }
 
@@ -78,12 +78,13 @@ subtest 'its chart' => sub {
 	my @objects = render();
 	is(places(@objects), 'Deployment shop, Role shop, RoleBinding shop, ServiceAccount shop', 'it has rights in one namespace');
 	is(places(grep { $_->{kind} =~ /Role$/ } render(namespaces => [qw(a b)])), 'Role a, Role b', 'or in those that are listed');
-	is(places(grep { $_->{kind} =~ /Role/ } render(allNamespaces => $true)), 'ClusterRole -, ClusterRoleBinding -', 'or in all');
+	is(places(grep { $_->{kind} =~ /Role/ } render(allNamespaces => $true, aggregateRoles => $false)), 'ClusterRole -, ClusterRoleBinding -', 'or in all');
 	like((helm([qw(template op)], 'operator', @$_[ 1, 2 ]))[1], $_->[0], "it refuses a bad $_->[1]")
 	  for [ qr/are required/, image => {} ], [ qr/own account/, allow => { serviceAccounts => ['op'] } ], [ qr/namespaces/, namespaces => ['a b'] ];
 
+	is(scalar(grep { $_->{kind} eq 'ClusterRole' } render(allNamespaces => $true)), 3, 'only that adds to the standard roles by default');
 	my %granted;
-	for my $role (grep { $_ && $_->{kind} =~ /^Cluster/ } Load(manifest('operator')))
+	for my $role (grep { $_->{kind} =~ /^Cluster/ } render(aggregateRoles => $true))
 	{
 		my @rights = map { my $verbs = $_->{verbs}; map { my $resource = $_; map { "$_ $resource" } @$verbs } @{ $_->{resources} } } @{ $role->{rules} };
 		push @{ $granted{$_} }, @rights for map { /aggregate-to-(\w+)/ } keys %{ $role->{metadata}{labels} };

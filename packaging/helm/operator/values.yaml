@@ -15,8 +15,8 @@ namespaces: []
 allNamespaces: false
 
 # Let the standard roles "admin" and "edit" change resources, and "view" read them, with any password
-# in a spec.  This needs the right to create ClusterRoles.
-aggregateRoles: true
+# in a spec.  This needs the right to create ClusterRoles.  The default is the value of allNamespaces.
+aggregateRoles: null
 
 # What the author of a resource may give its pods.
 allow:

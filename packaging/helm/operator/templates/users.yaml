@@ -1,5 +1,5 @@
-{{- /* Kubernetes adds these rules to its standard roles.  The value is missing in a reused release of 0.4.0. */}}
-{{- if ne (toString .Values.aggregateRoles) "false" }}
+{{- /* Kubernetes adds these rules to its standard roles.  By default, they need no further right to install. */}}
+{{- if kindIs "bool" .Values.aggregateRoles | ternary .Values.aggregateRoles .Values.allNamespaces }}
 {{- range $role, $targets := dict "view" (list "view" "edit" "admin") "edit" (list "edit" "admin") }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
