@@ -213,6 +213,35 @@ observe_claim(QdbVisit *visit, json_t *claim, json_t *set, json_t *template)
 	}
 }
 
+/* A StatefulSet uses a claim that it finds, such as one made from a snapshot, and does not label it. */
+static bool
+add_claim(QdbVisit *visit, json_t *set, const char *name)
+{
+	json_t	   *claim;
+
+	if (qdb_find_named(visit->claims, name) != NULL)
+		return true;
+	if ((claim = qdb_request("GET", qdb_path("PersistentVolumeClaim", visit->namespace, name), NULL)) == NULL)
+		return qdb_http_status == 404;
+	json_object_set(qdb_child(claim, "metadata"), "labels", AT(set, "spec", "template", "metadata", "labels"));
+	json_array_append(visit->claims, claim);
+	return true;
+}
+
+bool
+qdb_add_unlabeled_claims(QdbVisit *visit, json_t *set)
+{
+	EACH(template, templates_of(set))
+	{
+		for (int i = 0; i < NUMBER(set, "spec", "replicas") && i < QDB_MAX_PODS; i++)
+		{
+			if (!add_claim(visit, set, qdb_format("%s-%s-%d", NAME(template), NAME(set), i)))
+				return false;
+		}
+	}
+	return true;
+}
+
 void
 qdb_observe_claims(QdbVisit *visit)
 {

@@ -255,6 +255,18 @@ query(const QdbVisit *visit, int pod, const char *sql, const char *what)
 }
 
 /*
+ * A server that refuses our login, as with a wrong pgHba or auth.username, still works as a member.  If its pod
+ * is outdated, the replacement may be the only cure, and so must not wait for an answer.
+ */
+static bool
+needs_replacement(const QdbVisit *visit, int pod)
+{
+	const char *command[] = {"pg_isready", "--quiet", NULL};
+
+	return visit->seen.pods[pod].outdated && qdb_exec(visit->pods[pod], QUERY_SECONDS, command) != NULL;
+}
+
+/*
  * A member that restarts refuses connections before Kubernetes notices.  If another one has
  * answered, such a pod therefore counts as not ready, and the probe has not failed.
  */
@@ -273,9 +285,10 @@ qdb_probe_members(QdbVisit *visit)
 			continue;
 		if ((answer = parse(query(visit, i, probe_query, "read the configuration"))) == NULL)
 		{
-			pod->ready = false;
 			COPY(pod->why, qdb_error);
-			continue;
+			if (!(pod->ready = needs_replacement(visit, i)))
+				continue;
+			COPY(cluster->reload_error, pod->why);
 		}
 		cluster->probed = true;
 		pod->loaded = EQUAL(TEXT(answer, "mark"), visit->mark);

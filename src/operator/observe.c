@@ -109,6 +109,7 @@ observe_secrets(QdbVisit *visit)
 	{
 		time_t		renewal = qdb_parse_time(TEXT(secret, "metadata", "annotations", "quantadb/renew-after"));
 
+		visit->seen.objects.password_lost |= AT(secret, "metadata", "annotations", "quantadb/password-lost") != NULL;
 		visit->seen.release.dirty |= renewal >= last_run && renewal < time(NULL) - 1;
 		EACH(change, AT(secret, "metadata", "managedFields"))
 		{
@@ -249,6 +250,8 @@ observe_objects(QdbVisit *visit)
 	{
 		notice_edit(visit, set);
 		read_refusals(visit, set);
+		if (!qdb_add_unlabeled_claims(visit, set))
+			return false;
 	}
 	visit->seen.release.dirty |= visit->edited_set != NULL || visit->map == NULL;
 	qdb_observe_claims(visit);

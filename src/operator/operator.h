@@ -157,6 +157,7 @@ extern bool qdb_discard_check(const QdbVisit *visit);
 extern bool qdb_claims_can_follow(const QdbVisit *visit, json_t *rendered_set);
 extern json_t *qdb_claim_sizes(json_t *set);
 extern bool qdb_has_claim_sizes(json_t *set, json_t *sizes);
+extern bool qdb_add_unlabeled_claims(QdbVisit *visit, json_t *set);
 extern void qdb_observe_claims(QdbVisit *visit);
 extern bool qdb_grow_claim(const QdbVisit *visit, const char *name, const char *size, bool dry_run);
 extern bool qdb_cancel_growth(const QdbVisit *visit);

@@ -73,10 +73,11 @@ sub keep_only_volumes
 	wait_for('all pods to stop', sub { !$db->pods });
 	$db->ctl('delete', 'secrets,configmaps', $selector);
 	$db->propose;
-	like($db->await_reason('Refused|Running'), qr/set app.password/, "with only the volumes, the application's password is not replaced");
+	like($db->await_reason('Refused|Running'), qr/set app.password/, "with only the volumes, the application's password is missed");
+	ok(logs_in($db, $uri), 'but the first URI works, with TLS');
 	$db->upgrade(app => { database => 'shop', password => $password });
 	$db->settle;
-	ok(logs_in($db, $uri), 'once it is given, the first URI works, with TLS');
+	ok(logs_in($db, $uri), 'also once the password is given');
 	ok(logs_in($db, superuser($db), secret($db, 'db-ca', 'ca.crt')), "so do the superuser's new password and the new CA");
 	$db->check_rows;
 	return;

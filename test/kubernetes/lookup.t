@@ -134,13 +134,36 @@ subtest 'only the volumes' => sub {
 	my $back = install({}, %given, %operator);
 	is(features($back), 'tls followSecret', "with the operator, TLS stays on, and the superuser's new password is set");
 	like(secret($back, 'db-app', 'uri'), qr/^postgresql:..shop:given@.*sslmode=require$/, 'the URI is the same');
-	like(features(install({}, %app, %operator)), qr/a generated password would replace that of role shop/, "an application's lost password is not replaced");
 	like(features($api->render($chart, { %namespace, %volumes{'PersistentVolumeClaim/data-db-2'} }, \%image)), qr/would not be that of the database/,
 		'Helm alone generates no password for a volume of any voter');
 	my %mine = (%image, auth => { existingSecret => 'mine' });
 	my $reinstalled = install({}, %mine);
 	is(features($reinstalled), 'tls', 'with a given password, it offers TLS and sets no password');
 	is(features(upgrade(without($reinstalled, 'ConfigMap/db'), %mine)), 'tls', 'and that stays so');
+};
+
+subtest "the application's lost password" => sub {
+	my $refusal = qr/a generated password would replace that of role shop/;
+	my $state = sub {
+		my $objects = must(@_);
+		my ($mounted) = grep { $_->{name} eq 'passwords' } @{ $objects->{'StatefulSet/db'}{spec}{template}{spec}{volumes} };
+		return [ $objects->{'Secret/db-app'}{data}{password}, $objects->{'Secret/db-app'}{metadata}{annotations}{'quantadb/password-lost'},
+			$mounted->{projected}{sources}[-1]{secret}{optional} ? 'optional' : 'required' ];
+	};
+	my $lost = install({}, %app, %operator);
+	is_deeply($state->($lost), [ undef, 'true', 'optional' ], 'with the operator, the pods start, and the role keeps it');
+	is_deeply(upgrade($lost, %app, %operator), $lost, 'a repair does not replace it either');
+	is_deeply($state->(upgrade($lost, %image, %operator, app => { database => 'shop', password => 'given' })),
+		[ encode_base64('given', ''), undef, 'required' ], 'it can be given later');
+	like(features(upgrade(without($new, qw(Secret/db-app Secret/db.copy)), %app)), $refusal, 'Helm alone refuses');
+	my $other = dclone(without($lost, 'Secret/db-app'));
+	$other->{'StatefulSet/db'}{spec}{template}{spec}{volumes} = [];
+	like(features(upgrade($other, %app, %operator)), $refusal, 'and so does the operator if the application is new');
+};
+
+subtest 'a volume of the user' => sub {
+	my %backup = (enabled => $true, existingSecret => 'keys', repository => { type => 'gcs' });
+	is(upgrade($new, %app, backup => \%backup, extraVolumes => [ { name => 'backup-keys', emptyDir => {} } ])->{error}, undef, 'can keep a name that 0.4.0 allowed');
 };
 
 subtest "the router's account" => sub {

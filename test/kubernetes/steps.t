@@ -17,7 +17,7 @@ my $then = '2026-01-01T00:00:00Z';
 
 run([qw(pkg-config --cflags --libs jansson yaml-0.1 libcurl libcrypto)], '>', \my $flags) or die "a library is missing\n";
 run([ $ENV{CC} // 'cc', qw(-D_GNU_SOURCE -Isrc test/kubernetes/turn.c -o), "$scratch/turn",
-	(map { "-Wl,--wrap=qdb_$_" } qw(list list_metadata request patch delete ask_member)),
+	(map { "-Wl,--wrap=qdb_$_" } qw(list list_metadata request patch delete ask_member exec)),
 	(grep { !/main/ } glob 'src/operator/*.c src/core/operator/*.c'), split ' ', $flags ]) or die "could not compile\n";
 
 # This helm prints $RELEASE in a dry run, and otherwise keeps its values.
@@ -121,6 +121,44 @@ subtest 'a deleted claim' => sub {
 	is($result->{writes}, 'PATCH secrets/v1, PATCH roles/db-router', 'the router loses its right until the next repair');
 	$world->{Role}{rules} = $result->{bodies}[1]{rules};
 	is(turn($world)->{writes}, '', 'once');
+};
+
+subtest 'a claim that a person has created' => sub {
+	my $world = world();
+	my $claim = $world->{unlabeled}{'data-db-0'} = pop @{ $world->{PersistentVolumeClaim} };
+	delete $claim->{metadata}{labels};
+	$world->{StatefulSet} = [ set('20Gi') ];
+	is(turn($world)->{writes}, 'PATCH persistentvolumeclaims/data-db-0', 'grows with the others');
+	$claim->{metadata}{deletionTimestamp} = $then;
+	$world->{resource}{spec}{stopped} = $true;
+	like(turn($world)->{Stalled}, qr/^True VolumeDeleted: claim data-db-0/, 'and prevents a stop while it is being deleted');
+};
+
+subtest 'a server that refuses the operator' => sub {
+	my $world = world();
+	delete $world->{resource}{status}{completedRevision};
+	$world->{programs}{'db-0'} = { pg_isready => '' };
+	like(turn({ %$world, waited => 900 })->{Stalled}, qr/^True Blocked: .*could not read the configuration/, 'stalls the change');
+	$world->{StatefulSet}[0]{status}{updateRevision} = 'undone';
+	is(turn($world)->{writes}, 'POST pods/db-0/eviction', 'and is replaced when that is undone');
+
+	my $three = world(voters => 3);
+	$three->{StatefulSet}[0]{spec}{replicas} = 3;
+	$three->{ConfigMap}[0]{data}{voters} = '3';
+	$three->{revisions}[0]{metadata}{labels}{'operator.quantadb/applied'} =~ s/[.]c[.]1/.c.3/;
+	$three->{StatefulSet}[0]{status}{updateRevision} = 'undone';
+	$three->{Pod} = [ map { +{ %{ $world->{Pod}[0] }, metadata => { name => "db-$_", labels => { 'controller-revision-hash' => $_ < 2 ? 'undone' : 'bad' } } } } 0 .. 2 ];
+	@{ $three->{member} }{qw(can_lose nodes)} = (1, [ map { +{ name => "db-$_", role => 'voter' } } 0 .. 2 ]);
+	$three->{programs} = { 'db-0' => { psql => '{}' }, 'db-1' => { psql => '{}' }, 'db-2' => { pg_isready => '' } };
+	is(turn($three)->{writes}, 'POST pods/db-2/eviction', 'also if the others answer');
+	is(turn({ %$three, programs => { %{ $three->{programs} }, $_ => {} } })->{writes}, '', "but not while $_ is restarting") for qw(db-1 db-2);
+};
+
+subtest 'a lost password' => sub {
+	my $world = world();
+	$world->{revisions}[0]{metadata}{creationTimestamp} = $then;
+	$world->{Secret} = [ { metadata => { name => 'db-app', annotations => { 'quantadb/password-lost' => 'true' } } } ];
+	like(turn($world)->{Stalled}, qr/^True Refused: .*set app.password/, 'is reported');
 };
 
 subtest 'a failed run' => sub {

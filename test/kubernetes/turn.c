@@ -3,7 +3,8 @@
  *		For steps.t: observes the resource "db", takes the next step, and reports.
  *
  * Standard input has the objects by kind, the members' answer as "member", and as "refusals" the number of
- * pods that are not admitted.  The output has the resulting status, and the writes.
+ * pods that are not admitted.  "unlabeled" has claims by name, and "programs" what those in a pod print.
+ * The output has the resulting status, and the writes.
  *
  * Link with --wrap for each function below.
  */
@@ -38,6 +39,13 @@ json_t *
 __wrap_qdb_request(const char *method, const char *path, const json_t *body)
 {
 	qdb_http_status = 200;
+	if (EQUAL(method, "GET") && strstr(path, "/persistentvolumeclaims/") != NULL)
+	{
+		json_t	   *claim = AT(input, "unlabeled", strrchr(path, '/') + 1);
+
+		qdb_http_status = claim != NULL ? 200 : 404;
+		return claim;
+	}
 	if (EQUAL(method, "GET"))
 		return strstr(path, "/roles/") != NULL ? AT(input, "Role") : qdb_build("{sO?}", "items", AT(input, "Event"));
 	if (EQUAL(path, qdb_path("Pod", "shop", NULL)) && NUMBER(input, "refusals") > 0)
@@ -68,6 +76,15 @@ __wrap_qdb_ask_member(const char *address, const char *route)
 	return EQUAL(route, "/metrics") ? TEXT(input, "metrics") : TEXT(input, "member");
 }
 
+const char *
+__wrap_qdb_exec(json_t *pod, int seconds, const char *const *command)
+{
+	json_t	   *output = AT(input, "programs", NAME(pod), command[EQUAL(command[0], "env") ? 2 : 0]);
+
+	qdb_fail("it has failed");
+	return json_string_value(output);
+}
+
 int
 main(void)
 {
@@ -84,6 +101,12 @@ main(void)
 		return 1;
 	visit.seen.waited_seconds = NUMBER(input, "waited");
 	next = qdb_next_operator_step(&visit.seen);
+	if (next.step == QDB_STEP_PROBE)
+	{
+		if (!qdb_probe_members(&visit))
+			visit.seen.failed[next.step] = qdb_error;
+		next = qdb_next_operator_step(&visit.seen);
+	}
 	if (!qdb_take_step(&visit, &next))
 	{
 		visit.seen.failed[next.step] = qdb_error;

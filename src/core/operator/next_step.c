@@ -543,6 +543,14 @@ follow_upgrade(const QdbSeen *seen, QdbNextStep *next)
 }
 
 static bool
+be_ready(const QdbSeen *seen, QdbNextStep *next, const char *reason, const char *message)
+{
+	if (seen->objects.password_lost)
+		return STALL("Refused", "the cluster runs, but the application's password is in no Secret, and is not replaced; set app.password to it, or to a new one");
+	return REST(QDB_OUTLOOK_READY, reason, "%s", message);
+}
+
+static bool
 rest(const QdbSeen *seen, QdbNextStep *next)
 {
 	char		why[QDB_STATUS_TEXT_SIZE];
@@ -551,7 +559,7 @@ rest(const QdbSeen *seen, QdbNextStep *next)
 		return REST(QDB_OUTLOOK_UNREADY, has_primary(seen) ? "Degraded" : "Unavailable", "%s", why);
 	if (!seen->objects.routers_ready)
 		return REST(QDB_OUTLOOK_UNREADY, "Degraded", "not all router pods are ready");
-	return REST(QDB_OUTLOOK_READY, "Running", "the cluster runs as specified");
+	return be_ready(seen, next, "Running", "the cluster runs as specified");
 }
 
 /* While a sidecar fails, the disruption budget is used up, although every member is working. */
@@ -614,7 +622,7 @@ converge(const QdbSeen *seen, QdbNextStep *next)
 	if (add_pods(seen, next))
 		return true;
 	if (is_asleep(seen))
-		return completed ? REST(QDB_OUTLOOK_READY, "Asleep", "the next client wakes the cluster") :
+		return completed ? be_ready(seen, next, "Asleep", "the next client wakes the cluster") :
 			REST(QDB_OUTLOOK_UNREADY, "Asleep", "the change continues when a client wakes the cluster");
 	if (seen->objects.stale)
 		return AWAIT("Applying", "Kubernetes has not yet processed the change of a StatefulSet");

@@ -93,6 +93,7 @@ typedef struct QdbSeenObjects
 	bool		deleting;		/* any StatefulSet */
 	bool		stale;			/* a controller has not seen the last change */
 	bool		routers_ready;
+	bool		password_lost;	/* the application's Secret lacks it */
 	char		why_no_pod[QDB_STATUS_TEXT_SIZE / 2];
 	int			claimed_pods;	/* 1 + the highest ordinal that has a claim */
 	char		deleted_claim[QDB_POD_NAME_SIZE * 2];	/* goes with its pod */

@@ -11,8 +11,9 @@
 {{- $user := $owner }}
 {{- $options := include "quantadb.tlsSecretName" $ | empty | ternary list (list "sslmode=require") }}
 {{- $jdbc := append $options (print "user=" $owner) }}
+{{- $lost := include "quantadb.appPasswordLost" $ }}
 {{- /* A copy of the password in another Secret would be wrong after the next change of that Secret. */}}
-{{- if not $app.existingSecret }}
+{{- if not (or $app.existingSecret $lost) }}
   {{- $kept := include "quantadb.keptValue" (list $ "-app" "password") | b64dec }}
   {{- $password := $app.password | default $kept }}
   {{- if not $password }}
@@ -42,6 +43,9 @@ metadata:
   {{- include "quantadb.metadata" (list $ "-app") | nindent 2 }}
   annotations:
     helm.sh/resource-policy: keep
+    {{- if $lost }}
+    quantadb/password-lost: "true"
+    {{- end }}
 type: Opaque
 data:
   {{- range $key, $value := $data }}

@@ -110,6 +110,26 @@ the context, the suffix of the Secret's name, and the key.
 {{- end }}
 
 {{/*
+Empty unless the application's generated password is in no Secret any more.  The role then keeps it, and its
+clients keep working.  Only the operator goes on in that case, because its status can ask for the password.
+*/}}
+{{- define "quantadb.appPasswordLost" -}}
+{{- if and (hasKey .Values.parameters "quantadb_operator.configuration") (not .Values.app.password) (not .Values.app.existingSecret) -}}
+  {{- if and (not (include "quantadb.keptValue" (list . "-app" "password"))) (include "quantadb.hasVolumes" .) -}}
+    {{- $name := include "quantadb.name" . -}}
+    {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+    {{- $lost := empty $set -}}
+    {{- range dig "spec" "template" "spec" "volumes" list $set -}}
+      {{- range dig "projected" "sources" list . -}}
+        {{- $lost = or $lost (eq (dig "secret" "name" "" .) (print $name "-app")) -}}
+      {{- end -}}
+    {{- end -}}
+    {{- if $lost }}true{{ end -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/*
 Empty at first, and changes whenever the router's ServiceAccount is created again.  That replaces the router's
 pod, whose token is valid only for the deleted account, and which could therefore not wake the cluster.
 */}}

@@ -115,7 +115,7 @@ spec:
         - {name: initdb, mountPath: /docker-entrypoint-initdb.d, readOnly: true}
         {{- end }}
         {{- if and $backup $.Values.backup.existingSecret }}
-        - {name: backup-keys, mountPath: /etc/quantadb/backup-keys, readOnly: true}
+        - {name: quantadb-backup-keys, mountPath: /etc/quantadb/backup-keys, readOnly: true}
         {{- end }}
         {{- if and $backup $.Values.backup.caConfigMap }}
         - {name: backup-ca, mountPath: /etc/quantadb/backup-ca, readOnly: true}
@@ -159,6 +159,9 @@ spec:
           - secret:
               name: {{ $.Values.app.existingSecret | default (print $name "-app") | quote }}
               items: [{key: password, path: {{ quote $owner }}}]
+              {{- if include "quantadb.appPasswordLost" $ }}
+              optional: true
+              {{- end }}
           {{- end }}
     {{- end }}
     {{- with $tls }}
@@ -177,7 +180,7 @@ spec:
           {{- end }}
     {{- end }}
     {{- if and $backup $.Values.backup.existingSecret }}
-    - name: backup-keys
+    - name: quantadb-backup-keys
       secret: {secretName: {{ quote $.Values.backup.existingSecret }}, defaultMode: 288}
     {{- end }}
     {{- if and $backup $.Values.backup.caConfigMap }}

@@ -87,7 +87,7 @@
 {{- end }}
 
 {{- range .Values.extraVolumes }}
-  {{- if has .name (list "data" "wal" "tmp" "shm" "config" "secrets" "passwords" "hba" "tls" "initdb" "backup-ca" "backup-keys") }}
+  {{- if has .name (list "data" "wal" "tmp" "shm" "config" "secrets" "passwords" "hba" "tls" "initdb" "backup-ca" "quantadb-backup-keys") }}
     {{- fail (printf "extraVolumes cannot have the name %s, which the chart uses" .name) }}
   {{- end }}
 {{- end }}
