@@ -89,6 +89,7 @@ observe_release(QdbVisit *visit)
 	release->known = release->exists && read_applied(visit->revision, &release->applied);
 	release->owned = read_owner(visit, visit->last_revision);
 	release->dirty = !EQUAL(status, "deployed") || EQUAL(LABEL(visit->revision, QDB_DIRTY_LABEL), "true");
+	release->overtaken = EQUAL(status, "superseded");
 	release->pending = strncmp(status, "pending", strlen("pending")) == 0 || EQUAL(status, "uninstalling");
 	release->last_is_ours = !EQUAL(status, "uninstalling") && read_applied(visit->last_revision, &later);
 	release->completed = release->exists &&

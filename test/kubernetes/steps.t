@@ -161,6 +161,14 @@ subtest 'a lost password' => sub {
 	like(turn($world)->{Stalled}, qr/^True Refused: .*set app.password/, 'is reported');
 };
 
+subtest 'a deleted revision' => sub {
+	my $world = world();
+	$world->{revisions}[0]{metadata}{labels}{status} = 'superseded';
+	ok(turn($world)->{values}, 'is repaired from the one before it');
+	$world->{resource}{spec}{app} = { password => 'newer' };
+	like(turn($world)->{Ready}, qr/^False Checking/, 'unless that would bring an earlier spec back');
+};
+
 subtest 'a failed run' => sub {
 	my $world = world();
 	push @{ $world->{revisions} }, dclone($world->{revisions}[0]);

@@ -65,11 +65,12 @@ is_asleep(const QdbSeen *seen)
 	return seen->objects.sleeps && seen->objects.exists && seen->objects.replicas == 0;
 }
 
+/* The values of an overtaken revision would bring back an earlier password, or earlier voters. */
 static bool
 needs_repair(const QdbSeen *seen)
 {
 	return seen->release.exists && (seen->release.known || seen->objects.voters > 0) &&
-		(seen->release.dirty || !seen->objects.exists);
+		((seen->release.dirty && !seen->release.overtaken) || !seen->objects.exists);
 }
 
 static bool

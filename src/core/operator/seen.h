@@ -72,6 +72,7 @@ typedef struct QdbSeenRelease
 	bool		exists;			/* a revision has succeeded */
 	bool		known;			/* we made that one, so "applied" is valid */
 	bool		dirty;			/* the objects may differ from it */
+	bool		overtaken;		/* by a complete run whose revision is gone */
 	bool		last_is_ours;	/* the last revision, whatever its outcome */
 	bool		pending;		/* that one has not ended */
 	bool		owned;			/* it and the objects belong to the resource */
