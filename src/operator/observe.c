@@ -89,6 +89,7 @@ observe_release(QdbVisit *visit)
 	release->known = release->exists && read_applied(visit->revision, &release->applied);
 	release->owned = read_owner(visit, visit->last_revision);
 	release->dirty = !EQUAL(status, "deployed") || EQUAL(LABEL(visit->revision, QDB_DIRTY_LABEL), "true");
+	release->overtaken = EQUAL(status, "superseded");
 	release->pending = strncmp(status, "pending", strlen("pending")) == 0 || EQUAL(status, "uninstalling");
 	release->last_is_ours = !EQUAL(status, "uninstalling") && read_applied(visit->last_revision, &later);
 	release->completed = release->exists &&
@@ -109,6 +110,7 @@ observe_secrets(QdbVisit *visit)
 	{
 		time_t		renewal = qdb_parse_time(TEXT(secret, "metadata", "annotations", "quantadb/renew-after"));
 
+		visit->seen.objects.password_lost |= AT(secret, "metadata", "annotations", "quantadb/password-lost") != NULL;
 		visit->seen.release.dirty |= renewal >= last_run && renewal < time(NULL) - 1;
 		EACH(change, AT(secret, "metadata", "managedFields"))
 		{
@@ -249,6 +251,8 @@ observe_objects(QdbVisit *visit)
 	{
 		notice_edit(visit, set);
 		read_refusals(visit, set);
+		if (!qdb_add_unlabeled_claims(visit, set))
+			return false;
 	}
 	visit->seen.release.dirty |= visit->edited_set != NULL || visit->map == NULL;
 	qdb_observe_claims(visit);

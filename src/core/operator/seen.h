@@ -72,6 +72,7 @@ typedef struct QdbSeenRelease
 	bool		exists;			/* a revision has succeeded */
 	bool		known;			/* we made that one, so "applied" is valid */
 	bool		dirty;			/* the objects may differ from it */
+	bool		overtaken;		/* by a complete run whose revision is gone */
 	bool		last_is_ours;	/* the last revision, whatever its outcome */
 	bool		pending;		/* that one has not ended */
 	bool		owned;			/* it and the objects belong to the resource */
@@ -93,6 +94,7 @@ typedef struct QdbSeenObjects
 	bool		deleting;		/* any StatefulSet */
 	bool		stale;			/* a controller has not seen the last change */
 	bool		routers_ready;
+	bool		password_lost;	/* the application's Secret lacks it */
 	char		why_no_pod[QDB_STATUS_TEXT_SIZE / 2];
 	int			claimed_pods;	/* 1 + the highest ordinal that has a claim */
 	char		deleted_claim[QDB_POD_NAME_SIZE * 2];	/* goes with its pod */
