@@ -87,7 +87,8 @@ unregister_login(int code, Datum index)
 {
 	volatile Login *login = &logins->entries[DatumGetInt32(index)];
 
-	if (is_from_elsewhere(login))
+	/* A login can still fail after its authentication, for example because the database does not exist. */
+	if (is_from_elsewhere(login) && IsNormalProcessingMode())
 		pg_atomic_write_u64(&logins->left_us, qdb_now_us());
 	pg_write_barrier();
 	login->pid = 0;
@@ -135,7 +136,10 @@ qdb_count_logins(QdbSleepMessage *report)
 		pg_read_barrier();
 		if (pid == 0 || !(report->seal || is_from_elsewhere(login)))
 			continue;
-		report->idleness = is_from_elsewhere(login) ? QDB_NOT_IDLE : QDB_IDLE_SOON;
+
+		/* A login that has no database yet may still fail, so it only delays the attempt. */
+		report->idleness = is_from_elsewhere(login) && OidIsValid(ProcGlobal->allProcs[i].databaseId) ?
+			QDB_NOT_IDLE : QDB_IDLE_SOON;
 		snprintf(report->why, sizeof(report->why), "process %d is %s", pid,
 				 login->router == 0 ? "a direct connection" :
 				 is_from_elsewhere(login) ? "a session of another router" : "a session that has not ended yet");

@@ -52,7 +52,7 @@ static enum
 static QdbJob job = {.starts_servers = true};
 static const char *job_setting;
 static int64 job_started_us;
-static bool job_stopped;
+static const char *job_stopped; /* why, or NULL */
 static bool job_failed_to_start;
 
 static const char *const obstacles[] = {
@@ -126,18 +126,26 @@ start_command(const char *setting, const char *command)
 {
 	job_setting = setting;
 	job_started_us = qdb_co.now_us;
-	job_stopped = false;
+	job_stopped = NULL;
 	job_failed_to_start = !qdb_start_job(&job, "quantadb sleep",
 										 psprintf("unset " QDB_GUEST_VARIABLE " " QDB_GUEST_COLLECTED "; %s", command));
 	if (job_failed_to_start)
 		ereport(WARNING, (errmsg("[cluster] could not start %s: %m", setting)));
 }
 
+static void
+stop_command(const char *why)
+{
+	if (job.supervisor == 0 || job_stopped != NULL)
+		return;
+	job_stopped = why;
+	qdb_stop_job(&job);
+}
+
 static QdbCommandState
 watch_command(void)
 {
 	int			result;
-	bool		canceled = qdb_wake_command[0] == '\0';
 
 	if (stop_step != STOP_NOT_DUE)
 		return QDB_COMMAND_RUNNING;
@@ -150,19 +158,17 @@ watch_command(void)
 		return QDB_COMMAND_NONE;
 	if (!qdb_job_has_ended(&job, &result))
 	{
-		if (!job_stopped && (canceled || qdb_co.now_us - job_started_us > qdb_sleep_timeout_ms * INT64CONST(1000)))
-		{
-			job_stopped = true;
-			qdb_stop_job(&job);
-		}
+		if (qdb_wake_command[0] == '\0')
+			stop_command("it was canceled");
+		else if (qdb_co.now_us - job_started_us > qdb_sleep_timeout_ms * INT64CONST(1000))
+			stop_command("it was stopped by quantadb.sleep_timeout");
 		return QDB_COMMAND_RUNNING;
 	}
-	if (result == 0 && !job_stopped)
+	if (result == 0 && job_stopped == NULL)
 		return QDB_COMMAND_SUCCEEDED;
 	ereport(WARNING,
 			(errmsg("[cluster] %s failed: %s", job_setting,
-					!job_stopped ? wait_result_to_str(result) :
-					canceled ? "it was canceled" : "it was stopped by quantadb.sleep_timeout"),
+					job_stopped != NULL ? job_stopped : wait_result_to_str(result)),
 			 errhint("The output of the command precedes this message.")));
 	return QDB_COMMAND_FAILED;
 }
@@ -187,7 +193,7 @@ why_not_asking(const QdbSleepView *view)
 		return "quantadb.sleep_after, quantadb.sleep_command and quantadb.wake_command are not all set";
 	if (view->serving_epoch == 0)
 		return "no primary is reachable";
-	if (sleeper.record != QDB_NO_WAKE_OWED)
+	if (sleeper.record != QDB_NO_WAKE_OWED && view->present != view->members)
 		return "a member has not returned from the last sleep";
 	if (pg_atomic_read_u64(qdb_router_count(QDB_ROUTER_LISTENS)) == 0 || qdb_router_pid() == 0)
 		return "the router is not listening";
@@ -210,7 +216,7 @@ explain_wake(const QdbSleeper *next, const QdbSleepView *view)
 	pg_read_barrier();
 	if (next->phase == QDB_AWAKE)
 		reason = "the servers were started";
-	else if (!next->stopped)
+	else if (!next->stopped && hold->client[0] == '\0')
 		reason = "its stop did not complete";
 	else if (view->upkeep_is_due)
 		reason = "the certificate of the router member had to be renewed";
@@ -222,9 +228,7 @@ explain_wake(const QdbSleeper *next, const QdbSleepView *view)
 static void
 announce(const QdbSleeper *next, const QdbSleepView *view, const char *why)
 {
-	bool		ends_sleep = (sleeper.phase == QDB_STOPPING || sleeper.phase == QDB_ASLEEP) && next->phase != QDB_ASLEEP;
-
-	if (ends_sleep)
+	if ((sleeper.phase == QDB_STOPPING || sleeper.phase == QDB_ASLEEP) && next->phase != QDB_ASLEEP)
 	{
 		/* Counted before the election, so that monitoring never takes that for a failover. */
 		status.wakes++;
@@ -319,8 +323,7 @@ static QdbSleepView
 collect_view(void)
 {
 	uint64		hold = pg_atomic_read_u64(&qdb_router_hold()->wanted);
-
-	return (QdbSleepView) {
+	QdbSleepView view = {
 		.now_us = qdb_co.now_us,
 		.timeout_us = qdb_sleep_timeout_ms * INT64CONST(1000),
 		.can_wake = qdb_wake_command[0] != '\0',
@@ -333,6 +336,9 @@ collect_view(void)
 		.serving_epoch = primary_serves() ? qdb_co.state->epoch : 0,
 		.command = watch_command(),
 	};
+
+	qdb_view_members(&view);
+	return view;
 }
 
 void
@@ -352,7 +358,6 @@ qdb_sleeper_tick(void)
 	}
 	if (asking && sleeper.phase < QDB_STOPPING)
 		view.idleness = qdb_members_idleness(&sleeper, &why);
-	qdb_view_members(&view);
 	next = sleeper;
 	action = qdb_advance_sleeper(&next, &view);
 	if (!store_record(&next) && action == QDB_RUN_SLEEP_COMMAND)
@@ -366,6 +371,8 @@ qdb_sleeper_tick(void)
 	sleeper = next;
 	if (action == QDB_RUN_SLEEP_COMMAND)
 		stop_step = STOP_DUE;
+	else if (action == QDB_CANCEL_COMMAND)
+		stop_command("it was stopped, so that clients need not wait for it");
 	else if (action == QDB_RUN_WAKE_COMMAND)
 		start_command("quantadb.wake_command", qdb_wake_command);
 	advance_stop();

@@ -5,7 +5,7 @@
  * The servers are one process here.  The sleep command only requests their stop, which takes effect
  * at any later time unless a wake command succeeds first.  Either command can fail, or end with a
  * crash of the router member, before or after it has had its effect.  The wake of single members that
- * stay behind is not modeled; test/unit/test_sleep.c has its rules.
+ * stay behind is not modeled, nor are commands whose success is false; test/unit/test_sleep.c has their rules.
  *
  * Three things must hold.  No stop of ours meets a session.  Servers that we have stopped are recorded
  * as such, so that they are woken.  Servers that an administrator has stopped are not woken.  Rules that

@@ -104,8 +104,90 @@ failed_stop_is_undone(void)
 		view.now_us += late * TIMEOUT;
 		CHECK(waits_in(QDB_WAKING, late ? QDB_COMMAND_SUCCEEDED : QDB_COMMAND_FAILED));
 		CHECK(step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND && qdb_sleeper_holds(&sleeper, &view));
-		CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_SUCCEEDED) && sleeper.record == QDB_NO_WAKE_OWED);
+		view.idleness = QDB_NOT_IDLE;
+		CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_SUCCEEDED) && sleeper.stop_failed);
+		view.now_us += TIMEOUT;
+		CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && sleeper.record == QDB_NO_WAKE_OWED);
 	}
+}
+
+static void
+late_stop_is_undone(void)
+{
+	for (int sleeps_again = 0; sleeps_again < 2; sleeps_again++)
+	{
+		reach(QDB_STOPPING);
+		CHECK(waits_in(QDB_STOPPING, QDB_COMMAND_SUCCEEDED));
+		view.now_us += QDB_STOP_PATIENCE_US;
+		view.active_us++;
+		CHECK(waits_in(QDB_WAKING, QDB_COMMAND_NONE) && step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND);
+		CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_SUCCEEDED) && sleeper.stop_failed);
+		if (sleeps_again)
+			CHECK(waits_in(QDB_HOLDING, QDB_COMMAND_NONE));
+		view.serving_epoch = view.present = 0;
+		CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE));
+		view.now_us += QDB_WAKE_PATIENCE_US;
+		CHECK(step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND);
+	}
+}
+
+static void
+client_does_not_wait_for_commands_that_hang(void)
+{
+	reach(QDB_STOPPING);
+	view.serving_epoch = 0;
+	view.present = 4;
+	view.now_us += QDB_STOP_PATIENCE_US;
+	CHECK(waits_in(QDB_STOPPING, QDB_COMMAND_RUNNING));
+	view.active_us++;
+	CHECK(step(QDB_COMMAND_RUNNING) == QDB_CANCEL_COMMAND);
+	CHECK(waits_in(QDB_WAKING, QDB_COMMAND_FAILED) && sleeper.stop_failed);
+	CHECK(step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND);
+
+	/* The wake command hangs too, after it has started the others. */
+	view.now_us += QDB_WAKE_PATIENCE_US;
+	view.serving_epoch = EPOCH + 1;
+	view.present = ALL;
+	CHECK(waits_in(QDB_WAKING, QDB_COMMAND_RUNNING) && !qdb_sleeper_holds(&sleeper, &view));
+
+	/* Or they were still shutting down. */
+	view.serving_epoch = 0;
+	view.present = 4;
+	view.now_us += QDB_STOP_PATIENCE_US;
+	CHECK(step(QDB_COMMAND_RUNNING) == QDB_CANCEL_COMMAND && waits_in(QDB_WAKING, QDB_COMMAND_FAILED));
+	view.now_us += QDB_WAKE_FIRST_RETRY_US;
+	CHECK(step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND && waits_in(QDB_WAKING, QDB_COMMAND_RUNNING));
+
+	/* After a complete stop, a slow wake command has all of its time. */
+	reach(QDB_WAKING);
+	view.now_us += QDB_STOP_PATIENCE_US;
+	CHECK(waits_in(QDB_WAKING, QDB_COMMAND_RUNNING));
+}
+
+static void
+stopped_member_does_not_block_a_majority(void)
+{
+	/* A server exits again before there is a primary. */
+	reach(QDB_WAKING);
+	view.present = 1;
+	CHECK(waits_in(QDB_WAKING, QDB_COMMAND_SUCCEEDED));
+	view.present = 0;
+	view.now_us += QDB_WAKE_PATIENCE_US;
+	CHECK(step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND);
+
+	/* An administrator stops the two that have served. */
+	view.present = 3;
+	view.serving_epoch = EPOCH + 1;
+	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_SUCCEEDED));
+	view.serving_epoch = view.present = 0;
+	view.now_us += TIMEOUT;
+	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE));
+
+	/* One of them runs again, and needs the third. */
+	view.present = 1;
+	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE));
+	view.now_us += QDB_WAKE_LAST_RETRY_US;
+	CHECK(step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND);
 }
 
 static void
@@ -296,14 +378,16 @@ short_wakes_add_up_for_autovacuum(void)
 }
 
 static void
-wake_that_starts_nothing_is_not_repeated(void)
+wake_that_starts_nothing_is_repeated(void)
 {
 	reach(QDB_WAKING);
-	CHECK(waits_in(QDB_WAKING, QDB_COMMAND_SUCCEEDED));
+	CHECK(waits_in(QDB_WAKING, QDB_COMMAND_SUCCEEDED) && waits_in(QDB_WAKING, QDB_COMMAND_NONE));
+	view.now_us += QDB_WAKE_PATIENCE_US;
+	CHECK(step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND && waits_in(QDB_WAKING, QDB_COMMAND_SUCCEEDED));
+	CHECK(sleeper.failures == 0 && qdb_sleeper_holds(&sleeper, &view));
 	view.now_us += TIMEOUT;
 	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && sleeper.failures == 1);
-	view.active_us++;
-	CHECK(waits_in(QDB_AWAKE, QDB_COMMAND_NONE) && sleeper.failures == 1);
+	CHECK(step(QDB_COMMAND_NONE) == QDB_RUN_WAKE_COMMAND);
 	view.serving_epoch = EPOCH + 1;
 	view.present = ALL;
 	(void) step(QDB_COMMAND_NONE);
@@ -428,6 +512,9 @@ static const Test tests[] = {
 	TEST(anything_ends_the_preparation),
 	TEST(request_waits_for_the_stop),
 	TEST(failed_stop_is_undone),
+	TEST(late_stop_is_undone),
+	TEST(client_does_not_wait_for_commands_that_hang),
+	TEST(stopped_member_does_not_block_a_majority),
 	TEST(clients_are_served_if_both_commands_fail),
 	TEST(failed_wake_is_repeated),
 	TEST(wake_is_owed_to_every_member),
@@ -436,7 +523,7 @@ static const Test tests[] = {
 	TEST(only_an_ordinary_wake_is_quiet),
 	TEST(wake_waits_for_the_last_primary),
 	TEST(short_wakes_add_up_for_autovacuum),
-	TEST(wake_that_starts_nothing_is_not_repeated),
+	TEST(wake_that_starts_nothing_is_repeated),
 	TEST(administrator_ends_the_sleep),
 	TEST(crash_resumes_from_the_record),
 	TEST(only_fresh_reports_count),

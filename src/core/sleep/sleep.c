@@ -10,6 +10,8 @@
 static void
 enter(QdbSleeper *sleeper, QdbSleepPhase phase, int64_t now_us)
 {
+	if (sleeper->phase == QDB_STOPPING || sleeper->phase == QDB_ASLEEP)
+		sleeper->woke_us = now_us;
 	sleeper->phase = phase;
 	sleeper->since_us = sleeper->waited_us = now_us;
 	if (phase != QDB_AWAKE)
@@ -21,7 +23,10 @@ enter(QdbSleeper *sleeper, QdbSleepPhase phase, int64_t now_us)
 	if (phase == QDB_STOPPING || phase == QDB_WAKING)
 		sleeper->record = QDB_MAY_BE_STOPPED;
 	if (phase == QDB_ASLEEP)
+	{
 		sleeper->record = QDB_IS_STOPPED;
+		sleeper->departed = UINT32_MAX;
+	}
 	if (phase != QDB_WAKING)
 		sleeper->stopped = phase == QDB_ASLEEP;
 }
@@ -29,7 +34,7 @@ enter(QdbSleeper *sleeper, QdbSleepPhase phase, int64_t now_us)
 QdbSleeper
 qdb_resume_sleeper(QdbSleepRecord record, uint64_t epoch, int64_t active_us, int64_t now_us)
 {
-	QdbSleeper	sleeper = {.record = record,.epoch = epoch,.active_us = active_us};
+	QdbSleeper	sleeper = {.record = record,.epoch = epoch,.active_us = active_us,.woke_us = now_us};
 
 	sleeper.retry_us = now_us + QDB_WAKE_FIRST_RETRY_US;
 	enter(&sleeper, record == QDB_MAY_BE_STOPPED ? QDB_WAKING : record == QDB_IS_STOPPED ? QDB_ASLEEP : QDB_AWAKE,
@@ -47,6 +52,13 @@ static bool
 has_waited_enough(const QdbSleeper *sleeper, const QdbSleepView *view)
 {
 	return view->now_us - sleeper->waited_us > view->timeout_us;
+}
+
+/* Until then, a sleep command that was not seen to complete may still take effect. */
+static bool
+is_recent_wake(const QdbSleeper *sleeper, const QdbSleepView *view)
+{
+	return view->now_us - sleeper->woke_us <= view->timeout_us;
 }
 
 /* A primary that was elected after the stop had ended, so no part of that stop can still reach it. */
@@ -83,21 +95,21 @@ prepare(QdbSleeper *sleeper, const QdbSleepView *view)
 	else if (sleeper->phase == QDB_SEALING && view->idleness == QDB_IDLE)
 	{
 		sleeper->has_yielded = sleeper->woke_cleanly = false;
-		sleeper->returned = 0;
+		sleeper->departed = sleeper->returned = 0;
 		enter(sleeper, QDB_STOPPING, view->now_us);
 		return QDB_RUN_SLEEP_COMMAND;
 	}
 	return QDB_SLEEP_WAIT;
 }
 
-/* The command may return before the servers have stopped. */
-static void
+/* The command may return before the servers have stopped, or hang on one machine after it has stopped the others. */
+static QdbSleepAction
 await_stop(QdbSleeper *sleeper, const QdbSleepView *view)
 {
+	bool		gives_up = is_wanted(sleeper, view) && view->now_us - sleeper->since_us >= QDB_STOP_PATIENCE_US;
+
 	if (view->command == QDB_COMMAND_RUNNING)
-		return;
-	if (view->command == QDB_COMMAND_SUCCEEDED)
-		sleeper->retry_us = view->now_us + QDB_STOP_PATIENCE_US;
+		return gives_up ? QDB_CANCEL_COMMAND : QDB_SLEEP_WAIT;
 	if (view->command != QDB_COMMAND_FAILED && view->members_gone)
 	{
 		sleeper->stop_failed = false;
@@ -108,8 +120,9 @@ await_stop(QdbSleeper *sleeper, const QdbSleepView *view)
 		sleeper->stop_failed = true;
 		enter(sleeper, QDB_WAKING, view->now_us);
 	}
-	else if (is_wanted(sleeper, view) && view->now_us >= sleeper->retry_us)
+	else if (gives_up)
 		enter(sleeper, QDB_WAKING, view->now_us);
+	return QDB_SLEEP_WAIT;
 }
 
 static void
@@ -144,7 +157,8 @@ note_wake_command(QdbSleeper *sleeper, const QdbSleepView *view)
 			sleeper->waited_us = view->now_us;
 		sleeper->record = QDB_MAY_BE_INCOMPLETE;
 		sleeper->woke_cleanly = true;
-		sleeper->retry_us = view->now_us + QDB_WAKE_LAST_RETRY_US;
+		sleeper->retry_us = view->now_us +
+			(is_recent_wake(sleeper, view) ? QDB_WAKE_PATIENCE_US : QDB_WAKE_LAST_RETRY_US);
 	}
 	else if (view->command == QDB_COMMAND_FAILED)
 	{
@@ -154,25 +168,34 @@ note_wake_command(QdbSleeper *sleeper, const QdbSleepView *view)
 }
 
 /*
- * Repeats the wake command for the members that have not returned.  It would start the others too, so it does not
- * run if one of them has stopped again, or if none runs: such a stop is an administrator's.
+ * Repeats the wake command for the members that have not returned.  It would also start one that has stopped again,
+ * perhaps by an administrator.  So it rests then, unless some members run and cannot elect a primary.
  */
 static QdbSleepAction
 complete_wake(QdbSleeper *sleeper, const QdbSleepView *view)
 {
-	if (view->command == QDB_COMMAND_RUNNING || view->now_us < sleeper->retry_us || view->present == 0 ||
-		view->present == view->members || (sleeper->returned & view->members & ~view->present) != 0)
+	if ((sleeper->returned & view->members & ~view->present) != 0 && (view->serving_epoch != 0 || view->present == 0))
+		sleeper->retry_us = view->now_us + QDB_WAKE_LAST_RETRY_US;
+	if (view->command == QDB_COMMAND_RUNNING || view->now_us < sleeper->retry_us || view->present == view->members)
 		return QDB_SLEEP_WAIT;
-	sleeper->failures += sleeper->woke_cleanly && sleeper->phase == QDB_AWAKE;
+	sleeper->failures += sleeper->woke_cleanly && sleeper->phase == QDB_AWAKE &&
+		view->now_us - sleeper->since_us >= QDB_WAKE_LAST_RETRY_US;
 	return QDB_RUN_WAKE_COMMAND;
 }
 
+/* A member that has never stopped may be about to, so it has not returned yet. */
 static void
 note_returns(QdbSleeper *sleeper, const QdbSleepView *view)
 {
+	sleeper->departed |= view->members & ~view->present;
+	if (view->serving_epoch != 0 && view->serving_epoch == sleeper->epoch)
+		sleeper->departed &= ~view->present;
 	if (sleeper->record != QDB_MAY_BE_INCOMPLETE)
 		return;
-	sleeper->returned |= view->present;
+	if (view->serving_epoch != 0 || (sleeper->phase == QDB_AWAKE && view->present == view->members))
+		sleeper->returned |= view->present & (is_recent_wake(sleeper, view) ? sleeper->departed : UINT32_MAX);
+	if (view->serving_epoch != 0 && (view->present & ~sleeper->departed & ~sleeper->returned) != 0)
+		sleeper->stop_failed = true;
 	if (view->members != 0 && (view->members & ~sleeper->returned) == 0)
 		sleeper->record = QDB_NO_WAKE_OWED;
 }
@@ -185,6 +208,18 @@ await_primary(QdbSleeper *sleeper, const QdbSleepView *view)
 	sleeper->failures += view->serving_epoch == 0;
 	enter(sleeper, QDB_AWAKE, view->now_us);
 	return QDB_SLEEP_WAIT;
+}
+
+/*
+ * The machine on which the sleep command hung will hang the wake command too, which then cannot be repeated for a
+ * server that was still shutting down.  Only the first one is cut short, because it may just be slow.
+ */
+static bool
+first_wake_hangs(const QdbSleeper *sleeper, const QdbSleepView *view)
+{
+	return view->command == QDB_COMMAND_RUNNING && sleeper->stop_failed && !sleeper->stopped &&
+		sleeper->failures == 0 && view->present != view->members &&
+		view->now_us - sleeper->since_us >= QDB_STOP_PATIENCE_US;
 }
 
 static QdbSleepAction
@@ -201,7 +236,7 @@ wake(QdbSleeper *sleeper, const QdbSleepView *view)
 		enter(sleeper, QDB_AWAKE, view->now_us);
 	else if (view->command != QDB_COMMAND_RUNNING && view->now_us >= sleeper->retry_us)
 		return QDB_RUN_WAKE_COMMAND;
-	return QDB_SLEEP_WAIT;
+	return first_wake_hangs(sleeper, view) ? QDB_CANCEL_COMMAND : QDB_SLEEP_WAIT;
 }
 
 static QdbSleepAction
@@ -210,7 +245,8 @@ stay_awake(QdbSleeper *sleeper, const QdbSleepView *view)
 	if (sleeper->record != QDB_NO_WAKE_OWED)
 	{
 		note_wake_command(sleeper, view);
-		return complete_wake(sleeper, view);
+		if (view->present != view->members)
+			return complete_wake(sleeper, view);
 	}
 	if (view->serving_epoch == 0)
 		return QDB_SLEEP_WAIT;
@@ -239,7 +275,7 @@ qdb_advance_sleeper(QdbSleeper *sleeper, const QdbSleepView *view)
 			action = prepare(sleeper, view);
 			break;
 		case QDB_STOPPING:
-			await_stop(sleeper, view);
+			action = await_stop(sleeper, view);
 			break;
 		case QDB_ASLEEP:
 			await_demand(sleeper, view);
@@ -252,13 +288,14 @@ qdb_advance_sleeper(QdbSleeper *sleeper, const QdbSleepView *view)
 	return action;
 }
 
-/* If both commands fail while the servers run, as with a wrong SSH key, clients must still be served. */
+/* If both commands fail or hang while the servers run, as with a wrong SSH key, clients must still be served. */
 bool
 qdb_sleeper_holds(const QdbSleeper *sleeper, const QdbSleepView *view)
 {
 	if (sleeper->phase != QDB_WAKING)
 		return sleeper->phase != QDB_AWAKE;
-	return view->serving_epoch == 0 || !(has_restarted(sleeper, view) || sleeper->failures > 0);
+	return view->serving_epoch == 0 || !(has_restarted(sleeper, view) || sleeper->failures > 0 ||
+										 view->now_us - sleeper->since_us >= QDB_WAKE_PATIENCE_US);
 }
 
 const char *

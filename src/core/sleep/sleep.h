@@ -14,6 +14,7 @@
  * because a sleep command that has failed may still take effect.  test/model/sleep.pml is the model.
  *
  * The record stays until every member has returned, so the wake command may also run while the cluster is awake.
+ * A command that succeeds may have done nothing, so only the members' connections count as proof.
  *
  *-------------------------------------------------------------------------
  */
@@ -29,8 +30,11 @@
 /* The longest time for which direct logins are refused before the attempt is given up. */
 #define QDB_SEALING_US			INT64_C(30000000)
 
-/* How long a client waits for servers that still run after the sleep command has succeeded. */
+/* A stop that has lasted this long is given up if a client waits. */
 #define QDB_STOP_PATIENCE_US	INT64_C(10000000)
+
+/* How long a wake command that has not failed is given to take effect. */
+#define QDB_WAKE_PATIENCE_US	INT64_C(5000000)
 
 #define QDB_WAKE_FIRST_RETRY_US	INT64_C(1000000)
 #define QDB_WAKE_LAST_RETRY_US	INT64_C(30000000)
@@ -94,7 +98,9 @@ typedef struct QdbSleeper
 	bool		has_yielded;	/* to a login, and no client has used the cluster since */
 	bool		stop_failed;	/* until a stop completes */
 	bool		woke_cleanly;	/* the last wake command has succeeded */
-	uint32_t	returned;		/* members that have been present since the wake */
+	uint32_t	departed;		/* members that have been absent since the stop began */
+	uint32_t	returned;		/* those that have been part of a working cluster since */
+	int64_t		woke_us;		/* when the wake began */
 	int64_t		retry_us;		/* earliest time of the next wake command */
 	int64_t		waited_us;		/* since when the present wait has lasted */
 	uint32_t	failures;		/* of this wake, until it is complete and a primary serves */
@@ -121,7 +127,8 @@ typedef enum QdbSleepAction
 {
 	QDB_SLEEP_WAIT,
 	QDB_RUN_SLEEP_COMMAND,
-	QDB_RUN_WAKE_COMMAND
+	QDB_RUN_WAKE_COMMAND,
+	QDB_CANCEL_COMMAND			/* it then counts as failed */
 } QdbSleepAction;
 
 /* ---- sleep.c ---- */
