@@ -14,6 +14,8 @@
 
 #include <raft.h>
 
+#include "core/sleep/history.h"
+
 #define POLL_US			(3 * SIM_MS)
 #define SHARE			3		/* percent of the seeds */
 #define FOR_LONG		(20 * SIM_SECOND)
@@ -48,6 +50,7 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_FORGOTTEN_LEASE] = "forgotten_lease",
 	[SIM_ROUTER_MEMBER] = "router_member",
 	[SIM_SLEPT_LEASE] = "slept_lease",
+	[SIM_LATE_PRIMARY] = "late_primary",
 	[SIM_STOPPED_CANDIDATE] = "stopped_candidate",
 	[SIM_DAMAGED_WAL] = "damaged_wal",
 	[SIM_LOST_FLOOR] = "lost_floor",
@@ -153,7 +156,7 @@ sim_directed_profile(SimProfile * p)
 	if (p->family == SIM_UNDIRECTED || p->family >= SIM_REGIONS)
 		return;
 	if (p->family == SIM_STOPPED_CANDIDATE || p->family == SIM_REVERTED_WAL || p->family == SIM_SLOW_REPLAY ||
-		sim_chance(80))
+		p->family == SIM_LATE_PRIMARY || sim_chance(80))
 		sim_omit_faults(p);
 	p->voters = p->family == SIM_OLD_ACKS ? 5 : p->family == SIM_LAST_VOTER ? 2 : 3;
 	p->members = p->force = p->async = p->wipes = p->wild_clocks = false;
@@ -185,6 +188,8 @@ sim_directed_profile(SimProfile * p)
 		p->no_reads = false;
 		p->length_us = 12 * SIM_SECOND;
 	}
+	else if (p->family == SIM_LATE_PRIMARY)
+		p->length_us = (sim.seed % 4 == 0 ? 36 : 12) * SIM_SECOND;
 }
 
 /* ---- what scripts look at ---- */
@@ -843,6 +848,38 @@ slept_lease(void)
 	return 0;
 }
 
+/* The others wait for the primary of a cluster that has slept, and replace it if it stays away. */
+static int64
+late_primary(void)
+{
+	const QdbCommand level = {.type = QDB_CMD_LEVEL,.number = QDB_QUIET_WAKE_LEVEL,.member.id = 4};
+	const QdbCommand slept = {.type = QDB_CMD_NOTE,.value = QDB_SLEPT_EVENT};
+	bool		stays_away = sim.seed % 4 == 0;
+
+	switch (script.step)
+	{
+		case 0:
+			if (!find_actors())
+				return POLL_US;
+			if (sim_chance(50))
+				(void) sim_request(script.holder, &level);
+			return sim_request(script.holder, &slept) ? go_on(300 * SIM_MS) : POLL_US;
+		case 1:
+			if (!qdb_slept_in(&script.holder->shared->state, script.epoch))
+				return 0;
+			sim_server_kill(script.holder, false);
+			for (int i = 0; i < 2; i++)
+				lose_power(script.other[i], 2 * SIM_MS + sim_below(300 * SIM_MS));
+			return go_on(stays_away ? 30 * SIM_SECOND : sim_below(6 * SIM_SECOND) + POLL_US);
+		case 2:
+			if (stays_away ? open_holder() == NULL : script.other[0]->shared->state.epoch > script.epoch)
+				sim_violation("wake", "the last primary was awaited for too %s", stays_away ? "long" : "short a time");
+			sim_server_start(script.holder);
+			return 0;
+	}
+	return 0;
+}
+
 /*
  * I11.  A primary writes WAL that reaches no other node, and dies.  Its successor commits less
  * WAL than that and dies too.  The first one returns and reports the highest position.
@@ -1169,6 +1206,7 @@ static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_FORGOTTEN_LEASE] = forgotten_lease,
 	[SIM_ROUTER_MEMBER] = router_member,
 	[SIM_SLEPT_LEASE] = slept_lease,
+	[SIM_LATE_PRIMARY] = late_primary,
 	[SIM_STOPPED_CANDIDATE] = stopped_candidate,
 	[SIM_DAMAGED_WAL] = lost_wal,
 	[SIM_LOST_FLOOR] = lost_wal,

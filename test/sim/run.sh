@@ -55,6 +55,7 @@ elif [ "${1:-}" = quick ]; then
 elif [ "${1:-}" = rest ]; then
 	both build/sim 41 60 only=router_member
 	both build/sim 13 30 only=slept_lease
+	both build/sim 1 12 only=late_primary
 	both build/sim 1 40 only=stopped_candidate
 	both build/sim 1 60 only=damaged_wal
 	both build/sim 1 40 only=lost_floor
@@ -73,6 +74,7 @@ elif [ "${1:-}" = full ]; then
 	both build/sim 2001 18000
 	both build/sim 101 300 only=router_member
 	both build/sim 43 300 only=slept_lease
+	both build/sim 13 200 only=late_primary
 	both build/sim 41 300 only=stopped_candidate
 	both build/sim 61 600 only=damaged_wal
 	both build/sim 41 300 only=lost_floor

@@ -415,6 +415,7 @@ typedef enum SimFamily
 	/* No seed selects the families from here on; they run by name. */
 	SIM_ROUTER_MEMBER,			/* a member without WAL is proposed as a voter */
 	SIM_SLEPT_LEASE,			/* voters that have slept grant a lease */
+	SIM_LATE_PRIMARY,			/* it returns from a sleep after the others */
 	SIM_STOPPED_CANDIDATE,		/* the next Raft leader is shut down */
 	SIM_DAMAGED_WAL,			/* one of two voters with a commit cannot read it */
 	SIM_LOST_FLOOR,				/* and has lost its floor too */

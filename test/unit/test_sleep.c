@@ -350,6 +350,8 @@ wake_waits_for_the_last_primary(void)
 	v.peers[0] = (QdbPeerView) {.member = 1,.connected = true,.heard_us = NOW,.boot = 2};
 	v.epoch_seen_us = NOW - 200 * MS;
 	CHECK(qdb_failover_decide(&s, &v).kind == QDB_ACT_NONE);
+	v.peers[0].connected = false;
+	CHECK(qdb_failover_decide(&s, &v).kind == QDB_ACT_NONE);
 	v.epoch_seen_us = NOW - 5 * SECOND;
 	CHECK(qdb_failover_decide(&s, &v).kind == QDB_ACT_SEAT);
 }

@@ -230,7 +230,10 @@ waits_for_wanted(const Scene *scene)
 		!has_passed(scene, scene->view->epoch_seen_us, half_ms < WAIT_FOR_WANTED_MS ? half_ms : WAIT_FOR_WANTED_MS);
 }
 
-/* After a sleep, the last primary gets time to report and to become eligible, in case it has only just started. */
+/*
+ * After a sleep, the last primary gets time to report and to become eligible, in case it has only just started.
+ * Its first message starts the election, and can arrive before the leader's own connection to it is up.
+ */
 static bool
 waits_for_sleeper(const Scene *scene)
 {
@@ -238,8 +241,9 @@ waits_for_sleeper(const Scene *scene)
 	uint32_t	half_ms = scene->state->settings.open_ms / 2;
 	uint32_t	limit_ms = half_ms < WAIT_FOR_SLEEPER_MS ? half_ms : WAIT_FOR_SLEEPER_MS;
 
-	return holder != NULL && qdb_may_hold_seat(scene->state, holder->member) && is_connected(scene, holder->member) &&
-		!holder->gone && !is_fit(scene, holder->member) && !has_passed(scene, scene->view->epoch_seen_us, limit_ms) &&
+	return holder != NULL && qdb_may_hold_seat(scene->state, holder->member) &&
+		(is_connected(scene, holder->member) || holder->heard_us != 0) && !holder->gone &&
+		!is_fit(scene, holder->member) && !has_passed(scene, scene->view->epoch_seen_us, limit_ms) &&
 		qdb_slept_in(scene->state, scene->state->epoch - 1);
 }
 

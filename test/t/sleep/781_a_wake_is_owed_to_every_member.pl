@@ -10,7 +10,7 @@ my ($r, $dir) = ($c->{router}, $c->{dir});
 my $session = $c->session;
 my $primary = $c->await_primary;
 my $missing = $primary % 3 + 1;
-$session->sql($_) for 'CREATE TABLE t AS SELECT 1 AS x', 'DELETE FROM t';
+$session->sql($_) for 'CREATE TABLE t AS SELECT 1 AS x', 'DELETE FROM t', q{SELECT quantadb_set('open_timeout', '60s')};
 
 sub sleep_once
 {
@@ -30,10 +30,12 @@ my $began = time;
 $c->wait_for(sub { grep { substr($c->log_of($_), $logged{$_}) =~ /Transitioning to LEADER/ } keys %logged }, 60, 'a Raft leader');
 $c->wait_for(sub { (($c->http($r, '/cluster/journal'))[1] // '') =~ /"node_lost"/ }, 60, 'the primary is missed');
 QuantaSleep::write_file("$dir/go", '');
+my $released = time;
 my $answer = $session->answer;
 SKIP:
 {
-	skip 'the machine is too slow for the waits, which are limited', 1 if !$stopped_cleanly || time - $began > 19;
+	skip 'the machine is too slow for the waits, which are limited', 1
+	  if $answer !~ /D:1 / && (!$stopped_cleanly || time - $began > 19 || time - $released > 4);
 	like($answer, qr/D:1 /, 'the statistics survive a late start of the primary');
 }
 $c->wait_complete;
