@@ -389,10 +389,12 @@ write_feed_seeds(const char *dir)
 	static QdbFeedView view;
 	QdbFeedRequest request = {.member = 2,.incarnation = 77,.name = "n2"};
 	QdbFeedPosition position = {.epoch = 4,.position = 0x3000000};
+	QdbFeedHold hold = {.watching = true,.wanted = 5,.granted = 5,.active_us = 9,.client = "10.0.0.7"};
 
 	make_state(&view.state);
 	SEED("feeds", "request", feed_request, &request);
 	SEED("feeds", "position", feed_position, &position);
+	SEED("feeds", "hold", feed_hold, &hold);
 	SEED("feeds", "view", feed_view, &view);
 }
 

@@ -12,12 +12,17 @@ my $c = QuantaSleep->new_cluster(n => 1, conf_of => sub {
 my ($r, $data) = ($c->{router}, $c->node(1)->{data});
 my $session = $c->session;
 
+# A slow wake must not cause a second election.
+$c->sql(1, q{SELECT quantadb_set('open_timeout', '60s')});
+
 like(($c->sql_try(1, q{SELECT quantadb_alter_system('quantadb.sleep_after', '0')}))[2], qr/must be set on the router member/,
 	'a parameter of the router member cannot be shared');
 
 $session->sql($_) for q{SET work_mem = '17MB'}, 'CREATE TABLE t (x text)';
 QuantaSleep::write_file("$data/refuse", '');
-$session->sql(q{INSERT INTO t VALUES ('last-' || 'commit')});
+
+# The header of a WAL page can split one of the rows.
+$session->sql(q{INSERT INTO t SELECT 'last-' || 'commit' FROM generate_series(1, 2)});
 $c->configure_sleep(sleep_after => '300ms');
 $c->wait_for(sub { $c->calls('sleep') || $c->sleep_status('why_not') =~ /not archived yet/ }, 60, 'an attempt to sleep');
 is($c->calls('sleep'), 0, 'a commit that is not archived keeps the cluster awake');
@@ -38,7 +43,9 @@ is($session->sql('BEGIN; SELECT max(x) FROM t'), 'last-commit', 'and lets it sle
 $c->becomes(sub { $c->sleep_status('why_not') }, 'a session is in a transaction', 'unless it is in a transaction');
 $c->becomes(sub { $session->sql('SELECT event || reason FROM quantadb_journal WHERE event ~ $$^(slept|woke)$$ ORDER BY number DESC LIMIT 1') },
 	qr/^wokethe client at [\d.]+ needed it$/, 'the journal names the client');
-is($session->sql(q{SELECT count(*) FROM quantadb_journal WHERE event IN ('open_epoch', 'seat', 'gate_open')}), 0, 'and has no election');
+is($session->sql(q{SELECT string_agg(event, ' ') FROM quantadb_journal
+	WHERE event ~ '^(open_epoch|report|seat|gate_open|woke)$' AND epoch = (SELECT max(epoch) FROM quantadb_journal)}),
+	'woke', 'and has no election for that wake');
 
 # This client is asked for a password, and never sends one.
 QuantaSleep::write_file("$data/pg_hba.conf", "host all stranger all password\n" . QuantaCluster::slurp("$data/pg_hba.conf"));
