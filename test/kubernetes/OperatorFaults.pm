@@ -170,7 +170,7 @@ sub backups
 		$db->await_condition($_ => 'Working') for qw(Archiving BackedUp);
 		is($db->replaced_since($before), '', 'the corrected key is used without a restart');
 
-		$db->upgrade(backup => { %backup, path => '/moved' });
+		$db->upgrade(backup => { %backup, path => "/$db->{namespace}-moved" });
 		wait_for('a backup in the new place', sub { sleep 2; $db->ctl(qw(exec db-0 -- quantadb-backup list)) =~ / full / });
 	}, interval => 0.5);
 

@@ -2,11 +2,13 @@
 #
 # store.sh KEY SECRET
 #	Runs on the confined node.  Starts SeaweedFS as https://store.default.svc with an empty bucket
-#	"backups", and prints its certificate.  The store stops with the node.
+#	"backups", and prints its certificate.  The store stops with the node.  Until then, a further call
+#	only prints the certificate.
 #
 set -euo pipefail
 address=10.77.0.1
 name=store.default.svc
+[ ! -e /run/store-ready ] || exec cat /var/lib/store/cert.pem
 rm -rf /var/lib/store
 mkdir /var/lib/store
 cd /var/lib/store
@@ -27,4 +29,5 @@ until curl -fsS --cacert cert.pem --connect-to ::$address:8334 --aws-sigv4 aws:a
 	[ $SECONDS -lt 180 ] || exit 1
 	sleep 0.5
 done
+touch /run/store-ready
 cat cert.pem
