@@ -40,13 +40,19 @@ qdb_is_progressing(json_t *resource)
 	return EQUAL(TEXT(find_condition(resource, "Progressing"), "status"), "True");
 }
 
-bool
-qdb_is_blocked(json_t *resource)
+static bool
+has_stalled(json_t *resource, const char *reason)
 {
 	json_t	   *stalled = find_condition(resource, "Stalled");
 
-	return EQUAL(TEXT(stalled, "reason"), "Blocked") &&
+	return EQUAL(TEXT(stalled, "reason"), reason) &&
 		NUMBER(stalled, "observedGeneration") == NUMBER(resource, "metadata", "generation");
+}
+
+bool
+qdb_is_blocked(json_t *resource)
+{
+	return has_stalled(resource, "Blocked");
 }
 
 json_t *
@@ -272,10 +278,24 @@ announce(const QdbVisit *visit, const QdbNextStep *next, json_t *old, json_t *ne
 					 next->reason, TEXT(after, "message"));
 }
 
+/* A failed run of Helm is undone at once, and that can take until the next attempt.  It must not hide the failure. */
+static QdbNextStep
+keep_failure(const QdbVisit *visit, QdbNextStep next)
+{
+	if (next.tidies && has_stalled(visit->resource, "StepFailed"))
+	{
+		next.outlook = QDB_OUTLOOK_STALLED;
+		next.reason = "StepFailed";
+		COPY(next.message, TEXT(find_condition(visit->resource, "Stalled"), "message"));
+	}
+	return next;
+}
+
 bool
 qdb_report(const QdbVisit *visit, const QdbNextStep *next)
 {
-	json_t	   *new = build_status(visit, next);
+	QdbNextStep shown = keep_failure(visit, *next);
+	json_t	   *new = build_status(visit, &shown);
 	json_t	   *old = AT(visit->resource, "status");
 	json_t	   *patch = qdb_build("{sn sn sn sn sn sn}", "primary", "canLose", "problems", "completedRevision",
 								  "lastBackup", "lastVerifiedBackup");
@@ -286,7 +306,7 @@ qdb_report(const QdbVisit *visit, const QdbNextStep *next)
 	if (qdb_request("PATCH", qdb_format("%s/status", qdb_path(QDB_KIND, visit->namespace, visit->name)),
 					qdb_build("{s{ss} sO}", "metadata", "uid", TEXT(visit->resource, "metadata", "uid"), "status", patch)) == NULL)
 		return false;
-	announce(visit, next, old, new);
+	announce(visit, &shown, old, new);
 	json_object_set(visit->resource, "status", new);
 	return true;
 }

@@ -245,6 +245,22 @@ subtest 'an edited template' => sub {
 	is("$result->{writes} @{ $result->{bodies} }", 'DELETE statefulsets/db Orphan', 'is otherwise created again, without stopping a pod');
 };
 
+subtest 'a failed run of Helm' => sub {
+	my $world = world();
+	my $resource = $world->{resource};
+	my $stalled = { type => 'Stalled', status => 'True', reason => 'StepFailed', message => 'exceeded quota',
+		lastTransitionTime => $then, observedGeneration => $resource->{metadata}{generation} };
+	$resource->{status}{conditions} = [$stalled];
+	like(turn($world)->{Stalled}, qr/^False/, 'is no longer reported if nothing is left to do');
+	$world->{revisions}[0]{metadata}{labels}{'operator.quantadb/dirty'} = 'true';
+	my $owners = delete $world->{revisions}[0]{metadata}{ownerReferences};
+	is(turn($world)->{Stalled}, 'True StepFailed: exceeded quota', 'but while the operator marks its objects');
+	like(turn({ %$world, resource => { %$resource, metadata => { %{ $resource->{metadata} }, generation => 99 } } })->{Stalled},
+		qr/^False/, 'unless the spec has changed');
+	$world->{revisions}[0]{metadata}{ownerReferences} = $owners;
+	is(turn($world)->{Stalled}, 'True StepFailed: exceeded quota', 'and while it goes back to the last revision');
+};
+
 subtest 'a pod that cannot be created' => sub {
 	my $world = { %{ world() }, Pod => [], Event => [ { message => 'exceeded quota' } ] };
 	delete $world->{resource}{status}{completedRevision};

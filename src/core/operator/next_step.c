@@ -706,5 +706,6 @@ qdb_next_operator_step(const QdbSeen *seen)
 	respect_failure(seen, &next);
 	respect_deadline(seen, &next);
 	record_pods(seen, &next);
+	next.tidies = next.step == QDB_STEP_OWN || strcmp(next.reason, "Repairing") == 0;
 	return next;
 }

@@ -33,6 +33,7 @@ typedef struct QdbNextStep
 	int			record_pods;	/* if not 0, first record this number in the
 								 * installed revision, as dirty */
 	int			pod;			/* index, for the steps that concern a pod */
+	bool		tidies;			/* the step brings no change nearer to its end */
 	QdbOutlook	outlook;
 	const char *reason;			/* of the conditions */
 	char		message[QDB_STATUS_TEXT_SIZE];
