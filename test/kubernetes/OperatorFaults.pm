@@ -97,7 +97,7 @@ sub undo_start
 		$db->ctl(qw(delete --ignore-not-found secret/db-app secret/db.copy));
 		$db->propose;
 		$db->start_operator;
-		like($db->await_reason('StepFailed'), qr/set app.password/, 'a start lacks a password');
+		like($db->await_reason('Refused'), qr/the cluster runs.*set app.password/, 'a cluster starts without its password, and asks for it');
 		$db->upgrade(app => { database => 'shop', password => 'given' });
 	}, interval => 0.5);
 	is(eval { $db->remote_sql('host=db dbname=shop user=shop password=given', 'SELECT 1') } // $@, '1', 'and a new spec provides it');
