@@ -97,7 +97,7 @@ sub undo_start
 		$db->ctl(qw(delete --ignore-not-found secret/db-app secret/db.copy));
 		$db->propose;
 		$db->start_operator;
-		like($db->await_reason('StepFailed'), qr/set app.password/, 'a start lacks a password');
+		like($db->await_reason('Refused'), qr/the cluster runs.*set app.password/, 'a cluster starts without its password, and asks for it');
 		$db->upgrade(app => { database => 'shop', password => 'given' });
 	}, interval => 0.5);
 	is(eval { $db->remote_sql('host=db dbname=shop user=shop password=given', 'SELECT 1') } // $@, '1', 'and a new spec provides it');
@@ -170,7 +170,7 @@ sub backups
 		$db->await_condition($_ => 'Working') for qw(Archiving BackedUp);
 		is($db->replaced_since($before), '', 'the corrected key is used without a restart');
 
-		$db->upgrade(backup => { %backup, path => '/moved' });
+		$db->upgrade(backup => { %backup, path => "/$db->{namespace}-moved" });
 		wait_for('a backup in the new place', sub { sleep 2; $db->ctl(qw(exec db-0 -- quantadb-backup list)) =~ / full / });
 	}, interval => 0.5);
 
