@@ -10,6 +10,9 @@
  * The time is stored after the commit has become visible, and before it releases the
  * table's lock.  Tables can share a slot, which at worst causes a retry.
  *
+ * PostgreSQL notes the start of a transaction only by the wall clock, which can be
+ * set back.  So the stored time is the highest that this clock can have shown.
+ *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -20,16 +23,26 @@
 #include "port/atomics.h"
 #include "storage/ipc.h"
 #include "storage/shmem.h"
+#include "storage/spin.h"
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
+#include "base/base.h"
 #include "multimaster/arrivals.h"
 
 #define NSLOTS		8192
 
 PG_FUNCTION_INFO_V1(qdb_sql_has_arrivals);
 
-static pg_atomic_uint64 *times = NULL;
+typedef struct Arrivals
+{
+	slock_t		mutex;			/* protects the next two members */
+	TimestampTz highest;
+	int64		offset;			/* of the wall clock from the monotonic one, when it was last read */
+	pg_atomic_uint64 times[NSLOTS];
+} Arrivals;
+
+static Arrivals *arrivals = NULL;
 
 /* The slots of the current transaction, in its memory context. */
 static List *written = NIL;
@@ -37,7 +50,7 @@ static List *written = NIL;
 void
 qdb_arrivals_shmem_request(void)
 {
-	RequestAddinShmemSpace(NSLOTS * sizeof(pg_atomic_uint64));
+	RequestAddinShmemSpace(sizeof(Arrivals));
 }
 
 void
@@ -45,9 +58,30 @@ qdb_arrivals_shmem_startup(void)
 {
 	bool		found;
 
-	times = ShmemInitStruct("quantadb arrivals", NSLOTS * sizeof(pg_atomic_uint64), &found);
-	for (int i = 0; !found && i < NSLOTS; i++)
-		pg_atomic_init_u64(&times[i], 0);
+	arrivals = ShmemInitStruct("quantadb arrivals", sizeof(Arrivals), &found);
+	if (found)
+		return;
+	SpinLockInit(&arrivals->mutex);
+	arrivals->highest = GetCurrentTimestamp();
+	arrivals->offset = arrivals->highest - qdb_now_us();
+	for (int i = 0; i < NSLOTS; i++)
+		pg_atomic_init_u64(&arrivals->times[i], 0);
+}
+
+/* The order of the three readings makes a delay between them err toward a later time. */
+TimestampTz
+qdb_highest_wall_time(void)
+{
+	int64		before = qdb_now_us();
+	TimestampTz now = GetCurrentTimestamp();
+	int64		after = qdb_now_us();
+	TimestampTz highest;
+
+	SpinLockAcquire(&arrivals->mutex);
+	highest = arrivals->highest = Max(arrivals->highest, Max(now, after + arrivals->offset));
+	arrivals->offset = now - before;
+	SpinLockRelease(&arrivals->mutex);
+	return highest;
 }
 
 static int
@@ -65,11 +99,11 @@ on_transaction(XactEvent event, void *arg)
 		return;
 	foreach(cell, event == XACT_EVENT_COMMIT ? written : NIL)
 	{
-		pg_atomic_uint64 *time = &times[lfirst_int(cell)];
+		pg_atomic_uint64 *time = &arrivals->times[lfirst_int(cell)];
 		uint64		known = pg_atomic_read_u64(time);
 
 		/* A process that was delayed here must not replace a later time. */
-		while (!pg_atomic_compare_exchange_u64(time, &known, GetCurrentTimestamp()))
+		while (!pg_atomic_compare_exchange_u64(time, &known, qdb_highest_wall_time()))
 			;
 	}
 	written = NIL;
@@ -81,7 +115,7 @@ qdb_note_arrival(Oid relid)
 	static bool registered = false;
 	MemoryContext caller;
 
-	if (times == NULL)
+	if (arrivals == NULL)
 		return;
 	if (!registered)
 		RegisterXactCallback(on_transaction, NULL);
@@ -95,7 +129,7 @@ qdb_note_arrival(Oid relid)
 Datum
 qdb_sql_has_arrivals(PG_FUNCTION_ARGS)
 {
-	TimestampTz last = times != NULL ? pg_atomic_read_u64(&times[slot_of(PG_GETARG_OID(0))]) : 0;
+	TimestampTz last = arrivals != NULL ? pg_atomic_read_u64(&arrivals->times[slot_of(PG_GETARG_OID(0))]) : 0;
 
 	PG_RETURN_BOOL(last >= GetCurrentTransactionStartTimestamp());
 }

@@ -26,6 +26,7 @@
 #include "utils/snapmgr.h"
 
 #include "base/base.h"
+#include "multimaster/arrivals.h"
 #include "multimaster/ddl_start.h"
 #include "multimaster/engine.h"
 #include "multimaster/peers.h"
@@ -84,6 +85,7 @@ qdb_keep_peer_worker(void)
 
 	if (!qdb_claim_peer_visit(MyDatabaseId, interval_seconds() * SECOND_US))
 		return;
+	(void) qdb_highest_wall_time();
 	started = qdb_start_worker(&worker, NULL);
 	if (!started && !complained)
 		ereport(WARNING,
