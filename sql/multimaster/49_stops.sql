@@ -105,8 +105,9 @@ CREATE FUNCTION quantadb_mm.try_stop(schema text, tables quantadb_mm.tables[], p
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	deadline timestamptz := clock_timestamp() + patience;
+	first_answer timestamptz := least(deadline, clock_timestamp() + greatest('5 s', patience / 4));
 BEGIN
-	IF EXISTS (SELECT FROM jsonb_each(quantadb_mm.mark_regions(least(deadline, clock_timestamp() + '5 s')))
+	IF EXISTS (SELECT FROM jsonb_each(quantadb_mm.mark_regions(first_answer))
 			WHERE NOT (value ->> 'connected')::bool) THEN
 		RAISE object_not_in_prerequisite_state USING MESSAGE = 'not all regions are connected';
 	END IF;
