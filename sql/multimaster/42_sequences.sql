@@ -61,6 +61,10 @@ CREATE FUNCTION quantadb_mm.read_sequence(sequence oid, increment numeric) RETUR
 AS 'MODULE_PATHNAME', 'qdb_sql_read_sequence' LANGUAGE C STRICT;
 COMMENT ON FUNCTION quantadb_mm.read_sequence IS 'the value one increment before the next one of a sequence';
 
+CREATE FUNCTION quantadb_mm.peek_sequence(sequence oid, increment numeric) RETURNS numeric
+AS 'MODULE_PATHNAME', 'qdb_sql_peek_sequence' LANGUAGE C STRICT;
+COMMENT ON FUNCTION quantadb_mm.peek_sequence IS 'read_sequence(), or null if that would wait or find no sequence';
+
 -- pg_sequence_last_value() would keep a lock that stops a peer from moving the sequence while we wait for that peer.
 CREATE FUNCTION quantadb_mm.drawn(sequence oid) RETURNS numeric
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$

@@ -291,7 +291,8 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = of
 		(quantadb_mm.choose_range(relation, b.high, b.number)).low IS NOT NULL
 	FROM (SELECT relation FROM quantadb_mm.sequences s
 		WHERE EXISTS (SELECT FROM quantadb_mm.shared_users(s.relation) WHERE kind <> 'owned') OFFSET 0) s,
-		quantadb_mm.bounds(relation) b, LATERAL (SELECT b.high - quantadb_mm.drawn(relation) OFFSET 0) d (rest)
+		quantadb_mm.bounds(relation) b,
+		LATERAL (SELECT b.high - b.sign * quantadb_mm.peek_sequence(relation, b.sign * b.step) OFFSET 0) d (rest)
 	WHERE b.number IS NOT NULL
 $$;
 COMMENT ON FUNCTION quantadb_mm.get_sequences IS 'the rows of quantadb_sequences';

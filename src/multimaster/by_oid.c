@@ -27,6 +27,7 @@
 #include "commands/trigger.h"
 #include "miscadmin.h"
 #include "nodes/makefuncs.h"
+#include "storage/lmgr.h"
 #include "storage/lock.h"
 #include "tcop/utility.h"
 #include "utils/acl.h"
@@ -34,10 +35,12 @@
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
 
 #include "multimaster/engine.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_read_sequence);
+PG_FUNCTION_INFO_V1(qdb_sql_peek_sequence);
 PG_FUNCTION_INFO_V1(qdb_sql_lock_sequence);
 PG_FUNCTION_INFO_V1(qdb_sql_restart_sequence);
 PG_FUNCTION_INFO_V1(qdb_sql_create_triggers);
@@ -117,6 +120,21 @@ qdb_sql_read_sequence(PG_FUNCTION_ARGS)
 
 	/* The peer worker reads all sequences, and would deadlock with a drop of two. */
 	relation_close(rel, AccessShareLock);
+	return result;
+}
+
+/* quantadb_mm.peek_sequence(sequence, increment): the same, but null if the sequence is locked or has been dropped. */
+Datum
+qdb_sql_peek_sequence(PG_FUNCTION_ARGS)
+{
+	Oid			relid = PG_GETARG_OID(0);
+	Datum		result;
+
+	if (!ConditionalLockRelationOid(relid, AccessShareLock))
+		PG_RETURN_NULL();
+	fcinfo->isnull = !SearchSysCacheExists1(RELOID, ObjectIdGetDatum(relid));
+	result = fcinfo->isnull ? (Datum) 0 : qdb_sql_read_sequence(fcinfo);
+	UnlockRelationOid(relid, AccessShareLock);
 	return result;
 }
 

@@ -1,6 +1,7 @@
 # An application's sequences work as before when its schema is shared, when the home moves, and when the sharing ends.
 use strict;
 use warnings;
+use DBI;
 use QuantaPeers;
 use Test::More;
 
@@ -29,6 +30,13 @@ SELECT count(values_left) > 0 FROM quantadb_sequences;
 SELECT count(*) FROM pg_locks JOIN pg_sequence ON seqrelid = relation WHERE pid = pg_backend_pid();
 COMMIT;
 SQL
+
+my $dropper = DBI->connect('dbi:Pg:' . $p->cluster('eu')->conninfo(1), '', '', { RaiseError => 1, PrintWarn => 0 });
+$dropper->do('BEGIN; DROP SEQUENCE revisions_id_seq CASCADE');
+is($p->sql('eu', q{SELECT values_left IS NULL, quantadb_mm.renew_ranges(), quantadb_mm.low_sequences()
+	FROM quantadb_sequences WHERE sequence = 'revisions_id_seq'::regclass}), 't|0|0', 'nor does it wait for one');
+$dropper->do('ROLLBACK');
+$dropper->disconnect;
 
 is($p->sql('eu', <<'SQL'), "[]\n0", 'the move of a table does not examine the sequences of other tables');
 SET track_functions = pl;
