@@ -2,7 +2,7 @@
 EXTENSION    = quantadb
 MODULE_big   = quantadb
 DATA         = $(wildcard sql/quantadb*--*.sql)
-OBJS         = $(patsubst %.c,%.o,$(sort $(filter-out src/bin/% src/operator/%,$(wildcard src/*.c src/*/*.c src/*/*/*.c))))
+OBJS         = $(patsubst %.c,%.o,$(sort $(filter-out src/bin/% src/operator/%,$(wildcard src/*.c src/*/*.c src/*/*/*.c src/*/*/*/*.c))))
 extension_version = $(shell sed -n "s/^default_version = '\(.*\)'/\1/p" quantadb.control)
 
 # "su" keeps the PATH of a user, which has no runuser.

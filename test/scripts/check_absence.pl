@@ -7,7 +7,7 @@ use warnings;
 my %harmless = map { $_ => 1 } map { /^#/ ? () : split } <DATA>;
 my @found;
 
-for my $path (grep { !m{^src/base/datadir/} } glob('src/*.c src/*/*.c src/*/*/*.c'))
+for my $path (grep { !m{^src/base/datadir/} } glob('src/*.c src/*/*.c src/*/*/*.c src/*/*/*/*.c'))
 {
 	open(my $file, '<', $path) or die "$path: $!";
 	my @lines = (<$file>, ('') x 4);

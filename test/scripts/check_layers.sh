@@ -35,7 +35,7 @@ includes=$(awk -F'"' '
 		else place = "stock:" $2
 		sub(/^src\//, "", place)
 		print FILENAME, place
-	}' src/*/*.[ch] src/*/*/*.[ch])
+	}' src/*/*.[ch] src/*/*/*.[ch] src/*/*/*/*.[ch])
 
 features=$(sed -nE 's/^\tF\((\w+)\).*/\1/p' src/base/feature.h | paste -sd '|')
 engine='server|net|raft|api|session|failover|resync|slots|wal|witness|http|router/backend|(core|base|cluster)(/.*)?'
@@ -68,7 +68,7 @@ done
 
 # A declaration in a header of the engine would hide a call from the check above.
 result "the engine calls no feature" \
-	"$(nm -g -A src/*/*.o src/*/*/*.o | awk -v features="^src/($features)/" '
+	"$(nm -g -A src/*/*.o src/*/*/*.o src/*/*/*/*.o | awk -v features="^src/($features)/" '
 		$(NF - 1) == "U" && $1 !~ features {users[$NF] = $1}
 		$(NF - 1) != "U" && $1 ~ features {offered[$NF] = 1; n++}
 		END {
@@ -80,7 +80,7 @@ result "no directory but tableam has more than 50 files" \
 	"$(find src -name '*.[ch]' ! -path 'src/tableam/*' -printf '%h\n' | sort | uniq -c | awk '$1 > 50')"
 
 result "only src/server asks for the version of PostgreSQL" \
-	"$(grep -nE 'PG_VERSION_NUM|PG_MAJORVERSION' src/*.[ch] src/*/*.[ch] src/*/*/*.[ch] |
+	"$(grep -nE 'PG_VERSION_NUM|PG_MAJORVERSION' src/*.[ch] src/*/*.[ch] src/*/*/*.[ch] src/*/*/*/*.[ch] |
 		grep -vE '^src/server/' || true)"
 
 result "core uses standard headers only" \
@@ -97,7 +97,7 @@ fi
 names='qdb_[A-Za-z0-9_]+|_PG_init|_PG_archive_module_init|Pg_magic_func|pg_finfo_[A-Za-z0-9_]+|quantadb_[A-Za-z0-9_]+'
 if ls src/*.o >/dev/null 2>&1; then
 	result "every symbol that is not static has our prefix" \
-		"$(nm -g -A --defined-only src/*.o src/*/*.o src/*/*/*.o | grep -vE " [A-Z] ($names)\$" || true)"
+		"$(nm -g -A --defined-only src/*.o src/*/*.o src/*/*/*.o src/*/*/*/*.o | grep -vE " [A-Z] ($names)\$" || true)"
 else
 	result "every symbol that is not static has our prefix" "no object files: run make first"
 fi

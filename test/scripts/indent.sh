@@ -27,7 +27,7 @@ trap 'rm -rf "$work"' EXIT
 } | grep -vx text | LC_ALL=C sort -u >"$work/typedefs"	# variables have that name
 
 status=0
-for file in src/*.[ch] src/*/*.[ch] src/*/*/*.[ch]; do
+for file in src/*.[ch] src/*/*.[ch] src/*/*/*.[ch] src/*/*/*/*.[ch]; do
 	# indent leaves comments alone that begin with a dash.
 	sed -E 's!/\* +---!/*---X_X!g' "$file" >"$work/in.c"
 	if ! pg_bsd_indent -bad -bap -bbb -bc -bl -cli1 -cp33 -cdb -nce -d0 -di12 -nfc1 -i4 -l79 -lp -lpl \
