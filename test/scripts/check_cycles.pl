@@ -5,9 +5,9 @@
 #
 # A file depends on the headers that it includes, and on the files that define
 # the functions and variables that it names.  A header counts as part of the
-# C file of the same name.  Only includes count for src/router, where the states
-# of a session are spread over files that call each other, and for config/sync.c,
-# which delivers a member's messages to itself by calls.
+# C file of the same name.  Only includes count for config/sync.c, which delivers
+# a member's messages to itself by calls.  The subjects of the router, which are
+# directories, must not form a circle either.
 #
 # Prints TAP-like lines, and needs no build.
 #
@@ -47,7 +47,7 @@ sub read_source
 
 	# Comments, literals and declarations use nothing.
 	$text =~ s{/\*.*?\*/|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'}{}gs;
-	$text =~ s/^extern\b[^;]*;//mg;
+	$text =~ s/^(?:pg_noreturn )?extern\b[^;]*;//mg;
 	$defined_in{$_} = $unit for $text =~ /^(?!static|typedef)(?:\w[\w \t*]*[ \t*])?(qdb_\w+)\s*[(\[=;]/mg;
 	$code{$unit} .= $text;
 	return;
@@ -68,27 +68,50 @@ sub reachable
 }
 
 find({ no_chdir => 1, wanted => sub { read_source($_) if /\.[ch]$/ } }, '.');
-for my $unit (grep { !m{^router/|^config/sync$} } keys %code)
+for my $unit (grep { $_ ne 'config/sync' } keys %code)
 {
 	$uses{$unit}{ $defined_in{$_} }{$_} = 1 for grep { $defined_in{$_} } $code{$unit} =~ /\bqdb_\w+/g;
 }
 
-my %reaches = map { $_ => reachable($_) } keys %code;
-my @complaints;
-my %shown;
-for my $first (sort keys %code)
+sub check
 {
-	next if $shown{$first} || !$reaches{$first}{$first};
-	my @cycle = grep { $reaches{$_}{$first} } sort keys %{ $reaches{$first} };
+	my ($what) = @_;
+	my %reaches = map { $_ => reachable($_) } keys %uses;
+	my @complaints;
+	my %shown;
 
-	push @complaints, "cycle: @cycle";
-	for my $from (@cycle)
+	for my $first (sort keys %reaches)
 	{
-		$shown{$from} = 1;
-		push @complaints, "  $from uses $_: " . join ', ', sort keys %{ $uses{$from}{$_} }
-		  for grep { $_ ne $from && $uses{$from}{$_} } @cycle;
+		next if $shown{$first} || !$reaches{$first}{$first};
+		my @cycle = grep { $reaches{$_}{$first} } sort keys %{ $reaches{$first} };
+
+		push @complaints, "cycle: @cycle";
+		for my $from (@cycle)
+		{
+			$shown{$from} = 1;
+			push @complaints, "  $from uses $_: " . join ', ', sort keys %{ $uses{$from}{$_} }
+			  for grep { $_ ne $from && $uses{$from}{$_} } @cycle;
+		}
+	}
+	print @complaints ? 'not ok' : 'ok', " - layers: no $what depend on each other in a circle\n";
+	print "#   $_\n" for @complaints;
+	return !@complaints;
+}
+
+sub subject_of
+{
+	my ($unit) = @_;
+	return $unit =~ s{^(router/\w+/\w+)/.*}{$1}r;
+}
+
+my $files_pass = check('files');
+my %file_uses = %uses;
+%uses = ();
+for my $from (grep { m{^router/} } keys %file_uses)
+{
+	for my $to (keys %{ $file_uses{$from} })
+	{
+		$uses{ subject_of($from) }{ subject_of($to) }{$_} = 1 for keys %{ $file_uses{$from}{$to} };
 	}
 }
-print @complaints ? 'not ok' : 'ok', " - layers: no files depend on each other in a circle\n";
-print "#   $_\n" for @complaints;
-exit(@complaints ? 1 : 0);
+exit(check('subjects of the router') && $files_pass ? 0 : 1);

@@ -55,6 +55,7 @@ for dir in src/*/ src/router/*/; do
 	cluster) allowed="$common|net|raft|cluster(/.*)?" ;;
 	resync) allowed="$common|net|failover|resync" ;;
 	api) allowed="$common|net|session|api" ;;
+	router/*) allowed="$common|net|$folder(/.*)?" ;;
 	compare) allowed="$common|$engine|compare|repair" ;;	# it reports unreadable pages
 	shards) allowed="$common|$engine|config|shards" ;;	# it compares the settings of members
 	*)

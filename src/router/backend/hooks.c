@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/replay.h"
+#include "router/backend/login/login.h"
 
 #include <signal.h>
 
@@ -35,9 +35,8 @@
 
 #include "base/router_pool.h"
 
-const QdbDistributed *qdb_distributed = NULL;
-
 static ClientAuthentication_hook_type next_authentication;
+static post_parse_analyze_hook_type next_analyze;
 static ExecutorStart_hook_type next_start;
 static ExecutorRun_hook_type next_run;
 static ExecutorFinish_hook_type next_finish;
@@ -60,6 +59,25 @@ static bool has_receipt = false;
 static struct sigaction next_quit;
 
 static void
+post_analyze(QDB_POST_ANALYZE_PARAMS)
+{
+	const Oid  *types;
+	int			ntypes = qdb_resolved_parameters(pstate, &types);
+
+	if (next_analyze)
+		next_analyze(pstate, query, jstate);
+
+	/* A Parse message executes nothing, but must not succeed in a lost transaction either. */
+	if (query->utilityStmt == NULL || !IsA(query->utilityStmt, TransactionStmt))
+	{
+		qdb_check_kept_cancel();
+		qdb_check_lost_transaction();
+	}
+	qdb_supply_for_query(query);
+	qdb_take_signature(pstate->p_sourcetext, query, types, ntypes);
+}
+
+static void
 executor_start(QueryDesc *query, int eflags)
 {
 	qdb_check_kept_cancel();
@@ -67,13 +85,13 @@ executor_start(QueryDesc *query, int eflags)
 	qdb_become_busy();
 	qdb_forbid_resend_now();
 	qdb_pin_starting_query(query);
-	qdb_check_query_replay(query->plannedstmt);
+	qdb_tell_replay(before_executor_start, query->plannedstmt);
 	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
 		qdb_check_query_effects(query->plannedstmt);
 	next_start(query, eflags);
 	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
 		qdb_distributed->after_executor_start(query->plannedstmt);
-	qdb_check_started_query_replay(query);
+	qdb_tell_replay(after_executor_start, query);
 	if (signals)
 		qdb_redirect_signals(query->planstate);
 	qdb_report_seen();
@@ -88,7 +106,7 @@ changes_rows(const QueryDesc *query)
 static void
 run_observed(QDB_EXECUTOR_RUN_PARAMS)
 {
-	int			outer = qdb_observe_changes(query->estate);
+	int			outer = qdb_replay->before_run(query->estate);
 
 	PG_TRY();
 	{
@@ -96,7 +114,7 @@ run_observed(QDB_EXECUTOR_RUN_PARAMS)
 	}
 	PG_FINALLY();
 	{
-		qdb_stop_observing(query->estate, outer);
+		qdb_replay->after_run(query->estate, outer);
 	}
 	PG_END_TRY();
 }
@@ -112,14 +130,14 @@ executor_finish(QueryDesc *query)
 		next_finish(query);
 		return;
 	}
-	outer = qdb_observe_changes(query->estate);
+	outer = qdb_replay->before_run(query->estate);
 	PG_TRY();
 	{
 		next_finish(query);
 	}
 	PG_FINALLY();
 	{
-		qdb_stop_observing(query->estate, outer);
+		qdb_replay->after_run(query->estate, outer);
 	}
 	PG_END_TRY();
 }
@@ -183,6 +201,17 @@ write_receipt_for_prepared(const TransactionStmt *command)
 	PopActiveSnapshot();
 }
 
+/* The modes of a lost transaction are unknown, and AND CHAIN would silently use the defaults. */
+static void
+check_chain(void)
+{
+	if (qdb_transaction_lost)
+		ereport(FATAL, (errcode(ERRCODE_CONNECTION_FAILURE),
+						errmsg("cannot use AND CHAIN in a transaction that began on another server"),
+						errdetail("The transaction was rolled back when the session moved, and its isolation level and access mode are unknown."),
+						errhint("Reconnect and retry the transaction.")));
+}
+
 static void
 before_utility(const Node *node, bool top_level)
 {
@@ -191,7 +220,7 @@ before_utility(const Node *node, bool top_level)
 
 	if (kind == TRANS_STMT_BEGIN || kind == TRANS_STMT_START)
 		qdb_replay_begin_block();
-	qdb_check_utility_replay(node, top_level);
+	qdb_tell_replay(before_utility, node, top_level);
 
 	/*
 	 * COMMIT of a lost transaction fails in the pre-commit callback rather
@@ -202,8 +231,8 @@ before_utility(const Node *node, bool top_level)
 		if (kind != TRANS_STMT_ROLLBACK && !IsAbortedTransactionBlockState())
 			return;
 		if (command->chain)
-			qdb_check_chain();
-		qdb_forget_lost_transaction();
+			check_chain();
+		qdb_transaction_lost = false;
 		return;
 	}
 	if (command == NULL)
@@ -308,8 +337,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	object_id = resolve_alias(object_id);
 	notifies |= object_id == F_PG_NOTIFY;
 	signals |= qdb_is_signal_function(object_id);
-	qdb_check_current_value(object_id);
-	qdb_check_function_replay(object_id);
+	qdb_tell_replay(before_function, object_id);
 	qdb_check_function_effects(object_id);
 	qdb_track_function(object_id);
 	qdb_supply_for_function(object_id);
@@ -355,7 +383,7 @@ on_transaction(XactEvent event, void *arg)
 	{
 		qdb_track_after_transaction(event != XACT_EVENT_ABORT);
 		qdb_reset_effects();
-		qdb_replay_after_transaction();
+		qdb_tell_replay(after_transaction);
 		qdb_distributed->after_transaction();
 		qdb_release_caller();
 		continues = notifies = signals = has_receipt = false;
@@ -402,7 +430,10 @@ authenticated(Port *port, int status)
 	qdb_distributed->after_login();
 	qdb_watch_seed();
 	if (qdb_route_hello->version2)
-		qdb_watch_signatures();
+	{
+		next_analyze = post_parse_analyze_hook;
+		post_parse_analyze_hook = post_analyze;
+	}
 	if (qdb_route_hello->epoch == 0)
 		qdb_read_elsewhere = qdb_leave_stalled_replica;
 	if (qdb_route_hello->resumes)
@@ -417,4 +448,24 @@ qdb_install_routed(void)
 	qdb_wrap_login(QDB_LAYER_ROUTER, authenticated, &next_authentication);
 	qdb_watch_output();
 	qdb_install_carry_barrier();
+}
+
+void
+qdb_routed_shmem_request(void)
+{
+	qdb_registry_shmem_request();
+	qdb_carry_shmem_request();
+	qdb_window_shmem_request();
+	qdb_queue_shmem_request();
+	qdb_reasons_shmem_request();
+}
+
+void
+qdb_routed_shmem_startup(void)
+{
+	qdb_registry_shmem_startup();
+	qdb_carry_shmem_startup();
+	qdb_window_shmem_startup();
+	qdb_queue_shmem_startup();
+	qdb_reasons_shmem_startup();
 }

@@ -25,103 +25,30 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/replay.h"
+#include "router/backend/login/login.h"
 
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
-#include "port/pg_bswap.h"
 #include "replication/walsender.h"
 #include "server/client.h"
 #include "server/hooks.h"
 #include "storage/ipc.h"
 #include "storage/pmsignal.h"
 #include "storage/proc.h"
-#include "tcop/pquery.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
 #include "base/router_pool.h"
 
-#define LOST_MESSAGE	"transaction was rolled back because the session moved to another server"
-#define LOST_DETAIL		"The router moves a session after a switchover, a failover, or a broken connection between nodes."
-#define LOST_HINT		"Retry the transaction."
-
-typedef enum Phase
-{
-	PHASE_STARTUP,				/* the router is not yet admitted */
-	PHASE_LOGIN,				/* until the first ReadyForQuery */
-	PHASE_RESTORING,			/* the router is preparing statements that have
-								 * no shape */
-	PHASE_REPLAYING,			/* the router is sending the open transaction
-								 * again */
-	PHASE_SERVING,
-	PHASE_LEAVING,				/* carry.c is about to send LEAVE */
-	PHASE_LEFT					/* the router has given up this link; discard
-								 * all output */
-} Phase;
-
-static const PQcommMethods *server_methods;
-static Phase phase = PHASE_STARTUP;
 static QdbNote restore_note;	/* the RESTORE note */
 static QdbNote carry_note;		/* kind is 0 if there is none */
 static QdbNote parting_note;	/* likewise */
 static bool replicating = false;	/* a walsender has completed its login */
-static uint32 flushed_length = 0;
-static uint32 sent_length = 0;
-
-/* The open transaction block is a placeholder for one that was lost with the previous backend. */
-static bool transaction_lost = false;
-static bool pinged = false;		/* an empty query has just aborted it */
-static const char lost_error[] = "SERROR\0VERROR\0C40001\0M" LOST_MESSAGE "\0D" LOST_DETAIL "\0H" LOST_HINT "\0";
-
-bool
-qdb_is_serving(void)
-{
-	return phase >= PHASE_REPLAYING;
-}
-
-void
-qdb_discard_output(void)
-{
-	phase = PHASE_LEFT;
-}
-
-/* "kinds" is a bitmap. */
-static void
-receive_any_note(char type, uint32 kinds, QdbNote *note)
-{
-	StringInfoData body;
-
-	initStringInfo(&body);
-	pq_startmsgread();
-	if (pq_getbyte() != type || pq_getmessage(&body, 2 * QDB_NOTE_MAX_BYTES) != 0)
-		proc_exit(0);			/* the router has abandoned this link */
-	if (!qdb_note_decode((uint8 *) body.data, body.len, note) || (kinds & 1U << note->kind) == 0)
-		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
-}
-
-/* Waits for a note of the given kind.  The decoded note points into memory of the current context. */
-void
-qdb_receive_note(QdbNoteKind kind, QdbNote *note)
-{
-	receive_any_note(QDB_NOTE, 1U << kind, note);
-}
-
-/* Returns false if the next message is not an ANNOUNCE note. */
-bool
-qdb_receive_announcement(QdbNote *note)
-{
-	bool		announces;
-
-	pq_startmsgread();
-	announces = pq_peekbyte() == QDB_EARLY_NOTE;
-	pq_endmsgread();
-	if (announces)
-		receive_any_note(QDB_EARLY_NOTE, 1U << QDB_NOTE_ANNOUNCE, note);
-	return announces;
-}
+static bool pinged = false;		/* an empty query has just aborted the placeholder of a lost transaction */
+static const char lost_error[] =
+	"SERROR\0VERROR\0C40001\0M" QDB_LOST_MESSAGE "\0D" QDB_LOST_DETAIL "\0H" QDB_LOST_HINT "\0";
 
 /* A CARRY or PARTING note may precede RESTORE.  The former is used after the current transaction has ended. */
 static void
@@ -129,81 +56,14 @@ receive_restore_note(void)
 {
 	MemoryContext context = MemoryContextSwitchTo(MessageContext);
 
-	receive_any_note(QDB_NOTE, 1U << QDB_NOTE_RESTORE | 1U << QDB_NOTE_CARRY | 1U << QDB_NOTE_PARTING, &restore_note);
+	qdb_receive_any_note(QDB_NOTE, 1U << QDB_NOTE_RESTORE | 1U << QDB_NOTE_CARRY | 1U << QDB_NOTE_PARTING,
+						 &restore_note);
 	if (restore_note.kind != QDB_NOTE_RESTORE)
 	{
 		*(restore_note.kind == QDB_NOTE_CARRY ? &carry_note : &parting_note) = restore_note;
 		qdb_receive_note(QDB_NOTE_RESTORE, &restore_note);
 	}
 	MemoryContextSwitchTo(context);
-}
-
-void
-qdb_append_message(StringInfo into, char type, const char *body, size_t length)
-{
-	uint32		counted = pg_hton32(length + 4);
-
-	if (into->len + 5 + length >= into->maxlen)
-		enlargeStringInfo(into, 5 + length);
-	into->data[into->len] = type;
-	memcpy(into->data + into->len + 1, &counted, 4);
-	if (length > 0)
-		memcpy(into->data + into->len + 5, body, length);
-	into->len += 5 + length;
-	into->data[into->len] = '\0';
-}
-
-void
-qdb_put_note(StringInfo into, const QdbNote *note)
-{
-	static char body[QDB_NOTE_MAX_BYTES + sizeof(QdbNote)];
-	uint32		length = sizeof(body);
-
-	if (!qdb_note_encode(note, (uint8 *) body, &length))
-		elog(FATAL, "could not encode router control message of kind %d", note->kind);
-	if (into != NULL)
-		qdb_append_message(into, QDB_NOTE, body, length);
-	else
-		pq_putmessage(QDB_NOTE, body, length);
-}
-
-void
-qdb_send_note_now(const QdbNote *note)
-{
-	StringInfoData message;
-
-	if (qdb_overtake_results(note))
-		return;
-	initStringInfo(&message);
-	qdb_put_note(&message, note);
-	(void) server_methods->putmessage(QDB_NOTE, message.data + 5, message.len - 5);
-	(void) pq_flush();
-	pfree(message.data);
-}
-
-void
-qdb_check_lost_transaction(void)
-{
-	if (transaction_lost)
-		ereport(ERROR, (errcode(ERRCODE_T_R_SERIALIZATION_FAILURE), errmsg(LOST_MESSAGE),
-						errdetail(LOST_DETAIL), errhint(LOST_HINT)));
-}
-
-void
-qdb_forget_lost_transaction(void)
-{
-	transaction_lost = false;
-}
-
-/* The modes of a lost transaction are unknown, and AND CHAIN would silently use the defaults. */
-void
-qdb_check_chain(void)
-{
-	if (transaction_lost)
-		ereport(FATAL, (errcode(ERRCODE_CONNECTION_FAILURE),
-						errmsg("cannot use AND CHAIN in a transaction that began on another server"),
-						errdetail("The transaction was rolled back when the session moved, and its isolation level and access mode are unknown."),
-						errhint("Reconnect and retry the transaction.")));
 }
 
 /*
@@ -245,7 +105,7 @@ send_welcome(void)
 	qdb_receive_supply(restore_note.restore.nstatements);
 	if (hello->version2)
 		qdb_receive_signatures(restore_note.restore.nstatements);
-	phase = PHASE_RESTORING;
+	qdb_phase = QDB_PHASE_RESTORING;
 	qdb_undo_login_trigger();
 
 	/*
@@ -266,7 +126,7 @@ send_welcome(void)
 
 /*
  * If the client is in a transaction block, opens an empty one in the same state.  PostgreSQL then
- * handles COMMIT, ROLLBACK and other commands as the client expects, and transaction_lost makes
+ * handles COMMIT, ROLLBACK and other commands as the client expects, and qdb_transaction_lost makes
  * everything but ROLLBACK fail.
  */
 static void
@@ -279,20 +139,20 @@ reopen_transaction(char status)
 	CommitTransactionCommand();
 	if (status == 'E')
 		AbortCurrentTransaction();
-	transaction_lost = true;
+	qdb_transaction_lost = true;
 }
 
 static void
 finish_move(void)
 {
-	phase = PHASE_SERVING;
+	qdb_phase = QDB_PHASE_SERVING;
 	qdb_forget_tag();
 	qdb_report_client_check();
 	if (restore_note.restore.report)
 		qdb_report_parameters();
 	if (restore_note.restore.nreplayed == 0)
 		reopen_transaction(restore_note.restore.status);
-	if (transaction_lost)
+	if (qdb_transaction_lost)
 		qdb_explain_lost_transaction();
 	qdb_leave_window(restore_note.restore.resends);
 	qdb_end_keeping_cancel();
@@ -302,16 +162,16 @@ finish_move(void)
 static void
 continue_move(char status)
 {
-	if (phase == PHASE_REPLAYING)
+	if (qdb_phase == QDB_PHASE_REPLAYING)
 	{
-		if (qdb_continue_replay(status))
+		if (qdb_replay->after_replayed_request(status))
 			finish_move();
 	}
 	else if (restore_note.restore.nstatements > 0)
 		restore_note.restore.nstatements--;
 	else if (restore_note.restore.nreplayed > 0)
 	{
-		phase = PHASE_REPLAYING;
+		qdb_phase = QDB_PHASE_REPLAYING;
 		qdb_start_replay(restore_note.restore.nreplayed);
 	}
 	else
@@ -326,31 +186,31 @@ end_request(char status)
 
 	if (idle)
 	{
-		transaction_lost = false;
+		qdb_transaction_lost = false;
 		qdb_become_idle();
 	}
-	if (phase == PHASE_LOGIN)
+	if (qdb_phase == QDB_PHASE_LOGIN)
 		send_welcome();
-	else if (phase == PHASE_RESTORING)
+	else if (qdb_phase == QDB_PHASE_RESTORING)
 		qdb_finish_restored_statement();
-	if (phase == PHASE_RESTORING || phase == PHASE_REPLAYING)
+	if (qdb_phase == QDB_PHASE_RESTORING || qdb_phase == QDB_PHASE_REPLAYING)
 	{
 		continue_move(status);
 		return false;
 	}
 	qdb_forget_kept_cancel();
-	if (idle && phase == PHASE_SERVING)
+	if (idle && qdb_phase == QDB_PHASE_SERVING)
 		qdb_report_parting();
 	qdb_distributed->after_request(status);
 	qdb_report_session_state(idle);
 	qdb_report_client_check();
 	qdb_report_transcript(status);
-	if (phase == PHASE_SERVING)
+	if (qdb_phase == QDB_PHASE_SERVING)
 	{
 		qdb_next_receipts();
 		qdb_leave_queue();
 	}
-	phase = PHASE_SERVING;
+	qdb_phase = QDB_PHASE_SERVING;
 	return true;
 }
 
@@ -370,7 +230,7 @@ is_about_this_node(QdbBytes error)
 
 	/* An open transaction is not moved, or it would take its locks again. */
 	if (qdb_session_is_superseded() && strcmp(sqlstate, "57P01") == 0)
-		return !qdb_is_busy() || qdb_request_has_receipt();
+		return !qdb_is_busy() || qdb_request_has_receipt;
 	return !qdb_serves_route() || !PostmasterIsAliveInternal() || qdb_server_is_stopping();
 }
 
@@ -383,21 +243,21 @@ put_error(const char *body, size_t length)
 {
 	static const char elsewhere[] = "SFATAL\0VFATAL\0C57P03\0Mcould not run the login trigger because this node is not available for the session\0";
 	QdbBytes	error = {(const uint8 *) body, length};
-	QdbNote		leave = {.kind = QDB_NOTE_LEAVE,.leave = {qdb_is_busy(), qdb_request_has_receipt()}};
+	QdbNote		leave = {.kind = QDB_NOTE_LEAVE,.leave = {qdb_is_busy(), qdb_request_has_receipt}};
 
 	/*
 	 * Make the router move the session.  During a move, put_message would
 	 * discard the note.
 	 */
-	if (phase >= PHASE_RESTORING && is_about_this_node(error))
+	if (qdb_phase >= QDB_PHASE_RESTORING && is_about_this_node(error))
 	{
-		phase = PHASE_LEAVING;
-		if (!qdb_must_linger() && qdb_defer_leave(&leave))
+		qdb_phase = QDB_PHASE_LEAVING;
+		if ((qdb_replay == NULL || !qdb_replay->must_linger()) && qdb_defer_leave(&leave))
 			return 0;
 		qdb_put_leave(&leave);
-		phase = PHASE_LEFT;
+		qdb_phase = QDB_PHASE_LEFT;
 		(void) pq_flush();
-		qdb_linger();
+		qdb_tell_replay(linger);
 		return 0;
 	}
 
@@ -405,29 +265,30 @@ put_error(const char *body, size_t length)
 	 * A login trigger failed because of this node.  On 57P03 the router tries
 	 * again.
 	 */
-	if (phase == PHASE_LOGIN && strncmp(qdb_error_field(error, 'C'), "57P", 3) != 0 && IsNormalProcessingMode() && is_about_this_node(error))
-		return server_methods->putmessage(QDB_MSG_ERROR, elsewhere, sizeof(elsewhere));
+	if (qdb_phase == QDB_PHASE_LOGIN && strncmp(qdb_error_field(error, 'C'), "57P", 3) != 0 &&
+		IsNormalProcessingMode() && is_about_this_node(error))
+		return qdb_server_methods->putmessage(QDB_MSG_ERROR, elsewhere, sizeof(elsewhere));
 	if (qdb_error_is_fatal(error))
-		return server_methods->putmessage(QDB_MSG_ERROR, body, length);
+		return qdb_server_methods->putmessage(QDB_MSG_ERROR, body, length);
 
 	/*
 	 * A statement that can no longer be prepared is reported as missing when
 	 * the client uses it.
 	 */
-	qdb_has_lost_statement |= phase == PHASE_RESTORING;
-	if (phase == PHASE_RESTORING)
+	qdb_has_lost_statement |= qdb_phase == QDB_PHASE_RESTORING;
+	if (qdb_phase == QDB_PHASE_RESTORING)
 		return 0;
-	qdb_digest_answer(QDB_MSG_ERROR, body, length);
-	if (phase == PHASE_REPLAYING)
+	qdb_tell_replay(before_message, QDB_MSG_ERROR, body, length);
+	if (qdb_phase == QDB_PHASE_REPLAYING)
 		return 0;
 
 	/*
 	 * Any other error, such as a missing table, cursor or savepoint, is a
 	 * consequence of the lost transaction.
 	 */
-	if (transaction_lost && strcmp(qdb_error_field(error, 'C'), "25P02") != 0)
-		return server_methods->putmessage(QDB_MSG_ERROR, lost_error, sizeof(lost_error));
-	return server_methods->putmessage(QDB_MSG_ERROR, body, length);
+	if (qdb_transaction_lost && strcmp(qdb_error_field(error, 'C'), "25P02") != 0)
+		return qdb_server_methods->putmessage(QDB_MSG_ERROR, lost_error, sizeof(lost_error));
+	return qdb_server_methods->putmessage(QDB_MSG_ERROR, body, length);
 }
 
 /*
@@ -447,7 +308,7 @@ fail_ping(char status)
 	}
 	else if (status == 'T' && qdb_kept_answer(&answer) && answer.length == 0)
 	{
-		(void) server_methods->putmessage(QDB_MSG_ERROR, lost_error, sizeof(lost_error));
+		(void) qdb_server_methods->putmessage(QDB_MSG_ERROR, lost_error, sizeof(lost_error));
 		status = 'E';
 	}
 	pinged = false;
@@ -469,18 +330,18 @@ put_ready(char status)
 	 */
 	ExitOnAnyError = true;
 	HOLD_CANCEL_INTERRUPTS();
-	if (transaction_lost)
+	if (qdb_transaction_lost)
 		status = fail_ping(status);
 	qdb_in_router_work = true;
 	awaited = end_request(status);
-	qdb_in_router_work = phase == PHASE_RESTORING;
+	qdb_in_router_work = qdb_phase == QDB_PHASE_RESTORING;
 	if (qdb_is_busy())			/* it may have stopped being repeatable */
 		qdb_become_busy();
 	qdb_watch_lost_values();
 	RESUME_CANCEL_INTERRUPTS();
 	ExitOnAnyError = exits;
 	MemoryContextSwitchTo(context);
-	return awaited ? server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, &status, 1) : 0;
+	return awaited ? qdb_server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, &status, 1) : 0;
 }
 
 /*
@@ -492,7 +353,7 @@ start_replication_session(const char *status)
 {
 	send_welcome();
 	replicating = true;
-	return server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, status, 1);
+	return qdb_server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, status, 1);
 }
 
 /* Handles the first message of a connection, which shows whether the peer is a router. */
@@ -511,7 +372,7 @@ put_first(char type, const char *body, size_t length)
 	}
 	if (qdb_output_is_outermost(QDB_OUTPUT_ROUTER))
 		qdb_unwrap_output(QDB_OUTPUT_ROUTER);
-	return server_methods->putmessage(type, body, length);
+	return qdb_server_methods->putmessage(type, body, length);
 }
 
 /* Replaces PqCommMethods->putmessage.  Returns 0 on success, including for a discarded message, or EOF. */
@@ -521,32 +382,32 @@ put_message(char type, const char *body, size_t length)
 	if (qdb_route_hello == NULL)
 		return put_first(type, body, length);
 	if (replicating)
-		return server_methods->putmessage(type, body, length);
+		return qdb_server_methods->putmessage(type, body, length);
 
 	/*
 	 * I/O must use the TLS state of the link, not that of the client; see
 	 * login.c.
 	 */
-	if (phase <= PHASE_LOGIN)
+	if (qdb_phase <= QDB_PHASE_LOGIN)
 		qdb_restore_ssl_in_use(MyProcPort);
 
 	/*
 	 * Check the router before the first authentication request or ticket
 	 * reaches it.
 	 */
-	if (phase == PHASE_STARTUP && (type == QDB_MSG_AUTHENTICATION || type == QDB_NOTE))
+	if (qdb_phase == QDB_PHASE_STARTUP && (type == QDB_MSG_AUTHENTICATION || type == QDB_NOTE))
 	{
-		phase = PHASE_LOGIN;
+		qdb_phase = QDB_PHASE_LOGIN;
 		qdb_admit_router(MyProcPort);
 	}
-	if (phase == PHASE_LEFT)
+	if (qdb_phase == QDB_PHASE_LEFT)
 		return 0;
 
 	/* A carried listener can get notifications at any point of its move. */
-	if (type == QDB_MSG_NOTIFICATION && phase >= PHASE_RESTORING)
-		return server_methods->putmessage(type, body, length);
-	if (phase == PHASE_LEAVING)
-		return type == QDB_NOTE ? server_methods->putmessage(type, body, length) : 0;
+	if (type == QDB_MSG_NOTIFICATION && qdb_phase >= QDB_PHASE_RESTORING)
+		return qdb_server_methods->putmessage(type, body, length);
+	if (qdb_phase == QDB_PHASE_LEAVING)
+		return type == QDB_NOTE ? qdb_server_methods->putmessage(type, body, length) : 0;
 	if (qdb_belongs_to_supply(type, (QdbBytes) {(const uint8 *) body, length}))
 		return 0;
 	if (type == QDB_MSG_CLOSE_COMPLETE)
@@ -555,15 +416,15 @@ put_message(char type, const char *body, size_t length)
 		return put_error(body, length);
 	if (type == QDB_MSG_READY_FOR_QUERY)
 		return am_walsender ? start_replication_session(body) : put_ready(*body);
-	if (phase == PHASE_RESTORING)
+	if (qdb_phase == QDB_PHASE_RESTORING)
 		return 0;
-	if (type == QDB_MSG_EMPTY_QUERY_RESPONSE && transaction_lost)
+	if (type == QDB_MSG_EMPTY_QUERY_RESPONSE && qdb_transaction_lost)
 	{
 		pinged = !IsAbortedTransactionBlockState();
 		qdb_check_lost_transaction();
 	}
-	qdb_digest_answer(type, body, length);
-	if (phase == PHASE_REPLAYING &&
+	qdb_tell_replay(before_message, type, body, length);
+	if (qdb_phase == QDB_PHASE_REPLAYING &&
 		(type != QDB_NOTE || (body[0] != QDB_NOTE_REPLAYED && body[0] != QDB_NOTE_SEEN && body[0] != QDB_NOTE_LEAVE)))
 		return 0;
 	if (type == QDB_MSG_CLOSE_COMPLETE) /* this may have closed a cursor WITH
@@ -571,50 +432,21 @@ put_message(char type, const char *body, size_t length)
 		qdb_recheck_pins();
 
 	/* Keep a copy of the response for the receipt of a commit. */
-	if (phase == PHASE_SERVING)
+	if (qdb_phase == QDB_PHASE_SERVING)
 		qdb_keep_answer(type, body, length);
-	if (server_methods->putmessage(type, body, length) != 0)
+	if (qdb_server_methods->putmessage(type, body, length) != 0)
 		return EOF;
 	if (type == QDB_MSG_AUTHENTICATION && body[3] == AUTH_REQ_SASL && qdb_route_hello->server_certificate.length == 0)
 		qdb_after_sasl_offer(MyProcPort);
 	return 0;
 }
 
-/* Replaces PqCommMethods->flush.  Each ReadyForQuery is flushed too, when the kept response is empty again. */
-static int
-flush_output(void)
-{
-	QdbBytes	answer;
-
-	if (qdb_kept_answer(&answer))
-	{
-		sent_length = answer.length;
-		if (ActivePortal == NULL)
-			flushed_length = answer.length;
-	}
-	return server_methods->flush();
-}
-
-/* Returns how many bytes of the current response the client may have waited for. */
-uint32
-qdb_flushed_length(void)
-{
-	return flushed_length;
-}
-
-/* Returns how many have been flushed for any reason, including a notice. */
-uint32
-qdb_sent_length(void)
-{
-	return sent_length;
-}
-
 /* Called in the postmaster, so that every backend inherits the replaced methods. */
 void
 qdb_watch_output(void)
 {
-	PQcommMethods *methods = qdb_wrap_output(QDB_OUTPUT_ROUTER, &server_methods);
+	PQcommMethods *methods = qdb_wrap_output(QDB_OUTPUT_ROUTER, &qdb_server_methods);
 
 	methods->putmessage = put_message;
-	methods->flush = flush_output;
+	methods->flush = qdb_flush_output;
 }

@@ -5,24 +5,23 @@
  *
  * When its postmaster exits, the router closes its ports but keeps its sessions.  It then gets the
  * cluster state from other members (follow.c), or from the router of the restarted server
- * (succession.c).  It exits with its last session.  If the server stays down for quantadb.router_linger,
+ * (predecessor.c).  It exits with its last session.  If the server stays down for quantadb.router_linger,
  * the router ends each session between two transactions.
  *
  * The router of a cluster link exits with its postmaster, whose backends are its clients.
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
+#include "router/proxy/loop.h"
 
-#include <signal.h>
 #include <sys/epoll.h>
 
 #include "postmaster/postmaster.h"
-#include "utils/guc.h"
 #include "utils/timestamp.h"
 
+#include "base/router_pool.h"
 #include "core/upgrade/upgrade.h"
-#include "net/tls.h"
+#include "router/proxy/login/login.h"
 
 #define LOGIN_INPUT_BYTES	(64 * 1024)
 #define IDLE_MOVES			2	/* concurrent moves of idle sessions */
@@ -32,21 +31,71 @@
 #define LOGIN_HOLD_US		INT64CONST(3000000)
 #define CLOSING_US			INT64CONST(10000000)
 
+static void (*release_server) (void);
 static QdbSocket state_wakeup;
 static QdbSocket postmaster;
-static volatile sig_atomic_t stopping = false;
-static int64 next_tick_us = 0;
 static int64 primary_seen_us;
-static int64 epoch_seen_us;
 static bool detached = false;	/* the postmaster has exited */
 static int64 server_seen_us;	/* when this member last had a running server */
 static bool retiring = false;	/* quantadb.router_linger has passed since */
+
+static void
+tick_within(int64 us)
+{
+	qdb_next_tick_us = Min(qdb_next_tick_us, qdb_router_now_us + us);
+}
 
 static void
 end_for_shutdown(QdbSession *session)
 {
 	qdb_refuse_session(session, "57P01", "terminating connection because the router is shutting down", NULL,
 					   qdb_cluster_link == NULL ? "Reconnect through the router of another node." : NULL);
+}
+
+static void
+withdraw_session(QdbSession *session)
+{
+	qdb_stop_parting(session);
+	qdb_leave_pool_queue(session);
+	qdb_leave_line(session);
+	qdb_leave_accounts(session);
+	if (session->departure.released != 0)
+		(void) qdb_withdraw_released(session->departure.released);
+	session->departure.released = 0;
+	qdb_socket_flush(&session->link.socket);
+	qdb_close_link(session);
+	if (session->forwarded != NULL)
+		qdb_close_forwarded_cancel(session->forwarded);
+}
+
+/* Frees all that an ended session no longer needs.  No caller up the stack may still point into its buffers. */
+static void
+empty_session(QdbSession *session)
+{
+	qdb_buffer_clear(&session->client.in);
+	qdb_buffer_clear(&session->departure.note);
+	qdb_buffer_clear(&session->parameters);
+	qdb_buffer_clear(&session->settings);
+	qdb_buffer_clear(&session->text);
+	qdb_buffer_clear(&session->held_error);
+	qdb_drop_carry(session);
+	qdb_drop_transcript(session);
+	qdb_free_statements(&session->statements);
+}
+
+static void
+free_session(QdbSession *session)
+{
+	dlist_delete(&session->node);
+	qdb_unfile_session(session);
+	empty_session(session);
+	qdb_uncharge_session(session);
+	if (session->last_failure != NULL)
+		pfree(session->last_failure);
+	if (session->forwarded != NULL)
+		pfree(session->forwarded);
+	explicit_bzero(session, sizeof(*session));
+	pfree(session);
 }
 
 static bool
@@ -83,7 +132,7 @@ seek_server(QdbSession *session)
 		return;
 	if (may_try_link(session))
 		qdb_open_link(session);
-	next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
+	tick_within(FAST_TICK_US);
 }
 
 /*
@@ -102,8 +151,8 @@ has_hung_up(const QdbSession *session)
 }
 
 /* Makes as much progress on a session as is possible without blocking. */
-void
-qdb_advance_session(QdbSession *session)
+static void
+advance_session(QdbSession *session)
 {
 	QdbSocket  *client = &session->client;
 	QdbSocket  *server = &session->link.socket;
@@ -131,7 +180,7 @@ qdb_advance_session(QdbSession *session)
 	if (session->stage == QDB_CLIENT_CLOSING && client->out.length == 0)
 		qdb_drop_client(session);
 	if (session->stage >= QDB_CLIENT_CLOSING)
-		qdb_empty_session(session);
+		empty_session(session);
 	qdb_charge_session(session);
 
 	/*
@@ -156,89 +205,7 @@ serve(QdbSocket *socket, uint32 events)
 	else if ((socket->events & EPOLLIN) != 0 && (events != EPOLLOUT || socket->wants_write) &&
 			 (socket == &session->client || session->link.stage != QDB_LINK_HANDSHAKE))
 		qdb_socket_read(socket);
-	qdb_advance_session(session);
-}
-
-void
-qdb_stop_router(void)
-{
-	stopping = true;
-}
-
-void
-qdb_tick_soon(void)
-{
-	next_tick_us = 0;
-}
-
-/* Orders the states of one epoch. */
-static int
-epoch_progress(const QdbState *state)
-{
-	const QdbGrant *grant = qdb_current_grant(state);
-
-	return grant == NULL ? 0 : state->seat_released ? 3 : grant->opened ? 2 : 1;
-}
-
-/* A coordinator replays old states after a restart, and another member may lag. */
-static bool
-is_older(const QdbState *fresh, const QdbState *known)
-{
-	if (fresh->journal_next < known->journal_next || fresh->epoch < known->epoch)
-		return true;
-	return fresh->journal_next == known->journal_next && fresh->epoch == known->epoch && epoch_progress(fresh) < epoch_progress(known);
-}
-
-bool
-qdb_adopt_state(const QdbRouterState *fresh)
-{
-	dlist_iter	iter;
-
-	if (is_older(&fresh->state, &qdb_router_state.state))
-		return false;
-	dlist_foreach(iter, &qdb_watched_sessions)
-	{
-		QdbSession *session = dlist_container(QdbSession, filing.watched, iter.cur);
-
-		if (session->link.stage == QDB_LINK_NONE && fresh->state.epoch != session->link.epoch)
-			session->link.deadline_us = session->tries = 0;
-	}
-	if (fresh->state.epoch != qdb_router_state.state.epoch)
-		epoch_seen_us = qdb_router_now_us;
-	qdb_router_state = *fresh;
-	next_tick_us = 0;
-	return true;
-}
-
-bool
-qdb_refresh_state(void)
-{
-	static QdbRouterState fresh;
-	uint32		key_generation = qdb_router_state.key_generation;
-	uint64		boot = qdb_router_state.boot;
-
-	if (!qdb_read_router_state(&fresh))
-		return false;
-	if (fresh.self == 0 || (fresh.state.cluster_id[0] != '\0' && qdb_router_state.state.cluster_id[0] != '\0' &&
-							strcmp(fresh.state.cluster_id, qdb_router_state.state.cluster_id) != 0))
-		stopping = true;
-	if (!qdb_adopt_state(&fresh))
-		return false;
-	if (fresh.key_generation != key_generation || fresh.boot != boot)
-	{
-		const char *why;
-
-		/* Read the files now, because the disk may hang when they are needed. */
-		qdb_keys_changed();
-		SSL_free(qdb_tls_connect(&why));
-	}
-	if (fresh.reloaded > PgReloadTime)
-	{
-		ProcessConfigFile(PGC_SIGHUP);
-		qdb_load_client_tls();
-	}
-	qdb_serve_predecessors(true);
-	return true;
+	advance_session(session);
 }
 
 /* Called when the postmaster has exited. */
@@ -252,10 +219,10 @@ detach(void)
 	qdb_close_router_ports();
 	qdb_end_stall();
 	qdb_become_predecessor();
-	qdb_release_server_resources();
+	release_server();
 	detached = true;
 	server_seen_us = qdb_router_now_us;
-	next_tick_us = 0;
+	qdb_tick_soon();
 }
 
 /* An open transaction gets quantadb.router_timeout in addition to quantadb.router_linger. */
@@ -271,12 +238,12 @@ linger(void)
 	overdue_us = qdb_router_now_us - server_seen_us - qdb_router_linger_ms * INT64CONST(1000);
 	retiring = overdue_us > 0;
 	if (overdue_us > qdb_router_timeout_ms * INT64CONST(1000))
-		stopping = true;
+		qdb_stop_router();
 	if (!retiring || was_retiring)
 		return;
 	dlist_foreach(iter, &qdb_sessions)
 	{
-		qdb_advance_session(dlist_container(QdbSession, node, iter.cur));
+		advance_session(dlist_container(QdbSession, node, iter.cur));
 	}
 }
 
@@ -316,10 +283,11 @@ has_waited_enough(const QdbSession *session)
 static bool
 has_lost_server(const QdbSession *session)
 {
-	if (qdb_awaits_evidence(session, epoch_seen_us) && (session->pins & QDB_PIN_LOCK) == 0)
+	if (qdb_awaits_evidence(session, qdb_epoch_seen_us) && (session->pins & QDB_PIN_LOCK) == 0)
 		return false;
 	if (qdb_link_is_stale(session))
-		return !session->request.open || !qdb_router_state.state.epoch_open || qdb_router_now_us - epoch_seen_us > TICK_US;
+		return !session->request.open || !qdb_router_state.state.epoch_open ||
+			qdb_router_now_us - qdb_epoch_seen_us > TICK_US;
 	return qdb_link_timed_out(session) && ((session->pins & QDB_PIN_LOCK) != 0 ||
 										   qdb_router_now_us - primary_seen_us > qdb_router_timeout_ms * INT64CONST(1000));
 }
@@ -357,7 +325,7 @@ check_session(QdbSession *session)
 		qdb_lose_link(session, QDB_LOSS_DEATH);
 	else if (session->link.stage == QDB_LINK_UP)
 		session->link.suspect = qdb_link_is_stale(session) || qdb_link_timed_out(session);
-	qdb_advance_session(session);
+	advance_session(session);
 }
 
 /*
@@ -375,11 +343,31 @@ move_idle_sessions(int limit)
 
 		if (session->stage != QDB_CLIENT_SERVED || !may_try_link(session))
 			continue;
-		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
+		tick_within(FAST_TICK_US);
 		if (limit-- <= 0)
 			return;
 		qdb_open_link(session);
-		qdb_advance_session(session);
+		advance_session(session);
+	}
+}
+
+static void
+review_sessions(void)
+{
+	dlist_iter	iter;
+
+	qdb_ring_alarms();
+	if (!qdb_outlook_has_changed())
+		return;
+	for (int i = 0; i < list_length(qdb_servers); i++)
+		qdb_requeue_sessions(list_nth(qdb_servers, i));
+	dlist_foreach(iter, &qdb_sessions)
+	{
+		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
+
+		session->link.suspect = true;
+		qdb_leave_line(session);
+		qdb_file_session(session);
 	}
 }
 
@@ -396,7 +384,7 @@ refuse_queued_logins(void)
 		if (session->queued_on == NULL || session->read_only)
 			continue;
 		qdb_give_up_waiting(session);
-		qdb_advance_session(session);
+		advance_session(session);
 	}
 }
 
@@ -414,7 +402,7 @@ tick(void)
 	bool		upgrading = waits_for_upgrade();
 	dlist_mutable_iter iter;
 
-	next_tick_us = qdb_router_now_us + (dlist_is_empty(&qdb_sessions) ? LISTEN_US : TICK_US);
+	qdb_next_tick_us = qdb_router_now_us + (dlist_is_empty(&qdb_sessions) ? LISTEN_US : TICK_US);
 	if (reachable || qdb_links_are_held())
 		primary_seen_us = qdb_router_now_us;
 	if (detached)
@@ -428,7 +416,7 @@ tick(void)
 	}
 	if (!detached && qdb_cluster_link == NULL)
 		qdb_stall_tick();
-	qdb_review_sessions();
+	review_sessions();
 	qdb_end_terminated_sessions();
 	if (upgrading)
 		qdb_restart_queue_timeouts();
@@ -443,19 +431,19 @@ tick(void)
 		if (session->stage != QDB_CLIENT_CLOSED)
 			check_session(session);
 		if (session->stage == QDB_CLIENT_CLOSED)
-			qdb_free_session(session);
+			free_session(session);
 	}
 	if (detached && dlist_is_empty(&qdb_sessions))
-		stopping = true;
-	if (qdb_cluster_link != NULL && qdb_cluster_link_tick(qdb_class_counts[QDB_CLASS_SERVED]))
-		next_tick_us = Min(next_tick_us, qdb_router_now_us + TICK_US);
+		qdb_stop_router();
+	if (qdb_cluster_link != NULL && qdb_cluster_link_tick(qdb_class_counts[QDB_CLASS_SERVED], qdb_link_port_failure()))
+		tick_within(TICK_US);
 	qdb_count_open_transactions();
 	if (reachable)
 		move_idle_sessions(IDLE_MOVES - (int) (qdb_class_counts[QDB_CLASS_MOVING] + qdb_count_lined_sessions()));
 	if (qdb_cluster_link == NULL &&
 		qdb_ready_links_tick(reachable && !qdb_router_state.state.seat_released ? holder->id : 0, !detached))
-		next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
-	qdb_publish_counts();
+		tick_within(FAST_TICK_US);
+	qdb_publish_counts(qdb_session_memory());
 }
 
 static void
@@ -468,23 +456,34 @@ dispatch(QdbSocket *socket, uint32 events)
 	else if (socket == &state_wakeup && !detached)
 		(void) qdb_refresh_state();
 	else if (socket == &postmaster && qdb_cluster_link != NULL)
-		stopping = true;
+		qdb_stop_router();
 	else if (socket == &postmaster)
 		detach();
 	else
 	{
 		qdb_router_port_event(socket);
-		qdb_follow_event(socket);
+		if (qdb_follow_event(socket) && qdb_is_stalled())
+			qdb_serve_predecessors(true);
 		qdb_succession_event(socket);
 	}
 }
 
+static const QdbSessionSteps steps = {
+	.advance = advance_session,
+	.open_link = qdb_open_link,
+	.lose_link = qdb_lose_link,
+	.give_up_queue = qdb_give_up_queue,
+	.withdraw = withdraw_session,
+};
+
 void
-qdb_run_router(void)
+qdb_run_router(void (*release) (void))
 {
 	struct epoll_event events[128];
 	dlist_iter	iter;
 
+	qdb_steps = &steps;
+	release_server = release;
 	state_wakeup.fd = qdb_router_shmem_fd();
 	postmaster.fd = postmaster_alive_fds[POSTMASTER_FD_WATCH];
 	qdb_socket_watch(&state_wakeup, qdb_cluster_link == NULL);
@@ -492,7 +491,7 @@ qdb_run_router(void)
 	primary_seen_us = qdb_router_now_us = qdb_now_us();
 	if (qdb_cluster_link == NULL)
 		(void) qdb_refresh_state();
-	while (!stopping)
+	while (!qdb_router_stops)
 	{
 		int			n;
 
@@ -501,18 +500,19 @@ qdb_run_router(void)
 		else
 			qdb_hold_tick();
 		qdb_enforce_budget();
-		if (qdb_router_now_us >= next_tick_us)
+		if (qdb_router_now_us >= qdb_next_tick_us)
 			tick();
-		if (stopping)
+		if (qdb_router_stops)
 			break;
 		if (qdb_drive_pools())
-			next_tick_us = Min(next_tick_us, qdb_router_now_us + FAST_TICK_US);
+			tick_within(FAST_TICK_US);
 		qdb_serve_lines();
 
 		/* The feed has no regions. */
 		if (!detached && !qdb_is_stalled() && qdb_cluster_link == NULL)
 			qdb_rebalance_sessions();
-		n = epoll_wait(qdb_router_epoll, events, lengthof(events), Max(next_tick_us - qdb_router_now_us, 0) / 1000 + 1);
+		n = epoll_wait(qdb_router_epoll, events, lengthof(events),
+					   Max(qdb_next_tick_us - qdb_router_now_us, 0) / 1000 + 1);
 		qdb_router_now_us = qdb_now_us();
 		for (int i = 0; i < n; i++)
 		{

@@ -12,7 +12,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
+#include "router/proxy/loop.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -35,10 +35,12 @@
 
 #include "base/router_pool.h"
 #include "net/tls.h"
+#include "router/proxy/login/login.h"
 #include "server/hooks.h"
 
 #define MAX_INHERITED_FD	1024
 
+static const QdbSuccessionSteps succession = {qdb_obey_hold, qdb_merge_hold, qdb_cancel_by_key};
 static bool inherited[MAX_INHERITED_FD];
 
 static void
@@ -70,8 +72,8 @@ close_inherited_files(void)
 		close(null);
 }
 
-void
-qdb_release_server_resources(void)
+static void
+release_server_resources(void)
 {
 	const char *why;
 
@@ -157,7 +159,7 @@ qdb_router_main(Datum arg)
 		ereport(ERROR, (errmsg("[router] could not fork router process: %m")));
 	if (pid > 0)
 		return;
-	qdb_note_own_cluster(qdb_shared->identity.cluster_id);
+	qdb_set_up_succession(qdb_shared->identity.cluster_id, &succession);
 	detach_from_server();
 	list_inherited_files();
 	shield_from_process_one();
@@ -176,6 +178,6 @@ qdb_router_main(Datum arg)
 		ereport(ERROR, (errmsg("[router] could not create epoll instance: %m")));
 	qdb_load_client_tls();
 	qdb_set_up_memory();
-	qdb_run_router();
+	qdb_run_router(release_server_resources);
 	_exit(0);
 }

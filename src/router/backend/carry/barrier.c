@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * carry_barrier.c
+ * barrier.c
  *		Keep other sessions from notifying and locking while carried sessions are between two primaries.
  *
  * PostgreSQL serializes the commits of NOTIFY with a heavyweight lock.  Once the coordinator holds that
@@ -13,9 +13,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/replay.h"
-
-#include <signal.h>
+#include "router/backend/carry/carry.h"
 
 #include "catalog/pg_database.h"
 #include "miscadmin.h"
@@ -183,14 +181,6 @@ bool
 qdb_switchover_may_carry(void)
 {
 	return barrier->stage == STAGE_PREPARING || barrier->stage == STAGE_DEPARTING || qdb_server_is_stopping();
-}
-
-bool
-qdb_coordinator_is_alive(void)
-{
-	pid_t		pid = qdb_shared->workers.coordinator_pid;
-
-	return pid != 0 && kill(pid, 0) == 0;
 }
 
 /* Returns true once the switchover is irrevocable, and false if there is none.  Safe during process exit. */

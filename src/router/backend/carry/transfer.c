@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * carry.c
+ * transfer.c
  *		Carry a session's LISTEN channels and advisory locks over a switchover.
  *
  * The old backend delays its LEAVE note until the switchover is irrevocable.  It then sends its last
@@ -10,7 +10,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/carry/carry.h"
 
 #include "access/xact.h"
 #include "commands/async.h"

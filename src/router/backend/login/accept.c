@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * login.c
+ * accept.c
  *		Accept a connection from a router, and authenticate its client.
  *
  * PostgreSQL itself authenticates the client.  Before it consults pg_hba.conf, we replace the
@@ -16,14 +16,13 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/handshake.h"
+#include "router/backend/login/login.h"
 
 #include <netdb.h>
 
 #include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
-#include "access/xlog.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_database.h"
 #include "libpq/crypt.h"
@@ -39,15 +38,11 @@
 #include "utils/relcache.h"
 #include "utils/syscache.h"
 
-#include "base/datadir/wrong_tables.h"
 #include "base/status.h"
 #include "net/channel.h"
-#include "router/backend/caller.h"
-#include "router/backend/replay.h"
 
 #define OPENING_US		INT64CONST(200000)
 
-const QdbRouteHello *qdb_route_hello = NULL;
 bool		qdb_client_lacks_tls = false;
 
 static int	role_limit = -1;
@@ -272,20 +267,6 @@ qdb_accept_router(Port *port)
 	/* A cluster link's client is on loopback, and the rest is encrypted. */
 	if (qdb_caller_token == 0)
 		override_ssl_in_use(port);
-}
-
-bool
-qdb_serves_route(void)
-{
-	int64		bytes;
-	int64		us;
-
-	if (!qdb_shared->member || qdb_shared->removed || qdb_shared->closing)
-		return false;
-	if (RecoveryInProgress())
-		return qdb_route_hello->epoch == 0 && qdb_why_data_is_withheld() == NULL &&
-			!qdb_replica_lag_exceeded(&bytes, &us);
-	return qdb_may_write() && (qdb_route_hello->epoch == 0 || qdb_route_hello->epoch == qdb_shared->seat.epoch);
 }
 
 /* Runs before the client is asked for credentials, so that the router can still try another node. */

@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/handshake.h"
+#include "router/backend/login/login.h"
 
 #include <poll.h>
 
@@ -19,7 +19,6 @@
 
 #include "base/router_feed.h"
 #include "core/link/cluster_link.h"
-#include "router/backend/caller.h"
 
 #define POLL_MS				10
 #define MAX_REQUEST_BYTES	4096
@@ -50,6 +49,24 @@ check_router(const QdbState *state, const QdbPeerCert *certificate, const QdbFee
 	proc_exit(0);
 }
 
+bool
+qdb_receive_feed_request(char type, QdbFeedRequest *request)
+{
+	StringInfoData body;
+
+	pq_startmsgread();
+	if (pq_peekbyte() != type)
+	{
+		pq_endmsgread();
+		return false;
+	}
+	initStringInfo(&body);
+	if (pq_getbyte() == EOF || pq_getmessage(&body, MAX_REQUEST_BYTES) != 0 ||
+		!qdb_feed_request_decode((uint8 *) body.data, body.len, request))
+		proc_exit(0);
+	return true;
+}
+
 void
 qdb_serve_feed_if_requested(const QdbPeerCert *certificate)
 {
@@ -61,16 +78,9 @@ qdb_serve_feed_if_requested(const QdbPeerCert *certificate)
 	uint64		epoch = 0;
 	int64		beat_us = 0;
 
-	pq_startmsgread();
-	if (pq_peekbyte() != QDB_FEED_REQUEST)
-	{
-		pq_endmsgread();
+	if (!qdb_receive_feed_request(QDB_FEED_REQUEST, &request))
 		return;
-	}
 	initStringInfo(&body);
-	if (pq_getbyte() == EOF || pq_getmessage(&body, MAX_REQUEST_BYTES) != 0 || !qdb_feed_request_decode((uint8 *) body.data, body.len, &request))
-		proc_exit(0);
-	resetStringInfo(&body);
 	view = palloc(sizeof(*view));
 
 	/*

@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/login/login.h"
 
 #include <signal.h>
 #include <time.h>

@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/handshake.h"
+#include "router/backend/login/login.h"
 
 #include <openssl/err.h>
 #include <poll.h>
@@ -23,7 +23,6 @@
 #include "base/router_shmem.h"
 #include "base/status.h"
 #include "net/pass.h"
-#include "router/backend/caller.h"
 
 /* The label of a pass.  Only the postmaster's own children read it, so its layout may change freely. */
 typedef struct Label
@@ -47,13 +46,6 @@ static Label label;
 static uint8 issuer_key[QDB_MAC_SIZE];
 static uint8 issuer[QDB_MAC_SIZE];
 static bool has_issuer_key;
-
-void
-qdb_reject_link(const char *why)
-{
-	ereport(COMMERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("[router] rejected connection from a router: %s", why)));
-	proc_exit(0);
-}
 
 static int
 choose_version(SSL *ssl, const uint8 **out, uint8 *out_length, const uint8 *in, unsigned int in_length, void *arg)

@@ -14,7 +14,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/login/login.h"
 
 #include "access/xact.h"
 #include "server/hooks.h"

@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/handshake.h"
+#include "router/backend/login/login.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -27,9 +27,6 @@
 #include "utils/timeout.h"
 #include "utils/timestamp.h"
 
-#include "core/router/feed.h"
-
-#define MAX_REQUEST_BYTES	4096
 #define POLL_MS				2000
 
 typedef struct Keepalive
@@ -42,18 +39,9 @@ bool
 qdb_receive_ready_request(QdbRouteHello *router)
 {
 	QdbFeedRequest request;
-	StringInfoData body;
 
-	pq_startmsgread();
-	if (pq_peekbyte() != QDB_READY)
-	{
-		pq_endmsgread();
+	if (!qdb_receive_feed_request(QDB_READY, &request))
 		return false;
-	}
-	initStringInfo(&body);
-	if (pq_getbyte() == EOF || pq_getmessage(&body, MAX_REQUEST_BYTES) != 0 ||
-		!qdb_feed_request_decode((uint8 *) body.data, body.len, &request))
-		proc_exit(0);
 	*router = (QdbRouteHello) {.member = request.member,.incarnation = request.incarnation};
 	strlcpy(router->name, request.name, sizeof(router->name));
 	return true;

@@ -10,13 +10,12 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/caller.h"
+#include "router/backend/pool/parting.h"
 
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "libpq/libpq.h"
 #include "miscadmin.h"
-#include "port/pg_bswap.h"
 #include "storage/ipc.h"
 #include "storage/proc.h"
 #include "tcop/tcopprot.h"
@@ -34,7 +33,6 @@
 #include "server/settings.h"
 
 #define CURRENT_US		INT64CONST(1000000) /* the lag of a current replica */
-#define SEND_BYTES		8192	/* PQ_SEND_BUFFER_SIZE */
 
 bool		qdb_router_has_version3 = false;
 bool		qdb_has_lost_statement = false;
@@ -218,114 +216,13 @@ qdb_restore_parting(const QdbParting *parting)
 							   parting->epoch == qdb_route_hello->epoch);
 }
 
-/* BindComplete is a result only if the client has waited for it; see qdb_request_add_answer(). */
-static bool
-has_results(const uint8 *answer, uint32 end)
-{
-	static const char descriptions[] = {
-		QDB_NOTE, QDB_MSG_PARSE_COMPLETE, QDB_MSG_CLOSE_COMPLETE, QDB_MSG_PARAMETER_DESCRIPTION,
-		QDB_MSG_ROW_DESCRIPTION, QDB_MSG_NO_DATA
-	};
-	uint32		length;
-
-	for (uint32 done = 0; done < end; done += 1 + pg_ntoh32(length))
-	{
-		if (answer[done] == QDB_MSG_BIND_COMPLETE ? done < qdb_flushed_length() :
-			memchr(descriptions, answer[done], sizeof(descriptions)) == NULL)
-			return true;
-		memcpy(&length, answer + done + 1, sizeof(length));
-	}
-	return false;
-}
-
-/* If that transaction began in an earlier request, it may be one that the router cannot replay. */
-static bool
-has_ended_transaction(QdbBytes answer)
-{
-	uint32		length;
-
-	for (uint32 done = 0; done < answer.length; done += 1 + pg_ntoh32(length))
-	{
-		const char *tag = (const char *) answer.data + done + 1 + sizeof(length);
-
-		if (answer.data[done] == QDB_MSG_COMMAND_COMPLETE &&
-			(strcmp(tag, "COMMIT") == 0 || strcmp(tag, "ROLLBACK") == 0))
-			return true;
-		memcpy(&length, answer.data + done + 1, sizeof(length));
-	}
-	return false;
-}
-
-/* Does the response have results, all of which are still in PostgreSQL's output buffer (postgres.md 142)? */
-static bool
-can_withhold_results(void)
-{
-	QdbBytes	answer;
-
-	return qdb_kept_answer(&answer) && answer.length < SEND_BYTES && has_results(answer.data, answer.length) &&
-		!has_results(answer.data, Min(qdb_sent_length(), answer.length)) && !has_ended_transaction(answer);
-}
-
-/* A transaction that began with the current message needs no replay. */
-static bool
-can_be_resent(void)
-{
-	bool		is_new = GetCurrentTransactionStartTimestamp() == GetCurrentStatementStartTimestamp();
-
-	return !qdb_has_pins() && (qdb_is_repeatable() || (is_new && qdb_router_resend && !qdb_request_has_receipt()));
-}
-
-static bool
-has_sent_results(void)
-{
-	QdbBytes	answer;
-
-	return !qdb_kept_answer(&answer) || (has_results(answer.data, answer.length) && !can_withhold_results());
-}
-
-/*
- * The router cannot resend a request once it has forwarded a result, such as that of the BEGIN which JDBC sends with
- * the first query.  So an urgent note of a read-only session overtakes unsent results.  Returns false if the caller
- * has to send the note in the normal way.
- */
-bool
-qdb_overtake_results(const QdbNote *note)
-{
-	StringInfoData message;
-
-	if (qdb_route_hello->epoch != 0 || proc_exit_inprogress || !can_withhold_results() || !can_be_resent())
-		return false;
-	initStringInfo(&message);
-	qdb_put_note(&message, note);
-	MyProcPort->noblock = false;
-	while (message.cursor < message.len)
-	{
-		ssize_t		written = secure_write(MyProcPort, message.data + message.cursor, message.len - message.cursor);
-
-		if (written > 0)
-			message.cursor += written;
-		else if (written == 0 || errno != EINTR)
-			break;
-	}
-	pfree(message.data);
-	return true;
-}
-
-/* The router reads nothing after this note. */
-void
-qdb_put_leave(const QdbNote *leave)
-{
-	if (!qdb_overtake_results(leave))
-		qdb_put_note(NULL, leave);
-}
-
 /* See qdb_read_elsewhere.  An error could be caught by a function, so the backend exits instead. */
 void
 qdb_leave_stalled_replica(void)
 {
 	QdbNote		note = {.kind = QDB_NOTE_LEAVE,.leave.began = true};
 
-	if (!qdb_is_serving() || !can_be_resent() || has_sent_results() || has_interpreter() || qdb_has_sequence_values())
+	if (!qdb_is_serving() || !qdb_can_resend_unnoticed() || has_interpreter() || qdb_has_sequence_values())
 		return;
 	ereport(LOG_SERVER_ONLY,
 			(errmsg("[router] moving a session to another server because its read is waiting for replay")));

@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/receipt/receipt.h"
 
 #include "access/genam.h"
 #include "access/htup_details.h"
@@ -68,28 +68,6 @@ qdb_reset_effects(void)
 }
 
 /* ---- functions ---- */
-
-bool
-qdb_is_slot_function(Oid function)
-{
-	switch (function)
-	{
-		case F_PG_CREATE_PHYSICAL_REPLICATION_SLOT:
-		case F_PG_CREATE_LOGICAL_REPLICATION_SLOT:
-		case F_PG_COPY_PHYSICAL_REPLICATION_SLOT_NAME_NAME:
-		case F_PG_COPY_PHYSICAL_REPLICATION_SLOT_NAME_NAME_BOOL:
-		case F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME:
-		case F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME_BOOL:
-		case F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME_BOOL_NAME:
-		case F_PG_DROP_REPLICATION_SLOT:
-		case F_PG_REPLICATION_SLOT_ADVANCE:
-		case F_PG_LOGICAL_SLOT_GET_CHANGES:
-		case F_PG_LOGICAL_SLOT_GET_BINARY_CHANGES:
-			return true;
-		default:
-			return false;
-	}
-}
 
 static bool
 builtin_has_effects(Oid function)

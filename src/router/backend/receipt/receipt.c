@@ -15,8 +15,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "base/datadir/file.h"
-#include "router/backend/internal.h"
+#include "router/backend/receipt/receipt.h"
 
 #include <openssl/evp.h>
 #include <unistd.h>
@@ -33,6 +32,8 @@
 #include "storage/fd.h"
 #include "tcop/dest.h"
 #include "utils/memutils.h"
+
+#include "base/datadir/file.h"
 
 #define PREFIX			"qdb r1"	/* identifies the format */
 #define EXPORTED_WAL	(64 * 1024 * 1024)
@@ -64,7 +65,6 @@ PG_FUNCTION_INFO_V1(qdb_sql_upgrade_receipts);
 
 static uint64 request_number = 0;
 static uint64 serial = 0;
-static bool written = false;	/* in the current request */
 static StringInfoData kept;
 static size_t kept_notes = 0;	/* bytes of notes in kept */
 static bool overflowed = false;
@@ -133,20 +133,14 @@ qdb_next_receipts(void)
 {
 	request_number++;
 	kept.len = kept_notes = 0;
-	written = overflowed = expects_tag = false;
-}
-
-bool
-qdb_request_has_receipt(void)
-{
-	return written;
+	qdb_request_has_receipt = overflowed = expects_tag = false;
 }
 
 /* If the session has to leave now, the router must not conclude that nothing was committed. */
 void
 qdb_keep_request_in_doubt(void)
 {
-	written = true;
+	qdb_request_has_receipt = true;
 }
 
 /* Encrypts and decrypts, in place. */
@@ -187,7 +181,7 @@ insert_receipt(TransactionId xid, QdbIntent intent, QdbOutcome outcome)
 	memset(&header, 0, sizeof(header));
 	header.prefix_size = sizeof(PREFIX);
 	header.message_size = RECEIPT_BYTES + answer.len;
-	written = true;
+	qdb_request_has_receipt = true;
 	serial++;
 	XLogBeginInsert();
 	XLogRegisterData((char *) &header, SizeOfLogicalMessage);

@@ -18,7 +18,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/replay.h"
+#include "router/backend/replay/replay.h"
 
 #include "access/detoast.h"
 #include "access/heaptoast.h"
@@ -408,19 +408,18 @@ qdb_observe_partition(Relation rel)
 	observe(rel);
 }
 
+/* Called after a run, for each partition that it has routed a row to. */
+void
+qdb_check_partition(Relation rel, bool routing_is_watched)
+{
+	if (incomplete == NULL && (!routing_is_watched || !is_observed(rel)))
+		incomplete = "The transaction has routed a row with MERGE or UPDATE to a partition that it did not scan.";
+}
+
 /* Must not raise an error.  An invalidation may have reset a table's access method during the run. */
 void
-qdb_stop_observing(const EState *estate, int outer)
+qdb_stop_observing(int outer)
 {
-	ListCell   *cell;
-
-	foreach(cell, estate != NULL && incomplete == NULL ? estate->es_tuple_routing_result_relations : NIL)
-	{
-		const ResultRelInfo *partition = lfirst(cell);
-
-		if (!qdb_routing_is_watched(partition) || !is_observed(partition->ri_RelationDesc))
-			incomplete = "The transaction has routed a row with MERGE or UPDATE to a partition that it did not scan.";
-	}
 	while (nobserved > outer)
 	{
 		const Observer *observer = observed_by[--nobserved];

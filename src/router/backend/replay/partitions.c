@@ -12,7 +12,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/replay.h"
+#include "router/backend/replay/replay.h"
 
 #include "executor/execPartition.h"
 #include "executor/executor.h"
@@ -103,8 +103,8 @@ qdb_watch_routing(const QueryDesc *query)
 }
 
 /* Was this partition opened by an INSERT whose rows are intercepted? */
-bool
-qdb_routing_is_watched(const ResultRelInfo *partition)
+static bool
+is_watched(const ResultRelInfo *partition)
 {
 	dlist_iter	iter;
 
@@ -116,4 +116,17 @@ qdb_routing_is_watched(const ResultRelInfo *partition)
 			return true;
 	}
 	return false;
+}
+
+/* Must not raise an error.  "outer" is the result of qdb_observe_changes. */
+void
+qdb_end_observed_run(const EState *estate, int outer)
+{
+	ListCell   *cell;
+
+	foreach(cell, estate->es_tuple_routing_result_relations)
+	{
+		qdb_check_partition(((ResultRelInfo *) lfirst(cell))->ri_RelationDesc, is_watched(lfirst(cell)));
+	}
+	qdb_stop_observing(outer);
 }

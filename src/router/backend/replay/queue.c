@@ -11,7 +11,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/replay.h"
+#include "router/backend/replay/replay.h"
 
 #include "miscadmin.h"
 #include "storage/ipc.h"
@@ -151,8 +151,8 @@ watch(Place *place)
 		qdb_wait_at_most(own != NULL && turn_us != 0 ? 1 : 5);
 }
 
-static bool
-has_time(void)
+bool
+qdb_queue_has_time(void)
 {
 	uint64		now_us = qdb_now_us();
 	uint64		deadline_us = 0;
@@ -166,9 +166,7 @@ qdb_await_turn(void)
 {
 	Place	   *ahead;
 
-	while (qdb_expects_interrupted_requests() && has_time())
-		qdb_wait_briefly();
-	while ((ahead = place_ahead()) != NULL && has_time())
+	while ((ahead = place_ahead()) != NULL && qdb_queue_has_time())
 		watch(ahead);
 	if (own == NULL)
 		return;

@@ -12,7 +12,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/replay.h"
+#include "router/backend/replay/replay.h"
 
 #include "access/htup_details.h"
 #include "access/transam.h"
@@ -29,7 +29,6 @@
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/syscache.h"
-
 
 /* The transaction has an advisory lock or a lock from LOCK TABLE. */
 static bool has_explicit_lock = false;
@@ -163,25 +162,6 @@ qdb_is_plain_function(Oid function)
 	return true;
 }
 
-bool
-qdb_is_transaction_lock(Oid function)
-{
-	switch (function)
-	{
-		case F_PG_ADVISORY_XACT_LOCK_INT8:
-		case F_PG_ADVISORY_XACT_LOCK_INT4_INT4:
-		case F_PG_ADVISORY_XACT_LOCK_SHARED_INT8:
-		case F_PG_ADVISORY_XACT_LOCK_SHARED_INT4_INT4:
-		case F_PG_TRY_ADVISORY_XACT_LOCK_INT8:
-		case F_PG_TRY_ADVISORY_XACT_LOCK_INT4_INT4:
-		case F_PG_TRY_ADVISORY_XACT_LOCK_SHARED_INT8:
-		case F_PG_TRY_ADVISORY_XACT_LOCK_SHARED_INT4_INT4:
-			return true;
-		default:
-			return false;
-	}
-}
-
 /* ---- queries ---- */
 
 /* Called before the executor starts, at any depth.  postgres_fdw keeps a remote snapshot at every isolation level. */
@@ -200,7 +180,7 @@ qdb_check_query_replay(const PlannedStmt *plan)
 			forbid_by_name("used the foreign table", get_rel_name(entry->relid));
 	}
 	if (!qdb_is_plain_read(plan))
-		qdb_replay_will_write();
+		qdb_replay->will_write();
 	if (ActivePortal == NULL || !list_member_ptr(ActivePortal->stmts, plan))
 		qdb_digest_table_locks(plan);
 }
@@ -232,25 +212,16 @@ qdb_check_triggers_replay(const TriggerDesc *triggers)
 
 /* Called after the executor has started. */
 void
-qdb_check_started_query_replay(QueryDesc *query)
+qdb_check_started_query_replay(const QueryDesc *query, bool writes)
 {
-	bool		writes;
 	ListCell   *cell;
 
-	if (!qdb_transaction_is_replayable())
-		return;
-	writes = !qdb_is_plain_read(query->plannedstmt);
 	if (writes && has_custom_node(query->planstate, NULL))
 		qdb_forbid_replay("The transaction has written or locked through the plan node of an extension.");
 	foreach(cell, query->estate->es_opened_result_relations)
 	{
 		qdb_check_triggers_replay(((ResultRelInfo *) lfirst(cell))->ri_TrigDesc);
 	}
-	if (!qdb_transaction_is_replayable())
-		return;
-	qdb_redirect_calls(query, writes);
-	if (writes)
-		qdb_watch_routing(query);
 }
 
 /* ---- commands and functions ---- */
@@ -259,7 +230,7 @@ qdb_check_started_query_replay(QueryDesc *query)
 static void
 take_explicit_lock(void)
 {
-	qdb_replay_will_write();
+	qdb_replay->will_write();
 	has_explicit_lock = true;
 	if (IsSubTransaction())
 		qdb_forbid_replay("The transaction has taken an advisory lock or a table lock in a subtransaction.");
@@ -323,6 +294,7 @@ qdb_check_utility_replay(const Node *node, bool top_level)
 void
 qdb_check_function_replay(Oid function)
 {
+	qdb_check_current_value(function);
 	if (!qdb_transaction_is_replayable() || function == F_CURRVAL || function == F_LASTVAL ||
 		(function != F_STATEMENT_TIMESTAMP && qdb_is_plain_function(function)))
 		return;

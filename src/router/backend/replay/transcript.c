@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * replay.c
+ * transcript.c
  *		Record the responses in a transaction block, and compare them when the block is replayed.
  *
  * A transaction that was lost with its server has not committed and never will, so its replay is the
@@ -20,7 +20,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/replay.h"
+#include "router/backend/replay/replay.h"
 
 #include <openssl/evp.h>
 
@@ -77,14 +77,14 @@ static MemoryContext original_context;
 static TimeoutId timeout;
 static TimestampTz deadline;
 
-bool
-qdb_transaction_is_replayable(void)
+static bool
+is_replayable(void)
 {
 	return in_block && forbidden == NULL;
 }
 
-bool
-qdb_is_replaying(void)
+static bool
+is_replaying(void)
 {
 	return remaining > 0;
 }
@@ -110,33 +110,32 @@ abandon_replay(const char *why)
 	pg_unreachable();
 }
 
-/* Called before the transaction does something that a replay must not repeat.  The text must last. */
-void
-qdb_forbid_replay(const char *why)
+static void
+forbid(const char *why)
 {
 	if (remaining > 0)
 		abandon_replay(why);
-	qdb_stop_observing(NULL, 0);
-	if (!qdb_transaction_is_replayable())
+	qdb_stop_observing(0);
+	if (!is_replayable())
 		return;
 	forbidden = why;
 	qdb_become_busy();
 }
 
 /* Only a primary can keep other sessions from overtaking a replay. */
-void
-qdb_replay_will_write(void)
+static void
+will_write(void)
 {
 	if (qdb_route_hello->epoch == 0)
-		qdb_forbid_replay("The transaction has tried to write or lock in a session that requested a replica.");
+		forbid("The transaction has tried to write or lock in a session that requested a replica.");
 	if (remaining > 0 && original.transcript.kind != QDB_REPLAY_WRITES)
 		abandon_replay("The replay reached a write or a lock that the original did not have.");
 	writes = true;
 }
 
 /* Must not raise an error.  The block itself lasts until the session is idle, as after COMMIT AND CHAIN. */
-void
-qdb_replay_after_transaction(void)
+static void
+after_transaction(void)
 {
 	forbidden = in_block ? QDB_SPANS_COMMIT : NULL;
 	writes = false;
@@ -196,14 +195,14 @@ add_to_summary(char type, const void *bytes, uint32 length)
 }
 
 /* Called for each message that the backend sends, except ReadyForQuery. */
-void
-qdb_digest_answer(char type, const char *body, size_t length)
+static void
+digest_answer(char type, const char *body, size_t length)
 {
 	QdbBytes	fields = {(const uint8 *) body, length};
 	bool		has_fields = type == QDB_MSG_ERROR || type == QDB_MSG_NOTICE;
 	const char *field;
 
-	if (forbidden != NULL || (!in_block && remaining == 0) || !qdb_is_compared_in_replay(type, fields))
+	if (forbidden != NULL || !qdb_is_compared_in_replay(type, fields))
 		return;
 	if (!has_fields)
 		add_to_summary(type, body, length);
@@ -229,7 +228,7 @@ finish_summary(char status, QdbTranscriptNote *note)
 	uint64		changes;
 	const char *why;
 
-	if (!qdb_transaction_is_replayable())
+	if (!is_replayable())
 		return forbidden != NULL ? forbidden : "The transaction has not begun.";
 	if (IsolationUsesXactSnapshot() && FirstSnapshotSet)
 		return "The transaction has a snapshot at REPEATABLE READ or SERIALIZABLE.";
@@ -285,7 +284,7 @@ summarize_start_of_request(void)
 
 		if (type == QDB_MSG_COMMAND_COMPLETE || type == QDB_MSG_PORTAL_SUSPENDED)
 			forbidden = QDB_SPANS_COMMIT;
-		qdb_digest_answer(type, pq_getmsgbytes(&answer, length), length);
+		digest_answer(type, pq_getmsgbytes(&answer, length), length);
 	}
 }
 
@@ -301,24 +300,18 @@ set_transaction_start(TimestampTz start)
 	pgstat_report_xact_timestamp(start);
 }
 
-/* Called before BEGIN is executed. */
-void
-qdb_replay_begin_block(void)
+static void
+after_executor_start(QueryDesc *query)
 {
-	if (in_block || !qdb_route_hello->version2 || !qdb_is_serving())
+	bool		query_writes = !qdb_is_plain_read(query->plannedstmt);
+
+	if (is_replayable())
+		qdb_check_started_query_replay(query, query_writes);
+	if (!is_replayable())
 		return;
-	if (remaining > 0)
-	{
-		in_block = true;
-		set_transaction_start(original.transcript.start);
-	}
-	else if (qdb_router_replay && qdb_router_resend)
-	{
-		start_summary();
-		qdb_reset_values();
-		in_block = true;
-		summarize_start_of_request();
-	}
+	qdb_redirect_calls(query, query_writes);
+	if (query_writes)
+		qdb_watch_routing(query);
 }
 
 /* An error in the request that was interrupted aborts only the innermost subtransaction. */
@@ -372,11 +365,12 @@ qdb_report_transcript(char status)
 
 	if (status == 'I')
 	{
+		qdb_replay = NULL;
 		in_block = false;
 		forbidden = NULL;
 		answer_bytes = work_us = 0;
 	}
-	if (qdb_transaction_is_replayable())
+	if (is_replayable())
 	{
 		work_us += GetCurrentTimestamp() - GetCurrentStatementStartTimestamp();
 		forbidden = why_not_recorded();
@@ -384,8 +378,8 @@ qdb_report_transcript(char status)
 			forbidden = finish_summary(status, &note.transcript);
 	}
 	publish_reason(status);
-	qdb_set_linger(writes && qdb_transaction_is_replayable());
-	if (qdb_transaction_is_replayable())
+	qdb_set_linger(writes && is_replayable());
+	if (is_replayable())
 	{
 		note.kind = QDB_NOTE_TRANSCRIPT;
 		note.transcript.start = GetCurrentTransactionStartTimestamp();
@@ -447,18 +441,6 @@ expect_request(void)
 	enable_timeout_every(timeout, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), CHECK_MS), CHECK_MS);
 }
 
-void
-qdb_start_replay(uint32 nrequests)
-{
-	total = remaining = nrequests;
-	original_context = AllocSetContextCreate(TopMemoryContext, "quantadb replay", ALLOCSET_SMALL_SIZES);
-	timeout = RegisterTimeout(USER_TIMEOUT, cancel_if_hopeless);
-	deadline = GetCurrentTimestamp() + MAX_REPLAY_US;
-	if (qdb_route_hello->epoch != 0)
-		(void) qdb_first_xid_of_epoch();
-	expect_request();
-}
-
 /*
  * The gates of this primary say nothing about what happened before its promotion.  A transaction can end without
  * its router learning of it.  If another one then took its locks and committed, we have the abort record too.
@@ -480,8 +462,8 @@ check_earlier_primaries(const QdbTranscriptNote *last)
 }
 
 /* Called at the end of each replayed request.  Returns true if it was the last one. */
-bool
-qdb_continue_replay(char status)
+static bool
+continue_replay(char status)
 {
 	QdbTranscriptNote replayed;
 	const char *why;
@@ -513,4 +495,60 @@ qdb_continue_replay(char status)
 	MemoryContextDelete(original_context);
 	report_replay(true);
 	return true;
+}
+
+/* ---- the switch ---- */
+
+/* With quantadb.router_replay = off, neither function below installs this table, and nothing in it runs. */
+static const QdbReplayHooks hooks = {
+	.is_replayable = is_replayable,
+	.is_replaying = is_replaying,
+	.forbid = forbid,
+	.will_write = will_write,
+	.before_executor_start = qdb_check_query_replay,
+	.after_executor_start = after_executor_start,	/* rewrites expression steps and plan nodes */
+	.before_run = qdb_observe_changes,	/* replaces rd_tableam */
+	.after_run = qdb_end_observed_run,
+	.before_utility = qdb_check_utility_replay,
+	.before_function = qdb_check_function_replay,
+	.before_message = digest_answer,
+	.after_transaction = after_transaction,
+	.after_replayed_request = continue_replay,
+	.must_linger = qdb_must_linger,
+	.linger = qdb_linger,		/* keeps the backend of a session that has left */
+};
+
+/* Called before BEGIN is executed. */
+void
+qdb_replay_begin_block(void)
+{
+	if (in_block || !qdb_route_hello->version2 || !qdb_is_serving())
+		return;
+	if (remaining > 0)
+	{
+		in_block = true;
+		set_transaction_start(original.transcript.start);
+	}
+	else if (qdb_router_replay && qdb_router_resend)
+	{
+		qdb_replay = &hooks;
+		start_summary();
+		qdb_reset_values();
+		in_block = true;
+		summarize_start_of_request();
+	}
+}
+
+/* The router has a transcript only if the setting was on in the session's previous backend. */
+void
+qdb_start_replay(uint32 nrequests)
+{
+	qdb_replay = &hooks;
+	total = remaining = nrequests;
+	original_context = AllocSetContextCreate(TopMemoryContext, "quantadb replay", ALLOCSET_SMALL_SIZES);
+	timeout = RegisterTimeout(USER_TIMEOUT, cancel_if_hopeless);
+	deadline = GetCurrentTimestamp() + MAX_REPLAY_US;
+	if (qdb_route_hello->epoch != 0)
+		(void) qdb_first_xid_of_epoch();
+	expect_request();
 }

@@ -15,7 +15,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/replay.h"
+#include "router/backend/replay/replay.h"
 
 #include "access/htup_details.h"
 #include "access/relation.h"
@@ -389,7 +389,7 @@ qdb_expect_call(Oid function)
 	PGFunction	call = replacement(function, true);
 
 	if (call == call_nextval)
-		qdb_replay_will_write();
+		qdb_replay->will_write();
 	count_missing(call, 1);
 	has_calls = true;
 	return call != NULL;

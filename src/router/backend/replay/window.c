@@ -14,7 +14,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/replay.h"
+#include "router/backend/replay/replay.h"
 
 #include "access/parallel.h"
 #include "access/xact.h"
@@ -155,8 +155,8 @@ has_replays(void)
 	return false;
 }
 
-bool
-qdb_expects_interrupted_requests(void)
+static bool
+expects_interrupted_requests(void)
 {
 	for (Router *router = window->routers; router < window->routers + MAX_ROUTERS; router++)
 	{
@@ -247,8 +247,11 @@ qdb_leave_window(bool resends)
 	if (qdb_route_hello->epoch == 0)
 		return;
 	await_replays(QDB_REPLAY_WRITES);
-	if (has_replays() || qdb_has_carried_sessions())
-		qdb_await_turn();
+	if (!has_replays() && !qdb_has_carried_sessions())
+		return;
+	while (expects_interrupted_requests() && qdb_queue_has_time())
+		qdb_wait_briefly();
+	qdb_await_turn();
 }
 
 /* ---- all sessions, including direct ones and background workers ---- */

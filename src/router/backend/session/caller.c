@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/caller.h"
+#include "router/backend/session/session.h"
 
 #include "miscadmin.h"
 

@@ -12,7 +12,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/session/session.h"
 
 #include "access/xlog.h"
 #include "common/hashfn.h"

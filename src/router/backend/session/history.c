@@ -6,7 +6,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/replay.h"
+#include "router/backend/session/session.h"
 
 #include "access/timeline.h"
 #include "access/xlog.h"

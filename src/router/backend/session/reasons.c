@@ -7,7 +7,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/session/session.h"
 
 #include "miscadmin.h"
 #include "storage/proc.h"

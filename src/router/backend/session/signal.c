@@ -10,7 +10,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/session/session.h"
 
 #include "executor/execExpr.h"
 #include "miscadmin.h"

@@ -12,7 +12,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/replay.h"
+#include "router/backend/state/state.h"
 
 #include "access/xact.h"
 #include "utils/memutils.h"

@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/state/state.h"
 
 #include "access/htup_details.h"
 #include "catalog/pg_language.h"

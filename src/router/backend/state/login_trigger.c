@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/state/state.h"
 
 #include "catalog/namespace.h"
 #include "commands/async.h"
@@ -109,12 +109,9 @@ release_pinned_state(void)
 	qdb_recheck_pins();
 }
 
-/* Called in a transaction, before the session's state is restored. */
 void
-qdb_undo_login_trigger(void)
+qdb_drop_login_objects(void)
 {
-	if (qdb_has_unsent_settings())
-		qdb_reset_settings();
 	ResetSequenceCaches();
 	if (qdb_has_pins())
 		release_pinned_state();

@@ -16,7 +16,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/caller.h"
+#include "router/backend/state/state.h"
 
 #include "catalog/pg_authid.h"
 #include "common/hashfn.h"

@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * state.c
+ * track.c
  *		Report a session's settings and prepared statements to the router, which restores them after
  *		a move.
  *
@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/state/state.h"
 
 #include "access/htup_details.h"
 #include "access/xact.h"
@@ -212,10 +212,13 @@ qdb_track_after_transaction(bool committed)
 	differs = false;
 }
 
-bool
-qdb_has_unsent_settings(void)
+/* Called in a transaction, before the session's state is restored. */
+void
+qdb_undo_login_trigger(void)
 {
-	return unsent;
+	if (unsent)
+		qdb_reset_settings();
+	qdb_drop_login_objects();
 }
 
 static void
@@ -265,7 +268,7 @@ qdb_report_session_state(bool idle)
 	unsent = false;
 	qdb_report_pins();
 	qdb_report_seen();
-	if (qdb_request_has_receipt() && sent_commit != commit_end)
+	if (qdb_request_has_receipt && sent_commit != commit_end)
 	{
 		QdbNote		note = {.kind = QDB_NOTE_COMMITTED,.committed = {GetWALInsertionTimeLine(), commit_end}};
 

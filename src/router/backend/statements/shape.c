@@ -17,7 +17,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/caller.h"
+#include "router/backend/statements/statements.h"
 
 #include "access/xact.h"
 #include "catalog/pg_type.h"

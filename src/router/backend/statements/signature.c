@@ -12,7 +12,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/statements/statements.h"
 
 #include "catalog/pg_type.h"
 #include "commands/prepare.h"
@@ -34,8 +34,6 @@ typedef struct Expected
 	int			ntypes;
 	Oid			types[FLEXIBLE_ARRAY_MEMBER];
 } Expected;
-
-static post_parse_analyze_hook_type next_analyze;
 
 /* In reverse order: the last one is being prepared. */
 static List *expected = NIL;
@@ -112,28 +110,16 @@ compare_result(Expected *statement, const Query *query, uint64 result_hash)
 		ereport(ERROR, (errcode(ERRCODE_FEATURE_NOT_SUPPORTED), errmsg("cached plan must not change result type")));
 }
 
-static void
-post_analyze(QDB_POST_ANALYZE_PARAMS)
+/* Called after analysis.  ntypes is negative unless the query is being prepared. */
+void
+qdb_take_signature(const char *source, const Query *query, const Oid *types, int ntypes)
 {
-	const Oid  *types;
-	int			ntypes = qdb_resolved_parameters(pstate, &types);
-
-	if (next_analyze)
-		next_analyze(pstate, query, jstate);
-
-	/* A Parse message executes nothing, but must not succeed in a lost transaction either. */
-	if (query->utilityStmt == NULL || !IsA(query->utilityStmt, TransactionStmt))
-	{
-		qdb_check_kept_cancel();
-		qdb_check_lost_transaction();
-	}
-	qdb_supply_for_query(query);
 	if (ntypes < 0 || ntypes > PG_UINT16_MAX)
 		return;
 	if (expected != NIL)
-		compare_result(llast(expected), query, hash_result(pstate->p_sourcetext, query));
+		compare_result(llast(expected), query, hash_result(source, query));
 	else if (qdb_is_serving())
-		send_signature(types, ntypes, hash_result(pstate->p_sourcetext, query));
+		send_signature(types, ntypes, hash_result(source, query));
 }
 
 static Expected *
@@ -240,11 +226,4 @@ qdb_finish_restored_statement(void)
 	pfree(statement);
 	if (expected == NIL)
 		ResetPlanCache();
-}
-
-void
-qdb_watch_signatures(void)
-{
-	next_analyze = post_parse_analyze_hook;
-	post_parse_analyze_hook = post_analyze;
 }

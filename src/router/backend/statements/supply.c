@@ -13,7 +13,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/internal.h"
+#include "router/backend/statements/statements.h"
 
 #include "commands/prepare.h"
 #include "libpq/libpq.h"

@@ -11,7 +11,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
+#include "router/proxy/feed/feed.h"
 
 #include "utils/guc.h"
 #include "utils/timestamp.h"
@@ -19,8 +19,6 @@
 #define CHECK_INTERVAL_US	INT64CONST(30000000)
 #define CHECK_US			INT64CONST(4000000)
 #define IDLE_US				INT64CONST(60000000)
-
-const QdbClusterLink *qdb_cluster_link = NULL;
 
 static int	own_slot;
 static QdbClusterLink definition;
@@ -113,13 +111,12 @@ qdb_confirm_caller(QdbCaller *claimed)
 }
 
 static void
-update_status(void)
+update_status(const char *port_failure)
 {
 	const QdbState *state = &qdb_router_state.state;
 	const QdbGrant *grant = qdb_current_grant(state);
 	const QdbMember *primary = grant != NULL && grant->opened && !state->seat_released ? qdb_member_by_id(state, grant->holder) : NULL;
 	const char *failure = qdb_feed_failure();
-	const char *port_failure = qdb_link_port_failure();
 	int			can_lose = primary != NULL ? qdb_feed_can_lose(primary->id) : -1;
 
 	/* Keep the previous result while the first attempts are in progress. */
@@ -146,7 +143,7 @@ update_status(void)
 }
 
 bool
-qdb_cluster_link_tick(int sessions)
+qdb_cluster_link_tick(int sessions, const char *port_failure)
 {
 	bool		follows;
 
@@ -157,7 +154,7 @@ qdb_cluster_link_tick(int sessions)
 	follows = qdb_router_now_us < follow_until_us;
 	qdb_follow_members(follows);
 	if (follows)
-		update_status();
+		update_status(port_failure);
 	status.sessions = sessions;
 	qdb_publish_link_status(&status);
 	return follows;

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
- * stall.c
- *		Follow the other members while this node's coordinator does not run.
+ * coordinator.c
+ *		Take the cluster state from this node's coordinator, or from the other members while that does not run.
  *
  * The coordinator may hang on its disk, or be absent during a long crash restart.  The state that it last
  * published then says nothing about the primary.  The router must not touch that disk either, so it keeps its
@@ -9,12 +9,48 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/internal.h"
+#include "router/proxy/feed/feed.h"
+
+#include "utils/guc.h"
+#include "utils/timestamp.h"
+
+#include "net/tls.h"
 
 #define STALL_US	INT64CONST(1000000)
 
 static bool stalled = false;
 static int64 replaced_us;		/* from when another node may be the primary */
+
+bool
+qdb_refresh_state(void)
+{
+	static QdbRouterState fresh;
+	uint32		key_generation = qdb_router_state.key_generation;
+	uint64		boot = qdb_router_state.boot;
+
+	if (!qdb_read_router_state(&fresh))
+		return false;
+	if (fresh.self == 0 || (fresh.state.cluster_id[0] != '\0' && qdb_router_state.state.cluster_id[0] != '\0' &&
+							strcmp(fresh.state.cluster_id, qdb_router_state.state.cluster_id) != 0))
+		qdb_stop_router();
+	if (!qdb_adopt_state(&fresh))
+		return false;
+	if (fresh.key_generation != key_generation || fresh.boot != boot)
+	{
+		const char *why;
+
+		/* Read the files now, because the disk may hang when they are needed. */
+		qdb_keys_changed();
+		SSL_free(qdb_tls_connect(&why));
+	}
+	if (fresh.reloaded > PgReloadTime)
+	{
+		ProcessConfigFile(PGC_SIGHUP);
+		qdb_load_client_tls();
+	}
+	qdb_serve_predecessors(true);
+	return true;
+}
 
 bool
 qdb_is_stalled(void)
@@ -41,16 +77,12 @@ time_of_replacement(const QdbState *state)
 static void
 judge_own_node(void)
 {
-	const QdbState *state = &qdb_router_state.state;
-	const QdbMember *self = qdb_member_by_id(state, qdb_router_state.self);
+	int			slot = qdb_member_slot(qdb_router_state.self);
 
-	if (self != NULL)
-	{
-		QdbMemberRoute *route = &qdb_router_state.routes[self - state->members];
-
-		route->timed_out = qdb_router_now_us > replaced_us;
-		route->reachable = !route->timed_out;
-	}
+	if (slot < 0)
+		return;
+	qdb_router_state.routes[slot].timed_out = qdb_router_now_us > replaced_us;
+	qdb_router_state.routes[slot].reachable = !qdb_router_state.routes[slot].timed_out;
 }
 
 /* Called at each tick, until the postmaster exits. */

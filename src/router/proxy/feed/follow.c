@@ -12,9 +12,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
-
-#include "libpq/pqcomm.h"
+#include "router/proxy/feed/feed.h"
 
 #include "base/router_feed.h"
 #include "net/tls.h"
@@ -35,6 +33,8 @@ typedef struct FeedSource
 	int			can_lose;
 	const char *failure;		/* why the last attempt failed, or NULL */
 } FeedSource;
+
+int64		qdb_epoch_seen_us;
 
 /* The entries after those for members are for seeds, and have no member ID. */
 static FeedSource sources[QDB_MAX_MEMBERS + QDB_MAX_LINK_ADDRESSES];
@@ -65,6 +65,45 @@ find_source(uint64 member)
 			return &sources[i];
 	}
 	return NULL;
+}
+
+/* Orders the states of one epoch. */
+static int
+epoch_progress(const QdbState *state)
+{
+	const QdbGrant *grant = qdb_current_grant(state);
+
+	return grant == NULL ? 0 : state->seat_released ? 3 : grant->opened ? 2 : 1;
+}
+
+/* A coordinator replays old states after a restart, and another member may lag. */
+static bool
+is_older(const QdbState *fresh, const QdbState *known)
+{
+	if (fresh->journal_next < known->journal_next || fresh->epoch < known->epoch)
+		return true;
+	return fresh->journal_next == known->journal_next && fresh->epoch == known->epoch && epoch_progress(fresh) < epoch_progress(known);
+}
+
+bool
+qdb_adopt_state(const QdbRouterState *fresh)
+{
+	dlist_iter	iter;
+
+	if (is_older(&fresh->state, &qdb_router_state.state))
+		return false;
+	dlist_foreach(iter, &qdb_watched_sessions)
+	{
+		QdbSession *session = dlist_container(QdbSession, filing.watched, iter.cur);
+
+		if (session->link.stage == QDB_LINK_NONE && fresh->state.epoch != session->link.epoch)
+			session->link.deadline_us = session->tries = 0;
+	}
+	if (fresh->state.epoch != qdb_router_state.state.epoch)
+		qdb_epoch_seen_us = qdb_router_now_us;
+	qdb_router_state = *fresh;
+	qdb_tick_soon();
+	return true;
 }
 
 /*
@@ -102,8 +141,6 @@ qdb_adopt_view(QdbBytes body, uint64 sender)
 	fresh.key_generation = qdb_router_state.key_generation;
 	if (!qdb_adopt_state(&fresh))
 		return false;
-	if (qdb_is_stalled())
-		qdb_serve_predecessors(true);
 	if (self == NULL && qdb_cluster_link == NULL)
 		qdb_stop_router();
 	return true;
@@ -146,22 +183,16 @@ disconnect(FeedSource *source)
 static void
 connect_source(FeedSource *source, uint16 port, const QdbAddresses *addresses)
 {
-	static const char options[] = QDB_ROUTE_OPTION "\0on\0";
 	struct sockaddr_storage address = addresses->list[source->attempts % addresses->n];
 
 	qdb_set_port(&address, port);
 	source->socket.fd = -1;
 	source->stage = QDB_LINK_CONNECTING;
 	source->deadline_us = qdb_router_now_us + SILENCE_US;
-	if (!qdb_socket_connect(&source->socket, &address, NULL))
-	{
+	if (qdb_socket_connect_backend(&source->socket, &address, NULL))
+		qdb_socket_watch(&source->socket, true);
+	else
 		disconnect(source);
-		return;
-	}
-	qdb_buffer_add_u32(&source->socket.out, 8 + sizeof(options));
-	qdb_buffer_add_u32(&source->socket.out, PG_PROTOCOL(3, 0));
-	qdb_buffer_add(&source->socket.out, options, sizeof(options));
-	qdb_socket_watch(&source->socket, true);
 }
 
 static bool
@@ -197,12 +228,23 @@ is_member(const FeedSource *source)
 	return trusted;
 }
 
+void
+qdb_add_feed_request(QdbBuffer *out, char type)
+{
+	QdbFeedRequest request = {qdb_router_state.self, qdb_router_state.incarnation};
+	StringInfoData body;
+
+	strlcpy(request.name, qdb_router_state.name, sizeof(request.name));
+	initStringInfo(&body);
+	qdb_put_feed_request(&body, &request);
+	qdb_buffer_add_message(out, type, body.data, body.len);
+	pfree(body.data);
+}
+
 /* Returns false if the handshake has failed. */
 static bool
 continue_handshake(FeedSource *source)
 {
-	QdbFeedRequest request = {qdb_router_state.self, qdb_router_state.incarnation};
-	StringInfoData body;
 	const char *why = NULL;
 
 	if (qdb_cluster_link != NULL ? !qdb_continue_token_handshake(&source->socket, &why) : !qdb_socket_handshake(&source->socket))
@@ -213,18 +255,14 @@ continue_handshake(FeedSource *source)
 	}
 	if (qdb_cluster_link == NULL && !is_member(source))
 		return false;
-	strlcpy(request.name, qdb_router_state.name, sizeof(request.name));
-	initStringInfo(&body);
-	qdb_put_feed_request(&body, &request);
-	qdb_buffer_add_message(&source->socket.out, QDB_FEED_REQUEST, body.data, body.len);
-	pfree(body.data);
+	qdb_add_feed_request(&source->socket.out, QDB_FEED_REQUEST);
 	source->stage = QDB_LINK_LOGIN;
 	return true;
 }
 
 /* Returns false if the connection has failed. */
 static bool
-drive(FeedSource *source)
+drive(FeedSource *source, bool *adopted)
 {
 	QdbSocket  *socket = &source->socket;
 	QdbMessage	message;
@@ -240,7 +278,7 @@ drive(FeedSource *source)
 		if (!message.whole)
 			return false;
 		if (message.type == QDB_FEED_VIEW)
-			(void) qdb_adopt_view(message.body, source->member);
+			*adopted |= qdb_adopt_view(message.body, source->member);
 		else if (message.type == QDB_FEED_POSITION)
 			qdb_adopt_position(message.body);
 		qdb_buffer_drop(&socket->in, message.size);
@@ -254,14 +292,17 @@ drive(FeedSource *source)
 	return !socket->read_closed && !socket->write_closed;
 }
 
-void
+bool
 qdb_follow_event(QdbSocket *socket)
 {
+	bool		adopted = false;
+
 	for (int i = 0; i < lengthof(sources); i++)
 	{
-		if (socket == &sources[i].socket && sources[i].stage != QDB_LINK_NONE && !drive(&sources[i]))
+		if (socket == &sources[i].socket && sources[i].stage != QDB_LINK_NONE && !drive(&sources[i], &adopted))
 			disconnect(&sources[i]);
 	}
+	return adopted;
 }
 
 /* A member of version 0.2.0 has no feed, and keeps the status that the coordinator last published. */

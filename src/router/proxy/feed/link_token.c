@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
+#include "router/proxy/feed/feed.h"
 
 #include "base/api_token.h"
 #include "net/pass.h"

@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * link_auth.c
+ * auth.c
  *		Authenticate a link, with certificates or with a pass.
  *
  * The router keeps one pass for each server, with the certificate that the server presented when it
@@ -8,12 +8,11 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/internal.h"
+#include "router/proxy/link/link.h"
 
 #include <time.h>
 
 #include "net/pass.h"
-#include "router/proxy/cluster_link.h"
 
 typedef struct KnownServer
 {
@@ -41,9 +40,9 @@ own_keys(void)
 static KnownServer *
 server_of(const QdbLink *link)
 {
-	const QdbMember *member = qdb_member_by_id(&qdb_router_state.state, link->member);
+	int			slot = qdb_member_slot(link->member);
 
-	return member != NULL ? &servers[member - qdb_router_state.state.members] : NULL;
+	return slot >= 0 ? &servers[slot] : NULL;
 }
 
 static bool

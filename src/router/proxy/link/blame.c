@@ -11,7 +11,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
+#include "router/proxy/link/link.h"
 
 /* Links that close within this time of each other have the same cause. */
 #define WAVE_US		INT64CONST(1000000)
@@ -27,14 +27,13 @@ qdb_has_run_long(const QdbSession *session, int64 until_us)
 static int64
 time_of_death(const QdbServer *server)
 {
-	const QdbState *state = &qdb_router_state.state;
-	const QdbMember *member = qdb_member_by_id(state, server->member);
+	int			slot = qdb_member_slot(server->member);
 	int64		death_us = qdb_router_now_us - server->last_eof_us <= WAVE_US ?
 		server->first_eof_us : qdb_router_now_us;
 	int64		due_us = 0;
 
-	if (member != NULL && qdb_cluster_link == NULL && !qdb_is_stalled())
-		due_us = qdb_member_due_us(member - state->members);
+	if (slot >= 0 && qdb_cluster_link == NULL && !qdb_is_stalled())
+		due_us = qdb_member_due_us(slot);
 	return due_us != 0 ? Min(death_us, due_us) : death_us;
 }
 
@@ -75,11 +74,4 @@ qdb_blame_request(QdbSession *session, QdbLoss loss)
 	session->request.server_failures += loss >= QDB_LOSS_DEATH;
 	session->request.ran_long = loss >= QDB_LOSS_DEATH && qdb_has_run_long(session, time_of_death(server));
 	session->request.killed = false;
-}
-
-/* Called when a probe is refused.  The machine is running, so the server was killed. */
-void
-qdb_blame_for_kill(QdbSession *session)
-{
-	session->request.killed = qdb_router_resend_limit_ms >= 0;
 }

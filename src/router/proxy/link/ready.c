@@ -9,11 +9,10 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
+#include "router/proxy/link/link.h"
 
 #include <sys/resource.h>
 
-#include "base/router_feed.h"
 #include "core/router/ready.h"
 #include "net/pass.h"
 
@@ -70,20 +69,6 @@ give_up(ReadyLink *ready)
 	retire(ready);
 }
 
-static void
-ask_to_wait(QdbLink *link)
-{
-	QdbFeedRequest request = {qdb_router_state.self, qdb_router_state.incarnation};
-	StringInfoData body;
-
-	strlcpy(request.name, qdb_router_state.name, sizeof(request.name));
-	initStringInfo(&body);
-	qdb_put_feed_request(&body, &request);
-	qdb_buffer_add_message(&link->socket.out, QDB_READY, body.data, body.len);
-	pfree(body.data);
-	link->stage = QDB_LINK_LOGIN;
-}
-
 /* Returns false if the link has failed.  It always uses TLS, which HELLO can end. */
 static bool
 shake_hands(QdbLink *link)
@@ -101,7 +86,10 @@ shake_hands(QdbLink *link)
 	if (link->stage == QDB_LINK_HANDSHAKE && qdb_continue_link_auth(link) != NULL)
 		return false;
 	if (link->stage == QDB_LINK_EARLY)
-		ask_to_wait(link);
+	{
+		qdb_add_feed_request(&link->socket.out, QDB_READY);
+		link->stage = QDB_LINK_LOGIN;
+	}
 	qdb_socket_flush(&link->socket);
 	return true;
 }
@@ -173,7 +161,7 @@ open_link(QdbReserve *reserve, uint32 slot)
 	link->member = qdb_router_state.state.members[slot].id;
 	link->stage = QDB_LINK_CONNECTING;
 	link->deadline_us = qdb_router_now_us + START_US;
-	if (qdb_address_link(link, slot) && qdb_connect_link(link, &retired))
+	if (qdb_address_link(link, slot) && qdb_socket_connect_backend(&link->socket, &link->address, &retired))
 		qdb_socket_watch(&link->socket, true);
 	else
 		give_up(ready);
@@ -273,8 +261,7 @@ adjust_all(uint32 sessions)
 	for (int i = 0; i < list_length(qdb_servers); i++)
 	{
 		QdbServer  *server = list_nth(qdb_servers, i);
-		const QdbMember *member = qdb_member_by_id(state, server->member);
-		int			slot = member != NULL ? member - state->members : -1;
+		int			slot = qdb_member_slot(server->member);
 
 		busy |= adjust(server, slot, slot >= 0 && likely[slot] ? wanted : 0);
 	}

@@ -12,7 +12,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/internal.h"
+#include "router/proxy/login/login.h"
 
 #include "libpq/pqcomm.h"
 

@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * link.c
+ * establish.c
  *		Choose the server for a session, and establish a link to it.
  *
  * The router connects to a new primary as soon as it is elected, so that backend startup and the TLS
@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/internal.h"
+#include "router/proxy/login/login.h"
 
 #include <netdb.h>
 
@@ -16,120 +16,39 @@
 #include "postmaster/postmaster.h"
 
 #include "net/pass.h"
-#include "router/proxy/cluster_link.h"
 
-#define CONNECT_US		INT64CONST(3000000)
-#define PROBES			5		/* a crash restart also kills the processes
-								 * that would answer a probe */
 #define START_US		INT64CONST(100000)	/* a backend that takes longer may be
 											 * waiting for a lock */
-#define RETRY_US		INT64CONST(20000)
-#define MAX_RETRY_US	INT64CONST(500000)
 
-/* For each member, the index of the address to try. */
-static uint32 address_index[QDB_MAX_MEMBERS];
-static struct sockaddr_storage first_address[QDB_MAX_MEMBERS];
-
-/* Returns the index in the member list, or -1 if there is no such member. */
-static int
-member_slot(uint64 id)
+/* Where a message of the server must be put during the login. */
+static QdbBuffer *
+login_output(QdbSession *session)
 {
-	const QdbMember *member = qdb_member_by_id(&qdb_router_state.state, id);
-
-	return member != NULL ? member - qdb_router_state.state.members : -1;
+	if (session->login.authenticated)
+		return &session->login.withheld;
+	session->asked = true;
+	return &session->client.out;
 }
 
 static void
-set_last_failure(QdbSession *session, const char *why)
+send_withheld(QdbSession *session)
 {
-	char	   *copy = pstrdup(why);
+	QdbBuffer  *withheld = &session->login.withheld;
 
-	if (session->last_failure != NULL)
-		pfree(session->last_failure);
-	session->last_failure = copy;
+	qdb_buffer_add(&session->client.out, withheld->data, withheld->length);
+	qdb_buffer_clear(withheld);
+	session->asked = true;
 }
 
-void
-qdb_close_link(QdbSession *session)
+/* Called before WELCOME is consumed.  Returns false if the login has to wait, or has been refused. */
+static bool
+admit_login(QdbSession *session)
 {
-	QdbLink    *link = &session->link;
-	int			slot = member_slot(link->member);
-
-	if (session->stage == QDB_CLIENT_LOGIN)
-		qdb_reset_login(session);
-	if (link->stage != QDB_LINK_NONE && slot >= 0)
-		session->avoided |= 1U << slot;
-	qdb_socket_close(&link->socket);
-	link->stage = QDB_LINK_NONE;
-	link->probes = 0;
-	link->asked = link->version3 = false;
-	qdb_end_supply(link);
-	link->deadline_us = qdb_router_now_us + Min(RETRY_US * session->tries, MAX_RETRY_US);
-}
-
-/* Once a server has started authenticating the client, the login cannot continue on another server. */
-static void
-fail_link(QdbSession *session, const char *why)
-{
-	int			slot = member_slot(session->link.member);
-	bool		outdated_pass = session->link.stage == QDB_LINK_HANDSHAKE && session->link.uses_pass;
-
-	if (session->link.stage == QDB_LINK_CONNECTING && slot >= 0 && !session->link.probes)
-		address_index[slot] = session->link.address_index + 1;
-	qdb_distrust_pass(&session->link);
-	session->tries += !session->link.probes && !outdated_pass;
-	if (session->read_only && !outdated_pass)
-		qdb_shun_server(session->link.member);
-	set_last_failure(session, why);
-	qdb_close_link(session);
-	if (outdated_pass && slot >= 0)
-		session->avoided &= ~(1U << slot);
-	if (session->stage == QDB_CLIENT_LOGIN && session->asked)
-		qdb_refuse_session(session, "57P03", "lost connection to the server during authentication", session->last_failure, "Try connecting again.");
-}
-
-bool
-qdb_address_link(QdbLink *link, int slot)
-{
-	const QdbAddresses *addresses = &qdb_router_state.routes[slot].addresses;
-	uint16		port = qdb_router_state.state.members[slot].sql_port;
-
-	if (addresses->n == 0 || port == 0)
+	if (session->queued_on != NULL || (session->role == NULL && !qdb_join_accounts(session)) ||
+		!qdb_enter_pool(session, session->link.member))
 		return false;
-	if (memcmp(&first_address[slot], &addresses->list[0], sizeof(first_address[slot])) != 0)
-		address_index[slot] = 0;
-	first_address[slot] = addresses->list[0];
-	link->address_index = address_index[slot];
-	link->address = addresses->list[link->address_index % addresses->n];
-	qdb_set_port(&link->address, port);
+	send_withheld(session);
 	return true;
-}
-
-bool
-qdb_connect_link(QdbLink *link, void *owner)
-{
-	static const char options[] = QDB_ROUTE_OPTION "\0on\0";
-
-	if (!qdb_socket_connect(&link->socket, &link->address, owner))
-		return false;
-	qdb_buffer_add_u32(&link->socket.out, 8 + sizeof(options));
-	qdb_buffer_add_u32(&link->socket.out, PG_PROTOCOL(3, 0));
-	qdb_buffer_add(&link->socket.out, options, sizeof(options));
-	return true;
-}
-
-static void
-start_connect(QdbSession *session)
-{
-	QdbLink    *link = &session->link;
-
-	link->stage = QDB_LINK_CONNECTING;
-	link->deadline_us = link->starts_until_us = qdb_router_now_us + CONNECT_US;
-	if (qdb_connect_link(link, session))
-		return;
-	if (link->probes && errno == ECONNREFUSED)
-		qdb_blame_for_kill(session);
-	fail_link(session, strerror(errno));
 }
 
 /* The count of open transactions would miss a session that already has an authenticated link. */
@@ -141,23 +60,11 @@ use_ready_link(QdbSession *session)
 	if (session->stage != QDB_CLIENT_SERVED || session->read_only || !qdb_has_counted_for(link->epoch) ||
 		!qdb_take_ready_link(session))
 		return false;
-	link->deadline_us = qdb_router_now_us + CONNECT_US;
+	link->deadline_us = qdb_router_now_us + QDB_CONNECT_US;
 	link->starts_until_us = qdb_router_now_us + START_US;
 	qdb_announce_transactions(session);
 	qdb_drive_link(session);
 	return true;
-}
-
-/*
- * The connection closes without a message both if the backend crashes and if the whole server is
- * killed.  The postmaster still answers only after a backend crash, and then the statement may have
- * caused it.
- */
-void
-qdb_probe_server(QdbSession *session)
-{
-	session->link.probes = PROBES;
-	start_connect(session);
 }
 
 void
@@ -171,18 +78,18 @@ qdb_open_link(QdbSession *session)
 
 	if (qdb_links_are_held())
 	{
-		set_last_failure(session, "The cluster was stopped because it was idle, and has not started again yet.");
+		qdb_set_last_failure(session, "The cluster was stopped because it was idle, and has not started again yet.");
 		return;
 	}
 	if (qdb_cluster_link != NULL && session->stage == QDB_CLIENT_LOGIN && !qdb_confirm_caller(&session->caller))
 	{
-		set_last_failure(session, "This node has been promoted, but is not yet accepting writes.");
+		qdb_set_last_failure(session, "This node has been promoted, but is not yet accepting writes.");
 		return;
 	}
-	if (slot < 0 && (grant == NULL || (slot = member_slot(grant->holder)) < 0))
+	if (slot < 0 && (grant == NULL || (slot = qdb_member_slot(grant->holder)) < 0))
 	{
 		qdb_use_pick(session, replica);
-		set_last_failure(session, qdb_cluster_link != NULL && qdb_feed_failure() != NULL ? qdb_feed_failure() : "The cluster has no primary.");
+		qdb_set_last_failure(session, qdb_cluster_link != NULL && qdb_feed_failure() != NULL ? qdb_feed_failure() : "The cluster has no primary.");
 		return;
 	}
 	if (!qdb_enter_pool(session, state->members[slot].id) || !qdb_take_turn(session, state->members[slot].id))
@@ -193,30 +100,12 @@ qdb_open_link(QdbSession *session)
 	if (use_ready_link(session))
 		return;
 	if (qdb_address_link(link, slot))
-		start_connect(session);
+		qdb_start_connect(session);
 	else
 	{
 		session->avoided |= 1U << slot;
-		fail_link(session, "The quantadb.advertise_host of the server could not be resolved, or is not in its listen_addresses.");
+		qdb_fail_link(session, "The quantadb.advertise_host of the server could not be resolved, or is not in its listen_addresses.");
 	}
-}
-
-bool
-qdb_link_timed_out(const QdbSession *session)
-{
-	int			slot = member_slot(session->link.member);
-
-	return slot < 0 || qdb_router_state.routes[slot].timed_out;
-}
-
-bool
-qdb_link_is_stale(const QdbSession *session)
-{
-	const QdbLink *link = &session->link;
-
-	if (link->stage == QDB_LINK_NONE || link->probes)
-		return false;
-	return session->read_only ? qdb_link_timed_out(session) : link->epoch != qdb_router_state.state.epoch;
 }
 
 /*
@@ -251,14 +140,14 @@ start_handshake(QdbSession *session)
 		qdb_close_link(session);
 	}
 	else if (socket->in.length != 1 || socket->in.data[0] != QDB_NOTE)
-		fail_link(session, "The server did not accept the router's connection. It may be running an older version of QuantaDB.");
+		qdb_fail_link(session, "The server did not accept the router's connection. It may be running an older version of QuantaDB.");
 	else
 	{
 		session->link.starts_until_us = qdb_router_now_us + START_US;
 		qdb_server_of(session->link.member)->round_trip_us = qdb_socket_round_trip_us(socket);
 		qdb_buffer_clear(&socket->in);
 		if ((why = qdb_start_link_auth(&session->link, needs_no_tls(session))) != NULL)
-			fail_link(session, why);
+			qdb_fail_link(session, why);
 	}
 }
 
@@ -345,12 +234,12 @@ handle_login_error(QdbSession *session, QdbBytes error)
 
 	if (strcmp(sqlstate, "57P03") == 0 || strcmp(sqlstate, "57P01") == 0 || strcmp(sqlstate, "40001") == 0 ||
 		(resumes && strcmp(sqlstate, "53300") == 0))
-		fail_link(session, qdb_error_field(error, 'M'));
+		qdb_fail_link(session, qdb_error_field(error, 'M'));
 	else if (resumes)
 		qdb_refuse_move(session, error);
 	else
 	{
-		qdb_send_withheld(session);
+		send_withheld(session);
 		qdb_buffer_add_message(&session->client.out, QDB_MSG_ERROR, error.data, error.length);
 		qdb_end_session(session);
 	}
@@ -365,7 +254,7 @@ handle_login_note(QdbSession *session, QdbBytes body)
 	if (!qdb_note_decode(body.data, body.length, &note) ||
 		(note.kind != QDB_NOTE_TICKET && note.kind != QDB_NOTE_DATABASE && note.kind != QDB_NOTE_SUPPLY &&
 		 note.kind != QDB_NOTE_WELCOME))
-		fail_link(session, "The router received an invalid message from the server.");
+		qdb_fail_link(session, "The router received an invalid message from the server.");
 	else if (note.kind == QDB_NOTE_TICKET)
 	{
 		session->ticket = note.ticket;
@@ -380,8 +269,8 @@ handle_login_note(QdbSession *session, QdbBytes body)
 		link->database = note.database;
 	}
 	else if (!link->version3 && session->departure.note.length > 0 && session->read_only &&
-			 qdb_router_state.routes[Max(member_slot(link->member), 0)].replica)
-		fail_link(session, "The replica runs an older version of QuantaDB.");
+			 qdb_router_state.routes[Max(qdb_member_slot(link->member), 0)].replica)
+		qdb_fail_link(session, "The replica runs an older version of QuantaDB.");
 	else if (qdb_check_database(session))
 	{
 		link->stage = QDB_LINK_UP;
@@ -405,7 +294,7 @@ take_cancel_key(QdbSession *session, const uint8 *key)
 	if (session->stage != QDB_CLIENT_LOGIN)
 		return;
 	memcpy(session->cancel_key, key, sizeof(session->link.cancel_key));
-	qdb_buffer_add_message(qdb_login_output(session), QDB_MSG_BACKEND_KEY_DATA, session->cancel_key,
+	qdb_buffer_add_message(login_output(session), QDB_MSG_BACKEND_KEY_DATA, session->cancel_key,
 						   session->cancel_key_length);
 }
 
@@ -427,7 +316,7 @@ remove_channel_binding(QdbSession *session, QdbBytes mechanisms)
 		if (strstr(name, "-PLUS") == NULL)
 			qdb_buffer_add(&body, name, strlen(name) + 1);
 	}
-	qdb_buffer_add_message(qdb_login_output(session), QDB_MSG_AUTHENTICATION, body.data, body.length);
+	qdb_buffer_add_message(login_output(session), QDB_MSG_AUTHENTICATION, body.data, body.length);
 	qdb_buffer_clear(&body);
 }
 
@@ -463,7 +352,7 @@ handle_login_message(QdbSession *session, QdbMessage *message)
 		message->body.length >= 4 && qdb_read_u32(message->body.data) == AUTH_REQ_SASL)
 		remove_channel_binding(session, message->body);
 	else
-		qdb_buffer_add_message(qdb_login_output(session), message->type, message->body.data, message->body.length);
+		qdb_buffer_add_message(login_output(session), message->type, message->body.data, message->body.length);
 }
 
 static bool
@@ -482,7 +371,7 @@ relay_login(QdbSession *session)
 
 	while (session->link.stage == QDB_LINK_LOGIN && qdb_peek_message(qdb_buffer_bytes(&server->in), &message))
 	{
-		if (session->stage == QDB_CLIENT_LOGIN && is_welcome(&message) && !qdb_admit_login(session))
+		if (session->stage == QDB_CLIENT_LOGIN && is_welcome(&message) && !admit_login(session))
 			return;
 		handle_login_message(session, &message);
 		qdb_buffer_drop(&server->in, message.size);
@@ -520,7 +409,7 @@ qdb_drive_link(QdbSession *session)
 
 	if (qdb_link_is_stale(session))
 	{
-		fail_link(session, "The primary changed, or the replica became unreachable, while the router was connecting.");
+		qdb_fail_link(session, "The primary changed, or the replica became unreachable, while the router was connecting.");
 		link->deadline_us = 0;
 	}
 	if (link->stage == QDB_LINK_CONNECTING && link->socket.in.length > 0)
@@ -528,7 +417,7 @@ qdb_drive_link(QdbSession *session)
 	if (link->stage == QDB_LINK_HANDSHAKE)
 	{
 		if ((why = qdb_continue_link_auth(link)) != NULL)
-			fail_link(session, why);
+			qdb_fail_link(session, why);
 		else if (link->stage == QDB_LINK_EARLY)
 			qdb_announce_transactions(session);
 	}
@@ -542,13 +431,13 @@ qdb_drive_link(QdbSession *session)
 	{
 		link->probes--;
 		qdb_socket_close(&link->socket);
-		start_connect(session);
+		qdb_start_connect(session);
 	}
 	else if (link->socket.read_closed)
 	{
 		if (link->probes)
 			qdb_blame_for_kill(session);
-		fail_link(session, link->stage == QDB_LINK_CONNECTING ? "The router could not connect to the server's PostgreSQL port." :
+		qdb_fail_link(session, link->stage == QDB_LINK_CONNECTING ? "The router could not connect to the server's PostgreSQL port." :
 				  "The server closed the connection unexpectedly.");
 	}
 	else if (link->stage == QDB_LINK_CONNECTING && qdb_router_now_us > link->deadline_us &&
@@ -559,8 +448,8 @@ qdb_drive_link(QdbSession *session)
 		 * a crash restart.
 		 */
 		session->request.crashed |= link->probes && link->socket.out.length == 0;
-		fail_link(session, "The connection to the server's PostgreSQL port timed out.");
+		qdb_fail_link(session, "The connection to the server's PostgreSQL port timed out.");
 	}
 	else if (qdb_router_now_us > link->deadline_us + AuthenticationTimeout * USECS_PER_SEC)
-		fail_link(session, "The server did not complete the login within authentication_timeout.");
+		qdb_fail_link(session, "The server did not complete the login within authentication_timeout.");
 }

@@ -6,7 +6,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
+#include "router/proxy/login/login.h"
 
 #include "libpq/libpq.h"
 #include "miscadmin.h"
@@ -77,7 +77,7 @@ qdb_cancel_by_key(QdbSession *canceler, QdbBytes key, bool may_forward)
 		if (target->departure.purpose != QDB_PURPOSE_NONE && target->client.in.length > 0)
 		{
 			qdb_stop_parting(target);
-			qdb_advance_session(target);
+			qdb_steps->advance(target);
 		}
 		if (!(target->request.open || target->half_closed || target->replicates) || target->abandoned)
 			continue;

@@ -9,17 +9,10 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/internal.h"
+#include "router/proxy/pool/pool.h"
 
 static QdbSession *called = NULL;	/* the session whose turn it is */
 static uint32 nlined = 0;
-
-int
-qdb_compare_places(const pairingheap_node *a, const pairingheap_node *b, void *arg)
-{
-	return qdb_compare_claims(&pairingheap_const_container(QdbPlace, node, a)->claim,
-							  &pairingheap_const_container(QdbPlace, node, b)->claim);
-}
 
 QdbNeed
 qdb_need_of(const QdbSession *session)
@@ -96,7 +89,7 @@ serve_line(QdbServer *server)
 			return;
 		qdb_leave_line(session);
 		called = session;
-		qdb_advance_session(session);
+		qdb_steps->advance(session);
 		called = NULL;
 	}
 }

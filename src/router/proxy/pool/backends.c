@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * pool.c
+ * backends.c
  *		Limit the number of backends on each server, by releasing those of idle sessions.
  *
  * A released backend exits, and the session's next request is an ordinary move.  So no backend ever serves two
@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
+#include "router/proxy/pool/pool.h"
 
 #include <netdb.h>
 
@@ -64,12 +64,6 @@ keeps_room(const QdbSession *session)
 }
 
 bool
-qdb_router_has_pool(void)
-{
-	return qdb_cluster_link == NULL && (qdb_router_pool_size > 0 || qdb_router_release_after_ms > 0);
-}
-
-bool
 qdb_pool_paces(const QdbSession *session)
 {
 	return !keeps_room(session) &&
@@ -94,24 +88,6 @@ qdb_enter_pool(QdbSession *session, uint64 member)
 	return false;
 }
 
-void
-qdb_join_pool_queue(QdbSession *session, QdbServer *server)
-{
-	session->queued_on = server;
-	session->queued_us = qdb_router_now_us;
-	qdb_file_session(session);
-}
-
-void
-qdb_leave_pool_queue(QdbSession *session)
-{
-	if (session->queued_on == NULL)
-		return;
-	pg_atomic_fetch_add_u64(qdb_router_count(QDB_ROUTER_QUEUE_US), qdb_router_now_us - session->queued_us);
-	session->queued_on = NULL;
-	qdb_file_session(session);
-}
-
 /* The time in the queue does not count as waiting for a server. */
 static void
 serve_queue(QdbServer *server)
@@ -130,8 +106,8 @@ serve_queue(QdbServer *server)
 			session->held_us = 0;
 		session->admitted = admits;
 		if (!admits)
-			qdb_give_up_queue(session);
-		qdb_advance_session(session);
+			qdb_steps->give_up_queue(session);
+		qdb_steps->advance(session);
 	}
 }
 
@@ -168,7 +144,7 @@ requeue(dlist_head *queue, uint32 length)
 
 		qdb_leave_pool_queue(session);
 		session->admitted = false;
-		qdb_advance_session(session);
+		qdb_steps->advance(session);
 		if (session->queued_on == NULL && session->held_us != 0)
 			session->held_us = qdb_router_now_us;
 	}
@@ -183,6 +159,47 @@ qdb_requeue_sessions(QdbServer *server)
 	requeue(&server->held_logins, server->counts[QDB_CLASS_LOGIN_HELD]);
 }
 
+static QdbReleased
+describe(const QdbSession *session, const QdbParting *parting)
+{
+	QdbReleased entry = {.client_pid = qdb_read_u32(session->cancel_key),.superuser = parting->superuser};
+
+	qdb_read_names(session, entry.user, entry.database);
+	strlcpy(entry.application_name, parting->application_name, sizeof(entry.application_name));
+	if (getnameinfo((const struct sockaddr *) &session->address, qdb_address_size(&session->address),
+					entry.address, sizeof(entry.address), NULL, 0, NI_NUMERICHOST) != 0)
+		entry.address[0] = '\0';
+	entry.idle_since = GetCurrentTimestamp() - (qdb_now_us() - session->idle_since_us);
+	return entry;
+}
+
+/* The backend has no request, so the next one need not wait for it to exit. */
+static void
+release_backend(QdbSession *session, const QdbParting *parting)
+{
+	QdbPool		pool = qdb_pool_of(qdb_server_of(session->link.member));
+	QdbReleased entry;
+
+	if (session->client.in.length > 0 && !qdb_pool_is_starved(&pool))
+	{
+		qdb_stop_parting(session);
+		return;
+	}
+	entry = describe(session, parting);
+	session->departure.purpose = QDB_PURPOSE_NONE;
+	session->departure.released = qdb_publish_released(&entry);
+	qdb_quit_backend(&session->link.socket);
+	qdb_close_link(session);
+	session->former = 0;
+	session->avoided = 0;
+}
+
+void
+qdb_begin_release(QdbSession *session)
+{
+	qdb_begin_parting(session, QDB_PURPOSE_RELEASE, release_backend);
+}
+
 static void
 release_idle_sessions(QdbServer *server)
 {
@@ -193,7 +210,7 @@ release_idle_sessions(QdbServer *server)
 
 		if (!qdb_pool_wants_backend(&pool, qdb_router_now_us - session->filing.idle_us))
 			return;
-		qdb_begin_parting(session, QDB_PURPOSE_RELEASE);
+		qdb_begin_release(session);
 	}
 }
 
@@ -213,34 +230,6 @@ qdb_drive_pools(void)
 		release_idle_sessions(list_nth(qdb_servers, i));
 	}
 	return qdb_count_queued_sessions() > 0;
-}
-
-static QdbReleased
-describe(const QdbSession *session, const QdbParting *parting)
-{
-	QdbReleased entry = {.client_pid = qdb_read_u32(session->cancel_key),.superuser = parting->superuser};
-
-	qdb_read_names(session, entry.user, entry.database);
-	strlcpy(entry.application_name, parting->application_name, sizeof(entry.application_name));
-	if (getnameinfo((const struct sockaddr *) &session->address, qdb_address_size(&session->address),
-					entry.address, sizeof(entry.address), NULL, 0, NI_NUMERICHOST) != 0)
-		entry.address[0] = '\0';
-	entry.idle_since = GetCurrentTimestamp() - (qdb_now_us() - session->idle_since_us);
-	return entry;
-}
-
-/* The backend has no request, so the next one need not wait for it to exit. */
-void
-qdb_release_backend(QdbSession *session, const QdbParting *parting)
-{
-	QdbReleased entry = describe(session, parting);
-
-	session->departure.purpose = QDB_PURPOSE_NONE;
-	session->departure.released = qdb_publish_released(&entry);
-	qdb_quit_backend(&session->link.socket);
-	qdb_close_link(session);
-	session->former = 0;
-	session->avoided = 0;
 }
 
 bool
@@ -274,7 +263,7 @@ qdb_end_terminated_sessions(void)
 		if (session->departure.released != 0 && qdb_released_is_terminated(session->departure.released))
 		{
 			(void) qdb_end_release(session);
-			qdb_advance_session(session);
+			qdb_steps->advance(session);
 		}
 	}
 }

@@ -10,7 +10,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/internal.h"
+#include "router/proxy/pool/pool.h"
 
 #include "common/ip.h"
 
@@ -120,7 +120,7 @@ end_stalled_login(QdbSession *session)
 		return;
 	qdb_refuse_session(session, "57P03", "the cluster is idle and is being stopped", NULL,
 					   "Connect again to start it.");
-	qdb_advance_session(session);
+	qdb_steps->advance(session);
 }
 
 /* Returns true if no session has a link.  One that is being set up has no state of its own yet. */
@@ -150,12 +150,12 @@ release_backends(void)
 		{
 			qdb_close_link(session);
 			session->avoided = 0;
-			qdb_advance_session(session);
+			qdb_steps->advance(session);
 		}
 		else if (!session->link.asked && session->client.in.length == 0)
-			qdb_begin_parting(session, QDB_PURPOSE_RELEASE);
+			qdb_begin_release(session);
 		else
-			qdb_advance_session(session);
+			qdb_steps->advance(session);
 	}
 	return done;
 }

@@ -14,7 +14,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
+#include "router/proxy/pool/pool.h"
 
 #include "miscadmin.h"
 #include "utils/timestamp.h"
@@ -68,7 +68,7 @@ start_login(QdbSession *session, QdbServer *server)
 	session->login.had_turn = true;
 	called = session;
 	calling = server;
-	qdb_advance_session(session);
+	qdb_steps->advance(session);
 	called = NULL;
 }
 
@@ -78,7 +78,7 @@ end_silent_login(QdbSession *session)
 	qdb_refuse_session(session, "53300", "canceling authentication because other clients are waiting to log in",
 					   "The client did not respond to the authentication request in time.",
 					   "Try connecting again, or increase quantadb.router_pool_logins.");
-	qdb_advance_session(session);
+	qdb_steps->advance(session);
 }
 
 /* Returns false if no login can start now. */
@@ -130,7 +130,7 @@ expire_logins(QdbServer *server)
 		{
 			qdb_refuse_session(session, "53300", "the router timed out waiting for other logins to finish", NULL,
 							   "Increase quantadb.router_pool_logins or quantadb.router_pool_size.");
-			qdb_advance_session(session);
+			qdb_steps->advance(session);
 		}
 	}
 }
@@ -154,47 +154,4 @@ qdb_serve_logins(QdbServer *server)
 			break;
 	}
 	server->logins_changed = false;
-}
-
-/* Where a message of the server must be put during the login. */
-QdbBuffer *
-qdb_login_output(QdbSession *session)
-{
-	if (session->login.authenticated)
-		return &session->login.withheld;
-	session->asked = true;
-	return &session->client.out;
-}
-
-void
-qdb_send_withheld(QdbSession *session)
-{
-	QdbBuffer  *withheld = &session->login.withheld;
-
-	qdb_buffer_add(&session->client.out, withheld->data, withheld->length);
-	qdb_buffer_clear(withheld);
-	session->asked = true;
-}
-
-bool
-qdb_admit_login(QdbSession *session)
-{
-	if (session->queued_on != NULL || (session->role == NULL && !qdb_join_accounts(session)) ||
-		!qdb_enter_pool(session, session->link.member))
-		return false;
-	qdb_send_withheld(session);
-	return true;
-}
-
-/* Called when the link of a login is closed.  Another server would have to authenticate the client again. */
-void
-qdb_reset_login(QdbSession *session)
-{
-	QdbLogin   *login = &session->login;
-
-	qdb_leave_pool_queue(session);
-	qdb_leave_accounts(session);
-	qdb_buffer_clear(&login->withheld);
-	login->authenticated = login->has_limits = session->admitted = false;
-	login->prompted_us = 0;
 }

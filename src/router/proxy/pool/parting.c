@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/internal.h"
+#include "router/proxy/pool/pool.h"
 
 #include "base/router_pool.h"
 
@@ -27,12 +27,13 @@ qdb_ask_backend(QdbSession *session)
 }
 
 void
-qdb_begin_parting(QdbSession *session, QdbPurpose purpose)
+qdb_begin_parting(QdbSession *session, QdbPurpose purpose, QdbAgreed agreed)
 {
+	session->departure.agreed = agreed;
 	session->departure.purpose = purpose;
 	session->departure.deadline_us = qdb_router_now_us + PARTING_US;
 	qdb_ask_backend(session);
-	qdb_advance_session(session);
+	qdb_steps->advance(session);
 }
 
 /* Our question has stopped the backend's timer, so from now on the router enforces idle_session_timeout. */
@@ -51,6 +52,36 @@ qdb_take_parting_note(QdbSession *session, const QdbParting *parting, QdbBytes b
 	qdb_buffer_trim(&departure->note);
 }
 
+void
+qdb_quit_backend(QdbSocket *socket)
+{
+	qdb_buffer_add_message(&socket->out, QDB_MSG_TERMINATE, NULL, 0);
+	qdb_socket_flush(socket);
+	qdb_socket_close(socket);
+}
+
+void
+qdb_forget_parked_link(QdbSession *session)
+{
+	explicit_bzero(session->departure.parked, sizeof(QdbLink));
+	pfree(session->departure.parked);
+	session->departure.parked = NULL;
+	session->former = session->link.name.id;
+	session->tries = 0;
+	session->avoided = 0;
+}
+
+static void
+return_to_parked_link(QdbSession *session)
+{
+	if (session->link.stage == QDB_LINK_UP)
+		qdb_quit_backend(&session->link.socket);
+	qdb_close_link(session);
+	session->link = *session->departure.parked;
+	session->link.suspect = true;
+	qdb_forget_parked_link(session);
+}
+
 /* The session continues as it was. */
 void
 qdb_stop_parting(QdbSession *session)
@@ -60,17 +91,9 @@ qdb_stop_parting(QdbSession *session)
 	if (departure->purpose == QDB_PURPOSE_NONE)
 		return;
 	if (departure->parked != NULL)
-		qdb_return_to_parked_link(session);
+		return_to_parked_link(session);
 	departure->purpose = QDB_PURPOSE_NONE;
 	qdb_buffer_clear(&departure->note);
-}
-
-void
-qdb_quit_backend(QdbSocket *socket)
-{
-	qdb_buffer_add_message(&socket->out, QDB_MSG_TERMINATE, NULL, 0);
-	qdb_socket_flush(socket);
-	qdb_socket_close(socket);
 }
 
 /* Must be called just before RESTORE is sent.  The next request can change sequence values, so this works once. */
@@ -88,7 +111,6 @@ static void
 act_on_answer(QdbSession *session)
 {
 	QdbDeparture *departure = &session->departure;
-	QdbPool		pool = qdb_pool_of(qdb_server_of(session->link.member));
 	QdbNote		note;
 
 	if (!qdb_note_decode(departure->note.data, departure->note.length, &note) || note.parting.stays ||
@@ -98,12 +120,8 @@ act_on_answer(QdbSession *session)
 		departure->stays_until_us = qdb_router_now_us + STAY_US;
 		qdb_stop_parting(session);
 	}
-	else if (departure->purpose == QDB_PURPOSE_REBALANCE)
-		qdb_try_other_replica(session);
-	else if (session->client.in.length == 0 || qdb_pool_is_starved(&pool))
-		qdb_release_backend(session, &note.parting);
 	else
-		qdb_stop_parting(session);
+		departure->agreed(session, &note.parting);
 }
 
 /* Called after the backend's messages have been relayed, and before those of the client. */

@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
+#include "router/proxy/pool/pool.h"
 
 #define INTERVAL_US		INT64CONST(100000)	/* a new replica has a cold cache */
 #define REFUSED_US		INT64CONST(60000000)
@@ -75,12 +75,6 @@ qdb_use_pick(QdbSession *session, int slot)
 		session->avoided = 0;
 }
 
-void
-qdb_shun_server(uint64 member)
-{
-	qdb_server_of(member)->shunned_until_us = qdb_router_now_us + QDB_SETTLE_US;
-}
-
 /* Fills "sources" with the servers that should give up a session, and returns their number. */
 static int
 plan_move(QdbServer **sources, uint64 *target)
@@ -101,6 +95,25 @@ plan_move(QdbServer **sources, uint64 *target)
 			sources[n++] = qdb_server_of(state->members[i].id);
 	}
 	return n;
+}
+
+static void
+try_other_replica(QdbSession *session, const QdbParting *parting)
+{
+	QdbLink    *link = &session->link;
+
+	if (qdb_member_by_id(&qdb_router_state.state, session->departure.target) == NULL)
+	{
+		qdb_stop_parting(session);
+		return;
+	}
+	qdb_socket_watch(&link->socket, false);
+	session->departure.parked = memcpy(palloc(sizeof(QdbLink)), link, sizeof(QdbLink));
+	memset(link, 0, sizeof(QdbLink));
+	link->socket.fd = -1;
+	session->former = 0;
+	qdb_steps->open_link(session);
+	qdb_drive_rebalance(session);
 }
 
 /* Called after each batch of events, so that it also finds a busy session between two requests. */
@@ -130,49 +143,7 @@ qdb_rebalance_sessions(void)
 	nsources = 0;
 	session = dlist_head_element(QdbSession, filing.idle_reader, &from->idle_readers);
 	session->departure.target = target;
-	qdb_begin_parting(session, QDB_PURPOSE_REBALANCE);
-}
-
-/* Called when the backend has agreed to part. */
-void
-qdb_try_other_replica(QdbSession *session)
-{
-	QdbLink    *link = &session->link;
-
-	if (qdb_member_by_id(&qdb_router_state.state, session->departure.target) == NULL)
-	{
-		qdb_stop_parting(session);
-		return;
-	}
-	qdb_socket_watch(&link->socket, false);
-	session->departure.parked = memcpy(palloc(sizeof(QdbLink)), link, sizeof(QdbLink));
-	memset(link, 0, sizeof(QdbLink));
-	link->socket.fd = -1;
-	session->former = 0;
-	qdb_open_link(session);
-	qdb_drive_rebalance(session);
-}
-
-static void
-forget_parked_link(QdbSession *session)
-{
-	explicit_bzero(session->departure.parked, sizeof(QdbLink));
-	pfree(session->departure.parked);
-	session->departure.parked = NULL;
-	session->former = session->link.name.id;
-	session->tries = 0;
-	session->avoided = 0;
-}
-
-void
-qdb_return_to_parked_link(QdbSession *session)
-{
-	if (session->link.stage == QDB_LINK_UP)
-		qdb_quit_backend(&session->link.socket);
-	qdb_close_link(session);
-	session->link = *session->departure.parked;
-	session->link.suspect = true;
-	forget_parked_link(session);
+	qdb_begin_parting(session, QDB_PURPOSE_REBALANCE, try_other_replica);
 }
 
 /*
@@ -242,7 +213,7 @@ qdb_drive_rebalance(QdbSession *session)
 		return;
 	}
 	qdb_quit_backend(&parked->socket);
-	forget_parked_link(session);
+	qdb_forget_parked_link(session);
 	qdb_stop_parting(session);
 	qdb_count_routed(QDB_ROUTER_REBALANCED);
 }

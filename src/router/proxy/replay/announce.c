@@ -10,7 +10,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/internal.h"
+#include "router/proxy/replay/replay.h"
 
 #include "utils/timestamp.h"
 
@@ -48,7 +48,7 @@ qdb_count_open_transactions(void)
 		session->request_counted = moves && session->interrupted && !session->read_only;
 		census.ninterrupted += session->request_counted;
 		if (session->counted != QDB_REPLAY_NONE || session->request_counted)
-			qdb_advance_session(session);
+			qdb_steps->advance(session);
 	}
 }
 

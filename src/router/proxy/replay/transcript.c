@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/internal.h"
+#include "router/proxy/replay/replay.h"
 
 #define SESSION_BYTES	(1024 * 1024)
 
@@ -95,5 +95,5 @@ qdb_finish_replay(QdbSession *session, bool succeeded)
 	if (succeeded)
 		return;
 	qdb_drop_transcript(session);
-	qdb_lose_link(session, QDB_LOSS_EARLY);
+	qdb_steps->lose_link(session, QDB_LOSS_EARLY);
 }

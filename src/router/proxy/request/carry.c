@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/internal.h"
+#include "router/proxy/request/request.h"
 
 #include "core/router/carry.h"
 
@@ -36,13 +36,4 @@ qdb_send_carry(QdbSession *session)
 		return;
 	qdb_buffer_add_message(&session->link.socket.out, QDB_NOTE, session->carry.note.data, session->carry.note.length);
 	qdb_drop_carry(session);
-}
-
-void
-qdb_expire_carry(QdbSession *session)
-{
-	if (session->carry.pins != 0 && session->stage == QDB_CLIENT_SERVED && session->link.stage != QDB_LINK_UP &&
-		qdb_carry_has_expired(session->carry.pins, qdb_router_now_us - session->carry.since_us,
-							  qdb_switchover_grace_ms, qdb_router_timeout_ms))
-		qdb_abandon_carry(session);
 }

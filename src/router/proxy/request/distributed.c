@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/internal.h"
+#include "router/proxy/request/request.h"
 
 bool
 qdb_may_have_committed_remotely(const QdbSession *session)

@@ -8,7 +8,9 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
+#include "router/proxy/request/request.h"
+
+#include "core/router/carry.h"
 
 /* A request that has run for a shorter time does not keep its place in a lock's queue; see backend/queue.c. */
 #define LOCK_WAIT_US	INT64CONST(10000)
@@ -341,8 +343,12 @@ qdb_cancel_held_request(QdbSession *session)
 
 /* A request in doubt is resolved first, and the session ends after that. */
 void
-qdb_abandon_carry(QdbSession *session)
+qdb_expire_carry(QdbSession *session)
 {
+	if (session->carry.pins == 0 || session->stage != QDB_CLIENT_SERVED || session->link.stage == QDB_LINK_UP ||
+		!qdb_carry_has_expired(session->carry.pins, qdb_router_now_us - session->carry.since_us,
+							   qdb_switchover_grace_ms, qdb_router_timeout_ms))
+		return;
 	qdb_drop_carry(session);
 	if (session->doubt.link.id == 0)
 		(void) end_if_pinned(session);

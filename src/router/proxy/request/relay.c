@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/internal.h"
+#include "router/proxy/request/request.h"
 
 /* The request is in doubt from now until its response is complete. */
 static void
@@ -245,7 +245,8 @@ handle_note(QdbSession *session, QdbBytes body)
 			qdb_take_parting_note(session, &note.parting, body);
 			break;
 		case QDB_NOTE_LEAVE:
-			qdb_lose_link(session, note.leave.has_receipt ? QDB_LOSS_ORDERLY : note.leave.began ? QDB_LOSS_CLEAN : QDB_LOSS_EARLY);
+			qdb_steps->lose_link(session, note.leave.has_receipt ? QDB_LOSS_ORDERLY :
+								 note.leave.began ? QDB_LOSS_CLEAN : QDB_LOSS_EARLY);
 			break;
 		default:
 			qdb_refuse_session(session, "08P01", "router received an invalid message from the server", NULL, NULL);
@@ -307,7 +308,7 @@ handle_server_message(QdbSession *session, const QdbMessage *message)
 			{
 				session->request.crashed |= session->request.open && message->type == QDB_MSG_ERROR &&
 					strncmp(qdb_error_field(message->body, 'C'), "XX", 2) == 0;
-				qdb_lose_link(session, QDB_LOSS_DEATH);
+				qdb_steps->lose_link(session, QDB_LOSS_DEATH);
 				return false;
 			}
 			if (qdb_error_is_fatal(message->body))
@@ -402,7 +403,7 @@ qdb_relay_answers(QdbSession *session)
 			qdb_buffer_drop(&server->in, message.size);
 	}
 	if (session->link.stage == QDB_LINK_UP && server->read_closed)
-		qdb_lose_link(session, QDB_LOSS_EOF);
+		qdb_steps->lose_link(session, QDB_LOSS_EOF);
 }
 
 /* Forwards the bytes of an authenticated replication connection, which ends with its link. */

@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
+#include "router/proxy/session/session.h"
 
 #include <sys/resource.h>
 

@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/capacity.h"
+#include "router/proxy/session/session.h"
 
 #include <sys/resource.h>
 #include <unistd.h>

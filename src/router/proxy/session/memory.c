@@ -8,12 +8,11 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
+#include "router/proxy/session/session.h"
 
 #include "utils/memutils.h"
 
 #include "core/router/budget.h"
-#include "router/proxy/capacity.h"
 
 /* OpenSSL does not report its allocations, so these are estimates. */
 #define TLS_BYTES				(24 * 1024)
@@ -135,7 +134,7 @@ end_for_memory(QdbSession *session)
 	else
 		qdb_refuse_session(session, "53200", "terminating connection because the router is out of memory",
 						   "This was the largest session of the role that used the most memory.", QDB_MEMORY_HINT);
-	qdb_advance_session(session);
+	qdb_steps->advance(session);
 }
 
 static void

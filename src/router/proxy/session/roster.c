@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/cluster_link.h"
+#include "router/proxy/session/session.h"
 
 #include "base/router_pool.h"
 
@@ -44,6 +44,13 @@ compare_alarms(const pairingheap_node *a, const pairingheap_node *b, void *arg)
 	return (first < second) - (first > second);
 }
 
+static int
+compare_places(const pairingheap_node *a, const pairingheap_node *b, void *arg)
+{
+	return qdb_compare_claims(&pairingheap_const_container(QdbPlace, node, a)->claim,
+							  &pairingheap_const_container(QdbPlace, node, b)->claim);
+}
+
 /* Entries are never freed, so sessions can point to them. */
 QdbServer *
 qdb_server_of(uint64 member)
@@ -63,9 +70,15 @@ qdb_server_of(uint64 member)
 	dlist_init(&server->held_logins);
 	dlist_init(&server->idle);
 	dlist_init(&server->idle_readers);
-	server->line.ph_compare = qdb_compare_places;
+	server->line.ph_compare = compare_places;
 	qdb_servers = lappend(qdb_servers, server);
 	return server;
+}
+
+void
+qdb_shun_server(uint64 member)
+{
+	qdb_server_of(member)->shunned_until_us = qdb_router_now_us + QDB_SETTLE_US;
 }
 
 /* A key begins with a process ID.  The rest is secret, and must not affect the time of a search. */
@@ -286,7 +299,7 @@ qdb_file_session(QdbSession *session)
 	set_classes(session, filing->classes & classes);
 	set_classes(session, classes);
 
-	/* An alarm that is due stays until qdb_review_sessions has acted on it. */
+	/* An alarm that is due stays until qdb_ring_alarms has acted on it. */
 	if (filing->alarm_us == 0 || filing->alarm_us > qdb_router_now_us)
 		set_alarm(filing, next_alarm(session));
 }
@@ -298,8 +311,40 @@ qdb_unfile_session(QdbSession *session)
 	set_alarm(&session->filing, 0);
 }
 
-static bool
-outlook_has_changed(void)
+void
+qdb_join_pool_queue(QdbSession *session, QdbServer *server)
+{
+	session->queued_on = server;
+	session->queued_us = qdb_router_now_us;
+	qdb_file_session(session);
+}
+
+void
+qdb_leave_pool_queue(QdbSession *session)
+{
+	if (session->queued_on == NULL)
+		return;
+	pg_atomic_fetch_add_u64(qdb_router_count(QDB_ROUTER_QUEUE_US), qdb_router_now_us - session->queued_us);
+	session->queued_on = NULL;
+	qdb_file_session(session);
+}
+
+void
+qdb_ring_alarms(void)
+{
+	while (!pairingheap_is_empty(&alarms))
+	{
+		QdbSession *session = pairingheap_container(QdbSession, filing.alarm, pairingheap_first(&alarms));
+
+		if (session->filing.alarm_us > qdb_router_now_us)
+			break;
+		set_alarm(&session->filing, 0);
+		qdb_steps->advance(session);
+	}
+}
+
+bool
+qdb_outlook_has_changed(void)
 {
 	static Outlook known;
 	const QdbState *state = &qdb_router_state.state;
@@ -318,35 +363,6 @@ outlook_has_changed(void)
 	return true;
 }
 
-/* Called at the start of a tick. */
-void
-qdb_review_sessions(void)
-{
-	dlist_iter	iter;
-
-	while (!pairingheap_is_empty(&alarms))
-	{
-		QdbSession *session = pairingheap_container(QdbSession, filing.alarm, pairingheap_first(&alarms));
-
-		if (session->filing.alarm_us > qdb_router_now_us)
-			break;
-		set_alarm(&session->filing, 0);
-		qdb_advance_session(session);
-	}
-	if (!outlook_has_changed())
-		return;
-	for (int i = 0; i < list_length(qdb_servers); i++)
-		qdb_requeue_sessions(list_nth(qdb_servers, i));
-	dlist_foreach(iter, &qdb_sessions)
-	{
-		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
-
-		session->link.suspect = true;
-		qdb_leave_line(session);
-		qdb_file_session(session);
-	}
-}
-
 uint32
 qdb_count_queued_sessions(void)
 {
@@ -355,7 +371,7 @@ qdb_count_queued_sessions(void)
 }
 
 void
-qdb_publish_counts(void)
+qdb_publish_counts(int64 memory)
 {
 	const QdbState *state = &qdb_router_state.state;
 
@@ -364,7 +380,7 @@ qdb_publish_counts(void)
 	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_RELEASED), qdb_class_counts[QDB_CLASS_RELEASED]);
 	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_PINNED), qdb_class_counts[QDB_CLASS_PINNED]);
 	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_QUEUED), qdb_count_queued_sessions());
-	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_MEMORY), qdb_session_memory());
+	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_MEMORY), memory);
 	for (uint32 i = 0; qdb_cluster_link == NULL && i < state->nmembers; i++)
 	{
 		uint64		member = state->members[i].id;

@@ -1,25 +1,15 @@
 /*-------------------------------------------------------------------------
  *
- * session.c
+ * sessions.c
  *		The router's list of sessions, error reports, and session termination.
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/internal.h"
+#include "router/proxy/session/session.h"
 
 #include "utils/memutils.h"
 
-#include "base/router_pool.h"
-
 dlist_head	qdb_sessions = DLIST_STATIC_INIT(qdb_sessions);
-QdbRouterState qdb_router_state;
-int64		qdb_router_now_us;
-
-void
-qdb_count_routed(QdbRouterCount count)
-{
-	pg_atomic_fetch_add_u64(qdb_router_count(count), 1);
-}
 
 /* The router does not know the client encoding, so it sends only ASCII. */
 static void
@@ -63,17 +53,7 @@ qdb_end_session(QdbSession *session)
 {
 	if (session->stage >= QDB_CLIENT_CLOSING)
 		return;
-	qdb_stop_parting(session);
-	qdb_leave_pool_queue(session);
-	qdb_leave_line(session);
-	qdb_leave_accounts(session);
-	if (session->departure.released != 0)
-		(void) qdb_withdraw_released(session->departure.released);
-	session->departure.released = 0;
-	qdb_socket_flush(&session->link.socket);
-	qdb_close_link(session);
-	if (session->forwarded != NULL)
-		qdb_close_forwarded_cancel(session->forwarded);
+	qdb_steps->withdraw(session);
 	session->stage = QDB_CLIENT_CLOSING;
 	session->stage_us = qdb_router_now_us;
 	session->held_us = 0;
@@ -112,34 +92,4 @@ qdb_new_session(void)
 	dlist_push_tail(&qdb_sessions, &session->node);
 	qdb_file_session(session);
 	return session;
-}
-
-/* Frees all that an ended session no longer needs.  No caller up the stack may still point into its buffers. */
-void
-qdb_empty_session(QdbSession *session)
-{
-	qdb_buffer_clear(&session->client.in);
-	qdb_buffer_clear(&session->departure.note);
-	qdb_buffer_clear(&session->parameters);
-	qdb_buffer_clear(&session->settings);
-	qdb_buffer_clear(&session->text);
-	qdb_buffer_clear(&session->held_error);
-	qdb_drop_carry(session);
-	qdb_drop_transcript(session);
-	qdb_free_statements(&session->statements);
-}
-
-void
-qdb_free_session(QdbSession *session)
-{
-	dlist_delete(&session->node);
-	qdb_unfile_session(session);
-	qdb_empty_session(session);
-	qdb_uncharge_session(session);
-	if (session->last_failure != NULL)
-		pfree(session->last_failure);
-	if (session->forwarded != NULL)
-		pfree(session->forwarded);
-	explicit_bzero(session, sizeof(*session));
-	pfree(session);
 }

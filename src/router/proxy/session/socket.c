@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/socket.h"
+#include "router/proxy/session/socket.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -13,6 +13,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "libpq/pqcomm.h"
 #include "port/pg_bitutils.h"
 #include "port/pg_bswap.h"
 #include "utils/guc.h"
@@ -175,6 +176,20 @@ qdb_socket_connect(QdbSocket *link, const struct sockaddr_storage *address, void
 		return false;
 	qdb_socket_open(link, fd, owner);
 	return connect(fd, (const struct sockaddr *) address, qdb_address_size(address)) == 0 || errno == EINPROGRESS;
+}
+
+/* Also queues the startup packet by which a server recognizes a router.  Sets errno on failure. */
+bool
+qdb_socket_connect_backend(QdbSocket *link, const struct sockaddr_storage *address, void *owner)
+{
+	static const char options[] = QDB_ROUTE_OPTION "\0on\0";
+
+	if (!qdb_socket_connect(link, address, owner))
+		return false;
+	qdb_buffer_add_u32(&link->out, 8 + sizeof(options));
+	qdb_buffer_add_u32(&link->out, PG_PROTOCOL(3, 0));
+	qdb_buffer_add(&link->out, options, sizeof(options));
+	return true;
 }
 
 /* The kernel's estimate does not depend on how busy the peer's processes are. */

@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/statements.h"
+#include "router/proxy/statements/statements.h"
 
 #include "lib/rbtree.h"
 

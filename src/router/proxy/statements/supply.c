@@ -15,7 +15,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/proxy/statements.h"
+#include "router/proxy/statements/statements.h"
 
 /* The start of a message that is too long to buffer is searched for names up to this length. */
 #define HEAD_BYTES		1024

@@ -1,23 +1,39 @@
 /*-------------------------------------------------------------------------
  *
  * replay.h
- *		Declarations for the replay of open transactions.  docs/internals/protocol.md explains why a replay is
- *		exact.
+ *		The replay of open transactions.  docs/internals/protocol.md explains why a replay is exact.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_ROUTER_BACKEND_REPLAY_H
-#define QDB_ROUTER_BACKEND_REPLAY_H
+#ifndef QDB_ROUTER_BACKEND_REPLAY_REPLAY_H
+#define QDB_ROUTER_BACKEND_REPLAY_REPLAY_H
 
-#include "router/backend/internal.h"
+#include "router/backend/carry/carry.h"
+#include "router/backend/receipt/receipt.h"
 
-#define QDB_SPANS_COMMIT	"The transaction began with AND CHAIN or after other statements of its request."
+/* ---- transcript.c: the first two install qdb_replay, and the third removes it ---- */
+extern void qdb_replay_begin_block(void);
+extern void qdb_start_replay(uint32 nrequests);
+extern void qdb_report_transcript(char status);
 
-/* ---- replay.c ---- */
-extern bool qdb_is_replaying(void);
+/* ---- window.c ---- */
+extern void qdb_window_shmem_request(void);
+extern void qdb_window_shmem_startup(void);
+extern void qdb_take_announcement(const QdbAnnouncement *announcement);
+extern bool qdb_is_overtaken(QdbReplayKind kind);
+extern TransactionId qdb_first_xid_of_epoch(void);
+extern bool qdb_publish_replayed_xid(void);
+extern void qdb_leave_window(bool resends);
 
-/* Called before the transaction writes, locks or draws a sequence value. */
-extern void qdb_replay_will_write(void);
+/* ---- queue.c ---- */
+extern void qdb_queue_shmem_request(void);
+extern void qdb_queue_shmem_startup(void);
+extern void qdb_join_queue(uint64 sent);
+extern bool qdb_queue_has_time(void);
+extern void qdb_await_turn(void);
+extern void qdb_leave_queue(void);
+
+/* The rest is for this directory only.  Others reach it through qdb_replay. */
 
 /* ---- replayable.c ---- */
 extern bool qdb_is_plain_read(const PlannedStmt *plan);
@@ -25,10 +41,9 @@ extern bool qdb_is_plain_command(const Node *node);
 extern bool qdb_is_plain_function(Oid function);
 extern void qdb_check_query_replay(const PlannedStmt *plan);
 extern void qdb_check_triggers_replay(const TriggerDesc *triggers);
-extern void qdb_check_started_query_replay(QueryDesc *query);
+extern void qdb_check_started_query_replay(const QueryDesc *query, bool writes);
 extern void qdb_check_utility_replay(const Node *node, bool top_level);
 extern void qdb_check_function_replay(Oid function);
-extern bool qdb_is_transaction_lock(Oid function);
 extern bool qdb_has_unlogged_lock(void);
 extern void qdb_reset_replayable(void);
 extern bool qdb_has_open_cursor(void);
@@ -37,7 +52,8 @@ extern bool qdb_has_open_cursor(void);
 extern void qdb_watch_changes(void);
 extern int	qdb_observe_changes(const EState *estate);
 extern void qdb_observe_partition(Relation rel);
-extern void qdb_stop_observing(const EState *estate, int outer);
+extern void qdb_check_partition(Relation rel, bool routing_is_watched);
+extern void qdb_stop_observing(int outer);
 extern void qdb_digest_change(const void *bytes, size_t length);
 extern void qdb_digest_table_locks(const PlannedStmt *plan);
 extern void qdb_digest_notification(const char *channel, const char *payload);
@@ -46,7 +62,7 @@ extern void qdb_reset_changes(void);
 
 /* ---- partitions.c ---- */
 extern void qdb_watch_routing(const QueryDesc *query);
-extern bool qdb_routing_is_watched(const ResultRelInfo *partition);
+extern void qdb_end_observed_run(const EState *estate, int outer);
 
 /* ---- values.c ---- */
 extern bool qdb_expect_call(Oid function);
@@ -59,29 +75,9 @@ extern void qdb_offer_values(QdbBytes values);
 extern void qdb_reset_values(void);
 extern void qdb_forget_reused_values(void);
 
-/* ---- window.c ---- */
-extern void qdb_window_shmem_request(void);
-extern void qdb_window_shmem_startup(void);
-extern void qdb_take_announcement(const QdbAnnouncement *announcement);
-extern bool qdb_is_overtaken(QdbReplayKind kind);
-extern TransactionId qdb_first_xid_of_epoch(void);
-extern bool qdb_publish_replayed_xid(void);
-extern bool qdb_expects_interrupted_requests(void);
-extern void qdb_leave_window(bool resends);
-
-/* ---- queue.c ---- */
-extern void qdb_queue_shmem_request(void);
-extern void qdb_queue_shmem_startup(void);
-extern void qdb_join_queue(uint64 sent);
-extern void qdb_await_turn(void);
-extern void qdb_leave_queue(void);
-
 /* ---- linger.c ---- */
 extern void qdb_set_linger(bool replayable);
 extern bool qdb_must_linger(void);
 extern void qdb_linger(void);
 
-/* ---- history.c ---- */
-extern bool qdb_primary_has_position(const QdbCommitEnd *position);
-
-#endif							/* QDB_ROUTER_BACKEND_REPLAY_H */
+#endif							/* QDB_ROUTER_BACKEND_REPLAY_REPLAY_H */

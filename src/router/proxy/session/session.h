@@ -1,26 +1,27 @@
 /*-------------------------------------------------------------------------
  *
- * internal.h
- *		A client session of the router, and the functions shared in this directory.
+ * session.h
+ *		A client session, and what all subjects of the router process build on.  See src/router/README.md.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_ROUTER_PROXY_INTERNAL_H
-#define QDB_ROUTER_PROXY_INTERNAL_H
+#ifndef QDB_ROUTER_PROXY_SESSION_SESSION_H
+#define QDB_ROUTER_PROXY_SESSION_SESSION_H
 
 #include "base/base.h"
+
+#include <signal.h>
 
 #include "lib/ilist.h"
 #include "lib/pairingheap.h"
 #include "nodes/pg_list.h"
 
 #include "base/router_shmem.h"
-#include "core/router/feed.h"
 #include "core/router/admission.h"
 #include "core/router/balance.h"
 #include "core/router/pool.h"
 #include "core/router/request.h"
-#include "router/proxy/socket.h"
+#include "router/proxy/session/socket.h"
 
 typedef enum QdbClientStage
 {
@@ -249,10 +250,16 @@ typedef enum QdbPurpose
 	QDB_PURPOSE_REBALANCE
 } QdbPurpose;
 
+struct QdbSession;
+
+/* Called when the backend has agreed to part. */
+typedef void (*QdbAgreed) (struct QdbSession *session, const QdbParting *parting);
+
 /* The state of a session that gives up a backend which still works. */
 typedef struct QdbDeparture
 {
 	QdbPurpose	purpose;		/* if set, the client's input is not read */
+	QdbAgreed	agreed;
 	int64		deadline_us;
 	QdbBuffer	note;			/* PARTING, as the backend sent it */
 	int64		stays_until_us; /* it is not asked again before */
@@ -366,14 +373,33 @@ typedef struct QdbSession
 	bool		admitted;		/* it has had its turn in a queue */
 } QdbSession;
 
-/* ---- session.c ---- */
+/* The steps of a session that a lower subject starts, and a higher one carries out.  loop.c fills this table. */
+typedef struct QdbSessionSteps
+{
+	void		(*advance) (QdbSession *session);	/* as far as is possible without blocking */
+	void		(*open_link) (QdbSession *session);
+	void		(*lose_link) (QdbSession *session, QdbLoss loss);
+	void		(*give_up_queue) (QdbSession *session);
+	void		(*withdraw) (QdbSession *session);	/* from its server, queues and accounts, when it ends */
+} QdbSessionSteps;
+
+/* ---- globals.c ---- */
+extern QdbRouterState qdb_router_state;
+extern const QdbClusterLink *qdb_cluster_link;	/* NULL in the main router */
+extern const QdbSessionSteps *qdb_steps;
+extern int64 qdb_router_now_us;
+extern int64 qdb_next_tick_us;
+extern volatile sig_atomic_t qdb_router_stops;
+
+extern void qdb_tick_soon(void);
+extern void qdb_stop_router(void);	/* safe in a signal handler */
+extern void qdb_count_routed(QdbRouterCount count);
+extern int	qdb_member_slot(uint64 id);
+
+/* ---- sessions.c ---- */
 extern QdbSession *qdb_new_session(void);
 extern void qdb_drop_client(QdbSession *session);
 extern dlist_head qdb_sessions;
-extern QdbRouterState qdb_router_state;
-extern int64 qdb_router_now_us;
-
-extern void qdb_count_routed(QdbRouterCount count);
 
 /* detail and hint may be NULL. */
 extern void qdb_report_error(QdbSession *session, const char *severity, const char *sqlstate,
@@ -382,8 +408,27 @@ extern QdbBuffer *qdb_error_output(QdbSession *session);
 extern void qdb_end_session(QdbSession *session);
 extern void qdb_refuse_session(QdbSession *session, const char *sqlstate,
 							   const char *message, const char *detail, const char *hint);
-extern void qdb_empty_session(QdbSession *session);
-extern void qdb_free_session(QdbSession *session);
+
+/* ---- roster.c ---- */
+extern dlist_head qdb_watched_sessions;
+extern dlist_head qdb_pending_sessions;
+extern uint32 qdb_class_counts[QDB_NCLASSES];
+extern List *qdb_servers;
+
+/* Must be called after a session has changed. */
+extern void qdb_file_session(QdbSession *session);
+extern void qdb_unfile_session(QdbSession *session);
+extern QdbServer *qdb_server_of(uint64 member);
+
+/* Returns a list, by filing.served, that includes the sessions with this cancel key. */
+extern dlist_head *qdb_sessions_by_key(const uint8 *key);
+extern uint32 qdb_count_queued_sessions(void);
+extern void qdb_join_pool_queue(QdbSession *session, QdbServer *server);
+extern void qdb_leave_pool_queue(QdbSession *session);
+extern void qdb_shun_server(uint64 member);
+extern void qdb_ring_alarms(void);
+extern bool qdb_outlook_has_changed(void);
+extern void qdb_publish_counts(int64 memory);
 
 /* ---- accounts.c ---- */
 
@@ -402,18 +447,6 @@ extern uint32 qdb_hash_names(const QdbSession *session);
 /* Takes the body of a ParameterStatus message.  Returns false if it reports another parameter. */
 extern bool qdb_take_connection_limits(QdbSession *session, QdbBytes parameter);
 
-/* ---- logins.c ---- */
-
-/* Returns false if the login has been queued instead. */
-extern bool qdb_take_login_turn(QdbSession *session, QdbServer *server);
-extern void qdb_serve_logins(QdbServer *server);
-extern QdbBuffer *qdb_login_output(QdbSession *session);
-extern void qdb_send_withheld(QdbSession *session);
-
-/* Called before WELCOME is consumed.  Returns false if the login has to wait, or has been refused. */
-extern bool qdb_admit_login(QdbSession *session);
-extern void qdb_reset_login(QdbSession *session);
-
 /* ---- memory.c ---- */
 #define QDB_MEMORY_HINT "Close unused connections and prepared statements, or increase quantadb.router_max_memory."
 
@@ -425,279 +458,19 @@ extern bool qdb_transcript_fits(QdbSession *session);
 extern void qdb_enforce_budget(void);
 extern int64 qdb_session_memory(void);
 
-/* ---- roster.c ---- */
-extern dlist_head qdb_watched_sessions;
-extern dlist_head qdb_pending_sessions;
-extern uint32 qdb_class_counts[QDB_NCLASSES];
-extern List *qdb_servers;
+/* ---- capacity.c ---- */
 
-/* Must be called after a session has changed. */
-extern void qdb_file_session(QdbSession *session);
-extern void qdb_unfile_session(QdbSession *session);
-extern QdbServer *qdb_server_of(uint64 member);
+/* Called once, before the router has sessions. */
+extern void qdb_measure_capacity(void);
 
-/* Returns a list, by filing.served, that includes the sessions with this cancel key. */
-extern dlist_head *qdb_sessions_by_key(const uint8 *key);
-extern uint32 qdb_count_queued_sessions(void);
-extern void qdb_review_sessions(void);
-extern void qdb_publish_counts(void);
+/* That of the machine, or the limit of the process's cgroup if that is lower. */
+extern int64 qdb_machine_memory(void);
 
-/* ---- admission.c ---- */
-extern QdbNeed qdb_need_of(const QdbSession *session);
-
-/* Returns false if the session has joined the server's line instead. */
-extern bool qdb_take_turn(QdbSession *session, uint64 member);
-extern void qdb_leave_line(QdbSession *session);
-extern void qdb_serve_lines(void);
-extern uint32 qdb_count_lined_sessions(void);
-extern int	qdb_compare_places(const pairingheap_node *a, const pairingheap_node *b, void *arg);
-
-/* ---- ready.c ---- */
-
-/* "primary" is 0 unless one accepts writes.  Returns true if the next tick should come soon. */
-extern bool qdb_ready_links_tick(uint64 primary, bool wanted);
-extern bool qdb_ready_link_event(QdbSocket *socket);
-
-/* Gives the session a link in stage EARLY, if one to its link.member is ready. */
-extern bool qdb_take_ready_link(QdbSession *session);
-
-/* ---- pool.c ---- */
-extern QdbPool qdb_pool_of(const QdbServer *server);
-extern bool qdb_router_has_pool(void);
-
-/* Does the queue of a pool, or that of the logins, decide when the session connects? */
-extern bool qdb_pool_paces(const QdbSession *session);
-
-/* Returns false if the session has been queued instead. */
-extern bool qdb_enter_pool(QdbSession *session, uint64 member);
-extern void qdb_join_pool_queue(QdbSession *session, QdbServer *server);
-extern void qdb_leave_pool_queue(QdbSession *session);
-extern void qdb_requeue_sessions(QdbServer *server);
-extern void qdb_restart_queue_timeouts(void);
-
-/* Returns true while sessions are queued. */
-extern bool qdb_drive_pools(void);
-extern void qdb_release_backend(QdbSession *session, const QdbParting *parting);
-
-/* Returns false if an administrator has terminated the session, which has then ended. */
-extern bool qdb_end_release(QdbSession *session);
-extern void qdb_end_terminated_sessions(void);
-
-/* ---- parting.c ---- */
-extern void qdb_ask_backend(QdbSession *session);
-extern void qdb_begin_parting(QdbSession *session, QdbPurpose purpose);
-extern void qdb_take_parting_note(QdbSession *session, const QdbParting *parting, QdbBytes body);
-extern void qdb_drive_parting(QdbSession *session);
-extern void qdb_stop_parting(QdbSession *session);
-extern void qdb_send_parting(QdbSession *session);
-extern void qdb_quit_backend(QdbSocket *socket);
-
-/* ---- rebalance.c ---- */
-
-/* Returns an index in the member list, or -1 if the session is to read on the primary. */
-extern int	qdb_pick_replica(const QdbSession *session);
-
-/* Not called if the session has to wait for its turn, because it then picks again. */
-extern void qdb_use_pick(QdbSession *session, int slot);
-extern void qdb_shun_server(uint64 member);
-extern void qdb_rebalance_sessions(void);
-extern void qdb_try_other_replica(QdbSession *session);
-extern void qdb_drive_rebalance(QdbSession *session);
-extern void qdb_return_to_parked_link(QdbSession *session);
-
-/* ---- startup.c ---- */
-extern void qdb_cancel_by_key(QdbSession *canceler, QdbBytes key, bool may_forward);
-extern void qdb_process_startup(QdbSession *session);
+/* What the current resource limits allow beyond the initial size of the process. */
+extern int64 qdb_mappable_memory(void);
 
 /* ---- client_tls.c ---- */
 extern void qdb_load_client_tls(void);
 extern SSL *qdb_accept_client_tls(void);	/* NULL if TLS is unavailable */
 
-/* ---- relay.c ---- */
-extern void qdb_relay_requests(QdbSession *session);
-extern void qdb_relay_answers(QdbSession *session);
-extern void qdb_relay_replication(QdbSession *session);
-extern void qdb_replay_answer(QdbSession *session, QdbBytes answer);
-extern void qdb_send_client_request(QdbSession *session);
-extern void qdb_close_client_request(QdbSession *session);
-extern void qdb_abandon_client_request(QdbSession *session);
-
-/* ---- link.c ---- */
-extern void qdb_drive_link(QdbSession *session);
-extern void qdb_open_link(QdbSession *session);
-extern void qdb_probe_server(QdbSession *session);
-extern void qdb_close_link(QdbSession *session);
-
-/* Returns false if state.members[slot] has no known address. */
-extern bool qdb_address_link(QdbLink *link, int slot);
-
-/* Also queues the startup packet.  Sets errno on failure. */
-extern bool qdb_connect_link(QdbLink *link, void *owner);
-
-/* Does the link lead to a server that the session should no longer use? */
-extern bool qdb_link_is_stale(const QdbSession *session);
-extern bool qdb_link_timed_out(const QdbSession *session);
-
-/* ---- link_auth.c: a returned string is the reason why the link must be closed ---- */
-
-/* Called at the backend's greeting.  If "local" is set, the link needs no encryption. */
-extern const char *qdb_start_link_auth(QdbLink *link, bool local);
-
-/* Advances the link to QDB_LINK_EARLY once the server is authenticated. */
-extern const char *qdb_continue_link_auth(QdbLink *link);
-
-extern void qdb_keep_pass(const QdbLink *link, QdbBytes message);
-
-/* Would the certificate with which this link was authenticated be accepted now? */
-extern bool qdb_server_is_still_trusted(const QdbLink *link);
-
-/* Called when a link fails.  If it used a pass, the next link uses certificates. */
-extern void qdb_distrust_pass(const QdbLink *link);
-
-/* ---- move.c ---- */
-extern void qdb_lose_link(QdbSession *session, QdbLoss loss);
-extern void qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer);
-extern void qdb_cancel_held_request(QdbSession *session);
-extern void qdb_abandon_carry(QdbSession *session);
-extern void qdb_give_up_waiting(QdbSession *session);
-extern void qdb_give_up_queue(QdbSession *session);
-extern bool qdb_check_database(QdbSession *session);
-extern void qdb_refuse_move(QdbSession *session, QdbBytes error);
-
-/* ---- blame.c ---- */
-extern bool qdb_has_run_long(const QdbSession *session, int64 until_us);
-extern bool qdb_awaits_evidence(const QdbSession *session, int64 since_us);
-extern void qdb_blame_request(QdbSession *session, QdbLoss loss);
-extern void qdb_blame_for_kill(QdbSession *session);
-
-/* ---- distributed.c ---- */
-extern bool qdb_may_have_committed_remotely(const QdbSession *session);
-
-/* ---- carry.c ---- */
-extern void qdb_take_carry_note(QdbSession *session, uint16 pins, QdbBytes body);
-extern void qdb_drop_carry(QdbSession *session);
-extern void qdb_send_carry(QdbSession *session);
-extern void qdb_expire_carry(QdbSession *session);
-
-/* ---- statements.c ---- */
-extern void qdb_statement_requested(QdbStatements *all, const QdbMessage *request, uint64 position, bool unkept);
-extern void qdb_statement_confirmed(QdbStatements *all);
-extern void qdb_statement_noted(QdbStatements *all, const char *name, QdbBytes text);
-extern void qdb_statement_analyzed(QdbStatements *all, QdbBytes signature);
-extern void qdb_statement_shaped(QdbStatements *all, QdbBytes shape);
-extern void qdb_statement_failed(QdbStatements *all, uint64 position);
-extern void qdb_forget_statement_notes(QdbStatements *all);
-extern void qdb_rewind_statements(QdbStatements *all);
-extern void qdb_settle_statements(QdbStatements *all, bool drop_unnamed);
-extern const char *qdb_request_text(const QdbStatements *all, const QdbMessage *request);
-extern void qdb_mark_statements(QdbStatements *all);
-extern void qdb_forget_statement_mark(QdbStatements *all);
-extern void qdb_stop_storing_statements(QdbStatements *all);
-
-/* Only for a session that has ended, or has deallocated its statements: its backend may have yet to get them. */
-extern void qdb_free_statements(QdbStatements *all);
-
-/* ---- supply.c ---- */
-extern List *qdb_begin_supply(QdbSession *session);
-extern void qdb_prepare_statements(QdbLink *link, const List *statements);
-extern void qdb_send_supplied_transcript(QdbSession *session);
-extern void qdb_send_supplied_request(QdbSession *session);
-
-/* Has too little of a long message arrived to tell which statement it names? */
-extern bool qdb_supply_needs_more(const QdbSession *session, const QdbMessage *message);
-extern bool qdb_supply_for_message(QdbSession *session, const QdbMessage *message);
-extern void qdb_supply_after_request(QdbSession *session);
-extern void qdb_take_want_note(QdbSession *session, const char *name);
-extern void qdb_answer_want(QdbSession *session);
-extern void qdb_take_unread_note(QdbSession *session, QdbBytes messages, bool last);
-extern bool qdb_withholds_eof(const QdbSession *session);
-extern void qdb_end_supply(QdbLink *link);
-
-/* ---- announce.c ---- */
-extern void qdb_count_open_transactions(void);
-extern bool qdb_has_counted_for(uint64 epoch);
-extern void qdb_announce_transactions(QdbSession *session);
-
-/* ---- transcript.c ---- */
-extern void qdb_take_transcript_note(QdbSession *session, const QdbTranscriptNote *note, QdbBytes body);
-extern void qdb_extend_transcript(QdbSession *session);
-extern void qdb_interrupt_transcript(QdbSession *session, QdbLoss loss);
-extern void qdb_drop_transcript(QdbSession *session);
-extern void qdb_send_transcript(QdbSession *session);
-extern void qdb_finish_replay(QdbSession *session, bool succeeded);
-
-/* ---- hold.c ---- */
-extern void qdb_hold_tick(void);
-extern bool qdb_links_are_held(void);
-extern void qdb_note_demand(const QdbSession *session, bool was_logging_in);
-
-/* An earlier router takes its holds from its successor, which merges the answers into its own. */
-extern void qdb_obey_hold(const QdbFeedHold *order);
-extern void qdb_merge_hold(const QdbFeedHold *answer, const QdbFeedHold *previous);
-
-/* ---- process.c ---- */
-extern void qdb_release_server_resources(void);
-
-/* ---- loop.c ---- */
-extern void qdb_run_router(void);
-extern void qdb_stop_router(void);	/* safe in a signal handler */
-extern void qdb_tick_soon(void);
-extern void qdb_advance_session(QdbSession *session);
-extern bool qdb_adopt_state(const QdbRouterState *fresh);	/* false if it is older */
-extern bool qdb_refresh_state(void);	/* adopts that of the coordinator */
-
-/* ---- stall.c ---- */
-extern void qdb_stall_tick(void);
-extern bool qdb_is_stalled(void);
-extern void qdb_end_stall(void);
-
-/* ---- cancel.c ---- */
-#define QDB_FORWARDED_CANCEL_CODE	PG_PROTOCOL(1234, 0x5143)
-
-extern void qdb_forward_cancel_to_members(QdbSession *canceler, QdbBytes key);
-extern void qdb_drive_forwarded_cancel(QdbSession *canceler);
-extern void qdb_close_forwarded_cancel(QdbForwardedCancel *forwarded);
-
-/* The event functions below ignore sockets that are not their own. */
-
-/* ---- ports.c ---- */
-extern void qdb_open_router_ports(void);
-extern void qdb_close_router_ports(void);
-extern void qdb_router_port_event(QdbSocket *socket);
-extern const char *qdb_link_port_failure(void); /* NULL if it listens */
-
-/* ---- follow.c ---- */
-extern void qdb_follow_members(bool follow);
-extern void qdb_close_feeds(void);
-extern void qdb_follow_event(QdbSocket *socket);
-extern bool qdb_adopt_view(QdbBytes body, uint64 sender);
-extern void qdb_adopt_position(QdbBytes body);
-
-/* Returns a WAL position that the primary of this epoch has reached, or 0. */
-extern uint64 qdb_known_position(uint64 epoch);
-
-/* ---- follow.c: in the router of a cluster link ---- */
-extern void qdb_set_feed_seeds(const char *addresses);
-extern bool qdb_feeds_are_starting(void);
-extern const char *qdb_feed_failure(void);	/* NULL if a feed works */
-extern int	qdb_feed_can_lose(uint64 member);	/* -1 if its feed does not
-												 * work */
-
-/* ---- predecessor.c: in the router of the running server ---- */
-extern void qdb_serve_predecessors(bool state_changed);
-extern void qdb_forward_cancel(QdbBytes key);
-extern void qdb_note_own_cluster(const char *cluster_id);
-extern void qdb_order_hold(bool watching, uint64 wanted);
-extern void qdb_answer_hold(const QdbFeedHold *answer);
-
-/* Clears *granted unless all of them have granted the hold. */
-extern QdbRouterObstacle qdb_obstacle_of_predecessors(bool *granted);
-extern void qdb_defer_log(void);
-extern void qdb_resume_log(void);
-
-/* ---- predecessor.c: in a router whose server has exited ---- */
-extern void qdb_become_predecessor(void);
-extern bool qdb_follow_successor(void); /* false if there is none */
-extern void qdb_succession_event(QdbSocket *socket);
-
-#endif							/* QDB_ROUTER_PROXY_INTERNAL_H */
+#endif							/* QDB_ROUTER_PROXY_SESSION_SESSION_H */

@@ -7,8 +7,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_ROUTER_PROXY_SOCKET_H
-#define QDB_ROUTER_PROXY_SOCKET_H
+#ifndef QDB_ROUTER_PROXY_SESSION_SOCKET_H
+#define QDB_ROUTER_PROXY_SESSION_SOCKET_H
 
 #include "postgres.h"
 
@@ -83,6 +83,7 @@ extern bool qdb_peek_message(QdbBytes bytes, QdbMessage *message);
 
 extern void qdb_socket_open(QdbSocket *socket, int fd, void *owner);
 extern bool qdb_socket_connect(QdbSocket *socket, const struct sockaddr_storage *address, void *owner);
+extern bool qdb_socket_connect_backend(QdbSocket *socket, const struct sockaddr_storage *address, void *owner);
 extern uint32 qdb_socket_round_trip_us(const QdbSocket *socket);	/* 0 if unknown */
 extern void qdb_socket_close(QdbSocket *socket);
 extern void qdb_socket_start_tls(QdbSocket *socket, SSL *ssl);
@@ -95,4 +96,4 @@ extern void qdb_socket_flush(QdbSocket *socket);
 /* Updates the events that epoll watches for this socket. */
 extern void qdb_socket_watch(QdbSocket *socket, bool reads);
 
-#endif							/* QDB_ROUTER_PROXY_SOCKET_H */
+#endif							/* QDB_ROUTER_PROXY_SESSION_SOCKET_H */

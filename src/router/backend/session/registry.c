@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * sessions.c
+ * registry.c
  *		The list of this server's routed sessions in shared memory, and the SQL functions that show
  *		them and the router.
  *
@@ -10,11 +10,12 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/caller.h"
+#include "router/backend/session/session.h"
 
 #include <signal.h>
 
 #include "access/xact.h"
+#include "access/xlog.h"
 #include "common/hashfn.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
@@ -25,12 +26,13 @@
 #include "storage/shmem.h"
 #include "utils/tuplestore.h"
 
+#include "base/datadir/wrong_tables.h"
 #include "base/router_shmem.h"
 #include "base/rows.h"
+#include "base/status.h"
 #include "core/router/carry.h"
 #include "core/link/cluster_link.h"
 #include "core/router/drain.h"
-#include "router/backend/replay.h"
 #include "server/process.h"
 #include "server/wait_event.h"
 
@@ -77,17 +79,13 @@ session_list_size(void)
 }
 
 void
-qdb_routed_shmem_request(void)
+qdb_registry_shmem_request(void)
 {
 	RequestAddinShmemSpace(session_list_size());
-	qdb_carry_shmem_request();
-	qdb_window_shmem_request();
-	qdb_queue_shmem_request();
-	qdb_reasons_shmem_request();
 }
 
 void
-qdb_routed_shmem_startup(void)
+qdb_registry_shmem_startup(void)
 {
 	bool		found;
 	SessionList *memory = ShmemInitStruct("quantadb routed sessions", session_list_size(), &found);
@@ -95,10 +93,6 @@ qdb_routed_shmem_startup(void)
 	if (!found)
 		memset(memory, 0, session_list_size());
 	sessions = memory;
-	qdb_carry_shmem_startup();
-	qdb_window_shmem_startup();
-	qdb_queue_shmem_startup();
-	qdb_reasons_shmem_startup();
 }
 
 /* An on_shmem_exit callback, so it runs after the last transaction has ended. */
@@ -215,6 +209,28 @@ qdb_find_moved_session(pid_t client_pid, pid_t *backend)
 	return matches;
 }
 
+bool
+qdb_serves_route(void)
+{
+	int64		bytes;
+	int64		us;
+
+	if (!qdb_shared->member || qdb_shared->removed || qdb_shared->closing)
+		return false;
+	if (RecoveryInProgress())
+		return qdb_route_hello->epoch == 0 && qdb_why_data_is_withheld() == NULL &&
+			!qdb_replica_lag_exceeded(&bytes, &us);
+	return qdb_may_write() && (qdb_route_hello->epoch == 0 || qdb_route_hello->epoch == qdb_shared->seat.epoch);
+}
+
+bool
+qdb_coordinator_is_alive(void)
+{
+	pid_t		pid = qdb_shared->workers.coordinator_pid;
+
+	return pid != 0 && kill(pid, 0) == 0;
+}
+
 void
 qdb_wait_at_most(long ms)
 {
@@ -264,7 +280,7 @@ drain_stage(void)
 bool
 qdb_is_repeatable(void)
 {
-	return (own->pins == 0 || qdb_session_is_carried()) && qdb_router_resend && !qdb_request_has_receipt() &&
+	return (own->pins == 0 || qdb_session_is_carried()) && qdb_router_resend && !qdb_request_has_receipt &&
 		(qdb_transaction_is_replayable() || !IsTransactionBlock());
 }
 

@@ -1,0 +1,21 @@
+/*-------------------------------------------------------------------------
+ *
+ * parting.h
+ *		Sessions that give up a backend which still works.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_ROUTER_BACKEND_POOL_PARTING_H
+#define QDB_ROUTER_BACKEND_POOL_PARTING_H
+
+#include "router/backend/statements/statements.h"
+
+extern bool qdb_router_has_version3;
+extern bool qdb_login_is_superuser;
+extern bool qdb_has_lost_statement; /* one could not be prepared again */
+
+extern void qdb_report_parting(void);
+extern void qdb_restore_parting(const QdbParting *parting);
+extern void qdb_leave_stalled_replica(void);
+
+#endif							/* QDB_ROUTER_BACKEND_POOL_PARTING_H */

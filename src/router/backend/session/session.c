@@ -1,0 +1,117 @@
+/*-------------------------------------------------------------------------
+ *
+ * session.c
+ *		The state of the link to the router that all subjects share, and the notes on that link.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/session/session.h"
+
+#include "port/pg_bswap.h"
+#include "storage/ipc.h"
+
+const QdbRouteHello *qdb_route_hello = NULL;
+const QdbDistributed *qdb_distributed = NULL;
+const QdbReplayHooks *qdb_replay = NULL;
+const PQcommMethods *qdb_server_methods;
+QdbPhase	qdb_phase = QDB_PHASE_STARTUP;
+bool		qdb_transaction_lost = false;
+bool		qdb_request_has_receipt = false;
+
+bool
+qdb_is_serving(void)
+{
+	return qdb_phase >= QDB_PHASE_REPLAYING;
+}
+
+void
+qdb_discard_output(void)
+{
+	qdb_phase = QDB_PHASE_LEFT;
+}
+
+void
+qdb_reject_link(const char *why)
+{
+	ereport(COMMERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("[router] rejected connection from a router: %s", why)));
+	proc_exit(0);
+}
+
+/* "kinds" is a bitmap. */
+void
+qdb_receive_any_note(char type, uint32 kinds, QdbNote *note)
+{
+	StringInfoData body;
+
+	initStringInfo(&body);
+	pq_startmsgread();
+	if (pq_getbyte() != type || pq_getmessage(&body, 2 * QDB_NOTE_MAX_BYTES) != 0)
+		proc_exit(0);			/* the router has abandoned this link */
+	if (!qdb_note_decode((uint8 *) body.data, body.len, note) || (kinds & 1U << note->kind) == 0)
+		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
+}
+
+/* Waits for a note of the given kind.  The decoded note points into memory of the current context. */
+void
+qdb_receive_note(QdbNoteKind kind, QdbNote *note)
+{
+	qdb_receive_any_note(QDB_NOTE, 1U << kind, note);
+}
+
+/* Returns false if the next message is not an ANNOUNCE note. */
+bool
+qdb_receive_announcement(QdbNote *note)
+{
+	bool		announces;
+
+	pq_startmsgread();
+	announces = pq_peekbyte() == QDB_EARLY_NOTE;
+	pq_endmsgread();
+	if (announces)
+		qdb_receive_any_note(QDB_EARLY_NOTE, 1U << QDB_NOTE_ANNOUNCE, note);
+	return announces;
+}
+
+void
+qdb_append_message(StringInfo into, char type, const char *body, size_t length)
+{
+	uint32		counted = pg_hton32(length + 4);
+
+	if (into->len + 5 + length >= into->maxlen)
+		enlargeStringInfo(into, 5 + length);
+	into->data[into->len] = type;
+	memcpy(into->data + into->len + 1, &counted, 4);
+	if (length > 0)
+		memcpy(into->data + into->len + 5, body, length);
+	into->len += 5 + length;
+	into->data[into->len] = '\0';
+}
+
+void
+qdb_put_note(StringInfo into, const QdbNote *note)
+{
+	static char body[QDB_NOTE_MAX_BYTES + sizeof(QdbNote)];
+	uint32		length = sizeof(body);
+
+	if (!qdb_note_encode(note, (uint8 *) body, &length))
+		elog(FATAL, "could not encode router control message of kind %d", note->kind);
+	if (into != NULL)
+		qdb_append_message(into, QDB_NOTE, body, length);
+	else
+		pq_putmessage(QDB_NOTE, body, length);
+}
+
+void
+qdb_check_lost_transaction(void)
+{
+	if (qdb_transaction_lost)
+		ereport(ERROR, (errcode(ERRCODE_T_R_SERIALIZATION_FAILURE), errmsg(QDB_LOST_MESSAGE),
+						errdetail(QDB_LOST_DETAIL), errhint(QDB_LOST_HINT)));
+}
+
+/* Called before the transaction does something that a replay must not repeat.  The text must last. */
+void
+qdb_forbid_replay(const char *why)
+{
+	qdb_tell_replay(forbid, why);
+}

@@ -1,0 +1,52 @@
+/*-------------------------------------------------------------------------
+ *
+ * statements.h
+ *		Prepared statements, which the router stores for the next backend.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_ROUTER_BACKEND_STATEMENTS_STATEMENTS_H
+#define QDB_ROUTER_BACKEND_STATEMENTS_STATEMENTS_H
+
+#include "router/backend/receipt/receipt.h"
+
+#include "utils/plancache.h"
+
+/* ---- signature.c ---- */
+extern void qdb_take_signature(const char *source, const Query *query, const Oid *types, int ntypes);
+extern void qdb_receive_signatures(uint32 count);
+extern void qdb_restore_parameter_types(PrepareStmt *prepare);
+extern void qdb_finish_restored_statement(void);
+extern bool qdb_have_same_result(const char *source, const Query *a, const Query *b);
+
+/* The next Parse is the router's, and restores the unnamed statement.  The second is called at its end. */
+extern void qdb_expect_unnamed(QdbBytes signature);
+extern void qdb_forget_unnamed(void);
+
+/* ---- shape.c ---- */
+typedef struct QdbShaped
+{
+	char		name[NAMEDATALEN];
+	CachedPlanSource *source;	/* not saved */
+	TimestampTz prepare_time;
+} QdbShaped;
+
+/* Returns false if the shape is too large for a note. */
+extern bool qdb_send_shape(const CachedPlanSource *source, int location, int length);
+extern void qdb_read_shape(QdbBytes packed, QdbBytes body, bool from_sql, QdbShaped *statement);
+
+/* ---- supply.c ---- */
+extern bool qdb_router_supplies;
+
+extern void qdb_receive_supply(uint32 nprepared);
+
+/* Would the next move have to prepare some statements at once, which can fail? */
+extern bool qdb_move_prepares_statements(void);
+extern void qdb_report_client_check(void);
+extern bool qdb_belongs_to_supply(char type, QdbBytes body);
+extern void qdb_supply_for_query(const Query *query);
+extern void qdb_supply_for_function(Oid function);
+extern void qdb_supply_before_utility(const Node *node);
+extern void qdb_supply_after_utility(NodeTag kind, const PlannedStmt *pstmt);
+
+#endif							/* QDB_ROUTER_BACKEND_STATEMENTS_STATEMENTS_H */

@@ -1,0 +1,41 @@
+/*-------------------------------------------------------------------------
+ *
+ * request.h
+ *		Relay the request in progress, and decide its fate when its link ends.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_ROUTER_PROXY_REQUEST_REQUEST_H
+#define QDB_ROUTER_PROXY_REQUEST_REQUEST_H
+
+#include "router/proxy/pool/pool.h"
+#include "router/proxy/replay/replay.h"
+
+/* ---- relay.c ---- */
+extern void qdb_relay_requests(QdbSession *session);
+extern void qdb_relay_answers(QdbSession *session);
+extern void qdb_relay_replication(QdbSession *session);
+extern void qdb_replay_answer(QdbSession *session, QdbBytes answer);
+extern void qdb_send_client_request(QdbSession *session);
+extern void qdb_close_client_request(QdbSession *session);
+extern void qdb_abandon_client_request(QdbSession *session);
+
+/* ---- move.c ---- */
+extern void qdb_lose_link(QdbSession *session, QdbLoss loss);
+extern void qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer);
+extern void qdb_cancel_held_request(QdbSession *session);
+extern void qdb_expire_carry(QdbSession *session);
+extern void qdb_give_up_waiting(QdbSession *session);
+extern void qdb_give_up_queue(QdbSession *session);
+extern bool qdb_check_database(QdbSession *session);
+extern void qdb_refuse_move(QdbSession *session, QdbBytes error);
+
+/* ---- distributed.c ---- */
+extern bool qdb_may_have_committed_remotely(const QdbSession *session);
+
+/* ---- carry.c ---- */
+extern void qdb_take_carry_note(QdbSession *session, uint16 pins, QdbBytes body);
+extern void qdb_drop_carry(QdbSession *session);
+extern void qdb_send_carry(QdbSession *session);
+
+#endif							/* QDB_ROUTER_PROXY_REQUEST_REQUEST_H */
