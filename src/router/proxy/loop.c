@@ -75,9 +75,9 @@ empty_session(QdbSession *session)
 	qdb_buffer_clear(&session->client.in);
 	qdb_buffer_clear(&session->departure.note);
 	qdb_buffer_clear(&session->parameters);
-	qdb_buffer_clear(&session->settings);
-	qdb_buffer_clear(&session->text);
-	qdb_buffer_clear(&session->held_error);
+	qdb_buffer_clear(&session->state.settings);
+	qdb_buffer_clear(&session->relay.text);
+	qdb_buffer_clear(&session->relay.held_error);
 	qdb_drop_carry(session);
 	qdb_drop_transcript(session);
 	qdb_free_statements(&session->statements);
@@ -90,8 +90,8 @@ free_session(QdbSession *session)
 	qdb_unfile_session(session);
 	empty_session(session);
 	qdb_uncharge_session(session);
-	if (session->last_failure != NULL)
-		pfree(session->last_failure);
+	if (session->search.last_failure != NULL)
+		pfree(session->search.last_failure);
 	if (session->forwarded != NULL)
 		pfree(session->forwarded);
 	explicit_bzero(session, sizeof(*session));
@@ -103,15 +103,15 @@ waits_for_server(const QdbSession *session)
 {
 	if (session->link.stage == QDB_LINK_UP)
 		return false;
-	return session->stage == QDB_CLIENT_LOGIN ? !session->asked || session->role != NULL :
-		session->stage == QDB_CLIENT_SERVED && session->request.open && !session->abandoned;
+	return session->stage == QDB_CLIENT_LOGIN ? !session->login.asked || session->role != NULL :
+		session->stage == QDB_CLIENT_SERVED && session->request.open && !session->relay.abandoned;
 }
 
 static bool
 may_try_link(const QdbSession *session)
 {
 	return session->link.stage == QDB_LINK_NONE && qdb_router_now_us >= session->link.deadline_us &&
-		session->queued_on == NULL && session->place.server == NULL;
+		session->queue.server == NULL && session->place.server == NULL;
 }
 
 static void
@@ -121,11 +121,11 @@ seek_server(QdbSession *session)
 
 	if (!waits_for_server(session))
 	{
-		session->held_us = 0;
+		session->search.held_us = 0;
 		qdb_leave_pool_queue(session);
 	}
-	else if (session->held_us == 0)
-		session->held_us = qdb_router_now_us;
+	else if (session->search.held_us == 0)
+		session->search.held_us = qdb_router_now_us;
 	if ((need = qdb_need_of(session)) != session->place.claim.need)
 		qdb_leave_line(session);
 	if (need == QDB_NEED_NONE)
@@ -146,7 +146,7 @@ has_hung_up(const QdbSession *session)
 		return session->link.socket.read_closed;
 	if (session->client.write_closed)
 		return true;
-	return session->client.read_closed && !session->half_closed && !qdb_withholds_eof(session) &&
+	return session->client.read_closed && !session->relay.half_closed && !qdb_withholds_eof(session) &&
 		!(session->departure.released != 0 && waits_for_server(session));
 }
 
@@ -165,7 +165,7 @@ advance_session(QdbSession *session)
 	qdb_drive_rebalance(session);
 	qdb_relay_answers(session);
 	qdb_drive_parting(session);
-	if (retiring && session->stage == QDB_CLIENT_SERVED && session->status == 'I' && !session->request.open)
+	if (retiring && session->stage == QDB_CLIENT_SERVED && session->state.status == 'I' && !session->request.open)
 		end_for_shutdown(session);
 	qdb_relay_requests(session);
 	qdb_note_demand(session, was_logging_in);
@@ -253,7 +253,7 @@ lacks_server_since(const QdbSession *session)
 {
 	bool		has_server = session->place.server != NULL ||
 		(session->link.stage == QDB_LINK_CONNECTING && qdb_router_now_us <= session->link.deadline_us);
-	int64		since_us = has_server ? qdb_router_now_us : session->held_us;
+	int64		since_us = has_server ? qdb_router_now_us : session->search.held_us;
 
 	return session->read_only ? since_us : Min(primary_seen_us, since_us);
 }
@@ -265,14 +265,14 @@ lacks_server_since(const QdbSession *session)
 static bool
 has_waited_enough(const QdbSession *session)
 {
-	if (session->held_us == 0)
+	if (session->search.held_us == 0)
 		return false;
 	if (qdb_cluster_link != NULL && session->stage == QDB_CLIENT_LOGIN && qdb_feed_failure() == qdb_token_refused)
 		return true;
 	if (qdb_cluster_link == NULL && session->stage == QDB_CLIENT_LOGIN && session->link.stage <= QDB_LINK_CONNECTING &&
 		!qdb_links_are_held() && qdb_router_now_us - lacks_server_since(session) > LOGIN_HOLD_US)
 		return true;
-	return qdb_router_now_us - session->held_us > qdb_router_timeout_ms * INT64CONST(1000);
+	return qdb_router_now_us - session->search.held_us > qdb_router_timeout_ms * INT64CONST(1000);
 }
 
 /*
@@ -283,12 +283,12 @@ has_waited_enough(const QdbSession *session)
 static bool
 has_lost_server(const QdbSession *session)
 {
-	if (qdb_awaits_evidence(session, qdb_epoch_seen_us) && (session->pins & QDB_PIN_LOCK) == 0)
+	if (qdb_awaits_evidence(session, qdb_epoch_seen_us) && (session->state.pins & QDB_PIN_LOCK) == 0)
 		return false;
 	if (qdb_link_is_stale(session))
 		return !session->request.open || !qdb_router_state.state.epoch_open ||
 			qdb_router_now_us - qdb_epoch_seen_us > TICK_US;
-	return qdb_link_timed_out(session) && ((session->pins & QDB_PIN_LOCK) != 0 ||
+	return qdb_link_timed_out(session) && ((session->state.pins & QDB_PIN_LOCK) != 0 ||
 										   qdb_router_now_us - primary_seen_us > qdb_router_timeout_ms * INT64CONST(1000));
 }
 
@@ -319,7 +319,7 @@ check_session(QdbSession *session)
 	else if (has_waited_enough(session))
 	{
 		qdb_give_up_waiting(session);
-		session->held_us = 0;
+		session->search.held_us = 0;
 	}
 	else if (session->link.stage == QDB_LINK_UP && has_lost_server(session))
 		qdb_lose_link(session, QDB_LOSS_DEATH);
@@ -381,7 +381,7 @@ refuse_queued_logins(void)
 	{
 		QdbSession *session = dlist_container(QdbSession, filing.pending, iter.cur);
 
-		if (session->queued_on == NULL || session->read_only)
+		if (session->queue.server == NULL || session->read_only)
 			continue;
 		qdb_give_up_waiting(session);
 		advance_session(session);
@@ -426,8 +426,8 @@ tick(void)
 	{
 		QdbSession *session = dlist_container(QdbSession, filing.watched, iter.cur);
 
-		if (upgrading && session->held_us != 0)
-			session->held_us = qdb_router_now_us;
+		if (upgrading && session->search.held_us != 0)
+			session->search.held_us = qdb_router_now_us;
 		if (session->stage != QDB_CLIENT_CLOSED)
 			check_session(session);
 		if (session->stage == QDB_CLIENT_CLOSED)

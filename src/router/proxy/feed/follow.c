@@ -97,7 +97,7 @@ qdb_adopt_state(const QdbRouterState *fresh)
 		QdbSession *session = dlist_container(QdbSession, filing.watched, iter.cur);
 
 		if (session->link.stage == QDB_LINK_NONE && fresh->state.epoch != session->link.epoch)
-			session->link.deadline_us = session->tries = 0;
+			session->link.deadline_us = session->search.tries = 0;
 	}
 	if (fresh->state.epoch != qdb_router_state.state.epoch)
 		qdb_epoch_seen_us = qdb_router_now_us;

@@ -20,7 +20,7 @@ bool
 qdb_has_run_long(const QdbSession *session, int64 until_us)
 {
 	return qdb_router_resend_limit_ms >= 0 &&
-		until_us - session->started_us >= qdb_router_resend_limit_ms * INT64CONST(1000);
+		until_us - session->relay.started_us >= qdb_router_resend_limit_ms * INT64CONST(1000);
 }
 
 /* The coordinator's posts are of no use if they are about another cluster, or if it hangs. */
@@ -69,7 +69,7 @@ qdb_blame_request(QdbSession *session, QdbLoss loss)
 			server->first_eof_us = qdb_router_now_us;
 		server->last_eof_us = qdb_router_now_us;
 	}
-	if (session->doubt.link.id == 0)
+	if (session->relay.doubt.link.id == 0)
 		return;
 	session->request.server_failures += loss >= QDB_LOSS_DEATH;
 	session->request.ran_long = loss >= QDB_LOSS_DEATH && qdb_has_run_long(session, time_of_death(server));

@@ -21,9 +21,9 @@ qdb_set_last_failure(QdbSession *session, const char *why)
 {
 	char	   *copy = pstrdup(why);
 
-	if (session->last_failure != NULL)
-		pfree(session->last_failure);
-	session->last_failure = copy;
+	if (session->search.last_failure != NULL)
+		pfree(session->search.last_failure);
+	session->search.last_failure = copy;
 }
 
 /* Called when the link of a login is closed.  Another server would have to authenticate the client again. */
@@ -35,7 +35,7 @@ reset_login(QdbSession *session)
 	qdb_leave_pool_queue(session);
 	qdb_leave_accounts(session);
 	qdb_buffer_clear(&login->withheld);
-	login->authenticated = login->has_limits = session->admitted = false;
+	login->authenticated = login->has_limits = session->queue.admitted = false;
 	login->prompted_us = 0;
 }
 
@@ -48,13 +48,13 @@ qdb_close_link(QdbSession *session)
 	if (session->stage == QDB_CLIENT_LOGIN)
 		reset_login(session);
 	if (link->stage != QDB_LINK_NONE && slot >= 0)
-		session->avoided |= 1U << slot;
+		session->search.avoided |= 1U << slot;
 	qdb_socket_close(&link->socket);
 	link->stage = QDB_LINK_NONE;
 	link->probes = 0;
 	link->asked = link->version3 = false;
 	qdb_end_supply(link);
-	link->deadline_us = qdb_router_now_us + Min(RETRY_US * session->tries, MAX_RETRY_US);
+	link->deadline_us = qdb_router_now_us + Min(RETRY_US * session->search.tries, MAX_RETRY_US);
 }
 
 /* Once a server has started authenticating the client, the login cannot continue on another server. */
@@ -67,15 +67,15 @@ qdb_fail_link(QdbSession *session, const char *why)
 	if (session->link.stage == QDB_LINK_CONNECTING && slot >= 0 && !session->link.probes)
 		address_index[slot] = session->link.address_index + 1;
 	qdb_distrust_pass(&session->link);
-	session->tries += !session->link.probes && !outdated_pass;
+	session->search.tries += !session->link.probes && !outdated_pass;
 	if (session->read_only && !outdated_pass)
 		qdb_shun_server(session->link.member);
 	qdb_set_last_failure(session, why);
 	qdb_close_link(session);
 	if (outdated_pass && slot >= 0)
-		session->avoided &= ~(1U << slot);
-	if (session->stage == QDB_CLIENT_LOGIN && session->asked)
-		qdb_refuse_session(session, "57P03", "lost connection to the server during authentication", session->last_failure, "Try connecting again.");
+		session->search.avoided &= ~(1U << slot);
+	if (session->stage == QDB_CLIENT_LOGIN && session->login.asked)
+		qdb_refuse_session(session, "57P03", "lost connection to the server during authentication", session->search.last_failure, "Try connecting again.");
 }
 
 bool

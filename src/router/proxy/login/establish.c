@@ -26,7 +26,7 @@ login_output(QdbSession *session)
 {
 	if (session->login.authenticated)
 		return &session->login.withheld;
-	session->asked = true;
+	session->login.asked = true;
 	return &session->client.out;
 }
 
@@ -37,14 +37,14 @@ send_withheld(QdbSession *session)
 
 	qdb_buffer_add(&session->client.out, withheld->data, withheld->length);
 	qdb_buffer_clear(withheld);
-	session->asked = true;
+	session->login.asked = true;
 }
 
 /* Called before WELCOME is consumed.  Returns false if the login has to wait, or has been refused. */
 static bool
 admit_login(QdbSession *session)
 {
-	if (session->queued_on != NULL || (session->role == NULL && !qdb_join_accounts(session)) ||
+	if (session->queue.server != NULL || (session->role == NULL && !qdb_join_accounts(session)) ||
 		!qdb_enter_pool(session, session->link.member))
 		return false;
 	send_withheld(session);
@@ -103,7 +103,7 @@ qdb_open_link(QdbSession *session)
 		qdb_start_connect(session);
 	else
 	{
-		session->avoided |= 1U << slot;
+		session->search.avoided |= 1U << slot;
 		qdb_fail_link(session, "The quantadb.advertise_host of the server could not be resolved, or is not in its listen_addresses.");
 	}
 }
@@ -207,16 +207,16 @@ send_hello(QdbSession *session)
 	hello->parameters = qdb_buffer_bytes(&parameters);
 	hello->resumes = session->stage == QDB_CLIENT_SERVED;
 	hello->ends_tls = link->socket.ends_tls = link->socket.ssl != NULL && needs_no_tls(session);
-	hello->ticket = session->ticket;
-	hello->former = session->former;
-	hello->committed = session->committed;
+	hello->ticket = session->state.ticket;
+	hello->former = session->state.former;
+	hello->committed = session->state.committed;
 	if (!session->read_only)
-		hello->doubt = session->doubt;
+		hello->doubt = session->relay.doubt;
 	hello->version2 = link->version2;
 	pack_chain(tls, &chain);
 	hello->client_chain = qdb_buffer_bytes(&chain);
 	hello->client_pid = hello->resumes ? qdb_read_u32(session->cancel_key) : 0;
-	hello->seen = session->seen;
+	hello->seen = session->state.seen;
 	hello->caller = session->caller;
 	qdb_buffer_add_note(&link->socket.out, &note);
 	qdb_buffer_clear(&chain);
@@ -257,7 +257,7 @@ handle_login_note(QdbSession *session, QdbBytes body)
 		qdb_fail_link(session, "The router received an invalid message from the server.");
 	else if (note.kind == QDB_NOTE_TICKET)
 	{
-		session->ticket = note.ticket;
+		session->state.ticket = note.ticket;
 		session->login.authenticated = true;
 		session->login.prompted_us = 0;
 	}
@@ -275,12 +275,12 @@ handle_login_note(QdbSession *session, QdbBytes body)
 	{
 		link->stage = QDB_LINK_UP;
 		link->suspect = true;
-		session->admitted = false;
+		session->queue.admitted = false;
 		link->announced = false;
 		link->requests_done = 0;
 		link->position = note.welcome.position;
-		session->former = link->name.id;
-		session->tries = 0;
+		session->state.former = link->name.id;
+		session->search.tries = 0;
 		if (session->stage == QDB_CLIENT_SERVED)
 			qdb_resume_session(session, note.welcome.outcome, note.welcome.answer);
 	}
@@ -376,7 +376,7 @@ relay_login(QdbSession *session)
 		handle_login_message(session, &message);
 		qdb_buffer_drop(&server->in, message.size);
 	}
-	while (session->link.stage == QDB_LINK_LOGIN && session->stage == QDB_CLIENT_LOGIN && session->asked &&
+	while (session->link.stage == QDB_LINK_LOGIN && session->stage == QDB_CLIENT_LOGIN && session->login.asked &&
 		   qdb_peek_message(qdb_buffer_bytes(input), &message) && message.type == QDB_MSG_PASSWORD && message.whole)
 	{
 		qdb_buffer_add(&server->out, input->data, message.size);

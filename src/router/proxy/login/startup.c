@@ -34,7 +34,7 @@ negotiate(QdbSession *session, bool tls)
 {
 	QdbSocket  *client = &session->client;
 
-	if (client->in.length > 8 || ++session->negotiations > 2 || client->ssl != NULL ||
+	if (client->in.length > 8 || ++session->login.negotiations > 2 || client->ssl != NULL ||
 		send(client->fd, tls ? "S" : "N", 1, 0) != 1)
 		qdb_refuse_session(session, "08P01", "invalid SSL or GSSAPI encryption request", NULL, NULL);
 	else if (tls)
@@ -79,7 +79,7 @@ qdb_cancel_by_key(QdbSession *canceler, QdbBytes key, bool may_forward)
 			qdb_stop_parting(target);
 			qdb_steps->advance(target);
 		}
-		if (!(target->request.open || target->half_closed || target->replicates) || target->abandoned)
+		if (!(target->request.open || target->relay.half_closed || target->replicates) || target->relay.abandoned)
 			continue;
 		target->request.cancelled = true;
 		if (target->link.stage == QDB_LINK_UP)
@@ -246,7 +246,7 @@ read_more(QdbSession *session)
 	QdbSocket  *client = &session->client;
 	uint8		first = 0;
 
-	if (offers_tls(session) && session->negotiations == 0 && client->in.length == 0 &&
+	if (offers_tls(session) && session->login.negotiations == 0 && client->in.length == 0 &&
 		recv(client->fd, &first, 1, MSG_PEEK) < 0 && errno == EAGAIN)
 		return;
 	if (first == TLS_HANDSHAKE_BYTE)
@@ -264,7 +264,7 @@ finish_handshake(QdbSession *session)
 
 	session->stage = QDB_CLIENT_NEW;
 	SSL_get0_alpn_selected(session->client.ssl, &protocol, &length);
-	if (session->negotiations == 0 && length == 0)
+	if (session->login.negotiations == 0 && length == 0)
 		qdb_refuse_session(session, "08P01", "a direct SSL connection requires the ALPN protocol name \"postgresql\"", NULL, NULL);
 }
 

@@ -21,9 +21,10 @@ qdb_need_of(const QdbSession *session)
 
 	if (session->link.stage == QDB_LINK_UP)
 		return QDB_NEED_NONE;
-	if (served && (session->counted != QDB_REPLAY_NONE || session->carry.pins != 0))
+	if (served && (session->transcript.counted != QDB_REPLAY_NONE || session->carry.pins != 0))
 		return QDB_NEED_AWAITED;
-	return session->held_us != 0 || (served && session->request_counted) ? QDB_NEED_CLIENT : QDB_NEED_NONE;
+	return session->search.held_us != 0 || (served && session->transcript.request_counted) ?
+		QDB_NEED_CLIENT : QDB_NEED_NONE;
 }
 
 static bool
@@ -51,7 +52,7 @@ qdb_take_turn(QdbSession *session, uint64 member)
 		return true;
 	place->server = server;
 	place->claim.need = need;
-	place->claim.since_us = session->sent_us != 0 ? session->sent_us : session->held_us;
+	place->claim.since_us = session->relay.sent_us != 0 ? session->relay.sent_us : session->search.held_us;
 	pairingheap_add(&server->line, &place->node);
 	server->nlined++;
 	nlined++;

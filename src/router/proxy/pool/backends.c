@@ -31,7 +31,7 @@ first_in_queue(const QdbServer *server)
 	QdbSession *request = first_of(&server->queue);
 	QdbSession *login = first_of(&server->held_logins);
 
-	return login != NULL && (request == NULL || login->stage_us < request->queued_us) ? login : request;
+	return login != NULL && (request == NULL || login->stage_us < request->queue.since_us) ? login : request;
 }
 
 /* A session that has lost the primary is not queued, because it may be in a transaction.  It keeps its room. */
@@ -53,7 +53,7 @@ qdb_pool_of(const QdbServer *server)
 	pool.connecting = server->counts[QDB_CLASS_CONNECTING] - server->counts[QDB_CLASS_LOGIN_CONNECTING] +
 		server->nlined;
 	pool.queued = server->counts[QDB_CLASS_QUEUED] + server->counts[QDB_CLASS_LOGIN_HELD];
-	pool.longest_wait_us = first != NULL ? qdb_router_now_us - first->queued_us : 0;
+	pool.longest_wait_us = first != NULL ? qdb_router_now_us - first->queue.since_us : 0;
 	return pool;
 }
 
@@ -82,7 +82,7 @@ qdb_enter_pool(QdbSession *session, uint64 member)
 		return qdb_take_login_turn(session, server);
 	qdb_file_session(session);
 	pool = qdb_pool_of(server);
-	if (qdb_pool_admits(&pool, session->admitted))
+	if (qdb_pool_admits(&pool, session->queue.admitted))
 		return true;
 	qdb_join_pool_queue(session, server);
 	return false;
@@ -99,12 +99,12 @@ serve_queue(QdbServer *server)
 		QdbPool		pool = qdb_pool_of(server);
 		bool		admits = qdb_pool_admits(&pool, true);
 
-		if (!admits && qdb_router_now_us - session->held_us <= qdb_router_timeout_ms * INT64CONST(1000))
+		if (!admits && qdb_router_now_us - session->search.held_us <= qdb_router_timeout_ms * INT64CONST(1000))
 			return;
 		qdb_leave_pool_queue(session);
-		if (!admits || !session->admitted)
-			session->held_us = 0;
-		session->admitted = admits;
+		if (!admits || !session->queue.admitted)
+			session->search.held_us = 0;
+		session->queue.admitted = admits;
 		if (!admits)
 			qdb_steps->give_up_queue(session);
 		qdb_steps->advance(session);
@@ -118,7 +118,7 @@ restart_timeouts(dlist_head *queue)
 
 	dlist_foreach(iter, queue)
 	{
-		dlist_container(QdbSession, filing.queue, iter.cur)->held_us = qdb_router_now_us;
+		dlist_container(QdbSession, filing.queue, iter.cur)->search.held_us = qdb_router_now_us;
 	}
 }
 
@@ -143,10 +143,10 @@ requeue(dlist_head *queue, uint32 length)
 		QdbSession *session = first_of(queue);
 
 		qdb_leave_pool_queue(session);
-		session->admitted = false;
+		session->queue.admitted = false;
 		qdb_steps->advance(session);
-		if (session->queued_on == NULL && session->held_us != 0)
-			session->held_us = qdb_router_now_us;
+		if (session->queue.server == NULL && session->search.held_us != 0)
+			session->search.held_us = qdb_router_now_us;
 	}
 }
 
@@ -169,7 +169,7 @@ describe(const QdbSession *session, const QdbParting *parting)
 	if (getnameinfo((const struct sockaddr *) &session->address, qdb_address_size(&session->address),
 					entry.address, sizeof(entry.address), NULL, 0, NI_NUMERICHOST) != 0)
 		entry.address[0] = '\0';
-	entry.idle_since = GetCurrentTimestamp() - (qdb_now_us() - session->idle_since_us);
+	entry.idle_since = GetCurrentTimestamp() - (qdb_now_us() - session->departure.idle_since_us);
 	return entry;
 }
 
@@ -190,8 +190,8 @@ release_backend(QdbSession *session, const QdbParting *parting)
 	session->departure.released = qdb_publish_released(&entry);
 	qdb_quit_backend(&session->link.socket);
 	qdb_close_link(session);
-	session->former = 0;
-	session->avoided = 0;
+	session->state.former = 0;
+	session->search.avoided = 0;
 }
 
 void

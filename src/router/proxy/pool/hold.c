@@ -84,12 +84,12 @@ obstacle_of(const QdbSession *session)
 		return QDB_ROUTER_HAS_REQUEST;
 	if (session->stage != QDB_CLIENT_SERVED)
 		return QDB_ROUTER_IS_IDLE;
-	if (session->half_closed || session->client.rest > 0 || session->link.socket.rest > 0)
+	if (session->relay.half_closed || session->client.rest > 0 || session->link.socket.rest > 0)
 		return QDB_ROUTER_HAS_REQUEST;
-	if (session->status != 'I')
+	if (session->state.status != 'I')
 		return QDB_ROUTER_HAS_TRANSACTION;
-	if ((session->pins & ~QDB_PIN_DISTRIBUTED) != 0 || session->carry.pins != 0 || session->statements.overflowed ||
-		(hold != 0 && session->departure.stays_until_us > qdb_router_now_us))
+	if ((session->state.pins & ~QDB_PIN_DISTRIBUTED) != 0 || session->carry.pins != 0 ||
+		session->statements.overflowed || (hold != 0 && session->departure.stays_until_us > qdb_router_now_us))
 		return QDB_ROUTER_HAS_PIN;
 	return QDB_ROUTER_IS_IDLE;
 }
@@ -149,7 +149,7 @@ release_backends(void)
 		if (session->link.stage != QDB_LINK_UP)
 		{
 			qdb_close_link(session);
-			session->avoided = 0;
+			session->search.avoided = 0;
 			qdb_steps->advance(session);
 		}
 		else if (!session->link.asked && session->client.in.length == 0)
@@ -170,8 +170,8 @@ end_hold(void)
 	{
 		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
 
-		if (session->held_us != 0)
-			session->held_us = qdb_router_now_us;
+		if (session->search.held_us != 0)
+			session->search.held_us = qdb_router_now_us;
 	}
 	qdb_tick_soon();
 }

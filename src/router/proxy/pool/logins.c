@@ -64,7 +64,7 @@ start_login(QdbSession *session, QdbServer *server)
 {
 	qdb_leave_pool_queue(session);
 	if (!session->login.had_turn)
-		session->held_us = 0;
+		session->search.held_us = 0;
 	session->login.had_turn = true;
 	called = session;
 	calling = server;
@@ -126,7 +126,7 @@ expire_logins(QdbServer *server)
 	{
 		QdbSession *session = dlist_container(QdbSession, filing.queue, iter.cur);
 
-		if (qdb_router_now_us - session->held_us > qdb_router_timeout_ms * INT64CONST(1000))
+		if (qdb_router_now_us - session->search.held_us > qdb_router_timeout_ms * INT64CONST(1000))
 		{
 			qdb_refuse_session(session, "53300", "the router timed out waiting for other logins to finish", NULL,
 							   "Increase quantadb.router_pool_logins or quantadb.router_pool_size.");

@@ -45,7 +45,7 @@ qdb_take_parting_note(QdbSession *session, const QdbParting *parting, QdbBytes b
 	if (!session->link.asked || session->request.open)
 		return;
 	if (parting->idle_timeout_ms > 0)
-		departure->expires_us = session->idle_since_us + parting->idle_timeout_ms * INT64CONST(1000);
+		departure->expires_us = session->departure.idle_since_us + parting->idle_timeout_ms * INT64CONST(1000);
 	if (departure->purpose == QDB_PURPOSE_NONE)
 		return;
 	qdb_buffer_add(&departure->note, body.data, body.length);
@@ -66,9 +66,9 @@ qdb_forget_parked_link(QdbSession *session)
 	explicit_bzero(session->departure.parked, sizeof(QdbLink));
 	pfree(session->departure.parked);
 	session->departure.parked = NULL;
-	session->former = session->link.name.id;
-	session->tries = 0;
-	session->avoided = 0;
+	session->state.former = session->link.name.id;
+	session->search.tries = 0;
+	session->search.avoided = 0;
 }
 
 static void
@@ -114,7 +114,7 @@ act_on_answer(QdbSession *session)
 	QdbNote		note;
 
 	if (!qdb_note_decode(departure->note.data, departure->note.length, &note) || note.parting.stays ||
-		(session->pins & ~QDB_PIN_DISTRIBUTED) != 0 || session->link.socket.in.length > 0 ||
+		(session->state.pins & ~QDB_PIN_DISTRIBUTED) != 0 || session->link.socket.in.length > 0 ||
 		!qdb_can_publish_released())
 	{
 		departure->stays_until_us = qdb_router_now_us + STAY_US;

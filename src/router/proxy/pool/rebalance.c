@@ -44,7 +44,7 @@ gives_up_on_replicas(const QdbSession *session)
 {
 	const QdbState *state = &qdb_router_state.state;
 
-	return session->leaves >= QDB_MAX_LEAVES && !state->seat_released && qdb_current_grant(state) != NULL;
+	return session->search.leaves >= QDB_MAX_LEAVES && !state->seat_released && qdb_current_grant(state) != NULL;
 }
 
 int
@@ -58,7 +58,7 @@ qdb_pick_replica(const QdbSession *session)
 	if (gives_up_on_replicas(session))
 		return -1;
 	describe_members(targets);
-	return qdb_choose_replica(targets, state->nmembers, session->avoided, next_slot);
+	return qdb_choose_replica(targets, state->nmembers, session->search.avoided, next_slot);
 }
 
 /* If the primary fails too, the replicas get another chance. */
@@ -70,9 +70,9 @@ qdb_use_pick(QdbSession *session, int slot)
 	if (slot >= 0)
 		next_slot = slot + 1;
 	else if (gives_up_on_replicas(session))
-		session->leaves = 0;
+		session->search.leaves = 0;
 	else
-		session->avoided = 0;
+		session->search.avoided = 0;
 }
 
 /* Fills "sources" with the servers that should give up a session, and returns their number. */
@@ -111,7 +111,7 @@ try_other_replica(QdbSession *session, const QdbParting *parting)
 	session->departure.parked = memcpy(palloc(sizeof(QdbLink)), link, sizeof(QdbLink));
 	memset(link, 0, sizeof(QdbLink));
 	link->socket.fd = -1;
-	session->former = 0;
+	session->state.former = 0;
 	qdb_steps->open_link(session);
 	qdb_drive_rebalance(session);
 }

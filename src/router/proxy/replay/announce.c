@@ -42,12 +42,12 @@ qdb_count_open_transactions(void)
 		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
 		bool		moves = session->stage == QDB_CLIENT_SERVED && session->link.stage < QDB_LINK_EARLY;
 
-		session->counted = moves ? session->transcript.kind : QDB_REPLAY_NONE;
-		census.nreads += session->counted == QDB_REPLAY_READS;
-		census.nwrites += session->counted == QDB_REPLAY_WRITES;
-		session->request_counted = moves && session->interrupted && !session->read_only;
-		census.ninterrupted += session->request_counted;
-		if (session->counted != QDB_REPLAY_NONE || session->request_counted)
+		session->transcript.counted = moves ? session->transcript.kind : QDB_REPLAY_NONE;
+		census.nreads += session->transcript.counted == QDB_REPLAY_READS;
+		census.nwrites += session->transcript.counted == QDB_REPLAY_WRITES;
+		session->transcript.request_counted = moves && session->relay.interrupted && !session->read_only;
+		census.ninterrupted += session->transcript.request_counted;
+		if (session->transcript.counted != QDB_REPLAY_NONE || session->transcript.request_counted)
 			qdb_steps->advance(session);
 	}
 }
@@ -71,12 +71,13 @@ qdb_announce_transactions(QdbSession *session)
 	link->announced = link->queued = false;
 	if (link->epoch != census.epoch || census.nreads + census.nwrites + census.ninterrupted == 0)
 		return;
-	note.announcement.own = session->counted;
-	if (session->request_counted)
-		note.announcement.own_sent = census_time - (session->interrupted ? census_us - session->sent_us : 0);
-	link->queued = session->request_counted;
-	session->counted = QDB_REPLAY_NONE;
-	session->request_counted = false;
+	note.announcement.own = session->transcript.counted;
+	if (session->transcript.request_counted)
+		note.announcement.own_sent = census_time -
+			(session->relay.interrupted ? census_us - session->relay.sent_us : 0);
+	link->queued = session->transcript.request_counted;
+	session->transcript.counted = QDB_REPLAY_NONE;
+	session->transcript.request_counted = false;
 
 	/* A server of release 0.3.0 closes the link, so try the next one without. */
 	if (note.announcement.own == QDB_REPLAY_NONE && !link->queued && (was_refused || qdb_router_now_us > census_us + REPEAT_US))

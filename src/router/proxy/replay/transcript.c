@@ -42,13 +42,13 @@ qdb_extend_transcript(QdbSession *session)
 {
 	QdbTranscript *transcript = &session->transcript;
 	QdbBuffer  *requests = &transcript->requests;
-	bool		is_complete = (session->status == 'I' || transcript->nrequests > 0) &&
-	!session->request.too_long && !session->statements.overflowed && !session->half_closed;
+	bool		is_complete = (session->state.status == 'I' || transcript->nrequests > 0) &&
+	!session->request.too_long && !session->statements.overflowed && !session->relay.half_closed;
 
 	if (transcript->note.length == 0 && transcript->nrequests == 0)
 		return;
 	if (transcript->note.length == 0 || !is_complete ||
-		requests->length + transcript->note.length + session->text.length > SESSION_BYTES)
+		requests->length + transcript->note.length + session->relay.text.length > SESSION_BYTES)
 	{
 		qdb_drop_transcript(session);
 		return;
@@ -57,7 +57,7 @@ qdb_extend_transcript(QdbSession *session)
 		qdb_mark_statements(&session->statements);
 	transcript->has_long_request |= qdb_has_run_long(session, qdb_router_now_us);
 	qdb_buffer_add(requests, transcript->note.data, transcript->note.length);
-	qdb_buffer_add(requests, session->text.data, session->text.length);
+	qdb_buffer_add(requests, session->relay.text.data, session->relay.text.length);
 	qdb_buffer_clear(&transcript->note);
 	if (!qdb_transcript_fits(session))
 		qdb_drop_transcript(session);

@@ -13,13 +13,13 @@
 bool
 qdb_may_have_committed_remotely(const QdbSession *session)
 {
-	QdbBytes	rest = qdb_buffer_bytes(&session->text);
+	QdbBytes	rest = qdb_buffer_bytes(&session->relay.text);
 	QdbMessage	message;
 	const char *parsed = NULL;	/* statement of the last Parse */
 	const char *bound = NULL;	/* portal of the last Bind */
 	bool		looked_up = false;
 
-	if ((session->pins & QDB_PIN_DISTRIBUTED) == 0)
+	if ((session->state.pins & QDB_PIN_DISTRIBUTED) == 0)
 		return false;
 	if (session->request.too_long)
 		return true;
@@ -54,7 +54,7 @@ qdb_may_have_committed_remotely(const QdbSession *session)
 				continue;
 		}
 		text = qdb_request_text(&session->statements, &message);
-		if (text == NULL || qdb_may_commit_remotely(text, session->status))
+		if (text == NULL || qdb_may_commit_remotely(text, session->state.status))
 			return true;
 	}
 	return false;

@@ -74,10 +74,10 @@ has_queued_work(const QdbSocket *client)
 static bool
 may_be_begin(const QdbSession *session)
 {
-	QdbBytes	rest = qdb_buffer_bytes(&session->text);
+	QdbBytes	rest = qdb_buffer_bytes(&session->relay.text);
 	QdbMessage	message;
 
-	if (session->in_block)
+	if (session->relay.in_block)
 		return false;
 	if (session->request.closed && has_queued_work(&session->client))
 		return true;
@@ -105,16 +105,22 @@ fail_request(QdbSession *session, const Failure *failure, const char *detail)
 }
 
 static bool
+has_effects(const QdbSession *session)
+{
+	return (session->state.pins & QDB_PIN_EXTERNAL_EFFECT) != 0;
+}
+
+static bool
 end_if_pinned(QdbSession *session)
 {
-	uint16		pins = session->pins & ~(session->carry.pins | QDB_PIN_DISTRIBUTED);
+	uint16		pins = session->state.pins & ~(session->carry.pins | QDB_PIN_DISTRIBUTED);
 	char		message[160];
 
 	if (session->stage != QDB_CLIENT_SERVED)
 		return true;
 	if (pins == 0 && !session->statements.overflowed)
 		return false;
-	if ((session->pins & QDB_PIN_EXTERNAL_EFFECT) != 0)
+	if (has_effects(session))
 	{
 		end_unmoved(session, "08007", "lost connection to the server during a transaction that may have had external effects",
 					"The transaction wrote to a foreign table or a file, ran a program, or called a function that a rollback does not undo.",
@@ -133,17 +139,17 @@ static void
 resolve_request(QdbSession *session, QdbOutcome outcome, bool began)
 {
 	QdbClientRequest *request = &session->request;
-	QdbRequestAction action = qdb_request_action(request, outcome, session->status, session->may_resend || !began);
+	QdbRequestAction action =
+		qdb_request_action(request, outcome, session->state.status, session->state.may_resend || !began);
 
-	session->doubt.link.id = 0;
-	if ((outcome == QDB_OUTCOME_NOTHING || (outcome == QDB_OUTCOME_UNKNOWN && (session->pins & QDB_PIN_EXTERNAL_EFFECT) != 0)) &&
-		end_if_pinned(session))
+	session->relay.doubt.link.id = 0;
+	if ((outcome == QDB_OUTCOME_NOTHING || (outcome == QDB_OUTCOME_UNKNOWN && has_effects(session))) && end_if_pinned(session))
 		return;
 	if (action == QDB_ACTION_RESEND)
 	{
 		qdb_request_rewind(request);
 		qdb_rewind_statements(&session->statements);
-		if (session->status == 'I')
+		if (session->state.status == 'I')
 			qdb_count_routed(QDB_ROUTER_RESENT);
 	}
 	else if (action != QDB_ACTION_FINISH)
@@ -154,9 +160,9 @@ resolve_request(QdbSession *session, QdbOutcome outcome, bool began)
 	{
 		qdb_count_routed(QDB_ROUTER_RECOVERED);
 		qdb_drop_transcript(session);
-		session->status = 'I';
+		session->state.status = 'I';
 		if (request->closed)
-			qdb_buffer_add_message(&session->client.out, QDB_MSG_READY_FOR_QUERY, &session->status, 1);
+			qdb_buffer_add_message(&session->client.out, QDB_MSG_READY_FOR_QUERY, &session->state.status, 1);
 		qdb_close_client_request(session);
 	}
 }
@@ -164,7 +170,7 @@ resolve_request(QdbSession *session, QdbOutcome outcome, bool began)
 void
 qdb_lose_link(QdbSession *session, QdbLoss loss)
 {
-	bool		in_doubt = session->doubt.link.id != 0;
+	bool		in_doubt = session->relay.doubt.link.id != 0;
 
 	if (session->departure.parked != NULL)
 	{
@@ -177,7 +183,7 @@ qdb_lose_link(QdbSession *session, QdbLoss loss)
 		qdb_end_session(session);
 		return;
 	}
-	if (session->half_closed)
+	if (session->relay.half_closed)
 	{
 		/* After the client's EOF, a backend normally exits without a message. */
 		if (loss == QDB_LOSS_EOF)
@@ -194,18 +200,19 @@ qdb_lose_link(QdbSession *session, QdbLoss loss)
 	if (session->read_only && loss <= QDB_LOSS_CLEAN)
 	{
 		qdb_shun_server(session->link.member);
-		session->leaves += session->request.open;
+		session->search.leaves += session->request.open;
 	}
 	qdb_close_link(session);
 	qdb_interrupt_transcript(session, loss);
 	qdb_blame_request(session, loss);
-	session->dropping = true;
+	session->relay.dropping = true;
 	if (!in_doubt)
 	{
 		(void) end_if_pinned(session);
 		return;
 	}
-	session->interrupted |= loss != QDB_LOSS_EARLY && session->request.closed && qdb_router_now_us - session->sent_us >= LOCK_WAIT_US;
+	session->relay.interrupted |= loss != QDB_LOSS_EARLY && session->request.closed &&
+		qdb_router_now_us - session->relay.sent_us >= LOCK_WAIT_US;
 	if (loss <= QDB_LOSS_CLEAN)
 		resolve_request(session, QDB_OUTCOME_NOTHING, loss != QDB_LOSS_EARLY);
 	else if (loss == QDB_LOSS_EOF)
@@ -224,11 +231,11 @@ send_session_state(QdbSession *session, bool report)
 		qdb_drop_transcript(session);
 	statements = qdb_begin_supply(session);
 	note.restore.report = report;
-	note.restore.status = session->status;
-	note.restore.settings = qdb_buffer_bytes(&session->settings);
+	note.restore.status = session->state.status;
+	note.restore.settings = qdb_buffer_bytes(&session->state.settings);
 	note.restore.nstatements = list_length(statements);
 	note.restore.nreplayed = session->transcript.nrequests;
-	note.restore.resends = session->link.queued && session->interrupted && !session->abandoned;
+	note.restore.resends = session->link.queued && session->relay.interrupted && !session->relay.abandoned;
 	qdb_send_carry(session);
 	qdb_send_parting(session);
 	qdb_buffer_add_note(out, &note);
@@ -241,7 +248,7 @@ send_session_state(QdbSession *session, bool report)
 void
 qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 {
-	bool		report = session->request.open || session->status != 'I';
+	bool		report = session->request.open || session->state.status != 'I';
 	bool		was_released = session->departure.released != 0;
 
 	if (session->departure.parked != NULL)
@@ -254,13 +261,13 @@ qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 		return;
 	if (!session->link.version2)
 		qdb_drop_carry(session);
-	if (session->doubt.link.id != 0)
+	if (session->relay.doubt.link.id != 0)
 	{
 		/*
 		 * A crash would have ended the epoch, so only the connection was
 		 * broken.
 		 */
-		if (session->doubt_epoch != 0 && session->doubt_epoch == session->link.epoch)
+		if (session->relay.doubt_epoch != 0 && session->relay.doubt_epoch == session->link.epoch)
 			session->request.crashed = session->request.killed = session->request.ran_long = false;
 		if (outcome == QDB_OUTCOME_NOTHING && qdb_may_have_committed_remotely(session))
 			outcome = QDB_OUTCOME_UNKNOWN;
@@ -278,7 +285,7 @@ qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 static bool
 may_have_committed(const QdbSession *session)
 {
-	return session->doubt.link.id != 0 && (!session->read_only || (session->pins & QDB_PIN_EXTERNAL_EFFECT) != 0);
+	return session->relay.doubt.link.id != 0 && (!session->read_only || has_effects(session));
 }
 
 static void
@@ -310,9 +317,9 @@ qdb_check_database(QdbSession *session)
 {
 	const QdbLink *link = &session->link;
 
-	if (link->version3 && session->database == 0)
-		session->database = link->database;
-	if (link->version3 && session->database != link->database)
+	if (link->version3 && session->state.database == 0)
+		session->state.database = link->database;
+	if (link->version3 && session->state.database != link->database)
 		refuse_move(session, "3D000", "the database of the session has been dropped or renamed",
 					"Another database has its name now.");
 	else if (!link->version3 && session->departure.note.length > 0)
@@ -350,7 +357,7 @@ qdb_expire_carry(QdbSession *session)
 							   qdb_switchover_grace_ms, qdb_router_timeout_ms))
 		return;
 	qdb_drop_carry(session);
-	if (session->doubt.link.id == 0)
+	if (session->relay.doubt.link.id == 0)
 		(void) end_if_pinned(session);
 }
 
@@ -360,9 +367,9 @@ qdb_give_up_waiting(QdbSession *session)
 	static const Failure unserved = {false, "57P03", "the router timed out waiting for an available server",
 	"Check the state of the cluster in the views quantadb_nodes and quantadb_journal."};
 	const QdbState *state = &qdb_router_state.state;
-	const char *detail = session->last_failure;
+	const char *detail = session->search.last_failure;
 
-	if (session->place.server != NULL ? session->tries == 0 :
+	if (session->place.server != NULL ? session->search.tries == 0 :
 		session->link.stage == QDB_LINK_CONNECTING && detail == NULL)
 		detail = "The server has not answered the router's connections in time.";
 	if (qdb_cluster_link != NULL && session->stage != QDB_CLIENT_SERVED)

@@ -13,21 +13,21 @@ mark_in_doubt(QdbSession *session)
 {
 	const QdbLink *link = &session->link;
 
-	session->doubt = (QdbDoubt)
+	session->relay.doubt = (QdbDoubt)
 	{
 		link->name, link->requests_done, Max(link->position, qdb_known_position(link->epoch))
 	};
-	session->doubt_epoch = link->epoch;
-	session->started_us = qdb_router_now_us;
-	if (session->sent_us == 0)
-		session->sent_us = qdb_router_now_us;
+	session->relay.doubt_epoch = link->epoch;
+	session->relay.started_us = qdb_router_now_us;
+	if (session->relay.sent_us == 0)
+		session->relay.sent_us = qdb_router_now_us;
 }
 
 /* Sends the part of the request received so far over a newly established link. */
 void
 qdb_send_client_request(QdbSession *session)
 {
-	if (!session->request.open || session->abandoned)
+	if (!session->request.open || session->relay.abandoned)
 		return;
 	mark_in_doubt(session);
 	qdb_send_supplied_request(session);
@@ -38,24 +38,24 @@ qdb_close_client_request(QdbSession *session)
 {
 	qdb_settle_statements(&session->statements, session->request.simple && !session->request.calls);
 	qdb_supply_after_request(session);
-	qdb_buffer_clear(&session->text);
+	qdb_buffer_clear(&session->relay.text);
 	memset(&session->request, 0, sizeof(session->request));
-	session->doubt.link.id = 0;
-	session->sent_us = 0;
-	session->leaves = 0;
-	session->idle_since_us = qdb_router_now_us;
+	session->relay.doubt.link.id = 0;
+	session->relay.sent_us = 0;
+	session->search.leaves = 0;
+	session->departure.idle_since_us = qdb_router_now_us;
 	session->departure.expires_us = 0;
-	session->interrupted = false;
-	session->abandoned = false;
-	session->in_block = session->status != 'I';
+	session->relay.interrupted = false;
+	session->relay.abandoned = false;
+	session->relay.in_block = session->state.status != 'I';
 }
 
 static void
 answer_abandoned(QdbSession *session)
 {
-	if (!session->abandoned || !session->request.closed)
+	if (!session->relay.abandoned || !session->request.closed)
 		return;
-	qdb_buffer_add_message(&session->client.out, QDB_MSG_READY_FOR_QUERY, &session->status, 1);
+	qdb_buffer_add_message(&session->client.out, QDB_MSG_READY_FOR_QUERY, &session->state.status, 1);
 	qdb_close_client_request(session);
 }
 
@@ -68,9 +68,9 @@ qdb_abandon_client_request(QdbSession *session)
 {
 	qdb_drop_transcript(session);
 	qdb_settle_statements(&session->statements, false);
-	session->status = session->in_block ? 'E' : 'I';
-	session->doubt.link.id = 0;
-	session->abandoned = true;
+	session->state.status = session->relay.in_block ? 'E' : 'I';
+	session->relay.doubt.link.id = 0;
+	session->relay.abandoned = true;
 	answer_abandoned(session);
 }
 
@@ -93,21 +93,21 @@ handle_client_message(QdbSession *session, const QdbMessage *message)
 	const QdbBuffer *in = &session->client.in;
 	QdbClientRequest *request = &session->request;
 	bool		up = session->link.stage == QDB_LINK_UP;
-	bool		fits = !request->too_long && session->text.length + message->size <= QDB_WHOLE_BYTES;
+	bool		fits = !request->too_long && session->relay.text.length + message->size <= QDB_WHOLE_BYTES;
 
 	/*
 	 * Outside a request, drop what PostgreSQL would ignore too: the rest of a
 	 * failed COPY, or a Flush with nothing to flush.
 	 */
-	session->dropping = true;
+	session->relay.dropping = true;
 	if (!request->open && !qdb_begins_client_request(message->type))
 		return true;
-	if (session->held_error.length > 0 && qdb_begins_client_request(message->type))
+	if (session->relay.held_error.length > 0 && qdb_begins_client_request(message->type))
 	{
-		qdb_buffer_add(&session->client.out, session->held_error.data, session->held_error.length);
-		qdb_buffer_clear(&session->held_error);
+		qdb_buffer_add(&session->client.out, session->relay.held_error.data, session->relay.held_error.length);
+		qdb_buffer_clear(&session->relay.held_error);
 	}
-	if (session->abandoned)
+	if (session->relay.abandoned)
 	{
 		qdb_request_add_message(request, message->type);
 		answer_abandoned(session);
@@ -116,7 +116,7 @@ handle_client_message(QdbSession *session, const QdbMessage *message)
 	if (up && !request->open)
 		mark_in_doubt(session);
 	request->open = true;
-	if ((!up && (!fits || session->doubt.link.id != 0)) || (!message->whole && in->length == QDB_HEADER_BYTES) ||
+	if ((!up && (!fits || session->relay.doubt.link.id != 0)) || (!message->whole && in->length == QDB_HEADER_BYTES) ||
 		qdb_supply_needs_more(session, message))
 		return false;
 
@@ -126,10 +126,10 @@ handle_client_message(QdbSession *session, const QdbMessage *message)
 								!message->whole && in->data[QDB_HEADER_BYTES] != '\0');
 	request->too_long = !fits;
 	if (fits)
-		qdb_buffer_add(&session->text, in->data, message->size);
+		qdb_buffer_add(&session->relay.text, in->data, message->size);
 	else
-		qdb_buffer_clear(&session->text);
-	session->dropping = !up || qdb_supply_for_message(session, message);
+		qdb_buffer_clear(&session->relay.text);
+	session->relay.dropping = !up || qdb_supply_for_message(session, message);
 	return true;
 }
 
@@ -143,17 +143,18 @@ relay_client_input(QdbSession *session)
 	while (session->stage == QDB_CLIENT_SERVED && client->in.length > 0)
 	{
 		if (client->rest > 0)
-			pass_rest(client, session->dropping ? NULL : out);
-		else if ((session->request.closed && !session->half_closed) || session->link.supply.stage != QDB_SUPPLY_IDLE ||
+			pass_rest(client, session->relay.dropping ? NULL : out);
+		else if ((session->request.closed && !session->relay.half_closed) ||
+				 session->link.supply.stage != QDB_SUPPLY_IDLE ||
 				 !qdb_peek_message(qdb_buffer_bytes(&client->in), &message))
 			return;
 		else if (!qdb_is_client_message(message.type))
 			qdb_refuse_session(session, "08P01", "invalid frontend message type", NULL, NULL);
 		else if (!qdb_client_message_fits(message.type, message.size))
 			qdb_refuse_session(session, "08P01", "invalid message length", NULL, NULL);
-		else if (session->half_closed)
+		else if (session->relay.half_closed)
 		{
-			session->dropping = qdb_supply_for_message(session, &message);
+			session->relay.dropping = qdb_supply_for_message(session, &message);
 			client->rest = message.size;
 		}
 		else if (message.type == QDB_MSG_TERMINATE)
@@ -182,11 +183,11 @@ qdb_relay_requests(QdbSession *session)
 		return;
 	relay_client_input(session);
 	qdb_answer_want(session);
-	if (!session->client.read_closed || session->half_closed || session->stage != QDB_CLIENT_SERVED ||
-		session->link.stage != QDB_LINK_UP || !session->request.open || session->abandoned ||
+	if (!session->client.read_closed || session->relay.half_closed || session->stage != QDB_CLIENT_SERVED ||
+		session->link.stage != QDB_LINK_UP || !session->request.open || session->relay.abandoned ||
 		qdb_withholds_eof(session))
 		return;
-	session->half_closed = true;
+	session->relay.half_closed = true;
 	relay_client_input(session);
 	session->link.socket.sends_eof = session->link.stage == QDB_LINK_UP;
 }
@@ -199,20 +200,20 @@ handle_note(QdbSession *session, QdbBytes body)
 	switch (qdb_note_decode(body.data, body.length, &note) ? note.kind : 0)
 	{
 		case QDB_NOTE_SETTINGS:
-			qdb_buffer_clear(&session->settings);
-			qdb_buffer_add(&session->settings, note.settings.data, note.settings.length);
-			qdb_buffer_trim(&session->settings);
+			qdb_buffer_clear(&session->state.settings);
+			qdb_buffer_add(&session->state.settings, note.settings.data, note.settings.length);
+			qdb_buffer_trim(&session->state.settings);
 			qdb_buffer_trim(&session->parameters);
 			break;
 		case QDB_NOTE_HOLDS:
-			session->pins = note.holds.pins;
-			session->may_resend = note.holds.resend;
+			session->state.pins = note.holds.pins;
+			session->state.may_resend = note.holds.resend;
 			break;
 		case QDB_NOTE_STATEMENT:
 			qdb_statement_noted(&session->statements, note.statement.name, note.statement.text);
 			break;
 		case QDB_NOTE_COMMITTED:
-			session->committed = note.committed;
+			session->state.committed = note.committed;
 			break;
 		case QDB_NOTE_SIGNATURE:
 			qdb_statement_analyzed(&session->statements, note.signature.bytes);
@@ -230,7 +231,7 @@ handle_note(QdbSession *session, QdbBytes body)
 			session->link.supply.checks_client = note.checks_client;
 			break;
 		case QDB_NOTE_SEEN:
-			session->seen = note.seen;
+			session->state.seen = note.seen;
 			break;
 		case QDB_NOTE_TRANSCRIPT:
 			qdb_take_transcript_note(session, &note.transcript, body);
@@ -261,9 +262,9 @@ handle_note(QdbSession *session, QdbBytes body)
 static void
 follow_tag(QdbSession *session, QdbBytes body)
 {
-	const char *tag = session->in_block ? NULL : qdb_take_string(&body);
+	const char *tag = session->relay.in_block ? NULL : qdb_take_string(&body);
 
-	session->in_block |= tag != NULL && (strcmp(tag, "BEGIN") == 0 || strcmp(tag, "START TRANSACTION") == 0);
+	session->relay.in_block |= tag != NULL && (strcmp(tag, "BEGIN") == 0 || strcmp(tag, "START TRANSACTION") == 0);
 }
 
 /* Is this a PANIC, or the warning that a backend sends when it receives SIGQUIT? */
@@ -282,6 +283,8 @@ reports_crash(const QdbMessage *message)
 static bool
 handle_server_message(QdbSession *session, const QdbMessage *message)
 {
+	QdbBuffer  *held_error = &session->relay.held_error;
+
 	switch (message->type)
 	{
 		case 0:
@@ -296,10 +299,10 @@ handle_server_message(QdbSession *session, const QdbMessage *message)
 				return false;
 			}
 			qdb_extend_transcript(session);
-			session->status = message->body.length == 1 ? message->body.data[0] : 'E';
+			session->state.status = message->body.length == 1 ? message->body.data[0] : 'E';
 			session->link.requests_done += session->stage == QDB_CLIENT_SERVED;
 			session->stage = QDB_CLIENT_SERVED;
-			session->avoided = 0;
+			session->search.avoided = 0;
 			qdb_close_client_request(session);
 			return true;
 		case QDB_MSG_NOTICE:
@@ -321,9 +324,9 @@ handle_server_message(QdbSession *session, const QdbMessage *message)
 				qdb_statement_failed(&session->statements, session->request.replies);
 
 			/* A message that was answered before can fail when it is resent. */
-			if (message->type == QDB_MSG_ERROR && message->whole && qdb_error_output(session) == &session->held_error)
+			if (message->type == QDB_MSG_ERROR && message->whole && qdb_error_output(session) == held_error)
 			{
-				qdb_buffer_add_message(&session->held_error, QDB_MSG_ERROR, message->body.data, message->body.length);
+				qdb_buffer_add_message(held_error, QDB_MSG_ERROR, message->body.data, message->body.length);
 				(void) qdb_request_add_answer(&session->request, QDB_MSG_ERROR);
 				return false;
 			}
@@ -373,7 +376,7 @@ is_premature_error(const QdbSession *session, const QdbMessage *message)
 	const QdbClientRequest *request = &session->request;
 
 	return message->type == QDB_MSG_ERROR && session->transcript.nrequests > 0 && !session->transcript.error_unlocks && request->closed &&
-		!(request->simple && request->messages > 0) && !session->half_closed && message->whole &&
+		!(request->simple && request->messages > 0) && !session->relay.half_closed && message->whole &&
 		!qdb_error_is_fatal(message->body) && !contains_ready(qdb_buffer_bytes(&session->link.socket.in));
 }
 

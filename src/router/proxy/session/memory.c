@@ -68,8 +68,8 @@ measure(const QdbSession *session)
 		return 0;
 	return sizeof(QdbSession) + measure_socket(&session->client) + measure_socket(&session->link.socket) +
 		session->statements.bytes + session->statements.displaced_bytes +
-		session->parameters.size + session->settings.size + session->text.size +
-		session->held_error.size + session->transcript.requests.size + session->transcript.note.size +
+		session->parameters.size + session->state.settings.size + session->relay.text.size +
+		session->relay.held_error.size + session->transcript.requests.size + session->transcript.note.size +
 		session->carry.note.size + session->departure.note.size + session->login.withheld.size;
 }
 
@@ -128,7 +128,7 @@ end_for_memory(QdbSession *session)
 	else if (session->role == NULL)
 		qdb_refuse_session(session, "53200", "the router is out of memory for clients that have not logged in", NULL,
 						   "Try connecting again, or increase quantadb.router_max_memory.");
-	else if (session->doubt.link.id != 0 || session->half_closed)
+	else if (session->relay.doubt.link.id != 0 || session->relay.half_closed)
 		qdb_refuse_session(session, "08007", "the router is out of memory, outcome of the statement is unknown", NULL,
 						   "Check whether the statement took effect, and increase quantadb.router_max_memory.");
 	else

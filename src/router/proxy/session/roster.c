@@ -93,8 +93,8 @@ is_idle(const QdbSession *session)
 {
 	const QdbLink *link = &session->link;
 
-	return session->status == 'I' && !session->request.open && !session->half_closed && !link->asked &&
-		session->departure.purpose == QDB_PURPOSE_NONE && session->held_error.length == 0 &&
+	return session->state.status == 'I' && !session->request.open && !session->relay.half_closed && !link->asked &&
+		session->departure.purpose == QDB_PURPOSE_NONE && session->relay.held_error.length == 0 &&
 		session->client.in.length == 0 && session->client.rest == 0 &&
 		link->socket.in.length == 0 && link->socket.rest == 0;
 }
@@ -104,8 +104,8 @@ classify_established(const QdbSession *session)
 {
 	const QdbDeparture *departure = &session->departure;
 
-	if ((session->pins & ~QDB_PIN_DISTRIBUTED) != 0 || session->statements.overflowed || !session->link.version3 ||
-		departure->stays_until_us > qdb_router_now_us)
+	if ((session->state.pins & ~QDB_PIN_DISTRIBUTED) != 0 || session->statements.overflowed ||
+		!session->link.version3 || departure->stays_until_us > qdb_router_now_us)
 		return BIT(QDB_CLASS_PINNED);
 	if (!is_idle(session))
 		return 0;
@@ -131,7 +131,7 @@ classify_served(const QdbSession *session)
 		return classes | BIT(QDB_CLASS_WATCHED) | (departure->released == 0 ? BIT(QDB_CLASS_MOVING) : 0);
 	if (departure->released == 0)
 		return classes | BIT(QDB_CLASS_WATCHED) | (session->read_only ? 0 : BIT(QDB_CLASS_DISPLACED));
-	return classes | (session->held_us != 0 ? BIT(QDB_CLASS_WATCHED) : 0);
+	return classes | (session->search.held_us != 0 ? BIT(QDB_CLASS_WATCHED) : 0);
 }
 
 /* The rest of a login can wait for the client. */
@@ -164,9 +164,9 @@ classify(const QdbSession *session)
 	if (session->stage > QDB_CLIENT_SERVED)
 		return classes;
 	classes = session->stage == QDB_CLIENT_SERVED ? classify_served(session) : classes | BIT(QDB_CLASS_PENDING);
-	if (session->queued_on != NULL)
+	if (session->queue.server != NULL)
 		classes = (classes & ~BIT(QDB_CLASS_WATCHED)) | BIT(choose_queue(session));
-	else if (session->held_us != 0)
+	else if (session->search.held_us != 0)
 		classes |= BIT(QDB_CLASS_WAITING);
 	if (session->link.stage != QDB_LINK_NONE)
 		classes |= BIT(QDB_CLASS_LINKED) | classify_start(session);
@@ -175,7 +175,7 @@ classify(const QdbSession *session)
 		classes |= BIT(QDB_CLASS_LOGIN);
 	if (session->stage == QDB_CLIENT_LOGIN && (classes & BIT(QDB_CLASS_CONNECTING)) != 0)
 		classes |= BIT(QDB_CLASS_LOGIN_CONNECTING);
-	if (session->read_only && (session->link.stage != QDB_LINK_NONE || session->queued_on != NULL))
+	if (session->read_only && (session->link.stage != QDB_LINK_NONE || session->queue.server != NULL))
 		classes |= BIT(QDB_CLASS_READER);
 	return classes;
 }
@@ -245,7 +245,7 @@ set_classes(QdbSession *session, uint32 classes)
 			continue;
 		if (change < 0)
 			dlist_delete(node);
-		else if (class == QDB_CLASS_QUEUED && session->admitted)
+		else if (class == QDB_CLASS_QUEUED && session->queue.admitted)
 			dlist_push_head(list, node);
 		else
 			dlist_push_tail(list, node);
@@ -284,7 +284,7 @@ qdb_file_session(QdbSession *session)
 {
 	QdbFiling  *filing = &session->filing;
 	uint32		classes = classify(session);
-	QdbServer  *server = session->queued_on;
+	QdbServer  *server = session->queue.server;
 
 	if ((classes & BIT(QDB_CLASS_LINKED)) != 0)
 		server = filing->server != NULL && filing->server->member == session->link.member ?
@@ -314,18 +314,18 @@ qdb_unfile_session(QdbSession *session)
 void
 qdb_join_pool_queue(QdbSession *session, QdbServer *server)
 {
-	session->queued_on = server;
-	session->queued_us = qdb_router_now_us;
+	session->queue.server = server;
+	session->queue.since_us = qdb_router_now_us;
 	qdb_file_session(session);
 }
 
 void
 qdb_leave_pool_queue(QdbSession *session)
 {
-	if (session->queued_on == NULL)
+	if (session->queue.server == NULL)
 		return;
-	pg_atomic_fetch_add_u64(qdb_router_count(QDB_ROUTER_QUEUE_US), qdb_router_now_us - session->queued_us);
-	session->queued_on = NULL;
+	pg_atomic_fetch_add_u64(qdb_router_count(QDB_ROUTER_QUEUE_US), qdb_router_now_us - session->queue.since_us);
+	session->queue.server = NULL;
 	qdb_file_session(session);
 }
 

@@ -153,6 +153,8 @@ typedef struct QdbTranscript
 	bool		error_unlocks;	/* likewise */
 	bool		replaying;
 	bool		has_long_request;	/* see blame.c */
+	QdbReplayKind counted;		/* the next primary is waiting for it; see announce.c */
+	bool		request_counted;	/* likewise for its request */
 } QdbTranscript;
 
 /* The CARRY note of a session that is between two primaries. */
@@ -262,6 +264,7 @@ typedef struct QdbDeparture
 	QdbAgreed	agreed;
 	int64		deadline_us;
 	QdbBuffer	note;			/* PARTING, as the backend sent it */
+	int64		idle_since_us;	/* when its last request ended */
 	int64		stays_until_us; /* it is not asked again before */
 	int64		settled_until_us;	/* it is not rebalanced before */
 	int64		expires_us;		/* by idle_session_timeout, or 0 */
@@ -276,6 +279,8 @@ typedef struct QdbLogin
 	uint32		address_hash;
 	uint32		names_hash;
 	int64		prompted_us;	/* 0 unless the server waits for the client */
+	int			negotiations;	/* SSLRequest and GSSENCRequest */
+	bool		asked;			/* a server has started authenticating it */
 	bool		had_turn;
 	bool		authenticated;
 	bool		has_limits;
@@ -302,46 +307,23 @@ typedef struct QdbCharge
 
 typedef struct QdbForwardedCancel QdbForwardedCancel;
 
-typedef struct QdbSession
+/* What the backends have reported.  It belongs to no link, and is kept for the next backend. */
+typedef struct QdbSessionState
 {
-	dlist_node	node;
-	QdbClientStage stage;
-	QdbSocket	client;
-	struct sockaddr_storage address;
-	int64		stage_us;		/* when it connected, or started closing */
-	int			negotiations;	/* SSLRequest and GSSENCRequest */
-	QdbBuffer	parameters;
-	bool		read_only;		/* quantadb.route=replica */
-	bool		replicates;		/* a replication connection */
-	QdbCaller	caller;			/* set by the router of a cluster link */
-	bool		half_closed;	/* the client sent EOF during a request; see
-								 * relay.c */
-	bool		asked;			/* a server has started authenticating it */
-	uint8		cancel_key[36]; /* as the client knows it */
-	uint8		cancel_key_length;
-	QdbForwardedCancel *forwarded;	/* see cancel.c; usually NULL */
-	QdbLogin	login;
-	QdbAccount *role;			/* NULL before it has authenticated, and after
-								 * it has ended */
-	QdbAccount *database_account;	/* likewise */
-	QdbCharge	charge;
-
-	/* State for the next backend. */
 	QdbTicket	ticket;
 	uint32		database;		/* OID; 0 if no backend has reported it */
 	QdbBuffer	settings;
-	QdbStatements statements;
-	QdbTranscript transcript;
 	QdbCommitEnd committed;
 	uint64		former;			/* ID of the last established link */
 	QdbCommitEnd seen;			/* what a read-only session may have read */
 	uint16		pins;
-	QdbCarry	carry;
 	bool		may_resend;
 	char		status;			/* in the last ReadyForQuery */
+} QdbSessionState;
 
-	/* The request in progress. */
-	QdbClientRequest request;
+/* How far the request in progress has been relayed. */
+typedef struct QdbRelay
+{
 	QdbBuffer	text;			/* its messages, for resending */
 	QdbBuffer	held_error;		/* sent when the client expects a response again */
 	QdbDoubt	doubt;			/* link.id is 0 if no server has the request */
@@ -352,25 +334,67 @@ typedef struct QdbSession
 	bool		in_block;		/* according to the command tags sent */
 	bool		abandoned;		/* the router answers it and discards the rest */
 	bool		dropping;		/* discard the rest of the current message */
+	bool		half_closed;	/* the client has sent EOF; see relay.c */
+} QdbRelay;
 
-	QdbLink		link;
-	QdbReplayKind counted;		/* the next primary is waiting for it; see
-								 * announce.c */
-	bool		request_counted;	/* likewise for its request */
-	int64		held_us;		/* when the client started waiting for a
-								 * server, or 0 */
+typedef struct QdbServerSearch
+{
+	int64		held_us;		/* when the client started waiting for a server, or 0 */
 	uint32		tries;
 	uint32		avoided;		/* bitmap of member indexes to skip */
 	char	   *last_failure;	/* why the last attempt failed, or NULL */
 	uint32		leaves;			/* servers that have given up this request */
+} QdbServerSearch;
 
-	QdbFiling	filing;
-	QdbPlace	place;
-	QdbDeparture departure;
-	int64		idle_since_us;	/* when its last request ended */
-	QdbServer  *queued_on;		/* NULL unless it waits for room in a pool */
-	int64		queued_us;
+typedef struct QdbQueueing
+{
+	QdbServer  *server;			/* NULL unless it waits for room in a pool */
+	int64		since_us;
 	bool		admitted;		/* it has had its turn in a queue */
+} QdbQueueing;
+
+/* The members are grouped by the subject that owns them.  A new buffer must be added to memory.c. */
+typedef struct QdbSession
+{
+	/* session */
+	dlist_node	node;
+	QdbClientStage stage;
+	QdbSocket	client;
+	int64		stage_us;		/* when it connected, or started closing */
+	QdbAccount *role;			/* NULL before it has authenticated, and after it has ended */
+	QdbAccount *database_account;	/* likewise */
+	QdbCharge	charge;
+	QdbFiling	filing;
+
+	/* login */
+	struct sockaddr_storage address;
+	QdbBuffer	parameters;
+	bool		read_only;		/* quantadb.route=replica */
+	bool		replicates;		/* a replication connection */
+	QdbCaller	caller;			/* set by the router of a cluster link */
+	uint8		cancel_key[36]; /* as the client knows it */
+	uint8		cancel_key_length;
+	QdbForwardedCancel *forwarded;	/* see cancel.c; usually NULL */
+	QdbLogin	login;
+
+	/* link */
+	QdbLink		link;
+	QdbServerSearch search;
+
+	/* pool */
+	QdbPlace	place;
+	QdbQueueing queue;
+	QdbDeparture departure;
+
+	/* request */
+	QdbClientRequest request;
+	QdbRelay	relay;
+	QdbSessionState state;
+	QdbCarry	carry;
+
+	/* statements, replay */
+	QdbStatements statements;
+	QdbTranscript transcript;
 } QdbSession;
 
 /* The steps of a session that a lower subject starts, and a higher one carries out.  loop.c fills this table. */

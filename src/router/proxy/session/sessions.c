@@ -27,7 +27,8 @@ add_field(QdbBuffer *body, char code, const char *text)
 QdbBuffer *
 qdb_error_output(QdbSession *session)
 {
-	return qdb_request_awaits_nothing(&session->request) && !session->half_closed ? &session->held_error : &session->client.out;
+	return qdb_request_awaits_nothing(&session->request) && !session->relay.half_closed ?
+		&session->relay.held_error : &session->client.out;
 }
 
 void
@@ -56,7 +57,7 @@ qdb_end_session(QdbSession *session)
 	qdb_steps->withdraw(session);
 	session->stage = QDB_CLIENT_CLOSING;
 	session->stage_us = qdb_router_now_us;
-	session->held_us = 0;
+	session->search.held_us = 0;
 	qdb_file_session(session);
 }
 

@@ -210,9 +210,9 @@ void
 qdb_send_supplied_request(QdbSession *session)
 {
 	if (session->link.supply.active)
-		forward_all(session, qdb_buffer_bytes(&session->text), false);
+		forward_all(session, qdb_buffer_bytes(&session->relay.text), false);
 	else
-		qdb_buffer_add(&session->link.socket.out, session->text.data, session->text.length);
+		qdb_buffer_add(&session->link.socket.out, session->relay.text.data, session->relay.text.length);
 }
 
 /* Any request of a transcript may have failed, so the statements come before the first, and after its note. */
@@ -259,9 +259,9 @@ qdb_take_want_note(QdbSession *session, const char *name)
 
 	if (!supply->active || supply->stage != QDB_SUPPLY_IDLE)
 		qdb_refuse_session(session, "08P01", "router received an invalid message from the server", NULL, NULL);
-	else if (session->half_closed || (!session->dropping && session->client.rest > UNREAD_BYTES))
+	else if (session->relay.half_closed || (!session->relay.dropping && session->client.rest > UNREAD_BYTES))
 		qdb_refuse_session(session, "08006", "could not restore a prepared statement of the session",
-						   session->half_closed ? "The client has already closed its side of the connection." :
+						   session->relay.half_closed ? "The client has already closed its side of the connection." :
 						   "The client is sending a further message of more than 16 MB.", NULL);
 	else
 	{
@@ -280,7 +280,7 @@ qdb_answer_want(QdbSession *session)
 	List	   *statements = NIL;
 	QdbStatement *one;
 
-	if (supply->stage != QDB_SUPPLY_WANTED || (session->client.rest > 0 && !session->dropping))
+	if (supply->stage != QDB_SUPPLY_WANTED || (session->client.rest > 0 && !session->relay.dropping))
 		return;
 	if (supply->wanted[0] == '\0' || !is_ascii(supply->wanted))
 	{
