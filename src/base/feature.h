@@ -66,6 +66,7 @@ typedef struct QdbFeature
 	F(bootstrap) \
 	F(compare) \
 	F(config) \
+	F(link) \
 	F(multimaster) \
 	F(region) \
 	F(repair) \

@@ -28,6 +28,9 @@ typedef struct QdbCoordinatorPart
 	/* Last in each turn, also on other servers.  Returns the most milliseconds until the next call. */
 	int			(*poll) (void);
 
+	/* The routers have the current state.  "relinked": its links or tokens changed.  "refresh": once a second. */
+	void		(*after_router_state) (bool relinked, bool refresh);
+
 	void		(*reloaded) (bool files_are_valid);
 
 	/* This node takes no further part in its cluster, so pending requests must be answered. */
@@ -47,6 +50,9 @@ typedef struct QdbCoordinatorPart
 	void		(*frames[QDB_FRAME_STREAM_HELLO]) (QdbPeer *peer, const QdbFrame *frame);
 	void		(*notice) (QdbStranger *stranger, const QdbFrame *frame);
 } QdbCoordinatorPart;
+
+/* router_state.c.  base/router_shmem.h says how routers are numbered. */
+extern void qdb_start_router(int number);
 
 /* Loops over the parts that have that member. */
 #define qdb_foreach_part(part, member) \

@@ -1,9 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * router_state.c
- *		Start this node's routers, and publish the cluster state and member addresses to them.
- *
- * Each link to another cluster has its own router, which finds that cluster's current addresses.
+ *		Start this node's router, and publish the cluster state and member addresses to all of its routers.
  *
  * Process: coordinator.
  *
@@ -11,28 +9,21 @@
  */
 #include "postgres.h"
 
-#include <signal.h>
-
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
 #include "base/router_shmem.h"
 #include "base/status.h"
-#include "cluster/internal.h"
+#include "cluster/part.h"
 #include "cluster/peers/peers.h"
-#include "core/link/link_commands.h"
 
 #define REFRESH_US		INT64CONST(1000000)
 #define MIN_TIMEOUT_US	INT64CONST(1000000)
 
-/* Each start briefly needs a background worker slot, so starts are spread out. */
-#define START_INTERVAL_US	INT64CONST(50000)
-#define RESTART_US			INT64CONST(1000000)
-
 static QdbRouterState published;
 
-static void
-start_router(int number)
+void
+qdb_start_router(int number)
 {
 	static bool complained = false;
 	QdbWorker	worker = {
@@ -64,85 +55,6 @@ can_lose_for_links(void)
 		}
 	}
 	return 0;
-}
-
-/* Returns true if a router remains to be started. */
-static bool
-start_routers(void)
-{
-	static int64 started_us[QDB_MAX_LINKS];
-	static int64 next_start_us = 0;
-
-	for (int i = 0; i < QDB_MAX_LINKS; i++)
-	{
-		if (qdb_co.state->links.links[i].port == 0 || qdb_co.now_us - started_us[i] < RESTART_US || qdb_link_router_pid(i) != 0)
-			continue;
-		if (qdb_co.now_us < next_start_us)
-			return true;
-		start_router(i + 1);
-		started_us[i] = qdb_co.now_us;
-		next_start_us = qdb_co.now_us + START_INTERVAL_US;
-	}
-	return false;
-}
-
-static void
-wake_routers(void)
-{
-	for (int i = 0; i < QDB_MAX_LINKS; i++)
-	{
-		pid_t		pid = qdb_link_router_pid(i);
-
-		if (pid != 0)
-			(void) kill(pid, SIGUSR1);
-	}
-}
-
-/* A proposal that fails is made again at the next refresh. */
-static void
-record_addresses(void)
-{
-	for (int i = 0; i < QDB_MAX_LINKS; i++)
-	{
-		const QdbClusterLink *link = &qdb_co.state->links.links[i];
-		QdbLinkStatus status;
-
-		if (link->port == 0)
-			continue;
-		qdb_read_link_status(qdb_co.state, i, &status);
-		if (status.open && strcmp(status.addresses, link->addresses) != 0)
-		{
-			QdbCmdLinkAddresses args = {.revision = link->revision};
-			QdbCommand	command;
-
-			strlcpy(args.name, link->name, sizeof(args.name));
-			strlcpy(args.addresses, status.addresses, sizeof(args.addresses));
-			command = qdb_pack_link_addresses(&args);
-			(void) qdb_propose(&command, NULL, 0, 0);
-			return;
-		}
-	}
-}
-
-/* Called after the state was published.  "changed" refers to links and tokens; "refresh" is set once a second. */
-static void
-cluster_links_tick(bool changed, bool refresh)
-{
-	static bool starting = false;
-	const QdbMember *self = qdb_self_member();
-	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
-
-	if (self == NULL || self->witness)
-		return;
-	if (changed)
-	{
-		wake_routers();
-		qdb_effects.end_revoked_sessions(qdb_co.state);
-	}
-	if (changed || refresh || starting)
-		starting = start_routers();
-	if (refresh && grant != NULL && qdb_grant_is_ours(grant))
-		record_addresses();
 }
 
 /* Copies fresh to known.  Returns true if they differed. */
@@ -260,9 +172,9 @@ qdb_router_state_tick(void)
 		return;
 	post_position();
 	post_due_times();
-	cluster_links_tick(relinked, refresh);
+	qdb_call_parts(after_router_state, relinked, refresh);
 
 	/* A node without a router still serves the state to other nodes' routers. */
 	if (refresh && qdb_router_port != 0 && qdb_router_pid() == 0)
-		start_router(QDB_MAIN_ROUTER);
+		qdb_start_router(QDB_MAIN_ROUTER);
 }

@@ -7,7 +7,6 @@
  */
 #include "http/http.h"
 
-#include "base/router_shmem.h"
 #include "base/bootstrap.h"
 #include "base/monitor/collect.h"
 #include "base/views.h"
@@ -88,36 +87,6 @@ put_regions(StringInfo body, const QdbStatus *status)
 	for (int i = 0; i < n; i++)
 	{
 		begin_object(body, qdb_describe_region(&regions[i], 0));
-		appendStringInfoChar(body, '}');
-	}
-	appendStringInfoChar(body, ']');
-}
-
-static void
-put_links(StringInfo body, const QdbState *state)
-{
-	bool		first = true;
-
-	qdb_put_key(body, "links");
-	appendStringInfoChar(body, '[');
-	for (int i = 0; i < QDB_MAX_LINKS; i++)
-	{
-		const QdbClusterLink *link = &state->links.links[i];
-		QdbLinkStatus status;
-
-		if (link->port == 0)
-			continue;
-		qdb_read_link_status(state, i, &status);
-		appendStringInfoString(body, first ? "{" : ", {");
-		first = false;
-		qdb_put_text(body, "name", link->name);
-		qdb_put_int(body, "port", link->port);
-		qdb_put_text(body, "cluster", status.cluster_name);
-		qdb_put_text(body, "primary", status.primary);
-		qdb_put_known(body, "epoch", status.epoch != 0 ? (int64) status.epoch : -1);
-		qdb_put_known(body, "can_lose", status.open ? status.can_lose : -1);
-		qdb_put_int(body, "sessions", status.sessions);
-		qdb_put_text(body, "why_not", status.why_not);
 		appendStringInfoChar(body, '}');
 	}
 	appendStringInfoChar(body, ']');
@@ -213,7 +182,6 @@ qdb_get_status(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbSt
 	qdb_put_known(body, "resync_total", status->progress.total != 0 ? (int64) status->progress.total : -1);
 	put_nodes(body, status);
 	put_regions(body, status);
-	put_links(body, status->state);
 	qdb_call_features(put_status, body);
 	put_problems(body, status);
 	appendStringInfoString(body, "}\n");

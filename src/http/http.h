@@ -162,6 +162,10 @@ extern void qdb_get_cluster(const QdbHttpRequest *request, QdbHttpAnswer *answer
 /* Adds a metric without labels.  Its name gets the prefix "quantadb_". */
 extern void qdb_put_metric(StringInfo out, const char *name, const char *type, const char *help, double number);
 
+/* Add a metric with one label: first its family, then each sample. */
+extern void qdb_put_family(StringInfo out, const char *name, const char *type, const char *help);
+extern void qdb_put_sample(StringInfo out, const char *name, const char *label, const char *value, double number);
+
 extern bool qdb_counts_in_quorum(const QdbStatus *status, const QdbMember *member);
 extern bool qdb_is_open_primary(const QdbStatus *status);
 extern bool qdb_serves_reads(const QdbStatus *status);

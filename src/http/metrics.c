@@ -73,6 +73,18 @@ qdb_put_metric(StringInfo out, const char *name, const char *type, const char *h
 	put_one(out, name, type, help, number);
 }
 
+void
+qdb_put_family(StringInfo out, const char *name, const char *type, const char *help)
+{
+	put_family(out, name, type, help);
+}
+
+void
+qdb_put_sample(StringInfo out, const char *name, const char *label, const char *value, double number)
+{
+	put_sample(out, name, label, value, number);
+}
+
 /* One sample a state, 1 for the current one. */
 static void
 put_states(StringInfo out, const char *name, const char *help, const char *const *states, const char *now)
@@ -513,35 +525,6 @@ put_pool(StringInfo out, const QdbState *state)
 }
 
 static void
-put_links(StringInfo out, const QdbState *state)
-{
-	QdbLinkStatus *links = palloc(QDB_MAX_LINKS * sizeof(QdbLinkStatus));
-	const char *names[QDB_MAX_LINKS];
-	int			n = 0;
-
-	for (int i = 0; i < QDB_MAX_LINKS; i++)
-	{
-		if (state->links.links[i].port == 0)
-			continue;
-		names[n] = state->links.links[i].name;
-		qdb_read_link_status(state, i, &links[n++]);
-	}
-	put_family(out, "link_up", "gauge", "1 if this node can use the link to another cluster.");
-	for (int i = 0; i < n; i++)
-		put_sample(out, "link_up", "link", names[i], links[i].why_not[0] == '\0');
-	put_family(out, "link_sessions", "gauge", "Sessions that use the link on this node.");
-	for (int i = 0; i < n; i++)
-		put_sample(out, "link_sessions", "link", names[i], links[i].sessions);
-	put_family(out, "link_can_lose_nodes", "gauge", "Number of additional voter failures that the linked cluster can tolerate.");
-	for (int i = 0; i < n; i++)
-	{
-		if (links[i].open)
-			put_sample(out, "link_can_lose_nodes", "link", names[i], links[i].can_lose);
-	}
-	pfree(links);
-}
-
-static void
 put_damage(StringInfo out)
 {
 	static const char *const kinds[QDB_NDAMAGE_KINDS] = {"page", "wal", "file", "table"};
@@ -582,7 +565,6 @@ qdb_get_metrics(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 	put_slots(out);
 	put_router(out);
 	put_pool(out, status->state);
-	put_links(out, status->state);
 	put_webhooks(out, status);
 	qdb_call_features(put_metrics, out, status);
 }

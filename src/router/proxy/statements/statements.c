@@ -238,8 +238,8 @@ forget_since(QdbStatements *all, uint64 serial)
 }
 
 /* The session can no longer move.  Its backend may still need the statements of earlier backends, so those stay. */
-void
-qdb_stop_storing_statements(QdbStatements *all)
+static void
+stop_storing(QdbStatements *all)
 {
 	if (!all->overflowed)
 		forget_since(all, all->bequeathed + 1);
@@ -250,7 +250,7 @@ static void
 check_size(QdbStatements *all)
 {
 	if (all->bytes > KEPT_BYTES)
-		qdb_stop_storing_statements(all);
+		stop_storing(all);
 }
 
 /* ---- the changes of a request ---- */
@@ -281,7 +281,7 @@ qdb_statement_requested(QdbStatements *all, const QdbMessage *request, uint64 po
 	const char *first = qdb_take_string(&body);
 
 	if (unkept)
-		qdb_stop_storing_statements(all);
+		stop_storing(all);
 	if (all->overflowed)
 		return;
 	if (first == NULL)

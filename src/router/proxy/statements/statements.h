@@ -50,7 +50,6 @@ extern void qdb_settle_statements(QdbStatements *all, bool drop_unnamed);
 extern const char *qdb_request_text(const QdbStatements *all, const QdbMessage *request);
 extern void qdb_mark_statements(QdbStatements *all);
 extern void qdb_forget_statement_mark(QdbStatements *all);
-extern void qdb_stop_storing_statements(QdbStatements *all);
 
 /* Only for a session that has ended, or has deallocated its statements: its backend may have yet to get them. */
 extern void qdb_free_statements(QdbStatements *all);
