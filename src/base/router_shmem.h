@@ -93,7 +93,7 @@ typedef enum QdbRouterObstacle
 	QDB_ROUTER_HAS_PREDECESSOR
 } QdbRouterObstacle;
 
-/* Between the main router (router/proxy/hold.c) and a coordinator that stops an idle cluster. */
+/* Between the main router (router/proxy/pool/hold.c) and a coordinator that stops an idle cluster. */
 typedef struct QdbRouterHold
 {
 	/* Written by the coordinator. */

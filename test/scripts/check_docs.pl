@@ -125,6 +125,7 @@ sub bad_citations
 {
 	my ($file, $code) = @_;
 	my @bad;
+	$code =~ s{(?<![\w/])(?=(?:proxy|backend)/\w)}{router/}g;	# the router's files are cited without their first directory
 	while ($code =~ /\b(I\d+)\b|\bpostgres[.]md\s+(\d+)|\b(hazards? \d+)|\b((?:$ours)(?:\/\w+)+[.][ch])\b|(?<![\w-])([a-z]\w*[.]md)\b/g)
 	{
 		my ($rule, $number, $old, $name, $page) = ($1, $2, $3, $4, $5);

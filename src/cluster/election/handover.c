@@ -503,7 +503,7 @@ short_turn(void)
 	pg_usleep(1000);
 }
 
-/* Routed backends postpone their exit until this is done (router/backend/grace.c). */
+/* Routed backends postpone their exit until this is done (router/backend/login/grace.c). */
 static void
 drain_for_shutdown(void)
 {

@@ -195,13 +195,13 @@ typedef enum QdbReplayKind
 	QDB_REPLAY_WRITES			/* any other locks, changes or sequence values */
 } QdbReplayKind;
 
-/* The size of each value that a request has generated; see backend/values.c. */
+/* The size of each value that a request has generated; see backend/replay/values.c. */
 #define QDB_GENERATED_SIZE		40
 
 /* Describes one request of an open transaction, and the transaction after it. */
 typedef struct QdbTranscriptNote
 {
-	QdbBytes	summary;		/* of the response; see backend/replay.c */
+	QdbBytes	summary;		/* of the response; see backend/replay/transcript.c */
 	uint64_t	start;			/* of the transaction, as now() returns it */
 	QdbBytes	values;
 	uint8_t		kind;			/* QdbReplayKind; if none, the rest is zero */
@@ -282,7 +282,7 @@ typedef enum QdbNoteKind
 	/* QDB_FEATURE_SUPPLY, all from the backend */
 	QDB_NOTE_SUPPLY = 27,		/* before WELCOME */
 	QDB_NOTE_SHAPE,				/* before ParseComplete or STATEMENT; see
-								 * backend/shape.c */
+								 * backend/statements/shape.c */
 	QDB_NOTE_WANT,				/* asks for a statement */
 	QDB_NOTE_UNREAD,			/* the messages that preceded the reply, to be
 								 * sent again */
@@ -356,7 +356,7 @@ typedef struct QdbNote
 		{
 			uint64_t	epoch;	/* of the primary that stepped down */
 			uint8_t		pins;	/* those that the note covers */
-			QdbBytes	channels;	/* both are packed by backend/carry.c */
+			QdbBytes	channels;	/* both are packed by backend/carry/transfer.c */
 			QdbBytes	locks;
 		}			carry;
 	};

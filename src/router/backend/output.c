@@ -386,7 +386,7 @@ put_message(char type, const char *body, size_t length)
 
 	/*
 	 * I/O must use the TLS state of the link, not that of the client; see
-	 * login.c.
+	 * login/accept.c.
 	 */
 	if (qdb_phase <= QDB_PHASE_LOGIN)
 		qdb_restore_ssl_in_use(MyProcPort);

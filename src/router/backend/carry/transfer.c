@@ -5,7 +5,7 @@
  *
  * The old backend delays its LEAVE note until the switchover is irrevocable.  It then sends its last
  * notifications and a CARRY note, and keeps its locks until the server restarts.  The new backend
- * listens and locks again, and ends the session unless carry_barrier.c confirms that no other session
+ * listens and locks again, and ends the session unless barrier.c confirms that no other session
  * could notify or lock first.
  *
  *-------------------------------------------------------------------------

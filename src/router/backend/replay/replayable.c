@@ -4,8 +4,8 @@
  *		Decide whether an open transaction can be replayed on another server.
  *
  * A replay is exact if it is known to have re-created all state of the transaction.  So we allow only what
- * leaves no state, or state that a replay compares: responses and settings (replay.c), rows, locks and notifications
- * (changes.c), and generated values (values.c).  Anything that is not allowed here ends the transcript.
+ * leaves no state, or state that a replay compares: responses and settings (transcript.c), rows, locks and
+ * notifications (changes.c), and generated values (values.c).  Anything that is not allowed here ends the transcript.
  *
  * A plain read, command or function takes no lock that is stronger than ACCESS SHARE and changes nothing
  * outside its session, apart from the queries that it executes.  window.c does not delay these.
@@ -226,7 +226,7 @@ qdb_check_started_query_replay(const QueryDesc *query, bool writes)
 
 /* ---- commands and functions ---- */
 
-/* An error in a subtransaction would release the lock without a trace in the WAL; see replay.c. */
+/* An error in a subtransaction would release the lock without a trace in the WAL; see transcript.c. */
 static void
 take_explicit_lock(void)
 {

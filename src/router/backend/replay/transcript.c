@@ -325,7 +325,7 @@ xid_with_locks(char status)
 
 /*
  * A replay that is bound to miss the window would delay other sessions for nothing.  A session that is carried has
- * to abort its transaction before it leaves (carry.c).
+ * to abort its transaction before it leaves (carry/transfer.c).
  */
 static const char *
 why_not_recorded(void)

@@ -6,7 +6,7 @@
  * No hook sees a Bind, so the router sends a statement ahead of any message that names it.  It does so after a
  * Close, whose CloseComplete is our hook.  If SQL names a statement that we lack, we ask the router.  Its reply comes
  * after the messages that it has already forwarded.  PostgreSQL cannot unread those, so we return them, and the
- * router sends them again.  core/router/route.h describes the messages, and proxy/supply.c is the other end.
+ * router sends them again.  core/router/route.h describes the messages, and proxy/statements/supply.c is the other end.
  *
  * The router learns of a Close or DEALLOCATE only at the end of the request.  So each name is accepted only once,
  * or a statement could come back.

@@ -4,7 +4,7 @@
  *		Keep authenticated links to the likely successors, which sessions take when the primary changes.
  *
  * One postmaster forks all backends, so hundreds of sessions would wait for seconds.  A ready link has its process
- * and its TLS session, but no user or database yet (backend/ready.c).  A session continues on it with HELLO, and
+ * and its TLS session, but no user or database yet (backend/login/ready.c).  A session continues on it with HELLO, and
  * is checked as on any other link.  core/router/ready.c decides how many there are.
  *
  *-------------------------------------------------------------------------

@@ -3,9 +3,9 @@
  * parting.c
  *		Ask the backend of an idle session whether the session can give it up.
  *
- * The question is a Sync and a Flush, which backend/parting.c answers with a PARTING note.  That is true only until
- * the next request, so the client's input stays unread until the session has been released or rebalanced.  If that
- * takes too long, the session stays.
+ * The question is a Sync and a Flush, which backend/pool/parting.c answers with a PARTING note.  That is true
+ * only until the next request, so the client's input stays unread until the session has been released or rebalanced.
+ * If that takes too long, the session stays.
  *
  *-------------------------------------------------------------------------
  */

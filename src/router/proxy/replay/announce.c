@@ -4,8 +4,8 @@
  *		Tell a new primary how many open transactions this router is going to replay, and which requests
  *		the change of primary has interrupted.
  *
- * The primary delays other sessions for them (backend/window.c and queue.c).  It has to know before it accepts writes,
- * so these sessions connect as soon as it is elected, even if they are idle.  Every link repeats the
+ * The primary delays other sessions for them (backend/replay/window.c and queue.c).  It has to know before it
+ * accepts writes, so these sessions connect as soon as it is elected, even if they are idle.  Every link repeats the
  * numbers before its HELLO, and so no session of this router can arrive ahead of them.
  *
  *-------------------------------------------------------------------------

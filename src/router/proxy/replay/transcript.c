@@ -5,7 +5,7 @@
  *
  * The backend decides whether a transaction can be replayed: it sends a TRANSCRIPT note at the end of
  * each request for as long as that is so.  We store each note with its request.
- * The next backend compares the responses; see backend/replay.c.
+ * The next backend compares the responses; see backend/replay/transcript.c.
  *
  *-------------------------------------------------------------------------
  */

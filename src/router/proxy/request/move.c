@@ -12,7 +12,7 @@
 
 #include "core/router/carry.h"
 
-/* A request that has run for a shorter time does not keep its place in a lock's queue; see backend/queue.c. */
+/* A request that has run for a shorter time does not keep its place in a lock's queue; see backend/replay/queue.c. */
 #define LOCK_WAIT_US	INT64CONST(10000)
 
 typedef struct Failure
@@ -143,7 +143,8 @@ resolve_request(QdbSession *session, QdbOutcome outcome, bool began)
 		qdb_request_action(request, outcome, session->state.status, session->state.may_resend || !began);
 
 	session->relay.doubt.link.id = 0;
-	if ((outcome == QDB_OUTCOME_NOTHING || (outcome == QDB_OUTCOME_UNKNOWN && has_effects(session))) && end_if_pinned(session))
+	if ((outcome == QDB_OUTCOME_NOTHING || (outcome == QDB_OUTCOME_UNKNOWN && has_effects(session))) &&
+		end_if_pinned(session))
 		return;
 	if (action == QDB_ACTION_RESEND)
 	{

@@ -103,7 +103,7 @@ typedef struct QdbLink
 	bool		announced;		/* ANNOUNCE was sent, and WELCOME has not come */
 	bool		queued;			/* ANNOUNCE has placed the request in the
 								 * queue */
-	bool		uses_pass;		/* instead of certificates; see link_auth.c */
+	bool		uses_pass;		/* instead of certificates; see auth.c */
 	uint64		server_serial;
 	uint64		own_keys;
 	uint8		nonce[16];

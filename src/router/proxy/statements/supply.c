@@ -5,7 +5,7 @@
  *
  * If a client's message names a statement of an earlier backend, we send that statement ahead of the message.
  * SQL can name a statement too, which only the backend notices.  It then asks with a WANT note.
- * core/router/route.h describes the messages, and backend/supply.c is the other end.
+ * core/router/route.h describes the messages, and backend/statements/supply.c is the other end.
  *
  * After an error, PostgreSQL discards messages until the next Sync, ours included.  So a failed request begins a
  * new round, in which each statement is sent again at its first use.  The backend ignores what it has had before.
