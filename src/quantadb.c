@@ -116,7 +116,7 @@ shmem_request(void)
 		prev_shmem_request_hook();
 	qdb_shmem_request();
 	qdb_wal_repair_shmem_request();
-	qdb_routed_shmem_request();
+	qdb_routed_shmem(false);
 	qdb_bootstrap_shmem_request();
 	qdb_call_features(shmem_request);
 }
@@ -135,7 +135,7 @@ shmem_startup(void)
 		qdb_check_shared_layout();
 	qdb_shmem_startup();
 	qdb_wal_repair_shmem_startup();
-	qdb_routed_shmem_startup();
+	qdb_routed_shmem(true);
 	qdb_bootstrap_shmem_startup();
 	qdb_call_features(shmem_startup);
 	if (!IsUnderPostmaster)

@@ -451,21 +451,11 @@ qdb_install_routed(void)
 }
 
 void
-qdb_routed_shmem_request(void)
+qdb_routed_shmem(bool starts)
 {
-	qdb_registry_shmem_request();
-	qdb_carry_shmem_request();
-	qdb_window_shmem_request();
-	qdb_queue_shmem_request();
-	qdb_reasons_shmem_request();
-}
-
-void
-qdb_routed_shmem_startup(void)
-{
-	qdb_registry_shmem_startup();
-	qdb_carry_shmem_startup();
-	qdb_window_shmem_startup();
-	qdb_queue_shmem_startup();
-	qdb_reasons_shmem_startup();
+	qdb_registry_shmem(starts);
+	qdb_carry_shmem(starts);
+	qdb_window_shmem(starts);
+	qdb_queue_shmem(starts);
+	qdb_reasons_shmem(starts);
 }

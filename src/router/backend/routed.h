@@ -18,8 +18,7 @@ extern bool qdb_client_lacks_tls;
 extern void qdb_install_routed(void);
 extern void qdb_watch_output(void);
 extern void qdb_install_replay_window(void);
-extern void qdb_routed_shmem_request(void);
-extern void qdb_routed_shmem_startup(void);
+extern void qdb_routed_shmem(bool starts);	/* false: only requests it */
 
 /* See QdbEffects. */
 extern bool qdb_drain_routed(bool drains);

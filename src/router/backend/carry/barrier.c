@@ -20,7 +20,6 @@
 #include "storage/ipc.h"
 #include "storage/lock.h"
 #include "storage/pmsignal.h"
-#include "storage/shmem.h"
 #include "utils/fmgroids.h"
 
 #include "core/router/carry.h"
@@ -56,23 +55,13 @@ static int64 deadline_us;		/* of the current stage */
 static uint32 nexpected;
 
 void
-qdb_carry_shmem_request(void)
+qdb_carry_shmem(bool starts)
 {
-	RequestAddinShmemSpace(sizeof(CarryBarrier));
-}
+	bool		is_new;
 
-void
-qdb_carry_shmem_startup(void)
-{
-	bool		found;
-	CarryBarrier *memory = ShmemInitStruct("quantadb carried sessions", sizeof(CarryBarrier), &found);
-
-	if (!found)
-	{
-		memset(memory, 0, sizeof(CarryBarrier));
-		pg_atomic_init_u32(&memory->arrived, 0);
-	}
-	barrier = memory;
+	barrier = qdb_use_shmem("quantadb carried sessions", sizeof(CarryBarrier), starts, &is_new);
+	if (is_new)
+		pg_atomic_init_u32(&barrier->arrived, 0);
 }
 
 /* ---- coordinator ---- */

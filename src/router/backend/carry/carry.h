@@ -15,8 +15,7 @@ extern bool qdb_defer_leave(const QdbNote *leave);
 extern void qdb_restore_carried(const QdbNote *note);
 
 /* ---- barrier.c ---- */
-extern void qdb_carry_shmem_request(void);
-extern void qdb_carry_shmem_startup(void);
+extern void qdb_carry_shmem(bool starts);
 extern void qdb_install_carry_barrier(void);
 extern bool qdb_switchover_may_carry(void);
 extern bool qdb_await_departure(void);

@@ -16,7 +16,6 @@
 #include "miscadmin.h"
 #include "storage/ipc.h"
 #include "storage/proc.h"
-#include "storage/shmem.h"
 #include "utils/wait_event.h"
 
 /* These are fractions of quantadb.router_replay_window. */
@@ -42,25 +41,14 @@ typedef struct Queue
 static Queue *queue = NULL;
 static Place *own = NULL;
 
-static Size
-queue_size(void)
-{
-	return offsetof(Queue, places) + MaxBackends * sizeof(Place);
-}
-
 void
-qdb_queue_shmem_request(void)
+qdb_queue_shmem(bool starts)
 {
-	RequestAddinShmemSpace(queue_size());
-}
+	Size		size = offsetof(Queue, places) + MaxBackends * sizeof(Place);
+	bool		is_new;
 
-void
-qdb_queue_shmem_startup(void)
-{
-	bool		found;
-
-	queue = ShmemInitStruct("quantadb interrupted requests", queue_size(), &found);
-	if (found)
+	queue = qdb_use_shmem("quantadb interrupted requests", size, starts, &is_new);
+	if (!is_new)
 		return;
 	pg_atomic_init_u64(&queue->deadline_us, 0);
 	pg_atomic_init_u32(&queue->nplaces, 0);

@@ -17,8 +17,7 @@ extern void qdb_start_replay(uint32 nrequests);
 extern void qdb_report_transcript(char status);
 
 /* ---- window.c ---- */
-extern void qdb_window_shmem_request(void);
-extern void qdb_window_shmem_startup(void);
+extern void qdb_window_shmem(bool starts);
 extern void qdb_take_announcement(const QdbAnnouncement *announcement);
 extern bool qdb_is_overtaken(QdbReplayKind kind);
 extern TransactionId qdb_first_xid_of_epoch(void);
@@ -26,8 +25,7 @@ extern bool qdb_publish_replayed_xid(void);
 extern void qdb_leave_window(bool resends);
 
 /* ---- queue.c ---- */
-extern void qdb_queue_shmem_request(void);
-extern void qdb_queue_shmem_startup(void);
+extern void qdb_queue_shmem(bool starts);
 extern void qdb_join_queue(uint64 sent);
 extern bool qdb_queue_has_time(void);
 extern void qdb_await_turn(void);

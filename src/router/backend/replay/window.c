@@ -23,7 +23,6 @@
 #include "server/executor.h"
 #include "server/handlers.h"
 #include "storage/ipc.h"
-#include "storage/shmem.h"
 #include "utils/snapmgr.h"
 
 #include "core/router/replay.h"
@@ -62,25 +61,14 @@ static ExecutorStart_hook_type next_start;
 static ProcessUtility_hook_type next_utility;
 static object_access_hook_type next_access;
 
-static Size
-window_size(void)
-{
-	return offsetof(Window, replayed) + MaxBackends * sizeof(pg_atomic_uint64);
-}
-
 void
-qdb_window_shmem_request(void)
+qdb_window_shmem(bool starts)
 {
-	RequestAddinShmemSpace(window_size());
-}
+	Size		size = offsetof(Window, replayed) + MaxBackends * sizeof(pg_atomic_uint64);
+	bool		is_new;
 
-void
-qdb_window_shmem_startup(void)
-{
-	bool		found;
-
-	window = ShmemInitStruct("quantadb replay window", window_size(), &found);
-	if (found)
+	window = qdb_use_shmem("quantadb replay window", size, starts, &is_new);
+	if (!is_new)
 		return;
 	pg_atomic_init_u32(&window->passed, QDB_REPLAY_NONE);
 	pg_atomic_init_u64(&window->deadline_us, 0);

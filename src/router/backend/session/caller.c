@@ -96,8 +96,8 @@ qdb_seal_ticket(QdbTicket *ticket)
 	pfree(purpose);
 }
 
-static void
-append_seal(const char *purpose, StringInfo packed)
+void
+qdb_append_seal(const char *purpose, StringInfo packed)
 {
 	uint8		seal[QDB_MAC_SIZE];
 
@@ -107,9 +107,8 @@ append_seal(const char *purpose, StringInfo packed)
 	appendBinaryStringInfo(packed, (char *) seal, sizeof(seal));
 }
 
-/* Returns false if the seal is wrong. */
-static bool
-remove_seal(const char *purpose, QdbBytes *packed)
+bool
+qdb_remove_seal(const char *purpose, QdbBytes *packed)
 {
 	uint8		seal[QDB_MAC_SIZE];
 
@@ -120,30 +119,4 @@ remove_seal(const char *purpose, QdbBytes *packed)
 	packed->length -= sizeof(seal);
 	compute_seal(purpose, packed->data, packed->length, seal);
 	return qdb_same_bytes(seal, packed->data + packed->length, sizeof(seal));
-}
-
-void
-qdb_seal_settings(StringInfo packed)
-{
-	append_seal("settings", packed);
-}
-
-void
-qdb_unseal_settings(QdbBytes *packed)
-{
-	if (!remove_seal("settings", packed))
-		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid session settings received from router")));
-}
-
-void
-qdb_seal_shape(StringInfo packed)
-{
-	append_seal("shape", packed);
-}
-
-void
-qdb_unseal_shape(QdbBytes *packed)
-{
-	if (!remove_seal("shape", packed))
-		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid prepared statement received from router")));
 }

@@ -11,7 +11,6 @@
 
 #include "miscadmin.h"
 #include "storage/proc.h"
-#include "storage/shmem.h"
 #include "storage/spin.h"
 
 #define TEXT_SIZE	128
@@ -35,27 +34,15 @@ typedef struct Reasons
 
 static Reasons *shared = NULL;
 
-static Size
-reasons_size(void)
-{
-	return offsetof(Reasons, entries) + MaxBackends * sizeof(Entry);
-}
-
 void
-qdb_reasons_shmem_request(void)
+qdb_reasons_shmem(bool starts)
 {
-	RequestAddinShmemSpace(reasons_size());
-}
+	Size		size = offsetof(Reasons, entries) + MaxBackends * sizeof(Entry);
+	bool		is_new;
 
-void
-qdb_reasons_shmem_startup(void)
-{
-	bool		found;
-
-	shared = ShmemInitStruct("quantadb reasons of routed sessions", reasons_size(), &found);
-	if (found)
+	shared = qdb_use_shmem("quantadb reasons of routed sessions", size, starts, &is_new);
+	if (!is_new)
 		return;
-	memset(shared, 0, reasons_size());
 	pg_atomic_init_u32(&shared->nfailures, 0);
 	for (int i = 0; i < MaxBackends; i++)
 		SpinLockInit(&shared->entries[i].mutex);

@@ -23,7 +23,6 @@
 #include "storage/pmsignal.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
-#include "storage/shmem.h"
 #include "utils/tuplestore.h"
 
 #include "base/datadir/wrong_tables.h"
@@ -72,27 +71,13 @@ PG_FUNCTION_INFO_V1(qdb_sql_routed_sessions);
 PG_FUNCTION_INFO_V1(qdb_sql_router);
 PG_FUNCTION_INFO_V1(qdb_sql_router_counters);
 
-static Size
-session_list_size(void)
-{
-	return offsetof(SessionList, entries) + MaxBackends * sizeof(Entry);
-}
-
 void
-qdb_registry_shmem_request(void)
+qdb_registry_shmem(bool starts)
 {
-	RequestAddinShmemSpace(session_list_size());
-}
+	Size		size = offsetof(SessionList, entries) + MaxBackends * sizeof(Entry);
+	bool		is_new;
 
-void
-qdb_registry_shmem_startup(void)
-{
-	bool		found;
-	SessionList *memory = ShmemInitStruct("quantadb routed sessions", session_list_size(), &found);
-
-	if (!found)
-		memset(memory, 0, session_list_size());
-	sessions = memory;
+	sessions = qdb_use_shmem("quantadb routed sessions", size, starts, &is_new);
 }
 
 /* An on_shmem_exit callback, so it runs after the last transaction has ended. */

@@ -9,6 +9,7 @@
 
 #include "port/pg_bswap.h"
 #include "storage/ipc.h"
+#include "storage/shmem.h"
 
 const QdbRouteHello *qdb_route_hello = NULL;
 const QdbDistributed *qdb_distributed = NULL;
@@ -114,4 +115,17 @@ void
 qdb_forbid_replay(const char *why)
 {
 	qdb_tell_replay(forbid, why);
+}
+
+/* Unless "starts" is set, this only requests the memory, and returns NULL.  New memory is zeroed. */
+void *
+qdb_use_shmem(const char *name, Size size, bool starts, bool *is_new)
+{
+	bool		found = true;
+	void	   *memory = starts ? ShmemInitStruct(name, size, &found) : NULL;
+
+	if (!starts)
+		RequestAddinShmemSpace(size);
+	*is_new = !found;
+	return found ? memory : memset(memory, 0, size);
 }

@@ -74,6 +74,7 @@ extern bool qdb_transaction_lost;
 /* Exits without sending an ErrorResponse, which the peer would not understand during a handshake. */
 pg_noreturn extern void qdb_reject_link(const char *why);
 
+extern void *qdb_use_shmem(const char *name, Size size, bool starts, bool *is_new);
 extern void qdb_discard_output(void);
 extern void qdb_receive_any_note(char type, uint32 kinds, QdbNote *note);
 extern void qdb_receive_note(QdbNoteKind kind, QdbNote *note);
@@ -87,8 +88,7 @@ extern void qdb_append_message(StringInfo into, char type, const char *body, siz
 extern void qdb_check_lost_transaction(void);
 
 /* ---- registry.c ---- */
-extern void qdb_registry_shmem_request(void);
-extern void qdb_registry_shmem_startup(void);
+extern void qdb_registry_shmem(bool starts);
 extern void qdb_register_routed_session(void);
 extern bool qdb_session_is_superseded(void);
 extern int	qdb_find_moved_session(pid_t client_pid, pid_t *backend);
@@ -119,8 +119,7 @@ typedef enum QdbReasonKind
 	QDB_NUM_REASONS
 } QdbReasonKind;
 
-extern void qdb_reasons_shmem_request(void);
-extern void qdb_reasons_shmem_startup(void);
+extern void qdb_reasons_shmem(bool starts);
 extern void qdb_publish_reason(QdbReasonKind kind, const char *text);
 extern void qdb_leave_replay_failure(const char *why);
 extern void qdb_explain_lost_transaction(void);
@@ -161,12 +160,10 @@ extern void qdb_check_link_token(void);
 
 /* The following do nothing in a session that came through a member's router. */
 extern void qdb_seal_ticket(QdbTicket *ticket);
-extern void qdb_seal_settings(StringInfo packed);
-extern void qdb_seal_shape(StringInfo packed);
+extern void qdb_append_seal(const char *purpose, StringInfo packed);
 
-/* Removes the seal, and raises FATAL if it is not that of this session's user and database. */
-extern void qdb_unseal_settings(QdbBytes *packed);
-extern void qdb_unseal_shape(QdbBytes *packed);
+/* Returns false if the seal is not that of this purpose, and of this session's user and database. */
+extern bool qdb_remove_seal(const char *purpose, QdbBytes *packed);
 
 /* ---- caller_fence.c ---- */
 

@@ -165,7 +165,7 @@ qdb_pack_settings(StringInfo packed)
 	qdb_pack_libraries(packed);
 	qdb_pack_sequence_names(packed);
 	qdb_pack_login_statements(packed);
-	qdb_seal_settings(packed);
+	qdb_append_seal("settings", packed);
 }
 
 static uint64
@@ -443,7 +443,8 @@ qdb_unpack_settings(QdbBytes packed, bool reloaded)
 	bool		has_defaults = false;
 	Entry	   *entry;
 
-	qdb_unseal_settings(&packed);
+	if (!qdb_remove_seal("settings", &packed))
+		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid session settings received from router")));
 	unpack_extras(packed);
 	while ((entry = take_entry(&packed)) != NULL && entry->source != PGC_S_SESSION)
 	{

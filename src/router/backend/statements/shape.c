@@ -122,7 +122,7 @@ qdb_send_shape(const CachedPlanSource *source, int location, int length)
 	for (int i = 0; i < source->num_params; i++)
 		pq_sendint32(&shape, source->param_types[i]);
 	add_result(&shape, source->resultDesc);
-	qdb_seal_shape(&shape);
+	qdb_append_seal("shape", &shape);
 	note.shape.data = (const uint8 *) shape.data;
 	note.shape.length = shape.len;
 	if (shape.len <= QDB_NOTE_MAX_BYTES)
@@ -170,7 +170,8 @@ qdb_read_shape(QdbBytes packed, QdbBytes body, bool from_sql, QdbShaped *stateme
 	int			ntypes;
 	Oid		   *types;
 
-	qdb_unseal_shape(&packed);
+	if (!qdb_remove_seal("shape", &packed))
+		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid prepared statement received from router")));
 	shape.data = (char *) unconstify(uint8 *, packed.data);
 	shape.len = packed.length;
 	if (pq_getmsgbyte(&shape) != SHAPE_VERSION)
