@@ -23,7 +23,6 @@
 #include "base/standby_wait.h"
 #include "base/monitor/vitals.h"
 #include "cluster/election/symptoms.h"
-#include "config/trial.h"
 #include "net/keys.h"
 #include "net/pass.h"
 #include "server/layout.h"
@@ -34,7 +33,6 @@
 #include "failover/wal_files.h"
 #include "router/backend/routed.h"
 #include "slots/slots.h"
-#include "tableam/tableam.h"
 #include "wal/wal.h"
 #include "witness/witness.h"
 
@@ -101,13 +99,15 @@ QdbEffects	qdb_effects = {
 	.end_recovery_of_copy = qdb_end_recovery_of_copy,
 };
 
-static const QdbTableRecords table_records = {
-	.redo = qdb_table_redo,
-	.desc = qdb_table_desc,
-	.identify = qdb_table_identify,
-	.mask = qdb_table_mask,
-	.decode = qdb_table_decode,
-};
+static void
+register_rmgr(void)
+{
+	const QdbTableRecords *records = NULL;
+
+	qdb_foreach_feature(feature)
+		records = records != NULL ? records : feature->table_records;
+	qdb_register_rmgr(records);
+}
 
 static void
 shmem_request(void)
@@ -205,10 +205,9 @@ define_adoption(void)
 static void
 init_trial(void)
 {
-	qdb_prepare_trial();
 	qdb_own_settings();
 	qdb_raise_to_demand();
-	qdb_register_rmgr(&table_records);
+	register_rmgr();
 	prev_shmem_request_hook = shmem_request_hook;
 	shmem_request_hook = shmem_request;
 }
@@ -217,6 +216,7 @@ void
 _PG_init(void)
 {
 	bool		member;
+	bool		is_trial = false;
 
 	/*
 	 * CREATE EXTENSION or LOAD in a server without the preload: SQL functions
@@ -237,13 +237,14 @@ _PG_init(void)
 	{
 		qdb_boot_for_upgrade();
 		qdb_define_settings();
-		qdb_register_rmgr(&table_records);
+		register_rmgr();
 		qdb_call_features(install_for_pg_upgrade);
 		return;
 	}
 
 	qdb_define_settings();
-	if (qdb_is_trial())
+	qdb_ask_features(is_trial, prepare_trial);
+	if (is_trial)
 	{
 		init_trial();
 		return;
@@ -251,7 +252,7 @@ _PG_init(void)
 	qdb_guard_settings();
 	qdb_guest_begin();
 	qdb_read_passphrase();
-	qdb_register_rmgr(&table_records);
+	register_rmgr();
 
 	prev_shmem_request_hook = shmem_request_hook;
 	shmem_request_hook = shmem_request;

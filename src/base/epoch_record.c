@@ -28,7 +28,19 @@
 
 #define PREFIX		"quantadb epoch"
 
+/* All NULL if no feature has an access method. */
 static QdbTableRecords table;
+
+/* The SQLSTATE is not that of damage, for which failover/halt.c would clone the node. */
+static void
+require_table(void)
+{
+	if (table.redo == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot process WAL or pages of a quantadb table: QuantaDB was built without \"tableam\""),
+				 errhint("Install a build that has this feature, and restart the server.")));
+}
 
 static bool
 is_epoch(XLogReaderState *record)
@@ -61,7 +73,10 @@ rmgr_redo(XLogReaderState *record)
 	if (is_epoch(record))
 		epoch_redo(record);
 	else
+	{
+		require_table();
 		table.redo(record);
+	}
 }
 
 static void
@@ -80,28 +95,31 @@ rmgr_desc(StringInfo buf, XLogReaderState *record)
 {
 	if (is_epoch(record))
 		epoch_desc(buf, record);
-	else
+	else if (table.desc != NULL)
 		table.desc(buf, record);
 }
 
 static const char *
 rmgr_identify(uint8 info)
 {
-	return (info & QDB_RMGR_OPMASK) == XLOG_QDB_EPOCH ? "EPOCH" : table.identify(info);
+	return (info & QDB_RMGR_OPMASK) == XLOG_QDB_EPOCH ? "EPOCH" : table.identify ? table.identify(info) : NULL;
 }
 
 /* Pages are the access method's only. */
 static void
 rmgr_mask(char *page, BlockNumber blkno)
 {
+	require_table();
 	table.mask(page, blkno);
 }
 
 static void
 rmgr_decode(struct LogicalDecodingContext *ctx, struct XLogRecordBuffer *buf)
 {
-	if (!is_epoch(buf->record))
-		table.decode(ctx, buf);
+	if (is_epoch(buf->record))
+		return;
+	require_table();
+	table.decode(ctx, buf);
 }
 
 static const RmgrData rmgr = {
@@ -116,7 +134,8 @@ static const RmgrData rmgr = {
 void
 qdb_register_rmgr(const QdbTableRecords *records)
 {
-	table = *records;
+	if (records != NULL)
+		table = *records;
 	RegisterCustomRmgr(QDB_RMGR_ID, unconstify(RmgrData *, &rmgr));
 }
 

@@ -16,6 +16,7 @@
 
 #include "core/state/state.h"
 
+struct Port;
 struct QdbProblemList;
 struct QdbStatus;
 
@@ -36,6 +37,19 @@ typedef struct QdbFeature
 	/* Replaces install and the functions for shared memory in a server that pg_upgrade has started. */
 	void		(*install_for_pg_upgrade) (void);
 
+	/* In the postmaster, after define_settings.  Returns true in a trial start, which installs nothing. */
+	bool		(*prepare_trial) (void);
+
+	/* Called once, before install.  Unless they return NULL, sessions call these tables at their events. */
+	const struct QdbSessionCallbacks *(*session_callbacks) (void);
+	const struct QdbDistributed *(*distributed) (void);
+
+	/* In a backend, when a client has logged in, including a replication client. */
+	void		(*after_login) (const struct Port *port);
+
+	/* The WAL records of a table access method (base/epoch_record.h). */
+	const struct QdbTableRecords *table_records;
+
 	/* In the coordinator (cluster/part.h). */
 	const struct QdbCoordinatorPart *coordinator;
 
@@ -54,6 +68,9 @@ typedef struct QdbFeature
 	/* In any process; see the functions below. */
 	bool		(*switchover_is_unsafe) (uint64 target, char why[QDB_REASON_SIZE]);
 	int			(*member_differences) (uint64 member, char names[QDB_REASON_SIZE]);
+
+	/* In any process of a member; see base/datadir/wrong_tables.h.  Returns NULL or a static text. */
+	const char *(*why_tables_are_wrong) (void);
 
 	/* Is this a page of the feature, with a row that a matching transaction has changed? */
 	bool		(*page_has_writer) (char *page, QdbXidTest matches, void *arg);
@@ -93,16 +110,22 @@ extern const QdbFeature *const qdb_features[];
 				feature->member(__VA_ARGS__); \
 	} while (0)
 
+/* Likewise, but only as long as "result" is NULL or false. */
+#define qdb_ask_features(result, member, ...) \
+	do { \
+		qdb_foreach_feature(feature) \
+			if (feature->member != NULL && !(result)) \
+				(result) = feature->member(__VA_ARGS__); \
+	} while (0)
+
 /* On the primary: would an unforced switchover to this member cause damage that waiting or a repair can avoid? */
 static inline bool
 qdb_switchover_is_unsafe(uint64 target, char why[QDB_REASON_SIZE])
 {
-	qdb_foreach_feature(feature)
-	{
-		if (feature->switchover_is_unsafe != NULL && feature->switchover_is_unsafe(target, why))
-			return true;
-	}
-	return false;
+	bool		unsafe = false;
+
+	qdb_ask_features(unsafe, switchover_is_unsafe, target, why);
+	return unsafe;
 }
 
 /* Counts and names the settings in which a member differs from the primary, or without one from this node. */

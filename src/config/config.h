@@ -130,7 +130,7 @@ extern const char *qdb_inner_tablespaces(void);
 
 extern Size qdb_logins_size(void);
 extern void qdb_logins_startup(void);
-extern void qdb_install_config_hooks(void);
+extern void qdb_note_login(const struct Port *port);
 
 /*
  * Returns true if the pg_hba.conf rules in config would certainly refuse a

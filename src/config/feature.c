@@ -13,6 +13,7 @@
 #include "cluster/part.h"
 #include "config/config.h"
 #include "config/steps.h"
+#include "config/trial.h"
 #include "core/problems/list.h"
 
 static void
@@ -47,9 +48,10 @@ cluster_problems(QdbProblemList *list, const QdbStatus *status)
 
 const QdbFeature qdb_config_feature = {
 	.define_settings = define_settings,
-	.install = qdb_install_config_hooks,
 	.shmem_request = qdb_configs_shmem_request,
 	.shmem_startup = qdb_configs_shmem_startup,
+	.prepare_trial = qdb_prepare_trial,
+	.after_login = qdb_note_login,
 	.coordinator = &qdb_config_part,
 	.cluster_problems = cluster_problems,
 	.switchover_is_unsafe = qdb_find_switchover_harm,

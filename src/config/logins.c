@@ -30,8 +30,6 @@
 #include "utils/catcache.h"
 #include "utils/syscache.h"
 
-#include "session/hooks.h"
-
 #define MAX_ROLES		16
 
 /*
@@ -132,17 +130,11 @@ note_login(const Port *port)
 	LWLockRelease(qdb_shared->state_lock);
 }
 
-static void
-after_login(const Port *port)
+void
+qdb_note_login(const Port *port)
 {
 	note_login(port);
 	qdb_remember_login_rule(port);
-}
-
-void
-qdb_install_config_hooks(void)
-{
-	qdb_after_login = after_login;
 }
 
 static Match

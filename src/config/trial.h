@@ -46,9 +46,7 @@ extern QdbTrialResult qdb_poll_trial(char **why);
 
 /* ---- trial_server.c: the postmaster of the trial ---- */
 
-extern bool qdb_is_trial(void);
-
-/* Call instead of preparing a member, after the parameters have been defined. */
-extern void qdb_prepare_trial(void);
+/* Returns false, and does nothing, in any other postmaster. */
+extern bool qdb_prepare_trial(void);
 
 #endif							/* QDB_CONFIG_TRIAL_H */

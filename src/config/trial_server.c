@@ -34,12 +34,6 @@
 static bool uses_ssl;
 static int	configured_workers;
 
-bool
-qdb_is_trial(void)
-{
-	return getenv(QDB_TRIAL_DIRECTORY) != NULL;
-}
-
 static uint64
 number_from_member(const char *variable)
 {
@@ -162,13 +156,16 @@ finish_trial(int code, Datum arg)
 		ereport(FATAL, (errcode_for_file_access(), errmsg("could not write the result of the trial: %m")));
 }
 
-void
+bool
 qdb_prepare_trial(void)
 {
+	if (getenv(QDB_TRIAL_DIRECTORY) == NULL)
+		return false;
 	configured_workers = max_worker_processes;
 
 	/* The postmaster would look for the certificate in the scratch directory. */
 	uses_ssl = EnableSSL;
 	EnableSSL = false;
 	before_shmem_exit(finish_trial, (Datum) 0);
+	return true;
 }

@@ -104,4 +104,5 @@ const QdbFeature qdb_repair_feature = {
 	.before_resync = qdb_void_lengths,
 	.coordinator = &part,
 	.put_metrics = put_metrics,
+	.why_tables_are_wrong = qdb_why_file_is_short,
 };

@@ -27,7 +27,6 @@
 #include "base/callbacks.h"
 #include "base/datadir/damage.h"
 #include "base/datadir/file.h"
-#include "base/datadir/wrong_tables.h"
 #include "base/settings/limit_change.h"
 #include "server/files.h"
 #include "server/hooks.h"
@@ -336,7 +335,6 @@ check_login(Port *port, int status)
 void
 qdb_install_length_check(void)
 {
-	qdb_short_file_hook = qdb_why_file_is_short;
 	qdb_wrap_login(QDB_LAYER_SHORT_FILES, check_login, &next_login);
 	next_xact = qdb_wrap_rmgr(QDB_LAYER_SHORT_FILES, RM_XACT_ID, &(RmgrData) {.rm_redo = redo_xact});
 	next_storage = qdb_wrap_rmgr(QDB_LAYER_SHORT_FILES, RM_SMGR_ID, &(RmgrData) {.rm_redo = redo_storage});

@@ -69,14 +69,12 @@ heap_page_has_writer(Page page, TransactionId *next_xid)
 bool
 qdb_page_has_running_writer(Page page, TransactionId next_xid)
 {
+	bool		found = false;
+
 	if (PageGetSpecialSize(page) == 0)
 		return heap_page_has_writer(page, &next_xid);
-	qdb_foreach_feature(feature)
-	{
-		if (feature->page_has_writer != NULL && feature->page_has_writer(page, may_be_running, &next_xid))
-			return true;
-	}
-	return false;
+	qdb_ask_features(found, page_has_writer, page, may_be_running, &next_xid);
+	return found;
 }
 
 /* VACUUM finds a concurrent split of a B-tree leaf by a mark in the special space, which a standby lacks. */

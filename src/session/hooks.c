@@ -30,6 +30,7 @@
 #include "session/hooks.h"
 #include "base/bootstrap.h"
 #include "base/datadir/datadir.h"
+#include "base/feature.h"
 #include "base/nontransactional.h"
 #include "base/status.h"
 #include "server/walsender.h"
@@ -37,8 +38,7 @@
 #include "server/handlers.h"
 #include "server/hooks.h"
 
-const QdbSessionCallbacks *qdb_session_callbacks = NULL;
-void		(*qdb_after_login) (const Port *port) = NULL;
+static const QdbSessionCallbacks *callbacks = NULL; /* unless a feature has them */
 
 static ExecutorStart_hook_type prev_executor_start = NULL;
 static ExecutorRun_hook_type prev_executor_run = NULL;
@@ -160,18 +160,21 @@ on_transaction(XactEvent event, void *arg)
 			commit_began_us = TransactionIdIsValid(GetTopTransactionIdIfAny()) ? qdb_now_us() : 0;
 			CHECK_FOR_INTERRUPTS();
 			qdb_check_commit();
-			qdb_session_callbacks->before_commit();
+			if (callbacks != NULL)
+				callbacks->before_commit();
 			break;
 		case XACT_EVENT_COMMIT:
 			qdb_release_signals();
 			if (commit_began_us != 0)
 				qdb_observe(&qdb_shared->counters.commits, qdb_now_us() - commit_began_us);
 			end_transaction(true);
-			qdb_session_callbacks->after_commit();
+			if (callbacks != NULL)
+				callbacks->after_commit();
 			break;
 		case XACT_EVENT_PREPARE:
 		case XACT_EVENT_ABORT:
-			qdb_session_callbacks->after_prepare_or_abort();
+			if (callbacks != NULL)
+				callbacks->after_prepare_or_abort();
 			qdb_release_signals();
 			end_transaction(event == XACT_EVENT_PREPARE);
 			break;
@@ -187,7 +190,8 @@ on_transaction(XactEvent event, void *arg)
 static void
 before_commit_record(XactEvent event, void *arg)
 {
-	qdb_session_callbacks->after_callbacks(event);
+	if (callbacks != NULL)
+		callbacks->after_callbacks(event);
 	if ((event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE) || qdb_shared == NULL || !qdb_shared->member)
 		return;
 	if (commit_began_us == 0 && TransactionIdIsValid(GetTopTransactionIdIfAny()))
@@ -339,7 +343,8 @@ check_read(QdbGate gate, QueryDesc *query, int eflags)
 	bool		asks = strict && !is_renewed && qdb_read_must_ask();
 	XLogRecPtr	quorum = InvalidXLogRecPtr;
 
-	qdb_session_callbacks->before_read(gate, query->plannedstmt);
+	if (callbacks != NULL)
+		callbacks->before_read(gate, query->plannedstmt);
 	qdb_check_lag(gate, query->plannedstmt);
 	if (asks || wanted != InvalidXLogRecPtr || qdb_wants_new_snapshot())
 	{
@@ -747,8 +752,7 @@ client_authentication(Port *port, int status)
 	if (status != STATUS_OK)
 		return;
 	logs_in = true;
-	if (qdb_after_login != NULL)
-		qdb_after_login(port);
+	qdb_call_features(after_login, port);
 	if (am_walsender)
 	{
 		qdb_require_walsnd_entry();
@@ -774,6 +778,7 @@ client_authentication(Port *port, int status)
 void
 qdb_install_hooks(void)
 {
+	qdb_ask_features(callbacks, session_callbacks);
 	qdb_wrap_executor_start(QDB_LAYER_SESSION, executor_start, &prev_executor_start);
 	qdb_wrap_executor_run(QDB_LAYER_SESSION, executor_run, &prev_executor_run);
 	qdb_wrap_utility(QDB_LAYER_SESSION, process_utility, &prev_process_utility);

@@ -156,11 +156,4 @@ typedef struct QdbSessionCallbacks
 	void		(*after_callbacks) (XactEvent event);
 } QdbSessionCallbacks;
 
-/* Must be set while the library is loaded. */
-extern const QdbSessionCallbacks *qdb_session_callbacks;
-
-/* If set, called when a client has logged in, including a replication client. */
-struct Port;
-extern void (*qdb_after_login) (const struct Port *port);
-
 #endif							/* QDB_HOOKS_H */

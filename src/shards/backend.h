@@ -13,6 +13,7 @@
 #include "session/hooks.h"
 
 /* ---- citus_hooks.c ---- */
+extern const QdbSessionCallbacks qdb_citus_callbacks;
 extern void qdb_install_shard_hooks(void);
 
 /* ---- citus_planner.c ---- */

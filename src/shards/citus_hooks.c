@@ -10,12 +10,10 @@
 #include "base/base.h"
 
 #include "access/xact.h"
-#include "utils/guc.h"
 #include "utils/memutils.h"
 
 #include "shards/backend.h"
 #include "shards/citus.h"
-#include "core/shards/shard_check.h"
 #include "router/backend/distributed.h"
 #include "server/executor.h"
 #include "server/hooks.h"
@@ -147,7 +145,7 @@ before_commit(void)
 	qdb_watch_remote_commit();
 }
 
-static const QdbSessionCallbacks session_callbacks = {
+const QdbSessionCallbacks qdb_citus_callbacks = {
 	.before_read = qdb_check_prepared_list,
 	.before_commit = before_commit,
 	.after_commit = qdb_watch_remote_commit,
@@ -155,14 +153,9 @@ static const QdbSessionCallbacks session_callbacks = {
 	.after_callbacks = qdb_check_remote_commit,
 };
 
-/* The callbacks are set on every server.  Citus is always the first library to be loaded. */
 void
 qdb_install_shard_hooks(void)
 {
-	qdb_session_callbacks = &session_callbacks;
-	qdb_distributed = &qdb_routed_citus;
-	if (GetConfigOption(QDB_CITUS_VERSION, true, false) == NULL)
-		return;
 	qdb_wrap_executor_start(QDB_LAYER_CITUS, executor_start, &next_start);
 	qdb_wrap_executor_run(QDB_LAYER_CITUS, executor_run, &next_run);
 	qdb_wrap_utility(QDB_LAYER_CITUS, process_utility, &next_utility);

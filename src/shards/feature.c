@@ -7,6 +7,8 @@
  */
 #include "postgres.h"
 
+#include "utils/guc.h"
+
 #include "base/feature.h"
 #include "core/problems/list.h"
 #include "http/http.h"
@@ -14,11 +16,33 @@
 #include "shards/internal.h"
 #include "shards/stats.h"
 
+/* Citus is always the first library to be loaded. */
+static bool
+has_citus(void)
+{
+	return GetConfigOption(QDB_CITUS_VERSION, true, false) != NULL;
+}
+
+static const QdbSessionCallbacks *
+session_callbacks(void)
+{
+	return has_citus() ? &qdb_citus_callbacks : NULL;
+}
+
+static const struct QdbDistributed *
+distributed(void)
+{
+	return has_citus() ? &qdb_routed_citus : NULL;
+}
+
 static void
 install(void)
 {
+	if (!has_citus())
+		return;
 	qdb_install_shard_hooks();
-	qdb_register_shard_launcher();
+	qdb_register_worker("quantadb shards", "qdb_shard_launcher_main", BgWorkerStart_RecoveryFinished,
+						BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION);
 }
 
 /* Only the primary of a coordinator group knows the groups. */
@@ -56,6 +80,8 @@ const QdbFeature qdb_shards_feature = {
 	.install = install,
 	.shmem_request = qdb_shard_stats_shmem_request,
 	.shmem_startup = qdb_shard_stats_shmem_startup,
+	.session_callbacks = session_callbacks,
+	.distributed = distributed,
 	.put_metrics = put_metrics,
 	.own_problems = own_problems,
 };

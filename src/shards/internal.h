@@ -99,9 +99,6 @@ extern void qdb_end_group_change(void);
 extern void qdb_require_preload(void);
 
 /* ---- launcher.c and resolver.c ---- */
-
-/* Does nothing on a server that has not loaded Citus. */
-extern void qdb_register_shard_launcher(void);
 extern PGDLLEXPORT void qdb_shard_launcher_main(Datum arg);
 
 /* The argument is the database.  bgw_extra[0] is true if the groups are to be probed too. */

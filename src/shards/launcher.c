@@ -259,11 +259,3 @@ qdb_shard_launcher_main(Datum arg)
 		next_us = qdb_now_us() + pause_us;
 	}
 }
-
-void
-qdb_register_shard_launcher(void)
-{
-	if (GetConfigOption(QDB_CITUS_VERSION, true, false) != NULL)
-		qdb_register_worker("quantadb shards", "qdb_shard_launcher_main", BgWorkerStart_RecoveryFinished,
-							BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION);
-}

@@ -7,6 +7,7 @@
  */
 #include "tableam/tableam.h"
 
+#include "base/epoch_record.h"
 #include "base/feature.h"
 #include "tableam/page.h"
 
@@ -28,8 +29,17 @@ page_has_writer(char *page, QdbXidTest matches, void *arg)
 	return false;
 }
 
+static const QdbTableRecords table_records = {
+	.redo = qdb_table_redo,
+	.desc = qdb_table_desc,
+	.identify = qdb_table_identify,
+	.mask = qdb_table_mask,
+	.decode = qdb_table_decode,
+};
+
 const QdbFeature qdb_tableam_feature = {
 	.install = qdb_table_install_hooks,
 	.install_for_pg_upgrade = qdb_table_install_hooks,
+	.table_records = &table_records,
 	.page_has_writer = page_has_writer,
 };

@@ -1,5 +1,6 @@
 # QuantaCommitHooks.pm
 #	A cluster that preloads commit_hooks.c where a sharded cluster preloads Citus.
+#	The placeholder citus.version makes QuantaDB take it for Citus.
 package QuantaCommitHooks;
 
 use strict;
@@ -16,7 +17,8 @@ sub new_hooked_cluster
 	chomp(my $include = QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_config", '--includedir-server'));
 	my $library = $c->preload_library('commit_hooks', "-I$include");
 	chmod(0755, $library) or die "could not make $library readable: $!";
-	$c->{conf} = "shared_preload_libraries = '$library, quantadb'\nquantadb.router_timeout = 2min\n" . ($conf // '');
+	$c->{conf} = "shared_preload_libraries = '$library, quantadb'\ncitus.version = '14.0.1'\n"
+	  . "quantadb.router_timeout = 2min\n" . ($conf // '');
 	$c->create_first(1);
 	$c->init(1);
 	$c->join_copy($_) for 2, 3;

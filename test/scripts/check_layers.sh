@@ -8,7 +8,7 @@
 # net: core, server, base and itself; every other folder of the engine these, cluster raft too,
 # resync failover too, and api session too.  The two halves of the router do not include each other.
 # A feature includes the engine, and the engine neither includes nor calls a feature.
-# quantadb.c wires them and includes anything.  core and raft include no header of
+# quantadb.c wires the engine, and features.c lists the features.  core and raft include no header of
 # PostgreSQL, and core is plain C without allocator, clock or I/O.  Only the folder server
 # asks for PostgreSQL's version.  Prints TAP-like lines; run after make.
 #
@@ -68,13 +68,27 @@ done
 
 # A declaration in a header of the engine would hide a call from the check above.
 result "the engine calls no feature" \
-	"$(nm -g -A src/*/*.o src/*/*/*.o | awk -v features="^src/($features)/" '
+	"$(nm -g -A src/quantadb.o src/*/*.o src/*/*/*.o | awk -v features="^src/($features)/" '
 		$(NF - 1) == "U" && $1 !~ features {users[$NF] = $1}
 		$(NF - 1) != "U" && $1 ~ features {offered[$NF] = 1; n++}
 		END {
 			if (n == 0) print "no object files of features: run make first"
 			for (name in users) if (name in offered) print users[name], name
 		}')"
+
+# A feature could otherwise have itself called through a pointer that it stores.  qdb_co has only data.
+engine_files=$(find src -name '*.[ch]' | grep -vE "^src/($features|bin|operator)/")
+# shellcheck disable=SC2086 # no file name has a space
+variables=$(sed -nE 's/^extern [^(]*(\(\*)?\b(qdb_\w+)(\) *\(|[;[]).*/\2/p' $engine_files | grep -vx qdb_co | paste -sd '|')
+result "no feature assigns a variable of the engine" \
+	"$([[ "|$variables|" == *'|qdb_effects|'* ]] || echo 'the variables of the engine are not found'
+		grep -rnE --include='*.c' "(^|[^.>[:alnum:]_])($variables)([.]\w+|\[[^]]*\])* =[^=]" src |
+		grep -E "^src/($features)/" || true)"
+
+# shellcheck disable=SC2086
+result "the engine starts no worker of a feature" \
+	"$(grep -rE --include='*.c' '^qdb_\w+_main\(' src | sed -nE "s#^src/($features)/.*:(\w+)\(.*#\"\2\"#p" |
+		grep -nFf - $engine_files || true)"
 
 result "no directory but tableam has more than 50 files" \
 	"$(find src -name '*.[ch]' ! -path 'src/tableam/*' -printf '%h\n' | sort | uniq -c | awk '$1 > 50')"

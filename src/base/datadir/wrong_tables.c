@@ -10,18 +10,19 @@
 #include "access/xlog.h"
 
 #include "base/base.h"
+#include "base/feature.h"
 
 bool		qdb_redo_has_failed = false;
-const char *(*qdb_short_file_hook) (void) = NULL;
 
 const char *
 qdb_why_tables_are_wrong(void)
 {
+	const char *why = qdb_redo_has_failed ? QDB_REDO_FAILED_WHY : NULL;
+
 	if (!qdb_shared->member)
 		return NULL;
-	if (qdb_redo_has_failed)
-		return QDB_REDO_FAILED_WHY;
-	return qdb_short_file_hook != NULL ? qdb_short_file_hook() : NULL;
+	qdb_ask_features(why, why_tables_are_wrong);
+	return why;
 }
 
 const char *

@@ -16,9 +16,8 @@
 
 #define QDB_REDO_FAILED_WHY		"a WAL record could not be applied to this node's data"
 
-/* The postmaster sets these before it starts its children.  The function returns NULL if no file is short. */
+/* The postmaster sets this before it starts its children. */
 extern bool qdb_redo_has_failed;
-extern const char *(*qdb_short_file_hook) (void);
 
 /* Returns NULL if the tables can be trusted.  The result is static. */
 extern const char *qdb_why_tables_are_wrong(void);

@@ -38,8 +38,11 @@ typedef struct QdbDistributed
 	bool		(*is_harmless_function) (Oid function);
 } QdbDistributed;
 
-/* Must be set while the library is loaded. */
-extern const QdbDistributed *qdb_distributed;
+/* NULL unless a feature has the table.  Nobody is told then, and every answer is false. */
+extern const QdbDistributed *qdb_distribution;
+
+#define qdb_tell_distributed(event, ...)	(qdb_distribution ? qdb_distribution->event(__VA_ARGS__) : (void) 0)
+#define qdb_ask_distributed(question, ...)	(qdb_distribution && qdb_distribution->question(__VA_ARGS__))
 
 extern const QdbRouteHello *qdb_route_hello;	/* NULL if not routed */
 

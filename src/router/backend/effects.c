@@ -150,7 +150,7 @@ static void
 record_opaque_call(Oid function)
 {
 	qdb_record_effect();
-	if (qdb_is_serving() && !qdb_distributed->is_own_function(function))
+	if (qdb_is_serving() && !qdb_ask_distributed(is_own_function, function))
 		qdb_pin_function_library(function);
 }
 
@@ -160,7 +160,7 @@ qdb_check_function_effects(Oid function)
 {
 	if (builtin_has_effects(function))
 		qdb_record_effect();
-	else if (is_opaque_function(function, false) && !qdb_distributed->is_query_function(function))
+	else if (is_opaque_function(function, false) && !qdb_ask_distributed(is_query_function, function))
 		record_opaque_call(function);
 }
 

@@ -33,9 +33,10 @@
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
 
+#include "base/feature.h"
 #include "base/router_pool.h"
 
-const QdbDistributed *qdb_distributed = NULL;
+const QdbDistributed *qdb_distribution = NULL;
 
 static ClientAuthentication_hook_type next_authentication;
 static ExecutorStart_hook_type next_start;
@@ -72,7 +73,7 @@ executor_start(QueryDesc *query, int eflags)
 		qdb_check_query_effects(query->plannedstmt);
 	next_start(query, eflags);
 	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
-		qdb_distributed->after_executor_start(query->plannedstmt);
+		qdb_tell_distributed(after_executor_start, query->plannedstmt);
 	qdb_check_started_query_replay(query);
 	if (signals)
 		qdb_redirect_signals(query->planstate);
@@ -212,7 +213,7 @@ before_utility(const Node *node, bool top_level)
 	qdb_become_busy();
 	qdb_forbid_resend_now();
 	qdb_check_utility_effects(node);
-	qdb_distributed->before_utility(node);
+	qdb_tell_distributed(before_utility, node);
 	qdb_report_seen();
 	if (kind == TRANS_STMT_ROLLBACK_PREPARED)
 		qdb_fence_caller("roll back a prepared transaction");
@@ -347,7 +348,7 @@ on_transaction(XactEvent event, void *arg)
 		if (event == XACT_EVENT_PRE_PREPARE)
 			qdb_fence_caller("prepare a transaction");
 		else
-			qdb_distributed->before_commit();
+			qdb_tell_distributed(before_commit);
 		qdb_track_before_commit();
 		write_commit_receipt(event, NULL);
 	}
@@ -356,7 +357,7 @@ on_transaction(XactEvent event, void *arg)
 		qdb_track_after_transaction(event != XACT_EVENT_ABORT);
 		qdb_reset_effects();
 		qdb_replay_after_transaction();
-		qdb_distributed->after_transaction();
+		qdb_tell_distributed(after_transaction);
 		qdb_release_caller();
 		continues = notifies = signals = has_receipt = false;
 	}
@@ -399,7 +400,7 @@ authenticated(Port *port, int status)
 	qdb_register_last_callback(write_commit_receipt);
 	qdb_watch_changes();
 	qdb_watch_effects();
-	qdb_distributed->after_login();
+	qdb_tell_distributed(after_login);
 	qdb_watch_seed();
 	if (qdb_route_hello->version2)
 		qdb_watch_signatures();
@@ -414,6 +415,7 @@ authenticated(Port *port, int status)
 void
 qdb_install_routed(void)
 {
+	qdb_ask_features(qdb_distribution, distributed);
 	qdb_wrap_login(QDB_LAYER_ROUTER, authenticated, &next_authentication);
 	qdb_watch_output();
 	qdb_install_carry_barrier();

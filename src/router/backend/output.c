@@ -341,7 +341,7 @@ end_request(char status)
 	qdb_forget_kept_cancel();
 	if (idle && phase == PHASE_SERVING)
 		qdb_report_parting();
-	qdb_distributed->after_request(status);
+	qdb_tell_distributed(after_request, status);
 	qdb_report_session_state(idle);
 	qdb_report_client_check();
 	qdb_report_transcript(status);
@@ -363,7 +363,7 @@ is_about_this_node(QdbBytes error)
 
 	/* Citus raises an error if the postmaster dies while it waits for a worker (core/shards/citus_error.c). */
 	if (MyProc != NULL && (strcmp(sqlstate, "08007") == 0 || strcmp(sqlstate, "XX000") == 0) &&
-		qdb_distributed->was_in_database() && !PostmasterIsAliveInternal())
+		qdb_ask_distributed(was_in_database) && !PostmasterIsAliveInternal())
 		return true;
 	if (MyProc == NULL || (strcmp(sqlstate, "25006") != 0 && strncmp(sqlstate, "57P", 3) != 0 && !lags))
 		return false;

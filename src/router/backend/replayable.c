@@ -156,7 +156,7 @@ qdb_is_plain_function(Oid function)
 	if (*slot == function)
 		return true;
 	if (!is_transparent_function(function, false) && function != F_PG_SLEEP &&
-		!qdb_distributed->is_harmless_function(function) && !reports_cluster_state(function))
+		!qdb_ask_distributed(is_harmless_function, function) && !reports_cluster_state(function))
 		return false;
 	if (function < FirstGenbkiObjectId)
 		*slot = function;
@@ -304,7 +304,7 @@ qdb_check_utility_replay(const Node *node, bool top_level)
 	if (!qdb_transaction_is_replayable() && !qdb_is_replaying())
 		return;
 	if (IsA(node, LockStmt) && top_level && ((const LockStmt *) node)->mode < AccessExclusiveLock &&
-		!qdb_distributed->is_in_database())
+		!qdb_ask_distributed(is_in_database))
 		take_explicit_lock();
 	else if (IsA(node, NotifyStmt))
 		qdb_digest_notification(((const NotifyStmt *) node)->conditionname, ((const NotifyStmt *) node)->payload);

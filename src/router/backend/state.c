@@ -138,7 +138,7 @@ qdb_track_function(Oid function)
 	qdb_pin_function(function);
 	may_have_changed = may_have_changed || function == F_SET_CONFIG ||
 		(function >= FirstNormalObjectId && is_written_in_c(function) &&
-		 !qdb_distributed->is_harmless_function(function));
+		 !qdb_ask_distributed(is_harmless_function, function));
 }
 
 /* Called at each call of a function that may have a SET clause.  The first one can define a custom setting for good. */

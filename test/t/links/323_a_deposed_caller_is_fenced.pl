@@ -8,7 +8,7 @@ use Test::More;
 
 my $conf = "max_prepared_transactions = 10\nquantadb.router_timeout = 2min";
 my $app = new_linked_cluster(n => 3, conf => $conf);
-my $store = new_linked_cluster(n => 3, conf => $conf);
+my $store = new_linked_cluster(n => 3, conf => "$conf\ncitus.version = '14.0.1'");
 my $port = add_link($app, 'store', $store);
 $store->sql(1, 'CREATE TABLE t (x text)');
 $app->sql(1, 'CREATE EXTENSION dblink');

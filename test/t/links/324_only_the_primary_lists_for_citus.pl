@@ -5,7 +5,9 @@ use QuantaCluster;
 use QuantaSession;
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "max_prepared_transactions = 10\nquantadb.router_timeout = 2min");
+# The placeholder stands in for Citus.
+my $conf = "citus.version = '14.0.1'\nmax_prepared_transactions = 10\nquantadb.router_timeout = 2min";
+my $c = QuantaCluster->new_cluster(n => 3, conf => $conf);
 $c->await_routers;
 $c->sql(1, q{BEGIN; CREATE TABLE t (); PREPARE TRANSACTION 'citus_0_1_2_3'});
 my $list = q{SELECT gid FROM pg_prepared_xacts WHERE gid LIKE 'citus\_0\_%' AND database = current_database()};

@@ -5,7 +5,9 @@ use QuantaCluster;
 use QuantaSession qw(query);
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 1, conf => "max_prepared_transactions = 10\nwal_level = logical");
+# The placeholder stands in for Citus.
+my $conf = "citus.version = '14.0.1'\nmax_prepared_transactions = 10\nwal_level = logical";
+my $c = QuantaCluster->new_cluster(n => 1, conf => $conf);
 $c->await_routers;
 $c->sql(1, q{CREATE TABLE shard (i int); CREATE TABLE other (i int);
 	CREATE PUBLICATION citus_shard_move_publication_2_10_1 FOR TABLE shard; CREATE PUBLICATION ordinary FOR TABLE other;
