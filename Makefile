@@ -56,6 +56,18 @@ export PG_CONFIG
 
 -include sql/multimaster/scripts.mk
 
+# A change of WITHOUT compiles one small file and links again; see src/omitted.c.
+optional     = multimaster shards sleep tableam
+ifneq ($(filter-out $(optional),$(WITHOUT)),)
+$(error cannot build without "$(filter-out $(optional),$(WITHOUT))"; WITHOUT takes a list, separated by spaces, of: $(optional))
+endif
+all_objects := $(OBJS)
+objects_without = $(filter-out $(filter-out %/settings.o,$(filter $(1:%=src/%/%),$(all_objects))),$(all_objects))
+OBJS        := $(call objects_without,$(WITHOUT)) build/omitted.o
+EXTRA_CLEAN += $(all_objects) $(all_objects:.o=.d) build/omitted.c build/reduced
+write_omitted = mkdir -p $(@D) && now="$$(bash scripts/omitted.sh $(sort $1))" && \
+	{ [ "$$now" = "$$(cat $@ 2>/dev/null)" ] || printf '%s\n' "$$now" >$@; }
+
 PGXS := $(shell $(PG_CONFIG) --pgxs 2>/dev/null)
 ifneq ($(PGXS),)
 include $(PGXS)
@@ -66,6 +78,8 @@ $(OBJS): build/server
 build/server: always
 	@mkdir -p build && now="$$($(PG_CONFIG) --version) $(strip $(RAFT_CFLAGS) $(RAFT_LIBS))" && \
 		{ [ "$$now" = "$$(cat $@ 2>/dev/null)" ] || echo "$$now" >$@; }
+build/omitted.c: always
+	@$(call write_omitted,$(WITHOUT))
 quantadb.so: src/exports.map $(raft_archive)
 src/core/wire/frame.o: override CPPFLAGS += -DQDB_SERVER_CRC32C
 src/http/dashboard.o: src/http/dashboard.html docs/runbook.md
@@ -139,6 +153,7 @@ docs:
 help::
 	@echo "make             build; on Debian, install missing packages first (WERROR=1: fail on warnings)"
 	@echo "                 libraft: RAFT_SOURCE=directory, or RAFT_CFLAGS=... RAFT_LIBS=..."
+	@echo "                 WITHOUT='$(optional)': leave out any of these, also in make install"
 	@echo "make deps        check the dependencies; on Debian, install those that are missing"
 	@echo "make install     install into the server that PG_CONFIG names"
 	@echo "make demo        three nodes on this machine, the primary killed under load"

@@ -98,6 +98,9 @@ QDB_FEATURES(QDB_DECLARE_FEATURE)
 /* Defined in features.c.  The last element is NULL. */
 extern const QdbFeature *const qdb_features[];
 
+/* The names of those that this build lacks (omitted.c), or "none". */
+extern const char qdb_omitted_features[];
+
 #define qdb_foreach_feature(feature) \
 	for (const QdbFeature *const *feature##_at = qdb_features, *feature; \
 		 (feature = *feature##_at) != NULL; feature##_at++)

@@ -10,6 +10,7 @@
  */
 #include "config/config.h"
 
+#include "base/feature.h"
 #include "common/hashfn.h"
 #include "core/shards/shard_check.h"
 #include "lib/stringinfo.h"
@@ -145,6 +146,8 @@ qdb_describe_own_config(bool reload_failed)
 	(void) put_auth_file(&config, "pg_ident.conf", IdentFileName);
 	if (!qdb_config_lists(qdb_ignore_differences, QDB_INNER_TABLESPACES))
 		put_item(&config, QDB_INNER_TABLESPACES, false, qdb_inner_tablespaces());
+	if (!qdb_config_lists(qdb_ignore_differences, "omitted_features"))
+		put_item(&config, "omitted_features", false, qdb_omitted_features);
 	for (int i = 0; i < n && config.len < QDB_CONFIG_MAX_BYTES - (int) sizeof(QdbConfigItem) - 4; i++)
 	{
 		const char *value = is_compared(settings[i]) ? qdb_setting_text(settings[i], NULL) : NULL;

@@ -70,8 +70,6 @@ static QdbStatement begin_call = {
 };
 static QdbStatement explain_call = {"SELECT quantadb_mm.check_explain($1)", 1, (const Oid[]) {OIDOID}};
 
-bool		qdb_replicate_ddl = true;
-
 static ProcessUtility_hook_type next_utility = NULL;
 static planner_hook_type next_planner = NULL;
 static Command *current = NULL;

@@ -22,8 +22,6 @@
 /* As in quantadb_mm.held_bytes(). */
 #define OVERHEAD_BYTES		200
 
-int			qdb_max_held_kb = 1024 * 1024;
-
 static QdbStatement size_query = {"SELECT quantadb_mm.held_bytes($1)", 1, (const Oid[]) {TEXTOID}};
 
 /* Only this process adds changes of its peer, so the true size is at most this.  It is -1 until it is measured. */

@@ -31,10 +31,6 @@
 #include "multimaster/peers.h"
 #include "multimaster/rights.h"
 
-int			qdb_compare_rate = 1000;
-int			qdb_compare_interval_s = 60;
-int			qdb_keep_deleted_s = 86400;
-
 #define WORKER_NAME			"quantadb peer worker"
 #define SECOND_US			INT64CONST(1000000)
 #define MAX_INTERVAL_S		10

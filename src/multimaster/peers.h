@@ -13,6 +13,7 @@ extern int	qdb_compare_interval_s;
 extern int	qdb_keep_deleted_s; /* -1: no automatic purge */
 extern int	qdb_max_held_kb;
 extern bool qdb_replicate_ddl;
+extern void qdb_define_multimaster_settings(void);
 
 /* In _PG_init of the postmaster, after libpqwalreceiver has been loaded. */
 extern void qdb_install_peer_subscriptions(void);

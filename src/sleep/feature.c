@@ -1,37 +1,19 @@
 /*-------------------------------------------------------------------------
  *
  * feature.c
- *		Serverless mode: its settings, shared memory, status and metrics.
+ *		Serverless mode: its shared memory, status and metrics.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
-#include <limits.h>
-
 #include "storage/ipc.h"
 #include "storage/shmem.h"
-#include "utils/guc.h"
 
 #include "cluster/part.h"
 #include "core/problems/list.h"
 #include "http/http.h"
 #include "sleep/sleep.h"
-
-static void
-define_settings(void)
-{
-	DefineCustomIntVariable("quantadb.sleep_after", "Sets the idle time after which a router member stops the cluster.",
-							"0 disables sleep.", &qdb_sleep_after_ms, 0, 0, INT_MAX,
-							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
-	DefineCustomStringVariable("quantadb.sleep_command", "Sets the shell command that stops the servers of an idle cluster.",
-							   NULL, &qdb_sleep_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
-	DefineCustomStringVariable("quantadb.wake_command", "Sets the shell command that starts the servers of a sleeping cluster.",
-							   NULL, &qdb_wake_command, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
-	DefineCustomIntVariable("quantadb.sleep_timeout", "Sets the time after which a stop or start of the servers counts as failed.",
-							NULL, &qdb_sleep_timeout_ms, 120000, 100, INT_MAX,
-							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
-}
 
 static void
 shmem_request(void)
@@ -151,7 +133,7 @@ static const QdbCoordinatorPart part = {
 };
 
 const QdbFeature qdb_sleep_feature = {
-	.define_settings = define_settings,
+	.define_settings = qdb_define_sleep_settings,
 	.install = qdb_install_sleep_logins,
 	.shmem_request = shmem_request,
 	.shmem_startup = shmem_startup,

@@ -15,6 +15,7 @@ extern int	qdb_sleep_after_ms; /* 0: never */
 extern int	qdb_sleep_timeout_ms;
 extern char *qdb_sleep_command;
 extern char *qdb_wake_command;
+extern void qdb_define_sleep_settings(void);
 
 /* For display.  Written by the coordinator of a router member. */
 typedef struct QdbSleepStatus

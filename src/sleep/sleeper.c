@@ -27,10 +27,6 @@
 #define RECORD_FORMAT	"format=1\nrecord=%d\nepoch=%llu\nmember=%llu\n"
 #define REMOVE_AGAIN_US	INT64CONST(1000000)
 
-int			qdb_sleep_timeout_ms = 120000;
-char	   *qdb_sleep_command = NULL;
-char	   *qdb_wake_command = NULL;
-
 static QdbSleeper sleeper;
 static QdbSleepStatus status;
 static QdbSleepRecord stored = QDB_NO_WAKE_OWED;

@@ -23,8 +23,6 @@ typedef struct Answer
 	QdbSleepMessage report;
 } Answer;
 
-int			qdb_sleep_after_ms = 0;
-
 /* Indexed like the slots of the mesh. */
 static Answer answers[QDB_MAX_MEMBERS];
 
