@@ -14,6 +14,13 @@ build/merge_rules/quantadb.so: src/core/multimaster/row_version.c test/lib/c/mer
 	$(CC) $(filter-out -MMD -MP,$(CFLAGS)) $(CPPFLAGS) -DQDB_RULE_SWITCHES -shared -o $@ $(filter %.c,$^) \
 		$(filter-out src/core/multimaster/row_version.o,$(OBJS)) $(LDFLAGS) $(LDFLAGS_SL) $(SHLIB_LINK)
 
+# For the tests that use QuantaReduced: the library without its optional features, from the same objects.
+build/reduced/omitted.c: always
+	@$(call write_omitted,$(optional))
+build/reduced/omitted.o: build/server
+build/reduced/quantadb.so: build/reduced/omitted.o quantadb.so
+	$(CC) $(CFLAGS) -shared -o $@ $< $(call objects_without,$(optional)) $(LDFLAGS) $(LDFLAGS_SL) $(SHLIB_LINK)
+
 # See test/lib/c/walgen/walgen.h.  The linker takes from the archive only the objects that the module needs.
 build/walgen/walgen.so: $(wildcard test/lib/c/walgen/*) quantadb.so
 	@rm -rf $(@D) && mkdir -p $(@D)

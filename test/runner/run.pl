@@ -121,6 +121,13 @@ sub prepare
 		run_or_die($make, '-s', 'build/merge_rules/quantadb.so');
 		run_or_die('cp', 'build/merge_rules/quantadb.so', $server_env{QUANTADB_RULES_LIBRARY} = "$work/merge_rules.so");
 	}
+	if (any { $_->{file} && Schedule::read_file($_->{file}) =~ /use QuantaReduced/ } @tests)
+	{
+		my $library = local $ENV{ALSO_BUILD} = 'build/reduced/quantadb.so';
+		$conda ? output_of('test/scripts/other_postgres.sh', $conda) : run_or_die($make, '-s', $library);
+		$server_env{QUANTADB_REDUCED_LIBRARY} = "$work/reduced.so";
+		run_or_die('cp', $conda ? "build/pg$conda/$library" : $library, "$work/reduced.so");
+	}
 	if (!$conda && any { $_->{file} && Schedule::read_file($_->{file}) =~ /use QuantaWalgen/ } @tests)
 	{
 		run_or_die($make, '-s', 'build/walgen/walgen.so');

@@ -8,6 +8,7 @@
 # The server is conda-forge's, because a Debian release has only one version.  It is installed
 # outside the checkout, which the servers' user may be unable to read, and kept for the next run.
 # With RELEASE_OPTIMIZED=1, for benchmarks, the extension is compiled with optimization.
+# ALSO_BUILD names a target of test/targets.mk that is built too, in build/pgMAJOR.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -40,10 +41,11 @@ else
 		{ grep . || find Makefile quantadb.control docs/runbook.md scripts sql src -type f ! -name '*.[od]'; } |
 		sort | xargs cp -pu --parents -t "$tree"
 fi
+[ -z "${ALSO_BUILD:-}" ] || cp -p test/targets.mk "$tree/test/"
 cp -pu build/deps.mk "$tree/build/"
 [ ! -d build/deps ] || ln -sfn "$PWD/build/deps" "$tree/build/deps"
 
 # The server's own flags name conda's compiler.
 env -u MAKEFLAGS -u MFLAGS "${MAKE:-make}" -s -j"$(nproc)" -C "$tree" PG_CONFIG="$prefix/bin/pg_config" CC="${CC:-cc}" \
-	COPT="$options -U_FORTIFY_SOURCE" WERROR= install >&2
+	COPT="$options -U_FORTIFY_SOURCE" WERROR= install ${ALSO_BUILD:+"$ALSO_BUILD"} >&2
 echo "$prefix/bin"
