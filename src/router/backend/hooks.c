@@ -33,6 +33,7 @@
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
 
+#include "base/feature.h"
 #include "base/router_pool.h"
 
 static ClientAuthentication_hook_type next_authentication;
@@ -90,7 +91,7 @@ executor_start(QueryDesc *query, int eflags)
 		qdb_check_query_effects(query->plannedstmt);
 	next_start(query, eflags);
 	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
-		qdb_distributed->after_executor_start(query->plannedstmt);
+		qdb_tell_distributed(after_executor_start, query->plannedstmt);
 	qdb_tell_replay(after_executor_start, query);
 	if (signals)
 		qdb_redirect_signals(query->planstate);
@@ -241,7 +242,7 @@ before_utility(const Node *node, bool top_level)
 	qdb_become_busy();
 	qdb_forbid_resend_now();
 	qdb_check_utility_effects(node);
-	qdb_distributed->before_utility(node);
+	qdb_tell_distributed(before_utility, node);
 	qdb_report_seen();
 	if (kind == TRANS_STMT_ROLLBACK_PREPARED)
 		qdb_fence_caller("roll back a prepared transaction");
@@ -375,7 +376,7 @@ on_transaction(XactEvent event, void *arg)
 		if (event == XACT_EVENT_PRE_PREPARE)
 			qdb_fence_caller("prepare a transaction");
 		else
-			qdb_distributed->before_commit();
+			qdb_tell_distributed(before_commit);
 		qdb_track_before_commit();
 		write_commit_receipt(event, NULL);
 	}
@@ -384,7 +385,7 @@ on_transaction(XactEvent event, void *arg)
 		qdb_track_after_transaction(event != XACT_EVENT_ABORT);
 		qdb_reset_effects();
 		qdb_tell_replay(after_transaction);
-		qdb_distributed->after_transaction();
+		qdb_tell_distributed(after_transaction);
 		qdb_release_caller();
 		continues = notifies = signals = has_receipt = false;
 	}
@@ -427,7 +428,7 @@ authenticated(Port *port, int status)
 	qdb_register_last_callback(write_commit_receipt);
 	qdb_watch_changes();
 	qdb_watch_effects();
-	qdb_distributed->after_login();
+	qdb_tell_distributed(after_login);
 	qdb_watch_seed();
 	if (qdb_route_hello->version2)
 	{
@@ -445,6 +446,7 @@ authenticated(Port *port, int status)
 void
 qdb_install_routed(void)
 {
+	qdb_ask_features(qdb_distribution, distributed);
 	qdb_wrap_login(QDB_LAYER_ROUTER, authenticated, &next_authentication);
 	qdb_watch_output();
 	qdb_install_carry_barrier();
