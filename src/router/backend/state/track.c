@@ -1,0 +1,278 @@
+/*-------------------------------------------------------------------------
+ *
+ * track.c
+ *		Report a session's settings and prepared statements to the router, which restores them after
+ *		a move.
+ *
+ * The hooks only flag a transaction that may have changed settings, which is cheap.  The settings are
+ * collected when a flagged transaction commits.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/state/state.h"
+
+#include "access/htup_details.h"
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "catalog/pg_language.h"
+#include "catalog/pg_proc.h"
+#include "mb/pg_wchar.h"
+#include "utils/fmgroids.h"
+#include "utils/memutils.h"
+#include "utils/syscache.h"
+#include "utils/timestamp.h"
+
+#define SETTINGS_BYTES	(QDB_NOTE_MAX_BYTES / 2)
+
+static bool may_have_changed = false;	/* this transaction may have changed
+										 * settings */
+static bool stale = true;		/* settings may have changed without a commit */
+static bool aborted = false;	/* since the session was last idle */
+static TimestampTz packed_reload = 0;
+static XLogRecPtr sent_commit = InvalidXLogRecPtr;
+static StringInfoData settings; /* as of the last flagged commit */
+static StringInfoData pending;	/* as of the current commit */
+static bool differs = false;
+static bool unsent = false;
+
+/* The two causes of QDB_PIN_SIZE. */
+static bool long_statement = false;
+static bool long_settings = false;
+
+static void
+update_size_pin(void)
+{
+	qdb_set_pin(QDB_PIN_SIZE, long_statement || long_settings);
+}
+
+static void
+send_statement(const char *name, const char *text, size_t length)
+{
+	QdbNote		note = {.kind = QDB_NOTE_STATEMENT};
+
+	qdb_track_login_statement(name, length > 0);
+
+	/*
+	 * A login trigger will prepare its statements again in the next backend.
+	 */
+	if (!qdb_is_serving())
+		return;
+
+	/*
+	 * The router will resend this text, so it must be in the client encoding.
+	 */
+	text = pg_server_to_client(pnstrdup(text, length), length);
+	if (strlen(text) >= QDB_NOTE_MAX_BYTES || name[0] == '\0')
+	{
+		long_statement = name[0] != '\0';
+		update_size_pin();
+		if (long_statement)
+			return;
+	}
+	strlcpy(note.statement.name, name, sizeof(note.statement.name));
+	note.statement.text = (QdbBytes)
+	{
+		(const uint8 *) text, length > 0 ? strlen(text) + 1 : 0
+	};
+	qdb_put_note(NULL, &note);
+}
+
+/*
+ * Called after a utility command at any nesting depth.  A command that ended a transaction may have
+ * freed pstmt.
+ */
+void
+qdb_track_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text)
+{
+	switch (kind)
+	{
+		case T_TransactionStmt:
+		case T_ExecuteStmt:
+		case T_FetchStmt:
+			return;
+		case T_PrepareStmt:
+			text += Max(pstmt->stmt_location, 0);
+			send_statement(((const PrepareStmt *) pstmt->utilityStmt)->name, text, pstmt->stmt_len > 0 ? pstmt->stmt_len : strlen(text));
+			break;
+		case T_DeallocateStmt:
+			text = ((const DeallocateStmt *) pstmt->utilityStmt)->name;
+			send_statement(text != NULL ? text : "", "", 0);
+			break;
+		case T_DiscardStmt:
+			if (((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_ALL)
+				send_statement("", "", 0);
+			if (((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_ALL ||
+				((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_SEQUENCES)
+				qdb_forget_lost_values();
+			break;
+		default:
+			break;
+	}
+	qdb_pin_utility(kind, pstmt);
+	may_have_changed = true;
+}
+
+/* Called after a Close message. */
+void
+qdb_track_close(void)
+{
+	if (qdb_find_closed_login_statement())
+		may_have_changed = stale = true;
+}
+
+static bool
+is_written_in_c(Oid function)
+{
+	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
+	bool		found = HeapTupleIsValid(tuple) && ((Form_pg_proc) GETSTRUCT(tuple))->prolang == ClanguageId;
+
+	if (HeapTupleIsValid(tuple))
+		ReleaseSysCache(tuple);
+	return found;
+}
+
+/* Called before a function is executed. */
+void
+qdb_track_function(Oid function)
+{
+	qdb_pin_function(function);
+	may_have_changed = may_have_changed || function == F_SET_CONFIG ||
+		(function >= FirstNormalObjectId && is_written_in_c(function) &&
+		 !qdb_ask_distributed(is_harmless_function, function));
+}
+
+/* Called at each call of a function that may have a SET clause.  The first one can define a custom setting for good. */
+void
+qdb_track_set_clause(Oid function)
+{
+	static Oid	called[61];
+	Oid		   *slot = &called[function % lengthof(called)];
+
+	may_have_changed |= *slot != function;
+	*slot = function;
+}
+
+static void
+collect_settings(void)
+{
+	if (pending.data == NULL)
+	{
+		MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+
+		initStringInfo(&pending);
+		initStringInfo(&settings);
+		MemoryContextSwitchTo(context);
+	}
+	resetStringInfo(&pending);
+	qdb_pack_settings(&pending);
+	long_settings = pending.len > SETTINGS_BYTES;
+	update_size_pin();
+	differs = !long_settings && (pending.len != settings.len || memcmp(pending.data, settings.data, pending.len) != 0);
+}
+
+static void
+keep_settings(void)
+{
+	StringInfoData spare = settings;
+
+	if (!differs)
+		return;
+	settings = pending;
+	pending = spare;
+	unsent = true;
+	differs = false;
+}
+
+static void
+check_libraries(void)
+{
+	if (qdb_check_new_libraries())
+		may_have_changed = stale = true;
+}
+
+void
+qdb_track_before_commit(void)
+{
+	check_libraries();
+	may_have_changed = may_have_changed || (qdb_may_have_used_sequence() && qdb_has_new_sequences());
+	qdb_pin_before_commit();
+	if (may_have_changed)
+		collect_settings();
+}
+
+/* Must not raise an error.  A custom setting stays defined even if the transaction that created it aborts. */
+void
+qdb_track_after_transaction(bool committed)
+{
+	if (committed)
+		keep_settings();
+	else
+		stale |= may_have_changed;
+	aborted |= !committed;
+	differs = false;
+}
+
+/* Called in a transaction, before the session's state is restored. */
+void
+qdb_undo_login_trigger(void)
+{
+	if (unsent)
+		qdb_reset_settings();
+	qdb_drop_login_objects();
+}
+
+static void
+send_settings(StringInfo into)
+{
+	const StringInfoData *packed = differs ? &pending : &settings;
+
+	if (differs || unsent)
+	{
+		QdbNote		note = {.kind = QDB_NOTE_SETTINGS,.settings = {(uint8 *) packed->data, packed->len}};
+
+		qdb_put_note(into, &note);
+	}
+}
+
+void
+qdb_put_state_in_receipt(StringInfo answer)
+{
+	send_settings(answer);
+	qdb_put_pins_in_receipt(answer);
+}
+
+void
+qdb_report_session_state(bool idle)
+{
+	/*
+	 * A catalog scan below can prune a page, which advances
+	 * XactLastCommitEnd.
+	 */
+	XLogRecPtr	commit_end = XactLastCommitEnd;
+
+	check_libraries();
+	if (idle)
+	{
+		stale = stale || (aborted && qdb_has_new_sequences());
+		may_have_changed = aborted = false;
+		if (stale || packed_reload != PgReloadTime)
+		{
+			collect_settings();
+			keep_settings();
+			stale = false;
+			packed_reload = PgReloadTime;
+		}
+		qdb_drop_unused_pins();
+	}
+	send_settings(NULL);
+	unsent = false;
+	qdb_report_pins();
+	qdb_report_seen();
+	if (qdb_request_has_receipt && sent_commit != commit_end)
+	{
+		QdbNote		note = {.kind = QDB_NOTE_COMMITTED,.committed = {GetWALInsertionTimeLine(), commit_end}};
+
+		sent_commit = commit_end;
+		qdb_put_note(NULL, &note);
+	}
+}
