@@ -114,13 +114,29 @@ sub store
 	return;
 }
 
-# Replaces the table whose first two columns have the same headings.
+sub cells { my ($table) = @_; return map { [/\| ([^|]*) (?=\|)/g] } grep { !/^\|---/ } split /\n/, $table }
+
+# The new figures for the rows and columns of the old table, because a page may show only some of them.
+sub same_selection
+{
+	my ($old, $new) = @_;
+	my ($old_head, @old_rows) = cells($old);
+	my ($head, @rows) = cells($new);
+	my %column = map { $head->[$_] => $_ } 0 .. $#$head;
+	my %is_known = map { $_->[0] => 1 } @rows;
+	my %is_shown = map { $_->[0] => 1 } @old_rows;
+	$is_known{$_} or die "peers: no system has the title \"$_\"\n" for sort keys %is_shown;
+	my @columns = map { $column{$_} // die "peers: there is no column \"$_\"\n" } @$old_head;
+	return table(map { [ @$_[@columns] ] } $head, grep { $is_shown{ $_->[0] } } @rows);
+}
+
+# Updates the table whose first two columns have the same headings.
 sub replace_table
 {
 	my ($path, $table) = @_;
 	my ($head) = $table =~ /^((?:\|[^|]*){2}\|)/;
 	my $text = QuantaCluster::slurp($path);
-	$text =~ s/^\Q$head\E.*\n(?:\|.*\n)+/$table/m or die "\"$path\" has no table that begins with $head";
+	$text =~ s/^(\Q$head\E.*\n(?:\|.*\n)+)/same_selection("$1", $table)/me or die "\"$path\" has no table that begins with $head";
 	return store($path, $text);
 }
 
