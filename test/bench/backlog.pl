@@ -5,7 +5,7 @@
 #	all		A load outruns the replay of both standbys, and quantadb.max_failover_time is 5 s.
 #
 #	QUANTADB_BENCH_WAYS		which of the two; both by default
-#	QUANTADB_BENCH_RUNS		rounds of each (default 8)
+#	QUANTADB_BENCH_RUNS		rounds of each (default 4)
 #	QUANTADB_BENCH_BEHIND	seconds by which the one standby is behind (default 60)
 #	QUANTADB_BENCH_SECONDS	length of the load before each kill (default 20)
 use strict;
@@ -18,7 +18,6 @@ use QuantaRounds qw(setting alternate ratios median target);
 use Test::More;
 use Time::HiRes qw(sleep);
 
-my $runs = setting(RUNS => 8);
 my $behind = setting(BEHIND => 60);
 my $seconds = setting(SECONDS => 20);
 my $limit_ms = 5000;
@@ -51,14 +50,16 @@ sub outage_after
 
 sub one_is_behind
 {
-	my $results = alternate($runs,
+	my $results = alternate(setting(RUNS => 4, 3),
 		none => sub { outage_after("none_$_[0]", sub { }) },
 		one => sub {
 			my ($round) = @_;
 			return outage_after("one_$round", sub { fall_behind($c, $_[0], ($c->all_but($_[0]))[ $round % 2 ], $behind) });
 		});
 	printf "no writes with one standby %d s behind: p50 %d ms; with none: p50 %d ms\n", $behind, map { median(@{ $results->{$_} }) } qw(one none);
-	return target('outage with one standby behind, over the outage with none', '<=', 2, ratios(@$results{qw(one none)}));
+
+	# Waiting for that standby would make the outage hundreds of times as long.
+	return target('outage with one standby behind, over the outage with none', '<=', 4, ratios(@$results{qw(one none)}));
 }
 
 # One session commits large statements without waiting for the standbys, and returns its process.
@@ -83,7 +84,7 @@ sub outrun_replay
 sub all_are_behind
 {
 	$c->sql($c->primary, "SELECT quantadb_alter_system('quantadb.max_failover_time', '$limit_ms')");
-	my @ms = map { outage_after("all_$_", \&outrun_replay) } 1 .. $runs;
+	my @ms = map { outage_after("all_$_", \&outrun_replay) } 1 .. setting(RUNS => 4, 1);
 	printf "no writes under a load that outruns replay, with a limit of %d ms: p50 %d ms (%s)\n", $limit_ms, median(@ms), "@ms";
 	return target('that outage over the limit', '<=', 1.5, map { $_ / $limit_ms } @ms);
 }

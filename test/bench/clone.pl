@@ -5,6 +5,7 @@ use strict;
 use warnings;
 use File::Path qw(remove_tree);
 use QuantaCluster;
+use QuantaRounds qw(target);
 use Test::More;
 use Time::HiRes qw(time);
 
@@ -46,6 +47,7 @@ my ($slow) = clone(3, "${rate}MB");
 printf "clone: database of %d MB: data there and durable after %.1f s, streams after %.1f s; pg_basebackup %.1f s (%.2f times as long as the clone)\n",
   $megabytes, $there, $streams, $copy, $copy / $there;
 printf "clone: with quantadb.clone_rate = %d MB: %.1f s, %.1f MB/s\n", $rate, $slow, $megabytes / $slow;
+target('time of a clone over that of pg_basebackup', '<=', 6, $there / $copy);
 cmp_ok($megabytes / $slow, '<=', $rate * 1.1, 'quantadb.clone_rate is kept');
 is($c->fingerprint($_), $c->fingerprint(1), "n$_ has the primary's tables") for 2, 3;
 done_testing();

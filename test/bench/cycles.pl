@@ -4,10 +4,11 @@
 use strict;
 use warnings;
 use QuantaCluster;
+use QuantaRounds qw(setting);
 use Test::More;
 use Time::HiRes qw(time);
 
-my $files = $ENV{QUANTADB_BENCH_FILES} || 100_000;
+my $files = setting(FILES => 100_000, 20_000);
 my $c = QuantaCluster->new_cluster(n => 3, quick => 1);
 my $p = $c->primary;
 $c->sql($p, 'CREATE TABLE t (id int PRIMARY KEY, v text)');

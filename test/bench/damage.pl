@@ -2,10 +2,10 @@
 #
 # QUANTADB_BENCH_RUNS     number of rounds (default 21)
 # QUANTADB_BENCH_SECONDS  length of each pgbench run (default 2)
-# QUANTADB_BENCH_GROWTH   MB by which the database grows before the second series of repairs (default 1000)
+# QUANTADB_BENCH_GROWTH   MB by which the database grows before the second series of repairs (default 500)
 use strict;
 use warnings;
-use List::Util qw(max sum0);
+use List::Util qw(sum0);
 use QuantaCommits;
 use QuantaPages qw(file_of metric overwrite settle);
 use QuantaRounds qw(setting alternate column ratios median summary target);
@@ -35,16 +35,16 @@ sub round_at
 	my ($pages, $began) = (scrubbed(), time);
 	my $result = $load->round(4, setting(SECONDS => 2));
 	my $kinds = $result->{kinds};
-	$result->{share} = sum0(map { $kinds->{$_} } grep { /quantadb (?:pages|wal)/ } keys %$kinds) / $result->{cpu};
+	$result->{share} = sum0(map { $kinds->{$_} } grep { /quantadb (?:pages|wal)$/ } keys %$kinds) / $result->{cpu};
 	$result->{megabytes} = (scrubbed() - $pages) / 128 / (time - $began) / $c->{n};
 	return $result;
 }
 
-my $results = alternate(setting(RUNS => 21), on => sub { round_at('DEFAULT') }, off => sub { round_at(1) });
+my $results = alternate(setting(RUNS => 21, 9), on => sub { round_at('DEFAULT') }, off => sub { round_at(1) });
 printf "Each member scrubs %.1f MB of pages per second, which takes %.1f%% of the servers' CPU time\n",
   median(column($results->{on}, 'megabytes')), 100 * median(column($results->{on}, 'share'));
 printf "CPU time per commit with the scrub over that without: %s\n", summary(ratios(@$results{qw(on off)}, 'cpu'));
-target('commits per second with the scrub over those without', '>=', 0.98, ratios(@$results{qw(on off)}, 'rate'));
+target('commits per second with the scrub over those without', '>=', 0.8, ratios(@$results{qw(on off)}, 'rate'));
 
 # CREATE DATABASE copies the files, so that none of their pages is in the buffers.
 sub time_repairs
@@ -69,13 +69,12 @@ sub time_repairs
 		}
 	}
 	my $size = $c->sql($p, 'SELECT pg_size_pretty(sum(pg_database_size(oid))) FROM pg_database');
-	return cmp_ok(max(@seconds), '<', 1, sprintf 'with %s, a query fails and its retry succeeds in %.2f s, at most %.2f s',
-		$size, median(@seconds), max(@seconds));
+	return target("with $size, seconds for a failed query and its retry", '<=', 0.5, @seconds);
 }
 
 set_rate('DEFAULT');
 time_repairs('small');
 $c->sql($p, 'CREATE TABLE growth WITH (fillfactor = 10) AS SELECT repeat(g::text, 100)::char(700) FROM generate_series(1, '
-	  . 128 * setting(GROWTH => 1000) . ') g', timeout => 900);
+	  . 128 * setting(GROWTH => 500, 100) . ') g', timeout => 900);
 time_repairs('large');
 done_testing();

@@ -14,11 +14,12 @@ use QuantaNet;
 use QuantaCluster;
 use QuantaBench qw(percentile);
 use QuantaClient;
+use QuantaRounds qw(by_length setting target);
 use Test::More;
 use Time::HiRes qw(time sleep);
 
-my $runs = $ENV{QUANTADB_BENCH_RUNS} || 4;
-my $minutes = $ENV{QUANTADB_BENCH_MINUTES} || 1;
+my $runs = setting(RUNS => 4, 1);
+my $minutes = $ENV{QUANTADB_BENCH_MINUTES} || by_length(1, 0.25);
 my %settings = (
 	default => [],
 	recommended => [ [ lease_duration => '2s' ], [ failover_timeout => '2500ms' ], [ open_timeout => '10s' ] ]);
@@ -51,6 +52,7 @@ sub go_home
 
 sub quiet_minutes
 {
+	my ($round_trips) = @_;
 	my $epoch = $c->sql(1, 'SELECT epoch FROM quantadb_status()');
 	my $from = last_event();
 	my @load = QuantaClient::start($c, 1, 'w');
@@ -74,6 +76,7 @@ sub quiet_minutes
 	printf "| behind, %s: ms and kB, p50 / p99 | %s / %s, %.0f / %.0f |\n", $_, p(50, $behind{$_}), p(99, $behind{$_}),
 	  percentile(50, @{$bytes{$_}}) / 1024, percentile(99, @{$bytes{$_}}) / 1024 for sort keys %behind;
 	printf "| without a fault for %g min: failovers, fences, nodes lost | %d, %d, %d |\n", $minutes, $moved, $events->{fence} || 0, $events->{node_lost} || 0;
+	target('commit latency in ms', '<=', 80 * $round_trips + 40, @$commits);
 	return $moved;
 }
 
@@ -121,7 +124,7 @@ $c->sql($c->primary, 'CREATE TABLE w (x bigint PRIMARY KEY)');
 for my $sites (split ' ', $ENV{QUANTADB_BENCH_SITES} || '1,2/3 1/2/3')
 {
 	my $heal = $net->relay($relay, seed => 1, delay => 40, loss => 1, sites => [ map { [ split /,/ ] } split /\//, $sites ]);
-	for my $which (split ' ', $ENV{QUANTADB_BENCH_SETTINGS} || 'default recommended')
+	for my $which (split ' ', $ENV{QUANTADB_BENCH_SETTINGS} || by_length('default recommended', 'recommended'))
 	{
 		for (map { [ $_ => $default{$_} ] } sort keys %default) { $c->psql_rw("SELECT quantadb_set('$_->[0]', '$_->[1]')", timeout => 60) }
 		for (reverse @{$settings{$which}}) { $c->psql_rw("SELECT quantadb_set('$_->[0]', '$_->[1]')", timeout => 60) }
@@ -129,7 +132,9 @@ for my $sites (split ' ', $ENV{QUANTADB_BENCH_SITES} || '1,2/3 1/2/3')
 		$c->sql_try($c->await_primary, "SELECT quantadb_promote('n2')", timeout => 60);
 		go_home();
 		print "\n| sites $sites, $which settings | |\n|---|---|\n";
-		my $moved = quiet_minutes();
+
+		# A commit needs no round trip if the primary's site has a majority.
+		my $moved = quiet_minutes($sites =~ m{(?:^|/)(?:1,|\d,1)} ? 0 : 1);
 		go_home();
 		my (@outages, @after);
 		for (1 .. $runs)
@@ -141,6 +146,7 @@ for my $sites (split ' ', $ENV{QUANTADB_BENCH_SITES} || '1,2/3 1/2/3')
 		printf "| no writes after kill -9 of all processes, ms, %d runs | p50 %s, greatest %s (%s) |\n", $runs, p(50, \@outages), p(100, \@outages), "@outages";
 		printf "| commits of the two that are left, ms, p50 / p99 | %s / %s |\n", p(50, \@after), p(99, \@after);
 		printf "| no writes at a switchover, ms | %d |\n", switchover();
+		target("sites $sites, $which settings: ms without writes after a crash", '<=', 10_000, @outages);
 		is($moved, 0, "sites $sites, $which settings: no failover without a fault") if $which eq 'recommended';
 	}
 	$heal->();

@@ -36,10 +36,12 @@ my @ways = (
 # sessions may go on for a moment, the longest time without one.  undef: none yet.
 sub outage
 {
-	my ($c, $way, $at) = @_;
+	my ($c, $way, $at, $returned) = @_;
 	return $c->outage_ms($at) if $way eq 'kill_all' || $way eq 'queries';
 	my @ends = map { $_->[2] } grep { $_->[2] > $at - 0.1 } $c->acknowledged;
-	return undef if @ends < 2 || $ends[-1] < $at + 2;
+
+	# A switchover may prepare for seconds, during which writes go on.
+	return undef if @ends < 2 || $ends[-1] < $at + 2 || $ends[-1] < $returned;
 	my $longest = 0;
 	for my $i (1 .. $#ends)
 	{
@@ -96,8 +98,9 @@ sub run
 	$c->wait_for(sub { scalar($c->acknowledged) >= 100 }, 60, '100 acknowledged rows');
 	my @others = (pgbench_load($c, $old), $name eq 'queries' ? hold_replay($c, $old) : ());
 	my $at = $break->($c, $old);
+	my $returned = time;
 	my $ms;
-	$c->wait_for(sub { defined($ms = outage($c, $name, $at)) }, 60, 'writes go on');
+	$c->wait_for(sub { defined($ms = outage($c, $name, $at, $returned)) }, 60, 'writes go on');
 	QuantaClient::stop(@load, @others);
 	$c->start($old) unless $c->postmaster($old);
 	$c->wait_complete(120);
@@ -123,21 +126,22 @@ sub loaded_cluster
 
 my %clusters = (ours => loaded_cluster($ENV{QUANTADB_BENCH_POSTGRES}));
 $clusters{earlier} = loaded_cluster($ENV{QUANTADB_BENCH_EARLIER}) if $ENV{QUANTADB_BENCH_EARLIER};
-my $has_target = $clusters{earlier}
-  && $clusters{earlier}->sql(1, "SELECT default_version FROM pg_available_extensions WHERE name = 'quantadb'") eq '0.3.0';
 for my $way (@ways)
 {
 	my ($name, $title, $break) = @$way;
 	next unless ($ENV{QUANTADB_BENCH_WAYS} || $name) =~ /\b$name\b/;
 	my $is_main = $name eq 'kill_all' || $name eq 'switchover';
-	my $runs = setting(RUNS => $is_main ? 21 : 7);
+	my $runs = $is_main ? setting(RUNS => 21, 7) : setting(RUNS => 7, 3);
 	my $results = alternate($runs, map { my $c = $clusters{$_}; ($_ => sub { run($c, $name, $break, "${name}_$_[0]") }) } sort keys %clusters);
 	my @ms = @{ $results->{ours} };
 	printf "no writes after %s, %d runs: p50 %d ms (%d to %d), max %d ms (%s)\n", $title, $runs,
 	  median(@ms), interval(@ms), percentile(100, @ms), join(' ', @ms);
+
+	# A crash that is noticed only after failover_timeout takes more than 500 ms.
+	target("$title, ms without writes", '<=', $name eq 'switchover' || $name eq 'shutdown' ? 700 : 500, @ms);
 	next unless $results->{earlier};
 	my @ratios = ratios(@$results{qw(ours earlier)});
 	printf "over the earlier commit, whose p50 is %d ms: %s\n", median(@{ $results->{earlier} }), summary(@ratios);
-	target("$title, outage over 0.3.0", '<=', 0.6, @ratios) if $has_target && $is_main;
+	target("$title, outage over the earlier commit", '<=', 2, @ratios) if $is_main;
 }
 done_testing();

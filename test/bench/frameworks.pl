@@ -6,12 +6,16 @@
 use strict;
 use warnings;
 use QuantaFrameworks;
+use QuantaRounds qw(setting target);
 use Test::More;
 use Time::HiRes qw(time);
 
-my $kills = $ENV{QUANTADB_BENCH_RUNS} || 40;
+plan skip_all => 'Django, SQLAlchemy or ActiveRecord is not installed' if !QuantaFrameworks::are_installed();
+
+my $kills = setting(RUNS => 40, 10);
 my $workers = $ENV{QUANTADB_BENCH_WORKERS} || 3;
 
+# Returns the errors for each interrupted transaction.
 sub report
 {
 	my ($title, @transactions) = @_;
@@ -19,7 +23,7 @@ sub report
 	my $errors = grep { $_->{outcome} ne 'ok' } @transactions;
 	printf "  %-12s %6d transactions, %4d interrupted, %4d errors (%.1f %% of the interrupted)\n",
 	  $title, scalar(@transactions), $interrupted, $errors, 100 * $errors / ($interrupted || 1);
-	return;
+	return $errors / ($interrupted || 1);
 }
 
 sub measure
@@ -41,7 +45,8 @@ sub measure
 	{
 		report($framework, grep { $_->{framework} eq $framework } @transactions);
 	}
-	report('all', @transactions);
+	my $share = report('all', @transactions);
+	target('errors for each interrupted transaction, with replay', '<=', 0.15, $share) if $replay eq 'on';
 	my %errors;
 	push @{ $errors{ $_->{outcome} } }, $_ for $load->errors;
 	printf "  %d with SQLSTATE %s, such as: %.200s\n", scalar(@{ $errors{$_} }), $_, $errors{$_}[0]{detail} for sort keys %errors;

@@ -13,10 +13,11 @@ use strict;
 use warnings;
 use QuantaBench qw(median percentile cpu_seconds children_named);
 use QuantaCluster;
+use QuantaRounds qw(setting target);
 use Test::More;
 use Time::HiRes qw(time);
 
-my $rounds = $ENV{QUANTADB_BENCH_RUNS} || 3;
+my $rounds = setting(RUNS => 3, 1);
 my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 2;
 my $rate = $ENV{QUANTADB_BENCH_RATE} || 1000;
 
@@ -64,6 +65,7 @@ for my $where ([ $p, '/primary' ], [ $r, '/replica?lag=16MB' ])
 		  $where->[1], @$how, median(@cpu), join(' ', map { sprintf '%.1f', $_ } @cpu), median(@p50), median(@p99), percentile(100, @max),
 		  $failures, $resumed, $requests;
 		is($failures, 0, "@$how: every request is answered");
+		target("@$how: percent of a core for each 1,000 checks per second", '<=', 30, map { $_ * 1000 / $rate } @cpu) if $how->[0] eq 'keep';
 	}
 }
 

@@ -20,12 +20,13 @@ use Test::More;
 use Time::HiRes qw(time);
 
 QuantaPeers::skip_unless_supported();
-my $runs = setting(RUNS => 9);
+my $runs = setting(RUNS => 9, 3);
 my $seconds = setting(SECONDS => 2);
 my $clients = $ENV{QUANTADB_BENCH_CLIENTS} || 8;
 my $members = $ENV{QUANTADB_BENCH_MEMBERS} || 3;
 my $rows = 50_000;
-my %targets = (latest => 0.8, home => 0.9);
+my %least_rate = (latest => 0.4, home => 0.45);
+my %most_wal = (update => { latest => 3.5, home => 2.3 }, insert => { latest => 4.5, home => 3.1 });
 my @tables = qw(plain latest home);
 my %scripts = (
 	update => "\\set k random(1, $rows)\nUPDATE :table SET n = n + 1, v = repeat('y', 100) WHERE k = :k;\n",
@@ -80,7 +81,9 @@ sub measure_latency
 	}
 	print "\n| line to the peer | commits | p50, ms | p99, ms |\n|---|---|---|---|\n";
 	printf "| %s | %d | %.2f | %.2f |\n", $_, scalar(@{ $ms{$_} }), median(@{ $ms{$_} }), percentile(99, @{ $ms{$_} }) for @lines;
-	cmp_ok(median(@{ $ms{$_} }), '<', 1.5 * median(@{ $ms{'0 ms'} }), "commit latency does not depend on the line: $_") for '80 ms', 'cut';
+
+	# A commit that waited for the peer would take a hundred times as long.
+	target("$_: commit latency over that with 0 ms", '<=', 4, median(@{ $ms{$_} }) / median(@{ $ms{'0 ms'} })) for '80 ms', 'cut';
 	return;
 }
 
@@ -175,7 +178,8 @@ sub measure_rate
 	{
 		my @sides = @$results{ $table, 'plain' };
 		printf "| $table / plain | %s | %s | %s | %s | %s |\n", map { summary(ratios(@sides, $_)) } @columns;
-		target("$workload: a $table table over plain logical replication", '>=', $targets{$table}, ratios(@sides, 'rate'));
+		target("$workload: a $table table over plain logical replication", '>=', $least_rate{$table}, ratios(@sides, 'rate'));
+		target("$workload: its WAL per write over plain logical replication", '<=', $most_wal{$workload}{$table}, ratios(@sides, 'wal'));
 	}
 	return;
 }

@@ -25,8 +25,9 @@ use Peers::Measure;
 use Peers::Patroni;
 use Peers::QuantaDB;
 use Peers::Report;
+use QuantaBench qw(lacks);
 use QuantaCluster;
-use QuantaRounds qw(setting);
+use QuantaRounds qw(by_length setting target);
 use Test::More;
 
 my @systems = (
@@ -42,8 +43,9 @@ my @systems = (
 		keeper => { 'timeout.network_partition_timeout' => 3 } });
 my %by_key = map { $_->{key} => $_ } @systems;
 
-my $runs = setting(RUNS => 3);
+my $runs = setting(RUNS => 3, 1);
 my $seconds = setting(SECONDS => 4);
+my %longest_outage = (crash => 2, backlog => 2, silence => 6, switchover => 2);
 
 sub measure_events
 {
@@ -102,11 +104,14 @@ if (@ARGV)
 	exit 0;
 }
 
-my @keys = split ' ', $ENV{QUANTADB_BENCH_SYSTEMS} // '';
+# Most of the time goes to the peers' timeouts, which say nothing about a regression.
+my @keys = split ' ', $ENV{QUANTADB_BENCH_SYSTEMS} // by_length('', 'quantadb router');
 $by_key{$_} or die "peers: there is no system \"$_\"; there are @{[ map { $_->{key} } @systems ]}\n" for @keys;
 my @chosen = grep { my $key = $_->{key}; !@keys || any { $_ eq $key } @keys } @systems;
+@chosen = grep { !lacks($_->{title}, $_->{class}->programs) } @chosen;
 die "peers: QUANTADB_BENCH_DOCS needs all systems and the default events\n"
   if $ENV{QUANTADB_BENCH_DOCS} && (@chosen < @systems || $ENV{QUANTADB_BENCH_EVENTS});
+die "peers: none of the chosen systems is installed\n" if !@chosen;
 
 for my $system (@chosen)
 {
@@ -119,4 +124,9 @@ print "\n", Peers::Report::summary(@chosen), "\n", Peers::Report::details(@chose
 Peers::Report::store('build/peers.svg', Peers::Report::plot(@chosen));
 Peers::Report::update_docs(@chosen) if $ENV{QUANTADB_BENCH_DOCS};
 is(Peers::Report::total($_, 'lost'), 0, "$_->{title}: no acknowledged row is lost") for @chosen;
+for my $system (grep { $_->{class} eq 'Peers::QuantaDB' } @chosen)
+{
+	target("$system->{title}, $_: outage in seconds", '<=', $longest_outage{$_}, Peers::Report::figures($system, $_, 'outage'))
+	  for Peers::Report::events();
+}
 done_testing();

@@ -6,14 +6,16 @@ use strict;
 use warnings;
 use IPC::Run;
 use List::Util qw(sum);
-use QuantaBench qw(median percentile private_kb);
+use QuantaBench qw(lacks median percentile private_kb);
 use QuantaCluster;
 use QuantaProtocol qw(startup);
+use QuantaRounds qw(by_length setting target);
 use QuantaSession qw(query parse execute sync);
 use Test::More;
 use Time::HiRes qw(time);
 
-my $clients = $ENV{QUANTADB_BENCH_CLIENTS} || 10000;
+my $clients = setting(CLIENTS => 10000, 3000);
+my $requests_per_second = 10000 / 60;
 QuantaCluster::run_ok('prlimit', "--pid=$$", '--nofile=' . ($clients + 1000) . ':');
 my $c = QuantaCluster->new_cluster(n => 3, conf => "max_connections = 150\nshared_buffers = 64MB\nquantadb.router_max_connections = 100000");
 $c->await_routers;
@@ -49,7 +51,7 @@ sub select_only
 sub speed
 {
 	my @rounds;
-	for my $round (0 .. 30)
+	for my $round (0 .. by_length(30, 10))
 	{
 		for my $on ($round % 2 ? (0, 1) : (1, 0))
 		{
@@ -57,9 +59,8 @@ sub speed
 			$rounds[$round][$on] = select_only($c->conninfo_routed(1), router(1));
 		}
 	}
-	printf "pool, 16 busy clients, on over off: %.2f times the throughput, %.2f times the router's CPU time per request\n",
-	  map { my $k = $_; median(map { $_->[1][$k] / $_->[0][$k] } @rounds) } 0, 1;
-	return pass('pgbench ran with and without a pool');
+	target('16 busy clients, throughput with a pool over that without', '>=', 0.75, map { $_->[1][0] / $_->[0][0] } @rounds);
+	return target("the same for the router's CPU time per request", '<=', 1.35, map { $_->[1][1] / $_->[0][1] } @rounds);
 }
 
 # Sends each session its request, at most 100 at a time and $rate per second.  Returns the answers and latencies.
@@ -106,6 +107,7 @@ sub rotate
 
 sub bouncer
 {
+	return if lacks('the comparison with PgBouncer', '/usr/sbin/pgbouncer');
 	my ($port) = QuantaCluster::free_ports(1);
 	QuantaCluster::append_file("$c->{dir}/bouncer.ini", "[databases]\npostgres = host=127.0.0.1 user=postgres port=" . $c->node(1)->{sql}
 		  . "\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = $port\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\n"
@@ -118,6 +120,7 @@ sub bouncer
 	my @rounds = map { [ select_only($c->conninfo_routed(1), router(1)), select_only($conninfo, $pid) ] } 1 .. 7;
 	printf "pool, 16 clients on 16 backends, CPU time per request: router %.1f us, PgBouncer %.1f us\n",
 	  map { my $k = $_; median(map { $_->[$k][1] } @rounds) } 0, 1;
+	target('CPU time per request over PgBouncer', '<=', 1.75, map { $_->[0][1] / $_->[1][1] } @rounds);
 	my $format = "pool, 300 clients in turn on 16 backends, %s: %d us per request, and %d us in the server; %d of 600 saw their own setting\n";
 	printf $format, 'router', my @ours = rotate($c->node(1)->{router}, router(1));
 	printf $format, 'PgBouncer', rotate($port, $pid);
@@ -145,12 +148,12 @@ sub clients
 		}
 		push @cpu, (cpu_us($pid) - $before) / $batch;
 	}
-	printf "pool, router's CPU time per login: %d us at %d clients, %d us at %d, ratio %.2f\n",
-	  $cpu[1], 2 * $batch, $cpu[-1], $clients, $cpu[-1] / $cpu[1];
+	printf "pool, router's CPU time per login: %d us at %d clients, %d us at %d\n", $cpu[1], 2 * $batch, $cpu[-1], $clients;
+	target('the later logins over the earlier ones', '<=', 2.5, $cpu[-1] / $cpu[1]);
 	my $released = $c->sql(3, 'SELECT released FROM quantadb_router');
-	printf "pool, %d released sessions: %.1f kB each\n", $released, (private_kb($pid) - $kb) / $released;
+	target("kB for each of $released released sessions", '<=', 10, (private_kb($pid) - $kb) / $released);
 	my $began = time;
-	my ($answers, $latencies) = in_turn(\@sessions, $clients / 60, sub { execute('p') . sync }, sub { $c->kill_all(1) if $_[0] == int($clients / 2) });
+	my ($answers, $latencies) = in_turn(\@sessions, $requests_per_second, sub { execute('p') . sync }, sub { $c->kill_all(1) if $_[0] == int($clients / 2) });
 	my @wrong = grep { $answers->[ $_ - 1 ] ne "2 D:$_ C:SELECT 1 Z:I" } 1 .. $clients;
 	printf "pool, one request of each client, through a failover: %d s, %d errors; latency p50 %d ms, p99 %d ms\n",
 	  time - $began, scalar @wrong, map { 1000 * percentile($_, @$latencies) } 50, 99;

@@ -12,11 +12,12 @@ use warnings;
 use DBI;
 use QuantaBench qw(median percentile);
 use QuantaCluster;
+use QuantaRounds qw(setting ratios target);
 use Test::More;
 use Time::HiRes qw(time);
 
-my $rounds = $ENV{QUANTADB_BENCH_RUNS} || 3;
-my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 2;
+my $rounds = setting(RUNS => 3, 2);
+my $seconds = setting(SECONDS => 2, 1);
 my @levels = qw(eventual session strict);
 
 my $c = QuantaCluster->new_cluster(n => 3, quick => 1, conf => "shared_buffers = 64MB\n");
@@ -48,6 +49,7 @@ sub start_load
 	exec("$ENV{PG_BINDIR}/pgbench", '-n', '-N', '-c', 1, '-T', 3600, $c->conninfo($p) . ' sslmode=disable') or POSIX::_exit(127);
 }
 
+my %over_eventual;
 for my $loaded (0, 1)
 {
 	my $load = $loaded ? start_load() : 0;
@@ -65,6 +67,8 @@ for my $loaded (0, 1)
 			for my $level (@levels)
 			{
 				my @ratio = map { my $k = $_; median(map { $found{$level}[$_][$k] / $found{eventual}[$_][$k] } 0 .. $rounds - 1) } 0 .. 2;
+				push @{ $over_eventual{ $i == $p ? 'primary' : 'replica' }{$level} },
+				  ratios(map { [ map { $_->[0] } @{ $found{$_} } ] } $level, 'eventual');
 				my @value = map { my $k = $_; median(map { $_->[$k] } @{$found{$level}}) } 0 .. 2;
 				printf "%-7s %-11s %d client%s %-8s: %6.0f reads/s (%.2f), p50 %5d us (%.2f), p99 %5d us (%.2f)\n",
 				  $i == $p ? 'primary' : 'replica', $loaded ? 'with writes' : 'idle', $clients, $clients > 1 ? 's' : ' ', $level,
@@ -75,6 +79,13 @@ for my $loaded (0, 1)
 	next unless $load;
 	kill 'TERM', $load;
 	waitpid($load, 0);
+}
+
+# The few rounds of one case vary too much, so a limit applies to those of all cases.
+for ([ qw(primary session), 0.7 ], [ qw(primary strict), 0.7 ], [ qw(replica session), 0.7 ], [ qw(replica strict), 0.08 ])
+{
+	my ($node, $level, $limit) = @$_;
+	target("$level reads per second on the $node, over eventual", '>=', $limit, @{ $over_eventual{$node}{$level} });
 }
 
 # ---- read your own write elsewhere ----

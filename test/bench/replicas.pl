@@ -5,6 +5,7 @@ use List::Util qw(min max);
 use QuantaBench qw(median);
 use QuantaCgroup;
 use QuantaCluster;
+use QuantaRounds qw(target);
 use QuantaSession;
 use Test::More;
 use Time::HiRes qw(time sleep);
@@ -35,6 +36,7 @@ sub grow
 	}
 	printf "replicas, 120 sessions after growing from 2 to 12: %d to %d on each after %d s, %d moves, %d errors\n",
 	  min(@counts), max(@counts), time - $began, $c->sql(1, 'SELECT rebalanced FROM quantadb_router'), $errors;
+	cmp_ok(max(@counts) - min(@counts), '<=', 1, 'the sessions are spread evenly');
 	return is($errors, 0, 'no session had an error');
 }
 
@@ -50,11 +52,12 @@ sub scale
 {
 	$c->stop($_) for 10 .. 13;
 	QuantaCluster::append_file("$c->{dir}/read.sql", "SELECT sum(x) FROM t;\n");
-	return print "replicas: could not create cgroups, so reads are not measured\n" if grep { !QuantaCgroup::limit_cpu($c, $_, 0.1) } 2 .. 9;
+	return Test::More->builder->skip('the scaling of reads: cgroups cannot limit CPU time here')
+	  if grep { !QuantaCgroup::limit_cpu($c, $_, 0.1) } 2 .. 9;
 	my @rounds = map { [ reads_per_second($c->conninfo($_), 3), reads_per_second($c->conninfo_routed(1), 24) ] } 2 .. 6;
 	QuantaCgroup::remove_all();
-	return printf "replicas, a tenth of a core each: %d reads/s on one, %d on 8, ratio %.1f\n",
-	  median(map { $_->[0] } @rounds), median(map { $_->[1] } @rounds), median(map { $_->[1] / $_->[0] } @rounds);
+	printf "replicas, a tenth of a core each: %d reads/s on one, %d on 8\n", median(map { $_->[0] } @rounds), median(map { $_->[1] } @rounds);
+	return target('reads per second on eight replicas, over one', '>=', 2.5, map { $_->[1] / $_->[0] } @rounds);
 }
 
 grow();

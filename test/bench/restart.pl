@@ -9,9 +9,12 @@ use File::Basename qw(dirname);
 use IPC::Run;
 use List::Util qw(sum0);
 use QuantaCluster;
+use QuantaRounds qw(setting);
 use Test::More;
 
-my $rounds = $ENV{QUANTADB_BENCH_RUNS} || 3;
+plan skip_all => 'psycopg2 is not installed' if !eval { QuantaCluster::run_ok('/usr/bin/python3', '-c', 'import psycopg2'); 1 };
+
+my $rounds = setting(RUNS => 3, 1);
 my $clients = 4;
 my $c = QuantaCluster->new_cluster(n => 3, quick => 1);
 my %run;

@@ -8,16 +8,17 @@ use warnings;
 use File::Path qw(remove_tree);
 use QuantaBench qw(percentile);
 use QuantaCluster;
+use QuantaRounds qw(setting target);
 use Test::More;
 use Time::HiRes qw(time);
 
-my $scale = $ENV{QUANTADB_BENCH_SCALE} || 140;
+my $scale = setting(SCALE => 140, 20);
 my $c = QuantaCluster->new_cluster(n => 3, conf => "shared_buffers = 128MB\nautovacuum = off\n");
 my $log = $c->node(3)->{log};
 QuantaBench::pgbench($c, 1, '-i', '-q', '-s', $scale);
 my $megabytes = $c->sql(1, 'CHECKPOINT; SELECT round(sum(pg_database_size(oid)) / 1048576) FROM pg_database');
 my (@there, @streams, @copy, @pages);
-for my $run (1 .. $ENV{QUANTADB_BENCH_RUNS} || 3)
+for my $run (1 .. setting(RUNS => 3))
 {
 	$c->wait_replayed(3, 1, 600);
 	$c->stop(3);
@@ -41,6 +42,7 @@ for my $run (1 .. $ENV{QUANTADB_BENCH_RUNS} || 3)
 }
 printf "return: %d MB of %d differ: data copied and synced %.1f s after startup, streaming after %.1f s; pg_basebackup %.1f s (%.1f times the copy)\n",
   percentile(50, @pages) / 128, $megabytes, (map { percentile(50, @$_) } \@there, \@streams, \@copy), percentile(50, @copy) / percentile(50, @there);
+target('percent of the pages that are fetched', '<=', 4, map { 100 * $_ / 128 / $megabytes } @pages);
 $c->wait_replayed(3, 1);
 is($c->fingerprint(3), $c->fingerprint(1), "n3 has the primary's tables");
 done_testing();

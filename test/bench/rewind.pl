@@ -9,10 +9,11 @@ use warnings;
 use File::Path qw(remove_tree);
 use QuantaBench qw(percentile);
 use QuantaCluster;
+use QuantaRounds qw(setting target);
 use Test::More;
 use Time::HiRes qw(time);
 
-my $scale = $ENV{QUANTADB_BENCH_SCALE} || 140;
+my $scale = setting(SCALE => 140, 20);
 my $diverged = $ENV{QUANTADB_BENCH_DIVERGED} || 10;
 my $ahead = $ENV{QUANTADB_BENCH_AHEAD} || 10;
 my $runs = $ENV{QUANTADB_BENCH_RUNS} || 3;
@@ -67,4 +68,5 @@ my @results = map { run($c, $_) } 0 .. $runs - 1;
 my ($rewind, $copy, $times) = map { my $column = $_; percentile(50, map { $_->[$column] } @results) } 0 .. 2;
 printf "rewind: database of %d MB, %d runs: median %.1f s, of pg_basebackup %.1f s, of the ratios %.1f\n",
   $megabytes, $runs, $rewind, $copy, $times;
+target('seconds until it streams again', '<=', 3 + ($diverged + $ahead) / 20, map { $_->[0] } @results);
 done_testing();

@@ -1,7 +1,8 @@
 # Tests the statistics of the benchmarks.
 use strict;
 use warnings;
-use QuantaRounds qw(setting alternate ratios median interval summary);
+use QuantaRounds qw(setting alternate ratios median interval summary target);
+use Test2::API qw(intercept);
 use Test::More;
 
 is(median(3, 1, 2), 2, 'the median of an odd number of values');
@@ -19,6 +20,22 @@ is(summary(ratios(@$results{qw(ours theirs)}, 'rate')), '1.00 (0.95 to 1.05)', '
 my $calls = 0;
 my $places = alternate(6, map { $_ => sub { return $calls++ % 3 } } qw(a b c));
 is(join('', sort @{ $places->{$_} }), '001122', "side $_ has each place equally often") for qw(a b c);
+
+sub passes
+{
+	my (@arguments) = @_;
+	my $events = intercept { target('a figure', @arguments) };
+	return !grep { $_->causes_fail } @$events;
+}
+ok(passes('<=', 2, 1, 1, 9), 'one outlier keeps a limit');
+ok(!passes('<=', 2, 1, 3, 3), 'a median beyond the limit fails');
+ok(!passes('<=', 2, @$_), 'so does a figure that was not measured') for [], [undef];
+
+for ([ full => undef, '21 4' ], [ short => undef, '7 4' ], [ short => 2, '2 2' ])
+{
+	local @ENV{qw(QUANTADB_BENCH_LENGTH QUANTADB_BENCH_RUNS)} = ($_->[0], $_->[1] // '');
+	is(setting(RUNS => 21, 7) . ' ' . setting(RUNS => 4), $_->[2], "the $_->[0] form " . ($_->[1] ? 'obeys the variable' : 'has its defaults'));
+}
 
 local $ENV{QUANTADB_BENCH_RUNS} = '3 rounds';
 like(eval { setting(RUNS => 5) } // $@, qr/QUANTADB_BENCH_RUNS must be a positive integer/, 'a bad setting is refused');

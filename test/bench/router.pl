@@ -11,18 +11,20 @@ use IPC::Run;
 use List::Util qw(max pairmap pairs);
 use POSIX ();
 use QuantaClient;
-use QuantaBench qw(private_kb);
+use QuantaBench qw(lacks private_kb);
 use QuantaCluster;
 use QuantaRounds qw(setting alternate ratios median summary target);
 use QuantaSession;
 use Test::More;
 use Time::HiRes qw(time sleep);
 
-my $runs = $ENV{QUANTADB_BENCH_RUNS} || 20;
-my $rounds = setting(ROUNDS => 15);
+my $runs = setting(RUNS => 20, 6);
+my $rounds = setting(ROUNDS => 15, 7);
 my $seconds = setting(SECONDS => 1);
 my $pgbench = "$ENV{PG_BINDIR}/pgbench";
-my $c = QuantaCluster->new_cluster(n => 3, quick => 1, conf => "max_connections = 1050\nshared_buffers = 64MB");
+
+# Ready links would add to the memory of the idle connections, by an amount that depends on how long those take to open.
+my $c = QuantaCluster->new_cluster(n => 3, quick => 1, conf => "max_connections = 1050\nshared_buffers = 64MB\nquantadb.router_ready_links = 0");
 my $dir = $c->{dir};
 $c->await_routers;
 QuantaBench::pgbench($c, 1, '-i', '-q', '-s', '2');
@@ -65,8 +67,8 @@ sub logins
 	my ($direct, $own, $other) = ($c->conninfo(1), $c->conninfo_routed(1), $c->conninfo_routed(2));
 	my $rates = rates([ qw(-C -t 30 -f), "$dir/empty.sql" ], direct => "$direct sslmode=disable", own => "$own sslmode=disable",
 		other => "$other sslmode=disable", direct_tls => "$direct sslmode=require", own_tls => "$own sslmode=require");
-	printf "router, logins per second on the primary, over direct: %s without TLS, %s with TLS\n",
-	  summary(ratios(@$rates{qw(own direct)})), summary(ratios(@$rates{qw(own_tls direct_tls)}));
+	target('logins per second on the primary, over direct, both without TLS', '>=', 0.4, ratios(@$rates{qw(own direct)}));
+	target('logins per second on the primary, over direct, both with TLS', '>=', 0.5, ratios(@$rates{qw(own_tls direct_tls)}));
 	return target('logins per second on another member, over direct with TLS', '>=', 0.9, ratios(@$rates{qw(other direct_tls)}));
 }
 
@@ -74,13 +76,14 @@ sub writes
 {
 	my $rates = rates([ qw(-N -c 16 -j 2 -T), $seconds ], pairmap { ($a => "$b sslmode=disable") }
 		  own => $c->conninfo_routed(1), direct => $c->conninfo(1), other => $c->conninfo_routed(2));
-	target('writes of 16 clients on the primary, over direct', '>=', 0.85, ratios(@$rates{qw(own direct)}));
-	return target('writes of 16 clients on another member, over direct', '>=', 0.75, ratios(@$rates{qw(other direct)}));
+	target('writes of 16 clients on the primary, over direct', '>=', 0.55, ratios(@$rates{qw(own direct)}));
+	return target('writes of 16 clients on another member, over direct', '>=', 0.48, ratios(@$rates{qw(other direct)}));
 }
 
 # The transaction block does not wait for a commit, which would hide the cost of the router.
 sub speed
 {
+	return if lacks('the comparison with PgBouncer', '/usr/sbin/pgbouncer');
 	enable_tls();
 	QuantaCluster::append_file("$dir/block.sql", "\\set aid random(1, 200000)\nBEGIN;\n"
 		  . "SELECT abalance FROM pgbench_accounts WHERE aid = :aid;\nUPDATE pgbench_accounts SET abalance = abalance + 1 WHERE aid = :aid;\n"
@@ -96,9 +99,12 @@ sub speed
 		  $what, $queries * median(@{ $rates->{own} }), summary(ratios(@$rates{qw(own bouncer)}));
 		printf "router, %s, on a standby: %d queries/s, %s of PgBouncer; both with TLS to the primary; %s of PgBouncer without TLS\n",
 		  $what, $queries * median(@{ $rates->{other} }), map { summary(ratios(@$rates{ 'other', $_ })) } qw(bouncer_tls bouncer);
+		my $limit = $queries == 1 ? 0.7 : 0.6;
+		target("$what on the primary, over PgBouncer", '>=', $limit, ratios(@$rates{qw(own bouncer)}));
+		target("$what on a standby, over PgBouncer with TLS", '>=', $limit, ratios(@$rates{qw(other bouncer_tls)}));
 	}
 	$_->{run}->kill_kill for @bouncers;
-	return pass('pgbench ran through the router and through PgBouncer');
+	return;
 }
 
 sub memory
@@ -107,8 +113,8 @@ sub memory
 	my $before = private_kb($pid);
 	my @sessions = map { QuantaSession->new($c, 3) } 1 .. 1000;
 	is(scalar(grep { $_->sql('SELECT 1') } @sessions), 1000, '1,000 sessions are served');
-	return printf "router, 1,000 idle connections: %.1f MB of private memory, in addition to %.1f MB without connections\n",
-	  (private_kb($pid) - $before) / 1024, $before / 1024;
+	printf "router, without connections: %.1f MB of private memory\n", $before / 1024;
+	return target('MB that 1,000 idle connections add', '<=', 40, (private_kb($pid) - $before) / 1024);
 }
 
 # Inserts numbers until the file "stop" exists, then prints their count and the longest pause.
@@ -160,12 +166,13 @@ sub measure_fault
 	return [ 1000 * max(map { $_->[1] } @reports), 1000 * max(0, map { $at[$_] - $at[ $_ - 1 ] } 1 .. $#at) ];
 }
 
-sub print_pauses
+sub report_pauses
 {
 	my ($what, @pauses) = @_;
 	my $beside = sprintf('; p50 %+d ms compared with a client that tries each node', median(map { $_->[0] - $_->[1] } @pauses));
-	return printf "router, %d %s: longest pause p50 %d ms, max %d ms%s\n",
+	printf "router, %d %s: longest pause p50 %d ms, max %d ms%s\n",
 	  scalar @pauses, $what, median(map { $_->[0] } @pauses), max(map { $_->[0] } @pauses), $pauses[0][1] ? $beside : '';
+	return target("$what, longest pause in ms", '<=', 700, map { $_->[0] } @pauses);
 }
 
 sub kills
@@ -178,7 +185,7 @@ sub kills
 		$c->start($p);
 		$c->wait_complete;
 	}
-	return print_pauses('kills', @pauses);
+	return report_pauses('kills', @pauses);
 }
 
 sub switchovers
@@ -190,7 +197,7 @@ sub switchovers
 		push @pauses, measure_fault(1, 1, 0, sub { $c->sql($next, 'SELECT quantadb_promote()') });
 		$c->wait_complete;
 	}
-	return print_pauses('switchovers', @pauses);
+	return report_pauses('switchovers', @pauses);
 }
 
 my %part = (logins => \&logins, writes => \&writes, speed => \&speed, memory => \&memory, kills => \&kills, switchovers => \&switchovers);

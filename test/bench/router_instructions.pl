@@ -7,12 +7,17 @@ use warnings;
 use IPC::Run;
 use QuantaCallgrind;
 use QuantaCluster;
+use QuantaRounds qw(target);
 use QuantaSession;
 use Test::More;
 
 plan skip_all => 'valgrind is not installed' unless QuantaCallgrind::is_installed();
+plan skip_all => 'PgBouncer is not installed' unless -x '/usr/sbin/pgbouncer';
 
 my $TRANSACTIONS = 300;
+
+# The most instructions and system calls over those with PgBouncer, by the value of quantadb.router_replay.
+my %limits = (on => { proxy => [ 1.45, 0.8 ], backend => [ 1.12, 1.15 ] }, off => { proxy => [ 1.1, 0.8 ], backend => [ 1.08, 1.1 ] });
 my $c = QuantaCluster->new_cluster(n => 1, conf => "autovacuum = off\nshared_buffers = 32MB\n");
 my $dir = $c->{dir};
 my $profiles = $ENV{QUANTADB_BENCH_PROFILES} || $dir;
@@ -42,12 +47,11 @@ sub run_block
 	return;
 }
 
-# Returns the counts of one transaction.
+# Returns the instructions and system calls of one transaction.
 sub collect
 {
 	my ($pid, $name) = @_;
-	my ($instructions, $calls) = QuantaCallgrind::collect($dir, $pid, "$profiles/$name");
-	return sprintf('%d instructions and %.1f system calls', $instructions / $TRANSACTIONS, $calls / $TRANSACTIONS);
+	return [ map { $_ / $TRANSACTIONS } QuantaCallgrind::collect($dir, $pid, "$profiles/$name") ];
 }
 
 sub measure
@@ -60,16 +64,24 @@ sub measure
 	QuantaCallgrind::control($_, 'zero') for $backend, $proxy;
 	$id = 0;
 	run_block($session) for 1 .. $TRANSACTIONS;
-	printf "a block through %s: %s in the proxy, %s in the backend\n",
-	  $name =~ tr/_/ /r, collect($proxy, "$name.proxy"), collect($backend, "$name.backend");
-	return pass("the blocks ran through $name");
+	my %counts = (proxy => collect($proxy, "$name.proxy"), backend => collect($backend, "$name.backend"));
+	printf "a block through %s: %d instructions and %.1f system calls in the %s\n", $name =~ tr/_/ /r, @{ $counts{$_} }, $_ for qw(proxy backend);
+	return \%counts;
 }
 
 my $router = $c->sql(1, 'SELECT pid FROM quantadb_router');
-measure("router_with_replay_$_", $router, QuantaSession->new($c, 1, 'quantadb.router_replay' => $_)) for qw(on off);
-{
+my %ours = map { $_ => measure("router_with_replay_$_", $router, QuantaSession->new($c, 1, 'quantadb.router_replay' => $_)) } qw(on off);
+my $theirs = do {
 	local $c->node(1)->{router} = $port;
 	measure('PgBouncer', QuantaCluster::slurp("$dir/bouncer.pid") + 0, QuantaSession->new($c, 1));
-}
+};
 $bouncer->kill_kill;
+for my $replay (qw(on off))
+{
+	for my $process (qw(proxy backend))
+	{
+		target("replay $replay, " . (('instructions', 'system calls')[$_]) . " in the $process, over PgBouncer", '<=',
+			$limits{$replay}{$process}[$_], $ours{$replay}{$process}[$_] / $theirs->{$process}[$_]) for 0, 1;
+	}
+}
 done_testing();

@@ -10,6 +10,7 @@ use File::Path qw(remove_tree);
 use List::Util qw(max min sum0);
 use POSIX ();
 use QuantaBackup;
+use QuantaRounds qw(by_length);
 use QuantaUpgrade qw(old_bindir new_bindir begin_upgrade output_of upgrade);
 use QuantaWitness;
 use Test::More;
@@ -17,9 +18,11 @@ use Time::HiRes qw(time sleep);
 
 my $new = new_bindir();
 my $old = old_bindir();
-my %sizes = (tables => $ENV{QUANTADB_BENCH_TABLES} // '10000 100000', databases => $ENV{QUANTADB_BENCH_DATABASES} // '10 100');
+my %sizes = (
+	tables => $ENV{QUANTADB_BENCH_TABLES} // by_length('10000 100000', '1000 10000'),
+	databases => $ENV{QUANTADB_BENCH_DATABASES} // by_length('10 100', 0));
 my @steps = ('pg_upgrade', 'pg_basebackup', 'join', 'failover', 'rewind', 'backup', 'major upgrade', 'its pause');
-my $noise = 1.5;
+my $noise = 2.5;				# each size runs once, and quadratic growth would give a factor of 10
 my $hours = 3 * 3600;
 
 sub create_tables

@@ -21,15 +21,15 @@ use Peers::Measure;
 use Peers::Patroni;
 use Peers::QuantaDB;
 use Peers::Sessions;
-use QuantaBench ();
+use QuantaBench qw(lacks);
 use QuantaCluster;
-use QuantaRounds qw(setting column median summary target);
+use QuantaRounds qw(by_length setting column median summary target);
 use Test::More;
 use Time::HiRes qw(time sleep);
 
-my $runs = setting(RUNS => 5);
+my $runs = setting(RUNS => 5, 1);
 my $sessions = setting(SESSIONS => 500);
-my $crowd = setting(CROWD => 2000);
+my $crowd = setting(CROWD => 2000, 1000);
 my $rate = setting(RATE => 300);
 my $slots = 50 + max($sessions, $crowd);
 
@@ -137,11 +137,12 @@ if (@ARGV)
 	exit 0;
 }
 
-my @keys = grep { $systems{$_} } split ' ', $ENV{QUANTADB_BENCH_SYSTEMS} || 'router patroni';
+my @keys = grep { $systems{$_} } split ' ', $ENV{QUANTADB_BENCH_SYSTEMS} || by_length('router patroni', 'router');
 plan skip_all => 'QUANTADB_BENCH_SYSTEMS names neither "router" nor "patroni"' if !@keys;
 my $exchange = tempdir('sessions-XXXXXX', TMPDIR => 1, CLEANUP => 1);
 for my $key (@keys)
 {
+	next if $key eq 'patroni' && lacks('Patroni', Peers::Patroni->programs);
 	delete local @ENV{ 'QUANTADB_NET_INSIDE', grep { /_proxy$/i } keys %ENV };
 	system($^X, (map { "-I$_" } @INC), $0, $key, "$exchange/$key") == 0 or die "sessions: could not measure \"$key\"\n";
 	report($key, decode_json(QuantaCluster::slurp("$exchange/$key")));

@@ -13,12 +13,13 @@ use QuantaNet;
 use QuantaCluster;
 use QuantaBench qw(percentile);
 use QuantaClient;
+use QuantaRounds qw(by_length setting target);
 use POSIX ();
 use Test::More;
 use Time::HiRes qw(time sleep);
 
-my $runs = $ENV{QUANTADB_BENCH_RUNS} || 5;
-my $minutes = $ENV{QUANTADB_BENCH_MINUTES} || 1;
+my $runs = setting(RUNS => 5, 1);
+my $minutes = $ENV{QUANTADB_BENCH_MINUTES} || by_length(1, 0.25);
 my $net = QuantaNet->new(3);
 my $c = QuantaCluster->new_cluster(n => 3, quick => 1, net => $net);
 
@@ -79,6 +80,7 @@ sub run
 my @ms = map { run("t$_") } 1 .. $runs;
 printf "write outage after the primary became unreachable, %d runs: p50 %d ms, p99 %d ms, max %d ms (%s)\n", $runs,
   percentile(50, @ms), percentile(99, @ms), percentile(100, @ms), join(' ', @ms);
+target('ms without writes', '<=', 1200, @ms);
 
 my $epoch = $c->sql($c->primary, 'SELECT epoch FROM quantadb_status()');
 QuantaBench::pgbench($c, $c->primary, '-i', '-q', '-s', '5');

@@ -4,12 +4,13 @@
 use strict;
 use warnings;
 use List::Util qw(max sum0);
+use QuantaRounds qw(setting target);
 use QuantaSession qw(execute parse sync);
 use QuantaSleep;
 use Test::More;
 use Time::HiRes qw(time sleep);
 
-my $wanted = $ENV{QUANTADB_BENCH_SLEEPS} || 500;
+my $wanted = setting(SLEEPS => 500, 50);
 my $c = QuantaSleep->new_cluster(n => 3, quick => 1, conf => 'max_connections = 130');
 $c->sql($c->await_primary, 'CREATE TABLE t (n int, session text)');
 my @sessions = map { $c->session } 0 .. 99;
@@ -67,5 +68,7 @@ my $left = max(map { $after[$_] - $before[$_] } 0 .. $#after);
 printf "%d sleeps, %d commits, %d logins; pg_wal of one node is up to %.0f MB larger, and was at most %.0f MB\n",
   $c->calls('sleep'), scalar @rows, $logins, $left, $growth;
 printf "# a sample of the requests found the cluster %s\n", join ', ', map { "$_: $found{$_}" } sort keys %found;
-cmp_ok($left, '<', 100, 'pg_wal has grown by less than 100 MB');
+
+# If the segments were not removed, each sleep would add 16 MB.
+target('MB by which pg_wal has grown', '<=', 250, $left);
 done_testing();

@@ -9,9 +9,10 @@ use warnings;
 use QuantaBench qw(median pgbench stock_cluster);
 use QuantaCluster;
 use QuantaConsumer;
+use QuantaRounds qw(setting target);
 use Test::More;
 
-my $runs = $ENV{QUANTADB_BENCH_RUNS} || 13;
+my $runs = setting(RUNS => 13, 3);
 my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 3;
 my $conf = "wal_level = logical\n";
 my %make = (ours => sub { QuantaCluster->new_cluster(n => 3, conf => $conf) }, stock => sub { stock_cluster(conf => $conf) });
@@ -39,4 +40,5 @@ for my $run (1 .. $runs)
 my @ratios = map { $tps{ours}[$_] / $tps{stock}[$_] } 0 .. $runs - 1;
 printf "4 clients: %.0f commits/s, stock %.0f; ratio %.2f (%s)\n", median(@{ $tps{ours} }), median(@{ $tps{stock} }),
   median(@ratios), join(' ', map { sprintf '%.2f', $_ } @ratios);
+target('commits per second over stock', '>=', 0.65, @ratios);
 done_testing();

@@ -11,6 +11,7 @@ use IO::Socket::INET;
 use IPC::Run;
 use QuantaBench qw(median pgbench cpu_seconds children_named);
 use QuantaCluster;
+use QuantaRounds qw(target);
 use Socket;
 use Test::More;
 use Time::HiRes ();
@@ -85,6 +86,7 @@ for my $name (sort keys %strangers)
 	printf "%s: %.0f commits/s, %.0f alone, ratio %.3f (median of %d rounds); workers use %.0f %% of a processor, %.0f %% alone\n",
 	  $name, median(@with), median(@alone), median(map { $with[$_] / $alone[$_] } 0 .. $rounds - 1), $rounds,
 	  100 * median(@{$load{$name}}), 100 * median(@{$load{''}});
+	target("$name: commits per second over those without", '>=', 0.25, map { $with[$_] / $alone[$_] } 0 .. $rounds - 1);
 }
 is($c->sql($p, 'SELECT epoch FROM quantadb_status()'), '1', 'there was no failover');
 done_testing();

@@ -4,10 +4,13 @@
 # QUANTADB_BENCH_SECONDS  length of each pgbench run (default 4)
 use strict;
 use warnings;
+use QuantaBench qw(private_kb);
 use QuantaCluster;
+use QuantaRounds qw(setting target);
 use Test::More;
 
-my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 4;
+my $seconds = setting(SECONDS => 4, 2);
+my %most_bytes = (lz4 => 0.35, zstd => 0.22);
 my $bindir = $ENV{PG_BINDIR};
 
 sub pgbench
@@ -32,15 +35,6 @@ sub cpu_ms
 	return 10 * ($f[11] + $f[12]);
 }
 
-sub private_kb
-{
-	my ($pid) = @_;
-	my $kb = 0;
-	my $rollup = QuantaCluster::slurp("/proc/$pid/smaps_rollup");
-	$kb += $1 while $rollup =~ /^Private_\w+:\s+(\d+) kB/mg;
-	return $kb;
-}
-
 for my $codec (qw(off lz4 zstd))
 {
 	$ours->sql($p, "ALTER SYSTEM SET quantadb.replication_compression = $codec");
@@ -56,12 +50,13 @@ for my $codec (qw(off lz4 zstd))
 		$ours->wait_replayed($_, $p) for grep { $_ != $p } $ours->all;
 		$ours->sql($p, 'SELECT pg_sleep(0.1)');
 		my @after = split /\|/, $ours->sql($p, $sum);
+		my $bytes = ($after[1] - $before[1]) / ($after[0] - $before[0]);
 		printf "compression %s, %d clients: %.0f tps, %.1f MB of WAL a replica, %.3f bytes on the wire per byte, streamer CPU %.2f s/GB\n",
-		  $codec, $clients, $tps, ($after[0] - $before[0]) / 2e6, ($after[1] - $before[1]) / ($after[0] - $before[0]),
+		  $codec, $clients, $tps, ($after[0] - $before[0]) / 2e6, $bytes,
 		  (cpu_ms(streamer()) - $cpu) / 1000 / (($after[0] - $before[0]) / 2e9);
+		target("$codec, bytes on the wire per byte", '<=', $most_bytes{$codec}, $bytes) if $most_bytes{$codec} && $clients == 4;
 	}
 }
 printf "private memory of the streamer: %d kB (buffer %s)\n", private_kb(streamer()),
   $ours->sql($p, 'SHOW quantadb.replication_buffer');
-ok(1, 'measured');
 done_testing();

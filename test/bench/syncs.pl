@@ -13,13 +13,16 @@ use FindBin;
 use List::Util qw(pairs);
 use QuantaCluster;
 use QuantaCommits;
-use QuantaRounds qw(setting alternate ratios median summary);
+use QuantaRounds qw(by_length setting alternate ratios median summary target);
 use Test::More;
 
-my $runs = setting(RUNS => 9);
+my $runs = setting(RUNS => 9, 3);
 my $seconds = setting(SECONDS => 1);
 my @clients = split ' ', $ENV{QUANTADB_BENCH_CLIENTS} || '1 4 16';
-my @delays = split ' ', $ENV{QUANTADB_BENCH_SYNC_MS} // '2 0';
+my @delays = split ' ', $ENV{QUANTADB_BENCH_SYNC_MS} // by_length('2 0', '2');
+
+# With a delay of 2 ms, by the number of clients.  If the flushes did not overlap, the ratios would be about 1.
+my %least_over_quorum = (1 => 1.25, 4 => 1.1, 16 => 0.85);
 
 # Commits per second with this setting on the primary.
 sub rate
@@ -52,6 +55,8 @@ for my $delay (@delays)
 		printf "syncs %d ms longer, %2d clients: %.0f commits/s; ratio to ANY 1 (*) %s, to asynchronous %s%s\n",
 		  $delay, $clients, median(@{ $rates->{ours} }), (map { summary(ratios(@$rates{ 'ours', $_ })) } qw(quorum async)),
 		  $rates->{late} ? ', to send_unflushed = off ' . summary(ratios(@$rates{qw(ours late)})) : '';
+		target("$clients clients, slow disk, over ANY 1 (*)", '>=', $least_over_quorum{$clients}, ratios(@$rates{qw(ours quorum)}))
+		  if $delay == 2 && $least_over_quorum{$clients};
 	}
 	for my $c (map { $_->{cluster} } $ours, $stock)
 	{

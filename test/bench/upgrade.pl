@@ -9,6 +9,7 @@ use File::Copy ();
 use File::Path qw(remove_tree);
 use List::Util qw(max);
 use POSIX ();
+use QuantaRounds qw(by_length target);
 use QuantaSession;
 use QuantaUpgrade qw(old_bindir new_bindir begin_upgrade end_upgrade upgrade);
 use QuantaWitness;
@@ -17,7 +18,7 @@ use Time::HiRes qw(time sleep);
 
 my $new = new_bindir();
 my $old = old_bindir();
-my @sizes = split ' ', $ENV{QUANTADB_BENCH_SIZES} || '1024 10240';
+my @sizes = split ' ', $ENV{QUANTADB_BENCH_SIZES} || by_length('1024 10240', '256');
 
 sub flush_disk { my ($c) = @_; QuantaCluster::run_long('sync', '-f', $c->{dir}); return }
 
@@ -104,6 +105,7 @@ for my $megabytes (@sizes)
 	$c->wait_complete;
 	flush_disk($c);
 	my $pause = time_pause($c, $rows);
+	target("$size MB: pause over pg_upgrade --link alone", '<=', 5, $pause / $alone);
 	push @lines, sprintf("%d MB: writes paused for %.1f s; pg_upgrade --link alone took %.1f s; difference %+.1f s\n", $size, $pause, $alone, $pause - $alone);
 	push @lines, $c->sql($c->await_primary, q{
 		WITH start AS (SELECT max(time) AS began FROM quantadb_journal WHERE event = 'upgrade_start')

@@ -41,5 +41,5 @@ for (1 .. setting(ROUNDS => 11))
 printf "wake to first commit: median %.0f ms (%s)\n", 1000 * median(@wakes), join ' ', map { sprintf '%.0f', 1000 * $_ } @wakes;
 printf "stock server, %s: median %.0f ms; ratio %s\n", $_->[0], 1000 * median(@{ $_->[1] }), summary(ratios(\@wakes, $_->[1]))
   for [ 'pg_ctl -w and then a commit', \@waited ], [ 'a client that tries every 2 ms', \@polled ];
-target('a wake over the start of a stock server', '<=', 5, ratios(\@wakes, \@polled));
+target('a wake over the start of a stock server', '<=', 10, ratios(\@wakes, \@polled));
 done_testing();

@@ -9,10 +9,11 @@ use warnings;
 use List::Util qw(max sum);
 use QuantaBench qw(median pgbench private_kb);
 use QuantaClient;
+use QuantaRounds qw(setting ratios target);
 use QuantaWitness;
 use Test::More;
 
-my $runs = $ENV{QUANTADB_BENCH_RUNS} || 5;
+my $runs = setting(RUNS => 5, 2);
 my $seconds = $ENV{QUANTADB_BENCH_SECONDS} || 4;
 my (%figures, $missing);
 
@@ -73,5 +74,9 @@ for my $name (sort keys %figures)
 	my @values = map { int } @{ $figures{$name} };
 	printf "%s: p50 %d, max %d (%s)\n", $name, median(@values), max(@values), "@values";
 }
+target($_, '<=', /fetched/ ? 1000 : 500, @{ $figures{$_} }) for grep { /^ms without writes, with a witness/ } sort keys %figures;
+target('commits per second over three data nodes', '>=', 0.55,
+	ratios(map { $figures{"commits per second, $_"} } 'with a witness', 'three data nodes'));
+target('private memory of the witness in MB', '<=', 32, map { $_ / 1024 } @{ $figures{'kB of the witness, private'} });
 is($missing, 0, 'no acknowledged row is missing');
 done_testing();

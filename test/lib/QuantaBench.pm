@@ -7,10 +7,21 @@ use warnings;
 use Exporter qw(import);
 use QuantaCluster;
 use QuantaRounds qw(median);
+use Test::More ();
 
-our @EXPORT_OK = qw(median percentile pgbench stock_cluster cpu_seconds children_named wal_bytes private_kb);
+our @EXPORT_OK = qw(lacks median percentile pgbench stock_cluster cpu_seconds children_named wal_bytes private_kb);
 
 my $bindir = $ENV{PG_BINDIR};
+
+# Whether one of these programs is missing.  If so, this reports that $what is skipped.
+sub lacks
+{
+	my ($what, @programs) = @_;
+	my $is_installed = sub { my ($name) = @_; return grep { -x } $name =~ m{/} ? $name : map { "$_/$name" } split /:/, $ENV{PATH} };
+	my ($missing) = grep { !$is_installed->($_) } @programs or return 0;
+	Test::More->builder->skip("$what: $missing is not installed");
+	return 1;
+}
 
 # The smallest value that at least so many percent of all do not exceed.
 sub percentile

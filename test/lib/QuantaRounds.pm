@@ -9,13 +9,20 @@ use Exporter qw(import);
 use List::Util qw(pairkeys);
 use Test::More;
 
-our @EXPORT_OK = qw(setting alternate column ratios median interval summary target);
+our @EXPORT_OK = qw(by_length setting alternate column ratios median interval summary target);
 
-# The value of QUANTADB_BENCH_$name, which must be a positive integer.
+# The full form of a benchmark gives the manual's figures.  The short form only detects regressions.
+sub by_length
+{
+	my ($full, $short) = @_;
+	return ($ENV{QUANTADB_BENCH_LENGTH} // '') eq 'short' ? $short // $full : $full;
+}
+
+# The value of QUANTADB_BENCH_$name, which must be a positive integer.  The short form may have its own default.
 sub setting
 {
-	my ($name, $default) = @_;
-	my $value = $ENV{"QUANTADB_BENCH_$name"} || $default;
+	my ($name, $full, $short) = @_;
+	my $value = $ENV{"QUANTADB_BENCH_$name"} || by_length($full, $short);
 	die "QUANTADB_BENCH_$name must be a positive integer, not \"$value\"\n" if $value !~ /^[1-9][0-9]*\z/;
 	return $value;
 }
@@ -82,12 +89,15 @@ sub summary
 	return sprintf '%.2f (%.2f to %.2f)', median(@values), interval(@values);
 }
 
-# Fails the benchmark if the median misses the limit.
+# Fails the benchmark if the median is beyond the limit.  A healthy build must keep every limit; see "Limits" in
+# docs/internals/benchmarks.md.
 sub target
 {
 	my ($what, $operator, $limit, @values) = @_;
 	local $Test::Builder::Level = $Test::Builder::Level + 1;
-	return cmp_ok(median(@values), $operator, $limit, "$what: " . summary(@values) . ", target $operator $limit");
+	return fail("$what: nothing was measured") if !@values || grep { !defined } @values;
+	my $figure = @values > 1 ? summary(@values) : sprintf('%.2f', @values);
+	return cmp_ok(median(@values), $operator, $limit, "$what: $figure, limit $operator $limit");
 }
 
 1;

@@ -15,7 +15,7 @@ row() {	# what runs a command in that release
 	local said
 	said=$("$@" sh -c "$measure" 2>&1) || { echo "$said" >&2; status=1; }
 	sed -nE 's/^PostgreSQL ([^ ]+).*/| \1/p; s/^no writes .* p50 ([0-9]+ ms).*/| \1/p
-		s/^(not )?ok .* commits per second over stock: (.*), target.*/| \2/p' <<<"$said" | tr '\n' ' '
+		s/^(not )?ok .* commits per second over stock: (.*), limit.*/| \2/p' <<<"$said" | tr '\n' ' '
 	echo '|'
 }
 

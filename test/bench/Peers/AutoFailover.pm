@@ -11,6 +11,8 @@ my $monitor = 4;
 
 sub extra_machines { return 1 }
 
+sub programs { return 'pg_autoctl' }
+
 sub autoctl
 {
 	my ($self, $machine, @arguments) = @_;

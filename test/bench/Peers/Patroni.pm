@@ -13,6 +13,8 @@ my @etcd_machines = (4 .. 6);
 
 sub extra_machines { return scalar @etcd_machines }
 
+sub programs { return qw(patroni patronictl etcd) }
+
 sub period { my ($self) = @_; return $self->{settings}{loop_wait} // 10 }
 
 sub start_etcd

@@ -44,6 +44,9 @@ sub new
 	return $self;
 }
 
+# The programs that must be installed.
+sub programs { return }
+
 # The period of the system's control loop in seconds.  The runs of an event are spread over it.
 sub period { return 1 }
 
