@@ -1,7 +1,7 @@
 # QuantaDB: see README.md.  "make help" lists the targets.
 EXTENSION    = quantadb
 MODULE_big   = quantadb
-DATA         = $(wildcard sql/quantadb--*.sql sql/quantadb/released/*.sql)
+DATA         = $(wildcard sql/quantadb/released/*.sql)
 OBJS         = $(patsubst %.c,%.o,$(sort $(filter-out src/bin/% src/operator/%,$(wildcard src/*.c src/*/*.c src/*/*/*.c))))
 extension_version = $(shell sed -n "s/^default_version = '\(.*\)'/\1/p" quantadb.control)
 
@@ -54,6 +54,7 @@ module_ldflags := $(shell $(PKG_CONFIG) --libs-only-L $(modules) 2>/dev/null)
 endif
 export PG_CONFIG
 
+-include sql/quantadb/scripts.mk
 -include sql/multimaster/scripts.mk
 
 PGXS := $(shell $(PG_CONFIG) --pgxs 2>/dev/null)

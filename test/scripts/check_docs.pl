@@ -232,7 +232,7 @@ sub bad_problems
 }
 
 my $c_code = join "\n", map { slurp($_) } files_below(qr/[.]c$/, 'src');
-my $sql_code = all_of('sql/quantadb/released/*.sql sql/*.sql');
+my $sql_code = all_of('sql/quantadb/[1-8]*.sql');
 my $sql_reference = all_of('docs/reference/{functions,views}.md');
 my @undocumented = (
 	missing('setting', 25, slurp('docs/reference/settings.md'),

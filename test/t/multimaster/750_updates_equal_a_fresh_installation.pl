@@ -2,14 +2,13 @@
 # the privileges that the user has changed.  sql/multimaster/README.md says what belongs into the update.
 use strict;
 use warnings;
-use FindBin;
+use QuantaCatalog qw(facts differences);
 use QuantaCluster;
 use QuantaPeers;
 use Test::More;
 
 QuantaPeers::skip_unless_supported();
 my $c = QuantaPeers->new(regions => ['eu'])->cluster('eu');
-my $catalog = QuantaCluster::slurp("$FindBin::Bin/../../lib/multimaster_catalog.sql");
 my $update = 'ALTER EXTENSION quantadb_multimaster UPDATE';
 
 sub install
@@ -19,15 +18,6 @@ sub install
 	return $c->sql(1, "CREATE EXTENSION quantadb_multimaster $options");
 }
 
-sub facts { return split /\n/, $c->sql(1, $catalog) }
-
-sub only_in
-{
-	my ($label, $these, $others) = @_;
-	my %other = map { $_ => 1 } @$others;
-	return map { "$label: " . substr($_, 0, 300) . "\n" } grep { !$other{$_} } @$these;
-}
-
 $c->sql(1, 'ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC');
 install('');
 is($c->sql(1, "CREATE SEQUENCE s; SET ROLE pg_write_all_data; SELECT setval('s', 7)"), 7,
@@ -35,8 +25,8 @@ is($c->sql(1, "CREATE SEQUENCE s; SET ROLE pg_write_all_data; SELECT setval('s',
 $c->sql(1, 'DROP SEQUENCE s; ALTER DEFAULT PRIVILEGES GRANT EXECUTE ON FUNCTIONS TO PUBLIC');
 
 install('');
-my @fresh = facts();
-cmp_ok(scalar(@fresh), '>', 800, 'the query finds the objects');
+my $fresh = facts($c, 'quantadb_multimaster');
+cmp_ok(scalar(@$fresh), '>', 800, 'the query finds the objects');
 is($c->sql(1, <<'SQL'), "quantadb_local_region\nset_value", 'only these functions are for everyone');
 SELECT DISTINCT proname
 FROM pg_proc p JOIN pg_depend ON (classid, objid) = (p.tableoid, p.oid) JOIN pg_extension e ON e.oid = refobjid
@@ -51,8 +41,7 @@ for my $release (@releases)
 {
 	install("VERSION '$release'");
 	$c->sql(1, $update);
-	my @updated = facts();
-	is(join('', only_in('fresh', \@fresh, \@updated), only_in('updated', \@updated, \@fresh)), '', "updated from $release");
+	is(differences($fresh, facts($c, 'quantadb_multimaster')), '', "updated from $release");
 }
 
 install("VERSION '0.4.0'");
