@@ -131,13 +131,15 @@ BEGIN
 		IF exchange.lacks_held THEN
 			PERFORM quantadb_mm.send_offer(t, origin, false);
 		ELSIF exchange.token IS NOT NULL THEN
-			PERFORM quantadb_mm.send_message(origin, 'f', name), quantadb_mm.advance_exchange(t, origin, true, false);
+			PERFORM quantadb_mm.send_message(origin, 'f', name);
+			PERFORM quantadb_mm.advance_exchange(t, origin, true, false);
 		END IF;
 	WHEN 'f' THEN
 		PERFORM quantadb_mm.advance_exchange(t, origin, false, true);
 	WHEN 'r' THEN
 		-- The peer's copy was in the same transaction.
-		PERFORM quantadb_mm.send_copy(origin, name), quantadb_mm.advance_exchange(t, origin, true, true);
+		PERFORM quantadb_mm.send_copy(origin, name);
+		PERFORM quantadb_mm.advance_exchange(t, origin, true, true);
 	ELSE
 		RAISE protocol_violation USING
 			MESSAGE = format('unrecognized message type "%s" from region "%s"', kind, origin),

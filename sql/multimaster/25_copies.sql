@@ -31,7 +31,8 @@ DECLARE
 BEGIN
 	IF data IS NULL THEN
 		-- Version 0.3.0 marks the end of its copy only if that answers an offer.
-		PERFORM quantadb_mm.send_copy(origin, t.name), quantadb_mm.send_offer(t, origin, false);
+		PERFORM quantadb_mm.send_copy(origin, t.name);
+		PERFORM quantadb_mm.send_offer(t, origin, false);
 		RETURN;
 	END IF;
 	PERFORM quantadb_mm.block_writes(t, name) FROM quantadb_mm.peers WHERE name = origin AND quantadb_mm.has_forgotten(t, data -> 'writers');
@@ -160,8 +161,8 @@ BEGIN
 	IF NOT FOUND OR exchange.receiving OR exchange.sending THEN
 		RETURN;
 	END IF;
-	PERFORM quantadb_mm.note_purge(t.id, exchange.offer -> 'purged'),
-		quantadb_mm.note_writers(t.id, jsonb_build_object(quantadb_mm.writer(t), quantadb_mm.region_name()) || coalesce(exchange.offer -> 'writers', '{}'));
+	PERFORM quantadb_mm.note_purge(t.id, exchange.offer -> 'purged');
+	PERFORM quantadb_mm.note_writers(t.id, jsonb_build_object(quantadb_mm.writer(t), quantadb_mm.region_name()) || coalesce(exchange.offer -> 'writers', '{}'));
 	UPDATE quantadb_mm.pairs p SET position = NULL, found = 0, differing = 0, resting_since = now() WHERE table_id = t.id AND p.peer = $2;
 	PERFORM quantadb_mm.end_exchange(t, peer);
 

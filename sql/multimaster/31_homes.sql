@@ -299,7 +299,8 @@ BEGIN
 	UPDATE quantadb_mm.homes o SET region = quantadb_mm.region_name(), term = quantadb_mm.first_term(era, gen_random_uuid()::text),
 		place = quantadb_mm.place(), copy_due = false, doubtful = false, copied = NULL, failure = NULL
 	WHERE o.name = $1;
-	PERFORM quantadb_mm.send_term(name, 'announced'), quantadb_mm.reload();
+	PERFORM quantadb_mm.send_term(name, 'announced');
+	PERFORM quantadb_mm.reload();
 	PERFORM quantadb_mm.continue_sequences(t) WHERE t.id IS NOT NULL;
 END
 $$;

@@ -172,7 +172,8 @@ BEGIN
 		END;
 		RETURN obstacle;
 	END;
-	PERFORM quantadb_mm.ask(home, 'COMMIT'), quantadb_mm.ask(home, 'SELECT quantadb_mm.end_copy()');
+	PERFORM quantadb_mm.ask(home, 'COMMIT');
+	PERFORM quantadb_mm.ask(home, 'SELECT quantadb_mm.end_copy()');
 
 	WITH done AS (
 		UPDATE quantadb_mm.homes SET copy_due = false, doubtful = false, filled = true, failure = NULL, copied = (theirs ->> 'snapshot')::pg_snapshot
@@ -183,7 +184,8 @@ BEGIN
 	END IF;
 	UPDATE quantadb_mm.pairs SET position = NULL, found = 0, differing = 0, resting_since = now()
 	WHERE table_id IN (SELECT id FROM quantadb_mm.tables WHERE name = ANY (names));
-	PERFORM quantadb_mm.receive_unfence(NULL), quantadb_mm.reload();
+	PERFORM quantadb_mm.receive_unfence(NULL);
+	PERFORM quantadb_mm.reload();
 	PERFORM quantadb_mm.continue_sequences(t) FROM quantadb_mm.tables t WHERE name = ANY (names);
 	RETURN NULL;
 END

@@ -269,7 +269,8 @@ BEGIN
 	FROM (SELECT relation, count(*) FROM quantadb_mm.pending WHERE what = 'departure' GROUP BY 1) d JOIN quantadb_mm.tables t ON t.relation = d.relation,
 		LATERAL (SELECT ARRAY(SELECT unnest(referenced) FROM quantadb_mm.links WHERE parent = t.relation)) k (columns);
 	token := quantadb_mm.fence_peers(parents, '{}', deadline);
-	PERFORM quantadb_mm.drain(deadline), quantadb_mm.unfence_peers(token);
+	PERFORM quantadb_mm.drain(deadline);
+	PERFORM quantadb_mm.unfence_peers(token);
 EXCEPTION WHEN lock_not_available THEN
 	RAISE serialization_failure USING MESSAGE = 'timed out waiting for the writers of another region', DETAIL = SQLERRM, HINT = 'Retry the transaction.';
 WHEN connection_exception THEN

@@ -257,11 +257,13 @@ DECLARE
 BEGIN
 	t.name := shared_name;
 	PERFORM quantadb_mm.refuse_duplicate(s) FROM quantadb_mm.tables s WHERE s.relation = t.relation OR s.name = t.name;
-	PERFORM quantadb_mm.check_table(t, 'share', false), quantadb_mm.check_peers_agree(t, peers);
+	PERFORM quantadb_mm.check_table(t, 'share', false);
+	PERFORM quantadb_mm.check_peers_agree(t, peers);
 	IF t.kind = 'home' THEN
 		PERFORM quantadb_mm.forget(relation);
 		t := quantadb_mm.enter(t);
-		PERFORM quantadb_mm.enter_home(t.name, options ->> 'home', peers), quantadb_mm.reload();
+		PERFORM quantadb_mm.enter_home(t.name, options ->> 'home', peers);
+		PERFORM quantadb_mm.reload();
 		IF options ->> 'home' <> quantadb_mm.region_name() AND quantadb_mm.query_as_owner(t.name, format('SELECT EXISTS (SELECT FROM ONLY %s)', relation))::bool THEN
 			RAISE WARNING 'the rows of table % will be replaced with those of region "%"', relation, options ->> 'home'
 				USING HINT = 'Rows that differ will appear in quantadb_conflicts.';
@@ -274,7 +276,8 @@ BEGIN
 		former := quantadb_mm.resume(t, peers);
 		t.id := former.table_id;
 		t := quantadb_mm.enter(t);
-		PERFORM quantadb_mm.note_writers(t.id, jsonb_build_object(t.writer, quantadb_mm.region_name())), quantadb_mm.reload();
+		PERFORM quantadb_mm.note_writers(t.id, jsonb_build_object(t.writer, quantadb_mm.region_name()));
+		PERFORM quantadb_mm.reload();
 		PERFORM quantadb_mm.carry_versions(t, former.counters = t.counters) WHERE former.table_id IS NOT NULL;
 		PERFORM quantadb_mm.check_totals(t, former.table_id IS NOT NULL, peers);
 		PERFORM quantadb_mm.await_family(t, p.key, p.value) FROM jsonb_each(peers) p WHERE quantadb_mm.lacks_own_writes(t, p.value);
@@ -302,7 +305,8 @@ DECLARE
 	r regclass;
 	t quantadb_mm.tables;
 BEGIN
-	PERFORM quantadb_mm.check_cluster(), @extschema@.quantadb_local_region();
+	PERFORM quantadb_mm.check_cluster();
+	PERFORM @extschema@.quantadb_local_region();
 	PERFORM quantadb_mm.check_table(quantadb_mm.define(key::oid, value), 'share', false) FROM jsonb_each(wanted);
 	peers := coalesce(peers, quantadb_mm.describe_peers());
 	FOREACH r IN ARRAY relations LOOP

@@ -139,7 +139,8 @@ BEGIN
 		PERFORM quantadb_mm.begin_home(t, entry);
 		PERFORM quantadb_mm.require_copy(t.name, true) WHERE outdated;
 	ELSE
-		PERFORM quantadb_mm.check_table(t, 'share'), quantadb_mm.note_writers(t.id, jsonb_build_object(t.writer, quantadb_mm.region_name()));
+		PERFORM quantadb_mm.check_table(t, 'share');
+		PERFORM quantadb_mm.note_writers(t.id, jsonb_build_object(t.writer, quantadb_mm.region_name()));
 		PERFORM quantadb_mm.block_writes(t, name) FROM quantadb_mm.peers WHERE outdated AND name = entry ->> 'origin';
 		PERFORM quantadb_mm.send_offer(t, '', false);
 	END IF;

@@ -214,7 +214,8 @@ BEGIN
 	SELECT * INTO STRICT s FROM quantadb_mm.schemas WHERE name = schema FOR UPDATE;
 	entry := entry || jsonb_build_object('number', s.position + 1, 'id', gen_random_uuid(), 'previous', s.last, 'origin', quantadb_mm.region_name(),
 		'since', format('%s of %I', s.position + 1, schema));
-	PERFORM quantadb_mm.store_entry(schema, entry), quantadb_mm.send_home('l', quantadb_mm.schema_key(schema), entry);
+	PERFORM quantadb_mm.store_entry(schema, entry);
+	PERFORM quantadb_mm.send_home('l', quantadb_mm.schema_key(schema), entry);
 	RETURN entry;
 END
 $$;
@@ -233,7 +234,8 @@ LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quantadb.replicate_dd
 DECLARE
 	t quantadb_mm.tables := quantadb_mm.define(relation, jsonb_build_object('kind', 'home', 'since', entry ->> 'since'));
 BEGIN
-	PERFORM quantadb_mm.check_table(t, 'share', false), quantadb_mm.add_triggers(relation);
+	PERFORM quantadb_mm.check_table(t, 'share', false);
+	PERFORM quantadb_mm.add_triggers(relation);
 	IF EXISTS (SELECT FROM quantadb_mm.tables WHERE name = t.name) THEN
 		t.name := t.name || ' #' || (entry ->> 'number');
 	END IF;
@@ -242,7 +244,9 @@ BEGIN
 	PERFORM quantadb_mm.require_copy(t.name, pg_relation_size(relation) > 0) WHERE pg_relation_size(relation) > 0 OR EXISTS (
 		SELECT FROM quantadb_mm.homes JOIN quantadb_mm.tables USING (name) WHERE copy_due AND region = entry ->> 'origin');
 	INSERT INTO quantadb_mm.descriptions VALUES (t.id, quantadb_mm.facts(t));
-	PERFORM quantadb_mm.reload(), quantadb_mm.arrange_sequences(t, NULL), quantadb_mm.send_description(t, true);
+	PERFORM quantadb_mm.reload();
+	PERFORM quantadb_mm.arrange_sequences(t, NULL);
+	PERFORM quantadb_mm.send_description(t, true);
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.share_created IS 'share a table that an entry of the log has created, as a home table';
@@ -388,7 +392,8 @@ BEGIN
 		RETURN;
 	ELSIF entry IS NULL AND s.ddl THEN
 		PERFORM quantadb_mm.check_standing(tg_tag, (command ->> 'role')::name, s.name);
-		PERFORM quantadb_mm.check_origin(s.name), quantadb_mm.check_travels(tg_tag, command, s.name, touched);
+		PERFORM quantadb_mm.check_origin(s.name);
+		PERFORM quantadb_mm.check_travels(tg_tag, command, s.name, touched);
 		entry := quantadb_mm.append(s.name, command - flags || jsonb_build_object('created', created::regclass[],
 			'converted', ARRAY(SELECT name FROM quantadb_mm.tables
 				WHERE command -> 'converts_alike' = 'true' AND relation = ANY (quantadb_mm.affected_tables())),
@@ -459,7 +464,8 @@ BEGIN
 		PERFORM quantadb_mm.share_created(name::regclass, entry) FROM jsonb_array_elements_text(entry -> 'created') name
 		WHERE name::regclass NOT IN (SELECT relation FROM quantadb_mm.tables);
 	END IF;
-	PERFORM quantadb_mm.store_entry(s.name, entry), quantadb_mm.send_home('a', quantadb_mm.schema_key(s.name), jsonb_build_object('number', number));
+	PERFORM quantadb_mm.store_entry(s.name, entry);
+	PERFORM quantadb_mm.send_home('a', quantadb_mm.schema_key(s.name), jsonb_build_object('number', number));
 
 	-- An entry that did not come with the changes is ahead of them.
 	PERFORM quantadb_mm.require_copy(name, false) FROM quantadb_mm.tables

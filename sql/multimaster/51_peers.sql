@@ -253,7 +253,8 @@ BEGIN
 	PERFORM quantadb_mm.forget_pair(t, peer) FROM quantadb_mm.tables t WHERE NOT theirs -> 'tables' ? name;
 	PERFORM quantadb_mm.await_family(t, peer, theirs) FROM quantadb_mm.tables t
 	WHERE theirs -> 'tables' ? name AND kind <> 'home' AND (restored OR quantadb_mm.lacks_own_writes(t, theirs));
-	PERFORM quantadb_mm.rejoin_homes(peer, now_theirs, restored), quantadb_mm.reload();
+	PERFORM quantadb_mm.rejoin_homes(peer, now_theirs, restored);
+	PERFORM quantadb_mm.reload();
 	PERFORM quantadb_mm.execute_with(
 		format('CREATE SUBSCRIPTION %I CONNECTION '''' PUBLICATION quantadb_changes '
 			'WITH (create_slot = false, slot_name = %L, copy_data = false, streaming = off, origin = any)', subscription, slot),

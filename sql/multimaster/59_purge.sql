@@ -13,7 +13,7 @@ COMMENT ON VIEW quantadb_mm.purgeable IS 'the deleted keys that can be purged on
 CREATE FUNCTION quantadb_mm.purge(deleted refcursor, timeout interval) RETURNS bigint
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-	candidate record;
+	candidate quantadb_mm.purgeable;
 	report record;
 	lacking text[];
 	clocks jsonb := '{}';			-- by table and writer

@@ -194,7 +194,9 @@ BEGIN
 		WHEN 'remove' THEN EXECUTE format('DELETE FROM %s WHERE w = $1', TG_RELID::regclass) USING NEW.w;
 		WHEN 'move' THEN EXECUTE format('UPDATE %s SET k = -w WHERE w = $1', TG_RELID::regclass) USING NEW.w;
 		WHEN 'revive' THEN EXECUTE format('INSERT INTO %s (k) VALUES ($1) ON CONFLICT DO NOTHING', TG_RELID::regclass) USING OLD.k;
-		WHEN 'count' THEN PERFORM chaos.work('pages', 'insert', 0), chaos.work('pages', 'count', 0);
+		WHEN 'count' THEN
+			PERFORM chaos.work('pages', 'insert', 0);
+			PERFORM chaos.work('pages', 'count', 0);
 		WHEN 'change' THEN NEW.amount := 1000 * random();
 		WHEN 'skip' THEN RETURN NULL;
 		END CASE;
