@@ -28,7 +28,8 @@ SELECT pg_extension_config_dump('quantadb_mm.tables', '');
 SELECT pg_extension_config_dump('quantadb_mm.tables_id_seq', '');
 
 CREATE TABLE quantadb_mm.descriptions (table_id int PRIMARY KEY, facts jsonb NOT NULL);
-COMMENT ON TABLE quantadb_mm.descriptions IS 'each shared table after the last DDL command; ID 0 stands for the tables of this schema';
+COMMENT ON TABLE quantadb_mm.descriptions IS
+	'each shared table after the last DDL command; ID 0 stands for the tables of this schema';
 
 CREATE TABLE quantadb_mm.former (
 	table_id int PRIMARY KEY,
@@ -98,4 +99,5 @@ ALTER TABLE quantadb_mm.pending REPLICA IDENTITY FULL;
 COMMENT ON TABLE quantadb_mm.pending IS 'work that a transaction has put off; it deletes these rows before its commit';
 
 CREATE TYPE quantadb_mm.scanned_row AS (key text, data jsonb, version bytea, live bool, more bool);
-COMMENT ON TYPE quantadb_mm.scanned_row IS 'a row and its version; "more" marks the last row of a scan that has reached its limit';
+COMMENT ON TYPE quantadb_mm.scanned_row IS
+	'a row and its version; "more" marks the last row of a scan that has reached its limit';

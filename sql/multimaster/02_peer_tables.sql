@@ -25,7 +25,8 @@ CREATE TABLE quantadb_mm.pairs (
 	resting_since timestamptz DEFAULT now(),
 	failure text,
 	PRIMARY KEY (table_id, peer));
-COMMENT ON TABLE quantadb_mm.pairs IS 'shared tables that a peer shares or has shared too, and the state of their comparison';
+COMMENT ON TABLE quantadb_mm.pairs IS
+	'shared tables that a peer shares or has shared too, and the state of their comparison';
 
 CREATE TABLE quantadb_mm.exchanges (
 	table_id int,

@@ -34,7 +34,8 @@ CREATE FUNCTION quantadb_mm.latest(query text) RETURNS text
 AS 'MODULE_PATHNAME', 'qdb_sql_latest_value' LANGUAGE C STRICT;
 COMMENT ON FUNCTION quantadb_mm.latest IS 'the one value of a query under a new snapshot, whatever the isolation level';
 
-CREATE FUNCTION quantadb_mm.send(origin text, target text, kind "char", name text, sharing text, version bytea, data jsonb) RETURNS void
+CREATE FUNCTION quantadb_mm.send(
+	origin text, target text, kind "char", name text, sharing text, version bytea, data jsonb) RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_send_change' LANGUAGE C;
 COMMENT ON FUNCTION quantadb_mm.send IS 'insert a row into quantadb_mm.changes, and delete it again';
 
@@ -64,7 +65,8 @@ COMMENT ON FUNCTION quantadb_mm.carry_version IS 'what becomes of a version when
 
 CREATE FUNCTION quantadb_mm.query_as_owner(name text, query text) RETURNS text
 AS 'MODULE_PATHNAME', 'qdb_sql_query_as_owner' LANGUAGE C STRICT;
-COMMENT ON FUNCTION quantadb_mm.query_as_owner IS 'the one value of a query, with the privileges of a shared table''s owner';
+COMMENT ON FUNCTION quantadb_mm.query_as_owner IS
+	'the one value of a query, with the privileges of a shared table''s owner';
 
 CREATE FUNCTION quantadb_mm.digest(value text) RETURNS text
 LANGUAGE sql STABLE
@@ -74,4 +76,5 @@ COMMENT ON FUNCTION quantadb_mm.digest IS 'SHA-256 of a text';
 CREATE FUNCTION quantadb_mm.index_key(key text) RETURNS text
 LANGUAGE sql STABLE
 RETURN CASE WHEN pg_catalog.octet_length(key) <= 2000 THEN key ELSE quantadb_mm.digest(key) END;
-COMMENT ON FUNCTION quantadb_mm.index_key IS 'what a new version of this key is stored under; see multimaster/versions.c';
+COMMENT ON FUNCTION quantadb_mm.index_key IS
+	'what a new version of this key is stored under; see multimaster/versions.c';

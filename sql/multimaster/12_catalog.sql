@@ -30,7 +30,8 @@ LANGUAGE sql STABLE ROWS 2 SET search_path = pg_catalog, pg_temp SET jit = off A
 	WITH RECURSIVE tree (oid, partitioned) AS (
 		SELECT oid, relkind = 'p' FROM pg_class WHERE oid = $1
 		UNION ALL
-		SELECT inhrelid, (SELECT relkind = 'p' FROM pg_class WHERE oid = inhrelid) FROM tree JOIN pg_inherits ON inhparent = tree.oid WHERE partitioned)
+		SELECT inhrelid, (SELECT relkind = 'p' FROM pg_class WHERE oid = inhrelid)
+		FROM tree JOIN pg_inherits ON inhparent = tree.oid WHERE partitioned)
 	SELECT oid FROM tree WHERE NOT partitioned
 $$;
 COMMENT ON FUNCTION quantadb_mm.leaves IS 'the tables that hold the rows of a table: itself, or its partitions';
@@ -41,20 +42,25 @@ COMMENT ON FUNCTION quantadb_mm.schema_key IS 'the name of a schema in quantadb_
 
 CREATE VIEW quantadb_mm.links AS
 	SELECT k.conname AS name, child, parent, k.conpfeqop AS operators,
-		quantadb_mm.column_names(k.conrelid, k.conkey) AS referencing, quantadb_mm.column_names(k.confrelid, k.confkey) AS referenced
+		quantadb_mm.column_names(k.conrelid, k.conkey) AS referencing,
+		quantadb_mm.column_names(k.confrelid, k.confkey) AS referenced
 	FROM pg_constraint k JOIN pg_class c ON c.oid = k.conrelid JOIN pg_class p ON p.oid = k.confrelid,
-		LATERAL (SELECT c.oid WHERE c.relkind <> 'p' UNION ALL SELECT quantadb_mm.leaves(c.oid) WHERE c.relkind = 'p') children (child),
-		LATERAL (SELECT p.oid WHERE p.relkind <> 'p' UNION ALL SELECT quantadb_mm.leaves(p.oid) WHERE p.relkind = 'p') parents (parent)
+		LATERAL (SELECT c.oid WHERE c.relkind <> 'p' UNION ALL SELECT quantadb_mm.leaves(c.oid)
+			WHERE c.relkind = 'p') children (child),
+		LATERAL (SELECT p.oid WHERE p.relkind <> 'p' UNION ALL SELECT quantadb_mm.leaves(p.oid)
+			WHERE p.relkind = 'p') parents (parent)
 	WHERE k.contype = 'f' AND k.conparentid = 0;
 COMMENT ON VIEW quantadb_mm.links IS 'the foreign keys, between the tables that hold the rows';
 
 -- A function of ours in this view would need a privilege of whoever reads quantadb_peers.
 CREATE VIEW quantadb_mm.active_schemas AS
-	SELECT s.*, h.name AS key, h.region AS home FROM quantadb_mm.schemas s JOIN quantadb_mm.homes h ON h.name = 'schema ' || quote_ident(s.name);
+	SELECT s.*, h.name AS key, h.region AS home
+	FROM quantadb_mm.schemas s JOIN quantadb_mm.homes h ON h.name = 'schema ' || quote_ident(s.name);
 COMMENT ON VIEW quantadb_mm.active_schemas IS 'the shared schemas, without those of a dump that is being restored';
 
 CREATE VIEW quantadb_mm.due_copies AS
-	SELECT h.name, h.region, s.name AS schema, h.retry_at, h.failure FROM quantadb_mm.homes h LEFT JOIN quantadb_mm.active_schemas s ON s.key = h.name
+	SELECT h.name, h.region, s.name AS schema, h.retry_at, h.failure
+	FROM quantadb_mm.homes h LEFT JOIN quantadb_mm.active_schemas s ON s.key = h.name
 	WHERE h.copy_due AND (s.name IS NOT NULL OR h.region <> (SELECT region FROM quantadb_mm.local));
 COMMENT ON VIEW quantadb_mm.due_copies IS 'the home tables, and the logs of schemas, that the peer worker has to fetch';
 
@@ -63,11 +69,13 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT name FROM quantadb_mm.active_schemas
 	WHERE ddl AND name = (SELECT nspname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = $1)
 $$;
-COMMENT ON FUNCTION quantadb_mm.replicated_schema IS 'the schema of a relation if its DDL is replicated; otherwise null';
+COMMENT ON FUNCTION quantadb_mm.replicated_schema IS
+	'the schema of a relation if its DDL is replicated; otherwise null';
 
 -- A new partition is not shared before the end of its command.
 CREATE FUNCTION quantadb_mm.is_home(relation oid) RETURNS bool
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT coalesce(every(t.kind = 'home'), count(*) = 0) FROM quantadb_mm.leaves($1) leaf LEFT JOIN quantadb_mm.tables t ON t.relation = leaf
+	SELECT coalesce(every(t.kind = 'home'), count(*) = 0)
+	FROM quantadb_mm.leaves($1) leaf LEFT JOIN quantadb_mm.tables t ON t.relation = leaf
 $$;
 COMMENT ON FUNCTION quantadb_mm.is_home IS 'whether a table is a home table, or its shared partitions are';

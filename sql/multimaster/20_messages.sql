@@ -29,7 +29,8 @@
 CREATE FUNCTION quantadb_mm.send_message(target text, kind "char", name text, data jsonb DEFAULT NULL) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-	PERFORM quantadb_mm.send(l.region, $1, $2, t.name, t.sharing, NULL, $4) FROM quantadb_mm.tables t, quantadb_mm.local l WHERE t.name = $3;
+	PERFORM quantadb_mm.send(l.region, $1, $2, t.name, t.sharing, NULL, $4)
+	FROM quantadb_mm.tables t, quantadb_mm.local l WHERE t.name = $3;
 	IF NOT FOUND THEN
 		RAISE undefined_table USING MESSAGE = format('table "%s" is not shared', $3);
 	END IF;
@@ -39,25 +40,29 @@ COMMENT ON FUNCTION quantadb_mm.send_message(text, "char", text, jsonb) IS 'send
 
 CREATE FUNCTION quantadb_mm.send_description(t quantadb_mm.tables, asks bool) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	SELECT quantadb_mm.send_message('', 'd', t.name, jsonb_build_object('facts', facts, 'writer', quantadb_mm.writer(t), 'asks', asks))
+	SELECT quantadb_mm.send_message('', 'd', t.name,
+		jsonb_build_object('facts', facts, 'writer', quantadb_mm.writer(t), 'asks', asks))
 	FROM quantadb_mm.descriptions WHERE table_id = t.id
 $$;
 COMMENT ON FUNCTION quantadb_mm.send_description IS 'tell the peers what our later changes of a table are changes of';
 
 CREATE FUNCTION quantadb_mm.record_description(t quantadb_mm.tables, origin text, data jsonb) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	INSERT INTO quantadb_mm.pairs (table_id, peer, facts) SELECT t.id, name, data -> 'facts' FROM quantadb_mm.peers WHERE name = origin
+	INSERT INTO quantadb_mm.pairs (table_id, peer, facts) SELECT t.id, name, data -> 'facts' FROM quantadb_mm.peers
+	WHERE name = origin
 	ON CONFLICT (table_id, peer) DO UPDATE SET facts = excluded.facts;
 	SELECT quantadb_mm.note_writers(t.id, jsonb_build_object(data ->> 'writer', origin)) WHERE t.kind <> 'home';
 	SELECT quantadb_mm.send_description(t, false) WHERE (data -> 'asks')::bool;
 $$;
-COMMENT ON FUNCTION quantadb_mm.record_description IS 'record a peer''s description of a table, and answer it if asked to';
+COMMENT ON FUNCTION quantadb_mm.record_description IS
+	'record a peer''s description of a table, and answer it if asked to';
 
 -- An error here holds the peer's later changes of the table.
 CREATE FUNCTION quantadb_mm.receive_description(t quantadb_mm.tables, origin text, data jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-	mismatch text := quantadb_mm.mismatch((SELECT facts FROM quantadb_mm.descriptions WHERE table_id = t.id), data -> 'facts');
+	mismatch text := quantadb_mm.mismatch((SELECT facts FROM quantadb_mm.descriptions WHERE table_id = t.id),
+		data -> 'facts');
 BEGIN
 	IF mismatch IS NOT NULL THEN
 		RAISE invalid_table_definition USING
@@ -67,7 +72,8 @@ BEGIN
 	PERFORM quantadb_mm.record_description(t, origin, data);
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.receive_description IS 'record a peer''s description of a table, or raise an error if its values would mean something else here';
+COMMENT ON FUNCTION quantadb_mm.receive_description IS
+	'record a peer''s description of a table, or raise an error if its values would mean something else here';
 
 CREATE FUNCTION quantadb_mm.count_conflict() RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_count_conflict' LANGUAGE C;
@@ -88,11 +94,13 @@ COMMENT ON FUNCTION quantadb_mm.store_conflict(quantadb_mm.conflicts) IS 'store 
 
 -- A region that receives a later write first does not detect the conflict, so the others tell it.
 -- A jsonb value has at most 256 MB, and the message has both rows.
-CREATE FUNCTION quantadb_mm.record_conflict(table_name text, key text, lost_region text, lost_at timestamptz, lost_row jsonb,
+CREATE FUNCTION quantadb_mm.record_conflict(
+	table_name text, key text, lost_region text, lost_at timestamptz, lost_row jsonb,
 	won_region text, won_at timestamptz, won_row jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-	conflict quantadb_mm.conflicts := (table_name, key, lost_region, lost_at, lost_row, won_region, won_at, won_row, clock_timestamp());
+	conflict quantadb_mm.conflicts :=
+		(table_name, key, lost_region, lost_at, lost_row, won_region, won_at, won_row, clock_timestamp());
 BEGIN
 	IF pg_column_size(lost_row)::bigint + pg_column_size(won_row) > 200 * 1024 * 1024 THEN
 		conflict.won_row := key::jsonb;
@@ -110,7 +118,8 @@ LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	t quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE s.name = $3);
 	exchange quantadb_mm.exchanges := (
-		SELECT e FROM quantadb_mm.exchanges e WHERE table_id = t.id AND peer = origin AND token::text = data ->> 'token');
+		SELECT e FROM quantadb_mm.exchanges e
+		WHERE table_id = t.id AND peer = origin AND token::text = data ->> 'token');
 BEGIN
 	CASE kind
 	WHEN 'c' THEN

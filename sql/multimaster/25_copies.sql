@@ -9,8 +9,10 @@
 CREATE FUNCTION quantadb_mm.send_offer(t quantadb_mm.tables, target text, answers bool) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT quantadb_mm.send_description(t, false);
-	SELECT quantadb_mm.send_message(target, 'o', t.name, jsonb_build_object('answers', answers, 'writers', quantadb_mm.writers_of(t.id),
-		'purged', (SELECT coalesce(jsonb_object_agg(writer, clock), '{}') FROM quantadb_mm.purged WHERE table_id = t.id)));
+	SELECT quantadb_mm.send_message(target, 'o', t.name,
+		jsonb_build_object('answers', answers, 'writers', quantadb_mm.writers_of(t.id),
+		'purged', (SELECT coalesce(jsonb_object_agg(writer, clock), '{}') FROM quantadb_mm.purged
+			WHERE table_id = t.id)));
 $$;
 COMMENT ON FUNCTION quantadb_mm.send_offer IS 'offer a peer, or all, to exchange copies of a table';
 
@@ -18,7 +20,8 @@ CREATE FUNCTION quantadb_mm.offer(target text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
 	LOCK quantadb_mm.tables IN ROW SHARE MODE;
-	PERFORM CASE kind WHEN 'home' THEN quantadb_mm.send_description(t, true) ELSE quantadb_mm.send_offer(t, target, false) END
+	PERFORM CASE kind WHEN 'home' THEN quantadb_mm.send_description(t, true)
+		ELSE quantadb_mm.send_offer(t, target, false) END
 	FROM quantadb_mm.tables t;
 END
 $$;
@@ -35,15 +38,18 @@ BEGIN
 		PERFORM quantadb_mm.send_offer(t, origin, false);
 		RETURN;
 	END IF;
-	PERFORM quantadb_mm.block_writes(t, name) FROM quantadb_mm.peers WHERE name = origin AND quantadb_mm.has_forgotten(t, data -> 'writers');
+	PERFORM quantadb_mm.block_writes(t, name) FROM quantadb_mm.peers
+	WHERE name = origin AND quantadb_mm.has_forgotten(t, data -> 'writers');
 	INSERT INTO quantadb_mm.exchanges (table_id, peer, token, offer, lacks_held)
 	SELECT t.id, name, series, data, EXISTS (SELECT FROM quantadb_mm.holds WHERE peer = origin AND table_name = t.name)
 	FROM quantadb_mm.peers WHERE name = origin
-	ON CONFLICT (table_id, peer) DO UPDATE SET token = series, offer = data, receiving = true, sending = true, lacks_held = excluded.lacks_held;
+	ON CONFLICT (table_id, peer) DO UPDATE
+		SET token = series, offer = data, receiving = true, sending = true, lacks_held = excluded.lacks_held;
 	IF NOT (data -> 'answers')::bool THEN
 		PERFORM quantadb_mm.send_offer(t, origin, true);
 	END IF;
-	PERFORM quantadb_mm.request_batch(t, origin, jsonb_build_object('token', series, 'position', '{"part": "deleted"}'::jsonb));
+	PERFORM quantadb_mm.request_batch(t, origin,
+		jsonb_build_object('token', series, 'position', '{"part": "deleted"}'::jsonb));
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.receive_offer IS 'start to request a peer''s copy, from its beginning';
@@ -58,12 +64,15 @@ CREATE FUNCTION quantadb_mm.batch_digest(batch quantadb_mm.scanned_row[]) RETURN
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT quantadb_mm.digest(string_agg(data::text || encode(version, 'hex'), '')) FROM unnest(batch)
 $$;
-COMMENT ON FUNCTION quantadb_mm.batch_digest IS 'equal in two regions if they have the same rows and versions; null if there are none';
+COMMENT ON FUNCTION quantadb_mm.batch_digest IS
+	'equal in two regions if they have the same rows and versions; null if there are none';
 
 CREATE FUNCTION quantadb_mm.request_batch(t quantadb_mm.tables, peer text, request jsonb) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	SELECT quantadb_mm.send_message(peer, 'n', t.name, request || jsonb_build_object('digest', CASE request -> 'position' ->> 'part'
-		WHEN 'rows' THEN quantadb_mm.batch_digest(quantadb_mm.batch_after(t.name, request -> 'position' -> 'after')) END))
+	SELECT quantadb_mm.send_message(peer, 'n', t.name,
+		request || jsonb_build_object('digest', CASE request -> 'position' ->> 'part'
+		WHEN 'rows'
+			THEN quantadb_mm.batch_digest(quantadb_mm.batch_after(t.name, request -> 'position' -> 'after')) END))
 $$;
 COMMENT ON FUNCTION quantadb_mm.request_batch IS 'ask a peer for the batch at a position, unless it equals ours';
 
@@ -72,8 +81,10 @@ COMMENT ON FUNCTION quantadb_mm.request_batch IS 'ask a peer for the batch at a 
 CREATE FUNCTION quantadb_mm.send_deleted(t quantadb_mm.tables, target text, after jsonb) RETURNS jsonb
 LANGUAGE sql SET search_path = pg_catalog, pg_temp SET enable_sort = off SET jit = off AS $$
 	SELECT CASE WHEN count(*) = 20000 THEN to_jsonb(max(key)) END
-	FROM (SELECT key, CASE WHEN NOT live THEN quantadb_mm.send(l.region, target, 'w', t.name, t.sharing, version, coalesce(long_key, key)::jsonb) END
-		FROM (SELECT * FROM quantadb_mm.versions WHERE table_id = t.id AND key > coalesce(after #>> '{}', '') ORDER BY key LIMIT 20000) v,
+	FROM (SELECT key, CASE WHEN NOT live
+		THEN quantadb_mm.send(l.region, target, 'w', t.name, t.sharing, version, coalesce(long_key, key)::jsonb) END
+		FROM (SELECT * FROM quantadb_mm.versions WHERE table_id = t.id AND key > coalesce(after #>> '{}', '')
+			ORDER BY key LIMIT 20000) v,
 			quantadb_mm.local l) sent
 $$;
 COMMENT ON FUNCTION quantadb_mm.send_deleted IS 'send the deleted keys among the next versions of a table';
@@ -85,7 +96,8 @@ DECLARE
 	origin text := quantadb_mm.region_name();
 BEGIN
 	IF their_digest IS NULL OR their_digest IS DISTINCT FROM quantadb_mm.batch_digest(batch) THEN
-		PERFORM CASE WHEN live THEN quantadb_mm.send(origin, target, 'w', t.name, t.sharing, version, data) ELSE quantadb_mm.repair(t.name, data) END
+		PERFORM CASE WHEN live THEN quantadb_mm.send(origin, target, 'w', t.name, t.sharing, version, data)
+			ELSE quantadb_mm.repair(t.name, data) END
 		FROM unnest(batch);
 	END IF;
 	RETURN CASE WHEN (batch[cardinality(batch)]).more THEN (batch[cardinality(batch)]).key::jsonb END;
@@ -122,7 +134,8 @@ BEGIN
 	RETURN NULL;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.send_batch IS 'send a copy from a position until a batch is full; returns the next position, or null';
+COMMENT ON FUNCTION quantadb_mm.send_batch IS
+	'send a copy from a position until a batch is full; returns the next position, or null';
 
 CREATE FUNCTION quantadb_mm.answer_request(t quantadb_mm.tables, origin text, request jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -148,7 +161,8 @@ BEGIN
 	END LOOP;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.send_copy(text, text) IS 'send a peer all rows, deleted keys and conflicts of a shared table';
+COMMENT ON FUNCTION quantadb_mm.send_copy(text, text) IS
+	'send a peer all rows, deleted keys and conflicts of a shared table';
 
 -- Writes wait for both directions, because the peer answers our outdated rows with the deletes that it has purged.
 CREATE FUNCTION quantadb_mm.advance_exchange(t quantadb_mm.tables, peer text, received bool, sent bool) RETURNS void
@@ -162,12 +176,15 @@ BEGIN
 		RETURN;
 	END IF;
 	PERFORM quantadb_mm.note_purge(t.id, exchange.offer -> 'purged');
-	PERFORM quantadb_mm.note_writers(t.id, jsonb_build_object(quantadb_mm.writer(t), quantadb_mm.region_name()) || coalesce(exchange.offer -> 'writers', '{}'));
-	UPDATE quantadb_mm.pairs p SET position = NULL, found = 0, differing = 0, resting_since = now() WHERE table_id = t.id AND p.peer = $2;
+	PERFORM quantadb_mm.note_writers(t.id, jsonb_build_object(quantadb_mm.writer(t),
+		quantadb_mm.region_name()) || coalesce(exchange.offer -> 'writers', '{}'));
+	UPDATE quantadb_mm.pairs p SET position = NULL, found = 0, differing = 0, resting_since = now()
+	WHERE table_id = t.id AND p.peer = $2;
 	PERFORM quantadb_mm.end_exchange(t, peer);
 
 	-- Our forgotten writes may have reached only some peers, and come back after the others had our copy.
-	IF exchange.blocks_writes AND (SELECT count(*) > 1 AND every(place IS NOT DISTINCT FROM quantadb_mm.place()) FROM quantadb_mm.peers)
+	IF exchange.blocks_writes
+		AND (SELECT count(*) > 1 AND every(place IS NOT DISTINCT FROM quantadb_mm.place()) FROM quantadb_mm.peers)
 		AND NOT EXISTS (SELECT FROM quantadb_mm.exchanges WHERE table_id = t.id AND blocks_writes) THEN
 		PERFORM quantadb_mm.send_offer(t, NULL, false);
 	END IF;
@@ -185,8 +202,10 @@ COMMENT ON FUNCTION quantadb_mm.end_exchange IS 'stop waiting for a peer''s copy
 
 CREATE FUNCTION quantadb_mm.forget_pair(t quantadb_mm.tables, peer text) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	UPDATE quantadb_mm.pairs p SET facts = '{}', position = NULL, found = 0, differing = 0, failure = NULL WHERE table_id = t.id AND p.peer = $2;
-	UPDATE quantadb_mm.tables SET awaits = awaits - ARRAY(SELECT key FROM jsonb_each_text(awaits) WHERE value = $2) WHERE id = t.id AND awaits <> '{}';
+	UPDATE quantadb_mm.pairs p SET facts = '{}', position = NULL, found = 0, differing = 0, failure = NULL
+	WHERE table_id = t.id AND p.peer = $2;
+	UPDATE quantadb_mm.tables SET awaits = awaits - ARRAY(SELECT key FROM jsonb_each_text(awaits) WHERE value = $2)
+	WHERE id = t.id AND awaits <> '{}';
 	SELECT quantadb_mm.end_exchange(t, peer);
 $$;
 COMMENT ON FUNCTION quantadb_mm.forget_pair IS 'record that a peer no longer shares a table';

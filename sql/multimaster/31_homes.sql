@@ -37,18 +37,21 @@ COMMENT ON FUNCTION quantadb_mm.send_home IS 'send a message that stays in order
 CREATE FUNCTION quantadb_mm.send_term(name text, event text, previous text DEFAULT NULL) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT quantadb_mm.send_home('t', name, jsonb_build_object('event', event, 'home', region, 'term', term,
-		'previous', previous, 'sequences', CASE event WHEN 'moved' THEN quantadb_mm.sequence_positions(ARRAY[name]) END))
+		'previous', previous,
+		'sequences', CASE event WHEN 'moved' THEN quantadb_mm.sequence_positions(ARRAY[name]) END))
 	FROM quantadb_mm.homes h WHERE h.name = $1
 $$;
 COMMENT ON FUNCTION quantadb_mm.send_term IS 'tell the peers that a term has been "moved" to, "taken", or "announced"';
 
 CREATE FUNCTION quantadb_mm.require_copy(name text, doubtful bool) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	UPDATE quantadb_mm.homes h SET copy_due = true, doubtful = h.doubtful OR $2, copied = NULL, retry_at = NULL, failure = NULL
+	UPDATE quantadb_mm.homes h
+	SET copy_due = true, doubtful = h.doubtful OR $2, copied = NULL, retry_at = NULL, failure = NULL
 	WHERE h.name = $1 AND NOT quantadb_mm.may_write(h);
 	SELECT quantadb_mm.reload(), quantadb_mm.wake_worker();
 $$;
-COMMENT ON FUNCTION quantadb_mm.require_copy IS 'have the peer worker replace our copy of a home table, or fetch the DDL of a schema';
+COMMENT ON FUNCTION quantadb_mm.require_copy IS
+	'have the peer worker replace our copy of a home table, or fetch the DDL of a schema';
 
 -- We have not seen every change before this term, so it does not let us write even if it names this region.
 CREATE FUNCTION quantadb_mm.adopt_term(name text, home text, term text) RETURNS bool
@@ -74,11 +77,13 @@ COMMENT ON FUNCTION quantadb_mm.adopt_term IS 'skip to a term if it is later tha
 CREATE FUNCTION quantadb_mm.adopt_terms(theirs jsonb, names text[]) RETURNS bigint
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT count(*) FILTER (WHERE quantadb_mm.adopt_term(h.name, p ->> 'region', p ->> 'term'))
-	FROM quantadb_mm.homes h LEFT JOIN quantadb_mm.tables t USING (name), LATERAL (SELECT theirs -> 'homes' -> h.name) peer (p)
+	FROM quantadb_mm.homes h
+		LEFT JOIN quantadb_mm.tables t USING (name), LATERAL (SELECT theirs -> 'homes' -> h.name) peer (p)
 	WHERE h.name = ANY (names) AND t.since IS NOT DISTINCT FROM theirs -> 'options' -> h.name ->> 'since'
 		AND (p ->> 'region' <> quantadb_mm.region_name() OR h.copy_due OR left(p ->> 'term', 15) <> left(h.term, 15))
 $$;
-COMMENT ON FUNCTION quantadb_mm.adopt_terms IS 'adopt the later terms in the description of a peer; returns their number';
+COMMENT ON FUNCTION quantadb_mm.adopt_terms IS
+	'adopt the later terms in the description of a peer; returns their number';
 
 -- An error holds the sender's later messages until the changes of the previous home have arrived.
 CREATE FUNCTION quantadb_mm.receive_term(name text, data jsonb) RETURNS void
@@ -113,7 +118,8 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.receive_term IS 'follow a move of a home';
 
-CREATE FUNCTION quantadb_mm.receive_home_message(origin text, kind "char", name text, sharing text, data jsonb) RETURNS void
+CREATE FUNCTION quantadb_mm.receive_home_message(origin text, kind "char", name text, sharing text, data jsonb)
+RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	t quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE s.name = $3);
@@ -132,7 +138,8 @@ BEGIN
 		-- The log orders the changes.  The sender may be ahead of us or behind.
 		PERFORM quantadb_mm.record_description(t, origin, data);
 	ELSIF kind = 'd' AND sharing <> t.sharing THEN
-		RAISE object_not_in_prerequisite_state USING MESSAGE = format('table "%s" is shared differently in region "%s"', name, origin),
+		RAISE object_not_in_prerequisite_state USING
+			MESSAGE = format('table "%s" is shared differently in region "%s"', name, origin),
 			DETAIL = format('It is "%s" there, and "%s" here.', sharing, t.sharing),
 			HINT = 'Call quantadb_unshare() in both regions, wait for the peers, and share the table in the same way.';
 	ELSE
@@ -140,22 +147,26 @@ BEGIN
 	END IF;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.receive_home_message IS 'process a message about a home table or a schema that is not a row';
+COMMENT ON FUNCTION quantadb_mm.receive_home_message IS
+	'process a message about a home table or a schema that is not a row';
 
 -- Moving
 CREATE FUNCTION quantadb_mm.home_family(names text[]) RETURNS text[]
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 	WITH RECURSIVE homed AS MATERIALIZED (
-		SELECT name, relation::oid, coalesce(pg_partition_root(relation), relation)::oid AS root FROM quantadb_mm.tables WHERE kind = 'home'),
+		SELECT name, relation::oid, coalesce(pg_partition_root(relation), relation)::oid AS root FROM quantadb_mm.tables
+		WHERE kind = 'home'),
 	edges (a, b) AS MATERIALIZED (
-		SELECT DISTINCT c.root, p.root FROM quantadb_mm.links JOIN homed c ON c.relation = child JOIN homed p ON p.relation = parent),
+		SELECT DISTINCT c.root, p.root
+		FROM quantadb_mm.links JOIN homed c ON c.relation = child JOIN homed p ON p.relation = parent),
 	family (root) AS (
 		SELECT root FROM homed WHERE name = ANY (names)
 		UNION
 		SELECT CASE root WHEN a THEN b ELSE a END FROM family JOIN edges ON root IN (a, b))
 	SELECT ARRAY(SELECT name FROM homed JOIN family USING (root) UNION SELECT unnest(names) ORDER BY 1)
 $$;
-COMMENT ON FUNCTION quantadb_mm.home_family IS 'these names, and the home tables that foreign keys or partitioning connect with them';
+COMMENT ON FUNCTION quantadb_mm.home_family IS
+	'these names, and the home tables that foreign keys or partitioning connect with them';
 
 -- A peer that has not applied a parent's delete could first get a new child of the same key, which the next
 -- home has inserted again.  It would then hold the delete, and with it the move, for ever.
@@ -164,9 +175,11 @@ LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	deadline timestamptz := clock_timestamp() + '2 s';
 BEGIN
-	WHILE quantadb_mm.ask_region(peer, format('quantadb_mm.has_fences(%L)', quantadb_mm.region_name()), deadline)::bool LOOP
+	WHILE quantadb_mm.ask_region(peer, format('quantadb_mm.has_fences(%L)', quantadb_mm.region_name()),
+		deadline)::bool LOOP
 		IF clock_timestamp() >= deadline THEN
-			RAISE lock_not_available USING MESSAGE = format('region "%s" has not applied all deletes of referenced rows', peer);
+			RAISE lock_not_available USING
+				MESSAGE = format('region "%s" has not applied all deletes of referenced rows', peer);
 		END IF;
 		PERFORM pg_sleep(0.02);
 	END LOOP;
@@ -181,7 +194,8 @@ LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET lock
 DECLARE
 	h quantadb_mm.homes;
 	fenced text[] := ARRAY(SELECT name FROM quantadb_mm.peers WHERE EXISTS (
-		SELECT FROM quantadb_mm.tables t WHERE t.name = ANY (names) AND quantadb_mm.shared_children(t.relation) <> '{}'));
+		SELECT FROM quantadb_mm.tables t
+		WHERE t.name = ANY (names) AND quantadb_mm.shared_children(t.relation) <> '{}'));
 	terms jsonb := '{}';
 BEGIN
 	-- A peer that is unreachable ends the call before writers have to wait.
@@ -201,7 +215,8 @@ BEGIN
 						quantadb_mm.region_name(), coalesce(quantadb_mm.current_name(h.name), 'every table')),
 					HINT = 'Call quantadb_wait_for_peers() and try again. If the home has been restored, use force => true.';
 			END IF;
-			UPDATE quantadb_mm.homes SET region = target, place = NULL, term = left(term, 16) || lpad((right(term, 8)::int + 1)::text, 8, '0')
+			UPDATE quantadb_mm.homes
+			SET region = target, place = NULL, term = left(term, 16) || lpad((right(term, 8)::int + 1)::text, 8, '0')
 			WHERE name = h.name;
 			PERFORM quantadb_mm.send_term(h.name, 'moved', h.term);
 		END IF;
@@ -211,7 +226,8 @@ BEGIN
 	RETURN terms;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.hand_over IS 'stop writing, and make another region the home after our last change; returns the new terms';
+COMMENT ON FUNCTION quantadb_mm.hand_over IS
+	'stop writing, and make another region the home after our last change; returns the new terms';
 
 -- The home waits for its writers only briefly, because new writers wait behind it.
 CREATE FUNCTION quantadb_mm.take_over(names text[], home text, deadline timestamptz) RETURNS void
@@ -221,10 +237,12 @@ DECLARE
 BEGIN
 	WHILE terms IS NULL LOOP
 		BEGIN
-			terms := quantadb_mm.ask_region(home, format('quantadb_mm.hand_over(%L, %L)', names, quantadb_mm.region_name()), deadline + '20 s');
+			terms := quantadb_mm.ask_region(home,
+				format('quantadb_mm.hand_over(%L, %L)', names, quantadb_mm.region_name()), deadline + '20 s');
 		EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
 			IF clock_timestamp() >= deadline THEN
-				RAISE lock_not_available USING MESSAGE = format('timed out waiting for the writers in region "%s"', home), DETAIL = SQLERRM,
+				RAISE lock_not_available USING
+					MESSAGE = format('timed out waiting for the writers in region "%s"', home), DETAIL = SQLERRM,
 					HINT = 'The home has not moved. End the long transactions that write home tables there.';
 			END IF;
 			PERFORM pg_sleep(0.2);
@@ -232,7 +250,8 @@ BEGIN
 	END LOOP;
 	WHILE EXISTS (SELECT FROM quantadb_mm.homes WHERE term < terms ->> name) LOOP
 		IF clock_timestamp() >= deadline + '5 s' THEN
-			RAISE lock_not_available USING MESSAGE = format('timed out waiting for the last changes of region "%s"', home),
+			RAISE lock_not_available USING
+				MESSAGE = format('timed out waiting for the last changes of region "%s"', home),
 				HINT = 'That region has stopped writing. This one becomes the home when they arrive; see quantadb_peers.';
 		END IF;
 		PERFORM pg_sleep(0.02);
@@ -249,7 +268,8 @@ DECLARE
 BEGIN
 	FOR peer IN SELECT name FROM quantadb_mm.peers ORDER BY 1 LOOP
 		BEGIN
-			peers := peers || jsonb_build_object(peer, quantadb_mm.ask(peer, 'SELECT quantadb_mm.describe()', 10000)::jsonb);
+			peers := peers || jsonb_build_object(peer,
+				quantadb_mm.ask(peer, 'SELECT quantadb_mm.describe()', 10000)::jsonb);
 		EXCEPTION WHEN connection_exception OR undefined_object THEN
 			RAISE DEBUG 'could not reach peer "%": %', peer, SQLERRM;
 		END;
@@ -262,7 +282,8 @@ COMMENT ON FUNCTION quantadb_mm.reachable_peers IS 'describe_peers(), without th
 CREATE FUNCTION quantadb_mm.received() RETURNS jsonb
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT coalesce(jsonb_object_agg(p.name, o.remote_lsn), '{}')
-	FROM quantadb_mm.peers p JOIN pg_subscription s ON s.subname = p.subscription JOIN pg_database d ON d.oid = s.subdbid
+	FROM quantadb_mm.peers p JOIN pg_subscription s ON s.subname = p.subscription
+		JOIN pg_database d ON d.oid = s.subdbid
 		JOIN pg_replication_origin_status o ON o.external_id = 'pg_' || s.oid
 	WHERE datname = current_database()
 $$;
@@ -272,12 +293,15 @@ CREATE FUNCTION quantadb_mm.force_home(name text, peers jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	h quantadb_mm.homes := quantadb_mm.home_of(name);
-	better text := (SELECT min(key) FROM jsonb_each(peers), LATERAL (SELECT value -> 'homes' -> name) peer (p) WHERE CASE
-		WHEN p ->> 'position' IS NOT NULL THEN (p ->> 'position')::bigint > (SELECT position FROM quantadb_mm.active_schemas s WHERE s.key = $1)
+	better text := (SELECT min(key) FROM jsonb_each(peers), LATERAL (SELECT value -> 'homes' -> name) peer (p)
+		WHERE CASE
+		WHEN p ->> 'position' IS NOT NULL THEN (p ->> 'position')::bigint > (SELECT position
+			FROM quantadb_mm.active_schemas s WHERE s.key = $1)
 		-- A home that has been restored, or has missed a move, cannot tell what it lacks.
 		WHEN h.region = quantadb_mm.region_name() THEN (p ->> 'filled')::bool AND p ->> 'region' <> key
 		ELSE key <> h.region AND NOT (p ->> 'copy_due')::bool AND p ->> 'region' = h.region
-			AND (h.copy_due OR (value -> 'received' ->> h.region)::pg_lsn > (quantadb_mm.received() ->> h.region)::pg_lsn) END);
+			AND (h.copy_due
+				OR (value -> 'received' ->> h.region)::pg_lsn > (quantadb_mm.received() ->> h.region)::pg_lsn) END);
 	t quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE s.name = $1);
 	era int := (SELECT max(('0' || left(term, 6))::int) + 1
 		FROM (SELECT h.term UNION ALL SELECT value -> 'homes' -> name ->> 'term' FROM jsonb_each(peers)) known);
@@ -286,7 +310,8 @@ BEGIN
 		RAISE object_not_in_prerequisite_state USING
 			MESSAGE = format('cannot force the home of %s here: its first copy has not arrived',
 				quantadb_mm.current_name(name)),
-			DETAIL = 'The other regions would replace their rows with those of this region.', HINT = 'Force it in a region that has the rows.';
+			DETAIL = 'The other regions would replace their rows with those of this region.',
+			HINT = 'Force it in a region that has the rows.';
 	ELSIF better IS NOT NULL THEN
 		RAISE object_not_in_prerequisite_state USING
 			MESSAGE = format('cannot force the home of %s here: region "%s" can have later changes',
@@ -296,7 +321,8 @@ BEGIN
 		-- An apply worker may be in the middle of the old home's changes.
 		PERFORM quantadb_mm.lock_table(t.relation, 'ShareLock');
 	END IF;
-	UPDATE quantadb_mm.homes o SET region = quantadb_mm.region_name(), term = quantadb_mm.first_term(era, gen_random_uuid()::text),
+	UPDATE quantadb_mm.homes o
+	SET region = quantadb_mm.region_name(), term = quantadb_mm.first_term(era, gen_random_uuid()::text),
 		place = quantadb_mm.place(), copy_due = false, doubtful = false, copied = NULL, failure = NULL
 	WHERE o.name = $1;
 	PERFORM quantadb_mm.send_term(name, 'announced');
@@ -304,7 +330,8 @@ BEGIN
 	PERFORM quantadb_mm.continue_sequences(t) WHERE t.id IS NOT NULL;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.force_home IS 'make this region the home in a new era, without the consent of the old home';
+COMMENT ON FUNCTION quantadb_mm.force_home IS
+	'make this region the home in a new era, without the consent of the old home';
 
 CREATE FUNCTION quantadb_mm.check_coordinator(action text, timeout interval) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -312,13 +339,15 @@ BEGIN
 	PERFORM quantadb_mm.check_cluster();
 	IF timeout IS NULL OR timeout <= '0' THEN
 		RAISE invalid_parameter_value USING MESSAGE = 'timeout must be greater than zero';
-	ELSIF pg_current_xact_id_if_assigned() IS NOT NULL OR current_setting('transaction_isolation') <> 'read committed' THEN
+	ELSIF pg_current_xact_id_if_assigned() IS NOT NULL
+		OR current_setting('transaction_isolation') <> 'read committed' THEN
 		RAISE active_sql_transaction USING MESSAGE = format('cannot %s in this transaction', action),
 			HINT = 'Make the call in a transaction of its own, at isolation level READ COMMITTED.';
 	END IF;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.check_coordinator IS 'raise an error unless this transaction can wait for the apply workers';
+COMMENT ON FUNCTION quantadb_mm.check_coordinator IS
+	'raise an error unless this transaction can wait for the apply workers';
 
 -- Moves that the homes agree to come first, because a forced one keeps the apply workers waiting.
 CREATE FUNCTION quantadb_mm.move_homes(names text[], force bool, timeout interval) RETURNS void
@@ -350,7 +379,8 @@ BEGIN
 			PERFORM quantadb_mm.check_same_schema(o.region, o.names, force, deadline);
 			PERFORM quantadb_mm.take_over(o.names, o.region, deadline);
 		EXCEPTION WHEN connection_exception OR undefined_object THEN
-			RAISE USING ERRCODE = SQLSTATE, MESSAGE = format('could not move the home from region "%s"', o.region), DETAIL = SQLERRM,
+			RAISE USING ERRCODE = SQLSTATE, MESSAGE = format('could not move the home from region "%s"', o.region),
+				DETAIL = SQLERRM,
 				HINT = 'Try again when all regions can be reached. Remove a peer that is lost, and if it was the home, use force => true.';
 		END;
 	END LOOP;
@@ -366,7 +396,8 @@ BEGIN
 		RAISE WARNING 'forced the home of % to this region',
 			(SELECT string_agg(quantadb_mm.current_name(name), ', ') FROM unnest(o.names) name) USING
 			DETAIL = format('Writes of region "%s" that have not arrived here are lost, and that region can go on writing until it hears of this. '
-				'The other regions will replace their rows with those of this one, and report the differences in quantadb_conflicts.', o.region),
+				'The other regions will replace their rows with those of this one, and report the differences in quantadb_conflicts.',
+					o.region),
 			HINT = 'Rows that reference a lost row are held until you insert it again or delete them. See quantadb_peers in every region.';
 	ELSIF o.names IS NOT NULL THEN
 		RAISE object_not_in_prerequisite_state USING
@@ -377,16 +408,20 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.move_homes IS 'make this region the home of tables and schemas';
 
-CREATE FUNCTION @extschema@.quantadb_move_home(relation regclass, force bool DEFAULT false, timeout interval DEFAULT '1 min') RETURNS void
+CREATE FUNCTION @extschema@.quantadb_move_home(
+	relation regclass, force bool DEFAULT false, timeout interval DEFAULT '1 min') RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-	names text[] := ARRAY(SELECT name FROM quantadb_mm.tables t WHERE t.relation IN (SELECT quantadb_mm.leaves($1)) AND kind = 'home');
+	names text[] := ARRAY(SELECT name FROM quantadb_mm.tables t
+		WHERE t.relation IN (SELECT quantadb_mm.leaves($1)) AND kind = 'home');
 BEGIN
 	IF names = '{}' THEN
-		RAISE wrong_object_type USING MESSAGE = format('table %s is not a home table', coalesce(relation::text, 'null')),
+		RAISE wrong_object_type USING
+			MESSAGE = format('table %s is not a home table', coalesce(relation::text, 'null')),
 			HINT = 'The view quantadb_shared_tables shows the kind and the home of each shared table.';
 	END IF;
 	PERFORM quantadb_mm.move_homes(names, force IS TRUE, timeout);
 END
 $$;
-COMMENT ON FUNCTION @extschema@.quantadb_move_home IS 'make this region the home of a table, and of those that foreign keys connect with it';
+COMMENT ON FUNCTION @extschema@.quantadb_move_home IS
+	'make this region the home of a table, and of those that foreign keys connect with it';

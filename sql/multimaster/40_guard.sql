@@ -12,13 +12,15 @@ LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
 	IF current_setting('transaction_isolation') IN ('repeatable read', 'serializable') THEN
 		IF quantadb_mm.visible_definitions() <> quantadb_mm.latest('SELECT quantadb_mm.visible_definitions()') THEN
-			RAISE serialization_failure USING MESSAGE = 'could not serialize access due to a concurrent change of shared tables',
+			RAISE serialization_failure USING
+				MESSAGE = 'could not serialize access due to a concurrent change of shared tables',
 				HINT = 'Retry the transaction.';
 		END IF;
 	END IF;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.check_snapshot IS 'raise an error if the transaction''s snapshot misses a change of shared tables';
+COMMENT ON FUNCTION quantadb_mm.check_snapshot IS
+	'raise an error if the transaction''s snapshot misses a change of shared tables';
 
 -- follow_columns() decides on ordinary columns that are added, renamed or given another type.  ALTER TABLE
 -- locks a table that it renames; other commands do not, so a peer's change could reach a namesake.
@@ -39,12 +41,16 @@ COMMENT ON FUNCTION quantadb_mm.is_safe IS 'whether regions can make this change
 CREATE FUNCTION quantadb_mm.before_and_after(table_id int, named bool, OUT before jsonb, OUT after jsonb)
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-	SELECT d.facts, CASE WHEN named OR d.facts IS NULL THEN quantadb_mm.facts(t) ELSE quantadb_mm.value_facts(t.relation) ||
-		(SELECT coalesce(jsonb_object_agg(key, value), '{}') FROM jsonb_each(d.facts) WHERE key ~ '^(obstacle|expression) ') END
-	INTO before, after FROM quantadb_mm.tables t LEFT JOIN quantadb_mm.descriptions d ON d.table_id = t.id WHERE t.id = $1;
+	SELECT d.facts, CASE WHEN named OR d.facts IS NULL THEN quantadb_mm.facts(t)
+		ELSE quantadb_mm.value_facts(t.relation) ||
+		(SELECT coalesce(jsonb_object_agg(key, value), '{}') FROM jsonb_each(d.facts)
+			WHERE key ~ '^(obstacle|expression) ') END
+	INTO before, after FROM quantadb_mm.tables t LEFT JOIN quantadb_mm.descriptions d ON d.table_id = t.id
+		WHERE t.id = $1;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.before_and_after IS 'the recorded and the current description of a table, which the command names or not';
+COMMENT ON FUNCTION quantadb_mm.before_and_after IS
+	'the recorded and the current description of a table, which the command names or not';
 
 CREATE FUNCTION quantadb_mm.review(id int, named bool, command text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -53,11 +59,13 @@ DECLARE
 	before jsonb;
 	after jsonb;
 	c record;
-	freedom text := CASE WHEN named THEN quantadb_mm.freedom((SELECT s FROM quantadb_mm.tables s WHERE s.id = $1)) ELSE 'none' END;
+	freedom text := CASE WHEN named THEN quantadb_mm.freedom((SELECT s FROM quantadb_mm.tables s WHERE s.id = $1))
+		ELSE 'none' END;
 BEGIN
 	IF freedom <> 'none' THEN
 		UPDATE quantadb_mm.tables s SET key = n.key, sharing = n.sharing
-		FROM quantadb_mm.tables o, quantadb_mm.define(o.relation, quantadb_mm.options_of(o)) n WHERE s.id = $1 AND o.id = $1 AND s.key <> n.key;
+		FROM quantadb_mm.tables o, quantadb_mm.define(o.relation, quantadb_mm.options_of(o)) n
+		WHERE s.id = $1 AND o.id = $1 AND s.key <> n.key;
 		PERFORM quantadb_mm.reload() WHERE FOUND;
 	END IF;
 	SELECT * INTO before, after FROM quantadb_mm.before_and_after(id, named);
@@ -72,15 +80,19 @@ BEGIN
 	END IF;
 	t := (SELECT s FROM quantadb_mm.tables s WHERE s.id = $1);
 	FOR c IN
-		SELECT key, b.value #>> '{}' AS old, a.value #>> '{}' AS new FROM jsonb_each(after) a FULL JOIN jsonb_each(before) b USING (key)
-		WHERE before IS NOT NULL AND a.value IS DISTINCT FROM b.value AND NOT quantadb_mm.is_safe(key, b.value, a.value, command)
+		SELECT key, b.value #>> '{}' AS old, a.value #>> '{}' AS new
+		FROM jsonb_each(after) a FULL JOIN jsonb_each(before) b USING (key)
+		WHERE before IS NOT NULL AND a.value IS DISTINCT FROM b.value
+			AND NOT quantadb_mm.is_safe(key, b.value, a.value, command)
 			AND (freedom <> 'values' OR key !~ '^column ')
 		ORDER BY key !~ '^obstacle ', key
 	LOOP
 		IF c.key ~ '^obstacle ' THEN
-			RAISE feature_not_supported USING MESSAGE = format('cannot alter shared table %s: %s', t.relation, substr(c.key, 10)), HINT = c.new;
+			RAISE feature_not_supported USING
+				MESSAGE = format('cannot alter shared table %s: %s', t.relation, substr(c.key, 10)), HINT = c.new;
 		END IF;
-		RAISE feature_not_supported USING MESSAGE = format('cannot change %s of shared table %s', c.key, before ->> 'name'),
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot change %s of shared table %s', c.key, before ->> 'name'),
 			DETAIL = format('It is %s, and would be %s.', c.old, c.new),
 			HINT = CASE c.key WHEN 'name' THEN 'Move the table with ALTER TABLE ... SET SCHEMA.'
 				ELSE quantadb_mm.new_column_hint() END;
@@ -88,17 +100,20 @@ BEGIN
 	PERFORM quantadb_mm.follow_columns(t, freedom);
 	FOR c IN
 		SELECT peer, quantadb_mm.mismatch(after, facts) FROM quantadb_mm.pairs
-		WHERE table_id = t.id AND quantadb_mm.mismatch(after, facts) IS NOT NULL AND quantadb_mm.mismatch(before, facts) IS NULL
+		WHERE table_id = t.id AND quantadb_mm.mismatch(after, facts) IS NOT NULL
+			AND quantadb_mm.mismatch(before, facts) IS NULL
 			AND NOT quantadb_mm.is_replicated(t.relation)
 	LOOP
-		RAISE invalid_table_definition USING MESSAGE = format('shared table %s would differ in region "%s": %s', t.relation, c.peer, c.mismatch),
+		RAISE invalid_table_definition USING
+			MESSAGE = format('shared table %s would differ in region "%s": %s', t.relation, c.peer, c.mismatch),
 			HINT = 'Run the same command in all regions.';
 	END LOOP;
 	INSERT INTO quantadb_mm.descriptions VALUES (t.id, after) ON CONFLICT (table_id) DO UPDATE SET facts = after;
 	PERFORM quantadb_mm.send_description(t, false) WHERE before IS NOT NULL;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.review IS 'record how a command has changed the description of a table, or refuse the command';
+COMMENT ON FUNCTION quantadb_mm.review IS
+	'record how a command has changed the description of a table, or refuse the command';
 
 CREATE FUNCTION quantadb_mm.judge(id int, named bool, command text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -154,7 +169,8 @@ BEGIN
 			SELECT FROM pg_publication p JOIN pg_publication_rel r ON r.prpubid = p.oid
 			WHERE pubname = 'quantadb_changes' AND pubinsert AND NOT (pubupdate OR pubdelete OR pubtruncate)
 				AND prrelid = 'quantadb_mm.changes'::regclass AND prqual IS NULL AND prattrs IS NULL
-				AND NOT EXISTS (SELECT FROM pg_publication_tables o WHERE o.pubname = p.pubname AND (schemaname, tablename) <> ('quantadb_mm', 'changes'))) THEN
+				AND NOT EXISTS (SELECT FROM pg_publication_tables o
+					WHERE o.pubname = p.pubname AND (schemaname, tablename) <> ('quantadb_mm', 'changes'))) THEN
 		RAISE feature_not_supported USING MESSAGE = 'cannot change publication "quantadb_changes" while peers read it',
 			DETAIL = 'It must publish the inserts into quantadb_mm.changes, and nothing else.',
 			HINT = 'Create a publication of your own, or remove all peers first.';
@@ -166,14 +182,17 @@ COMMENT ON FUNCTION quantadb_mm.review_publication IS 'refuse a command after wh
 CREATE FUNCTION quantadb_mm.review_subscription(subscription oid) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-	IF EXISTS (SELECT FROM quantadb_mm.peers p JOIN pg_subscription s ON s.subname = p.subscription WHERE s.oid = $1 AND subenabled
-			AND (subpublications <> '{quantadb_changes}' OR substream <> 'f' OR suborigin <> 'any' OR subslotname <> p.slot)) THEN
+	IF EXISTS (SELECT FROM quantadb_mm.peers p JOIN pg_subscription s ON s.subname = p.subscription
+		WHERE s.oid = $1 AND subenabled
+			AND (subpublications <> '{quantadb_changes}' OR substream <> 'f' OR suborigin <> 'any'
+				OR subslotname <> p.slot)) THEN
 		RAISE feature_not_supported USING MESSAGE = 'cannot change what the subscription to a peer receives',
 			HINT = 'Use quantadb_add_peer(), quantadb_resync_peer() and quantadb_remove_peer().';
 	END IF;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.review_subscription IS 'refuse a command after which a peer''s changes would be skipped';
+COMMENT ON FUNCTION quantadb_mm.review_subscription IS
+	'refuse a command after which a peer''s changes would be skipped';
 
 -- A new partition narrows the default one.
 CREATE FUNCTION quantadb_mm.affected_tables() RETURNS oid[]
@@ -189,15 +208,18 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 		SELECT inhrelid FROM pg_inherits JOIN changed ON inhparent = relation)
 	SELECT ARRAY(SELECT relation FROM changed
 		UNION SELECT inhparent FROM pg_inherits JOIN changed ON inhrelid = relation
-		UNION SELECT quantadb_mm.leaves(partdefid) FROM pg_inherits JOIN changed ON inhrelid = relation JOIN pg_partitioned_table ON partrelid = inhparent
+		UNION SELECT quantadb_mm.leaves(partdefid)
+		FROM pg_inherits JOIN changed ON inhrelid = relation JOIN pg_partitioned_table ON partrelid = inhparent
 		UNION SELECT confrelid FROM pg_constraint JOIN changed ON conrelid = relation)
 $$;
-COMMENT ON FUNCTION quantadb_mm.affected_tables IS 'the tables that the ending command names, their descendants and parents, and those that they reference';
+COMMENT ON FUNCTION quantadb_mm.affected_tables IS
+	'the tables that the ending command names, their descendants and parents, and those that they reference';
 
 -- A command can also affect the tables that store the rows of its table.  Only the commands of the first
 -- list are known to affect nothing.
 CREATE FUNCTION quantadb_mm.check_ddl() RETURNS event_trigger
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET quote_all_identifiers = off AS $$
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off
+SET quote_all_identifiers = off AS $$
 DECLARE
 	on_relation bool := tg_tag ~ '^(CREATE|ALTER) (TABLE|INDEX|TRIGGER|RULE|SEQUENCE|VIEW)$';
 	affected oid[];
@@ -223,10 +245,13 @@ BEGIN
 	affected := quantadb_mm.affected_tables();
 	PERFORM quantadb_mm.review_internals() WHERE NOT on_relation OR EXISTS (
 		SELECT FROM pg_depend d JOIN pg_extension e ON e.oid = d.refobjid
-		WHERE classid = 'pg_class'::regclass AND objid = ANY (affected) AND deptype = 'e' AND extname = 'quantadb_multimaster');
+		WHERE classid = 'pg_class'::regclass AND objid = ANY (affected) AND deptype = 'e'
+			AND extname = 'quantadb_multimaster');
 	FOR t IN
-		SELECT s.id, (s.relation = ANY (affected)) IS TRUE AS named FROM quantadb_mm.tables s LEFT JOIN quantadb_mm.descriptions d ON d.table_id = s.id
-		WHERE NOT on_relation OR s.relation = ANY (affected) OR (tg_tag ~ '^ALTER ' AND quantadb_mm.has_composite(d.facts)) ORDER BY s.id
+		SELECT s.id, (s.relation = ANY (affected)) IS TRUE AS named
+		FROM quantadb_mm.tables s LEFT JOIN quantadb_mm.descriptions d ON d.table_id = s.id
+		WHERE NOT on_relation OR s.relation = ANY (affected)
+			OR (tg_tag ~ '^ALTER ' AND quantadb_mm.has_composite(d.facts)) ORDER BY s.id
 	LOOP
 		PERFORM quantadb_mm.judge(t.id, t.named, tg_tag);
 	END LOOP;
@@ -237,7 +262,8 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.check_ddl() IS 'refuse DDL after which a shared table could diverge';
 
 CREATE FUNCTION quantadb_mm.check_drop() RETURNS event_trigger
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET quote_all_identifiers = off AS $$
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off
+SET quote_all_identifiers = off AS $$
 DECLARE
 	o record;
 	affected int[] := '{}';
@@ -250,10 +276,13 @@ BEGIN
 	PERFORM quantadb_mm.check_snapshot();
 	PERFORM quantadb_mm.forget_sequences();
 	PERFORM quantadb_mm.touch(name) FROM (
-		SELECT DISTINCT coalesce(schema_name, CASE WHEN object_type IN ('trigger', 'policy', 'rule', 'schema') THEN address_names[1] END)
-		FROM pg_event_trigger_dropped_objects() WHERE NOT (object_type = 'trigger' AND address_names[3] ~ '^RI_ConstraintTrigger_')) schemas (name);
+		SELECT DISTINCT coalesce(schema_name,
+			CASE WHEN object_type IN ('trigger', 'policy', 'rule', 'schema') THEN address_names[1] END)
+		FROM pg_event_trigger_dropped_objects()
+		WHERE NOT (object_type = 'trigger' AND address_names[3] ~ '^RI_ConstraintTrigger_')) schemas (name);
 	FOR o IN
-		SELECT t.name, min(p.peer) AS peer FROM pg_event_trigger_dropped_objects() d JOIN quantadb_mm.tables t ON t.relation = d.objid
+		SELECT t.name, min(p.peer) AS peer
+		FROM pg_event_trigger_dropped_objects() d JOIN quantadb_mm.tables t ON t.relation = d.objid
 			JOIN quantadb_mm.pairs p ON p.table_id = t.id AND p.facts <> '{}'
 		WHERE d.object_type = 'table' AND (quantadb_mm.command() -> 'local' = 'false' AND d.schema_name IN (
 			SELECT name FROM quantadb_mm.active_schemas WHERE ddl)) IS NOT TRUE
@@ -274,7 +303,8 @@ BEGIN
 		SELECT min(id) FROM pg_event_trigger_dropped_objects() JOIN quantadb_mm.tables ON relation = objid
 		WHERE object_type = 'table');
 	PERFORM quantadb_mm.forget(objid) FROM pg_event_trigger_dropped_objects()
-	WHERE object_type = 'table' AND objid IN (SELECT relation FROM quantadb_mm.tables UNION SELECT relation FROM quantadb_mm.former);
+	WHERE object_type = 'table'
+		AND objid IN (SELECT relation FROM quantadb_mm.tables UNION SELECT relation FROM quantadb_mm.former);
 
 	FOR o IN
 		SELECT d.object_type, d.address_names[3] AS name, t.id, t.relation, t.columns,
@@ -285,14 +315,17 @@ BEGIN
 			JOIN quantadb_mm.tables t ON t.relation = c.oid
 	LOOP
 		affected := affected || o.id;
-		IF o.name = ANY (CASE o.object_type WHEN 'trigger' THEN '{quantadb_capture, quantadb_no_truncate}' WHEN 'table column' THEN o.needed END) THEN
+		IF o.name = ANY (CASE o.object_type WHEN 'trigger' THEN '{quantadb_capture, quantadb_no_truncate}'
+			WHEN 'table column' THEN o.needed END) THEN
 			RAISE dependent_objects_still_exist USING
-				MESSAGE = format('cannot drop %s "%s" of shared table %s', replace(o.object_type, 'table ', ''), o.name, o.relation),
+				MESSAGE = format('cannot drop %s "%s" of shared table %s', replace(o.object_type, 'table ', ''), o.name,
+					o.relation),
 				HINT = 'Call quantadb_unshare() in all regions first.';
 		ELSIF o.object_type = 'table column' THEN
 			losing := losing || CASE WHEN o.columns ? o.name THEN o.id END;
 			UPDATE quantadb_mm.tables
-			SET columns = columns - o.name, added = added - o.name, dropped = dropped || jsonb_build_object(o.name, NULL)
+			SET columns = columns - o.name, added = added - o.name,
+				dropped = dropped || jsonb_build_object(o.name, NULL)
 			WHERE id = o.id;
 		END IF;
 	END LOOP;
@@ -302,10 +335,13 @@ BEGIN
 	WHERE sending AND t.id = ANY (losing) AND schema IS NOT NULL GROUP BY schema;
 
 	IF tg_tag ~ '^DROP ' THEN
-		PERFORM quantadb_mm.review_internals() WHERE EXISTS (SELECT FROM pg_event_trigger_dropped_objects() WHERE schema_name = 'quantadb_mm');
+		PERFORM quantadb_mm.review_internals()
+		WHERE EXISTS (SELECT FROM pg_event_trigger_dropped_objects() WHERE schema_name = 'quantadb_mm');
 		FOR o IN
-			SELECT table_id, table_id = ANY (affected) OR quantadb_mm.first_obstacle(facts) IS NOT NULL AS named FROM quantadb_mm.descriptions
-			WHERE table_id = ANY (affected) OR quantadb_mm.has_composite(facts) OR quantadb_mm.first_obstacle(facts) IS NOT NULL ORDER BY 1
+			SELECT table_id, table_id = ANY (affected) OR quantadb_mm.first_obstacle(facts) IS NOT NULL AS named
+			FROM quantadb_mm.descriptions
+			WHERE table_id = ANY (affected) OR quantadb_mm.has_composite(facts)
+				OR quantadb_mm.first_obstacle(facts) IS NOT NULL ORDER BY 1
 		LOOP
 			PERFORM quantadb_mm.review(o.table_id, o.named, tg_tag);
 		END LOOP;
@@ -342,7 +378,8 @@ BEGIN
 	END IF;
 	t := (SELECT s FROM quantadb_mm.tables s WHERE s.id = t.id);
 	IF quantadb_mm.freedom(t) <> 'values' AND NOT t.columns ?& ARRAY(SELECT jsonb_object_keys(columns)) THEN
-		RAISE feature_not_supported USING MESSAGE = format('cannot add a column to shared table %s in a command that rewrites the table', t.relation),
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot add a column to shared table %s in a command that rewrites the table', t.relation),
 			HINT = 'Use two ALTER TABLE commands.';
 	END IF;
 END
@@ -356,14 +393,18 @@ DECLARE
 BEGIN
 	PERFORM quantadb_mm.refuse_internal_change(relname) FROM pg_class
 	WHERE oid = relation AND relnamespace = 'quantadb_mm'::regnamespace AND (is_unique OR relname <> 'conflicts');
-	IF is_unique AND columns <> t.key AND quantadb_mm.is_sending(relation) AND NOT quantadb_mm.may_write(quantadb_mm.home_of(t.name)) THEN
+	IF is_unique AND columns <> t.key AND quantadb_mm.is_sending(relation)
+		AND NOT quantadb_mm.may_write(quantadb_mm.home_of(t.name)) THEN
 		RAISE feature_not_supported USING
-			MESSAGE = format('cannot alter shared table %s: writes of other regions could violate the index', t.relation),
+			MESSAGE = format('cannot alter shared table %s: writes of other regions could violate the index',
+				t.relation),
 			HINT = quantadb_mm.home_hint(t);
 	ELSIF is_unique AND t.kind <> 'home' AND columns <> t.key AND (t.region_column = ANY (columns)) IS NOT TRUE THEN
 		RAISE feature_not_supported USING
-			MESSAGE = format('cannot alter shared table %s: the index would enforce a constraint that writes in two regions could violate', t.relation),
-			HINT = CASE t.kind WHEN 'owned' THEN format('Add column "%s" to the index, without a collation or an operator class.', t.region_column)
+			MESSAGE = format('cannot alter shared table %s: the index would enforce a constraint that writes in two regions could violate',
+				t.relation),
+			HINT = CASE t.kind WHEN 'owned'
+				THEN format('Add column "%s" to the index, without a collation or an operator class.', t.region_column)
 				ELSE 'Only the primary key can be unique across regions. A home table can have any index.' END;
 	END IF;
 END

@@ -2,7 +2,8 @@
 
 CREATE FUNCTION quantadb_mm.has_mutable_default(relation oid, attnum int2) RETURNS bool
 AS 'MODULE_PATHNAME', 'qdb_sql_has_mutable_default' LANGUAGE C STRICT;
-COMMENT ON FUNCTION quantadb_mm.has_mutable_default(oid, int2) IS 'whether the default of a column could differ between regions';
+COMMENT ON FUNCTION quantadb_mm.has_mutable_default(oid, int2) IS
+	'whether the default of a column could differ between regions';
 
 -- The table is locked, so a peer gets little time to answer.  quantadb_peers reports what this misses.
 CREATE FUNCTION quantadb_mm.check_default(t quantadb_mm.tables, column_name text) RETURNS void
@@ -13,23 +14,27 @@ DECLARE
 BEGIN
 	FOR peer IN SELECT name FROM quantadb_mm.peers ORDER BY name LOOP
 		BEGIN
-			theirs := quantadb_mm.ask(peer, 'SELECT quantadb_mm.describe()', 3000)::jsonb -> 'added' -> t.name -> column_name;
+			theirs := quantadb_mm.ask(peer, 'SELECT quantadb_mm.describe()',
+				3000)::jsonb -> 'added' -> t.name -> column_name;
 		EXCEPTION WHEN OTHERS THEN
 			RAISE WARNING 'could not compare the default of column "%" with region "%"', column_name, peer
-				USING DETAIL = SQLERRM, HINT = 'Use the same default in all regions, and check why_not in quantadb_peers.';
+				USING DETAIL = SQLERRM,
+					HINT = 'Use the same default in all regions, and check why_not in quantadb_peers.';
 			CONTINUE;
 		END;
 		IF theirs <> t.added -> column_name THEN
 			RAISE invalid_column_definition USING
 				MESSAGE = format('cannot add column "%s" to shared table %s: region "%s" has added it with another default',
 					column_name, t.relation, peer),
-				DETAIL = format('Existing rows got the value %s there, and would get %s here.', theirs, t.added -> column_name),
+				DETAIL = format('Existing rows got the value %s there, and would get %s here.', theirs,
+					t.added -> column_name),
 				HINT = 'Add the column with the same default, and then use ALTER COLUMN SET DEFAULT.';
 		END IF;
 	END LOOP;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.check_default(quantadb_mm.tables, text) IS 'raise an error if a peer has added a column with another default';
+COMMENT ON FUNCTION quantadb_mm.check_default(quantadb_mm.tables, text) IS
+	'raise an error if a peer has added a column with another default';
 
 CREATE FUNCTION quantadb_mm.new_column_hint() RETURNS text
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
@@ -61,14 +66,16 @@ BEGIN
 		OR initial ~ '\d[-:]\d' AND quantadb_mm.is_sending(t.relation)
 			AND quantadb_mm.command() -> 'names_time' = 'true' THEN
 		RAISE feature_not_supported USING
-			MESSAGE = format('cannot add column "%s" to shared table %s: its default is not a constant', name, t.relation),
+			MESSAGE = format('cannot add column "%s" to shared table %s: its default is not a constant', name,
+				t.relation),
 			DETAIL = 'Existing rows would get different values in each region.',
 			HINT = 'Add the column with a constant default or none, and then use ALTER COLUMN SET DEFAULT.';
 	END IF;
 	PERFORM quantadb_mm.check_default(t, name) WHERE NOT quantadb_mm.is_replicated(t.relation);
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.check_new_column IS 'raise an error if the existing rows could get other values in another region';
+COMMENT ON FUNCTION quantadb_mm.check_new_column IS
+	'raise an error if the existing rows could get other values in another region';
 
 -- A region of version 0.3.0 would round a value that is too precise for its type.
 CREATE FUNCTION quantadb_mm.check_new_type(t quantadb_mm.tables, name text, old text, new text) RETURNS void
@@ -79,11 +86,14 @@ BEGIN
 	IF quantadb_mm.is_text(old) AND quantadb_mm.is_text(new) THEN
 		RETURN;
 	ELSIF NOT quantadb_mm.widens(old, new) OR name = ANY (t.key) AND NOT same_scale THEN
-		RAISE feature_not_supported USING MESSAGE = format('cannot change the type of column "%s" of shared table %s', name, t.relation),
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot change the type of column "%s" of shared table %s', name, t.relation),
 			DETAIL = 'A column can only be widened.', HINT = quantadb_mm.new_column_hint();
 	ELSIF (old ~ '^time' OR NOT same_scale) AND NOT quantadb_mm.is_replicated(t.relation)
-		AND EXISTS (SELECT p.name FROM quantadb_mm.peers p EXCEPT SELECT peer FROM quantadb_mm.pairs WHERE table_id = t.id) THEN
-		RAISE feature_not_supported USING MESSAGE = format('cannot widen column "%s" of shared table %s before all peers have described that table', name, t.relation),
+		AND EXISTS (SELECT p.name FROM quantadb_mm.peers p EXCEPT SELECT peer FROM quantadb_mm.pairs
+			WHERE table_id = t.id) THEN
+		RAISE feature_not_supported USING MESSAGE = format(
+			'cannot widen column "%s" of shared table %s before all peers have described that table', name, t.relation),
 			HINT = 'Update extension quantadb_multimaster and share the table in all regions, and call quantadb_wait_for_peers().';
 	END IF;
 END
@@ -102,7 +112,8 @@ DECLARE
 	c record;
 BEGIN
 	IF renamed IS NOT NULL AND freedom = 'none' THEN
-		RAISE feature_not_supported USING MESSAGE = format('cannot rename column "%s" of shared table %s', renamed, t.relation),
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot rename column "%s" of shared table %s', renamed, t.relation),
 			HINT = quantadb_mm.new_column_hint();
 	END IF;
 	FOR c IN
@@ -116,20 +127,27 @@ BEGIN
 			CONTINUE;
 		ELSIF t.dropped ? c.name AND freedom = 'none' THEN
 			RAISE feature_not_supported USING
-				MESSAGE = format('cannot add column "%s" to shared table %s: a column of that name has been dropped', c.name, t.relation),
-				DETAIL = 'Values of the old column could still arrive from another region.', HINT = 'Choose another name.';
+				MESSAGE = format('cannot add column "%s" to shared table %s: a column of that name has been dropped',
+					c.name, t.relation),
+				DETAIL = 'Values of the old column could still arrive from another region.',
+				HINT = 'Choose another name.';
 		ELSIF theirs ->> c.name <> c.initial AND quantadb_mm.takes_origin_time(t.relation, c.attnum) THEN
 			UPDATE pg_attribute
 			SET attmissingval = array_in(ARRAY[theirs ->> c.name]::text::cstring, atttypid, atttypmod)
 			WHERE (attrelid, attnum) = (t.relation, c.attnum);
-		ELSIF theirs ? c.name AND theirs ->> c.name IS DISTINCT FROM c.initial AND (freedom = 'none' OR pg_relation_size(t.relation) > 0
+		ELSIF theirs ? c.name AND theirs ->> c.name IS DISTINCT FROM c.initial
+			AND (freedom = 'none' OR pg_relation_size(t.relation) > 0
 				AND quantadb_mm.query_table(t.relation, format('SELECT EXISTS (SELECT FROM ONLY %s)', t.relation))::bool
 				AND NOT (quantadb_mm.home_of(t.name)).copy_due) THEN
-			RAISE invalid_column_definition USING MESSAGE = format('existing rows of table %s would get another value for column "%s" than in the first region', t.relation, c.name);
+			RAISE invalid_column_definition USING
+				MESSAGE = format('existing rows of table %s would get another value for column "%s" than in the first region',
+					t.relation, c.name);
 		END IF;
-		t.added := t.added || jsonb_build_object(c.name, CASE WHEN theirs ? c.name THEN theirs ->> c.name ELSE c.initial END);
+		t.added := t.added ||
+			jsonb_build_object(c.name, CASE WHEN theirs ? c.name THEN theirs ->> c.name ELSE c.initial END);
 		t.dropped := t.dropped - c.name;
-		PERFORM quantadb_mm.check_new_column(t, c.name, c.attnum, c.initial) WHERE freedom <> 'values' AND renamed IS NULL;
+		PERFORM quantadb_mm.check_new_column(t, c.name, c.attnum, c.initial)
+		WHERE freedom <> 'values' AND renamed IS NULL;
 	END LOOP;
 	IF now_columns <> t.columns THEN
 		UPDATE quantadb_mm.tables SET columns = now_columns, added = t.added - coalesce(renamed, ''),
@@ -138,4 +156,5 @@ BEGIN
 	END IF;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.follow_columns IS 'record how a command has changed the columns of a table, or refuse the command';
+COMMENT ON FUNCTION quantadb_mm.follow_columns IS
+	'record how a command has changed the columns of a table, or refuse the command';

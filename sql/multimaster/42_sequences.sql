@@ -116,7 +116,8 @@ BEGIN
 		FROM quantadb_mm.direct_users($1) JOIN pg_constraint ON confrelid = relation AND contype = 'f'
 		WHERE CASE WHEN confrelid <> relation THEN false
 			WHEN quantadb_mm.may_shape(conrelid, $1) THEN true
-			ELSE EXISTS (SELECT FROM quantadb_mm.tables t WHERE t.relation IN (SELECT quantadb_mm.leaves(conrelid))) END)
+			ELSE EXISTS (SELECT FROM quantadb_mm.tables t
+				WHERE t.relation IN (SELECT quantadb_mm.leaves(conrelid))) END)
 	SELECT min(CASE WHEN typlen = 2 OR digits < 10 THEN 32767 WHEN typlen = 4 OR digits < 19 THEN 2147483647
 		ELSE 9223372036854775807 END)
 	FROM (SELECT seqtypid, -1 FROM pg_sequence WHERE seqrelid = $1
@@ -165,7 +166,8 @@ BEGIN
 				(3, NOT b.logged, 'has an unlogged sequence', 'Use ALTER SEQUENCE ... SET LOGGED.'),
 				(4, b.number IS NULL AND b.high < quantadb_mm.last_position(u.sequence),
 					'has a sequence with a limit of its own', 'Use ALTER SEQUENCE ... NO MINVALUE NO MAXVALUE.'),
-				(5, NOT has_sequence_privilege((SELECT relowner FROM pg_class WHERE oid = $1), u.sequence, 'USAGE, UPDATE'),
+				(5, NOT has_sequence_privilege((SELECT relowner FROM pg_class WHERE oid = $1), u.sequence,
+					'USAGE, UPDATE'),
 					'has a sequence that the table''s owner may not use', 'Grant USAGE on the sequence to the owner.')
 			) v (rank, applies, problem, hint) WHERE applies ORDER BY rank LIMIT 1) p ON true
 	WHERE a.attrelid = ANY (ARRAY(SELECT $1 UNION SELECT pg_partition_ancestors($1))::oid[])

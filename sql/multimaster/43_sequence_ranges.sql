@@ -297,7 +297,8 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.get_sequences IS 'the rows of quantadb_sequences';
 
 CREATE VIEW @extschema@.quantadb_sequences AS SELECT * FROM quantadb_mm.get_sequences();
-COMMENT ON VIEW @extschema@.quantadb_sequences IS 'the range from which this region draws each sequence of the shared tables';
+COMMENT ON VIEW @extschema@.quantadb_sequences IS
+	'the range from which this region draws each sequence of the shared tables';
 
 CREATE FUNCTION @extschema@.quantadb_next_range(sequence regclass, large bool) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$

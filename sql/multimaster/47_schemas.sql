@@ -10,15 +10,19 @@ COMMENT ON FUNCTION quantadb_mm.tables_in IS 'the tables of a schema that hold r
 
 CREATE FUNCTION quantadb_mm.given_options(relations oid[], peers jsonb) RETURNS jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT coalesce(jsonb_object_agg(r, (p.value -> 'options' -> f.key) - 'since'), '{}') || quantadb_mm.shared_options()
-	FROM jsonb_each(peers) p, jsonb_each(p.value -> 'facts') f JOIN unnest(relations) r ON r::regclass::text = f.value ->> 'name'
+	SELECT coalesce(jsonb_object_agg(r, (p.value -> 'options' -> f.key) - 'since'), '{}') ||
+		quantadb_mm.shared_options()
+	FROM jsonb_each(peers) p, jsonb_each(p.value -> 'facts') f
+		JOIN unnest(relations) r ON r::regclass::text = f.value ->> 'name'
 	WHERE p.value -> 'options' ? f.key
 $$;
-COMMENT ON FUNCTION quantadb_mm.given_options IS 'the options of the tables that this region or a peer shares already, by OID';
+COMMENT ON FUNCTION quantadb_mm.given_options IS
+	'the options of the tables that this region or a peer shares already, by OID';
 
 CREATE FUNCTION quantadb_mm.reasons_text(reasons jsonb) RETURNS text
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT string_agg('not ' || kind || ': ' || (reasons ->> kind), '; ' ORDER BY rank) FROM unnest('{latest, owned, home}'::text[]) WITH ORDINALITY k (kind, rank)
+	SELECT string_agg('not ' || kind || ': ' || (reasons ->> kind), '; ' ORDER BY rank)
+	FROM unnest('{latest, owned, home}'::text[]) WITH ORDINALITY k (kind, rank)
 $$;
 COMMENT ON FUNCTION quantadb_mm.reasons_text IS 'the reasons of a plan as one line';
 
@@ -28,13 +32,15 @@ LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 #variable_conflict use_column
 DECLARE
 	key text := quantadb_mm.schema_key($1);
-	latest jsonb := (SELECT p FROM jsonb_each(peers) e, LATERAL (SELECT e.value -> 'homes' -> quantadb_mm.schema_key($1)) peer (p)
+	latest jsonb := (SELECT p
+		FROM jsonb_each(peers) e, LATERAL (SELECT e.value -> 'homes' -> quantadb_mm.schema_key($1)) peer (p)
 		ORDER BY (p ->> 'position')::bigint DESC NULLS LAST LIMIT 1);
 	missing text := (SELECT min(f.value ->> 'name') FROM jsonb_each(peers) p, jsonb_each(p.value -> 'facts') f
 		WHERE (parse_ident(f.value ->> 'name'))[1] = $1 AND to_regclass(f.value ->> 'name') IS NULL);
 BEGIN
 	IF $3 AND missing IS NOT NULL AND (quantadb_mm.home_of(key)).name IS NULL THEN
-		RAISE undefined_table USING MESSAGE = format('cannot share schema "%s": a peer shares table %s, which does not exist here', $1, missing),
+		RAISE undefined_table USING MESSAGE = format(
+			'cannot share schema "%s": a peer shares table %s, which does not exist here', $1, missing),
 			HINT = 'Copy the schema with pg_dump --schema-only first.';
 	END IF;
 	INSERT INTO quantadb_mm.schemas (name, ddl, only_home, position, last)
@@ -49,16 +55,19 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.enter_schema IS 'record that a schema is shared, or change its options';
 
 CREATE FUNCTION quantadb_mm.objects_in(schema text) RETURNS SETOF text
-LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET quote_all_identifiers = off AS $$
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off
+SET quote_all_identifiers = off AS $$
 	WITH RECURSIVE objects (classid, objid) AS (
 		SELECT 'pg_namespace'::regclass::oid, oid FROM pg_namespace WHERE nspname = $1
 		UNION
 		SELECT d.classid, d.objid FROM objects o JOIN pg_depend d ON (refclassid, refobjid) = (o.classid, o.objid)
 		WHERE (deptype = 'a' OR o.classid = 'pg_namespace'::regclass) AND NOT EXISTS (
 			SELECT FROM pg_depend e WHERE (e.classid, e.objid, e.deptype) = (d.classid, d.objid, 'e')))
-	SELECT type || ' ' || identity FROM objects, pg_identify_object(classid, objid, 0) WHERE identity !~ '^(quantadb_\w+ on |\w+_not_null\d* on )'
+	SELECT type || ' ' || identity FROM objects, pg_identify_object(classid, objid, 0)
+	WHERE identity !~ '^(quantadb_\w+ on |\w+_not_null\d* on )'
 $$;
-COMMENT ON FUNCTION quantadb_mm.objects_in IS 'the objects of a schema, with the indexes, constraints and triggers of its tables';
+COMMENT ON FUNCTION quantadb_mm.objects_in IS
+	'the objects of a schema, with the indexes, constraints and triggers of its tables';
 
 -- Regions may differ in these, but a command that ran after the dump of the schema would go unnoticed.
 CREATE FUNCTION quantadb_mm.compare_objects(schema text, home text) RETURNS void
@@ -69,34 +78,40 @@ DECLARE
 BEGIN
 	IF missing <> '{}' THEN
 		RAISE WARNING 'schema "%" has % objects in region "%" that it lacks here', schema, cardinality(missing), home
-			USING DETAIL = array_to_string(missing[:20], E'\n'), HINT = 'Create them here after SET quantadb.replicate_ddl = off.';
+			USING DETAIL = array_to_string(missing[:20], E'\n'),
+				HINT = 'Create them here after SET quantadb.replicate_ddl = off.';
 	END IF;
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.compare_objects IS 'warn of the objects of a schema that only its home has';
 
 -- A later call keeps the options that it does not name.
-CREATE FUNCTION @extschema@.quantadb_share_schema(schema regnamespace, home text DEFAULT NULL, ddl bool DEFAULT NULL, kind text DEFAULT NULL,
+CREATE FUNCTION @extschema@.quantadb_share_schema(
+	schema regnamespace, home text DEFAULT NULL, ddl bool DEFAULT NULL, kind text DEFAULT NULL,
 	exclude regclass[] DEFAULT '{}', dry_run bool DEFAULT false)
 RETURNS TABLE (table_name text, shared_as text, possible_kinds text[], why_not text)
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quote_all_identifiers = off AS $$
 DECLARE
 	name text := (SELECT nspname FROM pg_namespace WHERE oid = schema);
-	relations oid[] := ARRAY(SELECT r FROM quantadb_mm.tables_in(schema) r WHERE r NOT IN (SELECT quantadb_mm.leaves(e) FROM unnest(exclude) e));
+	relations oid[] := ARRAY(SELECT r FROM quantadb_mm.tables_in(schema) r
+		WHERE r NOT IN (SELECT quantadb_mm.leaves(e) FROM unnest(exclude) e));
 	peers jsonb;
 	planned record;
 	wanted jsonb := '{}';
-	known quantadb_mm.active_schemas := (SELECT s FROM quantadb_mm.active_schemas s JOIN pg_namespace n ON nspname = s.name WHERE n.oid = schema);
+	known quantadb_mm.active_schemas := (SELECT s
+		FROM quantadb_mm.active_schemas s JOIN pg_namespace n ON nspname = s.name WHERE n.oid = schema);
 	only_home bool := coalesce(lower(trim(kind)) = 'home', known.only_home, false);
 BEGIN
 	IF home <> known.home THEN
-		RAISE NOTICE 'the home of schema "%" stays region "%"', name, known.home USING HINT = 'Use quantadb_move_schema_home() to change it.';
+		RAISE NOTICE 'the home of schema "%" stays region "%"', name, known.home USING
+			HINT = 'Use quantadb_move_schema_home() to change it.';
 	END IF;
 	home := coalesce(known.home, home);
 	IF name IS NULL OR dry_run IS NULL THEN
 		RAISE null_value_not_allowed USING MESSAGE = 'the schema and "dry_run" must not be null';
 	ELSIF name ~ '^(pg_|information_schema$|quantadb_mm$)' THEN
-		RAISE feature_not_supported USING MESSAGE = format('cannot share system schema "%s"', name), HINT = 'Share only your own schemas.';
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot share system schema "%s"', name), HINT = 'Share only your own schemas.';
 	ELSIF lower(trim(kind)) NOT IN ('home', 'any') THEN
 		RAISE invalid_parameter_value USING MESSAGE = format('cannot give all tables of a schema the kind "%s"', kind),
 			HINT = 'Pass "home", or "any" to give each table the most permissive kind that is safe.';
@@ -106,14 +121,16 @@ BEGIN
 				schema, quantadb_mm.region_name());
 	END IF;
 	peers := CASE WHEN dry_run THEN quantadb_mm.reachable_peers() ELSE quantadb_mm.describe_peers() END;
-	FOR planned IN SELECT * FROM quantadb_mm.plan(relations, quantadb_mm.given_options(relations, peers), only_home, home) LOOP
+	FOR planned IN SELECT *
+		FROM quantadb_mm.plan(relations, quantadb_mm.given_options(relations, peers), only_home, home) LOOP
 		table_name := planned.relation::regclass;
 		shared_as := planned.options ->> 'kind';
 		possible_kinds := ARRAY(SELECT k FROM unnest('{latest, owned, home}'::text[]) k WHERE NOT planned.reasons ? k);
 		why_not := quantadb_mm.reasons_text(planned.reasons);
 		RETURN NEXT;
 		IF shared_as IS NULL AND NOT dry_run THEN
-			RAISE feature_not_supported USING MESSAGE = format('cannot share table %s: %s', table_name, planned.reasons ->> 'home'),
+			RAISE feature_not_supported USING
+				MESSAGE = format('cannot share table %s: %s', table_name, planned.reasons ->> 'home'),
 				HINT = format('Change the table, or keep it local with exclude => %L.', ARRAY[table_name]);
 		ELSIF planned.relation NOT IN (SELECT relation FROM quantadb_mm.tables) THEN
 			wanted := wanted || jsonb_build_object(planned.relation, planned.options);
@@ -130,7 +147,8 @@ BEGIN
 	END IF;
 END
 $$;
-COMMENT ON FUNCTION @extschema@.quantadb_share_schema IS 'share the present and future tables of a schema, and optionally its DDL';
+COMMENT ON FUNCTION @extschema@.quantadb_share_schema IS
+	'share the present and future tables of a schema, and optionally its DDL';
 
 CREATE FUNCTION quantadb_mm.shared_schema(schema regnamespace) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
@@ -156,7 +174,8 @@ BEGIN
 	DELETE FROM quantadb_mm.homes WHERE name = quantadb_mm.schema_key(shared);
 	DELETE FROM quantadb_mm.schemas WHERE name = shared;
 	DELETE FROM quantadb_mm.log l WHERE l.schema = shared;
-	FOR r IN SELECT relation FROM quantadb_mm.tables WHERE relation IN (SELECT quantadb_mm.tables_in(schema)) ORDER BY kind = 'home', id LOOP
+	FOR r IN SELECT relation FROM quantadb_mm.tables WHERE relation IN (SELECT quantadb_mm.tables_in(schema))
+		ORDER BY kind = 'home', id LOOP
 		PERFORM @extschema@.quantadb_unshare(r::regclass, forget) FROM quantadb_mm.tables WHERE relation = r;
 	END LOOP;
 	PERFORM quantadb_mm.release_sequences(sequences);
@@ -164,12 +183,15 @@ END
 $$;
 COMMENT ON FUNCTION @extschema@.quantadb_unshare_schema IS 'stop sharing a schema and its tables in this region';
 
-CREATE FUNCTION @extschema@.quantadb_move_schema_home(schema regnamespace, force bool DEFAULT false, timeout interval DEFAULT '1 min') RETURNS void
+CREATE FUNCTION @extschema@.quantadb_move_schema_home(
+	schema regnamespace, force bool DEFAULT false, timeout interval DEFAULT '1 min') RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT quantadb_mm.move_homes(quantadb_mm.schema_key(quantadb_mm.shared_schema(schema)) ||
-		ARRAY(SELECT name FROM quantadb_mm.tables WHERE kind = 'home' AND relation IN (SELECT quantadb_mm.tables_in(schema))), force IS TRUE, timeout)
+		ARRAY(SELECT name FROM quantadb_mm.tables
+			WHERE kind = 'home' AND relation IN (SELECT quantadb_mm.tables_in(schema))), force IS TRUE, timeout)
 $$;
-COMMENT ON FUNCTION @extschema@.quantadb_move_schema_home IS 'make this region the home of a schema''s DDL, and of all its home tables';
+COMMENT ON FUNCTION @extschema@.quantadb_move_schema_home IS
+	'make this region the home of a schema''s DDL, and of all its home tables';
 
 -- New tables get their kind at the commit, because a migration adds their constraints one by one.
 CREATE FUNCTION quantadb_mm.note_new(relation oid, options jsonb DEFAULT NULL) RETURNS void
@@ -177,7 +199,8 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	INSERT INTO quantadb_mm.pending (what, relation, data) VALUES ('new', $1, $2);
 	SELECT quantadb_mm.finish_at_commit();
 $$;
-COMMENT ON FUNCTION quantadb_mm.note_new IS 'have the commit choose the kind of a table, or restore these options if it can';
+COMMENT ON FUNCTION quantadb_mm.note_new IS
+	'have the commit choose the kind of a table, or restore these options if it can';
 
 CREATE FUNCTION quantadb_mm.settle_new_tables() RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -198,24 +221,28 @@ BEGIN
 			FOR parent IN SELECT l.parent FROM quantadb_mm.links l JOIN quantadb_mm.tables p ON p.relation = l.parent
 				WHERE l.child = ANY (s.relations) AND CASE p.kind WHEN 'home' THEN NOT quantadb_mm.pin_home(p.name) END
 			LOOP
-				RAISE object_not_in_prerequisite_state USING MESSAGE = format('cannot reference table %s from a new table outside its home', parent),
+				RAISE object_not_in_prerequisite_state USING
+					MESSAGE = format('cannot reference table %s from a new table outside its home', parent),
 					HINT = 'Call quantadb_move_home() for that table first.';
 			END LOOP;
 
 			-- See qdb_shared_table_named() for the lock.
 			LOCK quantadb_mm.tables IN EXCLUSIVE MODE;
-			PERFORM quantadb_mm.log_kind(t, coalesce((SELECT data FROM quantadb_mm.pending WHERE what = 'new' AND relation = t.relation AND data IS NOT NULL LIMIT 1), options))
+			PERFORM quantadb_mm.log_kind(t, coalesce((SELECT data FROM quantadb_mm.pending
+				WHERE what = 'new' AND relation = t.relation AND data IS NOT NULL LIMIT 1), options))
 			FROM quantadb_mm.plan(s.relations, quantadb_mm.shared_options() - s.relations::text[], s.only_home, s.home)
 				JOIN quantadb_mm.tables t ON t.relation = plan.relation
 			WHERE options ->> 'kind' <> 'home' ORDER BY t.id;
 			PERFORM quantadb_mm.check_table(t, 'share') FROM quantadb_mm.tables t WHERE relation = ANY (s.relations);
 		ELSE
 			peers := quantadb_mm.describe_peers();
-			SELECT jsonb_object_agg(relation, coalesce(options, jsonb_build_object('kind', 'home', 'home', s.home))) INTO wanted
+			SELECT jsonb_object_agg(relation, coalesce(options, jsonb_build_object('kind', 'home', 'home', s.home)))
+				INTO wanted
 			FROM quantadb_mm.plan(s.relations, quantadb_mm.given_options(s.relations, peers), s.only_home, s.home);
 			PERFORM quantadb_mm.share_tables(wanted, peers);
 		END IF;
 	END LOOP;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.settle_new_tables IS 'share the tables that this transaction has created in shared schemas, with their final kinds';
+COMMENT ON FUNCTION quantadb_mm.settle_new_tables IS
+	'share the tables that this transaction has created in shared schemas, with their final kinds';

@@ -43,9 +43,11 @@ COMMENT ON FUNCTION quantadb_mm.is_sending IS 'is_replicated(), if this region i
 -- Locking the row fails at higher isolation levels if the home has moved since the snapshot.
 CREATE FUNCTION quantadb_mm.pin_home(name text) RETURNS bool
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	SELECT coalesce((SELECT true FROM quantadb_mm.homes h WHERE h.name = $1 AND quantadb_mm.may_write(h) FOR SHARE), false)
+	SELECT coalesce((SELECT true FROM quantadb_mm.homes h
+		WHERE h.name = $1 AND quantadb_mm.may_write(h) FOR SHARE), false)
 $$;
-COMMENT ON FUNCTION quantadb_mm.pin_home IS 'whether this region may write as a home; if so, that lasts until the transaction ends';
+COMMENT ON FUNCTION quantadb_mm.pin_home IS
+	'whether this region may write as a home; if so, that lasts until the transaction ends';
 
 CREATE FUNCTION quantadb_mm.freedom(t quantadb_mm.tables) RETURNS text
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
@@ -68,10 +70,12 @@ BEGIN
 	END IF;
 	h := quantadb_mm.home_of(key);
 	IF h.region = quantadb_mm.region_name() THEN
-		RAISE object_not_in_prerequisite_state USING MESSAGE = format('cannot change schema "%s": its home, region "%s", can lack earlier DDL', schema, h.region),
+		RAISE object_not_in_prerequisite_state USING MESSAGE = format(
+			'cannot change schema "%s": its home, region "%s", can lack earlier DDL', schema, h.region),
 			HINT = 'Call quantadb_move_schema_home() with force => true in the region that has the latest rows.';
 	END IF;
-	RAISE object_not_in_prerequisite_state USING MESSAGE = format('cannot change schema "%s": its home is region "%s"', schema, h.region),
+	RAISE object_not_in_prerequisite_state USING
+		MESSAGE = format('cannot change schema "%s": its home is region "%s"', schema, h.region),
 		HINT = 'Run the command there, and it reaches all regions. To change only this region, a superuser can set quantadb.replicate_ddl to off.';
 END
 $$;
@@ -79,7 +83,8 @@ COMMENT ON FUNCTION quantadb_mm.check_origin IS 'raise an error unless this regi
 
 -- Constraints.  A key identifies one within a transaction.  It has the whole expression, with constants in full.
 -- pg_get_partition_constraintdef() evaluates the constant parts of a partition key, so the owner has to call it.
-CREATE FUNCTION quantadb_mm.restrictions(relation oid) RETURNS TABLE (key text, name text, type "char", columns text[], expression text, parent oid)
+CREATE FUNCTION quantadb_mm.restrictions(relation oid)
+RETURNS TABLE (key text, name text, type "char", columns text[], expression text, parent oid)
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET quote_all_identifiers = off SET extra_float_digits = 1
 	SET DateStyle = 'ISO, MDY' SET TimeZone = 'UTC' SET IntervalStyle = 'postgres' AS $$
 	SELECT concat_ws(' ', type, numbers, parent, detail, expression),
@@ -88,13 +93,15 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET quote_all_identifi
 		SELECT format('NOT NULL on column "%s"', attname), 'n'::"char", ARRAY[attnum], NULL::text, NULL::text, NULL::oid
 		FROM pg_attribute WHERE attrelid = $1 AND attnum > 0 AND attnotnull AND NOT attisdropped
 		UNION ALL
-		SELECT format('constraint "%s"', conname), CASE confmatchtype WHEN 'f' THEN '?' ELSE contype END, conkey, confkey::text,
-			pg_get_expr(conbin, conrelid), nullif(confrelid, 0)
+		SELECT format('constraint "%s"', conname), CASE confmatchtype WHEN 'f' THEN '?' ELSE contype END, conkey,
+			confkey::text, pg_get_expr(conbin, conrelid), nullif(confrelid, 0)
 		FROM pg_constraint WHERE conrelid = $1 AND contype IN ('c', 'f')
 			AND NOT EXISTS (SELECT FROM pg_constraint p WHERE p.oid = pg_constraint.conparentid AND p.conrelid = $1)
 		UNION ALL
-		SELECT format('index %s', indexrelid::regclass), CASE WHEN indisexclusion OR indnullsnotdistinct THEN '?' ELSE 'u' END::"char",
-			(indkey::int2[])[:indnkeyatts - 1], NULL, concat(pg_get_expr(indexprs, indrelid), pg_get_expr(indpred, indrelid)), NULL
+		SELECT format('index %s', indexrelid::regclass),
+			CASE WHEN indisexclusion OR indnullsnotdistinct THEN '?' ELSE 'u' END::"char",
+			(indkey::int2[])[:indnkeyatts - 1], NULL,
+			concat(pg_get_expr(indexprs, indrelid), pg_get_expr(indpred, indrelid)), NULL
 		FROM pg_index WHERE indrelid = $1 AND (indisunique OR indisexclusion)
 		UNION ALL
 		SELECT 'the narrower partition bound', '?', NULL, NULL, bound, NULL
@@ -113,22 +120,26 @@ BEGIN
 	IF schema IS NULL THEN
 		RETURN;
 	ELSIF detaches THEN
-		RAISE feature_not_supported USING MESSAGE = format('cannot replicate DETACH PARTITION CONCURRENTLY on table %s', relation::regclass),
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot replicate DETACH PARTITION CONCURRENTLY on table %s', relation::regclass),
 			HINT = 'Omit CONCURRENTLY.';
 	END IF;
 	PERFORM quantadb_mm.check_origin(schema, false);
 	IF NOT concurrent THEN
 		INSERT INTO quantadb_mm.pending (what, relation, data)
-		SELECT 'baseline', t.relation, jsonb_build_object('columns', t.columns, 'keys', ARRAY(SELECT key FROM quantadb_mm.restrictions(t.relation)))
+		SELECT 'baseline', t.relation, jsonb_build_object('columns', t.columns,
+			'keys', ARRAY(SELECT key FROM quantadb_mm.restrictions(t.relation)))
 		FROM quantadb_mm.tables t WHERE t.relation IN (SELECT quantadb_mm.leaves($1))
 			AND t.relation NOT IN (SELECT p.relation FROM quantadb_mm.pending p WHERE what = 'baseline');
 		PERFORM quantadb_mm.finish_at_commit();
 	END IF;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.begin_command IS 'remember how a table was before the transaction; refuse early what cannot be rolled back';
+COMMENT ON FUNCTION quantadb_mm.begin_command IS
+	'remember how a table was before the transaction; refuse early what cannot be rolled back';
 
--- Until another region has applied this transaction, its rows have the values that the existing ones got for the new columns.
+-- Until another region has applied this transaction, its rows have the values
+-- that the existing ones got for the new columns.
 CREATE FUNCTION quantadb_mm.check_restrictions(id int) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
@@ -145,19 +156,24 @@ BEGIN
 			WHEN r.type = 'n' THEN fresh ->> r.columns[1] IS NOT NULL
 			WHEN r.type = 'c' AND r.columns <> '{}' AND fresh ?& r.columns THEN quantadb_mm.query_as_owner(t.name,
 				format('SELECT (%s) IS NOT FALSE FROM (SELECT %s) t', r.expression,
-					(SELECT string_agg(format('%L::%s AS %I', fresh ->> c, t.columns ->> c, c), ', ') FROM unnest(r.columns) c)))::bool
+					(SELECT string_agg(format('%L::%s AS %I', fresh ->> c, t.columns ->> c, c), ', ')
+						FROM unnest(r.columns) c)))::bool
 			WHEN r.type IN ('f', 'u') THEN EXISTS (SELECT FROM unnest(r.columns) c WHERE fresh -> c = 'null')
 			END) IS NOT TRUE THEN
-			RAISE feature_not_supported USING MESSAGE = format('cannot alter shared table %s: writes of other regions could violate %s', t.relation, r.name),
+			RAISE feature_not_supported USING MESSAGE = format(
+				'cannot alter shared table %s: writes of other regions could violate %s', t.relation, r.name),
 				HINT = 'A constraint is safe on a column that the same transaction adds, with a default that satisfies it.';
-		ELSIF EXISTS (SELECT FROM quantadb_mm.tables p WHERE relation IN (SELECT quantadb_mm.leaves(r.parent)) AND kind = 'home' AND NOT quantadb_mm.pin_home(name)) THEN
-			RAISE object_not_in_prerequisite_state USING MESSAGE = format('cannot add %s: this region is not the home of table %s', r.name, r.parent::regclass),
+		ELSIF EXISTS (SELECT FROM quantadb_mm.tables p WHERE relation IN (SELECT quantadb_mm.leaves(r.parent))
+			AND kind = 'home' AND NOT quantadb_mm.pin_home(name)) THEN
+			RAISE object_not_in_prerequisite_state USING
+				MESSAGE = format('cannot add %s: this region is not the home of table %s', r.name, r.parent::regclass),
 				HINT = 'Call quantadb_move_home() for that table first.';
 		END IF;
 	END LOOP;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.check_restrictions IS 'refuse a new constraint that the concurrent writes of other regions could violate';
+COMMENT ON FUNCTION quantadb_mm.check_restrictions IS
+	'refuse a new constraint that the concurrent writes of other regions could violate';
 
 -- A peer would hold the update of an old orphan.  Only check_restrictions() can tell that there is none.
 CREATE FUNCTION quantadb_mm.check_validation(relations oid[]) RETURNS void
@@ -184,7 +200,8 @@ COMMENT ON FUNCTION quantadb_mm.check_validation IS 'refuse a new foreign key th
 CREATE FUNCTION quantadb_mm.home_hint(t quantadb_mm.tables) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT 'Most commands are possible if this region is the table''s home: SELECT ' ||
-		format(CASE t.kind WHEN 'home' THEN 'quantadb_move_home(%L).' ELSE 'quantadb_change_kind(%L, ''home'').' END, t.relation)
+		format(CASE t.kind WHEN 'home' THEN 'quantadb_move_home(%L).' ELSE 'quantadb_change_kind(%L, ''home'').' END,
+			t.relation)
 $$;
 COMMENT ON FUNCTION quantadb_mm.home_hint IS 'how to put the commands on a table in order with all its writes';
 
@@ -212,27 +229,31 @@ DECLARE
 BEGIN
 	PERFORM quantadb_mm.check_origin(schema);
 	SELECT * INTO STRICT s FROM quantadb_mm.schemas WHERE name = schema FOR UPDATE;
-	entry := entry || jsonb_build_object('number', s.position + 1, 'id', gen_random_uuid(), 'previous', s.last, 'origin', quantadb_mm.region_name(),
-		'since', format('%s of %I', s.position + 1, schema));
+	entry := entry || jsonb_build_object('number', s.position + 1, 'id', gen_random_uuid(), 'previous', s.last,
+		'origin', quantadb_mm.region_name(), 'since', format('%s of %I', s.position + 1, schema));
 	PERFORM quantadb_mm.store_entry(schema, entry);
 	PERFORM quantadb_mm.send_home('l', quantadb_mm.schema_key(schema), entry);
 	RETURN entry;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.append IS 'add an entry to the log of a schema, and send it; returns the complete entry';
+COMMENT ON FUNCTION quantadb_mm.append IS
+	'add an entry to the log of a schema, and send it; returns the complete entry';
 
 CREATE FUNCTION quantadb_mm.store_entry(schema text, entry jsonb) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	UPDATE quantadb_mm.schemas SET position = (entry ->> 'number')::bigint, last = (entry ->> 'id')::uuid WHERE name = $1;
+	UPDATE quantadb_mm.schemas SET position = (entry ->> 'number')::bigint, last = (entry ->> 'id')::uuid
+	WHERE name = $1;
 	INSERT INTO quantadb_mm.log VALUES ($1, (entry ->> 'number')::bigint, entry - 'fetched');
 $$;
 COMMENT ON FUNCTION quantadb_mm.store_entry IS 'record that an entry has been applied here';
 
--- The new table is empty, unless the user has made it by hand.  But its rows can reference those of a table whose copy is due.
+-- The new table is empty, unless the user has made it by hand.
+-- But its rows can reference those of a table whose copy is due.
 CREATE FUNCTION quantadb_mm.share_created(relation oid, entry jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quantadb.replicate_ddl = off AS $$
 DECLARE
-	t quantadb_mm.tables := quantadb_mm.define(relation, jsonb_build_object('kind', 'home', 'since', entry ->> 'since'));
+	t quantadb_mm.tables :=
+		quantadb_mm.define(relation, jsonb_build_object('kind', 'home', 'since', entry ->> 'since'));
 BEGIN
 	PERFORM quantadb_mm.check_table(t, 'share', false);
 	PERFORM quantadb_mm.add_triggers(relation);
@@ -241,8 +262,10 @@ BEGIN
 	END IF;
 	t := quantadb_mm.enter(t);
 	PERFORM quantadb_mm.begin_home(t, entry);
-	PERFORM quantadb_mm.require_copy(t.name, pg_relation_size(relation) > 0) WHERE pg_relation_size(relation) > 0 OR EXISTS (
-		SELECT FROM quantadb_mm.homes JOIN quantadb_mm.tables USING (name) WHERE copy_due AND region = entry ->> 'origin');
+	PERFORM quantadb_mm.require_copy(t.name, pg_relation_size(relation) > 0)
+	WHERE pg_relation_size(relation) > 0 OR EXISTS (
+		SELECT FROM quantadb_mm.homes JOIN quantadb_mm.tables USING (name)
+		WHERE copy_due AND region = entry ->> 'origin');
 	INSERT INTO quantadb_mm.descriptions VALUES (t.id, quantadb_mm.facts(t));
 	PERFORM quantadb_mm.reload();
 	PERFORM quantadb_mm.arrange_sequences(t, NULL);
@@ -273,7 +296,8 @@ DECLARE
 BEGIN
 	IF tag IN ('CREATE TABLE AS', 'SELECT INTO') THEN
 		RAISE feature_not_supported USING MESSAGE = format('cannot replicate %s in schema "%s"', tag, schema),
-			DETAIL = 'Its query could return other rows in each region.', HINT = 'Use CREATE TABLE, and then INSERT ... SELECT.';
+			DETAIL = 'Its query could return other rows in each region.',
+			HINT = 'Use CREATE TABLE, and then INSERT ... SELECT.';
 	ELSIF (command ->> 'copies_temporary')::bool OR quantadb_mm.uses_temporary_object(schema) THEN
 		RAISE feature_not_supported USING
 			MESSAGE = format('cannot replicate a command that uses a temporary object in schema "%s"', schema),
@@ -284,31 +308,39 @@ BEGIN
 			DETAIL = 'Its commands would reach the other regions first.',
 			HINT = 'Give the event trigger a name that begins with a letter or a digit.';
 	ELSIF (command ->> 'restricts_domain')::bool THEN
-		RAISE feature_not_supported USING MESSAGE = format('cannot replicate a new constraint on a domain in schema "%s"', schema),
-			DETAIL = 'Writes of other regions could violate it.', HINT = 'Add a CHECK constraint to the tables instead. Or, when all regions write only valid values: ' || by_hand;
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot replicate a new constraint on a domain in schema "%s"', schema),
+			DETAIL = 'Writes of other regions could violate it.',
+			HINT = 'Add a CHECK constraint to the tables instead. Or, when all regions write only valid values: ' ||
+				by_hand;
 	ELSIF (command ->> 'regional')::bool THEN
-		RAISE feature_not_supported USING MESSAGE = format('cannot replicate this form of %s in schema "%s"', tag, schema),
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot replicate this form of %s in schema "%s"', tag, schema),
 			DETAIL = 'The start of a sequence, a partition bound that is not a constant, and the rows of an unlogged table differ between regions.',
 			HINT = 'Use constants, and create tables as logged. If that is not possible: ' || by_hand;
-	ELSIF tag !~ '^(CREATE|ALTER|DROP) (TABLE|INDEX|SEQUENCE|(MATERIALIZED )?VIEW|TYPE|DOMAIN|COLLATION|FUNCTION|PROCEDURE|ROUTINE|AGGREGATE|TRIGGER|POLICY|STATISTICS|EXTENSION)$'
+	ELSIF tag !~
+		'^(CREATE|ALTER|DROP) (TABLE|INDEX|SEQUENCE|(MATERIALIZED )?VIEW|TYPE|DOMAIN|COLLATION|FUNCTION|PROCEDURE|ROUTINE|AGGREGATE|TRIGGER|POLICY|STATISTICS|EXTENSION)$'
 		AND tag NOT IN ('COMMENT', 'GRANT', 'REVOKE', 'ALTER DEFAULT PRIVILEGES', 'ALTER SCHEMA',
 			'CREATE CAST', 'DROP CAST') THEN
 		RAISE feature_not_supported USING MESSAGE = format('cannot replicate %s in schema "%s"', tag, schema),
 			DETAIL = 'The command is not known to have the same effect in all regions.', HINT = by_hand;
 	ELSIF touched <> ARRAY[schema] THEN
-		RAISE feature_not_supported USING MESSAGE = format('cannot replicate a command that affects the schemas %s', array_to_string(touched, ' and ')),
+		RAISE feature_not_supported USING MESSAGE = format('cannot replicate a command that affects the schemas %s',
+			array_to_string(touched, ' and ')),
 			HINT = 'Use one command for each schema. If that is not possible: ' || by_hand;
 	END IF;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.check_travels IS 'refuse a command on a schema with replicated DDL unless it is known to be safe';
+COMMENT ON FUNCTION quantadb_mm.check_travels IS
+	'refuse a command on a schema with replicated DDL unless it is known to be safe';
 
 CREATE FUNCTION quantadb_mm.check_explain(schema oid) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT quantadb_mm.check_travels('EXPLAIN ANALYZE with a new relation', '{}', name, '{}')
 	FROM quantadb_mm.active_schemas JOIN pg_namespace n ON nspname = name WHERE n.oid = $1
 $$;
-COMMENT ON FUNCTION quantadb_mm.check_explain IS 'refuse to create a relation in a shared schema without an event trigger';
+COMMENT ON FUNCTION quantadb_mm.check_explain IS
+	'refuse to create a relation in a shared schema without an event trigger';
 
 CREATE FUNCTION quantadb_mm.warn_of_local_command(tag text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -329,7 +361,8 @@ COMMENT ON FUNCTION quantadb_mm.touch_types IS 'a cast belongs to the schemas of
 
 -- The commands of the first list maintain one region's copy, or its own replication.
 CREATE FUNCTION quantadb_mm.replicate_ddl() RETURNS event_trigger
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off SET quote_all_identifiers = off AS $$
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off
+SET quote_all_identifiers = off AS $$
 DECLARE
 	command jsonb;
 	touched text[];
@@ -341,7 +374,8 @@ DECLARE
 		skips_validation, copies_temporary}';
 BEGIN
 	IF NOT quantadb_mm.end_command() OR NOT EXISTS (SELECT FROM quantadb_mm.schemas)
-		OR tg_tag ~ '^(REINDEX|REFRESH MATERIALIZED VIEW|SECURITY LABEL|ALTER EXTENSION|\w+ (PUBLICATION|SUBSCRIPTION))$' THEN
+		OR tg_tag ~
+			'^(REINDEX|REFRESH MATERIALIZED VIEW|SECURITY LABEL|ALTER EXTENSION|\w+ (PUBLICATION|SUBSCRIPTION))$' THEN
 		RETURN;
 	END IF;
 	FOR s IN SELECT name FROM quantadb_mm.active_schemas WHERE name NOT IN (SELECT nspname FROM pg_namespace) LOOP
@@ -352,13 +386,17 @@ BEGIN
 		RETURN;
 	END IF;
 	PERFORM quantadb_mm.touch(coalesce(schema_name, CASE object_type
-		WHEN 'extension' THEN (SELECT nspname FROM pg_extension e JOIN pg_namespace n ON n.oid = extnamespace WHERE e.oid = objid)
+		WHEN 'extension' THEN (SELECT nspname FROM pg_extension e JOIN pg_namespace n ON n.oid = extnamespace
+			WHERE e.oid = objid)
 		ELSE (pg_identify_object_as_address(classid, objid, objsubid)).object_names[1] END))
-	FROM pg_event_trigger_ddl_commands() WHERE schema_name IS NOT NULL OR object_type IN ('trigger', 'policy', 'rule', 'schema', 'extension');
-	PERFORM quantadb_mm.touch(nspname) FROM pg_event_trigger_ddl_commands() JOIN pg_inherits ON classid = 'pg_class'::regclass AND inhrelid = objid
+	FROM pg_event_trigger_ddl_commands()
+	WHERE schema_name IS NOT NULL OR object_type IN ('trigger', 'policy', 'rule', 'schema', 'extension');
+	PERFORM quantadb_mm.touch(nspname)
+	FROM pg_event_trigger_ddl_commands() JOIN pg_inherits ON classid = 'pg_class'::regclass AND inhrelid = objid
 		JOIN pg_class c ON c.oid = inhparent JOIN pg_namespace n ON n.oid = c.relnamespace;
 	PERFORM quantadb_mm.touch(quantadb_mm.replicated_schema(leaf))
-	FROM pg_event_trigger_ddl_commands(), quantadb_mm.leaves(objid) leaf WHERE classid = 'pg_class'::regclass AND leaf <> objid;
+	FROM pg_event_trigger_ddl_commands(), quantadb_mm.leaves(objid) leaf
+	WHERE classid = 'pg_class'::regclass AND leaf <> objid;
 	PERFORM quantadb_mm.touch_types(ARRAY[castsource, casttarget])
 	FROM pg_event_trigger_ddl_commands() JOIN pg_cast c ON (c.tableoid, c.oid) = (classid, objid);
 	IF tg_event = 'sql_drop' AND tg_tag = 'DROP CAST' THEN
@@ -369,16 +407,21 @@ BEGIN
 		WHERE ddl AND has_schema_privilege((quantadb_mm.command() ->> 'role')::name, name, 'CREATE');
 	END IF;
 	command := quantadb_mm.command();
-	touched := ARRAY(SELECT DISTINCT name FROM jsonb_array_elements_text(command -> 'schemas') name WHERE name !~ '^pg_toast' ORDER BY 1);
-	created := ARRAY(SELECT DISTINCT c.oid FROM pg_event_trigger_ddl_commands() JOIN pg_class c ON classid = 'pg_class'::regclass AND c.oid = objid
-		WHERE command_tag IN ('CREATE TABLE', 'CREATE TABLE AS', 'SELECT INTO') AND relkind = 'r' AND relpersistence = 'p' AND NOT in_extension);
+	touched := ARRAY(SELECT DISTINCT name FROM jsonb_array_elements_text(command -> 'schemas') name
+		WHERE name !~ '^pg_toast' ORDER BY 1);
+	created := ARRAY(SELECT DISTINCT c.oid
+		FROM pg_event_trigger_ddl_commands() JOIN pg_class c ON classid = 'pg_class'::regclass AND c.oid = objid
+		WHERE command_tag IN ('CREATE TABLE', 'CREATE TABLE AS', 'SELECT INTO') AND relkind = 'r'
+			AND relpersistence = 'p' AND NOT in_extension);
 	entry := command -> 'entry';
 
 	-- Only pg_dump's commands, which have an empty search_path, may change a schema that has been restored.
-	FOR s IN SELECT name FROM quantadb_mm.schemas WHERE name = ANY (touched) AND command -> 'settings' ->> 'search_path' NOT IN ('', '""')
+	FOR s IN SELECT name FROM quantadb_mm.schemas
+		WHERE name = ANY (touched) AND command -> 'settings' ->> 'search_path' NOT IN ('', '""')
 		EXCEPT SELECT name FROM quantadb_mm.active_schemas
 	LOOP
-		RAISE object_not_in_prerequisite_state USING MESSAGE = format('cannot change shared schema "%s": it has been restored from a dump', s.name),
+		RAISE object_not_in_prerequisite_state USING
+			MESSAGE = format('cannot change shared schema "%s": it has been restored from a dump', s.name),
 			HINT = 'Call quantadb_add_peer() first. If this is only a copy of the database, call quantadb_unshare_schema().';
 	END LOOP;
 	SELECT * INTO s FROM quantadb_mm.active_schemas WHERE name = ANY (touched) ORDER BY ddl DESC LIMIT 1;
@@ -398,9 +441,11 @@ BEGIN
 			'converted', ARRAY(SELECT name FROM quantadb_mm.tables
 				WHERE command -> 'converts_alike' = 'true' AND relation = ANY (quantadb_mm.affected_tables())),
 			'added', (
-			SELECT jsonb_object_agg(name, added) FROM quantadb_mm.tables WHERE added <> '{}' AND relation = ANY (quantadb_mm.affected_tables()))));
+			SELECT jsonb_object_agg(name, added) FROM quantadb_mm.tables
+			WHERE added <> '{}' AND relation = ANY (quantadb_mm.affected_tables()))));
 	END IF;
-	FOR unlogged IN SELECT c.oid FROM pg_event_trigger_ddl_commands() JOIN pg_class c ON c.oid = objid WHERE command_tag = 'CREATE TABLE' AND relpersistence = 'u' LOOP
+	FOR unlogged IN SELECT c.oid FROM pg_event_trigger_ddl_commands() JOIN pg_class c ON c.oid = objid
+		WHERE command_tag = 'CREATE TABLE' AND relpersistence = 'u' LOOP
 		RAISE NOTICE 'table % is unlogged, so its rows are not shared', unlogged;
 	END LOOP;
 	PERFORM quantadb_mm.share_created(r, entry) FROM unnest(created) r WHERE s.ddl;
@@ -410,7 +455,8 @@ BEGIN
 	END IF;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.replicate_ddl IS 'send a command on a shared schema to the peers, and share the tables that it creates';
+COMMENT ON FUNCTION quantadb_mm.replicate_ddl IS
+	'send a command on a shared schema to the peers, and share the tables that it creates';
 
 -- The other regions
 -- A copy that is due lacks the changes that made a new constraint or type fit, and cannot be fetched before the
@@ -475,8 +521,10 @@ EXCEPTION WHEN lock_not_available THEN
 		MESSAGE = format('could not apply DDL command %s of schema "%s": it is waiting for a lock', number, s.name),
 		HINT = 'It is tried again. End the long transactions that use its tables.';
 WHEN OTHERS THEN
-	RAISE USING ERRCODE = SQLSTATE, MESSAGE = format('could not apply DDL command %s of schema "%s": %s', number, s.name, SQLERRM),
-		HINT = format('Remove the cause, and it is tried again. If you have made the change by hand, call quantadb_skip_ddl(%L, %s).', quote_ident(s.name), number);
+	RAISE USING ERRCODE = SQLSTATE,
+		MESSAGE = format('could not apply DDL command %s of schema "%s": %s', number, s.name, SQLERRM),
+		HINT = format('Remove the cause, and it is tried again. If you have made the change by hand, call quantadb_skip_ddl(%L, %s).',
+			quote_ident(s.name), number);
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.apply_entry IS 'apply the next entry of the log of a schema';
@@ -490,24 +538,30 @@ DECLARE
 BEGIN
 	IF kind = 'l' THEN
 		SELECT * INTO s FROM quantadb_mm.schemas WHERE name = schema FOR UPDATE;
-		known := (SELECT l.entry FROM quantadb_mm.log l WHERE (l.schema, l.number) = ($1, receive_log.entry['number']::bigint));
+		known := (SELECT l.entry FROM quantadb_mm.log l
+			WHERE (l.schema, l.number) = ($1, receive_log.entry['number']::bigint));
 	END IF;
-	IF known -> 'id' <> entry -> 'id' OR (kind = 'l' AND number = s.position + 1 AND s.last::text IS DISTINCT FROM entry ->> 'previous') THEN
-		RAISE invalid_schema_definition USING MESSAGE = format('schema "%s" has had other DDL in region "%s" than here', schema, entry ->> 'origin'),
+	IF known -> 'id' <> entry -> 'id'
+		OR (kind = 'l' AND number = s.position + 1 AND s.last::text IS DISTINCT FROM entry ->> 'previous') THEN
+		RAISE invalid_schema_definition USING
+			MESSAGE = format('schema "%s" has had other DDL in region "%s" than here', schema, entry ->> 'origin'),
 			HINT = 'Its home was forced to move. Remove the former home as a peer, and set it up again from a copy of the schema.';
 	ELSIF number <= s.position OR (kind = 'a' AND NOT s.ddl) THEN
 		RETURN;
 	ELSIF NOT s.ddl THEN
-		RAISE object_not_in_prerequisite_state USING MESSAGE = format('region "%s" replicates the DDL of schema "%s", but this region does not', entry ->> 'origin', schema),
+		RAISE object_not_in_prerequisite_state USING MESSAGE = format(
+			'region "%s" replicates the DDL of schema "%s", but this region does not', entry ->> 'origin', schema),
 			HINT = 'Call quantadb_share_schema() with ddl => true here too.';
 	ELSIF kind = 'a' OR number > s.position + 1 THEN
-		RAISE object_not_in_prerequisite_state USING MESSAGE = format('DDL command %s of schema "%s" has not arrived yet', s.position + 1, schema),
+		RAISE object_not_in_prerequisite_state USING
+			MESSAGE = format('DDL command %s of schema "%s" has not arrived yet', s.position + 1, schema),
 			HINT = 'The changes continue after those of the home of the schema. If that region is lost, call quantadb_resync_peer().';
 	END IF;
 	PERFORM quantadb_mm.apply_entry(s, entry);
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.receive_log IS 'apply an entry, or raise an error unless we have the one that a peer has applied';
+COMMENT ON FUNCTION quantadb_mm.receive_log IS
+	'apply an entry, or raise an error unless we have the one that a peer has applied';
 
 CREATE FUNCTION quantadb_mm.log_entry(schema text, number bigint) RETURNS jsonb
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
@@ -528,14 +582,18 @@ DECLARE
 BEGIN
 	peers := quantadb_mm.reachable_peers();
 	PERFORM quantadb_mm.adopt_terms(value, ARRAY[s.key]) FROM jsonb_each(peers);
-	ahead := ARRAY(SELECT key FROM jsonb_each(peers) WHERE s.ddl AND (value -> 'homes' -> s.key ->> 'position')::bigint > s.position);
-	SELECT e INTO entry FROM unnest(ahead) peer, quantadb_mm.ask(peer, format('SELECT quantadb_mm.log_entry(%L, %s)', schema, s.position + 1), 10000) e
+	ahead := ARRAY(SELECT key FROM jsonb_each(peers)
+		WHERE s.ddl AND (value -> 'homes' -> s.key ->> 'position')::bigint > s.position);
+	SELECT e INTO entry FROM unnest(ahead) peer,
+		quantadb_mm.ask(peer, format('SELECT quantadb_mm.log_entry(%L, %s)', schema, s.position + 1), 10000) e
 	WHERE e IS NOT NULL LIMIT 1;
 	IF entry IS NOT NULL THEN
-		OPEN messages NO SCROLL FOR SELECT ahead[1], '', 'l'::"char", s.key, 'home', NULL::bytea, entry || '{"fetched": true}', 0::bigint;
+		OPEN messages NO SCROLL FOR
+			SELECT ahead[1], '', 'l'::"char", s.key, 'home', NULL::bytea, entry || '{"fetched": true}', 0::bigint;
 		PERFORM quantadb_mm.apply_all(messages);
 	ELSIF ahead <> '{}' THEN
-		PERFORM quantadb_mm.postpone(s.key, format('no peer has DDL command %s; set this region up again', s.position + 1), '10 s');
+		PERFORM quantadb_mm.postpone(s.key,
+			format('no peer has DDL command %s; set this region up again', s.position + 1), '10 s');
 	ELSIF NOT peers ? s.home AND s.home IN (SELECT name FROM quantadb_mm.peers) THEN
 		PERFORM quantadb_mm.postpone(s.key, 'that region cannot be reached', '5 s');
 	ELSE
@@ -545,14 +603,17 @@ EXCEPTION WHEN OTHERS THEN
 	PERFORM quantadb_mm.postpone(s.key, SQLERRM, '5 s');
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.fetch_log IS 'apply the next entry of the log that this region has missed, or record that there is none';
+COMMENT ON FUNCTION quantadb_mm.fetch_log IS
+	'apply the next entry of the log that this region has missed, or record that there is none';
 
 CREATE FUNCTION @extschema@.quantadb_skip_ddl(schema regnamespace, number bigint) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-	UPDATE quantadb_mm.schemas SET skipped = skipped || number WHERE name = quantadb_mm.shared_schema(schema) AND position < number;
+	UPDATE quantadb_mm.schemas SET skipped = skipped || number
+	WHERE name = quantadb_mm.shared_schema(schema) AND position < number;
 	IF NOT FOUND THEN
-		RAISE invalid_parameter_value USING MESSAGE = format('DDL command %s of schema %s has been applied already', coalesce(number::text, 'null'), schema),
+		RAISE invalid_parameter_value USING MESSAGE = format('DDL command %s of schema %s has been applied already',
+			coalesce(number::text, 'null'), schema),
 			HINT = 'Column held_error of quantadb_peers has the number of the command that fails.';
 	END IF;
 	PERFORM quantadb_mm.wake_worker();

@@ -27,11 +27,13 @@ COMMENT ON FUNCTION quantadb_mm.mark_wal() IS 'write and flush an empty WAL reco
 
 CREATE FUNCTION quantadb_mm.query(peer text, conninfo text, query text, timeout_ms int DEFAULT 0) RETURNS SETOF text
 AS 'MODULE_PATHNAME', 'qdb_sql_peer_query' LANGUAGE C STRICT;
-COMMENT ON FUNCTION quantadb_mm.query(text, text, text, int) IS 'first column of a query on the primary that a connection string leads to';
+COMMENT ON FUNCTION quantadb_mm.query(text, text, text, int) IS
+	'first column of a query on the primary that a connection string leads to';
 
 CREATE FUNCTION quantadb_mm.query_on_abort(peer text, conninfo text, query text) RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_peer_query_on_abort' LANGUAGE C STRICT;
-COMMENT ON FUNCTION quantadb_mm.query_on_abort(text, text, text) IS 'run a query on a peer if this transaction is rolled back';
+COMMENT ON FUNCTION quantadb_mm.query_on_abort(text, text, text) IS
+	'run a query on a peer if this transaction is rolled back';
 
 CREATE FUNCTION quantadb_mm.region_name() RETURNS text
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
@@ -67,7 +69,8 @@ CREATE FUNCTION quantadb_mm.check_cluster() RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
 	IF pg_is_in_recovery() THEN
-		RAISE read_only_sql_transaction USING MESSAGE = 'this node is not the primary', HINT = 'Connect to the primary of this region.';
+		RAISE read_only_sql_transaction USING
+			MESSAGE = 'this node is not the primary', HINT = 'Connect to the primary of this region.';
 	END IF;
 	IF current_setting('wal_level') <> 'logical' THEN
 		RAISE object_not_in_prerequisite_state USING MESSAGE = 'multi-master replication requires wal_level = logical',
@@ -80,7 +83,8 @@ BEGIN
 	END IF;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.check_cluster() IS 'raise an error unless this server can take part in multi-master replication';
+COMMENT ON FUNCTION quantadb_mm.check_cluster() IS
+	'raise an error unless this server can take part in multi-master replication';
 
 CREATE FUNCTION quantadb_mm.label(region text) RETURNS text
 LANGUAGE sql IMMUTABLE STRICT SET search_path = pg_catalog, pg_temp AS $$
@@ -94,7 +98,8 @@ CREATE VIEW quantadb_mm.slots AS
 		s.wal_status IS NOT DISTINCT FROM 'lost' OR to_jsonb(s) ->> 'invalidation_reason' IS NOT NULL AS lost,
 		s.active AND s.confirmed_flush_lsn IS NOT NULL AS connected
 	FROM quantadb_mm.subscribers r
-	JOIN pg_catalog.pg_replication_slots s ON left(s.slot_name, -9) = quantadb_mm.label(r.name) AND s.database = current_database();
+	JOIN pg_catalog.pg_replication_slots s ON left(s.slot_name, -9) = quantadb_mm.label(r.name)
+		AND s.database = current_database();
 COMMENT ON VIEW quantadb_mm.slots IS 'the replication slots from which other regions read';
 
 CREATE FUNCTION quantadb_mm.conninfo_of(peer text) RETURNS text
@@ -103,10 +108,12 @@ DECLARE
 	result text;
 BEGIN
 	SELECT s.subconninfo INTO result FROM quantadb_mm.peers p
-	LEFT JOIN pg_subscription s ON s.subname = p.subscription AND s.subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())
+	LEFT JOIN pg_subscription s ON s.subname = p.subscription
+		AND s.subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())
 	WHERE p.name = peer;
 	IF NOT FOUND THEN
-		RAISE undefined_object USING MESSAGE = format('peer "%s" does not exist', peer), HINT = 'The view quantadb_peers lists the peers.';
+		RAISE undefined_object USING
+			MESSAGE = format('peer "%s" does not exist', peer), HINT = 'The view quantadb_peers lists the peers.';
 	ELSIF result IS NULL THEN
 		RAISE undefined_object USING MESSAGE = format('the subscription to peer "%s" has been dropped', peer),
 			HINT = 'Call quantadb_add_peer() again, or quantadb_remove_peer().';
@@ -114,7 +121,8 @@ BEGIN
 	RETURN result;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.conninfo_of(text) IS 'the connection string of a peer, which is stored only in its subscription';
+COMMENT ON FUNCTION quantadb_mm.conninfo_of(text) IS
+	'the connection string of a peer, which is stored only in its subscription';
 
 CREATE FUNCTION quantadb_mm.ask(peer text, query text, timeout_ms int DEFAULT 0) RETURNS SETOF text
 LANGUAGE sql STRICT SET search_path = pg_catalog, pg_temp AS $$
@@ -132,7 +140,9 @@ BEGIN
 		RETURN result;
 	END IF;
 	RETURN quantadb_mm.ask(region, 'SELECT ' || expression,
-		least(greatest(1000 * (extract(epoch FROM deadline) - extract(epoch FROM clock_timestamp())), 1000), 20000)::int);
+		least(greatest(1000 * (extract(epoch FROM deadline) - extract(epoch FROM clock_timestamp())), 1000),
+			20000)::int);
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.ask_region(text, text, timestamptz) IS 'evaluate an expression in this region or on a peer';
+COMMENT ON FUNCTION quantadb_mm.ask_region(text, text, timestamptz) IS
+	'evaluate an expression in this region or on a peer';

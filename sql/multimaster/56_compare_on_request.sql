@@ -10,7 +10,8 @@ COMMENT ON FUNCTION quantadb_mm.bucket(text) IS 'the bucket of a key, the same o
 CREATE FUNCTION quantadb_mm.digests(table_name text) RETURNS SETOF text
 LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 	SELECT concat_ws(' ', quantadb_mm.bucket(key), count(*),
-		sum(('x' || left(encode(sha256(convert_to(jsonb_build_array(key, data)::text, 'UTF8')), 'hex'), 16))::bit(64)::bigint))
+		sum(('x' || left(encode(sha256(convert_to(jsonb_build_array(key, data)::text, 'UTF8')), 'hex'), 16))::bit(
+			64)::bigint))
 	FROM quantadb_mm.rows(table_name) GROUP BY quantadb_mm.bucket(key)
 $$;
 COMMENT ON FUNCTION quantadb_mm.digests(text) IS 'number, row count and checksum of each bucket of a shared table';
@@ -18,12 +19,16 @@ COMMENT ON FUNCTION quantadb_mm.digests(text) IS 'number, row count and checksum
 -- Equal rows of a table without a key are numbered.
 CREATE FUNCTION quantadb_mm.bucket_rows(table_name text, buckets int[]) RETURNS SETOF jsonb
 LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-	SELECT jsonb_build_array(CASE row_number() OVER equal WHEN 1 THEN key ELSE (data || jsonb_build_object('', row_number() OVER equal))::text END, data)
-	FROM quantadb_mm.rows(table_name) WHERE quantadb_mm.bucket(key) IN (SELECT unnest(buckets)) WINDOW equal AS (PARTITION BY key COLLATE "C")
+	SELECT jsonb_build_array(CASE row_number() OVER equal WHEN 1 THEN key
+		ELSE (data || jsonb_build_object('', row_number() OVER equal))::text END, data)
+	FROM quantadb_mm.rows(table_name)
+	WHERE quantadb_mm.bucket(key) IN (SELECT unnest(buckets)) WINDOW equal AS (PARTITION BY key COLLATE "C")
 $$;
-COMMENT ON FUNCTION quantadb_mm.bucket_rows(text, int[]) IS 'key and row of everything in some buckets of a shared table';
+COMMENT ON FUNCTION quantadb_mm.bucket_rows(text, int[]) IS
+	'key and row of everything in some buckets of a shared table';
 
-CREATE FUNCTION @extschema@.quantadb_compare(relation regclass) RETURNS TABLE (peer text, key jsonb, local_row jsonb, peer_row jsonb)
+CREATE FUNCTION @extschema@.quantadb_compare(relation regclass)
+RETURNS TABLE (peer text, key jsonb, local_row jsonb, peer_row jsonb)
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	table_name text := (SELECT t.name FROM quantadb_mm.tables t WHERE t.relation = quantadb_compare.relation);
@@ -32,15 +37,18 @@ DECLARE
 	differs bool := false;
 BEGIN
 	IF table_name IS NULL THEN
-		RAISE object_not_in_prerequisite_state USING MESSAGE = format('table %s is not shared', coalesce(relation::text, 'null')),
+		RAISE object_not_in_prerequisite_state USING
+			MESSAGE = format('table %s is not shared', coalesce(relation::text, 'null')),
 			HINT = 'The view quantadb_shared_tables lists the shared tables.';
 	ELSIF NOT EXISTS (SELECT FROM quantadb_mm.peers) THEN
-		RAISE object_not_in_prerequisite_state USING MESSAGE = 'this region has no peer to compare with', HINT = 'Call quantadb_add_peer() first.';
+		RAISE object_not_in_prerequisite_state USING
+			MESSAGE = 'this region has no peer to compare with', HINT = 'Call quantadb_add_peer() first.';
 	END IF;
 	FOR peer IN SELECT name FROM quantadb_mm.peers ORDER BY 1 LOOP
 		theirs := quantadb_mm.ask(peer, 'SELECT quantadb_mm.describe()', 60000)::jsonb -> 'tables' -> table_name;
 		IF theirs IS NULL THEN
-			RAISE object_not_in_prerequisite_state USING MESSAGE = format('table %s is not shared on peer "%s"', table_name, peer),
+			RAISE object_not_in_prerequisite_state USING
+				MESSAGE = format('table %s is not shared on peer "%s"', table_name, peer),
 				HINT = 'Call quantadb_share() in every region.';
 		END IF;
 		SELECT array_agg(DISTINCT split_part(coalesce(l, p), ' ', 1)::int) INTO buckets
@@ -59,7 +67,8 @@ BEGIN
 	END LOOP;
 	IF differs THEN
 		RAISE NOTICE 'rows can also differ because their changes are still in transit'
-			USING HINT = 'A difference is permanent if it remains, with the same values, after quantadb_wait_for_peers().';
+			USING HINT =
+				'A difference is permanent if it remains, with the same values, after quantadb_wait_for_peers().';
 	END IF;
 END
 $$;

@@ -5,7 +5,8 @@ INSERT INTO quantadb_mm.descriptions AS d VALUES (0, quantadb_mm.internal_facts(
 ON CONFLICT (table_id) DO UPDATE SET facts = excluded.facts WHERE d.facts <> excluded.facts;
 
 CREATE EVENT TRIGGER quantadb_begin_ddl ON ddl_command_start EXECUTE FUNCTION quantadb_mm.begin_ddl();
-CREATE EVENT TRIGGER quantadb_check_index ON ddl_command_start WHEN TAG IN ('CREATE INDEX') EXECUTE FUNCTION quantadb_mm.check_concurrent_index();
+CREATE EVENT TRIGGER quantadb_check_index ON ddl_command_start WHEN TAG IN ('CREATE INDEX')
+	EXECUTE FUNCTION quantadb_mm.check_concurrent_index();
 CREATE EVENT TRIGGER quantadb_check_rewrite ON table_rewrite EXECUTE FUNCTION quantadb_mm.check_rewrite();
 
 -- Event triggers fire in the order of their names.  A command must be in the log before a user's trigger runs
