@@ -33,7 +33,7 @@ add_azure_store() {
 }
 
 add_test_tools() {
-	local clang
+	local clang checker
 	add_object_store
 	command -v apt-cache >/dev/null || return 0
 	scripts/apt.sh lists
@@ -45,6 +45,10 @@ add_test_tools() {
 	clang=$(apt-cache depends clang | sed -nE 's/^ *Depends: clang-([0-9]+)$/\1/p')
 	packages+=("clang-$clang" "libclang-rt-$clang-dev")
 	[ -z "$(apt-cache madison pg-bsd-indent 2>/dev/null)" ] || packages+=(pg-bsd-indent)
+	# The package for any other version would install another server.
+	checker=$("$(scripts/pg_config.sh)" --bindir 2>/dev/null |
+		sed -nE 's|^/usr/lib/postgresql/([0-9]+)/bin$|postgresql-\1-plpgsql-check|p') || checker=
+	[ -z "$checker" ] || [ -z "$(apt-cache madison "$checker" 2>/dev/null)" ] || packages+=("$checker")
 }
 
 

@@ -2,7 +2,8 @@
 #
 # lint.sh
 #	Runs the linters on new files: cppcheck for C, shellcheck for shell, perlcritic for Perl,
-#	pyflakes for Python, and the compiler's warnings for Java and Ruby.  Also limits the width of C source.
+#	pyflakes for Python, and the compiler's warnings for Java and Ruby.  Also limits the width of C, Perl,
+#	shell and SQL, and refuses "PERFORM a(), b()".  plpgsql_check needs a server, so a cluster test runs it.
 #
 #	ONLY='src/wal/stream.c'	these files, whether they are exempt or not
 #
@@ -28,7 +29,7 @@ chosen() {	# find's arguments
 		# shellcheck disable=SC2086
 		find $ONLY -type f "$@"
 	else
-		find src test scripts packaging .ci -type f "$@" | grep -vxFf test/scripts/lint-exempt
+		find src sql test scripts packaging .ci -type f "$@" | grep -vxFf test/scripts/lint-exempt
 	fi | sort
 }
 
@@ -36,6 +37,7 @@ mapfile -t c < <(chosen -name '*.c')
 mapfile -t headers < <(chosen -name '*.h')
 mapfile -t shell < <(chosen \( -name '*.sh' -o -name '*.bash' -o -path '.ci/*' \))
 mapfile -t perl < <(chosen \( -name '*.pl' -o -name '*.pm' -o -name '*.t' \))
+mapfile -t sql < <(chosen -name '*.sql' ! -path '*/released/*')
 mapfile -t python < <(chosen -name '*.py')
 mapfile -t ruby < <(chosen -name '*.rb')
 mapfile -t java < <(chosen -name '*.java')
@@ -50,8 +52,10 @@ macros=(-DPG_VERSION_NUM=150018 '-DUINT64_FORMAT="%lu"' '-DINT64_FORMAT="%ld"'
 		--suppress=nullPointerRedundantCheck --suppress=normalCheckLevelMaxBranches \
 		--suppress='nullPointerOutOfMemory:test/*' --std=c11 -Isrc \
 		--template='{file}:{line}: {message} [{id}]' "${macros[@]}" "${c[@]}" 2>&1)"
-[ $((${#c[@]} + ${#headers[@]})) = 0 ] || result "width of C source" \
-	"$(perl test/scripts/long_lines.pl "${c[@]}" "${headers[@]}" 2>&1)"
+limited=("${c[@]}" "${headers[@]}" "${perl[@]}" "${shell[@]}" "${sql[@]}")
+[ ${#limited[@]} = 0 ] || result "width of ${#limited[@]} files" \
+	"$(perl test/scripts/long_lines.pl "${limited[@]}" 2>&1)"
+[ ${#sql[@]} = 0 ] || result "PERFORM in ${#sql[@]} files" "$(perl test/scripts/chained_calls.pl "${sql[@]}" 2>&1)"
 [ ${#shell[@]} = 0 ] || result "shellcheck of ${#shell[@]} files" "$(shellcheck -f gcc "${shell[@]}" 2>&1)"
 [ ${#perl[@]} = 0 ] || result "perlcritic of ${#perl[@]} files" \
 	"$(perlcritic --gentle --quiet --verbose '%f:%l: %m\n' "${perl[@]}" 2>&1)"
