@@ -44,7 +44,7 @@ with_make    = $(if $(dry_run),,+)MAKE="$(MAKE)"
 # build/deps.mk records that the dependencies were found, and where libraft is.  Goals that
 # need no compiler, or that check the dependencies themselves, do not read it.
 no_deps = clean distclean maintainer-clean uninstall help lint check-assert check-sanitize demo-stop deps deb repo rpm dist image operator operator-image docs indent model bench bench-versions chaos test-versions test-kubernetes test-day \
-	test test-all test-rest test-timing test-stress check-long
+	test test-all test-rest test-timing test-stress test-citus check-long
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
 include $(if $(dry_run),$(wildcard build/deps.mk),build/deps.mk)
 raft_archive   := $(filter %.a,$(filter-out -%,$(RAFT_LIBS)))

@@ -1,6 +1,6 @@
 # The targets that test, lint and measure; see test/README.md.  Included by the top Makefile.
 .PHONY: unit layers lint test test-all test-rest test-timing test-stress test-versions test-kubernetes test-replay test-day \
-	 check-long check-assert check-sanitize chaos bench bench-versions indent model sim fuzz
+	 test-citus check-long check-assert check-sanitize chaos bench bench-versions indent model sim fuzz
 
 unit:
 	@bash test/unit/run.sh
@@ -28,7 +28,7 @@ lint:
 test:
 	@$(with_make) bash test/scripts/run_tests.sh quick
 
-test-all test-rest test-timing:
+test-all test-rest test-timing test-citus:
 	@$(with_make) bash test/scripts/run_tests.sh $(@:test-%=%)
 
 test-stress:
@@ -89,6 +89,7 @@ help::
 	@echo "make test-timing the tests that assert a time or a rate, one at a time; needs an idle machine"
 	@echo "make test-stress make test under CPU load, with nodes paused at random"
 	@echo "make test-versions  make test and the version-sensitive tests on PostgreSQL 15 to 19 (as root; VERSIONS='16 19')"
+	@echo "make test-citus  the tests that need Citus; fails if the server does not have it"
 	@echo "make test-kubernetes  the Helm chart under writes, on a confined node (as root) or with CONTEXT=... IMAGE=..."
 	@echo "make test-replay the isolation specs with a change of primary after each step, and random transactions (SEED=n)"
 	@echo "make test-day    all features together, with faults and an operator, on Debian 13 (as root; MINUTES=30 SEED=1)"
@@ -97,7 +98,7 @@ help::
 	@echo "make chaos       SCENARIO=mix MINUTES=1: inject faults under load and check the results"
 	@echo "make unit        src/core and the Raft node alone (ONLY=steps)"
 	@echo "make layers      check includes between layers, exported symbols, and links in the docs"
-	@echo "make lint        cppcheck, shellcheck and perlcritic on all files that are not exempt (ONLY=FILE)"
+	@echo "make lint        linters and line widths for all files that are not exempt (ONLY=FILE)"
 	@echo "make installcheck  SQL regression tests (not as root)"
 	@echo "make bench       all benchmarks; fails if one misses its target (AGAINST=0.3.0: also compare with that commit)"
 	@echo "make bench-versions  failovers and commits compared with those on PostgreSQL 17 and 18 (as root)"

@@ -1,7 +1,7 @@
 # QuantaCitus.pm
 #	Clusters as the nodes of the real Citus, each member in its own network, and a bank on them.
 #
-# A test that uses this module is skipped where Citus is not installed.  Nothing installs it.
+# A test that uses this module is skipped if Citus is not installed, and "make test-citus" then fails.
 package QuantaCitus;
 
 use strict;

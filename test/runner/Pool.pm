@@ -61,6 +61,8 @@ sub collect
 	my $status = $?;
 	my $job = delete $running{$pid} or die "could not wait for a test: $!\n";
 	my $output = Schedule::read_file($job->{test}{log});
+	$output .= "not ok - this test is required, but was skipped\n"
+	  if $job->{test}{required} && $output =~ /^1[.][.]0 # SKIP/m;
 	return { %{ $job->{test} }, evaluate($output, $status), output => $output, status => $status,
 		took => time - $job->{began}, cpu => child_cpu_seconds() - $cpu };
 }

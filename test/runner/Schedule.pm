@@ -3,13 +3,15 @@
 #
 # A test is a hash:
 #	name		a cluster test's file name without ".pl", or the name of a step
+#	title		that name without its number, as test/schedule and the manual have it
 #	file		of a cluster test, and its subject, the directory below test/t
 #	command		of a step that runs in the checkout as the calling user
 #	server		the command of a test that starts servers
-#	tiers		{quick}, {rest}, {timing}, {versions} and {long}
+#	tiers		{quick}, {rest}, {timing}, {versions}, {citus} and {long}
 #	large		it is in test/t/long, or needs the packages of "deps.sh long"
 #	on_18		it runs on PostgreSQL 18 instead of the server under test
 #	seconds		how long it usually takes
+#	required	it fails instead of being skipped; set by run.pl
 #	root		it needs root
 #	disk		its data must be on a real file system
 #	tools		it needs the packages of "deps.sh test"
@@ -66,12 +68,16 @@ sub cluster_test
 	my ($file) = @_;
 	my ($subject, $name) = $file =~ m{([^/]+)/([^/]+)[.]pl$};
 	my $source = read_file($file);
+	my %tiers = ($subject eq 'long' ? 'long' : 'rest' => 1);
+	$tiers{timing} = 1 if $source =~ /^use QuantaTiming\b/m;
+	$tiers{citus} = 1 if $source =~ /^require_citus\b/m;
 	return {
 		name => $name,
+		title => $name =~ s/^\d+_//r,
 		file => $file,
 		subject => $subject,
 		server => [ qw(perl -Itest/lib), $file ],
-		tiers => { $subject eq 'long' ? (long => 1) : (rest => 1), $source =~ /^use QuantaTiming\b/m ? (timing => 1) : () },
+		tiers => \%tiers,
 		large => $subject eq 'long',
 		disk => $subject eq 'long',
 		root => scalar($source =~ /^use QuantaNet\b/m),
@@ -87,9 +93,11 @@ sub all_tests
 	my %by_key;
 	for my $test (@tests)
 	{
-		my $key = $test->{name} =~ s/^\d+\K_.*//r;
-		die "two tests have the number $key\n" if $by_key{$key};
-		$by_key{$key} = $test;
+		for my $key ($test->{name} =~ s/^\d+\K_.*//r, $test->{title} // ())
+		{
+			die "two tests are called \"$key\"\n" if $by_key{$key};
+			$by_key{$key} = $test;
+		}
 	}
 	for my $line (grep { /\S/ } map { s/#.*//r } split /\n/, $schedule)
 	{
@@ -111,13 +119,14 @@ sub all_tests
 	return @tests;
 }
 
-# A word is the name of a step, a subject, or a regular expression for the names of cluster
-# tests.  It selects a large test only if it matches no other test.
+# A word is the name of a step, a subject, the title of a cluster test, or a regular expression for
+# the names of cluster tests.  It selects a large test only if it matches no other test.
 sub named
 {
 	my ($word, @tests) = @_;
 	$word = $earlier_names{$word} // $word;
 	my @found = grep { $_->{name} eq $word || ($_->{subject} // '') eq $word } @tests;
+	@found = grep { !$_->{on_18} && ($_->{title} // '') eq $word } @tests if !@found;
 	return @found if @found;
 	my $pattern = eval { qr/$word/ } or die "\"$word\" is not a valid regular expression\n";
 	@found = grep { $_->{file} && !$_->{on_18} && $_->{name} =~ $pattern } @tests;

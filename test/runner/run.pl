@@ -1,4 +1,4 @@
-# run.pl quick|rest|all|timing|versions|long
+# run.pl quick|rest|all|timing|versions|citus|long
 #	Builds the extension and runs the tests of a tier, or those that ONLY names.  Prints a line
 #	for each test, the output of those that fail, the ten slowest, and "N passed, N failed".
 #
@@ -17,7 +17,8 @@ use Pool;
 use Schedule;
 
 my $tier = shift // '';
-die "usage: run.pl quick|rest|all|timing|versions|long\n" if $tier !~ /^(?:quick|rest|all|timing|versions|long)$/;
+my $tiers = 'quick|rest|all|timing|versions|citus|long';
+die "usage: run.pl $tiers\n" if $tier !~ /^(?:$tiers)$/;
 my $conda = delete $ENV{QUANTADB_CONDA};
 my $only = delete $ENV{ONLY} || $ENV{QUANTADB_TESTS} || '';
 my $long_timeout = 7200 + 60 * ($ENV{QUANTADB_MINUTES} || 0);
@@ -30,6 +31,8 @@ my $jobs = $ENV{TEST_JOBS} || { timing => 1, long => 2 }->{$tier} || 3 * $cores;
 die "TEST_JOBS must be a positive number\n" if $jobs !~ /^[1-9]\d*$/;
 $jobs = 16 if $jobs > 16;		# each has a thousand ports
 my @tests = Schedule::select_tests($tier, $only, Schedule::all_tests(Schedule::read_file('test/schedule')));
+# Other tiers skip these tests without Citus, so a skip here would mean that they never run.
+$_->{required} = $tier eq 'citus' for @tests;
 my @as_root = $> == 0 ? () : qw(sudo -n);
 my @unshare = qw(unshare --net --ipc --mount --pid --fork --kill-child --mount-proc);
 my $isolated = system("@as_root @unshare true >/dev/null 2>&1") == 0;

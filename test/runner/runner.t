@@ -28,6 +28,14 @@ is(join(' ', map { $_->{name} } @in_no_tier), '', 'make test-all and make check-
 is(join(' ', selected('rest', '') =~ /\b080\b/g), '080 080', 'a test can also run on PostgreSQL 18');
 is(selected('quick', '080') . ' ' . selected('quick', 'on_18'), '080 080', 'which its number does not select');
 is(selected('versions', ''), 'unit 020 080 081', 'each version of PostgreSQL gets make test, and the tests that depend on the version');
+is(selected('quick', 'chaos inert'), '001 090', 'a name selects that test alone');
+like(selected('quick', 'chaos_'), qr/091 092/, 'and part of a name every test that has it');
+my @by_name = Schedule::all_tests("inert 77 quick 18\n");
+is(join(' ', map { "$_->{name} $_->{seconds}" } Schedule::select_tests('quick', 'inert on_18', @by_name)),
+	'001_inert 77 001_inert_on_18 77', 'the schedule accepts names');
+my @with_citus = grep { Schedule::read_file($_) =~ /\brequire_citus\(/ } glob 'test/t/*/*.pl';
+is(join(' ', sort map { $_->{file} } Schedule::select_tests('citus', '', @tests)), join(' ', sort @with_citus),
+	'make test-citus runs every test that needs Citus');
 for my $case (
 	[ sub { selected('quick', '020 nothing_here') }, qr/no test is called "nothing_here"/ ],
 	[ sub { selected('quick', '(') }, qr/not a valid regular expression/ ],
@@ -46,9 +54,11 @@ my %script = (
 	nested => [ 'echo ok 1; echo "ok     020_x  1 s  5 passed"; echo 5 passed, 0 failed', '6 0' ],
 	silent => [ 'true', '0 1' ],
 	skipped => [ 'echo "1..0 # SKIP why"', '0 0 why' ],
+	required => [ 'echo "1..0 # SKIP why"', '0 1' ],
 	bad_skip => [ 'echo "1..0 # SKIP why"; exit 1', '0 1' ]);
 my %got;
-Pool::run(tests => [ map { { name => $_, log => "$directory/$_" } } sort keys %script ], jobs => 3, computing => 2,
+my @scripts = map { { name => $_, log => "$directory/$_", required => $_ eq 'required' } } sort keys %script;
+Pool::run(tests => \@scripts, jobs => 3, computing => 2,
 	command_of => sub { ('sh', '-c', $script{ $_[0]{name} }[0]) },
 	on_end => sub { $got{ $_[0]{name} } = join ' ', grep { defined } @{ $_[0] }{qw(passed failed skipped)} });
 is($got{$_}, $script{$_}[1], "the result of a test that is $_") for sort keys %script;

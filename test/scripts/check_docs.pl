@@ -16,7 +16,7 @@
 # each function with OUT parameters must have a section there that lists exactly its columns, in
 # order and with their types.
 #
-# docs/README.md must list every page.  Only the pages on internals cite tests by number, and a page
+# docs/README.md must list every page.  Only the pages on internals cite tests, and a page
 # that describes a task has at most 2,500 words.
 #
 # Prints TAP-like lines.  Part of "make layers".
@@ -107,6 +107,7 @@ sub bad_names
 	{
 		my $name = $1;
 		next if $name =~ /NNN|NAME/;
+		next if $name =~ m{^t/(?:long/)?[a-z]\w*$};	# see check_test_names.pl
 		$name =~ s{^t/(?=\d)}{t/*/};	# a test is cited without the directory of its subject
 		next unless $name =~ /^[\w*][\w.*\/-]*$suffix$/ || $name =~ m{^$folder/[\w*]};
 		push @bad, "$page: no file $name"
@@ -148,7 +149,7 @@ sub bad_style
 	my ($page, $markdown) = @_;
 	my @bad;
 	return if $page =~ m{^docs/internals/};
-	push @bad, "$page: cites the test \"$1\"" while $markdown =~ m{(\bt/[\w/]*\d{3}|ONLY='?\d{3}|\btests? \d{3}\b)}g;
+	push @bad, "$page: cites the test \"$1\"" while $markdown =~ m{(\bt/\w[\w/]{2,}|ONLY='?\d{3}|\btests? \d{3}\b)}g;
 	my $words = split ' ', $markdown;
 	push @bad, "$page: has $words words" if $words > 2500 && $page !~ m{^docs/(?:reference/|runbook)};
 	return @bad;

@@ -116,7 +116,7 @@ result "docs/openapi.yaml describes every route and no other" \
 	"$([ "$(printf '%s\n' "$routes" | wc -l)" -ge 20 ] || echo 'the routes are not found in src/http/routes.c'
 		diff <(printf '%s\n' "$routes") <(printf '%s\n' "$described"))"
 
-for check in absence cycles hooks docs released; do
+for check in absence cycles hooks docs released test_names; do
 	perl "test/scripts/check_$check.pl" || failed=1
 done
 exit $failed

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 #
-# run_tests.sh quick|rest|all|timing|versions|long
+# run_tests.sh quick|rest|all|timing|versions|citus|long
 #	Installs what every test needs, Perl included, and starts the runner, test/runner/run.pl.
 #
 set -euo pipefail
