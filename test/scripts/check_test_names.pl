@@ -37,7 +37,7 @@ sub result
 	return;
 }
 
-my @planted = unknown_names('x.md', q{`t/inert`, `t/iner`, `t/long/inert`, `make check-long ONLY='inert no_such'`});
+my @planted = unknown_names('page', q{`t/inert`, `t/iner`, `t/long/inert`, `make check-long ONLY='inert no_such'`});
 result('unknown names are noticed', @planted == 3 ? () : ('expected 3 complaints', @planted));
 
 my @pages = grep { $_ ne 'CHANGELOG.md' } glob '*.md';
