@@ -1,8 +1,8 @@
 # QuantaDB: see README.md.  "make help" lists the targets.
 EXTENSION    = quantadb
 MODULE_big   = quantadb
-DATA         = $(wildcard sql/quantadb*--*.sql)
 OBJS         = $(patsubst %.c,%.o,$(sort $(filter-out src/bin/% src/operator/%,$(wildcard src/*.c src/*/*.c src/*/*/*.c src/*/*/*/*.c))))
+DATA         = $(wildcard sql/quantadb/released/*.sql)
 extension_version = $(shell sed -n "s/^default_version = '\(.*\)'/\1/p" quantadb.control)
 
 # "su" keeps the PATH of a user, which has no runuser.
@@ -44,7 +44,7 @@ with_make    = $(if $(dry_run),,+)MAKE="$(MAKE)"
 # build/deps.mk records that the dependencies were found, and where libraft is.  Goals that
 # need no compiler, or that check the dependencies themselves, do not read it.
 no_deps = clean distclean maintainer-clean uninstall help lint check-assert check-sanitize demo-stop deps deb repo rpm dist image operator operator-image docs indent model bench bench-versions chaos test-versions test-kubernetes test-day \
-	test test-all test-rest test-timing test-stress check-long
+	test test-all test-rest test-timing test-stress test-citus check-long
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
 include $(if $(dry_run),$(wildcard build/deps.mk),build/deps.mk)
 raft_archive   := $(filter %.a,$(filter-out -%,$(RAFT_LIBS)))
@@ -54,6 +54,7 @@ module_ldflags := $(shell $(PKG_CONFIG) --libs-only-L $(modules) 2>/dev/null)
 endif
 export PG_CONFIG
 
+-include sql/quantadb/scripts.mk
 -include sql/multimaster/scripts.mk
 
 # A change of WITHOUT compiles one small file and links again; see src/omitted.c.
