@@ -7,8 +7,10 @@
 # Data is below ./demo/.  PostgreSQL does not run as root: then user postgres owns
 # it, and where that user cannot reach the checkout ./demo is a link to a folder
 # below /var/tmp.  The part that runs the servers ("run") is a copy of this script in
-# that folder, so that it can be read by its owner.  The link "bin" there points to the
-# programs of the server that PG_CONFIG named, for "run" and for "stop".
+# that folder, so that it can be read by its owner.
+#
+# The servers run from a copy of the PostgreSQL installation in that folder, as those of the tests
+# do, so the system's own extension is never replaced.  The link "bin" points to the copy's programs.
 #
 # QUANTADB_DEMO_PORT=5500: node i takes SQL at this + i, and replication, Raft, HTTP and its router
 # 1000, 2000, 3000 and 4000 above.
@@ -27,7 +29,6 @@ say() { printf '%s\n' "$*"; }
 die() { printf 'demo: %s\n' "$*" >&2; exit 1; }
 now_ms() { date +%s%3N; }
 as_owner() { if [ "$(id -u)" = 0 ]; then (cd / && runuser -u postgres -- "$@"); else "$@"; fi; }
-as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
 
 # ---- as the user who called ----
 
@@ -67,15 +68,6 @@ close_inherited_files() {
 	done
 }
 
-install_extension() {
-	local install=("${MAKE:-make}" -s install PG_CONFIG="$PG_CONFIG")
-	if [ -w "$("$PG_CONFIG" --pkglibdir)" ] && [ -w "$("$PG_CONFIG" --sharedir)/extension" ]; then
-		"${install[@]}"
-	else
-		as_root "${install[@]}"
-	fi
-}
-
 require_citus() {
 	local pg_config major
 	pg_config=$("$(dirname "$0")/pg_config.sh")
@@ -87,13 +79,11 @@ https://github.com/citusdata/citus. Citus 14 needs PostgreSQL 16 to 18; PG_CONFI
 }
 
 start_demo() {	# run, run-shards or run-serverless
-	local dir
+	local dir staged
 	cd "$(dirname "$0")/.."
-	say "== Building and installing"
+	say "== Building"
 	${MAKE:-make} -s all
 	command -v ps >/dev/null || scripts/deps.sh procps
-	PG_CONFIG=$(command -v "$(scripts/pg_config.sh)")
-	install_extension >/dev/null
 	if [ -e demo ] || [ -L demo ]; then
 		say "== Stopping the previous demo cluster"
 		stop_demo "$PWD"
@@ -110,7 +100,9 @@ start_demo() {	# run, run-shards or run-serverless
 	fi
 	chmod 700 "$dir"
 	install -m 644 scripts/demo.sh scripts/demo_shards.sh scripts/demo_serverless.sh "$dir/"
-	ln -s "$("$PG_CONFIG" --bindir)" "$dir/bin"
+	say "== Copying PostgreSQL to demo/install, and installing QuantaDB into the copy"
+	staged=$(test/runner/stage.sh "$(readlink -f "$dir")/install" 2>"$dir/install.log") || die "$(cat "$dir/install.log")"
+	ln -s "$(dirname "$staged")" "$dir/bin"
 	(
 		close_inherited_files
 		as_owner env QUANTADB_DEMO_PORT="$base" QUANTADB_DEMO_SCALE="$scale" HOME="$dir" \
@@ -335,7 +327,8 @@ SQL
 	say "   rows in demo_writes on n1, n2, n3: $(rows 1), $(rows 2), $(rows 3)"
 	say ""
 	say "The cluster is still running. To connect, monitor or stop it:"
-	say "   $bindir/psql 'host=$hosts port=$((base + 4001)),$((base + 4002)),$((base + 4003)) user=postgres'"
+	say "   demo/bin/psql 'host=$hosts port=$((base + 4001)),$((base + 4002)),$((base + 4003)) user=postgres'"
+	say "   demo/bin/quantadb status -h 127.0.0.1 -p $((base + new)) -U postgres"
 	say "   http://127.0.0.1:$((base + 3000 + new))/      dashboard"
 	say "   http://127.0.0.1:$((base + 3000 + new))/cluster/status"
 	say "   make demo-stop"

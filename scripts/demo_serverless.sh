@@ -76,7 +76,7 @@ run_serverless_demo() {
 	exec 7>&- 8<&-
 	say ""
 	say "The cluster sleeps whenever it has been idle for 3 seconds. To wake, watch or stop it:"
-	say "   $bindir/psql '$router'"
+	say "   demo/bin/psql '$router'"
 	say "   http://127.0.0.1:$((base + 3004))/      dashboard"
 	say "   make demo-stop"
 }

@@ -125,7 +125,7 @@ run_shards_demo() {
 	wait_for 120 "n4 to rejoin" w1_is_complete
 	show_groups
 	say "The groups are still running. To connect, monitor or stop them:"
-	say "   $bindir/psql 'host=$hosts port=$((base + 4001)),$((base + 4002)),$((base + 4003)) user=postgres'"
+	say "   demo/bin/psql 'host=$hosts port=$((base + 4001)),$((base + 4002)),$((base + 4003)) user=postgres'"
 	say "   http://127.0.0.1:$((base + 3001))/      dashboard of the coordinator group"
 	say "   make demo-stop"
 }

@@ -207,9 +207,14 @@ parallel_demo() {
 		sleep 300 </dev/null >/dev/null 2>&1 &
 		echo \$! >>$T/pids
 	END
+	# Like the real ones, this pg_config answers for the place to which it is copied, and PGXS heeds DESTDIR.
+	sed -i "s|$T/m/pg|\${0%/bin/*}|g" "$T/m/pg/bin/pg_config"
+	printf 'install: library\nlibrary:\n\ttouch %s\n' "\$(DESTDIR)$T/m/pg/lib/quantadb.so" >>"$T/m/pg/pgxs.mk"
+	install -D test/runner/stage.sh "$T/m/tree/test/runner/stage.sh"
 	on_machine make -j2 demo
 	[ "$(cat "$T/m/descriptors")" = '0, 1, 2, 3' ]
-	[ "$(readlink "$T/m/tree/demo/bin")" = "$T/m/pg/bin" ]
+	fails test -e "$T/m/pg/lib/quantadb.so"
+	[ -f "$T/m/tree/demo/bin/../lib/quantadb.so" ]
 }
 
 spec_version() {
@@ -237,6 +242,6 @@ check no_removal 'the server is never removed'
 check no_restart 'package scripts and needrestart cannot restart the server'
 check unusable_guard 'nothing is installed if package scripts could not be kept from the service'
 check few_updates 'the package lists are updated only if they are empty or outdated'
-check parallel_demo 'make -j2 demo returns, and uses the server of PG_CONFIG'
+check parallel_demo 'make -j2 demo returns, and installs only into a copy of the server of PG_CONFIG'
 check spec_version 'the RPM spec has the version of quantadb.control'
 exit $failed
