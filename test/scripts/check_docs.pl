@@ -14,7 +14,11 @@
 #
 # docs/reference must list every setting, SQL function, metric and journal event.  Each view and
 # each function with OUT parameters must have a section there that lists exactly its columns, in
-# order and with their types.
+# order and with their types.  errors.md must have a section for exactly the SQLSTATEs that the code
+# raises, and quote only messages that the code has.
+#
+# The runbook must list every problem and alert, and postgres.md every file that starts a thread.
+# Every release in the changelog has the same headings.
 #
 # docs/README.md must list every page.  Only the pages on internals cite tests by number, and a page
 # that describes a task has at most 2,500 words.
@@ -231,7 +235,101 @@ sub bad_problems
 	  map { "an alert names the unknown problem $_" } grep { !$row{$_} } @alerted;
 }
 
-my $c_code = join "\n", map { slurp($_) } files_below(qr/[.]c$/, 'src');
+# The complaints about the names that only the code or only the page has.
+sub differences
+{
+	my ($what, $in_code, $in_page) = @_;
+	my %in_code = map { $_ => 1 } @$in_code;
+	my %in_page = map { $_ => 1 } @$in_page;
+	return (map { "$what $_ is not documented" } grep { !$in_page{$_} } sort keys %in_code),
+	  map { "documented $what $_ does not exist" } grep { !$in_code{$_} } sort keys %in_page;
+}
+
+sub bad_alerts
+{
+	my ($rules, $runbook) = @_;
+	my %severity = $rules =~ /- alert: (\w+).*?\{severity: (\w+)\}/gs;
+	return differences('alert', [ map { "[$_](#\L$_\E) | $severity{$_}" } keys %severity ],
+		[ $runbook =~ /^[|] (\[Quantadb\w+\]\S+ [|] \w+) [|]/gm ]);
+}
+
+# The code omits the prefix of the names, but readers search for them with it.
+sub bad_metrics
+{
+	my ($code, $reference) = @_;
+	my @names = $code =~ /put_(?:metric|one|family|states|histogram|stream)\(out,[^"()]*"(?!gauge"|counter"|histogram")(\w+)"/g;
+	return differences('metric', [ map { "quantadb_$_" } @names ], [ map { /`(\w+)`/g } $reference =~ /^[|] (`[^|]*)/gm ]);
+}
+
+# Map PostgreSQL's macros and condition names to their SQLSTATEs.
+sub sqlstate_names
+{
+	open(my $pipe, '-|', 'sh', '-c', '"$(scripts/pg_config.sh)" --sharedir') or die "cannot run pg_config: $!";
+	chomp(my $sharedir = <$pipe> // '');
+	close $pipe or die 'pg_config failed';
+	my %sqlstate;
+	for (split /\n/, slurp("$sharedir/errcodes.txt"))
+	{
+		my ($code, $kind, $macro, $condition) = /^(\w{5}) +([EWS]) +(ERRCODE_\w+) *(\w*)/ or next;
+		$sqlstate{$macro} = $code;
+		$sqlstate{$condition} //= $code if $kind eq 'E';
+	}
+	return \%sqlstate;
+}
+
+# The router writes its SQLSTATEs as strings.  Codes that are only compared are not raised.
+sub raised_sqlstates
+{
+	my ($c, $sql, $sqlstate) = @_;
+	$c =~ s/(?:[=!]=\s*|\bcase\s+)ERRCODE_\w+|\bERRCODE_TO_CATEGORY\b|"\w{5}"\)\s*[=!]=//g;
+	$sql =~ s/--.*//g;
+	my @names = ($c =~ /\b(ERRCODE_\w+)/g, $sql =~ /\bRAISE\s+([a-z_]+)\b/g, $sql =~ /\bERRCODE\s*:?=\s*'([a-z_]+)'/g);
+	my @codes = ($c =~ /"((?:\d[0-9A-Z]|F0|HV|P0|XX|Q[A-Z])[0-9A-Z]{3})"/g, $sql =~ /\b(?:RAISE\s+SQLSTATE|ERRCODE\s*:?=)\s*'([0-9A-Z]{5})'/g);
+	push @names, 'raise_exception' if grep { !/\bERRCODE\b/ } $sql =~ /\bRAISE\s+((?:EXCEPTION\b|USING\b|')[^;]*)/g;
+	return @codes, map { $sqlstate->{$_} // $_ } @names;
+}
+
+# The lines of the code that have strings, with those strings as the user sees them.
+sub string_lines
+{
+	my ($c, $sql) = @_;
+	return join "\n", ($c =~ s/"\s*\n\s*"//gr =~ s/\\"/"/gr) =~ /(".*)/g, ($sql =~ s/''/'/gr) =~ /('.*)/g;
+}
+
+# A list item of the page begins with its messages, in which "..." stands for a value.
+sub bad_messages
+{
+	my ($strings, $page) = @_;
+	my @messages = map { /`([^`]+)`/g } $page =~ /^- ((?:`[^`]+`,?\s*)+):/gm;
+	return map { "no message \"$_\" in the code" }
+	  grep { my $pattern = join '.*', map { quotemeta } grep { length } split /[.]{3}/; $strings !~ /$pattern/ } @messages;
+}
+
+sub bad_threads
+{
+	my ($page, @files) = @_;
+	my ($section) = $page =~ /^### Threads\n(.*?)^#/ms;
+	return differences('thread in', [ map { s{^src/}{}r } grep { slurp($_) =~ /\bpthread_create\(/ } @files ],
+		[ ($section // '') =~ /^[|] `(\S+)` [|]/gm ]);
+}
+
+sub bad_releases
+{
+	my ($changelog) = @_;
+	my $headings = 'Before you upgrade, Data loss, Wrong results, Security, Added, Changed, Fixed';
+	my (undef, @releases) = split /^## /m, $changelog;
+	my @bad = @releases ? () : 'there is no release';
+	for my $release (@releases)
+	{
+		my @words = split ' ', $release;
+		push @bad, "$words[0] must have the headings $headings" if join(', ', $release =~ /^###+ (.*)/gm) ne $headings;
+		push @bad, "$words[0] has " . @words . ' words' if @words > 2500;
+	}
+	return @bad;
+}
+
+my @c_files = files_below(qr/[.]c$/, 'src');
+my $c_code = join "\n", map { slurp($_) } @c_files;
 my $sql_code = all_of('sql/*.sql');
 my $sql_reference = all_of('docs/reference/{functions,views}.md');
 my @undocumented = (
@@ -239,8 +337,6 @@ my @undocumented = (
 		grep { $_ ne 'quantadb.adopted' } $c_code =~ /"(quantadb[.]\w+)"\s*,/g),	# that one is internal
 	missing('function', 25, $sql_reference,
 		grep { !/_(?:get_\w+|handler|check_loaded)$/ } $sql_code =~ /^CREATE (?:OR REPLACE )?(?:FUNCTION|VIEW) (\w+)/gm),
-	missing('metric', 40, slurp('docs/reference/metrics.md'),
-		$c_code =~ /put_(?:metric|one|family|states|histogram|stream)\(out,[^"()]*"(?!gauge|counter|histogram)(\w+)"/g),
 	missing('event', 30, slurp('docs/reference/events.md'),
 		grep { defined } $c_code =~ /\bqdb_(?:note_event|add_journal)\([^"()]*"(\w+)"(?: : "(\w+)")?/g));
 
@@ -272,6 +368,38 @@ my $planted_reference = <<'REFERENCE';
 REFERENCE
 my @planted_columns = bad_columns(result_columns($planted_sql), 3, $planted_reference);
 result('undocumented columns are detected', @planted_columns == 5 ? () : ('expected 5 complaints', @planted_columns));
+
+# Each check of a list must fail on the real page if one entry is taken out of it.
+sub check_list
+{
+	my ($name, $page, $check, @entries) = @_;
+	my @bad = $check->(slurp($page));
+	for my $entry (@bad ? () : @entries)
+	{
+		my @noticed = $check->(slurp($page) =~ s/$entry//r);
+		push @bad, "the check does not notice that $entry is removed from $page" if !@noticed;
+	}
+	return result($name, @bad);
+}
+
+my $c_with_headers = join "\n", $c_code, map { slurp($_) } files_below(qr/[.]h$/, 'src');
+my $current_sql = join "\n", map { slurp($_) } grep { !m{/released/} } files_below(qr/[.]sql$/, 'sql');
+my @raised = raised_sqlstates($c_with_headers, $current_sql, sqlstate_names());
+my $strings = string_lines($c_with_headers, $current_sql);
+
+# These codes are raised by the engine, the router and PL/pgSQL.
+check_list('the reference has every SQLSTATE', 'docs/reference/errors.md',
+	sub { differences('SQLSTATE', \@raised, [ shift() =~ /^## (\w{5})$/gm ]) }, map { qr/^## $_$/m } qw(40003 QD002 42P16));
+check_list('the reference quotes real messages', 'docs/reference/errors.md',
+	sub { bad_messages($strings, @_) }, qr/ too many(?= clients`)/);
+check_list('the reference has every metric under its full name', 'docs/reference/metrics.md',
+	sub { bad_metrics($c_code, @_) }, qr/quantadb_(?=can_lose_nodes)/);
+check_list('the index of the runbook has every alert', 'docs/runbook.md',
+	sub { bad_alerts(slurp('packaging/monitoring/alerts.yml'), @_) }, qr/^[|] \[QuantadbWakeFailed\].*\n/m);
+check_list('every thread is documented', 'docs/internals/postgres.md',
+	sub { bad_threads(@_, @c_files) }, qr/^[|] `\S*file_watch[.]c` .*\n/m);
+check_list('every release has the same headings, and is short', 'CHANGELOG.md',
+	sub { bad_releases(@_) }, qr/^### Before you upgrade\n/m);
 
 my @pages = (qw(README.md CHANGELOG.md SECURITY.md), @manual, files_below(qr{/README(?:[.]md)?$}, 'src', 'test'));
 result('every link leads somewhere', map { bad_links($_, slurp($_)) } @pages, 'CONTRIBUTING.md');
