@@ -328,8 +328,7 @@ sub bad_releases
 	return @bad;
 }
 
-my @c_files = files_below(qr/[.]c$/, 'src');
-my $c_code = join "\n", map { slurp($_) } @c_files;
+my $c_code = join "\n", map { slurp($_) } files_below(qr/[.]c$/, 'src');
 my $sql_code = all_of('sql/*.sql');
 my $sql_reference = all_of('docs/reference/{functions,views}.md');
 my @undocumented = (
@@ -397,7 +396,7 @@ check_list('the reference has every metric under its full name', 'docs/reference
 check_list('the index of the runbook has every alert', 'docs/runbook.md',
 	sub { bad_alerts(slurp('packaging/monitoring/alerts.yml'), @_) }, qr/^[|] \[QuantadbWakeFailed\].*\n/m);
 check_list('every thread is documented', 'docs/internals/postgres.md',
-	sub { bad_threads(@_, @c_files) }, qr/^[|] `\S*file_watch[.]c` .*\n/m);
+	sub { bad_threads(@_, files_below(qr/[.]c$/, 'src')) }, qr/^[|] `\S*file_watch[.]c` .*\n/m);
 check_list('every release has the same headings, and is short', 'CHANGELOG.md',
 	sub { bad_releases(@_) }, qr/^### Before you upgrade\n/m);
 
