@@ -24,12 +24,12 @@ override with_llvm = no
 PG_CPPFLAGS  = -Isrc -Dtypeof_unqual=__typeof_unqual__ $(RAFT_CFLAGS) $(module_cflags) -idirafter $(includedir) -DQDB_DASHBOARD_FILE='"src/http/dashboard.html"'
 PG_CFLAGS    = -std=gnu11 -Wall -Wextra $(if $(filter 1,$(WERROR)),-Werror) -Wno-unused-parameter -Wno-sign-compare \
 	-Wno-missing-field-initializers -Wno-declaration-after-statement -fno-semantic-interposition -MMD -MP
-SHLIB_LINK   = $(RAFT_LIBS) $(module_ldflags) -lmicrohttpd -lgnutls -lcurl -lssl -lcrypto -llz4 -lzstd -lrt $(libpq) \
+SHLIB_LINK   = $(RAFT_LIBS) $(module_ldflags) -lssl -lcrypto -llz4 -lzstd -lrt -ldl $(libpq) \
 	-Wl,--version-script=src/exports.map
 
 REGRESS      = basic
 REGRESS_OPTS = --inputdir=test --temp-instance=tmp_regress --temp-config=test/quantadb.conf
-EXTRA_CLEAN  = $(OBJS:.o=.d) build/server build/bin build/fuzz build/unit build/sim build/model tmp_regress
+EXTRA_CLEAN  = $(OBJS:.o=.d) build/server build/libraries build/bin build/fuzz build/unit build/sim build/model tmp_regress
 
 # What the user specified, saved before build/deps.mk sets two of these variables.
 raft_given  := $(strip $(RAFT_SOURCE) $(RAFT_CFLAGS) $(RAFT_LIBS))
@@ -71,6 +71,7 @@ src/core/wire/frame.o: override CPPFLAGS += -DQDB_SERVER_CRC32C
 src/http/dashboard.o: src/http/dashboard.html docs/runbook.md
 src/http/node.o src/http/patroni.o: quantadb.control
 src/http/node.o src/http/patroni.o: override CPPFLAGS += -DQDB_VERSION='"$(extension_version)"'
+-include src/net/libraries.mk
 -include src/bin/program.mk
 -include src/backup/program.mk
 -include packaging/files.mk

@@ -32,6 +32,8 @@ BuildRequires:	pkgconfig(libmicrohttpd) >= 0.9.71
 BuildRequires:	pkgconfig(libzstd)
 BuildRequires:	pkgconfig(openssl) >= 3
 Requires:	postgresql%{pgmajorversion}-server >= %{pgversion}
+# These are loaded at run time, so rpmbuild does not find them.
+Requires:	gnutls%{?_isa} libcurl%{?_isa} >= 7.66 libmicrohttpd%{?_isa}
 Requires(post):	%{_sbindir}/update-alternatives
 Requires(preun):	%{_sbindir}/update-alternatives
 Suggests:	jq

@@ -51,22 +51,15 @@ static CURL *
 make_handle(const QdbAddress *address, long timeout_ms, Exchange *exchange)
 {
 	char		peer[QDB_ADDRESS_SIZE];
-	char		url[QDB_ADDRESS_SIZE + 32];
-	CURL	   *curl = curl_easy_init();
+	CURL	   *curl;
 
+	qdb_write_address(address->host, address->port, peer);
+	curl = qdb_create_transfer(psprintf("http://%s/bootstrap", peer), "http", CONNECT_TIMEOUT_MS, timeout_ms);
 	if (curl == NULL)
 		return NULL;
-	qdb_write_address(address->host, address->port, peer);
-	snprintf(url, sizeof(url), "http://%s/bootstrap", peer);
-	curl_easy_setopt(curl, CURLOPT_URL, url);
-	qdb_curl_set_protocols(curl, "http");
-	qdb_curl_set_quick_exit(curl);
-	curl_easy_setopt(curl, CURLOPT_PROXY, "");
-	curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-	curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
-	curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, timeout_ms);
-	curl_easy_setopt(curl, CURLOPT_POSTFIELDS, exchange->request);
-	curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE, (long) (exchange->request_length + QDB_MAC_SIZE));
+	qdb_curl.easy_setopt(curl, CURLOPT_PROXY, "");
+	qdb_curl.easy_setopt(curl, CURLOPT_POSTFIELDS, exchange->request);
+	qdb_curl.easy_setopt(curl, CURLOPT_POSTFIELDSIZE, (long) (exchange->request_length + QDB_MAC_SIZE));
 	qdb_receive_into(curl, &exchange->response, exchange->buffer, sizeof(exchange->buffer));
 	return curl;
 }
@@ -84,8 +77,8 @@ run_exchanges(const QdbListed *entries, Exchange *exchanges, int n, long timeout
 	{
 		exchanges[i].code = codes[i];
 		if (codes[i] == CURLE_OK)
-			curl_easy_getinfo(handles[i], CURLINFO_RESPONSE_CODE, &exchanges[i].status);
-		curl_easy_cleanup(handles[i]);
+			qdb_curl.easy_getinfo(handles[i], CURLINFO_RESPONSE_CODE, &exchanges[i].status);
+		qdb_curl.easy_cleanup(handles[i]);
 	}
 }
 
@@ -112,7 +105,7 @@ describe_failure(const Exchange *exchange)
 	const char *text;
 
 	if (exchange->code != CURLE_OK)
-		return curl_easy_strerror(exchange->code);
+		return qdb_curl.easy_strerror(exchange->code);
 	if (exchange->status == 200)
 		return NULL;
 	text = find_error_text(exchange->response.data, "detail");

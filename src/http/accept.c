@@ -19,7 +19,6 @@
  */
 #include "http/accept.h"
 
-#include <gnutls/gnutls.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
@@ -99,23 +98,23 @@ find_client(const struct sockaddr_storage *address)
 static void
 offer_tickets(struct MHD_Connection *connection)
 {
-	const union MHD_ConnectionInfo *info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+	const union MHD_ConnectionInfo *info = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
 
 	if (info != NULL && info->tls_session != NULL && ticket_key.data != NULL)
-		(void) gnutls_session_ticket_enable_server((gnutls_session_t) info->tls_session, &ticket_key);
+		(void) qdb_gnutls.session_ticket_enable_server((gnutls_session_t) info->tls_session, &ticket_key);
 }
 
 /* Sessions of an earlier certificate end with it; without a key there are no tickets. */
 static void
 renew_ticket_key(void)
 {
-	gnutls_memset(ticket_key.data, 0, ticket_key.size);
-	gnutls_free(ticket_key.data);
+	qdb_gnutls.memset(ticket_key.data, 0, ticket_key.size);
+	(*qdb_gnutls.free) (ticket_key.data);
 	ticket_key = (gnutls_datum_t)
 	{
 		NULL, 0
 	};
-	if (gnutls_session_ticket_key_generate(&ticket_key) != 0)
+	if (qdb_gnutls.session_ticket_key_generate(&ticket_key) != 0)
 		ticket_key.data = NULL;
 }
 
@@ -142,7 +141,7 @@ forget_connection(Connection *entry)
 static Client *
 client_of(struct MHD_Connection *connection)
 {
-	const union MHD_ConnectionInfo *info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+	const union MHD_ConnectionInfo *info = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
 	struct sockaddr_storage address = {0};
 	Client	   *client;
 
@@ -168,7 +167,7 @@ new_connection(struct MHD_Connection *connection)
 			continue;
 		entry->used = true;
 		entry->client = client_of(connection);
-		entry->silent = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION) != NULL;
+		entry->silent = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION) != NULL;
 		nsilent += entry->silent;
 		return entry;
 	}
@@ -194,7 +193,7 @@ static enum MHD_Result
 note_request(void *arg, struct MHD_Connection *connection, const char *url, const char *method, const char *version,
 			 const char *upload_data, size_t *upload_size, void **state)
 {
-	const union MHD_ConnectionInfo *info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
+	const union MHD_ConnectionInfo *info = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
 
 	moved = true;
 	if (info != NULL)
@@ -206,7 +205,7 @@ note_request(void *arg, struct MHD_Connection *connection, const char *url, cons
 static size_t
 decode(void *arg, struct MHD_Connection *connection, char *text)
 {
-	size_t		length = MHD_http_unescape(text);
+	size_t		length = qdb_mhd.http_unescape(text);
 
 	for (size_t i = 0; i < length; i++)
 		if (text[i] == '\0')
@@ -218,15 +217,16 @@ decode(void *arg, struct MHD_Connection *connection, char *text)
 static struct MHD_Daemon *
 start_daemon(unsigned int flags, struct MHD_OptionItem *more)
 {
-	return MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | flags, 0, NULL, NULL, note_request, NULL,
-							MHD_OPTION_CONNECTION_LIMIT, (unsigned int) MAX_CONNECTIONS,
-							MHD_OPTION_CONNECTION_TIMEOUT, (unsigned int) IDLE_SECONDS,
-							MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t) CONNECTION_MEMORY,
-							MHD_OPTION_NOTIFY_CONNECTION, note_connection, NULL,
-							MHD_OPTION_NOTIFY_COMPLETED, completed, NULL,
-							MHD_OPTION_UNESCAPE_CALLBACK, decode, NULL,
-							MHD_OPTION_ARRAY, more,
-							MHD_OPTION_END);
+	return qdb_mhd.start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | flags,
+								0, NULL, NULL, note_request, NULL,
+								MHD_OPTION_CONNECTION_LIMIT, (unsigned int) MAX_CONNECTIONS,
+								MHD_OPTION_CONNECTION_TIMEOUT, (unsigned int) IDLE_SECONDS,
+								MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t) CONNECTION_MEMORY,
+								MHD_OPTION_NOTIFY_CONNECTION, note_connection, NULL,
+								MHD_OPTION_NOTIFY_COMPLETED, completed, NULL,
+								MHD_OPTION_UNESCAPE_CALLBACK, decode, NULL,
+								MHD_OPTION_ARRAY, more,
+								MHD_OPTION_END);
 }
 
 static struct MHD_Daemon *
@@ -324,7 +324,7 @@ qdb_http_follow_keys(bool may_restart)
 		return;
 	}
 	if (secure != NULL)
-		MHD_stop_daemon(secure);
+		qdb_mhd.stop_daemon(secure);
 	renew_ticket_key();
 	secure = start_secure();
 	fds_changed = true;
@@ -358,9 +358,9 @@ void
 qdb_http_close(void)
 {
 	if (plain != NULL)
-		MHD_stop_daemon(plain);
+		qdb_mhd.stop_daemon(plain);
 	if (secure != NULL)
-		MHD_stop_daemon(secure);
+		qdb_mhd.stop_daemon(secure);
 	plain = secure = NULL;
 	secure_generation = 0;
 	qdb_listener_close(door);
@@ -400,11 +400,11 @@ needs_no_tls(int fd)
 bool
 qdb_http_lacks_tls(struct MHD_Connection *connection)
 {
-	const union MHD_ConnectionInfo *info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_DAEMON);
+	const union MHD_ConnectionInfo *info = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_DAEMON);
 
 	if (!qdb_http_tls || (info != NULL && info->daemon != plain))
 		return false;
-	info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+	info = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
 	return info == NULL || !qdb_is_loopback(info->client_addr);
 }
 
@@ -423,11 +423,11 @@ hand_over(int fd, const struct sockaddr_storage *address, socklen_t length)
 	if (find_client(address) == NULL || (tls && secure == NULL))
 		close(fd);
 	else if (tls)
-		(void) MHD_add_connection(secure, fd, (const struct sockaddr *) address, length);
+		(void) qdb_mhd.add_connection(secure, fd, (const struct sockaddr *) address, length);
 	else if (qdb_http_tls && !qdb_is_loopback((const struct sockaddr *) address) && !needs_no_tls(fd))
 		turn_away(fd);
 	else
-		(void) MHD_add_connection(plain, fd, (const struct sockaddr *) address, length);
+		(void) qdb_mhd.add_connection(plain, fd, (const struct sockaddr *) address, length);
 }
 
 void
@@ -443,9 +443,9 @@ qdb_http_turn(bool woken)
 	moved = woken;
 	while ((fd = qdb_listener_take_socket(door, &address, &length)) >= 0)
 		hand_over(fd, &address, length);
-	(void) MHD_run(plain);
+	(void) qdb_mhd.run(plain);
 	if (secure != NULL)
-		(void) MHD_run(secure);
+		(void) qdb_mhd.run(secure);
 	idle_turns = moved ? 0 : idle_turns + 1;
 }
 
@@ -453,7 +453,7 @@ static int
 epoll_fd(struct MHD_Daemon *daemon)
 {
 	const union MHD_DaemonInfo *info =
-	daemon != NULL ? MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD) : NULL;
+	daemon != NULL ? qdb_mhd.get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD) : NULL;
 
 	return info ? info->epoll_fd : -1;
 }
@@ -497,7 +497,7 @@ qdb_http_timeout(long limit)
 	{
 		MHD_UNSIGNED_LONG_LONG wanted;
 
-		if (daemons[i] != NULL && MHD_get_timeout(daemons[i], &wanted) == MHD_YES &&
+		if (daemons[i] != NULL && qdb_mhd.get_timeout(daemons[i], &wanted) == MHD_YES &&
 			wanted < (MHD_UNSIGNED_LONG_LONG) limit)
 			limit = daemons[i] == secure ? Max((long) wanted, Min(pause_ms(), limit)) : (long) wanted;
 	}
@@ -508,16 +508,16 @@ qdb_http_timeout(long limit)
 static X509 *
 client_certificate(struct MHD_Connection *connection)
 {
-	const union MHD_ConnectionInfo *info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+	const union MHD_ConnectionInfo *info = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
 	gnutls_session_t session = info != NULL ? (gnutls_session_t) info->tls_session : NULL;
 	const gnutls_datum_t *chain;
 	unsigned int status = 1;
 	unsigned int n = 0;
 	const unsigned char *der;
 
-	if (session == NULL || gnutls_certificate_verify_peers2(session, &status) != 0 || status != 0)
+	if (session == NULL || qdb_gnutls.certificate_verify_peers2(session, &status) != 0 || status != 0)
 		return NULL;
-	chain = gnutls_certificate_get_peers(session, &n);
+	chain = qdb_gnutls.certificate_get_peers(session, &n);
 	if (chain == NULL || n == 0)
 		return NULL;
 	der = chain[0].data;

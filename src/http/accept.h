@@ -10,7 +10,7 @@
 
 #include "postgres.h"
 
-#include <microhttpd.h>
+#include "net/libraries.h"
 
 #define QDB_HTTP_MAX_FDS	3
 

@@ -15,6 +15,46 @@
 
 #define POLL_MS		100
 
+/* RHEL 9 and Ubuntu 22.04 have versions of libcurl that predate CURLOPT_PROTOCOLS_STR and CURLOPT_QUICK_EXIT. */
+static CURLcode
+set_protocols(CURL *curl, const char *protocols)
+{
+#if CURL_AT_LEAST_VERSION(7, 85, 0)
+	return qdb_curl.easy_setopt(curl, CURLOPT_PROTOCOLS_STR, protocols);
+#else
+	long		mask = 0;
+
+	if (strcmp(protocols, "https") != 0)
+		mask |= CURLPROTO_HTTP;
+	if (strcmp(protocols, "http") != 0)
+		mask |= CURLPROTO_HTTPS;
+	return qdb_curl.easy_setopt(curl, CURLOPT_PROTOCOLS, mask);
+#endif
+}
+
+CURL *
+qdb_create_transfer(const char *url, const char *protocols, long connect_ms, long timeout_ms)
+{
+	CURL	   *curl;
+
+	(void) qdb_load_curl(ERROR);
+	curl = qdb_curl.easy_init();
+	if (curl == NULL || qdb_curl.easy_setopt(curl, CURLOPT_URL, url) != CURLE_OK ||
+		set_protocols(curl, protocols) != CURLE_OK)
+	{
+		qdb_curl.easy_cleanup(curl);
+		return NULL;
+	}
+	qdb_curl.easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+	qdb_curl.easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, connect_ms);
+	qdb_curl.easy_setopt(curl, CURLOPT_TIMEOUT_MS, timeout_ms);
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
+	/* Without this, the end of a transfer waits for a pending host name lookup, up to the resolver's timeout. */
+	qdb_curl.easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L);
+#endif
+	return curl;
+}
+
 /* Called by libcurl, so it must not throw an error. */
 static size_t
 receive(char *data, size_t size, size_t count, void *arg)
@@ -37,8 +77,8 @@ qdb_receive_into(CURL *curl, QdbResponse *response, char *buffer, size_t size)
 	response->length = 0;
 	response->size = size;
 	buffer[0] = '\0';
-	curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, receive);
-	curl_easy_setopt(curl, CURLOPT_WRITEDATA, response);
+	qdb_curl.easy_setopt(curl, CURLOPT_WRITEFUNCTION, receive);
+	qdb_curl.easy_setopt(curl, CURLOPT_WRITEDATA, response);
 }
 
 /*
@@ -54,7 +94,7 @@ advance(CURLM *multi, int *running)
 
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, &before);
-	result = curl_multi_perform(multi, running);
+	result = qdb_curl.multi_perform(multi, running);
 	sigprocmask(SIG_SETMASK, &before, NULL);
 	return result;
 }
@@ -65,13 +105,13 @@ run_transfers(CURLM *multi, CURL **handles, int n, CURLcode *codes)
 	int			running = 0;
 
 	for (int i = 0; i < n; i++)
-		running += curl_multi_add_handle(multi, handles[i]) == CURLM_OK;
+		running += qdb_curl.multi_add_handle(multi, handles[i]) == CURLM_OK;
 	while (running > 0 && advance(multi, &running) == CURLM_OK)
 	{
 		const CURLMsg *message;
 		int			left;
 
-		while ((message = curl_multi_info_read(multi, &left)) != NULL)
+		while ((message = qdb_curl.multi_info_read(multi, &left)) != NULL)
 		{
 			for (int i = 0; i < n; i++)
 			{
@@ -80,7 +120,7 @@ run_transfers(CURLM *multi, CURL **handles, int n, CURLcode *codes)
 			}
 		}
 		if (running > 0)
-			(void) curl_multi_poll(multi, NULL, 0, POLL_MS, NULL);
+			(void) qdb_curl.multi_poll(multi, NULL, 0, POLL_MS, NULL);
 		CHECK_FOR_INTERRUPTS();
 	}
 }
@@ -89,14 +129,14 @@ static void
 release_multi(CURLM *multi, CURL **handles, int n)
 {
 	for (int i = 0; i < n; i++)
-		curl_multi_remove_handle(multi, handles[i]);
-	curl_multi_cleanup(multi);
+		qdb_curl.multi_remove_handle(multi, handles[i]);
+	qdb_curl.multi_cleanup(multi);
 }
 
 void
 qdb_perform_transfers(CURL **handles, int n, CURLcode *codes)
 {
-	CURLM	   *multi = curl_multi_init();
+	CURLM	   *multi = qdb_curl.multi_init();
 
 	for (int i = 0; i < n; i++)
 		codes[i] = CURLE_OUT_OF_MEMORY;
@@ -110,7 +150,7 @@ qdb_perform_transfers(CURL **handles, int n, CURLcode *codes)
 	{
 		release_multi(multi, handles, n);
 		for (int i = 0; i < n; i++)
-			curl_easy_cleanup(handles[i]);
+			qdb_curl.easy_cleanup(handles[i]);
 		PG_RE_THROW();
 	}
 	PG_END_TRY();

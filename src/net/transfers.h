@@ -8,42 +8,13 @@
 #ifndef QDB_NET_TRANSFERS_H
 #define QDB_NET_TRANSFERS_H
 
-#include <curl/curl.h>
-#include <string.h>
-
-/* RHEL 9 and Ubuntu 22.04 have versions of libcurl that predate these two options. */
-
-/* Allow only these protocols: "http", "https" or "http,https". */
-static inline CURLcode
-qdb_curl_set_protocols(CURL *easy, const char *protocols)
-{
-#if CURL_AT_LEAST_VERSION(7, 85, 0)
-	return curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, protocols);
-#else
-	long		mask = 0;
-
-	if (strcmp(protocols, "https") != 0)
-		mask |= CURLPROTO_HTTP;
-	if (strcmp(protocols, "http") != 0)
-		mask |= CURLPROTO_HTTPS;
-	return curl_easy_setopt(easy, CURLOPT_PROTOCOLS, mask);
-#endif
-}
+#include "net/libraries.h"
 
 /*
- * Do not wait for a pending host name lookup when a transfer ends.  Before
- * 7.87 that cannot be avoided, and the wait is bounded by the resolver's
- * timeout.
+ * Create a handle that allows only these protocols: "http", "https" or "http,https".  Returns NULL if memory is short,
+ * and throws an error if libcurl cannot be loaded.
  */
-static inline CURLcode
-qdb_curl_set_quick_exit(CURL *easy)
-{
-#if CURL_AT_LEAST_VERSION(7, 87, 0)
-	return curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
-#else
-	return CURLE_OK;
-#endif
-}
+extern CURL *qdb_create_transfer(const char *url, const char *protocols, long connect_ms, long timeout_ms);
 
 /* The body of a response.  A zero byte follows it. */
 typedef struct QdbResponse
