@@ -15,7 +15,6 @@
 
 #include "session/api.h"
 #include "base/base.h"
-#include "base/bootstrap.h"
 #include "base/feature.h"
 #include "base/router_shmem.h"
 #include "base/datadir/datadir.h"
@@ -117,7 +116,6 @@ shmem_request(void)
 	qdb_shmem_request();
 	qdb_wal_repair_shmem_request();
 	qdb_routed_shmem_request();
-	qdb_bootstrap_shmem_request();
 	qdb_call_features(shmem_request);
 }
 
@@ -136,7 +134,6 @@ shmem_startup(void)
 	qdb_shmem_startup();
 	qdb_wal_repair_shmem_startup();
 	qdb_routed_shmem_startup();
-	qdb_bootstrap_shmem_startup();
 	qdb_call_features(shmem_startup);
 	if (!IsUnderPostmaster)
 	{

@@ -18,7 +18,7 @@
 #include "storage/lwlock.h"
 
 #include "api/sql.h"
-#include "base/settings/bootstrap_settings.h"
+#include "base/bootstrap.h"
 #include "base/standby_wait.h"
 
 #define LEAVE_TIMEOUT_MS		60000

@@ -1,13 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * bootstrap.h
- *		This server's state in the declarative bootstrap.
+ *		What the engine knows about the declarative bootstrap.
  *
- * The bootstrap worker (bootstrap/worker.c) acts for this server, and the HTTP
- * worker (bootstrap/http.c) answers the workers of other servers.  The functions
- * here serialize the two, so that a server never promises a round while it is
- * becoming a member (I17).  The promise and the server's entry in the list are
- * stored in the file quantadb/bootstrap.
+ * The feature (bootstrap/feature.c) publishes the list of voters and a status.  The engine reads them to refuse writes
+ * until the cluster has formed, to find and describe members, and to treat copies of a member.  Without the feature,
+ * the list is empty.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,11 +13,23 @@
 #define QDB_BASE_BOOTSTRAP_H
 
 #include "base/base.h"
-#include "base/settings/bootstrap_settings.h"
+#include "core/bootstrap/voter_list.h"
 
-extern void qdb_bootstrap_shmem_request(void);
-extern void qdb_bootstrap_shmem_startup(void);	/* after the identity is
-												 * loaded */
+/* In the feature's shared memory. */
+typedef struct QdbBootstrapStatus
+{
+	LWLock	   *lock;			/* also for the feature's own state */
+	bool		forming;		/* this server has entered a new cluster */
+	char		host[QDB_HOST_SIZE];	/* for quantadb.advertise_host, or "" */
+	char		why[QDB_REASON_SIZE];
+} QdbBootstrapStatus;
+
+/* The feature sets these.  The first is NULL without it. */
+extern QdbBootstrapStatus *qdb_bootstrap_status;
+extern QdbVoters qdb_voters;
+
+/* The current value of quantadb.voters.  The result is valid until the next reload. */
+extern const QdbVoters *qdb_listed_voters(void);
 
 /* Is quantadb.voters set on a server that is not a member and hosts none? */
 extern bool qdb_awaits_cluster(void);
@@ -36,39 +46,16 @@ extern const char *qdb_why_bootstrapping(void);
 /* Returns false if the reason is the same as before. */
 extern bool qdb_set_bootstrap_reason(const char *why);
 
-/* The worker publishes what it found in the data directory. */
-extern void qdb_publish_directory(const QdbDirectory *contents);
-
-/* Describe this server.  The caller fills in "admits". */
-extern void qdb_describe_self(QdbDirectory *self);
-
-/* Promise the round if that is allowed.  qdb_describe_self() shows the result. */
-extern void qdb_promise_round(const QdbDirectory *founder, const QdbRound *round);
-
 /*
- * Begin to create the cluster, if qdb_may_found() allows it, or to join one.
- * The round's number is 0 for a cluster that has formed.  The server then
- * answers as a member until qdb_abandon_round().
+ * May this server join with lower limits than the cluster's (base/settings/limits.c)?  It
+ * raises them in the restart that applies its clone, as any member would.  A
+ * standby may join without a clone, and its replay would then pause.
  */
-extern bool qdb_begin_founding(const QdbVoters *voters, const QdbDirectory *answers, const QdbRound *round);
-extern void qdb_begin_listed_join(const QdbRound *round);
-extern void qdb_abandon_round(void);
+extern bool qdb_adopts_limits(void);
 
-/*
- * Called by the coordinator of a member.  Ends the forming phase if the state
- * says so, and returns true while it lasts.
- */
-extern bool qdb_check_forming(const QdbState *state);
-
-/* Store the host of this server's entry as the default of quantadb.advertise_host. */
-extern void qdb_store_listed_host(const char *host);
-
-/* Apply that default in a process that started before it was stored. */
+/* Apply the status's host in a process that started before it was set. */
 extern void qdb_apply_listed_host(void);
-
-/* Called by the worker when it starts.  Returns false if there is one already. */
-extern bool qdb_become_bootstrap_worker(void);
-extern bool qdb_bootstrap_worker_exists(void);
+extern void qdb_apply_host(const char *host);	/* takes no lock */
 
 /* Set in the bootstrap worker, which may write while others may not. */
 extern bool qdb_am_bootstrap_worker;

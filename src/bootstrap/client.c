@@ -12,7 +12,6 @@
 #include "common/hashfn.h"
 
 #include "bootstrap/internal.h"
-#include "base/bootstrap.h"
 #include "net/transfers.h"
 
 #define CONNECT_TIMEOUT_MS		2000L

@@ -3,8 +3,7 @@
  * feature.c
  *		Start the bootstrap worker, and end the forming phase of a new cluster.
  *
- * The list of voters and this server's stored promise belong to the engine (base/bootstrap.h),
- * because its rules for votes, joins and writes depend on them.
+ * The engine reads the list of voters and a status that this feature publishes (base/bootstrap.h).
  *
  * Process: coordinator.
  *
@@ -16,7 +15,6 @@
 
 #include "miscadmin.h"
 
-#include "base/bootstrap.h"
 #include "bootstrap/internal.h"
 #include "cluster/membership/membership.h"
 #include "cluster/part.h"
@@ -113,7 +111,17 @@ poll_bootstrap(void)
 	return WAITING_MS;
 }
 
+static const QdbCoordinatorPart part = {
+	.tick = qdb_repair_tick,
+	.poll = poll_bootstrap,
+	.denies_vote = qdb_vote_is_unlisted,
+	.denies_role = qdb_role_is_unlisted,
+};
+
 const QdbFeature qdb_bootstrap_feature = {
-	.coordinator = &(const QdbCoordinatorPart) {.poll = poll_bootstrap},
+	.define_settings = qdb_define_bootstrap_settings,
+	.shmem_request = qdb_bootstrap_shmem_request,
+	.shmem_startup = qdb_bootstrap_shmem_startup,
+	.coordinator = &part,
 	.routes = qdb_bootstrap_routes,
 };

@@ -15,7 +15,6 @@
 #include <unistd.h>
 
 #include "base/api_token.h"
-#include "base/bootstrap.h"
 #include "bootstrap/internal.h"
 #include "net/keys.h"
 #include "net/tls.h"

@@ -8,9 +8,71 @@
 #ifndef QDB_BOOTSTRAP_INTERNAL_H
 #define QDB_BOOTSTRAP_INTERNAL_H
 
+#include "base/bootstrap.h"
 #include "core/bootstrap/bootstrap_message.h"
 #include "http/http.h"
 #include "net/pass.h"
+
+/* ---- settings.c ---- */
+
+#define QDB_JOIN_AS_NONE	(-1)
+
+extern char *qdb_cluster_name;
+extern char *qdb_secret_file;
+extern int	qdb_found;			/* QdbFoundPolicy */
+extern int	qdb_join_as;		/* a QdbRole, or QDB_JOIN_AS_NONE */
+extern bool qdb_stop_if_blank;
+extern bool qdb_stop_to_seed;
+extern int	qdb_forget_after_s; /* 0: never */
+
+/* Was quantadb.advertise_host set by the user? */
+extern bool qdb_advertise_host_configured;
+
+/* Must be called after the addresses and ports are defined, and before their defaults are computed. */
+extern void qdb_define_bootstrap_settings(void);
+
+/* ---- state.c ---- */
+
+extern void qdb_bootstrap_shmem_request(void);
+extern void qdb_bootstrap_shmem_startup(void);
+
+/* The worker publishes what it found in the data directory. */
+extern void qdb_publish_directory(const QdbDirectory *contents);
+
+/* Describe this server.  The caller fills in "admits". */
+extern void qdb_describe_self(QdbDirectory *self);
+
+/* Promise the round if that is allowed.  qdb_describe_self() shows the result. */
+extern void qdb_promise_round(const QdbDirectory *founder, const QdbRound *round);
+
+/*
+ * Begin to create the cluster, if qdb_may_found() allows it, or to join one.
+ * The round's number is 0 for a cluster that has formed.  The server then
+ * answers as a member until qdb_abandon_round().
+ */
+extern bool qdb_begin_founding(const QdbVoters *voters, const QdbDirectory *answers, const QdbRound *round);
+extern void qdb_begin_listed_join(const QdbRound *round);
+extern void qdb_abandon_round(void);
+
+/*
+ * Called by the coordinator of a member.  Ends the forming phase if the state
+ * says so, and returns true while it lasts.
+ */
+extern bool qdb_check_forming(const QdbState *state);
+
+/* Store the host of this server's entry as the default of quantadb.advertise_host. */
+extern void qdb_store_listed_host(const char *host);
+
+/* Called by the worker when it starts.  Returns false if there is one already. */
+extern bool qdb_become_bootstrap_worker(void);
+extern bool qdb_bootstrap_worker_exists(void);
+
+/* ---- repair.c ---- */
+
+/* Members of QdbCoordinatorPart. */
+extern void qdb_repair_tick(void);
+extern bool qdb_vote_is_unlisted(const QdbMember *learner);
+extern bool qdb_role_is_unlisted(const QdbMember *member, int role, char *why, char *hint);
 
 /* ---- secret.c ---- */
 

@@ -1,10 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * repair.c
- *		The Raft leader's part in self-repair: admit replacements, make the
- *		votes follow quantadb.voters, and remove absent members.
+ *		On the Raft leader, make the votes follow quantadb.voters, and remove absent members.
  *
- * The decisions are made in core/election/replace.c and core/election/voter_plan.c.
+ * The decisions are made in core/bootstrap/voter_plan.c.
  *
  * Process: coordinator.
  *
@@ -12,13 +11,12 @@
  */
 #include "postgres.h"
 
-#include "base/settings/bootstrap_settings.h"
-#include "cluster/election/election.h"
+#include "bootstrap/internal.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"
-#include "core/state/level.h"
+#include "core/bootstrap/voter_plan.h"
 #include "core/election/replace.h"
-#include "core/election/voter_plan.h"
+#include "core/state/level.h"
 
 #define STEP_US				(50 * 1000)
 #define RETRY_US			(1000 * 1000)
@@ -27,39 +25,6 @@ static bool pending = false;
 static int64 next_step_us = 0;
 static int64 next_level_us = 0;
 static QdbSwitchoverPace pace;
-
-/* Until this time, a joining server is known to wait for a free member slot. */
-static int64 slot_wanted_us = 0;
-
-/*
- * Silence counts only while this node is the Raft leader.  Before that, it may
- * have been the isolated one, and a member that is being cloned talks only to
- * the leader.
- */
-void
-qdb_build_membership_view(QdbLeaderView *view)
-{
-	qdb_build_view(view);
-	for (size_t i = 0; i < view->npeers; i++)
-	{
-		QdbPeerView *seen = &view->peers[i];
-		const QdbPeer *peer = qdb_mesh_peer(seen->member);
-
-		seen->raft_voter = qdb_raft_votes(qdb_co.raft, seen->member);
-		if (seen->member == view->self)
-		{
-			seen->voters_digest = qdb_voters_digest(qdb_listed_voters());
-			seen->lacks_ca_key = qdb_co.lacks_ca_key;
-		}
-		else if (peer != NULL)
-		{
-			seen->voters_digest = peer->voters_digest;
-			seen->lacks_ca_key = peer->lacks_ca_key;
-			if (qdb_co.was_leader)
-				seen->silent_us = view->now_us - Max(Max(peer->heard_us, peer->known_us), view->leader_since_us);
-		}
-	}
-}
 
 /* Returns NULL if no list is in force.  Otherwise, the view is filled in. */
 static const QdbVoters *
@@ -74,50 +39,16 @@ list_in_force(QdbLeaderView *view)
 }
 
 bool
-qdb_majority_is_reachable(void)
-{
-	QdbLeaderView view;
-
-	qdb_build_view(&view);
-	return qdb_has_majority_without(qdb_co.state, &view, 0);
-}
-
-QdbResult
-qdb_screen_join(const QdbCommand *command)
-{
-	QdbLeaderView view;
-
-	if (command->type == QDB_CMD_MEMBER_REPLACE)
-	{
-		qdb_build_membership_view(&view);
-		return qdb_judge_replacement(qdb_co.state, &view, command);
-	}
-	if (command->type == QDB_CMD_MEMBER_ADD && qdb_co.state->nmembers == QDB_MAX_MEMBERS &&
-		qdb_find_token(qdb_co.state, &command->token, command->time_us) != NULL)
-	{
-		slot_wanted_us = qdb_co.now_us + RETRY_US;
-		return QDB_TOO_MANY;
-	}
-	return QDB_OK;
-}
-
-bool
-qdb_vote_is_denied(uint64 id)
+qdb_vote_is_unlisted(const QdbMember *learner)
 {
 	QdbLeaderView view;
 	const QdbVoters *list = list_in_force(&view);
-	const QdbMember *member = qdb_member_by_id(qdb_co.state, id);
 
-	if (member == NULL)
-		return false;
-	if (list == NULL)
-		qdb_build_membership_view(&view);
-	return !qdb_keeps_ca_key(qdb_co.state, &view, member) ||
-		(list != NULL && qdb_list_denies_vote(qdb_co.state, list, member));
+	return list != NULL && qdb_list_denies_vote(qdb_co.state, list, learner);
 }
 
 bool
-qdb_role_is_denied(const QdbMember *member, int role, char *why, char *hint)
+qdb_role_is_unlisted(const QdbMember *member, int role, char *why, char *hint)
 {
 	QdbLeaderView view;
 	const QdbVoters *list = list_in_force(&view);
@@ -149,13 +80,13 @@ static bool
 remove_absent(const QdbLeaderView *view, const QdbVoters *list)
 {
 	const QdbState *state = qdb_co.state;
-	bool		needs_slot = state->nmembers == QDB_MAX_MEMBERS && qdb_co.now_us < slot_wanted_us;
+	bool		needs_slot = state->nmembers == QDB_MAX_MEMBERS && qdb_co.now_us < qdb_slot_wanted_us;
 	const QdbMember *member = needs_slot ? qdb_longest_absent(state, view, list, QDB_ABSENT_US) : NULL;
 	QdbCommand	command = {.type = QDB_CMD_MEMBER_REMOVE,.membership = state->membership};
 
 	if (member != NULL)
 	{
-		slot_wanted_us = 0;
+		qdb_slot_wanted_us = 0;
 		strlcpy(command.text, "removed to make room for a joining server, because the node is unreachable "
 				"and not in quantadb.voters", sizeof(command.text));
 	}

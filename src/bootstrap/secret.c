@@ -17,7 +17,6 @@
 #include "port/pg_bswap.h"
 
 #include "base/datadir/file.h"
-#include "base/settings/bootstrap_settings.h"
 #include "bootstrap/internal.h"
 
 #define MIN_SECRET_LENGTH	22	/* 128 bits in base64 */

@@ -1,18 +1,17 @@
 /*-------------------------------------------------------------------------
  *
- * bootstrap_settings.c
+ * settings.c
  *		Define the parameters of the declarative bootstrap.
  *
  *-------------------------------------------------------------------------
  */
 #include "base/base.h"
 
-#include "access/xlog.h"
 #include "mb/pg_wchar.h"
 #include "server/settings.h"
 #include "utils/timestamp.h"
 
-#include "base/settings/bootstrap_settings.h"
+#include "bootstrap/internal.h"
 
 char	   *qdb_cluster_name = NULL;
 char	   *qdb_secret_file = NULL;
@@ -24,7 +23,6 @@ bool		qdb_stop_to_seed = false;
 bool		qdb_advertise_host_configured = false;
 
 static char *voters_text = NULL;
-static QdbVoters voters;
 
 static const struct config_enum_entry found_options[] = {
 	{"auto", QDB_FOUND_AUTO, false},
@@ -76,21 +74,15 @@ check_voters(char **newval, void **extra, GucSource source)
 static void
 assign_voters(const char *newval, void *extra)
 {
-	memcpy(&voters, extra, sizeof(voters));
-}
-
-const QdbVoters *
-qdb_listed_voters(void)
-{
-	return &voters;
+	qdb_voters = *(QdbVoters *) extra;
 }
 
 static bool
 lists_other_machines(void)
 {
-	for (uint32 i = 0; i < voters.n; i++)
+	for (uint32 i = 0; i < qdb_voters.n; i++)
 	{
-		const char *host = voters.entries[i].address.host;
+		const char *host = qdb_voters.entries[i].address.host;
 
 		if (strcmp(host, "localhost") != 0 && strcmp(host, "::1") != 0 && strncmp(host, "127.", 4) != 0)
 			return true;
@@ -124,10 +116,4 @@ qdb_define_bootstrap_settings(void)
 	qdb_advertise_host_configured = qdb_advertise_host[0] != '\0';
 	if (lists_other_machines())
 		SetConfigOption("quantadb.listen_addresses", "*", PGC_POSTMASTER, PGC_S_DYNAMIC_DEFAULT);
-}
-
-bool
-qdb_adopts_limits(void)
-{
-	return qdb_listed_voters()->n > 0 && !RecoveryInProgress();
 }

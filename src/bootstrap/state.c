@@ -1,18 +1,24 @@
 /*-------------------------------------------------------------------------
  *
- * bootstrap.c
+ * state.c
  *		Keep this server's state in the declarative bootstrap.
+ *
+ * The bootstrap worker (worker.c) acts for this server, and the HTTP worker
+ * (http.c) answers the workers of other servers.  The functions here serialize
+ * the two, so that a server never promises a round while it is becoming a member
+ * (I17).  The promise and the server's entry in the list are stored in the file
+ * quantadb/bootstrap.
  *
  *-------------------------------------------------------------------------
  */
-#include "base/bootstrap.h"
+#include "postgres.h"
 
 #include "miscadmin.h"
 #include "storage/ipc.h"
 #include "storage/shmem.h"
-#include "utils/guc.h"
 
 #include "base/datadir/file.h"
+#include "bootstrap/internal.h"
 #include "core/wire/walk.h"
 
 #define TRANCHE			"quantadb bootstrap"
@@ -31,19 +37,15 @@ typedef struct Stored
 
 typedef struct Bootstrap
 {
-	LWLock	   *lock;			/* protects the rest; held while the file is
-								 * written */
+	QdbBootstrapStatus status;	/* its lock is held while the file is written */
 	uint64		start;			/* constant */
 	pg_atomic_flag has_worker;
 	Stored		stored;
 	bool		busy;			/* it is creating or joining a cluster */
 	QdbDirectory contents;
-	char		why[QDB_REASON_SIZE];
 } Bootstrap;
 
 static Bootstrap *bootstrap = NULL;
-
-bool		qdb_am_bootstrap_worker = false;
 
 static void
 walk_stored(QdbWalker *w, void *fields)
@@ -55,6 +57,15 @@ walk_stored(QdbWalker *w, void *fields)
 	qdb_walk_u64(w, &stored->promised.number);
 	qdb_walk_u64(w, &stored->promised.founder);
 	qdb_walk_bool(w, &stored->entered);
+}
+
+/* The caller holds the lock, or is the only process. */
+static void
+publish(const Stored *stored)
+{
+	bootstrap->stored = *stored;
+	bootstrap->status.forming = stored->entered;
+	strlcpy(bootstrap->status.host, qdb_advertise_host_configured ? "" : stored->host, QDB_HOST_SIZE);
 }
 
 /* The caller holds the lock.  On failure, logs the error and changes nothing. */
@@ -71,7 +82,7 @@ store(const Stored *stored)
 	memcpy(buf + length, &crc, sizeof(crc));
 	if (!qdb_write_file(STATE_FILE, buf, length + sizeof(crc)))
 		return false;
-	bootstrap->stored = *stored;
+	publish(stored);
 	return true;
 }
 
@@ -107,13 +118,6 @@ load(Stored *stored)
 				 errhint("If the cluster has formed, you can remove the file after setting quantadb.advertise_host.")));
 }
 
-static void
-apply_host(const char *host)
-{
-	if (host[0] != '\0' && !qdb_advertise_host_configured && strcmp(host, qdb_advertise_host) != 0)
-		SetConfigOption("quantadb.advertise_host", host, PGC_POSTMASTER, PGC_S_OVERRIDE);
-}
-
 void
 qdb_bootstrap_shmem_request(void)
 {
@@ -125,72 +129,28 @@ void
 qdb_bootstrap_shmem_startup(void)
 {
 	bool		found;
+	Stored		stored = {0};
 
 	bootstrap = ShmemInitStruct(TRANCHE, sizeof(Bootstrap), &found);
+	qdb_bootstrap_status = &bootstrap->status;
 	if (found)
 		return;
 	memset(bootstrap, 0, sizeof(*bootstrap));
-	bootstrap->lock = &GetNamedLWLockTranche(TRANCHE)->lock;
+	bootstrap->status.lock = &GetNamedLWLockTranche(TRANCHE)->lock;
 	pg_atomic_init_flag(&bootstrap->has_worker);
 	if (!pg_strong_random(&bootstrap->start, sizeof(bootstrap->start)))
 		ereport(FATAL, (errmsg("[cluster] could not generate a random number")));
-	load(&bootstrap->stored);
-	apply_host(bootstrap->stored.host);
-}
-
-bool
-qdb_awaits_cluster(void)
-{
-	return qdb_listed_voters()->n > 0 && qdb_host_addresses == NULL && !qdb_hosts_witness() &&
-		(!qdb_shared->member || qdb_shared->removed);
-}
-
-/*
- * No lock is needed: "entered" is set before the server becomes a member, and
- * reading it late only delays the first write.
- */
-bool
-qdb_is_bootstrapping(void)
-{
-	if (qdb_shared == NULL || qdb_am_bootstrap_worker)
-		return false;
-	if (!qdb_shared->member)
-		return qdb_awaits_cluster();
-	pg_read_barrier();
-	return bootstrap->stored.entered && !qdb_shared->removed;
-}
-
-const char *
-qdb_why_bootstrapping(void)
-{
-	static char why[QDB_REASON_SIZE];
-
-	if (qdb_shared->joining)
-		return "this server is still copying the cluster's data";
-	LWLockAcquire(bootstrap->lock, LW_SHARED);
-	strlcpy(why, bootstrap->why, sizeof(why));
-	LWLockRelease(bootstrap->lock);
-	return why[0] != '\0' ? why : "this server is starting";
-}
-
-bool
-qdb_set_bootstrap_reason(const char *why)
-{
-	bool		changed;
-
-	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
-	changed = strncmp(bootstrap->why, why, sizeof(bootstrap->why) - 1) != 0;
-	strlcpy(bootstrap->why, why, sizeof(bootstrap->why));
-	LWLockRelease(bootstrap->lock);
-	return changed;
+	load(&stored);
+	publish(&stored);
+	qdb_apply_host(bootstrap->status.host);
 }
 
 void
 qdb_publish_directory(const QdbDirectory *contents)
 {
-	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
+	LWLockAcquire(bootstrap->status.lock, LW_EXCLUSIVE);
 	bootstrap->contents = *contents;
-	LWLockRelease(bootstrap->lock);
+	LWLockRelease(bootstrap->status.lock);
 }
 
 /* The caller holds the lock. */
@@ -227,9 +187,9 @@ describe(QdbDirectory *self)
 void
 qdb_describe_self(QdbDirectory *self)
 {
-	LWLockAcquire(bootstrap->lock, LW_SHARED);
+	LWLockAcquire(bootstrap->status.lock, LW_SHARED);
 	describe(self);
-	LWLockRelease(bootstrap->lock);
+	LWLockRelease(bootstrap->status.lock);
 }
 
 void
@@ -237,7 +197,7 @@ qdb_promise_round(const QdbDirectory *founder, const QdbRound *round)
 {
 	QdbDirectory self;
 
-	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
+	LWLockAcquire(bootstrap->status.lock, LW_EXCLUSIVE);
 	describe(&self);
 	if (qdb_may_promise(&self, founder, round))
 	{
@@ -247,7 +207,7 @@ qdb_promise_round(const QdbDirectory *founder, const QdbRound *round)
 		stored.entered = false;
 		(void) store(&stored);
 	}
-	LWLockRelease(bootstrap->lock);
+	LWLockRelease(bootstrap->status.lock);
 }
 
 /* The caller holds the lock. */
@@ -270,29 +230,29 @@ qdb_begin_founding(const QdbVoters *voters, const QdbDirectory *answers, const Q
 	QdbDirectory self;
 	bool		allowed;
 
-	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
+	LWLockAcquire(bootstrap->status.lock, LW_EXCLUSIVE);
 	describe(&self);
 	allowed = qdb_may_found(voters, &self, answers, round);
 	if (allowed)
 		enter_round(round);
-	LWLockRelease(bootstrap->lock);
+	LWLockRelease(bootstrap->status.lock);
 	return allowed;
 }
 
 void
 qdb_begin_listed_join(const QdbRound *round)
 {
-	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
+	LWLockAcquire(bootstrap->status.lock, LW_EXCLUSIVE);
 	enter_round(round);
-	LWLockRelease(bootstrap->lock);
+	LWLockRelease(bootstrap->status.lock);
 }
 
 void
 qdb_abandon_round(void)
 {
-	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
+	LWLockAcquire(bootstrap->status.lock, LW_EXCLUSIVE);
 	bootstrap->busy = false;
-	LWLockRelease(bootstrap->lock);
+	LWLockRelease(bootstrap->status.lock);
 }
 
 /* If the file cannot be written, the next start finds out from the state again. */
@@ -303,16 +263,16 @@ qdb_check_forming(const QdbState *state)
 
 	if (!bootstrap->stored.entered)
 		return false;
-	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
+	LWLockAcquire(bootstrap->status.lock, LW_EXCLUSIVE);
 	stored = bootstrap->stored;
 	stored.entered = qdb_is_forming(&stored.promised, state);
 	if (!stored.entered)
 	{
 		(void) store(&stored);
-		bootstrap->stored.entered = false;
+		publish(&stored);
 		ereport(LOG, (errmsg("[cluster] the new cluster has formed and accepts writes")));
 	}
-	LWLockRelease(bootstrap->lock);
+	LWLockRelease(bootstrap->status.lock);
 	return stored.entered;
 }
 
@@ -321,23 +281,12 @@ qdb_store_listed_host(const char *host)
 {
 	Stored		stored;
 
-	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
+	LWLockAcquire(bootstrap->status.lock, LW_EXCLUSIVE);
 	stored = bootstrap->stored;
 	strlcpy(stored.host, host, sizeof(stored.host));
 	must_store(&stored);
-	LWLockRelease(bootstrap->lock);
-	apply_host(host);
-}
-
-void
-qdb_apply_listed_host(void)
-{
-	char		host[QDB_HOST_SIZE];
-
-	LWLockAcquire(bootstrap->lock, LW_SHARED);
-	strlcpy(host, bootstrap->stored.host, sizeof(host));
-	LWLockRelease(bootstrap->lock);
-	apply_host(host);
+	LWLockRelease(bootstrap->status.lock);
+	qdb_apply_listed_host();
 }
 
 /* Without a worker, what it found in the data directory can become outdated. */
@@ -345,9 +294,9 @@ static void
 worker_exits(int code, Datum arg)
 {
 	LWLockReleaseAll();
-	LWLockAcquire(bootstrap->lock, LW_EXCLUSIVE);
+	LWLockAcquire(bootstrap->status.lock, LW_EXCLUSIVE);
 	memset(&bootstrap->contents, 0, sizeof(bootstrap->contents));
-	LWLockRelease(bootstrap->lock);
+	LWLockRelease(bootstrap->status.lock);
 	pg_atomic_clear_flag(&bootstrap->has_worker);
 }
 

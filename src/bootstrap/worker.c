@@ -32,7 +32,6 @@
 #include "bootstrap/internal.h"
 #include "api/membership.h"
 #include "api/sql.h"
-#include "base/bootstrap.h"
 #include "base/datadir/file.h"
 #include "base/datadir/seed.h"
 #include "server/wait_event.h"

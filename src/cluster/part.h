@@ -36,6 +36,10 @@ typedef struct QdbCoordinatorPart
 	/* Why this node must not become primary now, or "". */
 	const char *(*why_not_primary) (void);
 
+	/* Must this learner not get a vote now?  Must a user's request for this role be refused? */
+	bool		(*denies_vote) (const QdbMember *learner);
+	bool		(*denies_role) (const QdbMember *member, int role, char *why, char *hint);
+
 	/* Work of this feature for which the server must keep running, or "". */
 	const char *(*why_not_idle) (void);
 

@@ -25,7 +25,7 @@
 
 #include "base/datadir/former_identity.h"
 #include "base/datadir/seed.h"
-#include "base/settings/bootstrap_settings.h"
+#include "base/bootstrap.h"
 #include "failover/failover.h"
 #include "failover/own_wal.h"
 #include "server/wait_event.h"

@@ -25,7 +25,7 @@
 #include "access/xlog.h"
 #include "catalog/catalog.h"
 #include "catalog/catversion.h"
-#include "base/settings/bootstrap_settings.h"
+#include "base/bootstrap.h"
 #include "base/status.h"
 #include "core/election/witness.h"
 #include "resync/clone.h"

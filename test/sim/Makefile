@@ -21,10 +21,10 @@ LEFT_OUT += logins network step_down volumes
 # No decision depends on the list of problems.
 LEFT_OUT += problem_report
 
-# What the features do in the coordinator.  Backups, the bootstrap and the comparison of members are not simulated.
+# What the features do in the coordinator.  Backups, forming a cluster and comparing members are not simulated.
 FEATURES = config/change config/coordinator config/restart config/sync config/trial_coordinator upgrade/coordinator
 FEATURES += region/coordinator region/founder region/notice region/offer region/successor region/survey region/swap
-FEATURES += sleep/return
+FEATURES += bootstrap/repair sleep/return
 
 CLUSTER  = $(filter-out $(foreach name,$(LEFT_OUT),%/$(name).c),$(wildcard src/cluster/*.c src/cluster/*/*.c)) \
 	$(FEATURES:%=src/%.c) $(RAFT) src/base/shmem.c

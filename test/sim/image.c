@@ -15,6 +15,7 @@
 
 #include "access/xlog.h"
 
+#include "bootstrap/internal.h"
 #include "cluster/election/election.h"
 #include "cluster/part.h"
 #include "cluster/peers/peers.h"
@@ -124,6 +125,13 @@ extern const QdbCoordinatorPart qdb_config_part;
 extern const QdbCoordinatorPart qdb_region_part;
 extern const QdbCoordinatorPart qdb_upgrade_part;
 
+/* Of the bootstrap, only how the members follow the list. */
+static const QdbCoordinatorPart bootstrap_part = {
+	.tick = qdb_repair_tick,
+	.denies_vote = qdb_vote_is_unlisted,
+	.denies_role = qdb_role_is_unlisted,
+};
+
 /* Of serverless mode, only what a data member does when it stops and returns. */
 static const QdbCoordinatorPart sleep_part = {
 	.after_raft_opens = qdb_sleep_return_begin,
@@ -131,6 +139,7 @@ static const QdbCoordinatorPart sleep_part = {
 };
 
 const QdbFeature *const qdb_features[] = {
+	&(const QdbFeature) {.coordinator = &bootstrap_part},
 	&(const QdbFeature) {.coordinator = &qdb_config_part},
 	&(const QdbFeature) {.coordinator = &qdb_region_part},
 	&(const QdbFeature) {.coordinator = &qdb_upgrade_part},

@@ -14,7 +14,7 @@
  */
 #include "sim.h"
 
-#include "base/settings/bootstrap_settings.h"
+#include "base/bootstrap.h"
 #include "core/election/replace.h"
 
 #define MISSING_HOST	5

@@ -331,7 +331,7 @@ is_listed(const Config *config, int i)
 	return i == WITNESS ? config->witness : i < config->voters;
 }
 
-/* As in core/election/voter_plan.h: one step toward the list that a majority has. */
+/* As in core/bootstrap/voter_plan.h: one step toward the list that a majority has. */
 static void
 move_votes(void)
 {

@@ -46,7 +46,7 @@ build_test() {
 	founding) build founding -DQDB_RULE_SWITCHES src/core/bootstrap/founding.c ;;
 	operator_faults) build operator_faults -DQDB_RULE_SWITCHES src/core/operator/{next_step,safeguards}.c ;;
 	overlap) build overlap -DQDB_RULE_SWITCHES src/core/state/overlap.c ;;
-	repair) build repair -DQDB_RULE_SWITCHES src/core/election/voter_plan.c ;;
+	repair) build repair -DQDB_RULE_SWITCHES src/core/{bootstrap/voter_plan,election/replace}.c ;;
 	restart) build restart -DQDB_RULE_SWITCHES src/core/config/restart.c ;;
 	row_version) build row_version -DQDB_RULE_SWITCHES src/core/multimaster/row_version.c ;;
 	succession) build succession -DQDB_RULE_SWITCHES src/core/region/succession.c ;;

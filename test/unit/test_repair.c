@@ -8,11 +8,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/bootstrap/voter_plan.h"
 #include "core/state/level.h"
 #include "core/wire/peer.h"
 #include "core/election/replace.h"
 #include "core/rules.h"
-#include "core/election/voter_plan.h"
 #include "fixture.h"
 
 bool		qdb_rule_off[QDB_NCORE_RULES];

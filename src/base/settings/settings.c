@@ -19,7 +19,6 @@
 #include "utils/timestamp.h"
 
 #include "base/feature.h"
-#include "base/settings/bootstrap_settings.h"
 #include "core/state/input.h"
 
 char	   *qdb_node_name = NULL;
@@ -541,7 +540,6 @@ qdb_define_settings(void)
 	DefineCustomStringVariable("quantadb.restore_tablespaces", "Sets where a restore by quantadb-backup places new tablespaces.",
 							   NULL, &qdb_restore_tablespaces, "", PGC_POSTMASTER,
 							   GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE | GUC_DISALLOW_IN_FILE, NULL, NULL, NULL);
-	qdb_define_bootstrap_settings();
 	qdb_call_features(define_settings);
 	DefineCustomIntVariable("quantadb.read_timeout", "Sets the maximum time that a read waits for \"session\" or \"strict\" consistency.",
 							"0 disables the timeout.", &qdb_read_timeout_ms, 10000, 0, INT_MAX,

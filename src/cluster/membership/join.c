@@ -27,7 +27,7 @@
 #include "storage/ipc.h"
 
 #include "base/api_token.h"
-#include "base/settings/bootstrap_settings.h"
+#include "base/bootstrap.h"
 #include "base/former_slots.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"

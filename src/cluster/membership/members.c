@@ -221,10 +221,13 @@ qdb_start_wish(int slot, const QdbRequest *request)
 						   "Wait for the event swap_end in quantadb_journal. Until then, only unreachable members can be removed.");
 		return;
 	}
-	if (request->kind == QDB_REQ_ROLE && qdb_role_is_denied(member, request->args.member.role, why, hint))
+	qdb_foreach_part(part, denies_role)
 	{
-		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, why, hint);
-		return;
+		if (request->kind == QDB_REQ_ROLE && part->denies_role(member, request->args.member.role, why, hint))
+		{
+			qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, why, hint);
+			return;
+		}
 	}
 	*waiter = (Waiter)
 	{

@@ -62,8 +62,9 @@ extern void qdb_start_wish(int slot, const QdbRequest *request);
 extern void qdb_wishes_turn(void);
 extern void qdb_end_wishes(void);
 
-/* ---- repair.c ---- */
-extern void qdb_repair_tick(void);
+/* ---- screen.c ---- */
+/* Until this time, a joining server is known to wait for a free member slot. */
+extern int64 qdb_slot_wanted_us;
 
 /* qdb_build_view(), and what decisions about votes need: Raft's voters, the lists and the CA key. */
 extern void qdb_build_membership_view(QdbLeaderView *view);
@@ -71,11 +72,8 @@ extern void qdb_build_membership_view(QdbLeaderView *view);
 /* On the Raft leader: QDB_OK, or why this command, if it adds a member, must not be appended now. */
 extern QdbResult qdb_screen_join(const QdbCommand *command);
 
-/* Must this learner not get a vote now, because of quantadb.voters or the CA's key? */
-extern bool qdb_vote_is_denied(uint64 id);
-
-/* Does quantadb.voters forbid this role for the member? */
-extern bool qdb_role_is_denied(const QdbMember *member, int role, char *why, char *hint);
+/* Must this learner not get a vote now, because of a feature or the CA's key? */
+extern bool qdb_vote_is_denied(const QdbMember *learner);
 
 /* Is this node connected to a majority of the voters? */
 extern bool qdb_majority_is_reachable(void);

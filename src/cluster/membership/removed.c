@@ -21,7 +21,7 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 
-#include "base/settings/bootstrap_settings.h"
+#include "base/bootstrap.h"
 #include "cluster/membership/membership.h"
 
 #define TRANSFER_US		(2 * 1000 * 1000)	/* for another one to lead Raft */

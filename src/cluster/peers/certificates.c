@@ -379,7 +379,7 @@ qdb_certificates_begin(void)
 }
 
 /*
- * Further votes wait for this (core/election/voter_plan.c), so a new voter asks at once.  A
+ * Further votes wait for this (core/bootstrap/voter_plan.c), so a new voter asks at once.  A
  * member that has not yet applied the new vote does not answer, so the first
  * repetitions are quick.  A former voter may be the only one that has the key.
  */

@@ -19,7 +19,7 @@
  */
 #include "postgres.h"
 
-#include "base/settings/bootstrap_settings.h"
+#include "base/bootstrap.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peers/hello.h"
 #include "cluster/peers/peers.h"

@@ -14,7 +14,7 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 
-#include "base/settings/bootstrap_settings.h"
+#include "base/bootstrap.h"
 #include "base/settings/limit_change.h"
 #include "base/status.h"
 #include "cluster/election/election.h"

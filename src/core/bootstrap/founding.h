@@ -27,7 +27,7 @@
 #ifndef QDB_CORE_BOOTSTRAP_FOUNDING_H
 #define QDB_CORE_BOOTSTRAP_FOUNDING_H
 
-#include "core/election/voter_list.h"
+#include "core/bootstrap/voter_list.h"
 
 /* Ends the reason for waiting if a cluster loses its majority while it is forming. */
 #define QDB_FORMING_REMEDY \

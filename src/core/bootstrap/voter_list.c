@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "core/election/voter_list.h"
+#include "core/bootstrap/voter_list.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -8,8 +8,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_CORE_ELECTION_VOTER_LIST_H
-#define QDB_CORE_ELECTION_VOTER_LIST_H
+#ifndef QDB_CORE_BOOTSTRAP_VOTER_LIST_H
+#define QDB_CORE_BOOTSTRAP_VOTER_LIST_H
 
 #include "core/state/input.h"
 
@@ -40,4 +40,4 @@ extern int	qdb_find_listed(const QdbVoters *voters, const char *host, uint16_t h
 /* Equal for lists with the same entries in any order; 0 only for the empty list. */
 extern uint64_t qdb_voters_digest(const QdbVoters *voters);
 
-#endif							/* QDB_CORE_ELECTION_VOTER_LIST_H */
+#endif							/* QDB_CORE_BOOTSTRAP_VOTER_LIST_H */

@@ -17,7 +17,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "core/election/voter_plan.h"
+#include "core/bootstrap/voter_plan.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -89,27 +89,6 @@ bool
 qdb_list_denies_vote(const QdbState *state, const QdbVoters *list, const QdbMember *learner)
 {
 	return !is_listed(list, learner) && (!learner->alone || is_complete(state, list));
-}
-
-bool
-qdb_keeps_ca_key(const QdbState *state, const QdbLeaderView *view, const QdbMember *changing)
-{
-	uint32_t	voters = 0;
-	uint32_t	holders = 0;
-	bool		available = false;
-
-	for (uint32_t i = 0; i < state->nmembers; i++)
-	{
-		const QdbMember *member = &state->members[i];
-		const QdbPeerView *peer = qdb_peer_in(view, member->id);
-		bool		has_key = peer != NULL && peer->connected && !peer->lacks_ca_key;
-		bool		votes = (member->role == QDB_ROLE_VOTER) != (member->id == changing->id);
-
-		available = available || has_key;
-		voters += votes;
-		holders += votes && has_key;
-	}
-	return !QDB_KEEPS(QDB_RULE_CA_KEY, available && 2 * holders < voters);
 }
 
 static bool

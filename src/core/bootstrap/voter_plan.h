@@ -11,11 +11,11 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_CORE_ELECTION_VOTER_PLAN_H
-#define QDB_CORE_ELECTION_VOTER_PLAN_H
+#ifndef QDB_CORE_BOOTSTRAP_VOTER_PLAN_H
+#define QDB_CORE_BOOTSTRAP_VOTER_PLAN_H
 
 #include "core/election/failover.h"
-#include "core/election/voter_list.h"
+#include "core/bootstrap/voter_list.h"
 
 typedef struct QdbListStep
 {
@@ -42,14 +42,6 @@ extern bool qdb_list_in_force(const QdbState *state, const QdbLeaderView *view, 
 /* Must this learner not become a voter? */
 extern bool qdb_list_denies_vote(const QdbState *state, const QdbVoters *list, const QdbMember *learner);
 
-/*
- * If this member gains or loses its vote, will every majority of the voters
- * include one that has the key of the built-in CA?  A majority without the key
- * could not admit members.  Also true if waiting would not help, because no
- * reachable member has the key.  This applies to clusters without a list too.
- */
-extern bool qdb_keeps_ca_key(const QdbState *state, const QdbLeaderView *view, const QdbMember *changing);
-
 /* The next step toward the listed voters.  Returns false if there is none now. */
 extern bool qdb_follow_list(const QdbState *state, const QdbLeaderView *view, const QdbVoters *list,
 							QdbListStep *step);
@@ -71,4 +63,4 @@ extern const QdbMember *qdb_longest_absent(const QdbState *state, const QdbLeade
 extern bool qdb_role_contradicts_list(const QdbVoters *list, const QdbMember *member, int role,
 									  char *why, char *hint);
 
-#endif							/* QDB_CORE_ELECTION_VOTER_PLAN_H */
+#endif							/* QDB_CORE_BOOTSTRAP_VOTER_PLAN_H */

@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #include "core/election/membership.h"
+#include "core/rules.h"
 #include "core/state/state_internal.h"
 #include "core/state/input.h"
 
@@ -22,6 +23,27 @@ qdb_same_address(const QdbMember *a, const QdbMember *b)
 {
 	return qdb_same_word(a->host, b->host) && a->raft_port == b->raft_port &&
 		a->replication_port == b->replication_port && a->http_port == b->http_port;
+}
+
+bool
+qdb_keeps_ca_key(const QdbState *state, const QdbLeaderView *view, const QdbMember *changing)
+{
+	uint32_t	voters = 0;
+	uint32_t	holders = 0;
+	bool		available = false;
+
+	for (uint32_t i = 0; i < state->nmembers; i++)
+	{
+		const QdbMember *member = &state->members[i];
+		const QdbPeerView *peer = qdb_peer_in(view, member->id);
+		bool		has_key = peer != NULL && peer->connected && !peer->lacks_ca_key;
+		bool		votes = (member->role == QDB_ROLE_VOTER) != (member->id == changing->id);
+
+		available = available || has_key;
+		voters += votes;
+		holders += votes && has_key;
+	}
+	return !QDB_KEEPS(QDB_RULE_CA_KEY, available && 2 * holders < voters);
 }
 
 bool

@@ -38,6 +38,14 @@ extern QdbResult qdb_judge_replacement(const QdbState *state, const QdbLeaderVie
 /* Are the connected voters other than this member (0: none) a majority? */
 extern bool qdb_has_majority_without(const QdbState *state, const QdbLeaderView *view, uint64_t member);
 
+/*
+ * If this member gains or loses its vote, will every majority of the voters
+ * include one that has the key of the built-in CA?  A majority without the key
+ * could not admit members.  Also true if waiting would not help, because no
+ * reachable member has the key.
+ */
+extern bool qdb_keeps_ca_key(const QdbState *state, const QdbLeaderView *view, const QdbMember *changing);
+
 /* Can this refusal end without an operator? */
 extern bool qdb_replacement_may_follow(QdbResult result);
 

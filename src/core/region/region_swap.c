@@ -23,7 +23,7 @@
 #include <string.h>
 
 #include "core/rules.h"
-#include "core/election/voter_plan.h"
+#include "core/election/replace.h"
 
 #define MAX_SWITCHOVERS		3	/* each attempt can pause writes */
 #define SWITCHOVER_RETRY_US	INT64_C(500000)

@@ -8,7 +8,7 @@
 #ifndef QDB_CORE_REGION_STATE_SWAP_H
 #define QDB_CORE_REGION_STATE_SWAP_H
 
-#include "core/election/voter_list.h"
+#include "core/bootstrap/voter_list.h"
 #include "core/state/typed_command.h"
 
 /* Begins or reverses a swap. */
