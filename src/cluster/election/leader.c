@@ -243,7 +243,8 @@ propose_action(const QdbAction *action)
 			strlcpy(command.node, member_name(action->grant.holder), sizeof(command.node));
 			break;
 		case QDB_ACT_PROMOTE_LEARNER:
-			if (member == NULL || qdb_vote_is_denied(member) || QDB_KEEPS(QDB_RULE_SWAP_GIVES_VOTES, state->swap.active))
+			if (member == NULL || qdb_vote_is_denied(member) ||
+				QDB_KEEPS(QDB_RULE_SWAP_GIVES_VOTES, state->swap.active))
 				return;
 			command.type = QDB_CMD_MEMBER_ROLE;
 			command.member = *member;
