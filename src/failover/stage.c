@@ -332,13 +332,3 @@ qdb_stage_commit(QdbStage *stage, const char *also)
 	}
 	pfree(stage);
 }
-
-void
-qdb_stage_discard(QdbStage *stage)
-{
-	if (stage->file != NULL)
-		FreeFile(stage->file);
-	if (!qdb_remove_file(TEMP_JOURNAL))
-		report_error("remove file", TEMP_JOURNAL);
-	pfree(stage);
-}

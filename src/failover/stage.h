@@ -75,7 +75,6 @@ extern void qdb_stage_commit(QdbStage *stage, const char *also);
 extern void qdb_stage_sync_tree(const char *path, uint64 *synced);
 
 /* Gives the plan up; what lies in the stage is left for qdb_stage_clear. */
-extern void qdb_stage_discard(QdbStage *stage);
 
 /*
  * ERROR where the disk has no room for so many bytes more and for what the running server writes:

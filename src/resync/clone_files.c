@@ -53,8 +53,6 @@ typedef struct FileSink
 {
 	QdbClone   *clone;
 	FILE	   *relations;		/* first attempt: list of relations */
-	bool		want_files;		/* this pass asks for the files, not the
-								 * folders */
 	SpaceNeed	needs[MAX_SPACES];
 	int			nneeds;
 	StringInfoData files;		/* encoded FILE entries of this attempt */

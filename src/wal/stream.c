@@ -76,18 +76,6 @@ qdb_stream_close(QdbStream *stream, const char *why)
 	stream->walsnd = -1;
 }
 
-bool
-qdb_stream_has_member(uint64 member, const QdbStream *except)
-{
-	for (int i = 0; i < qdb_nstreams; i++)
-	{
-		if (&qdb_streams[i] != except && qdb_streams[i].channel != NULL &&
-			qdb_streams[i].member == member)
-			return true;
-	}
-	return false;
-}
-
 void
 qdb_stream_refuse(QdbStream *stream, bool retry, const char *fmt,...)
 {

@@ -345,16 +345,6 @@ qdb_get_u8(QdbReader *r)
 	return (uint8_t) get_integer(r, 1);
 }
 
-bool
-qdb_get_bool(QdbReader *r)
-{
-	uint8_t		v = qdb_get_u8(r);
-
-	if (v > 1)
-		r->failed = true;
-	return v == 1;
-}
-
 uint16_t
 qdb_get_u16(QdbReader *r)
 {
