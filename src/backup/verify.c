@@ -58,13 +58,11 @@ QdbVerified
 qdb_load_verified(void)
 {
 	QdbVerified stored = {0};
-	char		text[256] = "";
 	long long	success;
 	long long	failure;
 	char		cluster[64];
 
-	if (qdb_read_file(VERIFIED_PATH, text, sizeof(text) - 1) > 0 &&
-		sscanf(text, TIMES "cluster=%63s", &success, &failure, cluster) == 3 &&
+	if (qdb_scan_file(VERIFIED_PATH, false, TIMES "cluster=%63s", &success, &failure, cluster) == 3 &&
 		strcmp(cluster, qdb_shared->identity.cluster_id) == 0)
 		stored = (QdbVerified) {success, failure};
 	return stored;

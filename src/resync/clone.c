@@ -25,6 +25,7 @@
 #include "access/xlog.h"
 #include "catalog/catalog.h"
 #include "catalog/catversion.h"
+#include "base/datadir/file.h"
 #include "base/settings/bootstrap_settings.h"
 #include "base/status.h"
 #include "core/election/witness.h"
@@ -135,21 +136,15 @@ load_state(QdbCloneState *state)
 {
 	char		id[BOOT_ID_SIZE];
 	char		saved[BOOT_ID_SIZE];
-	char		line[512] = "";
-	FILE	   *file = AllocateFile(QDB_CLONE_STATE, "r");
 
 	memset(state, 0, sizeof(*state));
-	if (file == NULL)
-		return;
 	read_boot_id(id);
-	if (fgets(line, sizeof(line), file) == NULL ||
-		sscanf(line, "format=4 machine=%36s system=%lu timeline=%u redo=%lu checkpoint=%lu "
-			   "total=%lu offset=%lu piece=%lu done=%lu reach_timeline=%u reach=%lu", saved, &state->system_identifier,
-			   &state->timeline, &state->redo, &state->checkpoint, &state->bytes_total, &state->offset,
-			   &state->piece, &state->bytes_done, &state->reach_timeline, &state->reach) != 11 ||
-		strcmp(saved, id) != 0)
+	if (qdb_scan_file(QDB_CLONE_STATE, false, "format=4 machine=%36s system=%lu timeline=%u redo=%lu checkpoint=%lu "
+					  "total=%lu offset=%lu piece=%lu done=%lu reach_timeline=%u reach=%lu", saved,
+					  &state->system_identifier, &state->timeline, &state->redo, &state->checkpoint,
+					  &state->bytes_total, &state->offset, &state->piece, &state->bytes_done, &state->reach_timeline,
+					  &state->reach) != 11 || strcmp(saved, id) != 0)
 		memset(state, 0, sizeof(*state));
-	FreeFile(file);
 }
 
 /*

@@ -51,20 +51,6 @@ note_sleep(int code, Datum arg)
 		ereport(LOG, (errcode_for_file_access(), errmsg("[cluster] could not write file \"%s\": %m", SLEPT_PATH)));
 }
 
-static bool
-parse_record(const char *text, uint32 *peers, QdbLeaseRecord *record)
-{
-	unsigned long long member;
-	unsigned long long incarnation;
-	unsigned long long boot;
-	int			leases_over;
-
-	if (sscanf(text, SLEPT_FORMAT, peers, &member, &incarnation, &boot, &leases_over) != 5)
-		return false;
-	*record = (QdbLeaseRecord) {.writer = {member, incarnation, boot},.leases_over = leases_over == 1};
-	return true;
-}
-
 /* A record that outlived this would hide the leases of this process from the next one. */
 static void
 remove_record(void)
@@ -79,17 +65,22 @@ void
 qdb_sleep_return_begin(void)
 {
 	const QdbBoot self = {qdb_co.self.member, qdb_co.self.incarnation, qdb_co.self.boot};
-	char		text[SLEPT_BYTES] = "";
-	ssize_t		length = qdb_read_file(SLEPT_PATH, text, sizeof(text) - 1);
 	QdbLeaseRecord record;
 	uint32		peers;
+	unsigned long long member;
+	unsigned long long incarnation;
+	unsigned long long boot;
+	int			leases_over;
+	int			fields;
 
-	if (length < 0 && errno == ENOENT)
+	fields = qdb_scan_file(SLEPT_PATH, true, SLEPT_FORMAT, &peers, &member, &incarnation, &boot, &leases_over);
+	if (fields < 0 && errno == ENOENT)
 		return;
 	if (QDB_KEEPS(QDB_RULE_RECORD_ONCE, true))
 		remove_record();
-	if (length < 0 || !qdb_text_is_intact(text) || !parse_record(text, &peers, &record))
+	if (fields != 5)
 		return;
+	record = (QdbLeaseRecord) {.writer = {member, incarnation, boot},.leases_over = leases_over == 1};
 	if (qdb_lease_record_is_current(&record, &self))
 		awaited_peers = peers;
 	if (qdb_may_skip_lease_wait(&record, &self))

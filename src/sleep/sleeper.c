@@ -71,12 +71,12 @@ router_active_us(void)
 void
 qdb_sleeper_begin(void)
 {
-	char	   *text = qdb_read_whole_file(RECORD_PATH, NULL);
 	int			record = QDB_NO_WAKE_OWED;
 	unsigned long long epoch = 0;
 	unsigned long long member = 0;
+	int			fields = qdb_scan_file(RECORD_PATH, false, RECORD_FORMAT, &record, &epoch, &member);
 
-	if (text != NULL ? sscanf(text, RECORD_FORMAT, &record, &epoch, &member) != 3 || member != qdb_co.self.member ||
+	if (fields >= 0 ? fields != 3 || member != qdb_co.self.member ||
 		record < QDB_MAY_BE_STOPPED || record > QDB_MAY_BE_INCOMPLETE : errno != ENOENT)
 	{
 		ereport(WARNING, (errmsg("[cluster] ignoring unreadable or invalid file \"%s\"", RECORD_PATH),

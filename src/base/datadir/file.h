@@ -34,6 +34,12 @@ extern ssize_t qdb_read_file(const char *path, void *buf, size_t size);
 /* Returns the palloc'd contents followed by a zero byte, or NULL.  length can be NULL. */
 extern char *qdb_read_whole_file(const char *path, size_t *length);
 
+/*
+ * Reads the "key=value" fields of a state file as sscanf() does, and returns their number.  Returns -1 if the file
+ * could not be read.  If checked is set, a file that qdb_text_is_intact() rejects has no fields.
+ */
+extern int	qdb_scan_file(const char *path, bool checked, const char *format,...) __attribute__((format(scanf, 3, 4)));
+
 /* Creates an empty file unless one exists.  Not durable. */
 extern bool qdb_create_file(const char *path);
 
