@@ -78,23 +78,10 @@ qdb_stage_mkdir(const char *path)
 void
 qdb_stage_text(const char *path, const char *text)
 {
-	size_t		length = strlen(text);
-	int			fd;
-
 	if (!qdb_plan_is_staged(path))
 		elog(ERROR, "path \"%s\" is not in the staging directory", path);
-	fd = OpenTransientFile(path, O_WRONLY | O_CREAT | O_TRUNC | PG_BINARY);
-	if (fd < 0)
-		report_error("create file", path);
-	errno = 0;
-	if (write(fd, text, length) != (ssize_t) length)
-	{
-		if (errno == 0)
-			errno = ENOSPC;
+	if (!qdb_put_file(path, text, strlen(text), false, -1))
 		report_error("write file", path);
-	}
-	if (CloseTransientFile(fd) != 0)
-		report_error("close file", path);
 }
 
 void

@@ -19,6 +19,7 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "common/file_perm.h"
+#include "base/datadir/file.h"
 #include "failover/wal_files.h"
 #include "storage/fd.h"
 
@@ -61,36 +62,15 @@ qdb_place_file(const char *path, const char *content)
 {
 	char		temp[MAXPGPATH];
 	char		directory[MAXPGPATH];
-	size_t		length = strlen(content);
-	int			fd;
-	bool		ok;
 
 	snprintf(temp, sizeof(temp), "%s.qdbtmp", path);
 	directory_of(path, directory);
-	fd = open(temp, O_WRONLY | O_CREAT | O_TRUNC | PG_BINARY | O_CLOEXEC, pg_file_create_mode);
-	ok = fd >= 0;
-	if (ok && length > 0)
-	{
-		ssize_t		written;
-
-		errno = 0;
-		written = write(fd, content, length);
-		ok = written == (ssize_t) length;
-		if (!ok && errno == 0)
-			errno = ENOSPC;
-	}
-	if (ok)
-		ok = pg_fsync(fd) == 0;
-	if (ok)
-		ok = rename(temp, path) == 0;
-	if (!ok)
-		ereport(LOG, (errcode_for_file_access(),
-					  errmsg("[failover] could not write \"%s\": %m", path)));
-	if (fd >= 0)
-		close(fd);
-	if (!ok)
-		(void) unlink(temp);
-	return ok && qdb_fsync_path(directory, true);
+	if (qdb_put_file(temp, content, strlen(content), true, -1) && rename(temp, path) == 0)
+		return qdb_fsync_path(directory, true);
+	ereport(LOG, (errcode_for_file_access(),
+				  errmsg("[failover] could not write \"%s\": %m", path)));
+	(void) unlink(temp);
+	return false;
 }
 
 /* Something in pg_wal changed its name or went, and that may not be on the disk yet. */

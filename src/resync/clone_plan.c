@@ -28,6 +28,7 @@
 #include "catalog/catalog.h"
 #include "catalog/pg_control.h"
 #include "common/file_perm.h"
+#include "base/datadir/file.h"
 #include "resync/clone.h"
 #include "failover/own_wal.h"
 #include "failover/wal_files.h"
@@ -292,16 +293,8 @@ qdb_clone_wal(QdbClone *clone)
 static bool
 write_whole(QdbClone *clone, const char *path, const void *data, size_t length)
 {
-	int			fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | PG_BINARY | O_CLOEXEC, pg_file_create_mode);
-	bool		ok;
-
-	errno = 0;
-	ok = fd >= 0 && write(fd, data, length) == (ssize_t) length;
-	if (!ok)
-		(void) qdb_fetch_fail(clone->fetch, "could not write file \"%s\": %m", path);
-	if (fd >= 0)
-		close(fd);
-	return ok;
+	return qdb_put_file(path, data, length, false, -1) ||
+		qdb_fetch_fail(clone->fetch, "could not write file \"%s\": %m", path);
 }
 
 /* The source's, after all files; recovery is to end where its WAL did. */

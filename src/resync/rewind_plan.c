@@ -21,6 +21,7 @@
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
+#include "base/datadir/file.h"
 #include "resync/rewind.h"
 #include "miscadmin.h"
 #include "storage/fd.h"
@@ -298,7 +299,6 @@ qdb_rewind_control(QdbRewind *rewind)
 		ControlFileData data;
 		char		bytes[PG_CONTROL_FILE_SIZE];
 	}			control;
-	int			fd;
 
 	memset(&control, 0, sizeof(control));
 	qdb_rewind_need(rewind, qdb_fetch_control(rewind->fetch, &control.data));
@@ -317,9 +317,7 @@ qdb_rewind_control(QdbRewind *rewind)
 	INIT_CRC32C(control.data.crc);
 	COMP_CRC32C(control.data.crc, &control.data, offsetof(ControlFileData, crc));
 	FIN_CRC32C(control.data.crc);
-	fd = OpenTransientFile(QDB_REWIND_DIR "/pg_control", O_WRONLY | O_CREAT | O_TRUNC | PG_BINARY);
-	if (fd < 0 || write(fd, &control, sizeof(control)) != sizeof(control))
+	if (!qdb_put_file(QDB_REWIND_DIR "/pg_control", &control, sizeof(control), false, -1))
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not write the control file: %m")));
-	CloseTransientFile(fd);
 	qdb_stage_add_put(rewind->stage, QDB_REWIND_DIR "/pg_control", XLOG_CONTROL_FILE);
 }

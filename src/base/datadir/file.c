@@ -155,7 +155,7 @@ qdb_put_file(const char *path, const void *data, size_t length, bool sync, int m
 	if (fd < 0)
 		return remove_after_failure(path);
 	errno = ENOSPC;				/* for a short write */
-	ok = write(fd, data, length) == (ssize_t) length && (mode < 0 || fchmod(fd, mode) == 0) &&
+	ok = (length == 0 || write(fd, data, length) == (ssize_t) length) && (mode < 0 || fchmod(fd, mode) == 0) &&
 		(!sync || pg_fsync(fd) == 0);
 	return close_file(fd, ok) || remove_after_failure(path);
 }

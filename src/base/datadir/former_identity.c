@@ -50,7 +50,7 @@ qdb_aside_has(const char *file)
 	char		path[MAXPGPATH];
 
 	qdb_aside_path(path, qdb_newest_aside(), file);
-	return qdb_own_file_exists(path);
+	return qdb_name_exists(path);
 }
 
 bool

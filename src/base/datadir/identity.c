@@ -270,20 +270,6 @@ is_original(const char *path, const IdentityFile *file)
 	return now.inode == file->inode && (now.born == file->born || now.born == 0 || file->born == 0);
 }
 
-bool
-qdb_own_file_exists(const char *path)
-{
-	struct stat st;
-
-	if (lstat(path, &st) == 0)
-		return true;
-	if (errno != ENOENT && errno != ENOTDIR)
-		ereport(ERROR,
-				(errcode_for_file_access(),
-				 errmsg("[cluster] could not stat file \"%s\": %m", path)));
-	return false;
-}
-
 /*
  * A label that a base backup has left.  A running server has none, and those that
  * a clone or a rewind puts into place are known by their method.
@@ -292,17 +278,14 @@ bool
 qdb_has_foreign_label(void)
 {
 	char		buf[LABEL_SIZE + 1];
-	int			fd = open(BACKUP_LABEL_FILE, O_RDONLY | PG_BINARY);
-	ssize_t		n;
+	ssize_t		n = qdb_read_file(BACKUP_LABEL_FILE, buf, LABEL_SIZE);
 
-	if (fd < 0 && errno == ENOENT)
+	if (n < 0 && errno == ENOENT)
 		return false;
-	n = fd < 0 ? -1 : read(fd, buf, LABEL_SIZE);
 	if (n < 0)
 		ereport(FATAL,
 				(errcode_for_file_access(),
 				 errmsg("[cluster] could not read file \"%s\": %m", BACKUP_LABEL_FILE)));
-	close(fd);
 	buf[n] = '\0';
 	return strstr(buf, OUR_LABEL) == NULL;
 }
@@ -384,7 +367,7 @@ has_left(void)
 {
 	char		buf[MAX_FILE];
 
-	if (!qdb_own_file_exists(LEFT_PATH) || qdb_read_checked(LEFT_PATH, buf, sizeof(buf)) <= 0)
+	if (!qdb_name_exists(LEFT_PATH) || qdb_read_checked(LEFT_PATH, buf, sizeof(buf)) <= 0)
 		return false;
 	if (strstr(buf, "as=primary") != NULL && ((unlink(STANDBY_SIGNAL_FILE) != 0 && errno != ENOENT) || !sync_directory(".")))
 		ereport(FATAL,
@@ -403,9 +386,9 @@ has_left(void)
 static bool
 is_restored(void)
 {
-	if (!qdb_own_file_exists(RECOVERY_SIGNAL_FILE))
+	if (!qdb_name_exists(RECOVERY_SIGNAL_FILE))
 		return false;
-	if (qdb_own_file_exists(QDB_DIR))
+	if (qdb_name_exists(QDB_DIR))
 	{
 		if ((unlink(STANDBY_SIGNAL_FILE) != 0 && errno != ENOENT) || !sync_directory("."))
 			ereport(FATAL,
@@ -425,7 +408,7 @@ qdb_pending_load(QdbIdentity *identity)
 	int			n = qdb_read_checked(PENDING_PATH, buf, sizeof(buf));
 	IdentityFile file;
 
-	if (n == 0 || qdb_own_file_exists(RECOVERY_SIGNAL_FILE))
+	if (n == 0 || qdb_name_exists(RECOVERY_SIGNAL_FILE))
 		return false;
 	/* A copy of this directory joins nothing (I16). */
 	return n > 0 && parse_identity(buf, identity, &file) &&
@@ -512,7 +495,7 @@ take_pending(void)
 {
 	QdbIdentity identity;
 
-	if (!qdb_own_file_exists(QDB_CLONE_DONE) || !qdb_pending_load(&identity) ||
+	if (!qdb_name_exists(QDB_CLONE_DONE) || !qdb_pending_load(&identity) ||
 		identity.system_identifier != read_system_identifier())
 		return false;
 	if (rename(PENDING_PATH, IDENTITY_PATH) != 0 || !sync_directory(QDB_DIR))
@@ -558,7 +541,7 @@ qdb_identity_load(QdbIdentity *identity)
 	if (n == 0 ? !take_pending() : n == -1 || (n == UNREADABLE && errno == EIO))
 		restore_identity();
 	n = qdb_read_checked(IDENTITY_PATH, buf, sizeof(buf));
-	if (n == 0 && qdb_own_file_exists(QDB_IDENTITY_COPY))
+	if (n == 0 && qdb_name_exists(QDB_IDENTITY_COPY))
 		n = -1;
 	if (n == 0)
 		return false;

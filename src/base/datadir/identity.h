@@ -94,9 +94,6 @@ extern bool qdb_promise_store(uint64 epoch);	/* logs failures */
 extern void qdb_promise_scrub(uint64 epoch);
 extern void qdb_identity_scrub(const QdbIdentity *identity);
 
-/* Does the path exist?  If that cannot be told: ERROR, which is FATAL in the postmaster. */
-extern bool qdb_own_file_exists(const char *path);
-
 /* Only for a node that moves to another cluster, in which it has no vote yet. */
 extern bool qdb_promise_reset(void);	/* logs failures */
 

@@ -10,6 +10,7 @@
 #include <fcntl.h>
 
 #include "base/datadir/damage.h"
+#include "base/datadir/file.h"
 #include "base/datadir/identity_internal.h"
 
 #define REWINDS_PATH	QDB_DIR "/rewinds"
@@ -49,7 +50,7 @@ write_promise_copy(uint64 epoch)
 	int			fd = read_promise(PROMISE_COPY) < 0 ? -1 : open(PROMISE_COPY, O_WRONLY | PG_BINARY);
 
 	n += snprintf(text + n, sizeof(text) - n, "crc=%08x\n", (unsigned int) qdb_crc32c(0, text, n));
-	return (fd >= 0 && qdb_write_and_close(fd, text, n)) || !qdb_own_file_exists(QDB_DIR "/raft") ||
+	return (fd >= 0 && qdb_write_and_close(fd, text, n)) || !qdb_name_exists(QDB_DIR "/raft") ||
 		qdb_write_file(PROMISE_COPY, text, n);
 }
 

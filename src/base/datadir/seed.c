@@ -24,7 +24,7 @@
 bool
 qdb_is_seed(void)
 {
-	return !qdb_shared->member && RecoveryInProgress() && qdb_own_file_exists(SEED_FILE);
+	return !qdb_shared->member && RecoveryInProgress() && qdb_name_exists(SEED_FILE);
 }
 
 bool
@@ -58,19 +58,19 @@ has_only_recovered(void)
 
 	pfree(control);
 	return (state == DB_SHUTDOWNED_IN_RECOVERY || state == DB_IN_ARCHIVE_RECOVERY) &&
-		qdb_own_file_exists(STANDBY_SIGNAL_FILE);
+		qdb_name_exists(STANDBY_SIGNAL_FILE);
 }
 
 bool
 qdb_boot_as_seed(void)
 {
 	/* Only the server that quantadb-backup starts has this setting. */
-	if (qdb_own_file_exists(SEEDING_FILE) && qdb_restore_tablespaces[0] == '\0')
+	if (qdb_name_exists(SEEDING_FILE) && qdb_restore_tablespaces[0] == '\0')
 		ereport(FATAL,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("[cluster] the restore of this data directory was interrupted"),
 				 errhint("Empty the data directory and its tablespaces, and restore the backup again.")));
-	if (!qdb_own_file_exists(SEED_FILE))
+	if (!qdb_name_exists(SEED_FILE))
 		return false;
 	if (has_only_recovered())
 		return true;
