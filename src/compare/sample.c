@@ -22,6 +22,7 @@
 #include "access/slru.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
+#include "base/datadir/file.h"
 #include "repair/repair.h"
 #include "server/files.h"
 #include "server/stored.h"
@@ -71,13 +72,9 @@ read_block(const char *path, uint32 block, char *page)
 		if (open_fd < 0)
 			return errno == ENOENT ? READ_NO_FILE : failure(path);
 	}
-	for (ssize_t done = 0, n; done < BLCKSZ; done += n)
-	{
-		n = pg_pread(open_fd, page + done, BLCKSZ - done, (off_t) block * BLCKSZ + done);
-		if (n <= 0)
-			return n == 0 ? READ_PAST_END : failure(path);
-	}
-	return READ_DONE;
+	if (qdb_read_range(open_fd, page, BLCKSZ, (off_t) block * BLCKSZ) == BLCKSZ)
+		return READ_DONE;
+	return errno == 0 ? READ_PAST_END : failure(path);
 }
 
 static bool

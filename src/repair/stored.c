@@ -21,6 +21,7 @@
 #include "storage/proc.h"
 
 #include "base/datadir/damage.h"
+#include "base/datadir/file.h"
 #include "server/buffer_table.h"
 #include "server/files.h"
 #include "server/hooks.h"
@@ -171,24 +172,17 @@ qdb_read_pages(const QdbPageId *first, int count, bool direct, char **bytes)
 {
 	static char space[(QDB_CHECK_BLOCKS + 1) * BLCKSZ];
 	int			fd = BasicOpenFile(qdb_page_path(first), O_RDONLY | PG_BINARY | (direct ? PG_O_DIRECT : 0));
-	ssize_t		wanted = (ssize_t) count * BLCKSZ;
 	ssize_t		done = 0;
-	ssize_t		n = -1;
 
 	*bytes = (char *) TYPEALIGN(BLCKSZ, space);
-	while (fd >= 0 && done < wanted)
-	{
-		n = pg_pread(fd, *bytes + done, wanted - done, offset_of(first) + done);
-		if (n > 0)
-			done += n;
-		else if (n == 0 || errno != EINTR)
-			break;
-	}
 	if (fd >= 0)
+	{
+		done = qdb_read_range(fd, *bytes, (size_t) count * BLCKSZ, offset_of(first));
 		close_keeping_errno(fd);
-	if (n < 0 && direct && errno == EINVAL)
+	}
+	if (direct && errno == EINVAL)
 		return qdb_read_pages(first, count, false, bytes);
-	return n < 0 ? -1 : done;
+	return errno != 0 ? -1 : done;
 }
 
 static void

@@ -19,6 +19,7 @@
 #include "storage/fd.h"
 
 #include "base/base.h"
+#include "base/datadir/file.h"
 #include "wal/messages.h"
 #include "wal/segments.h"
 
@@ -50,23 +51,16 @@ size_t
 qdb_read_segment(TimeLineID timeline, XLogRecPtr start, void *buffer, size_t length)
 {
 	char		path[MAXPGPATH];
-	size_t		done = 0;
-	int			failure = 0;
+	size_t		done;
+	int			failure;
 	int			fd;
 
 	XLogFilePath(path, timeline, start / wal_segment_size, wal_segment_size);
 	fd = BasicOpenFile(path, O_RDONLY | PG_BINARY);
 	if (fd < 0)
 		return 0;
-	while (done < length && failure == 0)
-	{
-		ssize_t		n = pg_pread(fd, (char *) buffer + done, length - done, start % wal_segment_size + done);
-
-		if (n > 0)
-			done += n;
-		else if (n == 0 || errno != EINTR)
-			failure = n == 0 ? ENODATA : errno;
-	}
+	done = qdb_read_range(fd, buffer, length, start % wal_segment_size);
+	failure = done < length && errno == 0 ? ENODATA : errno;
 	close(fd);
 	errno = failure;
 	return done;

@@ -89,6 +89,26 @@ qdb_read_file(const char *path, void *buf, size_t size)
 	return close_file(fd, n >= 0 || (errno == EAGAIN && length > 0)) ? (ssize_t) length : -1;
 }
 
+size_t
+qdb_read_range(int fd, void *buf, size_t length, off_t offset)
+{
+	size_t		done = 0;
+
+	while (done < length)
+	{
+		ssize_t		n = pg_pread(fd, (char *) buf + done, length - done, offset + done);
+
+		if (n == 0)
+			break;
+		if (n > 0)
+			done += n;
+		else if (errno != EINTR)
+			return done;
+	}
+	errno = 0;
+	return done;
+}
+
 char *
 qdb_read_whole_file(const char *path, size_t *length)
 {

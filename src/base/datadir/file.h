@@ -31,6 +31,9 @@ extern bool qdb_name_exists(const char *path);
 /* Reads up to size bytes, without waiting for a pipe.  Returns their number, or -1. */
 extern ssize_t qdb_read_file(const char *path, void *buf, size_t size);
 
+/* Returns the number of bytes read.  errno is 0 unless a failure ended the read before the end of the file. */
+extern size_t qdb_read_range(int fd, void *buf, size_t length, off_t offset);
+
 /* Returns the palloc'd contents followed by a zero byte, or NULL.  length can be NULL. */
 extern char *qdb_read_whole_file(const char *path, size_t *length);
 
