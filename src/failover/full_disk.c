@@ -34,11 +34,11 @@
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
 #include "catalog/pg_control.h"
-#include "common/controldata_utils.h"
 #include "miscadmin.h"
 #include "replication/slot.h"
 #include "storage/pmsignal.h"
 
+#include "base/datadir/control_file.h"
 #include "base/datadir/datadir.h"
 #include "base/monitor/vitals.h"
 #include "core/wal/retain.h"
@@ -103,12 +103,9 @@ least_slot_position(bool for_members)
 static XLogRecPtr
 own_redo(void)
 {
-	bool		crc_ok;
-	ControlFileData *control = get_controlfile(DataDir, &crc_ok);
-	XLogRecPtr	redo = crc_ok ? control->checkPointCopy.redo : InvalidXLogRecPtr;
+	ControlFileData control;
 
-	pfree(control);
-	return redo;
+	return qdb_read_control(&control) ? control.checkPointCopy.redo : InvalidXLogRecPtr;
 }
 
 static bool

@@ -12,7 +12,7 @@
 #include "postgres.h"
 
 #include "catalog/pg_control.h"
-#include "common/controldata_utils.h"
+#include "base/datadir/control_file.h"
 #include "failover/failover.h"
 #include "miscadmin.h"
 #include "replication/slot.h"
@@ -26,29 +26,16 @@
 static bool
 read_demand(int32 *wanted)
 {
-	MemoryContext old = CurrentMemoryContext;
-	ControlFileData *volatile control = NULL;
-	bool		crc_ok = false;
+	ControlFileData control;
 
-	PG_TRY();
-	{
-		control = get_controlfile(DataDir, &crc_ok);
-	}
-	PG_CATCH();
-	{
-		MemoryContextSwitchTo(old);
-		FlushErrorState();
-	}
-	PG_END_TRY();
-	if (control == NULL)
+	if (!qdb_try_read_control(&control))
 		return false;
-	wanted[0] = control->MaxConnections;
-	wanted[1] = control->max_worker_processes;
-	wanted[2] = control->max_wal_senders;
-	wanted[3] = control->max_prepared_xacts;
-	wanted[4] = control->max_locks_per_xact;
-	pfree(control);
-	return crc_ok;
+	wanted[0] = control.MaxConnections;
+	wanted[1] = control.max_worker_processes;
+	wanted[2] = control.max_wal_senders;
+	wanted[3] = control.max_prepared_xacts;
+	wanted[4] = control.max_locks_per_xact;
+	return true;
 }
 
 bool

@@ -34,11 +34,11 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "catalog/pg_control.h"
-#include "common/controldata_utils.h"
 #include "miscadmin.h"
 #include "storage/fd.h"
 #include "storage/lwlock.h"
 
+#include "base/datadir/control_file.h"
 #include "failover/failover.h"
 #include "server/hooks.h"
 
@@ -62,20 +62,17 @@ static TransactionId checkpoint_next_xid = InvalidTransactionId;
 static FullTransactionId
 starting_next_xid(void)
 {
-	ControlFileData *control;
-	FullTransactionId next_xid;
+	ControlFileData control;
 	bool		crc_ok;
 
 	LWLockAcquire(ControlFileLock, LW_SHARED);
-	control = get_controlfile(DataDir, &crc_ok);
+	crc_ok = qdb_read_control(&control);
 	LWLockRelease(ControlFileLock);
 	if (!crc_ok)
 		ereport(FATAL,
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("[failover] incorrect checksum in control file")));
-	next_xid = control->checkPointCopy.nextXid;
-	pfree(control);
-	return next_xid;
+	return control.checkPointCopy.nextXid;
 }
 
 /* Before PostgreSQL 17 the names have 8 digits, and the server removes these files correctly. */

@@ -21,10 +21,10 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
+#include "base/datadir/control_file.h"
 #include "base/datadir/damage.h"
 #include "base/datadir/floor.h"
 #include "catalog/pg_control.h"
-#include "common/controldata_utils.h"
 #include "failover/failover.h"
 #include "failover/lost.h"
 #include "failover/wal_files.h"
@@ -433,19 +433,14 @@ trim_file(const char *path, TimeLineID timeline, XLogSegNo segno, bool history, 
 static XLogRecPtr
 bound_upto(TimeLineID *timeline)
 {
-	ControlFileData *control;
-	XLogRecPtr	upto;
-	bool		crc_ok;
+	ControlFileData control;
 
 	if (!qdb_is_witness())
 		return GetCurrentReplayRecPtr(timeline);
-	control = get_controlfile(DataDir, &crc_ok);
-	if (!crc_ok)
+	if (!qdb_read_control(&control))
 		ereport(ERROR, (errmsg("incorrect checksum in control file")));
-	*timeline = control->minRecoveryPointTLI;
-	upto = control->minRecoveryPoint;
-	pfree(control);
-	return upto;
+	*timeline = control.minRecoveryPointTLI;
+	return control.minRecoveryPoint;
 }
 
 /*

@@ -28,6 +28,7 @@
 #include "catalog/catalog.h"
 #include "catalog/pg_control.h"
 #include "common/file_perm.h"
+#include "base/datadir/control_file.h"
 #include "base/datadir/file.h"
 #include "resync/clone.h"
 #include "failover/own_wal.h"
@@ -301,11 +302,7 @@ write_whole(QdbClone *clone, const char *path, const void *data, size_t length)
 bool
 qdb_clone_control(QdbClone *clone)
 {
-	union
-	{
-		ControlFileData data;
-		char		bytes[PG_CONTROL_FILE_SIZE];
-	}			control;
+	QdbControlImage control;
 	char		label[1024];
 	char		name[MAXFNAMELEN];
 	XLogSegNo	segno;
@@ -328,9 +325,7 @@ qdb_clone_control(QdbClone *clone)
 	control.data.backupStartPoint = InvalidXLogRecPtr;
 	control.data.backupEndPoint = InvalidXLogRecPtr;
 	control.data.backupEndRequired = false;
-	INIT_CRC32C(control.data.crc);
-	COMP_CRC32C(control.data.crc, &control.data, offsetof(ControlFileData, crc));
-	FIN_CRC32C(control.data.crc);
+	control.data.crc = qdb_control_checksum(&control.data);
 
 	XLByteToSeg(clone->state.redo, segno, wal_segment_size);
 	XLogFileName(name, clone->state.timeline, segno, wal_segment_size);

@@ -17,7 +17,7 @@
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
-#include "common/controldata_utils.h"
+#include "base/datadir/control_file.h"
 #include "failover/failover.h"
 #include "resync/rewind.h"
 #include "miscadmin.h"
@@ -49,13 +49,8 @@ qdb_rewind_need(QdbRewind *rewind, bool ok)
 static void
 read_own_control(QdbRewind *rewind)
 {
-	bool		crc_ok;
-	ControlFileData *control = get_controlfile(DataDir, &crc_ok);
-
-	if (!crc_ok)
+	if (!qdb_read_control(&rewind->own))
 		ereport(ERROR, (errcode(ERRCODE_DATA_CORRUPTED), errmsg("could not read the control file")));
-	rewind->own = *control;
-	pfree(control);
 	/* postgres.md 18: without them a page may differ and no record says so. */
 	if (!rewind->own.wal_log_hints && rewind->own.data_checksum_version == 0)
 		qdb_rewind_impossible("neither wal_log_hints nor data checksums were enabled on this node; wal_log_hints takes effect when it restarts as a cluster member");

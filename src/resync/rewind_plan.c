@@ -21,6 +21,7 @@
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
+#include "base/datadir/control_file.h"
 #include "base/datadir/file.h"
 #include "resync/rewind.h"
 #include "miscadmin.h"
@@ -294,11 +295,7 @@ qdb_rewind_wal(QdbRewind *rewind)
 void
 qdb_rewind_control(QdbRewind *rewind)
 {
-	union
-	{
-		ControlFileData data;
-		char		bytes[PG_CONTROL_FILE_SIZE];
-	}			control;
+	QdbControlImage control;
 
 	memset(&control, 0, sizeof(control));
 	qdb_rewind_need(rewind, qdb_fetch_control(rewind->fetch, &control.data));
@@ -314,9 +311,7 @@ qdb_rewind_control(QdbRewind *rewind)
 	control.data.backupStartPoint = rewind->checkpoint.redo;
 	control.data.backupEndPoint = rewind->min_recovery;
 	control.data.backupEndRequired = false;
-	INIT_CRC32C(control.data.crc);
-	COMP_CRC32C(control.data.crc, &control.data, offsetof(ControlFileData, crc));
-	FIN_CRC32C(control.data.crc);
+	control.data.crc = qdb_control_checksum(&control.data);
 	if (!qdb_put_file(QDB_REWIND_DIR "/pg_control", &control, sizeof(control), false, -1))
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not write the control file: %m")));
 	qdb_stage_add_put(rewind->stage, QDB_REWIND_DIR "/pg_control", XLOG_CONTROL_FILE);

@@ -30,11 +30,8 @@ is_named(const char *path, const char *name)
 static bool
 has_crc_at(const uint8 *data, uint32 offset)
 {
-	pg_crc32c	crc;
+	uint32		crc = qdb_crc32c(0, data, offset);
 
-	INIT_CRC32C(crc);
-	COMP_CRC32C(crc, data, offset);
-	FIN_CRC32C(crc);
 	return memcmp(&crc, data + offset, sizeof(crc)) == 0;
 }
 

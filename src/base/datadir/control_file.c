@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * control_file.c
- *		Repair of pg_control while the server runs.
+ *		Reading of pg_control, and its repair while the server runs.
  *
  * PostgreSQL reads the file at each start and crash restart, before any of our code can run.  In between, the copy in
  * shared memory is authoritative, and has the checksum of the last write.
@@ -15,7 +15,8 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
-#include "catalog/pg_control.h"
+#include "common/controldata_utils.h"
+#include "miscadmin.h"
 #include "storage/fd.h"
 #include "storage/lwlock.h"
 
@@ -23,46 +24,54 @@
 #include "base/datadir/damage.h"
 #include "base/datadir/file.h"
 #include "base/settings/limit_change.h"
+#include "core/wire/frame.h"
 
 /* Not in "global", where pg_checksums would reject a leftover. */
 #define NEW_FILE	QDB_DIR "/pg_control.new"
 
-typedef union ControlImage
+pg_crc32c
+qdb_control_checksum(const ControlFileData *control)
 {
-	ControlFileData data;
-	char		bytes[PG_CONTROL_FILE_SIZE];
-} ControlImage;
+	return qdb_crc32c(0, control, offsetof(ControlFileData, crc));
+}
 
-static pg_crc32c
-checksum(const ControlFileData *control)
+bool
+qdb_read_control(ControlFileData *control)
 {
-	pg_crc32c	crc;
+	bool		crc_ok;
+	ControlFileData *found = get_controlfile(DataDir, &crc_ok);
 
-	INIT_CRC32C(crc);
-	COMP_CRC32C(crc, control, offsetof(ControlFileData, crc));
-	FIN_CRC32C(crc);
-	return crc;
+	*control = *found;
+	pfree(found);
+	return crc_ok;
+}
+
+bool
+qdb_try_read_control(ControlFileData *control)
+{
+	return qdb_read_file(XLOG_CONTROL_FILE, control, sizeof(*control)) == sizeof(*control) &&
+		control->crc == qdb_control_checksum(control);
 }
 
 /* Without ControlFileLock, a concurrent write can look like damage. */
 static bool
 is_damaged(const volatile ControlFileData *shared)
 {
-	ControlImage file;
+	QdbControlImage file;
 	ssize_t		length = qdb_read_file(XLOG_CONTROL_FILE, &file, sizeof(file));
 
 	if (length < 0)
 		return errno == ENOENT || errno == EIO || errno == EBADMSG || errno == EUCLEAN;
-	return length != sizeof(file) || file.data.crc != checksum(&file.data) || file.data.crc != shared->crc;
+	return length != sizeof(file) || file.data.crc != qdb_control_checksum(&file.data) || file.data.crc != shared->crc;
 }
 
 /* A new file avoids a bad sector.  Unlike update_controlfile(), a failure does not cause a crash restart. */
 static bool
 rewrite(ControlFileData *shared)
 {
-	ControlImage image;
+	QdbControlImage image;
 
-	shared->crc = checksum(shared);
+	shared->crc = qdb_control_checksum(shared);
 	memset(&image, 0, sizeof(image));
 	memcpy(&image.data, shared, sizeof(*shared));
 	if (!qdb_write_file(NEW_FILE, &image, sizeof(image)))

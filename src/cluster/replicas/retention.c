@@ -20,7 +20,7 @@
 
 #include "access/xlog.h"
 #include "catalog/pg_control.h"
-#include "common/controldata_utils.h"
+#include "base/datadir/control_file.h"
 #include "core/wal/retain.h"
 #include "core/election/witness.h"
 #include "miscadmin.h"
@@ -39,27 +39,14 @@ qdb_own_redo(void)
 {
 	static XLogRecPtr redo = InvalidXLogRecPtr;
 	static int64 next_us = 0;
-	MemoryContext old = CurrentMemoryContext;
+	ControlFileData control;
 
 	if (qdb_co.now_us < next_us)
 		return redo;
 	next_us = qdb_co.now_us + CONTROL_US;
-	PG_TRY();
-	{
-		bool		crc_ok;
-		ControlFileData *control = get_controlfile(DataDir, &crc_ok);
-
-		if (crc_ok)
-			redo = control->checkPointCopy.redo;
-		pfree(control);
-	}
-	PG_CATCH();
-	{
-		/* What was read before still holds. */
-		MemoryContextSwitchTo(old);
-		FlushErrorState();
-	}
-	PG_END_TRY();
+	/* After a failure, what was read before still holds. */
+	if (qdb_try_read_control(&control))
+		redo = control.checkPointCopy.redo;
 	return redo;
 }
 
