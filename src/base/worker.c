@@ -151,6 +151,19 @@ qdb_nap(long ms, uint32 wait_event)
 	CHECK_FOR_INTERRUPTS();
 }
 
+ErrorData *
+qdb_take_error(MemoryContext context)
+{
+	ErrorData  *error;
+
+	MemoryContextSwitchTo(context);
+	error = CopyErrorData();
+	FlushErrorState();
+	if (error->message == NULL)
+		error->message = pstrdup("unknown error");
+	return error;
+}
+
 bool
 qdb_server_is_stopping(void)
 {

@@ -57,6 +57,9 @@ extern bool qdb_worker_shutdown_requested(void);
 /* Sleeps until the latch is set or the time has passed, then checks for interrupts. */
 extern void qdb_nap(long ms, uint32 wait_event);
 
+/* Called in PG_CATCH.  Switches to the context, and moves the error into it.  The message is never NULL. */
+extern ErrorData *qdb_take_error(MemoryContext context);
+
 /* Is the whole server shutting down, as opposed to only this worker? */
 extern bool qdb_server_is_stopping(void);
 

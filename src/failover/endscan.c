@@ -716,12 +716,9 @@ find_end_safely(const QdbState *state, QdbEndOfWal *end, ScanKind kind, char *wh
 	}
 	PG_CATCH();
 	{
-		ErrorData  *error;
+		ErrorData  *error = qdb_take_error(old);
 
-		MemoryContextSwitchTo(old);
-		error = CopyErrorData();
-		FlushErrorState();
-		snprintf(why, QDB_REASON_SIZE, "%s", error->message ? error->message : "out of memory");
+		snprintf(why, QDB_REASON_SIZE, "%s", error->message);
 		FreeErrorData(error);
 		ok = false;
 	}

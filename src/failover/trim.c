@@ -240,14 +240,10 @@ save_before_trim(TrimContext *trim, char *why)
 	}
 	PG_CATCH();
 	{
-		ErrorData  *error;
+		ErrorData  *error = qdb_take_error(context);
 
-		MemoryContextSwitchTo(context);
-		error = CopyErrorData();
-		FlushErrorState();
 		saved = false;
-		snprintf(why, QDB_REASON_SIZE, "could not save diverged WAL: %.150s",
-				 error->message != NULL ? error->message : "out of memory");
+		snprintf(why, QDB_REASON_SIZE, "could not save diverged WAL: %.150s", error->message);
 	}
 	PG_END_TRY();
 	MemoryContextSwitchTo(old);

@@ -466,12 +466,9 @@ guarded_attempt(QdbClone *clone, char *why)
 	}
 	PG_CATCH();
 	{
-		ErrorData  *edata;
+		ErrorData  *edata = qdb_take_error(context);
 
-		MemoryContextSwitchTo(context);
-		edata = CopyErrorData();
-		FlushErrorState();
-		strlcpy(why, edata->message != NULL ? edata->message : "unknown error", QDB_REASON_SIZE);
+		strlcpy(why, edata->message, QDB_REASON_SIZE);
 		/* Patches lie in the data directory; a tablespace may have more room. */
 		clone->whole |= edata->sqlerrcode == ERRCODE_DISK_FULL;
 		/* The staged files may be what is damaged. */

@@ -124,11 +124,8 @@ qdb_clone_save_lost(const QdbClone *clone)
 	}
 	PG_CATCH();
 	{
-		const ErrorData *error;
+		const ErrorData *error = qdb_take_error(context);
 
-		MemoryContextSwitchTo(context);
-		error = CopyErrorData();
-		FlushErrorState();
 		AtEOXact_Files(false);
 		ereport(WARNING, (errmsg("[failover] could not save the WAL that the clone discards: %s", error->message)));
 	}

@@ -265,12 +265,9 @@ qdb_rewind_run(const QdbIdentity *self)
 	}
 	PG_CATCH();
 	{
-		ErrorData  *edata;
+		ErrorData  *edata = qdb_take_error(context);
 
-		MemoryContextSwitchTo(context);
-		edata = CopyErrorData();
-		FlushErrorState();
-		note_failure(edata->message != NULL ? edata->message : "unknown error", edata->sqlerrcode);
+		note_failure(edata->message, edata->sqlerrcode);
 		if (rewind->fetch != NULL)
 			qdb_fetch_close(rewind->fetch);
 		if (edata->sqlerrcode == ERRCODE_DISK_FULL)

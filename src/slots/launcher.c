@@ -181,16 +181,13 @@ qdb_slots_keep(const char *old_cluster_id)
 	}
 	PG_CATCH();
 	{
-		ErrorData  *error;
+		ErrorData  *error = qdb_take_error(context);
 
-		MemoryContextSwitchTo(context);
-		error = CopyErrorData();
-		FlushErrorState();
 		LWLockReleaseAll();
 		AtEOXact_Files(false);
 		ereport(LOG,
 				(errmsg("[replication] could not carry replication slots over to the new cluster: %s",
-						error->message != NULL ? error->message : "unknown error")));
+						error->message)));
 	}
 	PG_END_TRY();
 }

@@ -173,17 +173,14 @@ copy_slot(const ReplicationSlotPersistentData *data, bool missing_only)
 static bool
 note_failure(MemoryContext context, const char *action, const char *name)
 {
-	ErrorData  *error;
+	ErrorData  *error = qdb_take_error(context);
 
-	MemoryContextSwitchTo(context);
-	error = CopyErrorData();
-	FlushErrorState();
 	LWLockReleaseAll();
 	if (MyReplicationSlot != NULL)
 		qdb_clear_slot_owner();
 	ereport(LOG,
 			(errmsg("[replication] could not %s \"%s\": %s", action, name,
-					error->message != NULL ? error->message : "unknown error"),
+					error->message),
 			 error->sqlerrcode == ERRCODE_CONFIGURATION_LIMIT_EXCEEDED ? errhint("Increase max_replication_slots.") : 0,
 			 errhidecontext(true)));
 	return false;

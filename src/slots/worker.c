@@ -48,11 +48,8 @@ guarded_tick(int64 now)
 	}
 	PG_CATCH();
 	{
-		ErrorData  *error;
+		ErrorData  *error = qdb_take_error(TopMemoryContext);
 
-		MemoryContextSwitchTo(TopMemoryContext);
-		error = CopyErrorData();
-		FlushErrorState();
 		LWLockReleaseAll();
 		XLogResetInsertion();
 		AtEOXact_Files(false);
@@ -60,7 +57,7 @@ guarded_tick(int64 now)
 			ReplicationSlotRelease();
 		ereport(LOG,
 				(errmsg("[replication] could not synchronize replication slots to the replicas: %s",
-						error->message != NULL ? error->message : "unknown error"),
+						error->message),
 				 errdetail("After a failover, the slots would be as they were at the last successful synchronization.")));
 		FreeErrorData(error);
 		resume_us = now + RETRY_US;
