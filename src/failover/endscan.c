@@ -184,16 +184,6 @@ is_predecessor(const QdbState *state, TimeLineID timeline, XLogRecPtr prev, XLog
 	return found;
 }
 
-/* Is it the record that makes the bytes from here on count for the grant? */
-static bool
-is_epoch_record(XLogReaderState *reader, const QdbGrant *grant)
-{
-	xl_qdb_epoch record;
-
-	return qdb_read_epoch_record(reader, &record) &&
-		record.timeline == grant->timeline && record.epoch == grant->epoch;
-}
-
 /*
  * Reads from start to the last valid record, or to the epoch record of wanted if that
  * is not NULL; then *found says whether it is there.  Returns the end of
@@ -219,7 +209,7 @@ scan_within(const QdbState *state, TimeLineID timeline, XLogRecPtr start,
 			break;
 		end = reader->EndRecPtr;
 		*budget -= record->xl_tot_len;
-		if (wanted && is_epoch_record(reader, wanted))
+		if (wanted && qdb_begins_epoch(reader, wanted))
 		{
 			*found = true;
 			break;

@@ -85,15 +85,6 @@ begins_timeline(XLogReaderState *reader, const QdbGrant *grant)
 	return info == XLOG_END_OF_RECOVERY && end->ThisTimeLineID == grant->timeline;
 }
 
-static bool
-begins_epoch(XLogReaderState *reader, const QdbGrant *grant)
-{
-	xl_qdb_epoch record;
-
-	return qdb_read_epoch_record(reader, &record) &&
-		record.timeline == grant->timeline && record.epoch == grant->epoch;
-}
-
 /* Searches the records of the grant's timeline that begin at "from", or up to "distance" bytes later. */
 static bool
 has_record(const QdbGrant *grant, XLogRecPtr from, int distance, bool (*matches) (XLogReaderState *, const QdbGrant *))
@@ -134,7 +125,7 @@ follows_grant(const Check *check, const QdbGrant *grant)
 		((grant->opened && grant->holder == qdb_shared->identity.member) ||
 		 (RecoveryInProgress() && qdb_shared->receiver.epoch != 0)))
 		return true;
-	return has_record(grant, grant->fork, wal_segment_size, begins_epoch);
+	return has_record(grant, grant->fork, wal_segment_size, qdb_begins_epoch);
 }
 
 /* ---- repair ---- */

@@ -133,6 +133,15 @@ qdb_wal_reader_free(XLogReaderState *reader)
 	XLogReaderFree(reader);
 }
 
+bool
+qdb_begins_epoch(XLogReaderState *reader, const QdbGrant *grant)
+{
+	xl_qdb_epoch record;
+
+	return qdb_read_epoch_record(reader, &record) &&
+		record.timeline == grant->timeline && record.epoch == grant->epoch;
+}
+
 void
 qdb_raise_read_error(const QdbWalPath *path)
 {

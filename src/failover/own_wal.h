@@ -36,6 +36,9 @@ extern QdbWalPath *qdb_wal_path(const char *folder, const QdbHistory *history, T
 extern XLogReaderState *qdb_wal_reader(QdbWalPath *path);
 extern void qdb_wal_reader_free(XLogReaderState *reader);
 
+/* Is it the record that makes the bytes from here on count for the grant? */
+extern bool qdb_begins_epoch(XLogReaderState *reader, const QdbGrant *grant);
+
 /* A reader also stops if a read fails.  Call this, or check read_error, before taking a stop for the end of WAL. */
 extern void qdb_raise_read_error(const QdbWalPath *path);
 

@@ -74,8 +74,6 @@ extern void qdb_stage_commit(QdbStage *stage, const char *also);
 /* Makes a tree outside of the stage durable, and adds its bytes to *synced. */
 extern void qdb_stage_sync_tree(const char *path, uint64 *synced);
 
-/* Gives the plan up; what lies in the stage is left for qdb_stage_clear. */
-
 /*
  * ERROR where the disk has no room for so many bytes more and for what the running server writes:
  * staged work must not be what fills it.

@@ -463,3 +463,17 @@ qdb_judge_certificate(const QdbState *state, const QdbPeerCert *cert, const char
 		return "the peer's certificate was issued for a different data directory of that member";
 	return NULL;
 }
+
+const char *
+qdb_judge_member(const QdbPeerCert *cert, const char *cluster_id, uint64 id)
+{
+	const QdbMember *member;
+	const char *why = "the node is no longer a cluster member";
+
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	member = qdb_member_by_id(&qdb_shared->state, id);
+	if (member != NULL)
+		why = qdb_judge_certificate(&qdb_shared->state, cert, cluster_id, id, member->incarnation, member->name);
+	LWLockRelease(qdb_shared->state_lock);
+	return why;
+}

@@ -62,6 +62,9 @@ extern bool qdb_tls_read_peer(SSL *ssl, QdbPeerCert *peer);
 extern const char *qdb_judge_certificate(const QdbState *state, const QdbPeerCert *cert, const char *cluster_id,
 										 uint64 member, uint64 incarnation, const char *name);
 
+/* The same for a member of the state in shared memory. */
+extern const char *qdb_judge_member(const QdbPeerCert *cert, const char *cluster_id, uint64 id);
+
 /* The Raft log of this node names a member, which its state may not know yet. */
 extern void qdb_tls_expect(const QdbMember *member);
 

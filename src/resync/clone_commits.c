@@ -16,6 +16,7 @@
 #include "access/transam.h"
 #include "access/xlog_internal.h"
 
+#include "base/datadir/control_file.h"
 #include "base/datadir/file.h"
 #include "resync/referee.h"
 #include "resync/small_files.h"
@@ -60,9 +61,7 @@ read_own_range(Copy *copy, uint64 system_identifier)
 {
 	ControlFileData control;
 
-	if (qdb_read_file(XLOG_CONTROL_FILE, &control, sizeof(control)) == sizeof(control) &&
-		qdb_crc32c(0, (uint8 *) &control, offsetof(ControlFileData, crc)) == control.crc &&
-		control.system_identifier == system_identifier)
+	if (qdb_try_read_control(&control) && control.system_identifier == system_identifier)
 		set_range(copy, &control);
 }
 

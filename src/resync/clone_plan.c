@@ -347,21 +347,14 @@ static void
 visit_files(QdbStage *stage, const char *path, NameVisit visit)
 {
 	DIR		   *dir = AllocateDir(path);
-	struct dirent *entry;
+	char		child[MAXPGPATH];
+	struct stat st;
+	const char *name;
 
-	while ((entry = ReadDir(dir, path)) != NULL)
+	while ((name = qdb_next_child(dir, path, child, &st)) != NULL)
 	{
-		char		child[MAXPGPATH];
-		struct stat st;
-
-		snprintf(child, sizeof(child), "%s/%s", path, entry->d_name);
-		if (lstat(child, &st) != 0)
-		{
-			if (errno != ENOENT)
-				ereport(ERROR, (errcode_for_file_access(), errmsg("could not stat file \"%s\": %m", child)));
-		}
-		else if (S_ISREG(st.st_mode))
-			visit(stage, entry->d_name);
+		if (S_ISREG(st.st_mode))
+			visit(stage, name);
 	}
 	FreeDir(dir);
 }

@@ -182,15 +182,8 @@ read_greeting(QdbFetch *fetch, const QdbFrame *frame, QdbFilesWelcome *welcome, 
 static bool
 is_source(QdbFetch *fetch, uint64 source, const QdbFilesHello *hello)
 {
-	const QdbMember *member;
-	const char *complaint = "the node is no longer a cluster member";
+	const char *complaint = qdb_judge_member(qdb_channel_peer(fetch->channel), hello->cluster_id, source);
 
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	member = qdb_member_by_id(&qdb_shared->state, source);
-	if (member != NULL)
-		complaint = qdb_judge_certificate(&qdb_shared->state, qdb_channel_peer(fetch->channel),
-										  hello->cluster_id, source, member->incarnation, member->name);
-	LWLockRelease(qdb_shared->state_lock);
 	return complaint == NULL || qdb_fetch_fail(fetch, "%s", complaint);
 }
 

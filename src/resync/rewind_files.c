@@ -24,6 +24,7 @@
 #include "catalog/pg_tablespace_d.h"
 #include "common/file_perm.h"
 #include "common/relpath.h"
+#include "base/datadir/file.h"
 #include "failover/failover.h"
 #include "resync/rewind.h"
 #include "miscadmin.h"
@@ -321,25 +322,13 @@ static void
 remove_extra(FileWork *work, const char *path)
 {
 	DIR		   *dir = AllocateDir(path);
-	struct dirent *entry;
+	char		child[MAXPGPATH];
+	struct stat st;
 
-	while ((entry = ReadDir(dir, path)) != NULL)
+	while (qdb_next_child(dir, path, child, &st) != NULL)
 	{
-		char		child[MAXPGPATH];
-		struct stat st;
-
-		if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-			continue;
-		CHECK_FOR_INTERRUPTS();
-		snprintf(child, sizeof(child), "%s/%s", path, entry->d_name);
 		if (strcmp(child, XLOG_CONTROL_FILE) == 0)
 			continue;
-		if (lstat(child, &st) != 0)
-		{
-			if (errno == ENOENT)
-				continue;
-			report_error("stat file", child);
-		}
 		if (strlen(child) < QDB_SERVED_PATH_SIZE &&
 			hash_search(work->files, child, HASH_FIND, NULL) != NULL)
 		{

@@ -30,7 +30,6 @@
 #include "access/xlogreader.h"
 #include "catalog/pg_authid.h"
 #include "miscadmin.h"
-#include "port/pg_bswap.h"
 #include "replication/decode.h"
 #include "replication/logical.h"
 #include "replication/reorderbuffer.h"
@@ -45,6 +44,7 @@
 #include "utils/timestamp.h"
 #include "utils/wait_event.h"
 
+#include "base/big_endian.h"
 #include "server/hooks.h"
 #include "slots/internal.h"
 #include "server/wait_event.h"
@@ -96,31 +96,14 @@ streams_to_client(void)
 		(MyWalSnd->state == WALSNDSTATE_CATCHUP || MyWalSnd->state == WALSNDSTATE_STREAMING);
 }
 
-static void
-put_position(char *to, XLogRecPtr lsn)
-{
-	uint64		value = pg_hton64(lsn);
-
-	memcpy(to, &value, sizeof(value));
-}
-
-static XLogRecPtr
-get_position(const char *from)
-{
-	uint64		value;
-
-	memcpy(&value, from, sizeof(value));
-	return pg_ntoh64(value);
-}
-
 /* Send a keepalive, because consumers disconnect after wal_receiver_timeout without a message. */
 static void
 send_keepalive(void)
 {
 	char		message[KEEPALIVE_BYTES] = "k";
 
-	put_position(message + 1, known);
-	put_position(message + 9, (uint64) GetCurrentTimestamp());
+	qdb_put_int64(message + 1, known);
+	qdb_put_int64(message + 9, (uint64) GetCurrentTimestamp());
 	server_methods->putmessage_noblock('d', message, sizeof(message));
 	if (server_methods->flush_if_writable() != 0)
 	{
@@ -288,12 +271,12 @@ put_message(char type, const char *s, size_t length)
 		bool		logical = MyReplicationSlot != NULL && SlotIsLogical(MyReplicationSlot);
 
 		if (s[0] == 'w' && length > WAL_HEADER_BYTES && !logical)
-			qdb_await_quorum(get_position(s + 1) + length - WAL_HEADER_BYTES);
+			qdb_await_quorum(qdb_get_int64(s + 1) + length - WAL_HEADER_BYTES);
 		else if (s[0] == 'k' && length == KEEPALIVE_BYTES)
 		{
 			memcpy(keepalive, s, length);
-			put_position(keepalive + 1, Min(get_position(s + 1), qdb_known_quorum()));
-			if (logical && wants_reply(get_position(keepalive + 1)))
+			qdb_put_int64(keepalive + 1, Min(qdb_get_int64(s + 1), qdb_known_quorum()));
+			if (logical && wants_reply(qdb_get_int64(keepalive + 1)))
 				keepalive[KEEPALIVE_BYTES - 1] = 1;
 			s = keepalive;
 		}

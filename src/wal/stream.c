@@ -19,8 +19,8 @@
 #include "access/timeline.h"
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
-#include "port/pg_bswap.h"
 #include "replication/walsender.h"
+#include "base/big_endian.h"
 #include "server/walsender.h"
 #include "storage/fd.h"
 
@@ -410,15 +410,6 @@ handle_start(QdbStream *stream, const QdbFrame *frame)
 		end_timeline(stream);
 }
 
-static uint64
-get_int64(const uint8 *p)
-{
-	uint64		v;
-
-	memcpy(&v, p, sizeof(v));
-	return pg_ntoh64(v);
-}
-
 static void
 handle_reply(QdbStream *stream, const QdbFrame *frame)
 {
@@ -458,9 +449,9 @@ handle_reply(QdbStream *stream, const QdbFrame *frame)
 	}
 
 	/* I3: nothing counts past what was sent or verified here. */
-	stream->write = Max(stream->write, Min(get_int64(reply.raw + 1), limit));
-	stream->flush = Max(stream->flush, Min(get_int64(reply.raw + 9), limit));
-	stream->apply = Max(stream->apply, Min(get_int64(reply.raw + 17), limit));
+	stream->write = Max(stream->write, Min(qdb_get_int64(reply.raw + 1), limit));
+	stream->flush = Max(stream->flush, Min(qdb_get_int64(reply.raw + 9), limit));
+	stream->apply = Max(stream->apply, Min(qdb_get_int64(reply.raw + 17), limit));
 	stream->reply_us = now;
 	qdb_lag_reached(&stream->flush_lag, stream->flush, now);
 	qdb_lag_reached(&stream->apply_lag, stream->apply, now);

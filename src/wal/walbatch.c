@@ -16,10 +16,10 @@
  */
 #include "postgres.h"
 
-#include "port/pg_bswap.h"
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
+#include "base/big_endian.h"
 #include "wal/compress.h"
 #include "wal/streamer.h"
 
@@ -41,15 +41,6 @@ static size_t kept_bytes = 0;
 static XLogRecPtr highest_start = 0;	/* of all frames so far */
 
 static uint8 *plain = NULL;		/* one frame is built here, as it is */
-
-/* walsender's integers are big-endian. */
-static uint8 *
-put_int64(uint8 *p, uint64 v)
-{
-	v = pg_hton64(v);
-	memcpy(p, &v, sizeof(v));
-	return p + sizeof(v);
-}
 
 static uint8 *
 put_u32(uint8 *p, uint32 v)
@@ -77,8 +68,8 @@ qdb_put_keepalive(uint8 *buf, size_t size, XLogRecPtr end, uint8 flags)
 	Assert(size >= QDB_WAL_PREFIX_BYTES + LENGTH_BYTES + KEEPALIVE_BYTES);
 	p = put_u32(p, KEEPALIVE_BYTES);
 	*p++ = 'k';
-	p = put_int64(p, end);
-	p = put_int64(p, GetCurrentTimestamp());
+	p = qdb_put_int64(p, end);
+	p = qdb_put_int64(p, GetCurrentTimestamp());
 	*p++ = flags;
 	return p - buf;
 }
@@ -238,9 +229,9 @@ qdb_get_wal_frame(TimeLineID timeline, XLogRecPtr start, XLogRecPtr upto, char *
 	}
 	p = put_u32(plain + PLAIN_OFFSET, WAL_HEADER_BYTES + (uint32) (end - start));
 	*p++ = 'w';
-	p = put_int64(p, start);
-	p = put_int64(p, upto);
-	p = put_int64(p, GetCurrentTimestamp());
+	p = qdb_put_int64(p, start);
+	p = qdb_put_int64(p, upto);
+	p = qdb_put_int64(p, GetCurrentTimestamp());
 	if (!read_wal(timeline, start, (char *) p, end - start, why))
 		return NULL;
 	p += end - start;

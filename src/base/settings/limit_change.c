@@ -20,6 +20,7 @@
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
 #include "miscadmin.h"
+#include "base/monitor/usage.h"
 #include "server/settings.h"
 #include "storage/fd.h"
 #include "storage/procarray.h"
@@ -143,19 +144,11 @@ count_prepared(void)
 	return n;
 }
 
-static int
-reserved_connections(const char *name)
-{
-	const char *value = GetConfigOption(name, true, false);
-
-	return value != NULL ? atoi(value) : 0;
-}
-
 bool
 qdb_usage_fits_limits(const int32 *limits, char *why)
 {
 	int			sessions = CountDBConnections(InvalidOid);
-	int			reserved = reserved_connections("superuser_reserved_connections") + reserved_connections("reserved_connections");
+	int			reserved = MaxConnections - qdb_connection_limit();
 	int			prepared = count_prepared();
 
 	why[0] = '\0';

@@ -439,14 +439,16 @@ qdb_handover_turn(void)
 	} while (step > before);
 }
 
-/* Can the others choose without this node? */
+/* Are the connected members a majority?  Without this node, that means that they can choose alone. */
 static bool
-others_decide(void)
+has_majority(bool with_self)
 {
 	uint64		ids[QDB_MAX_MEMBERS] = {0};
 	size_t		n = 0;
 
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	if (with_self)
+		ids[n++] = qdb_co.self.member;
+	for (int i = 0; i < QDB_MAX_MEMBERS && n < QDB_MAX_MEMBERS; i++)
 	{
 		const QdbPeer *peer = qdb_mesh_slot(i);
 
@@ -466,7 +468,7 @@ qdb_handover_lingers(void)
 {
 	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
 
-	if (step != STEP_RELEASE || qdb_co.released_epoch != epoch || !others_decide())
+	if (step != STEP_RELEASE || qdb_co.released_epoch != epoch || !has_majority(false))
 		return false;
 	if (released_us == 0)
 	{
@@ -556,18 +558,8 @@ static bool
 is_alone(void)
 {
 	static int64 since_us = 0;
-	uint64		ids[QDB_MAX_MEMBERS];
-	size_t		n = 0;
 
-	ids[n++] = qdb_co.self.member;
-	for (int i = 0; i < QDB_MAX_MEMBERS && n < QDB_MAX_MEMBERS; i++)
-	{
-		const QdbPeer *peer = qdb_mesh_slot(i);
-
-		if (peer->member != 0 && qdb_peer_connected(peer))
-			ids[n++] = peer->member;
-	}
-	if (qdb_is_majority(qdb_co.state, ids, n))
+	if (has_majority(true))
 		since_us = 0;
 	else if (since_us == 0)
 		since_us = qdb_now_us();
@@ -607,7 +599,7 @@ release_seat(bool switches)
 static void
 await_archiver(void)
 {
-	while ((qdb_co.released_epoch == epoch || !others_decide()) && qdb_awaits_archiver())
+	while ((qdb_co.released_epoch == epoch || !has_majority(false)) && qdb_awaits_archiver())
 	{
 		short_turn();
 		qdb_router_state_tick();

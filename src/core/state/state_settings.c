@@ -73,6 +73,21 @@ qdb_is_async(const QdbState *state)
 	return state->settings.async || (state->change_open && state->settings.async_before);
 }
 
+/* Reads a number of at most 32 bits.  Returns the unit that follows it, or NULL. */
+static const char *
+parse_amount(const char *p, uint64_t *n)
+{
+	if (*p < '0' || *p > '9')
+		return NULL;
+	for (*n = 0; *p >= '0' && *p <= '9'; p++)
+	{
+		*n = *n * 10 + (uint64_t) (*p - '0');
+		if (*n > UINT32_MAX)
+			return NULL;
+	}
+	return p + strspn(p, " ");
+}
+
 static bool
 parse_duration(const char *text, uint32_t *ms)
 {
@@ -81,20 +96,10 @@ parse_duration(const char *text, uint32_t *ms)
 		const char *unit;
 		uint64_t	ms;
 	}			units[] = {{"", 1}, {"ms", 1}, {"s", 1000}, {"min", 60000}, {"h", 3600000}};
-	uint64_t	n = 0;
-	const char *p = text;
+	uint64_t	n;
+	const char *p = parse_amount(text, &n);
 
-	if (*p < '0' || *p > '9')
-		return false;
-	for (; *p >= '0' && *p <= '9'; p++)
-	{
-		n = n * 10 + (uint64_t) (*p - '0');
-		if (n > UINT32_MAX)
-			return false;
-	}
-	while (*p == ' ')
-		p++;
-	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
+	for (size_t i = 0; p != NULL && i < sizeof(units) / sizeof(units[0]); i++)
 		if (strcmp(p, units[i].unit) == 0)
 		{
 			n *= units[i].ms;	/* at most 2^32 * 3600000 */
@@ -128,20 +133,10 @@ parse_size(const char *text, uint64_t *bytes)
 		const char *unit;
 		int			shift;
 	}			units[] = {{"", 0}, {"B", 0}, {"kB", 10}, {"MB", 20}, {"GB", 30}, {"TB", 40}};
-	uint64_t	n = 0;
-	const char *p = text;
+	uint64_t	n;
+	const char *p = parse_amount(text, &n);
 
-	if (*p < '0' || *p > '9')
-		return false;
-	for (; *p >= '0' && *p <= '9'; p++)
-	{
-		n = n * 10 + (uint64_t) (*p - '0');
-		if (n > UINT32_MAX)
-			return false;
-	}
-	while (*p == ' ')
-		p++;
-	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
+	for (size_t i = 0; p != NULL && i < sizeof(units) / sizeof(units[0]); i++)
 		if (strcmp(p, units[i].unit) == 0)
 		{
 			*bytes = n << units[i].shift;
