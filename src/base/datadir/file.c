@@ -15,10 +15,6 @@
 #include "miscadmin.h"
 #include "storage/fd.h"
 
-#include "core/wire/text_checksum.h"
-
-#define MAX_STATE_BYTES	512
-
 static QdbPresence
 find_presence(const char *path, bool follow)
 {
@@ -148,23 +144,6 @@ qdb_read_whole_file(const char *path, size_t *length)
 		*length = text.len;
 	errno = error;
 	return error == 0 ? text.data : NULL;
-}
-
-int
-qdb_scan_file(const char *path, bool checked, const char *format,...)
-{
-	char		text[MAX_STATE_BYTES] = "";
-	va_list		arguments;
-	int			fields;
-
-	if (qdb_read_file(path, text, sizeof(text) - 1) < 0)
-		return -1;
-	if (checked && !qdb_text_is_intact(text))
-		return 0;
-	va_start(arguments, format);
-	fields = vsscanf(text, format, arguments);
-	va_end(arguments);
-	return Max(fields, 0);
 }
 
 bool
