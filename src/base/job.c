@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * job.c
- *		Run a shell command under a supervisor process.
+ *		Start programs, and run a shell command under a supervisor process.
  *
  * A worker that is killed cannot clean up, so a supervisor stands between it
  * and the command.  The two share a socket.  When the supervisor reads the end
@@ -47,24 +47,35 @@ close_inherited_files(int keep)
 	qdb_close_from(SOCKET_FD + 1);
 }
 
-static void
-exec_command(const char *command)
+pid_t
+qdb_spawn(const char *const argv[], int death_signal, bool (*prepare) (void))
 {
 	struct sigaction action = {.sa_handler = SIG_DFL};
 	sigset_t	none;
+	pid_t		parent = getpid();
+	pid_t		pid = fork();
 
-	(void) setpgid(0, 0);
-	(void) prctl(PR_SET_PDEATHSIG, SIGKILL);
-	(void) dup2(open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
-
-	/* The logging collector captures only standard error for certain. */
-	(void) dup2(STDERR_FILENO, STDOUT_FILENO);
+	if (pid != 0)
+		return pid;
 	for (int signo = 1; signo < NSIG; signo++)
 		(void) sigaction(signo, &action, NULL);
 	sigemptyset(&none);
 	(void) sigprocmask(SIG_SETMASK, &none, NULL);
-	execl("/bin/sh", "sh", "-c", command, (char *) NULL);
-	_exit(CANNOT_RUN);
+	if (prctl(PR_SET_PDEATHSIG, death_signal) == 0 && getppid() == parent && prepare())
+		execvp(argv[0], (char *const *) argv);
+	dprintf(STDERR_FILENO, "could not start \"%s\": %s\n", argv[0], strerror(errno));
+	_exit(127);
+}
+
+static bool
+prepare_command(void)
+{
+	(void) setpgid(0, 0);
+	(void) dup2(open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
+
+	/* The logging collector captures only standard error for certain. */
+	(void) dup2(STDERR_FILENO, STDOUT_FILENO);
+	return true;
 }
 
 /* Collects the children that have exited.  Returns false if none is left. */
@@ -113,17 +124,16 @@ end_processes(pid_t command, int *status)
 static int
 supervise(const char *command, bool adopts)
 {
+	const char *argv[] = {"/bin/sh", "-c", command, NULL};
 	struct pollfd caller = {.fd = SOCKET_FD,.events = POLLIN};
 	int			status = -1;
 	pid_t		pid;
 
 	(void) setsid();
 	(void) prctl(PR_SET_CHILD_SUBREAPER, adopts ? 1 : 0);
-	pid = fork();
+	pid = qdb_spawn(argv, SIGKILL, prepare_command);
 	if (pid < 0)
 		return W_EXITCODE(CANNOT_RUN, 0);
-	if (pid == 0)
-		exec_command(command);
 
 	/* The child does the same, but may not have run yet when it is signaled. */
 	(void) setpgid(pid, pid);

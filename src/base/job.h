@@ -13,6 +13,13 @@
 
 #include <sys/types.h>
 
+/*
+ * Starts a program with default signal handling, and returns as fork() does in the parent.  The program receives
+ * death_signal, unless that is 0, when the caller exits.  prepare runs in the child and must not call ereport().  If it
+ * returns false or the program cannot be executed, the child exits with status 127.
+ */
+extern pid_t qdb_spawn(const char *const argv[], int death_signal, bool (*prepare) (void));
+
 typedef struct QdbJob
 {
 	pid_t		supervisor;		/* 0: not running */

@@ -15,13 +15,13 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/file.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/datadir/file.h"
+#include "base/job.h"
 #include "common/file_perm.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
@@ -80,6 +80,23 @@ lock_directory(void)
 	return true;
 }
 
+/* Runs in the child process. */
+static bool
+prepare_guest(void)
+{
+	int			passed_socket = fcntl(sockets[1], F_DUPFD, QDB_GUEST_LOCK + 1);
+	int			passed_lock = fcntl(lock, F_DUPFD, QDB_GUEST_LOCK + 1);
+
+	unsetenv("NOTIFY_SOCKET");	/* only the host notifies systemd */
+	if (Logging_collector)
+		(void) setenv(QDB_GUEST_COLLECTED, "1", 1);
+	if (setenv(QDB_GUEST_VARIABLE, ListenAddresses, 1) != 0 || dup2(open(DEVNULL, O_WRONLY), STDOUT_FILENO) < 0 ||
+		dup2(passed_socket, QDB_GUEST_SOCKET) < 0 || dup2(passed_lock, QDB_GUEST_LOCK) < 0)
+		return false;
+	qdb_close_from(QDB_GUEST_LOCK + 1);
+	return true;
+}
+
 /*
  * Start a program, by default from the server's bin directory.  It receives
  * SIGQUIT when this process exits for any reason.
@@ -88,33 +105,12 @@ static pid_t
 spawn(const char *argv[])
 {
 	pid_t		pid;
-	sigset_t	none;
-	int			passed[2];
 
 	if (!is_absolute_path(argv[0]))
 		argv[0] = psprintf("%.*s/%s", (int) (last_dir_separator(my_exec_path) - my_exec_path), my_exec_path, argv[0]);
-	fflush(NULL);
-	if ((pid = fork()) < 0)
+	if ((pid = qdb_spawn(argv, SIGQUIT, prepare_guest)) < 0)
 		ereport(ERROR, (errmsg("[witness] could not start \"%s\": %m", argv[0])));
-	if (pid > 0)
-		return pid;
-	signal(SIGQUIT, SIG_DFL);
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
-	unsetenv("NOTIFY_SOCKET");	/* only the host notifies systemd */
-	if (Logging_collector)
-		(void) setenv(QDB_GUEST_COLLECTED, "1", 1);
-	passed[0] = fcntl(sockets[1], F_DUPFD, QDB_GUEST_LOCK + 1);
-	passed[1] = fcntl(lock, F_DUPFD, QDB_GUEST_LOCK + 1);
-	if (prctl(PR_SET_PDEATHSIG, SIGQUIT) == 0 && getppid() == MyProcPid && setenv(QDB_GUEST_VARIABLE, ListenAddresses, 1) == 0 &&
-		dup2(open(DEVNULL, O_WRONLY), STDOUT_FILENO) >= 0 &&
-		dup2(passed[0], QDB_GUEST_SOCKET) >= 0 && dup2(passed[1], QDB_GUEST_LOCK) >= 0)
-	{
-		qdb_close_from(QDB_GUEST_LOCK + 1);
-		execv(argv[0], (char **) argv);
-	}
-	write_stderr("[witness] could not start \"%s\": %s\n", argv[0], strerror(errno));
-	_exit(127);
+	return pid;
 }
 
 /* QDB_GUEST_NONE is only published after the guest's directory is removed. */

@@ -30,6 +30,7 @@
 #include <unistd.h>
 
 #include "base/datadir/file.h"
+#include "base/job.h"
 #include "common/file_perm.h"
 #include "miscadmin.h"
 #include "storage/fd.h"
@@ -119,23 +120,25 @@ split_name(const char *name, char *source, char *charset)
 	return true;
 }
 
+/* Runs in the child process. */
+static bool
+prepare_localedef(void)
+{
+	int			null = open("/dev/null", O_RDWR);
+
+	(void) dup2(null, STDOUT_FILENO);
+	(void) dup2(null, STDERR_FILENO);
+	return unsetenv("LOCPATH") == 0;
+}
+
 /* Runs localedef without a shell.  Returns true on success. */
 static bool
 run_localedef(const char *source, const char *charset, const char *directory)
 {
+	const char *argv[] = {"localedef", "--no-archive", "-i", source, "-f", charset, directory, NULL};
 	int			status = 0;
-	pid_t		pid = fork();
+	pid_t		pid = qdb_spawn(argv, 0, prepare_localedef);
 
-	if (pid == 0)
-	{
-		int			null = open("/dev/null", O_RDWR);
-
-		(void) dup2(null, STDOUT_FILENO);
-		(void) dup2(null, STDERR_FILENO);
-		unsetenv("LOCPATH");
-		execlp("localedef", "localedef", "--no-archive", "-i", source, "-f", charset, directory, (char *) NULL);
-		_exit(127);
-	}
 	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
 	return pid > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0;
