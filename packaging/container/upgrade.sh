@@ -68,7 +68,9 @@ find_hindrance() {
 }
 
 start_program() {	# options
-	(exec_upgrade --host /tmp --port "$port" --dbname postgres --no-password --max-pause "$max_pause" "$@") 2>"$runtime/upgrade_errors" &
+	: >"$runtime/upgrade_errors"
+	(exec_upgrade --host /tmp --port "$port" --dbname postgres --no-password --max-pause "$max_pause" \
+		--error-file "$runtime/upgrade_errors" "$@") &
 	program=$!
 }
 
@@ -76,8 +78,7 @@ start_program() {	# options
 await_program() {
 	local status=0
 	wait "$program" || status=$?
-	cat "$runtime/upgrade_errors" >&2
-	error=$(sed -nE 's/^quantadb: error: (.*)/\1./p; s/^quantadb: hint: //p' "$runtime/upgrade_errors" | paste -sd ' ')
+	error=$(paste -sd ' ' "$runtime/upgrade_errors")
 	error=${error:-quantadb upgrade exited with status $status.}
 	return $status
 }
@@ -200,7 +201,7 @@ follow_on_witness() {
 
 # A blank server has the old version, until it learns that the cluster has the new one.
 follow_on_other_server() {
-	if [ "$major" != "$new_major" ] && ask_status ".why_not | contains(\"the cluster runs PostgreSQL $new_major,\")" 2>/dev/null; then
+	if [ "$major" != "$new_major" ] && grep -qsx "$new_major" "$cluster_major"; then
 		recreate_if_blank
 	elif [ "$wanted" = 0 ]; then
 		report idle

@@ -16,6 +16,10 @@ upgrade_files=$PGDATA/quantadb/pgsql_tmp_upgrade
 stopped_to_switch=$runtime/stopped_to_switch
 stopped_to_recreate=$runtime/stopped_to_recreate
 
+# /upgrade shows the first file.  The server creates the second one if its version keeps it from joining the cluster.
+upgrade_state=$runtime/upgrade_state
+cluster_major=$upgrade_state.cluster_major
+
 has_two_versions() { [ -n "$new_major" ]; }
 hosts_witness() { grep -qsx format=3 "$guest/quantadb/identity"; }
 hosts_router() { grep -qsx format=4 "$guest/quantadb/identity"; }
@@ -96,8 +100,8 @@ run_server() {	# more options
 	local port status=0
 	has_two_versions || { env -u POSTGRES_PASSWORD postgres "${server_options[@]}" "$@"; return; }
 	port=$(setting port)
-	rm -f "$stopped_to_switch" "$stopped_to_recreate" {/tmp,/var/run/postgresql}/".s.PGSQL.$port.lock"
-	export QUANTADB_UPGRADE_STATE=$runtime/upgrade_state
+	rm -f "$stopped_to_switch" "$stopped_to_recreate" "$cluster_major" {/tmp,/var/run/postgresql}/".s.PGSQL.$port.lock"
+	export QUANTADB_UPGRADE_STATE=$upgrade_state
 	[ -e "$upgrade_files" ] || rm -f "$QUANTADB_UPGRADE_STATE"
 	follow_upgrade "$port" "$(setting quantadb.http_port)" &
 	env -u POSTGRES_PASSWORD postgres "${server_options[@]}" "$@" || status=$?

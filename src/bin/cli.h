@@ -119,6 +119,9 @@ extern void qdb_cli_sleep(int64_t ms);
 extern void qdb_cli_error(const char *format,...) __attribute__((format(printf, 1, 2)));
 extern void qdb_cli_hint(const char *format,...) __attribute__((format(printf, 1, 2)));
 
+/* From now on, also write the first line of each error and hint to this file.  Returns false with errno. */
+extern bool qdb_cli_copy_errors(const char *path);
+
 /* Print a line to standard output at once, without control characters. */
 extern void qdb_cli_say(const char *format,...) __attribute__((format(printf, 1, 2)));
 

@@ -5,6 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,14 +14,34 @@
 
 #include "bin/cli.h"
 
-static void
-__attribute__((format(printf, 2, 0)))
-print_message(const char *kind, const char *format, va_list arguments)
+#define MAX_COPIED_BYTES	2048
+
+static int	error_file = -1;
+
+bool
+qdb_cli_copy_errors(const char *path)
 {
+	error_file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+	return error_file >= 0;
+}
+
+/* "ending" makes the copy a sentence. */
+static void
+__attribute__((format(printf, 3, 0)))
+print_message(const char *kind, const char *ending, const char *format, va_list arguments)
+{
+	char		text[MAX_COPIED_BYTES];
+	va_list		again;
+
+	va_copy(again, arguments);
+	vsnprintf(text, sizeof(text), format, again);
+	va_end(again);
 	fflush(stdout);
 	fprintf(stderr, "quantadb: %s: ", kind);
 	vfprintf(stderr, format, arguments);
 	fputc('\n', stderr);
+	if (error_file >= 0)
+		dprintf(error_file, "%.*s%s\n", (int) strcspn(text, "\n"), text, ending);
 }
 
 void
@@ -29,7 +50,7 @@ qdb_cli_error(const char *format,...)
 	va_list		arguments;
 
 	va_start(arguments, format);
-	print_message("error", format, arguments);
+	print_message("error", ".", format, arguments);
 	va_end(arguments);
 }
 
@@ -39,7 +60,7 @@ qdb_cli_hint(const char *format,...)
 	va_list		arguments;
 
 	va_start(arguments, format);
-	print_message("hint", format, arguments);
+	print_message("hint", "", format, arguments);
 	va_end(arguments);
 }
 

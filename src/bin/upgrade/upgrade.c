@@ -63,6 +63,7 @@ static const QdbCliOption options[] = {
 	{"pgdata", 'D', "DIR", "data directory; needed only if the server is down"},
 	{"stop-command", 0, "COMMAND", "stops the old server (default: pg_ctl)"},
 	{"start-command", 0, "COMMAND", "starts the server of version %v (default: pg_ctl)"},
+	{"error-file", 0, "FILE", "also write errors and hints to this file"},
 	{NULL}
 };
 
@@ -409,7 +410,14 @@ static void
 parse_arguments(void)
 {
 	const char *target = qdb_cli_option("to");
+	const char *error_file = qdb_cli_option("error-file");
 
+	if (error_file != NULL && !qdb_cli_copy_errors(error_file))
+	{
+		qdb_cli_error("could not create file \"%s\": %s", error_file, strerror(errno));
+		exit(QDB_EXIT_UNKNOWN);
+	}
+	qdb_local.max_pause_ms = qdb_cli_duration("max-pause", DEFAULT_PAUSE_MS);
 	for (int major = FIRST_TARGET; major <= LAST_TARGET && target != NULL; major++)
 	{
 		if (strcmp(target, qdb_format("%d", major)) == 0)
@@ -516,10 +524,7 @@ resume(void)
 static QdbExit
 run_upgrade(int count, char **arguments)
 {
-	int64_t		max_pause_ms = qdb_cli_duration("max-pause", DEFAULT_PAUSE_MS);
-
 	qdb_failure_cleanup = clean_up_after_failure;
-	qdb_local.max_pause_ms = max_pause_ms;
 	parse_arguments();
 	set_up_process();
 	qdb_find_new_programs();
@@ -548,7 +553,7 @@ run_upgrade(int count, char **arguments)
 		qdb_upgrade_fail("Replace this member with a new server.", "the cluster was upgraded, but this node no longer has the staged files");
 	if (progress.step != QDB_NOT_STAGED && !is_aborted())
 		resume();
-	else if (!prepare(max_pause_ms))
+	else if (!prepare(qdb_local.max_pause_ms))
 		return QDB_EXIT_OK;
 	attempt = progress.attempt;
 	await_decision();

@@ -54,6 +54,9 @@
 #define QDB_UPGRADE_IMAGE_VARIABLE	"QUANTADB_NEW_MAJOR"
 #define QDB_UPGRADE_STATE_VARIABLE	"QUANTADB_UPGRADE_STATE"
 
+/* Appended to the name of that file.  A server that cannot join for its version writes the cluster's version there. */
+#define QDB_CLUSTER_MAJOR_SUFFIX	".cluster_major"
+
 /*
  * Set if the entrypoint of that image runs the program.  The program creates this
  * file before it stops the old server, and leaves it to the entrypoint to start the new one.

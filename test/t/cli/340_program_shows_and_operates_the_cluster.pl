@@ -40,6 +40,12 @@ subtest 'arguments' => sub {
 	runs(1, [qw(status -d template1)], 3, qr/not installed in this database.*--dbname/s, 'database without the extension');
 	runs(1, [ qw(status --json -h), "$c->{dir}/none" ], 3, qr/\{"health":"unknown"\}\n.*connection to server/s, 'no server');
 	runs(0, [ 'status', '-d', $c->conninfo(2) =~ s/dbname=\S+//r ], '[01]', qr/as seen from n2/, 'connection string');
+
+	my $errors = "$c->{dir}/errors";
+	runs(0, [ qw(upgrade --to 16 --error-file), $errors ], 3, qr/error: cannot upgrade.*hint: /s, 'an error file');
+	like(QuantaCluster::slurp($errors), qr/\Acannot upgrade to version "16"\.\nThis version [^\n]*\.\n\z/,
+		'has the error and the hint as sentences');
+	runs(0, [ qw(upgrade --to 18 --error-file), "$errors/none" ], 3, qr/could not create file/, 'an unusable one');
 };
 
 subtest 'documentation and completion' => sub {
