@@ -48,7 +48,7 @@ close_inherited_files(int keep)
 }
 
 pid_t
-qdb_spawn(const char *const argv[], int death_signal, bool (*prepare) (void))
+qdb_spawn(const char *program, const char *const argv[], int death_signal, bool (*prepare) (void))
 {
 	struct sigaction action = {.sa_handler = SIG_DFL};
 	sigset_t	none;
@@ -62,8 +62,8 @@ qdb_spawn(const char *const argv[], int death_signal, bool (*prepare) (void))
 	sigemptyset(&none);
 	(void) sigprocmask(SIG_SETMASK, &none, NULL);
 	if (prctl(PR_SET_PDEATHSIG, death_signal) == 0 && getppid() == parent && prepare())
-		execvp(argv[0], (char *const *) argv);
-	dprintf(STDERR_FILENO, "could not start \"%s\": %s\n", argv[0], strerror(errno));
+		execvp(program, (char *const *) argv);
+	dprintf(STDERR_FILENO, "could not start \"%s\": %s\n", program, strerror(errno));
 	_exit(127);
 }
 
@@ -124,14 +124,14 @@ end_processes(pid_t command, int *status)
 static int
 supervise(const char *command, bool adopts)
 {
-	const char *argv[] = {"/bin/sh", "-c", command, NULL};
+	const char *argv[] = {"sh", "-c", command, NULL};
 	struct pollfd caller = {.fd = SOCKET_FD,.events = POLLIN};
 	int			status = -1;
 	pid_t		pid;
 
 	(void) setsid();
 	(void) prctl(PR_SET_CHILD_SUBREAPER, adopts ? 1 : 0);
-	pid = qdb_spawn(argv, SIGKILL, prepare_command);
+	pid = qdb_spawn("/bin/sh", argv, SIGKILL, prepare_command);
 	if (pid < 0)
 		return W_EXITCODE(CANNOT_RUN, 0);
 

@@ -18,7 +18,7 @@
  * death_signal, unless that is 0, when the caller exits.  prepare runs in the child and must not call ereport().  If it
  * returns false or the program cannot be executed, the child exits with status 127.
  */
-extern pid_t qdb_spawn(const char *const argv[], int death_signal, bool (*prepare) (void));
+extern pid_t qdb_spawn(const char *program, const char *const argv[], int death_signal, bool (*prepare) (void));
 
 typedef struct QdbJob
 {

@@ -12,6 +12,7 @@
 #include "port/pg_crc32c.h"
 
 #include "base/datadir/file.h"
+#include "core/wire/frame.h"
 #include "resync/small_files.h"
 #include "server/server.h"
 

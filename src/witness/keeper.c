@@ -108,7 +108,7 @@ spawn(const char *argv[])
 
 	if (!is_absolute_path(argv[0]))
 		argv[0] = psprintf("%.*s/%s", (int) (last_dir_separator(my_exec_path) - my_exec_path), my_exec_path, argv[0]);
-	if ((pid = qdb_spawn(argv, SIGQUIT, prepare_guest)) < 0)
+	if ((pid = qdb_spawn(argv[0], argv, SIGQUIT, prepare_guest)) < 0)
 		ereport(ERROR, (errmsg("[witness] could not start \"%s\": %m", argv[0])));
 	return pid;
 }

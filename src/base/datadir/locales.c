@@ -137,7 +137,7 @@ run_localedef(const char *source, const char *charset, const char *directory)
 {
 	const char *argv[] = {"localedef", "--no-archive", "-i", source, "-f", charset, directory, NULL};
 	int			status = 0;
-	pid_t		pid = qdb_spawn(argv, 0, prepare_localedef);
+	pid_t		pid = qdb_spawn(argv[0], argv, 0, prepare_localedef);
 
 	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
