@@ -44,7 +44,7 @@
 #include "utils/timestamp.h"
 #include "utils/wait_event.h"
 
-#include "base/big_endian.h"
+#include "net/big_endian.h"
 #include "server/hooks.h"
 #include "slots/internal.h"
 #include "server/wait_event.h"

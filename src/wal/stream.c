@@ -20,7 +20,7 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "replication/walsender.h"
-#include "base/big_endian.h"
+#include "net/big_endian.h"
 #include "server/walsender.h"
 #include "storage/fd.h"
 

@@ -19,7 +19,7 @@
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
-#include "base/big_endian.h"
+#include "net/big_endian.h"
 #include "wal/compress.h"
 #include "wal/streamer.h"
 

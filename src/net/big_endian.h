@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_BASE_BIG_ENDIAN_H
-#define QDB_BASE_BIG_ENDIAN_H
+#ifndef QDB_NET_BIG_ENDIAN_H
+#define QDB_NET_BIG_ENDIAN_H
 
 #include "port/pg_bswap.h"
 
@@ -28,4 +28,4 @@ qdb_put_int64(void *to, uint64 value)
 	return (uint8 *) to + sizeof(value);
 }
 
-#endif							/* QDB_BASE_BIG_ENDIAN_H */
+#endif							/* QDB_NET_BIG_ENDIAN_H */
