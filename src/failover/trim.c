@@ -21,10 +21,10 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
+#include "base/datadir/control_file.h"
 #include "base/datadir/damage.h"
 #include "base/datadir/floor.h"
 #include "catalog/pg_control.h"
-#include "common/controldata_utils.h"
 #include "failover/failover.h"
 #include "failover/lost.h"
 #include "failover/wal_files.h"
@@ -240,14 +240,10 @@ save_before_trim(TrimContext *trim, char *why)
 	}
 	PG_CATCH();
 	{
-		ErrorData  *error;
+		ErrorData  *error = qdb_take_error(context);
 
-		MemoryContextSwitchTo(context);
-		error = CopyErrorData();
-		FlushErrorState();
 		saved = false;
-		snprintf(why, QDB_REASON_SIZE, "could not save diverged WAL: %.150s",
-				 error->message != NULL ? error->message : "out of memory");
+		snprintf(why, QDB_REASON_SIZE, "could not save diverged WAL: %.150s", error->message);
 	}
 	PG_END_TRY();
 	MemoryContextSwitchTo(old);
@@ -433,19 +429,14 @@ trim_file(const char *path, TimeLineID timeline, XLogSegNo segno, bool history, 
 static XLogRecPtr
 bound_upto(TimeLineID *timeline)
 {
-	ControlFileData *control;
-	XLogRecPtr	upto;
-	bool		crc_ok;
+	ControlFileData control;
 
 	if (!qdb_is_witness())
 		return GetCurrentReplayRecPtr(timeline);
-	control = get_controlfile(DataDir, &crc_ok);
-	if (!crc_ok)
+	if (!qdb_read_control(&control))
 		ereport(ERROR, (errmsg("incorrect checksum in control file")));
-	*timeline = control->minRecoveryPointTLI;
-	upto = control->minRecoveryPoint;
-	pfree(control);
-	return upto;
+	*timeline = control.minRecoveryPointTLI;
+	return control.minRecoveryPoint;
 }
 
 /*

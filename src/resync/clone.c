@@ -26,6 +26,7 @@
 #include "catalog/catalog.h"
 #include "catalog/catversion.h"
 #include "base/bootstrap.h"
+#include "base/datadir/file.h"
 #include "base/status.h"
 #include "core/election/witness.h"
 #include "resync/clone.h"
@@ -135,21 +136,15 @@ load_state(QdbCloneState *state)
 {
 	char		id[BOOT_ID_SIZE];
 	char		saved[BOOT_ID_SIZE];
-	char		line[512] = "";
-	FILE	   *file = AllocateFile(QDB_CLONE_STATE, "r");
 
 	memset(state, 0, sizeof(*state));
-	if (file == NULL)
-		return;
 	read_boot_id(id);
-	if (fgets(line, sizeof(line), file) == NULL ||
-		sscanf(line, "format=4 machine=%36s system=%lu timeline=%u redo=%lu checkpoint=%lu "
-			   "total=%lu offset=%lu piece=%lu done=%lu reach_timeline=%u reach=%lu", saved, &state->system_identifier,
-			   &state->timeline, &state->redo, &state->checkpoint, &state->bytes_total, &state->offset,
-			   &state->piece, &state->bytes_done, &state->reach_timeline, &state->reach) != 11 ||
-		strcmp(saved, id) != 0)
+	if (qdb_scan_file(QDB_CLONE_STATE, false, "format=4 machine=%36s system=%lu timeline=%u redo=%lu checkpoint=%lu "
+					  "total=%lu offset=%lu piece=%lu done=%lu reach_timeline=%u reach=%lu", saved,
+					  &state->system_identifier, &state->timeline, &state->redo, &state->checkpoint,
+					  &state->bytes_total, &state->offset, &state->piece, &state->bytes_done, &state->reach_timeline,
+					  &state->reach) != 11 || strcmp(saved, id) != 0)
 		memset(state, 0, sizeof(*state));
-	FreeFile(file);
 }
 
 /*
@@ -471,12 +466,9 @@ guarded_attempt(QdbClone *clone, char *why)
 	}
 	PG_CATCH();
 	{
-		ErrorData  *edata;
+		ErrorData  *edata = qdb_take_error(context);
 
-		MemoryContextSwitchTo(context);
-		edata = CopyErrorData();
-		FlushErrorState();
-		strlcpy(why, edata->message != NULL ? edata->message : "unknown error", QDB_REASON_SIZE);
+		strlcpy(why, edata->message, QDB_REASON_SIZE);
 		/* Patches lie in the data directory; a tablespace may have more room. */
 		clone->whole |= edata->sqlerrcode == ERRCODE_DISK_FULL;
 		/* The staged files may be what is damaged. */

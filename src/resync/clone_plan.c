@@ -28,6 +28,8 @@
 #include "catalog/catalog.h"
 #include "catalog/pg_control.h"
 #include "common/file_perm.h"
+#include "base/datadir/control_file.h"
+#include "base/datadir/file.h"
 #include "resync/clone.h"
 #include "failover/own_wal.h"
 #include "failover/wal_files.h"
@@ -292,27 +294,15 @@ qdb_clone_wal(QdbClone *clone)
 static bool
 write_whole(QdbClone *clone, const char *path, const void *data, size_t length)
 {
-	int			fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | PG_BINARY | O_CLOEXEC, pg_file_create_mode);
-	bool		ok;
-
-	errno = 0;
-	ok = fd >= 0 && write(fd, data, length) == (ssize_t) length;
-	if (!ok)
-		(void) qdb_fetch_fail(clone->fetch, "could not write file \"%s\": %m", path);
-	if (fd >= 0)
-		close(fd);
-	return ok;
+	return qdb_put_file(path, data, length, false, -1) ||
+		qdb_fetch_fail(clone->fetch, "could not write file \"%s\": %m", path);
 }
 
 /* The source's, after all files; recovery is to end where its WAL did. */
 bool
 qdb_clone_control(QdbClone *clone)
 {
-	union
-	{
-		ControlFileData data;
-		char		bytes[PG_CONTROL_FILE_SIZE];
-	}			control;
+	QdbControlImage control;
 	char		label[1024];
 	char		name[MAXFNAMELEN];
 	XLogSegNo	segno;
@@ -335,9 +325,7 @@ qdb_clone_control(QdbClone *clone)
 	control.data.backupStartPoint = InvalidXLogRecPtr;
 	control.data.backupEndPoint = InvalidXLogRecPtr;
 	control.data.backupEndRequired = false;
-	INIT_CRC32C(control.data.crc);
-	COMP_CRC32C(control.data.crc, &control.data, offsetof(ControlFileData, crc));
-	FIN_CRC32C(control.data.crc);
+	control.data.crc = qdb_control_checksum(&control.data);
 
 	XLByteToSeg(clone->state.redo, segno, wal_segment_size);
 	XLogFileName(name, clone->state.timeline, segno, wal_segment_size);
@@ -359,21 +347,14 @@ static void
 visit_files(QdbStage *stage, const char *path, NameVisit visit)
 {
 	DIR		   *dir = AllocateDir(path);
-	struct dirent *entry;
+	char		child[MAXPGPATH];
+	struct stat st;
+	const char *name;
 
-	while ((entry = ReadDir(dir, path)) != NULL)
+	while ((name = qdb_next_child(dir, path, child, &st)) != NULL)
 	{
-		char		child[MAXPGPATH];
-		struct stat st;
-
-		snprintf(child, sizeof(child), "%s/%s", path, entry->d_name);
-		if (lstat(child, &st) != 0)
-		{
-			if (errno != ENOENT)
-				ereport(ERROR, (errcode_for_file_access(), errmsg("could not stat file \"%s\": %m", child)));
-		}
-		else if (S_ISREG(st.st_mode))
-			visit(stage, entry->d_name);
+		if (S_ISREG(st.st_mode))
+			visit(stage, name);
 	}
 	FreeDir(dir);
 }

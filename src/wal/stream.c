@@ -19,8 +19,8 @@
 #include "access/timeline.h"
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
-#include "port/pg_bswap.h"
 #include "replication/walsender.h"
+#include "net/big_endian.h"
 #include "server/walsender.h"
 #include "storage/fd.h"
 
@@ -74,18 +74,6 @@ qdb_stream_close(QdbStream *stream, const char *why)
 	qdb_wait_set_stale = true;
 	memset(stream, 0, sizeof(*stream));
 	stream->walsnd = -1;
-}
-
-bool
-qdb_stream_has_member(uint64 member, const QdbStream *except)
-{
-	for (int i = 0; i < qdb_nstreams; i++)
-	{
-		if (&qdb_streams[i] != except && qdb_streams[i].channel != NULL &&
-			qdb_streams[i].member == member)
-			return true;
-	}
-	return false;
 }
 
 void
@@ -422,15 +410,6 @@ handle_start(QdbStream *stream, const QdbFrame *frame)
 		end_timeline(stream);
 }
 
-static uint64
-get_int64(const uint8 *p)
-{
-	uint64		v;
-
-	memcpy(&v, p, sizeof(v));
-	return pg_ntoh64(v);
-}
-
 static void
 handle_reply(QdbStream *stream, const QdbFrame *frame)
 {
@@ -470,9 +449,9 @@ handle_reply(QdbStream *stream, const QdbFrame *frame)
 	}
 
 	/* I3: nothing counts past what was sent or verified here. */
-	stream->write = Max(stream->write, Min(get_int64(reply.raw + 1), limit));
-	stream->flush = Max(stream->flush, Min(get_int64(reply.raw + 9), limit));
-	stream->apply = Max(stream->apply, Min(get_int64(reply.raw + 17), limit));
+	stream->write = Max(stream->write, Min(qdb_get_int64(reply.raw + 1), limit));
+	stream->flush = Max(stream->flush, Min(qdb_get_int64(reply.raw + 9), limit));
+	stream->apply = Max(stream->apply, Min(qdb_get_int64(reply.raw + 17), limit));
 	stream->reply_us = now;
 	qdb_lag_reached(&stream->flush_lag, stream->flush, now);
 	qdb_lag_reached(&stream->apply_lag, stream->apply, now);

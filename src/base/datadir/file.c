@@ -8,11 +8,11 @@
 #include "base/datadir/file.h"
 
 #include <fcntl.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "lib/stringinfo.h"
+#include "miscadmin.h"
 #include "storage/fd.h"
 
 static QdbPresence
@@ -57,6 +57,25 @@ qdb_name_exists(const char *path)
 	return require_known(qdb_name_presence(path), path);
 }
 
+const char *
+qdb_next_child(DIR *dir, const char *path, char *child, struct stat *status)
+{
+	const struct dirent *entry;
+
+	while ((entry = ReadDir(dir, path)) != NULL)
+	{
+		if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
+			continue;
+		CHECK_FOR_INTERRUPTS();
+		snprintf(child, MAXPGPATH, "%s/%s", path, entry->d_name);
+		if (lstat(child, status) == 0)
+			return entry->d_name;
+		if (errno != ENOENT)
+			ereport(ERROR, (errcode_for_file_access(), errmsg("could not stat file \"%s\": %m", child)));
+	}
+	return NULL;
+}
+
 /* Keeps the errno of an earlier failure. */
 static bool
 close_file(int fd, bool ok)
@@ -83,6 +102,26 @@ qdb_read_file(const char *path, void *buf, size_t size)
 	while (length < size && (n = read(fd, (char *) buf + length, size - length)) > 0)
 		length += n;
 	return close_file(fd, n >= 0 || (errno == EAGAIN && length > 0)) ? (ssize_t) length : -1;
+}
+
+size_t
+qdb_read_range(int fd, void *buf, size_t length, off_t offset)
+{
+	size_t		done = 0;
+
+	while (done < length)
+	{
+		ssize_t		n = pg_pread(fd, (char *) buf + done, length - done, offset + done);
+
+		if (n == 0)
+			break;
+		if (n > 0)
+			done += n;
+		else if (errno != EINTR)
+			return done;
+	}
+	errno = 0;
+	return done;
 }
 
 char *
@@ -134,7 +173,7 @@ qdb_put_file(const char *path, const void *data, size_t length, bool sync, int m
 	if (fd < 0)
 		return remove_after_failure(path);
 	errno = ENOSPC;				/* for a short write */
-	ok = write(fd, data, length) == (ssize_t) length && (mode < 0 || fchmod(fd, mode) == 0) &&
+	ok = (length == 0 || write(fd, data, length) == (ssize_t) length) && (mode < 0 || fchmod(fd, mode) == 0) &&
 		(!sync || pg_fsync(fd) == 0);
 	return close_file(fd, ok) || remove_after_failure(path);
 }

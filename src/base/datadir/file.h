@@ -13,6 +13,9 @@
 
 #include "postgres.h"
 
+#include <dirent.h>
+#include <sys/stat.h>
+
 typedef enum QdbPresence
 {
 	QDB_ABSENT,
@@ -28,11 +31,26 @@ extern QdbPresence qdb_name_presence(const char *path);
 extern bool qdb_file_exists(const char *path);
 extern bool qdb_name_exists(const char *path);
 
+/*
+ * Returns the next name in a directory, or NULL, and fills in its path and the result of lstat().  Skips an entry that
+ * has been removed meanwhile, and raises an error for other failures.  child has MAXPGPATH bytes.
+ */
+extern const char *qdb_next_child(DIR *dir, const char *path, char *child, struct stat *status);
+
 /* Reads up to size bytes, without waiting for a pipe.  Returns their number, or -1. */
 extern ssize_t qdb_read_file(const char *path, void *buf, size_t size);
 
+/* Returns the number of bytes read.  errno is 0 unless a failure ended the read before the end of the file. */
+extern size_t qdb_read_range(int fd, void *buf, size_t length, off_t offset);
+
 /* Returns the palloc'd contents followed by a zero byte, or NULL.  length can be NULL. */
 extern char *qdb_read_whole_file(const char *path, size_t *length);
+
+/*
+ * Reads the "key=value" fields of a state file as sscanf() does, and returns their number.  Returns -1 if the file
+ * could not be read.  If checked is set, a file that qdb_text_is_intact() rejects has no fields.
+ */
+extern int	qdb_scan_file(const char *path, bool checked, const char *format,...) __attribute__((format(scanf, 3, 4)));
 
 /* Creates an empty file unless one exists.  Not durable. */
 extern bool qdb_create_file(const char *path);
