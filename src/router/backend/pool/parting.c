@@ -1,0 +1,264 @@
+/*-------------------------------------------------------------------------
+ *
+ * parting.c
+ *		Tell the router whether an idle session can give up this backend, and continue one that has.
+ *
+ * A session that loses its server moves with whatever can be restored.  One that is released or rebalanced
+ * has a choice, and so it must lose nothing.  The router asks with a Sync, which PostgreSQL answers without any
+ * effect, and we put a PARTING note before that answer.  Drivers send Sync too, so the router's is followed at once
+ * by a Flush.  It forwards nothing that follows a client's Sync until that has been answered.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/pool/parting.h"
+
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "libpq/libpq.h"
+#include "miscadmin.h"
+#include "storage/ipc.h"
+#include "storage/proc.h"
+#include "tcop/tcopprot.h"
+#include "utils/plancache.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+
+#include "base/router_pool.h"
+#include "base/router_shmem.h"
+#include "base/rows.h"
+#include "core/router/request.h"
+#include "server/client.h"
+#include "server/process.h"
+#include "server/session.h"
+#include "server/settings.h"
+
+#define CURRENT_US		INT64CONST(1000000) /* the lag of a current replica */
+
+bool		qdb_router_has_version3 = false;
+bool		qdb_has_lost_statement = false;
+bool		qdb_login_is_superuser = false;
+
+static Oid	last_sequence;
+
+PG_FUNCTION_INFO_V1(qdb_sql_released_sessions);
+PG_FUNCTION_INFO_V1(qdb_sql_terminate_released);
+
+/*
+ * Runs a check in a transaction of its own, and returns the code of its error, or 0.  The client's next request
+ * is waiting, so the check does not wait for locks.
+ */
+static int
+try_check(void (*check) (void))
+{
+	MemoryContext context = CurrentMemoryContext;
+	uint32		interrupts_held = InterruptHoldoffCount;
+	uint32		cancels_held = QueryCancelHoldoffCount;
+	int			lock_timeout = LockTimeout;
+	bool		exits = ExitOnAnyError;
+	volatile int code = 0;
+
+	StartTransactionCommand();
+	XactIsoLevel = XACT_READ_COMMITTED;
+	qdb_lift_transaction_timeout();
+	PG_TRY();
+	{
+		ExitOnAnyError = false;
+		QueryCancelHoldoffCount = 0;
+		LockTimeout = 1;
+		PushActiveSnapshot(GetTransactionSnapshot());
+		check();
+		PopActiveSnapshot();
+		CHECK_FOR_INTERRUPTS();
+	}
+	PG_CATCH();
+	{
+		code = geterrcode();
+		MemoryContextSwitchTo(context);
+		FlushErrorState();
+	}
+	PG_END_TRY();
+	ExitOnAnyError = exits;
+	LockTimeout = lock_timeout;
+	InterruptHoldoffCount = interrupts_held;
+	QueryCancelHoldoffCount = cancels_held;
+	AbortCurrentTransaction();
+	MemoryContextSwitchTo(context);
+	return code;
+}
+
+/* The client may use it only under SET LOCAL search_path, where a table of the same name has other columns. */
+static void
+check_result(const CachedPlanSource *source, const List *queries)
+{
+	if (list_length(queries) == 1 && list_length(source->query_list) == 1 && qdb_has_other_search_path(source) &&
+		!qdb_have_same_result(source->query_string, linitial(queries), linitial(source->query_list)))
+		elog(ERROR, "prepared statement would have another result type");
+}
+
+/*
+ * PostgreSQL keeps a statement whose table is missing, for example a temporary one that each transaction
+ * creates again.  A new backend could not prepare it during the move, as it must without a shape (supply.c).
+ */
+static void
+analyze_statements(void)
+{
+	ListCell   *cell;
+
+	foreach(cell, qdb_list_prepared_statements())
+	{
+		const CachedPlanSource *source = lfirst(cell);
+
+		if (source->raw_parse_tree != NULL)
+			check_result(source, pg_analyze_and_rewrite_fixedparams(copyObjectImpl(source->raw_parse_tree),
+																	source->query_string, source->param_types,
+																	source->num_params, NULL));
+	}
+}
+
+static void
+find_last_sequence(void)
+{
+	last_sequence = qdb_last_sequence();
+}
+
+static bool
+pack_sequences(QdbParting *parting)
+{
+	StringInfoData packed;
+	int			code;
+
+	if (!qdb_has_sequence_values())
+		return true;
+	initStringInfo(&packed);
+	if (!qdb_pack_sequence_values(&packed) || packed.len > QDB_NOTE_MAX_BYTES / 2)
+		return false;
+	code = try_check(find_last_sequence);
+	parting->last_sequence = code == 0 ? last_sequence : InvalidOid;
+	parting->sequences.data = (const uint8 *) packed.data;
+	parting->sequences.length = packed.len;
+	return code == 0 || code == ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE;
+}
+
+/* Even the trusted variants of these languages have global variables.  A library defines its settings when loaded. */
+static bool
+has_interpreter(void)
+{
+	static const char *const settings[] = {"plperl.use_strict", "pltcl.start_proc", "plv8.start_proc"};
+
+	for (int i = 0; i < lengthof(settings); i++)
+	{
+		const struct config_generic *setting = qdb_look_up_setting(settings[i]);
+
+		if (setting != NULL && (setting->flags & GUC_CUSTOM_PLACEHOLDER) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* If the Flush has not arrived yet, the router gets no note, and asks again later. */
+static bool
+was_asked(void)
+{
+	QdbBytes	answer;
+	bool		flushes;
+
+	if (!qdb_router_has_version3 || !qdb_unread_input() || !qdb_kept_answer(&answer) || answer.length > 0)
+		return false;
+	pq_startmsgread();
+	flushes = pq_peekbyte() == QDB_MSG_FLUSH;
+	pq_endmsgread();
+	return flushes;
+}
+
+/* Called at the end of a request, outside a transaction. */
+void
+qdb_report_parting(void)
+{
+	QdbNote		note;
+	QdbParting *parting = &note.parting;
+	int64		lag_bytes;
+	int64		lag_us;
+
+	if (!was_asked())
+		return;
+	memset(&note, 0, sizeof(note));
+	note.kind = QDB_NOTE_PARTING;
+	parting->stays = has_interpreter() || !pack_sequences(parting) ||
+		(qdb_move_prepares_statements() && qdb_list_prepared_statements() != NIL && try_check(analyze_statements) != 0);
+	parting->unfit = qdb_has_lost_statement || !qdb_serves_route();
+	(void) qdb_replica_lag_exceeded(&lag_bytes, &lag_us);
+	parting->lags = RecoveryInProgress() && (lag_us < 0 || (lag_bytes > 0 && lag_us > CURRENT_US));
+	parting->session_user = GetSessionUserId();
+	parting->role = GetOuterUserId();
+	parting->superuser = qdb_login_is_superuser;
+	parting->idle_timeout_ms = IdleSessionTimeout;
+	strlcpy(parting->application_name, application_name, sizeof(parting->application_name));
+	parting->epoch = qdb_route_hello->epoch;
+	parting->time = GetCurrentTimestamp();
+	qdb_publish_reason(QDB_REASON_STAYS, !parting->stays ? NULL :
+					   has_interpreter() ? "The session has loaded a procedural language with global variables." :
+					   "The session has a prepared statement or sequence values that a new backend could not restore.");
+	qdb_put_note(NULL, &note);
+}
+
+/*
+ * Called in a transaction, after the settings have been restored, which name roles.  A failover can discard the
+ * record that reserved the cached values of a sequence, so they are used only in the same epoch.
+ */
+void
+qdb_restore_parting(const QdbParting *parting)
+{
+	if (!qdb_router_has_version3)
+		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
+	if (parting->session_user != GetSessionUserId() || parting->role != GetOuterUserId())
+		qdb_refuse_other_role();
+	qdb_unpack_sequence_values(parting->sequences.data, parting->sequences.length, parting->last_sequence,
+							   parting->epoch == qdb_route_hello->epoch);
+}
+
+/* See qdb_read_elsewhere.  An error could be caught by a function, so the backend exits instead. */
+void
+qdb_leave_stalled_replica(void)
+{
+	QdbNote		note = {.kind = QDB_NOTE_LEAVE,.leave.began = true};
+
+	if (!qdb_is_serving() || !qdb_can_resend_unnoticed() || has_interpreter() || qdb_has_sequence_values())
+		return;
+	ereport(LOG_SERVER_ONLY,
+			(errmsg("[router] moving a session to another server because its read is waiting for replay")));
+	qdb_put_leave(&note);
+	qdb_discard_output();
+	(void) pq_flush();
+	proc_exit(0);
+}
+
+Datum
+qdb_sql_released_sessions(PG_FUNCTION_ARGS)
+{
+	bool		runs = qdb_shared != NULL && qdb_router_pid() != 0;
+	QdbReleased session;
+	uint32		cursor = 0;
+
+	InitMaterializedSRF(fcinfo, 0);
+	while (runs && qdb_next_released(&cursor, &session))
+		QDB_PUT_ROW(fcinfo, QDB_INT8(session.id), QDB_INT4(session.client_pid), QDB_TEXT(session.user),
+					QDB_TEXT(session.database), QDB_STRING(session.application_name), QDB_TEXT(session.address),
+					QDB_DATUM(TimestampTzGetDatum(session.idle_since)));
+	return (Datum) 0;
+}
+
+Datum
+qdb_sql_terminate_released(PG_FUNCTION_ARGS)
+{
+	QdbTermination result;
+
+	if (qdb_shared == NULL || qdb_router_pid() == 0)
+		PG_RETURN_BOOL(false);
+	result = qdb_terminate_released(PG_GETARG_INT64(0), superuser());
+	if (result == QDB_TERMINATION_DENIED)
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("permission denied to terminate session"),
+				 errdetail("Only a superuser can terminate the session of a superuser.")));
+	PG_RETURN_BOOL(result == QDB_TERMINATION_DONE);
+}

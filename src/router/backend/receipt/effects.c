@@ -1,0 +1,314 @@
+/*-------------------------------------------------------------------------
+ *
+ * effects.c
+ *		Detect external effects, which a rollback does not undo, before they happen.
+ *
+ * If the server is lost afterward, the transaction must be neither resent nor reported as rolled back.
+ * A note could be lost together with the server, so the backend also writes a receipt with the outcome
+ * "unknown", and continues only when a quorum has it.  The receipt of a later commit supersedes it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/receipt/receipt.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_foreign_table.h"
+#include "catalog/pg_inherits.h"
+#include "catalog/pg_language.h"
+#include "catalog/pg_proc.h"
+#include "catalog/pg_type.h"
+#include "commands/defrem.h"
+#include "fmgr.h"
+#include "foreign/foreign.h"
+#include "miscadmin.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
+#include "utils/syscache.h"
+
+#include "base/quorum.h"
+#include "core/router/libraries.h"
+#include "server/executor.h"
+
+static needs_fmgr_hook_type next_needs_call;
+static fmgr_hook_type next_call;
+
+static bool recorded = false;	/* in the current transaction */
+
+/* Does the database have any foreign table?  Most have none, and then queries need no check. */
+static bool foreign_tables_known = false;
+static bool foreign_tables = false;
+
+void
+qdb_record_effect(void)
+{
+	if (recorded || !qdb_is_serving())
+		return;
+	qdb_check_lost_transaction();
+	qdb_forbid_replay("The transaction may have had external effects.");
+	qdb_become_busy();
+	if (qdb_route_hello->epoch != 0)
+		qdb_flush_to_quorum(qdb_route_hello->epoch, qdb_write_receipt_for_effect());
+	recorded = true;
+	qdb_set_pin(QDB_PIN_EXTERNAL_EFFECT, true);
+	qdb_forbid_resend_now();
+}
+
+/* Must not raise an error. */
+void
+qdb_reset_effects(void)
+{
+	recorded = false;
+	qdb_set_pin(QDB_PIN_EXTERNAL_EFFECT, false);
+}
+
+/* ---- functions ---- */
+
+static bool
+builtin_has_effects(Oid function)
+{
+	return qdb_is_slot_function(function) || qdb_emits_message(function) || function == F_LO_EXPORT ||
+		function == F_PG_REPLICATION_ORIGIN_ADVANCE || qdb_is_signal_function(function);
+}
+
+static bool
+is_safe_library(const char *path)
+{
+	return qdb_library_is_listed(path, qdb_router_safe_libraries) || qdb_library_is_listed(path, "quantadb");
+}
+
+static bool
+is_untrusted_language(QdbCacheId cache, Datum key)
+{
+	HeapTuple	tuple = SearchSysCache1(cache, key);
+	Form_pg_language language;
+	bool		untrusted;
+
+	if (!HeapTupleIsValid(tuple))
+		return false;
+	language = (Form_pg_language) GETSTRUCT(tuple);
+	untrusted = language->lanispl && !language->lanpltrusted;
+	ReleaseSysCache(tuple);
+	return untrusted;
+}
+
+/*
+ * A volatile function in C or an untrusted language can do anything.  The actions of other functions
+ * are visible to our hooks.
+ */
+static bool
+is_opaque_function(Oid function, bool triggers_only)
+{
+	HeapTuple	tuple = function >= FirstNormalObjectId ? SearchSysCache1(PROCOID, ObjectIdGetDatum(function)) : NULL;
+	Form_pg_proc proc;
+	bool		opaque;
+	bool		null;
+
+	if (!HeapTupleIsValid(tuple))
+		return false;
+	proc = (Form_pg_proc) GETSTRUCT(tuple);
+	if (proc->provolatile != PROVOLATILE_VOLATILE ||
+		(triggers_only && proc->prorettype != TRIGGEROID && proc->prorettype != EVENT_TRIGGEROID))
+		opaque = false;
+	else if (proc->prolang == ClanguageId)
+		opaque = !is_safe_library(TextDatumGetCString(SysCacheGetAttr(PROCOID, tuple, Anum_pg_proc_probin, &null)));
+	else
+		opaque = is_untrusted_language(LANGOID, ObjectIdGetDatum(proc->prolang));
+	ReleaseSysCache(tuple);
+	return opaque;
+}
+
+/* Citus reopens its connections as needed, so a session that has called it can still move. */
+static void
+record_opaque_call(Oid function)
+{
+	qdb_record_effect();
+	if (qdb_is_serving() && !qdb_ask_distributed(is_own_function, function))
+		qdb_pin_function_library(function);
+}
+
+/* Called before a function is executed. */
+void
+qdb_check_function_effects(Oid function)
+{
+	if (builtin_has_effects(function))
+		qdb_record_effect();
+	else if (is_opaque_function(function, false) && !qdb_ask_distributed(is_query_function, function))
+		record_opaque_call(function);
+}
+
+/* The object access hook is not called for trigger functions, nor for those of types and indexes. */
+static bool
+needs_call(Oid function)
+{
+	qdb_check_function_library(function);
+	return (next_needs_call && next_needs_call(function)) || is_opaque_function(function, true);
+}
+
+/* A function with SECURITY DEFINER or a SET clause gets here without needs_call. */
+static void
+on_call(FmgrHookEventType event, FmgrInfo *function, Datum *private)
+{
+	if (event == FHET_START)
+	{
+		qdb_track_set_clause(function->fn_oid);
+		qdb_check_function_library(function->fn_oid);
+		if (is_opaque_function(function->fn_oid, true))
+			record_opaque_call(function->fn_oid);
+	}
+	if (next_call)
+		next_call(event, function, private);
+}
+
+/* ---- foreign tables ---- */
+
+static void
+forget_foreign_tables(Datum arg, QdbCacheId cache, uint32 hash)
+{
+	foreign_tables_known = false;
+}
+
+static bool
+has_foreign_tables(void)
+{
+	while (!foreign_tables_known)
+	{
+		Relation	catalog = table_open(ForeignTableRelationId, AccessShareLock);
+		SysScanDesc scan;
+
+		/*
+		 * An invalidation during the scan causes another scan.  After an
+		 * error, "true" is the safe answer.
+		 */
+		foreign_tables_known = foreign_tables = true;
+		scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
+		foreign_tables = HeapTupleIsValid(systable_getnext(scan));
+		systable_endscan(scan);
+		table_close(catalog, AccessShareLock);
+	}
+	return foreign_tables;
+}
+
+/* Checks all partitions, because the target partition of a row is not known in advance. */
+static bool
+includes_foreign_table(Oid relation)
+{
+	ListCell   *cell;
+
+	foreach(cell, find_all_inheritors(relation, NoLock, NULL))
+	{
+		if (get_rel_relkind(lfirst_oid(cell)) == RELKIND_FOREIGN_TABLE)
+			return true;
+	}
+	return false;
+}
+
+static bool
+names_foreign_table(const RangeVar *name)
+{
+	Oid			relation = has_foreign_tables() ? RangeVarGetRelid(name, NoLock, true) : InvalidOid;
+
+	return OidIsValid(relation) && includes_foreign_table(relation);
+}
+
+/* file_fdw runs the command in this option for each scan. */
+static bool
+runs_program(Oid relation)
+{
+	ListCell   *cell;
+
+	foreach(cell, GetForeignTable(relation)->options)
+	{
+		if (strcmp(lfirst_node(DefElem, cell)->defname, "program") == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Called before the executor starts. */
+void
+qdb_check_query_effects(const PlannedStmt *plan)
+{
+	ListCell   *cell;
+
+	if (recorded || plan->relationOids == NIL || !has_foreign_tables())
+		return;
+	foreach(cell, plan->rtable)
+	{
+		const RangeTblEntry *entry = lfirst(cell);
+		bool		written = qdb_writes_relation(plan, foreach_current_index(cell) + 1);
+
+		if (entry->rtekind == RTE_RELATION &&
+			(written ? includes_foreign_table(entry->relid) : entry->relkind == RELKIND_FOREIGN_TABLE && runs_program(entry->relid)))
+			qdb_record_effect();
+	}
+}
+
+/* ---- utility commands ---- */
+
+static bool
+command_has_effects(const Node *node)
+{
+	const CopyStmt *copy = (const CopyStmt *) node;
+	ListCell   *cell;
+
+	switch (nodeTag(node))
+	{
+		case T_CopyStmt:
+			return copy->is_program || (copy->is_from ? names_foreign_table(copy->relation) : copy->filename != NULL);
+		case T_TruncateStmt:
+			foreach(cell, ((const TruncateStmt *) node)->relations)
+			{
+				if (names_foreign_table(lfirst(cell)))
+					return true;
+			}
+			return false;
+		case T_AlterSystemStmt:
+		case T_CreateSubscriptionStmt:
+		case T_AlterSubscriptionStmt:
+		case T_DropSubscriptionStmt:
+			return true;
+		default:
+			return false;
+	}
+}
+
+static bool
+is_untrusted_block(const DoStmt *block)
+{
+	ListCell   *cell;
+
+	foreach(cell, block->args)
+	{
+		DefElem    *option = lfirst(cell);
+
+		if (strcmp(option->defname, "language") == 0)
+			return is_untrusted_language(LANGNAME, CStringGetDatum(defGetString(option)));
+	}
+	return false;
+}
+
+/* Called before a utility command is executed. */
+void
+qdb_check_utility_effects(const Node *node)
+{
+	if (IsA(node, DoStmt) && is_untrusted_block((const DoStmt *) node))
+		record_opaque_call(InvalidOid);
+	else if (command_has_effects(node))
+		qdb_record_effect();
+}
+
+void
+qdb_watch_effects(void)
+{
+	next_needs_call = needs_fmgr_hook;
+	next_call = fmgr_hook;
+	needs_fmgr_hook = needs_call;
+	fmgr_hook = on_call;
+	CacheRegisterSyscacheCallback(FOREIGNTABLEREL, forget_foreign_tables, (Datum) 0);
+}
