@@ -2,8 +2,9 @@
 # is lost by that: a full build continues where the reduced one stopped.
 use strict;
 use warnings;
+use QuantaNet;
 use QuantaCluster;
-use QuantaReduced qw(reduced_server restart_with lacks);
+use QuantaReduced qw(use_build restart_with lacks);
 use Test::More;
 
 my $table = 'CREATE TABLE dense (x int) USING quantadb; INSERT INTO dense VALUES (1), (2)';
@@ -20,15 +21,15 @@ $single->stop(1);
 
 # The placeholder stands in for Citus.
 QuantaCluster::append_file($single->node(1)->{data} . '/postgresql.conf', "citus.version = '14.0.1'\n");
-my @start = ('-w', '-t', 180, '-l', $single->node(1)->{log}, '-p', reduced_server(), 'start');
-ok(!$single->pg_ctl(1, @start), 'the server does not start with Citus');
+ok(!$single->starts(1), 'the server does not start with Citus');
 like($single->log_of(1), qr/FATAL: +cannot run with Citus: QuantaDB was built without "shards"/, 'and says why');
 restart_with($single, 1, 'full');
 is($single->sql(1, $changes), 2, 'a full build decodes the changes');
 $single->stop(1);
 
 my $settings = "quantadb.compare_rate = 5\nquantadb.sleep_after = '1h'";
-my $c = QuantaCluster->new(n => 3, conf => $settings, postgres => reduced_server());
+use_build('reduced');
+my $c = QuantaCluster->new(n => 3, conf => $settings);
 $c->create_first(1);
 $c->sql(1, $_) for q{CREATE EXTENSION quantadb VERSION '0.1.0'}, 'ALTER EXTENSION quantadb UPDATE';
 $c->init(1);

@@ -1,6 +1,7 @@
 # A data member that was built without sleep keeps the cluster awake, and such a router member warns of its settings.
 use strict;
 use warnings;
+use QuantaNet;
 use QuantaReduced qw(restart_with);
 use QuantaSleep;
 use Test::More;
