@@ -16,6 +16,9 @@ extern void qdb_replay_begin_block(void);
 extern void qdb_start_replay(uint32 nrequests);
 extern void qdb_report_transcript(char status);
 
+/* ---- changes.c: its callback does nothing unless qdb_replay is set ---- */
+extern void qdb_watch_changes(void);
+
 /* ---- window.c ---- */
 extern void qdb_window_shmem(bool starts);
 extern void qdb_take_announcement(const QdbAnnouncement *announcement);
@@ -47,7 +50,6 @@ extern void qdb_reset_replayable(void);
 extern bool qdb_has_open_cursor(void);
 
 /* ---- changes.c ---- */
-extern void qdb_watch_changes(void);
 extern int	qdb_observe_changes(const EState *estate);
 extern void qdb_observe_partition(Relation rel);
 extern void qdb_check_partition(Relation rel, bool routing_is_watched);

@@ -12,7 +12,6 @@
 #include "storage/shmem.h"
 
 const QdbRouteHello *qdb_route_hello = NULL;
-const QdbDistributed *qdb_distribution = NULL;
 const QdbReplayHooks *qdb_replay = NULL;
 const PQcommMethods *qdb_server_methods;
 QdbPhase	qdb_phase = QDB_PHASE_STARTUP;
