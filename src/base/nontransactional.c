@@ -26,6 +26,22 @@ static bool begun = false;		/* this transaction ran BEGIN */
 static const char *done = NULL; /* last cluster change made in this
 								 * transaction */
 
+static void
+on_end(XactEvent event, void *arg)
+{
+	const char *what = done;
+
+	if (event != XACT_EVENT_COMMIT && event != XACT_EVENT_ABORT && event != XACT_EVENT_PREPARE)
+		return;
+	begun = false;
+	done = NULL;
+	if (event == XACT_EVENT_ABORT && what != NULL)
+		ereport(WARNING,
+				(errcode(ERRCODE_WARNING),
+				 errmsg("the rollback does not undo the completed request to %s", what),
+				 errhint("The views quantadb_nodes, quantadb_settings and quantadb_journal show the current state.")));
+}
+
 void
 qdb_note_begin(const Node *parsetree)
 {
@@ -35,6 +51,7 @@ qdb_note_begin(const Node *parsetree)
 		return;
 	kind = ((const TransactionStmt *) parsetree)->kind;
 	begun = begun || kind == TRANS_STMT_BEGIN || kind == TRANS_STMT_START;
+	qdb_add_transaction_callback(QDB_LAYER_NONTRANSACTIONAL, on_end);
 }
 
 /*
@@ -63,26 +80,5 @@ void
 qdb_note_done(const char *what)
 {
 	done = what;
-}
-
-static void
-on_end(XactEvent event, void *arg)
-{
-	const char *what = done;
-
-	if (event != XACT_EVENT_COMMIT && event != XACT_EVENT_ABORT && event != XACT_EVENT_PREPARE)
-		return;
-	begun = false;
-	done = NULL;
-	if (event == XACT_EVENT_ABORT && what != NULL)
-		ereport(WARNING,
-				(errcode(ERRCODE_WARNING),
-				 errmsg("the rollback does not undo the completed request to %s", what),
-				 errhint("The views quantadb_nodes, quantadb_settings and quantadb_journal show the current state.")));
-}
-
-void
-qdb_watch_nontransactional(void)
-{
 	qdb_add_transaction_callback(QDB_LAYER_NONTRANSACTIONAL, on_end);
 }

@@ -4,7 +4,6 @@
 
 #include "nodes/nodes.h"
 
-extern void qdb_watch_nontransactional(void);
 extern void qdb_note_begin(const Node *parsetree);
 
 /* Error after BEGIN: what the function does cannot be rolled back. */

@@ -144,7 +144,6 @@ plan_query(QDB_PLANNER_PARAMS)
 void
 qdb_install_ddl_hook(void)
 {
-	qdb_install_copy_hook();
 	qdb_wrap_planner(QDB_LAYER_SHARED_DDL, plan_query, &next_planner);
 	qdb_wrap_utility(QDB_LAYER_SHARED_DDL, process_utility, &next_utility);
 }

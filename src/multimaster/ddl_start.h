@@ -21,7 +21,6 @@ extern void qdb_prepare_copy(const List *sources);
 extern void qdb_prepare_utility(const Node *statement);
 
 /* table_copy.c */
-extern void qdb_install_copy_hook(void);
 extern void qdb_expect_copy(void);
 extern void qdb_note_utility(NodeTag kind);
 extern void qdb_stop_sources(const Query *query, const PlannedStmt *plan);

@@ -63,12 +63,26 @@ note_locked_relations(void)
 	}
 }
 
+static void
+executor_start(QueryDesc *query, int eflags)
+{
+	ListCell   *cell;
+
+	foreach(cell, is_watched() ? query->plannedstmt->relationOids : NIL)
+	{
+		note_use(lfirst_oid(cell));
+	}
+	next_start(query, eflags);
+}
+
 /* The transaction is about to create a table, and can have further commands. */
 void
 qdb_expect_copy(void)
 {
 	if (is_watched())
 		return;
+	if (next_start == NULL)
+		qdb_wrap_executor_start(QDB_LAYER_SHARED_DDL, executor_start, &next_start);
 	used = NIL;
 	note_locked_relations();
 	watched = GetTopFullTransactionId();
@@ -80,18 +94,6 @@ qdb_note_utility(NodeTag kind)
 {
 	if (kind == T_CopyStmt && is_watched())
 		note_locked_relations();
-}
-
-static void
-executor_start(QueryDesc *query, int eflags)
-{
-	ListCell   *cell;
-
-	foreach(cell, is_watched() ? query->plannedstmt->relationOids : NIL)
-	{
-		note_use(lfirst_oid(cell));
-	}
-	next_start(query, eflags);
 }
 
 /* The schema of a permanent table that this transaction has created, or InvalidOid. */
@@ -129,10 +131,4 @@ qdb_stop_sources(const Query *query, const PlannedStmt *plan)
 	}
 	if (sources != NIL)
 		qdb_prepare_copy(sources);
-}
-
-void
-qdb_install_copy_hook(void)
-{
-	qdb_wrap_executor_start(QDB_LAYER_SHARED_DDL, executor_start, &next_start);
 }

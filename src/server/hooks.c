@@ -11,6 +11,7 @@
 #include "postgres.h"
 
 #include "fmgr.h"
+#include "port/pg_bitutils.h"
 #include "utils/memutils.h"
 
 #include "server/hooks.h"
@@ -27,6 +28,7 @@ typedef struct Subscriber
 
 static Subscriber *newest = NULL;
 static XactCallback transaction_callbacks[QDB_NUM_LAYERS];
+static uint32 transaction_layers = 0;	/* a bit for each of those that is set */
 static PQcommMethods outputs[QDB_NUM_OUTPUT_LAYERS];
 static const PQcommMethods *next_outputs[QDB_NUM_OUTPUT_LAYERS];
 
@@ -77,23 +79,19 @@ qdb_replace_log_hook(emit_log_hook_type hook)
 static void
 on_transaction(XactEvent event, void *arg)
 {
-	for (int layer = 0; layer < QDB_NUM_LAYERS; layer++)
-	{
-		if (transaction_callbacks[layer] != NULL)
-			transaction_callbacks[layer] (event, NULL);
-	}
+	StaticAssertStmt(QDB_NUM_LAYERS <= 32, "each layer needs a bit");
+	for (uint32 left = transaction_layers; left != 0; left &= left - 1)
+		transaction_callbacks[pg_rightmost_one_pos32(left)] (event, NULL);
 }
 
 void
 qdb_add_transaction_callback(QdbLayer layer, XactCallback callback)
 {
-	static bool registered = false;
-
-	if (transaction_callbacks[layer] != NULL)
+	if (transaction_callbacks[layer] != NULL && transaction_callbacks[layer] != callback)
 		elog(ERROR, "layer %d already has a transaction callback", (int) layer);
-	if (!registered)
+	if (transaction_layers == 0)
 		RegisterXactCallback(on_transaction, NULL);
-	registered = true;
+	transaction_layers |= 1U << layer;
 	transaction_callbacks[layer] = callback;
 }
 

@@ -100,7 +100,7 @@ extern void qdb_wrap_log(QdbLayer layer, emit_log_hook_type own, emit_log_hook_t
 /* Makes this function, or none, the outermost.  The process must not call qdb_wrap_log() afterward. */
 extern void qdb_replace_log_hook(emit_log_hook_type hook);
 
-/* Only while the library is loaded.  A session calls RegisterXactCallback(), and so precedes all libraries. */
+/* Can be repeated, also in a session.  One that calls RegisterXactCallback() instead precedes all libraries. */
 extern void qdb_add_transaction_callback(QdbLayer layer, XactCallback callback);
 
 /* last_callback.c: runs after all others.  Must not be called from a transaction callback. */

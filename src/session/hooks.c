@@ -782,7 +782,6 @@ qdb_install_hooks(void)
 	qdb_watch_objects();
 	qdb_watch_handlers();
 	qdb_watch_first_snapshot();
-	qdb_watch_nontransactional();
 	qdb_add_transaction_callback(QDB_LAYER_SESSION, on_transaction);
 	qdb_register_last_callback(before_commit_record);
 }

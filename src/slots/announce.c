@@ -72,6 +72,16 @@ creates_or_drops(Oid function)
 }
 
 static void
+on_transaction(XactEvent event, void *arg)
+{
+	bool		due = changes_slots && (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE);
+
+	changes_slots = false;
+	if (due && MyReplicationSlot == NULL)
+		qdb_announce_slots();
+}
+
+static void
 object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, void *arg)
 {
 	if (next_object_access != NULL)
@@ -80,6 +90,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	{
 		refuse_if_fenced();
 		changes_slots = true;
+		qdb_add_transaction_callback(QDB_LAYER_SLOT_ANNOUNCEMENTS, on_transaction);
 	}
 }
 
@@ -91,20 +102,9 @@ executor_run(QDB_EXECUTOR_RUN_PARAMS)
 		qdb_announce_slots();
 }
 
-static void
-on_transaction(XactEvent event, void *arg)
-{
-	bool		due = changes_slots && (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE);
-
-	changes_slots = false;
-	if (due && MyReplicationSlot == NULL)
-		qdb_announce_slots();
-}
-
 void
 qdb_install_slot_announcements(void)
 {
 	qdb_wrap_object_access(QDB_LAYER_SLOT_ANNOUNCEMENTS, object_access, &next_object_access);
 	qdb_wrap_executor_run(QDB_LAYER_SLOT_ANNOUNCEMENTS, executor_run, &next_executor_run);
-	qdb_add_transaction_callback(QDB_LAYER_SLOT_ANNOUNCEMENTS, on_transaction);
 }
