@@ -34,11 +34,16 @@ static bool held_term = false;
 static void
 mask_signals(int how)
 {
-	sigset_t	signals;
+	static sigset_t signals;
+	static bool filled = false;
 
-	sigemptyset(&signals);
-	sigaddset(&signals, SIGINT);
-	sigaddset(&signals, SIGTERM);
+	if (!filled)
+	{
+		sigemptyset(&signals);
+		sigaddset(&signals, SIGINT);
+		sigaddset(&signals, SIGTERM);
+		filled = true;
+	}
 	sigprocmask(how, &signals, NULL);
 }
 
