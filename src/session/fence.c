@@ -63,6 +63,39 @@ qdb_refuse_write(void)
 	pg_unreachable();
 }
 
+/*
+ * On a node that is not the primary PostgreSQL refuses what functions write (sequences,
+ * large objects, messages in WAL) as late as its code does, at times as an internal
+ * error.  Say what it is, and where the primary is.
+ */
+void
+qdb_explain_refusal(QdbGate gate, MemoryContext context)
+{
+	static const char suffix[] = " during recovery";
+	MemoryContext error_context;
+	ErrorData  *error;
+	size_t		length;
+
+	if (gate == QDB_GATE_INERT || gate == QDB_GATE_OPEN ||
+		(geterrcode() != ERRCODE_READ_ONLY_SQL_TRANSACTION && geterrcode() != ERRCODE_INTERNAL_ERROR))
+		return;
+	error_context = MemoryContextSwitchTo(context);
+	error = CopyErrorData();
+	length = error->message != NULL ? strlen(error->message) : 0;
+	if (error->sqlerrcode == ERRCODE_INTERNAL_ERROR &&
+		(length < strlen(suffix) || strcmp(error->message + length - strlen(suffix), suffix) != 0))
+	{
+		FreeErrorData(error);
+		MemoryContextSwitchTo(error_context);
+		return;
+	}
+	FlushErrorState();
+	error->sqlerrcode = ERRCODE_READ_ONLY_SQL_TRANSACTION;
+	if (error->hint == NULL)
+		error->hint = qdb_primary_hint();
+	ReThrowError(error);
+}
+
 void
 qdb_refuse_closed(void)
 {

@@ -424,39 +424,6 @@ executor_start(QueryDesc *query, int eflags)
 		qdb_watch_query(query->estate->es_query_cxt);
 }
 
-/*
- * On a node that is not the primary PostgreSQL refuses what functions write (sequences,
- * large objects, messages in WAL) as late as its code does, at times as an internal
- * error.  Say what it is, and where the primary is.
- */
-static void
-explain_refusal(QdbGate gate, MemoryContext context)
-{
-	static const char suffix[] = " during recovery";
-	MemoryContext error_context;
-	ErrorData  *error;
-	size_t		length;
-
-	if (gate == QDB_GATE_INERT || gate == QDB_GATE_OPEN ||
-		(geterrcode() != ERRCODE_READ_ONLY_SQL_TRANSACTION && geterrcode() != ERRCODE_INTERNAL_ERROR))
-		return;
-	error_context = MemoryContextSwitchTo(context);
-	error = CopyErrorData();
-	length = error->message != NULL ? strlen(error->message) : 0;
-	if (error->sqlerrcode == ERRCODE_INTERNAL_ERROR &&
-		(length < strlen(suffix) || strcmp(error->message + length - strlen(suffix), suffix) != 0))
-	{
-		FreeErrorData(error);
-		MemoryContextSwitchTo(error_context);
-		return;
-	}
-	FlushErrorState();
-	error->sqlerrcode = ERRCODE_READ_ONLY_SQL_TRANSACTION;
-	if (error->hint == NULL)
-		error->hint = qdb_primary_hint();
-	ReThrowError(error);
-}
-
 /* Knows queries of the client from those inside of functions. */
 static void
 executor_run(QDB_EXECUTOR_RUN_PARAMS)
@@ -471,7 +438,7 @@ executor_run(QDB_EXECUTOR_RUN_PARAMS)
 	PG_CATCH();
 	{
 		leave_query(nesting, true);
-		explain_refusal(qdb_check_gate(), old_context);
+		qdb_explain_refusal(qdb_check_gate(), old_context);
 		PG_RE_THROW();
 	}
 	PG_END_TRY();
@@ -691,7 +658,7 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 	PG_CATCH();
 	{
 		qdb_enclosing_command = outer_command;
-		explain_refusal(gate, old_context);
+		qdb_explain_refusal(gate, old_context);
 		PG_RE_THROW();
 	}
 	PG_END_TRY();

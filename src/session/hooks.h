@@ -59,6 +59,7 @@ extern void qdb_wait_for_election(void);
 extern void qdb_check_query(QdbGate gate, const PlannedStmt *plan);
 extern void qdb_check_utility(QdbGate gate, Node *parsetree);
 extern void qdb_enforce_route(void);
+extern void qdb_explain_refusal(QdbGate gate, MemoryContext context);
 pg_noreturn extern void qdb_refuse_write(void);
 pg_noreturn extern void qdb_refuse_closed(void);
 
