@@ -320,8 +320,7 @@ finish_read(QdbGate gate, bool strict, XLogRecPtr quorum)
 	}
 	if (gate == QDB_GATE_STANDBY && qdb_read_consistency != QDB_READ_EVENTUAL)
 		gate = qdb_wait_for_promotion(qdb_check_gate());
-	qdb_check_strict(gate);
-	qdb_check_postmaster();
+	qdb_check_snapshot(gate);
 	qdb_use_snapshot();
 }
 

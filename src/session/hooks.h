@@ -80,13 +80,13 @@ extern XLogRecPtr qdb_session_lsn(QdbGate gate);
 extern void qdb_wait_for_session(XLogRecPtr lsn, TransactionId xmin);
 extern bool qdb_snapshot_has_all_replay(void);
 extern QdbGate qdb_wait_for_promotion(QdbGate gate);
-extern void qdb_check_strict(QdbGate gate);
 extern void qdb_check_read_outside(const PlannedStmt *plan);
 extern void qdb_check_lag(QdbGate gate, const PlannedStmt *plan);
 
 /* When a wait of a read that begins now ends; monotonic us. */
 extern int64 qdb_read_deadline(void);
 extern void qdb_check_postmaster(void);
+extern void qdb_check_snapshot(QdbGate gate);
 
 /* Replay was there before any snapshot that is taken from now on. */
 extern void qdb_note_replay(void);

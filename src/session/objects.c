@@ -66,10 +66,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		if (direct)
 			qdb_begin_direct_call(gate);
 		else
-		{
-			qdb_check_strict(gate);
-			qdb_check_postmaster();
-		}
+			qdb_check_snapshot(gate);
 	}
 }
 

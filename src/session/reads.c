@@ -23,6 +23,7 @@
 #include "catalog/dependency.h"
 #include "catalog/pg_class.h"
 #include "miscadmin.h"
+#include "replication/walsender_private.h"
 #include "server/handlers.h"
 #include "server/settings.h"
 #include "storage/condition_variable.h"
@@ -286,8 +287,8 @@ qdb_wait_for_lease(void)
 }
 
 /* After the snapshot, on a node that is not a standby. */
-void
-qdb_check_strict(QdbGate gate)
+static void
+check_strict(QdbGate gate)
 {
 	if (gate == QDB_GATE_INERT || gate == QDB_GATE_STANDBY ||
 		qdb_read_consistency != QDB_READ_STRICT)
@@ -316,6 +317,26 @@ qdb_check_postmaster(void)
 				(errcode(ERRCODE_ADMIN_SHUTDOWN),
 				 errmsg("terminating connection because the postmaster exited unexpectedly")));
 	}
+}
+
+/*
+ * A commit is flushed before it waits, so none can have left its wait early if all flushed WAL has been released.
+ * Without a lock, the released position can be read only where that takes one access.
+ */
+static bool
+has_released_all(void)
+{
+	return SIZEOF_VOID_P == 8 &&
+		GetFlushRecPtr(NULL) <= ((volatile WalSndCtlData *) WalSndCtl)->lsn[SYNC_REP_WAIT_FLUSH];
+}
+
+/* After the snapshot.  If that can show nothing unconfirmed, the flag is early enough, and saves a system call. */
+void
+qdb_check_snapshot(QdbGate gate)
+{
+	check_strict(gate);
+	if (gate != QDB_GATE_OPEN || !PostmasterIsAlive() || !has_released_all())
+		qdb_check_postmaster();
 }
 
 /*

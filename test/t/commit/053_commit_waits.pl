@@ -6,7 +6,8 @@ use QuantaCluster;
 use Test::More;
 use Time::HiRes qw(time);
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "max_prepared_transactions = 5\n");
+my $c = QuantaCluster->new_cluster(n => 3, conf => "max_prepared_transactions = 5\n",
+	env => sub { 'LD_PRELOAD=' . $_[0]->preload_library('no_death_signal') });
 my $p = $c->primary;
 my @others = grep { $_ != $p } $c->all;
 $c->sql($p, 'CREATE TABLE t (x text); CREATE TABLE u (x text)');
@@ -104,5 +105,23 @@ $c->wait_for(sub { waiting() == 1 }, 30, 'a commit waits');
 ok($c->stop($p, 'fast'), 'a fast shutdown ends');
 ok(!finish($lost), 'the commit was not reported as done');
 is($lost->{out}, '', 'in no way');
+resume_acks();
+
+# ---- the postmaster's death ends the wait, and a reader has not yet got the signal that reports it ----
+$c->start($p);
+$c->wait_complete;
+$p = $c->await_primary;
+@others = $c->all_but($p);
+stop_acks();
+my $orphan = launch("INSERT INTO u VALUES ('orphan')");
+$c->wait_for(sub { waiting() == 1 }, 30, 'a commit waits');
+my $reader = launch(q{DO $$ BEGIN SET application_name = reader;
+	WHILE NOT EXISTS (SELECT FROM u WHERE x = 'orphan') LOOP END LOOP; RAISE 'row is %', 'visible'; END $$});
+$c->sql_becomes($p, "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'reader'", 1, 'a reader looks for it');
+$c->kill_postmaster($p);
+ok(!finish($orphan), 'the commit was not reported as done');
+finish($reader);
+like($reader->{err}, qr/FATAL: +57P01/, 'the reader ends');
+unlike($reader->{err}, qr/row is visible/, 'without having seen the row');
 resume_acks();
 done_testing();
