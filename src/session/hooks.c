@@ -363,7 +363,7 @@ check_read(QdbGate gate, QueryDesc *query, int eflags)
 }
 
 /* Stable functions and parallel workers read with the active snapshot, which may be the one from before a wait. */
-static Nesting
+static inline Nesting
 enter_query(Snapshot snapshot)
 {
 	Nesting		nesting = {.was_strict = in_strict_query};
@@ -409,21 +409,28 @@ start_query(QueryDesc *query, int eflags)
 static void
 executor_start(QueryDesc *query, int eflags)
 {
-	QdbGate		gate = qdb_wait_for_promotion(qdb_check_gate());
+	/* An eventual read in a session of the primary waits for nothing, so its nesting does not matter either. */
+	bool		plain = qdb_read_consistency == QDB_READ_EVENTUAL && !qdb_watches_catalog;
+	QdbGate		gate = plain ? qdb_check_gate() : qdb_wait_for_promotion(qdb_check_gate());
 
 	if (qdb_shared != NULL && !IsParallelWorker())
 		qdb_count(&qdb_shared->counters.queries);
 	if (!IsParallelWorker() && (eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
 	{
 		qdb_check_query(gate, query->plannedstmt);
-		if (gate != QDB_GATE_INERT)
+		if (plain && gate == QDB_GATE_OPEN && callbacks == NULL)
+			finish_read(gate, false, InvalidXLogRecPtr);
+		else if (gate != QDB_GATE_INERT)
 			check_read(gate, query, eflags);
 		else
 			qdb_check_read_outside(query->plannedstmt);
 	}
 	lift_read_only();
 	qdb_enforce_route();
-	start_query(query, eflags);
+	if (plain)
+		prev_executor_start(query, eflags);
+	else
+		start_query(query, eflags);
 	if (qdb_watches_catalog && depth == 0)
 		qdb_watch_query(query->estate->es_query_cxt);
 }
