@@ -28,7 +28,7 @@ typedef struct Subscriber
 
 static Subscriber *newest = NULL;
 static XactCallback transaction_callbacks[QDB_NUM_LAYERS];
-static uint32 transaction_layers = 0;	/* a bit for each of those that is set */
+static uint32 transaction_layers = 0;	/* a bit for each one that is to be called */
 static PQcommMethods outputs[QDB_NUM_OUTPUT_LAYERS];
 static const PQcommMethods *next_outputs[QDB_NUM_OUTPUT_LAYERS];
 
@@ -87,12 +87,21 @@ on_transaction(XactEvent event, void *arg)
 void
 qdb_add_transaction_callback(QdbLayer layer, XactCallback callback)
 {
+	static bool registered = false;
+
 	if (transaction_callbacks[layer] != NULL && transaction_callbacks[layer] != callback)
 		elog(ERROR, "layer %d already has a transaction callback", (int) layer);
-	if (transaction_layers == 0)
+	if (!registered)
 		RegisterXactCallback(on_transaction, NULL);
-	transaction_layers |= 1U << layer;
+	registered = true;
 	transaction_callbacks[layer] = callback;
+	transaction_layers |= 1U << layer;
+}
+
+void
+qdb_remove_transaction_callback(QdbLayer layer)
+{
+	transaction_layers &= ~(1U << layer);
 }
 
 /* Treats each member of a struct of pointers as a hook. */

@@ -102,6 +102,7 @@ extern void qdb_replace_log_hook(emit_log_hook_type hook);
 
 /* Can be repeated, also in a session.  One that calls RegisterXactCallback() instead precedes all libraries. */
 extern void qdb_add_transaction_callback(QdbLayer layer, XactCallback callback);
+extern void qdb_remove_transaction_callback(QdbLayer layer);
 
 /* last_callback.c: runs after all others.  Must not be called from a transaction callback. */
 extern void qdb_register_last_callback(XactCallback callback);

@@ -171,9 +171,11 @@ report_disconnect(WalReceiverConn *conn)
 static void
 on_transaction(XactEvent event, void *arg)
 {
-	if ((event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE) && MyBgworkerEntry != NULL &&
-		synchronous_commit < SYNCHRONOUS_COMMIT_REMOTE_FLUSH && qdb_applies_remote_changes() && !IsLogicalWorker() &&
-		is_subscription())
+	if (MyBgworkerEntry == NULL)
+		qdb_remove_transaction_callback(QDB_LAYER_SLOT_REPORTS);
+	else if ((event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE) &&
+			 synchronous_commit < SYNCHRONOUS_COMMIT_REMOTE_FLUSH && qdb_applies_remote_changes() &&
+			 !IsLogicalWorker() && is_subscription())
 		(void) set_config_option("synchronous_commit", "on", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_LOCAL, true, 0, false);
 }
 

@@ -42,6 +42,8 @@ static ProcessUtility_hook_type prev_process_utility = NULL;
  */
 static List *changed = NIL;
 
+static void on_transaction(XactEvent event, void *arg);
+
 /*
  * Also called for invalidations from other sessions.  Ignore those if this
  * transaction has not written anything.
@@ -54,6 +56,7 @@ note_change(Datum arg, Oid relid)
 	if (!OidIsValid(relid) || !IsTransactionState() || !TransactionIdIsValid(GetTopTransactionIdIfAny()) ||
 		(changed != NIL && llast_oid(changed) == relid))
 		return;
+	qdb_add_transaction_callback(QDB_LAYER_TABLEAM, on_transaction);
 	old = MemoryContextSwitchTo(TopTransactionContext);
 	changed = lappend_oid(changed, relid);
 	MemoryContextSwitchTo(old);
@@ -181,5 +184,4 @@ qdb_watch_files(void)
 	qdb_wrap_executor_start(QDB_LAYER_TABLEAM, executor_start, &prev_executor_start);
 	qdb_wrap_utility(QDB_LAYER_TABLEAM, process_utility, &prev_process_utility);
 	CacheRegisterRelcacheCallback(note_change, (Datum) 0);
-	qdb_add_transaction_callback(QDB_LAYER_TABLEAM, on_transaction);
 }

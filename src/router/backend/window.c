@@ -352,8 +352,10 @@ object_access(ObjectAccessType access, Oid class_id, Oid function, int sub_id, v
 static void
 on_transaction(XactEvent event, void *arg)
 {
-	if ((event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE) && must_pass(QDB_REPLAY_WRITES) &&
-		TransactionIdIsValid(GetTopTransactionIdIfAny()))
+	if (window != NULL && qdb_overtakes(pg_atomic_read_u32(&window->passed), QDB_REPLAY_WRITES))
+		qdb_remove_transaction_callback(QDB_LAYER_REPLAY_WINDOW);
+	else if ((event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE) && must_pass(QDB_REPLAY_WRITES) &&
+			 TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		pass(QDB_REPLAY_WRITES);
 }
 
