@@ -132,16 +132,18 @@ QdbChannel *
 qdb_channel_connect(const char *host, int port)
 {
 	const char *why = "";
+	SSL		   *ssl = qdb_plaintext() ? NULL : qdb_tls_connect(&why);
 
-	return connect_to(host, port, qdb_plaintext() ? NULL : qdb_tls_connect(&why), why);
+	return connect_to(host, port, ssl, why);
 }
 
 QdbChannel *
 qdb_channel_join(const char *host, int port, EVP_PKEY *key, const uint8 *ca_hash)
 {
 	const char *why = "";
+	SSL		   *ssl = qdb_plaintext() ? NULL : qdb_tls_join(key, ca_hash, &why);
 
-	return connect_to(host, port, qdb_plaintext() ? NULL : qdb_tls_join(key, ca_hash, &why), why);
+	return connect_to(host, port, ssl, why);
 }
 
 QdbChannel *
