@@ -29,9 +29,7 @@ static void
 finish_transaction(void)
 {
 	PushActiveSnapshot(GetTransactionSnapshot());
-	qdb_connect_spi();
-	qdb_run_internal(&finish_call, NULL, NULL);
-	SPI_finish();
+	qdb_call_internal(&finish_call, NULL, NULL);
 	PopActiveSnapshot();
 }
 

@@ -82,9 +82,7 @@ check_explain(const RangeVar *relation)
 	if (relation == NULL || !qdb_replicate_ddl || relation->relpersistence == RELPERSISTENCE_TEMP ||
 		!qdb_extension_is_updated() || !qdb_has_multimaster())
 		return;
-	qdb_connect_spi();
-	qdb_run_internal(&explain_call, (Datum[]) {ObjectIdGetDatum(RangeVarGetCreationNamespace(relation))}, NULL);
-	SPI_finish();
+	qdb_call_internal(&explain_call, (Datum[]) {ObjectIdGetDatum(RangeVarGetCreationNamespace(relation))}, NULL);
 }
 
 static void
@@ -265,11 +263,8 @@ begin_command(const RangeVar *relation, const QdbDdlTraits *traits)
 	Oid			relid = relation != NULL ? RangeVarGetRelid(relation, NoLock, true) : InvalidOid;
 	Datum		values[] = {ObjectIdGetDatum(relid), BoolGetDatum(traits->concurrent), BoolGetDatum(traits->detaches)};
 
-	if (!OidIsValid(relid) || !qdb_replicate_ddl || replayed != NULL)
-		return;
-	qdb_connect_spi();
-	qdb_run_internal(&begin_call, values, NULL);
-	SPI_finish();
+	if (OidIsValid(relid) && qdb_replicate_ddl && replayed == NULL)
+		qdb_call_internal(&begin_call, values, NULL);
 }
 
 /* A command that will be skipped is allowed in every region. */

@@ -108,12 +108,8 @@ prepare(const List *locked, Datum endangered, const char *effect)
 	Datum		values[] = {
 		ObjectIdGetDatum(GetUserId()), oid_array(locked, false), endangered, CStringGetTextDatum(effect)
 	};
-	bool		replicated;
 
-	qdb_connect_spi();
-	replicated = qdb_run_internal(&prepare_call, values, NULL) > 0;
-	SPI_finish();
-	return replicated;
+	return qdb_call_internal(&prepare_call, values, NULL) > 0;
 }
 
 /* Returns whether the user owns one of the command's relations, and this region replicates its DDL. */
@@ -156,9 +152,5 @@ qdb_prepare_utility(const Node *statement)
 		!IsolationUsesXactSnapshot() && !XactReadOnly && can_prepare())
 		(void) prepare(NIL, oid_array(lock->relations, false), "restricts");
 	else if (IsA(statement, ReassignOwnedStmt) && can_prepare())
-	{
-		qdb_connect_spi();
-		qdb_run_internal(&reassign_call, NULL, NULL);
-		SPI_finish();
-	}
+		qdb_call_internal(&reassign_call, NULL, NULL);
 }

@@ -193,6 +193,7 @@ extern void qdb_restore_user(const QdbSavedUser *saved);
 extern SPIPlanPtr qdb_statement_plan(QdbStatement *statement);
 extern uint64 qdb_run_statement(QdbStatement *statement, Datum *values, const bool *nulls);
 extern uint64 qdb_run_internal(QdbStatement *statement, Datum *values, const bool *nulls);
+extern uint64 qdb_call_internal(QdbStatement *statement, Datum *values, const bool *nulls);
 extern void qdb_send_change(Oid changes_table, Datum *values, bool *nulls);
 
 /* shared_table.c */

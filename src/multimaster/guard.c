@@ -97,11 +97,8 @@ qdb_sql_check_concurrent_index(PG_FUNCTION_ARGS)
 		Oid			relid = RangeVarGetRelidExtended(statement->relation, ShareUpdateExclusiveLock, 0, RangeVarCallbackOwnsRelation, NULL);
 		Datum		values[] = {ObjectIdGetDatum(relid), BoolGetDatum(statement->unique), plain_columns(statement)};
 
-		if (qdb_index_exists(statement))
-			PG_RETURN_VOID();
-		qdb_connect_spi();
-		qdb_run_internal(&index_call, values, NULL);
-		SPI_finish();
+		if (!qdb_index_exists(statement))
+			qdb_call_internal(&index_call, values, NULL);
 	}
 	PG_RETURN_VOID();
 }

@@ -82,10 +82,8 @@ begin_hold(QdbBatch *batch, const ErrorData *error)
 		message->tts_values[QDB_CHANGE_DATA]
 	};
 
-	qdb_connect_spi();
-	qdb_run_internal(&hold_call, values,
-					 (bool[]) {false, false, false, false, error->hint == NULL, message->tts_isnull[QDB_CHANGE_DATA]});
-	SPI_finish();
+	qdb_call_internal(&hold_call, values,
+					  (bool[]) {false, false, false, false, error->hint == NULL, message->tts_isnull[QDB_CHANGE_DATA]});
 	if (qdb_is_unordered(batch) && !qdb_is_home_message(batch))
 		batch->stuck = lappend(batch->stuck, qdb_message_text(batch, QDB_CHANGE_TABLE));
 	read_holds(batch);
@@ -110,10 +108,8 @@ store_held(QdbBatch *batch)
 		memcpy(values, batch->slot->tts_values, QDB_NCHANGE_COLUMNS * sizeof(Datum));
 		memcpy(nulls, batch->slot->tts_isnull, QDB_NCHANGE_COLUMNS * sizeof(bool));
 		nulls[QDB_NCHANGE_COLUMNS] = !qdb_waits_for_ddl(batch);
-		qdb_connect_spi();
-		if (qdb_run_internal(&held_insert, values, nulls) != 1)
+		if (qdb_call_internal(&held_insert, values, nulls) != 1)
 			elog(ERROR, "could not hold a change of shared table \"%s\"", qdb_message_text(batch, QDB_CHANGE_TABLE));
-		SPI_finish();
 	}
 }
 

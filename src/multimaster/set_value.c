@@ -98,7 +98,6 @@ qdb_sql_set_value(PG_FUNCTION_ARGS)
 	Oid			original = PG_NARGS() > 2 ? F_SETVAL_REGCLASS_INT8_BOOL : F_SETVAL_REGCLASS_INT8;
 	Datum		is_called = PG_NARGS() > 2 ? PG_GETARG_DATUM(2) : BoolGetDatum(true);
 	Datum		values[] = {ObjectIdGetDatum(GetUserId()), PG_GETARG_DATUM(0), PG_GETARG_DATUM(1), is_called};
-	bool		passed = false;
 
 	/* The executor would have done these two things for setval(). */
 	if (!DatumGetBool(DirectFunctionCall2(has_function_privilege_id, ObjectIdGetDatum(original),
@@ -106,12 +105,8 @@ qdb_sql_set_value(PG_FUNCTION_ARGS)
 		aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FUNCTION, "setval");
 	InvokeFunctionExecuteHook(original);
 
-	if (!XactReadOnly && is_out_of_bounds(PG_GETARG_OID(0), PG_GETARG_INT64(1)))
-	{
-		qdb_connect_spi();
-		passed = qdb_run_internal(&pass_call, values, NULL) > 0;
-		SPI_finish();
-	}
-	return passed ? PG_GETARG_DATUM(1) :
-		DirectFunctionCall3(setval3_oid, PG_GETARG_DATUM(0), PG_GETARG_DATUM(1), is_called);
+	if (!XactReadOnly && is_out_of_bounds(PG_GETARG_OID(0), PG_GETARG_INT64(1)) &&
+		qdb_call_internal(&pass_call, values, NULL) > 0)
+		return PG_GETARG_DATUM(1);
+	return DirectFunctionCall3(setval3_oid, PG_GETARG_DATUM(0), PG_GETARG_DATUM(1), is_called);
 }

@@ -91,6 +91,18 @@ qdb_run_internal(QdbStatement *statement, Datum *values, const bool *nulls)
 	return processed;
 }
 
+/* The same without an SPI connection, for a caller that needs no values. */
+uint64
+qdb_call_internal(QdbStatement *statement, Datum *values, const bool *nulls)
+{
+	uint64		processed;
+
+	qdb_connect_spi();
+	processed = qdb_run_internal(statement, values, nulls);
+	SPI_finish();
+	return processed;
+}
+
 /* Only the WAL record of the insert is needed, so the tuple is deleted at once. */
 void
 qdb_send_change(Oid changes_table, Datum *values, bool *nulls)
