@@ -162,7 +162,7 @@ visit_message(QdbBatch *batch, Pass pass)
 	batch->owned = false;
 	if (!due[pass] || qdb_is_home_message(batch) || qdb_is_left_out(batch))
 		return;
-	qdb_connect_spi();
+	SPI_connect();
 	apply_message(batch, pass, !in_steps ? QDB_MERGE_AT_ONCE : pass == FINAL_ROWS ? QDB_MERGE_FILL : QDB_MERGE_VACATE);
 	SPI_finish();
 }
@@ -235,7 +235,7 @@ apply_home_messages(QdbBatch *batch)
 			run_between(batch, FINAL_ROWS, filled, batch->position);
 			filled = batch->position;
 		}
-		qdb_connect_spi();
+		SPI_connect();
 		apply_home_message(batch);
 		SPI_finish();
 	}

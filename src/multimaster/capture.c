@@ -253,7 +253,7 @@ qdb_sql_capture_change(PG_FUNCTION_ARGS)
 	if (qdb_applying_change)
 		return PointerGetDatum(NULL);
 
-	qdb_connect_spi();
+	SPI_connect();
 	table = qdb_shared_table(RelationGetRelid(event->tg_relation));
 	if (table == NULL)
 		ereport(ERROR,

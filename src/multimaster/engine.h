@@ -187,7 +187,6 @@ qdb_is_home_sharing(const char *sharing)
 }
 
 /* statement.c */
-extern void qdb_connect_spi(void);
 extern void qdb_become_user(Oid user, QdbSavedUser *saved);
 extern void qdb_restore_user(const QdbSavedUser *saved);
 extern SPIPlanPtr qdb_statement_plan(QdbStatement *statement);

@@ -110,7 +110,7 @@ qdb_sql_latest_value(PG_FUNCTION_ARGS)
 	QdbStatement query = {text_to_cstring(PG_GETARG_TEXT_PP(0))};
 	Datum		result;
 
-	qdb_connect_spi();
+	SPI_connect();
 	if ((query.plan = SPI_prepare(query.sql, 0, NULL)) == NULL || qdb_run_statement(&query, NULL, NULL) != 1 ||
 		SPI_gettypeid(SPI_tuptable->tupdesc, 1) != TEXTOID)
 		elog(ERROR, "expected a query that returns one text value");

@@ -35,7 +35,7 @@ qdb_check_held_size(Datum peer)
 
 	if ((upper_bound >= 0 && upper_bound < limit) || !qdb_extension_has_upkeep())
 		return;
-	qdb_connect_spi();
+	SPI_connect();
 	qdb_run_internal(&size_query, &peer, NULL);
 	upper_bound = DatumGetInt64(SPI_getbinval(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1, &isnull));
 	SPI_finish();

@@ -220,7 +220,7 @@ run_on_slot(MirrorAction action, QdbBatch *batch, TupleTableSlot *slot)
 
 	slot_getallattrs(slot);
 	batch->position = DatumGetInt64(values[DEFERRED_POSITION]);
-	qdb_connect_spi();
+	SPI_connect();
 	change.origin = TextDatumGetCString(values[DEFERRED_ORIGIN]);
 	change.kind = DatumGetChar(values[DEFERRED_KIND]);
 	change.data = DatumGetJsonbP(values[DEFERRED_DATA]);
@@ -241,7 +241,7 @@ run_deferred(MirrorAction action, QdbBatch *batch, const char *what)
 	TupleTableSlot *slot;
 	Portal		cursor;
 
-	qdb_connect_spi();
+	SPI_connect();
 	rows = tuplestore_begin_heap(false, false, work_mem);
 	cursor = SPI_cursor_open(NULL, qdb_statement_plan(&deferred_query), &argument, NULL, false);
 	slot = MakeSingleTupleTableSlot(CreateTupleDescCopy(cursor->tupDesc), &TTSOpsMinimalTuple);

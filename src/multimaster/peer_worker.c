@@ -99,7 +99,7 @@ run(const char *query, int64 *results)
 	if (!qdb_may_write() || !qdb_extension_is_updated() || !qdb_has_multimaster())
 		proc_exit(0);
 	has_upkeep = qdb_extension_has_upkeep();
-	qdb_connect_spi();
+	SPI_connect();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	pgstat_report_activity(STATE_RUNNING, query);
 	if (SPI_execute(query, false, 0) != SPI_OK_SELECT || SPI_processed != 1)

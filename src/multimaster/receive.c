@@ -60,7 +60,7 @@ read_holds(QdbBatch *batch)
 	MemoryContext caller = CurrentMemoryContext;
 	uint64		count;
 
-	qdb_connect_spi();
+	SPI_connect();
 	count = qdb_run_internal(&holds_query, &origin, NULL);
 	MemoryContextSwitchTo(caller);
 	may_have_holds = count > 0;
@@ -212,7 +212,7 @@ fill_batch(QdbBatch *batch, const char *cursor_name)
 {
 	Portal		cursor;
 
-	qdb_connect_spi();
+	SPI_connect();
 	if ((cursor = SPI_cursor_find(cursor_name)) == NULL || cursor->tupDesc->natts != QDB_NMESSAGE_COLUMNS)
 		elog(ERROR, "expected a cursor on held changes");
 	for (SPI_cursor_fetch(cursor, true, ROWS_PER_FETCH); SPI_processed > 0; SPI_cursor_fetch(cursor, true, ROWS_PER_FETCH))

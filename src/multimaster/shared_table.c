@@ -434,7 +434,7 @@ qdb_open_shared_table(text *name, QdbSavedUser *saved)
 {
 	QdbSharedTable *table;
 
-	qdb_connect_spi();
+	SPI_connect();
 	if ((table = qdb_shared_table_named(text_to_cstring(name))) == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_TABLE),

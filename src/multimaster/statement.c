@@ -16,13 +16,6 @@
 
 #include "multimaster/rights.h"
 
-void
-qdb_connect_spi(void)
-{
-	if (SPI_connect() != SPI_OK_CONNECT)
-		elog(ERROR, "SPI_connect failed");
-}
-
 /*
  * Constraints, indexes and domains run code that a table's owner has chosen,
  * so that code gets only the owner's privileges, and cannot change settings
@@ -97,7 +90,7 @@ qdb_call_internal(QdbStatement *statement, Datum *values, const bool *nulls)
 {
 	uint64		processed;
 
-	qdb_connect_spi();
+	SPI_connect();
 	processed = qdb_run_internal(statement, values, nulls);
 	SPI_finish();
 	return processed;
