@@ -71,8 +71,7 @@ apply_row(QdbBatch *batch, QdbSharedTable *table, const char *origin, QdbMergeSt
 
 	qdb_note_arrival(table->relid);
 	error_context_stack = &context;
-	qdb_become_user(table->owner, &saved);
-	qdb_use_canonical_settings(table);
+	qdb_become_owner(table, &saved);
 	qdb_merge_change(table, &change);
 	qdb_restore_user(&saved);
 	error_context_stack = context.previous;
@@ -119,8 +118,7 @@ check_parents(const QdbBatch *batch, QdbSharedTable *table)
 	Jsonb	   *data = DatumGetJsonbP(batch->slot->tts_values[QDB_CHANGE_DATA]);
 	QdbSavedUser saved;
 
-	qdb_become_user(table->owner, &saved);
-	qdb_use_canonical_settings(table);
+	qdb_become_owner(table, &saved);
 	qdb_check_parents(table, qdb_row_from_json(table, data, true, qdb_message_text(batch, QDB_CHANGE_ORIGIN)));
 	qdb_restore_user(&saved);
 }

@@ -269,8 +269,7 @@ qdb_sql_capture_change(PG_FUNCTION_ARGS)
 						qdb_current_table_name(table), table->awaited_peer),
 				 errdetail("This region has been restored, recovered or set up again, or has missed the creation of the table."),
 				 errhint("See why_not in quantadb_peers. If the peer is gone, or this is only a copy of the database, call quantadb_remove_peer().")));
-	qdb_become_user(table->owner, &saved);
-	qdb_use_canonical_settings(table);
+	qdb_become_owner(table, &saved);
 	data = capture_event(table, event);
 	qdb_restore_user(&saved);
 	if (table->fenced)

@@ -222,7 +222,7 @@ extern void qdb_check_parents(QdbSharedTable *table, const QdbRow *key);
 
 /* row_text.c; no SPI connection is needed */
 extern uint32 qdb_settings_of_type(Oid type);
-extern void qdb_use_canonical_settings(const QdbSharedTable *table);
+extern void qdb_become_owner(const QdbSharedTable *table, QdbSavedUser *saved);
 extern char *qdb_current_table_name(const QdbSharedTable *table);
 extern QdbRow *qdb_new_row(const QdbSharedTable *table);
 extern QdbRow *qdb_copy_row(const QdbSharedTable *table, const QdbRow *row);

@@ -70,9 +70,11 @@ override(const char *name, const char *value)
 		SetConfigOption(name, value, PGC_SUSET, PGC_S_OVERRIDE);
 }
 
+/* For apply workers and the peer worker. */
 void
-qdb_fix_worker_settings(void)
+qdb_use_worker_settings(void)
 {
+	override("default_transaction_isolation", "read committed");
 	for (int i = 0; i < lengthof(for_processes); i++)
 		override(for_processes[i][0], for_processes[i][1]);
 	for (int i = 0; i < lengthof(for_statements); i++)

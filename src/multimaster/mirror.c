@@ -153,8 +153,7 @@ run_as_owner(MirrorAction action, QdbBatch *batch, QdbSharedTable *table, const 
 {
 	QdbSavedUser saved;
 
-	qdb_become_user(table->owner, &saved);
-	qdb_use_canonical_settings(table);
+	qdb_become_owner(table, &saved);
 	table->copying = copying;
 	action(batch, table, change);
 	qdb_restore_user(&saved);

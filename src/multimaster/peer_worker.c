@@ -50,13 +50,6 @@ qdb_extension_has_upkeep(void)
 	return OidIsValid(schema) && OidIsValid(get_relname_relid("schema_checks", schema));
 }
 
-void
-qdb_use_worker_settings(void)
-{
-	SetConfigOption("default_transaction_isolation", "read committed", PGC_SUSET, PGC_S_OVERRIDE);
-	qdb_fix_worker_settings();
-}
-
 static int
 interval_seconds(void)
 {

@@ -25,9 +25,6 @@ extern void qdb_forbid_prepare_with_undos(void);
 /* shared_table.c: changes whenever acknowledged commits may have been lost. */
 extern const char *qdb_cluster_history(void);
 
-/* For apply workers and the peer worker: override what the database's owner may have set. */
-extern void qdb_use_worker_settings(void);
-
 /* In an apply worker: start the peer worker of this database if it is due. */
 extern void qdb_keep_peer_worker(void);
 extern void qdb_retry_held_soon(void);

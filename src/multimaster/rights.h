@@ -41,7 +41,7 @@ extern void qdb_set_session_user(const QdbSessionUser *session);
 
 /* fixed_settings.c */
 extern void qdb_use_fixed_settings(void);
-extern void qdb_fix_worker_settings(void);
+extern void qdb_use_worker_settings(void);
 extern char *qdb_with_fixed_settings(const char *conninfo);
 extern const char *qdb_first_remote_command(int server_version);
 extern char *qdb_first_remote_query(int server_version, const char *query);

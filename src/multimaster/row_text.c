@@ -80,10 +80,11 @@ qdb_settings_of_type(Oid type)
 	return type_is_enum(type) ? 0 : PG_UINT32_MAX;
 }
 
-/* Call this after qdb_become_user(); qdb_restore_user() restores the settings. */
+/* qdb_become_user() with the canonical settings, which qdb_restore_user() restores too. */
 void
-qdb_use_canonical_settings(const QdbSharedTable *table)
+qdb_become_owner(const QdbSharedTable *table, QdbSavedUser *saved)
 {
+	qdb_become_user(table->owner, saved);
 	for (int i = 0; i < lengthof(canonical_settings); i++)
 	{
 		const char *name = canonical_settings[i].name;

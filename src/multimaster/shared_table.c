@@ -439,8 +439,7 @@ qdb_open_shared_table(text *name, QdbSavedUser *saved)
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_TABLE),
 				 errmsg("table \"%s\" is not shared", text_to_cstring(name))));
-	qdb_become_user(table->owner, saved);
-	qdb_use_canonical_settings(table);
+	qdb_become_owner(table, saved);
 	return table;
 }
 
