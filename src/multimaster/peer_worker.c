@@ -110,6 +110,16 @@ run(const char *query, int64 *results)
 	pgstat_report_stat(false);
 }
 
+/* Run a query that returns how many things it has done or found.  Returns whether there were any. */
+static bool
+any(const char *query)
+{
+	int64		count;
+
+	run(query, &count);
+	return count > 0;
+}
+
 /* Returns whether changes are held. */
 static bool
 report(void)
@@ -121,45 +131,6 @@ report(void)
 		run("SELECT quantadb_mm.differing_objects()", &gauges[5]);
 	qdb_publish_peer_gauges(&(QdbPeerGauges) {gauges[0], gauges[1], gauges[2], gauges[3], gauges[4], gauges[5]});
 	return gauges[0] > 0;
-}
-
-/* Returns whether any sequence got a new range. */
-static bool
-renew_ranges(void)
-{
-	int64		moved;
-
-	run("SELECT quantadb_mm.renew_ranges()", &moved);
-	return moved > 0;
-}
-
-/* Returns whether any transaction was applied. */
-static bool
-retry(void)
-{
-	int64		applied;
-
-	run("SELECT quantadb_mm.retry_due()", &applied);
-	return applied > 0;
-}
-
-/* Returns whether a copy was due.  One that has failed is not due again for a while. */
-static bool
-follow_homes(void)
-{
-	int64		steps;
-
-	run("SELECT quantadb_mm.follow_homes()", &steps);
-	return steps > 0;
-}
-
-static bool
-awaits_homes(void)
-{
-	int64		count;
-
-	run("SELECT quantadb_mm.awaited_homes()", &count);
-	return count > 0;
 }
 
 /* Returns whether any row was compared. */
@@ -199,12 +170,14 @@ qdb_peer_worker_main(Datum arg)
 	BackgroundWorkerInitializeConnectionByOid(DatumGetObjectId(arg), InvalidOid, 0);
 	qdb_use_worker_settings();
 	SetConfigOption("session_replication_role", "replica", PGC_SUSET, PGC_S_OVERRIDE);
-	while (renew_ranges())
+	while (any("SELECT quantadb_mm.renew_ranges()"))
 		CHECK_FOR_INTERRUPTS();
-	if (report() || awaits_homes())
+	if (report() || any("SELECT quantadb_mm.awaited_homes()"))
 	{
 		qdb_retry_held_soon();
-		while (retry() || follow_homes())
+
+		/* This ends, because a copy that has failed is not due again for a while. */
+		while (any("SELECT quantadb_mm.retry_due()") || any("SELECT quantadb_mm.follow_homes()"))
 			(void) report();
 	}
 	else if (compare())
