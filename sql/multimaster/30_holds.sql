@@ -23,7 +23,7 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.hold IS
 	'begin to hold a peer''s changes of a table, and of those that foreign keys connect with it';
 
--- See multimaster/held_limit.c, which counts the same 200 bytes for the other columns and the index.
+-- See multimaster/receive.c, which counts the same 200 bytes for the other columns and the index.
 CREATE FUNCTION quantadb_mm.held_bytes(peer text) RETURNS bigint
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 	SELECT coalesce(sum(200 + coalesce(pg_column_size(data), 0)), 0) FROM quantadb_mm.held h WHERE h.peer = $1

@@ -32,10 +32,6 @@ extern void qdb_retry_held_soon(void);
 /* Whether the extension has the SQL that compares schemas, purges keys and measures held changes. */
 extern bool qdb_extension_has_upkeep(void);
 
-/* held_limit.c: the first raises an error if no further transaction of the peer may be held. */
-extern void qdb_check_held_size(Datum peer);
-extern void qdb_count_held_change(Datum data, bool isnull);
-
 /* ---- peer_stats.c: the peer worker of each database, and what it reports to /metrics ---- */
 
 typedef struct QdbPeerGauges

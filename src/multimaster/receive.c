@@ -11,6 +11,7 @@
  */
 #include "postgres.h"
 
+#include "access/detoast.h"
 #include "access/xact.h"
 #include "catalog/pg_type.h"
 #include "commands/trigger.h"
@@ -27,6 +28,7 @@
 #include "server/slots.h"
 
 #define ROWS_PER_FETCH		100
+#define HELD_OVERHEAD_BYTES	200 /* as in quantadb_mm.held_bytes() */
 
 PG_FUNCTION_INFO_V1(qdb_sql_receive_change);
 PG_FUNCTION_INFO_V1(qdb_sql_apply_held);
@@ -40,6 +42,7 @@ static QdbStatement hold_call = {
 	"SELECT quantadb_mm.hold($1, $2, $3, $4, $5, $6)",
 	6, (const Oid[]) {TEXTOID, TEXTOID, TEXTOID, TEXTOID, TEXTOID, JSONBOID}
 };
+static QdbStatement size_query = {"SELECT quantadb_mm.held_bytes($1)", 1, (const Oid[]) {TEXTOID}};
 static QdbStatement held_insert = {
 	"INSERT INTO quantadb_mm.held (peer, target, kind, table_name, sharing, version, data, family) "
 	"SELECT $1, $2, $3, $4, $5, $6, $7, family FROM quantadb_mm.holds "
@@ -53,6 +56,9 @@ static Datum origin;
 
 /* Only this process begins a hold for its peer. */
 static bool may_have_holds = true;
+
+/* Only this process adds changes of its peer, so their true size is at most this.  It is -1 until it is measured. */
+static int64 held_bytes = -1;
 
 static void
 read_holds(QdbBatch *batch)
@@ -89,6 +95,30 @@ begin_hold(QdbBatch *batch, const ErrorData *error)
 	read_holds(batch);
 }
 
+/*
+ * At the limit, the apply worker fails instead of confirming the transaction.
+ * The peer's changes then stay in its WAL, where the limits on a slot apply.
+ */
+static void
+check_held_size(void)
+{
+	int64		limit = qdb_max_held_kb * INT64CONST(1024);
+	bool		isnull;
+
+	if ((held_bytes >= 0 && held_bytes < limit) || !qdb_extension_has_upkeep())
+		return;
+	SPI_connect();
+	qdb_run_internal(&size_query, &origin, NULL);
+	held_bytes = DatumGetInt64(SPI_getbinval(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1, &isnull));
+	SPI_finish();
+	if (held_bytes >= limit)
+		ereport(ERROR,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("held changes of peer \"%s\" have reached \"%s\"",
+						TextDatumGetCString(origin), "quantadb.max_held_size"),
+				 errhint("Remove the cause that held_error in quantadb_peers shows, or increase the limit.")));
+}
+
 static void
 store_held(QdbBatch *batch)
 {
@@ -102,12 +132,14 @@ store_held(QdbBatch *batch)
 		if (!qdb_is_left_out(batch))
 			continue;
 		if (first)
-			qdb_check_held_size(origin);
+			check_held_size();
 		first = false;
-		qdb_count_held_change(batch->slot->tts_values[QDB_CHANGE_DATA], batch->slot->tts_isnull[QDB_CHANGE_DATA]);
 		memcpy(values, batch->slot->tts_values, QDB_NCHANGE_COLUMNS * sizeof(Datum));
 		memcpy(nulls, batch->slot->tts_isnull, QDB_NCHANGE_COLUMNS * sizeof(bool));
 		nulls[QDB_NCHANGE_COLUMNS] = !qdb_waits_for_ddl(batch);
+		if (held_bytes >= 0)
+			held_bytes += HELD_OVERHEAD_BYTES +
+				(nulls[QDB_CHANGE_DATA] ? 0 : toast_raw_datum_size(values[QDB_CHANGE_DATA]));
 		if (qdb_call_internal(&held_insert, values, nulls) != 1)
 			elog(ERROR, "could not hold a change of shared table \"%s\"", qdb_message_text(batch, QDB_CHANGE_TABLE));
 	}
