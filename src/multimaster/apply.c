@@ -15,10 +15,9 @@
 #include "utils/guc.h"
 #include "utils/resowner.h"
 
-#include "multimaster/apply.h"
-#include "multimaster/arrivals.h"
-#include "multimaster/mirror.h"
-#include "multimaster/new_enums.h"
+#include "multimaster/batch.h"
+#include "multimaster/ddl.h"
+#include "multimaster/peers.h"
 
 #define MAX_DEADLOCKS		10
 #define DDL_LOCK_TIMEOUT	"3s"

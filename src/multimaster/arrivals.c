@@ -28,7 +28,7 @@
 #include "utils/timestamp.h"
 
 #include "base/base.h"
-#include "multimaster/arrivals.h"
+#include "multimaster/peers.h"
 
 #define NSLOTS		8192
 

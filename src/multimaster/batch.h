@@ -50,6 +50,7 @@ typedef struct QdbBatch
 	bool		maybe_purged;
 } QdbBatch;
 
+/* batch.c */
 extern QdbBatch *qdb_new_batch(void);
 extern void qdb_add_message(QdbBatch *batch, Datum *values, bool *nulls);
 extern void qdb_rewind_batch(QdbBatch *batch);
@@ -63,5 +64,14 @@ extern bool qdb_is_held_whole(const QdbBatch *batch);
 extern bool qdb_waits_for_ddl(const QdbBatch *batch);
 extern bool qdb_is_left_out(const QdbBatch *batch);
 extern void qdb_check_sharing(const QdbBatch *batch, const QdbSharedTable *table);
+
+/* apply.c */
+extern ErrorData *qdb_apply_batch(QdbBatch *batch);
+extern bool qdb_ddl_gave_up(const QdbBatch *batch, const ErrorData *error);
+
+/* mirror.c */
+extern void qdb_apply_home_change(QdbBatch *batch, QdbSharedTable *table);
+extern void qdb_apply_net_changes(QdbBatch *batch);
+extern void qdb_check_removed_parents(QdbBatch *batch);
 
 #endif							/* QDB_MULTIMASTER_BATCH_H */

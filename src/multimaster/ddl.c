@@ -30,10 +30,8 @@
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
-#include "multimaster/ddl_start.h"
-#include "multimaster/ddl_values.h"
+#include "multimaster/ddl.h"
 #include "multimaster/engine.h"
-#include "multimaster/new_enums.h"
 #include "multimaster/peers.h"
 #include "multimaster/rights.h"
 #include "server/executor.h"

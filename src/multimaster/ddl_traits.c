@@ -11,8 +11,7 @@
 #include "commands/defrem.h"
 #include "utils/lsyscache.h"
 
-#include "multimaster/ddl_traits.h"
-#include "multimaster/ddl_values.h"
+#include "multimaster/ddl.h"
 
 /* Is the USING clause absent, the column itself, or its cast to the new type? */
 static bool

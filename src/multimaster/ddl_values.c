@@ -18,7 +18,7 @@
 #include "parser/parse_relation.h"
 #include "utils/fmgroids.h"
 
-#include "multimaster/ddl_values.h"
+#include "multimaster/ddl.h"
 
 #define LETTERS		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 

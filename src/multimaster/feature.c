@@ -10,7 +10,6 @@
 #include "base/feature.h"
 #include "core/problems/list.h"
 #include "http/http.h"
-#include "multimaster/arrivals.h"
 #include "multimaster/peers.h"
 
 static void

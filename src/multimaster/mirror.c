@@ -21,7 +21,7 @@
 #include "utils/xid8.h"
 
 #include "core/multimaster/home_term.h"
-#include "multimaster/mirror.h"
+#include "multimaster/batch.h"
 
 #define ROWS_PER_FETCH		100
 

@@ -20,7 +20,7 @@
 #include "utils/memutils.h"
 #include "utils/syscache.h"
 
-#include "multimaster/new_enums.h"
+#include "multimaster/ddl.h"
 
 /* Of the current batch, in TopTransactionContext. */
 static List *new_types = NIL;

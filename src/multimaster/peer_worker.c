@@ -26,8 +26,7 @@
 #include "utils/snapmgr.h"
 
 #include "base/base.h"
-#include "multimaster/arrivals.h"
-#include "multimaster/ddl_start.h"
+#include "multimaster/ddl.h"
 #include "multimaster/engine.h"
 #include "multimaster/peers.h"
 #include "multimaster/rights.h"

@@ -23,7 +23,7 @@
 #include "utils/snapmgr.h"
 
 #include "base/rows.h"
-#include "multimaster/apply.h"
+#include "multimaster/batch.h"
 #include "multimaster/peers.h"
 #include "server/slots.h"
 

@@ -1,14 +1,15 @@
 /*-------------------------------------------------------------------------
  *
- * ddl_traits.h
- *		What the catalogs cannot tell about a DDL command, but its parse tree can.
+ * ddl.h
+ *		What the hooks in ddl.c learn about a command, and do before and after it.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_MULTIMASTER_DDL_TRAITS_H
-#define QDB_MULTIMASTER_DDL_TRAITS_H
+#ifndef QDB_MULTIMASTER_DDL_H
+#define QDB_MULTIMASTER_DDL_H
 
 #include "nodes/parsenodes.h"
+#include "nodes/plannodes.h"
 
 typedef struct QdbDdlTraits
 {
@@ -31,9 +32,36 @@ typedef struct QdbDdlTraits
 	bool		copies_temporary;	/* it has LIKE with a temporary table */
 } QdbDdlTraits;
 
+/* ddl_traits.c */
 extern QdbDdlTraits qdb_examine_ddl(Node *statement);
 
 /* The relation that EXPLAIN ANALYZE is about to create, or NULL. */
 extern const RangeVar *qdb_explained_relation(const Node *statement);
 
-#endif							/* QDB_MULTIMASTER_DDL_TRAITS_H */
+/* ddl_values.c */
+extern bool qdb_names_time(Node *raw_expression);
+extern bool qdb_converts_alike(const AlterTableStmt *statement, const char *source);
+
+/* ddl_start.c */
+extern bool qdb_has_multimaster(void);
+extern bool qdb_index_exists(const IndexStmt *statement);
+extern bool qdb_alters_nothing(const AlterTableStmt *statement);
+extern bool qdb_prepare_ddl(const QdbDdlTraits *traits, bool in_block);
+extern void qdb_prepare_copy(const List *sources);
+extern void qdb_prepare_utility(const Node *statement);
+
+/* table_copy.c */
+extern void qdb_install_copy_hook(void);
+extern void qdb_expect_copy(void);
+extern void qdb_note_utility(NodeTag kind);
+extern void qdb_stop_sources(const Query *query, const PlannedStmt *plan);
+
+/* set_value.c */
+extern void qdb_replace_setval(Query *query);
+
+/* new_enums.c */
+extern void *qdb_before_enum_command(const Node *statement);
+extern void qdb_after_enum_command(const Node *statement, void *saved);
+extern void qdb_track_new_enums(bool in_batch);
+
+#endif							/* QDB_MULTIMASTER_DDL_H */
