@@ -18,8 +18,6 @@
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 
-#include "shards/stats.h"
-
 void
 qdb_require_preload(void)
 {

@@ -14,7 +14,6 @@
 #include "http/http.h"
 #include "shards/backend.h"
 #include "shards/internal.h"
-#include "shards/stats.h"
 
 /* Citus is always the first library to be loaded. */
 static bool

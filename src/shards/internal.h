@@ -15,6 +15,7 @@
 
 #include "fmgr.h"
 #include "nodes/pg_list.h"
+#include "port/atomics.h"
 
 #include "base/base.h"
 #include "shards/citus.h"
@@ -98,7 +99,40 @@ extern const char *qdb_begin_group_change(FunctionCallInfo fcinfo, const char *f
 extern void qdb_end_group_change(void);
 extern void qdb_require_preload(void);
 
-/* ---- launcher.c and resolver.c ---- */
+/* ---- launcher.c and resolver.c, and what they share with backends and /metrics ---- */
+
+/* The result of one visit to a database. */
+typedef struct QdbShardVisit
+{
+	bool		has_citus;
+	bool		coordinator;	/* this group is Citus's coordinator */
+	bool		probed;			/* the counts below are known */
+	uint32		groups;
+	uint32		unfit;			/* groups with a why_not */
+	uint32		in_doubt;
+} QdbShardVisit;
+
+typedef struct QdbShardStats
+{
+	/* Sums over the databases that this primary coordinates. */
+	pg_atomic_uint32 groups;
+	pg_atomic_uint32 unfit;
+	pg_atomic_uint32 in_doubt;
+	pg_atomic_uint64 resolved;
+
+	/* Advanced by a backend that has added or removed a group. */
+	pg_atomic_uint32 changes;
+
+	/* A resolver writes these last; the launcher reads them after its exit. */
+	QdbShardVisit visit;
+	bool		visit_complete;
+} QdbShardStats;
+
+extern QdbShardStats *qdb_shard_stats;
+
+extern void qdb_shard_stats_shmem_request(void);
+extern void qdb_shard_stats_shmem_startup(void);
+
 extern PGDLLEXPORT void qdb_shard_launcher_main(Datum arg);
 
 /* The argument is the database.  bgw_extra[0] is true if the groups are to be probed too. */

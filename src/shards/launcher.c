@@ -32,7 +32,6 @@
 #include "utils/wait_event.h"
 
 #include "base/router_shmem.h"
-#include "shards/stats.h"
 
 #define POLL_MS				100
 #define IDLE_POLL_MS		500

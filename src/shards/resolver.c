@@ -21,8 +21,6 @@
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
 
-#include "shards/stats.h"
-
 static void
 override(const char *name, const char *value)
 {
