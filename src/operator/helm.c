@@ -32,7 +32,7 @@ static json_t *chart_files;
 static int
 add_chart_file(const char *path, const struct stat *status, int type)
 {
-	const char *text = type == FTW_F ? qdb_read_file(path, NULL) : "";
+	const char *text = type == FTW_F ? qdb_read_file(path) : "";
 
 	return text == NULL ||
 		json_object_set_new(chart_files, path + strlen(qdb_options.chart), json_string_nocheck(text)) != 0;
@@ -86,7 +86,7 @@ run_program(json_t *arguments, const int files[3])
 static const char *
 read_back(int file)
 {
-	return qdb_read_file(qdb_format("/proc/self/fd/%d", file), NULL);
+	return qdb_read_file(qdb_format("/proc/self/fd/%d", file));
 }
 
 static const char *

@@ -81,7 +81,7 @@ qdb_connect_kube(void)
 const char *
 qdb_authorization(void)
 {
-	const char *token = qdb_read_file(ACCOUNT "/token", NULL);
+	const char *token = qdb_read_file(ACCOUNT "/token");
 
 	return token != NULL ? qdb_format("Authorization: Bearer %.*s", (int) strcspn(token, "\r\n"), token) : NULL;
 }
@@ -128,13 +128,12 @@ prepare(CURL *curl, const char *url)
 	curl_easy_setopt(curl, CURLOPT_CAINFO, NULL);
 }
 
-CURL *
+void
 qdb_prepare_request(CURL *curl, const char *path)
 {
 	prepare(curl, qdb_format("https://%s%s", server, path));
 	curl_easy_setopt(curl, CURLOPT_CAINFO, ACCOUNT "/ca.crt");
 	curl_easy_setopt(curl, CURLOPT_TIMEOUT, API_SECONDS);
-	return curl;
 }
 
 static size_t

@@ -106,7 +106,7 @@ typedef struct QdbVisit
 extern long qdb_http_status;	/* of the last request, or 0 */
 
 extern bool qdb_connect_kube(void);
-extern CURL *qdb_prepare_request(CURL *curl, const char *path);
+extern void qdb_prepare_request(CURL *curl, const char *path);
 extern const char *qdb_authorization(void);
 extern const char *qdb_escape(const char *text);
 

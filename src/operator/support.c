@@ -132,7 +132,7 @@ qdb_build(const char *format,...)
 }
 
 char *
-qdb_read_file(const char *path, size_t *length)
+qdb_read_file(const char *path)
 {
 	FILE	   *file = fopen(path, "re");
 	char	   *text = NULL;
@@ -154,8 +154,6 @@ qdb_read_file(const char *path, size_t *length)
 	fclose(file);
 	failed |= fclose(copy) != 0;
 	keep(NULL, text);
-	if (length != NULL)
-		*length = size;
 	if (failed)
 		qdb_fail("could not read file \"%s\"", path);
 	return failed ? NULL : text;

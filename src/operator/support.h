@@ -54,7 +54,7 @@ extern char *qdb_format(const char *format,...) QDB_PRINTF(1);
 extern json_t *qdb_keep(json_t *value);
 extern json_t *qdb_build(const char *format,...);	/* as json_pack() */
 extern void qdb_release_kept(void);
-extern char *qdb_read_file(const char *path, size_t *length);
+extern char *qdb_read_file(const char *path);
 
 /* Copies as much as fits, as one line of valid UTF-8. */
 extern void qdb_copy(char *to, size_t size, const char *from);

@@ -11,7 +11,7 @@
 int
 main(int argc, char **argv)
 {
-	const char *manifest = qdb_read_file("/dev/stdin", NULL);
+	const char *manifest = qdb_read_file("/dev/stdin");
 	json_t	   *objects = qdb_build("[]");
 	bool		allowed;
 
