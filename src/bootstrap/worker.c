@@ -313,11 +313,8 @@ attempt_in_transaction(MemoryContext context)
 	}
 	PG_CATCH();
 	{
-		const ErrorData *error;
+		const ErrorData *error = qdb_take_error(context);
 
-		MemoryContextSwitchTo(context);
-		error = CopyErrorData();
-		FlushErrorState();
 		AbortCurrentTransaction();
 		MemoryContextSwitchTo(context);
 		if (qdb_set_bootstrap_reason(error->detail != NULL ? psprintf("%s: %s", error->message, error->detail) : error->message))
