@@ -175,7 +175,7 @@ qdb_peer_worker_main(Datum arg)
 	{
 		qdb_retry_held_soon();
 
-		/* This ends, because a copy that has failed is not due again for a while. */
+		/* A copy that has failed is not due again for a while. */
 		while (any("SELECT quantadb_mm.retry_due()") || any("SELECT quantadb_mm.follow_homes()"))
 			(void) report();
 	}
