@@ -15,10 +15,9 @@
 #include "utils/guc.h"
 #include "utils/resowner.h"
 
-#include "multimaster/apply.h"
-#include "multimaster/arrivals.h"
-#include "multimaster/mirror.h"
-#include "multimaster/new_enums.h"
+#include "multimaster/batch.h"
+#include "multimaster/ddl.h"
+#include "multimaster/peers.h"
 
 #define MAX_DEADLOCKS		10
 #define DDL_LOCK_TIMEOUT	"3s"
@@ -71,8 +70,7 @@ apply_row(QdbBatch *batch, QdbSharedTable *table, const char *origin, QdbMergeSt
 
 	qdb_note_arrival(table->relid);
 	error_context_stack = &context;
-	qdb_become_user(table->owner, &saved);
-	qdb_use_canonical_settings(table);
+	qdb_become_owner(table, &saved);
 	qdb_merge_change(table, &change);
 	qdb_restore_user(&saved);
 	error_context_stack = context.previous;
@@ -119,8 +117,7 @@ check_parents(const QdbBatch *batch, QdbSharedTable *table)
 	Jsonb	   *data = DatumGetJsonbP(batch->slot->tts_values[QDB_CHANGE_DATA]);
 	QdbSavedUser saved;
 
-	qdb_become_user(table->owner, &saved);
-	qdb_use_canonical_settings(table);
+	qdb_become_owner(table, &saved);
 	qdb_check_parents(table, qdb_row_from_json(table, data, true, qdb_message_text(batch, QDB_CHANGE_ORIGIN)));
 	qdb_restore_user(&saved);
 }
@@ -162,7 +159,7 @@ visit_message(QdbBatch *batch, Pass pass)
 	batch->owned = false;
 	if (!due[pass] || qdb_is_home_message(batch) || qdb_is_left_out(batch))
 		return;
-	qdb_connect_spi();
+	SPI_connect();
 	apply_message(batch, pass, !in_steps ? QDB_MERGE_AT_ONCE : pass == FINAL_ROWS ? QDB_MERGE_FILL : QDB_MERGE_VACATE);
 	SPI_finish();
 }
@@ -235,7 +232,7 @@ apply_home_messages(QdbBatch *batch)
 			run_between(batch, FINAL_ROWS, filled, batch->position);
 			filled = batch->position;
 		}
-		qdb_connect_spi();
+		SPI_connect();
 		apply_home_message(batch);
 		SPI_finish();
 	}

@@ -187,12 +187,12 @@ qdb_is_home_sharing(const char *sharing)
 }
 
 /* statement.c */
-extern void qdb_connect_spi(void);
 extern void qdb_become_user(Oid user, QdbSavedUser *saved);
 extern void qdb_restore_user(const QdbSavedUser *saved);
 extern SPIPlanPtr qdb_statement_plan(QdbStatement *statement);
 extern uint64 qdb_run_statement(QdbStatement *statement, Datum *values, const bool *nulls);
 extern uint64 qdb_run_internal(QdbStatement *statement, Datum *values, const bool *nulls);
+extern uint64 qdb_call_internal(QdbStatement *statement, Datum *values, const bool *nulls);
 extern void qdb_send_change(Oid changes_table, Datum *values, bool *nulls);
 
 /* shared_table.c */
@@ -222,7 +222,7 @@ extern void qdb_check_parents(QdbSharedTable *table, const QdbRow *key);
 
 /* row_text.c; no SPI connection is needed */
 extern uint32 qdb_settings_of_type(Oid type);
-extern void qdb_use_canonical_settings(const QdbSharedTable *table);
+extern void qdb_become_owner(const QdbSharedTable *table, QdbSavedUser *saved);
 extern char *qdb_current_table_name(const QdbSharedTable *table);
 extern QdbRow *qdb_new_row(const QdbSharedTable *table);
 extern QdbRow *qdb_copy_row(const QdbSharedTable *table, const QdbRow *row);

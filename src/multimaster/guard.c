@@ -19,7 +19,7 @@
 #include "utils/builtins.h"
 #include "utils/datum.h"
 
-#include "multimaster/ddl_start.h"
+#include "multimaster/ddl.h"
 #include "multimaster/engine.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_has_mutable_default);
@@ -97,11 +97,8 @@ qdb_sql_check_concurrent_index(PG_FUNCTION_ARGS)
 		Oid			relid = RangeVarGetRelidExtended(statement->relation, ShareUpdateExclusiveLock, 0, RangeVarCallbackOwnsRelation, NULL);
 		Datum		values[] = {ObjectIdGetDatum(relid), BoolGetDatum(statement->unique), plain_columns(statement)};
 
-		if (qdb_index_exists(statement))
-			PG_RETURN_VOID();
-		qdb_connect_spi();
-		qdb_run_internal(&index_call, values, NULL);
-		SPI_finish();
+		if (!qdb_index_exists(statement))
+			qdb_call_internal(&index_call, values, NULL);
 	}
 	PG_RETURN_VOID();
 }
@@ -113,7 +110,7 @@ qdb_sql_latest_value(PG_FUNCTION_ARGS)
 	QdbStatement query = {text_to_cstring(PG_GETARG_TEXT_PP(0))};
 	Datum		result;
 
-	qdb_connect_spi();
+	SPI_connect();
 	if ((query.plan = SPI_prepare(query.sql, 0, NULL)) == NULL || qdb_run_statement(&query, NULL, NULL) != 1 ||
 		SPI_gettypeid(SPI_tuptable->tupdesc, 1) != TEXTOID)
 		elog(ERROR, "expected a query that returns one text value");

@@ -21,7 +21,7 @@
 #include "utils/xid8.h"
 
 #include "core/multimaster/home_term.h"
-#include "multimaster/mirror.h"
+#include "multimaster/batch.h"
 
 #define ROWS_PER_FETCH		100
 
@@ -153,8 +153,7 @@ run_as_owner(MirrorAction action, QdbBatch *batch, QdbSharedTable *table, const 
 {
 	QdbSavedUser saved;
 
-	qdb_become_user(table->owner, &saved);
-	qdb_use_canonical_settings(table);
+	qdb_become_owner(table, &saved);
 	table->copying = copying;
 	action(batch, table, change);
 	qdb_restore_user(&saved);
@@ -220,7 +219,7 @@ run_on_slot(MirrorAction action, QdbBatch *batch, TupleTableSlot *slot)
 
 	slot_getallattrs(slot);
 	batch->position = DatumGetInt64(values[DEFERRED_POSITION]);
-	qdb_connect_spi();
+	SPI_connect();
 	change.origin = TextDatumGetCString(values[DEFERRED_ORIGIN]);
 	change.kind = DatumGetChar(values[DEFERRED_KIND]);
 	change.data = DatumGetJsonbP(values[DEFERRED_DATA]);
@@ -241,7 +240,7 @@ run_deferred(MirrorAction action, QdbBatch *batch, const char *what)
 	TupleTableSlot *slot;
 	Portal		cursor;
 
-	qdb_connect_spi();
+	SPI_connect();
 	rows = tuplestore_begin_heap(false, false, work_mem);
 	cursor = SPI_cursor_open(NULL, qdb_statement_plan(&deferred_query), &argument, NULL, false);
 	slot = MakeSingleTupleTableSlot(CreateTupleDescCopy(cursor->tupDesc), &TTSOpsMinimalTuple);

@@ -26,8 +26,7 @@
 #include "utils/snapmgr.h"
 
 #include "base/base.h"
-#include "multimaster/arrivals.h"
-#include "multimaster/ddl_start.h"
+#include "multimaster/ddl.h"
 #include "multimaster/engine.h"
 #include "multimaster/peers.h"
 #include "multimaster/rights.h"
@@ -48,13 +47,6 @@ qdb_extension_has_upkeep(void)
 	Oid			schema = get_namespace_oid(QDB_MM_SCHEMA, true);
 
 	return OidIsValid(schema) && OidIsValid(get_relname_relid("schema_checks", schema));
-}
-
-void
-qdb_use_worker_settings(void)
-{
-	SetConfigOption("default_transaction_isolation", "read committed", PGC_SUSET, PGC_S_OVERRIDE);
-	qdb_fix_worker_settings();
 }
 
 static int
@@ -99,7 +91,7 @@ run(const char *query, int64 *results)
 	if (!qdb_may_write() || !qdb_extension_is_updated() || !qdb_has_multimaster())
 		proc_exit(0);
 	has_upkeep = qdb_extension_has_upkeep();
-	qdb_connect_spi();
+	SPI_connect();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	pgstat_report_activity(STATE_RUNNING, query);
 	if (SPI_execute(query, false, 0) != SPI_OK_SELECT || SPI_processed != 1)
@@ -117,6 +109,16 @@ run(const char *query, int64 *results)
 	pgstat_report_stat(false);
 }
 
+/* Run a query that returns how many things it has done or found.  Returns whether there were any. */
+static bool
+any(const char *query)
+{
+	int64		count;
+
+	run(query, &count);
+	return count > 0;
+}
+
 /* Returns whether changes are held. */
 static bool
 report(void)
@@ -128,45 +130,6 @@ report(void)
 		run("SELECT quantadb_mm.differing_objects()", &gauges[5]);
 	qdb_publish_peer_gauges(&(QdbPeerGauges) {gauges[0], gauges[1], gauges[2], gauges[3], gauges[4], gauges[5]});
 	return gauges[0] > 0;
-}
-
-/* Returns whether any sequence got a new range. */
-static bool
-renew_ranges(void)
-{
-	int64		moved;
-
-	run("SELECT quantadb_mm.renew_ranges()", &moved);
-	return moved > 0;
-}
-
-/* Returns whether any transaction was applied. */
-static bool
-retry(void)
-{
-	int64		applied;
-
-	run("SELECT quantadb_mm.retry_due()", &applied);
-	return applied > 0;
-}
-
-/* Returns whether a copy was due.  One that has failed is not due again for a while. */
-static bool
-follow_homes(void)
-{
-	int64		steps;
-
-	run("SELECT quantadb_mm.follow_homes()", &steps);
-	return steps > 0;
-}
-
-static bool
-awaits_homes(void)
-{
-	int64		count;
-
-	run("SELECT quantadb_mm.awaited_homes()", &count);
-	return count > 0;
 }
 
 /* Returns whether any row was compared. */
@@ -206,12 +169,14 @@ qdb_peer_worker_main(Datum arg)
 	BackgroundWorkerInitializeConnectionByOid(DatumGetObjectId(arg), InvalidOid, 0);
 	qdb_use_worker_settings();
 	SetConfigOption("session_replication_role", "replica", PGC_SUSET, PGC_S_OVERRIDE);
-	while (renew_ranges())
+	while (any("SELECT quantadb_mm.renew_ranges()"))
 		CHECK_FOR_INTERRUPTS();
-	if (report() || awaits_homes())
+	if (report() || any("SELECT quantadb_mm.awaited_homes()"))
 	{
 		qdb_retry_held_soon();
-		while (retry() || follow_homes())
+
+		/* A copy that has failed is not due again for a while. */
+		while (any("SELECT quantadb_mm.retry_due()") || any("SELECT quantadb_mm.follow_homes()"))
 			(void) report();
 	}
 	else if (compare())

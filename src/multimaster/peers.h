@@ -8,6 +8,8 @@
 #ifndef QDB_MULTIMASTER_PEERS_H
 #define QDB_MULTIMASTER_PEERS_H
 
+#include "datatype/timestamp.h"
+
 extern int	qdb_compare_rate;	/* rows per second; 0: no comparison */
 extern int	qdb_compare_interval_s;
 extern int	qdb_keep_deleted_s; /* -1: no automatic purge */
@@ -25,9 +27,6 @@ extern void qdb_forbid_prepare_with_undos(void);
 /* shared_table.c: changes whenever acknowledged commits may have been lost. */
 extern const char *qdb_cluster_history(void);
 
-/* For apply workers and the peer worker: override what the database's owner may have set. */
-extern void qdb_use_worker_settings(void);
-
 /* In an apply worker: start the peer worker of this database if it is due. */
 extern void qdb_keep_peer_worker(void);
 extern void qdb_retry_held_soon(void);
@@ -35,9 +34,16 @@ extern void qdb_retry_held_soon(void);
 /* Whether the extension has the SQL that compares schemas, purges keys and measures held changes. */
 extern bool qdb_extension_has_upkeep(void);
 
-/* held_limit.c: the first raises an error if no further transaction of the peer may be held. */
-extern void qdb_check_held_size(Datum peer);
-extern void qdb_count_held_change(Datum data, bool isnull);
+/* ---- arrivals.c: when a write of another region last became visible in each table ---- */
+
+extern void qdb_arrivals_shmem_request(void);
+extern void qdb_arrivals_shmem_startup(void);
+
+/* No transaction has begun later.  A step of the clock and its correction need a call between them to be noticed. */
+extern TimestampTz qdb_highest_wall_time(void);
+
+/* The current transaction applies a peer's write to this table. */
+extern void qdb_note_arrival(Oid relid);
 
 /* ---- peer_stats.c: the peer worker of each database, and what it reports to /metrics ---- */
 

@@ -434,13 +434,12 @@ qdb_open_shared_table(text *name, QdbSavedUser *saved)
 {
 	QdbSharedTable *table;
 
-	qdb_connect_spi();
+	SPI_connect();
 	if ((table = qdb_shared_table_named(text_to_cstring(name))) == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_TABLE),
 				 errmsg("table \"%s\" is not shared", text_to_cstring(name))));
-	qdb_become_user(table->owner, saved);
-	qdb_use_canonical_settings(table);
+	qdb_become_owner(table, saved);
 	return table;
 }
 
