@@ -232,8 +232,9 @@ qdb_accept_router(Port *port)
 	const QdbRouteHello *hello = &note.hello;
 
 	qdb_shake_hands(port);
-	if (qdb_receive_announcement(&note))
+	if (qdb_next_message_is(QDB_EARLY_NOTE))
 	{
+		qdb_receive_any_note(QDB_EARLY_NOTE, 1U << QDB_NOTE_ANNOUNCE, &note);
 		qdb_take_announcement(&note.announcement);
 		qdb_await_hello(port);
 	}

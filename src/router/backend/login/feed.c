@@ -49,26 +49,20 @@ check_router(const QdbState *state, const QdbPeerCert *certificate, const QdbFee
 	proc_exit(0);
 }
 
-bool
-qdb_receive_feed_request(char type, QdbFeedRequest *request)
+void
+qdb_receive_feed_request(QdbFeedRequest *request)
 {
 	StringInfoData body;
 
-	pq_startmsgread();
-	if (pq_peekbyte() != type)
-	{
-		pq_endmsgread();
-		return false;
-	}
 	initStringInfo(&body);
+	pq_startmsgread();
 	if (pq_getbyte() == EOF || pq_getmessage(&body, MAX_REQUEST_BYTES) != 0 ||
 		!qdb_feed_request_decode((uint8 *) body.data, body.len, request))
 		proc_exit(0);
-	return true;
 }
 
 void
-qdb_serve_feed_if_requested(const QdbPeerCert *certificate)
+qdb_serve_feed(const QdbPeerCert *certificate)
 {
 	struct pollfd hangup = {.fd = MyProcPort->sock,.events = POLLIN};
 	QdbFeedRequest request;
@@ -78,8 +72,7 @@ qdb_serve_feed_if_requested(const QdbPeerCert *certificate)
 	uint64		epoch = 0;
 	int64		beat_us = 0;
 
-	if (!qdb_receive_feed_request(QDB_FEED_REQUEST, &request))
-		return;
+	qdb_receive_feed_request(&request);
 	initStringInfo(&body);
 	view = palloc(sizeof(*view));
 

@@ -266,20 +266,26 @@ judge_router(const QdbState *state, const QdbRouteHello *hello)
  * it only issues a pass.
  */
 static void
-become_ready(const Port *port, const QdbRouteHello *router)
+become_ready(const Port *port)
 {
 	QdbRouterState *view = palloc(sizeof(*view));
+	QdbFeedRequest request;
+	QdbRouteHello router;
 	const char *why;
+
+	qdb_receive_feed_request(&request);
+	router = (QdbRouteHello) {.member = request.member,.incarnation = request.incarnation};
+	strlcpy(router.name, request.name, sizeof(router.name));
 
 	/* Until the postmaster starts the streamer, it forks processes only to refuse their sessions. */
 	if (!has_issuer_key || qdb_shared->workers.streamer_pid == 0 || !qdb_copy_router_state(view))
 		proc_exit(0);
-	if ((why = judge_router(&view->state, router)) != NULL)
+	if ((why = judge_router(&view->state, &router)) != NULL)
 		qdb_reject_link(why);
 	pfree(view);
 	if (router_certificate.cert != NULL)
 	{
-		issue_pass(router);
+		issue_pass(&router);
 		(void) pq_flush();
 		proc_exit(0);
 	}
@@ -291,7 +297,6 @@ qdb_shake_hands(Port *port)
 {
 	const char	greeting = QDB_NOTE;
 	char		first;
-	QdbRouteHello router;
 
 	if (port->ssl_in_use || qdb_unread_input())
 		qdb_reject_link("received unexpected data or encryption before the TLS handshake");
@@ -311,10 +316,10 @@ qdb_shake_hands(Port *port)
 		accept_certificate(port);
 	qdb_await_hello(port);
 	port->ssl_in_use = port->ssl != NULL;
-	if (router_certificate.cert != NULL || qdb_caller_token != 0)
-		qdb_serve_feed_if_requested(&router_certificate);
-	if (port->ssl != NULL && qdb_caller_token == 0 && qdb_receive_ready_request(&router))
-		become_ready(port, &router);
+	if ((router_certificate.cert != NULL || qdb_caller_token != 0) && qdb_next_message_is(QDB_FEED_REQUEST))
+		qdb_serve_feed(&router_certificate);
+	if (port->ssl != NULL && qdb_caller_token == 0 && qdb_next_message_is(QDB_READY))
+		become_ready(port);
 }
 
 void

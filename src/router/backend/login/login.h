@@ -40,17 +40,10 @@ extern void qdb_await_hello(const Port *port);
 extern void qdb_check_router(const QdbRouteHello *hello);
 
 /* ---- feed.c ---- */
-
-/* Returns false if the next message has another type. */
-extern bool qdb_receive_feed_request(char type, QdbFeedRequest *request);
-
-/* Called after the TLS handshake.  Does not return if the router asks for the feed. */
-extern void qdb_serve_feed_if_requested(const QdbPeerCert *certificate);
+extern void qdb_receive_feed_request(QdbFeedRequest *request);
+pg_noreturn extern void qdb_serve_feed(const QdbPeerCert *certificate);
 
 /* ---- ready.c ---- */
-
-/* Returns false unless the router asks for a ready link.  Sets only the fields that name the router. */
-extern bool qdb_receive_ready_request(QdbRouteHello *router);
 
 /* Returns when the router brings a session.  Exits at the Unix time "expiry". */
 extern void qdb_stay_ready(const Port *port, int64 expiry);

@@ -35,18 +35,6 @@ typedef struct Keepalive
 	int			value;
 } Keepalive;
 
-bool
-qdb_receive_ready_request(QdbRouteHello *router)
-{
-	QdbFeedRequest request;
-
-	if (!qdb_receive_feed_request(QDB_READY, &request))
-		return false;
-	*router = (QdbRouteHello) {.member = request.member,.incarnation = request.incarnation};
-	strlcpy(router->name, request.name, sizeof(router->name));
-	return true;
-}
-
 /* Applies the values, and replaces them with the previous ones. */
 static void
 exchange_keepalives(int sock, Keepalive *keepalives, int n)

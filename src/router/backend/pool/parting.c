@@ -160,14 +160,9 @@ static bool
 was_asked(void)
 {
 	QdbBytes	answer;
-	bool		flushes;
 
-	if (!qdb_router_has_version3 || !qdb_unread_input() || !qdb_kept_answer(&answer) || answer.length > 0)
-		return false;
-	pq_startmsgread();
-	flushes = pq_peekbyte() == QDB_MSG_FLUSH;
-	pq_endmsgread();
-	return flushes;
+	return qdb_router_has_version3 && qdb_unread_input() && qdb_kept_answer(&answer) && answer.length == 0 &&
+		qdb_next_message_is(QDB_MSG_FLUSH);
 }
 
 /* Called at the end of a request, outside a transaction. */

@@ -58,18 +58,16 @@ qdb_receive_note(QdbNoteKind kind, QdbNote *note)
 	qdb_receive_any_note(QDB_NOTE, 1U << kind, note);
 }
 
-/* Returns false if the next message is not an ANNOUNCE note. */
+/* Waits for the next message, and leaves it unread. */
 bool
-qdb_receive_announcement(QdbNote *note)
+qdb_next_message_is(char type)
 {
-	bool		announces;
+	bool		matches;
 
 	pq_startmsgread();
-	announces = pq_peekbyte() == QDB_EARLY_NOTE;
+	matches = pq_peekbyte() == type;
 	pq_endmsgread();
-	if (announces)
-		qdb_receive_any_note(QDB_EARLY_NOTE, 1U << QDB_NOTE_ANNOUNCE, note);
-	return announces;
+	return matches;
 }
 
 void

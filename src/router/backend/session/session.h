@@ -78,7 +78,7 @@ extern void *qdb_use_shmem(const char *name, Size size, bool starts, bool *is_ne
 extern void qdb_discard_output(void);
 extern void qdb_receive_any_note(char type, uint32 kinds, QdbNote *note);
 extern void qdb_receive_note(QdbNoteKind kind, QdbNote *note);
-extern bool qdb_receive_announcement(QdbNote *note);
+extern bool qdb_next_message_is(char type);
 
 /* Appends the note to a receipt's response, or sends it to the router if "into" is NULL. */
 extern void qdb_put_note(StringInfo into, const QdbNote *note);
