@@ -278,8 +278,9 @@ command_has_effects(const Node *node)
 	}
 }
 
-static bool
-is_untrusted_block(const DoStmt *block)
+/* Returns NULL if the block names none. */
+const char *
+qdb_block_language(const DoStmt *block)
 {
 	ListCell   *cell;
 
@@ -288,16 +289,18 @@ is_untrusted_block(const DoStmt *block)
 		DefElem    *option = lfirst(cell);
 
 		if (strcmp(option->defname, "language") == 0)
-			return is_untrusted_language(LANGNAME, CStringGetDatum(defGetString(option)));
+			return defGetString(option);
 	}
-	return false;
+	return NULL;
 }
 
 /* Called before a utility command is executed. */
 void
 qdb_check_utility_effects(const Node *node)
 {
-	if (IsA(node, DoStmt) && is_untrusted_block((const DoStmt *) node))
+	const char *language = IsA(node, DoStmt) ? qdb_block_language((const DoStmt *) node) : NULL;
+
+	if (language != NULL && is_untrusted_language(LANGNAME, CStringGetDatum(language)))
 		record_opaque_call(InvalidOid);
 	else if (command_has_effects(node))
 		qdb_record_effect();

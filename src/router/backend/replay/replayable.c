@@ -21,7 +21,6 @@
 #include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_trigger.h"
-#include "commands/defrem.h"
 #include "nodes/nodeFuncs.h"
 #include "tcop/pquery.h"
 #include "tcop/utility.h"
@@ -90,16 +89,9 @@ qdb_is_plain_command(const Node *node)
 			return true;
 		case T_DoStmt:
 			{
-				ListCell   *cell;
+				const char *language = qdb_block_language((const DoStmt *) node);
 
-				foreach(cell, ((const DoStmt *) node)->args)
-				{
-					DefElem    *option = lfirst(cell);
-
-					if (strcmp(option->defname, "language") == 0)
-						return strcmp(defGetString(option), "plpgsql") == 0;
-				}
-				return true;
+				return language == NULL || strcmp(language, "plpgsql") == 0;
 			}
 		default:
 			return false;
