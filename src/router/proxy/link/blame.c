@@ -46,11 +46,10 @@ time_of_death(const QdbServer *server)
 bool
 qdb_awaits_evidence(const QdbSession *session, int64 since_us)
 {
-	const QdbState *state = &qdb_router_state.state;
-	const QdbMember *member = qdb_member_by_id(state, session->link.member);
-	int64		limit_us = Max(WAVE_US, state->settings.failover_ms * INT64CONST(1000));
+	int			slot = qdb_member_slot(session->link.member);
+	int64		limit_us = Max(WAVE_US, qdb_router_state.state.settings.failover_ms * INT64CONST(1000));
 
-	if (member == NULL || qdb_router_state.routes[member - state->members].reachable || qdb_link_timed_out(session) ||
+	if (slot < 0 || qdb_router_state.routes[slot].reachable || qdb_link_timed_out(session) ||
 		qdb_router_now_us - since_us > limit_us)
 		return false;
 	return session->transcript.has_long_request ||

@@ -40,8 +40,8 @@ static int	nsockets = 0;
 static const QdbMemberRoute *
 find_router(uint64 id)
 {
-	const QdbMember *member = qdb_member_by_id(&qdb_router_state.state, id);
-	const QdbMemberRoute *route = member != NULL ? &qdb_router_state.routes[member - qdb_router_state.state.members] : NULL;
+	int			slot = qdb_member_slot(id);
+	const QdbMemberRoute *route = slot >= 0 ? &qdb_router_state.routes[slot] : NULL;
 
 	return route != NULL && route->router_port != 0 && !route->timed_out ? route : NULL;
 }

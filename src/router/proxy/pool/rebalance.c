@@ -54,7 +54,7 @@ qdb_pick_replica(const QdbSession *session)
 	QdbReadTarget targets[QDB_MAX_MEMBERS];
 
 	if (session->departure.parked != NULL)
-		return qdb_member_by_id(state, session->departure.target) - state->members;
+		return qdb_member_slot(session->departure.target);
 	if (gives_up_on_replicas(session))
 		return -1;
 	describe_members(targets);

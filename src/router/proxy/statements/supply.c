@@ -17,6 +17,8 @@
  */
 #include "router/proxy/statements/statements.h"
 
+#include "common/string.h"
+
 /* The start of a message that is too long to buffer is searched for names up to this length. */
 #define HEAD_BYTES		1024
 
@@ -39,17 +41,6 @@ static bool
 has_shape(const QdbStatement *statement)
 {
 	return statement->name[0] != '\0' && statement->shape.length > 0;
-}
-
-static bool
-is_ascii(const char *name)
-{
-	for (; *name != '\0'; name++)
-	{
-		if (IS_HIGHBIT_SET(*name))
-			return false;
-	}
-	return true;
 }
 
 /* Appends the client's Parse message, with the parameter types that its first server resolved. */
@@ -139,7 +130,7 @@ supply_named(QdbSession *session, const char *name)
 	statement = name != NULL ? qdb_find_statement(&session->statements, name, supply->newest, true) : NULL;
 	if (statement != NULL)
 		offer(&session->link, statement);
-	else if (name == NULL || !is_ascii(name))
+	else if (name == NULL || !pg_is_ascii(name))
 		offer_all(session);
 }
 
@@ -282,7 +273,7 @@ qdb_answer_want(QdbSession *session)
 
 	if (supply->stage != QDB_SUPPLY_WANTED || (session->client.rest > 0 && !session->relay.dropping))
 		return;
-	if (supply->wanted[0] == '\0' || !is_ascii(supply->wanted))
+	if (supply->wanted[0] == '\0' || !pg_is_ascii(supply->wanted))
 	{
 		statements = qdb_list_statements(&session->statements, supply->newest);
 		supply->incomplete = false;
