@@ -468,12 +468,15 @@ dispatch(QdbSocket *socket, uint32 events)
 	}
 }
 
-static const QdbSessionSteps steps = {
+static const QdbRouterSteps steps = {
 	.advance = advance_session,
 	.open_link = qdb_open_link,
 	.lose_link = qdb_lose_link,
 	.give_up_queue = qdb_give_up_queue,
 	.withdraw = withdraw_session,
+	.cancel_by_key = qdb_cancel_by_key,
+	.obey_hold = qdb_obey_hold,
+	.merge_hold = qdb_merge_hold,
 };
 
 void

@@ -35,12 +35,11 @@
 
 #include "base/router_pool.h"
 #include "net/tls.h"
-#include "router/proxy/login/login.h"
+#include "router/proxy/feed/feed.h"
 #include "server/hooks.h"
 
 #define MAX_INHERITED_FD	1024
 
-static const QdbSuccessionSteps succession = {qdb_obey_hold, qdb_merge_hold, qdb_cancel_by_key};
 static bool inherited[MAX_INHERITED_FD];
 
 static void
@@ -159,7 +158,7 @@ qdb_router_main(Datum arg)
 		ereport(ERROR, (errmsg("[router] could not fork router process: %m")));
 	if (pid > 0)
 		return;
-	qdb_set_up_succession(qdb_shared->identity.cluster_id, &succession);
+	qdb_note_own_cluster(qdb_shared->identity.cluster_id);
 	detach_from_server();
 	list_inherited_files();
 	shield_from_process_one();

@@ -9,7 +9,6 @@
 #define QDB_ROUTER_PROXY_FEED_FEED_H
 
 #include "core/link/cluster_link.h"
-#include "core/router/feed.h"
 #include "router/proxy/session/session.h"
 
 /* The event functions ignore sockets that are not their own. */
@@ -42,16 +41,7 @@ extern int	qdb_feed_can_lose(uint64 member);	/* -1 if its feed does not
 												 * work */
 
 /* ---- predecessor.c: in the router of the running server ---- */
-
-/* What the messages of the other router ask of higher subjects.  process.c fills this table. */
-typedef struct QdbSuccessionSteps
-{
-	void		(*obey_hold) (const QdbFeedHold *order);
-	void		(*merge_hold) (const QdbFeedHold *answer, const QdbFeedHold *previous);
-	void		(*cancel_by_key) (QdbSession *canceler, QdbBytes key, bool may_forward);
-} QdbSuccessionSteps;
-
-extern void qdb_set_up_succession(const char *cluster_id, const QdbSuccessionSteps *handlers);
+extern void qdb_note_own_cluster(const char *id);
 extern void qdb_serve_predecessors(bool state_changed);
 extern void qdb_forward_cancel(QdbBytes key);
 extern void qdb_order_hold(bool watching, uint64 wanted);

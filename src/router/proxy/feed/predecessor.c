@@ -36,7 +36,6 @@ typedef struct HoldAnswer
 	QdbFeedHold last;
 } HoldAnswer;
 
-static const QdbSuccessionSteps *steps;
 static QdbSocket listener = {.fd = -1};
 static QdbSocket predecessors[MAX_PREDECESSORS];
 static int	npredecessors = 0;	/* including closed ones */
@@ -50,9 +49,8 @@ static HoldAnswer hold_answers[MAX_PREDECESSORS];
 static char own_cluster[QDB_CLUSTER_ID_SIZE];
 
 void
-qdb_set_up_succession(const char *id, const QdbSuccessionSteps *handlers)
+qdb_note_own_cluster(const char *id)
 {
-	steps = handlers;
 	strlcpy(own_cluster, id, sizeof(own_cluster));
 }
 
@@ -296,7 +294,7 @@ qdb_follow_successor(void)
 	if (successor.fd < 0)
 	{
 		successor_is_current = false;
-		steps->obey_hold(&(QdbFeedHold) {0});
+		qdb_steps->obey_hold(&(QdbFeedHold) {0});
 		if (open_if_same_user(&successor, open_socket(false)))
 			ereport(LOG, (errmsg("[router] router of an earlier server process (PID %d) continues to serve its sessions", MyProcPid)));
 	}
@@ -341,12 +339,12 @@ handle_successor_message(const QdbMessage *message)
 	else if (message->type == QDB_FEED_POSITION)
 		qdb_adopt_position(message->body);
 	else if (message->type == QDB_FEED_HOLD && qdb_feed_hold_decode(message->body.data, message->body.length, &order))
-		steps->obey_hold(&order);
+		qdb_steps->obey_hold(&order);
 	else if (message->type == QDB_FEED_CANCEL)
 	{
 		QdbSession *canceler = qdb_new_session();
 
-		steps->cancel_by_key(canceler, message->body, false);
+		qdb_steps->cancel_by_key(canceler, message->body, false);
 		qdb_steps->advance(canceler);
 	}
 }
@@ -359,7 +357,7 @@ take_hold_answer(HoldAnswer *known, QdbBytes body)
 	if (!qdb_feed_hold_decode(body.data, body.length, &answer))
 		return;
 	answer.obstacle = Min(answer.obstacle, QDB_ROUTER_HAS_PREDECESSOR);
-	steps->merge_hold(&answer, &known->last);
+	qdb_steps->merge_hold(&answer, &known->last);
 	known->last = answer;
 	known->given = true;
 }

@@ -9,7 +9,7 @@
 
 QdbRouterState qdb_router_state;
 const QdbClusterLink *qdb_cluster_link = NULL;
-const QdbSessionSteps *qdb_steps;
+const QdbRouterSteps *qdb_steps;
 int64		qdb_router_now_us;
 int64		qdb_next_tick_us = 0;
 volatile sig_atomic_t qdb_router_stops = false;

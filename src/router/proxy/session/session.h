@@ -19,6 +19,7 @@
 #include "base/router_shmem.h"
 #include "core/router/admission.h"
 #include "core/router/balance.h"
+#include "core/router/feed.h"
 #include "core/router/pool.h"
 #include "core/router/request.h"
 #include "router/proxy/session/socket.h"
@@ -397,20 +398,23 @@ typedef struct QdbSession
 	QdbTranscript transcript;
 } QdbSession;
 
-/* The steps of a session that a lower subject starts, and a higher one carries out.  loop.c fills this table. */
-typedef struct QdbSessionSteps
+/* The steps that a lower subject starts, and a higher one carries out.  loop.c fills this table. */
+typedef struct QdbRouterSteps
 {
 	void		(*advance) (QdbSession *session);	/* as far as is possible without blocking */
 	void		(*open_link) (QdbSession *session);
 	void		(*lose_link) (QdbSession *session, QdbLoss loss);
 	void		(*give_up_queue) (QdbSession *session);
 	void		(*withdraw) (QdbSession *session);	/* from its server, queues and accounts, when it ends */
-} QdbSessionSteps;
+	void		(*cancel_by_key) (QdbSession *canceler, QdbBytes key, bool may_forward);
+	void		(*obey_hold) (const QdbFeedHold *order);
+	void		(*merge_hold) (const QdbFeedHold *answer, const QdbFeedHold *previous);
+} QdbRouterSteps;
 
 /* ---- globals.c ---- */
 extern QdbRouterState qdb_router_state;
 extern const QdbClusterLink *qdb_cluster_link;	/* NULL in the main router */
-extern const QdbSessionSteps *qdb_steps;
+extern const QdbRouterSteps *qdb_steps;
 extern int64 qdb_router_now_us;
 extern int64 qdb_next_tick_us;
 extern volatile sig_atomic_t qdb_router_stops;
