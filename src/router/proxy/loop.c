@@ -238,7 +238,7 @@ linger(void)
 	overdue_us = qdb_router_now_us - server_seen_us - qdb_router_linger_ms * INT64CONST(1000);
 	retiring = overdue_us > 0;
 	if (overdue_us > qdb_router_timeout_ms * INT64CONST(1000))
-		qdb_stop_router();
+		qdb_router_stops = true;
 	if (!retiring || was_retiring)
 		return;
 	dlist_foreach(iter, &qdb_sessions)
@@ -434,7 +434,7 @@ tick(void)
 			free_session(session);
 	}
 	if (detached && dlist_is_empty(&qdb_sessions))
-		qdb_stop_router();
+		qdb_router_stops = true;
 	if (qdb_cluster_link != NULL && qdb_cluster_link_tick(qdb_class_counts[QDB_CLASS_SERVED], qdb_link_port_failure()))
 		tick_within(TICK_US);
 	qdb_count_open_transactions();
@@ -456,7 +456,7 @@ dispatch(QdbSocket *socket, uint32 events)
 	else if (socket == &state_wakeup && !detached)
 		(void) qdb_refresh_state();
 	else if (socket == &postmaster && qdb_cluster_link != NULL)
-		qdb_stop_router();
+		qdb_router_stops = true;
 	else if (socket == &postmaster)
 		detach();
 	else

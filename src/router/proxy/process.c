@@ -87,7 +87,7 @@ release_server_resources(void)
 static void
 ask_to_stop(int signal_number)
 {
-	qdb_stop_router();
+	qdb_router_stops = true;
 }
 
 /* Only interrupts epoll_wait. */

@@ -41,7 +41,7 @@ adopt_definition(const QdbClusterLink *fresh)
 	if (fresh->port == 0 || (definition.port != 0 &&
 							 (fresh->port != definition.port || strcmp(fresh->cluster_id, definition.cluster_id) != 0)))
 	{
-		qdb_stop_router();
+		qdb_router_stops = true;
 		return;
 	}
 	if (fresh->revision != definition.revision)
@@ -67,7 +67,7 @@ qdb_refresh_cluster_link(void)
 		return;
 	known_version = version;
 	if (local.self == 0)
-		qdb_stop_router();
+		qdb_router_stops = true;
 	if (local.state.cluster_id[0] != '\0')	/* empty after the coordinator's
 											 * restart */
 		strlcpy(caller.cluster_id, local.state.cluster_id, sizeof(caller.cluster_id));

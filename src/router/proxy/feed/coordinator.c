@@ -32,7 +32,7 @@ qdb_refresh_state(void)
 		return false;
 	if (fresh.self == 0 || (fresh.state.cluster_id[0] != '\0' && qdb_router_state.state.cluster_id[0] != '\0' &&
 							strcmp(fresh.state.cluster_id, qdb_router_state.state.cluster_id) != 0))
-		qdb_stop_router();
+		qdb_router_stops = true;
 	if (!qdb_adopt_state(&fresh))
 		return false;
 	if (fresh.key_generation != key_generation || fresh.boot != boot)

@@ -142,7 +142,7 @@ qdb_adopt_view(QdbBytes body, uint64 sender)
 	if (!qdb_adopt_state(&fresh))
 		return false;
 	if (self == NULL && qdb_cluster_link == NULL)
-		qdb_stop_router();
+		qdb_router_stops = true;
 	return true;
 }
 

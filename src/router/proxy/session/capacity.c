@@ -10,7 +10,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-static int64 machine_bytes = PG_INT64_MAX;
+static int64 machine_bytes = PG_INT64_MAX;	/* or the limit of our cgroup, if that is lower */
 static int64 initial_size = 0;
 static int64 initial_data = 0;
 
@@ -80,12 +80,6 @@ qdb_measure_capacity(void)
 	apply_cgroups();
 }
 
-int64
-qdb_machine_memory(void)
-{
-	return machine_bytes;
-}
-
 static int64
 room_under(int resource, int64 used)
 {
@@ -96,11 +90,12 @@ room_under(int resource, int64 used)
 	return Max((int64) limit.rlim_cur - used, 0);
 }
 
-int64
-qdb_mappable_memory(void)
+/* The resource limits can change at any time.  Only what they allow beyond the initial size of the process counts. */
+QdbBudget
+qdb_current_budget(void)
 {
 	int64		address_space = room_under(RLIMIT_AS, initial_size);
 	int64		data = room_under(RLIMIT_DATA, initial_data);
 
-	return Min(address_space, data);
+	return qdb_plan_budget(qdb_router_max_memory_mb * INT64CONST(1048576), machine_bytes, Min(address_space, data));
 }

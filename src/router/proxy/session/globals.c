@@ -15,12 +15,6 @@ int64		qdb_next_tick_us = 0;
 volatile sig_atomic_t qdb_router_stops = false;
 
 void
-qdb_stop_router(void)
-{
-	qdb_router_stops = true;
-}
-
-void
 qdb_tick_soon(void)
 {
 	qdb_next_tick_us = 0;

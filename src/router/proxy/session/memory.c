@@ -12,8 +12,6 @@
 
 #include "utils/memutils.h"
 
-#include "core/router/budget.h"
-
 /* OpenSSL does not report its allocations, so these are estimates. */
 #define TLS_BYTES				(24 * 1024)
 #define RECORD_BYTES			(17 * 1024) /* kept while a record is incomplete */
@@ -180,8 +178,7 @@ qdb_enforce_budget(void)
 	if (qdb_router_now_us >= next_plan_us)
 	{
 		next_plan_us = qdb_router_now_us + PLAN_US;
-		budget = qdb_plan_budget(qdb_router_max_memory_mb * INT64CONST(1048576), qdb_machine_memory(),
-								 qdb_mappable_memory());
+		budget = qdb_current_budget();
 		pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_MEMORY_LIMIT), budget.sessions);
 	}
 	if (session_bytes > budget.sessions)

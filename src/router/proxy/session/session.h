@@ -19,6 +19,7 @@
 #include "base/router_shmem.h"
 #include "core/router/admission.h"
 #include "core/router/balance.h"
+#include "core/router/budget.h"
 #include "core/router/feed.h"
 #include "core/router/pool.h"
 #include "core/router/request.h"
@@ -420,7 +421,6 @@ extern int64 qdb_next_tick_us;
 extern volatile sig_atomic_t qdb_router_stops;
 
 extern void qdb_tick_soon(void);
-extern void qdb_stop_router(void);	/* safe in a signal handler */
 extern void qdb_count_routed(QdbRouterCount count);
 extern int	qdb_member_slot(uint64 id);
 
@@ -487,15 +487,8 @@ extern void qdb_enforce_budget(void);
 extern int64 qdb_session_memory(void);
 
 /* ---- capacity.c ---- */
-
-/* Called once, before the router has sessions. */
-extern void qdb_measure_capacity(void);
-
-/* That of the machine, or the limit of the process's cgroup if that is lower. */
-extern int64 qdb_machine_memory(void);
-
-/* What the current resource limits allow beyond the initial size of the process. */
-extern int64 qdb_mappable_memory(void);
+extern void qdb_measure_capacity(void); /* called once, before the router has sessions */
+extern QdbBudget qdb_current_budget(void);
 
 /* ---- client_tls.c ---- */
 extern void qdb_load_client_tls(void);
