@@ -321,30 +321,9 @@ remove_channel_binding(QdbSession *session, QdbBytes mechanisms)
 }
 
 static void
-handle_login_message(QdbSession *session, QdbMessage *message)
+forward_to_client(QdbSession *session, const QdbMessage *message)
 {
-	if (message->type == QDB_NOTE || !message->whole)
-	{
-		handle_login_note(session, message->body);
-		return;
-	}
-	if (message->type == QDB_MSG_ERROR)
-	{
-		handle_login_error(session, message->body);
-		return;
-	}
-	if (message->type == QDB_MSG_PASS)
-	{
-		qdb_keep_pass(&session->link, message->body);
-		return;
-	}
-	if (message->type == QDB_MSG_BACKEND_KEY_DATA && message->body.length == sizeof(session->link.cancel_key))
-	{
-		take_cancel_key(session, message->body.data);
-		return;
-	}
-	if (session->stage != QDB_CLIENT_LOGIN ||
-		(message->type == QDB_MSG_PARAMETER_STATUS && qdb_take_connection_limits(session, message->body)))
+	if (message->type == QDB_MSG_PARAMETER_STATUS && qdb_take_connection_limits(session, message->body))
 		return;
 	if (message->type == QDB_MSG_AUTHENTICATION && !session->login.authenticated)
 		session->login.prompted_us = qdb_router_now_us;
@@ -353,6 +332,21 @@ handle_login_message(QdbSession *session, QdbMessage *message)
 		remove_channel_binding(session, message->body);
 	else
 		qdb_buffer_add_message(login_output(session), message->type, message->body.data, message->body.length);
+}
+
+static void
+handle_login_message(QdbSession *session, QdbMessage *message)
+{
+	if (message->type == QDB_NOTE || !message->whole)
+		handle_login_note(session, message->body);
+	else if (message->type == QDB_MSG_ERROR)
+		handle_login_error(session, message->body);
+	else if (message->type == QDB_MSG_PASS)
+		qdb_keep_pass(&session->link, message->body);
+	else if (message->type == QDB_MSG_BACKEND_KEY_DATA && message->body.length == sizeof(session->link.cancel_key))
+		take_cancel_key(session, message->body.data);
+	else if (session->stage == QDB_CLIENT_LOGIN)
+		forward_to_client(session, message);
 }
 
 static bool
@@ -438,7 +432,7 @@ qdb_drive_link(QdbSession *session)
 		if (link->probes)
 			qdb_blame_for_kill(session);
 		qdb_fail_link(session, link->stage == QDB_LINK_CONNECTING ? "The router could not connect to the server's PostgreSQL port." :
-				  "The server closed the connection unexpectedly.");
+					  "The server closed the connection unexpectedly.");
 	}
 	else if (link->stage == QDB_LINK_CONNECTING && qdb_router_now_us > link->deadline_us &&
 			 !should_keep_waiting(session))
