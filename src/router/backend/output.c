@@ -33,7 +33,6 @@
 #include "replication/walsender.h"
 #include "server/client.h"
 #include "server/hooks.h"
-#include "storage/ipc.h"
 #include "storage/pmsignal.h"
 #include "storage/proc.h"
 #include "utils/guc.h"

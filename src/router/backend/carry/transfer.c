@@ -23,8 +23,6 @@
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 
-#include "core/router/carry.h"
-
 static QdbNote leave_note;
 
 /* ---- old primary ---- */

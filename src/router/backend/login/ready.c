@@ -19,7 +19,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "libpq/libpq.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "storage/ipc.h"

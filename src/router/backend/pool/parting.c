@@ -26,7 +26,6 @@
 #include "base/router_pool.h"
 #include "base/router_shmem.h"
 #include "base/rows.h"
-#include "core/router/request.h"
 #include "server/client.h"
 #include "server/process.h"
 #include "server/session.h"

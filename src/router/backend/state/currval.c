@@ -14,7 +14,6 @@
  */
 #include "router/backend/state/state.h"
 
-#include "access/xact.h"
 #include "utils/memutils.h"
 
 #include "server/handlers.h"

@@ -12,7 +12,6 @@
 #include "router/backend/state/state.h"
 
 #include "access/htup_details.h"
-#include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"

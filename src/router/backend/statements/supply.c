@@ -28,7 +28,6 @@
 #include "utils/memutils.h"
 
 #include "base/router_pool.h"
-#include "core/router/request.h"
 
 /* A long pipeline would be returned once for each name.  So after this cost in bytes we ask for all statements. */
 #define ASKING_BUDGET	(64 * 1024)

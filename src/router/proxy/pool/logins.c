@@ -17,7 +17,6 @@
 #include "router/proxy/pool/pool.h"
 
 #include "miscadmin.h"
-#include "utils/timestamp.h"
 
 #include "core/router/logins.h"
 

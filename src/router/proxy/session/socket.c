@@ -17,7 +17,6 @@
 #include "port/pg_bitutils.h"
 #include "port/pg_bswap.h"
 #include "utils/guc.h"
-#include "utils/memutils.h"
 
 #include "base/hosts.h"
 
