@@ -10,7 +10,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-static int64 machine_bytes = PG_INT64_MAX;	/* or the limit of our cgroup, if that is lower */
+static int64 machine_bytes = PG_INT64_MAX;	/* lowered to the limit of our cgroup */
 static int64 initial_size = 0;
 static int64 initial_data = 0;
 
