@@ -19,7 +19,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "libpq/libpq.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "storage/ipc.h"
@@ -34,18 +33,6 @@ typedef struct Keepalive
 	int			option;
 	int			value;
 } Keepalive;
-
-bool
-qdb_receive_ready_request(QdbRouteHello *router)
-{
-	QdbFeedRequest request;
-
-	if (!qdb_receive_feed_request(QDB_READY, &request))
-		return false;
-	*router = (QdbRouteHello) {.member = request.member,.incarnation = request.incarnation};
-	strlcpy(router->name, request.name, sizeof(router->name));
-	return true;
-}
 
 /* Applies the values, and replaces them with the previous ones. */
 static void
