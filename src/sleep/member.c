@@ -10,16 +10,22 @@
 #include "postgres.h"
 
 #include "access/transam.h"
+#include "access/xlog.h"
+#include "access/xlog_internal.h"
+#include "common/string.h"
 #include "miscadmin.h"
 #include "postmaster/autovacuum.h"
 #include "replication/slot.h"
+#include "storage/fd.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
 
 #include "base/router_shmem.h"
+#include "cluster/election/election.h"
 #include "cluster/part.h"
 #include "core/sleep/history.h"
 #include "core/wal/retain.h"
+#include "server/archive.h"
 #include "sleep/sleep.h"
 
 static const char *
@@ -89,6 +95,51 @@ why_workers_are_busy(void)
 	return NULL;
 }
 
+/* The shutdown also archives the open segment, but the router member would never learn of a failure there. */
+static const char *
+why_archiver_is_needed(void)
+{
+	const char *why = NULL;
+	DIR		   *dir;
+	const struct dirent *entry;
+
+	if (!XLogArchivingActive())
+		return NULL;
+	if ((dir = AllocateDir(XLOGDIR "/archive_status")) == NULL)
+		return psprintf("its archive status could not be read: %m");
+	while (why == NULL && (errno = 0, entry = readdir(dir)) != NULL)
+	{
+		if (pg_str_endswith(entry->d_name, ".ready"))
+			why = "it has WAL that is not archived yet";
+	}
+	if (why == NULL && errno != 0)
+		why = psprintf("its archive status could not be read: %m");
+	FreeDir(dir);
+	return why;
+}
+
+/*
+ * Gets the last commit into the archive.  Call under the seal, if no transaction has run since next_xid was read.
+ * The switch marks the segment as ready before it returns.
+ */
+static const char *
+close_last_segment(int64 round, uint64 next_xid)
+{
+	static uint64 switched_xid = 0;
+	static int64 switched_round = 0;
+
+	if (!qdb_archive_is_configured() || next_xid == switched_xid)
+		return NULL;
+	if (round == switched_round)
+		return "a background process has committed a transaction that is not archived yet";
+	if (RecoveryInProgress() || qdb_co.handing_over || !qdb_may_write())
+		return "it cannot complete its last WAL segment for the archive";
+	qdb_switch_segment();
+	switched_xid = next_xid;
+	switched_round = round;
+	return NULL;
+}
+
 static void
 object(QdbSleepMessage *report, QdbIdleness idleness, const char *why)
 {
@@ -108,7 +159,7 @@ check_primary(QdbSleepMessage *report)
 	if (AutoVacuumingActive() &&
 		qdb_autovacuum_is_owed(qdb_co.state, autovacuum_naptime * USECS_PER_SEC, qdb_unix_us()))
 		object(report, QDB_NOT_IDLE, "it stays up for autovacuum_naptime, because its last wakes were shorter");
-	object(report, QDB_IDLE_SOON, qdb_why_archiver_is_needed());
+	object(report, QDB_IDLE_SOON, why_archiver_is_needed());
 
 	/* Only once no session is left that could change the catalogs. */
 	if (report->seal && report->idleness == QDB_IDLE)
@@ -121,8 +172,8 @@ check_primary(QdbSleepMessage *report)
 	object(report, QDB_IDLE_SOON, why_workers_are_busy());
 	if (report->seal && report->idleness == QDB_IDLE)
 	{
-		object(report, QDB_NOT_IDLE, qdb_close_last_segment(report->round, next_xid));
-		object(report, QDB_IDLE_SOON, qdb_why_archiver_is_needed());
+		object(report, QDB_NOT_IDLE, close_last_segment(report->round, next_xid));
+		object(report, QDB_IDLE_SOON, why_archiver_is_needed());
 	}
 }
 

@@ -75,12 +75,6 @@ extern bool qdb_sleep_event_is_under_way(void);
 /* On the other members. */
 extern void qdb_sleep_journal_tick(void);
 
-/* ---- archive.c: on the primary ---- */
-extern const char *qdb_why_archiver_is_needed(void);
-
-/* Call under the seal, if no transaction has run since next_xid was read.  Returns an objection, or NULL. */
-extern const char *qdb_close_last_segment(int64 round, uint64 next_xid);
-
 /* ---- member.c: on a data member ---- */
 extern void qdb_answer_sleep_question(const QdbPeer *peer, const QdbSleepMessage *question);
 
