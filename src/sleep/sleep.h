@@ -58,13 +58,7 @@ extern void qdb_take_sleep_report(const QdbPeer *peer, const QdbSleepMessage *re
 
 /* Returns the strongest objection of any member, and sets *why unless there is none. */
 extern QdbIdleness qdb_members_idleness(const QdbSleeper *sleeper, const char **why);
-extern bool qdb_data_members_are_gone(void);
 extern void qdb_view_members(QdbSleepView *view);
-
-/* ---- certificate.c: on the router member ---- */
-
-/* True now and then while this member's certificate is about to expire. */
-extern bool qdb_certificate_needs_cluster(void);
 
 /* ---- journal.c ---- */
 

@@ -14,18 +14,24 @@
 
 #include <unistd.h>
 
+#include "datatype/timestamp.h"
 #include "storage/fd.h"
 
 #include "base/datadir/file.h"
 #include "base/job.h"
 #include "base/router_shmem.h"
 #include "core/sleep/history.h"
+#include "net/keys.h"
+#include "net/tls.h"
 #include "sleep/sleep.h"
 #include "witness/witness.h"
 
 #define RECORD_PATH		QDB_DIR "/asleep"
 #define RECORD_FORMAT	"format=1\nrecord=%d\nepoch=%llu\nmember=%llu\n"
 #define REMOVE_AGAIN_US	INT64CONST(1000000)
+
+/* If the renewal of the certificate fails, the cluster is woken again only at the next check. */
+#define CHECKS_PER_LIFETIME		20
 
 static QdbSleeper sleeper;
 static QdbSleepStatus status;
@@ -89,28 +95,24 @@ static bool
 store_record(const QdbSleeper *next)
 {
 	static int64 remove_at_us = 0;
-	char	   *text;
 
 	if (next->record == stored)
 		return true;
-	if (next->record == QDB_NO_WAKE_OWED)
+	if (next->record != QDB_NO_WAKE_OWED)
 	{
-		if (qdb_co.now_us < remove_at_us)
-			return false;
-		if ((access(RECORD_PATH, F_OK) == 0 || errno != ENOENT) && durable_unlink(RECORD_PATH, WARNING) != 0)
-		{
-			remove_at_us = qdb_co.now_us + REMOVE_AGAIN_US;
-			return false;
-		}
-	}
-	else
-	{
-		text = psprintf(RECORD_FORMAT, (int) next->record, (unsigned long long) next->epoch,
-						(unsigned long long) qdb_co.self.member);
+		const char *text = psprintf(RECORD_FORMAT, (int) next->record, (unsigned long long) next->epoch,
+									(unsigned long long) qdb_co.self.member);
 
 		/* A write that fails may have left the file behind. */
 		stored = next->record;
 		return qdb_write_file(RECORD_PATH, text, strlen(text));
+	}
+	if (qdb_co.now_us < remove_at_us)
+		return false;
+	if ((access(RECORD_PATH, F_OK) == 0 || errno != ENOENT) && durable_unlink(RECORD_PATH, WARNING) != 0)
+	{
+		remove_at_us = qdb_co.now_us + REMOVE_AGAIN_US;
+		return false;
 	}
 	stored = next->record;
 	return true;
@@ -315,6 +317,40 @@ publish(const QdbSleepView *view, const char *why)
 	qdb_want_router_hold(hold);
 }
 
+/* A NULL time means now. */
+static int64
+seconds_between(const ASN1_TIME *from, const ASN1_TIME *to)
+{
+	int			days;
+	int			seconds;
+
+	return ASN1_TIME_diff(&days, &seconds, from, to) ? (int64) days * SECS_PER_DAY + seconds : 0;
+}
+
+/*
+ * True now and then while this member's certificate is about to expire.  Only a voter can renew it, and clients that
+ * verify the HTTPS port would fail in a long sleep.
+ */
+static bool
+certificate_needs_cluster(void)
+{
+	static int64 next_us = 0;
+	int64		life_s = qdb_certificate_lifetime_s;
+	bool		due = false;
+	X509	   *cert;
+
+	if (qdb_co.now_us < next_us || qdb_company_certificates() || qdb_plaintext())
+		return false;
+	if ((cert = qdb_load_certificate(QDB_NODE_PEM)) != NULL)
+	{
+		life_s = Min(life_s, seconds_between(X509_get0_notBefore(cert), X509_get0_notAfter(cert)));
+		due = 3 * seconds_between(NULL, X509_get0_notAfter(cert)) < life_s;
+		X509_free(cert);
+	}
+	next_us = qdb_co.now_us + Max(life_s / CHECKS_PER_LIFETIME, 1) * USECS_PER_SEC;
+	return due;
+}
+
 static QdbSleepView
 collect_view(void)
 {
@@ -325,10 +361,9 @@ collect_view(void)
 		.can_wake = qdb_wake_command[0] != '\0',
 		.active_us = router_active_us(),
 		.login_us = pg_atomic_read_u64(&qdb_router_hold()->login_us),
-		.upkeep_is_due = sleeper.phase == QDB_ASLEEP && qdb_certificate_needs_cluster(),
+		.upkeep_is_due = sleeper.phase == QDB_ASLEEP && certificate_needs_cluster(),
 		.idleness = QDB_NOT_IDLE,
 		.held = hold != 0 && pg_atomic_read_u64(&qdb_router_hold()->granted) == hold,
-		.members_gone = qdb_data_members_are_gone(),
 		.serving_epoch = primary_serves() ? qdb_co.state->epoch : 0,
 		.command = watch_command(),
 	};

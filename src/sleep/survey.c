@@ -125,21 +125,17 @@ qdb_members_idleness(const QdbSleeper *sleeper, const char **why)
 	return strongest;
 }
 
-bool
-qdb_data_members_are_gone(void)
-{
-	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
-	{
-		if (!qdb_co.state->members[i].witness && qdb_peer_connected(qdb_mesh_peer(qdb_co.state->members[i].id)))
-			return false;
-	}
-	return true;
-}
-
-/* The mesh knows the members also after a restart, when there is no Raft leader and so no state. */
 void
 qdb_view_members(QdbSleepView *view)
 {
+	view->members_gone = true;
+	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
+	{
+		if (!qdb_co.state->members[i].witness && qdb_peer_connected(qdb_mesh_peer(qdb_co.state->members[i].id)))
+			view->members_gone = false;
+	}
+
+	/* The mesh knows the members also after a restart, when there is no Raft leader and so no state. */
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
 		const QdbPeer *peer = qdb_mesh_slot(i);
