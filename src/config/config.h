@@ -145,9 +145,4 @@ extern void qdb_remember_login_rule(const struct Port *port);
 /* Error unless this session could certainly log in again under these shared rules. */
 extern void qdb_require_admission(const char *rules);
 
-/* ---- switchover_check.c ---- */
-
-/* Implements qdb_switchover_is_unsafe(). */
-extern bool qdb_find_switchover_harm(uint64 target, char why[QDB_REASON_SIZE]);
-
 #endif							/* QDB_CONFIG_CONFIG_H */
