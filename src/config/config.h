@@ -38,10 +38,10 @@ extern void qdb_require_shareable(const char *name);
 /* Raises an error if this server could not use the value, or would ignore it. */
 extern void qdb_validate_parameter(const char *name, const char *value);
 
-/* Checks the entries that a proposal changes.  Returns NULL, or why this member refuses it. */
-extern char *qdb_why_proposal_fails(const char *text);
-
-/* The same for a committed text, and the entries in which it differs from "installed". */
+/*
+ * Returns NULL, or why this member cannot use a text.  Checks the entries in which a committed text differs from
+ * "installed", or if that is NULL, those that a proposal changes.
+ */
 extern char *qdb_why_config_fails(const char *text, const char *installed);
 
 /* Calls a function outside a transaction.  Returns NULL, or the message of its error. */

@@ -101,12 +101,13 @@ note_roles(Login *login)
 }
 
 /* Unix-socket clients are ignored, since they cannot follow the primary to another machine. */
-static void
-note_login(const Port *port)
+void
+qdb_note_login(const Port *port)
 {
 	int			number = (int) (MyProc - ProcGlobal->allProcs);
 	Login		login = {.pid = MyProcPid,.family = port->raddr.addr.ss_family};
 
+	qdb_remember_login_rule(port);
 	if (logins == NULL || number >= MaxBackends)
 		return;
 	if (login.family == AF_INET)
@@ -128,13 +129,6 @@ note_login(const Port *port)
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	logins[number] = login;
 	LWLockRelease(qdb_shared->state_lock);
-}
-
-void
-qdb_note_login(const Port *port)
-{
-	note_login(port);
-	qdb_remember_login_rule(port);
 }
 
 static Match

@@ -285,12 +285,7 @@ qdb_restart_tick(void)
 		return;
 	next_us = qdb_co.now_us + TICK_US;
 	if (attempt.number != restart->number || attempt.epoch != state->epoch || attempt.passes != restart->passes)
-	{
-		memset(&attempt, 0, sizeof(attempt));
-		attempt.number = restart->number;
-		attempt.epoch = state->epoch;
-		attempt.passes = restart->passes;
-	}
+		attempt = (Attempt) {.number = restart->number,.epoch = state->epoch,.passes = restart->passes};
 	if (restart->active || restart->member == qdb_co.self.member)
 	{
 		build_view(&view);

@@ -207,7 +207,7 @@ check_proposal(uint64 sender, const QdbConfigVersion *version, const char *text)
 		qdb_send_config_message(sender, QDB_CONFIG_ABSTAINED, version, NULL);
 		return;
 	}
-	why = qdb_is_witness() ? NULL : qdb_why_proposal_fails(text);
+	why = qdb_is_witness() ? NULL : qdb_why_config_fails(text, NULL);
 	if (why != NULL || qdb_is_witness())
 		qdb_answer_proposal(sender, text, why);
 	else

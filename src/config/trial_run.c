@@ -12,13 +12,13 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "catalog/pg_control.h"
 #include "common/file_utils.h"
 #include "lib/stringinfo.h"
 #include "server/server.h"
 #include "server/settings.h"
 #include "storage/fd.h"
 
+#include "base/datadir/control_file.h"
 #include "base/datadir/file.h"
 #include "config/config.h"
 #include "base/job.h"
@@ -64,7 +64,7 @@ write_control_file(void)
 	ControlFileData control;
 
 	memcpy(&control, qdb_control_file(), sizeof(control));
-	control.crc = qdb_crc32c(0, &control, offsetof(ControlFileData, crc));
+	control.crc = qdb_control_checksum(&control);
 	write_file(in_scratch("global/pg_control"), &control, sizeof(control));
 }
 

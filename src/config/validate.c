@@ -44,9 +44,7 @@ qdb_catch_error(void (*function) (const char *a, const char *b), const char *a, 
 		const ErrorData *error;
 
 		InterruptHoldoffCount = holdoff;
-		MemoryContextSwitchTo(context);
-		error = CopyErrorData();
-		FlushErrorState();
+		error = qdb_take_error(context);
 		message = error->detail != NULL ? psprintf("%s (%s)", error->message, error->detail) : error->message;
 	}
 	PG_END_TRY();
@@ -202,7 +200,6 @@ validate_shared_rules(const char *text, const char *unused)
 	qdb_validate_rules(qdb_rules_of_config(text), NULL, NULL);
 }
 
-/* With "installed" NULL, checks a proposal. */
 char *
 qdb_why_config_fails(const char *text, const char *installed)
 {
@@ -220,10 +217,4 @@ qdb_why_config_fails(const char *text, const char *installed)
 		(installed == NULL ? entry.version == version : !qdb_has_entry(installed, &entry)))
 		why = qdb_catch_error(validate_shared_rules, text, NULL);
 	return why;
-}
-
-char *
-qdb_why_proposal_fails(const char *text)
-{
-	return qdb_why_config_fails(text, NULL);
 }

@@ -141,7 +141,7 @@ qdb_mark_config_installed(const char *text)
 }
 
 char *
-qdb_why_proposal_fails(const char *text)
+qdb_why_config_fails(const char *text, const char *installed)
 {
 	return NULL;
 }
