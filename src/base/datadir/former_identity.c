@@ -9,10 +9,9 @@
 
 #include <unistd.h>
 
-#include "catalog/pg_control.h"
-#include "common/controldata_utils.h"
 #include "storage/fd.h"
 
+#include "base/datadir/control_file.h"
 #include "base/datadir/file.h"
 #include "base/datadir/identity.h"
 
@@ -77,13 +76,11 @@ qdb_aside_create(const char *file, int elevel)
 static DBState
 make_mark(char *mark)
 {
-	bool		crc_ok;
-	ControlFileData *control = get_controlfile(".", &crc_ok);
-	DBState		state = control->state;
+	ControlFileData control;
 
-	snprintf(mark, MARK_SIZE, "format=1\ncontrol=%08x\n", (unsigned int) control->crc);
-	pfree(control);
-	return state;
+	(void) qdb_read_control(&control);
+	snprintf(mark, MARK_SIZE, "format=1\ncontrol=%08x\n", (unsigned int) control.crc);
+	return control.state;
 }
 
 void

@@ -24,12 +24,11 @@
 #include <unistd.h>
 
 #include "access/xlog.h"
-#include "catalog/pg_control.h"
-#include "common/controldata_utils.h"
 #include "common/file_perm.h"
 #include "miscadmin.h"
 #include "storage/fd.h"
 
+#include "base/datadir/control_file.h"
 #include "base/datadir/damage.h"
 #include "base/datadir/file.h"
 #include "base/datadir/floor.h"
@@ -211,18 +210,13 @@ data_directory_inode(void)
 static uint64
 read_system_identifier(void)
 {
-	bool		crc_ok;
-	ControlFileData *control;
-	uint64		result;
+	ControlFileData control;
 
-	control = get_controlfile(".", &crc_ok);
-	if (!crc_ok)
+	if (!qdb_read_control(&control))
 		ereport(FATAL,
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("[cluster] incorrect checksum in control file")));
-	result = control->system_identifier;
-	pfree(control);
-	return result;
+	return control.system_identifier;
 }
 
 /* The file that an identity was written to. */

@@ -10,11 +10,10 @@
 #include <unistd.h>
 
 #include "access/xlog.h"
-#include "catalog/pg_control.h"
-#include "common/controldata_utils.h"
 #include "storage/fd.h"
 
 #include "base/base.h"
+#include "base/datadir/control_file.h"
 #include "base/datadir/file.h"
 
 #define SEED_FILE		QDB_DIR "/seed"
@@ -52,12 +51,10 @@ qdb_read_seed(char *cluster_id)
 static bool
 has_only_recovered(void)
 {
-	bool		crc_ok;
-	ControlFileData *control = get_controlfile(".", &crc_ok);
-	DBState		state = control->state;
+	ControlFileData control;
 
-	pfree(control);
-	return (state == DB_SHUTDOWNED_IN_RECOVERY || state == DB_IN_ARCHIVE_RECOVERY) &&
+	(void) qdb_read_control(&control);
+	return (control.state == DB_SHUTDOWNED_IN_RECOVERY || control.state == DB_IN_ARCHIVE_RECOVERY) &&
 		qdb_name_exists(STANDBY_SIGNAL_FILE);
 }
 
