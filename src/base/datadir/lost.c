@@ -11,6 +11,8 @@
 #include "lib/stringinfo.h"
 #include "storage/fd.h"
 
+#include "base/datadir/file.h"
+
 #define FORMAT		1
 #define MAX_SUMMARY	(64 * 1024)
 
@@ -35,23 +37,13 @@ static bool
 read_entry(uint64 number, QdbLostEntry *entry)
 {
 	char		path[MAXPGPATH];
-	char	   *buf;
-	FILE	   *file;
-	size_t		n = 0;
+	char	   *buf = palloc0(MAX_SUMMARY);
 	int			format;
 	int			used = 0;
 
 	snprintf(path, sizeof(path), QDB_LOST_DIR "/" UINT64_FORMAT "/summary", number);
-	file = AllocateFile(path, PG_BINARY_R);
-	if (file == NULL && errno == ENOENT)
+	if (qdb_read_file(path, buf, MAX_SUMMARY - 1) < 0 && errno == ENOENT)
 		return false;
-	buf = palloc(MAX_SUMMARY);
-	if (file != NULL)
-	{
-		n = fread(buf, 1, MAX_SUMMARY - 1, file);
-		FreeFile(file);
-	}
-	buf[n] = '\0';
 	memset(entry, 0, sizeof(*entry));
 	entry->number = number;
 	if (sscanf(buf, "format=%d\ntime=%ld\nepoch=%lu\ntimeline=%u\nstart=%lu\nend=%lu\ntransactions=%lu\n"

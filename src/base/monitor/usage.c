@@ -68,7 +68,6 @@ qdb_read_disks(QdbDiskUsage disks[QDB_NDISKS])
 			continue;
 		disks[n].name = names[i];
 		disks[n].free_bytes = (int64) fs.f_bavail * (int64) fs.f_frsize;
-		disks[n].used_bytes = (int64) (fs.f_blocks - fs.f_bfree) * (int64) fs.f_frsize;
 		disks[n].size_bytes = (int64) fs.f_blocks * (int64) fs.f_frsize;
 		n++;
 	}

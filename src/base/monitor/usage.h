@@ -27,7 +27,6 @@ typedef struct QdbDiskUsage
 {
 	const char *name;			/* "data" or "wal" */
 	int64		free_bytes;
-	int64		used_bytes;
 	int64		size_bytes;		/* also counts what only root can use */
 } QdbDiskUsage;
 
