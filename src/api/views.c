@@ -16,7 +16,6 @@
 #include "api/sql.h"
 #include "base/bootstrap.h"
 #include "base/datadir/datadir.h"
-#include "base/monitor/collect.h"
 #include "base/views.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_status);

@@ -7,7 +7,7 @@
  * and quantadb_join() fail, and appear in a member's why_not column.
  *
  * This is also where the input of the cluster's list of problems is stored
- * (base/monitor/collect.h): the members' reports, and what other processes
+ * (qdb_collect_problems()): the members' reports, and what other processes
  * tell the coordinator.
  *
  *-------------------------------------------------------------------------

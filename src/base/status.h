@@ -14,6 +14,7 @@
 #include "base/base.h"
 #include "core/region/region_status.h"
 #include "core/election/rehearse.h"
+#include "core/problems/list.h"
 
 #define QDB_WITNESS_WHY		"it is a witness: it has the WAL and no tables"
 
@@ -87,6 +88,9 @@ extern void qdb_refresh_own_status(QdbStatus *status);
 
 /* Fills up to QDB_MAX_MEMBERS entries, which point into status, and returns their number. */
 extern int	qdb_collect_regions(const QdbStatus *status, QdbRegionStatus *regions);
+
+/* The problems of the whole cluster, palloc'd.  The list is empty on a server that is not a member. */
+extern QdbProblemList *qdb_collect_problems(const QdbStatus *status);
 
 /* How long a failover would take now. */
 extern QdbEstimate qdb_estimate_now(const QdbStatus *status);

@@ -10,7 +10,6 @@
 
 #include "base/rows.h"
 #include "base/status.h"
-#include "core/problems/list.h"
 
 /* The texts point into what was described. */
 typedef struct QdbViewRow

@@ -8,7 +8,6 @@
 #include "http/http.h"
 
 #include "base/bootstrap.h"
-#include "base/monitor/collect.h"
 #include "base/views.h"
 
 #include "access/xlog.h"

@@ -15,7 +15,6 @@
 #include "access/xlog.h"
 
 #include "base/feature.h"
-#include "base/monitor/collect.h"
 #include "base/router_pool.h"
 #include "base/router_shmem.h"
 #include "base/views.h"

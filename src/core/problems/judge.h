@@ -4,7 +4,7 @@
  *		Decide from facts which problems a node and a cluster have.
  *
  * Each member judges what only it can know, and reports the result to the others (cluster/problem_report.c).  A member
- * that is asked adds what follows from the replicated state and the heartbeats (base/monitor/collect.c).  That part
+ * that is asked adds what follows from the replicated state and the heartbeats (base/status.c).  That part
  * also covers members that are unreachable, or too old to report.
  *
  *-------------------------------------------------------------------------
