@@ -69,7 +69,7 @@ typedef struct QdbFeature
 	bool		(*switchover_is_unsafe) (uint64 target, char why[QDB_REASON_SIZE]);
 	int			(*member_differences) (uint64 member, char names[QDB_REASON_SIZE]);
 
-	/* In any process of a member; see base/datadir/wrong_tables.h.  Returns NULL or a static text. */
+	/* In any process of a member; see base/datadir/damage.h.  Returns NULL or a static text. */
 	const char *(*why_tables_are_wrong) (void);
 
 	/* Is this a page of the feature, with a row that a matching transaction has changed? */

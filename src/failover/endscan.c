@@ -38,7 +38,6 @@
 #include "access/xlogrecord.h"
 #include "access/xlogrecovery.h"
 #include "base/datadir/floor.h"
-#include "base/datadir/wrong_tables.h"
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
 #include "failover/failover.h"

@@ -34,7 +34,6 @@
 
 #include "base/datadir/damage.h"
 #include "base/datadir/datadir.h"
-#include "base/datadir/wrong_tables.h"
 #include "core/wal/recovery_failure.h"
 #include "failover/halt.h"
 #include "failover/wal_files.h"

@@ -11,7 +11,6 @@
 
 #include "access/xlog.h"
 
-#include "base/datadir/wrong_tables.h"
 
 #define SEQUENCE_MAGIC	0x1717
 

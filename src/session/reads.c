@@ -36,7 +36,6 @@
 #include "utils/wait_event.h"
 
 #include "session/hooks.h"
-#include "base/datadir/wrong_tables.h"
 #include "base/status.h"
 #include "server/wait_event.h"
 

@@ -30,7 +30,6 @@
 #include "storage/proc.h"
 #include "utils/memutils.h"
 
-#include "base/datadir/wrong_tables.h"
 #include "wal/serve_internal.h"
 
 #define QUEUED_BYTES		(1024 * 1024)

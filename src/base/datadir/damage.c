@@ -8,15 +8,18 @@
 #include "base/base.h"
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <sys/stat.h>
 
+#include "access/xlog.h"
 #include "miscadmin.h"
 #include "storage/fd.h"
 
 #include "base/datadir/file.h"
+#include "base/feature.h"
 
 #define KEPT_BYTES		(INT64CONST(64) * 1024 * 1024)
+
+bool		qdb_redo_has_failed = false;
 
 static QdbDamage boot_damage;
 
@@ -102,6 +105,23 @@ void
 qdb_request_clone_for_damage(const char *why)
 {
 	set_text(qdb_shared->damage.clone_reason, why);
+}
+
+const char *
+qdb_why_tables_are_wrong(void)
+{
+	const char *why = qdb_redo_has_failed ? QDB_REDO_FAILED_WHY : NULL;
+
+	if (!qdb_shared->member)
+		return NULL;
+	qdb_ask_features(why, why_tables_are_wrong);
+	return why;
+}
+
+const char *
+qdb_why_data_is_withheld(void)
+{
+	return RecoveryInProgress() ? qdb_why_tables_are_wrong() : NULL;
 }
 
 void

@@ -17,6 +17,7 @@
 
 #define QDB_DAMAGED_DIR			QDB_DIR "/damaged"
 #define QDB_MAX_DAMAGE_EVENTS	16
+#define QDB_REDO_FAILED_WHY		"a WAL record could not be applied to this node's data"
 
 typedef enum QdbDamageKind
 {
@@ -68,6 +69,21 @@ extern void qdb_set_unrepaired(QdbDamageKind kind, const char *why);
 
 /* The last resort.  The clone begins when the other voters can commit without this one. */
 extern void qdb_request_clone_for_damage(const char *why);
+
+/* The postmaster sets this before it starts its children. */
+extern bool qdb_redo_has_failed;
+
+/*
+ * Returns a static reason if queries on this node could return wrong results without an error, or else NULL.
+ *
+ * That is so if a WAL record could not be applied, even when a later recovery has succeeded (failover/halt.c), or if
+ * a file has lost its end (I32).  Until it is repaired, such a node gives its data neither to clients nor to other
+ * members, and is elected only if no other member stores tables.
+ */
+extern const char *qdb_why_tables_are_wrong(void);
+
+/* The same, but NULL on a primary. */
+extern const char *qdb_why_data_is_withheld(void);
 
 /* Asks for the repair of a range of WAL.  "from" is the end of a valid record, and "upto" lies on the timeline. */
 extern void qdb_want_wal_repair(TimeLineID timeline, XLogRecPtr from, XLogRecPtr upto);

@@ -10,7 +10,6 @@
 #include "access/xlog.h"
 
 #include "base/datadir/floor.h"
-#include "base/datadir/wrong_tables.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"

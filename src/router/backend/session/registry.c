@@ -25,7 +25,6 @@
 #include "storage/procarray.h"
 #include "utils/tuplestore.h"
 
-#include "base/datadir/wrong_tables.h"
 #include "base/router_shmem.h"
 #include "base/rows.h"
 #include "base/status.h"
