@@ -79,17 +79,9 @@ qdb_sql_failover_estimate(PG_FUNCTION_ARGS)
 static void
 put_status(StringInfo body)
 {
-	QdbViewRow	row = describe(qdb_collect_status());
-
 	qdb_put_key(body, "failover_estimate");
 	appendStringInfoChar(body, '{');
-	for (const QdbValue *value = row.values; value < row.values + row.n; value++)
-	{
-		if (value->type == QDB_VALUE_TEXT)
-			qdb_put_text(body, value->key, value->text);
-		else
-			qdb_put_known(body, value->key, value->number);
-	}
+	qdb_put_columns(body, describe(qdb_collect_status()));
 	appendStringInfoChar(body, '}');
 }
 

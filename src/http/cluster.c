@@ -17,30 +17,12 @@
 #include "base/feature.h"
 #include "core/state/input.h"
 
-static void
-put_value(StringInfo body, const QdbValue *value)
-{
-	if (value->isnull || value->type == QDB_VALUE_TEXT)
-		qdb_put_text(body, value->key, value->text);
-	else if (value->type == QDB_VALUE_KNOWN)
-		qdb_put_known(body, value->key, value->number);
-	else if (value->type == QDB_VALUE_BOOL)
-		qdb_put_flag(body, value->key, value->number != 0);
-	else if (value->type == QDB_VALUE_LSN)
-		qdb_put_lsn(body, value->key, value->number);
-	else if (value->type == QDB_VALUE_TIME)
-		qdb_put_time(body, value->key, value->number);
-	else
-		qdb_put_int(body, value->key, value->number);
-}
-
 /* Begins an object, which can be an element of an array. */
 static void
 begin_object(StringInfo body, QdbViewRow row)
 {
 	appendStringInfoString(body, body->len > 0 && body->data[body->len - 1] == '}' ? ", {" : "{");
-	for (int i = 0; i < row.n; i++)
-		put_value(body, &row.values[i]);
+	qdb_put_columns(body, row);
 }
 
 /* Only the names: values can be secret. */
@@ -66,7 +48,7 @@ put_nodes(StringInfo body, const QdbStatus *status)
 		appendStringInfoString(body, i == 0 ? "{" : ", {");
 		for (int column = 0; column < row.n; column++)
 		{
-			put_value(body, &row.values[column]);
+			qdb_put_value(body, &row.values[column]);
 			if (strcmp(row.values[column].key, "why_not") == 0)
 				put_differences(body, member);
 		}

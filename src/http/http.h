@@ -109,6 +109,12 @@ extern void qdb_put_flag(StringInfo body, const char *key, bool value);
 extern void qdb_put_lsn(StringInfo body, const char *key, XLogRecPtr lsn);
 extern void qdb_put_time(StringInfo body, const char *key, int64 unix_us);	/* 0: null */
 
+/* One column or all of them, of a row that SQL shows too (base/views.h). */
+struct QdbValue;
+struct QdbViewRow;
+extern void qdb_put_value(StringInfo body, const struct QdbValue *value);
+extern void qdb_put_columns(StringInfo body, struct QdbViewRow row);
+
 /* {"error": ..., "detail": ..., "hint": ...}; detail and hint may be NULL. */
 extern void qdb_answer_error(QdbHttpAnswer *answer, unsigned int status, const char *error,
 							 const char *detail, const char *hint);

@@ -12,7 +12,7 @@
 #include "utils/datetime.h"
 #include "utils/json.h"
 
-#include "base/rows.h"
+#include "base/views.h"
 
 const char *
 qdb_valid_utf8(const char *text)
@@ -105,6 +105,30 @@ qdb_put_time(StringInfo body, const char *key, int64 unix_us)
 	}
 	JsonEncodeDateTime(buf, TimestampTzGetDatum(time), TIMESTAMPTZOID, NULL);
 	qdb_put_text(body, key, buf);
+}
+
+void
+qdb_put_value(StringInfo body, const QdbValue *value)
+{
+	if (value->isnull || value->type == QDB_VALUE_TEXT)
+		qdb_put_text(body, value->key, value->text);
+	else if (value->type == QDB_VALUE_KNOWN)
+		qdb_put_known(body, value->key, value->number);
+	else if (value->type == QDB_VALUE_BOOL)
+		qdb_put_flag(body, value->key, value->number != 0);
+	else if (value->type == QDB_VALUE_LSN)
+		qdb_put_lsn(body, value->key, value->number);
+	else if (value->type == QDB_VALUE_TIME)
+		qdb_put_time(body, value->key, value->number);
+	else
+		qdb_put_int(body, value->key, value->number);
+}
+
+void
+qdb_put_columns(StringInfo body, QdbViewRow row)
+{
+	for (int i = 0; i < row.n; i++)
+		qdb_put_value(body, &row.values[i]);
 }
 
 void
