@@ -18,7 +18,6 @@
 #include "base/feature.h"
 #include "base/router_shmem.h"
 #include "base/datadir/datadir.h"
-#include "base/self_restart.h"
 #include "base/standby_wait.h"
 #include "base/monitor/vitals.h"
 #include "cluster/election/symptoms.h"

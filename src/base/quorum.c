@@ -12,8 +12,6 @@
 #include "storage/ipc.h"
 #include "storage/pmsignal.h"
 
-#include "base/quorum.h"
-
 #define FIRST_PAUSE_US	100
 #define MAX_PAUSE_US	10000
 

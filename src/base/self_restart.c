@@ -29,7 +29,7 @@
 #include "utils/guc.h"
 
 #include "base/datadir/file.h"
-#include "base/self_restart.h"
+#include "base/worker.h"
 #include "server/signals.h"
 
 #define RESTART_SIGNAL	SIGRTMIN

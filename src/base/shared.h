@@ -576,6 +576,12 @@ extern void qdb_read_archived(XLogRecPtr *lsn, TimeLineID *timeline);
 extern void qdb_wake_coordinator(void);
 extern void qdb_wake_streamer(void);
 
+/*
+ * Flushes the WAL up to "lsn", and waits until a quorum has it in that epoch, regardless of
+ * synchronous_commit.  Unlike the wait of a commit, this one raises an error if it is canceled.
+ */
+extern void qdb_flush_to_quorum(uint64 epoch, XLogRecPtr lsn);
+
 /* Asks the worker that receives ahead of replay to exit.  Returns true once it has. */
 extern bool qdb_stop_ahead(void);
 

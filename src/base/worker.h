@@ -25,6 +25,15 @@ extern void qdb_register_ending(void);
 extern void qdb_prepare_early_shutdown(bool member);
 extern void qdb_notice_recovery(void);
 
+/* self_restart.c: called by the postmaster before it starts any child, and after qdb_register_ending(). */
+extern void qdb_prepare_self_restart(void);
+
+/* Begins a fast shutdown, after which the server starts again.  False with errno set. */
+extern bool qdb_restart_server(void);
+
+/* Makes a shutdown fast (SIGINT) or immediate (SIGQUIT).  A restart that this process requested still follows. */
+extern bool qdb_escalate_shutdown(int signo);
+
 typedef struct QdbWorker
 {
 	const char *name;

@@ -14,7 +14,6 @@
 
 #include "config/config.h"
 #include "base/settings/limit_change.h"
-#include "base/self_restart.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
 #include "config/steps.h"

@@ -37,7 +37,6 @@
 
 #include "session/hooks.h"
 #include "base/epoch_record.h"
-#include "base/quorum.h"
 
 /* The special space of a sequence's page begins with this number. */
 #define SEQUENCE_MAGIC	0x1717

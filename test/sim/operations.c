@@ -15,7 +15,6 @@
 #include <inttypes.h>
 
 #include "base/settings/limit_change.h"
-#include "base/self_restart.h"
 #include "core/state/overlap.h"
 #include "core/election/quorum.h"
 #include "core/config/restart.h"

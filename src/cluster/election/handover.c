@@ -41,7 +41,6 @@
 
 #include "base/feature.h"
 #include "base/router_shmem.h"
-#include "base/self_restart.h"
 #include "cluster/election/election.h"
 #include "cluster/election/preparation.h"
 #include "cluster/membership/membership.h"

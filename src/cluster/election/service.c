@@ -22,7 +22,6 @@
 #include "miscadmin.h"
 
 #include "base/router_shmem.h"
-#include "base/self_restart.h"
 #include "cluster/election/symptoms.h"
 
 #define CAUGHT_UP_BYTES		(16 * 1024 * 1024)

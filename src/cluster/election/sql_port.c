@@ -20,7 +20,6 @@
 #include "postmaster/postmaster.h"
 
 #include "base/datadir/file.h"
-#include "base/self_restart.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
 

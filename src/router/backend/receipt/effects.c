@@ -31,7 +31,6 @@
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 
-#include "base/quorum.h"
 #include "core/router/libraries.h"
 #include "server/executor.h"
 
