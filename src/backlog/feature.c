@@ -9,7 +9,6 @@
 
 #include <limits.h>
 
-#include "storage/ipc.h"
 #include "storage/shmem.h"
 #include "utils/guc.h"
 

@@ -11,7 +11,6 @@
 
 #include <limits.h>
 
-#include "access/xlog.h"
 #include "miscadmin.h"
 #include "utils/wait_event.h"
 

@@ -10,7 +10,6 @@
 #include <limits.h>
 
 #include "datatype/timestamp.h"
-#include "storage/ipc.h"
 #include "storage/shmem.h"
 #include "utils/guc.h"
 

@@ -11,7 +11,6 @@
  */
 #include "config/config.h"
 
-#include "storage/ipc.h"
 #include "storage/shmem.h"
 
 typedef struct Configs

@@ -14,7 +14,6 @@
 #include <signal.h>
 
 #include "miscadmin.h"
-#include "utils/guc.h"
 
 #include "config/config.h"
 #include "config/steps.h"

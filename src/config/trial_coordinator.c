@@ -11,8 +11,6 @@
  */
 #include "postgres.h"
 
-#include <unistd.h>
-
 #include "utils/guc.h"
 #include "utils/memutils.h"
 

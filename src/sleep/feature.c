@@ -7,7 +7,6 @@
  */
 #include "postgres.h"
 
-#include "storage/ipc.h"
 #include "storage/shmem.h"
 
 #include "cluster/part.h"

@@ -27,7 +27,6 @@
 #include "base/datadir/file.h"
 #include "base/datadir/floor.h"
 #include "core/wal/mark.h"
-#include "server/server.h"
 
 #define LOST_FILE		QDB_FLOOR_FILE ".lost"
 #define RAFT_MARK_FILE	QDB_DIR "/raft/raft.mark"

@@ -12,8 +12,6 @@
  */
 #include "base/base.h"
 
-#include <unistd.h>
-
 #include "access/xlog_internal.h"
 #include "miscadmin.h"
 #include "storage/fd.h"

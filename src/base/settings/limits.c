@@ -12,7 +12,6 @@
 
 #include "access/twophase.h"
 #include "miscadmin.h"
-#include "postmaster/postmaster.h"
 #include "replication/walsender.h"
 #include "storage/lock.h"
 

@@ -14,7 +14,6 @@
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "replication/slot.h"
-#include "replication/walsender.h"
 #include "server/settings.h"
 #include "utils/timestamp.h"
 

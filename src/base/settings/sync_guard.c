@@ -23,7 +23,6 @@
 #include "access/xlog.h"
 #include "miscadmin.h"
 #include "replication/slot.h"
-#include "replication/syncrep.h"
 #include "replication/walsender.h"
 #include "replication/walsender_private.h"
 #include "storage/lock.h"
