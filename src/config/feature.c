@@ -82,8 +82,10 @@ find_switchover_harm(uint64 target, char why[QDB_REASON_SIZE])
 		snprintf(why, QDB_REASON_SIZE, "the target's pg_hba.conf would refuse %.200s", who);
 	else if (qdb_config_stops_archiving(ours, theirs))
 		strlcpy(why, "the target would not archive WAL; check its archive_mode and archive_command", QDB_REASON_SIZE);
-	else if (XLogArchivingActive() && archived != InvalidXLogRecPtr && peer.kept_from / wal_segment_size > archived / wal_segment_size)
-		snprintf(why, QDB_REASON_SIZE, "the target does not retain the unarchived WAL starting at %X/%X", LSN_FORMAT_ARGS(archived));
+	else if (XLogArchivingActive() && archived != InvalidXLogRecPtr &&
+			 peer.kept_from / wal_segment_size > archived / wal_segment_size)
+		snprintf(why, QDB_REASON_SIZE, "the target does not retain the unarchived WAL starting at %X/%X",
+				 LSN_FORMAT_ARGS(archived));
 	else if (peer.slots_lost.names[0] != '\0' && strcmp(peer.slots_lost.names, lost_here.names) != 0)
 		snprintf(why, QDB_REASON_SIZE, "replication slots would be lost: %.200s", peer.slots_lost.names);
 	pfree(ours);

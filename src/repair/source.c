@@ -11,7 +11,6 @@
 
 #include "access/xlog.h"
 
-
 #define SEQUENCE_MAGIC	0x1717
 
 /* Until the next checkpoint, nextval() advances such a page without WAL, so a standby would repeat values. */
