@@ -324,8 +324,7 @@ finish_read(QdbGate gate, bool strict, XLogRecPtr quorum)
 	}
 	if (gate == QDB_GATE_STANDBY && qdb_read_consistency != QDB_READ_EVENTUAL)
 		gate = qdb_wait_for_promotion(qdb_check_gate());
-	qdb_check_strict(gate);
-	qdb_check_postmaster();
+	qdb_check_snapshot(gate);
 	qdb_use_snapshot();
 }
 
@@ -364,7 +363,7 @@ check_read(QdbGate gate, QueryDesc *query, int eflags)
 }
 
 /* Stable functions and parallel workers read with the active snapshot, which may be the one from before a wait. */
-static Nesting
+static inline Nesting
 enter_query(Snapshot snapshot)
 {
 	Nesting		nesting = {.was_strict = in_strict_query};
@@ -410,56 +409,30 @@ start_query(QueryDesc *query, int eflags)
 static void
 executor_start(QueryDesc *query, int eflags)
 {
-	QdbGate		gate = qdb_wait_for_promotion(qdb_check_gate());
+	/* An eventual read in a session of the primary waits for nothing, so its nesting does not matter either. */
+	bool		plain = qdb_read_consistency == QDB_READ_EVENTUAL && !qdb_watches_catalog;
+	QdbGate		gate = plain ? qdb_check_gate() : qdb_wait_for_promotion(qdb_check_gate());
 
 	if (qdb_shared != NULL && !IsParallelWorker())
 		qdb_count(&qdb_shared->counters.queries);
 	if (!IsParallelWorker() && (eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
 	{
 		qdb_check_query(gate, query->plannedstmt);
-		if (gate != QDB_GATE_INERT)
+		if (plain && gate == QDB_GATE_OPEN && callbacks == NULL)
+			finish_read(gate, false, InvalidXLogRecPtr);
+		else if (gate != QDB_GATE_INERT)
 			check_read(gate, query, eflags);
 		else
 			qdb_check_read_outside(query->plannedstmt);
 	}
 	lift_read_only();
 	qdb_enforce_route();
-	start_query(query, eflags);
+	if (plain)
+		prev_executor_start(query, eflags);
+	else
+		start_query(query, eflags);
 	if (qdb_watches_catalog && depth == 0)
 		qdb_watch_query(query->estate->es_query_cxt);
-}
-
-/*
- * On a node that is not the primary PostgreSQL refuses what functions write (sequences,
- * large objects, messages in WAL) as late as its code does, at times as an internal
- * error.  Say what it is, and where the primary is.
- */
-static void
-explain_refusal(QdbGate gate, MemoryContext context)
-{
-	static const char suffix[] = " during recovery";
-	MemoryContext error_context;
-	ErrorData  *error;
-	size_t		length;
-
-	if (gate == QDB_GATE_INERT || gate == QDB_GATE_OPEN ||
-		(geterrcode() != ERRCODE_READ_ONLY_SQL_TRANSACTION && geterrcode() != ERRCODE_INTERNAL_ERROR))
-		return;
-	error_context = MemoryContextSwitchTo(context);
-	error = CopyErrorData();
-	length = error->message != NULL ? strlen(error->message) : 0;
-	if (error->sqlerrcode == ERRCODE_INTERNAL_ERROR &&
-		(length < strlen(suffix) || strcmp(error->message + length - strlen(suffix), suffix) != 0))
-	{
-		FreeErrorData(error);
-		MemoryContextSwitchTo(error_context);
-		return;
-	}
-	FlushErrorState();
-	error->sqlerrcode = ERRCODE_READ_ONLY_SQL_TRANSACTION;
-	if (error->hint == NULL)
-		error->hint = qdb_primary_hint();
-	ReThrowError(error);
 }
 
 /* Knows queries of the client from those inside of functions. */
@@ -476,7 +449,7 @@ executor_run(QDB_EXECUTOR_RUN_PARAMS)
 	PG_CATCH();
 	{
 		leave_query(nesting, true);
-		explain_refusal(qdb_check_gate(), old_context);
+		qdb_explain_refusal(qdb_check_gate(), old_context);
 		PG_RE_THROW();
 	}
 	PG_END_TRY();
@@ -696,7 +669,7 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 	PG_CATCH();
 	{
 		qdb_enclosing_command = outer_command;
-		explain_refusal(gate, old_context);
+		qdb_explain_refusal(gate, old_context);
 		PG_RE_THROW();
 	}
 	PG_END_TRY();
@@ -787,7 +760,6 @@ qdb_install_hooks(void)
 	qdb_watch_objects();
 	qdb_watch_handlers();
 	qdb_watch_first_snapshot();
-	qdb_watch_nontransactional();
 	qdb_add_transaction_callback(QDB_LAYER_SESSION, on_transaction);
 	qdb_register_last_callback(before_commit_record);
 }
