@@ -9,7 +9,6 @@
 
 #include <limits.h>
 
-#include "storage/ipc.h"
 #include "storage/shmem.h"
 #include "utils/guc.h"
 
@@ -79,17 +78,9 @@ qdb_sql_failover_estimate(PG_FUNCTION_ARGS)
 static void
 put_status(StringInfo body)
 {
-	QdbViewRow	row = describe(qdb_collect_status());
-
 	qdb_put_key(body, "failover_estimate");
 	appendStringInfoChar(body, '{');
-	for (const QdbValue *value = row.values; value < row.values + row.n; value++)
-	{
-		if (value->type == QDB_VALUE_TEXT)
-			qdb_put_text(body, value->key, value->text);
-		else
-			qdb_put_known(body, value->key, value->number);
-	}
+	qdb_put_columns(body, describe(qdb_collect_status()));
 	appendStringInfoChar(body, '}');
 }
 

@@ -11,8 +11,6 @@
 
 #include "access/xlog.h"
 
-#include "base/datadir/wrong_tables.h"
-
 #define SEQUENCE_MAGIC	0x1717
 
 /* Until the next checkpoint, nextval() advances such a page without WAL, so a standby would repeat values. */
