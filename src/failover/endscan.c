@@ -129,12 +129,6 @@ read_page(XLogReaderState *reader, XLogRecPtr page, int wanted, XLogRecPtr targe
 	return XLOG_BLCKSZ;
 }
 
-static void
-close_segment(XLogReaderState *reader)
-{
-	reader->seg.ws_file = -1;
-}
-
 static XLogReaderState *
 begin_scan(ScanSource *source, const QdbState *state, TimeLineID timeline)
 {
@@ -144,11 +138,7 @@ begin_scan(ScanSource *source, const QdbState *state, TimeLineID timeline)
 	source->state = state;
 	source->timeline = timeline;
 	source->fd = -1;
-	reader = XLogReaderAllocate(wal_segment_size, NULL,
-								XL_ROUTINE(.page_read = read_page,
-										   .segment_open = NULL,
-										   .segment_close = close_segment),
-								source);
+	reader = XLogReaderAllocate(wal_segment_size, NULL, XL_ROUTINE(.page_read = read_page), source);
 	if (reader == NULL)
 		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
 	reader->system_identifier = GetSystemIdentifier();

@@ -100,22 +100,12 @@ read_page(XLogReaderState *reader, XLogRecPtr page, int wanted, XLogRecPtr targe
 	return XLOG_BLCKSZ;
 }
 
-static void
-close_segment(XLogReaderState *reader)
-{
-	reader->seg.ws_file = -1;
-}
-
 XLogReaderState *
 qdb_wal_reader(QdbWalPath *path)
 {
 	XLogReaderState *reader;
 
-	reader = XLogReaderAllocate(wal_segment_size, NULL,
-								XL_ROUTINE(.page_read = read_page,
-										   .segment_open = NULL,
-										   .segment_close = close_segment),
-								path);
+	reader = XLogReaderAllocate(wal_segment_size, NULL, XL_ROUTINE(.page_read = read_page), path);
 	if (reader == NULL)
 		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
 	reader->system_identifier = path->system_identifier;
