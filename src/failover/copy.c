@@ -142,15 +142,12 @@ qdb_boot_as_copy(void)
 static QdbWalPath *
 path_to(TimeLineID tip)
 {
-	QdbHistory	history;
-	QdbWalPath *path;
+	QdbWalPath *path = qdb_local_wal_path(tip);
 
-	if (!qdb_history_read(tip, &history))
+	if (path == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("could not read the history of timeline %u", tip)));
-	path = qdb_wal_path(XLOGDIR, &history, tip);
-	qdb_history_free(&history);
 	return path;
 }
 

@@ -43,6 +43,19 @@ qdb_wal_path(const char *folder, const QdbHistory *history, TimeLineID tip)
 	return path;
 }
 
+QdbWalPath *
+qdb_local_wal_path(TimeLineID tip)
+{
+	QdbHistory	history;
+	QdbWalPath *path;
+
+	if (!qdb_history_read(tip, &history))
+		return NULL;
+	path = qdb_wal_path(XLOGDIR, &history, tip);
+	qdb_history_free(&history);
+	return path;
+}
+
 static bool
 open_segment(QdbWalPath *path, XLogSegNo segno)
 {

@@ -33,6 +33,9 @@ typedef struct QdbWalPath
 
 /* From history lines, which leave out the tip. */
 extern QdbWalPath *qdb_wal_path(const char *folder, const QdbHistory *history, TimeLineID tip);
+
+/* From the history file in pg_wal.  Returns NULL, after a log message, if that cannot be read. */
+extern QdbWalPath *qdb_local_wal_path(TimeLineID tip);
 extern XLogReaderState *qdb_wal_reader(QdbWalPath *path);
 extern void qdb_wal_reader_free(XLogReaderState *reader);
 

@@ -189,7 +189,6 @@ find_fork(const TrimContext *trim, const QdbWalPath *own, TimeLineID *timeline, 
 static void
 save_tail(TrimContext *trim, XLogReaderState *volatile *reader)
 {
-	QdbHistory	history;
 	QdbWalPath *own;
 	QdbLostWal *lost = &trim->lost;
 	TimeLineID	replayed;
@@ -199,10 +198,9 @@ save_tail(TrimContext *trim, XLogReaderState *volatile *reader)
 
 	(void) GetXLogReplayRecPtr(&replayed);
 	lost->timeline = qdb_newest_timeline(replayed);
-	if (!qdb_history_read(lost->timeline, &history))
+	lost->path = own = qdb_local_wal_path(lost->timeline);
+	if (own == NULL)
 		ereport(ERROR, (errmsg("could not read the history of timeline %u", lost->timeline)));
-	lost->path = own = qdb_wal_path(XLOGDIR, &history, lost->timeline);
-	qdb_history_free(&history);
 	if (!find_fork(trim, own, &fork_timeline, &lost->start))
 		return;
 	lost->epoch = trim->grant->epoch;

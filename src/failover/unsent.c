@@ -62,16 +62,13 @@ end_of_others(uint64 self)
 static bool
 has_damage(TimeLineID timeline, XLogRecPtr from, XLogRecPtr upto)
 {
-	QdbHistory	history;
-	QdbWalPath *path;
+	QdbWalPath *path = qdb_local_wal_path(timeline);
 	XLogReaderState *reader;
 	char	   *message;
 	bool		damaged;
 
-	if (!qdb_history_read(timeline, &history))
+	if (path == NULL)
 		return false;
-	path = qdb_wal_path(XLOGDIR, &history, timeline);
-	qdb_history_free(&history);
 	reader = qdb_wal_reader(path);
 	if (qdb_find_next_record(reader, from - from % XLOG_BLCKSZ) == InvalidXLogRecPtr)
 		damaged = path->fd >= 0;

@@ -43,14 +43,11 @@ set_later_segment_aside(const char *path, TimeLineID timeline, XLogSegNo segno, 
 static XLogRecPtr
 readable_end(const ControlFileData *control, TimeLineID timeline)
 {
-	QdbHistory	history;
-	QdbWalPath *path;
+	QdbWalPath *path = qdb_local_wal_path(timeline);
 	XLogRecPtr	end;
 
-	if (!qdb_history_read(timeline, &history))
+	if (path == NULL)
 		return InvalidXLogRecPtr;
-	path = qdb_wal_path(XLOGDIR, &history, timeline);
-	qdb_history_free(&history);
 	end = qdb_last_record_end(path, control->checkPointCopy.redo, PG_UINT64_MAX);
 	if (path->read_error != 0 || end <= Max(control->checkPoint, path->parts[path->nparts - 1].begin))
 		return InvalidXLogRecPtr;

@@ -33,13 +33,10 @@
 static QdbWalPath *
 path_of(TimeLineID timeline)
 {
-	QdbHistory	history;
-	QdbWalPath *path;
+	QdbWalPath *path = qdb_local_wal_path(timeline);
 
-	if (!qdb_history_read(timeline, &history))
+	if (path == NULL)
 		qdb_rewind_impossible("could not read the history of timeline %u", timeline);
-	path = qdb_wal_path(XLOGDIR, &history, timeline);
-	qdb_history_free(&history);
 	return path;
 }
 
