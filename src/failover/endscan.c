@@ -41,6 +41,7 @@
 #include "base/datadir/wrong_tables.h"
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
+#include "core/wal/history.h"
 #include "failover/failover.h"
 #include "failover/halt.h"
 #include "failover/histories.h"
@@ -102,8 +103,7 @@ open_segment(ScanSource *source, XLogSegNo segno)
 		if (errno != ENOENT)
 			read_failure = errno;
 		grant = qdb_grant_of_timeline(source->state, timeline);
-		if (grant == NULL || grant->parent_timeline == 0 || grant->parent_timeline >= timeline ||
-			segno >= grant->fork / wal_segment_size)
+		if (!qdb_grant_has_parent(grant) || segno >= grant->fork / wal_segment_size)
 			return false;
 		timeline = grant->parent_timeline;
 	}
@@ -316,7 +316,7 @@ find_epoch(const QdbState *state, QdbEndOfWal *end)
 		end->epoch = 0;
 		if (grant == NULL && (state->ngrants == 0 || timeline < state->grants[0].timeline))
 			return true;
-		if (grant != NULL && (grant->parent_timeline == 0 || grant->parent_timeline >= timeline))
+		if (grant != NULL && !qdb_grant_has_parent(grant))
 		{
 			/* The first: the fork is where its epoch record begins. */
 			if (end->end > grant->fork)

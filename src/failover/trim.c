@@ -25,6 +25,7 @@
 #include "base/datadir/damage.h"
 #include "base/datadir/floor.h"
 #include "catalog/pg_control.h"
+#include "core/wal/history.h"
 #include "failover/failover.h"
 #include "failover/lost.h"
 #include "failover/wal_files.h"
@@ -350,8 +351,7 @@ check_namesake(const TrimContext *trim, TimeLineID timeline, bool is_history, bo
 	QdbHistory	history;
 
 	*suspect = false;
-	if (timeline <= trim->last_timeline || grant == NULL || grant->parent_timeline == 0 ||
-		grant->parent_timeline >= timeline || is_below_floor(trim, grant))
+	if (timeline <= trim->last_timeline || !qdb_grant_has_parent(grant) || is_below_floor(trim, grant))
 		return true;
 	if (!qdb_history_read(timeline, &history))
 		return false;

@@ -16,6 +16,7 @@
 #include "postmaster/bgwriter.h"
 #include "replication/walreceiver.h"
 
+#include "core/wal/history.h"
 #include "wal/repair.h"
 #include "wal/wal.h"
 
@@ -121,7 +122,7 @@ limit_to_history(const QdbState *state, QdbWalJob *job)
 	{
 		const QdbGrant *abandoned = qdb_grant_of_timeline(state, job->timeline);
 
-		if (abandoned == NULL || abandoned->parent_timeline == 0 || abandoned->parent_timeline >= job->timeline)
+		if (!qdb_grant_has_parent(abandoned))
 			return false;
 		job->timeline = abandoned->parent_timeline;
 		job->upto = Min(job->upto, abandoned->fork);
