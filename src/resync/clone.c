@@ -72,22 +72,14 @@ bool
 qdb_clone_refuse(QdbClone *clone, const char *hint, const char *fmt,...)
 {
 	char		text[QDB_REASON_SIZE];
-	int			save_errno = errno;
 	va_list		args;
 
-	errno = save_errno;
 	va_start(args, fmt);
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
 	clone->fatal = true;
 	strlcpy(clone->hint, hint, sizeof(clone->hint));
 	return qdb_fetch_fail(clone->fetch, "%s", text);
-}
-
-void
-qdb_clone_copies(void)
-{
-	qdb_clone_set_phase(QDB_CLONE_COPYING, "", "", 0);
 }
 
 void
@@ -445,24 +437,22 @@ put_in_place(QdbClone *clone, const char *lost)
 	_exit(2);
 }
 
-/* Errors of the file system end an attempt like those of the connection. */
-static bool
+/* Returns only after a failure.  Errors of the file system end an attempt like those of the connection. */
+static void
 guarded_attempt(QdbClone *clone, char *why)
 {
-	volatile bool ok = false;
 	MemoryContext context = CurrentMemoryContext;
 
 	PG_TRY();
 	{
-		const char *lost;
+		if (attempt(clone, why))
+		{
+			const char *lost = qdb_clone_save_lost(clone);
 
-		ok = attempt(clone, why);
-		lost = ok ? qdb_clone_save_lost(clone) : "";
-		if (ok && hold_still(clone))
-			put_in_place(clone, lost);
-		else if (ok)
+			if (hold_still(clone))
+				put_in_place(clone, lost);
 			strlcpy(why, "this node started following a different primary during the clone", QDB_REASON_SIZE);
-		ok = false;
+		}
 	}
 	PG_CATCH();
 	{
@@ -480,7 +470,6 @@ guarded_attempt(QdbClone *clone, char *why)
 		qdb_clone_disconnect(clone);
 	}
 	PG_END_TRY();
-	return ok;
 }
 
 static void
@@ -508,9 +497,10 @@ note_attempt(const char *why)
 	qdb_clone_set_phase(QDB_CLONE_CONNECTING, why, "", 0);
 }
 
-bool
-qdb_clone_run(const QdbIdentity *self, bool joining, char *why)
+void
+qdb_clone_run(const QdbIdentity *self, bool joining)
 {
+	char		why[QDB_REASON_SIZE] = "";
 	QdbClone   *clone = palloc0(sizeof(QdbClone));
 	uint64		best = 0;
 	int64		deadline = qdb_now_us() + GIVE_UP_US;
@@ -530,7 +520,7 @@ qdb_clone_run(const QdbIdentity *self, bool joining, char *why)
 		}
 		why[0] = '\0';
 		clone->exhausted = clone->undecided = false;
-		(void) guarded_attempt(clone, why);
+		guarded_attempt(clone, why);
 
 		/* The old data can still follow the primary, and may be the only intact copy. */
 		clone->fatal |= clone->exhausted && qdb_shared->clone.requested;
@@ -547,5 +537,5 @@ qdb_clone_run(const QdbIdentity *self, bool joining, char *why)
 	(void) qdb_remove_file(QDB_STAGE_VOID);
 	qdb_clone_set_phase(QDB_CLONE_FAILED, why, clone->hint, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE);
 	pfree(clone);
-	return false;
+	ereport(LOG, (errmsg("[failover] Clone was abandoned: %s", why)));
 }

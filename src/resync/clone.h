@@ -90,8 +90,6 @@ typedef struct QdbClone
 /* Fails the fetch for good. */
 extern bool qdb_clone_refuse(QdbClone *clone, const char *hint, const char *fmt,...) pg_attribute_printf(3, 4);
 
-/* What can be wrong with this server has been looked at: who waits for that goes on. */
-extern void qdb_clone_copies(void);
 extern void qdb_clone_progress(QdbClone *clone, uint64 done);
 extern void qdb_clone_save(const QdbCloneState *state);
 
@@ -154,9 +152,9 @@ extern QdbStage *qdb_clone_plan(QdbClone *clone);
 
 /*
  * Clones under whoever holds the seat until all is staged and committed, with bounded
- * retries, and begins the crash cycle: does not return when it works.  False with *why
- * when it was given up.  joining: self is of a node that is no member yet.
+ * retries, and begins the crash cycle: does not return when it works.  Logs why
+ * it was given up.  joining: self is of a node that is no member yet.
  */
-extern bool qdb_clone_run(const QdbIdentity *self, bool joining, char *why);
+extern void qdb_clone_run(const QdbIdentity *self, bool joining);
 
 #endif							/* QDB_RESYNC_CLONE_H */

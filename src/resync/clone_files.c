@@ -571,8 +571,9 @@ qdb_clone_files(QdbClone *clone)
 		qdb_clone_consult_referee(clone, &sink->files);
 	if (!clone->resumed)
 		clone->state.bytes_total = clone->self.witness ? 0 : clone->info.bytes;
+	/* What can be wrong with this server has been looked at: who waits for that goes on. */
 	if (ok)
-		qdb_clone_copies();
+		qdb_clone_set_phase(QDB_CLONE_COPYING, "", "", 0);
 	ok = ok && fetch_relations(sink) && fetch_files(sink);
 	close_file(sink);
 	pfree(sink->files.data != NULL ? sink->files.data : palloc(1));

@@ -122,7 +122,6 @@ qdb_resync_main(Datum arg)
 {
 	QdbResyncTask task = (QdbResyncTask) DatumGetInt32(arg);
 	QdbIdentity self;
-	char		why[QDB_REASON_SIZE] = "";
 
 	pqsignal(SIGHUP, SignalHandlerForConfigReload);
 	pqsignal(SIGTERM, die);
@@ -137,7 +136,7 @@ qdb_resync_main(Datum arg)
 		clean_up();
 	else if (task == QDB_RESYNC_REWIND)
 		qdb_rewind_run(&self);
-	else if (!qdb_clone_run(&self, task == QDB_RESYNC_JOIN, why))
-		ereport(LOG, (errmsg("[failover] Clone was abandoned: %s", why)));
+	else
+		qdb_clone_run(&self, task == QDB_RESYNC_JOIN);
 	proc_exit(0);
 }

@@ -268,8 +268,7 @@ qdb_rewind_run(const QdbIdentity *self)
 		ErrorData  *edata = qdb_take_error(context);
 
 		note_failure(edata->message, edata->sqlerrcode);
-		if (rewind->fetch != NULL)
-			qdb_fetch_close(rewind->fetch);
+		qdb_fetch_close(rewind->fetch);
 		if (edata->sqlerrcode == ERRCODE_DISK_FULL)
 			release_staged_space(rewind);
 	}

@@ -49,7 +49,6 @@ typedef struct QdbDivergedSegment
 {
 	QdbSegmentKey key;
 	uint8	   *bits;			/* RELSEG_SIZE of them */
-	uint32		nblocks;
 } QdbDivergedSegment;
 
 /* A database folder made or dropped there: all in it counts as recreated. */

@@ -231,12 +231,7 @@ note_block(QdbRewind *rewind, const RelFileLocator * node, BlockNumber block)
 	key.segment = block / RELSEG_SIZE;
 	segment = hash_search(rewind->segments, &key, HASH_ENTER, &found);
 	if (!found)
-	{
 		segment->bits = palloc0(RELSEG_SIZE / 8);
-		segment->nblocks = 0;
-	}
-	if ((segment->bits[bit / 8] & (1 << bit % 8)) == 0)
-		segment->nblocks++;
 	segment->bits[bit / 8] |= 1 << bit % 8;
 }
 
