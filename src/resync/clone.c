@@ -293,9 +293,7 @@ qdb_clone_await(QdbClone *clone, bool quorum, XLogRecPtr lsn)
 		if (qdb_now_us() > began + AWAIT_US)
 			return qdb_fetch_fail(fetch, quorum ? "the cloned data has not been replicated to a quorum" :
 								  "the source node is too far behind the primary");
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 50, qdb_wait_event(QDB_WAIT_RESYNC));
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
+		qdb_nap(50, qdb_wait_event(QDB_WAIT_RESYNC));
 	}
 }
 
@@ -358,10 +356,7 @@ await_others(QdbClone *clone)
 								  LSN_FORMAT_ARGS(clone->state.redo), qdb_member_label(lacking));
 		if (!qdb_fetch_position(clone->primary, &position))
 			return false;
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 100,
-						 qdb_wait_event(QDB_WAIT_RESYNC));
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
+		qdb_nap(100, qdb_wait_event(QDB_WAIT_RESYNC));
 	}
 	return true;
 }
@@ -479,12 +474,7 @@ pause_ms(int ms)
 	int64		left;
 
 	while ((left = until - qdb_now_us()) > 0)
-	{
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-						 left / 1000 + 1, qdb_wait_event(QDB_WAIT_RESYNC));
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
-	}
+		qdb_nap(left / 1000 + 1, qdb_wait_event(QDB_WAIT_RESYNC));
 }
 
 static void

@@ -272,10 +272,7 @@ throttle(QdbFetch *fetch, uint32 bytes)
 	fetch->free_us = Max(fetch->free_us, now - 100000) + bytes * INT64CONST(1000000) / (qdb_clone_rate_kb * INT64CONST(1024));
 	while ((now = qdb_now_us()) < fetch->free_us)
 	{
-		if (WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-					  (fetch->free_us - now) / 1000 + 1, qdb_wait_event(QDB_WAIT_RESYNC)) & WL_LATCH_SET)
-			ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
+		qdb_nap((fetch->free_us - now) / 1000 + 1, qdb_wait_event(QDB_WAIT_RESYNC));
 		take_settings(fetch);
 	}
 }
