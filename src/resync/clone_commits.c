@@ -23,8 +23,7 @@
 
 typedef struct Copy
 {
-	TransactionId oldest;
-	TransactionId horizon;
+	QdbStatusCopy range;		/* has no page */
 	uint8		segment[QDB_XACT_SEGMENT_SIZE];
 } Copy;
 
@@ -35,15 +34,6 @@ typedef struct Copies
 	Copy		own;
 } Copies;
 
-static void
-set_range(Copy *copy, const ControlFileData *control)
-{
-	QdbStatusCopy range = qdb_final_statuses(control, &control->checkPointCopy);
-
-	copy->oldest = range.oldest;
-	copy->horizon = range.horizon;
-}
-
 static bool
 fetch_range(Copy *copy, QdbFetch *fetch)
 {
@@ -51,7 +41,7 @@ fetch_range(Copy *copy, QdbFetch *fetch)
 
 	if (!qdb_fetch_control(fetch, &control))
 		return false;
-	set_range(copy, &control);
+	copy->range = qdb_final_statuses(&control, &control.checkPointCopy);
 	return true;
 }
 
@@ -62,7 +52,7 @@ read_own_range(Copy *copy, uint64 system_identifier)
 	ControlFileData control;
 
 	if (qdb_try_read_control(&control) && control.system_identifier == system_identifier)
-		set_range(copy, &control);
+		copy->range = qdb_final_statuses(&control, &control.checkPointCopy);
 }
 
 static bool
@@ -95,7 +85,7 @@ fetch_segment(Copy *copy, QdbFetch *fetch, const QdbListedFile *file)
 static QdbStatusCopy
 page_of(const Copy *copy, int page)
 {
-	return (QdbStatusCopy) {copy->segment + page * BLCKSZ, copy->oldest, copy->horizon};
+	return (QdbStatusCopy) {copy->segment + page * BLCKSZ, copy->range.oldest, copy->range.horizon};
 }
 
 static bool
@@ -149,13 +139,14 @@ qdb_clone_check_commits(QdbReferee *referee)
 {
 	const QdbClone *clone = referee->clone;
 	Copies	   *copies = palloc0(sizeof(Copies));
+	const QdbStatusCopy *range = &copies->source.range;
 	TransactionId start;
 
 	if (!fetch_range(&copies->source, clone->fetch) || !fetch_range(&copies->referee, referee->fetch))
 		return false;
 	read_own_range(&copies->own, clone->welcome.system_identifier);
-	start = copies->source.oldest - copies->source.oldest % QDB_XACTS_PER_SEGMENT;
-	for (uint64 ahead = 0; ahead < (TransactionId) (copies->source.horizon - start); ahead += QDB_XACTS_PER_SEGMENT)
+	start = range->oldest - range->oldest % QDB_XACTS_PER_SEGMENT;
+	for (uint64 ahead = 0; ahead < (TransactionId) (range->horizon - start); ahead += QDB_XACTS_PER_SEGMENT)
 	{
 		if (!compare_segment(referee, copies, (TransactionId) (start + ahead)))
 			return false;

@@ -33,7 +33,6 @@
 #include "failover/wal_files.h"
 #include "lib/stringinfo.h"
 #include "miscadmin.h"
-#include "server/files.h"
 #include "storage/fd.h"
 
 #define SAVE_BYTES			(16 * 1024 * 1024)
@@ -309,13 +308,6 @@ write_bytes(FileSink *sink, const uint8 *data, uint32 length, uint64 offset)
 }
 
 static void
-relation_path(const QdbRelationName *name, char *path)
-{
-	qdb_relation_path(name->database, name->tablespace, name->relation, (ForkNumber) name->fork,
-					  name->segment, path, MAXPGPATH);
-}
-
-static void
 note_progress(FileSink *sink, uint64 bytes)
 {
 	sink->done += bytes;
@@ -393,7 +385,7 @@ take_piece(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 
 	if (answer->length > request->length)
 		return qdb_fetch_fail(fetch, "response from the source node is too long");
-	relation_path(&request->relation, path);
+	qdb_name_segment_file(&request->relation, path, sizeof(path));
 	snprintf(staged, sizeof(staged), QDB_CLONE_DIR "/%s", path);
 	pages = qdb_verify_pages(&sink->clone->pages, &request->relation,
 							 request->relation.segment * RELSEG_SIZE + request->offset / BLCKSZ,

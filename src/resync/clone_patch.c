@@ -43,7 +43,6 @@
 #include "core/state/level.h"
 #include "resync/checksums.h"
 #include "resync/clone.h"
-#include "server/files.h"
 
 #define PAST_SECONDS	2		/* coarsest file timestamp resolution */
 #define SPACE_CHECK_BYTES		(16 * 1024 * 1024)	/* between free space
@@ -99,8 +98,7 @@ size_of(const char *path)
 static void
 name_files(const QdbRelationName *name, Paths *paths)
 {
-	qdb_relation_path(name->database, name->tablespace, name->relation, (ForkNumber) name->fork,
-					  name->segment, paths->own, MAXPGPATH);
+	qdb_name_segment_file(name, paths->own, MAXPGPATH);
 	snprintf(paths->staged, MAXPGPATH, QDB_CLONE_DIR "/%s", paths->own);
 	snprintf(paths->patch, MAXPGPATH, QDB_CLONE_PATCHES "/%u.%u.%u.%u.%u",
 			 name->tablespace, name->database, name->relation, name->fork, name->segment);

@@ -24,11 +24,11 @@
 #define MAX_BEHIND		((uint64) 128 * 1024 * 1024)	/* bytes of WAL */
 
 static bool
-is_spurned(const QdbClone *clone, uint64 member)
+contains(const uint64 *members, uint32 count, uint64 member)
 {
-	for (uint32 i = 0; i < clone->nspurned; i++)
+	for (uint32 i = 0; i < count; i++)
 	{
-		if (clone->spurned[i] == member)
+		if (members[i] == member)
 			return true;
 	}
 	return false;
@@ -82,8 +82,8 @@ choose_replica(const QdbClone *clone, const QdbState *state, uint64 holder, bool
 		if (member == NULL || member->id == clone->self.member)
 			continue;
 		heard += peer->state[0] != '\0' || member->router ? 1 : 0;
-		if (member->id != holder && !member->witness && !is_spurned(clone, member->id) && is_fit(peer, most) &&
-			(!peer->reserved || clone->holder_damaged) && is_better(member, best))
+		if (member->id != holder && !member->witness && !contains(clone->spurned, clone->nspurned, member->id) &&
+			is_fit(peer, most) && (!peer->reserved || clone->holder_damaged) && is_better(member, best))
 			best = member;
 	}
 	LWLockRelease(qdb_shared->state_lock);
@@ -181,12 +181,7 @@ qdb_clone_connect(QdbClone *clone, char *why)
 bool
 qdb_clone_has_doubted(const QdbClone *clone, uint64 member)
 {
-	for (uint32 i = 0; i < clone->ndoubted; i++)
-	{
-		if (clone->doubted[i] == member)
-			return true;
-	}
-	return false;
+	return contains(clone->doubted, clone->ndoubted, member);
 }
 
 static void

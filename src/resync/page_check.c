@@ -124,10 +124,9 @@ static const char *
 describe(const Suspect *suspect)
 {
 	static char text[MAXPGPATH + 32];
-	const QdbRelationName *name = &suspect->relation;
 	char		path[MAXPGPATH];
 
-	qdb_relation_path(name->database, name->tablespace, name->relation, (ForkNumber) name->fork, 0, path, MAXPGPATH);
+	qdb_name_segment_file(&suspect->relation, path, sizeof(path));
 	snprintf(text, sizeof(text), "block %u of relation %s", suspect->block, path);
 	return text;
 }

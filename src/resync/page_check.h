@@ -8,9 +8,9 @@
 #ifndef QDB_RESYNC_PAGE_CHECK_H
 #define QDB_RESYNC_PAGE_CHECK_H
 
-#include "common/relpath.h"
 #include "nodes/pg_list.h"
 #include "resync/fetch.h"
+#include "server/files.h"
 #include "storage/block.h"
 
 typedef struct QdbPageCheck
@@ -37,6 +37,13 @@ typedef struct QdbPageCheck
  */
 extern const uint8 *qdb_verify_pages(QdbPageCheck *check, const QdbRelationName *relation, BlockNumber first,
 									 const uint8 *data, uint32 length, const char *staged, uint64 offset);
+
+static inline void
+qdb_name_segment_file(const QdbRelationName *name, char *path, Size size)
+{
+	qdb_relation_path(name->database, name->tablespace, name->relation, (ForkNumber) name->fork, name->segment,
+					  path, size);
+}
 
 /* PostgreSQL rebuilds the other forks. */
 static inline bool

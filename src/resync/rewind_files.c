@@ -28,7 +28,6 @@
 #include "failover/failover.h"
 #include "resync/rewind.h"
 #include "miscadmin.h"
-#include "server/files.h"
 #include "storage/fd.h"
 #include "utils/wait_event.h"
 #include "server/wait_event.h"
@@ -74,13 +73,6 @@ report_error(const char *what, const char *path)
 
 /* ---- the source's list ---- */
 
-static void
-relation_path(const QdbRelationName *name, char *path)
-{
-	qdb_relation_path(name->database, name->tablespace, name->relation, (ForkNumber) name->fork,
-					  name->segment, path, QDB_SERVED_PATH_SIZE);
-}
-
 static bool
 take_entry(QdbFetch *fetch, const QdbManifestEntry *entry, void *arg)
 {
@@ -99,7 +91,7 @@ take_entry(QdbFetch *fetch, const QdbManifestEntry *entry, void *arg)
 		return true;
 	}
 	if (entry->kind == QDB_ENTRY_RELATION)
-		relation_path(&entry->relation, path);
+		qdb_name_segment_file(&entry->relation, path, sizeof(path));
 	else if (strlcpy(path, entry->path, sizeof(path)) >= sizeof(path))
 		return qdb_fetch_fail(fetch, "a file path on the source node is too long");
 	file = hash_search(work->files, path, HASH_ENTER, NULL);
