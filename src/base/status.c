@@ -38,6 +38,21 @@ qdb_coordinator_beats(const QdbStatus *status)
 	return coordinator != 0 && (!status->member || qdb_now_us() - beat < COORDINATOR_STUCK_US);
 }
 
+QdbPeerStatus
+qdb_peer_status(uint64 member)
+{
+	QdbPeerStatus status = {0};
+
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		if (qdb_shared->peers[i].member == member)
+			status = qdb_shared->peers[i];
+	}
+	LWLockRelease(qdb_shared->state_lock);
+	return status;
+}
+
 const char *
 qdb_architecture(void)
 {

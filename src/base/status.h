@@ -97,6 +97,9 @@ extern bool qdb_rehearse_now(const QdbStatus *status, const char *name, QdbRehea
 /* The coordinator turns; true where it does. */
 extern bool qdb_coordinator_beats(const QdbStatus *status);
 
+/* What the coordinator has last published of another member, or zeros.  Takes state_lock. */
+extern QdbPeerStatus qdb_peer_status(uint64 member);
+
 /* The processor architecture, as uname -m prints it. */
 extern const char *qdb_architecture(void);
 

@@ -325,15 +325,8 @@ static XLogRecPtr
 oldest_for_witness(const QdbClone *clone)
 {
 	uint64		room = Max((int64) qdb_wal_retention_limit_mb * 1024 * 1024 - 2 * (int64) wal_segment_size, 0);
-	XLogRecPtr	kept_from = InvalidXLogRecPtr;
+	XLogRecPtr	kept_from = qdb_peer_status(clone->holder.member).kept_from;
 
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
-	{
-		if (qdb_shared->peers[i].member == clone->holder.member)
-			kept_from = qdb_shared->peers[i].kept_from;
-	}
-	LWLockRelease(qdb_shared->state_lock);
 	return kept_from == InvalidXLogRecPtr ? kept_from : Max(kept_from, clone->end.flush - Min(clone->end.flush, room));
 }
 

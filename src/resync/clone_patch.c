@@ -40,6 +40,7 @@
 #include "base/digest.h"
 #include "base/datadir/datadir.h"
 #include "base/datadir/file.h"
+#include "base/status.h"
 #include "core/state/level.h"
 #include "resync/checksums.h"
 #include "resync/clone.h"
@@ -111,12 +112,8 @@ name_files(const QdbRelationName *name, Paths *paths)
 bool
 qdb_clone_may_borrow(const QdbClone *clone)
 {
-	bool		has_digests = false;
+	bool		has_digests = qdb_peer_status(clone->source.member).level > QDB_LEVEL_FIRST;
 
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
-		has_digests |= qdb_shared->peers[i].member == clone->source.member && qdb_shared->peers[i].level > QDB_LEVEL_FIRST;
-	LWLockRelease(qdb_shared->state_lock);
 	return has_digests && !clone->whole && clone->welcome.system_identifier == GetSystemIdentifier() &&
 		DataChecksumsEnabled() == (clone->control.data_checksum_version != 0);
 }

@@ -28,6 +28,7 @@
 #include "storage/bufpage.h"
 #include "storage/fd.h"
 
+#include "base/status.h"
 #include "resync/checksums.h"
 #include "resync/page_check.h"
 #include "server/files.h"
@@ -214,21 +215,6 @@ ask_for_invalid(Donor *donor)
 	return true;
 }
 
-static QdbPeerStatus
-peer_status(uint64 member)
-{
-	QdbPeerStatus status = {0};
-
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
-	{
-		if (qdb_shared->peers[i].member == member)
-			status = qdb_shared->peers[i];
-	}
-	LWLockRelease(qdb_shared->state_lock);
-	return status;
-}
-
 /*
  * A member with known damage must prepare a manifest, which it refuses if its valid pages may be wrong.  Pages of
  * zeros are common, so they force a restartpoint only now and then.
@@ -238,7 +224,7 @@ is_usable(Donor *donor)
 {
 	QdbPageCheck *check = donor->check;
 	bool		is_urgent = find_invalid(check) != NULL;
-	bool		must_prepare = donor->member != check->holder && peer_status(donor->member).reserved;
+	bool		must_prepare = donor->member != check->holder && qdb_peer_status(donor->member).reserved;
 	QdbManifestInfo info;
 
 	if (!qdb_fetch_control(donor->fetch, &donor->control))
@@ -274,7 +260,7 @@ QdbFetch *
 qdb_open_standby(const QdbPageCheck *check, const QdbMember *member)
 {
 	QdbFilesHello hello = qdb_files_hello(check->self, QDB_FILES_CLONE, check->welcome->epoch);
-	QdbPeerStatus peer = peer_status(member->id);
+	QdbPeerStatus peer = qdb_peer_status(member->id);
 	QdbFilesWelcome welcome;
 	char		why[QDB_REASON_SIZE];
 	bool		retry;

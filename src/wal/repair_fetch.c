@@ -13,6 +13,7 @@
 
 #include "miscadmin.h"
 
+#include "base/status.h"
 #include "wal/receiver.h"
 #include "wal/repair.h"
 
@@ -141,19 +142,6 @@ fetch_records(QdbWalCheck check, const List *history, XLogRecPtr limit, QdbWalCo
 	return answered && (check.error != NULL || check.position < limit) ? QDB_REPAIR_NO_COPY : QDB_REPAIR_FAILED;
 }
 
-/* A connection to any other member would probably time out. */
-static bool
-is_reachable(uint64 member)
-{
-	bool		reachable = false;
-
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
-		reachable |= qdb_shared->peers[i].member == member && qdb_shared->peers[i].connected;
-	LWLockRelease(qdb_shared->state_lock);
-	return reachable;
-}
-
 QdbRepairOutcome
 qdb_fetch_wal_copy(const QdbWalCheck *damaged, const List *history, XLogRecPtr limit, QdbWalCopy *copy)
 {
@@ -169,7 +157,9 @@ qdb_fetch_wal_copy(const QdbWalCheck *damaged, const List *history, XLogRecPtr l
 		if (member->id == qdb_shared->identity.member || member->router)
 			continue;
 		copy->member = member->id;
-		if (is_reachable(member->id) && connect_to(state, member))
+
+		/* A connection to an unreachable member would probably time out. */
+		if (qdb_peer_status(member->id).connected && connect_to(state, member))
 			result = fetch_records(*damaged, history, limit, copy);
 		if (result != QDB_REPAIR_NO_COPY)
 			outcome = result;
